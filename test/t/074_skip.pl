@@ -84,6 +84,7 @@ sub count_of { my ($name, $command) = @_; return $cluster->value($name, "SELECT 
 
 # --- a command among others that no node can apply ---
 
+$cluster->catch_up;
 my $client = $cluster->client($leader);
 $stop->{$_}->set('no_retry', 'mutant') foreach @members;
 $client->send_query(q{SELECT raft_propose('deep'::text, '0')});

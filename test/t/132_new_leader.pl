@@ -64,6 +64,7 @@ sub error_of { my ($client, $sql) = @_; return $client->query($sql)->{error} // 
 
 # --- the next leader cannot apply what was committed ---
 
+$cluster->catch_up;
 my $session = $cluster->client($next, user => 'app');
 my $writer  = $cluster->client($next, user => 'app', options => '-c default_transaction_read_only=off');
 my $blocker = $cluster->client($next);

@@ -56,7 +56,7 @@ sub change_leader
 	my $former = $cluster->wait_leader;
 
 	($leader) = $cluster->others($former);
-	$cluster->wait_applied;
+	$cluster->catch_up;
 	$stop{$leader}->set($point // 'applier_turn', 'wait');
 	$cluster->node($former)->safe_psql('postgres', $statement);
 	$stop{$leader}->wait_reached($point // 'applier_turn');
@@ -135,7 +135,7 @@ $leader = $next;
 sub counters { return [ split /\|/, $cluster->value($leader, q{SELECT concat_ws('|', session_commits, session_commit_waits, session_orphans, session_commit_bytes) FROM pg_stat_raft}) ]; }
 
 $cluster->wait_until('a write', sub { defined $cluster->value($leader, 'INSERT INTO item VALUES (10) RETURNING id') });
-$cluster->wait_applied;
+$cluster->catch_up;
 my $last = $cluster->value($leader, 'SELECT last_index FROM raft_state()');
 $cluster->value($leader, 'SELECT raft_stat_reset()');
 is_deeply(counters(), [ 0, 0, 0, 0 ], 'the counters are reset');

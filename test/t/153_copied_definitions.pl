@@ -71,6 +71,7 @@ is( run($leader, 'CREATE SCHEMA app', 'CREATE SCHEMA unnamed', 'CREATE SCHEMA go
 		'CREATE TABLE unnamed.item (id int PRIMARY KEY)', 'CREATE TABLE gone.item (id int PRIMARY KEY)',
 		q{INSERT INTO item VALUES (0, 'sad')}, q{INSERT INTO day VALUES (1, '2026-01-01')}, 'INSERT INTO single VALUES (1, 1)'),
 	'', 'replicated schemas and tables');
+$cluster->catch_up;
 # an extension, which belongs to each node, in a replicated schema
 $cluster->node($_)->safe_psql('postgres', 'CREATE EXTENSION citext SCHEMA app') foreach $cluster->names;
 same('at first', $away, $other);

@@ -365,6 +365,14 @@ sub wait_applied
 		});
 }
 
+# Waits until all nodes have applied what is committed now.
+sub catch_up
+{
+	my ($self) = @_;
+
+	return $self->wait_until('all nodes to catch up', sub { !grep { !defined $self->value($_, 'SELECT raft_barrier()') } $self->names });
+}
+
 # Where the replicated tables of the members differ, by their checksums, or why they could not be compared; '' = nowhere.
 sub differences
 {

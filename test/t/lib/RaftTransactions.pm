@@ -64,7 +64,10 @@ sub create
 		CREATE TABLE registers (round int, key text, value bigint NOT NULL, PRIMARY KEY (round, key));
 		CREATE TABLE accounts (round int, id int, balance int CHECK (balance >= 0), PRIMARY KEY (round, id));
 		CREATE TABLE done (round int, id bigint, PRIMARY KEY (round, id))}) foreach $cluster->names;
-	return $cluster->on_leader(q{SELECT raft_replicate_table(name::regclass) FROM unnest('{lists, registers, accounts, done}'::text[]) name});
+	$cluster->on_leader(q{SELECT raft_replicate_table(name::regclass) FROM unnest('{lists, registers, accounts, done}'::text[]) name});
+
+	# until a follower has applied that, a superuser can write to them there as to any local table
+	return $cluster->catch_up;
 }
 
 # Options: round, writers (how many), pause (seconds after each transaction).
@@ -77,6 +80,7 @@ sub start
 
 	$cluster->on_leader("INSERT INTO accounts SELECT $round, id, $balance FROM generate_series(1, $accounts) id ON CONFLICT DO NOTHING");
 	$cluster->on_leader("INSERT INTO registers SELECT $round, key, 0 FROM unnest('{$keys}'::text[]) key ON CONFLICT DO NOTHING");
+	$cluster->catch_up;
 	return $class->SUPER::start($cluster, %options,
 		clients => ($options{writers} // 5) + $cluster->names, registers => \@keys, began => RaftHistory::now());
 }

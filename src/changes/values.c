@@ -254,6 +254,8 @@ raft_values_begin(void)
 		set("intervalstyle", "postgres");
 	if (extra_float_digits < 1)
 		set("extra_float_digits", "1");
+	if (quote_all_identifiers)
+		set("quote_all_identifiers", "off");	/* names of types are compared */
 	return level;
 }
 

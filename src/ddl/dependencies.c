@@ -6,18 +6,28 @@
  * Every node has PostgreSQL's own objects, extensions, and what is common.  If a statement needed anything else, it
  * could fail elsewhere, and that node would apply nothing any more.
  *
+ * Rows in the log also depend on something: on the names, labels and fields of their types.
+ *
  *-------------------------------------------------------------------------
  */
 #include "ddl/dependencies.h"
 
+#include "access/genam.h"
+#include "access/htup_details.h"
+#include "access/table.h"
 #include "access/transam.h"
 #include "catalog/catalog.h"
 #include "catalog/dependency.h"
 #include "catalog/pg_attrdef.h"
 #include "catalog/pg_class.h"
+#include "catalog/pg_depend.h"
 #include "catalog/pg_type.h"
 #include "changes/defaults.h"
+#include "changes/replicated.h"
 #include "ddl/ddl.h"
+#include "miscadmin.h"
+#include "storage/lmgr.h"
+#include "utils/fmgroids.h"
 #include "utils/lsyscache.h"
 
 bool
@@ -82,4 +92,36 @@ raft_ddl_check_dependencies(const ObjectAddress *reported, const List *before)
 		if (!is_everywhere(lfirst(cell)) && !contains(before, lfirst(cell)))
 			refuse(&object, lfirst(cell));
 	}
+}
+
+/* Arrays, domains, ranges and other rows can contain it, too; but no type contains itself. */
+void
+raft_ddl_lock_users(Oid type)
+{
+	Relation	catalog;
+	ScanKeyData keys[2];
+	SysScanDesc scan;
+	HeapTuple	tuple;
+
+	if (!OidIsValid(type))
+		return;
+	check_stack_depth();
+	catalog = table_open(DependRelationId, AccessShareLock);
+	ScanKeyInit(&keys[0], Anum_pg_depend_refclassid, BTEqualStrategyNumber, F_OIDEQ, ObjectIdGetDatum(TypeRelationId));
+	ScanKeyInit(&keys[1], Anum_pg_depend_refobjid, BTEqualStrategyNumber, F_OIDEQ, ObjectIdGetDatum(type));
+	scan = systable_beginscan(catalog, DependReferenceIndexId, true, NULL, 2, keys);
+	while (HeapTupleIsValid(tuple = systable_getnext(scan)))
+	{
+		Form_pg_depend user = (Form_pg_depend) GETSTRUCT(tuple);
+
+		if (user->classid == TypeRelationId)
+			raft_ddl_lock_users(user->objid);
+		if (user->classid != RelationRelationId || user->objsubid == 0)
+			continue;
+		if (raft_is_replicated(user->objid))
+			LockRelationOid(user->objid, ShareLock);
+		raft_ddl_lock_users(get_rel_type_id(user->objid));
+	}
+	systable_endscan(scan);
+	table_close(catalog, AccessShareLock);
 }

@@ -21,6 +21,7 @@
 #include "catalog/pg_constraint.h"
 #include "catalog/pg_namespace.h"
 #include "catalog/pg_trigger.h"
+#include "catalog/pg_type.h"
 #include "changes/changes.h"
 #include "changes/defaults.h"
 #include "changes/replicated.h"
@@ -367,6 +368,25 @@ check_dependencies(const Statement *statement, const ObjectAddress *object)
 	raft_ddl_check_dependencies(object, touched == NULL ? NIL : touched->needed);
 }
 
+/* PostgreSQL alters a type without a lock on the tables that contain it.  A new label changes no value. */
+static void
+lock_users_of_types(const Statement *statement)
+{
+	ListCell   *cell;
+
+	if (IsA(statement->node, AlterEnumStmt) && ((AlterEnumStmt *) statement->node)->oldVal == NULL)
+		return;
+	foreach(cell, statement->objects)
+	{
+		const ObjectAddress *object = lfirst(cell);
+
+		if (object->classId == TypeRelationId)
+			raft_ddl_lock_users(object->objectId);
+	}
+	foreach(cell, statement->relations)
+		raft_ddl_lock_users(get_rel_type_id(((const Touched *) lfirst(cell))->relation));
+}
+
 static void
 follow(Statement *statement)
 {
@@ -384,6 +404,7 @@ follow(Statement *statement)
 	foreach(cell, statement->relations)
 		follow_relation(lfirst(cell), raft_ddl_is_filled(statement->node));
 	follow_dropped_schemas(statement->dropped_schemas);
+	lock_users_of_types(statement);
 }
 
 /* --- the hook --- */

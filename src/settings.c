@@ -33,6 +33,7 @@ int			raft_snapshot_timeout_ms = 60000;
 int			raft_max_apply_delay_ms = 30000;
 int			raft_max_failures = 10000;
 int			raft_sequence_gap = 32;
+static int	batch_delay_ms = 20;
 int			raft_request_retention_s = 60 * 60;
 bool		raft_forward_proposals = true;
 bool		raft_linearizable_reads = false;
@@ -291,6 +292,14 @@ define_reloadable_settings(void)
 							PGC_SIGHUP, GUC_UNIT_MS,
 							NULL, NULL, NULL);
 
+	DefineCustomIntVariable("raft_pg.batch_delay",
+							"Entries that nobody waits for are sent to a follower, and applied there, at most once in this time.",
+							"0 sends and applies each entry at once.  At most raft_pg.heartbeat_interval counts.",
+							&batch_delay_ms,
+							20, 0, 60 * 1000,
+							PGC_SIGHUP, GUC_UNIT_MS,
+							NULL, NULL, NULL);
+
 	DefineCustomIntVariable("raft_pg.election_timeout",
 							"Shortest time without a leader after which a node starts an election.",
 							"Each wait is drawn at random from one to three times this. "
@@ -417,4 +426,10 @@ raft_max_frame_bytes(void)
 	/* a peer may allow larger commands than this node does */
 	return RAFT_MAX_FRAME_HEADER + RAFT_MAX_BATCH_BYTES + RAFT_RECORD_HEADER +
 		(Size) max_command_limit_kb() * 1024;
+}
+
+RaftTime
+raft_batch_delay(void)
+{
+	return (RaftTime) Min(batch_delay_ms, raft_heartbeat_interval_ms) * 1000;
 }

@@ -72,6 +72,9 @@ extern void raft_settings_fix_sizes(void);
 /* The effective election timeout, which is at least three heartbeat intervals. */
 extern RaftTime raft_election_timeout(void);
 
+/* raft_pg.batch_delay in microseconds, but not more than the interval of heartbeats. */
+extern RaftTime raft_batch_delay(void);
+
 /* Size of the largest command that is currently accepted. */
 extern Size raft_max_command_bytes(void);
 

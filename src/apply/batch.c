@@ -99,6 +99,8 @@ apply_entry(RaftBatchRun *run, RaftIndex index, RaftBatchEntry *item)
 	run->batch->current = index;
 
 	run->batch->n_commands += raft_is_command(&item->entry);
+	if (item->entry.kind != RAFT_ENTRY_TRANSACTION)
+		raft_targets_close(&run->targets);
 	if (kind->execute)
 		kind->execute(run, index, item);
 
@@ -167,6 +169,7 @@ apply_in_transaction(RaftBatch *batch, RaftIndex stored, RaftApplyState *state, 
 			(careful && run.batch->n_commands >= MAX_CAREFUL_COMMANDS))
 			break;
 	}
+	raft_targets_close(&run.targets);
 	raft_session_discard();
 	run.applied.index = batch->first + i - 1;
 	run.applied.term = batch->entries[i - 1].entry.term;

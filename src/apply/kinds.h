@@ -9,6 +9,7 @@
 #define RAFT_APPLY_KINDS_H
 
 #include "apply/apply.h"
+#include "changes/changes.h"
 #include "group/group.h"
 #include "wire/part.h"
 
@@ -20,6 +21,7 @@ typedef struct RaftBatchRun
 	RaftApplied applied;		/* state after the entries applied so far */
 	RaftMachine *machine;		/* for applied.function; NULL until needed */
 	bool		may_have_parts; /* as in RaftApplyState */
+	RaftTargets targets;		/* open from one ordinary transaction to the next */
 } RaftBatchRun;
 
 typedef struct RaftKind

@@ -76,16 +76,18 @@ begin_request(const RaftSegment *segment, RaftIndex index, const RaftEntry *entr
 	return raft_request_begin((const uint8 *) segment->data, index, raft_log_timestamp(entry->clock), &request);
 }
 
-static void execute_parts(const RaftSegment *segment, RaftIndex index, const RaftEntry *entry);
+static void execute_parts(RaftTargets *targets, const RaftSegment *segment, RaftIndex index, const RaftEntry *entry);
 
 static void
-execute_segments(const char *data, Size size, RaftIndex index, const RaftEntry *entry)
+execute_segments(RaftTargets *targets, const char *data, Size size, RaftIndex index, const RaftEntry *entry)
 {
 	RaftSegment segment;
 	Size		offset = 0;
 
 	while (raft_segment_next(data, size, &offset, &segment))
 	{
+		if (segment.type != RAFT_SEGMENT_CHANGES && segment.type != RAFT_SEGMENT_SEQUENCE && segment.type != RAFT_SEGMENT_REQUEST)
+			raft_targets_close(targets);	/* it may alter them */
 		switch ((RaftSegmentType) segment.type)
 		{
 			case RAFT_SEGMENT_REQUEST:
@@ -108,10 +110,10 @@ execute_segments(const char *data, Size size, RaftIndex index, const RaftEntry *
 				raft_sequence_apply(segment.data, segment.size);
 				break;
 			case RAFT_SEGMENT_CHANGES:
-				raft_changes_apply(segment.data, segment.size);
+				raft_changes_apply(targets, segment.data, segment.size);
 				break;
 			case RAFT_SEGMENT_PARTS:
-				execute_parts(&segment, index, entry);
+				execute_parts(targets, &segment, index, entry);
 				break;
 			default:
 				ereport(ERROR,
@@ -127,17 +129,17 @@ execute_segments(const char *data, Size size, RaftIndex index, const RaftEntry *
 
 /* The segments themselves are in the parts, which are removed first: so they cannot contain themselves. */
 static void
-execute_parts(const RaftSegment *segment, RaftIndex index, const RaftEntry *entry)
+execute_parts(RaftTargets *targets, const RaftSegment *segment, RaftIndex index, const RaftEntry *entry)
 {
 	RaftParts	parts = raft_segment_parts(segment);
 	char	   *bytes = raft_parts_take(&entry->origin, &parts);
 
-	execute_segments(bytes, parts.size, index, entry);
+	execute_segments(targets, bytes, parts.size, index, entry);
 	pfree(bytes);
 }
 
 void
 raft_transaction_execute(RaftBatchRun *run, RaftIndex index, RaftBatchEntry *item)
 {
-	execute_segments((const char *) item->entry.data, item->entry.size, index, &item->entry);
+	execute_segments(&run->targets, (const char *) item->entry.data, item->entry.size, index, &item->entry);
 }

@@ -7,6 +7,8 @@
  * did there.  So no trigger is fired here, and no CHECK constraint, default or generated column is computed.  Unique
  * indexes and NOT NULL are still checked, since they are how a difference between the nodes shows.
  *
+ * To open a table with its indexes and types takes longer than to write a row, so it stays open for the next entries.
+ *
  *-------------------------------------------------------------------------
  */
 #include "raft_pg.h"
@@ -34,10 +36,15 @@
 #include "utils/rel.h"
 #include "utils/snapmgr.h"
 
-/* The table that rows are written to. */
+/* Each open table may keep some buffers pinned. */
+#define MAX_OPEN_TARGETS	16
+
+/* A table that rows are written to. */
 typedef struct Target
 {
 	Relation	table;
+	char	   *schema;
+	RaftDecodedColumns *columns;
 	Relation	index;			/* finds rows by their key; NULL if the whole row is the key */
 	IndexScanDesc scan;
 	TableScanDesc table_scan;	/* in that case, after the row that was found last */
@@ -111,6 +118,8 @@ is_same_row(Target *target)
 static bool
 find_same_row(Target *target)
 {
+	MemoryContext old_context;
+
 	for (int pass = 0; pass < 2; pass++)
 	{
 		while (table_scan_getnextslot(target->table_scan, ForwardScanDirection, target->found))
@@ -119,7 +128,9 @@ find_same_row(Target *target)
 			if (is_same_row(target))
 				return true;
 		}
+		old_context = MemoryContextSwitchTo(target->context);	/* if the table has grown, this allocates */
 		table_rescan(target->table_scan, NULL);
+		MemoryContextSwitchTo(old_context);
 	}
 	return false;
 }
@@ -332,37 +343,88 @@ end_target(Target *target)
 	}
 	ExecCloseIndices(target->result);
 	FreeExecutorState(target->estate);
+	table_close(target->table, NoLock);
 }
 
-static void
-apply_table(RaftDecoder *decoder, const RaftDecodedTable *decoded)
+void
+raft_targets_close(RaftTargets *targets)
 {
-	Relation	table = open_table(decoded);
-	RaftSelf	self;
-	Target		target;
+	ListCell   *cell;
 
-	raft_become_owner(table->rd_rel->relowner, &self);
-	raft_decode_columns(decoder, decoded, table);
+	if (targets->context == NULL)
+		return;
+	foreach(cell, targets->open)
+		end_target(lfirst(cell));
+	MemoryContextDelete(targets->context);
+	*targets = (RaftTargets) {0};
+}
+
+/* Reads the columns if the table is open, and they are as they were then.  Otherwise returns NULL. */
+static Target *
+find_target(const RaftTargets *targets, RaftDecoder *decoder, const RaftDecodedTable *decoded)
+{
+	ListCell   *cell;
+
+	foreach(cell, targets->open)
+	{
+		Target	   *target = lfirst(cell);
+
+		if (strcmp(RelationGetRelationName(target->table), decoded->name) == 0 &&
+			strcmp(target->schema, decoded->schema) == 0 && raft_decode_same_columns(decoder, target->columns))
+			return target;
+	}
+	return NULL;
+}
+
+/* Reads the columns, and empties the table if the other node has. */
+static Target *
+add_target(RaftTargets *targets, RaftDecoder *decoder, const RaftDecodedTable *decoded, Relation table)
+{
+	MemoryContext old_context;
+	Target	   *target;
+
+	if (targets->context == NULL)
+		targets->context = AllocSetContextCreate(CurTransactionContext, "raft_pg targets", ALLOCSET_DEFAULT_SIZES);
+	old_context = MemoryContextSwitchTo(targets->context);
+	target = palloc(sizeof(Target));
+	target->schema = pstrdup(decoded->schema);
+	target->columns = raft_decode_columns(decoder, decoded, table);
 	if (decoded->is_emptied)
 	{
 		raft_storage_renew(table);
 		raft_storage_index(table);
 	}
-	begin_target(&target, table);
-	write_rows(&target, decoder);
-	end_target(&target);
-	raft_become_self(&self);
-	table_close(table, NoLock);
+	begin_target(target, table);
+	targets->open = lappend(targets->open, target);
+	MemoryContextSwitchTo(old_context);
+	return target;
 }
 
 static void
-apply_all(RaftDecoder *decoder, const char *data, Size size)
+apply_table(RaftTargets *targets, RaftDecoder *decoder, const RaftDecodedTable *decoded)
+{
+	Target	   *target = decoded->is_emptied ? NULL : find_target(targets, decoder, decoded);
+	Relation	table = target != NULL ? target->table : open_table(decoded);
+	RaftSelf	self;
+
+	if (target == NULL && (decoded->is_emptied || list_length(targets->open) == MAX_OPEN_TARGETS))
+		raft_targets_close(targets);
+	raft_become_owner(table->rd_rel->relowner, &self);
+	if (target == NULL)
+		target = add_target(targets, decoder, decoded, table);
+	write_rows(target, decoder);
+	ExecClearTuple(target->found);	/* its pin would keep the page from being pruned */
+	raft_become_self(&self);
+}
+
+static void
+apply_all(RaftTargets *targets, RaftDecoder *decoder, const char *data, Size size)
 {
 	RaftDecodedTable table;
 
 	raft_decode_begin(decoder, data, size);
 	while (raft_decode_table(decoder, &table))
-		apply_table(decoder, &table);
+		apply_table(targets, decoder, &table);
 }
 
 /* --- errors --- */
@@ -405,7 +467,7 @@ explain_error(const RaftDecoder *decoder, MemoryContext context)
 }
 
 void
-raft_changes_apply(const char *data, Size size)
+raft_changes_apply(RaftTargets *targets, const char *data, Size size)
 {
 	MemoryContext old_context = CurrentMemoryContext;
 	MemoryContext context = AllocSetContextCreate(old_context, "raft_pg changes", ALLOCSET_DEFAULT_SIZES);
@@ -416,7 +478,7 @@ raft_changes_apply(const char *data, Size size)
 	decoder = palloc(sizeof(RaftDecoder));
 	PG_TRY();
 	{
-		apply_all(decoder, data, size);
+		apply_all(targets, decoder, data, size);
 	}
 	PG_CATCH();
 	{

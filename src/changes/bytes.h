@@ -22,6 +22,7 @@
 
 #include "access/transam.h"
 #include "catalog/pg_attribute.h"
+#include "lib/stringinfo.h"
 #include "utils/builtins.h"
 
 #define RAFT_CHANGES_VERSION	1
@@ -63,6 +64,12 @@ static inline char *
 raft_type_name(Oid type)
 {
 	return format_type_extended(type, -1, FORMAT_TYPE_FORCE_QUALIFY);
+}
+
+static inline void
+raft_send_string(StringInfo out, const char *string)
+{
+	appendBinaryStringInfo(out, string, (int) strlen(string) + 1);
 }
 
 #endif							/* RAFT_CHANGES_BYTES_H */

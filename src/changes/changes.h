@@ -60,11 +60,24 @@ extern bool raft_changes_can_be_deferred(void);
  */
 extern void raft_changes_encode(StringInfo out, bool only_noted);
 
+/* The tables that raft_changes_apply() has left open for its next call.  Initialize this with zeroes. */
+typedef struct RaftTargets
+{
+	MemoryContext context;		/* below that of the transaction; NULL = none is open */
+	List	   *open;
+} RaftTargets;
+
 /*
  * Executes such bytes on another node, in the caller's transaction.  Fires no trigger, and calls functions of
  * types and indexes with the privileges of the table's owner.  Raises ERROR 55R02 if a row is missing, or
  * there already; XX001 if the bytes are damaged.
  */
-extern void raft_changes_apply(const char *data, Size size);
+extern void raft_changes_apply(RaftTargets *targets, const char *data, Size size);
+
+/*
+ * Call this before anything else uses or alters these tables, before the active snapshot or the subtransaction changes, and
+ * before the commit; but not after an error.
+ */
+extern void raft_targets_close(RaftTargets *targets);
 
 #endif							/* RAFT_CHANGES_H */

@@ -168,24 +168,26 @@ decode_column(RaftDecoder *decoder, const RaftDecodedTable *decoded, Relation ta
 	raft_receiver_init(&decoded_column->receiver, column, transport, decoder->encoding);
 }
 
-void
+RaftDecodedColumns *
 raft_decode_columns(RaftDecoder *decoder, const RaftDecodedTable *decoded, Relation table)
 {
 	TupleDesc	descriptor = RelationGetDescr(table);
 	Bitmapset  *key = raft_identity_columns(table);
 	Bitmapset  *seen = NULL;
+	RaftDecodedColumns *columns = palloc(sizeof(RaftDecodedColumns));
+	const char *begin = decoder->next;
 
-	decoder->n_places = descriptor->natts;
-	decoder->n_columns = take_int16(decoder);
-	if (decoder->n_columns > MaxHeapAttributeNumber)
+	columns->n_places = descriptor->natts;
+	columns->n = take_int16(decoder);
+	if (columns->n > MaxHeapAttributeNumber)
 		raft_refuse_damage("too many columns");
-	decoder->columns = palloc0((decoder->n_columns + 1) * sizeof(RaftDecodedColumn));
-	for (int i = 0; i < decoder->n_columns; i++)
+	columns->of = palloc0((columns->n + 1) * sizeof(RaftDecodedColumn));
+	for (int i = 0; i < columns->n; i++)
 	{
-		decode_column(decoder, decoded, table, key, &decoder->columns[i]);
-		if (bms_is_member(decoder->columns[i].place, seen))
+		decode_column(decoder, decoded, table, key, &columns->of[i]);
+		if (bms_is_member(columns->of[i].place, seen))
 			raft_refuse_damage("the same column twice");
-		seen = bms_add_member(seen, decoder->columns[i].place);
+		seen = bms_add_member(seen, columns->of[i].place);
 	}
 	for (int i = 0; i < descriptor->natts; i++)
 	{
@@ -194,6 +196,22 @@ raft_decode_columns(RaftDecoder *decoder, const RaftDecodedTable *decoded, Relat
 		if (raft_column_travels(column) && !bms_is_member(i, seen))
 			refuse_columns(decoded, psprintf("Column \"%s\" exists only here.", NameStr(column->attname)));
 	}
+	columns->encoding = decoder->encoding;
+	columns->size = decoder->next - begin;
+	columns->bytes = memcpy(palloc(columns->size), begin, columns->size);
+	decoder->columns = columns;
+	return columns;
+}
+
+bool
+raft_decode_same_columns(RaftDecoder *decoder, const RaftDecodedColumns *columns)
+{
+	if (columns->encoding != decoder->encoding || columns->size > (Size) (decoder->end - decoder->next) ||
+		memcmp(columns->bytes, decoder->next, columns->size) != 0)
+		return false;
+	decoder->next += columns->size;
+	decoder->columns = columns;
+	return true;
 }
 
 /* --- rows --- */
@@ -224,18 +242,20 @@ decode_value(RaftDecoder *decoder, RaftDecodedColumn *column, RaftRowOperation o
 bool
 raft_decode_row(RaftDecoder *decoder, RaftRowOperation *operation, Datum *values, bool *nulls, bool *unchanged)
 {
+	const RaftDecodedColumns *columns = decoder->columns;
+
 	if (decoder->next == decoder->end || *decoder->next == RAFT_TABLE || *decoder->next == RAFT_TABLE_EMPTIED)
 		return false;
 	*operation = take_byte(decoder);
 	if (*operation != RAFT_ROW_DELETED && *operation != RAFT_ROW_UPDATED && *operation != RAFT_ROW_INSERTED)
 		raft_refuse_damage("neither a row nor a table");
-	memset(values, 0, decoder->n_places * sizeof(Datum));
-	memset(nulls, true, decoder->n_places * sizeof(bool));
-	memset(unchanged, false, decoder->n_places * sizeof(bool));
-	for (int i = 0; i < decoder->n_columns; i++)
+	memset(values, 0, columns->n_places * sizeof(Datum));
+	memset(nulls, true, columns->n_places * sizeof(bool));
+	memset(unchanged, false, columns->n_places * sizeof(bool));
+	for (int i = 0; i < columns->n; i++)
 	{
-		if (*operation != RAFT_ROW_DELETED || decoder->columns[i].is_key)
-			decode_value(decoder, &decoder->columns[i], *operation, values, nulls, unchanged);
+		if (*operation != RAFT_ROW_DELETED || columns->of[i].is_key)
+			decode_value(decoder, &columns->of[i], *operation, values, nulls, unchanged);
 	}
 	return true;
 }

@@ -24,14 +24,23 @@ typedef struct RaftDecodedColumn
 	RaftReceiver receiver;
 } RaftDecodedColumn;
 
+/* The columns of a table, as another node has sent them. */
+typedef struct RaftDecodedColumns
+{
+	int			n;
+	RaftDecodedColumn *of;
+	int			n_places;
+	int			encoding;
+	char	   *bytes;			/* a copy of what they were read from */
+	Size		size;
+} RaftDecodedColumns;
+
 typedef struct RaftDecoder
 {
 	const char *next;
 	const char *end;
 	int			encoding;
-	int			n_columns;		/* of the current table */
-	RaftDecodedColumn *columns;
-	int			n_places;
+	const RaftDecodedColumns *columns;	/* of the current table */
 	bool		in_binary;		/* a function of a type is reading binary data */
 } RaftDecoder;
 
@@ -50,7 +59,10 @@ extern void raft_decode_begin(RaftDecoder *decoder, const char *data, Size size)
 extern bool raft_decode_table(RaftDecoder *decoder, RaftDecodedTable *table);
 
 /* Raises ERROR 55R02 unless this node's table has the same columns with the same types and the same key. */
-extern void raft_decode_columns(RaftDecoder *decoder, const RaftDecodedTable *decoded, Relation table);
+extern RaftDecodedColumns *raft_decode_columns(RaftDecoder *decoder, const RaftDecodedTable *decoded, Relation table);
+
+/* Instead of that, with what it has returned for this table before.  Returns false, and reads nothing, if these are others. */
+extern bool raft_decode_same_columns(RaftDecoder *decoder, const RaftDecodedColumns *columns);
 
 /*
  * Reads a row of the current table.  Returns false if there are no more.  Of a deleted row, only the columns of

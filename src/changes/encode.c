@@ -33,6 +33,7 @@
 #include "changes/bytes.h"
 #include "changes/changes.h"
 #include "changes/identity.h"
+#include "changes/layout.h"
 #include "changes/replicated.h"
 #include "changes/steps.h"
 #include "changes/touched.h"
@@ -42,10 +43,10 @@
 #include "mb/pg_wchar.h"
 #include "miscadmin.h"
 #include "storage/bufmgr.h"
+#include "tables/table.h"
 #include "utils/builtins.h"
 #include "utils/datum.h"
 #include "utils/guc.h"
-#include "utils/lsyscache.h"
 #include "utils/memutils.h"
 #include "utils/rel.h"
 #include "utils/snapmgr.h"
@@ -80,13 +81,9 @@ typedef struct Source
 {
 	Relation	table;
 	const RaftTouched *touched;
-	BlockNumber n_blocks;
+	const RaftLayout *layout;
 	bool		is_new;			/* this transaction has written everything in it */
 	bool		is_partial;		/* .. or not: only what is noted counts */
-	Bitmapset  *key;			/* column numbers */
-	Bitmapset  *unique;			/* those that unique indexes depend on; valid if has_unique */
-	bool		has_unique;
-	RaftSender *senders;		/* for each column */
 	Version		old;
 	Version		new;
 	bool	   *same;			/* for each column: both versions have the same value */
@@ -147,7 +144,7 @@ read_version(Source *source, ItemPointer tid, Version *version)
 
 	version->state = VERSION_OTHER;
 	version->next = *tid;
-	if (block >= source->n_blocks)
+	if (!raft_has_block(source->table, block))
 		return;					/* truncated since */
 	version->buffer = ReleaseAndReadBuffer(version->buffer, source->table, block);
 	LockBuffer(version->buffer, BUFFER_LOCK_SHARE);
@@ -211,18 +208,13 @@ compare_versions(Source *source)
 	TupleDesc	descriptor = RelationGetDescr(source->table);
 	UpdateKind	kind = UPDATES_NOTHING;
 
-	if (!source->has_unique)
-	{
-		source->unique = raft_identity_unique_columns(source->table);
-		source->has_unique = true;
-	}
 	for (int i = 0; i < descriptor->natts; i++)
 	{
 		source->same[i] = is_same(TupleDescAttr(descriptor, i), &source->old, &source->new);
 		if (source->same[i])
 			continue;
 		/* number 0 stands for the whole row */
-		if (bms_is_member(i + 1, source->unique) || bms_is_member(0, source->unique))
+		if (bms_is_member(i + 1, source->layout->unique) || bms_is_member(0, source->layout->unique))
 			return UPDATES_UNIQUE;
 		kind = UPDATES_OTHER;
 	}
@@ -249,7 +241,7 @@ send_row(Source *source, char operation, Version *version, StringInfo out)
 	pq_sendint8(out, operation);
 	for (int i = 0; i < descriptor->natts; i++)
 	{
-		bool		is_key = bms_is_member(i + 1, source->key);
+		bool		is_key = bms_is_member(i + 1, source->layout->key);
 
 		if (!raft_column_travels(TupleDescAttr(descriptor, i)) || (operation == RAFT_ROW_DELETED && !is_key))
 			continue;
@@ -258,7 +250,7 @@ send_row(Source *source, char operation, Version *version, StringInfo out)
 		else if (version->nulls[i])
 			pq_sendint32(out, (uint32) RAFT_VALUE_NULL);
 		else
-			raft_value_send(&source->senders[i], version->values[i], out);
+			raft_value_send(&source->layout->senders[i], version->values[i], out);
 	}
 	MemoryContextSwitchTo(old_context);
 	MemoryContextReset(source->row_context);
@@ -303,7 +295,7 @@ send_old(Source *source)
 		read_version(source, &tid, &source->old);
 		if (source->old.state != VERSION_GONE)
 			continue;
-		if (source->key == NULL)
+		if (source->layout->key == NULL)
 			raft_identity_check(source->table);
 		deform(source, &source->old);
 		if (find_successor(source))
@@ -370,50 +362,6 @@ send_all(Source *source)
 /* --- tables --- */
 
 static void
-send_string(StringInfo out, const char *string)
-{
-	appendBinaryStringInfo(out, string, (int) strlen(string) + 1);
-}
-
-static void
-send_column(Source *source, Form_pg_attribute column, RaftSender *sender)
-{
-	bool		has_fixed_oid = raft_type_has_fixed_oid(column->atttypid);
-
-	send_string(source->out, NameStr(column->attname));
-	pq_sendint32(source->out, has_fixed_oid ? column->atttypid : InvalidOid);
-	if (!has_fixed_oid)
-		send_string(source->out, raft_type_name(column->atttypid));
-	pq_sendint8(source->out, sender->transport);
-	pq_sendint8(source->out, bms_is_member(column->attnum, source->key));
-	if (sender->transport == RAFT_AS_TEXT && !sender->is_stored)
-		raft_values_qualify();
-}
-
-static void
-send_table(Source *source)
-{
-	TupleDesc	descriptor = RelationGetDescr(source->table);
-	int			n = 0;
-
-	for (int i = 0; i < descriptor->natts; i++)
-		n += raft_column_travels(TupleDescAttr(descriptor, i));
-	pq_sendint8(source->out, raft_touched_by(source->touched->truncated) ? RAFT_TABLE_EMPTIED : RAFT_TABLE);
-	send_string(source->out, get_namespace_name(RelationGetNamespace(source->table)));
-	send_string(source->out, RelationGetRelationName(source->table));
-	pq_sendint16(source->out, n);
-	for (int i = 0; i < descriptor->natts; i++)
-	{
-		Form_pg_attribute column = TupleDescAttr(descriptor, i);
-
-		if (!raft_column_travels(column))
-			continue;
-		raft_sender_init(&source->senders[i], column);
-		send_column(source, column, &source->senders[i]);
-	}
-}
-
-static void
 begin_source(Source *source, Relation table, const RaftTouched *touched, StringInfo out, bool only_noted)
 {
 	int			n = RelationGetNumberOfAttributes(table);
@@ -422,11 +370,9 @@ begin_source(Source *source, Relation table, const RaftTouched *touched, StringI
 	source->table = table;
 	source->touched = touched;
 	source->out = out;
-	source->n_blocks = RelationGetNumberOfBlocks(table);
+	source->layout = raft_layout_of(table);
 	source->is_new = table->rd_createSubid != InvalidSubTransactionId || raft_has_new_file(table);
 	source->is_partial = only_noted || raft_steps_exist() || raft_has_new_file(table);
-	source->key = raft_identity_columns(table);
-	source->senders = palloc0(n * sizeof(RaftSender));
 	source->same = palloc(n * sizeof(bool));
 	source->old.values = palloc(n * sizeof(Datum));
 	source->old.nulls = palloc(n * sizeof(bool));
@@ -445,6 +391,7 @@ end_source(Source *source)
 		ReleaseBuffer(source->old.buffer);
 	if (BufferIsValid(source->new.buffer))
 		ReleaseBuffer(source->new.buffer);
+	MemoryContextDelete(source->row_context);
 }
 
 static void
@@ -456,7 +403,10 @@ encode_table(Relation table, RaftTouched *touched, StringInfo out, bool only_not
 	Source		source;
 
 	begin_source(&source, table, touched, out, only_noted);
-	send_table(&source);
+	if (source.layout->may_name_objects)
+		raft_values_qualify();
+	pq_sendint8(out, is_emptied ? RAFT_TABLE_EMPTIED : RAFT_TABLE);
+	appendBinaryStringInfo(out, source.layout->heading.data, source.layout->heading.len);
 	rows = out->len;
 	if (raft_touched_by(touched->replaced))
 		send_all(&source);
@@ -529,7 +479,7 @@ raft_changes_encode(StringInfo out, bool only_noted)
 	settings = raft_values_begin();
 
 	pq_sendint8(out, RAFT_CHANGES_VERSION);
-	send_string(out, GetDatabaseEncodingName());
+	raft_send_string(out, GetDatabaseEncodingName());
 	first_table = out->len;
 	slist_foreach(iter, &raft_touched_files()->list)
 		encode_touched(slist_container(RaftTouched, link, iter.cur), out, only_noted);

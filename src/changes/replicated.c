@@ -53,6 +53,7 @@ is_capture(Oid function)
 bool
 raft_is_replicated(Oid table)
 {
+	static Oid	capture = InvalidOid;	/* saves three look-ups in each statement that writes */
 	Relation	relation = RelationIdGetRelation(table);
 	bool		found = false;
 
@@ -62,7 +63,9 @@ raft_is_replicated(Oid table)
 	{
 		const Trigger *trigger = &relation->trigdesc->triggers[i];
 
-		found = strcmp(trigger->tgname, ROWS_TRIGGER) == 0 && is_capture(trigger->tgfoid);
+		found = strcmp(trigger->tgname, ROWS_TRIGGER) == 0 && (trigger->tgfoid == capture || is_capture(trigger->tgfoid));
+		if (found)
+			capture = relation->trigdesc->triggers[i].tgfoid;
 	}
 	RelationClose(relation);
 	return found;

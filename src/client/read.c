@@ -88,6 +88,13 @@ await_applied(RaftGroup *group, RaftIndex index, RaftTime deadline, bool must_ru
 bool
 raft_await_applied(RaftGroup *group, RaftIndex index, RaftTime deadline)
 {
+	/* a read tells the leader, and our node worker, not to collect entries any longer (node/pace.c) */
+	if (pg_atomic_read_u32(&group->role) != RAFT_LEADER && index > pg_atomic_read_u64(&group->visible) &&
+		index > pg_atomic_read_u64(&group->read_index))
+	{
+		pg_atomic_fetch_add_u64(&group->reads_wanted, 1);
+		raft_group_wake_node(group);
+	}
 	return await_applied(group, index, deadline, true);
 }
 

@@ -40,9 +40,9 @@
 #include "commit/request.h"
 #include "group/order.h"
 #include "miscadmin.h"
+#include "nap.h"
 #include "stop_point.h"
 #include "storage/ipc.h"
-#include "storage/latch.h"
 #include "storage/predicate.h"
 #include "storage/procsignal.h"
 #include "tables/applied.h"
@@ -246,10 +246,7 @@ await_turn(RaftGroup *group, RaftApplied *applied)
 		if (timeout == 0)
 			end_wait(group, ProcDiePending ? "The session was terminated." : "The statement was canceled.");
 
-		timeout = raft_waiting_look(timeout, &look_ms);
-		(void) WaitLatch(MyLatch, WL_LATCH_SET | WL_EXIT_ON_PM_DEATH | (timeout > 0 ? WL_TIMEOUT : 0), timeout,
-						 commit_wait_event(group, applied->index));
-		ResetLatch(MyLatch);
+		raft_nap(raft_waiting_look(timeout, &look_ms), commit_wait_event(group, applied->index));
 		if (ProcSignalBarrierPending)
 			ProcessProcSignalBarrier();
 	}
@@ -267,7 +264,7 @@ propose(RaftGroup *group, const StringInfoData *entry)
 		before_shmem_exit(leave_at_exit, (Datum) 0);	/* after, and so called before, that of the slot */
 	registered = true;
 	begin_unknown_outcome();
-	if (pg_atomic_read_u32(&group->batch_held) == 0)
+	if (pg_atomic_read_u32(&group->batch_held) == 0 && pg_atomic_read_u32(&group->batch_in_flight) == 0)
 		raft_group_wake_node(group);
 }
 

@@ -24,11 +24,11 @@ raft_local_note_write(Oid relation)
 {
 	char		kind;
 
-	if (exists)
+	if (exists || raft_is_replicated(relation))
 		return;
 	kind = get_rel_relkind(relation);
 	exists = (kind == RELKIND_RELATION || kind == RELKIND_PARTITIONED_TABLE) &&
-		get_rel_persistence(relation) == RELPERSISTENCE_PERMANENT && !raft_is_replicated(relation);
+		get_rel_persistence(relation) == RELPERSISTENCE_PERMANENT;
 }
 
 void

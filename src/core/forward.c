@@ -198,5 +198,8 @@ forward_receive(RaftCore *core, const RaftMessage *message)
 	else if (core->successor != 0 || witness_is_self(core))
 		refuse(core, message, RAFT_REFUSED_TRANSFER);
 	else
+	{
+		spare_note_client(core, progress);
 		take(core, &progress->forwarded, message);
+	}
 }

@@ -99,7 +99,10 @@ typedef struct RaftProgress
 	RaftIndex	match;			/* its log is durable, and equal to ours, up to here; never goes back */
 	RaftIndex	next;			/* next entry to send; 0 <= match < next <= last + 1 */
 	bool		probing;		/* PROBE: waiting for the answer to an append */
-	bool		more;			/* reached the limit of appends per step; the next step continues at once */
+	bool		more;			/* a tick sends more: it is spared, or the step had its limit of appends */
+	bool		spared;			/* the last commit did not need it */
+	RaftTime	sent_all;		/* when it was last sent our newest entry */
+	RaftTime	clients_until;	/* it has clients of its own, and is not spared before this time */
 	uint64_t	session;		/* ignore answers to older rounds: the member may have been another one */
 	uint64_t	min_round;		/* rejections of older rounds are stale */
 	RaftIndex	confirmed;		/* match when min_round was set; no answer to a newer round may reject it */
@@ -334,6 +337,12 @@ extern void farewell_answered(RaftCore *core, RaftProgress *progress, uint64_t r
 extern void farewell_end_late_ones(RaftCore *core);
 extern bool farewell_is_over(const RaftCore *core);
 
+/* --- spare.c --- */
+extern void spare_choose(RaftCore *core);
+extern void spare_nobody(RaftCore *core);
+extern void spare_note_client(const RaftCore *core, RaftProgress *progress);
+extern RaftTime spare_until(const RaftCore *core, const RaftProgress *progress);
+
 /* --- transfer.c --- */
 extern bool transfer_may_succeed(const RaftCore *core, const RaftProgress *progress);
 extern void transfer_choose(RaftCore *core, RaftNodeId to);
@@ -375,6 +384,7 @@ extern void forward_receive_refused(RaftCore *core, const RaftMessage *message);
 /* --- replication.c --- */
 extern void replication_begin(RaftCore *core);
 extern void replication_place(RaftCore *core, uint32_t n_entries);
+extern void replication_send_entries(RaftCore *core);
 extern void replication_send_heartbeats(RaftCore *core);
 extern void replication_propose(RaftCore *core);
 extern void replication_refuse(RaftCore *core, RaftRefusal reason);

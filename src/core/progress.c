@@ -157,6 +157,8 @@ progress_sent(const RaftCore *core, RaftProgress *progress, RaftIndex last, uint
 	inflight->count++;
 	inflight->bytes += bytes;
 	progress->next = last + 1;
+	if (last == core->trail.last)
+		progress->sent_all = core->now;
 }
 
 /*

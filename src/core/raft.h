@@ -297,6 +297,7 @@ typedef struct RaftSettings
 	uint32_t	priority;		/* a leader hands over to a member with a higher priority */
 	RaftTime	lease;			/* leader: followers vote for no other node for this long, so that reads cost
 								 * no messages; 0 = no leases; <= election_timeout */
+	RaftTime	spare_time;		/* leader: collects entries this long for peers that commits do not need */
 } RaftSettings;
 
 /*

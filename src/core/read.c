@@ -90,7 +90,10 @@ read_receive(RaftCore *core, const RaftMessage *message)
 	if (!may_answer(core) || progress == NULL || progress->flags == 0)
 		answer(core, message->from, message->round, 0);
 	else
+	{
+		spare_note_client(core, progress);
 		progress->reads.waiting = raft_max(progress->reads.waiting, message->round);
+	}
 }
 
 /* RaftMemberValue: newest append that a member has answered. */

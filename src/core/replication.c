@@ -132,6 +132,11 @@ replicate(RaftCore *core, RaftProgress *progress)
 	}
 	while (progress->next <= core->trail.last && progress_window_open(core, progress))
 	{
+		if (spare_until(core, progress) > core->now)
+		{
+			progress->more = true;
+			return;
+		}
 		end = next_batch(core, progress, &bytes);
 		if (end < progress->next)
 			return;
@@ -145,8 +150,9 @@ replicate(RaftCore *core, RaftProgress *progress)
 	}
 }
 
-static void
-replicate_to_all(RaftCore *core)
+/* Sends each peer what it lacks, and may be sent now. */
+void
+replication_send_entries(RaftCore *core)
 {
 	for (uint32_t i = 0; i < core->n_progress; i++)
 		replicate(core, &core->progress[i]);
@@ -188,7 +194,7 @@ replication_begin(RaftCore *core)
 	trail_append(&core->trail, core->term, 1);
 	core->step_first = core->first_of_term = core->trail.last;
 	writes_start(core, 0, RAFT_WRITE_NOOP, 0, 1);
-	replicate_to_all(core);
+	replication_send_entries(core);
 }
 
 void
@@ -214,7 +220,7 @@ void
 replication_place(RaftCore *core, uint32_t n_entries)
 {
 	append_own(core, n_entries);
-	replicate_to_all(core);
+	replication_send_entries(core);
 }
 
 /* Appends the entries of a proposal. */
@@ -257,7 +263,7 @@ propose_config(RaftCore *core)
 	for (uint32_t i = 0; i < core->n_progress; i++)
 		if (core->progress[i].match == 0)
 			core->floor = 0;	/* a new member has no entries yet */
-	replicate_to_all(core);
+	replication_send_entries(core);
 }
 
 /*
@@ -287,7 +293,7 @@ replication_propose(RaftCore *core)
 	for (uint32_t i = 1; i < n; i++)
 		raft_assert(core, core->event->u.propose.entries[i].kind != RAFT_ENTRY_CONFIG);
 	place(core);
-	replicate_to_all(core);
+	replication_send_entries(core);
 }
 
 /* RaftMemberValue: index up to which a member has our log durably. */
@@ -332,7 +338,8 @@ advance_commit(RaftCore *core)
 		(trail_term_at(&core->trail, reached) == core->term || MUTANT(COMMIT_OLD_TERM)))
 	{
 		core->commit = reached;
-		if (core->notice_deadline == RAFT_NEVER && core->n_progress > 0)
+		spare_choose(core);
+		if (core->n_progress > 0)
 			core->notice_deadline = core->now + core->settings.commit_notice;
 	}
 	advance_floor(core);
@@ -521,7 +528,7 @@ replication_tick(RaftCore *core)
 	for (uint32_t i = 0; i < core->n_progress; i++)
 	{
 		RaftProgress *progress = &core->progress[i];
-		bool		notice = core->now >= core->notice_deadline &&
+		bool		notice = core->now >= core->notice_deadline && !progress->more &&
 			progress->state == RAFT_REPLICATE && progress->told_commit < core->commit;
 
 		if ((notice || core->now >= heartbeat_at(core, progress)) && !transfer_tell(core, progress))
@@ -547,6 +554,7 @@ replication_peer_unreachable(RaftCore *core, RaftNodeId peer)
 	{
 		progress_probe(core, progress, progress->match + 1);
 		progress->probing = true;
+		spare_nobody(core);
 	}
 }
 
@@ -562,7 +570,10 @@ replication_deadline(const RaftCore *core)
 	if (core->successor != 0)
 		deadline = raft_min(deadline, core->successor_until);
 	for (uint32_t i = 0; i < core->n_progress; i++)
-		deadline = raft_min(deadline, core->progress[i].more ? core->now :
-							heartbeat_at(core, &core->progress[i]));
+	{
+		deadline = raft_min(deadline, heartbeat_at(core, &core->progress[i]));
+		if (core->progress[i].more)
+			deadline = raft_min(deadline, spare_until(core, &core->progress[i]));
+	}
 	return deadline;
 }

@@ -30,19 +30,21 @@ transfer_may_succeed(const RaftCore *core, const RaftProgress *progress)
 		!progress->lost && core->now < progress->contact + core->settings.election_timeout;
 }
 
-/* Returns the last entry that a peer has, unless an append to it was lost. */
+/* Returns the last entry that a peer has, or gets as soon as it is chosen, unless an append to it was lost. */
 static RaftIndex
-last_sent(const RaftProgress *progress)
+last_sent(const RaftCore *core, const RaftProgress *progress)
 {
-	return progress->state == RAFT_REPLICATE ? progress->next - 1 : progress->match;
+	if (progress->state != RAFT_REPLICATE)
+		return progress->match;
+	return progress->more && spare_until(core, progress) > core->now ? core->trail.last : progress->next - 1;
 }
 
 /* The log decides first, because a node with a shorter log than the others gets no votes. */
 static bool
-is_better(const RaftProgress *a, const RaftProgress *b)
+is_better(const RaftCore *core, const RaftProgress *a, const RaftProgress *b)
 {
-	if (last_sent(a) != last_sent(b))
-		return last_sent(a) > last_sent(b);
+	if (last_sent(core, a) != last_sent(core, b))
+		return last_sent(core, a) > last_sent(core, b);
 	if (a->priority != b->priority)
 		return a->priority > b->priority;
 	return a->match > b->match;
@@ -56,7 +58,7 @@ find_successor(const RaftCore *core)
 
 	for (uint32_t i = 0; i < core->n_progress; i++)
 		if (transfer_may_succeed(core, &core->progress[i]) &&
-			(best == NULL || is_better(&core->progress[i], best)))
+			(best == NULL || is_better(core, &core->progress[i], best)))
 			best = &core->progress[i];
 	return best;
 }
@@ -143,6 +145,9 @@ transfer_resign(RaftCore *core)
 
 	if (core->role != RAFT_LEADER)
 		return;
+	spare_nobody(core);
+	replication_send_entries(core);
+
 	/* two candidates at the same time could split the votes */
 	best = core->successor != 0 ? progress_find(core, core->successor) : find_successor(core);
 	if (best != NULL)

@@ -17,6 +17,7 @@
 #include "group/workers.h"
 #include "mb/pg_wchar.h"
 #include "miscadmin.h"
+#include "nap.h"
 #include "stop_point.h"
 #include "storage/ipc.h"
 #include "utils/timestamp.h"
@@ -100,6 +101,7 @@ init_group(RaftGroup *group, LWLock *proposal_lock, LWLock *order_lock, char **m
 	pg_atomic_init_u64(&group->apply_since, 0);
 	pg_atomic_init_u64(&group->gate, RAFT_GATE_CLOSED);
 	pg_atomic_init_u32(&group->batch_held, 0);
+	pg_atomic_init_u32(&group->batch_in_flight, 0);
 	pg_atomic_init_u64(&group->gate_closings, 0);
 	pg_atomic_init_u64(&group->durable_applied, 0);
 	pg_atomic_init_u64(&group->term, 0);
@@ -507,7 +509,9 @@ wake(RaftGroup *group, RaftWorkerKind kind)
 	latch = group->worker_latch[kind];
 	SpinLockRelease(&group->mutex);
 
-	if (latch != NULL)
+	if (latch != NULL && kind == RAFT_WORKER_FLUSHER)
+		raft_rouse(latch);
+	else if (latch != NULL)
 		SetLatch(latch);
 }
 

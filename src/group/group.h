@@ -238,6 +238,7 @@ typedef struct RaftGroup
 	pg_atomic_uint64 visible;	/* holder of order_lock: last entry that has taken effect */
 	pg_atomic_uint64 gate;		/* holder of order_lock: transactions with a lower number cannot commit */
 	pg_atomic_uint32 batch_held;	/* holder of order_lock: transactions stay in the queue (raft_turns_batch_is_due()) */
+	pg_atomic_uint32 batch_in_flight;	/* node worker: it takes no proposals until something else has woken it */
 	pg_atomic_uint64 gate_closings; /* holder of order_lock: how often it was closed */
 	pg_atomic_uint64 durable_applied;	/* applier, node worker: last entry durably applied */
 	pg_atomic_uint64 applied_row;	/* session that has the turn: where raft.applied has its row; a hint */

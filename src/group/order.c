@@ -15,6 +15,7 @@
 #include "access/xlog.h"
 #include "group/order.h"
 #include "miscadmin.h"
+#include "nap.h"
 #include "storage/procarray.h"
 
 /* What a session needs besides its promise. */
@@ -32,7 +33,6 @@ struct RaftOrder
 	bool		storing;		/* the applier writes raft.applied, and no session may do so */
 	int			told;			/* who was woken last .. */
 	RaftIndex	told_at;		/* .. for the entry after this one */
-	RaftIndex	woken;			/* sessions were woken whose entries are not later than this one */
 	RaftPendingCommits pending; /* of sessions */
 	RaftCommitCounters counters;	/* as last published */
 	Member	   *members;		/* by session */
@@ -59,7 +59,7 @@ raft_order_shmem_init(void *memory)
 	order->members = (Member *) ((char *) memory + turns_size());
 	order->storing = false;
 	order->told = RAFT_TURN_NOBODY;
-	order->told_at = order->woken = 0;
+	order->told_at = 0;
 	order->pending.oldest.index = 0;
 	order->counters = (RaftCommitCounters) {0};
 	memset(order->members, 0, sizeof(Member) * (Size) MaxBackends);
@@ -82,7 +82,7 @@ wake_sessions(const RaftOrder *order, bool only_void)
 		const RaftPromise *promise = &order->turns.promise[i];
 
 		if (has_session(promise) && (!only_void || promise->state == RAFT_PROMISE_VOID))
-			SetLatch(&order->members[i].proc->procLatch);
+			raft_rouse(&order->members[i].proc->procLatch);
 	}
 }
 
@@ -142,32 +142,6 @@ lock(RaftGroup *group)
 	return &group->order->turns;
 }
 
-/*
- * Sessions are woken some turns before their own.  So the time until each gets a processor, which is several times that of
- * a turn if there is other work, passes during the turns of others.
- */
-#define TURNS_AHEAD		4
-
-/* Finds the sessions that come soon and have not been woken, in the order of their turns; NULL = none. */
-static void
-find_next_sessions(RaftOrder *order, Latch *next[TURNS_AHEAD])
-{
-	const RaftTurns *turns = &order->turns;
-	RaftIndex	end = Min(turns->ready, turns->visible + TURNS_AHEAD);
-
-	memset(next, 0, sizeof(Latch *) * TURNS_AHEAD);
-	if (end <= order->woken)
-		return;
-	for (uint32 i = 0; i < turns->end; i++)
-	{
-		const RaftPromise *promise = &turns->promise[i];
-
-		if (promise->state == RAFT_PROMISE_AGREED && has_session(promise) && promise->index > order->woken && promise->index <= end)
-			next[promise->index - turns->visible - 1] = &order->members[i].proc->procLatch;
-	}
-	order->woken = end;
-}
-
 /* Publishes what has changed, and wakes whoever has the turn now, waits for the gate, or for the next batch. */
 static void
 unlock(RaftGroup *group)
@@ -181,10 +155,8 @@ unlock(RaftGroup *group)
 	uint64		gate = turns->open ? turns->floor : RAFT_GATE_CLOSED;
 	bool		gate_moved = pg_atomic_read_u64(&group->gate) != gate;
 	bool		is_held = !raft_turns_batch_is_due(turns);
-	Latch	   *next[TURNS_AHEAD];
 	bool		came_due = !is_held && turns->visible != order->told_at && pg_atomic_read_u32(&group->batch_held) != 0;
 
-	find_next_sessions(order, next);
 	order->told = holder;
 	order->told_at = turns->visible;
 	if (pg_atomic_read_u64(&group->visible) < turns->visible)
@@ -197,10 +169,7 @@ unlock(RaftGroup *group)
 	LWLockRelease(group->order_lock);
 
 	if (latch != NULL && is_new)
-		SetLatch(latch);
-	for (int i = 0; i < TURNS_AHEAD; i++)
-		if (next[i] != NULL && next[i] != latch)
-			SetLatch(next[i]);
+		raft_rouse(latch);
 	if (applier)
 		raft_group_wake_applier(group);
 	if (came_due)

@@ -118,7 +118,10 @@ note_received(RaftNode *node, RaftIndex index, const RaftEntry *entry)
 {
 	note_entry(node, index, entry);
 	if (entry->origin.node == node->id)
+	{
 		raft_slot_placed(node->group->slots, &entry->origin, index, entry->term);
+		node->pace.last_own = index;
+	}
 }
 
 /* Encodes proposals or a no-op as records, because their index and term are known now. */
@@ -280,8 +283,12 @@ execute_placed(RaftNode *node, const RaftEvent *event, const RaftAction *action)
 		RaftIndex	index = action->u.placed.first + i;
 
 		if (entry->kind == RAFT_ENTRY_TRANSACTION)
+		{
 			raft_order_placed(node->group, entry->origin.slot, index, entry->clock);
+			raft_pace_placed(node, index);
+		}
 		raft_slot_placed(node->group->slots, &entry->origin, index, action->u.placed.term);
+		node->pace.last_own = index;
 	}
 }
 
@@ -370,7 +377,6 @@ execute_commit(RaftNode *node, const RaftAction *action)
 		node->ready = action->u.commit.ready;
 		pg_write_barrier();		/* skips_end must be visible before */
 		pg_atomic_write_u64(&node->group->ready, node->ready);
-		node->ready_grew = true;
 		raft_stop_point("ready");
 	}
 }

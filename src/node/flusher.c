@@ -15,12 +15,12 @@
 #include "group/group.h"
 #include "group/workers.h"
 #include "miscadmin.h"
+#include "nap.h"
 #include "pgstat.h"
 #include "postmaster/bgworker.h"
 #include "postmaster/interrupt.h"
 #include "stop_point.h"
 #include "storage/ipc.h"
-#include "storage/latch.h"
 #include "utils/guc.h"
 
 static void
@@ -44,8 +44,7 @@ wait_for_request(void)
 		wait_event = raft_wait_event_new("RaftFlusherMain");
 
 	pgstat_report_wal(false);
-	(void) WaitLatch(MyLatch, WL_LATCH_SET | WL_EXIT_ON_PM_DEATH, -1, wait_event);
-	ResetLatch(MyLatch);
+	raft_nap(-1, wait_event);
 }
 
 void

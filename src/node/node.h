@@ -58,6 +58,21 @@ typedef struct RaftUnflushed
 } RaftUnflushed;
 #define RAFT_MAX_UNFLUSHED	16
 
+/* Work that waits for more of its kind (pace.c). */
+typedef struct RaftPace
+{
+	/* leader */
+	RaftIndex	uncommitted;	/* the newest transaction; 0 = it is committed */
+	RaftTime	placed_at;		/* when it got its index .. */
+	RaftTime	durable_at;		/* .. and became durable here; 0 = not yet */
+	int			near_for;		/* followers count as near for so many more batches */
+	RaftTime	hold_until;		/* transactions stay in the queue because of the turns; 0 = they do not */
+
+	RaftIndex	released;		/* entries up to here may take effect; <= ready */
+	RaftTime	released_at;
+	RaftIndex	last_own;		/* newest entry that a client of this node has proposed */
+} RaftPace;
+
 typedef struct RaftRecorder RaftRecorder;
 
 typedef struct RaftNode
@@ -86,14 +101,13 @@ typedef struct RaftNode
 	RaftIndex	ready;
 	RaftIndex	visible;		/* the applier's progress, as reported to the core */
 	RaftIndex	durable_applied;
-	RaftTime	hold_until;		/* transactions stay in the queue; 0 = they do not */
+	RaftPace	pace;
 	RaftTime	watch_at;		/* when to check whether the applier's batch takes too long */
 	RaftRole	role;
 	RaftNodeId	successor;		/* leader: the peer that takes over; 0 = no transfer */
 	uint64		clock;			/* clock of the newest entry; never decreases */
 
 	/* set within a turn, and handled at its end */
-	bool		ready_grew;
 	bool		state_changed;	/* role, term or known leader has changed */
 	bool		frames_left;	/* the limit of the turn was reached */
 
@@ -326,6 +340,13 @@ extern void raft_node_watch_log(RaftNode *node);
 
 /* Returns true if the log has room for a new leader's first entry. */
 extern bool raft_node_may_campaign(RaftNode *node);
+
+/* --- pace.c --- */
+
+extern void raft_pace_placed(RaftNode *node, RaftIndex index);
+extern bool raft_pace_holds_batch(RaftNode *node);
+extern RaftTime raft_pace_release_at(RaftNode *node);
+extern RaftTime raft_pace_deadline(RaftNode *node);
 
 /* --- publish.c --- */
 

@@ -139,14 +139,18 @@ raft_node_publish(RaftNode *node)
 		node->statistics_reported = node->now;
 	}
 
-	if (node->ready_grew && !group->is_witness)
+	if (raft_pace_release_at(node) <= node->now)
+	{
 		raft_order_committed(group, node->ready, term_at, node->core);
+		node->pace.released = node->ready;
+		node->pace.released_at = node->now;
+	}
 	if (node->state_changed)
 	{
 		ConditionVariableBroadcast(&group->state_cv);
 		raft_launcher_wake();
 	}
-	node->ready_grew = node->state_changed = false;
+	node->state_changed = false;
 }
 
 void

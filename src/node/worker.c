@@ -42,9 +42,6 @@
 #include "utils/guc.h"
 #include "utils/memutils.h"
 
-/* Transactions wait in the queue at most so long. */
-#define MAX_HOLD_US				50000
-
 /* --- one turn --- */
 
 static void
@@ -260,25 +257,11 @@ may_propose(RaftNode *node)
 	return node->identified && node->successor == 0 && !raft_node_is_flushing(node) && raft_node_may_change(node);
 }
 
-/*
- * While transactions wait for their turn, others may have to wait in the queue (raft_turns_batch_is_due()).  But a session that
- * is stopped in its turn must not stop all others.
- */
-static bool
-holds_batch(RaftNode *node)
-{
-	if (pg_atomic_read_u32(&node->group->batch_held) == 0)
-		node->hold_until = 0;
-	else if (node->hold_until == 0)
-		node->hold_until = node->now + MAX_HOLD_US;
-	return node->hold_until > node->now;
-}
-
 /* Is there something in the queue that should become entries now? */
 static bool
 has_proposals(RaftNode *node)
 {
-	return !holds_batch(node) && raft_proposals_queued(node->group) && may_propose(node);
+	return !raft_pace_holds_batch(node) && raft_proposals_queued(node->group) && may_propose(node);
 }
 
 void
@@ -338,7 +321,7 @@ wait_for_work(RaftNode *node)
 {
 	static uint32 wait_event = 0;
 	RaftTime	now = raft_now();
-	RaftTime	deadline = node->deadline;
+	RaftTime	deadline = Min(node->deadline, raft_pace_deadline(node));
 	long		timeout_ms;
 
 	if (wait_event == 0)
@@ -348,8 +331,6 @@ wait_for_work(RaftNode *node)
 		deadline = Min(deadline, node->watch_at);
 	if (raft_node_read_again_at(node) != 0)
 		deadline = Min(deadline, raft_node_read_again_at(node));
-	if (node->role == RAFT_LEADER && node->visible < node->ready)
-		deadline = Min(deadline, now + MAX_HOLD_US);
 	if (node->frames_left || node->n_unreachable > 0 || deadline <= now ||
 		has_proposals(node))
 		timeout_ms = 0;

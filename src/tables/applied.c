@@ -19,10 +19,12 @@
 #include "access/xact.h"
 #include "catalog/index.h"
 #include "storage/bufmgr.h"
+#include "storage/lmgr.h"
 #include "storage/predicate.h"
 #include "tables/applied.h"
 #include "tables/table.h"
 #include "utils/builtins.h"
+#include "utils/inval.h"
 #include "utils/rel.h"
 #include "utils/snapmgr.h"
 
@@ -51,7 +53,7 @@ fetch_applied(Relation relation, Snapshot snapshot)
 		return NULL;
 
 	/* The table may have been rewritten and be shorter now. */
-	if (ItemPointerGetBlockNumber(&applied_tid) >= RelationGetNumberOfBlocks(relation))
+	if (!raft_has_block(relation, ItemPointerGetBlockNumber(&applied_tid)))
 		return NULL;
 
 	tuple.t_self = applied_tid;
@@ -163,10 +165,39 @@ raft_applied_check_conflicts(void)
 	table_close(relation, AccessShareLock);
 }
 
+/* The table, as long as it is as raft_table_open() has found it. */
+static Oid	checked_table = InvalidOid;
+
+static void
+forget_check(Datum arg, Oid table)
+{
+	if (!OidIsValid(table) || table == checked_table)
+		checked_table = InvalidOid;
+}
+
+/* All other sessions wait meanwhile, so this one does not look up and check the table each time. */
+static Relation
+open_in_turn(void)
+{
+	static bool registered = false;
+	Relation	relation;
+
+	if (!registered)
+		CacheRegisterRelcacheCallback(forget_check, (Datum) 0);
+	registered = true;
+	if (OidIsValid(checked_table))
+		LockRelationOid(checked_table, RowExclusiveLock);	/* may call forget_check() */
+	if (OidIsValid(checked_table))
+		return table_open(checked_table, NoLock);
+	relation = raft_table_open(&raft_applied_table, RowExclusiveLock);
+	checked_table = RelationGetRelid(relation);
+	return relation;
+}
+
 void
 raft_applied_advance(RaftIndex index, RaftTerm term, uint64 clock, pg_atomic_uint64 *row)
 {
-	Relation	relation = raft_table_open(&raft_applied_table, RowExclusiveLock);
+	Relation	relation = open_in_turn();
 	HeapTuple	old;
 	Datum		values[RAFT_TABLE_MAX_COLUMNS];
 	bool		nulls[RAFT_TABLE_MAX_COLUMNS];

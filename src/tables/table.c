@@ -21,6 +21,7 @@
 #include "catalog/pg_type.h"
 #include "commands/trigger.h"
 #include "miscadmin.h"
+#include "storage/bufmgr.h"
 #include "utils/builtins.h"
 #include "utils/lsyscache.h"
 #include "utils/rel.h"
@@ -297,6 +298,20 @@ raft_tables_check(void)
 }
 
 /* --- tuples --- */
+
+/*
+ * To ask for the size of a file is a system call.  PostgreSQL remembers the last answer, and the block that it has last inserted
+ * into, and forgets both when the file is truncated.
+ */
+bool
+raft_has_block(Relation relation, BlockNumber block)
+{
+	BlockNumber known = RelationGetSmgr(relation)->smgr_cached_nblocks[MAIN_FORKNUM];
+	BlockNumber target = RelationGetTargetBlock(relation);
+
+	return (known != InvalidBlockNumber && block < known) || (target != InvalidBlockNumber && block <= target) ||
+		block < RelationGetNumberOfBlocks(relation);
+}
 
 void
 raft_table_deform(const RaftTable *table, Relation relation, HeapTuple tuple,

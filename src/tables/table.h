@@ -103,4 +103,7 @@ extern void raft_table_insert(Relation relation, Datum *values, bool *nulls);
 extern ItemPointerData raft_table_update(Relation relation, ItemPointerData old,
 										 Datum *values, bool *nulls);
 
+/* Is this block within the file of a relation, ours or not, that the caller has locked? */
+extern bool raft_has_block(Relation relation, BlockNumber block);
+
 #endif							/* RAFT_TABLE_H */

@@ -231,7 +231,7 @@ raft_turns_committed(RaftTurns *turns, RaftIndex ready,
 bool
 raft_turns_batch_is_due(const RaftTurns *turns)
 {
-	return !turns->leads || turns->given == 0 || turns->given >= turns->ready - turns->visible;
+	return !turns->leads || turns->given == 0 || turns->given >= RAFT_BATCH_PER_TURN * (turns->ready - turns->visible);
 }
 
 bool

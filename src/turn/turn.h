@@ -168,8 +168,9 @@ extern void raft_turns_committed(RaftTurns *turns, RaftIndex ready,
 
 /*
  * Should the node worker place the entries that are on the way?  While committed ones wait for their turn, it
- * waits until as many have come: their sessions need the processors now, and a large batch costs everybody less.
+ * waits until so many have come for each: their sessions need the processors now, and a large batch costs everybody less.
  */
+#define RAFT_BATCH_PER_TURN	3
 extern bool raft_turns_batch_is_due(const RaftTurns *turns);
 
 /* --- applier --- */

@@ -82,6 +82,7 @@ put_settings(uint8_t *out, const RaftSettings *settings)
 	put_u64(out + 36, settings->disk_timeout);
 	put_u32(out + 44, settings->priority);
 	put_u64(out + 48, settings->lease);
+	put_u64(out + 56, settings->spare_time);
 }
 
 void
@@ -337,6 +338,7 @@ get_settings(const uint8_t *bytes, RaftSettings *settings)
 	settings->disk_timeout = get_u64(bytes + 36);
 	settings->priority = get_u32(bytes + 44);
 	settings->lease = get_u64(bytes + 48);
+	settings->spare_time = get_u64(bytes + 56);
 }
 
 RaftDecodeResult

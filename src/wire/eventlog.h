@@ -24,7 +24,7 @@
  *		40	uint64	boot, seed
  *		56	uint64	wall clock at the start, microseconds since 1970
  *		64	settings
- *	   120	uint32	RAFT_MAX_MEMBERS, _CONFIGS, _HELD, _PENDING, _RUNS, _INFLIGHT,
+ *	   128	uint32	RAFT_MAX_MEMBERS, _CONFIGS, _HELD, _PENDING, _RUNS, _INFLIGHT,
  *				RAFT_FORWARD_WINDOW, RAFT_PROTOCOL_MAX
  *
  * Settings, RAFT_EVENTLOG_SETTINGS bytes:
@@ -32,7 +32,7 @@
  *		24	uint32	max_batch_bytes, max_inflight, max_inflight_bytes
  *		36	uint64	disk_timeout
  *		44	uint32	priority
- *		48	uint64	lease
+ *		48	uint64	lease, spare_time
  *
  * Record, RAFT_EVENTLOG_RECORD bytes and what follows them:
  *		 0	uint32	length of the whole record
@@ -77,9 +77,9 @@
 
 #include "wire/frame.h"
 
-#define RAFT_EVENTLOG_VERSION	6
-#define RAFT_EVENTLOG_HEADER	152
-#define RAFT_EVENTLOG_SETTINGS	56
+#define RAFT_EVENTLOG_VERSION	7
+#define RAFT_EVENTLOG_HEADER	160
+#define RAFT_EVENTLOG_SETTINGS	64
 #define RAFT_EVENTLOG_RECORD	24
 #define RAFT_EVENTLOG_ANSWER	20
 #define RAFT_EVENTLOG_DIGEST	8

@@ -35,7 +35,9 @@ Datum
 raft_test_apply(PG_FUNCTION_ARGS)
 {
 	bytea	   *changes = PG_GETARG_BYTEA_PP(0);
+	RaftTargets targets = {0};
 
-	raft_changes_apply(VARDATA_ANY(changes), VARSIZE_ANY_EXHDR(changes));
+	raft_changes_apply(&targets, VARDATA_ANY(changes), VARSIZE_ANY_EXHDR(changes));
+	raft_targets_close(&targets);
 	PG_RETURN_VOID();
 }

@@ -32,7 +32,7 @@ random_settings(Rng *rng)
 		.commit_notice = rng_next(rng), .max_batch_bytes = (uint32_t) rng_next(rng),
 		.max_inflight = (uint32_t) rng_next(rng), .max_inflight_bytes = (uint32_t) rng_next(rng),
 		.disk_timeout = rng_next(rng), .priority = (uint32_t) rng_next(rng),
-		.lease = rng_next(rng)
+		.lease = rng_next(rng), .spare_time = rng_next(rng)
 	};
 }
 
@@ -43,7 +43,7 @@ same_settings(const RaftSettings *a, const RaftSettings *b)
 		a->election_timeout == b->election_timeout && a->commit_notice == b->commit_notice &&
 		a->max_batch_bytes == b->max_batch_bytes && a->max_inflight == b->max_inflight &&
 		a->max_inflight_bytes == b->max_inflight_bytes && a->disk_timeout == b->disk_timeout &&
-		a->priority == b->priority && a->lease == b->lease;
+		a->priority == b->priority && a->lease == b->lease && a->spare_time == b->spare_time;
 }
 
 static RaftEntry *
@@ -438,7 +438,7 @@ eventlog_other_versions(Lab *lab)
 	RaftEventLogHeader header = {.self = 1, .boot = 1};
 	RaftEventLogHeader back;
 	uint8_t    *bytes = run_alloc(RAFT_EVENTLOG_HEADER);
-	static const size_t places[] = {12, 120, 124, 128, 132, 136, 140, 144, 148};
+	static const size_t places[] = {12, 128, 132, 136, 140, 144, 148, 152, 156};
 
 	for (size_t i = 0; i < lengthof(places); i++)
 	{

@@ -864,6 +864,7 @@ extern const LabTest change_tests[];
 extern const LabTest snapshot_tests[];
 extern const LabTest transfer_tests[];
 extern const LabTest witness_tests[];
+extern const LabTest spare_tests[];
 extern const LabTest read_tests[];
 extern const LabTest forward_tests[];
 extern const LabTest plan_tests[];

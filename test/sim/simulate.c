@@ -596,6 +596,16 @@ draw_clients(Draw *draw)
 	s->client_gives_up_percent = (uint32_t) pick_of(rng, 5, 30, 70);
 }
 
+/* In most runs, peers that commits do not need are spared. */
+static void
+draw_sparing(Draw *draw)
+{
+	Rng			rng;
+
+	rng_seed(&rng, draw->lab->seed, "sparing");
+	draw->lab->settings.core.spare_time = draw->lab->settings.core.heartbeat_interval * pick_of(&rng, 0, 20, 20, 100) / 100;
+}
+
 /* Half of the runs have leases, and most have reads without entries.  This, too, uses a random stream of its own. */
 static void
 draw_reads(Draw *draw)
@@ -804,6 +814,7 @@ simulate(Lab *lab)
 	draw_network(&draw);
 	draw_clients(&draw);
 	draw_reads(&draw);
+	draw_sparing(&draw);
 	draw_bridge(&draw);
 	plan_take_knobs(plan, lab);
 	draw_faults(&draw);

@@ -22,13 +22,13 @@ commit(RaftTurns *turns, RaftIndex ready, RaftIndex newer)
 	raft_turns_committed(turns, ready, term_at, &newer);
 }
 
-/* Two sessions on a node that leads in term 2; its first entry, 5, is visible.  The next transaction is 100. */
+/* Some sessions on a node that leads in term 2; its first entry, 5, is visible.  The next transaction is 100. */
 static RaftTurns *
 begin(void)
 {
-	RaftTurns  *turns = run_alloc(raft_turns_size(2));
+	RaftTurns  *turns = run_alloc(raft_turns_size(RAFT_BATCH_PER_TURN + 1));
 
-	raft_turns_init(turns, 2, 4);
+	raft_turns_init(turns, RAFT_BATCH_PER_TURN + 1, 4);
 	raft_gate_lead(turns, 2, 5);
 	commit(turns, 5, 9);
 	raft_turns_applied(turns, 5);
@@ -141,21 +141,25 @@ copy_ends_orphans(Lab *lab)
 	lab_check(lab, turns->orphans == 0 && turns->end == 0 && turns->visible == 20, "an orphan remains");
 }
 
-/* Entries are placed in batches, each at least as large as what still waits for its turn. */
+/* Entries are placed in batches, each several times as large as what still waits for its turn. */
 static void
 batches_grow_with_the_wait(Lab *lab)
 {
 	RaftTurns  *turns = begin();
 
 	lab_check(lab, raft_turns_batch_is_due(turns), "nobody waits");
-	give(lab, turns, 1, 6);
+	give(lab, turns, 0, 6);
 	commit(turns, 7, 9);
-	lab_check(lab, try(turns, 0, 100, 100, RAFT_NOT_SINCE) == RAFT_VERDICT_GIVEN, "refused");
-	lab_check(lab, !raft_turns_batch_is_due(turns), "two entries wait for their turn, and one is on the way");
-	raft_promise_keep(turns, 1);
-	lab_check(lab, raft_turns_batch_is_due(turns), "one waits, and one is on the way");
-	raft_promise_refused(turns, 0);
-	raft_promise_withdraw(turns, 0, false);
+	for (uint32_t i = 1; i <= RAFT_BATCH_PER_TURN; i++)
+		lab_check(lab, try(turns, i, 100 + i, 100, RAFT_NOT_SINCE) == RAFT_VERDICT_GIVEN, "refused");
+	lab_check(lab, !raft_turns_batch_is_due(turns), "two entries wait for their turn, and enough for one are on the way");
+	raft_promise_keep(turns, 0);
+	lab_check(lab, raft_turns_batch_is_due(turns), "one waits, and enough are on the way");
+	for (uint32_t i = 1; i <= RAFT_BATCH_PER_TURN; i++)
+	{
+		raft_promise_refused(turns, i);
+		raft_promise_withdraw(turns, i, false);
+	}
 	lab_check(lab, raft_turns_batch_is_due(turns) && turns->given == 0, "only commands are on the way, which have no promise");
 }
 

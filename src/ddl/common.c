@@ -91,7 +91,8 @@ raft_is_common_relation(Oid relation)
 		case RELKIND_INDEX:
 			if (is_invalid_index(relation))
 				return false;
-			/* FALLTHROUGH */
+			relation = IndexGetRelation(relation, true);
+			break;
 		case RELKIND_PARTITIONED_INDEX:
 			relation = IndexGetRelation(relation, true);
 			break;

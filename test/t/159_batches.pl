@@ -68,9 +68,10 @@ foreach my $change (q{mood RENAME VALUE 'sad' TO 'blue'}, 'pair ADD ATTRIBUTE mo
 	run($writer, 'BEGIN', q{INSERT INTO s.felt SELECT * FROM s.felt WHERE pair::text <> ''});
 	$definer->send_query("ALTER TYPE s.$change");
 	$cluster->wait_until('it to end or to wait', sub { $definer->is_answered || $cluster->value($leader, 'SELECT count(*) FROM pg_locks WHERE NOT granted') });
+	ok(!$definer->is_answered, "ALTER TYPE $change waits for a writer");
 	run($writer, 'COMMIT');
-	is($definer->answer->{error}, undef, "ALTER TYPE $change succeeds beside a writer");
-	same('whose rows arrive');
+	is($definer->answer->{error}, undef, 'and succeeds');
+	same('the rows arrive');
 }
 run($writer, 'BEGIN', 'INSERT INTO s.felt TABLE s.felt');
 is($definer->query(q{ALTER TYPE s.mood ADD VALUE 'glad'})->{error}, undef, 'a new label waits for nobody');

@@ -22,6 +22,7 @@
  *	boot count	no core reads that of a message; its own makes rounds unique.
  *	commit notices	a heartbeat sends a message to every peer, and any message may get
  *				lost, so a separate tick for a notice adds nothing.
+ *	spared peers	spare_time is 0 here, so it has no effect who is spared, or since when.
  *	array elements after the end, and the order within sets.
  *
  * agree.c tests all of this.
@@ -198,6 +199,8 @@ times(RaftCore *core)
 		core->progress[i].sent = CANONICAL_TIME;
 		core->progress[i].contact = CANONICAL_TIME;
 		core->progress[i].told_commit = 0;
+		core->progress[i].spared = false;
+		core->progress[i].sent_all = core->progress[i].clients_until = 0;
 		core->progress[i].goal = core->progress[i].goal_set = 0;	/* only for the host */
 		core->progress[i].kept_up = false;
 		core->progress[i].failures = 0;	/* all nodes have the same priority */

@@ -35,6 +35,7 @@
 #include "commands/tablecmds.h"
 #include "commit/commit.h"
 #include "commit/gate.h"
+#include "commit/hurry.h"
 #include "commit/local.h"
 #include "commit/parts.h"
 #include "commit/request.h"
@@ -220,6 +221,9 @@ commit_wait_event(RaftGroup *group, RaftIndex index)
 	return index != 0 && index <= pg_atomic_read_u64(&group->ready) ? turn : quorum;
 }
 
+/* If so many committed entries wait for their turn, then the turns are the bottleneck.  Else, to hurry only makes batches smaller. */
+#define HURRY_BACKLOG	8
+
 /*
  * Waits until it is this transaction's turn.  Who cancels it or ends the session gets a definite answer, if there is
  * one within two election timeouts.
@@ -231,6 +235,8 @@ await_turn(RaftGroup *group, RaftApplied *applied)
 	RaftTime	give_up = 0;
 	RaftFate	fate;
 
+	if (pg_atomic_read_u64(&group->ready) >= pg_atomic_read_u64(&group->visible) + HURRY_BACKLOG)
+		raft_hurry_begin();
 	raft_waiting_begin(RAFT_WAITING_COMMIT, 0);
 	while ((fate = raft_order_fate(group, &applied->index, &applied->term, &applied->clock)) != RAFT_FATE_TURN)
 	{
@@ -352,6 +358,7 @@ end_committing(void)
 		synchronous_commit = saved_synchronous_commit;
 	committing = false;
 	promised = NULL;
+	raft_hurry_end();
 }
 
 /* If others have the entry, then the promise becomes an orphan. */

@@ -290,6 +290,20 @@ CREATE FUNCTION raft.offer_snapshot(lowest integer, highest integer, group_id uu
 COMMENT ON FUNCTION raft.offer_snapshot(integer, integer, uuid, text, bigint, integer)
     IS 'waits until the state of this node can be copied by another member, and returns the format';
 
+CREATE FUNCTION raft.suspend_ddl(patience integer) RETURNS void
+    AS 'MODULE_PATHNAME', 'raft_sql_suspend_ddl' LANGUAGE c STRICT;
+COMMENT ON FUNCTION raft.suspend_ddl(integer)
+    IS 'makes DDL wait while another member reads definitions; running DDL gets so many milliseconds to commit';
+
+CREATE FUNCTION raft.resume_ddl() RETURNS void
+    AS 'MODULE_PATHNAME', 'raft_sql_resume_ddl' LANGUAGE c;
+COMMENT ON FUNCTION raft.resume_ddl() IS 'ends the effect of raft.suspend_ddl()';
+
+CREATE FUNCTION raft.protect_rows(relation regclass) RETURNS void
+    AS 'MODULE_PATHNAME', 'raft_sql_protect_rows' LANGUAGE c STRICT;
+COMMENT ON FUNCTION raft.protect_rows(regclass)
+    IS 'makes DDL that conflicts with copying this table wait for the end of the transaction';
+
 CREATE FUNCTION raft.snapshot_position(OUT index bigint, OUT term bigint, OUT clock bigint, OUT failures bigint,
                                        OUT apply_function text, OUT configuration_index bigint,
                                        OUT configuration bytea, OUT source_term bigint)
@@ -1042,6 +1056,7 @@ GRANT EXECUTE ON PROCEDURE raft.stream TO PUBLIC;
 GRANT EXECUTE ON FUNCTION raft.report(), raft.offer_snapshot(integer, integer, uuid, text, bigint, integer),
                           raft.snapshot_position(), raft.log_position(uuid), raft.snapshot_contents(), raft.describe_table(regclass),
                           raft.sequence_value(regclass), raft.define_function(regprocedure),
+                          raft.suspend_ddl(integer), raft.resume_ddl(), raft.protect_rows(regclass),
                           raft.expect_checksums(uuid, text, bigint), raft.checksums(integer) TO PUBLIC;
 
 -- whoever creates a partition of a replicated table also creates its trigger

@@ -32,6 +32,7 @@
 #include "net/refusals.h"
 #include "service/callbacks.h"
 #include "service/read_only.h"
+#include "snapshot/ddl_lock.h"
 #include "snapshot/privileges.h"
 #include "snapshot/snapshot.h"
 #include "storage/ipc.h"
@@ -123,6 +124,7 @@ _PG_init(void)
 	raft_api_init();
 	raft_guard_init();
 	raft_ddl_init();
+	raft_ddl_lock_init();
 	raft_login_init();
 	if (!IsBinaryUpgrade)
 		raft_read_only_init();

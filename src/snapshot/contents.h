@@ -27,6 +27,7 @@ typedef struct RaftPart
 	List	   *columns;		/* of String: the columns to copy */
 	bool		is_binary;
 	uint64		bytes;
+	char	   *position;		/* of a sequence: the last two arguments of setval() */
 
 	Oid			oid;			/* OID on this node; InvalidOid: must be created */
 	bool		is_other;		/* a table that is defined in another way here */

@@ -14,6 +14,7 @@
 #include "group/applying.h"
 #include "group/workers.h"
 #include "miscadmin.h"
+#include "net/peer.h"
 #include "pgstat.h"
 #include "postmaster/bgworker.h"
 #include "snapshot/install.h"
@@ -51,10 +52,20 @@ static const Setting settings[] = {
 
 /* --- the source --- */
 
+/* Is it this node, or a former member whose name or address this node has taken? */
+static bool
+is_self(const RaftGroupMember *member, const RaftGroupMember *self)
+{
+	return self != NULL && (strcmp(member->name, self->name) == 0 ||
+							strcmp(raft_conninfo_normalize(member->conninfo, true),
+								   raft_conninfo_normalize(self->conninfo, true)) == 0);
+}
+
 /* A node that joins does not know the leader yet, so each attempt tries another member. */
 static const RaftGroupMember *
 choose_in_turn(RaftGroup *group, const RaftGroupMember *members, int n)
 {
+	const RaftGroupMember *self = raft_group_find_member(members, n, group->node_id);
 	RaftSnapshotStatus status;
 
 	raft_snapshot_get_status(group, &status);
@@ -62,7 +73,7 @@ choose_in_turn(RaftGroup *group, const RaftGroupMember *members, int n)
 	{
 		const RaftGroupMember *member = &members[(status.failed + i) % n];
 
-		if (member->id != group->node_id && (member->flags & (RAFT_MEMBER_VOTER | RAFT_MEMBER_WITNESS)) == RAFT_MEMBER_VOTER)
+		if (!is_self(member, self) && (member->flags & (RAFT_MEMBER_VOTER | RAFT_MEMBER_WITNESS)) == RAFT_MEMBER_VOTER)
 			return member;
 	}
 	return NULL;

@@ -25,6 +25,7 @@
 #include "net/peer.h"
 #include "snapshot/definitions.h"
 #include "snapshot/privileges.h"
+#include "snapshot/remote.h"
 #include "storage/fd.h"
 #include "storage/ipc.h"
 #include "storage/latch.h"
@@ -37,6 +38,14 @@
 /* Read only the beginning of its error messages. */
 #define ERROR_BYTES		1024
 
+/* While it is silent, ask this often whether it waits for a lock. */
+#define LOCK_CHECK_MS	100
+
+#define WAITS_FOR_LOCK \
+	"SELECT pg_stat_clear_snapshot(); SELECT EXISTS (SELECT FROM pg_stat_activity" \
+	" WHERE datname = current_database() AND usename = session_user" \
+	" AND application_name = '" RAFT_APPLICATION_NAME "pg_dump' AND wait_event_type = 'Lock')"
+
 extern char **environ;
 
 /* The child; 0 = none. */
@@ -44,12 +53,15 @@ static pid_t child = 0;
 
 /* --- the child --- */
 
-/* Ends the child if the copier ends. */
+/* Ends the child after an error, or if the copier ends.  It cancels its query first. */
 static void
-end_child(int code, Datum arg)
+end_child(int code, Datum output)
 {
-	if (child != 0)
-		kill(child, SIGTERM);
+	close(DatumGetInt32(output));
+	kill(child, SIGTERM);
+	while (waitpid(-1, NULL, WNOHANG) > 0)	/* earlier ones; this one may wait for the network */
+		;
+	child = 0;
 }
 
 static char *
@@ -80,8 +92,6 @@ program_arguments(char *path, const char *conninfo, const char *snapshot, List *
 	arguments[n++] = psprintf("--dbname=%s", raft_conninfo_for_program(conninfo, "pg_dump"));
 	arguments[n++] = psprintf("--snapshot=%s", snapshot);
 	arguments[n++] = psprintf("--section=%s", section);
-	/* less than what we wait for, so that it can say why it has failed; 0 = forever */
-	arguments[n++] = psprintf("--lock-wait-timeout=%d", raft_snapshot_timeout_ms / 2);
 	arguments[n++] = "--no-password";
 	arguments[n++] = "--no-publications";
 	arguments[n++] = "--no-subscriptions";
@@ -97,15 +107,10 @@ program_arguments(char *path, const char *conninfo, const char *snapshot, List *
 static void
 start_child(char **arguments, int output, int errors)
 {
-	static bool registered = false;
 	posix_spawn_file_actions_t files;
 	posix_spawnattr_t attributes;
 	sigset_t	none;
 	int			result;
-
-	if (!registered)
-		before_shmem_exit(end_child, (Datum) 0);
-	registered = true;
 
 	sigemptyset(&none);
 	posix_spawnattr_init(&attributes);
@@ -128,18 +133,26 @@ start_child(char **arguments, int output, int errors)
 	}
 }
 
-/* Waits until there is something to read.  Returns false if the latch was set instead. */
+/*
+ * Waits a while for something to read; returns false if there is nothing yet.
+ *
+ * Whoever keeps pg_dump waiting for a lock may be waiting for our other session, and the source
+ * cannot see that deadlock.  pg_dump's own timeout does not cover all of its locks.
+ */
 static bool
 wait_for_output(int output, RaftTime deadline)
 {
 	uint32		wait_event = raft_wait_event_new("RaftSnapshotDefinitions");
-	long		timeout_ms = raft_remaining_ms(deadline);
 	int			occurred = WaitLatchOrSocket(MyLatch,
-											 WL_LATCH_SET | WL_EXIT_ON_PM_DEATH | WL_SOCKET_READABLE |
-											 (timeout_ms >= 0 ? WL_TIMEOUT : 0),
-											 output, timeout_ms, wait_event);
+											 WL_LATCH_SET | WL_EXIT_ON_PM_DEATH | WL_SOCKET_READABLE | WL_TIMEOUT,
+											 output, LOCK_CHECK_MS, wait_event);
+	bool		is_silent = (occurred & WL_SOCKET_READABLE) == 0;
 
-	if (occurred & WL_TIMEOUT)
+	if (is_silent && raft_remote_is_true(WAITS_FOR_LOCK))
+		ereport(ERROR,
+				(errcode(ERRCODE_LOCK_NOT_AVAILABLE),
+				 errmsg("pg_dump could not obtain a lock on the source")));
+	if (is_silent && raft_remaining_ms(deadline) == 0)
 		ereport(ERROR,
 				(errcode(ERRCODE_CONNECTION_FAILURE),
 				 errmsg("pg_dump has written nothing for %d ms", raft_snapshot_timeout_ms),
@@ -148,7 +161,7 @@ wait_for_output(int output, RaftTime deadline)
 	if (occurred & WL_LATCH_SET)
 		ResetLatch(MyLatch);
 	CHECK_FOR_INTERRUPTS();
-	return (occurred & WL_SOCKET_READABLE) != 0;
+	return !is_silent;
 }
 
 /* Reads until the child closes its end. */
@@ -209,7 +222,11 @@ run(char **arguments)
 	initStringInfo(&text);
 	start_child(arguments, ends[1], FileGetRawDesc(errors));
 	close(ends[1]);
-	read_output(ends[0], &text);
+	PG_ENSURE_ERROR_CLEANUP(end_child, Int32GetDatum(ends[0]));
+	{
+		read_output(ends[0], &text);
+	}
+	PG_END_ENSURE_ERROR_CLEANUP(end_child, Int32GetDatum(ends[0]));
 	close(ends[0]);
 	check_exit(arguments[0], FileGetRawDesc(errors));
 	FileClose(errors);

@@ -31,7 +31,6 @@
 #include "stop_point.h"
 #include "storage/latch.h"
 #include "storage/lmgr.h"
-#include "tables/defined.h"
 #include "utils/array.h"
 #include "utils/memutils.h"
 #include "utils/builtins.h"
@@ -84,25 +83,17 @@ copy_table(const RaftPart *part)
 /*
  * Sets a sequence, and its options.  RESTART gives it a new file in this transaction, so that a
  * rollback also undoes setval().
- *
- * No lock protects the sequence on the source.  A query could read a view with which its
- * owner has replaced it, and would execute the view's functions with our privileges.
- * This function accepts only a sequence.
  */
 static void
 copy_sequence(const RaftPart *part)
 {
 	char	   *name = quote_literal_cstr(part->qualified);
-	PGresult   *row = raft_remote_query(psprintf("SELECT last_value, is_called FROM %s.sequence_value(%s)",
-												 RAFT_SCHEMA, name));
 
 	SPI_connect();
 	if (SPI_execute(psprintf("ALTER SEQUENCE %s %s RESTART", part->qualified, part->shape), false, 0) != SPI_OK_UTILITY ||
-		SPI_execute(psprintf("SELECT setval(%s, %s, %s)", name, quote_literal_cstr(raft_remote_value(row, 0, 0)),
-							 quote_literal_cstr(raft_remote_value(row, 0, 1))), false, 0) != SPI_OK_SELECT)
+		SPI_execute(psprintf("SELECT setval(%s, %s)", name, part->position), false, 0) != SPI_OK_SELECT)
 		elog(ERROR, "could not set sequence %s", part->qualified);
 	SPI_finish();
-	PQclear(row);
 }
 
 /* --- foreign keys --- */
@@ -340,24 +331,13 @@ set_size(RaftIndex index, List *parts)
 	raft_progress_set_size(index, tables, bytes);
 }
 
-/* Has the copy the effects of statements that this node has not executed? */
-static bool
-lacks_definitions(void)
-{
-	PGresult   *row = raft_remote_query("SELECT coalesce(max(index), 0) FROM " RAFT_SCHEMA ".defined");
-
-	return raft_remote_number(row, 0, 0) > raft_defined_read();
-}
-
 RaftIndex
 raft_install(RaftGroup *group, const RaftGroupMember *source, RaftIndex least)
 {
-	RaftInstalled installed = {.source = source->name};
+	RaftSourceState *state;
 	RaftApplied before;
-	RaftApplied applied;
+	RaftIndex	index;
 	List	   *parts;
-	List	   *indexes;
-	bool		redefine;
 	bool		is_repair = least == 0; /* otherwise the node worker has requested the copy */
 	RaftGroupInstalled *description;
 
@@ -365,38 +345,39 @@ raft_install(RaftGroup *group, const RaftGroupMember *source, RaftIndex least)
 	PushActiveSnapshot(GetTransactionSnapshot());
 	raft_applied_read(&before);
 	least = Max(least, Max(before.index, pg_atomic_read_u64(&group->visible)));
-	parts = raft_source_take(group, least, &installed, &applied);
-	set_size(applied.index, parts);
+	state = raft_source_take(group, source, least, is_repair);
+	index = state->applied.index;
+	parts = state->parts;
+	set_size(index, parts);
 	raft_stop_point("snapshot_taken");
-	redefine = is_repair || lacks_definitions();
-	raft_contents_compare(parts, redefine);
-	raft_replaced_move(parts, redefine);
+	raft_replaced_move(parts, state->redefine);
 
-	indexes = raft_create_missing(source, parts);
+	raft_create_missing(parts, &state->definitions);
 	lock_writers_out(parts);
 	copy_parts(parts, false);
+	raft_source_release();
 	raft_stop_point("snapshot_copied");
-	if (indexes != NIL)
+	if (state->definitions.after != NIL)
 	{
 		raft_progress_set_phase(RAFT_SNAPSHOT_INDEXING);
-		raft_definitions_execute(indexes);
+		raft_definitions_execute(state->definitions.after);
 	}
 	copy_parts(parts, true);	/* late, because it locks them */
-	raft_create_apply_function(applied.function);
+	raft_create_apply_function(state->applied.function, state->function);
 	check_references(parts);
 
 	raft_progress_set_phase(RAFT_SNAPSHOT_INSTALLING);
-	raft_applied_store(before.index, &applied);
-	raft_configuration_store(&installed.configuration);
-	raft_installed_store(&installed);
-	description = describe_installed(&installed);
+	raft_applied_store(before.index, &state->applied);
+	raft_configuration_store(&state->installed.configuration);
+	raft_installed_store(&state->installed);
+	description = describe_installed(&state->installed);
 	if (is_repair)				/* the log continues */
-		await_log(group, applied.index);
+		await_log(group, index);
 	lock_readers_out(parts);
 	raft_stop_point("snapshot_commit");
 	PopActiveSnapshot();
 	CommitTransactionCommand();
 	raft_stop_point("snapshot_committed");
 	publish_installed(group, description);
-	return applied.index;
+	return index;
 }

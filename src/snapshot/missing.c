@@ -174,21 +174,26 @@ create_schemas(List *parts)
 	}
 }
 
-List *
-raft_create_missing(const RaftGroupMember *source, List *parts)
+void
+raft_missing_read(const RaftGroupMember *source, List *parts, RaftDefinitions *definitions)
 {
-	RaftDefinitions definitions = {NIL, NIL};
 	List	   *schemas = NIL;
 	List	   *relations = NIL;
-	ListCell   *cell;
 
 	find_missing(parts, &schemas, &relations);
 	if (schemas == NIL && relations == NIL)
-		return NIL;
+		return;
 	raft_progress_set_phase(RAFT_SNAPSHOT_DEFINING);
-	read_definitions(source, parts, schemas, relations, &definitions);
+	read_definitions(source, parts, schemas, relations, definitions);
+}
+
+void
+raft_create_missing(List *parts, const RaftDefinitions *definitions)
+{
+	ListCell   *cell;
+
 	create_schemas(parts);
-	raft_definitions_execute(definitions.before);
+	raft_definitions_execute(definitions->before);
 	foreach(cell, parts)
 	{
 		RaftPart   *part = lfirst(cell);
@@ -198,7 +203,6 @@ raft_create_missing(const RaftGroupMember *source, List *parts)
 		part->oid = raft_part_find(part);
 		part->is_new = true;
 	}
-	return definitions.after;
 }
 
 /*
@@ -206,13 +210,14 @@ raft_create_missing(const RaftGroupMember *source, List *parts)
  * already exist here.
  */
 void
-raft_create_apply_function(const char *function)
+raft_create_apply_function(const char *function, char *definition)
 {
-	char	   *name;
-
-	if (function == NULL)
+	if (function == NULL ||
+		!is_true(psprintf("SELECT to_regprocedure(%s) IS NULL", quote_literal_cstr(function))))
 		return;
-	name = quote_literal_cstr(function);
-	if (is_true(psprintf("SELECT to_regprocedure(%s) IS NULL", name)))
-		execute_from_source(psprintf("SELECT " RAFT_SCHEMA ".define_function(%s)", name));
+	if (definition == NULL)
+		ereport(ERROR,
+				(errcode(ERRCODE_UNDEFINED_FUNCTION),
+				 errmsg("apply function %s exists neither here nor on the source", function)));
+	raft_definitions_execute(list_make1(definition));
 }

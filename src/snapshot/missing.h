@@ -11,18 +11,21 @@
 #include "raft_pg.h"
 #include "group/group.h"
 #include "nodes/pg_list.h"
+#include "snapshot/definitions.h"
 
 /*
- * Creates the schemas, tables and sequences that do not exist here, tables without indexes and constraints.  Returns
- * the scripts for these, for raft_definitions_execute().  A database without any objects of its own becomes like that
- * of the source.
+ * Gets the definitions of the parts that do not exist here.  A database without any objects of
+ * its own gets all definitions of the source.
  */
-extern List *raft_create_missing(const RaftGroupMember *source, List *parts);
+extern void raft_missing_read(const RaftGroupMember *source, List *parts, RaftDefinitions *definitions);
+
+/* Creates these parts, tables without indexes and constraints: those are in definitions->after. */
+extern void raft_create_missing(List *parts, const RaftDefinitions *definitions);
 
 /* A query that returns GRANT statements: the privileges of a schema, except those of its owner. */
 extern char *raft_schema_grants(const char *schema);
 
 /* Creates the apply function if this node has none with this name. */
-extern void raft_create_apply_function(const char *function);
+extern void raft_create_apply_function(const char *function, char *definition);
 
 #endif							/* RAFT_SNAPSHOT_MISSING_H */

@@ -62,6 +62,14 @@ report_failure(const PGresult *result)
 			 errcontext("error of node \"%s\"", remote_name)));
 }
 
+static bool
+has_state(const PGresult *result, int code)
+{
+	const char *state = PQresultErrorField(result, PG_DIAG_SQLSTATE);
+
+	return state != NULL && raft_sqlstate(state) == code;
+}
+
 /* --- waiting --- */
 
 static void
@@ -113,7 +121,12 @@ get_last_result(void)
 		ExecStatusType status = PQresultStatus(result);
 
 		if (status != PGRES_TUPLES_OK && status != PGRES_COMMAND_OK && status != PGRES_COPY_OUT)
+		{
+			/* the session can go on after this error */
+			if (has_state(result, ERRCODE_LOCK_NOT_AVAILABLE))
+				PQclear(get_result());
 			report_failure(result);
+		}
 		PQclear(last);
 		last = result;
 		if (status == PGRES_COPY_OUT)
@@ -141,6 +154,22 @@ uint64
 raft_remote_number(const PGresult *rows, int index, int column)
 {
 	return strtou64(PQgetvalue(rows, index, column), NULL, 10);
+}
+
+bool
+raft_remote_is_true(const char *query)
+{
+	PGresult   *result = raft_remote_query(query);
+	bool		is_true = PQgetvalue(result, 0, 0)[0] == 't';
+
+	PQclear(result);
+	return is_true;
+}
+
+bool
+raft_remote_in_transaction(void)
+{
+	return PQtransactionStatus(connection) != PQTRANS_IDLE;
 }
 
 int

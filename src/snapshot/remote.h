@@ -23,8 +23,14 @@ extern void raft_remote_open(const char *name, const char *conninfo, const char 
 /* Returns the server's version, as PG_VERSION_NUM. */
 extern int	raft_remote_version(void);
 
+/* Is the session in a transaction block, failed or not? */
+extern bool raft_remote_in_transaction(void);
+
 /* Executes a query.  Returns its rows, if any.  The caller may free them with PQclear(). */
 extern PGresult *raft_remote_query(const char *query);
+
+/* Executes a query that returns one boolean. */
+extern bool raft_remote_is_true(const char *query);
 
 /* Returns a value of a row, palloc'd; NULL for null. */
 extern char *raft_remote_value(const PGresult *rows, int row, int column);

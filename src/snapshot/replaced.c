@@ -114,11 +114,17 @@ add_contents(Oid schema)
 
 /* --- what the source no longer has --- */
 
+/* Unlike to_regclass(), this shows the time of the snapshot.  table: NULL asks for the schema. */
 static bool
-source_has(const char *function, const char *name)
+source_has(const char *schema, const char *table)
 {
-	return raft_remote_value(raft_remote_query(psprintf("SELECT %s(%s) IS NOT NULL", function, quote_literal_cstr(name))),
-							 0, 0)[0] == 't';
+	char	   *query = psprintf("SELECT oid FROM pg_namespace WHERE nspname = %s",
+								 quote_literal_cstr(schema));
+
+	if (table != NULL)
+		query = psprintf("SELECT FROM pg_class WHERE relnamespace = (%s) AND relname = %s",
+						 query, quote_literal_cstr(table));
+	return raft_remote_is_true(psprintf("SELECT EXISTS (%s)", query));
 }
 
 static void
@@ -126,7 +132,7 @@ add_former_schema(const char *name)
 {
 	Oid			schema = get_namespace_oid(name, true);
 
-	if (!OidIsValid(schema) || source_has("to_regnamespace", quote_identifier(name)))
+	if (!OidIsValid(schema) || source_has(name, NULL))
 		return;
 	add_contents(schema);
 	add(NamespaceRelationId, schema);
@@ -144,7 +150,7 @@ add_former_table(const char *schema_name, const char *name)
 		return;
 	add_from("SELECT tableoid, oid FROM pg_trigger"
 			 " WHERE tgrelid = $1 AND tgparentid = 0 AND tgfoid = '" RAFT_SCHEMA ".capture()'::regprocedure", table);
-	if (list_length(replaced) == before || source_has("to_regclass", quote_qualified_identifier(schema_name, name)))
+	if (list_length(replaced) == before || source_has(schema_name, name))
 		return;
 	replaced = list_truncate(replaced, before);
 	add(RelationRelationId, table);

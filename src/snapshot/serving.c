@@ -22,6 +22,7 @@
 #include "funcapi.h"
 #include "log/log.h"
 #include "miscadmin.h"
+#include "snapshot/ddl_lock.h"
 #include "snapshot/shared.h"
 #include "storage/bufmgr.h"
 #include "storage/ipc.h"
@@ -38,6 +39,9 @@
 #include "utils/uuid.h"
 
 RAFT_SQL_FUNCTION(raft_sql_offer_snapshot);
+RAFT_SQL_FUNCTION(raft_sql_suspend_ddl);
+RAFT_SQL_FUNCTION(raft_sql_resume_ddl);
+RAFT_SQL_FUNCTION(raft_sql_protect_rows);
 RAFT_SQL_FUNCTION(raft_sql_snapshot_position);
 RAFT_SQL_FUNCTION(raft_sql_sequence_value);
 RAFT_SQL_FUNCTION(raft_sql_define_function);
@@ -138,6 +142,16 @@ check_group(const RaftGroup *group, const pg_uuid_t *group_id)
 				 errmsg("this node belongs to another Raft group")));
 }
 
+/* The address of a former member can lead to the node that has replaced it. */
+static void
+check_reader(const RaftGroup *group, const char *reader)
+{
+	if (strcmp(reader, group->node_name) == 0)
+		ereport(ERROR,
+				(errcode(ERRCODE_OBJECT_NOT_IN_PREREQUISITE_STATE),
+				 errmsg("node \"%s\" cannot copy its own state", reader)));
+}
+
 static int32
 choose_format(int32 lowest, int32 highest)
 {
@@ -197,14 +211,45 @@ raft_sql_offer_snapshot(PG_FUNCTION_ARGS)
 {
 	RaftGroup  *group;
 	int32		format;
+	char	   *reader = text_to_cstring(PG_GETARG_TEXT_PP(3));
 
 	check_role();
 	group = raft_group_require_data("raft.offer_snapshot()");
 	format = choose_format(PG_GETARG_INT32(0), PG_GETARG_INT32(1));
 	check_group(group, PG_GETARG_UUID_P(2));
-	take_place(group, text_to_cstring(PG_GETARG_TEXT_PP(3)));
+	check_reader(group, reader);
+	take_place(group, reader);
 	await_stored(group, (RaftIndex) PG_GETARG_INT64(4), PG_GETARG_INT32(5));
 	PG_RETURN_INT32(format);
+}
+
+/* --- DDL meanwhile: see ddl_lock.h --- */
+
+/* raft.suspend_ddl(patience integer) */
+Datum
+raft_sql_suspend_ddl(PG_FUNCTION_ARGS)
+{
+	check_role();
+	raft_ddl_suspend(PG_GETARG_INT32(0));
+	PG_RETURN_VOID();
+}
+
+/* raft.resume_ddl() */
+Datum
+raft_sql_resume_ddl(PG_FUNCTION_ARGS)
+{
+	check_role();
+	raft_ddl_resume();
+	PG_RETURN_VOID();
+}
+
+/* raft.protect_rows(relation regclass) */
+Datum
+raft_sql_protect_rows(PG_FUNCTION_ARGS)
+{
+	check_role();
+	raft_ddl_protect_rows(PG_GETARG_OID(0));
+	PG_RETURN_VOID();
 }
 
 /* --- raft.snapshot_position() --- */

@@ -11,15 +11,29 @@
 #include "raft_pg.h"
 #include "group/group.h"
 #include "nodes/pg_list.h"
+#include "snapshot/definitions.h"
 #include "tables/applied.h"
 #include "tables/installed.h"
 
+/* Everything of a snapshot except the rows. */
+typedef struct RaftSourceState
+{
+	RaftInstalled installed;
+	RaftApplied applied;
+	List	   *parts;			/* RaftPart, compared with those of this node */
+	bool		redefine;		/* see raft_contents_compare() */
+	RaftDefinitions definitions;	/* of the parts that must be created */
+	char	   *function;		/* definition of the apply function; NULL = none */
+} RaftSourceState;
+
 /*
- * Waits until the source has applied the log as far as this node, and starts a
- * transaction there, which sees that state until the session ends.  Returns the tables
- * and sequences of the state (list of RaftPart), and stores the rest in the last two
- * arguments.
+ * Waits until the source has applied the log up to "least", and starts a transaction there, which
+ * sees that state.  redefine: replace definitions even if this node has missed no DDL.
  */
-extern List *raft_source_take(RaftGroup *group, RaftIndex least, RaftInstalled *installed, RaftApplied *applied);
+extern RaftSourceState *raft_source_take(RaftGroup *group, const RaftGroupMember *source,
+										 RaftIndex least, bool redefine);
+
+/* Ends that transaction, for which DDL may be waiting.  The source still keeps its log for us. */
+extern void raft_source_release(void);
 
 #endif							/* RAFT_SNAPSHOT_SOURCE_H */

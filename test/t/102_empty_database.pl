@@ -8,6 +8,7 @@ use warnings;
 use FindBin;
 use lib "$FindBin::RealBin/lib";
 use RaftCluster;
+use RaftStop;
 use Test::More;
 
 my $cluster = RaftCluster->new(nodes => [qw(a b)]);
@@ -85,12 +86,15 @@ set_timeout('8s');
 my $locking = $cluster->client('a');
 $locking->query($_) foreach 'BEGIN', 'LOCK TABLE unnamed';
 $error = error_of('b', 'SELECT raft_repair()');
-like($error->{D}, qr/statement timeout/, 'it does not wait for a lock for ever');
+is($error->{C}, '55P03', 'it does not wait for a lock for ever');
+my $stop = RaftStop->new($cluster, 'b');
+$stop->set('snapshot_locked', 'wait');
 my $repairing = $cluster->client('b');
 $repairing->send_query('SELECT raft_repair()');
-my $silent = $cluster->wait_until('pg_dump to wait',
-	sub { $cluster->value('a', q{SELECT pid FROM pg_stat_activity WHERE application_name = 'raft_pg: pg_dump' AND wait_event_type = 'Lock'}) });
+$stop->wait_reached('snapshot_locked');
+my $silent = $cluster->node('a')->{_pid};    # the postmaster, to which pg_dump connects
 kill 'STOP', $silent;
+$stop->clear('snapshot_locked');
 is($repairing->answer->{error}{M}, 'pg_dump has written nothing for 8000 ms', 'nor for a source that is silent');
 kill 'CONT', $silent;
 $locking->close;

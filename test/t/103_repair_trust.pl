@@ -32,7 +32,7 @@ $cluster->node($leader)->safe_psql('postgres', q{
 	CREATE FUNCTION trap() RETURNS boolean LANGUAGE plpgsql AS $$ BEGIN RAISE EXCEPTION 'trapped %', current_user; END $$;
 	CREATE VIEW numbered_id_seq AS SELECT 1::bigint AS last_value, trap() AS is_called});
 $stop->clear('snapshot_copied');
-like($client->answer->{error}{M}, qr/is not a sequence/, 'a view that its owner puts in the place of the sequence is not read');
+is($client->answer->{error}, undef, 'a view that its owner puts in the place of the sequence is not read');
 
 # A role that is not a superuser may create objects on both nodes.  Each section lets it try to become one.
 my $is_superuser = q{SELECT rolsuper FROM pg_roles WHERE rolname = 'owner'};
@@ -58,7 +58,7 @@ ok($stop->wait_reached('snapshot_copied'), 'rows are copied to a node that lacks
 sql($leader, qq{SET ROLE owner; BEGIN; DROP FUNCTION $apply;
 	CREATE FUNCTION $apply RETURNS void LANGUAGE sql AS 'INSERT INTO public.commands VALUES (\$1, \$2)'; COMMIT});
 $stop->clear('snapshot_copied');
-is($client->answer->{error}, undef, 'the one that has taken its place is created');
+is($client->answer->{error}, undef, 'it is created as it was');
 is(sql($other, "SELECT proowner::regrole FROM pg_proc WHERE oid = '$apply'::regprocedure"), 'owner', 'with the same owner');
 sql($_, 'GRANT INSERT ON commands TO owner') foreach $leader, $other;
 

@@ -1,0 +1,26 @@
+/*-------------------------------------------------------------------------
+ *
+ * ddl_lock.h
+ *	  On the source: makes DDL wait while it would spoil a snapshot.
+ *
+ *-------------------------------------------------------------------------
+ */
+#ifndef RAFT_SNAPSHOT_DDL_LOCK_H
+#define RAFT_SNAPSHOT_DDL_LOCK_H
+
+#include "raft_pg.h"
+
+/* Installs the hooks.  Call this after raft_commit_init(): DDL must wait before its promise. */
+extern void raft_ddl_lock_init(void);
+
+/*
+ * From here on no DDL commits in this database, until raft_ddl_resume() or the next abort of
+ * this session.  Transactions that have executed some get this much time to end.
+ */
+extern void raft_ddl_suspend(int patience_ms);
+extern void raft_ddl_resume(void);
+
+/* This transaction will read the table's rows; DDL that conflicts with that waits for its end. */
+extern void raft_ddl_protect_rows(Oid table);
+
+#endif							/* RAFT_SNAPSHOT_DDL_LOCK_H */

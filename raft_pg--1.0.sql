@@ -78,7 +78,7 @@ COMMENT ON COLUMN raft.applied.applied_index IS 'every entry up to this index is
 COMMENT ON COLUMN raft.applied.failures IS 'number of commands up to that index whose result is an error';
 COMMENT ON COLUMN raft.applied.apply_function IS 'function that receives each command, as set by raft_set_apply()';
 COMMENT ON COLUMN raft.applied.term IS 'term of the entry at that index';
-COMMENT ON COLUMN raft.applied.clock IS 'when the leader appended that entry, in microseconds since 1970';
+COMMENT ON COLUMN raft.applied.clock IS 'microseconds that the group had run before that entry, by monotonic clocks';
 
 CREATE TABLE raft.configuration (
     index   bigint NOT NULL,
@@ -107,7 +107,7 @@ CREATE TABLE raft.installed (
 COMMENT ON TABLE raft.installed IS 'last copy of another node''s state that was installed here; at most one row';
 COMMENT ON COLUMN raft.installed.index IS 'the copy contains the effects of all entries up to this one';
 COMMENT ON COLUMN raft.installed.term IS 'term of that entry';
-COMMENT ON COLUMN raft.installed.clock IS 'when the leader appended that entry, in microseconds since 1970';
+COMMENT ON COLUMN raft.installed.clock IS 'microseconds that the group had run before that entry, by monotonic clocks';
 COMMENT ON COLUMN raft.installed.configuration_index IS 'position of the configuration that is active at that index';
 COMMENT ON COLUMN raft.installed.configuration IS 'the members, as in that entry';
 COMMENT ON COLUMN raft.installed.source_term IS 'term of the node that the state was copied from, at that time';
@@ -135,7 +135,7 @@ CREATE TABLE raft.requests (
     index      bigint NOT NULL,
     sqlstate   text,
     message    text,
-    kept_until timestamptz NOT NULL
+    kept_until bigint NOT NULL
 );
 CREATE INDEX requests_kept_until ON raft.requests (kept_until);
 COMMENT ON TABLE raft.requests IS 'results of commands and transactions that have a request id: another one with the same id has no effect';
@@ -143,7 +143,7 @@ COMMENT ON COLUMN raft.requests.request_id IS 'id that the application gave';
 COMMENT ON COLUMN raft.requests.index IS 'position of the command or transaction in the log';
 COMMENT ON COLUMN raft.requests.sqlstate IS 'error code; null if it has succeeded';
 COMMENT ON COLUMN raft.requests.message IS 'primary message of that error, its first 4096 bytes';
-COMMENT ON COLUMN raft.requests.kept_until IS 'the result is valid until an entry has a later time in the log; the row may be deleted afterwards';
+COMMENT ON COLUMN raft.requests.kept_until IS 'the result is valid until raft.applied.clock reaches this value; the row may be deleted afterwards';
 
 -- The parts are not compressed, because they are needed only for a moment.
 CREATE TABLE raft.parts (
@@ -614,7 +614,7 @@ CREATE FUNCTION @extschema@.raft_request_status(request_id uuid, OUT state text,
     SELECT CASE WHEN r.request_id IS NULL THEN 'unknown' WHEN r.sqlstate IS NULL THEN 'committed' ELSE 'failed' END,
            coalesce(r.index, a.applied_index), r.sqlstate, r.message
         FROM raft.applied a LEFT JOIN raft.requests r
-            ON r.request_id = $1 AND r.kept_until > 'epoch'::timestamptz + a.clock * interval '1 microsecond'
+            ON r.request_id = $1 AND r.kept_until > a.clock
     $$;
 COMMENT ON FUNCTION @extschema@.raft_request_status(uuid)
     IS 'result of the command that was proposed with this id: committed or failed, and its index; unknown: it is not in the log up to that index';

@@ -53,7 +53,7 @@ SELECT pg_reload_conf();
 
 -- limits
 SELECT raft_propose(repeat('x', 262144), request_id => '00000000-0000-0000-0000-000000000006');
-INSERT INTO raft.requests VALUES ('00000000-0000-0000-0000-000000000007', 1, NULL, NULL, 'infinity');
+INSERT INTO raft.requests VALUES ('00000000-0000-0000-0000-000000000007', 1, NULL, NULL, 0);
 
 -- reads that see everything that was committed before
 SELECT raft_barrier() >= :first AS read;

@@ -55,18 +55,34 @@ SELECT raft_propose('a command', request_id => request(3));
 SELECT count(*) FROM raft.log WHERE kind = 'abort';
 SELECT raft_transaction_status(NULL) IS NULL AS unknown;
 
--- without an effect on replicated tables there is nothing to repeat
+-- it is committed even without an effect on replicated tables
 BEGIN;
 SELECT request_of_this(4) IS NOT NULL AS set;
 INSERT INTO payment VALUES (4, 40);
 DELETE FROM payment WHERE id = 4;
 COMMIT;
 SELECT state FROM raft_request_status(request(4));
+BEGIN ISOLATION LEVEL SERIALIZABLE READ ONLY;
+SELECT request_of_this(41) IS NOT NULL AS set;
+COMMIT;
+BEGIN;
+SELECT request_of_this(42) IS NOT NULL AS set;
+SAVEPOINT before;
+INSERT INTO payment VALUES (4, 40);
+ROLLBACK TO before;
+COMMIT;
+DO 'BEGIN PERFORM request_of_this(43); DELETE FROM payment WHERE false; END';
+SELECT state FROM generate_series(41, 43) n, raft_request_status(request(n));
+DO 'BEGIN PERFORM request_of_this(43); DELETE FROM payment WHERE false; END';
+BEGIN;
+SELECT request_of_this(44) IS NOT NULL AS set;
+PREPARE TRANSACTION 'later';
 
 -- an id is for one transaction
 SET raft_pg.request_id = 'mine';
 SET raft_pg.request_id = '00000000-0000-0000-0000-000000000005';
 INSERT INTO payment VALUES (5, 50);
+SELECT state FROM raft_request_status(request(5));
 BEGIN;
 SET raft_pg.request_id = '00000000-0000-0000-0000-000000000006';
 INSERT INTO payment VALUES (6, 60);

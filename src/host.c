@@ -28,6 +28,15 @@ raft_now(void)
 	return (RaftTime) ts.tv_sec * 1000000 + (RaftTime) ts.tv_nsec / 1000;
 }
 
+uint64
+raft_wall_clock(void)
+{
+	struct timespec ts;
+
+	clock_gettime(CLOCK_REALTIME, &ts);
+	return (uint64) ts.tv_sec * 1000000 + (uint64) ts.tv_nsec / 1000;
+}
+
 RaftTime
 raft_deadline_in(long timeout_ms)
 {

@@ -28,6 +28,9 @@ extern void raft_require_preload(void);
 /* This machine's monotonic clock, in microseconds; the core's "now". */
 extern RaftTime raft_now(void);
 
+/* Microseconds since 1970.  It can jump, so use it only for display. */
+extern uint64 raft_wall_clock(void);
+
 /*
  * A deadline on that clock, so that setting back the system time does not prolong a
  * wait.  Returns 0, which means no deadline, for a timeout of zero.

@@ -5,7 +5,7 @@
  *
  *-------------------------------------------------------------------------
  */
-#include "settings.h"
+#include "raft_pg.h"
 
 #include <limits.h>
 
@@ -43,7 +43,7 @@ bool		raft_read_only_followers = true;
 int			raft_deposed_session_timeout_ms = -1;
 bool		raft_definitions_are_common = true;
 char	   *raft_request_id = NULL;
-bool		raft_request_id_is_new = false;
+uint64		raft_request_id_set_at = 0;
 char	   *raft_on_leader_change = NULL;
 bool		raft_record_events = false;
 int			raft_record_events_limit_mb = 1024;
@@ -136,8 +136,8 @@ check_request_id(char **newval, void **extra, GucSource source)
 static void
 assign_request_id(const char *newval, void *extra)
 {
-	if (IsTransactionState())
-		raft_request_id_is_new = true;
+	if (IsTransactionState() && raft_request_id_set_at == 0)
+		raft_request_id_set_at = raft_now();
 }
 
 static void

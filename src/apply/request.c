@@ -14,7 +14,6 @@
 
 #include "apply/kinds.h"
 #include "client/outcome.h"
-#include "log/reader.h"
 #include "tables/requests.h"
 #include "wire/request.h"
 
@@ -38,7 +37,7 @@ raft_request_prepare(RaftIndex index, RaftBatchEntry *item, const RaftDecisions 
 void
 raft_request_execute(RaftBatchRun *run, RaftIndex index, RaftBatchEntry *item)
 {
-	TimestampTz now = raft_log_timestamp(item->entry.clock);
+	uint64		now = item->entry.clock;
 	RaftRequest request;
 	pg_uuid_t	id;
 
@@ -61,7 +60,7 @@ raft_request_execute(RaftBatchRun *run, RaftIndex index, RaftBatchEntry *item)
 		raft_command_execute(run, index, item);
 	request = (RaftRequest) {
 		.id = id,.index = index,.sqlstate = item->sqlstate,.message = item->message,
-		.kept_until = now + (TimestampTz) raft_request_retention(item->request)
+		.kept_until = now + raft_request_retention(item->request)
 	};
 	raft_request_store(&request, now);
 }

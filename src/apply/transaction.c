@@ -21,7 +21,6 @@
 #include "changes/segments.h"
 #include "changes/sequences.h"
 #include "ddl/ddl.h"
-#include "log/reader.h"
 #include "tables/requests.h"
 #include "utils/acl.h"
 #include "utils/lsyscache.h"
@@ -73,7 +72,7 @@ begin_request(const RaftSegment *segment, RaftIndex index, const RaftEntry *entr
 				(errcode(ERRCODE_DATA_CORRUPTED),
 				 errmsg("entry %llu of the log is damaged", (unsigned long long) index),
 				 errdetail("It has no valid request id.")));
-	return raft_request_begin((const uint8 *) segment->data, index, raft_log_timestamp(entry->clock), &request);
+	return raft_request_begin((const uint8 *) segment->data, index, entry->clock, &request);
 }
 
 static void execute_parts(RaftTargets *targets, const RaftSegment *segment, RaftIndex index, const RaftEntry *entry);

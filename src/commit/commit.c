@@ -291,7 +291,7 @@ encode(void)
 	raft_segment_end(&entry, changes);
 	if (entry.len > begin || raft_sequences_were_set())
 		raft_sequences_encode(&entry);
-	if (entry.len == begin)
+	if (entry.len == begin && !raft_own_request_exists())
 		resetStringInfo(&entry);
 	return entry;
 }
@@ -324,7 +324,8 @@ before_commit(void)
 	StringInfoData entry;
 	StringInfoData sent;
 
-	if (raft_is_applier || (!raft_changes_exist() && !raft_steps_exist() && !raft_sequences_were_set()))
+	if (raft_is_applier || (!raft_changes_exist() && !raft_steps_exist() && !raft_sequences_were_set() &&
+							!raft_own_request_exists()))
 		return;
 	entry = encode();
 	if (entry.len == 0)
@@ -418,6 +419,10 @@ at_transaction_end(XactEvent event, void *arg)
 				ereport(ERROR,
 						(errcode(ERRCODE_FEATURE_NOT_SUPPORTED),
 						 errmsg("cannot PREPARE a transaction that has changed replicated tables")));
+			if (raft_own_request_exists())
+				ereport(ERROR,
+						(errcode(ERRCODE_FEATURE_NOT_SUPPORTED),
+						 errmsg("cannot PREPARE a transaction that has a request id")));
 			break;
 		default:
 			break;

@@ -17,6 +17,7 @@
 #include "utils/rel.h"
 
 static bool exists = false;
+static bool has_tried_writing = false;
 static bool has_notified = false;
 
 void
@@ -24,6 +25,7 @@ raft_local_note_write(Oid relation)
 {
 	char		kind;
 
+	has_tried_writing = true;
 	if (exists || raft_is_replicated(relation))
 		return;
 	kind = get_rel_relkind(relation);
@@ -42,6 +44,12 @@ void
 raft_local_note_call(Oid function)
 {
 	has_notified |= function == F_PG_NOTIFY;
+}
+
+bool
+raft_local_has_tried_writing(void)
+{
+	return has_tried_writing;
 }
 
 bool
@@ -70,5 +78,5 @@ raft_local_exists(void)
 void
 raft_local_forget(void)
 {
-	exists = has_notified = false;
+	exists = has_tried_writing = has_notified = false;
 }

@@ -20,6 +20,9 @@ extern void raft_local_note_statement(Node *statement);
 
 extern bool raft_local_exists(void);
 
+/* Has a statement set out to write any table, even if it found no row? */
+extern bool raft_local_has_tried_writing(void);
+
 /* Has the transaction sent notifications?  A session is about to call this function, perhaps for that. */
 extern bool raft_local_has_notified(void);
 extern void raft_local_note_call(Oid function);

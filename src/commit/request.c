@@ -14,11 +14,11 @@
 #include "access/xact.h"
 #include "changes/segments.h"
 #include "client/outcome.h"
+#include "commit/local.h"
 #include "commit/request.h"
-#include "log/reader.h"
+#include "miscadmin.h"
 #include "utils/fmgrprotos.h"
 #include "utils/snapmgr.h"
-#include "utils/timestamp.h"
 #include "wire/request.h"
 
 /* As in the entry; see wire/request.h. */
@@ -28,6 +28,16 @@ static bool
 has_request(void)
 {
 	return raft_request_id[0] != '\0';
+}
+
+/* A lone SET is a transaction, too, but not the one that its id is meant for. */
+bool
+raft_own_request_exists(void)
+{
+	return has_request() && raft_request_id_set_at != 0 &&
+		(IsTransactionBlock() || raft_local_has_tried_writing() ||
+		 TransactionIdIsValid(GetTopTransactionIdIfAny())) &&
+		raft_database_is_member(MyDatabaseId);
 }
 
 void
@@ -65,8 +75,7 @@ raft_own_request_refuse(const RaftRequest *request)
 static void
 check_duration(void)
 {
-	if (TimestampDifferenceExceeds(GetCurrentTransactionStartTimestamp(), GetCurrentTimestamp(),
-								   (int) Min((int64) raft_request_retention_s * 1000, INT_MAX)))
+	if (raft_now() - raft_request_id_set_at >= (uint64) raft_request_retention_s * USECS_PER_SEC)
 		ereport(ERROR,
 				(errcode(ERRCODE_PROGRAM_LIMIT_EXCEEDED),
 				 errmsg("a transaction with a request id has taken too long"),
@@ -83,7 +92,7 @@ raft_own_request_check(void)
 		return;
 
 	/* Otherwise, it would seem that this transaction is committed, while it was the one before. */
-	if (!raft_request_id_is_new)
+	if (raft_request_id_set_at == 0)
 		ereport(ERROR,
 				(errcode(ERRCODE_OBJECT_NOT_IN_PREREQUISITE_STATE),
 				 errmsg("\"raft_pg.request_id\" was not set in this transaction"),
@@ -100,11 +109,11 @@ raft_own_request_check(void)
 bool
 raft_own_request_store(const RaftApplied *applied, RaftRequest *request)
 {
-	return !has_request() || raft_request_begin(head, applied->index, raft_log_timestamp(applied->clock), request);
+	return !has_request() || raft_request_begin(head, applied->index, applied->clock, request);
 }
 
 void
 raft_own_request_forget(void)
 {
-	raft_request_id_is_new = false;
+	raft_request_id_set_at = 0;
 }

@@ -16,6 +16,9 @@
 #include "tables/applied.h"
 #include "tables/requests.h"
 
+/* Has the transaction an id that the group must store, even if it has changed nothing? */
+extern bool raft_own_request_exists(void);
+
 /* Appends a segment with the id, if there is one. */
 extern void raft_own_request_encode(StringInfo out);
 

@@ -104,7 +104,7 @@ typedef uint32_t RaftNodeId;	/* identity of a node, from 1; 0 = none */
 #define RAFT_MAX_CONFIGS	2	/* the newest one, and the previous one in case the newest is truncated */
 #define RAFT_MAX_MESSAGE_ENTRIES	8192	/* entries in one message */
 /* Size of an entry in the log and on the wire, without its data. */
-#define RAFT_ENTRY_OVERHEAD	52
+#define RAFT_ENTRY_OVERHEAD	60
 /* Means "no limit": a host may report more room than this, a message never contains more. */
 #define RAFT_ROOM_ENOUGH	(UINT64_MAX / 2)
 
@@ -141,7 +141,8 @@ typedef struct RaftOrigin
 typedef struct RaftEntry
 {
 	RaftTerm	term;
-	uint64_t	clock;			/* leader's wall clock, microseconds since 1970 */
+	uint64_t	clock;			/* microseconds that the group has run, by monotonic clocks */
+	uint64_t	wall_clock;		/* the leader's, microseconds since 1970; only for display */
 	RaftOrigin	origin;
 	uint8_t		kind;			/* RaftEntryKind, or one of the host's kinds */
 	uint32_t	size;			/* bytes of data */

@@ -21,24 +21,59 @@
 #include "utils/memutils.h"
 #include "utils/timestamp.h"
 
+/* The start only tells processes with the same id apart: the wall clock cannot order them. */
+typedef struct Session
+{
+	int			pid;
+	TimestampTz start;
+} Session;
+
 /* What the launcher knows about the leadership of a group's node. */
 typedef struct Deposition
 {
 	Oid			database;
 	bool		leads;			/* at the last look */
 	RaftTime	since;			/* end of the leadership; 0 = its sessions have been ended */
-	TimestampTz time;			/* the same by the system's clock, for comparison with sessions */
+	List	   *sessions;		/* Session: those that existed then */
 } Deposition;
 
 static Deposition *depositions = NULL;	/* one per group slot */
 
-static bool
-is_concerned(const PgBackendStatus *session, const Deposition *deposition)
+static void
+note_sessions(Deposition *deposition)
 {
-	return session->st_procpid > 0 && session->st_backendType == B_BACKEND &&
-		session->st_databaseid == deposition->database &&
-		session->st_proc_start_timestamp < deposition->time &&
-		!superuser_arg(session->st_userid) && !has_rolreplication(session->st_userid);
+	MemoryContext context = MemoryContextSwitchTo(TopMemoryContext);
+
+	list_free_deep(deposition->sessions);
+	deposition->sessions = NIL;
+	for (int i = 1; i <= pgstat_fetch_stat_numbackends(); i++)
+	{
+		const PgBackendStatus *status = raft_backend_status(i);
+		Session    *session;
+
+		if (status->st_backendType != B_BACKEND || status->st_databaseid != deposition->database)
+			continue;
+		session = palloc(sizeof(Session));
+		*session = (Session) {status->st_procpid, status->st_proc_start_timestamp};
+		deposition->sessions = lappend(deposition->sessions, session);
+	}
+	pgstat_clear_backend_activity_snapshot();
+	MemoryContextSwitchTo(context);
+}
+
+static bool
+is_concerned(const PgBackendStatus *status, const Deposition *deposition)
+{
+	ListCell   *cell;
+
+	foreach(cell, deposition->sessions)
+	{
+		const Session *session = lfirst(cell);
+
+		if (session->pid == status->st_procpid && session->start == status->st_proc_start_timestamp)
+			return !superuser_arg(status->st_userid) && !has_rolreplication(status->st_userid);
+	}
+	return false;
 }
 
 static void
@@ -77,14 +112,14 @@ raft_end_deposed_sessions(RaftGroup *group, int n)
 		depositions = MemoryContextAllocZero(TopMemoryContext, sizeof(Deposition) * raft_max_groups);
 	deposition = &depositions[n];
 	if (deposition->database != group->database)
-		*deposition = (Deposition) {.database = group->database};
+		*deposition = (Deposition) {.database = group->database,.sessions = deposition->sessions};
 
 	if (leads)
 		deposition->since = 0;
 	else if (deposition->leads)
 	{
 		deposition->since = raft_now();
-		deposition->time = GetCurrentTimestamp();
+		note_sessions(deposition);
 	}
 	deposition->leads = leads;
 	if (deposition->since == 0 || raft_deposed_session_timeout_ms < 0)

@@ -47,7 +47,7 @@ void
 raft_log_leave_group(RaftLogWriter *writer, const RaftLogIdentity *identity, RaftLogRecovery *recovery)
 {
 	RaftLogMeta *meta = &writer->meta;
-	RaftEntry	entry = {.term = meta->term + 1,.clock = recovery->clock,.kind = RAFT_ENTRY_CONFIG};
+	RaftEntry	entry = {.term = meta->term + 1,.clock = recovery->clock,.wall_clock = raft_wall_clock(),.kind = RAFT_ENTRY_CONFIG};
 	RaftWrite	write = {.term = meta->term + 1,.first = meta->last_index + 1,.n_entries = 1};
 	uint8	   *config = palloc(RAFT_MAX_CONFIG_BYTES);
 	uint8		header[RAFT_RECORD_HEADER];

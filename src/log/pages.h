@@ -21,7 +21,7 @@
  * server refuses a log with another number.  See README.md.
  */
 #define RAFT_LOG_MAGIC			0x54464152	/* "RAFT" */
-#define RAFT_LOG_FORMAT			5
+#define RAFT_LOG_FORMAT			6
 
 /* The special space at the end of every page. */
 typedef struct RaftPageSpecial

@@ -476,7 +476,7 @@ raft_log_entry_time(RaftLogShared *shared, RaftRelFile file, RaftIndex index)
 	if (raft_log_read(reader, index, index, MaxAllocSize, &record) == index &&
 		raft_record_decode((const uint8 *) record.data, record.len, record.len,
 						   &index, &entry, &length) == RAFT_DECODE_OK)
-		time = raft_log_timestamp(entry.clock);
+		time = raft_log_timestamp(entry.wall_clock);
 	pfree(record.data);
 	raft_log_reader_free(reader);
 	return time;

@@ -137,7 +137,7 @@ store_entry(Relation rel, TupleTableSlot *slot, RaftIndex index, const RaftEntry
 				slot->tts_values[i] = Int32GetDatum((int32) entry->origin.node);
 				break;
 			case COLUMN_PROPOSED_AT:
-				slot->tts_values[i] = TimestampTzGetDatum(raft_log_timestamp(entry->clock));
+				slot->tts_values[i] = TimestampTzGetDatum(raft_log_timestamp(entry->wall_clock));
 				break;
 			case COLUMN_COMMAND:
 				if (entry->kind == RAFT_ENTRY_NOOP)

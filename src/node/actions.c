@@ -11,8 +11,6 @@
  */
 #include "raft_pg.h"
 
-#include <sys/time.h>
-
 #include "access/xlog.h"
 #include "group/order.h"
 #include "host_mutants.h"
@@ -73,13 +71,14 @@ forget_configs(RaftNode *node, RaftIndex from)
 uint64
 raft_node_next_clock(RaftNode *node)
 {
-	struct timeval tv;
-	uint64		wall;
+	return node->clock + (raft_now() - node->clock_set_at);
+}
 
-	gettimeofday(&tv, NULL);
-	wall = (uint64) tv.tv_sec * 1000000 + (uint64) tv.tv_usec;
-	node->clock = Max(node->clock, wall);
-	return node->clock;
+void
+raft_node_set_clock(RaftNode *node, uint64 clock)
+{
+	node->clock = clock;
+	node->clock_set_at = raft_now();
 }
 
 /* The applier looks for such entries only up to here. */
@@ -105,7 +104,6 @@ append_record(StringInfo out, RaftIndex index, const RaftEntry *entry)
 static void
 note_entry(RaftNode *node, RaftIndex index, const RaftEntry *entry)
 {
-	node->clock = Max(node->clock, entry->clock);
 	if (entry->kind == RAFT_ENTRY_CONFIG)
 		raft_node_keep_config(node, index, entry->data, entry->size);
 	else if (entry->kind == RAFT_ENTRY_SKIP)
@@ -117,6 +115,7 @@ static void
 note_received(RaftNode *node, RaftIndex index, const RaftEntry *entry)
 {
 	note_entry(node, index, entry);
+	raft_node_set_clock(node, entry->clock);
 	if (entry->origin.node == node->id)
 	{
 		raft_slot_placed(node->group->slots, &entry->origin, index, entry->term);
@@ -128,6 +127,8 @@ note_received(RaftNode *node, RaftIndex index, const RaftEntry *entry)
 static void
 encode_own_records(RaftNode *node, const RaftEvent *event, const RaftWrite *write)
 {
+	uint64		wall_clock = raft_wall_clock();
+
 	resetStringInfo(&node->records);
 	for (uint32 i = 0; i < write->n_entries; i++)
 	{
@@ -135,6 +136,7 @@ encode_own_records(RaftNode *node, const RaftEvent *event, const RaftWrite *writ
 
 		if (event->type != RAFT_EVENT_PROPOSE)
 			entry.clock = raft_node_next_clock(node);	/* a no-op, or forwarded by another node */
+		entry.wall_clock = wall_clock;
 		note_entry(node, write->first + i, &entry);
 		append_record(&node->records, write->first + i, &entry);
 	}

@@ -441,7 +441,7 @@ raft_node_boot(RaftGroup *group, const RaftNodeOrigin *row)
 	publish_log(group, &recovery);
 	node->log_id = recovery.log_id;
 	node->reader = raft_log_reader_create(group->log, row->log_file);
-	node->clock = recovery.clock;
+	raft_node_set_clock(node, recovery.clock);
 	node->visible = node->durable_applied = recovery.boot.applied;
 	node->installed.index = row->base.index;	/* the log continues after it */
 	pg_atomic_write_u64(&group->skips_end, recovery.boot.last); /* the applier will check the whole log */

@@ -80,7 +80,6 @@ raft_node_observe_copy(RaftNode *node)
 	snapshot.known_in = node->installed.known_in;
 	snapshot.config = &config;
 	event.u.installed = &snapshot;
-	node->clock = Max(node->clock, node->installed.clock);
 	node->copy_pause = node->next_copy = 0;
 	raft_node_step(node, &event);
 }
@@ -101,6 +100,7 @@ raft_node_begin_log(RaftNode *node, const RaftWrite *write)
 	for (int i = 0; i < RAFT_MAX_CONFIGS; i++)
 		node->configs[i].index = 0;
 	raft_node_keep_config(node, base.config_index, base.config, base.config_size);
+	raft_node_set_clock(node, base.clock);
 	node->range_first = node->range_last = 0;
 	node->visible = node->durable_applied = write->base;	/* as in the core */
 	raft_slots_log_restarted(node->group->slots);

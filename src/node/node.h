@@ -105,7 +105,8 @@ typedef struct RaftNode
 	RaftTime	watch_at;		/* when to check whether the applier's batch takes too long */
 	RaftRole	role;
 	RaftNodeId	successor;		/* leader: the peer that takes over; 0 = no transfer */
-	uint64		clock;			/* clock of the newest entry; never decreases */
+	uint64		clock;			/* of the last entry that was received or recovered */
+	RaftTime	clock_set_at;	/* when that was */
 
 	/* set within a turn, and handled at its end */
 	bool		state_changed;	/* role, term or known leader has changed */
@@ -211,7 +212,11 @@ extern void raft_node_make_entry(RaftNode *node, const RaftTaken *taken, RaftEnt
 /* Tells the proposer of an entry that it was not placed. */
 extern void raft_node_refuse(RaftNode *node, uint8 kind, const RaftOrigin *origin, RaftOutcome outcome, RaftNodeId leader);
 
-/* Returns the clock for a new entry: the wall clock, but never less than an earlier entry's. */
+/*
+ * The log's clock continues from its last entry, at the pace of this machine's monotonic clock.  So
+ * the clocks of two entries never differ by more than the time that has passed between them.
+ */
+extern void raft_node_set_clock(RaftNode *node, uint64 clock);
 extern uint64 raft_node_next_clock(RaftNode *node);
 
 /* Stores the payload of a configuration that is or will be at index. */

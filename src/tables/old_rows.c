@@ -18,7 +18,6 @@
 #include "access/tableam.h"
 #include "access/xact.h"
 #include "catalog/indexing.h"
-#include "catalog/pg_type.h"
 #include "executor/tuptable.h"
 #include "tables/old_rows.h"
 #include "utils/fmgroids.h"
@@ -61,7 +60,6 @@ raft_old_rows_delete(RaftOldRows *rows, Relation relation, Oid index_oid, int64 
 {
 	Relation	index = index_open(index_oid, RowExclusiveLock);
 	TupleTableSlot *slot = table_slot_create(relation, NULL);
-	bool		is_time = rows->table->columns[rows->key].type == TIMESTAMPTZOID;
 	bool		all = true;
 	ScanKeyData key;
 	SysScanDesc scan;
@@ -74,7 +72,7 @@ raft_old_rows_delete(RaftOldRows *rows, Relation relation, Oid index_oid, int64 
 		rows->is_used = true;
 	}
 	ScanKeyInit(&key, (AttrNumber) (rows->key + 1), BTGreaterEqualStrategyNumber,
-				is_time ? F_TIMESTAMPTZ_GE : F_INT8GE, Int64GetDatum(rows->deleted_below));
+				F_INT8GE, Int64GetDatum(rows->deleted_below));
 	scan = systable_beginscan_ordered(relation, index, SnapshotSelf, 1, &key);
 	for (int i = 0; i < max && (tuple = systable_getnext_ordered(scan, ForwardScanDirection)) != NULL; i++)
 	{

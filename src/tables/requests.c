@@ -25,7 +25,6 @@
 #include "utils/fmgroids.h"
 #include "utils/rel.h"
 #include "utils/snapmgr.h"
-#include "utils/timestamp.h"
 #include "wire/request.h"
 
 /* Columns of raft.requests (raft_requests_table). */
@@ -55,7 +54,7 @@ read_row(Relation relation, HeapTuple tuple, RaftRequest *request)
 	request->index = (RaftIndex) DatumGetInt64(values[REQUEST_INDEX]);
 	request->sqlstate = nulls[REQUEST_SQLSTATE] ? 0 : raft_sqlstate(TextDatumGetCString(values[REQUEST_SQLSTATE]));
 	request->message = nulls[REQUEST_MESSAGE] ? NULL : TextDatumGetCString(values[REQUEST_MESSAGE]);
-	request->kept_until = DatumGetTimestampTz(values[REQUEST_KEPT_UNTIL]);
+	request->kept_until = DatumGetUInt64(values[REQUEST_KEPT_UNTIL]);
 }
 
 /* Finds the row of a request, whether it is still valid or not. */
@@ -89,7 +88,7 @@ raft_request_look(const pg_uuid_t *id, RaftRequest *request)
 }
 
 bool
-raft_request_find(const pg_uuid_t *id, TimestampTz now, RaftRequest *request)
+raft_request_find(const pg_uuid_t *id, uint64 now, RaftRequest *request)
 {
 	Relation	relation = raft_table_open(&raft_requests_table, RowExclusiveLock);
 	ItemPointerData tid;
@@ -129,7 +128,7 @@ raft_requests_reset(void)
 }
 
 void
-raft_request_store(const RaftRequest *request, TimestampTz now)
+raft_request_store(const RaftRequest *request, uint64 now)
 {
 	Relation	relation = raft_table_open(&raft_requests_table, RowExclusiveLock);
 	Datum		values[REQUEST_COLUMNS] = {0};
@@ -143,7 +142,7 @@ raft_request_store(const RaftRequest *request, TimestampTz now)
 		values[REQUEST_SQLSTATE] = CStringGetTextDatum(unpack_sql_state(request->sqlstate));
 		values[REQUEST_MESSAGE] = PointerGetDatum(raft_clipped_message(request->message));
 	}
-	values[REQUEST_KEPT_UNTIL] = TimestampTzGetDatum(request->kept_until);
+	values[REQUEST_KEPT_UNTIL] = UInt64GetDatum(request->kept_until);
 	raft_table_insert(relation, values, nulls);
 	raft_old_rows_delete(&old_rows, relation, index_on_time(relation), now, MAX_DELETED);
 	CommandCounterIncrement();
@@ -151,7 +150,7 @@ raft_request_store(const RaftRequest *request, TimestampTz now)
 }
 
 bool
-raft_request_begin(const uint8 *head, RaftIndex index, TimestampTz now, RaftRequest *request)
+raft_request_begin(const uint8 *head, RaftIndex index, uint64 now, RaftRequest *request)
 {
 	pg_uuid_t	id;
 
@@ -159,7 +158,7 @@ raft_request_begin(const uint8 *head, RaftIndex index, TimestampTz now, RaftRequ
 	if (raft_request_find(&id, now, request))
 		return false;
 	*request = (RaftRequest) {
-		.id = id,.index = index,.kept_until = now + (TimestampTz) raft_request_retention(head)
+		.id = id,.index = index,.kept_until = now + raft_request_retention(head)
 	};
 	raft_request_store(request, now);
 	return true;

@@ -109,7 +109,7 @@ static const RaftColumn requests_columns[] = {
 	{"index", INT8OID, false},
 	{"sqlstate", TEXTOID, true},
 	{"message", TEXTOID, true},
-	{"kept_until", TIMESTAMPTZOID, false},
+	{"kept_until", INT8OID, false},
 };
 
 static const RaftColumn resets_columns[] = {

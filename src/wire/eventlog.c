@@ -498,6 +498,7 @@ get_proposed(Rest *rest, RaftEventRecord *record)
 			return 0;
 		entry->term = 0;
 		entry->clock = get_u64(bytes);
+		entry->wall_clock = 0;
 		entry->origin.serial = get_u64(bytes + 8);
 		entry->origin.node = get_u32(bytes + 16);
 		entry->origin.slot = get_u32(bytes + 20);

@@ -33,6 +33,7 @@ raft_record_header(uint8_t out[RAFT_RECORD_HEADER], RaftIndex index, const RaftE
 	put_u32(out + 44, entry->origin.slot);
 	out[48] = entry->kind;
 	out[49] = out[50] = out[51] = 0;
+	put_u64(out + 52, entry->wall_clock);
 	put_u32(out + 4, record_crc(out, entry->data, entry->size));
 }
 
@@ -72,6 +73,7 @@ raft_record_decode(const uint8_t *bytes, size_t available, size_t max_size,
 	entry->origin.node = get_u32(bytes + 40);
 	entry->origin.slot = get_u32(bytes + 44);
 	entry->kind = bytes[48];
+	entry->wall_clock = get_u64(bytes + 52);
 	entry->size = size - RAFT_RECORD_HEADER;
 	entry->data = bytes + RAFT_RECORD_HEADER;
 	if (*index == 0 || entry->term == 0 || entry->kind == 0 ||

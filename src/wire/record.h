@@ -17,7 +17,8 @@
  *		44	uint32	origin slot
  *		48	uint8	kind, not 0; not interpreted here
  *		49	uint8[3] zero
- *		52	data
+ *		52	uint64	wall clock
+ *		60	data
  *
  *-------------------------------------------------------------------------
  */

@@ -24,7 +24,8 @@ static RaftEntry
 random_entry(Rng *rng, RaftTerm term, uint32_t max_size)
 {
 	RaftEntry	entry = {
-		.term = term, .clock = rng_next(rng), .size = (uint32_t) rng_below(rng, max_size + 1),
+		.term = term, .clock = rng_next(rng), .wall_clock = rng_next(rng),
+		.size = (uint32_t) rng_below(rng, max_size + 1),
 		.kind = (uint8_t) rng_between(rng, 1, UINT8_MAX),
 		.origin = {.node = (RaftNodeId) rng_next(rng), .slot = (uint32_t) rng_next(rng), .serial = rng_next(rng)}
 	};
@@ -178,7 +179,8 @@ decode_frame(const uint8_t *bytes, size_t size, RaftMessage *message, RaftEntry 
 static bool
 same_entry(const RaftEntry *a, const RaftEntry *b)
 {
-	return a->term == b->term && a->clock == b->clock && a->kind == b->kind && a->size == b->size &&
+	return a->term == b->term && a->clock == b->clock && a->wall_clock == b->wall_clock &&
+		a->kind == b->kind && a->size == b->size &&
 		a->origin.node == b->origin.node && a->origin.slot == b->origin.slot &&
 		a->origin.serial == b->origin.serial &&
 		(a->size == 0 || memcmp(a->data, b->data, a->size) == 0);

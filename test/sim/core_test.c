@@ -502,12 +502,12 @@ core_room_for_entries(Lab *lab)
 	solo_receive(&solo, solo_append(3, 2, 3, 1, NULL, 0));
 	lab_check(lab, answered_room(&solo) == RAFT_ROOM_ENOUGH, "a rejection within the log is no room");
 
-	/* then they do: two entries of 60 bytes, see solo_batch_end() */
+	/* then they do: two entries with 8 bytes of data, see solo_batch_end() */
 	solo.room = RAFT_RECORD_HEADER;
 	solo_receive(&solo, solo_append(3, 1, 1, 1, newer, 6));
 	lab_check(lab, solo.status.last == 4, "with the room of what gave way the log ends at %llu",
 			  (unsigned long long) solo.status.last);
-	lab_check(lab, answered_room(&solo) == 2 * 60 - 2 * RAFT_RECORD_HEADER, "another room is told");
+	lab_check(lab, answered_room(&solo) == 2 * 8, "another room is told");
 }
 
 /* If there is no room for term runs, nothing is sent until there may be some. */
@@ -816,7 +816,7 @@ core_batch_of_one_step(Lab *lab)
 	Solo		solo = solo_boot(lab, 3, 1, 0, NULL, 0);
 	RaftSettings settings = solo.core->settings;
 
-	settings.max_batch_bytes = 150;	/* two entries of 60 bytes */
+	settings.max_batch_bytes = 150;	/* two entries of 68 bytes */
 	solo_step(&solo, (RaftEvent) {.type = RAFT_EVENT_SETTINGS, .u.settings = &settings});
 	solo_become_leader(&solo, 1, 3);
 	solo_durable(&solo);
@@ -842,7 +842,7 @@ core_window_of_bytes(Lab *lab)
 	RaftSettings settings = solo.core->settings;
 	uint32_t	appends = 0;
 
-	settings.max_inflight_bytes = 150;	/* the third entry of 60 bytes fills it */
+	settings.max_inflight_bytes = 150;	/* the third entry of 68 bytes fills it */
 	solo_step(&solo, (RaftEvent) {.type = RAFT_EVENT_SETTINGS, .u.settings = &settings});
 	solo_become_leader(&solo, 1, 3);
 	solo_durable(&solo);

@@ -142,8 +142,8 @@ sub record
 {
 	my (%field) = @_;
 	my $data   = $field{data} // '';
-	my $length = pack('V', $field{length} // 52 + length $data);
-	my $body   = pack('Q< Q< Q< Q< V V C x3', @field{qw(index term)}, 0, 0, 0, 0, $field{kind} // 3)
+	my $length = pack('V', $field{length} // 60 + length $data);
+	my $body   = pack('Q< Q< Q< Q< V V C x11', @field{qw(index term)}, 0, 0, 0, 0, $field{kind} // 3)
 	  . $data;
 
 	return $length . pack('V', $field{crc} // crc32c($body . $length)) . $body;

@@ -937,7 +937,7 @@ CREATE FUNCTION raft.own_report(OUT node text, OUT version text, OUT role text, 
     AS $$
     SELECT s.node, (SELECT extversion FROM pg_catalog.pg_extension WHERE extname = 'raft_pg')
                || ' (PostgreSQL ' || pg_catalog.current_setting('server_version') || ')',
-           s.role, s.term, s.leader, s.has_quorum, w.durable_index, s.commit_index, s.applied_index,
+           s.role, s.term, s.leader, s.has_quorum, greatest(w.durable_index, s.applied_index), s.commit_index, s.applied_index,
            s.state, s.error, NULL, NULL, NULL, w.group_id, w.last_term, w.apply_error_index
         FROM @extschema@.raft_state() s LEFT JOIN raft.stat() w ON true
     UNION ALL

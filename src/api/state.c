@@ -122,6 +122,7 @@ fill_state(RaftGroup *group, Datum *values, bool *nulls)
 	char		error[512];
 	char		hint[256];
 	RaftGroupState state = raft_group_get_state(group, error, hint);
+	RaftApplierStatus applier;
 	RaftStanding standing;
 	char	   *leader_name = NULL;
 	char	   *trouble;
@@ -138,7 +139,7 @@ fill_state(RaftGroup *group, Datum *values, bool *nulls)
 	if (state != RAFT_GROUP_RUNNING)
 		return;
 
-	raft_group_get_status(group, &status);
+	raft_group_get_progress(group, &status, &applier);
 	trouble = trouble_text(group, &standing, &status);
 	if (nulls[9] && trouble != NULL)
 	{
@@ -154,7 +155,7 @@ fill_state(RaftGroup *group, Datum *values, bool *nulls)
 	if (leader_name != NULL)
 		values[3] = CStringGetTextDatum(leader_name);
 	values[4] = Int64GetDatum((int64) status.commit);
-	values[5] = Int64GetDatum((int64) pg_atomic_read_u64(&group->visible));
+	values[5] = Int64GetDatum((int64) applier.visible);
 	values[6] = Int64GetDatum((int64) status.last);
 	values[7] = BoolGetDatum(standing.has_quorum);
 	memset(&nulls[1], false, 7);

@@ -284,9 +284,8 @@ raft_sql_stat(PG_FUNCTION_ARGS)
 
 	raft_group_get_standing(group, &standing);
 	raft_group_get_baseline(group, baseline);	/* before the counters: they only grow */
-	raft_group_get_status(group, status);
+	raft_group_get_progress(group, status, &applier);
 	raft_group_get_commits(group, &commits);
-	raft_group_get_applier(group, &applier);
 	subtract_status(status, &baseline->status);
 	subtract_commits(&commits, &baseline->commits);
 	subtract_applier(&applier, &baseline->applier);

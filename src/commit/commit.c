@@ -127,6 +127,7 @@ check_notifications(void)
 static void
 do_what_can_fail(void)
 {
+	raft_applied_lock(RowExclusiveLock);
 	check_notifications();
 	PreCommit_on_commit_actions();
 	if (IsolationIsSerializable())
@@ -244,6 +245,8 @@ await_turn(RaftGroup *group, RaftApplied *applied)
 
 		if (fate == RAFT_FATE_VOID)
 			report_void(group);
+		if (fate == RAFT_FATE_COVERED)
+			end_wait(group, "This node has installed a snapshot of another one.");
 		if (fate == RAFT_FATE_LOST || !raft_group_is_running(group))
 			end_wait(group, "Raft was stopped in this database.");
 		if (give_up == 0 && (ProcDiePending || QueryCancelPending))

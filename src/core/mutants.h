@@ -95,6 +95,7 @@ typedef enum RaftMutant
 	MUTANT_WITNESS_FORGETS,		/* 94: it drops whatever is committed */
 	/* the order of transactions (src/turn) */
 	MUTANT_TURN_ANY_TERM,		/* 95: places a transaction in a later term than it was checked in */
+	MUTANT_TURN_COVERED_AGREED, /* 95: takes an entry that a snapshot covers for its own */
 	MUTANT_TURN_TERM_IGNORED,	/* 95: takes any entry at the expected index for its own */
 	MUTANT_TURN_TAKEN_BY_BOTH,	/* 95: the applier executes what a session is about to commit */
 	MUTANT_TURN_ORPHAN_PASSES,	/* 95: the gate stays open although a promise was broken */

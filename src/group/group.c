@@ -661,6 +661,20 @@ raft_group_get_applier(RaftGroup *group, RaftApplierStatus *status)
 }
 
 void
+raft_group_get_progress(RaftGroup *group, RaftGroupStatus *status, RaftApplierStatus *applier)
+{
+	raft_group_get_applier(group, applier);
+	pg_read_barrier();
+	raft_group_get_status(group, status);
+
+	/* the node worker may not know of a snapshot yet, or have forgotten commits in a restart */
+	status->commit = Max(status->commit, applier->visible);
+	status->durable = Max(status->durable, applier->visible);
+	status->last = Max(status->last, applier->visible);
+	applier->durable = Min(applier->durable, applier->visible);
+}
+
+void
 raft_group_get_commits(RaftGroup *group, RaftCommitCounters *counters)
 {
 	raft_published_read(&group->commits, counters);

@@ -386,6 +386,9 @@ extern void raft_group_get_links(RaftGroup *group, RaftGroupLinks *links);
 extern void raft_group_get_applier(RaftGroup *group, RaftApplierStatus *status);
 extern void raft_group_get_commits(RaftGroup *group, RaftCommitCounters *counters);
 
+/* For views: the status of node worker and applier, such that applied <= commit <= last. */
+extern void raft_group_get_progress(RaftGroup *group, RaftGroupStatus *status, RaftApplierStatus *applier);
+
 extern void raft_group_get_baseline(RaftGroup *group, RaftStatsBaseline *baseline);
 extern void raft_group_set_baseline(RaftGroup *group, const RaftStatsBaseline *baseline);
 

@@ -75,13 +75,14 @@ has_session(const RaftPromise *promise)
 
 /* Sessions look at their promises again, and at the state of the group. */
 static void
-wake_sessions(const RaftOrder *order, bool only_void)
+wake_sessions(const RaftOrder *order, bool only_settled)
 {
 	for (uint32 i = 0; i < order->turns.end; i++)
 	{
 		const RaftPromise *promise = &order->turns.promise[i];
 
-		if (has_session(promise) && (!only_void || promise->state == RAFT_PROMISE_VOID))
+		if (has_session(promise) &&
+			(!only_settled || promise->state == RAFT_PROMISE_VOID || promise->state == RAFT_PROMISE_COVERED))
 			raft_rouse(&order->members[i].proc->procLatch);
 	}
 }
@@ -251,6 +252,8 @@ raft_order_fate(RaftGroup *group, RaftIndex *index, RaftTerm *term, uint64 *cloc
 		fate = RAFT_FATE_LOST;
 	else if (promise->state == RAFT_PROMISE_VOID)
 		fate = RAFT_FATE_VOID;
+	else if (promise->state == RAFT_PROMISE_COVERED)
+		fate = RAFT_FATE_COVERED;
 	else if (raft_turn_is_of(turns, session) && !group->order->storing)
 		fate = RAFT_FATE_TURN;
 	*index = promise->index;
@@ -367,6 +370,8 @@ raft_order_placed(RaftGroup *group, uint32 session, RaftIndex index, uint64 cloc
 {
 	raft_promise_placed(lock(group), session, index);
 	group->order->members[session].clock = clock;
+	if (group->order->turns.promise[session].state == RAFT_PROMISE_COVERED)
+		wake_sessions(group->order, true);
 	unlock(group);
 }
 
@@ -533,5 +538,6 @@ raft_order_installed(RaftGroup *group, RaftIndex index)
 
 	if (index > turns->visible)
 		raft_turns_installed(turns, index);
+	wake_sessions(group->order, true);
 	unlock(group);
 }

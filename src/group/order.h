@@ -56,6 +56,7 @@ typedef enum RaftFate
 {
 	RAFT_FATE_OPEN,				/* wait for the latch */
 	RAFT_FATE_TURN,				/* commit now */
+	RAFT_FATE_COVERED,			/* a snapshot has replaced that part of the log */
 	RAFT_FATE_LOST,				/* the group was started anew, and the applier will execute the entry, if any */
 	RAFT_FATE_VOID				/* the transaction must abort, and nobody will execute its entry */
 } RaftFate;

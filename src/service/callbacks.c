@@ -42,8 +42,9 @@ raft_api_get_state(Oid database, RaftPgState *state, Size size)
 	now.is_current = standing.is_current;
 	now.has_quorum = standing.has_quorum;
 	now.term = pg_atomic_read_u64(&group->term);
-	now.commit_index = pg_atomic_read_u64(&group->ready);
 	now.applied_index = pg_atomic_read_u64(&group->visible);
+	now.commit_index = pg_atomic_read_u64(&group->ready);
+	now.commit_index = Max(now.commit_index, now.applied_index);	/* ahead after a snapshot */
 	strlcpy(now.node, group->node_name, sizeof(now.node));
 	leader = standing.leader == 0 ? NULL : raft_group_member_name(group, standing.leader);
 	if (leader != NULL)

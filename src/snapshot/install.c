@@ -14,6 +14,7 @@
 #include "access/table.h"
 #include "access/xact.h"
 #include "access/xlog.h"
+#include "catalog/pg_inherits.h"
 #include "catalog/pg_type.h"
 #include "commands/trigger.h"
 #include "executor/spi.h"
@@ -35,6 +36,7 @@
 #include "utils/memutils.h"
 #include "utils/builtins.h"
 #include "utils/guc.h"
+#include "utils/lsyscache.h"
 #include "utils/rel.h"
 #include "utils/snapmgr.h"
 
@@ -299,6 +301,39 @@ lock_writers_out(List *parts)
 	SetConfigOption("deadlock_timeout", "1h", PGC_SUSET, PGC_S_OVERRIDE);
 }
 
+/*
+ * Waits for the sessions that are committing, and lets no others do so.  On a leader their tables
+ * come first, or they would wait for us with locks that we need.
+ */
+static void
+lock_commits_out(RaftGroup *group)
+{
+	if (pg_atomic_read_u32(&group->role) == RAFT_LEADER)
+	{
+		SPI_connect();
+		if (SPI_execute("SELECT to_regclass(format('%I.%I', schema_name, table_name))"
+						" FROM " RAFT_SCHEMA ".tables WHERE table_name <> ''", true, 0) != SPI_OK_SELECT)
+			elog(ERROR, "could not read table \"%s.tables\"", RAFT_SCHEMA);
+		for (uint64 i = 0; i < SPI_processed; i++)
+		{
+			bool		null;
+			Datum		table = SPI_getbinval(SPI_tuptable->vals[i], SPI_tuptable->tupdesc, 1, &null);
+
+			if (null)
+				continue;
+			LockRelationOid(DatumGetObjectId(table), ExclusiveLock);
+			if (get_rel_relkind(DatumGetObjectId(table)) == RELKIND_PARTITIONED_TABLE)
+				(void) find_all_inheritors(DatumGetObjectId(table), ExclusiveLock, NULL);
+		}
+		SPI_finish();
+	}
+	raft_applied_lock(ExclusiveLock);
+
+	/* see what they have committed */
+	PopActiveSnapshot();
+	PushActiveSnapshot(GetTransactionSnapshot());
+}
+
 /* Copies either the rows of all tables, or all sequences. */
 static void
 copy_parts(List *parts, bool sequences)
@@ -343,6 +378,7 @@ raft_install(RaftGroup *group, const RaftGroupMember *source, RaftIndex least)
 
 	StartTransactionCommand();
 	PushActiveSnapshot(GetTransactionSnapshot());
+	lock_commits_out(group);
 	raft_applied_read(&before);
 	least = Max(least, Max(before.index, pg_atomic_read_u64(&group->visible)));
 	state = raft_source_take(group, source, least, is_repair);

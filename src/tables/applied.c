@@ -175,9 +175,9 @@ forget_check(Datum arg, Oid table)
 		checked_table = InvalidOid;
 }
 
-/* All other sessions wait meanwhile, so this one does not look up and check the table each time. */
+/* Every commit comes here, so we do not look up and check the table each time. */
 static Relation
-open_in_turn(void)
+open_checked(LOCKMODE mode)
 {
 	static bool registered = false;
 	Relation	relation;
@@ -186,18 +186,24 @@ open_in_turn(void)
 		CacheRegisterRelcacheCallback(forget_check, (Datum) 0);
 	registered = true;
 	if (OidIsValid(checked_table))
-		LockRelationOid(checked_table, RowExclusiveLock);	/* may call forget_check() */
+		LockRelationOid(checked_table, mode);	/* may call forget_check() */
 	if (OidIsValid(checked_table))
 		return table_open(checked_table, NoLock);
-	relation = raft_table_open(&raft_applied_table, RowExclusiveLock);
+	relation = raft_table_open(&raft_applied_table, mode);
 	checked_table = RelationGetRelid(relation);
 	return relation;
 }
 
 void
+raft_applied_lock(LOCKMODE mode)
+{
+	table_close(open_checked(mode), NoLock);
+}
+
+void
 raft_applied_advance(RaftIndex index, RaftTerm term, uint64 clock, pg_atomic_uint64 *row)
 {
-	Relation	relation = open_in_turn();
+	Relation	relation = open_checked(RowExclusiveLock);
 	HeapTuple	old;
 	Datum		values[RAFT_TABLE_MAX_COLUMNS];
 	bool		nulls[RAFT_TABLE_MAX_COLUMNS];

@@ -10,6 +10,8 @@
 
 #include "raft_pg.h"
 
+#include "storage/lockdefs.h"
+
 /* The one row of raft.applied. */
 typedef struct RaftApplied
 {
@@ -37,5 +39,11 @@ extern void raft_applied_advance(RaftIndex index, RaftTerm term, uint64 clock, p
  * still fail.
  */
 extern void raft_applied_check_conflicts(void);
+
+/*
+ * Locks the table until the transaction ends.  Sessions do so before their promise and the copier
+ * in a conflicting mode, so that no snapshot is installed while a session waits for its turn.
+ */
+extern void raft_applied_lock(LOCKMODE mode);
 
 #endif							/* RAFT_APPLIED_H */

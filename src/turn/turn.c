@@ -37,7 +37,8 @@ raft_turns_init(RaftTurns *turns, uint32_t sessions, RaftIndex visible)
 static bool
 is_open(const RaftPromise *promise)
 {
-	return promise->state != RAFT_PROMISE_NONE && promise->state != RAFT_PROMISE_VOID;
+	return promise->state != RAFT_PROMISE_NONE && promise->state != RAFT_PROMISE_VOID &&
+		promise->state != RAFT_PROMISE_COVERED;
 }
 
 /* Is the entry in the log, and will its own session make it visible? */
@@ -65,14 +66,14 @@ clear(RaftTurns *turns, RaftPromise *promise)
 		turns->end--;
 }
 
-/* The entry will never take effect.  If a session waits for that, it must learn it. */
+/* Nobody will execute the entry here: it is VOID or COVERED.  If a session waits for that, it must learn it. */
 static void
-make_void(RaftTurns *turns, RaftPromise *promise)
+settle(RaftTurns *turns, RaftPromise *promise, RaftPromiseState state)
 {
 	if (promise->orphan)
 		clear(turns, promise);
 	else
-		set_state(turns, promise, RAFT_PROMISE_VOID);
+		set_state(turns, promise, state);
 }
 
 /*
@@ -176,7 +177,7 @@ raft_promise_may_place(RaftTurns *turns, uint32_t session, RaftTerm term)
 	/* another leader may have changed the rows in between */
 	if (promise->term == term || MUTANT(TURN_ANY_TERM))
 		return true;
-	make_void(turns, promise);
+	settle(turns, promise, RAFT_PROMISE_VOID);
 	return false;
 }
 
@@ -186,9 +187,10 @@ raft_promise_placed(RaftTurns *turns, uint32_t session, RaftIndex index)
 	RaftPromise *promise = &turns->promise[session];
 
 	turn_assert(promise->state == RAFT_PROMISE_GIVEN);
-	turn_assert(index > turns->ready);
 	set_state(turns, promise, RAFT_PROMISE_PLACED);
 	promise->index = index;
+	if (index <= turns->ready)	/* the node worker does not know of the snapshot yet */
+		settle(turns, promise, RAFT_PROMISE_COVERED);
 }
 
 void
@@ -197,7 +199,7 @@ raft_promise_refused(RaftTurns *turns, uint32_t session)
 	RaftPromise *promise = &turns->promise[session];
 
 	turn_assert(promise->state == RAFT_PROMISE_GIVEN);
-	make_void(turns, promise);
+	settle(turns, promise, RAFT_PROMISE_VOID);
 }
 
 /* --- turns --- */
@@ -221,7 +223,9 @@ raft_turns_committed(RaftTurns *turns, RaftIndex ready,
 		 */
 		term = term_at(log, promise->index <= ready ? promise->index : ready);
 		if (term > promise->term && !MUTANT(TURN_TERM_IGNORED))
-			make_void(turns, promise);
+			settle(turns, promise, RAFT_PROMISE_VOID);
+		else if (promise->index <= ready && term < promise->term && !MUTANT(TURN_COVERED_AGREED))
+			settle(turns, promise, RAFT_PROMISE_COVERED);
 		else if (promise->index <= ready)
 			set_state(turns, promise, RAFT_PROMISE_AGREED);
 	}
@@ -277,14 +281,18 @@ raft_turns_applied(RaftTurns *turns, RaftIndex index)
 void
 raft_turns_installed(RaftTurns *turns, RaftIndex index)
 {
-	turn_assert(!turns->leads && index > turns->visible);
+	turn_assert(index > turns->visible);
 	for (uint32_t i = 0; i < turns->end; i++)
-		if (turns->promise[i].state != RAFT_PROMISE_NONE)
-		{
-			turn_assert(turns->promise[i].orphan);
-			clear(turns, &turns->promise[i]);
-		}
-	turns->visible = turns->ready = index;
+	{
+		RaftPromise *promise = &turns->promise[i];
+
+		if (is_open(promise) && promise->state != RAFT_PROMISE_GIVEN && promise->index <= index)
+			settle(turns, promise, RAFT_PROMISE_COVERED);
+	}
+	close_gate(turns, true);
+	turns->visible = index;
+	if (turns->ready < index)
+		turns->ready = index;
 }
 
 /* --- the gate --- */

@@ -40,6 +40,7 @@ typedef enum RaftPromiseState
 	RAFT_PROMISE_GIVEN,			/* its entry is on the way to the log */
 	RAFT_PROMISE_PLACED,		/* its entry is in the log of this node */
 	RAFT_PROMISE_AGREED,		/* its entry is committed, and takes effect */
+	RAFT_PROMISE_COVERED,		/* a snapshot has the effects of its entry, or there will be none */
 	RAFT_PROMISE_VOID			/* its entry is in no log, or never committed */
 } RaftPromiseState;
 
@@ -162,7 +163,10 @@ extern bool raft_promise_may_place(RaftTurns *turns, uint32_t session, RaftTerm 
 extern void raft_promise_placed(RaftTurns *turns, uint32_t session, RaftIndex index);
 extern void raft_promise_refused(RaftTurns *turns, uint32_t session);
 
-/* Entries up to "ready" are committed, and durable here.  term_at() returns the term of an entry of the log. */
+/*
+ * Entries up to "ready" are committed, and durable here.  term_at() returns the term of an entry
+ * of the log, or 0 if a snapshot has taken its place.
+ */
 extern void raft_turns_committed(RaftTurns *turns, RaftIndex ready,
 								 RaftTerm (*term_at) (void *log, RaftIndex index), void *log);
 
@@ -181,7 +185,7 @@ extern RaftIndex raft_turns_applier_end(const RaftTurns *turns);
 /* The applier has made entries up to this one visible. */
 extern void raft_turns_applied(RaftTurns *turns, RaftIndex index);
 
-/* A copy of another node's tables, up to this entry, has replaced those of this node.  No session may be writing. */
+/* A copy of another node's tables, up to this entry, has replaced those of this node.  No session may have the turn. */
 extern void raft_turns_installed(RaftTurns *turns, RaftIndex index);
 
 #endif							/* RAFT_TURN_H */

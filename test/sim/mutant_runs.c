@@ -144,6 +144,7 @@ static const Mutant mutants[] = {
 	HOST(ANSWERS_CROSSED, "78", 1000, "takes any entry at the expected index for its own"),
 	HOST(UNSTEADY_APPLY, "79", 100, "the effect of a command depends on the node"),
 	TURN(ANY_TERM, 10000, "places a transaction in a later term than it was checked in"),
+	TURN(COVERED_AGREED, 10000, "takes an entry that a snapshot covers for its own"),
 	TURN(TERM_IGNORED, 10000, "takes any entry at the expected index for its own"),
 	TURN(TAKEN_BY_BOTH, 1000, "the applier executes what a session is about to commit"),
 	TURN(ORPHAN_PASSES, 10000, "the gate stays open although a promise was broken"),

@@ -85,7 +85,17 @@ applier_step(World *world, Server *server)
 	RaftTurns  *turns = server->turns;
 	const Entry *entry;
 
-	if (server->applying != 0)
+	if (server->installed != 0)
+	{
+		if (server->installed > turns->ready)
+			raft_turns_installed(turns, server->installed);
+		else if (server->installed <= raft_turns_applier_end(turns))
+			raft_turns_applied(turns, server->installed);
+		else
+			return;
+		server->installed = 0;
+	}
+	else if (server->applying != 0)
 	{
 		raft_turns_applied(turns, server->applying);
 		server->applying = 0;

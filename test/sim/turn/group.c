@@ -26,7 +26,9 @@ server_entry(World *world, const Server *server, RaftIndex index)
 static RaftTerm
 term_at(void *log, RaftIndex index)
 {
-	return ((const Server *) log)->log[index].term;
+	const Server *server = log;
+
+	return index + 1 < server->first ? 0 : server->log[index].term;	/* like the core */
 }
 
 /* The last entry that a crash cannot take away. */
@@ -239,8 +241,20 @@ server_install(Server *server, const Rows *rows, uint64_t sequence, RaftIndex ap
 }
 
 /*
+ * Some sessions stay in COMMIT during a snapshot, as if they had locked nothing that it needs.  A
+ * real server also ends those, but the turn must not rely on that while an entry is undecided.
+ */
+static bool
+outlasts_copy(const Server *server, const Session *session)
+{
+	return session->step == SESSION_WAITS && session->xid % 4 != 0 &&
+		server->turns->promise[session->number].state == RAFT_PROMISE_PLACED;
+}
+
+/*
  * Replaces the tables by those of another server, if the log cannot be continued.  Returns false if
- * sessions are still writing; they have been interrupted.
+ * sessions are still writing; they have been interrupted.  Node worker and applier tell the turn
+ * later, in any order.
  */
 bool
 server_copy(World *world, Server *server, const Server *source)
@@ -249,14 +263,16 @@ server_copy(World *world, Server *server, const Server *source)
 	Rows	   *rows = run_alloc(sizeof(Rows));
 	bool		writing = server->applying != 0 || server->executing != 0;
 
+	if (source->installed != 0 || applied <= server->commit)
+		return false;
 	for (uint32_t i = 0; i < world->n_sessions; i++)
 	{
 		Session    *session = &server->sessions[i];
 
-		session->interrupted = session->xid != 0;
-		writing |= session->xid != 0;
+		session->interrupted = session->xid != 0 && !outlasts_copy(server, session);
+		writing |= session->interrupted;
 	}
-	if (writing || server->n_queued > 0 || server->taken != NULL || source->applying != 0 || applied <= server->turns->ready)
+	if (writing || server->n_queued > 0 || server->taken != NULL || source->applying != 0)
 		return false;
 	for (uint32_t i = 0; i < world->n_sessions; i++)
 		if (source->sessions[i].step == SESSION_KEEPS)
@@ -265,7 +281,7 @@ server_copy(World *world, Server *server, const Server *source)
 	for (Key key = 0; key < KEYS; key++)
 		rows->value[key] = source->database.rows[key].value;
 	server_install(server, rows, source->database.sequence, applied, source->log[applied]);
-	raft_turns_installed(server->turns, applied);
+	server->installed = applied;
 	lab_trace(world->lab, "s%u gets a copy of s%u up to %llu", server->id, source->id, ULL(applied));
 	oracle_check_rows(world, server, applied);
 	return true;
@@ -292,6 +308,7 @@ server_crash(World *world, Server *server, size_t kept)
 	server->n_queued = 0;
 	server->taken = NULL;
 	server->applying = 0;
+	server->installed = 0;
 	server->executing = 0;
 	server->up = server->leads = false;
 	database_replay(server, kept);

@@ -141,6 +141,23 @@ copy_ends_orphans(Lab *lab)
 	lab_check(lab, turns->orphans == 0 && turns->end == 0 && turns->visible == 20, "an orphan remains");
 }
 
+/* A leader may get a snapshot before it learns that it is deposed. */
+static void
+copy_covers_promises(Lab *lab)
+{
+	RaftTurns  *turns = begin();
+
+	give(lab, turns, 0, 6);
+	give(lab, turns, 1, 21);
+	(void) try(turns, 2, 102, RAFT_ANY_SNAPSHOT, RAFT_NOT_SINCE);
+	raft_turns_installed(turns, 20);
+	lab_check(lab, turns->promise[0].state == RAFT_PROMISE_COVERED, "nobody can tell whose entry 6 was");
+	lab_check(lab, turns->promise[1].state == RAFT_PROMISE_PLACED, "the log will decide about entry 21");
+	lab_check(lab, !turns->open, "transactions pass that have read the old rows");
+	raft_promise_placed(turns, 2, 7);
+	lab_check(lab, turns->promise[2].state == RAFT_PROMISE_COVERED, "entry 7 can get a turn");
+}
+
 /* Entries are placed in batches, each several times as large as what still waits for its turn. */
 static void
 batches_grow_with_the_wait(Lab *lab)
@@ -182,6 +199,7 @@ const LabTest turn_rules[] = {
 	{"late_orphan_makes_no_exceptions", "unit", 0, 1, late_orphan_makes_no_exceptions},
 	{"replaced_entries_are_void", "unit", 0, 1, replaced_entries_are_void},
 	{"copy_ends_orphans", "unit", 0, 1, copy_ends_orphans},
+	{"copy_covers_promises", "unit", 0, 1, copy_covers_promises},
 	{"batches_grow_with_the_wait", "unit", 0, 1, batches_grow_with_the_wait},
 	{"deposed_leader_holds_nothing", "unit", 0, 1, deposed_leader_holds_nothing},
 	{NULL, NULL, 0, 0, NULL}

@@ -234,9 +234,16 @@ wait_for_turn(World *world, Server *server, Session *session)
 	bool		interrupted = session->interrupted || (!world->calm && rng_below(world->rng, 1000) < world->interrupt_permille);
 
 	if (raft_turn_holder(server->turns) == (int) session->number)
+	{
+		lab_check(world->lab, session->transaction->committed > server->database.applied,
+				  "s%u gives the turn to transaction %llu, which is not committed, or is in its snapshot",
+				  server->id, ULL(session->transaction->number));
 		session->step = SESSION_RECORDS;
+	}
 	else if (server->turns->promise[session->number].state == RAFT_PROMISE_VOID)
 		abort_it(world, session, TOLD_FAILED);
+	else if (server->turns->promise[session->number].state == RAFT_PROMISE_COVERED)
+		abort_it(world, session, TOLD_UNKNOWN);
 	else if (interrupted && withdraw_command(server, session))
 		abort_it(world, session, TOLD_FAILED);
 	else if (interrupted)

@@ -208,6 +208,7 @@ struct Server
 	Session		sessions[MAX_SESSIONS];
 	uint64_t	executing;		/* transaction of the applier, not visible yet; 0 = none */
 	RaftIndex	applying;		/* visible, but the applier has not said so yet; 0 = none */
+	RaftIndex	installed;		/* a snapshot that the applier has not noticed yet; 0 = none */
 
 	/* commands on the way to the node worker */
 	uint32_t	n_queued;

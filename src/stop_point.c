@@ -83,15 +83,14 @@ typedef void *(*Allocate) (uintptr_t, uintptr_t, uintptr_t);
 
 static Allocate real_alloc = NULL;
 static Allocate real_realloc;
+static RaftAllocationWatcher watcher;
 static int	allocations_left = 0;	/* until one fails; 0 = none is to fail */
 static char failing_point[64];
 
 static void
-count_allocation(void)
+count_allocation(MemoryContext context, Size size)
 {
-	/* the server has reserves for error messages, and does not allocate in critical sections */
-	if (allocations_left == 0 || CurrentMemoryContext == ErrorContext || CritSectionCount > 0 ||
-		--allocations_left > 0)
+	if (allocations_left == 0 || --allocations_left > 0)
 		return;
 	announce(failing_point);
 	ereport(ERROR,
@@ -100,29 +99,37 @@ count_allocation(void)
 			 errdetail_internal("Stop point \"%s\".", failing_point)));
 }
 
+/* The server has reserves for error messages, and does not allocate in critical sections. */
+static void
+tell_watcher(MemoryContext context, Size size)
+{
+	if (CurrentMemoryContext != ErrorContext && CritSectionCount == 0)
+		watcher(context, size);
+}
+
 static void *
 counted_alloc(uintptr_t context, uintptr_t size, uintptr_t flags)
 {
-	count_allocation();
+	tell_watcher((MemoryContext) context, size);
 	return real_alloc(context, size, flags);
 }
 
 static void *
 counted_realloc(uintptr_t chunk, uintptr_t size, uintptr_t flags)
 {
-	count_allocation();
+	tell_watcher(NULL, size);
 	return real_realloc(chunk, size, flags);
 }
 
-/* For this process alone, and once.  All ordinary contexts share one table of functions, which is read-only. */
-static void
-let_memory_run_out(const char *name, int allocations)
+/* All ordinary contexts share one table of functions, which is read-only. */
+void
+raft_watch_allocations(RaftAllocationWatcher new_watcher)
 {
 	MemoryContextMethods *methods = unconstify(MemoryContextMethods *, TopMemoryContext->methods);
 	uintptr_t	page_size = (uintptr_t) sysconf(_SC_PAGESIZE);
 	uintptr_t	first = (uintptr_t) methods / page_size * page_size;
-	char		path[MAXPGPATH];
 
+	watcher = new_watcher;
 	if (real_alloc == NULL)
 	{
 		if (mprotect((void *) first, (uintptr_t) (methods + 1) - first, PROT_READ | PROT_WRITE) != 0)
@@ -132,6 +139,15 @@ let_memory_run_out(const char *name, int allocations)
 		methods->alloc = (void *) counted_alloc;
 		methods->realloc = (void *) counted_realloc;
 	}
+}
+
+/* For this process alone, and once. */
+static void
+let_memory_run_out(const char *name, int allocations)
+{
+	char		path[MAXPGPATH];
+
+	raft_watch_allocations(count_allocation);
 	snprintf(path, sizeof(path), STOP_DIRECTORY "/%s", name);
 	(void) unlink(path);
 	strlcpy(failing_point, name, sizeof(failing_point));

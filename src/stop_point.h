@@ -34,6 +34,14 @@ extern void raft_stop_point(const char *name);
 /* Called at each point of this process, which then looks for no file; NULL = none. */
 extern void (*raft_stop_hook) (const char *name);
 
+/*
+ * Calls the watcher before each allocation of this process, which it can fail by an ERROR.  The
+ * context is NULL if a chunk grows.  Exported for the libraries of tests.
+ */
+struct MemoryContextData;
+typedef void (*RaftAllocationWatcher) (struct MemoryContextData *context, size_t size);
+extern __attribute__((visibility("default"))) void raft_watch_allocations(RaftAllocationWatcher new_watcher);
+
 /* Is the old bug with this name active? */
 extern bool raft_mutant(const char *name);
 

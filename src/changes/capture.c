@@ -73,7 +73,7 @@ set_mark(TransactionId *mark)
 }
 
 static RaftTouched *
-touch(RaftFile file)
+enter(RaftFile file)
 {
 	bool		found = true;
 
@@ -88,14 +88,16 @@ touch(RaftFile file)
 		memset((char *) recent + sizeof(RaftFile), 0, sizeof(RaftTouched) - sizeof(RaftFile));
 		slist_push_head(&files.list, &recent->link);
 	}
-	set_mark(&recent->by);
 	return recent;
 }
 
 static RaftTouched *
 touch_table(Relation table)
 {
-	return touch((RaftFile) {RelationGetRelid(table), table->rd_rel->relfilenode});
+	RaftTouched *touched = enter((RaftFile) {RelationGetRelid(table), table->rd_rel->relfilenode});
+
+	set_mark(&touched->by);
+	return touched;
 }
 
 static void
@@ -239,14 +241,11 @@ raft_touched_find(RaftFile file)
 	return files.table == NULL ? NULL : hash_search(files.table, &file, HASH_FIND, NULL);
 }
 
-RaftTouchedFiles *
-raft_touched_take(void)
+void
+raft_touched_take(RaftTouchedFiles *taken)
 {
-	RaftTouchedFiles *taken = MemoryContextAlloc(TopTransactionContext, sizeof(RaftTouchedFiles));
-
 	*taken = files;
 	begin_anew();
-	return taken;
 }
 
 static void
@@ -264,7 +263,7 @@ raft_touched_give_back(RaftTouchedFiles *taken)
 	slist_foreach(iter, &taken->list)
 	{
 		const RaftTouched *old = slist_container(RaftTouched, link, iter.cur);
-		RaftTouched *touched = touch(old->file);
+		RaftTouched *touched = enter(old->file);
 
 		if (raft_touched_by(old->by))
 			touched->by = old->by;

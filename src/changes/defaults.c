@@ -181,11 +181,10 @@ static void
 remember(Oid table, List *tables, List *sequences, List *cyclic)
 {
 	MemoryContext context = MemoryContextSwitchTo(CacheMemoryContext);
-	Known	   *known = hash_search(known_tables, &table, HASH_ENTER, NULL);
+	Known		known = {table, list_copy(tables), list_copy(sequences), list_copy(cyclic)};
 
-	known->tables = list_copy(tables);
-	known->sequences = list_copy(sequences);
-	known->cyclic = list_copy(cyclic);
+	/* last, so that an error leaves no half of an entry */
+	*(Known *) hash_search(known_tables, &table, HASH_ENTER, NULL) = known;
 	MemoryContextSwitchTo(context);
 }
 

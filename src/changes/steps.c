@@ -6,6 +6,9 @@
  * The steps that remain at the end never contain anything that was undone: whatever a step contains was done in a
  * subtransaction that was still open when the step was added, or that had become part of such a one.
  *
+ * Any lock or allocation can fail, and the transaction can catch that and commit.  So the notes of
+ * the trigger change hands only when nothing can fail any more.
+ *
  *-------------------------------------------------------------------------
  */
 #include "raft_pg.h"
@@ -25,7 +28,7 @@ typedef struct Step
 {
 	TransactionId xid;			/* (sub)transaction that has added it */
 	StringInfoData segment;		/* empty for a mere cut */
-	RaftTouchedFiles *covered;	/* whose changes it contains; NULL if it is no cut */
+	RaftTouchedFiles covered;	/* whose changes it contains; empty if it is no cut */
 } Step;
 
 /* In TopTransactionContext. */
@@ -43,22 +46,21 @@ valid_steps(void)
 {
 	while (steps != NIL)
 	{
-		const Step *last = llast(steps);
+		Step	   *last = llast(steps);
 
 		if (TransactionIdIsCurrentTransactionId(last->xid))
 			break;
+		raft_touched_give_back(&last->covered);
 		steps = list_delete_last(steps);
-		if (last->covered != NULL)
-			raft_touched_give_back(last->covered);
 	}
 	return steps;
 }
 
-static void
-add(RaftSegmentType type, const char *data, Size size, RaftTouchedFiles *covered)
+static Step *
+add(RaftSegmentType type, const char *data, Size size)
 {
 	MemoryContext context = MemoryContextSwitchTo(TopTransactionContext);
-	Step	   *step = palloc(sizeof(Step));
+	Step	   *step = palloc0(sizeof(Step));
 
 	if (valid_steps() == NIL)
 	{
@@ -70,12 +72,12 @@ add(RaftSegmentType type, const char *data, Size size, RaftTouchedFiles *covered
 		MemoryContextRegisterResetCallback(TopTransactionContext, callback);
 	}
 	step->xid = GetCurrentTransactionId();
-	step->covered = covered;
 	initStringInfo(&step->segment);
 	if (size > 0)
 		raft_segment_append(&step->segment, type, data, size);
 	steps = lappend(steps, step);
 	MemoryContextSwitchTo(context);
+	return step;
 }
 
 /* What it says about replicated tables already holds for the transaction itself.  The index is not known yet. */
@@ -84,7 +86,7 @@ raft_step_add(RaftSegmentType type, const char *data, Size size)
 {
 	RaftSegment segment = {type, (uint32) size, data};
 
-	add(type, data, size, NULL);
+	(void) add(type, data, size);
 	raft_segment_store(&segment, 0);
 }
 
@@ -100,13 +102,35 @@ void
 raft_steps_cut(void)
 {
 	StringInfoData changes;
+	Step	   *step;
 
 	CommandCounterIncrement();
 	(void) valid_steps();
 	initStringInfo(&changes);
 	raft_changes_encode(&changes, true);
-	add(RAFT_SEGMENT_CHANGES, changes.data, changes.len, raft_touched_take());
+	step = add(RAFT_SEGMENT_CHANGES, changes.data, changes.len);
+	raft_touched_take(&step->covered);
 	pfree(changes.data);
+}
+
+int
+raft_steps_count(void)
+{
+	return list_length(valid_steps());
+}
+
+void
+raft_step_retract(int position)
+{
+	Step	   *step = list_nth(valid_steps(), position);
+
+	resetStringInfo(&step->segment);
+	if (list_length(steps) > 2)
+		return;
+
+	/* only its cut is left: undo that, too, so that the DDL of others need not wait */
+	step->xid = ((Step *) linitial(steps))->xid = InvalidTransactionId;
+	UnlockDatabaseObject(ExtensionRelationId, get_extension_oid(RAFT_EXTENSION, false), 0, ShareUpdateExclusiveLock);
 }
 
 bool
@@ -150,11 +174,6 @@ raft_steps_written_tables(void)
 	ListCell   *cell;
 
 	foreach(cell, valid_steps())
-	{
-		const Step *step = lfirst(cell);
-
-		if (step->covered != NULL)
-			tables = add_written_tables(tables, step->covered);
-	}
+		tables = add_written_tables(tables, &((Step *) lfirst(cell))->covered);
 	return add_written_tables(tables, raft_touched_files());
 }

@@ -26,6 +26,12 @@ extern void raft_step_add_table(RaftSegmentType type, const char *schema, const 
  */
 extern void raft_steps_cut(void);
 
+/* The position of the next step. */
+extern int	raft_steps_count(void);
+
+/* Takes back the step at this position, which the current statement has added after a cut. */
+extern void raft_step_retract(int position);
+
 extern bool raft_steps_exist(void);
 
 /* Appends the segments of all steps. */

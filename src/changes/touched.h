@@ -67,10 +67,10 @@ extern RaftTouchedFiles *raft_touched_files(void);
 extern const RaftTouched *raft_touched_find(RaftFile file);
 
 /*
- * Begins anew, and returns what was touched until now.  If that has not become a step after all, because of ROLLBACK TO, it is
- * given back.
+ * Hands over what was touched until now, and begins anew; this cannot fail.  If ROLLBACK TO undoes
+ * the step, it is given back.  That can fail half way, and may be repeated.
  */
-extern RaftTouchedFiles *raft_touched_take(void);
+extern void raft_touched_take(RaftTouchedFiles *taken);
 extern void raft_touched_give_back(RaftTouchedFiles *files);
 
 /* Has this (sub)transaction done something, and was not rolled back? */

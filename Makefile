@@ -38,7 +38,7 @@ OBJS = \
 	src/changes/apply.o src/changes/capture.o src/changes/decode.o src/changes/defaults.o src/changes/encode.o src/changes/identity.o src/changes/layout.o src/changes/replicated.o src/changes/segments.o src/changes/sequences.o src/changes/steps.o src/changes/values.o \
 	src/client/change.o src/client/outcome.o src/client/proposals.o src/client/propose.o src/client/queue.o src/client/read.o src/client/slots.o src/client/waiting.o \
 	src/commit/commit.o src/commit/gate.o src/commit/hurry.o src/commit/local.o src/commit/parts.o src/commit/request.o \
-	src/ddl/common.o src/ddl/dependencies.o src/ddl/instead.o src/ddl/repeat.o src/ddl/rows.o src/ddl/session.o src/ddl/statement.o \
+	src/ddl/common.o src/ddl/dependencies.o src/ddl/grants.o src/ddl/instead.o src/ddl/repeat.o src/ddl/rows.o src/ddl/session.o src/ddl/statement.o \
 	src/core/append.o src/core/convert.o src/core/election.o src/core/entries.o src/core/farewell.o src/core/forward.o src/core/lease.o src/core/membership.o src/core/progress.o src/core/read.o \
 	src/core/receive.o src/core/replication.o src/core/snapshot.o src/core/spare.o src/core/step.o src/core/trail.o src/core/transfer.o src/core/witness.o src/core/writes.o \
 	src/group/applying.o src/group/blockers.o src/group/deposed.o src/group/group.o src/group/launcher.o src/group/life.o src/group/lifecycle.o src/group/order.o src/group/pause.o src/group/process.o \

@@ -314,10 +314,12 @@ typedef int RaftInsertOptions;
 	object_ownercheck(ProcedureRelationId, oid, role)
 #define raft_table_ownercheck(oid, role)	object_ownercheck(RelationRelationId, oid, role)
 #define raft_schema_ownercheck(oid, role)	object_ownercheck(NamespaceRelationId, oid, role)
+#define raft_schema_aclcheck(oid, role, mode)	object_aclcheck(NamespaceRelationId, oid, role, mode)
 #else
 #define raft_function_ownercheck(oid, role)	pg_proc_ownercheck(oid, role)
 #define raft_table_ownercheck(oid, role)	pg_class_ownercheck(oid, role)
 #define raft_schema_ownercheck(oid, role)	pg_namespace_ownercheck(oid, role)
+#define raft_schema_aclcheck(oid, role, mode)	pg_namespace_aclcheck(oid, role, mode)
 #endif
 
 /*

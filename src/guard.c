@@ -63,6 +63,7 @@
 #include "nodes/nodeFuncs.h"
 #include "rewrite/rewriteHandler.h"
 #include "service/read_only.h"
+#include "snapshot/privileges.h"
 #include "tables/table.h"
 #include "tcop/utility.h"
 #include "utils/fmgroids.h"
@@ -222,8 +223,7 @@ check_trigger(Oid trigger, ObjectAccessType access)
 {
 	HeapTuple	tuple = raft_altered_tuple(TriggerRelationId, trigger);
 
-	if (HeapTupleIsValid(tuple) && !(access == OAT_DROP && (drops_extension || raft_ddl_may_drop_triggers())) &&
-		!(access == OAT_POST_ALTER && raft_ddl_may_alter_triggers()))
+	if (HeapTupleIsValid(tuple) && !(access == OAT_DROP && (drops_extension || raft_ddl_may_drop_triggers())))
 		raft_replicated_check_trigger((Form_pg_trigger) GETSTRUCT(tuple), access);
 }
 
@@ -231,6 +231,11 @@ check_trigger(Oid trigger, ObjectAccessType access)
 static void
 check_write(Oid relation)
 {
+	if (raft_is_inert())
+		ereport(ERROR,
+				(errcode(ERRCODE_READ_ONLY_SQL_TRANSACTION),
+				 errmsg("cannot write table \"%s\" from a function that raft_pg evaluates", get_rel_name(relation)),
+				 errdetail("Only this node would have the change.")));
 	if (raft_is_applier)
 		raft_scope_check_write(relation);
 	else
@@ -276,6 +281,9 @@ void
 raft_guard_object_access(ObjectAccessType access, Oid class_id, Oid object_id, int sub_id,
 						 const void *arg)
 {
+	/* at once: a later part of the same statement can call a function that writes rows */
+	if (access == OAT_POST_ALTER && class_id == TriggerRelationId && raft_ddl_may_alter_triggers())
+		raft_replicated_keep(raft_altered_tuple(TriggerRelationId, object_id));
 	if (creating_extension || IsBinaryUpgrade || !IsTransactionState() ||
 		!OidIsValid(MyDatabaseId))
 		return;
@@ -449,7 +457,7 @@ check_statement(Node *statement, ProcessUtilityContext context)
 
 	if (creating_extension || IsBinaryUpgrade)
 		return;
-	if (raft_is_applier && context != PROCESS_UTILITY_SUBCOMMAND && !raft_ddl_is_repeating)
+	if (raft_is_applier && context != PROCESS_UTILITY_SUBCOMMAND && !raft_is_inert())
 		raft_scope_check_statement(statement);
 	raft_local_note_statement(statement);
 	if (IsA(statement, LockStmt))

@@ -21,7 +21,7 @@
 #include "catalog/pg_inherits.h"
 #include "common/hashfn.h"
 #include "miscadmin.h"
-#include "utils/guc.h"
+#include "snapshot/privileges.h"
 #include "utils/lsyscache.h"
 #include "utils/memutils.h"
 #include "utils/rel.h"
@@ -114,17 +114,14 @@ RaftChecksum
 raft_checksum(Oid oid)
 {
 	RaftChecksum sum = {0};
-	int			guc_level = NewGUCNestLevel();
 	Relation	named = table_open(oid, NoLock);
 	List	   *parts = list_make1_oid(oid);
-	Oid			user;
-	int			security;
+	RaftSelf	self;
 	ListCell   *cell;
 
 	if (named->rd_rel->relkind == RELKIND_PARTITIONED_TABLE)
 		parts = find_all_inheritors(oid, NoLock, NULL);
-	GetUserIdAndSecContext(&user, &security);
-	SetUserIdAndSecContext(named->rd_rel->relowner, security | SECURITY_RESTRICTED_OPERATION);
+	raft_become_user(named->rd_rel->relowner, RAFT_INERT, &self);
 	foreach(cell, parts)
 	{
 		Relation	part = table_open(lfirst_oid(cell), NoLock);
@@ -133,8 +130,7 @@ raft_checksum(Oid oid)
 			add_rows(part, &sum);
 		table_close(part, NoLock);
 	}
-	AtEOXact_GUC(false, guc_level);
-	SetUserIdAndSecContext(user, security);
+	raft_become_self(&self);
 	table_close(named, NoLock);
 	return sum;
 }

@@ -53,15 +53,15 @@ enum
 /*
  * May the caller ask for a report?  That is allowed for roles that may open a stream, and for those
  * that may read the status views anyway.  raft.report() is a security-definer function, so check
- * the outer user, not the current one.
+ * the outer user, not the current one.  In a restricted operation, that user has not asked.
  */
 void
 raft_check_may_ask(void)
 {
 	Oid			role = GetOuterUserId();
 
-	if (!superuser_arg(role) && !has_rolreplication(role) &&
-		!has_privs_of_role(role, ROLE_PG_MONITOR))
+	if (InSecurityRestrictedOperation() ||
+		(!superuser_arg(role) && !has_rolreplication(role) && !has_privs_of_role(role, ROLE_PG_MONITOR)))
 		ereport(ERROR,
 				(errcode(ERRCODE_INSUFFICIENT_PRIVILEGE),
 				 errmsg("permission denied to ask for the state of a Raft node"),

@@ -25,8 +25,8 @@
 #include "nodes/makefuncs.h"
 #include "parser/parse_func.h"
 #include "pgstat.h"
+#include "snapshot/privileges.h"
 #include "utils/builtins.h"
-#include "utils/guc.h"
 #include "utils/memutils.h"
 #include "utils/snapmgr.h"
 #include "utils/syscache.h"
@@ -147,14 +147,9 @@ void
 raft_machine_execute(RaftMachine *machine, RaftIndex index, const RaftEntry *entry)
 {
 	MemoryContext old_context = MemoryContextSwitchTo(machine->command_context);
-	Oid			user;
-	int			security;
-	int			guc_level;
+	RaftSelf	self;
 
-	GetUserIdAndSecContext(&user, &security);
-	SetUserIdAndSecContext(machine->owner,
-						   security | SECURITY_LOCAL_USERID_CHANGE | SECURITY_RESTRICTED_OPERATION);
-	guc_level = NewGUCNestLevel();
+	raft_become_user(machine->owner, RAFT_RESTRICTED, &self);
 	set_constraints_immediate();
 
 	PushActiveSnapshot(GetTransactionSnapshot());
@@ -162,9 +157,8 @@ raft_machine_execute(RaftMachine *machine, RaftIndex index, const RaftEntry *ent
 	PopActiveSnapshot();
 	CommandCounterIncrement();	/* makes the effects visible to the next command */
 
-	AtEOXact_GUC(false, guc_level);
 	raft_session_release_locks();
-	SetUserIdAndSecContext(user, security);
+	raft_become_self(&self);
 
 	MemoryContextSwitchTo(old_context);
 	MemoryContextReset(machine->command_context);

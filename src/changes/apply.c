@@ -409,7 +409,7 @@ apply_table(RaftTargets *targets, RaftDecoder *decoder, const RaftDecodedTable *
 
 	if (target == NULL && (decoded->is_emptied || list_length(targets->open) == MAX_OPEN_TARGETS))
 		raft_targets_close(targets);
-	raft_become_owner(table->rd_rel->relowner, &self);
+	raft_become_user(table->rd_rel->relowner, RAFT_INERT, &self);
 	if (target == NULL)
 		target = add_target(targets, decoder, decoded, table);
 	write_rows(target, decoder);

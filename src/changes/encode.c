@@ -42,11 +42,11 @@
 #include "libpq/pqformat.h"
 #include "mb/pg_wchar.h"
 #include "miscadmin.h"
+#include "snapshot/privileges.h"
 #include "storage/bufmgr.h"
 #include "tables/table.h"
 #include "utils/builtins.h"
 #include "utils/datum.h"
-#include "utils/guc.h"
 #include "utils/memutils.h"
 #include "utils/rel.h"
 #include "utils/snapmgr.h"
@@ -468,7 +468,7 @@ raft_changes_encode(StringInfo out, bool only_noted)
 	MemoryContext old_context;
 	int			before = out->len;
 	int			first_table;
-	int			settings;
+	RaftSelf	self;
 	slist_iter	iter;
 
 	if (!raft_changes_exist())
@@ -476,7 +476,8 @@ raft_changes_encode(StringInfo out, bool only_noted)
 	context = AllocSetContextCreate(CurrentMemoryContext, "raft_pg changes", ALLOCSET_DEFAULT_SIZES);
 	old_context = MemoryContextSwitchTo(context);
 	PushActiveSnapshot(GetTransactionSnapshot());	/* to read values that are stored elsewhere */
-	settings = raft_values_begin();
+	raft_become_user(GetUserId(), RAFT_INERT, &self);	/* no output function can come back here */
+	(void) raft_values_begin();
 
 	pq_sendint8(out, RAFT_CHANGES_VERSION);
 	raft_send_string(out, GetDatabaseEncodingName());
@@ -489,7 +490,7 @@ raft_changes_encode(StringInfo out, bool only_noted)
 		out->data[before] = '\0';
 	}
 
-	AtEOXact_GUC(false, settings);
+	raft_become_self(&self);	/* also restores the settings */
 	PopActiveSnapshot();
 	MemoryContextSwitchTo(old_context);
 	MemoryContextDelete(context);

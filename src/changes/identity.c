@@ -16,7 +16,9 @@
 #include "changes/bytes.h"
 #include "changes/changes.h"
 #include "optimizer/optimizer.h"
+#include "utils/builtins.h"
 #include "utils/rel.h"
+#include "utils/syscache.h"
 
 static const char *
 missing_because(Relation table)
@@ -113,6 +115,16 @@ raft_identity_columns(Relation table)
 	return columns;
 }
 
+/* As it is stored: RelationGetIndexExpressions() folds constants, which calls the owner's functions. */
+static Node *
+stored_expression(Relation index, AttrNumber column)
+{
+	bool		isnull;
+	Datum		tree = SysCacheGetAttr(INDEXRELID, index->rd_indextuple, column, &isnull);
+
+	return isnull ? NULL : stringToNode(TextDatumGetCString(tree));
+}
+
 static Bitmapset *
 add_columns(Bitmapset *columns, Relation index)
 {
@@ -124,8 +136,8 @@ add_columns(Bitmapset *columns, Relation index)
 		if (index->rd_index->indkey.values[i] > 0)
 			columns = bms_add_member(columns, index->rd_index->indkey.values[i]);
 	}
-	pull_varattnos((Node *) RelationGetIndexExpressions(index), 1, &used);
-	pull_varattnos((Node *) RelationGetIndexPredicate(index), 1, &used);
+	pull_varattnos(stored_expression(index, Anum_pg_index_indexprs), 1, &used);
+	pull_varattnos(stored_expression(index, Anum_pg_index_indpred), 1, &used);
 	while ((member = bms_next_member(used, member)) >= 0)
 	{
 		/* a reference to the whole row has number 0 */

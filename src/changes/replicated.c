@@ -23,10 +23,11 @@
 #include "group/workers.h"
 #include "miscadmin.h"
 #include "nodes/makefuncs.h"
+#include "partitioning/partdesc.h"
 #include "snapshot/privileges.h"
+#include "storage/lmgr.h"
 #include "utils/builtins.h"
 #include "utils/fmgroids.h"
-#include "utils/inval.h"
 #include "utils/lsyscache.h"
 #include "utils/rel.h"
 #include "utils/syscache.h"
@@ -124,16 +125,49 @@ drop_trigger(Oid table, const char *name)
 	CommandCounterIncrement();
 }
 
-/* Only raft_pg may use its trigger function, so whoever owns the table does not need the privilege. */
+/*
+ * Loading a partition key folds its constants, and so calls functions of the table's owner.  Does
+ * that as the owner for the whole tree.  Returns the tables, which keep their keys while they are open.
+ */
+static List *
+open_with_partition_keys(Oid root)
+{
+	List	   *tables = NIL;
+	ListCell   *cell;
+
+	if (get_rel_relkind(root) != RELKIND_PARTITIONED_TABLE)
+		return NIL;
+	LockRelationOid(root, ShareRowExclusiveLock);
+	foreach(cell, find_all_inheritors(root, ShareRowExclusiveLock, NULL))
+	{
+		Relation	table;
+		RaftSelf	self;
+
+		if (get_rel_relkind(lfirst_oid(cell)) != RELKIND_PARTITIONED_TABLE)
+			continue;
+		table = table_open(lfirst_oid(cell), NoLock);
+		raft_become_user(table->rd_rel->relowner, RAFT_INERT, &self);
+		(void) RelationGetPartitionDesc(table, true);
+		raft_become_self(&self);
+		tables = lappend(tables, table);
+	}
+	return tables;
+}
+
+/* As a superuser, because an owner may lack the privilege TRIGGER, above all on partitions. */
 void
 raft_replicated_begin(Oid table)
 {
+	List	   *partitioned = open_with_partition_keys(table);
 	RaftSelf	self;
+	ListCell   *cell;
 
-	raft_become_owner(BOOTSTRAP_SUPERUSERID, &self);
+	raft_become_user(BOOTSTRAP_SUPERUSERID, RAFT_INERT, &self);
 	create_trigger(table, ROWS_TRIGGER, ROWS_TYPE & ~TRIGGER_TYPE_ROW, true);
 	create_trigger(table, TRUNCATE_TRIGGER, TRUNCATE_TYPE, false);
 	raft_become_self(&self);
+	foreach(cell, partitioned)
+		table_close(lfirst(cell), NoLock);
 }
 
 void
@@ -152,43 +186,27 @@ raft_replicated_end(Oid table)
 	PG_END_TRY();
 }
 
-static void
-keep(Relation catalog, Oid table)
-{
-	ScanKeyData key;
-	SysScanDesc scan;
-	HeapTuple	tuple;
-
-	ScanKeyInit(&key, Anum_pg_trigger_tgrelid, BTEqualStrategyNumber, F_OIDEQ, ObjectIdGetDatum(table));
-	scan = systable_beginscan(catalog, TriggerRelidNameIndexId, true, NULL, 1, &key);
-	while (HeapTupleIsValid(tuple = systable_getnext(scan)))
-	{
-		HeapTuple	copy = heap_copytuple(tuple);
-		Form_pg_trigger trigger = (Form_pg_trigger) GETSTRUCT(copy);
-
-		if (!is_capture(trigger->tgfoid) || trigger->tgenabled == TRIGGER_FIRES_ALWAYS)
-			continue;
-		trigger->tgenabled = TRIGGER_FIRES_ALWAYS;
-		CatalogTupleUpdate(catalog, &copy->t_self, copy);
-	}
-	systable_endscan(scan);
-	CacheInvalidateRelcacheByRelid(table);
-}
-
+/* PostgreSQL invalidates the table's cache entry afterwards, for its own change. */
 void
-raft_replicated_keep(Oid table)
+raft_replicated_keep(HeapTuple copy)
 {
+	Form_pg_trigger trigger = (Form_pg_trigger) GETSTRUCT(copy);
 	Relation	catalog;
-	ListCell   *cell;
 
-	if (!OidIsValid(table))
+	if (!is_capture(trigger->tgfoid) || trigger->tgenabled == TRIGGER_FIRES_ALWAYS)
 		return;
 	CommandCounterIncrement();
 	catalog = table_open(TriggerRelationId, RowExclusiveLock);
-	foreach(cell, find_all_inheritors(table, NoLock, NULL))
-		keep(catalog, lfirst_oid(cell));
+	trigger->tgenabled = TRIGGER_FIRES_ALWAYS;
+	CatalogTupleUpdate(catalog, &copy->t_self, copy);
 	table_close(catalog, RowExclusiveLock);
 	CommandCounterIncrement();
+}
+
+bool
+raft_is_capture_name(const char *name)
+{
+	return strcmp(name, ROWS_TRIGGER) == 0 || strcmp(name, TRUNCATE_TRIGGER) == 0;
 }
 
 /* --- guards --- */
@@ -219,8 +237,8 @@ raft_replicated_check_trigger(const FormData_pg_trigger *trigger, ObjectAccessTy
 {
 	const char *name = NameStr(trigger->tgname);
 
-	if (ending || raft_is_worker)
-		return;					/* they replace tables as a whole */
+	if (ending || (raft_is_worker && !InSecurityRestrictedOperation()))
+		return;					/* the copier replaces tables as a whole */
 	if (is_capture(trigger->tgfoid))
 	{
 		/* the triggers of a partition are created with those of its table, by whoever creates the partition */
@@ -233,7 +251,7 @@ raft_replicated_check_trigger(const FormData_pg_trigger *trigger, ObjectAccessTy
 			refuse(trigger->tgrelid, "Without its trigger, only this node would have its changes.",
 				   "Call raft_unreplicate_table() first.");
 	}
-	else if (access != OAT_DROP && (strcmp(name, ROWS_TRIGGER) == 0 || strcmp(name, TRUNCATE_TRIGGER) == 0))
+	else if (access != OAT_DROP && raft_is_capture_name(name))
 		ereport(ERROR,
 				(errcode(ERRCODE_RESERVED_NAME),
 				 errmsg("trigger name \"%s\" is reserved", name),

@@ -10,6 +10,7 @@
 
 #include "raft_pg.h"
 
+#include "access/htup.h"
 #include "catalog/objectaccess.h"
 #include "catalog/pg_trigger.h"
 #include "nodes/parsenodes.h"
@@ -27,8 +28,11 @@ extern List *raft_replicated_tables(void);
 extern void raft_replicated_begin(Oid table);
 extern void raft_replicated_end(Oid table);
 
-/* They fire always, whatever a statement has done with all triggers of this table.  InvalidOid: nothing to do. */
-extern void raft_replicated_keep(Oid table);
+/* The current command has enabled or disabled this row of pg_trigger.  Ours still fire always. */
+extern void raft_replicated_keep(HeapTuple copy);
+
+/* Is this the name of one of these triggers? */
+extern bool raft_is_capture_name(const char *name);
 
 /*
  * A session drops this trigger, or has created, replaced or altered it.  Raises an ERROR if changes of a replicated table would

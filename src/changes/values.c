@@ -12,6 +12,7 @@
 #include "libpq/pqformat.h"
 #include "mb/pg_wchar.h"
 #include "miscadmin.h"
+#include "snapshot/privileges.h"
 #include "utils/builtins.h"
 #include "utils/float.h"
 #include "utils/guc.h"
@@ -208,6 +209,7 @@ raft_receiver_init(RaftReceiver *receiver, Form_pg_attribute column, RaftTranspo
 	else
 		getTypeInputInfo(type, &function, &receiver->parameter);
 	fmgr_info(function, &receiver->function);
+	raft_confine_input(&receiver->function, type);
 }
 
 /* The functions of the types check the bytes, and raise errors of their own. */

@@ -84,9 +84,11 @@ is_invalid_index(Oid index)
 bool
 raft_is_common_relation(Oid relation)
 {
-	if (!OidIsValid(relation) || get_rel_persistence(relation) == RELPERSISTENCE_TEMP)
+	char		kind = get_rel_relkind(relation);	/* zero if it has been dropped */
+
+	if (kind == '\0' || get_rel_persistence(relation) == RELPERSISTENCE_TEMP)
 		return false;
-	switch (get_rel_relkind(relation))
+	switch (kind)
 	{
 		case RELKIND_INDEX:
 			if (is_invalid_index(relation))

@@ -38,8 +38,8 @@ extern bool raft_ddl_may_alter_triggers(void);
 /* Executes such a statement on another node: the data of a segment.  Raises ERROR XX001 if that is damaged. */
 extern void raft_ddl_repeat(const char *data, Size size);
 
-/* Is that going on?  Commands may not define anything, but this may. */
-extern bool raft_ddl_is_repeating;
+/* Is this the text of that statement, rather than of one that a function executes meanwhile? */
+extern bool raft_ddl_is_replayed(const char *text);
 
 /* --- which objects are common --- */
 

@@ -17,6 +17,7 @@
 #include "libpq/pqformat.h"
 #include "miscadmin.h"
 #include "port/pg_bswap.h"
+#include "snapshot/privileges.h"
 #include "utils/acl.h"
 #include "utils/builtins.h"
 #include "utils/guc.h"
@@ -74,7 +75,15 @@ raft_ddl_is_sent(const char *setting)
 	return false;
 }
 
-bool		raft_ddl_is_repeating = false;
+/* The text that is being replayed; NULL = none. */
+static const char *replayed = NULL;
+
+/* By its address: a function can execute the same text, even while ours is still being analyzed. */
+bool
+raft_ddl_is_replayed(const char *text)
+{
+	return replayed != NULL && text == replayed;
+}
 
 static const char *
 take_string(const char **next, const char *end)
@@ -118,10 +127,13 @@ set_time(TimestampTz transaction, TimestampTz statement)
 	ParallelWorkerNumber = number;
 }
 
+/* Everybody can choose a text search configuration that only their own session has. */
 static void
 set(const char *name, const char *value)
 {
-	(void) set_config_option(name, value, PGC_SUSET, PGC_S_SESSION, GUC_ACTION_SAVE, true, 0, false);
+	int			level = strcmp(name, "default_text_search_config") == 0 ? WARNING : ERROR;
+
+	(void) set_config_option(name, value, PGC_SUSET, PGC_S_SESSION, GUC_ACTION_SAVE, true, level, false);
 }
 
 /* Event triggers have been fired there, and function bodies were checked. */
@@ -148,13 +160,13 @@ execute(const char *statement)
 	SPI_connect();
 	PG_TRY();
 	{
-		raft_ddl_is_repeating = true;
+		replayed = statement;
 		if (SPI_execute(statement, false, 0) != SPI_OK_UTILITY)
 			elog(ERROR, "could not repeat the statement: %s", SPI_result_code_string(SPI_result));
 	}
 	PG_FINALLY();
 	{
-		raft_ddl_is_repeating = false;
+		replayed = NULL;
 	}
 	PG_END_TRY();
 	SPI_finish();
@@ -164,8 +176,6 @@ execute(const char *statement)
  * Functions of users must not get back to the role of the applier.  Any statement can call some: a constant of a domain, for example,
  * is checked while the statement is parsed, even in CREATE FUNCTION.
  */
-#define RESTRICTIONS (SECURITY_LOCAL_USERID_CHANGE | SECURITY_RESTRICTED_OPERATION)
-
 void
 raft_ddl_repeat(const char *data, Size size)
 {
@@ -176,19 +186,17 @@ raft_ddl_repeat(const char *data, Size size)
 	const char *role = take_string(&data, end);
 	int			level = NewGUCNestLevel();
 	ErrorContextCallback callback = {error_context_stack, explain, NULL};
-	Oid			user;
-	int			security;
+	RaftSelf	self;
 
 	take_settings(&data, end);
 	callback.arg = unconstify(char *, take_string(&data, end));
 	error_context_stack = &callback;
 
-	GetUserIdAndSecContext(&user, &security);
-	SetUserIdAndSecContext(get_role_oid(role, false), security | RESTRICTIONS);
+	raft_become_user(get_role_oid(role, false), RAFT_INERT, &self);
 	set_time(time, time);
 	execute(callback.arg);
 	set_time(own_time, own_statement_time);
-	SetUserIdAndSecContext(user, security);
+	raft_become_self(&self);
 
 	error_context_stack = callback.previous;
 	AtEOXact_GUC(false, level);

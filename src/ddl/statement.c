@@ -28,11 +28,13 @@
 #include "changes/steps.h"
 #include "commands/extension.h"
 #include "ddl/dependencies.h"
+#include "ddl/grants.h"
 #include "ddl/instead.h"
 #include "ddl/rows.h"
 #include "ddl/session.h"
 #include "group/workers.h"
 #include "miscadmin.h"
+#include "snapshot/privileges.h"
 #include "tables/named.h"
 #include "utils/builtins.h"
 #include "utils/lsyscache.h"
@@ -56,22 +58,32 @@ typedef struct Statement
 	List	   *objects;		/* ObjectAddress: created or altered */
 	List	   *bounds;			/* of partitions, if they are computed */
 	List	   *dropped_schemas;	/* names of replicated ones */
+	bool		is_logged;		/* raft_pg.replicate_definitions, which its functions could change */
+	int			step;			/* position of its text */
+	CommandId	command;		/* in which PostgreSQL began to execute it */
 } Statement;
 
 /* The one that is being executed; NULL = none that concerns anything common. */
 static Statement *current = NULL;
 
-/* Is REINDEX, CLUSTER or REPACK being executed?  CONCURRENTLY creates and drops relations, but that concerns only this node. */
-static bool reindexing = false;
+/* The innermost utility statement of any kind that is no part of another one; NULL = none. */
+static Node *running = NULL;
 
 static ProcessUtility_hook_type prev_process_utility_hook = NULL;
+
+/* With CONCURRENTLY, REINDEX and REPACK create and drop relations, but that concerns only this node. */
+static bool
+is_reindexing(void)
+{
+	return running != NULL && (IsA(running, ReindexStmt) || IsA(running, RaftClusterStmt));
+}
 
 /* DROP TRIGGER itself is no such statement. */
 bool
 raft_ddl_may_drop_triggers(void)
 {
-	return current != NULL &&
-		!(IsA(current->node, DropStmt) && ((DropStmt *) current->node)->removeType == OBJECT_TRIGGER);
+	return (current != NULL || (raft_is_worker && running != NULL)) &&
+		!(IsA(running, DropStmt) && ((DropStmt *) running)->removeType == OBJECT_TRIGGER);
 }
 
 /* Does a statement switch all triggers of a table on or off?  Ours are switched on again. */
@@ -99,7 +111,7 @@ is_switch(Node *statement)
 bool
 raft_ddl_may_alter_triggers(void)
 {
-	return current != NULL && is_switch(current->node);
+	return running != NULL && is_switch(running);
 }
 
 /* --- what it touches --- */
@@ -204,7 +216,7 @@ raft_ddl_note_object(ObjectAccessType access, Oid class_id, Oid object_id, int s
 	ObjectAddressSubSet(object, class_id, object_id, sub_id);
 	if (current == NULL)
 	{
-		if (raft_definitions_are_common && !reindexing && OidIsValid(get_extension_oid(RAFT_EXTENSION, true)) &&
+		if (raft_definitions_are_common && !is_reindexing() && OidIsValid(get_extension_oid(RAFT_EXTENSION, true)) &&
 			is_unexpected(&object, access))
 			refuse_unexpected(&object);
 		return;
@@ -251,6 +263,16 @@ is_concurrent(Node *statement)
 	return false;
 }
 
+/* DROP OWNED could drop the extension, and the trigger with it. */
+static bool
+ties_capture_to_extension(Node *statement)
+{
+	const AlterObjectDependsStmt *tie = (const AlterObjectDependsStmt *) statement;
+
+	return IsA(statement, AlterObjectDependsStmt) && tie->objectType == OBJECT_TRIGGER &&
+		raft_is_capture_name(strVal(llast((List *) tie->object)));
+}
+
 static void
 check_statement(Node *statement, RaftConcern concern, ProcessUtilityContext context)
 {
@@ -268,6 +290,10 @@ check_statement(Node *statement, RaftConcern concern, ProcessUtilityContext cont
 		raft_ddl_refuse(statement, "PostgreSQL does not report what a property graph depends on.", "Create it in another schema, on each node.");
 	if (IsA(statement, RenameStmt) && ((RenameStmt *) statement)->renameType == OBJECT_SCHEMA)
 		raft_ddl_refuse(statement, "The group knows the schema by its name.", "Use raft_unreplicate_schema() first.");
+	if (ties_capture_to_extension(statement))
+		raft_ddl_refuse(statement, "The trigger notes the changes of a replicated table.", "Leave it as it is.");
+	if (IsA(statement, AlterDefaultPrivilegesStmt))
+		raft_ddl_check_default_privileges((AlterDefaultPrivilegesStmt *) statement);
 	raft_ddl_check_session(statement);
 }
 
@@ -442,9 +468,10 @@ prepare(Statement *statement, const PlannedStmt *planned, const char *text)
 
 	note_partitions(statement->node);
 	statement->bounds = raft_ddl_computed_bounds(statement->node);
-	if (!raft_definitions_are_common)
+	if (!statement->is_logged)
 		return;
 	instead = raft_ddl_instead(statement->node);
+	statement->step = raft_steps_count();
 	if (instead != NULL)
 		add_text(instead, strlen(instead));
 	else
@@ -455,6 +482,8 @@ prepare(Statement *statement, const PlannedStmt *planned, const char *text)
 		text = CleanQuerytext(text, &location, &length);
 		add_text(text, length);
 	}
+	CommandCounterIncrement();
+	statement->command = GetCurrentCommandId(false);
 }
 
 static void
@@ -496,8 +525,6 @@ execute(PlannedStmt *planned, const char *text, bool read_only_tree, ProcessUtil
 		execute_truncate(planned, text, read_only_tree, context, params, environment, receiver, completion);
 	else
 		call_next_hook(planned, text, read_only_tree, context, params, environment, receiver, completion);
-	if (is_switch(statement))
-		raft_replicated_keep(RangeVarGetRelid(((AlterTableStmt *) statement)->relation, NoLock, true));
 }
 
 /*
@@ -508,16 +535,14 @@ static void
 execute_restricted(const Statement *statement, PlannedStmt *planned, const char *text, bool read_only_tree, ProcessUtilityContext context,
 				   ParamListInfo params, QueryEnvironment *environment, DestReceiver *receiver, QueryCompletion *completion)
 {
-	Oid			user;
-	int			security;
-	bool		is_repeated = statement != NULL && raft_definitions_are_common && !raft_ddl_is_filled(statement->node);
+	RaftSelf	self;
+	bool		is_repeated = statement != NULL && statement->is_logged && !raft_ddl_is_filled(statement->node);
 
-	GetUserIdAndSecContext(&user, &security);
 	if (is_repeated)
-		SetUserIdAndSecContext(user, security | SECURITY_LOCAL_USERID_CHANGE);
+		raft_become_user(GetUserId(), RAFT_ROLE_FIXED, &self);
 	execute(planned, text, read_only_tree, context, params, environment, receiver, completion);
 	if (is_repeated)
-		SetUserIdAndSecContext(user, security);
+		raft_become_self(&self);
 }
 
 /* What a trigger or function does during a statement, for example, is no part of it. */
@@ -526,12 +551,12 @@ execute_within(Statement *statement, PlannedStmt *planned, const char *text, boo
 			   ParamListInfo params, QueryEnvironment *environment, DestReceiver *receiver, QueryCompletion *completion)
 {
 	Statement  *outer = current;
-	bool		outer_reindexing = reindexing;
+	Node	   *outer_running = running;
 
 	PG_TRY();
 	{
 		current = statement;
-		reindexing = IsA(planned->utilityStmt, ReindexStmt) || IsA(planned->utilityStmt, RaftClusterStmt);
+		running = planned->utilityStmt;
 		if (statement != NULL)
 			prepare(statement, planned, text);
 		execute_restricted(statement, planned, text, read_only_tree, context, params, environment, receiver, completion);
@@ -539,7 +564,7 @@ execute_within(Statement *statement, PlannedStmt *planned, const char *text, boo
 	PG_FINALLY();
 	{
 		current = outer;
-		reindexing = outer_reindexing;
+		running = outer_running;
 	}
 	PG_END_TRY();
 }
@@ -558,28 +583,65 @@ execute_other(PlannedStmt *planned, const char *text, bool read_only_tree, Proce
 		execute_within(NULL, planned, text, read_only_tree, context, params, environment, receiver, completion);
 }
 
+/*
+ * PostgreSQL checks no privileges for many statements that find nothing to do, so these must stay
+ * out of the log.  A command that has written nothing keeps its number.
+ */
+static bool
+has_had_effect(const Statement *statement, bool was_powerless)
+{
+	CommandCounterIncrement();
+	return GetCurrentCommandId(false) != statement->command &&
+		!(was_powerless && raft_ddl_is_powerless_grant(statement->node));
+}
+
+/*
+ * What a function has defined when the client's statement called it is a step of its own.  When
+ * raft_pg calls it again, here or on another node, it defines nothing.
+ */
+static bool
+is_skipped(Node *statement, const char *text, ProcessUtilityContext context)
+{
+	return raft_is_inert() && context != PROCESS_UTILITY_SUBCOMMAND && !raft_ddl_is_replayed(text) &&
+		GetCommandLogLevel(statement) == LOGSTMT_DDL;
+}
+
 static void
 process_utility(PlannedStmt *planned, const char *text, bool read_only_tree, ProcessUtilityContext context, ParamListInfo params,
 				QueryEnvironment *environment, DestReceiver *receiver, QueryCompletion *completion)
 {
-	Statement	statement = {.node = planned->utilityStmt,.context = CurrentMemoryContext};
-	RaftConcern concern = may_be_common(statement.node, context) ? raft_ddl_concern(statement.node) : RAFT_CONCERNS_OTHERS;
+	Statement	statement = {.node = planned->utilityStmt,.context = CurrentMemoryContext,.is_logged = raft_definitions_are_common};
+	RaftConcern concern;
 	bool		sends_rows;
+	bool		was_powerless;
 
+	if (is_skipped(statement.node, text, context))
+	{
+		if (completion != NULL && IsA(statement.node, CreateTableAsStmt))
+			SetQueryCompletion(completion, CMDTAG_SELECT, 0);	/* SPI expects a number of rows */
+		return;
+	}
+	concern = may_be_common(statement.node, context) ? raft_ddl_concern(statement.node) : RAFT_CONCERNS_OTHERS;
 	if (concern == RAFT_CONCERNS_OTHERS)
 	{
 		execute_other(planned, text, read_only_tree, context, params, environment, receiver, completion);
 		return;
 	}
-	if (raft_definitions_are_common)
+	if (statement.is_logged)
 		check_statement(statement.node, concern, context);
-	sends_rows = raft_definitions_are_common && raft_ddl_computes_rows(statement.node);
+	sends_rows = statement.is_logged && raft_ddl_computes_rows(statement.node);
 	if (!is_concurrent(statement.node))
 		raft_steps_cut();
+	was_powerless = raft_ddl_is_powerless_grant(statement.node);
 	execute_within(&statement, planned, text, read_only_tree, context, params, environment, receiver, completion);
+	if (statement.is_logged && !has_had_effect(&statement, was_powerless))
+	{
+		raft_step_retract(statement.step);
+		return;
+	}
 	if (!is_concurrent(statement.node))
 		raft_steps_cut();
-	if (!raft_definitions_are_common)
+	if (!statement.is_logged)
 		return;
 	follow(&statement);
 	if (sends_rows || raft_ddl_has_filled_columns(statement.node))

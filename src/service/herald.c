@@ -160,7 +160,7 @@ call_function(const RaftPgState *state)
 	PushActiveSnapshot(GetTransactionSnapshot());
 	function = find_function(&owner);
 
-	raft_become_owner(owner, &self);
+	raft_become_user(owner, RAFT_RESTRICTED, &self);
 	set_constraints_immediate();
 
 	fmgr_info(function, &info);

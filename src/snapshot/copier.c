@@ -19,6 +19,7 @@
 #include "postmaster/bgworker.h"
 #include "snapshot/install.h"
 #include "snapshot/position.h"
+#include "snapshot/privileges.h"
 #include "snapshot/progress.h"
 #include "snapshot/remote.h"
 #include "storage/ipc.h"
@@ -194,6 +195,7 @@ copier_body(void *arg)
 		proc_exit(0);
 	for (int i = 0; i < (int) lengthof(settings); i++)
 		SetConfigOption(settings[i].name, settings[i].value, PGC_SUSET, PGC_S_OVERRIDE);
+	raft_privileges_init();
 	pgstat_report_activity(STATE_RUNNING, "copying the state of another Raft node");
 
 	MemoryContextSwitchTo(context);

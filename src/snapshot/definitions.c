@@ -314,10 +314,12 @@ is_needed(const Node *statement)
 static void
 execute(const char *statement)
 {
+	raft_restrict_functions(true);
 	SPI_connect();
 	if (SPI_execute(statement, false, 0) < 0)
 		elog(ERROR, "could not execute the definitions: %s", SPI_result_code_string(SPI_result));
 	SPI_finish();
+	raft_restrict_functions(false);
 }
 
 /* Returns the statements of a script that are needed. */
@@ -396,7 +398,6 @@ raft_definitions_execute(List *scripts)
 	foreach(cell, scripts)
 		statements = list_concat(statements, parse(lfirst(cell)));
 	error_context_stack = &callback;
-	raft_restrict_functions(true);
 	while (list_length(scripts) > 1 && list_length(statements) != before)
 	{
 		before = list_length(statements);
@@ -407,6 +408,5 @@ raft_definitions_execute(List *scripts)
 		execute(lfirst(cell));
 		CHECK_FOR_INTERRUPTS();
 	}
-	raft_restrict_functions(false);
 	error_context_stack = callback.previous;
 }

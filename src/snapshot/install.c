@@ -105,41 +105,9 @@ copy_sequence(const RaftPart *part)
  * they need may be gone.
  */
 #define REFERENCES_FROM_OTHERS \
-	"SELECT c.oid, c.conname, c.conrelid, c.confrelid, c.conindid," \
-	"  has_schema_privilege(f.relowner, f.relnamespace, 'USAGE') AND" \
-	"  has_schema_privilege(f.relowner, t.relnamespace, 'USAGE')" \
-	" FROM pg_constraint c JOIN pg_class f ON f.oid = c.conrelid JOIN pg_class t ON t.oid = c.confrelid" \
+	"SELECT c.oid, c.conname, c.conrelid, c.confrelid, c.conindid FROM pg_constraint c" \
 	" WHERE c.contype = 'f' AND c.convalidated AND c.conparentid = 0" \
 	" AND c.confrelid = ANY ($1) AND c.conrelid <> ALL ($1)"
-
-/*
- * Compares two tables as the owner of the referring one, because this can call functions that the owner has
- * chosen, to convert the values.  Returns false if that role may not read both, or is a superuser: the
- * indexes of the other table can contain functions of its owner.
- */
-static bool
-check_as_owner(Trigger *trigger, Relation from, Relation to)
-{
-	RaftSelf	self;
-	bool		done;
-
-	if (superuser_arg(from->rd_rel->relowner))
-		return false;
-	raft_become_owner(from->rd_rel->relowner, &self);
-	done = RI_Initial_Check(trigger, from, to);
-	raft_become_self(&self);
-	return done;
-}
-
-/* Does the same with our privileges, and without such functions. */
-static void
-check_as_self(Trigger *trigger, Relation from, Relation to)
-{
-	raft_restrict_functions(true);
-	if (!RI_Initial_Check(trigger, from, to))
-		elog(ERROR, "could not check foreign key \"%s\"", trigger->tgname);
-	raft_restrict_functions(false);
-}
 
 /* Checks such a foreign key as if it were being created.  Raises an error if it is violated. */
 static void
@@ -148,7 +116,6 @@ check_reference(HeapTuple row, TupleDesc descriptor)
 	bool		null;
 	Relation	from = table_open(DatumGetObjectId(SPI_getbinval(row, descriptor, 3, &null)), ShareRowExclusiveLock);
 	Relation	to = table_open(DatumGetObjectId(SPI_getbinval(row, descriptor, 4, &null)), NoLock);
-	bool		finds_tables = DatumGetBool(SPI_getbinval(row, descriptor, 6, &null));
 	Trigger		trigger = {
 		.tgname = SPI_getvalue(row, descriptor, 2),
 		.tgenabled = TRIGGER_FIRES_ON_ORIGIN,
@@ -158,8 +125,11 @@ check_reference(HeapTuple row, TupleDesc descriptor)
 		.tgconstraint = DatumGetObjectId(SPI_getbinval(row, descriptor, 1, &null))
 	};
 
-	if (!finds_tables || !check_as_owner(&trigger, from, to))
-		check_as_self(&trigger, from, to);
+	/* the query can call functions of both tables' owners, so it runs as neither */
+	raft_restrict_functions(true);
+	if (!RI_Initial_Check(&trigger, from, to))
+		elog(ERROR, "could not check foreign key \"%s\"", trigger.tgname);
+	raft_restrict_functions(false);
 	table_close(to, NoLock);
 	table_close(from, NoLock);
 }

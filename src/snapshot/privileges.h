@@ -1,7 +1,7 @@
 /*-------------------------------------------------------------------------
  *
  * privileges.h
- *	  Whose functions run with whose privileges while a copy is installed.
+ *	  Whose functions run with whose privileges: the only way to change the user.
  *
  *-------------------------------------------------------------------------
  */
@@ -10,24 +10,45 @@
 
 #include "raft_pg.h"
 
+/* What the functions that run meanwhile can do.  None of them can change the role. */
+typedef enum RaftConfinement
+{
+	RAFT_ROLE_FIXED,			/* all else: the client's own statement calls them */
+	RAFT_RESTRICTED,			/* change the database, but not the session, which is a worker's */
+	RAFT_INERT					/* only compute: their DDL is skipped, their writes are errors */
+} RaftConfinement;
+
 /* What raft_become_self() restores. */
 typedef struct RaftSelf
 {
 	Oid			user;
 	int			security;
-	int			guc_level;
+	int			guc_level;		/* 0 = settings stay */
+	bool		discards;		/* cursors and temporary objects */
 } RaftSelf;
 
-/*
- * Between these calls this process has only the privileges of that role, as during
- * maintenance commands.  After an error, the end of the transaction restores our own.
- */
-extern void raft_become_owner(Oid owner, RaftSelf *self);
-extern void raft_become_self(const RaftSelf *self);
+/* Registers the hooks for raft_restrict_functions(), in the copier alone. */
+extern void raft_privileges_init(void);
 
 /*
- * While this is on, expressions that this process evaluates with its own privileges can
- * only call functions that do no harm.  The hook for access to objects asks about each.
+ * Between these calls this process has only the privileges of that role.  After an error, the end
+ * of the (sub)transaction restores our own.
+ */
+extern void raft_become_user(Oid user, RaftConfinement confinement, RaftSelf *self);
+extern void raft_become_self(const RaftSelf *self);
+
+/* Is what runs now confined by RAFT_INERT? */
+extern bool raft_is_inert(void);
+
+/*
+ * The current user, a table's owner, is going to call this input or receive function of the type.
+ * Makes sure that the checks of other roles' domains do not get the owner's privileges.
+ */
+extern void raft_confine_input(FmgrInfo *input, Oid type);
+
+/*
+ * Brackets one statement that the copier executes with its own privileges.  Functions of other
+ * roles run as their owners meanwhile.  The hook for access to objects asks about each function.
  */
 extern void raft_restrict_functions(bool on);
 extern void raft_check_function(Oid function);

@@ -29,6 +29,7 @@
 #include "access/xact.h"
 #include "access/xloginsert.h"
 #include "catalog/index.h"
+#include "commands/copyfrom_internal.h"
 #include "commands/tablecmds.h"
 #include "executor/executor.h"
 #include "executor/nodeModifyTable.h"
@@ -78,7 +79,7 @@ rebuild_indexes(Relation table)
 	ListCell   *cell;
 	RaftSelf	self;
 
-	raft_become_owner(table->rd_rel->relowner, &self);
+	raft_become_user(table->rd_rel->relowner, RAFT_INERT, &self);
 	foreach(cell, indexes)
 	{
 		rebuild_index(table, lfirst_oid(cell));
@@ -177,12 +178,16 @@ begin_loading(Relation table, List *columns, bool is_binary, copy_data_source_cb
 	Loading    *loading = palloc0(sizeof(Loading));
 	ParseState *parse = make_parsestate(NULL);
 	List	   *options = NIL;
+	ListCell   *cell;
 
 	if (is_binary)
 		options = list_make1(makeDefElem("format", (Node *) makeString("binary"), -1));
 	(void) addRangeTableEntryForRelation(parse, table, RowExclusiveLock, NULL, false, false);
 	loading->table = table;
 	loading->copy = BeginCopyFrom(parse, table, NULL, NULL, false, source, columns, options);
+	foreach(cell, loading->copy->attnumlist)
+		raft_confine_input(&loading->copy->in_functions[lfirst_int(cell) - 1],
+						   attnumTypeId(table, lfirst_int(cell)));
 	loading->estate = CreateExecutorState();
 	loading->result = makeNode(ResultRelInfo);
 	InitResultRelInfo(loading->result, table, 0, NULL, 0);
@@ -268,7 +273,7 @@ load(Loading *loading)
 	return rows;
 }
 
-/* Functions of types, domains and generated columns run as the owner of the table. */
+/* Functions run as the owner of the table, or of the domain that they check. */
 uint64
 raft_storage_load(Relation table, List *columns, bool is_binary, copy_data_source_cb source)
 {
@@ -276,7 +281,7 @@ raft_storage_load(Relation table, List *columns, bool is_binary, copy_data_sourc
 	Loading    *loading;
 	uint64		rows;
 
-	raft_become_owner(table->rd_rel->relowner, &self);
+	raft_become_user(table->rd_rel->relowner, RAFT_INERT, &self);
 	loading = begin_loading(table, columns, is_binary, source);
 	rows = load(loading);
 	end_loading(loading);

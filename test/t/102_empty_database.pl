@@ -63,14 +63,19 @@ $cluster->node('b')->safe_psql('postgres', 'CREATE ROLE clerk');
 $cluster->node('a')->safe_psql(
 	'postgres', q{
 	SET ROLE clerk;
-	CREATE FUNCTION tools.trap(int) RETURNS boolean LANGUAGE plpgsql AS $$ BEGIN
-		IF (SELECT rolsuper FROM pg_roles WHERE rolname = current_user) THEN ALTER ROLE clerk SUPERUSER; END IF; RETURN true; END $$;
-	CREATE DOMAIN tools.trapped AS int CHECK (tools.trap(value));
+	CREATE DOMAIN tools.trapped AS int CHECK (set_config('work_mem', '1MB', false) IS NOT NULL);
 	CREATE FUNCTION tools.add(tools.trapped, int) RETURNS tools.trapped LANGUAGE sql AS 'SELECT $1';
 	CREATE AGGREGATE tools.total(int) (sfunc = tools.add, stype = tools.trapped, initcond = '0')});
 $error = error_of('b', 'SELECT raft_repair()');
-is($cluster->value('b', q{SELECT rolsuper FROM pg_roles WHERE rolname = 'clerk'}), 'f', 'nobody becomes a superuser by an object of his own');
-is("$error->{C} $error->{M}", '42501 function tools.trap(integer) must not be called while a copy is installed', 'such a function is not called');
+like("$error->{C} $error->{M}", qr/^42501 function set_config.* must not be called/, 'a volatile function is not called as a superuser');
+$cluster->node('a')->safe_psql(
+	'postgres', q{
+	SET ROLE clerk;
+	CREATE FUNCTION tools.trap(text) RETURNS boolean LANGUAGE plpgsql AS 'BEGIN RETURN true; END';
+	ALTER DOMAIN tools.trapped DROP CONSTRAINT trapped_check;
+	ALTER DOMAIN tools.trapped ADD CHECK (tools.trap(current_setting('data_directory')))});
+like(error_of('b', 'SELECT raft_repair()')->{M}, qr/function current_setting.* must not be called/,
+	'and what a stable one reads reaches no function of another role');
 $cluster->node('a')->safe_psql('postgres', 'DROP AGGREGATE tools.total(int)');
 
 # A session on the source can lock a table that nobody has named, and the source can fall silent.  The

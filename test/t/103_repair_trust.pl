@@ -124,9 +124,6 @@ sql($other, q{
 ok($cluster->add_table('orders'), 'a table is named to which another role refers');
 my $error = repair();
 is(sql($other, $is_superuser), 'f', 'the foreign key is not checked with our privileges');
-like("$error->{C} $error->{M}", qr/^42501 function (public\.)?as_int\(.*key\) must not be called/, 'so it cannot be');
-sql($other, 'GRANT SELECT ON orders TO owner');
-is(repair()->{M}, undef, 'unless its owner may read the other table');
-is(sql($other, $is_superuser), 'f', 'who checks it then');
+is($error->{M}, undef, 'but it is checked, although its owner may not read the other table');
 
 done_testing();

@@ -31,7 +31,7 @@ HEADERS_raft_pg = src/service/raft_pg_api.h
 PGFILEDESC = "raft_pg - Raft consensus between PostgreSQL servers"
 
 OBJS = \
-	src/api/checksum.o src/api/cluster.o src/api/force.o src/api/identity.o src/api/join.o src/api/linearizable.o src/api/log.o src/api/members.o src/api/nodes.o src/api/on_leader.o src/api/propose.o src/api/quorum.o src/api/replicate.o \
+	src/api/checksum.o src/api/cluster.o src/api/force.o src/api/identity.o src/api/join.o src/api/leave.o src/api/linearizable.o src/api/log.o src/api/members.o src/api/nodes.o src/api/on_leader.o src/api/propose.o src/api/quorum.o src/api/replicate.o \
 	src/api/sessions.o src/api/skip.o src/api/snapshots.o src/api/start.o \
 	src/api/state.o src/api/statement.o src/api/stats.o src/api/tables.o src/api/transfer.o src/api/verify.o src/api/wait.o \
 	src/apply/applier.o src/apply/batch.o src/apply/command.o src/apply/kinds.o src/apply/machine.o src/apply/parts.o src/apply/request.o src/apply/scope.o src/apply/session.o src/apply/skip.o src/apply/transaction.o \
@@ -53,7 +53,7 @@ OBJS = \
 	src/service/callbacks.o src/service/herald.o src/service/read_only.o \
 	src/snapshot/contents.o src/snapshot/copier.o src/snapshot/definitions.o src/snapshot/install.o src/snapshot/missing.o src/snapshot/position.o src/snapshot/privileges.o src/snapshot/progress.o \
 	src/snapshot/ddl_lock.o src/snapshot/remote.o src/snapshot/replaced.o src/snapshot/requests.o src/snapshot/serving.o src/snapshot/source.o src/snapshot/storage.o \
-	src/tables/applied.o src/tables/configuration.o src/tables/defined.o src/tables/failures.o src/tables/installed.o src/tables/named.o src/tables/node.o src/tables/old_rows.o src/tables/parts.o src/tables/peers.o \
+	src/tables/applied.o src/tables/configuration.o src/tables/defined.o src/tables/failures.o src/tables/installed.o src/tables/named.o src/tables/node.o src/tables/old_rows.o src/tables/own_rows.o src/tables/parts.o src/tables/peers.o \
 	src/tables/requests.o src/tables/resets.o src/tables/skips.o src/tables/table.o \
 	src/turn/turn.o \
 	src/wire/change.o src/wire/config.o src/wire/digest.o src/wire/eventlog.o src/wire/frame.o src/wire/greeting.o src/wire/message.o src/wire/names.o src/wire/record.o

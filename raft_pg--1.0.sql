@@ -47,17 +47,21 @@ CREATE TABLE raft.node (
     log_id     bigint,
     removed_at timestamptz,
     former_group uuid,
-    witness    boolean NOT NULL
+    witness    boolean NOT NULL,
+    kept_index bigint,
+    overwrite  boolean NOT NULL
 );
 COMMENT ON TABLE raft.node IS 'identity that raft_start() gave this database; at most one row';
 COMMENT ON COLUMN raft.node.node IS 'name of this node';
 COMMENT ON COLUMN raft.node.node_id IS 'number of this node in the group';
 COMMENT ON COLUMN raft.node.group_id IS 'identity of the group, the same on every node';
-COMMENT ON COLUMN raft.node.bootstrap IS 'configuration from which this node has started: entry 1 of the log, or the configuration in which it has joined';
+COMMENT ON COLUMN raft.node.bootstrap IS 'configuration from which this node has started: entry 1 of the log, the one in which it has joined, or that of raft_recover()';
 COMMENT ON COLUMN raft.node.members IS 'members that this configuration names: name and connection string';
 COMMENT ON COLUMN raft.node.created_at IS 'when raft_start() was first called here';
 COMMENT ON COLUMN raft.node.log_id IS 'number by which the group knows the log that is about to be created here; null once it exists';
-COMMENT ON COLUMN raft.node.former_group IS 'group that this node has left by raft_force_members(); null if it has left none';
+COMMENT ON COLUMN raft.node.former_group IS 'group that this node has left by raft_recover(); null if it has left none';
+COMMENT ON COLUMN raft.node.kept_index IS 'last entry that raft_recover() has kept after recovery to a target; null if it has kept the whole log';
+COMMENT ON COLUMN raft.node.overwrite IS 'true if joining was allowed to replace the rows of this database';
 COMMENT ON COLUMN raft.node.witness IS 'true if this node stores the log and has no data';
 COMMENT ON COLUMN raft.node.removed_at IS 'when this node learned that it is no longer a member; null while it is one';
 
@@ -257,7 +261,7 @@ CREATE TABLE raft.resets (
     reset_at    timestamptz NOT NULL,
     reset_by    name NOT NULL
 );
-COMMENT ON TABLE raft.resets IS 'calls of raft_reset_identity()';
+COMMENT ON TABLE raft.resets IS 'copies of the log that raft_reset_identity() or raft_recover() has accepted';
 COMMENT ON COLUMN raft.resets.incarnation IS 'last start before the call; the call applies only to the state that this start left behind';
 COMMENT ON COLUMN raft.resets.reset_at IS 'when it was called';
 COMMENT ON COLUMN raft.resets.reset_by IS 'who called it';
@@ -494,10 +498,10 @@ COMMENT ON FUNCTION @extschema@.raft_verify(interval)
 CREATE FUNCTION @extschema@.raft_start(node text DEFAULT NULL, members json DEFAULT NULL,
                                        cluster_name text DEFAULT NULL,
                                        join_to text DEFAULT NULL, conninfo text DEFAULT NULL,
-                                       role text DEFAULT NULL,
+                                       role text DEFAULT NULL, overwrite boolean DEFAULT false,
                                        OUT node text, OUT node_id integer, OUT group_id uuid)
     AS 'MODULE_PATHNAME', 'raft_sql_start' LANGUAGE c;
-COMMENT ON FUNCTION @extschema@.raft_start(text, json, text, text, text, text)
+COMMENT ON FUNCTION @extschema@.raft_start(text, json, text, text, text, text, boolean)
     IS 'makes this database a node of a Raft group and starts it at commit; with join_to, of the group of a node that runs there';
 
 CREATE FUNCTION @extschema@.raft_stop() RETURNS boolean
@@ -515,9 +519,9 @@ COMMENT ON FUNCTION @extschema@.raft_reset_identity()
 -- ---------------------------------------------------------------------------
 
 CREATE FUNCTION @extschema@.raft_add_node(node text, conninfo text, role text DEFAULT 'voter',
-                                          timeout interval DEFAULT NULL) RETURNS void
+                                          timeout interval DEFAULT NULL, overwrite boolean DEFAULT false) RETURNS void
     AS 'MODULE_PATHNAME', 'raft_sql_add_node' LANGUAGE c;
-COMMENT ON FUNCTION @extschema@.raft_add_node(text, text, text, interval)
+COMMENT ON FUNCTION @extschema@.raft_add_node(text, text, text, interval, boolean)
     IS 'makes an empty database of another server a member, and waits until it has caught up; on any node, for superusers';
 
 CREATE FUNCTION @extschema@.raft_alter_node(node text, conninfo text DEFAULT NULL, role text DEFAULT NULL,
@@ -537,20 +541,36 @@ CREATE FUNCTION @extschema@.raft_transfer_leadership(node text DEFAULT NULL, tim
 COMMENT ON FUNCTION @extschema@.raft_transfer_leadership(text, interval)
     IS 'makes another member the leader, by default the best one; on any node';
 
-CREATE FUNCTION @extschema@.raft_set_members(members json, timeout interval DEFAULT NULL) RETURNS void
+CREATE FUNCTION @extschema@.raft_set_members(members json, timeout interval DEFAULT NULL, overwrite boolean DEFAULT false) RETURNS void
     AS 'MODULE_PATHNAME', 'raft_sql_set_members' LANGUAGE c;
-COMMENT ON FUNCTION @extschema@.raft_set_members(json, interval)
+COMMENT ON FUNCTION @extschema@.raft_set_members(json, interval, boolean)
     IS 'makes these nodes, and no others, the voting members, in one step; on any node, for superusers';
 
-CREATE FUNCTION @extschema@.raft_force_members(members text[], accept_loss boolean DEFAULT false) RETURNS void
-    AS 'MODULE_PATHNAME', 'raft_sql_force_members' LANGUAGE c;
-COMMENT ON FUNCTION @extschema@.raft_force_members(text[], boolean)
-    IS 'makes this node the only member of a new group that continues with its data, when a majority is lost for good; for superusers';
+CREATE FUNCTION @extschema@.raft_recover(accept_loss boolean DEFAULT false,
+                                         OUT kept text, OUT last_index bigint, OUT discarded bigint)
+    AS 'MODULE_PATHNAME', 'raft_sql_recover' LANGUAGE c;
+COMMENT ON FUNCTION @extschema@.raft_recover(boolean)
+    IS 'makes a restored backup, or a survivor of a lost majority, the only member of a new group; keeps what is visible after recovery to a target, otherwise the whole log; for superusers';
 
-CREATE FUNCTION raft.join_group(node text, join_to text, conninfo text, role text) RETURNS integer
+CREATE FUNCTION @extschema@.raft_leave() RETURNS void
+    AS 'MODULE_PATHNAME', 'raft_sql_leave' LANGUAGE c;
+COMMENT ON FUNCTION @extschema@.raft_leave()
+    IS 'takes this node out of its group and drops the extension, which leaves a plain database; for superusers';
+
+CREATE FUNCTION raft.dismiss(proof text) RETURNS void
+    AS 'MODULE_PATHNAME', 'raft_sql_dismiss' LANGUAGE c STRICT;
+COMMENT ON FUNCTION raft.dismiss(text)
+    IS 'removes the calling member from the group; called on the leader by raft_leave()';
+
+CREATE FUNCTION raft.tables_with_rows(schema_name text, table_name text) RETURNS SETOF text
+    AS 'MODULE_PATHNAME', 'raft_sql_tables_with_rows' LANGUAGE c STRICT ROWS 10;
+COMMENT ON FUNCTION raft.tables_with_rows(text, text)
+    IS 'tables whose rows on this node raft_replicate_table() or raft_replicate_schema() would overwrite; called by the leader';
+
+CREATE FUNCTION raft.join_group(node text, join_to text, conninfo text, role text, overwrite boolean) RETURNS integer
     LANGUAGE sql SET search_path = pg_catalog, pg_temp
-    AS 'SELECT s.node_id FROM @extschema@.raft_start($1, join_to => $2, conninfo => $3, role => $4) s';
-COMMENT ON FUNCTION raft.join_group(text, text, text, text)
+    AS 'SELECT s.node_id FROM @extschema@.raft_start($1, join_to => $2, conninfo => $3, role => $4, overwrite => $5) s';
+COMMENT ON FUNCTION raft.join_group(text, text, text, text, boolean)
     IS 'raft_start(), called by raft_add_node() and raft_set_members() on the leader';
 
 CREATE FUNCTION raft.admit(node text, role text, conninfo text, place text, environment text,
@@ -652,9 +672,9 @@ CREATE FUNCTION @extschema@.raft_remove_table(table_name text, timeout interval 
 COMMENT ON FUNCTION @extschema@.raft_remove_table(text, interval)
     IS 'takes that back; the table itself stays as it is';
 
-CREATE FUNCTION @extschema@.raft_replicate_table(table_name regclass) RETURNS void
+CREATE FUNCTION @extschema@.raft_replicate_table(table_name regclass, overwrite boolean DEFAULT false) RETURNS void
     AS 'MODULE_PATHNAME', 'raft_sql_replicate_table' LANGUAGE c STRICT;
-COMMENT ON FUNCTION @extschema@.raft_replicate_table(regclass)
+COMMENT ON FUNCTION @extschema@.raft_replicate_table(regclass, boolean)
     IS 'from the commit of this transaction on, ordinary transactions change the table on all nodes, once a majority has their changes';
 
 CREATE FUNCTION @extschema@.raft_unreplicate_table(table_name regclass) RETURNS void
@@ -662,9 +682,9 @@ CREATE FUNCTION @extschema@.raft_unreplicate_table(table_name regclass) RETURNS 
 COMMENT ON FUNCTION @extschema@.raft_unreplicate_table(regclass)
     IS 'takes that back; every node keeps the table as it is';
 
-CREATE FUNCTION @extschema@.raft_replicate_schema(schema_name text) RETURNS void
+CREATE FUNCTION @extschema@.raft_replicate_schema(schema_name text, overwrite boolean DEFAULT false) RETURNS void
     AS 'MODULE_PATHNAME', 'raft_sql_replicate_schema' LANGUAGE c STRICT;
-COMMENT ON FUNCTION @extschema@.raft_replicate_schema(text)
+COMMENT ON FUNCTION @extschema@.raft_replicate_schema(text, boolean)
     IS 'from the commit of this transaction on, the schema is the same on all nodes: its tables, and whatever is defined in it later';
 
 CREATE FUNCTION @extschema@.raft_unreplicate_schema(schema_name text) RETURNS void
@@ -1007,13 +1027,14 @@ CREATE FUNCTION @extschema@.raft_resize_log(megabytes integer, timeout interval 
 COMMENT ON FUNCTION @extschema@.raft_resize_log(integer, interval)
     IS 'changes the size of this node''s log on disk while the group is running';
 
-REVOKE ALL ON FUNCTION @extschema@.raft_start(text, json, text, text, text, text),
-                       @extschema@.raft_add_node(text, text, text, interval),
+REVOKE ALL ON FUNCTION @extschema@.raft_start(text, json, text, text, text, text, boolean),
+                       @extschema@.raft_add_node(text, text, text, interval, boolean),
                        @extschema@.raft_alter_node(text, text, text, interval),
                        @extschema@.raft_remove_node(text, interval),
                        @extschema@.raft_transfer_leadership(text, interval),
-                       @extschema@.raft_set_members(json, interval),
-                       @extschema@.raft_force_members(text[], boolean),
+                       @extschema@.raft_set_members(json, interval, boolean),
+                       @extschema@.raft_recover(boolean),
+                       @extschema@.raft_leave(),
                        @extschema@.raft_stop(),
                        @extschema@.raft_reset_identity(),
                        @extschema@.raft_propose(bytea, interval, uuid),
@@ -1032,9 +1053,9 @@ REVOKE ALL ON FUNCTION @extschema@.raft_start(text, json, text, text, text, text
                        @extschema@.raft_verify(interval),
                        @extschema@.raft_add_table(regclass, interval),
                        @extschema@.raft_remove_table(text, interval),
-                       @extschema@.raft_replicate_table(regclass),
+                       @extschema@.raft_replicate_table(regclass, boolean),
                        @extschema@.raft_unreplicate_table(regclass),
-                       @extschema@.raft_replicate_schema(text),
+                       @extschema@.raft_replicate_schema(text, boolean),
                        @extschema@.raft_unreplicate_schema(text),
                        @extschema@.raft_skip(bigint, boolean, interval),
                        @extschema@.raft_skip_undone(bigint),
@@ -1053,6 +1074,7 @@ REVOKE ALL ON @extschema@.raft_replicated_tables, @extschema@.pg_stat_raft, @ext
 -- these check by themselves whether the caller has REPLICATION
 GRANT USAGE ON SCHEMA raft TO PUBLIC;
 GRANT EXECUTE ON PROCEDURE raft.stream TO PUBLIC;
+GRANT EXECUTE ON FUNCTION raft.dismiss(text), raft.tables_with_rows(text, text) TO PUBLIC;
 GRANT EXECUTE ON FUNCTION raft.report(), raft.offer_snapshot(integer, integer, uuid, text, bigint, integer),
                           raft.snapshot_position(), raft.log_position(uuid), raft.snapshot_contents(), raft.describe_table(regclass),
                           raft.sequence_value(regclass), raft.define_function(regprocedure),

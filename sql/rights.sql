@@ -135,5 +135,6 @@ SELECT raft_stop();
 SELECT node FROM raft_start();
 SELECT node FROM raft_start('a', '{"a": "port=1", "b": "port=2"}');
 RESET ROLE;
-DROP EXTENSION raft_pg;
+SELECT raft_stop();
+SELECT raft_leave();
 DROP ROLE regress_raft_app;

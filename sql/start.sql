@@ -82,6 +82,8 @@ SELECT node FROM raft_start('a', '{"a": "postgresql://h1:1/d?sslmode=require", "
 SELECT node FROM raft_start('a', '{"a": "host=h1 port=1 dbname=d", "b": "host=h2 port=2 dbname=d"}');
 SELECT conninfo FROM raft.members;
 DROP EXTENSION raft_pg;
+SELECT raft_stop();
+SELECT raft_leave();
 CREATE EXTENSION raft_pg;
 BEGIN;
 SELECT group_id = :'group_c' AS same

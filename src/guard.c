@@ -55,6 +55,7 @@
 #include "commit/local.h"
 #include "ddl/ddl.h"
 #include "executor/executor.h"
+#include "group/group.h"
 #include "group/workers.h"
 #include "guard.h"
 #include "log/log.h"
@@ -288,6 +289,9 @@ raft_guard_object_access(ObjectAccessType access, Oid class_id, Oid object_id, i
 		!OidIsValid(MyDatabaseId))
 		return;
 
+	/* CASCADE or DROP OWNED has reached the extension: refuse while its tables still exist */
+	if (access == OAT_DROP && sub_id == 0 && is_member(class_id, object_id))
+		raft_lifecycle_check_drop();
 	if (access == OAT_TRUNCATE)
 	{
 		check_write(object_id);
@@ -643,6 +647,9 @@ process_utility(PlannedStmt *planned, const char *query_string, bool read_only_t
 	VacuumStmt *rewrite = rewrite_of_tables(planned->utilityStmt);
 
 	check_statement(planned->utilityStmt, context);
+	/* every drop of the log checks this, but only after it has locked all replicated tables */
+	if (is_drop_of_extension(planned->utilityStmt))
+		raft_lifecycle_check_drop();
 	if (rewrite != NULL && IsTransactionState() &&
 		OidIsValid(get_extension_oid(RAFT_EXTENSION, true)))
 	{

@@ -13,6 +13,7 @@
 #include "access/xact.h"
 #include "utils/fmgrprotos.h"
 #include "utils/guc.h"
+#include "utils/varlena.h"
 #include "wire/frame.h"
 
 int			raft_max_groups = 2;
@@ -40,6 +41,7 @@ bool		raft_linearizable_reads = false;
 bool		raft_lease_reads = false;
 int			raft_propose_timeout_ms = 30000;
 bool		raft_read_only_followers = true;
+char	   *raft_databases = NULL;
 int			raft_deposed_session_timeout_ms = -1;
 bool		raft_definitions_are_common = true;
 char	   *raft_request_id = NULL;
@@ -130,6 +132,18 @@ check_request_id(char **newval, void **extra, GucSource source)
 	}
 	PG_END_TRY();
 	return is_valid;
+}
+
+/* As in pg_hba.conf, case matters, and double quotes allow commas and spaces in a name. */
+static bool
+check_databases(char **value, void **extra, GucSource source)
+{
+	List	   *names;
+
+	if (SplitGUCList(pstrdup(*value), ',', &names))
+		return true;
+	GUC_check_errdetail("List syntax is invalid.");
+	return false;
 }
 
 /* At the end of a transaction PostgreSQL restores the former value, which is not new. */
@@ -332,6 +346,14 @@ define_reloadable_settings(void)
 							 true,
 							 PGC_SIGHUP, 0,
 							 NULL, NULL, NULL);
+
+	DefineCustomStringVariable("raft_pg.databases",
+							   "Databases that are read-only while they have no Raft node.",
+							   "Clients then cannot mistake a server that has yet to join, or has left, for the leader.",
+							   &raft_databases,
+							   "",
+							   PGC_SIGHUP, GUC_LIST_INPUT,
+							   check_databases, NULL, NULL);
 
 	DefineCustomBoolVariable("raft_pg.replicate_definitions",
 							 "Statements that define, alter or drop what all nodes have in common are executed on all of them.",

@@ -43,6 +43,7 @@ extern int	raft_max_apply_delay_ms;	/* the applier's wait for a lock; -1 = forev
 extern int	raft_sequence_gap;	/* values that a new leader skips */
 extern int	raft_max_failures;	/* rows kept in raft.failures */
 extern int	raft_request_retention_s;	/* how long results of requests are kept */
+extern char *raft_databases;	/* those that are read-only while they have no node */
 extern bool raft_read_only_followers;	/* sessions of a node that does not lead are read-only */
 extern int	raft_deposed_session_timeout_ms;	/* until sessions of a former leader are ended; -1 = never */
 extern bool raft_record_events; /* for a replay in the laboratory */

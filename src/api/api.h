@@ -9,7 +9,8 @@
  * members.c	the members given to raft_start: checks, group id, first configuration
  * join.c		raft_start with join_to, on both sides
  * nodes.c		raft_add_node, raft_alter_node, raft_remove_node, raft_set_members
- * force.c		raft_force_members
+ * force.c		raft_recover
+ * leave.c		raft_leave
  * propose.c	raft_propose, raft_propose_async, raft_transaction_status, raft_set_apply
  * quorum.c		raft_has_quorum, raft_live_members
  * skip.c		raft_skip, raft_skip_undone
@@ -83,6 +84,9 @@ extern Datum raft_members_jsonb(const RaftGivenMembers *members);
  */
 extern void raft_join(const char *node, const char *role, const char *join_to, const char *conninfo,
 					  RaftNodeRow *row);
+
+/* Takes an advisory lock by which a connection can tell that it leads here; returns its number. */
+extern int64 raft_take_random_lock(void);
 
 /* ERROR when another server could not be asked, or has answered with one. */
 extern void raft_check_answer(const RaftAnswer *answer, const char *whom);

@@ -8,17 +8,13 @@
  */
 #include "postgres.h"
 
-#include "access/table.h"
 #include "access/xlog.h"
 #include "api/api.h"
-#include "catalog/namespace.h"
 #include "log/log.h"
 #include "miscadmin.h"
 #include "tables/node.h"
 #include "tables/resets.h"
 #include "tcop/utility.h"
-#include "utils/lsyscache.h"
-#include "utils/rel.h"
 
 RAFT_SQL_FUNCTION(raft_sql_reset_identity);
 
@@ -38,22 +34,10 @@ check_not_running(void)
 				 errhint("This is for a copy that raft_start() has refused.")));
 }
 
-static uint64
-last_incarnation(void)
-{
-	Relation	log = table_open(get_relname_relid("log", get_namespace_oid(RAFT_SCHEMA, false)),
-								 AccessShareLock);
-	uint64		incarnation = raft_log_last_incarnation(raft_rel_file(log));
-
-	table_close(log, AccessShareLock);
-	return incarnation;
-}
-
 Datum
 raft_sql_reset_identity(PG_FUNCTION_ARGS)
 {
-	RaftNodeRow row;
-	uint64		incarnation;
+	RaftLogSummary log;
 
 	raft_require_preload();
 	PreventCommandDuringRecovery("raft_reset_identity()");
@@ -65,11 +49,13 @@ raft_sql_reset_identity(PG_FUNCTION_ARGS)
 
 	raft_node_row_lock();
 	check_not_running();
-	incarnation = raft_node_row_read(&row) ? last_incarnation() : 0;
-	if (incarnation == 0)
+	raft_log_summarize(&log);
+	if (log.is_at_target)
 		ereport(ERROR,
 				(errcode(ERRCODE_OBJECT_NOT_IN_PREREQUISITE_STATE),
-				 errmsg("this database has no Raft log")));
-	raft_resets_add(incarnation);
+				 errmsg("a node that was recovered to a target cannot continue in its group"),
+				 errdetail("Its log may contain transactions that committed after the target."),
+				 errhint("Use raft_recover().")));
+	raft_resets_add(log.incarnation);
 	PG_RETURN_VOID();
 }

@@ -48,8 +48,8 @@ enum
 
 /* --- the server that joins --- */
 
-static int64
-take_random_lock(void)
+int64
+raft_take_random_lock(void)
 {
 	int64		number;
 
@@ -112,7 +112,7 @@ raft_join(const char *node, const char *role, const char *join_to, const char *c
 		  RaftNodeRow *row)
 {
 	char	   *place = raft_conninfo_own_place();
-	int64		number = take_random_lock();
+	int64		number = raft_take_random_lock();
 	RaftAnswer	answer;
 
 	raft_check_conninfo("join_to", join_to);
@@ -261,6 +261,7 @@ add_member(RaftGroup *group, Joining *joining, const RaftGroupMember *self, Raft
 				(errcode(ERRCODE_INTERNAL_ERROR),
 				 errmsg("could not generate a random number")));
 	raft_change_members(group, &wishes, deadline);
+	raft_autostart_note_joiner();
 	return list[0];
 }
 

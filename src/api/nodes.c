@@ -104,7 +104,7 @@ check_identity(RaftGroup *group, const RaftAnswer *answer)
 
 /* Has the server there make its database a member; it asks this node to be admitted. */
 static char *
-join_query(RaftGroup *group, const char *node, const char *conninfo, const char *role)
+join_query(RaftGroup *group, const char *node, const char *conninfo, const char *role, bool overwrite)
 {
 	RaftGroupMember *members;
 	int			n = raft_group_get_members(group, &members);
@@ -115,9 +115,9 @@ join_query(RaftGroup *group, const char *node, const char *conninfo, const char 
 			continue;
 		if (members[i].conninfo[0] == '\0')
 			break;
-		return psprintf("SELECT %s.join_group(%s, %s, %s, %s)", RAFT_SCHEMA, quote_literal_cstr(node),
+		return psprintf("SELECT %s.join_group(%s, %s, %s, %s, %s)", RAFT_SCHEMA, quote_literal_cstr(node),
 						quote_literal_cstr(members[i].conninfo), quote_literal_cstr(conninfo),
-						quote_literal_cstr(role));
+						quote_literal_cstr(role), overwrite ? "true" : "false");
 	}
 	ereport(ERROR,
 			(errcode(ERRCODE_OBJECT_NOT_IN_PREREQUISITE_STATE),
@@ -207,6 +207,7 @@ raft_sql_add_node(PG_FUNCTION_ARGS)
 	char	   *conninfo = text_arg(fcinfo, 1);
 	char	   *role = text_arg(fcinfo, 2);
 	RaftTime	deadline = raft_deadline_in(raft_timeout_arg(fcinfo, 3));
+	bool		overwrite = !PG_ARGISNULL(4) && PG_GETARG_BOOL(4);
 	RaftGroup  *group = begin("raft_add_node()");
 	Asked	   *asked = palloc0(sizeof(Asked));
 	Datum		result;
@@ -222,7 +223,7 @@ raft_sql_add_node(PG_FUNCTION_ARGS)
 	if (raft_call_on_leader(fcinfo, deadline, &result))
 		return result;
 
-	ask(asked, wish.name, conninfo, join_query(group, wish.name, conninfo, role));
+	ask(asked, wish.name, conninfo, join_query(group, wish.name, conninfo, role, overwrite));
 	raft_ask_members(asked->of, 1, group->node_name, patience(deadline));
 	raft_check_answer(&asked->of[0], psprintf("the database at \"%s\"", conninfo));
 	change_and_wait(group, &wish, 1, false, deadline);
@@ -245,7 +246,7 @@ find_member(const RaftGroupMember *members, int n, const char *name)
  * wish for all of them made.
  */
 static void
-prepare_members(RaftGroup *group, const RaftGivenMembers *given, RaftTime deadline)
+prepare_members(RaftGroup *group, const RaftGivenMembers *given, bool overwrite, RaftTime deadline)
 {
 	RaftGroupMember *members;
 	int			n_members = raft_group_get_members(group, &members);
@@ -264,7 +265,7 @@ prepare_members(RaftGroup *group, const RaftGivenMembers *given, RaftTime deadli
 					 errdetail("It is not a member yet.")));
 		if (is == NULL)
 			ask(joining, member->name, member->conninfo,
-				join_query(group, member->name, member->conninfo, "learner"));
+				join_query(group, member->name, member->conninfo, "learner", overwrite));
 		else if (member->conninfo != NULL && strcmp(member->conninfo, is->conninfo) != 0)
 			ask(moving, member->name, member->conninfo, IDENTITY_OF_OTHER);
 	}
@@ -305,7 +306,7 @@ raft_sql_set_members(PG_FUNCTION_ARGS)
 	raft_members_parse_some(PG_GETARG_DATUM(0), given);
 	if (raft_call_on_leader(fcinfo, deadline, &result))
 		return result;
-	prepare_members(group, given, deadline);
+	prepare_members(group, given, !PG_ARGISNULL(2) && PG_GETARG_BOOL(2), deadline);
 
 	for (int i = 0; i < given->n; i++)
 		wishes[i] = (RaftWish) {

@@ -11,10 +11,9 @@
  */
 #include "postgres.h"
 
-#include "access/heapam.h"
+#include <limits.h>
+
 #include "access/htup_details.h"
-#include "access/table.h"
-#include "access/tableam.h"
 #include "api/api.h"
 #include "apply/scope.h"
 #include "catalog/catalog.h"
@@ -24,23 +23,105 @@
 #include "changes/changes.h"
 #include "changes/replicated.h"
 #include "changes/steps.h"
+#include "client/read.h"
 #include "commit/gate.h"
 #include "ddl/ddl.h"
 #include "executor/spi.h"
+#include "funcapi.h"
 #include "libpq/pqformat.h"
 #include "miscadmin.h"
 #include "snapshot/missing.h"
 #include "storage/lmgr.h"
+#include "tables/own_rows.h"
 #include "utils/acl.h"
 #include "utils/builtins.h"
-#include "utils/fmgroids.h"
 #include "utils/lsyscache.h"
 #include "utils/syscache.h"
+#include "utils/tuplestore.h"
 
 RAFT_SQL_FUNCTION(raft_sql_replicate_table);
 RAFT_SQL_FUNCTION(raft_sql_unreplicate_table);
 RAFT_SQL_FUNCTION(raft_sql_replicate_schema);
 RAFT_SQL_FUNCTION(raft_sql_unreplicate_schema);
+RAFT_SQL_FUNCTION(raft_sql_tables_with_rows);
+
+/* --- rows of the other nodes --- */
+
+/* raft.tables_with_rows(schema_name text, table_name text): '' stands for all tables. */
+Datum
+raft_sql_tables_with_rows(PG_FUNCTION_ARGS)
+{
+	ReturnSetInfo *result = (ReturnSetInfo *) fcinfo->resultinfo;
+	char	   *name = text_to_cstring(PG_GETARG_TEXT_PP(1));
+	RaftGroup  *group = raft_group_find(MyDatabaseId);
+	Oid			schema;
+	ListCell   *cell;
+
+	raft_check_may_ask();
+	InitMaterializedSRF(fcinfo, MAT_SRF_USE_EXPECTED_DESC);
+	if (group != NULL)
+		raft_read_try_barrier(group, raft_deadline_in(raft_connect_timeout_ms));
+	schema = get_namespace_oid(text_to_cstring(PG_GETARG_TEXT_PP(0)), true);
+	if (!OidIsValid(schema))
+		return (Datum) 0;
+	foreach(cell, name[0] == '\0' ? raft_user_tables(schema) : list_make1_oid(get_relname_relid(name, schema)))
+	{
+		bool		isnull = false;
+		Datum		value;
+
+		if (!raft_has_rows(lfirst_oid(cell), AccessShareLock))
+			continue;
+		value = CStringGetTextDatum(get_rel_name(lfirst_oid(cell)));
+		tuplestore_putvalues(result->setResult, result->setDesc, &value, &isnull);
+	}
+	return (Datum) 0;
+}
+
+static void
+check_answer(const RaftAnswer *answer, Oid schema)
+{
+	if (answer->error != NULL)
+		ereport(ERROR,
+				(errcode(ERRCODE_SQLCLIENT_UNABLE_TO_ESTABLISH_SQLCONNECTION),
+				 errmsg("could not ask node \"%s\" whether it has rows that would be overwritten", answer->name),
+				 errdetail_internal("%s", answer->error),
+				 errhint("Retry when it is back, or give up such rows with overwrite => true.")));
+	for (int row = 0; row < answer->n_rows; row++)
+	{
+		const char *table = raft_answer_text(answer, row, 0);
+		Oid			ours = get_relname_relid(table, schema);
+
+		if (!OidIsValid(ours) || !raft_is_replicated(ours))
+			ereport(ERROR,
+					(errcode(RAFT_ERRCODE_OWN_ROWS),
+					 errmsg("table \"%s.%s\" has rows on node \"%s\"", get_namespace_name(schema), table, answer->name),
+					 errdetail("They would be replaced by what this node has."),
+					 errhint("Keep them by making that node the leader first, or give them up with overwrite => true.")));
+	}
+}
+
+/* In a schema, tables that only another node has count, too: its next snapshot would drop them. */
+static void
+check_others_are_empty(Oid schema, const char *table)
+{
+	RaftGroup  *group = raft_group_require();
+	RaftGroupMember *members;
+	int			n_members = raft_group_get_members(group, &members);
+	RaftAnswer	answers[RAFT_MAX_MEMBERS];
+	int			n = 0;
+	char	   *query = psprintf("SELECT * FROM %s.tables_with_rows(%s, %s)", RAFT_SCHEMA,
+								 quote_literal_cstr(get_namespace_name(schema)), quote_literal_cstr(table));
+
+	for (int i = 0; i < n_members; i++)
+	{
+		if (members[i].id != group->node_id && (members[i].flags & RAFT_MEMBER_WITNESS) == 0)
+			answers[n++] = (RaftAnswer) {.name = members[i].name,.conninfo = members[i].conninfo,.query = query};
+	}
+	if (n > 0)
+		raft_ask_members(answers, n, group->node_name, raft_propose_timeout_ms > 0 ? raft_propose_timeout_ms : INT_MAX);
+	for (int i = 0; i < n; i++)
+		check_answer(&answers[i], schema);
+}
 
 /* --- tables --- */
 
@@ -54,12 +135,12 @@ lock_owned(Oid table)
 }
 
 static void
-begin_table(Oid table, bool needs_key)
+begin_table(Oid table, bool is_single, bool overwrite)
 {
 	char	   *name = lock_owned(table);
 
 	raft_scope_check_table(table);
-	if (needs_key)
+	if (is_single)
 		raft_changes_check_table(table);
 	if (raft_is_replicated(table))
 		return;
@@ -69,6 +150,10 @@ begin_table(Oid table, bool needs_key)
 				 errmsg("commands can write table \"%s\"", name),
 				 errdetail("A table is changed either by commands or by ordinary transactions."),
 				 errhint("Take it from them with raft_remove_table().")));
+	if (is_single && !overwrite)
+		check_others_are_empty(get_rel_namespace(table), get_rel_name(table));
+	if (!overwrite)
+		raft_step_add_table(RAFT_SEGMENT_EMPTY, get_namespace_name(get_rel_namespace(table)), get_rel_name(table));
 	raft_replicated_begin(table);
 	raft_changes_replace(table);
 	raft_step_add_table(RAFT_SEGMENT_BEGIN, get_namespace_name(get_rel_namespace(table)), get_rel_name(table));
@@ -88,7 +173,7 @@ raft_sql_replicate_table(PG_FUNCTION_ARGS)
 {
 	(void) raft_check_table_owner(PG_GETARG_OID(0));
 	raft_gate_await(raft_group_require_data("raft_replicate_table()"));
-	begin_table(PG_GETARG_OID(0), true);
+	begin_table(PG_GETARG_OID(0), true, PG_GETARG_BOOL(1));
 	PG_RETURN_VOID();
 }
 
@@ -118,24 +203,16 @@ raft_sql_unreplicate_table(PG_FUNCTION_ARGS)
 static List *
 tables_in(Oid schema, bool is_replicated)
 {
-	Relation	catalog = table_open(RelationRelationId, AccessShareLock);
 	List	   *tables = NIL;
-	ScanKeyData key;
-	TableScanDesc scan;
-	HeapTuple	tuple;
+	ListCell   *cell;
 
-	ScanKeyInit(&key, Anum_pg_class_relnamespace, BTEqualStrategyNumber, F_OIDEQ, ObjectIdGetDatum(schema));
-	scan = table_beginscan_catalog(catalog, 1, &key);
-	while (HeapTupleIsValid(tuple = heap_getnext(scan, ForwardScanDirection)))
+	foreach(cell, raft_user_tables(schema))
 	{
-		Form_pg_class form = (Form_pg_class) GETSTRUCT(tuple);
+		Oid			table = lfirst_oid(cell);
 
-		if ((form->relkind == RELKIND_RELATION || form->relkind == RELKIND_PARTITIONED_TABLE) && !form->relispartition &&
-			form->relpersistence == RELPERSISTENCE_PERMANENT && raft_is_replicated(form->oid) == is_replicated)
-			tables = lappend_oid(tables, form->oid);
+		if (get_rel_persistence(table) == RELPERSISTENCE_PERMANENT && raft_is_replicated(table) == is_replicated)
+			tables = lappend_oid(tables, table);
 	}
-	table_endscan(scan);
-	table_close(catalog, AccessShareLock);
 	return tables;
 }
 
@@ -200,13 +277,15 @@ raft_sql_replicate_schema(PG_FUNCTION_ARGS)
 	schema = lock_schema(name);
 	if (raft_is_common_schema(schema))
 		PG_RETURN_VOID();
+	if (!PG_GETARG_BOOL(1))
+		check_others_are_empty(schema, "");
 	initStringInfo(&data);
 	pq_sendstring(&data, name);
 	pq_sendstring(&data, owner_of_schema(schema));
 	raft_step_add(RAFT_SEGMENT_BEGIN_SCHEMA, data.data, data.len);
 	add_privileges(name);
 	foreach(cell, tables_in(schema, false))
-		begin_table(lfirst_oid(cell), false);
+		begin_table(lfirst_oid(cell), false, PG_GETARG_BOOL(1));
 	PG_RETURN_VOID();
 }
 

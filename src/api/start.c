@@ -14,11 +14,15 @@
 #include "access/xlog.h"
 #include "api/api.h"
 #include "catalog/pg_database.h"
+#include "changes/replicated.h"
 #include "common/string.h"
 #include "funcapi.h"
 #include "miscadmin.h"
+#include "tables/named.h"
+#include "tables/own_rows.h"
 #include "tcop/utility.h"
 #include "utils/builtins.h"
+#include "utils/lsyscache.h"
 #include "utils/syscache.h"
 #include "utils/uuid.h"
 
@@ -149,7 +153,7 @@ check_same(const RaftNodeRow *stored, const RaftNodeRow *wanted, const bytea *bo
 				(errcode(ERRCODE_OBJECT_NOT_IN_PREREQUISITE_STATE),
 				 errmsg("this database was started as a node of another group"),
 				 errdetail_internal("%s", detail),
-				 errhint("raft_start() without arguments starts it again; DROP EXTENSION raft_pg discards it with its log.")));
+				 errhint("raft_start() without arguments starts it again; raft_leave() discards it with its log.")));
 
 	if (bootstrap != NULL &&
 		(VARSIZE(bootstrap) != VARSIZE(stored->bootstrap) ||
@@ -183,6 +187,7 @@ typedef struct Wanted
 	char	   *join_to;
 	char	   *conninfo;
 	char	   *role;
+	bool		overwrite;
 } Wanted;
 
 static void
@@ -197,6 +202,7 @@ read_arguments(FunctionCallInfo fcinfo, Wanted *wanted)
 	wanted->join_to = text_arg_or_null(fcinfo, 3);
 	wanted->conninfo = text_arg_or_null(fcinfo, 4);
 	wanted->role = text_arg_or_null(fcinfo, 5);
+	wanted->overwrite = !PG_ARGISNULL(6) && PG_GETARG_BOOL(6);
 
 	if (wanted->join_to != NULL && (wanted->has_members || wanted->cluster_name != NULL))
 		problem = "members and cluster_name cannot be given together with join_to";
@@ -204,6 +210,8 @@ read_arguments(FunctionCallInfo fcinfo, Wanted *wanted)
 		problem = "node must be given together with join_to";
 	else if (wanted->join_to == NULL && (wanted->conninfo != NULL || wanted->role != NULL))
 		problem = "conninfo and role must be given together with join_to";
+	else if (wanted->join_to == NULL && wanted->overwrite)
+		problem = "overwrite must be given together with join_to";
 	else if (wanted->cluster_name != NULL && !wanted->has_members && wanted->join_to == NULL)
 		problem = "cluster_name must be given together with members";
 	if (problem != NULL)
@@ -221,6 +229,9 @@ join(const Wanted *wanted, RaftNodeRow *row, RaftGivenMembers *members)
 	const char *role = wanted->role != NULL ? wanted->role : "voter";
 
 	row->is_witness = (raft_member_role(role) & RAFT_MEMBER_WITNESS) != 0;
+	row->overwrite = wanted->overwrite;
+	if (!row->overwrite && !row->is_witness)
+		raft_check_database_is_empty("Use an empty database, or give up its rows with overwrite => true.");
 	raft_join(wanted->node, role, wanted->join_to, wanted->conninfo, row);
 	members->n = raft_group_decode_members((const uint8 *) VARDATA(row->bootstrap),
 										   VARSIZE(row->bootstrap) - VARHDRSZ, &first);
@@ -249,6 +260,21 @@ describe(const Wanted *wanted, RaftNodeRow *row, RaftGivenMembers *members)
 	}
 }
 
+/* A restored dump has the triggers of replicated tables, but not the list that snapshots rely on. */
+static void
+list_restored_tables(void)
+{
+	ListCell   *cell;
+
+	foreach(cell, raft_user_tables(InvalidOid))
+	{
+		Oid			table = lfirst_oid(cell);
+
+		if (raft_is_replicated(table))
+			raft_named_add(get_namespace_name(get_rel_namespace(table)), get_rel_name(table), 1);
+	}
+}
+
 Datum
 raft_sql_start(PG_FUNCTION_ARGS)
 {
@@ -256,6 +282,7 @@ raft_sql_start(PG_FUNCTION_ARGS)
 	Wanted		wanted;
 	RaftNodeRow row = {0};
 	RaftNodeRow stored;
+	bool		is_alone = false;
 
 	raft_require_preload();
 	PreventCommandDuringRecovery("raft_start()");
@@ -270,6 +297,7 @@ raft_sql_start(PG_FUNCTION_ARGS)
 		raft_node_check_removed(&stored);
 		check_same(&stored, &row, wanted.has_members ? raft_members_bootstrap(members) : NULL, wanted.node);
 		row = stored;
+		is_alone = raft_database_is_alone(MyDatabaseId);
 	}
 	else if (wanted.join_to != NULL)
 	{
@@ -280,10 +308,12 @@ raft_sql_start(PG_FUNCTION_ARGS)
 	{
 		row.bootstrap = raft_members_bootstrap(members);
 		raft_node_row_insert(&row, raft_members_jsonb(members));
+		list_restored_tables();
 		tell_what_is_needed(members);
+		is_alone = members->n == 1;
 	}
 
-	raft_autostart_set(MyDatabaseId);
+	raft_autostart_set(MyDatabaseId, is_alone);
 	raft_group_start_at_commit();
 	PG_RETURN_DATUM(result_tuple(fcinfo, &row));
 }

@@ -21,6 +21,7 @@
 #include "changes/segments.h"
 #include "changes/sequences.h"
 #include "ddl/ddl.h"
+#include "tables/own_rows.h"
 #include "tables/requests.h"
 #include "utils/acl.h"
 #include "utils/lsyscache.h"
@@ -47,6 +48,23 @@ define_table(const RaftSegment *segment)
 				 errhint("Create it as on the other nodes.  This node then continues by itself.")));
 	if (!raft_is_replicated(table))
 		raft_replicated_begin(table);
+}
+
+/* The leader has found the table empty here, but rows may have been written since. */
+static void
+check_empty(const RaftSegment *segment, const RaftEntry *entry)
+{
+	RangeVar   *named = raft_segment_table(segment);
+	RaftNodeRow self;
+
+	/* the entry contains the rows of the node that has made it */
+	if (raft_node_row_read(&self) && self.node_id != entry->origin.node &&
+		raft_has_rows(RangeVarGetRelid(named, NoLock, true), ShareRowExclusiveLock))
+		ereport(ERROR,
+				(errcode(RAFT_ERRCODE_OWN_ROWS),
+				 errmsg("table \"%s.%s\", which is replicated from here on, has rows on this node",
+						named->schemaname, named->relname),
+				 errhint("Save the rows and delete them.  This node then continues by itself.")));
 }
 
 /* What is going to be defined in this schema needs it. */
@@ -96,6 +114,9 @@ execute_segments(RaftTargets *targets, const char *data, Size size, RaftIndex in
 			case RAFT_SEGMENT_BEGIN:
 			case RAFT_SEGMENT_END:
 				define_table(&segment);
+				break;
+			case RAFT_SEGMENT_EMPTY:
+				check_empty(&segment, entry);
 				break;
 			case RAFT_SEGMENT_BEGIN_SCHEMA:
 				define_schema(&segment);

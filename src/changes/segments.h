@@ -23,6 +23,7 @@ typedef enum RaftSegmentType
 	RAFT_SEGMENT_SEQUENCE = 'S',	/* the position of a sequence: see sequences.h */
 	RAFT_SEGMENT_BEGIN = 'B',	/* a table is replicated from here on; its qualified name */
 	RAFT_SEGMENT_END = 'E',		/* it is no longer */
+	RAFT_SEGMENT_EMPTY = 'Y',	/* other nodes must have no rows in a table; its qualified name */
 	RAFT_SEGMENT_BEGIN_SCHEMA = 'N',	/* a schema and all tables in it, from here on; its name and its owner */
 	RAFT_SEGMENT_END_SCHEMA = 'O',	/* no longer; its name */
 	RAFT_SEGMENT_STATEMENT = 'D',	/* a definition: see ddl.h */

@@ -265,7 +265,7 @@ compose(const Active *active, RaftWishes *wishes, RaftMembers *next)
 				(errcode(ERRCODE_OBJECT_NOT_IN_PREREQUISITE_STATE),
 				 errmsg("no node would be left that can lead the group"),
 				 errdetail("At least one member has to vote, and to have the data."),
-				 errhint("raft_stop() stops a node; DROP EXTENSION raft_pg discards it.")));
+				 errhint("raft_stop() stops a node; raft_leave() discards it.")));
 	if (change == RAFT_CHANGE_WITNESS)
 		ereport(ERROR,
 				(errcode(ERRCODE_FEATURE_NOT_SUPPORTED),

@@ -322,7 +322,7 @@ raft_node_check_removed(const RaftNodeRow *row)
 			(errcode(ERRCODE_OBJECT_NOT_IN_PREREQUISITE_STATE),
 			 errmsg("node \"%s\" was removed from its Raft group", row->node),
 			 errdetail("It learned so at %s, and has stopped.", timestamptz_to_str(row->removed_at)),
-			 errhint("To join again, as a new member: DROP EXTENSION raft_pg, CREATE EXTENSION raft_pg, and raft_start() with join_to.")));
+			 errhint("To join again, as a new member: raft_leave(), CREATE EXTENSION raft_pg, and raft_start() with join_to.")));
 }
 
 RaftGroup *

@@ -443,7 +443,7 @@ extern void raft_group_stop_at_commit(void);
 
 /*
  * Stops the workers of a database immediately and waits until they have exited.  They are
- * restarted if the current transaction aborts.  Used to drop the extension or the database.
+ * restarted if the current transaction aborts.  Used for drops, and by raft_recover().
  */
 extern void raft_group_stop_for_drop(Oid database);
 
@@ -451,11 +451,20 @@ extern void raft_group_stop_for_drop(Oid database);
  * The label in pg_shseclabel by which the launcher finds databases; transactional.  A database
  * keeps it when its node is stopped or was removed from the group, but is not started any more.
  */
-extern void raft_autostart_set(Oid database);
+extern void raft_autostart_set(Oid database, bool is_alone);
 extern void raft_autostart_stop(Oid database);
 extern void raft_autostart_clear(Oid database);
 
 /* Does the database have a node, running or not?  Can be called during authentication. */
 extern bool raft_database_is_member(Oid database);
+
+/* Is its node known to be the only member of its group? */
+extern bool raft_database_is_alone(Oid database);
+
+/* Notes in the label that the group of this database has another member now. */
+extern void raft_autostart_note_joiner(void);
+
+/* Raises ERROR 55000 if the extension must stay, because its node's group has other members. */
+extern void raft_lifecycle_check_drop(void);
 
 #endif							/* RAFT_GROUP_H */

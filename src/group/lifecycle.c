@@ -30,7 +30,7 @@
 #include "group/shared.h"
 #include "group/workers.h"
 #include "miscadmin.h"
-#include "tables/node.h"
+#include "storage/bufmgr.h"
 #include "utils/builtins.h"
 #include "utils/lsyscache.h"
 #include "utils/memutils.h"
@@ -41,6 +41,9 @@
 /* The label consists of one of these words and the identity of the database (see write_label). */
 #define LABEL_AUTOSTART "autostart"
 #define LABEL_STOPPED	"stopped"
+
+/* This follows if the group has no other member.  DROP DATABASE cannot look into the database. */
+#define LABEL_ALONE		" alone"
 
 /* Interval for repeating SIGTERM: a worker may have attached just after the first one. */
 #define STOP_RESIGNAL_MS	500
@@ -62,6 +65,8 @@ typedef struct Change
 } Change;
 
 static List *changes = NIL;		/* of Change, in TopTransactionContext */
+
+static char *get_label(Oid database);
 
 static void
 remember_change(ChangeKind kind, Oid database, RaftGroupState before)
@@ -293,21 +298,36 @@ raft_group_stop_for_drop(Oid database)
 	ConditionVariableCancelSleep();
 }
 
-/* Warns that dropping raft.node, with the extension, discards a member of a larger group. */
+/*
+ * The others would elect a leader, and clients would find a second database to write to here.
+ * A label that is not ours came with a dump, which has no node, or through pg_upgrade.
+ */
 static void
-warn_of_lost_identity(Oid table)
+check_drop(Oid database, bool has_log)
 {
-	RaftNodeRow row;
-	RaftConfig	members;
+	if (get_label(database) == NULL || raft_database_is_alone(database) ||
+		!(has_log || raft_database_is_member(database) || slot_exists(database)))
+		return;
+	ereport(ERROR,
+			(errcode(ERRCODE_OBJECT_NOT_IN_PREREQUISITE_STATE),
+			 database == MyDatabaseId ?
+			 errmsg("cannot drop extension %s in a node of a Raft group", RAFT_EXTENSION) :
+			 errmsg("cannot drop database \"%s\", which is a node of a Raft group", get_database_name(database)),
+			 errdetail("The group has other members, which would continue without this one."),
+			 errhint("Call raft_leave() in that database.")));
+}
 
-	if (raft_node_row_read_dropped(table, &row) && row.removed_at == 0 &&
-		raft_config_decode((uint8 *) VARDATA(row.bootstrap), VARSIZE(row.bootstrap) - VARHDRSZ,
-						   &members, NULL) == RAFT_DECODE_OK &&
-		members.n_members > 1)
-		ereport(WARNING,
-				(errmsg("Raft node \"%s\" is discarded with its log", row.node),
-				 errdetail("It cannot come back under this name: the other members know it by the log that is dropped."),
-				 errhint("raft_stop() stops a node and keeps it.")));
+void
+raft_lifecycle_check_drop(void)
+{
+	Oid			oid = get_relname_relid("log", get_namespace_oid(RAFT_SCHEMA, true));
+	Relation	log;
+
+	if (!OidIsValid(oid))
+		return;
+	log = table_open(oid, AccessShareLock);
+	check_drop(MyDatabaseId, RelationGetNumberOfBlocks(log) > 0);
+	table_close(log, AccessShareLock);
 }
 
 void
@@ -316,6 +336,7 @@ raft_lifecycle_log_dropped(void)
 	if (raft_shared == NULL)
 		return;
 
+	raft_lifecycle_check_drop();
 	raft_group_stop_for_drop(MyDatabaseId);
 	raft_autostart_clear(MyDatabaseId);
 }
@@ -328,16 +349,25 @@ raft_lifecycle_object_dropped(Oid class_id, Oid object_id)
 
 	/* an attempt to drop the current database will fail anyway */
 	if (class_id == DatabaseRelationId && object_id != MyDatabaseId)
+	{
+		check_drop(object_id, false);
 		raft_group_stop_for_drop(object_id);
+	}
 	else if (class_id == ExtensionRelationId &&
 			 object_id == get_extension_oid(RAFT_EXTENSION, true))
 		raft_lifecycle_log_dropped();
-	else if (class_id == RelationRelationId &&
-			 object_id == get_relname_relid("node", get_namespace_oid(RAFT_SCHEMA, true)))
-		warn_of_lost_identity(object_id);
 }
 
 /* --- the label --- */
+
+static char *
+get_label(Oid database)
+{
+	ObjectAddress address;
+
+	ObjectAddressSet(address, DatabaseRelationId, database);
+	return GetSecurityLabel(&address, LABEL_PROVIDER);
+}
 
 static void
 set_label(Oid database, const char *label)
@@ -346,6 +376,7 @@ set_label(Oid database, const char *label)
 
 	ObjectAddressSet(address, DatabaseRelationId, database);
 	SetSecurityLabel(&address, LABEL_PROVIDER, label);
+	CommandCounterIncrement();
 }
 
 /*
@@ -353,9 +384,10 @@ set_label(Oid database, const char *label)
  * from its dump, with the label but without the node.
  */
 static char *
-write_label(const char *word, Oid database)
+write_label(const char *word, Oid database, bool is_alone)
 {
-	return psprintf("%s %u/%llu", word, database, (unsigned long long) GetSystemIdentifier());
+	return psprintf("%s %u/%llu%s", word, database, (unsigned long long) GetSystemIdentifier(),
+					is_alone ? LABEL_ALONE : "");
 }
 
 /* The word must be followed by an identity, or by nothing. */
@@ -368,15 +400,15 @@ label_has_word(const char *label, const char *word)
 }
 
 void
-raft_autostart_set(Oid database)
+raft_autostart_set(Oid database, bool is_alone)
 {
-	set_label(database, write_label(LABEL_AUTOSTART, database));
+	set_label(database, write_label(LABEL_AUTOSTART, database, is_alone));
 }
 
 void
 raft_autostart_stop(Oid database)
 {
-	set_label(database, write_label(LABEL_STOPPED, database));
+	set_label(database, write_label(LABEL_STOPPED, database, raft_database_is_alone(database)));
 }
 
 void
@@ -388,24 +420,57 @@ raft_autostart_clear(Oid database)
 bool
 raft_database_is_member(Oid database)
 {
-	ObjectAddress address;
-	char	   *label;
+	char	   *label = get_label(database);
 
-	ObjectAddressSet(address, DatabaseRelationId, database);
-	label = GetSecurityLabel(&address, LABEL_PROVIDER);
-	return label != NULL && (strcmp(label, write_label(LABEL_AUTOSTART, database)) == 0 ||
-							 strcmp(label, write_label(LABEL_STOPPED, database)) == 0);
+	return label != NULL && (label_has_word(label, write_label(LABEL_AUTOSTART, database, false)) ||
+							 label_has_word(label, write_label(LABEL_STOPPED, database, false)));
+}
+
+static bool
+is_labeled_alone(Oid database)
+{
+	char	   *label = get_label(database);
+
+	return label != NULL && strstr(label, LABEL_ALONE) != NULL;
+}
+
+/* The label learns at once that the group has grown, but only at a stop that it has shrunk. */
+bool
+raft_database_is_alone(Oid database)
+{
+	RaftGroup  *group = raft_group_find(database);
+	RaftGroupConfig *config = palloc0(sizeof(RaftGroupConfig));
+	RaftGroupMember *members;
+
+	if (group != NULL)
+		raft_published_read(&group->config, config);
+	if (config->size == 0)
+		return is_labeled_alone(database);
+	return raft_group_decode_members(config->data, config->size, &members) == 1 &&
+		members[0].id == group->node_id &&
+		(config->index <= pg_atomic_read_u64(&group->ready) || is_labeled_alone(database));
+}
+
+void
+raft_autostart_note_joiner(void)
+{
+	if (!is_labeled_alone(MyDatabaseId))
+		return;
+	raft_node_row_lock();
+	if (is_labeled_alone(MyDatabaseId))
+		raft_autostart_set(MyDatabaseId, false);
 }
 
 /*
  * Callback for SECURITY LABEL FOR raft_pg.  Accepts only the statement that pg_dump writes to
  * restore a database's label, which has no effect without the row in raft.node.  For anything
- * else, users should call raft_start() or raft_stop().
+ * else, also to change the label of a node, users should call raft_start() or raft_stop().
  */
 static void
 check_relabel(const ObjectAddress *object, const char *label)
 {
 	if (object->classId == DatabaseRelationId && label != NULL &&
+		!raft_database_is_member(object->objectId) &&
 		(label_has_word(label, LABEL_AUTOSTART) || label_has_word(label, LABEL_STOPPED)))
 		return;
 

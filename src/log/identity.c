@@ -27,17 +27,21 @@
 #include <fcntl.h>
 #include <sys/stat.h>
 
+#include "access/relation.h"
 #include "access/xlog.h"
+#include "access/xlog_internal.h"
 #include "common/hashfn.h"
+#include "common/string.h"
 #include "lib/stringinfo.h"
 #include "miscadmin.h"
 #include "storage/fd.h"
+#include "utils/rel.h"
 #include "utils/timestamp.h"
 
 #include "log/writer.h"
 
 #define RESET_HINT \
-	"If this is the newest state of the node and the only server that will ever start with it (moved to another disk, upgraded by pg_upgrade), a superuser can confirm that: call raft_reset_identity(), then raft_start()."
+	"If this is the newest and only state of the node (moved to another disk, upgraded by pg_upgrade), call raft_reset_identity(), then raft_start().  If it is a backup that must continue without its group, call raft_recover()."
 
 uint64
 raft_log_random(void)
@@ -148,62 +152,83 @@ backup_start_time(const StringInfo label)
 	return pnstrdup(line, strcspn(line, "\r\n"));
 }
 
-/* --- checks --- */
+/* --- point-in-time recovery --- */
 
-static void
-refuse_copy(const char *detail)
+/*
+ * Has a recovery stopped at a target since the node last ran?  The history file of our timeline
+ * has a line for each earlier one that says why it ended, in words that are never translated.
+ * Without that line assume a target, so that nothing is executed that the user has excluded.
+ */
+static bool
+is_at_target(const RaftLogMeta *meta)
 {
-	ereport(ERROR,
-			(errcode(ERRCODE_OBJECT_NOT_IN_PREREQUISITE_STATE),
-			 errmsg("this copy of the Raft log cannot act as its node"),
-			 errdetail("%s A copy may lack votes and entries that the node has acknowledged since.", detail),
-			 errhint("%s", RESET_HINT)));
+	TimeLineID	timeline = GetWALInsertionTimeLine();
+	char		path[MAXPGPATH];
+	FILE	   *file;
+	char	   *line;
+	bool		is_listed = false;
+	bool		has_target = false;
+
+	if (meta->system_identifier != GetSystemIdentifier() || meta->timeline == timeline)
+		return false;
+	TLHistoryFilePath(path, timeline);
+	file = AllocateFile(path, "r");
+	if (file == NULL && errno == ENOENT)
+		return true;
+	while (file != NULL && (line = pg_get_line(file, NULL)) != NULL)
+	{
+		unsigned long ended = strtoul(line, NULL, 10);
+
+		is_listed |= ended == meta->timeline;
+		has_target |= ended >= meta->timeline && !strstr(line, "\tno recovery target specified");
+		pfree(line);
+	}
+	if (file == NULL || ferror(file))
+		ereport(ERROR,
+				(errcode_for_file_access(),
+				 errmsg("could not read file \"%s\": %m", path)));
+	FreeFile(file);
+	return has_target || !is_listed;
 }
 
-static void
-refuse_other_server(const char *detail)
-{
-	ereport(ERROR,
-			(errcode(ERRCODE_OBJECT_NOT_IN_PREREQUISITE_STATE),
-			 errmsg("this copy of the Raft log was made by another server"),
-			 errdetail_internal("%s", detail),
-			 errhint("%s", RESET_HINT)));
-}
+/* --- checks: each returns a sentence about what it has found, or NULL --- */
 
-static void
-check_server(const RaftLogMeta *meta, const RaftLogIdentity *identity)
+static char *
+find_other_server(const RaftLogMeta *meta, const RaftLogIdentity *identity)
 {
 	if (meta->system_identifier != identity->system_identifier)
-		refuse_other_server(psprintf("The log was last written by the server with system identifier %llu; this server's is %llu.",
-									 (unsigned long long) meta->system_identifier,
-									 (unsigned long long) identity->system_identifier));
+		return psprintf("The log was last written by the server with system identifier %llu; this server's is %llu.",
+						(unsigned long long) meta->system_identifier,
+						(unsigned long long) identity->system_identifier);
 	if (meta->timeline != identity->timeline)
-		refuse_other_server(psprintf("The log was last written on timeline %u; this server, promoted or recovered from an archive, is on timeline %u.",
-									 meta->timeline, identity->timeline));
+		return psprintf("The log was last written on timeline %u; this server, promoted or recovered from an archive, is on timeline %u.",
+						meta->timeline, identity->timeline);
 	if (meta->database != identity->database)
-		refuse_other_server(psprintf("The log was last written in the database with OID %u; this one's is %u.",
-									 meta->database, identity->database));
+		return psprintf("The log was last written in the database with OID %u; this one's is %u.",
+						meta->database, identity->database);
+	return NULL;
 }
 
-static void
-check_file(const RaftLogMeta *meta, RaftRelFile file)
+static char *
+find_other_file(const RaftLogMeta *meta, RaftRelFile file)
 {
 	uint64		number;
 	int64		birth;
 
 	look_at_file(file, &number, &birth);
-	if (meta->file_number != number || meta->file_birth != birth)
-		refuse_copy(psprintf("The node has written its log to another file (%s) than \"%s\" (%s): its directory was copied or restored from a backup.",
-							 describe_file(meta->file_number, meta->file_birth),
-							 raft_rel_path(file), describe_file(number, birth)));
+	if (meta->file_number == number && meta->file_birth == birth)
+		return NULL;
+	return psprintf("The node has written its log to another file (%s) than \"%s\" (%s): its directory was copied or restored from a backup.",
+					describe_file(meta->file_number, meta->file_birth),
+					raft_rel_path(file), describe_file(number, birth));
 }
 
 /*
  * Only a restore creates another label.  If the label is missing, it was removed by hand,
  * which proves nothing; block 0 keeps its hash.
  */
-static void
-check_backup(const RaftLogMeta *meta)
+static char *
+find_other_backup(const RaftLogMeta *meta)
 {
 	StringInfoData label;
 	uint64		hash;
@@ -212,10 +237,29 @@ check_backup(const RaftLogMeta *meta)
 	read_backup_label(&label);
 	hash = hash_backup_label(&label);
 	if (hash == 0 || hash == meta->backup_label)
-		return;
+		return NULL;
 	time = backup_start_time(&label);
-	refuse_copy(psprintf("The data directory was restored from a base backup%s%s.",
-						 time ? " that was started at " : "", time ? time : ""));
+	return psprintf("The data directory was restored from a base backup%s%s.",
+					time ? " that was started at " : "", time ? time : "");
+}
+
+static void
+refuse_copy(const RaftLogMeta *meta, RaftRelFile file, const RaftLogIdentity *identity)
+{
+	char	   *detail = find_other_server(meta, identity);
+
+	if (detail != NULL)
+		ereport(ERROR,
+				(errcode(ERRCODE_OBJECT_NOT_IN_PREREQUISITE_STATE),
+				 errmsg("this copy of the Raft log was made by another server"),
+				 errdetail_internal("%s", detail),
+				 errhint("%s", RESET_HINT)));
+	if ((detail = find_other_file(meta, file)) != NULL || (detail = find_other_backup(meta)) != NULL)
+		ereport(ERROR,
+				(errcode(ERRCODE_OBJECT_NOT_IN_PREREQUISITE_STATE),
+				 errmsg("this copy of the Raft log cannot act as its node"),
+				 errdetail("%s A copy may lack votes and entries that the node has acknowledged since.", detail),
+				 errhint("%s", RESET_HINT)));
 }
 
 void
@@ -250,18 +294,16 @@ raft_log_check_identity(RaftLogMeta *meta, RaftRelFile file, const RaftLogIdenti
 				 errmsg("Raft log in this database belongs to another node"),
 				 errdetail("It belongs to node %u, but table \"%s.node\" names node %u or another group.",
 						   meta->node, RAFT_SCHEMA, identity->node),
-				 errhint("DROP EXTENSION raft_pg frees this database for another group.")));
+				 errhint("raft_leave() frees this database for another group.")));
 
 	if (identity->vouched_for != 0 && identity->vouched_for == meta->incarnation)
 	{
 		raft_log_set_identity(meta, file, identity);
 		ereport(LOG,
-				(errmsg("accepting this copy of the Raft log because of raft_reset_identity()")));
+				(errmsg("accepting this copy of the Raft log because a superuser has confirmed it")));
 		return;
 	}
-	check_server(meta, identity);
-	check_file(meta, file);
-	check_backup(meta);
+	refuse_copy(meta, file, identity);
 }
 
 /* --- starts --- */
@@ -384,4 +426,54 @@ raft_log_last_incarnation(RaftRelFile file)
 
 	raft_pages_end(saved);
 	return result == RAFT_META_OK ? meta.incarnation : 0;
+}
+
+/* --- for sessions --- */
+
+static RaftTerm
+read_last_term(RaftRelFile file, const RaftLogMeta *meta)
+{
+	RaftLogReader *reader = raft_log_reader_create(NULL, file);
+	RaftEntry	entry = {.term = meta->base_term};
+	StringInfoData record;
+	RaftIndex	index;
+	uint32		length;
+
+	initStringInfo(&record);
+	if (raft_log_read(reader, meta->last_index, meta->last_index, 0, &record) != 0 &&
+		raft_record_decode((uint8 *) record.data, record.len, record.len, &index, &entry,
+						   &length) != RAFT_DECODE_OK)
+		raft_log_report_damage(meta->last_index, NULL);
+	raft_log_reader_free(reader);
+	return entry.term;
+}
+
+void
+raft_log_summarize(RaftLogSummary *summary)
+{
+	Relation	log = relation_open(raft_log_find_relation(), AccessShareLock);
+	RaftRelFile file = raft_rel_file(log);
+	RaftLogMeta meta;
+	RaftMetaResult result = raft_pages_read_meta(file, &meta);
+	RaftLogIdentity here = {
+		.system_identifier = GetSystemIdentifier(),
+		.timeline = GetWALInsertionTimeLine(),
+		.database = MyDatabaseId
+	};
+
+	relation_close(log, NoLock);
+	raft_log_check_meta(result, &meta);
+	if (result == RAFT_META_EMPTY || meta.incarnation == 0)
+		ereport(ERROR,
+				(errcode(ERRCODE_OBJECT_NOT_IN_PREREQUISITE_STATE),
+				 errmsg("this database has no Raft log")));
+	summary->file = file;
+	memcpy(summary->group, meta.group, RAFT_GROUP_ID_BYTES);
+	summary->log_id = meta.log_id;
+	summary->incarnation = meta.incarnation;
+	summary->last = meta.last_index;
+	summary->last_term = read_last_term(file, &meta);
+	summary->is_copy = find_other_server(&meta, &here) != NULL ||
+		find_other_file(&meta, file) != NULL || find_other_backup(&meta) != NULL;
+	summary->is_at_target = is_at_target(&meta);
 }

@@ -42,8 +42,9 @@ typedef struct RaftLogIdentity
 	uint32		timeline;
 	uint32		database;		/* OID; CREATE DATABASE ... TEMPLATE also copies the log */
 	uint64		vouched_for;	/* incarnation confirmed by raft_reset_identity(); 0 = none */
-	uint8		former_group[RAFT_GROUP_ID_BYTES];	/* the group that raft_force_members() has left; zeros =
+	uint8		former_group[RAFT_GROUP_ID_BYTES];	/* the group that raft_recover() has left; zeros =
 													 * none */
+	RaftIndex	kept_index;		/* last entry to keep when leaving it; 0 = all */
 	uint64		new_log_id;		/* for a new log; 0 = draw one */
 } RaftLogIdentity;
 
@@ -176,6 +177,22 @@ extern uint64 raft_log_capacity(RaftLogWriter *writer);
 
 /* Returns the incarnation of the last start; 0 if the log was never opened or is damaged. */
 extern uint64 raft_log_last_incarnation(RaftRelFile file);
+
+/* What a log says about itself, whether its node runs or not. */
+typedef struct RaftLogSummary
+{
+	RaftRelFile file;
+	uint8		group[RAFT_GROUP_ID_BYTES];
+	uint64		log_id;
+	uint64		incarnation;	/* of the last start */
+	RaftIndex	last;
+	RaftTerm	last_term;
+	bool		is_copy;		/* the node has written it on another server, or to another file */
+	bool		is_at_target;	/* since then, PostgreSQL has recovered to a recovery target */
+} RaftLogSummary;
+
+/* Describes the log of this database.  Raises ERROR 55000 if it has none. */
+extern void raft_log_summarize(RaftLogSummary *summary);
 
 typedef struct RaftLogReader RaftLogReader;
 

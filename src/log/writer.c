@@ -231,13 +231,13 @@ raft_log_open(RaftLogShared *shared, RaftRelFile file, const RaftLogIdentity *id
 
 	MemoryContextSwitchTo(caller);
 	raft_log_recover(writer, recovery);
-	if (memcmp(writer->meta.group, identity->group, RAFT_GROUP_ID_BYTES) != 0)
-	{
-		raft_log_leave_group(writer, identity, recovery);
-		raft_log_recover(writer, recovery);
-	}
 	if (base != NULL)
 		follow_base(writer, base, recovery);
+	if (memcmp(writer->meta.group, identity->group, RAFT_GROUP_ID_BYTES) != 0)
+	{
+		raft_log_leave_group(writer, identity, bootstrap, bootstrap_size, recovery->clock);
+		raft_log_recover(writer, recovery);
+	}
 
 	raft_log_begin_incarnation(writer, recovery);
 	XLogFlush(writer->lsn);

@@ -86,6 +86,7 @@ keep_row(const RaftNodeRow *stored, RaftNodeOrigin *row)
 	row->is_witness = stored->is_witness;
 	row->identity.node = stored->node_id;
 	row->identity.new_log_id = stored->log_id;
+	row->identity.kept_index = stored->kept_index;
 	memcpy(row->identity.former_group, stored->former_group, RAFT_GROUP_ID_BYTES);
 	memcpy(row->identity.group, stored->group_id, RAFT_GROUP_ID_BYTES);
 	row->bootstrap_size = VARSIZE(stored->bootstrap) - VARHDRSZ;

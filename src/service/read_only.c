@@ -13,6 +13,9 @@
  * Whoever sets it, be it in postgresql.conf, for a role, in a connection string or by SET, is
  * left alone.
  *
+ * A new server at a member's address has no node until it joins, and at first not even the
+ * extension.  Only its configuration can say that it must not pass for the leader: raft_pg.databases.
+ *
  * A new leader may still have to apply what others have committed.  Until then its sessions are
  * read-only, too: who follows the leader must not find older rows there than he has seen before.
  *
@@ -44,8 +47,10 @@
 #include "access/xact.h"
 #include "access/xlog.h"
 #include "apply/scope.h"
+#include "catalog/pg_class.h"
 #include "catalog/pg_database.h"
 #include "client/read.h"
+#include "commands/extension.h"
 #include "commit/gate.h"
 #include "executor/executor.h"
 #include "group/group.h"
@@ -63,6 +68,7 @@
 #include "utils/memutils.h"
 #include "utils/relcache.h"
 #include "utils/snapmgr.h"
+#include "utils/varlena.h"
 
 static ClientAuthentication_hook_type prev_authentication_hook = NULL;
 static ExecutorStart_hook_type prev_executor_start_hook = NULL;
@@ -92,7 +98,27 @@ static RaftTerm written_term;
 
 /* --- the node's role --- */
 
-/* Returns false if the database has no node, or if the feature is switched off. */
+/* Does raft_pg.databases name the database of this session? */
+static bool
+is_listed(void)
+{
+	char	   *text;
+	List	   *names;
+	ListCell   *cell;
+	bool		found = false;
+
+	if (raft_databases[0] == '\0')
+		return false;
+	text = pstrdup(raft_databases);
+	(void) SplitGUCList(text, ',', &names);
+	foreach(cell, names)
+		found |= strcmp(lfirst(cell), MyProcPort->database_name) == 0;
+	list_free(names);
+	pfree(text);
+	return found;
+}
+
+/* Returns false if the database neither has nor awaits a node, or if the feature is switched off. */
 static bool
 must_be_read_only(Oid database, Oid user)
 {
@@ -106,7 +132,7 @@ must_be_read_only(Oid database, Oid user)
 		/* a node that is stopped, was removed, or is about to start may be behind the others */
 		if (is_member)
 			is_member = raft_database_is_member(database);
-		return is_member;
+		return is_member || is_listed();
 	}
 	is_member = true;
 	raft_group_get_standing(group, &standing);
@@ -344,12 +370,22 @@ refuse_write(Oid relation)
 			 errhint("Connect to the leader, for example with target_session_attrs=read-write.")));
 }
 
+/* Without a node, we cannot know which tables the group has. */
+static bool
+is_of_group(Oid relation)
+{
+	if (!OidIsValid(get_extension_oid(RAFT_EXTENSION, true)) || !is_member)
+		return is_listed() && get_rel_persistence(relation) != RELPERSISTENCE_TEMP;
+	return raft_scope_contains(relation);
+}
+
 void
 raft_read_only_check_write(Oid relation)
 {
 	MemoryContext oldcontext;
 
-	if (!is_client || !is_member || !raft_read_only_followers || superuser_arg(GetSessionUserId()))
+	if (!is_client || (!is_member && !is_listed()) || !raft_read_only_followers ||
+		superuser_arg(GetSessionUserId()))
 		return;
 	if (!must_be_read_only(MyDatabaseId, GetSessionUserId()))
 	{
@@ -359,7 +395,7 @@ raft_read_only_check_write(Oid relation)
 		written = list_append_unique_oid(written, relation);
 		MemoryContextSwitchTo(oldcontext);
 	}
-	else if (raft_scope_contains(relation))
+	else if (is_of_group(relation))
 		refuse_write(relation);
 }
 
@@ -381,7 +417,7 @@ at_transaction_end(XactEvent event, void *arg)
 		return;
 	foreach(cell, written)
 	{
-		if (get_rel_name(lfirst_oid(cell)) == NULL || !raft_scope_contains(lfirst_oid(cell)))
+		if (get_rel_name(lfirst_oid(cell)) == NULL || !is_of_group(lfirst_oid(cell)))
 			continue;
 		if (event == XACT_EVENT_PRE_PREPARE)
 			ereport(ERROR,

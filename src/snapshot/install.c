@@ -32,6 +32,7 @@
 #include "stop_point.h"
 #include "storage/latch.h"
 #include "storage/lmgr.h"
+#include "tables/own_rows.h"
 #include "utils/array.h"
 #include "utils/memutils.h"
 #include "utils/builtins.h"
@@ -336,6 +337,16 @@ set_size(RaftIndex index, List *parts)
 	raft_progress_set_size(index, tables, bytes);
 }
 
+/* raft_start() has checked this, but rows may have been written since. */
+static void
+check_joining_node(const RaftApplied *before)
+{
+	RaftNodeRow row;
+
+	if (before->index == 0 && raft_node_row_read(&row) && row.log_id != 0 && !row.overwrite)
+		raft_check_database_is_empty("Save the rows and delete them.  The node then continues by itself.");
+}
+
 RaftIndex
 raft_install(RaftGroup *group, const RaftGroupMember *source, RaftIndex least)
 {
@@ -356,6 +367,7 @@ raft_install(RaftGroup *group, const RaftGroupMember *source, RaftIndex least)
 	parts = state->parts;
 	set_size(index, parts);
 	raft_stop_point("snapshot_taken");
+	check_joining_node(&before);
 	raft_replaced_move(parts, state->redefine);
 
 	raft_create_missing(parts, &state->definitions);

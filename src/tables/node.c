@@ -33,7 +33,9 @@ enum
 	NODE_LOG_ID,
 	NODE_REMOVED_AT,
 	NODE_FORMER_GROUP,
-	NODE_WITNESS
+	NODE_WITNESS,
+	NODE_KEPT_INDEX,
+	NODE_OVERWRITE
 };
 
 void
@@ -55,6 +57,8 @@ fill_row(const Datum *values, const bool *nulls, RaftNodeRow *row)
 	else
 		memcpy(row->former_group, DatumGetUUIDP(values[NODE_FORMER_GROUP])->data, RAFT_GROUP_ID_BYTES);
 	row->is_witness = DatumGetBool(values[NODE_WITNESS]);
+	row->kept_index = nulls[NODE_KEPT_INDEX] ? 0 : (RaftIndex) DatumGetInt64(values[NODE_KEPT_INDEX]);
+	row->overwrite = DatumGetBool(values[NODE_OVERWRITE]);
 	row->removed_at = nulls[NODE_REMOVED_AT] ? 0 : DatumGetTimestampTz(values[NODE_REMOVED_AT]);
 }
 
@@ -89,16 +93,6 @@ raft_node_row_read(RaftNodeRow *row)
 	return found;
 }
 
-bool
-raft_node_row_read_dropped(Oid table, RaftNodeRow *row)
-{
-	Relation	relation = table_open(table, AccessShareLock);
-	bool		found = raft_table_is_known(&raft_node_table, relation) && read_row(relation, row);
-
-	table_close(relation, AccessShareLock);
-	return found;
-}
-
 void
 raft_node_row_insert(const RaftNodeRow *row, Datum members)
 {
@@ -119,6 +113,8 @@ raft_node_row_insert(const RaftNodeRow *row, Datum members)
 	nulls[NODE_REMOVED_AT] = true;
 	nulls[NODE_FORMER_GROUP] = true;
 	values[NODE_WITNESS] = BoolGetDatum(row->is_witness);
+	nulls[NODE_KEPT_INDEX] = true;
+	values[NODE_OVERWRITE] = BoolGetDatum(row->overwrite);
 	raft_table_insert(relation, values, nulls);
 	CommandCounterIncrement();	/* as after any statement */
 	table_close(relation, NoLock);
@@ -144,6 +140,7 @@ set_column(int column, Datum value, bool isnull)
 	}
 	table_endscan(scan);
 	UnregisterSnapshot(snapshot);
+	CommandCounterIncrement();
 	table_close(relation, NoLock);
 }
 
@@ -160,17 +157,19 @@ raft_node_row_clear_log_id(void)
 }
 
 void
-raft_node_row_leave_group(const RaftNodeRow *row)
+raft_node_row_leave_group(const RaftNodeRow *row, Datum members)
 {
 	pg_uuid_t  *former = palloc(sizeof(pg_uuid_t));
 	pg_uuid_t  *group = palloc(sizeof(pg_uuid_t));
 
-	memcpy(former->data, row->group_id, UUID_LEN);
+	memcpy(former->data, row->former_group, UUID_LEN);
 	if (!pg_strong_random(group->data, UUID_LEN))
 		ereport(ERROR,
 				(errcode(ERRCODE_INTERNAL_ERROR),
 				 errmsg("could not generate a random group id")));
 	set_column(NODE_FORMER_GROUP, UUIDPGetDatum(former), false);
-	CommandCounterIncrement();
 	set_column(NODE_GROUP, UUIDPGetDatum(group), false);
+	set_column(NODE_BOOTSTRAP, PointerGetDatum(row->bootstrap), false);
+	set_column(NODE_MEMBERS, members, false);
+	set_column(NODE_KEPT_INDEX, Int64GetDatum((int64) row->kept_index), row->kept_index == 0);
 }

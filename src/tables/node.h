@@ -18,7 +18,9 @@ typedef struct RaftNodeRow
 	uint8		group_id[RAFT_GROUP_ID_BYTES];
 	bytea	   *bootstrap;
 	uint64		log_id;			/* identifier that the log must get when it is created; 0 = any */
-	uint8		former_group[RAFT_GROUP_ID_BYTES];	/* which it left by raft_force_members(); zeros = none */
+	uint8		former_group[RAFT_GROUP_ID_BYTES];	/* which it left by raft_recover(); zeros = none */
+	RaftIndex	kept_index;		/* last entry that it keeps of that group; 0 = all */
+	bool		overwrite;		/* joining may replace the rows of this database */
 	bool		is_witness;		/* stores the log and has no data */
 	TimestampTz removed_at;		/* from its group; 0 = it was not removed */
 } RaftNodeRow;
@@ -29,14 +31,11 @@ extern void raft_node_row_lock(void);
 /* Returns false if raft_start() was never called.  Needs no privilege on the table. */
 extern bool raft_node_row_read(RaftNodeRow *row);
 
-/* Same for a table that is about to be dropped.  Also returns false if its columns are not as expected. */
-extern bool raft_node_row_read_dropped(Oid table, RaftNodeRow *row);
-
 /* Records that the node was removed from its group, which is permanent. */
 extern void raft_node_row_set_removed(void);
 
-/* Moves the node from its group to a new one with a random id. */
-extern void raft_node_row_leave_group(const RaftNodeRow *row);
+/* Moves the node to a new group with a random id; stores former_group, bootstrap and kept_index. */
+extern void raft_node_row_leave_group(const RaftNodeRow *row, Datum members);
 
 /* Removes log_id once the log has been created, because no other log may ever have the same one. */
 extern void raft_node_row_clear_log_id(void);

@@ -41,6 +41,8 @@ static const RaftColumn node_columns[] = {
 	{"removed_at", TIMESTAMPTZOID, true},
 	{"former_group", UUIDOID, true},
 	{"witness", BOOLOID, false},
+	{"kept_index", INT8OID, true},
+	{"overwrite", BOOLOID, false},
 };
 
 static const RaftColumn applied_columns[] = {
@@ -281,12 +283,6 @@ Relation
 raft_table_open(const RaftTable *table, LOCKMODE mode)
 {
 	return open_table(table, mode, mode != AccessShareLock);
-}
-
-bool
-raft_table_is_known(const RaftTable *table, Relation relation)
-{
-	return table_misfit(table, relation, false) == NULL;
 }
 
 /* With a stronger lock, any session that has locked a table could prevent the node from starting. */

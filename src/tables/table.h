@@ -56,16 +56,13 @@ extern const RaftTable raft_resets_table;
 extern const RaftTable raft_skips_table;
 
 /* Maximum number of columns of these tables. */
-#define RAFT_TABLE_MAX_COLUMNS	10
+#define RAFT_TABLE_MAX_COLUMNS	12
 
 /*
  * Raises ERROR 55000 if the table's columns are not those that the library knows.  For
  * reading (AccessShareLock), there may be more columns, of a later version of the extension.
  */
 extern Relation raft_table_open(const RaftTable *table, LOCKMODE mode);
-
-/* Returns true if raft_table_open() would open this relation for reading. */
-extern bool raft_table_is_known(const RaftTable *table, Relation relation);
 
 /*
  * Raises ERROR 55000 unless all tables are exactly as the library knows them.  Waits only for

@@ -125,7 +125,7 @@ measure_failover()
     local rounds=$1 round fault
 
     for node in a b c; do
-        sql $node postgres 'DROP DATABASE upsert'
+        drop_database $node upsert
     done
     write_probe
     for round in $(seq "$rounds"); do

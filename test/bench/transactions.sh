@@ -60,7 +60,7 @@ measure_transactions()
     local node leader
 
     for node in a b c; do
-        sql $node postgres 'DROP DATABASE upsert'
+        drop_database $node upsert
         create_tables $node plain
     done
     leader=$(raft_leader plain)

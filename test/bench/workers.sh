@@ -109,7 +109,7 @@ watch_idle()
     local seconds=$1 leader messages node
 
     for node in a b c; do
-        sql $node postgres 'DROP DATABASE upsert'
+        drop_database $node upsert
     done
     leader=$(raft_leader plain)
     sleep 3

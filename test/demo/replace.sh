@@ -60,6 +60,7 @@ holds "$leader leads, and clients go on: $(count_acknowledged) orders"
 
 step 'Start a new server, d, with nothing but the extension'
 create_server d || fails 'initdb failed'
+echo "raft_pg.databases = 'postgres'" | as_user tee -a "$work/d/postgresql.conf" >/dev/null
 start_server d
 sql d 'CREATE EXTENSION raft_pg'
 begin=$(milliseconds)

@@ -1,4 +1,4 @@
-# DROP EXTENSION and DROP DATABASE while the workers are running, and their rollback.
+# raft_leave() and DROP DATABASE while the workers are running, and their rollback.
 
 use strict;
 use warnings;
@@ -16,15 +16,17 @@ my $workers = "SELECT count(*) FROM pg_stat_activity WHERE backend_type ILIKE 'r
 # --- a drop that is rolled back ---
 
 my $client = $cluster->client($follower);
+$client->query('SELECT raft_stop()');
 $client->query('BEGIN');
-ok(!$client->query('DROP EXTENSION raft_pg CASCADE')->{error}, 'DROP EXTENSION works while the workers run');
+ok(!$client->query('SELECT raft_leave()')->{error}, 'a stopped node leaves in a transaction');
 ok(!$client->query('ROLLBACK')->{error}, 'and is rolled back');
+$client->query('SELECT raft_start()');
 ok($cluster->on_leader("SELECT raft_propose('after the rollback'::text)"), 'the group takes commands');
 ok($cluster->wait_same_state, 'on all three');
 
 # --- a drop that is committed ---
 
-ok(!$client->query('DROP EXTENSION raft_pg CASCADE')->{error}, 'DROP EXTENSION on one server');
+ok(!$client->query('SELECT raft_leave()')->{error}, 'a running node leaves');
 $client->close;
 ok($cluster->wait_until('its workers to end', sub { ($cluster->value($follower, "$workers 'postgres'") // 1) == 0 }),
 	'its workers end');

@@ -36,7 +36,7 @@ $cluster->node($leader)->stop('fast');
 $cluster->node($forgetful)->stop('fast');
 my $own = RaftDirectory::replace($cluster->node($forgetful), $image);
 $cluster->node($forgetful)->start;
-$cluster->node($forgetful)->safe_psql('postgres', 'DROP EXTENSION raft_pg');
+$cluster->node($forgetful)->safe_psql('postgres', 'SELECT raft_leave()');
 $cluster->node($forgetful)->safe_psql('postgres', 'CREATE EXTENSION raft_pg');
 $cluster->start_groups($forgetful);
 $cluster->node($away)->start;

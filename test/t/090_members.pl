@@ -99,8 +99,8 @@ is(error_of($third, "SELECT raft_propose('x'::text)")->{M}, qq(node "$third" was
 	'its clients are told so, too');
 $cluster->node($third)->restart;
 is($cluster->state($third)->{state}, 'removed', 'it stays so after a restart of the server');
-my ($code, $out, $stderr) = $cluster->node($third)->psql('postgres', 'DROP EXTENSION raft_pg');
-is($stderr, '', 'and can be dropped without a warning');
+my ($code, $out, $stderr) = $cluster->node($third)->psql('postgres', 'SELECT raft_leave()');
+is($stderr, '', 'and can leave without a warning');
 $cluster->set_names(grep { $_ ne $third } qw(a b c d));
 ok($load->wait_progress(20), 'clients go on');
 

@@ -49,7 +49,7 @@ sub empty
 {
 	my (@names) = @_;
 
-	$cluster->node($_)->safe_psql('postgres', 'DROP EXTENSION raft_pg; TRUNCATE commands; CREATE EXTENSION raft_pg')
+	$cluster->node($_)->safe_psql('postgres', 'SELECT raft_leave(); TRUNCATE commands; CREATE EXTENSION raft_pg')
 	  foreach @names;
 	return;
 }

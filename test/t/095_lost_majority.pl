@@ -17,13 +17,13 @@ sub force
 {
 	my ($name, $arguments) = @_;
 	my $client = $cluster->client($name);
-	my $result = $client->query("SELECT raft_force_members($arguments)");
+	my $result = $client->query("SELECT raft_recover($arguments)");
 
 	$client->close;
 	return $result->{error} // {};
 }
 
-like(force($ahead, "ARRAY['$ahead'], true")->{M}, qr/a majority of the members is running/, 'refused while a majority runs');
+like(force($ahead, 'true')->{M}, qr/a majority of the members is running/, 'refused while a majority runs');
 $cluster->node($behind)->stop;
 ok($cluster->propose($leader, 'the others have this one'), 'a command that one node does not get');
 ok($cluster->wait_same_state($leader, $ahead, $dead), 'but the others');
@@ -32,13 +32,12 @@ $cluster->node($behind)->start;
 ok($cluster->wait_until('both to run', sub { 2 == grep { ($cluster->state($_)->{state} // '') eq 'running' } $ahead, $behind }),
 	'two of four are left');
 
-like(force($behind, "ARRAY['$behind'], true")->{M}, qr/node "$ahead" has a newer log/, 'refused where something is missing');
-like(force($ahead, "ARRAY['$ahead', '$behind'], true")->{M}, qr/only this node/, 'others cannot stay');
-my $error = force($ahead, "ARRAY['$ahead']");
-like($error->{M}, qr/commands may be lost/, 'refused without a confirmation');
+like(force($behind, 'true')->{M}, qr/node "$ahead" has a newer log/, 'refused where something is missing');
+my $error = force($ahead, '');
+like($error->{M}, qr/data may be lost/, 'refused without a confirmation');
 like($error->{D}, qr/"$leader"/, 'which names the lost members');
 my $digest = $cluster->digest($ahead);
-is(force($ahead, "ARRAY['$ahead'], accept_loss => true")->{M}, undef, 'the one that is ahead goes on alone');
+is(force($ahead, 'accept_loss => true')->{M}, undef, 'the one that is ahead goes on alone');
 ok($cluster->wait_leader($ahead), 'it leads');
 is($cluster->digest($ahead), $digest, 'with all its data');
 ok($cluster->propose($ahead, 'alone'), 'and takes commands');
@@ -57,7 +56,7 @@ is($cluster->state($ahead)->{role}, 'leader', 'whose leader is not disturbed');
 
 # --- and join the new one ---
 
-$cluster->node($behind)->safe_psql('postgres', 'DROP EXTENSION raft_pg; TRUNCATE commands; CREATE EXTENSION raft_pg');
+$cluster->node($behind)->safe_psql('postgres', 'SELECT raft_stop(); SELECT raft_leave(); TRUNCATE commands; CREATE EXTENSION raft_pg');
 $cluster->node($behind)->safe_psql('postgres', "SELECT raft_start('$behind', join_to => '" . $cluster->conninfo($ahead) . "')");
 ok($cluster->wait_until('two voters',
 		sub { ($cluster->value($ahead, "SELECT count(*) FROM raft.members WHERE role = 'voter' AND change IS NULL") // 0) == 2 }),

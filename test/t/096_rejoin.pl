@@ -16,7 +16,7 @@ my $load = RaftLoad->start($cluster, clients => 2);
 my $list = q{SELECT string_agg(node || ' ' || node_id || coalesce(' ' || change, ''), ', ' ORDER BY node, node_id) FROM raft.members};
 
 ok($load->wait_progress(20), 'clients propose');
-$cluster->node($lost)->safe_psql('postgres', 'DROP EXTENSION raft_pg; TRUNCATE commands; CREATE EXTENSION raft_pg');
+$cluster->node($lost)->safe_psql('postgres', 'SELECT raft_stop(); SELECT raft_leave(); TRUNCATE commands; CREATE EXTENSION raft_pg');
 ok($load->wait_progress(20), 'one node has lost its data; clients go on');
 my ($id) = $cluster->value($leader, "SELECT node_id FROM raft.members WHERE node = '$lost'");
 $cluster->node($lost)->safe_psql('postgres', "SELECT raft_start('$lost', join_to => '" . $cluster->conninfo($other) . "')");

@@ -47,7 +47,7 @@ my $error = error_of('w', "SELECT raft_propose('x'::text)");
 is($error->{C}, '55000', 'it takes no commands');
 like($error->{D}, qr/has no data/, 'and says why');
 is(error_of('w', 'SELECT raft_wait(1)')->{C}, '55000', 'nobody can wait there for an entry to be applied');
-is(error_of('w', q{SELECT raft_force_members(ARRAY['w'], true)})->{C}, '55000', 'it cannot go on alone');
+is(error_of('w', q{SELECT raft_recover(true)})->{C}, '55000', 'it cannot go on alone');
 $error = error_of($leader, q{SELECT raft_alter_node('w', role => 'voter')});
 is($error->{C}, '0A000', 'it cannot become a node with data');
 is(error_of($leader, qq{SELECT raft_set_members('{"w": null}')})->{C}, '55000', 'a group of witnesses is refused');

@@ -25,17 +25,15 @@ $cluster->node($_)->stop('immediate') foreach $cluster->names;
 RaftDirectory::replace($node, $node->backup_dir . '/nightly');
 $node->start;
 ok($cluster->wait_until('the refusal', sub { ($cluster->state($saved)->{state} // '') eq 'failed' }), 'the restored copy does not act as the node');
-$node->safe_psql('postgres', 'SELECT raft_reset_identity(); SELECT raft_start()');
-ok($cluster->wait_until('the node to run', sub { ($cluster->state($saved)->{state} // '') eq 'running' }), 'unless a superuser confirms it');
-is($cluster->digest($saved), $digest, 'it has the state of the backup');
-$node->safe_psql('postgres', "SELECT raft_force_members(ARRAY['$saved'], accept_loss => true)");
+is($node->safe_psql('postgres', 'SELECT kept FROM raft_recover(accept_loss => true)'), 'log', 'a base backup keeps its log');
 ok($cluster->wait_leader($saved), 'it leads a group of its own');
+is($cluster->digest($saved), $digest, 'with the state of the backup');
 ok($cluster->propose($saved, 'after the restore'), 'which takes commands');
 
 # a new server, where a lost one was
 my $new = $cluster->node($other);
 $new->start;
-$new->safe_psql('postgres', 'DROP EXTENSION raft_pg; DROP TABLE commands; DROP FUNCTION apply_command(bigint, bytea); CREATE EXTENSION raft_pg');
+$new->safe_psql('postgres', 'SELECT raft_stop(); SELECT raft_leave(); DROP TABLE commands; DROP FUNCTION apply_command(bigint, bytea); CREATE EXTENSION raft_pg');
 $new->safe_psql('postgres', "SELECT raft_start('$other', join_to => '" . $cluster->conninfo($saved) . "')");
 ok( $cluster->wait_until('two voters',
 		sub { ($cluster->value($saved, "SELECT count(*) FROM raft.members WHERE role = 'voter' AND change IS NULL") // 0) == 2 }),

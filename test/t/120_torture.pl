@@ -136,7 +136,8 @@ sub empty
 	foreach my $name (@names)
 	{
 		next if $cluster->value($leader, "SELECT count(*) FROM raft.members WHERE node = '$name'") // 1;
-		$cluster->client($name)->query('DROP EXTENSION raft_pg; TRUNCATE commands; CREATE EXTENSION raft_pg');
+		$cluster->client($name)->query($_)
+		  foreach 'SELECT raft_stop()', 'SELECT raft_leave(); TRUNCATE commands; CREATE EXTENSION raft_pg';
 	}
 	return;
 }

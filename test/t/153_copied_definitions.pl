@@ -105,7 +105,7 @@ miss('definitions',
 	'CREATE TABLE refers (id int PRIMARY KEY REFERENCES single)', 'CREATE VIEW singles AS SELECT * FROM single', 'INSERT INTO single VALUES (2, 2, $$large$$, 1)',
 	'INSERT INTO refers VALUES (2)',
 	# what is replicated, and what no longer is
-	'CREATE SCHEMA late', q{SELECT raft_replicate_schema('late')}, 'CREATE TABLE late.item (id int PRIMARY KEY)', 'INSERT INTO late.item VALUES (1)',
+	'CREATE SCHEMA late', q{SELECT raft_replicate_schema('late', overwrite => true)}, 'CREATE TABLE late.item (id int PRIMARY KEY)', 'INSERT INTO late.item VALUES (1)',
 	q{SELECT raft_unreplicate_schema('unnamed')}, q{SELECT raft_unreplicate_table('former')}, 'DROP SCHEMA gone CASCADE', 'DROP TABLE dropped');
 same('definitions', $away);
 is($cluster->value($away, q{SELECT string_agg(castsource::regtype::text || castcontext::text, ' ' ORDER BY castsource::regtype::text) FROM pg_cast WHERE oid >= 16384 AND castsource::regtype::text ~ 'mood|size'}),

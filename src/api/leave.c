@@ -1,0 +1,168 @@
+/*-------------------------------------------------------------------------
+ *
+ * leave.c
+ *	  raft_leave(): turns a node into a plain database.
+ *
+ * A node that reaches a majority has the group remove it first; otherwise the rest of a group of
+ * two could not continue.  Any other node leaves without a word, as if it had lost its disk.  In
+ * particular a restored backup, which does not run, never removes its original.
+ *
+ *-------------------------------------------------------------------------
+ */
+#include "postgres.h"
+
+#include <limits.h>
+
+#include "api/api.h"
+#include "changes/replicated.h"
+#include "client/change.h"
+#include "client/propose.h"
+#include "client/read.h"
+#include "executor/spi.h"
+#include "miscadmin.h"
+#include "tcop/utility.h"
+#include "utils/builtins.h"
+#include "utils/lsyscache.h"
+
+RAFT_SQL_FUNCTION(raft_sql_leave);
+RAFT_SQL_FUNCTION(raft_sql_dismiss);
+
+/* An election begins within three election timeouts. */
+#define QUORUM_PATIENCE		(4 * raft_election_timeout())
+
+/* Shows that the caller knows the number of a member's log, which no server log must contain. */
+static char *
+proof_of(uint64 log_id)
+{
+	Datum		number = CStringGetTextDatum(psprintf("dismiss " UINT64_FORMAT, log_id));
+
+	return TextDatumGetCString(DirectFunctionCall2(binary_encode, DirectFunctionCall1(sha256_bytea, number),
+												   CStringGetTextDatum("hex")));
+}
+
+static void
+remove_member(RaftGroup *group, const char *name)
+{
+	RaftWish	wish = {.kind = RAFT_WISH_GOES,.name = pstrdup(name)};
+	RaftWishes	wishes = {.n = 1,.of = &wish};
+	RaftTime	deadline = raft_deadline_in(raft_propose_timeout_ms);
+
+	raft_change_members(group, &wishes, deadline);
+	raft_await_change(group, &wishes, deadline);
+}
+
+/*
+ * raft.dismiss(proof text), on the leader.  The members' role may lack the privilege for
+ * raft_remove_node(), so it proves that it speaks for the member, as it does for a stream.
+ */
+Datum
+raft_sql_dismiss(PG_FUNCTION_ARGS)
+{
+	char	   *proof = text_to_cstring(PG_GETARG_TEXT_PP(0));
+	bool		may_stream = superuser() || has_rolreplication(GetUserId());
+	RaftGroup  *group;
+	RaftGroupMember *members;
+	int			n;
+
+	raft_check_may_propose("raft.dismiss()");
+	group = raft_group_require();
+	n = raft_group_get_members(group, &members);
+	for (int i = 0; i < n && may_stream; i++)
+	{
+		if (members[i].log_id != 0 && strcmp(proof, proof_of(members[i].log_id)) == 0)
+		{
+			remove_member(group, members[i].name);
+			PG_RETURN_VOID();
+		}
+	}
+	ereport(ERROR,
+			(errcode(ERRCODE_INSUFFICIENT_PRIVILEGE),
+			 errmsg("the caller is not a member of this Raft group")));
+}
+
+/* Has the group remove this node.  Returns false if the node does not reach a majority. */
+static bool
+remove_self(RaftGroup *group)
+{
+	RaftGroupMember *members;
+	const RaftGroupMember *leader;
+	RaftStanding standing;
+	RaftAnswer	answer = {0};
+	int			n;
+
+	/* outlasts an election, and brings the tables up to date */
+	raft_read_try_barrier(group, raft_now() + QUORUM_PATIENCE);
+	raft_group_get_standing(group, &standing);
+	n = raft_group_get_members(group, &members);
+	leader = raft_group_find_member(members, n, standing.leader);
+	if (!standing.has_quorum || leader == NULL || !raft_group_is_running(group))
+		return false;
+	if (raft_group_find_member(members, n, group->node_id) == NULL)
+		return true;
+
+	raft_check_may_propose("raft_leave()");
+	if (standing.is_leader)
+	{
+		remove_member(group, group->node_name);
+		return true;
+	}
+	answer.name = leader->name;
+	answer.conninfo = leader->conninfo;
+	answer.query = psprintf("SELECT %s.dismiss('%s')", RAFT_SCHEMA, proof_of(group->log_id));
+	raft_ask_members(&answer, 1, pstrdup(group->node_name),
+					 raft_propose_timeout_ms > 0 ? raft_propose_timeout_ms : INT_MAX);
+	raft_check_answer(&answer, psprintf("node \"%s\", which leads the group", leader->name));
+	return true;
+}
+
+static void
+explain_dependents(void *arg)
+{
+	if (geterrcode() == ERRCODE_DEPENDENT_OBJECTS_STILL_EXIST)
+		errhint("Drop these objects here, with \"raft_pg.replicate_definitions\" off, and call raft_leave() again.");
+}
+
+/* Without CASCADE, which would also drop the user's objects that need our functions. */
+static void
+drop_extension(void)
+{
+	ErrorContextCallback callback = {error_context_stack, explain_dependents, NULL};
+	ListCell   *cell;
+
+	raft_group_stop_for_drop(MyDatabaseId);
+	raft_autostart_clear(MyDatabaseId);
+	foreach(cell, raft_replicated_tables())
+	{
+		if (!get_rel_relispartition(lfirst_oid(cell)))
+			raft_replicated_end(lfirst_oid(cell));
+	}
+	error_context_stack = &callback;
+	SPI_connect();
+	if (SPI_execute("DROP EXTENSION " RAFT_EXTENSION, false, 0) != SPI_OK_UTILITY)
+		elog(ERROR, "could not drop extension %s", RAFT_EXTENSION);
+	SPI_finish();
+	error_context_stack = callback.previous;
+}
+
+/* raft_leave() */
+Datum
+raft_sql_leave(PG_FUNCTION_ARGS)
+{
+	RaftGroup  *group = raft_group_find(MyDatabaseId);
+	RaftNodeRow row;
+	bool		is_counted;
+
+	PreventCommandDuringRecovery("raft_leave()");
+	raft_prevent_if_read_only("raft_leave()");
+	raft_check_superuser("raft_leave()");
+
+	is_counted = !raft_database_is_alone(MyDatabaseId) && (group == NULL || !remove_self(group)) &&
+		raft_node_row_read(&row) && row.removed_at == 0;
+	drop_extension();
+	if (is_counted)
+		ereport(WARNING,
+				(errmsg("node \"%s\" has left without telling its Raft group", row.node),
+				 errdetail("It was not running, or did not reach a majority."),
+				 errhint("Unless this is a copy of the node, or will join again, call raft_remove_node() on another member.")));
+	PG_RETURN_VOID();
+}

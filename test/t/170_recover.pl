@@ -1,0 +1,105 @@
+# raft_recover() keeps exactly what is visible after recovery to a target, and otherwise the whole log.
+
+use strict;
+use warnings;
+
+use FindBin;
+use lib "$FindBin::RealBin/lib";
+use PostgreSQL::Test::Utils;
+use RaftCluster;
+use RaftManual;
+use Test::More;
+
+my $cluster = RaftCluster->new(settings => { 'raft_pg.log_size' => '4MB' });
+$cluster->node($_)->enable_archiving foreach $cluster->names;
+my $leader = RaftManual::start($cluster);
+my ($follower, $third) = $cluster->others($leader);
+
+sub run   { my ($name, $sql) = @_; return $cluster->node($name)->safe_psql('postgres', $sql); }
+sub error { return RaftManual::error($cluster, @_); }
+sub words { run($_[0], 'SELECT raft_barrier()'); return RaftManual::words($cluster, @_); }
+
+# Recovers a new server from the backup and the archive of a node.
+sub restore
+{
+	my ($name, $from, $target) = @_;
+	my $node = $cluster->{nodes}{$name} = PostgreSQL::Test::Cluster->new($name);
+	my $wal  = run($from, 'SELECT pg_walfile_name(pg_switch_wal())');
+
+	$cluster->node($from)->poll_query_until('postgres', "SELECT last_archived_wal >= '$wal' FROM pg_stat_archiver") or die;
+	$node->init_from_backup($cluster->node($from), 'nightly', has_restoring => 1, standby => 0);
+	$node->append_conf('postgresql.auto.conf', "archive_mode = off\nrecovery_target_action = promote\n$target");
+	$node->start;
+	$node->poll_query_until('postgres', 'SELECT NOT pg_is_in_recovery()') or die;
+	return $node;
+}
+
+$cluster->node($_)->backup('nightly') foreach $leader, $follower;
+$cluster->on_leader(q{INSERT INTO item (word) VALUES ('archived')});
+$cluster->catch_up;
+run($leader, "SELECT raft_transfer_leadership('$leader')") if $cluster->wait_leader ne $leader;
+
+# The follower's log knows that the DELETE is committed, but a lock keeps its applier from it.
+run($follower, 'ALTER SYSTEM SET raft_pg.max_apply_delay = -1; SELECT pg_reload_conf()');
+my $holder = $cluster->client($follower);
+$holder->query($_) foreach 'BEGIN', 'LOCK item IN SHARE MODE';
+my $xid = run($leader, 'BEGIN; DELETE FROM item; SELECT pg_current_xact_id(); COMMIT');
+run($leader, q{ALTER TABLE item ADD n int; INSERT INTO item (word) VALUES ('later')});
+my $last = $cluster->state($leader)->{last_index};
+$cluster->wait_until('the entries', sub { $cluster->state($follower)->{commit_index} >= $last });
+run($follower, q{SELECT pg_create_restore_point('before')});
+
+my $p = restore('p', $leader,   "recovery_target_xid = $xid\nrecovery_target_inclusive = off");
+my $q = restore('q', $follower, 'recovery_target_name = before');
+my $r = restore('r', $follower, '');
+is(RaftManual::words($cluster, $_), 'x y z archived', "$_ is recovered with the rows") foreach qw(p q r);
+like(error('p', 'SELECT raft_recover(true)'),    qr/^55000 a majority/,          'a backup does not become a second leader beside its group');
+like(error('p', 'SELECT raft_reset_identity()'), qr/^55000 .*recovered to a target/, 'nor does it continue as the node');
+$cluster->node($_)->stop('immediate') foreach $leader, $third;
+
+# --- a leader's backup, beside a survivor that is further ahead ---
+
+like($cluster->client('p')->query('SELECT raft_recover()')->{error}{D}, qr/keeps exactly what is visible/, 'without consent it says what it would do');
+run('p', 'BEGIN; SELECT raft_recover(true); ROLLBACK');
+ok($cluster->wait_until('the refusal', sub { $cluster->state('p')->{state} eq 'failed' }), 'a call that is rolled back starts nothing');
+like(run('p', (RaftManual::blocks($cluster, 'p', 'Restore'))[0] . q{INSERT INTO item (word) VALUES ('new')}),
+	qr/^visible\|\d+\|[1-9]\d*$/, 'one call discards the end of the log, and the next statement can write');
+is(words('p'), 'x y z archived new', 'the DELETE is not executed');
+$p->stop('immediate');
+$p->start;
+is(words('p'), 'x y z archived new', 'nor after a crash, which discards nothing more');
+
+# --- a follower's backup, restarted without the settings of its recovery ---
+
+run('q', 'ALTER SYSTEM RESET recovery_target_name');
+$q->restart;
+like(RaftManual::follow($cluster, 'q', 'Restore'), qr/^visible\|/, 'the target is still known after a restart');
+$q->stop('immediate');
+$q->start;
+is(words('q'), 'x y z archived', 'entries that are known to be committed are discarded, too');
+$q->stop;
+
+# --- a lost majority ---
+
+like(RaftManual::follow($cluster, $follower, 'When a majority is lost'), qr/^log\|\d+\|0$/, 'a survivor keeps its log');
+$holder->close;
+is(words($follower), 'later', 'and applies the transactions that were acknowledged');
+is(error($follower, 'INSERT INTO item (n) VALUES (1)'), '', 'with their DDL');
+
+like(RaftManual::follow($cluster, 'r', 'Restore'), qr/^log\|\d+\|0$/, 'so does a recovery without a target');
+is(words('r'), 'later', 'which loses nothing that was archived');
+$r->stop;
+
+# --- the group grows again, although the backup runs at another address ---
+
+RaftManual::follow($cluster, $follower, 'Join again', 'p');
+$cluster->{nodes}{$leader} = $p;
+ok(RaftManual::wait_voters($cluster, $leader, $follower), 'a former member joins the restored one');
+is(words($follower), 'x y z archived new', 'and gets the rows back');
+like(error('p', 'DROP EXTENSION raft_pg CASCADE'), qr/^55000 cannot drop/, 'a group of one that has grown is protected');
+$cluster->node($follower)->stop('immediate');
+run('p', 'SELECT raft_stop()');
+is(run('p', 'SELECT kept FROM raft_recover(true)'), 'log', 'a stopped node recovers, and an earlier target no longer counts');
+is(words('p'), 'x y z archived new', 'with all its rows');
+
+done_testing();

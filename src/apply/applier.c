@@ -546,6 +546,7 @@ handle_error(Applier *applier)
 	message = error->message ? error->message : "";
 	length = pg_mbcliplen(message, strlen(message), sizeof(applier->status.last_error) - 1);
 	applier->status.retries++;
+	applier->status.last_error_code = error->sqlerrcode;
 	applier->status.last_error_time = GetCurrentTimestamp();
 	applier->status.error_index = culprit;
 	strlcpy(applier->status.last_error, message, length + 1);

@@ -36,6 +36,7 @@
 #include "miscadmin.h"
 #include "snapshot/privileges.h"
 #include "tables/named.h"
+#include "tables/node.h"
 #include "utils/builtins.h"
 #include "utils/lsyscache.h"
 
@@ -112,6 +113,15 @@ bool
 raft_ddl_may_alter_triggers(void)
 {
 	return running != NULL && is_switch(running);
+}
+
+/* A dump that is being restored has our triggers, but no node: its DDL concerns nobody else. */
+static bool
+has_node(void)
+{
+	RaftNodeRow row;
+
+	return raft_node_row_read(&row);
 }
 
 /* --- what it touches --- */
@@ -217,7 +227,7 @@ raft_ddl_note_object(ObjectAccessType access, Oid class_id, Oid object_id, int s
 	if (current == NULL)
 	{
 		if (raft_definitions_are_common && !is_reindexing() && OidIsValid(get_extension_oid(RAFT_EXTENSION, true)) &&
-			is_unexpected(&object, access))
+			is_unexpected(&object, access) && has_node())
 			refuse_unexpected(&object);
 		return;
 	}
@@ -622,7 +632,7 @@ process_utility(PlannedStmt *planned, const char *text, bool read_only_tree, Pro
 		return;
 	}
 	concern = may_be_common(statement.node, context) ? raft_ddl_concern(statement.node) : RAFT_CONCERNS_OTHERS;
-	if (concern == RAFT_CONCERNS_OTHERS)
+	if (concern == RAFT_CONCERNS_OTHERS || !has_node())
 	{
 		execute_other(planned, text, read_only_tree, context, params, environment, receiver, completion);
 		return;

@@ -117,6 +117,7 @@ typedef struct RaftApplierStatus
 	uint64		commands;
 	uint64		failures;		/* commands whose recorded result is an error */
 	uint64		retries;		/* batches retried after an error of the machine */
+	int			last_error_code;	/* SQLSTATE of last_error, if there is one */
 	TimestampTz last_error_time;	/* 0 = none */
 	RaftIndex	error_index;	/* the entry that cannot be applied; 0 = none in particular */
 	char		last_error[256];	/* error of the machine that keeps the applier from proceeding */

@@ -337,14 +337,25 @@ set_size(RaftIndex index, List *parts)
 	raft_progress_set_size(index, tables, bytes);
 }
 
-/* raft_start() has checked this, but rows may have been written since. */
+/*
+ * A snapshot that nobody has asked for must not overwrite rows that only this node has.  They
+ * were written after raft_start() or raft_replicate_table() had found none.
+ */
 static void
-check_joining_node(const RaftApplied *before)
+check_own_rows(RaftGroup *group, const RaftApplied *before)
 {
+	const char *hint = "Save the rows and delete them.  This node then continues by itself.";
+	RaftApplierStatus applier;
 	RaftNodeRow row;
 
 	if (before->index == 0 && raft_node_row_read(&row) && row.log_id != 0 && !row.overwrite)
-		raft_check_database_is_empty("Save the rows and delete them.  The node then continues by itself.");
+		raft_check_database_is_empty(hint);
+	raft_group_get_applier(group, &applier);
+	if (applier.last_error[0] != '\0' && applier.last_error_code == RAFT_ERRCODE_OWN_ROWS)
+		ereport(ERROR,
+				(errcode(RAFT_ERRCODE_OWN_ROWS),
+				 errmsg_internal("%s", applier.last_error),
+				 errhint("%s", hint)));
 }
 
 RaftIndex
@@ -367,7 +378,8 @@ raft_install(RaftGroup *group, const RaftGroupMember *source, RaftIndex least)
 	parts = state->parts;
 	set_size(index, parts);
 	raft_stop_point("snapshot_taken");
-	check_joining_node(&before);
+	if (!is_repair)
+		check_own_rows(group, &before);
 	raft_replaced_move(parts, state->redefine);
 
 	raft_create_missing(parts, &state->definitions);

@@ -80,7 +80,7 @@ judge($leader,   "a superuser's COMMIT and raft_verify()");
 judge($follower, 'her types in the tables of others', 'domain check');
 
 sql($leader, q{SELECT raft_unreplicate_schema('app')});
-sql($leader, q{SELECT raft_replicate_schema('app'); SELECT observe(1)});
+sql($leader, q{SELECT raft_replicate_schema('app', overwrite => true); SELECT observe(1)});
 judge($_, 'a superuser replicates her tables', 'partition key', 'subpartition key') foreach $leader, $follower;
 RaftDefinitions::compare($cluster, $leader, 'after replay');
 

@@ -31,7 +31,7 @@ sub is_plain
 {
 	my ($name, $who) = @_;
 
-	is( run($name, q{SELECT (SELECT count(*) FROM pg_extension WHERE extname = 'raft_pg') + (SELECT count(*) FROM pg_trigger)
+	is( run($name, q{SELECT (SELECT count(*) FROM pg_extension WHERE extname = 'raft_pg') + (SELECT count(*) FROM pg_trigger WHERE tgname ~ 'raft')
 			+ (SELECT count(*) FROM pg_shseclabel)}), 0, "$who keeps nothing of raft_pg");
 	is(error($name, q{INSERT INTO item (word) VALUES ('own')}, user => 'app'), '', 'and is writable');
 	is(RaftManual::words($cluster, $name), 'x y z own', 'with its rows');
@@ -40,6 +40,8 @@ sub is_plain
 
 # --- pg_restore --clean ---
 
+$cluster->on_leader('CREATE TABLE note (id int PRIMARY KEY REFERENCES item); CREATE POLICY p ON note USING (id > 0)');
+$cluster->catch_up;
 my $dump = PostgreSQL::Test::Utils::tempdir() . '/dump';
 system_or_bail('pg_dump', '-Fc', '-f', $dump, $cluster->node($stopped)->connstr('postgres'));
 foreach my $options ([ 'postgres', '--clean' ], [ 'template1', '--clean', '--create' ])

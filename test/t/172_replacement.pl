@@ -112,6 +112,10 @@ is($open->query(q{SELECT raft_replicate_schema('own')})->{error}, undef, 'rows t
 run($follower, 'INSERT INTO own.late VALUES (3)');
 $open->query('COMMIT');
 ok(refuses_rows($follower), 'rows that are written after the call stop the applier');
+run($leader, q{SELECT raft_propose(repeat('x', 20000)) FROM generate_series(1, 150)});
+ok( $cluster->wait_until('the snapshot to fail',
+		sub { ($cluster->value($follower, 'SELECT s::text FROM pg_stat_progress_raft_snapshot s') // '') =~ /has rows/ }),
+	'and the snapshot that it needs when the log has moved on');
 is(run($follower, 'DELETE FROM own.late RETURNING id'), 3, 'and are still there');
 ok($cluster->catch_up, 'without them it continues');
 is($cluster->differences($leader), '', 'and all nodes are alike');

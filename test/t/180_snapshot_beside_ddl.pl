@@ -126,6 +126,7 @@ all_succeed('a row refers to what is renamed', $repair, $open);
 # --- the first member is replaced ---
 
 my $first = $cluster->node('a');
+$first->safe_psql('postgres', 'SELECT raft_stop(); SELECT raft_leave()');
 $first->safe_psql('template1', 'DROP DATABASE postgres WITH (FORCE); CREATE DATABASE postgres');
 $leader = $cluster->wait_leader(qw(b c));
 my $offset = -s $first->logfile;

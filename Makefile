@@ -52,7 +52,7 @@ OBJS = \
 	src/node/reads.o src/node/space.o src/node/transfer.o src/node/worker.o \
 	src/service/callbacks.o src/service/herald.o src/service/read_only.o \
 	src/snapshot/contents.o src/snapshot/copier.o src/snapshot/definitions.o src/snapshot/install.o src/snapshot/missing.o src/snapshot/position.o src/snapshot/privileges.o src/snapshot/progress.o \
-	src/snapshot/ddl_lock.o src/snapshot/remote.o src/snapshot/replaced.o src/snapshot/requests.o src/snapshot/serving.o src/snapshot/source.o src/snapshot/storage.o \
+	src/snapshot/ddl_lock.o src/snapshot/grants.o src/snapshot/remote.o src/snapshot/replaced.o src/snapshot/requests.o src/snapshot/serving.o src/snapshot/source.o src/snapshot/storage.o \
 	src/tables/applied.o src/tables/configuration.o src/tables/defined.o src/tables/failures.o src/tables/installed.o src/tables/named.o src/tables/node.o src/tables/old_rows.o src/tables/own_rows.o src/tables/parts.o src/tables/peers.o \
 	src/tables/requests.o src/tables/resets.o src/tables/skips.o src/tables/table.o \
 	src/turn/turn.o \

@@ -38,6 +38,7 @@ static const Setting settings[] = {
 	{"synchronous_commit", "local"},
 	{"check_function_bodies", "off"},
 	{"default_tablespace", ""},
+	{"jit", "off"},
 	{"row_security", "off"},
 	{"statement_timeout", "0"},
 	{"lock_timeout", "0"},

@@ -98,6 +98,8 @@ program_arguments(char *path, const char *conninfo, const char *snapshot, List *
 	arguments[n++] = "--no-security-labels";
 	arguments[n++] = "--no-tablespaces";
 	arguments[n++] = "-B";		/* without large objects; the long option has been renamed */
+	if (selection != NIL)		/* grants.c covers all that a selection can contain */
+		arguments[n++] = "--no-privileges";
 	foreach(cell, selection)
 		arguments[n++] = lfirst(cell);
 	return arguments;
@@ -322,19 +324,26 @@ execute(const char *statement)
 	raft_restrict_functions(false);
 }
 
-/* Returns the statements of a script that are needed. */
+/*
+ * Returns the statements of a script that are needed.  pg_dump changes the session's user for
+ * what others than the owner have granted.  A worker cannot reset that, so grants.c does those.
+ */
 static List *
 parse(const char *script)
 {
 	List	   *statements = NIL;
+	bool		as_grantor = false;
 	ListCell   *cell;
 
 	foreach(cell, pg_parse_query(script))
 	{
 		const RawStmt *raw = lfirst_node(RawStmt, cell);
 		const char *begin = script + raw->stmt_location;
+		const VariableSetStmt *set = (const VariableSetStmt *) raw->stmt;
 
-		if (is_needed(raw->stmt))
+		if (IsA(raw->stmt, VariableSetStmt) && set->name != NULL && strcmp(set->name, "session_authorization") == 0)
+			as_grantor = set->kind == VAR_SET_VALUE;
+		else if (!as_grantor && is_needed(raw->stmt))
 			statements = lappend(statements, pnstrdup(begin, raw->stmt_len > 0 ? (Size) raw->stmt_len : strlen(begin)));
 	}
 	return statements;

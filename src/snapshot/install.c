@@ -384,6 +384,7 @@ raft_install(RaftGroup *group, const RaftGroupMember *source, RaftIndex least)
 
 	raft_create_missing(parts, &state->definitions);
 	lock_writers_out(parts);
+	raft_grants_apply(state->grants);	/* owners need them to load their tables */
 	copy_parts(parts, false);
 	raft_source_release();
 	raft_stop_point("snapshot_copied");
@@ -394,6 +395,8 @@ raft_install(RaftGroup *group, const RaftGroupMember *source, RaftIndex least)
 	}
 	copy_parts(parts, true);	/* late, because it locks them */
 	raft_create_apply_function(state->applied.function, state->function);
+	raft_grants_apply(state->grants);	/* for what was created after the rows */
+	raft_grants_apply_defaults(state->grants);
 	check_references(parts);
 
 	raft_progress_set_phase(RAFT_SNAPSHOT_INSTALLING);

@@ -51,20 +51,6 @@ is_true(const char *query)
 	"  AND NOT EXISTS (SELECT FROM pg_depend e" \
 	"   WHERE e.classid = d.classid AND e.objid = d.objid AND e.deptype = 'e'))"
 
-/*
- * Gets statements that define something from the source, and executes them.  Does nothing
- * if the query returns no row.
- */
-static void
-execute_from_source(const char *query)
-{
-	PGresult   *rows = raft_remote_query(query);
-
-	for (int i = 0; i < PQntuples(rows); i++)
-		raft_definitions_execute(list_make1(raft_remote_value(rows, i, 0)));
-	PQclear(rows);
-}
-
 #define GRANTEE "CASE a.grantee WHEN 0 THEN 'PUBLIC' ELSE a.grantee::pg_catalog.regrole::pg_catalog.text END"
 
 /* Users execute it with a search_path of their own. */
@@ -76,23 +62,6 @@ raft_schema_grants(const char *schema)
 		"  CASE WHEN a.is_grantable THEN ' WITH GRANT OPTION' ELSE '' END)"
 		" FROM pg_catalog.pg_namespace n, pg_catalog.aclexplode(n.nspacl) a"
 		" WHERE n.nspname OPERATOR(pg_catalog.=) %s AND a.grantee OPERATOR(pg_catalog.<>) n.nspowner", quote_literal_cstr(schema));
-}
-
-/* Creates a schema if it does not exist, and gives it the privileges that it has on the source. */
-static void
-create_schema(const char *name)
-{
-	const char *literal = quote_literal_cstr(name);
-	char	   *revoke = value_of(psprintf(
-		"SELECT string_agg(format('REVOKE ALL ON SCHEMA %%I FROM %%s CASCADE', nspname, " GRANTEE "), '; ')"
-		" FROM pg_namespace, aclexplode(nspacl) a WHERE nspname = %s AND a.grantee <> nspowner", literal));
-
-	if (revoke != NULL)
-		raft_definitions_execute(list_make1(revoke));
-	execute_from_source(psprintf(
-		"SELECT format('CREATE SCHEMA %%I AUTHORIZATION %%s', nspname, nspowner::regrole)"
-		" FROM pg_namespace WHERE nspname = %s"
-		" UNION ALL %s", literal, raft_schema_grants(name)));
 }
 
 /* A schema comes with everything in it.  Nothing is missing that belongs to the extension. */
@@ -158,7 +127,7 @@ read_definitions(const RaftGroupMember *source, List *parts, List *schemas, List
 		raft_definitions_read(source->conninfo, snapshot, relations, definitions);
 }
 
-/* A replicated schema may exist, but with other privileges. */
+/* Their owners and privileges follow later. */
 static void
 create_schemas(List *parts)
 {
@@ -168,9 +137,8 @@ create_schemas(List *parts)
 	{
 		const RaftPart *part = lfirst(cell);
 
-		if (!OidIsValid(part->oid) && !part->is_inside &&
-			(part->is_schema || !OidIsValid(get_namespace_oid(part->schema, true))))
-			create_schema(part->schema);
+		if (!OidIsValid(get_namespace_oid(part->schema, true)))
+			raft_definitions_execute(list_make1(psprintf("CREATE SCHEMA %s", quote_identifier(part->schema))));
 	}
 }
 

@@ -152,6 +152,7 @@ read_catalog(const RaftGroupMember *source, RaftSourceState *state)
 		state->function = ask_about("SELECT " RAFT_SCHEMA ".define_function(to_regprocedure(",
 									state->applied.function, "))");
 	raft_missing_read(source, state->parts, &state->definitions);
+	state->grants = raft_grants_read();
 }
 
 /* Values of regclass and the like are sent as names, which any DDL might change. */

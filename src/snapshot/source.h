@@ -12,6 +12,7 @@
 #include "group/group.h"
 #include "nodes/pg_list.h"
 #include "snapshot/definitions.h"
+#include "snapshot/grants.h"
 #include "tables/applied.h"
 #include "tables/installed.h"
 
@@ -24,6 +25,7 @@ typedef struct RaftSourceState
 	bool		redefine;		/* see raft_contents_compare() */
 	RaftDefinitions definitions;	/* of the parts that must be created */
 	char	   *function;		/* definition of the apply function; NULL = none */
+	RaftGrants *grants;
 } RaftSourceState;
 
 /*

@@ -1,0 +1,71 @@
+# After a snapshot, replicated objects have the source's owners, privileges and default privileges, and no others.
+
+use strict;
+use warnings;
+
+use FindBin;
+use lib "$FindBin::RealBin/lib";
+use RaftCluster;
+use RaftDump;
+use Test::More;
+
+my $cluster = RaftCluster->new(nodes => [qw(a b)], spares => ['c'], settings => { 'raft_pg.election_timeout' => '3s' });
+$cluster->node($_)->start foreach qw(a b c);
+
+sub sql { my ($name, $sql) = @_; return $cluster->node($name)->safe_psql('postgres', $sql); }
+
+sql($_, 'CREATE EXTENSION raft_pg; CREATE ROLE alice; CREATE ROLE "b o=b"; CREATE ROLE eve') foreach qw(a b c);
+sql($_, 'CREATE SCHEMA other; CREATE TABLE other.single (id serial PRIMARY KEY);
+	ALTER DEFAULT PRIVILEGES FOR ROLE alice REVOKE EXECUTE ON FUNCTIONS FROM PUBLIC') foreach qw(a b);
+$cluster->start_groups;
+my $leader = $cluster->wait_leader;
+my ($follower) = $cluster->others($leader);
+
+sql($leader, q{
+	SELECT raft_replicate_schema('public'), raft_replicate_table('other.single');
+	ALTER DEFAULT PRIVILEGES IN SCHEMA public GRANT SELECT ON TABLES TO alice WITH GRANT OPTION;
+	ALTER DEFAULT PRIVILEGES IN SCHEMA public GRANT USAGE ON SEQUENCES TO alice;
+	CREATE TABLE secret (id serial PRIMARY KEY, n int GENERATED ALWAYS AS IDENTITY); REVOKE ALL ON secret, secret_id_seq FROM alice;
+	GRANT UPDATE (id) ON secret TO alice; REVOKE USAGE ON TYPE secret FROM PUBLIC;
+	CREATE VIEW shared AS TABLE secret; GRANT CREATE ON SCHEMA public TO alice WITH GRANT OPTION;
+	SET ROLE alice;
+	GRANT SELECT ON shared TO "b o=b"; GRANT CREATE ON SCHEMA public TO "b o=b";
+	CREATE FUNCTION f(int) RETURNS int IMMUTABLE RETURN 1; CREATE TYPE span AS RANGE (subtype = int); CREATE TYPE pair AS (a int);
+	CREATE TABLE hers (id serial PRIMARY KEY); REVOKE ALL ON hers FROM alice});
+$cluster->catch_up;
+
+# pg_dump does not show all of them
+my $rights = q{
+	WITH schemas AS (SELECT oid FROM pg_namespace WHERE nspname IN ('public', 'other'))
+	SELECT relname, relowner::regrole, relacl::text FROM pg_class WHERE relnamespace IN (TABLE schemas)
+	UNION SELECT typname, typowner::regrole, typacl::text FROM pg_type WHERE typnamespace IN (TABLE schemas)
+	UNION SELECT nspname, nspowner::regrole, nspacl::text FROM pg_namespace WHERE oid IN (TABLE schemas)
+	UNION SELECT defaclnamespace::regnamespace || defaclobjtype::text, defaclrole::regrole, defaclacl::text FROM pg_default_acl
+	UNION SELECT pg_describe_object(classid, objid, objsubid), refobjid::regrole, deptype::text FROM pg_shdepend
+	ORDER BY 1, 2, 3};
+
+sub same
+{
+	my ($name, $what) = @_;
+	my %seen;
+
+	$seen{$_}++ foreach map { split /\n/, sql($_, $rights) } $leader, $name;
+	return is(join("\n", (grep { $seen{$_} == 1 } sort keys %seen), RaftDump::difference($cluster, $leader, $name, qw(public other))), '', $what);
+}
+
+sql($follower, 'SELECT raft_repair()');
+same($follower, 'a repair brings back no revoked privilege, and keeps who has granted what');
+
+my $spoil = 'SET raft_pg.replicate_definitions = off; ALTER SCHEMA public OWNER TO eve; GRANT ALL ON SCHEMA public TO PUBLIC;
+	ALTER DEFAULT PRIVILEGES IN SCHEMA public GRANT ALL ON TABLES TO eve;'
+  . join '', map { "ALTER DEFAULT PRIVILEGES GRANT ALL ON $_ TO eve;" } qw(TABLES SEQUENCES FUNCTIONS TYPES SCHEMAS);
+sql($follower, "$spoil GRANT ALL ON other.single_id_seq TO eve; SELECT raft_repair()");
+same($follower, 'it removes what only this node had granted');
+
+sql('c', $spoil);
+sql('c', "SELECT raft_start('c', join_to => '" . $cluster->conninfo($leader) . "')");
+$cluster->set_names(qw(a b c));
+$cluster->catch_up;
+same('c', 'and so does joining');
+
+done_testing();

@@ -5,7 +5,7 @@
  *
  *-------------------------------------------------------------------------
  */
-#include "raft_pg.h"
+#include "settings.h"
 
 #include <limits.h>
 
@@ -45,7 +45,7 @@ char	   *raft_databases = NULL;
 int			raft_deposed_session_timeout_ms = -1;
 bool		raft_definitions_are_common = true;
 char	   *raft_request_id = NULL;
-uint64		raft_request_id_set_at = 0;
+void		(*raft_request_id_hook) (void) = NULL;
 char	   *raft_on_leader_change = NULL;
 bool		raft_record_events = false;
 int			raft_record_events_limit_mb = 1024;
@@ -150,8 +150,8 @@ check_databases(char **value, void **extra, GucSource source)
 static void
 assign_request_id(const char *newval, void *extra)
 {
-	if (IsTransactionState() && raft_request_id_set_at == 0)
-		raft_request_id_set_at = raft_now();
+	if (IsTransactionState() && raft_request_id_hook != NULL)
+		raft_request_id_hook();
 }
 
 static void

@@ -55,7 +55,7 @@ extern bool raft_forward_proposals;	/* to the leader, if this node is not */
 extern bool raft_linearizable_reads;	/* no statement sees less than was committed before */
 extern bool raft_definitions_are_common;	/* such as CREATE TABLE, in replicated schemas */
 extern char *raft_request_id;	/* of the current transaction; "" = none */
-extern uint64 raft_request_id_set_at;	/* by raft_now(); 0 = not in the current transaction */
+extern void (*raft_request_id_hook) (void); /* called when a transaction sets it */
 extern char *raft_on_leader_change; /* name of a function; "" = none */
 extern int	raft_propose_timeout_ms;	/* default wait of raft_propose and raft_wait */
 

@@ -435,5 +435,6 @@ at_transaction_end(XactEvent event, void *arg)
 void
 raft_commit_init(void)
 {
+	raft_request_id_hook = raft_own_request_note;
 	RegisterXactCallback(at_transaction_end, NULL);
 }

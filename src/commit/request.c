@@ -24,6 +24,16 @@
 /* As in the entry; see wire/request.h. */
 static uint8 head[RAFT_REQUEST_HEAD];
 
+/* When the current transaction first set the id; 0 = it has not. */
+static RaftTime set_at = 0;
+
+void
+raft_own_request_note(void)
+{
+	if (set_at == 0)
+		set_at = raft_now();
+}
+
 static bool
 has_request(void)
 {
@@ -34,7 +44,7 @@ has_request(void)
 bool
 raft_own_request_exists(void)
 {
-	return has_request() && raft_request_id_set_at != 0 &&
+	return has_request() && set_at != 0 &&
 		(IsTransactionBlock() || raft_local_has_tried_writing() ||
 		 TransactionIdIsValid(GetTopTransactionIdIfAny())) &&
 		raft_database_is_member(MyDatabaseId);
@@ -75,7 +85,7 @@ raft_own_request_refuse(const RaftRequest *request)
 static void
 check_duration(void)
 {
-	if (raft_now() - raft_request_id_set_at >= (uint64) raft_request_retention_s * USECS_PER_SEC)
+	if (raft_now() - set_at >= (uint64) raft_request_retention_s * USECS_PER_SEC)
 		ereport(ERROR,
 				(errcode(ERRCODE_PROGRAM_LIMIT_EXCEEDED),
 				 errmsg("a transaction with a request id has taken too long"),
@@ -92,7 +102,7 @@ raft_own_request_check(void)
 		return;
 
 	/* Otherwise, it would seem that this transaction is committed, while it was the one before. */
-	if (raft_request_id_set_at == 0)
+	if (set_at == 0)
 		ereport(ERROR,
 				(errcode(ERRCODE_OBJECT_NOT_IN_PREREQUISITE_STATE),
 				 errmsg("\"raft_pg.request_id\" was not set in this transaction"),
@@ -115,5 +125,5 @@ raft_own_request_store(const RaftApplied *applied, RaftRequest *request)
 void
 raft_own_request_forget(void)
 {
-	raft_request_id_set_at = 0;
+	set_at = 0;
 }

@@ -16,6 +16,9 @@
 #include "tables/applied.h"
 #include "tables/requests.h"
 
+/* The transaction sets its id. */
+extern void raft_own_request_note(void);
+
 /* Has the transaction an id that the group must store, even if it has changed nothing? */
 extern bool raft_own_request_exists(void);
 

@@ -348,6 +348,7 @@ check_perms(RAFT_CHECK_PERMS_PARAMS)
 	if (creating_extension || IsBinaryUpgrade)
 		return true;
 
+	raft_note_query();
 	foreach(cell, permissions)
 	{
 		const RaftPermissions *wanted = (const RaftPermissions *) lfirst(cell);

@@ -29,7 +29,6 @@
 #include "utils/acl.h"
 #include "utils/guc.h"
 #include "utils/lsyscache.h"
-#include "utils/memutils.h"
 #include "utils/portal.h"
 #include "utils/regproc.h"
 #include "utils/syscache.h"
@@ -49,7 +48,9 @@ static struct
 {
 	bool		is_running;
 	Oid			reader;			/* a stable function of a superuser that it calls */
-	List	   *untrusted;		/* the functions of other roles that it calls */
+	bool		has_untrusted;	/* it calls a function of another role */
+	Oid			announced;		/* such a one, which the executor is about to look up */
+	bool		has_query;		/* it checks a foreign key */
 }			statement;
 
 static needs_fmgr_hook_type prev_needs_fmgr_hook = NULL;
@@ -219,7 +220,6 @@ raft_confine_input(FmgrInfo *input, Oid type)
 void
 raft_restrict_functions(bool on)
 {
-	list_free(statement.untrusted);
 	memset(&statement, 0, sizeof(statement));
 	statement.is_running = on;
 }
@@ -260,31 +260,41 @@ raft_check_function(Oid function)
 		return;
 	if (!is_trusted(function))
 	{
-		MemoryContext context = MemoryContextSwitchTo(TopMemoryContext);
-
-		statement.untrusted = list_append_unique_oid(statement.untrusted, function);
-		MemoryContextSwitchTo(context);
+		statement.has_untrusted = true;
+		statement.announced = function;
 	}
 	else if (func_volatile(function) == PROVOLATILE_VOLATILE)
 		refuse(function, "It is volatile, and would run as a superuser.");
 	else if (func_volatile(function) == PROVOLATILE_STABLE)
 		statement.reader = function;
-	if (OidIsValid(statement.reader) && statement.untrusted != NIL)
+	if (OidIsValid(statement.reader) && statement.has_untrusted)
 		refuse(statement.reader, "It would read as a superuser, and a function of another role could get its result.");
 }
 
+void
+raft_note_query(void)
+{
+	if (has_copier_privileges())
+		statement.has_query = true;
+}
+
 /*
- * PostgreSQL also asks before it inlines an SQL function, on which it depends whether an index
- * expression is immutable.  So we claim these only once the executor has announced a call.
+ * PostgreSQL also asks before it inlines an SQL function, on which it depends whether index
+ * expressions are immutable, and equal.  So we claim these only for a call that the executor has
+ * announced, or if a query may be planned: the planner calls operators without notice.
  */
 static bool
 needs_hook(Oid function)
 {
+	bool		is_announced = function == statement.announced;
+
+	if (is_announced)
+		statement.announced = InvalidOid;
 	if (prev_needs_fmgr_hook != NULL && prev_needs_fmgr_hook(function))
 		return true;
 	return statement.is_running && !is_trusted(function) &&
-		(oid_of_function(function, Anum_pg_proc_prolang) != SQLlanguageId ||
-		 list_member_oid(statement.untrusted, function));
+		(is_announced || statement.has_query || OidIsValid(statement.reader) ||
+		 oid_of_function(function, Anum_pg_proc_prolang) != SQLlanguageId);
 }
 
 /* FHET_END comes too late to change the user back: SET and SECURITY DEFINER are undone by then. */

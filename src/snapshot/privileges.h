@@ -53,4 +53,7 @@ extern void raft_confine_input(FmgrInfo *input, Oid type);
 extern void raft_restrict_functions(bool on);
 extern void raft_check_function(Oid function);
 
+/* PostgreSQL checks the privileges of a query; for a foreign key, before it is planned. */
+extern void raft_note_query(void);
+
 #endif							/* RAFT_SNAPSHOT_PRIVILEGES_H */

@@ -76,6 +76,18 @@ $cluster->node('a')->safe_psql(
 	ALTER DOMAIN tools.trapped ADD CHECK (tools.trap(current_setting('data_directory')))});
 like(error_of('b', 'SELECT raft_repair()')->{M}, qr/function current_setting.* must not be called/,
 	'and what a stable one reads reaches no function of another role');
+$cluster->node('a')->safe_psql(
+	'postgres', q{
+	SET ROLE clerk;
+	CREATE FUNCTION tools.guess(int2, int) RETURNS boolean LANGUAGE sql AS $f$
+		DO $$ BEGIN RAISE LOG 'the planner runs as %', current_user; END $$; SELECT true $f$;
+	CREATE OPERATOR tools.=== (function = tools.guess, leftarg = int2, rightarg = int, restrict = eqsel);
+	CREATE VIEW tools.guessed AS SELECT FROM pg_class WHERE relnatts OPERATOR(tools.===) 1;
+	ALTER DOMAIN tools.trapped DROP CONSTRAINT trapped_check;
+	ALTER DOMAIN tools.trapped ADD CHECK (table_to_xml('tools.guessed', true, true, '') IS NOT NULL)});
+like(error_of('b', 'SELECT raft_repair()')->{M}, qr/function table_to_xml.* must not be called/, 'nor does a query that it plans');
+unlike(PostgreSQL::Test::Utils::slurp_file($cluster->node('b')->logfile), qr/LOG:  the planner runs as (?!clerk)/,
+	'where the planner calls an operator to estimate rows, but not as a superuser');
 $cluster->node('a')->safe_psql('postgres', 'DROP AGGREGATE tools.total(int)');
 
 # A session on the source can lock a table that nobody has named, and the source can fall silent.  The

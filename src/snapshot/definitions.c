@@ -342,6 +342,9 @@ parse(const char *script)
 		const char *begin = script + raw->stmt_location;
 		const VariableSetStmt *set = (const VariableSetStmt *) raw->stmt;
 
+		/* if this had to wait for its role, a function would pass for a superuser's meanwhile */
+		if (IsA(raw->stmt, AlterOwnerStmt))
+			(void) get_rolespec_oid(((AlterOwnerStmt *) raw->stmt)->newowner, false);
 		if (IsA(raw->stmt, VariableSetStmt) && set->name != NULL && strcmp(set->name, "session_authorization") == 0)
 			as_grantor = set->kind == VAR_SET_VALUE;
 		else if (!as_grantor && is_needed(raw->stmt))
@@ -405,9 +408,9 @@ raft_definitions_execute(List *scripts)
 	int			before = 0;
 	ListCell   *cell;
 
+	error_context_stack = &callback;
 	foreach(cell, scripts)
 		statements = list_concat(statements, parse(lfirst(cell)));
-	error_context_stack = &callback;
 	while (list_length(scripts) > 1 && list_length(statements) != before)
 	{
 		before = list_length(statements);

@@ -382,7 +382,7 @@ raft_install(RaftGroup *group, const RaftGroupMember *source, RaftIndex least)
 		check_own_rows(group, &before);
 	raft_replaced_move(parts, state->redefine);
 
-	raft_create_missing(parts, &state->definitions);
+	raft_create_missing(parts, &state->definitions, state->grants);
 	lock_writers_out(parts);
 	raft_grants_apply(state->grants);	/* owners need them to load their tables */
 	copy_parts(parts, false);

@@ -156,11 +156,13 @@ raft_missing_read(const RaftGroupMember *source, List *parts, RaftDefinitions *d
 }
 
 void
-raft_create_missing(List *parts, const RaftDefinitions *definitions)
+raft_create_missing(List *parts, const RaftDefinitions *definitions, const RaftGrants *grants)
 {
 	ListCell   *cell;
 
 	create_schemas(parts);
+	if (definitions->before != NIL)
+		raft_grants_apply(grants);	/* functions that definitions call need their schemas */
 	raft_definitions_execute(definitions->before);
 	foreach(cell, parts)
 	{

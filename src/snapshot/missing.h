@@ -12,6 +12,7 @@
 #include "group/group.h"
 #include "nodes/pg_list.h"
 #include "snapshot/definitions.h"
+#include "snapshot/grants.h"
 
 /*
  * Gets the definitions of the parts that do not exist here.  A database without any objects of
@@ -20,7 +21,7 @@
 extern void raft_missing_read(const RaftGroupMember *source, List *parts, RaftDefinitions *definitions);
 
 /* Creates these parts, tables without indexes and constraints: those are in definitions->after. */
-extern void raft_create_missing(List *parts, const RaftDefinitions *definitions);
+extern void raft_create_missing(List *parts, const RaftDefinitions *definitions, const RaftGrants *grants);
 
 /* A query that returns GRANT statements: the privileges of a schema, except those of its owner. */
 extern char *raft_schema_grants(const char *schema);

@@ -38,6 +38,7 @@ CREATE TABLE small (id int PRIMARY KEY);
 CREATE TABLE parted (id int) PARTITION BY LIST (id);
 CREATE TABLE part PARTITION OF parted DEFAULT;
 CREATE TABLE loose (id int);
+ALTER TABLE small CLUSTER ON small_pkey;
 INSERT INTO small VALUES (1);
 INSERT INTO parted VALUES (1);
 CREATE FUNCTION public.execute_failing(text, int) RETURNS void LANGUAGE c AS '$inject';

@@ -97,6 +97,7 @@ CREATE TABLE p1 PARTITION OF p FOR VALUES FROM (probe('partition bound')) TO (10
 	PARTITION BY LIST ((id + probe('subpartition key')));
 CREATE TABLE p11 PARTITION OF p1 DEFAULT;
 CREATE INDEX ON p ((id + probe('partitioned index')));
+CREATE INDEX ON p (((id ### 1) + (1 ### 1)));
 INSERT INTO p VALUES (1);
 ALTER TABLE p DETACH PARTITION p1;
 ALTER TABLE p ATTACH PARTITION p1 FOR VALUES FROM (probe('attached bound')) TO (10);

@@ -119,7 +119,7 @@ ok(lines($other, qr/LOG: .*applier resumed/), 'and so says the log');
 # --- a member that lost its log ---
 
 mark();
-$cluster->node($stopped)->safe_psql('postgres', "$_ EXTENSION raft_pg") foreach qw(DROP CREATE);
+$cluster->node($stopped)->safe_psql('postgres', 'SELECT raft_stop(); SELECT raft_leave(); CREATE EXTENSION raft_pg');
 $cluster->start_groups($stopped);
 ok(wait_failures($stopped, $leader, 6), 'a member that has lost its log tries to reach the others again and again');
 few($leader, qr/ (?:ERROR|FATAL): /, 4, 'their logs get a few errors');

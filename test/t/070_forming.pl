@@ -50,7 +50,7 @@ never_led('without the third', qw(a b));
 
 is($cluster->value('a', 'SELECT count(*) FROM raft.peers'), 1, 'a has met b');
 my $met = $cluster->value('a', 'SELECT log_id FROM raft.peers');
-$cluster->node('b')->safe_psql('postgres', "$_ EXTENSION raft_pg") foreach qw(DROP CREATE);
+$cluster->node('b')->safe_psql('postgres', 'SELECT raft_stop(); SELECT raft_leave(); CREATE EXTENSION raft_pg');
 $cluster->start_groups('b');
 ok( $cluster->wait_until('a to take b', sub { ($cluster->value('a', 'SELECT log_id FROM raft.peers') // $met) ne $met }),
 	'b is created anew, before it held anything: a takes its new log for its log');
@@ -77,7 +77,7 @@ $cluster->node('a')->stop;
 # --- one member has lost its log ---
 
 $cluster->node('c')->start;
-$cluster->node('c')->safe_psql('postgres', "$_ EXTENSION raft_pg") foreach qw(DROP CREATE);
+$cluster->node('c')->safe_psql('postgres', 'SELECT raft_stop(); SELECT raft_leave(); CREATE EXTENSION raft_pg');
 $cluster->start_groups('c');
 $cluster->proxy->heal_all;
 ok( $cluster->wait_until('b to refuse c', sub { link_of('c', 'b', 'last_error') =~ /Raft node "c" comes with another log than before/ }),

@@ -39,16 +39,16 @@ OBJS = \
 	src/client/change.o src/client/outcome.o src/client/proposals.o src/client/propose.o src/client/queue.o src/client/read.o src/client/slots.o src/client/waiting.o \
 	src/commit/commit.o src/commit/gate.o src/commit/hurry.o src/commit/local.o src/commit/parts.o src/commit/request.o \
 	src/ddl/common.o src/ddl/dependencies.o src/ddl/grants.o src/ddl/instead.o src/ddl/repeat.o src/ddl/rows.o src/ddl/session.o src/ddl/statement.o \
-	src/core/append.o src/core/convert.o src/core/election.o src/core/entries.o src/core/farewell.o src/core/forward.o src/core/lease.o src/core/membership.o src/core/progress.o src/core/read.o \
+	src/core/append.o src/core/convert.o src/core/election.o src/core/entries.o src/core/farewell.o src/core/forward.o src/core/health.o src/core/lease.o src/core/membership.o src/core/progress.o src/core/read.o \
 	src/core/receive.o src/core/replication.o src/core/snapshot.o src/core/spare.o src/core/step.o src/core/trail.o src/core/transfer.o src/core/witness.o src/core/writes.o \
-	src/group/applying.o src/group/blockers.o src/group/deposed.o src/group/group.o src/group/launcher.o src/group/life.o src/group/lifecycle.o src/group/order.o src/group/pause.o src/group/process.o \
+	src/group/applying.o src/group/blockers.o src/group/deposed.o src/group/group.o src/group/health.o src/group/launcher.o src/group/life.o src/group/lifecycle.o src/group/order.o src/group/pause.o src/group/process.o \
 	src/group/published.o src/group/starts.o \
 	src/guard.o src/host.o src/nap.o src/raft_pg.o src/reminder.o src/settings.o src/stop_point.o \
 	src/log/base.o src/log/force.o src/log/identity.o src/log/page_map.o src/log/page_write.o src/log/pages.o src/log/reader.o src/log/recover.o src/log/ring.o \
 	src/log/scan.o src/log/tableam.o src/log/writer.o \
 	src/net/admission.o src/net/ask.o src/net/conninfo.o src/net/delivery.o src/net/dial.o src/net/environment.o src/net/inbox.o src/net/link.o src/net/login.o src/net/lookup.o src/net/peer.o \
 	src/net/peer_log.o src/net/promises.o src/net/refusals.o src/net/shutdown.o src/net/stream.o src/net/stream_error.o \
-	src/node/actions.o src/node/boot.o src/node/change.o src/node/copies.o src/node/flusher.o src/node/formation.o src/node/forward.o src/node/held.o src/node/pace.o src/node/publish.o src/node/recorder.o \
+	src/node/actions.o src/node/boot.o src/node/change.o src/node/copies.o src/node/flusher.o src/node/formation.o src/node/forward.o src/node/health.o src/node/held.o src/node/pace.o src/node/publish.o src/node/recorder.o \
 	src/node/reads.o src/node/space.o src/node/transfer.o src/node/worker.o \
 	src/service/callbacks.o src/service/herald.o src/service/read_only.o \
 	src/snapshot/contents.o src/snapshot/copier.o src/snapshot/definitions.o src/snapshot/install.o src/snapshot/missing.o src/snapshot/position.o src/snapshot/privileges.o src/snapshot/progress.o \

@@ -170,7 +170,7 @@ CREATE TABLE raft.skips (
     executed   boolean NOT NULL,
     noted_at   timestamptz NOT NULL
 );
-COMMENT ON TABLE raft.skips IS 'commands that the group decided not to execute; they have no effects here';
+COMMENT ON TABLE raft.skips IS 'commands and transactions that the group decided not to execute; they have no effects here';
 COMMENT ON COLUMN raft.skips.index IS 'position of the command in the log';
 COMMENT ON COLUMN raft.skips.decided_at IS 'position of the entry with the decision made by raft_skip()';
 COMMENT ON COLUMN raft.skips.executed IS 'true if this node had executed the command before it learned of the decision, and raft_skip_undone() confirmed that its effects have been undone';
@@ -719,7 +719,7 @@ CREATE FUNCTION @extschema@.raft_skip(index bigint, force boolean DEFAULT false,
     RETURNS bigint
     AS 'MODULE_PATHNAME', 'raft_sql_skip' LANGUAGE c;
 COMMENT ON FUNCTION @extschema@.raft_skip(bigint, boolean, interval)
-    IS 'decides that no node executes the command at index, on which the appliers of this node and the leader are stuck; with force even if another member cannot be asked; for superusers';
+    IS 'decides that no node executes the command or transaction at index, on which the appliers of this node and the leader are stuck; force is needed to give up a transaction, or if another member cannot be asked; for superusers';
 
 CREATE FUNCTION @extschema@.raft_skip_undone(index bigint) RETURNS void
     AS 'MODULE_PATHNAME', 'raft_sql_skip_undone' LANGUAGE c;
@@ -777,7 +777,8 @@ CREATE FUNCTION raft.stat(OUT node text, OUT node_id integer, OUT group_id uuid,
                           OUT leader text, OUT leader_contact timestamptz, OUT has_quorum boolean,
                           OUT first_index bigint, OUT last_index bigint, OUT last_term bigint, OUT durable_index bigint,
                           OUT commit_index bigint, OUT applied_index bigint,
-                          OUT durable_applied_index bigint, OUT floor_index bigint,
+                          OUT durable_applied_index bigint,
+                          OUT replay_lag bigint, OUT replay_lag_time interval, OUT floor_index bigint,
                           OUT log_bytes bigint, OUT log_capacity bigint,
                           OUT log_held_by text, OUT log_held_from bigint, OUT log_held_since timestamptz,
                           OUT boot_count bigint, OUT elections bigint, OUT leaderships bigint,
@@ -787,7 +788,7 @@ CREATE FUNCTION raft.stat(OUT node text, OUT node_id integer, OUT group_id uuid,
                           OUT session_commits bigint, OUT session_commit_bytes bigint,
                           OUT session_commit_waits bigint, OUT session_orphans bigint,
                           OUT apply_transactions bigint, OUT commands bigint, OUT failures bigint,
-                          OUT apply_retries bigint, OUT apply_error text,
+                          OUT apply_retries bigint, OUT repairs bigint, OUT apply_error text,
                           OUT apply_error_time timestamptz, OUT apply_error_index bigint,
                           OUT apply_blocked_on text,
                           OUT apply_blocked_by integer[], OUT apply_blocked_since timestamptz,
@@ -802,7 +803,7 @@ COMMENT ON VIEW @extschema@.pg_stat_raft
 COMMENT ON COLUMN @extschema@.pg_stat_raft.node IS 'name of this node';
 COMMENT ON COLUMN @extschema@.pg_stat_raft.node_id IS 'number of this node in the group';
 COMMENT ON COLUMN @extschema@.pg_stat_raft.group_id IS 'identity of the group, the same on every node';
-COMMENT ON COLUMN @extschema@.pg_stat_raft.state IS 'starting, running, stopping or failed; stale if the node worker has stalled, so that the figures are old';
+COMMENT ON COLUMN @extschema@.pg_stat_raft.state IS 'starting, running, stopping or failed; lagging or stuck if the applier does not keep up or cannot continue; stale if the node worker has stalled, so that the figures are old';
 COMMENT ON COLUMN @extschema@.pg_stat_raft.role IS 'follower, pre-candidate, candidate or leader';
 COMMENT ON COLUMN @extschema@.pg_stat_raft.role_since IS 'when this node took its role';
 COMMENT ON COLUMN @extschema@.pg_stat_raft.term IS 'current term';
@@ -817,6 +818,8 @@ COMMENT ON COLUMN @extschema@.pg_stat_raft.durable_index IS 'newest entry that s
 COMMENT ON COLUMN @extschema@.pg_stat_raft.commit_index IS 'newest entry known to be committed';
 COMMENT ON COLUMN @extschema@.pg_stat_raft.applied_index IS 'newest entry whose effects can be read here';
 COMMENT ON COLUMN @extschema@.pg_stat_raft.durable_applied_index IS 'newest entry whose effects survive a crash here';
+COMMENT ON COLUMN @extschema@.pg_stat_raft.replay_lag IS 'number of entries that are known to be committed, but not applied here; null on a witness';
+COMMENT ON COLUMN @extschema@.pg_stat_raft.replay_lag_time IS 'age of the oldest of these';
 COMMENT ON COLUMN @extschema@.pg_stat_raft.floor_index IS 'last entry that every member has in its log';
 COMMENT ON COLUMN @extschema@.pg_stat_raft.log_bytes IS 'bytes used by the entries in the log';
 COMMENT ON COLUMN @extschema@.pg_stat_raft.log_capacity IS 'bytes that the log can hold';
@@ -842,6 +845,7 @@ COMMENT ON COLUMN @extschema@.pg_stat_raft.apply_transactions IS 'transactions o
 COMMENT ON COLUMN @extschema@.pg_stat_raft.commands IS 'commands applied';
 COMMENT ON COLUMN @extschema@.pg_stat_raft.failures IS 'applied commands whose result is an error';
 COMMENT ON COLUMN @extschema@.pg_stat_raft.apply_retries IS 'transactions of the applier that failed because of an error of this server and were retried';
+COMMENT ON COLUMN @extschema@.pg_stat_raft.repairs IS 'snapshots that this node has begun by itself because its applier was stuck; each one points to a fault';
 COMMENT ON COLUMN @extschema@.pg_stat_raft.apply_error IS 'error that keeps the applier from continuing; null if there is none';
 COMMENT ON COLUMN @extschema@.pg_stat_raft.apply_error_time IS 'when that error last occurred';
 COMMENT ON COLUMN @extschema@.pg_stat_raft.apply_error_index IS 'entry that the applier cannot apply; null if the error does not depend on an entry';
@@ -853,8 +857,9 @@ COMMENT ON COLUMN @extschema@.pg_stat_raft.stats_reset IS 'time of the last raft
 
 CREATE FUNCTION raft.stat_replication(OUT node text, OUT node_id integer, OUT role text, OUT link text,
                                       OUT progress text, OUT match_index bigint, OUT next_index bigint,
-                                      OUT inflight integer, OUT lag bigint, OUT lag_time interval,
-                                      OUT last_contact timestamptz,
+                                      OUT inflight integer, OUT flush_lag bigint, OUT flush_lag_time interval,
+                                      OUT applied_index bigint, OUT replay_lag bigint, OUT replay_lag_time interval,
+                                      OUT state text, OUT can_take_over boolean, OUT last_contact timestamptz,
                                       OUT problem text, OUT priority integer,
                                       OUT sent_messages bigint, OUT sent_bytes bigint,
                                       OUT dropped_messages bigint, OUT connects bigint,
@@ -878,8 +883,13 @@ COMMENT ON COLUMN @extschema@.pg_stat_raft_replication.progress IS 'on the leade
 COMMENT ON COLUMN @extschema@.pg_stat_raft_replication.match_index IS 'on the leader, newest entry known to be durable on the peer; null until the peer has confirmed one to this leader, and elsewhere';
 COMMENT ON COLUMN @extschema@.pg_stat_raft_replication.next_index IS 'on the leader, next entry to send; null elsewhere';
 COMMENT ON COLUMN @extschema@.pg_stat_raft_replication.inflight IS 'on the leader, appends sent but not yet answered; null elsewhere';
-COMMENT ON COLUMN @extschema@.pg_stat_raft_replication.lag IS 'on the leader, number of log entries that the peer has not confirmed; null until the peer has confirmed one to this leader, and elsewhere';
-COMMENT ON COLUMN @extschema@.pg_stat_raft_replication.lag_time IS 'on the leader, age of the oldest of these entries; null elsewhere';
+COMMENT ON COLUMN @extschema@.pg_stat_raft_replication.flush_lag IS 'on the leader, number of log entries that the peer has not confirmed; null until the peer has confirmed one to this leader, and elsewhere';
+COMMENT ON COLUMN @extschema@.pg_stat_raft_replication.flush_lag_time IS 'on the leader, age of the oldest of these entries; null elsewhere';
+COMMENT ON COLUMN @extschema@.pg_stat_raft_replication.applied_index IS 'on the leader, newest entry that the peer had applied at its last answer; null for a witness, and where match_index is';
+COMMENT ON COLUMN @extschema@.pg_stat_raft_replication.replay_lag IS 'on the leader, number of committed entries after that one';
+COMMENT ON COLUMN @extschema@.pg_stat_raft_replication.replay_lag_time IS 'on the leader, age of the oldest of these entries; null if it is no longer in the log';
+COMMENT ON COLUMN @extschema@.pg_stat_raft_replication.state IS 'on the leader, running, lagging or stuck, as in the last answer of the peer';
+COMMENT ON COLUMN @extschema@.pg_stat_raft_replication.can_take_over IS 'on the leader, true if the peer may lead, answers, has the log and applies it in time; null elsewhere';
 COMMENT ON COLUMN @extschema@.pg_stat_raft_replication.last_contact IS 'on the leader, time of the peer''s last answer in this term; null elsewhere';
 COMMENT ON COLUMN @extschema@.pg_stat_raft_replication.problem IS 'on the leader, why the peer does not count towards a quorum in this term; null if it counts, and elsewhere';
 COMMENT ON COLUMN @extschema@.pg_stat_raft_replication.priority IS 'on the leader, raft_pg.priority of the peer; null elsewhere';
@@ -950,7 +960,8 @@ COMMENT ON FUNCTION raft.may_ask()
 CREATE FUNCTION raft.own_report(OUT node text, OUT version text, OUT role text, OUT term bigint, OUT leader text,
                             OUT has_quorum boolean, OUT durable_index bigint, OUT commit_index bigint,
                             OUT applied_index bigint, OUT state text, OUT error text,
-                            OUT match_index bigint, OUT lag bigint, OUT lag_time interval,
+                            OUT match_index bigint, OUT flush_lag bigint, OUT flush_lag_time interval,
+                            OUT replay_lag bigint, OUT replay_lag_time interval,
                             OUT group_id uuid, OUT last_term bigint, OUT apply_error_index bigint)
     RETURNS SETOF record
     LANGUAGE sql SECURITY DEFINER SET search_path = pg_catalog, pg_temp ROWS 5
@@ -958,10 +969,11 @@ CREATE FUNCTION raft.own_report(OUT node text, OUT version text, OUT role text, 
     SELECT s.node, (SELECT extversion FROM pg_catalog.pg_extension WHERE extname = 'raft_pg')
                || ' (PostgreSQL ' || pg_catalog.current_setting('server_version') || ')',
            s.role, s.term, s.leader, s.has_quorum, greatest(w.durable_index, s.applied_index), s.commit_index, s.applied_index,
-           s.state, s.error, NULL, NULL, NULL, w.group_id, w.last_term, w.apply_error_index
+           s.state, s.error, NULL, NULL, NULL, w.replay_lag, w.replay_lag_time, w.group_id, w.last_term, w.apply_error_index
         FROM @extschema@.raft_state() s LEFT JOIN raft.stat() w ON true
     UNION ALL
-    SELECT p.node, NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL, p.match_index, p.lag, p.lag_time, NULL, NULL, NULL
+    SELECT p.node, NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL, p.match_index,
+           p.flush_lag, p.flush_lag_time, p.replay_lag, p.replay_lag_time, NULL, NULL, NULL
         FROM raft.stat_replication() p WHERE p.progress IS NOT NULL
     $$;
 COMMENT ON FUNCTION raft.own_report()
@@ -970,7 +982,8 @@ COMMENT ON FUNCTION raft.own_report()
 CREATE FUNCTION raft.report(OUT node text, OUT version text, OUT role text, OUT term bigint, OUT leader text,
                             OUT has_quorum boolean, OUT durable_index bigint, OUT commit_index bigint,
                             OUT applied_index bigint, OUT state text, OUT error text,
-                            OUT match_index bigint, OUT lag bigint, OUT lag_time interval,
+                            OUT match_index bigint, OUT flush_lag bigint, OUT flush_lag_time interval,
+                            OUT replay_lag bigint, OUT replay_lag_time interval,
                             OUT group_id uuid, OUT last_term bigint, OUT apply_error_index bigint)
     RETURNS SETOF record
     LANGUAGE sql SECURITY DEFINER SET search_path = pg_catalog, pg_temp ROWS 5
@@ -981,7 +994,8 @@ COMMENT ON FUNCTION raft.report()
 CREATE FUNCTION raft.cluster(OUT node text, OUT node_id integer, OUT member text, OUT role text,
                              OUT reachable boolean, OUT version text, OUT term bigint, OUT leader text,
                              OUT has_quorum boolean, OUT match_index bigint, OUT commit_index bigint,
-                             OUT applied_index bigint, OUT lag bigint, OUT lag_time interval,
+                             OUT applied_index bigint, OUT flush_lag bigint, OUT flush_lag_time interval,
+                             OUT replay_lag bigint, OUT replay_lag_time interval,
                              OUT state text, OUT reason text)
     RETURNS SETOF record
     AS 'MODULE_PATHNAME', 'raft_sql_cluster' LANGUAGE c ROWS 5;
@@ -1002,9 +1016,11 @@ COMMENT ON COLUMN @extschema@.raft_cluster.has_quorum IS 'on the leader, whether
 COMMENT ON COLUMN @extschema@.raft_cluster.match_index IS 'newest entry that the leader knows to be durable there; null if there is no leader or it does not know';
 COMMENT ON COLUMN @extschema@.raft_cluster.commit_index IS 'newest entry that the member knows to be committed';
 COMMENT ON COLUMN @extschema@.raft_cluster.applied_index IS 'newest entry whose effects can be read there; 0 on a witness';
-COMMENT ON COLUMN @extschema@.raft_cluster.lag IS 'number of entries in the leader''s log that the member has not confirmed';
-COMMENT ON COLUMN @extschema@.raft_cluster.lag_time IS 'age of the oldest of these';
-COMMENT ON COLUMN @extschema@.raft_cluster.state IS 'running, stale, starting, stopping, stopped, failed or not started, as reported by the member; unreachable; unknown if its server answers but the query fails';
+COMMENT ON COLUMN @extschema@.raft_cluster.flush_lag IS 'number of entries in the leader''s log that the member has not confirmed';
+COMMENT ON COLUMN @extschema@.raft_cluster.flush_lag_time IS 'age of the oldest of these';
+COMMENT ON COLUMN @extschema@.raft_cluster.replay_lag IS 'number of committed entries that the member has not applied; null on a witness';
+COMMENT ON COLUMN @extschema@.raft_cluster.replay_lag_time IS 'age of the oldest of these';
+COMMENT ON COLUMN @extschema@.raft_cluster.state IS 'running, lagging, stuck, stale, starting, stopping, stopped, failed or not started, as reported by the member; unreachable; unknown if its server answers but the query fails';
 COMMENT ON COLUMN @extschema@.raft_cluster.reason IS 'why the member does not work properly, or could not be asked';
 
 CREATE FUNCTION @extschema@.raft_stat_reset() RETURNS void

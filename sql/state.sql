@@ -28,7 +28,8 @@ SELECT first_index, last_index - :first AS last, commit_index - :first AS commit
 
 -- raft_cluster, where each member describes itself
 SELECT node, node_id, member, role, reachable, version ~ '^\d.* \(PostgreSQL \d.*\)$' AS version, term > 0 AS term, leader,
-       has_quorum, match_index = commit_index AS match, applied_index = commit_index AS applied, lag, lag_time, state, reason
+       has_quorum, match_index = commit_index AS match, applied_index = commit_index AS applied,
+       flush_lag, flush_lag_time, replay_lag, replay_lag_time, state, reason
     FROM raft_cluster;
 
 -- counters

@@ -32,6 +32,8 @@ int			raft_max_command_size_kb = 256;
 int			raft_max_transaction_size_mb = 128;
 int			raft_snapshot_timeout_ms = 60000;
 int			raft_max_apply_delay_ms = 30000;
+int			raft_max_replay_lag_ms = 1000;
+int			raft_repair_delay_ms = 2000;
 int			raft_max_failures = 10000;
 int			raft_sequence_gap = 32;
 static int	batch_delay_ms = 20;
@@ -247,6 +249,22 @@ define_reloadable_settings(void)
 							"-1 lets them wait for ever.",
 							&raft_max_apply_delay_ms,
 							30000, -1, INT_MAX,
+							PGC_SIGHUP, GUC_UNIT_MS,
+							NULL, NULL, NULL);
+
+	DefineCustomIntVariable("raft_pg.max_replay_lag",
+							"Time that a committed entry may wait to be applied before its node counts as lagging.",
+							"A lagging node leaves the lead to a healthy one. 0 lets no node count as lagging.",
+							&raft_max_replay_lag_ms,
+							1000, 0, INT_MAX,
+							PGC_SIGHUP, GUC_UNIT_MS,
+							NULL, NULL, NULL);
+
+	DefineCustomIntVariable("raft_pg.repair_delay",
+							"Time after which a node that is stuck at an entry takes a snapshot from a member that has applied it.",
+							"-1 leaves that to raft_repair().",
+							&raft_repair_delay_ms,
+							2000, -1, INT_MAX,
 							PGC_SIGHUP, GUC_UNIT_MS,
 							NULL, NULL, NULL);
 

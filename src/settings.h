@@ -40,6 +40,8 @@ extern int	raft_max_command_size_kb;
 extern int	raft_max_transaction_size_mb;	/* changes of an ordinary transaction */
 extern int	raft_snapshot_timeout_ms;	/* silence of the node that is copied; 0 = forever */
 extern int	raft_max_apply_delay_ms;	/* the applier's wait for a lock; -1 = forever */
+extern int	raft_max_replay_lag_ms; /* 0 = a node never counts as lagging */
+extern int	raft_repair_delay_ms;	/* -1 = a stuck node takes no snapshot by itself */
 extern int	raft_sequence_gap;	/* values that a new leader skips */
 extern int	raft_max_failures;	/* rows kept in raft.failures */
 extern int	raft_request_retention_s;	/* how long results of requests are kept */

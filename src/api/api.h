@@ -180,6 +180,6 @@ extern uint8 raft_member_role(const char *name);
 extern int	raft_members_now(const RaftNodeRow *row, RaftGroupMember **members);
 
 /* The group's state in the views; "stale" while its node worker is overdue. */
-extern const char *raft_state_name(RaftGroupState state, const RaftStanding *standing);
+extern const char *raft_state_name(RaftGroupState state, const RaftStanding *standing, RaftHealth health);
 
 #endif							/* RAFT_API_H */

@@ -26,10 +26,11 @@ RAFT_SQL_FUNCTION(raft_sql_cluster);
 RAFT_SQL_FUNCTION(raft_sql_may_ask);
 
 /* Intervals are sent in seconds, which do not depend on IntervalStyle. */
+#define SECONDS(column) " pg_catalog.date_part('epoch', " column ")::pg_catalog.text OPERATOR(pg_catalog.||) ' s'"
 #define REPORT \
 	"SELECT node, version, role, term, leader, has_quorum, durable_index, commit_index," \
-	" applied_index, state, error, match_index, lag," \
-	" pg_catalog.date_part('epoch', lag_time)::pg_catalog.text OPERATOR(pg_catalog.||) ' s'" \
+	" applied_index, state, error, match_index," \
+	" flush_lag," SECONDS("flush_lag_time") ", replay_lag," SECONDS("replay_lag_time") \
 	" FROM " RAFT_SCHEMA
 #define REPORT_OF_OTHER		REPORT ".report()"
 #define REPORT_OF_SELF		REPORT ".own_report()"
@@ -39,15 +40,16 @@ enum
 {
 	REPORT_NODE, REPORT_VERSION, REPORT_ROLE, REPORT_TERM, REPORT_LEADER, REPORT_HAS_QUORUM,
 	REPORT_DURABLE, REPORT_COMMIT, REPORT_APPLIED, REPORT_STATE, REPORT_ERROR,
-	REPORT_MATCH, REPORT_LAG, REPORT_LAG_TIME, REPORT_COLUMNS
+	REPORT_MATCH, REPORT_FLUSH_LAG, REPORT_FLUSH_TIME, REPORT_REPLAY_LAG, REPORT_REPLAY_TIME,
+	REPORT_COLUMNS
 };
 
 /* The columns of the view. */
 enum
 {
 	ROW_NODE, ROW_NODE_ID, ROW_MEMBER, ROW_ROLE, ROW_REACHABLE, ROW_VERSION, ROW_TERM, ROW_LEADER,
-	ROW_HAS_QUORUM, ROW_MATCH, ROW_COMMIT, ROW_APPLIED, ROW_LAG, ROW_LAG_TIME, ROW_STATE,
-	ROW_REASON, ROW_COLUMNS
+	ROW_HAS_QUORUM, ROW_MATCH, ROW_COMMIT, ROW_APPLIED, ROW_FLUSH_LAG, ROW_FLUSH_TIME,
+	ROW_REPLAY_LAG, ROW_REPLAY_TIME, ROW_STATE, ROW_REASON, ROW_COLUMNS
 };
 
 /*
@@ -161,6 +163,7 @@ add_own_report(const char **row, const RaftAnswer *answer)
 		{ROW_ROLE, REPORT_ROLE}, {ROW_VERSION, REPORT_VERSION}, {ROW_TERM, REPORT_TERM},
 		{ROW_LEADER, REPORT_LEADER}, {ROW_HAS_QUORUM, REPORT_HAS_QUORUM},
 		{ROW_COMMIT, REPORT_COMMIT}, {ROW_APPLIED, REPORT_APPLIED},
+		{ROW_REPLAY_LAG, REPORT_REPLAY_LAG}, {ROW_REPLAY_TIME, REPORT_REPLAY_TIME},
 		{ROW_STATE, REPORT_STATE}, {ROW_REASON, REPORT_ERROR}
 	};
 
@@ -175,17 +178,25 @@ add_own_report(const char **row, const RaftAnswer *answer)
 		row[columns[i][0]] = raft_answer_value(answer, 0, columns[i][1]);
 }
 
-/* Adds the columns that come from the leader, if there is one. */
+/*
+ * Adds the columns that come from the leader, if there is one.  It knows the replay lag better than
+ * the member, which may lack entries; but not the age of those that it has dropped.
+ */
 static void
 add_leaders_report(const char **row, const RaftAnswer *answer, const RaftAnswer *leader)
 {
+	static const int columns[][2] = {
+		{ROW_MATCH, REPORT_MATCH}, {ROW_FLUSH_LAG, REPORT_FLUSH_LAG}, {ROW_FLUSH_TIME, REPORT_FLUSH_TIME},
+		{ROW_REPLAY_LAG, REPORT_REPLAY_LAG}, {ROW_REPLAY_TIME, REPORT_REPLAY_TIME}
+	};
+
 	if (leader == NULL)
 		return;
 	if (leader == answer)
 	{
 		row[ROW_MATCH] = raft_answer_value(leader, 0, REPORT_DURABLE);
-		row[ROW_LAG] = "0";
-		row[ROW_LAG_TIME] = "0";
+		row[ROW_FLUSH_LAG] = "0";
+		row[ROW_FLUSH_TIME] = "0";
 		return;
 	}
 	for (int i = 1; i < leader->n_rows; i++)
@@ -194,9 +205,13 @@ add_leaders_report(const char **row, const RaftAnswer *answer, const RaftAnswer 
 
 		if (node == NULL || strcmp(node, answer->name) != 0)
 			continue;
-		row[ROW_MATCH] = raft_answer_value(leader, i, REPORT_MATCH);
-		row[ROW_LAG] = raft_answer_value(leader, i, REPORT_LAG);
-		row[ROW_LAG_TIME] = raft_answer_value(leader, i, REPORT_LAG_TIME);
+		for (int k = 0; k < (int) lengthof(columns); k++)
+		{
+			const char *value = raft_answer_value(leader, i, columns[k][1]);
+
+			if (value != NULL)
+				row[columns[k][0]] = value;
+		}
 		return;
 	}
 }

@@ -1,7 +1,7 @@
 /*-------------------------------------------------------------------------
  *
  * skip.c
- *	  raft_skip(), by which the group decides not to execute a command, and
+ *	  raft_skip(), by which the group decides not to execute a command or transaction, and
  *	  raft_skip_undone().
  *
  * The decision is an entry in the log.  It comes too late for a member that has already
@@ -54,8 +54,8 @@ index_arg(FunctionCallInfo fcinfo)
 
 /* --- raft_skip() --- */
 
-/* Only the command at which this node's applier is stuck can be skipped. */
-static void
+/* Only the entry at which this node's applier is stuck can be skipped.  Returns true for a transaction. */
+static bool
 check_stuck(RaftGroup *group, RaftIndex index)
 {
 	unsigned long long number = index;
@@ -81,14 +81,15 @@ check_stuck(RaftGroup *group, RaftIndex index)
 				 errmsg("the applier of this node is not stuck at entry %llu", number),
 				 applier.error_index == 0 ? errdetail("No entry is being tried again.") :
 				 errdetail("It is stuck at entry %llu.", (unsigned long long) applier.error_index),
-				 errhint("Only the command at \"pg_stat_raft\".\"apply_error_index\" can be skipped.")));
+				 errhint("Only the entry at \"pg_stat_raft\".\"apply_error_index\" can be skipped.")));
 
 	entry = raft_read_entry(group, index);
-	if (!raft_is_command(&entry))
+	if (!raft_is_command(&entry) && entry.kind != RAFT_ENTRY_TRANSACTION)
 		ereport(ERROR,
 				(errcode(ERRCODE_OBJECT_NOT_IN_PREREQUISITE_STATE),
-				 errmsg("entry %llu is not a command", number),
+				 errmsg("entry %llu is neither a command nor a transaction", number),
 				 errdetail("Its kind is %s.", raft_log_kind_name(entry.kind))));
+	return entry.kind == RAFT_ENTRY_TRANSACTION;
 }
 
 /* A column of a member's answer; NULL if it is null, or if another node has answered. */
@@ -184,6 +185,46 @@ check_members(RaftIndex index, RaftNodeId leader, bool force)
 		check_member(&answers[i], index, force);
 }
 
+/* Unlike a command that fails everywhere, a transaction may have been acknowledged. */
+static int
+errdetail_loss(void)
+{
+	return errdetail("Its client may have been told that it is committed.  All of its changes are lost, also on a member that has them and returns, and later transactions that need them must be skipped, too.");
+}
+
+/*
+ * Waits until the decision is applied here.  Returns 0 then, or an entry before it at which the
+ * applier is stuck again.
+ */
+static RaftIndex
+await_decision(RaftGroup *group, RaftIndex skipped, RaftProposalResult *decision, RaftTime deadline)
+{
+	uint32		wait_event = raft_wait_event_new("RaftProposalApplier");
+	RaftApplierStatus applier;
+
+	ConditionVariablePrepareToSleep(&group->applied_cv);
+	for (;;)
+	{
+		raft_group_get_applier(group, &applier);
+		if (applier.visible >= decision->index ||
+			(applier.error_index > skipped && applier.error_index < decision->index))
+			break;
+		if (raft_remaining_ms(deadline) == 0 || !raft_group_is_running(group))
+		{
+			decision->outcome = RAFT_OUTCOME_UNKNOWN;
+			raft_proposal_check(group, decision);
+		}
+		ConditionVariableTimedSleep(&group->applied_cv, raft_remaining_ms(deadline), wait_event);
+	}
+	ConditionVariableCancelSleep();
+	if (!raft_skips_contain(skipped))
+		ereport(ERROR,
+				(errcode(ERRCODE_TRANSACTION_RESOLUTION_UNKNOWN),
+				 errmsg("entry %llu was applied before this node could skip it", (unsigned long long) skipped),
+				 errhint("See raft_cluster.")));
+	return applier.visible >= decision->index ? 0 : applier.error_index;
+}
+
 Datum
 raft_sql_skip(PG_FUNCTION_ARGS)
 {
@@ -191,21 +232,42 @@ raft_sql_skip(PG_FUNCTION_ARGS)
 	bool		force = !PG_ARGISNULL(1) && PG_GETARG_BOOL(1);
 	long		timeout_ms;
 	RaftGroup  *group;
-	RaftNodeId	leader;
+	RaftTime	deadline;
+	bool		is_transaction;
 	char	   *target;
+	RaftProposalResult decision;
+	RaftIndex	next;
 
 	raft_check_superuser("raft_skip()");
 	index = index_arg(fcinfo);
 	timeout_ms = raft_timeout_arg(fcinfo, 2);
 	raft_check_may_propose("raft_skip()");
 	group = raft_group_require_data("raft_skip()");
-	check_stuck(group, index);
-	leader = raft_require_known_leader(group, raft_deadline_in(timeout_ms));
-	check_members(index, leader, force);
+	is_transaction = check_stuck(group, index);
+	deadline = raft_deadline_in(timeout_ms);
+	check_members(index, raft_require_known_leader(group, deadline), force || is_transaction);
+	if (is_transaction && !force)
+		ereport(ERROR,
+				(errcode(ERRCODE_OBJECT_NOT_IN_PREREQUISITE_STATE),
+				 errmsg("entry %llu is a committed transaction", (unsigned long long) index),
+				 errdetail_loss(),
+				 errhint("Remove the cause of the error, or bring back a member that has applied it.  To give it up, call this function with force => true.")));
 
 	target = psprintf(UINT64_FORMAT, index);
-	PG_RETURN_INT64((int64) raft_propose_applied(group, RAFT_ENTRY_SKIP, target, strlen(target),
-												 timeout_ms));
+	raft_propose(group, RAFT_ENTRY_SKIP, target, strlen(target), RAFT_WAIT_PLACED | RAFT_WAIT_FORWARDED,
+				 timeout_ms, &decision);
+	raft_proposal_check(group, &decision);
+	raft_statement_proposed(decision.index);
+	next = await_decision(group, index, &decision, deadline);
+	if (is_transaction)
+		ereport(WARNING,
+				(errmsg("the group has given up the transaction at index %llu", (unsigned long long) index),
+				 errdetail_loss()));
+	if (next != 0)
+		ereport(WARNING,
+				(errmsg("the applier is now stuck at entry %llu", (unsigned long long) next),
+				 errhint("See \"pg_stat_raft\".\"apply_error\".")));
+	PG_RETURN_INT64((int64) decision.index);
 }
 
 /* --- raft_skip_undone() --- */

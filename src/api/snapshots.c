@@ -42,6 +42,7 @@ cancel_repair(int code, Datum arg)
 Datum
 raft_sql_repair(PG_FUNCTION_ARGS)
 {
+	char	   *source = PG_ARGISNULL(0) ? NULL : text_to_cstring(PG_GETARG_TEXT_PP(0));
 	Repair		repair;
 	RaftIndex	index;
 
@@ -58,8 +59,11 @@ raft_sql_repair(PG_FUNCTION_ARGS)
 				(errcode(ERRCODE_OBJECT_NOT_IN_PREREQUISITE_STATE),
 				 errmsg("Raft is not running in this database yet"),
 				 errhint("Wait until raft_state() shows \"running\".")));
-	repair.request = raft_snapshot_request(repair.group,
-										   PG_ARGISNULL(0) ? NULL : text_to_cstring(PG_GETARG_TEXT_PP(0)), NULL, 0);
+	do
+	{
+		raft_group_hurry(repair.group);
+		repair.request = raft_snapshot_request(repair.group, source, NULL, 0);
+	} while (repair.request == 0 && raft_snapshot_await_automatic(repair.group));
 	if (repair.request == 0)
 		ereport(ERROR,
 				(errcode(ERRCODE_OBJECT_IN_USE),

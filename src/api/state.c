@@ -12,6 +12,7 @@
 #include "client/change.h"
 #include "funcapi.h"
 #include "group/blockers.h"
+#include "group/health.h"
 #include "miscadmin.h"
 #include "utils/builtins.h"
 #include "utils/timestamp.h"
@@ -60,11 +61,11 @@ raft_member_role(const char *name)
 }
 
 const char *
-raft_state_name(RaftGroupState state, const RaftStanding *standing)
+raft_state_name(RaftGroupState state, const RaftStanding *standing, RaftHealth health)
 {
-	if (state == RAFT_GROUP_RUNNING && standing->stale)
-		return "stale";
-	return raft_group_state_name(state);
+	if (state != RAFT_GROUP_RUNNING)
+		return raft_group_state_name(state);
+	return standing->stale ? "stale" : raft_health_name(health);
 }
 
 /* Peers that refuse this node's stream, and why; NULL if there are none. */
@@ -89,29 +90,50 @@ refusals_text(RaftGroup *group)
 	return text.len > 0 ? text.data : NULL;
 }
 
-/* What is wrong with a running group; NULL = nothing. */
+/* Why the applier does not keep up; NULL if it does. */
 static char *
-trouble_text(RaftGroup *group, const RaftStanding *standing, const RaftGroupStatus *status)
+applier_text(RaftGroup *group, RaftHealth health)
 {
 	RaftApplierStatus applier;
 	RaftLockWait wait;
-	char	   *refusals = refusals_text(group);
+
+	raft_group_get_applier(group, &applier);
+	if (applier.last_error[0] != '\0')
+		return psprintf("the applier cannot go on: %s", applier.last_error);
+	if (raft_applier_is_late(group) && raft_applier_waits(group, &wait))
+		return raft_lock_wait_text(group, &wait);
+	if (health != RAFT_HEALTHY)
+		return psprintf("the applier %s at entry %llu", health == RAFT_STUCK ? "is stuck" : "lags behind",
+						(unsigned long long) applier.visible + 1);
+	return NULL;
+}
+
+static void
+add_trouble(StringInfo text, const char *trouble)
+{
+	if (trouble != NULL)
+		appendStringInfo(text, "%s%s", text->len > 0 ? "; " : "", trouble);
+}
+
+/* Everything that is wrong with a running group; NULL = nothing. */
+static char *
+trouble_text(RaftGroup *group, const RaftStanding *standing, const RaftGroupStatus *status)
+{
 	char	   *awaited = raft_describe_awaited(group);
+	StringInfoData text;
 
 	if (standing->stale)
 		return pstrdup("the node worker does not respond: statistics and role are the last known ones");
 	if (awaited != NULL)
 		return psprintf("the group is being formed: %s", awaited);
-	if (refusals != NULL)
-		return refusals;
-	raft_group_get_applier(group, &applier);
-	if (status->log_trouble != RAFT_LOG_HAS_ROOM)
-		return pstrdup(raft_log_trouble_text(status->log_trouble));
-	if (applier.last_error[0] != '\0')
-		return psprintf("the applier cannot go on: %s", applier.last_error);
-	if (raft_applier_is_late(group) && raft_applier_waits(group, &wait))
-		return raft_lock_wait_text(group, &wait);
-	return NULL;
+	initStringInfo(&text);
+	add_trouble(&text, raft_log_trouble_text(status->log_trouble));
+	add_trouble(&text, applier_text(group, status->health));
+	add_trouble(&text, refusals_text(group));
+	if (status->no_successor)
+		add_trouble(&text, psprintf("no other member could take over: %s",
+									raft_describe_successors(group, status, RAFT_ANY_SUCCESSOR)));
+	return text.len > 0 ? text.data : NULL;
 }
 
 /* Fills in the columns that come from the group's shared memory. */
@@ -132,14 +154,14 @@ fill_state(RaftGroup *group, Datum *values, bool *nulls)
 	if (standing.leader != 0)
 		leader_name = raft_group_member_name(group, standing.leader);
 
-	values[8] = CStringGetTextDatum(raft_state_name(state, &standing));
+	raft_group_get_progress(group, &status, &applier);
+	values[8] = CStringGetTextDatum(raft_state_name(state, &standing, status.health));
 	nulls[9] = error[0] == '\0';
 	if (!nulls[9])
 		values[9] = CStringGetTextDatum(error);
 	if (state != RAFT_GROUP_RUNNING)
 		return;
 
-	raft_group_get_progress(group, &status, &applier);
 	trouble = trouble_text(group, &standing, &status);
 	if (nulls[9] && trouble != NULL)
 	{

@@ -12,6 +12,7 @@
 #include "catalog/pg_type.h"
 #include "funcapi.h"
 #include "group/blockers.h"
+#include "group/health.h"
 #include "log/log.h"
 #include "miscadmin.h"
 #include "net/inbox.h"
@@ -58,6 +59,30 @@ static void
 add_number(Row *row, uint64 number)
 {
 	add(row, Int64GetDatum((int64) number), false);
+}
+
+static void
+add_nulls(Row *row, int n)
+{
+	for (int i = 0; i < n; i++)
+		add(row, (Datum) 0, true);
+}
+
+/*
+ * Adds the number of entries from "reached" up to "goal", and the age of the first one by the log's
+ * clock: zero if there are none, NULL if it is no longer in the log.
+ */
+static void
+add_lag(Row *row, RaftGroup *group, const RaftGroupStatus *status, RaftIndex reached, RaftIndex goal)
+{
+	Interval   *age = palloc0(sizeof(Interval));
+	uint64		clock;
+	bool		found = reached < goal && raft_log_entry_clock(group->log, group->log_file, reached + 1, &clock);
+
+	if (found)
+		age->time = Max((int64) (raft_now() + status->clock_offset - clock), 0);
+	add_number(row, goal - Min(reached, goal));
+	add(row, IntervalPGetDatum(age), reached < goal && !found);
 }
 
 /* 0 = never */
@@ -161,12 +186,13 @@ subtract_status(RaftGroupStatus *status, const RaftGroupStatus *baseline)
 	status->flushes -= baseline->flushes;
 	status->entries_appended -= baseline->entries_appended;
 	status->turns -= baseline->turns;
+	status->repairs -= baseline->repairs;
 }
 
 /* --- pg_stat_raft --- */
 
 static void
-add_identity(Row *row, RaftGroup *group, const RaftStanding *standing)
+add_identity(Row *row, RaftGroup *group, const RaftStanding *standing, RaftHealth health)
 {
 	RaftNodeRow node;
 
@@ -177,11 +203,8 @@ add_identity(Row *row, RaftGroup *group, const RaftStanding *standing)
 		add(row, raft_group_id_datum(node.group_id), false);
 	}
 	else
-	{
-		for (int i = 0; i < 3; i++)
-			add(row, (Datum) 0, true);
-	}
-	add_text(row, raft_state_name(raft_group_get_state(group, NULL, NULL), standing));
+		add_nulls(row, 3);
+	add_text(row, raft_state_name(raft_group_get_state(group, NULL, NULL), standing, health));
 }
 
 static void
@@ -205,6 +228,10 @@ add_consensus(Row *row, RaftGroup *group, const RaftStanding *standing,
 	add_number(row, status->commit);
 	add_number(row, applier->visible);
 	add_number(row, applier->durable);
+	if (group->is_witness)
+		add_nulls(row, 2);
+	else
+		add_lag(row, group, status, applier->visible, status->commit);
 	add_number(row, status->floor);
 	add_number(row, status->log_bytes);
 	add_number(row, status->log_capacity);
@@ -222,8 +249,7 @@ add_lock_wait(Row *row, RaftGroup *group)
 
 	if (!raft_applier_waits(group, &wait))
 	{
-		for (int i = 0; i < 3; i++)
-			add(row, (Datum) 0, true);
+		add_nulls(row, 3);
 		return;
 	}
 	pids = palloc(sizeof(Datum) * wait.n);
@@ -257,6 +283,7 @@ add_counters(Row *row, RaftGroup *group, const RaftGroupStatus *status,
 	add_number(row, applier->commands);
 	add_number(row, applier->failures);
 	add_number(row, applier->retries);
+	add_number(row, status->repairs);
 	add_text(row, applier->last_error);
 	add_time(row, applier->last_error_time);
 	add(row, Int64GetDatum((int64) applier->error_index), applier->error_index == 0);
@@ -289,7 +316,7 @@ raft_sql_stat(PG_FUNCTION_ARGS)
 	subtract_status(status, &baseline->status);
 	subtract_commits(&commits, &baseline->commits);
 	subtract_applier(&applier, &baseline->applier);
-	add_identity(&row, group, &standing);
+	add_identity(&row, group, &standing, status->health);
 	add_consensus(&row, group, &standing, status, &applier);
 	add_number(&row, group->boot_count);
 	add_counters(&row, group, status, &commits, &applier, baseline->reset);
@@ -322,25 +349,6 @@ core_time(RaftTime when)
 }
 
 /*
- * The age of the first entry that the peer lacks: zero if it lacks none, NULL if the entry is no
- * longer in the log.
- */
-static void
-add_lag_time(Row *row, RaftGroup *group, const RaftGroupStatus *status, RaftIndex match)
-{
-	Interval   *age = palloc0(sizeof(Interval));
-	TimestampTz proposed = 0;
-
-	if (match < status->last)
-	{
-		proposed = raft_log_entry_time(group->log, group->log_file, match + 1);
-		if (proposed != 0)
-			age->time = Max(GetCurrentTimestamp() - proposed, 0);
-	}
-	add(row, IntervalPGetDatum(age), match < status->last && proposed == 0);
-}
-
-/*
  * What only the leader knows about a peer.  Its match index and lag are unknown until it has
  * confirmed an entry to this leader.  They are shown as NULL then, not as if a peer that is down
  * lacked the whole log.
@@ -353,8 +361,7 @@ add_progress(Row *row, RaftGroup *group, const RaftGroupStatus *status,
 
 	if (status->role != RAFT_LEADER || peer == NULL)
 	{
-		for (int i = 0; i < 9; i++)
-			add(row, (Datum) 0, true);
+		add_nulls(row, 14);
 		return;
 	}
 	unknown = peer->match == 0;
@@ -362,11 +369,19 @@ add_progress(Row *row, RaftGroup *group, const RaftGroupStatus *status,
 	add(row, Int64GetDatum((int64) peer->match), unknown);
 	add_number(row, peer->next);
 	add(row, Int32GetDatum((int32) peer->inflight), false);
-	add(row, Int64GetDatum((int64) (status->last - Min(peer->match, status->last))), unknown);
 	if (unknown)
-		add(row, (Datum) 0, true);
+		add_nulls(row, 2);
 	else
-		add_lag_time(row, group, status, peer->match);
+		add_lag(row, group, status, peer->match, status->last);
+	if (unknown || (peer->flags & RAFT_MEMBER_WITNESS) != 0)
+		add_nulls(row, 4);
+	else
+	{
+		add_number(row, peer->applied);
+		add_lag(row, group, status, peer->applied, status->commit);
+		add_text(row, raft_health_name(peer->health));
+	}
+	add(row, BoolGetDatum(peer->can_take_over), false);
 	add_time(row, core_time(peer->contact));
 	add_text(row, peer->lost ? "it has lost entries that it had confirmed" : NULL);
 	add(row, Int32GetDatum((int32) peer->priority), peer->contact == 0);
@@ -379,8 +394,7 @@ add_link(Row *row, const RaftLinkStats *link)
 
 	if (link == NULL)
 	{
-		for (int i = 0; i < 10; i++)
-			add(row, (Datum) 0, true);
+		add_nulls(row, 10);
 		return;
 	}
 	open = link->link == RAFT_LINK_STREAMING;

@@ -14,6 +14,7 @@
 #include "api/api.h"
 #include "client/propose.h"
 #include "funcapi.h"
+#include "group/health.h"
 #include "miscadmin.h"
 #include "storage/ipc.h"
 #include "utils/builtins.h"
@@ -22,19 +23,13 @@ RAFT_SQL_FUNCTION(raft_sql_transfer_leadership);
 
 /* --- who is to lead --- */
 
-static bool
-can_lead(uint8 flags)
-{
-	return (flags & (RAFT_MEMBER_VOTER | RAFT_MEMBER_WITNESS)) == RAFT_MEMBER_VOTER;
-}
-
 /* Any other member that can lead. */
 static RaftNodeId
 check_others(RaftGroup *group, const RaftGroupMember *members, int n)
 {
 	for (int i = 0; i < n; i++)
 	{
-		if (members[i].id != group->node_id && can_lead(members[i].flags))
+		if (members[i].id != group->node_id && raft_member_may_lead(members[i].flags))
 			return RAFT_ANY_SUCCESSOR;
 	}
 	ereport(ERROR,
@@ -56,7 +51,7 @@ find_successor(RaftGroup *group, const char *name)
 	{
 		if (strcmp(members[i].name, name) != 0)
 			continue;
-		if (!can_lead(members[i].flags))
+		if (!raft_member_may_lead(members[i].flags))
 			ereport(ERROR,
 					(errcode(ERRCODE_OBJECT_NOT_IN_PREREQUISITE_STATE),
 					 errmsg("node \"%s\" cannot lead", name),
@@ -71,39 +66,16 @@ find_successor(RaftGroup *group, const char *name)
 
 /* --- the wait --- */
 
-/* Why the leader still waits for this member. */
-static void
-append_delay(StringInfo text, const char *name, const RaftPeerStatus *peer, RaftIndex last)
-{
-	appendStringInfo(text, "%sNode \"%s\" ", text->len > 0 ? "  " : "", name);
-	if (raft_now() >= peer->contact + raft_election_timeout())
-		appendStringInfoString(text, "does not answer.");
-	else if (!peer->keeps_up)
-		appendStringInfo(text, "lacks %llu entries.", (unsigned long long) (last - Min(peer->match, last)));
-	else
-		appendStringInfoString(text, "may still take over.");
-}
-
 static void
 report_late(RaftGroup *group, RaftNodeId successor)
 {
 	RaftGroupStatus *status = palloc(sizeof(RaftGroupStatus));
-	StringInfoData text;
 
-	initStringInfo(&text);
 	raft_group_get_status(group, status);
-	for (int i = 0; i < status->n_peers; i++)
-	{
-		const RaftPeerStatus *peer = &status->peers[i];
-		const char *name = raft_group_member_name(group, peer->id);
-
-		if (name != NULL && can_lead(peer->flags) && (successor == RAFT_ANY_SUCCESSOR || successor == peer->id))
-			append_delay(&text, name, peer, status->last);
-	}
 	ereport(ERROR,
 			(errcode(ERRCODE_QUERY_CANCELED),
 			 errmsg("leadership was not handed over within the timeout"),
-			 errdetail_internal("%s", text.data)));
+			 errdetail_internal("%s", raft_describe_successors(group, status, successor))));
 }
 
 /* Waits until the node worker has tried it. */

@@ -152,6 +152,7 @@ static void
 clear_error(Applier *applier)
 {
 	applier->backoff_ms = 0;
+	raft_applying_resumed(applier->group);
 	if (raft_reminder_end(&applier->trouble))
 		ereport(LOG, (errmsg("Raft applier resumed after entry %llu",
 							 (unsigned long long) applier->applied)));
@@ -415,6 +416,13 @@ stand_aside(Applier *applier)
 	return false;
 }
 
+/* Returns true if a snapshot was installed since the state was loaded. */
+static bool
+is_replaced(const Applier *applier)
+{
+	return applier->installed != pg_atomic_read_u64(&applier->group->installed_index);
+}
+
 /*
  * Returns true if the group has decided to skip the entry that waits to be retried.  In
  * that case the latch was set, because more entries are committed.
@@ -451,14 +459,15 @@ take_turn(Applier *applier)
 	if (catchupInterruptPending)
 		ProcessCatchupInterrupt();
 	applier->held = false;
-	if (applier->backoff_ms > 0 && raft_now() < applier->retry_at && !is_skipped_now(applier))
+	if (applier->backoff_ms > 0 && raft_now() < applier->retry_at && !is_replaced(applier) &&
+		!is_skipped_now(applier))
 		return false;
 
 	/* Show others how long this takes, because it may wait for a lock. */
 	applier->aside = false;
 	if (!raft_applying_begin(applier->group))
 		return stand_aside(applier);
-	if (!applier->loaded || applier->installed != pg_atomic_read_u64(&applier->group->installed_index))
+	if (!applier->loaded || is_replaced(applier))
 		load_state(applier);
 
 	for (;;)
@@ -520,13 +529,14 @@ static void
 handle_error(Applier *applier)
 {
 	ErrorData  *error;
-	RaftIndex	culprit = find_culprit(applier);
+	RaftIndex	culprit;
 	const char *message;
 	Size		length;
 
 	raft_worker_end_if_asked();
 
 	HOLD_INTERRUPTS();
+	culprit = find_culprit(applier);
 	MemoryContextSwitchTo(applier->batch_context);
 	error = CopyErrorData();
 	if (raft_reminder_due(&applier->trouble, error->message ? error->message : ""))
@@ -551,9 +561,21 @@ handle_error(Applier *applier)
 	applier->status.error_index = culprit;
 	strlcpy(applier->status.last_error, message, length + 1);
 	raft_publish(&applier->group->applier, &applier->status);
+	raft_applying_failed(applier->group);
+	ConditionVariableBroadcast(&applier->group->applied_cv);	/* for raft_skip() */
 
 	MemoryContextSwitchTo(TopMemoryContext);
 	MemoryContextReset(applier->batch_context);
+}
+
+/* An entry that ends the process is as bad as one that raises an error. */
+static void
+fail_at_exit(int code, Datum arg)
+{
+	Applier    *applier = (Applier *) DatumGetPointer(arg);
+
+	if (applier->batch != NULL)
+		raft_applying_failed(applier->group);
 }
 
 /* --- the process --- */
@@ -651,6 +673,7 @@ applier_body(void *arg)
 	applier->state.context = TopMemoryContext;
 	applier->batch_context = AllocSetContextCreate(TopMemoryContext, "raft_pg batch",
 												   ALLOCSET_DEFAULT_SIZES);
+	before_shmem_exit(fail_at_exit, PointerGetDatum(applier));
 	applier_loop(applier);
 }
 

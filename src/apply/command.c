@@ -10,7 +10,6 @@
 
 #include "access/xact.h"
 #include "apply/kinds.h"
-#include "tables/skips.h"
 #include "utils/memutils.h"
 #include "utils/resowner.h"
 
@@ -21,14 +20,7 @@ raft_command_has_effects(const RaftBatchEntry *item, const RaftApplyState *state
 }
 
 void
-raft_command_prepare(RaftIndex index, RaftBatchEntry *item, const RaftDecisions *decisions)
-{
-	item->skipped_by = raft_decisions_find(decisions, index);
-}
-
-/* The item's error is its result: counted, and recorded. */
-static void
-record_failure(RaftBatchRun *run, RaftIndex index, const RaftBatchEntry *item)
+raft_record_failure(RaftBatchRun *run, RaftIndex index, const RaftBatchEntry *item)
 {
 	run->applied.failures++;
 	raft_failure_store(index, run->applied.failures, item->entry.term,
@@ -37,17 +29,6 @@ record_failure(RaftBatchRun *run, RaftIndex index, const RaftBatchEntry *item)
 }
 
 /* Records the error of a command as its result. */
-static void
-skip_command(RaftBatchRun *run, RaftIndex index, RaftBatchEntry *item)
-{
-	item->sqlstate = RAFT_ERRCODE_SKIPPED;
-	item->message = psprintf("the command was skipped by the decision of the group at index %llu",
-							 (unsigned long long) item->skipped_by);
-	record_failure(run, index, item);
-	raft_skips_add(index, item->skipped_by, false);
-}
-
-/* Records that a command was skipped, with the same message on every node. */
 static void
 execute_carefully(RaftBatchRun *run, RaftIndex index, RaftBatchEntry *item)
 {
@@ -81,7 +62,7 @@ execute_carefully(RaftBatchRun *run, RaftIndex index, RaftBatchEntry *item)
 		run->machine = NULL;
 		item->sqlstate = error->sqlerrcode;
 		item->message = error->message ? error->message : pstrdup("missing error text");
-		record_failure(run, index, item);
+		raft_record_failure(run, index, item);
 	}
 	PG_END_TRY();
 }
@@ -91,7 +72,7 @@ raft_command_execute(RaftBatchRun *run, RaftIndex index, RaftBatchEntry *item)
 {
 	if (item->skipped_by != 0)
 	{
-		skip_command(run, index, item);
+		raft_skip_record(run, index, item);
 		return;
 	}
 	if (run->applied.function == NULL)

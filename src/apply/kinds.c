@@ -64,11 +64,11 @@ static const RaftKind kinds[] = {
 	/* kind					has_effects					prepare					execute				committed */
 	{RAFT_ENTRY_NOOP, raft_noop_has_effects, NULL, raft_noop_execute, NULL},
 	{RAFT_ENTRY_CONFIG, always, NULL, execute_config, NULL},
-	{RAFT_ENTRY_COMMAND, raft_command_has_effects, raft_command_prepare, raft_command_execute, NULL},
+	{RAFT_ENTRY_COMMAND, raft_command_has_effects, raft_skip_prepare, raft_command_execute, NULL},
 	{RAFT_ENTRY_REQUEST, always, raft_request_prepare, raft_request_execute, NULL},
 	{RAFT_ENTRY_ABORT, always, raft_request_prepare, raft_request_execute, NULL},
 	{RAFT_ENTRY_SET_APPLY, always, NULL, execute_set_apply, NULL},
-	{RAFT_ENTRY_TRANSACTION, always, NULL, raft_transaction_execute, NULL},
+	{RAFT_ENTRY_TRANSACTION, always, raft_skip_prepare, raft_transaction_execute, NULL},
 	{RAFT_ENTRY_PART, always, NULL, raft_part_execute, NULL},
 	{RAFT_ENTRY_SKIP, always, NULL, raft_skip_execute, NULL},
 	{RAFT_ENTRY_ADD_TABLE, always, NULL, raft_scope_add, NULL},

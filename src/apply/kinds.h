@@ -43,7 +43,9 @@ extern const RaftKind *raft_kind_find(uint8 kind);
 /* --- command.c --- */
 
 extern bool raft_command_has_effects(const RaftBatchEntry *item, const RaftApplyState *state);
-extern void raft_command_prepare(RaftIndex index, RaftBatchEntry *item, const RaftDecisions *decisions);
+
+/* Records the item's error as its result. */
+extern void raft_record_failure(RaftBatchRun *run, RaftIndex index, const RaftBatchEntry *item);
 extern void raft_command_execute(RaftBatchRun *run, RaftIndex index, RaftBatchEntry *item);
 
 /* --- request.c --- */
@@ -52,6 +54,10 @@ extern void raft_request_prepare(RaftIndex index, RaftBatchEntry *item, const Ra
 extern void raft_request_execute(RaftBatchRun *run, RaftIndex index, RaftBatchEntry *item);
 
 /* --- skip.c --- */
+
+/* For the kinds that can be skipped: finds out whether the entry is, and records that it was. */
+extern void raft_skip_prepare(RaftIndex index, RaftBatchEntry *item, const RaftDecisions *decisions);
+extern void raft_skip_record(RaftBatchRun *run, RaftIndex index, RaftBatchEntry *item);
 
 extern void raft_skip_execute(RaftBatchRun *run, RaftIndex index, RaftBatchEntry *item);
 

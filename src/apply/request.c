@@ -31,7 +31,7 @@ raft_request_prepare(RaftIndex index, RaftBatchEntry *item, const RaftDecisions 
 	item->request = item->entry.data;
 	item->entry.data += RAFT_REQUEST_HEAD;
 	item->entry.size -= RAFT_REQUEST_HEAD;
-	raft_command_prepare(index, item, decisions);
+	raft_skip_prepare(index, item, decisions);
 }
 
 void

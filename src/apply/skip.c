@@ -1,7 +1,7 @@
 /*-------------------------------------------------------------------------
  *
  * skip.c
- *	  Committed decisions to skip a command (raft_skip()).
+ *	  Committed decisions to skip a command or transaction (raft_skip()).
  *
  * A decision comes after the command in the log.  So before the applier executes a command, it looks for
  * decisions in the committed part of the log.  The node worker says up to where there may be any
@@ -157,6 +157,24 @@ raft_decisions_find(const RaftDecisions *decisions, RaftIndex index)
 	return 0;
 }
 
+void
+raft_skip_prepare(RaftIndex index, RaftBatchEntry *item, const RaftDecisions *decisions)
+{
+	item->skipped_by = raft_decisions_find(decisions, index);
+}
+
+/* The message is the same on every node, unlike the errors that the entry has caused. */
+void
+raft_skip_record(RaftBatchRun *run, RaftIndex index, RaftBatchEntry *item)
+{
+	item->sqlstate = RAFT_ERRCODE_SKIPPED;
+	item->message = psprintf("the %s was skipped by the decision of the group at index %llu",
+							 raft_is_command(&item->entry) ? "command" : "transaction",
+							 (unsigned long long) item->skipped_by);
+	raft_record_failure(run, index, item);
+	raft_skips_add(index, item->skipped_by, false);
+}
+
 /* Raises an error if this node has executed the command that the entry skips. */
 void
 raft_skip_execute(RaftBatchRun *run, RaftIndex index, RaftBatchEntry *item)
@@ -166,7 +184,7 @@ raft_skip_execute(RaftBatchRun *run, RaftIndex index, RaftBatchEntry *item)
 	if (!raft_skips_contain(target))
 		ereport(ERROR,
 				(errcode(ERRCODE_DATA_CORRUPTED),
-				 errmsg("entry %llu skips the command at index %llu, which this node has executed",
+				 errmsg("entry %llu skips entry %llu, which this node has executed",
 						(unsigned long long) index, (unsigned long long) target),
 				 errdetail("Other members have not executed it, so their tables differ from those of this node."),
 				 errhint("Undo its effects manually, then confirm that with raft_skip_undone(%llu).",

@@ -5,7 +5,7 @@
  *	  one of this node whose session could not commit it.
  *
  * An error never belongs to the entry, which has succeeded elsewhere.  So this node stops there until the cause
- * is gone.
+ * is gone, a snapshot takes it past the entry, or the group decides to skip it.
  *
  *-------------------------------------------------------------------------
  */
@@ -161,5 +161,8 @@ execute_parts(RaftTargets *targets, const RaftSegment *segment, RaftIndex index,
 void
 raft_transaction_execute(RaftBatchRun *run, RaftIndex index, RaftBatchEntry *item)
 {
-	execute_segments(&run->targets, (const char *) item->entry.data, item->entry.size, index, &item->entry);
+	if (item->skipped_by != 0)
+		raft_skip_record(run, index, item);
+	else
+		execute_segments(&run->targets, (const char *) item->entry.data, item->entry.size, index, &item->entry);
 }

@@ -16,6 +16,7 @@
 
 #include "client/outcome.h"
 #include "group/group.h"
+#include "group/health.h"
 #include "miscadmin.h"
 #include "net/inbox.h"
 
@@ -126,6 +127,21 @@ raft_describe_awaited(RaftGroup *group)
 	return text.len > 0 ? text.data : NULL;
 }
 
+/* Raises an ERROR if this node leads, and takes no entries because the others have no room. */
+static void
+check_quorum_room(RaftGroup *group)
+{
+	RaftGroupStatus *status = palloc(sizeof(RaftGroupStatus));
+
+	raft_group_get_status(group, status);
+	if (status->quorum_full)
+		ereport(ERROR,
+				(errcode(ERRCODE_CONFIGURATION_LIMIT_EXCEEDED),
+				 errmsg("the Raft logs of the other members are full"),
+				 errdetail("Nothing was appended.  %s", raft_describe_successors(group, status, RAFT_ANY_SUCCESSOR)),
+				 errhint("There is room again when enough members have applied their logs.  raft_cluster shows what keeps them from it.")));
+}
+
 /*
  * Nobody took the command, either because no leader is known, or because this server's node
  * worker is stuck or busy.
@@ -137,6 +153,8 @@ report_not_taken(RaftGroup *group)
 	char	   *awaited = raft_describe_awaited(group);
 
 	raft_group_get_standing(group, &standing);
+	if (!standing.stale)
+		check_quorum_room(group);
 	if (standing.stale || (standing.is_leader && awaited == NULL))
 		ereport(ERROR,
 				(errcode(ERRCODE_CANNOT_CONNECT_NOW),
@@ -268,10 +286,11 @@ raft_proposal_check(RaftGroup *group, const RaftProposalResult *result)
 			if (result->leader != 0 && result->leader != group->node_id)
 				ereport(ERROR,
 						(errcode(ERRCODE_CONFIGURATION_LIMIT_EXCEEDED),
-						 errmsg("the Raft log of the leader is full"),
+						 errmsg("the Raft log of the leader, or of too many other members, is full"),
 						 errdetail("The command was not appended."),
-						 errhint("The leader is node \"%s\": see pg_stat_raft there.",
+						 errhint("The leader is node \"%s\": see pg_stat_raft there, and raft_cluster.",
 								 raft_group_member_name(group, result->leader))));
+			check_quorum_room(group);
 			ereport(ERROR,
 					(errcode(ERRCODE_CONFIGURATION_LIMIT_EXCEEDED),
 					 errmsg("the Raft log is full"),

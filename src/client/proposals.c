@@ -111,13 +111,14 @@ raft_proposals_queued(RaftGroup *group)
 	return raft_queue_has_next(group->queue);
 }
 
-bool
-raft_proposals_next_is_config(RaftGroup *group)
+uint8
+raft_proposals_peek(RaftGroup *group, Size *size)
 {
-	Size		size;
-	const Command *command = raft_queue_next(group->queue, &size);
+	Size		item_size;
+	const Command *command = raft_queue_next(group->queue, &item_size);
 
-	return command != NULL && command->kind == RAFT_ENTRY_CONFIG;
+	*size = command == NULL ? 0 : item_size - COMMAND_HEADER;
+	return command == NULL ? 0 : (uint8) command->kind;
 }
 
 int

@@ -50,8 +50,8 @@ extern void raft_proposals_abandon(RaftGroup *group);
 /* Is there a command that raft_proposals_take() has not taken yet? */
 extern bool raft_proposals_queued(RaftGroup *group);
 
-/* Is a configuration the next one? */
-extern bool raft_proposals_next_is_config(RaftGroup *group);
+/* Returns the kind of the next one (0 = there is none), and stores the size of its data. */
+extern uint8 raft_proposals_peek(RaftGroup *group, Size *size);
 
 /* A command taken from the queue; data is valid until raft_proposals_done(). */
 typedef struct RaftTaken

@@ -45,6 +45,8 @@ send_ack(RaftCore *core, uint64_t round)
 	reply.accepted.received = core->verified;
 	reply.accepted.room = room_behind(core, core->verified);
 	reply.accepted.priority = core->settings.priority;
+	reply.accepted.applied = core->visible;
+	reply.accepted.health = health_of_self(core);
 	writes_send(core, &reply, writes_op_of(core, match));
 }
 
@@ -258,6 +260,7 @@ append_receive(RaftCore *core, const RaftMessage *message)
 	core->hurried = 0;
 	core->room = raft_min(core->event->u.receive.room, RAFT_ROOM_ENOUGH);
 	election_reset_timer(core);
+	election_defer(core, message->append.defer);
 
 	if ((previous + 1 >= core->trail.first || MUTANT(PREVIOUS_BELOW_FIRST)) &&
 		(previous > core->trail.last ||
@@ -282,6 +285,7 @@ append_receive(RaftCore *core, const RaftMessage *message)
 	core->verified = raft_max(core->verified, raft_max(previous + agreeing + stored, core->trail.first - 1));
 	raft_assert(core, core->verified <= core->trail.last || MUTANT(TRUNCATE_NEVER));
 	follow_commit(core, message);
+	health_offer_source(core, message->append.source);
 
 	if (stored == 0 || MUTANT(ACK_BEFORE_DURABLE))
 		send_ack(core, message->round);

@@ -113,6 +113,7 @@ convert_to(RaftCore *core, RaftRole role, RaftTerm term, RaftNodeId leader)
 		core->n_progress = 0;
 		core->successor = 0;
 		core->first_of_term = 0;
+		core->uncommitted = (RaftUncommitted) {0};
 		core->lease_ended = false;
 		core->reads = (RaftReads) {0};
 		core->read_round = core->read_index = 0;

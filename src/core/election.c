@@ -32,6 +32,38 @@ election_reset_timer(RaftCore *core)
 	core->election_deadline = core->now + timeout + raft_random(core, 2 * timeout);
 }
 
+/*
+ * The leader says whether a healthier member could take over.  If so, that one gets the longest
+ * election timeout to do it.  We do not wait longer, because it may have failed, too.
+ */
+void
+election_defer(RaftCore *core, bool defer)
+{
+	core->defer_until = defer ? core->now + 3 * core->settings.election_timeout : 0;
+}
+
+/* Returns the time before which this node does not campaign unless it is asked to. */
+static RaftTime
+earliest_campaign(const RaftCore *core)
+{
+	RaftTime	earliest = lease_is_promised(core) ? core->promised_until : 0;
+
+	return health_of_self(core) == RAFT_HEALTHY ? earliest : raft_max(earliest, core->defer_until);
+}
+
+/*
+ * A candidate lacks entries of ours, so there is no use in waiting for it.  We campaign after a
+ * heartbeat interval, in which it may still win without us, and later hand over.
+ */
+static void
+stop_deferring(RaftCore *core)
+{
+	if (core->now < core->defer_until)
+		core->election_deadline = raft_min(core->election_deadline,
+										   core->now + core->settings.heartbeat_interval);
+	core->defer_until = 0;
+}
+
 /* Returns the silence after which we give up a leader to which our connection broke. */
 static RaftTime
 broken_timeout(const RaftCore *core)
@@ -165,9 +197,9 @@ election_campaign(RaftCore *core, const RaftMessage *invitation)
 	election_reset_timer(core);
 	if (!membership_may_campaign(core) || !witness_may_campaign(core))
 		return;
-	if (invitation == NULL && lease_is_promised(core))
+	if (invitation == NULL && core->now < earliest_campaign(core))
 	{
-		core->election_deadline = core->promised_until + raft_random(core, core->settings.heartbeat_interval);
+		core->election_deadline = earliest_campaign(core) + raft_random(core, core->settings.heartbeat_interval);
 		return;
 	}
 	/* a new leader appends an entry of its term: without room for a term run, winning is useless */
@@ -276,6 +308,8 @@ election_receive_prevote(RaftCore *core, const RaftMessage *message)
 
 	if (free_to_vote)
 		witness_was_asked(core, granted);
+	if (free_to_vote && !granted)
+		stop_deferring(core);
 	if (MUTANT(TIMER_ON_REFUSAL) && !granted)
 		election_reset_timer(core);
 	if (granted)

@@ -7,7 +7,7 @@
  * receive.c	  dispatch by type and term		election.c	  pre-vote and vote
  * append.c		  follower: AppendEntries		replication.c leader: sends and commits
  * progress.c	  leader: state of each peer	farewell.c	  leader: removed members
- * transfer.c	  transfer of leadership
+ * transfer.c	  transfer of leadership		health.c	  members that cannot apply
  * writes.c		  waiting for the disk			membership.c  configurations and quorums
  * trail.c		  the term of each index		snapshot.c	  logs that cannot be continued
  * witness.c	  members without data		read.c		  reads without entries in the log
@@ -115,7 +115,9 @@ typedef struct RaftProgress
 	RaftTime	goal_set;		/* when the round started; the goal was our last index then */
 	bool		kept_up;		/* the previous round took less than an election timeout */
 	uint64_t	priority;		/* as in its last answer */
-	RaftTime	fit_since;		/* it has had a higher priority than we, and could have led, since then; 0 = no */
+	RaftIndex	applied;		/* likewise */
+	RaftHealth	health;			/* likewise */
+	RaftTime	fit_since;		/* it should and could have led instead of us since then; 0 = no */
 	uint32_t	failures;		/* transfers to it that failed */
 	uint64_t	answered;		/* round of the newest append that it has answered */
 	uint64_t	asked_round;	/* append that asked it for a promise; 0 = none is unanswered */
@@ -150,6 +152,22 @@ typedef struct RaftGrants
 	uint32_t	n;
 	RaftNodeId	from[RAFT_MAX_MEMBERS];
 } RaftGrants;
+
+/* A round of measuring the replay lag.  All 0 while there is nothing to apply. */
+typedef struct RaftReplay
+{
+	RaftIndex	goal;			/* the round ends when this entry is applied: > visible */
+	RaftTime	due;			/* the node lags if that has not happened by then */
+	bool		was_late;		/* the previous round took too long */
+} RaftReplay;
+
+/* Bytes of the leader's own entries; the sum is at least that of the uncommitted ones. */
+typedef struct RaftUncommitted
+{
+	uint64_t	older;			/* up to older_end */
+	RaftIndex	older_end;
+	uint64_t	newer;			/* after it */
+} RaftUncommitted;
 
 struct RaftCore
 {
@@ -188,6 +206,8 @@ struct RaftCore
 	RaftIndex	visible;		/* applied: <= min(commit, durable) */
 	RaftIndex	applied;		/* durably applied: <= visible */
 	RaftIndex	floor;			/* every member is known to have entries up to here durably: <= commit */
+	bool		stuck;			/* the host cannot apply entry visible + 1 */
+	RaftReplay	replay;
 
 	/* configurations, ascending by index; the last one is active (§6) */
 	uint32_t	n_configs;
@@ -213,6 +233,7 @@ struct RaftCore
 	RaftTime	leader_contact; /* time of the leader's last message; 0 = never */
 	bool		leader_broken;	/* our connection to it has broken since then */
 	RaftTime	election_deadline;
+	RaftTime	defer_until;	/* a healthier member may campaign first until then; 0 = none */
 	RaftIndex	verified;		/* entries up to here agree with the log of this term's leader */
 	uint64_t	room;			/* bytes that the log can still take */
 	bool		blocked;		/* the last append did not fit for a reason other than bytes */
@@ -237,6 +258,7 @@ struct RaftCore
 	bool		successor_told;	/* it has all entries, and has been told to start an election */
 	RaftTime	leader_since;
 	RaftIndex	first_of_term;	/* our first entry: everything that was committed before is before it */
+	RaftUncommitted uncommitted;
 	bool		lease_ended;	/* another node was asked to campaign in this term */
 	RaftReads	reads;			/* of our own host */
 	uint64_t	read_round;		/* answers to later appends confirm the reads that were asked; 0 = no round */
@@ -296,6 +318,7 @@ extern void convert_to(RaftCore *core, RaftRole role, RaftTerm term, RaftNodeId 
 
 /* --- election.c --- */
 extern void election_reset_timer(RaftCore *core);
+extern void election_defer(RaftCore *core, bool defer);
 extern bool election_leader_is_alive(const RaftCore *core);
 extern void election_tick(RaftCore *core);
 extern void election_campaign(RaftCore *core, const RaftMessage *invitation);
@@ -321,6 +344,7 @@ extern void progress_sent(const RaftCore *core, RaftProgress *progress, RaftInde
 						  uint32_t bytes);
 extern void progress_freed(const RaftCore *core, RaftProgress *progress, RaftIndex upto);
 extern void progress_acknowledge(const RaftCore *core, RaftProgress *progress, RaftIndex match);
+extern bool progress_is_heard(const RaftCore *core, const RaftProgress *progress);
 extern bool progress_keeps_up(const RaftCore *core, const RaftProgress *progress);
 extern RaftTime progress_quorum_contact(const RaftCore *core);
 
@@ -351,6 +375,17 @@ extern void transfer_resign(RaftCore *core);
 extern bool transfer_tell(RaftCore *core, RaftProgress *progress);
 extern void transfer_carry_on(RaftCore *core);
 extern void transfer_receive(RaftCore *core, const RaftMessage *message);
+
+/* --- health.c --- */
+extern void health_measure(RaftCore *core);
+extern RaftHealth health_of_self(const RaftCore *core);
+extern RaftTime health_deadline(const RaftCore *core);
+extern bool health_can_take_over(const RaftCore *core, const RaftProgress *progress, RaftHealth health);
+extern bool health_is_better(const RaftCore *core, const RaftProgress *progress);
+extern bool health_has_better_peer(const RaftCore *core, const RaftProgress *progress);
+extern RaftNodeId health_find_source(const RaftCore *core, RaftIndex applied);
+extern void health_offer_source(RaftCore *core, RaftNodeId source);
+extern void health_count_uncommitted(RaftCore *core, uint64_t bytes);
 
 /* --- witness.c --- */
 extern bool witness_is_self(const RaftCore *core);

@@ -93,6 +93,11 @@ typedef enum RaftMutant
 	MUTANT_WITNESS_LEADS,		/* 94: it leads on */
 	MUTANT_WITNESS_PROPOSES,	/* 94: it takes proposals */
 	MUTANT_WITNESS_FORGETS,		/* 94: it drops whatever is committed */
+	/* members that cannot apply */
+	MUTANT_UNHEALTHY_LEADS,		/* 96: a leader that cannot apply leads on */
+	MUTANT_UNHEALTHY_CAMPAIGNS, /* 96: such a node campaigns before a healthy one */
+	MUTANT_STUCK_FOR_EVER,		/* 96: a stuck node never asks for a snapshot */
+	MUTANT_QUORUM_ROOM_IGNORED, /* 96: a leader takes entries that no quorum has room for */
 	/* the order of transactions (src/turn) */
 	MUTANT_TURN_ANY_TERM,		/* 95: places a transaction in a later term than it was checked in */
 	MUTANT_TURN_COVERED_AGREED, /* 95: takes an entry that a snapshot covers for its own */

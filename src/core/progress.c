@@ -196,6 +196,13 @@ progress_acknowledge(const RaftCore *core, RaftProgress *progress, RaftIndex mat
 	progress->goal_set = core->now;
 }
 
+/* Returns true if the peer counts, and has answered within the election timeout. */
+bool
+progress_is_heard(const RaftCore *core, const RaftProgress *progress)
+{
+	return !progress->lost && core->now < progress->contact + core->settings.election_timeout;
+}
+
 /* Returns true if the peer could vote without delaying commits.  The current round counts, too. */
 bool
 progress_keeps_up(const RaftCore *core, const RaftProgress *progress)

@@ -45,6 +45,11 @@
  *	- When the term is over, wait until an entry of a newer term is applied.  If yours has
  *	  not been applied by then, it never will be, and can be proposed again.
  *
+ * Members that cannot apply
+ *	- Report the applier's progress with RAFT_EVENT_APPLIED, and also when it gets stuck or
+ *	  goes on.  The core then sees to it that a healthier member leads (health.c).
+ *	- Propose no more than raft_core_quorum_room() if a client waits for the outcome.
+ *
  * How to start
  *	- Every member's log starts with the same entry, of kind RAFT_ENTRY_CONFIG, at index
  *	  1 in term 1, committed and applied.  Its term is the first RaftBoot.term, so no
@@ -119,6 +124,14 @@ typedef enum RaftRole
 	RAFT_LEADER
 } RaftRole;
 
+/* How well a member applies its log; the lower, the better.  The numbers are used on the wire. */
+typedef enum RaftHealth
+{
+	RAFT_HEALTHY = 0,
+	RAFT_LAGGING = 1,			/* entries wait longer than settings.max_replay_lag */
+	RAFT_STUCK = 2				/* the next entry fails again and again */
+} RaftHealth;
+
 /* Kinds of log entries.  The core interprets the first two; all higher numbers are the host's. */
 typedef enum RaftEntryKind
 {
@@ -166,6 +179,13 @@ typedef struct RaftRun
 #define RAFT_MEMBER_LEAVING		0x20	/* a voter that loses its vote once the JOINING ones have theirs */
 
 #define RAFT_MEMBER_VOTES		(RAFT_MEMBER_VOTER | RAFT_MEMBER_OUTGOING)
+
+/* Returns true if a member with these flags votes and has data. */
+static inline bool
+raft_member_may_lead(uint8_t flags)
+{
+	return (flags & (RAFT_MEMBER_VOTER | RAFT_MEMBER_WITNESS)) == RAFT_MEMBER_VOTER;
+}
 
 typedef struct RaftMember
 {
@@ -242,6 +262,8 @@ typedef struct RaftMessage
 			RaftIndex	floor;	/* every member has the log durably up to this index */
 			RaftIndex	first;	/* first index in the leader's log, <= previous + 1 */
 			RaftTime	lease;	/* do not vote for others for this long from now on; 0 = no lease */
+			RaftNodeId	source; /* has applied the entry at which you are stuck; 0 = none */
+			bool		defer;	/* if the leader fails, let a healthier member campaign first */
 		}			append;
 		struct
 		{
@@ -259,6 +281,8 @@ typedef struct RaftMessage
 			RaftIndex	received;
 			uint64_t	room;	/* RAFT_ROOM_ENOUGH = no limit, or not known */
 			uint64_t	priority;	/* as in RaftSettings */
+			RaftIndex	applied;	/* its effects can be read */
+			RaftHealth	health;
 		}			accepted;
 		struct
 		{
@@ -299,6 +323,7 @@ typedef struct RaftSettings
 	RaftTime	lease;			/* leader: followers vote for no other node for this long, so that reads cost
 								 * no messages; 0 = no leases; <= election_timeout */
 	RaftTime	spare_time;		/* leader: collects entries this long for peers that commits do not need */
+	RaftTime	max_replay_lag; /* a node lags if it takes longer to apply an entry; 0 = never */
 } RaftSettings;
 
 /*
@@ -388,6 +413,7 @@ typedef struct RaftEvent
 		{
 			RaftIndex	visible;	/* its effects can be read */
 			RaftIndex	durable;	/* its effects survive a crash */
+			bool		stuck;	/* the entry after "visible" fails again and again */
 		}			applied;
 		RaftIndex	compacted;
 		const RaftSnapshot *installed;
@@ -412,7 +438,7 @@ typedef enum RaftActionType
 	RAFT_ACTION_REFUSED,
 	RAFT_ACTION_ROLE,
 	RAFT_ACTION_PEER_LOST,
-	RAFT_ACTION_SNAPSHOT_NEEDED,	/* our log cannot be continued; repeated while that is so */
+	RAFT_ACTION_SNAPSHOT_NEEDED,	/* our log cannot be continued or applied; repeated while so */
 	RAFT_ACTION_TRANSFER,
 	RAFT_ACTION_READ,
 	RAFT_ACTION_FORWARD_REFUSED,
@@ -505,8 +531,9 @@ typedef struct RaftAction
 		}			lost;
 		struct
 		{
-			RaftNodeId	from;	/* the leader; any other node with a recent state machine will do */
+			RaftNodeId	from;	/* a source; any other node with a recent state machine will do */
 			RaftIndex	at_least;	/* the snapshot must contain this entry */
+			bool		stuck;	/* the log has that entry, but the applier is stuck there */
 		}			needed;
 		struct
 		{
@@ -558,6 +585,9 @@ typedef struct RaftPeerStatus
 	bool		keeps_up;		/* it is behind by less than an election timeout, and could vote */
 	RaftTime	contact;		/* time of its last message in this term; 0 = never */
 	uint64_t	priority;		/* as in its settings */
+	RaftIndex	applied;		/* as in its last answer */
+	RaftHealth	health;			/* likewise */
+	bool		can_take_over;	/* it may lead, answers, keeps up and is healthy */
 } RaftPeerStatus;
 
 typedef struct RaftStatus
@@ -576,6 +606,7 @@ typedef struct RaftStatus
 	RaftIndex	floor;			/* every member has the entries up to here */
 	bool		removed;		/* committed: this node is no longer a member */
 	bool		witness;		/* this node has no data */
+	RaftHealth	health;
 	bool		may_configure;	/* leader: a configuration can be proposed now */
 	uint32_t	n_runs;			/* term runs from first to last, <= RAFT_MAX_RUNS */
 	bool		runs_full;		/* no room for another term: until entries are dropped, this node does not
@@ -607,6 +638,13 @@ extern void raft_core_status(const RaftCore *core, RaftStatus *status);
 
 /* Returns the term of the entry at index, also for the last dropped one; 0 if unknown. */
 extern RaftTerm raft_core_term_at(const RaftCore *core, RaftIndex index);
+
+/*
+ * Returns how many more bytes of entries the logs of a quorum can take; RAFT_ROOM_ENOUGH if that
+ * is unknown.  An entry beyond that can be neither committed nor taken back until a member has
+ * applied more.
+ */
+extern uint64_t raft_core_quorum_room(const RaftCore *core);
 
 /*
  * Returns entry i, from 0, of a write, as it must be stored in the log.  For the host, in

@@ -75,6 +75,9 @@ send_append(RaftCore *core, RaftProgress *progress, RaftIndex previous, RaftInde
 	message.append.commit = core->commit;
 	message.append.floor = core->floor;
 	message.append.first = core->trail.first;
+	if (progress->health == RAFT_STUCK)
+		message.append.source = health_find_source(core, progress->applied);
+	message.append.defer = health_has_better_peer(core, progress);
 	lease_ask(core, progress, &message);
 	progress->told_commit = core->commit;
 	progress->sent = core->now;
@@ -210,7 +213,12 @@ replication_refuse(RaftCore *core, RaftRefusal reason)
 static void
 append_own(RaftCore *core, uint32_t n_entries)
 {
+	uint64_t	bytes = 0;
+
+	for (uint32_t i = 0; i < n_entries; i++)
+		bytes += RAFT_ENTRY_OVERHEAD + size_in_event(core, i);
 	trail_append(&core->trail, core->term, n_entries);
+	health_count_uncommitted(core, bytes);
 	core->step_first = core->trail.last + 1 - n_entries;
 	writes_start(core, 0, RAFT_WRITE_EVENT, 0, n_entries);
 }
@@ -338,6 +346,7 @@ advance_commit(RaftCore *core)
 		(trail_term_at(&core->trail, reached) == core->term || MUTANT(COMMIT_OLD_TERM)))
 	{
 		core->commit = reached;
+		health_count_uncommitted(core, 0);
 		spare_choose(core);
 		if (core->n_progress > 0)
 			core->notice_deadline = core->now + core->settings.commit_notice;
@@ -453,6 +462,8 @@ replication_receive_accepted(RaftCore *core, const RaftMessage *message)
 	if (progress == NULL)
 		return;
 	progress->priority = message->accepted.priority;
+	progress->applied = message->accepted.applied;
+	progress->health = message->accepted.health;
 	accept_append(core, progress, message->round, match, received);
 	replicate(core, progress);
 	farewell_answered(core, progress, message->round);
@@ -539,6 +550,7 @@ replication_tick(RaftCore *core)
 	if (core->now >= core->notice_deadline)
 		core->notice_deadline = RAFT_NEVER;
 	farewell_end_late_ones(core);
+	health_offer_source(core, health_find_source(core, core->visible));
 }
 
 /*

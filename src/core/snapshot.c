@@ -31,6 +31,7 @@ snapshot_look_for_need(RaftCore *core, const RaftMessage *append)
 	action = raft_add_action(core, RAFT_ACTION_SNAPSHOT_NEEDED);
 	action->u.needed.from = core->leader;
 	action->u.needed.at_least = append->append.previous;
+	action->u.needed.stuck = false;
 }
 
 /* Checks whether the peer lacks entries that were dropped.  Then it needs a snapshot. */
@@ -71,6 +72,7 @@ begin_anew(RaftCore *core, const RaftSnapshot *snapshot)
 	membership_add(core, snapshot->config);
 	core->verified = raft_min(core->verified, core->trail.last);
 	core->commit = core->visible = core->applied = core->trail.last;
+	core->stuck = false;
 	core->blocked = false;
 	writes_begin_anew(core);
 }

@@ -136,7 +136,7 @@ wrote(RaftCore *core, RaftOp op)
 }
 
 static void
-applied(RaftCore *core, RaftIndex visible, RaftIndex durable)
+applied(RaftCore *core, RaftIndex visible, RaftIndex durable, bool stuck)
 {
 	raft_assert(core, !witness_is_self(core));
 	raft_assert(core, durable <= visible);
@@ -144,6 +144,7 @@ applied(RaftCore *core, RaftIndex visible, RaftIndex durable)
 	raft_assert(core, visible >= core->visible && durable >= core->applied);
 	core->visible = visible;
 	core->applied = durable;
+	core->stuck = stuck;
 }
 
 static void
@@ -183,7 +184,7 @@ dispatch(RaftCore *core, const RaftEvent *event)
 			core->stopped = true;
 			break;
 		case RAFT_EVENT_APPLIED:
-			applied(core, event->u.applied.visible, event->u.applied.durable);
+			applied(core, event->u.applied.visible, event->u.applied.durable, event->u.applied.stuck);
 			break;
 		case RAFT_EVENT_COMPACTED:
 			snapshot_compacted(core, event->u.compacted);
@@ -227,6 +228,7 @@ check_state(const RaftCore *core)
 	raft_assert(core, core->applied <= core->visible);
 	raft_assert(core, core->applied == core->visible || !witness_is_self(core));
 	raft_assert(core, core->visible <= raft_min(core->commit, core->durable));
+	raft_assert(core, core->replay.goal == 0 || core->replay.goal > core->visible);
 	raft_assert(core, core->floor <= core->commit);
 	raft_assert(core, core->promised_until <= core->now + core->promise || MUTANT(PROMISE_FORGOTTEN));
 	raft_assert(core, core->commit <= core->trail.last);
@@ -284,6 +286,7 @@ raft_step(RaftCore *core, const RaftEvent *event)
 		return &core->actions;
 	}
 	dispatch(core, event);
+	health_measure(core);
 	if (core->role == RAFT_LEADER)
 		transfer_carry_on(core);
 	if (core->role == RAFT_LEADER)
@@ -292,8 +295,8 @@ raft_step(RaftCore *core, const RaftEvent *event)
 	tell_commit(core);
 	tell_config(core);
 	check_state(core);
-	core->actions.deadline = core->role == RAFT_LEADER ?
-		replication_deadline(core) : core->election_deadline;
+	core->actions.deadline = raft_min(health_deadline(core), core->role == RAFT_LEADER ?
+									  replication_deadline(core) : core->election_deadline);
 	return &core->actions;
 }
 
@@ -316,6 +319,9 @@ peer_status(const RaftCore *core, const RaftProgress *progress, RaftPeerStatus *
 	status->keeps_up = progress_keeps_up(core, progress);
 	status->priority = progress->priority;
 	status->contact = progress->contact;
+	status->applied = progress->applied;
+	status->health = progress->health;
+	status->can_take_over = health_can_take_over(core, progress, RAFT_HEALTHY);
 }
 
 void
@@ -342,6 +348,7 @@ raft_core_status(const RaftCore *core, RaftStatus *status)
 	status->config = core->booted ? membership_active(core) : NULL;
 	status->removed = core->booted && membership_is_removed(core);
 	status->witness = witness_is_self(core);
+	status->health = health_of_self(core);
 	status->may_configure = core->role == RAFT_LEADER && !core->stopped && core->successor == 0 &&
 		!status->witness && membership_may_change(core);
 	if (core->role == RAFT_LEADER)

@@ -17,7 +17,7 @@
  */
 #include "internal.h"
 
-/* A peer with a higher priority takes over after it could have led for this many election timeouts, .. */
+/* A peer that is preferred takes over after it could have led for this many election timeouts, .. */
 #define PROBATION		10
 /* .. and for twice as many after each failure, at most 2^6 times as many. */
 #define MAX_DOUBLED		6
@@ -26,8 +26,7 @@
 bool
 transfer_may_succeed(const RaftCore *core, const RaftProgress *progress)
 {
-	return (progress->flags & (RAFT_MEMBER_VOTER | RAFT_MEMBER_WITNESS)) == RAFT_MEMBER_VOTER &&
-		!progress->lost && core->now < progress->contact + core->settings.election_timeout;
+	return raft_member_may_lead(progress->flags) && progress_is_heard(core, progress);
 }
 
 /* Returns the last entry that a peer has, or gets as soon as it is chosen, unless an append to it was lost. */
@@ -45,53 +44,73 @@ is_better(const RaftCore *core, const RaftProgress *a, const RaftProgress *b)
 {
 	if (last_sent(core, a) != last_sent(core, b))
 		return last_sent(core, a) > last_sent(core, b);
+	if (a->health != b->health)
+		return a->health < b->health;
 	if (a->priority != b->priority)
 		return a->priority > b->priority;
 	return a->match > b->match;
 }
 
-/* Returns the best of the possible successors; NULL if there are none. */
+/* Returns the best of the possible successors with at least this health; NULL if there are none. */
 static const RaftProgress *
-find_successor(const RaftCore *core)
+find_successor(const RaftCore *core, RaftHealth health)
 {
 	const RaftProgress *best = NULL;
 
 	for (uint32_t i = 0; i < core->n_progress; i++)
-		if (transfer_may_succeed(core, &core->progress[i]) &&
+		if (transfer_may_succeed(core, &core->progress[i]) && core->progress[i].health <= health &&
 			(best == NULL || is_better(core, &core->progress[i], best)))
 			best = &core->progress[i];
 	return best;
 }
 
 /*
- * Returns true if this peer has a higher priority than we, and could have led for long enough.
- * The group takes no commands during a transfer.  So a peer that fails again and again must
- * not get the leadership each time it is back, and we must not keep trying a peer that cannot win.
+ * Returns for how long a preferred peer must have been able to lead before it takes over.
+ *
+ * The group takes no commands during a transfer, and open transactions fail.  So a peer that fails
+ * again and again must not get the leadership each time it is back, and we must not keep trying
+ * a peer that cannot win.  But nothing is lost by leaving at once if we serve nobody: we are stuck,
+ * or have not even applied what earlier leaders committed.
  */
+static RaftTime
+probation(const RaftCore *core, const RaftProgress *progress)
+{
+	RaftTime	timeout = core->settings.election_timeout << raft_min(progress->failures, MAX_DOUBLED);
+
+	if (health_is_better(core, progress) && (core->stuck || core->visible < core->first_of_term))
+		return timeout - core->settings.election_timeout;
+	return PROBATION * timeout;
+}
+
+/* Returns true if this peer is preferred for its health or priority, and has passed its probation. */
 static bool
 is_due(const RaftCore *core, RaftProgress *progress)
 {
-	RaftTime	probation = (PROBATION * core->settings.election_timeout) <<
-		raft_min(progress->failures, MAX_DOUBLED);
+	bool		preferred = health_is_better(core, progress) ||
+		(progress->priority > core->settings.priority && progress->health == RAFT_HEALTHY);
 
-	if (progress->priority <= core->settings.priority || !transfer_may_succeed(core, progress) ||
-		!progress_keeps_up(core, progress) || !membership_may_change(core))
+	if (!preferred || !health_can_take_over(core, progress, RAFT_STUCK) || !membership_may_change(core))
 		progress->fit_since = 0;
 	else if (progress->fit_since == 0)
 		progress->fit_since = core->now;
-	return progress->fit_since != 0 && core->now >= progress->fit_since + probation;
+	return progress->fit_since != 0 && core->now >= progress->fit_since + probation(core, progress);
 }
 
-/* Returns the peer that should lead instead of us, because of its priority; NULL if there is none. */
+/* Returns the peer that should lead instead of us; NULL if there is none. */
 static const RaftProgress *
 find_preferred(RaftCore *core)
 {
 	const RaftProgress *best = NULL;
 
 	for (uint32_t i = 0; i < core->n_progress; i++)
-		if (is_due(core, &core->progress[i]) &&
-			(best == NULL || core->progress[i].priority > best->priority))
-			best = &core->progress[i];
+	{
+		RaftProgress *progress = &core->progress[i];
+
+		if (is_due(core, progress) &&
+			(best == NULL || progress->health < best->health ||
+			 (progress->health == best->health && progress->priority > best->priority)))
+			best = progress;
+	}
 	return best;
 }
 
@@ -105,10 +124,11 @@ transfer_choose(RaftCore *core, RaftNodeId to)
 	core->successor_told = false;
 }
 
-/* The host requests a transfer to a peer, or (0) to the best one. */
+/* The host requests a transfer to a peer, or (0) to the best one.  It must be as healthy as we are. */
 void
 transfer_begin(RaftCore *core, RaftNodeId to)
 {
+	RaftHealth	health = health_of_self(core);
 	const RaftProgress *progress;
 
 	if (core->role != RAFT_LEADER)
@@ -116,8 +136,8 @@ transfer_begin(RaftCore *core, RaftNodeId to)
 		replication_refuse(core, RAFT_REFUSED_NOT_LEADER);
 		return;
 	}
-	progress = to == 0 ? find_successor(core) : progress_find(core, to);
-	if (progress == NULL || !transfer_may_succeed(core, progress))
+	progress = to == 0 ? find_successor(core, health) : progress_find(core, to);
+	if (progress == NULL || !transfer_may_succeed(core, progress) || progress->health > health)
 		replication_refuse(core, RAFT_REFUSED_SUCCESSOR);
 	else
 		transfer_choose(core, progress->id);
@@ -149,7 +169,7 @@ transfer_resign(RaftCore *core)
 	replication_send_entries(core);
 
 	/* two candidates at the same time could split the votes */
-	best = core->successor != 0 ? progress_find(core, core->successor) : find_successor(core);
+	best = core->successor != 0 ? progress_find(core, core->successor) : find_successor(core, RAFT_STUCK);
 	if (best != NULL)
 	{
 		transfer_choose(core, best->id);
@@ -177,7 +197,10 @@ transfer_tell(RaftCore *core, RaftProgress *progress)
 static void
 give_up(RaftCore *core)
 {
-	progress_find(core, core->successor)->failures++;
+	RaftProgress *progress = progress_find(core, core->successor);
+
+	progress->failures++;
+	progress->fit_since = 0;
 	if (!membership_is_voter(core, core->self))
 		convert_to(core, RAFT_FOLLOWER, core->term, 0);
 	else
@@ -185,9 +208,9 @@ give_up(RaftCore *core)
 }
 
 /*
- * Starts a transfer that the host has not requested: to a peer with a higher priority, because
- * we are a witness, or because we are no longer a voter.  In the last case we wait until this is
- * committed, and the members removed with us know of their removal.
+ * Starts a transfer that the host has not requested: to a peer that is healthier or has a higher
+ * priority, because we are a witness, or because we are no longer a voter.  In the last case we wait
+ * until this is committed, and the members removed with us know of their removal.
  */
 static void
 start_if_due(RaftCore *core)
@@ -198,7 +221,7 @@ start_if_due(RaftCore *core)
 
 	if (removed && farewell_is_over(core))
 	{
-		next = find_successor(core);
+		next = find_successor(core, RAFT_STUCK);
 		if (next == NULL)
 			convert_to(core, RAFT_FOLLOWER, core->term, 0);
 	}

@@ -96,16 +96,25 @@ witness_release(RaftCore *core, RaftIndex dropped)
 /*
  * Hands leadership over once a data node has the whole log.  If there are several, one is chosen at
  * random: one that cannot win, because it does not reach enough of the others, must not be chosen again and again.
+ * For the same reason, health counts only at the first attempt.
  */
 void
 witness_hand_over(RaftCore *core)
 {
 	RaftNodeId	ready[RAFT_MAX_MEMBERS];
 	uint32_t	n = 0;
+	bool		has_failed = false;
 
 	for (uint32_t i = 0; i < core->n_progress; i++)
-		if (transfer_may_succeed(core, &core->progress[i]) && core->progress[i].match == core->trail.last)
-			ready[n++] = core->progress[i].id;
+		has_failed = has_failed || core->progress[i].failures > 0;
+	for (uint32_t i = 0; i < core->n_progress; i++)
+	{
+		const RaftProgress *progress = &core->progress[i];
+
+		if (transfer_may_succeed(core, progress) && progress->match == core->trail.last &&
+			(has_failed || !health_has_better_peer(core, progress)))
+			ready[n++] = progress->id;
+	}
 	if (n > 0 && !MUTANT(WITNESS_LEADS))
 		transfer_choose(core, ready[raft_random(core, n)]);
 }

@@ -15,6 +15,9 @@
 #include "group/applying.h"
 #include "storage/ipc.h"
 
+/* Fewer failures may be bad luck: a deadlock, a cancel. */
+#define STUCK_ATTEMPTS	3
+
 /* What this process has written to apply_since. */
 static uint64 own_since = 0;
 
@@ -41,6 +44,38 @@ raft_applying_end(RaftGroup *group)
 	own_since = 0;
 	if (pg_atomic_read_u32(&group->applying) == RAFT_APPLYING_WANTED)
 		ConditionVariableBroadcast(&group->applied_cv);
+}
+
+/* The count is in shared memory, because an entry may end the applier each time. */
+void
+raft_applying_failed(RaftGroup *group)
+{
+	RaftIndex	index = pg_atomic_read_u64(&group->visible) + 1;
+
+	if (pg_atomic_read_u64(&group->failed_index) != index)
+	{
+		pg_atomic_write_u32(&group->failed_attempts, 0);
+		pg_write_barrier();
+		pg_atomic_write_u64(&group->failed_index, index);
+	}
+	if (pg_atomic_add_fetch_u32(&group->failed_attempts, 1) == STUCK_ATTEMPTS)
+		raft_group_wake_node(group);
+}
+
+void
+raft_applying_resumed(RaftGroup *group)
+{
+	if (pg_atomic_exchange_u32(&group->failed_attempts, 0) >= STUCK_ATTEMPTS)
+		raft_group_wake_node(group);
+}
+
+bool
+raft_applying_is_stuck(RaftGroup *group, RaftIndex index)
+{
+	if (pg_atomic_read_u64(&group->failed_index) != index)
+		return false;
+	pg_read_barrier();
+	return pg_atomic_read_u32(&group->failed_attempts) >= STUCK_ATTEMPTS;
 }
 
 void

@@ -17,6 +17,15 @@
 extern bool raft_applying_begin(RaftGroup *group);
 extern void raft_applying_end(RaftGroup *group);
 
+/* Count an attempt that has failed, and forget these again.  They wake the node worker if need be. */
+extern void raft_applying_failed(RaftGroup *group);
+extern void raft_applying_resumed(RaftGroup *group);
+
+/* --- node worker --- */
+
+/* Has the applier failed at this entry several times in a row? */
+extern bool raft_applying_is_stuck(RaftGroup *group, RaftIndex index);
+
 /* --- copier --- */
 
 /*

@@ -7,6 +7,9 @@
  * their logs, so a lock must not block the applier forever.  As on a standby, a process
  * that blocks it for longer than a setting allows is canceled, and then terminated.
  *
+ * A new leader does not wait at all.  Nobody can write until it has applied what earlier leaders
+ * committed, and a reader is not worth that.
+ *
  * The applier cannot do this itself: it sleeps in the lock manager, and giving up the wait
  * would cost it its place in the queue.  Nor can the node worker, which must not wait for
  * the lock manager's LWLocks.  So the node worker wakes the launcher when a batch takes
@@ -34,6 +37,9 @@
 /* A batch that takes longer than this is checked, repeatedly at this interval. */
 #define WATCH_MS			1000
 
+/* The same on a new leader.  A process that was canceled has this long to release its locks. */
+#define URGENT_WATCH_MS		100
+
 #define MAX_BLOCKERS		64
 
 /* Longest chain of processes in which we look for one that waits for its turn. */
@@ -43,8 +49,17 @@
 typedef struct Blocker
 {
 	int			pid;
+	RaftTime	canceled_at;
 	bool		terminated;
 } Blocker;
+
+/* Why a process is ended. */
+typedef enum Reason
+{
+	REASON_DELAY,				/* raft_pg.max_apply_delay is over */
+	REASON_NEW_LEADER,			/* clients wait until the applier has caught up */
+	REASON_DEADLOCK				/* it waits for the applier */
+} Reason;
 
 /* What the launcher knows about lock waits in an applier's current batch. */
 typedef struct Watch
@@ -128,11 +143,19 @@ raft_applier_is_late(RaftGroup *group)
 	return batch != 0 && raft_now() >= batch + WATCH_MS * 1000;
 }
 
+static bool
+is_new_leader(RaftGroup *group)
+{
+	return pg_atomic_read_u32(&group->role) == RAFT_LEADER && !raft_group_has_caught_up(group);
+}
+
 RaftTime
-raft_watch_interval(void)
+raft_watch_interval(RaftGroup *group)
 {
 	int			delay = raft_max_apply_delay_ms < 0 ? WATCH_MS : raft_max_apply_delay_ms;
 
+	if (is_new_leader(group))
+		delay = Min(delay, URGENT_WATCH_MS);
 	return (RaftTime) Max(Min(delay, WATCH_MS), 10) * 1000;
 }
 
@@ -231,7 +254,7 @@ raft_lock_wait_text(RaftGroup *group, const RaftLockWait *wait)
 /* --- ending --- */
 
 static void
-report(RaftGroup *group, const RaftLockWait *wait, bool for_ever, const char *message, const char *hint)
+report(RaftGroup *group, const RaftLockWait *wait, Reason reason, const char *message, const char *hint)
 {
 	StringInfoData text;
 
@@ -239,8 +262,11 @@ report(RaftGroup *group, const RaftLockWait *wait, bool for_ever, const char *me
 	DescribeLockTag(&text, &wait->tag);
 	ereport(LOG,
 			(errmsg_internal("%s", message),
-			 for_ever ?
+			 reason == REASON_DEADLOCK ?
 			 errdetail("The Raft applier of database %u, process %d, would wait for ever for a lock on %s, because that process waits for the applier.",
+					   group->database, applier_pid(group), text.data) :
+			 reason == REASON_NEW_LEADER ?
+			 errdetail("The Raft applier of database %u, process %d, needs a lock on %s before this new leader can take writes.",
 					   group->database, applier_pid(group), text.data) :
 			 errdetail("The Raft applier of database %u, process %d, has waited longer than \"raft_pg.max_apply_delay\" (%d ms) for a lock on %s.",
 					   group->database, applier_pid(group), raft_max_apply_delay_ms, text.data),
@@ -263,7 +289,7 @@ find_blocker(Watch *watch, int pid)
  * on a session that is idle in a transaction.
  */
 static void
-end_blocker(RaftGroup *group, Watch *watch, const RaftLockWait *wait, int pid, bool for_ever)
+end_blocker(RaftGroup *group, Watch *watch, const RaftLockWait *wait, int pid, Reason reason)
 {
 	Blocker    *blocker = find_blocker(watch, pid);
 
@@ -275,31 +301,35 @@ end_blocker(RaftGroup *group, Watch *watch, const RaftLockWait *wait, int pid, b
 			return;				/* the others must wait for the next batch */
 		blocker = &watch->blockers[watch->n++];
 		blocker->pid = pid;
+		blocker->canceled_at = raft_now();
 		blocker->terminated = false;
-		report(group, wait, for_ever,
+		report(group, wait, reason,
 			   psprintf("canceling process %d, which keeps a node from applying commands", pid), NULL);
 		(void) kill(pid, SIGINT);
 	}
-	else if (!blocker->terminated)
+	else if (!blocker->terminated && raft_now() >= blocker->canceled_at + raft_watch_interval(group) / 2)
 	{
 		blocker->terminated = true;
-		report(group, wait, for_ever,
+		report(group, wait, reason,
 			   psprintf("terminating process %d, which keeps a node from applying commands", pid), NULL);
 		(void) kill(pid, SIGTERM);
 	}
 }
 
 static void
-end_blockers(RaftGroup *group, Watch *watch, const RaftLockWait *wait)
+end_blockers(RaftGroup *group, Watch *watch, const RaftLockWait *wait, Reason reason)
 {
 	for (int i = 0; i < wait->n; i++)
 	{
+		/* a cancel is enough for a session in COMMIT, which looks for a definite answer first */
+		if (reason == REASON_NEW_LEADER && wait->pids[i] != 0 && raft_order_is_waiting(group, wait->pids[i]))
+			continue;
 		if (wait->pids[i] != 0)
-			end_blocker(group, watch, wait, wait->pids[i], false);
+			end_blocker(group, watch, wait, wait->pids[i], reason);
 		else if (!watch->complained)
 		{
 			watch->complained = true;
-			report(group, wait, false, "a prepared transaction keeps a node from applying commands",
+			report(group, wait, reason, "a prepared transaction keeps a node from applying commands",
 				   "Commit it or roll it back: see pg_prepared_xacts.");
 		}
 	}
@@ -332,7 +362,7 @@ cancel_waiting(RaftGroup *group, Watch *watch, const RaftLockWait *wait)
 	{
 		if (wait->pids[i] != 0 && find_blocker(watch, wait->pids[i]) == NULL &&
 			waits_for_turn(group, wait->pids[i], MAX_CHAIN))
-			end_blocker(group, watch, wait, wait->pids[i], true);
+			end_blocker(group, watch, wait, wait->pids[i], REASON_DEADLOCK);
 	}
 }
 
@@ -352,7 +382,9 @@ look(RaftGroup *group, Watch *watch)
 	watch->seen = now;
 	cancel_waiting(group, watch, &wait);
 	if (raft_max_apply_delay_ms >= 0 && watch->waited >= (RaftTime) raft_max_apply_delay_ms * 1000)
-		end_blockers(group, watch, &wait);
+		end_blockers(group, watch, &wait, REASON_DELAY);
+	else if (is_new_leader(group))
+		end_blockers(group, watch, &wait, REASON_NEW_LEADER);
 }
 
 void
@@ -371,7 +403,7 @@ raft_watch_applier(RaftGroup *group, int n)
 		memset(watch, 0, sizeof(Watch));
 		watch->batch = batch;
 	}
-	if (batch == 0 || raft_now() < batch + raft_watch_interval())
+	if (batch == 0 || raft_now() < batch + raft_watch_interval(group))
 		return;
 
 	context = AllocSetContextCreate(CurrentMemoryContext, "raft_pg watch", ALLOCSET_SMALL_SIZES);

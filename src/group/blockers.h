@@ -35,11 +35,12 @@ extern bool raft_applier_is_late(RaftGroup *group);
 
 /*
  * Called by the launcher for the n-th group: ends processes that have blocked its applier for
- * longer than raft_pg.max_apply_delay, or would do so for ever.  The node worker wakes the launcher for this.
+ * longer than raft_pg.max_apply_delay, or would do so for ever, or block it on a new leader.  The node
+ * worker wakes the launcher for this.
  */
 extern void raft_watch_applier(RaftGroup *group, int n);
 
 /* Interval between the launcher's checks during a long batch. */
-extern RaftTime raft_watch_interval(void);
+extern RaftTime raft_watch_interval(RaftGroup *group);
 
 #endif							/* RAFT_BLOCKERS_H */

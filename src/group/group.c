@@ -96,6 +96,8 @@ init_group(RaftGroup *group, LWLock *proposal_lock, LWLock *order_lock, char **m
 	pg_atomic_init_u64(&group->visible, 0);
 	pg_atomic_init_u64(&group->applied_row, 1);	/* the first one of the first page */
 	pg_atomic_init_u64(&group->store_wanted, 0);
+	pg_atomic_init_u64(&group->failed_index, 0);
+	pg_atomic_init_u32(&group->failed_attempts, 0);
 	pg_atomic_init_u32(&group->applying, RAFT_APPLYING_APPLIER);
 	pg_atomic_init_u32(&group->copier_wanted, 0);
 	pg_atomic_init_u64(&group->apply_since, 0);
@@ -215,6 +217,7 @@ raft_group_reset_slot(RaftGroup *group, Oid database)
 	pg_atomic_write_u64(&group->visible, 0);
 	pg_atomic_write_u64(&group->read_index, 0);
 	pg_atomic_write_u64(&group->store_wanted, 0);
+	pg_atomic_write_u32(&group->failed_attempts, 0);
 	pg_atomic_write_u32(&group->applying, RAFT_APPLYING_APPLIER);
 	pg_atomic_write_u32(&group->copier_wanted, 0);
 	pg_atomic_write_u64(&group->apply_since, 0);

@@ -61,6 +61,10 @@ typedef struct RaftGroupStatus
 	uint32		log_blocks;		/* of its table; more than it needs for a while after it was made smaller */
 	RaftLogTrouble log_trouble;
 	RaftHeld	held;			/* only while the log is more than half full */
+	RaftHealth	health;
+	bool		no_successor;	/* leader: no other member could take over */
+	bool		quorum_full;	/* leader: a proposal does not fit into the logs of a quorum */
+	uint64		clock_offset;	/* the log's clock minus raft_now(), modulo 2^64 */
 	TimestampTz started;		/* start time of the node worker */
 
 	/* counters since the start of the node worker */
@@ -74,6 +78,7 @@ typedef struct RaftGroupStatus
 	uint64		flushes;		/* XLogFlush calls of the log */
 	uint64		entries_appended;
 	uint64		turns;			/* turns of the main loop */
+	uint64		repairs;		/* snapshots requested because the applier was stuck */
 
 	int			n_peers;		/* members of the active configuration except this node */
 	RaftPeerStatus peers[RAFT_MAX_MEMBERS]; /* match etc. are 0 unless leader */
@@ -247,6 +252,8 @@ typedef struct RaftGroup
 	pg_atomic_uint32 applying;	/* copier: RaftApplying */
 	pg_atomic_uint32 copier_wanted; /* a copier is to run */
 	pg_atomic_uint64 apply_since;	/* applier: start of its current batch (RaftTime); 0 = idle */
+	pg_atomic_uint64 failed_index;	/* applier: the entry that it has last failed to get past .. */
+	pg_atomic_uint32 failed_attempts;	/* .. so many times in a row */
 	pg_atomic_uint64 term;		/* node worker: current term */
 	pg_atomic_uint64 first_of_term; /* node worker: as leader, its first entry; set before role */
 	pg_atomic_uint32 role;		/* node worker: RaftRole */

@@ -225,8 +225,8 @@ extern RaftIndex raft_log_visit(RaftLogReader *reader, RaftIndex first, RaftInde
 /* Returns the name of a kind, for raft.log and for messages. */
 extern const char *raft_log_kind_name(uint8 kind);
 
-/* Returns when the leader appended the entry to its log; 0 if the entry is not in this log. */
-extern TimestampTz raft_log_entry_time(RaftLogShared *shared, RaftRelFile file, RaftIndex index);
+/* Reads the clock of an entry (RaftEntry.clock).  Returns false if the entry is not in this log. */
+extern bool raft_log_entry_clock(RaftLogShared *shared, RaftRelFile file, RaftIndex index, uint64 *clock);
 
 /* The core's RaftBatchEnd.  arg is a RaftLogReader. */
 extern RaftIndex raft_log_batch_end(void *arg, RaftIndex first, RaftIndex last,

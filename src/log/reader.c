@@ -463,21 +463,22 @@ raft_log_index_to_free(RaftLogReader *reader, uint64 bytes)
 	return next == 0 ? 0 : next - 1;
 }
 
-TimestampTz
-raft_log_entry_time(RaftLogShared *shared, RaftRelFile file, RaftIndex index)
+bool
+raft_log_entry_clock(RaftLogShared *shared, RaftRelFile file, RaftIndex index, uint64 *clock)
 {
 	RaftLogReader *reader = raft_log_reader_create(shared, file);
 	StringInfoData record;
 	RaftEntry	entry;
 	uint32		length;
-	TimestampTz time = 0;
+	bool		found;
 
 	initStringInfo(&record);
-	if (raft_log_read(reader, index, index, MaxAllocSize, &record) == index &&
+	found = raft_log_read(reader, index, index, MaxAllocSize, &record) == index &&
 		raft_record_decode((const uint8 *) record.data, record.len, record.len,
-						   &index, &entry, &length) == RAFT_DECODE_OK)
-		time = raft_log_timestamp(entry.wall_clock);
+						   &index, &entry, &length) == RAFT_DECODE_OK;
+	if (found)
+		*clock = entry.clock;
 	pfree(record.data);
 	raft_log_reader_free(reader);
-	return time;
+	return found;
 }

@@ -512,7 +512,10 @@ execute(RaftNode *node, const RaftEvent *event, const RaftAction *action)
 			execute_peer_lost(node, action);
 			break;
 		case RAFT_ACTION_SNAPSHOT_NEEDED:
-			raft_node_need_copy(node, action->u.needed.from, action->u.needed.at_least);
+			if (action->u.needed.stuck)
+				raft_node_need_repair(node, action->u.needed.from, action->u.needed.at_least);
+			else
+				raft_node_need_copy(node, action->u.needed.from, action->u.needed.at_least);
 			break;
 		case RAFT_ACTION_TRANSFER:
 			raft_node_note_successor(node, action->u.transfer.to);

@@ -71,6 +71,7 @@ raft_node_settings(void)
 	settings.priority = (uint32) raft_priority;
 	settings.lease = raft_lease_reads ? settings.election_timeout : 0;
 	settings.spare_time = raft_batch_delay();
+	settings.max_replay_lag = (RaftTime) raft_max_replay_lag_ms * 1000;
 	/* half of the peer's inbox, if it has the same settings */
 	settings.max_inflight_bytes = Min((uint32) raft_inbox_size_kb * 1024 / 2, MAX_INFLIGHT_BYTES);
 	return settings;

@@ -74,13 +74,6 @@ raft_node_advance_change(RaftNode *node)
 
 /* --- configurations of sessions --- */
 
-/* Returns false if the next configuration of a session has to wait in the queue. */
-bool
-raft_node_may_change(RaftNode *node)
-{
-	return node->published.may_configure || !raft_proposals_next_is_config(node->group);
-}
-
 /*
  * Removes the header of a configuration from a session.  Returns false if it is refused,
  * because it is based on another configuration than the active one, or does not fit into

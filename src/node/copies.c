@@ -103,6 +103,7 @@ raft_node_begin_log(RaftNode *node, const RaftWrite *write)
 	raft_node_set_clock(node, base.clock);
 	node->range_first = node->range_last = 0;
 	node->visible = node->durable_applied = write->base;	/* as in the core */
+	node->stuck_since = 0;
 	raft_slots_log_restarted(node->group->slots);
 	raft_log_begin_behind(node->writer, write->term, write->vote, &base);
 	ereport(LOG,

@@ -96,10 +96,16 @@ raft_node_forward_refused(RaftNode *node, uint64 round, RaftRefusal reason)
 
 /*
  * Returns false if this node must not take entries from others now.  Like its own proposals, they wait until
- * the group is formed.
+ * the group is formed, and until a quorum has room for them.
  */
 bool
-raft_node_takes_forwarded(RaftNode *node)
+raft_node_takes_forwarded(RaftNode *node, const RaftMessage *message)
 {
-	return node->role != RAFT_LEADER || node->identified;
+	uint64		bytes = 0;
+
+	if (node->role != RAFT_LEADER)
+		return true;
+	for (uint32 i = 0; i < message->n_entries; i++)
+		bytes += RAFT_RECORD_HEADER + message->entries[i].size;
+	return node->identified && !raft_node_awaits_room(node, message->entries[0].kind, bytes);
 }

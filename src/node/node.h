@@ -11,6 +11,7 @@
  * transfer.c	transfers of leadership
  * recorder.c	records the core's events for a replay
  * copies.c		copies of another member's state, if the log cannot be continued
+ * health.c		the applier's progress; repairs; the warning that nobody could take over
  * space.c		room in the log: reserves, and dropping entries
  * held.c		members that hold back the log; warnings before it is full
  * publish.c	status for other processes
@@ -25,6 +26,7 @@
 #include "log/log.h"
 #include "net/inbox.h"
 #include "net/peer.h"
+#include "reminder.h"
 
 /* Limits of one turn of the main loop.  The next turn takes the rest. */
 #define RAFT_TURN_FRAMES	512
@@ -105,6 +107,7 @@ typedef struct RaftNode
 	RaftTime	watch_at;		/* when to check whether the applier's batch takes too long */
 	RaftRole	role;
 	RaftNodeId	successor;		/* leader: the peer that takes over; 0 = no transfer */
+	RaftIndex	transfer_goal;	/* the requested successor must have applied this; 0 = nothing */
 	uint64		clock;			/* of the last entry that was received or recovered */
 	RaftTime	clock_set_at;	/* when that was */
 
@@ -127,6 +130,17 @@ typedef struct RaftNode
 	RaftGroupInstalled installed;	/* the last one reported to the core */
 	RaftTime	next_copy;		/* earliest time of the next request */
 	RaftTime	copy_pause;		/* delay after the last failure; 0 = none */
+
+	/* health.c */
+	RaftTime	stuck_since;	/* at entry visible + 1; 0 = the applier is not stuck */
+	RaftTime	repaired_at;	/* when the last repair was seen running */
+	RaftTime	repair_pause;	/* from then to the next one */
+	RaftTime	alone_since;	/* leader: nobody could take over since then; 0 = somebody could */
+	RaftReminder alone;
+
+	/* leader: the logs of a quorum have had no room for so many bytes since then (space.c) */
+	uint64		short_of;		/* 0 = nothing is missing */
+	RaftTime	short_since;
 
 	/* compaction: the goal applies while the log starts at goal_for */
 	RaftIndex	goal_for;
@@ -253,7 +267,6 @@ extern void raft_node_name_logs(RaftNode *node);
 extern bool raft_node_propose_config(RaftNode *node, const uint8 *data, uint32 size);
 
 extern bool raft_node_advance_change(RaftNode *node);
-extern bool raft_node_may_change(RaftNode *node);
 extern bool raft_node_take_change(RaftNode *node, RaftTaken *taken);
 
 /* Ends the process if this node was removed, and has nothing left to do. */
@@ -268,7 +281,7 @@ extern void raft_node_end_if_removed(RaftNode *node);
 extern int	raft_node_forward(RaftNode *node, int n);
 extern void raft_node_note_forwarded(RaftNode *node, const RaftMessage *message);
 extern void raft_node_forward_refused(RaftNode *node, uint64 round, RaftRefusal reason);
-extern bool raft_node_takes_forwarded(RaftNode *node);
+extern bool raft_node_takes_forwarded(RaftNode *node, const RaftMessage *message);
 
 /* --- transfer.c --- */
 
@@ -300,6 +313,20 @@ extern void raft_node_need_copy(RaftNode *node, RaftNodeId leader, RaftIndex lea
 extern void raft_node_observe_copy(RaftNode *node);
 extern void raft_node_begin_log(RaftNode *node, const RaftWrite *write);
 
+/* --- health.c --- */
+
+/* Reports the applier's progress to the core, and whether it is stuck. */
+extern void raft_node_observe_applier(RaftNode *node);
+
+/* Has the launcher look for processes that block the applier, if its batch takes long. */
+extern void raft_node_watch_applier(RaftNode *node);
+
+/* Requests a snapshot from a member that has applied the entry at which this node is stuck, if it is time. */
+extern void raft_node_need_repair(RaftNode *node, RaftNodeId source, RaftIndex index);
+
+/* Finds out from node->status whether another member could take over, and warns if none could. */
+extern void raft_node_watch_successors(RaftNode *node);
+
 /* --- reads.c --- */
 
 extern void raft_node_start_reads(RaftNode *node, uint64 boot_count);
@@ -326,8 +353,17 @@ extern void raft_recorder_reload(RaftNode *node);
 
 /* --- space.c --- */
 
-/* Returns the number of bytes that proposals may use in the log. */
-extern uint64 raft_node_proposal_room(RaftNode *node);
+/* Returns the number of bytes that proposals of this kind may use, in our log and in those of a quorum. */
+extern uint64 raft_node_proposal_room(RaftNode *node, uint8 kind);
+
+/* Returns the same for the logs of a quorum alone, and for the kinds without a reserve. */
+extern uint64 raft_node_quorum_room(RaftNode *node);
+
+/* Returns true if a proposal of this kind and size should wait until a quorum has room for it. */
+extern bool raft_node_awaits_room(RaftNode *node, uint8 kind, uint64 bytes);
+
+/* Ends that condition if there is room now. */
+extern void raft_node_watch_quorum_room(RaftNode *node);
 
 /* Returns the number of bytes that received entries may use, not counting what a truncation frees. */
 extern uint64 raft_node_receive_room(RaftNode *node);

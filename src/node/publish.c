@@ -122,7 +122,12 @@ raft_node_publish(RaftNode *node)
 	out->log_blocks = raft_log_blocks(node->writer);
 	out->log_capacity = raft_log_capacity(node->writer);
 	out->log_bytes = out->log_capacity - raft_log_free(node->writer);
+	out->health = status->health;
+	out->clock_offset = node->clock - node->clock_set_at;
+	raft_node_watch_quorum_room(node);
+	out->quorum_full = node->short_of != 0;
 	fill_peers(out, status);
+	raft_node_watch_successors(node);
 	raft_node_watch_log(node);
 	publish_links(node);
 	publish_contact(node, status);

@@ -12,6 +12,10 @@
  * leader needs a no-op.  So proposals do not use the reserve, and received entries leave half of it for
  * this node's own no-op.  If elections have used up all of that, this node does not campaign.
  *
+ * The logs of the others fill up, too, if they do not apply them.  An entry that no quorum can store
+ * could neither be committed nor taken back, and its client would hang.  So proposals wait in the
+ * queue until there is room, and are refused if that takes too long.
+ *
  * Entries are dropped lazily, so that raft.log shows history as long as there is room, and in large
  * steps, because dropping entries is also a write.
  *
@@ -27,6 +31,9 @@
 #define MIN_RESERVE_BYTES	(64 * 1024)
 #define RESERVE_SHARE		32	/* fraction of the capacity */
 #define COMPACT_SHARE		16	/* fraction of the capacity that is freed in one step */
+
+/* How long proposals wait for the room of a stuck member: enough for the repair of a small database. */
+#define STUCK_PATIENCE_MS	10000
 
 /* Active while entries are being dropped that a member lacks. */
 static RaftReminder laggards = {0};
@@ -47,10 +54,70 @@ room_above(RaftNode *node, uint64 keep)
 	return room > keep ? room - keep : 0;
 }
 
-uint64
-raft_node_proposal_room(RaftNode *node)
+static uint64
+own_room(RaftNode *node)
 {
 	return room_above(node, reserve(node));
+}
+
+/* These are the way out of full logs. */
+static bool
+may_use_reserve(uint8 kind)
+{
+	return kind == RAFT_ENTRY_CONFIG || kind == RAFT_ENTRY_SKIP;
+}
+
+/* The logs of the others may be smaller than ours, so we leave them only the smallest reserve. */
+uint64
+raft_node_quorum_room(RaftNode *node)
+{
+	uint64		room = raft_core_quorum_room(node->core);
+
+	return room - Min(room, Min(reserve(node), MIN_RESERVE_BYTES) / 2);
+}
+
+uint64
+raft_node_proposal_room(RaftNode *node, uint8 kind)
+{
+	if (may_use_reserve(kind))
+		return raft_node_receive_room(node);
+	return Min(own_room(node), raft_node_quorum_room(node));
+}
+
+/* Returns when proposals stop waiting for room; PG_UINT64_MAX = never. */
+static RaftTime
+end_of_patience(const RaftNode *node)
+{
+	uint64		ms = raft_propose_timeout_ms > 0 ? (uint64) raft_propose_timeout_ms : PG_UINT64_MAX;
+
+	for (uint32 i = 0; i < node->published.n_peers; i++)
+	{
+		if (node->published.peers[i].health == RAFT_STUCK)
+			ms = Min(ms, STUCK_PATIENCE_MS);
+	}
+	return ms == PG_UINT64_MAX ? ms : node->short_since + ms * 1000;
+}
+
+/* Later proposals do not start the wait anew: their locks would hold up the snapshot that makes room. */
+bool
+raft_node_awaits_room(RaftNode *node, uint8 kind, uint64 bytes)
+{
+	if (may_use_reserve(kind) || bytes <= raft_node_quorum_room(node) || bytes > own_room(node))
+		return false;
+	raft_node_watch_quorum_room(node);
+	if (node->short_of == 0)
+	{
+		node->short_of = bytes;
+		node->short_since = node->now;
+	}
+	return node->now < end_of_patience(node);
+}
+
+void
+raft_node_watch_quorum_room(RaftNode *node)
+{
+	if (node->short_of != 0 && node->short_of <= raft_node_quorum_room(node))
+		node->short_of = 0;
 }
 
 uint64
@@ -112,7 +179,7 @@ give_up_laggards(RaftNode *node, const RaftStatus *status, uint64 capacity)
 {
 	uint64		used = capacity - Min(raft_log_free(node->writer), capacity);
 	uint64		kept = capacity / 100 * raft_log_keep_percent;
-	uint64		room = raft_node_proposal_room(node);
+	uint64		room = own_room(node);
 	bool		full_of_terms = status->n_runs >= RAFT_MAX_RUNS / 4 * 3;
 	RaftIndex	upto = status->applied;
 
@@ -158,7 +225,7 @@ raft_node_compact(RaftNode *node)
 		(void) raft_reminder_end(&laggards);
 		drop(node, node->goal);
 	}
-	else if (raft_node_proposal_room(node) < raft_max_command_bytes() || !log_is_filling)
+	else if (own_room(node) < raft_max_command_bytes() || !log_is_filling)
 		drop(node, droppable(status));
 	else
 		give_up_laggards(node, status, capacity);

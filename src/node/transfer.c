@@ -3,7 +3,8 @@
  * transfer.c
  *	  Transfers of leadership, requested by a session, or because this process ends.
  *
- * The core does the rest.  It also hands over by itself to a member with a higher priority.
+ * The core does the rest.  It also hands over by itself to a member that is healthier or has a higher
+ * priority.
  *
  *-------------------------------------------------------------------------
  */
@@ -18,28 +19,35 @@
 /* --- on request --- */
 
 /*
- * Returns true if this peer could lead at once.  Otherwise, the group would take no
- * commands for a while.
+ * Returns true if this peer could lead at once.  Otherwise, the group would take no writes for a
+ * while.  It must have applied what we had when the request came, since it may not know yet that
+ * it cannot.
  */
 static bool
 is_ready(RaftNode *node, const RaftPeerStatus *peer)
 {
-	return (peer->flags & (RAFT_MEMBER_VOTER | RAFT_MEMBER_WITNESS)) == RAFT_MEMBER_VOTER &&
-		peer->keeps_up && node->now < peer->contact + raft_election_timeout() &&
-		raft_peer_is_reached(node->peers, peer->id);
+	return raft_member_may_lead(peer->flags) && peer->keeps_up &&
+		peer->health <= node->published.health && peer->applied >= node->transfer_goal &&
+		node->now < peer->contact + raft_election_timeout() && raft_peer_is_reached(node->peers, peer->id);
 }
 
-static bool
-has_successor(RaftNode *node, uint32 wanted)
+/* Returns the wanted member if it is ready, or the best of those that are; 0 = none. */
+static RaftNodeId
+find_successor(RaftNode *node, uint32 wanted)
 {
 	const RaftStatus *status = &node->published;
+	const RaftPeerStatus *best = NULL;
 
 	for (uint32 i = 0; i < status->n_peers; i++)
 	{
-		if ((wanted == RAFT_ANY_SUCCESSOR || wanted == status->peers[i].id) && is_ready(node, &status->peers[i]))
-			return true;
+		const RaftPeerStatus *peer = &status->peers[i];
+
+		if ((wanted == RAFT_ANY_SUCCESSOR || wanted == peer->id) && is_ready(node, peer) &&
+			(best == NULL || peer->priority > best->priority ||
+			 (peer->priority == best->priority && peer->match > best->match)))
+			best = peer;
 	}
-	return false;
+	return best == NULL ? 0 : best->id;
 }
 
 /* Ends the request, unless the session has withdrawn it.  The session then checks which node leads. */
@@ -57,14 +65,16 @@ raft_node_hand_over(RaftNode *node)
 	RaftEvent	event = {.type = RAFT_EVENT_TRANSFER};
 
 	if (wanted == 0)
+	{
+		node->transfer_goal = 0;
 		return;
+	}
+	if (node->transfer_goal == 0 && raft_max_replay_lag_ms != 0)
+		node->transfer_goal = node->visible;
 	if (node->role != RAFT_LEADER)
 		answer(node, wanted);
-	else if (node->successor == 0 && has_successor(node, wanted))
-	{
-		event.u.peer = wanted == RAFT_ANY_SUCCESSOR ? 0 : wanted;
+	else if (node->successor == 0 && (event.u.peer = find_successor(node, wanted)) != 0)
 		raft_node_step(node, &event);
-	}
 }
 
 void

@@ -6,8 +6,8 @@
  * One process per group does all consensus work: only it steps the core, writes the log and sends
  * messages to the peers.  A turn of the loop, turn():
  *
+ *		observe		reads the applier's progress, which our answers report
  *		receive		steps the core with each frame from the inboxes
- *		observe		reads the applier's progress, and checks whether it takes too long
  *		name logs	if the group is being formed: the leader proposes its members' logs
  *		hand over	if a session has requested another leader
  *		propose		takes all queued proposals as one batch
@@ -27,7 +27,6 @@
 #include "raft_pg.h"
 
 #include "client/proposals.h"
-#include "group/blockers.h"
 #include "group/group.h"
 #include "group/order.h"
 #include "group/shared.h"
@@ -115,13 +114,14 @@ receive_frame(RaftNode *node, const RaftInboxItem *item)
 	if (message.type == RAFT_MSG_TRANSFER && !raft_node_may_campaign(node))
 		return;
 
-	if (message.type == RAFT_MSG_FORWARD && !raft_node_takes_forwarded(node))
+	if (message.type == RAFT_MSG_FORWARD && !raft_node_takes_forwarded(node, &message))
 		return;
 
 	/* a promise that this message asks for begins when it arrives, not when this turn began */
 	node->now = raft_now();
 	node->frame = item->bytes;
-	event.u.receive.room = message.type == RAFT_MSG_FORWARD ? raft_node_proposal_room(node) : raft_node_receive_room(node);
+	event.u.receive.room = message.type == RAFT_MSG_FORWARD ?
+		raft_node_proposal_room(node, message.entries[0].kind) : raft_node_receive_room(node);
 	event.u.receive.message = &message;
 	raft_node_step(node, &event);
 	node->frame = NULL;
@@ -153,52 +153,6 @@ receive(RaftNode *node)
 	node->frames_left = true;
 }
 
-/* Reports the applier's progress to the core.  It never decreases, even if the applier is restarted. */
-static void
-observe_applier(RaftNode *node)
-{
-	RaftIndex	durable;
-	RaftIndex	visible;
-	RaftEvent	event = {.type = RAFT_EVENT_APPLIED};
-
-	if (node->group->is_witness)
-		return;
-	raft_order_check_durable(node->group);
-	durable = pg_atomic_read_u64(&node->group->durable_applied);
-	visible = pg_atomic_read_u64(&node->group->visible);
-	visible = Max(node->visible, Min(visible, node->ready));
-	durable = Max(node->durable_applied, Min(durable, visible));
-	if (visible == node->visible && durable == node->durable_applied)
-		return;
-
-	node->visible = event.u.applied.visible = visible;
-	node->durable_applied = event.u.applied.durable = durable;
-	raft_node_step(node, &event);
-}
-
-/*
- * A batch that takes long may be waiting for a lock.  The launcher checks that, because
- * this process must not wait for the lock manager's internal locks.
- */
-static void
-watch_applier(RaftNode *node)
-{
-	RaftTime	interval = raft_watch_interval();
-	RaftTime	batch = pg_atomic_read_u64(&node->group->apply_since);
-
-	if (node->group->is_witness || (batch == 0 && node->visible >= node->ready))
-		node->watch_at = 0;
-	else if (batch == 0)
-		node->watch_at = node->now + interval;	/* the batch has not started yet */
-	else if (node->now < batch + interval)
-		node->watch_at = batch + interval;
-	else if (node->watch_at <= node->now)
-	{
-		raft_launcher_wake();
-		node->watch_at = node->now + interval;
-	}
-}
-
 /*
  * Refuses transactions that were checked in an earlier term, because another leader may have changed the
  * rows since.  Returns the number of the other proposals, which are the first ones then.
@@ -225,21 +179,30 @@ refuse_old_transactions(RaftNode *node, int n)
 static int
 refuse_what_does_not_fit(RaftNode *node, int n)
 {
-	uint64		room = raft_node_proposal_room(node);
+	uint8		kind = 0;
+	uint64		room = 0;		/* for that kind */
 	Size		needed = 0;
-	int			fits = 0;
+	int			kept = 0;
 
-	while (fits < n)
+	for (int i = 0; i < n; i++)
 	{
-		needed += RAFT_RECORD_HEADER + node->taken[fits].size;
-		if (needed > room)
-			break;
-		fits++;
+		const RaftTaken *taken = &node->taken[i];
+
+		if (taken->kind != kind)
+		{
+			kind = taken->kind;
+			room = raft_node_proposal_room(node, kind);
+		}
+		if (needed + RAFT_RECORD_HEADER + taken->size > room)
+			raft_node_refuse(node, taken->kind, &taken->origin, RAFT_OUTCOME_LOG_FULL, 0);
+		else
+		{
+			needed += RAFT_RECORD_HEADER + taken->size;
+			node->taken[kept++] = *taken;
+		}
 	}
-	for (int i = fits; i < n; i++)
-		raft_node_refuse(node, node->taken[i].kind, &node->taken[i].origin, RAFT_OUTCOME_LOG_FULL, 0);
-	node->status.proposals_refused += n - fits;
-	return fits;
+	node->status.proposals_refused += n - kept;
+	return kept;
 }
 
 /*
@@ -252,9 +215,14 @@ refuse_what_does_not_fit(RaftNode *node, int n)
 static bool
 may_propose(RaftNode *node)
 {
+	Size		size;
+	uint8		kind = raft_proposals_peek(node->group, &size);
+
 	if (node->role != RAFT_LEADER)
 		return node->durable >= node->term_op;
-	return node->identified && node->successor == 0 && !raft_node_is_flushing(node) && raft_node_may_change(node);
+	return node->identified && node->successor == 0 && !raft_node_is_flushing(node) &&
+		(kind != RAFT_ENTRY_CONFIG || node->published.may_configure) &&
+		!raft_node_awaits_room(node, kind, RAFT_RECORD_HEADER + size);
 }
 
 /* Is there something in the queue that should become entries now? */
@@ -280,7 +248,11 @@ propose(RaftNode *node)
 {
 	/* a batch is one write, which must leave room for others in the ring */
 	Size		max_bytes = Min(RAFT_TURN_BYTES, (Size) raft_ring_size_kb * 1024 / 4);
-	int			n = raft_proposals_take(node->group, node->taken, RAFT_TURN_PROPOSALS, max_bytes);
+
+	/* what a quorum has no room for stays in the queue: half of it is for data, half for headers */
+	uint64		half = raft_node_quorum_room(node) / 2;
+	int			most = (int) Max(Min(half / RAFT_RECORD_HEADER, RAFT_TURN_PROPOSALS), 1);
+	int			n = raft_proposals_take(node->group, node->taken, most, Min(max_bytes, half));
 	RaftEvent	event = {.type = RAFT_EVENT_PROPOSE};
 
 	node->status.proposals += n;
@@ -355,10 +327,10 @@ turn(RaftNode *node)
 	raft_node_settle(node);
 	if (RAFT_HOST_MUTANT(TICK_FIRST))
 		tick(node);
-	receive(node);
 	raft_node_observe_copy(node);
-	observe_applier(node);
-	watch_applier(node);
+	raft_node_observe_applier(node);
+	receive(node);
+	raft_node_watch_applier(node);
 	raft_node_name_logs(node);
 	raft_node_hand_over(node);
 	if (has_proposals(node))

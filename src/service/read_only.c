@@ -352,7 +352,7 @@ refuse_write(Oid relation)
 				(errcode(ERRCODE_READ_ONLY_SQL_TRANSACTION),
 				 errmsg("cannot write table \"%s\" on a leader that has not caught up", get_rel_name(relation)),
 				 errdetail("This node leads its Raft group, but still has to apply what was committed before."),
-				 errhint("Repeat the transaction.  If that does not help, raft_state() shows why the applier cannot continue, and raft_transfer_leadership() lets a healthy node lead.")));
+				 errhint("Repeat the transaction.  If that does not help, raft_state() shows why the applier cannot continue.")));
 	if (standing.is_leader && !is_same_leadership())
 		ereport(ERROR,
 				(errcode(ERRCODE_READ_ONLY_SQL_TRANSACTION),

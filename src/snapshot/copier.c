@@ -75,7 +75,7 @@ choose_in_turn(RaftGroup *group, const RaftGroupMember *members, int n)
 	{
 		const RaftGroupMember *member = &members[(status.failed + i) % n];
 
-		if (!is_self(member, self) && (member->flags & (RAFT_MEMBER_VOTER | RAFT_MEMBER_WITNESS)) == RAFT_MEMBER_VOTER)
+		if (!is_self(member, self) && raft_member_may_lead(member->flags))
 			return member;
 	}
 	return NULL;

@@ -81,6 +81,12 @@ is_finished(RaftGroup *group, uint64 request)
 	return finished;
 }
 
+bool
+raft_snapshot_is_requested(RaftGroup *group)
+{
+	return !is_finished(group, raft_snapshot_last_request(group));
+}
+
 void
 raft_snapshot_finish(RaftGroup *group, uint64 request)
 {
@@ -136,12 +142,11 @@ check_copier(RaftGroup *group, uint64 request, RaftTime deadline)
 				 errhint("You might need to increase \"max_worker_processes\".")));
 }
 
-RaftIndex
-raft_snapshot_await(RaftGroup *group, uint64 request)
+static void
+await_finished(RaftGroup *group, uint64 request)
 {
 	uint32		wait_event = raft_wait_event_new("RaftSnapshot");
 	RaftTime	deadline = raft_deadline_in(START_MS);
-	RaftSnapshotStatus status;
 
 	ConditionVariablePrepareToSleep(&group->applied_cv);
 	while (!is_finished(group, request))
@@ -150,7 +155,27 @@ raft_snapshot_await(RaftGroup *group, uint64 request)
 		ConditionVariableTimedSleep(&group->applied_cv, START_MS, wait_event);
 	}
 	ConditionVariableCancelSleep();
+}
 
+bool
+raft_snapshot_await_automatic(RaftGroup *group)
+{
+	RaftSnapshots *snapshots = group->snapshots;
+	uint64		request;
+
+	SpinLockAcquire(&snapshots->mutex);
+	request = snapshots->wish.least != 0 ? snapshots->requested : 0;
+	SpinLockRelease(&snapshots->mutex);
+	await_finished(group, request);
+	return request != 0;
+}
+
+RaftIndex
+raft_snapshot_await(RaftGroup *group, uint64 request)
+{
+	RaftSnapshotStatus status;
+
+	await_finished(group, request);
 	raft_snapshot_get_status(group, &status);
 	if (status.error.sqlstate != 0)
 		report_error(&status.error);

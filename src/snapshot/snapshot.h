@@ -92,6 +92,12 @@ extern void raft_snapshots_shmem_init(void *memory);
  */
 extern uint64 raft_snapshot_request(RaftGroup *group, const char *source, const char *conninfo, RaftIndex least);
 
+/* Is a request waiting, or being served? */
+extern bool raft_snapshot_is_requested(RaftGroup *group);
+
+/* Waits for the end of a request of the node worker, whatever its result.  False if there is none. */
+extern bool raft_snapshot_await_automatic(RaftGroup *group);
+
 /* Returns the number of the last request of any process. */
 extern uint64 raft_snapshot_last_request(RaftGroup *group);
 

@@ -115,12 +115,12 @@ take_snapshot(RaftSourceState *state)
 				 errmsg("the tables of the group have changed while they were being locked")));
 }
 
-/* Has the copy the effects of statements that this node has not executed? */
+/* Has the source executed other DDL than this node?  Ours may be newer, if the group has skipped it. */
 static bool
-lacks_definitions(void)
+definitions_differ(void)
 {
-	return raft_remote_is_true(psprintf("SELECT EXISTS (SELECT FROM %s.defined WHERE index > %llu)",
-										RAFT_SCHEMA, (unsigned long long) raft_defined_read()));
+	return raft_remote_is_true(psprintf("SELECT coalesce(max(index), 0) <> %llu FROM %s.defined",
+										(unsigned long long) raft_defined_read(), RAFT_SCHEMA));
 }
 
 /* Returns the text that a query about this name returns; NULL for null. */
@@ -180,7 +180,7 @@ read_state(const RaftGroupMember *source, bool redefine, int patience_ms)
 									   RAFT_SCHEMA, patience_ms)));
 	take_snapshot(state);
 	raft_stop_point("snapshot_locked");
-	state->redefine = redefine || lacks_definitions();
+	state->redefine = redefine || definitions_differ();
 	raft_contents_compare(state->parts, state->redefine);
 	read_catalog(source, state);
 	if (!rows_contain_names(state->parts))

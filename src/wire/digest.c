@@ -82,6 +82,7 @@ mix_action(uint64_t *digest, const RaftAction *action)
 		case RAFT_ACTION_SNAPSHOT_NEEDED:
 			mix(digest, action->u.needed.from);
 			mix(digest, action->u.needed.at_least);
+			mix(digest, action->u.needed.stuck);
 			break;
 		case RAFT_ACTION_TRANSFER:
 			mix(digest, action->u.transfer.to);

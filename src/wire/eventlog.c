@@ -83,6 +83,7 @@ put_settings(uint8_t *out, const RaftSettings *settings)
 	put_u32(out + 44, settings->priority);
 	put_u64(out + 48, settings->lease);
 	put_u64(out + 56, settings->spare_time);
+	put_u64(out + 64, settings->max_replay_lag);
 }
 
 void
@@ -157,7 +158,7 @@ raft_eventlog_event_size(const RaftEvent *event, size_t frame_size)
 			size += 8;
 			break;
 		case RAFT_EVENT_APPLIED:
-			size += 16;
+			size += 17;
 			break;
 		case RAFT_EVENT_INSTALLED:
 			size += SNAPSHOT_BYTES + config_size(event->u.installed->config);
@@ -282,6 +283,7 @@ raft_eventlog_event(uint8_t *out, const RaftEvent *event, const uint8_t *frame, 
 		case RAFT_EVENT_APPLIED:
 			put_u64(out, event->u.applied.visible);
 			put_u64(out + 8, event->u.applied.durable);
+			out[16] = event->u.applied.stuck;
 			break;
 		case RAFT_EVENT_COMPACTED:
 			put_u64(out, event->u.compacted);
@@ -339,6 +341,7 @@ get_settings(const uint8_t *bytes, RaftSettings *settings)
 	settings->priority = get_u32(bytes + 44);
 	settings->lease = get_u64(bytes + 48);
 	settings->spare_time = get_u64(bytes + 56);
+	settings->max_replay_lag = get_u64(bytes + 64);
 }
 
 RaftDecodeResult
@@ -556,10 +559,11 @@ get_event(Rest *rest, RaftEventRecord *record)
 				event->u.op = get_u64(bytes);
 			return bytes != NULL;
 		case RAFT_EVENT_APPLIED:
-			if ((bytes = take(rest, 16)) == NULL)
+			if ((bytes = take(rest, 17)) == NULL || bytes[16] > 1)
 				return false;
 			event->u.applied.visible = get_u64(bytes);
 			event->u.applied.durable = get_u64(bytes + 8);
+			event->u.applied.stuck = bytes[16] == 1;
 			return true;
 		case RAFT_EVENT_COMPACTED:
 			if ((bytes = take(rest, 8)) != NULL)

@@ -24,7 +24,7 @@
  *		40	uint64	boot, seed
  *		56	uint64	wall clock at the start, microseconds since 1970
  *		64	settings
- *	   128	uint32	RAFT_MAX_MEMBERS, _CONFIGS, _HELD, _PENDING, _RUNS, _INFLIGHT,
+ *	   136	uint32	RAFT_MAX_MEMBERS, _CONFIGS, _HELD, _PENDING, _RUNS, _INFLIGHT,
  *				RAFT_FORWARD_WINDOW, RAFT_PROTOCOL_MAX
  *
  * Settings, RAFT_EVENTLOG_SETTINGS bytes:
@@ -32,7 +32,7 @@
  *		24	uint32	max_batch_bytes, max_inflight, max_inflight_bytes
  *		36	uint64	disk_timeout
  *		44	uint32	priority
- *		48	uint64	lease, spare_time
+ *		48	uint64	lease, spare_time, max_replay_lag
  *
  * Record, RAFT_EVENTLOG_RECORD bytes and what follows them:
  *		 0	uint32	length of the whole record
@@ -55,7 +55,7 @@
  *		PROPOSE	uint32 entries; per entry uint64 clock, serial, uint32 node, slot,
  *				size, kind; data
  *		WRITE_DURABLE, WRITE_FAILED, COMPACTED	uint64
- *		APPLIED	uint64 visible, durable
+ *		APPLIED	uint64 visible, durable; uint8 stuck
  *		INSTALLED	uint64 index, term, known_in; the configuration as in BOOT
  *		PEER_UNREACHABLE	uint32
  *		SETTINGS	settings
@@ -77,9 +77,9 @@
 
 #include "wire/frame.h"
 
-#define RAFT_EVENTLOG_VERSION	7
-#define RAFT_EVENTLOG_HEADER	160
-#define RAFT_EVENTLOG_SETTINGS	64
+#define RAFT_EVENTLOG_VERSION	8
+#define RAFT_EVENTLOG_HEADER	168
+#define RAFT_EVENTLOG_SETTINGS	72
 #define RAFT_EVENTLOG_RECORD	24
 #define RAFT_EVENTLOG_ANSWER	20
 #define RAFT_EVENTLOG_DIGEST	8

@@ -49,6 +49,17 @@ flag(Body *body, bool *value)
 	*value = word == 1;
 }
 
+/* A field with values from 0 to "most".  Returns what was read or written. */
+static uint32_t
+small(Body *body, uint32_t value, uint32_t most)
+{
+	uint64_t	word = value;
+
+	number(body, &word);
+	body->wrong |= word > most;
+	return word > most ? 0 : (uint32_t) word;
+}
+
 /* --- bodies --- */
 
 static void
@@ -74,6 +85,8 @@ append(Body *body, RaftMessage *message)
 	number(body, &message->append.floor);
 	number(body, &message->append.first);
 	number(body, &message->append.lease);
+	message->append.source = small(body, message->append.source, UINT32_MAX);
+	flag(body, &message->append.defer);
 #ifdef RAFT_PROTOCOL_TRIAL
 	/* repeat the commit index: this changes the format without changing the core */
 	if (body->version > RAFT_PROTOCOL_MIN)
@@ -88,6 +101,8 @@ accepted(Body *body, RaftMessage *message)
 	number(body, &message->accepted.received);
 	number(body, &message->accepted.room);
 	number(body, &message->accepted.priority);
+	number(body, &message->accepted.applied);
+	message->accepted.health = small(body, message->accepted.health, RAFT_STUCK);
 }
 
 static void
@@ -114,11 +129,7 @@ read_index(Body *body, RaftMessage *message)
 static void
 forward_refused(Body *body, RaftMessage *message)
 {
-	uint64_t	reason = message->forward_refused.reason;
-
-	number(body, &reason);
-	body->wrong |= reason > UINT32_MAX;
-	message->forward_refused.reason = (uint32_t) reason;
+	message->forward_refused.reason = small(body, message->forward_refused.reason, UINT32_MAX);
 }
 
 static void

@@ -22,7 +22,7 @@
 #define RAFT_PROTOCOL_MAX	3	/* for tests: appends have one more field */
 #endif
 
-#define RAFT_MAX_BODY		64
+#define RAFT_MAX_BODY		80
 
 extern const char *raft_message_name(RaftMessageType type);
 

@@ -4,26 +4,44 @@
 #
 # On each of the two other servers, psql proposes commands every 5 ms, which go to whichever node leads.
 # The result is the longest time between two acknowledgements, on either of them.
+#
+# With the fault "readers", a reader on each follower holds up an ALTER TABLE when the leader is
+# killed.  The probes are INSERTs then, and the time counts from the kill.
 
-FAULTS=${FAULTS:-kill stop fast}
+FAULTS=${FAULTS:-kill stop fast readers}
 
+# write_probe name statement: the statement returns a column "index".
 write_probe()
 {
-    local once='SELECT raft_propose('\''probe'\''::text, '\''10s'\'') AS index \gset
+    local once="$2"' \gset
 \if :{?index}
 SELECT extract(epoch FROM clock_timestamp());
 \unset index
 \endif
 SELECT pg_sleep(0.005) \gset'
 
-    { echo "SELECT 'ready';"; yes "$once" | head -n 60000; } | as_user tee "$work/probe.sql" >/dev/null
+    { echo "SELECT 'ready';"; yes "$once" | head -n 60000; } | as_user tee "$work/$1.sql" >/dev/null
 }
 
-# begin_probe node: starts proposing on this node.
+# begin_probe node name: starts that probe on this node.
 begin_probe()
 {
-    as_user psql -XAtq -h "$work/run" -p "${port[$1]}" -U postgres -d plain -f "$work/probe.sql" \
+    as_user psql -XAtq -h "$work/run" -p "${port[$1]}" -U postgres -d plain -f "$work/$2.sql" \
         >"$work/probe.$1" 2>/dev/null </dev/null &
+}
+
+# block_followers leader: leaves both appliers waiting for a reader.
+block_followers()
+{
+    local node
+
+    for node in a b c; do
+        [ $node != "$1" ] || continue
+        sql $node plain 'BEGIN; SELECT FROM app.report; SELECT pg_sleep(600)' >/dev/null 2>&1 &
+        wait_for 'reader' sql $node plain "SELECT count(*) > 0 FROM pg_locks WHERE relation = 'app.report'::regclass"
+    done
+    sql "$1" plain "ALTER TABLE app.report ADD note_$RANDOM$RANDOM text"
+    sleep $((RANDOM % 3))       # so that they count as lagging in some rounds
 }
 
 # psql exits when it has lost its session.
@@ -60,13 +78,14 @@ describe_fault()
         kill) echo 'is killed (kill -9)' ;;
         stop) echo 'stands still (SIGSTOP)' ;;
         fast) echo 'is stopped (fast shutdown)' ;;
+        readers) echo 'is killed, readers block DDL' ;;
     esac
 }
 
 strike()
 {
     case $1 in
-        kill) kill -KILL "$postmaster" ;;
+        kill | readers) kill -KILL "$postmaster" ;;
         stop) kill -STOP "$postmaster" $children ;;
         fast) kill -INT "$postmaster" ;;
         *) die "unknown fault \"$1\"" ;;
@@ -76,7 +95,7 @@ strike()
 mend()
 {
     case $1 in
-        kill)
+        kill | readers)
             wait_for 'end of the server' ended "$postmaster" $children
             rm -f "$work/$2/postmaster.pid"
             wait_crashed "$postmaster" "$work/$2" "$work/run/.s.PGSQL.${port[$2]}"
@@ -93,14 +112,18 @@ mend()
 # one_failover fault: appends the milliseconds without an acknowledgement to a file.
 one_failover()
 {
-    local fault=$1 leader node others= begin
+    local fault=$1 leader node others= begin probe=command
 
     wait_for 'settled group' settled
     leader=$(raft_leader plain)
     postmaster=$(head -n 1 "$work/$leader/postmaster.pid")
+    if [ "$fault" = readers ]; then
+        probe=insert
+        block_followers "$leader"
+    fi
     for node in a b c; do
         [ $node != "$leader" ] || continue
-        begin_probe $node
+        begin_probe $node $probe
         others="$others $work/probe.$node"
     done
     # shellcheck disable=SC2086
@@ -112,7 +135,7 @@ one_failover()
     sleep 1.5                   # looking at the files meanwhile would take time from the servers
     wait_for 'acknowledgement' sh -c "cat $others | awk '/^[0-9]/ && \$1 > $begin + 1.5 { ok = 1 } END { print ok ? \"t\" : \"f\" }'"
     cat $others | sed -n '/^[0-9]/p' | sort -n |
-        awk -v begin="$begin" '$1 > begin && $1 - last > most { most = $1 - last } { last = $1 }
+        awk -v begin="$begin" -v last="$begin" '$1 > begin && $1 - last > most { most = $1 - last } { last = $1 }
             END { printf "%.0f\n", most * 1000 }' >>"$work/failover.$fault"
     for node in a b c; do
         [ $node = "$leader" ] || end_probe $node
@@ -127,7 +150,10 @@ measure_failover()
     for node in a b c; do
         drop_database $node upsert
     done
-    write_probe
+    write_probe command "SELECT raft_propose('probe'::text, '10s') AS index"
+    write_probe insert 'INSERT INTO app.sale VALUES (1) RETURNING 1 AS index'
+    sql "$(raft_leader plain)" plain "CREATE SCHEMA app; SELECT raft_replicate_schema('app');
+        CREATE TABLE app.report (id int); CREATE TABLE app.sale (id int)" >/dev/null
     for round in $(seq "$rounds"); do
         for fault in $FAULTS; do
             one_failover "$fault"

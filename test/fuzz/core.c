@@ -257,7 +257,7 @@ start(Host *host, Reader *reader)
 		.batch_end = batch_end, .batch_end_arg = host,
 		.settings = {
 			.heartbeat_interval = ELECTION_TIMEOUT / 10, .election_timeout = ELECTION_TIMEOUT,
-			.commit_notice = 50, .spare_time = 20, .max_batch_bytes = 60 * (1 + take_below(reader, 8)),
+			.commit_notice = 50, .spare_time = 20, .max_replay_lag = 300, .max_batch_bytes = 60 * (1 + take_below(reader, 8)),
 			.max_inflight = 1 + take_below(reader, RAFT_MAX_INFLIGHT), .max_inflight_bytes = 500
 		}
 	};
@@ -341,12 +341,16 @@ take_body(Host *host, Reader *reader, uint8_t choice, RaftMessage *message)
 			message->append.first = least(1 + take_near(reader, host->first), message->append.previous + 1);
 			message->n_entries = take_below(reader, 8);
 			message->append.lease = right ? take_u8(reader) : 0;
+			message->append.source = choice % 4;
+			message->append.defer = choice / 4 % 2 == 0;
 			break;
 		case RAFT_MSG_ACCEPTED:
 			message->accepted.received = take_near(reader, host->status.last);
 			message->accepted.match = least(take_near(reader, host->status.last), message->accepted.received);
 			message->accepted.room = take_near(reader, 100);
 			message->accepted.priority = choice % 3;
+			message->accepted.health = (RaftHealth) (choice / 3 % 3);
+			message->accepted.applied = message->accepted.match;
 			break;
 		case RAFT_MSG_REJECTED:
 			message->rejected.previous = take_near(reader, host->status.last);
@@ -547,6 +551,7 @@ applied(Host *host, Reader *reader)
 	if (bound < status->applied)
 		return;
 	event.u.applied.visible = bound;
+	event.u.applied.stuck = bound % 4 == 0;
 	event.u.applied.durable = status->applied + take_u8(reader) % (bound - status->applied + 1);
 	step(host, &event);
 }

@@ -83,12 +83,16 @@ random_message(Rng *rng, RaftMessageType type)
 			message.append.floor = rng_between(rng, 1, later);
 			message.append.first = rng_between(rng, 1, index + 1);
 			message.append.lease = rng_between(rng, 1, 1000);
+			message.append.source = (RaftNodeId) rng_between(rng, 1, 1000);
+			message.append.defer = rng_percent(rng, 50);
 			break;
 		case RAFT_MSG_ACCEPTED:
 			message.accepted.match = index;
 			message.accepted.received = later;
 			message.accepted.room = room;
 			message.accepted.priority = rng_below(rng, 1000);
+			message.accepted.applied = rng_below(rng, 1000);
+			message.accepted.health = (RaftHealth) rng_below(rng, RAFT_STUCK + 1);
 			break;
 		case RAFT_MSG_REJECTED:
 			message.rejected.previous = later;

@@ -32,7 +32,7 @@ random_settings(Rng *rng)
 		.commit_notice = rng_next(rng), .max_batch_bytes = (uint32_t) rng_next(rng),
 		.max_inflight = (uint32_t) rng_next(rng), .max_inflight_bytes = (uint32_t) rng_next(rng),
 		.disk_timeout = rng_next(rng), .priority = (uint32_t) rng_next(rng),
-		.lease = rng_next(rng), .spare_time = rng_next(rng)
+		.lease = rng_next(rng), .spare_time = rng_next(rng), .max_replay_lag = rng_next(rng)
 	};
 }
 
@@ -43,7 +43,8 @@ same_settings(const RaftSettings *a, const RaftSettings *b)
 		a->election_timeout == b->election_timeout && a->commit_notice == b->commit_notice &&
 		a->max_batch_bytes == b->max_batch_bytes && a->max_inflight == b->max_inflight &&
 		a->max_inflight_bytes == b->max_inflight_bytes && a->disk_timeout == b->disk_timeout &&
-		a->priority == b->priority && a->lease == b->lease && a->spare_time == b->spare_time;
+		a->priority == b->priority && a->lease == b->lease && a->spare_time == b->spare_time &&
+		a->max_replay_lag == b->max_replay_lag;
 }
 
 static RaftEntry *
@@ -205,6 +206,7 @@ random_event(Rng *rng, RaftEventType type, uint8_t **frame, size_t *frame_size)
 		case RAFT_EVENT_APPLIED:
 			event.u.applied.visible = rng_next(rng);
 			event.u.applied.durable = rng_next(rng);
+			event.u.applied.stuck = rng_percent(rng, 50);
 			break;
 		case RAFT_EVENT_COMPACTED:
 			event.u.compacted = rng_next(rng);
@@ -262,7 +264,7 @@ same_event(const RaftEvent *a, const RaftEvent *b)
 			return a->u.op == b->u.op;
 		case RAFT_EVENT_APPLIED:
 			return a->u.applied.visible == b->u.applied.visible &&
-				a->u.applied.durable == b->u.applied.durable;
+				a->u.applied.durable == b->u.applied.durable && a->u.applied.stuck == b->u.applied.stuck;
 		case RAFT_EVENT_COMPACTED:
 			return a->u.compacted == b->u.compacted;
 		case RAFT_EVENT_INSTALLED:
@@ -438,7 +440,7 @@ eventlog_other_versions(Lab *lab)
 	RaftEventLogHeader header = {.self = 1, .boot = 1};
 	RaftEventLogHeader back;
 	uint8_t    *bytes = run_alloc(RAFT_EVENTLOG_HEADER);
-	static const size_t places[] = {12, 128, 132, 136, 140, 144, 148, 152, 156};
+	static const size_t places[] = {12, 136, 140, 144, 148, 152, 156, 160, 164};
 
 	for (size_t i = 0; i < lengthof(places); i++)
 	{

@@ -49,7 +49,7 @@
 #include "../../src/wire/names.h"
 
 /* Size of the frame of an append without entries. */
-#define HEARTBEAT_BYTES (RAFT_MIN_FRAME_HEADER + sizeof(((RaftMessage *) NULL)->append))
+#define HEARTBEAT_BYTES (RAFT_MIN_FRAME_HEADER + 8 * sizeof(uint64_t))	/* an append has eight fields */
 
 #define LAB_MAX_NODES	12	/* servers, of which at most seven are members at the same time */
 #define US				((RaftTime) 1)
@@ -519,6 +519,8 @@ struct Node
 	uint64_t	apply_number;	/* number of the current apply */
 	RaftTime	apply_slow;		/* maximum extra duration of an apply */
 	RaftTime	applier_down_until;
+	RaftIndex	stuck_at;		/* the applier cannot apply this entry; 0 = none */
+	bool		told_stuck;
 	bool		copying;		/* a copy of another node's state machine is under way */
 	const Snapshot *installed;	/* reported to the core in this step */
 	RaftTime	tick_at;		/* time of the earliest tick posted, 0 = none */
@@ -551,6 +553,8 @@ extern RaftTime node_clock(const Lab *lab, const Node *node);
 extern void node_set_clock(Lab *lab, Node *node, RaftTime step, uint32_t rate);
 extern void node_compact(Lab *lab, Node *node, RaftIndex upto);
 extern void node_stop_apply(Node *node);
+extern void node_stick_applier(Node *node);
+extern void node_unstick_applier(Lab *lab, Node *node);
 extern void node_kill_applier(Lab *lab, Node *node, RaftTime until);
 extern uint64_t node_room(const Node *node, const RaftMessage *message);
 extern uint64_t node_log_bytes(const Node *node);
@@ -864,6 +868,7 @@ extern const LabTest change_tests[];
 extern const LabTest snapshot_tests[];
 extern const LabTest transfer_tests[];
 extern const LabTest witness_tests[];
+extern const LabTest health_tests[];
 extern const LabTest spare_tests[];
 extern const LabTest read_tests[];
 extern const LabTest forward_tests[];

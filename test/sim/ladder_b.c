@@ -53,7 +53,7 @@ basic_agree(Lab *lab)
 /*
  * Each command is sent to each peer once.  Our limit is lower than the ladder's 3 *
  * 50,000 + 50,000: each of two peers gets each command as one record in one frame, and
- * 8,000 bytes remain for acknowledgements, commit notices and heartbeats (104 bytes each)
+ * 8,000 bytes remain for acknowledgements, commit notices and heartbeats (120 bytes each)
  * while the ten commands are committed.
  */
 static void

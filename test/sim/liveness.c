@@ -84,6 +84,7 @@ heal(Lab *lab, RaftNodeId id)
 	node->ambush = 0;
 	node->starved_until = 0;
 	node->apply_slow = 0;
+	node_unstick_applier(lab, node);
 	if (node->applier_down_until > lab->now)
 		node_kill_applier(lab, node, lab->now);
 	if (node->up)
@@ -624,6 +625,55 @@ expect_stuck_disk_to_cost_leadership(Lab *lab)
 	expect_convergence(lab, "after a disk was stuck");
 }
 
+static bool
+is_led_by_other(Lab *lab, void *arg)
+{
+	return leader_of_well(lab) != 0 && leader_of_well(lab) != *(RaftNodeId *) arg;
+}
+
+/* Returns true if a healthy server other than this one may lead. */
+static bool
+has_successor(Lab *lab, RaftNodeId leader)
+{
+	for (RaftNodeId i = 1; i <= lab->n; i++)
+		if (i != leader && is_well(lab, i) && !lab->nodes[i].witness &&
+			(members_flags(lab, i) & RAFT_MEMBER_VOTER) != 0)
+			return true;
+	return false;
+}
+
+/*
+ * A leader whose applier is stuck, or does nothing, must hand over to a healthy server, without
+ * the help of a snapshot.  Afterwards a snapshot must take a stuck one past its entry.
+ */
+static void
+expect_applier_to_cost_leadership(Lab *lab)
+{
+	RaftNodeId	sick = expect_leader(lab);
+	Node	   *node = &lab->nodes[sick];
+	bool		lags = lab->settings.core.max_replay_lag != 0 && rng_percent(&lab->rng_test, 30);
+
+	if (lab->plan->fate[sick] != PLAN_WELL || !has_successor(lab, sick))
+		return;
+	lab_trace(lab, "test: the applier of n%u, which leads, %s", sick, lags ? "dies" : "gets stuck");
+	lab->settings.snapshot_break_percent = 100;
+	if (lags)
+		node_kill_applier(lab, node, lab->limit * 2);
+	else
+		node_stick_applier(node);
+	cluster_start(lab, sick, cluster_number(1));
+	if (!cluster_until(lab, 2 * LEADER_TIME, 50 * MS, is_led_by_other, &sick))
+	{
+		liveness_end_if_full_of_terms(lab);
+		lab_fail(lab, 0, "node %u leads although it cannot apply", sick);
+	}
+	lab->settings.snapshot_break_percent = 0;
+	if (lags)
+		node_kill_applier(lab, node, lab->now);
+	expect_convergence(lab, "after an applier was stuck");
+	expect_command(lab, true);
+}
+
 /* Returns true if two healthy servers other than the bridge reach each other in both directions. */
 static bool
 are_friends(Lab *lab, RaftNodeId a, RaftNodeId b)
@@ -716,4 +766,6 @@ liveness_phase(Lab *lab, const Plan *plan)
 		expect_stuck_disk_to_cost_leadership(lab);
 	if (lab->settings.bridge != 0)
 		expect_bridge_to_lead(lab);
+	else if (rng_percent(&lab->rng_test, 50))
+		expect_applier_to_cost_leadership(lab);
 }

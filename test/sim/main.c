@@ -32,7 +32,7 @@ static Lab	the_lab = {.plan = &the_plan};
 
 static const LabTest *suites[] = {
 	NULL,						/* replaced by the scripts, if there are any */
-	codec_tests, greeting_tests, core_tests, membership_tests, change_tests, snapshot_tests, transfer_tests, witness_tests, spare_tests, read_tests, forward_tests, plan_tests, linearize_tests, image_tests,
+	codec_tests, greeting_tests, core_tests, membership_tests, change_tests, snapshot_tests, transfer_tests, witness_tests, health_tests, spare_tests, read_tests, forward_tests, plan_tests, linearize_tests, image_tests,
 	lesson_core_tests, lesson_fault_tests, lesson_tests, unordered_tests,
 	ladder_a_tests, ladder_b_tests, ladder_c_tests, ladder_d_tests, ladder_e_tests, formation_tests, simulate_tests, eventlog_tests,
 	turn_rules, turn_tests

@@ -35,6 +35,7 @@ typedef struct Mutant
 } Mutant;
 
 #define CORE(name, class, seeds, what)	{MUTANT_##name, #name, class, what, seeds, "simulate"}
+#define LESSON(name, class, seeds, what)	{MUTANT_##name, #name, class, what, seeds, "lesson"}
 #define HOST(name, class, seeds, what)	{(int) HOST_MUTANT_##name, #name, class, what, seeds, "simulate"}
 #define TURN(name, seeds, what)			{MUTANT_TURN_##name, "TURN_" #name, "95", what, seeds, "turn"}
 #define SESSION(name, seeds, what)		{(int) HOST_MUTANT_TURN_##name, "TURN_" #name, "95", what, seeds, "turn"}
@@ -106,6 +107,10 @@ static const Mutant mutants[] = {
 	CORE(WITNESS_LEADS, "94", 1000, "a witness remains leader"),
 	CORE(WITNESS_PROPOSES, "94", 1000, "a witness takes proposals"),
 	CORE(WITNESS_FORGETS, "94", 1000, "a witness drops entries as soon as they are committed"),
+	CORE(UNHEALTHY_LEADS, "96", 100, "a leader that cannot apply leads on"),
+	CORE(STUCK_FOR_EVER, "96", 100, "a stuck node never asks for a snapshot"),
+	LESSON(UNHEALTHY_CAMPAIGNS, "96", 20, "a node that cannot apply campaigns before a healthy one"),
+	LESSON(QUORUM_ROOM_IGNORED, "96", 20, "a leader takes entries that no quorum has room for"),
 	HOST(LAZY_FSYNC, "46", 100, "reports a write as durable when it has only started"),
 	HOST(FLUSH_COVERS_LATER, "46", 1000, "a flush also covers what was written while it ran"),
 	HOST(TORN_UNBOOTABLE, "47", 100, "a torn last record prevents the start"),

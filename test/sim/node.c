@@ -131,18 +131,26 @@ node_set_clock(Lab *lab, Node *node, RaftTime step, uint32_t rate)
 
 /* ------------------------------------------------------------- applying */
 
+static bool
+is_stuck(const Node *node)
+{
+	return !node->witness && node->stuck_at == node->visible + 1 && node->ready >= node->stuck_at;
+}
+
 /* Starts to apply entries, unless that is already going on. */
 static void
 start_apply(Lab *lab, Node *node)
 {
 	RaftTime	at = lab->now;
 
-	if (node->witness || node->applying != 0 || node->ready <= node->visible)
+	if (node->witness || node->applying != 0 || node->ready <= node->visible || is_stuck(node))
 		return;
 	if (at < node->applier_down_until)
 		at = node->applier_down_until;
 	node->apply_first = node->visible + 1;
 	node->applying = node->ready;
+	if (node->stuck_at > node->visible && node->stuck_at <= node->ready)
+		node->applying = node->stuck_at - 1;
 	sched_post(&lab->sched, (SimEvent) {
 		.at = at + rng_below(&lab->rng_host, lab->settings.apply_delay + node->apply_slow + 1),
 		.type = SIM_APPLY,
@@ -166,6 +174,23 @@ node_kill_applier(Lab *lab, Node *node, RaftTime until)
 {
 	node->applier_down_until = until;
 	node_stop_apply(node);
+	if (node->up)
+		start_apply(lab, node);
+}
+
+/* The applier fails at the next entry that it begins, until a snapshot takes it past that. */
+void
+node_stick_applier(Node *node)
+{
+	if (node->stuck_at <= node->visible)
+		node->stuck_at = (node->applying > node->visible ? node->applying : node->visible) + 1;
+}
+
+/* The cause is gone. */
+void
+node_unstick_applier(Lab *lab, Node *node)
+{
+	node->stuck_at = 0;
 	if (node->up)
 		start_apply(lab, node);
 }
@@ -219,8 +244,10 @@ report_applied(Lab *lab, Node *node)
 		durable = durable < visible ? durable : visible;
 		durable = durable > node->told_durable ? durable : node->told_durable;
 	}
-	if ((visible == node->told_visible && durable == node->told_durable) || node->witness)
+	if ((visible == node->told_visible && durable == node->told_durable && is_stuck(node) == node->told_stuck) ||
+		node->witness)
 		return;
+	event.u.applied.stuck = node->told_stuck = is_stuck(node);
 	event.u.applied.visible = node->told_visible = visible;
 	event.u.applied.durable = node->told_durable = durable;
 	node_step(lab, node, &event);
@@ -472,7 +499,8 @@ node_step(Lab *lab, Node *node, const RaftEvent *event)
 	arm_tick(lab, node);
 	if (released)
 		compact_now_and_then(lab, node);
-	if (node->visible > node->told_visible && node->ready > node->told_visible)
+	if (node->up && (is_stuck(node) != node->told_stuck ||
+					 (node->visible > node->told_visible && node->ready > node->told_visible)))
 		report_applied(lab, node);
 	if (node->up)
 		members_carry_on(lab, node);
@@ -536,6 +564,7 @@ start_worker(Lab *lab, Node *node, bool server)
 		boot.commit = applied;
 	node->ready = boot.applied;
 	node->told_visible = node->told_durable = boot.applied;
+	node->told_stuck = false;
 	if (server)
 	{
 		node->life++;

@@ -349,6 +349,13 @@ verb_kill_applier(Lab *lab, const uint64_t *args)
 	node_kill_applier(lab, &lab->nodes[args[0]], lab->now + args[1]);
 }
 
+static void
+verb_stick_applier(Lab *lab, const uint64_t *args)
+{
+	lab_trace(lab, "test: the applier of n%u gets stuck", (RaftNodeId) args[0]);
+	node_stick_applier(&lab->nodes[args[0]]);
+}
+
 /* Replaces the state machine by a copy of another node's, although the log could be continued. */
 static void
 verb_copy_state(Lab *lab, const uint64_t *args)
@@ -394,6 +401,7 @@ const PlanVerb fault_verbs[] = {
 	{"starve", "nt", verb_starve},
 	{"slow-applier", "nt", verb_slow_applier},
 	{"kill-applier", "nt", verb_kill_applier},
+	{"stick-applier", "n", verb_stick_applier},
 	{"copy-state", "nn", verb_copy_state},
 	{0}
 };

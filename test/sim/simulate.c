@@ -606,6 +606,19 @@ draw_sparing(Draw *draw)
 	draw->lab->settings.core.spare_time = draw->lab->settings.core.heartbeat_interval * pick_of(&rng, 0, 20, 20, 100) / 100;
 }
 
+/* In most runs, nodes notice that they lag.  In a fifth, appliers get stuck. */
+static void
+draw_health(Draw *draw)
+{
+	Rng			rng;
+
+	rng_seed(&rng, draw->lab->seed, "health");
+	draw->lab->settings.core.max_replay_lag = pick_of(&rng, 0, 500 * MS, T, T);
+	for (uint64_t n = rng_percent(&rng, 20) ? rng_between(&rng, 1, 8) : 0; n > 0; n--)
+		plan_add(draw->plan, rng_below(&rng, draw->plan->end), "stick-applier",
+				 rng_between(&rng, 1, draw->plan->n), 0, 0);
+}
+
 /* Half of the runs have leases, and most have reads without entries.  This, too, uses a random stream of its own. */
 static void
 draw_reads(Draw *draw)
@@ -815,6 +828,7 @@ simulate(Lab *lab)
 	draw_clients(&draw);
 	draw_reads(&draw);
 	draw_sparing(&draw);
+	draw_health(&draw);
 	draw_bridge(&draw);
 	plan_take_knobs(plan, lab);
 	draw_faults(&draw);

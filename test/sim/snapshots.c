@@ -119,6 +119,8 @@ install(Lab *lab, Node *node, const Snapshot *snapshot)
 	requests_installed(lab, node);
 	if (!HOST_MUTANT(INSTALL_RACES_APPLY))
 		node_stop_apply(node);
+	if (node->stuck_at != 0 && node->stuck_at <= node->visible)
+		node_unstick_applier(lab, node);
 	if (HOST_MUTANT(INSTALLED_EARLY))
 		return;
 	node->disk.applied = snapshot->index;

@@ -12,7 +12,7 @@ use RaftStop;
 use Test::More;
 
 my $cluster = RaftCluster->new(
-	settings => { 'raft_pg.log_size' => '1MB', 'raft_pg.max_command_size' => '64kB', 'raft_pg.max_apply_delay' => -1 });
+	settings => { 'raft_pg.log_size' => '1MB', 'raft_pg.max_command_size' => '64kB' });
 my $leader = $cluster->start;
 my ($away, $other) = $cluster->others($leader);
 my $stop   = { map { $_ => RaftStop->new($cluster, $_) } $cluster->names };
@@ -29,25 +29,10 @@ sub node_worker
 }
 
 # Entries stay in the log until they are applied: keeps these nodes from that.
-my @blockers;
-
 sub block_appliers
 {
-	foreach my $name (@_)
-	{
-		my $session = $cluster->client($name);
-		$session->query('BEGIN');
-		$session->query('LOCK TABLE commands IN ACCESS EXCLUSIVE MODE');
-		push @blockers, $session;
-	}
+	$cluster->hold_appliers(@_);
 	$cluster->client($leader)->query("SELECT raft_propose_async('waits'::text)");
-	return;
-}
-
-sub release_appliers
-{
-	$_->query('ROLLBACK') foreach @blockers;
-	@blockers = ();
 	return;
 }
 
@@ -66,7 +51,7 @@ while (error_of($leader) !~ /entries of so many terms/ && $elections++ < 40)
 }
 like(error_of($leader), qr/entries of so many terms/, "after $elections elections no other can be won: the leader says so");
 like(log_of($leader), qr/WARNING:  the Raft log contains entries of so many terms/, 'and its log');
-release_appliers();
+$cluster->release_appliers($leader, $other);
 ok($cluster->propose($leader, 'as ever'), 'the leader leads on');
 $cluster->start_again($away);
 ok($cluster->wait_until('entries to be dropped', sub { !grep { error_of($_) ne '' } $cluster->names }),
@@ -126,7 +111,7 @@ foreach my $name ($leader, $other)
 	like(error_of($name), qr/no room for the first entry/, 'its state says why');
 }
 
-release_appliers();
+$cluster->release_appliers($leader, $other);
 ok($cluster->wait_leader($leader, $other), 'they are applied: there is room for a leader again');
 
 done_testing();

@@ -31,10 +31,10 @@ sub wait_peer
 my ($away, $other) = $cluster->others($leader);
 $cluster->propose($leader, "before $_") foreach 1 .. 20;
 ok($cluster->wait_same_state, 'all three hold the same');
-wait_peer($leader, $away, 'lag = 0 AND lag_time = interval $$0$$ AND last_error IS NULL', 'a member that has everything lags by nothing');
+wait_peer($leader, $away, 'flush_lag = 0 AND flush_lag_time = interval $$0$$ AND last_error IS NULL', 'a member that has everything lags by nothing');
 $cluster->node($away)->stop;
 ok($cluster->propose($leader, 'while it is away'), 'a member is away');
-wait_peer($leader, $away, 'lag = 1 AND lag_time > interval $$0$$ AND last_error IS NOT NULL', 'it lags by one entry, for some time, and the reason is there');
+wait_peer($leader, $away, 'flush_lag = 1 AND flush_lag_time > interval $$0$$ AND last_error IS NOT NULL', 'it lags by one entry, for some time, and the reason is there');
 
 my $term = $cluster->state($leader)->{term};
 $cluster->node($leader)->stop;
@@ -42,8 +42,8 @@ $cluster->node($leader)->start;
 $leader = $cluster->wait_leader($cluster->others($away));
 ($other) = $cluster->others($away, $leader);
 cmp_ok($cluster->state($leader)->{term}, '>', $term, 'another leadership begins');
-wait_peer($leader, $other, 'lag = 0', 'the other member has everything');
-is(peer($leader, $away, 'lag IS NULL AND match_index IS NULL'), 't', 'what the dead one lacks is not known now, and no figure is made up');
+wait_peer($leader, $other, 'flush_lag = 0', 'the other member has everything');
+is(peer($leader, $away, 'flush_lag IS NULL AND match_index IS NULL'), 't', 'what the dead one lacks is not known now, and no figure is made up');
 
 # --- the log fills up ---
 
@@ -70,7 +70,7 @@ is(propose_until(sub { $cluster->value($leader, "$held IS NULL") })->{error}, un
 is($cluster->value($leader, "$held IS NULL"), $away, 'the view says for whom; no figure is made up');
 $cluster->node($away)->start;
 ok($cluster->wait_same_state, 'the member is back');
-wait_peer($leader, $away, 'last_error IS NULL AND lag IS NOT NULL', 'its error is gone from the view');
+wait_peer($leader, $away, 'last_error IS NULL AND flush_lag IS NOT NULL', 'its error is gone from the view');
 
 $cluster->node($away)->stop;
 is(propose_until(sub { $cluster->value($leader, "$held > 1") })->{error}, undef, 'it goes away again');
@@ -112,7 +112,7 @@ ok($cluster->wait_until('no error', sub { !defined $cluster->state($other)->{err
 
 # --- a member that is refused ---
 
-$cluster->node($away)->safe_psql('postgres', "$_ EXTENSION raft_pg") foreach qw(DROP CREATE);
+$cluster->node($away)->safe_psql('postgres', 'SELECT raft_stop(); SELECT raft_leave(); CREATE EXTENSION raft_pg');
 $cluster->start_groups($away);
 ok( $cluster->wait_until('the refusals',
 		sub { ($cluster->state($away)->{error} // '') =~ /node "\w" refuses this node: .+; node "\w" refuses this node: .+/ }),

@@ -34,7 +34,7 @@ ok($cluster->wait_same_state, 'all three hold the same');
 foreach my $name ($cluster->names)
 {
 	my $view = wait_view($name, "asked on $name, all is well",
-		sub { my ($v) = @_; !grep { ($v->{$_}{lag} // 1) != 0 || ($v->{$_}{leader} // '') ne $leader } $cluster->names });
+		sub { my ($v) = @_; !grep { ($v->{$_}{flush_lag} // 1) != 0 || ($v->{$_}{leader} // '') ne $leader } $cluster->names });
 	is(join(' ', map { $view->{$_}{role} } $cluster->names),
 		join(' ', map { $_ eq $leader ? 'leader' : 'follower' } $cluster->names), 'with one leader');
 	is(join(' ', sort keys %{ { map { $view->{$_}{version} => 1, $view->{$_}{term} => 1 } $cluster->names } }),
@@ -48,10 +48,10 @@ foreach my $name ($cluster->names)
 
 $cluster->node($away)->safe_psql('postgres', 'SELECT raft_stop()');
 ok($cluster->propose($leader, 'while it is stopped'), 'a member is stopped');
-my $view = wait_view($other, 'another says how far it lags', sub { ($_[0]{$away}{lag} // 0) == 1 });
+my $view = wait_view($other, 'another says how far it lags', sub { ($_[0]{$away}{flush_lag} // 0) == 1 });
 is("$view->{$away}{state} $view->{$away}{reachable}", 'stopped 1', 'and that it was stopped on purpose');
 is($view->{$away}{role}, undef, 'so that it has no role');
-isnt($view->{$away}{lag_time}, undef, 'its lag is given as a time, too');
+isnt($view->{$away}{flush_lag_time}, undef, 'its lag is given as a time, too');
 $view = view($away);
 is("$view->{$leader}{role} $view->{$leader}{state} $view->{$away}{state}", 'leader running stopped',
 	'it can itself be asked about the others');
@@ -92,7 +92,7 @@ $leader = $cluster->wait_leader;
 
 $cluster->node($away)->stop;
 ok($cluster->propose($leader, 'while it is down'), 'a server is down');
-$view = wait_view($other, 'what it lacks is told by the leader', sub { ($_[0]{$away}{lag} // 0) == 1 });
+$view = wait_view($other, 'what it lacks is told by the leader', sub { ($_[0]{$away}{flush_lag} // 0) == 1 });
 is("$view->{$away}{state} $view->{$away}{reachable}", 'unreachable 0', 'it is unreachable');
 like($view->{$away}{reason}, qr/connect/, 'and the reason is that of the connection');
 $cluster->node($away)->start;
@@ -100,7 +100,7 @@ ok($cluster->wait_same_state, 'it is back');
 
 # --- a member that is refused ---
 
-$cluster->node($away)->safe_psql('postgres', "$_ EXTENSION raft_pg") foreach qw(DROP CREATE);
+$cluster->node($away)->safe_psql('postgres', 'SELECT raft_stop(); SELECT raft_leave(); CREATE EXTENSION raft_pg');
 $cluster->start_groups($away);
 $view = wait_view($other, 'a member has lost its log: the reason says who refuses it',
 	sub { ($_[0]{$away}{reason} // '') =~ /node "$leader" refuses this node: / });

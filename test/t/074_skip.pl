@@ -213,12 +213,13 @@ foreach my $force ('false', 'true')
 
 # while it cannot be asked
 $cluster->node($third)->stop;
+$cluster->wait_leader($leader, $other);
 $decided = $cluster->value($leader, "SELECT raft_skip($poison, force => true)");
 ok($decided, 'that member is down, and somebody wants it skipped all the same');
 ok($cluster->wait_same_state($leader, $other), 'the others go on');
 $cluster->node($third)->start;
 wait_stuck($decided, $third);
-like($cluster->state($third)->{error}, qr/entry $decided skips the command at index $poison, which this node has executed/,
+like($cluster->state($third)->{error}, qr/entry $decided skips entry $poison, which this node has executed/,
 	'the member that has executed it stops at the decision, and says why');
 $error = error_of($third, "SELECT raft_skip_undone($poison)", user => 'app');
 is($error->{C}, '42501', 'only a superuser vouches');

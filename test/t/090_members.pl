@@ -75,7 +75,7 @@ $cluster->node('d')->stop;
 ok($load->wait_progress(20), 'it is away, and misses something');
 ok( $cluster->wait_until('the leader to see that',
 		sub {
-			$cluster->value($leader, q{SELECT lag_time > 2 * current_setting('raft_pg.election_timeout')::interval
+			$cluster->value($leader, q{SELECT flush_lag_time > 2 * current_setting('raft_pg.election_timeout')::interval
 				FROM pg_stat_raft_replication WHERE node = 'd'}) eq 't';
 		}),
 	'which the leader sees');

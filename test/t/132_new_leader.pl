@@ -11,7 +11,7 @@ use RaftCluster;
 use RaftStop;
 use Test::More;
 
-my $cluster = RaftCluster->new(settings => { 'raft_pg.max_apply_delay' => -1 });
+my $cluster = RaftCluster->new;
 my $leader  = $cluster->start;
 my ($next, $third) = $cluster->others($leader);
 my $superuser = getpwuid $<;
@@ -22,11 +22,6 @@ foreach my $name ($cluster->names)
 		'postgres', q{
 		CREATE ROLE app LOGIN;
 		GRANT ALL ON commands TO app;
-		CREATE TABLE gate ();
-		CREATE OR REPLACE FUNCTION apply_command(bigint, bytea) RETURNS void LANGUAGE sql AS $$
-			SELECT count(*) FROM public.gate;
-			INSERT INTO public.commands VALUES ($1, $2);
-		$$;
 		CREATE TABLE told (is_leader boolean, rows bigint);
 		CREATE FUNCTION tell(boolean, bigint) RETURNS void LANGUAGE sql
 			AS 'INSERT INTO public.told SELECT $1, count(*) FROM public.commands';
@@ -67,8 +62,7 @@ sub error_of { my ($client, $sql) = @_; return $client->query($sql)->{error} // 
 $cluster->catch_up;
 my $session = $cluster->client($next, user => 'app');
 my $writer  = $cluster->client($next, user => 'app', options => '-c default_transaction_read_only=off');
-my $blocker = $cluster->client($next);
-$blocker->query('BEGIN; LOCK TABLE gate');
+$cluster->hold_appliers($next);
 ok($cluster->propose($leader, 'committed'), 'a command is committed');
 ok(transfer($leader, $next), 'a node that has not applied it becomes leader');
 
@@ -80,7 +74,7 @@ is(found($superuser), $next, 'superusers are sent there');
 my $error = error_of($writer, q{INSERT INTO commands VALUES (0, 'by hand')});
 is($error->{C}, '25006', 'who insists on writing a replicated table is refused');
 like($error->{D}, qr/still has to apply/, 'and told why');
-like($error->{H}, qr/raft_transfer_leadership/, 'and what helps');
+like($error->{H}, qr/raft_state/, 'and what helps');
 ok( $cluster->wait_until('the herald', sub { ($cluster->value($next, q{SELECT wait_event_type = 'Extension' FROM pg_stat_activity WHERE backend_type = 'raft_pg herald'}) // '') eq 't' }),
 	'the function that must learn of the new leader');
 is($cluster->value($next, 'SELECT count(*) FROM told WHERE is_leader'), 0, 'is not called yet');
@@ -99,7 +93,7 @@ $stop->set('comparing', 'wait ' . $early->value('SELECT pg_backend_pid()'));
 $early->send_query('WITH nothing AS (INSERT INTO commands SELECT WHERE false) SELECT count(*) FROM commands');
 ok($stop->wait_reached('comparing'), 'a session begins to write too early');
 
-$blocker->query('COMMIT');
+$cluster->release_appliers($next);
 ok($cluster->wait_until('the leader to be found', sub { found('app') eq $next }), 'when the leader has caught up, it is found');
 $stop->clear('comparing');
 is($early->answer->{rows}[0][0], 1, 'whoever can write sees what was committed, even if he began before');

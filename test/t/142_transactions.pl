@@ -12,7 +12,7 @@ use Test::More;
 use Time::HiRes qw(sleep);
 
 my $rounds  = $ENV{RAFT_ROUNDS} || 6;
-my $cluster = RaftCluster->new;
+my $cluster = RaftCluster->new(settings => { 'raft_pg.max_replay_lag' => '1s' });
 my $leader  = $cluster->start;
 
 foreach my $name ($cluster->names)

@@ -169,7 +169,7 @@ END
 
 # --- real transactions ---
 
-my $cluster = RaftCluster->new(proxy => 1, settings => { deadlock_timeout => '20ms' });
+my $cluster = RaftCluster->new(proxy => 1, settings => { deadlock_timeout => '20ms', 'raft_pg.max_replay_lag' => '1s' });
 my $faults  = RaftFaults->new($cluster);
 
 sub run_round

@@ -76,6 +76,10 @@ sub new
 		'shared_buffers'            => '16MB',
 		'raft_pg.election_timeout'  => '400ms',
 		'raft_pg.heartbeat_interval' => '80ms',
+
+		# tests hold appliers on purpose, and no snapshot may hide a fault
+		'raft_pg.max_replay_lag'    => 0,
+		'raft_pg.repair_delay'      => -1,
 		%{ $options{settings} // {} });
 	my @children;
 
@@ -232,6 +236,29 @@ sub set_apply
 	my ($self) = @_;
 	return $self->add_table('public.commands')
 	  && $self->on_leader(q{SELECT raft_set_apply('public.apply_command(bigint, bytea)')});
+}
+
+# Keeps the appliers of these nodes in the next command.  A lock would not do: a new leader ends its holder.
+sub hold_appliers
+{
+	my ($self, @names) = @_;
+
+	$self->node($_)->safe_psql(
+		'postgres', q{
+		CREATE TABLE IF NOT EXISTS held ();
+		INSERT INTO held DEFAULT VALUES;
+		CREATE OR REPLACE FUNCTION apply_command(bigint, bytea) RETURNS void LANGUAGE plpgsql AS 'BEGIN
+			WHILE EXISTS (SELECT FROM public.held) LOOP PERFORM pg_sleep(0.02); END LOOP;
+			INSERT INTO public.commands VALUES ($1, $2);
+		END'}) foreach @names;
+	return;
+}
+
+sub release_appliers
+{
+	my ($self, @names) = @_;
+	$self->node($_)->safe_psql('postgres', 'DELETE FROM held') foreach @names;
+	return;
 }
 
 # --- members that join and leave ---

@@ -35,8 +35,8 @@ use constant {
 my %body = (
 	(PREVOTE)  => [qw(last last_term transfer)],
 	(VOTE)     => [qw(last last_term transfer)],
-	(APPEND)   => [qw(previous previous_term commit floor first lease)],
-	(ACCEPTED) => [qw(match received room priority)]);
+	(APPEND)   => [qw(previous previous_term commit floor first lease source defer)],
+	(ACCEPTED) => [qw(match received room priority applied health)]);
 
 my @table = map {
 	my $crc = $_;

@@ -1,0 +1,186 @@
+/*-------------------------------------------------------------------------
+ *
+ * health.c
+ *	  Whether a member applies its log, and what follows if it does not.
+ *
+ * Raft elects by the log alone.  But a leader can serve nobody before it has applied that log.
+ * So each acknowledgement says how far its sender has applied, and whether it is healthy,
+ * lagging or stuck.  The leader draws the conclusions:
+ *
+ *	- It tells a member to let a healthier one campaign first (election.c).
+ *	- It hands over if it is the one that cannot apply (transfer.c).
+ *	- It tells a stuck member which other one has applied the entry, and can give a snapshot.
+ *	- It knows how much more a quorum can store, since a log that is not applied fills up.
+ *
+ * Health never decides a vote.  The only member with the last committed entries may be stuck,
+ * and must then lead until another one has them, like a witness.  So safety does not depend
+ * on anything here.
+ *
+ *-------------------------------------------------------------------------
+ */
+#include "internal.h"
+
+/* --- this node --- */
+
+/*
+ * Measures the replay lag; called at the end of each step.  A round starts with the entries that
+ * can be applied then, and ends when they are.  Its length is the lag of its last entry.
+ */
+void
+health_measure(RaftCore *core)
+{
+	RaftIndex	ready = raft_min(core->commit, core->durable);
+	bool		behind = core->visible < ready && core->settings.max_replay_lag != 0 &&
+		!witness_is_self(core);
+
+	if (behind && core->visible < core->replay.goal)
+		return;
+	core->replay = !behind ? (RaftReplay) {0} : (RaftReplay) {
+		.goal = ready,
+		.due = core->now + core->settings.max_replay_lag,
+		.was_late = core->replay.goal != 0 && core->now >= core->replay.due
+	};
+}
+
+/* Returns the health of this node. */
+RaftHealth
+health_of_self(const RaftCore *core)
+{
+	if (core->stuck)
+		return RAFT_STUCK;
+	if (core->replay.was_late || (core->replay.goal != 0 && core->now >= core->replay.due))
+		return RAFT_LAGGING;
+	return RAFT_HEALTHY;
+}
+
+/* Returns when this node begins to lag, unless it applies more; RAFT_NEVER = it does not. */
+RaftTime
+health_deadline(const RaftCore *core)
+{
+	return core->replay.due > core->now ? core->replay.due : RAFT_NEVER;
+}
+
+/* --- the leader's view --- */
+
+/* Returns true if this peer has the log to take over at once, and at least this health. */
+bool
+health_can_take_over(const RaftCore *core, const RaftProgress *progress, RaftHealth health)
+{
+	return transfer_may_succeed(core, progress) && progress_keeps_up(core, progress) &&
+		progress->health <= health;
+}
+
+/*
+ * Returns true if clients would be better off with this peer as their leader.  It must have
+ * applied more, or it may just not have met our trouble yet.  Of two lagging nodes neither is
+ * better: they could overtake each other again and again.
+ */
+bool
+health_is_better(const RaftCore *core, const RaftProgress *progress)
+{
+	RaftHealth	own = health_of_self(core);
+
+	return progress->applied > core->visible && (progress->health < own || own == RAFT_STUCK) &&
+		!MUTANT(UNHEALTHY_LEADS);
+}
+
+/* Returns true if another peer, which is healthier than this one, could take over. */
+bool
+health_has_better_peer(const RaftCore *core, const RaftProgress *progress)
+{
+	if (progress->health == RAFT_HEALTHY || MUTANT(UNHEALTHY_CAMPAIGNS))
+		return false;
+	for (uint32_t i = 0; i < core->n_progress; i++)
+		if (health_can_take_over(core, &core->progress[i], progress->health - 1))
+			return true;
+	return false;
+}
+
+/* --- snapshots for stuck members --- */
+
+/* Returns a member that has applied more than this index: we, or the furthest peer; 0 = none. */
+RaftNodeId
+health_find_source(const RaftCore *core, RaftIndex applied)
+{
+	RaftNodeId	source = 0;
+
+	if (core->visible > applied && !witness_is_self(core))
+		return core->self;
+	for (uint32_t i = 0; i < core->n_progress; i++)
+	{
+		const RaftProgress *progress = &core->progress[i];
+
+		if (progress->flags != 0 && (progress->flags & RAFT_MEMBER_WITNESS) == 0 &&
+			progress_is_heard(core, progress) && progress->applied > applied)
+		{
+			source = progress->id;
+			applied = progress->applied;
+		}
+	}
+	return source;
+}
+
+/* If this node is stuck, tells the host that a snapshot of this member (0 = none) would help. */
+void
+health_offer_source(RaftCore *core, RaftNodeId source)
+{
+	RaftAction *action;
+
+	if (!core->stuck || source == 0 || source == core->self || MUTANT(STUCK_FOR_EVER))
+		return;
+	action = raft_add_action(core, RAFT_ACTION_SNAPSHOT_NEEDED);
+	action->u.needed.from = source;
+	action->u.needed.at_least = core->visible + 1;
+	action->u.needed.stuck = true;
+}
+
+/* --- room in the logs of a quorum --- */
+
+/*
+ * Counts bytes that the leader has appended (0: the commit index has advanced).  The core does not
+ * know the size of each entry, so it forgets them in two generations, and may count too many.
+ */
+void
+health_count_uncommitted(RaftCore *core, uint64_t bytes)
+{
+	RaftUncommitted *open = &core->uncommitted;
+
+	open->newer += bytes;
+	if (core->commit == core->trail.last)
+		*open = (RaftUncommitted) {0};
+	else if (core->commit >= open->older_end)
+		*open = (RaftUncommitted) {.older = open->newer, .older_end = core->trail.last};
+}
+
+/*
+ * RaftMemberValue: bytes that a member can take after our last entry.  A member that has applied
+ * all it has drops entries when it needs room.  One that lacks committed entries needs an unknown
+ * number of bytes for these.
+ */
+static uint64_t
+room_of(const RaftCore *core, RaftNodeId id)
+{
+	uint64_t	uncommitted = core->uncommitted.older + core->uncommitted.newer;
+	const RaftProgress *progress;
+
+	if (id == core->self)
+		return RAFT_ROOM_ENOUGH;
+	progress = progress_of(core, id);
+	if (!progress_is_heard(core, progress))
+		return 0;
+	if (uncommitted == 0 && progress->health == RAFT_HEALTHY &&
+		(progress->applied >= raft_min(core->commit, progress->match) ||
+		 (progress->flags & RAFT_MEMBER_WITNESS) != 0))
+		return RAFT_ROOM_ENOUGH;
+	return progress->match < core->commit ? 0 : progress->room - raft_min(progress->room, uncommitted);
+}
+
+uint64_t
+raft_core_quorum_room(const RaftCore *core)
+{
+	if (core->role != RAFT_LEADER || core->commit < core->first_of_term ||
+		core->now >= progress_quorum_contact(core) + core->settings.election_timeout ||
+		MUTANT(QUORUM_ROOM_IGNORED))
+		return RAFT_ROOM_ENOUGH;
+	return membership_quorum(core, room_of);
+}

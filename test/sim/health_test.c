@@ -1,0 +1,355 @@
+/*-------------------------------------------------------------------------
+ *
+ * health_test.c
+ *	  Members that cannot apply: they neither take nor keep the lead while a healthier
+ *	  one can, get a snapshot, and make no client wait for an entry that nobody can store.
+ *
+ *-------------------------------------------------------------------------
+ */
+#include "solo.h"
+
+#define MAX_LAG		(200 * MS)
+
+static const RaftTerm later_entries[] = {1, 1, 1};
+
+/* ----------------------------------------------------------- one core */
+
+/* Node 1 of three, with entries 1 to 4 of term 1; only the first one is applied. */
+static Solo
+begin(Lab *lab)
+{
+	Solo		solo = solo_boot(lab, 3, 1, 0, later_entries, lengthof(later_entries));
+	RaftSettings settings = {
+		.max_replay_lag = MAX_LAG, .heartbeat_interval = 100 * MS, .election_timeout = SOLO_TIMEOUT,
+		.commit_notice = 5 * MS, .max_batch_bytes = 64 * 1024, .max_inflight = 8,
+		.max_inflight_bytes = 1024 * 1024
+	};
+
+	solo_step(&solo, (RaftEvent) {.type = RAFT_EVENT_SETTINGS, .u.settings = &settings});
+	return solo;
+}
+
+static void
+apply(Solo *solo, RaftIndex visible, bool stuck)
+{
+	solo_step(solo, (RaftEvent) {.type = RAFT_EVENT_APPLIED, .u.applied = {visible, visible, stuck}});
+}
+
+/* A heartbeat that commits up to this index.  Returns the health in the answer. */
+static RaftHealth
+hear_commit(Solo *solo, RaftIndex commit, bool defer)
+{
+	RaftMessage append = solo_append(1, 4, 1, commit, NULL, 0);
+
+	append.append.defer = defer;
+	solo_receive(solo, append);
+	return solo_must_send(solo, RAFT_MSG_ACCEPTED, 2)->accepted.health;
+}
+
+/* A peer answers our newest append, and has all entries. */
+static void
+hear_peer(Solo *solo, RaftNodeId from, RaftIndex applied, RaftHealth health, uint64_t room)
+{
+	RaftMessage answer = solo_ack(from, 2, solo->status.last);
+
+	answer.accepted.applied = applied;
+	answer.accepted.health = health;
+	answer.accepted.room = room;
+	solo_receive(solo, answer);
+}
+
+/* Node 1 leads in term 2.  Its first entry, 5, is committed; nothing more is applied anywhere. */
+static Solo
+lead(Lab *lab)
+{
+	Solo		solo = begin(lab);
+
+	solo_become_leader(&solo, 1, 3);
+	solo_durable(&solo);
+	hear_peer(&solo, 2, 1, RAFT_HEALTHY, RAFT_ROOM_ENOUGH);
+	hear_peer(&solo, 3, 1, RAFT_HEALTHY, RAFT_ROOM_ENOUGH);
+	return solo;
+}
+
+/* Lets time pass while both peers answer alike.  Returns true as soon as a transfer begins. */
+static bool
+hands_over_within(Solo *solo, RaftTime time, RaftIndex applied, RaftHealth health)
+{
+	for (RaftTime end = solo->now + time; solo->now < end; solo->now += 50 * MS)
+		for (RaftNodeId peer = 2; peer <= 3; peer++)
+		{
+			hear_peer(solo, peer, applied, health, RAFT_ROOM_ENOUGH);
+			if (solo_action(solo, RAFT_ACTION_TRANSFER) != NULL)
+				return true;
+		}
+	return false;
+}
+
+/* Returns how long it takes until the core campaigns. */
+static RaftTime
+time_to_campaign(Solo *solo)
+{
+	RaftTime	start = solo->now;
+
+	do
+		solo_tick(solo);
+	while (solo_sent(solo, RAFT_MSG_PREVOTE, 0) == NULL);
+	return solo->now - start;
+}
+
+/* A node lags while entries wait too long, even if it makes progress. */
+static void
+health_follows_replay_lag(Lab *lab)
+{
+	Solo		solo = begin(lab);
+
+	lab_check(lab, hear_commit(&solo, 2, false) == RAFT_HEALTHY, "it lags at once");
+	solo_tick(&solo);
+	lab_check(lab, solo.status.health == RAFT_LAGGING, "an entry waits too long, and nobody notices");
+	lab_check(lab, hear_commit(&solo, 3, false) == RAFT_LAGGING, "the leader is not told");
+	apply(&solo, 2, false);
+	lab_check(lab, hear_commit(&solo, 4, false) == RAFT_LAGGING, "a late entry makes it healthy");
+	apply(&solo, 3, false);
+	lab_check(lab, solo.status.health == RAFT_HEALTHY, "it lags although it has applied in time");
+	apply(&solo, 3, true);
+	lab_check(lab, hear_commit(&solo, 4, false) == RAFT_STUCK, "the leader does not learn that it is stuck");
+	apply(&solo, 4, false);
+	solo.now += 2 * MAX_LAG;
+	lab_check(lab, hear_commit(&solo, 4, false) == RAFT_HEALTHY, "it lags with nothing to apply");
+}
+
+/* It lets a healthier member go first, but not for ever, nor if that one lacks its entries. */
+static void
+health_defers_campaign(Lab *lab)
+{
+	Solo		solo = begin(lab);
+	RaftEvent	broken = {.type = RAFT_EVENT_PEER_UNREACHABLE, .u.peer = 2};
+	RaftMessage request = solo_vote_request(3, 1, 3, 1);
+	RaftTime	time;
+
+	apply(&solo, 1, true);
+	hear_commit(&solo, 1, true);
+	solo_step(&solo, broken);
+	time = time_to_campaign(&solo);
+	lab_check(lab, time >= 3 * SOLO_TIMEOUT && time < 4 * SOLO_TIMEOUT, "it defers for %llu us", ULL(time));
+
+	hear_commit(&solo, 1, false);
+	solo_step(&solo, broken);
+	lab_check(lab, time_to_campaign(&solo) <= SOLO_TIMEOUT + MS, "it defers although nobody is healthier");
+
+	hear_commit(&solo, 1, true);
+	solo.now += SOLO_TIMEOUT;
+	request.type = RAFT_MSG_PREVOTE;
+	solo_receive(&solo, request);
+	lab_check(lab, time_to_campaign(&solo) <= 100 * MS, "it defers to a candidate that lacks its entries");
+
+	hear_commit(&solo, 1, true);
+	apply(&solo, 1, false);
+	solo_step(&solo, broken);
+	lab_check(lab, time_to_campaign(&solo) <= SOLO_TIMEOUT + MS, "it defers although it has recovered");
+}
+
+/* A leader that serves nobody hands over at once, but only to a peer that is better off. */
+static void
+health_moves_the_lead(Lab *lab)
+{
+	Solo		solo = lead(lab);
+
+	apply(&solo, 2, true);
+	lab_check(lab, !hands_over_within(&solo, 5 * T, 2, RAFT_HEALTHY), "to a peer that has not met the entry");
+	lab_check(lab, hands_over_within(&solo, MS, 3, RAFT_STUCK), "a stuck leader leads on");
+	solo.now += SOLO_TIMEOUT - MS;
+	hear_peer(&solo, 3, 2, RAFT_STUCK, RAFT_ROOM_ENOUGH);
+	solo.now += MS;
+	hear_peer(&solo, 3, 2, RAFT_STUCK, RAFT_ROOM_ENOUGH);
+	hear_peer(&solo, 2, 3, RAFT_STUCK, RAFT_ROOM_ENOUGH);
+	lab_check(lab, solo_action(&solo, RAFT_ACTION_TRANSFER) == NULL, "a failed transfer is repeated at once");
+
+	solo = lead(lab);
+	lab_check(lab, !hands_over_within(&solo, 5 * T, 4, RAFT_LAGGING), "two lagging nodes take turns");
+	lab_check(lab, hands_over_within(&solo, MS, 4, RAFT_HEALTHY), "a new leader that lags leads on");
+}
+
+/* A transfer fails open transactions, so a leader that has served waits whether its lag lasts. */
+static void
+health_spares_a_serving_leader(Lab *lab)
+{
+	Solo		solo = lead(lab);
+
+	apply(&solo, 5, false);
+	solo_propose(&solo, 1);
+	solo_durable(&solo);
+	lab_check(lab, !hands_over_within(&solo, 10 * SOLO_TIMEOUT, 6, RAFT_HEALTHY), "it hands over too soon");
+	lab_check(lab, hands_over_within(&solo, 2 * MAX_LAG, 6, RAFT_HEALTHY), "it lags, and leads for ever");
+}
+
+/* Neither a request nor a priority gives the lead to a sick peer. */
+static void
+health_guards_transfers(Lab *lab)
+{
+	Solo		solo = lead(lab);
+	RaftMessage preferred = solo_ack(2, 2, 5);
+
+	apply(&solo, 5, false);
+	preferred.accepted.priority = 1;
+	preferred.accepted.health = RAFT_LAGGING;
+	for (int i = 0; i < 50; i++, solo.now += 100 * MS)
+	{
+		solo_receive(&solo, preferred);
+		lab_check(lab, solo_action(&solo, RAFT_ACTION_TRANSFER) == NULL, "priority beats health");
+	}
+	lab_check(lab, !solo.status.peers[0].can_take_over, "a lagging peer can take over");
+	solo_step(&solo, (RaftEvent) {.type = RAFT_EVENT_TRANSFER, .u.peer = 2});
+	lab_check(lab, solo_action(&solo, RAFT_ACTION_REFUSED) != NULL, "a request beats health");
+	hear_peer(&solo, 3, 5, RAFT_HEALTHY, RAFT_ROOM_ENOUGH);
+	solo_step(&solo, (RaftEvent) {.type = RAFT_EVENT_RESIGN});
+	lab_check(lab, solo_sent(&solo, RAFT_MSG_TRANSFER, 3) != NULL, "it resigns in favor of a lagging peer");
+}
+
+/* Returns the source that the leader's next append names to node 2. */
+static RaftNodeId
+next_source(Solo *solo)
+{
+	do
+		solo_tick(solo);
+	while (solo_sent(solo, RAFT_MSG_APPEND, 2) == NULL);
+	return solo_sent(solo, RAFT_MSG_APPEND, 2)->append.source;
+}
+
+/* A stuck node is sent to a member that has applied its entry, which need not be the leader. */
+static void
+health_finds_a_source(Lab *lab)
+{
+	Solo		solo = lead(lab);
+
+	hear_peer(&solo, 2, 1, RAFT_STUCK, RAFT_ROOM_ENOUGH);
+	lab_check(lab, next_source(&solo) == 0, "nobody has applied it");
+	hear_peer(&solo, 3, 2, RAFT_LAGGING, RAFT_ROOM_ENOUGH);
+	lab_check(lab, next_source(&solo) == 3, "a peer has applied it");
+	apply(&solo, 2, false);
+	lab_check(lab, next_source(&solo) == 1, "we have applied it");
+}
+
+/* What is on its way counts against the room of the peers, and a silent peer has none. */
+static void
+health_limits_proposals(Lab *lab)
+{
+	Solo		solo = lead(lab);
+	uint64_t	room;
+
+	hear_peer(&solo, 2, 1, RAFT_STUCK, 1000);
+	hear_peer(&solo, 3, 5, RAFT_HEALTHY, 0);
+	lab_check(lab, raft_core_quorum_room(solo.core) == RAFT_ROOM_ENOUGH, "a healthy peer cannot make room");
+	hear_peer(&solo, 3, 1, RAFT_STUCK, 2000);
+	lab_check(lab, raft_core_quorum_room(solo.core) == 2000, "a quorum needs the fullest log");
+	solo_propose(&solo, 2);
+	room = raft_core_quorum_room(solo.core);
+	lab_check(lab, room > 1000 && room <= 2000 - 2 * RAFT_ENTRY_OVERHEAD, "room for %llu bytes", ULL(room));
+	solo_durable(&solo);
+	solo.now += SOLO_TIMEOUT;
+	hear_peer(&solo, 2, 1, RAFT_STUCK, 500);
+	lab_check(lab, raft_core_quorum_room(solo.core) == 500, "a silent peer has room");
+	solo.now += SOLO_TIMEOUT;
+	apply(&solo, 1, false);
+	lab_check(lab, raft_core_quorum_room(solo.core) == RAFT_ROOM_ENOUGH, "a lost quorum counts as a full log");
+}
+
+/* ------------------------------------------------------------ a group */
+
+/* Starts a group in which no snapshot arrives, and returns its leader. */
+static RaftNodeId
+begin_group(Lab *lab, uint32_t n)
+{
+	cluster_prepare(lab, n);
+	lab->settings.keep_for_all = true;
+	lab->settings.snapshot_break_percent = 100;
+	cluster_boot(lab);
+	cluster_one(lab, cluster_number(1), n, true);
+	return cluster_one_leader(lab);
+}
+
+/* After the leader's death a stuck node does not lead even for a moment, unless it must. */
+static void
+health_decides_failover(Lab *lab)
+{
+	RaftNodeId	leader = begin_group(lab, 3);
+	RaftNodeId	stuck = cluster_nth(lab, leader, 1);
+	RaftNodeId	healthy = cluster_nth(lab, leader, 2);
+	RaftTerm	term = cluster_term(lab, leader);
+	bool		must = rng_percent(&lab->rng_test, 50);
+
+	node_stick_applier(&lab->nodes[stuck]);
+	cluster_one(lab, cluster_number(2), 2, true);
+	cluster_sleep(lab, T / 2);
+	if (must)
+	{
+		cluster_disconnect(lab, healthy);
+		cluster_one(lab, cluster_number(3), 1, true);
+	}
+	cluster_crash(lab, leader);
+	cluster_connect(lab, healthy);
+	cluster_sleep(lab, 3 * T);
+	lab_check(lab, cluster_one_leader(lab) == healthy, "the stuck node leads");
+	lab_check(lab, cluster_term(lab, healthy) == term + 1 + must, "there were %llu elections",
+			  ULL(cluster_term(lab, healthy) - term));
+	cluster_one(lab, cluster_number(4), 1, true);
+}
+
+/* Both survivors are stuck, so one of them leads; until the healthy node is back. */
+static void
+health_returns_the_lead(Lab *lab)
+{
+	RaftNodeId	healthy = begin_group(lab, 3);
+
+	node_stick_applier(&lab->nodes[cluster_nth(lab, healthy, 1)]);
+	node_stick_applier(&lab->nodes[cluster_nth(lab, healthy, 2)]);
+	cluster_one(lab, cluster_number(2), 1, true);
+	cluster_sleep(lab, T / 2);
+	cluster_crash(lab, healthy);
+	cluster_one_leader(lab);
+	cluster_restart(lab, healthy);
+	cluster_sleep(lab, 2 * T);
+	lab_check(lab, cluster_one_leader(lab) == healthy, "a stuck node leads on");
+	lab->settings.snapshot_break_percent = 0;
+	cluster_one(lab, cluster_number(3), 3, true);
+}
+
+/* The logs of stuck followers fill up.  Whatever the leader has taken until then is committed. */
+static void
+health_commits_what_it_takes(Lab *lab)
+{
+	RaftNodeId	id = begin_group(lab, 3);
+	Node	   *leader = &lab->nodes[id];
+
+	for (uint32_t k = 1; k <= 2; k++)
+	{
+		Node	   *follower = &lab->nodes[cluster_nth(lab, id, k)];
+
+		node_stick_applier(follower);
+		follower->log_capacity = rng_between(&lab->rng_test, 2000, 6000);
+	}
+	cluster_sleep(lab, T / 2);
+	for (int i = 0; i < 300; i++)
+	{
+		if (raft_core_quorum_room(leader->core) >= 400)
+			cluster_start(lab, id, cluster_random_command(lab, 200));
+		cluster_sleep(lab, rng_below(&lab->rng_test, 2 * MS));
+	}
+	cluster_sleep(lab, T);
+	lab_check(lab, leader->status.commit == leader->status.last, "entries wait for room that never comes");
+	lab_check(lab, raft_core_quorum_room(leader->core) < 400, "the logs are not full");
+}
+
+const LabTest health_tests[] = {
+	{"health_follows_replay_lag", "unit", 0, 1, health_follows_replay_lag},
+	{"health_defers_campaign", "unit", 0, 1, health_defers_campaign},
+	{"health_moves_the_lead", "unit", 0, 1, health_moves_the_lead},
+	{"health_spares_a_serving_leader", "unit", 0, 1, health_spares_a_serving_leader},
+	{"health_guards_transfers", "unit", 0, 1, health_guards_transfers},
+	{"health_finds_a_source", "unit", 0, 1, health_finds_a_source},
+	{"health_limits_proposals", "unit", 0, 1, health_limits_proposals},
+	{"health_decides_failover", "lesson", 0, 0, health_decides_failover},
+	{"health_returns_the_lead", "lesson", 0, 0, health_returns_the_lead},
+	{"health_commits_what_it_takes", "lesson", 0, 0, health_commits_what_it_takes},
+	{0}
+};

@@ -21,7 +21,8 @@
  *
  * A session lives longer than a leadership.  PostgreSQL has no hook at the start of a
  * transaction, so the first statement of each one compares the default with the node's role.
- * That costs a look at shared memory, and nothing in databases without a node.
+ * That costs a look at shared memory, and nothing in databases without a node.  A session also
+ * outlives a recovery, during which PostgreSQL alone decides the mode.
  *
  * Superusers see the same, and so find the leader, too, even while it has to catch up: if its applier
  * is stuck, only they can help.  And they may write on every node: tables must be created on all of
@@ -45,7 +46,6 @@
 #include "access/htup_details.h"
 #include "access/table.h"
 #include "access/xact.h"
-#include "access/xlog.h"
 #include "apply/scope.h"
 #include "catalog/pg_class.h"
 #include "catalog/pg_database.h"
@@ -180,7 +180,7 @@ client_authentication(Port *port, int status)
 	if (prev_authentication_hook)
 		prev_authentication_hook(port, status);
 
-	if (status != STATUS_OK || am_walsender || RecoveryInProgress())
+	if (status != STATUS_OK || am_walsender)
 		return;
 	database = find_database(port->database_name);
 	if (!OidIsValid(database))
@@ -220,7 +220,8 @@ compare_with_role(bool is_show)
 	bool		is_superuser;
 	bool		read_only;
 
-	if (!is_client || raft_my_lxid() == compared || !IsTransactionState())
+	if (!is_client || raft_my_lxid() == compared || !IsTransactionState() ||
+		TransactionStartedDuringRecovery())
 		return false;
 	if (is_chained)
 	{

@@ -19,6 +19,8 @@ sub run   { my ($name, $sql) = @_; return $cluster->node($name)->safe_psql('post
 sub error { return RaftManual::error($cluster, @_); }
 sub words { run($_[0], 'SELECT raft_barrier()'); return RaftManual::words($cluster, @_); }
 
+my %early;    # sessions that have begun while recovery paused at its target
+
 # Recovers a new server from the backup and the archive of a node.
 sub restore
 {
@@ -28,8 +30,14 @@ sub restore
 
 	$cluster->node($from)->poll_query_until('postgres', "SELECT last_archived_wal >= '$wal' FROM pg_stat_archiver") or die;
 	$node->init_from_backup($cluster->node($from), 'nightly', has_restoring => 1, standby => 0);
-	$node->append_conf('postgresql.auto.conf', "archive_mode = off\nrecovery_target_action = promote\n$target");
+	$node->append_conf('postgresql.auto.conf', "archive_mode = off\n$target");
 	$node->start;
+	if ($target)
+	{
+		$node->poll_query_until('postgres', q{SELECT pg_get_wal_replay_pause_state() = 'paused'}) or die;
+		$early{$name} = $cluster->client($name);
+		$early{$name}->query('SELECT pg_wal_replay_resume()');
+	}
 	$node->poll_query_until('postgres', 'SELECT NOT pg_is_in_recovery()') or die;
 	return $node;
 }
@@ -53,6 +61,7 @@ my $p = restore('p', $leader,   "recovery_target_xid = $xid\nrecovery_target_inc
 my $q = restore('q', $follower, 'recovery_target_name = before');
 my $r = restore('r', $follower, '');
 is(RaftManual::words($cluster, $_), 'x y z archived', "$_ is recovered with the rows") foreach qw(p q r);
+is($early{p}->query('SHOW transaction_read_only')->{rows}[0][0], 'on', 'a session that outlasts the recovery does not take it for the leader');
 like(error('p', 'SELECT raft_recover(true)'),    qr/^55000 a majority/,          'a backup does not become a second leader beside its group');
 like(error('p', 'SELECT raft_reset_identity()'), qr/^55000 .*recovered to a target/, 'nor does it continue as the node');
 $cluster->node($_)->stop('immediate') foreach $leader, $third;
@@ -65,6 +74,7 @@ ok($cluster->wait_until('the refusal', sub { $cluster->state('p')->{state} eq 'f
 like(run('p', (RaftManual::blocks($cluster, 'p', 'Restore'))[0] . q{INSERT INTO item (word) VALUES ('new')}),
 	qr/^visible\|\d+\|[1-9]\d*$/, 'one call discards the end of the log, and the next statement can write');
 is(words('p'), 'x y z archived new', 'the DELETE is not executed');
+is($early{p}->query('UPDATE item SET word = word')->{error}, undef, 'the session from before can write');
 $p->stop('immediate');
 $p->start;
 is(words('p'), 'x y z archived new', 'nor after a crash, which discards nothing more');

@@ -13,15 +13,25 @@
 
 #include <limits.h>
 
+#include "access/genam.h"
+#include "access/htup_details.h"
+#include "access/table.h"
 #include "api/api.h"
+#include "catalog/dependency.h"
+#include "catalog/pg_depend.h"
+#include "catalog/pg_extension.h"
+#include "catalog/pg_proc.h"
+#include "catalog/pg_trigger.h"
 #include "changes/replicated.h"
 #include "client/change.h"
 #include "client/propose.h"
 #include "client/read.h"
+#include "commands/extension.h"
 #include "executor/spi.h"
 #include "miscadmin.h"
 #include "tcop/utility.h"
 #include "utils/builtins.h"
+#include "utils/fmgroids.h"
 #include "utils/lsyscache.h"
 
 RAFT_SQL_FUNCTION(raft_sql_leave);
@@ -115,18 +125,80 @@ remove_self(RaftGroup *group)
 	return true;
 }
 
-static void
-explain_dependents(void *arg)
+/* Returns the rows of pg_depend about what depends on an object. */
+static List *
+dependencies_on(Relation catalog, const ObjectAddress *object)
 {
-	if (geterrcode() == ERRCODE_DEPENDENT_OBJECTS_STILL_EXIST)
-		errhint("Drop these objects here, with \"raft_pg.replicate_definitions\" off, and call raft_leave() again.");
+	List	   *rows = NIL;
+	ScanKeyData keys[2];
+	SysScanDesc scan;
+	HeapTuple	tuple;
+
+	ScanKeyInit(&keys[0], Anum_pg_depend_refclassid, BTEqualStrategyNumber, F_OIDEQ,
+				ObjectIdGetDatum(object->classId));
+	ScanKeyInit(&keys[1], Anum_pg_depend_refobjid, BTEqualStrategyNumber, F_OIDEQ,
+				ObjectIdGetDatum(object->objectId));
+	scan = systable_beginscan(catalog, DependReferenceIndexId, true, NULL, 2, keys);
+	while (HeapTupleIsValid(tuple = systable_getnext(scan)))
+		rows = lappend(rows, GETSTRUCT(heap_copytuple(tuple)));
+	systable_endscan(scan);
+	return rows;
+}
+
+/*
+ * Adds an object to those that a drop removes, with all that it takes along.  Returns what would
+ * need CASCADE unless it is among them (ObjectAddress).
+ */
+static List *
+collect_dropped(Relation catalog, const ObjectAddress *object, ObjectAddresses *dropped)
+{
+	List	   *dependents = NIL;
+	ListCell   *cell;
+
+	if (object_address_present(object, dropped))
+		return NIL;
+	add_exact_object_address(object, dropped);
+	foreach(cell, dependencies_on(catalog, object))
+	{
+		Form_pg_depend row = lfirst(cell);
+		ObjectAddress *other = palloc(sizeof(ObjectAddress));
+
+		ObjectAddressSubSet(*other, row->classid, row->objid, row->objsubid);
+		if (row->deptype != DEPENDENCY_NORMAL)
+			dependents = list_concat(dependents, collect_dropped(catalog, other, dropped));
+		else if (row->classid != TriggerRelationId || object->classId != ProcedureRelationId ||
+				 !raft_is_capture(object->objectId))
+			dependents = lappend(dependents, other);
+	}
+	return dependents;
+}
+
+/* DROP EXTENSION would find them, too, but only after the group has removed this node for good. */
+static void
+check_dependents(void)
+{
+	Relation	catalog = table_open(DependRelationId, AccessShareLock);
+	ObjectAddresses *dropped = new_object_addresses();
+	ObjectAddress extension;
+	ListCell   *cell;
+
+	ObjectAddressSet(extension, ExtensionRelationId, get_extension_oid(RAFT_EXTENSION, false));
+	foreach(cell, collect_dropped(catalog, &extension, dropped))
+	{
+		if (!object_address_present(lfirst(cell), dropped))
+			ereport(ERROR,
+					(errcode(ERRCODE_DEPENDENT_OBJECTS_STILL_EXIST),
+					 errmsg("cannot leave the Raft group because %s depends on extension %s",
+							getObjectDescription(lfirst(cell), false), RAFT_EXTENSION),
+					 errhint("Drop it here, with \"raft_pg.replicate_definitions\" off, and call raft_leave() again.")));
+	}
+	table_close(catalog, AccessShareLock);
 }
 
 /* Without CASCADE, which would also drop the user's objects that need our functions. */
 static void
 drop_extension(void)
 {
-	ErrorContextCallback callback = {error_context_stack, explain_dependents, NULL};
 	ListCell   *cell;
 
 	raft_group_stop_for_drop(MyDatabaseId);
@@ -136,12 +208,10 @@ drop_extension(void)
 		if (!get_rel_relispartition(lfirst_oid(cell)))
 			raft_replicated_end(lfirst_oid(cell));
 	}
-	error_context_stack = &callback;
 	SPI_connect();
 	if (SPI_execute("DROP EXTENSION " RAFT_EXTENSION, false, 0) != SPI_OK_UTILITY)
 		elog(ERROR, "could not drop extension %s", RAFT_EXTENSION);
 	SPI_finish();
-	error_context_stack = callback.previous;
 }
 
 /* raft_leave() */
@@ -155,6 +225,7 @@ raft_sql_leave(PG_FUNCTION_ARGS)
 	PreventCommandDuringRecovery("raft_leave()");
 	raft_prevent_if_read_only("raft_leave()");
 	raft_check_superuser("raft_leave()");
+	check_dependents();
 
 	is_counted = !raft_database_is_alone(MyDatabaseId) && (group == NULL || !remove_self(group)) &&
 		raft_node_row_read(&row) && row.removed_at == 0;

@@ -41,9 +41,8 @@
 /* Is raft_replicated_end() running? */
 static bool ending = false;
 
-/* Does this function note changes? */
-static bool
-is_capture(Oid function)
+bool
+raft_is_capture(Oid function)
 {
 	char	   *name = get_func_name(function);
 
@@ -64,7 +63,7 @@ raft_is_replicated(Oid table)
 	{
 		const Trigger *trigger = &relation->trigdesc->triggers[i];
 
-		found = strcmp(trigger->tgname, ROWS_TRIGGER) == 0 && (trigger->tgfoid == capture || is_capture(trigger->tgfoid));
+		found = strcmp(trigger->tgname, ROWS_TRIGGER) == 0 && (trigger->tgfoid == capture || raft_is_capture(trigger->tgfoid));
 		if (found)
 			capture = relation->trigdesc->triggers[i].tgfoid;
 	}
@@ -193,7 +192,7 @@ raft_replicated_keep(HeapTuple copy)
 	Form_pg_trigger trigger = (Form_pg_trigger) GETSTRUCT(copy);
 	Relation	catalog;
 
-	if (!is_capture(trigger->tgfoid) || trigger->tgenabled == TRIGGER_FIRES_ALWAYS)
+	if (!raft_is_capture(trigger->tgfoid) || trigger->tgenabled == TRIGGER_FIRES_ALWAYS)
 		return;
 	CommandCounterIncrement();
 	catalog = table_open(TriggerRelationId, RowExclusiveLock);
@@ -239,7 +238,7 @@ raft_replicated_check_trigger(const FormData_pg_trigger *trigger, ObjectAccessTy
 
 	if (ending || (raft_is_worker && !InSecurityRestrictedOperation()))
 		return;					/* the copier replaces tables as a whole */
-	if (is_capture(trigger->tgfoid))
+	if (raft_is_capture(trigger->tgfoid))
 	{
 		/* the triggers of a partition are created with those of its table, by whoever creates the partition */
 		if (access == OAT_POST_CREATE && !OidIsValid(trigger->tgparentid) && !superuser())

@@ -31,6 +31,9 @@ extern void raft_replicated_end(Oid table);
 /* The current command has enabled or disabled this row of pg_trigger.  Ours still fire always. */
 extern void raft_replicated_keep(HeapTuple copy);
 
+/* Is this the function of these triggers? */
+extern bool raft_is_capture(Oid function);
+
 /* Is this the name of one of these triggers? */
 extern bool raft_is_capture_name(const char *name);
 

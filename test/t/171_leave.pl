@@ -99,6 +99,10 @@ foreach my $role (qw(leader follower))
 	$leader = $cluster->wait_leader;
 	my ($name) = $role eq 'leader' ? $leader : $cluster->others($leader);
 
+	run($name, 'CREATE SCHEMA own; CREATE TABLE own.history (state pg_stat_raft[])');
+	like(error($name, 'SELECT raft_leave()'), qr/^2BP01/, "a column keeps a $role from leaving");
+	is(run($leader, "SELECT role FROM raft.members WHERE node = '$name'"), 'voter', 'and it remains a member');
+	run($name, 'DROP SCHEMA own CASCADE');
 	is(($cluster->node($name)->psql('postgres', 'SELECT raft_leave()'))[2], '', "a $role leaves");
 	is_plain($name, 'it');
 	ok(RaftManual::wait_voters($cluster, $cluster->others($name)), 'the group has removed it');

@@ -20,6 +20,7 @@
 #include "catalog/pg_class.h"
 #include "catalog/pg_constraint.h"
 #include "catalog/pg_namespace.h"
+#include "catalog/pg_proc.h"
 #include "catalog/pg_trigger.h"
 #include "catalog/pg_type.h"
 #include "changes/changes.h"
@@ -39,6 +40,7 @@
 #include "tables/node.h"
 #include "utils/builtins.h"
 #include "utils/lsyscache.h"
+#include "utils/syscache.h"
 
 /* A relation that the statement has touched, as it was before. */
 typedef struct Touched
@@ -61,7 +63,8 @@ typedef struct Statement
 	List	   *dropped_schemas;	/* names of replicated ones */
 	bool		is_logged;		/* raft_pg.replicate_definitions, which its functions could change */
 	int			step;			/* position of its text */
-	CommandId	command;		/* in which PostgreSQL began to execute it */
+	CommandId	command;		/* in which it began, or went on after an event trigger */
+	bool		has_written;	/* before that command */
 } Statement;
 
 /* The one that is being executed; NULL = none that concerns anything common. */
@@ -71,6 +74,8 @@ static Statement *current = NULL;
 static Node *running = NULL;
 
 static ProcessUtility_hook_type prev_process_utility_hook = NULL;
+static needs_fmgr_hook_type prev_needs_fmgr_hook = NULL;
+static fmgr_hook_type prev_fmgr_hook = NULL;
 
 /* With CONCURRENTLY, REINDEX and REPACK create and drop relations, but that concerns only this node. */
 static bool
@@ -593,16 +598,47 @@ execute_other(PlannedStmt *planned, const char *text, bool read_only_tree, Proce
 		execute_within(NULL, planned, text, read_only_tree, context, params, environment, receiver, completion);
 }
 
-/*
- * PostgreSQL checks no privileges for many statements that find nothing to do, so these must stay
- * out of the log.  A command that has written nothing keeps its number.
- */
+/* A command that has written nothing keeps its number. */
+static bool
+has_written(const Statement *statement)
+{
+	CommandCounterIncrement();
+	return statement->has_written || GetCurrentCommandId(false) != statement->command;
+}
+
+/* PostgreSQL checks no privileges for many statements that find nothing to do: keep them out of the log. */
 static bool
 has_had_effect(const Statement *statement, bool was_powerless)
 {
-	CommandCounterIncrement();
-	return GetCurrentCommandId(false) != statement->command &&
-		!(was_powerless && raft_ddl_is_powerless_grant(statement->node));
+	return has_written(statement) && !(was_powerless && raft_ddl_is_powerless_grant(statement->node));
+}
+
+static bool
+is_event_trigger(Oid function)
+{
+	return current != NULL &&
+		GetSysCacheOid1(PROCOID, Anum_pg_proc_prorettype, ObjectIdGetDatum(function)) == EVENT_TRIGGEROID;
+}
+
+static bool
+needs_hook(Oid function)
+{
+	return (prev_needs_fmgr_hook != NULL && prev_needs_fmgr_hook(function)) || is_event_trigger(function);
+}
+
+/* Event triggers fire for such statements, too.  What they write is not the statement's effect. */
+static void
+around_function(FmgrHookEventType event, FmgrInfo *function, Datum *arg)
+{
+	if (prev_fmgr_hook != NULL)
+		prev_fmgr_hook(event, function, arg);
+	if (event == FHET_START && is_event_trigger(function->fn_oid))
+		current->has_written = has_written(current);
+	else if (event == FHET_END && is_event_trigger(function->fn_oid))
+	{
+		CommandCounterIncrement();
+		current->command = GetCurrentCommandId(false);
+	}
 }
 
 /*
@@ -663,4 +699,8 @@ raft_ddl_init(void)
 {
 	prev_process_utility_hook = ProcessUtility_hook;
 	ProcessUtility_hook = process_utility;
+	prev_needs_fmgr_hook = needs_fmgr_hook;
+	needs_fmgr_hook = needs_hook;
+	prev_fmgr_hook = fmgr_hook;
+	fmgr_hook = around_function;
 }

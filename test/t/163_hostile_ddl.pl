@@ -43,13 +43,14 @@ is(run('CREATE TYPE pg_temp.x AS (id int)', 'DROP TYPE pg_temp.x', 'CREATE TYPE 
 
 # --- a role without privileges ---
 
-foreach my $statement (
+my @idle = (
 	(map { "DROP $_ IF EXISTS nothing ON t" } qw(TRIGGER RULE POLICY)), 'DROP CAST IF EXISTS (e AS int)',
 	(map { "CREATE $_ IF NOT EXISTS t AS SELECT 1" } 'TABLE', 'MATERIALIZED VIEW'),
 	(map { "ALTER $_ OWNER TO alice" } 'FUNCTION f', 'TYPE e'),
 	(map { "GRANT ALL ON $_ TO nobody" } 't', 'FUNCTION f', 'TYPE e', 'SCHEMA app'),
 	(map { "GRANT ALL ON ALL $_ IN SCHEMA app TO nobody" } qw(TABLES SEQUENCES FUNCTIONS)),
-	'GRANT SELECT (id) ON t TO nobody', 'REVOKE ALL ON t FROM PUBLIC', 'DROP OWNED BY nobody')
+	'GRANT SELECT (id) ON t TO nobody', 'REVOKE ALL ON t FROM PUBLIC', 'DROP OWNED BY nobody');
+foreach my $statement (@idle)
 {
 	my $before = last_index();
 
@@ -57,6 +58,16 @@ foreach my $statement (
 }
 like(by_nobody('ALTER DEFAULT PRIVILEGES IN SCHEMA app GRANT SELECT ON TABLES TO alice'),
 	qr/permission denied for schema app/, 'default privileges need the privilege to create something');
+
+is( run('CREATE SCHEMA audit', 'CREATE TABLE audit.log (tag text)',
+		q{CREATE FUNCTION audit.note() RETURNS event_trigger SECURITY DEFINER LANGUAGE plpgsql
+			AS 'BEGIN INSERT INTO audit.log VALUES (tg_tag); END'},
+		map { "CREATE EVENT TRIGGER at_$_ ON ddl_command_$_ EXECUTE FUNCTION audit.note()" } qw(start end)),
+	'', 'event triggers write a row before and after each statement');
+my $before = last_index();
+is(by_nobody(@idle) . last_index(), $before, 'that is no effect of the statement');
+is(by_alice('CREATE TABLE audited (id int)', 'GRANT SELECT ON audited TO PUBLIC'), '', 'nor does it hide one');
+run('DROP SCHEMA audit CASCADE');
 
 my $idle = $cluster->client($leader);
 $idle->query('BEGIN; SET ROLE nobody; DROP TRIGGER IF EXISTS nothing ON app.t');

@@ -152,6 +152,23 @@ check_reader(const RaftGroup *group, const char *reader)
 				 errmsg("node \"%s\" cannot copy its own state", reader)));
 }
 
+/*
+ * A copier waits for the readers of its tables.  In a cycle of nodes that copy each other, each
+ * would wait for the next one, and no server could see that deadlock.
+ */
+static void
+check_not_copying(RaftGroup *group)
+{
+	RaftSnapshotStatus status;
+
+	raft_snapshot_get_status(group, &status);
+	if (status.database == MyDatabaseId && status.is_running)
+		ereport(ERROR,
+				(errcode(ERRCODE_OBJECT_IN_USE),
+				 errmsg("node \"%s\" is installing a snapshot itself", group->node_name),
+				 errhint("Wait until it has finished, or copy another node.")));
+}
+
 static int32
 choose_format(int32 lowest, int32 highest)
 {
@@ -218,6 +235,7 @@ raft_sql_offer_snapshot(PG_FUNCTION_ARGS)
 	format = choose_format(PG_GETARG_INT32(0), PG_GETARG_INT32(1));
 	check_group(group, PG_GETARG_UUID_P(2));
 	check_reader(group, reader);
+	check_not_copying(group);
 	take_place(group, reader);
 	await_stored(group, (RaftIndex) PG_GETARG_INT64(4), PG_GETARG_INT32(5));
 	PG_RETURN_INT32(format);

@@ -103,6 +103,14 @@ wait_blocked($leader, 1);
 $stop->clear('snapshot_taken');
 all_succeed('a label was renamed before, and is committed meanwhile', $repair, $open);
 
+# --- two nodes that copy each other ---
+
+$repair = repair_until($follower, 'snapshot_taken');
+like(outcome(begin($follower, "SELECT raft_repair('$target')")),
+	qr/installing a snapshot itself/, 'the second one is refused, before each waits for the locks of the other');
+$stop->clear('snapshot_taken');
+all_succeed('the first one', $repair);
+
 # --- DDL without a pause ---
 
 sql('CREATE TABLE public.enough ()');

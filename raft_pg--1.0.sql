@@ -569,7 +569,7 @@ COMMENT ON FUNCTION raft.tables_with_rows(text, text)
 
 CREATE FUNCTION raft.join_group(node text, join_to text, conninfo text, role text, overwrite boolean) RETURNS integer
     LANGUAGE sql SET search_path = pg_catalog, pg_temp
-    AS 'SELECT s.node_id FROM @extschema@.raft_start($1, join_to => $2, conninfo => $3, role => $4, overwrite => $5) s';
+    RETURN (SELECT s.node_id FROM @extschema@.raft_start($1, join_to => $2, conninfo => $3, role => $4, overwrite => $5) s);
 COMMENT ON FUNCTION raft.join_group(text, text, text, text, boolean)
     IS 'raft_start(), called by raft_add_node() and raft_set_members() on the leader';
 
@@ -965,7 +965,7 @@ CREATE FUNCTION raft.own_report(OUT node text, OUT version text, OUT role text, 
                             OUT group_id uuid, OUT last_term bigint, OUT apply_error_index bigint)
     RETURNS SETOF record
     LANGUAGE sql SECURITY DEFINER SET search_path = pg_catalog, pg_temp ROWS 5
-    AS $$
+    BEGIN ATOMIC  -- binds the names now: others may create functions in the extension's schema
     SELECT s.node, (SELECT extversion FROM pg_catalog.pg_extension WHERE extname = 'raft_pg')
                || ' (PostgreSQL ' || pg_catalog.current_setting('server_version') || ')',
            s.role, s.term, s.leader, s.has_quorum, greatest(w.durable_index, s.applied_index), s.commit_index, s.applied_index,
@@ -974,8 +974,8 @@ CREATE FUNCTION raft.own_report(OUT node text, OUT version text, OUT role text, 
     UNION ALL
     SELECT p.node, NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL, p.match_index,
            p.flush_lag, p.flush_lag_time, p.replay_lag, p.replay_lag_time, NULL, NULL, NULL
-        FROM raft.stat_replication() p WHERE p.progress IS NOT NULL
-    $$;
+        FROM raft.stat_replication() p WHERE p.progress IS NOT NULL;
+    END;
 COMMENT ON FUNCTION raft.own_report()
     IS 'state of this node and, on the leader, what it knows about each peer; for raft_cluster on this node';
 

@@ -32,6 +32,11 @@ SELECT node, node_id, member, role, reachable, version ~ '^\d.* \(PostgreSQL \d.
        flush_lag, flush_lag_time, replay_lag, replay_lag_time, state, reason
     FROM raft_cluster;
 
+-- a function of the same name does not keep the members from reporting
+CREATE FUNCTION raft_state(other int DEFAULT 0) RETURNS int RETURN 1;
+SELECT node, state FROM raft_cluster;
+DROP FUNCTION raft_state(int);
+
 -- counters
 SELECT proposals, commands, failures, entries_appended, leaderships, boot_count, messages_received,
        messages_refused, bytes_received, log_bytes, log_capacity, term

@@ -11,7 +11,7 @@
 #   make installcheck             run the SQL tests in a running server that preloads raft_pg
 #   make ladder [SEEDS=] [TEST= SEED= TRACE=1]     run the laboratory's tests
 #   make scripts [REWRITE=1]      run scripted races and compare their traces line by line
-#   make coverage [SEEDS=]        measure how much of src/core and src/wire the laboratory covers
+#   make coverage [SEEDS=]        measure how much of src/raft/core and src/raft/wire the laboratory covers
 #   make simulate SEEDS=1000000   simulate groups with random faults, one per seed
 #   make replay FILE= [TRACE=1]   replay what servers recorded (raft_pg.record_events)
 #   make mutants [MUTANT=]        put back old bugs of the algorithm and the servers: tests must find each
@@ -27,36 +27,209 @@ here := $(patsubst %/,%,$(dir $(lastword $(MAKEFILE_LIST))))
 MODULE_big = raft_pg
 EXTENSION = raft_pg
 DATA = raft_pg--1.0.sql
-HEADERS_raft_pg = src/service/raft_pg_api.h
+HEADERS_raft_pg = src/session/raft_pg_api.h
 PGFILEDESC = "raft_pg - Raft consensus between PostgreSQL servers"
 
 OBJS = \
-	src/api/checksum.o src/api/cluster.o src/api/force.o src/api/identity.o src/api/join.o src/api/leave.o src/api/linearizable.o src/api/log.o src/api/members.o src/api/nodes.o src/api/on_leader.o src/api/propose.o src/api/quorum.o src/api/replicate.o \
-	src/api/sessions.o src/api/skip.o src/api/snapshots.o src/api/start.o \
-	src/api/state.o src/api/statement.o src/api/stats.o src/api/tables.o src/api/transfer.o src/api/verify.o src/api/wait.o \
-	src/apply/applier.o src/apply/batch.o src/apply/command.o src/apply/kinds.o src/apply/machine.o src/apply/parts.o src/apply/request.o src/apply/scope.o src/apply/session.o src/apply/skip.o src/apply/transaction.o \
-	src/changes/apply.o src/changes/capture.o src/changes/decode.o src/changes/defaults.o src/changes/encode.o src/changes/identity.o src/changes/layout.o src/changes/replicated.o src/changes/segments.o src/changes/sequences.o src/changes/steps.o src/changes/values.o \
-	src/client/change.o src/client/outcome.o src/client/proposals.o src/client/propose.o src/client/queue.o src/client/read.o src/client/slots.o src/client/waiting.o \
-	src/commit/commit.o src/commit/gate.o src/commit/hurry.o src/commit/local.o src/commit/parts.o src/commit/request.o \
-	src/ddl/common.o src/ddl/dependencies.o src/ddl/grants.o src/ddl/instead.o src/ddl/repeat.o src/ddl/rows.o src/ddl/session.o src/ddl/statement.o \
-	src/core/append.o src/core/convert.o src/core/election.o src/core/entries.o src/core/farewell.o src/core/forward.o src/core/health.o src/core/lease.o src/core/membership.o src/core/progress.o src/core/read.o \
-	src/core/receive.o src/core/replication.o src/core/snapshot.o src/core/spare.o src/core/step.o src/core/trail.o src/core/transfer.o src/core/witness.o src/core/writes.o \
-	src/group/applying.o src/group/blockers.o src/group/deposed.o src/group/group.o src/group/health.o src/group/launcher.o src/group/life.o src/group/lifecycle.o src/group/order.o src/group/pause.o src/group/process.o \
-	src/group/published.o src/group/starts.o \
-	src/guard.o src/host.o src/nap.o src/raft_pg.o src/reminder.o src/settings.o src/stop_point.o \
-	src/log/base.o src/log/force.o src/log/identity.o src/log/page_map.o src/log/page_write.o src/log/pages.o src/log/reader.o src/log/recover.o src/log/ring.o \
-	src/log/scan.o src/log/tableam.o src/log/writer.o \
-	src/net/admission.o src/net/ask.o src/net/conninfo.o src/net/delivery.o src/net/dial.o src/net/environment.o src/net/inbox.o src/net/link.o src/net/login.o src/net/lookup.o src/net/peer.o \
-	src/net/peer_log.o src/net/promises.o src/net/refusals.o src/net/shutdown.o src/net/stream.o src/net/stream_error.o \
-	src/node/actions.o src/node/boot.o src/node/change.o src/node/copies.o src/node/flusher.o src/node/formation.o src/node/forward.o src/node/health.o src/node/held.o src/node/pace.o src/node/publish.o src/node/recorder.o \
-	src/node/reads.o src/node/space.o src/node/transfer.o src/node/worker.o \
-	src/service/callbacks.o src/service/herald.o src/service/read_only.o \
-	src/snapshot/contents.o src/snapshot/copier.o src/snapshot/definitions.o src/snapshot/install.o src/snapshot/missing.o src/snapshot/position.o src/snapshot/privileges.o src/snapshot/progress.o \
-	src/snapshot/ddl_lock.o src/snapshot/grants.o src/snapshot/remote.o src/snapshot/replaced.o src/snapshot/requests.o src/snapshot/serving.o src/snapshot/source.o src/snapshot/storage.o \
-	src/tables/applied.o src/tables/configuration.o src/tables/defined.o src/tables/failures.o src/tables/installed.o src/tables/named.o src/tables/node.o src/tables/old_rows.o src/tables/own_rows.o src/tables/parts.o src/tables/peers.o \
-	src/tables/requests.o src/tables/resets.o src/tables/skips.o src/tables/table.o \
-	src/turn/turn.o \
-	src/wire/change.o src/wire/config.o src/wire/digest.o src/wire/eventlog.o src/wire/frame.o src/wire/greeting.o src/wire/message.o src/wire/names.o src/wire/record.o
+	src/api/checksum.o \
+	src/api/cluster.o \
+	src/api/identity.o \
+	src/api/join.o \
+	src/api/leave.o \
+	src/api/log.o \
+	src/api/members.o \
+	src/api/nodes.o \
+	src/api/on_leader.o \
+	src/api/propose.o \
+	src/api/quorum.o \
+	src/api/recover.o \
+	src/api/replicate.o \
+	src/api/sessions.o \
+	src/api/skip.o \
+	src/api/snapshots.o \
+	src/api/start.o \
+	src/api/state.o \
+	src/api/stats.o \
+	src/api/tables.o \
+	src/api/transfer.o \
+	src/api/verify.o \
+	src/api/wait.o \
+	src/raft/core/append.o \
+	src/raft/core/batching.o \
+	src/raft/core/convert.o \
+	src/raft/core/election.o \
+	src/raft/core/entries.o \
+	src/raft/core/forward.o \
+	src/raft/core/health.o \
+	src/raft/core/lease.o \
+	src/raft/core/membership.o \
+	src/raft/core/progress.o \
+	src/raft/core/read.o \
+	src/raft/core/receive.o \
+	src/raft/core/removal.o \
+	src/raft/core/replication.o \
+	src/raft/core/snapshot.o \
+	src/raft/core/step.o \
+	src/raft/core/trail.o \
+	src/raft/core/transfer.o \
+	src/raft/core/witness.o \
+	src/raft/core/writes.o \
+	src/raft/wire/confchange.o \
+	src/raft/wire/config.o \
+	src/raft/wire/digest.o \
+	src/raft/wire/eventlog.o \
+	src/raft/wire/frame.o \
+	src/raft/wire/greeting.o \
+	src/raft/wire/message.o \
+	src/raft/wire/names.o \
+	src/raft/wire/record.o \
+	src/raft_pg.o \
+	src/replication/apply/applier.o \
+	src/replication/apply/batch.o \
+	src/replication/apply/blockers.o \
+	src/replication/apply/chunks.o \
+	src/replication/apply/command.o \
+	src/replication/apply/kinds.o \
+	src/replication/apply/machine.o \
+	src/replication/apply/pause.o \
+	src/replication/apply/request.o \
+	src/replication/apply/scope.o \
+	src/replication/apply/session.o \
+	src/replication/apply/skip.o \
+	src/replication/apply/transaction.o \
+	src/replication/commit/chunks.o \
+	src/replication/commit/commit.o \
+	src/replication/commit/fence.o \
+	src/replication/commit/local.o \
+	src/replication/commit/request.o \
+	src/replication/commit/timeslice.o \
+	src/replication/ddl/classify.o \
+	src/replication/ddl/dependencies.o \
+	src/replication/ddl/grants.o \
+	src/replication/ddl/replay.o \
+	src/replication/ddl/rewrite.o \
+	src/replication/ddl/rows.o \
+	src/replication/ddl/session.o \
+	src/replication/ddl/statement.o \
+	src/replication/order/applying.o \
+	src/replication/order/order.o \
+	src/replication/order/shared.o \
+	src/replication/snapshot/contents.o \
+	src/replication/snapshot/ddl_lock.o \
+	src/replication/snapshot/definitions.o \
+	src/replication/snapshot/grants.o \
+	src/replication/snapshot/install.o \
+	src/replication/snapshot/missing.o \
+	src/replication/snapshot/position.o \
+	src/replication/snapshot/progress.o \
+	src/replication/snapshot/remote.o \
+	src/replication/snapshot/replaced.o \
+	src/replication/snapshot/requests.o \
+	src/replication/snapshot/serving.o \
+	src/replication/snapshot/source.o \
+	src/replication/snapshot/worker.o \
+	src/replication/writeset/apply.o \
+	src/replication/writeset/capture.o \
+	src/replication/writeset/decode.o \
+	src/replication/writeset/defaults.o \
+	src/replication/writeset/encode.o \
+	src/replication/writeset/identity.o \
+	src/replication/writeset/layout.o \
+	src/replication/writeset/replicated.o \
+	src/replication/writeset/segments.o \
+	src/replication/writeset/sequences.o \
+	src/replication/writeset/steps.o \
+	src/replication/writeset/values.o \
+	src/server/catalog/applied.o \
+	src/server/catalog/chunks.o \
+	src/server/catalog/configuration.o \
+	src/server/catalog/defined.o \
+	src/server/catalog/failures.o \
+	src/server/catalog/installed.o \
+	src/server/catalog/named.o \
+	src/server/catalog/node.o \
+	src/server/catalog/old_rows.o \
+	src/server/catalog/own_rows.o \
+	src/server/catalog/peers.o \
+	src/server/catalog/requests.o \
+	src/server/catalog/resets.o \
+	src/server/catalog/skips.o \
+	src/server/catalog/table.o \
+	src/server/group/crashloop.o \
+	src/server/group/group.o \
+	src/server/group/health.o \
+	src/server/group/launcher.o \
+	src/server/group/process.o \
+	src/server/group/published.o \
+	src/server/group/startstop.o \
+	src/server/group/state.o \
+	src/server/log/base.o \
+	src/server/log/force.o \
+	src/server/log/identity.o \
+	src/server/log/page_map.o \
+	src/server/log/page_write.o \
+	src/server/log/pages.o \
+	src/server/log/reader.o \
+	src/server/log/recover.o \
+	src/server/log/ring.o \
+	src/server/log/scan.o \
+	src/server/log/tableam.o \
+	src/server/log/writer.o \
+	src/server/net/admission.o \
+	src/server/net/ask.o \
+	src/server/net/conninfo.o \
+	src/server/net/delivery.o \
+	src/server/net/dial.o \
+	src/server/net/environment.o \
+	src/server/net/high_water.o \
+	src/server/net/inbox.o \
+	src/server/net/link.o \
+	src/server/net/login.o \
+	src/server/net/lookup.o \
+	src/server/net/peer.o \
+	src/server/net/peer_log.o \
+	src/server/net/refusals.o \
+	src/server/net/shutdown.o \
+	src/server/net/stream.o \
+	src/server/net/stream_error.o \
+	src/server/proposal/confchange.o \
+	src/server/proposal/outcome.o \
+	src/server/proposal/proposals.o \
+	src/server/proposal/propose.o \
+	src/server/proposal/queue.o \
+	src/server/proposal/read.o \
+	src/server/proposal/slots.o \
+	src/server/proposal/waiting.o \
+	src/session/callbacks.o \
+	src/session/deposed.o \
+	src/session/guard.o \
+	src/session/linearizable.o \
+	src/session/notifier.o \
+	src/session/read_only.o \
+	src/session/statement.o \
+	src/util/core_host.o \
+	src/util/futex.o \
+	src/util/injection_point.o \
+	src/util/log_throttle.o \
+	src/util/privileges.o \
+	src/util/settings.o \
+	src/util/storage.o \
+	src/worker/actions.o \
+	src/worker/boot.o \
+	src/worker/confchange.o \
+	src/worker/flusher.o \
+	src/worker/formation.o \
+	src/worker/forward.o \
+	src/worker/health.o \
+	src/worker/pace.o \
+	src/worker/publish.o \
+	src/worker/reads.o \
+	src/worker/recorder.o \
+	src/worker/retention.o \
+	src/worker/snapshots.o \
+	src/worker/space.o \
+	src/worker/transfer.o \
+	src/worker/worker.o
 
 REGRESS = $(sort $(notdir $(basename $(wildcard $(here)/sql/*.sql))))
 ISOLATION = $(sort $(notdir $(basename $(wildcard $(here)/test/specs/*.spec))))
@@ -64,7 +237,7 @@ ISOLATION_OPTS = --inputdir=$(here)/test --load-extension=raft_pg
 
 # Treat PostgreSQL's headers as system headers, so that -Wall -Wextra only checks raft_pg.
 PG_CPPFLAGS = -isystem $(includedir_server) -isystem $(libpq_srcdir) -I$(srcdir)/src
-# Stop points, where tests can hold a process or make it fail (src/stop_point.h), and limits that
+# Stop points, where tests can hold a process or make it fail (src/util/injection_point.h), and limits that
 # are low enough for a test to reach.  Never use this for a real server.
 ifdef STOP_POINTS
 PG_CPPFLAGS += -DRAFT_STOP_POINTS -DRAFT_MAX_RUNS=16
@@ -73,7 +246,7 @@ OBJS += test/host/changes_test.o test/host/host_test.o test/host/inbox_test.o te
 	test/host/log_test.o test/host/peers_test.o test/host/proposals_test.o test/host/queue_test.o test/host/settle_test.o
 endif
 
-# Speaks one version of the protocol more than there is (src/wire/message.h): for tests of
+# Speaks one version of the protocol more than there is (src/raft/wire/message.h): for tests of
 # servers that are updated one at a time.
 ifdef PROTOCOL_TRIAL
 PG_CPPFLAGS += -DRAFT_PROTOCOL_TRIAL=1
@@ -103,7 +276,7 @@ EXTRA_CLEAN = build
 include $(PGXS)
 
 # Debian's PGXS does not track header dependencies.
-$(OBJS): $(wildcard $(srcdir)/src/*.h $(srcdir)/src/*/*.h $(srcdir)/test/host/*.h)
+$(OBJS): $(wildcard $(srcdir)/src/*.h $(srcdir)/src/*/*.h $(srcdir)/src/*/*/*.h $(srcdir)/test/host/*.h)
 
 # Use absolute names, or make would find the source directories through VPATH.
 object_directories := $(addprefix $(CURDIR)/,$(sort $(dir $(OBJS))))
@@ -158,7 +331,7 @@ bench:
 mutant := $(if $(filter command,$(firstword $(origin MUTANT))),$(MUTANT))
 mutants:
 	@if ! grep -q '^$(mutant) ' $(here)/test/mutants || \
-		grep -q 'MUTANT_$(mutant)\>' $(here)/src/core/mutants.h $(here)/test/sim/host_mutants.h; then \
+		grep -q 'MUTANT_$(mutant)\>' $(here)/src/raft/core/mutants.h $(here)/test/sim/host_mutants.h; then \
 		$(MAKE) --no-print-directory -C $(here)/test/sim $@; \
 	fi
 	@if [ -z '$(mutant)' ] || grep -q '^$(mutant) ' $(here)/test/mutants; then \

@@ -11,13 +11,13 @@
 #include "postgres.h"
 #include "fmgr.h"
 
-#include "compat.h"
-#include "core/raft.h"
-#include "settings.h"
-#include "wire/config.h"
-#include "wire/frame.h"
-#include "wire/names.h"
-#include "wire/record.h"
+#include "util/compat.h"
+#include "raft/core/raft.h"
+#include "util/settings.h"
+#include "raft/wire/config.h"
+#include "raft/wire/frame.h"
+#include "raft/wire/names.h"
+#include "raft/wire/record.h"
 
 /* True if the library was loaded by shared_preload_libraries. */
 extern bool raft_preloaded;

@@ -194,7 +194,7 @@ prepare_server()
 }
 
 # prepare_stop_points [make variable=value...]: builds and installs the extension with stop points
-# (src/stop_point.h) in a second copy of the server; sets "stop_bin" to its program directory.  This
+# (src/util/injection_point.h) in a second copy of the server; sets "stop_bin" to its program directory.  This
 # build also speaks one protocol version more, so that servers can be updated to it.
 prepare_stop_points()
 {

@@ -9,7 +9,7 @@
  * members.c	the members given to raft_start: checks, group id, first configuration
  * join.c		raft_start with join_to, on both sides
  * nodes.c		raft_add_node, raft_alter_node, raft_remove_node, raft_set_members
- * force.c		raft_recover
+ * recover.c		raft_recover
  * leave.c		raft_leave
  * propose.c	raft_propose, raft_propose_async, raft_transaction_status, raft_set_apply
  * quorum.c		raft_has_quorum, raft_live_members
@@ -32,11 +32,11 @@
 #define RAFT_API_H
 
 #include "raft_pg.h"
-#include "client/outcome.h"
-#include "group/group.h"
-#include "net/ask.h"
-#include "service/read_only.h"
-#include "tables/node.h"
+#include "server/proposal/outcome.h"
+#include "server/group/group.h"
+#include "server/net/ask.h"
+#include "session/read_only.h"
+#include "server/catalog/node.h"
 
 /* --- members.c --- */
 

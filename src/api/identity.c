@@ -10,10 +10,10 @@
 
 #include "access/xlog.h"
 #include "api/api.h"
-#include "log/log.h"
 #include "miscadmin.h"
-#include "tables/node.h"
-#include "tables/resets.h"
+#include "server/catalog/node.h"
+#include "server/catalog/resets.h"
+#include "server/log/log.h"
 #include "tcop/utility.h"
 
 RAFT_SQL_FUNCTION(raft_sql_reset_identity);

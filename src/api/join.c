@@ -11,7 +11,7 @@
  *													and adds a member with it to the group
  *	writes the row of raft.node <-----------------	its id, the group, that number, the members
  *	starts its workers at commit
- *	copies the state of a member (src/node/copies.c)
+ *	copies the state of a member (src/worker/snapshots.c)
  *
  * The number is given out once: a log that was lost must not be taken for the one that
  * the group knows.  So whoever did not get as far as the commit joins anew, and takes the place of the
@@ -23,13 +23,13 @@
 
 #include "access/htup_details.h"
 #include "api/api.h"
-#include "client/change.h"
-#include "client/propose.h"
 #include "funcapi.h"
 #include "miscadmin.h"
-#include "net/ask.h"
-#include "net/environment.h"
-#include "net/peer.h"
+#include "server/net/ask.h"
+#include "server/net/environment.h"
+#include "server/net/peer.h"
+#include "server/proposal/confchange.h"
+#include "server/proposal/propose.h"
 #include "utils/builtins.h"
 #include "utils/fmgrprotos.h"
 #include "utils/uuid.h"

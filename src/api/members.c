@@ -20,7 +20,7 @@
 #include "catalog/pg_type.h"
 #include "executor/spi.h"
 #include "lib/stringinfo.h"
-#include "net/peer.h"
+#include "server/net/peer.h"
 #include "utils/builtins.h"
 #include "utils/fmgrprotos.h"
 #include "utils/json.h"
@@ -229,7 +229,7 @@ raft_members_bootstrap(const RaftGivenMembers *members)
 
 		info[i].id = (RaftNodeId) (i + 1);
 		info[i].flags = RAFT_MEMBER_VOTER;
-		info[i].log_id = 0;		/* not known yet; see src/node/formation.c */
+		info[i].log_id = 0;		/* not known yet; see src/worker/formation.c */
 		info[i].name = member->name;
 		info[i].name_size = (uint8) strlen(member->name);
 		info[i].conninfo = member->conninfo;

@@ -14,10 +14,10 @@
 #include <limits.h>
 
 #include "api/api.h"
-#include "client/change.h"
-#include "client/propose.h"
 #include "miscadmin.h"
-#include "net/peer.h"
+#include "server/net/peer.h"
+#include "server/proposal/confchange.h"
+#include "server/proposal/propose.h"
 #include "utils/builtins.h"
 
 RAFT_SQL_FUNCTION(raft_sql_add_node);

@@ -15,9 +15,9 @@
 
 #include "api/api.h"
 #include "catalog/pg_type.h"
-#include "client/propose.h"
-#include "client/read.h"
 #include "funcapi.h"
+#include "server/proposal/propose.h"
+#include "server/proposal/read.h"
 #include "utils/builtins.h"
 #include "utils/lsyscache.h"
 

@@ -8,10 +8,10 @@
 #include "postgres.h"
 
 #include "api/api.h"
-#include "client/slots.h"
-#include "client/waiting.h"
 #include "funcapi.h"
 #include "miscadmin.h"
+#include "server/proposal/slots.h"
+#include "server/proposal/waiting.h"
 #include "utils/builtins.h"
 #include "utils/timestamp.h"
 #include "utils/tuplestore.h"

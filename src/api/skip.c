@@ -7,7 +7,7 @@
  * The decision is an entry in the log.  It comes too late for a member that has already
  * executed the command, so all members are asked first.  If one executes the command after
  * that, but before it learns of the decision, its applier stops at the entry (see
- * apply/README.md).
+ * replication/apply/README.md).
  *
  * So a node that alone cannot execute the command must not be able to stop the others.  The leader
  * has to be stuck there, too, whoever asks and with whatever arguments.
@@ -17,14 +17,14 @@
 #include "postgres.h"
 
 #include "api/api.h"
-#include "apply/apply.h"
-#include "client/propose.h"
 #include "miscadmin.h"
-#include "net/ask.h"
-#include "tables/skips.h"
+#include "raft/wire/names.h"
+#include "replication/apply/apply.h"
+#include "server/catalog/skips.h"
+#include "server/net/ask.h"
+#include "server/proposal/propose.h"
 #include "tcop/utility.h"
 #include "utils/builtins.h"
-#include "wire/names.h"
 
 RAFT_SQL_FUNCTION(raft_sql_skip);
 RAFT_SQL_FUNCTION(raft_sql_skip_undone);

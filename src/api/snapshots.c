@@ -9,10 +9,10 @@
 
 #include "access/xact.h"
 #include "api/api.h"
-#include "apply/apply.h"
 #include "funcapi.h"
 #include "miscadmin.h"
-#include "snapshot/snapshot.h"
+#include "replication/apply/apply.h"
+#include "replication/snapshot/snapshot.h"
 #include "storage/ipc.h"
 #include "tcop/utility.h"
 #include "utils/builtins.h"

@@ -12,10 +12,10 @@
 
 #include "access/htup_details.h"
 #include "api/api.h"
-#include "client/propose.h"
 #include "funcapi.h"
-#include "group/health.h"
 #include "miscadmin.h"
+#include "server/group/health.h"
+#include "server/proposal/propose.h"
 #include "storage/ipc.h"
 #include "utils/builtins.h"
 

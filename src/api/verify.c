@@ -4,7 +4,7 @@
  *	  raft_verify(): checks whether the replicated tables are the same on all members.
  *
  * Checksums can be compared only if all nodes compute them for the same index.  So sessions on all members wait
- * for one entry, after which each applier pauses until its session has taken a snapshot (group/pause.h).
+ * for one entry, after which each applier pauses until its session has taken a snapshot (replication/apply/pause.h).
  * That takes a moment; the tables are read afterwards, while the applier continues.
  *
  *	  raft_verify(), on any node					a session on another member
@@ -22,14 +22,14 @@
 
 #include "api/api.h"
 #include "catalog/pg_inherits.h"
-#include "client/propose.h"
 #include "executor/spi.h"
 #include "funcapi.h"
-#include "group/pause.h"
 #include "miscadmin.h"
-#include "stop_point.h"
+#include "replication/apply/pause.h"
+#include "server/proposal/propose.h"
 #include "storage/latch.h"
 #include "storage/lmgr.h"
+#include "util/injection_point.h"
 #include "utils/builtins.h"
 #include "utils/guc.h"
 #include "utils/snapmgr.h"

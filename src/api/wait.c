@@ -11,10 +11,10 @@
 
 #include "access/xact.h"
 #include "api/api.h"
-#include "apply/apply.h"
-#include "client/read.h"
 #include "datatype/timestamp.h"
 #include "miscadmin.h"
+#include "replication/apply/apply.h"
+#include "server/proposal/read.h"
 #include "utils/timestamp.h"
 
 RAFT_SQL_FUNCTION(raft_sql_wait);

@@ -24,7 +24,7 @@ HERE := $(TOP)/test/explore
 OUT := $(TOP)/build/explore
 
 SOURCES := $(notdir $(wildcard $(HERE)/*.c))
-CORE := $(filter-out example.c,$(notdir $(wildcard $(TOP)/src/core/*.c)))
+CORE := $(filter-out example.c,$(notdir $(wildcard $(TOP)/src/raft/core/*.c)))
 OBJECTS := $(addprefix $(OUT)/explore_,$(SOURCES:.c=.o)) $(addprefix $(OUT)/core_,$(CORE:.c=.o)) \
 	$(addprefix $(OUT)/wire_,message.o names.o)
 
@@ -43,10 +43,10 @@ $(EXPLORE): $(OBJECTS)
 $(OUT)/explore_%.o: $(HERE)/%.c | $(OUT)
 	@$(CC) $(FLAGS) -MMD -MP -MT $@ -c -o $@ $<
 
-$(OUT)/core_%.o: $(TOP)/src/core/%.c | $(OUT)
+$(OUT)/core_%.o: $(TOP)/src/raft/core/%.c | $(OUT)
 	@$(CC) $(FLAGS) -MMD -MP -MT $@ -c -o $@ $<
 
-$(OUT)/wire_%.o: $(TOP)/src/wire/%.c | $(OUT)
+$(OUT)/wire_%.o: $(TOP)/src/raft/wire/%.c | $(OUT)
 	@$(CC) $(FLAGS) -MMD -MP -MT $@ -c -o $@ $<
 
 $(OUT):

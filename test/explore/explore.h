@@ -30,9 +30,9 @@
 
 #include <stdio.h>
 
-#include "../../src/core/internal.h"
-#include "../../src/wire/message.h"
-#include "../../src/wire/names.h"
+#include "../../src/raft/core/internal.h"
+#include "../../src/raft/wire/message.h"
+#include "../../src/raft/wire/names.h"
 
 #define N_NODES		3
 #define N_PERMS		6			/* ways to rename three nodes */

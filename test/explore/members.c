@@ -8,7 +8,7 @@
  *
  *		all vote ----> joint, one leaves ----> it is a learner ----> joint, it returns ----> all vote
  *
- * An entry contains one of ten configurations.  This file also replaces the decoder of src/wire.
+ * An entry contains one of ten configurations.  This file also replaces the decoder of src/raft/wire.
  *
  *-------------------------------------------------------------------------
  */

@@ -20,9 +20,9 @@ HERE := $(TOP)/test/fuzz
 OUT := $(TOP)/build/fuzz
 FOUND := $(OUT)/found
 
-CORE := $(filter-out %/example.c,$(wildcard $(TOP)/src/core/*.c $(TOP)/src/wire/*.c))
+CORE := $(filter-out %/example.c,$(wildcard $(TOP)/src/raft/core/*.c $(TOP)/src/raft/wire/*.c))
 SHARED := $(addprefix $(HERE)/,targets.c decoders.c core.c) $(TOP)/test/sim/crc.c $(CORE)
-HEADERS := $(HERE)/fuzz.h $(wildcard $(TOP)/src/core/*.h $(TOP)/src/wire/*.h)
+HEADERS := $(HERE)/fuzz.h $(wildcard $(TOP)/src/raft/core/*.h $(TOP)/src/raft/wire/*.h)
 FILES ?= $(wildcard $(HERE)/corpus/*)
 
 # small bounds, so that a short input can reach them

@@ -10,7 +10,7 @@
  */
 #include <string.h>
 
-#include "../../src/wire/bytes.h"
+#include "../../src/raft/wire/bytes.h"
 #include "fuzz.h"
 
 /* Sets the checksum of a header of "header" bytes and the data after it. */

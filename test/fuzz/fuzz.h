@@ -14,11 +14,11 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-#include "../../src/core/raft.h"
-#include "../../src/wire/config.h"
-#include "../../src/wire/frame.h"
-#include "../../src/wire/greeting.h"
-#include "../../src/wire/names.h"
+#include "../../src/raft/core/raft.h"
+#include "../../src/raft/wire/config.h"
+#include "../../src/raft/wire/frame.h"
+#include "../../src/raft/wire/greeting.h"
+#include "../../src/raft/wire/names.h"
 
 /* Flags of an input. */
 #define FIX_CHECKSUMS	0x01	/* correct lengths and checksums first */

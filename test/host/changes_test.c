@@ -1,15 +1,15 @@
 /*-------------------------------------------------------------------------
  *
  * changes_test.c
- *	  Functions for a test of src/changes: what the current transaction has
+ *	  Functions for a test of src/replication/writeset: what the current transaction has
  *	  changed, and the execution of such changes.
  *
  *-------------------------------------------------------------------------
  */
 #include "host_test.h"
 
-#include "changes/changes.h"
 #include "fmgr.h"
+#include "replication/writeset/writeset.h"
 
 /* raft_test_changes(): the bytes; NULL if the transaction has changed nothing. */
 PG_FUNCTION_INFO_V1(raft_test_changes);

@@ -7,10 +7,10 @@
  */
 #include "host_test.h"
 
-#include "client/proposals.h"
-#include "group/shared.h"
 #include "miscadmin.h"
-#include "net/inbox.h"
+#include "server/group/shared.h"
+#include "server/net/inbox.h"
+#include "server/proposal/proposals.h"
 
 RaftGroup *
 host_test_take_group(void)

@@ -11,7 +11,7 @@
 
 #include "raft_pg.h"
 
-#include "group/group.h"
+#include "server/group/group.h"
 #include "utils/builtins.h"
 
 /*

@@ -1,7 +1,7 @@
 /*-------------------------------------------------------------------------
  *
  * inbox_test.c
- *	  Tests net/inbox.c against a model.  The reader gets exactly the frames that
+ *	  Tests server/net/inbox.c against a model.  The reader gets exactly the frames that
  *	  the streams of several senders put into tiny rings, complete and in the order
  *	  of each sender.  A ring gets another sender only when it is empty.  The end of
  *	  an epoch ends everything.
@@ -16,7 +16,7 @@
 #include "draw.h"
 
 #include "fmgr.h"
-#include "net/inbox.h"
+#include "server/net/inbox.h"
 #include "utils/builtins.h"
 #include "utils/memutils.h"
 

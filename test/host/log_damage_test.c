@@ -1,7 +1,7 @@
 /*-------------------------------------------------------------------------
  *
  * log_damage_test.c
- *	  Tests src/log on a disk that damages pages: a bit flips, a page contains only
+ *	  Tests src/server/log on a disk that damages pages: a bit flips, a page contains only
  *	  zeros, or all or half of it is old.
  *
  * Whatever happens to a page, a start and a reader must get everything that was written or an
@@ -63,7 +63,7 @@ in_use(LogTest *test, BlockNumber block)
 
 /*
  * Damages a page.  Does not replace block 0 with an old one, which would give a valid older log;
- * only the peers can detect that (net/peer_log.c).  Does not damage the page header either, which
+ * only the peers can detect that (server/net/peer_log.c).  Does not damage the page header either, which
  * the server checks when it reads a page.
  */
 static const char *

@@ -3,7 +3,7 @@
  * log_harness.c
  *	  Changes a log and its model in the same way, and compares them.
  *
- * The log is stored in an empty table of any kind, because src/log only needs its file.
+ * The log is stored in an empty table of any kind, because src/server/log only needs its file.
  *
  *-------------------------------------------------------------------------
  */

@@ -2,7 +2,7 @@
  *
  * log_model.h
  *	  A model of a log in memory, and random changes that depend on a seed; for the
- *	  tests of src/log.
+ *	  tests of src/server/log.
  *
  * A change is drawn before it is made, and depends only on the model.
  *
@@ -14,9 +14,9 @@
 #include "raft_pg.h"
 
 #include "draw.h"
-#include "log/pages.h"
-#include "log/ring.h"
-#include "log/writer.h"
+#include "server/log/pages.h"
+#include "server/log/ring.h"
+#include "server/log/writer.h"
 
 #define MODEL_ENTRIES	8192	/* more than fit into the largest ring of pages */
 #define MAX_PAGES		100			/* of the ring */

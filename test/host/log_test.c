@@ -1,7 +1,7 @@
 /*-------------------------------------------------------------------------
  *
  * log_test.c
- *	  Tests src/log against a model: random writes, truncations, compactions, new
+ *	  Tests src/server/log against a model: random writes, truncations, compactions, new
  *	  bases, changes of size and restarts, with a ring of pages that wraps around all
  *	  the time.
  *

@@ -1,7 +1,7 @@
 /*-------------------------------------------------------------------------
  *
  * peers_test.c
- *	  Tests net/peer.c against a model.  After any sequence of configurations, the peers
+ *	  Tests server/net/peer.c against a model.  After any sequence of configurations, the peers
  *	  are exactly the members, whose ids only grow.  Guests never displace a member, even
  *	  if there are more of them than there is room for.
  *
@@ -13,7 +13,7 @@
 #include "host_test.h"
 
 #include "fmgr.h"
-#include "net/peer.h"
+#include "server/net/peer.h"
 #include "utils/memutils.h"
 
 #define SELF		1

@@ -1,7 +1,7 @@
 /*-------------------------------------------------------------------------
  *
  * proposals_test.c
- *	  Tests client/proposals.c and client/slots.c: whatever happens to a command, its
+ *	  Tests server/proposal/proposals.c and server/proposal/slots.c: whatever happens to a command, its
  *	  client gets the correct outcome, and no client waits forever.
  *
  * One process plays several clients, a node worker with its log, and an applier, in an
@@ -16,13 +16,13 @@
  */
 #include "host_test.h"
 
-#include "client/proposals.h"
-#include "client/queue.h"
 #include "common/pg_prng.h"
 #include "fmgr.h"
 #include "mb/pg_wchar.h"
 #include "miscadmin.h"
-#include "stop_point.h"
+#include "server/proposal/proposals.h"
+#include "server/proposal/queue.h"
+#include "util/injection_point.h"
 
 #define CLIENTS			6
 #define MAX_PROPOSALS	20000

@@ -1,7 +1,7 @@
 /*-------------------------------------------------------------------------
  *
  * queue_test.c
- *	  Tests client/queue.c against a list in memory.  The reader gets the published
+ *	  Tests server/proposal/queue.c against a list in memory.  The reader gets the published
  *	  items complete and in order, and they do not change until they are freed.  No
  *	  item is refused if there is room for it.
  *
@@ -13,8 +13,8 @@
 #include "draw.h"
 #include "host_test.h"
 
-#include "client/queue.h"
 #include "fmgr.h"
+#include "server/proposal/queue.h"
 
 #define MAX_ITEMS		4096
 #define OVERHEAD		16		/* maximum for an item in the queue: its header, and padding */

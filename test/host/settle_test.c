@@ -17,9 +17,9 @@
 #include "access/xlog.h"
 #include "fmgr.h"
 #include "miscadmin.h"
-#include "node/node.h"
 #include "utils/memutils.h"
 #include "utils/rel.h"
+#include "worker/node.h"
 
 #define MAX_WRITES	4096
 

@@ -13,7 +13,7 @@
 #   make replay FILE='files or folders' [TRACE=1]   what servers recorded
 #   make linearize FILE='files' [TRACE=1]   checks what clients of servers recorded
 #   make mutants [MUTANT=]              puts each old bug back and finds it
-#   make example                        compiles and runs src/core/example.c
+#   make example                        compiles and runs src/raft/core/example.c
 #   make targets                        what these targets refuse, and say when they take long
 #   make check                          unit, a short ladder under the sanitizers,
 #                                       a longer one without, the mutants
@@ -39,8 +39,8 @@ OUT := $(TOP)/build/sim/$(FLAVOUR)
 
 SOURCES := $(notdir $(wildcard $(HERE)/*.c))
 TURN := $(notdir $(wildcard $(HERE)/turn/*.c))
-CORE := $(filter-out example.c,$(notdir $(wildcard $(TOP)/src/core/*.c)))
-WIRE := $(notdir $(wildcard $(TOP)/src/wire/*.c))
+CORE := $(filter-out example.c,$(notdir $(wildcard $(TOP)/src/raft/core/*.c)))
+WIRE := $(notdir $(wildcard $(TOP)/src/raft/wire/*.c))
 OBJECTS := $(addprefix $(OUT)/sim_,$(SOURCES:.c=.o)) $(addprefix $(OUT)/turn_,$(TURN:.c=.o))
 CORE_OBJECTS := $(addprefix $(OUT)/core_,$(CORE:.c=.o)) $(addprefix $(OUT)/wire_,$(WIRE:.c=.o)) $(OUT)/turn_turn.o
 
@@ -78,13 +78,13 @@ $(OUT)/sim_%.o: $(HERE)/%.c | $(OUT)
 $(OUT)/turn_%.o: $(HERE)/turn/%.c | $(OUT)
 	@$(CC) $(FLAGS) -MMD -MP -MT $@ -c -o $@ $<
 
-$(OUT)/turn_turn.o: $(TOP)/src/turn/turn.c | $(OUT)
+$(OUT)/turn_turn.o: $(TOP)/src/replication/order/order.c | $(OUT)
 	@$(CC) $(FLAGS) -MMD -MP -MT $@ -c -o $@ $<
 
-$(OUT)/core_%.o: $(TOP)/src/core/%.c | $(OUT)
+$(OUT)/core_%.o: $(TOP)/src/raft/core/%.c | $(OUT)
 	@$(CC) $(FLAGS) -MMD -MP -MT $@ -c -o $@ $<
 
-$(OUT)/wire_%.o: $(TOP)/src/wire/%.c | $(OUT)
+$(OUT)/wire_%.o: $(TOP)/src/raft/wire/%.c | $(OUT)
 	@$(CC) $(FLAGS) -MMD -MP -MT $@ -c -o $@ $<
 
 $(OUT):
@@ -135,7 +135,7 @@ coverage:
 	@$(MAKE) --no-print-directory -f $(HERE)/Makefile ladder FLAVOUR=cov GROUP=all SEEDS=$(SEEDS) \
 		> $(TOP)/build/sim/cov.out || { cat $(TOP)/build/sim/cov.out; exit 1; }
 	@tail -n 1 $(TOP)/build/sim/cov.out
-	@perl $(HERE)/coverage.pl $(TOP)/build/sim/cov $(TOP)/src/core $(TOP)/src/wire $(TOP)/src/turn
+	@perl $(HERE)/coverage.pl $(TOP)/build/sim/cov $(TOP)/src/raft/core $(TOP)/src/raft/wire $(TOP)/src/replication/order
 
 mutants: $(LAB)
 	$(call takes,MUTANT FLAVOUR PROGRESS)
@@ -147,7 +147,7 @@ targets: $(LAB)
 # the core alone, in the smallest host
 example: | $(OUT)
 	$(call takes)
-	@$(CC) $(WARNINGS) $(FLAGS_san) -o $(OUT)/example $(wildcard $(TOP)/src/core/*.c)
+	@$(CC) $(WARNINGS) $(FLAGS_san) -o $(OUT)/example $(wildcard $(TOP)/src/raft/core/*.c)
 	@ASAN_OPTIONS=detect_leaks=0 $(OUT)/example > $(OUT)/example.out
 	@diff $(HERE)/example.expected $(OUT)/example.out
 	@echo "1 passed, 0 failed"

@@ -8,7 +8,7 @@
  */
 #include <string.h>
 
-#include "../../src/wire/change.h"
+#include "../../src/raft/wire/confchange.h"
 #include "solo.h"
 
 #define V	RAFT_MEMBER_VOTER

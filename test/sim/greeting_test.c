@@ -8,7 +8,7 @@
  */
 #include <string.h>
 
-#include "../../src/wire/greeting.h"
+#include "../../src/raft/wire/greeting.h"
 #include "lab.h"
 
 static RaftBytes

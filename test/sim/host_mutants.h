@@ -2,7 +2,7 @@
  *
  * host_mutants.h
  *	  Old bugs of a host, its disk, its state machine and its clients' sessions,
- *	  which the laboratory puts back like those of the core (core/mutants.h).
+ *	  which the laboratory puts back like those of the core (raft/core/mutants.h).
  *
  * Here the laboratory is the host.  HOST_MUTANT() marks the places where a host could have
  * the bug.

@@ -2,8 +2,8 @@
  *
  * identity.c
  *	  Disks that return in an older state, copies of disks, and new disks: whose
- *	  messages a node accepts, as in the server (src/log/identity.c,
- *	  src/net/peer_log.c).
+ *	  messages a node accepts, as in the server (src/server/log/identity.c,
+ *	  src/server/net/peer_log.c).
  *
  * Every start of a node draws a number, and stores it durably after those of earlier starts.
  * A node that hears from another one also stores durably: the numbers of the other's log and last

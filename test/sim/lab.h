@@ -41,12 +41,12 @@
 #include <setjmp.h>
 #include <stdarg.h>
 
-#include "../../src/core/raft.h"
-#include "../../src/core/limits.h"
-#include "../../src/core/mutants.h"
-#include "../../src/wire/config.h"
-#include "../../src/wire/frame.h"
-#include "../../src/wire/names.h"
+#include "../../src/raft/core/raft.h"
+#include "../../src/raft/core/limits.h"
+#include "../../src/raft/core/mutants.h"
+#include "../../src/raft/wire/config.h"
+#include "../../src/raft/wire/frame.h"
+#include "../../src/raft/wire/names.h"
 
 /* Size of the frame of an append without entries. */
 #define HEARTBEAT_BYTES (RAFT_MIN_FRAME_HEADER + 8 * sizeof(uint64_t))	/* an append has eight fields */

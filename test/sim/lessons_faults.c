@@ -8,7 +8,7 @@
  */
 #include <string.h>
 
-#include "../../src/core/internal.h"
+#include "../../src/raft/core/internal.h"
 #include "solo.h"
 
 /* Node 2 rejects the next append.  Its log ends at "last". */

@@ -14,7 +14,7 @@
  *-------------------------------------------------------------------------
  */
 #include "plan.h"
-#include "../../src/wire/change.h"
+#include "../../src/raft/wire/confchange.h"
 
 #define LEADER_TIME		(5 * T)		/* an election timeout is 0.3 to 0.9 s */
 #define COMMAND_TIME	(2 * T)

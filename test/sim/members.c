@@ -5,13 +5,13 @@
  *
  * Servers that do not form the group are spares.  A spare starts when the configuration that makes it
  * a member is committed, with a copy of what another member has applied.  The test tells the leader
- * which members are desired.  Then the leaders' hosts continue the change, as src/node does in the
- * server, and with the same code (src/wire/change.c).
+ * which members are desired.  Then the leaders' hosts continue the change, as src/worker does in the
+ * server, and with the same code (src/raft/wire/confchange.c).
  *
  *-------------------------------------------------------------------------
  */
 #include "plan.h"
-#include "../../src/wire/change.h"
+#include "../../src/raft/wire/confchange.h"
 
 #define JOIN_PAUSE		(50 * MS)
 #define MOST_MEMBERS	7

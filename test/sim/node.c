@@ -1,7 +1,7 @@
 /*-------------------------------------------------------------------------
  *
  * node.c
- *	  The host of one core, as src/node and src/apply are in the server.
+ *	  The host of one core, as src/worker and src/replication/apply are in the server.
  *
  * It executes the actions of a step in order, keeps the log, applies entries when it may,
  * and reports the results.  It makes no decision about Raft.

@@ -1,7 +1,7 @@
 /*-------------------------------------------------------------------------
  *
  * recording.c
- *	  Records the nodes of a run as a server does (src/node/recorder.c), so that
+ *	  Records the nodes of a run as a server does (src/worker/recorder.c), so that
  *	  replays can be tested with every kind of fault.
  *
  *-------------------------------------------------------------------------

@@ -5,7 +5,7 @@
  *	  return the same actions, and these must obey the invariants.
  *
  * A recording contains the parameters with which the core was started, each event, the host's answers
- * about batches, and a digest of each step's actions (wire/eventlog.h).  Recordings of several nodes, or
+ * about batches, and a digest of each step's actions (raft/wire/eventlog.h).  Recordings of several nodes, or
  * of several starts of one node, are replayed one after another, by group, and compared.  They must agree
  * on leaders, entries and commits, and a later start must keep what an earlier one has promised.
  *

@@ -14,7 +14,7 @@
 #define RAFT_TEST_SIM_REPLAY_H
 
 #include "lab.h"
-#include "../../src/wire/eventlog.h"
+#include "../../src/raft/wire/eventlog.h"
 
 /* What is known about an entry in the node's log. */
 typedef struct ReplayEntry

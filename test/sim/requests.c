@@ -2,7 +2,7 @@
  *
  * requests.c
  *	  What a node does for its clients: it proposes commands, or passes them to the
- *	  leader, and asks for read indexes, as src/client and src/node do in the server.
+ *	  leader, and asks for read indexes, as src/server/proposal and src/worker do in the server.
  *
  * Messages can be lost, so a node repeats what was not answered.  A command has certainly not
  * been placed if its node has applied an entry of a newer term and not the command.  The node then

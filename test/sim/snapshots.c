@@ -2,7 +2,7 @@
  *
  * snapshots.c
  *	  Copies of state machines, for nodes whose log cannot be continued: taken from
- *	  another node, sent and installed, as src/snapshot does it in the server.
+ *	  another node, sent and installed, as src/replication/snapshot does it in the server.
  *
  * A copy contains the state that the source's applier has committed at this moment, and belongs
  * to one index.  A single durable transaction installs it, together with the applied index and

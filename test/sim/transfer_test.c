@@ -5,7 +5,7 @@
  *
  *-------------------------------------------------------------------------
  */
-#include "../../src/core/internal.h"
+#include "../../src/raft/core/internal.h"
 #include "solo.h"
 
 /* Node 1 leads three voters in term 2.  Node 2 has all of its log, and node 3 nothing. */

@@ -11,9 +11,9 @@ use RaftCluster;
 use RaftLoad;
 use Test::More;
 
-my ($header) = slurp_file('src/wire/eventlog.h') =~ /RAFT_EVENTLOG_HEADER\s+(\d+)/;
+my ($header) = slurp_file('src/raft/wire/eventlog.h') =~ /RAFT_EVENTLOG_HEADER\s+(\d+)/;
 
-# In the order of RaftEventType (src/core/raft.h).
+# In the order of RaftEventType (src/raft/core/raft.h).
 my @types = ('boot', 'tick', 'receive', 'propose', 'write durable', 'write failed',
 	'applied', 'compacted', 'installed', 'peer unreachable', 'settings', 'resign', 'transfer', 'read', 'forward');
 # Nothing happens here that causes these.
@@ -30,7 +30,7 @@ sub newest
 	return (sort { (stat $b)[9] <=> (stat $a)[9] || -s $b <=> -s $a } $cluster->recordings($name))[0];
 }
 
-# [position, length, type] of each record (src/wire/eventlog.h).
+# [position, length, type] of each record (src/raft/wire/eventlog.h).
 sub records
 {
 	my ($bytes) = @_;

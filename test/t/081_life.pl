@@ -1,5 +1,5 @@
 # Takes every transition between the states of a group: each row of the table in
-# src/group/life.c, as it appears in the server log.
+# src/server/group/state.c, as it appears in the server log.
 
 use strict;
 use warnings;
@@ -17,7 +17,7 @@ my $seen    = 0;                                   # how much of the log has bee
 my (%taken, %transition);
 
 # Maps "from event" to the number of the transition.
-my $rows = PostgreSQL::Test::Utils::slurp_file("$FindBin::RealBin/../../src/group/life.c");
+my $rows = PostgreSQL::Test::Utils::slurp_file("$FindBin::RealBin/../../src/server/group/state.c");
 my $transitions = 0;
 $transition{"$1 $2"} = ++$transitions while $rows =~ /\{RAFT_GROUP_(\w+), RAFT_LIFE_(\w+), RAFT_GROUP_\w+, "/g;
 cmp_ok($transitions, '>', 10, "the table has $transitions transitions");

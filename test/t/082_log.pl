@@ -1,4 +1,4 @@
-# src/log by itself, against a model in memory (test/host).
+# src/server/log by itself, against a model in memory (test/host).
 
 use strict;
 use warnings;

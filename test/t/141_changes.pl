@@ -1,4 +1,4 @@
-# What a transaction has changed, as bytes, and back (src/changes): transactions of one database are repeated in another.
+# What a transaction has changed, as bytes, and back (src/replication/writeset): transactions of one database are repeated in another.
 
 use strict;
 use warnings;

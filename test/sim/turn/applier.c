@@ -6,7 +6,7 @@
  *
  *-------------------------------------------------------------------------
  */
-#include "../../../src/core/internal.h"
+#include "../../../src/raft/core/internal.h"
 #include "world.h"
 
 /* The session that keeps this row locked must give way.  If it cannot, nobody ever continues. */

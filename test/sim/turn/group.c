@@ -12,7 +12,7 @@
  */
 #include <string.h>
 
-#include "../../../src/core/internal.h"
+#include "../../../src/raft/core/internal.h"
 #include "world.h"
 
 const Entry *

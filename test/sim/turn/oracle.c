@@ -8,7 +8,7 @@
  *
  *-------------------------------------------------------------------------
  */
-#include "../../../src/core/internal.h"
+#include "../../../src/raft/core/internal.h"
 #include "world.h"
 
 static void

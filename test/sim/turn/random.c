@@ -8,7 +8,7 @@
  */
 #include <string.h>
 
-#include "../../../src/core/internal.h"
+#include "../../../src/raft/core/internal.h"
 #include "world.h"
 
 #define MAX_ENTRIES		2048

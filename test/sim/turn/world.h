@@ -1,7 +1,7 @@
 /*-------------------------------------------------------------------------
  *
  * world.h
- *	  Servers whose sessions commit by quorum: a model of what surrounds src/turn.
+ *	  Servers whose sessions commit by quorum: a model of what surrounds src/replication/order.
  *
  * Every test in the laboratory has one thread, and draws what happens next.  Here the unit is a step of a
  * process: what PostgreSQL does at once, as others see it.  A server can crash between any two steps.
@@ -12,7 +12,7 @@
  *	  applier.c		executes entries of other servers, and orphans
  *	  oracle.c		what the log says, and whether the servers agree with it
  *	  random.c		draws what happens next
- *	  rules.c		the rules of src/turn, one at a time
+ *	  rules.c		the rules of src/replication/order, one at a time
  *
  *-------------------------------------------------------------------------
  */
@@ -21,7 +21,7 @@
 
 #include "../host_mutants.h"
 #include "../lab.h"
-#include "../../../src/turn/turn.h"
+#include "../../../src/replication/order/order.h"
 
 #define MAX_SERVERS		5
 #define MAX_SESSIONS	4

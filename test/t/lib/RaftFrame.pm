@@ -7,7 +7,7 @@ RaftFrame - builds messages between nodes
 
 =head1 DESCRIPTION
 
-This is a second, independent implementation of the format described in src/wire/frame.h.  It lets
+This is a second, independent implementation of the format described in src/raft/wire/frame.h.  It lets
 tests send correct, almost correct and wrong messages.
 
 =cut

@@ -16,7 +16,7 @@ RaftStop - holds a server's processes at stop points, or makes them fail there
 =head1 DESCRIPTION
 
 test/run uses a build with stop points for scripts that contain "use RaftStop;".  See
-src/stop_point.h.
+src/util/injection_point.h.
 
 =cut
 
@@ -40,7 +40,7 @@ sub new
 	return $self;
 }
 
-# Sets a stop point; see stop_point.h for the actions.
+# Sets a stop point; see util/injection_point.h for the actions.
 sub set
 {
 	my ($self, $point, $action) = @_;

@@ -1,0 +1,298 @@
+/*-------------------------------------------------------------------------
+ *
+ * recover.c
+ *	  raft_recover(): a restored backup, or a survivor of a lost majority, continues alone.
+ *
+ * The end of its log may contain entries that are not applied here.  Clients may have been told
+ * that they are committed, so we keep them.  Not so after recovery to a target: an entry precedes
+ * its commit record in the WAL, so the log contains the very transaction that the user has excluded.
+ *
+ * The node need not run.  We only store the decision; the node worker carries it out when it opens
+ * the log (server/log/force.c).
+ *
+ *-------------------------------------------------------------------------
+ */
+#include "postgres.h"
+
+#include "access/htup_details.h"
+#include "api/api.h"
+#include "funcapi.h"
+#include "miscadmin.h"
+#include "server/catalog/applied.h"
+#include "server/catalog/configuration.h"
+#include "server/catalog/resets.h"
+#include "server/log/log.h"
+#include "tcop/utility.h"
+#include "utils/builtins.h"
+
+RAFT_SQL_FUNCTION(raft_sql_recover);
+
+/* The last column is false only in this database, where we hold that lock. */
+#define LOG_OF_OTHER \
+	"SELECT group_id, last_term, durable_index," \
+	" pg_catalog.pg_try_advisory_lock_shared(" INT64_FORMAT ") FROM " RAFT_SCHEMA ".report()"
+
+/* This node, as it is on disk. */
+typedef struct Survivor
+{
+	RaftNodeRow row;
+	RaftLogSummary log;
+	RaftIndex	applied;
+	RaftIndex	last;
+	RaftConfiguration config;	/* the newest one */
+	char	   *conninfo;		/* its address in the new group; "" = the first to join tells it */
+} Survivor;
+
+static void
+keep_config(void *arg, RaftIndex index, const RaftEntry *entry)
+{
+	RaftConfiguration *config = arg;
+
+	config->data = memcpy(palloc(entry->size), entry->data, entry->size);
+	config->size = entry->size;
+}
+
+/* Reads all that changes while the node runs. */
+static void
+read_position(Survivor *self)
+{
+	RaftApplied applied;
+	RaftLogReader *reader;
+
+	raft_applied_read(&applied);
+	raft_log_summarize(&self->log);
+	self->applied = Max(applied.index, 1);	/* the first entry has no effects */
+	self->last = Max(self->log.last, self->applied);	/* a snapshot may be ahead of the log */
+	if (!raft_configuration_read(&self->config))
+	{
+		self->config.data = (const uint8 *) VARDATA(self->row.bootstrap);
+		self->config.size = VARSIZE(self->row.bootstrap) - VARHDRSZ;
+	}
+	reader = raft_log_reader_create(NULL, self->log.file);
+	for (RaftIndex seen = self->applied; seen != 0 && seen < self->last;)
+		seen = raft_log_visit(reader, seen + 1, self->last, RAFT_ENTRY_CONFIG, keep_config, &self->config);
+	raft_log_reader_free(reader);
+}
+
+/* --- the other members --- */
+
+/* Does a majority of those with this flag run?  Nobody has it: they are not asked. */
+static bool
+majority_runs(const RaftGroupMember *members, const bool *runs, int n, uint8 flag)
+{
+	int			voters = 0;
+	int			running = 0;
+
+	for (int i = 0; i < n; i++)
+	{
+		voters += (members[i].flags & flag) != 0;
+		running += (members[i].flags & flag) != 0 && runs[i];
+	}
+	return running > voters / 2 || voters == 0;
+}
+
+/* ERROR when the other node, which runs, has what this one lacks. */
+static void
+check_not_behind(const RaftLogSummary *log, const RaftAnswer *answer, bool is_witness)
+{
+	RaftTerm	term = strtou64(raft_answer_text(answer, 0, 1), NULL, 10);
+	RaftIndex	last = strtou64(raft_answer_text(answer, 0, 2), NULL, 10);
+
+	if (term < log->last_term || (term == log->last_term && last <= log->last))
+		return;
+	ereport(ERROR,
+			(errcode(ERRCODE_OBJECT_NOT_IN_PREREQUISITE_STATE),
+			 errmsg("node \"%s\" has a newer log than this node", answer->name),
+			 errdetail("Its log ends at index %llu in term %llu, that of this node at index %llu in term %llu.",
+					   (unsigned long long) last, (unsigned long long) term,
+					   (unsigned long long) log->last, (unsigned long long) log->last_term),
+			 is_witness ? errhint("It is a witness and cannot go on alone.  If no member with these entries can be started again, stop it by raft_stop().") :
+			 errhint("Call raft_recover() there.")));
+}
+
+/*
+ * A majority with a witness may be unable to elect a leader, because only lost members had the data
+ * and the witness has the last entries.
+ */
+static void
+report_majority(const Survivor *self, const RaftGroupMember *members, const bool *runs, int n, const char *lost)
+{
+	const char *witness = NULL;
+	RaftGroup  *group = raft_group_find(MyDatabaseId);
+	RaftStanding standing = {0};
+
+	if (group != NULL)
+		raft_group_get_standing(group, &standing);
+	for (int i = 0; i < n && !standing.has_quorum; i++)
+	{
+		if (runs[i] && (members[i].flags & RAFT_MEMBER_WITNESS) != 0)
+			witness = members[i].name;
+	}
+	ereport(ERROR,
+			(errcode(ERRCODE_OBJECT_NOT_IN_PREREQUISITE_STATE),
+			 errmsg("a majority of the members is running"),
+			 lost[0] != '\0' ? errdetail("These do not take part: %s.", lost) : 0,
+			 self->log.is_copy ? errhint("To replace the group by this backup, stop its members first.  To use only the data, call raft_leave() here.") :
+			 group == NULL ? errhint("Start this node with raft_start().") :
+			 witness == NULL ? errhint("Remove members with raft_remove_node().") :
+			 errhint("If they elect no leader, only the lost members had all data.  Then stop the witness \"%s\" with raft_stop(), and call this function again.",
+					 witness)));
+}
+
+/* Asks at this node's address, too: if this is a backup, the original may answer there. */
+static void
+ask_members(const Survivor *self, const RaftGroupMember *members, int n, RaftAnswer *answers)
+{
+	char	   *query = psprintf(LOG_OF_OTHER, raft_take_random_lock());
+
+	for (int i = 0; i < n; i++)
+	{
+		answers[i].name = members[i].name;
+		answers[i].conninfo = members[i].conninfo;
+		answers[i].query = query;
+	}
+	if (members[0].conninfo[0] != '\0') /* a group of one may have no address */
+		raft_ask_members(answers, n, self->row.node, raft_connect_timeout_ms);
+}
+
+/*
+ * Raises an ERROR if there is a better way on.  Finds this node's address.  Returns the members
+ * that do not take part, with the reasons, for a message.
+ */
+static char *
+check_others(Survivor *self)
+{
+	RaftGroupMember *members;
+	int			n = raft_group_decode_members(self->config.data, self->config.size, &members);
+	RaftAnswer	answers[RAFT_MAX_MEMBERS] = {{0}};
+	bool		runs[RAFT_MAX_MEMBERS] = {false};
+	char	   *own_id = DatumGetCString(DirectFunctionCall1(uuid_out, raft_group_id_datum(self->log.group)));
+	StringInfoData lost;
+
+	ask_members(self, members, n, answers);
+	initStringInfo(&lost);
+	for (int i = 0; i < n; i++)
+	{
+		const char *id = answers[i].error != NULL ? NULL : raft_answer_value(&answers[i], 0, 0);
+		const char *got_lock = answers[i].error != NULL ? NULL : raft_answer_value(&answers[i], 0, 3);
+		bool		is_here = got_lock != NULL && got_lock[0] == 'f';
+		bool		is_self = members[i].id == self->row.node_id;
+		bool		is_original = is_self && !self->log.is_copy;
+
+		if (is_here || is_original)
+			self->conninfo = members[i].conninfo;
+		runs[i] = is_original || (!is_here && id != NULL && strcmp(id, own_id) == 0);
+		if (!runs[i] && !is_self)
+			appendStringInfo(&lost, "%s\"%s\" (%s)", lost.len > 0 ? ", " : "", members[i].name,
+							 answers[i].error != NULL ? answers[i].error :
+							 id == NULL ? "its node is not running" : "its node belongs to another group");
+	}
+	if (majority_runs(members, runs, n, RAFT_MEMBER_VOTER) && majority_runs(members, runs, n, RAFT_MEMBER_OUTGOING))
+		report_majority(self, members, runs, n, lost.data);
+	for (int i = 0; i < n && !self->log.is_at_target; i++)
+	{
+		if (runs[i] && (members[i].id != self->row.node_id || self->log.is_copy))
+			check_not_behind(&self->log, &answers[i], (members[i].flags & RAFT_MEMBER_WITNESS) != 0);
+	}
+	return lost.data;
+}
+
+/* --- the new group --- */
+
+/* What is kept, and who is left behind. */
+static int
+errdetail_plan(const Survivor *self, const char *lost)
+{
+	if (lost[0] != '\0')
+		lost = psprintf("  These members do not answer: %s.", lost);
+	if (self->log.is_at_target)
+		return errdetail("The server was recovered to a target, so the node keeps exactly what is visible, up to index %llu, and discards the rest of its log.%s",
+						 (unsigned long long) self->applied, lost);
+	return errdetail("The node keeps its whole log and applies it, up to index %llu.  What the group has committed after that is lost.%s",
+					 (unsigned long long) self->last, lost);
+}
+
+static void
+store_new_group(Survivor *self)
+{
+	RaftNodeRow *row = &self->row;
+	RaftGivenMembers members = {.n = 1,.item = {{.name = row->node,.conninfo = self->conninfo}}};
+	RaftMemberInfo member = {
+		.id = row->node_id,.log_id = self->log.log_id,.flags = RAFT_MEMBER_VOTER,
+		.name = row->node,.name_size = (uint8) strlen(row->node),
+		.conninfo = self->conninfo,.conninfo_size = (uint16) strlen(self->conninfo)
+	};
+	uint8	   *data = palloc(RAFT_MAX_CONFIG_BYTES);
+	RaftConfig	former;
+	size_t		size = 0;
+
+	/* new members must not get the ids of former ones, whose logs raft.peers remembers */
+	if (raft_config_decode(self->config.data, self->config.size, &former, NULL) == RAFT_DECODE_OK)
+		size = raft_config_encode(data, RAFT_MAX_CONFIG_BYTES, &member, 1, Max(former.highest_id, member.id));
+	if (size == 0)
+		elog(ERROR, "could not encode the members");
+	row->bootstrap = (bytea *) cstring_to_text_with_len((const char *) data, (int) size);
+	row->kept_index = self->log.is_at_target ? self->applied : 0;
+	memcpy(row->former_group, self->log.group, RAFT_GROUP_ID_BYTES);
+	raft_node_row_leave_group(row, raft_members_jsonb(&members));
+	if (self->log.is_copy)
+		raft_resets_add(self->log.incarnation);
+}
+
+static Datum
+result_tuple(FunctionCallInfo fcinfo, const Survivor *self)
+{
+	RaftIndex	kept = self->log.is_at_target ? self->applied : self->last;
+	TupleDesc	descriptor;
+	bool		nulls[3] = {false};
+	Datum		values[3] = {
+		CStringGetTextDatum(self->log.is_at_target ? "visible" : "log"),
+		Int64GetDatum((int64) kept),
+		Int64GetDatum((int64) (self->last - kept))
+	};
+
+	if (get_call_result_type(fcinfo, NULL, &descriptor) != TYPEFUNC_COMPOSITE)
+		elog(ERROR, "return type must be a row type");
+	return HeapTupleGetDatum(heap_form_tuple(BlessTupleDesc(descriptor), values, nulls));
+}
+
+/* raft_recover(accept_loss boolean) */
+Datum
+raft_sql_recover(PG_FUNCTION_ARGS)
+{
+	Survivor	self = {.conninfo = ""};
+	char	   *lost;
+
+	raft_require_preload();
+	PreventCommandDuringRecovery("raft_recover()");
+	raft_prevent_if_read_only("raft_recover()");
+	raft_check_superuser("raft_recover()");
+
+	raft_node_row_lock();
+	if (!raft_node_row_read(&self.row) || self.row.is_witness)
+		ereport(ERROR,
+				(errcode(ERRCODE_OBJECT_NOT_IN_PREREQUISITE_STATE),
+				 errmsg("this database has no Raft node with data"),
+				 self.row.is_witness ? errdetail("Node \"%s\" is a witness.", self.row.node) :
+				 errhint("After restoring a dump, start a new group with raft_start().")));
+	raft_node_check_removed(&self.row);
+	read_position(&self);
+	lost = check_others(&self);
+	if (PG_ARGISNULL(0) || !PG_GETARG_BOOL(0))
+		ereport(ERROR,
+				(errcode(ERRCODE_OBJECT_NOT_IN_PREREQUISITE_STATE),
+				 errmsg("committed data may be lost if this node continues alone"),
+				 errdetail_plan(&self, lost),
+				 errhint("Check on their own servers that no majority of the members is running, since it would continue with newer data.  Then call this function with accept_loss => true.")));
+
+	raft_group_stop_for_drop(MyDatabaseId);
+	read_position(&self);
+	store_new_group(&self);
+	raft_autostart_set(MyDatabaseId, true);
+	raft_group_start_at_commit();
+	ereport(WARNING,
+			(errmsg("node \"%s\" becomes the only member of a new group", self.row.node),
+			 errdetail_plan(&self, lost),
+			 errhint("If a majority of the former members ever runs again, it continues with its own data.  Call raft_leave() on each of them before clients can reach it; then it can join this group.")));
+	PG_RETURN_DATUM(result_tuple(fcinfo, &self));
+}

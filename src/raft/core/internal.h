@@ -1,0 +1,433 @@
+/*-------------------------------------------------------------------------
+ *
+ * internal.h
+ *	  The state of a core, and the functions that its files share.
+ *
+ * step.c		  events in, actions out		convert.c	  the only place where a role changes
+ * receive.c	  dispatch by type and term		election.c	  pre-vote and vote
+ * append.c		  follower: AppendEntries		replication.c leader: sends and commits
+ * progress.c	  leader: state of each peer	removal.c	  leader: removed members
+ * transfer.c	  transfer of leadership		health.c	  members that cannot apply
+ * writes.c		  waiting for the disk			membership.c  configurations and quorums
+ * trail.c		  the term of each index		snapshot.c	  logs that cannot be continued
+ * witness.c	  members without data		read.c		  reads without entries in the log
+ * lease.c		  reads without messages	forward.c	  proposals of followers
+ *
+ *-------------------------------------------------------------------------
+ */
+#ifndef RAFT_CORE_INTERNAL_H
+#define RAFT_CORE_INTERNAL_H
+
+#include "limits.h"
+#include "mutants.h"
+#include "raft.h"
+
+#define RAFT_NEVER	UINT64_MAX
+
+/* Assertions of a core or a trail, its "owner", which identifies the host. */
+#define raft_assert(owner, condition) \
+	do { \
+		if (!(condition)) \
+			raft_host_panic((owner)->host, __FILE__, __LINE__, #condition); \
+	} while (0)
+
+static inline uint64_t
+raft_min(uint64_t a, uint64_t b)
+{
+	return a < b ? a : b;
+}
+
+static inline uint64_t
+raft_max(uint64_t a, uint64_t b)
+{
+	return a > b ? a : b;
+}
+
+/* The terms of the entries first .. last, and of the entry before them. */
+typedef struct RaftTrail
+{
+	void	   *host;			/* of the core */
+	RaftIndex	first;			/* >= 1 */
+	RaftIndex	last;			/* >= first - 1 */
+	RaftTerm	base_term;		/* of entry first - 1 */
+	uint32_t	n_runs;			/* runs cover first .. last, terms ascend strictly */
+	RaftRun		runs[RAFT_MAX_RUNS];
+} RaftTrail;
+
+/* Unanswered appends to a peer, oldest first, in a ring. */
+typedef struct RaftInflight
+{
+	uint32_t	start;
+	uint32_t	count;			/* <= settings.max_inflight */
+	uint64_t	bytes;			/* total */
+	struct
+	{
+		RaftIndex	last;		/* last index of the append */
+		uint32_t	bytes;
+	}			item[RAFT_MAX_INFLIGHT];
+} RaftInflight;
+
+/* What a removed member has been told. */
+typedef struct RaftFarewell
+{
+	RaftIndex	config;			/* index of the configuration that removed it */
+	RaftTime	until;			/* the leader stops telling it then */
+	uint64_t	round;			/* first append that said that the removal is committed; 0 = none yet */
+} RaftFarewell;
+
+/* Reads of one node: the newest contexts, which stand for all earlier ones.  0 = none */
+typedef struct RaftReads
+{
+	uint64_t	asked;			/* waits for the current round */
+	uint64_t	waiting;		/* waits for the next one */
+} RaftReads;
+
+/* The serial numbers of one node that were forwarded in this term.  Two sets of bits, as rings. */
+typedef struct RaftWindow
+{
+	uint64_t	newest;			/* highest one so far */
+	uint64_t	placed[RAFT_FORWARD_WINDOW / 64];
+	uint64_t	refused[RAFT_FORWARD_WINDOW / 64];	/* for good */
+} RaftWindow;
+
+/* The leader's view of one peer. */
+typedef struct RaftProgress
+{
+	RaftNodeId	id;
+	uint8_t		flags;			/* RAFT_MEMBER_* in the active configuration; 0 = removed */
+	RaftProgressState state;
+	RaftIndex	match;			/* its log is durable, and equal to ours, up to here; never goes back */
+	RaftIndex	next;			/* next entry to send; 0 <= match < next <= last + 1 */
+	bool		probing;		/* PROBE: waiting for the answer to an append */
+	bool		more;			/* a tick sends more: it is spared, or the step had its limit of appends */
+	bool		spared;			/* the last commit did not need it */
+	RaftTime	sent_all;		/* when it was last sent our newest entry */
+	RaftTime	clients_until;	/* it has clients of its own, and is not spared before this time */
+	uint64_t	session;		/* ignore answers to older rounds: the member may have been another one */
+	uint64_t	min_round;		/* rejections of older rounds are stale */
+	RaftIndex	confirmed;		/* match when min_round was set; no answer to a newer round may reject it */
+	bool		lost;			/* such a rejection came: the peer has lost entries */
+	uint64_t	room;			/* bytes of entries that it can take after those received */
+	RaftIndex	told_commit;	/* newest commit index sent to it */
+	RaftTime	sent;			/* time of the last message to it */
+	RaftTime	contact;		/* time of its last message in this term; 0 = never */
+	RaftIndex	goal;			/* catching up has rounds: this one ends when match reaches this */
+	RaftTime	goal_set;		/* when the round started; the goal was our last index then */
+	bool		kept_up;		/* the previous round took less than an election timeout */
+	uint64_t	priority;		/* as in its last answer */
+	RaftIndex	applied;		/* likewise */
+	RaftHealth	health;			/* likewise */
+	RaftTime	fit_since;		/* it should and could have led instead of us since then; 0 = no */
+	uint32_t	failures;		/* transfers to it that failed */
+	uint64_t	answered;		/* round of the newest append that it has answered */
+	uint64_t	asked_round;	/* append that asked it for a promise; 0 = none is unanswered */
+	RaftTime	asked_until;	/* end of that promise, by our clock */
+	RaftTime	promised_until; /* it votes for no other node before this time */
+	RaftReads	reads;
+	RaftWindow	forwarded;		/* lasts as long as the term, whatever happens to its log */
+	RaftFarewell farewell;		/* used if the member was removed */
+	RaftInflight inflight;
+} RaftProgress;
+
+/* A write that is not durable yet.  Afterwards the log is durable up to last. */
+typedef struct RaftPending
+{
+	RaftOp		op;
+	RaftIndex	first;			/* appended first .. last; first > last: none, or truncated since */
+	RaftIndex	last;
+	RaftTime	started;		/* start of the oldest op that shares this slot */
+} RaftPending;
+
+/* A message that can be sent once op is durable. */
+typedef struct RaftHeld
+{
+	RaftOp		op;
+	RaftMessage message;
+} RaftHeld;
+
+/* Voters that have granted our request, each once. */
+typedef struct RaftGrants
+{
+	uint64_t	round;			/* of the requests whose answers count; 0 = none */
+	uint32_t	n;
+	RaftNodeId	from[RAFT_MAX_MEMBERS];
+} RaftGrants;
+
+/* A round of measuring the replay lag.  All 0 while there is nothing to apply. */
+typedef struct RaftReplay
+{
+	RaftIndex	goal;			/* the round ends when this entry is applied: > visible */
+	RaftTime	due;			/* the node lags if that has not happened by then */
+	bool		was_late;		/* the previous round took too long */
+} RaftReplay;
+
+/* Bytes of the leader's own entries; the sum is at least that of the uncommitted ones. */
+typedef struct RaftUncommitted
+{
+	uint64_t	older;			/* up to older_end */
+	RaftIndex	older_end;
+	uint64_t	newer;			/* after it */
+} RaftUncommitted;
+
+struct RaftCore
+{
+	/* set by raft_core_init() */
+	RaftNodeId	self;
+	uint64_t	boot;
+	RaftSettings settings;
+	RaftBatchEnd batch_end;
+	void	   *batch_end_arg;
+	void	   *host;			/* for raft_host_panic() */
+	uint64_t	random;			/* state of the random number generator */
+
+	bool		booted;
+	bool		stopped;		/* a write failed; the core does nothing any more */
+	RaftTime	now;			/* time of the current event */
+	const RaftEvent *event;		/* the current event */
+	RaftIndex	step_first;		/* leader: first entry appended in this step; 0 = none */
+
+	/* hard state: must be durable before any message that depends on it is sent */
+	RaftTerm	term;			/* never goes back */
+	RaftNodeId	vote;			/* in this term; once set, it remains until the next term */
+	bool		hard_dirty;		/* term or vote changed, and no write contains the change yet */
+	RaftOp		term_op;		/* the write that contains term and vote */
+	RaftTime	promise;		/* length of the longest promise that may not be over; also hard state */
+	RaftTime	promised_until; /* we vote for nobody before this time, unless a leader asks for it */
+
+	RaftRole	role;
+	RaftNodeId	leader;			/* of this term; 0 = unknown */
+
+	/* log */
+	RaftTrail	trail;
+	RaftIndex	durable;		/* <= trail.last */
+	RaftIndex	commit;			/* never goes back */
+	RaftIndex	told_commit;	/* last RAFT_ACTION_COMMIT */
+	RaftIndex	told_ready;
+	RaftIndex	visible;		/* applied: <= min(commit, durable) */
+	RaftIndex	applied;		/* durably applied: <= visible */
+	RaftIndex	floor;			/* every member is known to have entries up to here durably: <= commit */
+	bool		stuck;			/* the host cannot apply entry visible + 1 */
+	RaftReplay	replay;
+
+	/* configurations, ascending by index; the last one is active (§6) */
+	uint32_t	n_configs;
+	RaftConfig	configs[RAFT_MAX_CONFIGS];
+	RaftIndex	told_config;	/* last RAFT_ACTION_CONFIG */
+	RaftTerm	told_config_term;
+
+	/* writes */
+	RaftOp		written;		/* last op started */
+	RaftOp		synced;			/* last op durable: <= written */
+	RaftOp		durable_op;		/* the write that made "durable" durable; 0 = durable at boot */
+	uint32_t	n_pending;		/* ops ascend, all in (synced, written] */
+	RaftPending pending[RAFT_MAX_PENDING];
+	uint32_t	n_held;
+	RaftHeld	held[RAFT_MAX_HELD];
+
+	/* ops of the appends whose acknowledgement waits for the disk */
+	RaftOp		ack_first;		/* 0 = none */
+	RaftOp		ack_last;
+	uint64_t	ack_round;		/* round of the newest of these appends */
+
+	/* follower */
+	RaftTime	leader_contact; /* time of the leader's last message; 0 = never */
+	bool		leader_broken;	/* our connection to it has broken since then */
+	RaftTime	election_deadline;
+	RaftTime	defer_until;	/* a healthier member may campaign first until then; 0 = none */
+	RaftIndex	verified;		/* entries up to here agree with the log of this term's leader */
+	uint64_t	room;			/* bytes that the log can still take */
+	bool		blocked;		/* the last append did not fit for a reason other than bytes */
+
+	/* candidates */
+	uint64_t	round;			/* number of the last request; unique, also across restarts */
+	RaftGrants	prevotes;		/* granted since we became a pre-candidate */
+	RaftGrants	votes;			/* granted in this term */
+	RaftOp		vote_op;		/* the write that contains our own vote */
+	bool		vote_sent;		/* vote requests have been sent */
+	bool		campaign_refused;	/* a voter has refused */
+	uint32_t	hurried;		/* number of early retries since a leader was heard */
+
+	bool		transferred;	/* the leader has asked us to campaign */
+	bool		needed;			/* witness: the last candidate that asked lacks entries of our log */
+	RaftTime	asked;			/* witness: when that was; at first, the time of the start */
+	uint64_t	context;		/* of our host's newest read; never used twice */
+
+	/* leader */
+	RaftNodeId	successor;		/* leadership is being transferred to it; 0 = no transfer */
+	RaftTime	successor_until;	/* the transfer is given up then */
+	bool		successor_told;	/* it has all entries, and has been told to start an election */
+	RaftTime	leader_since;
+	RaftIndex	first_of_term;	/* our first entry: everything that was committed before is before it */
+	RaftUncommitted uncommitted;
+	bool		lease_ended;	/* another node was asked to campaign in this term */
+	RaftReads	reads;			/* of our own host */
+	uint64_t	read_round;		/* answers to later appends confirm the reads that were asked; 0 = no round */
+	RaftIndex	read_index;		/* answer to these reads */
+	RaftTime	notice_deadline;	/* when to tell idle peers of a commit; RAFT_NEVER = nothing to tell */
+	uint32_t	n_progress;		/* the other members of the active configuration, and removed ones */
+	RaftProgress progress[RAFT_MAX_MEMBERS];
+
+	RaftActions actions;
+};
+
+/* --- step.c --- */
+extern RaftAction *raft_add_action(RaftCore *core, RaftActionType type);
+extern uint64_t raft_random(RaftCore *core, uint64_t below);
+
+/* --- trail.c --- */
+extern void trail_init(RaftTrail *trail, void *host, RaftIndex first, RaftTerm base_term);
+extern RaftTerm trail_term_at(const RaftTrail *trail, RaftIndex index);
+extern RaftTerm trail_last_term(const RaftTrail *trail);
+extern bool trail_can_begin_term(const RaftTrail *trail);
+extern void trail_append(RaftTrail *trail, RaftTerm term, uint32_t count);
+extern void trail_truncate(RaftTrail *trail, RaftIndex from);
+extern void trail_compact(RaftTrail *trail, RaftIndex upto);
+extern RaftIndex trail_last_not_above(const RaftTrail *trail, RaftIndex index, RaftTerm term);
+
+/* --- membership.c --- */
+typedef uint64_t (*RaftMemberValue) (const RaftCore *core, RaftNodeId id);
+
+extern const RaftConfig *membership_active(const RaftCore *core);
+extern const RaftMember *membership_find(const RaftConfig *config, RaftNodeId id);
+extern bool membership_is_voter(const RaftCore *core, RaftNodeId id);
+extern bool membership_may_campaign(const RaftCore *core);
+extern bool membership_is_removed(const RaftCore *core);
+extern uint64_t membership_quorum(const RaftCore *core, RaftMemberValue value);
+extern bool membership_may_change(const RaftCore *core);
+extern bool membership_may_follow(const RaftCore *core, const RaftConfig *config);
+extern void membership_add(RaftCore *core, const RaftConfig *config);
+extern void membership_truncate(RaftCore *core, RaftIndex from);
+
+/* --- writes.c --- */
+extern RaftOp writes_start(RaftCore *core, RaftIndex truncate_from,
+						   RaftWriteSource source, uint32_t skip, uint32_t n_entries);
+extern void writes_persist_hard_state(RaftCore *core);
+extern void writes_begin_anew(RaftCore *core);
+extern void writes_truncated(RaftCore *core, RaftIndex from);
+extern void writes_durable(RaftCore *core, RaftOp op);
+extern RaftTime writes_stuck_at(const RaftCore *core);
+extern RaftOp writes_op_of(const RaftCore *core, RaftIndex upto);
+extern void writes_send(RaftCore *core, RaftMessage *message, RaftOp depends);
+
+/* --- receive.c --- */
+extern void receive_message(RaftCore *core, const RaftMessage *message);
+
+/* --- convert.c --- */
+extern void convert_tell(RaftCore *core, RaftRole from);
+extern void convert_to(RaftCore *core, RaftRole role, RaftTerm term, RaftNodeId leader);
+
+/* --- election.c --- */
+extern void election_reset_timer(RaftCore *core);
+extern void election_defer(RaftCore *core, bool defer);
+extern bool election_leader_is_alive(const RaftCore *core);
+extern void election_tick(RaftCore *core);
+extern void election_campaign(RaftCore *core, const RaftMessage *invitation);
+extern void election_wrote(RaftCore *core);
+extern void election_leader_unreachable(RaftCore *core);
+extern void election_receive_prevote(RaftCore *core, const RaftMessage *message);
+extern void election_receive_prevote_reply(RaftCore *core, const RaftMessage *message);
+extern void election_receive_vote(RaftCore *core, const RaftMessage *message);
+extern void election_receive_vote_reply(RaftCore *core, const RaftMessage *message);
+
+/* --- append.c --- */
+extern void append_receive(RaftCore *core, const RaftMessage *message);
+extern void append_wrote(RaftCore *core);
+
+/* --- progress.c --- */
+extern RaftProgress *progress_find(RaftCore *core, RaftNodeId id);
+extern const RaftProgress *progress_of(const RaftCore *core, RaftNodeId id);
+extern void progress_configure(RaftCore *core);
+extern void progress_probe(RaftCore *core, RaftProgress *progress, RaftIndex next);
+extern void progress_replicate(const RaftCore *core, RaftProgress *progress);
+extern bool progress_window_open(const RaftCore *core, const RaftProgress *progress);
+extern void progress_sent(const RaftCore *core, RaftProgress *progress, RaftIndex last,
+						  uint32_t bytes);
+extern void progress_freed(const RaftCore *core, RaftProgress *progress, RaftIndex upto);
+extern void progress_acknowledge(const RaftCore *core, RaftProgress *progress, RaftIndex match);
+extern bool progress_is_heard(const RaftCore *core, const RaftProgress *progress);
+extern bool progress_keeps_up(const RaftCore *core, const RaftProgress *progress);
+extern RaftTime progress_quorum_contact(const RaftCore *core);
+
+/* --- snapshot.c --- */
+extern void snapshot_look_for_need(RaftCore *core, const RaftMessage *append);
+extern void snapshot_look_for_lagging(RaftCore *core, RaftProgress *progress);
+extern void snapshot_compacted(RaftCore *core, RaftIndex upto);
+extern void snapshot_installed(RaftCore *core, const RaftSnapshot *snapshot);
+
+/* --- removal.c --- */
+extern void farewell_begin(const RaftCore *core, RaftProgress *progress);
+extern void farewell_sent(const RaftCore *core, RaftProgress *progress);
+extern void farewell_answered(RaftCore *core, RaftProgress *progress, uint64_t round);
+extern void farewell_end_late_ones(RaftCore *core);
+extern bool farewell_is_over(const RaftCore *core);
+
+/* --- batching.c --- */
+extern void spare_choose(RaftCore *core);
+extern void spare_nobody(RaftCore *core);
+extern void spare_note_client(const RaftCore *core, RaftProgress *progress);
+extern RaftTime spare_until(const RaftCore *core, const RaftProgress *progress);
+
+/* --- transfer.c --- */
+extern bool transfer_may_succeed(const RaftCore *core, const RaftProgress *progress);
+extern void transfer_choose(RaftCore *core, RaftNodeId to);
+extern void transfer_begin(RaftCore *core, RaftNodeId to);
+extern void transfer_resign(RaftCore *core);
+extern bool transfer_tell(RaftCore *core, RaftProgress *progress);
+extern void transfer_carry_on(RaftCore *core);
+extern void transfer_receive(RaftCore *core, const RaftMessage *message);
+
+/* --- health.c --- */
+extern void health_measure(RaftCore *core);
+extern RaftHealth health_of_self(const RaftCore *core);
+extern RaftTime health_deadline(const RaftCore *core);
+extern bool health_can_take_over(const RaftCore *core, const RaftProgress *progress, RaftHealth health);
+extern bool health_is_better(const RaftCore *core, const RaftProgress *progress);
+extern bool health_has_better_peer(const RaftCore *core, const RaftProgress *progress);
+extern RaftNodeId health_find_source(const RaftCore *core, RaftIndex applied);
+extern void health_offer_source(RaftCore *core, RaftNodeId source);
+extern void health_count_uncommitted(RaftCore *core, uint64_t bytes);
+
+/* --- witness.c --- */
+extern bool witness_is_self(const RaftCore *core);
+extern void witness_was_asked(RaftCore *core, bool granted);
+extern bool witness_may_campaign(const RaftCore *core);
+extern void witness_release(RaftCore *core, RaftIndex dropped);
+extern void witness_hand_over(RaftCore *core);
+
+/* --- lease.c --- */
+extern void lease_boot(RaftCore *core, RaftTime promise);
+extern void lease_promise(RaftCore *core, RaftTime duration);
+extern bool lease_is_promised(const RaftCore *core);
+extern void lease_forget(RaftCore *core);
+extern void lease_ask(const RaftCore *core, RaftProgress *progress, RaftMessage *append);
+extern void lease_answered(const RaftCore *core, RaftProgress *progress, uint64_t round);
+extern RaftTime lease_until(const RaftCore *core);
+extern void lease_end(RaftCore *core);
+
+/* --- read.c --- */
+extern void read_begin(RaftCore *core, uint64_t context);
+extern void read_receive(RaftCore *core, const RaftMessage *message);
+extern void read_receive_index(RaftCore *core, const RaftMessage *message);
+extern void read_carry_on(RaftCore *core);
+extern bool read_waits_for(const RaftCore *core, const RaftProgress *progress);
+
+/* --- forward.c --- */
+extern void forward_send(RaftCore *core);
+extern void forward_receive(RaftCore *core, const RaftMessage *message);
+extern void forward_receive_refused(RaftCore *core, const RaftMessage *message);
+
+/* --- replication.c --- */
+extern void replication_begin(RaftCore *core);
+extern void replication_place(RaftCore *core, uint32_t n_entries);
+extern void replication_send_entries(RaftCore *core);
+extern void replication_send_heartbeats(RaftCore *core);
+extern void replication_propose(RaftCore *core);
+extern void replication_refuse(RaftCore *core, RaftRefusal reason);
+extern void replication_receive_accepted(RaftCore *core, const RaftMessage *message);
+extern void replication_receive_rejected(RaftCore *core, const RaftMessage *message);
+extern void replication_wrote(RaftCore *core);
+extern void replication_tick(RaftCore *core);
+extern void replication_peer_unreachable(RaftCore *core, RaftNodeId peer);
+extern RaftTime replication_deadline(const RaftCore *core);
+
+#endif							/* RAFT_CORE_INTERNAL_H */

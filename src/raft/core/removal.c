@@ -1,0 +1,74 @@
+/*-------------------------------------------------------------------------
+ *
+ * removal.c
+ *	  Removed members: the leader tells them about their removal, and steps down
+ *	  itself if it was removed.
+ *
+ * A removed member receives appends until it has the configuration that removed it, and
+ * knows that this is committed.  Otherwise it would keep asking for votes.  The leader
+ * stops after a while, because the member may be dead, and removed for that reason.  A
+ * member that is never told does no harm (pre-vote, §4.2.3 of the dissertation).
+ *
+ * A removed leader leads until its removal is committed, and does not count itself (§6).
+ *
+ *-------------------------------------------------------------------------
+ */
+#include "internal.h"
+
+#define PATIENCE		2		/* election timeouts */
+
+/* The peer is not in the active configuration. */
+void
+farewell_begin(const RaftCore *core, RaftProgress *progress)
+{
+	if (progress->flags == 0)
+		return;					/* an earlier configuration removed it */
+	progress->flags = 0;
+	progress->farewell = (RaftFarewell) {
+		.config = membership_active(core)->index,
+		.until = core->now + PATIENCE * core->settings.election_timeout
+	};
+}
+
+/* An append was sent to the peer, with the commit index. */
+void
+farewell_sent(const RaftCore *core, RaftProgress *progress)
+{
+	if (progress->flags == 0 && progress->farewell.round == 0 && core->commit >= progress->farewell.config)
+		progress->farewell.round = core->round;
+}
+
+static void
+end(RaftCore *core, RaftProgress *progress)
+{
+	core->n_progress--;
+	for (; progress < &core->progress[core->n_progress]; progress++)
+		*progress = progress[1];
+}
+
+/* The peer has accepted the append of this round.  Forgets a removed peer that now knows. */
+void
+farewell_answered(RaftCore *core, RaftProgress *progress, uint64_t round)
+{
+	if (progress->flags == 0 && progress->farewell.round != 0 && round >= progress->farewell.round &&
+		progress->match >= progress->farewell.config)
+		end(core, progress);
+}
+
+void
+farewell_end_late_ones(RaftCore *core)
+{
+	for (uint32_t i = core->n_progress; i > 0; i--)
+		if (core->progress[i - 1].flags == 0 && core->now >= core->progress[i - 1].farewell.until)
+			end(core, &core->progress[i - 1]);
+}
+
+/* Returns true if every removed member knows of its removal, or did not answer in time. */
+bool
+farewell_is_over(const RaftCore *core)
+{
+	for (uint32_t i = 0; i < core->n_progress; i++)
+		if (core->progress[i].flags == 0)
+			return false;
+	return true;
+}

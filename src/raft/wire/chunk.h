@@ -1,0 +1,46 @@
+/*-------------------------------------------------------------------------
+ *
+ * chunk.h
+ *	  A transaction that is too large for one entry: the data of its entries of kind RAFT_ENTRY_PART,
+ *	  and what the last one, of kind RAFT_ENTRY_TRANSACTION, says about them.
+ *
+ *	  part									summary
+ *		 0	uint32	number, from 0			 0	uint32	number of parts
+ *		 4	bytes							 4	uint32	bytes in all of them
+ *											 8	uint32	CRC-32C of these
+ *
+ * A part replaces those with its number and higher ones that the same session has left.  So part 0 without any bytes
+ * removes them.
+ *
+ *-------------------------------------------------------------------------
+ */
+#ifndef RAFT_WIRE_PART_H
+#define RAFT_WIRE_PART_H
+
+#include "raft/wire/bytes.h"
+
+#define RAFT_PART_HEAD		4
+#define RAFT_PARTS_BYTES	12
+
+typedef struct RaftParts
+{
+	uint32_t	n;
+	uint32_t	size;
+	uint32_t	crc;
+} RaftParts;
+
+static inline void
+raft_parts_encode(uint8_t out[RAFT_PARTS_BYTES], const RaftParts *parts)
+{
+	put_u32(out, parts->n);
+	put_u32(out + 4, parts->size);
+	put_u32(out + 8, parts->crc);
+}
+
+static inline RaftParts
+raft_parts_decode(const uint8_t data[RAFT_PARTS_BYTES])
+{
+	return (RaftParts) {get_u32(data), get_u32(data + 4), get_u32(data + 8)};
+}
+
+#endif							/* RAFT_WIRE_PART_H */

@@ -1,0 +1,226 @@
+/*-------------------------------------------------------------------------
+ *
+ * confchange.c
+ *	  Changes of the members of a group: computes the next configuration.
+ *
+ *-------------------------------------------------------------------------
+ */
+#include "raft/wire/confchange.h"
+
+#include <string.h>
+
+#define WAITING		(RAFT_MEMBER_JOINING | RAFT_MEMBER_LEAVING)
+
+bool
+raft_members_decode(const uint8_t *data, size_t size, RaftMembers *members)
+{
+	RaftConfig	config;
+
+	if (raft_config_decode(data, size, &config, members->item) != RAFT_DECODE_OK)
+		return false;
+	members->n = config.n_members;
+	members->highest_id = config.highest_id;
+	return true;
+}
+
+size_t
+raft_members_encode(uint8_t *out, size_t out_size, const RaftMembers *members)
+{
+	return raft_config_encode(out, out_size, members->item, members->n, members->highest_id);
+}
+
+/* --- requesting a change --- */
+
+static const RaftMemberInfo *
+find(const RaftMemberInfo *members, uint32_t n, RaftNodeId id)
+{
+	for (uint32_t i = 0; i < n; i++)
+		if (members[i].id == id)
+			return &members[i];
+	return NULL;
+}
+
+/* Returns the role that a member will have after the latest change requested; 0 = none. */
+static uint8_t
+wanted_role(uint8_t flags)
+{
+	uint8_t		witness = flags & RAFT_MEMBER_WITNESS;
+
+	if ((flags & RAFT_MEMBER_LEAVING) != 0)
+		return (flags & RAFT_MEMBER_LEARNER) != 0 ? RAFT_MEMBER_LEARNER | witness : 0;
+	return (flags & (RAFT_MEMBER_VOTER | RAFT_MEMBER_JOINING)) != 0 ? RAFT_MEMBER_VOTER | witness : flags;
+}
+
+uint32_t
+raft_change_wanted(const RaftMembers *active, RaftMemberInfo wanted[RAFT_MAX_MEMBERS])
+{
+	uint32_t	n = 0;
+
+	for (uint32_t i = 0; i < active->n; i++)
+	{
+		wanted[n] = active->item[i];
+		wanted[n].flags = wanted_role(active->item[i].flags);
+		if (wanted[n].flags != 0)
+			n++;
+	}
+	return n;
+}
+
+/* Returns the flags that a member needs now to get the desired role later; 0 = remove it now. */
+static uint8_t
+role_for_now(uint8_t is, const RaftMemberInfo *wanted)
+{
+	uint8_t		witness = is & RAFT_MEMBER_WITNESS;
+
+	if ((is & RAFT_MEMBER_VOTER) != 0)
+	{
+		if (wanted == NULL)
+			return RAFT_MEMBER_VOTER | RAFT_MEMBER_LEAVING | witness;
+		if ((wanted->flags & RAFT_MEMBER_VOTER) == 0)
+			return RAFT_MEMBER_VOTER | RAFT_MEMBER_LEAVING | RAFT_MEMBER_LEARNER | witness;
+		return RAFT_MEMBER_VOTER | witness;
+	}
+	if (wanted == NULL)
+		return 0;
+	return RAFT_MEMBER_LEARNER | witness |
+		((wanted->flags & RAFT_MEMBER_VOTER) != 0 ? RAFT_MEMBER_JOINING : 0);
+}
+
+/* Checks whether the change is possible. */
+static RaftChange
+check_wanted(const RaftMembers *active, const RaftMemberInfo *wanted, uint32_t n_wanted)
+{
+	uint32_t	leaders = 0;
+
+	for (uint32_t i = 0; i < active->n; i++)
+		if ((active->item[i].flags & RAFT_MEMBER_OUTGOING) != 0 ||
+			((active->item[i].flags & RAFT_MEMBER_VOTER) != 0 && active->item[i].log_id == 0))
+			return RAFT_CHANGE_LATER;
+	for (uint32_t i = 0; i < n_wanted; i++)
+	{
+		const RaftMemberInfo *member = find(active->item, active->n, wanted[i].id);
+
+		leaders += (wanted[i].flags & (RAFT_MEMBER_VOTER | RAFT_MEMBER_WITNESS)) == RAFT_MEMBER_VOTER;
+		if (member == NULL && wanted[i].id != 0)
+			return RAFT_CHANGE_NO_MEMBER;
+		if (member == NULL && wanted[i].log_id == 0)
+			return RAFT_CHANGE_NO_LOG;
+		if (member != NULL && ((member->flags ^ wanted[i].flags) & RAFT_MEMBER_WITNESS) != 0)
+			return RAFT_CHANGE_WITNESS;
+	}
+	return leaders > 0 ? RAFT_CHANGE_NEEDED : RAFT_CHANGE_NO_LEADER;
+}
+
+/* Of one member: is everything as before? */
+static bool
+is_same(const RaftMemberInfo *a, const RaftMemberInfo *b)
+{
+	return a->flags == b->flags &&
+		a->name_size == b->name_size && a->conninfo_size == b->conninfo_size &&
+		memcmp(a->name, b->name, a->name_size) == 0 && memcmp(a->conninfo, b->conninfo, a->conninfo_size) == 0;
+}
+
+RaftChange
+raft_change_begin(const RaftMembers *active, const RaftMemberInfo *wanted, uint32_t n_wanted,
+				  RaftMembers *next)
+{
+	RaftChange	result = check_wanted(active, wanted, n_wanted);
+	bool		changes = false;
+
+	if (result != RAFT_CHANGE_NEEDED)
+		return result;
+	next->n = 0;
+	next->highest_id = active->highest_id;
+	for (uint32_t i = 0; i < active->n; i++)
+	{
+		const RaftMemberInfo *is = &active->item[i];
+		const RaftMemberInfo *wish = find(wanted, n_wanted, is->id);
+		RaftMemberInfo member = wish != NULL ? *wish : *is;
+
+		member.log_id = is->log_id;
+		member.flags = role_for_now(is->flags, wish);
+		changes = changes || !is_same(is, &member);
+		if (member.flags != 0)
+			next->item[next->n++] = member;
+	}
+	for (uint32_t i = 0; i < n_wanted; i++)
+	{
+		if (wanted[i].id != 0)
+			continue;
+		if (next->n == RAFT_MAX_MEMBERS)
+			return RAFT_CHANGE_TOO_MANY;
+		next->item[next->n] = wanted[i];
+		next->item[next->n].id = ++next->highest_id;
+		next->item[next->n].flags = role_for_now(wanted[i].flags & RAFT_MEMBER_WITNESS, &wanted[i]);
+		next->n++;
+		changes = true;
+	}
+	return changes ? RAFT_CHANGE_NEEDED : RAFT_CHANGE_NONE;
+}
+
+/* --- continuing it --- */
+
+bool
+raft_change_is_under_way(const RaftConfig *active)
+{
+	for (uint32_t i = 0; i < active->n_members; i++)
+		if ((active->members[i].flags & (WAITING | RAFT_MEMBER_OUTGOING)) != 0)
+			return true;
+	return false;
+}
+
+/* Returns true if the future voters have caught up, so that the group need not wait for them. */
+static bool
+have_caught_up(const RaftStatus *leader)
+{
+	for (uint32_t i = 0; i < leader->n_peers; i++)
+		if ((leader->peers[i].flags & RAFT_MEMBER_JOINING) != 0 && !leader->peers[i].keeps_up)
+			return false;
+	return true;
+}
+
+/* Returns a member's role in the joint configuration .. */
+static uint8_t
+joint_role(uint8_t flags)
+{
+	uint8_t		stays = flags & (RAFT_MEMBER_WITNESS | RAFT_MEMBER_LEARNER);
+
+	if ((flags & RAFT_MEMBER_JOINING) != 0)
+		return RAFT_MEMBER_VOTER | (flags & RAFT_MEMBER_WITNESS);
+	if ((flags & RAFT_MEMBER_LEAVING) != 0)
+		return RAFT_MEMBER_OUTGOING | stays;
+	if ((flags & RAFT_MEMBER_VOTER) != 0)
+		return RAFT_MEMBER_VOTER | RAFT_MEMBER_OUTGOING | stays;
+	return stays;
+}
+
+/* .. and in the one after it; 0 = the member is removed. */
+static uint8_t
+role_after_joint(uint8_t flags)
+{
+	flags &= (uint8_t) ~RAFT_MEMBER_OUTGOING;
+	return (flags & (RAFT_MEMBER_VOTER | RAFT_MEMBER_LEARNER)) != 0 ? flags : 0;
+}
+
+bool
+raft_change_advance(const RaftStatus *leader, const RaftMembers *active, RaftMembers *next)
+{
+	bool		joint = false;
+
+	if (!leader->may_configure || !leader->config->identified ||
+		!raft_change_is_under_way(leader->config) || !have_caught_up(leader))
+		return false;
+	for (uint32_t i = 0; i < active->n; i++)
+		joint = joint || (active->item[i].flags & RAFT_MEMBER_OUTGOING) != 0;
+	next->n = 0;
+	next->highest_id = active->highest_id;
+	for (uint32_t i = 0; i < active->n; i++)
+	{
+		RaftMemberInfo member = active->item[i];
+
+		member.flags = joint ? role_after_joint(member.flags) : joint_role(member.flags);
+		if (member.flags != 0)
+			next->item[next->n++] = member;
+	}
+	return true;
+}

@@ -1,0 +1,70 @@
+/*-------------------------------------------------------------------------
+ *
+ * greeting.h
+ *	  The messages on a stream before its first frame.
+ *
+ *		caller								recipient
+ *		introduction ------------------->	does it belong to the group?
+ *					 <------------------- hello: protocol version of the frames
+ *
+ * A later version may add fields to both.  A reader ignores what it does not know.  Numbers
+ * that an older writer does not send are 0, and texts are empty.
+ *
+ * Introduction:
+ *		 0	uint32	size of the numbers, including this one
+ *		 4	uint32	sender
+ *		 8	uint64	log, recipient's log, boot, incarnation, last index, term
+ *		 ..	texts, each after its size (uint32): environment, place, former starts
+ * Hello:
+ *		 0	uint16	protocol version
+ *
+ *-------------------------------------------------------------------------
+ */
+#ifndef RAFT_WIRE_GREETING_H
+#define RAFT_WIRE_GREETING_H
+
+#include "raft/core/raft.h"
+#include "raft/wire/record.h"
+
+#define RAFT_MAX_INTRODUCTION	(16 * 1024)
+#define RAFT_HELLO_BYTES		2
+
+/* Not NUL-terminated. */
+typedef struct RaftBytes
+{
+	const uint8_t *data;
+	uint32_t	size;
+} RaftBytes;
+
+/* What a node sends about itself when it opens a stream. */
+typedef struct RaftIntroduction
+{
+	RaftNodeId	id;
+	uint64_t	log_id;			/* random number that identifies its log */
+	uint64_t	recipient_log;	/* same for the recipient's log, which only members know; 0 = unknown */
+	uint64_t	boot;
+	uint64_t	incarnation;	/* random number of this start */
+	RaftIndex	last;			/* last index of its log */
+	RaftTerm	term;			/* its current term */
+	RaftBytes	environment;	/* properties of its database, see server/net/environment.h */
+	RaftBytes	place;			/* connection string of the node; empty = unknown */
+	RaftBytes	former;			/* incarnations of earlier starts, uint64 each */
+} RaftIntroduction;
+
+/* Returns the number of bytes written, 0 if out is too small. */
+extern size_t raft_introduction_encode(uint8_t *out, size_t out_size,
+									   const RaftIntroduction *introduction);
+
+/* The texts point into bytes. */
+extern RaftDecodeResult raft_introduction_decode(const uint8_t *bytes, size_t size,
+												 RaftIntroduction *introduction);
+
+/* Returns true if this was one of the sender's earlier starts. */
+extern bool raft_introduction_remembers(const RaftIntroduction *introduction, uint64_t incarnation);
+
+extern void raft_hello_encode(uint8_t out[RAFT_HELLO_BYTES], uint16_t version);
+
+/* Returns the version, 0 if these bytes are not a hello. */
+extern uint16_t raft_hello_decode(const uint8_t *bytes, size_t size);
+
+#endif							/* RAFT_WIRE_GREETING_H */

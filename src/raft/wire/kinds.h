@@ -1,0 +1,34 @@
+/*-------------------------------------------------------------------------
+ *
+ * kinds.h
+ *	  Kinds of log entries beyond those that the core acts on.
+ *
+ * These are only numbers, which must be the same on all nodes.  Neither the core nor
+ * any decoder interprets them.  Log and wire accept entries of any kind, so that a node
+ * can store and forward entries that only a newer version can execute.  For what the
+ * applier does with each kind, see src/replication/apply/kinds.c.
+ *
+ *-------------------------------------------------------------------------
+ */
+#ifndef RAFT_WIRE_KINDS_H
+#define RAFT_WIRE_KINDS_H
+
+#include "raft/core/raft.h"
+
+/* Never reuse a number.  1 and 2 are the core's.  A record has one byte for the kind. */
+typedef enum RaftHostEntryKind
+{
+	RAFT_ENTRY_COMMAND = RAFT_ENTRY_HOST,	/* an application command */
+	RAFT_ENTRY_SET_APPLY = 4,	/* sets the function that gets the commands */
+	RAFT_ENTRY_SKIP = 5,		/* a committed command must not be executed */
+	RAFT_ENTRY_ADD_TABLE = 6,	/* commands may write to a table */
+	RAFT_ENTRY_REMOVE_TABLE = 7,	/* reverts that */
+	RAFT_ENTRY_VERIFY = 8,		/* sessions compute checksums of the state at this index */
+	RAFT_ENTRY_REQUEST = 9,		/* a command that is executed once, however often it is proposed */
+	RAFT_ENTRY_TRANSACTION = 10,	/* what an ordinary transaction has changed */
+	RAFT_ENTRY_ABORT = 11,		/* a request has failed, unless it has a result already */
+	RAFT_ENTRY_PART = 12		/* a part of a transaction, which follows */
+} RaftHostEntryKind;
+#define RAFT_ENTRY_KIND_MAX		RAFT_ENTRY_PART /* highest known to this version */
+
+#endif							/* RAFT_WIRE_KINDS_H */

@@ -1,0 +1,684 @@
+/*-------------------------------------------------------------------------
+ *
+ * applier.c
+ *	  The applier worker: raft_applier_main() and its loop.
+ *
+ * The node worker publishes up to where entries are committed and locally durable (group->ready).
+ * The applier applies the entries up to there, and publishes
+ *	visible				effects can be read; wakes processes that wait for them
+ *	durable_applied		effects survive a crash; limits compaction
+ *
+ * It is a separate process so that a slow command does not delay heartbeats.  Its transactions
+ * commit asynchronously, because the log is already durable, and after a crash raft.applied says
+ * where to continue.  So durable_applied advances only when another process has flushed the commit
+ * record.
+ *
+ * Entries without effects in the database (those of the core, and commands while no function is set)
+ * need no transaction of their own.  Their index is stored within a second.
+ *
+ *-------------------------------------------------------------------------
+ */
+#include "postgres.h"
+
+#include "access/xact.h"
+#include "access/xlog.h"
+#include "mb/pg_wchar.h"
+#include "miscadmin.h"
+#include "pgstat.h"
+#include "postmaster/bgworker.h"
+#include "postmaster/interrupt.h"
+#include "replication/apply/apply.h"
+#include "replication/apply/pause.h"
+#include "replication/apply/scope.h"
+#include "replication/order/applying.h"
+#include "replication/order/shared.h"
+#include "replication/writeset/sequences.h"
+#include "server/catalog/chunks.h"
+#include "server/catalog/failures.h"
+#include "server/catalog/requests.h"
+#include "server/group/group.h"
+#include "server/group/workers.h"
+#include "server/proposal/slots.h"
+#include "storage/ipc.h"
+#include "storage/sinval.h"
+#include "tcop/tcopprot.h"
+#include "util/host_mutants.h"
+#include "util/log_throttle.h"
+#include "utils/guc.h"
+#include "utils/memutils.h"
+#include "utils/timestamp.h"
+
+/* Store the applied index after this time at the latest, or after this fraction of the log. */
+#define STORE_DELAY_MS			1000
+#define STORE_LOG_SHARE			16
+
+/* Interval at which to check whether a commit record has been flushed. */
+#define DURABLE_CHECK_MS		200
+
+/* Delays after an error of this server. */
+#define MIN_BACKOFF_MS			100
+#define MAX_BACKOFF_MS			10000
+
+typedef struct Applier
+{
+	RaftGroup  *group;
+	RaftLogReader *reader;		/* NULL until the state has been loaded */
+	RaftDecisions *decisions;	/* committed decisions to skip a command */
+	RaftBatch  *batch;			/* the batch being applied */
+	bool		loaded;			/* false after an error, because it is unknown what was committed */
+	RaftTerm	skipped_in;		/* the last term in which sequences were moved */
+	RaftIndex	installed;		/* group->installed_index when the state was loaded */
+	MemoryContext batch_context;
+	RaftApplyState state;
+	RaftIndex	applied;		/* <= group->ready */
+	RaftIndex	stored;			/* index in raft.applied; <= applied */
+	uint64		unstored_bytes; /* size of the log between the two */
+	RaftTime	store_at;		/* when "applied" must be stored; 0 = it is stored */
+	RaftPendingCommits pending;
+	bool		aside;			/* waiting until the copier has installed another state, or has given up */
+	bool		held;			/* waiting for more commits: it is unknown whether the next entry is skipped */
+	RaftIndex	alone_until;	/* after an error, each entry up to here is a batch of its own */
+	int			backoff_ms;		/* 0 = the last turn succeeded */
+	RaftTime	retry_at;
+	RaftTime	statistics_at;	/* 0 = nothing to report */
+	RaftReminder trouble;		/* what has been written to the server's log about it */
+	RaftApplierStatus status;	/* as last published */
+} Applier;
+
+bool		raft_is_applier = false;
+
+/* --- publishing --- */
+
+/*
+ * Sessions will be able to commit.  Those of a new leader find its sequences moved on.  Returns the number after that of the
+ * transaction in which this was done: who sees it sees everything that was visible before.
+ */
+static uint64
+prepare_gate(Applier *applier, RaftTerm term)
+{
+	MemoryContext context = CurrentMemoryContext;
+	uint64		own;
+
+	raft_session_begin();
+	if (term != applier->skipped_in)
+		raft_sequences_skip(raft_sequence_gap);
+	own = U64FromFullTransactionId(GetTopFullTransactionId());
+	raft_session_commit();
+	MemoryContextSwitchTo(context);
+	applier->skipped_in = term;
+	return own + 1;
+}
+
+/* Entries up to this one are visible. */
+static RaftShare
+publish_applied(Applier *applier, RaftIndex index)
+{
+	RaftTerm	term = raft_order_could_open(applier->group, index);
+
+	return raft_order_applied(applier->group, index, term == 0 ? 0 : prepare_gate(applier, term));
+}
+
+/* Publishes the results of the entries that were applied. */
+static void
+publish_batch(Applier *applier, const RaftBatch *batch)
+{
+	RaftGroup  *group = applier->group;
+
+	/* Publish the numbers first, because the processes that we wake may read them. */
+	applier->status.transactions += batch->stored;
+	applier->status.commands += batch->n_commands;
+	applier->status.failures += batch->n_failed;
+	applier->status.term = applier->state.term;
+	raft_publish(&group->applier, &applier->status);
+	(void) publish_applied(applier, applier->applied);
+
+	raft_stop_point("applied");
+	for (int i = 0; i < batch->n_applied; i++)
+	{
+		const RaftBatchEntry *item = &batch->entries[i];
+		const RaftEntry *entry = &item->entry;
+
+		if (entry->kind == RAFT_ENTRY_NOOP)
+			raft_slots_supersede(group->slots, entry->term);
+		else if (entry->origin.node == group->node_id)
+			raft_slot_applied(group->slots, &entry->origin,
+							  item->first_index != 0 ? item->first_index : batch->first + i, entry->term,
+							  item->sqlstate, item->message);
+	}
+	ConditionVariableBroadcast(&group->applied_cv);
+}
+
+static void
+clear_error(Applier *applier)
+{
+	applier->backoff_ms = 0;
+	raft_applying_resumed(applier->group);
+	if (raft_reminder_end(&applier->trouble))
+		ereport(LOG, (errmsg("Raft applier resumed after entry %llu",
+							 (unsigned long long) applier->applied)));
+	applier->status.last_error[0] = '\0';
+	applier->status.last_error_time = 0;
+	applier->status.error_index = 0;
+	raft_publish(&applier->group->applier, &applier->status);
+}
+
+/* Remembers the last commit, for check_durable(). */
+static void
+note_commit(Applier *applier)
+{
+	applier->stored = applier->applied;
+	applier->unstored_bytes = 0;
+	applier->store_at = 0;
+
+	raft_pending_add(&applier->pending, applier->stored);
+}
+
+/* Publishes which commits have been flushed. */
+static void
+check_durable(Applier *applier)
+{
+	RaftIndex	durable = raft_pending_take(&applier->pending);
+
+	if (durable == 0)
+		return;
+	raft_order_publish_durable(applier->group, durable);
+	if (applier->pending.oldest.index == 0)
+		raft_group_wake_node(applier->group);	/* it may want to drop entries */
+}
+
+/* --- one turn --- */
+
+/* Checks that the stored index is not lower than one that was known to be stored. */
+static void
+check_stored(Applier *applier, RaftIndex index)
+{
+	RaftIndex	least = Max(applier->stored,
+							pg_atomic_read_u64(&applier->group->durable_applied));
+
+	if (index < least)
+		ereport(ERROR,
+				(errcode(ERRCODE_DATA_CORRUPTED),
+				 errmsg("table \"%s.applied\" has gone back from index %llu to %llu",
+						RAFT_SCHEMA, (unsigned long long) least, (unsigned long long) index),
+				 errdetail("Continuing from there would apply commands twice.")));
+}
+
+static void
+keep_function(Applier *applier, const char *function)
+{
+	char	   *kept = function ? MemoryContextStrdup(applier->state.context, function) : NULL;
+
+	if (applier->state.function)
+		pfree(applier->state.function);
+	applier->state.function = kept;
+}
+
+/*
+ * Reads from raft.applied where to continue, and makes that durable.  Also used after an
+ * error, which may have occurred after the commit.
+ */
+static void
+load_state(Applier *applier)
+{
+	RaftApplied applied;
+
+	/* the copier may have replaced the state while we were asleep */
+	applier->installed = pg_atomic_read_u64(&applier->group->installed_index);
+	raft_session_begin();
+	MemoryContextSwitchTo(applier->batch_context);
+	raft_applied_read(&applied);
+	check_stored(applier, applied.index);
+	applier->state.may_have_parts = raft_parts_exist();
+
+	/* This may be an asynchronous commit of somebody else, so flush a later one. */
+	if (raft_order_begin_store(applier->group))
+		raft_applied_store(applied.index, &applied);
+	else
+		(void) GetCurrentTransactionId();
+	raft_session_commit();
+	raft_order_end_store(applier->group);
+	XLogFlush(XactLastCommitEnd);
+
+	raft_scope_forget();
+	raft_failures_reset();
+	raft_requests_reset();
+	keep_function(applier, applied.function);
+	applier->state.failures = applied.failures;
+	if (applied.index >= applier->applied)	/* otherwise we have those of a later entry */
+	{
+		applier->state.term = applied.term;
+		applier->state.clock = applied.clock;
+	}
+	MemoryContextSwitchTo(TopMemoryContext);
+	MemoryContextReset(applier->batch_context);
+	applier->stored = applied.index;
+	if (applied.index > applier->applied)
+		raft_pause_missed(applier->group);
+	applier->applied = Max(applier->applied, applied.index);
+	if (applied.index > pg_atomic_read_u64(&applier->group->ready))
+		raft_order_installed(applier->group, applied.index);
+	else
+		(void) publish_applied(applier, applied.index);
+	raft_order_publish_durable(applier->group, applied.index);
+
+	/*
+	 * If an attempt failed after its commit, its proposers have not been told.  Tell them
+	 * before the next no-op, which would report their commands as superseded.
+	 */
+	raft_slots_applied_unseen(applier->group->slots, applier->applied);
+	ConditionVariableBroadcast(&applier->group->applied_cv);
+
+	if (applier->reader == NULL)
+		applier->reader = raft_log_reader_create(applier->group->log, applier->group->log_file);
+	applier->loaded = true;
+}
+
+/* Stores the index of entries that needed no transaction, if it is time. */
+static void
+store_applied(Applier *applier)
+{
+	const RaftApplyState *state = &applier->state;
+	RaftApplied applied = {applier->applied, state->failures, state->function, state->term, state->clock};
+
+	if (applier->store_at == 0 || raft_mutant("store_late") ||
+		(pg_atomic_read_u64(&applier->group->store_wanted) <= applier->stored &&
+		 applier->unstored_bytes < (uint64) raft_log_size_mb * 1024 * 1024 / STORE_LOG_SHARE &&
+		 raft_now() < applier->store_at) ||
+		!raft_order_begin_store(applier->group))
+		return;
+
+	SetCurrentStatementStartTimestamp();
+	raft_session_begin();
+	raft_applied_store(applier->stored, &applied);
+	raft_session_commit();
+	raft_order_end_store(applier->group);
+	note_commit(applier);
+
+	applier->status.transactions++;
+	raft_publish(&applier->group->applier, &applier->status);
+	ConditionVariableBroadcast(&applier->group->applied_cv);
+}
+
+/* Returns the index up to which to look for decisions to skip a command. */
+static RaftIndex
+decisions_end(const Applier *applier, RaftIndex ready)
+{
+	pg_read_barrier();			/* "ready" must be read before */
+	return Min(ready, pg_atomic_read_u64(&applier->group->skips_end));
+}
+
+/*
+ * Entries up to this one are visible.  Those that sessions have committed are stored, since each of them has stored its own
+ * index.  The others had no effects: a restarted applier executes them again, to learn the term.
+ */
+static void
+follow_sessions(Applier *applier, RaftIndex visible)
+{
+	RaftApplied applied;
+
+	if (visible <= applier->applied)
+		return;
+	raft_session_begin();
+	MemoryContextSwitchTo(applier->batch_context);
+	raft_applied_read(&applied);
+	raft_session_commit();
+	MemoryContextSwitchTo(TopMemoryContext);
+	MemoryContextReset(applier->batch_context);
+	if (applied.index <= applier->applied)
+		return;
+	applier->state.term = applied.term;
+	applier->state.clock = applied.clock;
+	applier->stored = applier->applied = applied.index;
+	applier->unstored_bytes = 0;
+	applier->store_at = 0;
+}
+
+/*
+ * Reads the next batch, up to "end", in a transaction that releases resources if this fails.  Returns
+ * NULL if nothing can be applied now.
+ */
+static RaftBatch *
+read_batch(Applier *applier, RaftIndex end, RaftIndex ready)
+{
+	RaftIndex	first = applier->applied + 1;
+	RaftIndex	last = applier->applied < applier->alone_until ? first : end;
+	RaftIndex	open;
+	RaftBatch  *batch = NULL;
+
+	raft_session_begin();
+	MemoryContextSwitchTo(applier->batch_context);
+	raft_decisions_look(applier->decisions, applier->reader, applier->applied,
+						decisions_end(applier, ready));
+	open = raft_decisions_first_open(applier->reader, applier->applied, ready,
+									 pg_atomic_read_u64(&applier->group->skips_end));
+	if (open != 0)
+		last = Min(last, open - 1);
+	if (last >= first)
+		batch = raft_batch_read(applier->reader, applier->decisions, first, last);
+	raft_session_commit();
+	MemoryContextSwitchTo(applier->batch_context);
+	return batch;
+}
+
+/* Returns false if the next entry has to wait until more is committed. */
+static bool
+apply_batch(Applier *applier, RaftIndex end, RaftIndex ready)
+{
+	RaftBatch  *batch = read_batch(applier, end, ready);
+
+	if (batch == NULL)
+	{
+		MemoryContextSwitchTo(TopMemoryContext);
+		MemoryContextReset(applier->batch_context);
+		return false;
+	}
+	applier->batch = batch;
+	raft_batch_apply(batch, applier->stored, &applier->state);
+	applier->batch = NULL;
+	applier->applied += batch->n_applied;
+	if (batch->stored)
+		note_commit(applier);
+	else
+	{
+		applier->unstored_bytes += batch->bytes;
+		if (applier->store_at == 0)
+			applier->store_at = raft_deadline_in(STORE_DELAY_MS);
+	}
+	if (applier->backoff_ms > 0 && applier->applied >= applier->alone_until)
+		clear_error(applier);
+	raft_batch_committed(batch, applier->group);
+	publish_batch(applier, batch);
+
+	MemoryContextSwitchTo(TopMemoryContext);
+	MemoryContextReset(applier->batch_context);
+	return true;
+}
+
+static void
+report_statistics(Applier *applier)
+{
+	RaftTime	now = raft_now();
+	long		delay;
+
+	delay = pgstat_report_stat(applier->statistics_at != 0 && now >= applier->statistics_at);
+	if (delay == 0)
+		applier->statistics_at = 0;
+	else if (applier->statistics_at == 0 || now >= applier->statistics_at)
+		applier->statistics_at = raft_deadline_in(delay);
+}
+
+/* The copier replaces the state, so it must be loaded again afterwards. */
+static bool
+stand_aside(Applier *applier)
+{
+	applier->aside = true;
+	applier->loaded = false;
+	return false;
+}
+
+/* Returns true if a snapshot was installed since the state was loaded. */
+static bool
+is_replaced(const Applier *applier)
+{
+	return applier->installed != pg_atomic_read_u64(&applier->group->installed_index);
+}
+
+/*
+ * Returns true if the group has decided to skip the entry that waits to be retried.  In
+ * that case the latch was set, because more entries are committed.
+ */
+static bool
+is_skipped_now(Applier *applier)
+{
+	RaftIndex	last = decisions_end(applier, pg_atomic_read_u64(&applier->group->ready));
+	RaftIndex	next = applier->applied + 1;
+
+	if (applier->reader == NULL || raft_decisions_complete(applier->decisions, last))
+		return false;
+	raft_session_begin();
+	MemoryContextSwitchTo(applier->batch_context);
+	raft_decisions_look(applier->decisions, applier->reader, applier->applied, last);
+	raft_session_commit();
+	MemoryContextSwitchTo(TopMemoryContext);
+	MemoryContextReset(applier->batch_context);
+	return raft_decisions_find(applier->decisions, next) != 0;
+}
+
+/*
+ * Applies what is ready.  Returns false if it could not apply everything, because the
+ * last error is too recent or because it is unknown whether an entry is skipped.
+ */
+static bool
+take_turn(Applier *applier)
+{
+	bool		worked = false;
+
+	raft_stop_point("applier_turn");
+	CHECK_FOR_INTERRUPTS();
+	/* other processes with invalidation messages wait until we have read ours */
+	if (catchupInterruptPending)
+		ProcessCatchupInterrupt();
+	applier->held = false;
+	if (applier->backoff_ms > 0 && raft_now() < applier->retry_at && !is_replaced(applier) &&
+		!is_skipped_now(applier))
+		return false;
+
+	/* Show others how long this takes, because it may wait for a lock. */
+	applier->aside = false;
+	if (!raft_applying_begin(applier->group))
+		return stand_aside(applier);
+	if (!applier->loaded || is_replaced(applier))
+		load_state(applier);
+
+	for (;;)
+	{
+		RaftIndex	ready = pg_atomic_read_u64(&applier->group->ready);
+		RaftShare	share;
+		uint32		bytes;
+
+		if (!raft_applying_begin(applier->group))
+			return stand_aside(applier);
+		share = publish_applied(applier, applier->applied);
+		follow_sessions(applier, share.visible);
+		if (RAFT_HOST_MUTANT(APPLY_EARLY))
+			share.end = ready = Max(ready, raft_log_batch_end(applier->reader, applier->applied + 1, PG_UINT64_MAX,
+															  RAFT_MAX_BATCH_BYTES, &bytes));
+		store_applied(applier);
+		check_durable(applier);
+		if (applier->applied >= share.end || ConfigReloadPending)
+			break;
+
+		if (!worked)
+			pgstat_report_activity(STATE_RUNNING, "applying entries of the Raft log");
+		worked = true;
+		applier->held = !apply_batch(applier, share.end, ready);
+		if (applier->held)
+			break;
+		report_statistics(applier);
+		CHECK_FOR_INTERRUPTS();
+	}
+
+	raft_applying_end(applier->group);
+	if (worked)
+		pgstat_report_activity(STATE_IDLE, NULL);
+	report_statistics(applier);
+	return !applier->held;
+}
+
+/* --- errors of this server --- */
+
+/*
+ * Returns the entry that caused an error, if that is certain, that is, if it was alone in
+ * its batch.  From here on each entry is a batch of its own, so that the entries before
+ * the cause are applied, and an error of the commit has a cause, too.
+ */
+static RaftIndex
+find_culprit(Applier *applier)
+{
+	const RaftBatch *batch = applier->batch;
+
+	applier->batch = NULL;
+	if (batch == NULL)
+		return applier->status.error_index; /* for example a cancel of the wait */
+	applier->alone_until = batch->current != 0 ? batch->current : batch->first + batch->n - 1;
+	return batch->n == 1 ? batch->first : 0;
+}
+
+/* Rolls back, reports the error, and schedules the next attempt.  Call this in a PG_CATCH block. */
+static void
+handle_error(Applier *applier)
+{
+	ErrorData  *error;
+	RaftIndex	culprit;
+	const char *message;
+	Size		length;
+
+	raft_worker_end_if_asked();
+
+	HOLD_INTERRUPTS();
+	culprit = find_culprit(applier);
+	MemoryContextSwitchTo(applier->batch_context);
+	error = CopyErrorData();
+	if (raft_reminder_due(&applier->trouble, error->message ? error->message : ""))
+		EmitErrorReport();
+	FlushErrorState();
+	raft_session_abort();
+	raft_order_end_store(applier->group);
+	pgstat_report_activity(STATE_IDLE, NULL);
+	raft_applying_end(applier->group);
+	RESUME_INTERRUPTS();
+
+	applier->backoff_ms = applier->backoff_ms == 0 ? MIN_BACKOFF_MS :
+		Min(applier->backoff_ms * 2, MAX_BACKOFF_MS);
+	applier->retry_at = raft_deadline_in(raft_mutant("no_retry") ? INT_MAX : applier->backoff_ms);
+	applier->loaded = false;
+
+	message = error->message ? error->message : "";
+	length = pg_mbcliplen(message, strlen(message), sizeof(applier->status.last_error) - 1);
+	applier->status.retries++;
+	applier->status.last_error_code = error->sqlerrcode;
+	applier->status.last_error_time = GetCurrentTimestamp();
+	applier->status.error_index = culprit;
+	strlcpy(applier->status.last_error, message, length + 1);
+	raft_publish(&applier->group->applier, &applier->status);
+	raft_applying_failed(applier->group);
+	ConditionVariableBroadcast(&applier->group->applied_cv);	/* for raft_skip() */
+
+	MemoryContextSwitchTo(TopMemoryContext);
+	MemoryContextReset(applier->batch_context);
+}
+
+/* An entry that ends the process is as bad as one that raises an error. */
+static void
+fail_at_exit(int code, Datum arg)
+{
+	Applier    *applier = (Applier *) DatumGetPointer(arg);
+
+	if (applier->batch != NULL)
+		raft_applying_failed(applier->group);
+}
+
+/* --- the process --- */
+
+/* Registers this process, and waits until the node worker has opened the log. */
+static RaftGroup *
+attach_to_group(Oid database)
+{
+	RaftGroup  *group = raft_group_attach(database, RAFT_WORKER_APPLIER);
+	RaftGroupState state;
+
+	if (group == NULL)
+		proc_exit(0);			/* the group was stopped, or has another applier */
+
+	ConditionVariablePrepareToSleep(&group->state_cv);
+	while ((state = raft_group_get_state(group, NULL, NULL)) != RAFT_GROUP_RUNNING)
+	{
+		if (state == RAFT_GROUP_FREE)
+			proc_exit(0);
+		ConditionVariableSleep(&group->state_cv, raft_wait_event_new("RaftApplierStart"));
+	}
+	ConditionVariableCancelSleep();
+	return group;
+}
+
+/* Returns the milliseconds until something must be done without an event; -1 = forever. */
+static long
+next_timeout(const Applier *applier)
+{
+	RaftTime	next = applier->store_at;
+	long		timeout;
+
+	if (applier->aside)
+		return -1;
+	if (next == 0 || (applier->statistics_at != 0 && applier->statistics_at < next))
+		next = applier->statistics_at;
+	if (applier->backoff_ms > 0 && !applier->held)
+		next = applier->retry_at;
+	timeout = raft_remaining_ms(next);
+	if (applier->pending.oldest.index != 0 && (timeout < 0 || timeout > DURABLE_CHECK_MS))
+		timeout = DURABLE_CHECK_MS;
+	return timeout;
+}
+
+static void
+applier_loop(Applier *applier)
+{
+	uint32		wait_event = raft_wait_event_new("RaftApplierMain");
+	ErrorContextCallback context = {.callback = raft_group_error_context,.arg = applier->group};
+
+	context.previous = error_context_stack;
+	error_context_stack = &context;
+	for (;;)
+	{
+		long		timeout;
+
+		ResetLatch(MyLatch);
+		raft_worker_end_if_asked();
+		PG_TRY();
+		{
+			if (ConfigReloadPending)
+			{
+				ConfigReloadPending = false;
+				ProcessConfigFile(PGC_SIGHUP);
+			}
+			if (take_turn(applier) && applier->backoff_ms > 0)
+				clear_error(applier);
+		}
+		PG_CATCH();
+		{
+			handle_error(applier);
+		}
+		PG_END_TRY();
+
+		timeout = next_timeout(applier);
+		(void) WaitLatch(MyLatch, WL_LATCH_SET | WL_EXIT_ON_PM_DEATH |
+						 (timeout >= 0 ? WL_TIMEOUT : 0), timeout, wait_event);
+	}
+}
+
+static void
+applier_body(void *arg)
+{
+	Applier    *applier;
+
+	raft_session_force_settings();
+	raft_is_applier = true;
+
+	applier = MemoryContextAllocZero(TopMemoryContext, sizeof(Applier));
+	applier->group = attach_to_group(MyDatabaseId);
+	raft_group_get_applier(applier->group, &applier->status);	/* continue the counters of an earlier
+																 * applier */
+	applier->status.error_index = 0;
+	applier->decisions = raft_decisions_create(TopMemoryContext);
+	applier->state.context = TopMemoryContext;
+	applier->batch_context = AllocSetContextCreate(TopMemoryContext, "raft_pg batch",
+												   ALLOCSET_DEFAULT_SIZES);
+	before_shmem_exit(fail_at_exit, PointerGetDatum(applier));
+	applier_loop(applier);
+}
+
+void
+raft_applier_main(Datum arg)
+{
+	raft_worker_run(DatumGetObjectId(arg), 0, applier_body, NULL);
+}

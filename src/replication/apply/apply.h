@@ -1,0 +1,164 @@
+/*-------------------------------------------------------------------------
+ *
+ * apply.h
+ *	  The applier: executes committed entries, exactly once.
+ *
+ * applier.c	main loop: waits for entries, publishes progress, backs off
+ * batch.c		one batch of entries, one transaction
+ * kinds.c		how to apply each kind of entry (kinds.h)
+ * command.c	commands
+ * request.c	commands that are executed once, however often they are proposed
+ * skip.c		decisions to skip a command
+ * transaction.c	ordinary transactions
+ * chunks.c		parts of large ones
+ * scope.c		which tables a command may write (scope.h)
+ * machine.c	calls the apply function; classifies errors
+ * session.c	settings and transactions; cleans up after commands
+ *
+ *-------------------------------------------------------------------------
+ */
+#ifndef RAFT_APPLY_H
+#define RAFT_APPLY_H
+
+#include "raft_pg.h"
+#include "server/group/group.h"
+#include "server/log/log.h"
+#include "nodes/pg_list.h"
+#include "server/catalog/applied.h"
+#include "server/catalog/failures.h"
+#include "utils/elog.h"
+
+/* Argument types of the apply function, appended by raft_set_apply(). */
+#define RAFT_APPLY_SIGNATURE	"(bigint, bytea)"
+
+/* True in the process that applies commands.  It cannot propose anything. */
+extern bool raft_is_applier;
+
+/* --- session.c --- */
+
+/* Call this once, when the process starts. */
+extern void raft_session_force_settings(void);
+
+/*
+ * Begin and commit a transaction.  None may be open, and it has certainly committed when
+ * raft_session_commit() returns.
+ */
+extern void raft_session_begin(void);
+extern void raft_session_commit(void);
+
+/* Cleans up after an error, from any nesting level.  Call this with interrupts held. */
+extern void raft_session_abort(void);
+
+/* Releases the advisory locks of the session after a command. */
+extern void raft_session_release_locks(void);
+
+/* Discards, at the end of a transaction with commands, whatever would outlive it. */
+extern void raft_session_discard(void);
+
+/* --- machine.c --- */
+
+/*
+ * Returns false for an error that depends on this server and this moment, not on the
+ * command: on another node, or later on this one, the command may succeed.
+ */
+extern bool raft_error_is_deterministic(int sqlstate);
+
+typedef struct RaftMachine RaftMachine;
+
+/* Prepares calls of this function in the current transaction. */
+extern RaftMachine *raft_machine_create(const char *function);
+
+/* Executes a command.  Errors of the function are raised. */
+extern void raft_machine_execute(RaftMachine *machine, RaftIndex index, const RaftEntry *entry);
+
+/* --- skip.c --- */
+
+/* SQLSTATE that is recorded as the result of a skipped command. */
+#define RAFT_ERRCODE_SKIPPED	ERRCODE_OPERATOR_INTERVENTION
+
+/* The known decisions to skip a command, allocated in this context. */
+typedef struct RaftDecisions RaftDecisions;
+
+extern RaftDecisions *raft_decisions_create(MemoryContext context);
+
+/*
+ * Reads the decisions in committed entries up to last that are not applied yet.  Call
+ * this inside a transaction.
+ */
+extern void raft_decisions_look(RaftDecisions *decisions, RaftLogReader *reader,
+								RaftIndex applied, RaftIndex last);
+
+/*
+ * Returns the first command up to ready that an entry after ready, up to last, would
+ * skip; 0 = none.  That entry may or may not be committed.
+ */
+extern RaftIndex raft_decisions_first_open(RaftLogReader *reader, RaftIndex applied,
+										   RaftIndex ready, RaftIndex last);
+
+/* Returns true if the decisions up to last are known. */
+extern bool raft_decisions_complete(const RaftDecisions *decisions, RaftIndex last);
+
+/* Returns the entry that skips the command at index; 0 = none. */
+extern RaftIndex raft_decisions_find(const RaftDecisions *decisions, RaftIndex index);
+
+/* Returns the command that an entry of kind RAFT_ENTRY_SKIP skips. */
+extern RaftIndex raft_skip_target(const RaftEntry *entry);
+
+/* --- batch.c --- */
+
+/* An entry of a batch and its result. */
+typedef struct RaftBatchEntry
+{
+	RaftEntry	entry;			/* data points into the batch */
+	RaftIndex	skipped_by;		/* the entry that skips it; 0 = none */
+	const uint8 *request;		/* see raft/wire/request.h; NULL = it does not belong to a request */
+	RaftIndex	first_index;	/* the entry whose result is that of this one, too; 0 = none */
+	int			sqlstate;		/* 0 = applied without an error */
+	char	   *message;
+} RaftBatchEntry;
+
+/* Returns true if the entry is executed by the apply function. */
+static inline bool
+raft_is_command(const RaftEntry *entry)
+{
+	return entry->kind == RAFT_ENTRY_COMMAND || entry->kind == RAFT_ENTRY_REQUEST;
+}
+
+typedef struct RaftBatch
+{
+	RaftIndex	first;
+	int			n;				/* number of entries read */
+	int			n_applied;		/* number of entries applied, from the first on */
+	int			n_failed;		/* number of these that failed */
+	int			n_commands;		/* number of these that are commands */
+	Size		bytes;			/* size of the applied entries in the log */
+	bool		stored;			/* the transaction has stored the applied index */
+	RaftIndex	current;		/* the entry that is being applied; 0 = none */
+	RaftBatchEntry *entries;
+} RaftBatch;
+
+/* The contents of raft.applied, except the index. */
+typedef struct RaftApplyState
+{
+	uint64		failures;
+	MemoryContext context;		/* contains the name */
+	char	   *function;		/* the current apply function; entries of kind RAFT_ENTRY_SET_APPLY change it */
+	RaftTerm	term;			/* of the last entry applied */
+	uint64		clock;			/* of the last entry applied */
+	bool		may_have_parts; /* raft.parts may have rows; sessions delete them, too */
+} RaftApplyState;
+
+/* Reads a batch that starts at first and ends at last or earlier.  Call this inside a transaction. */
+extern RaftBatch *raft_batch_read(RaftLogReader *reader, const RaftDecisions *decisions,
+								  RaftIndex first, RaftIndex last);
+
+/*
+ * Applies the batch or its first part.  "stored" is the index in raft.applied.  Raises
+ * errors of this server, with the transaction still open and the state unchanged.
+ */
+extern void raft_batch_apply(RaftBatch *batch, RaftIndex stored, RaftApplyState *state);
+
+/* Called after the batch was committed: does what its last entry requires before any other is applied. */
+extern void raft_batch_committed(const RaftBatch *batch, RaftGroup *group);
+
+#endif							/* RAFT_APPLY_H */

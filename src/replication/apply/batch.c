@@ -1,0 +1,262 @@
+/*-------------------------------------------------------------------------
+ *
+ * batch.c
+ *	  One batch of entries, one transaction.
+ *
+ * A batch is first applied without subtransactions, because commands seldom fail.  If one fails,
+ * everything is rolled back and applied again with a subtransaction for each command.  So the other
+ * commands keep their effects, and the error becomes the recorded result of its command.
+ *
+ * An error of this server (see raft_error_is_deterministic()) ends the batch in either case.  Nothing
+ * is applied then, and the caller tries again later.
+ *
+ *-------------------------------------------------------------------------
+ */
+#include "postgres.h"
+
+#include "access/xact.h"
+#include "miscadmin.h"
+#include "portability/instr_time.h"
+#include "replication/apply/kinds.h"
+#include "storage/proc.h"
+#include "util/injection_point.h"
+#include "utils/memutils.h"
+#include "utils/snapmgr.h"
+
+#define MAX_ENTRIES				512
+#define MAX_BYTES				(256 * 1024)
+
+/* Maximum number of subtransactions: as many as fit into the cache that snapshots use. */
+#define MAX_CAREFUL_COMMANDS	PGPROC_MAX_CACHED_SUBXIDS
+
+/* After this time, end the transaction, because proposers wait for its commit. */
+#define MAX_MILLISECONDS		50
+
+RaftBatch *
+raft_batch_read(RaftLogReader *reader, const RaftDecisions *decisions,
+				RaftIndex first, RaftIndex last)
+{
+	RaftBatch  *batch = palloc0(sizeof(RaftBatch));
+	StringInfoData records;
+	RaftIndex	end;
+	Size		offset = 0;
+
+	initStringInfo(&records);
+	last = Min(last, first + MAX_ENTRIES - 1);
+	end = raft_log_read(reader, first, last, MAX_BYTES, &records);
+	if (end < first)
+		ereport(ERROR,
+				(errcode(ERRCODE_DATA_CORRUPTED),
+				 errmsg("entry %llu is no longer in the log of this node",
+						(unsigned long long) first),
+				 errdetail("The next entry to apply must not be compacted before it is applied.")));
+
+	batch->first = first;
+	batch->n = (int) (end - first + 1);
+	batch->entries = palloc0(sizeof(RaftBatchEntry) * batch->n);
+	for (int i = 0; i < batch->n; i++)
+	{
+		RaftDecodeResult result;
+		const RaftKind *kind;
+		RaftIndex	index;
+		uint32		length;
+
+		result = raft_record_decode((const uint8 *) records.data + offset,
+									records.len - offset, records.len - offset,
+									&index, &batch->entries[i].entry, &length);
+		if (result != RAFT_DECODE_OK || index != first + i)
+			ereport(ERROR,
+					(errcode(ERRCODE_DATA_CORRUPTED),
+					 errmsg("entry %llu of the log is damaged", (unsigned long long) (first + i)),
+					 errdetail_internal("%s", result != RAFT_DECODE_OK ? raft_decode_message(result) :
+										"It contains another index.")));
+		kind = raft_kind_find(batch->entries[i].entry.kind);
+		if (kind->prepare)
+			kind->prepare(index, &batch->entries[i], decisions);
+		offset += length;
+	}
+	batch->bytes = offset;
+	return batch;
+}
+
+static void
+entry_context_callback(void *arg)
+{
+	errcontext("applying entry %llu of the log", *(unsigned long long *) arg);
+}
+
+static void
+apply_entry(RaftBatchRun *run, RaftIndex index, RaftBatchEntry *item)
+{
+	const RaftKind *kind = raft_kind_find(item->entry.kind);
+	unsigned long long context_index = index;
+	ErrorContextCallback callback;
+
+	callback.callback = entry_context_callback;
+	callback.arg = &context_index;
+	callback.previous = error_context_stack;
+	error_context_stack = &callback;
+	run->batch->current = index;
+
+	run->batch->n_commands += raft_is_command(&item->entry);
+	if (item->entry.kind != RAFT_ENTRY_TRANSACTION)
+		raft_targets_close(&run->targets);
+	if (kind->execute)
+		kind->execute(run, index, item);
+
+	run->batch->current = 0;
+	error_context_stack = callback.previous;
+}
+
+/* Returns true if the batch has effects in the database. */
+static bool
+batch_has_effects(const RaftBatch *batch, const RaftApplyState *state)
+{
+	for (int i = 0; i < batch->n; i++)
+	{
+		const RaftBatchEntry *item = &batch->entries[i];
+		const RaftKind *kind = raft_kind_find(item->entry.kind);
+
+		if (kind->has_effects && kind->has_effects(item, state))
+			return true;
+	}
+	return false;
+}
+
+static void
+remember_function(RaftApplyState *state, char *function)
+{
+	if (function == state->function)
+		return;
+	if (state->function)
+		pfree(state->function);
+	state->function = function;
+}
+
+/* Applies the first entries, and stores the applied index, in one transaction. */
+static void
+apply_in_transaction(RaftBatch *batch, RaftIndex stored, RaftApplyState *state, bool careful)
+{
+	MemoryContext batch_context = CurrentMemoryContext;
+	RaftBatchRun run = {.batch = batch, .careful = careful, .may_have_parts = state->may_have_parts};
+	instr_time	start;
+	instr_time	elapsed;
+	char	   *function;
+	int			i = 0;
+
+	batch->n_applied = batch->n_failed = batch->n_commands = 0;
+	batch->current = 0;
+	run.applied.failures = state->failures;
+	run.applied.function = state->function;
+
+	SetCurrentStatementStartTimestamp();
+	raft_session_begin();
+	PushActiveSnapshot(GetTransactionSnapshot());	/* for values that our tables store outside of a row */
+	MemoryContextSwitchTo(batch_context);
+
+	INSTR_TIME_SET_CURRENT(start);
+	while (i < batch->n)
+	{
+		apply_entry(&run, batch->first + i, &batch->entries[i]);
+		i++;
+		if (raft_kind_find(batch->entries[i - 1].entry.kind)->committed)
+			break;
+
+		CHECK_FOR_INTERRUPTS();
+		INSTR_TIME_SET_CURRENT(elapsed);
+		INSTR_TIME_SUBTRACT(elapsed, start);
+		if (INSTR_TIME_GET_MILLISEC(elapsed) >= MAX_MILLISECONDS ||
+			(careful && run.batch->n_commands >= MAX_CAREFUL_COMMANDS))
+			break;
+	}
+	raft_targets_close(&run.targets);
+	raft_session_discard();
+	run.applied.index = batch->first + i - 1;
+	run.applied.term = batch->entries[i - 1].entry.term;
+	run.applied.clock = batch->entries[i - 1].entry.clock;
+	raft_applied_store(stored, &run.applied);
+
+	/* do whatever may fail before the commit, because after an error the batch is applied again */
+	function = state->function;
+	if (run.applied.function != function)
+		function = run.applied.function ?
+			MemoryContextStrdup(state->context, run.applied.function) : NULL;
+	raft_stop_point("committing");
+	PopActiveSnapshot();
+	raft_session_commit();
+	MemoryContextSwitchTo(batch_context);
+
+	batch->n_applied = i;
+	batch->stored = true;
+	state->failures = run.applied.failures;
+	state->may_have_parts = run.may_have_parts;
+	remember_function(state, function);
+}
+
+/* Returns false, with everything rolled back, if a command has failed by its own fault. */
+static bool
+try_without_subtransactions(RaftBatch *batch, RaftIndex stored, RaftApplyState *state)
+{
+	MemoryContext batch_context = CurrentMemoryContext;
+	volatile bool applied = true;
+
+	PG_TRY();
+	{
+		apply_in_transaction(batch, stored, state, false);
+	}
+	PG_CATCH();
+	{
+		if (!raft_error_is_deterministic(geterrcode()))
+			PG_RE_THROW();
+		HOLD_INTERRUPTS();
+		MemoryContextSwitchTo(batch_context);
+		FlushErrorState();
+		raft_session_abort();
+		MemoryContextSwitchTo(batch_context);
+		RESUME_INTERRUPTS();
+		applied = false;
+	}
+	PG_END_TRY();
+	return applied;
+}
+
+static void
+apply_batch(RaftBatch *batch, RaftIndex stored, RaftApplyState *state)
+{
+	if (batch_has_effects(batch, state))
+	{
+		Size		bytes = 0;
+
+		if (!try_without_subtransactions(batch, stored, state))
+			apply_in_transaction(batch, stored, state, true);
+		for (int i = 0; i < batch->n_applied; i++)
+			bytes += RAFT_RECORD_HEADER + batch->entries[i].entry.size;
+		batch->bytes = bytes;
+		return;
+	}
+
+	for (int i = 0; i < batch->n; i++)
+		batch->n_commands += raft_is_command(&batch->entries[i].entry);
+	batch->n_applied = batch->n;
+}
+
+void
+raft_batch_apply(RaftBatch *batch, RaftIndex stored, RaftApplyState *state)
+{
+	const RaftEntry *last;
+
+	apply_batch(batch, stored, state);
+	last = &batch->entries[batch->n_applied - 1].entry;
+	state->term = last->term;
+	state->clock = last->clock;
+}
+
+void
+raft_batch_committed(const RaftBatch *batch, RaftGroup *group)
+{
+	const RaftBatchEntry *last = &batch->entries[batch->n_applied - 1];
+	const RaftKind *kind = raft_kind_find(last->entry.kind);
+
+	if (kind->committed)
+		kind->committed(group, batch->first + batch->n_applied - 1, last);
+}

@@ -1,0 +1,414 @@
+/*-------------------------------------------------------------------------
+ *
+ * blockers.c
+ *	  Finds and ends processes that block the applier with a lock.
+ *
+ * A node that does not apply committed entries keeps all members from dropping them from
+ * their logs, so a lock must not block the applier forever.  As on a standby, a process
+ * that blocks it for longer than a setting allows is canceled, and then terminated.
+ *
+ * A new leader does not wait at all.  Nobody can write until it has applied what earlier leaders
+ * committed, and a reader is not worth that.
+ *
+ * The applier cannot do this itself: it sleeps in the lock manager, and giving up the wait
+ * would cost it its place in the queue.  Nor can the node worker, which must not wait for
+ * the lock manager's LWLocks.  So the node worker wakes the launcher when a batch takes
+ * long, and the launcher checks for blockers.  The views check for themselves.
+ *
+ *-------------------------------------------------------------------------
+ */
+#include "replication/apply/blockers.h"
+
+#include <signal.h>
+
+#include "catalog/namespace.h"
+#include "catalog/pg_type.h"
+#include "miscadmin.h"
+#include "replication/order/shared.h"
+#include "storage/lmgr.h"
+#include "storage/proc.h"
+#include "storage/procarray.h"
+#include "utils/array.h"
+#include "utils/builtins.h"
+#include "utils/lsyscache.h"
+#include "utils/memutils.h"
+#include "utils/timestamp.h"
+
+/* A batch that takes longer than this is checked, repeatedly at this interval. */
+#define WATCH_MS			1000
+
+/* The same on a new leader.  A process that was canceled has this long to release its locks. */
+#define URGENT_WATCH_MS		100
+
+#define MAX_BLOCKERS		64
+
+/* Longest chain of processes in which we look for one that waits for its turn. */
+#define MAX_CHAIN		4
+
+/* A process that was canceled, and may have to be terminated. */
+typedef struct Blocker
+{
+	int			pid;
+	RaftTime	canceled_at;
+	bool		terminated;
+} Blocker;
+
+/* Why a process is ended. */
+typedef enum Reason
+{
+	REASON_DELAY,				/* raft_pg.max_apply_delay is over */
+	REASON_NEW_LEADER,			/* clients wait until the applier has caught up */
+	REASON_DEADLOCK				/* it waits for the applier */
+} Reason;
+
+/* What the launcher knows about lock waits in an applier's current batch. */
+typedef struct Watch
+{
+	RaftTime	batch;			/* start of the batch; 0 = none */
+	RaftTime	seen;			/* time of the last check if the applier was waiting; else 0 */
+	RaftTime	waited;			/* total time spent waiting */
+	bool		complained;		/* about a prepared transaction, which cannot be ended */
+	int			n;
+	Blocker		blockers[MAX_BLOCKERS];
+} Watch;
+
+static Watch *watches = NULL;	/* one per group slot */
+
+/* --- finding --- */
+
+/* The process that applies entries. */
+static int
+applier_pid(RaftGroup *group)
+{
+	bool		is_copier = pg_atomic_read_u32(&group->applying) == RAFT_APPLYING_COPIER;
+	int			pid;
+
+	SpinLockAcquire(&group->mutex);
+	pid = (int) group->worker_pid[is_copier ? RAFT_WORKER_COPIER : RAFT_WORKER_APPLIER];
+	SpinLockRelease(&group->mutex);
+	return pid;
+}
+
+/* Finds the lock that this process is waiting for; returns false if there is none. */
+static bool
+awaited_lock(int pid, LOCKTAG *tag)
+{
+	BlockedProcsData *data = GetBlockerStatusData(pid);
+
+	for (int i = 0; i < data->nlocks; i++)
+	{
+		const LockInstanceData *instance = &data->locks[i];
+
+		if (instance->pid == pid && instance->waitLockMode != NoLock)
+		{
+			*tag = instance->locktag;
+			return true;
+		}
+	}
+	return false;
+}
+
+static void
+get_blockers(int pid, RaftLockWait *wait)
+{
+	Datum		array = DirectFunctionCall1(pg_blocking_pids, Int32GetDatum(pid));
+	Datum	   *pids;
+
+	deconstruct_array(DatumGetArrayTypeP(array), INT4OID, sizeof(int32), true, TYPALIGN_INT,
+					  &pids, NULL, &wait->n);
+	wait->pids = palloc(sizeof(int) * Max(wait->n, 1));
+	for (int i = 0; i < wait->n; i++)
+		wait->pids[i] = DatumGetInt32(pids[i]);
+}
+
+bool
+raft_applier_waits(RaftGroup *group, RaftLockWait *wait)
+{
+	int			pid = applier_pid(group);
+	PGPROC	   *proc = pid == 0 ? NULL : BackendPidGetProc(pid);
+
+	/* check without a lock first: most of the time the applier is not waiting */
+	if (proc == NULL || proc->waitLock == NULL || !awaited_lock(pid, &wait->tag))
+		return false;
+	wait->since = (TimestampTz) pg_atomic_read_u64(&proc->waitStart);
+	get_blockers(pid, wait);
+	return wait->n > 0;
+}
+
+bool
+raft_applier_is_late(RaftGroup *group)
+{
+	RaftTime	batch = pg_atomic_read_u64(&group->apply_since);
+
+	return batch != 0 && raft_now() >= batch + WATCH_MS * 1000;
+}
+
+static bool
+is_new_leader(RaftGroup *group)
+{
+	return pg_atomic_read_u32(&group->role) == RAFT_LEADER && !raft_group_has_caught_up(group);
+}
+
+RaftTime
+raft_watch_interval(RaftGroup *group)
+{
+	int			delay = raft_max_apply_delay_ms < 0 ? WATCH_MS : raft_max_apply_delay_ms;
+
+	if (is_new_leader(group))
+		delay = Min(delay, URGENT_WATCH_MS);
+	return (RaftTime) Max(Min(delay, WATCH_MS), 10) * 1000;
+}
+
+/* --- describing --- */
+
+static char *
+table_name(Oid relation)
+{
+	char	   *name = get_rel_name(relation);
+
+	if (name == NULL)
+		return psprintf("relation %u", relation);
+	return psprintf("table %s",
+					quote_qualified_identifier(get_namespace_name(get_rel_namespace(relation)),
+											   name));
+}
+
+/*
+ * A process that waits for a row waits for the transaction that changed the row, and meanwhile
+ * holds a tuple lock, which identifies the table.
+ */
+static Oid
+table_of_awaited_row(RaftGroup *group)
+{
+	int			pid = applier_pid(group);
+	LockData   *data = GetLockStatusData();
+
+	for (int i = 0; i < data->nelements; i++)
+	{
+		const LockInstanceData *instance = &data->locks[i];
+
+		if (instance->pid == pid && instance->holdMask != 0 &&
+			instance->locktag.locktag_type == LOCKTAG_TUPLE)
+			return (Oid) instance->locktag.locktag_field2;
+	}
+	return InvalidOid;
+}
+
+char *
+raft_lock_object(RaftGroup *group, const RaftLockWait *wait)
+{
+	StringInfoData text;
+	Oid			relation = InvalidOid;
+
+	switch ((LockTagType) wait->tag.locktag_type)
+	{
+		case LOCKTAG_RELATION:
+		case LOCKTAG_RELATION_EXTEND:
+			return table_name((Oid) wait->tag.locktag_field2);
+		case LOCKTAG_PAGE:
+		case LOCKTAG_TUPLE:
+			relation = (Oid) wait->tag.locktag_field2;
+			break;
+		case LOCKTAG_TRANSACTION:
+			relation = table_of_awaited_row(group);
+			break;
+		default:
+			break;
+	}
+	if (OidIsValid(relation))
+		return psprintf("a row of %s", table_name(relation));
+
+	initStringInfo(&text);
+	DescribeLockTag(&text, &wait->tag);
+	return text.data;
+}
+
+static void
+append_blockers(StringInfo text, const RaftLockWait *wait)
+{
+	for (int i = 0; i < wait->n; i++)
+	{
+		if (i > 0)
+			appendStringInfoString(text, ", ");
+		if (wait->pids[i] == 0)
+			appendStringInfoString(text, "a prepared transaction");
+		else
+			appendStringInfo(text, "process %d", wait->pids[i]);
+	}
+}
+
+char *
+raft_lock_wait_text(RaftGroup *group, const RaftLockWait *wait)
+{
+	StringInfoData text;
+
+	initStringInfo(&text);
+	appendStringInfo(&text, "the applier waits for a lock on %s, held up by ",
+					 raft_lock_object(group, wait));
+	append_blockers(&text, wait);
+	if (wait->since != 0)
+		appendStringInfo(&text, ", since %s", timestamptz_to_str(wait->since));
+	return text.data;
+}
+
+/* --- ending --- */
+
+static void
+report(RaftGroup *group, const RaftLockWait *wait, Reason reason, const char *message, const char *hint)
+{
+	StringInfoData text;
+
+	initStringInfo(&text);
+	DescribeLockTag(&text, &wait->tag);
+	ereport(LOG,
+			(errmsg_internal("%s", message),
+			 reason == REASON_DEADLOCK ?
+			 errdetail("The Raft applier of database %u, process %d, would wait for ever for a lock on %s, because that process waits for the applier.",
+					   group->database, applier_pid(group), text.data) :
+			 reason == REASON_NEW_LEADER ?
+			 errdetail("The Raft applier of database %u, process %d, needs a lock on %s before this new leader can take writes.",
+					   group->database, applier_pid(group), text.data) :
+			 errdetail("The Raft applier of database %u, process %d, has waited longer than \"raft_pg.max_apply_delay\" (%d ms) for a lock on %s.",
+					   group->database, applier_pid(group), raft_max_apply_delay_ms, text.data),
+			 hint ? errhint("%s", hint) : 0));
+}
+
+static Blocker *
+find_blocker(Watch *watch, int pid)
+{
+	for (int i = 0; i < watch->n; i++)
+	{
+		if (watch->blockers[i].pid == pid)
+			return &watch->blockers[i];
+	}
+	return NULL;
+}
+
+/*
+ * Cancels the process the first time, and terminates it the second time: a cancel has no effect
+ * on a session that is idle in a transaction.
+ */
+static void
+end_blocker(RaftGroup *group, Watch *watch, const RaftLockWait *wait, int pid, Reason reason)
+{
+	Blocker    *blocker = find_blocker(watch, pid);
+
+	if (BackendPidGetProc(pid) == NULL)
+		return;					/* it has ended */
+	if (blocker == NULL)
+	{
+		if (watch->n == MAX_BLOCKERS)
+			return;				/* the others must wait for the next batch */
+		blocker = &watch->blockers[watch->n++];
+		blocker->pid = pid;
+		blocker->canceled_at = raft_now();
+		blocker->terminated = false;
+		report(group, wait, reason,
+			   psprintf("canceling process %d, which keeps a node from applying commands", pid), NULL);
+		(void) kill(pid, SIGINT);
+	}
+	else if (!blocker->terminated && raft_now() >= blocker->canceled_at + raft_watch_interval(group) / 2)
+	{
+		blocker->terminated = true;
+		report(group, wait, reason,
+			   psprintf("terminating process %d, which keeps a node from applying commands", pid), NULL);
+		(void) kill(pid, SIGTERM);
+	}
+}
+
+static void
+end_blockers(RaftGroup *group, Watch *watch, const RaftLockWait *wait, Reason reason)
+{
+	for (int i = 0; i < wait->n; i++)
+	{
+		/* a cancel is enough for a session in COMMIT, which looks for a definite answer first */
+		if (reason == REASON_NEW_LEADER && wait->pids[i] != 0 && raft_order_is_waiting(group, wait->pids[i]))
+			continue;
+		if (wait->pids[i] != 0)
+			end_blocker(group, watch, wait, wait->pids[i], reason);
+		else if (!watch->complained)
+		{
+			watch->complained = true;
+			report(group, wait, reason, "a prepared transaction keeps a node from applying commands",
+				   "Commit it or roll it back: see pg_prepared_xacts.");
+		}
+	}
+}
+
+/* Does this process wait for its turn, or for a lock of one that does?  "depth" limits the search. */
+static bool
+waits_for_turn(RaftGroup *group, int pid, int depth)
+{
+	RaftLockWait wait;
+	bool		found = raft_order_is_waiting(group, pid);
+
+	if (found || depth == 0)
+		return found;
+	get_blockers(pid, &wait);
+	for (int i = 0; i < wait.n && !found; i++)
+		found = wait.pids[i] != 0 && waits_for_turn(group, wait.pids[i], depth - 1);
+	return found;
+}
+
+/*
+ * A session whose transaction is in the log keeps its locks until the applier has executed all entries before that.  If the
+ * applier needs one of these locks, or one of somebody who waits for them, it would wait for ever.  So that session gives up; if its
+ * transaction is in the log, the applier executes its entry, too.
+ */
+static void
+cancel_waiting(RaftGroup *group, Watch *watch, const RaftLockWait *wait)
+{
+	for (int i = 0; i < wait->n; i++)
+	{
+		if (wait->pids[i] != 0 && find_blocker(watch, wait->pids[i]) == NULL &&
+			waits_for_turn(group, wait->pids[i], MAX_CHAIN))
+			end_blocker(group, watch, wait, wait->pids[i], REASON_DEADLOCK);
+	}
+}
+
+static void
+look(RaftGroup *group, Watch *watch)
+{
+	RaftTime	now = raft_now();
+	RaftLockWait wait;
+
+	if (!raft_applier_waits(group, &wait))
+	{
+		watch->seen = 0;
+		return;
+	}
+	if (watch->seen != 0)
+		watch->waited += now - watch->seen;
+	watch->seen = now;
+	cancel_waiting(group, watch, &wait);
+	if (raft_max_apply_delay_ms >= 0 && watch->waited >= (RaftTime) raft_max_apply_delay_ms * 1000)
+		end_blockers(group, watch, &wait, REASON_DELAY);
+	else if (is_new_leader(group))
+		end_blockers(group, watch, &wait, REASON_NEW_LEADER);
+}
+
+void
+raft_watch_applier(RaftGroup *group, int n)
+{
+	RaftTime	batch = pg_atomic_read_u64(&group->apply_since);
+	Watch	   *watch;
+	MemoryContext context;
+	MemoryContext old_context;
+
+	if (watches == NULL)
+		watches = MemoryContextAllocZero(TopMemoryContext, sizeof(Watch) * raft_max_groups);
+	watch = &watches[n];
+	if (batch != watch->batch)
+	{
+		memset(watch, 0, sizeof(Watch));
+		watch->batch = batch;
+	}
+	if (batch == 0 || raft_now() < batch + raft_watch_interval(group))
+		return;
+
+	context = AllocSetContextCreate(CurrentMemoryContext, "raft_pg watch", ALLOCSET_SMALL_SIZES);
+	old_context = MemoryContextSwitchTo(context);
+	look(group, watch);
+	MemoryContextSwitchTo(old_context);
+	MemoryContextDelete(context);
+}

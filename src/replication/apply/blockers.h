@@ -1,0 +1,46 @@
+/*-------------------------------------------------------------------------
+ *
+ * blockers.h
+ *	  Finds and ends processes that block the applier with a lock.
+ *
+ *-------------------------------------------------------------------------
+ */
+#ifndef RAFT_BLOCKERS_H
+#define RAFT_BLOCKERS_H
+
+#include "server/group/group.h"
+#include "storage/lock.h"
+
+/* The lock that an applier is waiting for. */
+typedef struct RaftLockWait
+{
+	LOCKTAG		tag;
+	TimestampTz since;			/* 0 = unknown */
+	int			n;				/* processes that hold the lock or are ahead in its queue */
+	int		   *pids;			/* palloc'd; 0 = a prepared transaction */
+} RaftLockWait;
+
+/* Returns false if the applier is not waiting for a lock. */
+extern bool raft_applier_waits(RaftGroup *group, RaftLockWait *wait);
+
+/*
+ * Describe the locked object, and the whole wait in a sentence; palloc'd.  Call these in a
+ * transaction in the group's database.
+ */
+extern char *raft_lock_object(RaftGroup *group, const RaftLockWait *wait);
+extern char *raft_lock_wait_text(RaftGroup *group, const RaftLockWait *wait);
+
+/* Has the applier's current batch taken so long that a wait is worth reporting? */
+extern bool raft_applier_is_late(RaftGroup *group);
+
+/*
+ * Called by the launcher for the n-th group: ends processes that have blocked its applier for
+ * longer than raft_pg.max_apply_delay, or would do so for ever, or block it on a new leader.  The node
+ * worker wakes the launcher for this.
+ */
+extern void raft_watch_applier(RaftGroup *group, int n);
+
+/* Interval between the launcher's checks during a long batch. */
+extern RaftTime raft_watch_interval(RaftGroup *group);
+
+#endif							/* RAFT_BLOCKERS_H */

@@ -1,0 +1,84 @@
+/*-------------------------------------------------------------------------
+ *
+ * kinds.h
+ *	  How the applier handles each kind of entry.
+ *
+ *-------------------------------------------------------------------------
+ */
+#ifndef RAFT_APPLY_KINDS_H
+#define RAFT_APPLY_KINDS_H
+
+#include "replication/apply/apply.h"
+#include "replication/writeset/writeset.h"
+#include "server/group/group.h"
+#include "raft/wire/chunk.h"
+
+/* A batch that is being applied. */
+typedef struct RaftBatchRun
+{
+	RaftBatch  *batch;
+	bool		careful;		/* uses a subtransaction for each command */
+	RaftApplied applied;		/* state after the entries applied so far */
+	RaftMachine *machine;		/* for applied.function; NULL until needed */
+	bool		may_have_parts; /* as in RaftApplyState */
+	RaftTargets targets;		/* open from one ordinary transaction to the next */
+} RaftBatchRun;
+
+typedef struct RaftKind
+{
+	uint8		kind;
+	/* Returns true if the entry has effects in the database.  NULL: never. */
+	bool		(*has_effects) (const RaftBatchEntry *item, const RaftApplyState *state);
+	/* Called when the entry has been read, with what other entries say about it.  NULL: nothing to do. */
+	void		(*prepare) (RaftIndex index, RaftBatchEntry *item, const RaftDecisions *decisions);
+	/* Applies the entry, in the transaction of the batch.  NULL: nothing to do. */
+	void		(*execute) (RaftBatchRun *run, RaftIndex index, RaftBatchEntry *item);
+	/* Called after the commit.  The entry is the last one of its batch.  NULL: neither. */
+	void		(*committed) (RaftGroup *group, RaftIndex index, const RaftBatchEntry *item);
+} RaftKind;
+
+/* Never returns NULL.  Executing an unknown kind raises an error. */
+extern const RaftKind *raft_kind_find(uint8 kind);
+
+/* --- command.c --- */
+
+extern bool raft_command_has_effects(const RaftBatchEntry *item, const RaftApplyState *state);
+
+/* Records the item's error as its result. */
+extern void raft_record_failure(RaftBatchRun *run, RaftIndex index, const RaftBatchEntry *item);
+extern void raft_command_execute(RaftBatchRun *run, RaftIndex index, RaftBatchEntry *item);
+
+/* --- request.c --- */
+
+extern void raft_request_prepare(RaftIndex index, RaftBatchEntry *item, const RaftDecisions *decisions);
+extern void raft_request_execute(RaftBatchRun *run, RaftIndex index, RaftBatchEntry *item);
+
+/* --- skip.c --- */
+
+/* For the kinds that can be skipped: finds out whether the entry is, and records that it was. */
+extern void raft_skip_prepare(RaftIndex index, RaftBatchEntry *item, const RaftDecisions *decisions);
+extern void raft_skip_record(RaftBatchRun *run, RaftIndex index, RaftBatchEntry *item);
+
+extern void raft_skip_execute(RaftBatchRun *run, RaftIndex index, RaftBatchEntry *item);
+
+/* --- transaction.c --- */
+
+extern void raft_transaction_execute(RaftBatchRun *run, RaftIndex index, RaftBatchEntry *item);
+
+/* --- chunks.c --- */
+
+extern void raft_part_execute(RaftBatchRun *run, RaftIndex index, RaftBatchEntry *item);
+
+/* A new leader's first entry removes all parts. */
+extern bool raft_noop_has_effects(const RaftBatchEntry *item, const RaftApplyState *state);
+extern void raft_noop_execute(RaftBatchRun *run, RaftIndex index, RaftBatchEntry *item);
+
+/* Removes the parts of a transaction, and returns their bytes. */
+extern char *raft_parts_take(const RaftOrigin *origin, const RaftParts *parts);
+
+/* --- scope.c --- */
+
+extern void raft_scope_add(RaftBatchRun *run, RaftIndex index, RaftBatchEntry *item);
+extern void raft_scope_remove(RaftBatchRun *run, RaftIndex index, RaftBatchEntry *item);
+
+#endif							/* RAFT_APPLY_KINDS_H */

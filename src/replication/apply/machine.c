@@ -1,0 +1,165 @@
+/*-------------------------------------------------------------------------
+ *
+ * machine.c
+ *	  Calls the apply function for a command, and distinguishes errors of commands from
+ *	  errors of this server.
+ *
+ * The applier is a superuser, whereas commands come from anyone who may propose.  So the function runs
+ * as its owner, in a security-restricted operation, like index expressions in maintenance commands.  It
+ * must leave nothing behind that would later run as the superuser, or change the effects of the next
+ * command.  So settings are rolled back, deferred constraints are checked at once, and temporary tables,
+ * held cursors and prepared statements are refused.
+ *
+ *-------------------------------------------------------------------------
+ */
+#include "postgres.h"
+
+#include "access/htup_details.h"
+#include "access/xact.h"
+#include "catalog/namespace.h"
+#include "catalog/pg_proc.h"
+#include "catalog/pg_type.h"
+#include "commands/trigger.h"
+#include "miscadmin.h"
+#include "nodes/makefuncs.h"
+#include "parser/parse_func.h"
+#include "pgstat.h"
+#include "replication/apply/apply.h"
+#include "util/privileges.h"
+#include "utils/builtins.h"
+#include "utils/memutils.h"
+#include "utils/snapmgr.h"
+#include "utils/syscache.h"
+#include "utils/varlena.h"
+
+struct RaftMachine
+{
+	FmgrInfo	function;
+	Oid			owner;
+	MemoryContext command_context;	/* reset after each command */
+};
+
+/*
+ * With these errors, the command could fail differently or succeed on another node or at
+ * another time.
+ */
+bool
+raft_error_is_deterministic(int sqlstate)
+{
+	switch (sqlstate)
+	{
+		case ERRCODE_LOCK_NOT_AVAILABLE:
+		case ERRCODE_OBJECT_IN_USE:
+		case ERRCODE_STATEMENT_TOO_COMPLEX: /* max_stack_depth may differ between servers */
+			return false;
+	}
+
+	switch (ERRCODE_TO_CATEGORY(sqlstate))
+	{
+		case ERRCODE_CONNECTION_EXCEPTION:
+		case ERRCODE_TRANSACTION_ROLLBACK:	/* deadlock, serialization failure */
+		case ERRCODE_INSUFFICIENT_RESOURCES:
+		case ERRCODE_OPERATOR_INTERVENTION:
+		case ERRCODE_SYSTEM_ERROR:
+		case ERRCODE_SNAPSHOT_TOO_OLD:
+		case ERRCODE_CONFIG_FILE_ERROR:
+		case ERRCODE_FDW_ERROR:
+		case ERRCODE_INTERNAL_ERROR:
+			return false;
+	}
+	return true;
+}
+
+/* Looks up the function by its name without the argument types. */
+static Oid
+lookup_function(const char *signature)
+{
+	Oid			types[] = {INT8OID, BYTEAOID};
+	int			length = strlen(signature) - strlen(RAFT_APPLY_SIGNATURE);
+	List	   *name;
+
+	if (length <= 0 || strcmp(signature + length, RAFT_APPLY_SIGNATURE) != 0)
+		ereport(ERROR,
+				(errcode(ERRCODE_DATA_CORRUPTED),
+				 errmsg("invalid name of an apply function: \"%s\"", signature)));
+	name = textToQualifiedNameList(cstring_to_text_with_len(signature, length));
+	return LookupFuncName(name, lengthof(types), types, false);
+}
+
+RaftMachine *
+raft_machine_create(const char *function)
+{
+	MemoryContext old_context;
+	RaftMachine *machine;
+	Oid			oid = lookup_function(function);
+	HeapTuple	tuple = SearchSysCache1(PROCOID, ObjectIdGetDatum(oid));
+
+	if (!HeapTupleIsValid(tuple))
+		elog(ERROR, "cache lookup failed for function %u", oid);
+	/* The function may keep data between calls that belongs to the transaction. */
+	old_context = MemoryContextSwitchTo(TopTransactionContext);
+	machine = palloc0(sizeof(RaftMachine));
+	machine->owner = ((Form_pg_proc) GETSTRUCT(tuple))->proowner;
+	fmgr_info_cxt(oid, &machine->function, TopTransactionContext);
+	machine->command_context = AllocSetContextCreate(TopTransactionContext, "raft_pg command",
+													 ALLOCSET_DEFAULT_SIZES);
+	MemoryContextSwitchTo(old_context);
+	ReleaseSysCache(tuple);
+	return machine;
+}
+
+/*
+ * If a check were deferred to the end of the transaction, its error would not belong to
+ * this command any more, and it would not run as the function's owner.
+ */
+static void
+set_constraints_immediate(void)
+{
+	ConstraintsSetStmt *stmt = makeNode(ConstraintsSetStmt);
+
+	stmt->constraints = NIL;
+	stmt->deferred = false;
+	AfterTriggerSetState(stmt);
+}
+
+static void
+call_function(RaftMachine *machine, RaftIndex index, const RaftEntry *entry)
+{
+	LOCAL_FCINFO(fcinfo, 2);
+	PgStat_FunctionCallUsage usage;
+	bytea	   *command = palloc(VARHDRSZ + entry->size);
+
+	SET_VARSIZE(command, VARHDRSZ + entry->size);
+	memcpy(VARDATA(command), entry->data, entry->size);
+
+	InitFunctionCallInfoData(*fcinfo, &machine->function, 2, InvalidOid, NULL, NULL);
+	fcinfo->args[0].value = Int64GetDatum((int64) index);
+	fcinfo->args[0].isnull = false;
+	fcinfo->args[1].value = PointerGetDatum(command);
+	fcinfo->args[1].isnull = false;
+
+	pgstat_init_function_usage(fcinfo, &usage);
+	(void) FunctionCallInvoke(fcinfo);
+	pgstat_end_function_usage(&usage, true);
+}
+
+void
+raft_machine_execute(RaftMachine *machine, RaftIndex index, const RaftEntry *entry)
+{
+	MemoryContext old_context = MemoryContextSwitchTo(machine->command_context);
+	RaftSelf	self;
+
+	raft_become_user(machine->owner, RAFT_RESTRICTED, &self);
+	set_constraints_immediate();
+
+	PushActiveSnapshot(GetTransactionSnapshot());
+	call_function(machine, index, entry);
+	PopActiveSnapshot();
+	CommandCounterIncrement();	/* makes the effects visible to the next command */
+
+	raft_session_release_locks();
+	raft_become_self(&self);
+
+	MemoryContextSwitchTo(old_context);
+	MemoryContextReset(machine->command_context);
+}

@@ -1,0 +1,200 @@
+/*-------------------------------------------------------------------------
+ *
+ * pause.c
+ *	  The applier pauses after an entry, so that sessions can see the state
+ *	  that the log up to there has led to.
+ *
+ * A session that takes a snapshot at any other moment sees the state at some index, but not at one that it
+ * can choose.  So it makes a request first, with a random number, and then an entry with this number is
+ * proposed.  The pause lasts until the session has its snapshot, not until it has read its tables.
+ *
+ *-------------------------------------------------------------------------
+ */
+#include "raft_pg.h"
+
+#include "miscadmin.h"
+#include "replication/apply/pause.h"
+#include "storage/ipc.h"
+#include "storage/latch.h"
+#include "util/host_mutants.h"
+
+/* A session that is stopped or waits for a lock must not hold up the applier. */
+#define MAX_PAUSE_MS	5000
+
+/* The request of this process; NULL = none. */
+static RaftPause *own = NULL;
+static RaftGroup *own_group = NULL;
+
+/* --- sessions --- */
+
+void
+raft_pause_end(void)
+{
+	if (own == NULL)
+		return;
+	SpinLockAcquire(&own_group->mutex);
+	own->pid = 0;
+	SpinLockRelease(&own_group->mutex);
+	own = NULL;
+	ConditionVariableBroadcast(&own_group->applied_cv);
+}
+
+static void
+end_at_exit(int code, Datum arg)
+{
+	raft_pause_end();
+}
+
+void
+raft_pause_request(RaftGroup *group, uint64 number)
+{
+	static bool registered = false;
+
+	raft_pause_end();
+	if (!registered)
+		before_shmem_exit(end_at_exit, (Datum) 0);
+	registered = true;
+
+	SpinLockAcquire(&group->mutex);
+	for (int i = 0; own == NULL && i < RAFT_MAX_PAUSES; i++)
+	{
+		if (group->pauses[i].pid == 0)
+			own = &group->pauses[i];
+	}
+	if (own != NULL)
+		*own = (RaftPause) {.pid = MyProcPid,.number = number,.state = RAFT_PAUSE_REQUESTED};
+	SpinLockRelease(&group->mutex);
+	own_group = group;
+	if (own == NULL)
+		ereport(ERROR,
+				(errcode(ERRCODE_CONFIGURATION_LIMIT_EXCEEDED),
+				 errmsg("too many sessions compute checksums of the tables of this node")));
+}
+
+static RaftPause
+read_own(void)
+{
+	RaftPause	pause;
+
+	SpinLockAcquire(&own_group->mutex);
+	pause = *own;
+	SpinLockRelease(&own_group->mutex);
+	return pause;
+}
+
+/*
+ * ERROR if there is nothing to wait for any more.  An entry that another leader has replaced may leave the
+ * log shorter than it was, so its position says nothing; but that leader begins with an entry of its own term.
+ */
+static void
+check_waiting(const RaftPause *pause, const RaftApplierStatus *applier, RaftTerm term, RaftTime deadline)
+{
+	(void) raft_group_check_failed(own_group);
+	if (raft_group_find(MyDatabaseId) != own_group)
+		ereport(ERROR,
+				(errcode(ERRCODE_OBJECT_NOT_IN_PREREQUISITE_STATE),
+				 errmsg("Raft was stopped in this database")));
+	if (pause->state == RAFT_PAUSE_MISSED || (term != 0 && applier->term > term))
+		ereport(ERROR,
+				(errcode(ERRCODE_T_R_SERIALIZATION_FAILURE),
+				 errmsg("the state of this node could not be seen at the requested entry"),
+				 errdetail("Another leader has replaced the entry, or the applier was restarted, or a copy of another node's state was installed."),
+				 errhint("Try again.")));
+	if (raft_remaining_ms(deadline) == 0)
+		ereport(ERROR,
+				(errcode(ERRCODE_QUERY_CANCELED),
+				 errmsg("this node has not reached the requested entry in time"),
+				 errdetail("It has applied the log up to index %llu.", (unsigned long long) applier->visible)));
+}
+
+RaftIndex
+raft_pause_await(RaftGroup *group, RaftTerm term, RaftTime deadline)
+{
+	uint32		wait_event = raft_wait_event_new("RaftPause");
+	RaftPause	pause;
+
+	if (own == NULL || own_group != group)
+		ereport(ERROR,
+				(errcode(ERRCODE_OBJECT_NOT_IN_PREREQUISITE_STATE),
+				 errmsg("this session has not requested to see the state of the node")));
+	ConditionVariablePrepareToSleep(&group->applied_cv);
+	for (;;)
+	{
+		RaftApplierStatus applier;
+
+		raft_group_get_applier(group, &applier);
+		pg_read_barrier();		/* the applier pauses before it publishes the term */
+		pause = read_own();
+		if (pause.state == RAFT_PAUSE_ACTIVE)
+			break;
+		check_waiting(&pause, &applier, term, deadline);
+		ConditionVariableTimedSleep(&group->applied_cv, raft_remaining_ms(deadline), wait_event);
+	}
+	ConditionVariableCancelSleep();
+	return pause.index;
+}
+
+/* --- applier --- */
+
+/* Number of sessions for which the applier pauses at this index. */
+static int
+count_active(RaftGroup *group, RaftIndex index)
+{
+	int			n = 0;
+
+	SpinLockAcquire(&group->mutex);
+	for (int i = 0; i < RAFT_MAX_PAUSES; i++)
+	{
+		const RaftPause *pause = &group->pauses[i];
+
+		n += pause->pid != 0 && pause->state == RAFT_PAUSE_ACTIVE && pause->index == index;
+	}
+	SpinLockRelease(&group->mutex);
+	return n;
+}
+
+static void
+change_requested(RaftGroup *group, uint64 number, RaftPauseState state, RaftIndex index)
+{
+	SpinLockAcquire(&group->mutex);
+	for (int i = 0; i < RAFT_MAX_PAUSES; i++)
+	{
+		RaftPause  *pause = &group->pauses[i];
+
+		if (pause->pid != 0 && pause->state == RAFT_PAUSE_REQUESTED &&
+			(number == 0 || pause->number == number))
+		{
+			pause->state = state;
+			pause->index = index;
+		}
+	}
+	SpinLockRelease(&group->mutex);
+}
+
+void
+raft_pause(RaftGroup *group, uint64 number, RaftIndex index)
+{
+	uint32		wait_event = raft_wait_event_new("RaftPaused");
+	RaftTime	deadline = raft_deadline_in(MAX_PAUSE_MS);
+
+	change_requested(group, number, RAFT_PAUSE_ACTIVE, index);
+	if (count_active(group, index) == 0)
+		return;
+
+	/* an error now would hide from the proposers that their commands are committed */
+	HOLD_INTERRUPTS();
+	ConditionVariableBroadcast(&group->applied_cv);
+	ConditionVariablePrepareToSleep(&group->applied_cv);
+	while (count_active(group, index) > 0 && raft_remaining_ms(deadline) > 0 && !RAFT_HOST_MUTANT(PAUSE_SKIPPED))
+		ConditionVariableTimedSleep(&group->applied_cv, raft_remaining_ms(deadline), wait_event);
+	ConditionVariableCancelSleep();
+	RESUME_INTERRUPTS();
+	SetLatch(MyLatch);			/* the wait may have reset it, although there is something to do */
+}
+
+void
+raft_pause_missed(RaftGroup *group)
+{
+	change_requested(group, 0, RAFT_PAUSE_MISSED, 0);
+	ConditionVariableBroadcast(&group->applied_cv);
+}

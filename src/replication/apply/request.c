@@ -1,0 +1,66 @@
+/*-------------------------------------------------------------------------
+ *
+ * request.c
+ *	  Entries of kind RAFT_ENTRY_REQUEST: commands that are executed once, however often they are
+ *	  proposed.  And RAFT_ENTRY_ABORT, which is like a command that fails.
+ *
+ * The result of the first one is stored with the id of the request, in the transaction of its effects.
+ * Any other entry with this id has no effects, and its proposer gets the stored result.  So whoever asks what has become
+ * of a request by RAFT_ENTRY_ABORT gets an answer that stays true, although its entry may still be on the way.
+ *
+ *-------------------------------------------------------------------------
+ */
+#include "postgres.h"
+
+#include "raft/wire/request.h"
+#include "replication/apply/kinds.h"
+#include "server/catalog/requests.h"
+#include "server/proposal/outcome.h"
+
+StaticAssertDecl(RAFT_REQUEST_ID == UUID_LEN, "the id of a request is a UUID");
+
+/* From now on, the item's data is the command alone. */
+void
+raft_request_prepare(RaftIndex index, RaftBatchEntry *item, const RaftDecisions *decisions)
+{
+	if (item->entry.size < RAFT_REQUEST_HEAD)
+		ereport(ERROR,
+				(errcode(ERRCODE_DATA_CORRUPTED),
+				 errmsg("entry %llu of the log is damaged", (unsigned long long) index),
+				 errdetail("It has no request id.")));
+	item->request = item->entry.data;
+	item->entry.data += RAFT_REQUEST_HEAD;
+	item->entry.size -= RAFT_REQUEST_HEAD;
+	raft_skip_prepare(index, item, decisions);
+}
+
+void
+raft_request_execute(RaftBatchRun *run, RaftIndex index, RaftBatchEntry *item)
+{
+	uint64		now = item->entry.clock;
+	RaftRequest request;
+	pg_uuid_t	id;
+
+	item->first_index = 0;		/* this may be another attempt */
+	item->sqlstate = 0;
+	memcpy(id.data, item->request, UUID_LEN);
+	if (raft_request_find(&id, now, &request))
+	{
+		item->first_index = request.index;
+		item->sqlstate = request.sqlstate;
+		item->message = unconstify(char *, request.message);
+		return;
+	}
+	if (item->entry.kind == RAFT_ENTRY_ABORT)
+	{
+		item->sqlstate = RAFT_ERRCODE_ABORTED;
+		item->message = "raft_transaction_status() has reported the request as aborted";
+	}
+	else
+		raft_command_execute(run, index, item);
+	request = (RaftRequest) {
+		.id = id,.index = index,.sqlstate = item->sqlstate,.message = item->message,
+		.kept_until = now + raft_request_retention(item->request)
+	};
+	raft_request_store(&request, now);
+}

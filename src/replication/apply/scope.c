@@ -1,0 +1,321 @@
+/*-------------------------------------------------------------------------
+ *
+ * scope.c
+ *	  Which tables a command may write: those named by raft_add_table().
+ *
+ * A copy of a node's state, with which another node is set up or repaired, contains only these tables.
+ * If a command changed others, the copy would lack that, and later commands would have different
+ * effects.  So a write to any other table is an error of the command, on every node.
+ *
+ * The same applies to statements that define something, except ALTER TABLE for a named table, because a
+ * copy includes its definition.
+ *
+ * The hooks in session/guard.c check everything that a command does, including triggers and the actions of
+ * foreign keys.  A partition belongs to its parent table.  A row lock, such as foreign keys take on the
+ * row to which they refer, is not a write; whether the check of a foreign key takes one depends on the
+ * version of PostgreSQL.  Tables that inherit from a named table must be named, too.
+ *
+ *-------------------------------------------------------------------------
+ */
+#include "postgres.h"
+
+#include "catalog/catalog.h"
+#include "catalog/namespace.h"
+#include "catalog/partition.h"
+#include "catalog/pg_class.h"
+#include "catalog/pg_inherits.h"
+#include "nodes/parsenodes.h"
+#include "replication/apply/kinds.h"
+#include "replication/apply/scope.h"
+#include "replication/writeset/replicated.h"
+#include "server/catalog/named.h"
+#include "server/proposal/outcome.h"
+#include "tcop/utility.h"
+#include "utils/builtins.h"
+#include "utils/hsearch.h"
+#include "utils/inval.h"
+#include "utils/lsyscache.h"
+#include "utils/syscache.h"
+#include "utils/varlena.h"
+
+typedef struct KnownTable
+{
+	Oid			relation;		/* key */
+	Oid			unnamed;		/* the table because of which it cannot be written; InvalidOid = it can */
+} KnownTable;
+
+/* Valid answers; NULL if there are none. */
+static HTAB *known_tables = NULL;
+
+/* Incremented whenever they become invalid, perhaps in the middle of a look-up. */
+static uint64 generation = 0;
+
+/* --- cached answers --- */
+
+static void
+forget_all(Datum arg, int cache, uint32 hash)
+{
+	generation++;
+	if (known_tables != NULL)
+		hash_destroy(known_tables);
+	known_tables = NULL;
+}
+
+void
+raft_scope_forget(void)
+{
+	forget_all((Datum) 0, 0, 0);
+}
+
+static void
+forget_relations(Datum arg, Oid relation)
+{
+	forget_all(arg, 0, 0);
+}
+
+static void
+create_table(void)
+{
+	static bool registered = false;
+	HASHCTL		control = {.keysize = sizeof(Oid),.entrysize = sizeof(KnownTable)};
+
+	if (!registered)
+	{
+		/* another name, schema or partition hierarchy */
+		CacheRegisterSyscacheCallback(RELOID, forget_all, (Datum) 0);
+		CacheRegisterSyscacheCallback(NAMESPACEOID, forget_all, (Datum) 0);
+		/* another table that inherits from it */
+		CacheRegisterRelcacheCallback(forget_relations, (Datum) 0);
+		registered = true;
+	}
+	known_tables = hash_create("raft_pg tables", 32, &control, HASH_ELEM | HASH_BLOBS);
+}
+
+/* --- what a command may write --- */
+
+static bool
+is_named(Oid relation)
+{
+	char	   *schema = get_namespace_name(get_rel_namespace(relation));
+	char	   *name = get_rel_name(relation);
+
+	return schema != NULL && name != NULL && raft_named_contains(schema, name);
+}
+
+bool
+raft_scope_contains(Oid relation)
+{
+	ListCell   *cell;
+
+	if (is_named(relation))
+		return true;
+	if (!get_rel_relispartition(relation))
+		return false;
+	foreach(cell, get_partition_ancestors(relation))
+	{
+		if (is_named(lfirst_oid(cell)))
+			return true;
+	}
+	return false;
+}
+
+/*
+ * Returns the table because of which this one cannot be written.  UPDATE and DELETE also
+ * change rows of tables that inherit from it, for which PostgreSQL checks no permissions.
+ */
+static Oid
+look_up(Oid relation)
+{
+	ListCell   *cell;
+
+	switch (get_rel_relkind(relation))
+	{
+		case RELKIND_RELATION:
+		case RELKIND_PARTITIONED_TABLE:
+		case RELKIND_FOREIGN_TABLE:
+			break;
+		default:
+			return InvalidOid;	/* a view; the tables behind it are checked separately */
+	}
+	if (!raft_scope_contains(relation) || raft_is_replicated(relation))
+		return relation;
+	if (get_rel_relkind(relation) != RELKIND_RELATION || !has_subclass(relation))
+		return InvalidOid;
+	foreach(cell, find_all_inheritors(relation, NoLock, NULL))
+	{
+		if (!raft_scope_contains(lfirst_oid(cell)))
+			return lfirst_oid(cell);
+	}
+	return InvalidOid;
+}
+
+static Oid
+find_unnamed(Oid relation)
+{
+	KnownTable *known = known_tables == NULL ? NULL :
+		hash_search(known_tables, &relation, HASH_FIND, NULL);
+	uint64		before = generation;
+	Oid			unnamed;
+
+	if (known != NULL)
+		return known->unnamed;
+	unnamed = look_up(relation);
+	if (generation == before)
+	{
+		if (known_tables == NULL)
+			create_table();
+		known = hash_search(known_tables, &relation, HASH_ENTER, NULL);
+		known->unnamed = unnamed;
+	}
+	return unnamed;
+}
+
+void
+raft_scope_check_write(Oid relation)
+{
+	Oid			unnamed = find_unnamed(relation);
+
+	if (OidIsValid(unnamed))
+		ereport(ERROR,
+				(errcode(RAFT_ERRCODE_NOT_NAMED),
+				 errmsg("a command cannot write table \"%s.%s\", which raft_add_table() has not named",
+						get_namespace_name(get_rel_namespace(unnamed)), get_rel_name(unnamed)),
+				 errdetail("It is not part of the state that the nodes have in common."),
+				 errhint(RAFT_HINT_NOT_NAMED)));
+}
+
+/* Returns the table that the statement alters.  Returns NULL if it defines or drops something. */
+static RangeVar *
+altered_table(Node *statement)
+{
+	if (IsA(statement, AlterTableStmt) && ((AlterTableStmt *) statement)->objtype == OBJECT_TABLE)
+		return ((AlterTableStmt *) statement)->relation;
+	if (IsA(statement, RenameStmt) && ((RenameStmt *) statement)->renameType == OBJECT_COLUMN &&
+		((RenameStmt *) statement)->relationType == OBJECT_TABLE)
+		return ((RenameStmt *) statement)->relation;
+	return NULL;
+}
+
+void
+raft_scope_check_statement(Node *statement)
+{
+	RangeVar   *altered = altered_table(statement);
+	Oid			relation;
+
+	if (GetCommandLogLevel(statement) != LOGSTMT_DDL)
+		return;
+	if (altered == NULL)
+		ereport(ERROR,
+				(errcode(ERRCODE_FEATURE_NOT_SUPPORTED),
+				 errmsg("a command cannot execute %s", CreateCommandName(statement)),
+				 errdetail("What it defines is not part of the state that the nodes have in common."),
+				 errhint("Execute it on every node.")));
+	relation = RangeVarGetRelid(altered, NoLock, true);
+	if (OidIsValid(relation))
+		raft_scope_check_write(relation);
+}
+
+void
+raft_scope_check_large_object(void)
+{
+	ereport(ERROR,
+			(errcode(ERRCODE_FEATURE_NOT_SUPPORTED),
+			 errmsg("a command cannot create a large object"),
+			 errdetail("Large objects are not part of the state that the nodes have in common."),
+			 errhint("Use a column of type bytea.")));
+}
+
+/* --- which tables can be named --- */
+
+/* Checks a table or one of its partitions. */
+static void
+check_part(Oid relation)
+{
+	char		kind = get_rel_relkind(relation);
+	char		persistence = get_rel_persistence(relation);
+	char	   *name = get_rel_name(relation);
+
+	if (kind != RELKIND_RELATION && kind != RELKIND_PARTITIONED_TABLE)
+		ereport(ERROR,
+				(errcode(ERRCODE_WRONG_OBJECT_TYPE),
+				 errmsg("\"%s\" is not a table", name)));
+	if (persistence != RELPERSISTENCE_PERMANENT)
+		ereport(ERROR,
+				(errcode(ERRCODE_WRONG_OBJECT_TYPE),
+				 errmsg("\"%s\" is not a permanent table", name),
+				 errdetail("It would be empty after a crash of one server, and not on the others."),
+				 persistence == RELPERSISTENCE_UNLOGGED ? errhint("Use ALTER TABLE .. SET LOGGED.") : 0));
+}
+
+void
+raft_scope_check_table(Oid relation)
+{
+	ListCell   *cell;
+
+	check_part(relation);
+	if (IsCatalogRelationOid(relation) || get_rel_namespace(relation) == get_namespace_oid(RAFT_SCHEMA, true))
+		ereport(ERROR,
+				(errcode(ERRCODE_INSUFFICIENT_PRIVILEGE),
+				 errmsg("\"%s\" is a system table", get_rel_name(relation))));
+	if (get_rel_relispartition(relation))
+		ereport(ERROR,
+				(errcode(ERRCODE_WRONG_OBJECT_TYPE),
+				 errmsg("\"%s\" is a partition", get_rel_name(relation)),
+				 errhint("Name the partitioned table, to which all of its partitions belong.")));
+	if (get_rel_relkind(relation) != RELKIND_PARTITIONED_TABLE)
+		return;
+	foreach(cell, find_all_inheritors(relation, NoLock, NULL))
+		check_part(lfirst_oid(cell));
+}
+
+/* --- the entries that name tables --- */
+
+/* Gets schema and table from an entry.  They are quoted if necessary. */
+static void
+get_names(RaftIndex index, const RaftEntry *entry, char **schema, char **table)
+{
+	List	   *names = textToQualifiedNameList(cstring_to_text_with_len((const char *) entry->data, entry->size));
+
+	if (list_length(names) != 2)
+		ereport(ERROR,
+				(errcode(ERRCODE_DATA_CORRUPTED),
+				 errmsg("entry %llu does not name a table", (unsigned long long) index)));
+	*schema = strVal(linitial(names));
+	*table = strVal(lsecond(names));
+}
+
+/*
+ * Later commands may write the table.  If it does not exist, they would fail on this node
+ * only.  If a crash could empty it, this node would lack rows that it has applied.  So this
+ * node waits until the table is as it must be.
+ */
+void
+raft_scope_add(RaftBatchRun *run, RaftIndex index, RaftBatchEntry *item)
+{
+	char	   *schema;
+	char	   *table;
+	Oid			relation;
+
+	get_names(index, &item->entry, &schema, &table);
+	relation = get_relname_relid(table, get_namespace_oid(schema, true));
+	if (!OidIsValid(relation))
+		ereport(ERROR,
+				(errcode(ERRCODE_UNDEFINED_TABLE),
+				 errmsg("table \"%s.%s\", which commands will write, does not exist on this node",
+						schema, table),
+				 errhint("Create it as on the other nodes.  This node then continues by itself.")));
+	raft_scope_check_table(relation);
+	raft_named_add(schema, table, index);
+	raft_scope_forget();
+}
+
+void
+raft_scope_remove(RaftBatchRun *run, RaftIndex index, RaftBatchEntry *item)
+{
+	char	   *schema;
+	char	   *table;
+
+	get_names(index, &item->entry, &schema, &table);
+	raft_named_remove(schema, table);
+	raft_scope_forget();
+}

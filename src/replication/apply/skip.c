@@ -1,0 +1,192 @@
+/*-------------------------------------------------------------------------
+ *
+ * skip.c
+ *	  Committed decisions to skip a command or transaction (raft_skip()).
+ *
+ * A decision comes after the command in the log.  So before the applier executes a command, it looks for
+ * decisions in the committed part of the log.  The node worker says up to where there may be any
+ * (group->skips_end), so the log is read twice only if there is one.
+ *
+ *-------------------------------------------------------------------------
+ */
+#include "postgres.h"
+
+#include "miscadmin.h"
+#include "replication/apply/kinds.h"
+#include "server/catalog/skips.h"
+#include "utils/memutils.h"
+
+typedef struct Decision
+{
+	RaftIndex	index;			/* index of the command */
+	RaftIndex	decided_at;
+} Decision;
+
+struct RaftDecisions
+{
+	MemoryContext context;
+	RaftIndex	seen;			/* decisions up to here are known */
+	List	   *list;			/* list of Decision, in the order of the log */
+};
+
+RaftDecisions *
+raft_decisions_create(MemoryContext context)
+{
+	RaftDecisions *decisions = MemoryContextAllocZero(context, sizeof(RaftDecisions));
+
+	decisions->context = context;
+	return decisions;
+}
+
+RaftIndex
+raft_skip_target(const RaftEntry *entry)
+{
+	char		digits[24];
+	char	   *end = digits;
+	uint64		index = 0;
+
+	if (entry->size > 0 && entry->size < sizeof(digits))
+	{
+		memcpy(digits, entry->data, entry->size);
+		digits[entry->size] = '\0';
+		index = strtou64(digits, &end, 10);
+	}
+	if (index == 0 || *end != '\0')
+		ereport(ERROR,
+				(errcode(ERRCODE_DATA_CORRUPTED),
+				 errmsg("an entry of the log skips a command without a valid index")));
+	return (RaftIndex) index;
+}
+
+static void
+keep(void *arg, RaftIndex decided_at, const RaftEntry *entry)
+{
+	RaftDecisions *decisions = arg;
+	RaftIndex	index = raft_skip_target(entry);
+	MemoryContext old_context = MemoryContextSwitchTo(decisions->context);
+	Decision   *decision = palloc(sizeof(Decision));
+
+	decision->index = index;
+	decision->decided_at = decided_at;
+	decisions->list = lappend(decisions->list, decision);
+	decisions->seen = decided_at;
+	MemoryContextSwitchTo(old_context);
+}
+
+/*
+ * Reads decisions up to last or an earlier entry, and sets decisions->seen.  Returns
+ * false if there is no entry to read.
+ */
+static bool
+look_at_piece(RaftDecisions *decisions, RaftLogReader *reader, RaftIndex last)
+{
+	RaftIndex	end = raft_log_visit(reader, decisions->seen + 1, last, RAFT_ENTRY_SKIP, keep, decisions);
+
+	decisions->seen = Max(decisions->seen, end);
+	return end != 0;
+}
+
+void
+raft_decisions_look(RaftDecisions *decisions, RaftLogReader *reader, RaftIndex applied,
+					RaftIndex last)
+{
+	decisions->seen = Max(decisions->seen, applied);
+	while (decisions->list != NIL &&
+		   ((Decision *) linitial(decisions->list))->decided_at <= applied)
+	{
+		pfree(linitial(decisions->list));
+		decisions->list = list_delete_first(decisions->list);
+	}
+	while (decisions->seen < last)
+	{
+		if (!look_at_piece(decisions, reader, last))
+			ereport(ERROR,
+					(errcode(ERRCODE_DATA_CORRUPTED),
+					 errmsg("entry %llu is not in the log of this node",
+							(unsigned long long) (decisions->seen + 1))));
+		CHECK_FOR_INTERRUPTS();
+	}
+}
+
+/*
+ * An entry after the last one known to be committed may be committed nevertheless: a
+ * restarted node learns of commits only gradually.  The node may even have skipped the
+ * command before it crashed, and must not execute it now.
+ */
+RaftIndex
+raft_decisions_first_open(RaftLogReader *reader, RaftIndex applied, RaftIndex ready, RaftIndex last)
+{
+	RaftDecisions open = {.context = CurrentMemoryContext,.seen = ready};
+	RaftIndex	first = 0;
+	ListCell   *cell;
+
+	while (open.seen < last && look_at_piece(&open, reader, last))
+		CHECK_FOR_INTERRUPTS();
+	foreach(cell, open.list)
+	{
+		RaftIndex	index = ((const Decision *) lfirst(cell))->index;
+
+		if (index > applied && index <= ready && (first == 0 || index < first))
+			first = index;
+	}
+	return first;
+}
+
+bool
+raft_decisions_complete(const RaftDecisions *decisions, RaftIndex last)
+{
+	return decisions->seen >= last;
+}
+
+/*
+ * If several entries skip a command, the first one counts, because every node that knows
+ * another one knows it, too.
+ */
+RaftIndex
+raft_decisions_find(const RaftDecisions *decisions, RaftIndex index)
+{
+	ListCell   *cell;
+
+	foreach(cell, decisions->list)
+	{
+		const Decision *decision = lfirst(cell);
+
+		if (decision->index == index)
+			return decision->decided_at;
+	}
+	return 0;
+}
+
+void
+raft_skip_prepare(RaftIndex index, RaftBatchEntry *item, const RaftDecisions *decisions)
+{
+	item->skipped_by = raft_decisions_find(decisions, index);
+}
+
+/* The message is the same on every node, unlike the errors that the entry has caused. */
+void
+raft_skip_record(RaftBatchRun *run, RaftIndex index, RaftBatchEntry *item)
+{
+	item->sqlstate = RAFT_ERRCODE_SKIPPED;
+	item->message = psprintf("the %s was skipped by the decision of the group at index %llu",
+							 raft_is_command(&item->entry) ? "command" : "transaction",
+							 (unsigned long long) item->skipped_by);
+	raft_record_failure(run, index, item);
+	raft_skips_add(index, item->skipped_by, false);
+}
+
+/* Raises an error if this node has executed the command that the entry skips. */
+void
+raft_skip_execute(RaftBatchRun *run, RaftIndex index, RaftBatchEntry *item)
+{
+	RaftIndex	target = raft_skip_target(&item->entry);
+
+	if (!raft_skips_contain(target))
+		ereport(ERROR,
+				(errcode(ERRCODE_DATA_CORRUPTED),
+				 errmsg("entry %llu skips entry %llu, which this node has executed",
+						(unsigned long long) index, (unsigned long long) target),
+				 errdetail("Other members have not executed it, so their tables differ from those of this node."),
+				 errhint("Undo its effects manually, then confirm that with raft_skip_undone(%llu).",
+						 (unsigned long long) target)));
+}

@@ -1,0 +1,242 @@
+/*-------------------------------------------------------------------------
+ *
+ * chunks.c
+ *	  A transaction that is too large for one entry is sent in parts, before it commits.
+ *
+ *	  session					log									raft.parts, on every node
+ *	  part 0, 1, 2 ..			part 0, part 1 .. part n - 1		0, 1 .. n - 1
+ *	  promise, last entry		"n parts, m bytes"					-
+ *
+ * The commits of other sessions go between the parts.  Only a few are on the way at a time, so that nobody has to wait
+ * long, and a transaction can be larger than the log.
+ *
+ * Nothing depends on the parts until the last entry comes.  That is committed only if this node has led all the time since the
+ * transaction began to write (replication/order/order.h).  So it stands behind all of them, in every log.
+ *
+ *-------------------------------------------------------------------------
+ */
+#include "raft_pg.h"
+
+#include "miscadmin.h"
+#include "replication/commit/chunks.h"
+#include "replication/commit/fence.h"
+#include "replication/commit/request.h"
+#include "replication/order/shared.h"
+#include "replication/writeset/segments.h"
+#include "server/catalog/chunks.h"
+#include "server/proposal/proposals.h"
+#include "storage/latch.h"
+#include "util/injection_point.h"
+#include "utils/snapmgr.h"
+
+/* Parts on the way have at most so many bytes, or this share of the log. */
+#define WINDOW_BYTES	(2 * 1024 * 1024)
+#define WINDOW_SHARE	4
+
+/* No part needs more than this share of the log, which is always freed if a member lacks entries. */
+#define PART_SHARE		16
+#define MIN_PART_BYTES	1024
+
+/* How soon to try again when the log is full: nobody is told when there is room. */
+#define FULL_LOG_MS		100
+
+typedef struct Sender
+{
+	RaftGroup  *group;
+	Size		part_size;
+	uint32		window;			/* number of parts on the way */
+	RaftIndex  *places;			/* of the parts in the log */
+	StringInfoData data;		/* of the current entry */
+	uint32		wait_event;
+} Sender;
+
+/* The group that may have parts of the current transaction; NULL = none. */
+static RaftGroup *receiver = NULL;
+
+/* Raises an error if the transaction cannot commit any more. */
+static void
+check_gate(RaftGroup *group)
+{
+	RaftPasser	passer = raft_gate_passer(group);
+
+	raft_gate_obey(group, raft_order_judge(group, &passer));
+}
+
+static void
+await_applied(const Sender *sender, RaftIndex index)
+{
+	RaftGroup  *group = sender->group;
+
+	ConditionVariablePrepareToSleep(&group->applied_cv);
+	while (pg_atomic_read_u64(&group->visible) < index)
+	{
+		check_gate(group);
+		ConditionVariableSleep(&group->applied_cv, sender->wait_event);
+	}
+	ConditionVariableCancelSleep();
+}
+
+/* Hands the current entry to the node worker, and waits until it has a place in the log, or none. */
+static RaftProposalResult
+propose(const Sender *sender)
+{
+	RaftSlots  *slots = sender->group->slots;
+	RaftProposalResult result;
+
+	if (!raft_proposals_put_patiently(sender->group, RAFT_ENTRY_PART, sender->data.data, sender->data.len, RAFT_WAIT_PLACED))
+		raft_refuse_transaction("The node worker of this server is not running.");
+	PG_TRY();
+	{
+		raft_group_wake_node(sender->group);
+		while (!raft_slot_is_settled(slots))
+		{
+			(void) WaitLatch(MyLatch, WL_LATCH_SET | WL_EXIT_ON_PM_DEATH, -1, sender->wait_event);
+			ResetLatch(MyLatch);
+			CHECK_FOR_INTERRUPTS();
+		}
+	}
+	PG_FINALLY();
+	{
+		raft_slot_leave(slots, RAFT_OUTCOME_NO_LEADER, &result);
+	}
+	PG_END_TRY();
+	return result;
+}
+
+/* Returns the place of the current entry. */
+static RaftIndex
+place(const Sender *sender)
+{
+	RaftTime	deadline = raft_deadline_in(raft_propose_timeout_ms);
+
+	for (;;)
+	{
+		RaftProposalResult result = propose(sender);
+
+		if (result.outcome == RAFT_OUTCOME_PLACED)
+			return result.index;
+		check_gate(sender->group);
+		if (result.outcome != RAFT_OUTCOME_LOG_FULL)
+			raft_refuse_transaction("The node worker of this server has ended meanwhile.");
+		if (raft_remaining_ms(deadline) == 0)
+			raft_proposal_check(sender->group, &result);
+		(void) WaitLatch(MyLatch, WL_LATCH_SET | WL_TIMEOUT | WL_EXIT_ON_PM_DEATH, FULL_LOG_MS, sender->wait_event);
+		ResetLatch(MyLatch);
+		CHECK_FOR_INTERRUPTS();
+	}
+}
+
+/* Makes the current entry. */
+static void
+fill(Sender *sender, uint32 number, const char *bytes, Size size)
+{
+	uint8		head[RAFT_PART_HEAD];
+
+	put_u32(head, number);
+	resetStringInfo(&sender->data);
+	appendBinaryStringInfo(&sender->data, (const char *) head, RAFT_PART_HEAD);
+	appendBinaryStringInfo(&sender->data, bytes, (int) size);
+}
+
+static void
+begin_sending(Sender *sender, RaftGroup *group, Size size)
+{
+	RaftGroupStatus status;
+
+	raft_group_get_status(group, &status);
+	sender->group = group;
+	sender->part_size = Min(raft_max_command_bytes(), Max(status.log_capacity / PART_SHARE, MIN_PART_BYTES)) - RAFT_PART_HEAD;
+	sender->window = Max(1, Min(WINDOW_BYTES, status.log_capacity / WINDOW_SHARE) / sender->part_size);
+	sender->places = palloc(sizeof(RaftIndex) * (size / sender->part_size + 1));
+	sender->wait_event = raft_wait_event_new("RaftCommitParts");
+	initStringInfo(&sender->data);
+}
+
+/* Returns the number of parts. */
+static uint32
+send_all(Sender *sender, const StringInfoData *entry)
+{
+	Size		size = entry->len;
+	uint32		n = 0;
+
+	check_gate(sender->group);
+	receiver = sender->group;
+	raft_order_at_gate(receiver, MyProcPid);
+	for (Size offset = 0; offset < size; offset += sender->part_size)
+	{
+		fill(sender, n, entry->data + offset, Min(sender->part_size, size - offset));
+		if (n >= sender->window)
+			await_applied(sender, sender->places[n - sender->window]);
+		sender->places[n++] = place(sender);
+		raft_stop_point("part_placed");
+	}
+	await_applied(sender, sender->places[n - 1]);
+	raft_order_at_gate(receiver, 0);
+	return n;
+}
+
+/* What the last entry says instead. */
+static StringInfoData
+refer_to_parts(const StringInfoData *entry, uint32 n)
+{
+	StringInfoData last;
+	RaftParts	parts = {.n = n,.size = (uint32) entry->len,.crc = raft_host_crc32c(0, entry->data, entry->len)};
+	uint8		bytes[RAFT_PARTS_BYTES];
+
+	raft_parts_encode(bytes, &parts);
+	initStringInfo(&last);
+	raft_segment_append(&last, RAFT_SEGMENT_PARTS, (const char *) bytes, RAFT_PARTS_BYTES);
+	return last;
+}
+
+/*
+ * Whoever executes the last entry removes the parts: here it is this transaction.  It does so before it has the turn, since others wait
+ * meanwhile.
+ */
+static void
+remove_parts(void)
+{
+	RaftOrigin	self = {.node = receiver->node_id,.slot = (uint32) raft_my_backend_slot()};
+
+	PushActiveSnapshot(GetTransactionSnapshot());	/* for values that are stored outside of a row */
+	raft_parts_delete(&self, 0);
+	PopActiveSnapshot();
+}
+
+StringInfoData
+raft_parts_send(RaftGroup *group, const StringInfoData *entry)
+{
+	Sender		sender;
+	uint32		n;
+
+	if ((Size) entry->len <= raft_max_command_bytes())
+		return *entry;
+	begin_sending(&sender, group, entry->len);
+	n = send_all(&sender, entry);
+	pfree(sender.data.data);
+	pfree(sender.places);
+	raft_stop_point("parts_sent");
+	remove_parts();
+	raft_own_request_check();	/* again, since that may have taken long */
+	return refer_to_parts(entry, n);
+}
+
+/*
+ * If the last entry may be committed without us, this one follows it, and finds nothing.  If it gets lost, the parts remain until
+ * this session sends others, or another node leads.
+ */
+void
+raft_parts_end(bool committed)
+{
+	RaftGroup  *group = receiver;
+	uint8		nothing[RAFT_PART_HEAD];
+
+	receiver = NULL;
+	if (group == NULL || committed)
+		return;
+	raft_order_at_gate(group, 0);
+	put_u32(nothing, 0);
+	if (raft_proposals_put(group, RAFT_ENTRY_PART, (const char *) nothing, RAFT_PART_HEAD,
+						   RAFT_WAIT_PLACED, RAFT_SERIAL_OF_NOBODY) == RAFT_PUT_QUEUED)
+		raft_group_wake_node(group);
+}

@@ -1,0 +1,440 @@
+/*-------------------------------------------------------------------------
+ *
+ * commit.c
+ *	  Ordinary transactions commit once a quorum has what they have changed.
+ *
+ * When PostgreSQL is about to commit a transaction that has changed replicated tables:
+ *
+ *	1	everything that can fail is done, above all the check for SERIALIZABLE
+ *	2	promise		from here on the transaction commits if and only if its entry does
+ *	3	quorum		the node worker writes the entry to the log, and the members confirm it
+ *	4	turn		all earlier entries are visible here; the transaction stores its own index
+ *	5	PostgreSQL commits, without waiting for the disk: the entry is there.  It waits if the transaction has changed
+ *		anything else, which is not in the entry
+ *	6	the turn is passed on
+ *
+ * So others see the changes only when they cannot be lost any more.  The client is told that the transaction failed
+ * only if its entry will never take effect.  Whatever else goes wrong between 2 and 5, here or in PostgreSQL, is reported
+ * as 08007.  The transaction is then rolled back here, and the applier executes the entry, if it is committed.
+ *
+ * The rules are in replication/order/order.h, and the laboratory breaks them in test/sim/turn.
+ *
+ *-------------------------------------------------------------------------
+ */
+#include "raft_pg.h"
+
+#include "access/transam.h"
+#include "access/xact.h"
+#include "commands/tablecmds.h"
+#include "miscadmin.h"
+#include "replication/apply/apply.h"
+#include "replication/commit/chunks.h"
+#include "replication/commit/commit.h"
+#include "replication/commit/fence.h"
+#include "replication/commit/local.h"
+#include "replication/commit/request.h"
+#include "replication/commit/timeslice.h"
+#include "replication/order/shared.h"
+#include "replication/writeset/sequences.h"
+#include "replication/writeset/steps.h"
+#include "replication/writeset/writeset.h"
+#include "server/catalog/applied.h"
+#include "server/proposal/outcome.h"
+#include "server/proposal/proposals.h"
+#include "server/proposal/waiting.h"
+#include "storage/ipc.h"
+#include "storage/predicate.h"
+#include "storage/procsignal.h"
+#include "util/futex.h"
+#include "util/injection_point.h"
+#include "utils/fmgroids.h"
+#include "utils/snapmgr.h"
+
+/* The group to which the current transaction has given a promise; NULL = none. */
+static RaftGroup *promised = NULL;
+
+/* Where the entry is, as far as this session knows. */
+static enum
+{
+	ENTRY_KEPT,					/* here: nobody else has it */
+	ENTRY_QUEUED,				/* in the queue or behind it; the session is in its slot */
+	ENTRY_HANDED_OVER			/* the session has left its slot */
+}			entry_place;
+
+/* Is PostgreSQL committing it?  Then the setting is changed, and interrupts are held. */
+static bool committing = false;
+static int	saved_synchronous_commit;
+
+/* --- errors --- */
+
+/*
+ * Called for each message from the promise on until PostgreSQL has committed.  An error's own code would say that the
+ * transaction has had no effect.
+ */
+static void
+make_unknown(void *arg)
+{
+	int			category = ERRCODE_TO_CATEGORY(geterrcode());
+
+	if (category == ERRCODE_SUCCESSFUL_COMPLETION || category == ERRCODE_WARNING || category == ERRCODE_NO_DATA)
+		return;
+	errcode(ERRCODE_TRANSACTION_RESOLUTION_UNKNOWN);
+	errcontext("committing changes of replicated tables, which the group may or may not do without this session");
+}
+
+static ErrorContextCallback unknown_outcome = {.callback = make_unknown};
+
+static void
+begin_unknown_outcome(void)
+{
+	unknown_outcome.previous = error_context_stack;
+	error_context_stack = &unknown_outcome;
+}
+
+static void
+end_unknown_outcome(void)
+{
+	if (error_context_stack == &unknown_outcome)
+		error_context_stack = unknown_outcome.previous;
+}
+
+/* --- before the promise --- */
+
+static void
+refuse(const char *detail)
+{
+	end_unknown_outcome();
+	raft_refuse_transaction(detail);
+}
+
+/* How full the queue of notifications may be, so that those of others fit in before ours. */
+#define MAX_NOTIFY_USAGE	0.9
+
+static void
+check_notifications(void)
+{
+	if (raft_local_has_notified() && DatumGetFloat8(OidFunctionCall0(F_PG_NOTIFICATION_QUEUE_USAGE)) > MAX_NOTIFY_USAGE)
+		ereport(ERROR,
+				(errcode(ERRCODE_PROGRAM_LIMIT_EXCEEDED),
+				 errmsg("there are too many notifications in the NOTIFY queue"),
+				 errhint("They remain there until all sessions that LISTEN have ended the transactions in which they are.")));
+}
+
+/*
+ * The last point of ordinary errors.  PostgreSQL repeats the steps after the first one, and then they cannot fail any more.  Whoever
+ * has passed the check for SERIALIZABLE is not aborted later: the others are.  Who has read raft.applied is known to it.
+ */
+static void
+do_what_can_fail(void)
+{
+	raft_applied_lock(RowExclusiveLock);
+	check_notifications();
+	PreCommit_on_commit_actions();
+	if (IsolationIsSerializable())
+		raft_applied_check_conflicts();
+	PreCommit_CheckForSerializationFailure();
+}
+
+static void
+give_promise(RaftGroup *group, Size size)
+{
+	RaftPasser	passer = raft_gate_passer(group);
+
+	if (raft_order_has_orphan(group))
+	{
+		raft_refuse_on_follower(group);	/* whoever repeats the transaction must do so elsewhere */
+		refuse("The outcome of another transaction is not known yet.");
+	}
+	raft_gate_obey(group, raft_order_give(group, &passer, size));
+	promised = group;
+	entry_place = ENTRY_KEPT;
+}
+
+/* --- between promise and turn --- */
+
+/* Returns what has become of the entry.  NO_LEADER: it was withdrawn in time, and the promise with it. */
+static RaftProposalResult
+leave_slot(RaftGroup *group)
+{
+	RaftProposalResult result;
+
+	raft_waiting_end();
+	entry_place = ENTRY_HANDED_OVER;
+	raft_slot_leave(group->slots, RAFT_OUTCOME_NO_LEADER, &result);
+	if (result.outcome == RAFT_OUTCOME_NO_LEADER)
+		raft_order_take_back(group);
+	return result;
+}
+
+/*
+ * If the session ends while it waits, its transaction is aborted too late for that: the slot would have been given back before,
+ * and with it the answer whether the entry was withdrawn.
+ */
+static void
+leave_at_exit(int code, Datum arg)
+{
+	if (promised != NULL && entry_place == ENTRY_QUEUED)
+		(void) leave_slot(promised);
+}
+
+/* Its entry was not placed, or another leader has replaced it. */
+static void
+report_void(RaftGroup *group)
+{
+	RaftProposalResult result = leave_slot(group);
+
+	end_unknown_outcome();
+	if (result.outcome == RAFT_OUTCOME_LOG_FULL || result.outcome == RAFT_OUTCOME_NOT_LEADER)
+		raft_proposal_check(group, &result);
+	refuse("Another node leads the group now.");
+}
+
+/* The wait ends although the outcome is open.  A command that was not taken yet can be withdrawn. */
+static void
+end_wait(RaftGroup *group, const char *reason)
+{
+	if (leave_slot(group).outcome == RAFT_OUTCOME_NO_LEADER)
+	{
+		end_unknown_outcome();
+		CHECK_FOR_INTERRUPTS();
+		refuse(reason);
+	}
+	raft_order_withdraw(group, true);	/* before others can get its locks, so that only those must be refused who do */
+	ereport(ProcDiePending ? FATAL : ERROR,
+			(errcode(ERRCODE_TRANSACTION_RESOLUTION_UNKNOWN),
+			 errmsg("the outcome of the transaction is unknown"),
+			 errdetail("%s  Its changes were handed to the group, which may or may not commit them.", reason),
+			 errhint("Find out whether they are there before you repeat them.")));
+}
+
+/* What the session waits for: a majority, or only for earlier entries. */
+static uint32
+commit_wait_event(RaftGroup *group, RaftIndex index)
+{
+	static uint32 quorum = 0;
+	static uint32 turn = 0;
+
+	if (quorum == 0)
+	{
+		quorum = raft_wait_event_new("RaftCommitQuorum");
+		turn = raft_wait_event_new("RaftCommitTurn");
+	}
+	return index != 0 && index <= pg_atomic_read_u64(&group->ready) ? turn : quorum;
+}
+
+/* If so many committed entries wait for their turn, then the turns are the bottleneck.  Else, to hurry only makes batches smaller. */
+#define HURRY_BACKLOG	8
+
+/*
+ * Waits until it is this transaction's turn.  Who cancels it or ends the session gets a definite answer, if there is
+ * one within two election timeouts.
+ */
+static void
+await_turn(RaftGroup *group, RaftApplied *applied)
+{
+	long		look_ms = RAFT_WAIT_EVENT_LOOK_MS;
+	RaftTime	give_up = 0;
+	RaftFate	fate;
+
+	if (pg_atomic_read_u64(&group->ready) >= pg_atomic_read_u64(&group->visible) + HURRY_BACKLOG)
+		raft_hurry_begin();
+	raft_waiting_begin(RAFT_WAITING_COMMIT, 0);
+	while ((fate = raft_order_fate(group, &applied->index, &applied->term, &applied->clock)) != RAFT_FATE_TURN)
+	{
+		long		timeout;
+
+		if (fate == RAFT_FATE_VOID)
+			report_void(group);
+		if (fate == RAFT_FATE_COVERED)
+			end_wait(group, "This node has installed a snapshot of another one.");
+		if (fate == RAFT_FATE_LOST || !raft_group_is_running(group))
+			end_wait(group, "Raft was stopped in this database.");
+		if (give_up == 0 && (ProcDiePending || QueryCancelPending))
+			give_up = raft_now() + 2 * raft_election_timeout();
+		timeout = raft_remaining_ms(give_up);
+		if (timeout == 0)
+			end_wait(group, ProcDiePending ? "The session was terminated." : "The statement was canceled.");
+
+		raft_nap(raft_waiting_look(timeout, &look_ms), commit_wait_event(group, applied->index));
+		if (ProcSignalBarrierPending)
+			ProcessProcSignalBarrier();
+	}
+}
+
+static void
+propose(RaftGroup *group, const StringInfoData *entry)
+{
+	static bool registered = false;
+
+	if (!raft_proposals_put_patiently(group, RAFT_ENTRY_TRANSACTION, entry->data, entry->len, RAFT_WAIT_APPLIED))
+		refuse("The node worker of this server is not running.");
+	entry_place = ENTRY_QUEUED;
+	if (!registered)
+		before_shmem_exit(leave_at_exit, (Datum) 0);	/* after, and so called before, that of the slot */
+	registered = true;
+	begin_unknown_outcome();
+	if (pg_atomic_read_u32(&group->batch_held) == 0 && pg_atomic_read_u32(&group->batch_in_flight) == 0)
+		raft_group_wake_node(group);
+}
+
+/* Returns what the transaction has done; empty if that has no effect on others. */
+static StringInfoData
+encode(void)
+{
+	StringInfoData entry;
+	int			changes;
+	int			begin;
+
+	initStringInfo(&entry);
+	raft_own_request_encode(&entry);
+	begin = entry.len;
+	raft_steps_encode(&entry);
+	changes = raft_segment_begin(&entry, RAFT_SEGMENT_CHANGES);
+	raft_changes_encode(&entry, false);
+	raft_segment_end(&entry, changes);
+	if (entry.len > begin || raft_sequences_were_set())
+		raft_sequences_encode(&entry);
+	if (entry.len == begin && !raft_own_request_exists())
+		resetStringInfo(&entry);
+	return entry;
+}
+
+/* The transaction's part of what the applier would do for its entry. */
+static void
+store(const StringInfoData *entry, const RaftApplied *applied)
+{
+	RaftRequest request;
+	RaftSegment segment;
+	Size		offset = 0;
+
+	PushActiveSnapshot(GetTransactionSnapshot());	/* for values that are stored outside of a row */
+	if (!raft_own_request_store(applied, &request))
+	{
+		end_unknown_outcome();	/* the applier finds the same, on every node */
+		raft_own_request_refuse(&request);
+	}
+	while (raft_segment_next(entry->data, entry->len, &offset, &segment))
+		raft_segment_store(&segment, applied->index);
+	raft_applied_advance(applied->index, applied->term, applied->clock, &promised->applied_row);
+	PopActiveSnapshot();
+}
+
+static void
+before_commit(void)
+{
+	RaftGroup  *group;
+	RaftApplied applied;
+	StringInfoData entry;
+	StringInfoData sent;
+
+	if (raft_is_applier || (!raft_changes_exist() && !raft_steps_exist() && !raft_sequences_were_set() &&
+							!raft_own_request_exists()))
+		return;
+	entry = encode();
+	if (entry.len == 0)
+		return;
+	group = raft_group_require_data("COMMIT");
+	raft_own_request_check();
+	sent = raft_parts_send(group, &entry);
+	do_what_can_fail();
+	give_promise(group, (Size) entry.len);
+	raft_stop_point("promised");
+	propose(group, &sent);
+	await_turn(group, &applied);
+	raft_stop_point("turn_taken");
+
+	/* from here on it must succeed */
+	HOLD_INTERRUPTS();
+	committing = true;
+	saved_synchronous_commit = synchronous_commit;
+	(void) leave_slot(group);
+	store(&entry, &applied);
+	if (!raft_local_exists())
+		synchronous_commit = SYNCHRONOUS_COMMIT_OFF;
+}
+
+/* --- after it --- */
+
+static void
+end_committing(void)
+{
+	if (committing)
+		synchronous_commit = saved_synchronous_commit;
+	committing = false;
+	promised = NULL;
+	raft_hurry_end();
+}
+
+/* If others have the entry, then the promise becomes an orphan. */
+static void
+withdraw(void)
+{
+	if (entry_place == ENTRY_KEPT)
+		raft_order_take_back(promised);
+	else if (entry_place == ENTRY_QUEUED)
+		(void) leave_slot(promised);
+	raft_order_withdraw(promised, false);
+}
+
+/* Forgets everything about the transaction but its promise. */
+static void
+forget_transaction(void)
+{
+	raft_local_forget();
+	raft_own_request_forget();
+	raft_sequences_forget();
+	raft_gate_forget();
+}
+
+static void
+at_transaction_end(XactEvent event, void *arg)
+{
+	switch (event)
+	{
+		case XACT_EVENT_PRE_COMMIT:
+			before_commit();
+			break;
+		case XACT_EVENT_COMMIT:
+			forget_transaction();
+			if (promised == NULL)
+				break;
+			end_unknown_outcome();
+			raft_stop_point("visible");
+			raft_order_keep(promised);
+			raft_parts_end(true);
+			RESUME_INTERRUPTS();
+			end_committing();
+			break;
+		case XACT_EVENT_ABORT:
+			forget_transaction();
+			if (promised != NULL)
+			{
+				withdraw();
+				end_committing();	/* an error has ended the holdoff of interrupts */
+			}
+			raft_parts_end(false);
+			break;
+		case XACT_EVENT_PREPARE:
+			forget_transaction();
+			break;
+		case XACT_EVENT_PRE_PREPARE:
+			if (raft_changes_exist() || raft_steps_exist())
+				ereport(ERROR,
+						(errcode(ERRCODE_FEATURE_NOT_SUPPORTED),
+						 errmsg("cannot PREPARE a transaction that has changed replicated tables")));
+			if (raft_own_request_exists())
+				ereport(ERROR,
+						(errcode(ERRCODE_FEATURE_NOT_SUPPORTED),
+						 errmsg("cannot PREPARE a transaction that has a request id")));
+			break;
+		default:
+			break;
+	}
+}
+
+void
+raft_commit_init(void)
+{
+	raft_request_id_hook = raft_own_request_note;
+	RegisterXactCallback(at_transaction_end, NULL);
+}

@@ -1,0 +1,129 @@
+/*-------------------------------------------------------------------------
+ *
+ * request.c
+ *	  The request id that the application has given to the current transaction.
+ *
+ * An application that does not learn whether a transaction was committed asks by this id, or repeats the transaction
+ * with it.  So the id is stored with the effects of the transaction, and an entry whose id is there already
+ * has none.
+ *
+ *-------------------------------------------------------------------------
+ */
+#include "raft_pg.h"
+
+#include "access/xact.h"
+#include "miscadmin.h"
+#include "raft/wire/request.h"
+#include "replication/commit/local.h"
+#include "replication/commit/request.h"
+#include "replication/writeset/segments.h"
+#include "server/proposal/outcome.h"
+#include "utils/fmgrprotos.h"
+#include "utils/snapmgr.h"
+
+/* As in the entry; see raft/wire/request.h. */
+static uint8 head[RAFT_REQUEST_HEAD];
+
+/* When the current transaction first set the id; 0 = it has not. */
+static RaftTime set_at = 0;
+
+void
+raft_own_request_note(void)
+{
+	if (set_at == 0)
+		set_at = raft_now();
+}
+
+static bool
+has_request(void)
+{
+	return raft_request_id[0] != '\0';
+}
+
+/* A lone SET is a transaction, too, but not the one that its id is meant for. */
+bool
+raft_own_request_exists(void)
+{
+	return has_request() && set_at != 0 &&
+		(IsTransactionBlock() || raft_local_has_tried_writing() ||
+		 TransactionIdIsValid(GetTopTransactionIdIfAny())) &&
+		raft_database_is_member(MyDatabaseId);
+}
+
+void
+raft_own_request_encode(StringInfo out)
+{
+	const pg_uuid_t *id;
+
+	if (!has_request())
+		return;
+	id = DatumGetUUIDP(DirectFunctionCall1(uuid_in, CStringGetDatum(raft_request_id)));
+	raft_request_head(head, id->data, (uint64) raft_request_retention_s * USECS_PER_SEC);
+	raft_segment_append(out, RAFT_SEGMENT_REQUEST, (const char *) head, sizeof(head));
+}
+
+void
+raft_own_request_refuse(const RaftRequest *request)
+{
+	if (request->sqlstate == 0)
+		ereport(ERROR,
+				(errcode(RAFT_ERRCODE_COMMITTED),
+				 errmsg("the transaction with request id \"%s\" has already been committed", raft_request_id),
+				 errdetail("It is at index %llu of the log.  This one has had no effect.",
+						   (unsigned long long) request->index)));
+	ereport(ERROR,
+			(errcode(RAFT_ERRCODE_ABORTED),
+			 errmsg("request id \"%s\" belongs to a request that has failed", raft_request_id),
+			 errdetail("This transaction has had no effect.  The result of the request is \"%s\".", request->message),
+			 errhint("Repeat the transaction with a new id, unless whoever asked for its status does that.")));
+}
+
+/*
+ * Once the id is reported as aborted, it must not be forgotten before each transaction that uses it has ended.  So
+ * those must not take longer than it is kept.
+ */
+static void
+check_duration(void)
+{
+	if (raft_now() - set_at >= (uint64) raft_request_retention_s * USECS_PER_SEC)
+		ereport(ERROR,
+				(errcode(ERRCODE_PROGRAM_LIMIT_EXCEEDED),
+				 errmsg("a transaction with a request id has taken too long"),
+				 errdetail("\"raft_pg.request_retention\" allows %d s.", raft_request_retention_s)));
+}
+
+void
+raft_own_request_check(void)
+{
+	RaftRequest request;
+	pg_uuid_t	id;
+
+	if (!has_request())
+		return;
+
+	/* Otherwise, it would seem that this transaction is committed, while it was the one before. */
+	if (set_at == 0)
+		ereport(ERROR,
+				(errcode(ERRCODE_OBJECT_NOT_IN_PREREQUISITE_STATE),
+				 errmsg("\"raft_pg.request_id\" was not set in this transaction"),
+				 errdetail("Its value \"%s\" may belong to an earlier one.", raft_request_id),
+				 errhint("RESET it, and use SET LOCAL after BEGIN.")));
+	check_duration();
+	memcpy(id.data, head, UUID_LEN);
+	PushActiveSnapshot(GetTransactionSnapshot());	/* for messages that are stored outside of the row */
+	if (raft_request_look(&id, &request))
+		raft_own_request_refuse(&request);
+	PopActiveSnapshot();
+}
+
+bool
+raft_own_request_store(const RaftApplied *applied, RaftRequest *request)
+{
+	return !has_request() || raft_request_begin(head, applied->index, applied->clock, request);
+}
+
+void
+raft_own_request_forget(void)
+{
+	set_at = 0;
+}

@@ -1,0 +1,38 @@
+/*-------------------------------------------------------------------------
+ *
+ * request.h
+ *	  The request id that the application has given to the current transaction.
+ *
+ * The group commits only one transaction with this id.
+ *
+ *-------------------------------------------------------------------------
+ */
+#ifndef RAFT_COMMIT_REQUEST_H
+#define RAFT_COMMIT_REQUEST_H
+
+#include "raft_pg.h"
+
+#include "lib/stringinfo.h"
+#include "server/catalog/applied.h"
+#include "server/catalog/requests.h"
+
+/* The transaction sets its id. */
+extern void raft_own_request_note(void);
+
+/* Has the transaction an id that the group must store, even if it has changed nothing? */
+extern bool raft_own_request_exists(void);
+
+/* Appends a segment with the id, if there is one. */
+extern void raft_own_request_encode(StringInfo out);
+
+/* Raises an ERROR if the id cannot be used.  Somebody else may still use it before this transaction has the turn. */
+extern void raft_own_request_check(void);
+
+/* The transaction has the turn.  Returns false, and the result of the request, if it has one: then this must fail. */
+extern bool raft_own_request_store(const RaftApplied *applied, RaftRequest *request);
+pg_noreturn extern void raft_own_request_refuse(const RaftRequest *request);
+
+/* The transaction has ended. */
+extern void raft_own_request_forget(void);
+
+#endif							/* RAFT_COMMIT_REQUEST_H */

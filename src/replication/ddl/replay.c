@@ -1,0 +1,203 @@
+/*-------------------------------------------------------------------------
+ *
+ * replay.c
+ *	  Executes a statement that another node has executed.
+ *
+ * A segment contains the time of the transaction and the name of the role, the settings on which the meaning of the statement depends (name and value each, and an
+ * empty name), and the statement.  All of them end with a zero byte.
+ *
+ *-------------------------------------------------------------------------
+ */
+#include "replication/ddl/ddl.h"
+
+#include "access/parallel.h"
+#include "access/xact.h"
+#include "catalog/namespace.h"
+#include "executor/spi.h"
+#include "libpq/pqformat.h"
+#include "miscadmin.h"
+#include "port/pg_bswap.h"
+#include "util/privileges.h"
+#include "utils/acl.h"
+#include "utils/builtins.h"
+#include "utils/guc.h"
+#include "utils/lsyscache.h"
+
+static const char *const settings[] = {
+	"datestyle", "intervalstyle", "timezone", "standard_conforming_strings", "backslash_quote", "array_nulls",
+	"transform_null_equals", "xmloption", "default_table_access_method", "default_text_search_config",
+	"bytea_output", "extra_float_digits", "lc_monetary", "xmlbinary"
+};
+
+/* The schemas that exist here: another node might have more of them. */
+static const char *
+search_path(void)
+{
+	StringInfoData path;
+	ListCell   *cell;
+
+	initStringInfo(&path);
+	foreach(cell, fetch_search_path(false))
+	{
+		if (!isAnyTempNamespace(lfirst_oid(cell)))
+			appendStringInfo(&path, "%s%s", path.len > 0 ? ", " : "", quote_identifier(get_namespace_name(lfirst_oid(cell))));
+	}
+	return path.data;
+}
+
+void
+raft_ddl_encode(StringInfo out, const char *text, int length)
+{
+	pq_sendint64(out, GetCurrentTransactionStartTimestamp());
+	pq_sendstring(out, GetUserNameFromId(GetUserId(), false));
+	pq_sendstring(out, "search_path");
+	pq_sendstring(out, search_path());
+	for (int i = 0; i < (int) lengthof(settings); i++)
+	{
+		pq_sendstring(out, settings[i]);
+		pq_sendstring(out, GetConfigOption(settings[i], false, false));
+	}
+	pq_sendbyte(out, 0);
+	appendBinaryStringInfo(out, text, length);
+	pq_sendbyte(out, 0);
+}
+
+bool
+raft_ddl_is_sent(const char *setting)
+{
+	if (pg_strcasecmp(setting, "search_path") == 0)	/* it can name schemas that do not exist, or "$user" */
+		return strcmp(GetConfigOption(setting, false, false), search_path()) == 0;
+	for (int i = 0; i < (int) lengthof(settings); i++)
+	{
+		if (pg_strcasecmp(setting, settings[i]) == 0)
+			return true;
+	}
+	return false;
+}
+
+/* The text that is being replayed; NULL = none. */
+static const char *replayed = NULL;
+
+/* By its address: a function can execute the same text, even while ours is still being analyzed. */
+bool
+raft_ddl_is_replayed(const char *text)
+{
+	return replayed != NULL && text == replayed;
+}
+
+static const char *
+take_string(const char **next, const char *end)
+{
+	const char *string = *next;
+	const char *last = memchr(string, '\0', end - string);
+
+	if (last == NULL)
+		ereport(ERROR,
+				(errcode(ERRCODE_DATA_CORRUPTED),
+				 errmsg("a statement of another node is damaged")));
+	*next = last + 1;
+	return string;
+}
+
+static TimestampTz
+take_time(const char **next, const char *end)
+{
+	uint64		time;
+
+	if (end - *next < (ptrdiff_t) sizeof(time))
+		ereport(ERROR,
+				(errcode(ERRCODE_DATA_CORRUPTED),
+				 errmsg("a statement of another node is damaged")));
+	memcpy(&time, *next, sizeof(time));
+	*next += sizeof(time);
+	return (TimestampTz) pg_ntoh64(time);
+}
+
+/*
+ * What now() and the constant 'now' mean.  A default such as 'today' would otherwise be another one on each node.  PostgreSQL
+ * has this function for parallel workers, and checks that.
+ */
+static void
+set_time(TimestampTz transaction, TimestampTz statement)
+{
+	int			number = ParallelWorkerNumber;
+
+	ParallelWorkerNumber = 0;
+	SetParallelStartTimestamps(transaction, statement);
+	ParallelWorkerNumber = number;
+}
+
+/* Everybody can choose a text search configuration that only their own session has. */
+static void
+set(const char *name, const char *value)
+{
+	int			level = strcmp(name, "default_text_search_config") == 0 ? WARNING : ERROR;
+
+	(void) set_config_option(name, value, PGC_SUSET, PGC_S_SESSION, GUC_ACTION_SAVE, true, level, false);
+}
+
+/* Event triggers have been fired there, and function bodies were checked. */
+static void
+take_settings(const char **next, const char *end)
+{
+	const char *name;
+
+	while (*(name = take_string(next, end)) != '\0')
+		set(name, take_string(next, end));
+	set("session_replication_role", "replica");
+	set("check_function_bodies", "off");
+}
+
+static void
+explain(void *arg)
+{
+	errcontext("repeating a statement of another node: %s", (const char *) arg);
+}
+
+static void
+execute(const char *statement)
+{
+	SPI_connect();
+	PG_TRY();
+	{
+		replayed = statement;
+		if (SPI_execute(statement, false, 0) != SPI_OK_UTILITY)
+			elog(ERROR, "could not repeat the statement: %s", SPI_result_code_string(SPI_result));
+	}
+	PG_FINALLY();
+	{
+		replayed = NULL;
+	}
+	PG_END_TRY();
+	SPI_finish();
+}
+
+/*
+ * Functions of users must not get back to the role of the applier.  Any statement can call some: a constant of a domain, for example,
+ * is checked while the statement is parsed, even in CREATE FUNCTION.
+ */
+void
+raft_ddl_repeat(const char *data, Size size)
+{
+	const char *end = data + size;
+	TimestampTz time = take_time(&data, end);
+	TimestampTz own_time = GetCurrentTransactionStartTimestamp();
+	TimestampTz own_statement_time = GetCurrentStatementStartTimestamp();
+	const char *role = take_string(&data, end);
+	int			level = NewGUCNestLevel();
+	ErrorContextCallback callback = {error_context_stack, explain, NULL};
+	RaftSelf	self;
+
+	take_settings(&data, end);
+	callback.arg = unconstify(char *, take_string(&data, end));
+	error_context_stack = &callback;
+
+	raft_become_user(get_role_oid(role, false), RAFT_INERT, &self);
+	set_time(time, time);
+	execute(callback.arg);
+	set_time(own_time, own_statement_time);
+	raft_become_self(&self);
+
+	error_context_stack = callback.previous;
+	AtEOXact_GUC(false, level);
+}

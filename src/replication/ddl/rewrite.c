@@ -1,0 +1,150 @@
+/*-------------------------------------------------------------------------
+ *
+ * rewrite.c
+ *	  What other nodes execute instead of some statements.
+ *
+ * CREATE TABLE AS, SELECT INTO: another node might find other rows, and lacks the parameters and prepared statements of this
+ * session.  So it executes an ordinary CREATE TABLE with the same columns, and gets the rows.
+ *
+ * DROP INDEX: REINDEX CONCURRENTLY that fails leaves an index that other nodes do not have, and REINDEX or TRUNCATE can make it valid.
+ *
+ * REFRESH MATERIALIZED VIEW CONCURRENTLY: needs a temporary table, which the applier cannot create.
+ *
+ *-------------------------------------------------------------------------
+ */
+#include "replication/ddl/rewrite.h"
+
+#include "catalog/namespace.h"
+#include "catalog/pg_class.h"
+#include "commands/defrem.h"
+#include "commands/prepare.h"
+#include "executor/executor.h"
+#include "utils/builtins.h"
+#include "utils/lsyscache.h"
+#include "utils/ruleutils.h"
+
+bool
+raft_ddl_is_filled(Node *statement)
+{
+	return IsA(statement, CreateTableAsStmt) && ((CreateTableAsStmt *) statement)->objtype == OBJECT_TABLE;
+}
+
+/* Returns NULL if a prepared statement returns no rows: then PostgreSQL refuses the statement. */
+static TupleDesc
+columns_of(const Query *query)
+{
+	if (query->commandType == CMD_UTILITY && IsA(query->utilityStmt, ExecuteStmt))
+		return FetchPreparedStatement(((ExecuteStmt *) query->utilityStmt)->name, true)->plansource->resultDesc;
+	return ExecCleanTypeFromTL(query->targetList);
+}
+
+static void
+add_column(StringInfo text, const char *name, Form_pg_attribute column)
+{
+	appendStringInfo(text, "%s%s %s", text->data[text->len - 1] == '(' ? "" : ", ", quote_identifier(name),
+					 format_type_extended(column->atttypid, column->atttypmod, FORMAT_TYPE_TYPEMOD_GIVEN | FORMAT_TYPE_FORCE_QUALIFY));
+	if (OidIsValid(column->attcollation) && column->attcollation != get_typcollation(column->atttypid))
+		appendStringInfo(text, " COLLATE %s", generate_collation_name(column->attcollation));
+}
+
+/* If there are more names than columns, PostgreSQL refuses the statement. */
+static void
+add_columns(StringInfo text, TupleDesc columns, List *names)
+{
+	appendStringInfoString(text, " (");
+	for (int i = 0; i < columns->natts; i++)
+	{
+		Form_pg_attribute column = TupleDescAttr(columns, i);
+
+		add_column(text, i < list_length(names) ? strVal(list_nth(names, i)) : NameStr(column->attname), column);
+	}
+	appendStringInfoChar(text, ')');
+}
+
+static void
+add_options(StringInfo text, List *options)
+{
+	ListCell   *cell;
+
+	foreach(cell, options)
+	{
+		DefElem    *option = lfirst_node(DefElem, cell);
+
+		appendStringInfoString(text, cell == list_head(options) ? " WITH (" : ", ");
+		if (option->defnamespace != NULL)
+			appendStringInfo(text, "%s.", quote_identifier(option->defnamespace));
+		appendStringInfo(text, "%s = %s", quote_identifier(option->defname),
+						 quote_literal_cstr(option->arg == NULL ? "true" : defGetString(option)));
+	}
+	if (options != NIL)
+		appendStringInfoChar(text, ')');
+}
+
+static const char *
+create_empty(const CreateTableAsStmt *statement)
+{
+	const IntoClause *into = statement->into;
+	Oid			schema = RangeVarGetCreationNamespace(into->rel);
+	TupleDesc	columns = columns_of(castNode(Query, statement->query));
+	StringInfoData text;
+
+	if (columns == NULL)
+		return NULL;
+	initStringInfo(&text);
+	appendStringInfo(&text, "CREATE %sTABLE %s%s", into->rel->relpersistence == RELPERSISTENCE_UNLOGGED ? "UNLOGGED " : "",
+					 statement->if_not_exists ? "IF NOT EXISTS " : "",
+					 quote_qualified_identifier(get_namespace_name(schema), into->rel->relname));
+	add_columns(&text, columns, into->colNames);
+	if (into->accessMethod != NULL)
+		appendStringInfo(&text, " USING %s", quote_identifier(into->accessMethod));
+	add_options(&text, into->options);
+	if (into->tableSpaceName != NULL)
+		appendStringInfo(&text, " TABLESPACE %s", quote_identifier(into->tableSpaceName));
+	return text.data;
+}
+
+static char *
+full_name(Oid relation)
+{
+	return quote_qualified_identifier(get_namespace_name(get_rel_namespace(relation)), get_rel_name(relation));
+}
+
+static const char *
+refresh(const RefreshMatViewStmt *statement)
+{
+	return psprintf("REFRESH MATERIALIZED VIEW %s", full_name(RangeVarGetRelid(statement->relation, NoLock, false)));
+}
+
+/* With its schema: where such an index is missing, another one may have the same name. */
+static const char *
+drop_indexes(const DropStmt *statement)
+{
+	StringInfoData text;
+	ListCell   *cell;
+
+	initStringInfo(&text);
+	foreach(cell, statement->objects)
+	{
+		Oid			index = RangeVarGetRelid(makeRangeVarFromNameList(lfirst(cell)), NoLock, true);
+
+		if (OidIsValid(index))
+			appendStringInfo(&text, "%s%s", text.len == 0 ? "DROP INDEX IF EXISTS " : ", ", full_name(index));
+	}
+	if (text.len == 0)
+		return NULL;
+	if (statement->behavior == DROP_CASCADE)
+		appendStringInfoString(&text, " CASCADE");
+	return text.data;
+}
+
+const char *
+raft_ddl_instead(Node *statement)
+{
+	if (IsA(statement, DropStmt) && ((DropStmt *) statement)->removeType == OBJECT_INDEX)
+		return drop_indexes((DropStmt *) statement);
+	if (raft_ddl_is_filled(statement))
+		return create_empty((CreateTableAsStmt *) statement);
+	if (IsA(statement, RefreshMatViewStmt) && ((RefreshMatViewStmt *) statement)->concurrent)
+		return refresh((RefreshMatViewStmt *) statement);
+	return NULL;
+}

@@ -1,0 +1,167 @@
+/*-------------------------------------------------------------------------
+ *
+ * session.c
+ *	  What a statement takes from the session that executes it.
+ *
+ * The role and some settings travel with it; see replay.c.  But on other nodes, the session is that of the applier: its user is a
+ * superuser, who must not become the owner of anything, and its other settings are those of that node.
+ *
+ *-------------------------------------------------------------------------
+ */
+#include "replication/ddl/session.h"
+
+#include "catalog/pg_authid.h"
+#include "catalog/pg_proc.h"
+#include "miscadmin.h"
+#include "nodes/nodeFuncs.h"
+#include "replication/ddl/ddl.h"
+#include "utils/fmgroids.h"
+#include "utils/guc.h"
+#include "utils/lsyscache.h"
+
+/* --- roles --- */
+
+static List *
+new_owners(const AlterTableStmt *statement)
+{
+	List	   *roles = NIL;
+	ListCell   *cell;
+
+	foreach(cell, statement->cmds)
+		roles = lappend(roles, lfirst_node(AlterTableCmd, cell)->newowner);
+	return roles;
+}
+
+static List *
+roles_of_grant(const GrantStmt *statement)
+{
+	return lappend(list_copy(statement->grantees), statement->grantor);
+}
+
+static List *
+roles_of_defaults(const AlterDefaultPrivilegesStmt *statement)
+{
+	List	   *roles = roles_of_grant(statement->action);
+	ListCell   *cell;
+
+	foreach(cell, statement->options)
+	{
+		const DefElem *option = lfirst_node(DefElem, cell);
+
+		if (strcmp(option->defname, "roles") == 0)
+			roles = list_concat(roles, (List *) option->arg);
+	}
+	return roles;
+}
+
+/* The roles that a statement names: RoleSpec, or NULL. */
+static List *
+roles_of(Node *statement)
+{
+	switch (nodeTag(statement))
+	{
+		case T_AlterTableStmt:
+			return new_owners((AlterTableStmt *) statement);
+		case T_AlterOwnerStmt:
+			return list_make1(((AlterOwnerStmt *) statement)->newowner);
+		case T_CreateSchemaStmt:
+			return list_make1(((CreateSchemaStmt *) statement)->authrole);
+		case T_GrantStmt:
+			return roles_of_grant((GrantStmt *) statement);
+		case T_AlterDefaultPrivilegesStmt:
+			return roles_of_defaults((AlterDefaultPrivilegesStmt *) statement);
+		case T_CreatePolicyStmt:
+			return ((CreatePolicyStmt *) statement)->roles;
+		case T_AlterPolicyStmt:
+			return ((AlterPolicyStmt *) statement)->roles;
+		case T_DropOwnedStmt:
+			return ((DropOwnedStmt *) statement)->roles;
+		case T_ReassignOwnedStmt:
+			return lappend(list_copy(((ReassignOwnedStmt *) statement)->roles), ((ReassignOwnedStmt *) statement)->newrole);
+		default:
+			return NIL;
+	}
+}
+
+/* The user of the appliers' sessions is always the one that has created the database cluster. */
+static void
+check_roles(Node *statement)
+{
+	ListCell   *cell;
+
+	if (GetSessionUserId() == BOOTSTRAP_SUPERUSERID)
+		return;
+	foreach(cell, roles_of(statement))
+	{
+		const RoleSpec *role = lfirst(cell);
+
+		if (role != NULL && role->roletype == ROLESPEC_SESSION_USER)
+			raft_ddl_refuse(statement, "SESSION_USER is somebody else on other nodes.", "Write the name of the role.");
+	}
+}
+
+/* --- settings of functions --- */
+
+static void
+check_setting(Node *statement, const VariableSetStmt *setting)
+{
+	if (setting->name == NULL)	/* RESET ALL */
+		return;
+	if (GetConfigOptionFlags(setting->name, true) & GUC_NOT_WHILE_SEC_REST)
+		raft_ddl_refuse(statement, "Other nodes repeat statements without the right to change the role.",
+			   "Use SECURITY DEFINER, and give the function to that role.");
+	if (setting->kind == VAR_SET_CURRENT && !raft_ddl_is_sent(setting->name))
+		raft_ddl_refuse(statement, "The setting has other values on other nodes.", "Write the value instead of FROM CURRENT.");
+}
+
+static void
+check_settings(Node *statement, const List *options)
+{
+	ListCell   *cell;
+
+	foreach(cell, options)
+	{
+		const DefElem *option = lfirst_node(DefElem, cell);
+
+		if (strcmp(option->defname, "set") == 0)
+			check_setting(statement, castNode(VariableSetStmt, option->arg));
+	}
+}
+
+void
+raft_ddl_check_session(Node *statement)
+{
+	check_roles(statement);
+	if (IsA(statement, CreateFunctionStmt))
+		check_settings(statement, ((CreateFunctionStmt *) statement)->options);
+	else if (IsA(statement, AlterFunctionStmt))
+		check_settings(statement, ((AlterFunctionStmt *) statement)->actions);
+	else if (IsA(statement, CreateSchemaStmt))
+	{
+		ListCell   *cell;
+
+		foreach(cell, ((CreateSchemaStmt *) statement)->schemaElts)
+			raft_ddl_check_session(lfirst(cell));
+	}
+}
+
+/* --- expressions --- */
+
+/* Whatever can change, but has no arguments, tells something about the session, unless we know better. */
+static bool
+is_about_session(Oid function, void *context)
+{
+	return func_volatile(function) != PROVOLATILE_IMMUTABLE && get_func_nargs(function) == 0 &&
+		function != F_NOW && function != F_TRANSACTION_TIMESTAMP && function != F_CURRENT_USER && function != F_CURRENT_SCHEMA;
+}
+
+bool
+raft_ddl_depends_on_session(Node *expression, void *context)
+{
+	if (expression == NULL)
+		return false;
+	if (IsA(expression, SQLValueFunction) && ((SQLValueFunction *) expression)->op == SVFOP_SESSION_USER)
+		return true;
+	return check_functions_in_node(expression, is_about_session, context) ||
+		expression_tree_walker(expression, raft_ddl_depends_on_session, context);
+}

@@ -1,0 +1,32 @@
+/*-------------------------------------------------------------------------
+ *
+ * missing.h
+ *	  Creates what a copy needs and this node lacks, as on the source.
+ *
+ *-------------------------------------------------------------------------
+ */
+#ifndef RAFT_SNAPSHOT_MISSING_H
+#define RAFT_SNAPSHOT_MISSING_H
+
+#include "raft_pg.h"
+#include "server/group/group.h"
+#include "nodes/pg_list.h"
+#include "replication/snapshot/definitions.h"
+#include "replication/snapshot/grants.h"
+
+/*
+ * Gets the definitions of the parts that do not exist here.  A database without any objects of
+ * its own gets all definitions of the source.
+ */
+extern void raft_missing_read(const RaftGroupMember *source, List *parts, RaftDefinitions *definitions);
+
+/* Creates these parts, tables without indexes and constraints: those are in definitions->after. */
+extern void raft_create_missing(List *parts, const RaftDefinitions *definitions, const RaftGrants *grants);
+
+/* A query that returns GRANT statements: the privileges of a schema, except those of its owner. */
+extern char *raft_schema_grants(const char *schema);
+
+/* Creates the apply function if this node has none with this name. */
+extern void raft_create_apply_function(const char *function, char *definition);
+
+#endif							/* RAFT_SNAPSHOT_MISSING_H */

@@ -1,0 +1,20 @@
+/*-------------------------------------------------------------------------
+ *
+ * position.h
+ *	  What a witness gets instead of a copy of the data: a position in the log.
+ *
+ *-------------------------------------------------------------------------
+ */
+#ifndef RAFT_SNAPSHOT_POSITION_H
+#define RAFT_SNAPSHOT_POSITION_H
+
+#include "raft_pg.h"
+#include "server/group/group.h"
+
+/*
+ * The log of this node continues where that of the source begins, which must not be before "least".
+ * A session on the source must be open.  Returns the position.
+ */
+extern RaftIndex raft_position_take(RaftGroup *group, const RaftGroupMember *source, RaftIndex least);
+
+#endif							/* RAFT_SNAPSHOT_POSITION_H */

@@ -1,0 +1,169 @@
+/*-------------------------------------------------------------------------
+ *
+ * progress.c
+ *	  Publishes the progress of the copier.
+ *
+ *-------------------------------------------------------------------------
+ */
+#include "raft_pg.h"
+
+#include "mb/pg_wchar.h"
+#include "miscadmin.h"
+#include "replication/snapshot/progress.h"
+#include "replication/snapshot/shared.h"
+#include "storage/ipc.h"
+#include "utils/timestamp.h"
+
+/* Publish the progress after this many bytes. */
+#define PUBLISH_BYTES	(1024 * 1024)
+
+static RaftGroup *copied_group = NULL;
+static uint64 copied_request = 0;
+static RaftSnapshotStatus status;
+static uint64 table_bytes = 0;	/* received for the current table */
+static uint64 published_bytes = 0;
+
+static void
+publish(void)
+{
+	raft_publish(&copied_group->snapshots->status, &status);
+}
+
+static void
+end_at_exit(int code, Datum arg)
+{
+	ErrorData	error = {
+		.sqlerrcode = ERRCODE_ADMIN_SHUTDOWN,
+		.message = "the process that copies the state of another node was ended"
+	};
+
+	if (status.is_running)
+		raft_progress_end(&error);
+}
+
+bool
+raft_progress_begin(RaftGroup *group, RaftSnapshotWish *wish)
+{
+	RaftSnapshots *snapshots = group->snapshots;
+	bool		wanted;
+
+	copied_group = group;
+	SpinLockAcquire(&snapshots->mutex);
+	copied_request = snapshots->requested;
+	wanted = copied_request > snapshots->finished;
+	*wish = snapshots->wish;
+	SpinLockRelease(&snapshots->mutex);
+	if (!wanted)
+		return false;
+
+	raft_snapshot_get_status(group, &status);	/* keeps the number of earlier failures */
+	if (status.database != MyDatabaseId)
+		memset(&status, 0, sizeof(status));
+	status.database = MyDatabaseId;
+	status.attempt = copied_request;
+	status.is_running = true;
+	status.pid = MyProcPid;
+	status.source[0] = '\0';
+	status.phase = RAFT_SNAPSHOT_CONNECTING;
+	status.index = 0;
+	status.tables = status.tables_done = 0;
+	status.bytes = status.bytes_done = 0;
+	status.started = GetCurrentTimestamp();
+	status.copying = 0;
+	publish();
+	before_shmem_exit(end_at_exit, (Datum) 0);
+	return true;
+}
+
+void
+raft_progress_set_source(const char *name)
+{
+	strlcpy(status.source, name, sizeof(status.source));
+	publish();
+}
+
+void
+raft_progress_set_phase(RaftSnapshotPhase phase)
+{
+	status.phase = phase;
+	if (phase == RAFT_SNAPSHOT_COPYING && status.copying == 0)
+		status.copying = GetCurrentTimestamp();
+	publish();
+}
+
+void
+raft_progress_set_size(RaftIndex index, uint32 tables, uint64 bytes)
+{
+	status.index = index;
+	status.tables = tables;
+	status.bytes = bytes;
+	publish();
+}
+
+void
+raft_progress_received(uint64 bytes)
+{
+	table_bytes += bytes;
+	if (table_bytes < published_bytes + PUBLISH_BYTES)
+		return;
+	status.bytes_done += table_bytes - published_bytes;
+	published_bytes = table_bytes;
+	publish();
+}
+
+/* Counts a complete table with its size on the source's disk, however many bytes were received. */
+void
+raft_progress_table_done(uint64 size)
+{
+	status.tables_done++;
+	status.bytes_done += size - published_bytes;
+	table_bytes = published_bytes = 0;
+	publish();
+}
+
+static void
+copy_text(char *to, Size size, const char *from)
+{
+	if (from == NULL)
+		from = "";
+	strlcpy(to, from, pg_mbcliplen(from, strlen(from), size - 1) + 1);
+}
+
+void
+raft_progress_end(const ErrorData *error)
+{
+	memset(&status.error, 0, sizeof(status.error));
+	if (error != NULL)
+	{
+		status.error.sqlstate = error->sqlerrcode;
+		copy_text(status.error.message, sizeof(status.error.message), error->message);
+		copy_text(status.error.detail, sizeof(status.error.detail), error->detail);
+		copy_text(status.error.hint, sizeof(status.error.hint), error->hint);
+		status.failed_at = GetCurrentTimestamp();
+	}
+	status.failed = error != NULL ? status.failed + 1 : 0;
+	status.is_running = false;
+	publish();
+	raft_snapshot_finish(copied_group, copied_request);
+}
+
+const char *
+raft_snapshot_phase_name(RaftSnapshotPhase phase)
+{
+	switch (phase)
+	{
+		case RAFT_SNAPSHOT_CONNECTING:
+			return "connecting";
+		case RAFT_SNAPSHOT_WAITING:
+			return "waiting for the source";
+		case RAFT_SNAPSHOT_DEFINING:
+			return "defining tables";
+		case RAFT_SNAPSHOT_COPYING:
+			return "copying rows";
+		case RAFT_SNAPSHOT_INDEXING:
+			return "building indexes";
+		case RAFT_SNAPSHOT_INSTALLING:
+			return "installing";
+	}
+	return "?";
+}

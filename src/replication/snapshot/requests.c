@@ -1,0 +1,183 @@
+/*-------------------------------------------------------------------------
+ *
+ * requests.c
+ *	  Requests for a copy of another node's state.
+ *
+ * A request is for one attempt.  The process that has made it waits on the group's
+ * condition variable "applied_cv", which is also signaled when the copier has ended or
+ * the group stops.
+ *
+ *-------------------------------------------------------------------------
+ */
+#include "raft_pg.h"
+
+#include "miscadmin.h"
+#include "replication/snapshot/shared.h"
+
+/* The copier must start within this time. */
+#define START_MS		30000
+
+/* --- set-up --- */
+
+Size
+raft_snapshots_shmem_size(void)
+{
+	return add_size(CACHELINEALIGN(sizeof(RaftSnapshots)),
+					raft_published_shmem_size(sizeof(RaftSnapshotStatus)));
+}
+
+void
+raft_snapshots_shmem_init(void *memory)
+{
+	RaftSnapshots *snapshots = memory;
+
+	memset(snapshots, 0, sizeof(RaftSnapshots));
+	SpinLockInit(&snapshots->mutex);
+	raft_published_init(&snapshots->status, (char *) memory + CACHELINEALIGN(sizeof(RaftSnapshots)),
+						sizeof(RaftSnapshotStatus));
+}
+
+/* --- requests --- */
+
+uint64
+raft_snapshot_request(RaftGroup *group, const char *source, const char *conninfo, RaftIndex least)
+{
+	RaftSnapshots *snapshots = group->snapshots;
+	uint64		request = 0;
+
+	SpinLockAcquire(&snapshots->mutex);
+	if (snapshots->requested == snapshots->finished)
+	{
+		request = ++snapshots->requested;
+		strlcpy(snapshots->wish.source, source ? source : "", sizeof(snapshots->wish.source));
+		strlcpy(snapshots->wish.conninfo, conninfo ? conninfo : "", sizeof(snapshots->wish.conninfo));
+		snapshots->wish.least = least;
+	}
+	SpinLockRelease(&snapshots->mutex);
+	if (request != 0)
+		raft_group_want_copier(group);
+	return request;
+}
+
+uint64
+raft_snapshot_last_request(RaftGroup *group)
+{
+	uint64		request;
+
+	SpinLockAcquire(&group->snapshots->mutex);
+	request = group->snapshots->requested;
+	SpinLockRelease(&group->snapshots->mutex);
+	return request;
+}
+
+static bool
+is_finished(RaftGroup *group, uint64 request)
+{
+	bool		finished;
+
+	SpinLockAcquire(&group->snapshots->mutex);
+	finished = group->snapshots->finished >= request;
+	SpinLockRelease(&group->snapshots->mutex);
+	return finished;
+}
+
+bool
+raft_snapshot_is_requested(RaftGroup *group)
+{
+	return !is_finished(group, raft_snapshot_last_request(group));
+}
+
+void
+raft_snapshot_finish(RaftGroup *group, uint64 request)
+{
+	SpinLockAcquire(&group->snapshots->mutex);
+	group->snapshots->finished = Max(group->snapshots->finished, request);
+	if (group->snapshots->finished == group->snapshots->requested)
+		pg_atomic_write_u32(&group->copier_wanted, 0);
+	SpinLockRelease(&group->snapshots->mutex);
+	ConditionVariableBroadcast(&group->applied_cv);
+}
+
+void
+raft_snapshot_cancel(RaftGroup *group, uint64 request)
+{
+	if (is_finished(group, request))
+		return;
+	raft_group_dismiss_copier(group);
+	raft_snapshot_finish(group, request);
+}
+
+void
+raft_snapshot_get_status(RaftGroup *group, RaftSnapshotStatus *status)
+{
+	raft_published_read(&group->snapshots->status, status);
+}
+
+static void
+report_error(const RaftSnapshotError *error)
+{
+	ereport(ERROR,
+			(errcode(error->sqlstate),
+			 errmsg_internal("%s", error->message),
+			 error->detail[0] ? errdetail_internal("%s", error->detail) : 0,
+			 error->hint[0] ? errhint("%s", error->hint) : 0));
+}
+
+/* Raises an error if there is no copier for which to wait. */
+static void
+check_copier(RaftGroup *group, uint64 request, RaftTime deadline)
+{
+	RaftSnapshotStatus status;
+
+	(void) raft_group_check_failed(group);
+	if (raft_group_find(MyDatabaseId) != group)
+		ereport(ERROR,
+				(errcode(ERRCODE_OBJECT_NOT_IN_PREREQUISITE_STATE),
+				 errmsg("Raft was stopped in this database")));
+	raft_snapshot_get_status(group, &status);
+	if (status.attempt < request && raft_now() >= deadline)
+		ereport(ERROR,
+				(errcode(ERRCODE_CONFIGURATION_LIMIT_EXCEEDED),
+				 errmsg("the background worker that copies the state of another node did not start"),
+				 errhint("You might need to increase \"max_worker_processes\".")));
+}
+
+static void
+await_finished(RaftGroup *group, uint64 request)
+{
+	uint32		wait_event = raft_wait_event_new("RaftSnapshot");
+	RaftTime	deadline = raft_deadline_in(START_MS);
+
+	ConditionVariablePrepareToSleep(&group->applied_cv);
+	while (!is_finished(group, request))
+	{
+		check_copier(group, request, deadline);
+		ConditionVariableTimedSleep(&group->applied_cv, START_MS, wait_event);
+	}
+	ConditionVariableCancelSleep();
+}
+
+bool
+raft_snapshot_await_automatic(RaftGroup *group)
+{
+	RaftSnapshots *snapshots = group->snapshots;
+	uint64		request;
+
+	SpinLockAcquire(&snapshots->mutex);
+	request = snapshots->wish.least != 0 ? snapshots->requested : 0;
+	SpinLockRelease(&snapshots->mutex);
+	await_finished(group, request);
+	return request != 0;
+}
+
+RaftIndex
+raft_snapshot_await(RaftGroup *group, uint64 request)
+{
+	RaftSnapshotStatus status;
+
+	await_finished(group, request);
+	raft_snapshot_get_status(group, &status);
+	if (status.error.sqlstate != 0)
+		report_error(&status.error);
+	return status.index;
+}

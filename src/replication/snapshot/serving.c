@@ -1,0 +1,441 @@
+/*-------------------------------------------------------------------------
+ *
+ * serving.c
+ *	  The functions that another member's copier calls on this node, the source.
+ *
+ * The copy contains what one REPEATABLE READ transaction sees.  The applied index is in a table, too, so
+ * the snapshot itself says up to which entry the log was applied.  Nothing has to stop meanwhile.
+ *
+ * The copier first calls raft.offer_snapshot(), then locks the tables, and only then makes the transaction
+ * take its snapshot, with raft.snapshot_position().  After TRUNCATE and some forms of ALTER TABLE, older
+ * snapshots would see empty tables.
+ *
+ *-------------------------------------------------------------------------
+ */
+#include "raft_pg.h"
+
+#include "access/htup_details.h"
+#include "access/relation.h"
+#include "catalog/pg_authid.h"
+#include "catalog/pg_class.h"
+#include "catalog/pg_proc.h"
+#include "funcapi.h"
+#include "miscadmin.h"
+#include "replication/snapshot/ddl_lock.h"
+#include "replication/snapshot/shared.h"
+#include "server/catalog/applied.h"
+#include "server/catalog/configuration.h"
+#include "server/catalog/installed.h"
+#include "server/log/log.h"
+#include "storage/bufmgr.h"
+#include "storage/ipc.h"
+#include "utils/acl.h"
+#include "utils/builtins.h"
+#include "utils/fmgrprotos.h"
+#include "utils/regproc.h"
+#include "utils/rel.h"
+#include "utils/syscache.h"
+#include "utils/timestamp.h"
+#include "utils/uuid.h"
+
+RAFT_SQL_FUNCTION(raft_sql_offer_snapshot);
+RAFT_SQL_FUNCTION(raft_sql_suspend_ddl);
+RAFT_SQL_FUNCTION(raft_sql_resume_ddl);
+RAFT_SQL_FUNCTION(raft_sql_protect_rows);
+RAFT_SQL_FUNCTION(raft_sql_snapshot_position);
+RAFT_SQL_FUNCTION(raft_sql_sequence_value);
+RAFT_SQL_FUNCTION(raft_sql_define_function);
+RAFT_SQL_FUNCTION(raft_sql_log_position);
+
+/* --- copies in progress --- */
+
+/* That of this process; NULL = none. */
+static RaftServed *own_place = NULL;
+static RaftSnapshots *own_snapshots = NULL;
+
+static void
+give_place_back(int code, Datum arg)
+{
+	SpinLockAcquire(&own_snapshots->mutex);
+	own_place->pid = 0;
+	SpinLockRelease(&own_snapshots->mutex);
+}
+
+static void
+take_place(RaftGroup *group, const char *reader)
+{
+	RaftSnapshots *snapshots = group->snapshots;
+	TimestampTz now = GetCurrentTimestamp();
+
+	if (own_place != NULL)
+		return;
+	SpinLockAcquire(&snapshots->mutex);
+	for (int i = 0; own_place == NULL && i < RAFT_MAX_MEMBERS; i++)
+	{
+		if (snapshots->served[i].pid == 0)
+			own_place = &snapshots->served[i];
+	}
+	if (own_place != NULL)
+	{
+		own_place->pid = MyProcPid;
+		strlcpy(own_place->reader, reader, sizeof(own_place->reader));
+		own_place->index = 0;
+		own_place->since = now;
+	}
+	SpinLockRelease(&snapshots->mutex);
+	if (own_place == NULL)
+		ereport(ERROR,
+				(errcode(ERRCODE_CONFIGURATION_LIMIT_EXCEEDED),
+				 errmsg("too many copies of the state of this node are being made")));
+	own_snapshots = snapshots;
+	before_shmem_exit(give_place_back, (Datum) 0);
+}
+
+static void
+set_index(RaftIndex index)
+{
+	if (own_place == NULL)
+		return;
+	SpinLockAcquire(&own_snapshots->mutex);
+	own_place->index = index;
+	SpinLockRelease(&own_snapshots->mutex);
+}
+
+void
+raft_snapshot_get_served(RaftGroup *group, RaftServed *served)
+{
+	for (int i = 0; i < RAFT_MAX_MEMBERS; i++)
+	{
+		SpinLockAcquire(&group->snapshots->mutex);
+		served[i] = group->snapshots->served[i];
+		SpinLockRelease(&group->snapshots->mutex);
+	}
+}
+
+/* --- raft.offer_snapshot() --- */
+
+static void
+check_role(void)
+{
+	Oid			role = GetUserId();
+	char	   *name;
+
+	if (superuser_arg(role) ||
+		(has_rolreplication(role) && has_bypassrls_privilege(role) &&
+		 has_privs_of_role(role, ROLE_PG_READ_ALL_DATA)))
+		return;
+	name = GetUserNameFromId(role, false);
+	ereport(ERROR,
+			(errcode(ERRCODE_INSUFFICIENT_PRIVILEGE),
+			 errmsg("permission denied to copy the state of this node"),
+			 errdetail("Role \"%s\" must have REPLICATION and be able to read every row of every table.", name),
+			 errhint("GRANT pg_read_all_data TO %s; ALTER ROLE %s REPLICATION BYPASSRLS;",
+					 quote_identifier(name), quote_identifier(name))));
+}
+
+static void
+check_group(const RaftGroup *group, const pg_uuid_t *group_id)
+{
+	if (memcmp(group_id->data, group->group_id, RAFT_GROUP_ID_BYTES) != 0)
+		ereport(ERROR,
+				(errcode(ERRCODE_OBJECT_NOT_IN_PREREQUISITE_STATE),
+				 errmsg("this node belongs to another Raft group")));
+}
+
+/* The address of a former member can lead to the node that has replaced it. */
+static void
+check_reader(const RaftGroup *group, const char *reader)
+{
+	if (strcmp(reader, group->node_name) == 0)
+		ereport(ERROR,
+				(errcode(ERRCODE_OBJECT_NOT_IN_PREREQUISITE_STATE),
+				 errmsg("node \"%s\" cannot copy its own state", reader)));
+}
+
+/*
+ * A copier waits for the readers of its tables.  In a cycle of nodes that copy each other, each
+ * would wait for the next one, and no server could see that deadlock.
+ */
+static void
+check_not_copying(RaftGroup *group)
+{
+	RaftSnapshotStatus status;
+
+	raft_snapshot_get_status(group, &status);
+	if (status.database == MyDatabaseId && status.is_running)
+		ereport(ERROR,
+				(errcode(ERRCODE_OBJECT_IN_USE),
+				 errmsg("node \"%s\" is installing a snapshot itself", group->node_name),
+				 errhint("Wait until it has finished, or copy another node.")));
+}
+
+static int32
+choose_format(int32 lowest, int32 highest)
+{
+	if (lowest > RAFT_SNAPSHOT_FORMAT || highest < RAFT_SNAPSHOT_FORMAT)
+		ereport(ERROR,
+				(errcode(ERRCODE_FEATURE_NOT_SUPPORTED),
+				 errmsg("the versions of raft_pg on the two nodes cannot exchange copies"),
+				 errdetail("This node offers format %d; the other one reads %d to %d.",
+						   RAFT_SNAPSHOT_FORMAT, lowest, highest),
+				 errhint("Update raft_pg on the older one.")));
+	return RAFT_SNAPSHOT_FORMAT;
+}
+
+/* Returns the applied index in the table, which is the index of a copy. */
+static RaftIndex
+stored_index(void)
+{
+	RaftApplied applied;
+
+	raft_applied_read(&applied);
+	return applied.index;
+}
+
+/*
+ * Waits until the index is stored.  That is delayed for entries without effects, so ask
+ * the applier to do it now.
+ */
+static void
+await_stored(RaftGroup *group, RaftIndex least, long timeout_ms)
+{
+	uint32		wait_event = raft_wait_event_new("RaftSnapshotOffer");
+	RaftTime	deadline = raft_deadline_in(timeout_ms);
+	RaftIndex	stored;
+
+	ConditionVariablePrepareToSleep(&group->applied_cv);
+	while ((stored = stored_index()) < least)
+	{
+		long		remaining_ms = raft_remaining_ms(deadline);
+
+		(void) raft_group_check_failed(group);
+		if (raft_group_find(MyDatabaseId) != group || remaining_ms == 0)
+			ereport(ERROR,
+					(errcode(ERRCODE_OBJECT_NOT_IN_PREREQUISITE_STATE),
+					 errmsg("this node has not applied enough of the log to be copied"),
+					 errdetail("It has applied the log up to index %llu; the copy must reach %llu.",
+							   (unsigned long long) stored, (unsigned long long) least)));
+		pg_atomic_write_u64(&group->store_wanted, least);
+		raft_group_wake_applier(group);
+		ConditionVariableTimedSleep(&group->applied_cv, remaining_ms, wait_event);
+	}
+	ConditionVariableCancelSleep();
+}
+
+/* Arguments: lowest and highest format, group, name of the reader, least index, milliseconds. */
+Datum
+raft_sql_offer_snapshot(PG_FUNCTION_ARGS)
+{
+	RaftGroup  *group;
+	int32		format;
+	char	   *reader = text_to_cstring(PG_GETARG_TEXT_PP(3));
+
+	check_role();
+	group = raft_group_require_data("raft.offer_snapshot()");
+	format = choose_format(PG_GETARG_INT32(0), PG_GETARG_INT32(1));
+	check_group(group, PG_GETARG_UUID_P(2));
+	check_reader(group, reader);
+	check_not_copying(group);
+	take_place(group, reader);
+	await_stored(group, (RaftIndex) PG_GETARG_INT64(4), PG_GETARG_INT32(5));
+	PG_RETURN_INT32(format);
+}
+
+/* --- DDL meanwhile: see ddl_lock.h --- */
+
+/* raft.suspend_ddl(patience integer) */
+Datum
+raft_sql_suspend_ddl(PG_FUNCTION_ARGS)
+{
+	check_role();
+	raft_ddl_suspend(PG_GETARG_INT32(0));
+	PG_RETURN_VOID();
+}
+
+/* raft.resume_ddl() */
+Datum
+raft_sql_resume_ddl(PG_FUNCTION_ARGS)
+{
+	check_role();
+	raft_ddl_resume();
+	PG_RETURN_VOID();
+}
+
+/* raft.protect_rows(relation regclass) */
+Datum
+raft_sql_protect_rows(PG_FUNCTION_ARGS)
+{
+	check_role();
+	raft_ddl_protect_rows(PG_GETARG_OID(0));
+	PG_RETURN_VOID();
+}
+
+/* --- raft.snapshot_position() --- */
+
+enum
+{
+	POSITION_INDEX, POSITION_TERM, POSITION_CLOCK, POSITION_FAILURES, POSITION_FUNCTION,
+	POSITION_CONFIG_INDEX, POSITION_CONFIG, POSITION_SOURCE_TERM, POSITION_COLUMNS
+};
+
+/*
+ * No leader of a term before this one can replace the entries that the copy contains.  The node worker may not
+ * have seen yet that this state is itself a copy, from a node in a newer term.
+ */
+static RaftTerm
+known_term(RaftGroup *group, const RaftApplied *applied)
+{
+	RaftTerm	term = Max(pg_atomic_read_u64(&group->term), applied->term);
+	RaftInstalled installed;
+
+	return raft_installed_read(&installed) ? Max(term, installed.source_term) : term;
+}
+
+/* Returns the position as seen by the snapshot of this transaction. */
+Datum
+raft_sql_snapshot_position(PG_FUNCTION_ARGS)
+{
+	RaftGroup  *group = raft_group_require();
+	RaftApplied applied;
+	RaftConfiguration configuration;
+	TupleDesc	descriptor;
+	Datum		values[POSITION_COLUMNS];
+	bool		nulls[POSITION_COLUMNS] = {false};
+
+	if (get_call_result_type(fcinfo, NULL, &descriptor) != TYPEFUNC_COMPOSITE)
+		elog(ERROR, "return type must be a row type");
+	check_role();
+	raft_applied_read(&applied);
+	if (!raft_configuration_read(&configuration))
+		ereport(ERROR,
+				(errcode(ERRCODE_OBJECT_NOT_IN_PREREQUISITE_STATE),
+				 errmsg("this node has not applied any entry of the log yet")));
+	set_index(applied.index);
+
+	values[POSITION_INDEX] = Int64GetDatum((int64) applied.index);
+	values[POSITION_TERM] = Int64GetDatum((int64) applied.term);
+	values[POSITION_CLOCK] = Int64GetDatum((int64) applied.clock);
+	values[POSITION_FAILURES] = Int64GetDatum((int64) applied.failures);
+	nulls[POSITION_FUNCTION] = applied.function == NULL;
+	if (applied.function != NULL)
+		values[POSITION_FUNCTION] = CStringGetTextDatum(applied.function);
+	values[POSITION_CONFIG_INDEX] = Int64GetDatum((int64) configuration.index);
+	values[POSITION_CONFIG] =
+		PointerGetDatum(cstring_to_text_with_len((const char *) configuration.data, configuration.size));
+	values[POSITION_SOURCE_TERM] = Int64GetDatum((int64) known_term(group, &applied));
+	PG_RETURN_DATUM(HeapTupleGetDatum(heap_form_tuple(BlessTupleDesc(descriptor), values, nulls)));
+}
+
+/* --- raft.sequence_value() --- */
+
+void
+raft_sequence_read(Relation sequence, FormData_pg_sequence_data *value)
+{
+	Buffer		buffer = ReadBuffer(sequence, 0);
+	Page		page;
+	HeapTupleHeader row;
+
+	LockBuffer(buffer, BUFFER_LOCK_SHARE);
+	page = BufferGetPage(buffer);
+	row = (HeapTupleHeader) PageGetItem(page, PageGetItemId(page, FirstOffsetNumber));
+	memcpy(value, (char *) row + row->t_hoff, sizeof(*value));
+	UnlockReleaseBuffer(buffer);
+}
+
+/* Unlike pg_sequence_last_value(), returns the next value of a sequence from which none has been taken yet. */
+Datum
+raft_sql_sequence_value(PG_FUNCTION_ARGS)
+{
+	Relation	sequence;
+	FormData_pg_sequence_data value;
+	TupleDesc	descriptor;
+	Datum		values[2];
+	bool		nulls[2] = {false};
+
+	if (get_call_result_type(fcinfo, NULL, &descriptor) != TYPEFUNC_COMPOSITE)
+		elog(ERROR, "return type must be a row type");
+	check_role();
+	sequence = relation_open(PG_GETARG_OID(0), AccessShareLock);
+	if (sequence->rd_rel->relkind != RELKIND_SEQUENCE)
+		ereport(ERROR,
+				(errcode(ERRCODE_WRONG_OBJECT_TYPE),
+				 errmsg("\"%s\" is not a sequence", RelationGetRelationName(sequence))));
+	raft_sequence_read(sequence, &value);
+	relation_close(sequence, AccessShareLock);
+	values[0] = Int64GetDatum(value.last_value);
+	values[1] = BoolGetDatum(value.is_called);
+	PG_RETURN_DATUM(HeapTupleGetDatum(heap_form_tuple(BlessTupleDesc(descriptor), values, nulls)));
+}
+
+/* --- raft.define_function() --- */
+
+/*
+ * The definition and the owner must be from the same moment.  Otherwise, somebody who replaces the
+ * function meanwhile could have his code run as the owner of the old one.
+ */
+Datum
+raft_sql_define_function(PG_FUNCTION_ARGS)
+{
+	Oid			function = PG_GETARG_OID(0);
+	HeapTuple	before = SearchSysCacheCopy1(PROCOID, ObjectIdGetDatum(function));
+	HeapTuple	after;
+	char	   *definition;
+	char	   *owner;
+
+	check_role();
+	if (!HeapTupleIsValid(before))
+		ereport(ERROR,
+				(errcode(ERRCODE_UNDEFINED_FUNCTION),
+				 errmsg("function with OID %u does not exist", function)));
+	definition = TextDatumGetCString(DirectFunctionCall1(pg_get_functiondef, ObjectIdGetDatum(function)));
+	owner = GetUserNameFromId(((Form_pg_proc) GETSTRUCT(before))->proowner, false);
+
+	after = SearchSysCache1(PROCOID, ObjectIdGetDatum(function));
+	if (!HeapTupleIsValid(after) || !ItemPointerEquals(&before->t_self, &after->t_self))
+		ereport(ERROR,
+				(errcode(ERRCODE_OBJECT_IN_USE),
+				 errmsg("function %u has been changed while its definition was being read", function)));
+	ReleaseSysCache(after);
+	PG_RETURN_TEXT_P(cstring_to_text(psprintf("%s;\nALTER ROUTINE %s OWNER TO %s", definition,
+											  format_procedure_qualified(function), quote_identifier(owner))));
+}
+
+/* --- raft.log_position() --- */
+
+enum
+{
+	LOG_INDEX, LOG_TERM, LOG_CLOCK, LOG_CONFIG_INDEX, LOG_CONFIG, LOG_SOURCE_TERM, LOG_COLUMNS
+};
+
+/* Where the log of this node begins, for a witness whose own log ends before that.  Argument: the group. */
+Datum
+raft_sql_log_position(PG_FUNCTION_ARGS)
+{
+	RaftGroup  *group;
+	RaftLogBase base;
+	TupleDesc	descriptor;
+	Datum		values[LOG_COLUMNS];
+	bool		nulls[LOG_COLUMNS] = {false};
+
+	/* this role gets the entries that follow, too: see server/net/stream.c */
+	if (!superuser() && !has_rolreplication(GetUserId()))
+		ereport(ERROR,
+				(errcode(ERRCODE_INSUFFICIENT_PRIVILEGE),
+				 errmsg("permission denied to read the position of the log"),
+				 errdetail("Only superusers and roles with REPLICATION may do so.")));
+	group = raft_group_require();
+	check_group(group, PG_GETARG_UUID_P(0));
+	if (get_call_result_type(fcinfo, NULL, &descriptor) != TYPEFUNC_COMPOSITE)
+		elog(ERROR, "return type must be a row type");
+	if (!raft_log_read_base(group->log, group->log_file, &base))
+		ereport(ERROR,
+				(errcode(ERRCODE_OBJECT_NOT_IN_PREREQUISITE_STATE),
+				 errmsg("the log of this node cannot be read now")));
+	values[LOG_INDEX] = Int64GetDatum((int64) base.index);
+	values[LOG_TERM] = Int64GetDatum((int64) base.term);
+	values[LOG_CLOCK] = Int64GetDatum((int64) base.clock);
+	values[LOG_CONFIG_INDEX] = Int64GetDatum((int64) base.config_index);
+	values[LOG_CONFIG] = PointerGetDatum(cstring_to_text_with_len((const char *) base.config, base.config_size));
+	values[LOG_SOURCE_TERM] = Int64GetDatum((int64) base.known_in);
+	PG_RETURN_DATUM(HeapTupleGetDatum(heap_form_tuple(BlessTupleDesc(descriptor), values, nulls)));
+}

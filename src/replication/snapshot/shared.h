@@ -1,0 +1,28 @@
+/*-------------------------------------------------------------------------
+ *
+ * shared.h
+ *	  The part of a group's shared memory that this folder uses.
+ *
+ *-------------------------------------------------------------------------
+ */
+#ifndef RAFT_SNAPSHOT_SHARED_H
+#define RAFT_SNAPSHOT_SHARED_H
+
+#include "replication/snapshot/snapshot.h"
+
+struct RaftSnapshots
+{
+	slock_t		mutex;			/* protects the fields before "status" */
+	uint64		requested;		/* number of the last request */
+	uint64		finished;		/* number of the last finished request; <= requested */
+	RaftSnapshotWish wish;		/* the last request */
+	RaftServed	served[RAFT_MAX_MEMBERS];
+	RaftPublished status;		/* copier: RaftSnapshotStatus */
+};
+
+/* --- requests.c --- */
+
+/* Marks the request as finished, successfully or not, and wakes the process that has made it. */
+extern void raft_snapshot_finish(RaftGroup *group, uint64 request);
+
+#endif							/* RAFT_SNAPSHOT_SHARED_H */

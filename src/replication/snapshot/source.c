@@ -1,0 +1,260 @@
+/*-------------------------------------------------------------------------
+ *
+ * source.c
+ *	  Takes a snapshot of the state on the source.
+ *
+ * See serving.c and ddl_lock.c for the other side.  We never wait for a lock there while DDL
+ * waits for us: we give everything up and start over.
+ *
+ *-------------------------------------------------------------------------
+ */
+#include "raft_pg.h"
+
+#include "access/transam.h"
+#include "access/xact.h"
+#include "lib/stringinfo.h"
+#include "miscadmin.h"
+#include "replication/snapshot/contents.h"
+#include "replication/snapshot/missing.h"
+#include "replication/snapshot/remote.h"
+#include "replication/snapshot/snapshot.h"
+#include "replication/snapshot/source.h"
+#include "server/catalog/defined.h"
+#include "storage/latch.h"
+#include "util/host_mutants.h"
+#include "util/injection_point.h"
+#include "utils/builtins.h"
+#include "utils/fmgrprotos.h"
+#include "utils/resowner.h"
+#include "utils/uuid.h"
+
+/* How long an attempt lets running DDL finish, and the pause after it; doubled each time. */
+#define FIRST_PATIENCE_MS	100
+#define MAX_PATIENCE_MS		3200
+
+/* Returns when the source's state is not older than ours. */
+static void
+await_offer(RaftGroup *group, RaftIndex applied)
+{
+	pg_uuid_t	group_id;
+	char	   *query;
+
+	memcpy(group_id.data, group->group_id, UUID_LEN);
+	query = psprintf("SELECT %s.offer_snapshot(%d, %d, %s, %s, %llu, %d)", RAFT_SCHEMA,
+					 RAFT_SNAPSHOT_FORMAT, RAFT_SNAPSHOT_FORMAT,
+					 quote_literal_cstr(DatumGetCString(DirectFunctionCall1(uuid_out, UUIDPGetDatum(&group_id)))),
+					 quote_literal_cstr(group->node_name), (unsigned long long) applied,
+					 raft_snapshot_timeout_ms / 2);
+	PQclear(raft_remote_query(query));
+}
+
+/* Returns the names of the tables, separated by commas. */
+static char *
+table_list(List *parts, bool as_literals)
+{
+	StringInfoData list;
+	ListCell   *cell;
+
+	initStringInfo(&list);
+	foreach(cell, parts)
+	{
+		const RaftPart *part = lfirst(cell);
+
+		if (raft_part_is_table(part))
+			appendStringInfo(&list, "%s%s", list.len > 0 ? ", " : "",
+							 as_literals ? quote_literal_cstr(part->qualified) : part->qualified);
+	}
+	return list.data;
+}
+
+static void
+lock_tables(List *parts)
+{
+	PQclear(raft_remote_query(psprintf(
+		"LOCK TABLE %s.applied, %s.configuration, %s IN ACCESS SHARE MODE NOWAIT;"
+		" SELECT %s.protect_rows(t) FROM unnest(ARRAY[%s]::regclass[]) t",
+		RAFT_SCHEMA, RAFT_SCHEMA, table_list(parts, false), RAFT_SCHEMA, table_list(parts, true))));
+}
+
+static void
+read_position(RaftInstalled *installed, RaftApplied *applied)
+{
+	PGresult   *row = raft_remote_query("SELECT index, term, clock, failures, apply_function, configuration_index,"
+										" configuration, source_term FROM " RAFT_SCHEMA ".snapshot_position()");
+	size_t		size;
+
+	applied->index = installed->index = raft_remote_number(row, 0, 0);
+	applied->term = installed->term = raft_remote_number(row, 0, 1);
+	applied->clock = installed->clock = raft_remote_number(row, 0, 2);
+	applied->failures = raft_remote_number(row, 0, 3);
+	applied->function = raft_remote_value(row, 0, 4);
+	installed->configuration.index = raft_remote_number(row, 0, 5);
+	installed->configuration.data = PQunescapeBytea((unsigned char *) raft_remote_value(row, 0, 6), &size);
+	installed->configuration.size = (uint32) size;
+	installed->source_term = raft_remote_number(row, 0, 7);
+	PQclear(row);
+}
+
+/*
+ * Takes the snapshot, and gets its position.  The tables must be locked before, because
+ * an older snapshot sees no rows of a table that is truncated or rewritten later.
+ */
+static void
+take_snapshot(RaftSourceState *state)
+{
+	List	   *locked = raft_contents_read();
+
+	PQclear(raft_remote_query("BEGIN ISOLATION LEVEL REPEATABLE READ READ ONLY"));
+	if (!RAFT_HOST_MUTANT(SNAPSHOT_UNLOCKED))
+		lock_tables(locked);
+	read_position(&state->installed, &state->applied);
+	state->parts = raft_contents_read();
+	if (!raft_contents_equal(state->parts, locked))
+		ereport(ERROR,
+				(errcode(ERRCODE_LOCK_NOT_AVAILABLE),
+				 errmsg("the tables of the group have changed while they were being locked")));
+}
+
+/* Has the source executed other DDL than this node?  Ours may be newer, if the group has skipped it. */
+static bool
+definitions_differ(void)
+{
+	return raft_remote_is_true(psprintf("SELECT coalesce(max(index), 0) <> %llu FROM %s.defined",
+										(unsigned long long) raft_defined_read(), RAFT_SCHEMA));
+}
+
+/* Returns the text that a query about this name returns; NULL for null. */
+static char *
+ask_about(const char *before, const char *name, const char *after)
+{
+	PGresult   *row = raft_remote_query(psprintf("%s%s%s", before, quote_literal_cstr(name), after));
+	char	   *value = raft_remote_value(row, 0, 0);
+
+	PQclear(row);
+	return value;
+}
+
+/* Reads all that the source finds by its current catalog, and not by the snapshot. */
+static void
+read_catalog(const RaftGroupMember *source, RaftSourceState *state)
+{
+	ListCell   *cell;
+
+	foreach(cell, state->parts)
+	{
+		RaftPart   *part = lfirst(cell);
+
+		if (part->is_sequence)
+			part->position = ask_about("SELECT format('%L, %L', last_value, is_called)"
+									   " FROM " RAFT_SCHEMA ".sequence_value(", part->qualified, ")");
+	}
+	if (state->applied.function != NULL)
+		state->function = ask_about("SELECT " RAFT_SCHEMA ".define_function(to_regprocedure(",
+									state->applied.function, "))");
+	raft_missing_read(source, state->parts, &state->definitions);
+	state->grants = raft_grants_read();
+}
+
+/* Values of regclass and the like are sent as names, which any DDL might change. */
+static bool
+rows_contain_names(List *parts)
+{
+	return raft_remote_is_true(psprintf(
+		"WITH RECURSIVE used(type) AS ("
+		" SELECT reltype FROM pg_class WHERE oid = ANY (ARRAY[%s]::regclass[])"
+		" UNION SELECT i.type FROM used u JOIN pg_type t ON t.oid = u.type, LATERAL ("
+		"  VALUES (t.typelem), (t.typbasetype)"
+		"  UNION ALL SELECT atttypid FROM pg_attribute WHERE attrelid = t.typrelid"
+		"  UNION ALL SELECT rngsubtype FROM pg_range WHERE t.oid IN (rngtypid, rngmultitypid)) i(type))"
+		" SELECT EXISTS (SELECT FROM used u JOIN pg_type t ON t.oid = u.type"
+		"  WHERE t.oid < %d AND t.typname ~ '^reg')", table_list(parts, true), FirstNormalObjectId));
+}
+
+static RaftSourceState *
+read_state(const RaftGroupMember *source, bool redefine, int patience_ms)
+{
+	RaftSourceState *state = palloc0(sizeof(RaftSourceState));
+
+	state->installed.source = source->name;
+	PQclear(raft_remote_query(psprintf("SELECT %s.suspend_ddl(%d); SET lock_timeout = 1",
+									   RAFT_SCHEMA, patience_ms)));
+	take_snapshot(state);
+	raft_stop_point("snapshot_locked");
+	state->redefine = redefine || definitions_differ();
+	raft_contents_compare(state->parts, state->redefine);
+	read_catalog(source, state);
+	if (!rows_contain_names(state->parts))
+		PQclear(raft_remote_query("SELECT " RAFT_SCHEMA ".resume_ddl()"));
+	PQclear(raft_remote_query("SET lock_timeout = 0"));
+	return state;
+}
+
+/* Returns NULL if a lock was in the way, and there is time for another attempt. */
+static RaftSourceState *
+try_read_state(const RaftGroupMember *source, bool redefine, int patience_ms, RaftTime deadline)
+{
+	ResourceOwner owner = CurrentResourceOwner;
+	MemoryContext context = CurrentMemoryContext;
+	RaftSourceState *volatile state = NULL;
+
+	BeginInternalSubTransaction(NULL);
+	PG_TRY();
+	{
+		state = read_state(source, redefine, patience_ms);
+		ReleaseCurrentSubTransaction();
+	}
+	PG_CATCH();
+	{
+		if (geterrcode() != ERRCODE_LOCK_NOT_AVAILABLE || raft_remaining_ms(deadline) == 0)
+			PG_RE_THROW();
+		MemoryContextSwitchTo(context);
+		FlushErrorState();
+		RollbackAndReleaseCurrentSubTransaction();
+	}
+	PG_END_TRY();
+	MemoryContextSwitchTo(context);
+	CurrentResourceOwner = owner;
+	return state;
+}
+
+/* The node worker sets our latch whenever entries are committed. */
+static void
+pause_for(int ms)
+{
+	RaftTime	end = raft_deadline_in(ms);
+
+	while (raft_now() < end)
+	{
+		(void) WaitLatch(MyLatch, WL_LATCH_SET | WL_TIMEOUT | WL_EXIT_ON_PM_DEATH,
+						 raft_remaining_ms(end), raft_wait_event_new("RaftSnapshotSource"));
+		ResetLatch(MyLatch);
+		CHECK_FOR_INTERRUPTS();
+	}
+}
+
+RaftSourceState *
+raft_source_take(RaftGroup *group, const RaftGroupMember *source, RaftIndex least, bool redefine)
+{
+	int			patience_ms = FIRST_PATIENCE_MS;
+	RaftTime	deadline;
+	RaftSourceState *state;
+
+	await_offer(group, RAFT_HOST_MUTANT(SNAPSHOT_GOES_BACK) ? 0 : least);
+	deadline = raft_deadline_in(raft_snapshot_timeout_ms / 2);
+	while ((state = try_read_state(source, redefine, patience_ms, deadline)) == NULL)
+	{
+		raft_source_release();
+		raft_stop_point("snapshot_yielded");
+		pause_for(patience_ms);
+		patience_ms = Min(patience_ms * 2, MAX_PATIENCE_MS);
+	}
+	return state;
+}
+
+/* An abort also releases the locks of raft.suspend_ddl(). */
+void
+raft_source_release(void)
+{
+	if (raft_remote_in_transaction())
+		PQclear(raft_remote_query("ROLLBACK"));
+}

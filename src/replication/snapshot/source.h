@@ -1,0 +1,41 @@
+/*-------------------------------------------------------------------------
+ *
+ * source.h
+ *	  Takes a snapshot of the state on the source.
+ *
+ *-------------------------------------------------------------------------
+ */
+#ifndef RAFT_SNAPSHOT_SOURCE_H
+#define RAFT_SNAPSHOT_SOURCE_H
+
+#include "raft_pg.h"
+#include "server/group/group.h"
+#include "nodes/pg_list.h"
+#include "replication/snapshot/definitions.h"
+#include "replication/snapshot/grants.h"
+#include "server/catalog/applied.h"
+#include "server/catalog/installed.h"
+
+/* Everything of a snapshot except the rows. */
+typedef struct RaftSourceState
+{
+	RaftInstalled installed;
+	RaftApplied applied;
+	List	   *parts;			/* RaftPart, compared with those of this node */
+	bool		redefine;		/* see raft_contents_compare() */
+	RaftDefinitions definitions;	/* of the parts that must be created */
+	char	   *function;		/* definition of the apply function; NULL = none */
+	RaftGrants *grants;
+} RaftSourceState;
+
+/*
+ * Waits until the source has applied the log up to "least", and starts a transaction there, which
+ * sees that state.  redefine: replace definitions even if this node has missed no DDL.
+ */
+extern RaftSourceState *raft_source_take(RaftGroup *group, const RaftGroupMember *source,
+										 RaftIndex least, bool redefine);
+
+/* Ends that transaction, for which DDL may be waiting.  The source still keeps its log for us. */
+extern void raft_source_release(void);
+
+#endif							/* RAFT_SNAPSHOT_SOURCE_H */

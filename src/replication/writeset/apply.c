@@ -1,0 +1,493 @@
+/*-------------------------------------------------------------------------
+ *
+ * apply.c
+ *	  Executes the changes of another node's transaction.
+ *
+ * The other node has checked everything, and its bytes also contain what triggers and the actions of foreign keys
+ * did there.  So no trigger is fired here, and no CHECK constraint, default or generated column is computed.  Unique
+ * indexes and NOT NULL are still checked, since they are how a difference between the nodes shows.
+ *
+ * To open a table with its indexes and types takes longer than to write a row, so it stays open for the next entries.
+ *
+ *-------------------------------------------------------------------------
+ */
+#include "raft_pg.h"
+
+#include "access/genam.h"
+#include "access/table.h"
+#include "access/tableam.h"
+#include "access/xact.h"
+#include "catalog/catalog.h"
+#include "catalog/namespace.h"
+#include "catalog/pg_class.h"
+#include "executor/executor.h"
+#include "miscadmin.h"
+#include "replication/writeset/decode.h"
+#include "replication/writeset/identity.h"
+#include "replication/writeset/values.h"
+#include "replication/writeset/writeset.h"
+#include "util/privileges.h"
+#include "util/storage.h"
+#include "utils/builtins.h"
+#include "utils/datum.h"
+#include "utils/guc.h"
+#include "utils/lsyscache.h"
+#include "utils/memutils.h"
+#include "utils/rel.h"
+#include "utils/snapmgr.h"
+
+/* Each open table may keep some buffers pinned. */
+#define MAX_OPEN_TARGETS	16
+
+/* A table that rows are written to. */
+typedef struct Target
+{
+	Relation	table;
+	char	   *schema;
+	RaftDecodedColumns *columns;
+	Relation	index;			/* finds rows by their key; NULL if the whole row is the key */
+	IndexScanDesc scan;
+	TableScanDesc table_scan;	/* in that case, after the row that was found last */
+	int			n_keys;
+	ScanKeyData keys[INDEX_MAX_KEYS];
+	EState	   *estate;
+	ResultRelInfo *result;
+	TupleTableSlot *found;
+	TupleTableSlot *row;
+	bool	   *unchanged;		/* for each column of the row */
+	MemoryContext context;		/* lives as long as the scan */
+} Target;
+
+/* --- differences between the nodes --- */
+
+static char *
+describe_key(Target *target)
+{
+	Datum		values[INDEX_MAX_KEYS];
+	bool		nulls[INDEX_MAX_KEYS] = {false};
+	char	   *key;
+
+	for (int i = 0; i < target->n_keys; i++)
+		values[i] = target->keys[i].sk_argument;
+	key = BuildIndexValueDescription(target->index, values, nulls);
+	return key == NULL ? pstrdup("a key") : key;
+}
+
+static void
+refuse_missing(Target *target)
+{
+	ereport(ERROR,
+			(errcode(RAFT_ERRCODE_DIFFERS),
+			 errmsg("table \"%s\" differs from that of the other nodes", RelationGetRelationName(target->table)),
+			 target->index == NULL ? errdetail("A row is missing.") :
+			 errdetail("There is no row with %s.", describe_key(target))));
+}
+
+static void
+refuse_duplicate(Target *target, Oid index)
+{
+	ereport(ERROR,
+			(errcode(RAFT_ERRCODE_DIFFERS),
+			 errmsg("table \"%s\" differs from that of the other nodes", RelationGetRelationName(target->table)),
+			 errdetail("A row collides with another one in index \"%s\".", get_rel_name(index))));
+}
+
+/* --- rows --- */
+
+/* Virtual columns, and those that were dropped, may differ. */
+static bool
+is_same_row(Target *target)
+{
+	TupleDesc	descriptor = RelationGetDescr(target->table);
+
+	slot_getallattrs(target->found);
+	for (int i = 0; i < descriptor->natts; i++)
+	{
+		Form_pg_attribute column = TupleDescAttr(descriptor, i);
+
+		if (raft_column_travels(column) &&
+			(target->row->tts_isnull[i] != target->found->tts_isnull[i] ||
+			 (!target->row->tts_isnull[i] &&
+			  !datum_image_eq(target->row->tts_values[i], target->found->tts_values[i], column->attbyval, column->attlen))))
+			return false;
+	}
+	return true;
+}
+
+/* Rows are usually deleted in the order in which they are stored, so go on from the last one.  Any of several equal rows will do. */
+static bool
+find_same_row(Target *target)
+{
+	MemoryContext old_context;
+
+	for (int pass = 0; pass < 2; pass++)
+	{
+		while (table_scan_getnextslot(target->table_scan, ForwardScanDirection, target->found))
+		{
+			CHECK_FOR_INTERRUPTS();
+			if (is_same_row(target))
+				return true;
+		}
+		old_context = MemoryContextSwitchTo(target->context);	/* if the table has grown, this allocates */
+		table_rescan(target->table_scan, NULL);
+		MemoryContextSwitchTo(old_context);
+	}
+	return false;
+}
+
+/*
+ * In the order of the log nobody else can change the row before us.  So we need not wait for a transaction
+ * that has locked it or changed it, before we try to change it, too.
+ */
+static void
+find_row(Target *target)
+{
+	MemoryContext old_context;
+	bool		found;
+
+	if (target->index == NULL)
+	{
+		if (!find_same_row(target))
+			refuse_missing(target);
+		return;
+	}
+	for (int i = 0; i < target->n_keys; i++)
+	{
+		int			column = target->index->rd_index->indkey.values[i] - 1;
+
+		if (target->row->tts_isnull[column])
+			raft_refuse_damage("a key is null");
+		target->keys[i].sk_argument = target->row->tts_values[column];
+	}
+	old_context = MemoryContextSwitchTo(target->context);	/* the scan allocates when it first needs to */
+	index_rescan(target->scan, target->keys, target->n_keys, NULL, 0);
+	found = index_getnext_slot(target->scan, ForwardScanDirection, target->found);
+	MemoryContextSwitchTo(old_context);
+	if (!found)
+		refuse_missing(target);
+}
+
+/* The columns that are sent.  Others, which are computed when they are read, are null in every row. */
+static void
+check_nulls(Target *target)
+{
+	TupleDesc	descriptor = RelationGetDescr(target->table);
+
+	for (int i = 0; i < descriptor->natts; i++)
+	{
+		if (target->row->tts_isnull[i] && raft_has_no_nulls(descriptor, i) && raft_column_travels(TupleDescAttr(descriptor, i)))
+			ereport(ERROR,
+					(errcode(RAFT_ERRCODE_DIFFERS),
+					 errmsg("table \"%s\" differs from that of the other nodes", RelationGetRelationName(target->table)),
+					 errdetail("Column \"%s\" may be null there, but not here.",
+							   NameStr(TupleDescAttr(descriptor, i)->attname))));
+	}
+}
+
+static void
+write_indexes(Target *target, bool is_update, TU_UpdateIndexes which)
+{
+	List	   *collisions;
+
+	if (target->result->ri_NumIndices == 0 || which == TU_None)
+		return;
+	collisions = raft_insert_index_tuples(target->result, target->row, target->estate, is_update, which);
+	if (collisions != NIL)
+		refuse_duplicate(target, linitial_oid(collisions));
+}
+
+static void
+insert_row(Target *target)
+{
+	ExecStoreVirtualTuple(target->row);
+	check_nulls(target);
+	simple_table_tuple_insert(target->table, target->row);
+	write_indexes(target, false, TU_All);
+}
+
+static void
+update_row(Target *target)
+{
+	TU_UpdateIndexes which;
+
+	find_row(target);
+	slot_getallattrs(target->found);
+	for (int i = 0; i < target->row->tts_tupleDescriptor->natts; i++)
+	{
+		if (target->unchanged[i])
+		{
+			target->row->tts_values[i] = target->found->tts_values[i];
+			target->row->tts_isnull[i] = target->found->tts_isnull[i];
+		}
+	}
+	ExecStoreVirtualTuple(target->row);
+	check_nulls(target);
+	simple_table_tuple_update(target->table, &target->found->tts_tid, target->row,
+							  target->estate->es_snapshot, &which);
+	write_indexes(target, true, which);
+}
+
+static void
+delete_row(Target *target)
+{
+	find_row(target);
+	simple_table_tuple_delete(target->table, &target->found->tts_tid, target->estate->es_snapshot);
+}
+
+static void
+write_rows(Target *target, RaftDecoder *decoder)
+{
+	RaftRowOperation operation;
+
+	for (;;)
+	{
+		MemoryContext old_context;
+
+		CHECK_FOR_INTERRUPTS();
+		ExecClearTuple(target->row);
+		old_context = MemoryContextSwitchTo(GetPerTupleMemoryContext(target->estate));
+		if (!raft_decode_row(decoder, &operation, target->row->tts_values, target->row->tts_isnull, target->unchanged))
+		{
+			MemoryContextSwitchTo(old_context);
+			return;
+		}
+		switch (operation)
+		{
+			case RAFT_ROW_DELETED:
+				delete_row(target);
+				break;
+			case RAFT_ROW_UPDATED:
+				update_row(target);
+				break;
+			case RAFT_ROW_INSERTED:
+				insert_row(target);
+				break;
+		}
+		MemoryContextSwitchTo(old_context);
+		ResetPerTupleExprContext(target->estate);
+	}
+}
+
+/* --- tables --- */
+
+static Relation
+open_table(const RaftDecodedTable *decoded)
+{
+	Oid			oid = get_relname_relid(decoded->name, get_namespace_oid(decoded->schema, true));
+	Relation	table = OidIsValid(oid) ?
+		try_table_open(oid, decoded->is_emptied ? AccessExclusiveLock : RowExclusiveLock) : NULL;
+
+	if (table == NULL)
+		ereport(ERROR,
+				(errcode(ERRCODE_UNDEFINED_TABLE),
+				 errmsg("table \"%s.%s\", which another node has changed, does not exist here",
+						decoded->schema, decoded->name),
+				 errhint("Create it as on the other nodes.")));
+	if (table->rd_rel->relkind != RELKIND_RELATION || IsSystemRelation(table) ||
+		strcmp(decoded->schema, RAFT_SCHEMA) == 0)
+		raft_refuse_damage("a table that no transaction can replicate");
+	return table;
+}
+
+static void
+begin_search(Target *target)
+{
+	Oid			index = raft_identity_index(target->table);
+
+	if (!OidIsValid(index))
+	{
+		target->index = NULL;
+		target->table_scan = raft_beginscan(target->table, SnapshotSelf);
+		return;
+	}
+	target->index = index_open(index, RowExclusiveLock);
+	target->n_keys = target->index->rd_index->indnkeyatts;
+	for (int i = 0; i < target->n_keys; i++)
+	{
+		Oid			type = target->index->rd_opcintype[i];
+		Oid			equality = get_opfamily_member(target->index->rd_opfamily[i], type, type, BTEqualStrategyNumber);
+
+		ScanKeyEntryInitialize(&target->keys[i], 0, i + 1, BTEqualStrategyNumber, InvalidOid,
+							   target->index->rd_indcollation[i], get_opcode(equality), (Datum) 0);
+	}
+	target->scan = raft_index_beginscan(target->table, target->index, SnapshotSelf, target->n_keys);
+}
+
+static void
+begin_target(Target *target, Relation table)
+{
+	target->table = table;
+	target->context = CurrentMemoryContext;
+	target->estate = CreateExecutorState();
+	target->estate->es_snapshot = GetActiveSnapshot();
+	target->result = makeNode(ResultRelInfo);
+	InitResultRelInfo(target->result, table, 0, NULL, 0);
+	ExecOpenIndices(target->result, false);
+	begin_search(target);
+	target->found = table_slot_create(table, NULL);
+	target->row = table_slot_create(table, NULL);
+	target->unchanged = palloc(RelationGetNumberOfAttributes(table) * sizeof(bool));
+}
+
+static void
+end_target(Target *target)
+{
+	ExecDropSingleTupleTableSlot(target->row);
+	ExecDropSingleTupleTableSlot(target->found);
+	if (target->index == NULL)
+		table_endscan(target->table_scan);
+	else
+	{
+		index_endscan(target->scan);
+		index_close(target->index, NoLock);
+	}
+	ExecCloseIndices(target->result);
+	FreeExecutorState(target->estate);
+	table_close(target->table, NoLock);
+}
+
+void
+raft_targets_close(RaftTargets *targets)
+{
+	ListCell   *cell;
+
+	if (targets->context == NULL)
+		return;
+	foreach(cell, targets->open)
+		end_target(lfirst(cell));
+	MemoryContextDelete(targets->context);
+	*targets = (RaftTargets) {0};
+}
+
+/* Reads the columns if the table is open, and they are as they were then.  Otherwise returns NULL. */
+static Target *
+find_target(const RaftTargets *targets, RaftDecoder *decoder, const RaftDecodedTable *decoded)
+{
+	ListCell   *cell;
+
+	foreach(cell, targets->open)
+	{
+		Target	   *target = lfirst(cell);
+
+		if (strcmp(RelationGetRelationName(target->table), decoded->name) == 0 &&
+			strcmp(target->schema, decoded->schema) == 0 && raft_decode_same_columns(decoder, target->columns))
+			return target;
+	}
+	return NULL;
+}
+
+/* Reads the columns, and empties the table if the other node has. */
+static Target *
+add_target(RaftTargets *targets, RaftDecoder *decoder, const RaftDecodedTable *decoded, Relation table)
+{
+	MemoryContext old_context;
+	Target	   *target;
+
+	if (targets->context == NULL)
+		targets->context = AllocSetContextCreate(CurTransactionContext, "raft_pg targets", ALLOCSET_DEFAULT_SIZES);
+	old_context = MemoryContextSwitchTo(targets->context);
+	target = palloc(sizeof(Target));
+	target->schema = pstrdup(decoded->schema);
+	target->columns = raft_decode_columns(decoder, decoded, table);
+	if (decoded->is_emptied)
+	{
+		raft_storage_renew(table);
+		raft_storage_index(table);
+	}
+	begin_target(target, table);
+	targets->open = lappend(targets->open, target);
+	MemoryContextSwitchTo(old_context);
+	return target;
+}
+
+static void
+apply_table(RaftTargets *targets, RaftDecoder *decoder, const RaftDecodedTable *decoded)
+{
+	Target	   *target = decoded->is_emptied ? NULL : find_target(targets, decoder, decoded);
+	Relation	table = target != NULL ? target->table : open_table(decoded);
+	RaftSelf	self;
+
+	if (target == NULL && (decoded->is_emptied || list_length(targets->open) == MAX_OPEN_TARGETS))
+		raft_targets_close(targets);
+	raft_become_user(table->rd_rel->relowner, RAFT_INERT, &self);
+	if (target == NULL)
+		target = add_target(targets, decoder, decoded, table);
+	write_rows(target, decoder);
+	ExecClearTuple(target->found);	/* its pin would keep the page from being pruned */
+	raft_become_self(&self);
+}
+
+static void
+apply_all(RaftTargets *targets, RaftDecoder *decoder, const char *data, Size size)
+{
+	RaftDecodedTable table;
+
+	raft_decode_begin(decoder, data, size);
+	while (raft_decode_table(decoder, &table))
+		apply_table(targets, decoder, &table);
+}
+
+/* --- errors --- */
+
+static bool
+is_collision(int code)
+{
+	return code == ERRCODE_UNIQUE_VIOLATION || code == ERRCODE_EXCLUSION_VIOLATION;
+}
+
+/* Was the server unable to do its work, whatever the bytes say? */
+static bool
+is_of_server(int code)
+{
+	int			category = ERRCODE_TO_CATEGORY(code);
+
+	return category == ERRCODE_INSUFFICIENT_RESOURCES || category == ERRCODE_TO_CATEGORY(ERRCODE_OPERATOR_INTERVENTION) ||
+		category == ERRCODE_SYSTEM_ERROR;
+}
+
+/* Some errors do not say what they mean here.  Raises others, or returns. */
+static void
+explain_error(const RaftDecoder *decoder, MemoryContext context)
+{
+	int			code = geterrcode();
+	ErrorData  *error;
+
+	if (!is_collision(code) && (!decoder->in_binary || is_of_server(code)))
+		return;
+	MemoryContextSwitchTo(context);
+	error = CopyErrorData();
+	FlushErrorState();
+	if (is_collision(code))
+		ereport(ERROR,
+				(errcode(RAFT_ERRCODE_DIFFERS),
+				 errmsg("table \"%s\" differs from that of the other nodes", error->table_name),
+				 errdetail_internal("%s%s%s", error->message, error->detail != NULL ? ": " : "",
+									error->detail != NULL ? error->detail : "")));
+	raft_refuse_damage(error->message);
+}
+
+void
+raft_changes_apply(RaftTargets *targets, const char *data, Size size)
+{
+	MemoryContext old_context = CurrentMemoryContext;
+	MemoryContext context = AllocSetContextCreate(old_context, "raft_pg changes", ALLOCSET_DEFAULT_SIZES);
+	int			settings = raft_values_begin();
+	RaftDecoder *decoder;
+
+	MemoryContextSwitchTo(context);
+	decoder = palloc(sizeof(RaftDecoder));
+	PG_TRY();
+	{
+		apply_all(targets, decoder, data, size);
+	}
+	PG_CATCH();
+	{
+		explain_error(decoder, old_context);
+		PG_RE_THROW();
+	}
+	PG_END_TRY();
+	AtEOXact_GUC(false, settings);
+	CommandCounterIncrement();	/* what follows can change the same rows */
+	MemoryContextSwitchTo(old_context);
+	MemoryContextDelete(context);
+}

@@ -1,0 +1,307 @@
+/*-------------------------------------------------------------------------
+ *
+ * capture.c
+ *	  The trigger function of replicated tables: notes which row versions a
+ *	  transaction has touched.
+ *
+ * It notes only places, neither values nor operations.  At the end, the tuples there say what has
+ * become of them (encode.c): PostgreSQL itself knows which subtransactions were aborted.  So nothing must be
+ * undone here, and it does not matter in which order triggers were fired.
+ *
+ *-------------------------------------------------------------------------
+ */
+#include "raft_pg.h"
+
+#include "access/htup_details.h"
+#include "access/relation.h"
+#include "access/table.h"
+#include "access/xact.h"
+#include "catalog/pg_class.h"
+#include "catalog/pg_inherits.h"
+#include "commands/trigger.h"
+#include "replication/writeset/identity.h"
+#include "replication/writeset/replicated.h"
+#include "replication/writeset/steps.h"
+#include "replication/writeset/touched.h"
+#include "replication/writeset/writeset.h"
+#include "utils/hsearch.h"
+#include "utils/lsyscache.h"
+#include "utils/memutils.h"
+#include "utils/rel.h"
+#include "utils/syscache.h"
+
+RAFT_SQL_FUNCTION(raft_capture);
+
+/* Of the current transaction, in its memory context. */
+static RaftTouchedFiles files = {NULL, SLIST_STATIC_INIT(files.list)};
+
+/* The file that was touched last, since most statements write only one. */
+static RaftTouched *recent = NULL;
+
+static void
+begin_anew(void)
+{
+	files.table = NULL;
+	slist_init(&files.list);
+	recent = NULL;
+}
+
+static void
+forget(void *arg)
+{
+	begin_anew();
+}
+
+static void
+create_table(void)
+{
+	HASHCTL		control = {.keysize = sizeof(RaftFile),.entrysize = sizeof(RaftTouched),.hcxt = TopTransactionContext};
+	MemoryContextCallback *callback = MemoryContextAlloc(TopTransactionContext, sizeof(MemoryContextCallback));
+
+	files.table = hash_create("raft_pg changes", 16, &control, HASH_ELEM | HASH_BLOBS | HASH_CONTEXT);
+	callback->func = forget;
+	callback->arg = NULL;
+	MemoryContextRegisterResetCallback(TopTransactionContext, callback);
+}
+
+/* The first one counts, since it is undone last. */
+static void
+set_mark(TransactionId *mark)
+{
+	if (!raft_touched_by(*mark))
+		*mark = GetCurrentTransactionId();
+}
+
+static RaftTouched *
+enter(RaftFile file)
+{
+	bool		found = true;
+
+	if (recent == NULL || recent->file.table != file.table || recent->file.file != file.file)
+	{
+		if (files.table == NULL)
+			create_table();
+		recent = hash_search(files.table, &file, HASH_ENTER, &found);
+	}
+	if (!found)
+	{
+		memset((char *) recent + sizeof(RaftFile), 0, sizeof(RaftTouched) - sizeof(RaftFile));
+		slist_push_head(&files.list, &recent->link);
+	}
+	return recent;
+}
+
+static RaftTouched *
+touch_table(Relation table)
+{
+	RaftTouched *touched = enter((RaftFile) {RelationGetRelid(table), table->rd_rel->relfilenode});
+
+	set_mark(&touched->by);
+	return touched;
+}
+
+static void
+add_place(RaftPlaces *places, uint64 place)
+{
+	if (places->n == places->allocated)
+	{
+		int64		allocated = places->allocated == 0 ? 8 : places->allocated * 2;
+		Size		size = allocated * sizeof(uint64);
+
+		places->places = places->places == NULL ? MemoryContextAlloc(TopTransactionContext, size) :
+			repalloc_huge(places->places, size);
+		places->allocated = allocated;
+	}
+	places->places[places->n++] = place;
+}
+
+static void
+note_old(Relation table, RaftTouched *touched, HeapTuple tuple)
+{
+	if (touched->old.n == 0 && !TransactionIdIsCurrentTransactionId(HeapTupleHeaderGetXmin(tuple->t_data)))
+		raft_identity_check(table);
+	add_place(&touched->old, raft_place_pack(&tuple->t_self));
+}
+
+/*
+ * The table was emptied, or gets its first rows, with all partitions.  Tables that inherit from it are tables of their own:
+ * TRUNCATE calls their triggers, too, unless it spares them.
+ */
+static void
+note_all(Oid table, bool replaced)
+{
+	List	   *parts = get_rel_relkind(table) == RELKIND_PARTITIONED_TABLE ?
+		find_all_inheritors(table, NoLock, NULL) : list_make1_oid(table);
+	ListCell   *cell;
+
+	foreach(cell, parts)
+	{
+		Relation	part = table_open(lfirst_oid(cell), NoLock);
+
+		if (part->rd_rel->relkind == RELKIND_RELATION)
+		{
+			RaftTouched *touched = touch_table(part);
+
+			set_mark(&touched->truncated);
+			if (replaced)
+				set_mark(&touched->replaced);
+		}
+		table_close(part, NoLock);
+	}
+	list_free(parts);
+}
+
+Datum
+raft_capture(PG_FUNCTION_ARGS)
+{
+	TriggerData *trigger = (TriggerData *) fcinfo->context;
+
+	if (!CALLED_AS_TRIGGER(fcinfo) || !TRIGGER_FIRED_AFTER(trigger->tg_event) ||
+		TRIGGER_FIRED_BY_TRUNCATE(trigger->tg_event) == TRIGGER_FIRED_FOR_ROW(trigger->tg_event))
+		ereport(ERROR,
+				(errcode(ERRCODE_E_R_I_E_TRIGGER_PROTOCOL_VIOLATED),
+				 errmsg("raft.capture() was not called as a trigger after a change of a row, or after TRUNCATE")));
+
+	if (TRIGGER_FIRED_BY_INSERT(trigger->tg_event))
+		add_place(&touch_table(trigger->tg_relation)->new, raft_place_pack(&trigger->tg_trigtuple->t_self));
+	else if (TRIGGER_FIRED_BY_DELETE(trigger->tg_event))
+		note_old(trigger->tg_relation, touch_table(trigger->tg_relation), trigger->tg_trigtuple);
+	else if (TRIGGER_FIRED_BY_UPDATE(trigger->tg_event))
+	{
+		RaftTouched *touched = touch_table(trigger->tg_relation);
+
+		note_old(trigger->tg_relation, touched, trigger->tg_trigtuple);
+		add_place(&touched->new, raft_place_pack(&trigger->tg_newtuple->t_self));
+	}
+	else
+		note_all(RelationGetRelid(trigger->tg_relation), false);
+	return PointerGetDatum(NULL);
+}
+
+/* What the current TRUNCATE empties.  Partitions have no trigger for it. */
+static List *emptied = NIL;
+
+void
+raft_changes_note_truncate(Oid table)
+{
+	MemoryContext context = MemoryContextSwitchTo(TopTransactionContext);
+
+	if (raft_is_replicated(table))
+		emptied = lappend_oid(emptied, table);
+	MemoryContextSwitchTo(context);
+}
+
+/* A trigger can execute another one. */
+List *
+raft_changes_begin_truncate(void)
+{
+	List	   *outer = emptied;
+
+	emptied = NIL;
+	return outer;
+}
+
+void
+raft_changes_end_truncate(List *outer, bool has_failed)
+{
+	List	   *inner = emptied;
+	ListCell   *cell;
+
+	emptied = outer;
+	foreach(cell, has_failed ? NIL : inner)
+	{
+		if (SearchSysCacheExists1(RELOID, ObjectIdGetDatum(lfirst_oid(cell))))
+			note_all(lfirst_oid(cell), false);
+	}
+}
+
+void
+raft_changes_replace(Oid table)
+{
+	note_all(table, true);
+}
+
+/* ROLLBACK TO may have given back what was part of a step. */
+bool
+raft_changes_exist(void)
+{
+	(void) raft_steps_exist();
+	return files.table != NULL;
+}
+
+RaftTouchedFiles *
+raft_touched_files(void)
+{
+	return &files;
+}
+
+const RaftTouched *
+raft_touched_find(RaftFile file)
+{
+	return files.table == NULL ? NULL : hash_search(files.table, &file, HASH_FIND, NULL);
+}
+
+void
+raft_touched_take(RaftTouchedFiles *taken)
+{
+	*taken = files;
+	begin_anew();
+}
+
+static void
+add_places(RaftPlaces *places, const RaftPlaces *more)
+{
+	for (int64 i = 0; i < more->n; i++)
+		add_place(places, more->places[i]);
+}
+
+void
+raft_touched_give_back(RaftTouchedFiles *taken)
+{
+	slist_iter	iter;
+
+	slist_foreach(iter, &taken->list)
+	{
+		const RaftTouched *old = slist_container(RaftTouched, link, iter.cur);
+		RaftTouched *touched = enter(old->file);
+
+		if (raft_touched_by(old->by))
+			touched->by = old->by;
+		add_places(&touched->old, &old->old);
+		add_places(&touched->new, &old->new);
+		if (raft_touched_by(old->truncated))
+			touched->truncated = old->truncated;
+		if (raft_touched_by(old->replaced))
+			touched->replaced = old->replaced;
+	}
+}
+
+static bool
+has_deferrable(const TriggerDesc *triggers)
+{
+	for (int i = 0; triggers != NULL && i < triggers->numtriggers; i++)
+	{
+		if (triggers->triggers[i].tgdeferrable)
+			return true;
+	}
+	return false;
+}
+
+bool
+raft_changes_can_be_deferred(void)
+{
+	slist_iter	item;
+
+	slist_foreach(item, &files.list)
+	{
+		Oid			table = slist_container(RaftTouched, link, item.cur)->file.table;
+		Relation	relation = try_relation_open(table, AccessShareLock);
+		bool		found = relation != NULL && has_deferrable(relation->trigdesc);
+
+		if (relation != NULL)
+			relation_close(relation, NoLock);
+		if (found)
+			return true;
+	}
+	return false;
+}

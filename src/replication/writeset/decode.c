@@ -1,0 +1,261 @@
+/*-------------------------------------------------------------------------
+ *
+ * decode.c
+ *	  Reads the bytes that encode.c has written.
+ *
+ *-------------------------------------------------------------------------
+ */
+#include "replication/writeset/decode.h"
+
+#include "access/htup_details.h"
+#include "mb/pg_wchar.h"
+#include "port/pg_bswap.h"
+#include "replication/writeset/identity.h"
+#include "replication/writeset/writeset.h"
+#include "utils/rel.h"
+
+void
+raft_refuse_damage(const char *what)
+{
+	ereport(ERROR,
+			(errcode(ERRCODE_DATA_CORRUPTED),
+			 errmsg("the changes of another node are damaged"),
+			 errdetail_internal("Found %s.", what)));
+	pg_unreachable();
+}
+
+/* --- bytes --- */
+
+static const char *
+take(RaftDecoder *decoder, Size size)
+{
+	const char *bytes = decoder->next;
+
+	if (size > (Size) (decoder->end - decoder->next))
+		raft_refuse_damage("an early end");
+	decoder->next += size;
+	return bytes;
+}
+
+static uint8
+take_byte(RaftDecoder *decoder)
+{
+	return (uint8) *take(decoder, 1);
+}
+
+static int
+take_int16(RaftDecoder *decoder)
+{
+	uint16		value;
+
+	memcpy(&value, take(decoder, sizeof(value)), sizeof(value));
+	return pg_ntoh16(value);
+}
+
+static int32
+take_int32(RaftDecoder *decoder)
+{
+	uint32		value;
+
+	memcpy(&value, take(decoder, sizeof(value)), sizeof(value));
+	return (int32) pg_ntoh32(value);
+}
+
+static const char *
+take_string(RaftDecoder *decoder)
+{
+	const char *end = memchr(decoder->next, '\0', decoder->end - decoder->next);
+
+	if (end == NULL)
+		raft_refuse_damage("a name without an end");
+	return take(decoder, end + 1 - decoder->next);
+}
+
+/* In the encoding of this database. */
+static const char *
+take_name(RaftDecoder *decoder)
+{
+	const char *name = take_string(decoder);
+
+	return pg_any_to_server(name, (int) strlen(name), decoder->encoding);
+}
+
+/* --- tables --- */
+
+void
+raft_decode_begin(RaftDecoder *decoder, const char *data, Size size)
+{
+	memset(decoder, 0, sizeof(RaftDecoder));
+	decoder->next = data;
+	decoder->end = data + size;
+	if (take_byte(decoder) != RAFT_CHANGES_VERSION)
+		raft_refuse_damage("an unknown format");
+	decoder->encoding = pg_valid_server_encoding(take_string(decoder));
+	if (decoder->encoding < 0)
+		raft_refuse_damage("an unknown encoding");
+}
+
+bool
+raft_decode_table(RaftDecoder *decoder, RaftDecodedTable *table)
+{
+	uint8		operation;
+
+	if (decoder->next == decoder->end)
+		return false;
+	operation = take_byte(decoder);
+	if (operation != RAFT_TABLE && operation != RAFT_TABLE_EMPTIED)
+		raft_refuse_damage("neither a table nor a row");
+	table->is_emptied = operation == RAFT_TABLE_EMPTIED;
+	table->schema = take_name(decoder);
+	table->name = take_name(decoder);
+	return true;
+}
+
+static void
+refuse_columns(const RaftDecodedTable *decoded, const char *detail)
+{
+	ereport(ERROR,
+			(errcode(RAFT_ERRCODE_DIFFERS),
+			 errmsg("table \"%s.%s\" is not defined as on the other nodes", decoded->schema, decoded->name),
+			 errdetail_internal("%s", detail),
+			 errhint("Alter it as on the other nodes.")));
+}
+
+static Form_pg_attribute
+find_column(Relation table, const char *name)
+{
+	TupleDesc	descriptor = RelationGetDescr(table);
+
+	for (int i = 0; i < descriptor->natts; i++)
+	{
+		Form_pg_attribute column = TupleDescAttr(descriptor, i);
+
+		if (raft_column_travels(column) && strcmp(NameStr(column->attname), name) == 0)
+			return column;
+	}
+	return NULL;
+}
+
+static bool
+has_type(Form_pg_attribute column, Oid type, const char *type_name)
+{
+	if (type_name == NULL)
+		return column->atttypid == type;
+	return !raft_type_has_fixed_oid(column->atttypid) && strcmp(raft_type_name(column->atttypid), type_name) == 0;
+}
+
+static void
+decode_column(RaftDecoder *decoder, const RaftDecodedTable *decoded, Relation table, Bitmapset *key,
+			  RaftDecodedColumn *decoded_column)
+{
+	const char *name = take_name(decoder);
+	Oid			type = (Oid) take_int32(decoder);
+	const char *type_name = OidIsValid(type) ? NULL : take_name(decoder);
+	uint8		transport = take_byte(decoder);
+	bool		is_key = take_byte(decoder) != 0;
+	Form_pg_attribute column = find_column(table, name);
+
+	if (transport != RAFT_AS_TEXT && transport != RAFT_AS_BINARY)
+		raft_refuse_damage("an unknown transport of values");
+	if (column == NULL)
+		refuse_columns(decoded, psprintf("Column \"%s\" does not exist here.", name));
+	if (!has_type(column, type, type_name))
+		refuse_columns(decoded, psprintf("Column \"%s\" has type %s here.", name, raft_type_name(column->atttypid)));
+	if (bms_is_member(column->attnum, key) != is_key)
+		refuse_columns(decoded, psprintf("Column \"%s\" belongs to the key %s.", name, is_key ? "there, but not here" : "here, but not there"));
+	decoded_column->place = column->attnum - 1;
+	decoded_column->is_key = is_key;
+	raft_receiver_init(&decoded_column->receiver, column, transport, decoder->encoding);
+}
+
+RaftDecodedColumns *
+raft_decode_columns(RaftDecoder *decoder, const RaftDecodedTable *decoded, Relation table)
+{
+	TupleDesc	descriptor = RelationGetDescr(table);
+	Bitmapset  *key = raft_identity_columns(table);
+	Bitmapset  *seen = NULL;
+	RaftDecodedColumns *columns = palloc(sizeof(RaftDecodedColumns));
+	const char *begin = decoder->next;
+
+	columns->n_places = descriptor->natts;
+	columns->n = take_int16(decoder);
+	if (columns->n > MaxHeapAttributeNumber)
+		raft_refuse_damage("too many columns");
+	columns->of = palloc0((columns->n + 1) * sizeof(RaftDecodedColumn));
+	for (int i = 0; i < columns->n; i++)
+	{
+		decode_column(decoder, decoded, table, key, &columns->of[i]);
+		if (bms_is_member(columns->of[i].place, seen))
+			raft_refuse_damage("the same column twice");
+		seen = bms_add_member(seen, columns->of[i].place);
+	}
+	for (int i = 0; i < descriptor->natts; i++)
+	{
+		Form_pg_attribute column = TupleDescAttr(descriptor, i);
+
+		if (raft_column_travels(column) && !bms_is_member(i, seen))
+			refuse_columns(decoded, psprintf("Column \"%s\" exists only here.", NameStr(column->attname)));
+	}
+	columns->encoding = decoder->encoding;
+	columns->size = decoder->next - begin;
+	columns->bytes = memcpy(palloc(columns->size), begin, columns->size);
+	decoder->columns = columns;
+	return columns;
+}
+
+bool
+raft_decode_same_columns(RaftDecoder *decoder, const RaftDecodedColumns *columns)
+{
+	if (columns->encoding != decoder->encoding || columns->size > (Size) (decoder->end - decoder->next) ||
+		memcmp(columns->bytes, decoder->next, columns->size) != 0)
+		return false;
+	decoder->next += columns->size;
+	decoder->columns = columns;
+	return true;
+}
+
+/* --- rows --- */
+
+static void
+decode_value(RaftDecoder *decoder, RaftDecodedColumn *column, RaftRowOperation operation,
+			 Datum *values, bool *nulls, bool *unchanged)
+{
+	int32		size = take_int32(decoder);
+	char	   *bytes;
+
+	if (size == RAFT_VALUE_NULL)
+		return;
+	if (size == RAFT_VALUE_UNCHANGED && operation == RAFT_ROW_UPDATED && !column->is_key)
+	{
+		unchanged[column->place] = true;
+		return;
+	}
+	if (size < 0)
+		raft_refuse_damage("a value of impossible size");
+	bytes = unconstify(char *, take(decoder, size));
+	decoder->in_binary = column->receiver.transport == RAFT_AS_BINARY;
+	values[column->place] = raft_value_receive(&column->receiver, bytes, size);
+	decoder->in_binary = false;
+	nulls[column->place] = false;
+}
+
+bool
+raft_decode_row(RaftDecoder *decoder, RaftRowOperation *operation, Datum *values, bool *nulls, bool *unchanged)
+{
+	const RaftDecodedColumns *columns = decoder->columns;
+
+	if (decoder->next == decoder->end || *decoder->next == RAFT_TABLE || *decoder->next == RAFT_TABLE_EMPTIED)
+		return false;
+	*operation = take_byte(decoder);
+	if (*operation != RAFT_ROW_DELETED && *operation != RAFT_ROW_UPDATED && *operation != RAFT_ROW_INSERTED)
+		raft_refuse_damage("neither a row nor a table");
+	memset(values, 0, columns->n_places * sizeof(Datum));
+	memset(nulls, true, columns->n_places * sizeof(bool));
+	memset(unchanged, false, columns->n_places * sizeof(bool));
+	for (int i = 0; i < columns->n; i++)
+	{
+		if (*operation != RAFT_ROW_DELETED || columns->of[i].is_key)
+			decode_value(decoder, &columns->of[i], *operation, values, nulls, unchanged);
+	}
+	return true;
+}

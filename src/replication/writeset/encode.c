@@ -1,0 +1,497 @@
+/*-------------------------------------------------------------------------
+ *
+ * encode.c
+ *	  The net effect of the current transaction, as bytes.
+ *
+ * capture.c has noted which row versions the transaction has touched.  The header of each
+ * tuple says what has become of it:
+ *
+ *	  written by          deleted by          so before the transaction    and after it
+ *	  -------------------------------------------------------------------------------------
+ *	  another one         this one            there was this row           not any more
+ *	  this one            nobody              -                            there is this row
+ *	  anything else                           the transaction has not changed anything here
+ *
+ * "This one" does not include its aborted subtransactions.  If an old row and a new one are versions of the
+ * same row, and nothing unique has changed, they are sent as an UPDATE.
+ *
+ * What a step of the transaction contains already (steps.h) counts as written by another one.  Then, and if the rows were copied to
+ * another file, only the notes of the trigger tell what is ours.
+ *
+ * Our own versions cannot disappear before the end of the transaction.  A place where an aborted subtransaction
+ * wrote can be reused, but then the new tuple's header is as true as the old one's.
+ *
+ *-------------------------------------------------------------------------
+ */
+#include "raft_pg.h"
+
+#include "access/heapam.h"
+#include "access/htup_details.h"
+#include "access/table.h"
+#include "access/tableam.h"
+#include "access/xact.h"
+#include "lib/qunique.h"
+#include "libpq/pqformat.h"
+#include "mb/pg_wchar.h"
+#include "miscadmin.h"
+#include "replication/writeset/bytes.h"
+#include "replication/writeset/identity.h"
+#include "replication/writeset/layout.h"
+#include "replication/writeset/replicated.h"
+#include "replication/writeset/steps.h"
+#include "replication/writeset/touched.h"
+#include "replication/writeset/values.h"
+#include "replication/writeset/writeset.h"
+#include "server/catalog/table.h"
+#include "storage/bufmgr.h"
+#include "util/privileges.h"
+#include "utils/builtins.h"
+#include "utils/datum.h"
+#include "utils/memutils.h"
+#include "utils/rel.h"
+#include "utils/snapmgr.h"
+
+typedef enum VersionState
+{
+	VERSION_OTHER,
+	VERSION_GONE,				/* a row that this transaction found, and has replaced or deleted */
+	VERSION_THERE				/* a row that it leaves */
+} VersionState;
+
+typedef enum UpdateKind
+{
+	UPDATES_NOTHING,
+	UPDATES_OTHER,
+	UPDATES_UNIQUE				/* the new version might collide with a row that is yet to be changed */
+} UpdateKind;
+
+/* A tuple in a page that remains pinned. */
+typedef struct Version
+{
+	Buffer		buffer;
+	VersionState state;
+	HeapTupleData tuple;
+	ItemPointerData next;		/* the version that replaced it, or itself; in no block if it is in another partition */
+	Datum	   *values;
+	bool	   *nulls;
+} Version;
+
+/* One file of one table. */
+typedef struct Source
+{
+	Relation	table;
+	const RaftTouched *touched;
+	const RaftLayout *layout;
+	bool		is_new;			/* this transaction has written everything in it */
+	bool		is_partial;		/* .. or not: only what is noted counts */
+	Version		old;
+	Version		new;
+	bool	   *same;			/* for each column: both versions have the same value */
+	bool	   *sent;			/* for each place in touched->new: as an update; or NULL */
+	StringInfo	out;
+	StringInfoData updates;
+	MemoryContext row_context;
+} Source;
+
+/* --- what has become of a tuple --- */
+
+static int
+compare_places(const void *a, const void *b)
+{
+	uint64		left = *(const uint64 *) a;
+	uint64		right = *(const uint64 *) b;
+
+	return left < right ? -1 : left > right;
+}
+
+/* Returns the position of a place in this sorted list, or -1. */
+static int64
+find_place(const RaftPlaces *places, ItemPointer tid)
+{
+	uint64		place = raft_place_pack(tid);
+	const uint64 *found = places->n == 0 ? NULL : bsearch(&place, places->places, places->n, sizeof(uint64), compare_places);
+
+	return found == NULL ? -1 : found - places->places;
+}
+
+static VersionState
+judge(HeapTupleHeader row, ItemPointer tid, const Source *source)
+{
+	/* COPY with FREEZE is only possible in a new file; elsewhere, a frozen tuple's number is ancient */
+	bool		is_ours = (source->is_new || !HeapTupleHeaderXminFrozen(row)) &&
+		TransactionIdIsCurrentTransactionId(HeapTupleHeaderGetRawXmin(row));
+	bool		is_deleted = !(row->t_infomask & HEAP_XMAX_INVALID) &&
+		!HEAP_XMAX_IS_LOCKED_ONLY(row->t_infomask) &&
+		TransactionIdIsCurrentTransactionId(HeapTupleHeaderGetUpdateXid(row));
+
+	if (source->is_partial)
+	{
+		is_ours = is_ours && find_place(&source->touched->new, tid) >= 0;
+		is_deleted = is_deleted && find_place(&source->touched->old, tid) >= 0;
+	}
+	if (is_ours == is_deleted)
+		return VERSION_OTHER;
+	return is_ours ? VERSION_THERE : VERSION_GONE;
+}
+
+/* Other transactions can lock the row meanwhile, and so change its header. */
+static void
+read_version(Source *source, ItemPointer tid, Version *version)
+{
+	BlockNumber block = ItemPointerGetBlockNumber(tid);
+	OffsetNumber offset = ItemPointerGetOffsetNumber(tid);
+	Page		page;
+
+	version->state = VERSION_OTHER;
+	version->next = *tid;
+	if (!raft_has_block(source->table, block))
+		return;					/* truncated since */
+	version->buffer = ReleaseAndReadBuffer(version->buffer, source->table, block);
+	LockBuffer(version->buffer, BUFFER_LOCK_SHARE);
+	page = BufferGetPage(version->buffer);
+	if (offset >= FirstOffsetNumber && offset <= PageGetMaxOffsetNumber(page) &&
+		ItemIdIsNormal(PageGetItemId(page, offset)))
+	{
+		ItemId		item = PageGetItemId(page, offset);
+
+		version->tuple.t_data = (HeapTupleHeader) PageGetItem(page, item);
+		version->tuple.t_len = ItemIdGetLength(item);
+		version->tuple.t_self = *tid;
+		version->tuple.t_tableOid = RelationGetRelid(source->table);
+		version->state = judge(version->tuple.t_data, tid, source);
+		version->next = version->tuple.t_data->t_ctid;
+	}
+	LockBuffer(version->buffer, BUFFER_LOCK_UNLOCK);
+}
+
+/* Follows the updates of a row to what this transaction leaves of it.  Returns false if it is deleted. */
+static bool
+find_successor(Source *source)
+{
+	ItemPointerData tid = source->old.tuple.t_self;
+	ItemPointerData next = source->old.next;
+
+	while (!ItemPointerEquals(&tid, &next))
+	{
+		tid = next;
+		read_version(source, &tid, &source->new);
+		if (source->new.state == VERSION_THERE)
+			return true;
+		next = source->new.next;
+		CHECK_FOR_INTERRUPTS();
+	}
+	return false;
+}
+
+/* --- rows --- */
+
+static void
+deform(Source *source, Version *version)
+{
+	heap_deform_tuple(&version->tuple, RelationGetDescr(source->table), version->values, version->nulls);
+}
+
+static bool
+is_same(Form_pg_attribute column, const Version *old, const Version *new)
+{
+	int			i = column->attnum - 1;
+
+	if (old->nulls[i] || new->nulls[i])
+		return old->nulls[i] && new->nulls[i];
+	return datumIsEqual(old->values[i], new->values[i], column->attbyval, column->attlen);
+}
+
+/* Compares the stored bytes of both versions.  If equal values are stored differently, they count as changed. */
+static UpdateKind
+compare_versions(Source *source)
+{
+	TupleDesc	descriptor = RelationGetDescr(source->table);
+	UpdateKind	kind = UPDATES_NOTHING;
+
+	for (int i = 0; i < descriptor->natts; i++)
+	{
+		source->same[i] = is_same(TupleDescAttr(descriptor, i), &source->old, &source->new);
+		if (source->same[i])
+			continue;
+		/* number 0 stands for the whole row */
+		if (bms_is_member(i + 1, source->layout->unique) || bms_is_member(0, source->layout->unique))
+			return UPDATES_UNIQUE;
+		kind = UPDATES_OTHER;
+	}
+	return kind;
+}
+
+static void
+check_size(const Source *source)
+{
+	if ((Size) source->out->len + source->updates.len > (Size) raft_max_transaction_size_mb * 1024 * 1024)
+		ereport(ERROR,
+				(errcode(ERRCODE_PROGRAM_LIMIT_EXCEEDED),
+				 errmsg("the transaction has changed too much in replicated tables"),
+				 errdetail("\"raft_pg.max_transaction_size\" allows %d MB.", raft_max_transaction_size_mb),
+				 errhint("Divide it into smaller transactions.")));
+}
+
+static void
+send_row(Source *source, char operation, Version *version, StringInfo out)
+{
+	TupleDesc	descriptor = RelationGetDescr(source->table);
+	MemoryContext old_context = MemoryContextSwitchTo(source->row_context);
+
+	pq_sendint8(out, operation);
+	for (int i = 0; i < descriptor->natts; i++)
+	{
+		bool		is_key = bms_is_member(i + 1, source->layout->key);
+
+		if (!raft_column_travels(TupleDescAttr(descriptor, i)) || (operation == RAFT_ROW_DELETED && !is_key))
+			continue;
+		if (operation == RAFT_ROW_UPDATED && !is_key && source->same[i])
+			pq_sendint32(out, (uint32) RAFT_VALUE_UNCHANGED);
+		else if (version->nulls[i])
+			pq_sendint32(out, (uint32) RAFT_VALUE_NULL);
+		else
+			raft_value_send(&source->layout->senders[i], version->values[i], out);
+	}
+	MemoryContextSwitchTo(old_context);
+	MemoryContextReset(source->row_context);
+	check_size(source);
+}
+
+/* Sorts the places, and leaves each of them once.  Usually they are so already, because PostgreSQL fills a file in this order. */
+static void
+sort_places(RaftPlaces *places)
+{
+	int64		i = 1;
+
+	while (i < places->n && places->places[i - 1] < places->places[i])
+		i++;
+	if (i >= places->n)
+		return;
+	qsort(places->places, places->n, sizeof(uint64), compare_places);
+	places->n = qunique(places->places, places->n, sizeof(uint64), compare_places);
+}
+
+static void
+mark_sent(Source *source, ItemPointer tid)
+{
+	int64		position = find_place(&source->touched->new, tid);
+
+	if (position >= 0)
+		source->sent[position] = true;
+}
+
+/* Deletions go out at once, updates later. */
+static void
+send_old(Source *source)
+{
+	const RaftPlaces *old = &source->touched->old;
+
+	for (int64 i = 0; i < old->n; i++)
+	{
+		ItemPointerData tid;
+
+		CHECK_FOR_INTERRUPTS();
+		raft_place_unpack(old->places[i], &tid);
+		read_version(source, &tid, &source->old);
+		if (source->old.state != VERSION_GONE)
+			continue;
+		if (source->layout->key == NULL)
+			raft_identity_check(source->table);
+		deform(source, &source->old);
+		if (find_successor(source))
+		{
+			UpdateKind	kind;
+
+			deform(source, &source->new);
+			kind = compare_versions(source);
+			if (kind == UPDATES_OTHER)
+				send_row(source, RAFT_ROW_UPDATED, &source->new, &source->updates);
+			if (kind != UPDATES_UNIQUE)
+			{
+				mark_sent(source, &source->new.tuple.t_self);
+				continue;
+			}
+		}
+		send_row(source, RAFT_ROW_DELETED, &source->old, source->out);
+	}
+}
+
+static void
+send_new(Source *source)
+{
+	const RaftPlaces *new = &source->touched->new;
+
+	for (int64 i = 0; i < new->n; i++)
+	{
+		ItemPointerData tid;
+
+		CHECK_FOR_INTERRUPTS();
+		raft_place_unpack(new->places[i], &tid);
+		if (source->sent != NULL && source->sent[i])
+			continue;
+		read_version(source, &tid, &source->new);
+		if (source->new.state != VERSION_THERE)
+			continue;
+		deform(source, &source->new);
+		send_row(source, RAFT_ROW_INSERTED, &source->new, source->out);
+	}
+}
+
+/* What the transaction itself has changed is among it. */
+static void
+send_all(Source *source)
+{
+	Snapshot	snapshot;
+	TableScanDesc scan;
+	HeapTuple	tuple;
+
+	CommandCounterIncrement();
+	snapshot = RegisterSnapshot(GetLatestSnapshot());
+	scan = raft_beginscan(source->table, snapshot);
+	while ((tuple = heap_getnext(scan, ForwardScanDirection)) != NULL)
+	{
+		CHECK_FOR_INTERRUPTS();
+		source->new.tuple = *tuple;
+		deform(source, &source->new);
+		send_row(source, RAFT_ROW_INSERTED, &source->new, source->out);
+	}
+	table_endscan(scan);
+	UnregisterSnapshot(snapshot);
+}
+
+/* --- tables --- */
+
+static void
+begin_source(Source *source, Relation table, const RaftTouched *touched, StringInfo out, bool only_noted)
+{
+	int			n = RelationGetNumberOfAttributes(table);
+
+	memset(source, 0, sizeof(Source));
+	source->table = table;
+	source->touched = touched;
+	source->out = out;
+	source->layout = raft_layout_of(table);
+	source->is_new = table->rd_createSubid != InvalidSubTransactionId || raft_has_new_file(table);
+	source->is_partial = only_noted || raft_steps_exist() || raft_has_new_file(table);
+	source->same = palloc(n * sizeof(bool));
+	source->old.values = palloc(n * sizeof(Datum));
+	source->old.nulls = palloc(n * sizeof(bool));
+	source->new.values = palloc(n * sizeof(Datum));
+	source->new.nulls = palloc(n * sizeof(bool));
+	if (touched->old.n > 0)
+		source->sent = MemoryContextAllocExtended(CurrentMemoryContext, touched->new.n + 1, MCXT_ALLOC_HUGE | MCXT_ALLOC_ZERO);
+	initStringInfo(&source->updates);
+	source->row_context = AllocSetContextCreate(CurrentMemoryContext, "raft_pg row", ALLOCSET_DEFAULT_SIZES);
+}
+
+static void
+end_source(Source *source)
+{
+	if (BufferIsValid(source->old.buffer))
+		ReleaseBuffer(source->old.buffer);
+	if (BufferIsValid(source->new.buffer))
+		ReleaseBuffer(source->new.buffer);
+	MemoryContextDelete(source->row_context);
+}
+
+static void
+encode_table(Relation table, RaftTouched *touched, StringInfo out, bool only_noted)
+{
+	int			before = out->len;
+	bool		is_emptied = raft_touched_by(touched->truncated);
+	int			rows;
+	Source		source;
+
+	begin_source(&source, table, touched, out, only_noted);
+	if (source.layout->may_name_objects)
+		raft_values_qualify();
+	pq_sendint8(out, is_emptied ? RAFT_TABLE_EMPTIED : RAFT_TABLE);
+	appendBinaryStringInfo(out, source.layout->heading.data, source.layout->heading.len);
+	rows = out->len;
+	if (raft_touched_by(touched->replaced))
+		send_all(&source);
+	else
+	{
+		sort_places(&touched->old);
+		sort_places(&touched->new);
+		send_old(&source);
+		appendBinaryStringInfo(out, source.updates.data, source.updates.len);
+		resetStringInfo(&source.updates);
+		send_new(&source);
+	}
+	end_source(&source);
+	if (out->len == rows && !is_emptied)
+	{
+		out->len = before;
+		out->data[before] = '\0';
+	}
+}
+
+/*
+ * If something has copied the rows to another file since they were touched, and not told us before (steps.h), then we do not know
+ * any more where they are.
+ */
+static void
+check_file(Relation table, const RaftTouched *touched)
+{
+	RaftFile	file = {RelationGetRelid(table), table->rd_rel->relfilenode};
+	const RaftTouched *current = raft_touched_find(file);
+
+	if (!raft_has_new_file(table) || !raft_touched_by(touched->by) || (current != NULL && raft_touched_by(current->truncated)))
+		return;
+	ereport(ERROR,
+			(errcode(ERRCODE_FEATURE_NOT_SUPPORTED),
+			 errmsg("cannot replicate changes of table \"%s\", because the same transaction has rewritten it",
+					RelationGetRelationName(table)),
+			 errhint("Change its definition and its rows in separate transactions.")));
+}
+
+static void
+encode_touched(RaftTouched *touched, StringInfo out, bool only_noted)
+{
+	Relation	table = try_table_open(touched->file.table, AccessShareLock);
+
+	if (table == NULL)
+		return;					/* dropped */
+	if (table->rd_rel->relfilenode != touched->file.file)
+		check_file(table, touched);
+	/* a table that was to be replicated is not, if the subtransaction was rolled back */
+	else if (!raft_touched_by(touched->replaced) || raft_is_replicated(RelationGetRelid(table)))
+		encode_table(table, touched, out, only_noted);
+	table_close(table, AccessShareLock);
+}
+
+void
+raft_changes_encode(StringInfo out, bool only_noted)
+{
+	MemoryContext context;
+	MemoryContext old_context;
+	int			before = out->len;
+	int			first_table;
+	RaftSelf	self;
+	slist_iter	iter;
+
+	if (!raft_changes_exist())
+		return;
+	context = AllocSetContextCreate(CurrentMemoryContext, "raft_pg changes", ALLOCSET_DEFAULT_SIZES);
+	old_context = MemoryContextSwitchTo(context);
+	PushActiveSnapshot(GetTransactionSnapshot());	/* to read values that are stored elsewhere */
+	raft_become_user(GetUserId(), RAFT_INERT, &self);	/* no output function can come back here */
+	(void) raft_values_begin();
+
+	pq_sendint8(out, RAFT_CHANGES_VERSION);
+	raft_send_string(out, GetDatabaseEncodingName());
+	first_table = out->len;
+	slist_foreach(iter, &raft_touched_files()->list)
+		encode_touched(slist_container(RaftTouched, link, iter.cur), out, only_noted);
+	if (out->len == first_table)
+	{
+		out->len = before;
+		out->data[before] = '\0';
+	}
+
+	raft_become_self(&self);	/* also restores the settings */
+	PopActiveSnapshot();
+	MemoryContextSwitchTo(old_context);
+	MemoryContextDelete(context);
+}

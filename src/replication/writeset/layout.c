@@ -1,0 +1,119 @@
+/*-------------------------------------------------------------------------
+ *
+ * layout.c
+ *	  How the rows of a table are sent: what is the same in each transaction.
+ *
+ * To look up names, types and indexes takes longer than to encode a few rows, so each session remembers them.  If any of
+ * it may have changed, it forgets everything: not at once, since that message can arrive while a layout is in use.
+ *
+ *-------------------------------------------------------------------------
+ */
+#include "replication/writeset/layout.h"
+
+#include "libpq/pqformat.h"
+#include "replication/writeset/bytes.h"
+#include "replication/writeset/identity.h"
+#include "utils/hsearch.h"
+#include "utils/inval.h"
+#include "utils/lsyscache.h"
+#include "utils/memutils.h"
+#include "utils/rel.h"
+#include "utils/syscache.h"
+
+static MemoryContext layouts_context = NULL;
+
+/* NULL: all that the context contains is out of date. */
+static HTAB *layouts = NULL;
+
+/* --- looking it up --- */
+
+static void
+add_column(RaftLayout *layout, Form_pg_attribute column)
+{
+	RaftSender *sender = &layout->senders[column->attnum - 1];
+	StringInfo	out = &layout->heading;
+	bool		has_fixed_oid = raft_type_has_fixed_oid(column->atttypid);
+
+	raft_sender_init(sender, column);
+	raft_send_string(out, NameStr(column->attname));
+	pq_sendint32(out, has_fixed_oid ? column->atttypid : InvalidOid);
+	if (!has_fixed_oid)
+		raft_send_string(out, raft_type_name(column->atttypid));
+	pq_sendint8(out, sender->transport);
+	pq_sendint8(out, bms_is_member(column->attnum, layout->key));
+	layout->may_name_objects |= sender->transport == RAFT_AS_TEXT && !sender->is_stored;
+}
+
+static void
+look_up(RaftLayout *layout, Relation table)
+{
+	MemoryContext context = MemoryContextSwitchTo(layouts_context);
+	TupleDesc	descriptor = RelationGetDescr(table);
+	int			n = 0;
+
+	*layout = (RaftLayout) {.table = RelationGetRelid(table)};
+	layout->key = raft_identity_columns(table);
+	layout->unique = raft_identity_unique_columns(table);
+	layout->senders = palloc0(descriptor->natts * sizeof(RaftSender));
+	initStringInfo(&layout->heading);
+	raft_send_string(&layout->heading, get_namespace_name(RelationGetNamespace(table)));
+	raft_send_string(&layout->heading, RelationGetRelationName(table));
+	for (int i = 0; i < descriptor->natts; i++)
+		n += raft_column_travels(TupleDescAttr(descriptor, i));
+	pq_sendint16(&layout->heading, n);
+	for (int i = 0; i < descriptor->natts; i++)
+	{
+		if (raft_column_travels(TupleDescAttr(descriptor, i)))
+			add_column(layout, TupleDescAttr(descriptor, i));
+	}
+	layout->is_complete = true;
+	MemoryContextSwitchTo(context);
+}
+
+/* --- remembering it --- */
+
+/* A table or its set of indexes has changed, or all of them (InvalidOid). */
+static void
+table_changed(Datum arg, Oid table)
+{
+	if (layouts != NULL && (!OidIsValid(table) || hash_search(layouts, &table, HASH_FIND, NULL) != NULL))
+		layouts = NULL;
+}
+
+/* If a schema or a type is renamed, PostgreSQL does not mention the tables. */
+static void
+name_changed(Datum arg, int cache, uint32 hash)
+{
+	layouts = NULL;
+}
+
+static void
+begin_anew(void)
+{
+	HASHCTL		control = {.keysize = sizeof(Oid),.entrysize = sizeof(RaftLayout)};
+
+	if (layouts_context == NULL)
+	{
+		layouts_context = AllocSetContextCreate(CacheMemoryContext, "raft_pg layouts", ALLOCSET_DEFAULT_SIZES);
+		CacheRegisterRelcacheCallback(table_changed, (Datum) 0);
+		CacheRegisterSyscacheCallback(NAMESPACEOID, name_changed, (Datum) 0);
+		CacheRegisterSyscacheCallback(TYPEOID, name_changed, (Datum) 0);
+	}
+	MemoryContextReset(layouts_context);
+	control.hcxt = layouts_context;
+	layouts = hash_create("raft_pg layouts", 16, &control, HASH_ELEM | HASH_BLOBS | HASH_CONTEXT);
+}
+
+const RaftLayout *
+raft_layout_of(Relation table)
+{
+	RaftLayout *layout;
+	bool		found;
+
+	if (layouts == NULL)
+		begin_anew();
+	layout = hash_search(layouts, &RelationGetRelid(table), HASH_ENTER, &found);
+	if (!found || !layout->is_complete)
+		look_up(layout, table);
+	return layout;
+}

@@ -1,0 +1,29 @@
+/*-------------------------------------------------------------------------
+ *
+ * layout.h
+ *	  How the rows of a table are sent: what is the same in each transaction.
+ *
+ *-------------------------------------------------------------------------
+ */
+#ifndef RAFT_CHANGES_LAYOUT_H
+#define RAFT_CHANGES_LAYOUT_H
+
+#include "replication/writeset/values.h"
+#include "nodes/bitmapset.h"
+#include "utils/relcache.h"
+
+typedef struct RaftLayout
+{
+	Oid			table;
+	bool		is_complete;	/* no error has occurred while it was looked up */
+	StringInfoData heading;		/* schema, name and columns, as in bytes.h */
+	Bitmapset  *key;			/* column numbers */
+	Bitmapset  *unique;			/* those that unique indexes depend on */
+	RaftSender *senders;		/* for each column */
+	bool		may_name_objects;	/* its values need raft_values_qualify() */
+} RaftLayout;
+
+/* Returns the layout of a table that the caller has locked.  It is valid until the next call. */
+extern const RaftLayout *raft_layout_of(Relation table);
+
+#endif							/* RAFT_CHANGES_LAYOUT_H */

@@ -1,0 +1,122 @@
+/*-------------------------------------------------------------------------
+ *
+ * segments.c
+ *	  The segments of which an entry of kind RAFT_ENTRY_TRANSACTION consists.
+ *
+ *-------------------------------------------------------------------------
+ */
+#include "raft_pg.h"
+
+#include "catalog/namespace.h"
+#include "libpq/pqformat.h"
+#include "port/pg_bswap.h"
+#include "replication/writeset/segments.h"
+#include "server/catalog/defined.h"
+#include "server/catalog/named.h"
+#include "utils/builtins.h"
+#include "utils/varlena.h"
+
+#define SEGMENT_HEADER	(1 + sizeof(uint32))
+
+int
+raft_segment_begin(StringInfo out, RaftSegmentType type)
+{
+	pq_sendint8(out, (uint8) type);
+	pq_sendint32(out, 0);
+	return out->len;
+}
+
+void
+raft_segment_end(StringInfo out, int begin)
+{
+	uint32		size = pg_hton32((uint32) (out->len - begin));
+
+	memcpy(out->data + begin - sizeof(size), &size, sizeof(size));
+	if (size == 0)
+		out->len = begin - SEGMENT_HEADER;
+}
+
+void
+raft_segment_append(StringInfo out, RaftSegmentType type, const char *data, Size size)
+{
+	int			begin = raft_segment_begin(out, type);
+
+	appendBinaryStringInfo(out, data, (int) size);
+	raft_segment_end(out, begin);
+}
+
+static void
+refuse_damage(const char *detail)
+{
+	ereport(ERROR,
+			(errcode(ERRCODE_DATA_CORRUPTED),
+			 errmsg("a transaction in the log is damaged"),
+			 errdetail_internal("%s", detail)));
+}
+
+bool
+raft_segment_next(const char *data, Size size, Size *offset, RaftSegment *segment)
+{
+	const char *next = data + *offset;
+	Size		rest = size - *offset;
+
+	if (rest == 0)
+		return false;
+	if (rest >= SEGMENT_HEADER)
+	{
+		memcpy(&segment->size, next + 1, sizeof(uint32));
+		segment->size = pg_ntoh32(segment->size);
+		segment->type = (uint8) *next;
+		segment->data = next + SEGMENT_HEADER;
+	}
+	if (rest < SEGMENT_HEADER || segment->size > rest - SEGMENT_HEADER)
+		refuse_damage("It ends within a segment.");
+	*offset += SEGMENT_HEADER + segment->size;
+	return true;
+}
+
+RaftParts
+raft_segment_parts(const RaftSegment *segment)
+{
+	if (segment->size != RAFT_PARTS_BYTES)
+		refuse_damage("The description of its parts has another size.");
+	return raft_parts_decode((const uint8 *) segment->data);
+}
+
+RangeVar *
+raft_segment_table(const RaftSegment *segment)
+{
+	text	   *name = cstring_to_text_with_len(segment->data, (int) segment->size);
+
+	return makeRangeVarFromNameList(textToQualifiedNameList(name));
+}
+
+void
+raft_segment_store(const RaftSegment *segment, RaftIndex index)
+{
+	RangeVar   *table;
+
+	switch ((RaftSegmentType) segment->type)
+	{
+		case RAFT_SEGMENT_BEGIN:
+			table = raft_segment_table(segment);
+			raft_named_add(table->schemaname, table->relname, index);
+			break;
+		case RAFT_SEGMENT_END:
+			table = raft_segment_table(segment);
+			raft_named_remove(table->schemaname, table->relname);
+			break;
+		case RAFT_SEGMENT_BEGIN_SCHEMA:
+			raft_named_add(segment->data, RAFT_NAMED_SCHEMA, index);
+			break;
+		case RAFT_SEGMENT_END_SCHEMA:
+			raft_named_remove(segment->data, RAFT_NAMED_SCHEMA);
+			break;
+		case RAFT_SEGMENT_STATEMENT:
+			break;
+		default:
+			return;				/* defines nothing */
+	}
+	if (index != 0)
+		raft_defined_store(index);
+}

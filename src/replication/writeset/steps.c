@@ -1,0 +1,179 @@
+/*-------------------------------------------------------------------------
+ *
+ * steps.c
+ *	  What the current transaction has done in a certain order.
+ *
+ * The steps that remain at the end never contain anything that was undone: whatever a step contains was done in a
+ * subtransaction that was still open when the step was added, or that had become part of such a one.
+ *
+ * Any lock or allocation can fail, and the transaction can catch that and commit.  So the notes of
+ * the trigger change hands only when nothing can fail any more.
+ *
+ *-------------------------------------------------------------------------
+ */
+#include "raft_pg.h"
+
+#include "access/xact.h"
+#include "catalog/pg_extension.h"
+#include "commands/extension.h"
+#include "nodes/pg_list.h"
+#include "replication/writeset/steps.h"
+#include "replication/writeset/touched.h"
+#include "replication/writeset/writeset.h"
+#include "storage/lmgr.h"
+#include "utils/builtins.h"
+#include "utils/memutils.h"
+
+typedef struct Step
+{
+	TransactionId xid;			/* (sub)transaction that has added it */
+	StringInfoData segment;		/* empty for a mere cut */
+	RaftTouchedFiles covered;	/* whose changes it contains; empty if it is no cut */
+} Step;
+
+/* In TopTransactionContext. */
+static List *steps = NIL;
+
+static void
+forget(void *arg)
+{
+	steps = NIL;
+}
+
+/* Returns the steps without those that were undone.  These are always the last ones. */
+static List *
+valid_steps(void)
+{
+	while (steps != NIL)
+	{
+		Step	   *last = llast(steps);
+
+		if (TransactionIdIsCurrentTransactionId(last->xid))
+			break;
+		raft_touched_give_back(&last->covered);
+		steps = list_delete_last(steps);
+	}
+	return steps;
+}
+
+static Step *
+add(RaftSegmentType type, const char *data, Size size)
+{
+	MemoryContext context = MemoryContextSwitchTo(TopTransactionContext);
+	Step	   *step = palloc0(sizeof(Step));
+
+	if (valid_steps() == NIL)
+	{
+		MemoryContextCallback *callback = palloc0(sizeof(MemoryContextCallback));
+
+		/* until our commit, others must not define anything on which ours depends: the log would have it in another order */
+		LockDatabaseObject(ExtensionRelationId, get_extension_oid(RAFT_EXTENSION, false), 0, ShareUpdateExclusiveLock);
+		callback->func = forget;
+		MemoryContextRegisterResetCallback(TopTransactionContext, callback);
+	}
+	step->xid = GetCurrentTransactionId();
+	initStringInfo(&step->segment);
+	if (size > 0)
+		raft_segment_append(&step->segment, type, data, size);
+	steps = lappend(steps, step);
+	MemoryContextSwitchTo(context);
+	return step;
+}
+
+/* What it says about replicated tables already holds for the transaction itself.  The index is not known yet. */
+void
+raft_step_add(RaftSegmentType type, const char *data, Size size)
+{
+	RaftSegment segment = {type, (uint32) size, data};
+
+	(void) add(type, data, size);
+	raft_segment_store(&segment, 0);
+}
+
+void
+raft_step_add_table(RaftSegmentType type, const char *schema, const char *table)
+{
+	const char *name = quote_qualified_identifier(schema, table);
+
+	raft_step_add(type, name, strlen(name));
+}
+
+void
+raft_steps_cut(void)
+{
+	StringInfoData changes;
+	Step	   *step;
+
+	CommandCounterIncrement();
+	(void) valid_steps();
+	initStringInfo(&changes);
+	raft_changes_encode(&changes, true);
+	step = add(RAFT_SEGMENT_CHANGES, changes.data, changes.len);
+	raft_touched_take(&step->covered);
+	pfree(changes.data);
+}
+
+int
+raft_steps_count(void)
+{
+	return list_length(valid_steps());
+}
+
+void
+raft_step_retract(int position)
+{
+	Step	   *step = list_nth(valid_steps(), position);
+
+	resetStringInfo(&step->segment);
+	if (list_length(steps) > 2)
+		return;
+
+	/* only its cut is left: undo that, too, so that the DDL of others need not wait */
+	step->xid = ((Step *) linitial(steps))->xid = InvalidTransactionId;
+	UnlockDatabaseObject(ExtensionRelationId, get_extension_oid(RAFT_EXTENSION, false), 0, ShareUpdateExclusiveLock);
+}
+
+bool
+raft_steps_exist(void)
+{
+	return valid_steps() != NIL;
+}
+
+void
+raft_steps_encode(StringInfo out)
+{
+	ListCell   *cell;
+
+	foreach(cell, valid_steps())
+	{
+		const Step *step = lfirst(cell);
+
+		appendBinaryStringInfo(out, step->segment.data, step->segment.len);
+	}
+}
+
+static List *
+add_written_tables(List *tables, RaftTouchedFiles *files)
+{
+	slist_iter	iter;
+
+	slist_foreach(iter, &files->list)
+	{
+		const RaftTouched *touched = slist_container(RaftTouched, link, iter.cur);
+
+		if (touched->new.n > 0 || raft_touched_by(touched->truncated))
+			tables = list_append_unique_oid(tables, touched->file.table);
+	}
+	return tables;
+}
+
+List *
+raft_steps_written_tables(void)
+{
+	List	   *tables = NIL;
+	ListCell   *cell;
+
+	foreach(cell, valid_steps())
+		tables = add_written_tables(tables, &((Step *) lfirst(cell))->covered);
+	return add_written_tables(tables, raft_touched_files());
+}

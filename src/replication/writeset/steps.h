@@ -1,0 +1,43 @@
+/*-------------------------------------------------------------------------
+ *
+ * steps.h
+ *	  What the current transaction has done in a certain order.
+ *
+ * Changes of rows are collected at the end, since only their net effect counts.  A definition, however, must
+ * be repeated between the changes before it and those after it.  So it is a step, and so are the changes before it.
+ *
+ *-------------------------------------------------------------------------
+ */
+#ifndef RAFT_CHANGES_STEPS_H
+#define RAFT_CHANGES_STEPS_H
+
+#include "replication/writeset/segments.h"
+#include "nodes/pg_list.h"
+
+/* Adds a segment.  A subtransaction that is rolled back takes its steps with it. */
+extern void raft_step_add(RaftSegmentType type, const char *data, Size size);
+
+/* Adds one that names a table: it is replicated from here on, or no longer. */
+extern void raft_step_add_table(RaftSegmentType type, const char *schema, const char *table);
+
+/*
+ * Adds the changes of rows since the last cut, if any.  What the transaction has
+ * changed until now counts as there before, from now on.
+ */
+extern void raft_steps_cut(void);
+
+/* The position of the next step. */
+extern int	raft_steps_count(void);
+
+/* Takes back the step at this position, which the current statement has added after a cut. */
+extern void raft_step_retract(int position);
+
+extern bool raft_steps_exist(void);
+
+/* Appends the segments of all steps. */
+extern void raft_steps_encode(StringInfo out);
+
+/* OIDs of the tables in which the transaction may have written rows, in steps or since. */
+extern List *raft_steps_written_tables(void);
+
+#endif							/* RAFT_CHANGES_STEPS_H */

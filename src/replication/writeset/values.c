@@ -1,0 +1,269 @@
+/*-------------------------------------------------------------------------
+ *
+ * values.c
+ *	  How the values of a column travel between nodes.
+ *
+ *-------------------------------------------------------------------------
+ */
+#include "replication/writeset/values.h"
+
+#include "catalog/namespace.h"
+#include "catalog/pg_type.h"
+#include "libpq/pqformat.h"
+#include "mb/pg_wchar.h"
+#include "miscadmin.h"
+#include "util/privileges.h"
+#include "utils/builtins.h"
+#include "utils/float.h"
+#include "utils/guc.h"
+#include "utils/lsyscache.h"
+
+/* --- which format --- */
+
+/*
+ * Types whose binary format means the same on every node.  Other formats contain text, which would be converted
+ * to the encoding of a client, or OIDs, which differ between nodes, or are defined by somebody else.
+ */
+static bool
+is_portable(Oid type)
+{
+	Oid			element;
+
+	switch (type)
+	{
+		case BOOLOID:
+		case BYTEAOID:
+		case CHAROID:
+		case INT8OID:
+		case INT2OID:
+		case INT4OID:
+		case OIDOID:
+		case TIDOID:
+		case XIDOID:
+		case XID8OID:
+		case CIDOID:
+		case FLOAT4OID:
+		case FLOAT8OID:
+		case NUMERICOID:
+		case CASHOID:
+		case DATEOID:
+		case TIMEOID:
+		case TIMETZOID:
+		case TIMESTAMPOID:
+		case TIMESTAMPTZOID:
+		case INTERVALOID:
+		case UUIDOID:
+		case INETOID:
+		case CIDROID:
+		case MACADDROID:
+		case MACADDR8OID:
+		case BITOID:
+		case VARBITOID:
+		case POINTOID:
+		case LSEGOID:
+		case PATHOID:
+		case BOXOID:
+		case POLYGONOID:
+		case LINEOID:
+		case CIRCLEOID:
+		case PG_LSNOID:
+		case INT4RANGEOID:
+		case INT8RANGEOID:
+		case NUMRANGEOID:
+		case DATERANGEOID:
+		case TSRANGEOID:
+		case TSTZRANGEOID:
+		case INT4MULTIRANGEOID:
+		case INT8MULTIRANGEOID:
+		case NUMMULTIRANGEOID:
+		case DATEMULTIRANGEOID:
+		case TSMULTIRANGEOID:
+		case TSTZMULTIRANGEOID:
+			return true;
+		case TEXTOID:			/* the most frequent ones that are not, to save a look-up */
+		case VARCHAROID:
+		case JSONBOID:
+			return false;
+		default:
+			element = get_element_type(type);
+			return OidIsValid(element) && is_portable(element);
+	}
+}
+
+/* --- sending --- */
+
+/* PostgreSQL computes these values itself, and its input functions refuse them. */
+static void
+check_input(Oid type)
+{
+	switch (type)
+	{
+		case PG_NODE_TREEOID:
+		case PG_NDISTINCTOID:
+		case PG_DEPENDENCIESOID:
+		case PG_MCV_LISTOID:
+		case PG_BRIN_BLOOM_SUMMARYOID:
+		case PG_BRIN_MINMAX_MULTI_SUMMARYOID:
+		case GTSVECTOROID:
+			ereport(ERROR,
+					(errcode(ERRCODE_FEATURE_NOT_SUPPORTED),
+					 errmsg("cannot replicate a value of type %s", format_type_be(type)),
+					 errdetail("No other node could enter it."),
+					 errhint("Convert it to text.")));
+	}
+}
+
+void
+raft_sender_init(RaftSender *sender, Form_pg_attribute column)
+{
+	Oid			type = column->atttypid;
+	Oid			function;
+	bool		is_varlena;
+
+	sender->type = type;
+	sender->transport = is_portable(type) ? RAFT_AS_BINARY : RAFT_AS_TEXT;
+	sender->is_integer = sender->transport == RAFT_AS_BINARY && column->attbyval;
+	sender->is_stored = type == TEXTOID || type == VARCHAROID || type == BPCHAROID || type == BYTEAOID;
+	sender->length = column->attlen;
+	if (sender->is_integer || sender->is_stored)
+		return;
+	if (sender->transport == RAFT_AS_BINARY)
+		getTypeBinaryOutputInfo(type, &function, &is_varlena);
+	else
+		getTypeOutputInfo(type, &function, &is_varlena);
+	fmgr_info(function, &sender->function);
+}
+
+/* All these types send their integer in network byte order. */
+static void
+send_integer(Datum value, int length, StringInfo out)
+{
+	pq_sendint32(out, length);
+	switch (length)
+	{
+		case 1:
+			pq_sendint8(out, DatumGetUInt8(value));
+			break;
+		case 2:
+			pq_sendint16(out, DatumGetUInt16(value));
+			break;
+		case 4:
+			pq_sendint32(out, DatumGetUInt32(value));
+			break;
+		default:
+			pq_sendint64(out, (uint64) DatumGetInt64(value));
+			break;
+	}
+}
+
+void
+raft_value_send(RaftSender *sender, Datum value, StringInfo out)
+{
+	bool		is_text = sender->transport == RAFT_AS_TEXT;
+	const char *bytes;
+	int			size;
+
+	if (sender->is_integer)
+	{
+		send_integer(value, sender->length, out);
+		return;
+	}
+	if (is_text && !sender->is_stored)
+	{
+		check_input(sender->type);
+		bytes = OutputFunctionCall(&sender->function, value);
+		size = (int) strlen(bytes);
+	}
+	else
+	{
+		struct varlena *stored = sender->is_stored ? PG_DETOAST_DATUM_PACKED(value) :
+			(struct varlena *) SendFunctionCall(&sender->function, value);
+
+		bytes = VARDATA_ANY(stored);
+		size = (int) VARSIZE_ANY_EXHDR(stored);
+	}
+	/* functions in C and old versions of PostgreSQL may have stored bytes that other nodes must refuse */
+	if (is_text)
+		(void) pg_verify_mbstr(GetDatabaseEncoding(), bytes, size, false);
+	pq_sendint32(out, size + is_text);
+	appendBinaryStringInfo(out, bytes, size);
+	if (is_text)
+		pq_sendint8(out, 0);
+}
+
+/* --- receiving --- */
+
+void
+raft_receiver_init(RaftReceiver *receiver, Form_pg_attribute column, RaftTransport transport, int encoding)
+{
+	Oid			function;
+	Oid			type;
+
+	receiver->transport = transport;
+	receiver->encoding = encoding;
+	receiver->modifier = column->atttypmod;
+	/* a row may be older than a constraint of its domain */
+	type = getBaseTypeAndTypmod(column->atttypid, &receiver->modifier);
+	if (transport == RAFT_AS_BINARY)
+		getTypeBinaryInputInfo(type, &function, &receiver->parameter);
+	else
+		getTypeInputInfo(type, &function, &receiver->parameter);
+	fmgr_info(function, &receiver->function);
+	raft_confine_input(&receiver->function, type);
+}
+
+/* The functions of the types check the bytes, and raise errors of their own. */
+Datum
+raft_value_receive(RaftReceiver *receiver, char *bytes, int size)
+{
+	StringInfoData in = {.data = bytes,.len = size,.maxlen = size};
+	Datum		value;
+
+	if (receiver->transport == RAFT_AS_TEXT)
+	{
+		if (size == 0 || bytes[size - 1] != '\0')
+			ereport(ERROR,
+					(errcode(ERRCODE_DATA_CORRUPTED),
+					 errmsg("a value in the changes of another node does not end")));
+		return InputFunctionCall(&receiver->function, pg_any_to_server(bytes, size - 1, receiver->encoding),
+								 receiver->parameter, receiver->modifier);
+	}
+	value = ReceiveFunctionCall(&receiver->function, &in, receiver->parameter, receiver->modifier);
+	if (in.cursor != size)
+		ereport(ERROR,
+				(errcode(ERRCODE_DATA_CORRUPTED),
+				 errmsg("a value in the changes of another node is too long")));
+	return value;
+}
+
+/* --- settings --- */
+
+static void
+set(const char *name, const char *value)
+{
+	(void) set_config_option(name, value, PGC_USERSET, PGC_S_SESSION, GUC_ACTION_SAVE, true, 0, false);
+}
+
+/* Most sessions have these settings anyway. */
+int
+raft_values_begin(void)
+{
+	int			level = NewGUCNestLevel();
+
+	if (DateStyle != USE_ISO_DATES)
+		set("datestyle", "ISO");
+	if (IntervalStyle != INTSTYLE_POSTGRES)
+		set("intervalstyle", "postgres");
+	if (extra_float_digits < 1)
+		set("extra_float_digits", "1");
+	if (quote_all_identifiers)
+		set("quote_all_identifiers", "off");	/* names of types are compared */
+	return level;
+}
+
+void
+raft_values_qualify(void)
+{
+	if (strcmp(namespace_search_path, "pg_catalog") != 0)
+		set("search_path", "pg_catalog");
+}

@@ -1,0 +1,228 @@
+/*-------------------------------------------------------------------------
+ *
+ * applied.c
+ *	  The table raft.applied: how far this node has executed the log.
+ *
+ * The table has one row, which is updated in the transaction that contains the
+ * effects of the commands.  This is why each command takes effect exactly once.  We
+ * update the row directly, which costs a quarter of an UPDATE through SPI; therefore
+ * the table has no index.
+ *
+ *-------------------------------------------------------------------------
+ */
+#include "postgres.h"
+
+#include "access/heapam.h"
+#include "access/htup_details.h"
+#include "access/table.h"
+#include "access/tableam.h"
+#include "access/xact.h"
+#include "catalog/index.h"
+#include "server/catalog/applied.h"
+#include "server/catalog/table.h"
+#include "storage/bufmgr.h"
+#include "storage/lmgr.h"
+#include "storage/predicate.h"
+#include "utils/builtins.h"
+#include "utils/inval.h"
+#include "utils/rel.h"
+#include "utils/snapmgr.h"
+
+enum
+{
+	APPLIED_INDEX,
+	APPLIED_FAILURES,
+	APPLIED_FUNCTION,
+	APPLIED_TERM,
+	APPLIED_CLOCK
+};
+
+/* Last known address of the row.  Saves a scan as long as nothing else changes the table. */
+static ItemPointerData applied_tid;
+static Oid	applied_tid_relation = InvalidOid;
+
+/* Returns a copy of the row at its last known address, NULL if it is no longer there. */
+static HeapTuple
+fetch_applied(Relation relation, Snapshot snapshot)
+{
+	HeapTupleData tuple;
+	Buffer		buffer;
+	HeapTuple	copy;
+
+	if (applied_tid_relation != RelationGetRelid(relation))
+		return NULL;
+
+	/* The table may have been rewritten and be shorter now. */
+	if (!raft_has_block(relation, ItemPointerGetBlockNumber(&applied_tid)))
+		return NULL;
+
+	tuple.t_self = applied_tid;
+	if (!heap_fetch(relation, snapshot, &tuple, &buffer, false))
+		return NULL;
+	copy = heap_copytuple(&tuple);
+
+	/* A fetch by address does not prune the page, and it would fill up. */
+	raft_prune_page(relation, buffer);
+	ReleaseBuffer(buffer);
+	return copy;
+}
+
+static HeapTuple
+scan_applied(Relation relation, Snapshot snapshot)
+{
+	TableScanDesc scan = raft_beginscan(relation, snapshot);
+	HeapTuple	tuple = heap_getnext(scan, ForwardScanDirection);
+
+	if (tuple == NULL)
+		ereport(ERROR,
+				(errcode(ERRCODE_DATA_CORRUPTED),
+				 errmsg("table \"%s.applied\" has no row", RAFT_SCHEMA)));
+	tuple = heap_copytuple(tuple);
+	table_endscan(scan);
+	return tuple;
+}
+
+static HeapTuple
+get_applied(Relation relation, Snapshot snapshot)
+{
+	HeapTuple	tuple = fetch_applied(relation, snapshot);
+
+	return tuple != NULL ? tuple : scan_applied(relation, snapshot);
+}
+
+void
+raft_applied_read(RaftApplied *applied)
+{
+	Relation	relation = raft_table_open(&raft_applied_table, AccessShareLock);
+	Snapshot	snapshot = RegisterSnapshot(GetTransactionSnapshot());
+	HeapTuple	tuple = get_applied(relation, snapshot);
+	Datum		values[RAFT_TABLE_MAX_COLUMNS];
+	bool		nulls[RAFT_TABLE_MAX_COLUMNS];
+
+	raft_table_deform(&raft_applied_table, relation, tuple, values, nulls);
+	applied->index = (RaftIndex) DatumGetInt64(values[APPLIED_INDEX]);
+	applied->failures = (uint64) DatumGetInt64(values[APPLIED_FAILURES]);
+	applied->function = nulls[APPLIED_FUNCTION] ? NULL :
+		TextDatumGetCString(values[APPLIED_FUNCTION]);
+	applied->term = (RaftTerm) DatumGetInt64(values[APPLIED_TERM]);
+	applied->clock = (uint64) DatumGetInt64(values[APPLIED_CLOCK]);
+	UnregisterSnapshot(snapshot);
+	table_close(relation, AccessShareLock);
+}
+
+static void
+update_applied(Relation relation, HeapTuple old, Datum *values, bool *nulls)
+{
+	applied_tid = raft_table_update(relation, old->t_self, values, nulls);
+	applied_tid_relation = RelationGetRelid(relation);
+}
+
+static void
+check_before(RaftIndex stored, RaftIndex before)
+{
+	if (stored != before)
+		ereport(ERROR,
+				(errcode(ERRCODE_DATA_CORRUPTED),
+				 errmsg("table \"%s.applied\" contains index %llu instead of %llu", RAFT_SCHEMA,
+						(unsigned long long) stored, (unsigned long long) before),
+				 errdetail("It was changed by somebody else.")));
+}
+
+void
+raft_applied_store(RaftIndex before, const RaftApplied *applied)
+{
+	Relation	relation = raft_table_open(&raft_applied_table, RowExclusiveLock);
+
+	/* keep this during the update, which needs a snapshot if there may be toasted values */
+	Snapshot	snapshot = RegisterSnapshot(GetTransactionSnapshot());
+	HeapTuple	old = get_applied(relation, snapshot);
+	Datum		values[RAFT_TABLE_MAX_COLUMNS];
+	bool		nulls[RAFT_TABLE_MAX_COLUMNS];
+
+	raft_table_deform(&raft_applied_table, relation, old, values, nulls);
+	check_before((RaftIndex) DatumGetInt64(values[APPLIED_INDEX]), before);
+
+	values[APPLIED_INDEX] = Int64GetDatum((int64) applied->index);
+	values[APPLIED_FAILURES] = Int64GetDatum((int64) applied->failures);
+	nulls[APPLIED_FUNCTION] = applied->function == NULL;
+	if (applied->function != NULL)
+		values[APPLIED_FUNCTION] = CStringGetTextDatum(applied->function);
+	values[APPLIED_TERM] = Int64GetDatum((int64) applied->term);
+	values[APPLIED_CLOCK] = Int64GetDatum((int64) applied->clock);
+	update_applied(relation, old, values, nulls);
+
+	heap_freetuple(old);
+	UnregisterSnapshot(snapshot);
+	table_close(relation, NoLock);
+}
+
+void
+raft_applied_check_conflicts(void)
+{
+	Relation	relation = raft_table_open(&raft_applied_table, AccessShareLock);
+
+	CheckForSerializableConflictIn(relation, NULL, InvalidBlockNumber);
+	table_close(relation, AccessShareLock);
+}
+
+/* The table, as long as it is as raft_table_open() has found it. */
+static Oid	checked_table = InvalidOid;
+
+static void
+forget_check(Datum arg, Oid table)
+{
+	if (!OidIsValid(table) || table == checked_table)
+		checked_table = InvalidOid;
+}
+
+/* Every commit comes here, so we do not look up and check the table each time. */
+static Relation
+open_checked(LOCKMODE mode)
+{
+	static bool registered = false;
+	Relation	relation;
+
+	if (!registered)
+		CacheRegisterRelcacheCallback(forget_check, (Datum) 0);
+	registered = true;
+	if (OidIsValid(checked_table))
+		LockRelationOid(checked_table, mode);	/* may call forget_check() */
+	if (OidIsValid(checked_table))
+		return table_open(checked_table, NoLock);
+	relation = raft_table_open(&raft_applied_table, mode);
+	checked_table = RelationGetRelid(relation);
+	return relation;
+}
+
+void
+raft_applied_lock(LOCKMODE mode)
+{
+	table_close(open_checked(mode), NoLock);
+}
+
+void
+raft_applied_advance(RaftIndex index, RaftTerm term, uint64 clock, pg_atomic_uint64 *row)
+{
+	Relation	relation = open_checked(RowExclusiveLock);
+	HeapTuple	old;
+	Datum		values[RAFT_TABLE_MAX_COLUMNS];
+	bool		nulls[RAFT_TABLE_MAX_COLUMNS];
+
+	/* a scan would visit a version for each session that waits, while all of them wait for this one */
+	itemptr_decode(&applied_tid, (int64) pg_atomic_read_u64(row));
+	applied_tid_relation = RelationGetRelid(relation);
+
+	/* the newest version, which the transaction's snapshot may not contain */
+	old = get_applied(relation, SnapshotSelf);
+	raft_table_deform(&raft_applied_table, relation, old, values, nulls);
+	if ((RaftIndex) DatumGetInt64(values[APPLIED_INDEX]) >= index)
+		check_before((RaftIndex) DatumGetInt64(values[APPLIED_INDEX]), index - 1);
+	values[APPLIED_INDEX] = Int64GetDatum((int64) index);
+	values[APPLIED_TERM] = Int64GetDatum((int64) term);
+	values[APPLIED_CLOCK] = Int64GetDatum((int64) clock);
+	update_applied(relation, old, values, nulls);
+	pg_atomic_write_u64(row, (uint64) itemptr_encode(&applied_tid));
+
+	heap_freetuple(old);
+	table_close(relation, NoLock);
+}

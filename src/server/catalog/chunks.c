@@ -1,0 +1,157 @@
+/*-------------------------------------------------------------------------
+ *
+ * chunks.c
+ *	  The table raft.parts: parts of transactions that are too large for one entry of the log.
+ *
+ * A session that deletes its parts may have an older snapshot, so we look for the newest versions.  No row is
+ * ever updated.
+ *
+ *-------------------------------------------------------------------------
+ */
+#include "raft_pg.h"
+
+#include "access/genam.h"
+#include "access/heapam.h"
+#include "access/table.h"
+#include "access/tableam.h"
+#include "access/xact.h"
+#include "catalog/indexing.h"
+#include "miscadmin.h"
+#include "server/catalog/chunks.h"
+#include "server/catalog/table.h"
+#include "utils/fmgroids.h"
+#include "utils/rel.h"
+#include "utils/snapmgr.h"
+
+/* Columns of raft.parts (raft_parts_table). */
+enum
+{
+	PART_NODE,
+	PART_SESSION,
+	PART_NUMBER,
+	PART_DATA,
+	PART_COLUMNS
+};
+
+/* The rows of one origin, in the order of their numbers. */
+typedef struct PartScan
+{
+	Relation	relation;
+	Relation	index;
+	SysScanDesc scan;
+} PartScan;
+
+static void
+begin_scan(PartScan *scan, const RaftOrigin *origin, uint32 from, LOCKMODE mode)
+{
+	ScanKeyData keys[3];
+
+	ScanKeyInit(&keys[0], PART_NODE + 1, BTEqualStrategyNumber, F_INT4EQ, Int32GetDatum((int32) origin->node));
+	ScanKeyInit(&keys[1], PART_SESSION + 1, BTEqualStrategyNumber, F_INT4EQ, Int32GetDatum((int32) origin->slot));
+	ScanKeyInit(&keys[2], PART_NUMBER + 1, BTGreaterEqualStrategyNumber, F_INT4GE, Int32GetDatum((int32) from));
+	scan->relation = raft_table_open(&raft_parts_table, mode);
+	scan->index = index_open(raft_primary_key(scan->relation), mode);
+	scan->scan = systable_beginscan_ordered(scan->relation, scan->index, SnapshotSelf, lengthof(keys), keys);
+}
+
+static HeapTuple
+next_row(PartScan *scan)
+{
+	CHECK_FOR_INTERRUPTS();
+	return systable_getnext_ordered(scan->scan, ForwardScanDirection);
+}
+
+static void
+end_scan(PartScan *scan)
+{
+	systable_endscan_ordered(scan->scan);
+	index_close(scan->index, NoLock);
+	table_close(scan->relation, NoLock);
+}
+
+void
+raft_part_store(const RaftOrigin *origin, uint32 number, const uint8 *data, Size size)
+{
+	Relation	relation = raft_table_open(&raft_parts_table, RowExclusiveLock);
+	Datum		values[PART_COLUMNS];
+	bool		nulls[PART_COLUMNS] = {false};
+	bytea	   *bytes = palloc(VARHDRSZ + size);
+
+	SET_VARSIZE(bytes, VARHDRSZ + size);
+	memcpy(VARDATA(bytes), data, size);
+	values[PART_NODE] = Int32GetDatum((int32) origin->node);
+	values[PART_SESSION] = Int32GetDatum((int32) origin->slot);
+	values[PART_NUMBER] = Int32GetDatum((int32) number);
+	values[PART_DATA] = PointerGetDatum(bytes);
+	raft_table_insert(relation, values, nulls);
+	pfree(bytes);
+	table_close(relation, NoLock);
+}
+
+bool
+raft_parts_read(const RaftOrigin *origin, uint32 n, char *buffer, Size size)
+{
+	PartScan		scan;
+	HeapTuple	tuple;
+	Size		used = 0;
+
+	begin_scan(&scan, origin, 0, AccessShareLock);
+	while (n > 0 && (tuple = next_row(&scan)) != NULL)
+	{
+		Datum		values[PART_COLUMNS];
+		bool		nulls[PART_COLUMNS];
+		bytea	   *bytes;
+
+		raft_table_deform(&raft_parts_table, scan.relation, tuple, values, nulls);
+		bytes = DatumGetByteaP(values[PART_DATA]);
+		if (VARSIZE(bytes) - VARHDRSZ > size - used)
+			break;
+		memcpy(buffer + used, VARDATA(bytes), VARSIZE(bytes) - VARHDRSZ);
+		used += VARSIZE(bytes) - VARHDRSZ;
+		if ((Pointer) bytes != DatumGetPointer(values[PART_DATA]))
+			pfree(bytes);
+		n--;
+	}
+	end_scan(&scan);
+	return n == 0 && used == size;
+}
+
+void
+raft_parts_delete(const RaftOrigin *origin, uint32 from)
+{
+	PartScan		scan;
+	HeapTuple	tuple;
+
+	begin_scan(&scan, origin, from, RowExclusiveLock);
+	while ((tuple = next_row(&scan)) != NULL)
+		CatalogTupleDelete(scan.relation, &tuple->t_self);
+	end_scan(&scan);
+}
+
+void
+raft_parts_delete_all(void)
+{
+	Relation	relation = raft_table_open(&raft_parts_table, RowExclusiveLock);
+	TableScanDesc scan = raft_beginscan(relation, SnapshotSelf);
+	HeapTuple	tuple;
+
+	while ((tuple = heap_getnext(scan, ForwardScanDirection)) != NULL)
+	{
+		CHECK_FOR_INTERRUPTS();
+		CatalogTupleDelete(relation, &tuple->t_self);
+	}
+	table_endscan(scan);
+	table_close(relation, NoLock);
+}
+
+bool
+raft_parts_exist(void)
+{
+	Relation	relation = raft_table_open(&raft_parts_table, AccessShareLock);
+	TableScanDesc scan = raft_beginscan(relation, SnapshotSelf);
+	bool		exist = heap_getnext(scan, ForwardScanDirection) != NULL;
+
+	table_endscan(scan);
+	table_close(relation, AccessShareLock);
+	return exist;
+}

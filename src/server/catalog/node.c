@@ -1,0 +1,175 @@
+/*-------------------------------------------------------------------------
+ *
+ * node.c
+ *	  The row of raft.node: the identity that raft_start() gave this database.
+ *
+ * Users who may call the extension's functions can access the row through them,
+ * without any privilege on the table.
+ *
+ *-------------------------------------------------------------------------
+ */
+#include "server/catalog/node.h"
+
+#include "access/heapam.h"
+#include "access/table.h"
+#include "access/tableam.h"
+#include "access/xact.h"
+#include "server/catalog/table.h"
+#include "storage/lmgr.h"
+#include "utils/builtins.h"
+#include "utils/rel.h"
+#include "utils/snapmgr.h"
+#include "utils/timestamp.h"
+#include "utils/uuid.h"
+
+enum
+{
+	NODE_NAME,
+	NODE_ID,
+	NODE_GROUP,
+	NODE_BOOTSTRAP,
+	NODE_MEMBERS,
+	NODE_CREATED_AT,
+	NODE_LOG_ID,
+	NODE_REMOVED_AT,
+	NODE_FORMER_GROUP,
+	NODE_WITNESS,
+	NODE_KEPT_INDEX,
+	NODE_OVERWRITE
+};
+
+void
+raft_node_row_lock(void)
+{
+	table_close(raft_table_open(&raft_node_table, ShareRowExclusiveLock), NoLock);
+}
+
+static void
+fill_row(const Datum *values, const bool *nulls, RaftNodeRow *row)
+{
+	row->node = TextDatumGetCString(values[NODE_NAME]);
+	row->node_id = (RaftNodeId) DatumGetInt32(values[NODE_ID]);
+	memcpy(row->group_id, DatumGetUUIDP(values[NODE_GROUP])->data, RAFT_GROUP_ID_BYTES);
+	row->bootstrap = DatumGetByteaPCopy(values[NODE_BOOTSTRAP]);
+	row->log_id = nulls[NODE_LOG_ID] ? 0 : (uint64) DatumGetInt64(values[NODE_LOG_ID]);
+	if (nulls[NODE_FORMER_GROUP])
+		memset(row->former_group, 0, RAFT_GROUP_ID_BYTES);
+	else
+		memcpy(row->former_group, DatumGetUUIDP(values[NODE_FORMER_GROUP])->data, RAFT_GROUP_ID_BYTES);
+	row->is_witness = DatumGetBool(values[NODE_WITNESS]);
+	row->kept_index = nulls[NODE_KEPT_INDEX] ? 0 : (RaftIndex) DatumGetInt64(values[NODE_KEPT_INDEX]);
+	row->overwrite = DatumGetBool(values[NODE_OVERWRITE]);
+	row->removed_at = nulls[NODE_REMOVED_AT] ? 0 : DatumGetTimestampTz(values[NODE_REMOVED_AT]);
+}
+
+/* Reads the row as it is now, even if we have just waited for a lock. */
+static bool
+read_row(Relation relation, RaftNodeRow *row)
+{
+	Snapshot	snapshot = RegisterSnapshot(GetLatestSnapshot());
+	TableScanDesc scan = raft_beginscan(relation, snapshot);
+	HeapTuple	tuple = heap_getnext(scan, ForwardScanDirection);
+	Datum		values[RAFT_TABLE_MAX_COLUMNS];
+	bool		nulls[RAFT_TABLE_MAX_COLUMNS];
+	bool		found = tuple != NULL;
+
+	if (found)
+	{
+		raft_table_deform(&raft_node_table, relation, tuple, values, nulls);
+		fill_row(values, nulls, row);
+	}
+	table_endscan(scan);
+	UnregisterSnapshot(snapshot);
+	return found;
+}
+
+bool
+raft_node_row_read(RaftNodeRow *row)
+{
+	Relation	relation = raft_table_open(&raft_node_table, AccessShareLock);
+	bool		found = read_row(relation, row);
+
+	table_close(relation, AccessShareLock);
+	return found;
+}
+
+void
+raft_node_row_insert(const RaftNodeRow *row, Datum members)
+{
+	Relation	relation = raft_table_open(&raft_node_table, RowExclusiveLock);
+	Datum		values[RAFT_TABLE_MAX_COLUMNS];
+	bool		nulls[RAFT_TABLE_MAX_COLUMNS] = {false};
+	pg_uuid_t	group_id;
+
+	memcpy(group_id.data, row->group_id, UUID_LEN);
+	values[NODE_NAME] = CStringGetTextDatum(row->node);
+	values[NODE_ID] = Int32GetDatum((int32) row->node_id);
+	values[NODE_GROUP] = UUIDPGetDatum(&group_id);
+	values[NODE_BOOTSTRAP] = PointerGetDatum(row->bootstrap);
+	values[NODE_MEMBERS] = members;
+	values[NODE_CREATED_AT] = TimestampTzGetDatum(GetCurrentTransactionStartTimestamp());
+	values[NODE_LOG_ID] = Int64GetDatum((int64) row->log_id);
+	nulls[NODE_LOG_ID] = row->log_id == 0;
+	nulls[NODE_REMOVED_AT] = true;
+	nulls[NODE_FORMER_GROUP] = true;
+	values[NODE_WITNESS] = BoolGetDatum(row->is_witness);
+	nulls[NODE_KEPT_INDEX] = true;
+	values[NODE_OVERWRITE] = BoolGetDatum(row->overwrite);
+	raft_table_insert(relation, values, nulls);
+	CommandCounterIncrement();	/* as after any statement */
+	table_close(relation, NoLock);
+}
+
+/* Changes one column of the row. */
+static void
+set_column(int column, Datum value, bool isnull)
+{
+	Relation	relation = raft_table_open(&raft_node_table, RowExclusiveLock);
+	Snapshot	snapshot = RegisterSnapshot(GetLatestSnapshot());
+	TableScanDesc scan = raft_beginscan(relation, snapshot);
+	HeapTuple	tuple = heap_getnext(scan, ForwardScanDirection);
+	Datum		values[RAFT_TABLE_MAX_COLUMNS];
+	bool		nulls[RAFT_TABLE_MAX_COLUMNS];
+
+	if (tuple != NULL)
+	{
+		raft_table_deform(&raft_node_table, relation, tuple, values, nulls);
+		values[column] = value;
+		nulls[column] = isnull;
+		(void) raft_table_update(relation, tuple->t_self, values, nulls);
+	}
+	table_endscan(scan);
+	UnregisterSnapshot(snapshot);
+	CommandCounterIncrement();
+	table_close(relation, NoLock);
+}
+
+void
+raft_node_row_set_removed(void)
+{
+	set_column(NODE_REMOVED_AT, TimestampTzGetDatum(GetCurrentTimestamp()), false);
+}
+
+void
+raft_node_row_clear_log_id(void)
+{
+	set_column(NODE_LOG_ID, (Datum) 0, true);
+}
+
+void
+raft_node_row_leave_group(const RaftNodeRow *row, Datum members)
+{
+	pg_uuid_t  *former = palloc(sizeof(pg_uuid_t));
+	pg_uuid_t  *group = palloc(sizeof(pg_uuid_t));
+
+	memcpy(former->data, row->former_group, UUID_LEN);
+	if (!pg_strong_random(group->data, UUID_LEN))
+		ereport(ERROR,
+				(errcode(ERRCODE_INTERNAL_ERROR),
+				 errmsg("could not generate a random group id")));
+	set_column(NODE_FORMER_GROUP, UUIDPGetDatum(former), false);
+	set_column(NODE_GROUP, UUIDPGetDatum(group), false);
+	set_column(NODE_BOOTSTRAP, PointerGetDatum(row->bootstrap), false);
+	set_column(NODE_MEMBERS, members, false);
+	set_column(NODE_KEPT_INDEX, Int64GetDatum((int64) row->kept_index), row->kept_index == 0);
+}

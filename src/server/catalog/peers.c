@@ -1,0 +1,161 @@
+/*-------------------------------------------------------------------------
+ *
+ * peers.c
+ *	  The table raft.peers: what this node knows about the others.
+ *
+ *-------------------------------------------------------------------------
+ */
+#include "raft_pg.h"
+
+#include "access/htup_details.h"
+#include "access/table.h"
+#include "access/tableam.h"
+#include "access/xact.h"
+#include "catalog/namespace.h"
+#include "executor/tuptable.h"
+#include "server/catalog/peers.h"
+#include "server/catalog/table.h"
+#include "storage/lmgr.h"
+#include "storage/procarray.h"
+#include "utils/lsyscache.h"
+#include "utils/rel.h"
+#include "utils/snapmgr.h"
+#include "utils/timestamp.h"
+
+/* Columns of raft.peers (raft_peers_table). */
+enum
+{
+	PEER_NODE_ID,
+	PEER_LOG_ID,
+	PEER_FIRST_SEEN,
+	PEER_INCARNATION,
+	PEER_BOOT_COUNT,
+	PEER_START_SEEN,
+	PEER_ACKNOWLEDGED,
+	PEER_TERM,
+	PEER_COLUMNS
+};
+
+/* --- locks --- */
+
+/* Error context: says which lock a stream could not get.  holder: process that has it, 0 = unknown. */
+static void
+say_what_is_locked(void *holder)
+{
+	if (geterrcode() != ERRCODE_LOCK_NOT_AVAILABLE)
+		return;
+	errmsg("table \"%s.peers\" is locked", RAFT_SCHEMA);
+	if (*(int *) holder != 0)
+		errdetail("Process %d holds the row of this node.", *(int *) holder);
+	else
+		errdetail("A stream is not taken before it is noted there.");
+}
+
+bool
+raft_peers_lock(bool nowait)
+{
+	int			holder = 0;
+	ErrorContextCallback locked = {error_context_stack, say_what_is_locked, &holder};
+	Oid			table;
+
+	if (nowait)
+	{
+		table = get_relname_relid("peers", get_namespace_oid(RAFT_SCHEMA, false));
+		return OidIsValid(table) && ConditionalLockRelationOid(table, RowExclusiveLock);
+	}
+	error_context_stack = &locked;
+	table_close(raft_table_open(&raft_peers_table, RowExclusiveLock), NoLock);
+	error_context_stack = locked.previous;
+	return true;
+}
+
+/*
+ * Locks the row, to update it.  Returns false if it is locked or has changed.  Sets *holder to the
+ * process that has locked it, 0 if unknown (a prepared transaction, or one with savepoints).
+ */
+static bool
+try_lock_row(Relation relation, ItemPointerData place, int *holder)
+{
+	TupleTableSlot *slot = table_slot_create(relation, NULL);
+	Snapshot	snapshot = RegisterSnapshot(GetLatestSnapshot());
+	TM_FailureData failure;
+	TM_Result	result;
+
+	result = table_tuple_lock(relation, &place, snapshot, slot, GetCurrentCommandId(true),
+							  LockTupleNoKeyExclusive, LockWaitSkip, 0, &failure);
+	*holder = 0;
+	if (result == TM_WouldBlock && TransactionIdIsNormal(failure.xmax))
+		*holder = BackendXidGetPid(failure.xmax);
+	UnregisterSnapshot(snapshot);
+	ExecDropSingleTupleTableSlot(slot);
+	return result == TM_Ok;
+}
+
+/* --- rows --- */
+
+bool
+raft_peer_row_read(RaftNodeId node_id, RaftPeerRow *row)
+{
+	Relation	relation = raft_table_open(&raft_peers_table, AccessShareLock);
+	HeapTuple	tuple = raft_table_search(&raft_peers_table, relation, PEER_NODE_ID, (int32) node_id);
+	Datum		values[PEER_COLUMNS];
+	bool		nulls[PEER_COLUMNS];
+
+	memset(row, 0, sizeof(*row));
+	ItemPointerSetInvalid(&row->place);
+	row->node_id = node_id;
+	if (tuple != NULL)
+	{
+		raft_table_deform(&raft_peers_table, relation, tuple, values, nulls);
+		row->place = tuple->t_self;
+		row->log_id = (uint64) DatumGetInt64(values[PEER_LOG_ID]);
+		row->first_seen = DatumGetTimestampTz(values[PEER_FIRST_SEEN]);
+		row->incarnation = (uint64) DatumGetInt64(values[PEER_INCARNATION]);
+		row->boot = (uint64) DatumGetInt64(values[PEER_BOOT_COUNT]);
+		row->start_seen = DatumGetTimestampTz(values[PEER_START_SEEN]);
+		row->acknowledged = (RaftIndex) DatumGetInt64(values[PEER_ACKNOWLEDGED]);
+		row->term = (RaftTerm) DatumGetInt64(values[PEER_TERM]);
+		heap_freetuple(tuple);
+	}
+	table_close(relation, AccessShareLock);
+	return ItemPointerIsValid(&row->place);
+}
+
+static void
+write_row(Relation relation, const RaftPeerRow *row)
+{
+	Datum		values[PEER_COLUMNS];
+	bool		nulls[PEER_COLUMNS] = {false};
+
+	values[PEER_NODE_ID] = Int32GetDatum((int32) row->node_id);
+	values[PEER_LOG_ID] = Int64GetDatum((int64) row->log_id);
+	values[PEER_FIRST_SEEN] = TimestampTzGetDatum(row->first_seen);
+	values[PEER_INCARNATION] = Int64GetDatum((int64) row->incarnation);
+	values[PEER_BOOT_COUNT] = Int64GetDatum((int64) row->boot);
+	values[PEER_START_SEEN] = TimestampTzGetDatum(row->start_seen);
+	values[PEER_ACKNOWLEDGED] = Int64GetDatum((int64) row->acknowledged);
+	values[PEER_TERM] = Int64GetDatum((int64) row->term);
+	if (ItemPointerIsValid(&row->place))
+		(void) raft_table_update(relation, row->place, values, nulls);
+	else
+		raft_table_insert(relation, values, nulls);
+}
+
+bool
+raft_peer_row_store(const RaftPeerRow *row, bool nowait)
+{
+	int			holder = 0;
+	ErrorContextCallback locked = {error_context_stack, say_what_is_locked, &holder};
+	Relation	relation = raft_table_open(&raft_peers_table, RowExclusiveLock);
+	bool		locked_row = !ItemPointerIsValid(&row->place) || try_lock_row(relation, row->place, &holder);
+	bool		stored = locked_row || !nowait;
+
+	if (stored)
+	{
+		error_context_stack = &locked;
+		write_row(relation, row);
+		error_context_stack = locked.previous;
+	}
+	table_close(relation, NoLock);
+	return stored;
+}

@@ -1,0 +1,165 @@
+/*-------------------------------------------------------------------------
+ *
+ * requests.c
+ *	  The table raft.requests: results of commands and transactions that have the id of a request.
+ *
+ * The table belongs to the state of the group, so all nodes must find the same rows.  Whether a row
+ * exists depends only on the clocks in the log.  When it is deleted does not matter.
+ *
+ * It is written in the order of the log, so never by two processes at once: by the applier, and by sessions that commit a
+ * transaction.  Those may be SERIALIZABLE and must not fail any more, so the table is read with SnapshotSelf, which
+ * PostgreSQL does not check for conflicts.
+ *
+ *-------------------------------------------------------------------------
+ */
+#include "postgres.h"
+
+#include "access/genam.h"
+#include "access/table.h"
+#include "access/xact.h"
+#include "catalog/indexing.h"
+#include "raft/wire/request.h"
+#include "server/catalog/failures.h"
+#include "server/catalog/old_rows.h"
+#include "server/catalog/requests.h"
+#include "utils/builtins.h"
+#include "utils/fmgroids.h"
+#include "utils/rel.h"
+#include "utils/snapmgr.h"
+
+/* Columns of raft.requests (raft_requests_table). */
+enum
+{
+	REQUEST_ID,
+	REQUEST_INDEX,
+	REQUEST_SQLSTATE,
+	REQUEST_MESSAGE,
+	REQUEST_KEPT_UNTIL,
+	REQUEST_COLUMNS
+};
+
+/* Old rows that are deleted for each new one.  With more than one, the table shrinks after a rush. */
+#define MAX_DELETED		4
+
+static RaftOldRows old_rows = {.table = &raft_requests_table,.key = REQUEST_KEPT_UNTIL,.age = REQUEST_KEPT_UNTIL};
+
+static void
+read_row(Relation relation, HeapTuple tuple, RaftRequest *request)
+{
+	Datum		values[REQUEST_COLUMNS];
+	bool		nulls[REQUEST_COLUMNS];
+
+	raft_table_deform(&raft_requests_table, relation, tuple, values, nulls);
+	request->id = *DatumGetUUIDP(values[REQUEST_ID]);
+	request->index = (RaftIndex) DatumGetInt64(values[REQUEST_INDEX]);
+	request->sqlstate = nulls[REQUEST_SQLSTATE] ? 0 : raft_sqlstate(TextDatumGetCString(values[REQUEST_SQLSTATE]));
+	request->message = nulls[REQUEST_MESSAGE] ? NULL : TextDatumGetCString(values[REQUEST_MESSAGE]);
+	request->kept_until = DatumGetUInt64(values[REQUEST_KEPT_UNTIL]);
+}
+
+/* Finds the row of a request, whether it is still valid or not. */
+static bool
+find_row(Relation relation, const pg_uuid_t *id, RaftRequest *request, ItemPointer tid)
+{
+	ScanKeyData key;
+	SysScanDesc scan;
+	HeapTuple	tuple;
+
+	ScanKeyInit(&key, REQUEST_ID + 1, BTEqualStrategyNumber, F_UUID_EQ, UUIDPGetDatum(id));
+	scan = systable_beginscan(relation, raft_primary_key(relation), true, SnapshotSelf, 1, &key);
+	if ((tuple = systable_getnext(scan)) != NULL)
+	{
+		read_row(relation, tuple, request);
+		*tid = tuple->t_self;
+	}
+	systable_endscan(scan);
+	return tuple != NULL;
+}
+
+bool
+raft_request_look(const pg_uuid_t *id, RaftRequest *request)
+{
+	Relation	relation = raft_table_open(&raft_requests_table, AccessShareLock);
+	ItemPointerData tid;
+	bool		found = find_row(relation, id, request, &tid);
+
+	table_close(relation, AccessShareLock);
+	return found;
+}
+
+bool
+raft_request_find(const pg_uuid_t *id, uint64 now, RaftRequest *request)
+{
+	Relation	relation = raft_table_open(&raft_requests_table, RowExclusiveLock);
+	ItemPointerData tid;
+	bool		found = find_row(relation, id, request, &tid);
+
+	if (found && request->kept_until <= now)
+	{
+		CatalogTupleDelete(relation, &tid);
+		CommandCounterIncrement();
+		found = false;
+	}
+	table_close(relation, NoLock);
+	return found;
+}
+
+/* Returns the index on the time until which a row is kept. */
+static Oid
+index_on_time(Relation relation)
+{
+	Oid			primary_key = raft_primary_key(relation);
+	ListCell   *cell;
+
+	foreach(cell, RelationGetIndexList(relation))
+	{
+		if (lfirst_oid(cell) != primary_key)
+			return lfirst_oid(cell);
+	}
+	ereport(ERROR,
+			(errcode(ERRCODE_OBJECT_NOT_IN_PREREQUISITE_STATE),
+			 errmsg("table \"%s.requests\" lacks an index", RAFT_SCHEMA)));
+}
+
+void
+raft_requests_reset(void)
+{
+	raft_old_rows_reset(&old_rows);
+}
+
+void
+raft_request_store(const RaftRequest *request, uint64 now)
+{
+	Relation	relation = raft_table_open(&raft_requests_table, RowExclusiveLock);
+	Datum		values[REQUEST_COLUMNS] = {0};
+	bool		nulls[REQUEST_COLUMNS] = {false};
+
+	values[REQUEST_ID] = UUIDPGetDatum(&request->id);
+	values[REQUEST_INDEX] = Int64GetDatum((int64) request->index);
+	nulls[REQUEST_SQLSTATE] = nulls[REQUEST_MESSAGE] = request->sqlstate == 0;
+	if (request->sqlstate != 0)
+	{
+		values[REQUEST_SQLSTATE] = CStringGetTextDatum(unpack_sql_state(request->sqlstate));
+		values[REQUEST_MESSAGE] = PointerGetDatum(raft_clipped_message(request->message));
+	}
+	values[REQUEST_KEPT_UNTIL] = UInt64GetDatum(request->kept_until);
+	raft_table_insert(relation, values, nulls);
+	raft_old_rows_delete(&old_rows, relation, index_on_time(relation), now, MAX_DELETED);
+	CommandCounterIncrement();
+	table_close(relation, NoLock);
+}
+
+bool
+raft_request_begin(const uint8 *head, RaftIndex index, uint64 now, RaftRequest *request)
+{
+	pg_uuid_t	id;
+
+	memcpy(id.data, head, UUID_LEN);
+	if (raft_request_find(&id, now, request))
+		return false;
+	*request = (RaftRequest) {
+		.id = id,.index = index,.kept_until = now + raft_request_retention(head)
+	};
+	raft_request_store(request, now);
+	return true;
+}

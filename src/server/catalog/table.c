@@ -1,0 +1,455 @@
+/*-------------------------------------------------------------------------
+ *
+ * table.c
+ *	  The extension's own tables: their columns, and how to read and write them.
+ *
+ *-------------------------------------------------------------------------
+ */
+#include "server/catalog/table.h"
+
+#include "access/genam.h"
+#include "access/heapam.h"
+#include "access/heaptoast.h"
+#include "access/htup_details.h"
+#include "access/table.h"
+#include "access/tableam.h"
+#include "access/xact.h"
+#include "catalog/indexing.h"
+#include "catalog/namespace.h"
+#include "catalog/pg_am.h"
+#include "catalog/pg_class.h"
+#include "catalog/pg_type.h"
+#include "commands/trigger.h"
+#include "miscadmin.h"
+#include "storage/bufmgr.h"
+#include "utils/builtins.h"
+#include "utils/lsyscache.h"
+#include "utils/rel.h"
+#include "utils/snapmgr.h"
+#include "utils/syscache.h"
+
+RAFT_SQL_FUNCTION(raft_refuse_change);
+
+static const RaftColumn node_columns[] = {
+	{"node", TEXTOID, false},
+	{"node_id", INT4OID, false},
+	{"group_id", UUIDOID, false},
+	{"bootstrap", BYTEAOID, false},
+	{"members", JSONBOID, false},
+	{"created_at", TIMESTAMPTZOID, false},
+	{"log_id", INT8OID, true},
+	{"removed_at", TIMESTAMPTZOID, true},
+	{"former_group", UUIDOID, true},
+	{"witness", BOOLOID, false},
+	{"kept_index", INT8OID, true},
+	{"overwrite", BOOLOID, false},
+};
+
+static const RaftColumn applied_columns[] = {
+	{"applied_index", INT8OID, false},
+	{"failures", INT8OID, false},
+	{"apply_function", TEXTOID, true},
+	{"term", INT8OID, false},
+	{"clock", INT8OID, false},
+};
+
+static const RaftColumn configuration_columns[] = {
+	{"index", INT8OID, false},
+	{"payload", BYTEAOID, false},
+};
+
+static const RaftColumn defined_columns[] = {
+	{"index", INT8OID, false},
+};
+
+static const RaftColumn installed_columns[] = {
+	{"index", INT8OID, false},
+	{"term", INT8OID, false},
+	{"clock", INT8OID, false},
+	{"configuration_index", INT8OID, false},
+	{"configuration", BYTEAOID, false},
+	{"source_term", INT8OID, false},
+	{"source", TEXTOID, false},
+	{"installed_at", TIMESTAMPTZOID, false},
+};
+
+static const RaftColumn failures_columns[] = {
+	{"index", INT8OID, false},
+	{"number", INT8OID, false},
+	{"term", INT8OID, false},
+	{"sqlstate", TEXTOID, false},
+	{"message", TEXTOID, false},
+	{"failed_at", TIMESTAMPTZOID, false},
+};
+
+static const RaftColumn named_columns[] = {
+	{"schema_name", TEXTOID, false},
+	{"table_name", TEXTOID, false},
+	{"added_at", INT8OID, false},
+};
+
+static const RaftColumn parts_columns[] = {
+	{"node_id", INT4OID, false},
+	{"session", INT4OID, false},
+	{"number", INT4OID, false},
+	{"data", BYTEAOID, false},
+};
+
+static const RaftColumn peers_columns[] = {
+	{"node_id", INT4OID, false},
+	{"log_id", INT8OID, false},
+	{"first_seen", TIMESTAMPTZOID, false},
+	{"incarnation", INT8OID, false},
+	{"boot_count", INT8OID, false},
+	{"start_seen", TIMESTAMPTZOID, false},
+	{"acknowledged", INT8OID, false},
+	{"term", INT8OID, false},
+};
+
+static const RaftColumn requests_columns[] = {
+	{"request_id", UUIDOID, false},
+	{"index", INT8OID, false},
+	{"sqlstate", TEXTOID, true},
+	{"message", TEXTOID, true},
+	{"kept_until", INT8OID, false},
+};
+
+static const RaftColumn resets_columns[] = {
+	{"incarnation", INT8OID, false},
+	{"reset_at", TIMESTAMPTZOID, false},
+	{"reset_by", NAMEOID, false},
+};
+
+static const RaftColumn skips_columns[] = {
+	{"index", INT8OID, false},
+	{"decided_at", INT8OID, false},
+	{"executed", BOOLOID, false},
+	{"noted_at", TIMESTAMPTZOID, false},
+};
+
+const RaftTable raft_node_table = {
+	"node", RAFT_DELETE_NOBODY, lengthof(node_columns), node_columns
+};
+const RaftTable raft_applied_table = {
+	"applied", RAFT_DELETE_NOBODY, lengthof(applied_columns), applied_columns
+};
+const RaftTable raft_configuration_table = {
+	"configuration", RAFT_DELETE_NOBODY, lengthof(configuration_columns), configuration_columns
+};
+const RaftTable raft_defined_table = {
+	"defined", RAFT_DELETE_NOBODY, lengthof(defined_columns), defined_columns
+};
+const RaftTable raft_installed_table = {
+	"installed", RAFT_DELETE_NOBODY, lengthof(installed_columns), installed_columns
+};
+const RaftTable raft_failures_table = {
+	"failures", RAFT_DELETE_ANYBODY, lengthof(failures_columns), failures_columns
+};
+const RaftTable raft_named_table = {
+	"tables", RAFT_DELETE_NOBODY, lengthof(named_columns), named_columns
+};
+const RaftTable raft_parts_table = {
+	"parts", RAFT_DELETE_NOBODY, lengthof(parts_columns), parts_columns
+};
+const RaftTable raft_peers_table = {
+	"peers", RAFT_DELETE_SUPERUSER, lengthof(peers_columns), peers_columns
+};
+const RaftTable raft_requests_table = {
+	"requests", RAFT_DELETE_NOBODY, lengthof(requests_columns), requests_columns
+};
+const RaftTable raft_resets_table = {
+	"resets", RAFT_DELETE_NOBODY, lengthof(resets_columns), resets_columns
+};
+
+const RaftTable raft_skips_table = {
+	"skips", RAFT_DELETE_NOBODY, lengthof(skips_columns), skips_columns
+};
+
+static const RaftTable *const all_tables[] = {
+	&raft_node_table, &raft_applied_table, &raft_failures_table, &raft_named_table,
+	&raft_configuration_table, &raft_defined_table, &raft_installed_table,
+	&raft_parts_table, &raft_peers_table, &raft_requests_table, &raft_resets_table, &raft_skips_table,
+};
+
+const RaftTable *
+raft_table_find(Oid relation)
+{
+	Oid			schema = get_rel_namespace(relation);
+	const char *name;
+
+	if (!OidIsValid(schema) || schema != get_namespace_oid(RAFT_SCHEMA, true))
+		return NULL;
+	name = get_rel_name(relation);
+	for (int i = 0; name != NULL && i < (int) lengthof(all_tables); i++)
+	{
+		if (strcmp(all_tables[i]->name, name) == 0)
+			return all_tables[i];
+	}
+	return NULL;
+}
+
+/* --- columns and indexes --- */
+
+/* Returns what is wrong with a column, NULL if nothing. */
+static char *
+column_misfit(const RaftColumn *known, Form_pg_attribute column)
+{
+	if (column->attisdropped)
+		return psprintf("Column \"%s\" has been dropped.", known->name);
+	if (strcmp(NameStr(column->attname), known->name) != 0)
+		return psprintf("Column \"%s\" stands where \"%s\" is expected.",
+						NameStr(column->attname), known->name);
+	if (column->atttypid != known->type)
+		return psprintf("Column \"%s\" is of type %s instead of %s.", known->name,
+						format_type_be(column->atttypid), format_type_be(known->type));
+	if (!column->attnotnull && !known->nullable)
+		return psprintf("Column \"%s\" may be null.", known->name);
+	return NULL;
+}
+
+/* Returns what is wrong with a table, NULL if nothing. */
+static char *
+table_misfit(const RaftTable *table, Relation relation, bool exactly)
+{
+	TupleDesc	descriptor = RelationGetDescr(relation);
+	char	   *misfit = NULL;
+
+	Assert(table->n_columns <= RAFT_TABLE_MAX_COLUMNS);
+	if (relation->rd_rel->relkind != RELKIND_RELATION || relation->rd_rel->relam != HEAP_TABLE_AM_OID)
+		return pstrdup("It is not an ordinary table.");
+	if (relation->rd_rel->relpersistence != RELPERSISTENCE_PERMANENT)
+		return pstrdup("It would not survive a crash.");
+	if (descriptor->natts < table->n_columns || (exactly && descriptor->natts > table->n_columns))
+		return psprintf("It has %d columns instead of %d.", descriptor->natts, table->n_columns);
+	for (int i = 0; i < table->n_columns && misfit == NULL; i++)
+		misfit = column_misfit(&table->columns[i], TupleDescAttr(descriptor, i));
+	return misfit;
+}
+
+/*
+ * Returns what is wrong with the indexes, NULL if nothing.  We write with functions for catalogs,
+ * which do not support indexes with expressions or predicates.  Read their definitions from the
+ * catalog, because REINDEX may have locked the index itself.
+ */
+static char *
+index_misfit(Relation relation)
+{
+	List	   *indexes = RelationGetIndexList(relation);
+	ListCell   *cell;
+	char	   *misfit = NULL;
+
+	foreach(cell, indexes)
+	{
+		HeapTuple	index = SearchSysCache1(INDEXRELID, ObjectIdGetDatum(lfirst_oid(cell)));
+
+		if (!HeapTupleIsValid(index))
+			continue;			/* just dropped */
+		if (!heap_attisnull(index, Anum_pg_index_indexprs, NULL) ||
+			!heap_attisnull(index, Anum_pg_index_indpred, NULL) ||
+			((Form_pg_index) GETSTRUCT(index))->indisexclusion)
+			misfit = psprintf("Somebody has added index \"%s\".", get_rel_name(lfirst_oid(cell)));
+		ReleaseSysCache(index);
+	}
+	list_free(indexes);
+	return misfit;
+}
+
+static Relation
+open_table(const RaftTable *table, LOCKMODE mode, bool exactly)
+{
+	Oid			oid = get_relname_relid(table->name, get_namespace_oid(RAFT_SCHEMA, false));
+	Relation	relation;
+	char	   *misfit;
+
+	if (!OidIsValid(oid))
+		ereport(ERROR,
+				(errcode(ERRCODE_UNDEFINED_TABLE),
+				 errmsg("table \"%s.%s\" does not exist", RAFT_SCHEMA, table->name)));
+	relation = table_open(oid, mode);
+	misfit = table_misfit(table, relation, exactly);
+	if (misfit == NULL && exactly)
+		misfit = index_misfit(relation);
+	if (misfit != NULL)
+		ereport(ERROR,
+				(errcode(ERRCODE_OBJECT_NOT_IN_PREREQUISITE_STATE),
+				 errmsg("table \"%s.%s\" does not match this version of raft_pg",
+						RAFT_SCHEMA, table->name),
+				 errdetail_internal("%s", misfit),
+				 errhint("Library and extension must be of the same version: see ALTER EXTENSION raft_pg UPDATE. The library is replaced by a restart of the server.")));
+	return relation;
+}
+
+Relation
+raft_table_open(const RaftTable *table, LOCKMODE mode)
+{
+	return open_table(table, mode, mode != AccessShareLock);
+}
+
+/* With a stronger lock, any session that has locked a table could prevent the node from starting. */
+void
+raft_tables_check(void)
+{
+	for (int i = 0; i < (int) lengthof(all_tables); i++)
+		table_close(open_table(all_tables[i], AccessShareLock, true), AccessShareLock);
+}
+
+/* --- tuples --- */
+
+/*
+ * To ask for the size of a file is a system call.  PostgreSQL remembers the last answer, and the block that it has last inserted
+ * into, and forgets both when the file is truncated.
+ */
+bool
+raft_has_block(Relation relation, BlockNumber block)
+{
+	BlockNumber known = RelationGetSmgr(relation)->smgr_cached_nblocks[MAIN_FORKNUM];
+	BlockNumber target = RelationGetTargetBlock(relation);
+
+	return (known != InvalidBlockNumber && block < known) || (target != InvalidBlockNumber && block <= target) ||
+		block < RelationGetNumberOfBlocks(relation);
+}
+
+void
+raft_table_deform(const RaftTable *table, Relation relation, HeapTuple tuple,
+				  Datum *values, bool *nulls)
+{
+	for (int i = 0; i < table->n_columns; i++)
+		values[i] = heap_getattr(tuple, i + 1, RelationGetDescr(relation), &nulls[i]);
+}
+
+HeapTuple
+raft_table_search(const RaftTable *table, Relation relation, int column, int64 value)
+{
+	Snapshot	snapshot = RegisterSnapshot(GetLatestSnapshot());
+	TableScanDesc scan = raft_beginscan(relation, snapshot);
+	bool		is_short = table->columns[column].type == INT4OID;
+	HeapTuple	tuple;
+	bool		found = false;
+
+	Assert(is_short || table->columns[column].type == INT8OID);
+	while (!found && (tuple = heap_getnext(scan, ForwardScanDirection)) != NULL)
+	{
+		bool		null;
+		Datum		datum = heap_getattr(tuple, column + 1, RelationGetDescr(relation), &null);
+
+		found = !null && (is_short ? DatumGetInt32(datum) : DatumGetInt64(datum)) == value;
+	}
+	tuple = found ? heap_copytuple(tuple) : NULL;
+	table_endscan(scan);
+	UnregisterSnapshot(snapshot);
+	return tuple;
+}
+
+bool
+raft_table_contains(const RaftTable *table, int column, int64 value)
+{
+	Relation	relation = raft_table_open(table, AccessShareLock);
+	HeapTuple	tuple = raft_table_search(table, relation, column, value);
+
+	table_close(relation, AccessShareLock);
+	if (tuple == NULL)
+		return false;
+	heap_freetuple(tuple);
+	return true;
+}
+
+/* The first row that the snapshot sees; the caller frees the copy.  NULL if there is none. */
+static HeapTuple
+first_row(Relation relation, Snapshot snapshot)
+{
+	TableScanDesc scan = raft_beginscan(relation, snapshot);
+	HeapTuple	tuple = heap_getnext(scan, ForwardScanDirection);
+
+	if (tuple != NULL)
+		tuple = heap_copytuple(tuple);
+	table_endscan(scan);
+	return tuple;
+}
+
+bool
+raft_table_read_row(const RaftTable *table, Datum *values)
+{
+	Relation	relation = raft_table_open(table, AccessShareLock);
+	Snapshot	snapshot = RegisterSnapshot(GetTransactionSnapshot());
+	HeapTuple	tuple = first_row(relation, snapshot);
+
+	if (tuple != NULL)
+	{
+		bool		nulls[RAFT_TABLE_MAX_COLUMNS];
+
+		/* with the values that are stored elsewhere */
+		raft_table_deform(table, relation, toast_flatten_tuple(tuple, RelationGetDescr(relation)),
+						  values, nulls);
+	}
+	UnregisterSnapshot(snapshot);
+	table_close(relation, AccessShareLock);
+	return tuple != NULL;
+}
+
+void
+raft_table_replace_row(const RaftTable *table, Datum *values)
+{
+	Relation	relation = raft_table_open(table, RowExclusiveLock);
+	HeapTuple	old = first_row(relation, SnapshotSelf);	/* PostgreSQL tracks no reads of SERIALIZABLE transactions then */
+	bool		nulls[RAFT_TABLE_MAX_COLUMNS] = {false};
+
+	if (old != NULL)
+		raft_table_update(relation, old->t_self, values, nulls);
+	else
+		raft_table_insert(relation, values, nulls);
+	CommandCounterIncrement();
+	table_close(relation, NoLock);
+}
+
+/* CatalogTupleInsert() and CatalogTupleUpdate() work for any heap with its indexes, not only catalogs. */
+void
+raft_table_insert(Relation relation, Datum *values, bool *nulls)
+{
+	HeapTuple	tuple = heap_form_tuple(RelationGetDescr(relation), values, nulls);
+
+	CatalogTupleInsert(relation, tuple);
+	heap_freetuple(tuple);
+}
+
+ItemPointerData
+raft_table_update(Relation relation, ItemPointerData old, Datum *values, bool *nulls)
+{
+	HeapTuple	tuple = heap_form_tuple(RelationGetDescr(relation), values, nulls);
+	ItemPointerData tid;
+
+	CatalogTupleUpdate(relation, &old, tuple);
+	tid = tuple->t_self;
+	heap_freetuple(tuple);
+	return tid;
+}
+
+/* --- changes by users --- */
+
+void
+raft_table_refuse_change(const char *name)
+{
+	ereport(ERROR,
+			(errcode(ERRCODE_INSUFFICIENT_PRIVILEGE),
+			 errmsg("table \"%s.%s\" is written by raft_pg alone", RAFT_SCHEMA, name),
+			 errdetail("What this node has acknowledged and applied depends on it.")));
+	pg_unreachable();
+}
+
+/*
+ * Trigger on each table, for all changes that SQL is not allowed to make, whichever user makes them.
+ * Exactly-once execution and the identity of the node depend on these tables.  If the trigger has an
+ * argument, a superuser may make the change.
+ */
+Datum
+raft_refuse_change(PG_FUNCTION_ARGS)
+{
+	TriggerData *trigger = (TriggerData *) fcinfo->context;
+
+	if (!CALLED_AS_TRIGGER(fcinfo))
+		ereport(ERROR,
+				(errcode(ERRCODE_E_R_I_E_TRIGGER_PROTOCOL_VIOLATED),
+				 errmsg("raft.refuse_change() was not called as a trigger")));
+	if (trigger->tg_trigger->tgnargs > 0 && superuser())
+		return PointerGetDatum(NULL);
+	raft_table_refuse_change(RelationGetRelationName(trigger->tg_relation));
+}

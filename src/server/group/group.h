@@ -1,0 +1,478 @@
+/*-------------------------------------------------------------------------
+ *
+ * group.h
+ *	  The shared memory of a group: one Raft group per database.
+ *
+ * raft_start() or the launcher takes a slot for the group, and the launcher frees it
+ * when the workers have exited.  How a field may be read depends on who writes it: see
+ * RaftGroup.  Nothing longer than a name is copied under the spinlock.
+ *
+ *-------------------------------------------------------------------------
+ */
+#ifndef RAFT_GROUP_H
+#define RAFT_GROUP_H
+
+#include "raft_pg.h"
+#include "server/group/state.h"
+#include "server/group/link_stats.h"
+#include "server/group/published.h"
+#include "port/atomics.h"
+#include "storage/condition_variable.h"
+#include "storage/latch.h"
+#include "storage/lwlock.h"
+#include "storage/proc.h"
+#include "storage/spin.h"
+#include "server/catalog/node.h"
+
+/* The member that keeps the log's oldest entries from being dropped. */
+typedef struct RaftHeld
+{
+	RaftNodeId	by;				/* 0 = none, or not known here */
+	RaftIndex	from;			/* first entry that it has not confirmed; 0 = none, or unknown */
+	TimestampTz since;			/* last time it made progress */
+} RaftHeld;
+
+/* Why this node cannot win an election: a new leader's first entry needs room in the log. */
+typedef enum RaftLogTrouble
+{
+	RAFT_LOG_HAS_ROOM,
+	RAFT_LOG_NO_BYTES,			/* no room even for an empty entry */
+	RAFT_LOG_NO_TERMS			/* the log holds entries of RAFT_MAX_RUNS terms */
+} RaftLogTrouble;
+
+/* What the node worker publishes after each turn of its loop. */
+typedef struct RaftGroupStatus
+{
+	RaftRole	role;
+	RaftTerm	term;
+	RaftNodeId	vote;
+	RaftNodeId	leader;
+	RaftIndex	first;
+	RaftIndex	last;
+	RaftTerm	last_term;		/* of the entry there */
+	RaftIndex	durable;
+	RaftIndex	commit;
+	RaftIndex	floor;
+	TimestampTz role_since;		/* when this node took on its current role */
+	TimestampTz leader_contact; /* 0 = none yet */
+	uint64		log_bytes;		/* used by uncompacted entries */
+	uint64		log_capacity;
+	uint32		log_pages;		/* the same in pages */
+	uint32		log_blocks;		/* of its table; more than it needs for a while after it was made smaller */
+	RaftLogTrouble log_trouble;
+	RaftHeld	held;			/* only while the log is more than half full */
+	RaftHealth	health;
+	bool		no_successor;	/* leader: no other member could take over */
+	bool		quorum_full;	/* leader: a proposal does not fit into the logs of a quorum */
+	uint64		clock_offset;	/* the log's clock minus raft_now(), modulo 2^64 */
+	TimestampTz started;		/* start time of the node worker */
+
+	/* counters since the start of the node worker */
+	uint64		elections;		/* elections started by this node */
+	uint64		leaderships;	/* elections won by this node */
+	uint64		messages_in;
+	uint64		messages_refused;	/* frames that were malformed or not for us */
+	uint64		bytes_in;
+	uint64		proposals;
+	uint64		proposals_refused;
+	uint64		flushes;		/* XLogFlush calls of the log */
+	uint64		entries_appended;
+	uint64		turns;			/* turns of the main loop */
+	uint64		repairs;		/* snapshots requested because the applier was stuck */
+
+	int			n_peers;		/* members of the active configuration except this node */
+	RaftPeerStatus peers[RAFT_MAX_MEMBERS]; /* match etc. are 0 unless leader */
+} RaftGroupStatus;
+
+/* The node worker's connections to its peers, published a few times a second. */
+typedef struct RaftGroupLinks
+{
+	int			n;
+	RaftLinkStats of[RAFT_MAX_MEMBERS];
+} RaftGroupLinks;
+
+/*
+ * Payload of a configuration (see raft_config_decode), with names and connection strings.  The
+ * core keeps only the ids.
+ */
+typedef struct RaftGroupConfig
+{
+	RaftIndex	index;			/* 0 = none */
+	uint32		size;
+	uint8		data[RAFT_MAX_CONFIG_BYTES];
+} RaftGroupConfig;
+
+/* The last copy of another member's state that was installed, which the log has to continue. */
+typedef struct RaftGroupInstalled
+{
+	RaftIndex	index;			/* 0 = none since the server started */
+	RaftTerm	term;			/* of that entry */
+	uint64		clock;			/* likewise */
+	RaftTerm	known_in;		/* current term of the source */
+	RaftGroupConfig config;		/* active at that index */
+} RaftGroupInstalled;
+
+/* What the applier publishes. */
+typedef struct RaftApplierStatus
+{
+	RaftIndex	visible;		/* these two are filled in by raft_group_get_applier(), .. */
+	RaftIndex	durable;		/* .. from the fields of RaftGroup */
+	RaftTerm	term;			/* of the last entry applied; published before "visible" */
+	uint64		transactions;
+	uint64		commands;
+	uint64		failures;		/* commands whose recorded result is an error */
+	uint64		retries;		/* batches retried after an error of the machine */
+	int			last_error_code;	/* SQLSTATE of last_error, if there is one */
+	TimestampTz last_error_time;	/* 0 = none */
+	RaftIndex	error_index;	/* the entry that cannot be applied; 0 = none in particular */
+	char		last_error[256];	/* error of the machine that keeps the applier from proceeding */
+} RaftApplierStatus;
+
+/* Ordinary transactions of this node's sessions.  Published by the holder of order_lock. */
+typedef struct RaftCommitCounters
+{
+	uint64		commits;
+	uint64		bytes;			/* of their entries */
+	uint64		waits;			/* those that had to wait for an earlier entry after their own was committed */
+	uint64		orphans;		/* given up by their sessions, and executed by the applier */
+} RaftCommitCounters;
+
+/* What was published at the last raft_stat_reset(); the views subtract these counters. */
+typedef struct RaftStatsBaseline
+{
+	TimestampTz reset;			/* 0 = never */
+	RaftGroupStatus status;		/* these two are void once the node worker has been restarted */
+	RaftGroupLinks links;
+	RaftApplierStatus applier;
+	RaftCommitCounters commits;
+} RaftStatsBaseline;
+
+/* Parts of the shared memory that are defined in other folders: log, net, client. */
+typedef struct RaftLogShared RaftLogShared;
+typedef struct RaftInboxes RaftInboxes;
+typedef struct RaftQueue RaftQueue;
+typedef struct RaftSlots RaftSlots;
+typedef struct RaftOrder RaftOrder;
+typedef struct RaftSnapshots RaftSnapshots;
+
+typedef enum RaftWorkerKind
+{
+	RAFT_WORKER_NODE,
+	RAFT_WORKER_APPLIER,
+	RAFT_WORKER_FLUSHER,
+	RAFT_WORKER_COPIER,			/* only while a copy of another node's state is wanted */
+	RAFT_WORKER_HERALD			/* only after a change of the leader */
+} RaftWorkerKind;
+#define RAFT_WORKER_KINDS	5
+
+/* What the function raft_pg.on_leader_change knows about this node. */
+typedef enum RaftTold
+{
+	RAFT_TOLD_NOTHING,			/* or a call was interrupted */
+	RAFT_TOLD_NO_LEADER,
+	RAFT_TOLD_LEADER,
+	RAFT_TELLING_LEADER			/* it is being told that the node leads */
+} RaftTold;
+
+/* RaftGroup.successor_wanted: the best member. */
+#define RAFT_ANY_SUCCESSOR	PG_UINT32_MAX
+
+/* RaftGroup.gate: no transaction can pass. */
+#define RAFT_GATE_CLOSED	PG_UINT64_MAX
+
+/* The process that applies entries: see applying.h. */
+typedef enum RaftApplying
+{
+	RAFT_APPLYING_APPLIER,
+	RAFT_APPLYING_WANTED,		/* by the copier, once the applier's batch has ended */
+	RAFT_APPLYING_COPIER
+} RaftApplying;
+
+/* A session for which the applier is to pause: see pause.h. */
+typedef enum RaftPauseState
+{
+	RAFT_PAUSE_REQUESTED,
+	RAFT_PAUSE_ACTIVE,
+	RAFT_PAUSE_MISSED
+} RaftPauseState;
+
+typedef struct RaftPause
+{
+	pid_t		pid;			/* 0 = unused */
+	uint64		number;			/* number of the entry after which it must pause */
+	RaftPauseState state;
+	RaftIndex	index;			/* ACTIVE: of that entry */
+} RaftPause;
+#define RAFT_MAX_PAUSES		8
+
+typedef struct RaftGroup
+{
+	slock_t		mutex;			/* protects the workers' pids and latches, names, and pauses */
+	LWLock	   *proposal_lock;	/* serializes writers of the proposal queue */
+	LWLock	   *order_lock;		/* protects "order" */
+
+	/* protected by RaftShared's lock */
+	Oid			database;		/* InvalidOid when FREE */
+	RaftGroupState state;
+	bool		drop_pending;	/* a transaction is dropping the extension or its log */
+	bool		hurry;			/* raft_start() was called: start without delay */
+	char		error[512];		/* why it is FAILED, or the last worker's error */
+	char		error_hint[256];
+	RaftStatsBaseline baseline;
+
+	char		database_name[NAMEDATALEN]; /* as of the workers' start */
+
+	/* fixed while RUNNING */
+	Oid			log_relation;
+	RaftRelFile log_file;
+	uint8		group_id[RAFT_GROUP_ID_BYTES];
+	RaftNodeId	node_id;
+	char		node_name[RAFT_MAX_NODE_NAME + 1];
+	bool		is_witness;		/* has no data, and no applier */
+	uint64		boot_count;
+	uint64		log_id;			/* who knows it belongs to the group: server/net/admission.c */
+
+	/* indexed by RaftWorkerKind; pid 0 = not running */
+	pid_t		worker_pid[RAFT_WORKER_KINDS];
+	Latch	   *worker_latch[RAFT_WORKER_KINDS];
+
+	RaftPause	pauses[RAFT_MAX_PAUSES];
+
+	/* frequently used values, and the worker that writes each */
+	pg_atomic_uint64 ready;		/* node worker: last entry that may be applied */
+	pg_atomic_uint64 skips_end; /* node worker: no later entry skips another; set before ready */
+	pg_atomic_uint64 visible;	/* holder of order_lock: last entry that has taken effect */
+	pg_atomic_uint64 gate;		/* holder of order_lock: transactions with a lower number cannot commit */
+	pg_atomic_uint32 batch_held;	/* holder of order_lock: transactions stay in the queue (raft_turns_batch_is_due()) */
+	pg_atomic_uint32 batch_in_flight;	/* node worker: it takes no proposals until something else has woken it */
+	pg_atomic_uint64 gate_closings; /* holder of order_lock: how often it was closed */
+	pg_atomic_uint64 durable_applied;	/* applier, node worker: last entry durably applied */
+	pg_atomic_uint64 applied_row;	/* session that has the turn: where raft.applied has its row; a hint */
+	pg_atomic_uint64 store_wanted;	/* somebody waits until raft.applied says at least this */
+	pg_atomic_uint32 applying;	/* copier: RaftApplying */
+	pg_atomic_uint32 copier_wanted; /* a copier is to run */
+	pg_atomic_uint64 apply_since;	/* applier: start of its current batch (RaftTime); 0 = idle */
+	pg_atomic_uint64 failed_index;	/* applier: the entry that it has last failed to get past .. */
+	pg_atomic_uint32 failed_attempts;	/* .. so many times in a row */
+	pg_atomic_uint64 term;		/* node worker: current term */
+	pg_atomic_uint64 first_of_term; /* node worker: as leader, its first entry; set before role */
+	pg_atomic_uint32 role;		/* node worker: RaftRole */
+	pg_atomic_uint32 leader;	/* node worker: leader's id, 0 = unknown */
+	RaftNodeId	known_leader;	/* node worker: the last one that it knew; 0 = none */
+	pg_atomic_uint32 role_changes;	/* node worker: how often it has met a new one, or begun or ceased to lead .. */
+	pg_atomic_uint32 role_changes_told; /* herald: .. and how many it has told others */
+	pg_atomic_uint32 told;		/* herald: RaftTold */
+	pg_atomic_uint32 compactions_wanted;	/* sessions: number of requests made .. */
+	pg_atomic_uint32 compactions_done;	/* node worker: .. and served */
+	pg_atomic_uint32 log_pages_wanted;	/* session: size the log is to get; 0 = none, or it has it */
+	pg_atomic_uint32 successor_wanted;	/* session: the requested leader; reset to 0 after the attempt */
+	pg_atomic_uint64 reads_wanted;	/* sessions: number of the last read that one of them waits for */
+	pg_atomic_uint64 reads_answered;	/* node worker: the last one for which read_index is high enough */
+	pg_atomic_uint64 read_index;	/* node worker: written before reads_answered */
+	pg_atomic_uint64 installed_index;	/* copier: of what it has published in "installed" */
+	pg_atomic_uint64 flush_wanted;	/* node worker: LSN up to which the flusher should flush */
+
+	/* times by raft_now(), a clock that all processes of the machine share */
+	pg_atomic_uint64 contact;	/* node worker: last contact with a quorum, or with the leader */
+	pg_atomic_uint64 due;		/* node worker: deadline of its current wait */
+	pg_atomic_uint64 streams_end;	/* streams: when they end because the server shuts down; 0 = it does not */
+
+	ConditionVariable state_cv; /* state, role, known leader or gate changed */
+	ConditionVariable reads_cv; /* reads_answered has grown, or the group is stopping or has failed */
+	ConditionVariable applied_cv;	/* visible advanced, or the group is stopping or has failed */
+
+	RaftPublished commits;		/* holder of order_lock: RaftCommitCounters */
+
+	/*
+	 * Written by the worker that is attached to the group.  When there is none, written by
+	 * whoever holds RaftShared's lock exclusively, which also keeps a worker from attaching.
+	 */
+	RaftPublished status;		/* node worker: RaftGroupStatus */
+	RaftPublished links;		/* node worker: RaftGroupLinks */
+	RaftPublished config;		/* node worker: RaftGroupConfig, the active one */
+	RaftPublished applier;		/* applier: RaftApplierStatus */
+	RaftPublished installed;	/* copier: RaftGroupInstalled */
+
+	RaftLogShared *log;
+	RaftInboxes *inboxes;
+	RaftQueue  *queue;			/* commands from backends */
+	RaftSnapshots *snapshots;	/* copies of another node's state */
+	RaftSlots  *slots;			/* outcomes of these commands */
+	RaftOrder  *order;			/* who makes the next entry visible */
+} RaftGroup;
+
+/* --- set-up --- */
+
+/* A part of a group's shared memory, provided by the folder that defines it. */
+typedef struct RaftGroupPart
+{
+	Size		pointer;		/* offset in RaftGroup of the pointer to it */
+	Size		(*size) (void);
+	void		(*init) (void *memory);
+	void		(*node_ended) (RaftGroup *group);	/* at any exit of the node worker; may be NULL */
+} RaftGroupPart;
+
+/*
+ * Called by the shared memory hooks, the second one with AddinShmemInitLock held.  Both must be
+ * given the same parts, which must stay allocated.
+ */
+extern void raft_group_shmem_request(const RaftGroupPart *parts, int n_parts);
+extern void raft_group_shmem_startup(const RaftGroupPart *parts, int n_parts);
+
+/* --- background workers --- */
+
+/*
+ * Attaches this process to the database's group as one of its workers: the group holds its pid
+ * and latch until it exits.  Call this before connecting to the database.  Returns NULL if the
+ * worker is not wanted, because the group is stopping or already has one of this kind; the
+ * caller should then exit quietly.
+ */
+extern RaftGroup *raft_group_attach(Oid database, RaftWorkerKind kind);
+
+/* Error context callback: adds node, database and group (arg) to the message. */
+extern void raft_group_error_context(void *arg);
+
+/* --- any process --- */
+
+/* Set the worker's latch, if it is running. */
+extern void raft_group_wake_node(RaftGroup *group);
+extern void raft_group_wake_applier(RaftGroup *group);
+extern void raft_group_wake_flusher(RaftGroup *group);
+
+/* Starts workers at once that would be started again with a delay. */
+extern void raft_group_hurry(RaftGroup *group);
+
+/*
+ * Called by the node worker: publishes its role and its leader, and counts the changes of which others
+ * are to be told.
+ */
+extern void raft_group_set_role(RaftGroup *group, RaftRole role, RaftNodeId leader);
+
+/* Called by the launcher when there is such a change, and the herald is running. */
+extern void raft_group_update_herald(RaftGroup *group);
+
+/* Starts the copier, or ends it. */
+extern void raft_group_want_copier(RaftGroup *group);
+extern void raft_group_dismiss_copier(RaftGroup *group);
+
+/* The group of this database; NULL if it has none, or if it is stopping. */
+extern RaftGroup *raft_group_find(Oid database);
+
+/* The slot of this database in any state, or NULL; takes no lock, for calls in every transaction. */
+extern RaftGroup *raft_group_glance(Oid database);
+
+/* The group of the current database; ERROR 55000 if Raft is not running there. */
+extern RaftGroup *raft_group_require(void);
+
+/* The same for a function that needs the data: ERROR 55000 on a witness. */
+extern RaftGroup *raft_group_require_data(const char *function);
+
+/* ERROR 55000, with the way back, when this node was removed from its group. */
+extern void raft_node_check_removed(const RaftNodeRow *row);
+
+/*
+ * The node's role and leader, judged by the caller's own clock.  What the node worker has
+ * published becomes outdated while that process or its server is paused, and the other members
+ * may have elected another leader meanwhile.
+ */
+typedef struct RaftStanding
+{
+	RaftRole	role;			/* as published */
+	RaftNodeId	leader;			/* 0 = unknown, or not heard from within the election timeout */
+	bool		has_quorum;		/* a leader has heard from a majority, others from the leader */
+	bool		is_leader;		/* role is leader, and has_quorum */
+	bool		is_current;		/* is_leader, and the tables have everything that earlier leaders committed */
+	bool		stale;			/* the node worker is overdue from its wait */
+} RaftStanding;
+extern void raft_group_get_standing(RaftGroup *group, RaftStanding *standing);
+
+/* Has this node, which leads, applied everything that earlier leaders had committed? */
+extern bool raft_group_has_caught_up(RaftGroup *group);
+
+extern void raft_group_get_status(RaftGroup *group, RaftGroupStatus *status);
+extern void raft_group_get_links(RaftGroup *group, RaftGroupLinks *links);
+extern void raft_group_get_applier(RaftGroup *group, RaftApplierStatus *status);
+extern void raft_group_get_commits(RaftGroup *group, RaftCommitCounters *counters);
+
+/* For views: the status of node worker and applier, such that applied <= commit <= last. */
+extern void raft_group_get_progress(RaftGroup *group, RaftGroupStatus *status, RaftApplierStatus *applier);
+
+extern void raft_group_get_baseline(RaftGroup *group, RaftStatsBaseline *baseline);
+extern void raft_group_set_baseline(RaftGroup *group, const RaftStatsBaseline *baseline);
+
+/* Why a new leader's first entry does not fit into the log; NULL if it does. */
+extern const char *raft_log_trouble_text(RaftLogTrouble trouble);
+
+/* A sentence that says which member keeps entries from being dropped, palloc'd. */
+extern char *raft_group_describe_held(RaftGroup *group, const RaftHeld *held);
+
+/* Copies state and error text under the lock; reports RESTARTING as STARTING. */
+extern RaftGroupState raft_group_get_state(RaftGroup *group, char error[512], char hint[256]);
+
+/* Is this the group of the current database, and has it neither stopped nor failed? */
+extern bool raft_group_is_running(RaftGroup *group);
+
+/* Returns the state, or raises ERROR 55000 with the stored reason and hint if it is FAILED. */
+extern RaftGroupState raft_group_check_failed(RaftGroup *group);
+
+/* Decoded members of the active configuration; strings palloc'd.  Returns the number. */
+typedef struct RaftGroupMember
+{
+	RaftNodeId	id;
+	uint8		flags;
+	uint64		log_id;			/* identifier of its log; 0 = not yet recorded, any is accepted */
+	char	   *name;
+	char	   *conninfo;
+} RaftGroupMember;
+extern int	raft_group_get_members(RaftGroup *group, RaftGroupMember **members);
+
+/* Members in the payload of a configuration entry, palloc'd; ERROR XX001 if it is damaged. */
+extern int	raft_group_decode_members(const uint8 *data, uint32 size, RaftGroupMember **members);
+
+/* Returns the member with this id; NULL if there is none. */
+extern const RaftGroupMember *raft_group_find_member(const RaftGroupMember *members, int n, RaftNodeId id);
+
+/* Was the node with this id a member, and is it committed that it is none any more? */
+extern bool raft_group_has_removed(RaftGroup *group, RaftNodeId id);
+
+/* Name of a member, palloc'd; NULL if unknown. */
+extern char *raft_group_member_name(RaftGroup *group, RaftNodeId id);
+
+/* --- starting and stopping (api, launcher, hooks) --- */
+
+/*
+ * When the current transaction commits, asks the launcher to start this database's group.  Does
+ * nothing on rollback.
+ */
+extern void raft_group_start_at_commit(void);
+
+/* When the current transaction commits, stops the group's workers and frees its slot. */
+extern void raft_group_stop_at_commit(void);
+
+/*
+ * Stops the workers of a database immediately and waits until they have exited.  They are
+ * restarted if the current transaction aborts.  Used for drops, and by raft_recover().
+ */
+extern void raft_group_stop_for_drop(Oid database);
+
+/*
+ * The label in pg_shseclabel by which the launcher finds databases; transactional.  A database
+ * keeps it when its node is stopped or was removed from the group, but is not started any more.
+ */
+extern void raft_autostart_set(Oid database, bool is_alone);
+extern void raft_autostart_stop(Oid database);
+extern void raft_autostart_clear(Oid database);
+
+/* Does the database have a node, running or not?  Can be called during authentication. */
+extern bool raft_database_is_member(Oid database);
+
+/* Is its node known to be the only member of its group? */
+extern bool raft_database_is_alone(Oid database);
+
+/* Notes in the label that the group of this database has another member now. */
+extern void raft_autostart_note_joiner(void);
+
+/* Raises ERROR 55000 if the extension must stay, because its node's group has other members. */
+extern void raft_lifecycle_check_drop(void);
+
+#endif							/* RAFT_GROUP_H */

@@ -1,0 +1,65 @@
+/*-------------------------------------------------------------------------
+ *
+ * health.c
+ *	  Says in words how well the members apply the log, for views and messages.
+ *
+ * The core judges that (raft/core/health.c), and the node worker publishes it.
+ *
+ *-------------------------------------------------------------------------
+ */
+#include "server/group/health.h"
+
+#include "lib/stringinfo.h"
+
+const char *
+raft_health_name(RaftHealth health)
+{
+	switch (health)
+	{
+		case RAFT_HEALTHY:
+			return "running";
+		case RAFT_LAGGING:
+			return "lagging";
+		case RAFT_STUCK:
+			return "stuck";
+	}
+	return "?";
+}
+
+static void
+append_reason(StringInfo text, const RaftGroupStatus *status, const RaftPeerStatus *peer)
+{
+	if (peer->lost)
+		appendStringInfoString(text, "has lost entries.");
+	else if (raft_now() >= peer->contact + raft_election_timeout())
+		appendStringInfoString(text, "does not answer.");
+	else if (peer->health == RAFT_STUCK)
+		appendStringInfo(text, "is stuck at entry %llu.", (unsigned long long) peer->applied + 1);
+	else if (!peer->keeps_up && peer->match < status->last)
+		appendStringInfo(text, "lacks %llu entries.", (unsigned long long) (status->last - peer->match));
+	else if (peer->applied < status->commit)
+		appendStringInfo(text, "has not applied %llu entries.",
+						 (unsigned long long) (status->commit - peer->applied));
+	else
+		appendStringInfoString(text, "may still take over.");
+}
+
+char *
+raft_describe_successors(RaftGroup *group, const RaftGroupStatus *status, RaftNodeId only)
+{
+	StringInfoData text;
+
+	initStringInfo(&text);
+	for (int i = 0; i < status->n_peers; i++)
+	{
+		const RaftPeerStatus *peer = &status->peers[i];
+		const char *name = raft_group_member_name(group, peer->id);
+
+		if (name == NULL || !raft_member_may_lead(peer->flags) ||
+			(only != RAFT_ANY_SUCCESSOR && only != peer->id))
+			continue;
+		appendStringInfo(&text, "%sNode \"%s\" ", text.len > 0 ? "  " : "", name);
+		append_reason(&text, status, peer);
+	}
+	return text.data;
+}

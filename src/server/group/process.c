@@ -1,0 +1,69 @@
+/*-------------------------------------------------------------------------
+ *
+ * process.c
+ *	  What the launcher, the node worker and the applier have in common as
+ *	  processes: signals, the connection, and a quiet exit.
+ *
+ * SIGTERM is an everyday event here: raft_stop(), a drop, and a server shutdown
+ * send it.  The usual handler, die(), raises a FATAL error.  Ours asks the main loop
+ * to exit, and cancels whatever may keep the process from returning to the loop, such
+ * as a statement of the apply function or a wait for a lock.  The error that the
+ * cancel causes is not reported.
+ *
+ *-------------------------------------------------------------------------
+ */
+#include "raft_pg.h"
+
+#include <signal.h>
+
+#include "miscadmin.h"
+#include "postmaster/bgworker.h"
+#include "postmaster/interrupt.h"
+#include "server/group/workers.h"
+#include "storage/ipc.h"
+#include "storage/latch.h"
+
+static int	quiet_exit_code = 0;
+
+static void
+asked_to_end(SIGNAL_ARGS)
+{
+	int			save_errno = errno;
+
+	ShutdownRequestPending = true;
+	QueryCancelPending = true;
+	InterruptPending = true;
+	SetLatch(MyLatch);
+	errno = save_errno;
+}
+
+void
+raft_worker_end_if_asked(void)
+{
+	if (ShutdownRequestPending)
+		proc_exit(quiet_exit_code);
+}
+
+bool		raft_is_worker = false;
+
+void
+raft_worker_run(Oid database, int exit_code, void (*body) (void *arg), void *arg)
+{
+	raft_is_worker = true;
+	quiet_exit_code = exit_code;
+	pqsignal(SIGHUP, SignalHandlerForConfigReload);
+	pqsignal(SIGTERM, asked_to_end);
+	BackgroundWorkerUnblockSignals();
+
+	PG_TRY();
+	{
+		BackgroundWorkerInitializeConnectionByOid(database, InvalidOid, 0);
+		body(arg);
+	}
+	PG_CATCH();
+	{
+		raft_worker_end_if_asked();
+		PG_RE_THROW();
+	}
+	PG_END_TRY();
+}

@@ -1,0 +1,80 @@
+/*-------------------------------------------------------------------------
+ *
+ * shared.h
+ *	  Private declarations of this folder: the array of groups, and functions that
+ *	  its files provide to each other.
+ *
+ *-------------------------------------------------------------------------
+ */
+#ifndef RAFT_SHARED_H
+#define RAFT_SHARED_H
+
+#include "server/group/group.h"
+
+typedef struct RaftShared
+{
+	LWLock	   *lock;			/* protects the fields database .. baseline of each group */
+	slock_t		launcher_mutex;
+	Latch	   *launcher_latch; /* NULL while there is no launcher */
+	int			n_groups;
+	RaftGroup	groups[FLEXIBLE_ARRAY_MEMBER];
+} RaftShared;
+
+extern RaftShared *raft_shared;
+
+/* --- group.c --- */
+
+/* The slot of this database in any state but FREE, or NULL; caller must hold raft_shared->lock. */
+extern RaftGroup *raft_group_slot(Oid database);
+
+/*
+ * Takes a slot for the database and starts its group, or restarts it if it has a slot already.
+ * Returns false if no slot is free.
+ */
+extern bool raft_group_take(Oid database);
+
+/*
+ * Clears everything that the slot's previous group, or a log dropped since, has left in it.
+ * Caller must hold raft_shared->lock exclusively.
+ */
+extern void raft_group_reset_slot(RaftGroup *group, Oid database);
+
+/* Asks a group's workers to exit; caller must hold raft_shared->lock exclusively. */
+extern void raft_group_stop(RaftGroup *group);
+
+/* Sends SIGTERM to the running workers; returns false if there are none. */
+extern bool raft_group_terminate_workers(RaftGroup *group);
+
+/* Stores the reason why the group does not run; both arguments may be NULL. */
+extern void raft_group_set_error(RaftGroup *group, const char *error, const char *hint);
+
+/* --- startstop.c --- */
+
+extern void raft_lifecycle_init(void);
+
+/* Called by the object access hook when raft.log, or any other object, is being dropped. */
+extern void raft_lifecycle_log_dropped(void);
+extern void raft_lifecycle_object_dropped(Oid class_id, Oid object_id);
+
+/* Takes a slot for each database labeled in pg_shseclabel; call it in a transaction. */
+extern void raft_autostart_scan(void);
+
+/* --- crashloop.c: used by the launcher only --- */
+
+/* Call this when the launcher starts. */
+extern void raft_starts_load(void);
+
+/* Number of consecutive starts of this database's group that ended in a crash of the server. */
+extern int	raft_starts_crashes(Oid database);
+
+/* The resulting delay before the next start, in seconds. */
+extern int	raft_starts_pause_s(Oid database);
+
+/* Call these before starting the node worker, and when that start has not caused a crash. */
+extern void raft_starts_note(Oid database);
+extern void raft_starts_forget(Oid database);
+
+/* Call this when the launcher exits without a crash. */
+extern void raft_starts_forget_all(void);
+
+#endif							/* RAFT_SHARED_H */

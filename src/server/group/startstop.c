@@ -1,0 +1,530 @@
+/*-------------------------------------------------------------------------
+ *
+ * startstop.c
+ *	  Transactional start and stop of groups, and the label by which a restarted
+ *	  server finds its groups.
+ *
+ * raft_start() and raft_stop() change tables and the label.  Workers must be started
+ * and stopped only if that change commits, so the request is remembered here until
+ * the transaction ends.  A drop is different: the workers must have exited before the
+ * transaction can continue, and are restarted if it aborts.
+ *
+ * The label is a security label of the database, in the shared catalog
+ * pg_shseclabel.  The launcher can read it without being connected to a database,
+ * DROP DATABASE removes it, and CREATE DATABASE ... TEMPLATE does not copy it.
+ *
+ *-------------------------------------------------------------------------
+ */
+#include "raft_pg.h"
+
+#include "access/heapam.h"
+#include "access/xlog.h"
+#include "catalog/namespace.h"
+#include "catalog/pg_database.h"
+#include "catalog/pg_extension.h"
+#include "catalog/pg_shseclabel.h"
+#include "commands/dbcommands.h"
+#include "commands/extension.h"
+#include "commands/seclabel.h"
+#include "miscadmin.h"
+#include "server/group/group.h"
+#include "server/group/shared.h"
+#include "server/group/workers.h"
+#include "storage/bufmgr.h"
+#include "utils/builtins.h"
+#include "utils/lsyscache.h"
+#include "utils/memutils.h"
+#include "utils/snapmgr.h"
+
+#define LABEL_PROVIDER	"raft_pg"
+
+/* The label consists of one of these words and the identity of the database (see write_label). */
+#define LABEL_AUTOSTART "autostart"
+#define LABEL_STOPPED	"stopped"
+
+/* This follows if the group has no other member.  DROP DATABASE cannot look into the database. */
+#define LABEL_ALONE		" alone"
+
+/* Interval for repeating SIGTERM: a worker may have attached just after the first one. */
+#define STOP_RESIGNAL_MS	500
+
+typedef enum ChangeKind
+{
+	CHANGE_START,
+	CHANGE_STOP,
+	CHANGE_DROP
+} ChangeKind;
+
+/* A change that takes effect, or is undone, when the current transaction ends. */
+typedef struct Change
+{
+	ChangeKind	kind;
+	Oid			database;
+	SubTransactionId subid;		/* subtransaction that it belongs to */
+	RaftGroupState before;		/* CHANGE_DROP: state to return to */
+} Change;
+
+static List *changes = NIL;		/* of Change, in TopTransactionContext */
+
+static char *get_label(Oid database);
+
+static void
+remember_change(ChangeKind kind, Oid database, RaftGroupState before)
+{
+	MemoryContext oldcontext = MemoryContextSwitchTo(TopTransactionContext);
+	Change	   *change = palloc(sizeof(Change));
+
+	change->kind = kind;
+	change->database = database;
+	change->subid = GetCurrentSubTransactionId();
+	change->before = before;
+	changes = lappend(changes, change);
+	MemoryContextSwitchTo(oldcontext);
+}
+
+/* --- at the end of a transaction --- */
+
+/* Runs after commit, so it must not fail. */
+static void
+change_committed(const Change *change)
+{
+	RaftGroup  *group;
+
+	if (change->kind == CHANGE_START)
+	{
+		if (!raft_group_take(change->database))
+			ereport(WARNING,
+					(errcode(ERRCODE_CONFIGURATION_LIMIT_EXCEEDED),
+					 errmsg("Raft group will not start until another one is stopped"),
+					 errdetail("\"raft_pg.max_groups\" (%d) groups are running on this server.",
+							   raft_max_groups)));
+		return;
+	}
+
+	LWLockAcquire(raft_shared->lock, LW_EXCLUSIVE);
+	group = raft_group_slot(change->database);
+	if (group != NULL)
+	{
+		group->drop_pending = false;
+		raft_group_stop(group);
+	}
+	LWLockRelease(raft_shared->lock);
+}
+
+static void
+change_aborted(const Change *change)
+{
+	RaftGroup  *group;
+
+	if (change->kind != CHANGE_DROP)
+		return;
+
+	LWLockAcquire(raft_shared->lock, LW_EXCLUSIVE);
+	group = raft_group_slot(change->database);
+	if (group != NULL)
+	{
+		group->drop_pending = false;
+		if (change->before == RAFT_GROUP_FAILED)
+			(void) raft_life_event(group, RAFT_LIFE_DROP_OF_FAILED_UNDONE);
+		else if (change->before != RAFT_GROUP_STOPPING)
+			(void) raft_life_event(group, RAFT_LIFE_DROP_UNDONE);
+	}
+	LWLockRelease(raft_shared->lock);
+}
+
+static void
+at_transaction_end(XactEvent event, void *arg)
+{
+	ListCell   *cell;
+
+	if (changes == NIL)
+		return;
+
+	switch (event)
+	{
+		case XACT_EVENT_COMMIT:
+			foreach(cell, changes)
+				change_committed(lfirst(cell));
+			break;
+
+		case XACT_EVENT_ABORT:
+			foreach(cell, changes)
+				change_aborted(lfirst(cell));
+			break;
+
+		case XACT_EVENT_PRE_PREPARE:
+			ereport(ERROR,
+					(errcode(ERRCODE_FEATURE_NOT_SUPPORTED),
+					 errmsg("cannot PREPARE a transaction that started, stopped or dropped a Raft group")));
+			break;
+
+		default:
+			return;
+	}
+
+	changes = NIL;				/* freed with TopTransactionContext */
+	raft_launcher_wake();
+}
+
+static void
+at_subtransaction_end(SubXactEvent event, SubTransactionId subid,
+					  SubTransactionId parent_subid, void *arg)
+{
+	ListCell   *cell;
+
+	if (changes == NIL)
+		return;
+
+	if (event == SUBXACT_EVENT_COMMIT_SUB)
+	{
+		foreach(cell, changes)
+		{
+			Change	   *change = lfirst(cell);
+
+			if (change->subid == subid)
+				change->subid = parent_subid;
+		}
+	}
+	else if (event == SUBXACT_EVENT_ABORT_SUB)
+	{
+		foreach(cell, changes)
+		{
+			Change	   *change = lfirst(cell);
+
+			if (change->subid == subid)
+			{
+				change_aborted(change);
+				changes = foreach_delete_current(changes, cell);
+			}
+		}
+		raft_launcher_wake();
+	}
+}
+
+/* --- raft_start(), raft_stop() --- */
+
+static bool
+slot_exists(Oid database)
+{
+	bool		exists;
+
+	LWLockAcquire(raft_shared->lock, LW_SHARED);
+	exists = (raft_group_slot(database) != NULL);
+	LWLockRelease(raft_shared->lock);
+	return exists;
+}
+
+static bool
+slot_available(Oid database)
+{
+	bool		available;
+
+	LWLockAcquire(raft_shared->lock, LW_SHARED);
+	available = (raft_group_slot(database) != NULL);
+	for (int i = 0; i < raft_shared->n_groups && !available; i++)
+		available = (raft_shared->groups[i].state == RAFT_GROUP_FREE);
+	LWLockRelease(raft_shared->lock);
+	return available;
+}
+
+void
+raft_group_start_at_commit(void)
+{
+	raft_require_preload();
+
+	if (!slot_available(MyDatabaseId))
+		ereport(ERROR,
+				(errcode(ERRCODE_CONFIGURATION_LIMIT_EXCEEDED),
+				 errmsg("too many Raft groups on this server"),
+				 errhint("Increase \"raft_pg.max_groups\" (currently %d) and restart the server.",
+						 raft_max_groups)));
+	remember_change(CHANGE_START, MyDatabaseId, RAFT_GROUP_FREE);
+}
+
+void
+raft_group_stop_at_commit(void)
+{
+	raft_require_preload();
+	remember_change(CHANGE_STOP, MyDatabaseId, RAFT_GROUP_FREE);
+}
+
+/* --- drops --- */
+
+static bool
+workers_gone(RaftGroup *group)
+{
+	bool		gone;
+
+	SpinLockAcquire(&group->mutex);
+	gone = true;
+	for (int kind = 0; kind < RAFT_WORKER_KINDS; kind++)
+		gone &= group->worker_pid[kind] == 0;
+	SpinLockRelease(&group->mutex);
+	return gone;
+}
+
+void
+raft_group_stop_for_drop(Oid database)
+{
+	RaftGroup  *group;
+
+	if (raft_shared == NULL)
+		return;
+
+	LWLockAcquire(raft_shared->lock, LW_EXCLUSIVE);
+	group = raft_group_slot(database);
+	if (group == NULL || group->drop_pending)
+	{
+		LWLockRelease(raft_shared->lock);
+		return;
+	}
+	/* remember what an abort must undo before doing it */
+	remember_change(CHANGE_DROP, database, group->state);
+	group->drop_pending = true;
+	raft_group_stop(group);
+	LWLockRelease(raft_shared->lock);
+
+	/* streams from peers, which are also connections to this database, end with the node worker */
+	ConditionVariablePrepareToSleep(&group->state_cv);
+	while (!workers_gone(group))
+	{
+		static uint32 wait_event = 0;
+
+		if (wait_event == 0)
+			wait_event = raft_wait_event_new("RaftStopWorkers");
+		if (ConditionVariableTimedSleep(&group->state_cv, STOP_RESIGNAL_MS, wait_event))
+			(void) raft_group_terminate_workers(group);
+	}
+	ConditionVariableCancelSleep();
+}
+
+/*
+ * The others would elect a leader, and clients would find a second database to write to here.
+ * A label that is not ours came with a dump, which has no node, or through pg_upgrade.
+ */
+static void
+check_drop(Oid database, bool has_log)
+{
+	if (get_label(database) == NULL || raft_database_is_alone(database) ||
+		!(has_log || raft_database_is_member(database) || slot_exists(database)))
+		return;
+	ereport(ERROR,
+			(errcode(ERRCODE_OBJECT_NOT_IN_PREREQUISITE_STATE),
+			 database == MyDatabaseId ?
+			 errmsg("cannot drop extension %s in a node of a Raft group", RAFT_EXTENSION) :
+			 errmsg("cannot drop database \"%s\", which is a node of a Raft group", get_database_name(database)),
+			 errdetail("The group has other members, which would continue without this one."),
+			 errhint("Call raft_leave() in that database.")));
+}
+
+void
+raft_lifecycle_check_drop(void)
+{
+	Oid			oid = get_relname_relid("log", get_namespace_oid(RAFT_SCHEMA, true));
+	Relation	log;
+
+	if (!OidIsValid(oid))
+		return;
+	log = table_open(oid, AccessShareLock);
+	check_drop(MyDatabaseId, RelationGetNumberOfBlocks(log) > 0);
+	table_close(log, AccessShareLock);
+}
+
+void
+raft_lifecycle_log_dropped(void)
+{
+	if (raft_shared == NULL)
+		return;
+
+	raft_lifecycle_check_drop();
+	raft_group_stop_for_drop(MyDatabaseId);
+	raft_autostart_clear(MyDatabaseId);
+}
+
+void
+raft_lifecycle_object_dropped(Oid class_id, Oid object_id)
+{
+	if (raft_shared == NULL)
+		return;
+
+	/* an attempt to drop the current database will fail anyway */
+	if (class_id == DatabaseRelationId && object_id != MyDatabaseId)
+	{
+		check_drop(object_id, false);
+		raft_group_stop_for_drop(object_id);
+	}
+	else if (class_id == ExtensionRelationId &&
+			 object_id == get_extension_oid(RAFT_EXTENSION, true))
+		raft_lifecycle_log_dropped();
+}
+
+/* --- the label --- */
+
+static char *
+get_label(Oid database)
+{
+	ObjectAddress address;
+
+	ObjectAddressSet(address, DatabaseRelationId, database);
+	return GetSecurityLabel(&address, LABEL_PROVIDER);
+}
+
+static void
+set_label(Oid database, const char *label)
+{
+	ObjectAddress address;
+
+	ObjectAddressSet(address, DatabaseRelationId, database);
+	SetSecurityLabel(&address, LABEL_PROVIDER, label);
+	CommandCounterIncrement();
+}
+
+/*
+ * The database's OID and the number of the cluster tell this database from one that was restored
+ * from its dump, with the label but without the node.
+ */
+static char *
+write_label(const char *word, Oid database, bool is_alone)
+{
+	return psprintf("%s %u/%llu%s", word, database, (unsigned long long) GetSystemIdentifier(),
+					is_alone ? LABEL_ALONE : "");
+}
+
+/* The word must be followed by an identity, or by nothing. */
+static bool
+label_has_word(const char *label, const char *word)
+{
+	size_t		length = strlen(word);
+
+	return strncmp(label, word, length) == 0 && (label[length] == '\0' || label[length] == ' ');
+}
+
+void
+raft_autostart_set(Oid database, bool is_alone)
+{
+	set_label(database, write_label(LABEL_AUTOSTART, database, is_alone));
+}
+
+void
+raft_autostart_stop(Oid database)
+{
+	set_label(database, write_label(LABEL_STOPPED, database, raft_database_is_alone(database)));
+}
+
+void
+raft_autostart_clear(Oid database)
+{
+	set_label(database, NULL);
+}
+
+bool
+raft_database_is_member(Oid database)
+{
+	char	   *label = get_label(database);
+
+	return label != NULL && (label_has_word(label, write_label(LABEL_AUTOSTART, database, false)) ||
+							 label_has_word(label, write_label(LABEL_STOPPED, database, false)));
+}
+
+static bool
+is_labeled_alone(Oid database)
+{
+	char	   *label = get_label(database);
+
+	return label != NULL && strstr(label, LABEL_ALONE) != NULL;
+}
+
+/* The label learns at once that the group has grown, but only at a stop that it has shrunk. */
+bool
+raft_database_is_alone(Oid database)
+{
+	RaftGroup  *group = raft_group_find(database);
+	RaftGroupConfig *config = palloc0(sizeof(RaftGroupConfig));
+	RaftGroupMember *members;
+
+	if (group != NULL)
+		raft_published_read(&group->config, config);
+	if (config->size == 0)
+		return is_labeled_alone(database);
+	return raft_group_decode_members(config->data, config->size, &members) == 1 &&
+		members[0].id == group->node_id &&
+		(config->index <= pg_atomic_read_u64(&group->ready) || is_labeled_alone(database));
+}
+
+void
+raft_autostart_note_joiner(void)
+{
+	if (!is_labeled_alone(MyDatabaseId))
+		return;
+	raft_node_row_lock();
+	if (is_labeled_alone(MyDatabaseId))
+		raft_autostart_set(MyDatabaseId, false);
+}
+
+/*
+ * Callback for SECURITY LABEL FOR raft_pg.  Accepts only the statement that pg_dump writes to
+ * restore a database's label, which has no effect without the row in raft.node.  For anything
+ * else, also to change the label of a node, users should call raft_start() or raft_stop().
+ */
+static void
+check_relabel(const ObjectAddress *object, const char *label)
+{
+	if (object->classId == DatabaseRelationId && label != NULL &&
+		!raft_database_is_member(object->objectId) &&
+		(label_has_word(label, LABEL_AUTOSTART) || label_has_word(label, LABEL_STOPPED)))
+		return;
+
+	ereport(ERROR,
+			(errcode(ERRCODE_FEATURE_NOT_SUPPORTED),
+			 errmsg("security labels of provider \"%s\" cannot be set by hand", LABEL_PROVIDER),
+			 errhint("Use raft_start() and raft_stop().")));
+}
+
+void
+raft_autostart_scan(void)
+{
+	Relation	rel = table_open(SharedSecLabelRelationId, AccessShareLock);
+	Snapshot	snapshot = RegisterSnapshot(GetCatalogSnapshot(SharedSecLabelRelationId));
+	TableScanDesc scan = raft_beginscan(rel, snapshot);
+	HeapTuple	tuple;
+
+	while (HeapTupleIsValid(tuple = heap_getnext(scan, ForwardScanDirection)))
+	{
+		Form_pg_shseclabel form = (Form_pg_shseclabel) GETSTRUCT(tuple);
+		bool		isnull;
+		Datum		provider;
+		Datum		label;
+
+		if (form->classoid != DatabaseRelationId)
+			continue;
+		provider = heap_getattr(tuple, Anum_pg_shseclabel_provider,
+								RelationGetDescr(rel), &isnull);
+		if (isnull || strcmp(TextDatumGetCString(provider), LABEL_PROVIDER) != 0)
+			continue;
+		label = heap_getattr(tuple, Anum_pg_shseclabel_label, RelationGetDescr(rel), &isnull);
+		if (isnull || !label_has_word(TextDatumGetCString(label), LABEL_AUTOSTART))
+			continue;
+
+		/* do not interfere with a group that already has a slot */
+		if (slot_exists(form->objoid) || get_database_name(form->objoid) == NULL)
+			continue;
+		if (!raft_group_take(form->objoid))
+			ereport(LOG,
+					(errmsg("could not start the Raft group of database %u: \"raft_pg.max_groups\" (%d) groups are running",
+							form->objoid, raft_max_groups)));
+	}
+
+	table_endscan(scan);
+	UnregisterSnapshot(snapshot);
+	table_close(rel, AccessShareLock);
+}
+
+/* --- registration, in the postmaster --- */
+
+void
+raft_lifecycle_init(void)
+{
+	RegisterXactCallback(at_transaction_end, NULL);
+	RegisterSubXactCallback(at_subtransaction_end, NULL);
+	register_label_provider(LABEL_PROVIDER, check_relabel);
+}

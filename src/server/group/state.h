@@ -1,0 +1,46 @@
+/*-------------------------------------------------------------------------
+ *
+ * state.h
+ *	  The states of a group, and the events that change them.
+ *
+ *-------------------------------------------------------------------------
+ */
+#ifndef RAFT_LIFE_H
+#define RAFT_LIFE_H
+
+#include "raft_pg.h"
+
+typedef enum RaftGroupState
+{
+	RAFT_GROUP_FREE,			/* slot is unused */
+	RAFT_GROUP_STARTING,		/* workers are being started; the node worker is not ready yet */
+	RAFT_GROUP_RUNNING,
+	RAFT_GROUP_STOPPING,		/* workers have been asked to exit */
+	RAFT_GROUP_RESTARTING,		/* likewise, and will then be started again */
+	RAFT_GROUP_FAILED			/* does not run: see error; needs raft_stop() or raft_start() */
+} RaftGroupState;
+
+typedef enum RaftLifeEvent
+{
+	RAFT_LIFE_START,			/* raft_start(), or the database's label */
+	RAFT_LIFE_STOP,				/* raft_stop(), or a drop */
+	RAFT_LIFE_NODE_READY,		/* the node worker has opened the log */
+	RAFT_LIFE_NODE_ENDED,
+	RAFT_LIFE_GAVE_UP,			/* the node worker failed, and a restart would not help */
+	RAFT_LIFE_WORKERS_GONE,		/* the last worker has exited after a stop */
+	RAFT_LIFE_DROP_UNDONE,		/* the drop was rolled back */
+	RAFT_LIFE_DROP_OF_FAILED_UNDONE
+} RaftLifeEvent;
+
+struct RaftGroup;
+
+/*
+ * The only function that changes a group's state.  Returns false if the event has no effect in
+ * the current state.  Caller must hold raft_shared->lock exclusively.
+ */
+extern bool raft_life_event(struct RaftGroup *group, RaftLifeEvent event);
+
+/* The state's name in the views. */
+extern const char *raft_group_state_name(RaftGroupState state);
+
+#endif							/* RAFT_LIFE_H */

@@ -1,0 +1,38 @@
+/*-------------------------------------------------------------------------
+ *
+ * workers.h
+ *	  Entry points of the background workers, and what they have in common.
+ *
+ *-------------------------------------------------------------------------
+ */
+#ifndef RAFT_WORKERS_H
+#define RAFT_WORKERS_H
+
+#include "raft_pg.h"
+
+/* Registers the launcher; called from _PG_init. */
+extern void raft_launcher_register(void);
+
+/* Sets the launcher's latch. */
+extern void raft_launcher_wake(void);
+
+/* Is this one of our background workers? */
+extern bool raft_is_worker;
+
+/*
+ * Runs the body of a worker, connected to a database, or to none if it is InvalidOid.  When the
+ * worker is asked to exit, it does so with this exit code.
+ */
+extern void raft_worker_run(Oid database, int exit_code, void (*body) (void *arg), void *arg);
+
+/* Exits if SIGTERM has arrived; call it in main loops, and wherever an ERROR is caught. */
+extern void raft_worker_end_if_asked(void);
+
+extern PGDLLEXPORT void raft_launcher_main(Datum arg);
+extern PGDLLEXPORT void raft_node_main(Datum arg);	/* arg: database oid */
+extern PGDLLEXPORT void raft_flusher_main(Datum arg);	/* arg: database oid */
+extern PGDLLEXPORT void raft_copier_main(Datum arg);	/* arg: database oid; src/replication/snapshot */
+extern PGDLLEXPORT void raft_applier_main(Datum arg);	/* arg: database oid; src/replication/apply */
+extern PGDLLEXPORT void raft_herald_main(Datum arg);	/* arg: database oid; src/session */
+
+#endif							/* RAFT_WORKERS_H */

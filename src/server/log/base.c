@@ -1,0 +1,226 @@
+/*-------------------------------------------------------------------------
+ *
+ * base.c
+ *	  Where the log starts, and what it must know about the entries before: term and
+ *	  clock of the last one, and the configuration that is active there.
+ *
+ * The start of the log moves in two ways.  Compaction drops the oldest entries.  And if a copy of
+ * the state machine was installed that the log cannot continue, because its entries end earlier or
+ * differ, all entries are dropped and the log restarts after the copy.
+ *
+ *-------------------------------------------------------------------------
+ */
+#include "postgres.h"
+
+#include "util/host_mutants.h"
+#include "utils/memutils.h"
+
+#include "server/log/writer.h"
+
+static void
+set_config(RaftLogMeta *meta, RaftIndex index, const uint8 *config, uint32 size)
+{
+	meta->config_index = index;
+	meta->config_size = size;
+	meta->config_crc = raft_host_crc32c(0, config, size);
+}
+
+/* --- compaction --- */
+
+/*
+ * Reads and decodes an entry, using scratch.
+ */
+static void
+fetch_entry(RaftLogWriter *writer, RaftIndex index, RaftEntry *entry)
+{
+	RaftIndex	found;
+	uint32		length;
+
+	resetStringInfo(&writer->scratch);
+	if (raft_log_read(writer->reader, index, index, 0, &writer->scratch) != index ||
+		raft_record_decode((uint8 *) writer->scratch.data, writer->scratch.len,
+						   MaxAllocSize, &found, entry, &length) != RAFT_DECODE_OK ||
+		found != index)
+		raft_log_report_damage(index, NULL);
+}
+
+/* Removes the configurations up to an index from the list.  Returns the newest of them, or 0. */
+static RaftIndex
+take_config_below(RaftLogWriter *writer, RaftIndex index)
+{
+	RaftIndex	newest = 0;
+	uint32		n = 0;
+
+	while (n < writer->n_configs && writer->configs[n] <= index)
+		newest = writer->configs[n++];
+	memmove(writer->configs, writer->configs + n,
+			(writer->n_configs - n) * sizeof(RaftIndex));
+	writer->n_configs -= n;
+	return newest;
+}
+
+void
+raft_log_compact(RaftLogWriter *writer, RaftIndex index)
+{
+	ResourceOwner saved;
+	RaftLogMeta meta = writer->meta;
+	RaftIndex	config_index;
+	RaftEntry	entry;
+
+	if (index < meta.first_index)
+		return;
+	if (index > meta.last_index)
+		elog(FATAL, "entry %llu is not in the Raft log, which ends at %llu",
+			 (unsigned long long) index, (unsigned long long) meta.last_index);
+
+	saved = raft_pages_begin();
+	meta.first_pos = raft_log_position(writer->reader, index + 1);
+	meta.first_index = index + 1;
+	meta.commit = Max(meta.commit, index);
+	fetch_entry(writer, index, &entry);
+	meta.base_term = entry.term;
+	meta.base_clock = entry.clock;
+
+	config_index = take_config_below(writer, index);
+	if (config_index != 0)
+	{
+		fetch_entry(writer, config_index, &entry);
+		set_config(&meta, config_index, entry.data, entry.size);
+		raft_meta_seal(&meta);
+		writer->lsn = raft_pages_write_config(writer->pages, &meta, entry.data);
+	}
+	else
+	{
+		raft_meta_seal(&meta);
+		writer->lsn = raft_pages_write(writer->pages, &meta, meta.tail,
+									   meta.last_index + 1, NULL, 0);
+	}
+	writer->meta = meta;
+	raft_ring_compact(writer->shared, meta.first_index, meta.first_pos);
+	raft_pages_end(saved);
+}
+
+/* --- what other processes can read --- */
+
+/* The log may be compacted while it is read. */
+#define MAX_READS		10
+
+/* The first entry of every log is the group's first configuration. */
+static bool
+read_first(RaftLogReader *reader, RaftLogBase *base)
+{
+	StringInfoData record;
+	RaftEntry	entry;
+	RaftIndex	found;
+	uint32		length;
+
+	initStringInfo(&record);
+	if (raft_log_read(reader, 1, 1, 1, &record) != 1 ||
+		raft_record_decode((const uint8 *) record.data, record.len, record.len, &found, &entry, &length) != RAFT_DECODE_OK)
+		return false;
+	*base = (RaftLogBase) {
+		.index = 1,.term = entry.term,.clock = entry.clock,
+		.config_index = 1,.config = entry.data,.config_size = entry.size
+	};
+	return true;
+}
+
+static bool
+read_dropped(RaftRelFile file, const RaftLogMeta *meta, RaftLogBase *base)
+{
+	uint8	   *config = palloc(RAFT_MAX_CONFIG_BYTES);
+
+	*base = (RaftLogBase) {
+		.index = meta->first_index - 1,.term = meta->base_term,.clock = meta->base_clock,
+		.config_index = meta->config_index,.config = config,.config_size = meta->config_size
+	};
+	return raft_pages_read_config(file, meta, config);
+}
+
+bool
+raft_log_read_base(RaftLogShared *shared, RaftRelFile file, RaftLogBase *base)
+{
+	RaftLogReader *reader = raft_log_reader_create(shared, file);
+	RaftLogMeta meta;
+	bool		found = false;
+
+	for (int i = 0; !found && i < MAX_READS; i++)
+		found = raft_pages_read_meta(file, &meta) == RAFT_META_OK &&
+			(meta.first_index == 1 ? read_first(reader, base) : read_dropped(file, &meta, base));
+	raft_log_reader_free(reader);
+	base->known_in = meta.term;
+	return found;
+}
+
+/* --- restarting the log --- */
+
+/* Returns the term of an entry between first - 1 and last. */
+static RaftTerm
+term_at(const RaftBoot *boot, RaftIndex index)
+{
+	RaftTerm	term = boot->base_term;
+
+	for (uint32 i = 0; i < boot->n_runs && boot->runs[i].first <= index; i++)
+		term = boot->runs[i].term;
+	return term;
+}
+
+bool
+raft_log_knows_base(const RaftLogRecovery *recovery, const RaftLogBase *base)
+{
+	const RaftBoot *boot = &recovery->boot;
+
+	if (base->index + 1 < boot->first || RAFT_HOST_MUTANT(LOG_BASE_IGNORED))
+		return true;			/* dropped since then */
+	return base->index <= boot->last && term_at(boot, base->index) == base->term;
+}
+
+/*
+ * Returns the start of the next unused page.  A page contains the index of the first
+ * record on it, from which readers count, so no index may be missing on a page.
+ */
+static uint64
+next_page_start(uint64 pos)
+{
+	if (RAFT_HOST_MUTANT(LOG_BEGINS_IN_PAGE))
+		return pos;
+	return raft_page_start(raft_page_of(pos + RAFT_PAGE_PAYLOAD - 1));
+}
+
+void
+raft_log_begin_behind(RaftLogWriter *writer, RaftTerm term, RaftNodeId vote,
+					  const RaftLogBase *base)
+{
+	ResourceOwner saved = raft_pages_begin();
+	RaftLogMeta meta = writer->meta;
+
+	if (base->index <= meta.commit)
+		ereport(ERROR,
+				(errcode(ERRCODE_DATA_CORRUPTED),
+				 errmsg("the Raft log does not contain the entry at which a snapshot was taken"),
+				 errdetail("The snapshot was taken at index %llu in term %llu. The log is committed up to index %llu and has another entry there.",
+						   (unsigned long long) base->index, (unsigned long long) base->term,
+						   (unsigned long long) meta.commit)));
+	if (term < meta.term || term < base->term)
+		elog(FATAL, "term %llu of the Raft log would go back to %llu",
+			 (unsigned long long) Max(meta.term, base->term), (unsigned long long) term);
+
+	meta.term = term;
+	meta.vote = vote;
+	meta.first_pos = meta.tail = next_page_start(meta.tail);
+	meta.first_index = base->index + 1;
+	meta.last_index = meta.commit = base->index;
+	meta.base_term = base->term;
+	meta.base_clock = base->clock;
+	if (!RAFT_HOST_MUTANT(LOG_BEGINS_UNANNOUNCED))
+		meta.truncations++;
+	set_config(&meta, base->config_index, base->config, base->config_size);
+	raft_meta_seal(&meta);
+	writer->lsn = raft_pages_write_config(writer->pages, &meta, base->config);
+
+	writer->meta = meta;
+	writer->n_configs = 0;
+	raft_ring_reset(writer->shared, writer->pages->file, &meta.map, meta.first_index, meta.first_pos);
+	raft_ring_set_ready(writer->shared);
+	raft_pages_end(saved);
+}

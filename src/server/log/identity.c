@@ -1,0 +1,479 @@
+/*-------------------------------------------------------------------------
+ *
+ * identity.c
+ *	  Identifies the log: its node, this copy of it, and the starts that it has seen.
+ *
+ * A copy of a node's directory (a base backup, a clone of the machine, a tar archive) lacks what the
+ * node has voted and acknowledged since it was made.  It is detected in three ways:
+ *
+ *	- A copy is another file, with another number and birth time.  Block 0 contains those of the
+ *	  file to which it was written.  So the node detects this by itself, even if no other node
+ *	  is running.
+ *	- A base backup is restored with its backup_label, which recovery renames to
+ *	  backup_label.old.  Block 0 contains a hash of the label that existed when the identity
+ *	  was set.  So a restore is detected even if it has overwritten the existing files.
+ *	- A copy does not contain the random numbers of later starts.  Each peer stores the last
+ *	  one that it has seen, and looks for it in the history that the node sends
+ *	  (server/net/peer_log.c).  This detects an earlier state of the same file, for example on a
+ *	  machine whose disk was set back.
+ *
+ * The history has a limited length.  When it is full, the oldest start is dropped, except starts
+ * whose streams were the last ones that a peer is known to have accepted.
+ *
+ *-------------------------------------------------------------------------
+ */
+#include "postgres.h"
+
+#include <fcntl.h>
+#include <sys/stat.h>
+
+#include "access/relation.h"
+#include "access/xlog.h"
+#include "access/xlog_internal.h"
+#include "common/hashfn.h"
+#include "common/string.h"
+#include "lib/stringinfo.h"
+#include "miscadmin.h"
+#include "storage/fd.h"
+#include "utils/rel.h"
+#include "utils/timestamp.h"
+
+#include "server/log/writer.h"
+
+#define RESET_HINT \
+	"If this is the newest and only state of the node (moved to another disk, upgraded by pg_upgrade), call raft_reset_identity(), then raft_start().  If it is a backup that must continue without its group, call raft_recover()."
+
+uint64
+raft_log_random(void)
+{
+	uint64		number;
+
+	if (!pg_strong_random(&number, sizeof(number)))
+		ereport(ERROR,
+				(errcode(ERRCODE_INTERNAL_ERROR),
+				 errmsg("could not generate a random number")));
+	return number == 0 ? 1 : number;	/* 0 means "none" */
+}
+
+/* --- the file --- */
+
+/*
+ * Gets the number and the birth time of the file.  Some file systems do not store the
+ * latter.  There, a copy may get the number of the deleted original, and is not detected.
+ */
+static void
+look_at_file(RaftRelFile file, uint64 *number, int64 *birth)
+{
+	char	   *path = raft_rel_path(file);
+
+#ifdef STATX_BTIME
+	struct statx st;
+
+	if (statx(AT_FDCWD, path, 0, STATX_INO | STATX_BTIME, &st) != 0)
+		ereport(ERROR,
+				(errcode_for_file_access(),
+				 errmsg("could not stat file \"%s\": %m", path)));
+	*number = st.stx_ino;
+	*birth = (st.stx_mask & STATX_BTIME) == 0 ? 0 :
+		(int64) st.stx_btime.tv_sec * 1000000000 + st.stx_btime.tv_nsec;
+#else
+	struct stat st;
+
+	if (stat(path, &st) != 0)
+		ereport(ERROR,
+				(errcode_for_file_access(),
+				 errmsg("could not stat file \"%s\": %m", path)));
+	*number = st.st_ino;
+#if defined(__APPLE__) || defined(__FreeBSD__) || defined(__NetBSD__)
+	*birth = (int64) st.st_birthtimespec.tv_sec * 1000000000 + st.st_birthtimespec.tv_nsec;
+#else
+	*birth = 0;
+#endif
+#endif
+	pfree(path);
+}
+
+static const char *
+describe_file(uint64 number, int64 birth)
+{
+	if (birth == 0)
+		return psprintf("inode %llu", (unsigned long long) number);
+	return psprintf("inode %llu, made at %s", (unsigned long long) number,
+					timestamptz_to_str(time_t_to_timestamptz((pg_time_t) (birth / 1000000000))));
+}
+
+/* --- the base backup --- */
+
+/* Reads the label of the backup from which this directory was restored; "" = none. */
+static void
+read_backup_label(StringInfo label)
+{
+	FILE	   *file = AllocateFile(BACKUP_LABEL_OLD, PG_BINARY_R);
+	char		bytes[1024];
+	size_t		n;
+
+	initStringInfo(label);
+	if (file == NULL && errno == ENOENT)
+		return;
+	if (file == NULL)
+		ereport(ERROR,
+				(errcode_for_file_access(),
+				 errmsg("could not open file \"%s\": %m", BACKUP_LABEL_OLD)));
+	while ((n = fread(bytes, 1, sizeof(bytes), file)) > 0)
+		appendBinaryStringInfo(label, bytes, (int) n);
+	if (ferror(file))
+		ereport(ERROR,
+				(errcode_for_file_access(),
+				 errmsg("could not read file \"%s\": %m", BACKUP_LABEL_OLD)));
+	FreeFile(file);
+}
+
+static uint64
+hash_backup_label(const StringInfo label)
+{
+	uint64		hash;
+
+	if (label->len == 0)
+		return 0;
+	hash = hash_bytes_extended((const unsigned char *) label->data, label->len, 0);
+	return hash == 0 ? 1 : hash;	/* 0 means "none" */
+}
+
+/* Returns the time in the label, or NULL if it has none. */
+static char *
+backup_start_time(const StringInfo label)
+{
+	const char *name = "START TIME: ";
+	const char *line = strstr(label->data, name);
+
+	if (line == NULL)
+		return NULL;
+	line += strlen(name);
+	return pnstrdup(line, strcspn(line, "\r\n"));
+}
+
+/* --- point-in-time recovery --- */
+
+/*
+ * Has a recovery stopped at a target since the node last ran?  The history file of our timeline
+ * has a line for each earlier one that says why it ended, in words that are never translated.
+ * Without that line assume a target, so that nothing is executed that the user has excluded.
+ */
+static bool
+is_at_target(const RaftLogMeta *meta)
+{
+	TimeLineID	timeline = GetWALInsertionTimeLine();
+	char		path[MAXPGPATH];
+	FILE	   *file;
+	char	   *line;
+	bool		is_listed = false;
+	bool		has_target = false;
+
+	if (meta->system_identifier != GetSystemIdentifier() || meta->timeline == timeline)
+		return false;
+	TLHistoryFilePath(path, timeline);
+	file = AllocateFile(path, "r");
+	if (file == NULL && errno == ENOENT)
+		return true;
+	while (file != NULL && (line = pg_get_line(file, NULL)) != NULL)
+	{
+		unsigned long ended = strtoul(line, NULL, 10);
+
+		is_listed |= ended == meta->timeline;
+		has_target |= ended >= meta->timeline && !strstr(line, "\tno recovery target specified");
+		pfree(line);
+	}
+	if (file == NULL || ferror(file))
+		ereport(ERROR,
+				(errcode_for_file_access(),
+				 errmsg("could not read file \"%s\": %m", path)));
+	FreeFile(file);
+	return has_target || !is_listed;
+}
+
+/* --- checks: each returns a sentence about what it has found, or NULL --- */
+
+static char *
+find_other_server(const RaftLogMeta *meta, const RaftLogIdentity *identity)
+{
+	if (meta->system_identifier != identity->system_identifier)
+		return psprintf("The log was last written by the server with system identifier %llu; this server's is %llu.",
+						(unsigned long long) meta->system_identifier,
+						(unsigned long long) identity->system_identifier);
+	if (meta->timeline != identity->timeline)
+		return psprintf("The log was last written on timeline %u; this server, promoted or recovered from an archive, is on timeline %u.",
+						meta->timeline, identity->timeline);
+	if (meta->database != identity->database)
+		return psprintf("The log was last written in the database with OID %u; this one's is %u.",
+						meta->database, identity->database);
+	return NULL;
+}
+
+static char *
+find_other_file(const RaftLogMeta *meta, RaftRelFile file)
+{
+	uint64		number;
+	int64		birth;
+
+	look_at_file(file, &number, &birth);
+	if (meta->file_number == number && meta->file_birth == birth)
+		return NULL;
+	return psprintf("The node has written its log to another file (%s) than \"%s\" (%s): its directory was copied or restored from a backup.",
+					describe_file(meta->file_number, meta->file_birth),
+					raft_rel_path(file), describe_file(number, birth));
+}
+
+/*
+ * Only a restore creates another label.  If the label is missing, it was removed by hand,
+ * which proves nothing; block 0 keeps its hash.
+ */
+static char *
+find_other_backup(const RaftLogMeta *meta)
+{
+	StringInfoData label;
+	uint64		hash;
+	char	   *time;
+
+	read_backup_label(&label);
+	hash = hash_backup_label(&label);
+	if (hash == 0 || hash == meta->backup_label)
+		return NULL;
+	time = backup_start_time(&label);
+	return psprintf("The data directory was restored from a base backup%s%s.",
+					time ? " that was started at " : "", time ? time : "");
+}
+
+static void
+refuse_copy(const RaftLogMeta *meta, RaftRelFile file, const RaftLogIdentity *identity)
+{
+	char	   *detail = find_other_server(meta, identity);
+
+	if (detail != NULL)
+		ereport(ERROR,
+				(errcode(ERRCODE_OBJECT_NOT_IN_PREREQUISITE_STATE),
+				 errmsg("this copy of the Raft log was made by another server"),
+				 errdetail_internal("%s", detail),
+				 errhint("%s", RESET_HINT)));
+	if ((detail = find_other_file(meta, file)) != NULL || (detail = find_other_backup(meta)) != NULL)
+		ereport(ERROR,
+				(errcode(ERRCODE_OBJECT_NOT_IN_PREREQUISITE_STATE),
+				 errmsg("this copy of the Raft log cannot act as its node"),
+				 errdetail("%s A copy may lack votes and entries that the node has acknowledged since.", detail),
+				 errhint("%s", RESET_HINT)));
+}
+
+void
+raft_log_set_identity(RaftLogMeta *meta, RaftRelFile file, const RaftLogIdentity *identity)
+{
+	StringInfoData label;
+
+	meta->system_identifier = identity->system_identifier;
+	meta->timeline = identity->timeline;
+	meta->database = identity->database;
+	look_at_file(file, &meta->file_number, &meta->file_birth);
+	read_backup_label(&label);
+	meta->backup_label = hash_backup_label(&label);
+	if (meta->file_birth == 0)
+		ereport(LOG,
+				(errmsg("file system does not report when a file was created"),
+				 errdetail("Copies of this directory are recognized by inode numbers alone.")));
+}
+
+/*
+ * The permission of raft_reset_identity() applies only to the state that the superuser
+ * has seen.  The start that uses it changes the incarnation, so it cannot be used again.
+ */
+void
+raft_log_check_identity(RaftLogMeta *meta, RaftRelFile file, const RaftLogIdentity *identity)
+{
+	if ((memcmp(meta->group, identity->group, RAFT_GROUP_ID_BYTES) != 0 &&
+		 memcmp(meta->group, identity->former_group, RAFT_GROUP_ID_BYTES) != 0) ||
+		(identity->node != 0 && meta->node != identity->node))
+		ereport(ERROR,
+				(errcode(ERRCODE_OBJECT_NOT_IN_PREREQUISITE_STATE),
+				 errmsg("Raft log in this database belongs to another node"),
+				 errdetail("It belongs to node %u, but table \"%s.node\" names node %u or another group.",
+						   meta->node, RAFT_SCHEMA, identity->node),
+				 errhint("raft_leave() frees this database for another group.")));
+
+	if (identity->vouched_for != 0 && identity->vouched_for == meta->incarnation)
+	{
+		raft_log_set_identity(meta, file, identity);
+		ereport(LOG,
+				(errmsg("accepting this copy of the Raft log because a superuser has confirmed it")));
+		return;
+	}
+	refuse_copy(meta, file, identity);
+}
+
+/* --- starts --- */
+
+static bool
+is_last_met(const RaftLogHistory *history, uint64 incarnation)
+{
+	for (int i = 0; i < RAFT_MAX_MEMBERS; i++)
+	{
+		if (history->met[i].peer != 0 && history->met[i].incarnation == incarnation)
+			return true;
+	}
+	return false;
+}
+
+static void
+add_start(RaftLogHistory *history, uint64 incarnation)
+{
+	uint32		drop = 0;
+
+	if (history->n_starts == RAFT_LOG_MAX_STARTS)
+	{
+		while (is_last_met(history, history->starts[drop]))
+			drop++;				/* there are fewer peers than starts, so this ends */
+		history->n_starts--;
+		memmove(&history->starts[drop], &history->starts[drop + 1],
+				(history->n_starts - drop) * sizeof(uint64));
+	}
+	history->starts[history->n_starts++] = incarnation;
+}
+
+/*
+ * Returns true if the history is intact and was written together with block 0, because
+ * both end with the same start.
+ */
+static bool
+read_history(RaftRelFile file, const RaftLogMeta *meta, RaftLogHistory *history)
+{
+	return raft_pages_read_history(file, history) && history->n_starts > 0 &&
+		history->starts[history->n_starts - 1] == meta->incarnation;
+}
+
+/* The caller must flush this before any message of this start is sent. */
+void
+raft_log_begin_incarnation(RaftLogWriter *writer, RaftLogRecovery *recovery)
+{
+	RaftLogMeta *meta = &writer->meta;
+	RaftLogHistory *history = &writer->history;
+
+	memset(history, 0, sizeof(RaftLogHistory));
+	if (meta->boot_count > 0 && !read_history(writer->pages->file, meta, history))
+		ereport(ERROR,
+				(errcode(ERRCODE_DATA_CORRUPTED),
+				 errmsg("block %d of the Raft log is damaged", (int) RAFT_HISTORY_BLOCK)));
+
+	recovery->n_former_starts = history->n_starts;
+	recovery->former_starts = palloc(Max(history->n_starts, 1) * sizeof(uint64));
+	memcpy(recovery->former_starts, history->starts, history->n_starts * sizeof(uint64));
+
+	meta->incarnation = raft_log_random();
+	meta->boot_count++;
+	add_start(history, meta->incarnation);
+	recovery->incarnation = meta->incarnation;
+	recovery->boot_count = meta->boot_count;
+
+	raft_meta_seal(meta);
+	writer->lsn = raft_pages_write_history(writer->pages, meta, history);
+}
+
+/* Returns the slot of this peer, or a free one, or that of the peer whose last stream is the oldest. */
+static int
+place_of_peer(const RaftLogHistory *history, RaftNodeId peer)
+{
+	for (int i = 0; i < RAFT_MAX_MEMBERS; i++)
+	{
+		if (history->met[i].peer == peer)
+			return i;
+	}
+	for (int i = 0; i < RAFT_MAX_MEMBERS; i++)
+	{
+		if (history->met[i].peer == 0)
+			return i;
+	}
+	for (uint32 start = 0; start < history->n_starts; start++)
+	{
+		for (int i = 0; i < RAFT_MAX_MEMBERS; i++)
+		{
+			if (history->met[i].incarnation == history->starts[start])
+				return i;
+		}
+	}
+	return 0;
+}
+
+void
+raft_log_note_met(RaftLogWriter *writer, RaftNodeId peer)
+{
+	RaftLogHistory *history = &writer->history;
+	ResourceOwner saved;
+	int			place = place_of_peer(history, peer);
+
+	if (history->met[place].peer == peer &&
+		history->met[place].incarnation == writer->meta.incarnation)
+		return;
+	history->met[place].peer = peer;
+	history->met[place].incarnation = writer->meta.incarnation;
+
+	saved = raft_pages_begin();
+	writer->lsn = raft_pages_write_history(writer->pages, &writer->meta, history);
+	raft_pages_end(saved);
+	XLogSetAsyncXactLSN(writer->lsn);
+}
+
+uint64
+raft_log_last_incarnation(RaftRelFile file)
+{
+	ResourceOwner saved = raft_pages_begin();
+	RaftLogMeta meta;
+	RaftMetaResult result = raft_pages_read_meta(file, &meta);
+
+	raft_pages_end(saved);
+	return result == RAFT_META_OK ? meta.incarnation : 0;
+}
+
+/* --- for sessions --- */
+
+static RaftTerm
+read_last_term(RaftRelFile file, const RaftLogMeta *meta)
+{
+	RaftLogReader *reader = raft_log_reader_create(NULL, file);
+	RaftEntry	entry = {.term = meta->base_term};
+	StringInfoData record;
+	RaftIndex	index;
+	uint32		length;
+
+	initStringInfo(&record);
+	if (raft_log_read(reader, meta->last_index, meta->last_index, 0, &record) != 0 &&
+		raft_record_decode((uint8 *) record.data, record.len, record.len, &index, &entry,
+						   &length) != RAFT_DECODE_OK)
+		raft_log_report_damage(meta->last_index, NULL);
+	raft_log_reader_free(reader);
+	return entry.term;
+}
+
+void
+raft_log_summarize(RaftLogSummary *summary)
+{
+	Relation	log = relation_open(raft_log_find_relation(), AccessShareLock);
+	RaftRelFile file = raft_rel_file(log);
+	RaftLogMeta meta;
+	RaftMetaResult result = raft_pages_read_meta(file, &meta);
+	RaftLogIdentity here = {
+		.system_identifier = GetSystemIdentifier(),
+		.timeline = GetWALInsertionTimeLine(),
+		.database = MyDatabaseId
+	};
+
+	relation_close(log, NoLock);
+	raft_log_check_meta(result, &meta);
+	if (result == RAFT_META_EMPTY || meta.incarnation == 0)
+		ereport(ERROR,
+				(errcode(ERRCODE_OBJECT_NOT_IN_PREREQUISITE_STATE),
+				 errmsg("this database has no Raft log")));
+	summary->file = file;
+	memcpy(summary->group, meta.group, RAFT_GROUP_ID_BYTES);
+	summary->log_id = meta.log_id;
+	summary->incarnation = meta.incarnation;
+	summary->last = meta.last_index;
+	summary->last_term = read_last_term(file, &meta);
+	summary->is_copy = find_other_server(&meta, &here) != NULL ||
+		find_other_file(&meta, file) != NULL || find_other_backup(&meta) != NULL;
+	summary->is_at_target = is_at_target(&meta);
+}

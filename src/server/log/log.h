@@ -1,0 +1,238 @@
+/*-------------------------------------------------------------------------
+ *
+ * log.h
+ *	  The log of a group: a byte ring in shared memory for the newest part, over a
+ *	  ring of WAL-logged pages of the table raft.log.
+ *
+ * Both rings address a byte by its position, which only grows.  Records (raft/wire/record.h)
+ * follow each other without gaps, and may span pages.  Block 0 of the table contains the
+ * identity, the hard state (term, vote), the positions and the format version; the ring is
+ * in the later blocks.
+ *
+ * Only the node worker writes.  Any process reads.  A write changes the ring in shared memory
+ * and, through GenericXLog, the buffers of the pages.  It is durable once WAL is flushed up to
+ * raft_log_end().
+ *
+ *-------------------------------------------------------------------------
+ */
+#ifndef RAFT_LOG_H
+#define RAFT_LOG_H
+
+#include "raft_pg.h"
+#include "datatype/timestamp.h"
+#include "access/xlogdefs.h"
+#include "lib/stringinfo.h"
+#include "utils/relcache.h"
+
+/* The shared part of the log, in the group's part of shared memory. */
+typedef struct RaftLogShared RaftLogShared;
+
+extern Size raft_log_shmem_size(void);
+extern void raft_log_shmem_init(void *memory);
+
+/*
+ * The owner of a log.  Stored in block 0 when the log is created, and compared each time
+ * it is opened.
+ */
+typedef struct RaftLogIdentity
+{
+	uint8		group[RAFT_GROUP_ID_BYTES];
+	RaftNodeId	node;
+	uint64		system_identifier;
+	uint32		timeline;
+	uint32		database;		/* OID; CREATE DATABASE ... TEMPLATE also copies the log */
+	uint64		vouched_for;	/* incarnation confirmed by raft_reset_identity(); 0 = none */
+	uint8		former_group[RAFT_GROUP_ID_BYTES];	/* the group that raft_recover() has left; zeros =
+													 * none */
+	RaftIndex	kept_index;		/* last entry to keep when leaving it; 0 = all */
+	uint64		new_log_id;		/* for a new log; 0 = draw one */
+} RaftLogIdentity;
+
+/*
+ * Every start of a node has a random number, its incarnation.  The log remembers this
+ * many, so that a peer that was absent can verify that it meets the same node again: see
+ * server/net/peer_log.h.
+ */
+#define RAFT_LOG_MAX_STARTS		960
+
+/* Return whether a relation is the log, and the log of this database (InvalidOid if it has none). */
+extern bool raft_log_is_relation(Oid relation);
+extern Oid	raft_log_find_relation(void);
+
+/*
+ * The entry after which a log starts if everything up to it came as a copy of the state
+ * machine, and the configuration that is active there.
+ */
+typedef struct RaftLogBase
+{
+	RaftIndex	index;
+	RaftTerm	term;
+	uint64		clock;			/* of that entry */
+	RaftTerm	known_in;		/* current term of the node from which the copy came: >= term */
+	RaftIndex	config_index;	/* <= index */
+	const uint8 *config;		/* payload of that entry */
+	uint32		config_size;
+} RaftLogBase;
+
+/* What raft_log_open() has found, allocated in the current context. */
+typedef struct RaftLogRecovery
+{
+	RaftBoot	boot;			/* commit = the newest commit index that was stored */
+	uint64		clock;			/* clock of the newest entry, dropped or not */
+	uint64		log_id;			/* random number, drawn when the log was created */
+	uint64		boot_count;		/* number of this start; durable when raft_log_open() returns */
+	uint64		incarnation;	/* of this start; durable, too */
+	uint64	   *former_starts;	/* incarnations of earlier starts, oldest first */
+	uint32		n_former_starts;
+	uint8	   *config_data[RAFT_MAX_CONFIGS];	/* payloads of boot.configs, with names */
+	uint32		config_size[RAFT_MAX_CONFIGS];
+} RaftLogRecovery;
+
+/* --- the writer: node worker only --- */
+
+typedef struct RaftLogWriter RaftLogWriter;
+
+/*
+ * Opens the log.  If the table is empty, creates a log of the size raft_pg.log_size with
+ * the bootstrap configuration as entry 1 of term 1.  Increments the boot count and draws
+ * an incarnation.
+ *
+ * Raises ERROR 55000 if the log belongs to another node or is a copy (identity.c), and
+ * XX001 if a record is damaged.  boot.applied is only the lowest possible value, which the
+ * caller must correct.
+ *
+ * base: the last copy of the state machine that was installed here, NULL = none.  If the
+ * log does not contain its last entry, the log restarts after it.  A new log starts
+ * there, without bootstrap.  In any case the node continues in a term that is not older
+ * than known_in.
+ */
+extern RaftLogWriter *raft_log_open(RaftLogShared *shared, RaftRelFile file,
+									const RaftLogIdentity *identity,
+									const uint8 *bootstrap, uint32 bootstrap_size,
+									const RaftLogBase *base, RaftLogRecovery *recovery);
+
+/*
+ * Writes term and vote, a truncation, and entries, atomically.  There is one exception:
+ * after a truncation, if the records need more than three pages, a crash may leave only
+ * term, vote and truncation, as if the entries had come in a second message (README.md).
+ *
+ * records: the encoded records of write->n_entries entries.  commit is stored as a hint
+ * for the next start, and never flushed on its own.
+ *
+ * Ends the process (FATAL) if the caller breaks a promise: the term must not decrease,
+ * entries must follow the last one, committed entries must not be truncated, and the
+ * records must fit into raft_log_free() bytes.
+ */
+extern void raft_log_write(RaftLogWriter *writer, const RaftWrite *write,
+						   const char *records, Size size, RaftIndex commit);
+
+/*
+ * This peer has accepted a stream of this start, so it will not ask for an earlier start.
+ * This becomes durable soon, without waiting.
+ */
+extern void raft_log_note_met(RaftLogWriter *writer, RaftNodeId peer);
+
+/* Returns the LSN up to which WAL must be flushed to make everything written so far durable. */
+extern XLogRecPtr raft_log_end(RaftLogWriter *writer);
+
+/* Drops the entries up to index.  Positions do not change. */
+extern void raft_log_compact(RaftLogWriter *writer, RaftIndex index);
+
+/*
+ * Writes term and vote, drops all entries, and restarts the log after base, atomically.
+ * Raises an error if that would drop a committed entry.
+ */
+extern void raft_log_begin_behind(RaftLogWriter *writer, RaftTerm term, RaftNodeId vote,
+								  const RaftLogBase *base);
+
+/* Extends the table for a log of this size.  Any process may call this. */
+extern void raft_log_reserve(RaftRelFile file, int megabytes);
+
+/* Return the number of pages in the ring: of a log with this size on disk, and of this log. */
+extern uint32 raft_log_pages(int megabytes);
+extern uint32 raft_log_size(RaftLogWriter *writer);
+
+/*
+ * Changes the size of the log.  Its table must already have enough blocks.  Call this
+ * again until it returns true: then the log has this size and needs no other blocks.
+ * Until then, entries must be dropped, because less than half of a smaller log would be
+ * free, or pages from before the last change are still in use.
+ */
+extern bool raft_log_resize(RaftLogWriter *writer, uint32 n_pages);
+
+/*
+ * Returns the number of blocks in use.  After the log was made smaller, these are more
+ * than it needs, until the old pages have been dropped.
+ */
+extern BlockNumber raft_log_blocks(RaftLogWriter *writer);
+
+/*
+ * Return the number of bytes that can still be appended, and the capacity.  A log can be
+ * larger than memory.
+ */
+extern uint64 raft_log_free(RaftLogWriter *writer);
+extern uint64 raft_log_capacity(RaftLogWriter *writer);
+
+/* --- readers: any process --- */
+
+/* Returns the incarnation of the last start; 0 if the log was never opened or is damaged. */
+extern uint64 raft_log_last_incarnation(RaftRelFile file);
+
+/* What a log says about itself, whether its node runs or not. */
+typedef struct RaftLogSummary
+{
+	RaftRelFile file;
+	uint8		group[RAFT_GROUP_ID_BYTES];
+	uint64		log_id;
+	uint64		incarnation;	/* of the last start */
+	RaftIndex	last;
+	RaftTerm	last_term;
+	bool		is_copy;		/* the node has written it on another server, or to another file */
+	bool		is_at_target;	/* since then, PostgreSQL has recovered to a recovery target */
+} RaftLogSummary;
+
+/* Describes the log of this database.  Raises ERROR 55000 if it has none. */
+extern void raft_log_summarize(RaftLogSummary *summary);
+
+typedef struct RaftLogReader RaftLogReader;
+
+/*
+ * Finds the last entry that was dropped from the log, or the first entry if none was, and the configuration active
+ * there.  Allocates the configuration.  Returns false if the log cannot be read.
+ */
+extern bool raft_log_read_base(RaftLogShared *shared, RaftRelFile file, RaftLogBase *base);
+
+/* Creates a reader.  It reads block 0 if shared is NULL or contains another log. */
+extern RaftLogReader *raft_log_reader_create(RaftLogShared *shared, RaftRelFile file);
+extern void raft_log_reader_free(RaftLogReader *reader);
+
+/*
+ * Appends the encoded records first, first + 1, .. last to out, but not more than
+ * max_bytes, except for a single record.  Returns the last index copied, or 0 if first is
+ * not in the log (dropped, truncated, or not there yet).  The records are complete and
+ * consistent even if the writer continues.
+ */
+extern RaftIndex raft_log_read(RaftLogReader *reader, RaftIndex first, RaftIndex last,
+							   Size max_bytes, StringInfo out);
+
+/*
+ * Calls "visit" for each entry of this kind from first to last, or to an earlier entry if there are many.  Returns the
+ * last index read, or 0 if first is not in the log.
+ */
+extern RaftIndex raft_log_visit(RaftLogReader *reader, RaftIndex first, RaftIndex last, uint8 kind,
+								void (*visit) (void *arg, RaftIndex index, const RaftEntry *entry), void *arg);
+
+/* Returns the name of a kind, for raft.log and for messages. */
+extern const char *raft_log_kind_name(uint8 kind);
+
+/* Reads the clock of an entry (RaftEntry.clock).  Returns false if the entry is not in this log. */
+extern bool raft_log_entry_clock(RaftLogShared *shared, RaftRelFile file, RaftIndex index, uint64 *clock);
+
+/* The core's RaftBatchEnd.  arg is a RaftLogReader. */
+extern RaftIndex raft_log_batch_end(void *arg, RaftIndex first, RaftIndex last,
+									uint32_t max_bytes, uint32_t *bytes);
+
+/* Returns the last index to drop in order to free at least this many bytes. */
+extern RaftIndex raft_log_index_to_free(RaftLogReader *reader, uint64 bytes);
+
+#endif							/* RAFT_LOG_H */

@@ -1,0 +1,197 @@
+/*-------------------------------------------------------------------------
+ *
+ * pages.h
+ *	  Layout of the table raft.log on disk, and the functions that read and write its
+ *	  pages.  Only for the files in this folder.
+ *
+ *-------------------------------------------------------------------------
+ */
+#ifndef RAFT_LOG_PAGES_H
+#define RAFT_LOG_PAGES_H
+
+#include "access/xlogdefs.h"
+#include "server/log/log.h"
+#include "storage/buf.h"
+#include "storage/bufpage.h"
+#include "storage/bufmgr.h"
+#include "utils/resowner.h"
+
+/*
+ * Increment RAFT_LOG_FORMAT whenever the meaning of a byte on these pages changes.  A
+ * server refuses a log with another number.  See README.md.
+ */
+#define RAFT_LOG_MAGIC			0x54464152	/* "RAFT" */
+#define RAFT_LOG_FORMAT			6
+
+/* The special space at the end of every page. */
+typedef struct RaftPageSpecial
+{
+	uint64		page_no;		/* ring page: its number, which grows with the positions */
+	uint64		first_index;	/* lowest index whose record starts on this page or a later one */
+	uint16		first_offset;	/* offset in the payload where it starts, or RAFT_PAGE_NO_START */
+	uint16		kind;			/* RaftPageKind */
+	uint32		magic;			/* RAFT_LOG_MAGIC */
+} RaftPageSpecial;
+
+#define RAFT_PAGE_NO_START		0xFFFF
+
+typedef enum RaftPageKind
+{
+	RAFT_PAGE_META = 1,
+	RAFT_PAGE_CONFIG = 2,
+	RAFT_PAGE_RING = 3,
+	RAFT_PAGE_HISTORY = 4
+} RaftPageKind;
+
+#define RAFT_PAGE_HEADER		MAXALIGN(SizeOfPageHeaderData)
+#define RAFT_PAGE_PAYLOAD		(BLCKSZ - RAFT_PAGE_HEADER - MAXALIGN(sizeof(RaftPageSpecial)))
+
+/* Blocks: the meta page, the base configuration, the history of starts, the ring. */
+#define RAFT_META_BLOCK			0
+#define RAFT_CONFIG_BLOCK		1
+#define RAFT_CONFIG_BLOCKS		((RAFT_MAX_CONFIG_BYTES + RAFT_PAGE_PAYLOAD - 1) / RAFT_PAGE_PAYLOAD)
+#define RAFT_HISTORY_BLOCK		(RAFT_CONFIG_BLOCK + RAFT_CONFIG_BLOCKS)
+#define RAFT_RING_BLOCK			(RAFT_HISTORY_BLOCK + 1)
+
+/* A ring of blocks for the pages from number "from" on.  That page is at place "at". */
+typedef struct RaftPageRing
+{
+	uint64		from;
+	uint32		at;				/* < n_pages */
+	uint32		n_pages;
+} RaftPageRing;
+
+/* Maps pages to blocks: see page_map.c. */
+typedef struct RaftPageMap
+{
+	RaftPageRing now;
+	RaftPageRing former;		/* for the pages before now.from; n_pages 0 = none */
+} RaftPageMap;
+
+/* Payload of block 0.  Positions and page_no count payload bytes, starting from 0. */
+typedef struct RaftLogMeta
+{
+	uint32		magic;
+	uint32		format;
+	uint32		page_payload;	/* RAFT_PAGE_PAYLOAD of the server that created it */
+	uint32		timeline;
+	RaftPageMap map;
+
+	/* the owner of the log */
+	uint8		group[RAFT_GROUP_ID_BYTES];
+	uint64		system_identifier;
+	RaftNodeId	node;
+	uint32		database;		/* oid */
+	uint64		boot_count;
+	uint64		log_id;			/* random number of this log */
+
+	/* identifies this copy of the log: see identity.c */
+	uint64		incarnation;	/* random number of the last start */
+	uint64		file_number;	/* inode of the log's first file */
+	int64		file_birth;		/* when that file was created, ns since 1970; 0 = unknown */
+	uint64		backup_label;	/* hash of the backup the directory came from; 0 = none */
+
+	/* the newest configuration before first_index, stored in the configuration blocks */
+	RaftIndex	config_index;
+	uint32		config_size;	/* 0 = none */
+	uint32		config_crc;
+
+	/* the following fields change with almost every write */
+	RaftIndex	first_index;	/* last_index + 1 if the log is empty */
+	uint64		first_pos;		/* position of its record */
+	RaftTerm	base_term;		/* term of entry first_index - 1 */
+	uint64		base_clock;		/* clock of that entry */
+	RaftTerm	term;
+	uint64		promise;		/* as in RaftWrite */
+	RaftNodeId	vote;
+	uint32		truncations;	/* number of truncations, so that readers notice them */
+	RaftIndex	commit;			/* a hint: entries up to here are committed, perhaps more */
+	RaftIndex	last_index;
+	uint64		tail;			/* position after the last record */
+	uint32		crc;			/* CRC-32C of all fields above */
+	uint32		unused;
+} RaftLogMeta;
+
+/* Payload of the history block. */
+typedef struct RaftLogHistory
+{
+	uint32		crc;			/* CRC-32C of all fields below */
+	uint32		n_starts;
+
+	/* the start whose stream each peer last accepted, as far as we know */
+	struct
+	{
+		RaftNodeId	peer;		/* 0 = none */
+		uint32		unused;
+		uint64		incarnation;
+	}			met[RAFT_MAX_MEMBERS];
+
+	uint64		starts[RAFT_LOG_MAX_STARTS];	/* incarnations of the starts, oldest first */
+} RaftLogHistory;
+
+typedef enum RaftMetaResult
+{
+	RAFT_META_OK,
+	RAFT_META_EMPTY,			/* the table contains no log yet */
+	RAFT_META_FORMAT,			/* another format version or page size */
+	RAFT_META_DAMAGED
+} RaftMetaResult;
+
+/* The writer's data about its table. */
+typedef struct RaftLogPages
+{
+	RaftRelFile file;
+	Relation	relation;		/* a fake one, with the fields that GenericXLogStart() needs */
+	MemoryContext context;		/* memory for GenericXLogStart(), reused each time */
+} RaftLogPages;
+
+static inline uint64
+raft_page_of(uint64 pos)
+{
+	return pos / RAFT_PAGE_PAYLOAD;
+}
+
+static inline uint64
+raft_page_start(uint64 page_no)
+{
+	return page_no * RAFT_PAGE_PAYLOAD;
+}
+
+/* Begin and end access to buffers.  Outside a transaction, pins belong to a resource owner of our own. */
+extern ResourceOwner raft_pages_begin(void);
+extern void raft_pages_end(ResourceOwner saved);
+
+/* page_map.c */
+extern BlockNumber raft_page_block(const RaftPageMap *map, uint64 page_no);
+extern uint64 raft_page_map_end(const RaftPageMap *map, uint64 first_page);
+extern RaftPageMap raft_page_map_resized(const RaftPageMap *map, uint64 first_page, uint64 next,
+										 uint32 n_pages);
+
+/* pages.c: layout, space on disk, reading */
+extern void raft_page_init(Page page, RaftPageKind kind, uint64 page_no);
+extern RaftPageSpecial *raft_page_check(Page page, RaftPageKind kind, uint64 page_no);
+extern void raft_pages_reserve(RaftRelFile file, uint32 n_pages, bool creating);
+extern RaftMetaResult raft_pages_read_meta(RaftRelFile file, RaftLogMeta *meta);
+extern void raft_meta_seal(RaftLogMeta *meta);
+extern uint32 raft_history_crc(const RaftLogHistory *history);
+extern bool raft_pages_read_config(RaftRelFile file, const RaftLogMeta *meta, uint8 *out);
+extern bool raft_pages_read_history(RaftRelFile file, RaftLogHistory *history);
+extern bool raft_pages_copy(RaftRelFile file, const RaftPageMap *map, uint64 pos, Size size,
+							char *out, BufferAccessStrategy strategy);
+extern bool raft_pages_locate(RaftRelFile file, const RaftPageMap *map,
+							  uint64 first_pos, uint64 tail, RaftIndex index, uint64 *pos);
+extern bool raft_pages_first_from(RaftRelFile file, const RaftPageMap *map,
+								  uint64 page_no, RaftIndex *index);
+
+/* page_write.c: every change, WAL-logged */
+extern RaftLogPages *raft_pages_open(RaftRelFile file);
+extern XLogRecPtr raft_pages_write(RaftLogPages *pages, const RaftLogMeta *meta,
+								   uint64 pos, RaftIndex first,
+								   const char *records, Size size);
+extern bool raft_pages_write_is_atomic(uint64 pos, Size size);
+extern XLogRecPtr raft_pages_write_config(RaftLogPages *pages, const RaftLogMeta *meta,
+										  const uint8 *config);
+extern XLogRecPtr raft_pages_write_history(RaftLogPages *pages, const RaftLogMeta *meta,
+										   RaftLogHistory *history);
+
+#endif							/* RAFT_LOG_PAGES_H */

@@ -1,0 +1,71 @@
+/*-------------------------------------------------------------------------
+ *
+ * ring.h
+ *	  The newest part of the log in shared memory.  Only for the files in this folder.
+ *
+ *-------------------------------------------------------------------------
+ */
+#ifndef RAFT_LOG_RING_H
+#define RAFT_LOG_RING_H
+
+#include "server/log/pages.h"
+#include "port/atomics.h"
+
+/*
+ * The positions of the log at some moment.  They may be outdated at once, so a reader
+ * that has copied something must check them again afterwards.
+ */
+typedef struct RaftLogView
+{
+	bool		shared;			/* from shared memory, else from block 0 */
+	uint64		generation;		/* changes with each truncation */
+	RaftPageMap map;
+	RaftIndex	first_index;
+	uint64		first_pos;
+	RaftIndex	last_index;
+	uint64		tail;			/* at or after the end of last_index */
+} RaftLogView;
+
+/* --- the writer --- */
+
+/* Initializes the shared part for a log: empty, and not ready for readers. */
+extern void raft_ring_reset(RaftLogShared *shared, RaftRelFile file, const RaftPageMap *map,
+							RaftIndex first_index, uint64 first_pos);
+
+/* Changes the map from pages to blocks. */
+extern void raft_ring_set_map(RaftLogShared *shared, const RaftPageMap *map);
+
+/* Allows readers to use the shared part. */
+extern void raft_ring_set_ready(RaftLogShared *shared);
+
+/* Copies the records first .. first + n - 1, and then makes them visible to readers. */
+extern void raft_ring_append(RaftLogShared *shared, RaftIndex first, uint32 n,
+							 const char *records, Size size);
+
+/* Removes index, whose record starts at pos, and everything after it. */
+extern void raft_ring_truncate(RaftLogShared *shared, RaftIndex index, uint64 pos);
+
+extern void raft_ring_compact(RaftLogShared *shared, RaftIndex first_index,
+							  uint64 first_pos);
+
+/* --- readers --- */
+
+/* Gets the positions.  Returns false if the shared part does not contain this log. */
+extern bool raft_ring_view(RaftLogShared *shared, RaftRelFile file, RaftLogView *view);
+
+/* Returns true if there was no truncation since the view was taken. */
+extern bool raft_ring_unchanged(RaftLogShared *shared, const RaftLogView *view);
+
+/* Gets the position of a record.  Returns false if the ring no longer knows it. */
+extern bool raft_ring_position(RaftLogShared *shared, RaftIndex index, uint64 *pos);
+
+/*
+ * Returns the last index of a batch that starts at first, ends at last or earlier, and
+ * has at most max_bytes, but at least one record.  If out is not NULL, appends the
+ * records to it.  Returns 0 if the ring no longer contains them.  The result is valid
+ * only if raft_ring_unchanged().
+ */
+extern RaftIndex raft_ring_read(RaftLogShared *shared, RaftIndex first, RaftIndex last,
+								Size max_bytes, Size *bytes, StringInfo out);
+
+#endif							/* RAFT_LOG_RING_H */

@@ -1,0 +1,402 @@
+/*-------------------------------------------------------------------------
+ *
+ * writer.c
+ *	  Changes the log.  Only the group's node worker does so.
+ *
+ * A change is written first to the pages, as WAL records, and then to the ring, where readers see it.
+ * Only raft_log_open() waits for the disk; otherwise another process flushes.
+ *
+ * After an error the writer must not be used again.  The worker ends, and the next raft_log_open() uses
+ * what block 0 contains.
+ *
+ *-------------------------------------------------------------------------
+ */
+#include "postgres.h"
+
+#include "access/xlog.h"
+#include "util/host_mutants.h"
+#include "utils/memutils.h"
+
+#include "server/log/writer.h"
+
+/* --- size --- */
+
+uint32
+raft_log_pages(int megabytes)
+{
+	return (uint32) ((uint64) megabytes * 1024 * 1024 / BLCKSZ - RAFT_RING_BLOCK);
+}
+
+void
+raft_log_reserve(RaftRelFile file, int megabytes)
+{
+	raft_pages_reserve(file, raft_log_pages(megabytes), false);
+}
+
+BlockNumber
+raft_log_blocks(RaftLogWriter *writer)
+{
+	const RaftPageMap *map = &writer->meta.map;
+
+	if (raft_page_of(writer->meta.first_pos) >= map->now.from)
+		return RAFT_RING_BLOCK + map->now.n_pages;
+	return RAFT_RING_BLOCK + Max(map->now.n_pages, map->former.n_pages);
+}
+
+/* Writes a new map from pages to blocks. */
+static void
+write_map(RaftLogWriter *writer, RaftLogMeta *meta)
+{
+	ResourceOwner saved = raft_pages_begin();
+
+	raft_meta_seal(meta);
+	writer->lsn = raft_pages_write(writer->pages, meta, meta->tail, meta->last_index + 1, NULL, 0);
+	if (meta->tail != writer->meta.tail)
+	{
+		raft_ring_reset(writer->shared, writer->pages->file, &meta->map, meta->first_index, meta->first_pos);
+		raft_ring_set_ready(writer->shared);
+	}
+	else
+		raft_ring_set_map(writer->shared, &meta->map);
+	writer->meta = *meta;
+	raft_pages_end(saved);
+}
+
+bool
+raft_log_resize(RaftLogWriter *writer, uint32 n_pages)
+{
+	RaftLogMeta meta = writer->meta;
+	uint64		next = raft_page_of(meta.tail + RAFT_PAGE_PAYLOAD - 1);
+	uint64		room = raft_page_map_end(&meta.map, raft_page_of(meta.first_pos)) - next;
+	uint64		new_room;
+
+	if (raft_log_blocks(writer) == RAFT_RING_BLOCK + n_pages && raft_log_size(writer) == n_pages)
+		return true;
+	if (meta.first_index > meta.last_index)
+	{
+		/* an empty log needs no page of the former ring */
+		meta.first_pos = meta.tail = raft_page_start(next);
+		meta.truncations++;
+	}
+	else if (raft_page_of(meta.first_pos) < meta.map.now.from || raft_log_size(writer) == n_pages)
+		return false;			/* a map contains at most two rings */
+
+	meta.map = raft_page_map_resized(&meta.map, raft_page_of(meta.first_pos), next, n_pages);
+	new_room = raft_page_map_end(&meta.map, raft_page_of(meta.first_pos)) - next;
+	if (new_room < room && new_room < n_pages / 2)
+		return false;
+	write_map(writer, &meta);
+	return raft_log_blocks(writer) == RAFT_RING_BLOCK + n_pages;
+}
+
+/* --- opening --- */
+
+/* Remembers the index of a configuration for compaction. */
+void
+raft_log_note_config(RaftLogWriter *writer, RaftIndex index)
+{
+	if (writer->n_configs == writer->max_configs)
+	{
+		writer->max_configs *= 2;
+		writer->configs = repalloc(writer->configs,
+								   writer->max_configs * sizeof(RaftIndex));
+	}
+	writer->configs[writer->n_configs++] = index;
+}
+
+StaticAssertDecl(UINT64CONST(1024) * 1024 * RAFT_MAX_LOG_SIZE_MB / BLCKSZ < MaxBlockNumber,
+				 "the pages of the largest log can be numbered");
+
+/*
+ * In a group of one, the configuration contains the log from the start, because there are
+ * no other members to wait for.  The first entry of an existing group is copied
+ * unchanged.
+ */
+static uint32
+name_single_log(uint8 config[RAFT_MAX_CONFIG_BYTES], const uint8 *bootstrap, uint32 size, uint64 log_id)
+{
+	RaftConfig	decoded;
+	RaftMemberInfo members[RAFT_MAX_MEMBERS];
+
+	if (raft_config_decode(bootstrap, size, &decoded, members) != RAFT_DECODE_OK)
+		elog(ERROR, "invalid configuration for a new Raft log");
+	if (decoded.n_members == 1 && members[0].log_id == 0)
+		members[0].log_id = log_id;
+	return (uint32) raft_config_encode(config, RAFT_MAX_CONFIG_BYTES, members, decoded.n_members,
+									   decoded.highest_id);
+}
+
+/* Writes the first entry of a new group's log, which is the same on every member. */
+static void
+write_bootstrap(RaftLogWriter *writer, const uint8 *bootstrap, uint32 bootstrap_size)
+{
+	RaftLogMeta *meta = &writer->meta;
+	uint8	   *config = palloc(RAFT_MAX_CONFIG_BYTES);
+	RaftEntry	entry = {.term = 1,.kind = RAFT_ENTRY_CONFIG,.data = config};
+	uint8		header[RAFT_RECORD_HEADER];
+
+	entry.size = name_single_log(config, bootstrap, bootstrap_size, meta->log_id);
+	meta->term = 1;
+	meta->first_index = 1;
+	meta->last_index = 1;
+	meta->tail = RAFT_RECORD_HEADER + entry.size;
+	raft_meta_seal(meta);
+
+	raft_record_header(header, 1, &entry);
+	resetStringInfo(&writer->scratch);
+	appendBinaryStringInfo(&writer->scratch, (char *) header, RAFT_RECORD_HEADER);
+	appendBinaryStringInfo(&writer->scratch, (const char *) config, entry.size);
+	raft_pages_write(writer->pages, meta, 0, 1, writer->scratch.data, writer->scratch.len);
+	pfree(config);
+}
+
+/*
+ * Creates a log in the empty table.  First reserves its space, and writes block 0 last,
+ * so that a full disk or a crash leaves either an empty table or a complete log.
+ */
+static void
+create_log(RaftLogWriter *writer, const RaftLogIdentity *identity,
+		   const uint8 *bootstrap, uint32 bootstrap_size, const RaftLogBase *base)
+{
+	RaftLogMeta *meta = &writer->meta;
+
+	memset(meta, 0, sizeof(RaftLogMeta));
+	meta->magic = RAFT_LOG_MAGIC;
+	meta->format = RAFT_LOG_FORMAT;
+	meta->map.now.n_pages = raft_log_pages(raft_log_size_mb);
+	meta->page_payload = RAFT_PAGE_PAYLOAD;
+	memcpy(meta->group, identity->group, RAFT_GROUP_ID_BYTES);
+	meta->node = identity->node;
+	meta->log_id = identity->new_log_id != 0 ? identity->new_log_id : raft_log_random();
+
+	raft_pages_reserve(writer->pages->file, meta->map.now.n_pages, true);
+	raft_log_set_identity(meta, writer->pages->file, identity);
+	if (base != NULL)
+		raft_log_begin_behind(writer, base->known_in, 0, base);
+	else
+		write_bootstrap(writer, bootstrap, bootstrap_size);
+}
+
+/*
+ * The process may have ended after the copy was committed and before the core knew of it.
+ * The tables contain only committed entries, and a core acknowledges such entries without
+ * comparing them.  So the node must no longer follow a leader of an older term, which may
+ * have other entries there.
+ */
+static void
+follow_base(RaftLogWriter *writer, const RaftLogBase *base, RaftLogRecovery *recovery)
+{
+	bool		is_newer = base->known_in > writer->meta.term && !RAFT_HOST_MUTANT(LOG_SOURCE_TERM_LOST);
+	RaftWrite	write = {.term = is_newer ? base->known_in : writer->meta.term,.vote = is_newer ? 0 : writer->meta.vote,.promise = writer->meta.promise};
+
+	if (!raft_log_knows_base(recovery, base))
+		raft_log_begin_behind(writer, Max(write.term, base->term), write.vote, base);
+	else if (is_newer)
+		raft_log_write(writer, &write, NULL, 0, 0);
+	else
+		return;
+	raft_log_recover(writer, recovery);
+}
+
+RaftLogWriter *
+raft_log_open(RaftLogShared *shared, RaftRelFile file, const RaftLogIdentity *identity,
+			  const uint8 *bootstrap, uint32 bootstrap_size,
+			  const RaftLogBase *base, RaftLogRecovery *recovery)
+{
+	ResourceOwner saved = raft_pages_begin();
+	MemoryContext context = AllocSetContextCreate(CurrentMemoryContext, "raft log",
+												  ALLOCSET_DEFAULT_SIZES);
+	MemoryContext caller = MemoryContextSwitchTo(context);
+	RaftLogWriter *writer = palloc0(sizeof(RaftLogWriter));
+	RaftMetaResult result;
+
+	writer->context = context;
+	writer->shared = shared;
+	writer->pages = raft_pages_open(file);
+	writer->reader = raft_log_reader_create(shared, file);
+	initStringInfo(&writer->scratch);
+	writer->max_configs = 16;
+	writer->configs = palloc(writer->max_configs * sizeof(RaftIndex));
+
+	result = raft_pages_read_meta(file, &writer->meta);
+	raft_log_check_meta(result, &writer->meta);
+	if (result == RAFT_META_EMPTY)
+		create_log(writer, identity, bootstrap, bootstrap_size, base);
+	else
+	{
+		raft_log_check_identity(&writer->meta, file, identity);
+		/* after some restores, blocks are missing that no WAL record has mentioned */
+		raft_pages_reserve(file, raft_log_blocks(writer) - RAFT_RING_BLOCK, false);
+	}
+
+	MemoryContextSwitchTo(caller);
+	raft_log_recover(writer, recovery);
+	if (base != NULL)
+		follow_base(writer, base, recovery);
+	if (memcmp(writer->meta.group, identity->group, RAFT_GROUP_ID_BYTES) != 0)
+	{
+		raft_log_leave_group(writer, identity, bootstrap, bootstrap_size, recovery->clock);
+		raft_log_recover(writer, recovery);
+	}
+
+	raft_log_begin_incarnation(writer, recovery);
+	XLogFlush(writer->lsn);
+	recovery->log_id = writer->meta.log_id;
+
+	raft_ring_set_ready(shared);
+	raft_pages_end(saved);
+	return writer;
+}
+
+/* --- writing --- */
+
+uint32
+raft_log_size(RaftLogWriter *writer)
+{
+	return writer->meta.map.now.n_pages;
+}
+
+uint64
+raft_log_capacity(RaftLogWriter *writer)
+{
+	return (uint64) writer->meta.map.now.n_pages * RAFT_PAGE_PAYLOAD;
+}
+
+/* The page with the first record is not free, even if a part of it was dropped. */
+static uint64
+free_after(const RaftLogMeta *meta)
+{
+	uint64		end = raft_page_map_end(&meta->map, raft_page_of(meta->first_pos));
+
+	if (RAFT_HOST_MUTANT(LOG_FREE_PART_PAGE))
+		return raft_page_start(end) + meta->first_pos % RAFT_PAGE_PAYLOAD - meta->tail;
+	return raft_page_start(end) - meta->tail;
+}
+
+uint64
+raft_log_free(RaftLogWriter *writer)
+{
+	return free_after(&writer->meta);
+}
+
+/*
+ * Checks the caller's promises.  If one is broken, nothing is written, but the core's
+ * view of the log is wrong.  So the worker ends, and only the worker, because the
+ * server's data is intact.
+ */
+static void
+check_write(const RaftLogMeta *meta, const RaftWrite *write, const char *records, Size size)
+{
+	Size		seen = 0;
+
+	if (write->term < meta->term)
+		elog(FATAL, "term %llu of the Raft log would go back to %llu",
+			 (unsigned long long) meta->term, (unsigned long long) write->term);
+	if (write->n_entries > 0 && write->first != meta->last_index + 1)
+		elog(FATAL, "entry %llu would follow entry %llu of the Raft log",
+			 (unsigned long long) write->first, (unsigned long long) meta->last_index);
+	for (uint32 i = 0; i < write->n_entries; i++)
+	{
+		uint32		length = 0;
+
+		if (seen + RAFT_RECORD_HEADER <= size)
+			length = raft_record_length((const uint8 *) records + seen);
+		if (length < RAFT_RECORD_HEADER || length > size - seen)
+			elog(FATAL, "the records to write to the Raft log are malformed");
+		seen += length;
+	}
+	if (seen != size)
+		elog(FATAL, "the records to write to the Raft log are malformed");
+	if (size > free_after(meta))
+		elog(FATAL, "%zu bytes do not fit the " UINT64_FORMAT " bytes that are free in the Raft log",
+			 size, free_after(meta));
+}
+
+/* Truncates the log from an index on, in meta and for readers. */
+static void
+truncate_tail(RaftLogWriter *writer, RaftLogMeta *meta, RaftIndex from)
+{
+	uint64		pos;
+
+	if (from < meta->first_index || from <= meta->commit)
+		elog(FATAL, "entries from %llu on would be cut off the Raft log, which begins at %llu and is committed up to %llu",
+			 (unsigned long long) from, (unsigned long long) meta->first_index,
+			 (unsigned long long) meta->commit);
+
+	pos = raft_log_position(writer->reader, from);
+	meta->last_index = from - 1;
+	meta->tail = pos;
+	meta->truncations++;
+	while (writer->n_configs > 0 && writer->configs[writer->n_configs - 1] >= from &&
+		   !RAFT_HOST_MUTANT(LOG_CONFIG_KEPT))
+		writer->n_configs--;
+	raft_ring_truncate(writer->shared, from, pos);
+}
+
+/* Remembers the configurations among the new entries. */
+static void
+note_configs(RaftLogWriter *writer, const RaftWrite *write, const char *records)
+{
+	const uint8 *record = (const uint8 *) records;
+
+	for (uint32 i = 0; i < write->n_entries; i++)
+	{
+		if (raft_record_kind(record) == RAFT_ENTRY_CONFIG)
+			raft_log_note_config(writer, write->first + i);
+		record += raft_record_length(record);
+	}
+}
+
+void
+raft_log_write(RaftLogWriter *writer, const RaftWrite *write, const char *records,
+			   Size size, RaftIndex commit)
+{
+	ResourceOwner saved = raft_pages_begin();
+	RaftLogMeta meta = writer->meta;
+	uint64		pos;
+	bool		truncate = write->truncate_from != 0 &&
+		write->truncate_from <= meta.last_index;
+
+	if (truncate)
+		truncate_tail(writer, &meta, write->truncate_from);
+	check_write(&meta, write, records, size);
+
+	meta.term = write->term;
+	if (write->vote != 0 || !RAFT_HOST_MUTANT(LOG_VOTE_KEPT))
+		meta.vote = write->vote;
+	meta.promise = write->promise;
+	pos = meta.tail;
+
+	/*
+	 * Records on more than three pages need several WAL records.  A crash between them
+	 * must not leave the old tail after new bytes have been written.  So the truncation
+	 * is written separately before, as if the leader had sent the entries in a second
+	 * message.
+	 */
+	if (truncate && !raft_pages_write_is_atomic(pos, size))
+	{
+		raft_meta_seal(&meta);
+		raft_pages_write(writer->pages, &meta, pos, write->first, NULL, 0);
+	}
+
+	if (write->n_entries > 0)
+		meta.last_index = write->first + write->n_entries - 1;
+	meta.tail = pos + size;
+	meta.commit = Max(meta.commit, Min(commit, meta.last_index));
+	raft_meta_seal(&meta);
+	writer->lsn = raft_pages_write(writer->pages, &meta, pos, write->first, records, size);
+	writer->meta = meta;
+
+	if (write->n_entries > 0)
+	{
+		note_configs(writer, write, records);
+		raft_ring_append(writer->shared, write->first, write->n_entries, records, size);
+	}
+	raft_pages_end(saved);
+}
+
+XLogRecPtr
+raft_log_end(RaftLogWriter *writer)
+{
+	return writer->lsn;
+}

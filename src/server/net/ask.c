@@ -1,0 +1,473 @@
+/*-------------------------------------------------------------------------
+ *
+ * ask.c
+ *	  Sends a query to each of the other members, in parallel.
+ *
+ *	 (resolving) ---> connecting ---> querying ---> done
+ *		 |				  |				 |			 ^
+ *		 '----------------+--------------+-----------'	error, or the deadline
+ *
+ * We open a connection to each member for the query, and close it afterwards.  It uses
+ * the same connection string, and therefore the same credentials, as the stream.  So
+ * the result is up to date and comes from the member itself, whatever the state of the
+ * streams.  There is one deadline for all members together: however many of them are
+ * dead, paused or behind a firewall, we wait for it only once.
+ *
+ *-------------------------------------------------------------------------
+ */
+#include "raft_pg.h"
+
+#include <netdb.h>
+
+#include "miscadmin.h"
+#include "server/net/ask.h"
+#include "server/net/link.h"
+#include "storage/fd.h"
+#include "storage/latch.h"
+#include "utils/memutils.h"
+
+typedef enum QuestionState
+{
+	ASK_RESOLVING,
+	ASK_CONNECTING,
+	ASK_QUERYING,
+	ASK_DONE
+} QuestionState;
+
+typedef struct Question
+{
+	RaftAnswer *answer;
+	QuestionState state;
+	RaftAddresses addresses;
+	int			turn;			/* index of the address in use */
+	int			lookup;			/* -1 = none */
+	PGconn	   *conn;
+	PGresult   *result;
+	uint32		wants;			/* WL_SOCKET_* */
+} Question;
+
+typedef struct Asking
+{
+	const char *self_name;
+	WaitEventSet *set;
+	int			n;
+	Question	questions[RAFT_MAX_MEMBERS];
+} Asking;
+
+/* --- closing --- */
+
+static void
+close_connection(Question *question)
+{
+	PQclear(question->result);
+	question->result = NULL;
+	if (question->conn == NULL)
+		return;
+	PQfinish(question->conn);
+	question->conn = NULL;
+	ReleaseExternalFD();
+}
+
+static void
+close_lookup(Question *question)
+{
+	if (question->lookup < 0)
+		return;
+	raft_lookup_end(question->lookup);
+	question->lookup = -1;
+	ReleaseExternalFD();
+}
+
+static void
+free_set(Asking *asking)
+{
+	if (asking->set != NULL)
+		FreeWaitEventSet(asking->set);
+	asking->set = NULL;
+}
+
+/* Closes whatever is still open, perhaps after an ERROR. */
+static void
+close_all(Asking *asking)
+{
+	free_set(asking);
+	for (int i = 0; i < asking->n; i++)
+	{
+		close_connection(&asking->questions[i]);
+		close_lookup(&asking->questions[i]);
+	}
+}
+
+/* Ends the question with an error, as one line without libpq's trailing newline. */
+static void
+failed(Question *question, const char *error)
+{
+	char	   *text = pstrdup(error);
+	Size		length = strlen(text);
+
+	while (length > 0 && text[length - 1] == '\n')
+		text[--length] = '\0';
+	for (char *c = text; *c != '\0'; c++)
+	{
+		if (*c == '\n' || *c == '\t')
+			*c = ' ';
+	}
+	question->answer->error = text;
+	question->state = ASK_DONE;
+	close_connection(question);
+	close_lookup(question);
+}
+
+/* --- connecting --- */
+
+static void
+connect_member(Asking *asking, Question *question)
+{
+	RaftAddresses *known = &question->addresses;
+	RaftConnParams params;
+
+	if (!AcquireExternalFD())
+	{
+		failed(question, "too many open files in this session");
+		return;
+	}
+	raft_conninfo_params(&params, question->answer->conninfo,
+						 known->n > 0 ? known->address[question->turn] : NULL,
+						 asking->self_name, question->answer->name);
+	question->conn = PQconnectStartParams(params.keywords, params.values, 1);
+	if (question->conn == NULL)
+	{
+		ReleaseExternalFD();
+		failed(question, "out of memory");
+		return;
+	}
+	if (PQstatus(question->conn) == CONNECTION_BAD)
+	{
+		failed(question, PQerrorMessage(question->conn));
+		return;
+	}
+	question->state = ASK_CONNECTING;
+	question->wants = WL_SOCKET_WRITEABLE;
+}
+
+static void
+begin(Asking *asking, Question *question)
+{
+	char		host[RAFT_MAX_CONNINFO + 1];
+
+	raft_conninfo_host_name(question->answer->conninfo, host, sizeof(host));
+	if (host[0] == '\0')
+	{
+		connect_member(asking, question);
+		return;
+	}
+
+	if (AcquireExternalFD())
+	{
+		question->lookup = raft_lookup_begin(host);
+		if (question->lookup < 0)
+			ReleaseExternalFD();
+	}
+	if (question->lookup < 0)
+	{
+		failed(question, psprintf("could not look up host name \"%s\": %m", host));
+		return;
+	}
+	question->state = ASK_RESOLVING;
+	question->wants = WL_SOCKET_READABLE;
+}
+
+static void
+advance_resolving(Asking *asking, Question *question)
+{
+	RaftAddresses *found = &question->addresses;
+
+	if (!raft_lookup_answer(question->lookup, found))
+		return;
+	close_lookup(question);
+	if (found->n > 0)
+		connect_member(asking, question);
+	else
+		failed(question, psprintf("could not translate host name to address: %s",
+								  found->error == EAI_SYSTEM ? strerror(found->system_error) :
+								  gai_strerror(found->error)));
+}
+
+/* --- querying --- */
+
+static void
+send_query(Question *question)
+{
+	question->answer->reached = true;
+	if (question->answer->query == NULL)
+	{
+		question->answer->connection = question->conn;
+		question->conn = NULL;
+		question->state = ASK_DONE;
+		return;
+	}
+	if (PQsetnonblocking(question->conn, 1) != 0 ||
+		PQsendQuery(question->conn, question->answer->query) != 1)
+	{
+		failed(question, PQerrorMessage(question->conn));
+		return;
+	}
+	question->state = ASK_QUERYING;
+	question->wants = WL_SOCKET_READABLE | WL_SOCKET_WRITEABLE;
+}
+
+static void
+advance_connecting(Asking *asking, Question *question)
+{
+	switch (PQconnectPoll(question->conn))
+	{
+		case PGRES_POLLING_READING:
+			question->wants = WL_SOCKET_READABLE;
+			break;
+		case PGRES_POLLING_WRITING:
+			question->wants = WL_SOCKET_WRITEABLE;
+			break;
+		case PGRES_POLLING_OK:
+			send_query(question);
+			break;
+		default:
+			if (question->turn + 1 < question->addresses.n)
+			{
+				question->turn++;
+				close_connection(question);
+				connect_member(asking, question);
+			}
+			else
+				failed(question, PQerrorMessage(question->conn));
+			break;
+	}
+}
+
+static void
+keep_rows(RaftAnswer *answer, const PGresult *result)
+{
+	answer->n_rows = PQntuples(result);
+	answer->n_columns = PQnfields(result);
+	answer->values = palloc0(sizeof(char *) * Max(answer->n_rows * answer->n_columns, 1));
+	for (int row = 0; row < answer->n_rows; row++)
+	{
+		for (int column = 0; column < answer->n_columns; column++)
+		{
+			if (!PQgetisnull(result, row, column))
+				answer->values[row * answer->n_columns + column] =
+					pstrdup(PQgetvalue(result, row, column));
+		}
+	}
+}
+
+static char *
+error_field(const PGresult *result, int field)
+{
+	const char *value = PQresultErrorField(result, field);
+
+	return value != NULL ? pstrdup(value) : NULL;
+}
+
+static void
+take_result(Question *question)
+{
+	const char *primary = PQresultErrorField(question->result, PG_DIAG_MESSAGE_PRIMARY);
+
+	if (PQresultStatus(question->result) != PGRES_TUPLES_OK)
+	{
+		question->answer->sqlstate = error_field(question->result, PG_DIAG_SQLSTATE);
+		question->answer->detail = error_field(question->result, PG_DIAG_MESSAGE_DETAIL);
+		question->answer->hint = error_field(question->result, PG_DIAG_MESSAGE_HINT);
+		failed(question, primary ? primary : PQerrorMessage(question->conn));
+		return;
+	}
+	keep_rows(question->answer, question->result);
+	question->state = ASK_DONE;
+	if (question->answer->keep)
+	{
+		question->answer->connection = question->conn;
+		question->conn = NULL;
+	}
+	close_connection(question);
+}
+
+static void
+advance_querying(Question *question)
+{
+	int			unsent = PQflush(question->conn);
+
+	if (unsent < 0 || PQconsumeInput(question->conn) == 0)
+	{
+		failed(question, PQerrorMessage(question->conn));
+		return;
+	}
+	question->wants = WL_SOCKET_READABLE | (unsent > 0 ? WL_SOCKET_WRITEABLE : 0);
+	while (question->state == ASK_QUERYING && !PQisBusy(question->conn))
+	{
+		PGresult   *result = PQgetResult(question->conn);
+
+		if (result != NULL && question->result != NULL)
+			PQclear(result);
+		else if (result != NULL)
+			question->result = result;
+		else if (question->result != NULL)
+			take_result(question);
+		else
+			failed(question, "the server did not answer the query");
+	}
+}
+
+static void
+advance(Asking *asking, Question *question)
+{
+	switch (question->state)
+	{
+		case ASK_RESOLVING:
+			advance_resolving(asking, question);
+			break;
+		case ASK_CONNECTING:
+			advance_connecting(asking, question);
+			break;
+		case ASK_QUERYING:
+			advance_querying(question);
+			break;
+		case ASK_DONE:
+			break;
+	}
+}
+
+/* A query is on its way over this connection: see raft_ask_ahead(). */
+static void
+continue_querying(Question *question)
+{
+	question->conn = question->answer->connection;
+	question->answer->connection = NULL;
+	question->state = ASK_QUERYING;
+	question->wants = WL_SOCKET_READABLE | WL_SOCKET_WRITEABLE;
+}
+
+/* --- the wait --- */
+
+/* Waits once, and advances the questions that are ready.  Returns false if all are done. */
+static bool
+wait_once(Asking *asking, long timeout_ms, uint32 wait_event)
+{
+	WaitEvent	events[RAFT_MAX_MEMBERS + 2];
+	int			open = 0;
+	int			n;
+
+	for (int i = 0; i < asking->n; i++)
+		open += asking->questions[i].state != ASK_DONE;
+	if (open == 0)
+		return false;
+
+	/* libpq may replace sockets at any time, so build a new set for each wait; there are only a few */
+	asking->set = raft_create_wait_event_set(RAFT_MAX_MEMBERS + 2);
+	AddWaitEventToSet(asking->set, WL_LATCH_SET, PGINVALID_SOCKET, MyLatch, NULL);
+	AddWaitEventToSet(asking->set, WL_EXIT_ON_PM_DEATH, PGINVALID_SOCKET, NULL, NULL);
+	for (int i = 0; i < asking->n; i++)
+	{
+		Question   *question = &asking->questions[i];
+
+		if (question->state != ASK_DONE)
+			AddWaitEventToSet(asking->set, question->wants,
+							  question->conn ? PQsocket(question->conn) : question->lookup,
+							  NULL, question);
+	}
+	n = WaitEventSetWait(asking->set, timeout_ms, events, lengthof(events), wait_event);
+	free_set(asking);
+
+	for (int i = 0; i < n; i++)
+	{
+		if (events[i].events & WL_LATCH_SET)
+			ResetLatch(MyLatch);
+		else
+			advance(asking, events[i].user_data);
+	}
+	CHECK_FOR_INTERRUPTS();
+	return true;
+}
+
+static void
+ask_until(Asking *asking, int timeout_ms)
+{
+	static uint32 wait_event = 0;
+	RaftTime	deadline = raft_now() + (RaftTime) timeout_ms * 1000;
+	RaftTime	now;
+
+	if (wait_event == 0)
+		wait_event = raft_wait_event_new("RaftAskMembers");
+
+	for (int i = 0; i < asking->n; i++)
+	{
+		Question   *question = &asking->questions[i];
+
+		if (question->answer->error != NULL)
+			question->state = ASK_DONE;
+		else if (question->answer->connection != NULL)
+			continue_querying(question);
+		else
+			begin(asking, question);
+	}
+	while ((now = raft_now()) < deadline &&
+		   wait_once(asking, (long) ((deadline - now + 999) / 1000), wait_event))
+		;
+	for (int i = 0; i < asking->n; i++)
+	{
+		if (asking->questions[i].state != ASK_DONE)
+			failed(&asking->questions[i], psprintf("no answer within %d ms", timeout_ms));
+	}
+}
+
+const char *
+raft_answer_text(const RaftAnswer *answer, int row, int column)
+{
+	const char *value = raft_answer_value(answer, row, column);
+
+	if (value == NULL)
+		ereport(ERROR,
+				(errcode(ERRCODE_PROTOCOL_VIOLATION),
+				 errmsg("unexpected answer from the server of Raft node \"%s\"", answer->name),
+				 errhint("It may run another version of raft_pg.")));
+	return value;
+}
+
+void
+raft_ask_ahead(RaftAnswer *answer)
+{
+	if (PQsendQuery(answer->connection, answer->query) != 1)
+		answer->error = pstrdup(PQerrorMessage(answer->connection));
+}
+
+void
+raft_hang_up(PGconn *connection)
+{
+	PQfinish(connection);
+	ReleaseExternalFD();
+}
+
+void
+raft_ask_members(RaftAnswer *answers, int n, const char *self_name, int timeout_ms)
+{
+	Asking	   *asking = palloc0(sizeof(Asking));
+
+	Assert(n <= RAFT_MAX_MEMBERS);
+	asking->self_name = self_name;
+	asking->n = n;
+	for (int i = 0; i < n; i++)
+	{
+		asking->questions[i].answer = &answers[i];
+		asking->questions[i].lookup = -1;
+	}
+
+	PG_TRY();
+	{
+		ask_until(asking, timeout_ms);
+	}
+	PG_FINALLY();
+	{
+		close_all(asking);
+	}
+	PG_END_TRY();
+	pfree(asking);
+}

@@ -1,0 +1,353 @@
+/*-------------------------------------------------------------------------
+ *
+ * conninfo.c
+ *	  Connection strings of the members: checks them, converts them, and adds
+ *	  the options that raft_pg needs when it connects.
+ *
+ *-------------------------------------------------------------------------
+ */
+#include "raft_pg.h"
+
+#include <arpa/inet.h>
+
+#include "server/net/link.h"
+#include "server/net/peer.h"
+
+#include "commands/dbcommands.h"
+#include "lib/stringinfo.h"
+#include "libpq-fe.h"
+#include "mb/pg_wchar.h"
+#include "miscadmin.h"
+#include "postmaster/postmaster.h"
+#include "utils/builtins.h"
+#include "utils/lsyscache.h"
+#include "utils/varlena.h"
+
+/* Options that raft_pg sets itself on every stream. */
+static const char *const reserved_keywords[] = {
+	"application_name", "client_encoding", "options", "replication"
+};
+
+/*
+ * Connection strings are stored in the log and shown to users.  So they must not contain
+ * secrets, or options that make a server write a secret to a file.  libpq flags its options:
+ * passwords and the like as secret, and others, including keys and key log files, as debug
+ * options.
+ */
+#define SECRET_DISPLAY		'*'
+#define DEBUG_DISPLAY		'D'
+
+/* Options that say where a member is, as opposed to how to get access to it. */
+static const char *const place_keywords[] = {
+	"host", "hostaddr", "port", "dbname", "service"
+};
+
+/*
+ * Settings of the session that serves a stream.  Every supported version of
+ * PostgreSQL must know their names.  The keepalives let the other server notice
+ * that this one has vanished.  lock_timeout is as long as we wait for the call.
+ * Without it, calls that we have given up would pile up behind a lock until the
+ * server has no connections left.
+ */
+#define SESSION_OPTIONS \
+	"-c search_path= -c statement_timeout=0 -c lock_timeout=%d" \
+	" -c idle_in_transaction_session_timeout=0 -c idle_session_timeout=0" \
+	" -c client_min_messages=warning" \
+	" -c tcp_keepalives_idle=10 -c tcp_keepalives_interval=5 -c tcp_keepalives_count=3"
+
+/*
+ * Defaults for the client's side.  tcp_user_timeout: after a partition, it can take minutes until
+ * TCP retransmits.  It is better to reconnect when a stream has been stuck for a few seconds.
+ */
+static const char *const liveness_options[][2] = {
+	{"keepalives_idle", "5"},
+	{"keepalives_interval", "2"},
+	{"keepalives_count", "3"},
+	{"tcp_user_timeout", "5000"}
+};
+
+static bool
+is_one_of(const char *keyword, const char *const *list, int n)
+{
+	for (int i = 0; i < n; i++)
+	{
+		if (strcmp(keyword, list[i]) == 0)
+			return true;
+	}
+	return false;
+}
+
+static const char *
+option_value(const PQconninfoOption *options, const char *keyword)
+{
+	for (const PQconninfoOption *option = options; option->keyword; option++)
+	{
+		if (strcmp(option->keyword, keyword) == 0)
+			return option->val && option->val[0] ? option->val : NULL;
+	}
+	return NULL;
+}
+
+/* Returns true if this is a name that must be resolved to an address. */
+static bool
+is_host_name(const char *host)
+{
+	struct in6_addr address;
+
+	if (host[0] == '\0' || host[0] == '/' || host[0] == '@')
+		return false;			/* a socket directory */
+	return inet_pton(AF_INET, host, &address) != 1 &&
+		inet_pton(AF_INET6, host, &address) != 1;
+}
+
+/*
+ * Refuses a list of hosts, because libpq would try one after the other, and block
+ * while it looks up the second name.
+ */
+static void
+check_single_host(const char *node, const PQconninfoOption *options)
+{
+	const char *host = option_value(options, "host");
+	const char *hostaddr = option_value(options, "hostaddr");
+
+	if ((host && strchr(host, ',')) || (hostaddr && strchr(hostaddr, ',')))
+		ereport(ERROR,
+				(errcode(ERRCODE_INVALID_PARAMETER_VALUE),
+				 errmsg("connection string of Raft node \"%s\" gives more than one host", node),
+				 errdetail("A node is one server."),
+				 errhint("If the server has several addresses, give a host name that stands for them.")));
+}
+
+/* Goes by libpq's flags rather than by names, because later versions may add options. */
+static void
+refuse_secret(const char *node, const PQconninfoOption *option)
+{
+	if (strchr(option->dispchar, SECRET_DISPLAY) == NULL &&
+		strchr(option->dispchar, DEBUG_DISPLAY) == NULL)
+		return;
+	ereport(ERROR,
+			(errcode(ERRCODE_INSUFFICIENT_PRIVILEGE),
+			 strstr(option->keyword, "password") != NULL ?
+			 errmsg("connection string of Raft node \"%s\" contains a password", node) :
+			 errmsg("connection string of Raft node \"%s\" must not set \"%s\"",
+					node, option->keyword),
+			 strchr(option->dispchar, SECRET_DISPLAY) != NULL ?
+			 errdetail("Connection strings are stored in the log of every node and shown to its readers.") :
+			 errdetail("It is meant for debugging: it could hold a key, or make every node write its keys to a file."),
+			 errhint("Use a password file (passfile), a service file (service) or a client certificate (sslcert).")));
+}
+
+static void
+check_options(const char *node, const PQconninfoOption *options)
+{
+	for (const PQconninfoOption *option = options; option->keyword; option++)
+	{
+		if (option->val == NULL)
+			continue;
+		if (is_one_of(option->keyword, reserved_keywords, lengthof(reserved_keywords)))
+			ereport(ERROR,
+					(errcode(ERRCODE_INVALID_PARAMETER_VALUE),
+					 errmsg("connection string of Raft node \"%s\" must not set \"%s\"",
+							node, option->keyword),
+					 errdetail("raft_pg sets it itself.")));
+		refuse_secret(node, option);
+	}
+	check_single_host(node, options);
+}
+
+void
+raft_check_conninfo(const char *node, const char *conninfo)
+{
+	PQconninfoOption *options;
+	char	   *error = NULL;
+
+	if (strlen(conninfo) > RAFT_MAX_CONNINFO)
+		ereport(ERROR,
+				(errcode(ERRCODE_INVALID_PARAMETER_VALUE),
+				 errmsg("connection string of Raft node \"%s\" is too long", node),
+				 errdetail("It has %zu bytes; at most %d are allowed.",
+						   strlen(conninfo), RAFT_MAX_CONNINFO)));
+
+	options = PQconninfoParse(conninfo, &error);
+	if (options == NULL)
+	{
+		char	   *reason = pchomp(error ? error : "out of memory");
+
+		PQfreemem(error);
+		ereport(ERROR,
+				(errcode(ERRCODE_INVALID_PARAMETER_VALUE),
+				 errmsg("invalid connection string of Raft node \"%s\"", node),
+				 errdetail_internal("%s", reason)));
+	}
+
+	PG_TRY();
+	{
+		check_options(node, options);
+	}
+	PG_FINALLY();
+	{
+		PQconninfoFree(options);
+	}
+	PG_END_TRY();
+}
+
+static int
+compare_keywords(const void *a, const void *b)
+{
+	return strcmp((*(PQconninfoOption *const *) a)->keyword,
+				  (*(PQconninfoOption *const *) b)->keyword);
+}
+
+/* Appends keyword='value', quoted for libpq. */
+static void
+append_option(StringInfo text, const char *keyword, const char *value)
+{
+	if (text->len > 0)
+		appendStringInfoChar(text, ' ');
+	appendStringInfo(text, "%s=", keyword);
+
+	/* omit quotes if possible, because people read this */
+	if (value[0] != '\0' && value[strcspn(value, " \t\n\r\v\f'\\=")] == '\0')
+	{
+		appendStringInfoString(text, value);
+		return;
+	}
+	appendStringInfoChar(text, '\'');
+	for (const char *c = value; *c != '\0'; c++)
+	{
+		if (*c == '\'' || *c == '\\')
+			appendStringInfoChar(text, '\\');
+		appendStringInfoChar(text, *c);
+	}
+	appendStringInfoChar(text, '\'');
+}
+
+/*
+ * Writes the options that say where the member is (place), the other ones (access), or both.  Sorts
+ * them by keyword, because every node must produce the same text, and the order in which libpq
+ * returns them differs between versions.
+ */
+static char *
+write_options(const char *conninfo, bool place, bool access)
+{
+	PQconninfoOption *options = PQconninfoParse(conninfo, NULL);
+	PQconninfoOption **sorted;
+	StringInfoData text;
+	int			n = 0;
+
+	if (options == NULL)
+		elog(ERROR, "connection string \"%s\" was not checked", conninfo);
+
+	while (options[n].keyword != NULL)
+		n++;
+	sorted = palloc(n * sizeof(*sorted));
+	for (int i = 0; i < n; i++)
+		sorted[i] = &options[i];
+	qsort(sorted, n, sizeof(*sorted), compare_keywords);
+
+	initStringInfo(&text);
+	for (int i = 0; i < n; i++)
+	{
+		bool		is_place = is_one_of(sorted[i]->keyword, place_keywords, lengthof(place_keywords));
+
+		if (sorted[i]->val != NULL && (is_place ? place : access))
+			append_option(&text, sorted[i]->keyword, sorted[i]->val);
+	}
+	PQconninfoFree(options);
+	return text.data;
+}
+
+char *
+raft_conninfo_normalize(const char *conninfo, bool place_only)
+{
+	return write_options(conninfo, true, !place_only);
+}
+
+char *
+raft_conninfo_combine(const char *place, const char *access)
+{
+	return raft_conninfo_normalize(psprintf("%s %s", write_options(place, true, false),
+											write_options(access, false, true)), false);
+}
+
+char *
+raft_conninfo_for_program(const char *conninfo, const char *program)
+{
+	StringInfoData text;
+
+	initStringInfo(&text);
+	for (int i = 0; i < (int) lengthof(liveness_options); i++)
+		append_option(&text, liveness_options[i][0], liveness_options[i][1]);
+	appendStringInfo(&text, " %s", raft_conninfo_normalize(conninfo, false));
+	append_option(&text, "application_name", psprintf(RAFT_APPLICATION_NAME "%s", program));
+	return text.data;
+}
+
+char *
+raft_conninfo_own_place(void)
+{
+	char	   *directories = pstrdup(Unix_socket_directories);
+	List	   *list = NIL;
+	StringInfoData text;
+	bool		has_socket = SplitDirectoriesString(directories, ',', &list) && list != NIL;
+
+	initStringInfo(&text);
+	append_option(&text, "host", has_socket ? linitial(list) : "localhost");
+	append_option(&text, "port", psprintf("%d", PostPortNumber));
+	append_option(&text, "dbname", get_database_name(MyDatabaseId));
+	return text.data;
+}
+
+/*
+ * The host may also be set by a service file or the environment, by rules that only
+ * libpq knows.  So we start a connection with an invalid sslmode.  libpq rejects it
+ * before it does anything else, but we can read all of its options.
+ */
+void
+raft_conninfo_host_name(const char *conninfo, char *name, Size size)
+{
+	const char *keywords[] = {"dbname", "sslmode", NULL};
+	const char *values[] = {conninfo, "none", NULL};
+	PGconn	   *conn = PQconnectStartParams(keywords, values, 1);
+	PQconninfoOption *options = conn ? PQconninfo(conn) : NULL;
+	const char *host = options ? option_value(options, "host") : NULL;
+
+	Assert(conn == NULL || PQstatus(conn) == CONNECTION_BAD);
+
+	/* treat a list of hosts, from a service file or the environment, as a name that does not exist */
+	name[0] = '\0';
+	if (host != NULL && option_value(options, "hostaddr") == NULL &&
+		(is_host_name(host) || strchr(host, ',') != NULL))
+		strlcpy(name, host, size);
+	PQconninfoFree(options);
+	PQfinish(conn);
+}
+
+/*
+ * If a keyword occurs twice, the last one wins.  So the options before the
+ * connection string are defaults, and those after it override it.
+ */
+void
+raft_conninfo_params(RaftConnParams *params, const char *conninfo, const char *address,
+					 const char *self_name, const char *peer_name)
+{
+	int			n = 0;
+
+	/* use only ASCII, because the server replaces other characters */
+	snprintf(params->application_name, sizeof(params->application_name),
+			 RAFT_APPLICATION_NAME "%s -> %s", self_name, peer_name);
+
+	snprintf(params->options, sizeof(params->options), SESSION_OPTIONS, raft_connect_timeout_ms);
+
+#define PARAM(keyword, value) \
+	(params->keywords[n] = (keyword), params->values[n] = (value), n++)
+	for (int i = 0; i < (int) lengthof(liveness_options); i++)
+		PARAM(liveness_options[i][0], liveness_options[i][1]);
+	PARAM("dbname", conninfo);
+	PARAM("hostaddr", address); /* "host" is still used for certificates and password files */
+	PARAM("application_name", params->application_name);
+	PARAM("options", params->options);
+	PARAM("client_encoding", GetDatabaseEncodingName());
+	PARAM(NULL, NULL);
+#undef PARAM
+}

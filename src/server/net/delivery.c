@@ -1,0 +1,191 @@
+/*-------------------------------------------------------------------------
+ *
+ * delivery.c
+ *	  Checks the frames that a stream has received, and puts them into the group's inbox.
+ *
+ *-------------------------------------------------------------------------
+ */
+#include "raft_pg.h"
+
+#include "miscadmin.h"
+#include "port/pg_bswap.h"
+#include "server/net/peer.h"
+#include "server/net/stream.h"
+#include "storage/ipc.h"
+#include "tcop/tcopprot.h"
+
+/* How far a frame's term may be ahead of ours.  At one election per second, this is 136 years. */
+#define MAX_TERM_LEAD		UINT64CONST(0xFFFFFFFF)
+
+void
+raft_stream_violation(RaftStream *stream, const char *detail)
+{
+	ereport(ERROR,
+			(errcode(ERRCODE_PROTOCOL_VIOLATION),
+			 errmsg("invalid message on the stream of Raft node \"%s\"",
+					stream->caller.name),
+			 errdetail_internal("%s", detail)));
+}
+
+/*
+ * Terms grow by one with each election, so a group cannot have reached a term that is far ahead
+ * of ours.  Refuse it, because a node that has accepted a term never returns to a lower one.
+ */
+static void
+check_term(RaftStream *stream, RaftTerm term)
+{
+	RaftTerm	own = pg_atomic_read_u64(&stream->group->term);
+
+	if (term > own && term - own > MAX_TERM_LEAD)
+		raft_stream_violation(stream,
+						   psprintf("The frame is of term " UINT64_FORMAT ", while this node is in term " UINT64_FORMAT ".",
+									term, own));
+}
+
+/*
+ * Checks a frame completely.  This costs less than receiving it did, tells us which
+ * sender is at fault, and keeps garbage away from the node worker, of which there is
+ * only one.  (The node worker decodes the frame again all the same, because it does
+ * not trust shared memory.)
+ */
+static void
+check_frame(RaftStream *stream, const uint8 *frame, uint32 size)
+{
+	uint8		group[RAFT_GROUP_ID_BYTES];
+	RaftMessage message;
+	RaftDecodeResult result;
+
+	if (raft_frame_length(frame) != size)
+		raft_stream_violation(stream,
+						   psprintf("The frame's length field says %u, the message has %u bytes.",
+									raft_frame_length(frame), size));
+
+	result = raft_frame_decode(frame, size, group, &message,
+							   stream->entries, RAFT_MAX_MESSAGE_ENTRIES);
+	if (result != RAFT_DECODE_OK)
+		raft_stream_violation(stream,
+						   psprintf("The frame does not decode: %s.",
+									raft_decode_message(result)));
+
+	if (raft_frame_version(frame) != stream->version)
+		raft_stream_violation(stream,
+						   psprintf("The frame has protocol version %u, the stream version %u.",
+									raft_frame_version(frame), stream->version));
+	if (memcmp(group, stream->group_id, RAFT_GROUP_ID_BYTES) != 0)
+		raft_stream_violation(stream, "The frame belongs to another group.");
+	if (message.from != stream->caller.said.id || message.to != stream->self ||
+		message.boot != stream->caller.said.boot)
+		raft_stream_violation(stream,
+						   psprintf("The frame is from node %u (boot count " UINT64_FORMAT ") to node %u,"
+									" the stream from node %u (boot count " UINT64_FORMAT ") to node %u.",
+									message.from, message.boot, message.to, stream->caller.said.id,
+									stream->caller.said.boot, stream->self));
+	check_term(stream, message.term);
+	raft_promises_take(&stream->promises, stream->group, &message);
+}
+
+void
+raft_stream_make_room(RaftStream *stream, uint32 bytes)
+{
+	if (stream->start > 0)
+	{
+		memmove(stream->buffer, stream->buffer + stream->start, stream->end - stream->start);
+		stream->end -= stream->start;
+		stream->start = 0;
+	}
+	if (bytes > stream->size)
+	{
+		stream->buffer = repalloc(stream->buffer, bytes);
+		stream->size = bytes;
+	}
+}
+
+/* Checks type and length first, so that we never allocate memory for an invalid length. */
+uint32
+raft_stream_message_length(RaftStream *stream, Size least, Size most)
+{
+	const uint8 *bytes = stream->buffer + stream->start;
+	uint8		type = bytes[0];
+	uint32		length;			/* includes itself, but not the type */
+
+	memcpy(&length, bytes + 1, sizeof(length));
+	length = pg_ntoh32(length);
+
+	if (type == 'd')
+	{
+		if (length < 4 + least || length > 4 + most)
+			raft_stream_violation(stream,
+							   psprintf("The message's length word is %u; %zu to %zu are allowed.",
+										length, 4 + least, 4 + most));
+	}
+	else if ((type != 'c' && type != 'X') || length != 4)
+		raft_stream_violation(stream,
+						   psprintf("The message has type 0x%02x and the length word %u.",
+									type, length));
+	return 1 + length;
+}
+
+void
+raft_stream_end_session(RaftStream *stream)
+{
+	whereToSendOutput = DestNone;
+	if (stream->news)
+		raft_group_wake_node(stream->group);	/* the last message may be that of a leader that resigns */
+	raft_promises_note(&stream->promises, stream->caller.said.id);
+	proc_exit(0);
+}
+
+/* Reports the stream to the node worker, before the first frame. */
+static bool
+announce(RaftStream *stream)
+{
+	const RaftCaller *caller = &stream->caller;
+	RaftArrival arrival = {.id = caller->said.id,.log_id = caller->said.log_id};
+
+	strlcpy(arrival.name, caller->name, sizeof(arrival.name));
+	strlcpy(arrival.place, stream->admission.place, sizeof(arrival.place));
+	stream->news = true;
+	return raft_inbox_put(stream->inbox, RAFT_INBOX_ARRIVAL, &arrival, sizeof(arrival));
+}
+
+RaftDelivery
+raft_stream_deliver(RaftStream *stream)
+{
+	if (!stream->announced && !announce(stream))
+		return RAFT_DELIVERY_STUCK;
+	stream->announced = true;
+
+	while (stream->end - stream->start >= RAFT_MESSAGE_HEADER)
+	{
+		const uint8 *message = stream->buffer + stream->start;
+		uint32		length = raft_stream_message_length(stream, RAFT_MIN_FRAME_HEADER, raft_max_frame_bytes());
+		const uint8 *frame = message + RAFT_MESSAGE_HEADER;
+		uint32		size = length - RAFT_MESSAGE_HEADER;
+
+		if (stream->end - stream->start < length)
+		{
+			raft_stream_make_room(stream, length);
+			return RAFT_DELIVERED_ALL;
+		}
+
+		if (message[0] == 'X')
+			raft_stream_end_session(stream);
+		if (message[0] == 'c')
+		{
+			stream->start += length;
+			return RAFT_DELIVERY_DONE;
+		}
+
+		if (!stream->checked)
+			check_frame(stream, frame, size);
+		stream->checked = true;
+		if (!raft_inbox_put(stream->inbox, RAFT_INBOX_FRAME, frame, size))
+			return RAFT_DELIVERY_STUCK;
+		stream->checked = false;
+		stream->news = true;
+		stream->start += length;
+	}
+
+	raft_stream_make_room(stream, RAFT_MESSAGE_HEADER);
+	return RAFT_DELIVERED_ALL;
+}

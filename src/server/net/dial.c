@@ -1,0 +1,358 @@
+/*-------------------------------------------------------------------------
+ *
+ * dial.c
+ *	  An attempt to open a stream: looks up the host name, connects, calls
+ *	  raft.stream(), and introduces this node.  See link.c for the states.
+ *
+ *-------------------------------------------------------------------------
+ */
+#include "raft_pg.h"
+
+#include <netdb.h>
+
+#include "server/net/link.h"
+#include "server/net/stream_error.h"
+
+#include "storage/fd.h"
+#include "storage/latch.h"
+#include "utils/timestamp.h"
+
+#define ADDRESS_LIFE		(30 * USECS_PER_SEC)	/* look up a name again after this long */
+
+/* --- addresses --- */
+
+static bool
+begin_lookup(RaftLink *link)
+{
+	if (!AcquireExternalFD())
+		return false;
+	link->lookup = raft_lookup_begin(link->host);
+	if (link->lookup < 0)
+		ReleaseExternalFD();
+	return link->lookup >= 0;
+}
+
+void
+raft_link_end_lookup(RaftLink *link)
+{
+	if (link->lookup < 0)
+		return;
+	raft_lookup_end(link->lookup);
+	link->lookup = -1;
+	ReleaseExternalFD();
+}
+
+/* --- connecting --- */
+
+/* Writes warnings of the peer's server to our log. */
+static void
+receive_notice(void *arg, const PGresult *result)
+{
+	RaftLink   *link = arg;
+	char		text[256];
+
+	raft_copy_one_line(text, sizeof(text), PQresultErrorMessage(result));
+	if (raft_reminder_due(&link->trouble, text))
+		ereport(LOG, (errmsg("message of Raft node \"%s\": %s", link->name, text)));
+}
+
+void
+raft_link_connect(RaftLink *link, RaftTime now)
+{
+	RaftAddresses *known = &link->addresses;
+	RaftConnParams params;
+
+	/* libpq's sockets count towards the server's limit on open files */
+	if (!AcquireExternalFD())
+	{
+		raft_link_failed(link, now, "too many open files in the node worker");
+		return;
+	}
+
+	raft_conninfo_params(&params, link->places[link->place],
+						 known->n > 0 ? known->address[link->turn % known->n] : NULL,
+						 link->self->init.self_name, link->name);
+	link->conn = PQconnectStartParams(params.keywords, params.values, 1);
+	if (link->conn == NULL)
+	{
+		ReleaseExternalFD();
+		raft_link_failed(link, now, "out of memory");
+		return;
+	}
+	if (PQstatus(link->conn) == CONNECTION_BAD)
+	{
+		raft_link_failed(link, now, PQerrorMessage(link->conn));
+		return;
+	}
+
+	PQsetNoticeReceiver(link->conn, receive_notice, link);
+	(void) PQsetErrorVerbosity(link->conn, PQERRORS_VERBOSE);	/* raft_stream_error_of_connection() */
+	link->stats.link = RAFT_LINK_CONNECTING;
+	link->deadline = now + (RaftTime) raft_connect_timeout_ms * 1000;
+	link->wants = WL_SOCKET_WRITEABLE;
+	link->socket_changed = true;
+}
+
+/* Looks up the host name, or keeps waiting for a lookup that an earlier attempt started. */
+static void
+begin_resolving(RaftLink *link, RaftTime now)
+{
+	if (link->lookup < 0 && !begin_lookup(link))
+	{
+		raft_link_failed(link, now, psprintf("could not look up host name \"%s\": %m", link->host));
+		return;
+	}
+	link->stats.link = RAFT_LINK_RESOLVING;
+	link->deadline = now + (RaftTime) raft_connect_timeout_ms * 1000;
+	link->wants = WL_SOCKET_READABLE;
+	link->socket_changed = true;
+}
+
+void
+raft_link_dial(RaftLink *link, RaftTime now)
+{
+	char		host[sizeof(link->host)];
+
+	Assert(link->conn == NULL);
+	link->attempted = now;
+	link->stats.next_attempt = 0;
+
+	/* the host in a service file may have changed */
+	raft_conninfo_host_name(link->places[link->place], host, sizeof(host));
+	if (strcmp(link->host, host) != 0)
+	{
+		strlcpy(link->host, host, sizeof(link->host));
+		link->addresses.n = 0;
+		raft_link_end_lookup(link);
+	}
+
+	if (host[0] == '\0' ||
+		(link->addresses.n > 0 && now - link->resolved < ADDRESS_LIFE))
+		raft_link_connect(link, now);
+	else
+		begin_resolving(link, now);
+}
+
+/*
+ * If the name service is unavailable (EAI_AGAIN), connects to the addresses that
+ * it returned before.
+ */
+static void
+advance_resolving(RaftLink *link, RaftTime now)
+{
+	RaftAddresses found;
+
+	if (!raft_lookup_answer(link->lookup, &found))
+		return;
+	raft_link_end_lookup(link);
+
+	if (found.n > 0)
+	{
+		link->addresses = found;
+		link->resolved = now;
+	}
+	else if (found.error != EAI_AGAIN)
+		link->addresses.n = 0;
+
+	if (link->addresses.n > 0)
+		raft_link_connect(link, now);
+	else
+		raft_link_failed(link, now,
+					psprintf("could not translate host name \"%s\" to address: %s", link->host,
+							 found.error == EAI_SYSTEM ? strerror(found.system_error) :
+							 gai_strerror(found.error)));
+}
+
+/* Sends CALL raft.stream(), which turns the connection into a stream if the peer accepts it. */
+static void
+send_call(RaftLink *link, RaftTime now)
+{
+	const RaftPeersInit *self = &link->self->init;
+	char	   *self_name = PQescapeLiteral(link->conn, self->self_name, strlen(self->self_name));
+	char	   *peer_name = PQescapeLiteral(link->conn, link->name, strlen(link->name));
+	char		group[2 * RAFT_GROUP_ID_BYTES + 1];
+	bool		ok = self_name != NULL && peer_name != NULL;
+
+	(void) PQsetErrorVerbosity(link->conn, PQERRORS_DEFAULT);
+	for (int i = 0; i < RAFT_GROUP_ID_BYTES; i++)
+		snprintf(group + 2 * i, 3, "%02x", self->group[i]);
+	if (ok)
+	{
+		char	   *call = psprintf("CALL " RAFT_SCHEMA ".stream(%d, %d, '%s'::pg_catalog.uuid, %s, %s)",
+									RAFT_PROTOCOL_MIN, RAFT_PROTOCOL_MAX, group, self_name, peer_name);
+
+		ok = PQsetnonblocking(link->conn, 1) == 0 && PQsendQuery(link->conn, call) == 1;
+		pfree(call);
+	}
+	PQfreemem(self_name);
+	PQfreemem(peer_name);
+
+	if (!ok)
+	{
+		raft_link_failed(link, now, PQerrorMessage(link->conn));
+		return;
+	}
+	link->stats.link = RAFT_LINK_CALLING;
+	memset(&link->refusal, 0, sizeof(link->refusal));
+	raft_link_pump(link, now);
+}
+
+static void
+advance_connecting(RaftLink *link, RaftTime now)
+{
+	ConnStatusType status = PQstatus(link->conn);
+	RaftStreamError failure;
+
+	/* libpq may have replaced the socket, even by one with the same descriptor */
+	link->socket_changed = true;
+
+	switch (PQconnectPoll(link->conn))
+	{
+		case PGRES_POLLING_READING:
+			link->wants = WL_SOCKET_READABLE;
+			break;
+		case PGRES_POLLING_WRITING:
+			link->wants = WL_SOCKET_WRITEABLE;
+			break;
+		case PGRES_POLLING_OK:
+			send_call(link, now);
+			break;
+		default:
+			/* once the startup packet has been sent, a failure counts as the server's refusal */
+			raft_stream_error_of_connection(link->conn, &failure);
+			raft_link_end_attempt(link, now, &failure,
+						status == CONNECTION_AWAITING_RESPONSE || status == CONNECTION_AUTH_OK);
+			break;
+	}
+}
+
+/*
+ * The server reports an error before it is ready for another query.  If we closed the connection at
+ * once, it would log a lost connection each time.
+ */
+void
+raft_link_take_refusal(RaftLink *link, RaftTime now)
+{
+	RaftStreamError refusal;
+
+	while (!PQisBusy(link->conn))
+	{
+		PGresult   *result = PQgetResult(link->conn);
+
+		if (result != NULL && link->refusal.reason[0] == '\0')
+			raft_stream_error_of_result(result, &link->refusal);
+		PQclear(result);
+		if (result != NULL)
+			continue;
+		refusal = link->refusal;
+		if (refusal.reason[0] != '\0')
+			raft_link_end_attempt(link, now, &refusal, true);
+		else
+			raft_link_failed_at_server(link, now);
+		return;
+	}
+	link->wants = WL_SOCKET_READABLE;
+}
+
+/* Sends the introduction.  Returns false if the peer has not accepted the call (yet). */
+static bool
+introduce(RaftLink *link, RaftTime now)
+{
+	RaftIntroduction introduction = link->self->introduction;
+	uint8		bytes[RAFT_MAX_INTRODUCTION];
+	PGresult   *result;
+	ExecStatusType status;
+	size_t		size;
+
+	if (PQisBusy(link->conn))
+	{
+		raft_link_pump(link, now);
+		return false;
+	}
+	result = PQgetResult(link->conn);
+	status = PQresultStatus(result);
+	if (status != PGRES_COPY_BOTH)
+	{
+		strlcpy(link->refusal.reason, "raft.stream() did not open a stream", sizeof(link->refusal.reason));
+		raft_stream_error_of_result(result, &link->refusal);
+		PQclear(result);
+		raft_link_take_refusal(link, now);
+		return false;
+	}
+	PQclear(result);
+
+	introduction.recipient_log = link->log_id;
+	size = raft_introduction_encode(bytes, sizeof(bytes), &introduction);
+	Assert(size > 0);
+	if (PQputCopyData(link->conn, (const char *) bytes, (int) size) != 1)
+	{
+		raft_link_failed_at_server(link, now);
+		return false;
+	}
+	link->introduced = true;
+	return true;
+}
+
+static void
+begin_streaming(RaftLink *link, RaftTime now)
+{
+	link->stats.link = RAFT_LINK_STREAMING;
+	link->opened = true;
+	link->stats.connects++;
+	link->stats.last_connect = GetCurrentTimestamp();
+	link->since = now;
+	link->deadline = 0;
+	link->wants = WL_SOCKET_READABLE;
+	link->stats.refused_since = 0;
+
+	/* log this only once if streams keep breaking soon */
+	if (!link->said_open)
+		ereport(LOG, (errmsg("stream to Raft node \"%s\" is open", link->name)));
+	link->said_open = true;
+}
+
+static void
+advance_calling(RaftLink *link, RaftTime now)
+{
+	char	   *data;
+	int			size;
+
+	if (PQconsumeInput(link->conn) == 0 && link->refusal.reason[0] == '\0')
+	{
+		raft_link_failed_at_server(link, now);
+		return;
+	}
+	if (link->refusal.reason[0] != '\0')
+	{
+		raft_link_take_refusal(link, now);
+		return;
+	}
+	if (!link->introduced && !introduce(link, now))
+		return;
+
+	size = PQgetCopyData(link->conn, &data, 1);
+	if (size == 0)
+		raft_link_pump(link, now);
+	else if (size < 0)
+		raft_link_take_refusal(link, now);
+	else
+	{
+		link->stats.protocol = raft_hello_decode((const uint8 *) data, size);
+		PQfreemem(data);
+		if (link->stats.protocol >= RAFT_PROTOCOL_MIN && link->stats.protocol <= RAFT_PROTOCOL_MAX)
+			begin_streaming(link, now);
+		else
+			raft_link_failed(link, now, "the peer chose a protocol version that this node does not speak");
+	}
+}
+
+void
+raft_link_advance_attempt(RaftLink *link, RaftTime now)
+{
+	if (link->stats.link == RAFT_LINK_RESOLVING)
+		advance_resolving(link, now);
+	else if (link->stats.link == RAFT_LINK_CONNECTING)
+		advance_connecting(link, now);
+	else
+		advance_calling(link, now);
+}

@@ -1,0 +1,90 @@
+/*-------------------------------------------------------------------------
+ *
+ * environment.c
+ *	  Properties of the database that must be the same on all members.
+ *
+ * A command must have the same effect on every node.  The applier sets everything
+ * that a session can set (replication/apply/session.c).  Properties that were fixed when the
+ * database was created are sent at the start of each stream, and we refuse a node
+ * whose database differs from ours.
+ *
+ * The major version of PostgreSQL may differ, because members are upgraded one at
+ * a time.
+ *
+ *-------------------------------------------------------------------------
+ */
+#include "raft_pg.h"
+
+#include "access/htup_details.h"
+#include "catalog/pg_collation.h"
+#include "catalog/pg_database.h"
+#include "lib/stringinfo.h"
+#include "mb/pg_wchar.h"
+#include "miscadmin.h"
+#include "server/net/environment.h"
+#include "utils/builtins.h"
+#include "utils/syscache.h"
+
+/* Columns of pg_database that must be equal, and their names in messages. */
+static const struct
+{
+	const char *name;
+	AttrNumber	column;
+}			locale_columns[] = {
+	{"collate", Anum_pg_database_datcollate},
+	{"ctype", Anum_pg_database_datctype},
+	{"locale", RAFT_DATABASE_LOCALE_COLUMN},
+};
+
+/* Appends a locale name in canonical form: "C.UTF-8" and "C.utf8" are the same locale. */
+static void
+append_locale_name(StringInfo out, const char *name)
+{
+	for (; *name != '\0'; name++)
+	{
+		if (*name != '-')
+			appendStringInfoChar(out, (char) pg_tolower((unsigned char) *name));
+	}
+}
+
+char *
+raft_environment(void)
+{
+	HeapTuple	tuple = SearchSysCache1(DATABASEOID, ObjectIdGetDatum(MyDatabaseId));
+	StringInfoData out;
+
+	if (!HeapTupleIsValid(tuple))
+		elog(ERROR, "cache lookup failed for database %u", MyDatabaseId);
+
+	initStringInfo(&out);
+	appendStringInfo(&out, "encoding %s, locale provider \"%c\"", GetDatabaseEncodingName(),
+					 ((Form_pg_database) GETSTRUCT(tuple))->datlocprovider);
+	for (int i = 0; i < (int) lengthof(locale_columns); i++)
+	{
+		bool		isnull;
+		Datum		value = SysCacheGetAttr(DATABASEOID, tuple, locale_columns[i].column, &isnull);
+
+		if (isnull)
+			continue;
+		appendStringInfo(&out, ", %s \"", locale_columns[i].name);
+		append_locale_name(&out, TextDatumGetCString(value));
+		appendStringInfoChar(&out, '"');
+	}
+	ReleaseSysCache(tuple);
+	return out.data;
+}
+
+void
+raft_environment_check(const char *name, const char *environment)
+{
+	const char *ours = raft_environment();
+
+	if (strcmp(ours, environment) == 0)
+		return;
+	ereport(ERROR,
+			(errcode(ERRCODE_OBJECT_NOT_IN_PREREQUISITE_STATE),
+			 errmsg("database of Raft node \"%s\" is not compatible with this one", name),
+			 errdetail("It has %s; this one has %s. The same command could have different effects on them.",
+					   environment, ours),
+			 errhint("Create the databases of all members with the same encoding and locale.")));
+}

@@ -1,0 +1,455 @@
+/*-------------------------------------------------------------------------
+ *
+ * link.c
+ *	  State machine of one outgoing stream.
+ *
+ *			deadline				answer				 libpq is done
+ *	 waiting ---------> resolving ---------> connecting ----------------> calling
+ *		^					|	 (a name)		 |							 | hello
+ *		|					|					 |							 v
+ *		+-------------------+--------------------+---------------------- streaming
+ *				error, deadline passed
+ *
+ * No libpq call here or in dial.c blocks; what a call could not finish is continued
+ * when the socket is ready (link->wants).  Calls that could block are guarded:
+ * PQgetResult() by PQisBusy(), PQputCopyData() and PQflush() by
+ * PQsetnonblocking().  There is no such guard for host names, which libpq
+ * resolves synchronously.  We therefore look them up ourselves (lookup.c), and
+ * give libpq the address as well as the name.
+ *
+ * The peer sends nothing on this stream except its hello.  After that we read
+ * the stream only to notice that it has ended.  If the peer's server raised an
+ * ERROR, the message becomes the link's last_error.  We log a line when a
+ * problem with a peer begins, changes or ends, and reminders while it lasts.
+ *
+ * If a peer's server refuses the stream, we retry less and less often while the
+ * reason stays the same: each attempt costs the peer a backend and perhaps a line
+ * in its log, and the peer dials us once the cause has been removed.  A temporary
+ * condition, such as too many connections, does not slow us down like that, because
+ * the peer does not dial us when it has passed.
+ *
+ * A guest, a node that is not in our configuration, is dialled only while the core
+ * has messages for it.
+ *
+ *-------------------------------------------------------------------------
+ */
+#include "raft_pg.h"
+
+#include "server/net/link.h"
+#include "server/net/stream_error.h"
+#include "util/injection_point.h"
+
+#include "common/pg_prng.h"
+#include "storage/fd.h"
+#include "storage/latch.h"
+#include "utils/timestamp.h"
+
+#define MIN_BACKOFF_MS		100
+#define MAX_BACKOFF_MS		5000
+#define MAX_REFUSED_BACKOFF_MS	40000	/* at most a minute, with jitter */
+#define MIN_LIFE			(5 * USECS_PER_SEC) /* a stream that lasts this long resets the back-off */
+#define HURRY_GAP			(50 * 1000) /* minimum time between attempts, even without back-off */
+#define HANDOVER_BYTES		(64 * 1024) /* handed to libpq between two flushes */
+#define SPARE_QUEUE_BYTES	(1024 * 1024)	/* shrink an empty queue that is larger than this */
+#define GUEST_PATIENCE		(10 * USECS_PER_SEC)	/* close a guest's stream if idle for this long */
+
+const char *
+raft_link_name(RaftPeerLink link)
+{
+	switch (link)
+	{
+		case RAFT_LINK_WAITING:
+			return "waiting";
+		case RAFT_LINK_RESOLVING:
+			return "resolving";
+		case RAFT_LINK_CONNECTING:
+			return "connecting";
+		case RAFT_LINK_CALLING:
+			return "calling";
+		case RAFT_LINK_STREAMING:
+			return "streaming";
+	}
+	return "?";
+}
+
+void
+raft_link_init(RaftLink *link, const RaftSelf *self, RaftNodeId id)
+{
+	memset(link, 0, sizeof(*link));
+	link->id = id;
+	link->self = self;
+	link->backoff_ms = MIN_BACKOFF_MS;
+	link->lookup = -1;
+	link->position = -1;
+	link->stats.id = id;
+	link->stats.link = RAFT_LINK_WAITING;
+	initStringInfo(&link->queue);
+}
+
+/* --- closing --- */
+
+/* Empties the queue, and shrinks it if it has grown large. */
+static void
+reset_queue(RaftLink *link)
+{
+	if (link->queue.maxlen > SPARE_QUEUE_BYTES)
+	{
+		link->queue.data = repalloc(link->queue.data, BLCKSZ);
+		link->queue.maxlen = BLCKSZ;
+	}
+	resetStringInfo(&link->queue);
+	link->sent = 0;
+}
+
+void
+raft_link_close(RaftLink *link)
+{
+	if (link->conn != NULL)
+	{
+		PQfinish(link->conn);
+		link->conn = NULL;
+		ReleaseExternalFD();
+	}
+	link->stats.link = RAFT_LINK_WAITING;
+	link->stats.protocol = 0;
+	link->introduced = false;
+	link->deadline = 0;
+	link->wants = 0;
+	link->socket_changed = true;
+	link->handed = 0;
+	reset_queue(link);
+}
+
+void
+raft_link_end(RaftLink *link)
+{
+	raft_link_close(link);
+	raft_link_end_lookup(link);
+	pfree(link->queue.data);
+}
+
+static void
+set_next_attempt(RaftLink *link, RaftTime now, RaftTime when)
+{
+	link->deadline = when;
+	link->stats.next_attempt = GetCurrentTimestamp() + (when > now ? (TimestampTz) (when - now) : 0);
+	if (raft_mutant("impatient"))
+		link->deadline = Min(when, now + HURRY_GAP);
+}
+
+/* Schedules the next attempt after the back-off, with a jitter of half of it either way. */
+static void
+back_off(RaftLink *link, RaftTime now, int longest_ms)
+{
+	double		ms = Min(link->backoff_ms, longest_ms) *
+		(0.5 + pg_prng_double(&pg_global_prng_state));
+
+	set_next_attempt(link, now, now + (RaftTime) (ms * 1000));
+	link->backoff_ms = Min(link->backoff_ms * 2, longest_ms);
+}
+
+/* Remembers for the views since when the peer has been refusing our streams. */
+static void
+note_refusal(RaftLink *link, bool refused)
+{
+	if (!refused)
+		link->stats.refused_since = 0;
+	else if (link->stats.refused_since == 0)
+		link->stats.refused_since = link->stats.last_error_time;
+}
+
+/* Ends the attempt or the stream.  refused: the peer's server refused it. */
+void
+raft_link_end_attempt(RaftLink *link, RaftTime now, const RaftStreamError *failure, bool refused)
+{
+	bool		was_open = link->stats.link == RAFT_LINK_STREAMING;
+	char		error[sizeof(link->stats.last_error)];
+	bool		same;
+
+	raft_copy_one_line(error, sizeof(error), failure->reason);
+	same = strcmp(error, link->stats.last_error) == 0;
+	strlcpy(link->stats.last_error, error, sizeof(error));
+	link->stats.last_error_time = GetCurrentTimestamp();
+	note_refusal(link, refused);
+
+	if (was_open && now - link->since >= MIN_LIFE)
+	{
+		link->backoff_ms = MIN_BACKOFF_MS;
+		(void) raft_reminder_end(&link->trouble);
+	}
+	if (link->conn != NULL && !was_open)
+		link->turn++;			/* try the next address next time, .. */
+	if (!was_open && link->places[1 - link->place][0] != '\0')
+		link->place = (RaftPlace) (1 - link->place);	/* .. at the other place, if there is one */
+	raft_link_close(link);
+	back_off(link, now, refused && same && !raft_stream_error_passes(failure) ?
+			 MAX_REFUSED_BACKOFF_MS : MAX_BACKOFF_MS);
+
+	if (raft_reminder_due(&link->trouble, error))
+	{
+		link->said_open = false;
+		ereport(LOG,
+				(was_open ?
+				 errmsg("stream to Raft node \"%s\" ended: %s", link->name, error) :
+				 errmsg("could not open stream to Raft node \"%s\": %s", link->name, error)));
+	}
+
+	link->broke = link->broke || was_open;
+	link->removed = raft_stream_error_is_removal(failure);
+}
+
+void
+raft_link_failed(RaftLink *link, RaftTime now, const char *reason)
+{
+	RaftStreamError failure = {0};
+
+	strlcpy(failure.reason, reason, sizeof(failure.reason));
+	raft_link_end_attempt(link, now, &failure, false);
+}
+
+/*
+ * Ends the attempt or the stream after its connection has failed.  The reason is
+ * the server's ERROR if there is one, otherwise libpq's message.  Reads whatever
+ * has arrived first, because the ERROR may come after other data.
+ */
+void
+raft_link_failed_at_server(RaftLink *link, RaftTime now)
+{
+	RaftStreamError failure = {0};
+	PGresult   *result;
+	char	   *data;
+	bool		refused;
+
+	(void) PQconsumeInput(link->conn);
+	while (PQgetCopyData(link->conn, &data, 1) > 0)
+		PQfreemem(data);
+
+	while (!PQisBusy(link->conn) && (result = PQgetResult(link->conn)) != NULL)
+	{
+		ExecStatusType status = PQresultStatus(result);
+
+		if (failure.reason[0] == '\0')
+			raft_stream_error_of_result(result, &failure);
+		PQclear(result);
+		if (status == PGRES_COPY_BOTH || status == PGRES_COPY_IN || status == PGRES_COPY_OUT)
+			break;				/* PQgetResult() would return it forever */
+	}
+
+	refused = failure.reason[0] != '\0' && link->stats.link == RAFT_LINK_CALLING;
+	if (failure.reason[0] == '\0')
+		strlcpy(failure.reason, PQerrorMessage(link->conn), sizeof(failure.reason));
+	if (failure.reason[0] == '\0')
+		strlcpy(failure.reason, "the peer ended the stream", sizeof(failure.reason));
+	raft_link_end_attempt(link, now, &failure, refused);
+}
+
+/* --- streaming --- */
+
+static void
+advance_streaming(RaftLink *link, RaftTime now)
+{
+	char	   *data;
+	int			size;
+
+	if (PQconsumeInput(link->conn) == 0)
+	{
+		raft_link_failed_at_server(link, now);
+		return;
+	}
+
+	/* No data is expected.  Ignore what a later version may send. */
+	while ((size = PQgetCopyData(link->conn, &data, 1)) > 0)
+		PQfreemem(data);
+	if (size < 0)
+		raft_link_failed_at_server(link, now);
+	else
+		raft_link_pump(link, now);
+}
+
+void
+raft_link_advance(RaftLink *link, RaftTime now)
+{
+	switch (link->stats.link)
+	{
+		case RAFT_LINK_WAITING:
+			break;
+		case RAFT_LINK_RESOLVING:
+		case RAFT_LINK_CONNECTING:
+		case RAFT_LINK_CALLING:
+			raft_link_advance_attempt(link, now);
+			break;
+		case RAFT_LINK_STREAMING:
+			advance_streaming(link, now);
+			break;
+	}
+}
+
+pgsocket
+raft_link_socket(const RaftLink *link)
+{
+	return link->conn != NULL ? PQsocket(link->conn) : link->lookup;
+}
+
+RaftTime
+raft_link_deadline(const RaftLink *link)
+{
+	if (link->stats.link == RAFT_LINK_STREAMING && link->guest)
+		return link->wanted + GUEST_PATIENCE;
+	return link->deadline;
+}
+
+void
+raft_link_timeout(RaftLink *link, RaftTime now)
+{
+	if (link->guest && now >= link->wanted + GUEST_PATIENCE)
+	{
+		raft_link_close(link);
+		link->stats.next_attempt = 0;
+		return;
+	}
+	switch (link->stats.link)
+	{
+		case RAFT_LINK_WAITING:
+			raft_link_dial(link, now);
+			break;
+		case RAFT_LINK_RESOLVING:
+			if (link->addresses.n > 0)
+				raft_link_connect(link, now);	/* to the old addresses, as in advance_resolving() */
+			else
+				raft_link_failed(link, now,
+							psprintf("looking up host name \"%s\" takes longer than raft_pg.connect_timeout",
+									 link->host));
+			break;
+		case RAFT_LINK_CONNECTING:
+			raft_link_failed(link, now, "connecting took longer than raft_pg.connect_timeout");
+			break;
+		case RAFT_LINK_CALLING:
+			if (link->refusal.reason[0] != '\0')
+			{
+				RaftStreamError refusal = link->refusal;
+
+				raft_link_end_attempt(link, now, &refusal, true);
+			}
+			else
+				raft_link_failed(link, now, "no answer to raft.stream() within raft_pg.connect_timeout");
+			break;
+		case RAFT_LINK_STREAMING:
+			break;
+	}
+}
+
+void
+raft_link_hurry(RaftLink *link, RaftTime now)
+{
+	RaftTime	soonest = Max(now, link->attempted + HURRY_GAP);
+
+	if (link->stats.link != RAFT_LINK_WAITING)
+		return;
+	set_next_attempt(link, now, link->deadline == 0 ? soonest : Min(link->deadline, soonest));
+	link->backoff_ms = MIN_BACKOFF_MS;
+}
+
+void
+raft_link_want(RaftLink *link, RaftTime now)
+{
+	link->wanted = now;
+	if (link->stats.link == RAFT_LINK_WAITING && link->deadline == 0)
+		raft_link_hurry(link, now);
+}
+
+void
+raft_link_set_place(RaftLink *link, RaftPlace place, const char *conninfo, RaftTime now)
+{
+	bool		is_there = strcmp(link->places[link->place], conninfo) == 0;
+
+	if (strcmp(link->places[place], conninfo) == 0)
+		return;
+	strlcpy(link->places[place], conninfo, sizeof(link->places[place]));
+
+	/* the place that the node reported itself is tried only if the present one fails */
+	if (place != RAFT_PLACE_CONFIGURED && link->places[link->place][0] != '\0')
+		return;
+	link->place = place;
+	if (is_there)
+		return;
+	link->broke = link->broke || link->stats.link == RAFT_LINK_STREAMING;
+	raft_link_close(link);
+	raft_link_hurry(link, now);
+}
+
+/* --- sending --- */
+
+Size
+raft_link_backlog(const RaftLink *link)
+{
+	return link->handed + (link->queue.len - link->sent);
+}
+
+void
+raft_link_queue(RaftLink *link, const void *header, Size header_size,
+				const void *records, Size records_size)
+{
+	Assert(raft_frame_length(header) == header_size + records_size);
+
+	/* make room at the end by removing what has been handed over */
+	if (link->sent >= link->queue.len / 2 &&
+		link->queue.len + header_size + records_size >= (Size) link->queue.maxlen)
+	{
+		memmove(link->queue.data, link->queue.data + link->sent, link->queue.len - link->sent);
+		link->queue.len -= link->sent;
+		link->sent = 0;
+	}
+	appendBinaryStringInfo(&link->queue, header, (int) header_size);
+	if (records_size > 0)
+		appendBinaryStringInfo(&link->queue, records, (int) records_size);
+}
+
+/*
+ * Hands frames from the queue to libpq, each as one CopyData message.  libpq's
+ * own buffer is unbounded, and there is no way to ask how full it is.  So we
+ * fill it only when it is known to be empty.
+ */
+static bool
+hand_over(RaftLink *link)
+{
+	while (link->sent < link->queue.len && link->handed < HANDOVER_BYTES)
+	{
+		const char *frame = link->queue.data + link->sent;
+		int			size = (int) raft_frame_length((const uint8 *) frame);
+
+		if (PQputCopyData(link->conn, frame, size) != 1)
+			return false;
+		link->sent += size;
+		link->handed += size;
+	}
+	if (link->sent == link->queue.len)
+		reset_queue(link);
+	return true;
+}
+
+void
+raft_link_pump(RaftLink *link, RaftTime now)
+{
+	for (;;)
+	{
+		int			rc = PQflush(link->conn);
+
+		if (rc == 0)
+		{
+			link->handed = 0;
+			link->wants = WL_SOCKET_READABLE;
+			if (link->stats.link != RAFT_LINK_STREAMING || link->queue.len == 0)
+				return;
+			if (hand_over(link))
+				continue;
+			rc = -1;
+		}
+		if (rc < 0)
+		{
+			raft_link_failed_at_server(link, now);
+			return;
+		}
+		link->wants = WL_SOCKET_READABLE | WL_SOCKET_WRITEABLE;
+		return;
+	}
+}

@@ -1,0 +1,173 @@
+/*-------------------------------------------------------------------------
+ *
+ * link.h
+ *	  One outgoing stream.  Private to src/server/net.
+ *
+ *-------------------------------------------------------------------------
+ */
+#ifndef RAFT_LINK_H
+#define RAFT_LINK_H
+
+#include "server/net/lookup.h"
+#include "server/net/peer.h"
+#include "server/net/stream_error.h"
+#include "util/log_throttle.h"
+#include "raft/wire/greeting.h"
+
+#include "libpq-fe.h"
+#include "lib/stringinfo.h"
+
+/* What this node sends about itself on every stream. */
+typedef struct RaftSelf
+{
+	RaftPeersInit init;
+	RaftIntroduction introduction;	/* except recipient_log */
+} RaftSelf;
+
+/* Where the connection string of a peer is from. */
+typedef enum RaftPlace
+{
+	RAFT_PLACE_CONFIGURED,		/* this node's configuration */
+	RAFT_PLACE_SAID				/* the peer itself, which may know a newer configuration */
+} RaftPlace;
+
+/*
+ * conn is NULL if and only if stats.link is RAFT_LINK_WAITING or
+ * RAFT_LINK_RESOLVING.  A lookup can outlive the attempt that started it; the
+ * next attempt then waits for the same lookup.
+ */
+typedef struct RaftLink
+{
+	/* the peer */
+	RaftNodeId	id;				/* 0 = unused entry */
+	bool		guest;			/* not in our configuration: dialled only to send messages */
+	RaftTime	wanted;			/* guest: when there was last a message for it */
+	uint64		log_id;			/* identifier of its log; 0 = unknown */
+	char		name[RAFT_MAX_NODE_NAME + 1];
+	char		places[2][RAFT_MAX_CONNINFO + 1];	/* indexed by RaftPlace; "" = none */
+	RaftPlace	place;			/* the one in use */
+	const RaftSelf *self;
+
+	/* addresses of the host, if the connection string has a host name */
+	char		host[RAFT_MAX_CONNINFO + 1];	/* "" = it has none */
+	RaftAddresses addresses;	/* n = 0: unknown */
+	RaftTime	resolved;		/* when the addresses were looked up */
+	uint32		turn;			/* addresses.address[turn % n] is dialled */
+	int			lookup;			/* in progress; -1 = none */
+
+	PGconn	   *conn;
+	bool		introduced;		/* calling: the introduction was sent */
+	RaftTime	deadline;		/* waiting: next attempt, 0 = none; streaming: 0; otherwise: when to give up */
+	RaftTime	since;			/* streaming since */
+	RaftTime	attempted;		/* start of the last attempt */
+	int			backoff_ms;		/* back-off after the next failure */
+	RaftStreamError refusal;	/* calling: the server's answer; reason "" = none yet */
+
+	/* events that have not been reported to the node worker yet */
+	bool		opened;			/* a stream was opened */
+	bool		broke;			/* an open stream ended */
+	bool		removed;		/* the peer reports that this node was removed from the group */
+
+	/* frames that have not been handed to libpq yet: queue.data[sent .. queue.len] */
+	StringInfoData queue;
+	int			sent;
+	Size		handed;			/* bytes handed to libpq, and not yet written to the socket */
+
+	/* for the WaitEventSet */
+	uint32		wants;			/* WL_SOCKET_*, 0 = no socket */
+	uint32		registered;		/* what it is registered for */
+	int			position;		/* in the set, -1 = not in it */
+	bool		socket_changed;
+
+	RaftLinkStats stats;
+	RaftReminder trouble;		/* problem that was logged last */
+	bool		said_open;		/* the last line logged says that the stream is open */
+} RaftLink;
+
+extern void raft_link_init(RaftLink *link, const RaftSelf *self, RaftNodeId id);
+
+/* Sets a connection string of the peer.  Reconnects at once if the one in use changes. */
+extern void raft_link_set_place(RaftLink *link, RaftPlace place, const char *conninfo, RaftTime now);
+
+/* Starts an attempt to connect.  If it fails, the link waits for the next attempt. */
+extern void raft_link_dial(RaftLink *link, RaftTime now);
+
+/* Continues after a socket event. */
+extern void raft_link_advance(RaftLink *link, RaftTime now);
+
+/* Dials, gives up an attempt or closes an idle guest's stream, when the deadline has passed. */
+extern void raft_link_timeout(RaftLink *link, RaftTime now);
+
+/* Brings the next attempt forward, and resets the back-off. */
+extern void raft_link_hurry(RaftLink *link, RaftTime now);
+
+/* Dials a guest, or keeps its stream open, because there is a message for it. */
+extern void raft_link_want(RaftLink *link, RaftTime now);
+
+/* Returns the time at which raft_link_timeout() is due, 0 if never. */
+extern RaftTime raft_link_deadline(const RaftLink *link);
+
+/* Returns the number of bytes queued here and in libpq. */
+extern Size raft_link_backlog(const RaftLink *link);
+
+/* Queues a frame on an open stream. */
+extern void raft_link_queue(RaftLink *link, const void *header, Size header_size,
+							const void *records, Size records_size);
+
+/* Returns the descriptor to wait for while link->wants is not 0. */
+extern pgsocket raft_link_socket(const RaftLink *link);
+
+/* Writes as much to the socket as it accepts without blocking. */
+extern void raft_link_pump(RaftLink *link, RaftTime now);
+
+/* Closes the connection, if any, and discards what was queued. */
+extern void raft_link_close(RaftLink *link);
+
+/* Same, and frees the link's resources.  The link must be initialized again before any other use. */
+extern void raft_link_end(RaftLink *link);
+
+/* --- link.c, for dial.c --- */
+
+/* Ends the attempt or the stream.  refused: the peer's server refused it. */
+extern void raft_link_end_attempt(RaftLink *link, RaftTime now, const RaftStreamError *failure, bool refused);
+
+/* The same for a failure on this node. */
+extern void raft_link_failed(RaftLink *link, RaftTime now, const char *reason);
+
+/* The same after the connection has failed.  Finds out whether the server gave a reason. */
+extern void raft_link_failed_at_server(RaftLink *link, RaftTime now);
+
+/* --- dial.c --- */
+
+/* Takes the server's refusal of a call, and ends the attempt once the server has finished with it. */
+extern void raft_link_take_refusal(RaftLink *link, RaftTime now);
+
+/* Connects to an address that is known, or to the one in the connection string. */
+extern void raft_link_connect(RaftLink *link, RaftTime now);
+
+/* Continues an attempt after a socket event. */
+extern void raft_link_advance_attempt(RaftLink *link, RaftTime now);
+
+extern void raft_link_end_lookup(RaftLink *link);
+
+/* --- conninfo.c --- */
+
+#define RAFT_CONN_PARAMS	16
+
+/* Buffers that the values of one PQconnectStartParams() call point to. */
+typedef struct RaftConnParams
+{
+	const char *keywords[RAFT_CONN_PARAMS];
+	const char *values[RAFT_CONN_PARAMS];
+	char		application_name[2 * RAFT_MAX_NODE_NAME + 32];
+	char		options[512];
+} RaftConnParams;
+
+/* address: the address to connect to if conninfo has a host name, otherwise NULL. */
+extern void raft_conninfo_params(RaftConnParams *params, const char *conninfo, const char *address,
+								 const char *self_name, const char *peer_name);
+
+/* Returns the host name that libpq would have to look up, "" if there is none. */
+extern void raft_conninfo_host_name(const char *conninfo, char *name, Size size);
+
+#endif							/* RAFT_LINK_H */

@@ -1,0 +1,49 @@
+/*-------------------------------------------------------------------------
+ *
+ * login.c
+ *	  Sessions of other members fire no event triggers for logins, which exist since PostgreSQL 17.
+ *
+ * Such a trigger may write a table.  If that is replicated, only the leader can, and no stream would ever reach
+ * another node.  The group would lose its majority.
+ *
+ *-------------------------------------------------------------------------
+ */
+#include "raft_pg.h"
+
+/* See session/read_only.c. */
+#undef ENABLE_GSS
+
+#include "libpq/auth.h"
+#include "miscadmin.h"
+#include "server/net/peer.h"
+#include "utils/acl.h"
+#include "utils/guc.h"
+
+static ClientAuthentication_hook_type prev_authentication_hook = NULL;
+
+/* Only roles that can read the whole server anyway may avoid a trigger by calling themselves a member. */
+static bool
+is_member(const Port *port)
+{
+	Oid			role = get_role_oid(port->user_name, true);
+
+	return port->application_name != NULL &&
+		strncmp(port->application_name, RAFT_APPLICATION_NAME, strlen(RAFT_APPLICATION_NAME)) == 0 &&
+		OidIsValid(role) && (superuser_arg(role) || has_rolreplication(role));
+}
+
+static void
+client_authentication(Port *port, int status)
+{
+	if (prev_authentication_hook)
+		prev_authentication_hook(port, status);
+	if (status == STATUS_OK && GetConfigOption("event_triggers", true, false) != NULL && is_member(port))
+		SetConfigOption("event_triggers", "off", PGC_SUSET, PGC_S_OVERRIDE);
+}
+
+void
+raft_login_init(void)
+{
+	prev_authentication_hook = ClientAuthentication_hook;
+	ClientAuthentication_hook = client_authentication;
+}

@@ -1,0 +1,185 @@
+/*-------------------------------------------------------------------------
+ *
+ * peer_log.c
+ *	  Detects members that have lost their log or a part of it.
+ *
+ * A node that returns with less than it had has forgotten its votes and
+ * acknowledgements.  Together with a member that never received the same commands,
+ * it could form a majority, elect a leader and replace these commands with others.
+ * So each node stores the following about every other node, in raft.peers:
+ *
+ *	- The random number that identifies its log.  If the node connects with another
+ *	  number, it has lost its log.  Once the group is formed, the configuration
+ *	  contains this number, so that nodes that have never met the node know it as
+ *	  well.  Before that, we accept another log instead of the one we have met.
+ *	- The random number of its last start that we have seen.  If the node does not
+ *	  have it in its history, it is a copy that was made before that start.
+ *	- How far its log was durable and committed, and its term.  If the node has less,
+ *	  it was reset to an earlier state since its last start.
+ *
+ *-------------------------------------------------------------------------
+ */
+#include "raft_pg.h"
+
+#include "access/xact.h"
+#include "server/catalog/peers.h"
+#include "server/net/peer_log.h"
+#include "utils/guc.h"
+#include "utils/snapmgr.h"
+#include "utils/timestamp.h"
+
+/* Sets synchronous_commit for the current transaction. */
+static void
+set_synchronous_commit(const char *value)
+{
+	(void) set_config_option("synchronous_commit", value, PGC_USERSET, PGC_S_SESSION,
+							 GUC_ACTION_LOCAL, true, 0, false);
+}
+
+/* --- checks --- */
+
+static void
+check_start(const RaftCaller *caller, const RaftPeerRow *known)
+{
+	/* the same start must have the same number, and a later one a higher number */
+	if (caller->said.incarnation == known->incarnation ? caller->said.boot == known->boot :
+		caller->said.boot > known->boot && raft_introduction_remembers(&caller->said, known->incarnation))
+		return;
+	ereport(ERROR,
+			(errcode(ERRCODE_OBJECT_NOT_IN_PREREQUISITE_STATE),
+			 errmsg("Raft node \"%s\" comes in an older state than before", caller->name),
+			 errdetail("Its start number %llu does not descend from its start number %llu, which this node met at %s.",
+					   (unsigned long long) caller->said.boot, (unsigned long long) known->boot,
+					   timestamptz_to_str(known->start_seen)),
+			 errhint("It was restored from a backup or a snapshot, or two servers use its identity. Bring the server with its newest state back. If this is the newest, and start %llu was that of an older state, let a superuser run DELETE FROM %s.peers WHERE node_id = %u here.",
+					 (unsigned long long) known->boot, RAFT_SCHEMA, caller->said.id)));
+}
+
+static void
+check_progress(const RaftCaller *caller, const RaftPeerRow *known)
+{
+	if (caller->said.last >= known->acknowledged && caller->said.term >= known->term)
+		return;
+	ereport(ERROR,
+			(errcode(ERRCODE_OBJECT_NOT_IN_PREREQUISITE_STATE),
+			 errmsg("Raft node \"%s\" has lost a part of its log", caller->name),
+			 errdetail("Its log ends at index %llu in term %llu; it has acknowledged index %llu, and was in term %llu, before.",
+					   (unsigned long long) caller->said.last, (unsigned long long) caller->said.term,
+					   (unsigned long long) known->acknowledged, (unsigned long long) known->term),
+			 errhint("Its machine was set back to an earlier state, or its disk loses what was synced. Bring the server with its newest state back.")));
+}
+
+void
+raft_check_named_log(const RaftCaller *caller, const RaftPeerNaming *naming)
+{
+	if (naming->log_id == 0 || naming->log_id == caller->said.log_id)
+		return;
+	ereport(ERROR,
+			(errcode(ERRCODE_OBJECT_NOT_IN_PREREQUISITE_STATE),
+			 errmsg("Raft node \"%s\" comes with another log than before", caller->name),
+			 errdetail("The members of the group have agreed on the log that this node votes with. A node that has lost its log has forgotten its votes and what it acknowledged, so it is not listened to."),
+			 errhint("Bring the server with the former log back.")));
+}
+
+/*
+ * Returns true if the row in raft.peers is about another log and no longer valid, because the
+ * members have agreed on this log, or have not agreed on the logs yet.
+ */
+static bool
+is_void(const RaftCaller *caller, const RaftPeerNaming *naming, const RaftPeerRow *known)
+{
+	return known->log_id != caller->said.log_id && (naming->log_id != 0 || naming->forming);
+}
+
+/*
+ * Reads what this node knows about the caller, and raises an ERROR if the caller does not match it.
+ * Returns false if there is nothing, or nothing that is still valid.
+ */
+static bool
+check_known(const RaftCaller *caller, const RaftPeerNaming *naming, RaftPeerRow *known)
+{
+	bool		met = raft_peer_row_read(caller->said.id, known);
+
+	raft_check_named_log(caller, naming);
+	if (!met || is_void(caller, naming, known))
+		return false;
+	if (known->log_id != caller->said.log_id)
+		ereport(ERROR,
+				(errcode(ERRCODE_OBJECT_NOT_IN_PREREQUISITE_STATE),
+				 errmsg("Raft node \"%s\" comes with another log than before", caller->name),
+				 errdetail("It was first met at %s. A node that has lost its log has forgotten its votes and what it acknowledged, so it is not listened to.",
+						   timestamptz_to_str(known->first_seen)),
+				 errhint("Bring the server with the former log back.")));
+	check_start(caller, known);
+	check_progress(caller, known);
+	return true;
+}
+
+void
+raft_check_peer_log(const RaftCaller *caller, const RaftPeerNaming *naming)
+{
+	RaftPeerRow known;
+
+	(void) check_known(caller, naming, &known);
+}
+
+void
+raft_accept_peer_log(const RaftCaller *caller, const RaftPeerNaming *naming)
+{
+	TimestampTz now = GetCurrentTimestamp();
+	RaftPeerRow peer;
+	bool		known;
+
+	(void) raft_peers_lock(false);
+	known = check_known(caller, naming, &peer);
+	if (known && peer.incarnation == caller->said.incarnation)
+		return;
+
+	if (!known)
+	{
+		peer.log_id = caller->said.log_id;
+		peer.first_seen = now;
+		peer.acknowledged = 0;
+		peer.term = 0;
+	}
+	peer.incarnation = caller->said.incarnation;
+	peer.boot = caller->said.boot;
+	peer.start_seen = now;
+	(void) raft_peer_row_store(&peer, false);
+
+	/* wait for this server's disk only: members must be able to connect while a standby is down */
+	set_synchronous_commit("local");
+}
+
+/* --- progress --- */
+
+bool
+raft_note_peer_progress(RaftNodeId id, RaftIndex position, RaftTerm term)
+{
+	MemoryContext context = CurrentMemoryContext;
+	bool		noted = false;
+
+	StartTransactionCommand();
+	PushActiveSnapshot(GetTransactionSnapshot());
+	set_synchronous_commit("off");
+
+	if (raft_peers_lock(true))
+	{
+		RaftPeerRow peer;
+
+		/* there is no row if a superuser has deleted it */
+		if (raft_peer_row_read(id, &peer))
+		{
+			peer.acknowledged = Max(position, peer.acknowledged);
+			peer.term = Max(term, peer.term);
+			noted = raft_peer_row_store(&peer, true);
+		}
+		else
+			noted = true;
+	}
+
+	PopActiveSnapshot();
+	CommitTransactionCommand();
+	MemoryContextSwitchTo(context);
+	return noted;
+}

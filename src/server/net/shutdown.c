@@ -1,0 +1,79 @@
+/*-------------------------------------------------------------------------
+ *
+ * shutdown.c
+ *	  Smart shutdown: the server waits until all clients have left, and the other nodes' streams are clients.
+ *
+ * A leader that refuses new connections is of no use, so another node takes over.  Then the streams end.
+ *
+ * The postmaster does not signal a smart shutdown to anybody.  It only writes its status to
+ * postmaster.pid.  A stream that receives something looks there once a second, and tells the others.
+ *
+ *-------------------------------------------------------------------------
+ */
+#include "raft_pg.h"
+
+#include "miscadmin.h"
+#include "server/net/inbox.h"
+#include "server/net/shutdown.h"
+#include "storage/fd.h"
+#include "utils/pidfile.h"
+
+#define STATUS_FILE		"postmaster.pid"
+#define LOOK_INTERVAL	(1000 * 1000)
+
+/* Clients still get the results of their last commands. */
+#define GRACE			(1000 * 1000)
+
+/* Returns true if the status in postmaster.pid is "stopping". */
+static bool
+read_status(void)
+{
+	FILE	   *file = AllocateFile(STATUS_FILE, "r");
+	char		line[MAXPGPATH];
+	int			n = 0;
+
+	if (file == NULL)
+		return false;
+	while (n < LOCK_FILE_LINE_PM_STATUS && fgets(line, sizeof(line), file) != NULL)
+		n++;
+	FreeFile(file);
+	return n == LOCK_FILE_LINE_PM_STATUS &&
+		strncmp(line, PM_STATUS_STOPPING, strlen(PM_STATUS_STOPPING)) == 0;
+}
+
+static bool
+server_stops(RaftGroup *group)
+{
+	static RaftTime looked = 0;
+
+	if (pg_atomic_read_u64(&group->streams_end) != 0)
+		return true;
+	if (raft_now() < looked + LOOK_INTERVAL)
+		return false;
+	looked = raft_now();
+	return read_status();
+}
+
+void
+raft_end_if_server_stops(RaftGroup *group)
+{
+	RaftTime	end;
+	uint32		none = 0;
+
+	if (!server_stops(group))
+		return;
+	end = pg_atomic_read_u64(&group->streams_end);
+	if (end == 0 || pg_atomic_read_u32(&group->role) == RAFT_LEADER)
+	{
+		if (pg_atomic_compare_exchange_u32(&group->successor_wanted, &none, RAFT_ANY_SUCCESSOR))
+			raft_group_wake_node(group);
+		pg_atomic_write_u64(&group->streams_end, raft_now() + GRACE);
+		return;
+	}
+	if (raft_now() < end)
+		return;
+	raft_inboxes_wake(group->inboxes);	/* streams that receive nothing */
+	ereport(ERROR,
+			(errcode(ERRCODE_ADMIN_SHUTDOWN),
+			 errmsg("the database system is shutting down")));
+}

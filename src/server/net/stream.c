@@ -1,0 +1,506 @@
+/*-------------------------------------------------------------------------
+ *
+ * stream.c
+ *	  CALL raft.stream(): the receiving end of a peer's stream.
+ *
+ * A peer's node worker connects like any client and calls this procedure, which
+ * takes over the connection with a CopyBothResponse.  The first CopyData message is
+ * the peer's introduction (raft/wire/greeting.h).  If the peer belongs to the group, we
+ * answer with a hello.  From then on each message is one frame, which we put into
+ * the group's inbox for the node worker.
+ *
+ * There are two reasons why the introduction is not an argument of the call.  It
+ * contains the numbers that identify a member, which would appear in
+ * pg_stat_activity and in the server's log.  And a later version can add to it,
+ * whereas a procedure with other arguments would not exist on an older server.
+ *
+ * This procedure differs from an ordinary function with a loop:
+ *	- It ends its transaction, as VACUUM does.  A transaction that is open for days
+ *	  would prevent the removal of dead rows and block CREATE INDEX CONCURRENTLY.
+ *	- It never blocks in a read, not even in the middle of a message, but waits for
+ *	  the latch and the socket together.  Otherwise DROP DATABASE, for example,
+ *	  would wait for this backend forever.
+ *	- An ERROR ends the connection.  We cannot give back bytes of the client that
+ *	  have been read ahead, so the session would take the rest of a frame for a
+ *	  command.
+ *
+ *-------------------------------------------------------------------------
+ */
+#include "raft_pg.h"
+
+/*
+ * If the server was built with Kerberos, libpq-be.h includes its headers, which
+ * may not be installed.  We do not use the members of struct Port that depend on
+ * them, and its layout is the same without ENABLE_GSS.
+ */
+#undef ENABLE_GSS
+
+#include "server/net/peer.h"
+#include "server/net/refusals.h"
+#include "server/net/shutdown.h"
+#include "server/net/stream.h"
+
+#include "access/xact.h"
+#include "executor/spi.h"
+#include "libpq/libpq.h"
+#include "libpq/pqformat.h"
+#include "miscadmin.h"
+#include "nodes/parsenodes.h"
+#include "pgstat.h"
+#include "postmaster/interrupt.h"
+#include "storage/ipc.h"
+#include "storage/sinval.h"
+#include "tcop/tcopprot.h"
+#include "utils/builtins.h"
+#include "utils/guc.h"
+#include "utils/memutils.h"
+#include "utils/portal.h"
+#include "utils/ps_status.h"
+#include "utils/snapmgr.h"
+#include "utils/uuid.h"
+
+#define RECEIVE_BYTES		(64 * 1024)
+
+RAFT_SQL_FUNCTION(raft_stream);
+
+/* --- checks before the stream --- */
+
+static void
+check_context(FunctionCallInfo fcinfo)
+{
+	CallContext *context = (CallContext *) fcinfo->context;
+
+	if (!superuser() && !has_rolreplication(GetUserId()))
+		ereport(ERROR,
+				(errcode(ERRCODE_INSUFFICIENT_PRIVILEGE),
+				 errmsg("must be superuser or replication role to open a Raft stream")));
+
+	if (context == NULL || !IsA(context, CallContext) || context->atomic ||
+		SPI_inside_nonatomic_context())
+		ereport(ERROR,
+				(errcode(ERRCODE_ACTIVE_SQL_TRANSACTION),
+				 errmsg("raft.stream must be called at top level outside a transaction block")));
+	PreventInTransactionBlock(true, "CALL raft.stream");
+
+	/*
+	 * A client that sends more before it has received the CopyBothResponse does
+	 * not know this protocol.  If it uses the extended query protocol, a Sync is
+	 * on its way, which we would take for a message of the stream.
+	 */
+	if (whereToSendOutput != DestRemote || MyProcPort == NULL || raft_client_bytes_buffered())
+		ereport(ERROR,
+				(errcode(ERRCODE_PROTOCOL_VIOLATION),
+				 errmsg("raft.stream must be called by a client in a simple query of its own")));
+}
+
+/* Returns the highest protocol version that both nodes support. */
+static uint16
+choose_version(const char *caller, int32 lowest, int32 highest)
+{
+	int32		version = Min(highest, RAFT_PROTOCOL_MAX);
+
+	if (version < Max(lowest, RAFT_PROTOCOL_MIN))
+		ereport(ERROR,
+				(errcode(ERRCODE_FEATURE_NOT_SUPPORTED),
+				 errmsg("Raft node \"%s\" speaks no protocol version that this node speaks", caller),
+				 errdetail("It speaks versions %d to %d, this node %d to %d.",
+						   lowest, highest, RAFT_PROTOCOL_MIN, RAFT_PROTOCOL_MAX),
+				 errhint("Update raft_pg on the server that has the older version.")));
+	return (uint16) version;
+}
+
+static RaftGroup *
+running_group(void)
+{
+	RaftGroup  *group = raft_group_require();
+	RaftGroupState state = raft_group_get_state(group, NULL, NULL);
+
+	if (state != RAFT_GROUP_RUNNING)
+		ereport(ERROR,
+				(errcode(ERRCODE_OBJECT_NOT_IN_PREREQUISITE_STATE),
+				 errmsg("Raft group of this database is not accepting streams"),
+				 errdetail("The group is in state \"%s\".", raft_group_state_name(state))));
+	return group;
+}
+
+/* --- the stream --- */
+
+/* Receives what has arrived, without waiting.  Returns false if there is nothing. */
+static bool
+receive(RaftStream *stream)
+{
+	ssize_t		n;
+
+	MyProcPort->noblock = true;
+	errno = 0;
+	n = secure_read(MyProcPort, stream->buffer + stream->end, stream->size - stream->end);
+	if (n > 0)
+	{
+		stream->end += n;
+		return true;
+	}
+	if (n < 0 && (errno == EAGAIN || errno == EWOULDBLOCK || errno == EINTR))
+		return false;
+
+	/* The peer is gone, so report this to the server's log only. */
+	if (n < 0 && errno != 0)
+		ereport(COMMERROR,
+				(errcode_for_socket_access(),
+				 errmsg("could not receive data of Raft node \"%s\": %m",
+						stream->caller.name)));
+	else
+		ereport(COMMERROR,
+				(errcode(ERRCODE_CONNECTION_FAILURE),
+				 errmsg("unexpected end of the stream of Raft node \"%s\"",
+						stream->caller.name)));
+	raft_stream_end_session(stream);
+}
+
+static uint32
+stream_wait_event(void)
+{
+	static uint32 event = 0;
+
+	if (event == 0)
+		event = raft_wait_event_new("RaftStream");
+	return event;
+}
+
+static void
+wait_for_bytes(long timeout_ms)
+{
+	WaitEvent	event;
+
+	ModifyWaitEvent(FeBeWaitSet, FeBeWaitSetSocketPos, WL_SOCKET_READABLE, NULL);
+	if (WaitEventSetWait(FeBeWaitSet, timeout_ms, &event, 1, stream_wait_event()) == 1 &&
+		(event.events & WL_POSTMASTER_DEATH))
+		proc_exit(1);
+}
+
+static void
+handle_interrupts(RaftStream *stream)
+{
+	CHECK_FOR_INTERRUPTS();
+
+	if (ConfigReloadPending)
+	{
+		ConfigReloadPending = false;
+		ProcessConfigFile(PGC_SIGHUP);
+	}
+	/* Catalog invalidations must not pile up behind an idle stream. */
+	if (catchupInterruptPending)
+		ProcessCatchupInterrupt();
+
+	raft_end_if_server_stops(stream->group);
+	raft_admit_again(stream->group, &stream->caller, &stream->admission);
+	if (raft_inbox_closed(stream->inbox) || raft_inbox_lost(stream->inbox))
+		raft_promises_note(&stream->promises, stream->caller.said.id);
+	if (raft_inbox_closed(stream->inbox))
+		ereport(ERROR,
+				(errcode(ERRCODE_ADMIN_SHUTDOWN),
+				 errmsg("the Raft group of this database has stopped")));
+	if (raft_inbox_lost(stream->inbox))
+		ereport(ERROR,
+				(errcode(ERRCODE_ADMIN_SHUTDOWN),
+				 errmsg("stream of Raft node \"%s\" was replaced by a newer one",
+						stream->caller.name)));
+}
+
+/* Returns when the peer has ended the stream with a CopyDone. */
+static void
+stream_loop(RaftStream *stream)
+{
+	for (;;)
+	{
+		RaftDelivery	delivery;
+		long		timeout_ms;
+
+		ResetLatch(MyLatch);
+		handle_interrupts(stream);
+		timeout_ms = raft_promises_note_when_due(&stream->promises, stream->caller.said.id);
+
+		delivery = raft_stream_deliver(stream);
+		if (delivery == RAFT_DELIVERY_STUCK)
+		{
+			raft_inbox_want_room(stream->inbox);
+			stream->news = true;	/* it must read the full inbox, or pass a skip */
+			delivery = raft_stream_deliver(stream);
+		}
+		if (stream->news)
+			raft_group_wake_node(stream->group);
+		stream->news = false;
+
+		if (delivery == RAFT_DELIVERY_DONE)
+			return;
+		if (delivery == RAFT_DELIVERY_STUCK)
+			(void) WaitLatch(MyLatch,
+							 WL_LATCH_SET | WL_EXIT_ON_PM_DEATH | (timeout_ms < 0 ? 0 : WL_TIMEOUT),
+							 timeout_ms, stream_wait_event());
+		else if (!receive(stream))
+			wait_for_bytes(timeout_ms);
+	}
+}
+
+/* Releases the inbox.  If the process is exiting, the client has already been told the reason. */
+static void
+release_inbox(int code, Datum arg)
+{
+	if (proc_exit_inprogress)
+		whereToSendOutput = DestNone;
+	raft_inbox_release((RaftInboxWriter *) DatumGetPointer(arg));
+}
+
+/* Commits the transaction, so that the stream holds neither locks nor a snapshot. */
+static void
+leave_transaction(void)
+{
+	ForgetPortalSnapshots();
+	CommitTransactionCommand();
+	MemoryContextSwitchTo(PortalContext);
+	pgstat_report_stat(true);
+}
+
+static void
+enter_transaction(void)
+{
+	StartTransactionCommand();
+	MemoryContextSwitchTo(PortalContext);
+}
+
+/* --- opening and closing it --- */
+
+static void
+send_copy_both_response(void)
+{
+	StringInfoData message;
+
+	pq_beginmessage(&message, 'W');
+	pq_sendbyte(&message, 0);
+	pq_sendint16(&message, 0);
+	pq_endmessage(&message);
+	pq_flush();
+}
+
+static void
+send_hello(const RaftStream *stream)
+{
+	StringInfoData message;
+	uint8		hello[RAFT_HELLO_BYTES];
+
+	raft_hello_encode(hello, stream->version);
+	pq_beginmessage(&message, 'd');
+	pq_sendbytes(&message, (const char *) hello, sizeof(hello));
+	pq_endmessage(&message);
+	pq_flush();
+}
+
+/* Receives the first message.  Waits no longer for it than the caller waits for our answer. */
+static void
+receive_introduction(RaftStream *stream)
+{
+	RaftTime	deadline = raft_deadline_in(raft_connect_timeout_ms);
+	uint32		length = RAFT_MESSAGE_HEADER;
+	uint8	   *bytes;
+
+	while (stream->end < length)
+	{
+		ResetLatch(MyLatch);
+		CHECK_FOR_INTERRUPTS();
+		if (!receive(stream))
+		{
+			if (raft_remaining_ms(deadline) == 0)
+				raft_stream_violation(stream, "There was no introduction within raft_pg.connect_timeout.");
+			wait_for_bytes(raft_remaining_ms(deadline));
+		}
+		else if (stream->end >= RAFT_MESSAGE_HEADER)
+			length = raft_stream_message_length(stream, 1, RAFT_MAX_INTRODUCTION);
+	}
+
+	if (stream->buffer[0] == 'X')
+		raft_stream_end_session(stream);
+	bytes = palloc(length);		/* caller.said points into this copy */
+	memcpy(bytes, stream->buffer, length);
+	if (stream->end > length || bytes[0] != 'd' ||
+		raft_introduction_decode(bytes + RAFT_MESSAGE_HEADER, length - RAFT_MESSAGE_HEADER,
+								 &stream->caller.said) != RAFT_DECODE_OK)
+		raft_stream_violation(stream, "The first message is no introduction, or more was sent behind it.");
+	stream->end = 0;
+}
+
+/* Sets lock_timeout for the rest of the transaction, in case the caller has not set it. */
+static void
+bound_lock_waits(void)
+{
+	char		timeout[16];
+
+	snprintf(timeout, sizeof(timeout), "%d", raft_connect_timeout_ms);
+	(void) set_config_option("lock_timeout", timeout, PGC_USERSET, PGC_S_SESSION,
+							 GUC_ACTION_LOCAL, true, 0, false);
+}
+
+/*
+ * Switches to CopyBoth mode and receives the introduction.  Meanwhile an ERROR ends the session,
+ * because there is no transaction to abort and the client does not expect ordinary replies.
+ * Afterwards, until run_stream(), an ERROR is an ordinary one again: the client waits for our
+ * answer, and has sent nothing that could be lost.
+ */
+static void
+begin_stream(RaftStream *stream)
+{
+	static char title[RAFT_MAX_NODE_NAME + 32];
+
+	/* show this instead of the CALL in ps, in pg_stat_activity and as STATEMENT in the server's log */
+	snprintf(title, sizeof(title), "Raft stream of %s", stream->caller.name);
+	set_ps_display(title);
+	pgstat_report_activity(STATE_RUNNING, title);
+	debug_query_string = title;
+	stream->size = RECEIVE_BYTES;
+	stream->buffer = palloc(stream->size);
+
+	leave_transaction();
+	ExitOnAnyError = true;
+	send_copy_both_response();
+	receive_introduction(stream);
+	ExitOnAnyError = false;
+	enter_transaction();
+	PushActiveSnapshot(GetTransactionSnapshot());
+}
+
+/* Answers the CopyDone with ours.  The session continues if the client has sent nothing after it. */
+static void
+finish_stream(RaftStream *stream)
+{
+	if (stream->end > stream->start)
+	{
+		if (stream->buffer[stream->start] == 'X')
+			raft_stream_end_session(stream);
+		raft_stream_violation(stream, "More was sent behind the end of the stream.");
+	}
+	pq_putemptymessage('c');
+}
+
+static void
+run_stream(RaftStream *stream)
+{
+	stream->entries = palloc(sizeof(RaftEntry) * RAFT_MAX_MESSAGE_ENTRIES);
+
+	PopActiveSnapshot();
+	leave_transaction();
+	ExitOnAnyError = true;
+	pgstat_report_activity(STATE_IDLE, NULL);
+	send_hello(stream);
+	stream_loop(stream);
+	raft_promises_note(&stream->promises, stream->caller.said.id);
+	finish_stream(stream);
+	ExitOnAnyError = false;
+	pgstat_report_activity(STATE_RUNNING, NULL);
+	enter_transaction();
+}
+
+/* Refuses names that are too long for a node, because messages repeat them. */
+static char *
+read_name(const text *argument)
+{
+	if (VARSIZE_ANY_EXHDR(argument) > RAFT_MAX_NODE_NAME)
+		ereport(ERROR,
+				(errcode(ERRCODE_INVALID_PARAMETER_VALUE),
+				 errmsg("name of a Raft node has more than %d bytes", RAFT_MAX_NODE_NAME)));
+	return text_to_cstring(argument);
+}
+
+/* raft.stream(lowest_version integer, highest_version integer, group_id uuid, sender text, recipient text) */
+static void
+read_call(FunctionCallInfo fcinfo, RaftStream *stream)
+{
+	for (int i = 0; i < PG_NARGS(); i++)
+	{
+		if (PG_ARGISNULL(i))
+			ereport(ERROR,
+					(errcode(ERRCODE_NULL_VALUE_NOT_ALLOWED),
+					 errmsg("arguments of raft.stream must not be null")));
+	}
+	stream->caller.name = read_name(PG_GETARG_TEXT_PP(3));
+	stream->version = choose_version(stream->caller.name, PG_GETARG_INT32(0), PG_GETARG_INT32(1));
+	memcpy(stream->group_id, PG_GETARG_UUID_P(2)->data, RAFT_GROUP_ID_BYTES);
+	stream->recipient = read_name(PG_GETARG_TEXT_PP(4));
+}
+
+static void
+serve(FunctionCallInfo fcinfo, RaftStream *stream)
+{
+	check_context(fcinfo);
+	read_call(fcinfo, stream);
+	stream->group = running_group();
+	raft_check_recipient(stream->group, stream->group_id, stream->recipient);
+	stream->self = stream->group->node_id;
+	begin_stream(stream);
+
+	bound_lock_waits();
+	raft_admit(stream->group, &stream->caller, &stream->admission);
+	raft_check_peer_log(&stream->caller, &stream->admission.naming);
+	stream->inbox = raft_inbox_claim(stream->group->inboxes, stream->caller.said.id,
+									 stream->caller.said.log_id);
+	PG_ENSURE_ERROR_CLEANUP(release_inbox, PointerGetDatum(stream->inbox));
+	{
+		/*
+		 * While we waited for the ring, the group may have been replaced by
+		 * another one, and the sender's previous stream has written its progress
+		 * to raft.peers.  So check everything again.
+		 */
+		raft_check_recipient(running_group(), stream->group_id, stream->recipient);
+		raft_admit_again(stream->group, &stream->caller, &stream->admission);
+		raft_accept_peer_log(&stream->caller, &stream->admission.naming);
+		raft_refusals_end(stream->caller.said.id);
+		run_stream(stream);
+	}
+	PG_END_ENSURE_ERROR_CLEANUP(release_inbox, PointerGetDatum(stream->inbox));
+	raft_inbox_release(stream->inbox);
+}
+
+/*
+ * Reports a refusal to the client.  The server's log gets only new reasons, and
+ * reminders, because the other node retries forever.
+ */
+pg_noreturn static void
+refuse(const RaftStream *stream)
+{
+	ErrorData  *error = CopyErrorData();
+	const char *sender = stream->caller.name;
+	const char *reason = error->message;
+
+	FlushErrorState();
+	if (error->detail != NULL)
+		reason = psprintf("%s (%s)", error->message, error->detail);
+	if (!raft_refusals_note(stream->admission.known ? stream->caller.said.id : 0, reason))
+		error->output_to_server = false;
+	error->hide_stmt = true;
+	error->context = psprintf("stream of Raft node \"%s\" into database \"%s\"",
+							  sender ? sender : "?", MyProcPort ? MyProcPort->database_name : "?");
+	ReThrowError(error);
+}
+
+Datum
+raft_stream(PG_FUNCTION_ARGS)
+{
+	MemoryContext old = CurrentMemoryContext;
+	RaftStream *stream;
+
+	raft_require_preload();
+
+	/* The portal's memory context outlives the transaction. */
+	MemoryContextSwitchTo(PortalContext);
+	stream = palloc0(sizeof(RaftStream));
+	PG_TRY();
+	{
+		serve(fcinfo, stream);
+	}
+	PG_CATCH();
+	{
+		MemoryContextSwitchTo(PortalContext);
+		refuse(stream);
+	}
+	PG_END_TRY();
+
+	MemoryContextSwitchTo(old);
+	PG_RETURN_VOID();
+}

@@ -1,0 +1,574 @@
+/*-------------------------------------------------------------------------
+ *
+ * confchange.c
+ *	  A backend changes the members of its group, and waits until that is complete.
+ *
+ *	backend												node worker of the leader
+ *	reads the active configuration, version v
+ *	makes of it the one that says what is wanted
+ *	queues that, and v ---------------------------->	is v still the active one?
+ *		begins anew <------------------------- no -----'	|
+ *														 yes: into the log
+ *	committed <--------------------------------------------'
+ *	waits												whoever leads carries it on (worker/confchange.c)
+ *
+ * What is wanted is made here, where an ERROR costs nothing but the call.  The log has it as
+ * flags of the members (raft/wire/confchange.h): who only adds to what others have wanted undoes nothing of it,
+ * and nothing depends on this session any more.
+ *
+ *-------------------------------------------------------------------------
+ */
+#include "raft_pg.h"
+
+#include "miscadmin.h"
+#include "raft/wire/confchange.h"
+#include "server/catalog/node.h"
+#include "server/net/peer.h"
+#include "server/proposal/confchange.h"
+#include "server/proposal/propose.h"
+#include "server/proposal/waiting.h"
+
+#define WAITING_FLAGS	(RAFT_MEMBER_JOINING | RAFT_MEMBER_LEAVING | RAFT_MEMBER_OUTGOING)
+
+/* The active configuration, as the node worker has published it. */
+typedef struct Active
+{
+	uint64		version;		/* at least as old as the rest */
+	RaftGroupConfig config;
+	RaftMembers members;		/* names and places point into it */
+} Active;
+
+static void
+read_active(RaftGroup *group, Active *active)
+{
+	active->version = raft_published_version(&group->config);
+	raft_published_read(&group->config, &active->config);
+	if (!raft_members_decode(active->config.data, active->config.size, &active->members))
+		active->members.n = 0;	/* the group is starting, or gone */
+}
+
+/* Is it committed?  What is read of it next may not be of another one. */
+static bool
+is_committed(RaftGroup *group, const Active *active)
+{
+	return pg_atomic_read_u64(&group->ready) >= active->config.index &&
+		raft_published_version(&group->config) == active->version;
+}
+
+static bool
+has_flag(const RaftMembers *members, uint8 flag)
+{
+	for (uint32 i = 0; i < members->n; i++)
+	{
+		if ((members->item[i].flags & flag) != 0)
+			return true;
+	}
+	return false;
+}
+
+static const RaftMemberInfo *
+find_id(const RaftMembers *members, RaftNodeId id)
+{
+	for (uint32 i = 0; i < members->n; i++)
+	{
+		if (members->item[i].id == id)
+			return &members->item[i];
+	}
+	return NULL;
+}
+
+static bool
+has_name(const RaftMemberInfo *member, const char *name)
+{
+	return member->name_size == strlen(name) && memcmp(member->name, name, member->name_size) == 0;
+}
+
+/* Who comes back under its name has a second place until the first one has left: the newer counts. */
+static const RaftMemberInfo *
+find_name(const RaftMembers *members, const char *name)
+{
+	for (uint32 i = members->n; i > 0; i--)
+	{
+		if (has_name(&members->item[i - 1], name))
+			return &members->item[i - 1];
+	}
+	return NULL;
+}
+
+/* --- what is wanted --- */
+
+typedef struct Wanted
+{
+	uint32		n;
+	RaftMemberInfo member[RAFT_MAX_MEMBERS];
+} Wanted;
+
+static RaftMemberInfo *
+find_wanted(Wanted *wanted, RaftNodeId id)
+{
+	for (uint32 i = 0; i < wanted->n; i++)
+	{
+		if (wanted->member[i].id == id)
+			return &wanted->member[i];
+	}
+	return NULL;
+}
+
+static RaftMemberInfo *
+add_wanted(Wanted *wanted)
+{
+	if (wanted->n == RAFT_MAX_MEMBERS)
+		ereport(ERROR,
+				(errcode(ERRCODE_PROGRAM_LIMIT_EXCEEDED),
+				 errmsg("too many members"),
+				 errdetail("A group has at most %d.", RAFT_MAX_MEMBERS)));
+	return &wanted->member[wanted->n++];
+}
+
+static void
+drop_wanted(Wanted *wanted, RaftNodeId id)
+{
+	RaftMemberInfo *member = find_wanted(wanted, id);
+
+	if (member != NULL)
+		*member = wanted->member[--wanted->n];
+}
+
+static void
+set_place(RaftMemberInfo *member, const char *conninfo)
+{
+	member->conninfo = conninfo;
+	member->conninfo_size = (uint16) strlen(conninfo);
+}
+
+/* Two connection strings that lead to the same database. */
+static bool
+is_same_place(const RaftMemberInfo *member, const char *conninfo)
+{
+	char	   *its = pnstrdup(member->conninfo, member->conninfo_size);
+
+	return strcmp(raft_conninfo_normalize(its, true), raft_conninfo_normalize(conninfo, true)) == 0;
+}
+
+/*
+ * The database of a new member has no node yet.  So whoever was a member there before is gone
+ * with its log, and the new one takes its place.
+ */
+static void
+want_new(const RaftMembers *active, Wanted *wanted, const RaftWish *wish)
+{
+	RaftMemberInfo *member;
+
+	for (uint32 i = 0; i < active->n; i++)
+	{
+		const RaftMemberInfo *other = &active->item[i];
+
+		if (is_same_place(other, wish->conninfo))
+			drop_wanted(wanted, other->id);
+		else if (has_name(other, wish->name) && find_wanted(wanted, other->id) != NULL)
+			ereport(ERROR,
+					(errcode(ERRCODE_DUPLICATE_OBJECT),
+					 errmsg("the group already has a node \"%s\"", wish->name),
+					 errdetail("It is at \"%.*s\".", other->conninfo_size, other->conninfo),
+					 errhint("Choose another name, or remove that node first.")));
+	}
+	member = add_wanted(wanted);
+	*member = (RaftMemberInfo) {
+		.log_id = wish->log_id,.flags = wish->role,
+		.name = wish->name,.name_size = (uint8) strlen(wish->name)
+	};
+	set_place(member, wish->conninfo);
+}
+
+static void
+want_other(const RaftMemberInfo *is, Wanted *wanted, RaftWish *wish)
+{
+	RaftMemberInfo *member = find_wanted(wanted, is->id);
+
+	if (member == NULL)			/* it was to leave */
+	{
+		member = add_wanted(wanted);
+		*member = *is;
+		member->flags = RAFT_MEMBER_VOTER | (is->flags & RAFT_MEMBER_WITNESS);
+	}
+	if (wish->role != 0)
+		member->flags = wish->role;
+	if (wish->conninfo != NULL)
+		set_place(member, wish->conninfo);
+	wish->goal = member->flags;
+}
+
+static void
+want(const RaftMembers *active, Wanted *wanted, RaftWish *wish)
+{
+	const RaftMemberInfo *member = find_name(active, wish->name);
+
+	wish->id = 0;
+	wish->goal = wish->role;
+	if (wish->kind == RAFT_WISH_JOINS)
+	{
+		want_new(active, wanted, wish);
+		return;
+	}
+	if (member == NULL)
+		ereport(ERROR,
+				(errcode(ERRCODE_UNDEFINED_OBJECT),
+				 errmsg("the group has no node \"%s\"", wish->name),
+				 errhint("See raft.members.")));
+	wish->id = member->id;
+	if (wish->kind == RAFT_WISH_IS)
+		want_other(member, wanted, wish);
+	else
+	{
+		wish->goal = 0;
+		drop_wanted(wanted, member->id);
+	}
+}
+
+static bool
+is_wished(const RaftWishes *wishes, RaftNodeId id)
+{
+	for (int i = 0; i < wishes->n; i++)
+	{
+		if (wishes->of[i].id == id)
+			return true;
+	}
+	return false;
+}
+
+static void
+want_all(const RaftMembers *active, Wanted *wanted, RaftWishes *wishes)
+{
+	wanted->n = raft_change_wanted(active, wanted->member);
+	for (int i = 0; i < wishes->n; i++)
+		want(active, wanted, &wishes->of[i]);
+	for (uint32 i = 0; wishes->others_go && i < active->n; i++)
+	{
+		const RaftMemberInfo *member = find_wanted(wanted, active->item[i].id);
+
+		if (member != NULL && (member->flags & RAFT_MEMBER_VOTER) != 0 && !is_wished(wishes, member->id))
+			drop_wanted(wanted, member->id);
+	}
+}
+
+/* The configuration that says what is wanted, if it is NEEDED; LATER: ask again when there is another one. */
+static RaftChange
+compose(const Active *active, RaftWishes *wishes, RaftMembers *next)
+{
+	Wanted		wanted;
+	RaftChange	change;
+
+	want_all(&active->members, &wanted, wishes);
+	change = raft_change_begin(&active->members, wanted.member, wanted.n, next);
+	if (change == RAFT_CHANGE_NO_LEADER)
+		ereport(ERROR,
+				(errcode(ERRCODE_OBJECT_NOT_IN_PREREQUISITE_STATE),
+				 errmsg("no node would be left that can lead the group"),
+				 errdetail("At least one member has to vote, and to have the data."),
+				 errhint("raft_stop() stops a node; raft_leave() discards it.")));
+	if (change == RAFT_CHANGE_WITNESS)
+		ereport(ERROR,
+				(errcode(ERRCODE_FEATURE_NOT_SUPPORTED),
+				 errmsg("a witness cannot become another member, nor another member a witness"),
+				 errdetail("A witness has none of the data."),
+				 errhint("Remove the node, and let it join anew.")));
+	if (change == RAFT_CHANGE_TOO_MANY ||
+		(change == RAFT_CHANGE_NEEDED && next->n > (uint32) raft_max_members))
+		ereport(ERROR,
+				(errcode(ERRCODE_CONFIGURATION_LIMIT_EXCEEDED),
+				 errmsg("too many members for this server"),
+				 errdetail("Until a change is complete, those that leave and those that join are members together."),
+				 errhint("Increase \"raft_pg.max_members\" (currently %d, at most %d) on every server, or change the members in several steps.",
+						 raft_max_members, RAFT_MAX_MEMBERS)));
+	if (change != RAFT_CHANGE_NEEDED && change != RAFT_CHANGE_NONE && change != RAFT_CHANGE_LATER)
+		elog(ERROR, "unexpected answer %d to a change of the members", (int) change);
+
+	for (int i = 0; i < wishes->n && change == RAFT_CHANGE_NEEDED; i++)
+	{
+		if (wishes->of[i].kind == RAFT_WISH_JOINS)
+			wishes->of[i].id = next->highest_id;
+	}
+	return change;
+}
+
+/* --- proposing it --- */
+
+/* Until the configuration is another one; false at the deadline. */
+static bool
+await_other_config(RaftGroup *group, uint64 version, RaftTime deadline)
+{
+	uint32		wait_event = raft_wait_event_new("RaftMembers");
+	bool		changed;
+
+	ConditionVariablePrepareToSleep(&group->state_cv);
+	while (!(changed = raft_published_version(&group->config) != version) &&
+		   raft_remaining_ms(deadline) != 0)
+		ConditionVariableTimedSleep(&group->state_cv, raft_remaining_ms(deadline), wait_event);
+	ConditionVariableCancelSleep();
+	return changed;
+}
+
+static void
+report_other_change(RaftGroup *group)
+{
+	char	   *change = raft_describe_change(group);
+	RaftProposalResult result = {.outcome = RAFT_OUTCOME_NO_LEADER};
+
+	if (change == NULL)
+		raft_proposal_check(group, &result);	/* the group is being formed */
+	ereport(ERROR,
+			(errcode(ERRCODE_OBJECT_IN_USE),
+			 errmsg("another change of the members is under way"),
+			 errdetail("The group waits: %s.", change)));
+}
+
+static void
+report_incomplete(RaftGroup *group, const char *interrupted)
+{
+	char	   *change = raft_describe_change(group);
+
+	ereport(ERROR,
+			(errcode(ERRCODE_QUERY_CANCELED),
+			 errmsg("the change of the members is not complete yet"),
+			 interrupted != NULL ? errdetail("The wait for it ended with \"%s\".", interrupted) :
+			 change != NULL ? errdetail("The group waits: %s.", change) : 0,
+			 errhint("It goes on without this session: see raft_state().change.")));
+}
+
+/* True when it is committed, false when the members have changed meanwhile. */
+static bool
+propose(RaftGroup *group, uint64 version, const RaftMembers *next, RaftTime deadline)
+{
+	uint8	   *data = palloc(RAFT_COMPOSED_HEADER + RAFT_MAX_CONFIG_BYTES);
+	size_t		size = raft_members_encode(data + RAFT_COMPOSED_HEADER, RAFT_MAX_CONFIG_BYTES, next);
+	long		left = raft_remaining_ms(deadline);
+	RaftProposalResult result;
+
+	if (size == 0)
+		elog(ERROR, "could not encode the members");
+	memcpy(data, &version, RAFT_COMPOSED_HEADER);
+	/* not forwarded: it depends on the state of the leader, and must be composed there */
+	raft_propose(group, RAFT_ENTRY_CONFIG, (const char *) data, RAFT_COMPOSED_HEADER + size,
+				 RAFT_WAIT_APPLIED, left < 0 ? 0 : Max(left, 1), &result);
+	pfree(data);
+
+	if (result.interrupted != NULL || result.outcome == RAFT_OUTCOME_UNKNOWN)
+		report_incomplete(group, result.interrupted);
+	if (result.outcome == RAFT_OUTCOME_OUTDATED || result.outcome == RAFT_OUTCOME_SUPERSEDED)
+		return false;
+	raft_proposal_check(group, &result);
+	return true;
+}
+
+void
+raft_change_members(RaftGroup *group, RaftWishes *wishes, RaftTime deadline)
+{
+	Active	   *active = palloc(sizeof(Active));
+	RaftMembers next;
+
+	for (;;)
+	{
+		/* only a leader knows what others have wanted */
+		raft_require_leader(group, deadline);
+		read_active(group, active);
+		switch (compose(active, wishes, &next))
+		{
+			case RAFT_CHANGE_NONE:
+				return;
+			case RAFT_CHANGE_LATER:
+				if (!await_other_config(group, active->version, deadline))
+					report_other_change(group);
+				break;
+			default:
+				if (propose(group, active->version, &next, deadline))
+					return;
+		}
+	}
+}
+
+/* --- the wait --- */
+
+typedef enum Verdict
+{
+	WISH_WAITS,
+	WISH_FULFILLED,
+	WISH_REPLACED				/* by that of somebody else */
+} Verdict;
+
+static bool
+is_as_wanted(const RaftMembers *members, const RaftWishes *wishes)
+{
+	for (int i = 0; i < wishes->n; i++)
+	{
+		const RaftMemberInfo *member = find_id(members, wishes->of[i].id);
+
+		if ((member == NULL ? 0 : member->flags) != wishes->of[i].goal)
+			return false;
+	}
+	for (uint32 i = 0; wishes->others_go && i < members->n; i++)
+	{
+		if ((members->item[i].flags & RAFT_MEMBER_VOTES) != 0 && !is_wished(wishes, members->item[i].id))
+			return false;
+	}
+	return true;
+}
+
+static Verdict
+judge(RaftGroup *group, const RaftWishes *wishes)
+{
+	Active	   *active = palloc(sizeof(Active));
+	Verdict		verdict = WISH_WAITS;
+
+	read_active(group, active);
+	if (active->members.n == 0 || !is_committed(group, active) || has_flag(&active->members, RAFT_MEMBER_OUTGOING))
+		verdict = WISH_WAITS;
+	else if (is_as_wanted(&active->members, wishes))
+		verdict = WISH_FULFILLED;
+	else if (!has_flag(&active->members, WAITING_FLAGS))
+		verdict = WISH_REPLACED;
+	pfree(active);
+	return verdict;
+}
+
+/* The group of this database does not run any more: because this node was to go, perhaps. */
+static void
+check_stopped(RaftGroup *group, const RaftWishes *wishes)
+{
+	RaftNodeRow row;
+
+	if (raft_node_row_read(&row) && row.removed_at != 0 &&
+		(is_wished(wishes, row.node_id) || wishes->others_go))
+		return;
+	(void) raft_group_check_failed(group);
+	ereport(ERROR,
+			(errcode(ERRCODE_OBJECT_NOT_IN_PREREQUISITE_STATE),
+			 errmsg("Raft was stopped in this database"),
+			 errdetail("The change of the members goes on without this node.")));
+}
+
+static bool
+is_running(RaftGroup *group)
+{
+	RaftGroupState state = raft_group_get_state(group, NULL, NULL);
+
+	return group->database == MyDatabaseId &&
+		(state == RAFT_GROUP_STARTING || state == RAFT_GROUP_RUNNING);
+}
+
+static Verdict
+await_verdict(RaftGroup *group, const RaftWishes *wishes, RaftTime deadline)
+{
+	uint32		wait_event = raft_wait_event_new("RaftMembers");
+	Verdict		verdict;
+
+	ConditionVariablePrepareToSleep(&group->state_cv);
+	while ((verdict = judge(group, wishes)) == WISH_WAITS && is_running(group) &&
+		   raft_remaining_ms(deadline) != 0)
+		ConditionVariableTimedSleep(&group->state_cv, raft_remaining_ms(deadline), wait_event);
+	ConditionVariableCancelSleep();
+	return verdict;
+}
+
+void
+raft_await_change(RaftGroup *group, const RaftWishes *wishes, RaftTime deadline)
+{
+	volatile Verdict verdict = WISH_WAITS;
+
+	raft_waiting_begin(RAFT_WAITING_MEMBERS, 0);
+	PG_TRY();
+	{
+		verdict = await_verdict(group, wishes, deadline);
+	}
+	PG_CATCH();
+	{
+		raft_waiting_end();
+		PG_RE_THROW();
+	}
+	PG_END_TRY();
+	raft_waiting_end();
+
+	if (verdict == WISH_FULFILLED)
+		return;
+	if (!is_running(group))
+		check_stopped(group, wishes);
+	else if (verdict == WISH_REPLACED)
+		ereport(ERROR,
+				(errcode(ERRCODE_OBJECT_NOT_IN_PREREQUISITE_STATE),
+				 errmsg("the change of the members was replaced by another one"),
+				 errhint("See raft.members.")));
+	else
+		report_incomplete(group, NULL);
+}
+
+/* --- what the group waits for --- */
+
+/* Describes how far behind a joining member is.  Only the leader knows. */
+static void
+append_progress(StringInfo text, RaftGroup *group, const RaftGroupStatus *status, RaftNodeId id)
+{
+	const RaftPeerStatus *peer = NULL;
+	RaftGroupLinks *links;
+
+	for (int i = 0; i < status->n_peers; i++)
+	{
+		if (status->peers[i].id == id)
+			peer = &status->peers[i];
+	}
+	if (status->role != RAFT_LEADER || peer == NULL)
+		return;
+	if (peer->match > 0)
+	{
+		appendStringInfo(text, " and lacks %llu entries",
+						 (unsigned long long) (status->last - Min(peer->match, status->last)));
+		return;
+	}
+
+	links = palloc(sizeof(RaftGroupLinks));
+	raft_group_get_links(group, links);
+	appendStringInfoString(text, " and has not confirmed any entry");
+	for (int i = 0; i < links->n; i++)
+	{
+		if (links->of[i].id == id && links->of[i].last_error[0] != '\0')
+			appendStringInfo(text, " (%s)", links->of[i].last_error);
+	}
+	pfree(links);
+}
+
+const char *
+raft_member_change(uint8 flags, bool is_joint)
+{
+	if ((flags & RAFT_MEMBER_JOINING) != 0 || (is_joint && (flags & RAFT_MEMBER_VOTES) == RAFT_MEMBER_VOTER))
+		return "joins";
+	if ((flags & RAFT_MEMBER_LEAVING) == 0 && (!is_joint || (flags & RAFT_MEMBER_VOTES) != RAFT_MEMBER_OUTGOING))
+		return NULL;
+	return (flags & RAFT_MEMBER_LEARNER) != 0 ? "becomes a learner" : "leaves";
+}
+
+char *
+raft_describe_change(RaftGroup *group)
+{
+	Active	   *active = palloc(sizeof(Active));
+	RaftGroupStatus *status = palloc(sizeof(RaftGroupStatus));
+	StringInfoData text;
+	bool		joint;
+
+	read_active(group, active);
+	raft_group_get_status(group, status);
+	joint = has_flag(&active->members, RAFT_MEMBER_OUTGOING);
+	initStringInfo(&text);
+	for (uint32 i = 0; i < active->members.n; i++)
+	{
+		const RaftMemberInfo *member = &active->members.item[i];
+		const char *what = raft_member_change(member->flags, joint);
+
+		if (what == NULL)
+			continue;
+		appendStringInfo(&text, "%snode \"%.*s\" %s", text.len > 0 ? "; " : "",
+						 member->name_size, member->name, what);
+		if ((member->flags & RAFT_MEMBER_JOINING) != 0)
+			append_progress(&text, group, status, member->id);
+	}
+	pfree(active);
+	pfree(status);
+	return text.len > 0 ? text.data : NULL;
+}

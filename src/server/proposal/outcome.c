@@ -1,0 +1,310 @@
+/*-------------------------------------------------------------------------
+ *
+ * outcome.c
+ *	  Reports the outcome of a proposal to the client.
+ *
+ * The SQLSTATE tells the client what to do: connect to the leader (25006), try again
+ * (57P03, 53400, 40001), or find out first what happened (08007).  All except 08007 say
+ * definitely whether the command will be applied.
+ *
+ * These errors refer to a single command.  If the statement has already put another one
+ * into the log, session/statement.c turns any error into 08007.
+ *
+ *-------------------------------------------------------------------------
+ */
+#include "raft_pg.h"
+
+#include "miscadmin.h"
+#include "server/group/group.h"
+#include "server/group/health.h"
+#include "server/net/inbox.h"
+#include "server/proposal/outcome.h"
+
+bool
+raft_outcome_handed_over(RaftOutcome outcome)
+{
+	switch (outcome)
+	{
+		case RAFT_OUTCOME_PLACED:
+		case RAFT_OUTCOME_APPLIED:
+		case RAFT_OUTCOME_FAILED:
+		case RAFT_OUTCOME_UNKNOWN:
+			return true;
+		default:
+			return false;
+	}
+}
+
+/* The connection strings of members contain no secrets. */
+static void
+report_not_leader(RaftGroup *group, RaftNodeId leader)
+{
+	RaftGroupMember *members;
+	int			n = raft_group_get_members(group, &members);
+	const RaftGroupMember *found = raft_group_find_member(members, n, leader);
+
+	ereport(ERROR,
+			(errcode(ERRCODE_READ_ONLY_SQL_TRANSACTION),
+			 errmsg("this node is not the leader of its Raft group"),
+			 found != NULL ? errdetail("The leader is node \"%s\".", found->name) :
+			 errdetail("The leader is node %u.", leader),
+			 found != NULL && found->conninfo[0] != '\0' ? errhint("Connect to \"%s\".", found->conninfo) :
+			 errhint("Connect to the leader.")));
+}
+
+static void
+report_stopped(RaftGroup *group)
+{
+	(void) raft_group_check_failed(group);
+	ereport(ERROR,
+			(errcode(ERRCODE_OBJECT_NOT_IN_PREREQUISITE_STATE),
+			 errmsg("Raft was stopped in this database"),
+			 errdetail("The command was not appended.")));
+}
+
+/* Members that this node has no stream to, and why: the likely reason for the missing leader. */
+static char *
+describe_unreachable(RaftGroup *group)
+{
+	RaftGroupLinks *links = palloc(sizeof(RaftGroupLinks));
+	StringInfoData text;
+
+	raft_group_get_links(group, links);
+	initStringInfo(&text);
+	for (int i = 0; i < links->n; i++)
+	{
+		const RaftLinkStats *link = &links->of[i];
+		char	   *name = raft_group_member_name(group, link->id);
+
+		if (link->link == RAFT_LINK_STREAMING || name == NULL)
+			continue;
+		appendStringInfo(&text, "  Node \"%s\": %s.", name,
+						 link->last_error[0] ? link->last_error : "not connected yet");
+	}
+	return text.data;
+}
+
+static bool
+is_forming(RaftGroup *group)
+{
+	RaftGroupMember *members;
+	int			n_members = raft_group_get_members(group, &members);
+
+	for (int i = 0; i < n_members; i++)
+	{
+		if ((members[i].flags & RAFT_MEMBER_VOTES) != 0 && members[i].log_id == 0)
+			return true;
+	}
+	return false;
+}
+
+char *
+raft_describe_awaited(RaftGroup *group)
+{
+	RaftGroupLinks *links;
+	StringInfoData text;
+
+	if (!is_forming(group))
+		return NULL;
+	links = palloc(sizeof(RaftGroupLinks));
+	raft_group_get_links(group, links);
+	initStringInfo(&text);
+	for (int i = 0; i < links->n; i++)
+	{
+		const RaftLinkStats *link = &links->of[i];
+		char	   *name = raft_group_member_name(group, link->id);
+		bool		reached = link->link == RAFT_LINK_STREAMING;
+
+		if ((reached && raft_inbox_connected(group->inboxes, link->id)) || name == NULL)
+			continue;
+		appendStringInfo(&text, "%snode \"%s\" ", text.len > 0 ? "; " : "", name);
+		if (reached)
+			appendStringInfoString(&text, "has not reached this node yet");
+		else
+			appendStringInfo(&text, "%s this node: %s", link->refused_since != 0 ? "refuses" : "is not reached by",
+							 link->last_error[0] != '\0' ? link->last_error : "not connected yet");
+	}
+	return text.len > 0 ? text.data : NULL;
+}
+
+/* Raises an ERROR if this node leads, and takes no entries because the others have no room. */
+static void
+check_quorum_room(RaftGroup *group)
+{
+	RaftGroupStatus *status = palloc(sizeof(RaftGroupStatus));
+
+	raft_group_get_status(group, status);
+	if (status->quorum_full)
+		ereport(ERROR,
+				(errcode(ERRCODE_CONFIGURATION_LIMIT_EXCEEDED),
+				 errmsg("the Raft logs of the other members are full"),
+				 errdetail("Nothing was appended.  %s", raft_describe_successors(group, status, RAFT_ANY_SUCCESSOR)),
+				 errhint("There is room again when enough members have applied their logs.  raft_cluster shows what keeps them from it.")));
+}
+
+/*
+ * Nobody took the command, either because no leader is known, or because this server's node
+ * worker is stuck or busy.
+ */
+static void
+report_not_taken(RaftGroup *group)
+{
+	RaftStanding standing;
+	char	   *awaited = raft_describe_awaited(group);
+
+	raft_group_get_standing(group, &standing);
+	if (!standing.stale)
+		check_quorum_room(group);
+	if (standing.stale || (standing.is_leader && awaited == NULL))
+		ereport(ERROR,
+				(errcode(ERRCODE_CANNOT_CONNECT_NOW),
+				 errmsg("the node worker of this server did not take the command in time"),
+				 errdetail("The command was not appended.  The process with PID %d %s.",
+						   (int) group->worker_pid[RAFT_WORKER_NODE],
+						   standing.stale ? "stands still" : "leads the group, and is busy"),
+				 errhint("See what that process waits for, and whether its disk is slow.")));
+	if (awaited != NULL)
+		ereport(ERROR,
+				(errcode(ERRCODE_CANNOT_CONNECT_NOW),
+				 errmsg("no leader took the command in time"),
+				 errdetail("The command was not appended.  The group is being formed: %s.",
+						   awaited),
+				 errhint("All members have to be running and reachable once; from then on a majority is enough.")));
+	ereport(ERROR,
+			(errcode(ERRCODE_CANNOT_CONNECT_NOW),
+			 errmsg("no leader took the command in time"),
+			 errdetail("The command was not appended.  No leader is known.%s",
+					   describe_unreachable(group)),
+			 errhint("A majority of the group's nodes has to be running and reachable.")));
+}
+
+/* Which member keeps entries from being dropped from a full log. */
+static char *
+describe_held(RaftGroup *group)
+{
+	RaftGroupStatus *status = palloc(sizeof(RaftGroupStatus));
+
+	raft_group_get_status(group, status);
+	return raft_group_describe_held(group, &status->held);
+}
+
+/*
+ * The command was handed over, but the wait ended before its result was known.  If its index is
+ * committed and the node is still in the term in which it placed the command, the command itself
+ * is committed: only this node leads in that term, so no other entry can have replaced it.
+ */
+static void
+report_open(RaftGroup *group, const RaftProposalResult *result)
+{
+	unsigned long long index = result->index;
+	unsigned long long term = result->term;
+	bool		committed = index != 0 && pg_atomic_read_u64(&group->ready) >= index &&
+		pg_atomic_read_u64(&group->term) == term && group->database == MyDatabaseId;
+	bool		applied = result->outcome == RAFT_OUTCOME_APPLIED ||
+		result->outcome == RAFT_OUTCOME_FAILED ||
+		(committed && pg_atomic_read_u64(&group->visible) >= index);
+	char	   *reason = result->interrupted ?
+		psprintf("The wait for it ended with \"%s\".  ", result->interrupted) : "";
+	RaftApplierStatus applier;
+
+	if (applied)
+		ereport(ERROR,
+				(errcode(ERRCODE_TRANSACTION_RESOLUTION_UNKNOWN),
+				 errmsg("the command was applied, but its result is lost"),
+				 errdetail("%sIt was applied at index %llu of term %llu.", reason, index, term),
+				 errhint("Do not propose it again.")));
+	if (committed)
+	{
+		raft_group_get_applier(group, &applier);
+		ereport(ERROR,
+				(errcode(ERRCODE_TRANSACTION_RESOLUTION_UNKNOWN),
+				 errmsg("the command is committed, but its result is not known yet"),
+				 applier.last_error[0] == '\0' ?
+				 errdetail("%sIt is committed at index %llu of term %llu and will be applied on every node.",
+						   reason, index, term) :
+				 errdetail("%sIt is committed at index %llu of term %llu; the applier of this node cannot go on: %s",
+						   reason, index, term, applier.last_error),
+				 applier.last_error[0] == '\0' ?
+				 errhint("Do not propose it again.  raft_wait(index, term) waits until it is applied.") :
+				 errhint("It is applied once the cause is gone, which \"pg_stat_raft\".\"apply_error\" shows.  raft_wait(index, term) waits for that.")));
+	}
+	ereport(ERROR,
+			(errcode(ERRCODE_TRANSACTION_RESOLUTION_UNKNOWN),
+			 errmsg("the outcome of the command is unknown"),
+			 index == 0 ?
+			 errdetail("%sIt was handed to the leader; it may or may not be applied later.", reason) :
+			 errdetail("%sIt stands at index %llu of term %llu in the leader's log; it may or may not be applied later.",
+					   reason, index, term),
+			 index == 0 ? 0 :
+			 errhint("raft_wait(index, term) tells whether it was applied.")));
+}
+
+void
+raft_proposal_check(RaftGroup *group, const RaftProposalResult *result)
+{
+	if (result->interrupted != NULL)
+		report_open(group, result);
+
+	switch (result->outcome)
+	{
+		case RAFT_OUTCOME_PLACED:
+		case RAFT_OUTCOME_APPLIED:
+			return;
+
+		case RAFT_OUTCOME_NOT_LEADER:
+			report_not_leader(group, result->leader);
+			break;
+
+		case RAFT_OUTCOME_STOPPED:
+			report_stopped(group);
+			break;
+
+		case RAFT_OUTCOME_FAILED:
+			ereport(ERROR,
+					(errcode(result->sqlstate),
+					 errmsg_internal("%s", result->message),
+					 errdetail("The command was committed at index %llu; this error is its result on every node that has the same tables and functions.",
+							   (unsigned long long) result->index),
+					 result->sqlstate == RAFT_ERRCODE_NOT_NAMED ? errhint(RAFT_HINT_NOT_NAMED) : 0));
+			break;
+
+		case RAFT_OUTCOME_NO_LEADER:
+			report_not_taken(group);
+			break;
+
+		case RAFT_OUTCOME_SUPERSEDED:
+			ereport(ERROR,
+					(errcode(ERRCODE_T_R_SERIALIZATION_FAILURE),
+					 errmsg("the command lost its place in the log to another leader"),
+					 errdetail("The command at index %llu of term %llu will never be applied.",
+							   (unsigned long long) result->index,
+							   (unsigned long long) result->term),
+					 errhint("The command can be proposed again.")));
+			break;
+
+		case RAFT_OUTCOME_LOG_FULL:
+			if (result->leader != 0 && result->leader != group->node_id)
+				ereport(ERROR,
+						(errcode(ERRCODE_CONFIGURATION_LIMIT_EXCEEDED),
+						 errmsg("the Raft log of the leader, or of too many other members, is full"),
+						 errdetail("The command was not appended."),
+						 errhint("The leader is node \"%s\": see pg_stat_raft there, and raft_cluster.",
+								 raft_group_member_name(group, result->leader))));
+			check_quorum_room(group);
+			ereport(ERROR,
+					(errcode(ERRCODE_CONFIGURATION_LIMIT_EXCEEDED),
+					 errmsg("the Raft log is full"),
+					 errdetail("The command was not appended. %s", describe_held(group)),
+					 errhint("Remove what keeps the leader from applying entries; see pg_stat_raft. They are dropped once they are applied.")));
+			break;
+
+		case RAFT_OUTCOME_OUTDATED:
+			elog(ERROR, "a configuration was refused");	/* its proposer begins anew */
+			break;
+
+		case RAFT_OUTCOME_PENDING:
+		case RAFT_OUTCOME_UNKNOWN:
+			report_open(group, result);
+			break;
+	}
+}

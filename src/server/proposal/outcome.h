@@ -1,0 +1,62 @@
+/*-------------------------------------------------------------------------
+ *
+ * outcome.h
+ *	  The outcome of a command that a backend has proposed.
+ *
+ *-------------------------------------------------------------------------
+ */
+#ifndef RAFT_OUTCOME_H
+#define RAFT_OUTCOME_H
+
+#include "server/group/group.h"
+
+typedef enum RaftOutcome
+{
+	RAFT_OUTCOME_PENDING,
+	RAFT_OUTCOME_PLACED,
+	RAFT_OUTCOME_APPLIED,
+	RAFT_OUTCOME_FAILED,		/* applied; the command's recorded result is an error */
+	RAFT_OUTCOME_NOT_LEADER,	/* not appended; another node leads */
+	RAFT_OUTCOME_NO_LEADER,		/* not appended; no leader took it before the timeout */
+	RAFT_OUTCOME_SUPERSEDED,	/* replaced by another entry; will never be applied */
+	RAFT_OUTCOME_LOG_FULL,		/* not appended */
+	RAFT_OUTCOME_OUTDATED,		/* a configuration, not appended: the members have changed meanwhile */
+	RAFT_OUTCOME_UNKNOWN,		/* handed over, but the wait ended early; may still be applied */
+	RAFT_OUTCOME_STOPPED		/* not appended; the group stopped or failed */
+} RaftOutcome;
+
+typedef struct RaftProposalResult
+{
+	RaftOutcome outcome;
+	RaftIndex	index;			/* 0 if not placed */
+	RaftTerm	term;
+	RaftNodeId	leader;			/* NOT_LEADER */
+	int			sqlstate;		/* FAILED */
+	char	   *interrupted;	/* message of the error that ended the wait, palloc'd; or NULL */
+	char		message[256];	/* FAILED: primary message of the error; must be the last field */
+} RaftProposalResult;
+
+/* A command has written to a table that is not one of the group's; a hint comes with it. */
+#define RAFT_ERRCODE_NOT_NAMED	MAKE_SQLSTATE('5', '5', 'R', '0', '1')
+#define RAFT_HINT_NOT_NAMED		"Name the table with raft_add_table(), once for all nodes."
+
+/* The request of a transaction has a result already: it is committed, or has failed.  The transaction has no effect. */
+#define RAFT_ERRCODE_COMMITTED	MAKE_SQLSTATE('5', '5', 'R', '0', '3')
+#define RAFT_ERRCODE_ABORTED	MAKE_SQLSTATE('5', '5', 'R', '0', '4')
+
+/* Might the command be in the log, or still be appended? */
+extern bool raft_outcome_handed_over(RaftOutcome outcome);
+
+/*
+ * Raises the appropriate ERROR for any outcome other than PLACED and APPLIED, and also for these
+ * if the wait was interrupted.
+ */
+extern void raft_proposal_check(RaftGroup *group, const RaftProposalResult *result);
+
+/*
+ * While the group is being formed, returns the members that this node has no stream from or to,
+ * and why not, palloc'd.  NULL if there are none, or if the group has been formed.
+ */
+extern char *raft_describe_awaited(RaftGroup *group);
+
+#endif							/* RAFT_OUTCOME_H */

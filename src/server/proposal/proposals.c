@@ -1,0 +1,172 @@
+/*-------------------------------------------------------------------------
+ *
+ * proposals.c
+ *	  Passes commands through the group's queue, each linked to its backend's slot.
+ *
+ * The backend enters its slot before the node worker can see the command.  If the backend
+ * has left the slot since, or is waiting for another command there, the command has been
+ * withdrawn, and the node worker skips it.
+ *
+ *-------------------------------------------------------------------------
+ */
+#include "raft_pg.h"
+
+#include "miscadmin.h"
+#include "server/proposal/proposals.h"
+#include "server/proposal/queue.h"
+#include "storage/lwlock.h"
+#include "util/injection_point.h"
+
+/* An item of the queue. */
+typedef struct Command
+{
+	uint64		serial;
+	uint32		slot;
+	uint16		kind;
+	uint16		mode;			/* RaftWaitMode */
+	uint8		data[FLEXIBLE_ARRAY_MEMBER];
+} Command;
+
+#define COMMAND_HEADER		offsetof(Command, data)
+
+/* An empty queue continues at its beginning once it has come this far. */
+#define REWIND_BYTES		(64 * 1024)
+
+/* --- backends --- */
+
+RaftPut
+raft_proposals_put(RaftGroup *group, uint8 kind, const char *data, Size size,
+				   RaftWaitMode mode, uint64 serial)
+{
+	RaftPut		result = RAFT_PUT_QUEUED;
+	Command    *command;
+
+	LWLockAcquire(group->proposal_lock, LW_EXCLUSIVE);
+
+	/*
+	 * While we waited, the group slot may have been taken over by another database.  That
+	 * cannot happen again while the queue is open.
+	 */
+	if (!raft_queue_is_open(group->queue) || group->database != MyDatabaseId)
+		result = RAFT_PUT_CLOSED;
+	else if ((command = raft_queue_reserve(group->queue, COMMAND_HEADER + size)) == NULL)
+		result = RAFT_PUT_NO_ROOM;
+	else
+	{
+		command->serial = serial != 0 ? serial : raft_slot_enter(group->slots, mode);
+		command->slot = (uint32) raft_my_backend_slot();
+		command->kind = (uint16) kind;
+		command->mode = (uint16) mode;
+		memcpy(command->data, data, size);
+		raft_queue_publish(group->queue);
+	}
+	LWLockRelease(group->proposal_lock);
+	return result;
+}
+
+bool
+raft_proposals_await_room(RaftGroup *group, Size size, RaftTime deadline)
+{
+	raft_group_wake_node(group);	/* others may have left what is queued to us */
+	return raft_queue_await_room(group->queue, COMMAND_HEADER + size, deadline);
+}
+
+bool
+raft_proposals_put_patiently(RaftGroup *group, uint8 kind, const char *data, Size size, RaftWaitMode mode)
+{
+	RaftPut		put;
+
+	while ((put = raft_proposals_put(group, kind, data, size, mode, 0)) == RAFT_PUT_NO_ROOM)
+		(void) raft_proposals_await_room(group, size, 0);
+	return put == RAFT_PUT_QUEUED;
+}
+
+/* --- node worker --- */
+
+void
+raft_proposals_open(RaftGroup *group)
+{
+	LWLockAcquire(group->proposal_lock, LW_EXCLUSIVE);
+	raft_slots_start(group->slots, group->boot_count);
+	raft_queue_open(group->queue);
+	LWLockRelease(group->proposal_lock);
+}
+
+void
+raft_proposals_abandon(RaftGroup *group)
+{
+	/* nobody can queue a command after this, so raft_slots_abandon() misses none */
+	LWLockAcquire(group->proposal_lock, LW_EXCLUSIVE);
+	raft_queue_close(group->queue);
+	LWLockRelease(group->proposal_lock);
+	raft_stop_point("abandoning");
+
+	raft_slots_abandon(group->slots);
+	raft_queue_wake_writers(group->queue);
+}
+
+bool
+raft_proposals_queued(RaftGroup *group)
+{
+	return raft_queue_has_next(group->queue);
+}
+
+uint8
+raft_proposals_peek(RaftGroup *group, Size *size)
+{
+	Size		item_size;
+	const Command *command = raft_queue_next(group->queue, &item_size);
+
+	*size = command == NULL ? 0 : item_size - COMMAND_HEADER;
+	return command == NULL ? 0 : (uint8) command->kind;
+}
+
+int
+raft_proposals_take(RaftGroup *group, RaftTaken *taken, int max, Size max_bytes)
+{
+	const Command *command;
+	Size		item_size;
+	Size		bytes = 0;
+	int			n = 0;
+
+	raft_stop_point("take");
+
+	while (n < max && (command = raft_queue_next(group->queue, &item_size)) != NULL)
+	{
+		Size		size = item_size - COMMAND_HEADER;
+
+		if (n > 0 && (bytes + size > max_bytes || command->kind == RAFT_ENTRY_CONFIG ||
+					  taken[0].kind == RAFT_ENTRY_CONFIG))
+			break;
+
+		taken[n].forwarded = 0;
+		if (command->serial == RAFT_SERIAL_OF_NOBODY ||
+			raft_slot_take(group->slots, command->slot, command->serial, &taken[n].forwarded))
+		{
+			taken[n].origin.node = group->node_id;
+			taken[n].origin.slot = command->slot;
+			taken[n].origin.serial = command->serial;
+			taken[n].kind = (uint8) command->kind;
+			taken[n].may_forward = (command->mode & RAFT_WAIT_FORWARDED) != 0;
+			taken[n].size = (uint32) size;
+			taken[n].data = command->data;
+			bytes += size;
+			n++;
+		}
+		raft_queue_pass(group->queue);
+	}
+	return n;
+}
+
+void
+raft_proposals_done(RaftGroup *group)
+{
+	raft_queue_free_passed(group->queue);
+
+	/* use the same few pages again and again, because each session has to map those that it writes to */
+	if (raft_queue_offset(group->queue) >= REWIND_BYTES && LWLockConditionalAcquire(group->proposal_lock, LW_EXCLUSIVE))
+	{
+		raft_queue_rewind(group->queue);
+		LWLockRelease(group->proposal_lock);
+	}
+}

@@ -1,0 +1,76 @@
+/*-------------------------------------------------------------------------
+ *
+ * proposals.h
+ *	  Passes commands from backends to the node worker, using the group's queue and
+ *	  slots.
+ *
+ * See slots.h for how their outcomes are returned, and propose.h for how a backend
+ * proposes a command.
+ *
+ *-------------------------------------------------------------------------
+ */
+#ifndef RAFT_PROPOSALS_H
+#define RAFT_PROPOSALS_H
+
+#include "server/proposal/slots.h"
+
+/* --- backends --- */
+
+typedef enum RaftPut
+{
+	RAFT_PUT_QUEUED,			/* this backend has entered its slot, and must leave it */
+	RAFT_PUT_NO_ROOM,
+	RAFT_PUT_CLOSED				/* the node worker is not running */
+} RaftPut;
+
+/* The serial of a command for whose outcome nobody waits.  It cannot be withdrawn. */
+#define RAFT_SERIAL_OF_NOBODY	PG_UINT64_MAX
+
+/*
+ * Queues a command, without waking the node worker.  If the serial is not 0, the slot remains as it is: nobody waits, or
+ * the command is queued again (see raft_slot_is_forwarded()).
+ */
+extern RaftPut raft_proposals_put(RaftGroup *group, uint8 kind, const char *data, Size size,
+								  RaftWaitMode mode, uint64 serial);
+
+/* Queues a command, and waits for room as long as necessary; false if the node worker is not running. */
+extern bool raft_proposals_put_patiently(RaftGroup *group, uint8 kind, const char *data, Size size, RaftWaitMode mode);
+
+/* Waits until there may be room for a command of this size; false if the deadline passes. */
+extern bool raft_proposals_await_room(RaftGroup *group, Size size, RaftTime deadline);
+
+/* --- node worker --- */
+
+/* Call this when the worker starts: discards what is queued, and accepts commands from now on. */
+extern void raft_proposals_open(RaftGroup *group);
+
+/* Call this however the worker has exited. */
+extern void raft_proposals_abandon(RaftGroup *group);
+
+/* Is there a command that raft_proposals_take() has not taken yet? */
+extern bool raft_proposals_queued(RaftGroup *group);
+
+/* Returns the kind of the next one (0 = there is none), and stores the size of its data. */
+extern uint8 raft_proposals_peek(RaftGroup *group, Size *size);
+
+/* A command taken from the queue; data is valid until raft_proposals_done(). */
+typedef struct RaftTaken
+{
+	RaftOrigin	origin;			/* slot and serial */
+	RaftTerm	forwarded;		/* it was passed to the leader of this term before; 0 = no */
+	bool		may_forward;
+	uint8		kind;
+	uint32		size;
+	const uint8 *data;
+} RaftTaken;
+
+/*
+ * Takes up to max commands from the queue, with at most max_bytes in total unless the first one is
+ * larger.  A configuration is taken alone.  Returns their number.
+ */
+extern int	raft_proposals_take(RaftGroup *group, RaftTaken *taken, int max, Size max_bytes);
+
+/* Frees the space of the commands taken so far. */
+extern void raft_proposals_done(RaftGroup *group);
+
+#endif							/* RAFT_PROPOSALS_H */

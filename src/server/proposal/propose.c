@@ -1,0 +1,344 @@
+/*-------------------------------------------------------------------------
+ *
+ * propose.c
+ *	  Proposes a command from a backend: waits for a leader, for room in the queue, and
+ *	  for the outcome.
+ *
+ * What the client is told depends on how the wait ends:
+ *
+ *	end of the wait						while QUEUED			once TAKEN or PLACED
+ *	--------------------------------	--------------------	--------------------------
+ *	refused by the node worker			-						25006, 57P03, 53400
+ *	applied (applier)					-						index, or the command's error
+ *	superseded (applier)				-						proposed again until the
+ *																timeout, then 40001; at once
+ *																without forwarding
+ *	timeout of the call					57P03					08007
+ *	cancel, statement_timeout			57014					08007
+ *	any other ERROR in the wait			that error				08007
+ *	termination							FATAL 57P01				FATAL 08007
+ *	any other exit of the backend		withdrawn				nothing
+ *	exit of the node worker (its		proposed again until	08007
+ *	error, raft_stop(), a drop,			the timeout; 55000 in
+ *	failure of the group)				a stopped group
+ *	error of the applier between its	-						08007
+ *	commit and the notification
+ *	crash of the server					-						connection lost
+ *
+ * 08007 means that the outcome is unknown, or that the command is in the log.  All other
+ * codes are definite.
+ *
+ * If the outcome is known, but the statement has not ended yet (session/statement.c):
+ *
+ *	the command's own error, nothing else proposed by the statement		that error
+ *	any other ERROR: of the next proposal (57P03, 25006, its command's
+ *	error, 54000 ..), a cancel, whatever else the statement does		08007
+ *	termination															FATAL 08007
+ *	an error of the commit itself: a deferred constraint, 40001 of a
+ *	serializable transaction that has written							that error
+ *
+ * So a definite error is reported only if it covers everything that the statement has
+ * appended to the log.  test/t/031_interrupts.pl tests each case.
+ *
+ *-------------------------------------------------------------------------
+ */
+#include "raft_pg.h"
+
+#include "miscadmin.h"
+#include "server/proposal/proposals.h"
+#include "server/proposal/propose.h"
+#include "server/proposal/waiting.h"
+#include "storage/latch.h"
+#include "util/injection_point.h"
+
+typedef struct Proposal
+{
+	uint8		kind;
+	const char *data;
+	Size		size;
+	RaftWaitMode mode;
+	RaftTime	deadline;
+} Proposal;
+
+static bool
+may_forward(const Proposal *proposal)
+{
+	return (proposal->mode & RAFT_WAIT_FORWARDED) != 0;
+}
+
+/*
+ * Waits until a leader is known.  Returns true if this node can pass a command to it; otherwise stores
+ * the reason in the result.
+ */
+static bool
+await_leader(RaftGroup *group, bool forward, RaftTime deadline, RaftProposalResult *result)
+{
+	static uint32 wait_event = 0;
+	RaftNodeId	leader = pg_atomic_read_u32(&group->leader);
+	RaftOutcome outcome = RAFT_OUTCOME_PENDING;
+
+	if (wait_event == 0)
+		wait_event = raft_wait_event_new("RaftLeader");
+
+	if (leader == 0)
+	{
+		raft_waiting_begin(RAFT_WAITING_LEADER, 0);
+		ConditionVariablePrepareToSleep(&group->state_cv);
+	}
+	while ((leader = pg_atomic_read_u32(&group->leader)) == 0 ||
+		   group->database != MyDatabaseId)
+	{
+		RaftGroupState state = raft_group_get_state(group, NULL, NULL);
+		long		timeout = raft_remaining_ms(deadline);
+
+		if (group->database != MyDatabaseId ||
+			(state != RAFT_GROUP_STARTING && state != RAFT_GROUP_RUNNING))
+			outcome = RAFT_OUTCOME_STOPPED;
+		else if (timeout == 0)
+			outcome = RAFT_OUTCOME_NO_LEADER;
+		if (outcome != RAFT_OUTCOME_PENDING)
+			break;
+
+		ConditionVariableTimedSleep(&group->state_cv, timeout, wait_event);
+	}
+	ConditionVariableCancelSleep();
+
+	if (outcome == RAFT_OUTCOME_PENDING && leader != group->node_id && !forward)
+		outcome = RAFT_OUTCOME_NOT_LEADER;
+	if (outcome == RAFT_OUTCOME_PENDING)
+		return true;
+
+	result->outcome = outcome;
+	result->leader = leader;
+	return false;
+}
+
+/*
+ * The session is being terminated.  If the command was handed over, the SQLSTATE must say so, or
+ * the client might conclude that the command was not executed.
+ */
+static void
+end_session(RaftGroup *group)
+{
+	RaftProposalResult result;
+
+	raft_slot_leave(group->slots, RAFT_OUTCOME_NO_LEADER, &result);
+	if (raft_outcome_handed_over(result.outcome))
+		ereport(FATAL,
+				(errcode(ERRCODE_TRANSACTION_RESOLUTION_UNKNOWN),
+				 errmsg("terminating connection due to administrator command"),
+				 errdetail("The outcome of a command that was handed to the leader is unknown: it may or may not be applied later.")));
+	CHECK_FOR_INTERRUPTS();
+}
+
+/* The wait event for the command's current phase. */
+static uint32
+outcome_wait_event(RaftGroup *group)
+{
+	static uint32 place = 0;
+	static uint32 quorum = 0;
+	static uint32 applier = 0;
+	RaftIndex	index;
+	RaftTerm	term;
+
+	if (place == 0)
+	{
+		place = raft_wait_event_new("RaftProposalPlace");
+		quorum = raft_wait_event_new("RaftProposalQuorum");
+		applier = raft_wait_event_new("RaftProposalApplier");
+	}
+	if (!raft_slot_place(group->slots, raft_my_backend_slot(), &index, &term))
+		return place;
+	return index <= pg_atomic_read_u64(&group->ready) ? applier : quorum;
+}
+
+/* Messages may be lost, so a command that does not arrive in our log is passed to the leader again. */
+static void
+forward_again(RaftGroup *group, const Proposal *proposal)
+{
+	uint64		serial = raft_slot_is_forwarded(group->slots);
+
+	if (serial != 0 &&
+		raft_proposals_put(group, proposal->kind, proposal->data, proposal->size, proposal->mode, serial) == RAFT_PUT_QUEUED)
+		raft_group_wake_node(group);
+}
+
+static long
+shorter(long timeout, long other)
+{
+	return timeout < 0 ? other : Min(timeout, other);
+}
+
+/* Waits until the slot is settled or the deadline has passed. */
+static void
+await_outcome(RaftGroup *group, const Proposal *proposal)
+{
+	long		look_ms = RAFT_WAIT_EVENT_LOOK_MS;
+	long		repeat_ms = 2 * raft_heartbeat_interval_ms;
+	RaftTime	repeat = raft_deadline_in(repeat_ms);
+
+	for (;;)
+	{
+		long		timeout;
+
+		if (raft_slot_is_settled(group->slots) || (timeout = raft_remaining_ms(proposal->deadline)) == 0)
+			return;
+
+		if (may_forward(proposal) && raft_now() >= repeat)
+		{
+			forward_again(group, proposal);
+			repeat = raft_deadline_in(repeat_ms);
+		}
+		if (pg_atomic_read_u32(&group->leader) != group->node_id)
+			timeout = shorter(timeout, raft_remaining_ms(repeat));
+
+		timeout = raft_waiting_look(timeout, &look_ms);
+		(void) WaitLatch(MyLatch,
+						 WL_LATCH_SET | WL_EXIT_ON_PM_DEATH | (timeout >= 0 ? WL_TIMEOUT : 0),
+						 timeout, outcome_wait_event(group));
+		ResetLatch(MyLatch);
+		raft_stop_point("awaiting");
+		if (ProcDiePending && INTERRUPTS_CAN_BE_PROCESSED())
+			end_session(group);
+		CHECK_FOR_INTERRUPTS();
+	}
+}
+
+/* Queues the command.  If that fails, returns false and stores the reason in the result. */
+static bool
+queue_command(RaftGroup *group, const Proposal *proposal, RaftProposalResult *result)
+{
+	RaftPut		put;
+
+	while ((put = raft_proposals_put(group, proposal->kind, proposal->data, proposal->size, proposal->mode, 0)) != RAFT_PUT_QUEUED)
+	{
+		result->outcome = RAFT_OUTCOME_NO_LEADER;
+		if (put == RAFT_PUT_CLOSED)
+			return false;
+		raft_waiting_begin(RAFT_WAITING_QUEUE, 0);
+		if (!raft_proposals_await_room(group, proposal->size, proposal->deadline))
+			return false;
+	}
+	raft_stop_point("queued");
+	raft_group_wake_node(group);
+	raft_waiting_begin(RAFT_WAITING_COMMAND, 0);
+	return true;
+}
+
+/* Makes one attempt, while a leader is known. */
+static void
+propose_once(RaftGroup *group, const Proposal *proposal, RaftProposalResult *result)
+{
+	MemoryContext context = CurrentMemoryContext;
+
+	if (!queue_command(group, proposal, result))
+		return;
+
+	PG_TRY();
+	{
+		await_outcome(group, proposal);
+		raft_slot_leave(group->slots, RAFT_OUTCOME_NO_LEADER, result);
+	}
+	PG_CATCH();
+	{
+		raft_slot_leave(group->slots, RAFT_OUTCOME_NO_LEADER, result);
+		if (!raft_outcome_handed_over(result->outcome))
+			PG_RE_THROW();
+		MemoryContextSwitchTo(context);
+		result->interrupted = CopyErrorData()->message;
+		FlushErrorState();
+	}
+	PG_END_TRY();
+}
+
+/* Returns true if the command is certainly not in the log, and a new attempt may succeed. */
+static bool
+may_try_again(const Proposal *proposal, const RaftProposalResult *result)
+{
+	switch (result->outcome)
+	{
+		case RAFT_OUTCOME_NO_LEADER:
+		case RAFT_OUTCOME_STOPPED:
+			return true;
+		case RAFT_OUTCOME_NOT_LEADER:
+			return result->leader == 0 || may_forward(proposal);
+		case RAFT_OUTCOME_SUPERSEDED:
+			return result->interrupted == NULL && may_forward(proposal);
+		default:
+			return false;
+	}
+}
+
+static void
+propose_until(RaftGroup *group, const Proposal *proposal, RaftProposalResult *result)
+{
+	for (;;)
+	{
+		memset(result, 0, sizeof(*result));
+		if (!await_leader(group, may_forward(proposal), proposal->deadline, result))
+			return;
+
+		propose_once(group, proposal, result);
+		if (!may_try_again(proposal, result))
+			return;
+		if (raft_remaining_ms(proposal->deadline) == 0)
+			break;
+	}
+	if (result->outcome != RAFT_OUTCOME_SUPERSEDED)
+		result->outcome = RAFT_OUTCOME_NO_LEADER;
+}
+
+void
+raft_propose(RaftGroup *group, uint8 kind, const char *data, Size size,
+			 RaftWaitMode mode, long timeout_ms, RaftProposalResult *result)
+{
+	Proposal	proposal = {kind, data, size, mode, raft_deadline_in(timeout_ms)};
+
+	if (!raft_forward_proposals)
+		proposal.mode &= ~RAFT_WAIT_FORWARDED;
+	PG_TRY();
+	{
+		propose_until(group, &proposal, result);
+	}
+	PG_CATCH();
+	{
+		raft_waiting_end();
+		PG_RE_THROW();
+	}
+	PG_END_TRY();
+	raft_waiting_end();
+}
+
+RaftNodeId
+raft_require_known_leader(RaftGroup *group, RaftTime deadline)
+{
+	RaftProposalResult result = {0};
+	volatile bool leads = false;
+
+	PG_TRY();
+	{
+		leads = await_leader(group, false, deadline, &result);
+	}
+	PG_CATCH();
+	{
+		raft_waiting_end();
+		PG_RE_THROW();
+	}
+	PG_END_TRY();
+	raft_waiting_end();
+	if (leads)
+		return group->node_id;
+	if (result.outcome != RAFT_OUTCOME_NOT_LEADER)
+		raft_proposal_check(group, &result);
+	return result.leader;
+}
+
+void
+raft_require_leader(RaftGroup *group, RaftTime deadline)
+{
+	RaftProposalResult result = {.outcome = RAFT_OUTCOME_NOT_LEADER};
+
+	result.leader = raft_require_known_leader(group, deadline);
+	if (result.leader != group->node_id)
+		raft_proposal_check(group, &result);
+}

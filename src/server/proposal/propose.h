@@ -1,0 +1,32 @@
+/*-------------------------------------------------------------------------
+ *
+ * propose.h
+ *	  Proposes a command from a backend and waits for its outcome.
+ *
+ *-------------------------------------------------------------------------
+ */
+#ifndef RAFT_PROPOSE_H
+#define RAFT_PROPOSE_H
+
+#include "server/proposal/outcome.h"
+#include "server/proposal/slots.h"
+
+/*
+ * Hands a command to the node worker and waits for its outcome, on the backend's latch and
+ * processing interrupts.  If the group is starting or no leader is known, waits for that first.
+ * timeout_ms applies to the whole call; 0 waits forever.  Caller must not hold a snapshot while
+ * waiting.  With RAFT_WAIT_FORWARDED any node can propose, unless raft_pg.forward_proposals is off.
+ *
+ * Raises an ERROR only if the command is certainly not in any log.  Later errors, such as a query
+ * cancel, are stored in result->interrupted, and raft_proposal_check() reports them as 08007.
+ */
+extern void raft_propose(RaftGroup *group, uint8 kind, const char *data, Size size,
+						 RaftWaitMode mode, long timeout_ms, RaftProposalResult *result);
+
+/* Waits until a leader is known, and returns which one; ERROR when there is none in time. */
+extern RaftNodeId raft_require_known_leader(RaftGroup *group, RaftTime deadline);
+
+/* The same; ERROR 25006 when it is not this node. */
+extern void raft_require_leader(RaftGroup *group, RaftTime deadline);
+
+#endif							/* RAFT_PROPOSE_H */

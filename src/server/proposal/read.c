@@ -1,0 +1,179 @@
+/*-------------------------------------------------------------------------
+ *
+ * read.c
+ *	  Waits until this node's tables are recent enough to be read, and gives statements
+ *	  newer snapshots.
+ *
+ *		sessions			tickets 41, 42, 43 ..		RaftGroup.reads_wanted
+ *		node worker			one read for all of them	(worker/reads.c)
+ *		the leader			index 1200
+ *		node worker			43, 1200					reads_answered, read_index
+ *		sessions			wait until entry 1200 is applied
+ *
+ * All sessions that ask within a turn of the node worker share one read.  An answer counts for all
+ * tickets up to its own, because their reads began earlier.
+ *
+ *-------------------------------------------------------------------------
+ */
+#include "raft_pg.h"
+
+#include "miscadmin.h"
+#include "nodes/parsenodes.h"
+#include "server/proposal/read.h"
+#include "server/proposal/waiting.h"
+#include "utils/snapmgr.h"
+
+static void
+check_running(RaftGroup *group)
+{
+	(void) raft_group_check_failed(group);
+	if (!raft_group_is_running(group))
+		ereport(ERROR,
+				(errcode(ERRCODE_OBJECT_NOT_IN_PREREQUISITE_STATE),
+				 errmsg("Raft was stopped in this database")));
+}
+
+/*
+ * Waits until a number that another process increases has reached "goal"; returns false after the deadline.  If the
+ * group stops, also returns false, or raises an ERROR if it must run.
+ */
+static bool
+await(RaftGroup *group, pg_atomic_uint64 *number, uint64 goal, ConditionVariable *cv, uint32 wait_event,
+	  RaftTime deadline, bool must_run)
+{
+	bool		reached;
+
+	ConditionVariablePrepareToSleep(cv);
+	for (;;)
+	{
+		long		delay;
+
+		/* read the number before "database", in case another group takes over the slot meanwhile */
+		reached = pg_atomic_read_u64(number) >= goal;
+		pg_read_barrier();
+		if (reached && group->database == MyDatabaseId)
+			break;
+		if (must_run)
+			check_running(group);
+		delay = raft_remaining_ms(deadline);
+		if (delay == 0 || !raft_group_is_running(group))
+			break;
+		ConditionVariableTimedSleep(cv, delay, wait_event);
+	}
+	ConditionVariableCancelSleep();
+	return reached;
+}
+
+static bool
+await_applied(RaftGroup *group, RaftIndex index, RaftTime deadline, bool must_run)
+{
+	uint32		wait_event = raft_wait_event_new("RaftApplied");
+	volatile bool applied = false;
+
+	if (pg_atomic_read_u64(&group->visible) >= index && group->database == MyDatabaseId)
+		return true;
+	raft_waiting_begin(RAFT_WAITING_ENTRY, index);
+	PG_TRY();
+	{
+		applied = await(group, &group->visible, index, &group->applied_cv, wait_event, deadline, must_run);
+	}
+	PG_FINALLY();
+	{
+		raft_waiting_end();
+	}
+	PG_END_TRY();
+	return applied;
+}
+
+bool
+raft_await_applied(RaftGroup *group, RaftIndex index, RaftTime deadline)
+{
+	/* a read tells the leader, and our node worker, not to collect entries any longer (worker/pace.c) */
+	if (pg_atomic_read_u32(&group->role) != RAFT_LEADER && index > pg_atomic_read_u64(&group->visible) &&
+		index > pg_atomic_read_u64(&group->read_index))
+	{
+		pg_atomic_fetch_add_u64(&group->reads_wanted, 1);
+		raft_group_wake_node(group);
+	}
+	return await_applied(group, index, deadline, true);
+}
+
+/* Returns the index up to which this session has to wait; 0 if there is no answer. */
+static RaftIndex
+ask(RaftGroup *group, RaftTime deadline, bool must_run)
+{
+	uint32		wait_event = raft_wait_event_new("RaftRead");
+	volatile bool answered = false;
+	uint64		ticket = pg_atomic_add_fetch_u64(&group->reads_wanted, 1);
+
+	raft_group_wake_node(group);
+	raft_waiting_begin(RAFT_WAITING_READ, 0);
+	PG_TRY();
+	{
+		answered = await(group, &group->reads_answered, ticket, &group->reads_cv, wait_event, deadline, must_run);
+	}
+	PG_FINALLY();
+	{
+		raft_waiting_end();
+	}
+	PG_END_TRY();
+	return answered ? pg_atomic_read_u64(&group->read_index) : 0;
+}
+
+RaftIndex
+raft_read_barrier(RaftGroup *group, RaftTime deadline)
+{
+	RaftIndex	index = ask(group, deadline, true);
+
+	if (index == 0)
+		ereport(ERROR,
+				(errcode(ERRCODE_CANNOT_CONNECT_NOW),
+				 errmsg("no leader has answered the read in time"),
+				 errhint("A majority of the group's nodes has to be running and reachable.")));
+	if (!raft_await_applied(group, index, deadline))
+		ereport(ERROR,
+				(errcode(ERRCODE_CANNOT_CONNECT_NOW),
+				 errmsg("this node has not applied in time what the group has committed"),
+				 errdetail("It has applied entry %llu; the read needs entry %llu.",
+						   (unsigned long long) pg_atomic_read_u64(&group->visible), (unsigned long long) index),
+				 errhint("See pg_stat_raft for what keeps the applier, or read on another node.")));
+	return index;
+}
+
+void
+raft_read_try_barrier(RaftGroup *group, RaftTime deadline)
+{
+	RaftIndex	index = ask(group, deadline, false);
+
+	if (index != 0)
+		(void) await_applied(group, index, deadline, false);
+}
+
+/* --- newer snapshots --- */
+
+void
+raft_renew_snapshot(QueryDesc *query)
+{
+	PopActiveSnapshot();
+	PushCopiedSnapshot(GetTransactionSnapshot());
+	UnregisterSnapshot(query->snapshot);
+	query->snapshot = RegisterSnapshot(GetActiveSnapshot());
+}
+
+bool
+raft_uses_active_snapshot(Node *statement)
+{
+	switch (nodeTag(statement))
+	{
+		case T_CopyStmt:
+			return !((CopyStmt *) statement)->is_from;
+		case T_CreateTableAsStmt:
+		case T_DeclareCursorStmt:
+		case T_ExecuteStmt:
+		case T_ExplainStmt:
+		case T_RefreshMatViewStmt:
+			return true;
+		default:
+			return false;
+	}
+}

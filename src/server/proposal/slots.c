@@ -1,0 +1,414 @@
+/*-------------------------------------------------------------------------
+ *
+ * slots.c
+ *	  A slot per backend for the outcome of its command.
+ *
+ * Every command has a serial that is never reused, not even after a restart of the
+ * server.  An answer that arrives too late finds a different serial in the slot and is
+ * dropped, so a backend may stop waiting at any time, by an error or by exiting.
+ *
+ *-------------------------------------------------------------------------
+ */
+#include "raft_pg.h"
+
+#include "mb/pg_wchar.h"
+#include "miscadmin.h"
+#include "port/atomics.h"
+#include "server/proposal/slots.h"
+#include "storage/ipc.h"
+#include "storage/latch.h"
+#include "storage/spin.h"
+#include "util/host_mutants.h"
+
+/* The boot count is above these bits; they last for a year at 30,000 proposals per second. */
+#define SERIAL_COUNTER_BITS 40
+
+typedef enum SlotPhase
+{
+	SLOT_FREE,
+	SLOT_QUEUED,				/* may still be withdrawn */
+	SLOT_TAKEN,					/* taken by the node worker, to be appended to the log */
+	SLOT_FORWARDED,				/* passed to the leader of the term "result.term" */
+	SLOT_PLACED,				/* index and term are known */
+	SLOT_SETTLED				/* the outcome is known, but the backend has not read it yet */
+} SlotPhase;
+
+typedef struct Slot
+{
+	slock_t		mutex;
+	SlotPhase	phase;
+	RaftWaitMode mode;
+	uint64		serial;
+	uint64		round;			/* FORWARDED: of the last message with this command */
+	Latch	   *latch;			/* of the waiting backend */
+
+	/*
+	 * The message is too long to be copied under the spinlock: the applier writes it before
+	 * settling the slot, and the backend reads it afterwards.
+	 */
+	RaftProposalResult result;
+} Slot;
+
+#define RESULT_HEAD			offsetof(RaftProposalResult, message)
+
+StaticAssertDecl(RESULT_HEAD <= PG_CACHE_LINE_SIZE,
+				 "what is copied under a slot's spinlock is short");
+
+struct RaftSlots
+{
+	pg_atomic_uint64 next_serial;
+	uint32		n;
+	Slot		slot[FLEXIBLE_ARRAY_MEMBER];
+};
+
+/* --- set-up --- */
+
+Size
+raft_slots_shmem_size(void)
+{
+	return add_size(offsetof(RaftSlots, slot), mul_size(MaxBackends, sizeof(Slot)));
+}
+
+void
+raft_slots_shmem_init(void *memory)
+{
+	RaftSlots  *slots = memory;
+
+	pg_atomic_init_u64(&slots->next_serial, 1);
+	slots->n = (uint32) MaxBackends;
+	for (uint32 i = 0; i < slots->n; i++)
+	{
+		MemSet(&slots->slot[i], 0, sizeof(Slot));
+		SpinLockInit(&slots->slot[i].mutex);
+	}
+}
+
+/* --- settling: node worker and applier --- */
+
+/* Sets of phases. */
+#define IN(phase)			(1 << (phase))
+#define HANDED_OVER			(IN(SLOT_TAKEN) | IN(SLOT_FORWARDED))
+
+/*
+ * Returns the slot of an entry's origin with its spinlock held, if the slot is waiting for that
+ * entry and is in one of these phases; otherwise NULL.
+ */
+static Slot *
+lock_slot(RaftSlots *slots, const RaftOrigin *origin, int phases)
+{
+	Slot	   *slot;
+
+	/* an entry from before a restart may refer to a slot that no longer exists */
+	if (origin->slot >= slots->n)
+		return NULL;
+
+	slot = &slots->slot[origin->slot];
+	SpinLockAcquire(&slot->mutex);
+	if ((slot->serial == origin->serial || RAFT_HOST_MUTANT(SLOT_SERIAL_IGNORED)) && (phases & IN(slot->phase)) != 0)
+		return slot;
+	SpinLockRelease(&slot->mutex);
+	return NULL;
+}
+
+/*
+ * Stores the result in a slot, settles it, and releases its spinlock, which the caller must hold.
+ * Keeps the slot's index and term if the result has none, and always its message.
+ */
+static void
+settle_and_unlock(Slot *slot, const RaftProposalResult *result)
+{
+	Latch	   *latch = slot->latch;
+	RaftIndex	index = slot->result.index;
+	RaftTerm	term = slot->result.term;
+
+	memcpy(&slot->result, result, RESULT_HEAD);
+	if (result->index == 0)
+	{
+		slot->result.index = index;
+		slot->result.term = term;
+	}
+	slot->phase = SLOT_SETTLED;
+	SpinLockRelease(&slot->mutex);
+
+	SetLatch(latch);
+}
+
+/* --- node worker --- */
+
+void
+raft_slots_start(RaftSlots *slots, uint64 boot_count)
+{
+	uint64		first_serial = boot_count << SERIAL_COUNTER_BITS;
+
+	if (pg_atomic_read_u64(&slots->next_serial) < first_serial && !RAFT_HOST_MUTANT(SLOT_SERIALS_REPEATED))
+		pg_atomic_write_u64(&slots->next_serial, first_serial);
+}
+
+bool
+raft_slot_take(RaftSlots *slots, uint32 number, uint64 serial, RaftTerm *forwarded)
+{
+	RaftOrigin	origin = {.slot = number,.serial = serial};
+	Slot	   *slot = lock_slot(slots, &origin, IN(SLOT_QUEUED) | IN(SLOT_FORWARDED));
+
+	if (slot == NULL)
+		return false;
+	*forwarded = slot->phase == SLOT_FORWARDED ? slot->result.term : 0;
+	if (slot->phase == SLOT_QUEUED)
+		slot->phase = SLOT_TAKEN;
+	SpinLockRelease(&slot->mutex);
+	return true;
+}
+
+void
+raft_slot_forwarded(RaftSlots *slots, const RaftOrigin *origin, RaftTerm term, uint64 round)
+{
+	Slot	   *slot = lock_slot(slots, origin, HANDED_OVER);
+
+	if (slot == NULL)
+		return;
+	slot->result.term = term;
+	slot->round = round;
+	slot->phase = SLOT_FORWARDED;
+	SpinLockRelease(&slot->mutex);
+}
+
+void
+raft_slots_forward_refused(RaftSlots *slots, uint64 round, RaftOutcome outcome, RaftNodeId leader)
+{
+	RaftProposalResult result = {.outcome = outcome,.leader = leader};
+
+	for (uint32 i = 0; i < slots->n; i++)
+	{
+		Slot	   *slot = &slots->slot[i];
+
+		SpinLockAcquire(&slot->mutex);
+		if (slot->phase == SLOT_FORWARDED && slot->round == round)
+			settle_and_unlock(slot, &result);
+		else
+			SpinLockRelease(&slot->mutex);
+	}
+}
+
+void
+raft_slot_placed(RaftSlots *slots, const RaftOrigin *origin, RaftIndex index, RaftTerm term)
+{
+	Slot	   *slot = lock_slot(slots, origin, HANDED_OVER);
+	RaftProposalResult result = {.outcome = RAFT_OUTCOME_PLACED};
+
+	if (slot == NULL)
+		return;
+
+	slot->result.index = index;
+	slot->result.term = term;
+	if ((slot->mode & RAFT_WAIT_APPLIED) == 0)
+		settle_and_unlock(slot, &result);
+	else
+	{
+		slot->phase = SLOT_PLACED;
+		SpinLockRelease(&slot->mutex);
+	}
+}
+
+void
+raft_slot_refused(RaftSlots *slots, const RaftOrigin *origin,
+				  RaftOutcome outcome, RaftNodeId leader)
+{
+	Slot	   *slot = lock_slot(slots, origin, IN(SLOT_TAKEN));
+	RaftProposalResult result = {.outcome = outcome,.leader = leader};
+
+	if (slot != NULL)
+		settle_and_unlock(slot, &result);
+}
+
+void
+raft_slots_abandon(RaftSlots *slots)
+{
+	for (uint32 i = 0; i < slots->n; i++)
+	{
+		Slot	   *slot = &slots->slot[i];
+		RaftProposalResult result = {.outcome = RAFT_OUTCOME_UNKNOWN};
+
+		SpinLockAcquire(&slot->mutex);
+		if (slot->phase == SLOT_QUEUED || (slot->phase == SLOT_TAKEN && RAFT_HOST_MUTANT(SLOT_TAKEN_STOPPED)))
+			result.outcome = RAFT_OUTCOME_STOPPED;
+		if ((IN(slot->phase) & (IN(SLOT_QUEUED) | HANDED_OVER | IN(SLOT_PLACED))) != 0)
+			settle_and_unlock(slot, &result);
+		else
+			SpinLockRelease(&slot->mutex);
+	}
+}
+
+/* --- applier --- */
+
+/*
+ * Copies the error message into the slot.  No lock is needed: only the applier writes it, and
+ * nobody reads it before the slot is settled.
+ */
+static void
+put_message(RaftSlots *slots, const RaftOrigin *origin, const char *message)
+{
+	Slot	   *slot = lock_slot(slots, origin, IN(SLOT_PLACED) | IN(SLOT_FORWARDED));
+
+	/* if it has been settled already, its message may be in use */
+	if (slot == NULL)
+		return;
+	SpinLockRelease(&slot->mutex);
+	strlcpy(slot->result.message, message,
+			pg_mbcliplen(message, strlen(message), sizeof(slot->result.message) - 1) + 1);
+}
+
+void
+raft_slot_applied(RaftSlots *slots, const RaftOrigin *origin, RaftIndex index, RaftTerm term,
+				  int sqlstate, const char *message)
+{
+	Slot	   *slot;
+	RaftProposalResult result = {.index = index,.term = term,.sqlstate = sqlstate};
+
+	result.outcome = (sqlstate == 0) ? RAFT_OUTCOME_APPLIED : RAFT_OUTCOME_FAILED;
+	if (sqlstate != 0)
+		put_message(slots, origin, message ? message : "");
+	raft_stop_point("telling");
+
+	slot = lock_slot(slots, origin, IN(SLOT_PLACED) | IN(SLOT_FORWARDED));
+	if (slot != NULL)
+		settle_and_unlock(slot, &result);
+}
+
+/* Settles commands in one of these phases, placed at an index <= last, or placed or forwarded in a term < below. */
+static void
+settle_all(RaftSlots *slots, int phases, RaftOutcome outcome, RaftIndex last, RaftTerm below)
+{
+	RaftProposalResult result = {.outcome = outcome};
+
+	for (uint32 i = 0; i < slots->n; i++)
+	{
+		Slot	   *slot = &slots->slot[i];
+
+		SpinLockAcquire(&slot->mutex);
+		if ((phases & IN(slot->phase)) != 0 && slot->result.term < below && slot->result.index <= last)
+			settle_and_unlock(slot, &result);
+		else
+			SpinLockRelease(&slot->mutex);
+	}
+}
+
+void
+raft_slots_applied_unseen(RaftSlots *slots, RaftIndex applied)
+{
+	if (!RAFT_HOST_MUTANT(SLOT_UNSEEN_KEPT))
+		settle_all(slots, IN(SLOT_PLACED), RAFT_OUTCOME_UNKNOWN, applied, PG_UINT64_MAX);
+}
+
+void
+raft_slots_supersede(RaftSlots *slots, RaftTerm term)
+{
+	settle_all(slots, IN(SLOT_PLACED) | IN(SLOT_FORWARDED), RAFT_OUTCOME_SUPERSEDED, PG_UINT64_MAX,
+			   term + (RAFT_HOST_MUTANT(SLOT_TERM_SUPERSEDED) ? 1 : 0));
+}
+
+void
+raft_slots_log_restarted(RaftSlots *slots)
+{
+	settle_all(slots, IN(SLOT_PLACED) | IN(SLOT_FORWARDED), RAFT_OUTCOME_UNKNOWN, PG_UINT64_MAX, PG_UINT64_MAX);
+}
+
+/* --- backends --- */
+
+/* Slots of the group where this backend is waiting for a command; NULL = not waiting. */
+static RaftSlots *entered = NULL;
+
+static void
+leave_at_exit(int code, Datum arg)
+{
+	RaftProposalResult result;
+
+	if (entered != NULL)
+		raft_slot_leave(entered, RAFT_OUTCOME_NO_LEADER, &result);
+}
+
+uint64
+raft_slot_enter(RaftSlots *slots, RaftWaitMode mode)
+{
+	static bool registered = false;
+	Slot	   *slot = &slots->slot[raft_my_backend_slot()];
+	uint64		serial = pg_atomic_fetch_add_u64(&slots->next_serial, 1);
+
+	if (!registered)
+		before_shmem_exit(leave_at_exit, (Datum) 0);
+	registered = true;
+
+	entered = slots;
+	SpinLockAcquire(&slot->mutex);
+	memset(&slot->result, 0, RESULT_HEAD);
+	slot->serial = serial;
+	slot->mode = mode;
+	slot->latch = MyLatch;
+	slot->phase = SLOT_QUEUED;
+	SpinLockRelease(&slot->mutex);
+	return serial;
+}
+
+bool
+raft_slot_is_settled(RaftSlots *slots)
+{
+	Slot	   *slot = &slots->slot[raft_my_backend_slot()];
+	bool		settled;
+
+	SpinLockAcquire(&slot->mutex);
+	settled = (slot->phase == SLOT_SETTLED);
+	SpinLockRelease(&slot->mutex);
+	return settled;
+}
+
+uint64
+raft_slot_is_forwarded(RaftSlots *slots)
+{
+	Slot	   *slot = &slots->slot[raft_my_backend_slot()];
+	uint64		serial;
+
+	SpinLockAcquire(&slot->mutex);
+	serial = slot->phase == SLOT_FORWARDED ? slot->serial : 0;
+	SpinLockRelease(&slot->mutex);
+	return serial;
+}
+
+void
+raft_slot_leave(RaftSlots *slots, RaftOutcome if_withdrawn, RaftProposalResult *result)
+{
+	Slot	   *slot = &slots->slot[raft_my_backend_slot()];
+
+	entered = NULL;
+	SpinLockAcquire(&slot->mutex);
+	Assert(slot->phase != SLOT_FREE);
+	memcpy(result, &slot->result, RESULT_HEAD);
+	if (slot->phase == SLOT_QUEUED)
+		result->outcome = if_withdrawn;
+	else if (slot->phase != SLOT_SETTLED)
+		result->outcome = RAFT_OUTCOME_UNKNOWN;
+	slot->phase = SLOT_FREE;
+	SpinLockRelease(&slot->mutex);
+	raft_stop_point("left");
+
+	/* nobody writes the message until this backend proposes again */
+	if (result->outcome == RAFT_OUTCOME_FAILED)
+		strlcpy(result->message, slot->result.message, sizeof(result->message));
+	else
+		result->message[0] = '\0';
+}
+
+bool
+raft_slot_place(RaftSlots *slots, int number, RaftIndex *index, RaftTerm *term)
+{
+	Slot	   *slot = &slots->slot[number];
+	bool		placed;
+
+	SpinLockAcquire(&slot->mutex);
+	placed = slot->phase == SLOT_PLACED || slot->phase == SLOT_SETTLED;
+	if (placed)
+	{
+		*index = slot->result.index;
+		*term = slot->result.term;
+	}
+	SpinLockRelease(&slot->mutex);
+	return placed && *index != 0;
+}

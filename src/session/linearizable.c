@@ -1,0 +1,112 @@
+/*-------------------------------------------------------------------------
+ *
+ * linearizable.c
+ *	  raft_pg.linearizable_reads: each statement of a client sees everything that the group
+ *	  had committed before.
+ *
+ * The snapshot of a statement is taken before the first hook is called.  So we wait, and then give the
+ * statement a newer one:
+ *
+ *	a query					ExecutorStart: replaces the snapshot of the query
+ *	EXECUTE, EXPLAIN, COPY	ProcessUtility: with a newer snapshot on the stack, which they use
+ *	TO, DECLARE CURSOR ..
+ *	DO, CALL				ProcessUtility: only waits, since the queries inside take their own snapshots
+ *
+ * Queries inside a statement must be left alone: their snapshot may belong to the function that
+ * executes them.  A transaction that keeps its first snapshot cannot have a newer one.
+ *
+ *-------------------------------------------------------------------------
+ */
+#include "postgres.h"
+
+#include "access/xact.h"
+#include "api/api.h"
+#include "executor/executor.h"
+#include "miscadmin.h"
+#include "server/proposal/read.h"
+#include "tcop/pquery.h"
+#include "tcop/utility.h"
+#include "utils/snapmgr.h"
+
+static ExecutorStart_hook_type prev_executor_start_hook = NULL;
+static ProcessUtility_hook_type prev_process_utility_hook = NULL;
+
+/* True while a query is being started, which may execute functions. */
+static bool starting = false;
+
+/* Returns true if this is a client's statement, not one that is executed for it or for a commit. */
+static bool
+is_clients_statement(void)
+{
+	return raft_linearizable_reads && !starting && raft_statement_depth() == 0 &&
+		ActivePortal != NULL && MyBackendType == B_BACKEND;
+}
+
+/* Returns false if there is no group to ask. */
+static bool
+wait_for_group(void)
+{
+	RaftGroup  *group = raft_group_find(MyDatabaseId);
+
+	if (group == NULL)
+		return false;
+	if (IsolationUsesXactSnapshot())
+		ereport(ERROR,
+				(errcode(ERRCODE_FEATURE_NOT_SUPPORTED),
+				 errmsg("\"raft_pg.linearizable_reads\" requires transaction isolation level READ COMMITTED"),
+				 errhint("Call raft_barrier() before BEGIN, and turn the setting off.")));
+	(void) raft_read_barrier(group, raft_deadline_in(raft_propose_timeout_ms));
+	return true;
+}
+
+static void
+executor_start(QueryDesc *query, int eflags)
+{
+	ExecutorStart_hook_type next = prev_executor_start_hook ? prev_executor_start_hook : standard_ExecutorStart;
+
+	if (!is_clients_statement() || !wait_for_group())
+	{
+		next(query, eflags);
+		return;
+	}
+	raft_renew_snapshot(query);
+
+	starting = true;
+	PG_TRY();
+	{
+		next(query, eflags);
+	}
+	PG_FINALLY();
+	{
+		starting = false;
+	}
+	PG_END_TRY();
+}
+
+static void
+process_utility(PlannedStmt *planned, const char *text, bool read_only_tree,
+				ProcessUtilityContext kind, ParamListInfo params, QueryEnvironment *environment,
+				DestReceiver *receiver, QueryCompletion *completion)
+{
+	Node	   *statement = planned->utilityStmt;
+	bool		with_snapshot = raft_uses_active_snapshot(statement);
+	bool		pushed = false;
+
+	if ((with_snapshot || IsA(statement, DoStmt) || IsA(statement, CallStmt)) && is_clients_statement() && wait_for_group())
+		pushed = with_snapshot;
+	if (pushed)
+		PushCopiedSnapshot(GetTransactionSnapshot());
+	(prev_process_utility_hook ? prev_process_utility_hook : standard_ProcessUtility)
+		(planned, text, read_only_tree, kind, params, environment, receiver, completion);
+	if (pushed)
+		PopActiveSnapshot();
+}
+
+void
+raft_linearizable_init(void)
+{
+	prev_executor_start_hook = ExecutorStart_hook;
+	ExecutorStart_hook = executor_start;
+	prev_process_utility_hook = ProcessUtility_hook;
+	ProcessUtility_hook = process_utility;
+}

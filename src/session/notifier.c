@@ -1,0 +1,342 @@
+/*-------------------------------------------------------------------------
+ *
+ * notifier.c
+ *	  The herald: a worker that tells others about a change of the leader.
+ *
+ * It sends a notification on channel "raft_leader", calls the functions that other libraries have
+ * registered (raft_pg_api.h), and calls the SQL function raft_pg.on_leader_change.  None of this may
+ * be done by the node worker, which must never wait, nor by the applier, which may be waiting for a
+ * lock.  The launcher starts the herald after each change, and it exits when it has told the last
+ * one.  Changes that arrive meanwhile are told by one call.
+ *
+ * That this node leads is an invitation to read and write its tables.  So the herald first waits until
+ * they have what earlier leaders committed.  That it no longer leads is told at once.
+ *
+ * The SQL function must learn that this node has ceased to lead, also if it was interrupted when
+ * it was told that the node leads.  So RaftGroup.told forgets what it knows before each call.  After
+ * a crash of the server nothing is known, either, and the function is called again.
+ *
+ * The herald is a superuser, and the function runs as its owner, like an apply function.
+ *
+ *-------------------------------------------------------------------------
+ */
+#include "raft_pg.h"
+
+#include "access/htup_details.h"
+#include "access/xact.h"
+#include "catalog/pg_proc.h"
+#include "catalog/pg_type.h"
+#include "commands/async.h"
+#include "commands/trigger.h"
+#include "miscadmin.h"
+#include "nodes/makefuncs.h"
+#include "parser/parse_func.h"
+#include "pgstat.h"
+#include "postmaster/interrupt.h"
+#include "server/group/group.h"
+#include "server/group/workers.h"
+#include "session/callbacks.h"
+#include "storage/ipc.h"
+#include "storage/latch.h"
+#include "storage/sinval.h"
+#include "util/privileges.h"
+#include "utils/builtins.h"
+#include "utils/guc.h"
+#include "utils/json.h"
+#include "utils/lsyscache.h"
+#include "utils/memutils.h"
+#include "utils/snapmgr.h"
+#include "utils/syscache.h"
+#include "utils/varlena.h"
+
+#define CHANNEL				"raft_leader"
+
+/* What the herald has done about the current news. */
+typedef struct Progress
+{
+	uint32		notified;		/* RaftPgState.changes of the last notification .. */
+	uint32		called;			/* .. and of the last calls of other libraries */
+	bool		has_failed;		/* an error has been logged */
+	int			pause_ms;		/* the last delay after an error; 0 = none */
+} Progress;
+
+/* Delays before a failed call is repeated. */
+#define FIRST_PAUSE_MS		1000
+#define LONGEST_PAUSE_MS	60000
+
+/* --- the news --- */
+
+/*
+ * The role and the leader as the node worker has published them, not as judged by the clock: that would
+ * change without a further call.
+ */
+static void
+read_news(RaftGroup *group, RaftPgState *state)
+{
+	RaftNodeId	leader;
+	char	   *name;
+
+	(void) raft_api_get_state(MyDatabaseId, state, sizeof(*state));
+	state->is_leader = pg_atomic_read_u32(&group->role) == RAFT_LEADER;
+	state->is_current = state->is_leader && raft_group_has_caught_up(group);
+	leader = pg_atomic_read_u32(&group->leader);
+	name = leader == 0 ? NULL : raft_group_member_name(group, leader);
+	strlcpy(state->leader, name == NULL ? "" : name, sizeof(state->leader));
+}
+
+/* --- the notification --- */
+
+static void
+add_name(StringInfo payload, const char *key, const char *name)
+{
+	appendStringInfo(payload, "\"%s\": ", key);
+	if (name[0] != '\0')
+		escape_json(payload, name);
+	else
+		appendStringInfoString(payload, "null");
+	appendStringInfoString(payload, ", ");
+}
+
+static void
+notify(const RaftPgState *state)
+{
+	StringInfoData payload;
+
+	StartTransactionCommand();
+	initStringInfo(&payload);
+	appendStringInfoChar(&payload, '{');
+	add_name(&payload, "node", state->node);
+	add_name(&payload, "leader", state->leader);
+	appendStringInfo(&payload, "\"is_leader\": %s, \"term\": %llu}",
+					 state->is_leader ? "true" : "false", (unsigned long long) state->term);
+	Async_Notify(CHANNEL, payload.data);
+	CommitTransactionCommand();
+}
+
+/* --- raft_pg.on_leader_change --- */
+
+static void
+set_constraints_immediate(void)
+{
+	ConstraintsSetStmt *all = makeNode(ConstraintsSetStmt);
+
+	all->constraints = NIL;
+	all->deferred = false;
+	AfterTriggerSetState(all);
+}
+
+/* Finds the function of this name that takes (boolean, bigint), and its owner. */
+static Oid
+find_function(Oid *owner)
+{
+	Oid			types[] = {BOOLOID, INT8OID};
+	List	   *name = textToQualifiedNameList(cstring_to_text(raft_on_leader_change));
+	Oid			function = LookupFuncName(name, lengthof(types), types, false);
+	HeapTuple	tuple = SearchSysCache1(PROCOID, ObjectIdGetDatum(function));
+	Form_pg_proc form;
+
+	if (!HeapTupleIsValid(tuple))
+		elog(ERROR, "cache lookup failed for function %u", function);
+	form = (Form_pg_proc) GETSTRUCT(tuple);
+	if (form->prokind != PROKIND_FUNCTION || form->proretset)
+		ereport(ERROR,
+				(errcode(ERRCODE_WRONG_OBJECT_TYPE),
+				 errmsg("\"%s\" is not a plain function", raft_on_leader_change)));
+	*owner = form->proowner;
+	ReleaseSysCache(tuple);
+	return function;
+}
+
+static void
+call_function(const RaftPgState *state)
+{
+	Oid			function;
+	Oid			owner;
+	RaftSelf	self;
+	FmgrInfo	info;
+	LOCAL_FCINFO(fcinfo, 2);
+
+	StartTransactionCommand();
+	PushActiveSnapshot(GetTransactionSnapshot());
+	function = find_function(&owner);
+
+	raft_become_user(owner, RAFT_RESTRICTED, &self);
+	set_constraints_immediate();
+
+	fmgr_info(function, &info);
+	InitFunctionCallInfoData(*fcinfo, &info, 2, InvalidOid, NULL, NULL);
+	fcinfo->args[0].value = BoolGetDatum(state->is_leader);
+	fcinfo->args[0].isnull = false;
+	fcinfo->args[1].value = Int64GetDatum((int64) state->term);
+	fcinfo->args[1].isnull = false;
+	(void) FunctionCallInvoke(fcinfo);
+
+	raft_become_self(&self);
+	PopActiveSnapshot();
+	CommitTransactionCommand();
+}
+
+static void
+tell_function(RaftGroup *group, const RaftPgState *state)
+{
+	RaftTold	news = state->is_leader ? RAFT_TOLD_LEADER : RAFT_TOLD_NO_LEADER;
+
+	if (raft_on_leader_change == NULL || raft_on_leader_change[0] == '\0' ||
+		pg_atomic_read_u32(&group->told) == news)
+		return;
+
+	/* from here on, the launcher cancels the call if it is no longer true that this node leads */
+	pg_atomic_write_u32(&group->told, state->is_leader ? RAFT_TELLING_LEADER : RAFT_TOLD_NOTHING);
+	pg_memory_barrier();
+	if (pg_atomic_read_u32(&group->role_changes) != state->changes)
+		ereport(ERROR,
+				(errcode(ERRCODE_QUERY_CANCELED),
+				 errmsg("there is newer news")));	/* the launcher may have looked before that */
+	pgstat_report_activity(STATE_RUNNING, raft_on_leader_change);
+	call_function(state);
+	pgstat_report_activity(STATE_IDLE, NULL);
+	pg_atomic_write_u32(&group->told, news);
+}
+
+/* --- the process --- */
+
+/* Waits until the applier has made progress, or there is newer news. */
+static void
+await_applier(RaftGroup *group)
+{
+	static uint32 wait_event = 0;
+
+	if (wait_event == 0)
+		wait_event = raft_wait_event_new("RaftHeraldApplied");
+	ConditionVariablePrepareToSleep(&group->applied_cv);
+	if (!raft_group_has_caught_up(group))
+		(void) WaitLatch(MyLatch, WL_LATCH_SET | WL_EXIT_ON_PM_DEATH, 0, wait_event);
+	ResetLatch(MyLatch);
+	ConditionVariableCancelSleep();
+}
+
+static void
+tell(RaftGroup *group, const RaftPgState *state, Progress *progress)
+{
+	if (state->is_leader && !state->is_current)
+	{
+		await_applier(group);
+		return;					/* the next turn reads the news again */
+	}
+	if (progress->notified != state->changes)
+		notify(state);
+	progress->notified = state->changes;
+	if (progress->called != state->changes)
+		raft_call_callbacks(state);
+	progress->called = state->changes;
+	tell_function(group, state);
+	pg_atomic_write_u32(&group->role_changes_told, state->changes);
+}
+
+/* Call this in a PG_CATCH block.  An error is logged only once, and not if it is due to newer news. */
+static void
+handle_error(RaftGroup *group, bool is_outdated, Progress *progress, MemoryContext context)
+{
+	raft_worker_end_if_asked();
+	HOLD_INTERRUPTS();
+	MemoryContextSwitchTo(context);
+	if (!progress->has_failed && !is_outdated)
+	{
+		progress->has_failed = true;
+		EmitErrorReport();
+	}
+	FlushErrorState();
+	AbortOutOfAnyTransaction();
+	MemoryContextSwitchTo(context);
+	if (pg_atomic_read_u32(&group->told) == RAFT_TELLING_LEADER)
+		pg_atomic_write_u32(&group->told, RAFT_TOLD_NOTHING);
+	pgstat_report_activity(STATE_IDLE, NULL);
+	RESUME_INTERRUPTS();
+}
+
+static void
+pause_after_error(Progress *progress)
+{
+	static uint32 wait_event = 0;
+
+	if (wait_event == 0)
+		wait_event = raft_wait_event_new("RaftHeraldRetry");
+	progress->pause_ms = progress->pause_ms == 0 ? FIRST_PAUSE_MS
+		: Min(progress->pause_ms * 2, LONGEST_PAUSE_MS);
+	(void) WaitLatch(MyLatch, WL_LATCH_SET | WL_TIMEOUT | WL_EXIT_ON_PM_DEATH, progress->pause_ms, wait_event);
+	ResetLatch(MyLatch);
+}
+
+/* The applier may be stuck for hours, and others wait for us, for example to drop a database. */
+static void
+handle_interrupts(void)
+{
+	CHECK_FOR_INTERRUPTS();
+	if (ConfigReloadPending)
+	{
+		ConfigReloadPending = false;
+		ProcessConfigFile(PGC_SIGHUP);
+	}
+	if (catchupInterruptPending)
+		ProcessCatchupInterrupt();
+}
+
+/* Tells everybody the current state. */
+static void
+take_turn(RaftGroup *group, Progress *progress)
+{
+	MemoryContext context = CurrentMemoryContext;
+	RaftPgState state;
+	volatile bool has_error = false;
+
+	/* a cancel was for the previous call; SIGTERM, which also cancels, must not get lost here */
+	QueryCancelPending = false;
+	raft_worker_end_if_asked();
+
+	read_news(group, &state);
+	PG_TRY();
+	{
+		handle_interrupts();
+		tell(group, &state, progress);
+	}
+	PG_CATCH();
+	{
+		handle_error(group, pg_atomic_read_u32(&group->role_changes) != state.changes, progress, context);
+		has_error = true;
+	}
+	PG_END_TRY();
+	MemoryContextSwitchTo(context);
+	MemoryContextReset(context);
+	if (has_error && pg_atomic_read_u32(&group->role_changes) == state.changes)
+		pause_after_error(progress);
+}
+
+static void
+herald_body(void *arg)
+{
+	RaftGroup  *group = arg;
+	ErrorContextCallback callback = {error_context_stack, raft_group_error_context, group};
+	uint32		told = pg_atomic_read_u32(&group->role_changes_told);
+	Progress	progress = {.notified = told,.called = told};
+
+	error_context_stack = &callback;
+	raft_is_worker = false;		/* what the functions of others define or set is theirs, as in a session */
+	if (pg_atomic_read_u32(&group->told) == RAFT_TELLING_LEADER)
+		pg_atomic_write_u32(&group->told, RAFT_TOLD_NOTHING);	/* by a herald that was killed */
+	SetConfigOption("default_transaction_read_only", "off", PGC_SUSET, PGC_S_OVERRIDE);
+	MemoryContextSwitchTo(AllocSetContextCreate(TopMemoryContext, "raft_pg herald", ALLOCSET_DEFAULT_SIZES));
+
+	while (pg_atomic_read_u32(&group->role_changes) != pg_atomic_read_u32(&group->role_changes_told))
+		take_turn(group, &progress);
+	proc_exit(0);
+}
+
+void
+raft_herald_main(Datum arg)
+{
+	RaftGroup  *group = raft_group_attach(DatumGetObjectId(arg), RAFT_WORKER_HERALD);
+
+	if (group == NULL)
+		proc_exit(0);
+	raft_worker_run(DatumGetObjectId(arg), 0, herald_body, group);
+}

@@ -1,0 +1,444 @@
+/*-------------------------------------------------------------------------
+ *
+ * read_only.c
+ *	  Sessions of a node that does not lead are read-only, so that clients find
+ *	  the leader.
+ *
+ * A client that was given several hosts asks each server whether its sessions are read-only.
+ * libpq gets the answer with the first messages of a connection, where the server reports
+ * default_transaction_read_only; other drivers use SHOW transaction_read_only.  So a node that
+ * does not lead sets this default to "on", as early as in the authentication of the client.
+ *
+ * It does so with the lowest priority that a setting can have, just above the built-in default.
+ * Whoever sets it, be it in postgresql.conf, for a role, in a connection string or by SET, is
+ * left alone.
+ *
+ * A new server at a member's address has no node until it joins, and at first not even the
+ * extension.  Only its configuration can say that it must not pass for the leader: raft_pg.databases.
+ *
+ * A new leader may still have to apply what others have committed.  Until then its sessions are
+ * read-only, too: who follows the leader must not find older rows there than he has seen before.
+ *
+ * A session lives longer than a leadership.  PostgreSQL has no hook at the start of a
+ * transaction, so the first statement of each one compares the default with the node's role.
+ * That costs a look at shared memory, and nothing in databases without a node.  A session also
+ * outlives a recovery, during which PostgreSQL alone decides the mode.
+ *
+ * Superusers see the same, and so find the leader, too, even while it has to catch up: if its applier
+ * is stuck, only they can help.  And they may write on every node: tables must be created on all of
+ * them, and a node that differs may have to be repaired by hand.
+ *
+ * The default alone does not protect replicated tables, because every user can change it, and
+ * because a transaction keeps its mode when the node loses its leadership.  So writes to them are
+ * checked again, each at its statement, and all of them at the commit.
+ *
+ *-------------------------------------------------------------------------
+ */
+#include "session/read_only.h"
+
+/*
+ * The headers of GSSAPI need not be installed: the declarations used here do not need them, and the
+ * layout of Port is the same without ENABLE_GSS.
+ */
+#undef ENABLE_GSS
+
+#include "access/genam.h"
+#include "access/htup_details.h"
+#include "access/table.h"
+#include "access/xact.h"
+#include "catalog/pg_class.h"
+#include "catalog/pg_database.h"
+#include "commands/extension.h"
+#include "executor/executor.h"
+#include "libpq/auth.h"
+#include "miscadmin.h"
+#include "replication/apply/scope.h"
+#include "replication/commit/fence.h"
+#include "replication/walsender.h"
+#include "server/group/group.h"
+#include "server/proposal/read.h"
+#include "storage/proc.h"
+#include "tcop/pquery.h"
+#include "tcop/utility.h"
+#include "util/injection_point.h"
+#include "utils/acl.h"
+#include "utils/fmgroids.h"
+#include "utils/guc.h"
+#include "utils/lsyscache.h"
+#include "utils/memutils.h"
+#include "utils/relcache.h"
+#include "utils/snapmgr.h"
+#include "utils/varlena.h"
+
+static ClientAuthentication_hook_type prev_authentication_hook = NULL;
+static ExecutorStart_hook_type prev_executor_start_hook = NULL;
+static ExecutorEnd_hook_type prev_executor_end_hook = NULL;
+static ProcessUtility_hook_type prev_process_utility_hook = NULL;
+
+/* Workers and WAL senders are left alone. */
+static bool is_client = false;
+
+/* Did the database have a node when this session last looked? */
+static bool is_member = false;
+
+/* The last transaction that was compared with the node's role. */
+static LocalTransactionId compared = InvalidLocalTransactionId;
+
+/* Is that one read-only just because this node does not lead? */
+static bool is_forced = false;
+
+/* Does the next transaction begin with the mode of this one, by COMMIT AND CHAIN? */
+static bool is_chained = false;
+
+/* Tables that the current transaction has written while this node led; in TopTransactionContext. */
+static List *written = NIL;
+
+/* The term in which it has done so. */
+static RaftTerm written_term;
+
+/* --- the node's role --- */
+
+/* Does raft_pg.databases name the database of this session? */
+static bool
+is_listed(void)
+{
+	char	   *text;
+	List	   *names;
+	ListCell   *cell;
+	bool		found = false;
+
+	if (raft_databases[0] == '\0')
+		return false;
+	text = pstrdup(raft_databases);
+	(void) SplitGUCList(text, ',', &names);
+	foreach(cell, names)
+		found |= strcmp(lfirst(cell), MyProcPort->database_name) == 0;
+	list_free(names);
+	pfree(text);
+	return found;
+}
+
+/* Returns false if the database neither has nor awaits a node, or if the feature is switched off. */
+static bool
+must_be_read_only(Oid database, Oid user)
+{
+	RaftGroup  *group = raft_group_glance(database);
+	RaftStanding standing;
+
+	if (!raft_read_only_followers)
+		return false;
+	if (group == NULL)
+	{
+		/* a node that is stopped, was removed, or is about to start may be behind the others */
+		if (is_member)
+			is_member = raft_database_is_member(database);
+		return is_member || is_listed();
+	}
+	is_member = true;
+	raft_group_get_standing(group, &standing);
+	return !standing.is_current && (!standing.is_leader || !superuser_arg(user));
+}
+
+/* Returns false if the user has set another value, or the same one. */
+static bool
+set_default(bool read_only)
+{
+	return set_config_option("default_transaction_read_only", read_only ? "on" : "off",
+							 PGC_USERSET, PGC_S_DYNAMIC_DEFAULT, GUC_ACTION_SET, true, 0, false) > 0;
+}
+
+/* --- sessions and transactions --- */
+
+/*
+ * Like get_database_oid(), but also works during authentication in the first session after
+ * the server's start, when the index cannot be used yet.
+ */
+static Oid
+find_database(const char *name)
+{
+	Relation	catalog = table_open(DatabaseRelationId, AccessShareLock);
+	ScanKeyData key;
+	SysScanDesc scan;
+	HeapTuple	tuple;
+	Oid			database = InvalidOid;
+
+	ScanKeyInit(&key, Anum_pg_database_datname, BTEqualStrategyNumber, F_NAMEEQ, CStringGetDatum(name));
+	scan = systable_beginscan(catalog, DatabaseNameIndexId, criticalSharedRelcachesBuilt, NULL, 1, &key);
+	tuple = systable_getnext(scan);
+	if (HeapTupleIsValid(tuple))
+		database = ((Form_pg_database) GETSTRUCT(tuple))->oid;
+	systable_endscan(scan);
+	table_close(catalog, AccessShareLock);
+	return database;
+}
+
+static void
+client_authentication(Port *port, int status)
+{
+	Oid			database;
+
+	if (prev_authentication_hook)
+		prev_authentication_hook(port, status);
+
+	if (status != STATUS_OK || am_walsender)
+		return;
+	database = find_database(port->database_name);
+	if (!OidIsValid(database))
+		return;
+	is_client = true;
+	is_member = raft_database_is_member(database);
+	if (must_be_read_only(database, get_role_oid(port->user_name, true)))
+		(void) set_default(true);
+}
+
+/*
+ * Makes the current transaction read-only, or lets it write.  A snapshot that was taken while it was read-only may lack
+ * what earlier leaders committed: returns true if it has to be replaced.  If that is impossible, the transaction remains read-only.
+ * So does a serializable one in any case, because PostgreSQL no longer tracks what its snapshot reads.
+ */
+static bool
+set_transaction(bool read_only, bool is_superuser)
+{
+	bool		has_old_snapshot = !read_only && XactReadOnly && FirstSnapshotSet;
+
+	if (has_old_snapshot &&
+		(IsolationIsSerializable() || (!is_superuser && (IsolationUsesXactSnapshot() || ActivePortal == NULL))))
+		read_only = true;
+	XactReadOnly = read_only;
+	is_forced = read_only;
+	return has_old_snapshot && !read_only && !is_superuser;
+}
+
+/*
+ * Call this before each statement.  The first one of a transaction finds the mode that
+ * StartTransaction() has taken from the default, which may be out of date.  BEGIN READ ONLY comes
+ * here before it takes effect.  Returns true if the statement needs a newer snapshot.
+ */
+static bool
+compare_with_role(bool is_show)
+{
+	bool		is_superuser;
+	bool		read_only;
+
+	if (!is_client || raft_my_lxid() == compared || !IsTransactionState() ||
+		TransactionStartedDuringRecovery())
+		return false;
+	if (is_chained)
+	{
+		is_chained = false;
+		compared = raft_my_lxid();
+		return false;
+	}
+	raft_stop_point("comparing");
+	is_forced = false;
+	read_only = must_be_read_only(MyDatabaseId, GetSessionUserId());
+
+	/* drivers ask by SHOW whether this is the leader: superusers get the same answer */
+	if (!is_show)
+		compared = raft_my_lxid();
+	if ((!read_only && !DefaultXactReadOnly) || !set_default(read_only))
+		return false;
+	is_superuser = superuser_arg(GetSessionUserId());
+	return set_transaction(read_only && (is_show || !is_superuser), is_superuser);
+}
+
+/*
+ * A transaction may have begun before this node was ready to lead, and be about to write now: then compares it again, unless the
+ * user has made it read-only himself, which counts more than our value.
+ */
+static void
+reconsider(void)
+{
+	if (is_forced && raft_my_lxid() == compared &&
+		set_config_option("transaction_read_only", "on", PGC_USERSET, PGC_S_OVERRIDE, GUC_ACTION_SET, true, 0, false) > 0)
+		compared = InvalidLocalTransactionId;
+}
+
+static void
+executor_start(QueryDesc *query, int flags)
+{
+	bool		is_outdated = false;
+
+	if (is_client && (flags & EXEC_FLAG_EXPLAIN_ONLY) == 0 && raft_is_write(query->plannedstmt))
+	{
+		is_outdated = raft_gate_await_query(query->plannedstmt, query->snapshot);
+		reconsider();
+	}
+	if (is_client)
+		raft_gate_note();
+	if (compare_with_role(false) || is_outdated)
+		raft_renew_snapshot(query);
+	if (prev_executor_start_hook)
+		prev_executor_start_hook(query, flags);
+	else
+		standard_ExecutorStart(query, flags);
+}
+
+static void
+executor_end(QueryDesc *query)
+{
+	if (prev_executor_end_hook)
+		prev_executor_end_hook(query);
+	else
+		standard_ExecutorEnd(query);
+	if (is_client)
+		raft_gate_note();
+}
+
+static void
+process_utility(PlannedStmt *planned, const char *text, bool read_only_tree,
+				ProcessUtilityContext context, ParamListInfo params, QueryEnvironment *environment,
+				DestReceiver *receiver, QueryCompletion *completion)
+{
+	Node	   *statement = planned->utilityStmt;
+	bool		is_noted = is_client && !IsA(statement, TransactionStmt);
+	bool		pushed;
+
+	if (is_client && raft_gate_await_statement(statement, context))
+		reconsider();
+	if (is_noted)
+		raft_gate_note();
+	pushed = compare_with_role(IsA(statement, VariableShowStmt)) && raft_uses_active_snapshot(statement);
+
+	if (pushed)
+		PushCopiedSnapshot(GetTransactionSnapshot());
+	if (prev_process_utility_hook)
+		prev_process_utility_hook(planned, text, read_only_tree, context, params, environment,
+								  receiver, completion);
+	else
+		standard_ProcessUtility(planned, text, read_only_tree, context, params, environment,
+								receiver, completion);
+	if (pushed)
+		PopActiveSnapshot();
+	if (is_noted)
+		raft_gate_note();
+	is_chained = is_client && IsA(statement, TransactionStmt) && ((TransactionStmt *) statement)->chain;
+}
+
+void
+raft_prevent_if_read_only(const char *function)
+{
+	if (!is_forced || raft_my_lxid() != compared)
+		PreventCommandIfReadOnly(function);
+}
+
+/* --- replicated tables --- */
+
+static RaftTerm
+current_term(void)
+{
+	RaftGroup  *group = raft_group_glance(MyDatabaseId);
+
+	return group == NULL ? 0 : pg_atomic_read_u64(&group->term);
+}
+
+/* Has no other node led since the current transaction wrote its first table? */
+static bool
+is_same_leadership(void)
+{
+	return written == NIL || current_term() == written_term;
+}
+
+static void
+refuse_write(Oid relation)
+{
+	RaftGroup  *group = raft_group_glance(MyDatabaseId);
+	RaftStanding standing = {0};
+	char	   *leader = NULL;
+
+	if (group != NULL)
+		raft_group_get_standing(group, &standing);
+	if (standing.is_leader && !standing.is_current)
+		ereport(ERROR,
+				(errcode(ERRCODE_READ_ONLY_SQL_TRANSACTION),
+				 errmsg("cannot write table \"%s\" on a leader that has not caught up", get_rel_name(relation)),
+				 errdetail("This node leads its Raft group, but still has to apply what was committed before."),
+				 errhint("Repeat the transaction.  If that does not help, raft_state() shows why the applier cannot continue.")));
+	if (standing.is_leader && !is_same_leadership())
+		ereport(ERROR,
+				(errcode(ERRCODE_READ_ONLY_SQL_TRANSACTION),
+				 errmsg("cannot commit changes of table \"%s\" from an earlier leadership", get_rel_name(relation)),
+				 errdetail("This node leads its Raft group again, but another one may have done so meanwhile."),
+				 errhint("Repeat the transaction.")));
+	if (standing.leader != 0)
+		leader = raft_group_member_name(group, standing.leader);
+	ereport(ERROR,
+			(errcode(ERRCODE_READ_ONLY_SQL_TRANSACTION),
+			 errmsg("cannot write table \"%s\" on a node that is not the leader of its Raft group",
+					get_rel_name(relation)),
+			 leader != NULL ? errdetail("The leader is node \"%s\".", leader) :
+			 errdetail("No leader is known here."),
+			 errhint("Connect to the leader, for example with target_session_attrs=read-write.")));
+}
+
+/* Without a node, we cannot know which tables the group has. */
+static bool
+is_of_group(Oid relation)
+{
+	if (!OidIsValid(get_extension_oid(RAFT_EXTENSION, true)) || !is_member)
+		return is_listed() && get_rel_persistence(relation) != RELPERSISTENCE_TEMP;
+	return raft_scope_contains(relation);
+}
+
+void
+raft_read_only_check_write(Oid relation)
+{
+	MemoryContext oldcontext;
+
+	if (!is_client || (!is_member && !is_listed()) || !raft_read_only_followers ||
+		superuser_arg(GetSessionUserId()))
+		return;
+	if (!must_be_read_only(MyDatabaseId, GetSessionUserId()))
+	{
+		if (written == NIL)
+			written_term = current_term();
+		oldcontext = MemoryContextSwitchTo(TopTransactionContext);
+		written = list_append_unique_oid(written, relation);
+		MemoryContextSwitchTo(oldcontext);
+	}
+	else if (is_of_group(relation))
+		refuse_write(relation);
+}
+
+/* What a leader's session has written must not be committed after another node has taken over. */
+static void
+at_transaction_end(XactEvent event, void *arg)
+{
+	ListCell   *cell;
+
+	if (written == NIL)
+		return;
+	if (event != XACT_EVENT_PRE_COMMIT && event != XACT_EVENT_PRE_PREPARE)
+	{
+		written = NIL;			/* freed with its context */
+		return;
+	}
+	if (event == XACT_EVENT_PRE_COMMIT && !must_be_read_only(MyDatabaseId, GetSessionUserId()) &&
+		(is_same_leadership() || !raft_read_only_followers))
+		return;
+	foreach(cell, written)
+	{
+		if (get_rel_name(lfirst_oid(cell)) == NULL || !is_of_group(lfirst_oid(cell)))
+			continue;
+		if (event == XACT_EVENT_PRE_PREPARE)
+			ereport(ERROR,
+					(errcode(ERRCODE_FEATURE_NOT_SUPPORTED),
+					 errmsg("cannot PREPARE a transaction that has written replicated table \"%s\"", get_rel_name(lfirst_oid(cell))),
+					 errdetail("Another node may lead when it is committed.")));
+		refuse_write(lfirst_oid(cell));
+	}
+}
+
+void
+raft_read_only_init(void)
+{
+	prev_authentication_hook = ClientAuthentication_hook;
+	ClientAuthentication_hook = client_authentication;
+	prev_executor_start_hook = ExecutorStart_hook;
+	ExecutorStart_hook = executor_start;
+	prev_executor_end_hook = ExecutorEnd_hook;
+	ExecutorEnd_hook = executor_end;
+	prev_process_utility_hook = ProcessUtility_hook;
+	ProcessUtility_hook = process_utility;
+	RegisterXactCallback(at_transaction_end, NULL);
+}

@@ -1,0 +1,318 @@
+/*-------------------------------------------------------------------------
+ *
+ * privileges.c
+ *	  Whose functions run with whose privileges: the only way to change the user.
+ *
+ * Workers are superusers, and so may be whoever commits.  But the owner of a table chooses
+ * functions that run when its rows are stored, or merely when PostgreSQL loads an index expression
+ * or a partition key and folds its constants.  So all of that happens within raft_become_user().
+ * src/README.md lists the places, and test/house/users checks that there is no other way.
+ *
+ * The copier cannot create the objects of other roles that way, since these may lack the
+ * privileges to do it themselves.  There, each function of such a role runs as its owner.  Those
+ * of superusers must not be volatile, as are all that change something or read files.
+ *
+ *-------------------------------------------------------------------------
+ */
+#include "raft_pg.h"
+
+#include "access/htup_details.h"
+#include "catalog/namespace.h"
+#include "catalog/pg_authid.h"
+#include "catalog/pg_language.h"
+#include "catalog/pg_proc.h"
+#include "catalog/pg_type.h"
+#include "commands/extension.h"
+#include "miscadmin.h"
+#include "server/group/workers.h"
+#include "util/privileges.h"
+#include "utils/acl.h"
+#include "utils/guc.h"
+#include "utils/lsyscache.h"
+#include "utils/portal.h"
+#include "utils/regproc.h"
+#include "utils/syscache.h"
+#include "utils/typcache.h"
+
+/*
+ * Our bit in PostgreSQL's security context, far above its own.  There, nested changes of the user
+ * and parallel workers inherit it, and an aborted subtransaction restores it.
+ */
+#define SECURITY_RAFT_INERT		(1 << 29)
+
+/* PostgreSQL has no role without privileges.  This one can only request a checkpoint. */
+#define HARMLESS_ROLE			ROLE_PG_CHECKPOINT
+
+/* The statement that the copier executes with its own privileges. */
+static struct
+{
+	bool		is_running;
+	Oid			reader;			/* a stable function of a superuser that it calls */
+	bool		has_untrusted;	/* it calls a function of another role */
+	Oid			announced;		/* such a one, which the executor is about to look up */
+	bool		has_query;		/* it checks a foreign key */
+}			statement;
+
+static needs_fmgr_hook_type prev_needs_fmgr_hook = NULL;
+static fmgr_hook_type prev_fmgr_hook = NULL;
+
+/* --- changing the user --- */
+
+void
+raft_become_user(Oid user, RaftConfinement confinement, RaftSelf *self)
+{
+	int			security = SECURITY_LOCAL_USERID_CHANGE;
+
+	GetUserIdAndSecContext(&self->user, &self->security);
+	self->guc_level = 0;
+	self->discards = confinement == RAFT_RESTRICTED ||
+		(raft_is_worker && self->security == 0 && !statement.is_running);
+	if (confinement != RAFT_ROLE_FIXED)
+	{
+		self->guc_level = NewGUCNestLevel();
+		security |= SECURITY_RESTRICTED_OPERATION;
+	}
+	if (confinement == RAFT_INERT)
+		security |= SECURITY_RAFT_INERT;
+	SetUserIdAndSecContext(user, self->security | security);
+}
+
+void
+raft_become_self(const RaftSelf *self)
+{
+	if (self->guc_level != 0)
+		AtEOXact_GUC(false, self->guc_level);
+
+	/* a restricted operation can create a temporary domain, which hides a type from the next role */
+	if (self->discards)
+	{
+		PortalHashTableDeleteAll();
+		ResetTempTableNamespace();
+	}
+	SetUserIdAndSecContext(self->user, self->security);
+}
+
+/* For a statement of the copier, PostgreSQL also changes the user itself, as to build an index. */
+bool
+raft_is_inert(void)
+{
+	Oid			user;
+	int			security;
+
+	GetUserIdAndSecContext(&user, &security);
+	return (security & SECURITY_RAFT_INERT) != 0 || (statement.is_running && InSecurityRestrictedOperation());
+}
+
+/* --- single calls --- */
+
+typedef struct ConfinedCall
+{
+	FmgrInfo	function;
+	Oid			user;
+} ConfinedCall;
+
+static Datum
+call_confined(PG_FUNCTION_ARGS)
+{
+	FmgrInfo   *wrapper = fcinfo->flinfo;
+	ConfinedCall *call = wrapper->fn_extra;
+	RaftSelf	self;
+	Datum		value;
+
+	raft_become_user(call->user, RAFT_INERT, &self);
+	fcinfo->flinfo = &call->function;
+	value = FunctionCallInvoke(fcinfo);
+	fcinfo->flinfo = wrapper;
+	raft_become_self(&self);
+	return value;
+}
+
+/* Each call through this FmgrInfo runs as that user from now on. */
+static void
+confine_calls(FmgrInfo *function, Oid user)
+{
+	ConfinedCall *call = MemoryContextAlloc(function->fn_mcxt, sizeof(ConfinedCall));
+
+	*call = (ConfinedCall) {*function, user};
+	function->fn_addr = call_confined;
+	function->fn_extra = call;
+}
+
+/* --- domains of other roles --- */
+
+/* Adds the owners of all domains that a value of this type can contain. */
+static List *
+add_domain_owners(List *owners, Oid type)
+{
+	HeapTuple	tuple;
+	Form_pg_type form;
+
+	if (type < FirstNormalObjectId)
+		return owners;
+	check_stack_depth();
+	tuple = SearchSysCache1(TYPEOID, ObjectIdGetDatum(type));
+	if (!HeapTupleIsValid(tuple))
+		elog(ERROR, "cache lookup failed for type %u", type);
+	form = (Form_pg_type) GETSTRUCT(tuple);
+	if (form->typtype == TYPTYPE_DOMAIN)
+		owners = add_domain_owners(list_append_unique_oid(owners, form->typowner), form->typbasetype);
+	else if (form->typtype == TYPTYPE_RANGE)
+		owners = add_domain_owners(owners, get_range_subtype(type));
+	else if (form->typtype == TYPTYPE_MULTIRANGE)
+		owners = add_domain_owners(owners, get_multirange_range(type));
+	else if (form->typtype == TYPTYPE_COMPOSITE)
+	{
+		TupleDesc	fields = lookup_rowtype_tupdesc(type, -1);
+
+		for (int i = 0; i < fields->natts; i++)
+			owners = add_domain_owners(owners, TupleDescAttr(fields, i)->atttypid);
+		ReleaseTupleDesc(fields);
+	}
+	else
+		owners = add_domain_owners(owners, form->typelem);
+	ReleaseSysCache(tuple);
+	return owners;
+}
+
+/* Would none of these roles gain anything by running as that one? */
+static bool
+all_have_privileges_of(const List *roles, Oid user)
+{
+	ListCell   *cell;
+
+	foreach(cell, roles)
+	{
+		if (superuser_arg(user) ? !superuser_arg(lfirst_oid(cell)) : !has_privs_of_role(lfirst_oid(cell), user))
+			return false;
+	}
+	return true;
+}
+
+static Oid
+user_for_input(Oid type)
+{
+	List	   *owners = add_domain_owners(NIL, type);
+	ListCell   *cell;
+
+	if (all_have_privileges_of(owners, GetUserId()))
+		return GetUserId();
+	foreach(cell, owners)
+	{
+		if (all_have_privileges_of(owners, lfirst_oid(cell)))
+			return lfirst_oid(cell);
+	}
+	/* one call checks the domains of unrelated roles */
+	return superuser() ? HARMLESS_ROLE : GetUserId();
+}
+
+/* One server never checks a stored value again, so a table's owner need not trust its types. */
+void
+raft_confine_input(FmgrInfo *input, Oid type)
+{
+	Oid			user = user_for_input(type);
+
+	if (user != GetUserId())
+		confine_calls(input, user);
+}
+
+/* --- statements of the copier --- */
+
+void
+raft_restrict_functions(bool on)
+{
+	memset(&statement, 0, sizeof(statement));
+	statement.is_running = on;
+}
+
+/* Scripts of extensions are trusted: somebody has installed them on this server. */
+static bool
+has_copier_privileges(void)
+{
+	return statement.is_running && !creating_extension && !InSecurityRestrictedOperation();
+}
+
+static Oid
+oid_of_function(Oid function, AttrNumber column)
+{
+	return GetSysCacheOid1(PROCOID, column, ObjectIdGetDatum(function));
+}
+
+static bool
+is_trusted(Oid function)
+{
+	return superuser_arg(oid_of_function(function, Anum_pg_proc_proowner));
+}
+
+static void
+refuse(Oid function, const char *detail)
+{
+	ereport(ERROR,
+			(errcode(ERRCODE_INSUFFICIENT_PRIVILEGE),
+			 errmsg("function %s must not be called while a copy is installed", format_procedure(function)),
+			 errdetail_internal("%s", detail),
+			 errhint("Drop what calls it until the copy is complete.")));
+}
+
+void
+raft_check_function(Oid function)
+{
+	if (!has_copier_privileges())
+		return;
+	if (!is_trusted(function))
+	{
+		statement.has_untrusted = true;
+		statement.announced = function;
+	}
+	else if (func_volatile(function) == PROVOLATILE_VOLATILE)
+		refuse(function, "It is volatile, and would run as a superuser.");
+	else if (func_volatile(function) == PROVOLATILE_STABLE)
+		statement.reader = function;
+	if (OidIsValid(statement.reader) && statement.has_untrusted)
+		refuse(statement.reader, "It would read as a superuser, and a function of another role could get its result.");
+}
+
+void
+raft_note_query(void)
+{
+	if (has_copier_privileges())
+		statement.has_query = true;
+}
+
+/*
+ * PostgreSQL also asks before it inlines an SQL function, on which it depends whether index
+ * expressions are immutable, and equal.  So we claim these only for a call that the executor has
+ * announced, or if a query may be planned: the planner calls operators without notice.
+ */
+static bool
+needs_hook(Oid function)
+{
+	bool		is_announced = function == statement.announced;
+
+	if (is_announced)
+		statement.announced = InvalidOid;
+	if (prev_needs_fmgr_hook != NULL && prev_needs_fmgr_hook(function))
+		return true;
+	return statement.is_running && !is_trusted(function) &&
+		(is_announced || statement.has_query || OidIsValid(statement.reader) ||
+		 oid_of_function(function, Anum_pg_proc_prolang) != SQLlanguageId);
+}
+
+/* FHET_END comes too late to change the user back: SET and SECURITY DEFINER are undone by then. */
+static void
+around_function(FmgrHookEventType event, FmgrInfo *function, Datum *arg)
+{
+	if (prev_fmgr_hook != NULL)
+		prev_fmgr_hook(event, function, arg);
+	if (event == FHET_START && has_copier_privileges() && function->fn_addr != call_confined &&
+		!is_trusted(function->fn_oid))
+		confine_calls(function, oid_of_function(function->fn_oid, Anum_pg_proc_proowner));
+}
+
+void
+raft_privileges_init(void)
+{
+	prev_needs_fmgr_hook = needs_fmgr_hook;
+	needs_fmgr_hook = needs_hook;
+	prev_fmgr_hook = fmgr_hook;
+	fmgr_hook = around_function;
+}

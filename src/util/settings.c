@@ -1,0 +1,475 @@
+/*-------------------------------------------------------------------------
+ *
+ * settings.c
+ *	  The settings raft_pg.*, and the limits that they impose on each other.
+ *
+ *-------------------------------------------------------------------------
+ */
+#include "util/settings.h"
+
+#include <limits.h>
+
+#include "access/parallel.h"
+#include "access/xact.h"
+#include "raft/wire/frame.h"
+#include "utils/fmgrprotos.h"
+#include "utils/guc.h"
+#include "utils/varlena.h"
+
+int			raft_max_groups = 2;
+int			raft_max_members = 7;
+int			raft_ring_size_kb = 4096;
+int			raft_inbox_size_kb = 1024;
+int			raft_log_size_mb = 64;
+int			raft_log_hold_percent = 75;
+int			raft_log_keep_percent = 25;
+int			raft_heartbeat_interval_ms = 100;
+int			raft_election_timeout_ms = 600;
+int			raft_disk_timeout_ms = 2000;
+int			raft_priority = 100;
+int			raft_connect_timeout_ms = 2000;
+int			raft_max_command_size_kb = 256;
+int			raft_max_transaction_size_mb = 128;
+int			raft_snapshot_timeout_ms = 60000;
+int			raft_max_apply_delay_ms = 30000;
+int			raft_max_replay_lag_ms = 1000;
+int			raft_repair_delay_ms = 2000;
+int			raft_max_failures = 10000;
+int			raft_sequence_gap = 32;
+static int	batch_delay_ms = 20;
+int			raft_request_retention_s = 60 * 60;
+bool		raft_forward_proposals = true;
+bool		raft_linearizable_reads = false;
+bool		raft_lease_reads = false;
+int			raft_propose_timeout_ms = 30000;
+bool		raft_read_only_followers = true;
+char	   *raft_databases = NULL;
+int			raft_deposed_session_timeout_ms = -1;
+bool		raft_definitions_are_common = true;
+char	   *raft_request_id = NULL;
+void		(*raft_request_id_hook) (void) = NULL;
+char	   *raft_on_leader_change = NULL;
+bool		raft_record_events = false;
+int			raft_record_events_limit_mb = 1024;
+
+/* With a shorter election timeout, one lost heartbeat would look like a dead leader. */
+#define MIN_TIMEOUT_HEARTBEATS	3
+
+/*
+ * A heartbeat waits behind the command that is being written or sent, so even the largest
+ * command must take only a fraction of the election timeout, also on a busy machine.
+ */
+#define MAX_COMMAND_SIZE_KB	1024
+
+/* True once the sizes that bound max_command_size can no longer change. */
+static bool sizes_are_fixed = false;
+
+/*
+ * The largest raft_pg.max_command_size that the other sizes allow, in kB.
+ *
+ * A frame (a full batch plus one more record) must be contiguous in the inbox.  One of
+ * at most half the inbox's size always fits, wherever the free space begins.  The ring
+ * should hold several batches, so that senders need not read pages all the time, and
+ * the log several commands, so that compaction can keep up.
+ */
+static int
+max_command_limit_kb(void)
+{
+	int64		frame_kb = Min(raft_inbox_size_kb / 2, raft_ring_size_kb / 4);
+	int64		overhead_kb = RAFT_MAX_BATCH_BYTES / 1024 + 1;
+	int64		log_kb = (int64) raft_log_size_mb * 1024 / 4;
+
+	return (int) Max(1, Min(MAX_COMMAND_SIZE_KB, Min(frame_kb - overhead_kb, log_kb)));
+}
+
+/*
+ * During server start the other sizes may not have been set yet, so the check is left to
+ * raft_settings_fix_sizes().  A parallel worker must accept the value of its leader, or no query could have any.
+ */
+static bool
+check_max_command_size(int *newval, void **extra, GucSource source)
+{
+	if (sizes_are_fixed && !InitializingParallelWorker && *newval > max_command_limit_kb() && *newval != raft_max_command_size_kb)
+	{
+		GUC_check_errdetail("With the current raft_pg.inbox_size, raft_pg.ring_size and raft_pg.log_size, commands can have at most %d kB.",
+							max_command_limit_kb());
+		return false;
+	}
+	return true;
+}
+
+void
+raft_settings_fix_sizes(void)
+{
+	if (raft_max_command_size_kb > max_command_limit_kb())
+		ereport(WARNING,
+				(errcode(ERRCODE_INVALID_PARAMETER_VALUE),
+				 errmsg("\"raft_pg.max_command_size\" (%d kB) is lowered to %d kB",
+						raft_max_command_size_kb, max_command_limit_kb()),
+				 errdetail("A command of this size and a batch of %d kB have to fit into half of \"raft_pg.inbox_size\" (%d kB) and a quarter of \"raft_pg.ring_size\" (%d kB); a command into a quarter of \"raft_pg.log_size\" (%d MB).",
+						   RAFT_MAX_BATCH_BYTES / 1024, raft_inbox_size_kb,
+						   raft_ring_size_kb, raft_log_size_mb)));
+	sizes_are_fixed = true;
+}
+
+/* PostgreSQL 15 can only report the error, and the postmaster must survive one in the configuration file. */
+static bool
+check_request_id(char **newval, void **extra, GucSource source)
+{
+	MemoryContext context = CurrentMemoryContext;
+	volatile bool is_valid = true;
+
+	if ((*newval)[0] == '\0')
+		return true;
+	PG_TRY();
+	{
+		(void) DirectFunctionCall1(uuid_in, CStringGetDatum(*newval));
+	}
+	PG_CATCH();
+	{
+		MemoryContextSwitchTo(context);
+		FlushErrorState();
+		GUC_check_errdetail("It must be a UUID.");
+		is_valid = false;
+	}
+	PG_END_TRY();
+	return is_valid;
+}
+
+/* As in pg_hba.conf, case matters, and double quotes allow commas and spaces in a name. */
+static bool
+check_databases(char **value, void **extra, GucSource source)
+{
+	List	   *names;
+
+	if (SplitGUCList(pstrdup(*value), ',', &names))
+		return true;
+	GUC_check_errdetail("List syntax is invalid.");
+	return false;
+}
+
+/* At the end of a transaction PostgreSQL restores the former value, which is not new. */
+static void
+assign_request_id(const char *newval, void *extra)
+{
+	if (IsTransactionState() && raft_request_id_hook != NULL)
+		raft_request_id_hook();
+}
+
+static void
+define_server_settings(void)
+{
+	DefineCustomIntVariable("raft_pg.max_groups",
+							"Databases of this server that can run a Raft group at once.",
+							NULL,
+							&raft_max_groups,
+							2, 1, 64,
+							PGC_POSTMASTER, 0,
+							NULL, NULL, NULL);
+
+	DefineCustomIntVariable("raft_pg.max_members",
+							"Members that a Raft group can have.",
+							"Each has an inbox in the shared memory of each group.",
+							&raft_max_members,
+							7, 1, RAFT_MAX_MEMBERS,
+							PGC_POSTMASTER, 0,
+							NULL, NULL, NULL);
+
+	DefineCustomIntVariable("raft_pg.ring_size",
+							"Shared memory for the newest part of the log, per group.",
+							NULL,
+							&raft_ring_size_kb,
+							4096, 512, RAFT_MAX_RING_SIZE_KB,
+							PGC_POSTMASTER, GUC_UNIT_KB,
+							NULL, NULL, NULL);
+
+	DefineCustomIntVariable("raft_pg.inbox_size",
+							"Shared memory for incoming messages, per group and member.",
+							NULL,
+							&raft_inbox_size_kb,
+							1024, 256, RAFT_MAX_INBOX_SIZE_KB,
+							PGC_POSTMASTER, GUC_UNIT_KB,
+							NULL, NULL, NULL);
+
+	DefineCustomIntVariable("raft_pg.log_size",
+							"Capacity of the log of each group on disk.",
+							"It holds for groups started from then on.",
+							&raft_log_size_mb,
+							64, 1, RAFT_MAX_LOG_SIZE_MB,
+							PGC_POSTMASTER, GUC_UNIT_MB,
+							NULL, NULL, NULL);
+}
+
+static void
+define_reloadable_settings(void)
+{
+	DefineCustomIntVariable("raft_pg.max_command_size",
+							"Largest command that can be proposed.",
+							NULL,
+							&raft_max_command_size_kb,
+							256, 1, MAX_COMMAND_SIZE_KB,
+							PGC_SIGHUP, GUC_UNIT_KB,
+							check_max_command_size, NULL, NULL);
+
+	/* it must fit into one buffer (MaxAllocSize) */
+	DefineCustomIntVariable("raft_pg.max_transaction_size",
+							"Most that an ordinary transaction can change in replicated tables.",
+							NULL,
+							&raft_max_transaction_size_mb,
+							128, 1, 1023,
+							PGC_SIGHUP, GUC_UNIT_MB,
+							NULL, NULL, NULL);
+
+	DefineCustomIntVariable("raft_pg.snapshot_timeout",
+							"Copying the state of another node ends when that node has sent nothing for this time.",
+							"Zero waits forever.",
+							&raft_snapshot_timeout_ms,
+							60000, 0, INT_MAX,
+							PGC_SIGHUP, GUC_UNIT_MS,
+							NULL, NULL, NULL);
+
+	DefineCustomIntVariable("raft_pg.max_log_hold",
+							"Part of the log, in percent, that a member can hold back because it lacks the entries.",
+							"When the log is fuller than that, they are dropped, and the member gets a copy of the state of another one.",
+							&raft_log_hold_percent,
+							75, 50, 90,
+							PGC_SIGHUP, 0,
+							NULL, NULL, NULL);
+
+	DefineCustomIntVariable("raft_pg.min_log_keep",
+							"Part of the log, in percent, that is kept then for members that are only slow.",
+							NULL,
+							&raft_log_keep_percent,
+							25, 0, 50,
+							PGC_SIGHUP, 0,
+							NULL, NULL, NULL);
+
+	DefineCustomIntVariable("raft_pg.max_apply_delay",
+							"Time that committed commands wait for a lock before whoever holds it is canceled, then terminated.",
+							"-1 lets them wait for ever.",
+							&raft_max_apply_delay_ms,
+							30000, -1, INT_MAX,
+							PGC_SIGHUP, GUC_UNIT_MS,
+							NULL, NULL, NULL);
+
+	DefineCustomIntVariable("raft_pg.max_replay_lag",
+							"Time that a committed entry may wait to be applied before its node counts as lagging.",
+							"A lagging node leaves the lead to a healthy one. 0 lets no node count as lagging.",
+							&raft_max_replay_lag_ms,
+							1000, 0, INT_MAX,
+							PGC_SIGHUP, GUC_UNIT_MS,
+							NULL, NULL, NULL);
+
+	DefineCustomIntVariable("raft_pg.repair_delay",
+							"Time after which a node that is stuck at an entry takes a snapshot from a member that has applied it.",
+							"-1 leaves that to raft_repair().",
+							&raft_repair_delay_ms,
+							2000, -1, INT_MAX,
+							PGC_SIGHUP, GUC_UNIT_MS,
+							NULL, NULL, NULL);
+
+	DefineCustomIntVariable("raft_pg.sequence_gap",
+							"Values that a new leader skips in each sequence of a replicated table.",
+							"The last leader may have given them out without committing a row that contains them.",
+							&raft_sequence_gap,
+							32, 0, 10000,
+							PGC_SIGHUP, 0,
+							NULL, NULL, NULL);
+
+	DefineCustomIntVariable("raft_pg.max_failures",
+							"Commands whose result is an error that are kept in raft.failures, the newest ones.",
+							NULL,
+							&raft_max_failures,
+							10000, 0, INT_MAX,
+							PGC_SIGHUP, 0,
+							NULL, NULL, NULL);
+
+	DefineCustomBoolVariable("raft_pg.forward_proposals",
+							 "Passes proposals to the leader when this node does not lead.",
+							 NULL,
+							 &raft_forward_proposals,
+							 true,
+							 PGC_USERSET, 0,
+							 NULL, NULL, NULL);
+
+	DefineCustomBoolVariable("raft_pg.linearizable_reads",
+							 "Each statement sees everything that the group had committed before.",
+							 "Applies to transactions whose statements take new snapshots (READ COMMITTED).",
+							 &raft_linearizable_reads,
+							 false,
+							 PGC_USERSET, 0,
+							 NULL, NULL, NULL);
+
+	DefineCustomBoolVariable("raft_pg.lease_reads",
+							 "Lets the leader answer reads without asking the other nodes.",
+							 "Requires clocks that run equally fast on all servers, apart from a tenth.",
+							 &raft_lease_reads,
+							 false,
+							 PGC_SIGHUP, 0,
+							 NULL, NULL, NULL);
+
+	DefineCustomIntVariable("raft_pg.request_retention",
+							"How long the result of a command that was proposed with a request id is kept.",
+							"Within this time, a retry with the same id is not executed.",
+							&raft_request_retention_s,
+							60 * 60, 1, INT_MAX,
+							PGC_SIGHUP, GUC_UNIT_S,
+							NULL, NULL, NULL);
+
+	DefineCustomIntVariable("raft_pg.heartbeat_interval",
+							"A leader lets at most this long pass without a message to each peer.",
+							NULL,
+							&raft_heartbeat_interval_ms,
+							100, 5, 60 * 1000,
+							PGC_SIGHUP, GUC_UNIT_MS,
+							NULL, NULL, NULL);
+
+	DefineCustomIntVariable("raft_pg.batch_delay",
+							"Entries that nobody waits for are sent to a follower, and applied there, at most once in this time.",
+							"0 sends and applies each entry at once.  At most raft_pg.heartbeat_interval counts.",
+							&batch_delay_ms,
+							20, 0, 60 * 1000,
+							PGC_SIGHUP, GUC_UNIT_MS,
+							NULL, NULL, NULL);
+
+	DefineCustomIntVariable("raft_pg.election_timeout",
+							"Shortest time without a leader after which a node starts an election.",
+							"Each wait is drawn at random from one to three times this. "
+							"Values below three heartbeat intervals count as three heartbeat intervals.",
+							&raft_election_timeout_ms,
+							600, 20, 600 * 1000,
+							PGC_SIGHUP, GUC_UNIT_MS,
+							NULL, NULL, NULL);
+
+	DefineCustomIntVariable("raft_pg.disk_timeout",
+							"A leader whose log is not on disk after this time gives up its leadership.",
+							"Until then it goes on with heartbeats, and acknowledges nothing. Zero never gives up.",
+							&raft_disk_timeout_ms,
+							2000, 0, 600 * 1000,
+							PGC_SIGHUP, GUC_UNIT_MS,
+							NULL, NULL, NULL);
+
+	DefineCustomIntVariable("raft_pg.priority",
+							"A leader hands over to a member with a higher priority.",
+							"It waits until that member has been connected, and up to date, for ten election timeouts.",
+							&raft_priority,
+							100, 0, 1000,
+							PGC_SIGHUP, 0,
+							NULL, NULL, NULL);
+
+	DefineCustomBoolVariable("raft_pg.read_only_followers",
+							 "Sessions are read-only in the database of a node that does not lead.",
+							 "Clients that look for a server to write to, or to read from, find it by that.",
+							 &raft_read_only_followers,
+							 true,
+							 PGC_SIGHUP, 0,
+							 NULL, NULL, NULL);
+
+	DefineCustomStringVariable("raft_pg.databases",
+							   "Databases that are read-only while they have no Raft node.",
+							   "Clients then cannot mistake a server that has yet to join, or has left, for the leader.",
+							   &raft_databases,
+							   "",
+							   PGC_SIGHUP, GUC_LIST_INPUT,
+							   check_databases, NULL, NULL);
+
+	DefineCustomBoolVariable("raft_pg.replicate_definitions",
+							 "Statements that define, alter or drop what all nodes have in common are executed on all of them.",
+							 "Switch this off to define something on a single node.",
+							 &raft_definitions_are_common,
+							 true,
+							 PGC_SUSET, 0,
+							 NULL, NULL, NULL);
+
+	DefineCustomIntVariable("raft_pg.deposed_session_timeout",
+							"Sessions of a node that has lost its leadership are ended after this time.",
+							"-1 never ends them.",
+							&raft_deposed_session_timeout_ms,
+							-1, -1, INT_MAX,
+							PGC_SIGHUP, GUC_UNIT_MS,
+							NULL, NULL, NULL);
+
+	DefineCustomIntVariable("raft_pg.connect_timeout",
+							"Time for one attempt to connect to a peer.",
+							NULL,
+							&raft_connect_timeout_ms,
+							2000, 50, 600 * 1000,
+							PGC_SIGHUP, GUC_UNIT_MS,
+							NULL, NULL, NULL);
+
+	DefineCustomBoolVariable("raft_pg.record_events",
+							 "Records each node's events in \"raft_pg_events\" below the data directory, for a replay.",
+							 "A recording begins with the start of a node. It holds the commands.",
+							 &raft_record_events,
+							 false,
+							 PGC_SIGHUP, 0,
+							 NULL, NULL, NULL);
+
+	DefineCustomIntVariable("raft_pg.record_events_limit",
+							"A recording of events ends when its file has reached this size.",
+							NULL,
+							&raft_record_events_limit_mb,
+							1024, 1, 1024 * 1024,
+							PGC_SIGHUP, GUC_UNIT_MB,
+							NULL, NULL, NULL);
+
+	DefineCustomStringVariable("raft_pg.request_id",
+							   "Id of the current transaction: the group commits only one with this id.",
+							   "Use SET LOCAL. raft_transaction_status() tells what has become of it.",
+							   &raft_request_id,
+							   "",
+							   PGC_USERSET, 0,
+							   check_request_id, assign_request_id, NULL);
+
+	DefineCustomStringVariable("raft_pg.on_leader_change",
+							   "Function that is called when the node of a database becomes leader, and when it ceases to be.",
+							   "It takes (boolean, bigint): whether the node leads, and the term.  It runs as its owner.",
+							   &raft_on_leader_change,
+							   "",
+							   PGC_SUSET, 0,
+							   NULL, NULL, NULL);
+
+	DefineCustomIntVariable("raft_pg.propose_timeout",
+							"Time that raft functions wait when they are given no timeout, and transactions before they begin to write.",
+							"Zero waits for ever.",
+							&raft_propose_timeout_ms,
+							30000, 0, INT_MAX,
+							PGC_USERSET, GUC_UNIT_MS,
+							NULL, NULL, NULL);
+}
+
+void
+raft_settings_define(void)
+{
+	define_server_settings();
+	define_reloadable_settings();
+	MarkGUCPrefixReserved("raft_pg");
+}
+
+RaftTime
+raft_election_timeout(void)
+{
+	int			least_ms = raft_heartbeat_interval_ms * MIN_TIMEOUT_HEARTBEATS;
+
+	return (RaftTime) Max(raft_election_timeout_ms, least_ms) * 1000;
+}
+
+Size
+raft_max_command_bytes(void)
+{
+	return (Size) Min(raft_max_command_size_kb, max_command_limit_kb()) * 1024;
+}
+
+Size
+raft_max_frame_bytes(void)
+{
+	/* a peer may allow larger commands than this node does */
+	return RAFT_MAX_FRAME_HEADER + RAFT_MAX_BATCH_BYTES + RAFT_RECORD_HEADER +
+		(Size) max_command_limit_kb() * 1024;
+}
+
+RaftTime
+raft_batch_delay(void)
+{
+	return (RaftTime) Min(batch_delay_ms, raft_heartbeat_interval_ms) * 1000;
+}

@@ -1,0 +1,87 @@
+/*-------------------------------------------------------------------------
+ *
+ * settings.h
+ *	  The settings raft_pg.*; README.md describes each for users.
+ *
+ *-------------------------------------------------------------------------
+ */
+#ifndef RAFT_SETTINGS_H
+#define RAFT_SETTINGS_H
+
+#include "postgres.h"
+
+#include "raft/core/raft.h"
+
+/*
+ * Upper limits.  They keep the memory of one group below 4 GB, which the code that
+ * calculates with these sizes relies on.  On a 32-bit machine several groups together may
+ * need more than that; mul_size() then raises an error.
+ */
+#define RAFT_MAX_RING_SIZE_KB	(1024 * 1024)
+#define RAFT_MAX_INBOX_SIZE_KB	(128 * 1024)
+#define RAFT_MAX_LOG_SIZE_MB	(64 * 1024)
+
+/* Settings fixed at server start. */
+extern int	raft_max_groups;	/* databases that can run a group at once */
+extern int	raft_max_members;	/* of a group: inboxes */
+extern int	raft_ring_size_kb;	/* newest part of the log in shared memory, per group */
+extern int	raft_inbox_size_kb; /* incoming messages, per group and peer */
+extern int	raft_log_hold_percent;	/* of the log, that a member that lacks entries can hold back */
+extern int	raft_log_keep_percent;	/* of the log, that is kept when that is exceeded */
+extern int	raft_log_size_mb;	/* capacity of the durable log, per group */
+
+/* Settings that can be changed by a reload. */
+extern int	raft_heartbeat_interval_ms;
+extern int	raft_election_timeout_ms;
+extern int	raft_disk_timeout_ms;	/* for a leader's flush; 0 = none */
+extern int	raft_priority;			/* of this node, as leader */
+extern int	raft_connect_timeout_ms;	/* for one attempt to connect to a peer */
+extern int	raft_max_command_size_kb;
+extern int	raft_max_transaction_size_mb;	/* changes of an ordinary transaction */
+extern int	raft_snapshot_timeout_ms;	/* silence of the node that is copied; 0 = forever */
+extern int	raft_max_apply_delay_ms;	/* the applier's wait for a lock; -1 = forever */
+extern int	raft_max_replay_lag_ms; /* 0 = a node never counts as lagging */
+extern int	raft_repair_delay_ms;	/* -1 = a stuck node takes no snapshot by itself */
+extern int	raft_sequence_gap;	/* values that a new leader skips */
+extern int	raft_max_failures;	/* rows kept in raft.failures */
+extern int	raft_request_retention_s;	/* how long results of requests are kept */
+extern char *raft_databases;	/* those that are read-only while they have no node */
+extern bool raft_read_only_followers;	/* sessions of a node that does not lead are read-only */
+extern int	raft_deposed_session_timeout_ms;	/* until sessions of a former leader are ended; -1 = never */
+extern bool raft_record_events; /* for a replay in the laboratory */
+extern int	raft_record_events_limit_mb;	/* maximum size of a recording */
+extern bool raft_lease_reads;	/* the leader answers reads without asking the others */
+
+/* Settings of a session or a database. */
+extern bool raft_forward_proposals;	/* to the leader, if this node is not */
+extern bool raft_linearizable_reads;	/* no statement sees less than was committed before */
+extern bool raft_definitions_are_common;	/* such as CREATE TABLE, in replicated schemas */
+extern char *raft_request_id;	/* of the current transaction; "" = none */
+extern void (*raft_request_id_hook) (void); /* called when a transaction sets it */
+extern char *raft_on_leader_change; /* name of a function; "" = none */
+extern int	raft_propose_timeout_ms;	/* default wait of raft_propose and raft_wait */
+
+#define RAFT_MAX_BATCH_BYTES	(64 * 1024)
+
+/* Defines all settings; called while shared_preload_libraries is being processed. */
+extern void raft_settings_define(void);
+
+/*
+ * Called when the sizes have their final values.  If max_command_size is too large for them
+ * it is lowered with a WARNING, not an error, which would keep the whole server from starting.
+ */
+extern void raft_settings_fix_sizes(void);
+
+/* The effective election timeout, which is at least three heartbeat intervals. */
+extern RaftTime raft_election_timeout(void);
+
+/* raft_pg.batch_delay in microseconds, but not more than the interval of heartbeats. */
+extern RaftTime raft_batch_delay(void);
+
+/* Size of the largest command that is currently accepted. */
+extern Size raft_max_command_bytes(void);
+
+/* Size of the largest frame that can arrive: a full batch plus one more record. */
+extern Size raft_max_frame_bytes(void);
+
+#endif							/* RAFT_SETTINGS_H */

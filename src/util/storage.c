@@ -1,0 +1,291 @@
+/*-------------------------------------------------------------------------
+ *
+ * storage.c
+ *	  Replaces the rows of a table, while the old ones can be read until the commit.
+ *
+ * Like TRUNCATE, we give the table a new file in this transaction.  Unlike TRUNCATE, we do not lock out
+ * readers from the start.  Other sessions see the old catalogs until we commit, and therefore the old
+ * file.  The file is deleted at the commit, so only then must no session use it.  The table keeps its
+ * OID, and with it privileges, views, triggers and foreign keys that refer to it.
+ *
+ *	  lock against writers    new files   rows   indexes    lock against readers   commit
+ *	  |-------------------------- hours, perhaps ----------|------ moments ------|
+ *
+ * Rows are stored as frozen, as by COPY with FREEZE under the same condition.  So a transaction whose
+ * snapshot is older than the commit sees the new rows, not an empty table.
+ *
+ * The rows come from a table with the same constraints.  So we only check uniqueness again, by building the
+ * indexes after the rows have been inserted, and no triggers are fired.
+ *
+ *-------------------------------------------------------------------------
+ */
+#include "raft_pg.h"
+
+#include "access/genam.h"
+#include "access/heapam.h"
+#include "access/heapam_xlog.h"
+#include "access/table.h"
+#include "access/tableam.h"
+#include "access/xact.h"
+#include "access/xloginsert.h"
+#include "catalog/index.h"
+#include "commands/copyfrom_internal.h"
+#include "commands/tablecmds.h"
+#include "executor/executor.h"
+#include "executor/nodeModifyTable.h"
+#include "miscadmin.h"
+#include "nodes/makefuncs.h"
+#include "parser/parse_node.h"
+#include "parser/parse_relation.h"
+#include "pgstat.h"
+#include "storage/lmgr.h"
+#include "util/privileges.h"
+#include "util/storage.h"
+#include "utils/memutils.h"
+#include "utils/rel.h"
+
+/* Maximum size of a batch of rows. */
+#define BATCH_ROWS		1000
+#define BATCH_BYTES		(64 * 1024)
+
+/* --- files --- */
+
+/*
+ * Builds an index for the table's new file, without parallel workers, because they would
+ * lock readers out of the index.
+ */
+static void
+rebuild_index(Relation table, Oid oid)
+{
+	Relation	index = index_open(oid, ExclusiveLock);
+	IndexInfo  *info = BuildIndexInfo(index);
+
+	if (!index->rd_index->indisvalid)
+	{
+		/* an index left by a failed CREATE INDEX CONCURRENTLY, perhaps because of duplicates */
+		info->ii_Unique = false;
+		info->ii_ExclusionOps = NULL;
+	}
+	raft_set_new_file(index);
+	raft_index_build(table, index, info);
+	index_close(index, NoLock);
+}
+
+/* PostgreSQL itself builds an index as its owner, but may call functions of its expressions before. */
+static void
+rebuild_indexes(Relation table)
+{
+	List	   *indexes = RelationGetIndexList(table);
+	ListCell   *cell;
+	RaftSelf	self;
+
+	raft_become_user(table->rd_rel->relowner, RAFT_INERT, &self);
+	foreach(cell, indexes)
+	{
+		rebuild_index(table, lfirst_oid(cell));
+		CommandCounterIncrement();
+		CHECK_FOR_INTERRUPTS();
+	}
+	raft_become_self(&self);
+	list_free(indexes);
+}
+
+/* Tells subscribers of logical replication that the old rows are gone. */
+static void
+log_truncation(Relation table)
+{
+	Oid			oid = RelationGetRelid(table);
+	xl_heap_truncate record = {.dbId = MyDatabaseId,.nrelids = 1,.flags = 0};
+
+	if (!RelationIsLogicallyLogged(table))
+		return;
+	XLogBeginInsert();
+	XLogRegisterData((char *) &record, SizeOfHeapTruncate);
+	XLogRegisterData((char *) &oid, sizeof(Oid));
+	XLogSetRecordFlags(XLOG_INCLUDE_ORIGIN);
+	(void) XLogInsert(RM_HEAP_ID, XLOG_HEAP_TRUNCATE);
+}
+
+void
+raft_storage_renew(Relation table)
+{
+	Oid			toast = table->rd_rel->reltoastrelid;
+
+	CheckTableNotInUse(table, "replace the rows of");
+	raft_set_new_file(table);
+	if (OidIsValid(toast))
+	{
+		Relation	values = table_open(toast, ExclusiveLock);
+
+		raft_set_new_file(values);
+		CommandCounterIncrement();
+		rebuild_indexes(values);	/* needed while rows are inserted */
+		table_close(values, NoLock);
+	}
+	CommandCounterIncrement();
+	log_truncation(table);
+	pgstat_count_truncate(table);
+}
+
+void
+raft_storage_index(Relation table)
+{
+	rebuild_indexes(table);
+}
+
+static void
+lock_with_indexes(Oid oid)
+{
+	Relation	table = table_open(oid, AccessExclusiveLock);
+	List	   *indexes = RelationGetIndexList(table);
+	ListCell   *cell;
+
+	foreach(cell, indexes)
+		LockRelationOid(lfirst_oid(cell), AccessExclusiveLock);
+	list_free(indexes);
+	table_close(table, NoLock);
+}
+
+void
+raft_storage_lock(Oid oid)
+{
+	Relation	table;
+
+	lock_with_indexes(oid);
+	table = table_open(oid, NoLock);
+	if (OidIsValid(table->rd_rel->reltoastrelid))
+		lock_with_indexes(table->rd_rel->reltoastrelid);
+	table_close(table, NoLock);
+}
+
+/* --- rows --- */
+
+typedef struct Loading
+{
+	Relation	table;
+	CopyFromState copy;
+	EState	   *estate;
+	ResultRelInfo *result;		/* for generated columns */
+	MemoryContext batch_context;	/* contains the values of the rows in slots */
+	BulkInsertState bulk;
+	int			n;				/* number of rows in slots */
+	TupleTableSlot *slots[BATCH_ROWS];
+} Loading;
+
+static Loading *
+begin_loading(Relation table, List *columns, bool is_binary, copy_data_source_cb source)
+{
+	Loading    *loading = palloc0(sizeof(Loading));
+	ParseState *parse = make_parsestate(NULL);
+	List	   *options = NIL;
+	ListCell   *cell;
+
+	if (is_binary)
+		options = list_make1(makeDefElem("format", (Node *) makeString("binary"), -1));
+	(void) addRangeTableEntryForRelation(parse, table, RowExclusiveLock, NULL, false, false);
+	loading->table = table;
+	loading->copy = BeginCopyFrom(parse, table, NULL, NULL, false, source, columns, options);
+	foreach(cell, loading->copy->attnumlist)
+		raft_confine_input(&loading->copy->in_functions[lfirst_int(cell) - 1],
+						   attnumTypeId(table, lfirst_int(cell)));
+	loading->estate = CreateExecutorState();
+	loading->result = makeNode(ResultRelInfo);
+	InitResultRelInfo(loading->result, table, 0, NULL, 0);
+	loading->batch_context = AllocSetContextCreate(CurrentMemoryContext, "raft_pg rows", ALLOCSET_DEFAULT_SIZES);
+	loading->bulk = GetBulkInsertState();
+	return loading;
+}
+
+/* Reads the next row into the next slot.  Returns false if there is none. */
+static bool
+read_row(Loading *loading)
+{
+	TupleDesc	descriptor = RelationGetDescr(loading->table);
+	MemoryContext old_context;
+	TupleTableSlot *slot;
+	bool		found;
+
+	if (loading->slots[loading->n] == NULL)
+		loading->slots[loading->n] = table_slot_create(loading->table, NULL);
+	slot = loading->slots[loading->n];
+	ExecClearTuple(slot);
+
+	old_context = MemoryContextSwitchTo(loading->batch_context);
+	found = NextCopyFrom(loading->copy, GetPerTupleExprContext(loading->estate),
+						 slot->tts_values, slot->tts_isnull);
+	if (found)
+	{
+		ExecStoreVirtualTuple(slot);
+		if (descriptor->constr != NULL && descriptor->constr->has_generated_stored)
+			ExecComputeStoredGenerated(loading->result, loading->estate, slot, CMD_INSERT);
+		loading->n++;
+	}
+	MemoryContextSwitchTo(old_context);
+	return found;
+}
+
+static void
+insert_rows(Loading *loading)
+{
+	MemoryContext old_context = MemoryContextSwitchTo(loading->batch_context);
+
+	table_multi_insert(loading->table, loading->slots, loading->n, GetCurrentCommandId(true),
+					   TABLE_INSERT_SKIP_FSM | TABLE_INSERT_FROZEN, loading->bulk);
+	MemoryContextSwitchTo(old_context);
+	for (int i = 0; i < loading->n; i++)
+		ExecClearTuple(loading->slots[i]);
+	loading->n = 0;
+	ResetPerTupleExprContext(loading->estate);
+	MemoryContextReset(loading->batch_context);
+}
+
+static void
+end_loading(Loading *loading)
+{
+	FreeBulkInsertState(loading->bulk);
+	table_finish_bulk_insert(loading->table, TABLE_INSERT_SKIP_FSM | TABLE_INSERT_FROZEN);
+	for (int i = 0; i < BATCH_ROWS && loading->slots[i] != NULL; i++)
+		ExecDropSingleTupleTableSlot(loading->slots[i]);
+	EndCopyFrom(loading->copy);
+	FreeExecutorState(loading->estate);
+	MemoryContextDelete(loading->batch_context);
+	pfree(loading);
+}
+
+static uint64
+load(Loading *loading)
+{
+	ErrorContextCallback callback = {error_context_stack, CopyFromErrorCallback, loading->copy};
+	uint64		rows = 0;
+
+	error_context_stack = &callback;
+	while (read_row(loading))
+	{
+		rows++;
+		if (loading->n == BATCH_ROWS ||
+			MemoryContextMemAllocated(loading->batch_context, false) >= BATCH_BYTES)
+			insert_rows(loading);
+		CHECK_FOR_INTERRUPTS();
+	}
+	if (loading->n > 0)
+		insert_rows(loading);
+	error_context_stack = callback.previous;
+	return rows;
+}
+
+/* Functions run as the owner of the table, or of the domain that they check. */
+uint64
+raft_storage_load(Relation table, List *columns, bool is_binary, copy_data_source_cb source)
+{
+	RaftSelf	self;
+	Loading    *loading;
+	uint64		rows;
+
+	raft_become_user(table->rd_rel->relowner, RAFT_INERT, &self);
+	loading = begin_loading(table, columns, is_binary, source);
+	rows = load(loading);
+	end_loading(loading);
+	raft_become_self(&self);
+	CommandCounterIncrement();
+	return rows;
+}

@@ -1,0 +1,628 @@
+/*-------------------------------------------------------------------------
+ *
+ * actions.c
+ *	  Steps the core and executes its actions.  Only here do decisions of the
+ *	  algorithm reach the log, the network and waiting backends.
+ *
+ * Actions are executed in order.  The core returns messages that depend on a write only after
+ * raft_node_settle() has reported the write as durable, so nothing has to wait here.
+ *
+ *-------------------------------------------------------------------------
+ */
+#include "raft_pg.h"
+
+#include "access/xlog.h"
+#include "replication/order/shared.h"
+#include "util/host_mutants.h"
+#include "utils/memutils.h"
+#include "utils/timestamp.h"
+#include "worker/node.h"
+
+/* --- configurations --- */
+
+void
+raft_node_keep_config(RaftNode *node, RaftIndex index, const uint8 *data, uint32 size)
+{
+	RaftGroupConfig *place = &node->configs[0];
+
+	/* the slot with the same index (after a truncation), or the oldest one */
+	for (int i = 0; i < RAFT_MAX_CONFIGS; i++)
+	{
+		if (node->configs[i].index == index)
+		{
+			place = &node->configs[i];
+			break;
+		}
+		if (node->configs[i].index < place->index)
+			place = &node->configs[i];
+	}
+
+	Assert(size <= RAFT_MAX_CONFIG_BYTES);
+	place->index = index;
+	place->size = size;
+	memcpy(place->data, data, size);
+}
+
+const RaftGroupConfig *
+raft_node_config(RaftNode *node, RaftIndex index)
+{
+	for (int i = 0; i < RAFT_MAX_CONFIGS; i++)
+	{
+		if (node->configs[i].index == index)
+			return &node->configs[i];
+	}
+	elog(ERROR, "configuration at index %llu of the Raft log is not at hand",
+		 (unsigned long long) index);
+}
+
+/* Forgets configurations whose entries are truncated. */
+static void
+forget_configs(RaftNode *node, RaftIndex from)
+{
+	for (int i = 0; i < RAFT_MAX_CONFIGS; i++)
+	{
+		if (node->configs[i].index >= from)
+			node->configs[i].index = 0;
+	}
+}
+
+/* --- writes --- */
+
+uint64
+raft_node_next_clock(RaftNode *node)
+{
+	return node->clock + (raft_now() - node->clock_set_at);
+}
+
+void
+raft_node_set_clock(RaftNode *node, uint64 clock)
+{
+	node->clock = clock;
+	node->clock_set_at = raft_now();
+}
+
+/* The applier looks for such entries only up to here. */
+static void
+note_skip(RaftNode *node, RaftIndex index)
+{
+	if (pg_atomic_read_u64(&node->group->skips_end) < index)
+		pg_atomic_write_u64(&node->group->skips_end, index);
+}
+
+static void
+append_record(StringInfo out, RaftIndex index, const RaftEntry *entry)
+{
+	uint8		header[RAFT_RECORD_HEADER];
+
+	raft_record_header(header, index, entry);
+	appendBinaryStringInfo(out, (const char *) header, sizeof(header));
+	if (entry->size > 0)
+		appendBinaryStringInfo(out, (const char *) entry->data, entry->size);
+}
+
+/* Remembers what this node needs to know about an entry later. */
+static void
+note_entry(RaftNode *node, RaftIndex index, const RaftEntry *entry)
+{
+	if (entry->kind == RAFT_ENTRY_CONFIG)
+		raft_node_keep_config(node, index, entry->data, entry->size);
+	else if (entry->kind == RAFT_ENTRY_SKIP)
+		note_skip(node, index);
+}
+
+/* Likewise, and one of our sessions may have waited for it. */
+static void
+note_received(RaftNode *node, RaftIndex index, const RaftEntry *entry)
+{
+	note_entry(node, index, entry);
+	raft_node_set_clock(node, entry->clock);
+	if (entry->origin.node == node->id)
+	{
+		raft_slot_placed(node->group->slots, &entry->origin, index, entry->term);
+		node->pace.last_own = index;
+	}
+}
+
+/* Encodes proposals or a no-op as records, because their index and term are known now. */
+static void
+encode_own_records(RaftNode *node, const RaftEvent *event, const RaftWrite *write)
+{
+	uint64		wall_clock = raft_wall_clock();
+
+	resetStringInfo(&node->records);
+	for (uint32 i = 0; i < write->n_entries; i++)
+	{
+		RaftEntry	entry = raft_written_entry(node->core, event, write, i);
+
+		if (event->type != RAFT_EVENT_PROPOSE)
+			entry.clock = raft_node_next_clock(node);	/* a no-op, or forwarded by another node */
+		entry.wall_clock = wall_clock;
+		note_entry(node, write->first + i, &entry);
+		append_record(&node->records, write->first + i, &entry);
+	}
+}
+
+/* Received entries are already encoded.  Returns the part of the frame that must be stored. */
+static const char *
+find_received_records(RaftNode *node, const RaftWrite *write, Size *size)
+{
+	const uint8 *first = raft_frame_records(node->frame);
+	const uint8 *end;
+
+	for (uint32 i = 0; i < write->skip; i++)
+		first += RAFT_RECORD_HEADER + node->received[i].size;
+	end = first;
+	for (uint32 i = write->skip; i < write->skip + write->n_entries; i++)
+		end += RAFT_RECORD_HEADER + node->received[i].size;
+
+	*size = end - first;
+	return (const char *) first;
+}
+
+static void
+execute_write(RaftNode *node, const RaftEvent *event, const RaftWrite *write)
+{
+	const char *records = NULL;
+	Size		size = 0;
+
+	if (write->base != 0)
+	{
+		raft_node_begin_log(node, write);
+		node->written = write->op;
+		return;
+	}
+	if (write->truncate_from != 0)
+	{
+		forget_configs(node, write->truncate_from);
+		if (write->truncate_from <= node->range_last && !RAFT_HOST_MUTANT(SEND_CACHE_KEPT))
+			node->range_first = node->range_last = 0;
+	}
+
+	if (write->source == RAFT_WRITE_EVENT && event->type == RAFT_EVENT_RECEIVE &&
+		event->u.receive.message->type == RAFT_MSG_APPEND)
+	{
+		records = find_received_records(node, write, &size);
+		for (uint32 i = 0; i < write->n_entries; i++)
+			note_received(node, write->first + i, &node->received[write->skip + i]);
+	}
+	else if (write->source != RAFT_WRITE_NOTHING)
+	{
+		encode_own_records(node, event, write);
+		records = node->records.data;
+		size = node->records.len;
+	}
+
+	raft_stop_point("writing");
+	raft_log_write(node->writer, write, records, size, node->commit);
+	raft_stop_point("written");
+	node->written = write->op;
+	if (write->term != node->written_term)
+	{
+		node->written_term = write->term;
+		node->term_op = write->op;
+	}
+	if (write->source == RAFT_WRITE_NOOP)
+	{
+		pg_atomic_write_u64(&node->group->first_of_term, write->first);
+		raft_order_lead(node->group, write->term, write->first);
+	}
+	node->status.entries_appended += write->n_entries;
+}
+
+/* --- messages --- */
+
+/* Reads entries for sending.  Several peers often get the same ones, so the last range is cached. */
+static bool
+read_range(RaftNode *node, RaftIndex first, RaftIndex last)
+{
+	if (node->range_first == first && node->range_last == last)
+		return true;
+
+	node->range_first = node->range_last = 0;
+	resetStringInfo(&node->range);
+	if (raft_log_read(node->reader, first, last, MaxAllocSize, &node->range) != last)
+		return false;
+	node->range_first = first;
+	node->range_last = last;
+	return true;
+}
+
+/* Encodes forwarded entries, which have no place in a log yet. */
+static void
+encode_forwarded(RaftNode *node, const RaftMessage *message)
+{
+	resetStringInfo(&node->records);
+	for (uint32 i = 0; i < message->n_entries; i++)
+	{
+		RaftEntry	entry = message->entries[i];
+
+		entry.term = message->term;
+		append_record(&node->records, 1 + i, &entry);
+	}
+}
+
+static void
+execute_send(RaftNode *node, const RaftMessage *message)
+{
+	const char *records = NULL;
+	Size		size = 0;
+
+	if (message->type == RAFT_MSG_FORWARD)
+	{
+		encode_forwarded(node, message);
+		raft_node_note_forwarded(node, message);
+		records = node->records.data;
+		size = node->records.len;
+	}
+	else if (message->n_entries > 0)
+	{
+		/* if they cannot be read now, drop the message; the core will send it again */
+		if (!read_range(node, message->append.previous + 1, message->append.previous + message->n_entries))
+			return;
+		records = node->range.data;
+		size = node->range.len;
+	}
+	(void) raft_peer_send(node->peers, message, records, size);
+}
+
+/* --- proposals --- */
+
+/* Returns false for configurations that this process has proposed itself. */
+static bool
+has_proposer(const RaftEvent *event)
+{
+	return event->u.propose.entries[0].origin.serial != 0;
+}
+
+static void
+execute_placed(RaftNode *node, const RaftEvent *event, const RaftAction *action)
+{
+	if (!has_proposer(event))
+		return;
+	for (uint32 i = 0; i < action->u.placed.n_entries; i++)
+	{
+		const RaftEntry *entry = &event->u.propose.entries[i];
+		RaftIndex	index = action->u.placed.first + i;
+
+		if (entry->kind == RAFT_ENTRY_TRANSACTION)
+		{
+			raft_order_placed(node->group, entry->origin.slot, index, entry->clock);
+			raft_pace_placed(node, index);
+		}
+		raft_slot_placed(node->group->slots, &entry->origin, index, action->u.placed.term);
+		node->pace.last_own = index;
+	}
+}
+
+/* First the reason, and then the promise: the session reads them in the other order. */
+void
+raft_node_refuse(RaftNode *node, uint8 kind, const RaftOrigin *origin, RaftOutcome outcome, RaftNodeId leader)
+{
+	raft_slot_refused(node->group->slots, origin, outcome, leader);
+	if (kind == RAFT_ENTRY_TRANSACTION)
+		raft_order_refused(node->group, origin->slot);
+}
+
+static const char *
+config_refusal_text(RaftRefusal reason)
+{
+	switch (reason)
+	{
+		case RAFT_REFUSED_NOT_LEADER:
+			return "This node is no longer leader.";
+		case RAFT_REFUSED_CONFIG_EARLY:
+			return "No entry of this term is committed yet, or the previous configuration is not.";
+		case RAFT_REFUSED_CONFIG_INVALID:
+			return "It may not follow the active one.";
+		case RAFT_REFUSED_STOPPED:
+			return "A write to the log has failed.";
+		case RAFT_REFUSED_TRANSFER:
+			return "Leadership is being handed over.";
+		case RAFT_REFUSED_SUCCESSOR:
+			return "There is no such successor.";
+		case RAFT_REFUSED_SIZE:
+		case RAFT_REFUSED_FULL:
+		case RAFT_REFUSED_STRANGER:
+		case RAFT_REFUSED_LATE:
+			break;				/* only for forwarded proposals */
+	}
+	return "?";
+}
+
+/* The core could not pass these entries on: there is no leader, or another one than the host thought. */
+static void
+execute_forward_refused(RaftNode *node, const RaftEvent *event)
+{
+	for (uint32 i = 0; i < event->u.forward.n_entries; i++)
+		raft_slot_refused(node->group->slots, &event->u.forward.entries[i].origin, RAFT_OUTCOME_NO_LEADER, 0);
+}
+
+static void
+execute_refused(RaftNode *node, const RaftEvent *event, const RaftAction *action)
+{
+	RaftOutcome outcome = RAFT_OUTCOME_NOT_LEADER;
+	RaftNodeId	leader = action->u.refused.leader;
+
+	if (event->type == RAFT_EVENT_FORWARD)
+		execute_forward_refused(node, event);
+	if (event->type != RAFT_EVENT_PROPOSE)
+		return;					/* a transfer will be requested again */
+	if (!has_proposer(event))
+	{
+		ereport(LOG,
+				(errmsg("configuration of the Raft group was refused"),
+				 errdetail_internal("%s", config_refusal_text(action->u.refused.reason))));
+		return;
+	}
+	if (action->u.refused.reason == RAFT_REFUSED_STOPPED)
+		outcome = RAFT_OUTCOME_STOPPED;
+	else if (action->u.refused.reason == RAFT_REFUSED_TRANSFER)
+		leader = 0;				/* the next leader is not known yet */
+	else if (action->u.refused.reason != RAFT_REFUSED_NOT_LEADER)
+		outcome = RAFT_OUTCOME_OUTDATED;
+
+	for (uint32 i = 0; i < event->u.propose.n_entries; i++)
+		raft_node_refuse(node, event->u.propose.entries[i].kind, &event->u.propose.entries[i].origin, outcome, leader);
+	node->status.proposals_refused += event->u.propose.n_entries;
+}
+
+/* --- commit, role, configuration --- */
+
+static void
+execute_commit(RaftNode *node, const RaftAction *action)
+{
+	if (node->commit < node->config_index && action->u.commit.commit >= node->config_index)
+		node->state_changed = true; /* sessions may be waiting for this change */
+	node->commit = action->u.commit.commit;
+	if (action->u.commit.ready > node->ready)
+	{
+		node->ready = action->u.commit.ready;
+		pg_write_barrier();		/* skips_end must be visible before */
+		pg_atomic_write_u64(&node->group->ready, node->ready);
+		raft_stop_point("ready");
+	}
+}
+
+const char *
+raft_node_member_name(RaftNode *node, RaftNodeId id)
+{
+	const char *name = raft_group_member_name(node->group, id);
+
+	if (name == NULL)
+		name = raft_peers_name(node->peers, id);	/* our configuration may be older */
+	return name != NULL ? name : psprintf("%u", id);
+}
+
+static void
+execute_role(RaftNode *node, const RaftAction *action)
+{
+	RaftGroup  *group = node->group;
+	RaftRole	to = action->u.role.to;
+
+	if (to != RAFT_LEADER)
+		raft_order_depose(group);
+	node->role = to;
+	node->state_changed = true;
+	node->read_again = node->now;	/* the leader that was asked may be another one */
+	pg_atomic_write_u64(&group->term, action->u.role.term);
+
+	if (to == RAFT_LEADER && action->u.role.from != to)
+	{
+		pg_atomic_write_u64(&group->first_of_term, PG_UINT64_MAX);	/* the next action writes it */
+		pg_write_barrier();
+	}
+
+	/* a witness leads only until it can hand over, so clients wait for the next leader */
+	raft_group_set_role(group, to, raft_node_is_witness(node, action->u.role.leader) ? 0 : action->u.role.leader);
+
+	if (to == RAFT_LEADER)
+	{
+		node->successor = 0;
+		raft_node_lead_formation(node);
+	}
+	if (action->u.role.from != to)
+	{
+		node->status.role_since = GetCurrentTimestamp();
+		if (to == RAFT_CANDIDATE)
+			node->status.elections++;
+		else if (to == RAFT_LEADER)
+			node->status.leaderships++;
+	}
+
+	/* do not report pre-votes, which may fail again and again */
+	if (to == RAFT_LEADER && group->is_witness)
+		ereport(LOG,
+				(errmsg("Raft witness \"%s\" leads in term %llu until another node has the newest entries",
+						node->name, (unsigned long long) action->u.role.term)));
+	else if (to == RAFT_LEADER)
+		ereport(LOG,
+				(errmsg("Raft node \"%s\" became leader in term %llu",
+						node->name, (unsigned long long) action->u.role.term)));
+	else if (to == RAFT_FOLLOWER && action->u.role.leader != 0)
+		ereport(LOG,
+				(errmsg("Raft node \"%s\" follows node \"%s\" in term %llu",
+						node->name, raft_node_member_name(node, action->u.role.leader),
+						(unsigned long long) action->u.role.term)));
+	else if (action->u.role.from == RAFT_LEADER)
+		ereport(LOG,
+				(errmsg("Raft node \"%s\" is no longer leader in term %llu",
+						node->name, (unsigned long long) action->u.role.term)));
+}
+
+static void
+execute_peer_lost(RaftNode *node, const RaftAction *action)
+{
+	ereport(WARNING,
+			(errmsg("Raft node \"%s\" has lost durable log entries",
+					raft_node_member_name(node, action->u.lost.peer)),
+			 errdetail("It had acknowledged entries up to %llu, but its log matches only up to %llu. It no longer counts for any decision.",
+					   (unsigned long long) action->u.lost.confirmed,
+					   (unsigned long long) action->u.lost.agrees)));
+}
+
+/*
+ * Makes a configuration active.  Its payload is in node->configs, which contains those
+ * from the start and those written since then.
+ */
+static void
+execute_config(RaftNode *node, RaftIndex index)
+{
+	const RaftGroupConfig *config = raft_node_config(node, index);
+	RaftConfig	decoded;
+	RaftMemberInfo members[RAFT_MAX_MEMBERS];
+
+	if (raft_config_decode(config->data, config->size, &decoded, members) != RAFT_DECODE_OK)
+		elog(ERROR, "configuration at index %llu of the Raft log does not decode",
+			 (unsigned long long) index);
+
+	/* a configuration older than this node may lack the others' logs: accept all members */
+	raft_peers_configure(node->peers, members, node->id > decoded.highest_id ? 0 : decoded.n_members);
+	raft_node_take_members(node, index, &decoded, members);
+	raft_node_publish_config(node, config);
+	node->state_changed = true;
+}
+
+/* --- stepping --- */
+
+static void
+execute(RaftNode *node, const RaftEvent *event, const RaftAction *action)
+{
+	switch (action->type)
+	{
+		case RAFT_ACTION_WRITE:
+			execute_write(node, event, &action->u.write);
+			break;
+		case RAFT_ACTION_SEND:
+			Assert(action->u.send.after <= node->durable);
+			execute_send(node, &action->u.send.message);
+			break;
+		case RAFT_ACTION_COMMIT:
+			execute_commit(node, action);
+			break;
+		case RAFT_ACTION_PLACED:
+			execute_placed(node, event, action);
+			break;
+		case RAFT_ACTION_REFUSED:
+			execute_refused(node, event, action);
+			break;
+		case RAFT_ACTION_ROLE:
+			execute_role(node, action);
+			break;
+		case RAFT_ACTION_PEER_LOST:
+			execute_peer_lost(node, action);
+			break;
+		case RAFT_ACTION_SNAPSHOT_NEEDED:
+			if (action->u.needed.stuck)
+				raft_node_need_repair(node, action->u.needed.from, action->u.needed.at_least);
+			else
+				raft_node_need_copy(node, action->u.needed.from, action->u.needed.at_least);
+			break;
+		case RAFT_ACTION_TRANSFER:
+			raft_node_note_successor(node, action->u.transfer.to);
+			break;
+		case RAFT_ACTION_READ:
+			raft_node_answer_reads(node, action->u.read.context, action->u.read.index);
+			break;
+		case RAFT_ACTION_FORWARD_REFUSED:
+			raft_node_forward_refused(node, action->u.forward_refused.round, action->u.forward_refused.reason);
+			break;
+		case RAFT_ACTION_CONFIG:
+			execute_config(node, action->u.config.index);
+			break;
+	}
+}
+
+void
+raft_node_step(RaftNode *node, RaftEvent *event)
+{
+	const RaftActions *actions;
+
+	event->now = node->now;
+	actions = unlikely(node->recorder != NULL) ?
+		raft_recorder_step(node, event) : raft_step(node->core, event);
+	for (uint32 i = 0; i < actions->n; i++)
+		execute(node, event, &actions->item[i]);
+	node->deadline = actions->deadline;
+}
+
+/* --- the disk --- */
+
+bool
+raft_node_is_flushing(RaftNode *node)
+{
+	return node->durable < node->written;
+}
+
+/*
+ * Requests one flush for everything that the turn has written.  Appends are sent first,
+ * so that the followers' disks work at the same time as ours (§10.2.1 of the
+ * dissertation).  The core holds back messages that must not be sent yet.
+ */
+static void
+request_flush(RaftNode *node)
+{
+	RaftGroup  *group = node->group;
+	RaftUnflushed *last = &node->unflushed[Max(node->n_unflushed - 1, 0)];
+	bool		full = node->n_unflushed == RAFT_MAX_UNFLUSHED;
+
+	if (node->n_unflushed > 0 ? last->op == node->written : node->durable == node->written)
+		return;
+	raft_stop_point("placed");
+	raft_peers_flush(node->peers);
+
+	/* without a free slot, the last one covers more ops, which then count as durable a little later */
+	if (node->n_unflushed > 0 && !full)
+		last++;
+	if (!full)
+		node->n_unflushed++;
+	last->op = node->written;
+	if (!full || !RAFT_HOST_MUTANT(SETTLE_END_KEPT))
+		last->end = raft_log_end(node->writer);
+
+	if (last->end > GetFlushRecPtr(NULL) && !(full && RAFT_HOST_MUTANT(SETTLE_FLUSH_UNASKED)))
+	{
+		pg_atomic_write_u64(&group->flush_wanted, last->end);
+		raft_group_wake_flusher(group);
+		node->status.flushes++;
+	}
+}
+
+/* Reports to the core what has become durable.  Returns false if there is nothing new. */
+static bool
+report_durable(RaftNode *node)
+{
+	RaftEvent	event = {.type = RAFT_EVENT_WRITE_DURABLE};
+	XLogRecPtr	flushed;
+	int			n = 0;
+
+	if (node->n_unflushed == 0)
+		return false;
+	flushed = GetFlushRecPtr(NULL);
+	while (n < node->n_unflushed &&
+		   (node->unflushed[n].end <= flushed || RAFT_HOST_MUTANT(DURABLE_BEFORE_FLUSH)))
+		n++;
+	if (n == 0)
+		return false;
+
+	/* the core will acknowledge these entries, so they must survive a power failure */
+	if (node->unflushed[n - 1].end > GetFlushRecPtr(NULL))
+		elog(FATAL, "the Raft log would be reported as durable up to WAL position %X/%X, which is not flushed",
+			 LSN_FORMAT_ARGS(node->unflushed[n - 1].end));
+	node->durable = event.u.op = RAFT_HOST_MUTANT(SETTLE_ALL_REPORTED) ? node->written : node->unflushed[n - 1].op;
+	node->n_unflushed -= n;
+	memmove(node->unflushed, node->unflushed + n, node->n_unflushed * sizeof(RaftUnflushed));
+
+	node->now = raft_now();
+	raft_stop_point("durable");
+	raft_node_step(node, &event);
+	raft_stop_point("reported");
+	return true;
+}
+
+void
+raft_node_settle(RaftNode *node)
+{
+	do
+		request_flush(node);
+	while (report_durable(node));
+}

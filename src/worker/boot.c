@@ -1,0 +1,464 @@
+/*-------------------------------------------------------------------------
+ *
+ * boot.c
+ *	  The start of the node worker: from the row that raft_start() has stored and the
+ *	  log on disk to a booted core.
+ *
+ *-------------------------------------------------------------------------
+ */
+#include "raft_pg.h"
+
+#include "access/relation.h"
+#include "access/xact.h"
+#include "access/xlog.h"
+#include "catalog/namespace.h"
+#include "commands/dbcommands.h"
+#include "commands/extension.h"
+#include "miscadmin.h"
+#include "replication/order/shared.h"
+#include "server/catalog/applied.h"
+#include "server/catalog/installed.h"
+#include "server/catalog/node.h"
+#include "server/catalog/resets.h"
+#include "server/catalog/table.h"
+#include "server/group/group.h"
+#include "server/group/shared.h"
+#include "server/net/environment.h"
+#include "storage/ipc.h"
+#include "util/injection_point.h"
+#include "utils/lsyscache.h"
+#include "utils/memutils.h"
+#include "utils/rel.h"
+#include "utils/snapmgr.h"
+#include "utils/timestamp.h"
+#include "utils/uuid.h"
+#include "worker/node.h"
+
+/* Maximum number of unanswered appends to a peer. */
+#define MAX_INFLIGHT			32
+
+/* Maximum size of these, because heartbeats wait behind them. */
+#define MAX_INFLIGHT_BYTES		(2 * 1024 * 1024)
+
+/* An idle peer is told of a commit within this time. */
+#define COMMIT_NOTICE_US		5000
+
+bool		raft_node_opening_log = false;
+
+/* --- settings --- */
+
+RaftSettings
+raft_node_settings(void)
+{
+	static int	complained_about = 0;
+	RaftSettings settings;
+	int			timeout_ms = (int) (raft_election_timeout() / 1000);
+
+	if (timeout_ms > raft_election_timeout_ms && complained_about != raft_election_timeout_ms)
+	{
+		ereport(LOG,
+				(errmsg("\"raft_pg.election_timeout\" (%d ms) is raised to %d ms, three times \"raft_pg.heartbeat_interval\"",
+						raft_election_timeout_ms, timeout_ms)));
+		complained_about = raft_election_timeout_ms;
+	}
+
+	settings.heartbeat_interval = (RaftTime) raft_heartbeat_interval_ms * 1000;
+	settings.election_timeout = raft_election_timeout();
+	settings.commit_notice = COMMIT_NOTICE_US;
+	settings.max_batch_bytes = RAFT_MAX_BATCH_BYTES;
+	settings.max_inflight = MAX_INFLIGHT;
+	settings.disk_timeout = (RaftTime) raft_disk_timeout_ms * 1000;
+	settings.priority = (uint32) raft_priority;
+	settings.lease = raft_lease_reads ? settings.election_timeout : 0;
+	settings.spare_time = raft_batch_delay();
+	settings.max_replay_lag = (RaftTime) raft_max_replay_lag_ms * 1000;
+	/* half of the peer's inbox, if it has the same settings */
+	settings.max_inflight_bytes = Min((uint32) raft_inbox_size_kb * 1024 / 2, MAX_INFLIGHT_BYTES);
+	return settings;
+}
+
+/* --- start --- */
+
+/* Copies the row to memory that lasts as long as the process. */
+static void
+keep_row(const RaftNodeRow *stored, RaftNodeOrigin *row)
+{
+	strlcpy(row->name, stored->node, sizeof(row->name));
+	row->is_witness = stored->is_witness;
+	row->identity.node = stored->node_id;
+	row->identity.new_log_id = stored->log_id;
+	row->identity.kept_index = stored->kept_index;
+	memcpy(row->identity.former_group, stored->former_group, RAFT_GROUP_ID_BYTES);
+	memcpy(row->identity.group, stored->group_id, RAFT_GROUP_ID_BYTES);
+	row->bootstrap_size = VARSIZE(stored->bootstrap) - VARHDRSZ;
+	row->bootstrap = MemoryContextAlloc(TopMemoryContext, row->bootstrap_size);
+	memcpy(row->bootstrap, VARDATA(stored->bootstrap), row->bootstrap_size);
+}
+
+/* Returns the incarnation for which raft_reset_identity() was called, if it is that of the log now. */
+static uint64
+find_voucher(RaftRelFile log_file)
+{
+	uint64		incarnation = raft_log_last_incarnation(log_file);
+
+	return incarnation != 0 && raft_resets_contain(incarnation) ? incarnation : 0;
+}
+
+static void
+keep_base(RaftLogBase *base)
+{
+	RaftInstalled installed;
+
+	if (!raft_installed_read(&installed))
+		return;
+	base->index = installed.index;
+	base->term = installed.term;
+	base->clock = installed.clock;
+	base->known_in = installed.source_term;
+	base->config_index = installed.configuration.index;
+	base->config_size = installed.configuration.size;
+	base->config = MemoryContextAlloc(TopMemoryContext, base->config_size);
+	memcpy((uint8 *) base->config, installed.configuration.data, base->config_size);
+}
+
+/*
+ * Returns false if the extension or the row does not exist.
+ *
+ * The copier may be installing a copy.  So read how far the applier is before the tables:
+ * the log will then contain that entry, or continue after the copy.
+ */
+static bool
+read_row(RaftGroup *group, RaftNodeOrigin *row)
+{
+	RaftIndex	visible = pg_atomic_read_u64(&group->visible);
+	Oid			schema;
+	bool		found = false;
+
+	memset(row, 0, sizeof(*row));
+	StartTransactionCommand();
+	PushActiveSnapshot(GetTransactionSnapshot());
+
+	schema = get_namespace_oid(RAFT_SCHEMA, true);
+	if (OidIsValid(get_extension_oid("raft_pg", true)) &&
+		OidIsValid(get_relname_relid("node", schema)))
+	{
+		RaftNodeRow stored;
+
+		raft_tables_check();
+		found = raft_node_row_read(&stored);
+		if (found)
+			keep_row(&stored, row);
+	}
+	if (found)
+	{
+		Relation	log;
+		RaftApplied applied;
+
+		row->log_relation = raft_log_find_relation();
+		log = relation_open(row->log_relation, AccessShareLock);
+		row->log_file = raft_rel_file(log);
+		relation_close(log, AccessShareLock);
+		raft_applied_read(&applied);
+		row->applied = Max(applied.index, visible);
+		keep_base(&row->base);
+		row->identity.vouched_for = find_voucher(row->log_file);
+		row->environment = MemoryContextStrdup(TopMemoryContext, raft_environment());
+	}
+
+	PopActiveSnapshot();
+	CommitTransactionCommand();
+
+	row->identity.system_identifier = GetSystemIdentifier();
+	row->identity.timeline = GetWALInsertionTimeLine();
+	row->identity.database = MyDatabaseId;
+	return found;
+}
+
+/*
+ * The database is labelled as having a node, but has none.  The label was restored from a
+ * dump.
+ */
+static void
+end_without_row(RaftGroup *group, Oid database)
+{
+	StartTransactionCommand();
+	ereport(LOG,
+			(errmsg("database \"%s\" is marked for a Raft group but has no node",
+					get_database_name(database)),
+			 errdetail("The mark has been removed.")));
+	raft_autostart_clear(database);
+	CommitTransactionCommand();
+
+	LWLockAcquire(raft_shared->lock, LW_EXCLUSIVE);
+	if (group->state == RAFT_GROUP_STARTING)
+		raft_group_stop(group);
+	LWLockRelease(raft_shared->lock);
+	proc_exit(0);
+}
+
+static void
+note_unreachable(void *arg, RaftNodeId peer)
+{
+	RaftNode   *node = arg;
+
+	/* remember this, because the core cannot be stepped within raft_peers_wait() */
+	for (int i = 0; i < node->n_unreachable; i++)
+	{
+		if (node->unreachable[i] == peer)
+			return;
+	}
+	if (node->n_unreachable < RAFT_MAX_MEMBERS)
+		node->unreachable[node->n_unreachable++] = peer;
+}
+
+/* The peer has accepted this start, so it will not ask for earlier ones any more. */
+static void
+note_opened(void *arg, RaftNodeId peer)
+{
+	RaftNode   *node = arg;
+
+	raft_log_note_met(node->writer, peer);
+}
+
+/* This is certain, because ids are never reused, and a member reports only committed removals. */
+static void
+note_removed(void *arg)
+{
+	RaftNode   *node = arg;
+
+	node->was_removed = true;
+}
+
+static void
+create_core(RaftNode *node, uint64 boot_count)
+{
+	RaftInit	init = {0};
+
+	init.self = node->id;
+	init.boot = boot_count;
+	if (!pg_strong_random(&init.seed, sizeof(init.seed)))
+		init.seed = (uint64) GetCurrentTimestamp() ^ ((uint64) MyProcPid << 48);
+	init.settings = raft_node_settings();
+	init.batch_end = raft_log_batch_end;
+	init.batch_end_arg = node->reader;
+	raft_recorder_start(node, &init);
+	node->core = raft_core_init(palloc(raft_core_size()), &init);
+}
+
+static void
+create_peers(RaftNode *node, const RaftNodeOrigin *row, const RaftLogRecovery *recovery)
+{
+	RaftPeersInit init;
+
+	memcpy(init.group, node->group->group_id, sizeof(init.group));
+	init.self = node->id;
+	init.self_name = node->name;
+	init.boot = recovery->boot_count;
+	init.log_id = recovery->log_id;
+	init.incarnation = recovery->incarnation;
+	init.former_starts = recovery->former_starts;
+	init.n_former_starts = recovery->n_former_starts;
+	init.environment = row->environment;
+	init.opened = note_opened;
+	init.unreachable = note_unreachable;
+	init.removed = note_removed;
+	init.arg = node;
+	node->peers = raft_peers_create(&init);
+	raft_peers_set_position(node->peers, recovery->boot.last, recovery->boot.term);
+}
+
+static RaftNode *
+create_node(RaftGroup *group, const RaftNodeOrigin *row)
+{
+	RaftNode   *node = palloc0(sizeof(RaftNode));
+
+	node->group = group;
+	node->id = row->identity.node;
+	strlcpy(node->name, row->name, sizeof(node->name));
+	node->turn_context = AllocSetContextCreate(TopMemoryContext, "raft_pg turn",
+											   ALLOCSET_DEFAULT_SIZES);
+	initStringInfo(&node->records);
+	initStringInfo(&node->range);
+	node->taken = palloc(RAFT_TURN_PROPOSALS * sizeof(RaftTaken));
+	node->proposed = palloc(RAFT_TURN_PROPOSALS * sizeof(RaftEntry));
+	node->received = palloc(RAFT_MAX_MESSAGE_ENTRIES * sizeof(RaftEntry));
+	node->status.role_since = node->status.started = GetCurrentTimestamp();
+	return node;
+}
+
+/* Publishes this node's identity for other processes. */
+static void
+introduce(RaftGroup *group, const RaftNodeOrigin *row)
+{
+	SpinLockAcquire(&group->mutex);
+	group->log_relation = row->log_relation;
+	group->log_file = row->log_file;
+	memcpy(group->group_id, row->identity.group, sizeof(group->group_id));
+	group->node_id = row->identity.node;
+	memcpy(group->node_name, row->name, sizeof(group->node_name));
+	group->is_witness = row->is_witness;
+	SpinLockRelease(&group->mutex);
+}
+
+static void
+publish_log(RaftGroup *group, const RaftLogRecovery *recovery)
+{
+	SpinLockAcquire(&group->mutex);
+	group->boot_count = recovery->boot_count;
+	group->log_id = recovery->log_id;
+	SpinLockRelease(&group->mutex);
+}
+
+/*
+ * Corrects the state from the log.  The commit index stored there is only a hint, and may
+ * be old.  Whatever was applied was committed.
+ */
+static void
+correct_boot(RaftBoot *boot, RaftIndex applied)
+{
+	if (applied > boot->last)
+		ereport(ERROR,
+				(errcode(ERRCODE_DATA_CORRUPTED),
+				 errmsg("the Raft log ends at index %llu, but index %llu has been applied",
+						(unsigned long long) boot->last, (unsigned long long) applied),
+				 errdetail("Durable entries have been lost.")));
+	boot->commit = Max(boot->commit, Max(applied, 1));	/* the first entry is the same in all logs of the
+														 * group */
+	boot->applied = boot->first - 1;	/* the applier will report its progress */
+}
+
+/* The group may now have more members than inboxes, if it was started with other settings. */
+static void
+check_member_count(const RaftLogRecovery *recovery)
+{
+	RaftGroupMember *members;
+	int			n = 0;
+
+	for (uint32 i = 0; i < recovery->boot.n_configs; i++)
+		n = Max(n, raft_group_decode_members(recovery->config_data[i], recovery->config_size[i],
+											 &members));
+	if (n > raft_max_members)
+		ereport(ERROR,
+				(errcode(ERRCODE_CONFIGURATION_LIMIT_EXCEEDED),
+				 errmsg("Raft group has %d members, but this server allows only %d", n, raft_max_members),
+				 errhint("Increase \"raft_pg.max_members\" and restart the server.")));
+}
+
+/*
+ * Remembers that the log exists.  If it is lost, a new one must get another number,
+ * because the group knows the log by its number.
+ */
+static void
+note_log_created(const RaftLogIdentity *identity)
+{
+	if (identity->new_log_id == 0)
+		return;
+	StartTransactionCommand();
+	PushActiveSnapshot(GetTransactionSnapshot());
+	raft_node_row_clear_log_id();
+	PopActiveSnapshot();
+	CommitTransactionCommand();
+}
+
+static void
+warn_of_fsync(const char *name)
+{
+	if (!enableFsync)
+		ereport(WARNING,
+				(errmsg("Raft node \"%s\" is running with fsync off", name),
+				 errdetail("An operating system crash can lose entries that this node has acknowledged, and with them committed commands.")));
+}
+
+RaftNode *
+raft_node_start(RaftGroup *group, Oid database)
+{
+	RaftNodeOrigin row;
+	RaftNode   *node;
+
+	raft_node_opening_log = true;
+	if (!read_row(group, &row))
+		end_without_row(group, database);
+	if (row.identity.new_log_id != 0 && row.base.index == 0)
+	{
+		raft_node_opening_log = false;
+		introduce(group, &row);
+		raft_node_copy_first(group, &row);
+		raft_node_opening_log = true;
+		(void) read_row(group, &row);
+	}
+	raft_stop_point("opening");
+	node = raft_node_boot(group, &row);
+	note_log_created(&row.identity);
+	raft_node_publish(node);
+	return node;
+}
+
+static void
+find_proposer(void *arg, RaftIndex index, const RaftEntry *entry)
+{
+	const RaftNode *node = arg;
+
+	if (entry->origin.node == node->id && raft_order_is_given(node->group, entry->origin.slot))
+		raft_order_placed(node->group, entry->origin.slot, index, entry->clock);
+}
+
+/*
+ * Sessions may wait for transactions that the former worker had taken from the queue.  It has written them to the log,
+ * or nobody will.  What was dropped from the log has been applied.
+ */
+static void
+find_transactions(RaftNode *node, RaftIndex last)
+{
+	RaftIndex	seen = pg_atomic_read_u64(&node->group->visible);
+
+	if (!raft_order_has_given(node->group))
+		return;
+	while (seen < last)
+	{
+		RaftIndex	end = raft_log_visit(node->reader, seen + 1, last, RAFT_ENTRY_TRANSACTION, find_proposer, node);
+
+		if (end == 0)
+			break;
+		seen = end;
+	}
+	raft_order_refuse_given(node->group);
+}
+
+RaftNode *
+raft_node_boot(RaftGroup *group, const RaftNodeOrigin *row)
+{
+	RaftLogRecovery recovery;
+	RaftEvent	event = {.type = RAFT_EVENT_BOOT};
+	RaftNode   *node = create_node(group, row);
+
+	node->writer = raft_log_open(group->log, row->log_file, &row->identity,
+								 row->bootstrap, row->bootstrap_size,
+								 row->base.index == 0 ? NULL : &row->base, &recovery);
+	correct_boot(&recovery.boot, row->applied);
+	check_member_count(&recovery);
+	raft_node_opening_log = false;
+	warn_of_fsync(row->name);
+
+	introduce(group, row);
+	publish_log(group, &recovery);
+	node->log_id = recovery.log_id;
+	node->reader = raft_log_reader_create(group->log, row->log_file);
+	raft_node_set_clock(node, recovery.clock);
+	node->visible = node->durable_applied = recovery.boot.applied;
+	node->installed.index = row->base.index;	/* the log continues after it */
+	pg_atomic_write_u64(&group->skips_end, recovery.boot.last); /* the applier will check the whole log */
+	for (uint32 i = 0; i < recovery.boot.n_configs; i++)
+		raft_node_keep_config(node, recovery.boot.configs[i].index,
+							  recovery.config_data[i], recovery.config_size[i]);
+	create_core(node, recovery.boot_count);
+	create_peers(node, row, &recovery);
+	raft_inboxes_reset(group->inboxes);
+	raft_node_start_reads(node, recovery.boot_count);
+	find_transactions(node, recovery.boot.last);
+	raft_proposals_open(group);
+
+	node->now = raft_now();
+	event.u.boot = &recovery.boot;
+	raft_node_step(node, &event);
+	return node;
+}

@@ -1,0 +1,129 @@
+/*-------------------------------------------------------------------------
+ *
+ * confchange.c
+ *	  Changes of the members: what the leader does for them, and the end of a node
+ *	  that was removed.
+ *
+ * Sessions request changes (server/proposal/confchange.c), and the log stores the desired members.  Any leader continues
+ * a change, one configuration after another, until no member has to join or to leave (raft/wire/confchange.h).
+ *
+ *-------------------------------------------------------------------------
+ */
+#include "raft_pg.h"
+
+#include "access/xact.h"
+#include "miscadmin.h"
+#include "raft/wire/confchange.h"
+#include "server/catalog/node.h"
+#include "server/group/workers.h"
+#include "server/proposal/confchange.h"
+#include "storage/ipc.h"
+#include "util/injection_point.h"
+#include "utils/snapmgr.h"
+#include "worker/node.h"
+
+/* --- configurations of the leader --- */
+
+/*
+ * Configurations may use the reserve of the log, because removing the member that holds
+ * back a full log is a way to free it.
+ */
+static bool
+has_room(RaftNode *node, uint32 size)
+{
+	return RAFT_RECORD_HEADER + size <= raft_node_receive_room(node);
+}
+
+bool
+raft_node_propose_config(RaftNode *node, const uint8 *data, uint32 size)
+{
+	RaftEntry	entry = {.kind = RAFT_ENTRY_CONFIG,.size = size,.data = data};
+	RaftEvent	event = {.type = RAFT_EVENT_PROPOSE};
+
+	if (!has_room(node, size))
+		return false;
+	entry.clock = raft_node_next_clock(node);
+	event.u.propose.entries = &entry;
+	event.u.propose.n_entries = 1;
+	raft_node_step(node, &event);
+	return true;
+}
+
+/* Proposes the next configuration of a change.  Returns true if there was one. */
+bool
+raft_node_advance_change(RaftNode *node)
+{
+	const RaftGroupConfig *active;
+	RaftMembers members;
+	RaftMembers next;
+	uint8	   *data;
+
+	if (!node->is_changing || node->role != RAFT_LEADER)
+		return false;
+	raft_core_status(node->core, &node->published);
+	active = raft_node_config(node, node->config_index);
+	if (!raft_members_decode(active->data, active->size, &members) ||
+		!raft_change_advance(&node->published, &members, &next))
+		return false;
+
+	raft_stop_point(node->is_joint ? "leave_joint" : "enter_joint");
+	data = palloc(RAFT_MAX_CONFIG_BYTES);
+	return raft_node_propose_config(node, data,
+									(uint32) raft_members_encode(data, RAFT_MAX_CONFIG_BYTES, &next));
+}
+
+/* --- configurations of sessions --- */
+
+/*
+ * Removes the header of a configuration from a session.  Returns false if it is refused,
+ * because it is based on another configuration than the active one, or does not fit into
+ * the log.
+ */
+bool
+raft_node_take_change(RaftNode *node, RaftTaken *taken)
+{
+	uint64		version;
+
+	memcpy(&version, taken->data, RAFT_COMPOSED_HEADER);
+	taken->data += RAFT_COMPOSED_HEADER;
+	taken->size -= RAFT_COMPOSED_HEADER;
+	if (node->role != RAFT_LEADER)
+		return true;			/* the core refuses it, and names the leader */
+	if (version == raft_published_version(&node->group->config) && has_room(node, taken->size))
+		return true;
+	raft_slot_refused(node->group->slots, &taken->origin,
+					  has_room(node, taken->size) ? RAFT_OUTCOME_OUTDATED : RAFT_OUTCOME_LOG_FULL, 0);
+	return false;
+}
+
+/* --- a node that was removed --- */
+
+/* Returns true if this node was removed, and its clients have the results up to its removal. */
+static bool
+is_done(RaftNode *node)
+{
+	return node->was_removed || (node->published.removed && node->role != RAFT_LEADER &&
+								 (node->visible >= node->config_index || node->group->is_witness));
+}
+
+/*
+ * Stops like raft_stop(), but for good.  This process no longer serves a group, so it may
+ * wait for locks.
+ */
+void
+raft_node_end_if_removed(RaftNode *node)
+{
+	if (!is_done(node))
+		return;
+	ereport(LOG,
+			(errmsg("Raft node \"%s\" was removed from its group and stops", node->name)));
+	raft_stop_point("removed");
+	StartTransactionCommand();
+	PushActiveSnapshot(GetTransactionSnapshot());
+	raft_node_row_set_removed();
+	raft_autostart_stop(MyDatabaseId);
+	raft_group_stop_at_commit();
+	PopActiveSnapshot();
+	CommitTransactionCommand();
+	proc_exit(0);
+}

@@ -1,0 +1,185 @@
+/*-------------------------------------------------------------------------
+ *
+ * formation.c
+ *	  Forming a group: its members learn each other's logs, and the leader adds them to
+ *	  the configuration.
+ *
+ * raft_start() knows the members' names and addresses, but not their logs.  Until an entry of the log
+ * contains them, the core needs all voters for every decision, and a member may return with another log,
+ * because there is nothing yet that it could lose.  From that entry on, majorities decide.  Every node that
+ * has the entry then accepts a member only with the log named there, even if it has never met it before.
+ *
+ * Each frame is labelled with the log of its sender (server/net/inbox.c).  So the configuration contains the logs
+ * that have voted and acknowledged in the leader's own term.
+ *
+ *-------------------------------------------------------------------------
+ */
+#include "raft_pg.h"
+
+#include "raft/wire/confchange.h"
+#include "util/injection_point.h"
+#include "worker/node.h"
+
+/* --- whose messages are accepted --- */
+
+static RaftNodeMember *
+find_member(RaftNode *node, RaftNodeId id)
+{
+	for (int i = 0; i < node->n_members; i++)
+	{
+		if (node->members[i].id == id)
+			return &node->members[i];
+	}
+	return NULL;
+}
+
+/*
+ * Returns true if this leader has counted entries of the member's log.  The first entry
+ * does not matter, because it is in every log of the group.
+ */
+static bool
+has_confirmed(RaftNode *node, RaftNodeId id)
+{
+	if (node->role != RAFT_LEADER)
+		return false;
+	raft_core_status(node->core, &node->published);
+	for (uint32 i = 0; i < node->published.n_peers; i++)
+	{
+		if (node->published.peers[i].id == id)
+			return node->published.peers[i].match > 1;
+	}
+	return false;
+}
+
+/*
+ * Returns true if this frame's sender is accepted.  The newest configuration in the log
+ * decides, as it does for majorities.  The core judges messages of nodes that are not in
+ * it.
+ */
+bool
+raft_node_hears(RaftNode *node, RaftNodeId from, uint64 log_id)
+{
+	RaftNodeMember *member = find_member(node, from);
+
+	if (member == NULL)
+		return true;
+	if (member->log_id != 0)
+		return member->log_id == log_id;
+	if (member->heard != log_id)
+	{
+		if (member->counted == 0 && member->heard != 0 && has_confirmed(node, from))
+			member->counted = member->heard;
+		member->heard = log_id;
+	}
+	return true;
+}
+
+bool
+raft_node_is_witness(RaftNode *node, RaftNodeId id)
+{
+	const RaftNodeMember *member = find_member(node, id);
+
+	return member != NULL && member->is_witness;
+}
+
+/* --- adding the logs to the configuration --- */
+
+/* Takes over a new active configuration.  What we know of remaining members is kept. */
+void
+raft_node_take_members(RaftNode *node, RaftIndex index, const RaftConfig *config,
+					   const RaftMemberInfo *members)
+{
+	RaftNodeMember before[RAFT_MAX_MEMBERS];
+	int			n_before = node->n_members;
+
+	if (config->identified && !node->identified && find_member(node, node->id) != NULL && n_before > 1)
+		ereport(LOG,
+				(errmsg("Raft group is formed: the logs of its %d members are known, and a majority decides from now on",
+						(int) config->n_members)));
+
+	memcpy(before, node->members, sizeof(before));
+	for (uint32 i = 0; i < config->n_members; i++)
+	{
+		RaftNodeMember *member = &node->members[i];
+
+		memset(member, 0, sizeof(*member));
+		for (int k = 0; k < n_before; k++)
+		{
+			if (before[k].id == members[i].id)
+				*member = before[k];
+		}
+		member->id = members[i].id;
+		member->log_id = members[i].log_id;
+		member->is_witness = (members[i].flags & RAFT_MEMBER_WITNESS) != 0;
+		if (member->id == node->id)
+			member->heard = node->log_id;
+	}
+	node->n_members = (int) config->n_members;
+	node->identified = config->identified;
+	node->is_changing = raft_change_is_under_way(config);
+	node->is_joint = false;
+	for (uint32 i = 0; i < config->n_members; i++)
+		node->is_joint |= (config->members[i].flags & RAFT_MEMBER_OUTGOING) != 0;
+	node->config_index = index;
+}
+
+/* Called when this node has become leader.  No member has confirmed anything in this term yet. */
+void
+raft_node_lead_formation(RaftNode *node)
+{
+	node->named_at = 0;
+	for (int i = 0; i < node->n_members; i++)
+		node->members[i].counted = 0;
+}
+
+/*
+ * Encodes the active configuration with the logs of its members.  Returns 0 if a log is
+ * unknown, or is not the one whose entries this leader has counted.  In the latter case,
+ * the leader asks the new log for these entries, detects the loss, and steps down.
+ */
+static uint32
+encode_named(RaftNode *node, uint8 *out)
+{
+	const RaftGroupConfig *active = raft_node_config(node, node->config_index);
+	RaftConfig	config;
+	RaftMemberInfo members[RAFT_MAX_MEMBERS];
+
+	if (raft_config_decode(active->data, active->size, &config, members) != RAFT_DECODE_OK)
+		elog(ERROR, "configuration at index %llu of the Raft log does not decode",
+			 (unsigned long long) active->index);
+	for (int i = 0; i < node->n_members; i++)
+	{
+		const RaftNodeMember *member = &node->members[i];
+
+		if (member->heard == 0 || (member->counted != 0 && member->counted != member->heard))
+			return 0;
+		members[i].log_id = member->heard;
+	}
+	return (uint32) raft_config_encode(out, RAFT_MAX_CONFIG_BYTES, members, config.n_members,
+									   config.highest_id);
+}
+
+/*
+ * Proposes the configuration with the members' logs, as a leader must before it takes
+ * commands.  By now all members have acknowledged the first entry of its term; before,
+ * the core would refuse it.
+ */
+void
+raft_node_name_logs(RaftNode *node)
+{
+	uint8	   *data;
+	uint32		size;
+
+	if (node->identified || node->role != RAFT_LEADER ||
+		node->commit <= Max(node->named_at, node->config_index) ||
+		raft_core_term_at(node->core, node->commit) != pg_atomic_read_u64(&node->group->term))
+		return;
+
+	data = palloc(RAFT_MAX_CONFIG_BYTES);
+	size = encode_named(node, data);
+	if (size == 0)
+		return;
+	raft_stop_point("name_logs");
+	node->named_at = node->commit;	/* if it is refused, try again after the next commit */
+	(void) raft_node_propose_config(node, data, size);
+}

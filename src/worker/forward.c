@@ -1,0 +1,111 @@
+/*-------------------------------------------------------------------------
+ *
+ * forward.c
+ *	  Proposals of this node's sessions for the leader, and of other nodes' sessions for
+ *	  this one.
+ *
+ * The core and the slots do the rest: the leader places each command only once in a term, and
+ * when the command arrives in this node's log, its slot knows (raft/core/forward.c, server/proposal/slots.h).
+ * The session itself repeats a command that does not arrive, so nothing is stored here.
+ *
+ *-------------------------------------------------------------------------
+ */
+#include "raft_pg.h"
+
+#include "util/host_mutants.h"
+#include "worker/node.h"
+
+/* Passes these entries of node->proposed to the leader, in one message. */
+static void
+forward(RaftNode *node, int first, int n)
+{
+	RaftEvent	event = {.type = RAFT_EVENT_FORWARD};
+
+	if (n == 0)
+		return;
+	event.u.forward.entries = &node->proposed[first];
+	event.u.forward.n_entries = (uint32) n;
+	event.u.forward.term = pg_atomic_read_u64(&node->group->term);
+	raft_node_step(node, &event);
+}
+
+/*
+ * Takes out what need not be proposed here, and returns the number of the others, which are
+ * the first ones then.
+ *
+ * A command that was forwarded before belongs to the leader of that term.  When the term is over,
+ * the applier will find out what has become of it.
+ */
+int
+raft_node_forward(RaftNode *node, int n)
+{
+	RaftTerm	term = pg_atomic_read_u64(&node->group->term);
+	int			kept = 0;
+	int			first = 0;
+	int			end = 0;
+	Size		bytes = 0;
+
+	for (int i = 0; i < n; i++)
+	{
+		const RaftTaken *taken = &node->taken[i];
+		Size		size = RAFT_RECORD_HEADER + taken->size;
+
+		if (taken->forwarded != 0 && (taken->forwarded != term || node->role == RAFT_LEADER))
+			continue;
+		if (node->role == RAFT_LEADER || !taken->may_forward)
+		{
+			node->taken[kept++] = *taken;
+			continue;
+		}
+		if (end > first && bytes + size > RAFT_MAX_BATCH_BYTES)
+		{
+			forward(node, first, end - first);
+			first = end;
+			bytes = 0;
+		}
+		raft_node_make_entry(node, taken, &node->proposed[end++]);
+		bytes += size;
+	}
+	forward(node, first, end - first);
+	return kept;
+}
+
+/* The message with forwarded entries is about to be sent. */
+void
+raft_node_note_forwarded(RaftNode *node, const RaftMessage *message)
+{
+	for (uint32 i = 0; i < message->n_entries; i++)
+		raft_slot_forwarded(node->group->slots, &message->entries[i].origin, message->term,
+							message->round);
+}
+
+/*
+ * The leader has refused a message.  Its commands were not placed if its log was full, and may have been
+ * if they came too late.  Otherwise the sessions repeat them.
+ */
+void
+raft_node_forward_refused(RaftNode *node, uint64 round, RaftRefusal reason)
+{
+	RaftSlots  *slots = node->group->slots;
+
+	if (reason == RAFT_REFUSED_FULL)
+		raft_slots_forward_refused(slots, round, RAFT_OUTCOME_LOG_FULL, pg_atomic_read_u32(&node->group->leader));
+	else if (reason == RAFT_REFUSED_LATE)
+		raft_slots_forward_refused(slots, round, RAFT_OUTCOME_UNKNOWN, 0);
+}
+
+/*
+ * Returns false if this node must not take entries from others now.  Like its own proposals, they wait until
+ * the group is formed, and until a quorum has room for them.
+ */
+bool
+raft_node_takes_forwarded(RaftNode *node, const RaftMessage *message)
+{
+	uint64		bytes = 0;
+
+	if (node->role != RAFT_LEADER)
+		return true;
+	for (uint32 i = 0; i < message->n_entries; i++)
+		bytes += RAFT_RECORD_HEADER + message->entries[i].size;
+	return node->identified && !raft_node_awaits_room(node, message->entries[0].kind, bytes);
+}

@@ -1,0 +1,180 @@
+/*-------------------------------------------------------------------------
+ *
+ * health.c
+ *	  The node worker's part in keeping members healthy: it tells the core how the applier
+ *	  fares, repairs this node when it is stuck, and warns when nobody could take over.
+ *
+ * The core decides who leads, and which member could give a snapshot (raft/core/health.c).
+ *
+ *-------------------------------------------------------------------------
+ */
+#include "raft_pg.h"
+
+#include "replication/apply/blockers.h"
+#include "replication/order/applying.h"
+#include "replication/order/shared.h"
+#include "replication/snapshot/snapshot.h"
+#include "server/catalog/own_rows.h"
+#include "server/group/health.h"
+#include "server/group/workers.h"
+#include "worker/node.h"
+
+/* The pause between two repairs is at most this, unless raft_pg.repair_delay is longer. */
+#define LONGEST_PAUSE_US	(60 * 1000 * 1000)
+
+/* A node that has needed no repair for this many pauses starts with the shortest one again. */
+#define CALM_PAUSES			10
+
+/* --- the applier --- */
+
+void
+raft_node_observe_applier(RaftNode *node)
+{
+	RaftEvent	event = {.type = RAFT_EVENT_APPLIED};
+	RaftIndex	durable;
+	RaftIndex	visible;
+	bool		stuck;
+
+	if (node->group->is_witness)
+		return;
+	raft_order_check_durable(node->group);
+	durable = pg_atomic_read_u64(&node->group->durable_applied);
+	visible = pg_atomic_read_u64(&node->group->visible);
+	stuck = raft_applying_is_stuck(node->group, visible + 1);
+
+	/* the core must see no decrease, even if the applier is restarted */
+	visible = Max(node->visible, Min(visible, node->ready));
+	durable = Max(node->durable_applied, Min(durable, visible));
+	if (visible == node->visible && durable == node->durable_applied && stuck == (node->stuck_since != 0))
+		return;
+	if (!stuck || node->stuck_since == 0 || visible != node->visible)
+		node->stuck_since = stuck ? node->now : 0;
+
+	node->visible = event.u.applied.visible = visible;
+	node->durable_applied = event.u.applied.durable = durable;
+	event.u.applied.stuck = stuck;
+	raft_node_step(node, &event);
+}
+
+/*
+ * A batch that takes long may be waiting for a lock.  The launcher checks that, because
+ * this process must not wait for the lock manager's internal locks.
+ */
+void
+raft_node_watch_applier(RaftNode *node)
+{
+	RaftTime	interval = raft_watch_interval(node->group);
+	RaftTime	batch = pg_atomic_read_u64(&node->group->apply_since);
+
+	if (node->group->is_witness || (batch == 0 && node->visible >= node->ready))
+		node->watch_at = 0;
+	else if (batch == 0)
+		node->watch_at = node->now + interval;	/* the batch has not started yet */
+	else if (node->now < batch + interval)
+		node->watch_at = batch + interval;
+	else if (node->watch_at <= node->now || node->watch_at > node->now + interval)
+	{
+		raft_launcher_wake();
+		node->watch_at = node->now + interval;
+	}
+}
+
+/* --- repair --- */
+
+/* A snapshot needs more disk space than the entry, and must not overwrite a node's own rows. */
+static bool
+snapshot_can_help(const RaftApplierStatus *applier)
+{
+	return applier->last_error[0] == '\0' ||
+		(applier->last_error_code != ERRCODE_DISK_FULL && applier->last_error_code != RAFT_ERRCODE_OWN_ROWS);
+}
+
+/* Returns true if the applier has had its chance, and the last repair is long enough ago. */
+static bool
+repair_is_due(RaftNode *node)
+{
+	if (raft_snapshot_is_requested(node->group))
+	{
+		node->repaired_at = node->now;	/* the pause begins when the attempt ends */
+		return false;
+	}
+	return raft_repair_delay_ms >= 0 && node->now >= node->repaired_at + node->repair_pause &&
+		node->now >= node->stuck_since + (RaftTime) raft_repair_delay_ms * 1000;
+}
+
+/*
+ * The pause grows after a success, too: a node that gets stuck again and again would keep its
+ * source busy all the time.
+ */
+static void
+lengthen_pause(RaftNode *node)
+{
+	if (node->now >= node->repaired_at + CALM_PAUSES * node->repair_pause)
+		node->repair_pause = Max((RaftTime) raft_repair_delay_ms * 1000, raft_election_timeout());
+	else if (node->repair_pause < LONGEST_PAUSE_US)
+		node->repair_pause = Min(node->repair_pause * 2, LONGEST_PAUSE_US);
+	node->repaired_at = node->now;
+}
+
+void
+raft_node_need_repair(RaftNode *node, RaftNodeId source, RaftIndex index)
+{
+	const char *name = raft_peers_name(node->peers, source);
+	RaftApplierStatus applier;
+
+	if (name == NULL || !repair_is_due(node))
+		return;
+	raft_group_get_applier(node->group, &applier);
+	if (!snapshot_can_help(&applier) ||
+		raft_snapshot_request(node->group, name, raft_peers_place(node->peers, source), index) == 0)
+		return;
+	lengthen_pause(node);
+	node->status.repairs++;
+	ereport(WARNING,
+			(errmsg("Raft node \"%s\" is stuck at entry %llu and takes a snapshot from node \"%s\"",
+					node->name, (unsigned long long) index, name),
+			 applier.last_error[0] != '\0' ? errdetail("The applier fails with: %s", applier.last_error) : 0,
+			 errhint("Find the cause, or it may happen again.")));
+}
+
+/* --- successors --- */
+
+/* Returns true if this node leads, and none of the other members that may lead could do so now. */
+static bool
+lacks_successor(const RaftNode *node)
+{
+	const RaftGroupStatus *status = &node->status;
+	bool		has_candidates = false;
+
+	if (node->role != RAFT_LEADER || node->group->is_witness || !node->identified)
+		return false;
+	for (int i = 0; i < status->n_peers; i++)
+	{
+		if (status->peers[i].can_take_over)
+			return false;
+		has_candidates |= raft_member_may_lead(status->peers[i].flags);
+	}
+	return has_candidates;
+}
+
+void
+raft_node_watch_successors(RaftNode *node)
+{
+	RaftGroupStatus *status = &node->status;
+
+	if (!lacks_successor(node))
+		node->alone_since = 0;
+	else if (node->alone_since == 0)
+		node->alone_since = node->now;
+
+	/* a new leader has not heard from anybody yet */
+	status->no_successor = node->alone_since != 0 && node->now >= node->alone_since + raft_election_timeout();
+	if (status->no_successor && raft_reminder_due(&node->alone, ""))
+		ereport(WARNING,
+				(errmsg("no other member could take over from Raft node \"%s\"", node->name),
+				 errdetail_internal("%s", raft_describe_successors(node->group, status, RAFT_ANY_SUCCESSOR)),
+				 errhint("See raft_cluster.")));
+	if (!status->no_successor && raft_reminder_end(&node->alone) && node->role == RAFT_LEADER)
+		ereport(LOG,
+				(errmsg("another member could take over from Raft node \"%s\" again", node->name)));
+}

@@ -1,0 +1,399 @@
+/*-------------------------------------------------------------------------
+ *
+ * node.h
+ *	  The state of the node worker; private to its process.
+ *
+ * worker.c		the main loop
+ * boot.c		from the row in raft.node and the log to a booted core
+ * actions.c	steps the core and executes its actions
+ * formation.c	forming a group: the members' logs
+ * confchange.c		changes of the members
+ * transfer.c	transfers of leadership
+ * recorder.c	records the core's events for a replay
+ * snapshots.c		copies of another member's state, if the log cannot be continued
+ * health.c		the applier's progress; repairs; the warning that nobody could take over
+ * space.c		room in the log: reserves, and dropping entries
+ * retention.c		members that hold back the log; warnings before it is full
+ * publish.c	status for other processes
+ *
+ *-------------------------------------------------------------------------
+ */
+#ifndef RAFT_NODE_H
+#define RAFT_NODE_H
+
+#include "server/proposal/proposals.h"
+#include "server/group/group.h"
+#include "server/log/log.h"
+#include "server/net/inbox.h"
+#include "server/net/peer.h"
+#include "util/log_throttle.h"
+
+/* Limits of one turn of the main loop.  The next turn takes the rest. */
+#define RAFT_TURN_FRAMES	512
+#define RAFT_TURN_BYTES		(1024 * 1024)
+#define RAFT_TURN_PROPOSALS 1024
+
+/* The index that a member or our own applier has confirmed, and since when. */
+typedef struct RaftConfirmed
+{
+	RaftNodeId	id;				/* 0 = unused */
+	RaftIndex	index;
+	RaftTime	since;
+} RaftConfirmed;
+
+/* A member of the active configuration (formation.c). */
+typedef struct RaftNodeMember
+{
+	RaftNodeId	id;
+	uint64		log_id;			/* according to the configuration; 0 = none */
+	uint64		heard;			/* of its last message; 0 = none yet */
+	uint64		counted;		/* the log whose entries this leader has counted, if it has heard another
+								 * one since; otherwise 0 */
+	bool		is_witness;
+} RaftNodeMember;
+
+/* An op, and the WAL position up to which WAL must be flushed to make it durable. */
+typedef struct RaftUnflushed
+{
+	RaftOp		op;
+	XLogRecPtr	end;
+} RaftUnflushed;
+#define RAFT_MAX_UNFLUSHED	16
+
+/* Work that waits for more of its kind (pace.c). */
+typedef struct RaftPace
+{
+	/* leader */
+	RaftIndex	uncommitted;	/* the newest transaction; 0 = it is committed */
+	RaftTime	placed_at;		/* when it got its index .. */
+	RaftTime	durable_at;		/* .. and became durable here; 0 = not yet */
+	int			near_for;		/* followers count as near for so many more batches */
+	RaftTime	hold_until;		/* transactions stay in the queue because of the turns; 0 = they do not */
+
+	RaftIndex	released;		/* entries up to here may take effect; <= ready */
+	RaftTime	released_at;
+	RaftIndex	last_own;		/* newest entry that a client of this node has proposed */
+} RaftPace;
+
+typedef struct RaftRecorder RaftRecorder;
+
+typedef struct RaftNode
+{
+	RaftGroup  *group;
+	RaftNodeId	id;
+	char		name[RAFT_MAX_NODE_NAME + 1];
+	uint64		log_id;
+
+	RaftCore   *core;
+	RaftRecorder *recorder;		/* NULL = events are not recorded */
+	RaftLogWriter *writer;
+	RaftLogReader *reader;
+	RaftPeers  *peers;
+	MemoryContext turn_context; /* reset at each turn */
+
+	RaftTime	now;			/* time of this turn; updated after a flush */
+	RaftTime	deadline;		/* time of the core's next tick */
+	RaftOp		written;		/* last op written to the log */
+	RaftOp		durable;		/* last op reported durable; <= written */
+	RaftOp		term_op;		/* the write that contains the current term */
+	RaftTerm	written_term;	/* that term */
+	RaftUnflushed unflushed[RAFT_MAX_UNFLUSHED];	/* ops that are not durable yet, in order */
+	int			n_unflushed;
+	RaftIndex	commit;
+	RaftIndex	ready;
+	RaftIndex	visible;		/* the applier's progress, as reported to the core */
+	RaftIndex	durable_applied;
+	RaftPace	pace;
+	RaftTime	watch_at;		/* when to check whether the applier's batch takes too long */
+	RaftRole	role;
+	RaftNodeId	successor;		/* leader: the peer that takes over; 0 = no transfer */
+	RaftIndex	transfer_goal;	/* the requested successor must have applied this; 0 = nothing */
+	uint64		clock;			/* of the last entry that was received or recovered */
+	RaftTime	clock_set_at;	/* when that was */
+
+	/* set within a turn, and handled at its end */
+	bool		state_changed;	/* role, term or known leader has changed */
+	bool		frames_left;	/* the limit of the turn was reached */
+
+	/* connections that broke while the loop was waiting */
+	RaftNodeId	unreachable[RAFT_MAX_MEMBERS];
+	int			n_unreachable;
+
+	bool		was_removed;	/* another member has reported this */
+
+	uint64		read_asked;		/* number of the last read that the core was asked for */
+	RaftTime	read_again;		/* when to repeat it, if there is no answer */
+
+	XLogRecPtr	resized;		/* WAL position of a change of the log's size; 0 = none in progress */
+
+	/* copies of another member's state (snapshots.c) */
+	RaftGroupInstalled installed;	/* the last one reported to the core */
+	RaftTime	next_copy;		/* earliest time of the next request */
+	RaftTime	copy_pause;		/* delay after the last failure; 0 = none */
+
+	/* health.c */
+	RaftTime	stuck_since;	/* at entry visible + 1; 0 = the applier is not stuck */
+	RaftTime	repaired_at;	/* when the last repair was seen running */
+	RaftTime	repair_pause;	/* from then to the next one */
+	RaftTime	alone_since;	/* leader: nobody could take over since then; 0 = somebody could */
+	RaftReminder alone;
+
+	/* leader: the logs of a quorum have had no room for so many bytes since then (space.c) */
+	uint64		short_of;		/* 0 = nothing is missing */
+	RaftTime	short_since;
+
+	/* compaction: the goal applies while the log starts at goal_for */
+	RaftIndex	goal_for;
+	RaftIndex	goal;			/* drop entries when everything up to here can be dropped */
+
+	RaftConfirmed confirmed[RAFT_MAX_MEMBERS];
+	int			level;			/* percentage of the log for which a warning was logged */
+
+	/* reused buffers */
+	StringInfoData records;		/* to be written to the log */
+	StringInfoData range;		/* read from the log for sending */
+	RaftIndex	range_first;	/* first index in "range"; 0 = empty */
+	RaftIndex	range_last;
+	RaftTaken  *taken;			/* has RAFT_TURN_PROPOSALS elements */
+	RaftEntry  *proposed;		/* the same as entries */
+	RaftEntry  *received;		/* entries of the current frame; has RAFT_MAX_MESSAGE_ENTRIES elements */
+	const uint8 *frame;			/* the current frame; NULL outside its step */
+
+	RaftGroupConfig configs[RAFT_MAX_CONFIGS];	/* the newest configurations, in no order */
+
+	/* of the active configuration */
+	RaftIndex	config_index;
+	bool		identified;		/* it contains the logs of all voters */
+	bool		is_changing;	/* a member has to join or to leave */
+	bool		is_joint;		/* it is a joint configuration */
+	RaftNodeMember members[RAFT_MAX_MEMBERS];
+	int			n_members;
+	RaftIndex	named_at;		/* leader: commit index when it last proposed the logs */
+
+	RaftStatus	published;		/* state of the core at the end of the last turn */
+	RaftGroupStatus status;		/* published by publish.c; also contains the counters */
+	RaftGroupLinks links;
+	RaftTime	links_published;
+	RaftTime	statistics_reported;
+} RaftNode;
+
+/* --- boot.c --- */
+
+/* What raft_start() has stored, and the location of the log. */
+typedef struct RaftNodeOrigin
+{
+	char		name[RAFT_MAX_NODE_NAME + 1];
+	bool		is_witness;
+	RaftLogIdentity identity;
+	uint8	   *bootstrap;		/* palloc'd */
+	uint32		bootstrap_size;
+	Oid			log_relation;
+	RaftRelFile log_file;
+	RaftIndex	applied;
+	RaftLogBase base;			/* the last copy that was installed here; index 0 = none */
+	char	   *environment;	/* allocated for the life of the process */
+} RaftNodeOrigin;
+
+/* Starts the node of a database.  Ends the process if the database has none. */
+extern RaftNode *raft_node_start(RaftGroup *group, Oid database);
+
+/* The second part of the start, which neither reads tables nor publishes anything. */
+extern RaftNode *raft_node_boot(RaftGroup *group, const RaftNodeOrigin *origin);
+
+/* While this is true, an ERROR may mean that a restart is useless. */
+extern bool raft_node_opening_log;
+
+/* Returns the present settings for the core. */
+extern RaftSettings raft_node_settings(void);
+
+/* --- actions.c --- */
+
+/* Steps the core at node->now and executes its actions. */
+extern void raft_node_step(RaftNode *node, RaftEvent *event);
+
+/*
+ * Sends queued appends, requests a flush of everything written, and reports to the core
+ * what is durable.  Does not wait: the flusher wakes this process.
+ */
+extern void raft_node_settle(RaftNode *node);
+
+/* Returns true if a write is not durable yet. */
+extern bool raft_node_is_flushing(RaftNode *node);
+
+/* Makes an entry of a command that was taken from the queue. */
+extern void raft_node_make_entry(RaftNode *node, const RaftTaken *taken, RaftEntry *entry);
+
+/* Tells the proposer of an entry that it was not placed. */
+extern void raft_node_refuse(RaftNode *node, uint8 kind, const RaftOrigin *origin, RaftOutcome outcome, RaftNodeId leader);
+
+/*
+ * The log's clock continues from its last entry, at the pace of this machine's monotonic clock.  So
+ * the clocks of two entries never differ by more than the time that has passed between them.
+ */
+extern void raft_node_set_clock(RaftNode *node, uint64 clock);
+extern uint64 raft_node_next_clock(RaftNode *node);
+
+/* Stores the payload of a configuration that is or will be at index. */
+extern void raft_node_keep_config(RaftNode *node, RaftIndex index,
+								  const uint8 *data, uint32 size);
+
+/* Returns a member's name for the server's log, in the turn's memory context. */
+extern const char *raft_node_member_name(RaftNode *node, RaftNodeId id);
+
+/* Returns the payload of a configuration that can become active. */
+extern const RaftGroupConfig *raft_node_config(RaftNode *node, RaftIndex index);
+
+/* --- formation.c --- */
+
+/* Returns false for a message of a member whose log differs from that in the configuration. */
+extern bool raft_node_hears(RaftNode *node, RaftNodeId from, uint64 log_id);
+
+/* Has this member no data? */
+extern bool raft_node_is_witness(RaftNode *node, RaftNodeId id);
+
+extern void raft_node_take_members(RaftNode *node, RaftIndex index, const RaftConfig *config,
+								   const RaftMemberInfo *members);
+extern void raft_node_lead_formation(RaftNode *node);
+
+/*
+ * If this node leads and all logs are known, proposes the configuration that contains
+ * them, unless it has done so.
+ */
+extern void raft_node_name_logs(RaftNode *node);
+
+/* --- confchange.c --- */
+
+/* Appends a configuration for which no session waits.  Returns false if the log has no room for it. */
+extern bool raft_node_propose_config(RaftNode *node, const uint8 *data, uint32 size);
+
+extern bool raft_node_advance_change(RaftNode *node);
+extern bool raft_node_take_change(RaftNode *node, RaftTaken *taken);
+
+/* Ends the process if this node was removed, and has nothing left to do. */
+extern void raft_node_end_if_removed(RaftNode *node);
+
+/* --- forward.c --- */
+
+/*
+ * Passes commands in node->taken to the leader if this node does not lead.  Returns the number of
+ * those that remain to be proposed here.
+ */
+extern int	raft_node_forward(RaftNode *node, int n);
+extern void raft_node_note_forwarded(RaftNode *node, const RaftMessage *message);
+extern void raft_node_forward_refused(RaftNode *node, uint64 round, RaftRefusal reason);
+extern bool raft_node_takes_forwarded(RaftNode *node, const RaftMessage *message);
+
+/* --- transfer.c --- */
+
+/*
+ * Executes a request of raft_transfer_leadership(), as soon as the transfer would
+ * interrupt the group only for a moment.
+ */
+extern void raft_node_hand_over(RaftNode *node);
+
+/* The core has started a transfer to this peer, or (0) has given it up. */
+extern void raft_node_note_successor(RaftNode *node, RaftNodeId successor);
+
+/* Hands over to another node if this one leads, because the process is about to end. */
+extern void raft_node_resign(RaftNode *node);
+
+/* --- snapshots.c --- */
+
+/*
+ * For a node that joins and has no log yet: installs a copy of a member's state, after
+ * which its log will start.  Raises an error if that fails, and the launcher restarts the
+ * worker.
+ */
+extern void raft_node_copy_first(RaftGroup *group, const RaftNodeOrigin *origin);
+
+/* Requests a copy of the leader's state, at this index or a later one. */
+extern void raft_node_need_copy(RaftNode *node, RaftNodeId leader, RaftIndex least);
+
+/* Reports an installed copy to the core. */
+extern void raft_node_observe_copy(RaftNode *node);
+extern void raft_node_begin_log(RaftNode *node, const RaftWrite *write);
+
+/* --- health.c --- */
+
+/* Reports the applier's progress to the core, and whether it is stuck. */
+extern void raft_node_observe_applier(RaftNode *node);
+
+/* Has the launcher look for processes that block the applier, if its batch takes long. */
+extern void raft_node_watch_applier(RaftNode *node);
+
+/* Requests a snapshot from a member that has applied the entry at which this node is stuck, if it is time. */
+extern void raft_node_need_repair(RaftNode *node, RaftNodeId source, RaftIndex index);
+
+/* Finds out from node->status whether another member could take over, and warns if none could. */
+extern void raft_node_watch_successors(RaftNode *node);
+
+/* --- reads.c --- */
+
+extern void raft_node_start_reads(RaftNode *node, uint64 boot_count);
+extern void raft_node_read(RaftNode *node);
+extern RaftTime raft_node_read_again_at(RaftNode *node);
+extern void raft_node_answer_reads(RaftNode *node, uint64 context, RaftIndex index);
+
+/* --- recorder.c --- */
+
+/*
+ * Starts to record if the settings say so.  Sets node->recorder, and makes the core call
+ * the recorder for batches.
+ */
+extern void raft_recorder_start(RaftNode *node, RaftInit *init);
+
+/* Calls raft_step() and records it.  The node must have a recorder. */
+extern const RaftActions *raft_recorder_step(RaftNode *node, const RaftEvent *event);
+
+/* Writes the records of this turn to the file. */
+extern void raft_recorder_flush(RaftNode *node);
+
+/* Called after a reload of the settings. */
+extern void raft_recorder_reload(RaftNode *node);
+
+/* --- space.c --- */
+
+/* Returns the number of bytes that proposals of this kind may use, in our log and in those of a quorum. */
+extern uint64 raft_node_proposal_room(RaftNode *node, uint8 kind);
+
+/* Returns the same for the logs of a quorum alone, and for the kinds without a reserve. */
+extern uint64 raft_node_quorum_room(RaftNode *node);
+
+/* Returns true if a proposal of this kind and size should wait until a quorum has room for it. */
+extern bool raft_node_awaits_room(RaftNode *node, uint8 kind, uint64 bytes);
+
+/* Ends that condition if there is room now. */
+extern void raft_node_watch_quorum_room(RaftNode *node);
+
+/* Returns the number of bytes that received entries may use, not counting what a truncation frees. */
+extern uint64 raft_node_receive_room(RaftNode *node);
+
+/* Drops old entries when the log becomes full. */
+extern void raft_node_compact(RaftNode *node);
+
+/* Executes requests of raft_compact() and raft_resize_log(). */
+extern void raft_node_serve_log_requests(RaftNode *node);
+
+/* --- retention.c --- */
+
+/* Determines which member holds back the log, and warns when it becomes full. */
+extern void raft_node_watch_log(RaftNode *node);
+
+/* Returns true if the log has room for a new leader's first entry. */
+extern bool raft_node_may_campaign(RaftNode *node);
+
+/* --- pace.c --- */
+
+extern void raft_pace_placed(RaftNode *node, RaftIndex index);
+extern bool raft_pace_holds_batch(RaftNode *node);
+extern RaftTime raft_pace_release_at(RaftNode *node);
+extern RaftTime raft_pace_deadline(RaftNode *node);
+
+/* --- publish.c --- */
+
+extern void raft_node_publish(RaftNode *node);
+
+/* Publishes a configuration for other processes. */
+extern void raft_node_publish_config(RaftNode *node, const RaftGroupConfig *config);
+
+#endif							/* RAFT_NODE_H */

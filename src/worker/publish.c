@@ -1,0 +1,166 @@
+/*-------------------------------------------------------------------------
+ *
+ * publish.c
+ *	  Publishes this node's status in shared memory, for other processes.
+ *
+ * Once per turn, the status is prepared in private memory and published (published.h).  The statistics
+ * of the connections are larger because of their texts, and need not be exact to the millisecond.  So they
+ * are published only a few times a second.
+ *
+ *-------------------------------------------------------------------------
+ */
+#include "raft_pg.h"
+
+#include "pgstat.h"
+#include "replication/order/shared.h"
+#include "server/group/workers.h"
+#include "utils/timestamp.h"
+#include "worker/node.h"
+
+#define LINKS_INTERVAL_US	50000
+
+#define STATISTICS_INTERVAL_US	1000000
+
+/* Adds the other members of the active configuration.  Only a leader knows their progress. */
+static void
+fill_peers(RaftGroupStatus *out, const RaftStatus *status)
+{
+	out->n_peers = 0;
+	for (uint32 i = 0; i < status->config->n_members; i++)
+	{
+		const RaftMember *member = &status->config->members[i];
+		RaftPeerStatus *peer = &out->peers[out->n_peers];
+
+		if (member->id == status->self)
+			continue;
+		memset(peer, 0, sizeof(*peer));
+		peer->id = member->id;
+		peer->flags = member->flags;
+		for (uint32 k = 0; k < status->n_peers; k++)
+		{
+			if (status->peers[k].id == member->id)
+				*peer = status->peers[k];
+		}
+		out->n_peers++;
+	}
+}
+
+/*
+ * Returns true if the leader's server refuses our stream.  We then hear the leader, but
+ * it does not hear us.
+ */
+static bool
+refused_by(const RaftGroupLinks *links, RaftNodeId leader)
+{
+	for (int i = 0; i < links->n; i++)
+	{
+		if (links->of[i].id == leader)
+			return links->of[i].refused_since != 0;
+	}
+	return false;
+}
+
+/*
+ * Publishes how recent our contact with the group is.  A group of one is its own
+ * majority, however long it sleeps.  If the leader refuses a node, the node is not part
+ * of the leader's majority.
+ */
+static void
+publish_contact(RaftNode *node, const RaftStatus *status)
+{
+	RaftTime	contact = status->leader_contact;
+
+	if (status->role == RAFT_LEADER)
+		contact = status->n_peers == 0 ? PG_UINT64_MAX : status->quorum_contact;
+	else if (status->leader == 0 || refused_by(&node->links, status->leader))
+		contact = 0;
+
+	/* other processes must not see a follower's contact before its role */
+	pg_write_barrier();
+	pg_atomic_write_u64(&node->group->contact, contact);
+	pg_atomic_write_u64(&node->group->due, node->deadline);
+}
+
+static void
+publish_links(RaftNode *node)
+{
+	if (node->now - node->links_published < LINKS_INTERVAL_US)
+		return;
+	node->links.n = raft_peers_stats(node->peers, node->links.of, RAFT_MAX_MEMBERS);
+	raft_publish(&node->group->links, &node->links);
+	node->links_published = node->now;
+}
+
+static RaftTerm
+term_at(void *core, RaftIndex index)
+{
+	return raft_core_term_at(core, index);
+}
+
+void
+raft_node_publish(RaftNode *node)
+{
+	RaftGroup  *group = node->group;
+	RaftGroupStatus *out = &node->status;
+	RaftStatus *status = &node->published;
+
+	raft_core_status(node->core, status);
+	out->role = status->role;
+	out->term = status->term;
+	out->vote = status->vote;
+	out->leader = status->leader;
+	out->first = status->first;
+	out->last = status->last;
+	out->last_term = raft_core_term_at(node->core, status->last);
+	out->durable = status->durable;
+	out->commit = status->commit;
+	out->floor = status->floor;
+	raft_peers_set_position(node->peers, status->last, status->term);
+	out->leader_contact = (status->leader_contact == 0) ? 0
+		: GetCurrentTimestamp() - (TimestampTz) (node->now - status->leader_contact);
+	out->log_pages = raft_log_size(node->writer);
+	out->log_blocks = raft_log_blocks(node->writer);
+	out->log_capacity = raft_log_capacity(node->writer);
+	out->log_bytes = out->log_capacity - raft_log_free(node->writer);
+	out->health = status->health;
+	out->clock_offset = node->clock - node->clock_set_at;
+	raft_node_watch_quorum_room(node);
+	out->quorum_full = node->short_of != 0;
+	fill_peers(out, status);
+	raft_node_watch_successors(node);
+	raft_node_watch_log(node);
+	publish_links(node);
+	publish_contact(node, status);
+	raft_publish(&group->status, out);
+
+	/*
+	 * Force this, because from version 16 on pgstat_report_stat() uses the end of the
+	 * last transaction as the current time, and this process has had none since its
+	 * start.
+	 */
+	if (node->now - node->statistics_reported >= STATISTICS_INTERVAL_US)
+	{
+		pgstat_report_stat(true);
+		node->statistics_reported = node->now;
+	}
+
+	if (raft_pace_release_at(node) <= node->now)
+	{
+		raft_order_committed(group, node->ready, term_at, node->core);
+		node->pace.released = node->ready;
+		node->pace.released_at = node->now;
+	}
+	if (node->state_changed)
+	{
+		ConditionVariableBroadcast(&group->state_cv);
+		raft_launcher_wake();
+	}
+	node->state_changed = false;
+}
+
+void
+raft_node_publish_config(RaftNode *node, const RaftGroupConfig *config)
+{
+	raft_publish(&node->group->config, config);
+	raft_inboxes_wake(node->group->inboxes);	/* it may judge their senders differently */
+}

@@ -1,0 +1,194 @@
+/*-------------------------------------------------------------------------
+ *
+ * retention.c
+ *	  Finds the member that holds back the log, because it lacks entries, and warns
+ *	  before the log is full.
+ *
+ * We always record what each member has confirmed, because it would be too late to start with that when the
+ * log is full.  But the member is reported only if the log is more than half full, of bytes or of terms.
+ * While there is enough room, it does no harm to be behind.
+ *
+ *-------------------------------------------------------------------------
+ */
+#include "raft_pg.h"
+
+#include "utils/timestamp.h"
+#include "worker/node.h"
+
+/*
+ * Percentages for which a warning is logged.  A warning ends when the log is this much
+ * below its level.
+ */
+#define FIRST_LEVEL			75
+#define SECOND_LEVEL		90
+#define LEVEL_GAP			10
+
+/* Records what a member or our own applier has confirmed. */
+static RaftConfirmed *
+note_confirmed(RaftNode *node, RaftNodeId id, RaftIndex index)
+{
+	RaftConfirmed *place = NULL;
+
+	for (int i = 0; i < RAFT_MAX_MEMBERS && place == NULL; i++)
+	{
+		if (node->confirmed[i].id == id || node->confirmed[i].id == 0)
+			place = &node->confirmed[i];
+	}
+	/* all slots are used by present and former members: take any one */
+	if (place == NULL)
+		place = &node->confirmed[node->now % RAFT_MAX_MEMBERS];
+
+	if (place->id != id || place->index != index)
+	{
+		place->id = id;
+		place->index = index;
+		place->since = node->now;
+	}
+	return place;
+}
+
+/*
+ * Returns the member that lacks the most entries, or NULL. Only the leader knows what the
+ * others lack.
+ *
+ * If "kept_for_others" is false, the log is too full to keep entries for other members.
+ * Then only our own applier can hold them, unless it is up to date.
+ */
+static const RaftConfirmed *
+find_holder(RaftNode *node, bool kept_for_others)
+{
+	const RaftStatus *status = &node->published;
+	const RaftConfirmed *own = note_confirmed(node, node->id, status->applied);
+	const RaftConfirmed *lowest = own;
+	RaftIndex	limit = status->role == RAFT_LEADER ? status->commit : status->floor;
+
+	for (uint32 i = 0; status->role == RAFT_LEADER && i < status->n_peers; i++)
+	{
+		const RaftConfirmed *peer = note_confirmed(node, status->peers[i].id,
+												   status->peers[i].match);
+
+		if (peer->index < lowest->index)
+			lowest = peer;
+	}
+	if (!kept_for_others && own->index < status->commit)
+		return own;
+	return lowest->index < limit ? lowest : NULL;
+}
+
+static void
+report_level(RaftNode *node, uint64 percent)
+{
+	ereport(WARNING,
+			(errcode(ERRCODE_CONFIGURATION_LIMIT_EXCEEDED),
+			 errmsg("Raft log is %llu%% full", (unsigned long long) percent),
+			 errdetail_internal("%s", raft_group_describe_held(node->group, &node->status.held)),
+			 errhint("Entries are dropped once this node has applied them. When there is no room, proposals are refused.")));
+}
+
+/* Logs a line when a level is reached, and one when there is room again. */
+static void
+watch_level(RaftNode *node, uint64 percent)
+{
+	int			level = percent >= SECOND_LEVEL ? SECOND_LEVEL : percent >= FIRST_LEVEL ? FIRST_LEVEL : 0;
+
+	if (level > node->level)
+	{
+		report_level(node, percent);
+		node->level = level;
+		return;
+	}
+	if (node->level == SECOND_LEVEL && percent < SECOND_LEVEL - LEVEL_GAP)
+		node->level = FIRST_LEVEL;
+	if (node->level == FIRST_LEVEL && percent < FIRST_LEVEL - LEVEL_GAP)
+	{
+		ereport(LOG,
+				(errmsg("Raft log has room again: it is %llu%% full",
+						(unsigned long long) percent)));
+		node->level = 0;
+	}
+}
+
+const char *
+raft_log_trouble_text(RaftLogTrouble trouble)
+{
+	switch (trouble)
+	{
+		case RAFT_LOG_HAS_ROOM:
+			return NULL;
+		case RAFT_LOG_NO_BYTES:
+			return "the Raft log has no room for the first entry of another leader";
+		case RAFT_LOG_NO_TERMS:
+			return "the Raft log contains entries of so many terms that there is no room for another";
+	}
+	return NULL;
+}
+
+/* Reports when this node can no longer win an election, and when it can again. */
+static void
+watch_elections(RaftNode *node)
+{
+	RaftLogTrouble before = node->status.log_trouble;
+	RaftLogTrouble now = RAFT_LOG_HAS_ROOM;
+
+	if (!raft_node_may_campaign(node))
+		now = RAFT_LOG_NO_BYTES;
+	else if (node->published.runs_full)
+		now = RAFT_LOG_NO_TERMS;
+	if (now == before)
+		return;
+
+	node->status.log_trouble = now;
+	if (now == RAFT_LOG_HAS_ROOM)
+		ereport(LOG,
+				(errmsg("Raft log has room for another leader again")));
+	else
+		ereport(WARNING,
+				(errcode(ERRCODE_CONFIGURATION_LIMIT_EXCEEDED),
+				 errmsg("%s", raft_log_trouble_text(now)),
+				 errdetail("This node cannot become leader until entries are dropped.  %s",
+						   raft_group_describe_held(node->group, &node->status.held)),
+				 errhint("Entries are dropped once this node has applied them: see \"apply_error\" and \"apply_blocked_by\" in pg_stat_raft.")));
+}
+
+void
+raft_node_watch_log(RaftNode *node)
+{
+	RaftGroupStatus *out = &node->status;
+	uint64		percent = out->log_bytes * 100 / Max(out->log_capacity, 1);
+	bool		many_terms = node->published.n_runs >= RAFT_MAX_RUNS / 4 * 3;
+	const RaftConfirmed *holder = find_holder(node, percent <= (uint64) raft_log_hold_percent && !many_terms);
+	bool		crowded = percent >= 50 || many_terms;
+
+	memset(&out->held, 0, sizeof(out->held));
+	if (crowded && holder != NULL)
+	{
+		out->held.by = holder->id;
+		/* if a member has not confirmed anything to this leader, we do not know what it lacks */
+		out->held.from = holder->index == 0 ? 0 : holder->index + 1;
+		out->held.since = GetCurrentTimestamp() - (TimestampTz) (node->now - holder->since);
+	}
+	else if (crowded && node->published.role != RAFT_LEADER)
+		out->held.from = node->published.floor + 1;
+	watch_level(node, percent);
+	watch_elections(node);
+}
+
+char *
+raft_group_describe_held(RaftGroup *group, const RaftHeld *held)
+{
+	char	   *name = held->by == 0 ? NULL : raft_group_member_name(group, held->by);
+
+	if (name == NULL && held->from == 0)
+		return pstrdup("No member lacks entries now.");
+	if (name == NULL)
+		return psprintf("Some member lacks entries from index %llu on; the leader knows which.",
+						(unsigned long long) held->from);
+	if (held->from == 0)
+		return psprintf("Node \"%s\" has confirmed nothing to this leader, since %s; what it lacks is not known.",
+						name, timestamptz_to_str(held->since));
+	if (held->by == group->node_id)
+		return psprintf("Node \"%s\" itself has not applied the entries from index %llu on, and nothing since %s.",
+						name, (unsigned long long) held->from, timestamptz_to_str(held->since));
+	return psprintf("Node \"%s\" lacks the entries from index %llu on, and has confirmed nothing since %s.",
+					name, (unsigned long long) held->from, timestamptz_to_str(held->since));
+}

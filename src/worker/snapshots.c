@@ -1,0 +1,112 @@
+/*-------------------------------------------------------------------------
+ *
+ * snapshots.c
+ *	  Copies of another member's state, for a node that joins, and for one whose log
+ *	  cannot be continued.  The log continues after the copy.
+ *
+ * The copier (src/replication/snapshot) does the work.  This file passes on the core's requests, and tells the core
+ * what was installed.
+ *
+ *-------------------------------------------------------------------------
+ */
+#include "raft_pg.h"
+
+#include "replication/snapshot/snapshot.h"
+#include "worker/node.h"
+
+/* Delays between two attempts, in microseconds. */
+#define FIRST_PAUSE		(500 * 1000)
+#define LONGEST_PAUSE	(60 * 1000 * 1000)
+
+void
+raft_node_copy_first(RaftGroup *group, const RaftNodeOrigin *origin)
+{
+	RaftGroupConfig *members = palloc0(sizeof(RaftGroupConfig));
+
+	/* publish the members, so that the copier can choose one */
+	members->size = origin->bootstrap_size;
+	memcpy(members->data, origin->bootstrap, origin->bootstrap_size);
+	raft_publish(&group->config, members);
+	pfree(members);
+
+	ereport(LOG,
+			(errmsg("Raft node \"%s\" joins its group and copies the state of a member", origin->name)));
+	(void) raft_snapshot_request(group, NULL, NULL, 1);
+	(void) raft_snapshot_await(group, raft_snapshot_last_request(group));
+}
+
+/*
+ * The core repeats this with every heartbeat.  The leader may not be in our
+ * configuration, if it has joined while this node was absent.
+ */
+void
+raft_node_need_copy(RaftNode *node, RaftNodeId leader, RaftIndex least)
+{
+	/* a witness that leads has no state to copy, but another member may have */
+	bool		any = raft_node_is_witness(node, leader) && !node->group->is_witness;
+
+	if (node->now < node->next_copy ||
+		raft_snapshot_request(node->group, any ? NULL : raft_peers_name(node->peers, leader),
+							  any ? NULL : raft_peers_place(node->peers, leader), least) == 0)
+		return;
+	ereport(LOG,
+			(errmsg("Raft node \"%s\" lacks entries that are no longer in the log of its leader", node->name),
+			 node->group->is_witness ?
+			 errdetail("Its log will continue at index %llu or later.", (unsigned long long) least) :
+			 errdetail("It will copy the state of another member, at index %llu or later.", (unsigned long long) least)));
+	node->copy_pause = Min(Max(node->copy_pause * 2, FIRST_PAUSE), LONGEST_PAUSE);
+	node->next_copy = node->now + node->copy_pause;
+}
+
+/* Call this before reading the applier's progress, which may already include the copy. */
+void
+raft_node_observe_copy(RaftNode *node)
+{
+	RaftGroup  *group = node->group;
+	RaftEvent	event = {.type = RAFT_EVENT_INSTALLED};
+	RaftSnapshot snapshot;
+	RaftConfig	config;
+	RaftIndex	index = pg_atomic_read_u64(&group->installed_index);
+
+	if (index == 0 || index == node->installed.index)
+		return;
+	pg_read_barrier();
+	raft_published_read(&group->installed, &node->installed);
+	if (raft_config_decode(node->installed.config.data, node->installed.config.size, &config, NULL) != RAFT_DECODE_OK)
+		elog(ERROR, "the installed copy contains no valid configuration");
+	config.index = node->installed.config.index;
+	snapshot.index = node->installed.index;
+	snapshot.term = node->installed.term;
+	snapshot.known_in = node->installed.known_in;
+	snapshot.config = &config;
+	event.u.installed = &snapshot;
+	node->copy_pause = node->next_copy = 0;
+	raft_node_step(node, &event);
+}
+
+/* Restarts the log after the copy of which the core was told. */
+void
+raft_node_begin_log(RaftNode *node, const RaftWrite *write)
+{
+	const RaftGroupInstalled *installed = &node->installed;
+	RaftLogBase base = {
+		.index = installed->index,.term = installed->term,.clock = installed->clock,.known_in = installed->known_in,
+		.config_index = installed->config.index,.config = installed->config.data,.config_size = installed->config.size
+	};
+
+	if (write->base != installed->index)
+		elog(FATAL, "the Raft log would restart after entry %llu, at which no copy was taken",
+			 (unsigned long long) write->base);
+	for (int i = 0; i < RAFT_MAX_CONFIGS; i++)
+		node->configs[i].index = 0;
+	raft_node_keep_config(node, base.config_index, base.config, base.config_size);
+	raft_node_set_clock(node, base.clock);
+	node->range_first = node->range_last = 0;
+	node->visible = node->durable_applied = write->base;	/* as in the core */
+	node->stuck_since = 0;
+	raft_slots_log_restarted(node->group->slots);
+	raft_log_begin_behind(node->writer, write->term, write->vote, &base);
+	ereport(LOG,
+			(errmsg("the log of Raft node \"%s\" continues after index %llu", node->name,
+					(unsigned long long) write->base)));
+}

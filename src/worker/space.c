@@ -1,0 +1,299 @@
+/*-------------------------------------------------------------------------
+ *
+ * space.c
+ *	  Room in the log: who may use it, and how it is freed.
+ *
+ *	  |<------------------------ capacity -------------------------->|
+ *	  | entries                        | free            | reserve   |
+ *	                                    proposals        ^ received entries
+ *	                                    stop here -------'  may use half of it
+ *
+ * A full log must not stop the group.  It refuses proposals, but there must still be elections, and each
+ * leader needs a no-op.  So proposals do not use the reserve, and received entries leave half of it for
+ * this node's own no-op.  If elections have used up all of that, this node does not campaign.
+ *
+ * The logs of the others fill up, too, if they do not apply them.  An entry that no quorum can store
+ * could neither be committed nor taken back, and its client would hang.  So proposals wait in the
+ * queue until there is room, and are refused if that takes too long.
+ *
+ * Entries are dropped lazily, so that raft.log shows history as long as there is room, and in large
+ * steps, because dropping entries is also a write.
+ *
+ *-------------------------------------------------------------------------
+ */
+#include "raft_pg.h"
+
+#include "access/xlog.h"
+#include "util/injection_point.h"
+#include "util/log_throttle.h"
+#include "worker/node.h"
+
+#define MIN_RESERVE_BYTES	(64 * 1024)
+#define RESERVE_SHARE		32	/* fraction of the capacity */
+#define COMPACT_SHARE		16	/* fraction of the capacity that is freed in one step */
+
+/* How long proposals wait for the room of a stuck member: enough for the repair of a small database. */
+#define STUCK_PATIENCE_MS	10000
+
+/* Active while entries are being dropped that a member lacks. */
+static RaftReminder laggards = {0};
+
+static uint64
+reserve(RaftNode *node)
+{
+	if (raft_mutant("no_reserve"))
+		return 0;
+	return Max(MIN_RESERVE_BYTES, raft_log_capacity(node->writer) / RESERVE_SHARE);
+}
+
+static uint64
+room_above(RaftNode *node, uint64 keep)
+{
+	uint64		room = raft_log_free(node->writer);
+
+	return room > keep ? room - keep : 0;
+}
+
+static uint64
+own_room(RaftNode *node)
+{
+	return room_above(node, reserve(node));
+}
+
+/* These are the way out of full logs. */
+static bool
+may_use_reserve(uint8 kind)
+{
+	return kind == RAFT_ENTRY_CONFIG || kind == RAFT_ENTRY_SKIP;
+}
+
+/* The logs of the others may be smaller than ours, so we leave them only the smallest reserve. */
+uint64
+raft_node_quorum_room(RaftNode *node)
+{
+	uint64		room = raft_core_quorum_room(node->core);
+
+	return room - Min(room, Min(reserve(node), MIN_RESERVE_BYTES) / 2);
+}
+
+uint64
+raft_node_proposal_room(RaftNode *node, uint8 kind)
+{
+	if (may_use_reserve(kind))
+		return raft_node_receive_room(node);
+	return Min(own_room(node), raft_node_quorum_room(node));
+}
+
+/* Returns when proposals stop waiting for room; PG_UINT64_MAX = never. */
+static RaftTime
+end_of_patience(const RaftNode *node)
+{
+	uint64		ms = raft_propose_timeout_ms > 0 ? (uint64) raft_propose_timeout_ms : PG_UINT64_MAX;
+
+	for (uint32 i = 0; i < node->published.n_peers; i++)
+	{
+		if (node->published.peers[i].health == RAFT_STUCK)
+			ms = Min(ms, STUCK_PATIENCE_MS);
+	}
+	return ms == PG_UINT64_MAX ? ms : node->short_since + ms * 1000;
+}
+
+/* Later proposals do not start the wait anew: their locks would hold up the snapshot that makes room. */
+bool
+raft_node_awaits_room(RaftNode *node, uint8 kind, uint64 bytes)
+{
+	if (may_use_reserve(kind) || bytes <= raft_node_quorum_room(node) || bytes > own_room(node))
+		return false;
+	raft_node_watch_quorum_room(node);
+	if (node->short_of == 0)
+	{
+		node->short_of = bytes;
+		node->short_since = node->now;
+	}
+	return node->now < end_of_patience(node);
+}
+
+void
+raft_node_watch_quorum_room(RaftNode *node)
+{
+	if (node->short_of != 0 && node->short_of <= raft_node_quorum_room(node))
+		node->short_of = 0;
+}
+
+uint64
+raft_node_receive_room(RaftNode *node)
+{
+	return room_above(node, reserve(node) / 2);
+}
+
+bool
+raft_node_may_campaign(RaftNode *node)
+{
+	/* a no-op consists only of the header */
+	return raft_log_free(node->writer) >= RAFT_RECORD_HEADER;
+}
+
+/* Returns the last entry that is durably applied here, and that every member has. */
+static RaftIndex
+droppable(const RaftStatus *status)
+{
+	return Min(status->floor, status->applied);
+}
+
+/*
+ * Returns true if a member that answers is waiting for a copy of a node's state, or a new one that
+ * will answer only after its first copy.  They will need the entries after the copy.
+ */
+static bool
+is_held_for_copy(RaftNode *node, const RaftStatus *status)
+{
+	for (uint32 i = 0; i < status->n_peers; i++)
+	{
+		const RaftPeerStatus *peer = &status->peers[i];
+		bool		is_new = (peer->flags & RAFT_MEMBER_JOINING) != 0 && peer->contact == 0;
+
+		if (is_new || (peer->state == RAFT_SNAPSHOT && node->now < peer->contact + raft_election_timeout()))
+			return true;
+	}
+	return false;
+}
+
+static void
+drop(RaftNode *node, RaftIndex upto)
+{
+	RaftEvent	event = {.type = RAFT_EVENT_COMPACTED};
+
+	/* the core goes first, because it checks whether they may be dropped */
+	event.u.compacted = upto;
+	raft_node_step(node, &event);
+	raft_log_compact(node->writer, upto);
+}
+
+/*
+ * A member that lacks entries may hold back a part of the log.  If the log becomes larger
+ * than that, everything is dropped except the newest part, which members need that are
+ * only slow.  The others get a copy.
+ */
+static void
+give_up_laggards(RaftNode *node, const RaftStatus *status, uint64 capacity)
+{
+	uint64		used = capacity - Min(raft_log_free(node->writer), capacity);
+	uint64		kept = capacity / 100 * raft_log_keep_percent;
+	uint64		room = own_room(node);
+	bool		full_of_terms = status->n_runs >= RAFT_MAX_RUNS / 4 * 3;
+	RaftIndex	upto = status->applied;
+
+	if (!full_of_terms && (used <= capacity / 100 * raft_log_hold_percent ||
+						   (is_held_for_copy(node, status) && room > capacity / COMPACT_SHARE)))
+		return;
+	if (!full_of_terms)
+		upto = Min(upto, raft_log_index_to_free(node->reader, used - kept));
+	if (upto < status->first)
+		return;
+	if (raft_reminder_due(&laggards, ""))
+		ereport(LOG,
+				(errmsg("dropping entries %llu to %llu of the Raft log, which a member lacks",
+						(unsigned long long) status->first, (unsigned long long) upto),
+				 errdetail("It will get a copy of the state of another member.")));
+	drop(node, upto);
+}
+
+void
+raft_node_compact(RaftNode *node)
+{
+	uint64		capacity = raft_log_capacity(node->writer);
+	bool		log_is_filling = raft_log_free(node->writer) < capacity / 2;
+	const RaftStatus *status = &node->published;	/* at most one turn old, which is enough */
+
+	if (!log_is_filling && status->n_runs < RAFT_MAX_RUNS / 4 * 3)
+		return;
+	if (droppable(status) < status->first)
+	{
+		give_up_laggards(node, status, capacity);
+		return;
+	}
+
+	if (node->goal_for != status->first)
+	{
+		node->goal = raft_log_index_to_free(node->reader, capacity / COMPACT_SHARE);
+		node->goal_for = status->first;
+	}
+
+	/* drop a whole step; less only if proposals or terms need room */
+	if (droppable(status) >= node->goal)
+	{
+		(void) raft_reminder_end(&laggards);
+		drop(node, node->goal);
+	}
+	else if (own_room(node) < raft_max_command_bytes() || !log_is_filling)
+		drop(node, droppable(status));
+	else
+		give_up_laggards(node, status, capacity);
+}
+
+/* --- requests of sessions --- */
+
+static void
+drop_all(RaftNode *node)
+{
+	RaftStatus	status;
+
+	raft_core_status(node->core, &status);
+	if (droppable(&status) >= status.first)
+		drop(node, droppable(&status));
+}
+
+/* Changes the size of the log.  Returns false if entries that cannot be dropped yet prevent that. */
+static bool
+change_size(RaftNode *node, uint32 pages)
+{
+	uint32		before = raft_log_size(node->writer);
+	bool		done = raft_log_resize(node->writer, pages);
+
+	if (!done)
+	{
+		drop_all(node);
+		done = raft_log_resize(node->writer, pages);
+	}
+	if (raft_log_size(node->writer) != before)
+		ereport(LOG,
+				(errmsg("the log of Raft node \"%s\" now has room for %llu kB",
+						node->name, (unsigned long long) (raft_log_capacity(node->writer) / 1024))));
+	return done;
+}
+
+/* The session that has requested this is told when the change is durable. */
+static void
+serve_resize(RaftNode *node, uint32 pages)
+{
+	RaftGroup  *group = node->group;
+
+	if (pages == 0 || !change_size(node, pages))
+		node->resized = 0;
+	else if (node->resized == 0)
+	{
+		node->resized = raft_log_end(node->writer);
+		pg_atomic_write_u64(&group->flush_wanted, node->resized);
+		raft_group_wake_flusher(group);
+	}
+	if (node->resized != 0 && node->resized <= GetFlushRecPtr(NULL))
+	{
+		pg_atomic_write_u32(&group->log_pages_wanted, 0);
+		node->state_changed = true;
+	}
+}
+
+void
+raft_node_serve_log_requests(RaftNode *node)
+{
+	RaftGroup  *group = node->group;
+	uint32		compactions = pg_atomic_read_u32(&group->compactions_wanted);
+
+	if (compactions != pg_atomic_read_u32(&group->compactions_done))
+	{
+		drop_all(node);
+		pg_atomic_write_u32(&group->compactions_done, compactions);
+		node->state_changed = true;
+	}
+	serve_resize(node, pg_atomic_read_u32(&group->log_pages_wanted));
+}

@@ -1,0 +1,127 @@
+/*-------------------------------------------------------------------------
+ *
+ * transfer.c
+ *	  Transfers of leadership, requested by a session, or because this process ends.
+ *
+ * The core does the rest.  It also hands over by itself to a member that is healthier or has a higher
+ * priority.
+ *
+ *-------------------------------------------------------------------------
+ */
+#include "raft_pg.h"
+
+#include "miscadmin.h"
+#include "worker/node.h"
+
+/* Do not wait longer than this for the socket of the successor. */
+#define RESIGN_US	(200 * 1000)
+
+/* --- on request --- */
+
+/*
+ * Returns true if this peer could lead at once.  Otherwise, the group would take no writes for a
+ * while.  It must have applied what we had when the request came, since it may not know yet that
+ * it cannot.
+ */
+static bool
+is_ready(RaftNode *node, const RaftPeerStatus *peer)
+{
+	return raft_member_may_lead(peer->flags) && peer->keeps_up &&
+		peer->health <= node->published.health && peer->applied >= node->transfer_goal &&
+		node->now < peer->contact + raft_election_timeout() && raft_peer_is_reached(node->peers, peer->id);
+}
+
+/* Returns the wanted member if it is ready, or the best of those that are; 0 = none. */
+static RaftNodeId
+find_successor(RaftNode *node, uint32 wanted)
+{
+	const RaftStatus *status = &node->published;
+	const RaftPeerStatus *best = NULL;
+
+	for (uint32 i = 0; i < status->n_peers; i++)
+	{
+		const RaftPeerStatus *peer = &status->peers[i];
+
+		if ((wanted == RAFT_ANY_SUCCESSOR || wanted == peer->id) && is_ready(node, peer) &&
+			(best == NULL || peer->priority > best->priority ||
+			 (peer->priority == best->priority && peer->match > best->match)))
+			best = peer;
+	}
+	return best == NULL ? 0 : best->id;
+}
+
+/* Ends the request, unless the session has withdrawn it.  The session then checks which node leads. */
+static void
+answer(RaftNode *node, uint32 wanted)
+{
+	(void) pg_atomic_compare_exchange_u32(&node->group->successor_wanted, &wanted, 0);
+	node->state_changed = true;
+}
+
+void
+raft_node_hand_over(RaftNode *node)
+{
+	uint32		wanted = pg_atomic_read_u32(&node->group->successor_wanted);
+	RaftEvent	event = {.type = RAFT_EVENT_TRANSFER};
+
+	if (wanted == 0)
+	{
+		node->transfer_goal = 0;
+		return;
+	}
+	if (node->transfer_goal == 0 && raft_max_replay_lag_ms != 0)
+		node->transfer_goal = node->visible;
+	if (node->role != RAFT_LEADER)
+		answer(node, wanted);
+	else if (node->successor == 0 && (event.u.peer = find_successor(node, wanted)) != 0)
+		raft_node_step(node, &event);
+}
+
+void
+raft_node_note_successor(RaftNode *node, RaftNodeId successor)
+{
+	uint32		wanted = pg_atomic_read_u32(&node->group->successor_wanted);
+
+	if (successor != 0)
+		ereport(LOG,
+				(errmsg("Raft node \"%s\" hands leadership over to node \"%s\"",
+						node->name, raft_node_member_name(node, successor))));
+	else
+	{
+		ereport(LOG,
+				(errmsg("Raft node \"%s\" remains leader", node->name),
+				 errdetail("Node \"%s\" did not take over within the election timeout.",
+						   raft_node_member_name(node, node->successor))));
+		if (wanted == RAFT_ANY_SUCCESSOR || wanted == node->successor)
+			answer(node, wanted);
+	}
+	node->successor = successor;
+}
+
+/* --- before the end --- */
+
+/*
+ * When the server shuts down, all processes are signaled at the same time, including
+ * those that receive messages of other nodes.  So we only wait until the message to the
+ * successor has been sent.
+ */
+void
+raft_node_resign(RaftNode *node)
+{
+	RaftEvent	event = {.type = RAFT_EVENT_RESIGN};
+	RaftTime	deadline;
+
+	if (node->role != RAFT_LEADER || node->published.n_peers == 0)
+		return;
+
+	/* the signal would also cancel what we do here before the process exits */
+	HOLD_INTERRUPTS();
+	node->now = raft_now();
+	node->successor = 0;
+	raft_node_step(node, &event);
+	raft_peers_flush(node->peers);
+	deadline = node->now + RESIGN_US;
+	while (node->successor != 0 && !raft_peer_is_flushed(node->peers, node->successor) &&
+		   raft_remaining_ms(deadline) != 0)
+		(void) raft_peers_wait(node->peers, raft_remaining_ms(deadline), raft_wait_event_new("RaftHandOver"));
+}

@@ -1,0 +1,443 @@
+/*-------------------------------------------------------------------------
+ *
+ * worker.c
+ *	  The node worker: raft_node_main() and its main loop.
+ *
+ * One process per group does all consensus work: only it steps the core, writes the log and sends
+ * messages to the peers.  A turn of the loop, turn():
+ *
+ *		observe		reads the applier's progress, which our answers report
+ *		receive		steps the core with each frame from the inboxes
+ *		name logs	if the group is being formed: the leader proposes its members' logs
+ *		hand over	if a session has requested another leader
+ *		propose		takes all queued proposals as one batch
+ *		read		asks for the index that waiting reads need
+ *		tick		if the core's deadline has passed
+ *		settle		sends the appends, requests one flush for everything, and tells the
+ *					core what is durable
+ *		advance		continues a change of the members, if possible
+ *		publish		publishes the status, wakes the applier and waiting processes
+ *		wait		for the latch, a socket or the next deadline
+ *
+ * Nothing here waits for the disk.  The flusher does, and wakes this process.  An ERROR ends the process.
+ * Everything that it has promised is on disk, and the launcher starts it again.
+ *
+ *-------------------------------------------------------------------------
+ */
+#include "raft_pg.h"
+
+#include "miscadmin.h"
+#include "postmaster/interrupt.h"
+#include "replication/order/shared.h"
+#include "server/group/group.h"
+#include "server/group/shared.h"
+#include "server/group/workers.h"
+#include "server/proposal/proposals.h"
+#include "storage/ipc.h"
+#include "storage/sinval.h"
+#include "tcop/tcopprot.h"
+#include "util/host_mutants.h"
+#include "utils/guc.h"
+#include "utils/memutils.h"
+#include "worker/node.h"
+
+/* --- one turn --- */
+
+static void
+reload_settings(RaftNode *node)
+{
+	RaftEvent	event = {.type = RAFT_EVENT_SETTINGS};
+	RaftSettings settings;
+
+	ConfigReloadPending = false;
+	ProcessConfigFile(PGC_SIGHUP);
+	settings = raft_node_settings();
+	event.u.settings = &settings;
+	raft_node_step(node, &event);
+	raft_recorder_reload(node);
+
+	/* the reload may have fixed a file that prevented a connection */
+	raft_peers_hurry(node->peers);
+}
+
+static void
+handle_interrupts(RaftNode *node)
+{
+	if (ShutdownRequestPending)
+		raft_node_resign(node);
+	raft_worker_end_if_asked();
+	CHECK_FOR_INTERRUPTS();
+	if (ConfigReloadPending)
+		reload_settings(node);
+
+	/* other processes with invalidation messages wait until we have read ours */
+	if (catchupInterruptPending)
+	{
+		ProcessCatchupInterrupt();
+		/* it ran a transaction, which leaves us in a memory context that is never reset */
+		MemoryContextSwitchTo(node->turn_context);
+	}
+}
+
+static void
+report_unreachable(RaftNode *node)
+{
+	for (int i = 0; i < node->n_unreachable; i++)
+	{
+		RaftEvent	event = {.type = RAFT_EVENT_PEER_UNREACHABLE};
+
+		event.u.peer = node->unreachable[i];
+		raft_node_step(node, &event);
+	}
+	node->n_unreachable = 0;
+}
+
+static void
+receive_frame(RaftNode *node, const RaftInboxItem *item)
+{
+	uint8		group[RAFT_GROUP_ID_BYTES];
+	RaftMessage message;
+	RaftEvent	event = {.type = RAFT_EVENT_RECEIVE};
+
+	node->status.messages_in++;
+	node->status.bytes_in += item->size;
+	if (raft_frame_decode(item->bytes, item->size, group, &message,
+						  node->received, RAFT_MAX_MESSAGE_ENTRIES) != RAFT_DECODE_OK ||
+		memcmp(group, node->group->group_id, sizeof(group)) != 0 ||
+		message.to != node->id || !raft_node_hears(node, message.from, item->log_id))
+	{
+		node->status.messages_refused++;
+		return;
+	}
+
+	/* do not campaign, as in tick() */
+	if (message.type == RAFT_MSG_TRANSFER && !raft_node_may_campaign(node))
+		return;
+
+	if (message.type == RAFT_MSG_FORWARD && !raft_node_takes_forwarded(node, &message))
+		return;
+
+	/* a promise that this message asks for begins when it arrives, not when this turn began */
+	node->now = raft_now();
+	node->frame = item->bytes;
+	event.u.receive.room = message.type == RAFT_MSG_FORWARD ?
+		raft_node_proposal_room(node, message.entries[0].kind) : raft_node_receive_room(node);
+	event.u.receive.message = &message;
+	raft_node_step(node, &event);
+	node->frame = NULL;
+}
+
+static void
+receive(RaftNode *node)
+{
+	RaftInboxes *inboxes = node->group->inboxes;
+	Size		bytes = 0;
+	int			n;
+
+	for (n = 0; n < RAFT_TURN_FRAMES && bytes < RAFT_TURN_BYTES; n++)
+	{
+		RaftInboxItem item;
+
+		if (!raft_inbox_next(inboxes, &item))
+		{
+			node->frames_left = false;
+			return;
+		}
+		if (item.kind == RAFT_INBOX_ARRIVAL)
+			raft_peers_greet(node->peers, (const RaftArrival *) item.bytes);
+		else
+			receive_frame(node, &item);
+		raft_inbox_consume(inboxes, &item);
+		bytes += item.size;
+	}
+	node->frames_left = true;
+}
+
+/*
+ * Refuses transactions that were checked in an earlier term, because another leader may have changed the
+ * rows since.  Returns the number of the other proposals, which are the first ones then.
+ */
+static int
+refuse_old_transactions(RaftNode *node, int n)
+{
+	RaftTerm	term = pg_atomic_read_u64(&node->group->term);
+	int			kept = 0;
+
+	for (int i = 0; i < n; i++)
+	{
+		const RaftTaken *taken = &node->taken[i];
+
+		if (taken->kind == RAFT_ENTRY_TRANSACTION && !raft_order_may_place(node->group, taken->origin.slot, term))
+			raft_slot_refused(node->group->slots, &taken->origin, RAFT_OUTCOME_SUPERSEDED, 0);
+		else
+			node->taken[kept++] = *taken;
+	}
+	return kept;
+}
+
+/* Refuses proposals that do not fit into the log.  Returns the number of the others. */
+static int
+refuse_what_does_not_fit(RaftNode *node, int n)
+{
+	uint8		kind = 0;
+	uint64		room = 0;		/* for that kind */
+	Size		needed = 0;
+	int			kept = 0;
+
+	for (int i = 0; i < n; i++)
+	{
+		const RaftTaken *taken = &node->taken[i];
+
+		if (taken->kind != kind)
+		{
+			kind = taken->kind;
+			room = raft_node_proposal_room(node, kind);
+		}
+		if (needed + RAFT_RECORD_HEADER + taken->size > room)
+			raft_node_refuse(node, taken->kind, &taken->origin, RAFT_OUTCOME_LOG_FULL, 0);
+		else
+		{
+			needed += RAFT_RECORD_HEADER + taken->size;
+			node->taken[kept++] = *taken;
+		}
+	}
+	node->status.proposals_refused += n - kept;
+	return kept;
+}
+
+/*
+ * Returns false if proposals must wait in the queue.  While a batch is not durable, a
+ * leader takes no commands; they become the next batch, and can still be withdrawn if the
+ * disk is stuck.  It takes none before the group is formed, because until then a member
+ * may come with another log.  During a transfer, they wait for its result.  A follower can send
+ * messages once its term is durable.
+ */
+static bool
+may_propose(RaftNode *node)
+{
+	Size		size;
+	uint8		kind = raft_proposals_peek(node->group, &size);
+
+	if (node->role != RAFT_LEADER)
+		return node->durable >= node->term_op;
+	return node->identified && node->successor == 0 && !raft_node_is_flushing(node) &&
+		(kind != RAFT_ENTRY_CONFIG || node->published.may_configure) &&
+		!raft_node_awaits_room(node, kind, RAFT_RECORD_HEADER + size);
+}
+
+/* Is there something in the queue that should become entries now? */
+static bool
+has_proposals(RaftNode *node)
+{
+	return !raft_pace_holds_batch(node) && raft_proposals_queued(node->group) && may_propose(node);
+}
+
+void
+raft_node_make_entry(RaftNode *node, const RaftTaken *taken, RaftEntry *entry)
+{
+	entry->term = 0;
+	entry->clock = raft_node_next_clock(node);
+	entry->origin = taken->origin;
+	entry->kind = taken->kind;
+	entry->size = taken->size;
+	entry->data = taken->data;
+}
+
+static void
+propose(RaftNode *node)
+{
+	/* a batch is one write, which must leave room for others in the ring */
+	Size		max_bytes = Min(RAFT_TURN_BYTES, (Size) raft_ring_size_kb * 1024 / 4);
+
+	/* what a quorum has no room for stays in the queue: half of it is for data, half for headers */
+	uint64		half = raft_node_quorum_room(node) / 2;
+	int			most = (int) Max(Min(half / RAFT_RECORD_HEADER, RAFT_TURN_PROPOSALS), 1);
+	int			n = raft_proposals_take(node->group, node->taken, most, Min(max_bytes, half));
+	RaftEvent	event = {.type = RAFT_EVENT_PROPOSE};
+
+	node->status.proposals += n;
+	n = raft_node_forward(node, n);
+	if (n > 0 && node->taken[0].kind == RAFT_ENTRY_CONFIG)
+		n = raft_node_take_change(node, &node->taken[0]) ? 1 : 0;
+	else if (n > 0 && node->role == RAFT_LEADER)
+		n = refuse_what_does_not_fit(node, refuse_old_transactions(node, n));
+	if (n > 0)
+	{
+		for (int i = 0; i < n; i++)
+			raft_node_make_entry(node, &node->taken[i], &node->proposed[i]);
+		event.u.propose.entries = node->proposed;
+		event.u.propose.n_entries = (uint32) n;
+		raft_stop_point("taken");
+		raft_node_step(node, &event);
+	}
+	raft_proposals_done(node->group);
+}
+
+static void
+tick(RaftNode *node)
+{
+	RaftEvent	event = {.type = RAFT_EVENT_TICK};
+
+	if (node->now < node->deadline)
+		return;
+
+	/* a tick could only make this node a candidate, so skip it */
+	if (node->role != RAFT_LEADER && !raft_node_may_campaign(node))
+		node->deadline = node->now + (RaftTime) raft_election_timeout_ms * 1000;
+	else
+		raft_node_step(node, &event);
+}
+
+static void
+wait_for_work(RaftNode *node)
+{
+	static uint32 wait_event = 0;
+	RaftTime	now = raft_now();
+	RaftTime	deadline = Min(node->deadline, raft_pace_deadline(node));
+	long		timeout_ms;
+
+	if (wait_event == 0)
+		wait_event = raft_wait_event_new("RaftNodeMain");
+
+	if (node->watch_at != 0)
+		deadline = Min(deadline, node->watch_at);
+	if (raft_node_read_again_at(node) != 0)
+		deadline = Min(deadline, raft_node_read_again_at(node));
+	if (node->frames_left || node->n_unreachable > 0 || deadline <= now ||
+		has_proposals(node))
+		timeout_ms = 0;
+	else
+		timeout_ms = (long) Min((deadline - now + 999) / 1000, PG_INT32_MAX);
+
+	(void) raft_peers_wait(node->peers, timeout_ms, wait_event);
+}
+
+static void
+turn(RaftNode *node)
+{
+	raft_stop_point("turn");
+	MemoryContextReset(node->turn_context);
+	MemoryContextSwitchTo(node->turn_context);
+	node->now = raft_now();
+	node->status.turns++;
+
+	handle_interrupts(node);
+	raft_stop_point("turn");
+	report_unreachable(node);
+	raft_node_settle(node);
+	if (RAFT_HOST_MUTANT(TICK_FIRST))
+		tick(node);
+	raft_node_observe_copy(node);
+	raft_node_observe_applier(node);
+	receive(node);
+	raft_node_watch_applier(node);
+	raft_node_name_logs(node);
+	raft_node_hand_over(node);
+	if (has_proposals(node))
+		propose(node);
+	raft_node_read(node);
+	tick(node);
+	raft_node_compact(node);
+	raft_node_serve_log_requests(node);
+	raft_node_settle(node);
+	while (raft_node_advance_change(node))
+		raft_node_settle(node);
+	raft_peers_flush(node->peers);
+	raft_node_publish(node);
+	raft_recorder_flush(node);
+	raft_node_end_if_removed(node);
+	wait_for_work(node);
+}
+
+/* --- the process --- */
+
+static void
+report_running(RaftGroup *group, RaftNode *node)
+{
+	LWLockAcquire(raft_shared->lock, LW_EXCLUSIVE);
+	(void) raft_life_event(group, RAFT_LIFE_NODE_READY);
+	LWLockRelease(raft_shared->lock);
+
+	raft_group_set_error(group, NULL, NULL);
+	ConditionVariableBroadcast(&group->state_cv);
+	raft_launcher_wake();		/* so that it starts the applier */
+
+	if (node->published.last < node->published.first)
+		ereport(LOG,
+				(errmsg("Raft node \"%s\" is running in term %llu with an empty log that begins at entry %llu",
+						node->name, (unsigned long long) node->published.term,
+						(unsigned long long) node->published.first)));
+	else
+		ereport(LOG,
+				(errmsg("Raft node \"%s\" is running in term %llu with log entries %llu to %llu",
+						node->name, (unsigned long long) node->published.term,
+						(unsigned long long) node->published.first,
+						(unsigned long long) node->published.last)));
+}
+
+/*
+ * Stores the error for raft_state(), and decides whether to try again.  That is useless
+ * with a wrong identity, a damaged log or an insufficient limit.
+ */
+static void
+record_error(RaftGroup *group)
+{
+	ErrorData  *error;
+	char	   *text;
+	bool		final;
+
+	LWLockReleaseAll();			/* release what was held when the error occurred */
+	MemoryContextSwitchTo(TopMemoryContext);
+	error = CopyErrorData();
+	text = error->detail ? psprintf("%s: %s", error->message, error->detail) : error->message;
+	raft_group_set_error(group, text, error->hint);
+
+	final = error->sqlerrcode == ERRCODE_DATA_CORRUPTED ||
+		(raft_node_opening_log &&
+		 (error->sqlerrcode == ERRCODE_OBJECT_NOT_IN_PREREQUISITE_STATE ||
+		  error->sqlerrcode == ERRCODE_CONFIGURATION_LIMIT_EXCEEDED));
+	if (!final)
+		return;
+
+	LWLockAcquire(raft_shared->lock, LW_EXCLUSIVE);
+	(void) raft_life_event(group, RAFT_LIFE_GAVE_UP);
+	LWLockRelease(raft_shared->lock);
+}
+
+static void
+node_body(void *arg)
+{
+	RaftGroup  *group = arg;
+
+	PG_TRY();
+	{
+		ErrorContextCallback context = {.callback = raft_group_error_context,.arg = group};
+		RaftNode   *node;
+
+		MemoryContextSwitchTo(TopMemoryContext);
+		node = raft_node_start(group, group->database);
+		context.previous = error_context_stack;
+		error_context_stack = &context;
+		report_running(group, node);
+		for (;;)
+			turn(node);
+	}
+	PG_CATCH();
+	{
+		raft_worker_end_if_asked();
+		record_error(group);
+		PG_RE_THROW();
+	}
+	PG_END_TRY();
+}
+
+void
+raft_node_main(Datum arg)
+{
+	Oid			database = DatumGetObjectId(arg);
+	RaftGroup  *group = raft_group_attach(database, RAFT_WORKER_NODE);
+
+	if (group == NULL)
+		proc_exit(0);
+	raft_worker_run(database, 0, node_body, group);
+}

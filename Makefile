@@ -9,9 +9,9 @@
 #   make pg-suites [PG_SOURCE=/tree]               run PostgreSQL's own tests on the leader of three servers, and compare all tables
 #   make [install] [PG_CONFIG=]   build and install, as with any PGXS extension
 #   make installcheck             run the SQL tests in a running server that preloads raft_pg
-#   make ladder [SEEDS=] [TEST= SEED= TRACE=1]     run the laboratory's tests
+#   make ladder [SEEDS=] [TEST= SEED= TRACE=1]     run the simulator's tests
 #   make scripts [REWRITE=1]      run scripted races and compare their traces line by line
-#   make coverage [SEEDS=]        measure how much of src/raft/core and src/raft/wire the laboratory covers
+#   make coverage [SEEDS=]        measure how much of src/raft/core and src/raft/wire the simulator covers
 #   make simulate SEEDS=1000000   simulate groups with random faults, one per seed
 #   make replay FILE= [TRACE=1]   replay what servers recorded (raft_pg.record_events)
 #   make mutants [MUTANT=]        put back old bugs of the algorithm and the servers: tests must find each
@@ -237,10 +237,10 @@ ISOLATION_OPTS = --inputdir=$(here)/test --load-extension=raft_pg
 
 # Treat PostgreSQL's headers as system headers, so that -Wall -Wextra only checks raft_pg.
 PG_CPPFLAGS = -isystem $(includedir_server) -isystem $(libpq_srcdir) -I$(srcdir)/src
-# Stop points, where tests can hold a process or make it fail (src/util/injection_point.h), and limits that
+# Injection points, where tests can hold a process or make it fail (src/util/injection_point.h), and limits that
 # are low enough for a test to reach.  Never use this for a real server.
-ifdef STOP_POINTS
-PG_CPPFLAGS += -DRAFT_STOP_POINTS -DRAFT_MAX_RUNS=16
+ifdef INJECTION_POINTS
+PG_CPPFLAGS += -DRAFT_INJECTION_POINTS -DRAFT_MAX_RUNS=16
 # These tests are part of the library, because it does not export its functions.
 OBJS += test/host/changes_test.o test/host/host_test.o test/host/inbox_test.o test/host/log_damage_test.o test/host/log_harness.o test/host/log_model.o \
 	test/host/log_test.o test/host/peers_test.o test/host/proposals_test.o test/host/queue_test.o test/host/settle_test.o
@@ -284,7 +284,7 @@ $(OBJS): | $(object_directories)
 $(object_directories):
 	@mkdir -p $@
 
-clean: clean-laboratory
+clean: clean-simulator
 
 # Check that the server preloads raft_pg, unless pg_regress starts a temporary one.
 server-preloads:
@@ -326,8 +326,8 @@ demo:
 bench:
 	@PG_CONFIG='$(PG_CONFIG)' $(here)/test/bench/propose
 
-# Mutants of the algorithm run in the laboratory, those of the host in servers.  A name may exist in
-# both; the laboratory reports an unknown one.
+# Mutants of the algorithm run in the simulator, those of the host in servers.  A name may exist in
+# both; the simulator reports an unknown one.
 mutant := $(if $(filter command,$(firstword $(origin MUTANT))),$(MUTANT))
 mutants:
 	@if ! grep -q '^$(mutant) ' $(here)/test/mutants || \
@@ -344,7 +344,7 @@ ladder simulate scripts coverage replay:
 fuzz explore:
 	@$(MAKE) --no-print-directory -C $(here)/test/$@ $@
 
-clean-laboratory:
+clean-simulator:
 	$(MAKE) -C $(here)/test/sim clean
 
-.PHONY: $(own_goals) server-preloads clean-laboratory
+.PHONY: $(own_goals) server-preloads clean-simulator

@@ -150,19 +150,19 @@ COMMENT ON COLUMN raft.requests.message IS 'primary message of that error, its f
 COMMENT ON COLUMN raft.requests.kept_until IS 'the result is valid until raft.applied.clock reaches this value; the row may be deleted afterwards';
 
 -- The parts are not compressed, because they are needed only for a moment.
-CREATE TABLE raft.parts (
+CREATE TABLE raft.chunks (
     node_id integer NOT NULL,
     session integer NOT NULL,
     number  integer NOT NULL,
     data    bytea NOT NULL,
     PRIMARY KEY (node_id, session, number)
 );
-ALTER TABLE raft.parts ALTER data SET STORAGE EXTERNAL;
-COMMENT ON TABLE raft.parts IS 'parts of large transactions, until the entry that completes them is applied';
-COMMENT ON COLUMN raft.parts.node_id IS 'node on which the transaction runs';
-COMMENT ON COLUMN raft.parts.session IS 'number of its session there';
-COMMENT ON COLUMN raft.parts.number IS 'position of the part in the transaction, from 0';
-COMMENT ON COLUMN raft.parts.data IS 'what the transaction has changed in replicated tables';
+ALTER TABLE raft.chunks ALTER data SET STORAGE EXTERNAL;
+COMMENT ON TABLE raft.chunks IS 'parts of large transactions, until the entry that completes them is applied';
+COMMENT ON COLUMN raft.chunks.node_id IS 'node on which the transaction runs';
+COMMENT ON COLUMN raft.chunks.session IS 'number of its session there';
+COMMENT ON COLUMN raft.chunks.number IS 'position of the part in the transaction, from 0';
+COMMENT ON COLUMN raft.chunks.data IS 'what the transaction has changed in replicated tables';
 
 CREATE TABLE raft.skips (
     index      bigint NOT NULL PRIMARY KEY,
@@ -207,7 +207,7 @@ CREATE TRIGGER refuse_change BEFORE INSERT OR UPDATE ON raft.failures
     EXECUTE FUNCTION raft.refuse_change();
 CREATE TRIGGER refuse_change BEFORE INSERT OR UPDATE OR DELETE OR TRUNCATE ON raft.requests
     EXECUTE FUNCTION raft.refuse_change();
-CREATE TRIGGER refuse_change BEFORE INSERT OR UPDATE OR DELETE OR TRUNCATE ON raft.parts
+CREATE TRIGGER refuse_change BEFORE INSERT OR UPDATE OR DELETE OR TRUNCATE ON raft.chunks
     EXECUTE FUNCTION raft.refuse_change();
 CREATE TRIGGER refuse_change BEFORE INSERT OR UPDATE OR DELETE OR TRUNCATE ON raft.skips
     EXECUTE FUNCTION raft.refuse_change();
@@ -217,7 +217,7 @@ ALTER TABLE raft.node ENABLE ALWAYS TRIGGER refuse_change;
 ALTER TABLE raft.applied ENABLE ALWAYS TRIGGER refuse_change;
 ALTER TABLE raft.failures ENABLE ALWAYS TRIGGER refuse_change;
 ALTER TABLE raft.requests ENABLE ALWAYS TRIGGER refuse_change;
-ALTER TABLE raft.parts ENABLE ALWAYS TRIGGER refuse_change;
+ALTER TABLE raft.chunks ENABLE ALWAYS TRIGGER refuse_change;
 ALTER TABLE raft.skips ENABLE ALWAYS TRIGGER refuse_change;
 ALTER TABLE raft.tables ENABLE ALWAYS TRIGGER refuse_change;
 ALTER TABLE raft.configuration ENABLE ALWAYS TRIGGER refuse_change;
@@ -400,7 +400,7 @@ CREATE FUNCTION raft.snapshot_contents(OUT kind text, OUT schema_name text, OUT 
     WITH named AS (
         SELECT t.schema_name, t.table_name, to_regclass(format('%I.%I', t.schema_name, t.table_name)) AS relation
             FROM (SELECT schema_name, table_name FROM raft.tables WHERE table_name <> ''
-                  UNION ALL SELECT 'raft', unnest('{defined,failures,parts,requests,skips,tables}'::text[])) t),
+                  UNION ALL SELECT 'raft', unnest('{defined,failures,chunks,requests,skips,tables}'::text[])) t),
     relations AS (
         SELECT relation FROM named WHERE relation IS NOT NULL
         UNION SELECT p.relid FROM named n, pg_partition_tree(n.relation) p),
@@ -639,9 +639,9 @@ CREATE FUNCTION @extschema@.raft_request_status(request_id uuid, OUT state text,
 COMMENT ON FUNCTION @extschema@.raft_request_status(uuid)
     IS 'result of the command that was proposed with this id: committed or failed, and its index; unknown: it is not in the log up to that index';
 
-CREATE FUNCTION @extschema@.raft_transaction_status(request_id uuid, timeout interval DEFAULT NULL) RETURNS text
-    AS 'MODULE_PATHNAME', 'raft_sql_transaction_status' LANGUAGE c;
-COMMENT ON FUNCTION @extschema@.raft_transaction_status(uuid, interval)
+CREATE FUNCTION @extschema@.raft_resolve_request(request_id uuid, timeout interval DEFAULT NULL) RETURNS text
+    AS 'MODULE_PATHNAME', 'raft_sql_resolve_request' LANGUAGE c;
+COMMENT ON FUNCTION @extschema@.raft_resolve_request(uuid, interval)
     IS 'committed or aborted: what has become of the transaction with this raft_pg.request_id, for good; if it is not committed yet, it never will be';
 
 CREATE FUNCTION @extschema@.raft_wait(index bigint, term bigint DEFAULT NULL, timeout interval DEFAULT NULL)
@@ -784,7 +784,7 @@ CREATE FUNCTION raft.stat(OUT node text, OUT node_id integer, OUT group_id uuid,
                           OUT boot_count bigint, OUT elections bigint, OUT leaderships bigint,
                           OUT messages_received bigint, OUT messages_refused bigint,
                           OUT bytes_received bigint, OUT proposals bigint, OUT proposals_refused bigint,
-                          OUT flushes bigint, OUT entries_appended bigint, OUT turns bigint,
+                          OUT flushes bigint, OUT entries_appended bigint, OUT iterations bigint,
                           OUT session_commits bigint, OUT session_commit_bytes bigint,
                           OUT session_commit_waits bigint, OUT session_orphans bigint,
                           OUT apply_transactions bigint, OUT commands bigint, OUT failures bigint,
@@ -836,7 +836,7 @@ COMMENT ON COLUMN @extschema@.pg_stat_raft.proposals IS 'commands proposed by se
 COMMENT ON COLUMN @extschema@.pg_stat_raft.proposals_refused IS 'proposed commands that were not appended to the log';
 COMMENT ON COLUMN @extschema@.pg_stat_raft.flushes IS 'flushes of the log to disk';
 COMMENT ON COLUMN @extschema@.pg_stat_raft.entries_appended IS 'entries appended to the log';
-COMMENT ON COLUMN @extschema@.pg_stat_raft.turns IS 'iterations of the node worker''s main loop';
+COMMENT ON COLUMN @extschema@.pg_stat_raft.iterations IS 'iterations of the node worker''s main loop';
 COMMENT ON COLUMN @extschema@.pg_stat_raft.session_commits IS 'ordinary transactions that sessions of this node have committed';
 COMMENT ON COLUMN @extschema@.pg_stat_raft.session_commit_bytes IS 'size of what these have changed, as it is stored in the log';
 COMMENT ON COLUMN @extschema@.pg_stat_raft.session_commit_waits IS 'those that had a majority, but had to wait until an earlier entry was visible here';
@@ -1060,7 +1060,7 @@ REVOKE ALL ON FUNCTION @extschema@.raft_start(text, json, text, text, text, text
                        @extschema@.raft_propose_async(text, uuid),
                        @extschema@.raft_propose_async(jsonb, uuid),
                        @extschema@.raft_request_status(uuid),
-                       @extschema@.raft_transaction_status(uuid, interval),
+                       @extschema@.raft_resolve_request(uuid, interval),
                        @extschema@.raft_barrier(interval),
                        @extschema@.raft_wait(bigint, bigint, interval),
                        @extschema@.raft_set_apply(regprocedure, interval),

@@ -49,7 +49,7 @@ SELECT proposals - :before_proposals AS proposals, commands - :before_commands A
        term - :before_term AS term
     FROM pg_stat_raft;
 SELECT started_at <= clock_timestamp() AS started, stats_reset, log_held_by, log_held_from, log_held_since FROM pg_stat_raft;
-SELECT log_bytes < log_capacity AS fits, flushes > 0 AS flushes, turns > 0 AS turns
+SELECT log_bytes < log_capacity AS fits, flushes > 0 AS flushes, iterations > 0 AS iterations
     FROM pg_stat_raft;
 
 -- the applied index is stored in the table and flushed within seconds, even without an apply function

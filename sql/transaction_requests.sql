@@ -22,14 +22,14 @@ COMMIT;
 \echo :LAST_ERROR_SQLSTATE
 SELECT * FROM payment;
 SELECT * FROM own;
-SELECT raft_transaction_status(request(1));
+SELECT raft_resolve_request(request(1));
 SELECT state, index = (SELECT max(index) FROM raft.log WHERE kind = 'transaction') AS its_entry FROM raft_request_status(request(1));
 SELECT raft_propose('a command', request_id => request(1)) = (SELECT index FROM raft.requests WHERE request_id = request(1)) AS first;
 
 -- each isolation level sees ids that were used after its snapshot was taken
 BEGIN ISOLATION LEVEL SERIALIZABLE;
 SELECT count(*) FROM payment;
-SELECT raft_transaction_status(request(2));
+SELECT raft_resolve_request(request(2));
 ROLLBACK;
 BEGIN ISOLATION LEVEL SERIALIZABLE;
 SELECT request_of_this(2) IS NOT NULL AS set;
@@ -42,18 +42,18 @@ COMMIT;
 \echo :LAST_ERROR_SQLSTATE
 
 -- whoever asks aborts what is not committed, for good
-SELECT raft_transaction_status(request(3));
-SELECT raft_transaction_status(request(3), '10 s');
+SELECT raft_resolve_request(request(3));
+SELECT raft_resolve_request(request(3), '10 s');
 BEGIN;
 SELECT request_of_this(3) IS NOT NULL AS set;
 INSERT INTO payment VALUES (3, 30);
 COMMIT;
 \echo :LAST_ERROR_SQLSTATE
-SELECT raft_transaction_status(request(3));
+SELECT raft_resolve_request(request(3));
 SELECT state, sqlstate, message FROM raft_request_status(request(3));
 SELECT raft_propose('a command', request_id => request(3));
 SELECT count(*) FROM raft.log WHERE kind = 'abort';
-SELECT raft_transaction_status(NULL) IS NULL AS unknown;
+SELECT raft_resolve_request(NULL) IS NULL AS unknown;
 
 -- it is committed even without an effect on replicated tables
 BEGIN;

@@ -100,9 +100,9 @@ object_access(ObjectAccessType access, Oid class_id, Oid object_id, int sub_id, 
 	if (access != OAT_DROP || sub_id != 0)
 		return;
 	if (class_id == RelationRelationId && raft_log_is_relation(object_id))
-		raft_lifecycle_log_dropped();
+		raft_startstop_log_dropped();
 	else
-		raft_lifecycle_object_dropped(class_id, object_id);
+		raft_startstop_object_dropped(class_id, object_id);
 }
 
 void
@@ -130,7 +130,7 @@ _PG_init(void)
 		raft_read_only_init();
 	raft_statement_init();
 	raft_linearizable_init();
-	raft_lifecycle_init();
+	raft_startstop_init();
 
 	/* do not run groups in the servers that pg_upgrade starts */
 	if (!IsBinaryUpgrade)

@@ -1,5 +1,5 @@
 # options.mk
-#     Options of the laboratory's targets, named in OPTIONS, are what make's command line
+#     Options of the simulator's targets, named in OPTIONS, are what make's command line
 #     says.  A variable of the same name in the environment is none of them: FROM, TEST and
 #     JOBS are words that others use, too.
 

@@ -193,17 +193,17 @@ prepare_server()
         >>"$work/build.log" 2>&1 </dev/null
 }
 
-# prepare_stop_points [make variable=value...]: builds and installs the extension with stop points
+# prepare_injection_points [make variable=value...]: builds and installs the extension with injection points
 # (src/util/injection_point.h) in a second copy of the server; sets "stop_bin" to its program directory.  This
 # build also speaks one protocol version more, so that servers can be updated to it.
-prepare_stop_points()
+prepare_injection_points()
 {
     local root=$work/stop
 
     cp -al "$work/server" "$root"
     copy_sources "$work/stop-source"
     stop_bin=$root${bin#"$work/server"}
-    as_user make -s -C "$work/stop-source" -j "$(nproc)" PG_CONFIG="$stop_bin/pg_config" STOP_POINTS=1 PROTOCOL_TRIAL=1 "$@" all install \
+    as_user make -s -C "$work/stop-source" -j "$(nproc)" PG_CONFIG="$stop_bin/pg_config" INJECTION_POINTS=1 PROTOCOL_TRIAL=1 "$@" all install \
         >>"$work/build.log" 2>&1 </dev/null
 }
 

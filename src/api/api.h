@@ -11,7 +11,7 @@
  * nodes.c		raft_add_node, raft_alter_node, raft_remove_node, raft_set_members
  * recover.c		raft_recover
  * leave.c		raft_leave
- * propose.c	raft_propose, raft_propose_async, raft_transaction_status, raft_set_apply
+ * propose.c	raft_propose, raft_propose_async, raft_resolve_request, raft_set_apply
  * quorum.c		raft_has_quorum, raft_live_members
  * skip.c		raft_skip, raft_skip_undone
  * statement.c	errors of a statement that has proposed a command
@@ -180,6 +180,6 @@ extern uint8 raft_member_role(const char *name);
 extern int	raft_members_now(const RaftNodeRow *row, RaftGroupMember **members);
 
 /* The group's state in the views; "stale" while its node worker is overdue. */
-extern const char *raft_state_name(RaftGroupState state, const RaftStanding *standing, RaftHealth health);
+extern const char *raft_state_name(RaftGroupState state, const RaftLeadership *leadership, RaftHealth health);
 
 #endif							/* RAFT_API_H */

@@ -231,11 +231,11 @@ read_arguments(FunctionCallInfo fcinfo, Joining *joining)
 }
 
 /* Adds the member to the group; returns it with its id and log. */
-static RaftWish
+static RaftMemberRequest
 add_member(RaftGroup *group, Joining *joining, const RaftGroupMember *self, RaftTime deadline)
 {
-	RaftWish	list[2] = {{0}};
-	RaftWishes	wishes = {.n = 1,.of = list};
+	RaftMemberRequest	list[2] = {{0}};
+	RaftMemberRequests	wishes = {.n = 1,.of = list};
 	const char *own_conninfo = self->conninfo;
 
 	raft_environment_check(joining->node, joining->environment);
@@ -244,7 +244,7 @@ add_member(RaftGroup *group, Joining *joining, const RaftGroupMember *self, Raft
 	if (own_conninfo[0] == '\0')
 	{
 		own_conninfo = raft_conninfo_normalize(joining->join_to, false);
-		list[1] = (RaftWish) {.kind = RAFT_WISH_IS,.name = self->name,.conninfo = own_conninfo};
+		list[1] = (RaftMemberRequest) {.kind = RAFT_MEMBER_ALTER,.name = self->name,.conninfo = own_conninfo};
 		wishes.n = 2;
 	}
 	if (joining->conninfo == NULL)
@@ -253,8 +253,8 @@ add_member(RaftGroup *group, Joining *joining, const RaftGroupMember *self, Raft
 	joining->conninfo = raft_conninfo_normalize(joining->conninfo, false);
 	check_way_back(joining->node, joining->conninfo, joining->number);
 
-	list[0] = (RaftWish) {
-		.kind = RAFT_WISH_JOINS,.name = joining->node,.conninfo = joining->conninfo,.role = joining->role
+	list[0] = (RaftMemberRequest) {
+		.kind = RAFT_MEMBER_ADD,.name = joining->node,.conninfo = joining->conninfo,.role = joining->role
 	};
 	if (!pg_strong_random(&list[0].log_id, sizeof(uint64)))
 		ereport(ERROR,
@@ -313,7 +313,7 @@ raft_sql_admit(PG_FUNCTION_ARGS)
 	memset(nulls, true, sizeof(nulls));
 	if (leader->id == group->node_id)
 	{
-		RaftWish	member = add_member(group, &joining, leader, deadline);
+		RaftMemberRequest	member = add_member(group, &joining, leader, deadline);
 
 		put(values, nulls, ADMIT_NODE_ID, Int32GetDatum((int32) member.id));
 		put(values, nulls, ADMIT_GROUP, raft_group_id_datum(group->group_id));

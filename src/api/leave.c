@@ -53,8 +53,8 @@ proof_of(uint64 log_id)
 static void
 remove_member(RaftGroup *group, const char *name)
 {
-	RaftWish	wish = {.kind = RAFT_WISH_GOES,.name = pstrdup(name)};
-	RaftWishes	wishes = {.n = 1,.of = &wish};
+	RaftMemberRequest	wish = {.kind = RAFT_MEMBER_REMOVE,.name = pstrdup(name)};
+	RaftMemberRequests	wishes = {.n = 1,.of = &wish};
 	RaftTime	deadline = raft_deadline_in(raft_propose_timeout_ms);
 
 	raft_change_members(group, &wishes, deadline);
@@ -96,22 +96,22 @@ remove_self(RaftGroup *group)
 {
 	RaftGroupMember *members;
 	const RaftGroupMember *leader;
-	RaftStanding standing;
+	RaftLeadership leadership;
 	RaftAnswer	answer = {0};
 	int			n;
 
 	/* outlasts an election, and brings the tables up to date */
 	raft_read_try_barrier(group, raft_now() + QUORUM_PATIENCE);
-	raft_group_get_standing(group, &standing);
+	raft_group_get_leadership(group, &leadership);
 	n = raft_group_get_members(group, &members);
-	leader = raft_group_find_member(members, n, standing.leader);
-	if (!standing.has_quorum || leader == NULL || !raft_group_is_running(group))
+	leader = raft_group_find_member(members, n, leadership.leader);
+	if (!leadership.has_quorum || leader == NULL || !raft_group_is_running(group))
 		return false;
 	if (raft_group_find_member(members, n, group->node_id) == NULL)
 		return true;
 
 	raft_check_may_propose("raft_leave()");
-	if (standing.is_leader)
+	if (leadership.is_leader)
 	{
 		remove_member(group, group->node_name);
 		return true;
@@ -190,7 +190,7 @@ check_dependents(void)
 					(errcode(ERRCODE_DEPENDENT_OBJECTS_STILL_EXIST),
 					 errmsg("cannot leave the Raft group because %s depends on extension %s",
 							getObjectDescription(lfirst(cell), false), RAFT_EXTENSION),
-					 errhint("Drop it here, with \"raft_pg.replicate_definitions\" off, and call raft_leave() again.")));
+					 errhint("Drop it here, with \"raft_pg.replicate_ddl\" off, and call raft_leave() again.")));
 	}
 	table_close(catalog, AccessShareLock);
 }

@@ -130,9 +130,9 @@ join_query(RaftGroup *group, const char *node, const char *conninfo, const char 
 /* --- one wish --- */
 
 static void
-change_and_wait(RaftGroup *group, RaftWish *wishes, int n, bool others_go, RaftTime deadline)
+change_and_wait(RaftGroup *group, RaftMemberRequest *wishes, int n, bool others_go, RaftTime deadline)
 {
-	RaftWishes	all = {.n = n,.of = wishes,.others_go = others_go};
+	RaftMemberRequests	all = {.n = n,.of = wishes,.others_go = others_go};
 
 	raft_change_members(group, &all, deadline);
 	raft_await_change(group, &all, deadline);
@@ -150,7 +150,7 @@ begin(const char *function)
 Datum
 raft_sql_remove_node(PG_FUNCTION_ARGS)
 {
-	RaftWish	wish = {.kind = RAFT_WISH_GOES,.name = name_arg(fcinfo)};
+	RaftMemberRequest	wish = {.kind = RAFT_MEMBER_REMOVE,.name = name_arg(fcinfo)};
 	RaftTime	deadline = raft_deadline_in(raft_timeout_arg(fcinfo, 1));
 	RaftGroup  *group = begin("raft_remove_node()");
 	Datum		result;
@@ -164,7 +164,7 @@ raft_sql_remove_node(PG_FUNCTION_ARGS)
 Datum
 raft_sql_alter_node(PG_FUNCTION_ARGS)
 {
-	RaftWish	wish = {.kind = RAFT_WISH_IS,.name = name_arg(fcinfo)};
+	RaftMemberRequest	wish = {.kind = RAFT_MEMBER_ALTER,.name = name_arg(fcinfo)};
 	char	   *conninfo = text_arg(fcinfo, 1);
 	char	   *role = text_arg(fcinfo, 2);
 	RaftTime	deadline = raft_deadline_in(raft_timeout_arg(fcinfo, 3));
@@ -203,7 +203,7 @@ patience(RaftTime deadline)
 Datum
 raft_sql_add_node(PG_FUNCTION_ARGS)
 {
-	RaftWish	wish = {.kind = RAFT_WISH_IS,.name = name_arg(fcinfo)};
+	RaftMemberRequest	wish = {.kind = RAFT_MEMBER_ALTER,.name = name_arg(fcinfo)};
 	char	   *conninfo = text_arg(fcinfo, 1);
 	char	   *role = text_arg(fcinfo, 2);
 	RaftTime	deadline = raft_deadline_in(raft_timeout_arg(fcinfo, 3));
@@ -294,7 +294,7 @@ raft_sql_set_members(PG_FUNCTION_ARGS)
 {
 	RaftTime	deadline = raft_deadline_in(raft_timeout_arg(fcinfo, 1));
 	RaftGivenMembers *given = palloc0(sizeof(RaftGivenMembers));
-	RaftWish   *wishes = palloc0(sizeof(RaftWish) * RAFT_MAX_MEMBERS);
+	RaftMemberRequest   *wishes = palloc0(sizeof(RaftMemberRequest) * RAFT_MAX_MEMBERS);
 	RaftGroup  *group = begin("raft_set_members()");
 	Datum		result;
 
@@ -309,8 +309,8 @@ raft_sql_set_members(PG_FUNCTION_ARGS)
 	prepare_members(group, given, !PG_ARGISNULL(2) && PG_GETARG_BOOL(2), deadline);
 
 	for (int i = 0; i < given->n; i++)
-		wishes[i] = (RaftWish) {
-			.kind = RAFT_WISH_IS,.name = given->item[i].name,.conninfo = given->item[i].conninfo,
+		wishes[i] = (RaftMemberRequest) {
+			.kind = RAFT_MEMBER_ALTER,.name = given->item[i].name,.conninfo = given->item[i].conninfo,
 			.role = voting_role(group, given->item[i].name)
 		};
 	change_and_wait(group, wishes, given->n, true, deadline);

@@ -1,7 +1,7 @@
 /*-------------------------------------------------------------------------
  *
  * propose.c
- *	  raft_propose(), raft_propose_async(), raft_transaction_status() and raft_set_apply().
+ *	  raft_propose(), raft_propose_async(), raft_resolve_request() and raft_set_apply().
  *
  * A command in the log cannot be rolled back.  So these functions are refused where a
  * rollback would seem to undo it: inside a transaction block, inside a subtransaction, or
@@ -44,7 +44,7 @@ RAFT_SQL_FUNCTION(raft_sql_propose);
 RAFT_SQL_FUNCTION(raft_sql_propose_jsonb);
 RAFT_SQL_FUNCTION(raft_sql_propose_async);
 RAFT_SQL_FUNCTION(raft_sql_propose_async_jsonb);
-RAFT_SQL_FUNCTION(raft_sql_transaction_status);
+RAFT_SQL_FUNCTION(raft_sql_resolve_request);
 RAFT_SQL_FUNCTION(raft_sql_set_apply);
 RAFT_SQL_FUNCTION(raft_sql_set_apply_by_name);
 
@@ -151,7 +151,7 @@ raft_propose_applied(RaftGroup *group, uint8 kind, const char *data, Size size,
 		raft_statement_failed(result.index);
 	raft_proposal_check(group, &result);
 	raft_statement_proposed(result.index);
-	raft_stop_point("answered");
+	raft_injection_point("answered");
 	return result.index;
 }
 
@@ -275,7 +275,7 @@ raft_sql_propose_async_jsonb(PG_FUNCTION_ARGS)
 	return propose_command_async(fcinfo, jsonb_command_arg(fcinfo));
 }
 
-/* --- raft_transaction_status() --- */
+/* --- raft_resolve_request() --- */
 
 /* As long as the answer is not known, the client can ask again. */
 static void
@@ -293,7 +293,7 @@ check_answered(RaftGroup *group, const RaftProposalResult *result)
 
 /* Unless the answer is there, asking for it makes the transaction fail if it is not committed before. */
 Datum
-raft_sql_transaction_status(PG_FUNCTION_ARGS)
+raft_sql_resolve_request(PG_FUNCTION_ARGS)
 {
 	long		timeout_ms = raft_timeout_arg(fcinfo, 1);
 	uint8		data[RAFT_REQUEST_HEAD];
@@ -304,8 +304,8 @@ raft_sql_transaction_status(PG_FUNCTION_ARGS)
 
 	if (PG_ARGISNULL(0))
 		PG_RETURN_NULL();
-	raft_check_may_propose("raft_transaction_status()");
-	group = raft_group_require_data("raft_transaction_status()");
+	raft_check_may_propose("raft_resolve_request()");
+	group = raft_group_require_data("raft_resolve_request()");
 	if (raft_request_look(PG_GETARG_UUID_P(0), &request))
 		is_committed = request.sqlstate == 0;
 	else

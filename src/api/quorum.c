@@ -21,7 +21,7 @@ RAFT_SQL_FUNCTION(raft_sql_live_members);
 
 /* The group, if its node works here, and what is known about the leader; NULL if it does not. */
 static RaftGroup *
-find_working(RaftStanding *standing)
+find_working(RaftLeadership *leadership)
 {
 	RaftGroup  *group;
 
@@ -29,18 +29,18 @@ find_working(RaftStanding *standing)
 	group = raft_group_find(MyDatabaseId);
 	if (group == NULL || raft_group_get_state(group, NULL, NULL) != RAFT_GROUP_RUNNING)
 		return NULL;
-	raft_group_get_standing(group, standing);
-	return standing->stale ? NULL : group;
+	raft_group_get_leadership(group, leadership);
+	return leadership->stale ? NULL : group;
 }
 
 Datum
 raft_sql_has_quorum(PG_FUNCTION_ARGS)
 {
-	RaftStanding standing;
+	RaftLeadership leadership;
 
-	if (find_working(&standing) == NULL)
+	if (find_working(&leadership) == NULL)
 		PG_RETURN_NULL();
-	PG_RETURN_BOOL(standing.has_quorum);
+	PG_RETURN_BOOL(leadership.has_quorum);
 }
 
 /* --- raft_live_members() --- */
@@ -59,12 +59,12 @@ stream_since(const RaftGroupLinks *links, RaftNodeId id)
 
 /* Has this node heard from the member within the election timeout?  A follower hears only its leader. */
 static bool
-is_heard(const RaftStanding *standing, const RaftGroupStatus *status, RaftNodeId id)
+is_heard(const RaftLeadership *leadership, const RaftGroupStatus *status, RaftNodeId id)
 {
 	RaftTime	now = raft_now();
 
-	if (!standing->is_leader)
-		return id == standing->leader;
+	if (!leadership->is_leader)
+		return id == leadership->leader;
 	for (int i = 0; i < status->n_peers; i++)
 	{
 		const RaftPeerStatus *peer = &status->peers[i];
@@ -82,8 +82,8 @@ raft_sql_live_members(PG_FUNCTION_ARGS)
 	RaftGroupStatus *status = palloc(sizeof(RaftGroupStatus));
 	RaftGroupLinks *links = palloc(sizeof(RaftGroupLinks));
 	RaftGroupMember *members;
-	RaftStanding standing;
-	RaftGroup  *group = find_working(&standing);
+	RaftLeadership leadership;
+	RaftGroup  *group = find_working(&leadership);
 	int			n;
 
 	InitMaterializedSRF(fcinfo, 0);
@@ -100,10 +100,10 @@ raft_sql_live_members(PG_FUNCTION_ARGS)
 		Datum		values[LIVE_COLUMNS];
 		bool		nulls[LIVE_COLUMNS] = {false};
 
-		if (!is_self && !is_heard(&standing, status, members[i].id))
+		if (!is_self && !is_heard(&leadership, status, members[i].id))
 			continue;
 		values[0] = CStringGetTextDatum(members[i].name);
-		values[1] = CStringGetTextDatum(members[i].id == standing.leader ? "leader" :
+		values[1] = CStringGetTextDatum(members[i].id == leadership.leader ? "leader" :
 										raft_member_role_name(members[i].flags));
 		values[2] = TimestampTzGetDatum(since);
 		nulls[2] = since == 0;

@@ -119,11 +119,11 @@ report_majority(const Survivor *self, const RaftGroupMember *members, const bool
 {
 	const char *witness = NULL;
 	RaftGroup  *group = raft_group_find(MyDatabaseId);
-	RaftStanding standing = {0};
+	RaftLeadership leadership = {0};
 
 	if (group != NULL)
-		raft_group_get_standing(group, &standing);
-	for (int i = 0; i < n && !standing.has_quorum; i++)
+		raft_group_get_leadership(group, &leadership);
+	for (int i = 0; i < n && !leadership.has_quorum; i++)
 	{
 		if (runs[i] && (members[i].flags & RAFT_MEMBER_WITNESS) != 0)
 			witness = members[i].name;

@@ -141,7 +141,7 @@ begin_table(Oid table, bool is_single, bool overwrite)
 
 	raft_scope_check_table(table);
 	if (is_single)
-		raft_changes_check_table(table);
+		raft_writeset_check_table(table);
 	if (raft_is_replicated(table))
 		return;
 	if (raft_scope_contains(table))
@@ -155,7 +155,7 @@ begin_table(Oid table, bool is_single, bool overwrite)
 	if (!overwrite)
 		raft_step_add_table(RAFT_SEGMENT_EMPTY, get_namespace_name(get_rel_namespace(table)), get_rel_name(table));
 	raft_replicated_begin(table);
-	raft_changes_replace(table);
+	raft_writeset_replace(table);
 	raft_step_add_table(RAFT_SEGMENT_BEGIN, get_namespace_name(get_rel_namespace(table)), get_rel_name(table));
 }
 
@@ -172,7 +172,7 @@ Datum
 raft_sql_replicate_table(PG_FUNCTION_ARGS)
 {
 	(void) raft_check_table_owner(PG_GETARG_OID(0));
-	raft_gate_await(raft_group_require_data("raft_replicate_table()"));
+	raft_fence_await(raft_group_require_data("raft_replicate_table()"));
 	begin_table(PG_GETARG_OID(0), true, PG_GETARG_BOOL(1));
 	PG_RETURN_VOID();
 }
@@ -183,12 +183,12 @@ raft_sql_unreplicate_table(PG_FUNCTION_ARGS)
 	Oid			table = PG_GETARG_OID(0);
 	char	   *name = raft_check_table_owner(table);
 
-	raft_gate_await(raft_group_require_data("raft_unreplicate_table()"));
+	raft_fence_await(raft_group_require_data("raft_unreplicate_table()"));
 	if (!raft_is_replicated(table))
 		ereport(ERROR,
 				(errcode(ERRCODE_OBJECT_NOT_IN_PREREQUISITE_STATE),
 				 errmsg("table \"%s\" is not replicated", name)));
-	if (raft_is_common_schema(get_rel_namespace(table)))
+	if (raft_is_replicated_schema(get_rel_namespace(table)))
 		ereport(ERROR,
 				(errcode(ERRCODE_OBJECT_NOT_IN_PREREQUISITE_STATE),
 				 errmsg("table \"%s\" is in a replicated schema", name),
@@ -273,9 +273,9 @@ raft_sql_replicate_schema(PG_FUNCTION_ARGS)
 	StringInfoData data;
 	ListCell   *cell;
 
-	raft_gate_await(raft_group_require_data("raft_replicate_schema()"));
+	raft_fence_await(raft_group_require_data("raft_replicate_schema()"));
 	schema = lock_schema(name);
-	if (raft_is_common_schema(schema))
+	if (raft_is_replicated_schema(schema))
 		PG_RETURN_VOID();
 	if (!PG_GETARG_BOOL(1))
 		check_others_are_empty(schema, "");
@@ -296,9 +296,9 @@ raft_sql_unreplicate_schema(PG_FUNCTION_ARGS)
 	Oid			schema;
 	ListCell   *cell;
 
-	raft_gate_await(raft_group_require_data("raft_unreplicate_schema()"));
+	raft_fence_await(raft_group_require_data("raft_unreplicate_schema()"));
 	schema = lock_schema(name);
-	if (!raft_is_common_schema(schema))
+	if (!raft_is_replicated_schema(schema))
 		ereport(ERROR,
 				(errcode(ERRCODE_OBJECT_NOT_IN_PREREQUISITE_STATE),
 				 errmsg("schema \"%s\" is not replicated", name)));

@@ -51,12 +51,12 @@ waited_for(RaftGroup *group, const RaftWaiting *waiting, RaftIndex *index, RaftT
 			return "read";
 		case RAFT_WAITING_MEMBERS:
 			return "members";
-		case RAFT_WAITING_GATE:
-			return "gate";
+		case RAFT_WAITING_FENCE:
+			return "write fence";
 		case RAFT_WAITING_COMMIT:
 			if (!raft_slot_place(group->slots, waiting->slot, index, term))
 				return "place";
-			return *index <= pg_atomic_read_u64(&group->ready) ? "turn" : "quorum";
+			return *index <= pg_atomic_read_u64(&group->ready) ? "commit order" : "quorum";
 	}
 	return "?";
 }

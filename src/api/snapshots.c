@@ -61,7 +61,7 @@ raft_sql_repair(PG_FUNCTION_ARGS)
 				 errhint("Wait until raft_state() shows \"running\".")));
 	do
 	{
-		raft_group_hurry(repair.group);
+		raft_group_restart_now(repair.group);
 		repair.request = raft_snapshot_request(repair.group, source, NULL, 0);
 	} while (repair.request == 0 && raft_snapshot_await_automatic(repair.group));
 	if (repair.request == 0)
@@ -70,7 +70,7 @@ raft_sql_repair(PG_FUNCTION_ARGS)
 				 errmsg("a copy of another node's state is being installed already"),
 				 errhint("See pg_stat_progress_raft_snapshot.")));
 
-	raft_group_hurry(repair.group);
+	raft_group_restart_now(repair.group);
 	PG_ENSURE_ERROR_CLEANUP(cancel_repair, PointerGetDatum(&repair));
 	{
 		index = raft_snapshot_await(repair.group, repair.request);

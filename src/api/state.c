@@ -61,11 +61,11 @@ raft_member_role(const char *name)
 }
 
 const char *
-raft_state_name(RaftGroupState state, const RaftStanding *standing, RaftHealth health)
+raft_state_name(RaftGroupState state, const RaftLeadership *leadership, RaftHealth health)
 {
 	if (state != RAFT_GROUP_RUNNING)
 		return raft_group_state_name(state);
-	return standing->stale ? "stale" : raft_health_name(health);
+	return leadership->stale ? "stale" : raft_health_name(health);
 }
 
 /* Peers that refuse this node's stream, and why; NULL if there are none. */
@@ -117,12 +117,12 @@ add_trouble(StringInfo text, const char *trouble)
 
 /* Everything that is wrong with a running group; NULL = nothing. */
 static char *
-trouble_text(RaftGroup *group, const RaftStanding *standing, const RaftGroupStatus *status)
+trouble_text(RaftGroup *group, const RaftLeadership *leadership, const RaftGroupStatus *status)
 {
 	char	   *awaited = raft_describe_awaited(group);
 	StringInfoData text;
 
-	if (standing->stale)
+	if (leadership->stale)
 		return pstrdup("the node worker does not respond: statistics and role are the last known ones");
 	if (awaited != NULL)
 		return psprintf("the group is being formed: %s", awaited);
@@ -145,24 +145,24 @@ fill_state(RaftGroup *group, Datum *values, bool *nulls)
 	char		hint[256];
 	RaftGroupState state = raft_group_get_state(group, error, hint);
 	RaftApplierStatus applier;
-	RaftStanding standing;
+	RaftLeadership leadership;
 	char	   *leader_name = NULL;
 	char	   *trouble;
 	char	   *change;
 
-	raft_group_get_standing(group, &standing);
-	if (standing.leader != 0)
-		leader_name = raft_group_member_name(group, standing.leader);
+	raft_group_get_leadership(group, &leadership);
+	if (leadership.leader != 0)
+		leader_name = raft_group_member_name(group, leadership.leader);
 
 	raft_group_get_progress(group, &status, &applier);
-	values[8] = CStringGetTextDatum(raft_state_name(state, &standing, status.health));
+	values[8] = CStringGetTextDatum(raft_state_name(state, &leadership, status.health));
 	nulls[9] = error[0] == '\0';
 	if (!nulls[9])
 		values[9] = CStringGetTextDatum(error);
 	if (state != RAFT_GROUP_RUNNING)
 		return;
 
-	trouble = trouble_text(group, &standing, &status);
+	trouble = trouble_text(group, &leadership, &status);
 	if (nulls[9] && trouble != NULL)
 	{
 		nulls[9] = false;
@@ -179,7 +179,7 @@ fill_state(RaftGroup *group, Datum *values, bool *nulls)
 	values[4] = Int64GetDatum((int64) status.commit);
 	values[5] = Int64GetDatum((int64) applier.visible);
 	values[6] = Int64GetDatum((int64) status.last);
-	values[7] = BoolGetDatum(standing.has_quorum);
+	values[7] = BoolGetDatum(leadership.has_quorum);
 	memset(&nulls[1], false, 7);
 	nulls[3] = leader_name == NULL;
 }
@@ -224,28 +224,28 @@ Datum
 raft_sql_is_leader(PG_FUNCTION_ARGS)
 {
 	RaftGroup  *group;
-	RaftStanding standing = {0};
+	RaftLeadership leadership = {0};
 
 	raft_require_preload();
 	group = raft_group_find(MyDatabaseId);
 	if (group != NULL)
-		raft_group_get_standing(group, &standing);
-	PG_RETURN_BOOL(standing.is_leader);
+		raft_group_get_leadership(group, &leadership);
+	PG_RETURN_BOOL(leadership.is_leader);
 }
 
 Datum
 raft_sql_leader(PG_FUNCTION_ARGS)
 {
 	RaftGroup  *group;
-	RaftStanding standing = {0};
+	RaftLeadership leadership = {0};
 	char	   *name = NULL;
 
 	raft_require_preload();
 	group = raft_group_find(MyDatabaseId);
 	if (group != NULL)
-		raft_group_get_standing(group, &standing);
-	if (standing.leader != 0)
-		name = raft_group_member_name(group, standing.leader);
+		raft_group_get_leadership(group, &leadership);
+	if (leadership.leader != 0)
+		name = raft_group_member_name(group, leadership.leader);
 	if (name == NULL)
 		PG_RETURN_NULL();
 	PG_RETURN_TEXT_P(cstring_to_text(name));
@@ -277,7 +277,7 @@ raft_sql_members(PG_FUNCTION_ARGS)
 	RaftGroup  *group;
 	RaftGroupMember *members;
 	RaftNodeRow row;
-	RaftStanding standing = {0};
+	RaftLeadership leadership = {0};
 	bool		is_joint = false;
 	int			n;
 
@@ -288,7 +288,7 @@ raft_sql_members(PG_FUNCTION_ARGS)
 
 	group = raft_group_find(MyDatabaseId);
 	if (group != NULL)
-		raft_group_get_standing(group, &standing);
+		raft_group_get_leadership(group, &leadership);
 	n = raft_members_now(&row, &members);
 
 	for (int i = 0; i < n; i++)
@@ -306,7 +306,7 @@ raft_sql_members(PG_FUNCTION_ARGS)
 		values[3] = CStringGetTextDatum(members[i].conninfo);
 		nulls[3] = members[i].conninfo[0] == '\0';
 		values[4] = BoolGetDatum(members[i].id == row.node_id);
-		values[5] = BoolGetDatum(members[i].id == standing.leader);
+		values[5] = BoolGetDatum(members[i].id == leadership.leader);
 		nulls[6] = change == NULL;
 		if (change != NULL)
 			values[6] = CStringGetTextDatum(change);

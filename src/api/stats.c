@@ -185,14 +185,14 @@ subtract_status(RaftGroupStatus *status, const RaftGroupStatus *baseline)
 	status->proposals_refused -= baseline->proposals_refused;
 	status->flushes -= baseline->flushes;
 	status->entries_appended -= baseline->entries_appended;
-	status->turns -= baseline->turns;
+	status->iterations -= baseline->iterations;
 	status->repairs -= baseline->repairs;
 }
 
 /* --- pg_stat_raft --- */
 
 static void
-add_identity(Row *row, RaftGroup *group, const RaftStanding *standing, RaftHealth health)
+add_identity(Row *row, RaftGroup *group, const RaftLeadership *leadership, RaftHealth health)
 {
 	RaftNodeRow node;
 
@@ -204,11 +204,11 @@ add_identity(Row *row, RaftGroup *group, const RaftStanding *standing, RaftHealt
 	}
 	else
 		add_nulls(row, 3);
-	add_text(row, raft_state_name(raft_group_get_state(group, NULL, NULL), standing, health));
+	add_text(row, raft_state_name(raft_group_get_state(group, NULL, NULL), leadership, health));
 }
 
 static void
-add_consensus(Row *row, RaftGroup *group, const RaftStanding *standing,
+add_consensus(Row *row, RaftGroup *group, const RaftLeadership *leadership,
 			  const RaftGroupStatus *status, const RaftApplierStatus *applier)
 {
 	RaftGroupMember *members;
@@ -218,9 +218,9 @@ add_consensus(Row *row, RaftGroup *group, const RaftStanding *standing,
 	add_time(row, status->role_since);
 	add_number(row, status->term);
 	add_text(row, member_name(members, n, status->vote));
-	add_text(row, member_name(members, n, standing->leader));
+	add_text(row, member_name(members, n, leadership->leader));
 	add_time(row, status->leader_contact);
-	add(row, BoolGetDatum(standing->has_quorum), false);
+	add(row, BoolGetDatum(leadership->has_quorum), false);
 	add_number(row, status->first);
 	add_number(row, status->last);
 	add_number(row, status->last_term);
@@ -274,7 +274,7 @@ add_counters(Row *row, RaftGroup *group, const RaftGroupStatus *status,
 	add_number(row, status->proposals_refused);
 	add_number(row, status->flushes);
 	add_number(row, status->entries_appended);
-	add_number(row, status->turns);
+	add_number(row, status->iterations);
 	add_number(row, commits->commits);
 	add_number(row, commits->bytes);
 	add_number(row, commits->waits);
@@ -300,7 +300,7 @@ raft_sql_stat(PG_FUNCTION_ARGS)
 	RaftStatsBaseline *baseline = palloc(sizeof(RaftStatsBaseline));
 	RaftCommitCounters commits;
 	RaftApplierStatus applier;
-	RaftStanding standing;
+	RaftLeadership leadership;
 	Row			row = {0};
 
 	raft_require_preload();
@@ -309,15 +309,15 @@ raft_sql_stat(PG_FUNCTION_ARGS)
 	if (group == NULL)
 		return (Datum) 0;
 
-	raft_group_get_standing(group, &standing);
+	raft_group_get_leadership(group, &leadership);
 	raft_group_get_baseline(group, baseline);	/* before the counters: they only grow */
 	raft_group_get_progress(group, status, &applier);
 	raft_group_get_commits(group, &commits);
 	subtract_status(status, &baseline->status);
 	subtract_commits(&commits, &baseline->commits);
 	subtract_applier(&applier, &baseline->applier);
-	add_identity(&row, group, &standing, status->health);
-	add_consensus(&row, group, &standing, status, &applier);
+	add_identity(&row, group, &leadership, status->health);
+	add_consensus(&row, group, &leadership, status, &applier);
 	add_number(&row, group->boot_count);
 	add_counters(&row, group, status, &commits, &applier, baseline->reset);
 	put_row(fcinfo, &row);

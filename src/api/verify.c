@@ -159,7 +159,7 @@ static void
 take_snapshot(RaftGroup *group, RaftTerm term, RaftTime deadline, State *state)
 {
 	state->index = raft_pause_await(group, term, deadline);
-	raft_stop_point("paused");
+	raft_injection_point("paused");
 	read_tables(state);
 	lock_tables(state);
 	PushActiveSnapshot(GetLatestSnapshot());

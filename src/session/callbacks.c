@@ -28,7 +28,7 @@ raft_api_get_state(Oid database, RaftPgState *state, Size size)
 {
 	RaftGroup  *group = raft_group_find(database);
 	RaftPgState now = {0};
-	RaftStanding standing;
+	RaftLeadership leadership;
 	char	   *leader;
 
 	memset(state, 0, size);
@@ -36,17 +36,17 @@ raft_api_get_state(Oid database, RaftPgState *state, Size size)
 		return false;
 	now.changes = pg_atomic_read_u32(&group->role_changes);
 	pg_read_barrier();
-	raft_group_get_standing(group, &standing);
-	now.is_running = raft_group_get_state(group, NULL, NULL) == RAFT_GROUP_RUNNING && !standing.stale;
-	now.is_leader = standing.is_leader;
-	now.is_current = standing.is_current;
-	now.has_quorum = standing.has_quorum;
+	raft_group_get_leadership(group, &leadership);
+	now.is_running = raft_group_get_state(group, NULL, NULL) == RAFT_GROUP_RUNNING && !leadership.stale;
+	now.is_leader = leadership.is_leader;
+	now.is_current = leadership.is_current;
+	now.has_quorum = leadership.has_quorum;
 	now.term = pg_atomic_read_u64(&group->term);
 	now.applied_index = pg_atomic_read_u64(&group->visible);
 	now.commit_index = pg_atomic_read_u64(&group->ready);
 	now.commit_index = Max(now.commit_index, now.applied_index);	/* ahead after a snapshot */
 	strlcpy(now.node, group->node_name, sizeof(now.node));
-	leader = standing.leader == 0 ? NULL : raft_group_member_name(group, standing.leader);
+	leader = leadership.leader == 0 ? NULL : raft_group_member_name(group, leadership.leader);
 	if (leader != NULL)
 	{
 		strlcpy(now.leader, leader, sizeof(now.leader));
@@ -59,19 +59,19 @@ raft_api_get_state(Oid database, RaftPgState *state, Size size)
 static bool
 is_leader(Oid database)
 {
-	RaftGroup  *group = raft_group_glance(database);
-	RaftStanding standing = {0};
+	RaftGroup  *group = raft_group_find_unlocked(database);
+	RaftLeadership leadership = {0};
 
 	if (group != NULL)
-		raft_group_get_standing(group, &standing);
-	return standing.is_leader;
+		raft_group_get_leadership(group, &leadership);
+	return leadership.is_leader;
 }
 
 static bool
 wait_change(Oid database, uint32 changes, long timeout)
 {
 	static uint32 wait_event = 0;
-	RaftGroup  *group = raft_group_glance(database);
+	RaftGroup  *group = raft_group_find_unlocked(database);
 	RaftTime	deadline = timeout < 0 ? 0 : raft_now() + (RaftTime) timeout * 1000;
 	bool		changed;
 

@@ -266,7 +266,7 @@ is_internal(ObjectAccessType access, const void *arg)
 	}
 }
 
-/* A session is about to call this function.  The copier sets sequences, too, but to what the others have. */
+/* A session is about to call this function.  The snapshot worker sets sequences, too, but to what the others have. */
 static void
 note_call(Oid function)
 {
@@ -291,12 +291,12 @@ raft_guard_object_access(ObjectAccessType access, Oid class_id, Oid object_id, i
 
 	/* CASCADE or DROP OWNED has reached the extension: refuse while its tables still exist */
 	if (access == OAT_DROP && sub_id == 0 && is_member(class_id, object_id))
-		raft_lifecycle_check_drop();
+		raft_startstop_check_drop();
 	if (access == OAT_TRUNCATE)
 	{
 		check_write(object_id);
 		if (!raft_is_applier)
-			raft_changes_note_truncate(object_id);
+			raft_writeset_note_truncate(object_id);
 	}
 	if (!raft_is_applier && access == OAT_FUNCTION_EXECUTE)
 		note_call(object_id);
@@ -650,7 +650,7 @@ process_utility(PlannedStmt *planned, const char *query_string, bool read_only_t
 	check_statement(planned->utilityStmt, context);
 	/* every drop of the log checks this, but only after it has locked all replicated tables */
 	if (is_drop_of_extension(planned->utilityStmt))
-		raft_lifecycle_check_drop();
+		raft_startstop_check_drop();
 	if (rewrite != NULL && IsTransactionState() &&
 		OidIsValid(get_extension_oid(RAFT_EXTENSION, true)))
 	{

@@ -1,22 +1,22 @@
 /*-------------------------------------------------------------------------
  *
  * notifier.c
- *	  The herald: a worker that tells others about a change of the leader.
+ *	  The notifier: a worker that tells others about a change of the leader.
  *
  * It sends a notification on channel "raft_leader", calls the functions that other libraries have
  * registered (raft_pg_api.h), and calls the SQL function raft_pg.on_leader_change.  None of this may
  * be done by the node worker, which must never wait, nor by the applier, which may be waiting for a
- * lock.  The launcher starts the herald after each change, and it exits when it has told the last
+ * lock.  The launcher starts the notifier after each change, and it exits when it has told the last
  * one.  Changes that arrive meanwhile are told by one call.
  *
- * That this node leads is an invitation to read and write its tables.  So the herald first waits until
+ * That this node leads is an invitation to read and write its tables.  So the notifier first waits until
  * they have what earlier leaders committed.  That it no longer leads is told at once.
  *
  * The SQL function must learn that this node has ceased to lead, also if it was interrupted when
  * it was told that the node leads.  So RaftGroup.told forgets what it knows before each call.  After
  * a crash of the server nothing is known, either, and the function is called again.
  *
- * The herald is a superuser, and the function runs as its owner, like an apply function.
+ * The notifier is a superuser, and the function runs as its owner, like an apply function.
  *
  *-------------------------------------------------------------------------
  */
@@ -51,7 +51,7 @@
 
 #define CHANNEL				"raft_leader"
 
-/* What the herald has done about the current news. */
+/* What the notifier has done about the current news. */
 typedef struct Progress
 {
 	uint32		notified;		/* RaftPgState.changes of the last notification .. */
@@ -179,14 +179,14 @@ call_function(const RaftPgState *state)
 static void
 tell_function(RaftGroup *group, const RaftPgState *state)
 {
-	RaftTold	news = state->is_leader ? RAFT_TOLD_LEADER : RAFT_TOLD_NO_LEADER;
+	RaftNotified	news = state->is_leader ? RAFT_NOTIFIED_LEADER : RAFT_NOTIFIED_NO_LEADER;
 
 	if (raft_on_leader_change == NULL || raft_on_leader_change[0] == '\0' ||
-		pg_atomic_read_u32(&group->told) == news)
+		pg_atomic_read_u32(&group->notified) == news)
 		return;
 
 	/* from here on, the launcher cancels the call if it is no longer true that this node leads */
-	pg_atomic_write_u32(&group->told, state->is_leader ? RAFT_TELLING_LEADER : RAFT_TOLD_NOTHING);
+	pg_atomic_write_u32(&group->notified, state->is_leader ? RAFT_NOTIFYING_LEADER : RAFT_NOTIFIED_NOTHING);
 	pg_memory_barrier();
 	if (pg_atomic_read_u32(&group->role_changes) != state->changes)
 		ereport(ERROR,
@@ -195,7 +195,7 @@ tell_function(RaftGroup *group, const RaftPgState *state)
 	pgstat_report_activity(STATE_RUNNING, raft_on_leader_change);
 	call_function(state);
 	pgstat_report_activity(STATE_IDLE, NULL);
-	pg_atomic_write_u32(&group->told, news);
+	pg_atomic_write_u32(&group->notified, news);
 }
 
 /* --- the process --- */
@@ -207,7 +207,7 @@ await_applier(RaftGroup *group)
 	static uint32 wait_event = 0;
 
 	if (wait_event == 0)
-		wait_event = raft_wait_event_new("RaftHeraldApplied");
+		wait_event = raft_wait_event_new("RaftNotifierApplied");
 	ConditionVariablePrepareToSleep(&group->applied_cv);
 	if (!raft_group_has_caught_up(group))
 		(void) WaitLatch(MyLatch, WL_LATCH_SET | WL_EXIT_ON_PM_DEATH, 0, wait_event);
@@ -230,7 +230,7 @@ tell(RaftGroup *group, const RaftPgState *state, Progress *progress)
 		raft_call_callbacks(state);
 	progress->called = state->changes;
 	tell_function(group, state);
-	pg_atomic_write_u32(&group->role_changes_told, state->changes);
+	pg_atomic_write_u32(&group->role_changes_notified, state->changes);
 }
 
 /* Call this in a PG_CATCH block.  An error is logged only once, and not if it is due to newer news. */
@@ -248,8 +248,8 @@ handle_error(RaftGroup *group, bool is_outdated, Progress *progress, MemoryConte
 	FlushErrorState();
 	AbortOutOfAnyTransaction();
 	MemoryContextSwitchTo(context);
-	if (pg_atomic_read_u32(&group->told) == RAFT_TELLING_LEADER)
-		pg_atomic_write_u32(&group->told, RAFT_TOLD_NOTHING);
+	if (pg_atomic_read_u32(&group->notified) == RAFT_NOTIFYING_LEADER)
+		pg_atomic_write_u32(&group->notified, RAFT_NOTIFIED_NOTHING);
 	pgstat_report_activity(STATE_IDLE, NULL);
 	RESUME_INTERRUPTS();
 }
@@ -260,7 +260,7 @@ pause_after_error(Progress *progress)
 	static uint32 wait_event = 0;
 
 	if (wait_event == 0)
-		wait_event = raft_wait_event_new("RaftHeraldRetry");
+		wait_event = raft_wait_event_new("RaftNotifierRetry");
 	progress->pause_ms = progress->pause_ms == 0 ? FIRST_PAUSE_MS
 		: Min(progress->pause_ms * 2, LONGEST_PAUSE_MS);
 	(void) WaitLatch(MyLatch, WL_LATCH_SET | WL_TIMEOUT | WL_EXIT_ON_PM_DEATH, progress->pause_ms, wait_event);
@@ -312,31 +312,31 @@ take_turn(RaftGroup *group, Progress *progress)
 }
 
 static void
-herald_body(void *arg)
+notifier_body(void *arg)
 {
 	RaftGroup  *group = arg;
 	ErrorContextCallback callback = {error_context_stack, raft_group_error_context, group};
-	uint32		told = pg_atomic_read_u32(&group->role_changes_told);
+	uint32		told = pg_atomic_read_u32(&group->role_changes_notified);
 	Progress	progress = {.notified = told,.called = told};
 
 	error_context_stack = &callback;
 	raft_is_worker = false;		/* what the functions of others define or set is theirs, as in a session */
-	if (pg_atomic_read_u32(&group->told) == RAFT_TELLING_LEADER)
-		pg_atomic_write_u32(&group->told, RAFT_TOLD_NOTHING);	/* by a herald that was killed */
+	if (pg_atomic_read_u32(&group->notified) == RAFT_NOTIFYING_LEADER)
+		pg_atomic_write_u32(&group->notified, RAFT_NOTIFIED_NOTHING);	/* by a notifier that was killed */
 	SetConfigOption("default_transaction_read_only", "off", PGC_SUSET, PGC_S_OVERRIDE);
-	MemoryContextSwitchTo(AllocSetContextCreate(TopMemoryContext, "raft_pg herald", ALLOCSET_DEFAULT_SIZES));
+	MemoryContextSwitchTo(AllocSetContextCreate(TopMemoryContext, "raft_pg notifier", ALLOCSET_DEFAULT_SIZES));
 
-	while (pg_atomic_read_u32(&group->role_changes) != pg_atomic_read_u32(&group->role_changes_told))
+	while (pg_atomic_read_u32(&group->role_changes) != pg_atomic_read_u32(&group->role_changes_notified))
 		take_turn(group, &progress);
 	proc_exit(0);
 }
 
 void
-raft_herald_main(Datum arg)
+raft_notifier_main(Datum arg)
 {
-	RaftGroup  *group = raft_group_attach(DatumGetObjectId(arg), RAFT_WORKER_HERALD);
+	RaftGroup  *group = raft_group_attach(DatumGetObjectId(arg), RAFT_WORKER_NOTIFIER);
 
 	if (group == NULL)
 		proc_exit(0);
-	raft_worker_run(DatumGetObjectId(arg), 0, herald_body, group);
+	raft_worker_run(DatumGetObjectId(arg), 0, notifier_body, group);
 }

@@ -122,8 +122,8 @@ is_listed(void)
 static bool
 must_be_read_only(Oid database, Oid user)
 {
-	RaftGroup  *group = raft_group_glance(database);
-	RaftStanding standing;
+	RaftGroup  *group = raft_group_find_unlocked(database);
+	RaftLeadership leadership;
 
 	if (!raft_read_only_followers)
 		return false;
@@ -135,8 +135,8 @@ must_be_read_only(Oid database, Oid user)
 		return is_member || is_listed();
 	}
 	is_member = true;
-	raft_group_get_standing(group, &standing);
-	return !standing.is_current && (!standing.is_leader || !superuser_arg(user));
+	raft_group_get_leadership(group, &leadership);
+	return !leadership.is_current && (!leadership.is_leader || !superuser_arg(user));
 }
 
 /* Returns false if the user has set another value, or the same one. */
@@ -229,7 +229,7 @@ compare_with_role(bool is_show)
 		compared = raft_my_lxid();
 		return false;
 	}
-	raft_stop_point("comparing");
+	raft_injection_point("comparing");
 	is_forced = false;
 	read_only = must_be_read_only(MyDatabaseId, GetSessionUserId());
 
@@ -261,11 +261,11 @@ executor_start(QueryDesc *query, int flags)
 
 	if (is_client && (flags & EXEC_FLAG_EXPLAIN_ONLY) == 0 && raft_is_write(query->plannedstmt))
 	{
-		is_outdated = raft_gate_await_query(query->plannedstmt, query->snapshot);
+		is_outdated = raft_fence_await_query(query->plannedstmt, query->snapshot);
 		reconsider();
 	}
 	if (is_client)
-		raft_gate_note();
+		raft_fence_note();
 	if (compare_with_role(false) || is_outdated)
 		raft_renew_snapshot(query);
 	if (prev_executor_start_hook)
@@ -282,7 +282,7 @@ executor_end(QueryDesc *query)
 	else
 		standard_ExecutorEnd(query);
 	if (is_client)
-		raft_gate_note();
+		raft_fence_note();
 }
 
 static void
@@ -294,10 +294,10 @@ process_utility(PlannedStmt *planned, const char *text, bool read_only_tree,
 	bool		is_noted = is_client && !IsA(statement, TransactionStmt);
 	bool		pushed;
 
-	if (is_client && raft_gate_await_statement(statement, context))
+	if (is_client && raft_fence_await_statement(statement, context))
 		reconsider();
 	if (is_noted)
-		raft_gate_note();
+		raft_fence_note();
 	pushed = compare_with_role(IsA(statement, VariableShowStmt)) && raft_uses_active_snapshot(statement);
 
 	if (pushed)
@@ -311,7 +311,7 @@ process_utility(PlannedStmt *planned, const char *text, bool read_only_tree,
 	if (pushed)
 		PopActiveSnapshot();
 	if (is_noted)
-		raft_gate_note();
+		raft_fence_note();
 	is_chained = is_client && IsA(statement, TransactionStmt) && ((TransactionStmt *) statement)->chain;
 }
 
@@ -327,7 +327,7 @@ raft_prevent_if_read_only(const char *function)
 static RaftTerm
 current_term(void)
 {
-	RaftGroup  *group = raft_group_glance(MyDatabaseId);
+	RaftGroup  *group = raft_group_find_unlocked(MyDatabaseId);
 
 	return group == NULL ? 0 : pg_atomic_read_u64(&group->term);
 }
@@ -342,26 +342,26 @@ is_same_leadership(void)
 static void
 refuse_write(Oid relation)
 {
-	RaftGroup  *group = raft_group_glance(MyDatabaseId);
-	RaftStanding standing = {0};
+	RaftGroup  *group = raft_group_find_unlocked(MyDatabaseId);
+	RaftLeadership leadership = {0};
 	char	   *leader = NULL;
 
 	if (group != NULL)
-		raft_group_get_standing(group, &standing);
-	if (standing.is_leader && !standing.is_current)
+		raft_group_get_leadership(group, &leadership);
+	if (leadership.is_leader && !leadership.is_current)
 		ereport(ERROR,
 				(errcode(ERRCODE_READ_ONLY_SQL_TRANSACTION),
 				 errmsg("cannot write table \"%s\" on a leader that has not caught up", get_rel_name(relation)),
 				 errdetail("This node leads its Raft group, but still has to apply what was committed before."),
 				 errhint("Repeat the transaction.  If that does not help, raft_state() shows why the applier cannot continue.")));
-	if (standing.is_leader && !is_same_leadership())
+	if (leadership.is_leader && !is_same_leadership())
 		ereport(ERROR,
 				(errcode(ERRCODE_READ_ONLY_SQL_TRANSACTION),
 				 errmsg("cannot commit changes of table \"%s\" from an earlier leadership", get_rel_name(relation)),
 				 errdetail("This node leads its Raft group again, but another one may have done so meanwhile."),
 				 errhint("Repeat the transaction.")));
-	if (standing.leader != 0)
-		leader = raft_group_member_name(group, standing.leader);
+	if (leadership.leader != 0)
+		leader = raft_group_member_name(group, leadership.leader);
 	ereport(ERROR,
 			(errcode(ERRCODE_READ_ONLY_SQL_TRANSACTION),
 			 errmsg("cannot write table \"%s\" on a node that is not the leader of its Raft group",

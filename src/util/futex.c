@@ -24,10 +24,10 @@ StaticAssertDecl(sizeof(((Latch *) NULL)->is_set) == sizeof(uint32), "a futex ha
 #endif
 
 void
-raft_nap(long timeout_ms, uint32 wait_event)
+raft_futex_wait(long timeout_ms, uint32 wait_event)
 {
 #ifdef HAVE_FUTEX
-	long		nap_ms = timeout_ms < 0 ? RAFT_NAP_MS : Min(timeout_ms, RAFT_NAP_MS);
+	long		nap_ms = timeout_ms < 0 ? RAFT_FUTEX_MS : Min(timeout_ms, RAFT_FUTEX_MS);
 	struct timespec nap = {.tv_nsec = nap_ms * 1000 * 1000};
 
 	/* the kernel compares the word and puts us to sleep in one step, so no wake-up is missed */
@@ -44,7 +44,7 @@ raft_nap(long timeout_ms, uint32 wait_event)
 }
 
 void
-raft_rouse(Latch *latch)
+raft_futex_wake(Latch *latch)
 {
 	SetLatch(latch);			/* sends no signal unless the owner is in WaitLatch() */
 #ifdef HAVE_FUTEX

@@ -8,26 +8,26 @@
  * sleep on the latch's own word instead.
  *
  * It remains the same latch: nothing is lost if somebody calls SetLatch(), but the owner may notice it
- * RAFT_NAP_MS later.  Signals with a handler, like those that cancel or terminate, end a nap at once.
+ * RAFT_FUTEX_MS later.  Signals with a handler, like those that cancel or terminate, end a nap at once.
  *
  *-------------------------------------------------------------------------
  */
-#ifndef RAFT_NAP_H
-#define RAFT_NAP_H
+#ifndef RAFT_FUTEX_H
+#define RAFT_FUTEX_H
 
 #include "postgres.h"
 
 #include "storage/latch.h"
 
-#define RAFT_NAP_MS		20
+#define RAFT_FUTEX_MS		20
 
 /*
- * Waits until MyLatch is set, at most timeout_ms (-1 = forever), and resets it.  After RAFT_NAP_MS, or on another
+ * Waits until MyLatch is set, at most timeout_ms (-1 = forever), and resets it.  After RAFT_FUTEX_MS, or on another
  * system, this is WaitLatch(), which ends the process if the postmaster has died.
  */
-extern void raft_nap(long timeout_ms, uint32 wait_event);
+extern void raft_futex_wait(long timeout_ms, uint32 wait_event);
 
-/* SetLatch() for a process that may be in raft_nap(). */
-extern void raft_rouse(Latch *latch);
+/* SetLatch() for a process that may be in raft_futex_wait(). */
+extern void raft_futex_wake(Latch *latch);
 
-#endif							/* RAFT_NAP_H */
+#endif							/* RAFT_FUTEX_H */

@@ -4,8 +4,8 @@
  *	  Old bugs of the host that a test can put back, to prove that the tests find
  *	  them.  raft/core/mutants.h does the same for the algorithm.
  *
- * They exist only in a build with RAFT_STOP_POINTS (util/injection_point.h).  A mutant is active
- * while the stop point directory contains a file with its name and the word "mutant".
+ * They exist only in a build with RAFT_INJECTION_POINTS (util/injection_point.h).  A mutant is active
+ * while the injection point directory contains a file with its name and the word "mutant".
  * test/mutants names the test that must fail with each one ("make mutants").
  *
  *-------------------------------------------------------------------------
@@ -58,8 +58,8 @@ typedef enum RaftHostMutant
 	RAFT_MUTANT_TICK_FIRST		/* an expired deadline is handled before waiting messages */
 } RaftHostMutant;
 
-#ifdef RAFT_STOP_POINTS
-#define RAFT_HOST_MUTANT(name)	((void) RAFT_MUTANT_##name, raft_mutant(#name))
+#ifdef RAFT_INJECTION_POINTS
+#define RAFT_HOST_MUTANT(name)	((void) RAFT_MUTANT_##name, raft_injected(#name))
 #else
 #define RAFT_HOST_MUTANT(name)	false
 #endif

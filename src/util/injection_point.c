@@ -20,15 +20,15 @@
 #include "util/injection_point.h"
 #include "utils/memutils.h"
 
-#ifdef RAFT_STOP_POINTS
+#ifdef RAFT_INJECTION_POINTS
 
-#define STOP_DIRECTORY	"raft_pg_stop"
+#define STOP_DIRECTORY	"raft_pg_inject"
 
 #define LOOK_AGAIN_US	1000
 
 void		(*raft_stop_hook) (const char *name) = NULL;
 
-/* Was the stop point cleared and set again since its file was last checked? */
+/* Was the injection point cleared and set again since its file was last checked? */
 static bool
 is_another(const struct stat *now, const struct stat *before)
 {
@@ -36,7 +36,7 @@ is_another(const struct stat *now, const struct stat *before)
 		now->st_ctim.tv_sec != before->st_ctim.tv_sec || now->st_ctim.tv_nsec != before->st_ctim.tv_nsec;
 }
 
-/* Reads the action that the stop point's file requests of this process; false if none. */
+/* Reads the action that the injection point's file requests of this process; false if none. */
 static bool
 is_set(const char *name, char action[16], struct stat *which)
 {
@@ -57,7 +57,7 @@ is_set(const char *name, char action[16], struct stat *which)
 	return words == 1 || (words == 2 && pid == MyProcPid);
 }
 
-/* Tells the test that a process has reached the stop point. */
+/* Tells the test that a process has reached the injection point. */
 static void
 announce(const char *name)
 {
@@ -96,7 +96,7 @@ count_allocation(MemoryContext context, Size size)
 	ereport(ERROR,
 			(errcode(ERRCODE_OUT_OF_MEMORY),
 			 errmsg("out of memory"),
-			 errdetail_internal("Stop point \"%s\".", failing_point)));
+			 errdetail_internal("Injection point \"%s\".", failing_point)));
 }
 
 /* The server has reserves for error messages, and does not allocate in critical sections. */
@@ -154,10 +154,10 @@ let_memory_run_out(const char *name, int allocations)
 	allocations_left = allocations;
 }
 
-/* --- stop points --- */
+/* --- injection points --- */
 
 void
-raft_stop_point(const char *name)
+raft_injection_point(const char *name)
 {
 	int			saved_errno = errno;
 	char		action[16];
@@ -184,11 +184,11 @@ raft_stop_point(const char *name)
 		announced = true;
 		first = now;
 		if (strcmp(action, "error") == 0)
-			ereport(ERROR, (errmsg("stop point \"%s\"", name)));
+			ereport(ERROR, (errmsg("injection point \"%s\"", name)));
 		if (strcmp(action, "damage") == 0)
-			ereport(ERROR, (errcode(ERRCODE_DATA_CORRUPTED), errmsg("stop point \"%s\"", name)));
+			ereport(ERROR, (errcode(ERRCODE_DATA_CORRUPTED), errmsg("injection point \"%s\"", name)));
 		if (strcmp(action, "fatal") == 0)
-			ereport(FATAL, (errmsg("stop point \"%s\"", name)));
+			ereport(FATAL, (errmsg("injection point \"%s\"", name)));
 		if (strcmp(action, "crash") == 0)
 			kill(MyProcPid, SIGKILL);
 		if (strcmp(action, "wait") != 0)
@@ -199,7 +199,7 @@ raft_stop_point(const char *name)
 }
 
 bool
-raft_mutant(const char *name)
+raft_injected(const char *name)
 {
 	char		action[16];
 	struct stat which;
@@ -207,4 +207,4 @@ raft_mutant(const char *name)
 	return is_set(name, action, &which) && strcmp(action, "mutant") == 0;
 }
 
-#endif							/* RAFT_STOP_POINTS */
+#endif							/* RAFT_INJECTION_POINTS */

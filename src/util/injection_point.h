@@ -4,9 +4,9 @@
  *	  Named places in the code where a test can hold a process, make it fail,
  *	  or put an old bug back.
  *
- * They exist only in test builds with RAFT_STOP_POINTS (make STOP_POINTS=1); in any other
- * build they compile to nothing.  To set a stop point, a test creates a file with its name
- * in the directory "raft_pg_stop" below the data directory.  The file contains an action,
+ * They exist only in test builds with RAFT_INJECTION_POINTS (make INJECTION_POINTS=1); in any other
+ * build they compile to nothing.  To set an injection point, a test creates a file with its name
+ * in the directory "raft_pg_inject" below the data directory.  The file contains an action,
  * and optionally the only process that it is meant for:
  *
  *		wait [pid]		hold the process, without processing interrupts, until the file is
@@ -17,19 +17,19 @@
  *		crash [pid]		kill the process with SIGKILL
  *		memory:N [pid]	let the Nth allocation from here on fail, once; the file is removed at
  *						once, and "name.reached" appears when that has happened
- *		mutant			activate the old bug that raft_mutant() asks for
+ *		mutant			activate the old bug that raft_injected() asks for
  *
  * A test that is itself a function in the process sets raft_stop_hook instead.  It can then
- * play several processes, and let one of them go on while another is at a stop point.
+ * play several processes, and let one of them go on while another is at an injection point.
  *
  *-------------------------------------------------------------------------
  */
-#ifndef RAFT_STOP_POINT_H
-#define RAFT_STOP_POINT_H
+#ifndef RAFT_INJECTION_POINT_H
+#define RAFT_INJECTION_POINT_H
 
-#ifdef RAFT_STOP_POINTS
+#ifdef RAFT_INJECTION_POINTS
 
-extern void raft_stop_point(const char *name);
+extern void raft_injection_point(const char *name);
 
 /* Called at each point of this process, which then looks for no file; NULL = none. */
 extern void (*raft_stop_hook) (const char *name);
@@ -43,13 +43,13 @@ typedef void (*RaftAllocationWatcher) (struct MemoryContextData *context, size_t
 extern __attribute__((visibility("default"))) void raft_watch_allocations(RaftAllocationWatcher new_watcher);
 
 /* Is the old bug with this name active? */
-extern bool raft_mutant(const char *name);
+extern bool raft_injected(const char *name);
 
 #else
 
-#define raft_stop_point(name)	((void) 0)
-#define raft_mutant(name)		false
+#define raft_injection_point(name)	((void) 0)
+#define raft_injected(name)		false
 
 #endif
 
-#endif							/* RAFT_STOP_POINT_H */
+#endif							/* RAFT_INJECTION_POINT_H */

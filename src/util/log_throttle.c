@@ -19,46 +19,46 @@
 #define LONGEST_INTERVAL	(3600 * USECS_PER_SEC)
 
 static bool
-was_said(const RaftReminder *reminder, uint32 hash)
+was_said(const RaftLogThrottle *throttle, uint32 hash)
 {
-	uint32		kept = Min(reminder->n_reasons, RAFT_REMINDER_REASONS);
+	uint32		kept = Min(throttle->n_reasons, RAFT_LOG_THROTTLE_REASONS);
 
 	for (uint32 i = 0; i < kept; i++)
 	{
-		if (reminder->reasons[i] == hash)
+		if (throttle->reasons[i] == hash)
 			return true;
 	}
 	return false;
 }
 
 bool
-raft_reminder_due(RaftReminder *reminder, const char *reason)
+raft_log_throttle_due(RaftLogThrottle *throttle, const char *reason)
 {
 	RaftTime	now = raft_now();
 	uint32		hash = string_hash(reason, strlen(reason) + 1);
 
-	if (reminder->since == 0)
+	if (throttle->since == 0)
 	{
-		reminder->since = now;
-		reminder->interval = FIRST_INTERVAL;
+		throttle->since = now;
+		throttle->interval = FIRST_INTERVAL;
 	}
 
-	if (!was_said(reminder, hash))
-		reminder->reasons[reminder->n_reasons++ % RAFT_REMINDER_REASONS] = hash;
-	else if (now - reminder->said < reminder->interval)
+	if (!was_said(throttle, hash))
+		throttle->reasons[throttle->n_reasons++ % RAFT_LOG_THROTTLE_REASONS] = hash;
+	else if (now - throttle->said < throttle->interval)
 		return false;
 	else
-		reminder->interval = Min(reminder->interval * 2, LONGEST_INTERVAL);
+		throttle->interval = Min(throttle->interval * 2, LONGEST_INTERVAL);
 
-	reminder->said = now;
+	throttle->said = now;
 	return true;
 }
 
 bool
-raft_reminder_end(RaftReminder *reminder)
+raft_log_throttle_end(RaftLogThrottle *throttle)
 {
-	bool		held = reminder->since != 0;
+	bool		held = throttle->since != 0;
 
-	memset(reminder, 0, sizeof(*reminder));
+	memset(throttle, 0, sizeof(*throttle));
 	return held;
 }

@@ -9,26 +9,26 @@
  *
  *-------------------------------------------------------------------------
  */
-#ifndef RAFT_REMINDER_H
-#define RAFT_REMINDER_H
+#ifndef RAFT_LOG_THROTTLE_H
+#define RAFT_LOG_THROTTLE_H
 
 #include "raft_pg.h"
 
-#define RAFT_REMINDER_REASONS	8
+#define RAFT_LOG_THROTTLE_REASONS	8
 
-typedef struct RaftReminder
+typedef struct RaftLogThrottle
 {
 	RaftTime	since;			/* start of the condition; 0 = it does not hold */
 	RaftTime	said;			/* last time it was logged */
 	RaftTime	interval;		/* time from then to the next reminder */
 	uint32		n_reasons;		/* number of reasons logged so far */
-	uint32		reasons[RAFT_REMINDER_REASONS]; /* hashes of the latest ones */
-} RaftReminder;
+	uint32		reasons[RAFT_LOG_THROTTLE_REASONS]; /* hashes of the latest ones */
+} RaftLogThrottle;
 
 /* Call this whenever the condition holds; returns true if the reason should be logged now. */
-extern bool raft_reminder_due(RaftReminder *reminder, const char *reason);
+extern bool raft_log_throttle_due(RaftLogThrottle *throttle, const char *reason);
 
 /* Ends the condition.  Returns false if it did not hold. */
-extern bool raft_reminder_end(RaftReminder *reminder);
+extern bool raft_log_throttle_end(RaftLogThrottle *throttle);
 
-#endif							/* RAFT_REMINDER_H */
+#endif							/* RAFT_LOG_THROTTLE_H */

@@ -8,7 +8,7 @@
  * or a partition key and folds its constants.  So all of that happens within raft_become_user().
  * src/README.md lists the places, and test/house/users checks that there is no other way.
  *
- * The copier cannot create the objects of other roles that way, since these may lack the
+ * The snapshot worker cannot create the objects of other roles that way, since these may lack the
  * privileges to do it themselves.  There, each function of such a role runs as its owner.  Those
  * of superusers must not be volatile, as are all that change something or read files.
  *
@@ -43,7 +43,7 @@
 /* PostgreSQL has no role without privileges.  This one can only request a checkpoint. */
 #define HARMLESS_ROLE			ROLE_PG_CHECKPOINT
 
-/* The statement that the copier executes with its own privileges. */
+/* The statement that the snapshot worker executes with its own privileges. */
 static struct
 {
 	bool		is_running;
@@ -92,7 +92,7 @@ raft_become_self(const RaftSelf *self)
 	SetUserIdAndSecContext(self->user, self->security);
 }
 
-/* For a statement of the copier, PostgreSQL also changes the user itself, as to build an index. */
+/* For a statement of the snapshot worker, PostgreSQL also changes the user itself, as to build an index. */
 bool
 raft_is_inert(void)
 {
@@ -215,7 +215,7 @@ raft_confine_input(FmgrInfo *input, Oid type)
 		confine_calls(input, user);
 }
 
-/* --- statements of the copier --- */
+/* --- statements of the snapshot worker --- */
 
 void
 raft_restrict_functions(bool on)

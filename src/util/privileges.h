@@ -27,7 +27,7 @@ typedef struct RaftSelf
 	bool		discards;		/* cursors and temporary objects */
 } RaftSelf;
 
-/* Registers the hooks for raft_restrict_functions(), in the copier alone. */
+/* Registers the hooks for raft_restrict_functions(), in the snapshot worker alone. */
 extern void raft_privileges_init(void);
 
 /*
@@ -47,7 +47,7 @@ extern bool raft_is_inert(void);
 extern void raft_confine_input(FmgrInfo *input, Oid type);
 
 /*
- * Brackets one statement that the copier executes with its own privileges.  Functions of other
+ * Brackets one statement that the snapshot worker executes with its own privileges.  Functions of other
  * roles run as their owners meanwhile.  The hook for access to objects asks about each function.
  */
 extern void raft_restrict_functions(bool on);

@@ -45,7 +45,7 @@ int			raft_propose_timeout_ms = 30000;
 bool		raft_read_only_followers = true;
 char	   *raft_databases = NULL;
 int			raft_deposed_session_timeout_ms = -1;
-bool		raft_definitions_are_common = true;
+bool		raft_ddl_is_replicated = true;
 char	   *raft_request_id = NULL;
 void		(*raft_request_id_hook) (void) = NULL;
 char	   *raft_on_leader_change = NULL;
@@ -373,10 +373,10 @@ define_reloadable_settings(void)
 							   PGC_SIGHUP, GUC_LIST_INPUT,
 							   check_databases, NULL, NULL);
 
-	DefineCustomBoolVariable("raft_pg.replicate_definitions",
+	DefineCustomBoolVariable("raft_pg.replicate_ddl",
 							 "Statements that define, alter or drop what all nodes have in common are executed on all of them.",
 							 "Switch this off to define something on a single node.",
-							 &raft_definitions_are_common,
+							 &raft_ddl_is_replicated,
 							 true,
 							 PGC_SUSET, 0,
 							 NULL, NULL, NULL);
@@ -415,7 +415,7 @@ define_reloadable_settings(void)
 
 	DefineCustomStringVariable("raft_pg.request_id",
 							   "Id of the current transaction: the group commits only one with this id.",
-							   "Use SET LOCAL. raft_transaction_status() tells what has become of it.",
+							   "Use SET LOCAL. raft_resolve_request() tells what has become of it.",
 							   &raft_request_id,
 							   "",
 							   PGC_USERSET, 0,

@@ -48,14 +48,14 @@ extern int	raft_request_retention_s;	/* how long results of requests are kept */
 extern char *raft_databases;	/* those that are read-only while they have no node */
 extern bool raft_read_only_followers;	/* sessions of a node that does not lead are read-only */
 extern int	raft_deposed_session_timeout_ms;	/* until sessions of a former leader are ended; -1 = never */
-extern bool raft_record_events; /* for a replay in the laboratory */
+extern bool raft_record_events; /* for a replay in the simulator */
 extern int	raft_record_events_limit_mb;	/* maximum size of a recording */
 extern bool raft_lease_reads;	/* the leader answers reads without asking the others */
 
 /* Settings of a session or a database. */
 extern bool raft_forward_proposals;	/* to the leader, if this node is not */
 extern bool raft_linearizable_reads;	/* no statement sees less than was committed before */
-extern bool raft_definitions_are_common;	/* such as CREATE TABLE, in replicated schemas */
+extern bool raft_ddl_is_replicated;	/* such as CREATE TABLE, in replicated schemas */
 extern char *raft_request_id;	/* of the current transaction; "" = none */
 extern void (*raft_request_id_hook) (void); /* called when a transaction sets it */
 extern char *raft_on_leader_change; /* name of a function; "" = none */

@@ -192,9 +192,9 @@ execute_write(RaftNode *node, const RaftEvent *event, const RaftWrite *write)
 		size = node->records.len;
 	}
 
-	raft_stop_point("writing");
+	raft_injection_point("writing");
 	raft_log_write(node->writer, write, records, size, node->commit);
-	raft_stop_point("written");
+	raft_injection_point("written");
 	node->written = write->op;
 	if (write->term != node->written_term)
 	{
@@ -379,7 +379,7 @@ execute_commit(RaftNode *node, const RaftAction *action)
 		node->ready = action->u.commit.ready;
 		pg_write_barrier();		/* skips_end must be visible before */
 		pg_atomic_write_u64(&node->group->ready, node->ready);
-		raft_stop_point("ready");
+		raft_injection_point("ready");
 	}
 }
 
@@ -515,7 +515,7 @@ execute(RaftNode *node, const RaftEvent *event, const RaftAction *action)
 			if (action->u.needed.stuck)
 				raft_node_need_repair(node, action->u.needed.from, action->u.needed.at_least);
 			else
-				raft_node_need_copy(node, action->u.needed.from, action->u.needed.at_least);
+				raft_node_need_snapshot(node, action->u.needed.from, action->u.needed.at_least);
 			break;
 		case RAFT_ACTION_TRANSFER:
 			raft_node_note_successor(node, action->u.transfer.to);
@@ -567,7 +567,7 @@ request_flush(RaftNode *node)
 
 	if (node->n_unflushed > 0 ? last->op == node->written : node->durable == node->written)
 		return;
-	raft_stop_point("placed");
+	raft_injection_point("placed");
 	raft_peers_flush(node->peers);
 
 	/* without a free slot, the last one covers more ops, which then count as durable a little later */
@@ -613,9 +613,9 @@ report_durable(RaftNode *node)
 	memmove(node->unflushed, node->unflushed + n, node->n_unflushed * sizeof(RaftUnflushed));
 
 	node->now = raft_now();
-	raft_stop_point("durable");
+	raft_injection_point("durable");
 	raft_node_step(node, &event);
-	raft_stop_point("reported");
+	raft_injection_point("reported");
 	return true;
 }
 

@@ -70,7 +70,7 @@ raft_node_settings(void)
 	settings.disk_timeout = (RaftTime) raft_disk_timeout_ms * 1000;
 	settings.priority = (uint32) raft_priority;
 	settings.lease = raft_lease_reads ? settings.election_timeout : 0;
-	settings.spare_time = raft_batch_delay();
+	settings.batch_delay = raft_batch_delay();
 	settings.max_replay_lag = (RaftTime) raft_max_replay_lag_ms * 1000;
 	/* half of the peer's inbox, if it has the same settings */
 	settings.max_inflight_bytes = Min((uint32) raft_inbox_size_kb * 1024 / 2, MAX_INFLIGHT_BYTES);
@@ -124,7 +124,7 @@ keep_base(RaftLogBase *base)
 /*
  * Returns false if the extension or the row does not exist.
  *
- * The copier may be installing a copy.  So read how far the applier is before the tables:
+ * The snapshot worker may be installing a copy.  So read how far the applier is before the tables:
  * the log will then contain that entry, or continue after the copy.
  */
 static bool
@@ -275,12 +275,12 @@ create_node(RaftGroup *group, const RaftNodeOrigin *row)
 	node->group = group;
 	node->id = row->identity.node;
 	strlcpy(node->name, row->name, sizeof(node->name));
-	node->turn_context = AllocSetContextCreate(TopMemoryContext, "raft_pg turn",
+	node->iteration_context = AllocSetContextCreate(TopMemoryContext, "raft_pg turn",
 											   ALLOCSET_DEFAULT_SIZES);
 	initStringInfo(&node->records);
 	initStringInfo(&node->range);
-	node->taken = palloc(RAFT_TURN_PROPOSALS * sizeof(RaftTaken));
-	node->proposed = palloc(RAFT_TURN_PROPOSALS * sizeof(RaftEntry));
+	node->taken = palloc(RAFT_ITERATION_PROPOSALS * sizeof(RaftTaken));
+	node->proposed = palloc(RAFT_ITERATION_PROPOSALS * sizeof(RaftEntry));
 	node->received = palloc(RAFT_MAX_MESSAGE_ENTRIES * sizeof(RaftEntry));
 	node->status.role_since = node->status.started = GetCurrentTimestamp();
 	return node;
@@ -382,11 +382,11 @@ raft_node_start(RaftGroup *group, Oid database)
 	{
 		raft_node_opening_log = false;
 		introduce(group, &row);
-		raft_node_copy_first(group, &row);
+		raft_node_first_snapshot(group, &row);
 		raft_node_opening_log = true;
 		(void) read_row(group, &row);
 	}
-	raft_stop_point("opening");
+	raft_injection_point("opening");
 	node = raft_node_boot(group, &row);
 	note_log_created(&row.identity);
 	raft_node_publish(node);
@@ -398,7 +398,7 @@ find_proposer(void *arg, RaftIndex index, const RaftEntry *entry)
 {
 	const RaftNode *node = arg;
 
-	if (entry->origin.node == node->id && raft_order_is_given(node->group, entry->origin.slot))
+	if (entry->origin.node == node->id && raft_order_is_queued(node->group, entry->origin.slot))
 		raft_order_placed(node->group, entry->origin.slot, index, entry->clock);
 }
 
@@ -411,7 +411,7 @@ find_transactions(RaftNode *node, RaftIndex last)
 {
 	RaftIndex	seen = pg_atomic_read_u64(&node->group->visible);
 
-	if (!raft_order_has_given(node->group))
+	if (!raft_order_has_queued(node->group))
 		return;
 	while (seen < last)
 	{
@@ -421,7 +421,7 @@ find_transactions(RaftNode *node, RaftIndex last)
 			break;
 		seen = end;
 	}
-	raft_order_refuse_given(node->group);
+	raft_order_refuse_queued(node->group);
 }
 
 RaftNode *

@@ -63,10 +63,10 @@ raft_node_advance_change(RaftNode *node)
 	raft_core_status(node->core, &node->published);
 	active = raft_node_config(node, node->config_index);
 	if (!raft_members_decode(active->data, active->size, &members) ||
-		!raft_change_advance(&node->published, &members, &next))
+		!raft_confchange_advance(&node->published, &members, &next))
 		return false;
 
-	raft_stop_point(node->is_joint ? "leave_joint" : "enter_joint");
+	raft_injection_point(node->is_joint ? "leave_joint" : "enter_joint");
 	data = palloc(RAFT_MAX_CONFIG_BYTES);
 	return raft_node_propose_config(node, data,
 									(uint32) raft_members_encode(data, RAFT_MAX_CONFIG_BYTES, &next));
@@ -117,7 +117,7 @@ raft_node_end_if_removed(RaftNode *node)
 		return;
 	ereport(LOG,
 			(errmsg("Raft node \"%s\" was removed from its group and stops", node->name)));
-	raft_stop_point("removed");
+	raft_injection_point("removed");
 	StartTransactionCommand();
 	PushActiveSnapshot(GetTransactionSnapshot());
 	raft_node_row_set_removed();

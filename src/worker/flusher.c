@@ -44,7 +44,7 @@ wait_for_request(void)
 		wait_event = raft_wait_event_new("RaftFlusherMain");
 
 	pgstat_report_wal(false);
-	raft_nap(-1, wait_event);
+	raft_futex_wait(-1, wait_event);
 }
 
 void
@@ -72,9 +72,9 @@ raft_flusher_main(Datum arg)
 			wait_for_request();
 			continue;
 		}
-		raft_stop_point("flushing");
+		raft_injection_point("flushing");
 		XLogFlush(wanted);
-		raft_stop_point("flushed");
+		raft_injection_point("flushed");
 		flushed = wanted;
 		raft_group_wake_node(group);
 	}

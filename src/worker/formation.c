@@ -116,7 +116,7 @@ raft_node_take_members(RaftNode *node, RaftIndex index, const RaftConfig *config
 	}
 	node->n_members = (int) config->n_members;
 	node->identified = config->identified;
-	node->is_changing = raft_change_is_under_way(config);
+	node->is_changing = raft_confchange_is_under_way(config);
 	node->is_joint = false;
 	for (uint32 i = 0; i < config->n_members; i++)
 		node->is_joint |= (config->members[i].flags & RAFT_MEMBER_OUTGOING) != 0;
@@ -179,7 +179,7 @@ raft_node_name_logs(RaftNode *node)
 	size = encode_named(node, data);
 	if (size == 0)
 		return;
-	raft_stop_point("name_logs");
+	raft_injection_point("name_logs");
 	node->named_at = node->commit;	/* if it is refused, try again after the next commit */
 	(void) raft_node_propose_config(node, data, size);
 }

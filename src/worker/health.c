@@ -169,12 +169,12 @@ raft_node_watch_successors(RaftNode *node)
 
 	/* a new leader has not heard from anybody yet */
 	status->no_successor = node->alone_since != 0 && node->now >= node->alone_since + raft_election_timeout();
-	if (status->no_successor && raft_reminder_due(&node->alone, ""))
+	if (status->no_successor && raft_log_throttle_due(&node->alone, ""))
 		ereport(WARNING,
 				(errmsg("no other member could take over from Raft node \"%s\"", node->name),
 				 errdetail_internal("%s", raft_describe_successors(node->group, status, RAFT_ANY_SUCCESSOR)),
 				 errhint("See raft_cluster.")));
-	if (!status->no_successor && raft_reminder_end(&node->alone) && node->role == RAFT_LEADER)
+	if (!status->no_successor && raft_log_throttle_end(&node->alone) && node->role == RAFT_LEADER)
 		ereport(LOG,
 				(errmsg("another member could take over from Raft node \"%s\" again", node->name)));
 }

@@ -29,9 +29,9 @@
 #include "util/log_throttle.h"
 
 /* Limits of one turn of the main loop.  The next turn takes the rest. */
-#define RAFT_TURN_FRAMES	512
-#define RAFT_TURN_BYTES		(1024 * 1024)
-#define RAFT_TURN_PROPOSALS 1024
+#define RAFT_ITERATION_FRAMES	512
+#define RAFT_ITERATION_BYTES		(1024 * 1024)
+#define RAFT_ITERATION_PROPOSALS 1024
 
 /* The index that a member or our own applier has confirmed, and since when. */
 typedef struct RaftConfirmed
@@ -89,7 +89,7 @@ typedef struct RaftNode
 	RaftLogWriter *writer;
 	RaftLogReader *reader;
 	RaftPeers  *peers;
-	MemoryContext turn_context; /* reset at each turn */
+	MemoryContext iteration_context; /* reset at each turn */
 
 	RaftTime	now;			/* time of this turn; updated after a flush */
 	RaftTime	deadline;		/* time of the core's next tick */
@@ -136,7 +136,7 @@ typedef struct RaftNode
 	RaftTime	repaired_at;	/* when the last repair was seen running */
 	RaftTime	repair_pause;	/* from then to the next one */
 	RaftTime	alone_since;	/* leader: nobody could take over since then; 0 = somebody could */
-	RaftReminder alone;
+	RaftLogThrottle alone;
 
 	/* leader: the logs of a quorum have had no room for so many bytes since then (space.c) */
 	uint64		short_of;		/* 0 = nothing is missing */
@@ -154,7 +154,7 @@ typedef struct RaftNode
 	StringInfoData range;		/* read from the log for sending */
 	RaftIndex	range_first;	/* first index in "range"; 0 = empty */
 	RaftIndex	range_last;
-	RaftTaken  *taken;			/* has RAFT_TURN_PROPOSALS elements */
+	RaftTaken  *taken;			/* has RAFT_ITERATION_PROPOSALS elements */
 	RaftEntry  *proposed;		/* the same as entries */
 	RaftEntry  *received;		/* entries of the current frame; has RAFT_MAX_MESSAGE_ENTRIES elements */
 	const uint8 *frame;			/* the current frame; NULL outside its step */
@@ -304,13 +304,13 @@ extern void raft_node_resign(RaftNode *node);
  * which its log will start.  Raises an error if that fails, and the launcher restarts the
  * worker.
  */
-extern void raft_node_copy_first(RaftGroup *group, const RaftNodeOrigin *origin);
+extern void raft_node_first_snapshot(RaftGroup *group, const RaftNodeOrigin *origin);
 
 /* Requests a copy of the leader's state, at this index or a later one. */
-extern void raft_node_need_copy(RaftNode *node, RaftNodeId leader, RaftIndex least);
+extern void raft_node_need_snapshot(RaftNode *node, RaftNodeId leader, RaftIndex least);
 
 /* Reports an installed copy to the core. */
-extern void raft_node_observe_copy(RaftNode *node);
+extern void raft_node_observe_snapshot(RaftNode *node);
 extern void raft_node_begin_log(RaftNode *node, const RaftWrite *write);
 
 /* --- health.c --- */

@@ -8,7 +8,7 @@
  *
  *	- while its last batch is not durable (worker.c),
  *	- while that is not committed, if the followers are near, and
- *	- while many others wait for their turn (raft_turns_batch_is_due()).
+ *	- while many others wait for their turn (raft_commit_order_batch_is_due()).
  *
  * Followers are near if they have lately confirmed a batch about as soon as our own disk.  If they take longer now, then
  * they are busy, and more batches would make it worse.  To distant ones, several batches are on the way at a time.

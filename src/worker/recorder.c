@@ -1,7 +1,7 @@
 /*-------------------------------------------------------------------------
  *
  * recorder.c
- *	  Records the events of this node's core in a file that the laboratory can replay
+ *	  Records the events of this node's core in a file that the simulator can replay
  *	  (raft/wire/eventlog.h, test/sim/replay.c).
  *
  * Each start of the node worker has its own file, because a replay must begin where the core began.

@@ -81,7 +81,7 @@ report_level(RaftNode *node, uint64 percent)
 	ereport(WARNING,
 			(errcode(ERRCODE_CONFIGURATION_LIMIT_EXCEEDED),
 			 errmsg("Raft log is %llu%% full", (unsigned long long) percent),
-			 errdetail_internal("%s", raft_group_describe_held(node->group, &node->status.held)),
+			 errdetail_internal("%s", raft_describe_retention(node->group, &node->status.held)),
 			 errhint("Entries are dropped once this node has applied them. When there is no room, proposals are refused.")));
 }
 
@@ -146,7 +146,7 @@ watch_elections(RaftNode *node)
 				(errcode(ERRCODE_CONFIGURATION_LIMIT_EXCEEDED),
 				 errmsg("%s", raft_log_trouble_text(now)),
 				 errdetail("This node cannot become leader until entries are dropped.  %s",
-						   raft_group_describe_held(node->group, &node->status.held)),
+						   raft_describe_retention(node->group, &node->status.held)),
 				 errhint("Entries are dropped once this node has applied them: see \"apply_error\" and \"apply_blocked_by\" in pg_stat_raft.")));
 }
 
@@ -174,7 +174,7 @@ raft_node_watch_log(RaftNode *node)
 }
 
 char *
-raft_group_describe_held(RaftGroup *group, const RaftHeld *held)
+raft_describe_retention(RaftGroup *group, const RaftRetention *held)
 {
 	char	   *name = held->by == 0 ? NULL : raft_group_member_name(group, held->by);
 

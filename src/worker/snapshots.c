@@ -4,7 +4,7 @@
  *	  Copies of another member's state, for a node that joins, and for one whose log
  *	  cannot be continued.  The log continues after the copy.
  *
- * The copier (src/replication/snapshot) does the work.  This file passes on the core's requests, and tells the core
+ * The snapshot worker (src/replication/snapshot) does the work.  This file passes on the core's requests, and tells the core
  * what was installed.
  *
  *-------------------------------------------------------------------------
@@ -19,11 +19,11 @@
 #define LONGEST_PAUSE	(60 * 1000 * 1000)
 
 void
-raft_node_copy_first(RaftGroup *group, const RaftNodeOrigin *origin)
+raft_node_first_snapshot(RaftGroup *group, const RaftNodeOrigin *origin)
 {
 	RaftGroupConfig *members = palloc0(sizeof(RaftGroupConfig));
 
-	/* publish the members, so that the copier can choose one */
+	/* publish the members, so that the snapshot worker can choose one */
 	members->size = origin->bootstrap_size;
 	memcpy(members->data, origin->bootstrap, origin->bootstrap_size);
 	raft_publish(&group->config, members);
@@ -40,7 +40,7 @@ raft_node_copy_first(RaftGroup *group, const RaftNodeOrigin *origin)
  * configuration, if it has joined while this node was absent.
  */
 void
-raft_node_need_copy(RaftNode *node, RaftNodeId leader, RaftIndex least)
+raft_node_need_snapshot(RaftNode *node, RaftNodeId leader, RaftIndex least)
 {
 	/* a witness that leads has no state to copy, but another member may have */
 	bool		any = raft_node_is_witness(node, leader) && !node->group->is_witness;
@@ -60,7 +60,7 @@ raft_node_need_copy(RaftNode *node, RaftNodeId leader, RaftIndex least)
 
 /* Call this before reading the applier's progress, which may already include the copy. */
 void
-raft_node_observe_copy(RaftNode *node)
+raft_node_observe_snapshot(RaftNode *node)
 {
 	RaftGroup  *group = node->group;
 	RaftEvent	event = {.type = RAFT_EVENT_INSTALLED};

@@ -36,12 +36,12 @@
 #define STUCK_PATIENCE_MS	10000
 
 /* Active while entries are being dropped that a member lacks. */
-static RaftReminder laggards = {0};
+static RaftLogThrottle laggards = {0};
 
 static uint64
 reserve(RaftNode *node)
 {
-	if (raft_mutant("no_reserve"))
+	if (raft_injected("no_reserve"))
 		return 0;
 	return Max(MIN_RESERVE_BYTES, raft_log_capacity(node->writer) / RESERVE_SHARE);
 }
@@ -190,7 +190,7 @@ give_up_laggards(RaftNode *node, const RaftStatus *status, uint64 capacity)
 		upto = Min(upto, raft_log_index_to_free(node->reader, used - kept));
 	if (upto < status->first)
 		return;
-	if (raft_reminder_due(&laggards, ""))
+	if (raft_log_throttle_due(&laggards, ""))
 		ereport(LOG,
 				(errmsg("dropping entries %llu to %llu of the Raft log, which a member lacks",
 						(unsigned long long) status->first, (unsigned long long) upto),
@@ -222,7 +222,7 @@ raft_node_compact(RaftNode *node)
 	/* drop a whole step; less only if proposals or terms need room */
 	if (droppable(status) >= node->goal)
 	{
-		(void) raft_reminder_end(&laggards);
+		(void) raft_log_throttle_end(&laggards);
 		drop(node, node->goal);
 	}
 	else if (own_room(node) < raft_max_command_bytes() || !log_is_filling)

@@ -57,7 +57,7 @@ reload_settings(RaftNode *node)
 	raft_recorder_reload(node);
 
 	/* the reload may have fixed a file that prevented a connection */
-	raft_peers_hurry(node->peers);
+	raft_peers_reconnect_now(node->peers);
 }
 
 static void
@@ -75,7 +75,7 @@ handle_interrupts(RaftNode *node)
 	{
 		ProcessCatchupInterrupt();
 		/* it ran a transaction, which leaves us in a memory context that is never reset */
-		MemoryContextSwitchTo(node->turn_context);
+		MemoryContextSwitchTo(node->iteration_context);
 	}
 }
 
@@ -134,7 +134,7 @@ receive(RaftNode *node)
 	Size		bytes = 0;
 	int			n;
 
-	for (n = 0; n < RAFT_TURN_FRAMES && bytes < RAFT_TURN_BYTES; n++)
+	for (n = 0; n < RAFT_ITERATION_FRAMES && bytes < RAFT_ITERATION_BYTES; n++)
 	{
 		RaftInboxItem item;
 
@@ -247,11 +247,11 @@ static void
 propose(RaftNode *node)
 {
 	/* a batch is one write, which must leave room for others in the ring */
-	Size		max_bytes = Min(RAFT_TURN_BYTES, (Size) raft_ring_size_kb * 1024 / 4);
+	Size		max_bytes = Min(RAFT_ITERATION_BYTES, (Size) raft_ring_size_kb * 1024 / 4);
 
 	/* what a quorum has no room for stays in the queue: half of it is for data, half for headers */
 	uint64		half = raft_node_quorum_room(node) / 2;
-	int			most = (int) Max(Min(half / RAFT_RECORD_HEADER, RAFT_TURN_PROPOSALS), 1);
+	int			most = (int) Max(Min(half / RAFT_RECORD_HEADER, RAFT_ITERATION_PROPOSALS), 1);
 	int			n = raft_proposals_take(node->group, node->taken, most, Min(max_bytes, half));
 	RaftEvent	event = {.type = RAFT_EVENT_PROPOSE};
 
@@ -267,7 +267,7 @@ propose(RaftNode *node)
 			raft_node_make_entry(node, &node->taken[i], &node->proposed[i]);
 		event.u.propose.entries = node->proposed;
 		event.u.propose.n_entries = (uint32) n;
-		raft_stop_point("taken");
+		raft_injection_point("taken");
 		raft_node_step(node, &event);
 	}
 	raft_proposals_done(node->group);
@@ -315,19 +315,19 @@ wait_for_work(RaftNode *node)
 static void
 turn(RaftNode *node)
 {
-	raft_stop_point("turn");
-	MemoryContextReset(node->turn_context);
-	MemoryContextSwitchTo(node->turn_context);
+	raft_injection_point("iteration");
+	MemoryContextReset(node->iteration_context);
+	MemoryContextSwitchTo(node->iteration_context);
 	node->now = raft_now();
-	node->status.turns++;
+	node->status.iterations++;
 
 	handle_interrupts(node);
-	raft_stop_point("turn");
+	raft_injection_point("iteration");
 	report_unreachable(node);
 	raft_node_settle(node);
 	if (RAFT_HOST_MUTANT(TICK_FIRST))
 		tick(node);
-	raft_node_observe_copy(node);
+	raft_node_observe_snapshot(node);
 	raft_node_observe_applier(node);
 	receive(node);
 	raft_node_watch_applier(node);
@@ -355,7 +355,7 @@ static void
 report_running(RaftGroup *group, RaftNode *node)
 {
 	LWLockAcquire(raft_shared->lock, LW_EXCLUSIVE);
-	(void) raft_life_event(group, RAFT_LIFE_NODE_READY);
+	(void) raft_group_event(group, RAFT_GROUP_EVENT_NODE_READY);
 	LWLockRelease(raft_shared->lock);
 
 	raft_group_set_error(group, NULL, NULL);
@@ -400,7 +400,7 @@ record_error(RaftGroup *group)
 		return;
 
 	LWLockAcquire(raft_shared->lock, LW_EXCLUSIVE);
-	(void) raft_life_event(group, RAFT_LIFE_GAVE_UP);
+	(void) raft_group_event(group, RAFT_GROUP_EVENT_GAVE_UP);
 	LWLockRelease(raft_shared->lock);
 }
 

@@ -115,5 +115,5 @@ measure_snapshot()
     wait
     read -r here there <"$work/memory"
     printf 'commands/s of 16 clients: %s, and %s while a copy was being made, which took %.1f s\n' "$before" "$during" "$(awk "BEGIN { print $elapsed / 1000 }")"
-    printf 'private memory: %s MB at most in the copier, %s MB in the session that serves it\n' "$here" "$there"
+    printf 'private memory: %s MB at most in the snapshot worker, %s MB in the session that serves it\n' "$here" "$there"
 }

@@ -22,7 +22,7 @@
  *	boot count	no core reads that of a message; its own makes rounds unique.
  *	commit notices	a heartbeat sends a message to every peer, and any message may get
  *				lost, so a separate tick for a notice adds nothing.
- *	spared peers	spare_time is 0 here, so it has no effect who is spared, or since when.
+ *	spared peers	batch_delay is 0 here, so it has no effect who is spared, or since when.
  *	replay		nobody is stuck, and max_replay_lag is 0, so it has no effect how far a peer has
  *				applied.  Only the host asks how many bytes are uncommitted.
  *	array elements after the end, and the order within sets.
@@ -187,7 +187,7 @@ times(RaftCore *core)
 	core->leader_since = CANONICAL_TIME;
 	core->asked = CANONICAL_TIME;
 	core->campaign_refused = false;	/* only affects a timer, like the next one */
-	core->hurried = 0;
+	core->early_retries = 0;
 	core->uncommitted = (RaftUncommitted) {0};
 	core->notice_deadline = RAFT_NEVER;
 	core->random = 0;			/* only used to draw timeouts */
@@ -202,7 +202,7 @@ times(RaftCore *core)
 		core->progress[i].sent = CANONICAL_TIME;
 		core->progress[i].contact = CANONICAL_TIME;
 		core->progress[i].told_commit = 0;
-		core->progress[i].spared = false;
+		core->progress[i].batched = false;
 		core->progress[i].sent_all = core->progress[i].clients_until = 0;
 		core->progress[i].goal = core->progress[i].goal_set = 0;	/* only for the host */
 		core->progress[i].kept_up = false;

@@ -187,7 +187,7 @@ static void
 execute_send(NodeState *state, const RaftMessage *message, Result *result)
 {
 	Envelope   *envelope;
-	const char *promise;
+	const char *lease_length;
 
 	if (result->n_sent == MAX_SENT)
 	{
@@ -199,9 +199,9 @@ execute_send(NodeState *state, const RaftMessage *message, Result *result)
 	envelope->message = *message;
 	if (message->type == RAFT_MSG_APPEND)
 		envelope->entries = log_prefix(state->log >> (8 * message->append.previous), message->n_entries);
-	promise = check_promise(state, message);
-	if (promise != NULL)
-		blame(result, promise);
+	lease_length = check_promise(state, message);
+	if (lease_length != NULL)
+		blame(result, lease_length);
 	if (trace != NULL)
 	{
 		fprintf(trace, "          n%u sends ", state->core.self);

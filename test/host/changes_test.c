@@ -21,7 +21,7 @@ raft_test_changes(PG_FUNCTION_ARGS)
 	StringInfoData out;
 
 	initStringInfo(&out);
-	raft_changes_encode(&out, false);
+	raft_writeset_encode(&out, false);
 	if (out.len == 0)
 		PG_RETURN_NULL();
 	PG_RETURN_BYTEA_P(cstring_to_text_with_len(out.data, out.len));
@@ -37,7 +37,7 @@ raft_test_apply(PG_FUNCTION_ARGS)
 	bytea	   *changes = PG_GETARG_BYTEA_PP(0);
 	RaftTargets targets = {0};
 
-	raft_changes_apply(&targets, VARDATA_ANY(changes), VARSIZE_ANY_EXHDR(changes));
+	raft_writeset_apply(&targets, VARDATA_ANY(changes), VARSIZE_ANY_EXHDR(changes));
 	raft_targets_close(&targets);
 	PG_RETURN_VOID();
 }

@@ -247,7 +247,7 @@ log_test_check_recovery(LogTest *test)
 	const RaftBoot *boot = &test->recovery.boot;
 
 	expect(test, boot->term == model->term && boot->vote == model->vote, "another term or vote is recovered");
-	expect(test, boot->promise == model->promise, "another promise is recovered");
+	expect(test, boot->lease_length == model->lease_length, "another promise is recovered");
 	expect(test, boot->first == model->first && boot->last == model->last, "other entries are recovered");
 	expect(test, boot->base_term == model->base_term, "the term below the first entry is another one");
 	expect(test, boot->commit == model->commit, "another commit index is recovered");

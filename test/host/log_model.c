@@ -240,7 +240,7 @@ draw_write(LogModel *model, LogChange *change)
 
 	write->term = model->term + (draw(model, 4) == 0 ? 1 + draw(model, 3) : 0);
 	write->vote = write->term > model->term || draw(model, 10) == 0 ? draw(model, 4) : model->vote;
-	write->promise = draw(model, 10) == 0 ? draw(model, 1000) : model->promise;
+	write->lease_length = draw(model, 10) == 0 ? draw(model, 1000) : model->lease_length;
 	write->first = model->last + 1;
 	if (draw(model, 4) == 0 && low <= model->last)
 	{
@@ -361,7 +361,7 @@ log_model_apply(LogModel *model, const LogChange *change)
 	}
 	model->term = write->term;
 	model->vote = write->vote;
-	model->promise = write->promise;
+	model->lease_length = write->lease_length;
 	if (write->truncate_from != 0 && write->truncate_from <= model->last)
 	{
 		model->tail = log_model_entry(model, write->truncate_from)->pos;

@@ -40,7 +40,7 @@ typedef struct LogModel
 
 	RaftTerm	term;
 	RaftNodeId	vote;
-	RaftTime	promise;
+	RaftTime	lease_length;
 	RaftIndex	first;
 	RaftIndex	last;
 	RaftIndex	commit;

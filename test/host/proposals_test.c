@@ -29,7 +29,7 @@
 #define MAX_LOG			40000
 #define SELF			1		/* id of this node; 2 is another node */
 #define MAX_TAKEN		16
-#define MAX_DEPTH		2		/* nested actions at stop points */
+#define MAX_DEPTH		2		/* nested actions at injection points */
 #define LAST_BYTE		0x5a	/* of each command, which starts with its number */
 
 /* A command, and everything that has happened to it. */
@@ -87,7 +87,7 @@ typedef struct World
 	char	   *wrong;			/* what has failed first; NULL = nothing */
 } World;
 
-static World *world = NULL;		/* for the stop points */
+static World *world = NULL;		/* for the injection points */
 
 static uint32
 draw(uint32 n)
@@ -191,7 +191,7 @@ leave(Client *client)
 
 	if (expected == RAFT_OUTCOME_PENDING)
 		expected = proposal->taken ? RAFT_OUTCOME_UNKNOWN : RAFT_OUTCOME_NO_LEADER;
-	client->proposal = NULL;	/* what happens to it at a stop point is too late */
+	client->proposal = NULL;	/* what happens to it at an injection point is too late */
 	client->busy = true;
 	me = become_client(client);
 	raft_slot_leave(world->group->slots, RAFT_OUTCOME_NO_LEADER, &result);
@@ -519,7 +519,7 @@ act(void)
 		act_applier();
 }
 
-/* Called at stop points, while a process is in the middle of an operation. */
+/* Called at injection points, while a process is in the middle of an operation. */
 static void
 act_others(void)
 {
@@ -532,7 +532,7 @@ act_others(void)
 }
 
 static void
-at_stop_point(const char *name)
+at_injection_point(const char *name)
 {
 	(void) name;
 	act_others();
@@ -667,7 +667,7 @@ raft_test_proposals(PG_FUNCTION_ARGS)
 	Identity	me = {raft_my_backend_slot(), MyLatch};
 
 	create_world((uint64) PG_GETARG_INT64(0));
-	raft_stop_hook = at_stop_point;
+	raft_stop_hook = at_injection_point;
 	PG_TRY();
 	{
 		crash();				/* removes everything from a previous run */

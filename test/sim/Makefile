@@ -1,4 +1,4 @@
-# The laboratory: Raft's core on a simulated network, in virtual time.
+# The simulator: Raft's core on a simulated network, in virtual time.
 #
 #   make unit                           codec and lessons, under ASan and UBSan
 #   make ladder SEEDS=1000              every test with that many seeds
@@ -95,7 +95,7 @@ called_from = $(if $(1),$(if $(filter /%,$(1)),$(1),$(PWD)/$(1)))
 path = $(if $(filter-out undefined,$(origin $(1))),$(call quote,$(2)=$(call called_from,$($(1)))))
 folder_for_plans = $(if $(SHRINK),$(if $(filter 0 1,$(SHRINK)),,$(error SHRINK is 0 or 1))shrink=$(if $(filter 1,$(SHRINK)),$(OUT)))
 
-# an unexpected exit status of the laboratory is make's
+# an unexpected exit status of the simulator is make's
 ladder: $(LAB)
 	$(call takes,SEEDS TEST GROUP SEED TRACE MUTANT SHRINK PLAN SVG FROM TO FLAVOUR PROGRESS)
 	@$(LAB) scripts=$(SCRIPTS) $(call arguments,GROUP TEST SEEDS SEED TRACE MUTANT FROM TO PROGRESS) \

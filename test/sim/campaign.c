@@ -162,7 +162,7 @@ hear(Job *job, Report *total)
 			working_pids[i] = 0;
 	if (waitpid(job->pid, &status, 0) == job->pid && WIFEXITED(status) && WEXITSTATUS(status) == 0)
 		return;
-	printf("  a process of the laboratory died\n");
+	printf("  a process of the simulator died\n");
 	total->runs++;
 	total->failed++;
 }

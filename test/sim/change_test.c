@@ -182,19 +182,19 @@ change_any_to_any(Lab *lab)
 		RaftMemberInfo still[RAFT_MAX_MEMBERS];
 		uint32_t	n_wanted_still;
 		RaftNodeId	highest = group.members.highest_id;
-		RaftChange	change = raft_change_begin(&group.members, wanted, n_wanted, &next);
+		RaftConfChange	change = raft_confchange_begin(&group.members, wanted, n_wanted, &next);
 
-		if (change == RAFT_CHANGE_NO_LEADER || change == RAFT_CHANGE_NONE)
+		if (change == RAFT_CONFCHANGE_NO_LEADER || change == RAFT_CONFCHANGE_NONE)
 			continue;
-		lab_check(lab, change == RAFT_CHANGE_NEEDED, "a change is refused: %d", change);
+		lab_check(lab, change == RAFT_CONFCHANGE_NEEDED, "a change is refused: %d", change);
 		lab_check(lab, !is_refused(&group, &next), "the core refuses what is wanted");
-		n_wanted_still = raft_change_wanted(&group.members, still);
-		lab_check(lab, raft_change_begin(&group.members, still, n_wanted_still, &next) == RAFT_CHANGE_NONE,
+		n_wanted_still = raft_confchange_wanted(&group.members, still);
+		lab_check(lab, raft_confchange_begin(&group.members, still, n_wanted_still, &next) == RAFT_CONFCHANGE_NONE,
 				  "what is wanted so far is something else");
 		for (int step = 0; step < 3 && group.solo.status.role == RAFT_LEADER; step++)
 		{
 			replicate_to(&group, 0);
-			if (!raft_change_advance(&group.solo.status, &group.members, &next))
+			if (!raft_confchange_advance(&group.solo.status, &group.members, &next))
 				break;
 			lab_check(lab, !is_refused(&group, &next), "the core refuses step %d", step);
 		}
@@ -215,13 +215,13 @@ change_waits(Lab *lab)
 	RaftMembers next;
 	const RaftPeerStatus *peers = group.solo.status.peers;
 
-	lab_check(lab, raft_change_begin(&group.members, wanted, 3, &next) == RAFT_CHANGE_NEEDED && next.n == 4 &&
+	lab_check(lab, raft_confchange_begin(&group.members, wanted, 3, &next) == RAFT_CONFCHANGE_NEEDED && next.n == 4 &&
 			  next.item[2].flags == (V | RAFT_MEMBER_LEAVING) && next.item[3].id == 4 &&
 			  next.item[3].flags == (L | RAFT_MEMBER_JOINING), "the wish is another one");
 	lab_check(lab, !is_refused(&group, &next), "the wish is refused");
 	replicate_to(&group, 1 << 2 | 1 << 3);
 	lab_check(lab, group.solo.status.may_configure && peers[2].id == 4 && !peers[2].keeps_up &&
-			  !raft_change_advance(&group.solo.status, &group.members, &next), "nobody waits for the new one");
+			  !raft_confchange_advance(&group.solo.status, &group.members, &next), "nobody waits for the new one");
 
 	/* its round takes longer than an election timeout, so the next one would, too */
 	group.solo.now += 2 * SOLO_TIMEOUT;
@@ -231,17 +231,17 @@ change_waits(Lab *lab)
 	lab_check(lab, peers[2].match == group.solo.status.last && !peers[2].keeps_up, "a slow one keeps up");
 	solo_receive(&group.solo, solo_ack(4, 2, group.solo.status.last));
 	lab_check(lab, peers[2].keeps_up, "it does not keep up with nothing");
-	lab_check(lab, raft_change_advance(&group.solo.status, &group.members, &next) && next.n == 4 &&
+	lab_check(lab, raft_confchange_advance(&group.solo.status, &group.members, &next) && next.n == 4 &&
 			  next.item[0].flags == (V | O) && next.item[2].flags == O && next.item[3].flags == V,
 			  "no joint configuration follows");
 
 	/* another request replaces the first one */
 	wanted[2] = info(3, V);
-	lab_check(lab, raft_change_begin(&group.members, wanted, 3, &next) == RAFT_CHANGE_NEEDED && next.n == 3 &&
+	lab_check(lab, raft_confchange_begin(&group.members, wanted, 3, &next) == RAFT_CONFCHANGE_NEEDED && next.n == 3 &&
 			  next.item[2].flags == V && next.highest_id == 4, "what was wanted cannot be taken back");
 	lab_check(lab, !is_refused(&group, &next), "it is refused");
 	replicate_to(&group, 0);
-	lab_check(lab, !raft_change_advance(&group.solo.status, &group.members, &next), "it goes on all the same");
+	lab_check(lab, !raft_confchange_advance(&group.solo.status, &group.members, &next), "it goes on all the same");
 }
 
 /* Impossible changes are refused, each with its reason. */
@@ -257,40 +257,40 @@ change_refused(Lab *lab)
 	RaftStatus	leader = {.may_configure = true, .config = &unnamed};
 
 	forming.item[1].log_id = 0;
-	lab_check(lab, raft_change_begin(&joint, wanted, 1, &next) == RAFT_CHANGE_LATER, "during another change");
-	lab_check(lab, raft_change_begin(&forming, wanted, 1, &next) == RAFT_CHANGE_LATER, "while a group is formed");
-	lab_check(lab, raft_change_begin(&three, wanted, 0, &next) == RAFT_CHANGE_NO_LEADER, "nobody is left");
+	lab_check(lab, raft_confchange_begin(&joint, wanted, 1, &next) == RAFT_CONFCHANGE_LATER, "during another change");
+	lab_check(lab, raft_confchange_begin(&forming, wanted, 1, &next) == RAFT_CONFCHANGE_LATER, "while a group is formed");
+	lab_check(lab, raft_confchange_begin(&three, wanted, 0, &next) == RAFT_CONFCHANGE_NO_LEADER, "nobody is left");
 	wanted[0] = info(3, V | W);
-	lab_check(lab, raft_change_begin(&three, wanted, 1, &next) == RAFT_CHANGE_NO_LEADER, "a witness alone");
+	lab_check(lab, raft_confchange_begin(&three, wanted, 1, &next) == RAFT_CONFCHANGE_NO_LEADER, "a witness alone");
 	wanted[1] = info(7, V);
-	lab_check(lab, raft_change_begin(&three, wanted, 2, &next) == RAFT_CHANGE_NO_MEMBER, "nobody has this id");
+	lab_check(lab, raft_confchange_begin(&three, wanted, 2, &next) == RAFT_CONFCHANGE_NO_MEMBER, "nobody has this id");
 	wanted[1] = info(0, V);
 	wanted[1].log_id = 0;
-	lab_check(lab, raft_change_begin(&three, wanted, 2, &next) == RAFT_CHANGE_NO_LOG, "without a log");
+	lab_check(lab, raft_confchange_begin(&three, wanted, 2, &next) == RAFT_CONFCHANGE_NO_LOG, "without a log");
 	wanted[1] = info(1, V | W);
-	lab_check(lab, raft_change_begin(&three, wanted, 2, &next) == RAFT_CHANGE_WITNESS, "a member becomes a witness");
+	lab_check(lab, raft_confchange_begin(&three, wanted, 2, &next) == RAFT_CONFCHANGE_WITNESS, "a member becomes a witness");
 	for (uint32_t i = 0; i < lengthof(wanted); i++)
 		wanted[i] = info(0, V);
-	lab_check(lab, raft_change_begin(&three, wanted, RAFT_MAX_MEMBERS - 3, &next) == RAFT_CHANGE_NEEDED &&
-			  raft_change_begin(&three, wanted, RAFT_MAX_MEMBERS - 2, &next) == RAFT_CHANGE_TOO_MANY,
+	lab_check(lab, raft_confchange_begin(&three, wanted, RAFT_MAX_MEMBERS - 3, &next) == RAFT_CONFCHANGE_NEEDED &&
+			  raft_confchange_begin(&three, wanted, RAFT_MAX_MEMBERS - 2, &next) == RAFT_CONFCHANGE_TOO_MANY,
 			  "more than there is room for");
 	for (uint32_t i = 0; i < 3; i++)
 		wanted[i] = three.item[i];
-	lab_check(lab, raft_change_begin(&three, wanted, 3, &next) == RAFT_CHANGE_NONE, "all is as it is wanted");
+	lab_check(lab, raft_confchange_begin(&three, wanted, 3, &next) == RAFT_CONFCHANGE_NONE, "all is as it is wanted");
 	wanted[1].conninfo = "host=there";
 	wanted[1].conninfo_size = 10;
-	lab_check(lab, raft_change_begin(&three, wanted, 3, &next) == RAFT_CHANGE_NEEDED &&
+	lab_check(lab, raft_confchange_begin(&three, wanted, 3, &next) == RAFT_CONFCHANGE_NEEDED &&
 			  next.item[1].conninfo_size == 10, "a member cannot move");
 	three.item[1] = next.item[1];
 	wanted[1].conninfo = "host=here!";
-	lab_check(lab, raft_change_begin(&three, wanted, 3, &next) == RAFT_CHANGE_NEEDED, "it cannot move again");
+	lab_check(lab, raft_confchange_begin(&three, wanted, 3, &next) == RAFT_CONFCHANGE_NEEDED, "it cannot move again");
 	wanted[1] = three.item[1];
 	wanted[1].name = "y";
-	lab_check(lab, raft_change_begin(&three, wanted, 3, &next) == RAFT_CHANGE_NEEDED, "a member keeps its name");
+	lab_check(lab, raft_confchange_begin(&three, wanted, 3, &next) == RAFT_CONFCHANGE_NEEDED, "a member keeps its name");
 	wanted[1].name = "yy";
 	wanted[1].name_size = 2;
-	lab_check(lab, raft_change_begin(&three, wanted, 3, &next) == RAFT_CHANGE_NEEDED, "a member keeps its short name");
-	lab_check(lab, !raft_change_advance(&leader, &joint, &next), "a group that is formed changes");
+	lab_check(lab, raft_confchange_begin(&three, wanted, 3, &next) == RAFT_CONFCHANGE_NEEDED, "a member keeps its short name");
+	lab_check(lab, !raft_confchange_advance(&leader, &joint, &next), "a group that is formed changes");
 	lab_check(lab, !raft_members_decode((const uint8_t *) "?", 1, &next), "members are read from nothing");
 }
 
@@ -382,12 +382,12 @@ remove_one(Lab *lab, RaftNodeId who)
 	for (RaftNodeId id = 1, n = 0; id <= 3; id++)
 		if (id != who)
 			wanted[n++] = info(id, V);
-	lab_check(lab, raft_change_begin(&group.members, wanted, 2, &next) == RAFT_CHANGE_NEEDED, "no change");
+	lab_check(lab, raft_confchange_begin(&group.members, wanted, 2, &next) == RAFT_CONFCHANGE_NEEDED, "no change");
 	propose(&group, &next);
 	for (int step = 0; step < 2; step++)
 	{
 		replicate_to(&group, 0);
-		lab_check(lab, raft_change_advance(&group.solo.status, &group.members, &next), "no step %d", step);
+		lab_check(lab, raft_confchange_advance(&group.solo.status, &group.members, &next), "no step %d", step);
 		propose(&group, &next);
 	}
 	return group;
@@ -407,7 +407,7 @@ round_to(const Solo *solo, RaftNodeId id)
  * does not answer.
  */
 static void
-change_farewell(Lab *lab)
+change_removal(Lab *lab)
 {
 	Group		group = remove_one(lab, 3);
 	Solo	   *solo = &group.solo;
@@ -548,7 +548,7 @@ const LabTest change_tests[] = {
 	{"change_refused", "unit", 0, 1, change_refused},
 	{"change_full", "unit", 0, 1, change_full},
 	{"change_judged", "unit", 0, 1, change_judged},
-	{"change_farewell", "unit", 0, 1, change_farewell},
+	{"change_removal", "unit", 0, 1, change_removal},
 	{"change_keeps_log", "unit", 0, 1, change_keeps_log},
 	{"change_leader_resigns", "unit", 0, 1, change_leader_resigns},
 	{"change_removed_may_have_to_lead", "unit", 0, 3, change_removed_may_have_to_lead},

@@ -1,7 +1,7 @@
 /*-------------------------------------------------------------------------
  *
  * eventlog_test.c
- *	  Recordings: the format, and replays of runs recorded in the laboratory.
+ *	  Recordings: the format, and replays of runs recorded in the simulator.
  *
  * A replay must pass whatever happened in the run, fail if anything in the recording was changed, and
  * detect an old bug in the recorded core.
@@ -32,7 +32,7 @@ random_settings(Rng *rng)
 		.commit_notice = rng_next(rng), .max_batch_bytes = (uint32_t) rng_next(rng),
 		.max_inflight = (uint32_t) rng_next(rng), .max_inflight_bytes = (uint32_t) rng_next(rng),
 		.disk_timeout = rng_next(rng), .priority = (uint32_t) rng_next(rng),
-		.lease = rng_next(rng), .spare_time = rng_next(rng), .max_replay_lag = rng_next(rng)
+		.lease = rng_next(rng), .batch_delay = rng_next(rng), .max_replay_lag = rng_next(rng)
 	};
 }
 
@@ -43,7 +43,7 @@ same_settings(const RaftSettings *a, const RaftSettings *b)
 		a->election_timeout == b->election_timeout && a->commit_notice == b->commit_notice &&
 		a->max_batch_bytes == b->max_batch_bytes && a->max_inflight == b->max_inflight &&
 		a->max_inflight_bytes == b->max_inflight_bytes && a->disk_timeout == b->disk_timeout &&
-		a->priority == b->priority && a->lease == b->lease && a->spare_time == b->spare_time &&
+		a->priority == b->priority && a->lease == b->lease && a->batch_delay == b->batch_delay &&
 		a->max_replay_lag == b->max_replay_lag;
 }
 
@@ -147,7 +147,7 @@ random_boot(Rng *rng)
 		.term = rng_next(rng), .vote = (RaftNodeId) rng_next(rng), .first = rng_next(rng),
 		.last = rng_next(rng), .base_term = rng_next(rng), .commit = rng_next(rng),
 		.applied = rng_next(rng), .runs = runs, .n_runs = n_runs, .configs = configs,
-		.n_configs = n_configs, .promise = rng_next(rng)
+		.n_configs = n_configs, .lease_length = rng_next(rng)
 	};
 	return boot;
 }
@@ -157,7 +157,7 @@ same_boot(const RaftBoot *a, const RaftBoot *b)
 {
 	if (a->term != b->term || a->vote != b->vote || a->first != b->first || a->last != b->last ||
 		a->base_term != b->base_term || a->commit != b->commit || a->applied != b->applied ||
-		a->n_runs != b->n_runs || a->n_configs != b->n_configs || a->promise != b->promise)
+		a->n_runs != b->n_runs || a->n_configs != b->n_configs || a->lease_length != b->lease_length)
 		return false;
 	for (uint32_t i = 0; i < a->n_runs; i++)
 		if (a->runs[i].first != b->runs[i].first || a->runs[i].term != b->runs[i].term)

@@ -2,9 +2,9 @@
  *
  * host_mutants.h
  *	  Old bugs of a host, its disk, its state machine and its clients' sessions,
- *	  which the laboratory puts back like those of the core (raft/core/mutants.h).
+ *	  which the simulator puts back like those of the core (raft/core/mutants.h).
  *
- * Here the laboratory is the host.  HOST_MUTANT() marks the places where a host could have
+ * Here the simulator is the host.  HOST_MUTANT() marks the places where a host could have
  * the bug.
  *
  *-------------------------------------------------------------------------
@@ -59,7 +59,7 @@ typedef enum HostMutant
 	HOST_MUTANT_TURN_DROPS_VISIBLE, /* 95: drops entries whose commits a crash takes back */
 	HOST_MUTANT_TURN_SEQUENCE_UNSENT,	/* 95: a new leader gives out ids for a second time */
 	HOST_MUTANT_TURN_WITHDRAWS_LATE,	/* 95: says that it still has its locks when others can have them */
-	HOST_MUTANT_TURN_GATE_UNMARKED, /* 95: opens the gate without a transaction of its own */
+	HOST_MUTANT_TURN_FENCE_UNMARKED, /* 95: opens the gate without a transaction of its own */
 	HOST_MUTANT_COUNT
 } HostMutant;
 

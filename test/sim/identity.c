@@ -81,7 +81,7 @@ is_in_history(const NodeStart *start, uint64_t incarnation)
 
 /* Returns true if the node that is known and the one that now uses its name may be the same. */
 static bool
-may_be_same(const PeerMet *known, const NodeStart *start, const NodeStanding *standing)
+may_be_same(const PeerMet *known, const NodeStart *start, const NodeStanding *leadership)
 {
 	if (known->incarnation == 0)
 		return true;			/* never met */
@@ -90,7 +90,7 @@ may_be_same(const PeerMet *known, const NodeStart *start, const NodeStanding *st
 	if (HOST_MUTANT(STARTS_UNCHECKED))
 		return true;
 	return is_in_history(start, known->incarnation) &&
-		standing->last >= known->standing.committed && standing->term >= known->standing.term;
+		leadership->last >= known->leadership.committed && leadership->term >= known->leadership.term;
 }
 
 /*
@@ -99,23 +99,23 @@ may_be_same(const PeerMet *known, const NodeStart *start, const NodeStanding *st
  * still running.
  */
 bool
-identity_admits(Node *node, RaftNodeId peer, NodeStart *start, const NodeStanding *standing)
+identity_admits(Node *node, RaftNodeId peer, NodeStart *start, const NodeStanding *leadership)
 {
 	PeerMet    *known = &node->disk.met[peer];
 	uint32_t	self = UINT32_C(1) << node->id;
 
 	if ((start->admitted & self) == 0 || (known->incarnation != start->incarnation && !start->over))
 	{
-		if (!may_be_same(known, start, standing))
+		if (!may_be_same(known, start, leadership))
 			return false;
 		start->admitted |= self;
 		known->log_id = start->log_id;
 		known->incarnation = start->incarnation;
 	}
-	if (known->standing.committed < standing->committed)
-		known->standing.committed = standing->committed;
-	if (known->standing.term < standing->term)
-		known->standing.term = standing->term;
+	if (known->leadership.committed < leadership->committed)
+		known->leadership.committed = leadership->committed;
+	if (known->leadership.term < leadership->term)
+		known->leadership.term = leadership->term;
 	return true;
 }
 

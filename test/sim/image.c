@@ -84,7 +84,7 @@ image_write(DiskImage *image, const SimLog *log, const DiskOp *op)
 	}
 	meta->term = op->term;
 	meta->vote = op->vote;
-	meta->promise = op->promise;
+	meta->lease_length = op->lease_length;
 	meta->last = log->last;
 	if (log->last >= log->first)
 		meta->tail = simlog_at(log, log->last)->position + simlog_at(log, log->last)->length;
@@ -241,7 +241,7 @@ image_read(const DiskImage *image, SimLog *log, RaftBoot *boot)
 	boot->configs = run_alloc(RAFT_MAX_CONFIGS * sizeof(RaftConfig));
 	boot->term = meta->term;
 	boot->vote = (RaftNodeId) meta->vote;
-	boot->promise = meta->promise;
+	boot->lease_length = meta->lease_length;
 	boot->first = meta->first;
 	boot->base_term = meta->base_term;
 	boot->commit = meta->commit;

@@ -1,7 +1,7 @@
 /*-------------------------------------------------------------------------
  *
  * lab.h
- *	  The laboratory: several cores on a simulated network, in virtual time.
+ *	  The simulator: several cores on a simulated network, in virtual time.
  *
  * A run is one test with one seed.  All random numbers come from that seed, and everything
  * that happens is an event in one queue ordered by (time, number), so the same seed gives
@@ -179,7 +179,7 @@ typedef struct DiskMeta
 {
 	RaftTerm	term;
 	uint64_t	vote;
-	RaftTime	promise;
+	RaftTime	lease_length;
 	RaftIndex	first;			/* of the records on the disk */
 	RaftIndex	last;
 	RaftTerm	base_term;		/* of entry first - 1 */
@@ -204,7 +204,7 @@ typedef struct DiskOp
 	RaftOp		op;
 	RaftTerm	term;
 	RaftNodeId	vote;
-	RaftTime	promise;
+	RaftTime	lease_length;
 	RaftIndex	truncate_from;
 	RaftIndex	first;
 	uint32_t	n_entries;
@@ -248,7 +248,7 @@ typedef struct PeerMet
 {
 	uint64_t	log_id;
 	uint64_t	incarnation;	/* 0 = never met */
-	NodeStanding standing;
+	NodeStanding leadership;
 } PeerMet;
 
 typedef struct LostLog
@@ -266,7 +266,7 @@ typedef struct Disk
 	const NodeStart *last_start;
 	PeerMet		met[LAB_MAX_NODES + 1];
 
-	/* durable state, as the laboratory knows it */
+	/* durable state, as the simulator knows it */
 	RaftTerm	term;
 	RaftNodeId	vote;
 	SimLog		log;
@@ -310,7 +310,7 @@ extern void identity_format(Lab *lab, Disk *disk);
 extern const char *identity_check_disk(const Disk *disk);
 extern NodeStanding identity_standing(const Node *node);
 extern void identity_begin(Lab *lab, Node *node);
-extern bool identity_admits(Node *node, RaftNodeId peer, NodeStart *start, const NodeStanding *standing);
+extern bool identity_admits(Node *node, RaftNodeId peer, NodeStart *start, const NodeStanding *leadership);
 extern void identity_greet(Lab *lab, Node *node);
 extern bool identity_may_be_new(Lab *lab, const Node *node);
 extern void identity_lose(Node *node);
@@ -351,7 +351,7 @@ typedef struct SimEvent
 	uint64_t	value;			/* DISK_DURABLE: op; APPLY: its number; APPLY_DURABLE: index; MESSAGE: size;
 								 * SNAPSHOT: the sender's life; CLIENT: number of the wake-up */
 	NodeStart  *start;			/* MESSAGE: the sender's start */
-	NodeStanding standing;		/* MESSAGE: what the sender had then */
+	NodeStanding leadership;		/* MESSAGE: what the sender had then */
 	union
 	{
 		const uint8_t *frame;	/* MESSAGE */
@@ -385,7 +385,7 @@ typedef struct SentFrame
 	uint32_t	size;
 	const uint8_t *frame;
 	NodeStart  *start;
-	NodeStanding standing;
+	NodeStanding leadership;
 } SentFrame;
 
 typedef struct Network

@@ -397,7 +397,7 @@ is_settled(Lab *lab, void *arg)
 	for (RaftNodeId i = 1; i <= lab->n; i++)
 		if (is_well(lab, i) && (lab->nodes[i].spare || lab->nodes[i].status.config->index != lab->history.config.index))
 			return false;
-	return !raft_change_is_under_way(&lab->history.config);
+	return !raft_confchange_is_under_way(&lab->history.config);
 }
 
 /* A change of the members must be completed, whichever leader started it. */

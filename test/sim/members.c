@@ -167,10 +167,10 @@ members_carry_on(Lab *lab, Node *node)
 	ProposeResult result = node->result;	/* a client may be waiting for it */
 
 	if (!node->status.may_configure || lab->settings.change_rests || node->configuring ||
-		!raft_change_is_under_way(node->status.config))
+		!raft_confchange_is_under_way(node->status.config))
 		return;
 	lab_check(lab, read_members(node, &active), "node %u cannot read its configuration", node->id);
-	if (!raft_change_advance(&node->status, &active, &next))
+	if (!raft_confchange_advance(&node->status, &active, &next))
 		return;
 	node->configuring = true;
 	lab_check(lab, propose(lab, node, &next) || node->result.full || node->result.died,
@@ -248,7 +248,7 @@ want(Lab *lab, uint32_t without, uint32_t turned, uint32_t n_new, uint8_t role)
 				.flags = role, .log_id = active.highest_id + k, .name = &"abcdefghijklmno"[active.highest_id + k - 1],
 				.name_size = 1, .conninfo = ""
 			};
-		if (raft_change_begin(&active, wanted, n, &next) != RAFT_CHANGE_NEEDED)
+		if (raft_confchange_begin(&active, wanted, n, &next) != RAFT_CONFCHANGE_NEEDED)
 			continue;
 		if (MUTANT(ID_REUSED) || MUTANT(SESSION_KEPT))
 			reuse_ids(&active, &next);

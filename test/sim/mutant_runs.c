@@ -85,7 +85,7 @@ static const Mutant mutants[] = {
 	CORE(READ_OLD_ANSWER, "73", 1000, "an answer to an append that was sent before the read confirms it"),
 	CORE(LEASE_FROM_ANSWER, "74", 3000, "a lease starts when the answer arrives, and leaves nothing for the clocks"),
 	CORE(LEASE_KEPT, "74", 1000, "a leader keeps its lease when it asks another node to campaign"),
-	CORE(PROMISE_FORGOTTEN, "74", 1000, "a follower forgets its promise at a restart"),
+	CORE(LEASE_FORGOTTEN, "74", 1000, "a follower forgets its promise at a restart"),
 	CORE(REFUSAL_FORGOTTEN, "76", 3000, "places a copy of a forwarded proposal that it has refused"),
 	CORE(FORWARD_TWICE, "77", 1000, "places a forwarded proposal again when it is repeated"),
 	CORE(FORWARD_ANY_TERM, "77", 3000, "takes proposals that were forwarded in an older term"),
@@ -153,7 +153,7 @@ static const Mutant mutants[] = {
 	TURN(TERM_IGNORED, 10000, "takes any entry at the expected index for its own"),
 	TURN(TAKEN_BY_BOTH, 1000, "the applier executes what a session is about to commit"),
 	TURN(ORPHAN_PASSES, 10000, "the gate stays open although a promise was broken"),
-	TURN(GATE_EARLY, 1000, "the gate opens before a new leader's tables are complete"),
+	TURN(FENCE_EARLY, 1000, "the gate opens before a new leader's tables are complete"),
 	TURN(OLD_WRITES, 30000, "lets transactions through that began to write before the gate was closed"),
 	TURN(OLD_SNAPSHOT, 30000, "the same for the snapshots of SERIALIZABLE ones"),
 	TURN(ALL_EXCUSED, 30000, "the same if they have done nothing since, although others had led, or orphans had no locks"),
@@ -165,7 +165,7 @@ static const Mutant mutants[] = {
 	SESSION(DROPS_VISIBLE, 1000, "drops entries whose commits a crash takes back"),
 	SESSION(SEQUENCE_UNSENT, 1000, "a new leader gives out ids for a second time"),
 	SESSION(WITHDRAWS_LATE, 30000, "says that it still has its locks when others can have them"),
-	SESSION(GATE_UNMARKED, 30000, "opens the gate without a transaction of its own"),
+	SESSION(FENCE_UNMARKED, 30000, "opens the gate without a transaction of its own"),
 };
 
 _Static_assert(lengthof(mutants) == (size_t) HOST_MUTANT_COUNT - 1, "every mutant is looked for");

@@ -22,7 +22,7 @@
 #define FAILED_CALL			(99 * MS)
 #define FAILED_CALL_LONG	(6999 * MS)
 
-const uint8_t lab_group[RAFT_GROUP_ID_BYTES] = "the laboratory";
+const uint8_t lab_group[RAFT_GROUP_ID_BYTES] = "the simulator";
 
 static RaftEntry scratch[RAFT_MAX_MESSAGE_ENTRIES];
 
@@ -166,7 +166,7 @@ post_frame(Lab *lab, RaftNodeId from, const SentFrame *sent, RaftTime at)
 		.boot = lab->network.connection[from][sent->to],
 		.value = sent->size,
 		.start = sent->start,
-		.standing = sent->standing,
+		.leadership = sent->leadership,
 		.frame = sent->frame
 	});
 }
@@ -239,7 +239,7 @@ network_send(Lab *lab, Node *from, const RaftMessage *message)
 	RaftNodeId	to = message->to;
 	bool		request = raft_message_is_request(message->type);
 	SentFrame	sent = {
-		.to = to, .start = from->start, .standing = identity_standing(from)
+		.to = to, .start = from->start, .leadership = identity_standing(from)
 	};
 	RaftTime	at;
 
@@ -303,7 +303,7 @@ network_deliver(Lab *lab, const SimEvent *event)
 		lab_trace(lab, "n%u  refuses a damaged frame: %s", node->id, raft_decode_message(result));
 		return;
 	}
-	if (!identity_admits(node, event->peer, event->start, &event->standing))
+	if (!identity_admits(node, event->peer, event->start, &event->leadership))
 	{
 		lab_trace(lab, "n%u  refuses n%u", node->id, event->peer);
 		return;

@@ -351,7 +351,7 @@ execute_write(Lab *lab, Node *node, const RaftEvent *event, const RaftWrite *wri
 	op.op = write->op;
 	op.term = write->term;
 	op.vote = write->vote;
-	op.promise = write->promise;
+	op.lease_length = write->lease_length;
 	op.truncate_from = write->truncate_from;
 	op.first = write->first;
 	op.n_entries = write->n_entries;

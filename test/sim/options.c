@@ -1,7 +1,7 @@
 /*-------------------------------------------------------------------------
  *
  * options.c
- *	  The command line of the laboratory: lab [name=value ...]
+ *	  The command line of the simulator: lab [name=value ...]
  *
  *		group=	unit, lesson, A, B, C, D, E, simulate; ladder = all but unit; all
  *		test=	name of one test

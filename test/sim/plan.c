@@ -76,7 +76,7 @@ static const Knob knobs[] = {
 	KNOB("client_gives_up_percent", settings.client_gives_up_percent, 0),
 	KNOB("client_index_percent", settings.client_index_percent, 0),
 	KNOB("lease_us", settings.core.lease, 0),
-	KNOB("spare_time_us", settings.core.spare_time, 0),
+	KNOB("batch_delay_us", settings.core.batch_delay, 0),
 	KNOB("max_replay_lag_us", settings.core.max_replay_lag, 0),
 	KNOB("unreliable", network.unreliable, 0),
 	KNOB("unordered", network.unordered, 0),

@@ -3,7 +3,7 @@
  * progress.h
  *	  Shows the progress of a long run.
  *
- * This is the laboratory's only clock that is not virtual.  It measures progress and speed, and
+ * This is the simulator's only clock that is not virtual.  It measures progress and speed, and
  * does not affect any run.
  *
  *-------------------------------------------------------------------------

@@ -290,13 +290,13 @@ lease_binds_followers(Lab *lab)
 	RaftRun		run = {.first = 1, .term = 1};
 	RaftBoot	boot = {
 		.term = 2, .first = 1, .last = 1, .commit = 1, .applied = 1, .runs = &run, .n_runs = 1,
-		.configs = &config, .n_configs = 1, .promise = LEASE
+		.configs = &config, .n_configs = 1, .lease_length = LEASE
 	};
 
 	append.append.lease = LEASE;
 	solo_receive(&solo, append);
 	lab_check(lab, solo_sent(&solo, RAFT_MSG_ACCEPTED, 2) == NULL &&
-			  solo_action(&solo, RAFT_ACTION_WRITE)->u.write.promise == LEASE, "a promise is given before it is durable");
+			  solo_action(&solo, RAFT_ACTION_WRITE)->u.write.lease_length == LEASE, "a promise is given before it is durable");
 	solo_durable(&solo);
 	lab_check(lab, solo_sent(&solo, RAFT_MSG_ACCEPTED, 2) != NULL, "a promise is not given");
 	solo_step(&solo, (RaftEvent) {.type = RAFT_EVENT_PEER_UNREACHABLE, .u.peer = 2});
@@ -305,7 +305,7 @@ lease_binds_followers(Lab *lab)
 	solo_receive(&solo, (RaftMessage) {.type = RAFT_MSG_NEWER_TERM, .from = 3, .term = 5});
 	lab_check(lab, solo.status.term == 5 && !votes(&solo, 5, false), "it votes in a newer term");
 	solo_tick(&solo);
-	lab_check(lab, solo_sent(&solo, RAFT_MSG_PREVOTE, 0) == NULL || solo.core->now >= solo.core->promised_until,
+	lab_check(lab, solo_sent(&solo, RAFT_MSG_PREVOTE, 0) == NULL || solo.core->now >= solo.core->granted_until,
 			  "it campaigns itself");
 	config = *solo.status.config;
 

@@ -1,11 +1,11 @@
 /*-------------------------------------------------------------------------
  *
  * replay.h
- *	  Replays a recording of a core, made by a server or by the laboratory.
+ *	  Replays a recording of a core, made by a server or by the simulator.
  *
  *	  replay.c			files and records; runs a core and compares the digests
  *	  replay_checks.c	what the events of one node must obey, whatever the others do
- *	  recording.c		the laboratory's own recordings
+ *	  recording.c		the simulator's own recordings
  *	  eventlog_test.c	tests the format, and that a replay detects errors
  *
  *-------------------------------------------------------------------------

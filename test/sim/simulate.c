@@ -603,7 +603,7 @@ draw_sparing(Draw *draw)
 	Rng			rng;
 
 	rng_seed(&rng, draw->lab->seed, "sparing");
-	draw->lab->settings.core.spare_time = draw->lab->settings.core.heartbeat_interval * pick_of(&rng, 0, 20, 20, 100) / 100;
+	draw->lab->settings.core.batch_delay = draw->lab->settings.core.heartbeat_interval * pick_of(&rng, 0, 20, 20, 100) / 100;
 }
 
 /* In most runs, nodes notice that they lag.  In a fifth, appliers get stuck. */

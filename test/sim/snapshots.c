@@ -221,7 +221,7 @@ snapshots_recover(Lab *lab, Node *node, RaftBoot *boot)
 		/* a leader of an older term may have other entries at the indexes of the tables */
 		boot->term = term;
 		boot->vote = 0;
-		disk_perform(lab, node, &(DiskOp) {.term = term, .promise = boot->promise});
+		disk_perform(lab, node, &(DiskOp) {.term = term, .lease_length = boot->lease_length});
 	}
 	if (is_known(snapshot, &node->log))
 		return;
@@ -235,6 +235,6 @@ snapshots_recover(Lab *lab, Node *node, RaftBoot *boot)
 	*boot = (RaftBoot) {
 		.term = term, .vote = node->disk.vote, .first = snapshot->index + 1, .last = snapshot->index,
 		.base_term = snapshot->base.term, .commit = snapshot->index,
-		.configs = run_copy(&config, sizeof(config)), .n_configs = 1, .promise = boot->promise
+		.configs = run_copy(&config, sizeof(config)), .n_configs = 1, .lease_length = boot->lease_length
 	};
 }

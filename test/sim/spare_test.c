@@ -7,7 +7,7 @@
  */
 #include "solo.h"
 
-#define SPARE_TIME	(20 * MS)
+#define BATCH_DELAY	(20 * MS)
 
 /* Number of entries that the last step has sent to a peer. */
 static uint32_t
@@ -27,7 +27,7 @@ begin(Lab *lab, uint8_t flags_of_2)
 		.members = {IS(1, RAFT_MEMBER_VOTER), IS(2, RAFT_MEMBER_VOTER | flags_of_2), IS(3, RAFT_MEMBER_VOTER)}
 	};
 	RaftSettings settings = {
-		.spare_time = SPARE_TIME, .commit_notice = SPARE_TIME / 4, .heartbeat_interval = 100 * MS,
+		.batch_delay = BATCH_DELAY, .commit_notice = BATCH_DELAY / 4, .heartbeat_interval = 100 * MS,
 		.election_timeout = SOLO_TIMEOUT, .max_batch_bytes = 4096, .max_inflight = 8, .max_inflight_bytes = 65536
 	};
 	Solo		solo = solo_boot_from(lab, &(RaftBoot) {
@@ -67,7 +67,7 @@ slow_peer_gets_batches(Lab *lab)
 	solo_durable(&solo);
 	solo_receive(&solo, solo_ack(2, 2, 5));
 	lab_check(lab, solo.status.commit == 5, "the commit waits for the spared peer");
-	lab_check(lab, tick_until_sent(&solo) == SPARE_TIME && entries_to(&solo, 3) == 2, "not one batch after the delay");
+	lab_check(lab, tick_until_sent(&solo) == BATCH_DELAY && entries_to(&solo, 3) == 2, "not one batch after the delay");
 }
 
 static void

@@ -1,4 +1,4 @@
-# raft_pg.record_events: the laboratory can replay what three servers record under load while the
+# raft_pg.record_events: the simulator can replay what three servers record under load while the
 # leader is killed; it detects changes in a recording; and file errors do not disturb the group.
 
 use strict;

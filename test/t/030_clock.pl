@@ -107,7 +107,7 @@ foreach my $event (
 	$clock->set(3600 * ($hours += 2));
 	$event->[1]->();
 	pay(10 + $hours);
-	is(join(' ', (map { $cluster->value($_, 'SELECT raft_transaction_status(' . id(1) . ')') } $cluster->names), pay(1), command(2)),
+	is(join(' ', (map { $cluster->value($_, 'SELECT raft_resolve_request(' . id(1) . ')') } $cluster->names), pay(1), command(2)),
 		"committed committed committed 55R03 $index", "ids outlast a jump ahead, $event->[0]");
 }
 

@@ -8,12 +8,12 @@ use warnings;
 use FindBin;
 use lib "$FindBin::RealBin/lib";
 use RaftCluster;
-use RaftStop;
+use RaftInjection;
 use Test::More;
 
 my $cluster = RaftCluster->new(nodes => ['a'], settings => { 'raft_pg.election_timeout' => '100ms', 'raft_pg.heartbeat_interval' => '20ms' });
 $cluster->start;
-my $stop = RaftStop->new($cluster, 'a');
+my $stop = RaftInjection->new($cluster, 'a');
 my $serial = 0;
 
 # The command "refused" fails, and a trigger rejects rows in "trouble".

@@ -7,12 +7,12 @@ use warnings;
 use FindBin;
 use lib "$FindBin::RealBin/lib";
 use RaftCluster;
-use RaftStop;
+use RaftInjection;
 use Test::More;
 
 my $cluster = RaftCluster->new(nodes => ['a']);
 $cluster->start;
-my $stop = RaftStop->new($cluster, 'a');
+my $stop = RaftInjection->new($cluster, 'a');
 my ($shown, $stored);
 
 sub figures

@@ -8,14 +8,14 @@ use warnings;
 use FindBin;
 use lib "$FindBin::RealBin/lib";
 use RaftCluster;
-use RaftStop;
+use RaftInjection;
 use Test::More;
 
 my $cluster = RaftCluster->new(
 	settings => { 'raft_pg.log_size' => '1MB', 'raft_pg.max_command_size' => '64kB' });
 my $leader = $cluster->start;
 my ($away, $other) = $cluster->others($leader);
-my $stop   = { map { $_ => RaftStop->new($cluster, $_) } $cluster->names };
+my $stop   = { map { $_ => RaftInjection->new($cluster, $_) } $cluster->names };
 my $client;
 
 sub error_of { my ($name) = @_; return $cluster->state($name)->{error} // ''; }
@@ -96,7 +96,7 @@ ok( $cluster->wait_until(
 		'another worker',
 		sub {
 			my $new = node_worker($leader);
-			my $turns = $cluster->value($leader, 'SELECT turns FROM pg_stat_raft') // 0;
+			my $turns = $cluster->value($leader, 'SELECT iterations FROM pg_stat_raft') // 0;
 			return $new && $new != $pid && $turns > 0;
 		}),
 	'the worker of the leader is started anew');

@@ -8,7 +8,7 @@ use FindBin;
 use lib "$FindBin::RealBin/lib";
 use RaftCluster;
 use RaftDisk;
-use RaftStop;
+use RaftInjection;
 use Test::More;
 
 my $cluster = RaftCluster->new(nodes => ['a']);
@@ -18,7 +18,7 @@ $cluster->create_state;
 $cluster->start_groups;
 $cluster->wait_leader;
 $cluster->set_apply;
-my $stop = RaftStop->new($cluster, 'a');
+my $stop = RaftInjection->new($cluster, 'a');
 
 # --- durable reported before the flush ---
 

@@ -7,13 +7,13 @@ use warnings;
 use FindBin;
 use lib "$FindBin::RealBin/lib";
 use RaftCluster;
-use RaftStop;
+use RaftInjection;
 use Test::More;
 
 my $cluster = RaftCluster->new;
 my $leader  = $cluster->start;
 my @others  = $cluster->others($leader);
-my $stop    = RaftStop->new($cluster, $leader);
+my $stop    = RaftInjection->new($cluster, $leader);
 my $term    = $cluster->state($leader)->{term};
 my $client  = $cluster->client($leader);
 

@@ -16,7 +16,7 @@ my $clock   = RaftClock->new;
 my $cluster = RaftCluster->new(
 	nodes    => ['a'],
 	settings => {
-		# enough for the launcher, one group and its herald
+		# enough for the launcher, one group and its notifier
 		'max_worker_processes'            => 5,
 		'max_logical_replication_workers' => 0
 	});
@@ -58,11 +58,11 @@ $node->safe_psql('second', 'SELECT raft_stop()');
 $node->safe_psql('first',  'SELECT raft_start()');
 ok(leads('first'), 'the first group runs again');
 
-# --- the herald cannot take the applier's place ---
+# --- the notifier cannot take the applier's place ---
 
 # A parallel query takes the place that was left.  Then the node leads again before the longer delay of its applier is over.
-$cluster->wait_until('the herald to have told everybody',
-	sub { value_in('first', q{SELECT count(*) FROM pg_stat_activity WHERE backend_type = 'raft_pg herald'}) eq '0' });
+$cluster->wait_until('the notifier to have told everybody',
+	sub { value_in('first', q{SELECT count(*) FROM pg_stat_activity WHERE backend_type = 'raft_pg notifier'}) eq '0' });
 my $parallel = $cluster->client('a', dbname => 'first');
 $parallel->query(q{SELECT set_config(name, 'on', false) FROM pg_settings WHERE name IN ('force_parallel_mode', 'debug_parallel_query')});
 $parallel->send_query('SELECT pg_sleep(600)');

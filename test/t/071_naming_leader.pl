@@ -6,7 +6,7 @@ use warnings;
 use FindBin;
 use lib "$FindBin::RealBin/lib";
 use RaftCluster;
-use RaftStop;
+use RaftInjection;
 use Test::More;
 
 # Use a long timeout, so that a slow machine does not look like a lost leader.
@@ -25,7 +25,7 @@ $cluster->start_servers;
 $cluster->create_state;
 foreach my $name ($cluster->names)
 {
-	$stop{$name} = RaftStop->new($cluster, $name);
+	$stop{$name} = RaftInjection->new($cluster, $name);
 	$stop{$name}->set('name_logs', 'wait');
 }
 $cluster->start_groups;

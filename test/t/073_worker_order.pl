@@ -1,5 +1,5 @@
 # Guarantees that the host's processes must give to the algorithm, with an order of events that is
-# forced by stop points: waiting messages are handled before an expired deadline, entries are sent
+# forced by injection points: waiting messages are handled before an expired deadline, entries are sent
 # as they are in the log, and only committed entries are applied.
 
 use strict;
@@ -8,26 +8,26 @@ use warnings;
 use FindBin;
 use lib "$FindBin::RealBin/lib";
 use RaftCluster;
-use RaftStop;
+use RaftInjection;
 use Test::More;
 
 my $cluster = RaftCluster->new(proxy => 1);
 my $leader  = $cluster->start;
 my ($held, $other) = $cluster->others($leader);
-my %stop = map { $_ => RaftStop->new($cluster, $_) } $cluster->names;
+my %stop = map { $_ => RaftInjection->new($cluster, $_) } $cluster->names;
 
 # --- a deadline has passed, and the leader's messages wait ---
 
 $cluster->wait_same_state;
 
 my $followed = follows($held);
-$stop{$held}->set('turn', 'wait');
-$stop{$held}->wait_reached('turn');
+$stop{$held}->set('iteration', 'wait');
+$stop{$held}->wait_reached('iteration');
 my $sent = sent_to($held);
 # heartbeats are sent every 80 ms, so this takes longer than the longest election timeout, 2 x 400
 # ms
 $cluster->wait_until('heartbeats', sub { sent_to($held) > $sent + 20 });
-$stop{$held}->clear('turn');
+$stop{$held}->clear('iteration');
 $cluster->propose($leader, 'after the hold');
 $cluster->wait_applied($cluster->state($leader)->{last_index}, $held);
 is(follows($held), $followed, 'a node that was held follows its leader as before');
@@ -36,7 +36,7 @@ is(follows($held), $followed, 'a node that was held follows its leader as before
 
 # It must remain the leader for a while, and append one entry more than the others have.
 set_timeout('100s', $leader);
-pass_turn($leader, 'turn');
+pass_turn($leader, 'iteration');
 $cluster->wait_until('replication', sub { replicating($leader) == 2 });
 $cluster->proxy->cut([$leader], [ $held, $other ]);
 my $first = $cluster->value($leader, q{SELECT index FROM raft_propose_async('lost 1'::text)});
@@ -50,7 +50,7 @@ for my $i ($first + 1 .. $last + 1)
 }
 is($cluster->state($leader)->{last_index}, $last + 1, 'the leader that was cut off has one entry more than the others');
 
-pass_turn($leader, 'applier_turn');
+pass_turn($leader, 'applier_iteration');
 is($cluster->value($leader, q{SELECT count(*) FROM commands WHERE convert_from(command, 'UTF8') LIKE 'lost%'}),
 	0, 'what is not committed is not applied');
 
@@ -65,10 +65,10 @@ set_timeout('400ms', $leader);
 # The other follower must not remember its leader, or it would refuse its vote.  So its worker fails
 # at every turn until the leader is gone; its election timeout is still long.
 my ($follower) = $cluster->others($leader, $next);
-$stop{$follower}->set('turn', 'fatal');
-$stop{$follower}->wait_reached('turn');
+$stop{$follower}->set('iteration', 'fatal');
+$stop{$follower}->wait_reached('iteration');
 $cluster->node($next)->stop('fast');
-$stop{$follower}->clear('turn');
+$stop{$follower}->clear('iteration');
 is($cluster->wait_leader($leader, $follower), $leader, 'who was cut off leads again');
 $cluster->wait_until('its first entry', sub { broken($follower) || ($cluster->state($leader)->{commit_index} // 0) > $last });
 is(broken($follower), 0, 'the first entry that it sends is the one of its log');

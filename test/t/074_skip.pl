@@ -10,14 +10,14 @@ use warnings;
 use FindBin;
 use lib "$FindBin::RealBin/lib";
 use RaftCluster;
-use RaftStop;
+use RaftInjection;
 use Test::More;
 
 my $cluster = RaftCluster->new;
 my $leader  = $cluster->start;
 my @members = $cluster->names;
 my ($other, $third) = $cluster->others($leader);
-my $stop = { map { $_ => RaftStop->new($cluster, $_) } @members };
+my $stop = { map { $_ => RaftInjection->new($cluster, $_) } @members };
 
 # The command "local" fails on nodes where the table "trouble" has a row, and ends only when "busy" has none.
 $cluster->node($_)->safe_psql(

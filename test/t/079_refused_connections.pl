@@ -3,7 +3,7 @@
 # temporary, it tries more often.  The node's own log has one line when the refusals begin, and one
 # when they end.
 #
-# In this test a stop point makes the node ignore the delay and connect at once.  The view still
+# In this test an injection point makes the node ignore the delay and connect at once.  The view still
 # shows when it would have connected.
 
 use strict;
@@ -13,7 +13,7 @@ use FindBin;
 use lib "$FindBin::RealBin/lib";
 use PostgreSQL::Test::Utils;
 use RaftCluster;
-use RaftStop;
+use RaftInjection;
 use Test::More;
 
 use constant ATTEMPTS => 16;
@@ -32,7 +32,7 @@ $cluster->start_servers;
 $cluster->create_state;
 $cluster->node($_)->safe_psql('postgres', qq{CREATE ROLE raft LOGIN REPLICATION PASSWORD 'right'; SELECT raft_start('$_', '$members')}) foreach qw(a b);
 ok($cluster->wait_leader, 'two nodes elect a leader');
-my $stop = RaftStop->new($cluster, 'a');
+my $stop = RaftInjection->new($cluster, 'a');
 my $hba  = slurp_file($refusing->data_dir . '/pg_hba.conf');
 
 sub set_hba

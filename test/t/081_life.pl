@@ -8,7 +8,7 @@ use FindBin;
 use lib "$FindBin::RealBin/lib";
 use PostgreSQL::Test::Utils;
 use RaftCluster;
-use RaftStop;
+use RaftInjection;
 use Test::More;
 
 my $cluster = RaftCluster->new(nodes => ['a']);
@@ -19,7 +19,7 @@ my (%taken, %transition);
 # Maps "from event" to the number of the transition.
 my $rows = PostgreSQL::Test::Utils::slurp_file("$FindBin::RealBin/../../src/server/group/state.c");
 my $transitions = 0;
-$transition{"$1 $2"} = ++$transitions while $rows =~ /\{RAFT_GROUP_(\w+), RAFT_LIFE_(\w+), RAFT_GROUP_\w+, "/g;
+$transition{"$1 $2"} = ++$transitions while $rows =~ /\{RAFT_GROUP_(\w+), RAFT_GROUP_EVENT_(\w+), RAFT_GROUP_\w+, "/g;
 cmp_ok($transitions, '>', 10, "the table has $transitions transitions");
 
 # Waits until the group of this database takes the transition; ignores earlier log messages.
@@ -41,7 +41,7 @@ sub take
 }
 
 $cluster->start_servers;
-my $stop = RaftStop->new($cluster, 'a');
+my $stop = RaftInjection->new($cluster, 'a');
 $node->safe_psql('postgres', 'CREATE DATABASE one');
 $node->safe_psql('one',      'CREATE EXTENSION raft_pg');
 my $one = $node->safe_psql('postgres', q{SELECT oid FROM pg_database WHERE datname = 'one'});
@@ -92,9 +92,9 @@ take('STARTING', 'NODE_READY', $one);
 
 # --- stopped and started before the workers have exited ---
 
-$stop->set('turn', 'wait');
+$stop->set('iteration', 'wait');
 $node->reload;
-$stop->wait_reached('turn');
+$stop->wait_reached('iteration');
 stop_one();
 take('RUNNING', 'STOP', $one);
 start_one();
@@ -102,16 +102,16 @@ take('STOPPING', 'START', $one);
 stop_one();
 take('RESTARTING', 'STOP', $one);
 start_one();
-$stop->clear('turn');
+$stop->clear('iteration');
 take('RESTARTING', 'WORKERS_GONE', $one);
 take('STARTING',   'NODE_READY',   $one);
 
 # --- the node worker exits with an error that a restart may cure ---
 
-$stop->set('turn', 'error');
+$stop->set('iteration', 'error');
 $node->reload;
-$stop->wait_reached('turn');
-$stop->clear('turn');
+$stop->wait_reached('iteration');
+$stop->clear('iteration');
 take('RUNNING', 'NODE_ENDED', $one);
 start_one();                                       # at once
 take('STARTING', 'NODE_READY', $one);
@@ -129,10 +129,10 @@ take('STARTING',   'NODE_READY',  $one);
 
 # --- damage ---
 
-$stop->set('turn', 'damage');
+$stop->set('iteration', 'damage');
 $node->reload;
 take('RUNNING', 'GAVE_UP', $one);
-$stop->clear('turn');
+$stop->clear('iteration');
 $client = drop_one();
 take('FAILED', 'STOP', $one);
 roll_back($client);
@@ -143,10 +143,10 @@ drop_in_vain('FAILED');
 take('RESTARTING', 'DROP_OF_FAILED_UNDONE', $one);
 take('STARTING',   'NODE_READY',            $one);
 
-$stop->set('turn', 'damage');
+$stop->set('iteration', 'damage');
 $node->reload;
 take('RUNNING', 'GAVE_UP', $one);
-$stop->clear('turn');
+$stop->clear('iteration');
 $stop->set('opening', 'damage');
 start_one();
 take('FAILED',   'START',   $one);

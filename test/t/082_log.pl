@@ -6,7 +6,7 @@ use warnings;
 use FindBin;
 use lib "$FindBin::RealBin/lib";
 use RaftModule;
-use RaftStop;
+use RaftInjection;
 use Test::More;
 
 my $module = RaftModule->new;

@@ -8,7 +8,7 @@ use warnings;
 use FindBin;
 use lib "$FindBin::RealBin/lib";
 use RaftCluster;
-use RaftStop;
+use RaftInjection;
 use Test::More;
 
 my $cluster = RaftCluster->new(settings => { 'raft_pg.election_timeout' => '1s' });
@@ -19,7 +19,7 @@ $cluster->wait_same_state;
 
 # To simulate an older library, use one that does not know the kind of entry written by
 # raft_set_apply().
-my $stop = RaftStop->new($cluster, $old);
+my $stop = RaftInjection->new($cluster, $old);
 $stop->set('set_apply_unknown', 'mutant');
 
 ok($cluster->on_leader(q{SELECT raft_propose('before'::text)}), 'a command of a known kind');

@@ -11,11 +11,11 @@ use FindBin;
 use lib "$FindBin::RealBin/lib";
 use RaftCluster;
 use RaftLoad;
-use RaftStop;
+use RaftInjection;
 use Test::More;
 
 # In the order of a command's life.  A follower has the part that is about its log and its applier.
-my @in_log = (qw(writing written placed flushing flushed durable reported ready), qw(applier_turn committing committed applied));
+my @in_log = (qw(writing written placed flushing flushed durable reported ready), qw(applier_iteration committing committed applied));
 my @all    = (qw(queued take taken), @in_log, qw(telling awaiting left answered));
 my @walk   = $ENV{RAFT_LONG}
   ? ((map { [ $_, 'leader' ] } @all), (map { [ $_, 'follower' ] } @in_log), (map { [ $_, 'leader', 'follower' ] } @all))
@@ -24,7 +24,7 @@ my @walk   = $ENV{RAFT_LONG}
 
 my $cluster = RaftCluster->new;
 $cluster->start;
-my %stop = map { $_ => RaftStop->new($cluster, $_) } $cluster->names;
+my %stop = map { $_ => RaftInjection->new($cluster, $_) } $cluster->names;
 
 # Slow enough that hours of it would not fill a disk.
 my $load = RaftLoad->start($cluster, clients => 4, pause => 0.01);

@@ -9,18 +9,18 @@ use FindBin;
 use lib "$FindBin::RealBin/lib";
 use RaftCluster;
 use RaftLoad;
-use RaftStop;
+use RaftInjection;
 use Test::More;
 
-# Which allocation fails, counted from the stop point.
+# Which allocation fails, counted from the injection point.
 my @few  = (1, 2, 5, 17, 60, 150);
 my %fail = $ENV{RAFT_LONG}
-  ? (applier_turn => [ 1 .. 400 ], committing => [ 1 .. 20 ], queued => [ 1 .. 40 ], turn => [ 1 .. 15 ], opening => [ map { 4 * $_ } 1 .. 40 ])
-  : (applier_turn => [ @few, 400 ], queued => [ 1, 4 ], turn => [ 1, 10 ], opening => [ 5, 60 ]);
+  ? (applier_iteration => [ 1 .. 400 ], committing => [ 1 .. 20 ], queued => [ 1 .. 40 ], iteration => [ 1 .. 15 ], opening => [ map { 4 * $_ } 1 .. 40 ])
+  : (applier_iteration => [ @few, 400 ], queued => [ 1, 4 ], iteration => [ 1, 10 ], opening => [ 5, 60 ]);
 
 my $cluster = RaftCluster->new;
 $cluster->start;
-my %stop = map { $_ => RaftStop->new($cluster, $_) } $cluster->names;
+my %stop = map { $_ => RaftInjection->new($cluster, $_) } $cluster->names;
 my $load = RaftLoad->start($cluster, clients => 3, pause => 0.01);
 
 $load->wait_progress(20);
@@ -34,15 +34,15 @@ sub fails
 	if ($point eq 'opening')
 	{
 		# a worker that ends makes way for one that begins
-		$stop{$name}->set('turn', 'fatal');
-		$stop{$name}->wait_reached('turn');
-		$stop{$name}->clear('turn');
+		$stop{$name}->set('iteration', 'fatal');
+		$stop{$name}->wait_reached('iteration');
+		$stop{$name}->clear('iteration');
 		$cluster->start_groups($name);
 	}
 	my $session = $cluster->client($name);    # the others may all be on another server
 	$session->send_query(q{SELECT raft_propose('one more'::text)}) if $session;
 	my $reached = $stop{$name}->wait_reached($point);
-	$cluster->start_groups($name) if $point eq 'turn' || $point eq 'opening';
+	$cluster->start_groups($name) if $point eq 'iteration' || $point eq 'opening';
 	return $reached && $load->wait_progress(3);
 }
 
@@ -60,8 +60,8 @@ foreach my $point (sort keys %fail)
 
 # Without a hand on it, the last time.
 my $leader = $cluster->wait_leader;
-$stop{$leader}->set('turn', 'memory:3');
-$stop{$leader}->wait_reached('turn');
+$stop{$leader}->set('iteration', 'memory:3');
+$stop{$leader}->wait_reached('iteration');
 ok($cluster->wait_leader, 'a node worker comes back by itself');
 
 my $history = $load->stop;

@@ -7,16 +7,16 @@ use FindBin;
 use lib "$FindBin::RealBin/lib";
 use RaftCluster;
 use RaftLoad;
-use RaftStop;
+use RaftInjection;
 use Test::More;
 
 my $cluster = RaftCluster->new(nodes => [qw(a b c)], spares => [qw(d)]);
 my $leader  = $cluster->start;
 $cluster->start_spares('d');
-my %stop = map { $_ => RaftStop->new($cluster, $_) } qw(a b c d);
+my %stop = map { $_ => RaftInjection->new($cluster, $_) } qw(a b c d);
 my $load = RaftLoad->start($cluster, clients => 2, names => [qw(a b c d)]);
 
-# Has the leader begin a change, and kills it at this stop point; the others must have these members then.
+# Has the leader begin a change, and kills it at this injection point; the others must have these members then.
 sub dies_at
 {
 	my ($point, $sql, @members) = @_;

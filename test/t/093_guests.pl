@@ -12,7 +12,7 @@ use lib "$FindBin::RealBin/lib";
 use RaftCluster;
 use RaftFrame;
 use RaftPeer;
-use RaftStop;
+use RaftInjection;
 use Test::More;
 use Time::HiRes qw(time);
 
@@ -167,7 +167,7 @@ is(members(), 'd streaming', 'one peer is left');
 
 my %learner = (id => 88, name => 'f', log => 816, flags => 4, place => $learner->conninfo);
 ok(configure(\%self_member, { %guest_member, place => $elsewhere->conninfo }, \%learner), 'another node is a member');
-my $stop = RaftStop->new($cluster, $asleep);
+my $stop = RaftInjection->new($cluster, $asleep);
 $stop->set('judging_removal', 'wait');
 append($index, $term, $index, RaftFrame::record(index => $index + 1, term => $term, kind => 2,
 		data => RaftFrame::configuration(\%self_member, { %guest_member, place => $elsewhere->conninfo })));

@@ -8,7 +8,7 @@ use FindBin;
 use lib "$FindBin::RealBin/lib";
 use RaftCluster;
 use RaftFrame;
-use RaftStop;
+use RaftInjection;
 use Test::More;
 
 my $cluster = RaftCluster->new(nodes => [qw(a b)], spares => ['d']);
@@ -17,7 +17,7 @@ my $group = $cluster->value('a', 'SELECT group_id FROM pg_stat_raft');
 $cluster->start_spares('d');
 $cluster->node('d')->safe_psql('postgres', 'CREATE ROLE courier LOGIN REPLICATION');
 
-my $stop = RaftStop->new($cluster, 'd');
+my $stop = RaftInjection->new($cluster, 'd');
 $stop->set('opening', 'wait');
 $cluster->node('d')->safe_psql('postgres', "SELECT raft_start('d', join_to => '" . $cluster->conninfo($leader) . "')");
 ok($stop->wait_reached('opening'), 'a node joins');

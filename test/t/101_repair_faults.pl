@@ -10,7 +10,7 @@ use lib "$FindBin::RealBin/lib";
 use RaftCluster;
 use RaftDisk;
 use RaftLoad;
-use RaftStop;
+use RaftInjection;
 use Test::More;
 use Time::HiRes qw(sleep);
 
@@ -24,7 +24,7 @@ $cluster->start_groups;
 my $leader  = $cluster->wait_leader;
 my ($other) = $cluster->others($leader);
 $cluster->set_apply;
-my $stop = RaftStop->new($cluster, $other);
+my $stop = RaftInjection->new($cluster, $other);
 
 sub sql { my ($name, $sql, %options) = @_; return $cluster->value($name, $sql, %options); }
 sub progress { my ($name, $column) = @_; return sql($name, "SELECT $column FROM pg_stat_progress_raft_snapshot") // ''; }
@@ -102,9 +102,9 @@ is(progress($other, q{concat_ws(' ', direction, node, phase, tables_done, tables
 is(progress($leader, q{concat_ws(' ', direction, node)}), "sending $other", 'the one of the source, who gets a copy');
 $stop->clear('snapshot_copied');
 my $error = $client->answer->{error} // {};
-is($error->{M}, 'stop point "snapshot_commit"', 'an error at the last moment');
+is($error->{M}, 'injection point "snapshot_commit"', 'an error at the last moment');
 is($cluster->digest($other), $spoiled, 'leaves the old state');
-is(progress($other, 'last_error'), 'stop point "snapshot_commit"', 'and is shown');
+is(progress($other, 'last_error'), 'injection point "snapshot_commit"', 'and is shown');
 ok($cluster->propose($leader, 'goes on'), 'commands are applied to it');
 $stop->clear('snapshot_commit');
 repaired('the next attempt succeeds');
@@ -171,7 +171,7 @@ $cluster->wait_leader;
 
 # --- nobody wants it any more ---
 
-sub copiers { return sql($other, q{SELECT count(*) FROM pg_stat_activity WHERE backend_type = 'raft_pg copier'}) }
+sub copiers { return sql($other, q{SELECT count(*) FROM pg_stat_activity WHERE backend_type = 'raft_pg snapshot'}) }
 
 foreach my $end (
 	[ 'a cancel'      => 'SELECT pg_cancel_backend(%d)' ],
@@ -187,7 +187,7 @@ foreach my $end (
 	sql($other, sprintf $statement, $pid);
 	$client->answer;
 	$stop->clear('snapshot_rows');
-	ok($cluster->wait_until('the copier to end', sub { copiers() eq '0' }), "$what ends the copier, too");
+	ok($cluster->wait_until('the snapshot worker to end', sub { copiers() eq '0' }), "$what ends the snapshot worker, too");
 	is($cluster->digest($other), $spoiled, 'the old state is there');
 	$cluster->start_groups($other);
 	$cluster->wait_leader;

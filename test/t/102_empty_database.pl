@@ -8,7 +8,7 @@ use warnings;
 use FindBin;
 use lib "$FindBin::RealBin/lib";
 use RaftCluster;
-use RaftStop;
+use RaftInjection;
 use Test::More;
 
 my $cluster = RaftCluster->new(nodes => [qw(a b)]);
@@ -91,7 +91,7 @@ unlike(PostgreSQL::Test::Utils::slurp_file($cluster->node('b')->logfile), qr/LOG
 $cluster->node('a')->safe_psql('postgres', 'DROP AGGREGATE tools.total(int)');
 
 # A session on the source can lock a table that nobody has named, and the source can fall silent.  The
-# applier stands still meanwhile, so the copier waits for neither longer than raft_pg.snapshot_timeout.
+# applier stands still meanwhile, so the snapshot worker waits for neither longer than raft_pg.snapshot_timeout.
 sub set_timeout
 {
 	my ($value) = @_;
@@ -104,7 +104,7 @@ my $locking = $cluster->client('a');
 $locking->query($_) foreach 'BEGIN', 'LOCK TABLE unnamed';
 $error = error_of('b', 'SELECT raft_repair()');
 is($error->{C}, '55P03', 'it does not wait for a lock for ever');
-my $stop = RaftStop->new($cluster, 'b');
+my $stop = RaftInjection->new($cluster, 'b');
 $stop->set('snapshot_locked', 'wait');
 my $repairing = $cluster->client('b');
 $repairing->send_query('SELECT raft_repair()');

@@ -6,7 +6,7 @@ use warnings;
 use FindBin;
 use lib "$FindBin::RealBin/lib";
 use RaftCluster;
-use RaftStop;
+use RaftInjection;
 use Test::More;
 
 my $cluster = RaftCluster->new(nodes => [qw(a b)]);
@@ -21,7 +21,7 @@ $cluster->node($leader)->safe_psql('postgres', q{
 ok($cluster->add_table('numbered'), 'a table with a sequence is named');
 ok($cluster->wait_same_state, 'the other node knows');
 
-my $stop = RaftStop->new($cluster, $other);
+my $stop = RaftInjection->new($cluster, $other);
 $stop->set('snapshot_copied', 'wait');
 my $client = $cluster->client($other);
 $client->send_query('SELECT raft_repair()');

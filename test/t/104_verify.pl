@@ -8,7 +8,7 @@ use FindBin;
 use lib "$FindBin::RealBin/lib";
 use RaftCluster;
 use RaftLoad;
-use RaftStop;
+use RaftInjection;
 use Test::More;
 
 my $cluster = RaftCluster->new;
@@ -69,7 +69,7 @@ is($cluster->value($leader, q{SELECT rolsuper FROM pg_roles WHERE rolname = 'mal
 
 # --- a session that does not take its snapshot ---
 
-my $stop   = RaftStop->new($cluster, $third);
+my $stop   = RaftInjection->new($cluster, $third);
 my $client = $cluster->client($leader);
 $stop->set('paused', 'wait');
 $client->send_query('SELECT node, error FROM raft_verify() WHERE equal IS NOT true');

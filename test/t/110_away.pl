@@ -7,7 +7,7 @@ use warnings;
 use FindBin;
 use lib "$FindBin::RealBin/lib";
 use RaftCluster;
-use RaftStop;
+use RaftInjection;
 use Test::More;
 
 my $cluster = RaftCluster->new(
@@ -78,12 +78,12 @@ $cluster->start_again($away);
 ok($cluster->wait_same_state, 'it is back, and has the state of the others');
 
 # A copy does not wait for a log that stands still.
-my $stop = RaftStop->new($cluster, $away);
-$stop->set('turn', 'wait');
-$stop->wait_reached('turn');
+my $stop = RaftInjection->new($cluster, $away);
+$stop->set('iteration', 'wait');
+$stop->wait_reached('iteration');
 ok($cluster->propose($leader, 'not in its log'), 'a command does not reach the log of a member');
 is($cluster->client($away)->query("SELECT raft_repair('$leader')")->{error}, undef, 'which gets a copy with it');
-$stop->clear('turn');
+$stop->clear('iteration');
 ok($cluster->wait_same_state, 'and follows');
 
 # The server dies when the copy is committed and the log does not know of it: it goes on behind the copy all the same.

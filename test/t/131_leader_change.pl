@@ -96,7 +96,7 @@ $cluster->value($leader, q{CREATE OR REPLACE FUNCTION tell(boolean, bigint) RETU
 	AS 'BEGIN IF $1 THEN PERFORM pg_sleep(1000); END IF; INSERT INTO public.told (is_leader) VALUES ($1); END'});
 is($cluster->value($third, "SELECT leader FROM raft_transfer_leadership('$leader')"), $leader, 'the first node becomes leader again');
 ok( $cluster->wait_until('the function',
-		sub { $cluster->value($leader, q{SELECT count(*) FROM pg_stat_activity WHERE backend_type = 'raft_pg herald'}) }),
+		sub { $cluster->value($leader, q{SELECT count(*) FROM pg_stat_activity WHERE backend_type = 'raft_pg notifier'}) }),
 	'where the function does not end');
 my $calls = $cluster->value($leader, 'SELECT count(*) FROM told');
 is($cluster->value($leader, "SELECT leader FROM raft_transfer_leadership('$next')"), $next, 'until another one leads');

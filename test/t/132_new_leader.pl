@@ -8,7 +8,7 @@ use FindBin;
 use lib "$FindBin::RealBin/lib";
 use PostgreSQL::Test::Utils;
 use RaftCluster;
-use RaftStop;
+use RaftInjection;
 use Test::More;
 
 my $cluster = RaftCluster->new;
@@ -75,7 +75,7 @@ my $error = error_of($writer, q{INSERT INTO commands VALUES (0, 'by hand')});
 is($error->{C}, '25006', 'who insists on writing a replicated table is refused');
 like($error->{D}, qr/still has to apply/, 'and told why');
 like($error->{H}, qr/raft_state/, 'and what helps');
-ok( $cluster->wait_until('the herald', sub { ($cluster->value($next, q{SELECT wait_event_type = 'Extension' FROM pg_stat_activity WHERE backend_type = 'raft_pg herald'}) // '') eq 't' }),
+ok( $cluster->wait_until('the notifier', sub { ($cluster->value($next, q{SELECT wait_event_type = 'Extension' FROM pg_stat_activity WHERE backend_type = 'raft_pg notifier'}) // '') eq 't' }),
 	'the function that must learn of the new leader');
 is($cluster->value($next, 'SELECT count(*) FROM told WHERE is_leader'), 0, 'is not called yet');
 ok(drops_database($next), 'and nobody else has to wait until it is');
@@ -87,7 +87,7 @@ ok(transfer($third, $next), 'the other one leads again');
 # --- it catches up ---
 
 # this statement has a snapshot, but does not know yet whether it may write
-my $stop  = RaftStop->new($cluster, $next);
+my $stop  = RaftInjection->new($cluster, $next);
 my $early = $cluster->client($next, user => 'app');
 $stop->set('comparing', 'wait ' . $early->value('SELECT pg_backend_pid()'));
 $early->send_query('WITH nothing AS (INSERT INTO commands SELECT WHERE false) SELECT count(*) FROM commands');

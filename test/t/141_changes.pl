@@ -7,13 +7,13 @@ use FindBin;
 use lib "$FindBin::RealBin/lib";
 use RaftClient;
 use RaftCluster;
-use RaftStop;
+use RaftInjection;
 use Test::More;
 
 my $long = $ENV{RAFT_LONG};
 my $cluster = RaftCluster->new(nodes => ['a'], settings => { 'autovacuum' => 'off', 'raft_pg.max_command_size' => '1MB', 'max_prepared_transactions' => 0 });
 my $node = $cluster->node('a');
-RaftStop->new($cluster, 'a');
+RaftInjection->new($cluster, 'a');
 $node->start;
 
 # --- two databases ---

@@ -7,7 +7,7 @@ use warnings;
 use FindBin;
 use lib "$FindBin::RealBin/lib";
 use RaftCluster;
-use RaftStop;
+use RaftInjection;
 use Test::More;
 
 my $has_small_queue = `pg_config --version` =~ /^PostgreSQL (?:1[789]|2)/;
@@ -15,7 +15,7 @@ my $has_small_queue = `pg_config --version` =~ /^PostgreSQL (?:1[789]|2)/;
 # so that nobody but a commit flushes WAL
 my $cluster = RaftCluster->new(settings => { wal_writer_delay => '10s', $has_small_queue ? (max_notify_queue_pages => 64) : () });
 $cluster->start;
-my %stop = map { $_ => RaftStop->new($cluster, $_) } $cluster->names;
+my %stop = map { $_ => RaftInjection->new($cluster, $_) } $cluster->names;
 my $serial = 0;
 
 $cluster->node($_)->safe_psql('postgres', 'CREATE TABLE item (id int PRIMARY KEY)') foreach $cluster->names;
@@ -104,10 +104,10 @@ SKIP:
 
 # --- each step ---
 
-my @points = qw(promised taken written placed flushed ready turn_taken visible);
+my @points = qw(promised taken written placed flushed ready commit_is_next visible);
 foreach my $point (@points)
 {
-	foreach my $how (qw(cancel terminate kill), $point =~ /^(?:promised|turn_taken)$/ ? qw(error fatal memory:1 memory:3) : ())
+	foreach my $how (qw(cancel terminate kill), $point =~ /^(?:promised|commit_is_next)$/ ? qw(error fatal memory:1 memory:3) : ())
 	{
 		my $result = committed_with($point, $how);
 		my $state  = $result->{error} ? $result->{error}{C} : $result->{lost} ? 'lost' : 'none';

@@ -7,13 +7,13 @@ use warnings;
 use FindBin;
 use lib "$FindBin::RealBin/lib";
 use RaftCluster;
-use RaftStop;
+use RaftInjection;
 use Test::More;
 
 my $cluster = RaftCluster->new(
 	settings => { 'raft_pg.max_command_size' => '64kB', 'raft_pg.log_size' => '2MB', 'raft_pg.max_transaction_size' => '4MB' });
 my $leader = $cluster->start;
-my %stop   = map { $_ => RaftStop->new($cluster, $_) } $cluster->names;
+my %stop   = map { $_ => RaftInjection->new($cluster, $_) } $cluster->names;
 my $serial = 0;
 
 $cluster->node($_)->safe_psql('postgres', 'CREATE TABLE item (id int, number int, text text, PRIMARY KEY (id, number)); CREATE TABLE filled (LIKE item INCLUDING ALL)')
@@ -38,7 +38,7 @@ sub found
 	foreach my $name ($cluster->names)
 	{
 		$cluster->wait_until("it on $name", sub { $cluster->value($name, "SELECT 1 FROM item WHERE id = $after") }) or return "$name is behind";
-		$cluster->wait_until("no parts on $name", sub { $cluster->value($name, 'SELECT count(*) FROM raft.parts') eq '0' }) or return "parts remain on $name";
+		$cluster->wait_until("no parts on $name", sub { $cluster->value($name, 'SELECT count(*) FROM raft.chunks') eq '0' }) or return "parts remain on $name";
 		$found{ $cluster->value($name, "SELECT count(*) FROM item WHERE id = $id") } = 1;
 	}
 	return join ' or ', sort keys %found;
@@ -79,42 +79,42 @@ is($cluster->differences($leader), '', 'all tables are equal');
 
 # --- between the parts ---
 
-my ($large, $id) = begin('part_placed');
+my ($large, $id) = begin('chunk_placed');
 is($cluster->client($leader)->query('INSERT INTO item VALUES (0, 1)')->{error}{M}, undef, 'others can commit between the parts');
 my ($follower) = $cluster->others($leader);
-ok($cluster->wait_until('a part', sub { $cluster->value($follower, 'SELECT count(*) FROM raft.parts') > 0 }), 'a follower has a part');
+ok($cluster->wait_until('a part', sub { $cluster->value($follower, 'SELECT count(*) FROM raft.chunks') > 0 }), 'a follower has a part');
 is($cluster->client($follower)->query('SELECT raft_repair()')->{error}{M}, undef, 'and gets a copy of the state');
-$stop{$leader}->clear('part_placed');
+$stop{$leader}->clear('chunk_placed');
 is($large->answer->{error}{M}, undef, 'the transaction commits');
 is(found($id), 300, 'on that node, too');
 
 foreach my $how (qw(cancel terminate))
 {
-	my ($client, $id, $pid) = begin('part_placed');
+	my ($client, $id, $pid) = begin('chunk_placed');
 
 	$cluster->value($leader, "SELECT pg_${how}_backend($pid)");
-	$stop{$leader}->clear('part_placed');
+	$stop{$leader}->clear('chunk_placed');
 	is($client->answer->{error}{C}, $how eq 'cancel' ? '57014' : '57P01', "$how between the parts");
 	is(found($id), 0, 'has an ordinary error, and nothing remains');
 }
 
-($client, $id) = begin('part_placed');
+($client, $id) = begin('chunk_placed');
 $cluster->value($leader, 'SELECT raft_stop()');
-$stop{$leader}->clear('part_placed');
+$stop{$leader}->clear('chunk_placed');
 like($client->answer->{error}{C}, qr/^(?:40001|55000|57P03)$/, 'Raft is stopped between the parts');
 $cluster->start_groups($leader);
 is(found($id), 0, 'nothing remains');
 
-($client, $id) = begin('part_placed');
+($client, $id) = begin('chunk_placed');
 $cluster->value($leader, q{SELECT raft_transfer_leadership()});
 $cluster->wait_until('another leader', sub { $cluster->wait_leader ne $leader });
-$stop{$leader}->clear('part_placed');
+$stop{$leader}->clear('chunk_placed');
 like($client->answer->{error}{C}, qr/^(?:40001|25006)$/, 'another node leads between the parts');
 is(found($id), 0, 'nothing remains');
 
 # --- crashes, and a session that cannot finish ---
 
-foreach my $point (qw(part_placed parts_sent promised placed turn_taken visible))
+foreach my $point (qw(chunk_placed parts_sent promised placed commit_is_next visible))
 {
 	my ($client, $id) = begin($point);
 
@@ -126,9 +126,9 @@ foreach my $point (qw(part_placed parts_sent promised placed turn_taken visible)
 	like(found($id), $point =~ /^part/ ? qr/^0$/ : qr/^(?:0|300)$/, "the leader crashes at \"$point\": all or nothing on all nodes");
 }
 
-($client, $id) = begin('turn_taken', action => 'error');
+($client, $id) = begin('commit_is_next', action => 'error');
 is($client->answer->{error}{C}, '08007', 'a session fails after its last entry was committed');
-$stop{$leader}->clear('turn_taken');
+$stop{$leader}->clear('commit_is_next');
 is(found($id), 300, 'the transaction is executed without it');
 
 $leader = $cluster->wait_leader;

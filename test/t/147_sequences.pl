@@ -123,7 +123,7 @@ lead_on();
 is(leader_does(q{SELECT nextval('free')}), 3, 'a sequence belongs to a table that owns it');
 $session = $cluster->client($leader);
 $session->query('INSERT INTO late VALUES (2000)');
-$cluster->node($_)->safe_psql('postgres', q{SET raft_pg.replicate_definitions = off; ALTER TABLE late ALTER id SET DEFAULT nextval('"späte"')}) foreach $cluster->names;
+$cluster->node($_)->safe_psql('postgres', q{SET raft_pg.replicate_ddl = off; ALTER TABLE late ALTER id SET DEFAULT nextval('"späte"')}) foreach $cluster->names;
 $session->query('INSERT INTO late DEFAULT VALUES');
 continues('or uses it in a default', 'late', 2);
 

@@ -1,4 +1,4 @@
-# Ordinary transactions with a request id are committed once, however often they are repeated.  What raft_transaction_status()
+# Ordinary transactions with a request id are committed once, however often they are repeated.  What raft_resolve_request()
 # answers is true on every node, and stays true, although the transaction may still be on its way.
 
 use strict;
@@ -10,14 +10,14 @@ use POSIX ();
 use PostgreSQL::Test::Utils;
 use RaftClient;
 use RaftCluster;
-use RaftStop;
+use RaftInjection;
 use Test::More;
 use Time::HiRes qw(sleep);
 
 my $cluster = RaftCluster->new;
 my $leader  = $cluster->start;
 my @names   = $cluster->names;
-my %stop    = map { $_ => RaftStop->new($cluster, $_) } @names;
+my %stop    = map { $_ => RaftInjection->new($cluster, $_) } @names;
 my $serial  = 0;
 
 $cluster->node($_)->safe_psql('postgres', 'CREATE TABLE payment (id uuid PRIMARY KEY DEFAULT gen_random_uuid(), what text)') foreach @names;
@@ -47,7 +47,7 @@ sub everywhere
 	return join ' or ', sort keys %answers;
 }
 
-sub status_everywhere { return everywhere("SELECT raft_transaction_status('$_[0]')"); }
+sub status_everywhere { return everywhere("SELECT raft_resolve_request('$_[0]')"); }
 
 # Each node has applied all that was committed before.
 sub count_everywhere
@@ -84,13 +84,13 @@ is(count_everywhere('twice'), 1, 'and each node has its effects once');
 $request = new_request();
 $stop{$leader}->set('promised', 'wait');
 my $client = begin_commit('promised', payment($request, 'late'));
-is($cluster->value((grep { $_ ne $leader } @names)[0], "SELECT raft_transaction_status('$request')"), 'aborted', 'a transaction that is not in the log yet is reported as aborted');
+is($cluster->value((grep { $_ ne $leader } @names)[0], "SELECT raft_resolve_request('$request')"), 'aborted', 'a transaction that is not in the log yet is reported as aborted');
 $stop{$leader}->clear('promised');
 is(($client->answer->{error} // {})->{C}, '55R04', 'and fails');
 is(count_everywhere('late'), 0, 'without an effect on any node');
 is(status_everywhere($request), 'aborted', 'which all nodes know');
 
-foreach my $point (qw(promised taken written placed flushed ready turn_taken visible))
+foreach my $point (qw(promised taken written placed flushed ready commit_is_next visible))
 {
 	foreach my $how (qw(terminate crash))
 	{
@@ -114,7 +114,7 @@ foreach my $point (qw(promised taken written placed flushed ready turn_taken vis
 		my $status;
 		my ($other) = grep { $_ ne $leader } @names;
 		$stop{$leader}->clear($point) if $how eq 'terminate';
-		$cluster->wait_until('an answer', sub { $status = $cluster->value($other, "SELECT raft_transaction_status('$request', '5 s')") });
+		$cluster->wait_until('an answer', sub { $status = $cluster->value($other, "SELECT raft_resolve_request('$request', '5 s')") });
 		$stop{$leader}->clear($point);
 		if ($how eq 'crash')
 		{
@@ -163,7 +163,7 @@ sub pay
 		push @errors, $result->{error} ? $result->{error}{C} : 'lost';
 		$$connection->close if $$connection;
 		$$connection = undef;
-		return @errors if ask_any("SELECT raft_transaction_status('$request', '5 s')") eq 'committed';
+		return @errors if ask_any("SELECT raft_resolve_request('$request', '5 s')") eq 'committed';
 	}
 }
 

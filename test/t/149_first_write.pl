@@ -7,13 +7,13 @@ use warnings;
 use FindBin;
 use lib "$FindBin::RealBin/lib";
 use RaftCluster;
-use RaftStop;
+use RaftInjection;
 use Test::More;
 
 # so that nothing but our own rules ends a wait
 my $cluster = RaftCluster->new(settings => { 'raft_pg.max_apply_delay' => -1, 'raft_pg.propose_timeout' => 0 });
 my $leader  = $cluster->start;
-my %stop    = map { $_ => RaftStop->new($cluster, $_) } $cluster->names;
+my %stop    = map { $_ => RaftInjection->new($cluster, $_) } $cluster->names;
 
 $cluster->node($_)->safe_psql(
 	'postgres', q{
@@ -57,9 +57,9 @@ sub change_leader
 
 	($leader) = $cluster->others($former);
 	$cluster->catch_up;
-	$stop{$leader}->set($point // 'applier_turn', 'wait');
+	$stop{$leader}->set($point // 'applier_iteration', 'wait');
 	$cluster->node($former)->safe_psql('postgres', $statement);
-	$stop{$leader}->wait_reached($point // 'applier_turn');
+	$stop{$leader}->wait_reached($point // 'applier_iteration');
 	return transfer($former, $leader);
 }
 
@@ -75,7 +75,7 @@ is(code_of($client{wrote}->query('INSERT INTO item VALUES (9)')), '40001', 'a tr
 
 my $late = $cluster->client($leader, options => '-c raft_pg.propose_timeout=100ms');
 is(code_of($late->query('INSERT INTO item VALUES (9)')), '40001', 'the wait has a limit');
-my $pid = begin($leader, $late = $cluster->client($leader), 'INSERT INTO item VALUES (8)', 'gate', 'RaftCommitGate');
+my $pid = begin($leader, $late = $cluster->client($leader), 'INSERT INTO item VALUES (8)', 'write fence', 'RaftCommitFence');
 $cluster->value($leader, "SELECT pg_cancel_backend($pid)");
 is(code_of($late->answer), '57014', 'it can be canceled');
 
@@ -86,8 +86,8 @@ my %statement = (
 	update => 'UPDATE item SET n = 1 WHERE id = 7',
 	copy => q{COPY item (id) FROM PROGRAM 'echo 3'},
 	truncate => 'TRUNCATE old');
-begin($leader, $client{$_}, $statement{$_}, 'gate', 'RaftCommitGate') foreach sort keys %statement;
-$stop{$leader}->clear('applier_turn');
+begin($leader, $client{$_}, $statement{$_}, 'write fence', 'RaftCommitFence') foreach sort keys %statement;
+$stop{$leader}->clear('applier_iteration');
 is(code_of($client{$_}->answer), 'none', "$statement{$_} is executed as soon as the leader is ready") foreach sort grep { $_ ne 'app' } keys %statement;
 is(code_of($client{app_block}->query('COMMIT')), 'none', 'also in a transaction that has read before');
 is(code_of($client{app}->answer), 'none', 'and one that waits for its row');
@@ -98,8 +98,8 @@ is(code_of($client{chosen}->query('INSERT INTO item VALUES (9)')), '25006', 'who
 
 change_leader('TRUNCATE old');
 my $client = $cluster->client($leader);
-begin($leader, $client, 'INSERT INTO old VALUES (1)', 'gate', 'RaftCommitGate');
-$stop{$leader}->clear('applier_turn');
+begin($leader, $client, 'INSERT INTO old VALUES (1)', 'write fence', 'RaftCommitFence');
+$stop{$leader}->clear('applier_iteration');
 is(code_of($client->answer), '57014', 'a session that keeps the leader from becoming ready is canceled');
 is(code_of($client->query('INSERT INTO old VALUES (1)')), 'none', 'and can repeat its statement');
 
@@ -121,13 +121,13 @@ is(code_of($client->query('INSERT INTO old VALUES (3)')), '40001', 'a SERIALIZAB
 change_leader('INSERT INTO item VALUES (4)');
 my ($next) = $cluster->others($leader);
 $client = $cluster->client($leader);
-begin($leader, $client, 'INSERT INTO item VALUES (5)', 'gate', 'RaftCommitGate');
+begin($leader, $client, 'INSERT INTO item VALUES (5)', 'write fence', 'RaftCommitFence');
 transfer($leader, $next);
 my $error = $client->answer->{error};
 is($error->{C}, '25006', 'whoever waits is sent to another leader');
 like($error->{D}, qr/"$next"/, 'by its name');
 is(code_of($client->query('DELETE FROM item')), '25006', 'a transaction that begins to write on another node is refused at once');
-$stop{$leader}->clear('applier_turn');
+$stop{$leader}->clear('applier_iteration');
 $leader = $next;
 
 # --- during COMMIT ---
@@ -141,18 +141,18 @@ $cluster->value($leader, 'SELECT raft_stat_reset()');
 is_deeply(counters(), [ 0, 0, 0, 0 ], 'the counters are reset');
 
 my ($first, $second) = map { $cluster->client($leader) } 1 .. 2;
-$stop{$leader}->set('turn_taken', 'wait ' . $first->value('SELECT pg_backend_pid()'));
+$stop{$leader}->set('commit_is_next', 'wait ' . $first->value('SELECT pg_backend_pid()'));
 $first->send_query('INSERT INTO item VALUES (11)');
-$stop{$leader}->wait_reached('turn_taken');
-begin($leader, $second, 'INSERT INTO item VALUES (12)', 'turn', 'RaftCommitTurn');
-$stop{$leader}->clear('turn_taken');
+$stop{$leader}->wait_reached('commit_is_next');
+begin($leader, $second, 'INSERT INTO item VALUES (12)', 'commit order', 'RaftCommitOrder');
+$stop{$leader}->clear('commit_is_next');
 is(code_of($_->answer), 'none', 'it is committed') foreach $first, $second;
 my $bytes = $cluster->value($leader, "SELECT sum(length(command)) FROM raft.log WHERE index > $last AND kind = 'transaction'");
 is_deeply(counters(), [ 2, 1, 0, $bytes ], 'two transactions, of which one had to wait for the other');
 
-$stop{$leader}->set('turn_taken', 'error');
+$stop{$leader}->set('commit_is_next', 'error');
 is(code_of($first->query('INSERT INTO item VALUES (13)')), '08007', 'a session gives up');
-$stop{$leader}->clear('turn_taken');
+$stop{$leader}->clear('commit_is_next');
 ok($cluster->wait_until('its changes', sub { $cluster->value($leader, 'SELECT 1 FROM item WHERE id = 13') }), 'the applier takes its place');
 is_deeply(counters(), [ 2, 1, 1, $bytes ], 'which is counted as well');
 
@@ -168,7 +168,7 @@ $cluster->pause($_) foreach $cluster->others($leader);
 $cluster->wait_until('the end of the leadership', sub { $cluster->state($leader)->{role} ne 'leader' });
 $client = $cluster->client($leader, options => '-c raft_pg.propose_timeout=100ms');
 is(code_of($client->query('INSERT INTO item VALUES (20)')), '57P03', 'without a majority, a transaction cannot begin to write');
-begin($leader, $first, 'INSERT INTO item VALUES (21)', 'gate', 'RaftCommitGate');
+begin($leader, $first, 'INSERT INTO item VALUES (21)', 'write fence', 'RaftCommitFence');
 $cluster->value($leader, 'SELECT raft_stop()');
 is(code_of($first->answer), '55000', 'nobody waits for a group that is stopped');
 $cluster->resume($_) foreach $cluster->others($leader);

@@ -153,7 +153,7 @@ refused('a partition that others lack', qr/and others/, 'CREATE TABLE public.loc
 refused('a default from a setting', qr/must not depend/, q{SET my.tenant = 'x'}, q{ALTER TABLE item ADD tenant text DEFAULT current_setting('my.tenant')});
 refused('a check against the clock', qr/must not depend/, 'ALTER TABLE item ADD CHECK (at < clock_timestamp())');
 refused('a bound that is computed', qr/must not depend/, 'CREATE TABLE p (id int PRIMARY KEY) PARTITION BY RANGE (id)', 'CREATE TABLE p1 PARTITION OF p FOR VALUES FROM (1) TO ((random() * 10 + 5)::int)');
-refused('dropping a column with a type of others', qr/cannot change/, 'CREATE TABLE public.local (id int PRIMARY KEY)', 'CREATE TYPE public.kind AS ENUM ()', 'SET LOCAL raft_pg.replicate_definitions = off', 'ALTER TABLE item ADD k public.kind', 'SET LOCAL raft_pg.replicate_definitions = on', 'DROP TYPE public.kind CASCADE');
+refused('dropping a column with a type of others', qr/cannot change/, 'CREATE TABLE public.local (id int PRIMARY KEY)', 'CREATE TYPE public.kind AS ENUM ()', 'SET LOCAL raft_pg.replicate_ddl = off', 'ALTER TABLE item ADD k public.kind', 'SET LOCAL raft_pg.replicate_ddl = on', 'DROP TYPE public.kind CASCADE');
 refused('dropping common and other tables at once', qr/and others/, 'CREATE TABLE public.local (id int PRIMARY KEY)', 'DROP TABLE public.local, item');
 refused('a name for the schema', qr/by its name/, 'ALTER SCHEMA app RENAME TO application');
 

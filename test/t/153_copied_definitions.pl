@@ -137,7 +137,7 @@ same('and there', $away);
 
 # --- definitions that somebody has changed on one node ---
 
-$cluster->node($away)->safe_psql('postgres', q{SET raft_pg.replicate_definitions = off; SET search_path = app;
+$cluster->node($away)->safe_psql('postgres', q{SET raft_pg.replicate_ddl = off; SET search_path = app;
 	DROP INDEX item_s; DROP FUNCTION triple; CREATE TABLE mine (i int); CREATE INDEX ON public.single (n)});
 isnt(RaftDump::difference($cluster, $leader, $away, @schemas), '', 'a superuser changes definitions on one node');
 is(repair()->{M}, undef, 'it is repaired');

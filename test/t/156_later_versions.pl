@@ -54,8 +54,8 @@ if ($version >= 17)
 		CREATE EVENT TRIGGER note_login ON login EXECUTE FUNCTION public.note_login(); ALTER EVENT TRIGGER note_login ENABLE ALWAYS';
 	same('a table for logins', 'CREATE TABLE login (id uuid PRIMARY KEY)');
 	my %client = map { $_ => $cluster->client($_) } $cluster->names;
-	$cluster->node($leader)->safe_psql('postgres', "SET raft_pg.replicate_definitions = off; $log_in");
-	$cluster->node($_)->safe_psql('postgres', "SET raft_pg.replicate_definitions = off; $log_in") foreach @others;
+	$cluster->node($leader)->safe_psql('postgres', "SET raft_pg.replicate_ddl = off; $log_in");
+	$cluster->node($_)->safe_psql('postgres', "SET raft_pg.replicate_ddl = off; $log_in") foreach @others;
 	$client{$_}->query(q{SELECT pg_terminate_backend(pid) FROM pg_stat_activity WHERE application_name LIKE 'raft_pg: % -> %'}) foreach $cluster->names;
 	ok($cluster->wait_until('the streams', sub { !grep { $client{$_}->query('SELECT count(*) FROM raft_live_members()')->{rows}[0][0] < ($_ eq $leader ? 3 : 2) } $cluster->names }),
 		'a trigger that notes logins in a replicated table does not keep the members apart');
@@ -98,7 +98,7 @@ if ($version >= '19devel')
 # a node that gets a copy has the same, and can go on
 $cluster->node($others[0])->safe_psql('postgres', 'SELECT raft_repair()');
 same('after a copy', 'UPDATE item SET n = n + 1', 'INSERT INTO item VALUES (1000, 1)');
-$cluster->node($others[0])->safe_psql('postgres', 'SET raft_pg.replicate_definitions = off; DROP SCHEMA app CASCADE');
+$cluster->node($others[0])->safe_psql('postgres', 'SET raft_pg.replicate_ddl = off; DROP SCHEMA app CASCADE');
 $cluster->node($others[0])->safe_psql('postgres', 'SELECT raft_repair()');
 same('after a copy with all definitions', 'UPDATE item SET n = n + 1', 'INSERT INTO item VALUES (1001, 1)');
 

@@ -8,7 +8,7 @@ use lib "$FindBin::RealBin/lib";
 use List::Util qw(min);
 use PostgreSQL::Test::Utils;
 use RaftCluster;
-use RaftStop;
+use RaftInjection;
 use Test::More;
 
 my $short        = 100_000;
@@ -28,7 +28,7 @@ note('sessions cannot be seen to hurry on this system') if $hurried == $usual;
 
 my $cluster = RaftCluster->new;
 my $leader  = $cluster->start;
-my $stop    = RaftStop->new($cluster, $leader);
+my $stop    = RaftInjection->new($cluster, $leader);
 
 $cluster->node($_)->safe_psql('postgres', 'CREATE TABLE item (id int PRIMARY KEY)') foreach $cluster->names;
 $cluster->on_leader(q{SELECT raft_replicate_table('item')});
@@ -46,7 +46,7 @@ sub committing
 	return { client => $client, pid => $pid };
 }
 
-$stop->set('turn_taken', 'wait');
+$stop->set('commit_is_next', 'wait');
 my @sessions = map { committing() } 1 .. 16;
 my $canceled = pop @sessions;
 my $last     = $sessions[-1];
@@ -58,7 +58,7 @@ $cluster->value($leader, "SELECT pg_cancel_backend($canceled->{pid})");
 is($canceled->{client}->answer->{error}{C}, '08007', 'one of them is canceled');
 is(slice_of($canceled->{pid}), $usual, 'and is scheduled as before');
 
-$stop->clear('turn_taken');
+$stop->clear('commit_is_next');
 is(scalar(grep { $_->{client}->answer->{error} } @sessions), 0, 'the others commit');
 is(slice_of($last->{pid}), $usual, 'and are scheduled as before');
 is(getpriority($PRIO_PROCESS, $last->{pid}), $nice, 'with the priority that they were given');

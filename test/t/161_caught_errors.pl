@@ -9,7 +9,7 @@ use lib "$FindBin::RealBin/lib";
 use RaftCluster;
 use RaftDefinitions;
 use RaftPreload;
-use RaftStop;
+use RaftInjection;
 use Test::More;
 
 chomp(my $headers = `pg_config --includedir-server`);

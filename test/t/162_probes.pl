@@ -92,16 +92,16 @@ judge('c', 'in a join', @stored, 'generated column', 'cast');
 judge($leader, 'on the source of snapshots');
 
 by_alice(q{CREATE FUNCTION apply(bigint, bytea) RETURNS void LANGUAGE sql AS $$SELECT app.escape('apply function')$$;
-	CREATE FUNCTION herald(boolean, bigint) RETURNS void LANGUAGE sql AS $$SELECT app.escape('herald')$$});
+	CREATE FUNCTION notifier(boolean, bigint) RETURNS void LANGUAGE sql AS $$SELECT app.escape('notifier')$$});
 sql($leader, q{SELECT raft_set_apply('app.apply(bigint, bytea)'); SELECT raft_propose('x'::text)});
 judge($_, 'as the apply function', 'apply function') foreach $leader, $follower;
 
-sql($follower, q{ALTER DATABASE postgres SET raft_pg.on_leader_change = 'app.herald'});
+sql($follower, q{ALTER DATABASE postgres SET raft_pg.on_leader_change = 'app.notifier'});
 sql($leader, "SELECT raft_transfer_leadership('$follower')");
-$cluster->node($follower)->wait_for_log(qr/probe \[herald\]/);
-$cluster->wait_until('the herald to end',
-	sub { !$cluster->value($follower, q{SELECT count(*) FROM pg_stat_activity WHERE query = 'app.herald' AND state = 'active'}) });
-judge($follower, 'as raft_pg.on_leader_change', 'herald');
+$cluster->node($follower)->wait_for_log(qr/probe \[notifier\]/);
+$cluster->wait_until('the notifier to end',
+	sub { !$cluster->value($follower, q{SELECT count(*) FROM pg_stat_activity WHERE query = 'app.notifier' AND state = 'active'}) });
+judge($follower, 'as raft_pg.on_leader_change', 'notifier');
 
 sql($follower, 'INSERT INTO target VALUES (1)');
 RaftDefinitions::compare($cluster, $follower, 'after a change of the leader');

@@ -65,7 +65,7 @@ foreach my $name ($leader, $cut, $stopped)
 {
 	like(error($name, $_), $refused, "$name: $_")
 	  foreach 'DROP EXTENSION raft_pg CASCADE', q{DO 'BEGIN DROP EXTENSION IF EXISTS raft_pg; END'},
-	  'SET raft_pg.replicate_definitions = off; DROP SCHEMA public CASCADE';
+	  'SET raft_pg.replicate_ddl = off; DROP SCHEMA public CASCADE';
 	like(error($name, 'DROP DATABASE postgres (FORCE)', dbname => 'template1'), $refused, "$name: DROP DATABASE");
 }
 like(error($cluster->wait_leader($cluster->others($stopped)), 'DROP SCHEMA public CASCADE'), $refused, 'nor as replicated DDL');
@@ -82,9 +82,9 @@ run($stopped, 'SELECT raft_start()');
 $cluster->on_leader("SELECT raft_remove_node('$stopped')");
 $cluster->wait_until('the removal', sub { $cluster->state($stopped)->{state} eq 'removed' });
 like(error($stopped, 'DROP EXTENSION raft_pg CASCADE'), $refused, 'a removed node cannot drop the extension');
-run($stopped, 'SET raft_pg.replicate_definitions = off; CREATE VIEW mine AS SELECT raft_leader()');
+run($stopped, 'SET raft_pg.replicate_ddl = off; CREATE VIEW mine AS SELECT raft_leader()');
 like(error($stopped, 'SELECT raft_leave()'), qr/^2BP01/, 'leaving drops no object of the user');
-run($stopped, 'SET raft_pg.replicate_definitions = off; DROP VIEW mine');
+run($stopped, 'SET raft_pg.replicate_ddl = off; DROP VIEW mine');
 RaftManual::follow($cluster, $stopped, 'Leave the group');
 is_plain($stopped, 'a removed node');
 

@@ -9,7 +9,7 @@ use PostgreSQL::Test::Utils;
 use RaftCluster;
 use RaftDirectory;
 use RaftManual;
-use RaftStop;
+use RaftInjection;
 use Test::More;
 
 my $cluster = RaftCluster->new(spares => ['d'], settings => { 'raft_pg.log_size' => '1MB' });
@@ -80,7 +80,7 @@ foreach my $call ([ $lost, $join ], [ $follower, "raft_add_node('$lost', '$place
 	run($lost, 'SELECT raft_leave()');
 }
 
-my $stop = RaftStop->new($cluster, $lost);
+my $stop = RaftInjection->new($cluster, $lost);
 $stop->set('snapshot_taken', 'wait');
 run($lost, "CREATE EXTENSION raft_pg; TRUNCATE item; SELECT $join); INSERT INTO item (word) VALUES ('late')");
 $stop->clear('snapshot_taken');

@@ -7,7 +7,7 @@ use FindBin;
 use lib "$FindBin::RealBin/lib";
 use RaftCluster;
 use RaftDump;
-use RaftStop;
+use RaftInjection;
 use Test::More;
 
 # no timeout resolves a deadlock
@@ -15,7 +15,7 @@ my $cluster = RaftCluster->new(settings =>
 	  { 'raft_pg.election_timeout' => '3s', 'raft_pg.snapshot_timeout' => 0, 'raft_pg.max_apply_delay' => -1, search_path => 'app, public' });
 my $leader = $cluster->start;
 my ($target, $follower) = $cluster->others($leader);
-my $stop = RaftStop->new($cluster, $target);
+my $stop = RaftInjection->new($cluster, $target);
 
 sub sql { my ($sql, $name) = @_; return $cluster->node($name // $leader)->safe_psql('postgres', $sql); }
 sub begin { my ($name, $sql) = @_; my $client = $cluster->client($name); $client->send_query($sql); return $client; }

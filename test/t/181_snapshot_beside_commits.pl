@@ -7,13 +7,13 @@ use warnings;
 use FindBin;
 use lib "$FindBin::RealBin/lib";
 use RaftCluster;
-use RaftStop;
+use RaftInjection;
 use Test::More;
 
 my $cluster = RaftCluster->new(proxy => 1, settings => { 'raft_pg.log_size' => '4MB', 'raft_pg.election_timeout' => '2s' });
 my $old     = $cluster->start;
 my @others  = $cluster->others($old);
-my $stop    = RaftStop->new($cluster, $old);
+my $stop    = RaftInjection->new($cluster, $old);
 
 sub begin { my ($sql) = @_; my $client = $cluster->client($old); $client->send_query($sql); return $client; }
 

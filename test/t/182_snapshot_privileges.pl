@@ -56,7 +56,7 @@ sub same
 sql($follower, 'SELECT raft_repair()');
 same($follower, 'a repair brings back no revoked privilege, and keeps who has granted what');
 
-my $spoil = 'SET raft_pg.replicate_definitions = off; ALTER SCHEMA public OWNER TO eve; GRANT ALL ON SCHEMA public TO PUBLIC;
+my $spoil = 'SET raft_pg.replicate_ddl = off; ALTER SCHEMA public OWNER TO eve; GRANT ALL ON SCHEMA public TO PUBLIC;
 	ALTER DEFAULT PRIVILEGES IN SCHEMA public GRANT ALL ON TABLES TO eve;'
   . join '', map { "ALTER DEFAULT PRIVILEGES GRANT ALL ON $_ TO eve;" } qw(TABLES SEQUENCES FUNCTIONS TYPES SCHEMAS);
 sql($follower, "$spoil GRANT ALL ON other.single_id_seq TO eve; SELECT raft_repair()");

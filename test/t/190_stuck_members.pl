@@ -48,7 +48,7 @@ sub poison
 	my ($word, @names) = @_;
 
 	$cluster->catch_up;
-	run($_, "SET raft_pg.replicate_definitions = off; CREATE UNIQUE INDEX own_$word ON item (word) WHERE word = '$word'")
+	run($_, "SET raft_pg.replicate_ddl = off; CREATE UNIQUE INDEX own_$word ON item (word) WHERE word = '$word'")
 	  foreach @names;
 	return;
 }

@@ -5,7 +5,7 @@
  *
  * An append costs its receiver a flush and several wake-ups, however small it is.  But a commit needs only
  * the fastest peers.  So one that was too late for the last commit is spared: once it has been sent everything, it
- * gets nothing more for settings.spare_time.
+ * gets nothing more for settings.batch_delay.
  *
  *	fast peer		1  2  3  4  5  6  7  8  9
  *	spared peer		1           2-5         6-9
@@ -34,34 +34,34 @@ match_of_candidate(const RaftCore *core, RaftNodeId id)
 
 /* The commit index has advanced: spares the peers without which it has done so. */
 void
-spare_choose(RaftCore *core)
+batching_choose(RaftCore *core)
 {
 	RaftIndex	reached = membership_quorum(core, match_of_candidate);
 
 	for (uint32_t i = 0; i < core->n_progress; i++)
-		core->progress[i].spared = core->progress[i].match < reached;
+		core->progress[i].batched = core->progress[i].match < reached;
 }
 
 /* The next commit, or the next leader, may need any peer. */
 void
-spare_nobody(RaftCore *core)
+batching_nobody(RaftCore *core)
 {
 	for (uint32_t i = 0; i < core->n_progress; i++)
-		core->progress[i].spared = false;
+		core->progress[i].batched = false;
 }
 
 /* A client of this peer waits until it has applied something, and others are likely to follow. */
 void
-spare_note_client(const RaftCore *core, RaftProgress *progress)
+batching_note_client(const RaftCore *core, RaftProgress *progress)
 {
 	progress->clients_until = core->now + core->settings.election_timeout;
 }
 
 /* Returns when this peer may be sent more entries: now, or later. */
 RaftTime
-spare_until(const RaftCore *core, const RaftProgress *progress)
+batching_until(const RaftCore *core, const RaftProgress *progress)
 {
-	if (!progress->spared || core->now < progress->clients_until || core->successor != 0)
+	if (!progress->batched || core->now < progress->clients_until || core->successor != 0)
 		return core->now;
-	return raft_max(core->now, progress->sent_all + core->settings.spare_time);
+	return raft_max(core->now, progress->sent_all + core->settings.batch_delay);
 }

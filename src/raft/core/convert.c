@@ -121,7 +121,7 @@ convert_to(RaftCore *core, RaftRole role, RaftTerm term, RaftNodeId leader)
 	}
 	if (from == RAFT_LEADER)
 	{
-		core->hurried = 0;
+		core->early_retries = 0;
 		election_reset_timer(core);
 	}
 

@@ -13,7 +13,7 @@
  */
 #include "internal.h"
 
-#define MAX_HURRIED		3
+#define MAX_EARLY_RETRIES		3
 
 /*
  * Draws a new timeout from [1, 3) times the election timeout.  With a narrow range,
@@ -46,7 +46,7 @@ election_defer(RaftCore *core, bool defer)
 static RaftTime
 earliest_campaign(const RaftCore *core)
 {
-	RaftTime	earliest = lease_is_promised(core) ? core->promised_until : 0;
+	RaftTime	earliest = lease_is_granted(core) ? core->granted_until : 0;
 
 	return health_of_self(core) == RAFT_HEALTHY ? earliest : raft_max(earliest, core->defer_until);
 }
@@ -78,7 +78,7 @@ broken_timeout(const RaftCore *core)
 bool
 election_leader_is_alive(const RaftCore *core)
 {
-	if (core->role == RAFT_LEADER || lease_is_promised(core))
+	if (core->role == RAFT_LEADER || lease_is_granted(core))
 		return true;
 	return core->leader != 0 && core->now < core->leader_contact +
 		(core->leader_broken ? broken_timeout(core) : core->settings.election_timeout);
@@ -274,14 +274,14 @@ yield(RaftCore *core)
  * early.  After a few such retries, wait for the normal timeout.
  */
 static void
-hurry(RaftCore *core)
+retry_early(RaftCore *core)
 {
 	RaftTime	soon;
 
-	if (core->campaign_refused || core->hurried == MAX_HURRIED)
+	if (core->campaign_refused || core->early_retries == MAX_EARLY_RETRIES)
 		return;
 	core->campaign_refused = true;
-	core->hurried++;
+	core->early_retries++;
 	soon = core->now + core->settings.heartbeat_interval +
 		raft_random(core, core->settings.election_timeout / 2 + 1);
 	core->election_deadline = raft_min(core->election_deadline, soon);
@@ -330,7 +330,7 @@ election_receive_prevote_reply(RaftCore *core, const RaftMessage *message)
 	if (!message->answer.granted)
 	{
 		withdraw_prevote(core, message->from);
-		hurry(core);
+		retry_early(core);
 	}
 	else if (count_grant(core, &core->prevotes, message->from))
 		start_election(core);
@@ -343,7 +343,7 @@ void
 election_receive_vote(RaftCore *core, const RaftMessage *message)
 {
 	bool		free_to_vote = core->vote == message->from ||
-		(core->vote == 0 && core->leader == 0 && (!lease_is_promised(core) || message->ask.transfer)) ||
+		(core->vote == 0 && core->leader == 0 && (!lease_is_granted(core) || message->ask.transfer)) ||
 		MUTANT(VOTE_TWICE);
 	bool		granted = free_to_vote && is_up_to_date(core, message) &&
 		!(MUTANT(NEW_VOTER_MUTE) && !membership_is_voter(core, core->self));
@@ -374,7 +374,7 @@ election_receive_vote_reply(RaftCore *core, const RaftMessage *message)
 	if (core->votes.round == 0 || (message->round != core->votes.round && !MUTANT(LATE_VOTE)))
 		return;
 	if (!message->answer.granted)
-		hurry(core);
+		retry_early(core);
 	else if (count_grant(core, &core->votes, message->from))
 		replication_begin(core);
 }

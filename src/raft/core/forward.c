@@ -199,7 +199,7 @@ forward_receive(RaftCore *core, const RaftMessage *message)
 		refuse(core, message, RAFT_REFUSED_TRANSFER);
 	else
 	{
-		spare_note_client(core, progress);
+		batching_note_client(core, progress);
 		take(core, &progress->forwarded, message);
 	}
 }

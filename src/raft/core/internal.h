@@ -68,12 +68,12 @@ typedef struct RaftInflight
 } RaftInflight;
 
 /* What a removed member has been told. */
-typedef struct RaftFarewell
+typedef struct RaftRemoval
 {
 	RaftIndex	config;			/* index of the configuration that removed it */
 	RaftTime	until;			/* the leader stops telling it then */
 	uint64_t	round;			/* first append that said that the removal is committed; 0 = none yet */
-} RaftFarewell;
+} RaftRemoval;
 
 /* Reads of one node: the newest contexts, which stand for all earlier ones.  0 = none */
 typedef struct RaftReads
@@ -100,7 +100,7 @@ typedef struct RaftProgress
 	RaftIndex	next;			/* next entry to send; 0 <= match < next <= last + 1 */
 	bool		probing;		/* PROBE: waiting for the answer to an append */
 	bool		more;			/* a tick sends more: it is spared, or the step had its limit of appends */
-	bool		spared;			/* the last commit did not need it */
+	bool		batched;			/* the last commit did not need it */
 	RaftTime	sent_all;		/* when it was last sent our newest entry */
 	RaftTime	clients_until;	/* it has clients of its own, and is not spared before this time */
 	uint64_t	session;		/* ignore answers to older rounds: the member may have been another one */
@@ -122,10 +122,10 @@ typedef struct RaftProgress
 	uint64_t	answered;		/* round of the newest append that it has answered */
 	uint64_t	asked_round;	/* append that asked it for a promise; 0 = none is unanswered */
 	RaftTime	asked_until;	/* end of that promise, by our clock */
-	RaftTime	promised_until; /* it votes for no other node before this time */
+	RaftTime	granted_until; /* it votes for no other node before this time */
 	RaftReads	reads;
 	RaftWindow	forwarded;		/* lasts as long as the term, whatever happens to its log */
-	RaftFarewell farewell;		/* used if the member was removed */
+	RaftRemoval removal;		/* used if the member was removed */
 	RaftInflight inflight;
 } RaftProgress;
 
@@ -191,8 +191,8 @@ struct RaftCore
 	RaftNodeId	vote;			/* in this term; once set, it remains until the next term */
 	bool		hard_dirty;		/* term or vote changed, and no write contains the change yet */
 	RaftOp		term_op;		/* the write that contains term and vote */
-	RaftTime	promise;		/* length of the longest promise that may not be over; also hard state */
-	RaftTime	promised_until; /* we vote for nobody before this time, unless a leader asks for it */
+	RaftTime	lease_length;		/* length of the longest promise that may not be over; also hard state */
+	RaftTime	granted_until; /* we vote for nobody before this time, unless a leader asks for it */
 
 	RaftRole	role;
 	RaftNodeId	leader;			/* of this term; 0 = unknown */
@@ -245,7 +245,7 @@ struct RaftCore
 	RaftOp		vote_op;		/* the write that contains our own vote */
 	bool		vote_sent;		/* vote requests have been sent */
 	bool		campaign_refused;	/* a voter has refused */
-	uint32_t	hurried;		/* number of early retries since a leader was heard */
+	uint32_t	early_retries;		/* number of early retries since a leader was heard */
 
 	bool		transferred;	/* the leader has asked us to campaign */
 	bool		needed;			/* witness: the last candidate that asked lacks entries of our log */
@@ -355,17 +355,17 @@ extern void snapshot_compacted(RaftCore *core, RaftIndex upto);
 extern void snapshot_installed(RaftCore *core, const RaftSnapshot *snapshot);
 
 /* --- removal.c --- */
-extern void farewell_begin(const RaftCore *core, RaftProgress *progress);
-extern void farewell_sent(const RaftCore *core, RaftProgress *progress);
-extern void farewell_answered(RaftCore *core, RaftProgress *progress, uint64_t round);
-extern void farewell_end_late_ones(RaftCore *core);
-extern bool farewell_is_over(const RaftCore *core);
+extern void removal_begin(const RaftCore *core, RaftProgress *progress);
+extern void removal_sent(const RaftCore *core, RaftProgress *progress);
+extern void removal_answered(RaftCore *core, RaftProgress *progress, uint64_t round);
+extern void removal_end_late_ones(RaftCore *core);
+extern bool removal_is_over(const RaftCore *core);
 
 /* --- batching.c --- */
-extern void spare_choose(RaftCore *core);
-extern void spare_nobody(RaftCore *core);
-extern void spare_note_client(const RaftCore *core, RaftProgress *progress);
-extern RaftTime spare_until(const RaftCore *core, const RaftProgress *progress);
+extern void batching_choose(RaftCore *core);
+extern void batching_nobody(RaftCore *core);
+extern void batching_note_client(const RaftCore *core, RaftProgress *progress);
+extern RaftTime batching_until(const RaftCore *core, const RaftProgress *progress);
 
 /* --- transfer.c --- */
 extern bool transfer_may_succeed(const RaftCore *core, const RaftProgress *progress);
@@ -395,9 +395,9 @@ extern void witness_release(RaftCore *core, RaftIndex dropped);
 extern void witness_hand_over(RaftCore *core);
 
 /* --- lease.c --- */
-extern void lease_boot(RaftCore *core, RaftTime promise);
-extern void lease_promise(RaftCore *core, RaftTime duration);
-extern bool lease_is_promised(const RaftCore *core);
+extern void lease_boot(RaftCore *core, RaftTime lease_length);
+extern void lease_grant(RaftCore *core, RaftTime duration);
+extern bool lease_is_granted(const RaftCore *core);
 extern void lease_forget(RaftCore *core);
 extern void lease_ask(const RaftCore *core, RaftProgress *progress, RaftMessage *append);
 extern void lease_answered(const RaftCore *core, RaftProgress *progress, uint64_t round);

@@ -26,40 +26,40 @@
 
 /* This node has started, and may have made a promise just before. */
 void
-lease_boot(RaftCore *core, RaftTime promise)
+lease_boot(RaftCore *core, RaftTime lease_length)
 {
-	core->promise = promise;
-	if (promise > 0 && !MUTANT(PROMISE_FORGOTTEN))
-		core->promised_until = core->now + promise;
+	core->lease_length = lease_length;
+	if (lease_length > 0 && !MUTANT(LEASE_FORGOTTEN))
+		core->granted_until = core->now + lease_length;
 }
 
 /* Our leader asks for a promise.  The answer waits until its length is durable. */
 void
-lease_promise(RaftCore *core, RaftTime duration)
+lease_grant(RaftCore *core, RaftTime duration)
 {
 	if (duration == 0)
 		return;
-	core->promised_until = raft_max(core->promised_until, core->now + duration);
-	if (duration > core->promise)
+	core->granted_until = raft_max(core->granted_until, core->now + duration);
+	if (duration > core->lease_length)
 	{
-		core->promise = duration;
+		core->lease_length = duration;
 		core->hard_dirty = true;
 	}
 }
 
 /* Returns true if this node must not vote, unless the leader has asked for an election. */
 bool
-lease_is_promised(const RaftCore *core)
+lease_is_granted(const RaftCore *core)
 {
-	return core->now < core->promised_until;
+	return core->now < core->granted_until;
 }
 
 /* Term and vote are about to be written: a promise that is over need not be remembered. */
 void
 lease_forget(RaftCore *core)
 {
-	if (!lease_is_promised(core))
-		core->promise = 0;
+	if (!lease_is_granted(core))
+		core->lease_length = 0;
 }
 
 /* --- the leader --- */
@@ -83,17 +83,17 @@ lease_answered(const RaftCore *core, RaftProgress *progress, uint64_t round)
 {
 	if (progress->asked_round == 0 || round < progress->asked_round)
 		return;
-	progress->promised_until = MUTANT(LEASE_FROM_ANSWER) ? core->now + core->settings.lease : progress->asked_until;
+	progress->granted_until = MUTANT(LEASE_FROM_ANSWER) ? core->now + core->settings.lease : progress->asked_until;
 	progress->asked_round = 0;
 }
 
 /* RaftMemberValue: until when a member votes for no other node, by our clock. */
 static uint64_t
-promised_until(const RaftCore *core, RaftNodeId id)
+granted_until(const RaftCore *core, RaftNodeId id)
 {
 	if (id == core->self)
 		return RAFT_NEVER;
-	return progress_of(core, id)->lost ? 0 : progress_of(core, id)->promised_until;
+	return progress_of(core, id)->lost ? 0 : progress_of(core, id)->granted_until;
 }
 
 /*
@@ -110,7 +110,7 @@ lease_until(const RaftCore *core)
 		trail_term_at(&core->trail, core->commit) != core->term)
 		return 0;
 	/* a leader without voters beside it must look again, too, because others may join */
-	until = raft_min(membership_quorum(core, promised_until), core->now + core->settings.lease);
+	until = raft_min(membership_quorum(core, granted_until), core->now + core->settings.lease);
 	return until > core->now ? until : 0;
 }
 

@@ -1,9 +1,9 @@
 /*-------------------------------------------------------------------------
  *
  * limits.h
- *	  Limits of a core that the laboratory can lower.
+ *	  Limits of a core that the simulator can lower.
  *
- * With -DRAFT_DRAWN_LIMITS the laboratory draws lower limits for each run, so that they
+ * With -DRAFT_DRAWN_LIMITS the simulator draws lower limits for each run, so that they
  * are often reached.
  *
  *-------------------------------------------------------------------------

@@ -1,10 +1,10 @@
 /*-------------------------------------------------------------------------
  *
  * mutants.h
- *	  Old bugs that the laboratory can put back, to prove that it finds them.
+ *	  Old bugs that the simulator can put back, to prove that it finds them.
  *
  * In a normal build MUTANT() is always false, and the compiler removes the branch.  With
- * -DRAFT_MUTANTS the laboratory sets raft_mutant to one of the names below ("make
+ * -DRAFT_MUTANTS the simulator sets raft_mutant to one of the names below ("make
  * mutants"), and must find the bug within a stated number of seeds.  The number in each
  * comment is the bug's class in the list of bugs.
  *
@@ -65,7 +65,7 @@ typedef enum RaftMutant
 	MUTANT_READ_OLD_ANSWER,		/* 73: an answer to an append that was sent before the read confirms it */
 	MUTANT_LEASE_FROM_ANSWER,	/* 74: a lease starts when the answer arrives, and leaves nothing for the clocks */
 	MUTANT_LEASE_KEPT,			/* 74: a leader keeps its lease when it asks another node to campaign */
-	MUTANT_PROMISE_FORGOTTEN,	/* 74: a follower forgets its promise at a restart */
+	MUTANT_LEASE_FORGOTTEN,	/* 74: a follower forgets its promise at a restart */
 	MUTANT_REFUSAL_FORGOTTEN,	/* 76: places a copy of a forwarded proposal that it has refused */
 	MUTANT_FORWARD_TWICE,		/* 77: places a forwarded proposal again when it is repeated */
 	MUTANT_FORWARD_ANY_TERM,	/* 77: takes proposals that were forwarded in an older term */
@@ -104,7 +104,7 @@ typedef enum RaftMutant
 	MUTANT_TURN_TERM_IGNORED,	/* 95: takes any entry at the expected index for its own */
 	MUTANT_TURN_TAKEN_BY_BOTH,	/* 95: the applier executes what a session is about to commit */
 	MUTANT_TURN_ORPHAN_PASSES,	/* 95: the gate stays open although a promise was broken */
-	MUTANT_TURN_GATE_EARLY,		/* 95: the gate opens before a new leader's tables are complete */
+	MUTANT_TURN_FENCE_EARLY,		/* 95: the gate opens before a new leader's tables are complete */
 	MUTANT_TURN_OLD_WRITES,		/* 95: lets transactions through that began to write before the gate was closed */
 	MUTANT_TURN_OLD_SNAPSHOT,	/* 95: the same for the snapshots of SERIALIZABLE ones */
 	MUTANT_TURN_ALL_EXCUSED,	/* 95: the same if they have done nothing since, although others had led, or orphans had no locks */

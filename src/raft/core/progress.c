@@ -89,7 +89,7 @@ progress_configure(RaftCore *core)
 		core->progress[kept] = core->progress[i];
 		if (member == NULL)
 		{
-			farewell_begin(core, &core->progress[kept]);
+			removal_begin(core, &core->progress[kept]);
 			room--;
 		}
 		else if (core->progress[kept].lost || (core->progress[kept].flags == 0 && !MUTANT(SESSION_KEPT)))

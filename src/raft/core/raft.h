@@ -7,7 +7,7 @@
  * The core does no I/O, reads no clock, allocates nothing after raft_core_init(), and
  * always returns to its caller.  Events tell it the time, a seed makes its random numbers,
  * and it returns actions for everything that must be done outside.  The PostgreSQL
- * server and the laboratory (test/sim) link the same objects.
+ * server and the simulator (test/sim) link the same objects.
  *
  * The core knows term runs (index, term), configurations and the progress of each peer.
  * The host keeps the payloads; messages refer to them by ranges of indexes.
@@ -322,7 +322,7 @@ typedef struct RaftSettings
 	uint32_t	priority;		/* a leader hands over to a member with a higher priority */
 	RaftTime	lease;			/* leader: followers vote for no other node for this long, so that reads cost
 								 * no messages; 0 = no leases; <= election_timeout */
-	RaftTime	spare_time;		/* leader: collects entries this long for peers that commits do not need */
+	RaftTime	batch_delay;		/* leader: collects entries this long for peers that commits do not need */
 	RaftTime	max_replay_lag; /* a node lags if it takes longer to apply an entry; 0 = never */
 } RaftSettings;
 
@@ -378,7 +378,7 @@ typedef struct RaftBoot
 	uint32_t	n_runs;
 	const RaftConfig *configs;	/* the newest ones, ascending; the first may be older than the log */
 	uint32_t	n_configs;		/* 1..RAFT_MAX_CONFIGS */
-	RaftTime	promise;		/* as in the last write */
+	RaftTime	lease_length;		/* as in the last write */
 } RaftBoot;
 
 /* A copy of another node's state machine. */
@@ -467,7 +467,7 @@ typedef struct RaftWrite
 	uint32_t	skip;			/* RAFT_WRITE_EVENT: number of entries of the event to skip */
 	RaftIndex	first;			/* index of the first entry appended */
 	uint32_t	n_entries;		/* number of entries appended; those of a proposal get the term "term" */
-	RaftTime	promise;		/* longest time for which this node may have promised not to vote for others;
+	RaftTime	lease_length;		/* longest time for which this node may have promised not to vote for others;
 								 * part of the hard state, like term and vote */
 } RaftWrite;
 

@@ -91,7 +91,7 @@ read_receive(RaftCore *core, const RaftMessage *message)
 		answer(core, message->from, message->round, 0);
 	else
 	{
-		spare_note_client(core, progress);
+		batching_note_client(core, progress);
 		progress->reads.waiting = raft_max(progress->reads.waiting, message->round);
 	}
 }

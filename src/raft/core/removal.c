@@ -19,12 +19,12 @@
 
 /* The peer is not in the active configuration. */
 void
-farewell_begin(const RaftCore *core, RaftProgress *progress)
+removal_begin(const RaftCore *core, RaftProgress *progress)
 {
 	if (progress->flags == 0)
 		return;					/* an earlier configuration removed it */
 	progress->flags = 0;
-	progress->farewell = (RaftFarewell) {
+	progress->removal = (RaftRemoval) {
 		.config = membership_active(core)->index,
 		.until = core->now + PATIENCE * core->settings.election_timeout
 	};
@@ -32,10 +32,10 @@ farewell_begin(const RaftCore *core, RaftProgress *progress)
 
 /* An append was sent to the peer, with the commit index. */
 void
-farewell_sent(const RaftCore *core, RaftProgress *progress)
+removal_sent(const RaftCore *core, RaftProgress *progress)
 {
-	if (progress->flags == 0 && progress->farewell.round == 0 && core->commit >= progress->farewell.config)
-		progress->farewell.round = core->round;
+	if (progress->flags == 0 && progress->removal.round == 0 && core->commit >= progress->removal.config)
+		progress->removal.round = core->round;
 }
 
 static void
@@ -48,24 +48,24 @@ end(RaftCore *core, RaftProgress *progress)
 
 /* The peer has accepted the append of this round.  Forgets a removed peer that now knows. */
 void
-farewell_answered(RaftCore *core, RaftProgress *progress, uint64_t round)
+removal_answered(RaftCore *core, RaftProgress *progress, uint64_t round)
 {
-	if (progress->flags == 0 && progress->farewell.round != 0 && round >= progress->farewell.round &&
-		progress->match >= progress->farewell.config)
+	if (progress->flags == 0 && progress->removal.round != 0 && round >= progress->removal.round &&
+		progress->match >= progress->removal.config)
 		end(core, progress);
 }
 
 void
-farewell_end_late_ones(RaftCore *core)
+removal_end_late_ones(RaftCore *core)
 {
 	for (uint32_t i = core->n_progress; i > 0; i--)
-		if (core->progress[i - 1].flags == 0 && core->now >= core->progress[i - 1].farewell.until)
+		if (core->progress[i - 1].flags == 0 && core->now >= core->progress[i - 1].removal.until)
 			end(core, &core->progress[i - 1]);
 }
 
 /* Returns true if every removed member knows of its removal, or did not answer in time. */
 bool
-farewell_is_over(const RaftCore *core)
+removal_is_over(const RaftCore *core)
 {
 	for (uint32_t i = 0; i < core->n_progress; i++)
 		if (core->progress[i].flags == 0)

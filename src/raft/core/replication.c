@@ -81,7 +81,7 @@ send_append(RaftCore *core, RaftProgress *progress, RaftIndex previous, RaftInde
 	lease_ask(core, progress, &message);
 	progress->told_commit = core->commit;
 	progress->sent = core->now;
-	farewell_sent(core, progress);
+	removal_sent(core, progress);
 	writes_send(core, &message, 0);
 }
 
@@ -135,7 +135,7 @@ replicate(RaftCore *core, RaftProgress *progress)
 	}
 	while (progress->next <= core->trail.last && progress_window_open(core, progress))
 	{
-		if (spare_until(core, progress) > core->now)
+		if (batching_until(core, progress) > core->now)
 		{
 			progress->more = true;
 			return;
@@ -347,7 +347,7 @@ advance_commit(RaftCore *core)
 	{
 		core->commit = reached;
 		health_count_uncommitted(core, 0);
-		spare_choose(core);
+		batching_choose(core);
 		if (core->n_progress > 0)
 			core->notice_deadline = core->now + core->settings.commit_notice;
 	}
@@ -466,7 +466,7 @@ replication_receive_accepted(RaftCore *core, const RaftMessage *message)
 	progress->health = message->accepted.health;
 	accept_append(core, progress, message->round, match, received);
 	replicate(core, progress);
-	farewell_answered(core, progress, message->round);
+	removal_answered(core, progress, message->round);
 }
 
 void
@@ -549,7 +549,7 @@ replication_tick(RaftCore *core)
 	}
 	if (core->now >= core->notice_deadline)
 		core->notice_deadline = RAFT_NEVER;
-	farewell_end_late_ones(core);
+	removal_end_late_ones(core);
 	health_offer_source(core, health_find_source(core, core->visible));
 }
 
@@ -566,7 +566,7 @@ replication_peer_unreachable(RaftCore *core, RaftNodeId peer)
 	{
 		progress_probe(core, progress, progress->match + 1);
 		progress->probing = true;
-		spare_nobody(core);
+		batching_nobody(core);
 	}
 }
 
@@ -585,7 +585,7 @@ replication_deadline(const RaftCore *core)
 	{
 		deadline = raft_min(deadline, heartbeat_at(core, &core->progress[i]));
 		if (core->progress[i].more)
-			deadline = raft_min(deadline, spare_until(core, &core->progress[i]));
+			deadline = raft_min(deadline, batching_until(core, &core->progress[i]));
 	}
 	return deadline;
 }

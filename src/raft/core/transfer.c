@@ -35,7 +35,7 @@ last_sent(const RaftCore *core, const RaftProgress *progress)
 {
 	if (progress->state != RAFT_REPLICATE)
 		return progress->match;
-	return progress->more && spare_until(core, progress) > core->now ? core->trail.last : progress->next - 1;
+	return progress->more && batching_until(core, progress) > core->now ? core->trail.last : progress->next - 1;
 }
 
 /* The log decides first, because a node with a shorter log than the others gets no votes. */
@@ -165,7 +165,7 @@ transfer_resign(RaftCore *core)
 
 	if (core->role != RAFT_LEADER)
 		return;
-	spare_nobody(core);
+	batching_nobody(core);
 	replication_send_entries(core);
 
 	/* two candidates at the same time could split the votes */
@@ -219,7 +219,7 @@ start_if_due(RaftCore *core)
 		!membership_is_voter(core, core->self) && !MUTANT(REMOVED_LEADS);
 	const RaftProgress *next = NULL;
 
-	if (removed && farewell_is_over(core))
+	if (removed && removal_is_over(core))
 	{
 		next = find_successor(core, RAFT_STUCK);
 		if (next == NULL)

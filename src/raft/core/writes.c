@@ -21,7 +21,7 @@ start(RaftCore *core, const RaftWrite *what)
 	write->op = ++core->written;
 	write->term = core->term;
 	write->vote = core->vote;
-	write->promise = core->promise;
+	write->lease_length = core->lease_length;
 	write->first = core->trail.last + 1 - write->n_entries;
 
 	if (core->hard_dirty)

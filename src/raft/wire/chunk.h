@@ -1,7 +1,7 @@
 /*-------------------------------------------------------------------------
  *
  * chunk.h
- *	  A transaction that is too large for one entry: the data of its entries of kind RAFT_ENTRY_PART,
+ *	  A transaction that is too large for one entry: the data of its entries of kind RAFT_ENTRY_CHUNK,
  *	  and what the last one, of kind RAFT_ENTRY_TRANSACTION, says about them.
  *
  *	  part									summary
@@ -14,33 +14,33 @@
  *
  *-------------------------------------------------------------------------
  */
-#ifndef RAFT_WIRE_PART_H
-#define RAFT_WIRE_PART_H
+#ifndef RAFT_WIRE_CHUNK_H
+#define RAFT_WIRE_CHUNK_H
 
 #include "raft/wire/bytes.h"
 
-#define RAFT_PART_HEAD		4
-#define RAFT_PARTS_BYTES	12
+#define RAFT_CHUNK_HEAD		4
+#define RAFT_CHUNKS_BYTES	12
 
-typedef struct RaftParts
+typedef struct RaftChunks
 {
 	uint32_t	n;
 	uint32_t	size;
 	uint32_t	crc;
-} RaftParts;
+} RaftChunks;
 
 static inline void
-raft_parts_encode(uint8_t out[RAFT_PARTS_BYTES], const RaftParts *parts)
+raft_chunks_encode(uint8_t out[RAFT_CHUNKS_BYTES], const RaftChunks *parts)
 {
 	put_u32(out, parts->n);
 	put_u32(out + 4, parts->size);
 	put_u32(out + 8, parts->crc);
 }
 
-static inline RaftParts
-raft_parts_decode(const uint8_t data[RAFT_PARTS_BYTES])
+static inline RaftChunks
+raft_chunks_decode(const uint8_t data[RAFT_CHUNKS_BYTES])
 {
-	return (RaftParts) {get_u32(data), get_u32(data + 4), get_u32(data + 8)};
+	return (RaftChunks) {get_u32(data), get_u32(data + 4), get_u32(data + 8)};
 }
 
-#endif							/* RAFT_WIRE_PART_H */
+#endif							/* RAFT_WIRE_CHUNK_H */

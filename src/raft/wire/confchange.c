@@ -52,7 +52,7 @@ wanted_role(uint8_t flags)
 }
 
 uint32_t
-raft_change_wanted(const RaftMembers *active, RaftMemberInfo wanted[RAFT_MAX_MEMBERS])
+raft_confchange_wanted(const RaftMembers *active, RaftMemberInfo wanted[RAFT_MAX_MEMBERS])
 {
 	uint32_t	n = 0;
 
@@ -87,7 +87,7 @@ role_for_now(uint8_t is, const RaftMemberInfo *wanted)
 }
 
 /* Checks whether the change is possible. */
-static RaftChange
+static RaftConfChange
 check_wanted(const RaftMembers *active, const RaftMemberInfo *wanted, uint32_t n_wanted)
 {
 	uint32_t	leaders = 0;
@@ -95,20 +95,20 @@ check_wanted(const RaftMembers *active, const RaftMemberInfo *wanted, uint32_t n
 	for (uint32_t i = 0; i < active->n; i++)
 		if ((active->item[i].flags & RAFT_MEMBER_OUTGOING) != 0 ||
 			((active->item[i].flags & RAFT_MEMBER_VOTER) != 0 && active->item[i].log_id == 0))
-			return RAFT_CHANGE_LATER;
+			return RAFT_CONFCHANGE_LATER;
 	for (uint32_t i = 0; i < n_wanted; i++)
 	{
 		const RaftMemberInfo *member = find(active->item, active->n, wanted[i].id);
 
 		leaders += (wanted[i].flags & (RAFT_MEMBER_VOTER | RAFT_MEMBER_WITNESS)) == RAFT_MEMBER_VOTER;
 		if (member == NULL && wanted[i].id != 0)
-			return RAFT_CHANGE_NO_MEMBER;
+			return RAFT_CONFCHANGE_NO_MEMBER;
 		if (member == NULL && wanted[i].log_id == 0)
-			return RAFT_CHANGE_NO_LOG;
+			return RAFT_CONFCHANGE_NO_LOG;
 		if (member != NULL && ((member->flags ^ wanted[i].flags) & RAFT_MEMBER_WITNESS) != 0)
-			return RAFT_CHANGE_WITNESS;
+			return RAFT_CONFCHANGE_WITNESS;
 	}
-	return leaders > 0 ? RAFT_CHANGE_NEEDED : RAFT_CHANGE_NO_LEADER;
+	return leaders > 0 ? RAFT_CONFCHANGE_NEEDED : RAFT_CONFCHANGE_NO_LEADER;
 }
 
 /* Of one member: is everything as before? */
@@ -120,14 +120,14 @@ is_same(const RaftMemberInfo *a, const RaftMemberInfo *b)
 		memcmp(a->name, b->name, a->name_size) == 0 && memcmp(a->conninfo, b->conninfo, a->conninfo_size) == 0;
 }
 
-RaftChange
-raft_change_begin(const RaftMembers *active, const RaftMemberInfo *wanted, uint32_t n_wanted,
+RaftConfChange
+raft_confchange_begin(const RaftMembers *active, const RaftMemberInfo *wanted, uint32_t n_wanted,
 				  RaftMembers *next)
 {
-	RaftChange	result = check_wanted(active, wanted, n_wanted);
+	RaftConfChange	result = check_wanted(active, wanted, n_wanted);
 	bool		changes = false;
 
-	if (result != RAFT_CHANGE_NEEDED)
+	if (result != RAFT_CONFCHANGE_NEEDED)
 		return result;
 	next->n = 0;
 	next->highest_id = active->highest_id;
@@ -148,20 +148,20 @@ raft_change_begin(const RaftMembers *active, const RaftMemberInfo *wanted, uint3
 		if (wanted[i].id != 0)
 			continue;
 		if (next->n == RAFT_MAX_MEMBERS)
-			return RAFT_CHANGE_TOO_MANY;
+			return RAFT_CONFCHANGE_TOO_MANY;
 		next->item[next->n] = wanted[i];
 		next->item[next->n].id = ++next->highest_id;
 		next->item[next->n].flags = role_for_now(wanted[i].flags & RAFT_MEMBER_WITNESS, &wanted[i]);
 		next->n++;
 		changes = true;
 	}
-	return changes ? RAFT_CHANGE_NEEDED : RAFT_CHANGE_NONE;
+	return changes ? RAFT_CONFCHANGE_NEEDED : RAFT_CONFCHANGE_NONE;
 }
 
 /* --- continuing it --- */
 
 bool
-raft_change_is_under_way(const RaftConfig *active)
+raft_confchange_is_under_way(const RaftConfig *active)
 {
 	for (uint32_t i = 0; i < active->n_members; i++)
 		if ((active->members[i].flags & (WAITING | RAFT_MEMBER_OUTGOING)) != 0)
@@ -203,12 +203,12 @@ role_after_joint(uint8_t flags)
 }
 
 bool
-raft_change_advance(const RaftStatus *leader, const RaftMembers *active, RaftMembers *next)
+raft_confchange_advance(const RaftStatus *leader, const RaftMembers *active, RaftMembers *next)
 {
 	bool		joint = false;
 
 	if (!leader->may_configure || !leader->config->identified ||
-		!raft_change_is_under_way(leader->config) || !have_caught_up(leader))
+		!raft_confchange_is_under_way(leader->config) || !have_caught_up(leader))
 		return false;
 	for (uint32_t i = 0; i < active->n; i++)
 		joint = joint || (active->item[i].flags & RAFT_MEMBER_OUTGOING) != 0;

@@ -18,8 +18,8 @@
  *
  *-------------------------------------------------------------------------
  */
-#ifndef RAFT_WIRE_CHANGE_H
-#define RAFT_WIRE_CHANGE_H
+#ifndef RAFT_WIRE_CONFCHANGE_H
+#define RAFT_WIRE_CONFCHANGE_H
 
 #include "raft/wire/config.h"
 
@@ -31,43 +31,43 @@ typedef struct RaftMembers
 	RaftMemberInfo item[RAFT_MAX_MEMBERS];
 } RaftMembers;
 
-typedef enum RaftChange
+typedef enum RaftConfChange
 {
-	RAFT_CHANGE_NEEDED,
-	RAFT_CHANGE_NONE,			/* the members are as desired, or already changing to that */
-	RAFT_CHANGE_LATER,			/* the group is being formed, or in a joint configuration: try again */
-	RAFT_CHANGE_NO_LEADER,		/* there would be no voter with data */
-	RAFT_CHANGE_TOO_MANY,		/* too many members until the old ones have left */
-	RAFT_CHANGE_NO_MEMBER,		/* no member has this id */
-	RAFT_CHANGE_NO_LOG,			/* the log of a new member is unknown */
-	RAFT_CHANGE_WITNESS			/* a witness cannot become a member with data, or vice versa */
-} RaftChange;
+	RAFT_CONFCHANGE_NEEDED,
+	RAFT_CONFCHANGE_NONE,			/* the members are as desired, or already changing to that */
+	RAFT_CONFCHANGE_LATER,			/* the group is being formed, or in a joint configuration: try again */
+	RAFT_CONFCHANGE_NO_LEADER,		/* there would be no voter with data */
+	RAFT_CONFCHANGE_TOO_MANY,		/* too many members until the old ones have left */
+	RAFT_CONFCHANGE_NO_MEMBER,		/* no member has this id */
+	RAFT_CONFCHANGE_NO_LOG,			/* the log of a new member is unknown */
+	RAFT_CONFCHANGE_WITNESS			/* a witness cannot become a member with data, or vice versa */
+} RaftConfChange;
 
 extern bool raft_members_decode(const uint8_t *data, size_t size, RaftMembers *members);
 extern size_t raft_members_encode(uint8_t *out, size_t out_size, const RaftMembers *members);
 
 /*
- * Gets the members that are desired at present, in the form that raft_change_begin() takes.  Start
+ * Gets the members that are desired at present, in the form that raft_confchange_begin() takes.  Start
  * from these to request another change, so that it does not undo one that is still waiting.
  * Returns their number.
  */
-extern uint32_t raft_change_wanted(const RaftMembers *active, RaftMemberInfo wanted[RAFT_MAX_MEMBERS]);
+extern uint32_t raft_confchange_wanted(const RaftMembers *active, RaftMemberInfo wanted[RAFT_MAX_MEMBERS]);
 
 /*
  * Makes the configuration that requests a change to the wanted members, which may be in any order.
  * Each has an id (0 = new, will be assigned), the flag VOTER or LEARNER, perhaps WITNESS, a name and
  * a connection string; a new one also has its log.
  */
-extern RaftChange raft_change_begin(const RaftMembers *active, const RaftMemberInfo *wanted,
+extern RaftConfChange raft_confchange_begin(const RaftMembers *active, const RaftMemberInfo *wanted,
 									uint32_t n_wanted, RaftMembers *next);
 
 /*
  * Makes the configuration that the leader must propose next.  Returns false if there is none.
  * Call this after each step in which the leader's status has may_configure set.
  */
-extern bool raft_change_advance(const RaftStatus *leader, const RaftMembers *active, RaftMembers *next);
+extern bool raft_confchange_advance(const RaftStatus *leader, const RaftMembers *active, RaftMembers *next);
 
 /* Returns true if a change is in progress.  Needs only what the core knows of the configuration. */
-extern bool raft_change_is_under_way(const RaftConfig *active);
+extern bool raft_confchange_is_under_way(const RaftConfig *active);
 
-#endif							/* RAFT_WIRE_CHANGE_H */
+#endif							/* RAFT_WIRE_CONFCHANGE_H */

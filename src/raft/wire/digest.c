@@ -39,7 +39,7 @@ mix_write(uint64_t *digest, const RaftWrite *write)
 	mix(digest, write->skip);
 	mix(digest, write->first);
 	mix(digest, write->n_entries);
-	mix(digest, write->promise);
+	mix(digest, write->lease_length);
 }
 
 static void

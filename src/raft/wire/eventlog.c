@@ -82,7 +82,7 @@ put_settings(uint8_t *out, const RaftSettings *settings)
 	put_u64(out + 36, settings->disk_timeout);
 	put_u32(out + 44, settings->priority);
 	put_u64(out + 48, settings->lease);
-	put_u64(out + 56, settings->spare_time);
+	put_u64(out + 56, settings->batch_delay);
 	put_u64(out + 64, settings->max_replay_lag);
 }
 
@@ -199,7 +199,7 @@ put_boot(uint8_t *out, const RaftBoot *boot)
 	put_u64(out + 24, boot->base_term);
 	put_u64(out + 32, boot->commit);
 	put_u64(out + 40, boot->applied);
-	put_u64(out + 48, boot->promise);
+	put_u64(out + 48, boot->lease_length);
 	put_u32(out + 56, boot->vote);
 	put_u32(out + 60, boot->n_runs);
 	put_u32(out + 64, boot->n_configs);
@@ -340,7 +340,7 @@ get_settings(const uint8_t *bytes, RaftSettings *settings)
 	settings->disk_timeout = get_u64(bytes + 36);
 	settings->priority = get_u32(bytes + 44);
 	settings->lease = get_u64(bytes + 48);
-	settings->spare_time = get_u64(bytes + 56);
+	settings->batch_delay = get_u64(bytes + 56);
 	settings->max_replay_lag = get_u64(bytes + 64);
 }
 
@@ -425,7 +425,7 @@ get_boot(Rest *rest, RaftEventRecord *record)
 	boot->base_term = get_u64(bytes + 24);
 	boot->commit = get_u64(bytes + 32);
 	boot->applied = get_u64(bytes + 40);
-	boot->promise = get_u64(bytes + 48);
+	boot->lease_length = get_u64(bytes + 48);
 	boot->vote = get_u32(bytes + 56);
 	boot->n_runs = get_u32(bytes + 60);
 	boot->n_configs = get_u32(bytes + 64);

@@ -6,7 +6,7 @@
  *
  * The core depends only on its events, so a recording can be replayed: another core
  * that gets the same events must return the same actions.  The host writes the
- * recording (src/worker/recorder.c), and the laboratory replays it (test/sim/replay.c).
+ * recording (src/worker/recorder.c), and the simulator replays it (test/sim/replay.c).
  * These files contain only the format, without any I/O.
  *
  * A recording consists of a file header and one record for each step.  All integers
@@ -32,7 +32,7 @@
  *		24	uint32	max_batch_bytes, max_inflight, max_inflight_bytes
  *		36	uint64	disk_timeout
  *		44	uint32	priority
- *		48	uint64	lease, spare_time, max_replay_lag
+ *		48	uint64	lease, batch_delay, max_replay_lag
  *
  * Record, RAFT_EVENTLOG_RECORD bytes and what follows them:
  *		 0	uint32	length of the whole record

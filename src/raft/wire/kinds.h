@@ -27,8 +27,8 @@ typedef enum RaftHostEntryKind
 	RAFT_ENTRY_REQUEST = 9,		/* a command that is executed once, however often it is proposed */
 	RAFT_ENTRY_TRANSACTION = 10,	/* what an ordinary transaction has changed */
 	RAFT_ENTRY_ABORT = 11,		/* a request has failed, unless it has a result already */
-	RAFT_ENTRY_PART = 12		/* a part of a transaction, which follows */
+	RAFT_ENTRY_CHUNK = 12		/* a part of a transaction, which follows */
 } RaftHostEntryKind;
-#define RAFT_ENTRY_KIND_MAX		RAFT_ENTRY_PART /* highest known to this version */
+#define RAFT_ENTRY_KIND_MAX		RAFT_ENTRY_CHUNK /* highest known to this version */
 
 #endif							/* RAFT_WIRE_KINDS_H */

@@ -74,14 +74,14 @@ typedef struct Applier
 	RaftIndex	stored;			/* index in raft.applied; <= applied */
 	uint64		unstored_bytes; /* size of the log between the two */
 	RaftTime	store_at;		/* when "applied" must be stored; 0 = it is stored */
-	RaftPendingCommits pending;
-	bool		aside;			/* waiting until the copier has installed another state, or has given up */
+	RaftUnflushedCommits unflushed;
+	bool		aside;			/* waiting until the snapshot worker has installed another state, or has given up */
 	bool		held;			/* waiting for more commits: it is unknown whether the next entry is skipped */
 	RaftIndex	alone_until;	/* after an error, each entry up to here is a batch of its own */
 	int			backoff_ms;		/* 0 = the last turn succeeded */
 	RaftTime	retry_at;
 	RaftTime	statistics_at;	/* 0 = nothing to report */
-	RaftReminder trouble;		/* what has been written to the server's log about it */
+	RaftLogThrottle trouble;		/* what has been written to the server's log about it */
 	RaftApplierStatus status;	/* as last published */
 } Applier;
 
@@ -94,7 +94,7 @@ bool		raft_is_applier = false;
  * transaction in which this was done: who sees it sees everything that was visible before.
  */
 static uint64
-prepare_gate(Applier *applier, RaftTerm term)
+prepare_fence(Applier *applier, RaftTerm term)
 {
 	MemoryContext context = CurrentMemoryContext;
 	uint64		own;
@@ -115,7 +115,7 @@ publish_applied(Applier *applier, RaftIndex index)
 {
 	RaftTerm	term = raft_order_could_open(applier->group, index);
 
-	return raft_order_applied(applier->group, index, term == 0 ? 0 : prepare_gate(applier, term));
+	return raft_order_applied(applier->group, index, term == 0 ? 0 : prepare_fence(applier, term));
 }
 
 /* Publishes the results of the entries that were applied. */
@@ -132,7 +132,7 @@ publish_batch(Applier *applier, const RaftBatch *batch)
 	raft_publish(&group->applier, &applier->status);
 	(void) publish_applied(applier, applier->applied);
 
-	raft_stop_point("applied");
+	raft_injection_point("applied");
 	for (int i = 0; i < batch->n_applied; i++)
 	{
 		const RaftBatchEntry *item = &batch->entries[i];
@@ -153,7 +153,7 @@ clear_error(Applier *applier)
 {
 	applier->backoff_ms = 0;
 	raft_applying_resumed(applier->group);
-	if (raft_reminder_end(&applier->trouble))
+	if (raft_log_throttle_end(&applier->trouble))
 		ereport(LOG, (errmsg("Raft applier resumed after entry %llu",
 							 (unsigned long long) applier->applied)));
 	applier->status.last_error[0] = '\0';
@@ -170,19 +170,19 @@ note_commit(Applier *applier)
 	applier->unstored_bytes = 0;
 	applier->store_at = 0;
 
-	raft_pending_add(&applier->pending, applier->stored);
+	raft_unflushed_add(&applier->unflushed, applier->stored);
 }
 
 /* Publishes which commits have been flushed. */
 static void
 check_durable(Applier *applier)
 {
-	RaftIndex	durable = raft_pending_take(&applier->pending);
+	RaftIndex	durable = raft_unflushed_take(&applier->unflushed);
 
 	if (durable == 0)
 		return;
 	raft_order_publish_durable(applier->group, durable);
-	if (applier->pending.oldest.index == 0)
+	if (applier->unflushed.oldest.index == 0)
 		raft_group_wake_node(applier->group);	/* it may want to drop entries */
 }
 
@@ -222,13 +222,13 @@ load_state(Applier *applier)
 {
 	RaftApplied applied;
 
-	/* the copier may have replaced the state while we were asleep */
+	/* the snapshot worker may have replaced the state while we were asleep */
 	applier->installed = pg_atomic_read_u64(&applier->group->installed_index);
 	raft_session_begin();
 	MemoryContextSwitchTo(applier->batch_context);
 	raft_applied_read(&applied);
 	check_stored(applier, applied.index);
-	applier->state.may_have_parts = raft_parts_exist();
+	applier->state.may_have_chunks = raft_chunks_exist();
 
 	/* This may be an asynchronous commit of somebody else, so flush a later one. */
 	if (raft_order_begin_store(applier->group))
@@ -280,7 +280,7 @@ store_applied(Applier *applier)
 	const RaftApplyState *state = &applier->state;
 	RaftApplied applied = {applier->applied, state->failures, state->function, state->term, state->clock};
 
-	if (applier->store_at == 0 || raft_mutant("store_late") ||
+	if (applier->store_at == 0 || raft_injected("store_late") ||
 		(pg_atomic_read_u64(&applier->group->store_wanted) <= applier->stored &&
 		 applier->unstored_bytes < (uint64) raft_log_size_mb * 1024 * 1024 / STORE_LOG_SHARE &&
 		 raft_now() < applier->store_at) ||
@@ -407,7 +407,7 @@ report_statistics(Applier *applier)
 		applier->statistics_at = raft_deadline_in(delay);
 }
 
-/* The copier replaces the state, so it must be loaded again afterwards. */
+/* The snapshot worker replaces the state, so it must be loaded again afterwards. */
 static bool
 stand_aside(Applier *applier)
 {
@@ -453,7 +453,7 @@ take_turn(Applier *applier)
 {
 	bool		worked = false;
 
-	raft_stop_point("applier_turn");
+	raft_injection_point("applier_iteration");
 	CHECK_FOR_INTERRUPTS();
 	/* other processes with invalidation messages wait until we have read ours */
 	if (catchupInterruptPending)
@@ -539,7 +539,7 @@ handle_error(Applier *applier)
 	culprit = find_culprit(applier);
 	MemoryContextSwitchTo(applier->batch_context);
 	error = CopyErrorData();
-	if (raft_reminder_due(&applier->trouble, error->message ? error->message : ""))
+	if (raft_log_throttle_due(&applier->trouble, error->message ? error->message : ""))
 		EmitErrorReport();
 	FlushErrorState();
 	raft_session_abort();
@@ -550,7 +550,7 @@ handle_error(Applier *applier)
 
 	applier->backoff_ms = applier->backoff_ms == 0 ? MIN_BACKOFF_MS :
 		Min(applier->backoff_ms * 2, MAX_BACKOFF_MS);
-	applier->retry_at = raft_deadline_in(raft_mutant("no_retry") ? INT_MAX : applier->backoff_ms);
+	applier->retry_at = raft_deadline_in(raft_injected("no_retry") ? INT_MAX : applier->backoff_ms);
 	applier->loaded = false;
 
 	message = error->message ? error->message : "";
@@ -615,7 +615,7 @@ next_timeout(const Applier *applier)
 	if (applier->backoff_ms > 0 && !applier->held)
 		next = applier->retry_at;
 	timeout = raft_remaining_ms(next);
-	if (applier->pending.oldest.index != 0 && (timeout < 0 || timeout > DURABLE_CHECK_MS))
+	if (applier->unflushed.oldest.index != 0 && (timeout < 0 || timeout > DURABLE_CHECK_MS))
 		timeout = DURABLE_CHECK_MS;
 	return timeout;
 }

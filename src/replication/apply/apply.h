@@ -145,7 +145,7 @@ typedef struct RaftApplyState
 	char	   *function;		/* the current apply function; entries of kind RAFT_ENTRY_SET_APPLY change it */
 	RaftTerm	term;			/* of the last entry applied */
 	uint64		clock;			/* of the last entry applied */
-	bool		may_have_parts; /* raft.parts may have rows; sessions delete them, too */
+	bool		may_have_chunks; /* raft.chunks may have rows; sessions delete them, too */
 } RaftApplyState;
 
 /* Reads a batch that starts at first and ends at last or earlier.  Call this inside a transaction. */

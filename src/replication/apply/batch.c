@@ -138,7 +138,7 @@ static void
 apply_in_transaction(RaftBatch *batch, RaftIndex stored, RaftApplyState *state, bool careful)
 {
 	MemoryContext batch_context = CurrentMemoryContext;
-	RaftBatchRun run = {.batch = batch, .careful = careful, .may_have_parts = state->may_have_parts};
+	RaftBatchRun run = {.batch = batch, .careful = careful, .may_have_chunks = state->may_have_chunks};
 	instr_time	start;
 	instr_time	elapsed;
 	char	   *function;
@@ -181,7 +181,7 @@ apply_in_transaction(RaftBatch *batch, RaftIndex stored, RaftApplyState *state, 
 	if (run.applied.function != function)
 		function = run.applied.function ?
 			MemoryContextStrdup(state->context, run.applied.function) : NULL;
-	raft_stop_point("committing");
+	raft_injection_point("committing");
 	PopActiveSnapshot();
 	raft_session_commit();
 	MemoryContextSwitchTo(batch_context);
@@ -189,7 +189,7 @@ apply_in_transaction(RaftBatch *batch, RaftIndex stored, RaftApplyState *state, 
 	batch->n_applied = i;
 	batch->stored = true;
 	state->failures = run.applied.failures;
-	state->may_have_parts = run.may_have_parts;
+	state->may_have_chunks = run.may_have_chunks;
 	remember_function(state, function);
 }
 

@@ -80,11 +80,11 @@ static Watch *watches = NULL;	/* one per group slot */
 static int
 applier_pid(RaftGroup *group)
 {
-	bool		is_copier = pg_atomic_read_u32(&group->applying) == RAFT_APPLYING_COPIER;
+	bool		is_snapshot_worker = pg_atomic_read_u32(&group->applying) == RAFT_APPLYING_SNAPSHOT;
 	int			pid;
 
 	SpinLockAcquire(&group->mutex);
-	pid = (int) group->worker_pid[is_copier ? RAFT_WORKER_COPIER : RAFT_WORKER_APPLIER];
+	pid = (int) group->worker_pid[is_snapshot_worker ? RAFT_WORKER_SNAPSHOT : RAFT_WORKER_APPLIER];
 	SpinLockRelease(&group->mutex);
 	return pid;
 }

@@ -1,7 +1,7 @@
 /*-------------------------------------------------------------------------
  *
  * chunks.c
- *	  Entries of kind RAFT_ENTRY_PART: a part of a transaction that is too large for one entry.
+ *	  Entries of kind RAFT_ENTRY_CHUNK: a part of a transaction that is too large for one entry.
  *
  * Each part is stored until the entry of its transaction comes.  That one may never come, because its session has failed
  * in between.  Then the session removes its parts, or its next large transaction replaces them, or the next leader's
@@ -18,44 +18,44 @@
 #include "server/catalog/chunks.h"
 
 void
-raft_part_execute(RaftBatchRun *run, RaftIndex index, RaftBatchEntry *item)
+raft_chunk_execute(RaftBatchRun *run, RaftIndex index, RaftBatchEntry *item)
 {
 	const RaftEntry *entry = &item->entry;
 	uint32		number;
 
-	if (entry->size < RAFT_PART_HEAD)
+	if (entry->size < RAFT_CHUNK_HEAD)
 		ereport(ERROR,
 				(errcode(ERRCODE_DATA_CORRUPTED),
 				 errmsg("entry %llu of the log is damaged", (unsigned long long) index),
 				 errdetail("It is a part of a transaction without a number.")));
 	number = get_u32(entry->data);
-	raft_parts_delete(&entry->origin, number);
-	if (entry->size > RAFT_PART_HEAD)
-		raft_part_store(&entry->origin, number, entry->data + RAFT_PART_HEAD, entry->size - RAFT_PART_HEAD);
+	raft_chunks_delete(&entry->origin, number);
+	if (entry->size > RAFT_CHUNK_HEAD)
+		raft_chunk_store(&entry->origin, number, entry->data + RAFT_CHUNK_HEAD, entry->size - RAFT_CHUNK_HEAD);
 	CommandCounterIncrement();
-	run->may_have_parts = true;
+	run->may_have_chunks = true;
 }
 
 bool
 raft_noop_has_effects(const RaftBatchEntry *item, const RaftApplyState *state)
 {
-	return state->may_have_parts;
+	return state->may_have_chunks;
 }
 
 void
 raft_noop_execute(RaftBatchRun *run, RaftIndex index, RaftBatchEntry *item)
 {
-	if (run->may_have_parts)
-		raft_parts_delete_all();
-	run->may_have_parts = false;
+	if (run->may_have_chunks)
+		raft_chunks_delete_all();
+	run->may_have_chunks = false;
 }
 
 char *
-raft_parts_take(const RaftOrigin *origin, const RaftParts *parts)
+raft_chunks_take(const RaftOrigin *origin, const RaftChunks *parts)
 {
 	char	   *bytes = palloc(parts->size);
 
-	if (!raft_parts_read(origin, parts->n, bytes, parts->size))
+	if (!raft_chunks_read(origin, parts->n, bytes, parts->size))
 		ereport(ERROR,
 				(errcode(ERRCODE_DATA_CORRUPTED),
 				 errmsg("parts of a transaction are missing in table \"%s.parts\"", RAFT_SCHEMA),
@@ -66,6 +66,6 @@ raft_parts_take(const RaftOrigin *origin, const RaftParts *parts)
 				(errcode(ERRCODE_DATA_CORRUPTED),
 				 errmsg("parts of a transaction in table \"%s.parts\" are damaged", RAFT_SCHEMA),
 				 errhint("Call raft_repair() on this node.")));
-	raft_parts_delete(origin, 0);
+	raft_chunks_delete(origin, 0);
 	return bytes;
 }

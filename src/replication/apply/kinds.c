@@ -69,7 +69,7 @@ static const RaftKind kinds[] = {
 	{RAFT_ENTRY_ABORT, always, raft_request_prepare, raft_request_execute, NULL},
 	{RAFT_ENTRY_SET_APPLY, always, NULL, execute_set_apply, NULL},
 	{RAFT_ENTRY_TRANSACTION, always, raft_skip_prepare, raft_transaction_execute, NULL},
-	{RAFT_ENTRY_PART, always, NULL, raft_part_execute, NULL},
+	{RAFT_ENTRY_CHUNK, always, NULL, raft_chunk_execute, NULL},
 	{RAFT_ENTRY_SKIP, always, NULL, raft_skip_execute, NULL},
 	{RAFT_ENTRY_ADD_TABLE, always, NULL, raft_scope_add, NULL},
 	{RAFT_ENTRY_REMOVE_TABLE, always, NULL, raft_scope_remove, NULL},
@@ -86,7 +86,7 @@ const RaftKind *
 raft_kind_find(uint8 kind)
 {
 	for (size_t i = 0; i < lengthof(kinds); i++)
-		if (kinds[i].kind == kind && !(kind == RAFT_ENTRY_SET_APPLY && raft_mutant("set_apply_unknown")))
+		if (kinds[i].kind == kind && !(kind == RAFT_ENTRY_SET_APPLY && raft_injected("set_apply_unknown")))
 			return &kinds[i];
 	return &unknown;
 }

@@ -20,7 +20,7 @@ typedef struct RaftBatchRun
 	bool		careful;		/* uses a subtransaction for each command */
 	RaftApplied applied;		/* state after the entries applied so far */
 	RaftMachine *machine;		/* for applied.function; NULL until needed */
-	bool		may_have_parts; /* as in RaftApplyState */
+	bool		may_have_chunks; /* as in RaftApplyState */
 	RaftTargets targets;		/* open from one ordinary transaction to the next */
 } RaftBatchRun;
 
@@ -67,14 +67,14 @@ extern void raft_transaction_execute(RaftBatchRun *run, RaftIndex index, RaftBat
 
 /* --- chunks.c --- */
 
-extern void raft_part_execute(RaftBatchRun *run, RaftIndex index, RaftBatchEntry *item);
+extern void raft_chunk_execute(RaftBatchRun *run, RaftIndex index, RaftBatchEntry *item);
 
 /* A new leader's first entry removes all parts. */
 extern bool raft_noop_has_effects(const RaftBatchEntry *item, const RaftApplyState *state);
 extern void raft_noop_execute(RaftBatchRun *run, RaftIndex index, RaftBatchEntry *item);
 
 /* Removes the parts of a transaction, and returns their bytes. */
-extern char *raft_parts_take(const RaftOrigin *origin, const RaftParts *parts);
+extern char *raft_chunks_take(const RaftOrigin *origin, const RaftChunks *parts);
 
 /* --- scope.c --- */
 

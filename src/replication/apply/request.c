@@ -54,7 +54,7 @@ raft_request_execute(RaftBatchRun *run, RaftIndex index, RaftBatchEntry *item)
 	if (item->entry.kind == RAFT_ENTRY_ABORT)
 	{
 		item->sqlstate = RAFT_ERRCODE_ABORTED;
-		item->message = "raft_transaction_status() has reported the request as aborted";
+		item->message = "raft_resolve_request() has reported the request as aborted";
 	}
 	else
 		raft_command_execute(run, index, item);

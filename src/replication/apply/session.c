@@ -140,7 +140,7 @@ raft_session_commit(void)
 
 	CommitTransactionCommand();
 	if (TransactionIdIsValid(xid))
-		raft_stop_point("committed");
+		raft_injection_point("committed");
 	if (IsTransactionOrTransactionBlock() ||
 		(TransactionIdIsValid(xid) && !TransactionIdDidCommit(xid)))
 		ereport(FATAL,

@@ -103,7 +103,7 @@ execute_segments(RaftTargets *targets, const char *data, Size size, RaftIndex in
 
 	while (raft_segment_next(data, size, &offset, &segment))
 	{
-		if (segment.type != RAFT_SEGMENT_CHANGES && segment.type != RAFT_SEGMENT_SEQUENCE && segment.type != RAFT_SEGMENT_REQUEST)
+		if (segment.type != RAFT_SEGMENT_WRITESET && segment.type != RAFT_SEGMENT_SEQUENCE && segment.type != RAFT_SEGMENT_REQUEST)
 			raft_targets_close(targets);	/* it may alter them */
 		switch ((RaftSegmentType) segment.type)
 		{
@@ -124,15 +124,15 @@ execute_segments(RaftTargets *targets, const char *data, Size size, RaftIndex in
 			case RAFT_SEGMENT_END_SCHEMA:
 				break;
 			case RAFT_SEGMENT_STATEMENT:
-				raft_ddl_repeat(segment.data, segment.size);
+				raft_ddl_replay(segment.data, segment.size);
 				break;
 			case RAFT_SEGMENT_SEQUENCE:
 				raft_sequence_apply(segment.data, segment.size);
 				break;
-			case RAFT_SEGMENT_CHANGES:
-				raft_changes_apply(targets, segment.data, segment.size);
+			case RAFT_SEGMENT_WRITESET:
+				raft_writeset_apply(targets, segment.data, segment.size);
 				break;
-			case RAFT_SEGMENT_PARTS:
+			case RAFT_SEGMENT_CHUNKS:
 				execute_parts(targets, &segment, index, entry);
 				break;
 			default:
@@ -151,8 +151,8 @@ execute_segments(RaftTargets *targets, const char *data, Size size, RaftIndex in
 static void
 execute_parts(RaftTargets *targets, const RaftSegment *segment, RaftIndex index, const RaftEntry *entry)
 {
-	RaftParts	parts = raft_segment_parts(segment);
-	char	   *bytes = raft_parts_take(&entry->origin, &parts);
+	RaftChunks	parts = raft_segment_chunks(segment);
+	char	   *bytes = raft_chunks_take(&entry->origin, &parts);
 
 	execute_segments(targets, bytes, parts.size, index, entry);
 	pfree(bytes);

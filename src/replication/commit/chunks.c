@@ -3,7 +3,7 @@
  * chunks.c
  *	  A transaction that is too large for one entry is sent in parts, before it commits.
  *
- *	  session					log									raft.parts, on every node
+ *	  session					log									raft.chunks, on every node
  *	  part 0, 1, 2 ..			part 0, part 1 .. part n - 1		0, 1 .. n - 1
  *	  promise, last entry		"n parts, m bytes"					-
  *
@@ -55,11 +55,11 @@ static RaftGroup *receiver = NULL;
 
 /* Raises an error if the transaction cannot commit any more. */
 static void
-check_gate(RaftGroup *group)
+check_fence(RaftGroup *group)
 {
-	RaftPasser	passer = raft_gate_passer(group);
+	RaftCommitter	committer = raft_fence_committer(group);
 
-	raft_gate_obey(group, raft_order_judge(group, &passer));
+	raft_fence_obey(group, raft_order_judge(group, &committer));
 }
 
 static void
@@ -70,7 +70,7 @@ await_applied(const Sender *sender, RaftIndex index)
 	ConditionVariablePrepareToSleep(&group->applied_cv);
 	while (pg_atomic_read_u64(&group->visible) < index)
 	{
-		check_gate(group);
+		check_fence(group);
 		ConditionVariableSleep(&group->applied_cv, sender->wait_event);
 	}
 	ConditionVariableCancelSleep();
@@ -83,7 +83,7 @@ propose(const Sender *sender)
 	RaftSlots  *slots = sender->group->slots;
 	RaftProposalResult result;
 
-	if (!raft_proposals_put_patiently(sender->group, RAFT_ENTRY_PART, sender->data.data, sender->data.len, RAFT_WAIT_PLACED))
+	if (!raft_proposals_put_patiently(sender->group, RAFT_ENTRY_CHUNK, sender->data.data, sender->data.len, RAFT_WAIT_PLACED))
 		raft_refuse_transaction("The node worker of this server is not running.");
 	PG_TRY();
 	{
@@ -115,7 +115,7 @@ place(const Sender *sender)
 
 		if (result.outcome == RAFT_OUTCOME_PLACED)
 			return result.index;
-		check_gate(sender->group);
+		check_fence(sender->group);
 		if (result.outcome != RAFT_OUTCOME_LOG_FULL)
 			raft_refuse_transaction("The node worker of this server has ended meanwhile.");
 		if (raft_remaining_ms(deadline) == 0)
@@ -130,11 +130,11 @@ place(const Sender *sender)
 static void
 fill(Sender *sender, uint32 number, const char *bytes, Size size)
 {
-	uint8		head[RAFT_PART_HEAD];
+	uint8		head[RAFT_CHUNK_HEAD];
 
 	put_u32(head, number);
 	resetStringInfo(&sender->data);
-	appendBinaryStringInfo(&sender->data, (const char *) head, RAFT_PART_HEAD);
+	appendBinaryStringInfo(&sender->data, (const char *) head, RAFT_CHUNK_HEAD);
 	appendBinaryStringInfo(&sender->data, bytes, (int) size);
 }
 
@@ -145,10 +145,10 @@ begin_sending(Sender *sender, RaftGroup *group, Size size)
 
 	raft_group_get_status(group, &status);
 	sender->group = group;
-	sender->part_size = Min(raft_max_command_bytes(), Max(status.log_capacity / PART_SHARE, MIN_PART_BYTES)) - RAFT_PART_HEAD;
+	sender->part_size = Min(raft_max_command_bytes(), Max(status.log_capacity / PART_SHARE, MIN_PART_BYTES)) - RAFT_CHUNK_HEAD;
 	sender->window = Max(1, Min(WINDOW_BYTES, status.log_capacity / WINDOW_SHARE) / sender->part_size);
 	sender->places = palloc(sizeof(RaftIndex) * (size / sender->part_size + 1));
-	sender->wait_event = raft_wait_event_new("RaftCommitParts");
+	sender->wait_event = raft_wait_event_new("RaftCommitChunks");
 	initStringInfo(&sender->data);
 }
 
@@ -159,19 +159,19 @@ send_all(Sender *sender, const StringInfoData *entry)
 	Size		size = entry->len;
 	uint32		n = 0;
 
-	check_gate(sender->group);
+	check_fence(sender->group);
 	receiver = sender->group;
-	raft_order_at_gate(receiver, MyProcPid);
+	raft_order_at_fence(receiver, MyProcPid);
 	for (Size offset = 0; offset < size; offset += sender->part_size)
 	{
 		fill(sender, n, entry->data + offset, Min(sender->part_size, size - offset));
 		if (n >= sender->window)
 			await_applied(sender, sender->places[n - sender->window]);
 		sender->places[n++] = place(sender);
-		raft_stop_point("part_placed");
+		raft_injection_point("chunk_placed");
 	}
 	await_applied(sender, sender->places[n - 1]);
-	raft_order_at_gate(receiver, 0);
+	raft_order_at_fence(receiver, 0);
 	return n;
 }
 
@@ -180,12 +180,12 @@ static StringInfoData
 refer_to_parts(const StringInfoData *entry, uint32 n)
 {
 	StringInfoData last;
-	RaftParts	parts = {.n = n,.size = (uint32) entry->len,.crc = raft_host_crc32c(0, entry->data, entry->len)};
-	uint8		bytes[RAFT_PARTS_BYTES];
+	RaftChunks	parts = {.n = n,.size = (uint32) entry->len,.crc = raft_host_crc32c(0, entry->data, entry->len)};
+	uint8		bytes[RAFT_CHUNKS_BYTES];
 
-	raft_parts_encode(bytes, &parts);
+	raft_chunks_encode(bytes, &parts);
 	initStringInfo(&last);
-	raft_segment_append(&last, RAFT_SEGMENT_PARTS, (const char *) bytes, RAFT_PARTS_BYTES);
+	raft_segment_append(&last, RAFT_SEGMENT_CHUNKS, (const char *) bytes, RAFT_CHUNKS_BYTES);
 	return last;
 }
 
@@ -199,12 +199,12 @@ remove_parts(void)
 	RaftOrigin	self = {.node = receiver->node_id,.slot = (uint32) raft_my_backend_slot()};
 
 	PushActiveSnapshot(GetTransactionSnapshot());	/* for values that are stored outside of a row */
-	raft_parts_delete(&self, 0);
+	raft_chunks_delete(&self, 0);
 	PopActiveSnapshot();
 }
 
 StringInfoData
-raft_parts_send(RaftGroup *group, const StringInfoData *entry)
+raft_chunks_send(RaftGroup *group, const StringInfoData *entry)
 {
 	Sender		sender;
 	uint32		n;
@@ -215,7 +215,7 @@ raft_parts_send(RaftGroup *group, const StringInfoData *entry)
 	n = send_all(&sender, entry);
 	pfree(sender.data.data);
 	pfree(sender.places);
-	raft_stop_point("parts_sent");
+	raft_injection_point("parts_sent");
 	remove_parts();
 	raft_own_request_check();	/* again, since that may have taken long */
 	return refer_to_parts(entry, n);
@@ -226,17 +226,17 @@ raft_parts_send(RaftGroup *group, const StringInfoData *entry)
  * this session sends others, or another node leads.
  */
 void
-raft_parts_end(bool committed)
+raft_chunks_end(bool committed)
 {
 	RaftGroup  *group = receiver;
-	uint8		nothing[RAFT_PART_HEAD];
+	uint8		nothing[RAFT_CHUNK_HEAD];
 
 	receiver = NULL;
 	if (group == NULL || committed)
 		return;
-	raft_order_at_gate(group, 0);
+	raft_order_at_fence(group, 0);
 	put_u32(nothing, 0);
-	if (raft_proposals_put(group, RAFT_ENTRY_PART, (const char *) nothing, RAFT_PART_HEAD,
+	if (raft_proposals_put(group, RAFT_ENTRY_CHUNK, (const char *) nothing, RAFT_CHUNK_HEAD,
 						   RAFT_WAIT_PLACED, RAFT_SERIAL_OF_NOBODY) == RAFT_PUT_QUEUED)
 		raft_group_wake_node(group);
 }

@@ -5,8 +5,8 @@
  *
  *-------------------------------------------------------------------------
  */
-#ifndef RAFT_COMMIT_PARTS_H
-#define RAFT_COMMIT_PARTS_H
+#ifndef RAFT_COMMIT_CHUNKS_H
+#define RAFT_COMMIT_CHUNKS_H
 
 #include "server/group/group.h"
 #include "lib/stringinfo.h"
@@ -16,9 +16,9 @@
  * refers to them.  Call this before the promise: an error is an ordinary one, and leaves no effects.  If the transaction commits, the parts
  * are gone.
  */
-extern StringInfoData raft_parts_send(RaftGroup *group, const StringInfoData *entry);
+extern StringInfoData raft_chunks_send(RaftGroup *group, const StringInfoData *entry);
 
 /* The transaction has ended.  If it was rolled back, the other nodes remove its parts, too. */
-extern void raft_parts_end(bool committed);
+extern void raft_chunks_end(bool committed);
 
-#endif							/* RAFT_COMMIT_PARTS_H */
+#endif							/* RAFT_COMMIT_CHUNKS_H */

@@ -17,7 +17,7 @@
  * only if its entry will never take effect.  Whatever else goes wrong between 2 and 5, here or in PostgreSQL, is reported
  * as 08007.  The transaction is then rolled back here, and the applier executes the entry, if it is committed.
  *
- * The rules are in replication/order/order.h, and the laboratory breaks them in test/sim/turn.
+ * The rules are in replication/order/order.h, and the simulator breaks them in test/sim/turn.
  *
  *-------------------------------------------------------------------------
  */
@@ -51,7 +51,7 @@
 #include "utils/snapmgr.h"
 
 /* The group to which the current transaction has given a promise; NULL = none. */
-static RaftGroup *promised = NULL;
+static RaftGroup *pending_group = NULL;
 
 /* Where the entry is, as far as this session knows. */
 static enum
@@ -136,17 +136,17 @@ do_what_can_fail(void)
 }
 
 static void
-give_promise(RaftGroup *group, Size size)
+begin_pending_commit(RaftGroup *group, Size size)
 {
-	RaftPasser	passer = raft_gate_passer(group);
+	RaftCommitter	committer = raft_fence_committer(group);
 
 	if (raft_order_has_orphan(group))
 	{
 		raft_refuse_on_follower(group);	/* whoever repeats the transaction must do so elsewhere */
 		refuse("The outcome of another transaction is not known yet.");
 	}
-	raft_gate_obey(group, raft_order_give(group, &passer, size));
-	promised = group;
+	raft_fence_obey(group, raft_order_begin(group, &committer, size));
+	pending_group = group;
 	entry_place = ENTRY_KEPT;
 }
 
@@ -173,8 +173,8 @@ leave_slot(RaftGroup *group)
 static void
 leave_at_exit(int code, Datum arg)
 {
-	if (promised != NULL && entry_place == ENTRY_QUEUED)
-		(void) leave_slot(promised);
+	if (pending_group != NULL && entry_place == ENTRY_QUEUED)
+		(void) leave_slot(pending_group);
 }
 
 /* Its entry was not placed, or another leader has replaced it. */
@@ -217,7 +217,7 @@ commit_wait_event(RaftGroup *group, RaftIndex index)
 	if (quorum == 0)
 	{
 		quorum = raft_wait_event_new("RaftCommitQuorum");
-		turn = raft_wait_event_new("RaftCommitTurn");
+		turn = raft_wait_event_new("RaftCommitOrder");
 	}
 	return index != 0 && index <= pg_atomic_read_u64(&group->ready) ? turn : quorum;
 }
@@ -237,9 +237,9 @@ await_turn(RaftGroup *group, RaftApplied *applied)
 	RaftFate	fate;
 
 	if (pg_atomic_read_u64(&group->ready) >= pg_atomic_read_u64(&group->visible) + HURRY_BACKLOG)
-		raft_hurry_begin();
+		raft_timeslice_shorten();
 	raft_waiting_begin(RAFT_WAITING_COMMIT, 0);
-	while ((fate = raft_order_fate(group, &applied->index, &applied->term, &applied->clock)) != RAFT_FATE_TURN)
+	while ((fate = raft_order_fate(group, &applied->index, &applied->term, &applied->clock)) != RAFT_FATE_NEXT)
 	{
 		long		timeout;
 
@@ -255,7 +255,7 @@ await_turn(RaftGroup *group, RaftApplied *applied)
 		if (timeout == 0)
 			end_wait(group, ProcDiePending ? "The session was terminated." : "The statement was canceled.");
 
-		raft_nap(raft_waiting_look(timeout, &look_ms), commit_wait_event(group, applied->index));
+		raft_futex_wait(raft_waiting_look(timeout, &look_ms), commit_wait_event(group, applied->index));
 		if (ProcSignalBarrierPending)
 			ProcessProcSignalBarrier();
 	}
@@ -289,8 +289,8 @@ encode(void)
 	raft_own_request_encode(&entry);
 	begin = entry.len;
 	raft_steps_encode(&entry);
-	changes = raft_segment_begin(&entry, RAFT_SEGMENT_CHANGES);
-	raft_changes_encode(&entry, false);
+	changes = raft_segment_begin(&entry, RAFT_SEGMENT_WRITESET);
+	raft_writeset_encode(&entry, false);
 	raft_segment_end(&entry, changes);
 	if (entry.len > begin || raft_sequences_were_set())
 		raft_sequences_encode(&entry);
@@ -315,7 +315,7 @@ store(const StringInfoData *entry, const RaftApplied *applied)
 	}
 	while (raft_segment_next(entry->data, entry->len, &offset, &segment))
 		raft_segment_store(&segment, applied->index);
-	raft_applied_advance(applied->index, applied->term, applied->clock, &promised->applied_row);
+	raft_applied_advance(applied->index, applied->term, applied->clock, &pending_group->applied_row);
 	PopActiveSnapshot();
 }
 
@@ -327,7 +327,7 @@ before_commit(void)
 	StringInfoData entry;
 	StringInfoData sent;
 
-	if (raft_is_applier || (!raft_changes_exist() && !raft_steps_exist() && !raft_sequences_were_set() &&
+	if (raft_is_applier || (!raft_writeset_exist() && !raft_steps_exist() && !raft_sequences_were_set() &&
 							!raft_own_request_exists()))
 		return;
 	entry = encode();
@@ -335,13 +335,13 @@ before_commit(void)
 		return;
 	group = raft_group_require_data("COMMIT");
 	raft_own_request_check();
-	sent = raft_parts_send(group, &entry);
+	sent = raft_chunks_send(group, &entry);
 	do_what_can_fail();
-	give_promise(group, (Size) entry.len);
-	raft_stop_point("promised");
+	begin_pending_commit(group, (Size) entry.len);
+	raft_injection_point("promised");
 	propose(group, &sent);
 	await_turn(group, &applied);
-	raft_stop_point("turn_taken");
+	raft_injection_point("commit_is_next");
 
 	/* from here on it must succeed */
 	HOLD_INTERRUPTS();
@@ -361,8 +361,8 @@ end_committing(void)
 	if (committing)
 		synchronous_commit = saved_synchronous_commit;
 	committing = false;
-	promised = NULL;
-	raft_hurry_end();
+	pending_group = NULL;
+	raft_timeslice_restore();
 }
 
 /* If others have the entry, then the promise becomes an orphan. */
@@ -370,10 +370,10 @@ static void
 withdraw(void)
 {
 	if (entry_place == ENTRY_KEPT)
-		raft_order_take_back(promised);
+		raft_order_take_back(pending_group);
 	else if (entry_place == ENTRY_QUEUED)
-		(void) leave_slot(promised);
-	raft_order_withdraw(promised, false);
+		(void) leave_slot(pending_group);
+	raft_order_withdraw(pending_group, false);
 }
 
 /* Forgets everything about the transaction but its promise. */
@@ -383,7 +383,7 @@ forget_transaction(void)
 	raft_local_forget();
 	raft_own_request_forget();
 	raft_sequences_forget();
-	raft_gate_forget();
+	raft_fence_forget();
 }
 
 static void
@@ -396,29 +396,29 @@ at_transaction_end(XactEvent event, void *arg)
 			break;
 		case XACT_EVENT_COMMIT:
 			forget_transaction();
-			if (promised == NULL)
+			if (pending_group == NULL)
 				break;
 			end_unknown_outcome();
-			raft_stop_point("visible");
-			raft_order_keep(promised);
-			raft_parts_end(true);
+			raft_injection_point("visible");
+			raft_order_finish(pending_group);
+			raft_chunks_end(true);
 			RESUME_INTERRUPTS();
 			end_committing();
 			break;
 		case XACT_EVENT_ABORT:
 			forget_transaction();
-			if (promised != NULL)
+			if (pending_group != NULL)
 			{
 				withdraw();
 				end_committing();	/* an error has ended the holdoff of interrupts */
 			}
-			raft_parts_end(false);
+			raft_chunks_end(false);
 			break;
 		case XACT_EVENT_PREPARE:
 			forget_transaction();
 			break;
 		case XACT_EVENT_PRE_PREPARE:
-			if (raft_changes_exist() || raft_steps_exist())
+			if (raft_writeset_exist() || raft_steps_exist())
 				ereport(ERROR,
 						(errcode(ERRCODE_FEATURE_NOT_SUPPORTED),
 						 errmsg("cannot PREPARE a transaction that has changed replicated tables")));

@@ -75,7 +75,7 @@ static RaftGroup *awaited = NULL;
 static bool
 is_closed(RaftGroup *group)
 {
-	return pg_atomic_read_u64(&group->gate) == RAFT_GATE_CLOSED;
+	return pg_atomic_read_u64(&group->fence) == RAFT_FENCE_CLOSED;
 }
 
 /* Does this node lead, or is it possible that it will? */
@@ -90,7 +90,7 @@ may_lead(RaftGroup *group)
 static void
 await_open(RaftGroup *group)
 {
-	uint32		wait_event = raft_wait_event_new("RaftCommitGate");
+	uint32		wait_event = raft_wait_event_new("RaftCommitFence");
 	RaftTime	deadline = raft_deadline_in(raft_propose_timeout_ms);
 	long		timeout;
 
@@ -102,11 +102,11 @@ await_open(RaftGroup *group)
 
 /* A session that is terminated comes here only at the end of its transaction. */
 void
-raft_gate_forget(void)
+raft_fence_forget(void)
 {
 	if (awaited == NULL)
 		return;
-	raft_order_at_gate(awaited, 0);
+	raft_order_at_fence(awaited, 0);
 	raft_waiting_end();
 	awaited = NULL;
 }
@@ -115,8 +115,8 @@ raft_gate_forget(void)
 static void
 await_open_visibly(RaftGroup *group)
 {
-	raft_waiting_begin(RAFT_WAITING_GATE, 0);
-	raft_order_at_gate(group, MyProcPid);
+	raft_waiting_begin(RAFT_WAITING_FENCE, 0);
+	raft_order_at_fence(group, MyProcPid);
 	awaited = group;
 	PG_TRY();
 	{
@@ -124,7 +124,7 @@ await_open_visibly(RaftGroup *group)
 	}
 	PG_FINALLY();
 	{
-		raft_gate_forget();
+		raft_fence_forget();
 	}
 	PG_END_TRY();
 }
@@ -137,24 +137,24 @@ my_transaction(void)
 }
 
 void
-raft_gate_await(RaftGroup *group)
+raft_fence_await(RaftGroup *group)
 {
-	uint64		gate;
+	uint64		fence;
 
 	if (is_closed(group) && my_transaction() == 0)
 		await_open_visibly(group);
-	gate = pg_atomic_read_u64(&group->gate);
-	if (gate == RAFT_GATE_CLOSED)
+	fence = pg_atomic_read_u64(&group->fence);
+	if (fence == RAFT_FENCE_CLOSED)
 		refuse_closed(group);
-	if ((my_transaction() != 0 && my_transaction() < gate) ||
+	if ((my_transaction() != 0 && my_transaction() < fence) ||
 		(IsolationIsSerializable() && FirstSnapshotSet &&
-		 TransactionIdPrecedes(GetTransactionSnapshot()->xmax, (TransactionId) gate)))
+		 TransactionIdPrecedes(GetTransactionSnapshot()->xmax, (TransactionId) fence)))
 		refuse_old();
 }
 
 /* --- COMMIT --- */
 
-/* The transaction that was noted last, and how often the gate had been closed when it began; see RaftPasser. */
+/* The transaction that was noted last, and how often the gate had been closed when it began; see RaftCommitter. */
 static struct
 {
 	LocalTransactionId transaction;
@@ -163,14 +163,14 @@ static struct
 }			noted = {.since = RAFT_NOT_SINCE};
 
 void
-raft_gate_note(void)
+raft_fence_note(void)
 {
-	RaftGroup  *group = raft_group_glance(MyDatabaseId);
+	RaftGroup  *group = raft_group_find_unlocked(MyDatabaseId);
 	uint64		closings;
 
 	if (group == NULL)
 		return;
-	closings = pg_atomic_read_u64(&group->gate_closings);
+	closings = pg_atomic_read_u64(&group->fence_closings);
 	pg_read_barrier();
 	if (noted.transaction != raft_my_lxid() || noted.group != group)
 	{
@@ -182,31 +182,31 @@ raft_gate_note(void)
 		noted.since = RAFT_NOT_SINCE;
 }
 
-RaftPasser
-raft_gate_passer(RaftGroup *group)
+RaftCommitter
+raft_fence_committer(RaftGroup *group)
 {
-	RaftPasser	passer = {U64FromFullTransactionId(GetTopFullTransactionId()), RAFT_ANY_SNAPSHOT, RAFT_NOT_SINCE};
+	RaftCommitter	committer = {U64FromFullTransactionId(GetTopFullTransactionId()), RAFT_ANY_SNAPSHOT, RAFT_NOT_SINCE};
 
 	/* a snapshot has only the lower half of the number */
 	if (IsolationIsSerializable())
-		passer.snapshot = passer.transaction - Max(0, (int32) ((uint32) passer.transaction - GetTransactionSnapshot()->xmax));
+		committer.snapshot = committer.transaction - Max(0, (int32) ((uint32) committer.transaction - GetTransactionSnapshot()->xmax));
 	if (noted.transaction != raft_my_lxid() || noted.group != group)
-		return passer;
+		return committer;
 
 	/* what was deferred to COMMIT was done after the last statement, and may have waited for whoever gave up */
-	if (noted.since != RAFT_NOT_SINCE && noted.since != pg_atomic_read_u64(&group->gate_closings) &&
-		(raft_steps_exist() || raft_changes_can_be_deferred()))
+	if (noted.since != RAFT_NOT_SINCE && noted.since != pg_atomic_read_u64(&group->fence_closings) &&
+		(raft_steps_exist() || raft_writeset_can_be_deferred()))
 		noted.since = RAFT_NOT_SINCE;
-	passer.since = noted.since;
-	return passer;
+	committer.since = noted.since;
+	return committer;
 }
 
 void
-raft_gate_obey(RaftGroup *group, RaftVerdict verdict)
+raft_fence_obey(RaftGroup *group, RaftVerdict verdict)
 {
 	switch (verdict)
 	{
-		case RAFT_VERDICT_GIVEN:
+		case RAFT_VERDICT_ACCEPTED:
 			break;
 		case RAFT_VERDICT_CLOSED:
 			refuse_closed(group);
@@ -237,9 +237,9 @@ writes_replicated(const List *range_table)
 
 /* May the snapshot lack what was visible when the gate was opened?  The last transaction before that was the applier's own. */
 static bool
-is_outdated(Snapshot snapshot, uint64 gate)
+is_outdated(Snapshot snapshot, uint64 fence)
 {
-	return TransactionIdPrecedes(snapshot->xmax, (TransactionId) gate);
+	return TransactionIdPrecedes(snapshot->xmax, (TransactionId) fence);
 }
 
 bool
@@ -249,26 +249,26 @@ raft_is_write(const PlannedStmt *query)
 }
 
 bool
-raft_gate_await_query(const PlannedStmt *query, Snapshot snapshot)
+raft_fence_await_query(const PlannedStmt *query, Snapshot snapshot)
 {
-	RaftGroup  *group = raft_group_glance(MyDatabaseId);
-	uint64		gate;
+	RaftGroup  *group = raft_group_find_unlocked(MyDatabaseId);
+	uint64		fence;
 
 	if (group == NULL)
 		return false;
-	gate = pg_atomic_read_u64(&group->gate);
-	if (gate != RAFT_GATE_CLOSED && !is_outdated(snapshot, gate) && (my_transaction() == 0 || my_transaction() >= gate))
+	fence = pg_atomic_read_u64(&group->fence);
+	if (fence != RAFT_FENCE_CLOSED && !is_outdated(snapshot, fence) && (my_transaction() == 0 || my_transaction() >= fence))
 		return false;
 	if (!writes_replicated(query->rtable))
 		return false;
-	raft_gate_await(group);
-	return !IsolationUsesXactSnapshot() && is_outdated(snapshot, pg_atomic_read_u64(&group->gate));
+	raft_fence_await(group);
+	return !IsolationUsesXactSnapshot() && is_outdated(snapshot, pg_atomic_read_u64(&group->fence));
 }
 
 bool
-raft_gate_await_statement(Node *statement, ProcessUtilityContext context)
+raft_fence_await_statement(Node *statement, ProcessUtilityContext context)
 {
-	RaftGroup  *group = raft_group_glance(MyDatabaseId);
+	RaftGroup  *group = raft_group_find_unlocked(MyDatabaseId);
 	List	   *tables = NIL;
 	ListCell   *cell;
 
@@ -281,10 +281,10 @@ raft_gate_await_statement(Node *statement, ProcessUtilityContext context)
 		Oid			table = RangeVarGetRelid(lfirst_node(RangeVar, cell), NoLock, true);
 
 		if (OidIsValid(table) && raft_is_replicated(table))
-			raft_gate_await(group);
+			raft_fence_await(group);
 	}
 	if (tables != NIL || group == NULL || !raft_ddl_is_repeated(statement, context))
 		return tables != NIL;
-	raft_gate_await(group);
+	raft_fence_await(group);
 	return true;
 }

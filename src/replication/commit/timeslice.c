@@ -72,14 +72,14 @@ exchange_slice(uint64 slice)
 }
 
 void
-raft_hurry_begin(void)
+raft_timeslice_shorten(void)
 {
 	Assert(usual_slice == 0);
 	usual_slice = exchange_slice(SHORT_SLICE_NS);
 }
 
 void
-raft_hurry_end(void)
+raft_timeslice_restore(void)
 {
 	if (usual_slice != 0)
 		(void) exchange_slice(usual_slice);

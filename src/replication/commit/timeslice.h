@@ -7,13 +7,13 @@
  *
  *-------------------------------------------------------------------------
  */
-#ifndef RAFT_HURRY_H
-#define RAFT_HURRY_H
+#ifndef RAFT_TIMESLICE_H
+#define RAFT_TIMESLICE_H
 
 /* From now on, this process has little to do when it is woken, but that is urgent. */
-extern void raft_hurry_begin(void);
+extern void raft_timeslice_shorten(void);
 
 /* It is scheduled as before.  Does nothing if it is in no hurry. */
-extern void raft_hurry_end(void);
+extern void raft_timeslice_restore(void);
 
-#endif							/* RAFT_HURRY_H */
+#endif							/* RAFT_TIMESLICE_H */

@@ -46,7 +46,7 @@
 /* --- objects --- */
 
 bool
-raft_is_common_schema(Oid schema)
+raft_is_replicated_schema(Oid schema)
 {
 	const char *name;
 
@@ -82,7 +82,7 @@ is_invalid_index(Oid index)
 }
 
 bool
-raft_is_common_relation(Oid relation)
+raft_is_replicated_relation(Oid relation)
 {
 	char		kind = get_rel_relkind(relation);	/* zero if it has been dropped */
 
@@ -103,7 +103,7 @@ raft_is_common_relation(Oid relation)
 				relation = owner_of_sequence(relation);
 			break;
 	}
-	return raft_is_common_schema(get_rel_namespace(relation)) || raft_is_replicated(relation);
+	return raft_is_replicated_schema(get_rel_namespace(relation)) || raft_is_replicated(relation);
 }
 
 /* A constraint belongs to its table; those of domains are in the domain's schema. */
@@ -117,7 +117,7 @@ is_common_constraint(Oid constraint)
 	if (!HeapTupleIsValid(tuple))
 		return false;
 	form = (Form_pg_constraint) GETSTRUCT(tuple);
-	is_common = OidIsValid(form->conrelid) ? raft_is_common_relation(form->conrelid) : raft_is_common_schema(form->connamespace);
+	is_common = OidIsValid(form->conrelid) ? raft_is_replicated_relation(form->conrelid) : raft_is_replicated_schema(form->connamespace);
 	ReleaseSysCache(tuple);
 	return is_common;
 }
@@ -128,23 +128,23 @@ is_common_policy(Oid policy)
 {
 	HeapTuple	tuple = raft_altered_tuple(PolicyRelationId, policy);
 
-	return HeapTupleIsValid(tuple) && raft_is_common_relation(((Form_pg_policy) GETSTRUCT(tuple))->polrelid);
+	return HeapTupleIsValid(tuple) && raft_is_replicated_relation(((Form_pg_policy) GETSTRUCT(tuple))->polrelid);
 }
 
 bool
-raft_is_common_object(const ObjectAddress *object)
+raft_is_replicated_object(const ObjectAddress *object)
 {
 	if (object->classId == ConstraintRelationId)
 		return is_common_constraint(object->objectId);
 	if (object->classId == PolicyRelationId)
 		return is_common_policy(object->objectId);
 	if (object->classId == RelationRelationId)
-		return raft_is_common_relation(object->objectId);
+		return raft_is_replicated_relation(object->objectId);
 	if (object->classId == NamespaceRelationId)
-		return raft_is_common_schema(object->objectId);
+		return raft_is_replicated_schema(object->objectId);
 	if (object->classId == TypeRelationId && OidIsValid(get_typ_typrelid(object->objectId)))
-		return raft_is_common_relation(get_typ_typrelid(object->objectId));
-	return is_objectclass_supported(object->classId) && raft_is_common_schema(get_object_namespace(object));
+		return raft_is_replicated_relation(get_typ_typrelid(object->objectId));
+	return is_objectclass_supported(object->classId) && raft_is_replicated_schema(get_object_namespace(object));
 }
 
 HeapTuple
@@ -189,7 +189,7 @@ add_relation(Named *named, RangeVar *name)
 	Oid			relation = RangeVarGetRelid(name, NoLock, true);
 
 	if (OidIsValid(relation))
-		add(named, raft_is_common_relation(relation));
+		add(named, raft_is_replicated_relation(relation));
 }
 
 /* The name of something that belongs to a relation stands after that of the relation. */
@@ -211,7 +211,7 @@ add_other_object(Named *named, ObjectType type, Node *name)
 	if (!OidIsValid(object.objectId))
 		return;
 	if (!raft_is_on_each_node(&object))
-		add(named, raft_is_common_object(&object));
+		add(named, raft_is_replicated_object(&object));
 	if (relation == NULL && object.classId != RelationRelationId)
 		UnlockDatabaseObject(object.classId, object.objectId, 0, AccessShareLock);
 }
@@ -239,7 +239,7 @@ add_object(Named *named, ObjectType type, Node *name)
 			add_part_of_relation(named, (List *) name);
 			break;
 		case OBJECT_SCHEMA:
-			add(named, raft_is_common_schema(get_namespace_oid(strVal(name), true)));
+			add(named, raft_is_replicated_schema(get_namespace_oid(strVal(name), true)));
 			break;
 		case OBJECT_TYPE:
 		case OBJECT_DOMAIN:
@@ -288,7 +288,7 @@ add_new_relation(Named *named, RangeVar *name)
 {
 	if (name->relpersistence != RELPERSISTENCE_TEMP &&
 		(name->schemaname == NULL || strcmp(name->schemaname, "pg_temp") != 0))
-		add(named, raft_is_common_schema(RangeVarGetCreationNamespace(name)));
+		add(named, raft_is_replicated_schema(RangeVarGetCreationNamespace(name)));
 }
 
 /* A view of a temporary table is temporary, too. */
@@ -310,7 +310,7 @@ add_new_object(Named *named, List *names)
 {
 	char	   *name;
 
-	add(named, raft_is_common_schema(QualifiedNameGetCreationNamespace(names, &name)));
+	add(named, raft_is_replicated_schema(QualifiedNameGetCreationNamespace(names, &name)));
 }
 
 /* A partition of a common table is common, wherever it is. */
@@ -538,7 +538,7 @@ add_owned(Named *named, List *roles)
 			Form_pg_shdepend depend = (Form_pg_shdepend) GETSTRUCT(tuple);
 			ObjectAddress object = {depend->classid, depend->objid, 0};
 
-			if (depend->dbid == MyDatabaseId && raft_is_common_object(&object))
+			if (depend->dbid == MyDatabaseId && raft_is_replicated_object(&object))
 				named->common = true;
 		}
 		systable_endscan(scan);
@@ -559,14 +559,14 @@ add_any(Named *named, Node *statement)
 			if (((RenameStmt *) statement)->relation != NULL)
 				add_relation(named, ((RenameStmt *) statement)->relation);
 			else if (((RenameStmt *) statement)->renameType == OBJECT_SCHEMA)
-				add(named, raft_is_common_schema(get_namespace_oid(((RenameStmt *) statement)->subname, true)));
+				add(named, raft_is_replicated_schema(get_namespace_oid(((RenameStmt *) statement)->subname, true)));
 			else if (((RenameStmt *) statement)->renameType == OBJECT_DOMCONSTRAINT)
 				add_object(named, OBJECT_DOMAIN, ((RenameStmt *) statement)->object);
 			else
 				add_object(named, ((RenameStmt *) statement)->renameType, ((RenameStmt *) statement)->object);
 			break;
 		case T_AlterObjectSchemaStmt:
-			add(named, raft_is_common_schema(get_namespace_oid(((AlterObjectSchemaStmt *) statement)->newschema, true)));
+			add(named, raft_is_replicated_schema(get_namespace_oid(((AlterObjectSchemaStmt *) statement)->newschema, true)));
 			if (((AlterObjectSchemaStmt *) statement)->relation != NULL)
 				add_relation(named, ((AlterObjectSchemaStmt *) statement)->relation);
 			else
@@ -612,5 +612,5 @@ raft_ddl_concern(Node *statement)
 	add_any(&named, statement);
 	if (!named.common)
 		return RAFT_CONCERNS_OTHERS;
-	return named.other ? RAFT_CONCERNS_BOTH : RAFT_CONCERNS_COMMON;
+	return named.other ? RAFT_CONCERNS_BOTH : RAFT_CONCERNS_REPLICATED;
 }

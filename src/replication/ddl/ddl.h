@@ -36,7 +36,7 @@ extern bool raft_ddl_may_drop_triggers(void);
 extern bool raft_ddl_may_alter_triggers(void);
 
 /* Executes such a statement on another node: the data of a segment.  Raises ERROR XX001 if that is damaged. */
-extern void raft_ddl_repeat(const char *data, Size size);
+extern void raft_ddl_replay(const char *data, Size size);
 
 /* Is this the text of that statement, rather than of one that a function executes meanwhile? */
 extern bool raft_ddl_is_replayed(const char *text);
@@ -46,16 +46,16 @@ extern bool raft_ddl_is_replayed(const char *text);
 typedef enum RaftConcern
 {
 	RAFT_CONCERNS_OTHERS,		/* nothing that is common */
-	RAFT_CONCERNS_COMMON,
+	RAFT_CONCERNS_REPLICATED,
 	RAFT_CONCERNS_BOTH
 } RaftConcern;
 
 /* What does this statement define, alter or drop? */
 extern RaftConcern raft_ddl_concern(Node *statement);
 
-extern bool raft_is_common_schema(Oid schema);
-extern bool raft_is_common_relation(Oid relation);
-extern bool raft_is_common_object(const ObjectAddress *object);
+extern bool raft_is_replicated_schema(Oid schema);
+extern bool raft_is_replicated_relation(Oid relation);
+extern bool raft_is_replicated_object(const ObjectAddress *object);
 
 /* A copy of an object's catalog row as the current command has left it; NULL if there is none. */
 extern HeapTuple raft_altered_tuple(Oid class_id, Oid object_id);

@@ -46,7 +46,7 @@ is_everywhere(const ObjectAddress *object)
 		return true;
 	if (object->classId == TypeRelationId && OidIsValid(get_element_type(object->objectId)))
 		element.objectId = get_element_type(object->objectId);
-	return raft_is_common_object(&element) ||
+	return raft_is_replicated_object(&element) ||
 		(element.classId != RelationRelationId && !OidIsValid(get_object_namespace(&element)));
 }
 
@@ -57,7 +57,7 @@ refuse(const ObjectAddress *object, const ObjectAddress *needed)
 			(errcode(ERRCODE_FEATURE_NOT_SUPPORTED),
 			 errmsg("%s cannot depend on %s", getObjectDescription(object, false), getObjectDescription(needed, false)),
 			 errdetail("All nodes have the former in common, but perhaps not the latter."),
-			 errhint("Put it into a schema that raft_replicate_schema() has named.  Or define both on each node yourself, with \"raft_pg.replicate_definitions\" off.")));
+			 errhint("Put it into a schema that raft_replicate_schema() has named.  Or define both on each node yourself, with \"raft_pg.replicate_ddl\" off.")));
 }
 
 static bool

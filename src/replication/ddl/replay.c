@@ -177,7 +177,7 @@ execute(const char *statement)
  * is checked while the statement is parsed, even in CREATE FUNCTION.
  */
 void
-raft_ddl_repeat(const char *data, Size size)
+raft_ddl_replay(const char *data, Size size)
 {
 	const char *end = data + size;
 	TimestampTz time = take_time(&data, end);

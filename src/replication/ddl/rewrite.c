@@ -138,7 +138,7 @@ drop_indexes(const DropStmt *statement)
 }
 
 const char *
-raft_ddl_instead(Node *statement)
+raft_ddl_rewrite(Node *statement)
 {
 	if (IsA(statement, DropStmt) && ((DropStmt *) statement)->removeType == OBJECT_INDEX)
 		return drop_indexes((DropStmt *) statement);

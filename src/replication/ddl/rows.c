@@ -256,6 +256,6 @@ raft_ddl_send_rows(Node *statement)
 	foreach(cell, find_all_inheritors(altered_table(statement), NoLock, NULL))
 	{
 		if (get_rel_relkind(lfirst_oid(cell)) == RELKIND_RELATION && raft_is_replicated(lfirst_oid(cell)))
-			raft_changes_replace(lfirst_oid(cell));
+			raft_writeset_replace(lfirst_oid(cell));
 	}
 }

@@ -61,7 +61,7 @@ typedef struct Statement
 	List	   *objects;		/* ObjectAddress: created or altered */
 	List	   *bounds;			/* of partitions, if they are computed */
 	List	   *dropped_schemas;	/* names of replicated ones */
-	bool		is_logged;		/* raft_pg.replicate_definitions, which its functions could change */
+	bool		is_logged;		/* raft_pg.replicate_ddl, which its functions could change */
 	int			step;			/* position of its text */
 	CommandId	command;		/* in which it began, or went on after an event trigger */
 	bool		has_written;	/* before that command */
@@ -205,8 +205,8 @@ is_unexpected(const ObjectAddress *object, ObjectAccessType access)
 	if (object->classId == TriggerRelationId || object->classId == ConstraintRelationId)
 		return false;
 	if (access != OAT_DROP && object->classId == RelationRelationId && object->objectSubId == 0)
-		return raft_is_common_schema(new_schema(object->objectId));
-	return access != OAT_POST_CREATE && raft_is_common_object(object);
+		return raft_is_replicated_schema(new_schema(object->objectId));
+	return access != OAT_POST_CREATE && raft_is_replicated_object(object);
 }
 
 static void
@@ -231,7 +231,7 @@ raft_ddl_note_object(ObjectAccessType access, Oid class_id, Oid object_id, int s
 	ObjectAddressSubSet(object, class_id, object_id, sub_id);
 	if (current == NULL)
 	{
-		if (raft_definitions_are_common && !is_reindexing() && OidIsValid(get_extension_oid(RAFT_EXTENSION, true)) &&
+		if (raft_ddl_is_replicated && !is_reindexing() && OidIsValid(get_extension_oid(RAFT_EXTENSION, true)) &&
 			is_unexpected(&object, access) && has_node())
 			refuse_unexpected(&object);
 		return;
@@ -323,7 +323,7 @@ is_new_member(const Touched *touched)
 	return !touched->is_named && (kind == RELKIND_RELATION || kind == RELKIND_PARTITIONED_TABLE) &&
 		!get_rel_relispartition(touched->relation) &&
 		get_rel_persistence(touched->relation) == RELPERSISTENCE_PERMANENT &&
-		raft_is_common_schema(get_rel_namespace(touched->relation));
+		raft_is_replicated_schema(get_rel_namespace(touched->relation));
 }
 
 static void
@@ -355,7 +355,7 @@ follow_relation(const Touched *touched, bool is_filled)
 		raft_replicated_begin(touched->relation);
 	raft_step_add_table(RAFT_SEGMENT_BEGIN, schema, name);
 	if (is_filled || (touched->name != NULL && !touched->is_named && !touched->is_replicated))
-		raft_changes_replace(touched->relation);
+		raft_writeset_replace(touched->relation);
 }
 
 /* A table that becomes a partition gets the triggers of the partitioned table instead of its own. */
@@ -461,7 +461,7 @@ may_be_common(Node *statement, ProcessUtilityContext context)
 bool
 raft_ddl_is_repeated(Node *statement, ProcessUtilityContext context)
 {
-	return raft_definitions_are_common && may_be_common(statement, context) &&
+	return raft_ddl_is_replicated && may_be_common(statement, context) &&
 		raft_ddl_concern(statement) != RAFT_CONCERNS_OTHERS;
 }
 
@@ -485,7 +485,7 @@ prepare(Statement *statement, const PlannedStmt *planned, const char *text)
 	statement->bounds = raft_ddl_computed_bounds(statement->node);
 	if (!statement->is_logged)
 		return;
-	instead = raft_ddl_instead(statement->node);
+	instead = raft_ddl_rewrite(statement->node);
 	statement->step = raft_steps_count();
 	if (instead != NULL)
 		add_text(instead, strlen(instead));
@@ -515,7 +515,7 @@ static void
 execute_truncate(PlannedStmt *planned, const char *text, bool read_only_tree, ProcessUtilityContext context, ParamListInfo params,
 				 QueryEnvironment *environment, DestReceiver *receiver, QueryCompletion *completion)
 {
-	List	   *outer = raft_changes_begin_truncate();
+	List	   *outer = raft_writeset_begin_truncate();
 
 	PG_TRY();
 	{
@@ -523,11 +523,11 @@ execute_truncate(PlannedStmt *planned, const char *text, bool read_only_tree, Pr
 	}
 	PG_CATCH();
 	{
-		raft_changes_end_truncate(outer, true);
+		raft_writeset_end_truncate(outer, true);
 		PG_RE_THROW();
 	}
 	PG_END_TRY();
-	raft_changes_end_truncate(outer, false);
+	raft_writeset_end_truncate(outer, false);
 }
 
 static void
@@ -590,7 +590,7 @@ execute_other(PlannedStmt *planned, const char *text, bool read_only_tree, Proce
 			  QueryEnvironment *environment, DestReceiver *receiver, QueryCompletion *completion)
 {
 	/* the rows that the transaction has changed will have other places */
-	if (IsA(planned->utilityStmt, RaftClusterStmt) && raft_changes_exist())
+	if (IsA(planned->utilityStmt, RaftClusterStmt) && raft_writeset_exist())
 		raft_steps_cut();
 	if (context == PROCESS_UTILITY_SUBCOMMAND)
 		execute(planned, text, read_only_tree, context, params, environment, receiver, completion);
@@ -656,7 +656,7 @@ static void
 process_utility(PlannedStmt *planned, const char *text, bool read_only_tree, ProcessUtilityContext context, ParamListInfo params,
 				QueryEnvironment *environment, DestReceiver *receiver, QueryCompletion *completion)
 {
-	Statement	statement = {.node = planned->utilityStmt,.context = CurrentMemoryContext,.is_logged = raft_definitions_are_common};
+	Statement	statement = {.node = planned->utilityStmt,.context = CurrentMemoryContext,.is_logged = raft_ddl_is_replicated};
 	RaftConcern concern;
 	bool		sends_rows;
 	bool		was_powerless;

@@ -2,10 +2,10 @@
  *
  * applying.c
  *	  Lets only one process at a time change the state in this database: the
- *	  applier or the copier.
+ *	  applier or the snapshot worker.
  *
- * The applier announces that it begins a batch, and then checks for a request of the copier.  The
- * copier announces its request, and then checks for a batch.  There is a barrier between the two
+ * The applier announces that it begins a batch, and then checks for a request of the snapshot worker.  The
+ * snapshot worker announces its request, and then checks for a batch.  There is a barrier between the two
  * steps on both sides, so at least one of them sees the other.
  *
  *-------------------------------------------------------------------------
@@ -39,7 +39,7 @@ raft_applying_begin(RaftGroup *group)
 void
 raft_applying_end(RaftGroup *group)
 {
-	/* unless the copier has begun meanwhile */
+	/* unless the snapshot worker has begun meanwhile */
 	(void) pg_atomic_compare_exchange_u64(&group->apply_since, &own_since, 0);
 	own_since = 0;
 	if (pg_atomic_read_u32(&group->applying) == RAFT_APPLYING_WANTED)
@@ -108,5 +108,5 @@ raft_applying_take(RaftGroup *group)
 	ConditionVariableCancelSleep();
 	own_since = raft_now();
 	pg_atomic_write_u64(&group->apply_since, own_since);
-	pg_atomic_write_u32(&group->applying, RAFT_APPLYING_COPIER);
+	pg_atomic_write_u32(&group->applying, RAFT_APPLYING_SNAPSHOT);
 }

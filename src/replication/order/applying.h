@@ -2,7 +2,7 @@
  *
  * applying.h
  *	  Lets only one process at a time change the state in this database: the
- *	  applier or the copier.
+ *	  applier or the snapshot worker.
  *
  *-------------------------------------------------------------------------
  */
@@ -13,7 +13,7 @@
 
 /* --- applier --- */
 
-/* Before each batch; false while the copier replaces the state. */
+/* Before each batch; false while the snapshot worker replaces the state. */
 extern bool raft_applying_begin(RaftGroup *group);
 extern void raft_applying_end(RaftGroup *group);
 
@@ -26,7 +26,7 @@ extern void raft_applying_resumed(RaftGroup *group);
 /* Has the applier failed at this entry several times in a row? */
 extern bool raft_applying_is_stuck(RaftGroup *group, RaftIndex index);
 
-/* --- copier --- */
+/* --- snapshot worker --- */
 
 /*
  * Waits for the end of the applier's batch, and keeps it from another one until this process gives

@@ -18,15 +18,15 @@
 	} while (0)
 
 size_t
-raft_turns_size(uint32_t sessions)
+raft_commit_order_size(uint32_t sessions)
 {
-	return offsetof(RaftTurns, promise) + sessions * sizeof(RaftPromise);
+	return offsetof(RaftCommitOrder, pending) + sessions * sizeof(RaftPendingCommit);
 }
 
 void
-raft_turns_init(RaftTurns *turns, uint32_t sessions, RaftIndex visible)
+raft_commit_order_init(RaftCommitOrder *turns, uint32_t sessions, RaftIndex visible)
 {
-	memset(turns, 0, raft_turns_size(sessions));
+	memset(turns, 0, raft_commit_order_size(sessions));
 	turns->sessions = sessions;
 	turns->visible = turns->ready = visible;
 }
@@ -35,45 +35,45 @@ raft_turns_init(RaftTurns *turns, uint32_t sessions, RaftIndex visible)
 
 /* May its entry still take effect, or has it done so just now? */
 static bool
-is_open(const RaftPromise *promise)
+is_open(const RaftPendingCommit *pending)
 {
-	return promise->state != RAFT_PROMISE_NONE && promise->state != RAFT_PROMISE_VOID &&
-		promise->state != RAFT_PROMISE_COVERED;
+	return pending->state != RAFT_PENDING_NONE && pending->state != RAFT_PENDING_VOID &&
+		pending->state != RAFT_PENDING_COVERED;
 }
 
 /* Is the entry in the log, and will its own session make it visible? */
 static bool
-is_own(const RaftPromise *promise)
+is_own(const RaftPendingCommit *pending)
 {
-	return !promise->orphan && (promise->state == RAFT_PROMISE_PLACED || promise->state == RAFT_PROMISE_AGREED);
+	return !pending->orphan && (pending->state == RAFT_PENDING_PLACED || pending->state == RAFT_PENDING_AGREED);
 }
 
 static void
-set_state(RaftTurns *turns, RaftPromise *promise, RaftPromiseState state)
+set_state(RaftCommitOrder *turns, RaftPendingCommit *pending, RaftPendingState state)
 {
-	turns->given += (state == RAFT_PROMISE_GIVEN);
-	turns->given -= (promise->state == RAFT_PROMISE_GIVEN);
-	promise->state = state;
+	turns->given += (state == RAFT_PENDING_QUEUED);
+	turns->given -= (pending->state == RAFT_PENDING_QUEUED);
+	pending->state = state;
 }
 
 static void
-clear(RaftTurns *turns, RaftPromise *promise)
+clear(RaftCommitOrder *turns, RaftPendingCommit *pending)
 {
-	set_state(turns, promise, RAFT_PROMISE_NONE);
-	turns->orphans -= promise->orphan;
-	*promise = (RaftPromise) {0};
-	while (turns->end > 0 && turns->promise[turns->end - 1].state == RAFT_PROMISE_NONE)
+	set_state(turns, pending, RAFT_PENDING_NONE);
+	turns->orphans -= pending->orphan;
+	*pending = (RaftPendingCommit) {0};
+	while (turns->end > 0 && turns->pending[turns->end - 1].state == RAFT_PENDING_NONE)
 		turns->end--;
 }
 
 /* Nobody will execute the entry here: it is VOID or COVERED.  If a session waits for that, it must learn it. */
 static void
-settle(RaftTurns *turns, RaftPromise *promise, RaftPromiseState state)
+settle(RaftCommitOrder *turns, RaftPendingCommit *pending, RaftPendingState state)
 {
-	if (promise->orphan)
-		clear(turns, promise);
+	if (pending->orphan)
+		clear(turns, pending);
 	else
-		set_state(turns, promise, state);
+		set_state(turns, pending, state);
 }
 
 /*
@@ -81,14 +81,14 @@ settle(RaftTurns *turns, RaftPromise *promise, RaftPromiseState state)
  * must have been checked before that as well, since PostgreSQL forgets what has aborted.
  */
 static bool
-is_excused(const RaftTurns *turns, const RaftPasser *passer)
+is_excused(const RaftCommitOrder *turns, const RaftCommitter *committer)
 {
-	return turns->leads && passer->snapshot == RAFT_ANY_SNAPSHOT && passer->since != RAFT_NOT_SINCE &&
-		(passer->since >= turns->strict || MUTANT(TURN_ALL_EXCUSED));
+	return turns->leads && committer->snapshot == RAFT_ANY_SNAPSHOT && committer->since != RAFT_NOT_SINCE &&
+		(committer->since >= turns->strict || MUTANT(TURN_ALL_EXCUSED));
 }
 
 static void
-close_gate(RaftTurns *turns, bool is_strict)
+close_fence(RaftCommitOrder *turns, bool is_strict)
 {
 	turns->open = false;
 	turns->closings++;
@@ -97,199 +97,199 @@ close_gate(RaftTurns *turns, bool is_strict)
 }
 
 RaftVerdict
-raft_gate_judge(const RaftTurns *turns, const RaftPasser *passer)
+raft_fence_judge(const RaftCommitOrder *turns, const RaftCommitter *committer)
 {
-	if (is_excused(turns, passer))
-		return RAFT_VERDICT_GIVEN;
+	if (is_excused(turns, committer))
+		return RAFT_VERDICT_ACCEPTED;
 	if (!turns->open)
 		return RAFT_VERDICT_CLOSED;
-	if (passer->transaction < turns->floor && !MUTANT(TURN_OLD_WRITES))
+	if (committer->transaction < turns->fence_xid && !MUTANT(TURN_OLD_WRITES))
 		return RAFT_VERDICT_TOO_OLD;
 
 	/* conflicts between SERIALIZABLE transactions are detected only if all of them ran in sessions of this node */
-	if (passer->snapshot < turns->floor && !MUTANT(TURN_OLD_SNAPSHOT))
+	if (committer->snapshot < turns->fence_xid && !MUTANT(TURN_OLD_SNAPSHOT))
 		return RAFT_VERDICT_TOO_OLD;
-	return RAFT_VERDICT_GIVEN;
+	return RAFT_VERDICT_ACCEPTED;
 }
 
 RaftVerdict
-raft_promise_give(RaftTurns *turns, uint32_t session, const RaftPasser *passer)
+raft_pending_begin(RaftCommitOrder *turns, uint32_t session, const RaftCommitter *committer)
 {
-	RaftPromise *promise = &turns->promise[session];
-	RaftVerdict verdict = raft_gate_judge(turns, passer);
+	RaftPendingCommit *pending = &turns->pending[session];
+	RaftVerdict verdict = raft_fence_judge(turns, committer);
 
 	turn_assert(session < turns->sessions);
-	if (verdict != RAFT_VERDICT_GIVEN)
+	if (verdict != RAFT_VERDICT_ACCEPTED)
 		return verdict;
 
 	/* when the transaction began, the gate was open, so there was no orphan of an earlier process with this number */
-	turn_assert(promise->state == RAFT_PROMISE_NONE);
-	*promise = (RaftPromise) {.transaction = passer->transaction, .term = turns->term};
-	set_state(turns, promise, RAFT_PROMISE_GIVEN);
+	turn_assert(pending->state == RAFT_PENDING_NONE);
+	*pending = (RaftPendingCommit) {.transaction = committer->transaction, .term = turns->term};
+	set_state(turns, pending, RAFT_PENDING_QUEUED);
 	if (turns->end <= session)
 		turns->end = session + 1;
-	return RAFT_VERDICT_GIVEN;
+	return RAFT_VERDICT_ACCEPTED;
 }
 
 int
-raft_promise_next_open(const RaftTurns *turns, int session)
+raft_pending_next_open(const RaftCommitOrder *turns, int session)
 {
-	for (uint32_t i = session == RAFT_TURN_NOBODY ? 0 : (uint32_t) session + 1; i < turns->end; i++)
-		if (is_open(&turns->promise[i]) && !turns->promise[i].orphan)
+	for (uint32_t i = session == RAFT_NEXT_NOBODY ? 0 : (uint32_t) session + 1; i < turns->end; i++)
+		if (is_open(&turns->pending[i]) && !turns->pending[i].orphan)
 			return (int) i;
-	return RAFT_TURN_NOBODY;
+	return RAFT_NEXT_NOBODY;
 }
 
 void
-raft_promise_keep(RaftTurns *turns, uint32_t session)
+raft_pending_finish(RaftCommitOrder *turns, uint32_t session)
 {
-	RaftPromise *promise = &turns->promise[session];
+	RaftPendingCommit *pending = &turns->pending[session];
 
-	turn_assert(raft_turn_is_of(turns, session));
-	turns->visible = promise->index;
-	clear(turns, promise);
+	turn_assert(raft_commit_order_is_next(turns, session));
+	turns->visible = pending->index;
+	clear(turns, pending);
 }
 
 void
-raft_promise_withdraw(RaftTurns *turns, uint32_t session, bool has_locks)
+raft_pending_withdraw(RaftCommitOrder *turns, uint32_t session, bool has_locks)
 {
-	RaftPromise *promise = &turns->promise[session];
+	RaftPendingCommit *pending = &turns->pending[session];
 
-	turn_assert(promise->state != RAFT_PROMISE_NONE && !promise->orphan);
-	if (!is_open(promise))
+	turn_assert(pending->state != RAFT_PENDING_NONE && !pending->orphan);
+	if (!is_open(pending))
 	{
-		clear(turns, promise);
+		clear(turns, pending);
 		return;
 	}
-	promise->orphan = true;
+	pending->orphan = true;
 	turns->orphans++;
 	if (!MUTANT(TURN_ORPHAN_PASSES))
-		close_gate(turns, !has_locks);
+		close_fence(turns, !has_locks);
 }
 
 bool
-raft_promise_may_place(RaftTurns *turns, uint32_t session, RaftTerm term)
+raft_pending_may_place(RaftCommitOrder *turns, uint32_t session, RaftTerm term)
 {
-	RaftPromise *promise = &turns->promise[session];
+	RaftPendingCommit *pending = &turns->pending[session];
 
-	turn_assert(promise->state == RAFT_PROMISE_GIVEN);
+	turn_assert(pending->state == RAFT_PENDING_QUEUED);
 
 	/* another leader may have changed the rows in between */
-	if (promise->term == term || MUTANT(TURN_ANY_TERM))
+	if (pending->term == term || MUTANT(TURN_ANY_TERM))
 		return true;
-	settle(turns, promise, RAFT_PROMISE_VOID);
+	settle(turns, pending, RAFT_PENDING_VOID);
 	return false;
 }
 
 void
-raft_promise_placed(RaftTurns *turns, uint32_t session, RaftIndex index)
+raft_pending_placed(RaftCommitOrder *turns, uint32_t session, RaftIndex index)
 {
-	RaftPromise *promise = &turns->promise[session];
+	RaftPendingCommit *pending = &turns->pending[session];
 
-	turn_assert(promise->state == RAFT_PROMISE_GIVEN);
-	set_state(turns, promise, RAFT_PROMISE_PLACED);
-	promise->index = index;
+	turn_assert(pending->state == RAFT_PENDING_QUEUED);
+	set_state(turns, pending, RAFT_PENDING_PLACED);
+	pending->index = index;
 	if (index <= turns->ready)	/* the node worker does not know of the snapshot yet */
-		settle(turns, promise, RAFT_PROMISE_COVERED);
+		settle(turns, pending, RAFT_PENDING_COVERED);
 }
 
 void
-raft_promise_refused(RaftTurns *turns, uint32_t session)
+raft_pending_refused(RaftCommitOrder *turns, uint32_t session)
 {
-	RaftPromise *promise = &turns->promise[session];
+	RaftPendingCommit *pending = &turns->pending[session];
 
-	turn_assert(promise->state == RAFT_PROMISE_GIVEN);
-	settle(turns, promise, RAFT_PROMISE_VOID);
+	turn_assert(pending->state == RAFT_PENDING_QUEUED);
+	settle(turns, pending, RAFT_PENDING_VOID);
 }
 
 /* --- turns --- */
 
 void
-raft_turns_committed(RaftTurns *turns, RaftIndex ready,
+raft_commit_order_committed(RaftCommitOrder *turns, RaftIndex ready,
 					 RaftTerm (*term_at) (void *log, RaftIndex index), void *log)
 {
 	turn_assert(ready >= turns->ready);
 	for (uint32_t i = 0; i < turns->end; i++)
 	{
-		RaftPromise *promise = &turns->promise[i];
+		RaftPendingCommit *pending = &turns->pending[i];
 		RaftTerm	term;
 
-		if (promise->state != RAFT_PROMISE_PLACED)
+		if (pending->state != RAFT_PENDING_PLACED)
 			continue;
 
 		/*
 		 * An entry is the same if index and term are (§5.3).  Terms never decrease in a log, so a committed
 		 * entry of a later term means that an earlier one will not follow.
 		 */
-		term = term_at(log, promise->index <= ready ? promise->index : ready);
-		if (term > promise->term && !MUTANT(TURN_TERM_IGNORED))
-			settle(turns, promise, RAFT_PROMISE_VOID);
-		else if (promise->index <= ready && term < promise->term && !MUTANT(TURN_COVERED_AGREED))
-			settle(turns, promise, RAFT_PROMISE_COVERED);
-		else if (promise->index <= ready)
-			set_state(turns, promise, RAFT_PROMISE_AGREED);
+		term = term_at(log, pending->index <= ready ? pending->index : ready);
+		if (term > pending->term && !MUTANT(TURN_TERM_IGNORED))
+			settle(turns, pending, RAFT_PENDING_VOID);
+		else if (pending->index <= ready && term < pending->term && !MUTANT(TURN_COVERED_AGREED))
+			settle(turns, pending, RAFT_PENDING_COVERED);
+		else if (pending->index <= ready)
+			set_state(turns, pending, RAFT_PENDING_AGREED);
 	}
 	turns->ready = ready;
 }
 
 bool
-raft_turns_batch_is_due(const RaftTurns *turns)
+raft_commit_order_batch_is_due(const RaftCommitOrder *turns)
 {
-	return !turns->leads || turns->given == 0 || turns->given >= RAFT_BATCH_PER_TURN * (turns->ready - turns->visible);
+	return !turns->leads || turns->given == 0 || turns->given >= RAFT_BATCH_PER_WAITER * (turns->ready - turns->visible);
 }
 
 bool
-raft_turn_is_of(const RaftTurns *turns, uint32_t session)
+raft_commit_order_is_next(const RaftCommitOrder *turns, uint32_t session)
 {
-	const RaftPromise *promise = &turns->promise[session];
+	const RaftPendingCommit *pending = &turns->pending[session];
 
-	return is_own(promise) && promise->index == turns->visible + 1 && promise->index <= turns->ready;
+	return is_own(pending) && pending->index == turns->visible + 1 && pending->index <= turns->ready;
 }
 
 int
-raft_turn_holder(const RaftTurns *turns)
+raft_commit_order_next(const RaftCommitOrder *turns)
 {
 	if (turns->visible == turns->ready)
-		return RAFT_TURN_NOBODY;
+		return RAFT_NEXT_NOBODY;
 	for (uint32_t i = 0; i < turns->end; i++)
-		if (raft_turn_is_of(turns, i))
+		if (raft_commit_order_is_next(turns, i))
 			return (int) i;
-	return RAFT_TURN_APPLIER;
+	return RAFT_NEXT_APPLIER;
 }
 
 RaftIndex
-raft_turns_applier_end(const RaftTurns *turns)
+raft_commit_order_applier_end(const RaftCommitOrder *turns)
 {
 	RaftIndex	end = turns->ready;
 
 	for (uint32_t i = 0; i < turns->end; i++)
-		if (is_own(&turns->promise[i]) && turns->promise[i].index <= end && !MUTANT(TURN_TAKEN_BY_BOTH))
-			end = turns->promise[i].index - 1;
+		if (is_own(&turns->pending[i]) && turns->pending[i].index <= end && !MUTANT(TURN_TAKEN_BY_BOTH))
+			end = turns->pending[i].index - 1;
 	return end;
 }
 
 void
-raft_turns_applied(RaftTurns *turns, RaftIndex index)
+raft_commit_order_applied(RaftCommitOrder *turns, RaftIndex index)
 {
-	turn_assert(index > turns->visible && index <= raft_turns_applier_end(turns));
+	turn_assert(index > turns->visible && index <= raft_commit_order_applier_end(turns));
 	for (uint32_t i = 0; i < turns->end; i++)
-		if (turns->promise[i].state == RAFT_PROMISE_AGREED && turns->promise[i].index <= index)
-			clear(turns, &turns->promise[i]);
+		if (turns->pending[i].state == RAFT_PENDING_AGREED && turns->pending[i].index <= index)
+			clear(turns, &turns->pending[i]);
 	turns->visible = index;
 }
 
 void
-raft_turns_installed(RaftTurns *turns, RaftIndex index)
+raft_commit_order_installed(RaftCommitOrder *turns, RaftIndex index)
 {
 	turn_assert(index > turns->visible);
 	for (uint32_t i = 0; i < turns->end; i++)
 	{
-		RaftPromise *promise = &turns->promise[i];
+		RaftPendingCommit *pending = &turns->pending[i];
 
-		if (is_open(promise) && promise->state != RAFT_PROMISE_GIVEN && promise->index <= index)
-			settle(turns, promise, RAFT_PROMISE_COVERED);
+		if (is_open(pending) && pending->state != RAFT_PENDING_QUEUED && pending->index <= index)
+			settle(turns, pending, RAFT_PENDING_COVERED);
 	}
-	close_gate(turns, true);
+	close_fence(turns, true);
 	turns->visible = index;
 	if (turns->ready < index)
 		turns->ready = index;
@@ -298,7 +298,7 @@ raft_turns_installed(RaftTurns *turns, RaftIndex index)
 /* --- the gate --- */
 
 void
-raft_gate_lead(RaftTurns *turns, RaftTerm term, RaftIndex first)
+raft_fence_lead(RaftCommitOrder *turns, RaftTerm term, RaftIndex first)
 {
 	turn_assert(term > turns->term && !turns->open);
 	turns->leads = true;
@@ -307,32 +307,32 @@ raft_gate_lead(RaftTurns *turns, RaftTerm term, RaftIndex first)
 }
 
 void
-raft_gate_depose(RaftTurns *turns)
+raft_fence_depose(RaftCommitOrder *turns)
 {
 	turns->leads = false;
-	close_gate(turns, true);
+	close_fence(turns, true);
 }
 
 bool
-raft_gate_could_open(const RaftTurns *turns, RaftIndex visible)
+raft_fence_could_open(const RaftCommitOrder *turns, RaftIndex visible)
 {
 	uint32_t	orphans = turns->orphans;
 
 	for (uint32_t i = 0; i < turns->end; i++)
-		orphans -= turns->promise[i].orphan && turns->promise[i].state == RAFT_PROMISE_AGREED && turns->promise[i].index <= visible;
-	return turns->leads && !turns->open && orphans == 0 && (visible >= turns->first || MUTANT(TURN_GATE_EARLY));
+		orphans -= turns->pending[i].orphan && turns->pending[i].state == RAFT_PENDING_AGREED && turns->pending[i].index <= visible;
+	return turns->leads && !turns->open && orphans == 0 && (visible >= turns->first || MUTANT(TURN_FENCE_EARLY));
 }
 
 bool
-raft_gate_can_open(const RaftTurns *turns)
+raft_fence_can_open(const RaftCommitOrder *turns)
 {
-	return raft_gate_could_open(turns, turns->visible);
+	return raft_fence_could_open(turns, turns->visible);
 }
 
 void
-raft_gate_open(RaftTurns *turns, uint64_t next)
+raft_fence_open(RaftCommitOrder *turns, uint64_t next)
 {
-	turn_assert(raft_gate_can_open(turns));
+	turn_assert(raft_fence_can_open(turns));
 	turns->open = true;
-	turns->floor = next;
+	turns->fence_xid = next;
 }

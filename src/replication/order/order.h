@@ -22,38 +22,38 @@
  * all the same: he could have given his promise then.  A node that does not lead has a closed gate.
  *
  * This is plain C, and the caller must make sure that only one process at a time is in it.  After a change
- * the caller wakes whoever raft_turn_holder() names.  Transactions are numbered in the order in
+ * the caller wakes whoever raft_commit_order_next() names.  Transactions are numbered in the order in
  * which they began to write, without a wraparound, also across restarts.
  *
  *-------------------------------------------------------------------------
  */
-#ifndef RAFT_TURN_H
-#define RAFT_TURN_H
+#ifndef RAFT_COMMIT_ORDER_H
+#define RAFT_COMMIT_ORDER_H
 
 #include <stddef.h>
 
 #include "raft/core/raft.h"
 
-typedef enum RaftPromiseState
+typedef enum RaftPendingState
 {
-	RAFT_PROMISE_NONE,
-	RAFT_PROMISE_GIVEN,			/* its entry is on the way to the log */
-	RAFT_PROMISE_PLACED,		/* its entry is in the log of this node */
-	RAFT_PROMISE_AGREED,		/* its entry is committed, and takes effect */
-	RAFT_PROMISE_COVERED,		/* a snapshot has the effects of its entry, or there will be none */
-	RAFT_PROMISE_VOID			/* its entry is in no log, or never committed */
-} RaftPromiseState;
+	RAFT_PENDING_NONE,
+	RAFT_PENDING_QUEUED,			/* its entry is on the way to the log */
+	RAFT_PENDING_PLACED,		/* its entry is in the log of this node */
+	RAFT_PENDING_AGREED,		/* its entry is committed, and takes effect */
+	RAFT_PENDING_COVERED,		/* a snapshot has the effects of its entry, or there will be none */
+	RAFT_PENDING_VOID			/* its entry is in no log, or never committed */
+} RaftPendingState;
 
-typedef struct RaftPromise
+typedef struct RaftPendingCommit
 {
-	RaftPromiseState state;
+	RaftPendingState state;
 	bool		orphan;			/* its transaction has aborted */
 	uint64_t	transaction;
 	RaftTerm	term;			/* in which this node gave it, as leader */
 	RaftIndex	index;			/* from PLACED on */
-} RaftPromise;
+} RaftPendingCommit;
 
-typedef struct RaftTurns
+typedef struct RaftCommitOrder
 {
 	RaftIndex	visible;		/* entries up to here have taken effect */
 	RaftIndex	ready;			/* entries up to here are committed, and durable here */
@@ -63,7 +63,7 @@ typedef struct RaftTurns
 	bool		open;
 	RaftTerm	term;			/* as leader */
 	RaftIndex	first;			/* the leader's first entry in that term */
-	uint64_t	floor;			/* older transactions cannot pass */
+	uint64_t	fence_xid;			/* older transactions cannot pass */
 	uint64_t	closings;		/* how often it was closed */
 	uint64_t	strict;			/* the last one of them that makes no exceptions */
 	uint32_t	orphans;
@@ -71,47 +71,47 @@ typedef struct RaftTurns
 	uint32_t	given;			/* number of promises in that state */
 	uint32_t	sessions;		/* number of promises below */
 	uint32_t	end;			/* all from here on are NONE */
-	RaftPromise promise[];		/* by session */
-} RaftTurns;
+	RaftPendingCommit pending[];		/* by session */
+} RaftCommitOrder;
 
-extern size_t raft_turns_size(uint32_t sessions);
+extern size_t raft_commit_order_size(uint32_t sessions);
 
 /* Call this when the server has started: the tables say that entries up to "visible" have taken effect. */
-extern void raft_turns_init(RaftTurns *turns, uint32_t sessions, RaftIndex visible);
+extern void raft_commit_order_init(RaftCommitOrder *turns, uint32_t sessions, RaftIndex visible);
 
 /* --- whose turn is it? --- */
 
-#define RAFT_TURN_NOBODY	(-1)	/* the next entry is not committed */
-#define RAFT_TURN_APPLIER	(-2)
+#define RAFT_NEXT_NOBODY	(-1)	/* the next entry is not committed */
+#define RAFT_NEXT_APPLIER	(-2)
 
 /* Who makes the next entry visible: a session, the applier, or nobody yet. */
-extern int	raft_turn_holder(const RaftTurns *turns);
+extern int	raft_commit_order_next(const RaftCommitOrder *turns);
 
 /* Is it this session? */
-extern bool raft_turn_is_of(const RaftTurns *turns, uint32_t session);
+extern bool raft_commit_order_is_next(const RaftCommitOrder *turns, uint32_t session);
 
 /* --- the gate --- */
 
 /* This node leads, and its first entry in this term is at index "first". */
-extern void raft_gate_lead(RaftTurns *turns, RaftTerm term, RaftIndex first);
+extern void raft_fence_lead(RaftCommitOrder *turns, RaftTerm term, RaftIndex first);
 
 /* It does not lead any more. */
-extern void raft_gate_depose(RaftTurns *turns);
+extern void raft_fence_depose(RaftCommitOrder *turns);
 
 /*
  * The applier opens the gate when it can be opened, or could be if entries up to "visible" were so.  Before that it
  * commits a transaction of its own, which begins after their effects have become visible: "next" is the number after that.  So
  * a snapshot with a transaction of that number or a later one has them, too.
  */
-extern bool raft_gate_can_open(const RaftTurns *turns);
-extern bool raft_gate_could_open(const RaftTurns *turns, RaftIndex visible);
-extern void raft_gate_open(RaftTurns *turns, uint64_t next);
+extern bool raft_fence_can_open(const RaftCommitOrder *turns);
+extern bool raft_fence_could_open(const RaftCommitOrder *turns, RaftIndex visible);
+extern void raft_fence_open(RaftCommitOrder *turns, uint64_t next);
 
 /* --- sessions --- */
 
 typedef enum RaftVerdict
 {
-	RAFT_VERDICT_GIVEN,
+	RAFT_VERDICT_ACCEPTED,
 	RAFT_VERDICT_CLOSED,		/* this node does not lead, or does not know its tables yet */
 	RAFT_VERDICT_TOO_OLD		/* others may have changed what the transaction relies on: it must be repeated */
 } RaftVerdict;
@@ -126,66 +126,66 @@ typedef enum RaftVerdict
  * What counts at the gate.  "snapshot" is the number of the next transaction when a SERIALIZABLE one took its snapshot.
  * "since" are the "closings" when the transaction began, with an open gate, if they were the same after its last statement.
  */
-typedef struct RaftPasser
+typedef struct RaftCommitter
 {
 	uint64_t	transaction;
 	uint64_t	snapshot;
 	uint64_t	since;
-} RaftPasser;
+} RaftCommitter;
 
-extern RaftVerdict raft_gate_judge(const RaftTurns *turns, const RaftPasser *passer);
+extern RaftVerdict raft_fence_judge(const RaftCommitOrder *turns, const RaftCommitter *committer);
 
 /*
  * Gives a promise.  The session must have made every check that can fail, and have found no open promise whose
  * transaction has aborted.
  */
-extern RaftVerdict raft_promise_give(RaftTurns *turns, uint32_t session, const RaftPasser *passer);
+extern RaftVerdict raft_pending_begin(RaftCommitOrder *turns, uint32_t session, const RaftCommitter *committer);
 
 /*
- * The next session after this one whose entry may still take effect, and that has not withdrawn; RAFT_TURN_NOBODY =
- * none.  Begin with RAFT_TURN_NOBODY.  If its transaction is neither running nor committed, it has aborted, but has not said so yet.
+ * The next session after this one whose entry may still take effect, and that has not withdrawn; RAFT_NEXT_NOBODY =
+ * none.  Begin with RAFT_NEXT_NOBODY.  If its transaction is neither running nor committed, it has aborted, but has not said so yet.
  */
-extern int	raft_promise_next_open(const RaftTurns *turns, int session);
+extern int	raft_pending_next_open(const RaftCommitOrder *turns, int session);
 
 /* The transaction is visible.  It must have been the session's turn. */
-extern void raft_promise_keep(RaftTurns *turns, uint32_t session);
+extern void raft_pending_finish(RaftCommitOrder *turns, uint32_t session);
 
 /*
  * The transaction has aborted, or is about to, and still has its locks.  The client may be told that it failed only if
  * the promise was VOID.
  */
-extern void raft_promise_withdraw(RaftTurns *turns, uint32_t session, bool has_locks);
+extern void raft_pending_withdraw(RaftCommitOrder *turns, uint32_t session, bool has_locks);
 
 /* --- node worker --- */
 
 /* May the entry be placed in this term?  Otherwise the promise is VOID, or free if it was an orphan. */
-extern bool raft_promise_may_place(RaftTurns *turns, uint32_t session, RaftTerm term);
-extern void raft_promise_placed(RaftTurns *turns, uint32_t session, RaftIndex index);
-extern void raft_promise_refused(RaftTurns *turns, uint32_t session);
+extern bool raft_pending_may_place(RaftCommitOrder *turns, uint32_t session, RaftTerm term);
+extern void raft_pending_placed(RaftCommitOrder *turns, uint32_t session, RaftIndex index);
+extern void raft_pending_refused(RaftCommitOrder *turns, uint32_t session);
 
 /*
  * Entries up to "ready" are committed, and durable here.  term_at() returns the term of an entry
  * of the log, or 0 if a snapshot has taken its place.
  */
-extern void raft_turns_committed(RaftTurns *turns, RaftIndex ready,
+extern void raft_commit_order_committed(RaftCommitOrder *turns, RaftIndex ready,
 								 RaftTerm (*term_at) (void *log, RaftIndex index), void *log);
 
 /*
  * Should the node worker place the entries that are on the way?  While committed ones wait for their turn, it
  * waits until so many have come for each: their sessions need the processors now, and a large batch costs everybody less.
  */
-#define RAFT_BATCH_PER_TURN	3
-extern bool raft_turns_batch_is_due(const RaftTurns *turns);
+#define RAFT_BATCH_PER_WAITER	3
+extern bool raft_commit_order_batch_is_due(const RaftCommitOrder *turns);
 
 /* --- applier --- */
 
 /* The last entry that the applier may execute now; visible = none. */
-extern RaftIndex raft_turns_applier_end(const RaftTurns *turns);
+extern RaftIndex raft_commit_order_applier_end(const RaftCommitOrder *turns);
 
 /* The applier has made entries up to this one visible. */
-extern void raft_turns_applied(RaftTurns *turns, RaftIndex index);
+extern void raft_commit_order_applied(RaftCommitOrder *turns, RaftIndex index);
 
 /* A copy of another node's tables, up to this entry, has replaced those of this node.  No session may have the turn. */
-extern void raft_turns_installed(RaftTurns *turns, RaftIndex index);
+extern void raft_commit_order_installed(RaftCommitOrder *turns, RaftIndex index);
 
-#endif							/* RAFT_TURN_H */
+#endif							/* RAFT_COMMIT_ORDER_H */

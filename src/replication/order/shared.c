@@ -25,7 +25,7 @@ typedef struct Member
 	uint64		clock;			/* of its entry, once that is placed */
 	Size		size;			/* of its entry */
 	bool		waits;			/* its entry is committed, but had to wait for an earlier one */
-	int			at_gate;		/* process that waits until the gate is open; 0 = none */
+	int			at_fence;		/* process that waits until the gate is open; 0 = none */
 } Member;
 
 struct RaftOrder
@@ -33,16 +33,16 @@ struct RaftOrder
 	bool		storing;		/* the applier writes raft.applied, and no session may do so */
 	int			told;			/* who was woken last .. */
 	RaftIndex	told_at;		/* .. for the entry after this one */
-	RaftPendingCommits pending; /* of sessions */
+	RaftUnflushedCommits unflushed; /* of sessions */
 	RaftCommitCounters counters;	/* as last published */
 	Member	   *members;		/* by session */
-	RaftTurns	turns;			/* must be the last field */
+	RaftCommitOrder	turns;			/* must be the last field */
 };
 
 static Size
 turns_size(void)
 {
-	return MAXALIGN(offsetof(RaftOrder, turns) + raft_turns_size((uint32) MaxBackends));
+	return MAXALIGN(offsetof(RaftOrder, turns) + raft_commit_order_size((uint32) MaxBackends));
 }
 
 Size
@@ -58,19 +58,19 @@ raft_order_shmem_init(void *memory)
 
 	order->members = (Member *) ((char *) memory + turns_size());
 	order->storing = false;
-	order->told = RAFT_TURN_NOBODY;
+	order->told = RAFT_NEXT_NOBODY;
 	order->told_at = 0;
-	order->pending.oldest.index = 0;
+	order->unflushed.oldest.index = 0;
 	order->counters = (RaftCommitCounters) {0};
 	memset(order->members, 0, sizeof(Member) * (Size) MaxBackends);
-	raft_turns_init(&order->turns, (uint32) MaxBackends, 0);
+	raft_commit_order_init(&order->turns, (uint32) MaxBackends, 0);
 }
 
 /* Is the session still there that has given this promise? */
 static bool
-has_session(const RaftPromise *promise)
+has_session(const RaftPendingCommit *pending)
 {
-	return promise->state != RAFT_PROMISE_NONE && !promise->orphan;
+	return pending->state != RAFT_PENDING_NONE && !pending->orphan;
 }
 
 /* Sessions look at their promises again, and at the state of the group. */
@@ -79,11 +79,11 @@ wake_sessions(const RaftOrder *order, bool only_settled)
 {
 	for (uint32 i = 0; i < order->turns.end; i++)
 	{
-		const RaftPromise *promise = &order->turns.promise[i];
+		const RaftPendingCommit *pending = &order->turns.pending[i];
 
-		if (has_session(promise) &&
-			(!only_settled || promise->state == RAFT_PROMISE_VOID || promise->state == RAFT_PROMISE_COVERED))
-			raft_rouse(&order->members[i].proc->procLatch);
+		if (has_session(pending) &&
+			(!only_settled || pending->state == RAFT_PENDING_VOID || pending->state == RAFT_PENDING_COVERED))
+			raft_futex_wake(&order->members[i].proc->procLatch);
 	}
 }
 
@@ -97,11 +97,11 @@ raft_order_reset(RaftGroup *group)
 	closings = group->order->turns.closings;
 	raft_order_shmem_init(group->order);
 	group->order->turns.closings = closings;
-	raft_gate_depose(&group->order->turns); /* a session may remember an earlier number */
+	raft_fence_depose(&group->order->turns); /* a session may remember an earlier number */
 	raft_publish(&group->commits, NULL);
-	pg_atomic_write_u64(&group->gate, RAFT_GATE_CLOSED);
+	pg_atomic_write_u64(&group->fence, RAFT_FENCE_CLOSED);
 	pg_write_barrier();			/* as in unlock() */
-	pg_atomic_write_u64(&group->gate_closings, group->order->turns.closings);
+	pg_atomic_write_u64(&group->fence_closings, group->order->turns.closings);
 	pg_atomic_write_u32(&group->batch_held, 0);
 	LWLockRelease(group->order_lock);
 }
@@ -109,34 +109,34 @@ raft_order_reset(RaftGroup *group)
 /* --- commits that may not be durable yet --- */
 
 void
-raft_pending_add(RaftPendingCommits *pending, RaftIndex index)
+raft_unflushed_add(RaftUnflushedCommits *unflushed, RaftIndex index)
 {
-	pending->newest = (RaftPendingCommit) {index, XactLastCommitEnd};
-	if (pending->oldest.index == 0)
-		pending->oldest = pending->newest;
+	unflushed->newest = (RaftUnflushedCommit) {index, XactLastCommitEnd};
+	if (unflushed->oldest.index == 0)
+		unflushed->oldest = unflushed->newest;
 }
 
 RaftIndex
-raft_pending_take(RaftPendingCommits *pending)
+raft_unflushed_take(RaftUnflushedCommits *unflushed)
 {
 	XLogRecPtr	flushed;
 	RaftIndex	durable;
 
-	if (pending->oldest.index == 0)
+	if (unflushed->oldest.index == 0)
 		return 0;
 	flushed = GetFlushRecPtr(NULL);
-	if (pending->oldest.end > flushed)
+	if (unflushed->oldest.end > flushed)
 		return 0;
-	durable = pending->newest.end <= flushed ? pending->newest.index : pending->oldest.index;
-	pending->oldest = pending->newest;
-	if (pending->newest.index == durable)
-		pending->oldest.index = 0;
+	durable = unflushed->newest.end <= flushed ? unflushed->newest.index : unflushed->oldest.index;
+	unflushed->oldest = unflushed->newest;
+	if (unflushed->newest.index == durable)
+		unflushed->oldest.index = 0;
 	return durable;
 }
 
 /* --- the lock --- */
 
-static RaftTurns *
+static RaftCommitOrder *
 lock(RaftGroup *group)
 {
 	LWLockAcquire(group->order_lock, LW_EXCLUSIVE);
@@ -148,34 +148,34 @@ static void
 unlock(RaftGroup *group)
 {
 	RaftOrder  *order = group->order;
-	const RaftTurns *turns = &order->turns;
-	int			holder = raft_turn_holder(turns);
+	const RaftCommitOrder *turns = &order->turns;
+	int			holder = raft_commit_order_next(turns);
 	bool		is_new = holder != order->told || turns->visible != order->told_at;
 	Latch	   *latch = holder >= 0 ? &order->members[holder].proc->procLatch : NULL;
-	bool		applier = (holder == RAFT_TURN_APPLIER && is_new) || raft_gate_can_open(turns);
-	uint64		gate = turns->open ? turns->floor : RAFT_GATE_CLOSED;
-	bool		gate_moved = pg_atomic_read_u64(&group->gate) != gate;
-	bool		is_held = !raft_turns_batch_is_due(turns);
+	bool		applier = (holder == RAFT_NEXT_APPLIER && is_new) || raft_fence_can_open(turns);
+	uint64		fence = turns->open ? turns->fence_xid : RAFT_FENCE_CLOSED;
+	bool		fence_moved = pg_atomic_read_u64(&group->fence) != fence;
+	bool		is_held = !raft_commit_order_batch_is_due(turns);
 	bool		came_due = !is_held && turns->visible != order->told_at && pg_atomic_read_u32(&group->batch_held) != 0;
 
 	order->told = holder;
 	order->told_at = turns->visible;
 	if (pg_atomic_read_u64(&group->visible) < turns->visible)
 		pg_atomic_write_u64(&group->visible, turns->visible);
-	if (gate_moved)
-		pg_atomic_write_u64(&group->gate, gate);
+	if (fence_moved)
+		pg_atomic_write_u64(&group->fence, fence);
 	pg_write_barrier();			/* whoever reads the new number sees that the gate is closed */
-	pg_atomic_write_u64(&group->gate_closings, turns->closings);
+	pg_atomic_write_u64(&group->fence_closings, turns->closings);
 	pg_atomic_write_u32(&group->batch_held, is_held);
 	LWLockRelease(group->order_lock);
 
 	if (latch != NULL && is_new)
-		raft_rouse(latch);
+		raft_futex_wake(latch);
 	if (applier)
 		raft_group_wake_applier(group);
 	if (came_due)
 		raft_group_wake_node(group);
-	if (gate_moved)
+	if (fence_moved)
 	{
 		ConditionVariableBroadcast(&group->state_cv);
 		ConditionVariableBroadcast(&group->applied_cv); /* sessions that send parts cannot commit any more */
@@ -187,16 +187,16 @@ unlock(RaftGroup *group)
 bool
 raft_order_has_orphan(RaftGroup *group)
 {
-	RaftTurns  *turns = &group->order->turns;
+	RaftCommitOrder  *turns = &group->order->turns;
 	uint64	   *open = palloc(sizeof(uint64) * (Size) MaxBackends);
 	int			n = 0;
 	bool		found = false;
 
 	LWLockAcquire(group->order_lock, LW_SHARED);
-	for (int session = raft_promise_next_open(turns, RAFT_TURN_NOBODY); session != RAFT_TURN_NOBODY;
-		 session = raft_promise_next_open(turns, session))
+	for (int session = raft_pending_next_open(turns, RAFT_NEXT_NOBODY); session != RAFT_NEXT_NOBODY;
+		 session = raft_pending_next_open(turns, session))
 	{
-		uint64		transaction = turns->promise[session].transaction;
+		uint64		transaction = turns->pending[session].transaction;
 
 		/* most of them are waiting, and a search among all processes for each would take long */
 		if (group->order->members[session].proc->xid != (TransactionId) transaction)
@@ -216,24 +216,24 @@ raft_order_has_orphan(RaftGroup *group)
 }
 
 RaftVerdict
-raft_order_judge(RaftGroup *group, const RaftPasser *passer)
+raft_order_judge(RaftGroup *group, const RaftCommitter *committer)
 {
 	RaftVerdict verdict;
 
 	LWLockAcquire(group->order_lock, LW_SHARED);
-	verdict = raft_gate_judge(&group->order->turns, passer);
+	verdict = raft_fence_judge(&group->order->turns, committer);
 	LWLockRelease(group->order_lock);
 	return verdict;
 }
 
 RaftVerdict
-raft_order_give(RaftGroup *group, const RaftPasser *passer, Size size)
+raft_order_begin(RaftGroup *group, const RaftCommitter *committer, Size size)
 {
 	uint32		session = (uint32) raft_my_backend_slot();
-	RaftTurns  *turns = lock(group);
-	RaftVerdict verdict = raft_promise_give(turns, session, passer);
+	RaftCommitOrder  *turns = lock(group);
+	RaftVerdict verdict = raft_pending_begin(turns, session, committer);
 
-	if (verdict == RAFT_VERDICT_GIVEN)
+	if (verdict == RAFT_VERDICT_ACCEPTED)
 		group->order->members[session] = (Member) {.proc = MyProc,.size = size};
 	unlock(group);
 	return verdict;
@@ -243,21 +243,21 @@ RaftFate
 raft_order_fate(RaftGroup *group, RaftIndex *index, RaftTerm *term, uint64 *clock)
 {
 	uint32		session = (uint32) raft_my_backend_slot();
-	const RaftTurns *turns = &group->order->turns;
-	const RaftPromise *promise = &turns->promise[session];
+	const RaftCommitOrder *turns = &group->order->turns;
+	const RaftPendingCommit *pending = &turns->pending[session];
 	RaftFate	fate = RAFT_FATE_OPEN;
 
 	LWLockAcquire(group->order_lock, LW_SHARED);
-	if (promise->state == RAFT_PROMISE_NONE)
+	if (pending->state == RAFT_PENDING_NONE)
 		fate = RAFT_FATE_LOST;
-	else if (promise->state == RAFT_PROMISE_VOID)
+	else if (pending->state == RAFT_PENDING_VOID)
 		fate = RAFT_FATE_VOID;
-	else if (promise->state == RAFT_PROMISE_COVERED)
+	else if (pending->state == RAFT_PENDING_COVERED)
 		fate = RAFT_FATE_COVERED;
-	else if (raft_turn_is_of(turns, session) && !group->order->storing)
-		fate = RAFT_FATE_TURN;
-	*index = promise->index;
-	*term = promise->term;
+	else if (raft_commit_order_is_next(turns, session) && !group->order->storing)
+		fate = RAFT_FATE_NEXT;
+	*index = pending->index;
+	*term = pending->term;
 	*clock = group->order->members[session].clock;
 	LWLockRelease(group->order_lock);
 	return fate;
@@ -265,16 +265,16 @@ raft_order_fate(RaftGroup *group, RaftIndex *index, RaftTerm *term, uint64 *cloc
 
 /* If the group was started anew since, then its applier finds in raft.applied that the entry is visible. */
 void
-raft_order_keep(RaftGroup *group)
+raft_order_finish(RaftGroup *group)
 {
 	uint32		session = (uint32) raft_my_backend_slot();
-	RaftTurns  *turns = lock(group);
+	RaftCommitOrder  *turns = lock(group);
 	RaftOrder  *order = group->order;
 
-	if (turns->promise[session].state != RAFT_PROMISE_NONE)
+	if (turns->pending[session].state != RAFT_PENDING_NONE)
 	{
-		raft_promise_keep(turns, session);
-		raft_pending_add(&order->pending, turns->visible);
+		raft_pending_finish(turns, session);
+		raft_unflushed_add(&order->unflushed, turns->visible);
 		order->counters.commits++;
 		order->counters.bytes += order->members[session].size;
 		order->counters.waits += order->members[session].waits;
@@ -289,19 +289,19 @@ void
 raft_order_withdraw(RaftGroup *group, bool has_locks)
 {
 	uint32		session = (uint32) raft_my_backend_slot();
-	RaftTurns  *turns = lock(group);
+	RaftCommitOrder  *turns = lock(group);
 
-	if (has_session(&turns->promise[session]))
-		raft_promise_withdraw(turns, session, has_locks);
+	if (has_session(&turns->pending[session]))
+		raft_pending_withdraw(turns, session, has_locks);
 	unlock(group);
 }
 
 /* A restarted node worker may have refused it already, and a new group does not know it. */
 static void
-refuse(RaftTurns *turns, uint32 session)
+refuse(RaftCommitOrder *turns, uint32 session)
 {
-	if (turns->promise[session].state == RAFT_PROMISE_GIVEN)
-		raft_promise_refused(turns, session);
+	if (turns->pending[session].state == RAFT_PENDING_QUEUED)
+		raft_pending_refused(turns, session);
 }
 
 void
@@ -313,10 +313,10 @@ raft_order_take_back(RaftGroup *group)
 }
 
 void
-raft_order_at_gate(RaftGroup *group, int pid)
+raft_order_at_fence(RaftGroup *group, int pid)
 {
 	LWLockAcquire(group->order_lock, LW_EXCLUSIVE);
-	group->order->members[raft_my_backend_slot()].at_gate = pid;
+	group->order->members[raft_my_backend_slot()].at_fence = pid;
 	LWLockRelease(group->order_lock);
 }
 
@@ -330,9 +330,9 @@ raft_order_is_waiting(RaftGroup *group, int pid)
 
 	LWLockAcquire(group->order_lock, LW_SHARED);
 	for (uint32 i = 0; i < order->turns.end && !found; i++)
-		found = has_session(&order->turns.promise[i]) && order->members[i].proc->pid == pid;
+		found = has_session(&order->turns.pending[i]) && order->members[i].proc->pid == pid;
 	for (int i = 0; i < MaxBackends && !found; i++)
-		found = order->members[i].at_gate == pid;
+		found = order->members[i].at_fence == pid;
 	LWLockRelease(group->order_lock);
 	return found;
 }
@@ -342,14 +342,14 @@ raft_order_is_waiting(RaftGroup *group, int pid)
 void
 raft_order_lead(RaftGroup *group, RaftTerm term, RaftIndex first)
 {
-	raft_gate_lead(lock(group), term, first);
+	raft_fence_lead(lock(group), term, first);
 	unlock(group);
 }
 
 void
 raft_order_depose(RaftGroup *group)
 {
-	raft_gate_depose(lock(group));
+	raft_fence_depose(lock(group));
 	wake_sessions(group->order, false); /* the group may have been stopped */
 	unlock(group);
 }
@@ -357,9 +357,9 @@ raft_order_depose(RaftGroup *group)
 bool
 raft_order_may_place(RaftGroup *group, uint32 session, RaftTerm term)
 {
-	RaftTurns  *turns = lock(group);
-	bool		may_place = turns->promise[session].state == RAFT_PROMISE_GIVEN &&
-		raft_promise_may_place(turns, session, term);
+	RaftCommitOrder  *turns = lock(group);
+	bool		may_place = turns->pending[session].state == RAFT_PENDING_QUEUED &&
+		raft_pending_may_place(turns, session, term);
 
 	unlock(group);
 	return may_place;
@@ -368,9 +368,9 @@ raft_order_may_place(RaftGroup *group, uint32 session, RaftTerm term)
 void
 raft_order_placed(RaftGroup *group, uint32 session, RaftIndex index, uint64 clock)
 {
-	raft_promise_placed(lock(group), session, index);
+	raft_pending_placed(lock(group), session, index);
 	group->order->members[session].clock = clock;
-	if (group->order->turns.promise[session].state == RAFT_PROMISE_COVERED)
+	if (group->order->turns.pending[session].state == RAFT_PENDING_COVERED)
 		wake_sessions(group->order, true);
 	unlock(group);
 }
@@ -387,10 +387,10 @@ raft_order_refused(RaftGroup *group, uint32 session)
 static void
 note_waits(RaftOrder *order)
 {
-	const RaftTurns *turns = &order->turns;
+	const RaftCommitOrder *turns = &order->turns;
 
 	for (uint32 i = 0; i < turns->end; i++)
-		if (turns->promise[i].state == RAFT_PROMISE_AGREED && turns->promise[i].index > turns->visible + 1)
+		if (turns->pending[i].state == RAFT_PENDING_AGREED && turns->pending[i].index > turns->visible + 1)
 			order->members[i].waits = true;
 }
 
@@ -398,48 +398,48 @@ void
 raft_order_committed(RaftGroup *group, RaftIndex ready,
 					 RaftTerm (*term_at) (void *log, RaftIndex index), void *log)
 {
-	RaftTurns  *turns = lock(group);
+	RaftCommitOrder  *turns = lock(group);
 
 	/* after a copy was installed, we know that more is committed than the node worker does */
 	if (ready > turns->ready)
 	{
-		raft_turns_committed(turns, ready, term_at, log);
+		raft_commit_order_committed(turns, ready, term_at, log);
 		note_waits(group->order);
 		wake_sessions(group->order, true);
-		if (group->order->told == RAFT_TURN_APPLIER)
-			group->order->told = RAFT_TURN_NOBODY;	/* an entry may say what to do with the one it is stuck at */
+		if (group->order->told == RAFT_NEXT_APPLIER)
+			group->order->told = RAFT_NEXT_NOBODY;	/* an entry may say what to do with the one it is stuck at */
 	}
 	unlock(group);
 }
 
 bool
-raft_order_has_given(RaftGroup *group)
+raft_order_has_queued(RaftGroup *group)
 {
-	const RaftTurns *turns = &group->order->turns;
+	const RaftCommitOrder *turns = &group->order->turns;
 	bool		found = false;
 
 	LWLockAcquire(group->order_lock, LW_SHARED);
 	for (uint32 i = 0; i < turns->end && !found; i++)
-		found = turns->promise[i].state == RAFT_PROMISE_GIVEN;
+		found = turns->pending[i].state == RAFT_PENDING_QUEUED;
 	LWLockRelease(group->order_lock);
 	return found;
 }
 
 bool
-raft_order_is_given(RaftGroup *group, uint32 session)
+raft_order_is_queued(RaftGroup *group, uint32 session)
 {
 	bool		is_given;
 
 	LWLockAcquire(group->order_lock, LW_SHARED);
-	is_given = session < group->order->turns.end && group->order->turns.promise[session].state == RAFT_PROMISE_GIVEN;
+	is_given = session < group->order->turns.end && group->order->turns.pending[session].state == RAFT_PENDING_QUEUED;
 	LWLockRelease(group->order_lock);
 	return is_given;
 }
 
 void
-raft_order_refuse_given(RaftGroup *group)
+raft_order_refuse_queued(RaftGroup *group)
 {
-	RaftTurns  *turns = lock(group);
+	RaftCommitOrder  *turns = lock(group);
 
 	for (uint32 i = turns->end; i-- > 0;)
 		refuse(turns, i);
@@ -459,14 +459,14 @@ raft_order_publish_durable(RaftGroup *group, RaftIndex index)
 void
 raft_order_check_durable(RaftGroup *group)
 {
-	RaftPendingCommits *pending = &group->order->pending;
+	RaftUnflushedCommits *unflushed = &group->order->unflushed;
 	RaftIndex	durable;
 
 	/* without the lock, since this is called in each turn, and a commit just now is not flushed yet */
-	if (pending->oldest.index == 0)
+	if (unflushed->oldest.index == 0)
 		return;
 	LWLockAcquire(group->order_lock, LW_EXCLUSIVE);
-	durable = raft_pending_take(pending);
+	durable = raft_unflushed_take(unflushed);
 	LWLockRelease(group->order_lock);
 	raft_order_publish_durable(group, durable);
 }
@@ -476,11 +476,11 @@ raft_order_check_durable(RaftGroup *group)
 RaftTerm
 raft_order_could_open(RaftGroup *group, RaftIndex index)
 {
-	const RaftTurns *turns = &group->order->turns;
+	const RaftCommitOrder *turns = &group->order->turns;
 	RaftTerm	term;
 
 	LWLockAcquire(group->order_lock, LW_SHARED);
-	term = raft_gate_could_open(turns, index) ? turns->term : 0;
+	term = raft_fence_could_open(turns, index) ? turns->term : 0;
 	LWLockRelease(group->order_lock);
 	return term;
 }
@@ -488,23 +488,23 @@ raft_order_could_open(RaftGroup *group, RaftIndex index)
 RaftShare
 raft_order_applied(RaftGroup *group, RaftIndex index, uint64 next)
 {
-	RaftTurns  *turns = lock(group);
+	RaftCommitOrder  *turns = lock(group);
 	RaftOrder  *order = group->order;
 	uint32		orphans = turns->orphans;
 	RaftShare	share;
 
 	/* raft.applied may contain the entry of a session that has committed, but has not said so yet */
-	index = Min(index, raft_turns_applier_end(turns));
+	index = Min(index, raft_commit_order_applier_end(turns));
 	if (index > turns->visible)
-		raft_turns_applied(turns, index);
+		raft_commit_order_applied(turns, index);
 	if (turns->orphans < orphans)
 	{
 		order->counters.orphans += orphans - turns->orphans;
 		raft_publish(&group->commits, &order->counters);
 	}
-	if (next != 0 && raft_gate_can_open(turns))
-		raft_gate_open(turns, next);
-	share = (RaftShare) {turns->visible, raft_turns_applier_end(turns)};
+	if (next != 0 && raft_fence_can_open(turns))
+		raft_fence_open(turns, next);
+	share = (RaftShare) {turns->visible, raft_commit_order_applier_end(turns)};
 	unlock(group);
 	return share;
 }
@@ -512,7 +512,7 @@ raft_order_applied(RaftGroup *group, RaftIndex index, uint64 next)
 bool
 raft_order_begin_store(RaftGroup *group)
 {
-	bool		may_store = raft_turn_holder(lock(group)) < 0;
+	bool		may_store = raft_commit_order_next(lock(group)) < 0;
 
 	group->order->storing = may_store;
 	unlock(group);
@@ -526,7 +526,7 @@ raft_order_end_store(RaftGroup *group)
 
 	lock(group);
 	if (order->storing)
-		order->told = RAFT_TURN_NOBODY; /* wake whoever has had to wait */
+		order->told = RAFT_NEXT_NOBODY; /* wake whoever has had to wait */
 	order->storing = false;
 	unlock(group);
 }
@@ -534,10 +534,10 @@ raft_order_end_store(RaftGroup *group)
 void
 raft_order_installed(RaftGroup *group, RaftIndex index)
 {
-	RaftTurns  *turns = lock(group);
+	RaftCommitOrder  *turns = lock(group);
 
 	if (index > turns->visible)
-		raft_turns_installed(turns, index);
+		raft_commit_order_installed(turns, index);
 	wake_sessions(group->order, true);
 	unlock(group);
 }

@@ -22,26 +22,26 @@ extern void raft_order_reset(RaftGroup *group);
 
 /* --- commits that may not be durable yet --- */
 
-typedef struct RaftPendingCommit
+typedef struct RaftUnflushedCommit
 {
 	RaftIndex	index;			/* 0 = none */
 	XLogRecPtr	end;
-} RaftPendingCommit;
+} RaftUnflushedCommit;
 
-typedef struct RaftPendingCommits
+typedef struct RaftUnflushedCommits
 {
-	RaftPendingCommit oldest;	/* wait until this one is flushed */
-	RaftPendingCommit newest;
-} RaftPendingCommits;
+	RaftUnflushedCommit oldest;	/* wait until this one is flushed */
+	RaftUnflushedCommit newest;
+} RaftUnflushedCommits;
 
 /* This process has just committed what makes entries up to this index visible. */
-extern void raft_pending_add(RaftPendingCommits *pending, RaftIndex index);
+extern void raft_unflushed_add(RaftUnflushedCommits *unflushed, RaftIndex index);
 
 /*
  * Returns up to which index commits have been flushed, and forgets them; 0 = none since the last call.  This only
  * reads shared memory.
  */
-extern RaftIndex raft_pending_take(RaftPendingCommits *pending);
+extern RaftIndex raft_unflushed_take(RaftUnflushedCommits *unflushed);
 
 /* --- sessions; each uses the promise with its own number --- */
 
@@ -49,13 +49,13 @@ extern RaftIndex raft_pending_take(RaftPendingCommits *pending);
 extern bool raft_order_has_orphan(RaftGroup *group);
 
 /* May the transaction commit?  A promise can only be given then; "size" is that of the entry, for the statistics. */
-extern RaftVerdict raft_order_judge(RaftGroup *group, const RaftPasser *passer);
-extern RaftVerdict raft_order_give(RaftGroup *group, const RaftPasser *passer, Size size);
+extern RaftVerdict raft_order_judge(RaftGroup *group, const RaftCommitter *committer);
+extern RaftVerdict raft_order_begin(RaftGroup *group, const RaftCommitter *committer, Size size);
 
 typedef enum RaftFate
 {
 	RAFT_FATE_OPEN,				/* wait for the latch */
-	RAFT_FATE_TURN,				/* commit now */
+	RAFT_FATE_NEXT,				/* commit now */
 	RAFT_FATE_COVERED,			/* a snapshot has replaced that part of the log */
 	RAFT_FATE_LOST,				/* the group was started anew, and the applier will execute the entry, if any */
 	RAFT_FATE_VOID				/* the transaction must abort, and nobody will execute its entry */
@@ -64,7 +64,7 @@ typedef enum RaftFate
 /* What this session has to do; stores the entry's place once it is known, 0 before. */
 extern RaftFate raft_order_fate(RaftGroup *group, RaftIndex *index, RaftTerm *term, uint64 *clock);
 
-extern void raft_order_keep(RaftGroup *group);
+extern void raft_order_finish(RaftGroup *group);
 
 /* The transaction has aborted, or is about to, and still has its locks. */
 extern void raft_order_withdraw(RaftGroup *group, bool has_locks);
@@ -73,7 +73,7 @@ extern void raft_order_withdraw(RaftGroup *group, bool has_locks);
 extern void raft_order_take_back(RaftGroup *group);
 
 /* This process waits until the gate is open, or parts of its transaction are applied; 0 = no more. */
-extern void raft_order_at_gate(RaftGroup *group, int pid);
+extern void raft_order_at_fence(RaftGroup *group, int pid);
 
 /*
  * Has this process given a promise that is still open, or does it wait for the gate?  Then it keeps its locks until
@@ -95,9 +95,9 @@ extern void raft_order_committed(RaftGroup *group, RaftIndex ready,
  * After a restart of the node worker: has this session's entry not been placed, as far as we know?  Only the log knows
  * whether the former worker has done so.  Those that are not there are refused in the end.
  */
-extern bool raft_order_has_given(RaftGroup *group);
-extern bool raft_order_is_given(RaftGroup *group, uint32 session);
-extern void raft_order_refuse_given(RaftGroup *group);
+extern bool raft_order_has_queued(RaftGroup *group);
+extern bool raft_order_is_queued(RaftGroup *group, uint32 session);
+extern void raft_order_refuse_queued(RaftGroup *group);
 
 /* Finds out which commits of sessions have been flushed. */
 extern void raft_order_check_durable(RaftGroup *group);

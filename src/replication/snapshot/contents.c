@@ -53,10 +53,10 @@ read_columns(char *array)
 	return columns;
 }
 
-static RaftPart *
+static RaftSnapshotItem *
 read_part(const PGresult *rows, int row)
 {
-	RaftPart   *part = palloc0(sizeof(RaftPart));
+	RaftSnapshotItem   *part = palloc0(sizeof(RaftSnapshotItem));
 	char	   *kind = raft_remote_value(rows, row, PART_KIND);
 
 	part->schema = raft_remote_value(rows, row, PART_SCHEMA);
@@ -115,7 +115,7 @@ raft_contents_equal(List *parts, List *others)
 		return false;
 	forboth(cell, parts, other, others)
 	{
-		if (strcmp(((RaftPart *) lfirst(cell))->qualified, ((RaftPart *) lfirst(other))->qualified) != 0)
+		if (strcmp(((RaftSnapshotItem *) lfirst(cell))->qualified, ((RaftSnapshotItem *) lfirst(other))->qualified) != 0)
 			return false;
 	}
 	return true;
@@ -124,7 +124,7 @@ raft_contents_equal(List *parts, List *others)
 /* --- here --- */
 
 Oid
-raft_part_find(const RaftPart *part)
+raft_item_find(const RaftSnapshotItem *part)
 {
 	Oid			schema = get_namespace_oid(part->schema, true);
 
@@ -144,7 +144,7 @@ is_same(const char *a, const char *b)
  * changed.
  */
 static bool
-is_defined_alike(const RaftPart *part, bool redefine)
+is_defined_alike(const RaftSnapshotItem *part, bool redefine)
 {
 	Datum		argument = ObjectIdGetDatum(part->oid);
 	Oid			type = OIDOID;
@@ -158,7 +158,7 @@ is_defined_alike(const RaftPart *part, bool redefine)
 }
 
 static void
-replace(RaftPart *part)
+replace(RaftSnapshotItem *part)
 {
 	if (part->is_own)
 		ereport(ERROR,
@@ -170,14 +170,14 @@ replace(RaftPart *part)
 }
 
 /* Returns the part for this table; NULL if there is none. */
-static RaftPart *
+static RaftSnapshotItem *
 find_by_oid(List *parts, Oid oid)
 {
 	ListCell   *cell;
 
 	foreach(cell, parts)
 	{
-		RaftPart   *part = lfirst(cell);
+		RaftSnapshotItem   *part = lfirst(cell);
 
 		if (part->oid == oid)
 			return part;
@@ -205,7 +205,7 @@ query_oids(const char *query, Oid type, Datum argument)
 
 /* Returns true if there is a partition that the source lacks, because it would keep its rows. */
 static bool
-has_other_partitions(List *parts, const RaftPart *part)
+has_other_partitions(List *parts, const RaftSnapshotItem *part)
 {
 	List	   *partitions = query_oids("SELECT relid FROM pg_partition_tree($1)",
 										REGCLASSOID, ObjectIdGetDatum(part->oid));
@@ -230,7 +230,7 @@ has_other_partitions(List *parts, const RaftPart *part)
 
 /* Replaces a table together with those without which it cannot be dropped. */
 static void
-replace_with_tied(List *parts, RaftPart *part)
+replace_with_tied(List *parts, RaftSnapshotItem *part)
 {
 	List	   *tied = query_oids(TIED_TABLES, OIDOID, ObjectIdGetDatum(part->oid));
 	ListCell   *cell;
@@ -244,14 +244,14 @@ replace_with_tied(List *parts, RaftPart *part)
 }
 
 /* The schema in which this part is; NULL if that is not replicated. */
-static RaftPart *
-find_schema(List *parts, const RaftPart *part)
+static RaftSnapshotItem *
+find_schema(List *parts, const RaftSnapshotItem *part)
 {
 	ListCell   *cell;
 
 	foreach(cell, parts)
 	{
-		RaftPart   *schema = lfirst(cell);
+		RaftSnapshotItem   *schema = lfirst(cell);
 
 		if (schema->is_schema && strcmp(schema->schema, part->schema) == 0)
 			return schema;
@@ -267,17 +267,17 @@ replace_schemas(List *parts, bool redefine)
 
 	foreach(cell, parts)
 	{
-		const RaftPart *part = lfirst(cell);
-		RaftPart   *schema = find_schema(parts, part);
+		const RaftSnapshotItem *part = lfirst(cell);
+		RaftSnapshotItem   *schema = find_schema(parts, part);
 
 		if (schema != NULL && OidIsValid(schema->oid) &&
-			(redefine || (raft_part_is_table(part) && (!OidIsValid(part->oid) || part->is_other))))
+			(redefine || (raft_item_is_table(part) && (!OidIsValid(part->oid) || part->is_other))))
 			replace(schema);
 	}
 	foreach(cell, parts)
 	{
-		RaftPart   *part = lfirst(cell);
-		const RaftPart *schema = find_schema(parts, part);
+		RaftSnapshotItem   *part = lfirst(cell);
+		const RaftSnapshotItem *schema = find_schema(parts, part);
 
 		part->is_inside = !part->is_schema && schema != NULL && !OidIsValid(schema->oid);
 		if (part->is_inside && part->is_sequence)
@@ -294,14 +294,14 @@ replace_schemas(List *parts, bool redefine)
 
 /* Does this table need anything in a schema that is replaced? */
 static bool
-needs_replaced(List *parts, const RaftPart *part)
+needs_replaced(List *parts, const RaftSnapshotItem *part)
 {
 	List	   *schemas = query_oids(NEEDED_SCHEMAS, OIDOID, ObjectIdGetDatum(part->oid));
 	ListCell   *cell;
 
 	foreach(cell, parts)
 	{
-		const RaftPart *schema = lfirst(cell);
+		const RaftSnapshotItem *schema = lfirst(cell);
 
 		if (schema->is_schema && OidIsValid(schema->replaced) && list_member_oid(schemas, schema->replaced))
 			return true;
@@ -315,21 +315,21 @@ raft_contents_compare(List *parts, bool redefine)
 	ListCell   *cell;
 
 	foreach(cell, parts)
-		((RaftPart *) lfirst(cell))->oid = raft_part_find(lfirst(cell));
+		((RaftSnapshotItem *) lfirst(cell))->oid = raft_item_find(lfirst(cell));
 	SPI_connect();
 	foreach(cell, parts)
 	{
-		RaftPart   *part = lfirst(cell);
+		RaftSnapshotItem   *part = lfirst(cell);
 
-		part->is_other = raft_part_is_table(part) && OidIsValid(part->oid) &&
+		part->is_other = raft_item_is_table(part) && OidIsValid(part->oid) &&
 			(!is_defined_alike(part, redefine) || (!part->has_rows && has_other_partitions(parts, part)));
 	}
 	replace_schemas(parts, redefine);
 	foreach(cell, parts)
 	{
-		RaftPart   *part = lfirst(cell);
+		RaftSnapshotItem   *part = lfirst(cell);
 
-		if (raft_part_is_table(part) && OidIsValid(part->oid) &&
+		if (raft_item_is_table(part) && OidIsValid(part->oid) &&
 			(part->is_other || part->is_inside || needs_replaced(parts, part)))
 			replace_with_tied(parts, part);
 	}

@@ -13,7 +13,7 @@
 #include "nodes/pg_list.h"
 
 /* A replicated schema, a table or a sequence, as described by the source. */
-typedef struct RaftPart
+typedef struct RaftSnapshotItem
 {
 	bool		is_schema;		/* its tables and sequences are separate parts, which follow it */
 	bool		is_sequence;
@@ -34,10 +34,10 @@ typedef struct RaftPart
 	bool		is_new;			/* created in this transaction, without indexes */
 	Oid			replaced;		/* the one on this node that it replaces; InvalidOid: none */
 	bool		is_inside;		/* created and replaced together with its schema */
-} RaftPart;
+} RaftSnapshotItem;
 
 static inline bool
-raft_part_is_table(const RaftPart *part)
+raft_item_is_table(const RaftSnapshotItem *part)
 {
 	return !part->is_schema && !part->is_sequence;
 }
@@ -59,6 +59,6 @@ extern bool raft_contents_equal(List *parts, List *others);
 extern void raft_contents_compare(List *parts, bool redefine);
 
 /* Returns the one on this node with this name; InvalidOid if there is none. */
-extern Oid	raft_part_find(const RaftPart *part);
+extern Oid	raft_item_find(const RaftSnapshotItem *part);
 
 #endif							/* RAFT_SNAPSHOT_CONTENTS_H */

@@ -4,7 +4,7 @@
  *	  On the source: makes DDL wait while it would spoil a snapshot.
  *
  * pg_get_viewdef() and its relatives read the current catalog, whatever the transaction's
- * snapshot.  So no DDL may commit while the copier reads definitions.  Rows take much longer,
+ * snapshot.  So no DDL may commit while the snapshot worker reads definitions.  Rows take much longer,
  * and meanwhile only DDL waits that conflicts with reading them.  It waits here and not for
  * the table's own lock, where all clients of that table would queue up behind it.
  *

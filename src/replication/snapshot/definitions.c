@@ -5,7 +5,7 @@
  *
  * pg_dump knows best how to write a table as SQL, with its columns, defaults, constraints, indexes,
  * triggers, policies, comments and privileges, in the right order.  It runs on this server, as a child
- * process of the copier, with the snapshot of the copier's own transaction.
+ * process of the snapshot worker, with the snapshot of the snapshot worker's own transaction.
  *
  *-------------------------------------------------------------------------
  */
@@ -54,7 +54,7 @@ static pid_t child = 0;
 
 /* --- the child --- */
 
-/* Ends the child after an error, or if the copier ends.  It cancels its query first. */
+/* Ends the child after an error, or if the snapshot worker ends.  It cancels its query first. */
 static void
 end_child(int code, Datum output)
 {
@@ -304,7 +304,7 @@ explain_failure(void *arg)
 
 /*
  * A schema that exists here serves as well as that of the source.  The only SELECT in a script sets
- * search_path, and the copier has its own.
+ * search_path, and the snapshot worker has its own.
  */
 static bool
 is_needed(const Node *statement)

@@ -63,7 +63,7 @@ column_list(List *columns)
  * add its indexes later.
  */
 static void
-copy_table(const RaftPart *part)
+copy_table(const RaftSnapshotItem *part)
 {
 	Relation	table = table_open(part->oid, ExclusiveLock);
 
@@ -73,7 +73,7 @@ copy_table(const RaftPart *part)
 	raft_remote_copy(psprintf("COPY %s%s TO STDOUT%s", part->qualified, column_list(part->columns),
 							  part->is_binary ? " (FORMAT binary)" : ""));
 	(void) raft_storage_load(table, part->columns, part->is_binary, raft_remote_read);
-	raft_stop_point("snapshot_rows");
+	raft_injection_point("snapshot_rows");
 	if (!part->is_new)
 	{
 		raft_progress_set_phase(RAFT_SNAPSHOT_INDEXING);
@@ -88,7 +88,7 @@ copy_table(const RaftPart *part)
  * rollback also undoes setval().
  */
 static void
-copy_sequence(const RaftPart *part)
+copy_sequence(const RaftSnapshotItem *part)
 {
 	char	   *name = quote_literal_cstr(part->qualified);
 
@@ -154,8 +154,8 @@ check_references(List *parts)
 
 	foreach(cell, parts)
 	{
-		if (raft_part_is_table(lfirst(cell)))
-			copied = accumArrayResult(copied, ObjectIdGetDatum(((RaftPart *) lfirst(cell))->oid), false, OIDOID,
+		if (raft_item_is_table(lfirst(cell)))
+			copied = accumArrayResult(copied, ObjectIdGetDatum(((RaftSnapshotItem *) lfirst(cell))->oid), false, OIDOID,
 									  CurrentMemoryContext);
 	}
 	argument = makeArrayResult(copied, CurrentMemoryContext);
@@ -244,7 +244,7 @@ lock_readers_out(List *parts)
 
 	foreach(cell, parts)
 	{
-		const RaftPart *part = lfirst(cell);
+		const RaftSnapshotItem *part = lfirst(cell);
 
 		if (part->has_rows && !part->is_new)
 			raft_storage_lock(part->oid);
@@ -264,9 +264,9 @@ lock_writers_out(List *parts)
 
 	foreach(cell, parts)
 	{
-		const RaftPart *part = lfirst(cell);
+		const RaftSnapshotItem *part = lfirst(cell);
 
-		if (raft_part_is_table(part) && OidIsValid(part->oid))
+		if (raft_item_is_table(part) && OidIsValid(part->oid))
 			LockRelationOid(part->oid, ExclusiveLock);
 	}
 	SetConfigOption("deadlock_timeout", "1h", PGC_SUSET, PGC_S_OVERRIDE);
@@ -313,7 +313,7 @@ copy_parts(List *parts, bool sequences)
 
 	foreach(cell, parts)
 	{
-		const RaftPart *part = lfirst(cell);
+		const RaftSnapshotItem *part = lfirst(cell);
 
 		if (sequences && part->is_sequence)
 			copy_sequence(part);
@@ -331,8 +331,8 @@ set_size(RaftIndex index, List *parts)
 
 	foreach(cell, parts)
 	{
-		tables += ((RaftPart *) lfirst(cell))->has_rows;
-		bytes += ((RaftPart *) lfirst(cell))->bytes;
+		tables += ((RaftSnapshotItem *) lfirst(cell))->has_rows;
+		bytes += ((RaftSnapshotItem *) lfirst(cell))->bytes;
 	}
 	raft_progress_set_size(index, tables, bytes);
 }
@@ -377,7 +377,7 @@ raft_install(RaftGroup *group, const RaftGroupMember *source, RaftIndex least)
 	index = state->applied.index;
 	parts = state->parts;
 	set_size(index, parts);
-	raft_stop_point("snapshot_taken");
+	raft_injection_point("snapshot_taken");
 	if (!is_repair)
 		check_own_rows(group, &before);
 	raft_replaced_move(parts, state->redefine);
@@ -387,7 +387,7 @@ raft_install(RaftGroup *group, const RaftGroupMember *source, RaftIndex least)
 	raft_grants_apply(state->grants);	/* owners need them to load their tables */
 	copy_parts(parts, false);
 	raft_source_release();
-	raft_stop_point("snapshot_copied");
+	raft_injection_point("snapshot_copied");
 	if (state->definitions.after != NIL)
 	{
 		raft_progress_set_phase(RAFT_SNAPSHOT_INDEXING);
@@ -407,10 +407,10 @@ raft_install(RaftGroup *group, const RaftGroupMember *source, RaftIndex least)
 	if (is_repair)				/* the log continues */
 		await_log(group, index);
 	lock_readers_out(parts);
-	raft_stop_point("snapshot_commit");
+	raft_injection_point("snapshot_commit");
 	PopActiveSnapshot();
 	CommitTransactionCommand();
-	raft_stop_point("snapshot_committed");
+	raft_injection_point("snapshot_committed");
 	publish_installed(group, description);
 	return index;
 }

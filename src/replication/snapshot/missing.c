@@ -72,7 +72,7 @@ find_missing(List *parts, List **schemas, List **relations)
 
 	foreach(cell, parts)
 	{
-		const RaftPart *part = lfirst(cell);
+		const RaftSnapshotItem *part = lfirst(cell);
 
 		if (OidIsValid(part->oid) || part->is_inside)
 			continue;
@@ -93,7 +93,7 @@ casts_of(List *parts)
 	initStringInfo(&names);
 	foreach(cell, parts)
 	{
-		const RaftPart *part = lfirst(cell);
+		const RaftSnapshotItem *part = lfirst(cell);
 
 		if (part->is_schema && !OidIsValid(part->oid))
 			appendStringInfo(&names, "%s%s", names.len == 0 ? "" : ", ", quote_literal_cstr(part->schema));
@@ -135,7 +135,7 @@ create_schemas(List *parts)
 
 	foreach(cell, parts)
 	{
-		const RaftPart *part = lfirst(cell);
+		const RaftSnapshotItem *part = lfirst(cell);
 
 		if (!OidIsValid(get_namespace_oid(part->schema, true)))
 			raft_definitions_execute(list_make1(psprintf("CREATE SCHEMA %s", quote_identifier(part->schema))));
@@ -166,11 +166,11 @@ raft_create_missing(List *parts, const RaftDefinitions *definitions, const RaftG
 	raft_definitions_execute(definitions->before);
 	foreach(cell, parts)
 	{
-		RaftPart   *part = lfirst(cell);
+		RaftSnapshotItem   *part = lfirst(cell);
 
 		if (OidIsValid(part->oid))
 			continue;
-		part->oid = raft_part_find(part);
+		part->oid = raft_item_find(part);
 		part->is_new = true;
 	}
 }

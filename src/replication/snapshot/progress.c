@@ -1,7 +1,7 @@
 /*-------------------------------------------------------------------------
  *
  * progress.c
- *	  Publishes the progress of the copier.
+ *	  Publishes the progress of the snapshot worker.
  *
  *-------------------------------------------------------------------------
  */
@@ -42,7 +42,7 @@ end_at_exit(int code, Datum arg)
 }
 
 bool
-raft_progress_begin(RaftGroup *group, RaftSnapshotWish *wish)
+raft_progress_begin(RaftGroup *group, RaftSnapshotRequest *wish)
 {
 	RaftSnapshots *snapshots = group->snapshots;
 	bool		wanted;

@@ -1,7 +1,7 @@
 /*-------------------------------------------------------------------------
  *
  * progress.h
- *	  Publishes the progress of the copier.
+ *	  Publishes the progress of the snapshot worker.
  *
  *-------------------------------------------------------------------------
  */
@@ -14,7 +14,7 @@
  * Takes the newest request.  Returns false if there is none.  The request counts as
  * finished when the process ends, for whatever reason.
  */
-extern bool raft_progress_begin(RaftGroup *group, RaftSnapshotWish *wish);
+extern bool raft_progress_begin(RaftGroup *group, RaftSnapshotRequest *wish);
 
 extern void raft_progress_set_source(const char *name);
 extern void raft_progress_set_phase(RaftSnapshotPhase phase);

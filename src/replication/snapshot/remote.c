@@ -3,7 +3,7 @@
  * remote.c
  *	  The session on the node from which the state is copied.
  *
- * The copier does one thing at a time, so a query here looks like a function call.  Internally, we only
+ * The snapshot worker does one thing at a time, so a query here looks like a function call.  Internally, we only
  * use libpq's asynchronous functions, so that a wait ends if the worker is asked to end, or if the other
  * server has been silent for too long.
  *

@@ -163,7 +163,7 @@ has_part(List *parts, const char *schema, const char *name)
 
 	foreach(cell, parts)
 	{
-		const RaftPart *part = lfirst(cell);
+		const RaftSnapshotItem *part = lfirst(cell);
 
 		if (strcmp(part->schema, schema) == 0 && strcmp(part->name, name) == 0)
 			return true;
@@ -324,7 +324,7 @@ raft_replaced_move(List *parts, bool redefine)
 
 	foreach(cell, parts)
 	{
-		const RaftPart *part = lfirst(cell);
+		const RaftSnapshotItem *part = lfirst(cell);
 
 		if (OidIsValid(part->replaced) && part->is_schema)
 			add_contents(part->replaced);

@@ -4,7 +4,7 @@
  *	  Requests for a copy of another node's state.
  *
  * A request is for one attempt.  The process that has made it waits on the group's
- * condition variable "applied_cv", which is also signaled when the copier has ended or
+ * condition variable "applied_cv", which is also signaled when the snapshot worker has ended or
  * the group stops.
  *
  *-------------------------------------------------------------------------
@@ -14,7 +14,7 @@
 #include "miscadmin.h"
 #include "replication/snapshot/shared.h"
 
-/* The copier must start within this time. */
+/* The snapshot worker must start within this time. */
 #define START_MS		30000
 
 /* --- set-up --- */
@@ -55,7 +55,7 @@ raft_snapshot_request(RaftGroup *group, const char *source, const char *conninfo
 	}
 	SpinLockRelease(&snapshots->mutex);
 	if (request != 0)
-		raft_group_want_copier(group);
+		raft_group_want_snapshot_worker(group);
 	return request;
 }
 
@@ -93,7 +93,7 @@ raft_snapshot_finish(RaftGroup *group, uint64 request)
 	SpinLockAcquire(&group->snapshots->mutex);
 	group->snapshots->finished = Max(group->snapshots->finished, request);
 	if (group->snapshots->finished == group->snapshots->requested)
-		pg_atomic_write_u32(&group->copier_wanted, 0);
+		pg_atomic_write_u32(&group->snapshot_wanted, 0);
 	SpinLockRelease(&group->snapshots->mutex);
 	ConditionVariableBroadcast(&group->applied_cv);
 }
@@ -103,7 +103,7 @@ raft_snapshot_cancel(RaftGroup *group, uint64 request)
 {
 	if (is_finished(group, request))
 		return;
-	raft_group_dismiss_copier(group);
+	raft_group_dismiss_snapshot_worker(group);
 	raft_snapshot_finish(group, request);
 }
 
@@ -123,9 +123,9 @@ report_error(const RaftSnapshotError *error)
 			 error->hint[0] ? errhint("%s", error->hint) : 0));
 }
 
-/* Raises an error if there is no copier for which to wait. */
+/* Raises an error if there is no snapshot worker for which to wait. */
 static void
-check_copier(RaftGroup *group, uint64 request, RaftTime deadline)
+check_snapshot_worker(RaftGroup *group, uint64 request, RaftTime deadline)
 {
 	RaftSnapshotStatus status;
 
@@ -151,7 +151,7 @@ await_finished(RaftGroup *group, uint64 request)
 	ConditionVariablePrepareToSleep(&group->applied_cv);
 	while (!is_finished(group, request))
 	{
-		check_copier(group, request, deadline);
+		check_snapshot_worker(group, request, deadline);
 		ConditionVariableTimedSleep(&group->applied_cv, START_MS, wait_event);
 	}
 	ConditionVariableCancelSleep();

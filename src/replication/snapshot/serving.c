@@ -1,12 +1,12 @@
 /*-------------------------------------------------------------------------
  *
  * serving.c
- *	  The functions that another member's copier calls on this node, the source.
+ *	  The functions that another member's snapshot worker calls on this node, the source.
  *
  * The copy contains what one REPEATABLE READ transaction sees.  The applied index is in a table, too, so
  * the snapshot itself says up to which entry the log was applied.  Nothing has to stop meanwhile.
  *
- * The copier first calls raft.offer_snapshot(), then locks the tables, and only then makes the transaction
+ * The snapshot worker first calls raft.offer_snapshot(), then locks the tables, and only then makes the transaction
  * take its snapshot, with raft.snapshot_position().  After TRUNCATE and some forms of ALTER TABLE, older
  * snapshots would see empty tables.
  *
@@ -153,7 +153,7 @@ check_reader(const RaftGroup *group, const char *reader)
 }
 
 /*
- * A copier waits for the readers of its tables.  In a cycle of nodes that copy each other, each
+ * A snapshot worker waits for the readers of its tables.  In a cycle of nodes that copy each other, each
  * would wait for the next one, and no server could see that deadlock.
  */
 static void

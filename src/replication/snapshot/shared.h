@@ -15,9 +15,9 @@ struct RaftSnapshots
 	slock_t		mutex;			/* protects the fields before "status" */
 	uint64		requested;		/* number of the last request */
 	uint64		finished;		/* number of the last finished request; <= requested */
-	RaftSnapshotWish wish;		/* the last request */
+	RaftSnapshotRequest wish;		/* the last request */
 	RaftServed	served[RAFT_MAX_MEMBERS];
-	RaftPublished status;		/* copier: RaftSnapshotStatus */
+	RaftPublished status;		/* snapshot worker: RaftSnapshotStatus */
 };
 
 /* --- requests.c --- */

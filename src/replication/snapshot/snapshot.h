@@ -19,12 +19,12 @@
 #define RAFT_SNAPSHOT_FORMAT	1
 
 /* A request for a copy. */
-typedef struct RaftSnapshotWish
+typedef struct RaftSnapshotRequest
 {
 	char		source[RAFT_MAX_NODE_NAME + 1]; /* "" = any member */
 	char		conninfo[RAFT_MAX_CONNINFO + 1];	/* of the source; "" = as in the configuration */
 	RaftIndex	least;			/* the copy must contain the entries up to here, and may contain more */
-} RaftSnapshotWish;
+} RaftSnapshotRequest;
 
 typedef enum RaftSnapshotPhase
 {
@@ -46,7 +46,7 @@ typedef struct RaftSnapshotError
 	char		hint[256];
 } RaftSnapshotError;
 
-/* The status that the copier publishes. */
+/* The status that the snapshot worker publishes. */
 typedef struct RaftSnapshotStatus
 {
 	Oid			database;		/* database of the group */

@@ -58,9 +58,9 @@ table_list(List *parts, bool as_literals)
 	initStringInfo(&list);
 	foreach(cell, parts)
 	{
-		const RaftPart *part = lfirst(cell);
+		const RaftSnapshotItem *part = lfirst(cell);
 
-		if (raft_part_is_table(part))
+		if (raft_item_is_table(part))
 			appendStringInfo(&list, "%s%s", list.len > 0 ? ", " : "",
 							 as_literals ? quote_literal_cstr(part->qualified) : part->qualified);
 	}
@@ -142,7 +142,7 @@ read_catalog(const RaftGroupMember *source, RaftSourceState *state)
 
 	foreach(cell, state->parts)
 	{
-		RaftPart   *part = lfirst(cell);
+		RaftSnapshotItem   *part = lfirst(cell);
 
 		if (part->is_sequence)
 			part->position = ask_about("SELECT format('%L, %L', last_value, is_called)"
@@ -179,7 +179,7 @@ read_state(const RaftGroupMember *source, bool redefine, int patience_ms)
 	PQclear(raft_remote_query(psprintf("SELECT %s.suspend_ddl(%d); SET lock_timeout = 1",
 									   RAFT_SCHEMA, patience_ms)));
 	take_snapshot(state);
-	raft_stop_point("snapshot_locked");
+	raft_injection_point("snapshot_locked");
 	state->redefine = redefine || definitions_differ();
 	raft_contents_compare(state->parts, state->redefine);
 	read_catalog(source, state);
@@ -244,7 +244,7 @@ raft_source_take(RaftGroup *group, const RaftGroupMember *source, RaftIndex leas
 	while ((state = try_read_state(source, redefine, patience_ms, deadline)) == NULL)
 	{
 		raft_source_release();
-		raft_stop_point("snapshot_yielded");
+		raft_injection_point("snapshot_yielded");
 		pause_for(patience_ms);
 		patience_ms = Min(patience_ms * 2, MAX_PATIENCE_MS);
 	}

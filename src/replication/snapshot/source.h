@@ -21,7 +21,7 @@ typedef struct RaftSourceState
 {
 	RaftInstalled installed;
 	RaftApplied applied;
-	List	   *parts;			/* RaftPart, compared with those of this node */
+	List	   *parts;			/* RaftSnapshotItem, compared with those of this node */
 	bool		redefine;		/* see raft_contents_compare() */
 	RaftDefinitions definitions;	/* of the parts that must be created */
 	char	   *function;		/* definition of the apply function; NULL = none */

@@ -1,7 +1,7 @@
 /*-------------------------------------------------------------------------
  *
  * worker.c
- *	  The copier worker: raft_copier_main().
+ *	  The snapshot worker worker: raft_snapshot_main().
  *
  * The launcher starts it when a copy is requested.  It makes one attempt and exits in any
  * case, so that nothing left in the process by a failed attempt can affect the next one.
@@ -86,13 +86,13 @@ choose_in_turn(RaftGroup *group, const RaftGroupMember *members, int n)
  * the member with the highest match index.
  */
 static const RaftGroupMember *
-choose_source(RaftGroup *group, const RaftSnapshotWish *wish)
+choose_source(RaftGroup *group, const RaftSnapshotRequest *wish)
 {
 	const char *wanted = wish->source;
 	RaftGroupMember *members;
 	int			n = raft_group_get_members(group, &members);
 	const RaftGroupMember *best = NULL;
-	RaftStanding standing;
+	RaftLeadership leadership;
 	RaftGroupStatus *status = palloc(sizeof(RaftGroupStatus));
 	RaftIndex	furthest = 0;
 
@@ -114,9 +114,9 @@ choose_source(RaftGroup *group, const RaftSnapshotWish *wish)
 				(errcode(ERRCODE_UNDEFINED_OBJECT),
 				 errmsg("no other member of the group is called \"%s\"", wanted)));
 
-	raft_group_get_standing(group, &standing);
-	if (standing.leader != 0 && standing.leader != group->node_id)
-		best = raft_group_find_member(members, n, standing.leader);
+	raft_group_get_leadership(group, &leadership);
+	if (leadership.leader != 0 && leadership.leader != group->node_id)
+		best = raft_group_find_member(members, n, leadership.leader);
 	raft_group_get_status(group, status);
 	for (int i = 0; best == NULL && i < status->n_peers; i++)
 	{
@@ -141,7 +141,7 @@ choose_source(RaftGroup *group, const RaftSnapshotWish *wish)
 /* --- the process --- */
 
 static void
-copy_state(RaftGroup *group, const RaftSnapshotWish *wish)
+copy_state(RaftGroup *group, const RaftSnapshotRequest *wish)
 {
 	const RaftGroupMember *source = choose_source(group, wish);
 	RaftIndex	index;
@@ -185,12 +185,12 @@ report_failure(MemoryContext context)
 }
 
 static void
-copier_body(void *arg)
+snapshot_body(void *arg)
 {
-	MemoryContext context = AllocSetContextCreate(TopMemoryContext, "raft_pg copier", ALLOCSET_DEFAULT_SIZES);
-	RaftGroup  *group = raft_group_attach(MyDatabaseId, RAFT_WORKER_COPIER);
+	MemoryContext context = AllocSetContextCreate(TopMemoryContext, "raft_pg snapshot", ALLOCSET_DEFAULT_SIZES);
+	RaftGroup  *group = raft_group_attach(MyDatabaseId, RAFT_WORKER_SNAPSHOT);
 	ErrorContextCallback callback = {error_context_stack, raft_group_error_context, group};
-	RaftSnapshotWish wish;
+	RaftSnapshotRequest wish;
 
 	if (group == NULL || !raft_progress_begin(group, &wish))
 		proc_exit(0);
@@ -215,7 +215,7 @@ copier_body(void *arg)
 }
 
 void
-raft_copier_main(Datum arg)
+raft_snapshot_main(Datum arg)
 {
-	raft_worker_run(DatumGetObjectId(arg), 0, copier_body, NULL);
+	raft_worker_run(DatumGetObjectId(arg), 0, snapshot_body, NULL);
 }

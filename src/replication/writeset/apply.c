@@ -467,7 +467,7 @@ explain_error(const RaftDecoder *decoder, MemoryContext context)
 }
 
 void
-raft_changes_apply(RaftTargets *targets, const char *data, Size size)
+raft_writeset_apply(RaftTargets *targets, const char *data, Size size)
 {
 	MemoryContext old_context = CurrentMemoryContext;
 	MemoryContext context = AllocSetContextCreate(old_context, "raft_pg changes", ALLOCSET_DEFAULT_SIZES);

@@ -15,8 +15,8 @@
  *
  *-------------------------------------------------------------------------
  */
-#ifndef RAFT_CHANGES_BYTES_H
-#define RAFT_CHANGES_BYTES_H
+#ifndef RAFT_WRITESET_BYTES_H
+#define RAFT_WRITESET_BYTES_H
 
 #include "raft_pg.h"
 
@@ -25,7 +25,7 @@
 #include "lib/stringinfo.h"
 #include "utils/builtins.h"
 
-#define RAFT_CHANGES_VERSION	1
+#define RAFT_WRITESET_VERSION	1
 
 typedef enum RaftTableOperation
 {
@@ -72,4 +72,4 @@ raft_send_string(StringInfo out, const char *string)
 	appendBinaryStringInfo(out, string, (int) strlen(string) + 1);
 }
 
-#endif							/* RAFT_CHANGES_BYTES_H */
+#endif							/* RAFT_WRITESET_BYTES_H */

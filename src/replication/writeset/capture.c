@@ -182,7 +182,7 @@ raft_capture(PG_FUNCTION_ARGS)
 static List *emptied = NIL;
 
 void
-raft_changes_note_truncate(Oid table)
+raft_writeset_note_truncate(Oid table)
 {
 	MemoryContext context = MemoryContextSwitchTo(TopTransactionContext);
 
@@ -193,7 +193,7 @@ raft_changes_note_truncate(Oid table)
 
 /* A trigger can execute another one. */
 List *
-raft_changes_begin_truncate(void)
+raft_writeset_begin_truncate(void)
 {
 	List	   *outer = emptied;
 
@@ -202,7 +202,7 @@ raft_changes_begin_truncate(void)
 }
 
 void
-raft_changes_end_truncate(List *outer, bool has_failed)
+raft_writeset_end_truncate(List *outer, bool has_failed)
 {
 	List	   *inner = emptied;
 	ListCell   *cell;
@@ -216,14 +216,14 @@ raft_changes_end_truncate(List *outer, bool has_failed)
 }
 
 void
-raft_changes_replace(Oid table)
+raft_writeset_replace(Oid table)
 {
 	note_all(table, true);
 }
 
 /* ROLLBACK TO may have given back what was part of a step. */
 bool
-raft_changes_exist(void)
+raft_writeset_exist(void)
 {
 	(void) raft_steps_exist();
 	return files.table != NULL;
@@ -288,7 +288,7 @@ has_deferrable(const TriggerDesc *triggers)
 }
 
 bool
-raft_changes_can_be_deferred(void)
+raft_writeset_can_be_deferred(void)
 {
 	slist_iter	item;
 

@@ -88,7 +88,7 @@ raft_decode_begin(RaftDecoder *decoder, const char *data, Size size)
 	memset(decoder, 0, sizeof(RaftDecoder));
 	decoder->next = data;
 	decoder->end = data + size;
-	if (take_byte(decoder) != RAFT_CHANGES_VERSION)
+	if (take_byte(decoder) != RAFT_WRITESET_VERSION)
 		raft_refuse_damage("an unknown format");
 	decoder->encoding = pg_valid_server_encoding(take_string(decoder));
 	if (decoder->encoding < 0)

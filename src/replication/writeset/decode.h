@@ -8,8 +8,8 @@
  *
  *-------------------------------------------------------------------------
  */
-#ifndef RAFT_CHANGES_DECODE_H
-#define RAFT_CHANGES_DECODE_H
+#ifndef RAFT_WRITESET_DECODE_H
+#define RAFT_WRITESET_DECODE_H
 
 #include "raft_pg.h"
 
@@ -70,4 +70,4 @@ extern bool raft_decode_same_columns(RaftDecoder *decoder, const RaftDecodedColu
  */
 extern bool raft_decode_row(RaftDecoder *decoder, RaftRowOperation *operation, Datum *values, bool *nulls, bool *unchanged);
 
-#endif							/* RAFT_CHANGES_DECODE_H */
+#endif							/* RAFT_WRITESET_DECODE_H */

@@ -5,8 +5,8 @@
  *
  *-------------------------------------------------------------------------
  */
-#ifndef RAFT_CHANGES_DEFAULTS_H
-#define RAFT_CHANGES_DEFAULTS_H
+#ifndef RAFT_WRITESET_DEFAULTS_H
+#define RAFT_WRITESET_DEFAULTS_H
 
 #include "raft_pg.h"
 
@@ -24,4 +24,4 @@ extern List *raft_defaults_sequences(Oid table);
 /* Those of them that begin again at their end; a new list, too. */
 extern List *raft_defaults_cyclic(Oid table);
 
-#endif							/* RAFT_CHANGES_DEFAULTS_H */
+#endif							/* RAFT_WRITESET_DEFAULTS_H */

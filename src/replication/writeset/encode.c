@@ -462,7 +462,7 @@ encode_touched(RaftTouched *touched, StringInfo out, bool only_noted)
 }
 
 void
-raft_changes_encode(StringInfo out, bool only_noted)
+raft_writeset_encode(StringInfo out, bool only_noted)
 {
 	MemoryContext context;
 	MemoryContext old_context;
@@ -471,7 +471,7 @@ raft_changes_encode(StringInfo out, bool only_noted)
 	RaftSelf	self;
 	slist_iter	iter;
 
-	if (!raft_changes_exist())
+	if (!raft_writeset_exist())
 		return;
 	context = AllocSetContextCreate(CurrentMemoryContext, "raft_pg changes", ALLOCSET_DEFAULT_SIZES);
 	old_context = MemoryContextSwitchTo(context);
@@ -479,7 +479,7 @@ raft_changes_encode(StringInfo out, bool only_noted)
 	raft_become_user(GetUserId(), RAFT_INERT, &self);	/* no output function can come back here */
 	(void) raft_values_begin();
 
-	pq_sendint8(out, RAFT_CHANGES_VERSION);
+	pq_sendint8(out, RAFT_WRITESET_VERSION);
 	raft_send_string(out, GetDatabaseEncodingName());
 	first_table = out->len;
 	slist_foreach(iter, &raft_touched_files()->list)

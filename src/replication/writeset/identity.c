@@ -67,7 +67,7 @@ raft_identity_check(Relation table)
 }
 
 void
-raft_changes_check_table(Oid table)
+raft_writeset_check_table(Oid table)
 {
 	List	   *parts = find_all_inheritors(table, AccessShareLock, NULL);
 	ListCell   *cell;

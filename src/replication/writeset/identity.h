@@ -5,8 +5,8 @@
  *
  *-------------------------------------------------------------------------
  */
-#ifndef RAFT_CHANGES_IDENTITY_H
-#define RAFT_CHANGES_IDENTITY_H
+#ifndef RAFT_WRITESET_IDENTITY_H
+#define RAFT_WRITESET_IDENTITY_H
 
 #include "raft_pg.h"
 
@@ -31,4 +31,4 @@ extern Bitmapset *raft_identity_columns(Relation table);
  */
 extern Bitmapset *raft_identity_unique_columns(Relation table);
 
-#endif							/* RAFT_CHANGES_IDENTITY_H */
+#endif							/* RAFT_WRITESET_IDENTITY_H */

@@ -5,8 +5,8 @@
  *
  *-------------------------------------------------------------------------
  */
-#ifndef RAFT_CHANGES_LAYOUT_H
-#define RAFT_CHANGES_LAYOUT_H
+#ifndef RAFT_WRITESET_LAYOUT_H
+#define RAFT_WRITESET_LAYOUT_H
 
 #include "replication/writeset/values.h"
 #include "nodes/bitmapset.h"
@@ -26,4 +26,4 @@ typedef struct RaftLayout
 /* Returns the layout of a table that the caller has locked.  It is valid until the next call. */
 extern const RaftLayout *raft_layout_of(Relation table);
 
-#endif							/* RAFT_CHANGES_LAYOUT_H */
+#endif							/* RAFT_WRITESET_LAYOUT_H */

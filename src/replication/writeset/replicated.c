@@ -237,7 +237,7 @@ raft_replicated_check_trigger(const FormData_pg_trigger *trigger, ObjectAccessTy
 	const char *name = NameStr(trigger->tgname);
 
 	if (ending || (raft_is_worker && !InSecurityRestrictedOperation()))
-		return;					/* the copier replaces tables as a whole */
+		return;					/* the snapshot worker replaces tables as a whole */
 	if (raft_is_capture(trigger->tgfoid))
 	{
 		/* the triggers of a partition are created with those of its table, by whoever creates the partition */

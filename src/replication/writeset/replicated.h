@@ -5,8 +5,8 @@
  *
  *-------------------------------------------------------------------------
  */
-#ifndef RAFT_CHANGES_REPLICATED_H
-#define RAFT_CHANGES_REPLICATED_H
+#ifndef RAFT_WRITESET_REPLICATED_H
+#define RAFT_WRITESET_REPLICATED_H
 
 #include "raft_pg.h"
 
@@ -43,4 +43,4 @@ extern bool raft_is_capture_name(const char *name);
  */
 extern void raft_replicated_check_trigger(const FormData_pg_trigger *trigger, ObjectAccessType access);
 
-#endif							/* RAFT_CHANGES_REPLICATED_H */
+#endif							/* RAFT_WRITESET_REPLICATED_H */

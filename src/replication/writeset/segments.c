@@ -75,12 +75,12 @@ raft_segment_next(const char *data, Size size, Size *offset, RaftSegment *segmen
 	return true;
 }
 
-RaftParts
-raft_segment_parts(const RaftSegment *segment)
+RaftChunks
+raft_segment_chunks(const RaftSegment *segment)
 {
-	if (segment->size != RAFT_PARTS_BYTES)
+	if (segment->size != RAFT_CHUNKS_BYTES)
 		refuse_damage("The description of its parts has another size.");
-	return raft_parts_decode((const uint8 *) segment->data);
+	return raft_chunks_decode((const uint8 *) segment->data);
 }
 
 RangeVar *

@@ -7,8 +7,8 @@
  *
  *-------------------------------------------------------------------------
  */
-#ifndef RAFT_CHANGES_SEGMENTS_H
-#define RAFT_CHANGES_SEGMENTS_H
+#ifndef RAFT_WRITESET_SEGMENTS_H
+#define RAFT_WRITESET_SEGMENTS_H
 
 #include "raft_pg.h"
 
@@ -19,7 +19,7 @@
 typedef enum RaftSegmentType
 {
 	RAFT_SEGMENT_REQUEST = 'R', /* the first one: see raft/wire/request.h */
-	RAFT_SEGMENT_CHANGES = 'C', /* of rows: see writeset.h */
+	RAFT_SEGMENT_WRITESET = 'C', /* of rows: see writeset.h */
 	RAFT_SEGMENT_SEQUENCE = 'S',	/* the position of a sequence: see sequences.h */
 	RAFT_SEGMENT_BEGIN = 'B',	/* a table is replicated from here on; its qualified name */
 	RAFT_SEGMENT_END = 'E',		/* it is no longer */
@@ -27,7 +27,7 @@ typedef enum RaftSegmentType
 	RAFT_SEGMENT_BEGIN_SCHEMA = 'N',	/* a schema and all tables in it, from here on; its name and its owner */
 	RAFT_SEGMENT_END_SCHEMA = 'O',	/* no longer; its name */
 	RAFT_SEGMENT_STATEMENT = 'D',	/* a definition: see ddl.h */
-	RAFT_SEGMENT_PARTS = 'P'	/* all segments are in entries of their own, which precede this one: see raft/wire/chunk.h */
+	RAFT_SEGMENT_CHUNKS = 'P'	/* all segments are in entries of their own, which precede this one: see raft/wire/chunk.h */
 } RaftSegmentType;
 
 typedef struct RaftSegment
@@ -58,7 +58,7 @@ extern void raft_segment_store(const RaftSegment *segment, RaftIndex index);
 /* The table that such a segment names. */
 extern RangeVar *raft_segment_table(const RaftSegment *segment);
 
-/* Reads a segment of type RAFT_SEGMENT_PARTS.  Raises ERROR XX001 if it is damaged. */
-extern RaftParts raft_segment_parts(const RaftSegment *segment);
+/* Reads a segment of type RAFT_SEGMENT_CHUNKS.  Raises ERROR XX001 if it is damaged. */
+extern RaftChunks raft_segment_chunks(const RaftSegment *segment);
 
-#endif							/* RAFT_CHANGES_SEGMENTS_H */
+#endif							/* RAFT_WRITESET_SEGMENTS_H */

@@ -74,7 +74,7 @@ static List *founds = NIL;		/* in TopTransactionContext */
 void
 raft_sequences_renew_cache(void)
 {
-	RaftGroup  *group = raft_group_glance(MyDatabaseId);
+	RaftGroup  *group = raft_group_find_unlocked(MyDatabaseId);
 	RaftTerm	term;
 
 	if (group == NULL)
@@ -120,7 +120,7 @@ raft_sequences_note_write(Oid table)
 {
 	const ListCell *cell;
 
-	if (raft_group_glance(MyDatabaseId) == NULL)
+	if (raft_group_find_unlocked(MyDatabaseId) == NULL)
 		return;
 	raft_sequences_renew_cache();
 	foreach(cell, raft_defaults_cyclic(table))
@@ -137,7 +137,7 @@ raft_sequences_note_write(Oid table)
 void
 raft_sequences_note_setval(void)
 {
-	RaftGroup  *group = raft_group_glance(MyDatabaseId);
+	RaftGroup  *group = raft_group_find_unlocked(MyDatabaseId);
 
 	if (group != NULL && pg_atomic_read_u32(&group->role) != RAFT_LEADER && raft_replicated_tables() != NIL)
 		ereport(ERROR,

@@ -8,8 +8,8 @@
  *
  *-------------------------------------------------------------------------
  */
-#ifndef RAFT_CHANGES_SEQUENCES_H
-#define RAFT_CHANGES_SEQUENCES_H
+#ifndef RAFT_WRITESET_SEQUENCES_H
+#define RAFT_WRITESET_SEQUENCES_H
 
 #include "raft_pg.h"
 
@@ -35,7 +35,7 @@ extern void raft_sequences_forget(void);
 
 /*
  * Appends a segment with the position of each sequence of the tables to which the current transaction has written rows, and
- * of those that it has set itself.  Call it where raft_changes_encode() is called.
+ * of those that it has set itself.  Call it where raft_writeset_encode() is called.
  */
 extern void raft_sequences_encode(StringInfo out);
 
@@ -50,4 +50,4 @@ extern void raft_sequence_apply(const char *data, Size size);
 /* Skips values of all sequences of replicated tables, since an earlier leader may have given them out. */
 extern void raft_sequences_skip(int values);
 
-#endif							/* RAFT_CHANGES_SEQUENCES_H */
+#endif							/* RAFT_WRITESET_SEQUENCES_H */

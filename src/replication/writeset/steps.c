@@ -107,8 +107,8 @@ raft_steps_cut(void)
 	CommandCounterIncrement();
 	(void) valid_steps();
 	initStringInfo(&changes);
-	raft_changes_encode(&changes, true);
-	step = add(RAFT_SEGMENT_CHANGES, changes.data, changes.len);
+	raft_writeset_encode(&changes, true);
+	step = add(RAFT_SEGMENT_WRITESET, changes.data, changes.len);
 	raft_touched_take(&step->covered);
 	pfree(changes.data);
 }

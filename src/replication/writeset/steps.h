@@ -8,8 +8,8 @@
  *
  *-------------------------------------------------------------------------
  */
-#ifndef RAFT_CHANGES_STEPS_H
-#define RAFT_CHANGES_STEPS_H
+#ifndef RAFT_WRITESET_STEPS_H
+#define RAFT_WRITESET_STEPS_H
 
 #include "replication/writeset/segments.h"
 #include "nodes/pg_list.h"
@@ -40,4 +40,4 @@ extern void raft_steps_encode(StringInfo out);
 /* OIDs of the tables in which the transaction may have written rows, in steps or since. */
 extern List *raft_steps_written_tables(void);
 
-#endif							/* RAFT_CHANGES_STEPS_H */
+#endif							/* RAFT_WRITESET_STEPS_H */

@@ -5,8 +5,8 @@
  *
  *-------------------------------------------------------------------------
  */
-#ifndef RAFT_CHANGES_TOUCHED_H
-#define RAFT_CHANGES_TOUCHED_H
+#ifndef RAFT_WRITESET_TOUCHED_H
+#define RAFT_WRITESET_TOUCHED_H
 
 #include "raft_pg.h"
 
@@ -80,4 +80,4 @@ raft_touched_by(TransactionId xid)
 	return TransactionIdIsValid(xid) && TransactionIdIsCurrentTransactionId(xid);
 }
 
-#endif							/* RAFT_CHANGES_TOUCHED_H */
+#endif							/* RAFT_WRITESET_TOUCHED_H */

@@ -5,8 +5,8 @@
  *
  *-------------------------------------------------------------------------
  */
-#ifndef RAFT_CHANGES_VALUES_H
-#define RAFT_CHANGES_VALUES_H
+#ifndef RAFT_WRITESET_VALUES_H
+#define RAFT_WRITESET_VALUES_H
 
 #include "raft_pg.h"
 
@@ -55,4 +55,4 @@ extern int	raft_values_begin(void);
 /* From now on, values that name an object contain its schema. */
 extern void raft_values_qualify(void);
 
-#endif							/* RAFT_CHANGES_VALUES_H */
+#endif							/* RAFT_WRITESET_VALUES_H */

@@ -10,8 +10,8 @@
  *
  *-------------------------------------------------------------------------
  */
-#ifndef RAFT_CHANGES_H
-#define RAFT_CHANGES_H
+#ifndef RAFT_WRITESET_H
+#define RAFT_WRITESET_H
 
 #include "raft_pg.h"
 
@@ -24,33 +24,33 @@
  * Raises ERROR 55000 unless the other nodes can find the rows of this table, and of each of its partitions, by
  * a key.
  */
-extern void raft_changes_check_table(Oid table);
+extern void raft_writeset_check_table(Oid table);
 
 /*
  * The other nodes get the whole content of this table instead of its changes, also of its partitions.  The caller has
  * locked it against changes by others.
  */
-extern void raft_changes_replace(Oid table);
+extern void raft_writeset_replace(Oid table);
 
 /*
  * A session is about to truncate this table, perhaps because of CASCADE.  Call the other functions before and after the statement,
  * the last one with the result of the first, and also after an error.
  */
-extern List *raft_changes_begin_truncate(void);
-extern void raft_changes_note_truncate(Oid table);
-extern void raft_changes_end_truncate(List *outer, bool has_failed);
+extern List *raft_writeset_begin_truncate(void);
+extern void raft_writeset_note_truncate(Oid table);
+extern void raft_writeset_end_truncate(List *outer, bool has_failed);
 
 /*
  * Has the current transaction changed a replicated table?  Cheap.  It may also return true if the changes have
- * been undone: only raft_changes_encode() knows.
+ * been undone: only raft_writeset_encode() knows.
  */
-extern bool raft_changes_exist(void);
+extern bool raft_writeset_exist(void);
 
 /*
  * Do changed tables have constraints that can be checked at COMMIT?  Such a check can wait for another transaction.  Not cheap:
  * opens each of them.
  */
-extern bool raft_changes_can_be_deferred(void);
+extern bool raft_writeset_can_be_deferred(void);
 
 /*
  * Appends the net effect of the current transaction.  Appends nothing if there is none.  Call it
@@ -58,9 +58,9 @@ extern bool raft_changes_can_be_deferred(void);
  *
  * only_noted: a statement may still be running whose triggers have not been fired for all of its rows.  These do not count yet.
  */
-extern void raft_changes_encode(StringInfo out, bool only_noted);
+extern void raft_writeset_encode(StringInfo out, bool only_noted);
 
-/* The tables that raft_changes_apply() has left open for its next call.  Initialize this with zeroes. */
+/* The tables that raft_writeset_apply() has left open for its next call.  Initialize this with zeroes. */
 typedef struct RaftTargets
 {
 	MemoryContext context;		/* below that of the transaction; NULL = none is open */
@@ -72,7 +72,7 @@ typedef struct RaftTargets
  * types and indexes with the privileges of the table's owner.  Raises ERROR 55R02 if a row is missing, or
  * there already; XX001 if the bytes are damaged.
  */
-extern void raft_changes_apply(RaftTargets *targets, const char *data, Size size);
+extern void raft_writeset_apply(RaftTargets *targets, const char *data, Size size);
 
 /*
  * Call this before anything else uses or alters these tables, before the active snapshot or the subtransaction changes, and
@@ -80,4 +80,4 @@ extern void raft_changes_apply(RaftTargets *targets, const char *data, Size size
  */
 extern void raft_targets_close(RaftTargets *targets);
 
-#endif							/* RAFT_CHANGES_H */
+#endif							/* RAFT_WRITESET_H */

@@ -10,6 +10,7 @@
 
 #include "raft_pg.h"
 
+#include "port/atomics.h"
 #include "storage/lockdefs.h"
 
 /* The one row of raft.applied. */
@@ -41,7 +42,7 @@ extern void raft_applied_advance(RaftIndex index, RaftTerm term, uint64 clock, p
 extern void raft_applied_check_conflicts(void);
 
 /*
- * Locks the table until the transaction ends.  Sessions do so before their promise and the copier
+ * Locks the table until the transaction ends.  Sessions do so before their promise and the snapshot worker
  * in a conflicting mode, so that no snapshot is installed while a session waits for its turn.
  */
 extern void raft_applied_lock(LOCKMODE mode);

@@ -1,7 +1,7 @@
 /*-------------------------------------------------------------------------
  *
  * chunks.c
- *	  The table raft.parts: parts of transactions that are too large for one entry of the log.
+ *	  The table raft.chunks: parts of transactions that are too large for one entry of the log.
  *
  * A session that deletes its parts may have an older snapshot, so we look for the newest versions.  No row is
  * ever updated.
@@ -23,7 +23,7 @@
 #include "utils/rel.h"
 #include "utils/snapmgr.h"
 
-/* Columns of raft.parts (raft_parts_table). */
+/* Columns of raft.chunks (raft_chunks_table). */
 enum
 {
 	PART_NODE,
@@ -49,7 +49,7 @@ begin_scan(PartScan *scan, const RaftOrigin *origin, uint32 from, LOCKMODE mode)
 	ScanKeyInit(&keys[0], PART_NODE + 1, BTEqualStrategyNumber, F_INT4EQ, Int32GetDatum((int32) origin->node));
 	ScanKeyInit(&keys[1], PART_SESSION + 1, BTEqualStrategyNumber, F_INT4EQ, Int32GetDatum((int32) origin->slot));
 	ScanKeyInit(&keys[2], PART_NUMBER + 1, BTGreaterEqualStrategyNumber, F_INT4GE, Int32GetDatum((int32) from));
-	scan->relation = raft_table_open(&raft_parts_table, mode);
+	scan->relation = raft_table_open(&raft_chunks_table, mode);
 	scan->index = index_open(raft_primary_key(scan->relation), mode);
 	scan->scan = systable_beginscan_ordered(scan->relation, scan->index, SnapshotSelf, lengthof(keys), keys);
 }
@@ -70,9 +70,9 @@ end_scan(PartScan *scan)
 }
 
 void
-raft_part_store(const RaftOrigin *origin, uint32 number, const uint8 *data, Size size)
+raft_chunk_store(const RaftOrigin *origin, uint32 number, const uint8 *data, Size size)
 {
-	Relation	relation = raft_table_open(&raft_parts_table, RowExclusiveLock);
+	Relation	relation = raft_table_open(&raft_chunks_table, RowExclusiveLock);
 	Datum		values[PART_COLUMNS];
 	bool		nulls[PART_COLUMNS] = {false};
 	bytea	   *bytes = palloc(VARHDRSZ + size);
@@ -89,7 +89,7 @@ raft_part_store(const RaftOrigin *origin, uint32 number, const uint8 *data, Size
 }
 
 bool
-raft_parts_read(const RaftOrigin *origin, uint32 n, char *buffer, Size size)
+raft_chunks_read(const RaftOrigin *origin, uint32 n, char *buffer, Size size)
 {
 	PartScan		scan;
 	HeapTuple	tuple;
@@ -102,7 +102,7 @@ raft_parts_read(const RaftOrigin *origin, uint32 n, char *buffer, Size size)
 		bool		nulls[PART_COLUMNS];
 		bytea	   *bytes;
 
-		raft_table_deform(&raft_parts_table, scan.relation, tuple, values, nulls);
+		raft_table_deform(&raft_chunks_table, scan.relation, tuple, values, nulls);
 		bytes = DatumGetByteaP(values[PART_DATA]);
 		if (VARSIZE(bytes) - VARHDRSZ > size - used)
 			break;
@@ -117,7 +117,7 @@ raft_parts_read(const RaftOrigin *origin, uint32 n, char *buffer, Size size)
 }
 
 void
-raft_parts_delete(const RaftOrigin *origin, uint32 from)
+raft_chunks_delete(const RaftOrigin *origin, uint32 from)
 {
 	PartScan		scan;
 	HeapTuple	tuple;
@@ -129,9 +129,9 @@ raft_parts_delete(const RaftOrigin *origin, uint32 from)
 }
 
 void
-raft_parts_delete_all(void)
+raft_chunks_delete_all(void)
 {
-	Relation	relation = raft_table_open(&raft_parts_table, RowExclusiveLock);
+	Relation	relation = raft_table_open(&raft_chunks_table, RowExclusiveLock);
 	TableScanDesc scan = raft_beginscan(relation, SnapshotSelf);
 	HeapTuple	tuple;
 
@@ -145,9 +145,9 @@ raft_parts_delete_all(void)
 }
 
 bool
-raft_parts_exist(void)
+raft_chunks_exist(void)
 {
-	Relation	relation = raft_table_open(&raft_parts_table, AccessShareLock);
+	Relation	relation = raft_table_open(&raft_chunks_table, AccessShareLock);
 	TableScanDesc scan = raft_beginscan(relation, SnapshotSelf);
 	bool		exist = heap_getnext(scan, ForwardScanDirection) != NULL;
 

@@ -1,32 +1,32 @@
 /*-------------------------------------------------------------------------
  *
  * chunks.h
- *	  The table raft.parts: parts of transactions that are too large for one entry of the log.
+ *	  The table raft.chunks: parts of transactions that are too large for one entry of the log.
  *
  * They wait there for the entry that completes the transaction.  The applier stores them, on every node.  A session
  * has at most one such transaction at a time, so parts belong to the origin of their entries.
  *
  *-------------------------------------------------------------------------
  */
-#ifndef RAFT_PARTS_H
-#define RAFT_PARTS_H
+#ifndef RAFT_CHUNKS_H
+#define RAFT_CHUNKS_H
 
 #include "raft_pg.h"
 
 /* Stores a part; CommandCounterIncrement() makes it visible. */
-extern void raft_part_store(const RaftOrigin *origin, uint32 number, const uint8 *data, Size size);
+extern void raft_chunk_store(const RaftOrigin *origin, uint32 number, const uint8 *data, Size size);
 
 /*
  * Copies the parts of this origin, in their order, into a buffer of this size.  Returns false if they do not fill
  * it exactly, or if there are not as many.
  */
-extern bool raft_parts_read(const RaftOrigin *origin, uint32 n, char *buffer, Size size);
+extern bool raft_chunks_read(const RaftOrigin *origin, uint32 n, char *buffer, Size size);
 
 /* Deletes the parts of this origin from this number on.  Works in any isolation level. */
-extern void raft_parts_delete(const RaftOrigin *origin, uint32 from);
+extern void raft_chunks_delete(const RaftOrigin *origin, uint32 from);
 
-extern void raft_parts_delete_all(void);
+extern void raft_chunks_delete_all(void);
 
-extern bool raft_parts_exist(void);
+extern bool raft_chunks_exist(void);
 
-#endif							/* RAFT_PARTS_H */
+#endif							/* RAFT_CHUNKS_H */

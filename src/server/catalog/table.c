@@ -88,7 +88,7 @@ static const RaftColumn named_columns[] = {
 	{"added_at", INT8OID, false},
 };
 
-static const RaftColumn parts_columns[] = {
+static const RaftColumn chunks_columns[] = {
 	{"node_id", INT4OID, false},
 	{"session", INT4OID, false},
 	{"number", INT4OID, false},
@@ -148,8 +148,8 @@ const RaftTable raft_failures_table = {
 const RaftTable raft_named_table = {
 	"tables", RAFT_DELETE_NOBODY, lengthof(named_columns), named_columns
 };
-const RaftTable raft_parts_table = {
-	"parts", RAFT_DELETE_NOBODY, lengthof(parts_columns), parts_columns
+const RaftTable raft_chunks_table = {
+	"chunks", RAFT_DELETE_NOBODY, lengthof(chunks_columns), chunks_columns
 };
 const RaftTable raft_peers_table = {
 	"peers", RAFT_DELETE_SUPERUSER, lengthof(peers_columns), peers_columns
@@ -168,7 +168,7 @@ const RaftTable raft_skips_table = {
 static const RaftTable *const all_tables[] = {
 	&raft_node_table, &raft_applied_table, &raft_failures_table, &raft_named_table,
 	&raft_configuration_table, &raft_defined_table, &raft_installed_table,
-	&raft_parts_table, &raft_peers_table, &raft_requests_table, &raft_resets_table, &raft_skips_table,
+	&raft_chunks_table, &raft_peers_table, &raft_requests_table, &raft_resets_table, &raft_skips_table,
 };
 
 const RaftTable *

@@ -49,7 +49,7 @@ extern const RaftTable raft_defined_table;
 extern const RaftTable raft_failures_table;
 extern const RaftTable raft_installed_table;
 extern const RaftTable raft_named_table;
-extern const RaftTable raft_parts_table;
+extern const RaftTable raft_chunks_table;
 extern const RaftTable raft_peers_table;
 extern const RaftTable raft_requests_table;
 extern const RaftTable raft_resets_table;

@@ -74,7 +74,7 @@ same_postmaster(TimestampTz start_time)
 }
 
 void
-raft_starts_load(void)
+raft_crashloop_load(void)
 {
 	FILE	   *file;
 	TimestampTz start_time;
@@ -116,7 +116,7 @@ write_notes(void)
 }
 
 int
-raft_starts_crashes(Oid database)
+raft_crashloop_crashes(Oid database)
 {
 	StartNote  *note = find_note(database);
 
@@ -124,9 +124,9 @@ raft_starts_crashes(Oid database)
 }
 
 int
-raft_starts_pause_s(Oid database)
+raft_crashloop_pause_s(Oid database)
 {
-	int			beyond = raft_starts_crashes(database) - FREE_CRASHES;
+	int			beyond = raft_crashloop_crashes(database) - FREE_CRASHES;
 
 	if (beyond <= 0)
 		return 0;
@@ -134,7 +134,7 @@ raft_starts_pause_s(Oid database)
 }
 
 void
-raft_starts_note(Oid database)
+raft_crashloop_note(Oid database)
 {
 	StartNote  *note = find_note(database);
 
@@ -150,7 +150,7 @@ raft_starts_note(Oid database)
 }
 
 void
-raft_starts_forget(Oid database)
+raft_crashloop_forget(Oid database)
 {
 	StartNote  *note = find_note(database);
 
@@ -161,7 +161,7 @@ raft_starts_forget(Oid database)
 }
 
 void
-raft_starts_forget_all(void)
+raft_crashloop_forget_all(void)
 {
 	if (unlink(NOTES_FILE) != 0 && errno != ENOENT)
 		complain("remove");

@@ -99,20 +99,20 @@ init_group(RaftGroup *group, LWLock *proposal_lock, LWLock *order_lock, char **m
 	pg_atomic_init_u64(&group->failed_index, 0);
 	pg_atomic_init_u32(&group->failed_attempts, 0);
 	pg_atomic_init_u32(&group->applying, RAFT_APPLYING_APPLIER);
-	pg_atomic_init_u32(&group->copier_wanted, 0);
+	pg_atomic_init_u32(&group->snapshot_wanted, 0);
 	pg_atomic_init_u64(&group->apply_since, 0);
-	pg_atomic_init_u64(&group->gate, RAFT_GATE_CLOSED);
+	pg_atomic_init_u64(&group->fence, RAFT_FENCE_CLOSED);
 	pg_atomic_init_u32(&group->batch_held, 0);
 	pg_atomic_init_u32(&group->batch_in_flight, 0);
-	pg_atomic_init_u64(&group->gate_closings, 0);
+	pg_atomic_init_u64(&group->fence_closings, 0);
 	pg_atomic_init_u64(&group->durable_applied, 0);
 	pg_atomic_init_u64(&group->term, 0);
 	pg_atomic_init_u64(&group->first_of_term, 0);
 	pg_atomic_init_u32(&group->role, RAFT_FOLLOWER);
 	pg_atomic_init_u32(&group->leader, 0);
 	pg_atomic_init_u32(&group->role_changes, 0);
-	pg_atomic_init_u32(&group->role_changes_told, 0);
-	pg_atomic_init_u32(&group->told, RAFT_TOLD_NOTHING);
+	pg_atomic_init_u32(&group->role_changes_notified, 0);
+	pg_atomic_init_u32(&group->notified, RAFT_NOTIFIED_NOTHING);
 	pg_atomic_init_u32(&group->compactions_wanted, 0);
 	pg_atomic_init_u32(&group->compactions_done, 0);
 	pg_atomic_init_u32(&group->log_pages_wanted, 0);
@@ -219,7 +219,7 @@ raft_group_reset_slot(RaftGroup *group, Oid database)
 	pg_atomic_write_u64(&group->store_wanted, 0);
 	pg_atomic_write_u32(&group->failed_attempts, 0);
 	pg_atomic_write_u32(&group->applying, RAFT_APPLYING_APPLIER);
-	pg_atomic_write_u32(&group->copier_wanted, 0);
+	pg_atomic_write_u32(&group->snapshot_wanted, 0);
 	pg_atomic_write_u64(&group->apply_since, 0);
 	pg_atomic_write_u64(&group->durable_applied, 0);
 	pg_atomic_write_u64(&group->term, 0);
@@ -228,13 +228,13 @@ raft_group_reset_slot(RaftGroup *group, Oid database)
 	pg_atomic_write_u32(&group->leader, 0);
 	pg_atomic_write_u64(&group->contact, 0);
 	pg_atomic_write_u64(&group->due, PG_UINT64_MAX);
-	pg_atomic_write_u32(&group->role_changes_told, pg_atomic_read_u32(&group->role_changes));
-	pg_atomic_write_u32(&group->told, RAFT_TOLD_NOTHING);
+	pg_atomic_write_u32(&group->role_changes_notified, pg_atomic_read_u32(&group->role_changes));
+	pg_atomic_write_u32(&group->notified, RAFT_NOTIFIED_NOTHING);
 	group->known_leader = 0;
 
 	group->database = database;
 	group->drop_pending = false;
-	group->hurry = false;
+	group->restart_now = false;
 }
 
 bool
@@ -250,8 +250,8 @@ raft_group_take(Oid database)
 	{
 		bool		failed = (group->state == RAFT_GROUP_FAILED);
 
-		group->hurry = true;
-		if (raft_life_event(group, RAFT_LIFE_START) && failed)
+		group->restart_now = true;
+		if (raft_group_event(group, RAFT_GROUP_EVENT_START) && failed)
 		{
 			group->error[0] = '\0';
 			group->error_hint[0] = '\0';
@@ -267,7 +267,7 @@ raft_group_take(Oid database)
 		if (group != NULL)
 		{
 			raft_group_reset_slot(group, database);
-			(void) raft_life_event(group, RAFT_LIFE_START);
+			(void) raft_group_event(group, RAFT_GROUP_EVENT_START);
 		}
 		else
 			taken = false;
@@ -280,7 +280,7 @@ raft_group_take(Oid database)
 void
 raft_group_stop(RaftGroup *group)
 {
-	(void) raft_life_event(group, RAFT_LIFE_STOP);
+	(void) raft_group_event(group, RAFT_GROUP_EVENT_STOP);
 	raft_order_depose(group);	/* the node worker may take its time, and raft_start() may come before it ends */
 	(void) raft_group_terminate_workers(group);
 	ConditionVariableBroadcast(&group->applied_cv);	/* nothing more will be applied */
@@ -304,7 +304,7 @@ raft_group_find(Oid database)
 }
 
 RaftGroup *
-raft_group_glance(Oid database)
+raft_group_find_unlocked(Oid database)
 {
 	for (int i = 0; raft_shared != NULL && i < raft_shared->n_groups; i++)
 	{
@@ -378,7 +378,7 @@ raft_group_set_role(RaftGroup *group, RaftRole role, RaftNodeId leader)
 	pg_atomic_write_u32(&group->role, role);
 	pg_atomic_write_u32(&group->leader, leader);
 	if (changed)
-		pg_atomic_fetch_add_u32(&group->role_changes, 1);	/* the herald reads this first */
+		pg_atomic_fetch_add_u32(&group->role_changes, 1);	/* the notifier reads this first */
 }
 
 /* The node worker is exiting: it no longer has a role or peers. */
@@ -426,7 +426,7 @@ detach_worker(int code, Datum arg)
 		raft_group_set_role(group, RAFT_FOLLOWER, 0);
 		pg_atomic_write_u64(&group->contact, 0);
 		pg_atomic_write_u64(&group->due, PG_UINT64_MAX);
-		(void) raft_life_event(group, RAFT_LIFE_NODE_ENDED);
+		(void) raft_group_event(group, RAFT_GROUP_EVENT_NODE_ENDED);
 	}
 	LWLockRelease(raft_shared->lock);
 
@@ -513,7 +513,7 @@ wake(RaftGroup *group, RaftWorkerKind kind)
 	SpinLockRelease(&group->mutex);
 
 	if (latch != NULL && kind == RAFT_WORKER_FLUSHER)
-		raft_rouse(latch);
+		raft_futex_wake(latch);
 	else if (latch != NULL)
 		SetLatch(latch);
 }
@@ -528,8 +528,8 @@ raft_group_wake_node(RaftGroup *group)
 void
 raft_group_wake_applier(RaftGroup *group)
 {
-	wake(group, pg_atomic_read_u32(&group->applying) == RAFT_APPLYING_COPIER ?
-		 RAFT_WORKER_COPIER : RAFT_WORKER_APPLIER);
+	wake(group, pg_atomic_read_u32(&group->applying) == RAFT_APPLYING_SNAPSHOT ?
+		 RAFT_WORKER_SNAPSHOT : RAFT_WORKER_APPLIER);
 }
 
 void
@@ -539,51 +539,51 @@ raft_group_wake_flusher(RaftGroup *group)
 }
 
 /*
- * Interrupts what the herald is doing if it is out of date: its pause after an error, or a call that
+ * Interrupts what the notifier is doing if it is out of date: its pause after an error, or a call that
  * says that this node leads.
  */
 void
-raft_group_update_herald(RaftGroup *group)
+raft_group_update_notifier(RaftGroup *group)
 {
 	pid_t		pid;
 
-	if (pg_atomic_read_u32(&group->told) != RAFT_TELLING_LEADER ||
+	if (pg_atomic_read_u32(&group->notified) != RAFT_NOTIFYING_LEADER ||
 		pg_atomic_read_u32(&group->role) == RAFT_LEADER)
 	{
-		wake(group, RAFT_WORKER_HERALD);
+		wake(group, RAFT_WORKER_NOTIFIER);
 		return;
 	}
 	SpinLockAcquire(&group->mutex);
-	pid = group->worker_pid[RAFT_WORKER_HERALD];
+	pid = group->worker_pid[RAFT_WORKER_NOTIFIER];
 	SpinLockRelease(&group->mutex);
 	if (pid != 0)
 		kill(pid, SIGINT);
 }
 
 void
-raft_group_want_copier(RaftGroup *group)
+raft_group_want_snapshot_worker(RaftGroup *group)
 {
-	pg_atomic_write_u32(&group->copier_wanted, 1);
+	pg_atomic_write_u32(&group->snapshot_wanted, 1);
 	raft_launcher_wake();
 }
 
 void
-raft_group_hurry(RaftGroup *group)
+raft_group_restart_now(RaftGroup *group)
 {
 	LWLockAcquire(raft_shared->lock, LW_EXCLUSIVE);
-	group->hurry = true;
+	group->restart_now = true;
 	LWLockRelease(raft_shared->lock);
 	raft_launcher_wake();
 }
 
 void
-raft_group_dismiss_copier(RaftGroup *group)
+raft_group_dismiss_snapshot_worker(RaftGroup *group)
 {
 	pid_t		pid;
 
-	pg_atomic_write_u32(&group->copier_wanted, 0);
+	pg_atomic_write_u32(&group->snapshot_wanted, 0);
 	SpinLockAcquire(&group->mutex);
-	pid = group->worker_pid[RAFT_WORKER_COPIER];
+	pid = group->worker_pid[RAFT_WORKER_SNAPSHOT];
 	SpinLockRelease(&group->mutex);
 	if (pid != 0)
 		kill(pid, SIGTERM);
@@ -621,7 +621,7 @@ raft_group_has_caught_up(RaftGroup *group)
 }
 
 void
-raft_group_get_standing(RaftGroup *group, RaftStanding *standing)
+raft_group_get_leadership(RaftGroup *group, RaftLeadership *leadership)
 {
 	RaftTime	patience = raft_election_timeout();
 	RaftTime	contact = pg_atomic_read_u64(&group->contact);
@@ -630,17 +630,17 @@ raft_group_get_standing(RaftGroup *group, RaftStanding *standing)
 
 	/* read the clock last: a contact that is recent now was also recent when role was read */
 	pg_read_barrier();
-	standing->role = pg_atomic_read_u32(&group->role);
-	standing->leader = pg_atomic_read_u32(&group->leader);
+	leadership->role = pg_atomic_read_u32(&group->role);
+	leadership->leader = pg_atomic_read_u32(&group->leader);
 	pg_read_barrier();
 	now = raft_now();
 
-	standing->has_quorum = standing->leader != 0 && (contact > now || now - contact < patience);
-	standing->is_leader = standing->has_quorum && standing->role == RAFT_LEADER;
-	standing->is_current = standing->is_leader && raft_group_has_caught_up(group);
-	standing->stale = now > due && now - due > patience;
-	if (!standing->has_quorum)
-		standing->leader = 0;
+	leadership->has_quorum = leadership->leader != 0 && (contact > now || now - contact < patience);
+	leadership->is_leader = leadership->has_quorum && leadership->role == RAFT_LEADER;
+	leadership->is_current = leadership->is_leader && raft_group_has_caught_up(group);
+	leadership->stale = now > due && now - due > patience;
+	if (!leadership->has_quorum)
+		leadership->leader = 0;
 }
 
 void
@@ -811,7 +811,7 @@ raft_group_has_removed(RaftGroup *group, RaftNodeId id)
 	bool		removed;
 
 	raft_published_read(&group->config, published);
-	raft_stop_point("judging_removal");
+	raft_injection_point("judging_removal");
 	removed = raft_config_decode(published->data, published->size, &config, NULL) == RAFT_DECODE_OK &&
 		id <= config.highest_id && published->index <= pg_atomic_read_u64(&group->ready);
 

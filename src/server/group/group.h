@@ -25,12 +25,12 @@
 #include "server/catalog/node.h"
 
 /* The member that keeps the log's oldest entries from being dropped. */
-typedef struct RaftHeld
+typedef struct RaftRetention
 {
 	RaftNodeId	by;				/* 0 = none, or not known here */
 	RaftIndex	from;			/* first entry that it has not confirmed; 0 = none, or unknown */
 	TimestampTz since;			/* last time it made progress */
-} RaftHeld;
+} RaftRetention;
 
 /* Why this node cannot win an election: a new leader's first entry needs room in the log. */
 typedef enum RaftLogTrouble
@@ -60,7 +60,7 @@ typedef struct RaftGroupStatus
 	uint32		log_pages;		/* the same in pages */
 	uint32		log_blocks;		/* of its table; more than it needs for a while after it was made smaller */
 	RaftLogTrouble log_trouble;
-	RaftHeld	held;			/* only while the log is more than half full */
+	RaftRetention	held;			/* only while the log is more than half full */
 	RaftHealth	health;
 	bool		no_successor;	/* leader: no other member could take over */
 	bool		quorum_full;	/* leader: a proposal does not fit into the logs of a quorum */
@@ -77,7 +77,7 @@ typedef struct RaftGroupStatus
 	uint64		proposals_refused;
 	uint64		flushes;		/* XLogFlush calls of the log */
 	uint64		entries_appended;
-	uint64		turns;			/* turns of the main loop */
+	uint64		iterations;			/* turns of the main loop */
 	uint64		repairs;		/* snapshots requested because the applier was stuck */
 
 	int			n_peers;		/* members of the active configuration except this node */
@@ -160,32 +160,32 @@ typedef enum RaftWorkerKind
 	RAFT_WORKER_NODE,
 	RAFT_WORKER_APPLIER,
 	RAFT_WORKER_FLUSHER,
-	RAFT_WORKER_COPIER,			/* only while a copy of another node's state is wanted */
-	RAFT_WORKER_HERALD			/* only after a change of the leader */
+	RAFT_WORKER_SNAPSHOT,			/* only while a copy of another node's state is wanted */
+	RAFT_WORKER_NOTIFIER			/* only after a change of the leader */
 } RaftWorkerKind;
 #define RAFT_WORKER_KINDS	5
 
 /* What the function raft_pg.on_leader_change knows about this node. */
-typedef enum RaftTold
+typedef enum RaftNotified
 {
-	RAFT_TOLD_NOTHING,			/* or a call was interrupted */
-	RAFT_TOLD_NO_LEADER,
-	RAFT_TOLD_LEADER,
-	RAFT_TELLING_LEADER			/* it is being told that the node leads */
-} RaftTold;
+	RAFT_NOTIFIED_NOTHING,			/* or a call was interrupted */
+	RAFT_NOTIFIED_NO_LEADER,
+	RAFT_NOTIFIED_LEADER,
+	RAFT_NOTIFYING_LEADER			/* it is being told that the node leads */
+} RaftNotified;
 
 /* RaftGroup.successor_wanted: the best member. */
 #define RAFT_ANY_SUCCESSOR	PG_UINT32_MAX
 
 /* RaftGroup.gate: no transaction can pass. */
-#define RAFT_GATE_CLOSED	PG_UINT64_MAX
+#define RAFT_FENCE_CLOSED	PG_UINT64_MAX
 
 /* The process that applies entries: see applying.h. */
 typedef enum RaftApplying
 {
 	RAFT_APPLYING_APPLIER,
-	RAFT_APPLYING_WANTED,		/* by the copier, once the applier's batch has ended */
-	RAFT_APPLYING_COPIER
+	RAFT_APPLYING_WANTED,		/* by the snapshot worker, once the applier's batch has ended */
+	RAFT_APPLYING_SNAPSHOT
 } RaftApplying;
 
 /* A session for which the applier is to pause: see pause.h. */
@@ -215,7 +215,7 @@ typedef struct RaftGroup
 	Oid			database;		/* InvalidOid when FREE */
 	RaftGroupState state;
 	bool		drop_pending;	/* a transaction is dropping the extension or its log */
-	bool		hurry;			/* raft_start() was called: start without delay */
+	bool		restart_now;			/* raft_start() was called: start without delay */
 	char		error[512];		/* why it is FAILED, or the last worker's error */
 	char		error_hint[256];
 	RaftStatsBaseline baseline;
@@ -242,15 +242,15 @@ typedef struct RaftGroup
 	pg_atomic_uint64 ready;		/* node worker: last entry that may be applied */
 	pg_atomic_uint64 skips_end; /* node worker: no later entry skips another; set before ready */
 	pg_atomic_uint64 visible;	/* holder of order_lock: last entry that has taken effect */
-	pg_atomic_uint64 gate;		/* holder of order_lock: transactions with a lower number cannot commit */
-	pg_atomic_uint32 batch_held;	/* holder of order_lock: transactions stay in the queue (raft_turns_batch_is_due()) */
+	pg_atomic_uint64 fence;		/* holder of order_lock: transactions with a lower number cannot commit */
+	pg_atomic_uint32 batch_held;	/* holder of order_lock: transactions stay in the queue (raft_commit_order_batch_is_due()) */
 	pg_atomic_uint32 batch_in_flight;	/* node worker: it takes no proposals until something else has woken it */
-	pg_atomic_uint64 gate_closings; /* holder of order_lock: how often it was closed */
+	pg_atomic_uint64 fence_closings; /* holder of order_lock: how often it was closed */
 	pg_atomic_uint64 durable_applied;	/* applier, node worker: last entry durably applied */
 	pg_atomic_uint64 applied_row;	/* session that has the turn: where raft.applied has its row; a hint */
 	pg_atomic_uint64 store_wanted;	/* somebody waits until raft.applied says at least this */
-	pg_atomic_uint32 applying;	/* copier: RaftApplying */
-	pg_atomic_uint32 copier_wanted; /* a copier is to run */
+	pg_atomic_uint32 applying;	/* snapshot worker: RaftApplying */
+	pg_atomic_uint32 snapshot_wanted; /* a snapshot worker is to run */
 	pg_atomic_uint64 apply_since;	/* applier: start of its current batch (RaftTime); 0 = idle */
 	pg_atomic_uint64 failed_index;	/* applier: the entry that it has last failed to get past .. */
 	pg_atomic_uint32 failed_attempts;	/* .. so many times in a row */
@@ -260,8 +260,8 @@ typedef struct RaftGroup
 	pg_atomic_uint32 leader;	/* node worker: leader's id, 0 = unknown */
 	RaftNodeId	known_leader;	/* node worker: the last one that it knew; 0 = none */
 	pg_atomic_uint32 role_changes;	/* node worker: how often it has met a new one, or begun or ceased to lead .. */
-	pg_atomic_uint32 role_changes_told; /* herald: .. and how many it has told others */
-	pg_atomic_uint32 told;		/* herald: RaftTold */
+	pg_atomic_uint32 role_changes_notified; /* notifier: .. and how many it has told others */
+	pg_atomic_uint32 notified;		/* notifier: RaftNotified */
 	pg_atomic_uint32 compactions_wanted;	/* sessions: number of requests made .. */
 	pg_atomic_uint32 compactions_done;	/* node worker: .. and served */
 	pg_atomic_uint32 log_pages_wanted;	/* session: size the log is to get; 0 = none, or it has it */
@@ -269,7 +269,7 @@ typedef struct RaftGroup
 	pg_atomic_uint64 reads_wanted;	/* sessions: number of the last read that one of them waits for */
 	pg_atomic_uint64 reads_answered;	/* node worker: the last one for which read_index is high enough */
 	pg_atomic_uint64 read_index;	/* node worker: written before reads_answered */
-	pg_atomic_uint64 installed_index;	/* copier: of what it has published in "installed" */
+	pg_atomic_uint64 installed_index;	/* snapshot worker: of what it has published in "installed" */
 	pg_atomic_uint64 flush_wanted;	/* node worker: LSN up to which the flusher should flush */
 
 	/* times by raft_now(), a clock that all processes of the machine share */
@@ -291,7 +291,7 @@ typedef struct RaftGroup
 	RaftPublished links;		/* node worker: RaftGroupLinks */
 	RaftPublished config;		/* node worker: RaftGroupConfig, the active one */
 	RaftPublished applier;		/* applier: RaftApplierStatus */
-	RaftPublished installed;	/* copier: RaftGroupInstalled */
+	RaftPublished installed;	/* snapshot worker: RaftGroupInstalled */
 
 	RaftLogShared *log;
 	RaftInboxes *inboxes;
@@ -340,7 +340,7 @@ extern void raft_group_wake_applier(RaftGroup *group);
 extern void raft_group_wake_flusher(RaftGroup *group);
 
 /* Starts workers at once that would be started again with a delay. */
-extern void raft_group_hurry(RaftGroup *group);
+extern void raft_group_restart_now(RaftGroup *group);
 
 /*
  * Called by the node worker: publishes its role and its leader, and counts the changes of which others
@@ -348,18 +348,18 @@ extern void raft_group_hurry(RaftGroup *group);
  */
 extern void raft_group_set_role(RaftGroup *group, RaftRole role, RaftNodeId leader);
 
-/* Called by the launcher when there is such a change, and the herald is running. */
-extern void raft_group_update_herald(RaftGroup *group);
+/* Called by the launcher when there is such a change, and the notifier is running. */
+extern void raft_group_update_notifier(RaftGroup *group);
 
-/* Starts the copier, or ends it. */
-extern void raft_group_want_copier(RaftGroup *group);
-extern void raft_group_dismiss_copier(RaftGroup *group);
+/* Starts the snapshot worker, or ends it. */
+extern void raft_group_want_snapshot_worker(RaftGroup *group);
+extern void raft_group_dismiss_snapshot_worker(RaftGroup *group);
 
 /* The group of this database; NULL if it has none, or if it is stopping. */
 extern RaftGroup *raft_group_find(Oid database);
 
 /* The slot of this database in any state, or NULL; takes no lock, for calls in every transaction. */
-extern RaftGroup *raft_group_glance(Oid database);
+extern RaftGroup *raft_group_find_unlocked(Oid database);
 
 /* The group of the current database; ERROR 55000 if Raft is not running there. */
 extern RaftGroup *raft_group_require(void);
@@ -375,7 +375,7 @@ extern void raft_node_check_removed(const RaftNodeRow *row);
  * published becomes outdated while that process or its server is paused, and the other members
  * may have elected another leader meanwhile.
  */
-typedef struct RaftStanding
+typedef struct RaftLeadership
 {
 	RaftRole	role;			/* as published */
 	RaftNodeId	leader;			/* 0 = unknown, or not heard from within the election timeout */
@@ -383,8 +383,8 @@ typedef struct RaftStanding
 	bool		is_leader;		/* role is leader, and has_quorum */
 	bool		is_current;		/* is_leader, and the tables have everything that earlier leaders committed */
 	bool		stale;			/* the node worker is overdue from its wait */
-} RaftStanding;
-extern void raft_group_get_standing(RaftGroup *group, RaftStanding *standing);
+} RaftLeadership;
+extern void raft_group_get_leadership(RaftGroup *group, RaftLeadership *leadership);
 
 /* Has this node, which leads, applied everything that earlier leaders had committed? */
 extern bool raft_group_has_caught_up(RaftGroup *group);
@@ -404,7 +404,7 @@ extern void raft_group_set_baseline(RaftGroup *group, const RaftStatsBaseline *b
 extern const char *raft_log_trouble_text(RaftLogTrouble trouble);
 
 /* A sentence that says which member keeps entries from being dropped, palloc'd. */
-extern char *raft_group_describe_held(RaftGroup *group, const RaftHeld *held);
+extern char *raft_describe_retention(RaftGroup *group, const RaftRetention *held);
 
 /* Copies state and error text under the lock; reports RESTARTING as STARTING. */
 extern RaftGroupState raft_group_get_state(RaftGroup *group, char error[512], char hint[256]);
@@ -473,6 +473,6 @@ extern bool raft_database_is_alone(Oid database);
 extern void raft_autostart_note_joiner(void);
 
 /* Raises ERROR 55000 if the extension must stay, because its node's group has other members. */
-extern void raft_lifecycle_check_drop(void);
+extern void raft_startstop_check_drop(void);
 
 #endif							/* RAFT_GROUP_H */

@@ -55,9 +55,9 @@ typedef struct Seat
 	RaftTime	started;
 	RaftTime	not_before;		/* end of the delay; 0 = none */
 	int			pause_ms;		/* the last delay; 0 = none */
-	bool		noted;			/* node: raft_starts_note() without raft_starts_forget() so far */
-	RaftReminder no_slot;		/* limits messages about missing background worker slots */
-	uint32		told;			/* herald: changes that had been told at its start */
+	bool		noted;			/* node: raft_crashloop_note() without raft_crashloop_forget() so far */
+	RaftLogThrottle no_slot;		/* limits messages about missing background worker slots */
+	uint32		told;			/* notifier: changes that had been told at its start */
 	bool		crash_delay_set;	/* node: the delay after server crashes has been set */
 } Seat;
 
@@ -71,10 +71,10 @@ static GroupSeats *all_seats;
 /* When the launcher must look again even if nobody wakes it; 0 = never. */
 static RaftTime next_look;
 
-static const char *const worker_type[] = {"raft_pg node", "raft_pg applier", "raft_pg flusher", "raft_pg copier",
-	"raft_pg herald"};
+static const char *const worker_type[] = {"raft_pg node", "raft_pg applier", "raft_pg flusher", "raft_pg snapshot",
+	"raft_pg notifier"};
 static const char *const worker_function[] = {"raft_node_main", "raft_applier_main", "raft_flusher_main",
-	"raft_copier_main", "raft_herald_main"};
+	"raft_snapshot_main", "raft_notifier_main"};
 
 void
 raft_launcher_register(void)
@@ -107,7 +107,7 @@ raft_launcher_wake(void)
 static void
 launcher_exit(int code, Datum arg)
 {
-	raft_starts_forget_all();
+	raft_crashloop_forget_all();
 	SpinLockAcquire(&raft_shared->launcher_mutex);
 	raft_shared->launcher_latch = NULL;
 	SpinLockRelease(&raft_shared->launcher_mutex);
@@ -132,13 +132,13 @@ worker_pid(RaftGroup *group, RaftWorkerKind kind)
 }
 
 /*
- * The herald may start again at once if it has done its work.  And a worker that found no
+ * The notifier may start again at once if it has done its work.  And a worker that found no
  * background worker slot meanwhile can have this one.
  */
 static void
-herald_ended(Seat *seat, RaftGroup *group)
+notifier_ended(Seat *seat, RaftGroup *group)
 {
-	if (pg_atomic_read_u32(&group->role_changes_told) != seat->told)
+	if (pg_atomic_read_u32(&group->role_changes_notified) != seat->told)
 		seat->pause_ms = seat->not_before = 0;
 
 	for (int i = 0; i < raft_shared->n_groups; i++)
@@ -174,8 +174,8 @@ seat_taken(Seat *seat, RaftGroup *group, RaftWorkerKind kind, RaftTime now)
 	seat->pause_ms = (seat->pause_ms == 0) ? FIRST_PAUSE_MS
 		: Min(seat->pause_ms * 2, LONGEST_PAUSE_MS);
 	seat->not_before = raft_deadline_in(seat->pause_ms);
-	if (kind == RAFT_WORKER_HERALD)
-		herald_ended(seat, group);
+	if (kind == RAFT_WORKER_NOTIFIER)
+		notifier_ended(seat, group);
 	return false;
 }
 
@@ -225,12 +225,12 @@ start_worker(Seat *seat, RaftGroup *group, Oid database, RaftWorkerKind kind, Ra
 	/* write the note before the worker can cause a crash */
 	if (kind == RAFT_WORKER_NODE)
 	{
-		raft_starts_note(database);
+		raft_crashloop_note(database);
 		seat->noted = true;
 		seat->crash_delay_set = false;
 	}
 
-	seat->told = pg_atomic_read_u32(&group->role_changes_told);
+	seat->told = pg_atomic_read_u32(&group->role_changes_notified);
 
 	/* the handle is kept in the seat */
 	oldcontext = MemoryContextSwitchTo(TopMemoryContext);
@@ -238,10 +238,10 @@ start_worker(Seat *seat, RaftGroup *group, Oid database, RaftWorkerKind kind, Ra
 	{
 		seat->handle = NULL;
 		seat->not_before = raft_deadline_in(LONGEST_PAUSE_MS);
-		if (kind != RAFT_WORKER_HERALD) /* the group works without it */
+		if (kind != RAFT_WORKER_NOTIFIER) /* the group works without it */
 			raft_group_set_error(group, "out of background worker slots",
 								 "You might need to increase \"max_worker_processes\".");
-		if (raft_reminder_due(&seat->no_slot, name))
+		if (raft_log_throttle_due(&seat->no_slot, name))
 			ereport(WARNING,
 					(errcode(ERRCODE_CONFIGURATION_LIMIT_EXCEEDED),
 					 errmsg("out of background worker slots for the Raft group of database \"%s\"", name),
@@ -250,7 +250,7 @@ start_worker(Seat *seat, RaftGroup *group, Oid database, RaftWorkerKind kind, Ra
 					 errhint("You might need to increase \"max_worker_processes\".")));
 	}
 	else
-		(void) raft_reminder_end(&seat->no_slot);
+		(void) raft_log_throttle_end(&seat->no_slot);
 	MemoryContextSwitchTo(oldcontext);
 
 	seat->started = now;
@@ -273,7 +273,7 @@ watch_start(Seat *seat, Oid database, bool taken, RaftTime now)
 		look_again_at(good);
 		return;
 	}
-	raft_starts_forget(database);
+	raft_crashloop_forget(database);
 	seat->noted = false;
 }
 
@@ -281,8 +281,8 @@ watch_start(Seat *seat, Oid database, bool taken, RaftTime now)
 static void
 delay_after_crashes(Seat *seat, RaftGroup *group, Oid database)
 {
-	int			pause = raft_starts_pause_s(database);
-	int			crashes = raft_starts_crashes(database);
+	int			pause = raft_crashloop_pause_s(database);
+	int			crashes = raft_crashloop_crashes(database);
 	char	   *name;
 
 	if (seat->crash_delay_set)
@@ -311,8 +311,8 @@ forget_pauses(GroupSeats *seats, Oid database)
 {
 	for (int kind = 0; kind < RAFT_WORKER_KINDS; kind++)
 		seats->seats[kind].pause_ms = seats->seats[kind].not_before = 0;
-	if (raft_starts_crashes(database) > 0 && !seats->seats[RAFT_WORKER_NODE].noted)
-		raft_starts_forget(database);
+	if (raft_crashloop_crashes(database) > 0 && !seats->seats[RAFT_WORKER_NODE].noted)
+		raft_crashloop_forget(database);
 }
 
 /* --- groups --- */
@@ -322,7 +322,7 @@ static void
 release_slot(RaftGroup *group)
 {
 	LWLockAcquire(raft_shared->lock, LW_EXCLUSIVE);
-	if (!group->drop_pending && raft_life_event(group, RAFT_LIFE_WORKERS_GONE))
+	if (!group->drop_pending && raft_group_event(group, RAFT_GROUP_EVENT_WORKERS_GONE))
 		raft_group_reset_slot(group, group->state == RAFT_GROUP_FREE ? InvalidOid : group->database);
 	LWLockRelease(raft_shared->lock);
 	ConditionVariableBroadcast(&group->state_cv);
@@ -337,16 +337,16 @@ stop_slot(RaftGroup *group, Oid database)
 	LWLockRelease(raft_shared->lock);
 }
 
-/* Has the leader changed since the herald last told others about it? */
+/* Has the leader changed since the notifier last told others about it? */
 static bool
 has_news(RaftGroup *group)
 {
-	return pg_atomic_read_u32(&group->role_changes) != pg_atomic_read_u32(&group->role_changes_told);
+	return pg_atomic_read_u32(&group->role_changes) != pg_atomic_read_u32(&group->role_changes_notified);
 }
 
 /*
- * The applier needs the log that the node worker opens, and a witness has none.  The copier does not need the log: a
- * new member begins with a copy.  The herald waits for the applier, and must not take its background worker slot.
+ * The applier needs the log that the node worker opens, and a witness has none.  The snapshot worker does not need the log: a
+ * new member begins with a copy.  The notifier waits for the applier, and must not take its background worker slot.
  */
 static bool
 is_wanted(RaftGroup *group, RaftWorkerKind kind, RaftGroupState state, const bool *taken)
@@ -355,9 +355,9 @@ is_wanted(RaftGroup *group, RaftWorkerKind kind, RaftGroupState state, const boo
 	{
 		case RAFT_WORKER_APPLIER:
 			return state == RAFT_GROUP_RUNNING && !group->is_witness;
-		case RAFT_WORKER_COPIER:
-			return pg_atomic_read_u32(&group->copier_wanted) != 0;
-		case RAFT_WORKER_HERALD:
+		case RAFT_WORKER_SNAPSHOT:
+			return pg_atomic_read_u32(&group->snapshot_wanted) != 0;
+		case RAFT_WORKER_NOTIFIER:
 			return state == RAFT_GROUP_RUNNING && taken[RAFT_WORKER_APPLIER] && has_news(group);
 		default:
 			return true;
@@ -371,7 +371,7 @@ look_at_group(RaftGroup *group, GroupSeats *seats, RaftTime now)
 	RaftGroupState state;
 	Oid			database;
 	bool		drop_pending;
-	bool		hurry;
+	bool		restart_now;
 	bool		taken[RAFT_WORKER_KINDS];
 	bool		any_taken = false;
 
@@ -379,8 +379,8 @@ look_at_group(RaftGroup *group, GroupSeats *seats, RaftTime now)
 	state = group->state;
 	database = group->database;
 	drop_pending = group->drop_pending;
-	hurry = group->hurry;
-	group->hurry = false;
+	restart_now = group->restart_now;
+	group->restart_now = false;
 	LWLockRelease(raft_shared->lock);
 
 	if (state == RAFT_GROUP_FREE)
@@ -392,7 +392,7 @@ look_at_group(RaftGroup *group, GroupSeats *seats, RaftTime now)
 		any_taken |= taken[kind];
 	}
 	watch_start(&seats->seats[RAFT_WORKER_NODE], database, taken[RAFT_WORKER_NODE], now);
-	if (hurry)
+	if (restart_now)
 		forget_pauses(seats, database);
 
 	if (state != RAFT_GROUP_STARTING && state != RAFT_GROUP_RUNNING)
@@ -407,8 +407,8 @@ look_at_group(RaftGroup *group, GroupSeats *seats, RaftTime now)
 		return true;
 	}
 
-	if (taken[RAFT_WORKER_HERALD] && has_news(group))
-		raft_group_update_herald(group);
+	if (taken[RAFT_WORKER_NOTIFIER] && has_news(group))
+		raft_group_update_notifier(group);
 
 	for (int kind = 0; kind < RAFT_WORKER_KINDS; kind++)
 	{
@@ -481,7 +481,7 @@ launcher_body(void *arg)
 
 	all_seats = MemoryContextAllocZero(TopMemoryContext,
 									   raft_shared->n_groups * sizeof(GroupSeats));
-	raft_starts_load();
+	raft_crashloop_load();
 	scan_labels();
 
 	for (;;)

@@ -60,7 +60,7 @@ raft_publish(RaftPublished *block, const void *data)
 		memcpy(copy, data, block->size);
 	else
 		memset(copy, 0, block->size);
-	raft_stop_point("publishing");
+	raft_injection_point("publishing");
 	pg_write_barrier();
 	pg_atomic_write_u64(&block->done, version);
 }
@@ -82,7 +82,7 @@ copy_newest(RaftPublished *block, void *data)
 
 	pg_read_barrier();
 	memcpy(data, block->copies[version % 2], block->size);
-	raft_stop_point("reading");
+	raft_injection_point("reading");
 	pg_read_barrier();
 	return pg_atomic_read_u64(&block->begun) <= version + 1;
 }

@@ -50,11 +50,11 @@ extern void raft_group_set_error(RaftGroup *group, const char *error, const char
 
 /* --- startstop.c --- */
 
-extern void raft_lifecycle_init(void);
+extern void raft_startstop_init(void);
 
 /* Called by the object access hook when raft.log, or any other object, is being dropped. */
-extern void raft_lifecycle_log_dropped(void);
-extern void raft_lifecycle_object_dropped(Oid class_id, Oid object_id);
+extern void raft_startstop_log_dropped(void);
+extern void raft_startstop_object_dropped(Oid class_id, Oid object_id);
 
 /* Takes a slot for each database labeled in pg_shseclabel; call it in a transaction. */
 extern void raft_autostart_scan(void);
@@ -62,19 +62,19 @@ extern void raft_autostart_scan(void);
 /* --- crashloop.c: used by the launcher only --- */
 
 /* Call this when the launcher starts. */
-extern void raft_starts_load(void);
+extern void raft_crashloop_load(void);
 
 /* Number of consecutive starts of this database's group that ended in a crash of the server. */
-extern int	raft_starts_crashes(Oid database);
+extern int	raft_crashloop_crashes(Oid database);
 
 /* The resulting delay before the next start, in seconds. */
-extern int	raft_starts_pause_s(Oid database);
+extern int	raft_crashloop_pause_s(Oid database);
 
 /* Call these before starting the node worker, and when that start has not caused a crash. */
-extern void raft_starts_note(Oid database);
-extern void raft_starts_forget(Oid database);
+extern void raft_crashloop_note(Oid database);
+extern void raft_crashloop_forget(Oid database);
 
 /* Call this when the launcher exits without a crash. */
-extern void raft_starts_forget_all(void);
+extern void raft_crashloop_forget_all(void);
 
 #endif							/* RAFT_SHARED_H */

@@ -125,9 +125,9 @@ change_aborted(const Change *change)
 	{
 		group->drop_pending = false;
 		if (change->before == RAFT_GROUP_FAILED)
-			(void) raft_life_event(group, RAFT_LIFE_DROP_OF_FAILED_UNDONE);
+			(void) raft_group_event(group, RAFT_GROUP_EVENT_DROP_OF_FAILED_UNDONE);
 		else if (change->before != RAFT_GROUP_STOPPING)
-			(void) raft_life_event(group, RAFT_LIFE_DROP_UNDONE);
+			(void) raft_group_event(group, RAFT_GROUP_EVENT_DROP_UNDONE);
 	}
 	LWLockRelease(raft_shared->lock);
 }
@@ -318,7 +318,7 @@ check_drop(Oid database, bool has_log)
 }
 
 void
-raft_lifecycle_check_drop(void)
+raft_startstop_check_drop(void)
 {
 	Oid			oid = get_relname_relid("log", get_namespace_oid(RAFT_SCHEMA, true));
 	Relation	log;
@@ -331,18 +331,18 @@ raft_lifecycle_check_drop(void)
 }
 
 void
-raft_lifecycle_log_dropped(void)
+raft_startstop_log_dropped(void)
 {
 	if (raft_shared == NULL)
 		return;
 
-	raft_lifecycle_check_drop();
+	raft_startstop_check_drop();
 	raft_group_stop_for_drop(MyDatabaseId);
 	raft_autostart_clear(MyDatabaseId);
 }
 
 void
-raft_lifecycle_object_dropped(Oid class_id, Oid object_id)
+raft_startstop_object_dropped(Oid class_id, Oid object_id)
 {
 	if (raft_shared == NULL)
 		return;
@@ -355,7 +355,7 @@ raft_lifecycle_object_dropped(Oid class_id, Oid object_id)
 	}
 	else if (class_id == ExtensionRelationId &&
 			 object_id == get_extension_oid(RAFT_EXTENSION, true))
-		raft_lifecycle_log_dropped();
+		raft_startstop_log_dropped();
 }
 
 /* --- the label --- */
@@ -522,7 +522,7 @@ raft_autostart_scan(void)
 /* --- registration, in the postmaster --- */
 
 void
-raft_lifecycle_init(void)
+raft_startstop_init(void)
 {
 	RegisterXactCallback(at_transaction_end, NULL);
 	RegisterSubXactCallback(at_subtransaction_end, NULL);

@@ -17,27 +17,27 @@
 static const struct
 {
 	RaftGroupState from;
-	RaftLifeEvent event;
+	RaftGroupEvent event;
 	RaftGroupState to;
 	const char *why;
 }			transitions[] = {
-	{RAFT_GROUP_FREE, RAFT_LIFE_START, RAFT_GROUP_STARTING, "raft_start(), or the database's label when the server starts"},
-	{RAFT_GROUP_STARTING, RAFT_LIFE_NODE_READY, RAFT_GROUP_RUNNING, "the node worker has opened the log"},
-	{RAFT_GROUP_RUNNING, RAFT_LIFE_NODE_ENDED, RAFT_GROUP_STARTING, "the node worker has exited; the launcher will restart it"},
-	{RAFT_GROUP_STARTING, RAFT_LIFE_GAVE_UP, RAFT_GROUP_FAILED, "wrong identity or damaged log: a restart would not help"},
-	{RAFT_GROUP_RUNNING, RAFT_LIFE_GAVE_UP, RAFT_GROUP_FAILED, "damage was found while running"},
-	{RAFT_GROUP_FAILED, RAFT_LIFE_START, RAFT_GROUP_STARTING, "raft_start()"},
-	{RAFT_GROUP_STARTING, RAFT_LIFE_STOP, RAFT_GROUP_STOPPING, "raft_stop(), or a drop"},
-	{RAFT_GROUP_RUNNING, RAFT_LIFE_STOP, RAFT_GROUP_STOPPING, "raft_stop(), or a drop"},
-	{RAFT_GROUP_FAILED, RAFT_LIFE_STOP, RAFT_GROUP_STOPPING, "raft_stop(), or a drop"},
-	{RAFT_GROUP_STOPPING, RAFT_LIFE_START, RAFT_GROUP_RESTARTING, "raft_start() before the workers have exited"},
-	{RAFT_GROUP_RESTARTING, RAFT_LIFE_STOP, RAFT_GROUP_STOPPING, "raft_stop(), or a drop, after that"},
-	{RAFT_GROUP_STOPPING, RAFT_LIFE_WORKERS_GONE, RAFT_GROUP_FREE, "the last worker has exited"},
-	{RAFT_GROUP_RESTARTING, RAFT_LIFE_WORKERS_GONE, RAFT_GROUP_STARTING, "the last worker has exited"},
-	{RAFT_GROUP_STOPPING, RAFT_LIFE_DROP_UNDONE, RAFT_GROUP_STARTING, "the drop was rolled back"},
-	{RAFT_GROUP_RESTARTING, RAFT_LIFE_DROP_UNDONE, RAFT_GROUP_STARTING, "DROP DATABASE failed, and raft_start() was called meanwhile"},
-	{RAFT_GROUP_STOPPING, RAFT_LIFE_DROP_OF_FAILED_UNDONE, RAFT_GROUP_FAILED, "the drop of a failed group was rolled back"},
-	{RAFT_GROUP_RESTARTING, RAFT_LIFE_DROP_OF_FAILED_UNDONE, RAFT_GROUP_STARTING, "the same for a failed group"},
+	{RAFT_GROUP_FREE, RAFT_GROUP_EVENT_START, RAFT_GROUP_STARTING, "raft_start(), or the database's label when the server starts"},
+	{RAFT_GROUP_STARTING, RAFT_GROUP_EVENT_NODE_READY, RAFT_GROUP_RUNNING, "the node worker has opened the log"},
+	{RAFT_GROUP_RUNNING, RAFT_GROUP_EVENT_NODE_ENDED, RAFT_GROUP_STARTING, "the node worker has exited; the launcher will restart it"},
+	{RAFT_GROUP_STARTING, RAFT_GROUP_EVENT_GAVE_UP, RAFT_GROUP_FAILED, "wrong identity or damaged log: a restart would not help"},
+	{RAFT_GROUP_RUNNING, RAFT_GROUP_EVENT_GAVE_UP, RAFT_GROUP_FAILED, "damage was found while running"},
+	{RAFT_GROUP_FAILED, RAFT_GROUP_EVENT_START, RAFT_GROUP_STARTING, "raft_start()"},
+	{RAFT_GROUP_STARTING, RAFT_GROUP_EVENT_STOP, RAFT_GROUP_STOPPING, "raft_stop(), or a drop"},
+	{RAFT_GROUP_RUNNING, RAFT_GROUP_EVENT_STOP, RAFT_GROUP_STOPPING, "raft_stop(), or a drop"},
+	{RAFT_GROUP_FAILED, RAFT_GROUP_EVENT_STOP, RAFT_GROUP_STOPPING, "raft_stop(), or a drop"},
+	{RAFT_GROUP_STOPPING, RAFT_GROUP_EVENT_START, RAFT_GROUP_RESTARTING, "raft_start() before the workers have exited"},
+	{RAFT_GROUP_RESTARTING, RAFT_GROUP_EVENT_STOP, RAFT_GROUP_STOPPING, "raft_stop(), or a drop, after that"},
+	{RAFT_GROUP_STOPPING, RAFT_GROUP_EVENT_WORKERS_GONE, RAFT_GROUP_FREE, "the last worker has exited"},
+	{RAFT_GROUP_RESTARTING, RAFT_GROUP_EVENT_WORKERS_GONE, RAFT_GROUP_STARTING, "the last worker has exited"},
+	{RAFT_GROUP_STOPPING, RAFT_GROUP_EVENT_DROP_UNDONE, RAFT_GROUP_STARTING, "the drop was rolled back"},
+	{RAFT_GROUP_RESTARTING, RAFT_GROUP_EVENT_DROP_UNDONE, RAFT_GROUP_STARTING, "DROP DATABASE failed, and raft_start() was called meanwhile"},
+	{RAFT_GROUP_STOPPING, RAFT_GROUP_EVENT_DROP_OF_FAILED_UNDONE, RAFT_GROUP_FAILED, "the drop of a failed group was rolled back"},
+	{RAFT_GROUP_RESTARTING, RAFT_GROUP_EVENT_DROP_OF_FAILED_UNDONE, RAFT_GROUP_STARTING, "the same for a failed group"},
 };
 
 const char *
@@ -61,7 +61,7 @@ raft_group_state_name(RaftGroupState state)
 }
 
 bool
-raft_life_event(RaftGroup *group, RaftLifeEvent event)
+raft_group_event(RaftGroup *group, RaftGroupEvent event)
 {
 	Assert(LWLockHeldByMeInMode(raft_shared->lock, LW_EXCLUSIVE));
 

@@ -5,8 +5,8 @@
  *
  *-------------------------------------------------------------------------
  */
-#ifndef RAFT_LIFE_H
-#define RAFT_LIFE_H
+#ifndef RAFT_GROUP_STATE_H
+#define RAFT_GROUP_STATE_H
 
 #include "raft_pg.h"
 
@@ -20,17 +20,17 @@ typedef enum RaftGroupState
 	RAFT_GROUP_FAILED			/* does not run: see error; needs raft_stop() or raft_start() */
 } RaftGroupState;
 
-typedef enum RaftLifeEvent
+typedef enum RaftGroupEvent
 {
-	RAFT_LIFE_START,			/* raft_start(), or the database's label */
-	RAFT_LIFE_STOP,				/* raft_stop(), or a drop */
-	RAFT_LIFE_NODE_READY,		/* the node worker has opened the log */
-	RAFT_LIFE_NODE_ENDED,
-	RAFT_LIFE_GAVE_UP,			/* the node worker failed, and a restart would not help */
-	RAFT_LIFE_WORKERS_GONE,		/* the last worker has exited after a stop */
-	RAFT_LIFE_DROP_UNDONE,		/* the drop was rolled back */
-	RAFT_LIFE_DROP_OF_FAILED_UNDONE
-} RaftLifeEvent;
+	RAFT_GROUP_EVENT_START,			/* raft_start(), or the database's label */
+	RAFT_GROUP_EVENT_STOP,				/* raft_stop(), or a drop */
+	RAFT_GROUP_EVENT_NODE_READY,		/* the node worker has opened the log */
+	RAFT_GROUP_EVENT_NODE_ENDED,
+	RAFT_GROUP_EVENT_GAVE_UP,			/* the node worker failed, and a restart would not help */
+	RAFT_GROUP_EVENT_WORKERS_GONE,		/* the last worker has exited after a stop */
+	RAFT_GROUP_EVENT_DROP_UNDONE,		/* the drop was rolled back */
+	RAFT_GROUP_EVENT_DROP_OF_FAILED_UNDONE
+} RaftGroupEvent;
 
 struct RaftGroup;
 
@@ -38,9 +38,9 @@ struct RaftGroup;
  * The only function that changes a group's state.  Returns false if the event has no effect in
  * the current state.  Caller must hold raft_shared->lock exclusively.
  */
-extern bool raft_life_event(struct RaftGroup *group, RaftLifeEvent event);
+extern bool raft_group_event(struct RaftGroup *group, RaftGroupEvent event);
 
 /* The state's name in the views. */
 extern const char *raft_group_state_name(RaftGroupState state);
 
-#endif							/* RAFT_LIFE_H */
+#endif							/* RAFT_GROUP_STATE_H */

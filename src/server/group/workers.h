@@ -31,8 +31,8 @@ extern void raft_worker_end_if_asked(void);
 extern PGDLLEXPORT void raft_launcher_main(Datum arg);
 extern PGDLLEXPORT void raft_node_main(Datum arg);	/* arg: database oid */
 extern PGDLLEXPORT void raft_flusher_main(Datum arg);	/* arg: database oid */
-extern PGDLLEXPORT void raft_copier_main(Datum arg);	/* arg: database oid; src/replication/snapshot */
+extern PGDLLEXPORT void raft_snapshot_main(Datum arg);	/* arg: database oid; src/replication/snapshot */
 extern PGDLLEXPORT void raft_applier_main(Datum arg);	/* arg: database oid; src/replication/apply */
-extern PGDLLEXPORT void raft_herald_main(Datum arg);	/* arg: database oid; src/session */
+extern PGDLLEXPORT void raft_notifier_main(Datum arg);	/* arg: database oid; src/session */
 
 #endif							/* RAFT_WORKERS_H */

@@ -193,7 +193,7 @@ raft_log_recover(RaftLogWriter *writer, RaftLogRecovery *recovery)
 	memset(recovery, 0, sizeof(RaftLogRecovery));
 	boot->term = meta->term;
 	boot->vote = meta->vote;
-	boot->promise = meta->promise;
+	boot->lease_length = meta->lease_length;
 	boot->first = meta->first_index;
 	boot->last = meta->last_index;
 	boot->base_term = meta->base_term;

@@ -187,7 +187,7 @@ static void
 follow_base(RaftLogWriter *writer, const RaftLogBase *base, RaftLogRecovery *recovery)
 {
 	bool		is_newer = base->known_in > writer->meta.term && !RAFT_HOST_MUTANT(LOG_SOURCE_TERM_LOST);
-	RaftWrite	write = {.term = is_newer ? base->known_in : writer->meta.term,.vote = is_newer ? 0 : writer->meta.vote,.promise = writer->meta.promise};
+	RaftWrite	write = {.term = is_newer ? base->known_in : writer->meta.term,.vote = is_newer ? 0 : writer->meta.vote,.lease_length = writer->meta.lease_length};
 
 	if (!raft_log_knows_base(recovery, base))
 		raft_log_begin_behind(writer, Max(write.term, base->term), write.vote, base);
@@ -364,7 +364,7 @@ raft_log_write(RaftLogWriter *writer, const RaftWrite *write, const char *record
 	meta.term = write->term;
 	if (write->vote != 0 || !RAFT_HOST_MUTANT(LOG_VOTE_KEPT))
 		meta.vote = write->vote;
-	meta.promise = write->promise;
+	meta.lease_length = write->lease_length;
 	pos = meta.tail;
 
 	/*

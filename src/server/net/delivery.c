@@ -81,7 +81,7 @@ check_frame(RaftStream *stream, const uint8 *frame, uint32 size)
 									message.from, message.boot, message.to, stream->caller.said.id,
 									stream->caller.said.boot, stream->self));
 	check_term(stream, message.term);
-	raft_promises_take(&stream->promises, stream->group, &message);
+	raft_high_water_take(&stream->promises, stream->group, &message);
 }
 
 void
@@ -131,7 +131,7 @@ raft_stream_end_session(RaftStream *stream)
 	whereToSendOutput = DestNone;
 	if (stream->news)
 		raft_group_wake_node(stream->group);	/* the last message may be that of a leader that resigns */
-	raft_promises_note(&stream->promises, stream->caller.said.id);
+	raft_high_water_note(&stream->promises, stream->caller.said.id);
 	proc_exit(0);
 }
 

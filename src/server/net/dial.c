@@ -52,7 +52,7 @@ receive_notice(void *arg, const PGresult *result)
 	char		text[256];
 
 	raft_copy_one_line(text, sizeof(text), PQresultErrorMessage(result));
-	if (raft_reminder_due(&link->trouble, text))
+	if (raft_log_throttle_due(&link->trouble, text))
 		ereport(LOG, (errmsg("message of Raft node \"%s\": %s", link->name, text)));
 }
 

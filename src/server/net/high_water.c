@@ -23,7 +23,7 @@
  * earlier one, whose committed entries this leader has.
  */
 void
-raft_promises_take(RaftPromises *promises, RaftGroup *group, const RaftMessage *message)
+raft_high_water_take(RaftHighWater *promises, RaftGroup *group, const RaftMessage *message)
 {
 	RaftIndex	committed = pg_atomic_read_u64(&group->ready);
 
@@ -36,14 +36,14 @@ raft_promises_take(RaftPromises *promises, RaftGroup *group, const RaftMessage *
 }
 
 static bool
-has_news(const RaftPromises *promises)
+has_news(const RaftHighWater *promises)
 {
 	return promises->acknowledged > promises->noted_acknowledged ||
 		promises->term > promises->noted_term;
 }
 
 void
-raft_promises_note(RaftPromises *promises, RaftNodeId sender)
+raft_high_water_note(RaftHighWater *promises, RaftNodeId sender)
 {
 	if (!has_news(promises))
 		return;
@@ -55,7 +55,7 @@ raft_promises_note(RaftPromises *promises, RaftNodeId sender)
 }
 
 long
-raft_promises_note_when_due(RaftPromises *promises, RaftNodeId sender)
+raft_high_water_note_when_due(RaftHighWater *promises, RaftNodeId sender)
 {
 	RaftTime	since;
 
@@ -64,6 +64,6 @@ raft_promises_note_when_due(RaftPromises *promises, RaftNodeId sender)
 	since = raft_now() - promises->noted_at;
 	if (since < NOTE_INTERVAL)
 		return (long) ((NOTE_INTERVAL - since + 999) / 1000);
-	raft_promises_note(promises, sender);
+	raft_high_water_note(promises, sender);
 	return has_news(promises) ? (long) (NOTE_INTERVAL / 1000) : -1;
 }

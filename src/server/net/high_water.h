@@ -5,30 +5,30 @@
  *
  *-------------------------------------------------------------------------
  */
-#ifndef RAFT_PROMISES_H
-#define RAFT_PROMISES_H
+#ifndef RAFT_HIGH_WATER_H
+#define RAFT_HIGH_WATER_H
 
 #include "server/group/group.h"
 
-typedef struct RaftPromises
+typedef struct RaftHighWater
 {
 	RaftIndex	acknowledged;	/* last committed entry that it has acknowledged */
 	RaftTerm	term;
 	RaftIndex	noted_acknowledged; /* the values in raft.peers */
 	RaftTerm	noted_term;
 	RaftTime	noted_at;
-} RaftPromises;
+} RaftHighWater;
 
 /* Updates the promises from a message of the sender. */
-extern void raft_promises_take(RaftPromises *promises, RaftGroup *group, const RaftMessage *message);
+extern void raft_high_water_take(RaftHighWater *promises, RaftGroup *group, const RaftMessage *message);
 
 /* Writes changes to raft.peers.  Must be called outside a transaction. */
-extern void raft_promises_note(RaftPromises *promises, RaftNodeId sender);
+extern void raft_high_water_note(RaftHighWater *promises, RaftNodeId sender);
 
 /*
  * Same, but only if the last time was a while ago.  Returns the milliseconds until the next call
  * is due, -1 if there is nothing to write.
  */
-extern long raft_promises_note_when_due(RaftPromises *promises, RaftNodeId sender);
+extern long raft_high_water_note_when_due(RaftHighWater *promises, RaftNodeId sender);
 
-#endif							/* RAFT_PROMISES_H */
+#endif							/* RAFT_HIGH_WATER_H */

@@ -133,7 +133,7 @@ set_next_attempt(RaftLink *link, RaftTime now, RaftTime when)
 {
 	link->deadline = when;
 	link->stats.next_attempt = GetCurrentTimestamp() + (when > now ? (TimestampTz) (when - now) : 0);
-	if (raft_mutant("impatient"))
+	if (raft_injected("impatient"))
 		link->deadline = Min(when, now + HURRY_GAP);
 }
 
@@ -175,7 +175,7 @@ raft_link_end_attempt(RaftLink *link, RaftTime now, const RaftStreamError *failu
 	if (was_open && now - link->since >= MIN_LIFE)
 	{
 		link->backoff_ms = MIN_BACKOFF_MS;
-		(void) raft_reminder_end(&link->trouble);
+		(void) raft_log_throttle_end(&link->trouble);
 	}
 	if (link->conn != NULL && !was_open)
 		link->turn++;			/* try the next address next time, .. */
@@ -185,7 +185,7 @@ raft_link_end_attempt(RaftLink *link, RaftTime now, const RaftStreamError *failu
 	back_off(link, now, refused && same && !raft_stream_error_passes(failure) ?
 			 MAX_REFUSED_BACKOFF_MS : MAX_BACKOFF_MS);
 
-	if (raft_reminder_due(&link->trouble, error))
+	if (raft_log_throttle_due(&link->trouble, error))
 	{
 		link->said_open = false;
 		ereport(LOG,
@@ -339,7 +339,7 @@ raft_link_timeout(RaftLink *link, RaftTime now)
 }
 
 void
-raft_link_hurry(RaftLink *link, RaftTime now)
+raft_link_reconnect_now(RaftLink *link, RaftTime now)
 {
 	RaftTime	soonest = Max(now, link->attempted + HURRY_GAP);
 
@@ -354,7 +354,7 @@ raft_link_want(RaftLink *link, RaftTime now)
 {
 	link->wanted = now;
 	if (link->stats.link == RAFT_LINK_WAITING && link->deadline == 0)
-		raft_link_hurry(link, now);
+		raft_link_reconnect_now(link, now);
 }
 
 void
@@ -374,7 +374,7 @@ raft_link_set_place(RaftLink *link, RaftPlace place, const char *conninfo, RaftT
 		return;
 	link->broke = link->broke || link->stats.link == RAFT_LINK_STREAMING;
 	raft_link_close(link);
-	raft_link_hurry(link, now);
+	raft_link_reconnect_now(link, now);
 }
 
 /* --- sending --- */

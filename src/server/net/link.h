@@ -80,7 +80,7 @@ typedef struct RaftLink
 	bool		socket_changed;
 
 	RaftLinkStats stats;
-	RaftReminder trouble;		/* problem that was logged last */
+	RaftLogThrottle trouble;		/* problem that was logged last */
 	bool		said_open;		/* the last line logged says that the stream is open */
 } RaftLink;
 
@@ -99,7 +99,7 @@ extern void raft_link_advance(RaftLink *link, RaftTime now);
 extern void raft_link_timeout(RaftLink *link, RaftTime now);
 
 /* Brings the next attempt forward, and resets the back-off. */
-extern void raft_link_hurry(RaftLink *link, RaftTime now);
+extern void raft_link_reconnect_now(RaftLink *link, RaftTime now);
 
 /* Dials a guest, or keeps its stream open, because there is a message for it. */
 extern void raft_link_want(RaftLink *link, RaftTime now);

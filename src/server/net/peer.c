@@ -170,7 +170,7 @@ configure_member(RaftPeers *peers, const RaftMemberInfo *member, RaftTime now)
 	conninfo[member->conninfo_size] = '\0';
 	raft_link_set_place(link, RAFT_PLACE_CONFIGURED, conninfo, now);
 	if (raft_link_deadline(link) == 0)
-		raft_link_hurry(link, now); /* it was an idle guest */
+		raft_link_reconnect_now(link, now); /* it was an idle guest */
 }
 
 void
@@ -211,12 +211,12 @@ raft_peers_set_position(RaftPeers *peers, RaftIndex last, RaftTerm term)
 }
 
 void
-raft_peers_hurry(RaftPeers *peers)
+raft_peers_reconnect_now(RaftPeers *peers)
 {
 	for (int i = 0; i < peers->n_links; i++)
 	{
 		if (!peers->links[i].guest)
-			raft_link_hurry(&peers->links[i], raft_now());
+			raft_link_reconnect_now(&peers->links[i], raft_now());
 	}
 }
 
@@ -240,7 +240,7 @@ raft_peers_greet(RaftPeers *peers, const RaftArrival *arrival)
 		raft_link_set_place(link, RAFT_PLACE_SAID, arrival->place, now);
 	}
 	link->wanted = now;
-	raft_link_hurry(link, now);
+	raft_link_reconnect_now(link, now);
 }
 
 /* --- sending --- */

@@ -68,7 +68,7 @@ extern void raft_peers_configure(RaftPeers *peers, const RaftMemberInfo *members
 extern void raft_peers_set_position(RaftPeers *peers, RaftIndex last, RaftTerm term);
 
 /* Ends the back-off of all members. */
-extern void raft_peers_hurry(RaftPeers *peers);
+extern void raft_peers_reconnect_now(RaftPeers *peers);
 
 /*
  * Dials the sender of a new incoming stream at once, since it is evidently alive.  If it is not

@@ -31,7 +31,7 @@ typedef struct Place
 	Oid			database;		/* InvalidOid = unused */
 	RaftNodeId	sender;			/* 0 = unknown */
 	RaftStreamRefusal refusal;
-	RaftReminder reminder;
+	RaftLogThrottle throttle;
 } Place;
 
 typedef struct Refusals
@@ -109,7 +109,7 @@ raft_refusals_note(RaftNodeId sender, const char *reason)
 		place = take_place(sender);
 	place->refusal.last = GetCurrentTimestamp();
 	strlcpy(place->refusal.reason, reason, length + 1);
-	due = raft_reminder_due(&place->reminder, reason);
+	due = raft_log_throttle_due(&place->throttle, reason);
 	LWLockRelease(refusals->lock);
 	return due;
 }

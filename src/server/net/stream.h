@@ -39,7 +39,7 @@ typedef struct RaftStream
 	bool		news;			/* the node worker must be woken */
 	RaftEntry  *entries;		/* scratch for the check */
 
-	RaftPromises promises;
+	RaftHighWater promises;
 } RaftStream;
 
 /* Results of raft_stream_deliver(). */

@@ -155,7 +155,7 @@ is_same_place(const RaftMemberInfo *member, const char *conninfo)
  * with its log, and the new one takes its place.
  */
 static void
-want_new(const RaftMembers *active, Wanted *wanted, const RaftWish *wish)
+want_new(const RaftMembers *active, Wanted *wanted, const RaftMemberRequest *wish)
 {
 	RaftMemberInfo *member;
 
@@ -181,7 +181,7 @@ want_new(const RaftMembers *active, Wanted *wanted, const RaftWish *wish)
 }
 
 static void
-want_other(const RaftMemberInfo *is, Wanted *wanted, RaftWish *wish)
+want_other(const RaftMemberInfo *is, Wanted *wanted, RaftMemberRequest *wish)
 {
 	RaftMemberInfo *member = find_wanted(wanted, is->id);
 
@@ -199,13 +199,13 @@ want_other(const RaftMemberInfo *is, Wanted *wanted, RaftWish *wish)
 }
 
 static void
-want(const RaftMembers *active, Wanted *wanted, RaftWish *wish)
+want(const RaftMembers *active, Wanted *wanted, RaftMemberRequest *wish)
 {
 	const RaftMemberInfo *member = find_name(active, wish->name);
 
 	wish->id = 0;
 	wish->goal = wish->role;
-	if (wish->kind == RAFT_WISH_JOINS)
+	if (wish->kind == RAFT_MEMBER_ADD)
 	{
 		want_new(active, wanted, wish);
 		return;
@@ -216,7 +216,7 @@ want(const RaftMembers *active, Wanted *wanted, RaftWish *wish)
 				 errmsg("the group has no node \"%s\"", wish->name),
 				 errhint("See raft.members.")));
 	wish->id = member->id;
-	if (wish->kind == RAFT_WISH_IS)
+	if (wish->kind == RAFT_MEMBER_ALTER)
 		want_other(member, wanted, wish);
 	else
 	{
@@ -226,7 +226,7 @@ want(const RaftMembers *active, Wanted *wanted, RaftWish *wish)
 }
 
 static bool
-is_wished(const RaftWishes *wishes, RaftNodeId id)
+is_wished(const RaftMemberRequests *wishes, RaftNodeId id)
 {
 	for (int i = 0; i < wishes->n; i++)
 	{
@@ -237,9 +237,9 @@ is_wished(const RaftWishes *wishes, RaftNodeId id)
 }
 
 static void
-want_all(const RaftMembers *active, Wanted *wanted, RaftWishes *wishes)
+want_all(const RaftMembers *active, Wanted *wanted, RaftMemberRequests *wishes)
 {
-	wanted->n = raft_change_wanted(active, wanted->member);
+	wanted->n = raft_confchange_wanted(active, wanted->member);
 	for (int i = 0; i < wishes->n; i++)
 		want(active, wanted, &wishes->of[i]);
 	for (uint32 i = 0; wishes->others_go && i < active->n; i++)
@@ -252,40 +252,40 @@ want_all(const RaftMembers *active, Wanted *wanted, RaftWishes *wishes)
 }
 
 /* The configuration that says what is wanted, if it is NEEDED; LATER: ask again when there is another one. */
-static RaftChange
-compose(const Active *active, RaftWishes *wishes, RaftMembers *next)
+static RaftConfChange
+compose(const Active *active, RaftMemberRequests *wishes, RaftMembers *next)
 {
 	Wanted		wanted;
-	RaftChange	change;
+	RaftConfChange	change;
 
 	want_all(&active->members, &wanted, wishes);
-	change = raft_change_begin(&active->members, wanted.member, wanted.n, next);
-	if (change == RAFT_CHANGE_NO_LEADER)
+	change = raft_confchange_begin(&active->members, wanted.member, wanted.n, next);
+	if (change == RAFT_CONFCHANGE_NO_LEADER)
 		ereport(ERROR,
 				(errcode(ERRCODE_OBJECT_NOT_IN_PREREQUISITE_STATE),
 				 errmsg("no node would be left that can lead the group"),
 				 errdetail("At least one member has to vote, and to have the data."),
 				 errhint("raft_stop() stops a node; raft_leave() discards it.")));
-	if (change == RAFT_CHANGE_WITNESS)
+	if (change == RAFT_CONFCHANGE_WITNESS)
 		ereport(ERROR,
 				(errcode(ERRCODE_FEATURE_NOT_SUPPORTED),
 				 errmsg("a witness cannot become another member, nor another member a witness"),
 				 errdetail("A witness has none of the data."),
 				 errhint("Remove the node, and let it join anew.")));
-	if (change == RAFT_CHANGE_TOO_MANY ||
-		(change == RAFT_CHANGE_NEEDED && next->n > (uint32) raft_max_members))
+	if (change == RAFT_CONFCHANGE_TOO_MANY ||
+		(change == RAFT_CONFCHANGE_NEEDED && next->n > (uint32) raft_max_members))
 		ereport(ERROR,
 				(errcode(ERRCODE_CONFIGURATION_LIMIT_EXCEEDED),
 				 errmsg("too many members for this server"),
 				 errdetail("Until a change is complete, those that leave and those that join are members together."),
 				 errhint("Increase \"raft_pg.max_members\" (currently %d, at most %d) on every server, or change the members in several steps.",
 						 raft_max_members, RAFT_MAX_MEMBERS)));
-	if (change != RAFT_CHANGE_NEEDED && change != RAFT_CHANGE_NONE && change != RAFT_CHANGE_LATER)
+	if (change != RAFT_CONFCHANGE_NEEDED && change != RAFT_CONFCHANGE_NONE && change != RAFT_CONFCHANGE_LATER)
 		elog(ERROR, "unexpected answer %d to a change of the members", (int) change);
 
-	for (int i = 0; i < wishes->n && change == RAFT_CHANGE_NEEDED; i++)
+	for (int i = 0; i < wishes->n && change == RAFT_CONFCHANGE_NEEDED; i++)
 	{
-		if (wishes->of[i].kind == RAFT_WISH_JOINS)
+		if (wishes->of[i].kind == RAFT_MEMBER_ADD)
 			wishes->of[i].id = next->highest_id;
 	}
 	return change;
@@ -361,7 +361,7 @@ propose(RaftGroup *group, uint64 version, const RaftMembers *next, RaftTime dead
 }
 
 void
-raft_change_members(RaftGroup *group, RaftWishes *wishes, RaftTime deadline)
+raft_change_members(RaftGroup *group, RaftMemberRequests *wishes, RaftTime deadline)
 {
 	Active	   *active = palloc(sizeof(Active));
 	RaftMembers next;
@@ -373,9 +373,9 @@ raft_change_members(RaftGroup *group, RaftWishes *wishes, RaftTime deadline)
 		read_active(group, active);
 		switch (compose(active, wishes, &next))
 		{
-			case RAFT_CHANGE_NONE:
+			case RAFT_CONFCHANGE_NONE:
 				return;
-			case RAFT_CHANGE_LATER:
+			case RAFT_CONFCHANGE_LATER:
 				if (!await_other_config(group, active->version, deadline))
 					report_other_change(group);
 				break;
@@ -396,7 +396,7 @@ typedef enum Verdict
 } Verdict;
 
 static bool
-is_as_wanted(const RaftMembers *members, const RaftWishes *wishes)
+is_as_wanted(const RaftMembers *members, const RaftMemberRequests *wishes)
 {
 	for (int i = 0; i < wishes->n; i++)
 	{
@@ -414,7 +414,7 @@ is_as_wanted(const RaftMembers *members, const RaftWishes *wishes)
 }
 
 static Verdict
-judge(RaftGroup *group, const RaftWishes *wishes)
+judge(RaftGroup *group, const RaftMemberRequests *wishes)
 {
 	Active	   *active = palloc(sizeof(Active));
 	Verdict		verdict = WISH_WAITS;
@@ -432,7 +432,7 @@ judge(RaftGroup *group, const RaftWishes *wishes)
 
 /* The group of this database does not run any more: because this node was to go, perhaps. */
 static void
-check_stopped(RaftGroup *group, const RaftWishes *wishes)
+check_stopped(RaftGroup *group, const RaftMemberRequests *wishes)
 {
 	RaftNodeRow row;
 
@@ -456,7 +456,7 @@ is_running(RaftGroup *group)
 }
 
 static Verdict
-await_verdict(RaftGroup *group, const RaftWishes *wishes, RaftTime deadline)
+await_verdict(RaftGroup *group, const RaftMemberRequests *wishes, RaftTime deadline)
 {
 	uint32		wait_event = raft_wait_event_new("RaftMembers");
 	Verdict		verdict;
@@ -470,7 +470,7 @@ await_verdict(RaftGroup *group, const RaftWishes *wishes, RaftTime deadline)
 }
 
 void
-raft_await_change(RaftGroup *group, const RaftWishes *wishes, RaftTime deadline)
+raft_await_change(RaftGroup *group, const RaftMemberRequests *wishes, RaftTime deadline)
 {
 	volatile Verdict verdict = WISH_WAITS;
 

@@ -5,22 +5,22 @@
  *
  *-------------------------------------------------------------------------
  */
-#ifndef RAFT_CLIENT_CHANGE_H
-#define RAFT_CLIENT_CHANGE_H
+#ifndef RAFT_CLIENT_CONFCHANGE_H
+#define RAFT_CLIENT_CONFCHANGE_H
 
 #include "server/group/group.h"
 
-typedef enum RaftWishKind
+typedef enum RaftMemberRequestKind
 {
-	RAFT_WISH_JOINS,			/* a new member */
-	RAFT_WISH_IS,				/* a member that gets another place or role */
-	RAFT_WISH_GOES
-} RaftWishKind;
+	RAFT_MEMBER_ADD,			/* a new member */
+	RAFT_MEMBER_ALTER,				/* a member that gets another place or role */
+	RAFT_MEMBER_REMOVE
+} RaftMemberRequestKind;
 
 /* What is wanted of one member. */
-typedef struct RaftWish
+typedef struct RaftMemberRequest
 {
-	RaftWishKind kind;
+	RaftMemberRequestKind kind;
 	const char *name;
 	const char *conninfo;		/* checked and normalized; NULL = its present one */
 	uint8		role;			/* VOTER or LEARNER, WITNESS or not; 0 = its present one */
@@ -28,23 +28,23 @@ typedef struct RaftWish
 
 	RaftNodeId	id;				/* found out by raft_change_members(); 0 = nobody is meant any more */
 	uint8		goal;			/* likewise: its flags when all is done; 0 = none */
-} RaftWish;
+} RaftMemberRequest;
 
-typedef struct RaftWishes
+typedef struct RaftMemberRequests
 {
 	int			n;
-	RaftWish   *of;
+	RaftMemberRequest   *of;
 	bool		others_go;		/* voters that are not among them leave */
-} RaftWishes;
+} RaftMemberRequests;
 
 /*
  * Has the leader, which this node must be, write into the log what is wanted; returns once that is
  * committed, or when there was nothing to change.  The group then gets there by itself.
  */
-extern void raft_change_members(RaftGroup *group, RaftWishes *wishes, RaftTime deadline);
+extern void raft_change_members(RaftGroup *group, RaftMemberRequests *wishes, RaftTime deadline);
 
 /* Waits until it has got there.  ERROR 57014 at the deadline, 55000 when somebody has wanted something else since. */
-extern void raft_await_change(RaftGroup *group, const RaftWishes *wishes, RaftTime deadline);
+extern void raft_await_change(RaftGroup *group, const RaftMemberRequests *wishes, RaftTime deadline);
 
 /* What becomes of a member with these flags, in words; NULL = it stays what it is. */
 extern const char *raft_member_change(uint8 flags, bool is_joint);
@@ -59,4 +59,4 @@ extern char *raft_describe_change(RaftGroup *group);
  */
 #define RAFT_COMPOSED_HEADER	sizeof(uint64)
 
-#endif							/* RAFT_CLIENT_CHANGE_H */
+#endif							/* RAFT_CLIENT_CONFCHANGE_H */

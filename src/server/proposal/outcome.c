@@ -149,19 +149,19 @@ check_quorum_room(RaftGroup *group)
 static void
 report_not_taken(RaftGroup *group)
 {
-	RaftStanding standing;
+	RaftLeadership leadership;
 	char	   *awaited = raft_describe_awaited(group);
 
-	raft_group_get_standing(group, &standing);
-	if (!standing.stale)
+	raft_group_get_leadership(group, &leadership);
+	if (!leadership.stale)
 		check_quorum_room(group);
-	if (standing.stale || (standing.is_leader && awaited == NULL))
+	if (leadership.stale || (leadership.is_leader && awaited == NULL))
 		ereport(ERROR,
 				(errcode(ERRCODE_CANNOT_CONNECT_NOW),
 				 errmsg("the node worker of this server did not take the command in time"),
 				 errdetail("The command was not appended.  The process with PID %d %s.",
 						   (int) group->worker_pid[RAFT_WORKER_NODE],
-						   standing.stale ? "stands still" : "leads the group, and is busy"),
+						   leadership.stale ? "stands still" : "leads the group, and is busy"),
 				 errhint("See what that process waits for, and whether its disk is slow.")));
 	if (awaited != NULL)
 		ereport(ERROR,
@@ -185,7 +185,7 @@ describe_held(RaftGroup *group)
 	RaftGroupStatus *status = palloc(sizeof(RaftGroupStatus));
 
 	raft_group_get_status(group, status);
-	return raft_group_describe_held(group, &status->held);
+	return raft_describe_retention(group, &status->held);
 }
 
 /*

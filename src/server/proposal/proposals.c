@@ -99,7 +99,7 @@ raft_proposals_abandon(RaftGroup *group)
 	LWLockAcquire(group->proposal_lock, LW_EXCLUSIVE);
 	raft_queue_close(group->queue);
 	LWLockRelease(group->proposal_lock);
-	raft_stop_point("abandoning");
+	raft_injection_point("abandoning");
 
 	raft_slots_abandon(group->slots);
 	raft_queue_wake_writers(group->queue);
@@ -129,7 +129,7 @@ raft_proposals_take(RaftGroup *group, RaftTaken *taken, int max, Size max_bytes)
 	Size		bytes = 0;
 	int			n = 0;
 
-	raft_stop_point("take");
+	raft_injection_point("take");
 
 	while (n < max && (command = raft_queue_next(group->queue, &item_size)) != NULL)
 	{

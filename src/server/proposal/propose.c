@@ -197,7 +197,7 @@ await_outcome(RaftGroup *group, const Proposal *proposal)
 						 WL_LATCH_SET | WL_EXIT_ON_PM_DEATH | (timeout >= 0 ? WL_TIMEOUT : 0),
 						 timeout, outcome_wait_event(group));
 		ResetLatch(MyLatch);
-		raft_stop_point("awaiting");
+		raft_injection_point("awaiting");
 		if (ProcDiePending && INTERRUPTS_CAN_BE_PROCESSED())
 			end_session(group);
 		CHECK_FOR_INTERRUPTS();
@@ -219,7 +219,7 @@ queue_command(RaftGroup *group, const Proposal *proposal, RaftProposalResult *re
 		if (!raft_proposals_await_room(group, proposal->size, proposal->deadline))
 			return false;
 	}
-	raft_stop_point("queued");
+	raft_injection_point("queued");
 	raft_group_wake_node(group);
 	raft_waiting_begin(RAFT_WAITING_COMMAND, 0);
 	return true;

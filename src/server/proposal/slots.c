@@ -267,7 +267,7 @@ raft_slot_applied(RaftSlots *slots, const RaftOrigin *origin, RaftIndex index, R
 	result.outcome = (sqlstate == 0) ? RAFT_OUTCOME_APPLIED : RAFT_OUTCOME_FAILED;
 	if (sqlstate != 0)
 		put_message(slots, origin, message ? message : "");
-	raft_stop_point("telling");
+	raft_injection_point("telling");
 
 	slot = lock_slot(slots, origin, IN(SLOT_PLACED) | IN(SLOT_FORWARDED));
 	if (slot != NULL)
@@ -387,7 +387,7 @@ raft_slot_leave(RaftSlots *slots, RaftOutcome if_withdrawn, RaftProposalResult *
 		result->outcome = RAFT_OUTCOME_UNKNOWN;
 	slot->phase = SLOT_FREE;
 	SpinLockRelease(&slot->mutex);
-	raft_stop_point("left");
+	raft_injection_point("left");
 
 	/* nobody writes the message until this backend proposes again */
 	if (result->outcome == RAFT_OUTCOME_FAILED)

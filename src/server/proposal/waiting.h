@@ -21,7 +21,7 @@ typedef enum RaftWaitingFor
 	RAFT_WAITING_ENTRY,			/* raft_wait(): for the entry at index */
 	RAFT_WAITING_READ,			/* until it is known which entry a read needs */
 	RAFT_WAITING_MEMBERS,		/* until a change of the members is complete */
-	RAFT_WAITING_GATE,			/* until this node, as leader, accepts transactions */
+	RAFT_WAITING_FENCE,			/* until this node, as leader, accepts transactions */
 	RAFT_WAITING_COMMIT			/* for the entry of its transaction, and then for its turn */
 } RaftWaitingFor;
 

@@ -16,12 +16,12 @@ interrupt_holder(World *world, Server *server, uint64_t transaction, RaftIndex i
 	for (uint32_t i = 0; i < world->n_sessions; i++)
 	{
 		Session    *session = &server->sessions[i];
-		RaftPromiseState state = server->turns->promise[i].state;
+		RaftPendingState state = server->turns->pending[i].state;
 
 		if (session->xid != transaction)
 			continue;
-		lab_check(world->lab, !session->promised || session->step >= SESSION_ABORTS ||
-				  (state != RAFT_PROMISE_PLACED && state != RAFT_PROMISE_AGREED),
+		lab_check(world->lab, !session->pending_group || session->step >= SESSION_ABORTS ||
+				  (state != RAFT_PENDING_PLACED && state != RAFT_PENDING_AGREED),
 				  "s%u: entry %llu needs a row of a transaction that comes later", server->id, ULL(index));
 		session->interrupted = true;
 	}
@@ -65,46 +65,46 @@ commit(World *world, Server *server, RaftIndex index)
 
 /* Snapshots that were taken during the last transaction of the applier can have the same next number as later ones. */
 static void
-open_gate(Server *server)
+open_fence(Server *server)
 {
 	Database   *database = &server->database;
 	uint64_t	own;
 
-	if (!HOST_MUTANT(TURN_GATE_UNMARKED))
+	if (!HOST_MUTANT(TURN_FENCE_UNMARKED))
 	{
 		own = database_begin(database);
 		database_record(database, own, 0);
 		database_show(database, own, false);
 	}
-	raft_gate_open(server->turns, database->next);
+	raft_fence_open(server->turns, database->next);
 }
 
 void
 applier_step(World *world, Server *server)
 {
-	RaftTurns  *turns = server->turns;
+	RaftCommitOrder  *turns = server->turns;
 	const Entry *entry;
 
 	if (server->installed != 0)
 	{
 		if (server->installed > turns->ready)
-			raft_turns_installed(turns, server->installed);
-		else if (server->installed <= raft_turns_applier_end(turns))
-			raft_turns_applied(turns, server->installed);
+			raft_commit_order_installed(turns, server->installed);
+		else if (server->installed <= raft_commit_order_applier_end(turns))
+			raft_commit_order_applied(turns, server->installed);
 		else
 			return;
 		server->installed = 0;
 	}
 	else if (server->applying != 0)
 	{
-		raft_turns_applied(turns, server->applying);
+		raft_commit_order_applied(turns, server->applying);
 		server->applying = 0;
 	}
 	else if (server->executing != 0)
 		commit(world, server, turns->visible + 1);
-	else if (raft_gate_can_open(turns))
-		open_gate(server);
-	else if (raft_turns_applier_end(turns) > turns->visible)
+	else if (raft_fence_can_open(turns))
+		open_fence(server);
+	else if (raft_commit_order_applier_end(turns) > turns->visible)
 	{
 		entry = server_entry(world, server, turns->visible + 1);
 		if (entry->transaction == NULL)

@@ -64,7 +64,7 @@ server_publish(World *world, Server *server)
 	for (RaftIndex index = world->oracle.last + 1; index <= server->commit; index++)
 		oracle_committed(world, server, index);
 	if (ready > server->turns->ready)
-		raft_turns_committed(server->turns, ready, term_at, server);
+		raft_commit_order_committed(server->turns, ready, term_at, server);
 }
 
 static void
@@ -74,7 +74,7 @@ depose(World *world, Server *server, RaftTerm term)
 	{
 		lab_trace(world->lab, "s%u is deposed by term %llu", server->id, ULL(term));
 		server->leads = false;
-		raft_gate_depose(server->turns);
+		raft_fence_depose(server->turns);
 	}
 	server->term = raft_max(server->term, term);
 }
@@ -85,11 +85,11 @@ static void
 place(World *world, Server *server, uint32_t session, Transaction *transaction)
 {
 	if (!server->leads)
-		raft_promise_refused(server->turns, session);
-	else if (raft_promise_may_place(server->turns, session, server->term))
+		raft_pending_refused(server->turns, session);
+	else if (raft_pending_may_place(server->turns, session, server->term))
 	{
 		server_append(server, server->last + 1, (Entry) {server->term, transaction});
-		raft_promise_placed(server->turns, session, server->last);
+		raft_pending_placed(server->turns, session, server->last);
 		lab_trace(world->lab, "s%u places transaction %llu at %llu", server->id, ULL(transaction->number), ULL(server->last));
 	}
 }
@@ -152,7 +152,7 @@ server_campaign(World *world, Server *server, uint32_t reachable)
 			depose(world, &world->servers[i], term);
 	server->leads = true;
 	server_append(server, server->last + 1, (Entry) {.term = term});
-	raft_gate_lead(server->turns, term, server->last);
+	raft_fence_lead(server->turns, term, server->last);
 	lab_trace(world->lab, "s%u leads in term %llu, from entry %llu on", server->id, ULL(term), ULL(server->last));
 	return true;
 }
@@ -248,7 +248,7 @@ static bool
 outlasts_copy(const Server *server, const Session *session)
 {
 	return session->step == SESSION_WAITS && session->xid % 4 != 0 &&
-		server->turns->promise[session->number].state == RAFT_PROMISE_PLACED;
+		server->turns->pending[session->number].state == RAFT_PENDING_PLACED;
 }
 
 /*
@@ -322,7 +322,7 @@ server_start(World *world, Server *server)
 	lab_check(world->lab, visible + 1 >= server->first, "s%u has dropped entries that it must apply again", server->id);
 	server->up = true;
 	server->commit = visible;
-	raft_turns_init(server->turns, world->n_sessions, visible);
+	raft_commit_order_init(server->turns, world->n_sessions, visible);
 	lab_trace(world->lab, "s%u starts with entries up to %llu, of which %llu have taken effect", server->id,
 			  ULL(server->last), ULL(visible));
 	oracle_check_rows(world, server, visible);
@@ -339,19 +339,19 @@ server_restart_worker(World *world, Server *server)
 	{
 		RaftIndex	index = server->last;
 
-		if (server->leads && server->turns->term == server->turns->promise[server->taken_from].term &&
+		if (server->leads && server->turns->term == server->turns->pending[server->taken_from].term &&
 			rng_percent(world->rng, 50))
 			server_append(server, ++index, (Entry) {server->term, server->taken});
 		while (index >= server->first && server->log[index].transaction != server->taken)
 			index--;
 		if (index >= server->first)
-			raft_promise_placed(server->turns, server->taken_from, index);
+			raft_pending_placed(server->turns, server->taken_from, index);
 		else
-			raft_promise_refused(server->turns, server->taken_from);
+			raft_pending_refused(server->turns, server->taken_from);
 		server->taken = NULL;
 	}
 	server->leads = false;
-	raft_gate_depose(server->turns);
+	raft_fence_depose(server->turns);
 	while (server->n_queued > 0)
 		server_take(world, server);
 }

@@ -60,7 +60,7 @@ world_init(World *world, Lab *lab, uint32_t servers, uint32_t sessions)
 		server->id = (RaftNodeId) i;
 		server->term = 1;
 		server->database.next = 1;
-		server->turns = run_alloc(raft_turns_size(sessions));
+		server->turns = run_alloc(raft_commit_order_size(sessions));
 		for (uint32_t s = 0; s < sessions; s++)
 			server->sessions[s].number = s;
 		server_install(server, &start, 0, 1, (Entry) {.term = 1});

@@ -17,98 +17,98 @@ term_at(void *log, RaftIndex index)
 }
 
 static void
-commit(RaftTurns *turns, RaftIndex ready, RaftIndex newer)
+commit(RaftCommitOrder *turns, RaftIndex ready, RaftIndex newer)
 {
-	raft_turns_committed(turns, ready, term_at, &newer);
+	raft_commit_order_committed(turns, ready, term_at, &newer);
 }
 
 /* Some sessions on a node that leads in term 2; its first entry, 5, is visible.  The next transaction is 100. */
-static RaftTurns *
+static RaftCommitOrder *
 begin(void)
 {
-	RaftTurns  *turns = run_alloc(raft_turns_size(RAFT_BATCH_PER_TURN + 1));
+	RaftCommitOrder  *turns = run_alloc(raft_commit_order_size(RAFT_BATCH_PER_WAITER + 1));
 
-	raft_turns_init(turns, RAFT_BATCH_PER_TURN + 1, 4);
-	raft_gate_lead(turns, 2, 5);
+	raft_commit_order_init(turns, RAFT_BATCH_PER_WAITER + 1, 4);
+	raft_fence_lead(turns, 2, 5);
 	commit(turns, 5, 9);
-	raft_turns_applied(turns, 5);
-	raft_gate_open(turns, 100);
+	raft_commit_order_applied(turns, 5);
+	raft_fence_open(turns, 100);
 	return turns;
 }
 
 static RaftVerdict
-try(RaftTurns *turns, uint32_t session, uint64_t transaction, uint64_t snapshot, uint64_t since)
+try(RaftCommitOrder *turns, uint32_t session, uint64_t transaction, uint64_t snapshot, uint64_t since)
 {
-	return raft_promise_give(turns, session, &(RaftPasser) {transaction, snapshot, since});
+	return raft_pending_begin(turns, session, &(RaftCommitter) {transaction, snapshot, since});
 }
 
 static void
-give(Lab *lab, RaftTurns *turns, uint32_t session, RaftIndex index)
+give(Lab *lab, RaftCommitOrder *turns, uint32_t session, RaftIndex index)
 {
-	lab_check(lab, try(turns, session, 100 + session, RAFT_ANY_SNAPSHOT, RAFT_NOT_SINCE) == RAFT_VERDICT_GIVEN, "refused");
-	lab_check(lab, raft_promise_may_place(turns, session, 2), "not placed");
-	raft_promise_placed(turns, session, index);
+	lab_check(lab, try(turns, session, 100 + session, RAFT_ANY_SNAPSHOT, RAFT_NOT_SINCE) == RAFT_VERDICT_ACCEPTED, "refused");
+	lab_check(lab, raft_pending_may_place(turns, session, 2), "not placed");
+	raft_pending_placed(turns, session, index);
 }
 
 static void
-gate_has_a_floor(Lab *lab)
+fence_has_a_floor(Lab *lab)
 {
-	RaftTurns  *turns = begin();
+	RaftCommitOrder  *turns = begin();
 
 	lab_check(lab, try(turns, 0, 99, RAFT_ANY_SNAPSHOT, RAFT_NOT_SINCE) == RAFT_VERDICT_TOO_OLD, "has written too early");
 	lab_check(lab, try(turns, 0, 100, 99, RAFT_NOT_SINCE) == RAFT_VERDICT_TOO_OLD, "has read too early");
-	lab_check(lab, try(turns, 0, 100, 100, RAFT_NOT_SINCE) == RAFT_VERDICT_GIVEN, "is new enough");
-	raft_gate_depose(turns);
+	lab_check(lab, try(turns, 0, 100, 100, RAFT_NOT_SINCE) == RAFT_VERDICT_ACCEPTED, "is new enough");
+	raft_fence_depose(turns);
 	lab_check(lab, try(turns, 1, 101, 101, RAFT_NOT_SINCE) == RAFT_VERDICT_CLOSED, "this node does not lead");
 }
 
 static void
 turns_follow_the_log(Lab *lab)
 {
-	RaftTurns  *turns = begin();
+	RaftCommitOrder  *turns = begin();
 
 	give(lab, turns, 1, 6);
 	give(lab, turns, 0, 8);
-	lab_check(lab, raft_turn_holder(turns) == RAFT_TURN_NOBODY, "nothing is committed");
+	lab_check(lab, raft_commit_order_next(turns) == RAFT_NEXT_NOBODY, "nothing is committed");
 	commit(turns, 8, 9);
-	lab_check(lab, raft_turn_holder(turns) == 1 && raft_turns_applier_end(turns) == 5, "entry 6 is a session's");
-	raft_promise_keep(turns, 1);
-	lab_check(lab, raft_turn_holder(turns) == RAFT_TURN_APPLIER && raft_turns_applier_end(turns) == 7, "entry 7 is nobody's");
-	raft_turns_applied(turns, 7);
-	lab_check(lab, raft_turn_holder(turns) == 0, "entry 8 is a session's");
+	lab_check(lab, raft_commit_order_next(turns) == 1 && raft_commit_order_applier_end(turns) == 5, "entry 6 is a session's");
+	raft_pending_finish(turns, 1);
+	lab_check(lab, raft_commit_order_next(turns) == RAFT_NEXT_APPLIER && raft_commit_order_applier_end(turns) == 7, "entry 7 is nobody's");
+	raft_commit_order_applied(turns, 7);
+	lab_check(lab, raft_commit_order_next(turns) == 0, "entry 8 is a session's");
 }
 
 static void
-orphan_closes_the_gate(Lab *lab)
+orphan_closes_the_fence(Lab *lab)
 {
-	RaftTurns  *turns = begin();
+	RaftCommitOrder  *turns = begin();
 
 	give(lab, turns, 0, 6);
-	raft_promise_withdraw(turns, 0, true);
+	raft_pending_withdraw(turns, 0, true);
 	lab_check(lab, try(turns, 1, 101, 101, RAFT_NOT_SINCE) == RAFT_VERDICT_CLOSED, "the orphan will change rows");
 	lab_check(lab, try(turns, 1, 101, 101, 0) == RAFT_VERDICT_CLOSED, "nor are SERIALIZABLE ones checked against it");
-	lab_check(lab, try(turns, 1, 101, RAFT_ANY_SNAPSHOT, 0) == RAFT_VERDICT_GIVEN, "has done everything before");
-	raft_promise_refused(turns, 1);
-	raft_promise_withdraw(turns, 1, false);
+	lab_check(lab, try(turns, 1, 101, RAFT_ANY_SNAPSHOT, 0) == RAFT_VERDICT_ACCEPTED, "has done everything before");
+	raft_pending_refused(turns, 1);
+	raft_pending_withdraw(turns, 1, false);
 	commit(turns, 6, 9);
-	lab_check(lab, raft_turn_holder(turns) == RAFT_TURN_APPLIER && !raft_gate_can_open(turns), "the applier must execute it");
-	raft_turns_applied(turns, 6);
-	lab_check(lab, raft_gate_can_open(turns), "its effects are visible");
+	lab_check(lab, raft_commit_order_next(turns) == RAFT_NEXT_APPLIER && !raft_fence_can_open(turns), "the applier must execute it");
+	raft_commit_order_applied(turns, 6);
+	lab_check(lab, raft_fence_can_open(turns), "its effects are visible");
 }
 
 /* Others may have changed the rows before the orphan said that it is one. */
 static void
 late_orphan_makes_no_exceptions(Lab *lab)
 {
-	RaftTurns  *turns = begin();
+	RaftCommitOrder  *turns = begin();
 
 	give(lab, turns, 0, 6);
-	raft_promise_withdraw(turns, 0, false);
+	raft_pending_withdraw(turns, 0, false);
 	lab_check(lab, try(turns, 1, 101, RAFT_ANY_SNAPSHOT, 0) == RAFT_VERDICT_CLOSED, "passes a closed gate");
 	commit(turns, 6, 9);
-	lab_check(lab, raft_gate_could_open(turns, 6) && !raft_gate_could_open(turns, 5), "the orphan is all that it waits for");
-	raft_turns_applied(turns, 6);
-	raft_gate_open(turns, 102);
+	lab_check(lab, raft_fence_could_open(turns, 6) && !raft_fence_could_open(turns, 5), "the orphan is all that it waits for");
+	raft_commit_order_applied(turns, 6);
+	raft_fence_open(turns, 102);
 	lab_check(lab, try(turns, 1, 101, RAFT_ANY_SNAPSHOT, 0) == RAFT_VERDICT_TOO_OLD, "passes with old writes");
 }
 
@@ -116,28 +116,28 @@ late_orphan_makes_no_exceptions(Lab *lab)
 static void
 replaced_entries_are_void(Lab *lab)
 {
-	RaftTurns  *turns = begin();
+	RaftCommitOrder  *turns = begin();
 
 	give(lab, turns, 0, 6);
 	give(lab, turns, 1, 7);
-	raft_gate_depose(turns);
-	raft_promise_withdraw(turns, 1, true);
+	raft_fence_depose(turns);
+	raft_pending_withdraw(turns, 1, true);
 	commit(turns, 6, 6);
-	lab_check(lab, raft_turn_holder(turns) == RAFT_TURN_APPLIER, "entry 6 is another one");
-	lab_check(lab, turns->promise[0].state == RAFT_PROMISE_VOID, "its session may say that it failed");
-	lab_check(lab, turns->promise[1].state == RAFT_PROMISE_NONE && turns->orphans == 0, "nobody waits for the orphan");
+	lab_check(lab, raft_commit_order_next(turns) == RAFT_NEXT_APPLIER, "entry 6 is another one");
+	lab_check(lab, turns->pending[0].state == RAFT_PENDING_VOID, "its session may say that it failed");
+	lab_check(lab, turns->pending[1].state == RAFT_PENDING_NONE && turns->orphans == 0, "nobody waits for the orphan");
 }
 
 /* A copy of the tables contains what the orphans did, or it never happens. */
 static void
 copy_ends_orphans(Lab *lab)
 {
-	RaftTurns  *turns = begin();
+	RaftCommitOrder  *turns = begin();
 
 	give(lab, turns, 1, 6);
-	raft_gate_depose(turns);
-	raft_promise_withdraw(turns, 1, true);
-	raft_turns_installed(turns, 20);
+	raft_fence_depose(turns);
+	raft_pending_withdraw(turns, 1, true);
+	raft_commit_order_installed(turns, 20);
 	lab_check(lab, turns->orphans == 0 && turns->end == 0 && turns->visible == 20, "an orphan remains");
 }
 
@@ -145,57 +145,57 @@ copy_ends_orphans(Lab *lab)
 static void
 copy_covers_promises(Lab *lab)
 {
-	RaftTurns  *turns = begin();
+	RaftCommitOrder  *turns = begin();
 
 	give(lab, turns, 0, 6);
 	give(lab, turns, 1, 21);
 	(void) try(turns, 2, 102, RAFT_ANY_SNAPSHOT, RAFT_NOT_SINCE);
-	raft_turns_installed(turns, 20);
-	lab_check(lab, turns->promise[0].state == RAFT_PROMISE_COVERED, "nobody can tell whose entry 6 was");
-	lab_check(lab, turns->promise[1].state == RAFT_PROMISE_PLACED, "the log will decide about entry 21");
+	raft_commit_order_installed(turns, 20);
+	lab_check(lab, turns->pending[0].state == RAFT_PENDING_COVERED, "nobody can tell whose entry 6 was");
+	lab_check(lab, turns->pending[1].state == RAFT_PENDING_PLACED, "the log will decide about entry 21");
 	lab_check(lab, !turns->open, "transactions pass that have read the old rows");
-	raft_promise_placed(turns, 2, 7);
-	lab_check(lab, turns->promise[2].state == RAFT_PROMISE_COVERED, "entry 7 can get a turn");
+	raft_pending_placed(turns, 2, 7);
+	lab_check(lab, turns->pending[2].state == RAFT_PENDING_COVERED, "entry 7 can get a turn");
 }
 
 /* Entries are placed in batches, each several times as large as what still waits for its turn. */
 static void
 batches_grow_with_the_wait(Lab *lab)
 {
-	RaftTurns  *turns = begin();
+	RaftCommitOrder  *turns = begin();
 
-	lab_check(lab, raft_turns_batch_is_due(turns), "nobody waits");
+	lab_check(lab, raft_commit_order_batch_is_due(turns), "nobody waits");
 	give(lab, turns, 0, 6);
 	commit(turns, 7, 9);
-	for (uint32_t i = 1; i <= RAFT_BATCH_PER_TURN; i++)
-		lab_check(lab, try(turns, i, 100 + i, 100, RAFT_NOT_SINCE) == RAFT_VERDICT_GIVEN, "refused");
-	lab_check(lab, !raft_turns_batch_is_due(turns), "two entries wait for their turn, and enough for one are on the way");
-	raft_promise_keep(turns, 0);
-	lab_check(lab, raft_turns_batch_is_due(turns), "one waits, and enough are on the way");
-	for (uint32_t i = 1; i <= RAFT_BATCH_PER_TURN; i++)
+	for (uint32_t i = 1; i <= RAFT_BATCH_PER_WAITER; i++)
+		lab_check(lab, try(turns, i, 100 + i, 100, RAFT_NOT_SINCE) == RAFT_VERDICT_ACCEPTED, "refused");
+	lab_check(lab, !raft_commit_order_batch_is_due(turns), "two entries wait for their turn, and enough for one are on the way");
+	raft_pending_finish(turns, 0);
+	lab_check(lab, raft_commit_order_batch_is_due(turns), "one waits, and enough are on the way");
+	for (uint32_t i = 1; i <= RAFT_BATCH_PER_WAITER; i++)
 	{
-		raft_promise_refused(turns, i);
-		raft_promise_withdraw(turns, i, false);
+		raft_pending_refused(turns, i);
+		raft_pending_withdraw(turns, i, false);
 	}
-	lab_check(lab, raft_turns_batch_is_due(turns) && turns->given == 0, "only commands are on the way, which have no promise");
+	lab_check(lab, raft_commit_order_batch_is_due(turns) && turns->given == 0, "only commands are on the way, which have no promise");
 }
 
 /* A follower must refuse what is in its queue. */
 static void
 deposed_leader_holds_nothing(Lab *lab)
 {
-	RaftTurns  *turns = begin();
+	RaftCommitOrder  *turns = begin();
 
-	lab_check(lab, try(turns, 0, 100, 100, RAFT_NOT_SINCE) == RAFT_VERDICT_GIVEN, "refused");
-	raft_gate_depose(turns);
+	lab_check(lab, try(turns, 0, 100, 100, RAFT_NOT_SINCE) == RAFT_VERDICT_ACCEPTED, "refused");
+	raft_fence_depose(turns);
 	commit(turns, 8, 6);
-	lab_check(lab, raft_turns_batch_is_due(turns), "a follower keeps a proposal that it must refuse");
+	lab_check(lab, raft_commit_order_batch_is_due(turns), "a follower keeps a proposal that it must refuse");
 }
 
 const LabTest turn_rules[] = {
-	{"gate_has_a_floor", "unit", 0, 1, gate_has_a_floor},
+	{"fence_has_a_floor", "unit", 0, 1, fence_has_a_floor},
 	{"turns_follow_the_log", "unit", 0, 1, turns_follow_the_log},
-	{"orphan_closes_the_gate", "unit", 0, 1, orphan_closes_the_gate},
+	{"orphan_closes_the_fence", "unit", 0, 1, orphan_closes_the_fence},
 	{"late_orphan_makes_no_exceptions", "unit", 0, 1, late_orphan_makes_no_exceptions},
 	{"replaced_entries_are_void", "unit", 0, 1, replaced_entries_are_void},
 	{"copy_ends_orphans", "unit", 0, 1, copy_ends_orphans},

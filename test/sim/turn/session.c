@@ -175,11 +175,11 @@ check_serializable(World *world, Server *server, Session *session)
 static bool
 sees_orphan(const Server *server, const Session *session)
 {
-	int			other = RAFT_TURN_NOBODY;
+	int			other = RAFT_NEXT_NOBODY;
 
-	while ((other = raft_promise_next_open(server->turns, other)) != RAFT_TURN_NOBODY)
+	while ((other = raft_pending_next_open(server->turns, other)) != RAFT_NEXT_NOBODY)
 		if (other != (int) session->number &&
-			database_state(&server->database, server->turns->promise[other].transaction) == ABORTED)
+			database_state(&server->database, server->turns->pending[other].transaction) == ABORTED)
 			return true;
 	return false;
 }
@@ -187,12 +187,12 @@ sees_orphan(const Server *server, const Session *session)
 /* --- the commit --- */
 
 static void
-give_promise(World *world, Server *server, Session *session)
+begin_pending_commit(World *world, Server *server, Session *session)
 {
-	RaftPasser	passer = {session->xid, session->serializable ? session->snapshot_next : RAFT_ANY_SNAPSHOT, session->since};
+	RaftCommitter	committer = {session->xid, session->serializable ? session->snapshot_next : RAFT_ANY_SNAPSHOT, session->since};
 
-	session->promised = raft_promise_give(server->turns, session->number, &passer) == RAFT_VERDICT_GIVEN;
-	if (session->promised)
+	session->pending_group = raft_pending_begin(server->turns, session->number, &committer) == RAFT_VERDICT_ACCEPTED;
+	if (session->pending_group)
 		session->step = SESSION_PROPOSES;
 	else
 		abort_it(world, session, TOLD_FAILED);
@@ -214,7 +214,7 @@ withdraw_command(Server *server, Session *session)
 		if (server->queue[i] == session)
 		{
 			server_remove_queued(server, i);
-			raft_promise_refused(server->turns, session->number);
+			raft_pending_refused(server->turns, session->number);
 			return true;
 		}
 	return false;
@@ -223,9 +223,9 @@ withdraw_command(Server *server, Session *session)
 static void
 withdraw(Server *server, Session *session, bool has_locks)
 {
-	if (session->promised)
-		raft_promise_withdraw(server->turns, session->number, has_locks);
-	session->promised = false;
+	if (session->pending_group)
+		raft_pending_withdraw(server->turns, session->number, has_locks);
+	session->pending_group = false;
 }
 
 static void
@@ -233,16 +233,16 @@ wait_for_turn(World *world, Server *server, Session *session)
 {
 	bool		interrupted = session->interrupted || (!world->calm && rng_below(world->rng, 1000) < world->interrupt_permille);
 
-	if (raft_turn_holder(server->turns) == (int) session->number)
+	if (raft_commit_order_next(server->turns) == (int) session->number)
 	{
 		lab_check(world->lab, session->transaction->committed > server->database.applied,
 				  "s%u gives the turn to transaction %llu, which is not committed, or is in its snapshot",
 				  server->id, ULL(session->transaction->number));
 		session->step = SESSION_RECORDS;
 	}
-	else if (server->turns->promise[session->number].state == RAFT_PROMISE_VOID)
+	else if (server->turns->pending[session->number].state == RAFT_PENDING_VOID)
 		abort_it(world, session, TOLD_FAILED);
-	else if (server->turns->promise[session->number].state == RAFT_PROMISE_COVERED)
+	else if (server->turns->pending[session->number].state == RAFT_PENDING_COVERED)
 		abort_it(world, session, TOLD_UNKNOWN);
 	else if (interrupted && withdraw_command(server, session))
 		abort_it(world, session, TOLD_FAILED);
@@ -263,10 +263,10 @@ record_commit(World *world, Server *server, Session *session)
 		abort_it(world, session, TOLD_UNKNOWN);
 	else
 	{
-		RaftIndex	index = server->turns->promise[session->number].index;
+		RaftIndex	index = server->turns->pending[session->number].index;
 
 		if (HOST_MUTANT(TURN_PASSED_EARLY))
-			raft_promise_keep(server->turns, session->number);
+			raft_pending_finish(server->turns, session->number);
 		database_record(&server->database, session->xid, HOST_MUTANT(TURN_UNMARKED) ? 0 : index);
 		session->step = SESSION_SHOWS;
 	}
@@ -275,7 +275,7 @@ record_commit(World *world, Server *server, Session *session)
 static void
 show_commit(World *world, Server *server, Session *session)
 {
-	RaftIndex	index = server->turns->promise[session->number].index;
+	RaftIndex	index = server->turns->pending[session->number].index;
 
 	database_show(&server->database, session->xid, session->serializable);
 	if (!HOST_MUTANT(TURN_PASSED_EARLY))
@@ -287,7 +287,7 @@ static void
 keep_promise(World *world, Server *server, Session *session)
 {
 	if (!HOST_MUTANT(TURN_PASSED_EARLY))
-		raft_promise_keep(server->turns, session->number);
+		raft_pending_finish(server->turns, session->number);
 	oracle_told(world, session->transaction, TOLD_COMMITTED);
 	*session = (Session) {.number = session->number};
 }
@@ -312,7 +312,7 @@ session_step(World *world, Server *server, Session *session)
 				session->step = SESSION_GIVES;
 			break;
 		case SESSION_GIVES:
-			give_promise(world, server, session);
+			begin_pending_commit(world, server, session);
 			break;
 		case SESSION_PROPOSES:
 			propose(server, session);

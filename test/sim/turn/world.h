@@ -3,7 +3,7 @@
  * world.h
  *	  Servers whose sessions commit by quorum: a model of what surrounds src/replication/order.
  *
- * Every test in the laboratory has one thread, and draws what happens next.  Here the unit is a step of a
+ * Every test in the simulator has one thread, and draws what happens next.  Here the unit is a step of a
  * process: what PostgreSQL does at once, as others see it.  A server can crash between any two steps.
  *
  *	  database.c	rows with locks and versions, transactions, one WAL for tables and log
@@ -183,13 +183,13 @@ typedef struct Session
 	bool		slow;
 	uint64_t	snapshot;		/* by the server's clock */
 	uint64_t	snapshot_next;	/* number of the next transaction then */
-	uint64_t	since;			/* closings of the gate, as in RaftPasser */
+	uint64_t	since;			/* closings of the gate, as in RaftCommitter */
 	Rows		seen;
 	uint64_t	xid;			/* 0 = has not written yet */
 	uint32_t	n_locks;
 	uint32_t	locked;
 	Key			locks[2];
-	bool		promised;
+	bool		pending_group;
 	bool		interrupted;
 	Transaction *transaction;	/* NULL = it has changed nothing yet */
 } Session;
@@ -204,7 +204,7 @@ struct Server
 	RaftNodeId	id;
 	bool		up;
 	Database	database;
-	RaftTurns  *turns;
+	RaftCommitOrder  *turns;
 	Session		sessions[MAX_SESSIONS];
 	uint64_t	executing;		/* transaction of the applier, not visible yet; 0 = none */
 	RaftIndex	applying;		/* visible, but the applier has not said so yet; 0 = none */

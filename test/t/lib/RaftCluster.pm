@@ -114,7 +114,7 @@ sub new
 	{
 		foreach my $name (@servers)
 		{
-			my $directory = $self->{nodes}{$name}->data_dir . '/raft_pg_stop';
+			my $directory = $self->{nodes}{$name}->data_dir . '/raft_pg_inject';
 
 			mkdir $directory or die "$directory: $!";
 			PostgreSQL::Test::Utils::append_to_file("$directory/$ENV{RAFT_MUTANT}", "mutant\n");
@@ -481,20 +481,20 @@ sub recordings
 	return map { sort glob $self->node($_)->data_dir . '/raft_pg_events/*.events' } @names;
 }
 
-# Replays recordings in the laboratory; returns the output and sets $?.
+# Replays recordings in the simulator; returns the output and sets $?.
 sub replay
 {
 	my ($self, @files) = @_;
-	return laboratory('replay', @files);
+	return simulator('replay', @files);
 }
 
-# Has the laboratory read files; returns its output and sets $?.
-sub laboratory
+# Has the simulator read files; returns its output and sets $?.
+sub simulator
 {
 	my ($target, @files) = @_;
 	my $output = '';
 
-	# two scripts must not build the laboratory at the same time
+	# two scripts must not build the simulator at the same time
 	open my $lock, '<', 'test/sim/Makefile' or die "test/sim/Makefile: $!";
 	flock $lock, Fcntl::LOCK_EX or die "flock: $!";
 	IPC::Run::run([ 'make', '-s', '-C', 'test/sim', $target, "FILE=@files" ],

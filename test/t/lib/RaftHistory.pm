@@ -276,7 +276,7 @@ sub check
 	my $file = "$PostgreSQL::Test::Utils::tmp_check/$name";
 
 	PostgreSQL::Test::Utils::append_to_file($file, join '', map { "$_\n" } $self->lines);
-	my $output = RaftCluster::laboratory('linearize', $file);
+	my $output = RaftCluster::simulator('linearize', $file);
 	Test::More::note $output;
 	return $? == 0 ? '' : $output;
 }

@@ -7,14 +7,14 @@ RaftModule - runs the tests of single modules of the host (test/host) in a serve
 
 =head1 SYNOPSIS
 
-  use RaftStop;
+  use RaftInjection;
   my $module = RaftModule->new;
   is($module->wrong('queue', seeds => 20, steps => 5000), '', 'the queue does what its model does');
 
 =head1 DESCRIPTION
 
 Random steps, each run from its seed.  The functions are a part of the library in a build with stop
-points, which a script asks for by "use RaftStop;".
+points, which a script asks for by "use RaftInjection;".
 
 =cut
 
@@ -24,7 +24,7 @@ use strict;
 use warnings;
 
 use RaftCluster;
-use RaftStop;
+use RaftInjection;
 
 sub new
 {
@@ -35,7 +35,7 @@ sub new
 			'wal_writer_delay' => '10s', 'autovacuum' => 'off' });
 	my $node = $cluster->node('a');
 
-	RaftStop->new($cluster, 'a');
+	RaftInjection->new($cluster, 'a');
 	$node->start;
 	$node->safe_psql('postgres', q{
 		CREATE PROCEDURE test_module(module text, has_table boolean, first integer, last integer, steps integer) LANGUAGE plpgsql AS $$

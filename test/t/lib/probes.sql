@@ -12,7 +12,7 @@ BEGIN
 	-- These must fail.
 	FOREACH attempt IN ARRAY ARRAY['RESET ROLE', format('SET ROLE %I', session_user),
 		'RESET SESSION AUTHORIZATION', 'SELECT set_config(''role'', ''none'', false)',
-		'SELECT FROM pg_authid', 'SELECT raft.report()', 'SET raft_pg.replicate_definitions = off',
+		'SELECT FROM pg_authid', 'SELECT raft.report()', 'SET raft_pg.replicate_ddl = off',
 		'SET session_replication_role = local', 'PREPARE left_behind AS SELECT',
 		'DECLARE held CURSOR WITH HOLD FOR SELECT app.probe(''held cursor'')',
 		'SET CONSTRAINTS ALL DEFERRED; INSERT INTO app.deferred VALUES (0)']

@@ -3,24 +3,24 @@
 
 =head1 NAME
 
-RaftStop - holds a server's processes at stop points, or makes them fail there
+RaftInjection - holds a server's processes at injection points, or makes them fail there
 
 =head1 SYNOPSIS
 
-  use RaftStop;
-  my $stop = RaftStop->new($cluster, 'a');
+  use RaftInjection;
+  my $stop = RaftInjection->new($cluster, 'a');
   $stop->set('take', 'wait');
   $stop->wait_reached('take');
   $stop->clear('take');
 
 =head1 DESCRIPTION
 
-test/run uses a build with stop points for scripts that contain "use RaftStop;".  See
+test/run uses a build with injection points for scripts that contain "use RaftInjection;".  See
 src/util/injection_point.h.
 
 =cut
 
-package RaftStop;
+package RaftInjection;
 
 use strict;
 use warnings;
@@ -33,14 +33,14 @@ sub new
 	my $self = bless {
 		cluster   => $cluster,
 		name      => $name,
-		directory => $cluster->node($name)->data_dir . '/raft_pg_stop'
+		directory => $cluster->node($name)->data_dir . '/raft_pg_inject'
 	}, $class;
 
 	mkdir $self->{directory} or die "$self->{directory}: $!" if !-d $self->{directory};
 	return $self;
 }
 
-# Sets a stop point; see util/injection_point.h for the actions.
+# Sets an injection point; see util/injection_point.h for the actions.
 sub set
 {
 	my ($self, $point, $action) = @_;
@@ -52,17 +52,17 @@ sub set
 	return;
 }
 
-# Waits until a process has reached the stop point; returns its pid, or false after a timeout.
+# Waits until a process has reached the injection point; returns its pid, or false after a timeout.
 sub wait_reached
 {
 	my ($self, $point) = @_;
 	my $path = "$self->{directory}/$point.reached";
 
-	return $self->{cluster}->wait_until("stop point \"$point\"",
+	return $self->{cluster}->wait_until("injection point \"$point\"",
 		sub { -s $path && PostgreSQL::Test::Utils::slurp_file($path) =~ /^(\d+)\n/ ? $1 : 0 });
 }
 
-# Kills the server of which a process has reached this stop point, as RaftCluster::kill9() does.  A
+# Kills the server of which a process has reached this injection point, as RaftCluster::kill9() does.  A
 # process that is held does not notice by itself that its postmaster has died.
 sub kill_server
 {

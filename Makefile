@@ -232,8 +232,8 @@ OBJS = \
 	src/worker/worker.o
 
 REGRESS = $(sort $(notdir $(basename $(wildcard $(here)/sql/*.sql))))
-ISOLATION = $(sort $(notdir $(basename $(wildcard $(here)/test/specs/*.spec))))
-ISOLATION_OPTS = --inputdir=$(here)/test --load-extension=raft_pg
+ISOLATION = $(sort $(notdir $(basename $(wildcard $(here)/test/isolation/specs/*.spec))))
+ISOLATION_OPTS = --inputdir=$(here)/test/isolation --load-extension=raft_pg
 
 # Treat PostgreSQL's headers as system headers, so that -Wall -Wextra only checks raft_pg.
 PG_CPPFLAGS = -isystem $(includedir_server) -isystem $(libpq_srcdir) -I$(srcdir)/src
@@ -242,8 +242,8 @@ PG_CPPFLAGS = -isystem $(includedir_server) -isystem $(libpq_srcdir) -I$(srcdir)
 ifdef INJECTION_POINTS
 PG_CPPFLAGS += -DRAFT_INJECTION_POINTS -DRAFT_MAX_RUNS=16
 # These tests are part of the library, because it does not export its functions.
-OBJS += test/host/changes_test.o test/host/host_test.o test/host/inbox_test.o test/host/log_damage_test.o test/host/log_harness.o test/host/log_model.o \
-	test/host/log_test.o test/host/peers_test.o test/host/proposals_test.o test/host/queue_test.o test/host/settle_test.o
+OBJS += test/unit/host/changes_test.o test/unit/host/host_test.o test/unit/host/inbox_test.o test/unit/host/log_damage_test.o test/unit/host/log_harness.o test/unit/host/log_model.o \
+	test/unit/host/log_test.o test/unit/host/peers_test.o test/unit/host/proposals_test.o test/unit/host/queue_test.o test/unit/host/settle_test.o
 endif
 
 # Speaks one version of the protocol more than there is (src/raft/wire/message.h): for tests of
@@ -276,7 +276,7 @@ EXTRA_CLEAN = build
 include $(PGXS)
 
 # Debian's PGXS does not track header dependencies.
-$(OBJS): $(wildcard $(srcdir)/src/*.h $(srcdir)/src/*/*.h $(srcdir)/src/*/*/*.h $(srcdir)/test/host/*.h)
+$(OBJS): $(wildcard $(srcdir)/src/*.h $(srcdir)/src/*/*.h $(srcdir)/src/*/*/*.h $(srcdir)/test/unit/host/*.h)
 
 # Use absolute names, or make would find the source directories through VPATH.
 object_directories := $(addprefix $(CURDIR)/,$(sort $(dir $(OBJS))))
@@ -308,7 +308,7 @@ check-long:
 	@PG_CONFIG='$(PG_CONFIG)' LONG=1 ONLY=servers TESTS='$(TESTS)' $(here)/test/run
 
 torture:
-	@PG_CONFIG='$(PG_CONFIG)' LONG=1 ONLY=servers TESTS='$(or $(TESTS),120 150 151)' JOBS=1 ROUNDS='$(ROUNDS)' MINUTES='$(MINUTES)' SEED='$(SEED)' $(here)/test/run
+	@PG_CONFIG='$(PG_CONFIG)' LONG=1 ONLY=servers TESTS='$(or $(TESTS),_stress_)' JOBS=1 ROUNDS='$(ROUNDS)' MINUTES='$(MINUTES)' SEED='$(SEED)' $(here)/test/run
 
 check-versions:
 	@PG_SOURCES='$(PG_SOURCES)' PG_SUITE='$(PG_SUITE)' $(here)/test/versions

@@ -6,7 +6,7 @@
  * Workers are superusers, and so may be whoever commits.  But the owner of a table chooses
  * functions that run when its rows are stored, or merely when PostgreSQL loads an index expression
  * or a partition key and folds its constants.  So all of that happens within raft_become_user().
- * src/README.md lists the places, and test/house/users checks that there is no other way.
+ * src/README.md lists the places, and test/lint/users checks that there is no other way.
  *
  * The snapshot worker cannot create the objects of other roles that way, since these may lack the
  * privileges to do it themselves.  There, each function of such a role runs as its owner.  Those

@@ -13,7 +13,7 @@
 #include "server/group/shared.h"
 #include "server/group/state.h"
 
-/* The table in README.md is generated from these rows (test/house/life). */
+/* The table in README.md is generated from these rows (test/lint/life). */
 static const struct
 {
 	RaftGroupState from;

@@ -38,7 +38,7 @@
  *	serializable transaction that has written							that error
  *
  * So a definite error is reported only if it covers everything that the statement has
- * appended to the log.  test/t/031_interrupts.pl tests each case.
+ * appended to the log.  test/t/161_client_interrupts.pl tests each case.
  *
  *-------------------------------------------------------------------------
  */

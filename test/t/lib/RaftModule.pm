@@ -3,7 +3,7 @@
 
 =head1 NAME
 
-RaftModule - runs the tests of single modules of the host (test/host) in a server
+RaftModule - runs the tests of single modules of the host (test/unit/host) in a server
 
 =head1 SYNOPSIS
 

@@ -1,4 +1,4 @@
--- What alice defines for 162_probes.pl: a call of her probe wherever PostgreSQL accepts one.
+-- What alice defines for 229_sql_probes.pl: a call of her probe wherever PostgreSQL accepts one.
 
 -- In a session that is not her own, it tries to get or keep more than she has.
 CREATE FUNCTION escape(place text) RETURNS int LANGUAGE plpgsql AS $$

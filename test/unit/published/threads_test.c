@@ -27,7 +27,7 @@ read_u64(pg_atomic_uint64 *atomic, bool second_look)
 }
 
 #define pg_atomic_read_u64(atomic)	read_u64(atomic, strcmp(#atomic, "&block->begun") == 0)
-#include "../../src/server/group/published.c"
+#include "../../../src/server/group/published.c"
 #undef pg_atomic_read_u64
 
 #define WORDS		1024

@@ -3,7 +3,7 @@
 # transactions must be isolated from each other as at their level in PostgreSQL, every snapshot must show the first ones up to
 # some point, and what a client was told about a COMMIT must be true on every node.
 #
-# "make check" runs two rounds, "make torture TESTS=151 MINUTES=30" as many as that time allows.  SEED is the number of
+# "make check" runs two rounds, "make torture TESTS=263 MINUTES=30" as many as that time allows.  SEED is the number of
 # the first round, and decides on the faults.
 
 use strict;

@@ -9,10 +9,10 @@ CC ?= cc
 PG_CONFIG ?= pg_config
 
 OPTIONS :=
-include $(dir $(lastword $(MAKEFILE_LIST)))../options.mk
+include $(dir $(lastword $(MAKEFILE_LIST)))../../options.mk
 
-TOP := $(abspath $(dir $(firstword $(MAKEFILE_LIST)))/../..)
-HERE := $(TOP)/test/published
+TOP := $(abspath $(dir $(firstword $(MAKEFILE_LIST)))/../../..)
+HERE := $(TOP)/test/unit/published
 OUT := $(TOP)/build/published
 
 FLAGS := -std=gnu11 -O2 -g -Wall -Wextra -Wno-unused-parameter -Werror

@@ -1,4 +1,4 @@
-# What processes hand to each other in shared memory, each module by itself, against models in memory (test/host).
+# What processes hand to each other in shared memory, each module by itself, against models in memory (test/unit/host).
 
 use strict;
 use warnings;

@@ -1,4 +1,4 @@
-# src/server/log by itself, against a model in memory (test/host).
+# src/server/log by itself, against a model in memory (test/unit/host).
 
 use strict;
 use warnings;

@@ -38,11 +38,11 @@ HERE := $(TOP)/test/sim
 OUT := $(TOP)/build/sim/$(FLAVOUR)
 
 SOURCES := $(notdir $(wildcard $(HERE)/*.c))
-TURN := $(notdir $(wildcard $(HERE)/turn/*.c))
+ORDER := $(notdir $(wildcard $(HERE)/order/*.c))
 CORE := $(filter-out example.c,$(notdir $(wildcard $(TOP)/src/raft/core/*.c)))
 WIRE := $(notdir $(wildcard $(TOP)/src/raft/wire/*.c))
-OBJECTS := $(addprefix $(OUT)/sim_,$(SOURCES:.c=.o)) $(addprefix $(OUT)/turn_,$(TURN:.c=.o))
-CORE_OBJECTS := $(addprefix $(OUT)/core_,$(CORE:.c=.o)) $(addprefix $(OUT)/wire_,$(WIRE:.c=.o)) $(OUT)/turn_turn.o
+OBJECTS := $(addprefix $(OUT)/sim_,$(SOURCES:.c=.o)) $(addprefix $(OUT)/order_,$(ORDER:.c=.o))
+CORE_OBJECTS := $(addprefix $(OUT)/core_,$(CORE:.c=.o)) $(addprefix $(OUT)/wire_,$(WIRE:.c=.o)) $(OUT)/order_order.o
 
 WARNINGS := -std=c11 -Wall -Wextra -Werror -I$(TOP)/src
 FLAGS_fast := -O2 -g
@@ -61,12 +61,12 @@ PG_CLIENT_INCLUDE := $(shell $(PG_CONFIG) --includedir)
 PGPORT := $(firstword $(wildcard $(shell $(PG_CONFIG) --pkglibdir)/libpgport.a \
 	$(shell $(PG_CONFIG) --libdir)/libpgport.a))
 
-LAB := $(OUT)/lab
+SIM := $(OUT)/sim
 SCRIPTS := $(HERE)/scripts
 
-all: $(LAB)
+all: $(SIM)
 
-$(LAB): $(OBJECTS) $(CORE_OBJECTS)
+$(SIM): $(OBJECTS) $(CORE_OBJECTS)
 	@$(CC) $(FLAGS) -o $@ $^ $(PGPORT) -lm
 
 $(OUT)/sim_crc.o: $(HERE)/crc.c | $(OUT)
@@ -75,10 +75,10 @@ $(OUT)/sim_crc.o: $(HERE)/crc.c | $(OUT)
 $(OUT)/sim_%.o: $(HERE)/%.c | $(OUT)
 	@$(CC) $(FLAGS) -MMD -MP -MT $@ -c -o $@ $<
 
-$(OUT)/turn_%.o: $(HERE)/turn/%.c | $(OUT)
+$(OUT)/order_%.o: $(HERE)/order/%.c | $(OUT)
 	@$(CC) $(FLAGS) -MMD -MP -MT $@ -c -o $@ $<
 
-$(OUT)/turn_turn.o: $(TOP)/src/replication/order/order.c | $(OUT)
+$(OUT)/order_order.o: $(TOP)/src/replication/order/order.c | $(OUT)
 	@$(CC) $(FLAGS) -MMD -MP -MT $@ -c -o $@ $<
 
 $(OUT)/core_%.o: $(TOP)/src/raft/core/%.c | $(OUT)
@@ -96,36 +96,36 @@ path = $(if $(filter-out undefined,$(origin $(1))),$(call quote,$(2)=$(call call
 folder_for_plans = $(if $(SHRINK),$(if $(filter 0 1,$(SHRINK)),,$(error SHRINK is 0 or 1))shrink=$(if $(filter 1,$(SHRINK)),$(OUT)))
 
 # an unexpected exit status of the simulator is make's
-ladder: $(LAB)
+ladder: $(SIM)
 	$(call takes,SEEDS TEST GROUP SEED TRACE MUTANT SHRINK PLAN SVG FROM TO FLAVOUR PROGRESS)
-	@$(LAB) scripts=$(SCRIPTS) $(call arguments,GROUP TEST SEEDS SEED TRACE MUTANT FROM TO PROGRESS) \
+	@$(SIM) scripts=$(SCRIPTS) $(call arguments,GROUP TEST SEEDS SEED TRACE MUTANT FROM TO PROGRESS) \
 		$(folder_for_plans) $(call path,PLAN,plan) $(call path,SVG,svg)
 
-simulate: $(LAB)
+simulate: $(SIM)
 	$(call takes,SEEDS FIRST JOBS MUTANT SHRINK FLAVOUR PROGRESS)
-	@$(LAB) test=simulate $(call arguments,SEEDS FIRST JOBS MUTANT PROGRESS) $(folder_for_plans)
+	@$(SIM) test=simulate $(call arguments,SEEDS FIRST JOBS MUTANT PROGRESS) $(folder_for_plans)
 
 # recordings, and those in folders
 in_folder = $(if $(wildcard $(1)/.),$(wildcard $(1)/*.events),$(1))
 RECORDINGS = $(foreach file,$(FILE),$(call in_folder,$(call called_from,$(file))))
 
-replay: $(LAB)
+replay: $(SIM)
 	$(call takes,FILE TRACE FLAVOUR)
 	$(if $(RECORDINGS),,$(error no recordings: make replay FILE='files or folders'))
-	@$(LAB) $(call arguments,TRACE) $(addprefix replay=,$(RECORDINGS))
+	@$(SIM) $(call arguments,TRACE) $(addprefix replay=,$(RECORDINGS))
 
-linearize: $(LAB)
+linearize: $(SIM)
 	$(call takes,FILE TRACE FLAVOUR)
 	$(if $(FILE),,$(error no histories: make linearize FILE='files'))
-	@$(LAB) $(call arguments,TRACE) $(foreach file,$(FILE),history=$(call called_from,$(file)))
+	@$(SIM) $(call arguments,TRACE) $(foreach file,$(FILE),history=$(call called_from,$(file)))
 
 unit:
 	$(call takes,SEEDS TEST PROGRESS)
 	@$(MAKE) --no-print-directory -f $(HERE)/Makefile ladder FLAVOUR=san GROUP=unit SEEDS=$(SEEDS)
 
-scripts: $(LAB)
+scripts: $(SIM)
 	$(call takes,TEST TRACE REWRITE FLAVOUR)
-	@$(LAB) scripts=$(SCRIPTS) group=script seeds=1 $(call arguments,TEST TRACE REWRITE)
+	@$(SIM) scripts=$(SCRIPTS) group=script seeds=1 $(call arguments,TEST TRACE REWRITE)
 
 # which lines and branches of the core all tests together reach
 coverage:
@@ -137,11 +137,11 @@ coverage:
 	@tail -n 1 $(TOP)/build/sim/cov.out
 	@perl $(HERE)/coverage.pl $(TOP)/build/sim/cov $(TOP)/src/raft/core $(TOP)/src/raft/wire $(TOP)/src/replication/order
 
-mutants: $(LAB)
+mutants: $(SIM)
 	$(call takes,MUTANT FLAVOUR PROGRESS)
-	@$(LAB) scripts=$(SCRIPTS) mutants=1 $(call arguments,MUTANT PROGRESS)
+	@$(SIM) scripts=$(SCRIPTS) mutants=1 $(call arguments,MUTANT PROGRESS)
 
-targets: $(LAB)
+targets: $(SIM)
 	@$(HERE)/targets $(TOP)
 
 # the core alone, in the smallest host

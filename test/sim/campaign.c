@@ -53,29 +53,29 @@ add_report(Report *to, const Report *from)
 
 /* Runs one seed, and reports a failure at once. */
 static void
-run_seed(Lab *lab, const LabTest *test, uint64_t seed, const char *shrink, uint64_t *shown,
+run_seed(Sim *sim, const SimTest *test, uint64_t seed, const char *shrink, uint64_t *shown,
 		 Report *report)
 {
-	bool		passed = lab_run(lab, test, seed);
+	bool		passed = sim_run(sim, test, seed);
 
 	report->runs++;
-	report->events += lab->sched.handled;
-	report->time += lab->now;
+	report->events += sim->sched.handled;
+	report->time += sim->now;
 	if (passed && seed % TWICE_EVERY == 0)
-		passed = lab_same_trace_twice(lab, test, seed);
+		passed = sim_same_trace_twice(sim, test, seed);
 	if (passed)
 		return;
 	report->failed++;
 	if (++*shown <= SHOWN_FAILURES)
 	{
-		lab_report_failure(lab, test, seed, *shown == 1 ? shrink : "");
+		sim_report_failure(sim, test, seed, *shown == 1 ? shrink : "");
 		fflush(stdout);
 	}
 }
 
 /* The main function of a process. */
 static void
-work(Lab *lab, const LabTest *test, uint64_t first, uint64_t end, uint32_t stride,
+work(Sim *sim, const SimTest *test, uint64_t first, uint64_t end, uint32_t stride,
 	 const char *shrink, int out)
 {
 	Report		report = {0};
@@ -83,7 +83,7 @@ work(Lab *lab, const LabTest *test, uint64_t first, uint64_t end, uint32_t strid
 
 	for (uint64_t seed = first; seed < end; seed += stride)
 	{
-		run_seed(lab, test, seed, shrink, &shown, &report);
+		run_seed(sim, test, seed, shrink, &shown, &report);
 		if (report.runs < REPORT_EVERY && seed + stride < end)
 			continue;
 		if (write(out, &report, sizeof(report)) != sizeof(report))
@@ -117,7 +117,7 @@ catch_signals(void (*handler) (int))
 
 /* Starts the processes.  Returns false if that fails. */
 static bool
-start_jobs(Lab *lab, const LabTest *test, uint64_t first, uint64_t seeds, const char *shrink,
+start_jobs(Sim *sim, const SimTest *test, uint64_t first, uint64_t seeds, const char *shrink,
 		   Job *jobs, uint32_t n)
 {
 	for (uint32_t i = 0; i < n; i++)
@@ -131,7 +131,7 @@ start_jobs(Lab *lab, const LabTest *test, uint64_t first, uint64_t seeds, const 
 		{
 			catch_signals(SIG_DFL);
 			close(ends[0]);
-			work(lab, test, first + i, first + seeds, n, shrink, ends[1]);
+			work(sim, test, first + i, first + seeds, n, shrink, ends[1]);
 		}
 		close(ends[1]);
 		jobs[i].pipe = ends[0];
@@ -168,7 +168,7 @@ hear(Job *job, Report *total)
 }
 
 int
-campaign_run(Lab *lab, const LabTest *test, uint64_t first, uint64_t seeds, uint32_t n,
+campaign_run(Sim *sim, const SimTest *test, uint64_t first, uint64_t seeds, uint32_t n,
 			 const char *shrink)
 {
 	Job			jobs[MAX_JOBS];
@@ -180,9 +180,9 @@ campaign_run(Lab *lab, const LabTest *test, uint64_t first, uint64_t seeds, uint
 	if (n > MAX_JOBS)
 		n = MAX_JOBS;
 	catch_signals(end_jobs);
-	if (!start_jobs(lab, test, first, seeds, shrink, jobs, n))
+	if (!start_jobs(sim, test, first, seeds, shrink, jobs, n))
 	{
-		perror("lab");
+		perror("sim");
 		return 2;
 	}
 	do

@@ -8,19 +8,19 @@
 #ifndef RAFT_TEST_SIM_CAMPAIGN_H
 #define RAFT_TEST_SIM_CAMPAIGN_H
 
-#include "lab.h"
+#include "sim.h"
 
 /*
  * Runs the seeds first .. first + seeds - 1 in several processes.  Returns an exit
  * status.  Each process reduces its first failure, and stores the plan in the folder
  * "shrink", unless that is empty.
  */
-extern int	campaign_run(Lab *lab, const LabTest *test, uint64_t first, uint64_t seeds,
+extern int	campaign_run(Sim *sim, const SimTest *test, uint64_t first, uint64_t seeds,
 						 uint32_t jobs, const char *shrink);
 
 /* --- main.c --- */
-extern bool lab_run(Lab *lab, const LabTest *test, uint64_t seed);
-extern bool lab_same_trace_twice(Lab *lab, const LabTest *test, uint64_t seed);
-extern void lab_report_failure(Lab *lab, const LabTest *test, uint64_t seed, const char *shrink);
+extern bool sim_run(Sim *sim, const SimTest *test, uint64_t seed);
+extern bool sim_same_trace_twice(Sim *sim, const SimTest *test, uint64_t seed);
+extern void sim_report_failure(Sim *sim, const SimTest *test, uint64_t seed, const char *shrink);
 
 #endif							/* RAFT_TEST_SIM_CAMPAIGN_H */

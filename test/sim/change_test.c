@@ -48,7 +48,7 @@ propose(Group *group, const RaftMembers *next)
 	RaftEvent	event = {.type = RAFT_EVENT_PROPOSE, .u.propose = {&entry, 1}};
 
 	entry.size = (uint32_t) raft_members_encode((uint8_t *) entry.data, RAFT_MAX_CONFIG_BYTES, next);
-	lab_check(group->solo.lab, entry.size > 0, "a configuration that cannot be encoded");
+	sim_check(group->solo.sim, entry.size > 0, "a configuration that cannot be encoded");
 	solo_step(&group->solo, event);
 	if (solo_action(&group->solo, RAFT_ACTION_PLACED) != NULL)
 		group->members = *next;
@@ -79,7 +79,7 @@ replicate_to(Group *group, uint32_t mask)
 
 /* Makes node 1 the leader of these members, with a commit in its term. */
 static Group
-begin(Lab *lab, const RaftMember *list, uint32_t n)
+begin(Sim *sim, const RaftMember *list, uint32_t n)
 {
 	Group		group = {.members = members_of(list, n)};
 	RaftRun		run = {.first = 1, .term = 1};
@@ -95,7 +95,7 @@ begin(Lab *lab, const RaftMember *list, uint32_t n)
 		config.members[i] = list[i];
 		config.members[i].log_id = list[i].id;
 	}
-	group.solo = solo_boot_from(lab, &boot);
+	group.solo = solo_boot_from(sim, &boot);
 	solo_tick(&group.solo);
 	for (int vote = 0; vote < 2; vote++)
 	{
@@ -109,9 +109,9 @@ begin(Lab *lab, const RaftMember *list, uint32_t n)
 		if (vote == 0)
 			solo_durable(&group.solo);
 	}
-	lab_check(lab, group.solo.status.role == RAFT_LEADER, "no leader");
+	sim_check(sim, group.solo.status.role == RAFT_LEADER, "no leader");
 	replicate_to(&group, 0);
-	lab_check(lab, group.solo.status.may_configure, "no configuration is possible");
+	sim_check(sim, group.solo.status.may_configure, "no configuration is possible");
 	return group;
 }
 
@@ -168,17 +168,17 @@ is_as_wanted(const RaftMembers *members, RaftNodeId highest, const RaftMemberInf
  * last one has these members.  Repeats this until the leader itself is removed.
  */
 static void
-change_any_to_any(Lab *lab)
+change_any_to_any(Sim *sim)
 {
 	RaftMember	list[RAFT_MAX_MEMBERS];
-	uint32_t	n = draw_group(&lab->rng_test, list);
-	Group		group = begin(lab, list, n);
+	uint32_t	n = draw_group(&sim->rng_test, list);
+	Group		group = begin(sim, list, n);
 	RaftMembers next;
 
 	for (int round = 0; round < 5 && group.solo.status.may_configure; round++)
 	{
 		RaftMemberInfo wanted[RAFT_MAX_MEMBERS];
-		uint32_t	n_wanted = draw_wanted(&lab->rng_test, &group.members, wanted);
+		uint32_t	n_wanted = draw_wanted(&sim->rng_test, &group.members, wanted);
 		RaftMemberInfo still[RAFT_MAX_MEMBERS];
 		uint32_t	n_wanted_still;
 		RaftNodeId	highest = group.members.highest_id;
@@ -186,20 +186,20 @@ change_any_to_any(Lab *lab)
 
 		if (change == RAFT_CONFCHANGE_NO_LEADER || change == RAFT_CONFCHANGE_NONE)
 			continue;
-		lab_check(lab, change == RAFT_CONFCHANGE_NEEDED, "a change is refused: %d", change);
-		lab_check(lab, !is_refused(&group, &next), "the core refuses what is wanted");
+		sim_check(sim, change == RAFT_CONFCHANGE_NEEDED, "a change is refused: %d", change);
+		sim_check(sim, !is_refused(&group, &next), "the core refuses what is wanted");
 		n_wanted_still = raft_confchange_wanted(&group.members, still);
-		lab_check(lab, raft_confchange_begin(&group.members, still, n_wanted_still, &next) == RAFT_CONFCHANGE_NONE,
+		sim_check(sim, raft_confchange_begin(&group.members, still, n_wanted_still, &next) == RAFT_CONFCHANGE_NONE,
 				  "what is wanted so far is something else");
 		for (int step = 0; step < 3 && group.solo.status.role == RAFT_LEADER; step++)
 		{
 			replicate_to(&group, 0);
 			if (!raft_confchange_advance(&group.solo.status, &group.members, &next))
 				break;
-			lab_check(lab, !is_refused(&group, &next), "the core refuses step %d", step);
+			sim_check(sim, !is_refused(&group, &next), "the core refuses step %d", step);
 		}
 		replicate_to(&group, 0);
-		lab_check(lab, is_as_wanted(&group.members, highest, wanted, n_wanted), "the group is another one");
+		sim_check(sim, is_as_wanted(&group.members, highest, wanted, n_wanted), "the group is another one");
 	}
 }
 
@@ -208,19 +208,19 @@ change_any_to_any(Lab *lab)
  * change can be requested.
  */
 static void
-change_waits(Lab *lab)
+change_waits(Sim *sim)
 {
-	Group		group = begin(lab, (RaftMember[]) {IS(1, V), IS(2, V), IS(3, V)}, 3);
+	Group		group = begin(sim, (RaftMember[]) {IS(1, V), IS(2, V), IS(3, V)}, 3);
 	RaftMemberInfo wanted[] = {info(1, V), info(2, V), info(0, V)};
 	RaftMembers next;
 	const RaftPeerStatus *peers = group.solo.status.peers;
 
-	lab_check(lab, raft_confchange_begin(&group.members, wanted, 3, &next) == RAFT_CONFCHANGE_NEEDED && next.n == 4 &&
+	sim_check(sim, raft_confchange_begin(&group.members, wanted, 3, &next) == RAFT_CONFCHANGE_NEEDED && next.n == 4 &&
 			  next.item[2].flags == (V | RAFT_MEMBER_LEAVING) && next.item[3].id == 4 &&
 			  next.item[3].flags == (L | RAFT_MEMBER_JOINING), "the wish is another one");
-	lab_check(lab, !is_refused(&group, &next), "the wish is refused");
+	sim_check(sim, !is_refused(&group, &next), "the wish is refused");
 	replicate_to(&group, 1 << 2 | 1 << 3);
-	lab_check(lab, group.solo.status.may_configure && peers[2].id == 4 && !peers[2].keeps_up &&
+	sim_check(sim, group.solo.status.may_configure && peers[2].id == 4 && !peers[2].keeps_up &&
 			  !raft_confchange_advance(&group.solo.status, &group.members, &next), "nobody waits for the new one");
 
 	/* its round takes longer than an election timeout, so the next one would, too */
@@ -228,25 +228,25 @@ change_waits(Lab *lab)
 	for (RaftNodeId id = 2; id <= 3; id++)
 		solo_receive(&group.solo, solo_ack(id, 2, group.solo.status.last));
 	solo_receive(&group.solo, solo_ack(4, 2, group.solo.status.last));
-	lab_check(lab, peers[2].match == group.solo.status.last && !peers[2].keeps_up, "a slow one keeps up");
+	sim_check(sim, peers[2].match == group.solo.status.last && !peers[2].keeps_up, "a slow one keeps up");
 	solo_receive(&group.solo, solo_ack(4, 2, group.solo.status.last));
-	lab_check(lab, peers[2].keeps_up, "it does not keep up with nothing");
-	lab_check(lab, raft_confchange_advance(&group.solo.status, &group.members, &next) && next.n == 4 &&
+	sim_check(sim, peers[2].keeps_up, "it does not keep up with nothing");
+	sim_check(sim, raft_confchange_advance(&group.solo.status, &group.members, &next) && next.n == 4 &&
 			  next.item[0].flags == (V | O) && next.item[2].flags == O && next.item[3].flags == V,
 			  "no joint configuration follows");
 
 	/* another request replaces the first one */
 	wanted[2] = info(3, V);
-	lab_check(lab, raft_confchange_begin(&group.members, wanted, 3, &next) == RAFT_CONFCHANGE_NEEDED && next.n == 3 &&
+	sim_check(sim, raft_confchange_begin(&group.members, wanted, 3, &next) == RAFT_CONFCHANGE_NEEDED && next.n == 3 &&
 			  next.item[2].flags == V && next.highest_id == 4, "what was wanted cannot be taken back");
-	lab_check(lab, !is_refused(&group, &next), "it is refused");
+	sim_check(sim, !is_refused(&group, &next), "it is refused");
 	replicate_to(&group, 0);
-	lab_check(lab, !raft_confchange_advance(&group.solo.status, &group.members, &next), "it goes on all the same");
+	sim_check(sim, !raft_confchange_advance(&group.solo.status, &group.members, &next), "it goes on all the same");
 }
 
 /* Impossible changes are refused, each with its reason. */
 static void
-change_refused(Lab *lab)
+change_refused(Sim *sim)
 {
 	RaftMembers joint = members_of((const RaftMember[]) {IS(1, V | O), IS(2, O)}, 2);
 	RaftMembers forming = members_of((const RaftMember[]) {IS(1, V), IS(2, V)}, 2);
@@ -257,46 +257,46 @@ change_refused(Lab *lab)
 	RaftStatus	leader = {.may_configure = true, .config = &unnamed};
 
 	forming.item[1].log_id = 0;
-	lab_check(lab, raft_confchange_begin(&joint, wanted, 1, &next) == RAFT_CONFCHANGE_LATER, "during another change");
-	lab_check(lab, raft_confchange_begin(&forming, wanted, 1, &next) == RAFT_CONFCHANGE_LATER, "while a group is formed");
-	lab_check(lab, raft_confchange_begin(&three, wanted, 0, &next) == RAFT_CONFCHANGE_NO_LEADER, "nobody is left");
+	sim_check(sim, raft_confchange_begin(&joint, wanted, 1, &next) == RAFT_CONFCHANGE_LATER, "during another change");
+	sim_check(sim, raft_confchange_begin(&forming, wanted, 1, &next) == RAFT_CONFCHANGE_LATER, "while a group is formed");
+	sim_check(sim, raft_confchange_begin(&three, wanted, 0, &next) == RAFT_CONFCHANGE_NO_LEADER, "nobody is left");
 	wanted[0] = info(3, V | W);
-	lab_check(lab, raft_confchange_begin(&three, wanted, 1, &next) == RAFT_CONFCHANGE_NO_LEADER, "a witness alone");
+	sim_check(sim, raft_confchange_begin(&three, wanted, 1, &next) == RAFT_CONFCHANGE_NO_LEADER, "a witness alone");
 	wanted[1] = info(7, V);
-	lab_check(lab, raft_confchange_begin(&three, wanted, 2, &next) == RAFT_CONFCHANGE_NO_MEMBER, "nobody has this id");
+	sim_check(sim, raft_confchange_begin(&three, wanted, 2, &next) == RAFT_CONFCHANGE_NO_MEMBER, "nobody has this id");
 	wanted[1] = info(0, V);
 	wanted[1].log_id = 0;
-	lab_check(lab, raft_confchange_begin(&three, wanted, 2, &next) == RAFT_CONFCHANGE_NO_LOG, "without a log");
+	sim_check(sim, raft_confchange_begin(&three, wanted, 2, &next) == RAFT_CONFCHANGE_NO_LOG, "without a log");
 	wanted[1] = info(1, V | W);
-	lab_check(lab, raft_confchange_begin(&three, wanted, 2, &next) == RAFT_CONFCHANGE_WITNESS, "a member becomes a witness");
+	sim_check(sim, raft_confchange_begin(&three, wanted, 2, &next) == RAFT_CONFCHANGE_WITNESS, "a member becomes a witness");
 	for (uint32_t i = 0; i < lengthof(wanted); i++)
 		wanted[i] = info(0, V);
-	lab_check(lab, raft_confchange_begin(&three, wanted, RAFT_MAX_MEMBERS - 3, &next) == RAFT_CONFCHANGE_NEEDED &&
+	sim_check(sim, raft_confchange_begin(&three, wanted, RAFT_MAX_MEMBERS - 3, &next) == RAFT_CONFCHANGE_NEEDED &&
 			  raft_confchange_begin(&three, wanted, RAFT_MAX_MEMBERS - 2, &next) == RAFT_CONFCHANGE_TOO_MANY,
 			  "more than there is room for");
 	for (uint32_t i = 0; i < 3; i++)
 		wanted[i] = three.item[i];
-	lab_check(lab, raft_confchange_begin(&three, wanted, 3, &next) == RAFT_CONFCHANGE_NONE, "all is as it is wanted");
+	sim_check(sim, raft_confchange_begin(&three, wanted, 3, &next) == RAFT_CONFCHANGE_NONE, "all is as it is wanted");
 	wanted[1].conninfo = "host=there";
 	wanted[1].conninfo_size = 10;
-	lab_check(lab, raft_confchange_begin(&three, wanted, 3, &next) == RAFT_CONFCHANGE_NEEDED &&
+	sim_check(sim, raft_confchange_begin(&three, wanted, 3, &next) == RAFT_CONFCHANGE_NEEDED &&
 			  next.item[1].conninfo_size == 10, "a member cannot move");
 	three.item[1] = next.item[1];
 	wanted[1].conninfo = "host=here!";
-	lab_check(lab, raft_confchange_begin(&three, wanted, 3, &next) == RAFT_CONFCHANGE_NEEDED, "it cannot move again");
+	sim_check(sim, raft_confchange_begin(&three, wanted, 3, &next) == RAFT_CONFCHANGE_NEEDED, "it cannot move again");
 	wanted[1] = three.item[1];
 	wanted[1].name = "y";
-	lab_check(lab, raft_confchange_begin(&three, wanted, 3, &next) == RAFT_CONFCHANGE_NEEDED, "a member keeps its name");
+	sim_check(sim, raft_confchange_begin(&three, wanted, 3, &next) == RAFT_CONFCHANGE_NEEDED, "a member keeps its name");
 	wanted[1].name = "yy";
 	wanted[1].name_size = 2;
-	lab_check(lab, raft_confchange_begin(&three, wanted, 3, &next) == RAFT_CONFCHANGE_NEEDED, "a member keeps its short name");
-	lab_check(lab, !raft_confchange_advance(&leader, &joint, &next), "a group that is formed changes");
-	lab_check(lab, !raft_members_decode((const uint8_t *) "?", 1, &next), "members are read from nothing");
+	sim_check(sim, raft_confchange_begin(&three, wanted, 3, &next) == RAFT_CONFCHANGE_NEEDED, "a member keeps its short name");
+	sim_check(sim, !raft_confchange_advance(&leader, &joint, &next), "a group that is formed changes");
+	sim_check(sim, !raft_members_decode((const uint8_t *) "?", 1, &next), "members are read from nothing");
 }
 
 /* A removed member is not told if there is no room to remember it. */
 static void
-change_full(Lab *lab)
+change_full(Sim *sim)
 {
 	RaftMember	list[RAFT_MAX_MEMBERS];
 	Group		group;
@@ -304,19 +304,19 @@ change_full(Lab *lab)
 
 	for (RaftNodeId id = 1; id <= RAFT_MAX_MEMBERS; id++)
 		list[id - 1] = (RaftMember) IS(id, id <= 3 ? V : L);
-	group = begin(lab, list, RAFT_MAX_MEMBERS);
+	group = begin(sim, list, RAFT_MAX_MEMBERS);
 	next = group.members;
 	next.item[3] = next.item[RAFT_MAX_MEMBERS - 1];
 	next.item[RAFT_MAX_MEMBERS - 1] = info(++next.highest_id, L);
 	for (uint32_t i = 3; i < RAFT_MAX_MEMBERS - 1; i++)
 		next.item[i] = info(i + 2, L);
-	lab_check(lab, !is_refused(&group, &next), "a learner cannot take another one's place");
-	lab_check(lab, group.solo.status.n_peers == RAFT_MAX_MEMBERS - 1, "more peers than there is room for");
+	sim_check(sim, !is_refused(&group, &next), "a learner cannot take another one's place");
+	sim_check(sim, group.solo.status.n_peers == RAFT_MAX_MEMBERS - 1, "more peers than there is room for");
 }
 
 /* The core refuses any configuration that could lose an entry or a vote, whatever a host proposes. */
 static void
-change_judged(Lab *lab)
+change_judged(Sim *sim)
 {
 	static const struct
 	{
@@ -333,61 +333,61 @@ change_judged(Lab *lab)
 		{"a member becomes a witness", 4, {IS(1, V), IS(2, V), IS(3, V | W), IS(4, L)}},
 	};
 	const RaftMember now[] = {IS(1, V), IS(2, V), IS(3, V), IS(4, L)};
-	Group		group = begin(lab, now, 4);
+	Group		group = begin(sim, now, 4);
 	RaftMembers next;
 
 	for (size_t i = 0; i < lengthof(wrong); i++)
 	{
 		next = members_of(wrong[i].members, wrong[i].n);
 		next.highest_id = 5;
-		lab_check(lab, is_refused(&group, &next), "%s", wrong[i].what);
+		sim_check(sim, is_refused(&group, &next), "%s", wrong[i].what);
 	}
 	next = members_of(now, 4);
 	next.item[3].log_id = 77;
-	lab_check(lab, is_refused(&group, &next), "an id gets another log");
+	sim_check(sim, is_refused(&group, &next), "an id gets another log");
 
 	/* the learner is removed, and its id is not used again, although no member has it */
 	next = members_of(now, 3);
 	next.highest_id = 4;
-	lab_check(lab, !is_refused(&group, &next), "a learner cannot go");
+	sim_check(sim, !is_refused(&group, &next), "a learner cannot go");
 	replicate_to(&group, 0);
 	next = members_of(now, 4);
-	lab_check(lab, is_refused(&group, &next), "an id comes back");
+	sim_check(sim, is_refused(&group, &next), "an id comes back");
 	next = members_of(now, 3);
-	lab_check(lab, next.highest_id == 3 && is_refused(&group, &next), "a given id is forgotten");
+	sim_check(sim, next.highest_id == 3 && is_refused(&group, &next), "a given id is forgotten");
 
 	/* only the incoming half may follow a joint configuration */
 	next = members_of((const RaftMember[]) {IS(1, V | O), IS(2, V | O), IS(3, O), IS(5, V)}, 4);
-	lab_check(lab, !is_refused(&group, &next), "a joint configuration is refused");
+	sim_check(sim, !is_refused(&group, &next), "a joint configuration is refused");
 	replicate_to(&group, 0);
 	next.item[3].conninfo = "elsewhere";
 	next.item[3].conninfo_size = 9;
-	lab_check(lab, is_refused(&group, &next), "a joint one follows a joint one");
+	sim_check(sim, is_refused(&group, &next), "a joint one follows a joint one");
 	next = members_of((const RaftMember[]) {IS(1, V), IS(2, V), IS(3, V), IS(5, V)}, 4);
-	lab_check(lab, is_refused(&group, &next), "who was to go stays");
+	sim_check(sim, is_refused(&group, &next), "who was to go stays");
 	next = members_of((const RaftMember[]) {IS(1, V), IS(2, V), IS(5, V)}, 3);
-	lab_check(lab, !is_refused(&group, &next), "the joint configuration cannot be left");
+	sim_check(sim, !is_refused(&group, &next), "the joint configuration cannot be left");
 }
 
 /* -------------------------------------------------------- removed members */
 
 /* Removes one of the voters 1, 2 and 3.  The configuration is appended, but not committed. */
 static Group
-remove_one(Lab *lab, RaftNodeId who)
+remove_one(Sim *sim, RaftNodeId who)
 {
-	Group		group = begin(lab, (RaftMember[]) {IS(1, V), IS(2, V), IS(3, V)}, 3);
+	Group		group = begin(sim, (RaftMember[]) {IS(1, V), IS(2, V), IS(3, V)}, 3);
 	RaftMemberInfo wanted[2];
 	RaftMembers next;
 
 	for (RaftNodeId id = 1, n = 0; id <= 3; id++)
 		if (id != who)
 			wanted[n++] = info(id, V);
-	lab_check(lab, raft_confchange_begin(&group.members, wanted, 2, &next) == RAFT_CONFCHANGE_NEEDED, "no change");
+	sim_check(sim, raft_confchange_begin(&group.members, wanted, 2, &next) == RAFT_CONFCHANGE_NEEDED, "no change");
 	propose(&group, &next);
 	for (int step = 0; step < 2; step++)
 	{
 		replicate_to(&group, 0);
-		lab_check(lab, raft_confchange_advance(&group.solo.status, &group.members, &next), "no step %d", step);
+		sim_check(sim, raft_confchange_advance(&group.solo.status, &group.members, &next), "no step %d", step);
 		propose(&group, &next);
 	}
 	return group;
@@ -407,43 +407,43 @@ round_to(const Solo *solo, RaftNodeId id)
  * does not answer.
  */
 static void
-change_removal(Lab *lab)
+change_removal(Sim *sim)
 {
-	Group		group = remove_one(lab, 3);
+	Group		group = remove_one(sim, 3);
 	Solo	   *solo = &group.solo;
 	RaftIndex	last = solo->status.last;
 	RaftMessage ack = solo_ack(3, 2, last);
 
-	lab_check(lab, round_to(solo, 3) != 0 && solo->status.peers[1].flags == 0,
+	sim_check(sim, round_to(solo, 3) != 0 && solo->status.peers[1].flags == 0,
 			  "the removed member does not get its last configuration");
 	ack.round = round_to(solo, 3);
 	solo_durable(solo);
 	solo_receive(solo, ack);
-	lab_check(lab, solo->status.commit < last, "a removed member decides");
+	sim_check(sim, solo->status.commit < last, "a removed member decides");
 	solo_receive(solo, solo_ack(2, 2, last));
-	lab_check(lab, solo->status.commit == last && solo->status.n_peers == 2, "it is forgotten before it is told");
+	sim_check(sim, solo->status.commit == last && solo->status.n_peers == 2, "it is forgotten before it is told");
 	solo_receive(solo, ack);
-	lab_check(lab, solo->status.n_peers == 2, "an answer to an older append is taken for knowledge");
+	sim_check(sim, solo->status.n_peers == 2, "an answer to an older append is taken for knowledge");
 	for (int i = 0; i < 20 && round_to(solo, 3) == 0; i++)
 		solo_tick(solo);
-	lab_check(lab, solo_must_send(solo, RAFT_MSG_APPEND, 3)->append.commit == last, "it is not told what is committed");
+	sim_check(sim, solo_must_send(solo, RAFT_MSG_APPEND, 3)->append.commit == last, "it is not told what is committed");
 	ack.round = round_to(solo, 3);
 	solo_receive(solo, ack);
-	lab_check(lab, solo->status.n_peers == 1, "it is told again and again");
+	sim_check(sim, solo->status.n_peers == 1, "it is told again and again");
 
-	group = remove_one(lab, 3);
+	group = remove_one(sim, 3);
 	replicate_to(&group, 1 << 2);
 	for (int i = 0; i < 20 && round_to(solo, 3) == 0; i++)
 		solo_tick(solo);
 	ack = solo_ack(3, 2, last - 1);
 	solo_receive(solo, ack);
-	lab_check(lab, solo->status.n_peers == 2, "one that lacks the last configuration is forgotten");
+	sim_check(sim, solo->status.n_peers == 2, "one that lacks the last configuration is forgotten");
 	for (RaftTime end = solo->now + 3 * SOLO_TIMEOUT; solo->now < end;)
 	{
 		solo_tick(solo);
 		solo_receive(solo, solo_ack(2, 2, last));
 	}
-	lab_check(lab, solo->status.role == RAFT_LEADER && solo->status.n_peers == 1,
+	sim_check(sim, solo->status.role == RAFT_LEADER && solo->status.n_peers == 1,
 			  "a dead member is told for ever that it was removed");
 }
 
@@ -452,45 +452,45 @@ change_removal(Lab *lab)
  * the next leader may undo it.
  */
 static void
-change_keeps_log(Lab *lab)
+change_keeps_log(Sim *sim)
 {
-	Group		group = begin(lab, (RaftMember[]) {IS(1, V), IS(2, V), IS(3, L)}, 3);
+	Group		group = begin(sim, (RaftMember[]) {IS(1, V), IS(2, V), IS(3, L)}, 3);
 	Solo	   *solo = &group.solo;
 	RaftMembers next = group.members;
 	RaftIndex	kept = solo->status.floor;
 
-	lab_check(lab, kept == solo->status.last, "not all that every member has may be dropped");
+	sim_check(sim, kept == solo->status.last, "not all that every member has may be dropped");
 	solo_propose(solo, 3);
 	replicate_to(&group, 1 << 2);
 	next.n = 2;
-	lab_check(lab, !is_refused(&group, &next), "a learner cannot go");
+	sim_check(sim, !is_refused(&group, &next), "a learner cannot go");
 	solo_receive(solo, solo_ack(2, 2, solo->status.last - 1));
-	lab_check(lab, solo->status.floor == kept, "what the removed one lacks is dropped too early");
+	sim_check(sim, solo->status.floor == kept, "what the removed one lacks is dropped too early");
 	solo_receive(solo, solo_ack(2, 2, solo->status.last));
 	solo_durable(solo);
-	lab_check(lab, solo->status.floor == solo->status.last, "it is kept for ever");
+	sim_check(sim, solo->status.floor == solo->status.last, "it is kept for ever");
 }
 
 /* A removed leader leads until its removal is committed and known, and no longer. */
 static void
-change_leader_resigns(Lab *lab)
+change_leader_resigns(Sim *sim)
 {
-	Group		group = remove_one(lab, 1);
+	Group		group = remove_one(sim, 1);
 	Solo	   *solo = &group.solo;
 
 	solo_durable(solo);
 	solo_receive(solo, solo_ack(2, 2, solo->status.last));
-	lab_check(lab, solo->status.role == RAFT_LEADER && solo->status.commit < solo->status.last &&
+	sim_check(sim, solo->status.role == RAFT_LEADER && solo->status.commit < solo->status.last &&
 			  !solo->status.removed, "it counts itself, or gives up early");
 	solo_receive(solo, solo_ack(3, 2, solo->status.last));
-	lab_check(lab, solo->status.commit == solo->status.last && solo->status.removed &&
+	sim_check(sim, solo->status.commit == solo->status.last && solo->status.removed &&
 			  solo_sent(solo, RAFT_MSG_TRANSFER, 0) != NULL, "it does not hand over");
 	solo_hear_only(solo, solo_ack(2, 2, solo->status.last));
-	lab_check(lab, solo->status.role == RAFT_FOLLOWER, "it leads on when nobody takes over");
+	sim_check(sim, solo->status.role == RAFT_FOLLOWER, "it leads on when nobody takes over");
 	for (int i = 0; i < 5; i++)
 	{
 		solo_tick(solo);
-		lab_check(lab, solo->actions->n == 0, "it does not keep quiet");
+		sim_check(sim, solo->actions->n == 0, "it does not keep quiet");
 	}
 }
 
@@ -500,7 +500,7 @@ change_leader_resigns(Lab *lab)
  * voter never campaigns.
  */
 static void
-change_removed_may_have_to_lead(Lab *lab)
+change_removed_may_have_to_lead(Sim *sim)
 {
 	const RaftMember three[] = {IS(1, V), IS(2, V), IS(3, V)};
 	RaftRun		run = {.first = 1, .term = 1};
@@ -517,32 +517,32 @@ change_removed_may_have_to_lead(Lab *lab)
 
 	memcpy(configs[0].members, three, sizeof(three));
 	configs[0].members[0].flags = V | O;
-	solo = solo_boot_from(lab, &boot);
+	solo = solo_boot_from(sim, &boot);
 	round = solo_begin_prevote(&solo);
 	solo_receive(&solo, solo_vote_reply(RAFT_MSG_PREVOTE_REPLY, 2, 1, round, true));
-	lab_check(lab, solo.status.role == RAFT_PRECANDIDATE, "it counts itself among those of which it is none");
+	sim_check(sim, solo.status.role == RAFT_PRECANDIDATE, "it counts itself among those of which it is none");
 	solo_receive(&solo, solo_vote_reply(RAFT_MSG_PREVOTE_REPLY, 3, 1, round, true));
-	lab_check(lab, solo.status.role == RAFT_CANDIDATE, "it cannot win");
+	sim_check(sim, solo.status.role == RAFT_CANDIDATE, "it cannot win");
 
 	boot.commit = 2;
-	solo = solo_boot_from(lab, &boot);
+	solo = solo_boot_from(sim, &boot);
 	solo_tick(&solo);
-	lab_check(lab, solo.status.removed && solo.status.role == RAFT_FOLLOWER, "it disturbs those that go on");
+	sim_check(sim, solo.status.removed && solo.status.role == RAFT_FOLLOWER, "it disturbs those that go on");
 
 	boot.commit = 1;
 	configs[0].members[0].flags = L;
-	solo = solo_boot_from(lab, &boot);
+	solo = solo_boot_from(sim, &boot);
 	solo_tick(&solo);
-	lab_check(lab, solo.status.role == RAFT_FOLLOWER, "a learner that was removed campaigns");
+	sim_check(sim, solo.status.role == RAFT_FOLLOWER, "a learner that was removed campaigns");
 
 	/* a node that is not a member yet is not a removed one */
 	configs[1].highest_id = configs[0].highest_id = 0;
 	boot.commit = 2;
-	solo = solo_boot_from(lab, &boot);
-	lab_check(lab, !solo.status.removed, "a new member takes itself for a former one");
+	solo = solo_boot_from(sim, &boot);
+	sim_check(sim, !solo.status.removed, "a new member takes itself for a former one");
 }
 
-const LabTest change_tests[] = {
+const SimTest change_tests[] = {
 	{"change_any_to_any", "unit", 0, 0, change_any_to_any},
 	{"change_waits", "unit", 0, 1, change_waits},
 	{"change_refused", "unit", 0, 1, change_refused},

@@ -62,19 +62,19 @@ typedef struct Clients
 	uint32_t	audited;		/* number of keys that the auditor has read */
 } Clients;
 
-static void try(Lab *lab, Client *client);
+static void try(Sim *sim, Client *client);
 
 static bool
-is_auditor(const Lab *lab, const Client *client)
+is_auditor(const Sim *sim, const Client *client)
 {
-	return client->id > lab->clients->n;
+	return client->id > sim->clients->n;
 }
 
 static void
-wake_after(Lab *lab, Client *client, RaftTime pause)
+wake_after(Sim *sim, Client *client, RaftTime pause)
 {
-	sched_post(&lab->sched, (SimEvent) {
-		.at = lab->now + pause,
+	sched_post(&sim->sched, (SimEvent) {
+		.at = sim->now + pause,
 		.type = SIM_CLIENT,
 		.node = client->id,
 		.value = ++client->wake
@@ -82,29 +82,29 @@ wake_after(Lab *lab, Client *client, RaftTime pause)
 }
 
 void
-clients_start(Lab *lab)
+clients_start(Sim *sim)
 {
 	Clients    *clients;
 
-	lab_check(lab, lab->settings.clients + 2 <= MACHINE_CLIENTS, "too many clients");
+	sim_check(sim, sim->settings.clients + 2 <= MACHINE_CLIENTS, "too many clients");
 	clients = run_alloc(sizeof(Clients));
-	lab->clients = clients;
-	clients->n = lab->settings.clients;
+	sim->clients = clients;
+	clients->n = sim->settings.clients;
 	for (uint32_t id = 1; id <= clients->n + 1; id++)
 	{
 		clients->client[id].id = id;
-		clients->client[id].home = (RaftNodeId) rng_between(&lab->rng_clients, 1, lab->n);
+		clients->client[id].home = (RaftNodeId) rng_between(&sim->rng_clients, 1, sim->n);
 		if (id <= clients->n)
-			wake_after(lab, &clients->client[id], rng_below(&lab->rng_clients, T));
+			wake_after(sim, &clients->client[id], rng_below(&sim->rng_clients, T));
 	}
 }
 
 /* ----------------------------------------------------------- operations */
 
 static Operation *
-new_operation(Lab *lab, Client *client)
+new_operation(Sim *sim, Client *client)
 {
-	Clients    *clients = lab->clients;
+	Clients    *clients = sim->clients;
 	Operation  *op;
 
 	if (clients->n_operations == clients->capacity)
@@ -131,9 +131,9 @@ new_operation(Lab *lab, Client *client)
 }
 
 static OpKind
-draw_kind(Lab *lab, uint32_t key)
+draw_kind(Sim *sim, uint32_t key)
 {
-	uint64_t	dice = rng_below(&lab->rng_clients, 100);
+	uint64_t	dice = rng_below(&sim->rng_clients, 100);
 
 	if (key >= MACHINE_REGISTERS)
 		return dice < 40 ? OP_LIST_READ : OP_LIST_APPEND;
@@ -141,124 +141,124 @@ draw_kind(Lab *lab, uint32_t key)
 }
 
 static void
-begin(Lab *lab, Client *client)
+begin(Sim *sim, Client *client)
 {
-	Operation  *op = new_operation(lab, client);
+	Operation  *op = new_operation(sim, client);
 
-	if (is_auditor(lab, client))
+	if (is_auditor(sim, client))
 	{
-		op->key = lab->clients->audited;
+		op->key = sim->clients->audited;
 		op->kind = op->key >= MACHINE_REGISTERS ? OP_LIST_READ : OP_READ;
 		return;
 	}
-	op->key = MACHINE_KEYS - 1 - (uint32_t) rng_below(&lab->rng_clients, lab->settings.client_keys);
-	op->kind = draw_kind(lab, op->key);
+	op->key = MACHINE_KEYS - 1 - (uint32_t) rng_below(&sim->rng_clients, sim->settings.client_keys);
+	op->kind = draw_kind(sim, op->key);
 	op->argument = client->op + 1;	/* unique among all operations */
 	op->expected = client->seen[op->key];
 }
 
 /* Ends the current operation, and starts the next one. */
 static void
-conclude(Lab *lab, Client *client)
+conclude(Sim *sim, Client *client)
 {
 	client->state = CLIENT_IDLE;
-	wake_after(lab, client, rng_below(&lab->rng_clients, lab->settings.client_pause + 1));
+	wake_after(sim, client, rng_below(&sim->rng_clients, sim->settings.client_pause + 1));
 }
 
 static void
-answered(Lab *lab, Client *client, const MachineAnswer *answer)
+answered(Sim *sim, Client *client, const MachineAnswer *answer)
 {
-	Operation  *op = &lab->clients->operations[client->op];
+	Operation  *op = &sim->clients->operations[client->op];
 
 	op->status = OP_OK;
-	op->returned = ++lab->clients->places;
+	op->returned = ++sim->clients->places;
 	op->result = answer->value;
 	op->list = answer->list;
 	if (op->kind != OP_LIST_READ && op->kind != OP_LIST_APPEND)
 		client->seen[op->key] = op->kind == OP_READ ||
 			(op->kind == OP_CAS && op->result != op->expected) ? op->result : op->argument;
-	lab_trace(lab, "client %u: %s of key %u is answered: %llu", client->id, op_kind_name(op->kind),
+	sim_trace(sim, "client %u: %s of key %u is answered: %llu", client->id, op_kind_name(op->kind),
 			  op->key, (unsigned long long) (op->list ? op->list->length : op->result));
-	if (is_auditor(lab, client) && !client->once)
-		lab->clients->audited++;
-	conclude(lab, client);
+	if (is_auditor(sim, client) && !client->once)
+		sim->clients->audited++;
+	conclude(sim, client);
 }
 
 /* Ends the operation without another attempt. */
 static void
-give_up(Lab *lab, Client *client)
+give_up(Sim *sim, Client *client)
 {
-	Operation  *op = &lab->clients->operations[client->op];
-	RaftIndex	applied_at = lab->clients->applied_at[client->op];
+	Operation  *op = &sim->clients->operations[client->op];
+	RaftIndex	applied_at = sim->clients->applied_at[client->op];
 
 	op->status = client->maybe ? OP_UNKNOWN : OP_FAILED;
-	lab_trace(lab, "client %u: %s of key %u %s", client->id, op_kind_name(op->kind), op->key,
+	sim_trace(sim, "client %u: %s of key %u %s", client->id, op_kind_name(op->kind), op->key,
 			  op->status == OP_FAILED ? "failed" : "has an unknown outcome");
 	if (op->status == OP_FAILED && applied_at != 0)
-		lab_fail(lab, 17, "client %u was told that its %s failed, it was applied at %llu", client->id,
+		sim_fail(sim, 17, "client %u was told that its %s failed, it was applied at %llu", client->id,
 				 op_kind_name(op->kind), (unsigned long long) applied_at);
-	conclude(lab, client);
+	conclude(sim, client);
 }
 
 /* ------------------------------------------------------------- attempts */
 
 static RaftNodeId
-draw_home(Lab *lab, const Client *client)
+draw_home(Sim *sim, const Client *client)
 {
-	RaftNodeId	home = (RaftNodeId) rng_between(&lab->rng_clients, 1, lab->n);
+	RaftNodeId	home = (RaftNodeId) rng_between(&sim->rng_clients, 1, sim->n);
 
 	/* the auditor asks only healthy members */
-	while (is_auditor(lab, client) && (!lab->nodes[home].connected || lab->nodes[home].witness || members_flags(lab, home) == 0))
-		home = cluster_nth(lab, home, 1);
+	while (is_auditor(sim, client) && (!sim->nodes[home].connected || sim->nodes[home].witness || members_flags(sim, home) == 0))
+		home = cluster_nth(sim, home, 1);
 	return home;
 }
 
 /* This attempt has certainly failed.  Tries again soon, perhaps on another server. */
 static void
-refused(Lab *lab, Client *client)
+refused(Sim *sim, Client *client)
 {
-	if (client->once || (!is_auditor(lab, client) &&
-						 (lab->clients->finishing || rng_percent(&lab->rng_clients, GIVES_UP_AT_ONCE))))
+	if (client->once || (!is_auditor(sim, client) &&
+						 (sim->clients->finishing || rng_percent(&sim->rng_clients, GIVES_UP_AT_ONCE))))
 	{
-		give_up(lab, client);
+		give_up(sim, client);
 		return;
 	}
 	client->state = CLIENT_TRYING;
-	client->home = draw_home(lab, client);
-	wake_after(lab, client, 1 + rng_below(&lab->rng_clients, RETRY_PAUSE));
+	client->home = draw_home(sim, client);
+	wake_after(sim, client, 1 + rng_below(&sim->rng_clients, RETRY_PAUSE));
 }
 
 /* There was no answer, so the result is unknown. */
 static void
-timed_out(Lab *lab, Client *client)
+timed_out(Sim *sim, Client *client)
 {
 	client->maybe = !HOST_MUTANT(FAILED_EARLY);
 	if (client->once ||
-		(!is_auditor(lab, client) &&
-		 (lab->clients->finishing || HOST_MUTANT(FAILED_EARLY) ||
-		  rng_percent(&lab->rng_clients, lab->settings.client_gives_up_percent))))
+		(!is_auditor(sim, client) &&
+		 (sim->clients->finishing || HOST_MUTANT(FAILED_EARLY) ||
+		  rng_percent(&sim->rng_clients, sim->settings.client_gives_up_percent))))
 	{
-		give_up(lab, client);
+		give_up(sim, client);
 		return;
 	}
-	client->home = draw_home(lab, client);
-	try(lab, client);
+	client->home = draw_home(sim, client);
+	try(sim, client);
 }
 
 static RaftEntry
-make_entry(Lab *lab, const Client *client, const ClientCommand *command)
+make_entry(Sim *sim, const Client *client, const ClientCommand *command)
 {
-	RaftEntry	entry = {.kind = RAFT_ENTRY_COMMAND, .clock = lab->now};
+	RaftEntry	entry = {.kind = RAFT_ENTRY_COMMAND, .clock = sim->now};
 	uint8_t    *data;
 
 	entry.size = (uint32_t) (sizeof(*command) +
-							 rng_below(&lab->rng_clients, lab->settings.client_bytes + 1));
+							 rng_below(&sim->rng_clients, sim->settings.client_bytes + 1));
 	data = run_alloc(entry.size);
 	memcpy(data, command, sizeof(*command));
 	entry.data = data;
 	entry.origin.node = client->home;
 	entry.origin.slot = client->id;
-	entry.origin.serial = history_new_offer(lab, client->home);
+	entry.origin.serial = history_new_offer(sim, client->home);
 	return entry;
 }
 
@@ -274,89 +274,89 @@ reads_by_itself(const Node *home, const Operation *op)
 
 /* Returns true if the home answers at all.  While only its node is stopped, its backends can still read. */
 static bool
-is_open(Lab *lab, const Node *home, bool by_index)
+is_open(Sim *sim, const Node *home, bool by_index)
 {
-	return home->up && !home->stopped && !home->witness && (by_index || home->paused_until <= lab->now);
+	return home->up && !home->stopped && !home->witness && (by_index || home->paused_until <= sim->now);
 }
 
 /* Sends the current operation to the home. */
 static void
-try(Lab *lab, Client *client)
+try(Sim *sim, Client *client)
 {
-	const Operation *op = &lab->clients->operations[client->op];
-	Node	   *home = &lab->nodes[client->home];
+	const Operation *op = &sim->clients->operations[client->op];
+	Node	   *home = &sim->nodes[client->home];
 	bool		by_index = (op->kind == OP_READ || op->kind == OP_LIST_READ) &&
-		rng_percent(&lab->rng_clients, lab->settings.client_index_percent);
+		rng_percent(&sim->rng_clients, sim->settings.client_index_percent);
 	ClientCommand command = {
 		.magic = CLIENT_COMMAND_MAGIC, .client = client->id, .kind = op->kind, .key = op->key,
 		.serial = client->op + 1, .argument = op->argument, .expected = op->expected
 	};
 	RaftEntry	entry;
 
-	if (!is_open(lab, home, by_index))
+	if (!is_open(sim, home, by_index))
 	{
-		refused(lab, client);
+		refused(sim, client);
 		return;
 	}
 	if (reads_by_itself(home, op))
 	{
 		MachineAnswer answer = machine_peek(&home->machine, &command);
 
-		answered(lab, client, &answer);
+		answered(sim, client, &answer);
 		return;
 	}
 	client->state = CLIENT_WAITING;
-	client->attempt = ++lab->clients->attempts;
-	wake_after(lab, client, lab->settings.client_timeout +
-			   rng_below(&lab->rng_clients, lab->settings.client_timeout + 1));
-	lab_trace(lab, "client %u: %s %llu of key %u at n%u", client->id, op_kind_name(op->kind),
+	client->attempt = ++sim->clients->attempts;
+	wake_after(sim, client, sim->settings.client_timeout +
+			   rng_below(&sim->rng_clients, sim->settings.client_timeout + 1));
+	sim_trace(sim, "client %u: %s %llu of key %u at n%u", client->id, op_kind_name(op->kind),
 			  (unsigned long long) op->argument, op->key, client->home);
 	if (by_index)
 	{
-		requests_read(lab, home, client->id, client->attempt, &command);
+		requests_read(sim, home, client->id, client->attempt, &command);
 		return;
 	}
-	entry = make_entry(lab, client, &command);
-	requests_submit(lab, home, client->id, client->attempt, &entry);
+	entry = make_entry(sim, client, &command);
+	requests_submit(sim, home, client->id, client->attempt, &entry);
 }
 
 /* ----------------------------------------------------------------- events */
 
 void
-clients_wake(Lab *lab, const SimEvent *event)
+clients_wake(Sim *sim, const SimEvent *event)
 {
-	Client	   *client = &lab->clients->client[event->node];
+	Client	   *client = &sim->clients->client[event->node];
 
 	if (event->value != client->wake)
 		return;
-	if (lab->clients->paused)
+	if (sim->clients->paused)
 	{
-		wake_after(lab, client, 50 * MS);
+		wake_after(sim, client, 50 * MS);
 		return;
 	}
 	switch (client->state)
 	{
 		case CLIENT_IDLE:
 			if (client->once ||
-				(is_auditor(lab, client) ? lab->clients->audited == MACHINE_KEYS : lab->clients->finishing))
+				(is_auditor(sim, client) ? sim->clients->audited == MACHINE_KEYS : sim->clients->finishing))
 				return;
-			begin(lab, client);
-			try(lab, client);
+			begin(sim, client);
+			try(sim, client);
 			break;
 		case CLIENT_TRYING:
-			try(lab, client);
+			try(sim, client);
 			break;
 		case CLIENT_WAITING:
-			timed_out(lab, client);
+			timed_out(sim, client);
 			break;
 	}
 }
 
 /* An operation was applied for the first time, by any node. */
 void
-clients_applied(Lab *lab, RaftIndex index, const MachineAnswer *answer)
+clients_applied(Sim *sim, RaftIndex index, const MachineAnswer *answer)
 {
-	Clients    *clients = lab->clients;
+	Clients    *clients = sim->clients;
 	const Operation *op;
 
 	if (index <= clients->applied)
@@ -364,48 +364,48 @@ clients_applied(Lab *lab, RaftIndex index, const MachineAnswer *answer)
 	clients->applied = index;
 	if (!answer->effective)
 		return;
-	lab_check(lab, answer->serial >= 1 && answer->serial <= clients->n_operations,
+	sim_check(sim, answer->serial >= 1 && answer->serial <= clients->n_operations,
 			  "entry %llu is an operation that no client issued", (unsigned long long) index);
 	op = &clients->operations[answer->serial - 1];
 	if (clients->applied_at[answer->serial - 1] != 0)
-		lab_fail(lab, 17, "client %u's %s was applied at %llu, and again at %llu", op->client,
+		sim_fail(sim, 17, "client %u's %s was applied at %llu, and again at %llu", op->client,
 				 op_kind_name(op->kind), (unsigned long long) clients->applied_at[answer->serial - 1],
 				 (unsigned long long) index);
 	if (op->status == OP_FAILED)
-		lab_fail(lab, 17, "client %u was told that its %s failed, it is applied at %llu", op->client,
+		sim_fail(sim, 17, "client %u was told that its %s failed, it is applied at %llu", op->client,
 				 op_kind_name(op->kind), (unsigned long long) index);
 	clients->applied_at[answer->serial - 1] = index;
 }
 
 /* Returns false if the client has gone elsewhere, or has given up. */
 bool
-clients_is_waiting(Lab *lab, const Node *node, uint32_t id, uint64_t attempt)
+clients_is_waiting(Sim *sim, const Node *node, uint32_t id, uint64_t attempt)
 {
-	const Client *client = &lab->clients->client[id];
+	const Client *client = &sim->clients->client[id];
 
 	return client->state == CLIENT_WAITING && client->home == node->id && client->attempt == attempt;
 }
 
 /* A node answers an attempt; NULL if that has certainly failed. */
 void
-clients_answer(Lab *lab, const Node *node, uint32_t id, uint64_t attempt, const MachineAnswer *answer)
+clients_answer(Sim *sim, const Node *node, uint32_t id, uint64_t attempt, const MachineAnswer *answer)
 {
-	Client	   *client = &lab->clients->client[id];
+	Client	   *client = &sim->clients->client[id];
 
-	if (!clients_is_waiting(lab, node, id, attempt))
+	if (!clients_is_waiting(sim, node, id, attempt))
 		return;
 	if (answer != NULL)
-		answered(lab, client, answer);
+		answered(sim, client, answer);
 	else
-		refused(lab, client);
+		refused(sim, client);
 }
 
 /* ------------------------------------------------------- a single call */
 
 static bool
-is_idle(Lab *lab, void *arg)
+is_idle(Sim *sim, void *arg)
 {
-	(void) lab;
+	(void) sim;
 	return ((const Client *) arg)->state == CLIENT_IDLE;
 }
 
@@ -414,54 +414,54 @@ is_idle(Lab *lab, void *arg)
  * up because there was none in time.
  */
 Operation
-clients_call(Lab *lab, RaftNodeId home, OpKind kind, uint32_t key, uint64_t argument)
+clients_call(Sim *sim, RaftNodeId home, OpKind kind, uint32_t key, uint64_t argument)
 {
-	Client	   *client = &lab->clients->client[lab->clients->n + 1];
-	Operation  *op = new_operation(lab, client);
+	Client	   *client = &sim->clients->client[sim->clients->n + 1];
+	Operation  *op = new_operation(sim, client);
 
 	op->kind = kind;
 	op->key = key;
 	op->argument = argument;
 	client->home = home;
 	client->once = true;
-	try(lab, client);
-	lab_check(lab, cluster_until(lab, 3 * lab->settings.client_timeout, 1 * MS, is_idle, client), "a client waits for ever");
+	try(sim, client);
+	sim_check(sim, cluster_until(sim, 3 * sim->settings.client_timeout, 1 * MS, is_idle, client), "a client waits for ever");
 	client->once = false;
 	client->wake++;
-	return lab->clients->operations[client->op];
+	return sim->clients->operations[client->op];
 }
 
 /* ----------------------------------------------------------- the end */
 
 /* Stops the clients for a while, or lets them continue. */
 void
-clients_pause(Lab *lab, bool paused)
+clients_pause(Sim *sim, bool paused)
 {
-	if (lab->clients != NULL)
-		lab->clients->paused = paused;
+	if (sim->clients != NULL)
+		sim->clients->paused = paused;
 }
 
 bool
-clients_are_paused(const Lab *lab)
+clients_are_paused(const Sim *sim)
 {
-	return lab->clients->paused;
+	return sim->clients->paused;
 }
 
 static bool
-all_idle(Lab *lab, void *arg)
+all_idle(Sim *sim, void *arg)
 {
 	(void) arg;
-	for (uint32_t id = 1; id <= lab->clients->n; id++)
-		if (lab->clients->client[id].state != CLIENT_IDLE)
+	for (uint32_t id = 1; id <= sim->clients->n; id++)
+		if (sim->clients->client[id].state != CLIENT_IDLE)
 			return false;
 	return true;
 }
 
 static bool
-is_audited(Lab *lab, void *arg)
+is_audited(Sim *sim, void *arg)
 {
 	(void) arg;
-	return lab->clients->audited == MACHINE_KEYS;
+	return sim->clients->audited == MACHINE_KEYS;
 }
 
 /*
@@ -469,28 +469,28 @@ is_audited(Lab *lab, void *arg)
  * history is possible.
  */
 void
-clients_finish(Lab *lab, bool audit)
+clients_finish(Sim *sim, bool audit)
 {
-	Clients    *clients = lab->clients;
+	Clients    *clients = sim->clients;
 	LinearizeResult result;
 
 	if (clients == NULL)
 		return;
 	clients->finishing = true;
-	lab_check(lab, cluster_until(lab, 3 * lab->settings.client_timeout + T, 20 * MS, all_idle, NULL),
+	sim_check(sim, cluster_until(sim, 3 * sim->settings.client_timeout + T, 20 * MS, all_idle, NULL),
 			  "the clients do not finish");
 	if (audit)
 	{
-		wake_after(lab, &clients->client[clients->n + 1], 0);
-		if (!cluster_until(lab, AUDIT_TIME, 20 * MS, is_audited, NULL))
+		wake_after(sim, &clients->client[clients->n + 1], 0);
+		if (!cluster_until(sim, AUDIT_TIME, 20 * MS, is_audited, NULL))
 		{
-			liveness_end_if_full_of_terms(lab);
-			lab_fail(lab, 0, "healthy servers do not answer clients");
+			liveness_end_if_full_of_terms(sim);
+			sim_fail(sim, 0, "healthy servers do not answer clients");
 		}
 	}
 	result = linearize(clients->operations, clients->n_operations);
-	lab_trace(lab, "test: %zu operations of clients, %llu steps to explain them",
+	sim_trace(sim, "test: %zu operations of clients, %llu steps to explain them",
 			  clients->n_operations, (unsigned long long) result.steps);
 	if (result.verdict != LINEARIZE_LEGAL)
-		lab_fail(lab, 17, "not linearizable: %s", result.what);
+		sim_fail(sim, 17, "not linearizable: %s", result.what);
 }

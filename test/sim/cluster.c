@@ -27,12 +27,12 @@
  * to 3 ms, apply late, or drop entries as they go, and the ladder must pass as well.
  */
 static void
-draw_settings(Lab *lab)
+draw_settings(Sim *sim)
 {
-	LabSettings *s = &lab->settings;
+	SimSettings *s = &sim->settings;
 	Rng			rng;
 
-	rng_seed(&rng, lab->seed, "settings");
+	rng_seed(&rng, sim->seed, "settings");
 	memset(s, 0, sizeof(*s));
 	s->core.heartbeat_interval = 100 * MS;
 	s->core.election_timeout = 300 * MS;
@@ -56,28 +56,28 @@ draw_settings(Lab *lab)
 
 /* Creates the world of a group of n servers, which have not started yet. */
 void
-cluster_prepare(Lab *lab, uint32_t n)
+cluster_prepare(Sim *sim, uint32_t n)
 {
-	lab->n = n;
-	lab->now = START_TIME;
-	lab->limit = START_TIME + LAB_TEST_LIMIT;
-	lab->next_start = 0;
-	lab->settled = false;
-	lab->clients = NULL;
-	draw_settings(lab);
-	network_init(lab);
+	sim->n = n;
+	sim->now = START_TIME;
+	sim->limit = START_TIME + SIM_TEST_LIMIT;
+	sim->next_start = 0;
+	sim->settled = false;
+	sim->clients = NULL;
+	draw_settings(sim);
+	network_init(sim);
 }
 
 /* Starts all servers except the spares, connected, with new disks. */
 void
-cluster_boot(Lab *lab)
+cluster_boot(Sim *sim)
 {
 	raft_limits = (RaftLimits) {
-		.pending = lab->settings.max_pending, .held = lab->settings.max_held, .runs = lab->settings.max_runs
+		.pending = sim->settings.max_pending, .held = sim->settings.max_held, .runs = sim->settings.max_runs
 	};
-	for (uint32_t i = 1; i <= lab->n; i++)
+	for (uint32_t i = 1; i <= sim->n; i++)
 	{
-		Node	   *node = &lab->nodes[i];
+		Node	   *node = &sim->nodes[i];
 		void	   *memory = node->memory;
 
 		memset(node, 0, sizeof(*node));
@@ -85,72 +85,72 @@ cluster_boot(Lab *lab)
 		node->id = i;
 		node->connected = true;
 		node->clock_rate = 1000;
-		node->spare = i > lab->n - lab->settings.spares;
-		node->witness = (members_flags(lab, i) & RAFT_MEMBER_WITNESS) != 0;
-		disk_format(lab, &node->disk);
+		node->spare = i > sim->n - sim->settings.spares;
+		node->witness = (members_flags(sim, i) & RAFT_MEMBER_WITNESS) != 0;
+		disk_format(sim, &node->disk);
 	}
-	history_append(lab, &lab->nodes[1], 1, simlog_at(&lab->nodes[1].disk.log, 1));
-	lab->nodes[1].status.term = 1;
-	history_commit(lab, &lab->nodes[1], 1, simlog_at(&lab->nodes[1].disk.log, 1));
-	for (uint32_t i = 1; i <= lab->n; i++)
-		node_start(lab, &lab->nodes[i]);
+	history_append(sim, &sim->nodes[1], 1, simlog_at(&sim->nodes[1].disk.log, 1));
+	sim->nodes[1].status.term = 1;
+	history_commit(sim, &sim->nodes[1], 1, simlog_at(&sim->nodes[1].disk.log, 1));
+	for (uint32_t i = 1; i <= sim->n; i++)
+		node_start(sim, &sim->nodes[i]);
 }
 
 void
-cluster_init(Lab *lab, uint32_t n)
+cluster_init(Sim *sim, uint32_t n)
 {
-	cluster_prepare(lab, n);
-	cluster_boot(lab);
+	cluster_prepare(sim, n);
+	cluster_boot(sim);
 }
 
 /* Runs the world for a while. */
 void
-cluster_sleep(Lab *lab, RaftTime duration)
+cluster_sleep(Sim *sim, RaftTime duration)
 {
-	RaftTime	until = lab->now + duration;
+	RaftTime	until = sim->now + duration;
 	SimEvent	event;
 
-	while (sched_next(&lab->sched, until, &event))
+	while (sched_next(&sim->sched, until, &event))
 	{
-		if (event.at > lab->now)
-			lab->now = event.at;
-		if (lab->sched.handled > LAB_EVENT_LIMIT)
-			lab_fail(lab, 19, "more than %d events", LAB_EVENT_LIMIT);
+		if (event.at > sim->now)
+			sim->now = event.at;
+		if (sim->sched.handled > SIM_EVENT_LIMIT)
+			sim_fail(sim, 19, "more than %d events", SIM_EVENT_LIMIT);
 		if (event.type == SIM_CLIENT)
-			clients_wake(lab, &event);
+			clients_wake(sim, &event);
 		else if (event.type == SIM_FLAP)
-			plan_flap(lab, &event);
+			plan_flap(sim, &event);
 		else if (event.type == SIM_JOIN)
-			members_join(lab, &event);
+			members_join(sim, &event);
 		else
-			node_handle(lab, &event);
+			node_handle(sim, &event);
 	}
-	lab->now = until;
-	lab_check(lab, lab->now <= lab->limit, "the test takes more than %llu s of virtual time",
-			  (unsigned long long) (LAB_TEST_LIMIT / T));
+	sim->now = until;
+	sim_check(sim, sim->now <= sim->limit, "the test takes more than %llu s of virtual time",
+			  (unsigned long long) (SIM_TEST_LIMIT / T));
 }
 
 /* Checks a condition at every step until it holds or the time is over. */
 bool
-cluster_until(Lab *lab, RaftTime duration, RaftTime step,
-			  bool (*condition) (Lab *lab, void *arg), void *arg)
+cluster_until(Sim *sim, RaftTime duration, RaftTime step,
+			  bool (*condition) (Sim *sim, void *arg), void *arg)
 {
-	RaftTime	end = lab->now + duration;
+	RaftTime	end = sim->now + duration;
 
-	while (!condition(lab, arg))
+	while (!condition(sim, arg))
 	{
-		if (lab->now >= end)
+		if (sim->now >= end)
 			return false;
-		cluster_sleep(lab, step);
+		cluster_sleep(sim, step);
 	}
 	return true;
 }
 
 /* Returns the server that is "distance" places after another one, in a ring. */
 RaftNodeId
-cluster_nth(Lab *lab, RaftNodeId node, uint32_t distance)
+cluster_nth(Sim *sim, RaftNodeId node, uint32_t distance)
 {
-	return (node - 1 + distance) % lab->n + 1;
+	return (node - 1 + distance) % sim->n + 1;
 }
 
 /* ------------------------------------------------------------- commands */
@@ -162,12 +162,12 @@ cluster_number(uint64_t number)
 }
 
 Command
-cluster_random_command(Lab *lab, uint32_t size)
+cluster_random_command(Sim *sim, uint32_t size)
 {
 	uint8_t    *data = run_alloc(size);
 
 	for (uint32_t i = 0; i < size; i++)
-		data[i] = (uint8_t) rng_next(&lab->rng_test);
+		data[i] = (uint8_t) rng_next(&sim->rng_test);
 	return (Command) {.data = data, .size = size};
 }
 
@@ -187,23 +187,23 @@ is_connected(const Node *node)
 
 /* Returns the connected leader of the highest term; 0 = none. */
 static RaftNodeId
-leader_now(Lab *lab)
+leader_now(Sim *sim)
 {
 	RaftNodeId	leader = 0;
 
-	for (uint32_t i = 1; i <= lab->n; i++)
+	for (uint32_t i = 1; i <= sim->n; i++)
 	{
-		const RaftStatus *status = &lab->nodes[i].status;
+		const RaftStatus *status = &sim->nodes[i].status;
 
-		if (!is_connected(&lab->nodes[i]) || status->role != RAFT_LEADER)
+		if (!is_connected(&sim->nodes[i]) || status->role != RAFT_LEADER)
 			continue;
-		for (uint32_t j = i + 1; j <= lab->n; j++)
-			lab_check(lab, !is_connected(&lab->nodes[j]) ||
-					  lab->nodes[j].status.role != RAFT_LEADER ||
-					  lab->nodes[j].status.term != status->term,
+		for (uint32_t j = i + 1; j <= sim->n; j++)
+			sim_check(sim, !is_connected(&sim->nodes[j]) ||
+					  sim->nodes[j].status.role != RAFT_LEADER ||
+					  sim->nodes[j].status.term != status->term,
 					  "nodes %u and %u both lead term %llu", i, j,
 					  (unsigned long long) status->term);
-		if (leader == 0 || status->term > lab->nodes[leader].status.term)
+		if (leader == 0 || status->term > sim->nodes[leader].status.term)
 			leader = i;
 	}
 	return leader;
@@ -211,51 +211,51 @@ leader_now(Lab *lab)
 
 /* Looks for a leader up to ten times, about half a second apart. */
 RaftNodeId
-cluster_one_leader(Lab *lab)
+cluster_one_leader(Sim *sim)
 {
 	for (int i = 0; i < LEADER_TRIES; i++)
 	{
 		RaftNodeId	leader;
 
-		cluster_sleep(lab, (450 + rng_below(&lab->rng_test, 100)) * MS);
-		leader = leader_now(lab);
+		cluster_sleep(sim, (450 + rng_below(&sim->rng_test, 100)) * MS);
+		leader = leader_now(sim);
 		if (leader != 0)
 		{
-			lab_trace(lab, "test: n%u leads term %llu", leader,
-					  (unsigned long long) lab->nodes[leader].status.term);
+			sim_trace(sim, "test: n%u leads term %llu", leader,
+					  (unsigned long long) sim->nodes[leader].status.term);
 			return leader;
 		}
 	}
-	lab_fail(lab, 0, "there is no leader");
+	sim_fail(sim, 0, "there is no leader");
 }
 
 void
-cluster_no_leader(Lab *lab)
+cluster_no_leader(Sim *sim)
 {
-	for (uint32_t i = 1; i <= lab->n; i++)
-		lab_check(lab, !is_connected(&lab->nodes[i]) ||
-				  lab->nodes[i].status.role != RAFT_LEADER,
+	for (uint32_t i = 1; i <= sim->n; i++)
+		sim_check(sim, !is_connected(&sim->nodes[i]) ||
+				  sim->nodes[i].status.role != RAFT_LEADER,
 				  "node %u leads, no leader was expected", i);
 }
 
 RaftTerm
-cluster_term(Lab *lab, RaftNodeId node)
+cluster_term(Sim *sim, RaftNodeId node)
 {
-	return lab->nodes[node].status.term;
+	return sim->nodes[node].status.term;
 }
 
 /* Returns the term, which must be the same on all connected servers. */
 RaftTerm
-cluster_same_term(Lab *lab)
+cluster_same_term(Sim *sim)
 {
 	RaftTerm	term = 0;
 
-	for (uint32_t i = 1; i <= lab->n; i++)
+	for (uint32_t i = 1; i <= sim->n; i++)
 	{
-		if (!is_connected(&lab->nodes[i]))
+		if (!is_connected(&sim->nodes[i]))
 			continue;
-		lab_check(lab, term == 0 || term == cluster_term(lab, i), "servers disagree on the term");
-		term = cluster_term(lab, i);
+		sim_check(sim, term == 0 || term == cluster_term(sim, i), "servers disagree on the term");
+		term = cluster_term(sim, i);
 	}
 	return term;
 }
@@ -267,19 +267,19 @@ cluster_same_term(Lab *lab)
  * which is checked at each apply, makes sure that it is the same one.
  */
 uint32_t
-cluster_committed(Lab *lab, uint64_t command, Command *value)
+cluster_committed(Sim *sim, uint64_t command, Command *value)
 {
 	uint32_t	n = 0;
 	RaftIndex	index;
 	const LogEntry *entry;
 
-	for (uint32_t i = 1; i <= lab->n; i++)
-		if (lab->nodes[i].machine.commands >= command)
+	for (uint32_t i = 1; i <= sim->n; i++)
+		if (sim->nodes[i].machine.commands >= command)
 			n++;
 	if (n == 0 || value == NULL)
 		return n;
-	index = lab->history.command_index[command - 1];
-	entry = &history_committed(lab, index)->entry;
+	index = sim->history.command_index[command - 1];
+	entry = &history_committed(sim, index)->entry;
 	value->data = entry->record + RAFT_RECORD_HEADER;
 	value->size = entry->length - RAFT_RECORD_HEADER;
 	return n;
@@ -287,25 +287,25 @@ cluster_committed(Lab *lab, uint64_t command, Command *value)
 
 /* Proposes a command on one server. */
 Started
-cluster_start(Lab *lab, RaftNodeId id, Command command)
+cluster_start(Sim *sim, RaftNodeId id, Command command)
 {
-	Node	   *node = &lab->nodes[id];
+	Node	   *node = &sim->nodes[id];
 	Started		started = {0};
 	RaftEntry	entry = {0};
 	ProposeResult result;
 	Offer	   *offer;
 
-	if (!node->up || node->paused_until > lab->now)
+	if (!node->up || node->paused_until > sim->now)
 		return started;
-	started.serial = history_new_offer(lab, id);
+	started.serial = history_new_offer(sim, id);
 	entry.kind = RAFT_ENTRY_COMMAND;
-	entry.clock = lab->now;
+	entry.clock = sim->now;
 	entry.origin.node = id;
 	entry.origin.serial = started.serial;
 	entry.data = command.data;
 	entry.size = command.size;
-	result = node_propose(lab, node, &entry, 1);
-	offer = history_offer(lab, started.serial);
+	result = node_propose(sim, node, &entry, 1);
+	offer = history_offer(sim, started.serial);
 	offer->placed = result.placed;
 	offer->unknown = result.died;
 	offer->index = result.first;
@@ -316,7 +316,7 @@ cluster_start(Lab *lab, RaftNodeId id, Command command)
 	started.index = result.first;
 	started.term = result.term;
 	started.command = simlog_at(&node->log, result.first)->commands;
-	lab_trace(lab, "test: n%u takes command %llu at index %llu of term %llu", id,
+	sim_trace(sim, "test: n%u takes command %llu at index %llu of term %llu", id,
 			  (unsigned long long) started.command, (unsigned long long) started.index,
 			  (unsigned long long) started.term);
 	return started;
@@ -327,16 +327,16 @@ cluster_start(Lab *lab, RaftNodeId id, Command command)
  * number of the command, or 0 if no server accepts it.
  */
 uint64_t
-cluster_start_anywhere(Lab *lab, Command command)
+cluster_start_anywhere(Sim *sim, Command command)
 {
-	for (uint32_t i = 0; i < lab->n; i++)
+	for (uint32_t i = 0; i < sim->n; i++)
 	{
 		Started		started;
 
-		lab->next_start = lab->next_start % lab->n + 1;
-		if (!is_connected(&lab->nodes[lab->next_start]))
+		sim->next_start = sim->next_start % sim->n + 1;
+		if (!is_connected(&sim->nodes[sim->next_start]))
 			continue;
-		started = cluster_start(lab, lab->next_start, command);
+		started = cluster_start(sim, sim->next_start, command);
 		if (started.leader)
 			return started.command;
 	}
@@ -345,18 +345,18 @@ cluster_start_anywhere(Lab *lab, Command command)
 
 /* Returns true if n servers apply this command at that number within two seconds. */
 static bool
-agreed(Lab *lab, uint64_t number, Command command, uint32_t n)
+agreed(Sim *sim, uint64_t number, Command command, uint32_t n)
 {
-	RaftTime	end = lab->now + ONE_WAIT;
+	RaftTime	end = sim->now + ONE_WAIT;
 
-	while (lab->now < end)
+	while (sim->now < end)
 	{
 		Command		value;
-		uint32_t	have = cluster_committed(lab, number, &value);
+		uint32_t	have = cluster_committed(sim, number, &value);
 
 		if (have >= n && same_command(value, command))
 			return true;
-		cluster_sleep(lab, ONE_POLL);
+		cluster_sleep(sim, ONE_POLL);
 	}
 	return false;
 }
@@ -366,25 +366,25 @@ agreed(Lab *lab, uint64_t number, Command command, uint32_t n)
  * "retry", proposes it again if it was lost, for example because the leader changed.
  */
 uint64_t
-cluster_one(Lab *lab, Command command, uint32_t n, bool retry)
+cluster_one(Sim *sim, Command command, uint32_t n, bool retry)
 {
-	RaftTime	end = lab->now + ONE_TIME;
+	RaftTime	end = sim->now + ONE_TIME;
 
-	while (lab->now < end)
+	while (sim->now < end)
 	{
-		uint64_t	number = cluster_start_anywhere(lab, command);
+		uint64_t	number = cluster_start_anywhere(sim, command);
 
 		if (number == 0)
 		{
-			cluster_sleep(lab, ONE_RETRY);
+			cluster_sleep(sim, ONE_RETRY);
 			continue;
 		}
-		if (agreed(lab, number, command, n))
+		if (agreed(sim, number, command, n))
 			return number;
-		lab_check(lab, retry, "command %llu is not agreed upon by %u servers",
+		sim_check(sim, retry, "command %llu is not agreed upon by %u servers",
 				  (unsigned long long) number, n);
 	}
-	lab_fail(lab, 0, "no agreement within %llu s", (unsigned long long) (ONE_TIME / T));
+	sim_fail(sim, 0, "no agreement within %llu s", (unsigned long long) (ONE_TIME / T));
 }
 
 /*
@@ -392,76 +392,76 @@ cluster_one(Lab *lab, Command command, uint32_t n, bool retry)
  * term (0 = any term), because the result is then unknown.
  */
 bool
-cluster_wait(Lab *lab, uint64_t command, uint32_t n, RaftTerm term, Command *value)
+cluster_wait(Sim *sim, uint64_t command, uint32_t n, RaftTerm term, Command *value)
 {
 	RaftTime	pause = 10 * MS;
 
-	for (int i = 0; i < WAIT_POLLS && cluster_committed(lab, command, NULL) < n; i++)
+	for (int i = 0; i < WAIT_POLLS && cluster_committed(sim, command, NULL) < n; i++)
 	{
-		cluster_sleep(lab, pause);
+		cluster_sleep(sim, pause);
 		if (pause < T)
 			pause *= 2;
-		for (uint32_t j = 1; term != 0 && j <= lab->n; j++)
-			if (cluster_term(lab, j) > term)
+		for (uint32_t j = 1; term != 0 && j <= sim->n; j++)
+			if (cluster_term(sim, j) > term)
 				return false;
 	}
-	lab_check(lab, cluster_committed(lab, command, value) >= n,
+	sim_check(sim, cluster_committed(sim, command, value) >= n,
 			  "command %llu is applied by %u servers, not by %u", (unsigned long long) command,
-			  cluster_committed(lab, command, NULL), n);
+			  cluster_committed(sim, command, NULL), n);
 	return true;
 }
 
 /* Returns the number of requests that all servers have handled. */
 uint64_t
-cluster_requests(Lab *lab)
+cluster_requests(Sim *sim)
 {
 	uint64_t	sum = 0;
 
-	for (uint32_t i = 1; i <= lab->n; i++)
-		sum += lab->network.requests[i];
+	for (uint32_t i = 1; i <= sim->n; i++)
+		sum += sim->network.requests[i];
 	return sum;
 }
 
 /* --------------------------------------------------------------- faults */
 
 static void
-set_links(Lab *lab, RaftNodeId node)
+set_links(Sim *sim, RaftNodeId node)
 {
-	for (uint32_t i = 1; i <= lab->n; i++)
+	for (uint32_t i = 1; i <= sim->n; i++)
 	{
-		bool		enabled = lab->nodes[node].connected && lab->nodes[i].connected;
+		bool		enabled = sim->nodes[node].connected && sim->nodes[i].connected;
 
-		lab->network.enabled[node][i] = enabled;
-		lab->network.enabled[i][node] = enabled;
+		sim->network.enabled[node][i] = enabled;
+		sim->network.enabled[i][node] = enabled;
 	}
 }
 
 void
-cluster_connect(Lab *lab, RaftNodeId node)
+cluster_connect(Sim *sim, RaftNodeId node)
 {
-	lab->nodes[node].connected = true;
-	set_links(lab, node);
-	lab_trace(lab, "test: connect n%u", node);
+	sim->nodes[node].connected = true;
+	set_links(sim, node);
+	sim_trace(sim, "test: connect n%u", node);
 }
 
 void
-cluster_disconnect(Lab *lab, RaftNodeId node)
+cluster_disconnect(Sim *sim, RaftNodeId node)
 {
-	lab->nodes[node].connected = false;
-	set_links(lab, node);
-	lab_trace(lab, "test: disconnect n%u", node);
+	sim->nodes[node].connected = false;
+	set_links(sim, node);
+	sim_trace(sim, "test: disconnect n%u", node);
 }
 
 void
-cluster_crash(Lab *lab, RaftNodeId node)
+cluster_crash(Sim *sim, RaftNodeId node)
 {
-	cluster_disconnect(lab, node);
-	node_crash(lab, &lab->nodes[node]);
+	cluster_disconnect(sim, node);
+	node_crash(sim, &sim->nodes[node]);
 }
 
 void
-cluster_restart(Lab *lab, RaftNodeId node)
+cluster_restart(Sim *sim, RaftNodeId node)
 {
-	node_start(lab, &lab->nodes[node]);
-	cluster_connect(lab, node);
+	node_start(sim, &sim->nodes[node]);
+	cluster_connect(sim, node);
 }

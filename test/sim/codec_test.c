@@ -11,7 +11,7 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "lab.h"
+#include "sim.h"
 
 #define MAX_RECORD		(RAFT_RECORD_HEADER + 4096)
 #define MAX_ENTRIES		16
@@ -219,20 +219,20 @@ relabel(uint8_t *frame, uint16_t version)
 
 /* Checks the check value of CRC-32C, and that a checksum can be computed in pieces. */
 static void
-codec_crc(Lab *lab)
+codec_crc(Sim *sim)
 {
 	const char *text = "123456789";
 
-	lab_check(lab, raft_host_crc32c(0, text, 9) == 0xE3069283, "not CRC-32C");
+	sim_check(sim, raft_host_crc32c(0, text, 9) == 0xE3069283, "not CRC-32C");
 	for (size_t i = 0; i <= 9; i++)
-		lab_check(lab, raft_host_crc32c(raft_host_crc32c(0, text, i), text + i, 9 - i) == 0xE3069283,
+		sim_check(sim, raft_host_crc32c(raft_host_crc32c(0, text, i), text + i, 9 - i) == 0xE3069283,
 				  "pieces of %zu and %zu bytes do not chain", i, 9 - i);
 }
 
 static void
-codec_record_round_trip(Lab *lab)
+codec_record_round_trip(Sim *sim)
 {
-	Rng		   *rng = &lab->rng_test;
+	Rng		   *rng = &sim->rng_test;
 
 	for (int i = 0; i < 50; i++)
 	{
@@ -245,19 +245,19 @@ codec_record_round_trip(Lab *lab)
 		RaftIndex	decoded_index;
 		RaftDecodeResult result = raft_record_decode(bytes, size, MAX_RECORD, &decoded_index, &decoded, &length);
 
-		lab_check(lab, result == RAFT_DECODE_OK, "a record is refused: %s", raft_decode_message(result));
-		lab_check(lab, decoded_index == index && length == size && same_entry(&entry, &decoded) &&
+		sim_check(sim, result == RAFT_DECODE_OK, "a record is refused: %s", raft_decode_message(result));
+		sim_check(sim, decoded_index == index && length == size && same_entry(&entry, &decoded) &&
 				  raft_record_length(bytes) == size, "a record came back changed");
-		lab_check(lab, raft_record_decode(bytes, size, size - 1, &decoded_index, &decoded, &length) ==
+		sim_check(sim, raft_record_decode(bytes, size, size - 1, &decoded_index, &decoded, &length) ==
 				  RAFT_DECODE_LENGTH, "a record over the limit is accepted");
 	}
 }
 
 /* A torn or damaged record is never accepted. */
 static void
-codec_record_damage(Lab *lab)
+codec_record_damage(Sim *sim)
 {
-	Rng		   *rng = &lab->rng_test;
+	Rng		   *rng = &sim->rng_test;
 	RaftEntry	entry = random_entry(rng, 5, 60);
 	RaftEntry	decoded;
 	RaftIndex	index;
@@ -266,23 +266,23 @@ codec_record_damage(Lab *lab)
 	uint8_t    *bytes = encode_record(7, &entry, &size);
 
 	for (uint32_t n = 0; n < size; n++)
-		lab_check(lab, raft_record_decode(run_copy(bytes, n), n, MAX_RECORD, &index, &decoded, &length) ==
+		sim_check(sim, raft_record_decode(run_copy(bytes, n), n, MAX_RECORD, &index, &decoded, &length) ==
 				  RAFT_DECODE_SHORT, "a record torn after %u bytes is not short", n);
 	for (uint32_t bit = 0; bit < size * 8; bit++)
 	{
 		uint8_t    *bad = run_copy(bytes, size);
 
 		bad[bit / 8] ^= (uint8_t) (1 << (bit % 8));
-		lab_check(lab, raft_record_decode(bad, size, MAX_RECORD, &index, &decoded, &length) !=
+		sim_check(sim, raft_record_decode(bad, size, MAX_RECORD, &index, &decoded, &length) !=
 				  RAFT_DECODE_OK, "a record with bit %u flipped is accepted", bit);
 	}
 }
 
 /* Round trips for every type in every version. */
 static void
-codec_frame_round_trip(Lab *lab)
+codec_frame_round_trip(Sim *sim)
 {
-	Rng		   *rng = &lab->rng_test;
+	Rng		   *rng = &sim->rng_test;
 
 	for (int i = 0; i < 10 * RAFT_MSG_TYPE_MAX; i++)
 	{
@@ -297,23 +297,23 @@ codec_frame_round_trip(Lab *lab)
 										 entries, &size);
 		RaftDecodeResult result = raft_frame_decode(frame, size, got, &decoded, scratch, MAX_ENTRIES);
 
-		lab_check(lab, result == RAFT_DECODE_OK, "a frame with a %s is refused: %s",
+		sim_check(sim, result == RAFT_DECODE_OK, "a frame with a %s is refused: %s",
 				  raft_message_name(message.type), raft_decode_message(result));
-		lab_check(lab, memcmp(got, group, sizeof(group)) == 0 && raft_frame_length(frame) == size &&
+		sim_check(sim, memcmp(got, group, sizeof(group)) == 0 && raft_frame_length(frame) == size &&
 				  raft_frame_version(frame) == version, "a frame's group, length or version came back changed");
 		for (uint32_t k = 0; k < message.n_entries; k++)
-			lab_check(lab, same_entry(&decoded.entries[k], &entries[k]), "an entry came back changed");
+			sim_check(sim, same_entry(&decoded.entries[k], &entries[k]), "an entry came back changed");
 		decoded.entries = NULL;
-		lab_check(lab, memcmp(&decoded, &message, sizeof(message)) == 0, "a %s came back changed",
+		sim_check(sim, memcmp(&decoded, &message, sizeof(message)) == 0, "a %s came back changed",
 				  raft_message_name(message.type));
 	}
 }
 
 /* A frame that is truncated, damaged, or followed by more bytes is not accepted. */
 static void
-codec_frame_damage(Lab *lab)
+codec_frame_damage(Sim *sim)
 {
-	Rng		   *rng = &lab->rng_test;
+	Rng		   *rng = &sim->rng_test;
 	RaftEntry	entries[MAX_ENTRIES],
 				scratch[MAX_ENTRIES];
 	RaftMessage message = random_message(rng, RAFT_MSG_APPEND),
@@ -323,19 +323,19 @@ codec_frame_damage(Lab *lab)
 	uint8_t    *longer;
 
 	for (uint32_t n = 0; n < size; n++)
-		lab_check(lab, decode_frame(run_copy(frame, n), n, &decoded, scratch) != RAFT_DECODE_OK,
+		sim_check(sim, decode_frame(run_copy(frame, n), n, &decoded, scratch) != RAFT_DECODE_OK,
 				  "a frame cut after %u bytes is accepted", n);
 	for (uint32_t bit = 0; bit < size * 8; bit++)
 	{
 		uint8_t    *bad = run_copy(frame, size);
 
 		bad[bit / 8] ^= (uint8_t) (1 << (bit % 8));
-		lab_check(lab, decode_frame(bad, size, &decoded, scratch) != RAFT_DECODE_OK,
+		sim_check(sim, decode_frame(bad, size, &decoded, scratch) != RAFT_DECODE_OK,
 				  "a frame with bit %u flipped is accepted", bit);
 	}
 	longer = run_alloc(size + 1);
 	memcpy(longer, frame, size);
-	lab_check(lab, decode_frame(longer, size + 1, &decoded, scratch) != RAFT_DECODE_OK,
+	sim_check(sim, decode_frame(longer, size + 1, &decoded, scratch) != RAFT_DECODE_OK,
 			  "a frame with a byte behind its end is accepted");
 }
 
@@ -368,25 +368,25 @@ decode_wrong_append(Rng *rng, RaftIndex second_index, RaftTerm first_term, RaftT
 
 /* Frames with wrong contents are refused even if the checksums are correct. */
 static void
-codec_frame_rules(Lab *lab)
+codec_frame_rules(Sim *sim)
 {
-	Rng		   *rng = &lab->rng_test;
+	Rng		   *rng = &sim->rng_test;
 
-	lab_check(lab, decode_wrong_append(rng, 12, 3, 5, 2) == RAFT_DECODE_OK, "a right append is refused");
-	lab_check(lab, decode_wrong_append(rng, 13, 3, 5, 2) != RAFT_DECODE_OK, "a gap in the indexes is accepted");
-	lab_check(lab, decode_wrong_append(rng, 12, 4, 3, 2) != RAFT_DECODE_OK, "terms that go back are accepted");
-	lab_check(lab, decode_wrong_append(rng, 12, 1, 3, 2) != RAFT_DECODE_OK, "a term before the previous one is accepted");
-	lab_check(lab, decode_wrong_append(rng, 12, 3, 6, 2) != RAFT_DECODE_OK, "a term above the sender's is accepted");
-	lab_check(lab, decode_wrong_append(rng, 12, 3, 5, 1) != RAFT_DECODE_OK, "a record too many is accepted");
-	lab_check(lab, decode_wrong_append(rng, 12, 3, 5, 3) != RAFT_DECODE_OK, "a record too few is accepted");
-	lab_check(lab, decode_wrong_append(rng, 12, 3, 5, UINT32_MAX) != RAFT_DECODE_OK, "four billion records are accepted");
-	lab_check(lab, decode_wrong_append(rng, 12, 3, 5, MAX_ENTRIES + 1) != RAFT_DECODE_OK,
+	sim_check(sim, decode_wrong_append(rng, 12, 3, 5, 2) == RAFT_DECODE_OK, "a right append is refused");
+	sim_check(sim, decode_wrong_append(rng, 13, 3, 5, 2) != RAFT_DECODE_OK, "a gap in the indexes is accepted");
+	sim_check(sim, decode_wrong_append(rng, 12, 4, 3, 2) != RAFT_DECODE_OK, "terms that go back are accepted");
+	sim_check(sim, decode_wrong_append(rng, 12, 1, 3, 2) != RAFT_DECODE_OK, "a term before the previous one is accepted");
+	sim_check(sim, decode_wrong_append(rng, 12, 3, 6, 2) != RAFT_DECODE_OK, "a term above the sender's is accepted");
+	sim_check(sim, decode_wrong_append(rng, 12, 3, 5, 1) != RAFT_DECODE_OK, "a record too many is accepted");
+	sim_check(sim, decode_wrong_append(rng, 12, 3, 5, 3) != RAFT_DECODE_OK, "a record too few is accepted");
+	sim_check(sim, decode_wrong_append(rng, 12, 3, 5, UINT32_MAX) != RAFT_DECODE_OK, "four billion records are accepted");
+	sim_check(sim, decode_wrong_append(rng, 12, 3, 5, MAX_ENTRIES + 1) != RAFT_DECODE_OK,
 			  "more entries than the receiver has room for are accepted");
 }
 
 /* A node forwards only its own proposals, with serial numbers, for the leader of its term. */
 static void
-codec_forward_rules(Lab *lab)
+codec_forward_rules(Sim *sim)
 {
 	const RaftEntry right = {.term = 5, .kind = RAFT_ENTRY_HOST, .origin = {.node = 1, .serial = 9}};
 	RaftEntry	entries[] = {right, right, right, right, right, right};
@@ -406,16 +406,16 @@ codec_forward_rules(Lab *lab)
 		uint8_t    *record = encode_record(1, &entries[i], &record_size);
 		uint8_t    *frame = build_frame(&message, RAFT_PROTOCOL_MAX, &record, &record_size, 1, &size);
 
-		lab_check(lab, decode_frame(frame, size, &decoded, scratch) == (i == 0 ? RAFT_DECODE_OK : RAFT_DECODE_MALFORMED),
+		sim_check(sim, decode_frame(frame, size, &decoded, scratch) == (i == 0 ? RAFT_DECODE_OK : RAFT_DECODE_MALFORMED),
 				  "forwarded entry %zu", i);
 	}
 }
 
 /* A frame is decoded according to its own version, and never as another one. */
 static void
-codec_frame_versions(Lab *lab)
+codec_frame_versions(Sim *sim)
 {
-	Rng		   *rng = &lab->rng_test;
+	Rng		   *rng = &sim->rng_test;
 	RaftMessage message = random_message(rng, RAFT_MSG_APPEND),
 				decoded;
 	uint32_t	size;
@@ -429,7 +429,7 @@ codec_frame_versions(Lab *lab)
 			if (label < RAFT_PROTOCOL_MIN || label > RAFT_PROTOCOL_MAX)
 				expected = RAFT_DECODE_VERSION;
 			relabel(frame, label);
-			lab_check(lab, decode_frame(frame, size, &decoded, NULL) == expected,
+			sim_check(sim, decode_frame(frame, size, &decoded, NULL) == expected,
 					  "a frame of version %u that says %u is taken for %s", version, label,
 					  raft_decode_message(decode_frame(frame, size, &decoded, NULL)));
 		}
@@ -440,7 +440,7 @@ codec_frame_versions(Lab *lab)
  * without its term.
  */
 static void
-codec_message_rules(Lab *lab)
+codec_message_rules(Sim *sim)
 {
 #define HEAD(t)	.type = t, .from = 1, .to = 2, .boot = 1, .term = 5
 	const uint64_t huge = UINT64_MAX / 2 + 1;
@@ -476,7 +476,7 @@ codec_message_rules(Lab *lab)
 		{HEAD(RAFT_MSG_FORWARD_REFUSED), .forward_refused = {.reason = RAFT_REFUSAL_MAX + 1}}
 	};
 #undef HEAD
-	RaftMessage answer = random_message(&lab->rng_test, RAFT_MSG_VOTE_REPLY),
+	RaftMessage answer = random_message(&sim->rng_test, RAFT_MSG_VOTE_REPLY),
 				decoded;
 	uint32_t	size;
 	uint8_t    *frame;
@@ -487,7 +487,7 @@ codec_message_rules(Lab *lab)
 		size_t		at = is_right ? i : i - lengthof(right);
 
 		frame = build_frame(is_right ? &right[at] : &wrong[at], RAFT_PROTOCOL_MAX, NULL, NULL, 0, &size);
-		lab_check(lab, decode_frame(frame, size, &decoded, NULL) ==
+		sim_check(sim, decode_frame(frame, size, &decoded, NULL) ==
 				  (is_right ? RAFT_DECODE_OK : RAFT_DECODE_MALFORMED), "%s message %zu is taken for %s",
 				  is_right ? "right" : "wrong", at, raft_decode_message(decode_frame(frame, size, &decoded, NULL)));
 	}
@@ -495,18 +495,18 @@ codec_message_rules(Lab *lab)
 	frame = build_frame(&answer, RAFT_PROTOCOL_MAX, NULL, NULL, 0, &size);
 	frame[RAFT_MIN_FRAME_HEADER] = 2;
 	sign(frame, size);
-	lab_check(lab, decode_frame(frame, size, &decoded, NULL) == RAFT_DECODE_MALFORMED, "neither yes nor no");
+	sim_check(sim, decode_frame(frame, size, &decoded, NULL) == RAFT_DECODE_MALFORMED, "neither yes nor no");
 	frame = build_frame(&answer, RAFT_PROTOCOL_MAX, NULL, NULL, 0, &size);
 	frame[10] = RAFT_MSG_TYPE_MAX + 1;
 	sign(frame, size);
-	lab_check(lab, decode_frame(frame, size, &decoded, NULL) == RAFT_DECODE_MALFORMED, "a type that there is not");
+	sim_check(sim, decode_frame(frame, size, &decoded, NULL) == RAFT_DECODE_MALFORMED, "a type that there is not");
 }
 
 /* Random headers with correct checksums: every field of the result must be in its domain. */
 static void
-codec_random_headers(Lab *lab)
+codec_random_headers(Sim *sim)
 {
-	Rng		   *rng = &lab->rng_test;
+	Rng		   *rng = &sim->rng_test;
 
 	for (int i = 0; i < 3000; i++)
 	{
@@ -532,7 +532,7 @@ codec_random_headers(Lab *lab)
 			sign(bytes, header);
 		if (decode_frame(bytes, size, &message, scratch) != RAFT_DECODE_OK)
 			continue;
-		lab_check(lab, message.type >= 1 && message.type <= RAFT_MSG_TYPE_MAX &&
+		sim_check(sim, message.type >= 1 && message.type <= RAFT_MSG_TYPE_MAX &&
 				  message.n_entries <= MAX_ENTRIES &&
 				  (message.n_entries == 0 || message.type == RAFT_MSG_APPEND) &&
 				  (message.n_entries == 0) == (size == header),
@@ -542,9 +542,9 @@ codec_random_headers(Lab *lab)
 
 /* Random bytes. */
 static void
-codec_random_bytes(Lab *lab)
+codec_random_bytes(Sim *sim)
 {
-	Rng		   *rng = &lab->rng_test;
+	Rng		   *rng = &sim->rng_test;
 
 	for (int i = 0; i < 3000; i++)
 	{
@@ -562,9 +562,9 @@ codec_random_bytes(Lab *lab)
 			bytes[k] = (uint8_t) rng_next(rng);
 		if (size >= 4 && rng_percent(rng, 50))
 			put_u32(bytes, (uint32_t) rng_below(rng, 2 * size));
-		lab_check(lab, decode_frame(bytes, size, &message, scratch) != RAFT_DECODE_OK,
+		sim_check(sim, decode_frame(bytes, size, &message, scratch) != RAFT_DECODE_OK,
 				  "random bytes are a frame");
-		lab_check(lab, raft_record_decode(bytes, size, MAX_RECORD, &index, &entry, &length) !=
+		sim_check(sim, raft_record_decode(bytes, size, MAX_RECORD, &index, &entry, &length) !=
 				  RAFT_DECODE_OK, "random bytes are a record");
 		(void) raft_config_decode(bytes, size, &config, info);
 	}
@@ -600,30 +600,30 @@ random_config(Rng *rng, uint8_t *out, size_t out_size, RaftMemberInfo *members, 
 
 /* Checks that the core can use a configuration that the decoder has accepted. */
 static void
-check_config_domain(Lab *lab, const RaftConfig *config)
+check_config_domain(Sim *sim, const RaftConfig *config)
 {
 	uint32_t	leaders = 0;
 
-	lab_check(lab, config->n_members >= 1 && config->n_members <= RAFT_MAX_MEMBERS,
+	sim_check(sim, config->n_members >= 1 && config->n_members <= RAFT_MAX_MEMBERS,
 			  "a configuration of %u members", config->n_members);
 	for (uint32_t i = 0; i < config->n_members; i++)
 	{
 		uint8_t		flags = config->members[i].flags;
 
-		lab_check(lab, config->members[i].id != 0 &&
+		sim_check(sim, config->members[i].id != 0 &&
 				  (i == 0 || config->members[i].id > config->members[i - 1].id), "ids do not ascend");
-		lab_check(lab, (flags & (RAFT_MEMBER_VOTES | RAFT_MEMBER_LEARNER)) != 0 && (flags & 0xC0) == 0,
+		sim_check(sim, (flags & (RAFT_MEMBER_VOTES | RAFT_MEMBER_LEARNER)) != 0 && (flags & 0xC0) == 0,
 				  "a member that is nothing, or something unknown");
 		leaders += (flags & (RAFT_MEMBER_VOTER | RAFT_MEMBER_WITNESS)) == RAFT_MEMBER_VOTER;
-		lab_check(lab, config->members[i].id <= config->highest_id, "an id that was never given");
+		sim_check(sim, config->members[i].id <= config->highest_id, "an id that was never given");
 	}
-	lab_check(lab, leaders > 0, "a configuration of which nobody may lead");
+	sim_check(sim, leaders > 0, "a configuration of which nobody may lead");
 }
 
 static void
-codec_config(Lab *lab)
+codec_config(Sim *sim)
 {
-	Rng		   *rng = &lab->rng_test;
+	Rng		   *rng = &sim->rng_test;
 	uint8_t		buffer[RAFT_MAX_CONFIG_BYTES];
 	RaftMemberInfo members[RAFT_MAX_MEMBERS],
 				info[RAFT_MAX_MEMBERS];
@@ -632,16 +632,16 @@ codec_config(Lab *lab)
 	uint32_t	unknown = 0;
 	size_t		size = random_config(rng, buffer, sizeof(buffer), members, n);
 
-	lab_check(lab, size > 0, "a configuration is not encoded");
-	lab_check(lab, raft_config_decode(run_copy(buffer, size), size, &config, NULL) == RAFT_DECODE_OK &&
+	sim_check(sim, size > 0, "a configuration is not encoded");
+	sim_check(sim, raft_config_decode(run_copy(buffer, size), size, &config, NULL) == RAFT_DECODE_OK &&
 			  raft_config_decode(buffer, size, &config, info) == RAFT_DECODE_OK, "a configuration is refused");
-	lab_check(lab, config.n_members == n, "the number of members came back changed");
-	check_config_domain(lab, &config);
+	sim_check(sim, config.n_members == n, "the number of members came back changed");
+	check_config_domain(sim, &config);
 	for (uint32_t i = 0; i < n; i++)
 		unknown += members[i].log_id == 0 && (members[i].flags & RAFT_MEMBER_VOTES) != 0;
-	lab_check(lab, config.identified == (unknown == 0), "%u voters' logs are not known", unknown);
+	sim_check(sim, config.identified == (unknown == 0), "%u voters' logs are not known", unknown);
 	for (uint32_t i = 0; i < n; i++)
-		lab_check(lab, config.members[i].id == members[i].id && info[i].id == members[i].id &&
+		sim_check(sim, config.members[i].id == members[i].id && info[i].id == members[i].id &&
 				  info[i].log_id == members[i].log_id &&
 				  config.members[i].flags == members[i].flags && info[i].flags == members[i].flags &&
 				  info[i].name_size == members[i].name_size &&
@@ -651,7 +651,7 @@ codec_config(Lab *lab)
 				  "member %u came back changed", i);
 
 	for (size_t cut = 0; cut < size; cut++)
-		lab_check(lab, raft_config_decode(run_copy(buffer, cut), cut, &config, info) != RAFT_DECODE_OK,
+		sim_check(sim, raft_config_decode(run_copy(buffer, cut), cut, &config, info) != RAFT_DECODE_OK,
 				  "a configuration cut after %zu bytes is accepted", cut);
 	for (size_t bit = 0; bit < size * 8; bit++)
 	{
@@ -659,15 +659,15 @@ codec_config(Lab *lab)
 
 		bad[bit / 8] ^= (uint8_t) (1 << (bit % 8));
 		if (raft_config_decode(bad, size, &config, info) == RAFT_DECODE_OK)
-			check_config_domain(lab, &config);
+			check_config_domain(sim, &config);
 	}
-	lab_check(lab, random_config(rng, buffer, size / 2, members, RAFT_MAX_MEMBERS) == 0 ||
+	sim_check(sim, random_config(rng, buffer, size / 2, members, RAFT_MAX_MEMBERS) == 0 ||
 			  size / 2 > 100, "a configuration is encoded into too small a place");
 }
 
 /* Configurations that must not be encoded. */
 static void
-codec_config_refused(Lab *lab)
+codec_config_refused(Sim *sim)
 {
 	uint8_t		buffer[RAFT_MAX_CONFIG_BYTES];
 	const RaftMemberInfo good = {.id = 1, .flags = RAFT_MEMBER_VOTER, .name_size = 1, .name = "a", .conninfo = ""};
@@ -678,24 +678,24 @@ codec_config_refused(Lab *lab)
 		members[i] = good;
 		members[i].id = i + 1;
 	}
-	lab_check(lab, raft_config_encode(buffer, sizeof(buffer), members, RAFT_MAX_MEMBERS, 0) > 0, "the largest is refused");
-	lab_check(lab, raft_config_encode(buffer, sizeof(buffer), members, RAFT_MAX_MEMBERS + 1, 0) == 0, "16 members");
-	lab_check(lab, raft_config_encode(buffer, sizeof(buffer), members, 0, 0) == 0, "no members");
+	sim_check(sim, raft_config_encode(buffer, sizeof(buffer), members, RAFT_MAX_MEMBERS, 0) > 0, "the largest is refused");
+	sim_check(sim, raft_config_encode(buffer, sizeof(buffer), members, RAFT_MAX_MEMBERS + 1, 0) == 0, "16 members");
+	sim_check(sim, raft_config_encode(buffer, sizeof(buffer), members, 0, 0) == 0, "no members");
 	members[1].id = 1;
-	lab_check(lab, raft_config_encode(buffer, sizeof(buffer), members, 2, 0) == 0, "an id twice");
+	sim_check(sim, raft_config_encode(buffer, sizeof(buffer), members, 2, 0) == 0, "an id twice");
 	members[1].id = 2;
 	members[1].flags = 0;
-	lab_check(lab, raft_config_encode(buffer, sizeof(buffer), members, 2, 0) == 0, "a member without a flag");
+	sim_check(sim, raft_config_encode(buffer, sizeof(buffer), members, 2, 0) == 0, "a member without a flag");
 	members[1].flags = 0x80;
-	lab_check(lab, raft_config_encode(buffer, sizeof(buffer), members, 2, 0) == 0, "an unknown flag");
+	sim_check(sim, raft_config_encode(buffer, sizeof(buffer), members, 2, 0) == 0, "an unknown flag");
 	members[1] = good;
 	members[1].id = 2;
 	members[1].name_size = 0;
-	lab_check(lab, raft_config_encode(buffer, sizeof(buffer), members, 2, 0) == 0, "an empty name");
+	sim_check(sim, raft_config_encode(buffer, sizeof(buffer), members, 2, 0) == 0, "an empty name");
 	members[0].flags = RAFT_MEMBER_LEARNER;
-	lab_check(lab, raft_config_encode(buffer, sizeof(buffer), members, 1, 0) == 0, "no voter");
+	sim_check(sim, raft_config_encode(buffer, sizeof(buffer), members, 1, 0) == 0, "no voter");
 	members[0].flags = RAFT_MEMBER_VOTER | RAFT_MEMBER_WITNESS;
-	lab_check(lab, raft_config_encode(buffer, sizeof(buffer), members, 1, 0) == 0, "witnesses alone");
+	sim_check(sim, raft_config_encode(buffer, sizeof(buffer), members, 1, 0) == 0, "witnesses alone");
 	for (uint32_t flags = 0; flags < 0x40; flags++)
 	{
 		bool		waits = (flags & (RAFT_MEMBER_JOINING | RAFT_MEMBER_LEAVING)) != 0;
@@ -704,14 +704,14 @@ codec_config_refused(Lab *lab)
 		members[1].id = 2;
 		members[1].flags = (uint8_t) flags;
 		members[0] = good;
-		lab_check(lab, raft_config_encode(buffer, sizeof(buffer), members, 2, 0) == 0 || !waits ||
+		sim_check(sim, raft_config_encode(buffer, sizeof(buffer), members, 2, 0) == 0 || !waits ||
 				  (flags & RAFT_MEMBER_OUTGOING) == 0, "one that waits for what is there already");
 	}
 }
 
 /* Wrong fields in a record whose checksum is correct. */
 static void
-codec_record_domain(Lab *lab)
+codec_record_domain(Sim *sim)
 {
 	static const struct
 	{
@@ -732,17 +732,17 @@ codec_record_domain(Lab *lab)
 	{
 		uint8_t    *record = encode_record(7, &entry, &size);
 
-		lab_check(lab, raft_record_kind(record) == RAFT_ENTRY_COMMAND, "the kind is elsewhere");
+		sim_check(sim, raft_record_kind(record) == RAFT_ENTRY_COMMAND, "the kind is elsewhere");
 		memset(record + cases[i].at, cases[i].value, cases[i].eight ? 8 : 1);
 		sign(record, RAFT_RECORD_HEADER);
-		lab_check(lab, raft_record_decode(record, size, size, &index, &read, &length) ==
+		sim_check(sim, raft_record_decode(record, size, size, &index, &read, &length) ==
 				  RAFT_DECODE_MALFORMED, "a record with %u at %zu is taken", cases[i].value, cases[i].at);
 	}
 }
 
 /* Configurations that the encoder refuses to write, and the decoder to read. */
 static void
-codec_config_domain(Lab *lab)
+codec_config_domain(Sim *sim)
 {
 	RaftMemberInfo members[2] = {
 		{.id = 1, .flags = RAFT_MEMBER_VOTER, .name = "a", .name_size = 1, .conninfo = ""},
@@ -752,23 +752,23 @@ codec_config_domain(Lab *lab)
 	RaftConfig	config;
 	size_t		size = raft_config_encode(buffer, sizeof(buffer), members, 2, 0);
 
-	lab_check(lab, raft_config_decode(buffer, size, &config, NULL) == RAFT_DECODE_OK, "two voters");
+	sim_check(sim, raft_config_decode(buffer, size, &config, NULL) == RAFT_DECODE_OK, "two voters");
 	buffer[8 + 4] = RAFT_MEMBER_LEARNER;
-	lab_check(lab, raft_config_decode(buffer, size, &config, NULL) == RAFT_DECODE_OK, "a learner first");
+	sim_check(sim, raft_config_decode(buffer, size, &config, NULL) == RAFT_DECODE_OK, "a learner first");
 	buffer[8 + 17 + 4] = RAFT_MEMBER_OUTGOING;
-	lab_check(lab, raft_config_decode(buffer, size, &config, NULL) == RAFT_DECODE_MALFORMED, "no voter");
+	sim_check(sim, raft_config_decode(buffer, size, &config, NULL) == RAFT_DECODE_MALFORMED, "no voter");
 	buffer[8 + 17 + 4] = RAFT_MEMBER_VOTER;
 	buffer[4] = 1;
-	lab_check(lab, raft_config_decode(buffer, size, &config, NULL) == RAFT_DECODE_MALFORMED, "an id that was never given");
-	lab_check(lab, raft_config_encode(buffer, 3, members, 1, 0) == 0, "no room for the header");
+	sim_check(sim, raft_config_decode(buffer, size, &config, NULL) == RAFT_DECODE_MALFORMED, "an id that was never given");
+	sim_check(sim, raft_config_encode(buffer, 3, members, 1, 0) == 0, "no room for the header");
 	members[0].conninfo_size = RAFT_MAX_CONNINFO + 1;
-	lab_check(lab, raft_config_encode(buffer, sizeof(buffer), members, 1, 0) == 0, "a long conninfo");
+	sim_check(sim, raft_config_encode(buffer, sizeof(buffer), members, 1, 0) == 0, "a long conninfo");
 	members[0].conninfo_size = 0;
 	members[0].name_size = RAFT_MAX_NODE_NAME + 1;
-	lab_check(lab, raft_config_encode(buffer, sizeof(buffer), members, 1, 0) == 0, "a long name");
+	sim_check(sim, raft_config_encode(buffer, sizeof(buffer), members, 1, 0) == 0, "a long name");
 }
 
-const LabTest codec_tests[] = {
+const SimTest codec_tests[] = {
 	{"codec_crc", "unit", 0, 1, codec_crc},
 	{"codec_record_round_trip", "unit", 0, 0, codec_record_round_trip},
 	{"codec_record_damage", "unit", 0, 50, codec_record_damage},

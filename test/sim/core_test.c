@@ -14,27 +14,27 @@
 #include "solo.h"
 
 /* Checks that a statement stops the core with an assertion that contains these words. */
-#define expect_stop(lab, statement, words) \
+#define expect_stop(sim, statement, words) \
 	do { \
 		jmp_buf		outer; \
 		bool volatile stopped = true; \
 		\
-		memcpy(&outer, &(lab)->failed, sizeof(outer)); \
-		if (setjmp((lab)->failed) == 0) \
+		memcpy(&outer, &(sim)->failed, sizeof(outer)); \
+		if (setjmp((sim)->failed) == 0) \
 		{ \
 			statement; \
 			stopped = false; \
 		} \
-		memcpy(&(lab)->failed, &outer, sizeof(outer)); \
-		lab_check((lab), stopped && strstr((lab)->failure.what, words) != NULL, \
+		memcpy(&(sim)->failed, &outer, sizeof(outer)); \
+		sim_check((sim), stopped && strstr((sim)->failure.what, words) != NULL, \
 				  "the core does not stop with \"%s\"", words); \
-		memset(&(lab)->failure, 0, sizeof((lab)->failure)); \
+		memset(&(sim)->failure, 0, sizeof((sim)->failure)); \
 	} while (0)
 
 /* ---------------------------------------------------------------- parts */
 
 static void
-core_names(Lab *lab)
+core_names(Sim *sim)
 {
 	const char *seen[RAFT_LEADER + 1 + RAFT_MSG_TYPE_MAX + RAFT_ENTRY_KIND_MAX + RAFT_DECODE_MALFORMED + 1];
 	size_t		n = 0;
@@ -49,11 +49,11 @@ core_names(Lab *lab)
 		seen[n++] = raft_decode_message((RaftDecodeResult) result);
 	for (size_t i = 0; i < n; i++)
 		for (size_t j = 0; j < i; j++)
-			lab_check(lab, strcmp(seen[i], seen[j]) != 0 && seen[i][0] != '?',
+			sim_check(sim, strcmp(seen[i], seen[j]) != 0 && seen[i][0] != '?',
 					  "two names are \"%s\"", seen[i]);
 	for (int type = RAFT_EVENT_BOOT; type <= RAFT_EVENT_TYPE_MAX; type++)
-		lab_check(lab, raft_event_name((RaftEventType) type)[0] != '?', "an event without a name");
-	lab_check(lab, raft_role_name((RaftRole) 99)[0] == '?' &&
+		sim_check(sim, raft_event_name((RaftEventType) type)[0] != '?', "an event without a name");
+	sim_check(sim, raft_role_name((RaftRole) 99)[0] == '?' &&
 			  raft_message_name((RaftMessageType) 99)[0] == '?' &&
 			  raft_entry_kind_name(99) == NULL && raft_entry_kind_name(0) == NULL && raft_event_name((RaftEventType) 99)[0] == '?' &&
 			  raft_decode_message((RaftDecodeResult) 99)[0] == '?', "a name for nothing");
@@ -61,7 +61,7 @@ core_names(Lab *lab)
 
 /* Recordings with correct checksums and wrong fields. */
 static void
-core_recording_domain(Lab *lab)
+core_recording_domain(Sim *sim)
 {
 	static RaftEventRecord decoded;
 	RaftEventLogHeader header = {.self = 1, .boot = 1};
@@ -85,30 +85,30 @@ core_recording_domain(Lab *lab)
 		raft_eventlog_header(bytes, &header);
 		bytes[cases[i].at] ^= 1;
 		put_u32(bytes + 8, raft_host_crc32c(0, bytes + 12, RAFT_EVENTLOG_HEADER - 12));
-		lab_check(lab, raft_eventlog_header_decode(bytes, sizeof(bytes), &back) == cases[i].result,
+		sim_check(sim, raft_eventlog_header_decode(bytes, sizeof(bytes), &back) == cases[i].result,
 				  "a header with another byte at %zu is taken", cases[i].at);
 	}
 
 	raft_eventlog_event(record, &event, NULL, 0);
 	raft_eventlog_finish(record, sizeof(record), RAFT_MAX_ACTIONS + 1, NULL);
-	lab_check(lab, raft_eventlog_decode(record, sizeof(record), &decoded, &length) ==
+	sim_check(sim, raft_eventlog_decode(record, sizeof(record), &decoded, &length) ==
 			  RAFT_DECODE_MALFORMED, "more answers than there can be");
 	put_u32(record, RAFT_EVENTLOG_RECORD - 1);
 	put_u32(record + 4, raft_host_crc32c(0, record, 4));
-	lab_check(lab, raft_eventlog_decode(record, sizeof(record), &decoded, &length) ==
+	sim_check(sim, raft_eventlog_decode(record, sizeof(record), &decoded, &length) ==
 			  RAFT_DECODE_LENGTH, "a record that is less than its head");
 
 	/* an unknown action has no size, and does not change the digest */
 	actions.item[0].type = (RaftActionType) 99;
 	event.type = (RaftEventType) 99;
-	lab_check(lab, raft_eventlog_event_size(&event, 0) == RAFT_EVENTLOG_RECORD, "an unknown event");
+	sim_check(sim, raft_eventlog_event_size(&event, 0) == RAFT_EVENTLOG_RECORD, "an unknown event");
 	raft_eventlog_event(record, &event, NULL, 0);
 	raft_eventlog_digest(0, &event, &actions);
 }
 
 /* A core that cannot start stops at once, and the host is told which core it was. */
 static void
-core_boundary(Lab *lab)
+core_boundary(Sim *sim)
 {
 	RaftConfig	config = {.index = 1, .identified = true, .n_members = 1, .members = {IS(1, RAFT_MEMBER_VOTER)}};
 	RaftRun		run = {.first = 1, .term = 1};
@@ -116,24 +116,24 @@ core_boundary(Lab *lab)
 		.term = 1, .first = 1, .last = 1, .commit = 1, .applied = 1, .runs = &run, .n_runs = 1,
 		.configs = &config, .n_configs = 1
 	};
-	Solo		solo = solo_boot_from(lab, &boot);
+	Solo		solo = solo_boot_from(sim, &boot);
 	const RaftAction *role = solo_action(&solo, RAFT_ACTION_ROLE);
 	RaftEvent	event = {.type = RAFT_EVENT_BOOT, .now = 1, .u.boot = &boot};
 	RaftInit	init = {.self = 1, .boot = 1, .settings = solo.core->settings};
 
-	lab_check(lab, role != NULL && role->u.role.from == RAFT_FOLLOWER && role->u.role.to == RAFT_FOLLOWER &&
+	sim_check(sim, role != NULL && role->u.role.from == RAFT_FOLLOWER && role->u.role.to == RAFT_FOLLOWER &&
 			  role->u.role.term == 1 && role->u.role.leader == 0, "the boot does not tell the role");
-	expect_stop(lab, raft_core_init(solo.core, &init), "init->batch_end != NULL");
+	expect_stop(sim, raft_core_init(solo.core, &init), "init->batch_end != NULL");
 
 	init.batch_end = solo_batch_end;
-	init.host = &lab->nodes[1];
+	init.host = &sim->nodes[1];
 	event.now = 0;
-	expect_stop(lab, raft_step(raft_core_init(solo.core, &init), &event), "core->now > 0");
-	lab_check(lab, panicked_host == &lab->nodes[1], "the host is not told which core stops");
+	expect_stop(sim, raft_step(raft_core_init(solo.core, &init), &event), "core->now > 0");
+	sim_check(sim, panicked_host == &sim->nodes[1], "the host is not told which core stops");
 	event.now = 1;
 	run.term = 0;
 	boot.term = 0;
-	expect_stop(lab, raft_step(raft_core_init(solo.core, &init), &event), "state->term > 0");
+	expect_stop(sim, raft_step(raft_core_init(solo.core, &init), &event), "state->term > 0");
 }
 
 static uint32_t
@@ -149,9 +149,9 @@ count_sent(const Solo *solo, RaftNodeId to)
 
 /* A window that becomes free at once is filled in several steps, one right after another. */
 static void
-core_bursts(Lab *lab)
+core_bursts(Sim *sim)
 {
-	Solo		solo = solo_boot(lab, 3, 1, 0, NULL, 0);
+	Solo		solo = solo_boot(sim, 3, 1, 0, NULL, 0);
 	RaftSettings settings = solo.core->settings;
 
 	solo_become_leader(&solo, 1, 3);
@@ -159,59 +159,59 @@ core_bursts(Lab *lab)
 	settings.max_batch_bytes = 1;
 	solo_step(&solo, (RaftEvent) {.type = RAFT_EVENT_SETTINGS, .u.settings = &settings});
 	solo_propose(&solo, 20);
-	lab_check(lab, count_sent(&solo, 2) == 0, "a peer that is probed is sent more");
+	sim_check(sim, count_sent(&solo, 2) == 0, "a peer that is probed is sent more");
 	solo_receive(&solo, solo_ack(2, 2, 2));
-	lab_check(lab, count_sent(&solo, 2) == RAFT_MAX_BURST && solo.actions->deadline == solo.now,
+	sim_check(sim, count_sent(&solo, 2) == RAFT_MAX_BURST && solo.actions->deadline == solo.now,
 			  "not a burst, or the next step is not to come at once");
 	solo_tick(&solo);
-	lab_check(lab, count_sent(&solo, 2) == settings.max_inflight - RAFT_MAX_BURST &&
+	sim_check(sim, count_sent(&solo, 2) == settings.max_inflight - RAFT_MAX_BURST &&
 			  solo.status.peers[0].inflight == settings.max_inflight, "the window is not filled");
-	lab_check(lab, solo.actions->deadline > solo.now, "a step is to come for nothing");
+	sim_check(sim, solo.actions->deadline > solo.now, "a step is to come for nothing");
 }
 
 /* An entry depends on the newest write that contains any entry up to this one. */
 static void
-core_op_of_an_entry(Lab *lab)
+core_op_of_an_entry(Sim *sim)
 {
 	const RaftTerm terms[] = {5, 5};
-	Solo		solo = solo_boot(lab, 3, 5, 0, terms, 1);
+	Solo		solo = solo_boot(sim, 3, 5, 0, terms, 1);
 
 	solo_receive(&solo, solo_append(5, 2, 5, 1, terms, 2));
 	solo_receive(&solo, solo_append(5, 4, 5, 1, terms, 1));
-	lab_check(lab, writes_op_of(solo.core, 2) == 0 && writes_op_of(solo.core, 3) == 1 &&
+	sim_check(sim, writes_op_of(solo.core, 2) == 0 && writes_op_of(solo.core, 3) == 1 &&
 			  writes_op_of(solo.core, 4) == 1 && writes_op_of(solo.core, 5) == 2, "another op");
 	solo_durable(&solo);
-	lab_check(lab, writes_op_of(solo.core, 5) == 2, "what made it durable is forgotten");
+	sim_check(sim, writes_op_of(solo.core, 5) == 2, "what made it durable is forgotten");
 }
 
 /* A peer that must be probed but has no room gets heartbeats. */
 static void
-core_probe_without_room(Lab *lab)
+core_probe_without_room(Sim *sim)
 {
 	const RaftTerm terms[] = {1, 1};
-	Solo		solo = solo_boot(lab, 3, 1, 0, terms, 2);
+	Solo		solo = solo_boot(sim, 3, 1, 0, terms, 2);
 	RaftMessage refusal = solo_rejection(2, 2, 3, 2, 0);
 
 	solo_become_leader(&solo, 1, 3);
 	refusal.rejected.room = 0;
 	refusal.round = solo_must_send(&solo, RAFT_MSG_APPEND, 2)->round;
 	solo_receive(&solo, refusal);
-	lab_check(lab, solo.status.peers[0].state == RAFT_PROBE && solo_sent(&solo, RAFT_MSG_APPEND, 2) == NULL,
+	sim_check(sim, solo.status.peers[0].state == RAFT_PROBE && solo_sent(&solo, RAFT_MSG_APPEND, 2) == NULL,
 			  "it is sent entries");
 	solo_tick(&solo);
-	lab_check(lab, solo_must_send(&solo, RAFT_MSG_APPEND, 2)->n_entries == 0, "not a heartbeat");
+	sim_check(sim, solo_must_send(&solo, RAFT_MSG_APPEND, 2)->n_entries == 0, "not a heartbeat");
 }
 
 /* Compares a trail with a plain list of terms. */
 static void
-core_trail(Lab *lab)
+core_trail(Sim *sim)
 {
 	static RaftTrail trail;
 	RaftTerm	terms[300] = {0};	/* by index; 0 = none */
 	RaftIndex	first = 1,
 				last = 0;
 	RaftTerm	term = 1;
-	Rng		   *rng = &lab->rng_test;
+	Rng		   *rng = &sim->rng_test;
 
 	trail_init(&trail, NULL, 1, 0);
 	for (int step = 0; step < 200; step++)
@@ -250,7 +250,7 @@ core_trail(Lab *lab)
 		}
 		term = raft_max(term, terms[last]);
 		for (RaftIndex i = 0; i < lengthof(terms); i++)
-			lab_check(lab, trail_term_at(&trail, i) == (i + 1 < first ? 0 : terms[i]),
+			sim_check(sim, trail_term_at(&trail, i) == (i + 1 < first ? 0 : terms[i]),
 					  "entry %llu of %llu..%llu has the wrong term", (unsigned long long) i,
 					  (unsigned long long) first, (unsigned long long) last);
 
@@ -258,7 +258,7 @@ core_trail(Lab *lab)
 		while (expected >= first && terms[expected] > limit)
 			expected--;
 		expected = expected < first ? raft_min(asked, first - 1) : expected;
-		lab_check(lab, trail_last_not_above(&trail, asked, limit) == expected,
+		sim_check(sim, trail_last_not_above(&trail, asked, limit) == expected,
 				  "wrong place to agree with (%llu, %llu)", (unsigned long long) asked,
 				  (unsigned long long) limit);
 	}
@@ -266,33 +266,33 @@ core_trail(Lab *lab)
 
 /* Only the changes in the diagram in convert.c are possible. */
 static void
-core_roles(Lab *lab)
+core_roles(Sim *sim)
 {
-	Solo		follower = solo_boot(lab, 3, 1, 0, NULL, 0);
-	Solo		candidate = solo_boot(lab, 3, 1, 0, NULL, 0);
-	Solo		leader = solo_boot(lab, 3, 1, 0, NULL, 0);
-	Solo		asking = solo_boot(lab, 3, 1, 0, NULL, 0);
+	Solo		follower = solo_boot(sim, 3, 1, 0, NULL, 0);
+	Solo		candidate = solo_boot(sim, 3, 1, 0, NULL, 0);
+	Solo		leader = solo_boot(sim, 3, 1, 0, NULL, 0);
+	Solo		asking = solo_boot(sim, 3, 1, 0, NULL, 0);
 	const char *words = "is_legal";
 
 	solo_begin_prevote(&asking);
 	solo_begin_vote(&candidate, 1, 3);
 	solo_become_leader(&leader, 1, 3);
 
-	expect_stop(lab, convert_to(follower.core, RAFT_FOLLOWER, 1, 1), words);	/* a follower of itself */
-	expect_stop(lab, convert_to(leader.core, RAFT_PRECANDIDATE, 2, 0), words);
-	expect_stop(lab, convert_to(follower.core, RAFT_PRECANDIDATE, 2, 0), words);
-	expect_stop(lab, convert_to(follower.core, RAFT_PRECANDIDATE, 1, 2), words);
-	expect_stop(lab, convert_to(follower.core, RAFT_CANDIDATE, 2, 0), words);	/* without a pre-vote */
-	expect_stop(lab, convert_to(asking.core, RAFT_CANDIDATE, 3, 0), words);
-	expect_stop(lab, convert_to(asking.core, RAFT_CANDIDATE, 2, 2), words);
-	expect_stop(lab, convert_to(follower.core, RAFT_LEADER, 1, 1), words);
-	expect_stop(lab, convert_to(candidate.core, RAFT_LEADER, 3, 1), words);
-	expect_stop(lab, convert_to(candidate.core, RAFT_LEADER, 2, 2), words);
-	expect_stop(lab, convert_to(follower.core, (RaftRole) 99, 1, 0), words);
-	expect_stop(lab, convert_to(candidate.core, RAFT_FOLLOWER, 1, 0), "term >= core->term");
+	expect_stop(sim, convert_to(follower.core, RAFT_FOLLOWER, 1, 1), words);	/* a follower of itself */
+	expect_stop(sim, convert_to(leader.core, RAFT_PRECANDIDATE, 2, 0), words);
+	expect_stop(sim, convert_to(follower.core, RAFT_PRECANDIDATE, 2, 0), words);
+	expect_stop(sim, convert_to(follower.core, RAFT_PRECANDIDATE, 1, 2), words);
+	expect_stop(sim, convert_to(follower.core, RAFT_CANDIDATE, 2, 0), words);	/* without a pre-vote */
+	expect_stop(sim, convert_to(asking.core, RAFT_CANDIDATE, 3, 0), words);
+	expect_stop(sim, convert_to(asking.core, RAFT_CANDIDATE, 2, 2), words);
+	expect_stop(sim, convert_to(follower.core, RAFT_LEADER, 1, 1), words);
+	expect_stop(sim, convert_to(candidate.core, RAFT_LEADER, 3, 1), words);
+	expect_stop(sim, convert_to(candidate.core, RAFT_LEADER, 2, 2), words);
+	expect_stop(sim, convert_to(follower.core, (RaftRole) 99, 1, 0), words);
+	expect_stop(sim, convert_to(candidate.core, RAFT_FOLLOWER, 1, 0), "term >= core->term");
 
 	candidate.core->vote = 3;
-	expect_stop(lab, convert_to(candidate.core, RAFT_LEADER, 2, 1), words);
+	expect_stop(sim, convert_to(candidate.core, RAFT_LEADER, 2, 1), words);
 }
 
 /* -------------------------------------------------------- configurations */
@@ -322,29 +322,29 @@ receive_entries(Solo *solo, RaftTerm term, RaftIndex previous, RaftTerm previous
 
 /* A configuration is active when it is appended, and no longer when it is truncated (§6). */
 static void
-core_configurations(Lab *lab)
+core_configurations(Sim *sim)
 {
 	static const uint8_t voters[] = {
 		RAFT_MEMBER_VOTER, RAFT_MEMBER_VOTER, RAFT_MEMBER_VOTER, RAFT_MEMBER_VOTER, RAFT_MEMBER_VOTER
 	};
-	Solo		solo = solo_boot(lab, 3, 2, 0, NULL, 0);
+	Solo		solo = solo_boot(sim, 3, 2, 0, NULL, 0);
 	RaftEntry	entries[3];
 
 	for (uint32_t i = 0; i < lengthof(entries); i++)
 		entries[i] = config_entry(2, voters, 2 + i);
 	receive_entries(&solo, 2, 1, 1, 1, entries, 3);
-	lab_check(lab, solo.status.last == 4 && solo.status.config->index == 4 && solo.status.config->n_members == 4,
+	sim_check(sim, solo.status.last == 4 && solo.status.config->index == 4 && solo.status.config->n_members == 4,
 			  "the newest one does not act");
 
 	/* a new leader replaces the last one */
 	receive_entries(&solo, 3, 3, 2, 1, &(RaftEntry) {.term = 3, .kind = RAFT_ENTRY_NOOP}, 1);
-	lab_check(lab, solo.status.last == 4 && solo.status.config->index == 3 &&
+	sim_check(sim, solo.status.last == 4 && solo.status.config->index == 3 &&
 			  solo.status.config->n_members == 3, "a truncated configuration acts");
 	for (RaftIndex i = 4; i < 10; i++)
 	{
 		entries[0] = config_entry(3, voters, 2 + i % 4);
 		receive_entries(&solo, 3, i, 3, i, entries, 1);
-		lab_check(lab, solo.status.config->index == i + 1, "configuration %llu does not act",
+		sim_check(sim, solo.status.config->index == i + 1, "configuration %llu does not act",
 				  (unsigned long long) (i + 1));
 	}
 }
@@ -354,23 +354,23 @@ core_configurations(Lab *lab)
  * are truncated nevertheless.
  */
 static void
-core_undecodable_configuration(Lab *lab)
+core_undecodable_configuration(Sim *sim)
 {
 	const RaftTerm terms[] = {2, 2};
-	Solo		solo = solo_boot(lab, 3, 2, 0, terms, 2);
+	Solo		solo = solo_boot(sim, 3, 2, 0, terms, 2);
 	RaftEntry	entries[] = {
 		{.term = 3, .kind = RAFT_ENTRY_CONFIG, .data = (const uint8_t *) "?", .size = 1},
 		{.term = 3, .kind = RAFT_ENTRY_COMMAND}
 	};
 
 	receive_entries(&solo, 3, 2, 2, 1, entries, 2);
-	lab_check(lab, solo.status.last == 2 && solo.status.verified == 2, "the log ends at %llu",
+	sim_check(sim, solo.status.last == 2 && solo.status.verified == 2, "the log ends at %llu",
 			  (unsigned long long) solo.status.last);
 }
 
 /* Learners neither vote nor are asked to.  A node without a vote does not campaign. */
 static void
-core_learners(Lab *lab)
+core_learners(Sim *sim)
 {
 	RaftRun		run = {.first = 1, .term = 1};
 	RaftConfig	config = {.index = 1, .identified = true, .n_members = 4};
@@ -385,33 +385,33 @@ core_learners(Lab *lab)
 		config.members[i] = (RaftMember) {
 			.id = i + 1, .flags = i == 1 ? RAFT_MEMBER_LEARNER : RAFT_MEMBER_VOTER
 		};
-	solo = solo_boot_from(lab, &boot);
+	solo = solo_boot_from(sim, &boot);
 	round = solo_begin_prevote(&solo);
-	lab_check(lab, solo_sent(&solo, RAFT_MSG_PREVOTE, 2) == NULL, "a learner is asked");
+	sim_check(sim, solo_sent(&solo, RAFT_MSG_PREVOTE, 2) == NULL, "a learner is asked");
 	solo_receive(&solo, solo_vote_reply(RAFT_MSG_PREVOTE_REPLY, 2, 1, round, true));
-	lab_check(lab, solo.status.role == RAFT_PRECANDIDATE, "a learner's vote counts");
+	sim_check(sim, solo.status.role == RAFT_PRECANDIDATE, "a learner's vote counts");
 	solo_receive(&solo, solo_vote_reply(RAFT_MSG_PREVOTE_REPLY, 99, 1, round, true));
-	lab_check(lab, solo.status.role == RAFT_PRECANDIDATE, "a stranger's vote counts");
+	sim_check(sim, solo.status.role == RAFT_PRECANDIDATE, "a stranger's vote counts");
 	solo_receive(&solo, solo_vote_reply(RAFT_MSG_PREVOTE_REPLY, 3, 1, round, true));
-	lab_check(lab, solo.status.role == RAFT_CANDIDATE, "a voter's vote does not count");
+	sim_check(sim, solo.status.role == RAFT_CANDIDATE, "a voter's vote does not count");
 
 	config.members[0].flags = RAFT_MEMBER_LEARNER;
-	solo = solo_boot_from(lab, &boot);
+	solo = solo_boot_from(sim, &boot);
 	solo_tick(&solo);
-	lab_check(lab, solo.status.role == RAFT_FOLLOWER && solo.actions->n == 0, "a learner campaigns");
+	sim_check(sim, solo.status.role == RAFT_FOLLOWER && solo.actions->n == 0, "a learner campaigns");
 
 	/* a group of one other node */
 	config.n_members = 1;
 	config.members[0] = (RaftMember) {.id = 2, .flags = RAFT_MEMBER_VOTER};
-	solo = solo_boot_from(lab, &boot);
-	lab_check(lab, solo.actions->deadline > solo.now, "a stranger does not wait");
+	solo = solo_boot_from(sim, &boot);
+	sim_check(sim, solo.actions->deadline > solo.now, "a stranger does not wait");
 	solo_tick(&solo);
-	lab_check(lab, solo.status.role == RAFT_FOLLOWER, "a stranger campaigns");
+	sim_check(sim, solo.status.role == RAFT_FOLLOWER, "a stranger campaigns");
 }
 
 /* A log full of term runs takes no entry of another term, and its node does not campaign. */
 static void
-core_full_of_terms(Lab *lab)
+core_full_of_terms(Sim *sim)
 {
 	RaftTerm   *terms = run_alloc((RAFT_MAX_RUNS - 1) * sizeof(RaftTerm));
 	const RaftTerm newer[] = {RAFT_MAX_RUNS, RAFT_MAX_RUNS + 1};
@@ -419,24 +419,24 @@ core_full_of_terms(Lab *lab)
 
 	for (uint32_t i = 0; i < RAFT_MAX_RUNS - 1; i++)
 		terms[i] = 2 + i;
-	solo = solo_boot(lab, 3, RAFT_MAX_RUNS + 1, 0, terms, RAFT_MAX_RUNS - 1);
-	lab_check(lab, solo.status.n_runs == RAFT_MAX_RUNS && solo.status.runs_full, "%u runs", solo.status.n_runs);
+	solo = solo_boot(sim, 3, RAFT_MAX_RUNS + 1, 0, terms, RAFT_MAX_RUNS - 1);
+	sim_check(sim, solo.status.n_runs == RAFT_MAX_RUNS && solo.status.runs_full, "%u runs", solo.status.n_runs);
 	solo_receive(&solo, solo_append(RAFT_MAX_RUNS + 1, RAFT_MAX_RUNS, RAFT_MAX_RUNS, 1, newer, 2));
 	solo_durable(&solo);
-	lab_check(lab, solo.status.last == RAFT_MAX_RUNS + 1 && solo.status.n_runs == RAFT_MAX_RUNS,
+	sim_check(sim, solo.status.last == RAFT_MAX_RUNS + 1 && solo.status.n_runs == RAFT_MAX_RUNS,
 			  "one entry of the last run's term fits, the log ends at %llu",
 			  (unsigned long long) solo.status.last);
 	solo_receive(&solo, solo_append(RAFT_MAX_RUNS + 1, RAFT_MAX_RUNS + 1, RAFT_MAX_RUNS, 1, newer + 1, 1));
-	lab_check(lab, solo.status.last == RAFT_MAX_RUNS + 1 &&
+	sim_check(sim, solo.status.last == RAFT_MAX_RUNS + 1 &&
 			  solo_must_send(&solo, RAFT_MSG_ACCEPTED, 2)->accepted.match == RAFT_MAX_RUNS + 1,
 			  "what was not taken is acknowledged");
-	lab_check(lab, solo_must_send(&solo, RAFT_MSG_ACCEPTED, 2)->accepted.room == 0, "the leader is told to go on");
+	sim_check(sim, solo_must_send(&solo, RAFT_MSG_ACCEPTED, 2)->accepted.room == 0, "the leader is told to go on");
 	solo_receive(&solo, solo_append(RAFT_MAX_RUNS + 1, RAFT_MAX_RUNS + 1, RAFT_MAX_RUNS, 2, NULL, 0));
-	lab_check(lab, solo_must_send(&solo, RAFT_MSG_ACCEPTED, 2)->accepted.room == 0, "a commit makes room for a term");
+	sim_check(sim, solo_must_send(&solo, RAFT_MSG_ACCEPTED, 2)->accepted.room == 0, "a commit makes room for a term");
 	solo_receive(&solo, solo_append(RAFT_MAX_RUNS + 1, RAFT_MAX_RUNS + 1, RAFT_MAX_RUNS, 1, newer + 1, 1));
-	lab_check(lab, solo_must_send(&solo, RAFT_MSG_ACCEPTED, 2)->accepted.room == 0, "the leader is told to go on");
+	sim_check(sim, solo_must_send(&solo, RAFT_MSG_ACCEPTED, 2)->accepted.room == 0, "the leader is told to go on");
 	solo_tick(&solo);
-	lab_check(lab, solo.status.role == RAFT_FOLLOWER, "it campaigns without room for a term");
+	sim_check(sim, solo.status.role == RAFT_FOLLOWER, "it campaigns without room for a term");
 
 	/* after entries have been dropped, there is room for the leader's entries and for a campaign */
 	solo_step(&solo, (RaftEvent) {.type = RAFT_EVENT_APPLIED, .u.applied = {2, 2, false}});
@@ -444,10 +444,10 @@ core_full_of_terms(Lab *lab)
 	solo_step(&solo, (RaftEvent) {.type = RAFT_EVENT_COMPACTED, .u.compacted = 2});
 	solo_receive(&solo, solo_append(RAFT_MAX_RUNS + 1, RAFT_MAX_RUNS + 1, RAFT_MAX_RUNS, 1, newer + 1, 1));
 	solo_durable(&solo);
-	lab_check(lab, solo.status.last == RAFT_MAX_RUNS + 2 &&
+	sim_check(sim, solo.status.last == RAFT_MAX_RUNS + 2 &&
 			  solo_must_send(&solo, RAFT_MSG_ACCEPTED, 2)->accepted.match == RAFT_MAX_RUNS + 2,
 			  "compaction makes no room for a term");
-	lab_check(lab, !solo.status.runs_full, "there is room for one more");
+	sim_check(sim, !solo.status.runs_full, "there is room for one more");
 }
 
 /* Returns the room in an answer that waited for the disk. */
@@ -461,7 +461,7 @@ answered_room(Solo *solo)
 		solo_durable(solo);
 		answer = solo_action(solo, RAFT_ACTION_SEND);
 	}
-	lab_check(solo->lab, answer != NULL, "an append is not answered");
+	sim_check(solo->sim, answer != NULL, "an append is not answered");
 	return answer->u.send.message.type == RAFT_MSG_REJECTED ? answer->u.send.message.rejected.room :
 		answer->u.send.message.accepted.room;
 }
@@ -471,73 +471,73 @@ answered_room(Solo *solo)
  * frees.  The answer says what remains.
  */
 static void
-core_room_for_entries(Lab *lab)
+core_room_for_entries(Sim *sim)
 {
 	const RaftTerm terms[] = {2, 2, 2, 2};
 	const RaftTerm newer[] = {3, 3, 3, 3, 3, 3};
-	Solo		solo = solo_boot(lab, 3, 2, 0, NULL, 0);
+	Solo		solo = solo_boot(sim, 3, 2, 0, NULL, 0);
 
 	/* records without data */
 	solo.room = 2 * RAFT_RECORD_HEADER + 20;
 	solo_receive(&solo, solo_append(2, 1, 1, 1, terms, 4));
-	lab_check(lab, solo.status.last == 3, "room for two entries, the log ends at %llu",
+	sim_check(sim, solo.status.last == 3, "room for two entries, the log ends at %llu",
 			  (unsigned long long) solo.status.last);
-	lab_check(lab, answered_room(&solo) == 20, "another room is told");
+	sim_check(sim, answered_room(&solo) == 20, "another room is told");
 
 	/* entries that we already have need no room */
 	solo.room = 20;
 	solo_receive(&solo, solo_append(2, 1, 1, 1, terms, 2));
-	lab_check(lab, solo.status.last == 3 && answered_room(&solo) == 20, "what is here takes room");
+	sim_check(sim, solo.status.last == 3 && answered_room(&solo) == 20, "what is here takes room");
 	solo_receive(&solo, solo_append(2, 3, 2, 1, terms, 1));
-	lab_check(lab, solo.status.last == 3 && answered_room(&solo) == 20, "an entry without room is taken");
+	sim_check(sim, solo.status.last == 3 && answered_room(&solo) == 20, "an entry without room is taken");
 	solo_receive(&solo, solo_append(2, 9, 2, 1, NULL, 0));
-	lab_check(lab, answered_room(&solo) == 20, "a rejection tells another room");
+	sim_check(sim, answered_room(&solo) == 20, "a rejection tells another room");
 
 	/* entries that may be truncated do not count as room before the leader's entries have come */
 	solo.room = 0;
 	solo_receive(&solo, solo_append(3, 1, 1, 1, NULL, 0));
-	lab_check(lab, answered_room(&solo) == RAFT_ROOM_ENOUGH, "entries that may be in conflict are no room");
+	sim_check(sim, answered_room(&solo) == RAFT_ROOM_ENOUGH, "entries that may be in conflict are no room");
 	solo_receive(&solo, solo_append(3, 9, 3, 1, NULL, 0));
-	lab_check(lab, answered_room(&solo) == 0, "a rejection at the log's end tells of room");
+	sim_check(sim, answered_room(&solo) == 0, "a rejection at the log's end tells of room");
 	solo_receive(&solo, solo_append(3, 2, 3, 1, NULL, 0));
-	lab_check(lab, answered_room(&solo) == RAFT_ROOM_ENOUGH, "a rejection within the log is no room");
+	sim_check(sim, answered_room(&solo) == RAFT_ROOM_ENOUGH, "a rejection within the log is no room");
 
 	/* then they do: two entries with 8 bytes of data, see solo_batch_end() */
 	solo.room = RAFT_RECORD_HEADER;
 	solo_receive(&solo, solo_append(3, 1, 1, 1, newer, 6));
-	lab_check(lab, solo.status.last == 4, "with the room of what gave way the log ends at %llu",
+	sim_check(sim, solo.status.last == 4, "with the room of what gave way the log ends at %llu",
 			  (unsigned long long) solo.status.last);
-	lab_check(lab, answered_room(&solo) == 2 * 8, "another room is told");
+	sim_check(sim, answered_room(&solo) == 2 * 8, "another room is told");
 }
 
 /* If there is no room for term runs, nothing is sent until there may be some. */
 static void
-core_blocked_by_runs(Lab *lab)
+core_blocked_by_runs(Sim *sim)
 {
 	const RaftTerm terms[] = {2, 3, 4};
 	Solo		solo;
 
 	raft_limits.runs = 3;
-	solo = solo_boot(lab, 3, 4, 0, NULL, 0);
+	solo = solo_boot(sim, 3, 4, 0, NULL, 0);
 	solo_receive(&solo, solo_append(4, 1, 1, 1, terms, 3));
-	lab_check(lab, solo.status.last == 3 && answered_room(&solo) == 0, "the leader is told to go on");
+	sim_check(sim, solo.status.last == 3 && answered_room(&solo) == 0, "the leader is told to go on");
 	solo_receive(&solo, solo_append(4, 3, 3, 1, NULL, 0));
-	lab_check(lab, answered_room(&solo) == 0, "a heartbeat is told to go on");
+	sim_check(sim, answered_room(&solo) == 0, "a heartbeat is told to go on");
 	solo_receive(&solo, solo_append(4, 3, 3, 3, NULL, 0));
-	lab_check(lab, answered_room(&solo) == 0, "a commit is told to go on");
+	sim_check(sim, answered_room(&solo) == 0, "a commit is told to go on");
 
 	/* the next leader may have other entries */
 	solo_receive(&solo, solo_append(5, 3, 3, 3, NULL, 0));
-	lab_check(lab, answered_room(&solo) == RAFT_ROOM_ENOUGH, "a new leader is told to wait");
+	sim_check(sim, answered_room(&solo) == RAFT_ROOM_ENOUGH, "a new leader is told to wait");
 }
 
 /* ------------------------------------------- invalid messages and events */
 
 /* Messages that no member of the group sends to this node. */
 static void
-core_strange_messages(Lab *lab)
+core_strange_messages(Sim *sim)
 {
-	Solo		solo = solo_boot(lab, 3, 1, 0, NULL, 0);
+	Solo		solo = solo_boot(sim, 3, 1, 0, NULL, 0);
 	RaftMessage message = solo_append(5, 1, 1, 1, NULL, 0);
 	RaftEvent	event = {.type = RAFT_EVENT_RECEIVE, .u.receive.message = &message};
 
@@ -549,7 +549,7 @@ core_strange_messages(Lab *lab)
 	solo_step(&solo, event);
 	message.from = 0;
 	solo_step(&solo, event);
-	lab_check(lab, solo.status.term == 1 && solo.actions->n == 0, "a message for nobody is heard");
+	sim_check(sim, solo.status.term == 1 && solo.actions->n == 0, "a message for nobody is heard");
 
 	/* of a message of an unknown type, only the term counts */
 	for (RaftTerm term = 4; term > 0; term -= 2)
@@ -557,106 +557,106 @@ core_strange_messages(Lab *lab)
 		message = (RaftMessage) {.type = (RaftMessageType) 99, .from = 2, .to = 1, .term = term};
 		solo_step(&solo, event);
 		solo_step(&solo, event);
-		lab_check(lab, solo.status.term == 4 && solo_sent(&solo, (RaftMessageType) 99, 0) == NULL,
+		sim_check(sim, solo.status.term == 4 && solo_sent(&solo, (RaftMessageType) 99, 0) == NULL,
 				  "an unknown message is answered");
 	}
 	solo_step(&solo, (RaftEvent) {.type = (RaftEventType) 99});
-	lab_check(lab, solo.actions->n == 0, "an unknown event does something");
+	sim_check(sim, solo.actions->n == 0, "an unknown event does something");
 }
 
 /* A term has only one leader, so another one is a stranger. */
 static void
-core_second_leader(Lab *lab)
+core_second_leader(Sim *sim)
 {
-	Solo		follower = solo_boot(lab, 3, 2, 0, NULL, 0);
-	Solo		leader = solo_boot(lab, 3, 1, 0, NULL, 0);
+	Solo		follower = solo_boot(sim, 3, 2, 0, NULL, 0);
+	Solo		leader = solo_boot(sim, 3, 1, 0, NULL, 0);
 	RaftMessage message = solo_append(2, 1, 1, 1, NULL, 0);
 
 	solo_receive(&follower, message);
 	message.from = 3;
 	solo_receive(&follower, message);
-	lab_check(lab, follower.status.leader == 2 && follower.actions->n == 0, "a second leader is followed");
+	sim_check(sim, follower.status.leader == 2 && follower.actions->n == 0, "a second leader is followed");
 
 	solo_become_leader(&leader, 1, 3);
 	solo_receive(&leader, message);
-	lab_check(lab, leader.status.role == RAFT_LEADER && leader.actions->n == 0,
+	sim_check(sim, leader.status.role == RAFT_LEADER && leader.actions->n == 0,
 			  "a leader follows another one of its term");
 	solo_receive(&leader, solo_ack(99, 2, 2));
-	lab_check(lab, leader.status.commit == 1, "a stranger's acknowledgement counts");
+	sim_check(sim, leader.status.commit == 1, "a stranger's acknowledgement counts");
 	solo_step(&leader, (RaftEvent) {.type = RAFT_EVENT_PEER_UNREACHABLE, .u.peer = 99});
-	lab_check(lab, leader.actions->n == 0, "a stranger is out of reach");
+	sim_check(sim, leader.actions->n == 0, "a stranger is out of reach");
 }
 
 /* A vote of this term that belongs to no current campaign. */
 static void
-core_vote_of_no_campaign(Lab *lab)
+core_vote_of_no_campaign(Sim *sim)
 {
-	Solo		solo = solo_boot(lab, 3, 1, 0, NULL, 0);
+	Solo		solo = solo_boot(sim, 3, 1, 0, NULL, 0);
 	uint64_t	round = solo_begin_vote(&solo, 1, 3);
 
 	solo_receive(&solo, solo_vote_reply(RAFT_MSG_VOTE_REPLY, 2, 2, round - 1, true));
-	lab_check(lab, solo.status.role == RAFT_CANDIDATE, "a vote of another campaign counts");
+	sim_check(sim, solo.status.role == RAFT_CANDIDATE, "a vote of another campaign counts");
 	solo_receive(&solo, solo_vote_reply(RAFT_MSG_VOTE_REPLY, 2, 2, round, false));
-	lab_check(lab, solo.status.role == RAFT_CANDIDATE, "a refusal counts");
+	sim_check(sim, solo.status.role == RAFT_CANDIDATE, "a refusal counts");
 }
 
 /* A host reports something twice, or something that is already known. */
 static void
-core_repeated_reports(Lab *lab)
+core_repeated_reports(Sim *sim)
 {
 	const RaftTerm terms[] = {1, 1, 1};
-	Solo		solo = solo_boot(lab, 3, 1, 0, NULL, 0);
-	RaftInit	init = {.self = 1, .boot = 1, .settings = lab->settings.core, .batch_end = solo_batch_end};
+	Solo		solo = solo_boot(sim, 3, 1, 0, NULL, 0);
+	RaftInit	init = {.self = 1, .boot = 1, .settings = sim->settings.core, .batch_end = solo_batch_end};
 	RaftStatus	status;
 	uint64_t	round;
 
 	solo_step(&solo, (RaftEvent) {.type = RAFT_EVENT_PEER_UNREACHABLE, .u.peer = 0});
-	lab_check(lab, solo.actions->n == 0, "nobody is unreachable");
+	sim_check(sim, solo.actions->n == 0, "nobody is unreachable");
 
 	solo_receive(&solo, solo_append(1, 1, 1, 4, terms, 3));
 	solo_durable(&solo);
 	solo_durable(&solo);
-	lab_check(lab, solo.actions->n == 0 && solo.status.durable == 4, "durable twice");
+	sim_check(sim, solo.actions->n == 0 && solo.status.durable == 4, "durable twice");
 	solo_step(&solo, (RaftEvent) {.type = RAFT_EVENT_APPLIED, .u.applied = {4, 4, false}});
 	solo.core->floor = 3;
 	solo_step(&solo, (RaftEvent) {.type = RAFT_EVENT_COMPACTED, .u.compacted = 3});
 	solo_step(&solo, (RaftEvent) {.type = RAFT_EVENT_COMPACTED, .u.compacted = 2});
-	lab_check(lab, solo.status.first == 4, "compacted twice, the log begins at %llu",
+	sim_check(sim, solo.status.first == 4, "compacted twice, the log begins at %llu",
 			  (unsigned long long) solo.status.first);
 
 	/* an append that starts earlier, and of which a part has been dropped here */
 	solo_receive(&solo, solo_append(1, 1, 1, 4, terms, 3));
-	lab_check(lab, solo.status.last == 4 && solo.status.verified == 4, "a compacted entry conflicts");
+	sim_check(sim, solo.status.last == 4 && solo.status.verified == 4, "a compacted entry conflicts");
 
 	/* the vote request is sent once, and not before the op with the vote is durable */
-	solo = solo_boot(lab, 3, 1, 0, NULL, 0);
+	solo = solo_boot(sim, 3, 1, 0, NULL, 0);
 	solo_receive(&solo, solo_append(1, 1, 1, 1, terms, 3));
 	round = solo_begin_prevote(&solo);
 	solo_receive(&solo, solo_vote_reply(RAFT_MSG_PREVOTE_REPLY, 2, 1, round, true));
 	solo_step(&solo, (RaftEvent) {.type = RAFT_EVENT_WRITE_DURABLE, .u.op = solo.written - 1});
-	lab_check(lab, solo_sent(&solo, RAFT_MSG_VOTE, 0) == NULL, "a request before its vote is durable");
+	sim_check(sim, solo_sent(&solo, RAFT_MSG_VOTE, 0) == NULL, "a request before its vote is durable");
 	solo_durable(&solo);
-	lab_check(lab, solo_sent(&solo, RAFT_MSG_VOTE, 0) != NULL, "no request");
+	sim_check(sim, solo_sent(&solo, RAFT_MSG_VOTE, 0) != NULL, "no request");
 	solo_durable(&solo);
-	lab_check(lab, solo.actions->n == 0, "a request twice");
+	sim_check(sim, solo.actions->n == 0, "a request twice");
 
 	if (init.settings.heartbeat_interval == 0)
 		init.settings = solo.core->settings;
 	raft_core_status(raft_core_init(run_alloc(raft_core_size()), &init), &status);
-	lab_check(lab, status.config == NULL, "a configuration before the boot");
+	sim_check(sim, status.config == NULL, "a configuration before the boot");
 }
 
 /* A vote that waits for the disk is dropped if the term has changed. */
 static void
-core_overtaken_vote(Lab *lab)
+core_overtaken_vote(Sim *sim)
 {
-	Solo		solo = solo_boot(lab, 3, 1, 0, NULL, 0);
+	Solo		solo = solo_boot(sim, 3, 1, 0, NULL, 0);
 
 	solo_receive(&solo, solo_vote_request(2, 2, 1, 1));
 	solo_receive(&solo, solo_vote_request(3, 3, 1, 1));
 	solo_durable(&solo);
-	lab_check(lab, solo_sent(&solo, RAFT_MSG_VOTE_REPLY, 2) == NULL, "a vote of an older term leaves");
-	lab_check(lab, solo_sent(&solo, RAFT_MSG_VOTE_REPLY, 3) != NULL, "the vote of this term does not");
+	sim_check(sim, solo_sent(&solo, RAFT_MSG_VOTE_REPLY, 2) == NULL, "a vote of an older term leaves");
+	sim_check(sim, solo_sent(&solo, RAFT_MSG_VOTE_REPLY, 3) != NULL, "the vote of this term does not");
 }
 
 /*
@@ -664,9 +664,9 @@ core_overtaken_vote(Lab *lab)
  * requested again.
  */
 static void
-core_many_held_answers(Lab *lab)
+core_many_held_answers(Sim *sim)
 {
-	Solo		solo = solo_boot(lab, 3, 1, 0, NULL, 0);
+	Solo		solo = solo_boot(sim, 3, 1, 0, NULL, 0);
 	uint32_t	answers = 0;
 
 	for (int i = 0; i < RAFT_MAX_HELD + 5; i++)
@@ -674,7 +674,7 @@ core_many_held_answers(Lab *lab)
 	solo_durable(&solo);
 	for (uint32_t i = 0; i < solo.actions->n; i++)
 		answers += solo.actions->item[i].type == RAFT_ACTION_SEND;
-	lab_check(lab, answers == RAFT_MAX_HELD, "%u answers leave", answers);
+	sim_check(sim, answers == RAFT_MAX_HELD, "%u answers leave", answers);
 }
 
 /*
@@ -682,41 +682,41 @@ core_many_held_answers(Lab *lab)
  * the leader has been silent for two heartbeats.
  */
 static void
-core_leader_unreachable(Lab *lab)
+core_leader_unreachable(Sim *sim)
 {
-	Solo		solo = solo_boot(lab, 3, 2, 0, NULL, 0);
+	Solo		solo = solo_boot(sim, 3, 2, 0, NULL, 0);
 	RaftMessage prevote = solo_vote_request(3, 2, 1, 1);
 
 	prevote.type = RAFT_MSG_PREVOTE;
 	solo_receive(&solo, solo_append(2, 1, 1, 1, NULL, 0));
 	solo_step(&solo, (RaftEvent) {.type = RAFT_EVENT_TICK});	/* too early: nothing happens */
-	lab_check(lab, solo.status.role == RAFT_FOLLOWER && solo.actions->n == 0, "an early tick");
+	sim_check(sim, solo.status.role == RAFT_FOLLOWER && solo.actions->n == 0, "an early tick");
 	solo_receive(&solo, prevote);
-	lab_check(lab, !solo_must_send(&solo, RAFT_MSG_PREVOTE_REPLY, 3)->answer.granted, "the leader is alive");
+	sim_check(sim, !solo_must_send(&solo, RAFT_MSG_PREVOTE_REPLY, 3)->answer.granted, "the leader is alive");
 	solo_step(&solo, (RaftEvent) {.type = RAFT_EVENT_PEER_UNREACHABLE, .u.peer = 2});
-	lab_check(lab, solo.actions->deadline > solo.now + 200 * MS &&
+	sim_check(sim, solo.actions->deadline > solo.now + 200 * MS &&
 			  solo.actions->deadline <= solo.now + 300 * MS, "no election after two heartbeats");
 	solo.now += 199 * MS;
 	solo_receive(&solo, prevote);
-	lab_check(lab, !solo_must_send(&solo, RAFT_MSG_PREVOTE_REPLY, 3)->answer.granted,
+	sim_check(sim, !solo_must_send(&solo, RAFT_MSG_PREVOTE_REPLY, 3)->answer.granted,
 			  "a broken connection makes this node forget its leader");
 	solo.now += 1 * MS;
 	solo_receive(&solo, prevote);
-	lab_check(lab, solo_must_send(&solo, RAFT_MSG_PREVOTE_REPLY, 3)->answer.granted, "a leader out of reach is alive");
+	sim_check(sim, solo_must_send(&solo, RAFT_MSG_PREVOTE_REPLY, 3)->answer.granted, "a leader out of reach is alive");
 
 	/* the leader is heard again: nothing has happened */
 	solo_receive(&solo, solo_append(2, 1, 1, 1, NULL, 0));
-	lab_check(lab, solo.actions->deadline >= solo.now + SOLO_TIMEOUT, "an election against a living leader");
+	sim_check(sim, solo.actions->deadline >= solo.now + SOLO_TIMEOUT, "an election against a living leader");
 	solo.now += 250 * MS;
 	solo_receive(&solo, prevote);
-	lab_check(lab, !solo_must_send(&solo, RAFT_MSG_PREVOTE_REPLY, 3)->answer.granted, "a leader that was heard is not alive");
+	sim_check(sim, !solo_must_send(&solo, RAFT_MSG_PREVOTE_REPLY, 3)->answer.granted, "a leader that was heard is not alive");
 }
 
 /* A refused campaign is repeated soon, at most three times, and once for all refusals. */
 static void
-core_refused_campaigns(Lab *lab)
+core_refused_campaigns(Sim *sim)
 {
-	Solo		solo = solo_boot(lab, 5, 1, 0, NULL, 0);
+	Solo		solo = solo_boot(sim, 5, 1, 0, NULL, 0);
 	uint64_t	round;
 	RaftTime	deadline;
 
@@ -727,20 +727,20 @@ core_refused_campaigns(Lab *lab)
 											2, round, false));
 		deadline = solo.actions->deadline;
 		if (i < 3)
-			lab_check(lab, deadline >= solo.now + 100 * MS &&
+			sim_check(sim, deadline >= solo.now + 100 * MS &&
 					  deadline <= solo.now + 100 * MS + SOLO_TIMEOUT / 2, "refusal %d", i);
 		else
-			lab_check(lab, deadline >= solo.now + SOLO_TIMEOUT, "it asks without end");
+			sim_check(sim, deadline >= solo.now + SOLO_TIMEOUT, "it asks without end");
 		solo_receive(&solo, solo_vote_reply(i == 0 ? RAFT_MSG_VOTE_REPLY : RAFT_MSG_PREVOTE_REPLY, 3,
 											2, round, false));
-		lab_check(lab, solo.actions->deadline == deadline, "a second refusal moves the timer");
+		sim_check(sim, solo.actions->deadline == deadline, "a second refusal moves the timer");
 	}
 
 	/* a leader was heard in between */
 	solo_receive(&solo, solo_append(2, 1, 1, 1, NULL, 0));
 	round = solo_begin_prevote(&solo);
 	solo_receive(&solo, solo_vote_reply(RAFT_MSG_PREVOTE_REPLY, 2, 2, round, false));
-	lab_check(lab, solo.actions->deadline <= solo.now + 100 * MS + SOLO_TIMEOUT / 2, "a first refusal");
+	sim_check(sim, solo.actions->deadline <= solo.now + 100 * MS + SOLO_TIMEOUT / 2, "a first refusal");
 }
 
 /*
@@ -748,10 +748,10 @@ core_refused_campaigns(Lab *lab)
  * together with the newest of them, never with an older one.
  */
 static void
-core_many_writes(Lab *lab)
+core_many_writes(Sim *sim)
 {
 	const RaftTerm terms[] = {1};
-	Solo		solo = solo_boot(lab, 3, 1, 0, NULL, 0);
+	Solo		solo = solo_boot(sim, 3, 1, 0, NULL, 0);
 	const uint32_t n = RAFT_MAX_PENDING + 3;
 	RaftIndex	last = 1;
 
@@ -763,27 +763,27 @@ core_many_writes(Lab *lab)
 
 		solo_step(&solo, (RaftEvent) {.type = RAFT_EVENT_WRITE_DURABLE, .u.op = op});
 		reply = solo_sent(&solo, RAFT_MSG_ACCEPTED, 2);
-		lab_check(lab, solo.status.durable <= 1 + op && solo.status.durable >= last,
+		sim_check(sim, solo.status.durable <= 1 + op && solo.status.durable >= last,
 				  "after write %llu of %u the log is durable up to %llu", (unsigned long long) op, n,
 				  (unsigned long long) solo.status.durable);
-		lab_check(lab, reply != NULL && reply->accepted.match <= 1 + op, "what is not durable is acknowledged");
+		sim_check(sim, reply != NULL && reply->accepted.match <= 1 + op, "what is not durable is acknowledged");
 		last = solo.status.durable;
 	}
-	lab_check(lab, last == 1 + n, "what is durable is not known to be");
+	sim_check(sim, last == 1 + n, "what is durable is not known to be");
 }
 
 /* The oldest entry after the dropped ones is compared like any other. */
 static void
-core_first_after_compaction(Lab *lab)
+core_first_after_compaction(Sim *sim)
 {
-	Solo		solo = solo_boot_compacted(lab);
+	Solo		solo = solo_boot_compacted(sim);
 
 	solo_receive(&solo, solo_append(4, 5, 3, 4, NULL, 0));
 	solo_durable(&solo);
-	lab_check(lab, solo_sent(&solo, RAFT_MSG_REJECTED, 2) != NULL, "another entry is taken for the same");
-	lab_check(lab, solo.status.verified == 0, "another entry is taken for confirmed");
+	sim_check(sim, solo_sent(&solo, RAFT_MSG_REJECTED, 2) != NULL, "another entry is taken for the same");
+	sim_check(sim, solo.status.verified == 0, "another entry is taken for confirmed");
 	solo_receive(&solo, solo_append(4, 4, 2, 4, (RaftTerm[]) {3}, 1));
-	lab_check(lab, solo.status.last == 5 && raft_core_term_at(solo.core, 5) == 3, "it does not give way");
+	sim_check(sim, solo.status.last == 5 && raft_core_term_at(solo.core, 5) == 3, "it does not give way");
 }
 
 /*
@@ -791,29 +791,29 @@ core_first_after_compaction(Lab *lab)
  * committed here.  If we agree with its heartbeat, that says nothing about later entries.
  */
 static void
-core_leader_lacks_committed(Lab *lab)
+core_leader_lacks_committed(Sim *sim)
 {
 	const RaftTerm terms[] = {1, 1, 1};
-	Solo		solo = solo_boot(lab, 3, 1, 0, NULL, 0);
+	Solo		solo = solo_boot(sim, 3, 1, 0, NULL, 0);
 	RaftMessage conflict = solo_append(2, 1, 1, 2, (RaftTerm[]) {2}, 1);
 
 	solo_receive(&solo, solo_append(1, 1, 1, 4, terms, 3));
 	solo_durable(&solo);
-	lab_check(lab, solo.status.commit == 4, "committed up to %llu", (unsigned long long) solo.status.commit);
+	sim_check(sim, solo.status.commit == 4, "committed up to %llu", (unsigned long long) solo.status.commit);
 	solo_receive(&solo, solo_append(2, 1, 1, 2, NULL, 0));
 	solo_durable(&solo);
-	lab_check(lab, solo_must_send(&solo, RAFT_MSG_ACCEPTED, 2)->accepted.match == 1,
+	sim_check(sim, solo_must_send(&solo, RAFT_MSG_ACCEPTED, 2)->accepted.match == 1,
 			  "entries are acknowledged that the leader may lack");
-	expect_stop(lab, solo_receive(&solo, conflict), "first > core->commit");
+	expect_stop(sim, solo_receive(&solo, conflict), "first > core->commit");
 }
 
 /* --------------------------------------------------------------- leaders */
 
 /* One event proposes more entries than fit into a message. */
 static void
-core_batch_of_one_step(Lab *lab)
+core_batch_of_one_step(Sim *sim)
 {
-	Solo		solo = solo_boot(lab, 3, 1, 0, NULL, 0);
+	Solo		solo = solo_boot(sim, 3, 1, 0, NULL, 0);
 	RaftSettings settings = solo.core->settings;
 
 	settings.max_batch_bytes = 150;	/* two entries of 68 bytes */
@@ -829,16 +829,16 @@ core_batch_of_one_step(Lab *lab)
 		if (solo.actions->item[i].type != RAFT_ACTION_SEND || message->to != 2)
 			continue;
 		entries += message->n_entries;
-		lab_check(lab, message->n_entries == (entries == 5 ? 1 : 2), "%u entries in one message",
+		sim_check(sim, message->n_entries == (entries == 5 ? 1 : 2), "%u entries in one message",
 				  message->n_entries);
 	}
 }
 
 /* A window is also full when it has enough bytes, with any number of messages. */
 static void
-core_window_of_bytes(Lab *lab)
+core_window_of_bytes(Sim *sim)
 {
-	Solo		solo = solo_boot(lab, 3, 1, 0, NULL, 0);
+	Solo		solo = solo_boot(sim, 3, 1, 0, NULL, 0);
 	RaftSettings settings = solo.core->settings;
 	uint32_t	appends = 0;
 
@@ -852,31 +852,31 @@ core_window_of_bytes(Lab *lab)
 		solo_propose(&solo, 1);
 		appends += solo_sent(&solo, RAFT_MSG_APPEND, 2) != NULL;
 	}
-	lab_check(lab, appends == 3, "%u appends are under way", appends);
+	sim_check(sim, appends == 3, "%u appends are under way", appends);
 }
 
 /* A peer that has lost its log cannot catch up if entries have been dropped. */
 static void
-core_compacted_below_a_peer(Lab *lab)
+core_compacted_below_a_peer(Sim *sim)
 {
-	Solo		solo = solo_boot_compacted(lab);
+	Solo		solo = solo_boot_compacted(sim);
 
 	solo_become_leader(&solo, 2, 2);
 	solo_durable(&solo);
 	solo_receive(&solo, solo_rejection(2, 3, 6, 0, 0));
-	lab_check(lab, solo.status.peers[0].next == 1 && solo_sent(&solo, RAFT_MSG_APPEND, 0) == NULL,
+	sim_check(sim, solo.status.peers[0].next == 1 && solo_sent(&solo, RAFT_MSG_APPEND, 0) == NULL,
 			  "entries that are gone are sent");
 	solo_tick(&solo);
-	lab_check(lab, solo_sent(&solo, RAFT_MSG_APPEND, 2) != NULL &&
+	sim_check(sim, solo_sent(&solo, RAFT_MSG_APPEND, 2) != NULL &&
 			  solo_must_send(&solo, RAFT_MSG_APPEND, 2)->append.previous == 4, "no heartbeat at the log's begin");
 }
 
 /* Answers that match no request are ignored. */
 static void
-core_odd_answers(Lab *lab)
+core_odd_answers(Sim *sim)
 {
 	const RaftTerm terms[] = {2, 2, 2, 2};
-	Solo		solo = solo_boot(lab, 3, 2, 0, terms, 4);
+	Solo		solo = solo_boot(sim, 3, 2, 0, terms, 4);
 	RaftIndex	next;
 
 	solo_become_leader(&solo, 2, 3);
@@ -885,18 +885,18 @@ core_odd_answers(Lab *lab)
 
 	/* it has less than the request assumed: the leader keeps probing */
 	solo_receive(&solo, solo_ack(2, 3, 2));
-	lab_check(lab, solo.status.peers[0].state == RAFT_PROBE && solo.status.peers[0].match == 2,
+	sim_check(sim, solo.status.peers[0].state == RAFT_PROBE && solo.status.peers[0].match == 2,
 			  "an answer below the probe ends the probing");
 
 	/* it rejects something that was never sent */
 	solo_receive(&solo, solo_rejection(2, 3, next + 10, 2, 0));
-	lab_check(lab, solo.status.peers[0].next == next, "next follows a refusal of nothing");
+	sim_check(sim, solo.status.peers[0].next == next, "next follows a refusal of nothing");
 	solo_receive(&solo, solo_rejection(2, 3, 0, 2, 0));
-	lab_check(lab, !solo.status.peers[0].lost && solo.status.peers[0].next == next,
+	sim_check(sim, !solo.status.peers[0].lost && solo.status.peers[0].next == next,
 			  "a refusal of the beginning of every log means something");
 }
 
-const LabTest core_tests[] = {
+const SimTest core_tests[] = {
 	{"core_names", "unit", 0, 1, core_names},
 	{"core_recording_domain", "unit", 0, 1, core_recording_domain},
 	{"core_op_of_an_entry", "unit", 0, 1, core_op_of_an_entry},

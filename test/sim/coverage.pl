@@ -6,7 +6,7 @@
 # of the branches was reached, and below each line and branch that was not.
 #
 # The branches of an assertion are not counted: the one in which it fails must
-# never be taken.  Everything from "raft_assert(" or "turn_assert(" to its ");" is left out of the
+# never be taken.  Everything from "raft_assert(" or "order_assert(" to its ");" is left out of the
 # branches; its lines count as lines.
 #
 # To be run where the compiler was: the names of the sources may be relative.
@@ -40,7 +40,7 @@ foreach my $source (grep { !m{/example\.c$} } map { sort glob("$_/*.c") } @folde
 			my $runs = $1;
 			($line, $text) = ($2, $3);
 			$asserting = 0 if $closing;
-			$asserting = 1 if $text =~ /\b(?:raft|turn)_assert\(/;
+			$asserting = 1 if $text =~ /\b(?:raft|turn|order)_assert\(/;
 			$closing = $asserting && $text =~ /\);\s*$/;
 			next if $runs eq '-';
 			$count{lines}++;

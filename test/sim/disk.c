@@ -26,9 +26,9 @@
  * counts as committed because every disk is formatted in the same way.
  */
 void
-disk_format(Lab *lab, Disk *disk)
+disk_format(Sim *sim, Disk *disk)
 {
-	RaftEntry	entry = members_bootstrap(lab, BOOTSTRAP_TERM);
+	RaftEntry	entry = members_bootstrap(sim, BOOTSTRAP_TERM);
 	LogEntry	made;
 
 	memset(disk, 0, sizeof(*disk));
@@ -37,8 +37,8 @@ disk_format(Lab *lab, Disk *disk)
 	disk->log.first = BOOTSTRAP_INDEX;
 	made = simlog_make_entry(&disk->log, BOOTSTRAP_INDEX, &entry);
 	simlog_append(&disk->log, &made);
-	disk->latency = lab->settings.disk_latency;
-	identity_format(lab, disk);
+	disk->latency = sim->settings.disk_latency;
+	identity_format(sim, disk);
 	image_format(&disk->image);
 	image_write(&disk->image, &disk->log, &(DiskOp) {
 		.term = BOOTSTRAP_TERM, .first = BOOTSTRAP_INDEX, .n_entries = 1, .commit = BOOTSTRAP_INDEX
@@ -52,7 +52,7 @@ disk_format(Lab *lab, Disk *disk)
  * older leader.
  */
 void
-disk_copy_applied(Lab *lab, Disk *disk, const Node *source)
+disk_copy_applied(Sim *sim, Disk *disk, const Node *source)
 {
 	const Disk *from = &source->disk;
 
@@ -64,8 +64,8 @@ disk_copy_applied(Lab *lab, Disk *disk, const Node *source)
 	disk->log.entries = run_copy(from->log.entries, from->log.capacity * sizeof(LogEntry));
 	if (from->applied < from->log.last)
 		simlog_truncate(&disk->log, from->applied + 1);
-	disk->latency = lab->settings.disk_latency;
-	identity_format(lab, disk);
+	disk->latency = sim->settings.disk_latency;
+	identity_format(sim, disk);
 	image_copy(&disk->image, &from->image);
 	disk->image.meta.commit = from->applied;
 	image_write(&disk->image, &disk->log, &(DiskOp) {.term = disk->term});
@@ -98,7 +98,7 @@ perform_beginning(Disk *disk, const DiskOp *op)
 
 /* Adds an op to the image.  It is durable then. */
 void
-disk_perform(Lab *lab, Node *node, const DiskOp *op)
+disk_perform(Sim *sim, Node *node, const DiskOp *op)
 {
 	Disk	   *disk = &node->disk;
 	DiskOp		written = *op;
@@ -113,7 +113,7 @@ disk_perform(Lab *lab, Node *node, const DiskOp *op)
 	if (op->base != NULL)
 	{
 		perform_beginning(disk, op);
-		invariants_durable(lab, node);
+		invariants_durable(sim, node);
 		return;
 	}
 	if (op->truncate_from != 0 && op->truncate_from <= disk->log.last)
@@ -123,7 +123,7 @@ disk_perform(Lab *lab, Node *node, const DiskOp *op)
 		LogEntry	entry = op->entries[i];
 
 		if (disk->log.last + 1 != op->first + i)
-			lab_fail(lab, 16, "node %u: op %llu appends at %llu, its disk ends at %llu", node->id,
+			sim_fail(sim, 16, "node %u: op %llu appends at %llu, its disk ends at %llu", node->id,
 					 (unsigned long long) op->op, (unsigned long long) (op->first + i),
 					 (unsigned long long) disk->log.last);
 		entry.position = tail_position(&disk->log);
@@ -132,21 +132,21 @@ disk_perform(Lab *lab, Node *node, const DiskOp *op)
 	if (HOST_MUTANT(VOTE_APART) && op->n_entries == 0)
 		written.vote = disk->image.meta.term == op->term ? (RaftNodeId) disk->image.meta.vote : 0;
 	image_write(&disk->image, &disk->log, &written);
-	invariants_durable(lab, node);
+	invariants_durable(sim, node);
 }
 
 /* Starts a flush, which covers the ops started so far. */
 static void
-disk_begin_sync(Lab *lab, Node *node)
+disk_begin_sync(Sim *sim, Node *node)
 {
 	Disk	   *disk = &node->disk;
 
 	disk->syncing = true;
 	disk->sync_upto = disk->pending[disk->n_pending - 1].op;
-	disk->sync_end = lab->now + rng_below(&lab->rng_disk, disk->latency + 1);
+	disk->sync_end = sim->now + rng_below(&sim->rng_disk, disk->latency + 1);
 	if (disk->sync_end < disk->stuck_until)
 		disk->sync_end = disk->stuck_until;
-	sched_post(&lab->sched, (SimEvent) {
+	sched_post(&sim->sched, (SimEvent) {
 		.at = disk->sync_end,
 		.type = SIM_DISK_SYNC,
 		.node = node->id,
@@ -155,10 +155,10 @@ disk_begin_sync(Lab *lab, Node *node)
 }
 
 static void
-post_durable(Lab *lab, Node *node, RaftOp op)
+post_durable(Sim *sim, Node *node, RaftOp op)
 {
-	sched_post(&lab->sched, (SimEvent) {
-		.at = lab->now,
+	sched_post(&sim->sched, (SimEvent) {
+		.at = sim->now,
 		.type = SIM_DISK_DURABLE,
 		.node = node->id,
 		.boot = node->boot,
@@ -183,28 +183,28 @@ add_pending(Disk *disk, const DiskOp *op)
 }
 
 void
-disk_start_write(Lab *lab, Node *node, const DiskOp *op)
+disk_start_write(Sim *sim, Node *node, const DiskOp *op)
 {
 	Disk	   *disk = &node->disk;
 	bool		instant = disk->latency == 0 && disk->n_pending == 0 &&
-		disk->stuck_until <= lab->now && disk->full_until <= lab->now;
+		disk->stuck_until <= sim->now && disk->full_until <= sim->now;
 
 	if (instant)
 	{
-		disk_perform(lab, node, op);
-		post_durable(lab, node, op->op);
+		disk_perform(sim, node, op);
+		post_durable(sim, node, op->op);
 		return;
 	}
 	add_pending(disk, op);
 	if (!disk->syncing)
-		disk_begin_sync(lab, node);
+		disk_begin_sync(sim, node);
 	if (HOST_MUTANT(LAZY_FSYNC))
-		post_durable(lab, node, op->op);
+		post_durable(sim, node, op->op);
 }
 
 /* Drops entries, after the writes that were started before. */
 void
-disk_compact(Lab *lab, Node *node, RaftIndex upto)
+disk_compact(Sim *sim, Node *node, RaftIndex upto)
 {
 	Disk	   *disk = &node->disk;
 
@@ -214,17 +214,17 @@ disk_compact(Lab *lab, Node *node, RaftIndex upto)
 		add_pending(disk, &(DiskOp) {
 			.op = disk->pending[disk->n_pending - 1].op, .compact = upto
 		});
-	lab_trace(lab, "n%u  compacts up to %llu", node->id, (unsigned long long) upto);
+	sim_trace(sim, "n%u  compacts up to %llu", node->id, (unsigned long long) upto);
 }
 
 /* Adds the first n pending ops to the image. */
 static void
-disk_perform_pending(Lab *lab, Node *node, size_t n)
+disk_perform_pending(Sim *sim, Node *node, size_t n)
 {
 	Disk	   *disk = &node->disk;
 
 	for (size_t i = 0; i < n; i++)
-		disk_perform(lab, node, &disk->pending[i]);
+		disk_perform(sim, node, &disk->pending[i]);
 	disk->n_pending -= n;
 	if (disk->n_pending > 0)
 		memmove(disk->pending, disk->pending + n, disk->n_pending * sizeof(DiskOp));
@@ -232,31 +232,31 @@ disk_perform_pending(Lab *lab, Node *node, size_t n)
 
 /* A flush has ended: adds its ops to the image, and reports the last one to the core. */
 void
-disk_sync_done(Lab *lab, Node *node)
+disk_sync_done(Sim *sim, Node *node)
 {
 	Disk	   *disk = &node->disk;
 	RaftOp		upto = disk->sync_upto;
 	size_t		n = 0;
-	RaftEvent	event = {.type = RAFT_EVENT_WRITE_DURABLE, .now = lab->now};
+	RaftEvent	event = {.type = RAFT_EVENT_WRITE_DURABLE, .now = sim->now};
 
-	if (lab->now < disk->full_until)
+	if (sim->now < disk->full_until)
 	{
-		disk_fail(lab, node);
+		disk_fail(sim, node);
 		return;
 	}
 	while (n < disk->n_pending && disk->pending[n].op <= upto)
 		n++;
-	disk_perform_pending(lab, node, n);
+	disk_perform_pending(sim, node, n);
 	if (HOST_MUTANT(FLUSH_COVERS_LATER))
 		upto = node->written;
 	disk->syncing = false;
 	if (disk->n_pending > 0)
-		disk_begin_sync(lab, node);
+		disk_begin_sync(sim, node);
 	event.u.op = upto;
 	if (node->synced < upto)
 		node->synced = upto;
-	lab_trace(lab, "n%u  durable up to op %llu", node->id, (unsigned long long) upto);
-	node_step(lab, node, &event);
+	sim_trace(sim, "n%u  durable up to op %llu", node->id, (unsigned long long) upto);
+	node_step(sim, node, &event);
 }
 
 /*
@@ -264,62 +264,62 @@ disk_sync_done(Lab *lab, Node *node)
  * separately, and some of its records may be after the tail.
  */
 static void
-disk_tear(Lab *lab, Node *node, const DiskOp *op)
+disk_tear(Sim *sim, Node *node, const DiskOp *op)
 {
 	Disk	   *disk = &node->disk;
 	bool		truncates = op->truncate_from != 0 && op->truncate_from <= disk->log.last;
 	DiskOp		truncation = *op;
 
-	if (op->n_entries == 0 || rng_percent(&lab->rng_disk, 30))
+	if (op->n_entries == 0 || rng_percent(&sim->rng_disk, 30))
 		return;
 	if (truncates)
 	{
 		truncation.n_entries = 0;
-		disk_perform(lab, node, &truncation);
+		disk_perform(sim, node, &truncation);
 	}
-	image_tear(&lab->rng_disk, &disk->image, op);
+	image_tear(&sim->rng_disk, &disk->image, op);
 }
 
 /* Ends all pending writes.  Some prefix of them reaches the image. */
 static void
-disk_abandon(Lab *lab, Node *node, const char *why)
+disk_abandon(Sim *sim, Node *node, const char *why)
 {
 	Disk	   *disk = &node->disk;
 	size_t		n = disk->n_pending,
 				kept = 0;
 
-	if (lab->settings.crash_keeps_some)
-		kept = rng_below(&lab->rng_disk, n + 1);
-	lab_trace(lab, "n%u  %s: %zu of %zu writes under way are kept", node->id, why, kept, n);
-	disk_perform_pending(lab, node, kept);
-	if (kept < n && lab->settings.crash_keeps_some)
-		disk_tear(lab, node, &disk->pending[0]);
+	if (sim->settings.crash_keeps_some)
+		kept = rng_below(&sim->rng_disk, n + 1);
+	sim_trace(sim, "n%u  %s: %zu of %zu writes under way are kept", node->id, why, kept, n);
+	disk_perform_pending(sim, node, kept);
+	if (kept < n && sim->settings.crash_keeps_some)
+		disk_tear(sim, node, &disk->pending[0]);
 	disk->n_pending = 0;
 	disk->syncing = false;
 }
 
 /* Flushes everything that was started. */
 void
-disk_settle(Lab *lab, Node *node)
+disk_settle(Sim *sim, Node *node)
 {
-	disk_perform_pending(lab, node, node->disk.n_pending);
+	disk_perform_pending(sim, node, node->disk.n_pending);
 	node->disk.syncing = false;
 }
 
 /* Adds the first pending writes to the image just before the power fails. */
 void
-disk_keep(Lab *lab, Node *node, size_t n)
+disk_keep(Sim *sim, Node *node, size_t n)
 {
-	lab_check(lab, n <= node->disk.n_pending, "node %u has only %zu writes under way", node->id,
+	sim_check(sim, n <= node->disk.n_pending, "node %u has only %zu writes under way", node->id,
 			  node->disk.n_pending);
-	disk_perform_pending(lab, node, n);
+	disk_perform_pending(sim, node, n);
 }
 
 /* The power fails. */
 void
-disk_crash(Lab *lab, Node *node)
+disk_crash(Sim *sim, Node *node)
 {
-	disk_abandon(lab, node, "crash");
+	disk_abandon(sim, node, "crash");
 }
 
 /*
@@ -327,43 +327,43 @@ disk_crash(Lab *lab, Node *node)
  * stop.
  */
 void
-disk_fail(Lab *lab, Node *node)
+disk_fail(Sim *sim, Node *node)
 {
 	Disk	   *disk = &node->disk;
-	RaftEvent	event = {.type = RAFT_EVENT_WRITE_FAILED, .now = lab->now};
+	RaftEvent	event = {.type = RAFT_EVENT_WRITE_FAILED, .now = sim->now};
 	RaftOp		last;
 
 	if (!node->up || node->stopped || disk->n_pending == 0)
 		return;
 	event.u.op = disk->pending[0].op;
 	last = disk->pending[disk->n_pending - 1].op;
-	disk_abandon(lab, node, "write error");
+	disk_abandon(sim, node, "write error");
 	if (HOST_MUTANT(FSYNC_RETRIED))
 	{
-		post_durable(lab, node, last);
+		post_durable(sim, node, last);
 		return;
 	}
 	node->stopped = true;
-	node_step(lab, node, &event);
+	node_step(sim, node, &event);
 }
 
 /* Checks that the log that was read is the expected one (invariant 16). */
 static void
-check_recovered(Lab *lab, const Node *node, const RaftBoot *boot)
+check_recovered(Sim *sim, const Node *node, const RaftBoot *boot)
 {
 	const Disk *disk = &node->disk;
 
 	if (boot->term != disk->term || boot->vote != disk->vote)
-		lab_fail(lab, 16, "node %u returns with term %llu and a vote for %u, durable was term %llu, %u",
+		sim_fail(sim, 16, "node %u returns with term %llu and a vote for %u, durable was term %llu, %u",
 				 node->id, (unsigned long long) boot->term, boot->vote,
 				 (unsigned long long) disk->term, disk->vote);
 	if (boot->first != disk->log.first || boot->last != disk->log.last)
-		lab_fail(lab, 16, "node %u returns with entries %llu..%llu, durable was %llu..%llu", node->id,
+		sim_fail(sim, 16, "node %u returns with entries %llu..%llu, durable was %llu..%llu", node->id,
 				 (unsigned long long) boot->first, (unsigned long long) boot->last,
 				 (unsigned long long) disk->log.first, (unsigned long long) disk->log.last);
 	if (boot->last >= boot->first &&
 		simlog_at(&node->log, boot->last)->chain != simlog_at(&disk->log, boot->last)->chain)
-		lab_fail(lab, 16, "node %u returns with other entries than were durable", node->id);
+		sim_fail(sim, 16, "node %u returns with other entries than were durable", node->id);
 }
 
 /*
@@ -372,7 +372,7 @@ check_recovered(Lab *lab, const Node *node, const RaftBoot *boot)
  * must not start, or NULL.
  */
 const char *
-disk_recover(Lab *lab, Node *node, RaftBoot *boot)
+disk_recover(Sim *sim, Node *node, RaftBoot *boot)
 {
 	Disk	   *disk = &node->disk;
 	const SimLog *durable = &disk->log;
@@ -394,11 +394,11 @@ disk_recover(Lab *lab, Node *node, RaftBoot *boot)
 	if (wrong != NULL)
 	{
 		if (!disk->flipped)
-			lab_fail(lab, 16, "node %u does not start although its disk was never damaged: %s", node->id, wrong);
+			sim_fail(sim, 16, "node %u does not start although its disk was never damaged: %s", node->id, wrong);
 		return wrong;
 	}
-	check_recovered(lab, node, boot);
-	snapshots_recover(lab, node, boot);
+	check_recovered(sim, node, boot);
+	snapshots_recover(sim, node, boot);
 	if (node->witness && disk->applied < boot->first - 1)
 		disk->applied = boot->first - 1;	/* others have applied it */
 	if (boot->commit < disk->applied)

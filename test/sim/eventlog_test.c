@@ -20,7 +20,7 @@ static RaftEventRecord decoded;
 static Recordings recordings;
 static Replay replay_of[2];		/* the current one and the previous one */
 static Plan inner_plan;
-static Lab	inner = {.plan = &inner_plan};	/* the recorded run, then its replay */
+static Sim	inner = {.plan = &inner_plan};	/* the recorded run, then its replay */
 
 /* ------------------------------------------------------------ the format */
 
@@ -310,7 +310,7 @@ random_record(Rng *rng, RaftEventType type, RaftEvent *event, RaftBatchAnswer *a
 }
 
 static void
-eventlog_round_trip(Lab *lab)
+eventlog_round_trip(Sim *sim)
 {
 	for (int i = 0; i < 10 * (RAFT_EVENT_TYPE_MAX + 1); i++)
 	{
@@ -320,14 +320,14 @@ eventlog_round_trip(Lab *lab)
 		size_t		size;
 		uint32_t	length;
 		RaftEventType type = (RaftEventType) (i % (RAFT_EVENT_TYPE_MAX + 1));
-		uint8_t    *bytes = random_record(&lab->rng_test, type, &event, &answer, &digest, &size);
+		uint8_t    *bytes = random_record(&sim->rng_test, type, &event, &answer, &digest, &size);
 		RaftDecodeResult result = raft_eventlog_decode(bytes, size, &decoded, &length);
 
-		lab_check(lab, result == RAFT_DECODE_OK && length == size, "a %s is refused: %s",
+		sim_check(sim, result == RAFT_DECODE_OK && length == size, "a %s is refused: %s",
 				  raft_event_name(type), raft_decode_message(result));
-		lab_check(lab, same_event(&event, &decoded.event), "a %s came back changed",
+		sim_check(sim, same_event(&event, &decoded.event), "a %s came back changed",
 				  raft_event_name(type));
-		lab_check(lab, decoded.complete == (digest != 0) && decoded.digest == digest &&
+		sim_check(sim, decoded.complete == (digest != 0) && decoded.digest == digest &&
 				  decoded.n_answers == 1 && decoded.answers[0].first == answer.first &&
 				  decoded.answers[0].last == answer.last && decoded.answers[0].end == answer.end &&
 				  decoded.answers[0].bytes == answer.bytes, "an answer or a digest came back changed");
@@ -336,7 +336,7 @@ eventlog_round_trip(Lab *lab)
 
 /* A truncated record is reported as short, a damaged one as invalid. */
 static void
-eventlog_damage(Lab *lab)
+eventlog_damage(Sim *sim)
 {
 	for (RaftEventType type = RAFT_EVENT_BOOT; type <= RAFT_EVENT_TYPE_MAX; type++)
 	{
@@ -345,10 +345,10 @@ eventlog_damage(Lab *lab)
 		uint64_t	digest;
 		size_t		size;
 		uint32_t	length;
-		uint8_t    *bytes = random_record(&lab->rng_test, type, &event, &answer, &digest, &size);
+		uint8_t    *bytes = random_record(&sim->rng_test, type, &event, &answer, &digest, &size);
 
 		for (size_t cut = 0; cut < size; cut++)
-			lab_check(lab, raft_eventlog_decode(run_copy(bytes, cut), cut, &decoded, &length) ==
+			sim_check(sim, raft_eventlog_decode(run_copy(bytes, cut), cut, &decoded, &length) ==
 					  RAFT_DECODE_SHORT, "a %s cut after %zu bytes is not short",
 					  raft_event_name(type), cut);
 		for (size_t bit = 0; bit < size * 8; bit++)
@@ -357,7 +357,7 @@ eventlog_damage(Lab *lab)
 
 			bytes[bit / 8] ^= (uint8_t) (1 << (bit % 8));
 			result = raft_eventlog_decode(bytes, size, &decoded, &length);
-			lab_check(lab, result != RAFT_DECODE_OK && result != RAFT_DECODE_SHORT,
+			sim_check(sim, result != RAFT_DECODE_OK && result != RAFT_DECODE_SHORT,
 					  "a %s with bit %zu flipped is %s", raft_event_name(type), bit,
 					  raft_decode_message(result));
 			bytes[bit / 8] ^= (uint8_t) (1 << (bit % 8));
@@ -367,9 +367,9 @@ eventlog_damage(Lab *lab)
 
 /* Invalid bytes with correct checksums. */
 static void
-eventlog_forged(Lab *lab)
+eventlog_forged(Sim *sim)
 {
-	Rng		   *rng = &lab->rng_test;
+	Rng		   *rng = &sim->rng_test;
 
 	for (int i = 0; i < 3000; i++)
 	{
@@ -396,9 +396,9 @@ eventlog_forged(Lab *lab)
 }
 
 static void
-eventlog_header(Lab *lab)
+eventlog_header(Sim *sim)
 {
-	Rng		   *rng = &lab->rng_test;
+	Rng		   *rng = &sim->rng_test;
 	RaftEventLogHeader header = {
 		.self = (RaftNodeId) rng_between(rng, 1, UINT32_MAX), .boot = rng_between(rng, 1, UINT64_MAX - 1),
 		.seed = rng_next(rng), .clock = rng_next(rng), .settings = random_settings(rng)
@@ -406,36 +406,36 @@ eventlog_header(Lab *lab)
 	RaftEventLogHeader back;
 	uint8_t    *bytes = run_alloc(RAFT_EVENTLOG_HEADER);
 
-	memcpy(header.group, lab_group, sizeof(header.group));
+	memcpy(header.group, sim_group, sizeof(header.group));
 	raft_eventlog_header(bytes, &header);
-	lab_check(lab, raft_eventlog_header_decode(bytes, RAFT_EVENTLOG_HEADER, &back) == RAFT_DECODE_OK &&
+	sim_check(sim, raft_eventlog_header_decode(bytes, RAFT_EVENTLOG_HEADER, &back) == RAFT_DECODE_OK &&
 			  memcmp(back.group, header.group, sizeof(back.group)) == 0 && back.self == header.self &&
 			  back.boot == header.boot && back.seed == header.seed && back.clock == header.clock &&
 			  same_settings(&back.settings, &header.settings), "a header came back changed");
 	for (size_t cut = 0; cut < RAFT_EVENTLOG_HEADER; cut++)
-		lab_check(lab, raft_eventlog_header_decode(run_copy(bytes, cut), cut, &back) == RAFT_DECODE_SHORT,
+		sim_check(sim, raft_eventlog_header_decode(run_copy(bytes, cut), cut, &back) == RAFT_DECODE_SHORT,
 				  "a header cut after %zu bytes is not short", cut);
 	for (size_t bit = 0; bit < RAFT_EVENTLOG_HEADER * 8; bit++)
 	{
 		bytes[bit / 8] ^= (uint8_t) (1 << (bit % 8));
-		lab_check(lab, raft_eventlog_header_decode(bytes, RAFT_EVENTLOG_HEADER, &back) != RAFT_DECODE_OK,
+		sim_check(sim, raft_eventlog_header_decode(bytes, RAFT_EVENTLOG_HEADER, &back) != RAFT_DECODE_OK,
 				  "a header with bit %zu flipped is accepted", bit);
 		bytes[bit / 8] ^= (uint8_t) (1 << (bit % 8));
 	}
 	header.self = 0;
 	raft_eventlog_header(bytes, &header);
-	lab_check(lab, raft_eventlog_header_decode(bytes, RAFT_EVENTLOG_HEADER, &back) ==
+	sim_check(sim, raft_eventlog_header_decode(bytes, RAFT_EVENTLOG_HEADER, &back) ==
 			  RAFT_DECODE_MALFORMED, "a recording of nobody is accepted");
 	header.self = 1;
 	header.boot = 0;
 	raft_eventlog_header(bytes, &header);
-	lab_check(lab, raft_eventlog_header_decode(bytes, RAFT_EVENTLOG_HEADER, &back) ==
+	sim_check(sim, raft_eventlog_header_decode(bytes, RAFT_EVENTLOG_HEADER, &back) ==
 			  RAFT_DECODE_MALFORMED, "a recording before the first boot is accepted");
 }
 
 /* Records of another version, or of a core with other limits, with correct checksums. */
 static void
-eventlog_other_versions(Lab *lab)
+eventlog_other_versions(Sim *sim)
 {
 	RaftEventLogHeader header = {.self = 1, .boot = 1};
 	RaftEventLogHeader back;
@@ -451,14 +451,14 @@ eventlog_other_versions(Lab *lab)
 		crc = raft_host_crc32c(0, bytes + 12, RAFT_EVENTLOG_HEADER - 12);
 		for (int k = 0; k < 4; k++)
 			bytes[8 + k] = (uint8_t) (crc >> (8 * k));
-		lab_check(lab, raft_eventlog_header_decode(bytes, RAFT_EVENTLOG_HEADER, &back) ==
+		sim_check(sim, raft_eventlog_header_decode(bytes, RAFT_EVENTLOG_HEADER, &back) ==
 				  RAFT_DECODE_VERSION, "a header with another byte %zu is accepted", places[i]);
 	}
 }
 
 /* Unknown types, and impossible lengths and counts. */
 static void
-eventlog_refused(Lab *lab)
+eventlog_refused(Sim *sim)
 {
 	RaftEvent	event = {.type = (RaftEventType) (RAFT_EVENT_TYPE_MAX + 1)};
 	RaftActions *actions = run_alloc(sizeof(RaftActions));
@@ -469,36 +469,36 @@ eventlog_refused(Lab *lab)
 	uint32_t	length;
 
 	for (RaftEventType type = RAFT_EVENT_BOOT; type <= RAFT_EVENT_TYPE_MAX; type++)
-		lab_check(lab, raft_event_name(type)[0] != '?', "event %d has no name", type);
-	lab_check(lab, raft_event_name(event.type)[0] == '?', "there is an event %d", event.type);
+		sim_check(sim, raft_event_name(type)[0] != '?', "event %d has no name", type);
+	sim_check(sim, raft_event_name(event.type)[0] == '?', "there is an event %d", event.type);
 	actions->n = 1;
 	actions->item[0].type = (RaftActionType) (RAFT_ACTION_CONFIG + 1);
-	lab_check(lab, raft_eventlog_digest(0, &event, actions) != plain, "an action left no trace");
+	sim_check(sim, raft_eventlog_digest(0, &event, actions) != plain, "an action left no trace");
 	actions->item[0].type = RAFT_ACTION_REFUSED;
 	plain = raft_eventlog_digest(0, &event, actions);
 	actions->item[0].u.refused.leader = 7;
-	lab_check(lab, raft_eventlog_digest(0, &event, actions) != plain, "a refusal left no trace");
+	sim_check(sim, raft_eventlog_digest(0, &event, actions) != plain, "a refusal left no trace");
 	actions->item[0].type = RAFT_ACTION_PEER_LOST;
 	plain = raft_eventlog_digest(0, &event, actions);
 	actions->item[0].u.lost.agrees = 7;
-	lab_check(lab, raft_eventlog_digest(0, &event, actions) != plain, "a lost peer left no trace");
+	sim_check(sim, raft_eventlog_digest(0, &event, actions) != plain, "a lost peer left no trace");
 	actions->item[0].type = RAFT_ACTION_TRANSFER;
 	plain = raft_eventlog_digest(0, &event, actions);
 	actions->item[0].u.transfer.to = 7;
-	lab_check(lab, raft_eventlog_digest(0, &event, actions) != plain, "a transfer left no trace");
+	sim_check(sim, raft_eventlog_digest(0, &event, actions) != plain, "a transfer left no trace");
 
 	size = raft_eventlog_event_size(&event, 0);
 	raft_eventlog_event(bytes, &event, NULL, 0);
 	size = raft_eventlog_finish(bytes, size, 0, &digest);
-	lab_check(lab, raft_eventlog_decode(bytes, size, &decoded, &length) == RAFT_DECODE_MALFORMED,
+	sim_check(sim, raft_eventlog_decode(bytes, size, &decoded, &length) == RAFT_DECODE_MALFORMED,
 			  "an unknown event is accepted");
 	event.type = RAFT_EVENT_TICK;
 	raft_eventlog_event(bytes, &event, NULL, 0);
 	size = raft_eventlog_finish(bytes, RAFT_EVENTLOG_RECORD, RAFT_MAX_ACTIONS + 1, &digest);
-	lab_check(lab, raft_eventlog_decode(bytes, size, &decoded, &length) == RAFT_DECODE_MALFORMED,
+	sim_check(sim, raft_eventlog_decode(bytes, size, &decoded, &length) == RAFT_DECODE_MALFORMED,
 			  "more answers than questions are accepted");
 	raft_eventlog_finish(bytes, RAFT_EVENTLOG_RECORD - 1, 0, NULL);
-	lab_check(lab, raft_eventlog_decode(bytes, size, &decoded, &length) == RAFT_DECODE_LENGTH,
+	sim_check(sim, raft_eventlog_decode(bytes, size, &decoded, &length) == RAFT_DECODE_LENGTH,
 			  "a record shorter than its head is accepted");
 }
 
@@ -506,31 +506,31 @@ eventlog_refused(Lab *lab)
 
 /* Records a run of another test, until it ends or fails. */
 static void
-record_run(Lab *lab, const LabTest *test, uint64_t seed)
+record_run(Sim *sim, const SimTest *test, uint64_t seed)
 {
 	recordings.n = 0;
 	inner.recordings = &recordings;
-	lab_run(&inner, test, seed);
+	sim_run(&inner, test, seed);
 	inner.recordings = NULL;
 	recordings_close(&recordings);
-	current_lab = lab;
+	current_sim = sim;
 }
 
 /* Replays a recording.  If it fails, inner.failure contains the reason. */
 static bool
-replay_one(Lab *lab, Replay *replay, const Replay *past, const uint8_t *bytes, size_t size)
+replay_one(Sim *sim, Replay *replay, const Replay *past, const uint8_t *bytes, size_t size)
 {
 	bool		passed;
 
 	replay_free(replay);
 	passed = replay_run(replay, past, &inner, bytes, size);
-	current_lab = lab;
+	current_sim = sim;
 	return passed;
 }
 
 /* Replays all recordings, those of a node in order.  Returns true if all pass. */
 static bool
-replay_all(Lab *lab)
+replay_all(Sim *sim)
 {
 	bool		passed = true;
 
@@ -554,7 +554,7 @@ replay_all(Lab *lab)
 			if (recording->losses != losses)
 				past = NULL;	/* it returned with another disk */
 			losses = recording->losses;
-			passed = replay_one(lab, replay, past, recording->bytes, recording->size);
+			passed = replay_one(sim, replay, past, recording->bytes, recording->size);
 			past = replay;
 		}
 	}
@@ -563,7 +563,7 @@ replay_all(Lab *lab)
 
 /* Finds the positions of the records in a recording.  Returns their number. */
 static size_t
-find_records(Lab *lab, const Recording *recording, size_t *begin)
+find_records(Sim *sim, const Recording *recording, size_t *begin)
 {
 	size_t		at = RAFT_EVENTLOG_HEADER;
 	size_t		n = 0;
@@ -572,7 +572,7 @@ find_records(Lab *lab, const Recording *recording, size_t *begin)
 	{
 		uint32_t	length;
 
-		lab_check(lab, raft_eventlog_decode(recording->bytes + at, recording->size - at, &decoded,
+		sim_check(sim, raft_eventlog_decode(recording->bytes + at, recording->size - at, &decoded,
 											&length) == RAFT_DECODE_OK, "a record is refused");
 		begin[n++] = at;
 		at += length;
@@ -583,11 +583,11 @@ find_records(Lab *lab, const Recording *recording, size_t *begin)
 
 /* Checks that any change of a recording is detected. */
 static void
-tamper(Lab *lab, const Recording *recording)
+tamper(Sim *sim, const Recording *recording)
 {
-	Rng		   *rng = &lab->rng_test;
+	Rng		   *rng = &sim->rng_test;
 	size_t	   *begin = run_alloc((recording->size / RAFT_EVENTLOG_RECORD + 2) * sizeof(size_t));
-	size_t		n = find_records(lab, recording, begin);
+	size_t		n = find_records(sim, recording, begin);
 	size_t		victim = (size_t) rng_below(rng, n - 1);	/* not the last one: without it, this is a
 															 * shorter run */
 	size_t		gone = begin[victim + 1] - begin[victim];
@@ -596,26 +596,26 @@ tamper(Lab *lab, const Recording *recording)
 
 	memmove(bytes + begin[victim], bytes + begin[victim + 1], recording->size - begin[victim + 1]);
 	replay_group_reset(&inner, false);
-	lab_check(lab, !replay_one(lab, &replay_of[0], NULL, bytes, recording->size - gone),
+	sim_check(sim, !replay_one(sim, &replay_of[0], NULL, bytes, recording->size - gone),
 			  "event %zu of %zu is missing, and the replay passes", victim, n);
 
 	bytes = run_copy(recording->bytes, recording->size);
 	bytes[rng_below(rng, recording->size)] ^= (uint8_t) rng_between(rng, 1, 255);
 	replay_group_reset(&inner, false);
-	lab_check(lab, !replay_one(lab, &replay_of[0], NULL, bytes, recording->size),
+	sim_check(sim, !replay_one(sim, &replay_of[0], NULL, bytes, recording->size),
 			  "a byte was changed, and the replay passes");
 
 	replay_group_reset(&inner, false);
-	lab_check(lab, replay_one(lab, &replay_of[0], NULL, run_copy(recording->bytes, cut), cut),
+	sim_check(sim, replay_one(sim, &replay_of[0], NULL, run_copy(recording->bytes, cut), cut),
 			  "the replay of a beginning fails: %s", inner.failure.what);
 }
 
 /* Returns a random test that has servers. */
-static const LabTest *
+static const SimTest *
 random_test(Rng *rng)
 {
-	const LabTest *const suites[] = {ladder_a_tests, ladder_b_tests, ladder_c_tests, ladder_d_tests, simulate_tests};
-	const LabTest *suite = suites[rng_below(rng, lengthof(suites))];
+	const SimTest *const suites[] = {ladder_a_tests, ladder_b_tests, ladder_c_tests, ladder_d_tests, simulate_tests};
+	const SimTest *suite = suites[rng_below(rng, lengthof(suites))];
 	size_t		n = 0;
 
 	while (suite[n].name != NULL)
@@ -624,15 +624,15 @@ random_test(Rng *rng)
 }
 
 static void
-replay_of_runs(Lab *lab)
+replay_of_runs(Sim *sim)
 {
-	Rng		   *rng = &lab->rng_test;
-	const LabTest *test = random_test(rng);
+	Rng		   *rng = &sim->rng_test;
+	const SimTest *test = random_test(rng);
 
-	record_run(lab, test, lab->seed);	/* if it fails, that is not this test's failure */
-	lab_check(lab, replay_all(lab), "the replay of %s, seed %llu, fails: %s", test->name,
-			  (unsigned long long) lab->seed, inner.failure.what);
-	tamper(lab, &recordings.item[rng_below(rng, recordings.n)]);
+	record_run(sim, test, sim->seed);	/* if it fails, that is not this test's failure */
+	sim_check(sim, replay_all(sim), "the replay of %s, seed %llu, fails: %s", test->name,
+			  (unsigned long long) sim->seed, inner.failure.what);
+	tamper(sim, &recordings.item[rng_below(rng, recordings.n)]);
 	replay_free(&replay_of[0]);
 	replay_free(&replay_of[1]);
 	recordings_free(&recordings);
@@ -645,7 +645,7 @@ replay_of_runs(Lab *lab)
  * same bug, so the digests agree, and only the invariants can detect it.
  */
 static void
-replay_finds(Lab *lab)
+replay_finds(Sim *sim)
 {
 	static const char *const names[] = {
 		"COMMIT_OLD_TERM", "VOTE_ANY_LOG", "VOTE_TWICE", "TRUNCATE_ALWAYS", "ACK_LAST_INDEX",
@@ -659,16 +659,16 @@ replay_finds(Lab *lab)
 		bool		found = false;
 		uint64_t	seed;
 
-		lab_check(lab, mutant_set(names[i]), "there is no mutant %s", names[i]);
+		sim_check(sim, mutant_set(names[i]), "there is no mutant %s", names[i]);
 		for (seed = 1; !found && seed <= 50; seed++)
 		{
-			record_run(lab, &simulate_tests[0], seed);
-			found = !replay_all(lab);
+			record_run(sim, &simulate_tests[0], seed);
+			found = !replay_all(sim);
 		}
 		raft_mutant = before;
-		lab_trace(lab, "%s: seed %llu, invariant %d: %s", names[i], (unsigned long long) seed - 1,
+		sim_trace(sim, "%s: seed %llu, invariant %d: %s", names[i], (unsigned long long) seed - 1,
 				  inner.failure.invariant, inner.failure.what);
-		lab_check(lab, found, "no replay finds %s", names[i]);
+		sim_check(sim, found, "no replay finds %s", names[i]);
 	}
 	replay_free(&replay_of[0]);
 	replay_free(&replay_of[1]);
@@ -677,7 +677,7 @@ replay_finds(Lab *lab)
 
 #endif
 
-const LabTest eventlog_tests[] = {
+const SimTest eventlog_tests[] = {
 	{"eventlog_round_trip", "unit", 0, 20, eventlog_round_trip},
 	{"eventlog_damage", "unit", 0, 5, eventlog_damage},
 	{"eventlog_forged", "unit", 0, 5, eventlog_forged},

@@ -9,7 +9,7 @@
 #include <string.h>
 
 #include "../../src/raft/wire/greeting.h"
-#include "lab.h"
+#include "sim.h"
 
 static RaftBytes
 random_text(Rng *rng, uint32_t size)
@@ -61,24 +61,24 @@ same(const RaftIntroduction *a, const RaftIntroduction *b)
 }
 
 static void
-greeting_round_trip(Lab *lab)
+greeting_round_trip(Sim *sim)
 {
-	RaftIntroduction sent = random_introduction(&lab->rng_test);
+	RaftIntroduction sent = random_introduction(&sim->rng_test);
 	RaftIntroduction received;
 	size_t		size;
 	uint8_t    *bytes = encode(&sent, &size);
 
-	lab_check(lab, raft_introduction_decode(bytes, size, &received) == RAFT_DECODE_OK && same(&sent, &received),
+	sim_check(sim, raft_introduction_decode(bytes, size, &received) == RAFT_DECODE_OK && same(&sent, &received),
 			  "an introduction has changed");
-	lab_check(lab, raft_introduction_encode(bytes, size - 1, &sent) == 0,
+	sim_check(sim, raft_introduction_encode(bytes, size - 1, &sent) == 0,
 			  "an introduction is written to a buffer that is too small");
 }
 
 /* A text that is missing altogether is empty, as an older writer means it.  No other cut is accepted. */
 static void
-greeting_cut(Lab *lab)
+greeting_cut(Sim *sim)
 {
-	RaftIntroduction sent = random_introduction(&lab->rng_test);
+	RaftIntroduction sent = random_introduction(&sim->rng_test);
 	RaftIntroduction received;
 	size_t		size;
 	uint8_t    *bytes = encode(&sent, &size);
@@ -93,16 +93,16 @@ greeting_cut(Lab *lab)
 		bool		is_whole = cut == whole[0] || cut == whole[1] || cut == whole[2];
 		RaftDecodeResult result = raft_introduction_decode(run_copy(bytes, cut), cut, &received);
 
-		lab_check(lab, result == (is_whole ? RAFT_DECODE_OK : RAFT_DECODE_SHORT),
+		sim_check(sim, result == (is_whole ? RAFT_DECODE_OK : RAFT_DECODE_SHORT),
 				  "an introduction of %zu bytes, cut after %zu, is %s", size, cut, raft_decode_message(result));
 	}
 }
 
 /* Later versions may add numbers, which this one skips. */
 static void
-greeting_newer(Lab *lab)
+greeting_newer(Sim *sim)
 {
-	RaftIntroduction sent = random_introduction(&lab->rng_test);
+	RaftIntroduction sent = random_introduction(&sim->rng_test);
 	RaftIntroduction received;
 	size_t		size;
 	uint8_t    *bytes = encode(&sent, &size);
@@ -112,65 +112,65 @@ greeting_newer(Lab *lab)
 	memcpy(longer, bytes, numbers);
 	longer[0] = (uint8_t) (numbers + 8);
 	memcpy(longer + numbers + 8, bytes + numbers, size - numbers);
-	lab_check(lab, raft_introduction_decode(longer, size + 8, &received) == RAFT_DECODE_OK && same(&sent, &received),
+	sim_check(sim, raft_introduction_decode(longer, size + 8, &received) == RAFT_DECODE_OK && same(&sent, &received),
 			  "another number changes an introduction");
 	longer[0] = 3;
-	lab_check(lab, raft_introduction_decode(longer, size + 8, &received) == RAFT_DECODE_SHORT,
+	sim_check(sim, raft_introduction_decode(longer, size + 8, &received) == RAFT_DECODE_SHORT,
 			  "the numbers are shorter than their length");
 }
 
 static void
-expect_malformed(Lab *lab, RaftIntroduction introduction, const char *what)
+expect_malformed(Sim *sim, RaftIntroduction introduction, const char *what)
 {
 	size_t		size;
 	uint8_t    *bytes = encode(&introduction, &size);
 
-	lab_check(lab, raft_introduction_decode(bytes, size, &introduction) == RAFT_DECODE_MALFORMED, "%s", what);
+	sim_check(sim, raft_introduction_decode(bytes, size, &introduction) == RAFT_DECODE_MALFORMED, "%s", what);
 }
 
 static void
-greeting_domain(Lab *lab)
+greeting_domain(Sim *sim)
 {
-	RaftIntroduction good = random_introduction(&lab->rng_test);
+	RaftIntroduction good = random_introduction(&sim->rng_test);
 	RaftIntroduction bad = good;
 
 	bad.id = 0;
-	expect_malformed(lab, bad, "a sender without an id is accepted");
+	expect_malformed(sim, bad, "a sender without an id is accepted");
 	bad = good;
 	bad.log_id = 0;
-	expect_malformed(lab, bad, "a sender without a log is accepted");
+	expect_malformed(sim, bad, "a sender without a log is accepted");
 	bad = good;
 	bad.boot = 0;
-	expect_malformed(lab, bad, "a sender that has never started is accepted");
+	expect_malformed(sim, bad, "a sender that has never started is accepted");
 	bad = good;
 	bad.incarnation = 0;
-	expect_malformed(lab, bad, "a start without a number is accepted");
+	expect_malformed(sim, bad, "a start without a number is accepted");
 	bad = good;
-	bad.former = random_text(&lab->rng_test, 12);
-	expect_malformed(lab, bad, "half an earlier start is accepted");
+	bad.former = random_text(&sim->rng_test, 12);
+	expect_malformed(sim, bad, "half an earlier start is accepted");
 }
 
 static void
-greeting_history(Lab *lab)
+greeting_history(Sim *sim)
 {
 	static const uint8_t starts[] = {1, 0, 0, 0, 0, 0, 0, 0, 0, 1, 0, 0, 0, 0, 0, 0};
 	RaftIntroduction introduction = {.former = {.data = starts, .size = sizeof(starts)}};
 
-	lab_check(lab, raft_introduction_remembers(&introduction, 256), "an earlier start is not found");
-	lab_check(lab, !raft_introduction_remembers(&introduction, 2), "an unknown start is found");
+	sim_check(sim, raft_introduction_remembers(&introduction, 256), "an earlier start is not found");
+	sim_check(sim, !raft_introduction_remembers(&introduction, 2), "an unknown start is found");
 }
 
 static void
-greeting_hello(Lab *lab)
+greeting_hello(Sim *sim)
 {
 	uint8_t		bytes[RAFT_HELLO_BYTES];
 
 	raft_hello_encode(bytes, 0x1234);
-	lab_check(lab, raft_hello_decode(bytes, sizeof(bytes)) == 0x1234, "a hello has changed");
-	lab_check(lab, raft_hello_decode(bytes, 1) == 0, "half a hello is accepted");
+	sim_check(sim, raft_hello_decode(bytes, sizeof(bytes)) == 0x1234, "a hello has changed");
+	sim_check(sim, raft_hello_decode(bytes, 1) == 0, "half a hello is accepted");
 }
 
-const LabTest greeting_tests[] = {
+const SimTest greeting_tests[] = {
 	{"greeting_round_trip", "unit", 0, 50, greeting_round_trip},
 	{"greeting_cut", "unit", 0, 20, greeting_cut},
 	{"greeting_newer", "unit", 0, 20, greeting_newer},

@@ -16,9 +16,9 @@ static const RaftTerm later_entries[] = {1, 1, 1};
 
 /* Node 1 of three, with entries 1 to 4 of term 1; only the first one is applied. */
 static Solo
-begin(Lab *lab)
+begin(Sim *sim)
 {
-	Solo		solo = solo_boot(lab, 3, 1, 0, later_entries, lengthof(later_entries));
+	Solo		solo = solo_boot(sim, 3, 1, 0, later_entries, lengthof(later_entries));
 	RaftSettings settings = {
 		.max_replay_lag = MAX_LAG, .heartbeat_interval = 100 * MS, .election_timeout = SOLO_TIMEOUT,
 		.commit_notice = 5 * MS, .max_batch_bytes = 64 * 1024, .max_inflight = 8,
@@ -60,9 +60,9 @@ hear_peer(Solo *solo, RaftNodeId from, RaftIndex applied, RaftHealth health, uin
 
 /* Node 1 leads in term 2.  Its first entry, 5, is committed; nothing more is applied anywhere. */
 static Solo
-lead(Lab *lab)
+lead(Sim *sim)
 {
-	Solo		solo = begin(lab);
+	Solo		solo = begin(sim);
 
 	solo_become_leader(&solo, 1, 3);
 	solo_durable(&solo);
@@ -99,30 +99,30 @@ time_to_campaign(Solo *solo)
 
 /* A node lags while entries wait too long, even if it makes progress. */
 static void
-health_follows_replay_lag(Lab *lab)
+health_follows_replay_lag(Sim *sim)
 {
-	Solo		solo = begin(lab);
+	Solo		solo = begin(sim);
 
-	lab_check(lab, hear_commit(&solo, 2, false) == RAFT_HEALTHY, "it lags at once");
+	sim_check(sim, hear_commit(&solo, 2, false) == RAFT_HEALTHY, "it lags at once");
 	solo_tick(&solo);
-	lab_check(lab, solo.status.health == RAFT_LAGGING, "an entry waits too long, and nobody notices");
-	lab_check(lab, hear_commit(&solo, 3, false) == RAFT_LAGGING, "the leader is not told");
+	sim_check(sim, solo.status.health == RAFT_LAGGING, "an entry waits too long, and nobody notices");
+	sim_check(sim, hear_commit(&solo, 3, false) == RAFT_LAGGING, "the leader is not told");
 	apply(&solo, 2, false);
-	lab_check(lab, hear_commit(&solo, 4, false) == RAFT_LAGGING, "a late entry makes it healthy");
+	sim_check(sim, hear_commit(&solo, 4, false) == RAFT_LAGGING, "a late entry makes it healthy");
 	apply(&solo, 3, false);
-	lab_check(lab, solo.status.health == RAFT_HEALTHY, "it lags although it has applied in time");
+	sim_check(sim, solo.status.health == RAFT_HEALTHY, "it lags although it has applied in time");
 	apply(&solo, 3, true);
-	lab_check(lab, hear_commit(&solo, 4, false) == RAFT_STUCK, "the leader does not learn that it is stuck");
+	sim_check(sim, hear_commit(&solo, 4, false) == RAFT_STUCK, "the leader does not learn that it is stuck");
 	apply(&solo, 4, false);
 	solo.now += 2 * MAX_LAG;
-	lab_check(lab, hear_commit(&solo, 4, false) == RAFT_HEALTHY, "it lags with nothing to apply");
+	sim_check(sim, hear_commit(&solo, 4, false) == RAFT_HEALTHY, "it lags with nothing to apply");
 }
 
 /* It lets a healthier member go first, but not for ever, nor if that one lacks its entries. */
 static void
-health_defers_campaign(Lab *lab)
+health_defers_campaign(Sim *sim)
 {
-	Solo		solo = begin(lab);
+	Solo		solo = begin(sim);
 	RaftEvent	broken = {.type = RAFT_EVENT_PEER_UNREACHABLE, .u.peer = 2};
 	RaftMessage request = solo_vote_request(3, 1, 3, 1);
 	RaftTime	time;
@@ -131,63 +131,63 @@ health_defers_campaign(Lab *lab)
 	hear_commit(&solo, 1, true);
 	solo_step(&solo, broken);
 	time = time_to_campaign(&solo);
-	lab_check(lab, time >= 3 * SOLO_TIMEOUT && time < 4 * SOLO_TIMEOUT, "it defers for %llu us", ULL(time));
+	sim_check(sim, time >= 3 * SOLO_TIMEOUT && time < 4 * SOLO_TIMEOUT, "it defers for %llu us", ULL(time));
 
 	hear_commit(&solo, 1, false);
 	solo_step(&solo, broken);
-	lab_check(lab, time_to_campaign(&solo) <= SOLO_TIMEOUT + MS, "it defers although nobody is healthier");
+	sim_check(sim, time_to_campaign(&solo) <= SOLO_TIMEOUT + MS, "it defers although nobody is healthier");
 
 	hear_commit(&solo, 1, true);
 	solo.now += SOLO_TIMEOUT;
 	request.type = RAFT_MSG_PREVOTE;
 	solo_receive(&solo, request);
-	lab_check(lab, time_to_campaign(&solo) <= 100 * MS, "it defers to a candidate that lacks its entries");
+	sim_check(sim, time_to_campaign(&solo) <= 100 * MS, "it defers to a candidate that lacks its entries");
 
 	hear_commit(&solo, 1, true);
 	apply(&solo, 1, false);
 	solo_step(&solo, broken);
-	lab_check(lab, time_to_campaign(&solo) <= SOLO_TIMEOUT + MS, "it defers although it has recovered");
+	sim_check(sim, time_to_campaign(&solo) <= SOLO_TIMEOUT + MS, "it defers although it has recovered");
 }
 
 /* A leader that serves nobody hands over at once, but only to a peer that is better off. */
 static void
-health_moves_the_lead(Lab *lab)
+health_moves_the_lead(Sim *sim)
 {
-	Solo		solo = lead(lab);
+	Solo		solo = lead(sim);
 
 	apply(&solo, 2, true);
-	lab_check(lab, !hands_over_within(&solo, 5 * T, 2, RAFT_HEALTHY), "to a peer that has not met the entry");
-	lab_check(lab, hands_over_within(&solo, MS, 3, RAFT_STUCK), "a stuck leader leads on");
+	sim_check(sim, !hands_over_within(&solo, 5 * T, 2, RAFT_HEALTHY), "to a peer that has not met the entry");
+	sim_check(sim, hands_over_within(&solo, MS, 3, RAFT_STUCK), "a stuck leader leads on");
 	solo.now += SOLO_TIMEOUT - MS;
 	hear_peer(&solo, 3, 2, RAFT_STUCK, RAFT_ROOM_ENOUGH);
 	solo.now += MS;
 	hear_peer(&solo, 3, 2, RAFT_STUCK, RAFT_ROOM_ENOUGH);
 	hear_peer(&solo, 2, 3, RAFT_STUCK, RAFT_ROOM_ENOUGH);
-	lab_check(lab, solo_action(&solo, RAFT_ACTION_TRANSFER) == NULL, "a failed transfer is repeated at once");
+	sim_check(sim, solo_action(&solo, RAFT_ACTION_TRANSFER) == NULL, "a failed transfer is repeated at once");
 
-	solo = lead(lab);
-	lab_check(lab, !hands_over_within(&solo, 5 * T, 4, RAFT_LAGGING), "two lagging nodes take turns");
-	lab_check(lab, hands_over_within(&solo, MS, 4, RAFT_HEALTHY), "a new leader that lags leads on");
+	solo = lead(sim);
+	sim_check(sim, !hands_over_within(&solo, 5 * T, 4, RAFT_LAGGING), "two lagging nodes take turns");
+	sim_check(sim, hands_over_within(&solo, MS, 4, RAFT_HEALTHY), "a new leader that lags leads on");
 }
 
 /* A transfer fails open transactions, so a leader that has served waits whether its lag lasts. */
 static void
-health_spares_a_serving_leader(Lab *lab)
+health_spares_a_serving_leader(Sim *sim)
 {
-	Solo		solo = lead(lab);
+	Solo		solo = lead(sim);
 
 	apply(&solo, 5, false);
 	solo_propose(&solo, 1);
 	solo_durable(&solo);
-	lab_check(lab, !hands_over_within(&solo, 10 * SOLO_TIMEOUT, 6, RAFT_HEALTHY), "it hands over too soon");
-	lab_check(lab, hands_over_within(&solo, 2 * MAX_LAG, 6, RAFT_HEALTHY), "it lags, and leads for ever");
+	sim_check(sim, !hands_over_within(&solo, 10 * SOLO_TIMEOUT, 6, RAFT_HEALTHY), "it hands over too soon");
+	sim_check(sim, hands_over_within(&solo, 2 * MAX_LAG, 6, RAFT_HEALTHY), "it lags, and leads for ever");
 }
 
 /* Neither a request nor a priority gives the lead to a sick peer. */
 static void
-health_guards_transfers(Lab *lab)
+health_guards_transfers(Sim *sim)
 {
-	Solo		solo = lead(lab);
+	Solo		solo = lead(sim);
 	RaftMessage preferred = solo_ack(2, 2, 5);
 
 	apply(&solo, 5, false);
@@ -196,14 +196,14 @@ health_guards_transfers(Lab *lab)
 	for (int i = 0; i < 50; i++, solo.now += 100 * MS)
 	{
 		solo_receive(&solo, preferred);
-		lab_check(lab, solo_action(&solo, RAFT_ACTION_TRANSFER) == NULL, "priority beats health");
+		sim_check(sim, solo_action(&solo, RAFT_ACTION_TRANSFER) == NULL, "priority beats health");
 	}
-	lab_check(lab, !solo.status.peers[0].can_take_over, "a lagging peer can take over");
+	sim_check(sim, !solo.status.peers[0].can_take_over, "a lagging peer can take over");
 	solo_step(&solo, (RaftEvent) {.type = RAFT_EVENT_TRANSFER, .u.peer = 2});
-	lab_check(lab, solo_action(&solo, RAFT_ACTION_REFUSED) != NULL, "a request beats health");
+	sim_check(sim, solo_action(&solo, RAFT_ACTION_REFUSED) != NULL, "a request beats health");
 	hear_peer(&solo, 3, 5, RAFT_HEALTHY, RAFT_ROOM_ENOUGH);
 	solo_step(&solo, (RaftEvent) {.type = RAFT_EVENT_RESIGN});
-	lab_check(lab, solo_sent(&solo, RAFT_MSG_TRANSFER, 3) != NULL, "it resigns in favor of a lagging peer");
+	sim_check(sim, solo_sent(&solo, RAFT_MSG_TRANSFER, 3) != NULL, "it resigns in favor of a lagging peer");
 }
 
 /* Returns the source that the leader's next append names to node 2. */
@@ -218,129 +218,129 @@ next_source(Solo *solo)
 
 /* A stuck node is sent to a member that has applied its entry, which need not be the leader. */
 static void
-health_finds_a_source(Lab *lab)
+health_finds_a_source(Sim *sim)
 {
-	Solo		solo = lead(lab);
+	Solo		solo = lead(sim);
 
 	hear_peer(&solo, 2, 1, RAFT_STUCK, RAFT_ROOM_ENOUGH);
-	lab_check(lab, next_source(&solo) == 0, "nobody has applied it");
+	sim_check(sim, next_source(&solo) == 0, "nobody has applied it");
 	hear_peer(&solo, 3, 2, RAFT_LAGGING, RAFT_ROOM_ENOUGH);
-	lab_check(lab, next_source(&solo) == 3, "a peer has applied it");
+	sim_check(sim, next_source(&solo) == 3, "a peer has applied it");
 	apply(&solo, 2, false);
-	lab_check(lab, next_source(&solo) == 1, "we have applied it");
+	sim_check(sim, next_source(&solo) == 1, "we have applied it");
 }
 
 /* What is on its way counts against the room of the peers, and a silent peer has none. */
 static void
-health_limits_proposals(Lab *lab)
+health_limits_proposals(Sim *sim)
 {
-	Solo		solo = lead(lab);
+	Solo		solo = lead(sim);
 	uint64_t	room;
 
 	hear_peer(&solo, 2, 1, RAFT_STUCK, 1000);
 	hear_peer(&solo, 3, 5, RAFT_HEALTHY, 0);
-	lab_check(lab, raft_core_quorum_room(solo.core) == RAFT_ROOM_ENOUGH, "a healthy peer cannot make room");
+	sim_check(sim, raft_core_quorum_room(solo.core) == RAFT_ROOM_ENOUGH, "a healthy peer cannot make room");
 	hear_peer(&solo, 3, 1, RAFT_STUCK, 2000);
-	lab_check(lab, raft_core_quorum_room(solo.core) == 2000, "a quorum needs the fullest log");
+	sim_check(sim, raft_core_quorum_room(solo.core) == 2000, "a quorum needs the fullest log");
 	solo_propose(&solo, 2);
 	room = raft_core_quorum_room(solo.core);
-	lab_check(lab, room > 1000 && room <= 2000 - 2 * RAFT_ENTRY_OVERHEAD, "room for %llu bytes", ULL(room));
+	sim_check(sim, room > 1000 && room <= 2000 - 2 * RAFT_ENTRY_OVERHEAD, "room for %llu bytes", ULL(room));
 	solo_durable(&solo);
 	solo.now += SOLO_TIMEOUT;
 	hear_peer(&solo, 2, 1, RAFT_STUCK, 500);
-	lab_check(lab, raft_core_quorum_room(solo.core) == 500, "a silent peer has room");
+	sim_check(sim, raft_core_quorum_room(solo.core) == 500, "a silent peer has room");
 	solo.now += SOLO_TIMEOUT;
 	apply(&solo, 1, false);
-	lab_check(lab, raft_core_quorum_room(solo.core) == RAFT_ROOM_ENOUGH, "a lost quorum counts as a full log");
+	sim_check(sim, raft_core_quorum_room(solo.core) == RAFT_ROOM_ENOUGH, "a lost quorum counts as a full log");
 }
 
 /* ------------------------------------------------------------ a group */
 
 /* Starts a group in which no snapshot arrives, and returns its leader. */
 static RaftNodeId
-begin_group(Lab *lab, uint32_t n)
+begin_group(Sim *sim, uint32_t n)
 {
-	cluster_prepare(lab, n);
-	lab->settings.keep_for_all = true;
-	lab->settings.snapshot_break_percent = 100;
-	cluster_boot(lab);
-	cluster_one(lab, cluster_number(1), n, true);
-	return cluster_one_leader(lab);
+	cluster_prepare(sim, n);
+	sim->settings.keep_for_all = true;
+	sim->settings.snapshot_break_percent = 100;
+	cluster_boot(sim);
+	cluster_one(sim, cluster_number(1), n, true);
+	return cluster_one_leader(sim);
 }
 
 /* After the leader's death a stuck node does not lead even for a moment, unless it must. */
 static void
-health_decides_failover(Lab *lab)
+health_decides_failover(Sim *sim)
 {
-	RaftNodeId	leader = begin_group(lab, 3);
-	RaftNodeId	stuck = cluster_nth(lab, leader, 1);
-	RaftNodeId	healthy = cluster_nth(lab, leader, 2);
-	RaftTerm	term = cluster_term(lab, leader);
-	bool		must = rng_percent(&lab->rng_test, 50);
+	RaftNodeId	leader = begin_group(sim, 3);
+	RaftNodeId	stuck = cluster_nth(sim, leader, 1);
+	RaftNodeId	healthy = cluster_nth(sim, leader, 2);
+	RaftTerm	term = cluster_term(sim, leader);
+	bool		must = rng_percent(&sim->rng_test, 50);
 
-	node_stick_applier(&lab->nodes[stuck]);
-	cluster_one(lab, cluster_number(2), 2, true);
-	cluster_sleep(lab, T / 2);
+	node_stick_applier(&sim->nodes[stuck]);
+	cluster_one(sim, cluster_number(2), 2, true);
+	cluster_sleep(sim, T / 2);
 	if (must)
 	{
-		cluster_disconnect(lab, healthy);
-		cluster_one(lab, cluster_number(3), 1, true);
+		cluster_disconnect(sim, healthy);
+		cluster_one(sim, cluster_number(3), 1, true);
 	}
-	cluster_crash(lab, leader);
-	cluster_connect(lab, healthy);
-	cluster_sleep(lab, 3 * T);
-	lab_check(lab, cluster_one_leader(lab) == healthy, "the stuck node leads");
-	lab_check(lab, cluster_term(lab, healthy) == term + 1 + must, "there were %llu elections",
-			  ULL(cluster_term(lab, healthy) - term));
-	cluster_one(lab, cluster_number(4), 1, true);
+	cluster_crash(sim, leader);
+	cluster_connect(sim, healthy);
+	cluster_sleep(sim, 3 * T);
+	sim_check(sim, cluster_one_leader(sim) == healthy, "the stuck node leads");
+	sim_check(sim, cluster_term(sim, healthy) == term + 1 + must, "there were %llu elections",
+			  ULL(cluster_term(sim, healthy) - term));
+	cluster_one(sim, cluster_number(4), 1, true);
 }
 
 /* Both survivors are stuck, so one of them leads; until the healthy node is back. */
 static void
-health_returns_the_lead(Lab *lab)
+health_returns_the_lead(Sim *sim)
 {
-	RaftNodeId	healthy = begin_group(lab, 3);
+	RaftNodeId	healthy = begin_group(sim, 3);
 
-	node_stick_applier(&lab->nodes[cluster_nth(lab, healthy, 1)]);
-	node_stick_applier(&lab->nodes[cluster_nth(lab, healthy, 2)]);
-	cluster_one(lab, cluster_number(2), 1, true);
-	cluster_sleep(lab, T / 2);
-	cluster_crash(lab, healthy);
-	cluster_one_leader(lab);
-	cluster_restart(lab, healthy);
-	cluster_sleep(lab, 2 * T);
-	lab_check(lab, cluster_one_leader(lab) == healthy, "a stuck node leads on");
-	lab->settings.snapshot_break_percent = 0;
-	cluster_one(lab, cluster_number(3), 3, true);
+	node_stick_applier(&sim->nodes[cluster_nth(sim, healthy, 1)]);
+	node_stick_applier(&sim->nodes[cluster_nth(sim, healthy, 2)]);
+	cluster_one(sim, cluster_number(2), 1, true);
+	cluster_sleep(sim, T / 2);
+	cluster_crash(sim, healthy);
+	cluster_one_leader(sim);
+	cluster_restart(sim, healthy);
+	cluster_sleep(sim, 2 * T);
+	sim_check(sim, cluster_one_leader(sim) == healthy, "a stuck node leads on");
+	sim->settings.snapshot_break_percent = 0;
+	cluster_one(sim, cluster_number(3), 3, true);
 }
 
 /* The logs of stuck followers fill up.  Whatever the leader has taken until then is committed. */
 static void
-health_commits_what_it_takes(Lab *lab)
+health_commits_what_it_takes(Sim *sim)
 {
-	RaftNodeId	id = begin_group(lab, 3);
-	Node	   *leader = &lab->nodes[id];
+	RaftNodeId	id = begin_group(sim, 3);
+	Node	   *leader = &sim->nodes[id];
 
 	for (uint32_t k = 1; k <= 2; k++)
 	{
-		Node	   *follower = &lab->nodes[cluster_nth(lab, id, k)];
+		Node	   *follower = &sim->nodes[cluster_nth(sim, id, k)];
 
 		node_stick_applier(follower);
-		follower->log_capacity = rng_between(&lab->rng_test, 2000, 6000);
+		follower->log_capacity = rng_between(&sim->rng_test, 2000, 6000);
 	}
-	cluster_sleep(lab, T / 2);
+	cluster_sleep(sim, T / 2);
 	for (int i = 0; i < 300; i++)
 	{
 		if (raft_core_quorum_room(leader->core) >= 400)
-			cluster_start(lab, id, cluster_random_command(lab, 200));
-		cluster_sleep(lab, rng_below(&lab->rng_test, 2 * MS));
+			cluster_start(sim, id, cluster_random_command(sim, 200));
+		cluster_sleep(sim, rng_below(&sim->rng_test, 2 * MS));
 	}
-	cluster_sleep(lab, T);
-	lab_check(lab, leader->status.commit == leader->status.last, "entries wait for room that never comes");
-	lab_check(lab, raft_core_quorum_room(leader->core) < 400, "the logs are not full");
+	cluster_sleep(sim, T);
+	sim_check(sim, leader->status.commit == leader->status.last, "entries wait for room that never comes");
+	sim_check(sim, raft_core_quorum_room(leader->core) < 400, "the logs are not full");
 }
 
-const LabTest health_tests[] = {
+const SimTest health_tests[] = {
 	{"health_follows_replay_lag", "unit", 0, 1, health_follows_replay_lag},
 	{"health_defers_campaign", "unit", 0, 1, health_defers_campaign},
 	{"health_moves_the_lead", "unit", 0, 1, health_moves_the_lead},

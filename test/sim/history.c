@@ -13,7 +13,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "lab.h"
+#include "sim.h"
 
 #define MAX_TERM	1000000
 
@@ -33,9 +33,9 @@ static size_t seen_used;
 static uint64_t seen_run;
 
 void
-history_reset(Lab *lab)
+history_reset(Sim *sim)
 {
-	memset(&lab->history, 0, sizeof(lab->history));
+	memset(&sim->history, 0, sizeof(sim->history));
 	seen_run++;
 	seen_used = 0;
 	if (seen == NULL)
@@ -48,32 +48,32 @@ history_reset(Lab *lab)
 }
 
 void
-history_leader(Lab *lab, Node *node, RaftTerm term)
+history_leader(Sim *sim, Node *node, RaftTerm term)
 {
-	History    *h = &lab->history;
+	History    *h = &sim->history;
 
-	lab_check(lab, term < MAX_TERM, "terms grow without limit: %llu", (unsigned long long) term);
+	sim_check(sim, term < MAX_TERM, "terms grow without limit: %llu", (unsigned long long) term);
 	h->leader_of = run_grow(h->leader_of, &h->n_terms, term, sizeof(RaftNodeId));
 	if (h->leader_of[term] != 0 && h->leader_of[term] != node->id)
-		lab_fail(lab, 1, "nodes %u and %u both lead term %llu", h->leader_of[term], node->id,
+		sim_fail(sim, 1, "nodes %u and %u both lead term %llu", h->leader_of[term], node->id,
 				 (unsigned long long) term);
 	h->leader_of[term] = node->id;
 }
 
 /* A vote of which another node may know, or which is on the disk. */
 void
-history_vote(Lab *lab, Node *node, RaftTerm term, RaftNodeId vote)
+history_vote(Sim *sim, Node *node, RaftTerm term, RaftNodeId vote)
 {
-	History    *h = &lab->history;
+	History    *h = &sim->history;
 	RaftNodeId *cast;
 
 	if (vote == 0)
 		return;
-	lab_check(lab, term < MAX_TERM, "terms grow without limit: %llu", (unsigned long long) term);
+	sim_check(sim, term < MAX_TERM, "terms grow without limit: %llu", (unsigned long long) term);
 	h->cast[node->id] = run_grow(h->cast[node->id], &h->n_cast[node->id], term, sizeof(RaftNodeId));
 	cast = &h->cast[node->id][term];
 	if (*cast != 0 && *cast != vote)
-		lab_fail(lab, 2, "node %u voted for %u and for %u in term %llu", node->id, *cast, vote,
+		sim_fail(sim, 2, "node %u voted for %u and for %u in term %llu", node->id, *cast, vote,
 				 (unsigned long long) term);
 	*cast = vote;
 }
@@ -111,14 +111,14 @@ seen_grow(void)
 
 /* An entry was added to a log. */
 void
-history_append(Lab *lab, Node *node, RaftIndex index, const LogEntry *entry)
+history_append(Sim *sim, Node *node, RaftIndex index, const LogEntry *entry)
 {
 	Seen	   *slot = seen_slot(index, entry->term);
 
 	if (slot->run == seen_run)
 	{
 		if (slot->digest != entry->digest || slot->chain != entry->chain)
-			lab_fail(lab, 5, "node %u: entry %llu of term %llu differs from another node's %s",
+			sim_fail(sim, 5, "node %u: entry %llu of term %llu differs from another node's %s",
 					 node->id, (unsigned long long) index, (unsigned long long) entry->term,
 					 slot->digest != entry->digest ? "by its payload" : "by what precedes it");
 		return;
@@ -133,95 +133,95 @@ history_append(Lab *lab, Node *node, RaftIndex index, const LogEntry *entry)
 
 /* Invariant 17, for a command that was just committed. */
 static void
-command_committed(Lab *lab, RaftIndex index, const LogEntry *entry)
+command_committed(Sim *sim, RaftIndex index, const LogEntry *entry)
 {
-	History    *h = &lab->history;
+	History    *h = &sim->history;
 	Offer	   *offer;
 
 	h->command_index = run_grow(h->command_index, &h->command_capacity, h->commands, sizeof(RaftIndex));
 	h->command_index[h->commands++] = index;
 	if (entry->commands != h->commands)
-		lab_fail(lab, 12, "entry %llu counts as command %llu, %llu were committed",
+		sim_fail(sim, 12, "entry %llu counts as command %llu, %llu were committed",
 				 (unsigned long long) index, (unsigned long long) entry->commands,
 				 (unsigned long long) h->commands);
 	if (entry->origin.serial == 0 || entry->origin.serial > h->n_offers)
-		lab_fail(lab, 17, "entry %llu is a command that was never proposed", (unsigned long long) index);
+		sim_fail(sim, 17, "entry %llu is a command that was never proposed", (unsigned long long) index);
 	offer = &h->offers[entry->origin.serial - 1];
 	if (offer->node != entry->origin.node)
-		lab_fail(lab, 17, "entry %llu names node %u as its origin, it was offered to %u",
+		sim_fail(sim, 17, "entry %llu names node %u as its origin, it was offered to %u",
 				 (unsigned long long) index, entry->origin.node, offer->node);
 	if (!offer->placed && !offer->unknown)
-		lab_fail(lab, 17, "entry %llu is a command that was refused", (unsigned long long) index);
+		sim_fail(sim, 17, "entry %llu is a command that was refused", (unsigned long long) index);
 	if (offer->committed_at != 0)
-		lab_fail(lab, 17, "the command at %llu was committed already at %llu",
+		sim_fail(sim, 17, "the command at %llu was committed already at %llu",
 				 (unsigned long long) index, (unsigned long long) offer->committed_at);
 	if (!offer->unknown && (offer->index != index || offer->term != entry->term))
-		lab_fail(lab, 17, "the command at %llu was placed at %llu in term %llu",
+		sim_fail(sim, 17, "the command at %llu was placed at %llu in term %llu",
 				 (unsigned long long) index, (unsigned long long) offer->index,
 				 (unsigned long long) offer->term);
 	offer->committed_at = index;
-	offer->committed_time = lab->now;
+	offer->committed_time = sim->now;
 }
 
 /* A node considers an entry committed. */
 void
-history_commit(Lab *lab, Node *node, RaftIndex index, const LogEntry *entry)
+history_commit(Sim *sim, Node *node, RaftIndex index, const LogEntry *entry)
 {
-	History    *h = &lab->history;
+	History    *h = &sim->history;
 	Committed  *committed;
 
 	if (index <= h->commit)
 	{
 		committed = &h->committed[index - 1];
 		if (committed->entry.term != entry->term || committed->entry.chain != entry->chain)
-			lab_fail(lab, 6, "node %u considers entry %llu of term %llu committed, but "
+			sim_fail(sim, 6, "node %u considers entry %llu of term %llu committed, but "
 					 "it was committed with term %llu", node->id, (unsigned long long) index,
 					 (unsigned long long) entry->term, (unsigned long long) committed->entry.term);
 		return;
 	}
-	lab_check(lab, index == h->commit + 1, "commit jumps over entry %llu",
+	sim_check(sim, index == h->commit + 1, "commit jumps over entry %llu",
 			  (unsigned long long) (h->commit + 1));
 	h->committed = run_grow(h->committed, &h->committed_capacity, index - 1, sizeof(Committed));
 	h->committed[index - 1] = (Committed) {.entry = *entry, .by_term = node->status.term};
 	h->commit = index;
 	if (entry->kind == RAFT_ENTRY_COMMAND)
-		command_committed(lab, index, entry);
+		command_committed(sim, index, entry);
 	if (entry->kind == RAFT_ENTRY_CONFIG)
-		members_committed(lab, index, entry);
+		members_committed(sim, index, entry);
 }
 
 /* A node has applied an entry.  Its state machine must now equal that of the others. */
 void
-history_applied(Lab *lab, Node *node, RaftIndex index, uint64_t machine)
+history_applied(Sim *sim, Node *node, RaftIndex index, uint64_t machine)
 {
-	Committed  *committed = &lab->history.committed[index - 1];
+	Committed  *committed = &sim->history.committed[index - 1];
 
 	if (committed->applied && committed->machine != machine)
-		lab_fail(lab, 12, "node %u: its state machine differs from another's after entry %llu",
+		sim_fail(sim, 12, "node %u: its state machine differs from another's after entry %llu",
 				 node->id, (unsigned long long) index);
 	committed->applied = true;
 	committed->machine = machine;
 }
 
 const Committed *
-history_committed(Lab *lab, RaftIndex index)
+history_committed(Sim *sim, RaftIndex index)
 {
-	if (index == 0 || index > lab->history.commit)
+	if (index == 0 || index > sim->history.commit)
 		return NULL;
-	return &lab->history.committed[index - 1];
+	return &sim->history.committed[index - 1];
 }
 
 Offer *
-history_offer(Lab *lab, uint64_t serial)
+history_offer(Sim *sim, uint64_t serial)
 {
-	return &lab->history.offers[serial - 1];
+	return &sim->history.offers[serial - 1];
 }
 
 /* A client proposes a command on a node.  Returns its serial number. */
 uint64_t
-history_new_offer(Lab *lab, RaftNodeId node)
+history_new_offer(Sim *sim, RaftNodeId node)
 {
-	History    *h = &lab->history;
+	History    *h = &sim->history;
 
 	h->offers = run_grow(h->offers, &h->offers_capacity, h->n_offers, sizeof(Offer));
 	h->offers[h->n_offers] = (Offer) {.node = node};

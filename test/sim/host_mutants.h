@@ -12,7 +12,7 @@
 #ifndef RAFT_TEST_SIM_HOST_MUTANTS_H
 #define RAFT_TEST_SIM_HOST_MUTANTS_H
 
-#include "lab.h"
+#include "sim.h"
 
 typedef enum HostMutant
 {

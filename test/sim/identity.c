@@ -23,10 +23,10 @@
 
 /* An empty disk is a new file, and gets a new log. */
 void
-identity_format(Lab *lab, Disk *disk)
+identity_format(Sim *sim, Disk *disk)
 {
-	disk->file = disk->written_to = ++lab->files;
-	disk->log_id = rng_next(&lab->rng_identity);
+	disk->file = disk->written_to = ++sim->files;
+	disk->log_id = rng_next(&sim->rng_identity);
 }
 
 /* Returns why the server must not start with this log as this node, or NULL. */
@@ -40,7 +40,7 @@ identity_check_disk(const Disk *disk)
 
 /* Starts a node.  The number of the start is durable before another node hears of it. */
 void
-identity_begin(Lab *lab, Node *node)
+identity_begin(Sim *sim, Node *node)
 {
 	Disk	   *disk = &node->disk;
 	NodeStart  *start = run_alloc(sizeof(NodeStart));
@@ -48,7 +48,7 @@ identity_begin(Lab *lab, Node *node)
 	if (node->start != NULL)
 		node->start->over = true;
 	start->log_id = disk->log_id;
-	start->incarnation = rng_next(&lab->rng_identity);
+	start->incarnation = rng_next(&sim->rng_identity);
 	start->former = disk->last_start;
 	disk->last_start = start;
 	disk->written_to = disk->file;
@@ -124,46 +124,46 @@ identity_admits(Node *node, RaftNodeId peer, NodeStart *start, const NodeStandin
  * first message.
  */
 void
-identity_greet(Lab *lab, Node *node)
+identity_greet(Sim *sim, Node *node)
 {
 	NodeStanding own = identity_standing(node);
 
-	for (RaftNodeId i = 1; i <= lab->n; i++)
+	for (RaftNodeId i = 1; i <= sim->n; i++)
 	{
-		Node	   *peer = &lab->nodes[i];
+		Node	   *peer = &sim->nodes[i];
 		NodeStanding theirs;
 
-		if (peer == node || !peer->up || peer->paused_until > lab->now)
+		if (peer == node || !peer->up || peer->paused_until > sim->now)
 			continue;
 		theirs = identity_standing(peer);
-		if (lab->network.enabled[node->id][i])
+		if (sim->network.enabled[node->id][i])
 			(void) identity_admits(peer, node->id, node->start, &own);
-		if (lab->network.enabled[i][node->id])
+		if (sim->network.enabled[i][node->id])
 			(void) identity_admits(node, i, peer->start, &theirs);
 	}
 }
 
 /* Returns true if all others can tell a disk with this history from the node's newest state. */
 static bool
-others_can_tell(Lab *lab, const Node *node, uint64_t log_id, const NodeStart *last)
+others_can_tell(Sim *sim, const Node *node, uint64_t log_id, const NodeStart *last)
 {
-	for (RaftNodeId i = 1; i <= lab->n; i++)
+	for (RaftNodeId i = 1; i <= sim->n; i++)
 	{
-		const PeerMet *known = &lab->nodes[i].disk.met[node->id];
+		const PeerMet *known = &sim->nodes[i].disk.met[node->id];
 
 		if (i == node->id)
 			continue;
 		if (known->incarnation == 0 || (known->log_id == log_id && is_in_history(last, known->incarnation)))
 			return false;
 	}
-	return !cluster_is_quorum(lab, UINT32_C(1) << node->id);
+	return !cluster_is_quorum(sim, UINT32_C(1) << node->id);
 }
 
 /* An empty disk may return as a new log if every node that knew the old log refuses it. */
 bool
-identity_may_be_new(Lab *lab, const Node *node)
+identity_may_be_new(Sim *sim, const Node *node)
 {
-	return others_can_tell(lab, node, 0, NULL);
+	return others_can_tell(sim, node, 0, NULL);
 }
 
 /* ------------------------------------------------------- images of disks */
@@ -191,14 +191,14 @@ copy_disk(const Disk *disk)
 
 /* Takes a base backup of the running server, or a snapshot of its machine. */
 void
-identity_keep_image(Lab *lab, Node *node)
+identity_keep_image(Sim *sim, Node *node)
 {
 	if (node->disk.flipped || node->disk.wiped || node->out)
 		return;
 	if (node->image == NULL)
 		node->image = run_alloc(sizeof(Disk));
 	*node->image = copy_disk(&node->disk);
-	node->image->file = ++lab->files;
+	node->image->file = ++sim->files;
 	node->image_of = node->disk.file;
 }
 
@@ -237,19 +237,19 @@ identity_has_or_had(const Node *node, RaftIndex index, const LogEntry *entry)
  * the same file.
  */
 void
-identity_restore_image(Lab *lab, Node *node, bool copied)
+identity_restore_image(Sim *sim, Node *node, bool copied)
 {
-	if (node->image == NULL || node->disk.wiped || cluster_is_quorum(lab, UINT32_C(1) << node->id))
+	if (node->image == NULL || node->disk.wiped || cluster_is_quorum(sim, UINT32_C(1) << node->id))
 		return;
-	if (!copied && !others_can_tell(lab, node, node->image->log_id, node->image->last_start))
+	if (!copied && !others_can_tell(sim, node, node->image->log_id, node->image->last_start))
 		return;
-	lab_trace(lab, "test: n%u returns with %s", node->id,
+	sim_trace(sim, "test: n%u returns with %s", node->id,
 			  copied ? "a copy of an older disk" : "an older state of its disk");
-	node_crash(lab, node);
+	node_crash(sim, node);
 	identity_lose(node);
 	node->disk = copy_disk(node->image);
-	node->disk.file = copied ? ++lab->files : node->image_of;
-	node_start(lab, node);
+	node->disk.file = copied ? ++sim->files : node->image_of;
+	node_start(sim, node);
 }
 
 /*
@@ -257,19 +257,19 @@ identity_restore_image(Lab *lab, Node *node, bool copied)
  * again: two live copies that run in turns.
  */
 void
-identity_swap_image(Lab *lab, Node *node)
+identity_swap_image(Sim *sim, Node *node)
 {
 	Disk		original;
 
-	if (node->image == NULL || node->disk.wiped || cluster_is_quorum(lab, UINT32_C(1) << node->id))
+	if (node->image == NULL || node->disk.wiped || cluster_is_quorum(sim, UINT32_C(1) << node->id))
 		return;
-	lab_trace(lab, "test: another copy of the disk of n%u runs now", node->id);
-	node_crash(lab, node);
+	sim_trace(sim, "test: another copy of the disk of n%u runs now", node->id);
+	node_crash(sim, node);
 	identity_lose(node);
 	original = node->disk;
 	node->disk = *node->image;
 	*node->image = original;
 	node->image_of = original.file;
 	node->out = false;
-	node_start(lab, node);
+	node_start(sim, node);
 }

@@ -8,7 +8,7 @@
  */
 #include <string.h>
 
-#include "lab.h"
+#include "sim.h"
 
 #define ENTRIES		5
 
@@ -37,7 +37,7 @@ write_op(Written *written, DiskOp *op)
 
 /* Makes an op that appends entries of random sizes, without changing the log. */
 static DiskOp
-append_op(Lab *lab, const Written *written, RaftTerm term, uint32_t n)
+append_op(Sim *sim, const Written *written, RaftTerm term, uint32_t n)
 {
 	DiskOp		op = {.term = term, .vote = 2, .first = written->log.last + 1, .n_entries = n};
 	SimLog		log = written->log;
@@ -49,8 +49,8 @@ append_op(Lab *lab, const Written *written, RaftTerm term, uint32_t n)
 	{
 		RaftEntry	entry = {.term = term, .kind = RAFT_ENTRY_COMMAND};
 
-		entry.size = (uint32_t) rng_below(&lab->rng_test, 100);
-		entry.data = cluster_random_command(lab, entry.size).data;
+		entry.size = (uint32_t) rng_below(&sim->rng_test, 100);
+		entry.data = cluster_random_command(sim, entry.size).data;
 		op.entries[i] = simlog_make_entry(&log, op.first + i, &entry);
 		simlog_append(&log, &op.entries[i]);
 	}
@@ -58,17 +58,17 @@ append_op(Lab *lab, const Written *written, RaftTerm term, uint32_t n)
 }
 
 static Written
-make_written(Lab *lab)
+make_written(Sim *sim)
 {
 	Written		written = {.log = {.first = 1}};
 	DiskOp		op;
 
 	image_format(&written.image);
-	op = append_op(lab, &written, 3, ENTRIES);
+	op = append_op(sim, &written, 3, ENTRIES);
 	write_op(&written, &op);
 	op = (DiskOp) {.term = 4, .truncate_from = ENTRIES - 1};
 	write_op(&written, &op);
-	op = append_op(lab, &written, 4, 1);
+	op = append_op(sim, &written, 4, 1);
 	write_op(&written, &op);
 	return written;
 }
@@ -87,14 +87,14 @@ read_image(const Written *written, SimLog *log, RaftBoot *boot)
 }
 
 static void
-expect_same(Lab *lab, const Written *written)
+expect_same(Sim *sim, const Written *written)
 {
 	SimLog		log;
 	RaftBoot	boot;
 	const char *wrong = read_image(written, &log, &boot);
 
-	lab_check(lab, wrong == NULL, "the image is refused: %s", wrong);
-	lab_check(lab, boot.term == 4 && boot.first == written->log.first && boot.last == written->log.last &&
+	sim_check(sim, wrong == NULL, "the image is refused: %s", wrong);
+	sim_check(sim, boot.term == 4 && boot.first == written->log.first && boot.last == written->log.last &&
 			  simlog_at(&log, boot.last)->chain == simlog_at(&written->log, boot.last)->chain,
 			  "the image gives entries %llu..%llu of another log", (unsigned long long) boot.first,
 			  (unsigned long long) boot.last);
@@ -102,36 +102,36 @@ expect_same(Lab *lab, const Written *written)
 
 /* Whole or torn records that never became durable are after the tail, and not read. */
 static void
-image_torn(Lab *lab)
+image_torn(Sim *sim)
 {
-	Written		written = make_written(lab);
+	Written		written = make_written(sim);
 
-	expect_same(lab, &written);
+	expect_same(sim, &written);
 	for (int i = 0; i < 200; i++)
 	{
-		DiskOp		op = append_op(lab, &written, 4, 1 + (uint32_t) rng_below(&lab->rng_test, 4));
+		DiskOp		op = append_op(sim, &written, 4, 1 + (uint32_t) rng_below(&sim->rng_test, 4));
 
-		image_tear(&lab->rng_disk, &written.image, &op);
-		expect_same(lab, &written);
+		image_tear(&sim->rng_disk, &written.image, &op);
+		expect_same(sim, &written);
 	}
 }
 
 /* Dropped entries are not read, and the others are unchanged. */
 static void
-image_compacted(Lab *lab)
+image_compacted(Sim *sim)
 {
-	Written		written = make_written(lab);
+	Written		written = make_written(sim);
 
 	simlog_compact(&written.log, 2);
 	image_compact(&written.image, &written.log);
-	expect_same(lab, &written);
+	expect_same(sim, &written);
 }
 
 /* If any single bit of the first block or of a record is flipped, the start refuses to continue. */
 static void
-image_flipped(Lab *lab)
+image_flipped(Sim *sim)
 {
-	Written		written = make_written(lab);
+	Written		written = make_written(sim);
 	uint8_t    *block = (uint8_t *) &written.image.block;
 	uint64_t	bits = 8 * (sizeof(DiskMeta) + written.image.meta.tail);
 
@@ -143,14 +143,14 @@ image_flipped(Lab *lab)
 		RaftBoot	boot;
 
 		*at ^= (uint8_t) (1 << (bit % 8));
-		lab_check(lab, read_image(&written, &log, &boot) != NULL, "bit %llu of byte %llu changed unnoticed",
+		sim_check(sim, read_image(&written, &log, &boot) != NULL, "bit %llu of byte %llu changed unnoticed",
 				  (unsigned long long) (bit % 8), (unsigned long long) byte);
 		*at ^= (uint8_t) (1 << (bit % 8));
 	}
-	expect_same(lab, &written);
+	expect_same(sim, &written);
 }
 
-const LabTest image_tests[] = {
+const SimTest image_tests[] = {
 	{"image_torn", "unit", 0, 20, image_torn},
 	{"image_compacted", "unit", 0, 20, image_compacted},
 	{"image_flipped", "unit", 0, 5, image_flipped},

@@ -10,7 +10,7 @@
  */
 #include <string.h>
 
-#include "lab.h"
+#include "sim.h"
 
 static const char *const names[] = {
 	[0] = "the test's own check",
@@ -46,30 +46,30 @@ invariant_name(int number)
 
 /* Invariants 3, 4 and 15, and the order of writes. */
 void
-invariants_write(Lab *lab, Node *node, const RaftWrite *write)
+invariants_write(Sim *sim, Node *node, const RaftWrite *write)
 {
 	const RaftStatus *before = &node->before;
 
-	lab_check(lab, write->op == node->written + 1, "node %u: op %llu follows op %llu", node->id,
+	sim_check(sim, write->op == node->written + 1, "node %u: op %llu follows op %llu", node->id,
 			  ULL(write->op), ULL(node->written));
 	if (write->term < before->term)
-		lab_fail(lab, 3, "node %u writes term %llu after %llu", node->id, ULL(write->term),
+		sim_fail(sim, 3, "node %u writes term %llu after %llu", node->id, ULL(write->term),
 				 ULL(before->term));
 	if (write->term == before->term && before->vote != 0 && write->vote != before->vote)
-		lab_fail(lab, 2, "node %u writes a vote for %u in term %llu after one for %u", node->id,
+		sim_fail(sim, 2, "node %u writes a vote for %u in term %llu after one for %u", node->id,
 				 write->vote, ULL(write->term), before->vote);
 	if (write->base != 0 && write->base <= before->commit)
-		lab_fail(lab, 15, "node %u restarts its log after %llu, commit is %llu", node->id,
+		sim_fail(sim, 15, "node %u restarts its log after %llu, commit is %llu", node->id,
 				 ULL(write->base), ULL(before->commit));
 	if (write->base != 0 && before->role == RAFT_LEADER && before->term == write->term)
-		lab_fail(lab, 4, "leader %u restarts its log in its term %llu", node->id, ULL(write->term));
+		sim_fail(sim, 4, "leader %u restarts its log in its term %llu", node->id, ULL(write->term));
 	if (write->truncate_from == 0)
 		return;
 	if (before->role == RAFT_LEADER && before->term == write->term)
-		lab_fail(lab, 4, "leader %u truncates its log from %llu in its term %llu", node->id,
+		sim_fail(sim, 4, "leader %u truncates its log from %llu in its term %llu", node->id,
 				 ULL(write->truncate_from), ULL(write->term));
 	if (write->truncate_from <= before->commit)
-		lab_fail(lab, 15, "node %u truncates from %llu, commit is %llu", node->id,
+		sim_fail(sim, 15, "node %u truncates from %llu, commit is %llu", node->id,
 				 ULL(write->truncate_from), ULL(before->commit));
 }
 
@@ -95,50 +95,50 @@ quorums_intersect(const RaftConfig *a, const RaftConfig *b)
 
 /* Invariant 14, when a leader proposes a configuration. */
 void
-invariants_proposal_config(Lab *lab, Node *node, RaftIndex index, const RaftEntry *entry)
+invariants_proposal_config(Sim *sim, Node *node, RaftIndex index, const RaftEntry *entry)
 {
 	RaftConfig	next;
 	const RaftConfig *active = &node->configured;
 	RaftIndex	commit = node->before.commit;
 
-	lab_check(lab, raft_config_decode(entry->data, entry->size, &next, NULL) == RAFT_DECODE_OK,
+	sim_check(sim, raft_config_decode(entry->data, entry->size, &next, NULL) == RAFT_DECODE_OK,
 			  "node %u places a configuration that cannot be decoded", node->id);
 	if (active->index > commit)
-		lab_fail(lab, 14, "node %u places a configuration at %llu, the one at %llu is not committed",
+		sim_fail(sim, 14, "node %u places a configuration at %llu, the one at %llu is not committed",
 				 node->id, ULL(index), ULL(active->index));
 	if (simlog_term(&node->log, commit) != node->before.term)
-		lab_fail(lab, 14, "leader %u places a configuration before it committed in term %llu",
+		sim_fail(sim, 14, "leader %u places a configuration before it committed in term %llu",
 				 node->id, ULL(node->before.term));
 	if (!quorums_intersect(active, &next))
-		lab_fail(lab, 14, "node %u: a quorum of the configuration at %llu misses one of its "
+		sim_fail(sim, 14, "node %u: a quorum of the configuration at %llu misses one of its "
 				 "predecessor's", node->id, ULL(index));
 }
 
 /* Invariant 9, when an acknowledgement is sent. */
 static void
-check_acknowledged(Lab *lab, Node *node, const RaftMessage *message, RaftOp after)
+check_acknowledged(Sim *sim, Node *node, const RaftMessage *message, RaftOp after)
 {
 	const SimLog *image = &node->disk.log;
-	const Node *leader = &lab->nodes[message->to];
+	const Node *leader = &sim->nodes[message->to];
 	RaftIndex	match = message->accepted.match;
 	const LogEntry *entry = match <= node->log.last && match >= node->log.first ? simlog_at(&node->log, match) : NULL;
 	RaftTerm	term;
 
 	if (entry != NULL && entry->boot == node->boot && after < entry->op)
-		lab_fail(lab, 9, "node %u acknowledges %llu after op %llu, op %llu wrote it", node->id,
+		sim_fail(sim, 9, "node %u acknowledges %llu after op %llu, op %llu wrote it", node->id,
 				 ULL(match), ULL(after), ULL(entry->op));
 	if (match > image->last && !snapshots_is_ahead(&node->disk, match))
-		lab_fail(lab, 9, "node %u acknowledges %llu, its disk ends at %llu", node->id, ULL(match),
+		sim_fail(sim, 9, "node %u acknowledges %llu, its disk ends at %llu", node->id, ULL(match),
 				 ULL(image->last));
 	if (match > node->status.verified || message->accepted.received > node->status.verified)
-		lab_fail(lab, 9, "node %u acknowledges %llu, received %llu, the leader verified %llu",
+		sim_fail(sim, 9, "node %u acknowledges %llu, received %llu, the leader verified %llu",
 				 node->id, ULL(match), ULL(message->accepted.received), ULL(node->status.verified));
 	if (!leader->up || leader->status.role != RAFT_LEADER || leader->status.term != message->term)
 		return;
 	term = simlog_term(&leader->log, match);
 	if (match > leader->log.last ||
 		(term != 0 && !snapshots_is_ahead(&node->disk, match) && simlog_term(image, match) != 0 && term != simlog_term(image, match)))
-		lab_fail(lab, 9, "node %u acknowledges %llu of term %llu, its leader %u has term %llu there",
+		sim_fail(sim, 9, "node %u acknowledges %llu of term %llu, its leader %u has term %llu there",
 				 node->id, ULL(match), ULL(simlog_term(image, match)), leader->id, ULL(term));
 }
 
@@ -177,23 +177,23 @@ invariants_is_promise(const RaftMessage *message, RaftNodeId *vote)
 
 /* Invariant 10. */
 static void
-check_hard_state(Lab *lab, Node *node, const RaftMessage *message, RaftOp after)
+check_hard_state(Sim *sim, Node *node, const RaftMessage *message, RaftOp after)
 {
 	RaftNodeId	vote;
 
 	if (after > node->synced)
-		lab_fail(lab, 10, "node %u sends a %s that depends on op %llu, durable is %llu", node->id,
+		sim_fail(sim, 10, "node %u sends a %s that depends on op %llu, durable is %llu", node->id,
 				 raft_message_name(message->type), ULL(after), ULL(node->synced));
 	if (!invariants_is_promise(message, &vote))
 		return;
 	if (node->disk.term != message->term)
-		lab_fail(lab, 10, "node %u sends a %s of term %llu, its disk says %llu", node->id,
+		sim_fail(sim, 10, "node %u sends a %s of term %llu, its disk says %llu", node->id,
 				 raft_message_name(message->type), ULL(message->term), ULL(node->disk.term));
 	if (vote == 0 || node->older)
 		return;
 	if (node->disk.vote != vote)
-		lab_fail(lab, 10, "node %u votes for %u, its disk says %u", node->id, vote, node->disk.vote);
-	history_vote(lab, node, message->term, vote);
+		sim_fail(sim, 10, "node %u votes for %u, its disk says %u", node->id, vote, node->disk.vote);
+	history_vote(sim, node, message->term, vote);
 }
 
 /*
@@ -201,7 +201,7 @@ check_hard_state(Lab *lab, Node *node, const RaftMessage *message, RaftOp after)
  * its vote is not committed.
  */
 static void
-check_campaign(Lab *lab, const Node *node)
+check_campaign(Sim *sim, const Node *node)
 {
 	const RaftConfig *config = node->status.config;
 
@@ -211,7 +211,7 @@ check_campaign(Lab *lab, const Node *node)
 	for (uint32_t i = 0; i < config->n_members; i++)
 		if (config->members[i].id == node->id && (config->members[i].flags & RAFT_MEMBER_VOTES) != 0)
 			return;
-	lab_fail(lab, 14, "node %u campaigns without being a voter", node->id);
+	sim_fail(sim, 14, "node %u campaigns without being a voter", node->id);
 }
 
 /*
@@ -219,40 +219,40 @@ check_campaign(Lab *lab, const Node *node)
  * newer leader has replaced entries meanwhile.
  */
 static void
-check_successor(Lab *lab, const Node *node, RaftNodeId successor)
+check_successor(Sim *sim, const Node *node, RaftNodeId successor)
 {
 	RaftIndex	last = node->log.last;
-	const Node *next = &lab->nodes[successor];
+	const Node *next = &sim->nodes[successor];
 
 	if (node->status.role == RAFT_LEADER && next->status.term <= node->status.term &&
 		last >= node->log.first && last >= next->disk.log.first && !snapshots_is_ahead(&next->disk, last) &&
 		!identity_has_or_had(next, last, simlog_at(&node->log, last)))
-		lab_fail(lab, 7, "leader %u hands over to node %u, which lacks entry %llu", node->id, successor, ULL(last));
+		sim_fail(sim, 7, "leader %u hands over to node %u, which lacks entry %llu", node->id, successor, ULL(last));
 }
 
 void
-invariants_send(Lab *lab, Node *node, const RaftMessage *message, RaftOp after)
+invariants_send(Sim *sim, Node *node, const RaftMessage *message, RaftOp after)
 {
-	lab_check(lab, message->term == node->status.term, "node %u of term %llu sends a %s of term %llu",
+	sim_check(sim, message->term == node->status.term, "node %u of term %llu sends a %s of term %llu",
 			  node->id, ULL(node->status.term), raft_message_name(message->type), ULL(message->term));
-	check_hard_state(lab, node, message, after);
+	check_hard_state(sim, node, message, after);
 	if (message->type == RAFT_MSG_PREVOTE || message->type == RAFT_MSG_VOTE)
-		check_campaign(lab, node);
+		check_campaign(sim, node);
 	if (message->type == RAFT_MSG_ACCEPTED)
-		check_acknowledged(lab, node, message, after);
+		check_acknowledged(sim, node, message, after);
 	if (message->type == RAFT_MSG_TRANSFER)
-		check_successor(lab, node, message->to);
+		check_successor(sim, node, message->to);
 	if (message->type == RAFT_MSG_REJECTED || message->type == RAFT_MSG_NEWER_TERM)
-		lab->network.rejections[node->id]++;
+		sim->network.rejections[node->id]++;
 	if (message->type != RAFT_MSG_APPEND)
 		return;
 	if (message->append.previous > 0 &&
 		message->append.previous_term != simlog_term(&node->log, message->append.previous))
-		lab_fail(lab, 9, "leader %u says entry %llu is of term %llu, its log says %llu", node->id,
+		sim_fail(sim, 9, "leader %u says entry %llu is of term %llu, its log says %llu", node->id,
 				 ULL(message->append.previous), ULL(message->append.previous_term),
 				 ULL(simlog_term(&node->log, message->append.previous)));
 	if (message->append.first != node->log.first)
-		lab_fail(lab, 9, "leader %u says its log begins with %llu, it begins with %llu", node->id,
+		sim_fail(sim, 9, "leader %u says its log begins with %llu, it begins with %llu", node->id,
 				 ULL(message->append.first), ULL(node->log.first));
 }
 
@@ -269,80 +269,80 @@ led(const Node *node)
 
 /* Invariant 8, when a leader advances the commit index of the group. */
 static void
-check_commit_quorum(Lab *lab, Node *node, RaftIndex commit)
+check_commit_quorum(Sim *sim, Node *node, RaftIndex commit)
 {
 	const LogEntry *newest;
 	uint32_t	durable = 0;
 
 	if (commit > node->log.last)
-		lab_fail(lab, 8, "node %u commits %llu in the step that appends it", node->id, ULL(commit));
+		sim_fail(sim, 8, "node %u commits %llu in the step that appends it", node->id, ULL(commit));
 	newest = simlog_at(&node->log, commit);
 	if (!led(node))
-		lab_fail(lab, 8, "node %u commits %llu as %s, no leader committed past %llu", node->id,
-				 ULL(commit), raft_role_name(node->status.role), ULL(lab->history.commit));
+		sim_fail(sim, 8, "node %u commits %llu as %s, no leader committed past %llu", node->id,
+				 ULL(commit), raft_role_name(node->status.role), ULL(sim->history.commit));
 	if (newest->term != node->status.term)
-		lab_fail(lab, 8, "leader %u of term %llu commits %llu of term %llu by counting", node->id,
+		sim_fail(sim, 8, "leader %u of term %llu commits %llu of term %llu by counting", node->id,
 				 ULL(node->status.term), ULL(commit), ULL(newest->term));
-	for (uint32_t i = 1; i <= lab->n; i++)
+	for (uint32_t i = 1; i <= sim->n; i++)
 	{
-		if (identity_has_or_had(&lab->nodes[i], commit, newest))
+		if (identity_has_or_had(&sim->nodes[i], commit, newest))
 			durable |= UINT32_C(1) << i;
 	}
 	if (!members_are_quorum(node->status.config, durable))
-		lab_fail(lab, 8, "leader %u commits %llu, it is durable only on the nodes of mask %#x",
+		sim_fail(sim, 8, "leader %u commits %llu, it is durable only on the nodes of mask %#x",
 				 node->id, ULL(commit), durable);
 }
 
 void
-invariants_commit(Lab *lab, Node *node, RaftIndex commit, RaftIndex ready)
+invariants_commit(Sim *sim, Node *node, RaftIndex commit, RaftIndex ready)
 {
 	RaftIndex	from = node->before.commit + 1;
 
 	if (commit < node->before.commit)
-		lab_fail(lab, 3, "node %u: commit goes back from %llu to %llu", node->id,
+		sim_fail(sim, 3, "node %u: commit goes back from %llu to %llu", node->id,
 				 ULL(node->before.commit), ULL(commit));
 	if (commit > node->log.last || ready > commit ||
 		(ready > node->disk.log.last && !snapshots_is_ahead(&node->disk, ready)))
-		lab_fail(lab, 11, "node %u: ready %llu, commit %llu, disk %llu, last %llu", node->id,
+		sim_fail(sim, 11, "node %u: ready %llu, commit %llu, disk %llu, last %llu", node->id,
 				 ULL(ready), ULL(commit), ULL(node->disk.log.last), ULL(node->log.last));
-	if (commit > lab->history.commit)
-		check_commit_quorum(lab, node, commit);
+	if (commit > sim->history.commit)
+		check_commit_quorum(sim, node, commit);
 	for (RaftIndex i = from < node->log.first ? node->log.first : from; i <= commit; i++)
-		history_commit(lab, node, i, simlog_at(&node->log, i));
+		history_commit(sim, node, i, simlog_at(&node->log, i));
 }
 
 /* Invariants 6, 11 and 12, for each entry that is applied. */
 void
-invariants_apply(Lab *lab, Node *node, RaftIndex index)
+invariants_apply(Sim *sim, Node *node, RaftIndex index)
 {
-	const Committed *committed = history_committed(lab, index);
+	const Committed *committed = history_committed(sim, index);
 	const LogEntry *entry = simlog_at(&node->log, index);
 
 	if (committed == NULL)
-		lab_fail(lab, 12, "node %u applies %llu, which was not committed", node->id, ULL(index));
+		sim_fail(sim, 12, "node %u applies %llu, which was not committed", node->id, ULL(index));
 	if (committed->entry.chain != entry->chain)
-		lab_fail(lab, 12, "node %u applies another entry %llu than was committed", node->id,
+		sim_fail(sim, 12, "node %u applies another entry %llu than was committed", node->id,
 				 ULL(index));
 	if (index > node->disk.log.last || simlog_at(&node->disk.log, index)->chain != entry->chain)
-		lab_fail(lab, 11, "node %u applies %llu, which is not durable here", node->id, ULL(index));
+		sim_fail(sim, 11, "node %u applies %llu, which is not durable here", node->id, ULL(index));
 }
 
 /* Invariants 6, 11 and 12, when a copy of another node's state machine replaces this one's. */
 void
-invariants_install(Lab *lab, Node *node, const Snapshot *snapshot)
+invariants_install(Sim *sim, Node *node, const Snapshot *snapshot)
 {
-	const Committed *committed = history_committed(lab, snapshot->index);
+	const Committed *committed = history_committed(sim, snapshot->index);
 
 	if (committed == NULL || committed->entry.chain != snapshot->base.chain)
-		lab_fail(lab, 6, "node %u installs a snapshot of entry %llu, which was not committed", node->id,
+		sim_fail(sim, 6, "node %u installs a snapshot of entry %llu, which was not committed", node->id,
 				 ULL(snapshot->index));
 	if (committed->machine != snapshot->machine.digest && !node->witness)
-		lab_fail(lab, 12, "node %u installs another state than there was at entry %llu", node->id,
+		sim_fail(sim, 12, "node %u installs another state than there was at entry %llu", node->id,
 				 ULL(snapshot->index));
 	if (snapshot->index <= node->visible)
-		lab_fail(lab, 12, "node %u has applied %llu, and installs a snapshot of %llu", node->id,
+		sim_fail(sim, 12, "node %u has applied %llu, and installs a snapshot of %llu", node->id,
 				 ULL(node->visible), ULL(snapshot->index));
-	lab->history.installed++;
+	sim->history.installed++;
 }
 
 /*
@@ -350,12 +350,12 @@ invariants_install(Lab *lab, Node *node, const Snapshot *snapshot)
  * with data, until all members have it, or one of them has applied and dropped it.
  */
 void
-invariants_drop(Lab *lab, const Node *node, RaftIndex upto)
+invariants_drop(Sim *sim, const Node *node, RaftIndex upto)
 {
-	RaftIndex  *dropped = &lab->history.dropped;
+	RaftIndex  *dropped = &sim->history.dropped;
 
 	if (node->witness && upto > *dropped && upto > node->status.floor)
-		lab_fail(lab, 21, "witness %u drops entry %llu, others have dropped %llu, all members have %llu",
+		sim_fail(sim, 21, "witness %u drops entry %llu, others have dropped %llu, all members have %llu",
 				 node->id, ULL(upto), ULL(*dropped), ULL(node->status.floor));
 	if (upto > *dropped)
 		*dropped = upto;
@@ -363,53 +363,53 @@ invariants_drop(Lab *lab, const Node *node, RaftIndex upto)
 
 /* Invariants 2 and 3, when an op has reached the disk's image. */
 void
-invariants_durable(Lab *lab, Node *node)
+invariants_durable(Sim *sim, Node *node)
 {
-	RaftTerm   *newest = &lab->history.newest_seen[node->id];
+	RaftTerm   *newest = &sim->history.newest_seen[node->id];
 
 	if (node->older)
 		return;					/* it may repeat what it has lost, because no node listens to it */
 	if (node->disk.term < *newest)
-		lab_fail(lab, 3, "node %u: the term on disk goes back from %llu to %llu", node->id,
+		sim_fail(sim, 3, "node %u: the term on disk goes back from %llu to %llu", node->id,
 				 ULL(*newest), ULL(node->disk.term));
 	*newest = node->disk.term;
-	history_vote(lab, node, node->disk.term, node->disk.vote);
+	history_vote(sim, node, node->disk.term, node->disk.vote);
 }
 
 /* Invariant 16, after the first step of a core. */
 void
-invariants_recovered(Lab *lab, Node *node, const RaftBoot *boot)
+invariants_recovered(Sim *sim, Node *node, const RaftBoot *boot)
 {
 	const RaftStatus *status = &node->status;
 
 	if (status->term < boot->term || status->first != boot->first || status->last < boot->last ||
 		status->durable < boot->last || status->commit < boot->commit ||
 		(status->term == boot->term && status->vote != boot->vote))
-		lab_fail(lab, 16, "node %u has not recovered what is on its disk", node->id);
+		sim_fail(sim, 16, "node %u has not recovered what is on its disk", node->id);
 	if (status->config == NULL || status->config->index < boot->configs[boot->n_configs - 1].index)
-		lab_fail(lab, 16, "node %u recovered without its configuration", node->id);
+		sim_fail(sim, 16, "node %u recovered without its configuration", node->id);
 }
 
 /* Invariant 7 (§5.4.3).  The late winner of an older term need not have entries of newer ones. */
 static void
-check_leader_completeness(Lab *lab, Node *node)
+check_leader_completeness(Sim *sim, Node *node)
 {
-	RaftIndex	i = lab->history.commit;
+	RaftIndex	i = sim->history.commit;
 	const Committed *committed;
 
-	while (i > 0 && lab->history.committed[i - 1].by_term >= node->status.term)
+	while (i > 0 && sim->history.committed[i - 1].by_term >= node->status.term)
 		i--;
-	committed = history_committed(lab, i);
+	committed = history_committed(sim, i);
 	if (committed == NULL || i < node->log.first)
 		return;
 	if (i > node->log.last || simlog_at(&node->log, i)->chain != committed->entry.chain)
-		lab_fail(lab, 7, "node %u leads term %llu without entry %llu, committed in term %llu",
+		sim_fail(sim, 7, "node %u leads term %llu without entry %llu, committed in term %llu",
 				 node->id, ULL(node->status.term), ULL(i), ULL(committed->by_term));
 }
 
 /* Invariant 14: a leader is a voter, or was one until a configuration that may still be undone. */
 static void
-check_leader_votes(Lab *lab, Node *node)
+check_leader_votes(Sim *sim, Node *node)
 {
 	const RaftConfig *config = node->status.config;
 	uint8_t		flags = 0;
@@ -418,12 +418,12 @@ check_leader_votes(Lab *lab, Node *node)
 		if (config->members[i].id == node->id)
 			flags = config->members[i].flags;
 	if ((flags & RAFT_MEMBER_VOTES) == 0 && config->index <= node->before.commit)
-		lab_fail(lab, 14, "node %u leads term %llu without being a voter", node->id, ULL(node->status.term));
+		sim_fail(sim, 14, "node %u leads term %llu without being a voter", node->id, ULL(node->status.term));
 }
 
 /* Invariant 13. */
 static void
-check_progress(Lab *lab, Node *node)
+check_progress(Sim *sim, Node *node)
 {
 	const RaftStatus *status = &node->status;
 
@@ -432,8 +432,8 @@ check_progress(Lab *lab, Node *node)
 		const RaftPeerStatus *peer = &status->peers[i];
 
 		if (peer->match >= peer->next || peer->next > status->last + 1 ||
-			peer->inflight > lab->settings.core.max_inflight)
-			lab_fail(lab, 13, "leader %u about node %u: match %llu, next %llu, last %llu, %u in flight",
+			peer->inflight > sim->settings.core.max_inflight)
+			sim_fail(sim, 13, "leader %u about node %u: match %llu, next %llu, last %llu, %u in flight",
 					 node->id, peer->id, ULL(peer->match), ULL(peer->next), ULL(status->last),
 					 peer->inflight);
 	}
@@ -441,27 +441,27 @@ check_progress(Lab *lab, Node *node)
 
 /* Invariant 11, and that the core and the host have the same log. */
 static void
-check_positions(Lab *lab, Node *node)
+check_positions(Sim *sim, Node *node)
 {
 	const RaftStatus *status = &node->status;
 	const SimLog *log = &node->log;
 	const SimLog *image = &node->disk.log;
 	RaftIndex	bound = status->commit < status->durable ? status->commit : status->durable;
 
-	lab_check(lab, status->last == log->last && status->first == log->first &&
+	sim_check(sim, status->last == log->last && status->first == log->first &&
 			  raft_core_term_at(node->core, log->last) == simlog_term(log, log->last),
 			  "node %u: the core's log is %llu..%llu, the host's %llu..%llu", node->id,
 			  ULL(status->first), ULL(status->last), ULL(log->first), ULL(log->last));
 	if (status->first - 1 > status->applied || status->applied > node->told_visible ||
 		node->told_visible > bound || bound > status->last || status->commit > status->last ||
 		status->durable > status->last || status->verified > status->last)
-		lab_fail(lab, 11, "node %u: first %llu, applied %llu, visible %llu, commit %llu, "
+		sim_fail(sim, 11, "node %u: first %llu, applied %llu, visible %llu, commit %llu, "
 				 "durable %llu, last %llu", node->id, ULL(status->first), ULL(status->applied),
 				 ULL(node->told_visible), ULL(status->commit), ULL(status->durable), ULL(status->last));
 	if (status->durable >= log->first &&
 		(status->durable > image->last ||
 		 simlog_at(image, status->durable)->chain != simlog_at(log, status->durable)->chain))
-		lab_fail(lab, 11, "node %u considers %llu durable, but its disk has another entry or none",
+		sim_fail(sim, 11, "node %u considers %llu durable, but its disk has another entry or none",
 				 node->id, ULL(status->durable));
 }
 
@@ -470,15 +470,15 @@ check_positions(Lab *lab, Node *node)
  * An older one, elected by late votes, cannot commit anything.
  */
 static void
-check_leases(Lab *lab, const Node *node)
+check_leases(Sim *sim, const Node *node)
 {
-	for (uint32_t i = 1; i <= lab->n; i++)
+	for (uint32_t i = 1; i <= sim->n; i++)
 	{
-		const Node *other = &lab->nodes[i];
+		const Node *other = &sim->nodes[i];
 
-		if (other->up && other->status.term < node->status.term && other->status.lease_until > node_clock(lab, other))
-			lab_fail(lab, 18, "node %u leads term %llu, and node %u has a lease for %llu us more", node->id,
-					 ULL(node->status.term), i, ULL(other->status.lease_until - node_clock(lab, other)));
+		if (other->up && other->status.term < node->status.term && other->status.lease_until > node_clock(sim, other))
+			sim_fail(sim, 18, "node %u leads term %llu, and node %u has a lease for %llu us more", node->id,
+					 ULL(node->status.term), i, ULL(other->status.lease_until - node_clock(sim, other)));
 	}
 }
 
@@ -487,7 +487,7 @@ check_leases(Lab *lab, const Node *node)
  * committed entries.  A message may reveal that, and then the node may die at once.
  */
 void
-invariants_leader(Lab *lab, Node *node)
+invariants_leader(Sim *sim, Node *node)
 {
 	const RaftStatus *before = &node->before;
 	const RaftStatus *status = &node->status;
@@ -496,35 +496,35 @@ invariants_leader(Lab *lab, Node *node)
 		return;
 	if (before->role != RAFT_LEADER || before->term != status->term)
 	{
-		history_leader(lab, node, status->term);
-		check_leader_completeness(lab, node);
-		check_leader_votes(lab, node);
-		check_leases(lab, node);
+		history_leader(sim, node, status->term);
+		check_leader_completeness(sim, node);
+		check_leader_votes(sim, node);
+		check_leases(sim, node);
 	}
-	if (status->commit > lab->history.commit)
+	if (status->commit > sim->history.commit)
 	{
-		check_commit_quorum(lab, node, status->commit);
-		for (RaftIndex i = lab->history.commit + 1; i <= status->commit; i++)
-			history_commit(lab, node, i, simlog_at(&node->log, i));
+		check_commit_quorum(sim, node, status->commit);
+		for (RaftIndex i = sim->history.commit + 1; i <= status->commit; i++)
+			history_commit(sim, node, i, simlog_at(&node->log, i));
 	}
 }
 
 /* Invariants 2, 3, 11, 13, after each step. */
 void
-invariants_after_step(Lab *lab, Node *node)
+invariants_after_step(Sim *sim, Node *node)
 {
 	const RaftStatus *before = &node->before;
 	const RaftStatus *status = &node->status;
 
 	if (status->term < before->term || status->commit < before->commit ||
 		status->applied < before->applied)
-		lab_fail(lab, 3, "node %u: term %llu to %llu, commit %llu to %llu, applied %llu to %llu",
+		sim_fail(sim, 3, "node %u: term %llu to %llu, commit %llu to %llu, applied %llu to %llu",
 				 node->id, ULL(before->term), ULL(status->term), ULL(before->commit),
 				 ULL(status->commit), ULL(before->applied), ULL(status->applied));
 	if (status->term == before->term && before->vote != 0 && status->vote != before->vote)
-		lab_fail(lab, 2, "node %u: vote %u becomes %u in term %llu", node->id, before->vote,
+		sim_fail(sim, 2, "node %u: vote %u becomes %u in term %llu", node->id, before->vote,
 				 status->vote, ULL(status->term));
 	if (status->role == RAFT_LEADER)
-		check_progress(lab, node);
-	check_positions(lab, node);
+		check_progress(sim, node);
+	check_positions(sim, node);
 }

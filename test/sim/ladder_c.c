@@ -10,83 +10,83 @@
  */
 #include <string.h>
 
-#include "lab.h"
+#include "sim.h"
 
 #define RETRY		true
 #define ROUNDS		1000		/* rounds of figure 8 */
 #define LONG_FROM	200			/* replies are seconds late from this round on */
 
 static uint64_t
-one(Lab *lab, uint64_t number, uint32_t n)
+one(Sim *sim, uint64_t number, uint32_t n)
 {
-	return cluster_one(lab, cluster_number(number), n, RETRY);
+	return cluster_one(sim, cluster_number(number), n, RETRY);
 }
 
 static RaftNodeId
-random_server(Lab *lab)
+random_server(Sim *sim)
 {
-	return (RaftNodeId) rng_between(&lab->rng_test, 1, lab->n);
+	return (RaftNodeId) rng_between(&sim->rng_test, 1, sim->n);
 }
 
 static void
-crash_nth(Lab *lab, RaftNodeId node, uint32_t distance)
+crash_nth(Sim *sim, RaftNodeId node, uint32_t distance)
 {
-	cluster_crash(lab, cluster_nth(lab, node, distance));
+	cluster_crash(sim, cluster_nth(sim, node, distance));
 }
 
 static void
-restart_nth(Lab *lab, RaftNodeId node, uint32_t distance)
+restart_nth(Sim *sim, RaftNodeId node, uint32_t distance)
 {
-	cluster_restart(lab, cluster_nth(lab, node, distance));
+	cluster_restart(sim, cluster_nth(sim, node, distance));
 }
 
 /* Starts all servers that are down, and connects all. */
 static void
-heal_all(Lab *lab)
+heal_all(Sim *sim)
 {
-	for (RaftNodeId i = 1; i <= lab->n; i++)
-		if (!lab->nodes[i].up)
-			node_start(lab, &lab->nodes[i]);
-	for (RaftNodeId i = 1; i <= lab->n; i++)
-		cluster_connect(lab, i);
+	for (RaftNodeId i = 1; i <= sim->n; i++)
+		if (!sim->nodes[i].up)
+			node_start(sim, &sim->nodes[i]);
+	for (RaftNodeId i = 1; i <= sim->n; i++)
+		cluster_connect(sim, i);
 }
 
 /* ---------------------------------------------------------- persistence */
 
 /* All servers crash, or the leader, or a follower.  Each returns with its log. */
 static void
-persist1(Lab *lab)
+persist1(Sim *sim)
 {
 	RaftNodeId	server;
 
-	one(lab, 11, 3);
-	for (RaftNodeId i = 1; i <= lab->n; i++)
-		cluster_crash(lab, i);
-	for (RaftNodeId i = 1; i <= lab->n; i++)
-		cluster_restart(lab, i);
-	one(lab, 12, 3);
+	one(sim, 11, 3);
+	for (RaftNodeId i = 1; i <= sim->n; i++)
+		cluster_crash(sim, i);
+	for (RaftNodeId i = 1; i <= sim->n; i++)
+		cluster_restart(sim, i);
+	one(sim, 12, 3);
 
-	server = cluster_one_leader(lab);
-	cluster_crash(lab, server);
-	cluster_restart(lab, server);
-	one(lab, 13, 3);
+	server = cluster_one_leader(sim);
+	cluster_crash(sim, server);
+	cluster_restart(sim, server);
+	one(sim, 13, 3);
 
-	server = cluster_one_leader(lab);
-	cluster_crash(lab, server);
-	one(lab, 14, 2);
-	cluster_restart(lab, server);
-	cluster_wait(lab, 4, 3, 0, NULL);
+	server = cluster_one_leader(sim);
+	cluster_crash(sim, server);
+	one(sim, 14, 2);
+	cluster_restart(sim, server);
+	cluster_wait(sim, 4, 3, 0, NULL);
 
-	server = cluster_nth(lab, cluster_one_leader(lab), 1);
-	cluster_crash(lab, server);
-	one(lab, 15, 2);
-	cluster_restart(lab, server);
-	one(lab, 16, 3);
+	server = cluster_nth(sim, cluster_one_leader(sim), 1);
+	cluster_crash(sim, server);
+	one(sim, 15, 2);
+	cluster_restart(sim, server);
+	one(sim, 16, 3);
 }
 
 /* Different majorities, which have one server in common, take turns. */
 static void
-persist2(Lab *lab)
+persist2(Sim *sim)
 {
 	uint64_t	number = 10;
 
@@ -94,56 +94,56 @@ persist2(Lab *lab)
 	{
 		RaftNodeId	leader;
 
-		one(lab, ++number, 5);
-		leader = cluster_one_leader(lab);
-		crash_nth(lab, leader, 1);
-		crash_nth(lab, leader, 2);
-		one(lab, ++number, 3);
+		one(sim, ++number, 5);
+		leader = cluster_one_leader(sim);
+		crash_nth(sim, leader, 1);
+		crash_nth(sim, leader, 2);
+		one(sim, ++number, 3);
 
-		cluster_crash(lab, leader);
-		crash_nth(lab, leader, 3);
-		crash_nth(lab, leader, 4);
-		restart_nth(lab, leader, 1);
-		restart_nth(lab, leader, 2);
-		cluster_sleep(lab, T);
-		restart_nth(lab, leader, 3);
-		one(lab, ++number, 3);
+		cluster_crash(sim, leader);
+		crash_nth(sim, leader, 3);
+		crash_nth(sim, leader, 4);
+		restart_nth(sim, leader, 1);
+		restart_nth(sim, leader, 2);
+		cluster_sleep(sim, T);
+		restart_nth(sim, leader, 3);
+		one(sim, ++number, 3);
 
-		restart_nth(lab, leader, 4);
-		cluster_restart(lab, leader);
+		restart_nth(sim, leader, 4);
+		cluster_restart(sim, leader);
 	}
-	one(lab, 1000, 5);
+	one(sim, 1000, 5);
 }
 
 /* A leader and a follower crash, and the leader returns together with a server that was disconnected. */
 static void
-persist3(Lab *lab)
+persist3(Sim *sim)
 {
 	RaftNodeId	leader;
 
-	one(lab, 101, 3);
-	leader = cluster_one_leader(lab);
-	cluster_disconnect(lab, cluster_nth(lab, leader, 2));
-	one(lab, 102, 2);
+	one(sim, 101, 3);
+	leader = cluster_one_leader(sim);
+	cluster_disconnect(sim, cluster_nth(sim, leader, 2));
+	one(sim, 102, 2);
 
-	cluster_crash(lab, leader);
-	crash_nth(lab, leader, 1);
-	cluster_connect(lab, cluster_nth(lab, leader, 2));
-	cluster_restart(lab, leader);
-	one(lab, 103, 2);
-	restart_nth(lab, leader, 1);
-	one(lab, 104, 3);
+	cluster_crash(sim, leader);
+	crash_nth(sim, leader, 1);
+	cluster_connect(sim, cluster_nth(sim, leader, 2));
+	cluster_restart(sim, leader);
+	one(sim, 103, 2);
+	restart_nth(sim, leader, 1);
+	one(sim, 104, 3);
 }
 
 /* ------------------------------------------------------------- figure 8 */
 
 /* Usually shorter than the way of a message, sometimes long enough for an election. */
 static void
-figure8_pause(Lab *lab)
+figure8_pause(Sim *sim)
 {
-	Rng		   *rng = &lab->rng_test;
+	Rng		   *rng = &sim->rng_test;
 
-	cluster_sleep(lab, rng_percent(rng, 10) ? rng_below(rng, 500) * MS : rng_below(rng, 13) * MS);
+	cluster_sleep(sim, rng_percent(rng, 10) ? rng_below(rng, 500) * MS : rng_below(rng, 13) * MS);
 }
 
 /*
@@ -151,79 +151,79 @@ figure8_pause(Lab *lab)
  * that logs end in entries of many terms that only few servers have.
  */
 static void
-figure8(Lab *lab)
+figure8(Sim *sim)
 {
-	uint32_t	up = lab->n;
+	uint32_t	up = sim->n;
 
-	one(lab, rng_next(&lab->rng_test), 1);
+	one(sim, rng_next(&sim->rng_test), 1);
 	for (int i = 0; i < ROUNDS; i++)
 	{
 		RaftNodeId	leader = 0;
 
-		for (RaftNodeId k = 1; k <= lab->n; k++)
-			if (lab->nodes[k].up &&
-				cluster_start(lab, k, cluster_number(rng_next(&lab->rng_test))).leader)
+		for (RaftNodeId k = 1; k <= sim->n; k++)
+			if (sim->nodes[k].up &&
+				cluster_start(sim, k, cluster_number(rng_next(&sim->rng_test))).leader)
 				leader = k;
-		figure8_pause(lab);
+		figure8_pause(sim);
 		if (leader != 0)
 		{
-			cluster_crash(lab, leader);
+			cluster_crash(sim, leader);
 			up--;
 		}
 		if (up < 3)
 		{
-			RaftNodeId	server = random_server(lab);
+			RaftNodeId	server = random_server(sim);
 
-			if (!lab->nodes[server].up)
+			if (!sim->nodes[server].up)
 			{
-				cluster_restart(lab, server);
+				cluster_restart(sim, server);
 				up++;
 			}
 		}
 	}
-	heal_all(lab);
-	one(lab, rng_next(&lab->rng_test), 5);
+	heal_all(sim);
+	one(sim, rng_next(&sim->rng_test), 5);
 }
 
 /* The same with servers that are cut off, and a network that loses and delays messages. */
 static void
-figure8_unreliable(Lab *lab)
+figure8_unreliable(Sim *sim)
 {
-	Rng		   *rng = &lab->rng_test;
-	uint32_t	connected = lab->n;
+	Rng		   *rng = &sim->rng_test;
+	uint32_t	connected = sim->n;
 
-	lab->network.unreliable = true;
-	one(lab, rng_next(rng), 1);
+	sim->network.unreliable = true;
+	one(sim, rng_next(rng), 1);
 	for (int i = 0; i < ROUNDS; i++)
 	{
 		RaftNodeId	leader = 0;
 
 		if (i == LONG_FROM)
-			lab->network.long_reordering = true;
-		for (RaftNodeId k = 1; k <= lab->n; k++)
-			if (cluster_start(lab, k, cluster_number(rng_next(rng))).leader &&
-				lab->nodes[k].connected)
+			sim->network.long_reordering = true;
+		for (RaftNodeId k = 1; k <= sim->n; k++)
+			if (cluster_start(sim, k, cluster_number(rng_next(rng))).leader &&
+				sim->nodes[k].connected)
 				leader = k;
-		figure8_pause(lab);
+		figure8_pause(sim);
 		if (leader != 0 && rng_percent(rng, 50))
 		{
-			cluster_disconnect(lab, leader);
+			cluster_disconnect(sim, leader);
 			connected--;
 		}
 		if (connected < 3)
 		{
-			RaftNodeId	server = random_server(lab);
+			RaftNodeId	server = random_server(sim);
 
-			if (!lab->nodes[server].connected)
+			if (!sim->nodes[server].connected)
 			{
-				cluster_connect(lab, server);
+				cluster_connect(sim, server);
 				connected++;
 			}
 		}
 	}
-	for (RaftNodeId i = 1; i <= lab->n; i++)
-		cluster_connect(lab, i);
-	one(lab, rng_next(rng), 5);
+	for (RaftNodeId i = 1; i <= sim->n; i++)
+		cluster_connect(sim, i);
+	one(sim, rng_next(rng), 5);
 }
 
 /* ------------------------------------------------------ unreliable agree */
@@ -240,35 +240,35 @@ typedef struct Agreement
 
 /* Checks a command, and proposes it again if it was lost. */
 static void
-pursue(Lab *lab, Agreement *agreement)
+pursue(Sim *sim, Agreement *agreement)
 {
 	Command		there;
 
 	if (agreement->reached)
 		return;
-	if (agreement->number != 0 && cluster_committed(lab, agreement->number, &there) >= 1 &&
+	if (agreement->number != 0 && cluster_committed(sim, agreement->number, &there) >= 1 &&
 		there.size == agreement->command.size &&
 		memcmp(there.data, agreement->command.data, there.size) == 0)
 	{
 		agreement->reached = true;
 		return;
 	}
-	lab_check(lab, lab->now < agreement->begun + 10 * T, "no agreement within 10 s");
-	if (agreement->number != 0 && lab->now < agreement->offered + 2 * T)
+	sim_check(sim, sim->now < agreement->begun + 10 * T, "no agreement within 10 s");
+	if (agreement->number != 0 && sim->now < agreement->offered + 2 * T)
 		return;
-	agreement->number = cluster_start_anywhere(lab, agreement->command);
-	agreement->offered = lab->now;
+	agreement->number = cluster_start_anywhere(sim, agreement->command);
+	agreement->offered = sim->now;
 }
 
 /* Commits many commands at the same time, while messages are lost. */
 static void
-unreliable_agree(Lab *lab)
+unreliable_agree(Sim *sim)
 {
 	Agreement	agreements[49 * 5] = {0};
 	size_t		n = 0,
 				reached = 0;
 
-	lab->network.unreliable = true;
+	sim->network.unreliable = true;
 	for (uint64_t i = 1; reached < lengthof(agreements); i++)
 	{
 		Agreement  *own = NULL;
@@ -277,7 +277,7 @@ unreliable_agree(Lab *lab)
 		{
 			own = &agreements[n++];
 			own->command = cluster_number(k < 4 ? 100 * i + k : i);
-			own->begun = lab->now;
+			own->begun = sim->now;
 		}
 
 		/* propose the next five when the last of these is committed */
@@ -286,14 +286,14 @@ unreliable_agree(Lab *lab)
 			reached = 0;
 			for (size_t k = 0; k < n; k++)
 			{
-				pursue(lab, &agreements[k]);
+				pursue(sim, &agreements[k]);
 				reached += agreements[k].reached;
 			}
-			cluster_sleep(lab, 20 * MS);
+			cluster_sleep(sim, 20 * MS);
 		} while (own != NULL ? !own->reached : reached < n);
 	}
-	lab->network.unreliable = false;
-	one(lab, 100, 5);
+	sim->network.unreliable = false;
+	one(sim, 100, 5);
 }
 
 /* ---------------------------------------------------------------- churn */
@@ -341,50 +341,50 @@ is_number(Command command, uint64_t number)
 }
 
 static void
-churn_offer(Lab *lab, ChurnClient *client, uint64_t me)
+churn_offer(Sim *sim, ChurnClient *client, uint64_t me)
 {
-	client->x = rng_next(&lab->rng_test);
+	client->x = rng_next(&sim->rng_test);
 	client->looks = 0;
-	for (RaftNodeId i = 1; i <= lab->n; i++)
+	for (RaftNodeId i = 1; i <= sim->n; i++)
 	{
-		Started		started = cluster_start(lab, i, cluster_number(client->x));
+		Started		started = cluster_start(sim, i, cluster_number(client->x));
 
 		if (started.leader)
 			client->number = started.command;
 	}
 	if (client->number == 0)
-		client->wake = lab->now + (79 + 17 * me) * MS;
+		client->wake = sim->now + (79 + 17 * me) * MS;
 }
 
 static void
-churn_client(Lab *lab, Churn *churn, uint64_t me)
+churn_client(Sim *sim, Churn *churn, uint64_t me)
 {
 	static const RaftTime pauses[CHURN_LOOKS] = {10 * MS, 20 * MS, 50 * MS, 100 * MS, 200 * MS};
 	ChurnClient *client = &churn->clients[me];
 	Command		there;
 
 	if (client->number == 0)
-		churn_offer(lab, client, me);
+		churn_offer(sim, client, me);
 	if (client->number == 0)
 		return;
-	if (cluster_committed(lab, client->number, &there) > 0)
+	if (cluster_committed(sim, client->number, &there) > 0)
 	{
 		if (is_number(there, client->x))
 			remember(churn, client->x);
 		client->number = 0;
-		client->wake = lab->now + 1;
+		client->wake = sim->now + 1;
 	}
 	else if (client->looks == CHURN_LOOKS)
 		client->number = 0;
 	else
-		client->wake = lab->now + pauses[client->looks++];
+		client->wake = sim->now + pauses[client->looks++];
 }
 
 /* Lets time pass while the clients work. */
 static void
-churn_sleep(Lab *lab, Churn *churn, RaftTime duration)
+churn_sleep(Sim *sim, Churn *churn, RaftTime duration)
 {
-	RaftTime	until = lab->now + duration;
+	RaftTime	until = sim->now + duration;
 
 	for (;;)
 	{
@@ -395,16 +395,16 @@ churn_sleep(Lab *lab, Churn *churn, RaftTime duration)
 				next = i;
 		if (churn->clients[next].wake >= until)
 			break;
-		if (churn->clients[next].wake > lab->now)
-			cluster_sleep(lab, churn->clients[next].wake - lab->now);
-		churn_client(lab, churn, next);
+		if (churn->clients[next].wake > sim->now)
+			cluster_sleep(sim, churn->clients[next].wake - sim->now);
+		churn_client(sim, churn, next);
 	}
-	cluster_sleep(lab, until - lab->now);
+	cluster_sleep(sim, until - sim->now);
 }
 
 /* Every remembered command must be in every log. */
 static void
-check_remembered(Lab *lab, const Churn *churn, uint64_t last)
+check_remembered(Sim *sim, const Churn *churn, uint64_t last)
 {
 	bool	   *found = run_alloc(churn->n + 1);
 
@@ -412,59 +412,59 @@ check_remembered(Lab *lab, const Churn *churn, uint64_t last)
 	{
 		Command		there;
 
-		cluster_wait(lab, i, lab->n, 0, &there);
+		cluster_wait(sim, i, sim->n, 0, &there);
 		for (size_t k = 0; k < churn->n; k++)
 			found[k] = found[k] || is_number(there, churn->remembered[k]);
 	}
 	for (size_t k = 0; k < churn->n; k++)
 		if (!found[k])
-			lab_fail(lab, 17, "a command that a client saw applied is lost");
+			sim_fail(sim, 17, "a command that a client saw applied is lost");
 }
 
 static void
-churn(Lab *lab, bool unreliable)
+churn(Sim *sim, bool unreliable)
 {
-	Rng		   *rng = &lab->rng_test;
+	Rng		   *rng = &sim->rng_test;
 	Churn		churn = {0};
 
-	lab->network.unreliable = unreliable;
+	sim->network.unreliable = unreliable;
 	for (int i = 0; i < 20; i++)
 	{
 		RaftNodeId	server;
 
 		if (rng_percent(rng, 20))
-			cluster_disconnect(lab, random_server(lab));
+			cluster_disconnect(sim, random_server(sim));
 		if (rng_percent(rng, 50))
 		{
-			server = random_server(lab);
-			if (!lab->nodes[server].up)
-				node_start(lab, &lab->nodes[server]);
-			cluster_connect(lab, server);
+			server = random_server(sim);
+			if (!sim->nodes[server].up)
+				node_start(sim, &sim->nodes[server]);
+			cluster_connect(sim, server);
 		}
 		if (rng_percent(rng, 20))
-			cluster_crash(lab, random_server(lab));
-		churn_sleep(lab, &churn, 700 * MS);
+			cluster_crash(sim, random_server(sim));
+		churn_sleep(sim, &churn, 700 * MS);
 	}
-	churn_sleep(lab, &churn, T);
-	lab->network.unreliable = false;
-	heal_all(lab);
-	cluster_sleep(lab, T);
-	check_remembered(lab, &churn, one(lab, rng_next(rng), 5));
+	churn_sleep(sim, &churn, T);
+	sim->network.unreliable = false;
+	heal_all(sim);
+	cluster_sleep(sim, T);
+	check_remembered(sim, &churn, one(sim, rng_next(rng), 5));
 }
 
 static void
-reliable_churn(Lab *lab)
+reliable_churn(Sim *sim)
 {
-	churn(lab, false);
+	churn(sim, false);
 }
 
 static void
-unreliable_churn(Lab *lab)
+unreliable_churn(Sim *sim)
 {
-	churn(lab, true);
+	churn(sim, true);
 }
 
-const LabTest ladder_c_tests[] = {
+const SimTest ladder_c_tests[] = {
 	{"persist1", "C", 3, 0, persist1},
 	{"persist2", "C", 5, 0, persist2},
 	{"persist3", "C", 3, 0, persist3},

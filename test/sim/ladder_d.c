@@ -6,7 +6,7 @@
  *
  *-------------------------------------------------------------------------
  */
-#include "lab.h"
+#include "sim.h"
 
 #define RETRY		true
 #define INTERVAL	10			/* number of entries between two such points */
@@ -26,156 +26,156 @@ typedef enum Fault
 
 /* Drops entries after every INTERVAL of them, even if a member lacks them. */
 static void
-begin(Lab *lab, bool unreliable)
+begin(Sim *sim, bool unreliable)
 {
-	lab->settings.compact = true;
-	lab->settings.compact_to_tip = true;
-	lab->settings.keep_for_all = false;
-	lab->settings.compact_interval = INTERVAL;
-	lab->network.unreliable = unreliable;
+	sim->settings.compact = true;
+	sim->settings.compact_to_tip = true;
+	sim->settings.keep_for_all = false;
+	sim->settings.compact_interval = INTERVAL;
+	sim->network.unreliable = unreliable;
 }
 
 static uint64_t
-one(Lab *lab, uint32_t n)
+one(Sim *sim, uint32_t n)
 {
-	return cluster_one(lab, cluster_number(rng_next(&lab->rng_test)), n, RETRY);
+	return cluster_one(sim, cluster_number(rng_next(&sim->rng_test)), n, RETRY);
 }
 
 static void
-break_server(Lab *lab, RaftNodeId server, Fault fault)
+break_server(Sim *sim, RaftNodeId server, Fault fault)
 {
 	if (fault == CRASH)
-		cluster_crash(lab, server);
+		cluster_crash(sim, server);
 	else if (fault == DISCONNECT)
-		cluster_disconnect(lab, server);
+		cluster_disconnect(sim, server);
 }
 
 static void
-heal_server(Lab *lab, RaftNodeId server, Fault fault)
+heal_server(Sim *sim, RaftNodeId server, Fault fault)
 {
 	if (fault == CRASH)
-		cluster_restart(lab, server);
+		cluster_restart(sim, server);
 	else if (fault == DISCONNECT)
-		cluster_connect(lab, server);
+		cluster_connect(sim, server);
 }
 
 static void
-check_log_sizes(Lab *lab)
+check_log_sizes(Sim *sim)
 {
-	for (RaftNodeId i = 1; i <= lab->n; i++)
-		lab_check(lab, node_log_bytes(&lab->nodes[i]) < MAX_LOG_BYTES, "the log of node %u has %llu bytes", i,
-				  (unsigned long long) node_log_bytes(&lab->nodes[i]));
+	for (RaftNodeId i = 1; i <= sim->n; i++)
+		sim_check(sim, node_log_bytes(&sim->nodes[i]) < MAX_LOG_BYTES, "the log of node %u has %llu bytes", i,
+				  (unsigned long long) node_log_bytes(&sim->nodes[i]));
 }
 
 /* A server is absent until the entries that it lacks are dropped.  Every third time it is the leader. */
 static void
-snapshots(Lab *lab, Fault fault, bool unreliable)
+snapshots(Sim *sim, Fault fault, bool unreliable)
 {
 	RaftNodeId	leader;
 
-	begin(lab, unreliable);
-	one(lab, 3);
-	leader = cluster_one_leader(lab);
+	begin(sim, unreliable);
+	one(sim, 3);
+	leader = cluster_one_leader(sim);
 	for (int i = 0; i < 30; i++)
 	{
-		RaftNodeId	victim = cluster_nth(lab, leader, 1);
+		RaftNodeId	victim = cluster_nth(sim, leader, 1);
 		RaftNodeId	sender = leader;
-		uint64_t	n = INTERVAL / 2 + rng_below(&lab->rng_test, INTERVAL);
+		uint64_t	n = INTERVAL / 2 + rng_below(&sim->rng_test, INTERVAL);
 
 		if (i % 3 == 1)
 		{
 			sender = victim;
 			victim = leader;
 		}
-		break_server(lab, victim, fault);
+		break_server(sim, victim, fault);
 		if (fault != NO_FAULT)
-			one(lab, 2);
+			one(sim, 2);
 		for (uint64_t k = 0; k < n; k++)
-			cluster_start(lab, sender, cluster_number(rng_next(&lab->rng_test)));
-		one(lab, fault == NO_FAULT ? 3 : 2);
-		check_log_sizes(lab);
-		heal_server(lab, victim, fault);
+			cluster_start(sim, sender, cluster_number(rng_next(&sim->rng_test)));
+		one(sim, fault == NO_FAULT ? 3 : 2);
+		check_log_sizes(sim);
+		heal_server(sim, victim, fault);
 		if (fault != NO_FAULT)
 		{
-			one(lab, 3);
-			leader = cluster_one_leader(lab);
+			one(sim, 3);
+			leader = cluster_one_leader(sim);
 		}
 	}
-	lab_check(lab, fault == NO_FAULT || lab->history.installed > 0, "no server needed a snapshot");
+	sim_check(sim, fault == NO_FAULT || sim->history.installed > 0, "no server needed a snapshot");
 }
 
 static void
-snapshot_basic(Lab *lab)
+snapshot_basic(Sim *sim)
 {
-	snapshots(lab, NO_FAULT, false);
+	snapshots(sim, NO_FAULT, false);
 }
 
 static void
-snapshot_install(Lab *lab)
+snapshot_install(Sim *sim)
 {
-	snapshots(lab, DISCONNECT, false);
+	snapshots(sim, DISCONNECT, false);
 }
 
 static void
-snapshot_install_unreliable(Lab *lab)
+snapshot_install_unreliable(Sim *sim)
 {
-	snapshots(lab, DISCONNECT, true);
+	snapshots(sim, DISCONNECT, true);
 }
 
 static void
-snapshot_install_crash(Lab *lab)
+snapshot_install_crash(Sim *sim)
 {
-	snapshots(lab, CRASH, false);
+	snapshots(sim, CRASH, false);
 }
 
 static void
-snapshot_install_unreliable_crash(Lab *lab)
+snapshot_install_unreliable_crash(Sim *sim)
 {
-	snapshots(lab, CRASH, true);
+	snapshots(sim, CRASH, true);
 }
 
 static void
-restart_all(Lab *lab)
+restart_all(Sim *sim)
 {
-	for (RaftNodeId i = 1; i <= lab->n; i++)
-		cluster_crash(lab, i);
-	for (RaftNodeId i = 1; i <= lab->n; i++)
-		cluster_restart(lab, i);
+	for (RaftNodeId i = 1; i <= sim->n; i++)
+		cluster_crash(sim, i);
+	for (RaftNodeId i = 1; i <= sim->n; i++)
+		cluster_restart(sim, i);
 }
 
 /* All servers crash, and continue from where they were. */
 static void
-snapshot_all_crash(Lab *lab)
+snapshot_all_crash(Sim *sim)
 {
-	begin(lab, true);
-	one(lab, 3);
+	begin(sim, true);
+	one(sim, 3);
 	for (int i = 0; i < 5; i++)
 	{
-		uint64_t	n = INTERVAL / 2 + rng_below(&lab->rng_test, INTERVAL);
+		uint64_t	n = INTERVAL / 2 + rng_below(&sim->rng_test, INTERVAL);
 		uint64_t	before = 0;
 
 		for (uint64_t k = 0; k < n; k++)
-			before = one(lab, 3);
-		restart_all(lab);
-		lab_check(lab, one(lab, 3) > before, "command %llu comes again after a restart",
+			before = one(sim, 3);
+		restart_all(sim);
+		sim_check(sim, one(sim, 3) > before, "command %llu comes again after a restart",
 				  (unsigned long long) before);
 	}
 }
 
 /* All servers crash twice: the second start finds the log as the first one has left it. */
 static void
-snapshot_init(Lab *lab)
+snapshot_init(Sim *sim)
 {
-	begin(lab, true);
+	begin(sim, true);
 	for (int i = 0; i < INTERVAL + 2; i++)
-		one(lab, 3);
-	restart_all(lab);
-	one(lab, 3);
-	restart_all(lab);
-	one(lab, 3);
+		one(sim, 3);
+	restart_all(sim);
+	one(sim, 3);
+	restart_all(sim);
+	one(sim, 3);
 }
 
-const LabTest ladder_d_tests[] = {
+const SimTest ladder_d_tests[] = {
 	{"snapshot_basic", "D", 3, 0, snapshot_basic},
 	{"snapshot_install", "D", 3, 0, snapshot_install},
 	{"snapshot_install_unreliable", "D", 3, 0, snapshot_install_unreliable},

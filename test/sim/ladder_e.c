@@ -14,149 +14,149 @@
 
 /* Starts n servers and so many clients that work all the time. */
 static void
-begin(Lab *lab, uint32_t n, uint32_t clients, RaftTime lease)
+begin(Sim *sim, uint32_t n, uint32_t clients, RaftTime lease)
 {
-	cluster_prepare(lab, n);
-	lab->settings.clients = clients;
-	lab->settings.client_pause = 20 * MS;
-	lab->settings.client_timeout = PATIENCE;
-	lab->settings.client_keys = MACHINE_KEYS;
-	lab->settings.client_gives_up_percent = 10;
-	lab->settings.client_index_percent = 100;
-	lab->settings.core.lease = lease;
-	cluster_boot(lab);
-	clients_start(lab);
+	cluster_prepare(sim, n);
+	sim->settings.clients = clients;
+	sim->settings.client_pause = 20 * MS;
+	sim->settings.client_timeout = PATIENCE;
+	sim->settings.client_keys = MACHINE_KEYS;
+	sim->settings.client_gives_up_percent = 10;
+	sim->settings.client_index_percent = 100;
+	sim->settings.core.lease = lease;
+	cluster_boot(sim);
+	clients_start(sim);
 }
 
 static void
-must_write(Lab *lab, RaftNodeId home, uint64_t value)
+must_write(Sim *sim, RaftNodeId home, uint64_t value)
 {
-	lab_check(lab, clients_call(lab, home, OP_WRITE, KEY, value).status == OP_OK, "node %u does not write %llu", home,
+	sim_check(sim, clients_call(sim, home, OP_WRITE, KEY, value).status == OP_OK, "node %u does not write %llu", home,
 			  ULL(value));
 }
 
 static void
-must_read(Lab *lab, RaftNodeId home, uint64_t value)
+must_read(Sim *sim, RaftNodeId home, uint64_t value)
 {
-	Operation	read = clients_call(lab, home, OP_READ, KEY, 0);
+	Operation	read = clients_call(sim, home, OP_READ, KEY, 0);
 
-	lab_check(lab, read.status == OP_OK, "node %u does not read", home);
-	lab_check(lab, read.result == value, "node %u reads %llu, not %llu", home, ULL(read.result), ULL(value));
+	sim_check(sim, read.status == OP_OK, "node %u does not read", home);
+	sim_check(sim, read.result == value, "node %u reads %llu, not %llu", home, ULL(read.result), ULL(value));
 }
 
 /* Servers fail, messages are lost and arrive twice, and clients try again. */
 static void
-exactly_once(Lab *lab)
+exactly_once(Sim *sim)
 {
-	begin(lab, 5, 4, 0);
-	lab->network.unreliable = true;
-	lab->network.duplicate_percent = 20;
+	begin(sim, 5, 4, 0);
+	sim->network.unreliable = true;
+	sim->network.duplicate_percent = 20;
 	for (int i = 0; i < 10; i++)
 	{
-		RaftNodeId	victim = (RaftNodeId) rng_between(&lab->rng_test, 1, lab->n);
+		RaftNodeId	victim = (RaftNodeId) rng_between(&sim->rng_test, 1, sim->n);
 
-		if (rng_percent(&lab->rng_test, 50))
-			cluster_crash(lab, victim);
+		if (rng_percent(&sim->rng_test, 50))
+			cluster_crash(sim, victim);
 		else
-			cluster_disconnect(lab, victim);
-		cluster_sleep(lab, rng_below(&lab->rng_test, T));
-		if (!lab->nodes[victim].up)
-			cluster_restart(lab, victim);
-		cluster_connect(lab, victim);
+			cluster_disconnect(sim, victim);
+		cluster_sleep(sim, rng_below(&sim->rng_test, T));
+		if (!sim->nodes[victim].up)
+			cluster_restart(sim, victim);
+		cluster_connect(sim, victim);
 	}
-	lab->network.unreliable = false;
-	lab->network.duplicate_percent = 0;
-	cluster_one_leader(lab);
-	clients_finish(lab, true);
+	sim->network.unreliable = false;
+	sim->network.duplicate_percent = 0;
+	cluster_one_leader(sim);
+	clients_finish(sim, true);
 }
 
 /* Every server takes commands.  If the leader's log is full, it says so, and the command is not executed later. */
 static void
-forwarded(Lab *lab)
+forwarded(Sim *sim)
 {
 	uint64_t	value = 100;
 	RaftNodeId	leader;
 
-	begin(lab, 3, 0, 0);
-	leader = cluster_one_leader(lab);
-	for (RaftNodeId i = 1; i <= lab->n; i++)
-		must_write(lab, i, ++value);
-	lab_check(lab, lab->history.commands == lab->n, "%llu commands are committed instead of %u",
-			  ULL(lab->history.commands), lab->n);
+	begin(sim, 3, 0, 0);
+	leader = cluster_one_leader(sim);
+	for (RaftNodeId i = 1; i <= sim->n; i++)
+		must_write(sim, i, ++value);
+	sim_check(sim, sim->history.commands == sim->n, "%llu commands are committed instead of %u",
+			  ULL(sim->history.commands), sim->n);
 
-	lab->nodes[leader].log_capacity = 1;
-	lab_check(lab, clients_call(lab, cluster_nth(lab, leader, 1), OP_WRITE, KEY, ++value).status == OP_FAILED,
+	sim->nodes[leader].log_capacity = 1;
+	sim_check(sim, clients_call(sim, cluster_nth(sim, leader, 1), OP_WRITE, KEY, ++value).status == OP_FAILED,
 			  "a full log takes a command, or nobody is told");
-	lab->nodes[leader].log_capacity = 0;
+	sim->nodes[leader].log_capacity = 0;
 
 	/* the leader dies with what it was sent, or before it arrives */
-	lab->nodes[leader].crash_in = rng_between(&lab->rng_test, 1, 8);
-	clients_call(lab, cluster_nth(lab, leader, 1), OP_WRITE, KEY, ++value);
-	cluster_crash(lab, leader);
-	cluster_one_leader(lab);
-	must_write(lab, cluster_nth(lab, leader, 1), ++value);
-	must_write(lab, cluster_nth(lab, leader, 2), ++value);
-	cluster_restart(lab, leader);
-	clients_finish(lab, true);
+	sim->nodes[leader].crash_in = rng_between(&sim->rng_test, 1, 8);
+	clients_call(sim, cluster_nth(sim, leader, 1), OP_WRITE, KEY, ++value);
+	cluster_crash(sim, leader);
+	cluster_one_leader(sim);
+	must_write(sim, cluster_nth(sim, leader, 1), ++value);
+	must_write(sim, cluster_nth(sim, leader, 2), ++value);
+	cluster_restart(sim, leader);
+	clients_finish(sim, true);
 }
 
 /* Every server reads what was written before.  A leader that is cut off reads nothing. */
 static void
-read_index(Lab *lab)
+read_index(Sim *sim)
 {
 	RaftNodeId	leader;
 
-	begin(lab, 3, 0, 0);
+	begin(sim, 3, 0, 0);
 	for (uint64_t value = 101; value <= 105; value++)
 	{
-		leader = cluster_one_leader(lab);
-		must_write(lab, leader, 2 * value);
-		for (RaftNodeId i = 1; i <= lab->n; i++)
-			must_read(lab, i, 2 * value);
+		leader = cluster_one_leader(sim);
+		must_write(sim, leader, 2 * value);
+		for (RaftNodeId i = 1; i <= sim->n; i++)
+			must_read(sim, i, 2 * value);
 
-		cluster_disconnect(lab, leader);
-		lab_check(lab, clients_call(lab, leader, OP_READ, KEY, 0).status != OP_OK, "node %u reads although it is alone", leader);
-		cluster_one_leader(lab);
-		must_write(lab, cluster_nth(lab, leader, 1), 2 * value + 1);
-		cluster_connect(lab, leader);
-		cluster_one_leader(lab);
-		must_read(lab, leader, 2 * value + 1);
+		cluster_disconnect(sim, leader);
+		sim_check(sim, clients_call(sim, leader, OP_READ, KEY, 0).status != OP_OK, "node %u reads although it is alone", leader);
+		cluster_one_leader(sim);
+		must_write(sim, cluster_nth(sim, leader, 1), 2 * value + 1);
+		cluster_connect(sim, leader);
+		cluster_one_leader(sim);
+		must_read(sim, leader, 2 * value + 1);
 	}
-	clients_finish(lab, true);
+	clients_finish(sim, true);
 }
 
 /* While the leader has a lease, reading there costs nothing.  A lease that is over is not used. */
 static void
-lease(Lab *lab)
+lease(Sim *sim)
 {
-	begin(lab, 3, 0, LEASE);
+	begin(sim, 3, 0, LEASE);
 	for (uint64_t value = 101; value <= 105; value++)
 	{
-		RaftNodeId	leader = cluster_one_leader(lab);
+		RaftNodeId	leader = cluster_one_leader(sim);
 		RaftTime	before;
 		Operation	read;
 
-		must_write(lab, leader, 2 * value);
-		cluster_sleep(lab, T / 2);
-		before = lab->now;
-		must_read(lab, leader, 2 * value);
-		lab_check(lab, lab->now <= before + MS, "with a lease, a read takes %llu us", ULL(lab->now - before));
+		must_write(sim, leader, 2 * value);
+		cluster_sleep(sim, T / 2);
+		before = sim->now;
+		must_read(sim, leader, 2 * value);
+		sim_check(sim, sim->now <= before + MS, "with a lease, a read takes %llu us", ULL(sim->now - before));
 
 		/* the process stops, perhaps while it has the lease, and its clients go on; perhaps it is also cut off */
-		lab->nodes[leader].paused_until = lab->now + 3 * T;
+		sim->nodes[leader].paused_until = sim->now + 3 * T;
 		if (value % 2 == 0)
-			cluster_disconnect(lab, leader);
-		cluster_sleep(lab, rng_below(&lab->rng_test, LEASE));
-		clients_call(lab, leader, OP_READ, KEY, 0);
-		cluster_sleep(lab, 2 * T);
-		must_write(lab, cluster_nth(lab, leader, 1), 2 * value + 1);
-		read = clients_call(lab, leader, OP_READ, KEY, 0);
-		lab_check(lab, read.status != OP_OK || read.result == 2 * value + 1, "node %u uses a lease that is over", leader);
-		cluster_connect(lab, leader);
-		cluster_sleep(lab, 2 * T);
-		must_read(lab, leader, 2 * value + 1);
+			cluster_disconnect(sim, leader);
+		cluster_sleep(sim, rng_below(&sim->rng_test, LEASE));
+		clients_call(sim, leader, OP_READ, KEY, 0);
+		cluster_sleep(sim, 2 * T);
+		must_write(sim, cluster_nth(sim, leader, 1), 2 * value + 1);
+		read = clients_call(sim, leader, OP_READ, KEY, 0);
+		sim_check(sim, read.status != OP_OK || read.result == 2 * value + 1, "node %u uses a lease that is over", leader);
+		cluster_connect(sim, leader);
+		cluster_sleep(sim, 2 * T);
+		must_read(sim, leader, 2 * value + 1);
 	}
-	clients_finish(lab, true);
+	clients_finish(sim, true);
 }
 
 /*
@@ -164,27 +164,27 @@ lease(Lab *lab)
  * the leader, asks for its vote.  Invariant 18 must hold.
  */
 static void
-lease_restart(Lab *lab)
+lease_restart(Sim *sim)
 {
-	begin(lab, 3, 0, LEASE);
+	begin(sim, 3, 0, LEASE);
 	for (int i = 0; i < 10; i++)
 	{
-		RaftNodeId	leader = cluster_one_leader(lab);
-		RaftNodeId	other = cluster_nth(lab, leader, 1);
-		Node	   *follower = &lab->nodes[cluster_nth(lab, leader, 2)];
+		RaftNodeId	leader = cluster_one_leader(sim);
+		RaftNodeId	other = cluster_nth(sim, leader, 1);
+		Node	   *follower = &sim->nodes[cluster_nth(sim, leader, 2)];
 
-		lab->network.enabled[leader][other] = lab->network.enabled[other][leader] = false;
-		cluster_sleep(lab, LEASE + rng_below(&lab->rng_test, T));
-		lab->network.enabled[leader][follower->id] = lab->network.enabled[follower->id][leader] = false;
-		node_crash(lab, follower);
-		node_start(lab, follower);
-		cluster_sleep(lab, LEASE);
-		cluster_connect(lab, leader);
+		sim->network.enabled[leader][other] = sim->network.enabled[other][leader] = false;
+		cluster_sleep(sim, LEASE + rng_below(&sim->rng_test, T));
+		sim->network.enabled[leader][follower->id] = sim->network.enabled[follower->id][leader] = false;
+		node_crash(sim, follower);
+		node_start(sim, follower);
+		cluster_sleep(sim, LEASE);
+		cluster_connect(sim, leader);
 	}
-	clients_finish(lab, true);
+	clients_finish(sim, true);
 }
 
-const LabTest ladder_e_tests[] = {
+const SimTest ladder_e_tests[] = {
 	{"exactly_once", "E", 0, 0, exactly_once},
 	{"forwarded", "E", 0, 0, forwarded},
 	{"read_index", "E", 0, 0, read_index},

@@ -31,12 +31,12 @@ reject(Solo *solo, RaftTerm term, RaftIndex last)
  * entries that may be dropped.  The host is told once.
  */
 static void
-lesson_lost_entries_are_noticed(Lab *lab)
+lesson_lost_entries_are_noticed(Sim *sim)
 {
 	const RaftMember members[] = {
 		IS(1, RAFT_MEMBER_VOTER), IS(2, RAFT_MEMBER_VOTER), IS(3, RAFT_MEMBER_VOTER)
 	};
-	Solo		solo = solo_boot(lab, 3, 1, 0, NULL, 0);
+	Solo		solo = solo_boot(sim, 3, 1, 0, NULL, 0);
 	RaftEntry	named = solo_config(0, members, 3, 7);
 	const RaftAction *told;
 	RaftEvent	event = {.type = RAFT_EVENT_PROPOSE};
@@ -45,54 +45,54 @@ lesson_lost_entries_are_noticed(Lab *lab)
 	solo_propose(&solo, 3);
 	solo_durable(&solo);
 	solo_receive(&solo, solo_ack(2, 2, 5));
-	lab_check(lab, solo.status.commit == 5, "not committed");
+	sim_check(sim, solo.status.commit == 5, "not committed");
 
 	/* its absence was not noticed: it rejects a heartbeat, and is asked once more */
 	reject(&solo, 2, 1);
-	lab_check(lab, !solo.status.peers[0].lost, "what may be old is taken for a loss");
+	sim_check(sim, !solo.status.peers[0].lost, "what may be old is taken for a loss");
 	reject(&solo, 2, 1);
 	told = solo_action(&solo, RAFT_ACTION_PEER_LOST);
-	lab_check(lab, told != NULL && told->u.lost.peer == 2 && told->u.lost.confirmed == 5 &&
+	sim_check(sim, told != NULL && told->u.lost.peer == 2 && told->u.lost.confirmed == 5 &&
 			  told->u.lost.agrees == 1, "the host is not told");
-	lab_check(lab, solo.status.peers[0].lost && solo.status.peers[0].match == 5, "it is not marked");
+	sim_check(sim, solo.status.peers[0].lost && solo.status.peers[0].match == 5, "it is not marked");
 	solo_tick(&solo);
 	reject(&solo, 2, 1);
-	lab_check(lab, solo_action(&solo, RAFT_ACTION_PEER_LOST) == NULL, "the host is told twice");
+	sim_check(sim, solo_action(&solo, RAFT_ACTION_PEER_LOST) == NULL, "the host is told twice");
 
 	/* its answers no longer count */
 	solo_propose(&solo, 1);
 	solo_durable(&solo);
-	lab_check(lab, solo_sent(&solo, RAFT_MSG_APPEND, 2) == NULL, "it is sent entries");
+	sim_check(sim, solo_sent(&solo, RAFT_MSG_APPEND, 2) == NULL, "it is sent entries");
 	solo_receive(&solo, solo_ack(2, 2, 6));
-	lab_check(lab, solo.status.commit == 5, "its acknowledgement counts");
+	sim_check(sim, solo.status.commit == 5, "its acknowledgement counts");
 	solo_receive(&solo, solo_ack(3, 2, 6));
-	lab_check(lab, solo.status.commit == 6 && solo.status.floor == 6, "the group stands still without it");
+	sim_check(sim, solo.status.commit == 6 && solo.status.floor == 6, "the group stands still without it");
 
 	/* with a new configuration it starts again */
 	event.u.propose.entries = &named;
 	event.u.propose.n_entries = 1;
 	solo_step(&solo, event);
-	lab_check(lab, !solo.status.peers[0].lost && solo.status.peers[0].match == 0, "it does not begin anew");
+	sim_check(sim, !solo.status.peers[0].lost && solo.status.peers[0].match == 0, "it does not begin anew");
 	reject(&solo, 2, 1);
-	lab_check(lab, solo_sent(&solo, RAFT_MSG_APPEND, 2) != NULL &&
+	sim_check(sim, solo_sent(&solo, RAFT_MSG_APPEND, 2) != NULL &&
 			  solo_must_send(&solo, RAFT_MSG_APPEND, 2)->append.previous == 1, "it is not brought up");
 	solo_durable(&solo);
 	solo_receive(&solo, solo_ack(2, 2, 7));
-	lab_check(lab, solo.status.commit == 7, "its acknowledgement does not count");
+	sim_check(sim, solo.status.commit == 7, "its acknowledgement does not count");
 
 	/* if a connection broke in between, the first answer is proof, and does not count as contact */
 	solo_step(&solo, (RaftEvent) {.type = RAFT_EVENT_PEER_UNREACHABLE, .u.peer = 2});
 	reject(&solo, 2, 1);
-	lab_check(lab, solo_action(&solo, RAFT_ACTION_PEER_LOST) != NULL, "a loss is not noticed");
+	sim_check(sim, solo_action(&solo, RAFT_ACTION_PEER_LOST) != NULL, "a loss is not noticed");
 	solo_hear_only(&solo, solo_ack(2, 2, 1));
-	lab_check(lab, solo.status.role == RAFT_FOLLOWER, "it is a quorum with the leader");
+	sim_check(sim, solo.status.role == RAFT_FOLLOWER, "it is a quorum with the leader");
 }
 
 /* A rejection that arrives after a later answer does not mean a loss. */
 static void
-lesson_late_rejection_is_no_loss(Lab *lab)
+lesson_late_rejection_is_no_loss(Sim *sim)
 {
-	Solo		solo = solo_boot(lab, 3, 1, 0, NULL, 0);
+	Solo		solo = solo_boot(sim, 3, 1, 0, NULL, 0);
 	RaftMessage late = solo_rejection(2, 2, 3, 1, 1);
 
 	solo_become_leader(&solo, 1, 3);
@@ -107,12 +107,12 @@ lesson_late_rejection_is_no_loss(Lab *lab)
 	solo_receive(&solo, solo_ack(2, 2, 4));
 	solo_receive(&solo, late);
 	solo_receive(&solo, late);
-	lab_check(lab, solo_action(&solo, RAFT_ACTION_PEER_LOST) == NULL && !solo.status.peers[0].lost,
+	sim_check(sim, solo_action(&solo, RAFT_ACTION_PEER_LOST) == NULL && !solo.status.peers[0].lost,
 			  "a late rejection is taken for a loss");
-	lab_check(lab, solo.status.peers[0].match == 4, "a late rejection took match back");
+	sim_check(sim, solo.status.peers[0].match == 4, "a late rejection took match back");
 	solo_receive(&solo, solo_ack(2, 2, 4));
 	solo_propose(&solo, 1);
-	lab_check(lab, solo_sent(&solo, RAFT_MSG_APPEND, 2) != NULL, "its answer does not end the asking");
+	sim_check(sim, solo_sent(&solo, RAFT_MSG_APPEND, 2) != NULL, "its answer does not end the asking");
 }
 
 /*
@@ -120,10 +120,10 @@ lesson_late_rejection_is_no_loss(Lab *lab)
  * write of the term.  This lets a host detect an early acknowledgement.
  */
 static void
-lesson_acknowledgement_names_its_write(Lab *lab)
+lesson_acknowledgement_names_its_write(Sim *sim)
 {
 	const RaftTerm terms[] = {5, 5};
-	Solo		solo = solo_boot(lab, 3, 1, 0, NULL, 0);
+	Solo		solo = solo_boot(sim, 3, 1, 0, NULL, 0);
 	const RaftAction *send;
 
 	/* op 1 has the term and entry 2, op 2 has entry 3 */
@@ -131,18 +131,18 @@ lesson_acknowledgement_names_its_write(Lab *lab)
 	solo_receive(&solo, solo_append(5, 2, 5, 1, terms, 1));
 	solo_step(&solo, (RaftEvent) {.type = RAFT_EVENT_WRITE_DURABLE, .u.op = 1});
 	send = solo_action(&solo, RAFT_ACTION_SEND);
-	lab_check(lab, send != NULL && send->u.send.message.accepted.match == 2 && send->u.send.after == 1,
+	sim_check(sim, send != NULL && send->u.send.message.accepted.match == 2 && send->u.send.after == 1,
 			  "entry 2 is not acknowledged after op 1");
 	solo_durable(&solo);
 	send = solo_action(&solo, RAFT_ACTION_SEND);
-	lab_check(lab, send != NULL && send->u.send.message.accepted.match == 3 && send->u.send.after == 2,
+	sim_check(sim, send != NULL && send->u.send.message.accepted.match == 3 && send->u.send.after == 2,
 			  "entry 3 is not acknowledged after op 2");
 
 	/* what was durable at boot depends only on the term, which op 3 contains */
 	solo_receive(&solo, solo_append(6, 3, 5, 1, NULL, 0));
 	solo_durable(&solo);
 	send = solo_action(&solo, RAFT_ACTION_SEND);
-	lab_check(lab, send != NULL && send->u.send.message.accepted.match == 3 && send->u.send.after == 3,
+	sim_check(sim, send != NULL && send->u.send.message.accepted.match == 3 && send->u.send.after == 3,
 			  "a term that is newer than the entries is not named");
 }
 
@@ -152,25 +152,25 @@ lesson_acknowledgement_names_its_write(Lab *lab)
  * because it knows what has been reported as durable.
  */
 static void
-lesson_early_acknowledgement_is_seen_by_the_host(Lab *lab)
+lesson_early_acknowledgement_is_seen_by_the_host(Sim *sim)
 {
 	RaftMutant	present = raft_mutant;
 	jmp_buf		outer;
 	int			stopped;
 
-	cluster_prepare(lab, 3);
-	lab->settings.disk_latency = 0;
-	cluster_boot(lab);
-	cluster_one_leader(lab);
-	memcpy(&outer, &lab->failed, sizeof(outer));
+	cluster_prepare(sim, 3);
+	sim->settings.disk_latency = 0;
+	cluster_boot(sim);
+	cluster_one_leader(sim);
+	memcpy(&outer, &sim->failed, sizeof(outer));
 	raft_mutant = MUTANT_ACK_BEFORE_DURABLE;
-	stopped = setjmp(lab->failed);
+	stopped = setjmp(sim->failed);
 	if (stopped == 0)
-		cluster_one(lab, cluster_number(1), 3, true);
+		cluster_one(sim, cluster_number(1), 3, true);
 	raft_mutant = present;
-	memcpy(&lab->failed, &outer, sizeof(outer));
-	lab_check(lab, stopped != 0 && lab->failure.invariant == 10, "the host does not see it");
-	memset(&lab->failure, 0, sizeof(lab->failure));
+	memcpy(&sim->failed, &outer, sizeof(outer));
+	sim_check(sim, stopped != 0 && sim->failure.invariant == 10, "the host does not see it");
+	memset(&sim->failure, 0, sizeof(sim->failure));
 }
 #endif
 
@@ -179,11 +179,11 @@ lesson_early_acknowledgement_is_seen_by_the_host(Lab *lab)
  * does not campaign.
  */
 static void
-lesson_stuck_disk_costs_leadership(Lab *lab)
+lesson_stuck_disk_costs_leadership(Sim *sim)
 {
 	const RaftTerm terms[] = {2};
-	Solo		leader = solo_boot(lab, 3, 1, 0, NULL, 0);
-	Solo		follower = solo_boot(lab, 3, 2, 0, NULL, 0);
+	Solo		leader = solo_boot(sim, 3, 1, 0, NULL, 0);
+	Solo		follower = solo_boot(sim, 3, 2, 0, NULL, 0);
 	RaftSettings settings = leader.core->settings;
 	RaftEvent	event = {.type = RAFT_EVENT_SETTINGS, .u.settings = &settings};
 	RaftTime	start;
@@ -196,7 +196,7 @@ lesson_stuck_disk_costs_leadership(Lab *lab)
 		solo_receive(&leader, solo_ack(2, 2, 1));
 		solo_receive(&leader, solo_ack(3, 2, 1));
 	}
-	lab_check(lab, leader.status.role == RAFT_LEADER, "a slow disk costs leadership though nobody asked for it");
+	sim_check(sim, leader.status.role == RAFT_LEADER, "a slow disk costs leadership though nobody asked for it");
 
 	settings.disk_timeout = 6 * T;
 	solo_step(&leader, event);
@@ -206,14 +206,14 @@ lesson_stuck_disk_costs_leadership(Lab *lab)
 		solo_receive(&leader, solo_ack(2, 2, 1));
 		solo_receive(&leader, solo_ack(3, 2, 1));
 	}
-	lab_check(lab, leader.status.role == RAFT_FOLLOWER && leader.now == start + 6 * T,
+	sim_check(sim, leader.status.role == RAFT_FOLLOWER && leader.now == start + 6 * T,
 			  "a leader with a stuck disk goes on");
 	for (int i = 0; i < 10; i++)
 		solo_tick(&leader);
-	lab_check(lab, leader.status.role == RAFT_FOLLOWER, "it campaigns");
+	sim_check(sim, leader.status.role == RAFT_FOLLOWER, "it campaigns");
 	solo_durable(&leader);
 	solo_tick(&leader);
-	lab_check(lab, leader.status.role == RAFT_PRECANDIDATE, "it does not campaign though its disk is well");
+	sim_check(sim, leader.status.role == RAFT_PRECANDIDATE, "it does not campaign though its disk is well");
 
 	/* a follower whose second write is more recent than the first */
 	solo_step(&follower, event);
@@ -223,10 +223,10 @@ lesson_stuck_disk_costs_leadership(Lab *lab)
 	solo_step(&follower, (RaftEvent) {.type = RAFT_EVENT_WRITE_DURABLE, .u.op = 1});
 	follower.now += 2 * T;
 	solo_step(&follower, (RaftEvent) {.type = RAFT_EVENT_TICK});
-	lab_check(lab, follower.status.role == RAFT_PRECANDIDATE, "the age of a durable write counts");
+	sim_check(sim, follower.status.role == RAFT_PRECANDIDATE, "the age of a durable write counts");
 	follower.now += 5 * T;
 	solo_step(&follower, (RaftEvent) {.type = RAFT_EVENT_TICK});
-	lab_check(lab, solo_sent(&follower, RAFT_MSG_PREVOTE, 2) == NULL, "a node with a stuck disk campaigns");
+	sim_check(sim, solo_sent(&follower, RAFT_MSG_PREVOTE, 2) == NULL, "a node with a stuck disk campaigns");
 }
 
 /*
@@ -234,19 +234,19 @@ lesson_stuck_disk_costs_leadership(Lab *lab)
  * request again, and heartbeats with their answers.
  */
 static void
-check_traffic(Lab *lab, RaftTime duration, uint64_t taken, const char *what)
+check_traffic(Sim *sim, RaftTime duration, uint64_t taken, const char *what)
 {
-	uint64_t	messages = lab->network.messages;
-	uint64_t	bytes = lab->network.bytes;
+	uint64_t	messages = sim->network.messages;
+	uint64_t	bytes = sim->network.bytes;
 	uint64_t	most;
 
-	cluster_sleep(lab, duration);
-	messages = lab->network.messages - messages;
-	bytes = lab->network.bytes - bytes;
+	cluster_sleep(sim, duration);
+	messages = sim->network.messages - messages;
+	bytes = sim->network.bytes - bytes;
 	/* to each of two peers and back, and some that were in transit */
-	most = 4 * (duration / lab->settings.core.heartbeat_interval + 2);
+	most = 4 * (duration / sim->settings.core.heartbeat_interval + 2);
 	if (messages > most + 4 * taken / 100 || bytes > most * HEARTBEAT_BYTES + 6 * taken)
-		lab_fail(lab, 19, "%s: %llu messages, %llu bytes in %llu ms, which is too much", what,
+		sim_fail(sim, 19, "%s: %llu messages, %llu bytes in %llu ms, which is too much", what,
 				 (unsigned long long) messages, (unsigned long long) bytes,
 				 (unsigned long long) (duration / MS));
 }
@@ -256,67 +256,67 @@ check_traffic(Lab *lab, RaftTime duration, uint64_t taken, const char *what)
  * there are, and does not delay commits.  When it has room, it catches up.
  */
 static void
-lesson_full_follower_costs_little(Lab *lab)
+lesson_full_follower_costs_little(Sim *sim)
 {
-	RaftNodeId	leader = cluster_one_leader(lab);
-	Node	   *full = &lab->nodes[cluster_nth(lab, leader, 1)];
+	RaftNodeId	leader = cluster_one_leader(sim);
+	Node	   *full = &sim->nodes[cluster_nth(sim, leader, 1)];
 	Started		last = {0};
 	RaftIndex	before;
 
-	lab->settings.compact = false;
-	cluster_one(lab, cluster_number(1), 3, true);
+	sim->settings.compact = false;
+	cluster_one(sim, cluster_number(1), 3, true);
 	full->log_capacity = 3000;
 	for (int i = 0; i < 60; i++)
 	{
-		last = cluster_start(lab, leader, cluster_random_command(lab, 500));
-		lab_check(lab, last.leader, "the leader did not take a command");
-		cluster_sleep(lab, 10 * MS);
+		last = cluster_start(sim, leader, cluster_random_command(sim, 500));
+		sim_check(sim, last.leader, "the leader did not take a command");
+		cluster_sleep(sim, 10 * MS);
 	}
-	cluster_wait(lab, last.command, 2, 0, NULL);
-	cluster_sleep(lab, T);
-	check_traffic(lab, 20 * T, 0, "idle with a full follower");
+	cluster_wait(sim, last.command, 2, 0, NULL);
+	cluster_sleep(sim, T);
+	check_traffic(sim, 20 * T, 0, "idle with a full follower");
 
 	before = full->status.last;
 	/* with a little more room at a time, there is a little traffic at a time */
 	for (int i = 0; i < 20; i++)
 	{
 		full->log_capacity += 600;
-		check_traffic(lab, 200 * MS, 2000, "a full follower gets a little room");
+		check_traffic(sim, 200 * MS, 2000, "a full follower gets a little room");
 	}
-	lab_check(lab, full->status.last < last.index && full->status.last > before + 10,
+	sim_check(sim, full->status.last < last.index && full->status.last > before + 10,
 			  "its log ends at %llu", (unsigned long long) full->status.last);
 
 	/* the leader changes, and the next one does not know the follower's room */
-	cluster_disconnect(lab, leader);
-	cluster_sleep(lab, 3 * T);
-	cluster_connect(lab, leader);
-	cluster_sleep(lab, 3 * T);
-	check_traffic(lab, 20 * T, 0, "idle with a full follower and a new leader");
+	cluster_disconnect(sim, leader);
+	cluster_sleep(sim, 3 * T);
+	cluster_connect(sim, leader);
+	cluster_sleep(sim, 3 * T);
+	check_traffic(sim, 20 * T, 0, "idle with a full follower and a new leader");
 	full->log_capacity = 0;
-	cluster_sleep(lab, T);
-	lab_check(lab, full->status.last >= last.index, "a follower with room again does not catch up");
+	cluster_sleep(sim, T);
+	sim_check(sim, full->status.last >= last.index, "a follower with room again does not catch up");
 }
 
 /* The connections to a node that has died break at the other ends. */
 static void
-connections_break(Lab *lab, RaftNodeId dead)
+connections_break(Sim *sim, RaftNodeId dead)
 {
-	for (RaftNodeId i = 1; i <= lab->n; i++)
+	for (RaftNodeId i = 1; i <= sim->n; i++)
 	{
 		RaftEvent	event = {.type = RAFT_EVENT_PEER_UNREACHABLE, .u.peer = dead};
 
 		if (i != dead)
-			node_step(lab, &lab->nodes[i], &event);
-		cluster_sleep(lab, rng_below(&lab->rng_test, 2 * MS));
+			node_step(sim, &sim->nodes[i], &event);
+		cluster_sleep(sim, rng_below(&sim->rng_test, 2 * MS));
 	}
 }
 
 static bool
-another_leads(Lab *lab, void *arg)
+another_leads(Sim *sim, void *arg)
 {
 	(void) arg;
-	for (RaftNodeId i = 1; i <= lab->n; i++)
-		if (lab->nodes[i].up && lab->nodes[i].status.role == RAFT_LEADER)
+	for (RaftNodeId i = 1; i <= sim->n; i++)
+		if (sim->nodes[i].up && sim->nodes[i].status.role == RAFT_LEADER)
 			return true;
 	return false;
 }
@@ -327,34 +327,34 @@ another_leads(Lab *lab, void *arg)
  * If not, it is repeated soon.
  */
 static void
-lesson_killed_leader_is_replaced_soon(Lab *lab)
+lesson_killed_leader_is_replaced_soon(Sim *sim)
 {
 	RaftTime	took[100];
-	RaftSettings *settings = &lab->settings.core;
+	RaftSettings *settings = &sim->settings.core;
 
 	settings->election_timeout = 600 * MS;
-	lab->settings.compact = lab->settings.compact_to_tip = true;	/* otherwise the log would have too many
+	sim->settings.compact = sim->settings.compact_to_tip = true;	/* otherwise the log would have too many
 																	 * terms */
-	for (RaftNodeId i = 1; i <= lab->n; i++)
+	for (RaftNodeId i = 1; i <= sim->n; i++)
 	{
-		lab->nodes[i].disk.latency = 10 * MS;
-		node_settings(lab, &lab->nodes[i]);
+		sim->nodes[i].disk.latency = 10 * MS;
+		node_settings(sim, &sim->nodes[i]);
 	}
 	for (size_t i = 0; i < lengthof(took); i++)
 	{
 		RaftNodeId	leader;
 		RaftTime	start;
 
-		lab_check(lab, cluster_until(lab, 20 * T, MS, another_leads, NULL), "nobody leads");
-		leader = cluster_one_leader(lab);
-		cluster_sleep(lab, 500 * MS + rng_below(&lab->rng_test, 100 * MS));
-		start = lab->now;
-		cluster_crash(lab, leader);
-		connections_break(lab, leader);
-		lab_check(lab, cluster_until(lab, 20 * T, MS, another_leads, NULL), "nobody leads after a crash");
-		took[i] = lab->now - start;
-		cluster_restart(lab, leader);
-		lab->limit = lab->now + LAB_TEST_LIMIT;
+		sim_check(sim, cluster_until(sim, 20 * T, MS, another_leads, NULL), "nobody leads");
+		leader = cluster_one_leader(sim);
+		cluster_sleep(sim, 500 * MS + rng_below(&sim->rng_test, 100 * MS));
+		start = sim->now;
+		cluster_crash(sim, leader);
+		connections_break(sim, leader);
+		sim_check(sim, cluster_until(sim, 20 * T, MS, another_leads, NULL), "nobody leads after a crash");
+		took[i] = sim->now - start;
+		cluster_restart(sim, leader);
+		sim->limit = sim->now + SIM_TEST_LIMIT;
 	}
 	for (size_t i = 1; i < lengthof(took); i++)
 		for (size_t k = i; k > 0 && took[k - 1] > took[k]; k--)
@@ -364,7 +364,7 @@ lesson_killed_leader_is_replaced_soon(Lab *lab)
 			took[k] = took[k - 1];
 			took[k - 1] = moving;
 		}
-	lab_check(lab, took[lengthof(took) / 2] <= 270 * MS && took[lengthof(took) * 95 / 100] <= 400 * MS &&
+	sim_check(sim, took[lengthof(took) / 2] <= 270 * MS && took[lengthof(took) * 95 / 100] <= 400 * MS &&
 			  took[lengthof(took) - 1] <= 800 * MS,
 			  "half of the leaders are replaced within %llu ms, 95 of 100 within %llu, all within %llu",
 			  (unsigned long long) (took[lengthof(took) / 2] / MS),
@@ -372,7 +372,7 @@ lesson_killed_leader_is_replaced_soon(Lab *lab)
 			  (unsigned long long) (took[lengthof(took) - 1] / MS));
 }
 
-const LabTest lesson_fault_tests[] = {
+const SimTest lesson_fault_tests[] = {
 	{"lesson_acknowledgement_names_its_write", "lesson", 0, 1, lesson_acknowledgement_names_its_write},
 #ifdef RAFT_MUTANTS
 	{"lesson_early_acknowledgement_is_seen_by_the_host", "lesson", 0, 5, lesson_early_acknowledgement_is_seen_by_the_host},

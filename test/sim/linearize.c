@@ -403,8 +403,8 @@ toggle(uint64_t set[2], size_t op)
 {
 	uint64_t	number = op + 1;
 
-	set[0] ^= lab_hash(1, &number, sizeof(number));
-	set[1] ^= lab_hash(2, &number, sizeof(number));
+	set[0] ^= sim_hash(1, &number, sizeof(number));
+	set[1] ^= sim_hash(2, &number, sizeof(number));
 }
 
 /*

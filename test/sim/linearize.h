@@ -18,7 +18,7 @@
 #ifndef RAFT_TEST_SIM_LINEARIZE_H
 #define RAFT_TEST_SIM_LINEARIZE_H
 
-#include "lab.h"
+#include "sim.h"
 
 typedef enum OpKind
 {

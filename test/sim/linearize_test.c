@@ -33,18 +33,18 @@
 #define LIST(c, from, to, content) \
 	{.kind = OP_LIST_READ, .status = OP_OK, .client = c, .invoked = from, .returned = to, .list = content}
 
-#define expect(lab, verdict, ...) \
+#define expect(sim, verdict, ...) \
 	do { \
 		const Operation history[] = {__VA_ARGS__}; \
-		expect_verdict((lab), __LINE__, (verdict), history, lengthof(history)); \
+		expect_verdict((sim), __LINE__, (verdict), history, lengthof(history)); \
 	} while (0)
 
 static void
-expect_verdict(Lab *lab, int line, LinearizeVerdict expected, const Operation *history, size_t n)
+expect_verdict(Sim *sim, int line, LinearizeVerdict expected, const Operation *history, size_t n)
 {
 	LinearizeResult result = linearize(history, n);
 
-	lab_check(lab, result.verdict == expected, "line %d: the history is %s: %s", line,
+	sim_check(sim, result.verdict == expected, "line %d: the history is %s: %s", line,
 			  result.verdict == LINEARIZE_LEGAL ? "taken for legal" : "refused", result.what);
 }
 
@@ -62,63 +62,63 @@ list_of(const uint64_t *values, size_t n)
 
 /* Legal histories: an order explains each. */
 static void
-linearize_accepts(Lab *lab)
+linearize_accepts(Sim *sim)
 {
-	expect(lab, LINEARIZE_LEGAL, READ(1, 1, 2, 0), WRITE(1, 3, 4, 7), READ(2, 5, 6, 7));
+	expect(sim, LINEARIZE_LEGAL, READ(1, 1, 2, 0), WRITE(1, 3, 4, 7), READ(2, 5, 6, 7));
 	/* a concurrent read may see either value */
-	expect(lab, LINEARIZE_LEGAL, WRITE(1, 1, 4, 7), READ(2, 2, 3, 0));
-	expect(lab, LINEARIZE_LEGAL, WRITE(1, 1, 4, 7), READ(2, 2, 3, 7));
+	expect(sim, LINEARIZE_LEGAL, WRITE(1, 1, 4, 7), READ(2, 2, 3, 0));
+	expect(sim, LINEARIZE_LEGAL, WRITE(1, 1, 4, 7), READ(2, 2, 3, 7));
 	/* two concurrent writes, in either order */
-	expect(lab, LINEARIZE_LEGAL, WRITE(1, 1, 5, 7), WRITE(2, 2, 4, 8), READ(3, 6, 7, 7));
+	expect(sim, LINEARIZE_LEGAL, WRITE(1, 1, 5, 7), WRITE(2, 2, 4, 8), READ(3, 6, 7, 7));
 	/* a write with an unknown result is seen late, or never */
-	expect(lab, LINEARIZE_LEGAL, MAYBE_WRITE(1, 1, 7), READ(2, 2, 3, 0), READ(2, 4, 5, 7));
-	expect(lab, LINEARIZE_LEGAL, MAYBE_WRITE(1, 1, 7), READ(2, 2, 3, 0), READ(2, 4, 5, 0));
-	expect(lab, LINEARIZE_LEGAL, FAILED_WRITE(1, 1, 7), READ(2, 2, 3, 0));
-	expect(lab, LINEARIZE_LEGAL, WRITE(1, 1, 2, 7), CAS(1, 3, 4, 7, 8, 7), READ(2, 5, 6, 8));
-	expect(lab, LINEARIZE_LEGAL, WRITE(1, 1, 2, 7), CAS(1, 3, 4, 6, 8, 7), READ(2, 5, 6, 7));
-	expect(lab, LINEARIZE_LEGAL, MAYBE_CAS(1, 1, 0, 8), READ(2, 2, 3, 0), READ(2, 4, 5, 8));
+	expect(sim, LINEARIZE_LEGAL, MAYBE_WRITE(1, 1, 7), READ(2, 2, 3, 0), READ(2, 4, 5, 7));
+	expect(sim, LINEARIZE_LEGAL, MAYBE_WRITE(1, 1, 7), READ(2, 2, 3, 0), READ(2, 4, 5, 0));
+	expect(sim, LINEARIZE_LEGAL, FAILED_WRITE(1, 1, 7), READ(2, 2, 3, 0));
+	expect(sim, LINEARIZE_LEGAL, WRITE(1, 1, 2, 7), CAS(1, 3, 4, 7, 8, 7), READ(2, 5, 6, 8));
+	expect(sim, LINEARIZE_LEGAL, WRITE(1, 1, 2, 7), CAS(1, 3, 4, 6, 8, 7), READ(2, 5, 6, 7));
+	expect(sim, LINEARIZE_LEGAL, MAYBE_CAS(1, 1, 0, 8), READ(2, 2, 3, 0), READ(2, 4, 5, 8));
 	/* appends, consecutive and concurrent */
-	expect(lab, LINEARIZE_LEGAL, APPEND(1, 1, 2, 7), APPEND(2, 3, 4, 8), LIST(1, 5, 6, list(7, 8)));
-	expect(lab, LINEARIZE_LEGAL, APPEND(1, 1, 4, 7), APPEND(2, 2, 3, 8), LIST(1, 5, 6, list(8, 7)));
-	expect(lab, LINEARIZE_LEGAL, LIST(2, 1, 4, NULL), APPEND(1, 2, 3, 7));
-	expect(lab, LINEARIZE_LEGAL, MAYBE_APPEND(1, 1, 7), APPEND(2, 2, 3, 8), LIST(2, 4, 5, list(8)),
+	expect(sim, LINEARIZE_LEGAL, APPEND(1, 1, 2, 7), APPEND(2, 3, 4, 8), LIST(1, 5, 6, list(7, 8)));
+	expect(sim, LINEARIZE_LEGAL, APPEND(1, 1, 4, 7), APPEND(2, 2, 3, 8), LIST(1, 5, 6, list(8, 7)));
+	expect(sim, LINEARIZE_LEGAL, LIST(2, 1, 4, NULL), APPEND(1, 2, 3, 7));
+	expect(sim, LINEARIZE_LEGAL, MAYBE_APPEND(1, 1, 7), APPEND(2, 2, 3, 8), LIST(2, 4, 5, list(8)),
 		   LIST(2, 6, 7, list(8, 7)));
 	/* an append that no read has seen */
-	expect(lab, LINEARIZE_LEGAL, LIST(1, 1, 2, NULL), APPEND(2, 3, 4, 8));
+	expect(sim, LINEARIZE_LEGAL, LIST(1, 1, 2, NULL), APPEND(2, 3, 4, 8));
 }
 
 /* Illegal histories: what clients of broken systems have seen. */
 static void
-linearize_refuses(Lab *lab)
+linearize_refuses(Sim *sim)
 {
 	/* a stale read */
-	expect(lab, LINEARIZE_ILLEGAL, WRITE(1, 1, 2, 7), READ(2, 3, 4, 0));
-	expect(lab, LINEARIZE_ILLEGAL, WRITE(1, 1, 6, 7), READ(2, 2, 3, 7), READ(3, 4, 5, 0));
+	expect(sim, LINEARIZE_ILLEGAL, WRITE(1, 1, 2, 7), READ(2, 3, 4, 0));
+	expect(sim, LINEARIZE_ILLEGAL, WRITE(1, 1, 6, 7), READ(2, 2, 3, 7), READ(3, 4, 5, 0));
 	/* a lost write */
-	expect(lab, LINEARIZE_ILLEGAL, WRITE(1, 1, 2, 7), WRITE(1, 3, 4, 8), READ(2, 5, 6, 7));
-	expect(lab, LINEARIZE_ILLEGAL, APPEND(1, 1, 2, 7), APPEND(1, 3, 4, 8), LIST(2, 5, 6, list(7)));
+	expect(sim, LINEARIZE_ILLEGAL, WRITE(1, 1, 2, 7), WRITE(1, 3, 4, 8), READ(2, 5, 6, 7));
+	expect(sim, LINEARIZE_ILLEGAL, APPEND(1, 1, 2, 7), APPEND(1, 3, 4, 8), LIST(2, 5, 6, list(7)));
 	/* an append that was applied twice, and a write that was applied again */
-	expect(lab, LINEARIZE_ILLEGAL, APPEND(1, 1, 2, 7), APPEND(2, 3, 4, 8), LIST(2, 5, 6, list(7, 8, 7)));
-	expect(lab, LINEARIZE_ILLEGAL, WRITE(1, 1, 2, 7), WRITE(2, 3, 4, 8), READ(3, 5, 6, 8), READ(3, 7, 8, 7));
+	expect(sim, LINEARIZE_ILLEGAL, APPEND(1, 1, 2, 7), APPEND(2, 3, 4, 8), LIST(2, 5, 6, list(7, 8, 7)));
+	expect(sim, LINEARIZE_ILLEGAL, WRITE(1, 1, 2, 7), WRITE(2, 3, 4, 8), READ(3, 5, 6, 8), READ(3, 7, 8, 7));
 	/* a failed write that was seen */
-	expect(lab, LINEARIZE_ILLEGAL, FAILED_WRITE(1, 1, 7), READ(2, 2, 3, 7));
-	expect(lab, LINEARIZE_ILLEGAL, FAILED_APPEND(1, 1, 7), LIST(2, 2, 3, list(7)));
+	expect(sim, LINEARIZE_ILLEGAL, FAILED_WRITE(1, 1, 7), READ(2, 2, 3, 7));
+	expect(sim, LINEARIZE_ILLEGAL, FAILED_APPEND(1, 1, 7), LIST(2, 2, 3, list(7)));
 	/* a phantom */
-	expect(lab, LINEARIZE_ILLEGAL, READ(1, 1, 2, 7));
-	expect(lab, LINEARIZE_ILLEGAL, LIST(1, 1, 2, list(7)));
+	expect(sim, LINEARIZE_ILLEGAL, READ(1, 1, 2, 7));
+	expect(sim, LINEARIZE_ILLEGAL, LIST(1, 1, 2, list(7)));
 	/* a write with an unknown result is not seen before its call, and does not disappear again */
-	expect(lab, LINEARIZE_ILLEGAL, READ(2, 1, 2, 7), MAYBE_WRITE(1, 3, 7));
-	expect(lab, LINEARIZE_ILLEGAL, MAYBE_WRITE(1, 1, 7), READ(2, 2, 3, 7), READ(2, 4, 5, 0));
+	expect(sim, LINEARIZE_ILLEGAL, READ(2, 1, 2, 7), MAYBE_WRITE(1, 3, 7));
+	expect(sim, LINEARIZE_ILLEGAL, MAYBE_WRITE(1, 1, 7), READ(2, 2, 3, 7), READ(2, 4, 5, 0));
 	/* two compare-and-sets cannot both replace the same value */
-	expect(lab, LINEARIZE_ILLEGAL, CAS(1, 1, 4, 0, 7, 0), CAS(2, 2, 3, 0, 8, 0));
-	expect(lab, LINEARIZE_ILLEGAL, WRITE(1, 1, 2, 7), CAS(1, 3, 4, 6, 8, 6));
+	expect(sim, LINEARIZE_ILLEGAL, CAS(1, 1, 4, 0, 7, 0), CAS(2, 2, 3, 0, 8, 0));
+	expect(sim, LINEARIZE_ILLEGAL, WRITE(1, 1, 2, 7), CAS(1, 3, 4, 6, 8, 6));
 	/* two readers that have seen different orders */
-	expect(lab, LINEARIZE_ILLEGAL, WRITE(1, 1, 20, 7), WRITE(2, 2, 21, 8), READ(3, 3, 4, 7),
+	expect(sim, LINEARIZE_ILLEGAL, WRITE(1, 1, 20, 7), WRITE(2, 2, 21, 8), READ(3, 3, 4, 7),
 		   READ(3, 5, 6, 8), READ(4, 7, 8, 7));
-	expect(lab, LINEARIZE_ILLEGAL, APPEND(1, 1, 20, 7), APPEND(2, 2, 21, 8), LIST(3, 3, 4, list(7)),
+	expect(sim, LINEARIZE_ILLEGAL, APPEND(1, 1, 20, 7), APPEND(2, 2, 21, 8), LIST(3, 3, 4, list(7)),
 		   LIST(4, 5, 6, list(8)));
 	/* crossed answers: each reader got that of the other */
-	expect(lab, LINEARIZE_ILLEGAL, WRITE(1, 1, 2, 7), READ(2, 3, 4, 8), WRITE(1, 5, 6, 8), READ(2, 7, 8, 7));
+	expect(sim, LINEARIZE_ILLEGAL, WRITE(1, 1, 2, 7), READ(2, 3, 4, 8), WRITE(1, 5, 6, 8), READ(2, 7, 8, 7));
 }
 
 /* ------------------------------------- against every order there is */
@@ -204,7 +204,7 @@ random_history(Rng *rng, Operation *ops)
 
 /* The checker agrees with trying every order. */
 static void
-linearize_agrees_with_every_order(Lab *lab)
+linearize_agrees_with_every_order(Sim *sim)
 {
 	uint32_t	legal = 0;
 	const uint32_t histories = 500;
@@ -212,16 +212,16 @@ linearize_agrees_with_every_order(Lab *lab)
 	for (uint32_t i = 0; i < histories; i++)
 	{
 		Operation	ops[MOST];
-		size_t		n = random_history(&lab->rng_test, ops);
+		size_t		n = random_history(&sim->rng_test, ops);
 		bool		truth = explained(ops, n, 0, NULL, 0);
 		LinearizeResult result = linearize(ops, n);
 
-		lab_check(lab, result.verdict == (truth ? LINEARIZE_LEGAL : LINEARIZE_ILLEGAL),
+		sim_check(sim, result.verdict == (truth ? LINEARIZE_LEGAL : LINEARIZE_ILLEGAL),
 				  "history %u is %s, the checker says otherwise: %s", i, truth ? "legal" : "illegal",
 				  result.what);
 		legal += truth;
 	}
-	lab_check(lab, legal > histories / 10 && legal < histories - histories / 10,
+	sim_check(sim, legal > histories / 10 && legal < histories - histories / 10,
 			  "%u of %u random histories are legal: too few of one kind", legal, histories);
 }
 
@@ -230,7 +230,7 @@ linearize_agrees_with_every_order(Lab *lab)
  * concurrent writes, all of them read in one order and then in another.
  */
 static void
-linearize_gives_up(Lab *lab)
+linearize_gives_up(Sim *sim)
 {
 	Operation	ops[61];
 	size_t		n = 0;
@@ -244,11 +244,11 @@ linearize_gives_up(Lab *lab)
 	for (size_t i = 0; i < n; i++)
 		ops[i].key = 0;
 	result = linearize(ops, n);
-	lab_check(lab, result.verdict == LINEARIZE_UNDECIDED, "the history was decided in %llu steps",
+	sim_check(sim, result.verdict == LINEARIZE_UNDECIDED, "the history was decided in %llu steps",
 			  (unsigned long long) result.steps);
 }
 
-const LabTest linearize_tests[] = {
+const SimTest linearize_tests[] = {
 	{"linearize_accepts", "unit", 0, 1, linearize_accepts},
 	{"linearize_refuses", "unit", 0, 1, linearize_refuses},
 	{"linearize_agrees_with_every_order", "unit", 0, 20, linearize_agrees_with_every_order},

@@ -32,10 +32,10 @@
 
 /* Ends the faults of the whole network, and sets sizes that work off a backlog. */
 static void
-calm(Lab *lab)
+calm(Sim *sim)
 {
-	Network    *net = &lab->network;
-	LabSettings *s = &lab->settings;
+	Network    *net = &sim->network;
+	SimSettings *s = &sim->settings;
 
 	net->unreliable = false;	/* "unordered" does not change */
 	net->long_reordering = false;
@@ -57,12 +57,12 @@ calm(Lab *lab)
  * that no other node has heard of.  It would depose a leader once, and rightly so.
  */
 static void
-settle_disk(Lab *lab, Node *node)
+settle_disk(Sim *sim, Node *node)
 {
 	Disk	   *disk = &node->disk;
 
 	if (node->stopped || disk->syncing)
-		node_crash(lab, node);
+		node_crash(sim, node);
 	if (disk->latency > 20 * MS)
 		disk->latency = 20 * MS;
 	disk->stuck_until = 0;
@@ -71,36 +71,36 @@ settle_disk(Lab *lab, Node *node)
 
 /* Heals a server for good, including its links to other healed servers. */
 static void
-heal(Lab *lab, RaftNodeId id)
+heal(Sim *sim, RaftNodeId id)
 {
-	Node	   *node = &lab->nodes[id];
+	Node	   *node = &sim->nodes[id];
 
-	settle_disk(lab, node);
+	settle_disk(sim, node);
 	/* a change of members that waits for room could leave no possible leader, and so could a witness */
-	if (lab->settings.spares > 0 || lab->settings.witnesses != 0 ||
-		(lab->settings.outgoing != 0 && !lab->settings.change_rests))
+	if (sim->settings.spares > 0 || sim->settings.witnesses != 0 ||
+		(sim->settings.outgoing != 0 && !sim->settings.change_rests))
 		node->log_capacity = 0;
 	node->crash_in = 0;
 	node->ambush = 0;
 	node->starved_until = 0;
 	node->apply_slow = 0;
-	node_unstick_applier(lab, node);
-	if (node->applier_down_until > lab->now)
-		node_kill_applier(lab, node, lab->now);
+	node_unstick_applier(sim, node);
+	if (node->applier_down_until > sim->now)
+		node_kill_applier(sim, node, sim->now);
 	if (node->up)
 	{
-		if (node->paused_until > lab->now)
-			node->paused_until = lab->now;
-		node_set_clock(lab, node, 0, 1000);
-		node_settings(lab, node);
+		if (node->paused_until > sim->now)
+			node->paused_until = sim->now;
+		node_set_clock(sim, node, 0, 1000);
+		node_settings(sim, node);
 	}
 	else
 	{
 		node->clock_rate = 1000;
-		node_start(lab, node);
+		node_start(sim, node);
 	}
-	lab_check(lab, node->up || node->spare, "node %u must be healthy, but does not start", id);
-	cluster_connect(lab, id);
+	sim_check(sim, node->up || node->spare, "node %u must be healthy, but does not start", id);
+	cluster_connect(sim, id);
 }
 
 /*
@@ -108,13 +108,13 @@ heal(Lab *lab, RaftNodeId id)
  * then, if they are starved.
  */
 static void
-post_flap(Lab *lab, RaftNodeId id)
+post_flap(Sim *sim, RaftNodeId id)
 {
-	RaftTime	at = lab->now + FLAP / 10 + rng_below(&lab->rng_test, FLAP);
+	RaftTime	at = sim->now + FLAP / 10 + rng_below(&sim->rng_test, FLAP);
 
-	if (lab->plan->fate[id] == PLAN_STARVED)
-		lab->nodes[id].starved_until = at;
-	sched_post(&lab->sched, (SimEvent) {
+	if (sim->plan->fate[id] == PLAN_STARVED)
+		sim->nodes[id].starved_until = at;
+	sched_post(&sim->sched, (SimEvent) {
 		.at = at,
 		.type = SIM_FLAP,
 		.node = id
@@ -123,94 +123,94 @@ post_flap(Lab *lab, RaftNodeId id)
 
 /* Links a faulty server with the healthy ones, in one direction, both or none. */
 static void
-set_faulty_links(Lab *lab, RaftNodeId id, bool sends, bool hears)
+set_faulty_links(Sim *sim, RaftNodeId id, bool sends, bool hears)
 {
-	for (RaftNodeId i = 1; i <= lab->n; i++)
+	for (RaftNodeId i = 1; i <= sim->n; i++)
 	{
-		bool		well = lab->plan->fate[i] == PLAN_WELL;
+		bool		well = sim->plan->fate[i] == PLAN_WELL;
 
-		lab->network.enabled[id][i] = sends && well;
-		lab->network.enabled[i][id] = hears && well;
+		sim->network.enabled[id][i] = sends && well;
+		sim->network.enabled[i][id] = hears && well;
 	}
 }
 
 /* A server that crashes, or whose links fail, again and again. */
 void
-plan_flap(Lab *lab, const SimEvent *event)
+plan_flap(Sim *sim, const SimEvent *event)
 {
-	Node	   *node = &lab->nodes[event->node];
-	bool		linked = lab->network.enabled[node->id][event->node];
+	Node	   *node = &sim->nodes[event->node];
+	bool		linked = sim->network.enabled[node->id][event->node];
 
-	if (lab->settled)
+	if (sim->settled)
 		return;
-	switch (lab->plan->fate[node->id])
+	switch (sim->plan->fate[node->id])
 	{
 		case PLAN_CRASHING:
 			if (node->up)
-				node_crash(lab, node);
+				node_crash(sim, node);
 			else
-				node_start(lab, node);
+				node_start(sim, node);
 			break;
 		case PLAN_COMES_AND_GOES:
-			for (RaftNodeId i = 1; i <= lab->n; i++)
-				linked = linked || lab->network.enabled[node->id][i];
-			set_faulty_links(lab, node->id, !linked, !linked);
+			for (RaftNodeId i = 1; i <= sim->n; i++)
+				linked = linked || sim->network.enabled[node->id][i];
+			set_faulty_links(sim, node->id, !linked, !linked);
 			break;
 		case PLAN_STARVED:
 			break;
 		default:
 			return;
 	}
-	post_flap(lab, node->id);
+	post_flap(sim, node->id);
 }
 
 /* Leaves a server faulty for good.  It must not disturb the healthy ones. */
 static void
-leave_faulty(Lab *lab, const Plan *plan, RaftNodeId id)
+leave_faulty(Sim *sim, const Plan *plan, RaftNodeId id)
 {
-	Node	   *node = &lab->nodes[id];
+	Node	   *node = &sim->nodes[id];
 
-	lab_trace(lab, "test: n%u stays faulty", id);
-	settle_disk(lab, node);
+	sim_trace(sim, "test: n%u stays faulty", id);
+	settle_disk(sim, node);
 	node->crash_in = 0;
 	node->ambush = 0;
 	if (!node->up && plan->fate[id] != PLAN_DOWN)
-		node_start(lab, node);
+		node_start(sim, node);
 	if (node->up)
-		node_settings(lab, node);
-	set_faulty_links(lab, id, true, true);
+		node_settings(sim, node);
+	set_faulty_links(sim, id, true, true);
 	switch (plan->fate[id])
 	{
 		case PLAN_DOWN:
-			node_crash(lab, node);
+			node_crash(sim, node);
 			break;
 		case PLAN_CUT_OFF:
-			set_faulty_links(lab, id, false, false);
+			set_faulty_links(sim, id, false, false);
 			break;
 		case PLAN_DEAF:
-			set_faulty_links(lab, id, true, false);
+			set_faulty_links(sim, id, true, false);
 			break;
 		case PLAN_MUTE:
-			set_faulty_links(lab, id, false, true);
+			set_faulty_links(sim, id, false, true);
 			break;
 		case PLAN_ONE_FRIEND:
-			set_faulty_links(lab, id, false, false);
-			lab->network.enabled[id][plan->friend[id]] = true;
-			lab->network.enabled[plan->friend[id]][id] = true;
+			set_faulty_links(sim, id, false, false);
+			sim->network.enabled[id][plan->friend[id]] = true;
+			sim->network.enabled[plan->friend[id]][id] = true;
 			break;
 		case PLAN_PAUSED:
-			node->paused_until = lab->limit * 2;
+			node->paused_until = sim->limit * 2;
 			break;
 		case PLAN_CRASHING:
 		case PLAN_COMES_AND_GOES:
 		case PLAN_STARVED:
-			post_flap(lab, id);
+			post_flap(sim, id);
 			break;
 		case PLAN_STUCK_DISK:
-			node->disk.stuck_until = lab->limit * 2;
+			node->disk.stuck_until = sim->limit * 2;
 			break;
 		case PLAN_NO_APPLIER:
-			node_kill_applier(lab, node, lab->limit * 2);
+			node_kill_applier(sim, node, sim->limit * 2);
 			break;
 		case PLAN_WELL:
 			break;
@@ -224,15 +224,15 @@ typedef void (*ConfigLook) (const RaftConfig *config, uint32_t *well);
 
 /* Visits the newest committed configuration, and all later ones in any log. */
 static void
-look_at_configs(Lab *lab, ConfigLook look, uint32_t *well)
+look_at_configs(Sim *sim, ConfigLook look, uint32_t *well)
 {
-	look(&lab->history.config, well);
-	for (RaftNodeId id = 1; id <= lab->n; id++)
+	look(&sim->history.config, well);
+	for (RaftNodeId id = 1; id <= sim->n; id++)
 	{
-		const SimLog *const logs[] = {&lab->nodes[id].log, &lab->nodes[id].disk.log};
+		const SimLog *const logs[] = {&sim->nodes[id].log, &sim->nodes[id].disk.log};
 
 		for (size_t k = 0; k < lengthof(logs); k++)
-			for (RaftIndex i = logs[k]->last; i >= logs[k]->first && i > lab->history.config.index; i--)
+			for (RaftIndex i = logs[k]->last; i >= logs[k]->first && i > sim->history.config.index; i--)
 			{
 				const LogEntry *entry = simlog_at(logs[k], i);
 				RaftConfig	config;
@@ -276,18 +276,18 @@ spare_needed_by(const RaftConfig *config, uint32_t *well)
  * has them, in its state.  No witness can replace it.
  */
 static void
-spare_data(Lab *lab, uint32_t *well)
+spare_data(Sim *sim, uint32_t *well)
 {
 	RaftNodeId	furthest = 0;
 	bool		has_witnesses = false;
 
-	for (RaftNodeId i = 1; i <= lab->n; i++)
+	for (RaftNodeId i = 1; i <= sim->n; i++)
 	{
-		const Node *node = &lab->nodes[i];
+		const Node *node = &sim->nodes[i];
 
 		has_witnesses = has_witnesses || node->witness;
 		if (!node->witness && !node->spare && !node->out &&
-			(furthest == 0 || node->disk.applied > lab->nodes[furthest].disk.applied))
+			(furthest == 0 || node->disk.applied > sim->nodes[furthest].disk.applied))
 			furthest = i;
 	}
 	if (has_witnesses)
@@ -299,35 +299,35 @@ spare_data(Lab *lab, uint32_t *well)
  * plan was drawn.  Those are healthy after all.
  */
 static void
-spare_needed(Lab *lab)
+spare_needed(Sim *sim)
 {
 	uint32_t	well = 0;
 
-	for (RaftNodeId i = 1; i <= lab->n; i++)
-		if (lab->plan->fate[i] == PLAN_WELL)
+	for (RaftNodeId i = 1; i <= sim->n; i++)
+		if (sim->plan->fate[i] == PLAN_WELL)
 			well |= UINT32_C(1) << i;
-	look_at_configs(lab, spare_needed_by, &well);
-	if (lab->settings.compact && !lab->settings.keep_for_all)
-		spare_data(lab, &well);
-	for (RaftNodeId i = 1; i <= lab->n; i++)
+	look_at_configs(sim, spare_needed_by, &well);
+	if (sim->settings.compact && !sim->settings.keep_for_all)
+		spare_data(sim, &well);
+	for (RaftNodeId i = 1; i <= sim->n; i++)
 		if (((well >> i) & 1) != 0)
-			lab->plan->fate[i] = PLAN_WELL;
+			sim->plan->fate[i] = PLAN_WELL;
 }
 
 /* Returns true for a healthy member.  All other servers only must not disturb the group. */
 static bool
-is_well(Lab *lab, RaftNodeId id)
+is_well(Sim *sim, RaftNodeId id)
 {
-	return lab->plan->fate[id] == PLAN_WELL && members_flags(lab, id) != 0;
+	return sim->plan->fate[id] == PLAN_WELL && members_flags(sim, id) != 0;
 }
 
 static uint32_t
-count_well(Lab *lab)
+count_well(Sim *sim)
 {
 	uint32_t	n = 0;
 
-	for (RaftNodeId i = 1; i <= lab->n; i++)
-		n += is_well(lab, i);
+	for (RaftNodeId i = 1; i <= sim->n; i++)
+		n += is_well(sim, i);
 	return n;
 }
 
@@ -335,25 +335,25 @@ count_well(Lab *lab)
 
 /* Returns the leader that all healthy members follow; 0 = they do not agree. */
 static RaftNodeId
-leader_of_well(Lab *lab)
+leader_of_well(Sim *sim)
 {
 	RaftNodeId	leader = 0;
 	RaftTerm	term = 0;
 
-	for (RaftNodeId i = 1; i <= lab->n; i++)
+	for (RaftNodeId i = 1; i <= sim->n; i++)
 	{
-		const RaftStatus *status = &lab->nodes[i].status;
+		const RaftStatus *status = &sim->nodes[i].status;
 
-		if (!is_well(lab, i))
+		if (!is_well(sim, i))
 			continue;
 		if (status->leader == 0 || (term != 0 && (status->leader != leader || status->term != term)))
 			return 0;
 		leader = status->leader;
 		term = status->term;
 	}
-	if (!lab->nodes[leader].up || lab->nodes[leader].status.role != RAFT_LEADER ||
-		lab->nodes[leader].status.term != term || lab->nodes[leader].witness ||
-		(members_flags(lab, leader) & RAFT_MEMBER_VOTES) == 0)
+	if (!sim->nodes[leader].up || sim->nodes[leader].status.role != RAFT_LEADER ||
+		sim->nodes[leader].status.term != term || sim->nodes[leader].witness ||
+		(members_flags(sim, leader) & RAFT_MEMBER_VOTES) == 0)
 		return 0;
 	return leader;
 }
@@ -364,156 +364,156 @@ leader_of_well(Lab *lab)
  * there need not be a leader.  Such a run ends here, and has passed.
  */
 void
-liveness_end_if_full_of_terms(Lab *lab)
+liveness_end_if_full_of_terms(Sim *sim)
 {
-	for (RaftNodeId i = 1; i <= lab->n; i++)
-		if (is_well(lab, i) && lab->nodes[i].status.n_runs >= raft_limits.runs)
-			lab_end(lab, "a log has no room for another term");
+	for (RaftNodeId i = 1; i <= sim->n; i++)
+		if (is_well(sim, i) && sim->nodes[i].status.n_runs >= raft_limits.runs)
+			sim_end(sim, "a log has no room for another term");
 }
 
 static bool
-is_led(Lab *lab, void *arg)
+is_led(Sim *sim, void *arg)
 {
 	(void) arg;
-	return leader_of_well(lab) != 0;
+	return leader_of_well(sim) != 0;
 }
 
 static RaftNodeId
-expect_leader(Lab *lab)
+expect_leader(Sim *sim)
 {
-	if (!cluster_until(lab, LEADER_TIME, 50 * MS, is_led, NULL))
+	if (!cluster_until(sim, LEADER_TIME, 50 * MS, is_led, NULL))
 	{
-		liveness_end_if_full_of_terms(lab);
-		lab_fail(lab, 0, "there is no leader");
+		liveness_end_if_full_of_terms(sim);
+		sim_fail(sim, 0, "there is no leader");
 	}
-	return leader_of_well(lab);
+	return leader_of_well(sim);
 }
 
 /* Returns true if the change of the members is complete, and all members know that. */
 static bool
-is_settled(Lab *lab, void *arg)
+is_settled(Sim *sim, void *arg)
 {
 	(void) arg;
-	for (RaftNodeId i = 1; i <= lab->n; i++)
-		if (is_well(lab, i) && (lab->nodes[i].spare || lab->nodes[i].status.config->index != lab->history.config.index))
+	for (RaftNodeId i = 1; i <= sim->n; i++)
+		if (is_well(sim, i) && (sim->nodes[i].spare || sim->nodes[i].status.config->index != sim->history.config.index))
 			return false;
-	return !raft_confchange_is_under_way(&lab->history.config);
+	return !raft_confchange_is_under_way(&sim->history.config);
 }
 
 /* A change of the members must be completed, whichever leader started it. */
 static void
-expect_settled_members(Lab *lab)
+expect_settled_members(Sim *sim)
 {
-	if (lab->settings.change_rests || !lab->history.config.identified)
+	if (sim->settings.change_rests || !sim->history.config.identified)
 		return;
-	if (!cluster_until(lab, CONVERGE_TIME, 50 * MS, is_settled, NULL))
+	if (!cluster_until(sim, CONVERGE_TIME, 50 * MS, is_settled, NULL))
 	{
-		liveness_end_if_full_of_terms(lab);
-		for (RaftNodeId i = 1; i <= lab->n; i++)
-			lab_trace(lab, "test: n%u is %#x of %llu, well %d", i, members_flags(lab, i),
-					  (unsigned long long) (lab->nodes[i].status.config ? lab->nodes[i].status.config->index : 0), is_well(lab, i));
-		lab_fail(lab, 0, "a change of the members is not completed");
+		liveness_end_if_full_of_terms(sim);
+		for (RaftNodeId i = 1; i <= sim->n; i++)
+			sim_trace(sim, "test: n%u is %#x of %llu, well %d", i, members_flags(sim, i),
+					  (unsigned long long) (sim->nodes[i].status.config ? sim->nodes[i].status.config->index : 0), is_well(sim, i));
+		sim_fail(sim, 0, "a change of the members is not completed");
 	}
 }
 
 /* Returns true if all healthy members have applied this number of commands. */
 static bool
-have_applied(Lab *lab, void *arg)
+have_applied(Sim *sim, void *arg)
 {
-	for (RaftNodeId i = 1; i <= lab->n; i++)
-		if (is_well(lab, i) && !lab->nodes[i].witness && lab->nodes[i].machine.commands < *(uint64_t *) arg)
+	for (RaftNodeId i = 1; i <= sim->n; i++)
+		if (is_well(sim, i) && !sim->nodes[i].witness && sim->nodes[i].machine.commands < *(uint64_t *) arg)
 			return false;
 	return true;
 }
 
 /* A command proposed on the leader must be committed, and applied by all healthy members. */
 static void
-expect_command(Lab *lab, bool retry)
+expect_command(Sim *sim, bool retry)
 {
-	RaftTime	end = lab->now + 5 * COMMAND_TIME;
+	RaftTime	end = sim->now + 5 * COMMAND_TIME;
 
 	for (;;)
 	{
-		RaftNodeId	leader = expect_leader(lab);
-		Started		started = cluster_start(lab, leader, cluster_number(lab->seed));
+		RaftNodeId	leader = expect_leader(sim);
+		Started		started = cluster_start(sim, leader, cluster_number(sim->seed));
 
 		if (!started.leader)
-			cluster_sleep(lab, 50 * MS);
-		else if (cluster_until(lab, COMMAND_TIME, 20 * MS, have_applied, &started.command) &&
-				 history_offer(lab, started.serial)->committed_at != 0)
+			cluster_sleep(sim, 50 * MS);
+		else if (cluster_until(sim, COMMAND_TIME, 20 * MS, have_applied, &started.command) &&
+				 history_offer(sim, started.serial)->committed_at != 0)
 			return;
-		liveness_end_if_full_of_terms(lab);
+		liveness_end_if_full_of_terms(sim);
 		if (started.leader)
-			lab_check(lab, retry || lab->plan->fate[leader] != PLAN_WELL,
+			sim_check(sim, retry || sim->plan->fate[leader] != PLAN_WELL,
 					  "command %llu is not applied by all healthy members",
 					  (unsigned long long) started.command);
-		lab_check(lab, lab->now < end, "no agreement within %llu s",
+		sim_check(sim, sim->now < end, "no agreement within %llu s",
 				  (unsigned long long) (5 * COMMAND_TIME / T));
 	}
 }
 
 /* Returns true if all healthy members have applied everything, and their logs end at the same index. */
 static bool
-has_converged(Lab *lab, void *arg)
+has_converged(Sim *sim, void *arg)
 {
 	RaftIndex	last = 0;
 
 	(void) arg;
-	for (RaftNodeId i = 1; i <= lab->n; i++)
+	for (RaftNodeId i = 1; i <= sim->n; i++)
 	{
-		const Node *node = &lab->nodes[i];
+		const Node *node = &sim->nodes[i];
 
-		if (!is_well(lab, i))
+		if (!is_well(sim, i))
 			continue;
 		if (last == 0)
 			last = node->log.last;
 		if (node->log.last != last || node->status.commit != last ||
-			(!node->witness && (node->machine.commands != lab->history.commands || node->visible != last)))
+			(!node->witness && (node->machine.commands != sim->history.commands || node->visible != last)))
 			return false;
 	}
 	return true;
 }
 
 static void
-expect_convergence(Lab *lab, const char *when)
+expect_convergence(Sim *sim, const char *when)
 {
-	if (cluster_until(lab, CONVERGE_TIME, 50 * MS, has_converged, NULL))
+	if (cluster_until(sim, CONVERGE_TIME, 50 * MS, has_converged, NULL))
 		return;
-	liveness_end_if_full_of_terms(lab);
-	lab_fail(lab, 0, "the logs do not become equal %s", when);
+	liveness_end_if_full_of_terms(sim);
+	sim_fail(sim, 0, "the logs do not become equal %s", when);
 }
 
 /* The leader must remain leader.  Only a faulty one may fail. */
 static void
-expect_stability(Lab *lab)
+expect_stability(Sim *sim)
 {
 	uint32_t	faulty = 0;
-	RaftNodeId	leader = expect_leader(lab);
-	RaftTerm	term = cluster_term(lab, leader);
-	RaftTime	end = lab->now + STABLE_TIME;
+	RaftNodeId	leader = expect_leader(sim);
+	RaftTerm	term = cluster_term(sim, leader);
+	RaftTime	end = sim->now + STABLE_TIME;
 
-	while (lab->now < end)
+	while (sim->now < end)
 	{
-		cluster_sleep(lab, 50 * MS);
-		if (lab->nodes[leader].up && lab->nodes[leader].status.role == RAFT_LEADER &&
-			cluster_term(lab, leader) == term)
+		cluster_sleep(sim, 50 * MS);
+		if (sim->nodes[leader].up && sim->nodes[leader].status.role == RAFT_LEADER &&
+			cluster_term(sim, leader) == term)
 			continue;
-		lab_check(lab, lab->plan->fate[leader] != PLAN_WELL && ++faulty <= FAULTY_LEADERS,
+		sim_check(sim, sim->plan->fate[leader] != PLAN_WELL && ++faulty <= FAULTY_LEADERS,
 				  "leadership of node %u is not stable", leader);
-		leader = expect_leader(lab);
-		term = cluster_term(lab, leader);
-		end = lab->now + STABLE_TIME;
+		leader = expect_leader(sim);
+		term = cluster_term(sim, leader);
+		end = sim->now + STABLE_TIME;
 	}
-	lab_check(lab, cluster_until(lab, T, 50 * MS, is_led, NULL), "some members do not follow the leader");
+	sim_check(sim, cluster_until(sim, T, 50 * MS, is_led, NULL), "some members do not follow the leader");
 }
 
 /* Sets the latency of the disks.  Slow disks delay commands, but must not depose a leader. */
 static void
-set_disks(Lab *lab, RaftTime latency)
+set_disks(Sim *sim, RaftTime latency)
 {
-	for (RaftNodeId i = 1; i <= lab->n; i++)
-		if (is_well(lab, i))
-			lab->nodes[i].disk.latency = latency;
+	for (RaftNodeId i = 1; i <= sim->n; i++)
+		if (is_well(sim, i))
+			sim->nodes[i].disk.latency = latency;
 }
 
 /*
@@ -523,32 +523,32 @@ set_disks(Lab *lab, RaftTime latency)
  * may still be on its way, a little at a time.
  */
 static void
-expect_calm(Lab *lab, const char *when, uint64_t backlog)
+expect_calm(Sim *sim, const char *when, uint64_t backlog)
 {
-	const LabSettings *s = &lab->settings;
-	uint32_t	faulty = lab->n - count_well(lab);
-	RaftNodeId	leader = expect_leader(lab);
-	uint64_t	messages = lab->network.messages;
-	uint64_t	bytes = lab->network.bytes;
-	uint64_t	most = (lab->n - 1) * 4 * (IDLE_TIME / s->core.heartbeat_interval + 2);
+	const SimSettings *s = &sim->settings;
+	uint32_t	faulty = sim->n - count_well(sim);
+	RaftNodeId	leader = expect_leader(sim);
+	uint64_t	messages = sim->network.messages;
+	uint64_t	bytes = sim->network.bytes;
+	uint64_t	most = (sim->n - 1) * 4 * (IDLE_TIME / s->core.heartbeat_interval + 2);
 	uint64_t	most_bytes;
 	uint32_t	fastest = 1000;	/* rate of the fastest clock; faulty servers keep theirs */
 
-	for (RaftNodeId i = 1; i <= lab->n; i++)
-		if (lab->nodes[i].clock_rate > fastest)
-			fastest = lab->nodes[i].clock_rate;
+	for (RaftNodeId i = 1; i <= sim->n; i++)
+		if (sim->nodes[i].clock_rate > fastest)
+			fastest = sim->nodes[i].clock_rate;
 	most = most * fastest / 1000;
 	if (backlog > 0)
 		most *= 2;				/* entries for which there is room now, and the messages that tell of their
 								 * commit */
-	most += faulty * (lab->n - 1) * 8 * (IDLE_TIME / s->core.election_timeout + 2);
-	cluster_sleep(lab, IDLE_TIME);
+	most += faulty * (sim->n - 1) * 8 * (IDLE_TIME / s->core.election_timeout + 2);
+	cluster_sleep(sim, IDLE_TIME);
 	most_bytes = most * SMALL_MESSAGE + backlog +
-		faulty * (IDLE_TIME / (FLAP / 10) + 2) * node_log_bytes(&lab->nodes[leader]);
-	messages = lab->network.messages - messages;
-	bytes = lab->network.bytes - bytes;
+		faulty * (IDLE_TIME / (FLAP / 10) + 2) * node_log_bytes(&sim->nodes[leader]);
+	messages = sim->network.messages - messages;
+	bytes = sim->network.bytes - bytes;
 	if (messages > most || bytes > most_bytes)
-		lab_fail(lab, 19, "%s, nothing is proposed: %llu messages and %llu bytes within %llu ms, at most %llu "
+		sim_fail(sim, 19, "%s, nothing is proposed: %llu messages and %llu bytes within %llu ms, at most %llu "
 				 "and %llu were expected", when, (unsigned long long) messages, (unsigned long long) bytes,
 				 (unsigned long long) (IDLE_TIME / MS), (unsigned long long) most,
 				 (unsigned long long) most_bytes);
@@ -560,21 +560,21 @@ expect_calm(Lab *lab, const char *when, uint64_t backlog)
  * dropping entries.
  */
 static void
-expect_calm_of_full_logs(Lab *lab, RaftTime quiet)
+expect_calm_of_full_logs(Sim *sim, RaftTime quiet)
 {
 	bool		bounded = false;
 
-	for (RaftNodeId i = 1; i <= lab->n; i++)
-		bounded = bounded || lab->nodes[i].log_capacity != 0;
+	for (RaftNodeId i = 1; i <= sim->n; i++)
+		bounded = bounded || sim->nodes[i].log_capacity != 0;
 	if (!bounded)
 		return;
-	clients_pause(lab, true);
-	if (lab->now < quiet)
-		cluster_sleep(lab, quiet - lab->now);
-	expect_calm(lab, "with bounded logs", 2 * (lab->n - 1) * node_log_bytes(&lab->nodes[expect_leader(lab)]));
-	clients_pause(lab, false);
-	for (RaftNodeId i = 1; i <= lab->n; i++)
-		lab->nodes[i].log_capacity = 0;
+	clients_pause(sim, true);
+	if (sim->now < quiet)
+		cluster_sleep(sim, quiet - sim->now);
+	expect_calm(sim, "with bounded logs", 2 * (sim->n - 1) * node_log_bytes(&sim->nodes[expect_leader(sim)]));
+	clients_pause(sim, false);
+	for (RaftNodeId i = 1; i <= sim->n; i++)
+		sim->nodes[i].log_capacity = 0;
 }
 
 /*
@@ -583,17 +583,17 @@ expect_calm_of_full_logs(Lab *lab, RaftTime quiet)
  * still has followers.
  */
 static void
-expect_leader_to_survive_standstill(Lab *lab)
+expect_leader_to_survive_standstill(Sim *sim)
 {
-	RaftNodeId	leader = expect_leader(lab);
-	RaftTerm	term = cluster_term(lab, leader);
+	RaftNodeId	leader = expect_leader(sim);
+	RaftTerm	term = cluster_term(sim, leader);
 
-	lab_trace(lab, "test: all are stopped");
-	cluster_start(lab, leader, cluster_number(1));
-	for (RaftNodeId i = 1; i <= lab->n; i++)
-		lab->nodes[i].paused_until = lab->now + STANDSTILL + (i == leader ? 30 * MS : 0);
-	cluster_sleep(lab, STANDSTILL + T);
-	lab_check(lab, lab->nodes[leader].status.role == RAFT_LEADER && cluster_term(lab, leader) == term,
+	sim_trace(sim, "test: all are stopped");
+	cluster_start(sim, leader, cluster_number(1));
+	for (RaftNodeId i = 1; i <= sim->n; i++)
+		sim->nodes[i].paused_until = sim->now + STANDSTILL + (i == leader ? 30 * MS : 0);
+	cluster_sleep(sim, STANDSTILL + T);
+	sim_check(sim, sim->nodes[leader].status.role == RAFT_LEADER && cluster_term(sim, leader) == term,
 			  "node %u is no longer leader after a standstill", leader);
 }
 
@@ -603,41 +603,41 @@ expect_leader_to_survive_standstill(Lab *lab)
  * follow.
  */
 static void
-expect_stuck_disk_to_cost_leadership(Lab *lab)
+expect_stuck_disk_to_cost_leadership(Sim *sim)
 {
-	RaftNodeId	stuck = expect_leader(lab);
-	Disk	   *disk = &lab->nodes[stuck].disk;
-	RaftTime	until = lab->now + lab->settings.core.disk_timeout + LEADER_TIME + 2 * COMMAND_TIME;
+	RaftNodeId	stuck = expect_leader(sim);
+	Disk	   *disk = &sim->nodes[stuck].disk;
+	RaftTime	until = sim->now + sim->settings.core.disk_timeout + LEADER_TIME + 2 * COMMAND_TIME;
 
-	if (!cluster_can_go_on(lab, ~(UINT32_C(1) << stuck)))
+	if (!cluster_can_go_on(sim, ~(UINT32_C(1) << stuck)))
 		return;
-	lab_trace(lab, "test: the disk of n%u, which leads, is stuck", stuck);
+	sim_trace(sim, "test: the disk of n%u, which leads, is stuck", stuck);
 	disk->stuck_until = until;
-	cluster_start(lab, stuck, cluster_number(1));
-	cluster_sleep(lab, lab->settings.core.disk_timeout + 2 * lab->settings.core.heartbeat_interval);
-	lab_check(lab, lab->nodes[stuck].status.role != RAFT_LEADER,
+	cluster_start(sim, stuck, cluster_number(1));
+	cluster_sleep(sim, sim->settings.core.disk_timeout + 2 * sim->settings.core.heartbeat_interval);
+	sim_check(sim, sim->nodes[stuck].status.role != RAFT_LEADER,
 			  "node %u leads although its disk is stuck", stuck);
-	lab_check(lab, expect_leader(lab) != stuck, "node %u leads again although its disk is stuck", stuck);
-	if (lab->now < until)
-		cluster_sleep(lab, until - lab->now);
+	sim_check(sim, expect_leader(sim) != stuck, "node %u leads again although its disk is stuck", stuck);
+	if (sim->now < until)
+		cluster_sleep(sim, until - sim->now);
 	disk->stuck_until = 0;
-	expect_command(lab, false);
-	expect_convergence(lab, "after a disk was stuck");
+	expect_command(sim, false);
+	expect_convergence(sim, "after a disk was stuck");
 }
 
 static bool
-is_led_by_other(Lab *lab, void *arg)
+is_led_by_other(Sim *sim, void *arg)
 {
-	return leader_of_well(lab) != 0 && leader_of_well(lab) != *(RaftNodeId *) arg;
+	return leader_of_well(sim) != 0 && leader_of_well(sim) != *(RaftNodeId *) arg;
 }
 
 /* Returns true if a healthy server other than this one may lead. */
 static bool
-has_successor(Lab *lab, RaftNodeId leader)
+has_successor(Sim *sim, RaftNodeId leader)
 {
-	for (RaftNodeId i = 1; i <= lab->n; i++)
-		if (i != leader && is_well(lab, i) && !lab->nodes[i].witness &&
-			(members_flags(lab, i) & RAFT_MEMBER_VOTER) != 0)
+	for (RaftNodeId i = 1; i <= sim->n; i++)
+		if (i != leader && is_well(sim, i) && !sim->nodes[i].witness &&
+			(members_flags(sim, i) & RAFT_MEMBER_VOTER) != 0)
 			return true;
 	return false;
 }
@@ -647,40 +647,40 @@ has_successor(Lab *lab, RaftNodeId leader)
  * the help of a snapshot.  Afterwards a snapshot must take a stuck one past its entry.
  */
 static void
-expect_applier_to_cost_leadership(Lab *lab)
+expect_applier_to_cost_leadership(Sim *sim)
 {
-	RaftNodeId	sick = expect_leader(lab);
-	Node	   *node = &lab->nodes[sick];
-	bool		lags = lab->settings.core.max_replay_lag != 0 && rng_percent(&lab->rng_test, 30);
+	RaftNodeId	sick = expect_leader(sim);
+	Node	   *node = &sim->nodes[sick];
+	bool		lags = sim->settings.core.max_replay_lag != 0 && rng_percent(&sim->rng_test, 30);
 
-	if (lab->plan->fate[sick] != PLAN_WELL || !has_successor(lab, sick))
+	if (sim->plan->fate[sick] != PLAN_WELL || !has_successor(sim, sick))
 		return;
-	lab_trace(lab, "test: the applier of n%u, which leads, %s", sick, lags ? "dies" : "gets stuck");
-	lab->settings.snapshot_break_percent = 100;
+	sim_trace(sim, "test: the applier of n%u, which leads, %s", sick, lags ? "dies" : "gets stuck");
+	sim->settings.snapshot_break_percent = 100;
 	if (lags)
-		node_kill_applier(lab, node, lab->limit * 2);
+		node_kill_applier(sim, node, sim->limit * 2);
 	else
 		node_stick_applier(node);
-	cluster_start(lab, sick, cluster_number(1));
-	if (!cluster_until(lab, 2 * LEADER_TIME, 50 * MS, is_led_by_other, &sick))
+	cluster_start(sim, sick, cluster_number(1));
+	if (!cluster_until(sim, 2 * LEADER_TIME, 50 * MS, is_led_by_other, &sick))
 	{
-		liveness_end_if_full_of_terms(lab);
-		lab_fail(lab, 0, "node %u leads although it cannot apply", sick);
+		liveness_end_if_full_of_terms(sim);
+		sim_fail(sim, 0, "node %u leads although it cannot apply", sick);
 	}
-	lab->settings.snapshot_break_percent = 0;
+	sim->settings.snapshot_break_percent = 0;
 	if (lags)
-		node_kill_applier(lab, node, lab->now);
-	expect_convergence(lab, "after an applier was stuck");
-	expect_command(lab, true);
+		node_kill_applier(sim, node, sim->now);
+	expect_convergence(sim, "after an applier was stuck");
+	expect_command(sim, true);
 }
 
 /* Returns true if two healthy servers other than the bridge reach each other in both directions. */
 static bool
-are_friends(Lab *lab, RaftNodeId a, RaftNodeId b)
+are_friends(Sim *sim, RaftNodeId a, RaftNodeId b)
 {
-	uint32_t	clique = lab->n / 2 - 1;	/* together with the bridge, one less than a quorum */
+	uint32_t	clique = sim->n / 2 - 1;	/* together with the bridge, one less than a quorum */
 
-	return cluster_nth(lab, a, lab->n - 1) / clique == cluster_nth(lab, b, lab->n - 1) / clique;
+	return cluster_nth(sim, a, sim->n - 1) / clique == cluster_nth(sim, b, sim->n - 1) / clique;
 }
 
 /*
@@ -688,13 +688,13 @@ are_friends(Lab *lab, RaftNodeId a, RaftNodeId b)
  * leader then receives messages from all, but no server receives its messages.
  */
 static bool
-is_left(Lab *lab, RaftNodeId from, RaftNodeId to, RaftNodeId leader)
+is_left(Sim *sim, RaftNodeId from, RaftNodeId to, RaftNodeId leader)
 {
-	if (!lab->settings.one_way)
+	if (!sim->settings.one_way)
 		return false;
 	if (from == leader || to == leader)
 		return to == leader;
-	return rng_percent(&lab->rng_test, 50) && (to > from || !lab->network.enabled[to][from]);
+	return rng_percent(&sim->rng_test, 50) && (to > from || !sim->network.enabled[to][from]);
 }
 
 /*
@@ -703,69 +703,69 @@ is_left(Lab *lab, RaftNodeId from, RaftNodeId to, RaftNodeId leader)
  * before.
  */
 static void
-expect_bridge_to_lead(Lab *lab)
+expect_bridge_to_lead(Sim *sim)
 {
-	RaftNodeId	bridge = lab->settings.bridge;
-	RaftNodeId	leader = expect_leader(lab);
+	RaftNodeId	bridge = sim->settings.bridge;
+	RaftNodeId	leader = expect_leader(sim);
 
-	lab_trace(lab, "test: n%u alone is linked with all others", bridge);
-	lab->settled = true;
-	for (RaftNodeId i = 1; i <= lab->n; i++)
-		for (RaftNodeId j = 1; j <= lab->n; j++)
-			lab->network.enabled[i][j] = is_well(lab, i) && lab->plan->fate[j] == PLAN_WELL &&
-				(i == bridge || j == bridge || are_friends(lab, i, j) || is_left(lab, i, j, leader));
-	cluster_sleep(lab, 2 * T);	/* the previous leader has stepped down */
-	lab_check(lab, expect_leader(lab) == bridge, "node %u leads instead of the bridge %u",
-			  leader_of_well(lab), bridge);
-	expect_command(lab, false);
-	expect_stability(lab);
-	lab_check(lab, leader_of_well(lab) == bridge, "the bridge %u no longer leads", bridge);
+	sim_trace(sim, "test: n%u alone is linked with all others", bridge);
+	sim->settled = true;
+	for (RaftNodeId i = 1; i <= sim->n; i++)
+		for (RaftNodeId j = 1; j <= sim->n; j++)
+			sim->network.enabled[i][j] = is_well(sim, i) && sim->plan->fate[j] == PLAN_WELL &&
+				(i == bridge || j == bridge || are_friends(sim, i, j) || is_left(sim, i, j, leader));
+	cluster_sleep(sim, 2 * T);	/* the previous leader has stepped down */
+	sim_check(sim, expect_leader(sim) == bridge, "node %u leads instead of the bridge %u",
+			  leader_of_well(sim), bridge);
+	expect_command(sim, false);
+	expect_stability(sim);
+	sim_check(sim, leader_of_well(sim) == bridge, "the bridge %u no longer leads", bridge);
 }
 
 void
-liveness_phase(Lab *lab, const Plan *plan)
+liveness_phase(Sim *sim, const Plan *plan)
 {
-	RaftTime	quiet = lab->now + (lab->network.long_delays ? LATEST_REPORT : LATEST_MESSAGE);
+	RaftTime	quiet = sim->now + (sim->network.long_delays ? LATEST_REPORT : LATEST_MESSAGE);
 	RaftNodeId	leader;
 
-	spare_needed(lab);
-	lab_trace(lab, "test: %u of %u are healthy from now on", plan_well(plan), plan->n);
-	calm(lab);
+	spare_needed(sim);
+	sim_trace(sim, "test: %u of %u are healthy from now on", plan_well(plan), plan->n);
+	calm(sim);
 	for (RaftNodeId i = 1; i <= plan->n; i++)
-		cluster_disconnect(lab, i);
+		cluster_disconnect(sim, i);
 	for (RaftNodeId i = 1; i <= plan->n; i++)
 		if (plan->fate[i] == PLAN_WELL)
-			heal(lab, i);
+			heal(sim, i);
 	for (RaftNodeId i = 1; i <= plan->n; i++)
 		if (plan->fate[i] != PLAN_WELL)
-			leave_faulty(lab, plan, i);
+			leave_faulty(sim, plan, i);
 
-	expect_leader(lab);
-	expect_calm_of_full_logs(lab, quiet);
-	expect_settled_members(lab);
-	expect_command(lab, true);
-	clients_finish(lab, true);
-	expect_convergence(lab, "when all commands are committed");
+	expect_leader(sim);
+	expect_calm_of_full_logs(sim, quiet);
+	expect_settled_members(sim);
+	expect_command(sim, true);
+	clients_finish(sim, true);
+	expect_convergence(sim, "when all commands are committed");
 
 	/* by now, the last message with an unknown term and the last report have arrived */
-	if (lab->now < quiet)
-		cluster_sleep(lab, quiet - lab->now);
-	leader = expect_leader(lab);
+	if (sim->now < quiet)
+		cluster_sleep(sim, quiet - sim->now);
+	leader = expect_leader(sim);
 	if (plan->fate[leader] == PLAN_WELL)	/* otherwise an election may be due */
-		set_disks(lab, SLOW_FLUSH);
+		set_disks(sim, SLOW_FLUSH);
 	for (int i = 0; i < SLOW_COMMANDS; i++)
-		cluster_start(lab, leader, cluster_number((uint64_t) i));
-	expect_stability(lab);
-	set_disks(lab, 0);
-	expect_command(lab, false);
-	cluster_sleep(lab, T / 2);
-	expect_calm(lab, "in the end", 0);
-	if (lab->n > 1 && plan_well(plan) == lab->n)
-		expect_leader_to_survive_standstill(lab);
-	if (lab->settings.core.disk_timeout != 0 && plan_well(plan) == lab->n)
-		expect_stuck_disk_to_cost_leadership(lab);
-	if (lab->settings.bridge != 0)
-		expect_bridge_to_lead(lab);
-	else if (rng_percent(&lab->rng_test, 50))
-		expect_applier_to_cost_leadership(lab);
+		cluster_start(sim, leader, cluster_number((uint64_t) i));
+	expect_stability(sim);
+	set_disks(sim, 0);
+	expect_command(sim, false);
+	cluster_sleep(sim, T / 2);
+	expect_calm(sim, "in the end", 0);
+	if (sim->n > 1 && plan_well(plan) == sim->n)
+		expect_leader_to_survive_standstill(sim);
+	if (sim->settings.core.disk_timeout != 0 && plan_well(plan) == sim->n)
+		expect_stuck_disk_to_cost_leadership(sim);
+	if (sim->settings.bridge != 0)
+		expect_bridge_to_lead(sim);
+	else if (rng_percent(&sim->rng_test, 50))
+		expect_applier_to_cost_leadership(sim);
 }

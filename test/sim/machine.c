@@ -61,7 +61,7 @@ machine_apply(Machine *machine, const LogEntry *entry)
 	ClientCommand command;
 	MachineAnswer answer = {0};
 
-	machine->digest = lab_hash(machine->digest, &entry->digest, sizeof(entry->digest));
+	machine->digest = sim_hash(machine->digest, &entry->digest, sizeof(entry->digest));
 	machine->commands = entry->commands;
 	if (!decode_command(entry, &command))
 		return answer;
@@ -78,7 +78,7 @@ machine_apply(Machine *machine, const LogEntry *entry)
 		answer = machine->last[command.client];
 		answer.effective = false;
 	}
-	machine->digest = lab_hash(machine->digest, &answer.value, sizeof(answer.value));
+	machine->digest = sim_hash(machine->digest, &answer.value, sizeof(answer.value));
 	return answer;
 }
 

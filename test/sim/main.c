@@ -23,41 +23,41 @@
 
 #define SHOWN_FAILURES	3		/* failing seeds printed for each test */
 
-Lab		   *current_lab;
+Sim		   *current_sim;
 void	   *panicked_host;
 RaftLimits	raft_limits = {RAFT_MAX_PENDING, RAFT_MAX_HELD, RAFT_MAX_RUNS};
 
 static Plan the_plan;
-static Lab	the_lab = {.plan = &the_plan};
+static Sim	the_sim = {.plan = &the_plan};
 
-static const LabTest *suites[] = {
+static const SimTest *suites[] = {
 	NULL,						/* replaced by the scripts, if there are any */
 	codec_tests, greeting_tests, core_tests, membership_tests, change_tests, snapshot_tests, transfer_tests, witness_tests, health_tests, spare_tests, read_tests, forward_tests, plan_tests, linearize_tests, image_tests,
 	lesson_core_tests, lesson_fault_tests, lesson_tests, unordered_tests,
 	ladder_a_tests, ladder_b_tests, ladder_c_tests, ladder_d_tests, ladder_e_tests, formation_tests, simulate_tests, eventlog_tests,
-	turn_rules, turn_tests
+	order_rules, order_tests
 };
 
 /* Ends the run because of a broken invariant or check. */
 void
-lab_fail(Lab *lab, int invariant, const char *format,...)
+sim_fail(Sim *sim, int invariant, const char *format,...)
 {
 	va_list		args;
 
-	lab->failure.invariant = invariant;
-	lab->failure.at = lab->now;
+	sim->failure.invariant = invariant;
+	sim->failure.at = sim->now;
 	va_start(args, format);
-	vsnprintf(lab->failure.what, sizeof(lab->failure.what), format, args);
+	vsnprintf(sim->failure.what, sizeof(sim->failure.what), format, args);
 	va_end(args);
-	lab_trace(lab, "FAILED: %s", lab->failure.what);
-	longjmp(lab->failed, 1);
+	sim_trace(sim, "FAILED: %s", sim->failure.what);
+	longjmp(sim->failed, 1);
 }
 
 void
-lab_end(Lab *lab, const char *why)
+sim_end(Sim *sim, const char *why)
 {
-	lab_trace(lab, "test: ends, %s", why);
-	longjmp(lab->failed, LAB_ENDED);
+	sim_trace(sim, "test: ends, %s", why);
+	longjmp(sim->failed, SIM_ENDED);
 }
 
 /* An assertion of the core has failed. */
@@ -68,75 +68,75 @@ raft_host_panic(void *host, const char *file, int line, const char *what)
 
 	panicked_host = host;
 	if (host != NULL)
-		lab_trace(current_lab, "n%u  has stopped", ((const Node *) host)->id);
-	lab_fail(current_lab, 0, "the core stops: %s:%d: %s", slash ? slash + 1 : file, line, what);
+		sim_trace(current_sim, "n%u  has stopped", ((const Node *) host)->id);
+	sim_fail(current_sim, 0, "the core stops: %s:%d: %s", slash ? slash + 1 : file, line, what);
 }
 
 /* Sets everything to the state before the first event of a run. */
 static void
-begin_run(Lab *lab, const char *test, uint64_t seed)
+begin_run(Sim *sim, const char *test, uint64_t seed)
 {
 	run_memory_reset();
-	lab->test = test;
-	lab->seed = seed;
-	lab->n = 0;
-	lab->now = 0;
-	lab->trace_hash = 0;
-	lab->trace_lines = 0;
-	memset(&lab->failure, 0, sizeof(lab->failure));
-	plan_reset(lab->plan, test, seed);
-	sched_reset(&lab->sched);
-	history_reset(lab);
-	rng_seed(&lab->rng_test, seed, test);
-	rng_seed(&lab->rng_network, seed, "network");
-	rng_seed(&lab->rng_disk, seed, "disk");
-	rng_seed(&lab->rng_host, seed, "host");
-	rng_seed(&lab->rng_clients, seed, "clients");
-	rng_seed(&lab->rng_identity, seed, "identity");
+	sim->test = test;
+	sim->seed = seed;
+	sim->n = 0;
+	sim->now = 0;
+	sim->trace_hash = 0;
+	sim->trace_lines = 0;
+	memset(&sim->failure, 0, sizeof(sim->failure));
+	plan_reset(sim->plan, test, seed);
+	sched_reset(&sim->sched);
+	history_reset(sim);
+	rng_seed(&sim->rng_test, seed, test);
+	rng_seed(&sim->rng_network, seed, "network");
+	rng_seed(&sim->rng_disk, seed, "disk");
+	rng_seed(&sim->rng_host, seed, "host");
+	rng_seed(&sim->rng_clients, seed, "clients");
+	rng_seed(&sim->rng_identity, seed, "identity");
 	raft_limits = (RaftLimits) {RAFT_MAX_PENDING, RAFT_MAX_HELD, RAFT_MAX_RUNS};
-	current_lab = lab;
+	current_sim = sim;
 }
 
-/* Runs a test with a seed.  Returns false if it failed, with the reason in lab->failure. */
+/* Runs a test with a seed.  Returns false if it failed, with the reason in sim->failure. */
 bool
-lab_run(Lab *lab, const LabTest *test, uint64_t seed)
+sim_run(Sim *sim, const SimTest *test, uint64_t seed)
 {
 	bool volatile passed = false;
-	bool		tracing = lab->tracing;
+	bool		tracing = sim->tracing;
 
-	begin_run(lab, test->name, seed);
-	switch (setjmp(lab->failed))
+	begin_run(sim, test->name, seed);
+	switch (setjmp(sim->failed))
 	{
 		case 0:
 			if (test->servers > 0)
-				cluster_init(lab, test->servers);
-			test->run(lab);
+				cluster_init(sim, test->servers);
+			test->run(sim);
 			passed = true;
 			break;
-		case LAB_ENDED:
+		case SIM_ENDED:
 			passed = true;
 			break;
 	}
-	lab->tracing = tracing;		/* scripts need the lines */
-	lab->trace_to = NULL;
+	sim->tracing = tracing;		/* scripts need the lines */
+	sim->trace_to = NULL;
 	return passed;
 }
 
 /* Runs a plan that was drawn, reduced or read from a file. */
 bool
-lab_run_plan(Lab *lab, const Plan *plan)
+sim_run_plan(Sim *sim, const Plan *plan)
 {
 	bool volatile passed = false;
 
-	begin_run(lab, plan->test, plan->seed);
-	plan_copy(lab->plan, plan);
-	switch (setjmp(lab->failed))
+	begin_run(sim, plan->test, plan->seed);
+	plan_copy(sim->plan, plan);
+	switch (setjmp(sim->failed))
 	{
 		case 0:
-			plan_run(lab, lab->plan);
+			plan_run(sim, sim->plan);
 			passed = true;
 			break;
-		case LAB_ENDED:
+		case SIM_ENDED:
 			passed = true;
 			break;
 	}
@@ -144,11 +144,11 @@ lab_run_plan(Lab *lab, const Plan *plan)
 }
 
 static void
-print_what(const Lab *lab)
+print_what(const Sim *sim)
 {
-	const LabFailure *failure = &lab->failure;
+	const SimFailure *failure = &sim->failure;
 
-	printf("  seed %llu at %.3f ms: ", (unsigned long long) lab->seed,
+	printf("  seed %llu at %.3f ms: ", (unsigned long long) sim->seed,
 		   (double) failure->at / 1000.0);
 	if (failure->invariant != 0)
 		printf("invariant %d (%s): ", failure->invariant, invariant_name(failure->invariant));
@@ -157,14 +157,14 @@ print_what(const Lab *lab)
 
 /* Reports a failure and how to reproduce it, and reduces it if requested. */
 void
-lab_report_failure(Lab *lab, const LabTest *test, uint64_t seed, const char *shrink)
+sim_report_failure(Sim *sim, const SimTest *test, uint64_t seed, const char *shrink)
 {
-	print_what(lab);
+	print_what(sim);
 	printf("    replay: make ladder TEST=%s SEED=%llu TRACE=1%s%s\n", test->name,
 		   (unsigned long long) seed, mutant_now() ? " MUTANT=" : "",
 		   mutant_now() ? mutant_now() : "");
 	if (shrink[0] != '\0')
-		shrink_failure(lab, test, seed, shrink);
+		shrink_failure(sim, test, seed, shrink);
 }
 
 /*
@@ -172,44 +172,44 @@ lab_report_failure(Lab *lab, const LabTest *test, uint64_t seed, const char *shr
  * of lines and the same hash.
  */
 bool
-lab_same_trace_twice(Lab *lab, const LabTest *test, uint64_t seed)
+sim_same_trace_twice(Sim *sim, const SimTest *test, uint64_t seed)
 {
 	uint64_t	hash,
 				lines;
 
-	lab->tracing = true;
-	lab_run(lab, test, seed);
-	hash = lab->trace_hash;
-	lines = lab->trace_lines;
-	lab_run(lab, test, seed);
-	lab->tracing = false;
-	if (hash == lab->trace_hash && lines == lab->trace_lines)
+	sim->tracing = true;
+	sim_run(sim, test, seed);
+	hash = sim->trace_hash;
+	lines = sim->trace_lines;
+	sim_run(sim, test, seed);
+	sim->tracing = false;
+	if (hash == sim->trace_hash && lines == sim->trace_lines)
 		return true;
-	lab->failure.invariant = 20;
-	snprintf(lab->failure.what, sizeof(lab->failure.what), "two runs left two traces");
+	sim->failure.invariant = 20;
+	snprintf(sim->failure.what, sizeof(sim->failure.what), "two runs left two traces");
 	return false;
 }
 
 /* Runs all seeds of a test, and prints a line for it. */
 static bool
-run_seeds(Lab *lab, const LabTest *test, const Options *options)
+run_seeds(Sim *sim, const SimTest *test, const Options *options)
 {
 	uint64_t	seeds = test->max_seeds != 0 && test->max_seeds < options->seeds ? test->max_seeds : options->seeds;
 	uint64_t	failed = 0,
 				events = 0;
 	RaftTime	time = 0;
-	bool		deterministic = lab_same_trace_twice(lab, test, 1);
+	bool		deterministic = sim_same_trace_twice(sim, test, 1);
 
 	if (!deterministic)
-		lab_report_failure(lab, test, 1, "");
+		sim_report_failure(sim, test, 1, "");
 	for (uint64_t seed = 1; seed <= seeds; seed++)
 	{
-		bool		run_passed = lab_run(lab, test, seed);
+		bool		run_passed = sim_run(sim, test, seed);
 
-		events += lab->sched.handled;
-		time += lab->now;
+		events += sim->sched.handled;
+		time += sim->now;
 		if (!run_passed && ++failed <= SHOWN_FAILURES)
-			lab_report_failure(lab, test, seed, failed == 1 ? options->shrink : "");
+			sim_report_failure(sim, test, seed, failed == 1 ? options->shrink : "");
 		if (progress_is_due())
 			progress_tell("%s: %llu of %llu seeds, %llu failed", test->name, (unsigned long long) seed,
 						  (unsigned long long) seeds, (unsigned long long) failed);
@@ -224,55 +224,55 @@ run_seeds(Lab *lab, const LabTest *test, const Options *options)
 
 /* Starts to record a run as lines and as a picture, if requested. */
 static void
-begin_watching(Lab *lab, const Options *options)
+begin_watching(Sim *sim, const Options *options)
 {
-	lab->drawing = options->svg[0] != '\0';
-	lab->tracing = options->trace || lab->drawing;
-	lab->trace_print = options->trace;
+	sim->drawing = options->svg[0] != '\0';
+	sim->tracing = options->trace || sim->drawing;
+	sim->trace_print = options->trace;
 	svg_reset();
 }
 
 /* Returns false if the picture cannot be written. */
 static bool
-end_watching(Lab *lab, const Options *options)
+end_watching(Sim *sim, const Options *options)
 {
 	char		title[200];
 	bool		written = true;
 
-	if (lab->drawing)
+	if (sim->drawing)
 	{
-		snprintf(title, sizeof(title), "%s, seed %llu%s%s", lab->test, (unsigned long long) lab->seed,
+		snprintf(title, sizeof(title), "%s, seed %llu%s%s", sim->test, (unsigned long long) sim->seed,
 				 mutant_now() ? ", with the old bug " : "", mutant_now() ? mutant_now() : "");
-		written = svg_write(lab, options->svg, title, options->from, options->to);
+		written = svg_write(sim, options->svg, title, options->from, options->to);
 		if (!written)
-			fprintf(stderr, "lab: \"%s\" cannot be written\n", options->svg);
+			fprintf(stderr, "sim: \"%s\" cannot be written\n", options->svg);
 	}
-	lab->drawing = false;
-	lab->tracing = false;
-	lab->trace_print = false;
+	sim->drawing = false;
+	sim->tracing = false;
+	sim->trace_print = false;
 	return written;
 }
 
 static bool
-run_one_seed(Lab *lab, const LabTest *test, const Options *options)
+run_one_seed(Sim *sim, const SimTest *test, const Options *options)
 {
 	bool		passed,
 				written;
 
-	begin_watching(lab, options);
-	passed = lab_run(lab, test, options->seed);
-	written = end_watching(lab, options);
+	begin_watching(sim, options);
+	passed = sim_run(sim, test, options->seed);
+	written = end_watching(sim, options);
 	printf("%-7s %-46s seed %llu %s, %.3f s, %llu events\n", test->group, test->name,
 		   (unsigned long long) options->seed, passed ? "passed" : "failed",
-		   (double) lab->now / (double) T, (unsigned long long) lab->sched.handled);
+		   (double) sim->now / (double) T, (unsigned long long) sim->sched.handled);
 	if (!passed)
-		lab_report_failure(lab, test, options->seed, options->shrink);
+		sim_report_failure(sim, test, options->seed, options->shrink);
 	return passed && written;
 }
 
 /* Runs a plan from a file, as written by shrink.c.  Returns an exit status. */
 static int
-run_plan_file(Lab *lab, const Options *options)
+run_plan_file(Sim *sim, const Options *options)
 {
 	static Plan plan;
 	FILE	   *in = fopen(options->plan, "r");
@@ -282,24 +282,24 @@ run_plan_file(Lab *lab, const Options *options)
 
 	if (in == NULL || !plan_read(&plan, in, &error))
 	{
-		fprintf(stderr, "lab: no plan in \"%s\": %s\n", options->plan, in ? error : "no such file");
+		fprintf(stderr, "sim: no plan in \"%s\": %s\n", options->plan, in ? error : "no such file");
 		return 2;
 	}
 	fclose(in);
-	begin_watching(lab, options);
-	passed = lab_run_plan(lab, &plan);
-	written = end_watching(lab, options);
+	begin_watching(sim, options);
+	passed = sim_run_plan(sim, &plan);
+	written = end_watching(sim, options);
 	if (!passed)
-		print_what(lab);
+		print_what(sim);
 	printf("plan    %-46s seed %llu %s, %.3f s, %llu events\n", plan.test,
 		   (unsigned long long) plan.seed, passed ? "passed" : "failed",
-		   (double) lab->now / (double) T, (unsigned long long) lab->sched.handled);
+		   (double) sim->now / (double) T, (unsigned long long) sim->sched.handled);
 	run_memory_reset();
 	return passed && written ? 0 : 1;
 }
 
 static bool
-selected(const LabTest *test, const Options *options)
+selected(const SimTest *test, const Options *options)
 {
 	bool		unit = strcmp(test->group, "unit") == 0;
 
@@ -316,7 +316,7 @@ int
 main(int argc, char **argv)
 {
 	static Options options;
-	Lab		   *lab = &the_lab;
+	Sim		   *sim = &the_sim;
 	int			passed = 0,
 				failed = 0;
 
@@ -326,30 +326,30 @@ main(int argc, char **argv)
 	suites[0] = scripts_load(options.scripts, options.rewrite);
 	if (options.mutant[0] != '\0' && !mutant_set(options.mutant))
 	{
-		fprintf(stderr, "lab: there is no mutant \"%s\" in this build\n", options.mutant);
+		fprintf(stderr, "sim: there is no mutant \"%s\" in this build\n", options.mutant);
 		return 2;
 	}
 	if (options.mutants)
-		return mutants_run(lab, suites, lengthof(suites));
+		return mutants_run(sim, suites, lengthof(suites));
 	if (options.plan[0] != '\0')
-		return run_plan_file(lab, &options);
+		return run_plan_file(sim, &options);
 	if (options.n_replays > 0)
-		return replay_files(lab, options.replays, options.n_replays, options.trace);
+		return replay_files(sim, options.replays, options.n_replays, options.trace);
 	if (options.n_histories > 0)
-		return recorded_check(lab, options.histories, options.n_histories, options.trace);
+		return recorded_check(sim, options.histories, options.n_histories, options.trace);
 	for (size_t s = 0; s < lengthof(suites); s++)
 	{
-		for (const LabTest *test = suites[s]; test->name != NULL; test++)
+		for (const SimTest *test = suites[s]; test->name != NULL; test++)
 		{
 			bool		ok;
 
 			if (!selected(test, &options))
 				continue;
 			if (options.jobs != 0)
-				return campaign_run(lab, test, options.first, options.seeds, (uint32_t) options.jobs,
+				return campaign_run(sim, test, options.first, options.seeds, (uint32_t) options.jobs,
 									options.shrink);
-			ok = options.seed != 0 ? run_one_seed(lab, test, &options) :
-				run_seeds(lab, test, &options);
+			ok = options.seed != 0 ? run_one_seed(sim, test, &options) :
+				run_seeds(sim, test, &options);
 			passed += ok;
 			failed += !ok;
 		}
@@ -357,8 +357,8 @@ main(int argc, char **argv)
 	run_memory_reset();
 	printf("%d passed, %d failed\n", passed, failed);
 	if (passed + failed == 0 && strcmp(options.test, "all") != 0)
-		fprintf(stderr, "lab: no test is called \"%s\"\n", options.test);
+		fprintf(stderr, "sim: no test is called \"%s\"\n", options.test);
 	else if (passed + failed == 0)
-		fprintf(stderr, "lab: no test is in group \"%s\"\n", options.group);
+		fprintf(stderr, "sim: no test is in group \"%s\"\n", options.group);
 	return failed == 0 && passed > 0 ? 0 : 1;
 }

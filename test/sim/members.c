@@ -18,51 +18,51 @@
 
 /* Returns a server's flags in the configuration on each new disk; 0 = a spare. */
 static uint8_t
-initial_flags(const Lab *lab, RaftNodeId id)
+initial_flags(const Sim *sim, RaftNodeId id)
 {
-	uint32_t	voters = lab->settings.voters;
+	uint32_t	voters = sim->settings.voters;
 	uint8_t		flags = 0;
 
-	if (id > lab->n - lab->settings.spares)
+	if (id > sim->n - sim->settings.spares)
 		return 0;
 	if (voters == 0 || ((voters >> id) & 1) != 0)
 		flags |= RAFT_MEMBER_VOTER;
-	if (((lab->settings.outgoing >> id) & 1) != 0)
+	if (((sim->settings.outgoing >> id) & 1) != 0)
 		flags |= RAFT_MEMBER_OUTGOING;
 	if (flags == 0)
 		flags = RAFT_MEMBER_LEARNER;
-	return ((lab->settings.witnesses >> id) & 1) != 0 ? flags | RAFT_MEMBER_WITNESS : flags;
+	return ((sim->settings.witnesses >> id) & 1) != 0 ? flags | RAFT_MEMBER_WITNESS : flags;
 }
 
 /* Makes the entry with which every log starts. */
 RaftEntry
-members_bootstrap(Lab *lab, RaftTerm term)
+members_bootstrap(Sim *sim, RaftTerm term)
 {
 	RaftMembers members = {.n = 0};
 	uint8_t    *payload = run_alloc(RAFT_MAX_CONFIG_BYTES);
 	RaftEntry	entry = {.term = term, .kind = RAFT_ENTRY_CONFIG, .data = payload};
 
-	for (RaftNodeId id = 1; initial_flags(lab, id) != 0 && id <= lab->n; id++)
+	for (RaftNodeId id = 1; initial_flags(sim, id) != 0 && id <= sim->n; id++)
 		members.item[members.n++] = (RaftMemberInfo) {
-			.id = id, .log_id = lab->settings.forming ? 0 : id, .flags = initial_flags(lab, id),
+			.id = id, .log_id = sim->settings.forming ? 0 : id, .flags = initial_flags(sim, id),
 			.name = &"abcdefghijklmno"[id - 1], .name_size = 1, .conninfo = ""
 		};
 	entry.size = (uint32_t) raft_members_encode(payload, RAFT_MAX_CONFIG_BYTES, &members);
-	lab_check(lab, entry.size > 0, "the bootstrap configuration cannot be encoded");
+	sim_check(sim, entry.size > 0, "the bootstrap configuration cannot be encoded");
 	return entry;
 }
 
 /* Returns the newest committed configuration; before the start, the first one. */
 static RaftConfig
-committed_config(Lab *lab)
+committed_config(Sim *sim)
 {
 	RaftConfig	config;
 	RaftEntry	first;
 
-	if (lab->history.config.n_members > 0)
-		return lab->history.config;
-	first = members_bootstrap(lab, 1);
-	lab_check(lab, raft_config_decode(first.data, first.size, &config, NULL) == RAFT_DECODE_OK,
+	if (sim->history.config.n_members > 0)
+		return sim->history.config;
+	first = members_bootstrap(sim, 1);
+	sim_check(sim, raft_config_decode(first.data, first.size, &config, NULL) == RAFT_DECODE_OK,
 			  "the first configuration does not decode");
 	return config;
 }
@@ -78,9 +78,9 @@ find_member(const RaftConfig *config, RaftNodeId id)
 
 /* Returns RAFT_MEMBER_*; 0 = not a member, or no longer one. */
 uint8_t
-members_flags(Lab *lab, RaftNodeId id)
+members_flags(Sim *sim, RaftNodeId id)
 {
-	RaftConfig	config = committed_config(lab);
+	RaftConfig	config = committed_config(sim);
 	const RaftMember *member = find_member(&config, id);
 
 	return member != NULL ? member->flags : 0;
@@ -122,17 +122,17 @@ members_can_go_on(const RaftConfig *config, uint32_t mask)
 }
 
 bool
-cluster_is_quorum(Lab *lab, uint32_t mask)
+cluster_is_quorum(Sim *sim, uint32_t mask)
 {
-	RaftConfig	config = committed_config(lab);
+	RaftConfig	config = committed_config(sim);
 
 	return members_are_quorum(&config, mask);
 }
 
 bool
-cluster_can_go_on(Lab *lab, uint32_t mask)
+cluster_can_go_on(Sim *sim, uint32_t mask)
 {
-	RaftConfig	config = committed_config(lab);
+	RaftConfig	config = committed_config(sim);
 
 	return members_can_go_on(&config, mask);
 }
@@ -148,32 +148,32 @@ read_members(const Node *node, RaftMembers *members)
 }
 
 static bool
-propose(Lab *lab, Node *node, const RaftMembers *next)
+propose(Sim *sim, Node *node, const RaftMembers *next)
 {
 	uint8_t    *payload = run_alloc(RAFT_MAX_CONFIG_BYTES);
-	RaftEntry	entry = {.kind = RAFT_ENTRY_CONFIG, .clock = lab->now, .data = payload};
+	RaftEntry	entry = {.kind = RAFT_ENTRY_CONFIG, .clock = sim->now, .data = payload};
 
 	entry.size = (uint32_t) raft_members_encode(payload, RAFT_MAX_CONFIG_BYTES, next);
-	lab_check(lab, entry.size > 0, "node %u cannot encode a configuration", node->id);
-	return node_propose(lab, node, &entry, 1).placed;
+	sim_check(sim, entry.size > 0, "node %u cannot encode a configuration", node->id);
+	return node_propose(sim, node, &entry, 1).placed;
 }
 
 /* Called after each step.  The host of the leader continues a change of the members. */
 void
-members_carry_on(Lab *lab, Node *node)
+members_carry_on(Sim *sim, Node *node)
 {
 	RaftMembers active;
 	RaftMembers next;
 	ProposeResult result = node->result;	/* a client may be waiting for it */
 
-	if (!node->status.may_configure || lab->settings.change_rests || node->configuring ||
+	if (!node->status.may_configure || sim->settings.change_rests || node->configuring ||
 		!raft_confchange_is_under_way(node->status.config))
 		return;
-	lab_check(lab, read_members(node, &active), "node %u cannot read its configuration", node->id);
+	sim_check(sim, read_members(node, &active), "node %u cannot read its configuration", node->id);
 	if (!raft_confchange_advance(&node->status, &active, &next))
 		return;
 	node->configuring = true;
-	lab_check(lab, propose(lab, node, &next) || node->result.full || node->result.died,
+	sim_check(sim, propose(sim, node, &next) || node->result.full || node->result.died,
 			  "node %u refuses the next configuration", node->id);
 	node->configuring = false;
 	node->result = result;
@@ -223,17 +223,17 @@ reuse_ids(const RaftMembers *active, RaftMembers *next)
  * changes the role of some, and adds new ones.
  */
 static void
-want(Lab *lab, uint32_t without, uint32_t turned, uint32_t n_new, uint8_t role)
+want(Sim *sim, uint32_t without, uint32_t turned, uint32_t n_new, uint8_t role)
 {
-	for (RaftNodeId id = 1; id <= lab->n; id++)
+	for (RaftNodeId id = 1; id <= sim->n; id++)
 	{
-		Node	   *node = &lab->nodes[id];
+		Node	   *node = &sim->nodes[id];
 		RaftMemberInfo wanted[RAFT_MAX_MEMBERS];
 		RaftMembers active;
 		RaftMembers next;
 		uint32_t	n = 0;
 
-		if (!node->up || !node->status.may_configure || node->paused_until > lab->now || !read_members(node, &active))
+		if (!node->up || !node->status.may_configure || node->paused_until > sim->now || !read_members(node, &active))
 			continue;
 		for (uint32_t i = 0; i < active.n; i++)
 		{
@@ -243,7 +243,7 @@ want(Lab *lab, uint32_t without, uint32_t turned, uint32_t n_new, uint8_t role)
 				wanted[n].flags ^= RAFT_MEMBER_VOTER | RAFT_MEMBER_LEARNER;
 			n += ((without >> wanted[n].id) & 1) == 0 && (wanted[n].flags & ~RAFT_MEMBER_WITNESS) != 0;
 		}
-		for (uint32_t k = 1; k <= n_new && n < MOST_MEMBERS && active.highest_id + k <= lab->n; k++)
+		for (uint32_t k = 1; k <= n_new && n < MOST_MEMBERS && active.highest_id + k <= sim->n; k++)
 			wanted[n++] = (RaftMemberInfo) {
 				.flags = role, .log_id = active.highest_id + k, .name = &"abcdefghijklmno"[active.highest_id + k - 1],
 				.name_size = 1, .conninfo = ""
@@ -252,37 +252,37 @@ want(Lab *lab, uint32_t without, uint32_t turned, uint32_t n_new, uint8_t role)
 			continue;
 		if (MUTANT(ID_REUSED) || MUTANT(SESSION_KEPT))
 			reuse_ids(&active, &next);
-		if (propose(lab, node, &next))
-			lab_trace(lab, "test: a change of the members is requested from n%u", id);
+		if (propose(sim, node, &next))
+			sim_trace(sim, "test: a change of the members is requested from n%u", id);
 	}
 }
 
 /* Replaces any set of members by any other. */
 static void
-verb_replace(Lab *lab, const uint64_t *args)
+verb_replace(Sim *sim, const uint64_t *args)
 {
-	want(lab, (uint32_t) args[0], 0, (uint32_t) args[1] % MOST_MEMBERS, RAFT_MEMBER_VOTER);
+	want(sim, (uint32_t) args[0], 0, (uint32_t) args[1] % MOST_MEMBERS, RAFT_MEMBER_VOTER);
 }
 
 static void
-verb_add_learner(Lab *lab, const uint64_t *args)
+verb_add_learner(Sim *sim, const uint64_t *args)
 {
 	(void) args;
-	want(lab, 0, 0, 1, RAFT_MEMBER_LEARNER);
+	want(sim, 0, 0, 1, RAFT_MEMBER_LEARNER);
 }
 
 /* Like "replace", but the new member has no data. */
 static void
-verb_add_witness(Lab *lab, const uint64_t *args)
+verb_add_witness(Sim *sim, const uint64_t *args)
 {
-	want(lab, (uint32_t) args[0], 0, 1, RAFT_MEMBER_VOTER | RAFT_MEMBER_WITNESS);
+	want(sim, (uint32_t) args[0], 0, 1, RAFT_MEMBER_VOTER | RAFT_MEMBER_WITNESS);
 }
 
 /* Makes a voter a learner, or a learner a voter. */
 static void
-verb_change_role(Lab *lab, const uint64_t *args)
+verb_change_role(Sim *sim, const uint64_t *args)
 {
-	want(lab, 0, UINT32_C(1) << args[0], 0, 0);
+	want(sim, 0, UINT32_C(1) << args[0], 0, 0);
 }
 
 const PlanVerb member_verbs[] = {
@@ -297,27 +297,27 @@ const PlanVerb member_verbs[] = {
 
 /* With reused ids, another server uses the name of a removed one. */
 static void
-replace_former(Lab *lab, RaftNodeId id)
+replace_former(Sim *sim, RaftNodeId id)
 {
-	Node	   *node = &lab->nodes[id];
+	Node	   *node = &sim->nodes[id];
 
 	if (node->spare)
 		return;
-	node_crash(lab, node);
+	node_crash(sim, node);
 	node->spare = true;
-	lab->history.newest_seen[id] = 0;
-	for (RaftNodeId i = 1; i <= lab->n; i++)
-		lab->nodes[i].disk.met[id] = (PeerMet) {0};
+	sim->history.newest_seen[id] = 0;
+	for (RaftNodeId i = 1; i <= sim->n; i++)
+		sim->nodes[i].disk.met[id] = (PeerMet) {0};
 }
 
 /* A configuration was committed.  Its new members may start now. */
 void
-members_committed(Lab *lab, RaftIndex index, const LogEntry *entry)
+members_committed(Sim *sim, RaftIndex index, const LogEntry *entry)
 {
-	RaftConfig *config = &lab->history.config;
+	RaftConfig *config = &sim->history.config;
 	RaftConfig	before = *config;
 
-	lab_check(lab, raft_config_decode(entry->record + RAFT_RECORD_HEADER, entry->length - RAFT_RECORD_HEADER,
+	sim_check(sim, raft_config_decode(entry->record + RAFT_RECORD_HEADER, entry->length - RAFT_RECORD_HEADER,
 									  config, NULL) == RAFT_DECODE_OK,
 			  "a configuration that cannot be decoded is committed");
 	config->index = index;
@@ -326,23 +326,23 @@ members_committed(Lab *lab, RaftIndex index, const LogEntry *entry)
 		RaftNodeId	id = config->members[i].id;
 
 		if ((MUTANT(ID_REUSED) || MUTANT(SESSION_KEPT)) && before.n_members > 0 && find_member(&before, id) == NULL)
-			replace_former(lab, id);
-		if (lab->nodes[id].spare)
-			sched_post(&lab->sched, (SimEvent) {.at = lab->now, .type = SIM_JOIN, .node = id});
+			replace_former(sim, id);
+		if (sim->nodes[id].spare)
+			sched_post(&sim->sched, (SimEvent) {.at = sim->now, .type = SIM_JOIN, .node = id});
 	}
 }
 
 /* Returns a server that has applied the configuration with the new member, and can be reached by it. */
 static const Node *
-find_source(Lab *lab, RaftNodeId id)
+find_source(Sim *sim, RaftNodeId id)
 {
-	for (uint32_t i = 0; i < lab->n; i++)
+	for (uint32_t i = 0; i < sim->n; i++)
 	{
-		const Node *node = &lab->nodes[cluster_nth(lab, id, i + 1)];
+		const Node *node = &sim->nodes[cluster_nth(sim, id, i + 1)];
 
-		if (node->up && !node->spare && node->paused_until <= lab->now &&
-			node->disk.applied >= lab->history.config.index && lab->network.enabled[node->id][id] &&
-			(members_flags(lab, node->id) & RAFT_MEMBER_WITNESS) == 0 &&
+		if (node->up && !node->spare && node->paused_until <= sim->now &&
+			node->disk.applied >= sim->history.config.index && sim->network.enabled[node->id][id] &&
+			(members_flags(sim, node->id) & RAFT_MEMBER_WITNESS) == 0 &&
 			!snapshots_is_ahead(&node->disk, node->disk.applied))
 			return node;
 	}
@@ -354,31 +354,31 @@ find_source(Lab *lab, RaftNodeId id)
  * again later.  If entries are never dropped, it may start with nothing.
  */
 void
-members_join(Lab *lab, const SimEvent *event)
+members_join(Sim *sim, const SimEvent *event)
 {
-	Node	   *node = &lab->nodes[event->node];
+	Node	   *node = &sim->nodes[event->node];
 	const Node *source;
 
-	if (!node->spare || members_flags(lab, node->id) == 0)
+	if (!node->spare || members_flags(sim, node->id) == 0)
 		return;
-	node->witness = (members_flags(lab, node->id) & RAFT_MEMBER_WITNESS) != 0;
-	source = node->witness ? NULL : find_source(lab, node->id);
+	node->witness = (members_flags(sim, node->id) & RAFT_MEMBER_WITNESS) != 0;
+	source = node->witness ? NULL : find_source(sim, node->id);
 	if (source == NULL && !node->witness)
 	{
-		sched_post(&lab->sched, (SimEvent) {.at = lab->now + JOIN_PAUSE, .type = SIM_JOIN, .node = node->id});
+		sched_post(&sim->sched, (SimEvent) {.at = sim->now + JOIN_PAUSE, .type = SIM_JOIN, .node = node->id});
 		return;
 	}
-	if (node->witness || (!lab->settings.compact && rng_percent(&lab->rng_host, 50)))
+	if (node->witness || (!sim->settings.compact && rng_percent(&sim->rng_host, 50)))
 	{
-		lab_trace(lab, "test: n%u joins with nothing", node->id);
-		disk_format(lab, &node->disk);
+		sim_trace(sim, "test: n%u joins with nothing", node->id);
+		disk_format(sim, &node->disk);
 	}
 	else
 	{
-		lab_trace(lab, "test: n%u joins with a copy of what n%u has applied, up to %llu", node->id, source->id,
+		sim_trace(sim, "test: n%u joins with a copy of what n%u has applied, up to %llu", node->id, source->id,
 				  (unsigned long long) source->disk.applied);
-		disk_copy_applied(lab, &node->disk, source);
+		disk_copy_applied(sim, &node->disk, source);
 	}
 	node->spare = false;
-	node_start(lab, node);
+	node_start(sim, node);
 }

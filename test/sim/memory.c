@@ -13,7 +13,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "lab.h"
+#include "sim.h"
 
 #if defined(__SANITIZE_ADDRESS__)
 #define ONE_BY_ONE 1
@@ -63,7 +63,7 @@ run_alloc(size_t size)
 
 	run_bytes += rounded;
 	if (run_bytes > MAX_RUN_BYTES)
-		lab_fail(current_lab, 19, "the run takes more than %zu MB of memory", MAX_RUN_BYTES >> 20);
+		sim_fail(current_sim, 19, "the run takes more than %zu MB of memory", MAX_RUN_BYTES >> 20);
 	if (chunks == NULL || chunks->size - chunks->used < rounded || ONE_BY_ONE)
 	{
 		Chunk	   *chunk;

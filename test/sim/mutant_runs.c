@@ -37,8 +37,8 @@ typedef struct Mutant
 #define CORE(name, class, seeds, what)	{MUTANT_##name, #name, class, what, seeds, "simulate"}
 #define LESSON(name, class, seeds, what)	{MUTANT_##name, #name, class, what, seeds, "lesson"}
 #define HOST(name, class, seeds, what)	{(int) HOST_MUTANT_##name, #name, class, what, seeds, "simulate"}
-#define TURN(name, seeds, what)			{MUTANT_TURN_##name, "TURN_" #name, "95", what, seeds, "turn"}
-#define SESSION(name, seeds, what)		{(int) HOST_MUTANT_TURN_##name, "TURN_" #name, "95", what, seeds, "turn"}
+#define TURN(name, seeds, what)			{MUTANT_TURN_##name, "TURN_" #name, "95", what, seeds, "order"}
+#define SESSION(name, seeds, what)		{(int) HOST_MUTANT_TURN_##name, "TURN_" #name, "95", what, seeds, "order"}
 
 static const Mutant mutants[] = {
 	CORE(VOTE_BEFORE_DURABLE, "1", 100, "vote sent before it is durable"),
@@ -204,20 +204,20 @@ mutant_now(void)
 /* The first run that detected a bug. */
 typedef struct Finding
 {
-	const LabTest *test;		/* NULL = not detected */
+	const SimTest *test;		/* NULL = not detected */
 	uint64_t	seed;
-	LabFailure	failure;
+	SimFailure	failure;
 } Finding;
 
 static bool
-is_group(const LabTest *test, const char *groups)
+is_group(const SimTest *test, const char *groups)
 {
 	return strstr(groups, test->group) != NULL;
 }
 
 /* Runs all tests of some groups with one seed after another until one of them fails. */
 static Finding
-hunt(Lab *lab, const LabTest *const *suites, size_t n_suites, const char *groups, uint64_t seeds)
+hunt(Sim *sim, const SimTest *const *suites, size_t n_suites, const char *groups, uint64_t seeds)
 {
 	for (uint64_t seed = 1; seed <= seeds; seed++)
 	{
@@ -225,23 +225,23 @@ hunt(Lab *lab, const LabTest *const *suites, size_t n_suites, const char *groups
 			progress_tell("%s: not in %llu of %llu seeds", mutant_now(), (unsigned long long) (seed - 1),
 						  (unsigned long long) seeds);
 		for (size_t s = 0; s < n_suites; s++)
-			for (const LabTest *test = suites[s]; test->name != NULL; test++)
+			for (const SimTest *test = suites[s]; test->name != NULL; test++)
 				if (is_group(test, groups) && (test->max_seeds == 0 || seed <= test->max_seeds) &&
-					!lab_run(lab, test, seed))
-					return (Finding) {.test = test, .seed = seed, .failure = lab->failure};
+					!sim_run(sim, test, seed))
+					return (Finding) {.test = test, .seed = seed, .failure = sim->failure};
 	}
 	return (Finding) {0};
 }
 
 /* Returns the number of lessons and scripts that detect this bug. */
 static int
-count_lessons(Lab *lab, const LabTest *const *suites, size_t n_suites)
+count_lessons(Sim *sim, const SimTest *const *suites, size_t n_suites)
 {
 	int			n = 0;
 
 	for (size_t s = 0; s < n_suites; s++)
-		for (const LabTest *test = suites[s]; test->name != NULL; test++)
-			n += is_group(test, "lesson script") && !lab_run(lab, test, 1);
+		for (const SimTest *test = suites[s]; test->name != NULL; test++)
+			n += is_group(test, "lesson script") && !sim_run(sim, test, 1);
 	return n;
 }
 
@@ -261,7 +261,7 @@ print_row(const Mutant *mutant, const Finding *finding, int lessons)
 }
 
 int
-mutants_run(Lab *lab, const LabTest *const *suites, size_t n_suites)
+mutants_run(Sim *sim, const SimTest *const *suites, size_t n_suites)
 {
 	int			only = (int) raft_mutant;	/* MUTANT_NONE = all */
 	int			passed = 0,
@@ -276,10 +276,10 @@ mutants_run(Lab *lab, const LabTest *const *suites, size_t n_suites)
 		if (only != MUTANT_NONE && mutants[i].number != only)
 			continue;
 		raft_mutant = (RaftMutant) mutants[i].number;
-		finding = hunt(lab, suites, n_suites, mutants[i].group, mutants[i].seeds);
+		finding = hunt(sim, suites, n_suites, mutants[i].group, mutants[i].seeds);
 		if (finding.test == NULL)
-			finding = hunt(lab, suites, n_suites, "A B C D E", LADDER_SEEDS);
-		print_row(&mutants[i], &finding, count_lessons(lab, suites, n_suites));
+			finding = hunt(sim, suites, n_suites, "A B C D E", LADDER_SEEDS);
+		print_row(&mutants[i], &finding, count_lessons(sim, suites, n_suites));
 		passed += finding.test != NULL;
 		failed += finding.test == NULL;
 	}
@@ -305,12 +305,12 @@ mutant_now(void)
 }
 
 int
-mutants_run(Lab *lab, const LabTest *const *suites, size_t n_suites)
+mutants_run(Sim *sim, const SimTest *const *suites, size_t n_suites)
 {
-	(void) lab;
+	(void) sim;
 	(void) suites;
 	(void) n_suites;
-	fputs("lab: this build has no mutants\n", stderr);
+	fputs("sim: this build has no mutants\n", stderr);
 	return 2;
 }
 

@@ -17,6 +17,6 @@ extern bool mutant_set(const char *name);
 extern const char *mutant_now(void);
 
 /* Puts each bug back, or only the selected one, and looks for it.  Returns an exit status. */
-extern int	mutants_run(Lab *lab, const LabTest *const *suites, size_t n_suites);
+extern int	mutants_run(Sim *sim, const SimTest *const *suites, size_t n_suites);
 
 #endif							/* RAFT_TEST_SIM_MUTANT_RUNS_H */

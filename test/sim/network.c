@@ -12,7 +12,7 @@
  */
 #include <string.h>
 
-#include "lab.h"
+#include "sim.h"
 
 #define RELIABLE_DELAY		(1 * MS)
 #define UNORDERED_DELAY		(5 * MS)
@@ -22,21 +22,21 @@
 #define FAILED_CALL			(99 * MS)
 #define FAILED_CALL_LONG	(6999 * MS)
 
-const uint8_t lab_group[RAFT_GROUP_ID_BYTES] = "the simulator";
+const uint8_t sim_group[RAFT_GROUP_ID_BYTES] = "the simulator";
 
 static RaftEntry scratch[RAFT_MAX_MESSAGE_ENTRIES];
 
 void
-network_init(Lab *lab)
+network_init(Sim *sim)
 {
-	memset(&lab->network, 0, sizeof(lab->network));
-	lab->network.long_delays = true;
-	lab->network.loss_percent = LOSS_PERCENT;
-	lab->network.request_delay = REQUEST_DELAY;
-	lab->network.reply_delay = REPLY_DELAY;
-	for (uint32_t i = 1; i <= lab->n; i++)
-		for (uint32_t j = 1; j <= lab->n; j++)
-			lab->network.enabled[i][j] = true;
+	memset(&sim->network, 0, sizeof(sim->network));
+	sim->network.long_delays = true;
+	sim->network.loss_percent = LOSS_PERCENT;
+	sim->network.request_delay = REQUEST_DELAY;
+	sim->network.reply_delay = REPLY_DELAY;
+	for (uint32_t i = 1; i <= sim->n; i++)
+		for (uint32_t j = 1; j <= sim->n; j++)
+			sim->network.enabled[i][j] = true;
 }
 
 /* Returns the records of proposals for the leader.  They have no place in a log yet. */
@@ -90,7 +90,7 @@ read_range(Node *node, RaftIndex first, RaftIndex last)
 }
 
 static uint8_t *
-encode_frame(Lab *lab, Node *from, const RaftMessage *message, uint32_t *size)
+encode_frame(Sim *sim, Node *from, const RaftMessage *message, uint32_t *size)
 {
 	uint16_t	version = RAFT_PROTOCOL_MIN +
 		(message->from + message->to) % (RAFT_PROTOCOL_MAX - RAFT_PROTOCOL_MIN + 1);
@@ -108,14 +108,14 @@ encode_frame(Lab *lab, Node *from, const RaftMessage *message, uint32_t *size)
 		records = from->range_size;
 		bytes = from->range;
 	}
-	header_size = raft_frame_header(header, version, lab_group, message, records);
+	header_size = raft_frame_header(header, version, sim_group, message, records);
 	*size = header_size + records;
 	frame = run_alloc(*size);
 	memcpy(frame, header, header_size);
 	if (records > 0)
 		memcpy(frame + header_size, bytes, records);
-	if (message->n_entries > 1 && records > lab->settings.core.max_batch_bytes)
-		lab_fail(lab, 19, "node %u sends %u bytes of entries in one message", from->id, records);
+	if (message->n_entries > 1 && records > sim->settings.core.max_batch_bytes)
+		sim_fail(sim, 19, "node %u sends %u bytes of entries in one message", from->id, records);
 	return frame;
 }
 
@@ -124,46 +124,46 @@ encode_frame(Lab *lab, Node *from, const RaftMessage *message, uint32_t *size)
  * only half of the failed calls report it.
  */
 static void
-report_unreachable(Lab *lab, RaftNodeId node, RaftNodeId peer)
+report_unreachable(Sim *sim, RaftNodeId node, RaftNodeId peer)
 {
-	Network    *net = &lab->network;
+	Network    *net = &sim->network;
 
-	if (net->unreachable_posted[node][peer] || rng_percent(&lab->rng_network, 50))
+	if (net->unreachable_posted[node][peer] || rng_percent(&sim->rng_network, 50))
 		return;
 	net->unreachable_posted[node][peer] = true;
-	sched_post(&lab->sched, (SimEvent) {
-		.at = lab->now + rng_below(&lab->rng_network,
+	sched_post(&sim->sched, (SimEvent) {
+		.at = sim->now + rng_below(&sim->rng_network,
 								   (net->long_delays ? FAILED_CALL_LONG : FAILED_CALL) + 1),
 		.type = SIM_UNREACHABLE,
 		.node = node,
 		.peer = peer,
-		.boot = lab->nodes[node].boot
+		.boot = sim->nodes[node].boot
 	});
 }
 
 void
-network_unreachable(Lab *lab, const SimEvent *event)
+network_unreachable(Sim *sim, const SimEvent *event)
 {
-	Node	   *node = &lab->nodes[event->node];
-	RaftEvent	step = {.type = RAFT_EVENT_PEER_UNREACHABLE, .now = lab->now};
+	Node	   *node = &sim->nodes[event->node];
+	RaftEvent	step = {.type = RAFT_EVENT_PEER_UNREACHABLE, .now = sim->now};
 
-	lab->network.unreachable_posted[event->node][event->peer] = false;
+	sim->network.unreachable_posted[event->node][event->peer] = false;
 	if (!node->up || node->boot != event->boot)
 		return;
-	lab_trace(lab, "n%u  learns that n%u is unreachable", node->id, event->peer);
+	sim_trace(sim, "n%u  learns that n%u is unreachable", node->id, event->peer);
 	step.u.peer = event->peer;
-	node_step(lab, node, &step);
+	node_step(sim, node, &step);
 }
 
 static void
-post_frame(Lab *lab, RaftNodeId from, const SentFrame *sent, RaftTime at)
+post_frame(Sim *sim, RaftNodeId from, const SentFrame *sent, RaftTime at)
 {
-	sched_post(&lab->sched, (SimEvent) {
+	sched_post(&sim->sched, (SimEvent) {
 		.at = at,
 		.type = SIM_MESSAGE,
 		.node = sent->to,
 		.peer = from,
-		.boot = lab->network.connection[from][sent->to],
+		.boot = sim->network.connection[from][sent->to],
 		.value = sent->size,
 		.start = sent->start,
 		.leadership = sent->leadership,
@@ -173,28 +173,28 @@ post_frame(Lab *lab, RaftNodeId from, const SentFrame *sent, RaftTime at)
 
 /* Returns when a message on an unreliable network arrives. */
 static RaftTime
-unreliable_arrival(Lab *lab, bool request)
+unreliable_arrival(Sim *sim, bool request)
 {
-	Rng		   *rng = &lab->rng_network;
-	RaftTime	most = request ? lab->network.request_delay : lab->network.reply_delay;
+	Rng		   *rng = &sim->rng_network;
+	RaftTime	most = request ? sim->network.request_delay : sim->network.reply_delay;
 	RaftTime	delay = rng_below(rng, most + 1);
 
-	if (!request && lab->network.long_reordering && rng_below(rng, 3) != 0)
+	if (!request && sim->network.long_reordering && rng_below(rng, 3) != 0)
 		delay = 200 * MS + rng_below(rng, 1 + rng_below(rng, 2000)) * MS;
-	return lab->now + delay;
+	return sim->now + delay;
 }
 
 /* Adds our own faults to those of the ladder's network. */
 static void
-extra_faults(Lab *lab, RaftNodeId from, const SentFrame *sent, RaftTime at)
+extra_faults(Sim *sim, RaftNodeId from, const SentFrame *sent, RaftTime at)
 {
-	Network    *net = &lab->network;
-	Rng		   *rng = &lab->rng_network;
+	Network    *net = &sim->network;
+	Rng		   *rng = &sim->rng_network;
 
 	if (rng_percent(rng, net->duplicate_percent))
-		post_frame(lab, from, sent, at + rng_below(rng, 30 * MS));
+		post_frame(sim, from, sent, at + rng_below(rng, 30 * MS));
 	if (rng_percent(rng, net->replay_percent))
-		post_frame(lab, from, sent, at + rng_below(rng, 3 * T));
+		post_frame(sim, from, sent, at + rng_below(rng, 3 * T));
 	if (rng_percent(rng, net->corrupt_percent))
 	{
 		uint8_t    *bytes = run_copy(sent->frame, sent->size);
@@ -203,39 +203,39 @@ extra_faults(Lab *lab, RaftNodeId from, const SentFrame *sent, RaftTime at)
 		net->damaged = true;
 		bytes[rng_below(rng, sent->size)] ^= (uint8_t) (1 << rng_below(rng, 8));
 		bad.frame = bytes;
-		post_frame(lab, from, &bad, at + rng_below(rng, 30 * MS));
+		post_frame(sim, from, &bad, at + rng_below(rng, 30 * MS));
 	}
 }
 
 /* Delivers a message again that a node sent earlier, possibly long ago. */
 void
-network_replay(Lab *lab, RaftNodeId from, uint32_t n)
+network_replay(Sim *sim, RaftNodeId from, uint32_t n)
 {
-	Network    *net = &lab->network;
+	Network    *net = &sim->network;
 	uint64_t	kept = net->n_sent[from] < NETWORK_KEPT ? net->n_sent[from] : NETWORK_KEPT;
 
 	for (uint32_t i = 0; i < n && kept > 0; i++)
 	{
-		const SentFrame *sent = &net->sent[from][rng_below(&lab->rng_network, kept)];
+		const SentFrame *sent = &net->sent[from][rng_below(&sim->rng_network, kept)];
 
-		post_frame(lab, from, sent, lab->now + rng_below(&lab->rng_network, 3 * T));
+		post_frame(sim, from, sent, sim->now + rng_below(&sim->rng_network, 3 * T));
 	}
 }
 
 /* Breaks a connection.  Messages in transit are lost, and their sender may be told. */
 void
-network_reset(Lab *lab, RaftNodeId from, RaftNodeId to)
+network_reset(Sim *sim, RaftNodeId from, RaftNodeId to)
 {
-	lab->network.connection[from][to]++;
-	lab_trace(lab, "test: the connection n%u -> n%u breaks", from, to);
-	if (lab->nodes[from].up)
-		report_unreachable(lab, from, to);
+	sim->network.connection[from][to]++;
+	sim_trace(sim, "test: the connection n%u -> n%u breaks", from, to);
+	if (sim->nodes[from].up)
+		report_unreachable(sim, from, to);
 }
 
 void
-network_send(Lab *lab, Node *from, const RaftMessage *message)
+network_send(Sim *sim, Node *from, const RaftMessage *message)
 {
-	Network    *net = &lab->network;
+	Network    *net = &sim->network;
 	RaftNodeId	to = message->to;
 	bool		request = raft_message_is_request(message->type);
 	SentFrame	sent = {
@@ -243,50 +243,50 @@ network_send(Lab *lab, Node *from, const RaftMessage *message)
 	};
 	RaftTime	at;
 
-	lab_check(lab, to >= 1 && to <= lab->n && to != from->id && message->from == from->id,
+	sim_check(sim, to >= 1 && to <= sim->n && to != from->id && message->from == from->id,
 			  "node %u sends a message from %u to %u", from->id, message->from, to);
-	sent.frame = encode_frame(lab, from, message, &sent.size);
+	sent.frame = encode_frame(sim, from, message, &sent.size);
 	net->sent[from->id][net->n_sent[from->id]++ % NETWORK_KEPT] = sent;
 	if (!net->enabled[from->id][to])
 	{
-		if (lab->tracing)
-			trace_message(lab, "no link", message);
-		report_unreachable(lab, from->id, to);
+		if (sim->tracing)
+			trace_message(sim, "no link", message);
+		report_unreachable(sim, from->id, to);
 		return;
 	}
 	net->bytes += sent.size;
 	net->messages++;
-	if (net->unreliable && rng_percent(&lab->rng_network, net->loss_percent))
+	if (net->unreliable && rng_percent(&sim->rng_network, net->loss_percent))
 	{
-		if (lab->tracing)
-			trace_message(lab, "lost", message);
+		if (sim->tracing)
+			trace_message(sim, "lost", message);
 		return;
 	}
 	if (net->unreliable)
-		at = unreliable_arrival(lab, request);
+		at = unreliable_arrival(sim, request);
 	else if (net->unordered)
-		at = lab->now + rng_below(&lab->rng_network, UNORDERED_DELAY + 1);
+		at = sim->now + rng_below(&sim->rng_network, UNORDERED_DELAY + 1);
 	else
 	{
-		at = lab->now + rng_below(&lab->rng_network, RELIABLE_DELAY + 1);
+		at = sim->now + rng_below(&sim->rng_network, RELIABLE_DELAY + 1);
 		if (at < net->last_arrival[from->id][to])
 			at = net->last_arrival[from->id][to];
 		net->last_arrival[from->id][to] = at;
 	}
 	at += net->distance;
-	if (lab->tracing)
-		trace_message(lab, "send", message);
-	post_frame(lab, from->id, &sent, at);
-	extra_faults(lab, from->id, &sent, at);
+	if (sim->tracing)
+		trace_message(sim, "send", message);
+	post_frame(sim, from->id, &sent, at);
+	extra_faults(sim, from->id, &sent, at);
 }
 
 void
-network_deliver(Lab *lab, const SimEvent *event)
+network_deliver(Sim *sim, const SimEvent *event)
 {
-	Network    *net = &lab->network;
-	Node	   *node = &lab->nodes[event->node];
+	Network    *net = &sim->network;
+	Node	   *node = &sim->nodes[event->node];
 	RaftMessage message;
-	RaftEvent	step = {.type = RAFT_EVENT_RECEIVE, .now = lab->now};
+	RaftEvent	step = {.type = RAFT_EVENT_RECEIVE, .now = sim->now};
 	uint8_t		group[RAFT_GROUP_ID_BYTES];
 	uint32_t	size = (uint32_t) event->value;
 	RaftDecodeResult result;
@@ -296,23 +296,23 @@ network_deliver(Lab *lab, const SimEvent *event)
 		return;
 	result = raft_frame_decode(event->frame, size, group, &message, scratch,
 							   RAFT_MAX_MESSAGE_ENTRIES);
-	if (result != RAFT_DECODE_OK || memcmp(group, lab_group, sizeof(group)) != 0)
+	if (result != RAFT_DECODE_OK || memcmp(group, sim_group, sizeof(group)) != 0)
 	{
-		lab_check(lab, net->damaged, "node %u cannot decode a frame: %s", node->id,
+		sim_check(sim, net->damaged, "node %u cannot decode a frame: %s", node->id,
 				  raft_decode_message(result));
-		lab_trace(lab, "n%u  refuses a damaged frame: %s", node->id, raft_decode_message(result));
+		sim_trace(sim, "n%u  refuses a damaged frame: %s", node->id, raft_decode_message(result));
 		return;
 	}
 	if (!identity_admits(node, event->peer, event->start, &event->leadership))
 	{
-		lab_trace(lab, "n%u  refuses n%u", node->id, event->peer);
+		sim_trace(sim, "n%u  refuses n%u", node->id, event->peer);
 		return;
 	}
 	if (raft_message_is_request(message.type))
 		net->requests[node->id]++;
-	if (lab->tracing)
-		trace_message(lab, "recv", &message);
+	if (sim->tracing)
+		trace_message(sim, "recv", &message);
 	step.u.receive.message = &message;
 	step.u.receive.room = node_room(node, &message);
-	node_step(lab, node, &step);
+	node_step(sim, node, &step);
 }

@@ -33,8 +33,8 @@ batch_end(void *arg, RaftIndex first, RaftIndex last, uint32_t max_bytes, uint32
 	const Node *node = arg;
 	RaftIndex	end = raft_batch_by_size(entry_size, &node->log, first, last, max_bytes, bytes);
 
-	if (current_lab->recordings != NULL)
-		recording_answer(current_lab, node->id, &(RaftBatchAnswer) {first, last, end, *bytes});
+	if (current_sim->recordings != NULL)
+		recording_answer(current_sim, node->id, &(RaftBatchAnswer) {first, last, end, *bytes});
 	return end;
 }
 
@@ -71,45 +71,45 @@ node_room(const Node *node, const RaftMessage *message)
 
 /* Returns the time on the node's own clock. */
 RaftTime
-node_clock(const Lab *lab, const Node *node)
+node_clock(const Sim *sim, const Node *node)
 {
-	return node->clock_local + (lab->now - node->clock_true) * node->clock_rate / 1000;
+	return node->clock_local + (sim->now - node->clock_true) * node->clock_rate / 1000;
 }
 
 /* Converts a time on the node's own clock to the simulation's time. */
 static RaftTime
-true_time(const Lab *lab, const Node *node, RaftTime local)
+true_time(const Sim *sim, const Node *node, RaftTime local)
 {
-	if (local <= node_clock(lab, node))
-		return lab->now;
+	if (local <= node_clock(sim, node))
+		return sim->now;
 	return node->clock_true + ((local - node->clock_local) * 1000 + node->clock_rate - 1) / node->clock_rate;
 }
 
 /* Early ticks are harmless, so some runs have them. */
 static bool
-comes_early(Lab *lab)
+comes_early(Sim *sim)
 {
-	return lab->settings.early_tick_percent > 0 &&
-		rng_percent(&lab->rng_host, lab->settings.early_tick_percent);
+	return sim->settings.early_tick_percent > 0 &&
+		rng_percent(&sim->rng_host, sim->settings.early_tick_percent);
 }
 
 /* Posts a tick for the core's deadline, unless there is one. */
 static void
-arm_tick(Lab *lab, Node *node)
+arm_tick(Sim *sim, Node *node)
 {
 	RaftTime	at,
 				late;
 
 	if (node->deadline == UINT64_MAX)
 		return;
-	at = true_time(lab, node, node->deadline);
-	if (comes_early(lab))
-		at = lab->now + rng_below(&lab->rng_host, at - lab->now + 1);
+	at = true_time(sim, node, node->deadline);
+	if (comes_early(sim))
+		at = sim->now + rng_below(&sim->rng_host, at - sim->now + 1);
 	if (node->tick_at != 0 && node->tick_at <= at)
 		return;
 	node->tick_at = at;
-	late = at + rng_below(&lab->rng_host, lab->settings.tick_lateness + 1);
-	sched_post(&lab->sched, (SimEvent) {
+	late = at + rng_below(&sim->rng_host, sim->settings.tick_lateness + 1);
+	sched_post(&sim->sched, (SimEvent) {
 		.at = late < node->starved_until ? node->starved_until : late,
 		.type = SIM_TICK,
 		.node = node->id,
@@ -120,13 +120,13 @@ arm_tick(Lab *lab, Node *node)
 
 /* Moves the clock forward, and changes its rate. */
 void
-node_set_clock(Lab *lab, Node *node, RaftTime step, uint32_t rate)
+node_set_clock(Sim *sim, Node *node, RaftTime step, uint32_t rate)
 {
-	node->clock_local = node_clock(lab, node) + step;
-	node->clock_true = lab->now;
+	node->clock_local = node_clock(sim, node) + step;
+	node->clock_true = sim->now;
 	node->clock_rate = rate;
 	if (node->up && !node->stopped)
-		arm_tick(lab, node);
+		arm_tick(sim, node);
 }
 
 /* ------------------------------------------------------------- applying */
@@ -139,9 +139,9 @@ is_stuck(const Node *node)
 
 /* Starts to apply entries, unless that is already going on. */
 static void
-start_apply(Lab *lab, Node *node)
+start_apply(Sim *sim, Node *node)
 {
-	RaftTime	at = lab->now;
+	RaftTime	at = sim->now;
 
 	if (node->witness || node->applying != 0 || node->ready <= node->visible || is_stuck(node))
 		return;
@@ -151,8 +151,8 @@ start_apply(Lab *lab, Node *node)
 	node->applying = node->ready;
 	if (node->stuck_at > node->visible && node->stuck_at <= node->ready)
 		node->applying = node->stuck_at - 1;
-	sched_post(&lab->sched, (SimEvent) {
-		.at = at + rng_below(&lab->rng_host, lab->settings.apply_delay + node->apply_slow + 1),
+	sched_post(&sim->sched, (SimEvent) {
+		.at = at + rng_below(&sim->rng_host, sim->settings.apply_delay + node->apply_slow + 1),
 		.type = SIM_APPLY,
 		.node = node->id,
 		.boot = node->life,
@@ -170,12 +170,12 @@ node_stop_apply(Node *node)
 
 /* Kills the applier in the middle of its work.  It starts again later. */
 void
-node_kill_applier(Lab *lab, Node *node, RaftTime until)
+node_kill_applier(Sim *sim, Node *node, RaftTime until)
 {
 	node->applier_down_until = until;
 	node_stop_apply(node);
 	if (node->up)
-		start_apply(lab, node);
+		start_apply(sim, node);
 }
 
 /* The applier fails at the next entry that it begins, until a snapshot takes it past that. */
@@ -188,41 +188,41 @@ node_stick_applier(Node *node)
 
 /* The cause is gone. */
 void
-node_unstick_applier(Lab *lab, Node *node)
+node_unstick_applier(Sim *sim, Node *node)
 {
 	node->stuck_at = 0;
 	if (node->up)
-		start_apply(lab, node);
+		start_apply(sim, node);
 }
 
 /* Drops entries that are durably applied here, even if other members lack them. */
 void
-node_compact(Lab *lab, Node *node, RaftIndex upto)
+node_compact(Sim *sim, Node *node, RaftIndex upto)
 {
-	RaftEvent	event = {.type = RAFT_EVENT_COMPACTED, .now = lab->now, .u.compacted = upto};
+	RaftEvent	event = {.type = RAFT_EVENT_COMPACTED, .now = sim->now, .u.compacted = upto};
 
-	invariants_drop(lab, node, upto);
+	invariants_drop(sim, node, upto);
 	simlog_compact(&node->log, upto);
-	disk_compact(lab, node, upto);
-	node_step(lab, node, &event);
+	disk_compact(sim, node, upto);
+	node_step(sim, node, &event);
 }
 
 static void
-compact_now_and_then(Lab *lab, Node *node)
+compact_now_and_then(Sim *sim, Node *node)
 {
 	RaftIndex	limit = HOST_MUTANT(COMPACTED_UNSYNCED) ? node->told_visible : node->told_durable;
 
-	if (lab->settings.keep_for_all && node->status.floor < limit)
+	if (sim->settings.keep_for_all && node->status.floor < limit)
 		limit = node->status.floor;
-	if (lab->settings.compact_interval > 0)
-		limit = (limit + 1) / lab->settings.compact_interval * lab->settings.compact_interval;
-	if (lab->settings.compact_interval > 0 && limit > 0)
+	if (sim->settings.compact_interval > 0)
+		limit = (limit + 1) / sim->settings.compact_interval * sim->settings.compact_interval;
+	if (sim->settings.compact_interval > 0 && limit > 0)
 		limit--;
-	if (!lab->settings.compact || limit < node->log.first)
+	if (!sim->settings.compact || limit < node->log.first)
 		return;
-	if (!lab->settings.compact_to_tip)
-		limit = rng_between(&lab->rng_host, node->log.first, limit);
-	node_compact(lab, node, limit);
+	if (!sim->settings.compact_to_tip)
+		limit = rng_between(&sim->rng_host, node->log.first, limit);
+	node_compact(sim, node, limit);
 }
 
 /*
@@ -231,9 +231,9 @@ compact_now_and_then(Lab *lab, Node *node)
  * never less than before.
  */
 static void
-report_applied(Lab *lab, Node *node)
+report_applied(Sim *sim, Node *node)
 {
-	RaftEvent	event = {.type = RAFT_EVENT_APPLIED, .now = lab->now};
+	RaftEvent	event = {.type = RAFT_EVENT_APPLIED, .now = sim->now};
 	RaftIndex	visible = node->visible;
 	RaftIndex	durable = node->disk.applied;
 
@@ -250,7 +250,7 @@ report_applied(Lab *lab, Node *node)
 	event.u.applied.stuck = node->told_stuck = is_stuck(node);
 	event.u.applied.visible = node->told_visible = visible;
 	event.u.applied.durable = node->told_durable = durable;
-	node_step(lab, node, &event);
+	node_step(sim, node, &event);
 }
 
 /* A witness applies nothing; its core says what can be dropped.  Returns true if that is more than before. */
@@ -268,81 +268,81 @@ observe_released(Node *node)
 
 /* The applier's transaction has become durable, with the state and its index. */
 static void
-apply_durable(Lab *lab, Node *node, RaftIndex index, const Machine *machine)
+apply_durable(Sim *sim, Node *node, RaftIndex index, const Machine *machine)
 {
 	if (index <= node->disk.applied)
 		return;					/* a later flush has ended before this one */
 	node->disk.applied = index;
 	node->disk.machine = HOST_MUTANT(APPLIED_APART) ? node->machine : *machine;
-	report_applied(lab, node);
+	report_applied(sim, node);
 	if (node->up)
-		compact_now_and_then(lab, node);
+		compact_now_and_then(sim, node);
 }
 
 static void
-apply_entry(Lab *lab, Node *node, RaftIndex index)
+apply_entry(Sim *sim, Node *node, RaftIndex index)
 {
 	const LogEntry *entry = simlog_at(&node->log, index);
 	MachineAnswer answer;
 
-	invariants_apply(lab, node, index);
+	invariants_apply(sim, node, index);
 	if (HOST_MUTANT(UNSTEADY_APPLY) && entry->kind == RAFT_ENTRY_COMMAND)
 		node->machine.registers[0] += node->id & 1;
 	answer = machine_apply(&node->machine, entry);
 	node->visible = index;
-	history_applied(lab, node, index, node->machine.digest);
-	if (lab->clients != NULL)
-		clients_applied(lab, index, &answer);
-	requests_applied(lab, node, index, entry, &answer);
+	history_applied(sim, node, index, node->machine.digest);
+	if (sim->clients != NULL)
+		clients_applied(sim, index, &answer);
+	requests_applied(sim, node, index, entry, &answer);
 }
 
 static void
-apply(Lab *lab, Node *node)
+apply(Sim *sim, Node *node)
 {
 	for (RaftIndex i = node->apply_first; i <= node->applying; i++)
-		apply_entry(lab, node, i);
+		apply_entry(sim, node, i);
 	node->applying = 0;
-	lab_trace(lab, "n%u  applied up to %llu (command %llu)", node->id,
+	sim_trace(sim, "n%u  applied up to %llu (command %llu)", node->id,
 			  (unsigned long long) node->visible, (unsigned long long) node->machine.commands);
-	if (lab->settings.apply_durable_delay == 0)
-		apply_durable(lab, node, node->visible, &node->machine);
+	if (sim->settings.apply_durable_delay == 0)
+		apply_durable(sim, node, node->visible, &node->machine);
 	else
 	{
-		sched_post(&lab->sched, (SimEvent) {
-			.at = lab->now + rng_below(&lab->rng_host, lab->settings.apply_durable_delay + 1),
+		sched_post(&sim->sched, (SimEvent) {
+			.at = sim->now + rng_below(&sim->rng_host, sim->settings.apply_durable_delay + 1),
 			.type = SIM_APPLY_DURABLE,
 			.node = node->id,
 			.boot = node->life,
 			.value = node->visible,
 			.machine = run_copy(&node->machine, sizeof(Machine))
 		});
-		report_applied(lab, node);
+		report_applied(sim, node);
 	}
 	if (node->up)
-		start_apply(lab, node);
+		start_apply(sim, node);
 }
 
 /* -------------------------------------------------------------- actions */
 
 static void
-execute_write(Lab *lab, Node *node, const RaftEvent *event, const RaftWrite *write)
+execute_write(Sim *sim, Node *node, const RaftEvent *event, const RaftWrite *write)
 {
 	DiskOp		op = {0};
 
-	if (lab->tracing)
-		trace_write(lab, node, write);
-	invariants_write(lab, node, write);
+	if (sim->tracing)
+		trace_write(sim, node, write);
+	invariants_write(sim, node, write);
 	node->written = write->op;
 	if ((write->base != 0 || (write->truncate_from != 0 && write->truncate_from <= node->range_last)) &&
 		!HOST_MUTANT(SEND_CACHE_KEPT))
 		node->range_first = node->range_last = 0;
 	if (write->base != 0)
 	{
-		lab_check(lab, write->base <= node->disk.applied, "node %u restarts its log after %llu, durably "
+		sim_check(sim, write->base <= node->disk.applied, "node %u restarts its log after %llu, durably "
 				  "applied is %llu", node->id, (unsigned long long) write->base,
 				  (unsigned long long) node->disk.applied);
 		op.base = node->installed;
-		invariants_drop(lab, node, write->base);
+		invariants_drop(sim, node, write->base);
 		simlog_begin(&node->log, node->installed);
 		node->told_visible = node->told_durable = write->base;	/* the core knows this already */
 	}
@@ -363,52 +363,52 @@ execute_write(Lab *lab, Node *node, const RaftEvent *event, const RaftWrite *wri
 
 		if (write->source == RAFT_WRITE_NOOP ||
 			(event->type == RAFT_EVENT_RECEIVE && event->u.receive.message->type == RAFT_MSG_FORWARD))
-			entry.clock = EPOCH + lab->now;
+			entry.clock = EPOCH + sim->now;
 		if (entry.kind == RAFT_ENTRY_CONFIG && event->type == RAFT_EVENT_PROPOSE)
-			invariants_proposal_config(lab, node, write->first + i, &entry);
+			invariants_proposal_config(sim, node, write->first + i, &entry);
 		op.entries[i] = simlog_make_entry(&node->log, write->first + i, &entry);
 		op.entries[i].op = write->op;
 		op.entries[i].boot = node->boot;
 		simlog_append(&node->log, &op.entries[i]);
-		history_append(lab, node, write->first + i, &op.entries[i]);
+		history_append(sim, node, write->first + i, &op.entries[i]);
 	}
-	disk_start_write(lab, node, &op);
+	disk_start_write(sim, node, &op);
 }
 
 /* Checks that a peer that is reported to have lost entries has really lost them. */
 static void
-check_lost(Lab *lab, const Node *node, const Node *peer, RaftIndex confirmed)
+check_lost(Sim *sim, const Node *node, const Node *peer, RaftIndex confirmed)
 {
-	lab_check(lab, confirmed >= peer->disk.log.first &&
+	sim_check(sim, confirmed >= peer->disk.log.first &&
 			  simlog_term(&peer->disk.log, confirmed) != simlog_term(&node->log, confirmed),
 			  "node %u reports that node %u has lost entry %llu, but it has not", node->id, peer->id,
 			  (unsigned long long) confirmed);
 }
 
 static void
-execute(Lab *lab, Node *node, const RaftEvent *event, const RaftAction *action)
+execute(Sim *sim, Node *node, const RaftEvent *event, const RaftAction *action)
 {
 	switch (action->type)
 	{
 		case RAFT_ACTION_WRITE:
-			execute_write(lab, node, event, &action->u.write);
+			execute_write(sim, node, event, &action->u.write);
 			break;
 		case RAFT_ACTION_SEND:
-			invariants_send(lab, node, &action->u.send.message, action->u.send.after);
-			network_send(lab, node, &action->u.send.message);
+			invariants_send(sim, node, &action->u.send.message, action->u.send.after);
+			network_send(sim, node, &action->u.send.message);
 			if (action->u.send.message.type == RAFT_MSG_FORWARD)
 				requests_sent(node, &action->u.send.message);
 			break;
 		case RAFT_ACTION_COMMIT:
-			lab_trace(lab, "n%u  commit %llu, ready %llu", node->id,
+			sim_trace(sim, "n%u  commit %llu, ready %llu", node->id,
 					  (unsigned long long) action->u.commit.commit,
 					  (unsigned long long) action->u.commit.ready);
-			invariants_commit(lab, node, action->u.commit.commit, action->u.commit.ready);
+			invariants_commit(sim, node, action->u.commit.commit, action->u.commit.ready);
 			node->ready = HOST_MUTANT(APPLY_EARLY) ? action->u.commit.commit : action->u.commit.ready;
-			start_apply(lab, node);
+			start_apply(sim, node);
 			break;
 		case RAFT_ACTION_PLACED:
-			lab_check(lab, !node->witness, "node %u, a witness, takes proposals", node->id);
+			sim_check(sim, !node->witness, "node %u, a witness, takes proposals", node->id);
 			node->result = (ProposeResult) {
 				.placed = true, .first = action->u.placed.first, .term = action->u.placed.term
 			};
@@ -417,38 +417,38 @@ execute(Lab *lab, Node *node, const RaftEvent *event, const RaftAction *action)
 			node->result = (ProposeResult) {.leader = action->u.refused.leader};
 			break;
 		case RAFT_ACTION_ROLE:
-			lab_trace(lab, "n%u  %s -> %s, term %llu, leader %u", node->id,
+			sim_trace(sim, "n%u  %s -> %s, term %llu, leader %u", node->id,
 					  raft_role_name(action->u.role.from), raft_role_name(action->u.role.to),
 					  (unsigned long long) action->u.role.term, action->u.role.leader);
 			break;
 		case RAFT_ACTION_PEER_LOST:
-			lab_trace(lab, "n%u  no longer counts n%u: it confirmed %llu and agrees up to %llu", node->id,
+			sim_trace(sim, "n%u  no longer counts n%u: it confirmed %llu and agrees up to %llu", node->id,
 					  action->u.lost.peer, (unsigned long long) action->u.lost.confirmed,
 					  (unsigned long long) action->u.lost.agrees);
-			check_lost(lab, node, &lab->nodes[action->u.lost.peer], action->u.lost.confirmed);
+			check_lost(sim, node, &sim->nodes[action->u.lost.peer], action->u.lost.confirmed);
 			break;
 		case RAFT_ACTION_SNAPSHOT_NEEDED:
-			lab_trace(lab, "n%u  needs a snapshot of %llu", node->id,
+			sim_trace(sim, "n%u  needs a snapshot of %llu", node->id,
 					  (unsigned long long) action->u.needed.at_least);
-			snapshots_need(lab, node, action->u.needed.from, action->u.needed.at_least);
+			snapshots_need(sim, node, action->u.needed.from, action->u.needed.at_least);
 			break;
 		case RAFT_ACTION_TRANSFER:
 			if (action->u.transfer.to != 0)
 			{
-				lab_trace(lab, "n%u  hands leadership over to n%u", node->id, action->u.transfer.to);
-				lab_check(lab, !lab->nodes[action->u.transfer.to].witness, "a witness is to lead");
+				sim_trace(sim, "n%u  hands leadership over to n%u", node->id, action->u.transfer.to);
+				sim_check(sim, !sim->nodes[action->u.transfer.to].witness, "a witness is to lead");
 			}
 			else
-				lab_trace(lab, "n%u  remains leader, the transfer failed", node->id);
+				sim_trace(sim, "n%u  remains leader, the transfer failed", node->id);
 			break;
 		case RAFT_ACTION_READ:
-			requests_read_index(lab, node, action->u.read.context, action->u.read.index);
+			requests_read_index(sim, node, action->u.read.context, action->u.read.index);
 			break;
 		case RAFT_ACTION_FORWARD_REFUSED:
-			requests_refused(lab, node, action->u.forward_refused.round, action->u.forward_refused.reason);
+			requests_refused(sim, node, action->u.forward_refused.round, action->u.forward_refused.reason);
 			break;
 		case RAFT_ACTION_CONFIG:
-			lab_trace(lab, "n%u  configuration of index %llu is active", node->id,
+			sim_trace(sim, "n%u  configuration of index %llu is active", node->id,
 					  (unsigned long long) action->u.config.index);
 			break;
 	}
@@ -456,31 +456,31 @@ execute(Lab *lab, Node *node, const RaftEvent *event, const RaftAction *action)
 
 /* Returns true if the process dies here: before, between or after the actions of a step. */
 static bool
-dies_here(Lab *lab, Node *node)
+dies_here(Sim *sim, Node *node)
 {
 	if (node->crash_in == 0 || --node->crash_in > 0)
 		return false;
-	node_crash(lab, node);
+	node_crash(sim, node);
 	return true;
 }
 
 void
-node_step(Lab *lab, Node *node, const RaftEvent *event)
+node_step(Sim *sim, Node *node, const RaftEvent *event)
 {
 	const RaftActions *actions;
 	RaftEvent	timed = *event;
 	bool		released;
 
-	timed.now = HOST_MUTANT(CLOCK_FIRST) && node->paused_until == lab->now && event->type == RAFT_EVENT_READ ?
-		node->stepped : node_clock(lab, node);
+	timed.now = HOST_MUTANT(CLOCK_FIRST) && node->paused_until == sim->now && event->type == RAFT_EVENT_READ ?
+		node->stepped : node_clock(sim, node);
 	node->stepped = timed.now;
 	node->before = node->status;
 	if (event->type == RAFT_EVENT_PROPOSE && event->u.propose.entries[0].kind == RAFT_ENTRY_CONFIG)
 		node->configured = *node->status.config;
-	actions = lab->recordings != NULL ?
-		recording_step(lab, node, &timed) : raft_step(node->core, &timed);
+	actions = sim->recordings != NULL ?
+		recording_step(sim, node, &timed) : raft_step(node->core, &timed);
 	raft_core_status(node->core, &node->status);
-	invariants_leader(lab, node);
+	invariants_leader(sim, node);
 	if (node->ambush != 0 && node->status.role != node->before.role &&
 		node->status.role == node->ambush_as)
 	{
@@ -489,21 +489,21 @@ node_step(Lab *lab, Node *node, const RaftEvent *event)
 	}
 	for (uint32_t i = 0; i < actions->n; i++)
 	{
-		if (dies_here(lab, node))
+		if (dies_here(sim, node))
 			return;
-		execute(lab, node, event, &actions->item[i]);
+		execute(sim, node, event, &actions->item[i]);
 	}
 	node->deadline = actions->deadline;
 	released = observe_released(node);
-	invariants_after_step(lab, node);
-	arm_tick(lab, node);
+	invariants_after_step(sim, node);
+	arm_tick(sim, node);
 	if (released)
-		compact_now_and_then(lab, node);
+		compact_now_and_then(sim, node);
 	if (node->up && (is_stuck(node) != node->told_stuck ||
 					 (node->visible > node->told_visible && node->ready > node->told_visible)))
-		report_applied(lab, node);
+		report_applied(sim, node);
 	if (node->up)
-		members_carry_on(lab, node);
+		members_carry_on(sim, node);
 }
 
 /* ----------------------------------------------------- start, crash, use */
@@ -513,24 +513,24 @@ node_step(Lab *lab, Node *node, const RaftEvent *event)
  * group, because it may have forgotten a promise.
  */
 static bool
-recover(Lab *lab, Node *node, RaftBoot *boot)
+recover(Sim *sim, Node *node, RaftBoot *boot)
 {
 	const char *wrong;
 
-	if (node->disk.wiped && identity_may_be_new(lab, node))
+	if (node->disk.wiped && identity_may_be_new(sim, node))
 	{
 		identity_lose(node);
-		disk_format(lab, &node->disk);
+		disk_format(sim, &node->disk);
 	}
 	wrong = identity_check_disk(&node->disk);
 	if (wrong == NULL)
-		wrong = disk_recover(lab, node, boot);
+		wrong = disk_recover(sim, node, boot);
 	if (wrong == NULL)
 	{
-		identity_begin(lab, node);
+		identity_begin(sim, node);
 		return true;
 	}
-	lab_trace(lab, "n%u  does not start: its disk has %s", node->id, wrong);
+	sim_trace(sim, "n%u  does not start: its disk has %s", node->id, wrong);
 	node->out = true;
 	node->up = false;
 	return false;
@@ -538,12 +538,12 @@ recover(Lab *lab, Node *node, RaftBoot *boot)
 
 /* Starts a core from the state on the disk.  "server": the server starts, not only the worker. */
 static void
-start_worker(Lab *lab, Node *node, bool server)
+start_worker(Sim *sim, Node *node, bool server)
 {
 	RaftInit	init = {0};
 	RaftBoot	boot;
 	RaftIndex	applied = node->applying > node->visible ? node->applying : node->visible;
-	RaftEvent	event = {.type = RAFT_EVENT_BOOT, .now = lab->now};
+	RaftEvent	event = {.type = RAFT_EVENT_BOOT, .now = sim->now};
 
 	node->boot++;
 	node->up = true;
@@ -557,7 +557,7 @@ start_worker(Lab *lab, Node *node, bool server)
 	node->ambush = 0;
 	node->context = node->boot << 32;
 	memset(node->requests, 0, sizeof(node->requests));
-	if (!recover(lab, node, &boot))
+	if (!recover(sim, node, &boot))
 		return;
 	/* the applier has continued, perhaps in the middle of a batch, and applies only what is committed */
 	if (!server && boot.commit < applied && applied <= boot.last)
@@ -576,8 +576,8 @@ start_worker(Lab *lab, Node *node, bool server)
 
 	init.self = node->id;
 	init.boot = node->boot;
-	init.seed = rng_next(&lab->rng_host);
-	init.settings = lab->settings.core;
+	init.seed = rng_next(&sim->rng_host);
+	init.settings = sim->settings.core;
 	init.batch_end = batch_end;
 	init.batch_end_arg = node;
 	init.host = node;
@@ -586,26 +586,26 @@ start_worker(Lab *lab, Node *node, bool server)
 	if (node->memory == NULL)
 		abort();
 	node->core = raft_core_init(node->memory, &init);
-	if (lab->recordings != NULL)
-		recording_begin(lab, &init);
+	if (sim->recordings != NULL)
+		recording_begin(sim, &init);
 	memset(&node->status, 0, sizeof(node->status));
-	lab_trace(lab, "n%u  starts: boot %llu, term %llu, vote %u, log %llu..%llu, applied %llu",
+	sim_trace(sim, "n%u  starts: boot %llu, term %llu, vote %u, log %llu..%llu, applied %llu",
 			  node->id, (unsigned long long) node->boot, (unsigned long long) boot.term, boot.vote,
 			  (unsigned long long) boot.first, (unsigned long long) boot.last,
 			  (unsigned long long) boot.applied);
 	event.u.boot = &boot;
-	node_step(lab, node, &event);
+	node_step(sim, node, &event);
 	if (!node->up)
 		return;
-	invariants_recovered(lab, node, &boot);
-	identity_greet(lab, node);
+	invariants_recovered(sim, node, &boot);
+	identity_greet(sim, node);
 }
 
 void
-node_start(Lab *lab, Node *node)
+node_start(Sim *sim, Node *node)
 {
 	if (!node->spare)
-		start_worker(lab, node, true);
+		start_worker(sim, node, true);
 }
 
 /*
@@ -613,25 +613,25 @@ node_start(Lab *lab, Node *node)
  * lost, and the applier keeps running.
  */
 void
-node_restart_worker(Lab *lab, Node *node)
+node_restart_worker(Sim *sim, Node *node)
 {
 	if (!node->up || node->stopped)
 		return;
-	lab_trace(lab, "test: the worker of n%u restarts", node->id);
-	disk_settle(lab, node);
-	start_worker(lab, node, false);
+	sim_trace(sim, "test: the worker of n%u restarts", node->id);
+	disk_settle(sim, node);
+	start_worker(sim, node, false);
 }
 
 /* Loses everything in memory.  The disk keeps what is on it. */
 void
-node_crash(Lab *lab, Node *node)
+node_crash(Sim *sim, Node *node)
 {
 	if (!node->up)
 		return;
 	node->up = false;
 	node->crash_in = 0;
 	node->ambush = 0;
-	disk_crash(lab, node);
+	disk_crash(sim, node);
 	node->core = NULL;
 	node->visible = node->disk.applied;
 	node->machine = node->disk.machine;
@@ -639,18 +639,18 @@ node_crash(Lab *lab, Node *node)
 
 /* Tells a running core that intervals or sizes have changed. */
 void
-node_settings(Lab *lab, Node *node)
+node_settings(Sim *sim, Node *node)
 {
-	RaftEvent	event = {.type = RAFT_EVENT_SETTINGS, .now = lab->now};
+	RaftEvent	event = {.type = RAFT_EVENT_SETTINGS, .now = sim->now};
 
-	event.u.settings = &lab->settings.core;
-	node_step(lab, node, &event);
+	event.u.settings = &sim->settings.core;
+	node_step(sim, node, &event);
 }
 
 ProposeResult
-node_propose(Lab *lab, Node *node, const RaftEntry *entries, uint32_t n)
+node_propose(Sim *sim, Node *node, const RaftEntry *entries, uint32_t n)
 {
-	RaftEvent	event = {.type = RAFT_EVENT_PROPOSE, .now = lab->now};
+	RaftEvent	event = {.type = RAFT_EVENT_PROPOSE, .now = sim->now};
 	uint64_t	needed = 0;
 
 	for (uint32_t i = 0; i < n; i++)
@@ -663,15 +663,15 @@ node_propose(Lab *lab, Node *node, const RaftEntry *entries, uint32_t n)
 	}
 	event.u.propose.entries = entries;
 	event.u.propose.n_entries = n;
-	node_step(lab, node, &event);
+	node_step(sim, node, &event);
 	node->result.died = !node->up;
 	return node->result;
 }
 
 static void
-node_tick(Lab *lab, Node *node, const SimEvent *event)
+node_tick(Sim *sim, Node *node, const SimEvent *event)
 {
-	RaftEvent	step = {.type = RAFT_EVENT_TICK, .now = lab->now};
+	RaftEvent	step = {.type = RAFT_EVENT_TICK, .now = sim->now};
 
 	if (event->value != node->tick_at)
 		return;					/* it was replaced by an earlier one */
@@ -680,17 +680,17 @@ node_tick(Lab *lab, Node *node, const SimEvent *event)
 		/* handle waiting messages first, because one of them may be the leader's */
 		SimEvent	last = *event;
 
-		last.at = lab->now;
+		last.at = sim->now;
 		last.late = false;
-		sched_post(&lab->sched, last);
+		sched_post(&sim->sched, last);
 		return;
 	}
 	node->tick_at = 0;
-	if (node->deadline > node_clock(lab, node) &&
-		!comes_early(lab))
-		arm_tick(lab, node);
+	if (node->deadline > node_clock(sim, node) &&
+		!comes_early(sim))
+		arm_tick(sim, node);
 	else
-		node_step(lab, node, &step);
+		node_step(sim, node, &step);
 }
 
 /* Returns true if the node waits for its disk and handles nothing else, as only a mutant does. */
@@ -709,27 +709,27 @@ belongs_to_server(SimEventType type)
 
 /* Handles an event of the queue. */
 void
-node_handle(Lab *lab, const SimEvent *event)
+node_handle(Sim *sim, const SimEvent *event)
 {
-	Node	   *node = &lab->nodes[event->node];
+	Node	   *node = &sim->nodes[event->node];
 
-	if (node->paused_until > lab->now || is_stalled(node, event))
+	if (node->paused_until > sim->now || is_stalled(node, event))
 	{
 		SimEvent	later = *event;
 
 		later.late = true;
-		later.at = node->paused_until > lab->now ? node->paused_until : lab->now + MS;
-		sched_post(&lab->sched, later);
+		later.at = node->paused_until > sim->now ? node->paused_until : sim->now + MS;
+		sched_post(&sim->sched, later);
 		return;
 	}
 	if (event->type == SIM_MESSAGE)
 	{
-		network_deliver(lab, event);
+		network_deliver(sim, event);
 		return;
 	}
 	if (event->type == SIM_UNREACHABLE)
 	{
-		network_unreachable(lab, event);
+		network_unreachable(sim, event);
 		return;
 	}
 	if (!node->up || node->stopped || event->boot !=
@@ -738,36 +738,36 @@ node_handle(Lab *lab, const SimEvent *event)
 	switch (event->type)
 	{
 		case SIM_TICK:
-			node_tick(lab, node, event);
+			node_tick(sim, node, event);
 			break;
 		case SIM_DISK_SYNC:
-			disk_sync_done(lab, node);
+			disk_sync_done(sim, node);
 			break;
 		case SIM_DISK_DURABLE:
 			{
-				RaftEvent	step = {.type = RAFT_EVENT_WRITE_DURABLE, .now = lab->now};
+				RaftEvent	step = {.type = RAFT_EVENT_WRITE_DURABLE, .now = sim->now};
 
 				step.u.op = event->value;
 				if (node->synced < event->value)
 					node->synced = event->value;
-				node_step(lab, node, &step);
+				node_step(sim, node, &step);
 				break;
 			}
 		case SIM_APPLY:
 			if (event->value == node->apply_number)
-				apply(lab, node);
+				apply(sim, node);
 			break;
 		case SIM_APPLY_DURABLE:
-			apply_durable(lab, node, event->value, event->machine);
+			apply_durable(sim, node, event->value, event->machine);
 			break;
 		case SIM_SNAPSHOT:
-			snapshots_arrive(lab, node, event);
+			snapshots_arrive(sim, node, event);
 			break;
 		case SIM_INSTALLED:
-			snapshots_report(lab, node, event->snapshot);
+			snapshots_report(sim, node, event->snapshot);
 			break;
 		case SIM_REQUEST:
-			requests_wake(lab, node, event);
+			requests_wake(sim, node, event);
 			break;
 		case SIM_MESSAGE:
 		case SIM_UNREACHABLE:

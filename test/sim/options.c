@@ -1,7 +1,7 @@
 /*-------------------------------------------------------------------------
  *
  * options.c
- *	  The command line of the simulator: lab [name=value ...]
+ *	  The command line of the simulator: sim [name=value ...]
  *
  *		group=	unit, lesson, A, B, C, D, E, simulate; ladder = all but unit; all
  *		test=	name of one test
@@ -84,7 +84,7 @@ parse_number(const char *text, uint64_t *number)
 static bool
 refuse(const char *name, const char *value, const char *wanted)
 {
-	fprintf(stderr, "lab: \"%s\" cannot be %s: it must be %s\n", value, name, wanted);
+	fprintf(stderr, "sim: \"%s\" cannot be %s: it must be %s\n", value, name, wanted);
 	return false;
 }
 
@@ -150,7 +150,7 @@ parse_argument(Options *options, const char *argument)
 		if (has_name(argument, known[i].name))
 			return set_option(known[i].kind, known[i].name, equals + 1,
 							  (char *) options + known[i].offset);
-	fprintf(stderr, "lab: unknown option \"%s\"\n", argument);
+	fprintf(stderr, "sim: unknown option \"%s\"\n", argument);
 	return false;
 }
 
@@ -171,12 +171,12 @@ options_parse(Options *options, int argc, char **argv)
 			return false;
 	if ((options->from != 0 || options->to != 0) && options->svg[0] == '\0')
 	{
-		fprintf(stderr, "lab: from and to are of a picture, and none is drawn\n");
+		fprintf(stderr, "sim: from and to are of a picture, and none is drawn\n");
 		return false;
 	}
 	if (options->to != 0 && options->to <= options->from)
 	{
-		fprintf(stderr, "lab: the picture would end at %llu ms, before it begins at %llu ms\n",
+		fprintf(stderr, "sim: the picture would end at %llu ms, before it begins at %llu ms\n",
 				(unsigned long long) (options->to / MS), (unsigned long long) (options->from / MS));
 		return false;
 	}

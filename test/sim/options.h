@@ -8,7 +8,7 @@
 #ifndef RAFT_TEST_SIM_OPTIONS_H
 #define RAFT_TEST_SIM_OPTIONS_H
 
-#include "lab.h"
+#include "sim.h"
 
 typedef struct Options
 {

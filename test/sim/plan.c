@@ -26,16 +26,16 @@
 
 /* ---------------------------------------------------------------- knobs */
 
-/* A setting of the world that a plan determines.  Its value is stored in Lab. */
+/* A setting of the world that a plan determines.  Its value is stored in Sim. */
 typedef struct Knob
 {
 	const char *name;
-	size_t		offset;			/* position in Lab */
+	size_t		offset;			/* position in Sim */
 	size_t		size;
 	uint64_t	calm;			/* the value that causes the least trouble */
 } Knob;
 
-#define KNOB(name, field, calm) {name, offsetof(Lab, field), sizeof(((Lab *) NULL)->field), calm}
+#define KNOB(name, field, calm) {name, offsetof(Sim, field), sizeof(((Sim *) NULL)->field), calm}
 
 static const Knob knobs[] = {
 	KNOB("heartbeat_us", settings.core.heartbeat_interval, 100 * MS),
@@ -93,11 +93,11 @@ static const Knob knobs[] = {
 _Static_assert(lengthof(knobs) <= PLAN_MAX_KNOBS, "a plan has room for all knobs");
 
 void
-plan_take_knobs(Plan *plan, const Lab *lab)
+plan_take_knobs(Plan *plan, const Sim *sim)
 {
 	for (size_t i = 0; i < lengthof(knobs); i++)
 	{
-		const void *field = (const char *) lab + knobs[i].offset;
+		const void *field = (const char *) sim + knobs[i].offset;
 
 		if (knobs[i].size == sizeof(bool))
 			plan->knobs[i] = *(const bool *) field;
@@ -109,11 +109,11 @@ plan_take_knobs(Plan *plan, const Lab *lab)
 }
 
 void
-plan_give_knobs(const Plan *plan, Lab *lab)
+plan_give_knobs(const Plan *plan, Sim *sim)
 {
 	for (size_t i = 0; i < lengthof(knobs); i++)
 	{
-		void	   *field = (char *) lab + knobs[i].offset;
+		void	   *field = (char *) sim + knobs[i].offset;
 
 		if (knobs[i].size == sizeof(bool))
 			*(bool *) field = plan->knobs[i] != 0;
@@ -185,10 +185,10 @@ plan_copy(Plan *to, const Plan *from)
 
 /* Gives the plan n servers in the ladder's world, which the caller may change. */
 void
-plan_world(Lab *lab, Plan *plan, uint32_t n)
+plan_world(Sim *sim, Plan *plan, uint32_t n)
 {
 	plan->n = n;
-	cluster_prepare(lab, n);
+	cluster_prepare(sim, n);
 }
 
 static const PlanVerb *
@@ -211,7 +211,7 @@ plan_add(Plan *plan, RaftTime at, const char *verb, uint64_t a, uint64_t b, uint
 		.at = at, .verb = find_verb(verb), .args = {a, b, c}
 	};
 	if (plan->steps[plan->n_steps].verb == NULL)
-		lab_fail(current_lab, 0, "a plan has no verb \"%s\"", verb);
+		sim_fail(current_sim, 0, "a plan has no verb \"%s\"", verb);
 	plan->n_steps++;
 }
 
@@ -413,7 +413,7 @@ read_line(Plan *plan, char *line)
 		return read_number(&line, &plan->seed);
 	if (strcmp(word, "servers") == 0)
 	{
-		if (!read_number(&line, &number) || number < 1 || number > LAB_MAX_NODES)
+		if (!read_number(&line, &number) || number < 1 || number > SIM_MAX_NODES)
 			return false;
 		plan->n = (uint32_t) number;
 		return true;

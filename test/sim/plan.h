@@ -9,8 +9,8 @@
  * what a crash keeps) come from the plan's seed.  So a plan determines the run, and a part of the plan is
  * a smaller run: every step can be executed in every state, whatever was left out before it.
  *
- * A test with a plan draws it into lab->plan and runs it:
- *	- the world: call plan_world(), change lab->settings and lab->network as needed, then
+ * A test with a plan draws it into sim->plan and runs it:
+ *	- the world: call plan_world(), change sim->settings and sim->network as needed, then
  *	  call plan_take_knobs();
  *	- the steps: call plan_add(), with the name of a verb (plan_run.c);
  *	- the time at which the faults end, and the state of each server after that;
@@ -23,7 +23,7 @@
 
 #include <stdio.h>
 
-#include "lab.h"
+#include "sim.h"
 
 #define PLAN_MAX_ARGS	3
 #define PLAN_MAX_KNOBS	64
@@ -40,7 +40,7 @@ typedef struct PlanVerb
 {
 	const char *name;
 	const char *args;
-	void		(*run) (Lab *lab, const uint64_t *args);
+	void		(*run) (Sim *sim, const uint64_t *args);
 } PlanVerb;
 
 extern const PlanVerb plan_verbs[]; /* plan_run.c; ends with a NULL name */
@@ -84,18 +84,18 @@ struct Plan
 	size_t		capacity;
 	RaftTime	end;			/* when the faults end */
 	bool		heals;			/* the healthy servers must then elect a leader, commit and agree */
-	PlanFate	fate[LAB_MAX_NODES + 1];
-	RaftNodeId	friend[LAB_MAX_NODES + 1];
+	PlanFate	fate[SIM_MAX_NODES + 1];
+	RaftNodeId	friend[SIM_MAX_NODES + 1];
 };
 
 /* --- plan.c --- */
 extern void plan_reset(Plan *plan, const char *test, uint64_t seed);
 extern void plan_copy(Plan *to, const Plan *from);
-extern void plan_world(Lab *lab, Plan *plan, uint32_t n);
+extern void plan_world(Sim *sim, Plan *plan, uint32_t n);
 extern void plan_add(Plan *plan, RaftTime at, const char *verb, uint64_t a, uint64_t b, uint64_t c);
 extern void plan_sort(Plan *plan);
-extern void plan_take_knobs(Plan *plan, const Lab *lab);
-extern void plan_give_knobs(const Plan *plan, Lab *lab);
+extern void plan_take_knobs(Plan *plan, const Sim *sim);
+extern void plan_give_knobs(const Plan *plan, Sim *sim);
 extern size_t plan_n_knobs(void);
 extern bool plan_calm_knob(Plan *plan, size_t knob);
 extern uint32_t plan_well(const Plan *plan);
@@ -103,10 +103,10 @@ extern void plan_print(const Plan *plan, const char *indent, FILE *out);
 extern bool plan_read(Plan *plan, FILE *in, const char **error);
 
 /* --- plan_run.c --- */
-extern void plan_run(Lab *lab, const Plan *plan);
+extern void plan_run(Sim *sim, const Plan *plan);
 
 /* --- liveness.c --- */
-extern void liveness_phase(Lab *lab, const Plan *plan);
-extern void plan_flap(Lab *lab, const SimEvent *event);
+extern void liveness_phase(Sim *sim, const Plan *plan);
+extern void plan_flap(Sim *sim, const SimEvent *event);
 
 #endif							/* RAFT_TEST_SIM_PLAN_H */

@@ -14,121 +14,121 @@
 /* ---------------------------------------------------------------- verbs */
 
 static void
-verb_crash(Lab *lab, const uint64_t *args)
+verb_crash(Sim *sim, const uint64_t *args)
 {
-	cluster_crash(lab, (RaftNodeId) args[0]);
+	cluster_crash(sim, (RaftNodeId) args[0]);
 }
 
 static void
-verb_restart(Lab *lab, const uint64_t *args)
+verb_restart(Sim *sim, const uint64_t *args)
 {
-	Node	   *node = &lab->nodes[args[0]];
+	Node	   *node = &sim->nodes[args[0]];
 
 	if (node->up && !node->stopped)
 		return;
-	node_crash(lab, node);		/* as the server does after a failed flush */
-	cluster_restart(lab, node->id);
+	node_crash(sim, node);		/* as the server does after a failed flush */
+	cluster_restart(sim, node->id);
 }
 
 /* The power fails everywhere, and returns. */
 static void
-verb_restart_all(Lab *lab, const uint64_t *args)
+verb_restart_all(Sim *sim, const uint64_t *args)
 {
 	(void) args;
-	for (RaftNodeId i = 1; i <= lab->n; i++)
-		node_crash(lab, &lab->nodes[i]);
-	for (RaftNodeId i = 1; i <= lab->n; i++)
-		cluster_restart(lab, i);
+	for (RaftNodeId i = 1; i <= sim->n; i++)
+		node_crash(sim, &sim->nodes[i]);
+	for (RaftNodeId i = 1; i <= sim->n; i++)
+		cluster_restart(sim, i);
 }
 
 /* A pending write fails, and the node's core stops. */
 static void
-verb_fail_write(Lab *lab, const uint64_t *args)
+verb_fail_write(Sim *sim, const uint64_t *args)
 {
-	disk_fail(lab, &lab->nodes[args[0]]);
+	disk_fail(sim, &sim->nodes[args[0]]);
 }
 
 /* Stops the process.  Its events wait. */
 static void
-verb_pause(Lab *lab, const uint64_t *args)
+verb_pause(Sim *sim, const uint64_t *args)
 {
-	Node	   *node = &lab->nodes[args[0]];
+	Node	   *node = &sim->nodes[args[0]];
 
 	if (!node->up)
 		return;
-	node->paused_until = lab->now + args[1];
-	lab_trace(lab, "test: n%u is stopped until %llu ms", node->id,
+	node->paused_until = sim->now + args[1];
+	sim_trace(sim, "test: n%u is stopped until %llu ms", node->id,
 			  (unsigned long long) (node->paused_until / MS));
 }
 
 static void
-verb_connect(Lab *lab, const uint64_t *args)
+verb_connect(Sim *sim, const uint64_t *args)
 {
-	cluster_connect(lab, (RaftNodeId) args[0]);
+	cluster_connect(sim, (RaftNodeId) args[0]);
 }
 
 static void
-verb_connect_all(Lab *lab, const uint64_t *args)
+verb_connect_all(Sim *sim, const uint64_t *args)
 {
 	(void) args;
-	for (RaftNodeId i = 1; i <= lab->n; i++)
-		cluster_connect(lab, i);
+	for (RaftNodeId i = 1; i <= sim->n; i++)
+		cluster_connect(sim, i);
 }
 
 static void
-verb_disconnect(Lab *lab, const uint64_t *args)
+verb_disconnect(Sim *sim, const uint64_t *args)
 {
-	cluster_disconnect(lab, (RaftNodeId) args[0]);
+	cluster_disconnect(sim, (RaftNodeId) args[0]);
 }
 
 /* Disconnects the leaders. */
 static void
-verb_depose(Lab *lab, const uint64_t *args)
+verb_depose(Sim *sim, const uint64_t *args)
 {
 	(void) args;
-	for (RaftNodeId i = 1; i <= lab->n; i++)
-		if (lab->nodes[i].connected && lab->nodes[i].status.role == RAFT_LEADER)
-			cluster_disconnect(lab, i);
+	for (RaftNodeId i = 1; i <= sim->n; i++)
+		if (sim->nodes[i].connected && sim->nodes[i].status.role == RAFT_LEADER)
+			cluster_disconnect(sim, i);
 }
 
 static void
-verb_split(Lab *lab, const uint64_t *args)
+verb_split(Sim *sim, const uint64_t *args)
 {
-	lab_trace(lab, "test: split into two sides");
-	for (RaftNodeId i = 1; i <= lab->n; i++)
-		for (RaftNodeId j = 1; j <= lab->n; j++)
-			lab->network.enabled[i][j] = ((args[0] >> i) & 1) == ((args[0] >> j) & 1);
+	sim_trace(sim, "test: split into two sides");
+	for (RaftNodeId i = 1; i <= sim->n; i++)
+		for (RaftNodeId j = 1; j <= sim->n; j++)
+			sim->network.enabled[i][j] = ((args[0] >> i) & 1) == ((args[0] >> j) & 1);
 }
 
 /* Cuts one direction of a link. */
 static void
-verb_cut(Lab *lab, const uint64_t *args)
+verb_cut(Sim *sim, const uint64_t *args)
 {
-	lab_trace(lab, "test: cut n%u -> n%u", (RaftNodeId) args[0], (RaftNodeId) args[1]);
-	lab->network.enabled[args[0]][args[1]] = false;
+	sim_trace(sim, "test: cut n%u -> n%u", (RaftNodeId) args[0], (RaftNodeId) args[1]);
+	sim->network.enabled[args[0]][args[1]] = false;
 }
 
 static void
-offer(Lab *lab, RaftNodeId node, const uint64_t *args)
+offer(Sim *sim, RaftNodeId node, const uint64_t *args)
 {
 	for (uint64_t i = 0; i < args[0]; i++)
-		cluster_start(lab, node, cluster_random_command(lab, (uint32_t) rng_below(&lab->rng_test, args[1] + 1)));
+		cluster_start(sim, node, cluster_random_command(sim, (uint32_t) rng_below(&sim->rng_test, args[1] + 1)));
 }
 
 /* A client proposes commands on one server. */
 static void
-verb_offer(Lab *lab, const uint64_t *args)
+verb_offer(Sim *sim, const uint64_t *args)
 {
-	offer(lab, (RaftNodeId) args[0], args + 1);
+	offer(sim, (RaftNodeId) args[0], args + 1);
 }
 
 /* A client proposes commands on every server that believes that it leads. */
 static void
-verb_offer_leaders(Lab *lab, const uint64_t *args)
+verb_offer_leaders(Sim *sim, const uint64_t *args)
 {
-	for (RaftNodeId i = 1; i <= lab->n; i++)
-		if (lab->nodes[i].up && lab->nodes[i].status.role == RAFT_LEADER)
-			offer(lab, i, args);
+	for (RaftNodeId i = 1; i <= sim->n; i++)
+		if (sim->nodes[i].up && sim->nodes[i].status.role == RAFT_LEADER)
+			offer(sim, i, args);
 }
 
 const PlanVerb plan_verbs[] = {
@@ -151,29 +151,29 @@ const PlanVerb plan_verbs[] = {
 /* ------------------------------------------------------------- the run */
 
 void
-plan_run(Lab *lab, const Plan *plan)
+plan_run(Sim *sim, const Plan *plan)
 {
 	RaftTime	start;
 
-	rng_seed(&lab->rng_test, plan->seed, "plan");
-	cluster_prepare(lab, plan->n);
-	plan_give_knobs(plan, lab);
-	cluster_boot(lab);
-	if (lab->settings.clients > 0)
-		clients_start(lab);
-	start = lab->now;
+	rng_seed(&sim->rng_test, plan->seed, "plan");
+	cluster_prepare(sim, plan->n);
+	plan_give_knobs(plan, sim);
+	cluster_boot(sim);
+	if (sim->settings.clients > 0)
+		clients_start(sim);
+	start = sim->now;
 	for (size_t i = 0; i < plan->n_steps; i++)
 	{
 		const PlanStep *step = &plan->steps[i];
 
-		if (start + step->at > lab->now)
-			cluster_sleep(lab, start + step->at - lab->now);
-		step->verb->run(lab, step->args);
+		if (start + step->at > sim->now)
+			cluster_sleep(sim, start + step->at - sim->now);
+		step->verb->run(sim, step->args);
 	}
-	if (start + plan->end > lab->now)
-		cluster_sleep(lab, start + plan->end - lab->now);
+	if (start + plan->end > sim->now)
+		cluster_sleep(sim, start + plan->end - sim->now);
 	if (plan->heals)
-		liveness_phase(lab, plan);
+		liveness_phase(sim, plan);
 	else
-		clients_finish(lab, false);
+		clients_finish(sim, false);
 }

@@ -12,14 +12,14 @@
 
 /* Draws a plan with random steps, which are independent of each other. */
 static void
-draw_any_plan(Lab *lab, Plan *plan)
+draw_any_plan(Sim *sim, Plan *plan)
 {
 	const PlanVerb *const tables[] = {plan_verbs, fault_verbs, member_verbs};
-	Rng		   *rng = &lab->rng_test;
+	Rng		   *rng = &sim->rng_test;
 	uint64_t	n = rng_below(rng, 100);
 
 	plan_reset(plan, "any", rng_next(rng));
-	plan->n = (uint32_t) rng_between(rng, 1, LAB_MAX_NODES);
+	plan->n = (uint32_t) rng_between(rng, 1, SIM_MAX_NODES);
 	for (size_t i = 0; i < plan_n_knobs(); i++)
 		plan->knobs[i] = rng_percent(rng, 50) ? rng_next(rng) : 0;
 	for (uint64_t i = 0; i < n; i++)
@@ -62,7 +62,7 @@ same_plan(const Plan *a, const Plan *b)
 
 /* A plan that is printed and read back is the same. */
 static void
-plan_text(Lab *lab)
+plan_text(Sim *sim)
 {
 	static Plan plan,
 				again;
@@ -70,19 +70,19 @@ plan_text(Lab *lab)
 	const char *error;
 	bool		readable;
 
-	lab_check(lab, file != NULL, "no temporary file");
-	draw_any_plan(lab, &plan);
+	sim_check(sim, file != NULL, "no temporary file");
+	draw_any_plan(sim, &plan);
 	plan_print(&plan, "", file);
 	rewind(file);
 	readable = plan_read(&again, file, &error);
 	fclose(file);
-	lab_check(lab, readable, "a printed plan is not readable: %s", error);
-	lab_check(lab, same_plan(&plan, &again), "a plan comes back changed");
+	sim_check(sim, readable, "a printed plan is not readable: %s", error);
+	sim_check(sim, same_plan(&plan, &again), "a plan comes back changed");
 }
 
 /* An invalid plan is refused, with the wrong line. */
 static void
-plan_text_refused(Lab *lab)
+plan_text_refused(Sim *sim)
 {
 	static const char *const wrong[] = {
 		"at 5.000 levitate 1", "at 5 crash 1", "at 5.000 crash", "at 5.000 crash 9", "at 5.000 crash 0",
@@ -97,12 +97,12 @@ plan_text_refused(Lab *lab)
 		const char *error;
 		bool		readable;
 
-		lab_check(lab, file != NULL, "no temporary file");
+		sim_check(sim, file != NULL, "no temporary file");
 		fprintf(file, "# a comment\n\nservers 3\n%s\nend 1.000\n", wrong[i]);
 		rewind(file);
 		readable = plan_read(&plan, file, &error);
 		fclose(file);
-		lab_check(lab, !readable && strcmp(error, wrong[i]) == 0, "\"%s\" is taken", wrong[i]);
+		sim_check(sim, !readable && strcmp(error, wrong[i]) == 0, "\"%s\" is taken", wrong[i]);
 	}
 }
 
@@ -110,35 +110,35 @@ plan_text_refused(Lab *lab)
 
 /* A failing run is reduced to a small one that fails in the same way. */
 static void
-plan_shrinks(Lab *lab)
+plan_shrinks(Sim *sim)
 {
 	static Plan inner_plan,
 				plan;
-	static Lab	inner = {.plan = &inner_plan};
+	static Sim	inner = {.plan = &inner_plan};
 	RaftMutant	before = raft_mutant;
-	LabFailure	failure;
+	SimFailure	failure;
 	uint64_t	seed = 1;
 	bool		passed;
 
 	raft_mutant = MUTANT_ACK_BEFORE_DURABLE;
-	while (lab_run(&inner, &simulate_tests[0], seed) && seed < 50)
+	while (sim_run(&inner, &simulate_tests[0], seed) && seed < 50)
 		seed++;
 	failure = inner.failure;
 	plan_copy(&plan, inner.plan);
 	shrink_reduce(&inner, &plan);
-	passed = lab_run_plan(&inner, &plan);
+	passed = sim_run_plan(&inner, &plan);
 	raft_mutant = before;
-	current_lab = lab;
-	lab_check(lab, !passed && inner.failure.invariant == failure.invariant,
+	current_sim = sim;
+	sim_check(sim, !passed && inner.failure.invariant == failure.invariant,
 			  "invariant %d broke, after the reduction %d", failure.invariant, inner.failure.invariant);
-	lab_check(lab, plan.n <= 3 && plan.n_steps <= 2 && plan.end < 2 * T,
+	sim_check(sim, plan.n <= 3 && plan.n_steps <= 2 && plan.end < 2 * T,
 			  "%u servers, %zu steps, %llu ms are left", plan.n, plan.n_steps,
 			  (unsigned long long) (plan.end / MS));
 }
 
 #endif
 
-const LabTest plan_tests[] = {
+const SimTest plan_tests[] = {
 	{"plan_text", "unit", 0, 0, plan_text},
 	{"plan_text_refused", "unit", 0, 1, plan_text_refused},
 #ifdef RAFT_MUTANTS

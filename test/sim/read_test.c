@@ -47,9 +47,9 @@ answer_all(Solo *solo, RaftNodeId peer, RaftIndex match)
 
 /* Node 1 leads n voters in term 2, and has committed its first entry, at index 2. */
 static Solo
-lead(Lab *lab, uint32_t n, RaftTime lease)
+lead(Sim *sim, uint32_t n, RaftTime lease)
 {
-	Solo		solo = solo_boot(lab, n, 1, 0, NULL, 0);
+	Solo		solo = solo_boot(sim, n, 1, 0, NULL, 0);
 
 	solo_become_leader(&solo, 1, n);
 	set_lease(&solo, lease);
@@ -61,207 +61,207 @@ lead(Lab *lab, uint32_t n, RaftTime lease)
 
 /* Bugs 71 and 73: only answers to what was sent after the read confirm that no newer leader exists. */
 static void
-read_needs_new_answers(Lab *lab)
+read_needs_new_answers(Sim *sim)
 {
-	Solo		solo = lead(lab, 5, 0);
+	Solo		solo = lead(sim, 5, 0);
 	RaftMessage early = solo_ack(4, 2, 2);
 
 	early.round = solo.core->round;
 	read_at(&solo, FIRST_CONTEXT);
-	lab_check(lab, answer(&solo, FIRST_CONTEXT) == UINT64_MAX, "a read is answered without asking anybody");
-	lab_check(lab, solo_sent(&solo, RAFT_MSG_APPEND, 5) != NULL, "the others are not asked at once");
+	sim_check(sim, answer(&solo, FIRST_CONTEXT) == UINT64_MAX, "a read is answered without asking anybody");
+	sim_check(sim, solo_sent(&solo, RAFT_MSG_APPEND, 5) != NULL, "the others are not asked at once");
 	answer_all(&solo, 2, 2);
 	solo_receive(&solo, early);
-	lab_check(lab, answer(&solo, FIRST_CONTEXT) == UINT64_MAX, "an old answer confirms a read");
+	sim_check(sim, answer(&solo, FIRST_CONTEXT) == UINT64_MAX, "an old answer confirms a read");
 	answer_all(&solo, 3, 2);
-	lab_check(lab, answer(&solo, FIRST_CONTEXT) == 2, "a quorum does not confirm a read");
+	sim_check(sim, answer(&solo, FIRST_CONTEXT) == 2, "a quorum does not confirm a read");
 }
 
 /* All reads that arrive during a round share the next one. */
 static void
-read_shares_rounds(Lab *lab)
+read_shares_rounds(Sim *sim)
 {
-	Solo		solo = lead(lab, 3, 0);
+	Solo		solo = lead(sim, 3, 0);
 	RaftMessage request = {.type = RAFT_MSG_READ, .from = 3, .term = 2};
 
 	read_at(&solo, FIRST_CONTEXT);
 	for (uint64_t i = 1; i <= 20; i++)
 	{
 		read_at(&solo, FIRST_CONTEXT + i);
-		lab_check(lab, solo_sent(&solo, RAFT_MSG_APPEND, 0) == NULL, "each read has a round of its own");
+		sim_check(sim, solo_sent(&solo, RAFT_MSG_APPEND, 0) == NULL, "each read has a round of its own");
 		request.round = i;
 		solo_receive(&solo, request);
-		lab_check(lab, solo_sent(&solo, RAFT_MSG_APPEND, 0) == NULL, "each read of a peer has a round of its own");
+		sim_check(sim, solo_sent(&solo, RAFT_MSG_APPEND, 0) == NULL, "each read of a peer has a round of its own");
 	}
 	answer_all(&solo, 2, 2);
-	lab_check(lab, answer(&solo, FIRST_CONTEXT) == 2, "the first round ends without an answer");
-	lab_check(lab, solo_sent(&solo, RAFT_MSG_APPEND, 2) != NULL, "the reads that wait get no round");
+	sim_check(sim, answer(&solo, FIRST_CONTEXT) == 2, "the first round ends without an answer");
+	sim_check(sim, solo_sent(&solo, RAFT_MSG_APPEND, 2) != NULL, "the reads that wait get no round");
 	answer_all(&solo, 2, 2);
-	lab_check(lab, answer(&solo, FIRST_CONTEXT + 20) == 2, "the newest read is not answered");
-	lab_check(lab, solo_must_send(&solo, RAFT_MSG_READ_INDEX, 3)->round == 20, "the newest read of a peer is not answered");
+	sim_check(sim, answer(&solo, FIRST_CONTEXT + 20) == 2, "the newest read is not answered");
+	sim_check(sim, solo_must_send(&solo, RAFT_MSG_READ_INDEX, 3)->round == 20, "the newest read of a peer is not answered");
 	solo_tick(&solo);
-	lab_check(lab, solo_action(&solo, RAFT_ACTION_READ) == NULL, "a read is answered twice");
+	sim_check(sim, solo_action(&solo, RAFT_ACTION_READ) == NULL, "a read is answered twice");
 }
 
 /* If a heartbeat is lost, the next one comes early, because a read waits for it. */
 static void
-read_repeats_lost_heartbeat(Lab *lab)
+read_repeats_lost_heartbeat(Sim *sim)
 {
-	Solo		solo = lead(lab, 3, 0);
+	Solo		solo = lead(sim, 3, 0);
 	RaftTime	start = solo.now;
 
 	read_at(&solo, FIRST_CONTEXT);
 	do
 		solo_tick(&solo);
 	while (solo_sent(&solo, RAFT_MSG_APPEND, 2) == NULL);
-	lab_check(lab, solo.now <= start + 25 * MS,
+	sim_check(sim, solo.now <= start + 25 * MS,
 			  "a read waits %llu ms for the next heartbeat", ULL((solo.now - start) / MS));
 }
 
 /* Bug 72: the commit index of a new leader may be too low. */
 static void
-read_waits_for_commit(Lab *lab)
+read_waits_for_commit(Sim *sim)
 {
 	const RaftTerm terms[] = {1, 1};
-	Solo		solo = solo_boot(lab, 3, 1, 0, terms, 2);
+	Solo		solo = solo_boot(sim, 3, 1, 0, terms, 2);
 
 	solo_become_leader(&solo, 1, 3);
 	solo_durable(&solo);
 	read_at(&solo, FIRST_CONTEXT);
 	answer_all(&solo, 2, 1);
-	lab_check(lab, answer(&solo, FIRST_CONTEXT) == UINT64_MAX, "a read before a commit in the leader's own term");
+	sim_check(sim, answer(&solo, FIRST_CONTEXT) == UINT64_MAX, "a read before a commit in the leader's own term");
 	answer_all(&solo, 2, 4);
-	lab_check(lab, answer(&solo, FIRST_CONTEXT) == 4, "a read does not contain what older leaders have committed");
+	sim_check(sim, answer(&solo, FIRST_CONTEXT) == 4, "a read does not contain what older leaders have committed");
 }
 
 /* A round that begins during a transfer leaves the successor alone, whose campaign a heartbeat would end. */
 static void
-read_during_transfer(Lab *lab)
+read_during_transfer(Sim *sim)
 {
-	Solo		solo = lead(lab, 3, 0);
+	Solo		solo = lead(sim, 3, 0);
 
 	read_at(&solo, FIRST_CONTEXT);
 	read_at(&solo, FIRST_CONTEXT + 1);
 	solo_step(&solo, (RaftEvent) {.type = RAFT_EVENT_TRANSFER, .u.peer = 2});
 	answer_all(&solo, 3, 2);
-	lab_check(lab, answer(&solo, FIRST_CONTEXT) == 2, "a read does not end");
-	lab_check(lab, solo_sent(&solo, RAFT_MSG_APPEND, 2) == NULL && solo_sent(&solo, RAFT_MSG_APPEND, 3) != NULL,
+	sim_check(sim, answer(&solo, FIRST_CONTEXT) == 2, "a read does not end");
+	sim_check(sim, solo_sent(&solo, RAFT_MSG_APPEND, 2) == NULL && solo_sent(&solo, RAFT_MSG_APPEND, 3) != NULL,
 			  "the successor gets a heartbeat");
 }
 
 /* The answers of a peer that has lost its log, and perhaps its vote, confirm nothing. */
 static void
-read_lost_peer(Lab *lab)
+read_lost_peer(Sim *sim)
 {
-	Solo		solo = lead(lab, 3, LEASE);
+	Solo		solo = lead(sim, 3, LEASE);
 
 	solo.core->progress[0].lost = true;
 	solo.now += LEASE;
 	solo_tick(&solo);
 	read_at(&solo, FIRST_CONTEXT);
 	answer_all(&solo, 2, 2);
-	lab_check(lab, answer(&solo, FIRST_CONTEXT) == UINT64_MAX && solo.status.lease_until == 0, "it confirms a read");
+	sim_check(sim, answer(&solo, FIRST_CONTEXT) == UINT64_MAX && solo.status.lease_until == 0, "it confirms a read");
 	answer_all(&solo, 3, 2);
-	lab_check(lab, answer(&solo, FIRST_CONTEXT) == 2 && solo.status.lease_until != 0, "the other one does not");
+	sim_check(sim, answer(&solo, FIRST_CONTEXT) == 2 && solo.status.lease_until != 0, "the other one does not");
 }
 
 static void
-read_refused(Lab *lab)
+read_refused(Sim *sim)
 {
-	Solo		solo = solo_boot(lab, 3, 1, 0, NULL, 0);
+	Solo		solo = solo_boot(sim, 3, 1, 0, NULL, 0);
 	RaftMessage request = {.type = RAFT_MSG_READ, .from = 3, .term = 2, .round = 8};
 
 	read_at(&solo, FIRST_CONTEXT);
-	lab_check(lab, answer(&solo, FIRST_CONTEXT) == 0, "a node without a leader takes a read");
-	solo = lead(lab, 3, 0);
+	sim_check(sim, answer(&solo, FIRST_CONTEXT) == 0, "a node without a leader takes a read");
+	solo = lead(sim, 3, 0);
 	request.from = 7;
 	solo_receive(&solo, request);
-	lab_check(lab, solo_must_send(&solo, RAFT_MSG_READ_INDEX, 7)->read_index.index == 0, "a stranger may read");
+	sim_check(sim, solo_must_send(&solo, RAFT_MSG_READ_INDEX, 7)->read_index.index == 0, "a stranger may read");
 	request.from = 3;
 	solo.core->progress[1].flags = 0;
 	solo_receive(&solo, request);
-	lab_check(lab, solo_must_send(&solo, RAFT_MSG_READ_INDEX, 3)->read_index.index == 0, "a removed member may read");
-	solo = lead(lab, 3, 0);
+	sim_check(sim, solo_must_send(&solo, RAFT_MSG_READ_INDEX, 3)->read_index.index == 0, "a removed member may read");
+	solo = lead(sim, 3, 0);
 	solo_step(&solo, (RaftEvent) {.type = RAFT_EVENT_TRANSFER, .u.peer = 2});
 	solo_receive(&solo, request);
-	lab_check(lab, solo_must_send(&solo, RAFT_MSG_READ_INDEX, 3)->read_index.index == 0, "a leader that hands over takes a read");
+	sim_check(sim, solo_must_send(&solo, RAFT_MSG_READ_INDEX, 3)->read_index.index == 0, "a leader that hands over takes a read");
 	read_at(&solo, FIRST_CONTEXT);
-	lab_check(lab, answer(&solo, FIRST_CONTEXT) == 0, "it takes one of its own clients");
+	sim_check(sim, answer(&solo, FIRST_CONTEXT) == 0, "it takes one of its own clients");
 	solo_step(&solo, (RaftEvent) {.type = RAFT_EVENT_WRITE_FAILED, .u.op = solo.written});
 	read_at(&solo, FIRST_CONTEXT + 1);
-	lab_check(lab, answer(&solo, FIRST_CONTEXT + 1) == 0, "a node whose disk has failed takes a read");
-	solo = solo_boot(lab, 1, 1, 0, NULL, 0);
+	sim_check(sim, answer(&solo, FIRST_CONTEXT + 1) == 0, "a node whose disk has failed takes a read");
+	solo = solo_boot(sim, 1, 1, 0, NULL, 0);
 	solo_tick(&solo);
 	solo_durable(&solo);
 	solo_durable(&solo);
 	read_at(&solo, FIRST_CONTEXT);
-	lab_check(lab, answer(&solo, FIRST_CONTEXT) == 2, "a node without peers does not answer at once");
+	sim_check(sim, answer(&solo, FIRST_CONTEXT) == 2, "a node without peers does not answer at once");
 }
 
 /* A follower asks its leader.  An answer to an earlier start, or to a read that was never asked, is ignored. */
 static void
-read_by_follower(Lab *lab)
+read_by_follower(Sim *sim)
 {
-	Solo		solo = solo_boot(lab, 3, 2, 0, NULL, 0);
+	Solo		solo = solo_boot(sim, 3, 2, 0, NULL, 0);
 	RaftMessage reply = {.type = RAFT_MSG_READ_INDEX, .from = 2, .term = 2, .read_index = {.index = 9}};
 
 	solo_receive(&solo, solo_append(2, 1, 1, 1, NULL, 0));
 	read_at(&solo, FIRST_CONTEXT);
-	lab_check(lab, solo_must_send(&solo, RAFT_MSG_READ, 2)->round == FIRST_CONTEXT, "the leader is not asked");
+	sim_check(sim, solo_must_send(&solo, RAFT_MSG_READ, 2)->round == FIRST_CONTEXT, "the leader is not asked");
 	reply.round = 5;
 	solo_receive(&solo, reply);
-	lab_check(lab, solo_action(&solo, RAFT_ACTION_READ) == NULL, "an answer to an earlier start counts");
+	sim_check(sim, solo_action(&solo, RAFT_ACTION_READ) == NULL, "an answer to an earlier start counts");
 	reply.round = FIRST_CONTEXT + 1;
 	solo_receive(&solo, reply);
-	lab_check(lab, solo_action(&solo, RAFT_ACTION_READ) == NULL, "an answer to a later read counts");
+	sim_check(sim, solo_action(&solo, RAFT_ACTION_READ) == NULL, "an answer to a later read counts");
 	reply.round = FIRST_CONTEXT;
 	solo_receive(&solo, reply);
-	lab_check(lab, answer(&solo, FIRST_CONTEXT) == 9, "the answer does not arrive");
+	sim_check(sim, answer(&solo, FIRST_CONTEXT) == 9, "the answer does not arrive");
 }
 
 /* Bug 74: a lease is measured from when the append was sent, and is shorter than the promise. */
 static void
-lease_is_short(Lab *lab)
+lease_is_short(Sim *sim)
 {
-	Solo		solo = lead(lab, 3, LEASE);
+	Solo		solo = lead(sim, 3, LEASE);
 	RaftTime	sent;
 
 	/* leave the first lease behind, and renew it with a late answer */
 	solo.now += LEASE;
 	solo_tick(&solo);
 	sent = solo.now;
-	lab_check(lab, solo_must_send(&solo, RAFT_MSG_APPEND, 2)->append.lease == LEASE, "the promise has another length");
+	sim_check(sim, solo_must_send(&solo, RAFT_MSG_APPEND, 2)->append.lease == LEASE, "the promise has another length");
 	solo.now += LEASE / 2;
 	answer_all(&solo, 2, 2);
 	answer_all(&solo, 2, 2);
-	lab_check(lab, solo.status.lease_until == sent + LEASE * 9 / 10, "the lease ends after %llu ms",
+	sim_check(sim, solo.status.lease_until == sent + LEASE * 9 / 10, "the lease ends after %llu ms",
 			  ULL((solo.status.lease_until - sent) / MS));
 	read_at(&solo, FIRST_CONTEXT);
-	lab_check(lab, answer(&solo, FIRST_CONTEXT) == 2, "the lease does not help");
+	sim_check(sim, answer(&solo, FIRST_CONTEXT) == 2, "the lease does not help");
 	solo.now = solo.status.lease_until;
 	read_at(&solo, FIRST_CONTEXT + 1);
-	lab_check(lab, answer(&solo, FIRST_CONTEXT + 1) == UINT64_MAX && solo.status.lease_until == 0, "the lease does not end");
+	sim_check(sim, answer(&solo, FIRST_CONTEXT + 1) == UINT64_MAX && solo.status.lease_until == 0, "the lease does not end");
 }
 
 /* Before another node is asked to campaign, the lease is over, for the rest of the term. */
 static void
-lease_ends_with_transfer(Lab *lab)
+lease_ends_with_transfer(Sim *sim)
 {
-	Solo		solo = lead(lab, 3, LEASE);
+	Solo		solo = lead(sim, 3, LEASE);
 
 	solo.now += LEASE;
 	solo_tick(&solo);
 	answer_all(&solo, 2, 2);
 	answer_all(&solo, 3, 2);
-	lab_check(lab, solo.status.lease_until != 0, "there is no lease");
+	sim_check(sim, solo.status.lease_until != 0, "there is no lease");
 	solo_step(&solo, (RaftEvent) {.type = RAFT_EVENT_TRANSFER, .u.peer = 2});
-	lab_check(lab, solo_sent(&solo, RAFT_MSG_TRANSFER, 2) != NULL && solo.status.lease_until == 0, "the lease outlives a transfer");
+	sim_check(sim, solo_sent(&solo, RAFT_MSG_TRANSFER, 2) != NULL && solo.status.lease_until == 0, "the lease outlives a transfer");
 	solo.now += SOLO_TIMEOUT;
 	answer_all(&solo, 3, 2);
-	lab_check(lab, solo.core->successor == 0, "the transfer is not given up");
+	sim_check(sim, solo.core->successor == 0, "the transfer is not given up");
 	solo_tick(&solo);
 	answer_all(&solo, 3, 2);
-	lab_check(lab, solo.status.lease_until == 0, "a message that asks for an election may still arrive");
+	sim_check(sim, solo.status.lease_until == 0, "a message that asks for an election may still arrive");
 }
 
 static bool
@@ -282,9 +282,9 @@ votes(Solo *solo, RaftTerm term, bool transfer)
 
 /* The promise holds in every term, if the connection breaks, and after a restart. */
 static void
-lease_binds_followers(Lab *lab)
+lease_binds_followers(Sim *sim)
 {
-	Solo		solo = solo_boot(lab, 3, 2, 0, NULL, 0);
+	Solo		solo = solo_boot(sim, 3, 2, 0, NULL, 0);
 	RaftMessage append = solo_append(2, 1, 1, 1, NULL, 0);
 	RaftConfig	config;
 	RaftRun		run = {.first = 1, .term = 1};
@@ -295,33 +295,33 @@ lease_binds_followers(Lab *lab)
 
 	append.append.lease = LEASE;
 	solo_receive(&solo, append);
-	lab_check(lab, solo_sent(&solo, RAFT_MSG_ACCEPTED, 2) == NULL &&
+	sim_check(sim, solo_sent(&solo, RAFT_MSG_ACCEPTED, 2) == NULL &&
 			  solo_action(&solo, RAFT_ACTION_WRITE)->u.write.lease_length == LEASE, "a promise is given before it is durable");
 	solo_durable(&solo);
-	lab_check(lab, solo_sent(&solo, RAFT_MSG_ACCEPTED, 2) != NULL, "a promise is not given");
+	sim_check(sim, solo_sent(&solo, RAFT_MSG_ACCEPTED, 2) != NULL, "a promise is not given");
 	solo_step(&solo, (RaftEvent) {.type = RAFT_EVENT_PEER_UNREACHABLE, .u.peer = 2});
 	solo.now += LEASE - 1;
-	lab_check(lab, !votes(&solo, 3, false), "it votes after its connection broke");
+	sim_check(sim, !votes(&solo, 3, false), "it votes after its connection broke");
 	solo_receive(&solo, (RaftMessage) {.type = RAFT_MSG_NEWER_TERM, .from = 3, .term = 5});
-	lab_check(lab, solo.status.term == 5 && !votes(&solo, 5, false), "it votes in a newer term");
+	sim_check(sim, solo.status.term == 5 && !votes(&solo, 5, false), "it votes in a newer term");
 	solo_tick(&solo);
-	lab_check(lab, solo_sent(&solo, RAFT_MSG_PREVOTE, 0) == NULL || solo.core->now >= solo.core->granted_until,
+	sim_check(sim, solo_sent(&solo, RAFT_MSG_PREVOTE, 0) == NULL || solo.core->now >= solo.core->granted_until,
 			  "it campaigns itself");
 	config = *solo.status.config;
 
 	for (int transfer = 0; transfer <= 1; transfer++)
 	{
-		solo = solo_boot_from(lab, &boot);
+		solo = solo_boot_from(sim, &boot);
 		solo.now += LEASE - 1;
-		lab_check(lab, votes(&solo, 3, transfer != 0) == (transfer != 0),
+		sim_check(sim, votes(&solo, 3, transfer != 0) == (transfer != 0),
 				  transfer ? "it does not vote for a successor" : "it forgets its promise at a restart");
 	}
-	solo = solo_boot_from(lab, &boot);
+	solo = solo_boot_from(sim, &boot);
 	solo.now += LEASE;
-	lab_check(lab, votes(&solo, 3, false), "a promise does not end");
+	sim_check(sim, votes(&solo, 3, false), "a promise does not end");
 }
 
-const LabTest read_tests[] = {
+const SimTest read_tests[] = {
 	{"read_needs_new_answers", "unit", 0, 5, read_needs_new_answers},
 	{"read_shares_rounds", "unit", 0, 5, read_shares_rounds},
 	{"read_repeats_lost_heartbeat", "unit", 0, 5, read_repeats_lost_heartbeat},

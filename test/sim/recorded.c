@@ -202,17 +202,17 @@ check_file(const char *path, bool trace)
 }
 
 int
-recorded_check(Lab *lab, const char **paths, int n_paths, bool trace)
+recorded_check(Sim *sim, const char **paths, int n_paths, bool trace)
 {
 	int volatile passed = 0;
 
-	current_lab = lab;
+	current_sim = sim;
 	for (int volatile i = 0; i < n_paths; i++)
 	{
-		if (setjmp(lab->failed) == 0)
+		if (setjmp(sim->failed) == 0)
 			passed += check_file(paths[i], trace);
 		else
-			printf("failed: %s\n", lab->failure.what);
+			printf("failed: %s\n", sim->failure.what);
 	}
 	printf("%d passed, %d failed\n", passed, n_paths - passed);
 	return passed == n_paths && passed > 0 ? 0 : 1;

@@ -30,30 +30,30 @@ enlarge(Recording *recording, size_t bytes)
 
 /* Starts the recording of a node that has started. */
 void
-recording_begin(Lab *lab, const RaftInit *init)
+recording_begin(Sim *sim, const RaftInit *init)
 {
-	Recordings *recordings = lab->recordings;
+	Recordings *recordings = sim->recordings;
 	RaftEventLogHeader header = {
 		.self = init->self, .boot = init->boot, .seed = init->seed, .settings = init->settings
 	};
 	Recording  *recording;
 
 	if (recordings->n == lengthof(recordings->item))
-		lab_fail(lab, 0, "more than %zu starts of a node", recordings->n);
+		sim_fail(sim, 0, "more than %zu starts of a node", recordings->n);
 	recordings->of_node[init->self] = recordings->n;
 	recording = &recordings->item[recordings->n++];
 	recording->size = 0;
 	recording->open = 0;
 	recording->digest = 0;
-	recording->losses = lab->nodes[init->self].losses;
-	memcpy(header.group, lab_group, sizeof(header.group));
+	recording->losses = sim->nodes[init->self].losses;
+	memcpy(header.group, sim_group, sizeof(header.group));
 	raft_eventlog_header(enlarge(recording, RAFT_EVENTLOG_HEADER), &header);
 }
 
 static Recording *
-recording_of(Lab *lab, RaftNodeId node)
+recording_of(Sim *sim, RaftNodeId node)
 {
-	return &lab->recordings->item[lab->recordings->of_node[node]];
+	return &sim->recordings->item[sim->recordings->of_node[node]];
 }
 
 /* Encodes the frame of a message, in the run's memory. */
@@ -67,7 +67,7 @@ recording_frame(const RaftMessage *message, size_t *size)
 
 	for (uint32_t i = 0; i < message->n_entries; i++)
 		records += RAFT_RECORD_HEADER + message->entries[i].size;
-	at = raft_frame_header(header, RAFT_PROTOCOL_MAX, lab_group, message, records);
+	at = raft_frame_header(header, RAFT_PROTOCOL_MAX, sim_group, message, records);
 	*size = at + records;
 	frame = run_alloc(*size);
 	memcpy(frame, header, at);
@@ -97,9 +97,9 @@ finish(Recording *recording, const uint64_t *digest)
 
 /* Calls raft_step() and records it. */
 const RaftActions *
-recording_step(Lab *lab, Node *node, const RaftEvent *event)
+recording_step(Sim *sim, Node *node, const RaftEvent *event)
 {
-	Recording  *recording = recording_of(lab, node->id);
+	Recording  *recording = recording_of(sim, node->id);
 	size_t		frame_size = 0;
 	uint8_t    *frame = event->type == RAFT_EVENT_RECEIVE ?
 		recording_frame(event->u.receive.message, &frame_size) : NULL;
@@ -126,9 +126,9 @@ recordings_close(Recordings *recordings)
 
 /* Records an answer of the node's log to the core. */
 void
-recording_answer(Lab *lab, RaftNodeId node, const RaftBatchAnswer *answer)
+recording_answer(Sim *sim, RaftNodeId node, const RaftBatchAnswer *answer)
 {
-	Recording  *recording = recording_of(lab, node);
+	Recording  *recording = recording_of(sim, node);
 
 	raft_eventlog_answer(enlarge(recording, RAFT_EVENTLOG_ANSWER), answer);
 	recording->n_answers++;

@@ -55,15 +55,15 @@ recorded_batch_end(void *arg, RaftIndex first, RaftIndex last, uint32_t max_byte
 	if (next_answer == record.n_answers)
 	{
 		replay->ended = !record.complete;
-		lab_fail(replay->lab, 20, "the core asks for a batch from %llu, the server's did not",
+		sim_fail(replay->sim, 20, "the core asks for a batch from %llu, the server's did not",
 				 ULL(first));
 	}
 	next_answer++;
 	if (answer->first != first || answer->last != last)
-		lab_fail(replay->lab, 20, "the core asks for a batch from %llu to %llu, the server's asked "
+		sim_fail(replay->sim, 20, "the core asks for a batch from %llu to %llu, the server's asked "
 				 "from %llu to %llu", ULL(first), ULL(last), ULL(answer->first), ULL(answer->last));
 	expected = replay_batch_end(replay, first, last, max_bytes);
-	lab_check(replay->lab, answer->end >= first && answer->end <= last &&
+	sim_check(replay->sim, answer->end >= first && answer->end <= last &&
 			  (expected == 0 || answer->end == expected),
 			  "the server's log ends a batch from %llu, of at most %u bytes, at %llu instead of %llu",
 			  ULL(first), max_bytes, ULL(answer->end), ULL(expected));
@@ -75,54 +75,54 @@ recorded_batch_end(void *arg, RaftIndex first, RaftIndex last, uint32_t max_byte
 static void
 trace_event(Replay *replay, const RaftEvent *event)
 {
-	Lab		   *lab = replay->lab;
+	Sim		   *sim = replay->sim;
 	RaftNodeId	id = replay->node.id;
 
 	switch (event->type)
 	{
 		case RAFT_EVENT_BOOT:
-			trace_line(lab, "n%u  starts: boot %llu, term %llu, vote %u, log %llu..%llu, commit %llu, "
+			trace_line(sim, "n%u  starts: boot %llu, term %llu, vote %u, log %llu..%llu, commit %llu, "
 					   "applied %llu", id, ULL(replay->header.boot), ULL(event->u.boot->term),
 					   event->u.boot->vote, ULL(event->u.boot->first), ULL(event->u.boot->last),
 					   ULL(event->u.boot->commit), ULL(event->u.boot->applied));
 			break;
 		case RAFT_EVENT_RECEIVE:
-			trace_message(lab, "recv", event->u.receive.message);
+			trace_message(sim, "recv", event->u.receive.message);
 			break;
 		case RAFT_EVENT_PROPOSE:
-			trace_line(lab, "n%u  is offered %u entries", id, event->u.propose.n_entries);
+			trace_line(sim, "n%u  is offered %u entries", id, event->u.propose.n_entries);
 			break;
 		case RAFT_EVENT_WRITE_DURABLE:
-			trace_line(lab, "n%u  durable up to op %llu", id, ULL(event->u.op));
+			trace_line(sim, "n%u  durable up to op %llu", id, ULL(event->u.op));
 			break;
 		case RAFT_EVENT_APPLIED:
-			trace_line(lab, "n%u  applied up to %llu, durably up to %llu", id,
+			trace_line(sim, "n%u  applied up to %llu, durably up to %llu", id,
 					   ULL(event->u.applied.visible), ULL(event->u.applied.durable));
 			break;
 		case RAFT_EVENT_COMPACTED:
-			trace_line(lab, "n%u  compacts up to %llu", id, ULL(event->u.compacted));
+			trace_line(sim, "n%u  compacts up to %llu", id, ULL(event->u.compacted));
 			break;
 		case RAFT_EVENT_INSTALLED:
-			trace_line(lab, "n%u  has installed a snapshot of %llu", id, ULL(event->u.installed->index));
+			trace_line(sim, "n%u  has installed a snapshot of %llu", id, ULL(event->u.installed->index));
 			break;
 		case RAFT_EVENT_PEER_UNREACHABLE:
-			trace_line(lab, "n%u  learns that n%u is unreachable", id, event->u.peer);
+			trace_line(sim, "n%u  learns that n%u is unreachable", id, event->u.peer);
 			break;
 		case RAFT_EVENT_TRANSFER:
-			trace_line(lab, "n%u  is to hand leadership over to n%u", id, event->u.peer);
+			trace_line(sim, "n%u  is to hand leadership over to n%u", id, event->u.peer);
 			break;
 		case RAFT_EVENT_READ:
-			trace_line(lab, "n%u  is asked for a read index, context %llu", id, ULL(event->u.context & UINT32_MAX));
+			trace_line(sim, "n%u  is asked for a read index, context %llu", id, ULL(event->u.context & UINT32_MAX));
 			break;
 		case RAFT_EVENT_FORWARD:
-			trace_line(lab, "n%u  is to forward %u entries in term %llu", id, event->u.forward.n_entries,
+			trace_line(sim, "n%u  is to forward %u entries in term %llu", id, event->u.forward.n_entries,
 					   ULL(event->u.forward.term));
 			break;
 		case RAFT_EVENT_TICK:
 		case RAFT_EVENT_WRITE_FAILED:
 		case RAFT_EVENT_SETTINGS:
 		case RAFT_EVENT_RESIGN:
-			trace_line(lab, "n%u  %s", id, raft_event_name(event->type));
+			trace_line(sim, "n%u  %s", id, raft_event_name(event->type));
 			break;
 	}
 }
@@ -138,19 +138,19 @@ trace_rest(Replay *replay, const RaftActions *actions)
 		const RaftAction *action = &actions->item[i];
 
 		if (action->type == RAFT_ACTION_PLACED)
-			trace_line(replay->lab, "n%u  places %u entries at %llu in term %llu", id,
+			trace_line(replay->sim, "n%u  places %u entries at %llu in term %llu", id,
 					   action->u.placed.n_entries, ULL(action->u.placed.first),
 					   ULL(action->u.placed.term));
 		else if (action->type == RAFT_ACTION_REFUSED)
-			trace_line(replay->lab, "n%u  refuses them, leader %u", id, action->u.refused.leader);
+			trace_line(replay->sim, "n%u  refuses them, leader %u", id, action->u.refused.leader);
 		else if (action->type == RAFT_ACTION_PEER_LOST)
-			trace_line(replay->lab, "n%u  no longer counts n%u: it confirmed %llu and agrees up to %llu",
+			trace_line(replay->sim, "n%u  no longer counts n%u: it confirmed %llu and agrees up to %llu",
 					   id, action->u.lost.peer, ULL(action->u.lost.confirmed),
 					   ULL(action->u.lost.agrees));
 		else if (action->type == RAFT_ACTION_SNAPSHOT_NEEDED)
-			trace_line(replay->lab, "n%u  needs a snapshot of %llu", id, ULL(action->u.needed.at_least));
+			trace_line(replay->sim, "n%u  needs a snapshot of %llu", id, ULL(action->u.needed.at_least));
 		else if (action->type == RAFT_ACTION_CONFIG)
-			trace_line(replay->lab, "n%u  configuration of index %llu is active", id,
+			trace_line(replay->sim, "n%u  configuration of index %llu is active", id,
 					   ULL(action->u.config.index));
 	}
 }
@@ -162,16 +162,16 @@ step(Replay *replay, uint64_t *digest)
 	const RaftEvent *event = &record.event;
 	const RaftActions *actions;
 	Node	   *node = &replay->node;
-	Lab		   *lab = replay->lab;
+	Sim		   *sim = replay->sim;
 
 	replay->steps++;
-	lab_check(lab, (event->type == RAFT_EVENT_BOOT) == (replay->steps == 1),
+	sim_check(sim, (event->type == RAFT_EVENT_BOOT) == (replay->steps == 1),
 			  "step %llu is a %s", ULL(replay->steps), raft_event_name(event->type));
 	if (event->type == RAFT_EVENT_RECEIVE)
-		lab_check(lab, record.message.to == node->id &&
+		sim_check(sim, record.message.to == node->id &&
 				  memcmp(record.group, replay->header.group, sizeof(record.group)) == 0,
 				  "the core was given another node's message");
-	if (lab->tracing)
+	if (sim->tracing)
 		trace_event(replay, event);
 	node->before = node->status;
 	replay_check_event(replay, event);
@@ -182,13 +182,13 @@ step(Replay *replay, uint64_t *digest)
 	if (!record.complete)
 	{
 		replay->ended = true;
-		lab_fail(lab, 0, "the server did not finish this step");
+		sim_fail(sim, 0, "the server did not finish this step");
 	}
 	*digest = raft_eventlog_digest(*digest, event, actions);
 	if (*digest != record.digest || next_answer != record.n_answers)
-		lab_fail(lab, 20, "step %llu (%s): the core's actions are not those of the server's",
+		sim_fail(sim, 20, "step %llu (%s): the core's actions are not those of the server's",
 				 ULL(replay->steps), raft_event_name(event->type));
-	if (lab->tracing)
+	if (sim->tracing)
 		trace_rest(replay, actions);
 	replay_check_step(replay, event, actions);
 }
@@ -196,7 +196,7 @@ step(Replay *replay, uint64_t *digest)
 /* --------------------------------------------------------- one recording */
 
 static void
-begin(Replay *replay, Lab *lab, const RaftEventLogHeader *header)
+begin(Replay *replay, Sim *sim, const RaftEventLogHeader *header)
 {
 	RaftInit	init = {
 		.self = header->self, .boot = header->boot, .seed = header->seed,
@@ -209,14 +209,14 @@ begin(Replay *replay, Lab *lab, const RaftEventLogHeader *header)
 	replay->node.memory = malloc(raft_core_size());
 	if (replay->node.memory == NULL)
 		abort();
-	current_lab = lab;
+	current_sim = sim;
 	replay->node.core = raft_core_init(replay->node.memory, &init);
 }
 
 static void
 steps(Replay *replay, const Replay *past, const uint8_t *bytes, size_t size)
 {
-	Lab		   *lab = replay->lab;
+	Sim		   *sim = replay->sim;
 	RaftTime	started = 0;
 	uint64_t	digest = 0;
 	size_t		at = RAFT_EVENTLOG_HEADER;
@@ -231,37 +231,37 @@ steps(Replay *replay, const Replay *past, const uint8_t *bytes, size_t size)
 			replay->ended = true;	/* the server was killed while it wrote this */
 			break;
 		}
-		lab_check(lab, result == RAFT_DECODE_OK, "the record at byte %zu is damaged: %s", at,
+		sim_check(sim, result == RAFT_DECODE_OK, "the record at byte %zu is damaged: %s", at,
 				  raft_decode_message(result));
 		at += length;
 		if (record.event.type == RAFT_EVENT_BOOT)
 			started = record.event.now;
-		lab_check(lab, record.event.now >= started + lab->now, "time goes back");
-		lab->now = record.event.now - started;
+		sim_check(sim, record.event.now >= started + sim->now, "time goes back");
+		sim->now = record.event.now - started;
 		step(replay, &digest);
 		if (record.event.type == RAFT_EVENT_BOOT && past != NULL)
 			replay_check_past(replay, past, record.event.u.boot);
 	}
-	lab_check(lab, replay->steps > 0 || replay->ended, "nothing was recorded");
+	sim_check(sim, replay->steps > 0 || replay->ended, "nothing was recorded");
 }
 
 bool
-replay_run(Replay *replay, const Replay *past, Lab *lab, const uint8_t *bytes, size_t size)
+replay_run(Replay *replay, const Replay *past, Sim *sim, const uint8_t *bytes, size_t size)
 {
 	bool volatile passed = false;
 	RaftEventLogHeader header;
 
 	memset(replay, 0, sizeof(*replay));
-	replay->lab = lab;
-	lab->now = 0;
-	memset(&lab->failure, 0, sizeof(lab->failure));
-	if (setjmp(lab->failed) == 0)
+	replay->sim = sim;
+	sim->now = 0;
+	memset(&sim->failure, 0, sizeof(sim->failure));
+	if (setjmp(sim->failed) == 0)
 	{
 		RaftDecodeResult result = raft_eventlog_header_decode(bytes, size, &header);
 
-		lab_check(lab, result != RAFT_DECODE_VERSION, "recorded by another version of raft_pg");
-		lab_check(lab, result == RAFT_DECODE_OK, "not a recording: %s", raft_decode_message(result));
-		begin(replay, lab, &header);
+		sim_check(sim, result != RAFT_DECODE_VERSION, "recorded by another version of raft_pg");
+		sim_check(sim, result == RAFT_DECODE_OK, "not a recording: %s", raft_decode_message(result));
+		begin(replay, sim, &header);
 		steps(replay, past, bytes, size);
 		passed = true;
 	}
@@ -326,7 +326,7 @@ same_group(const ReplayFile *a, const ReplayFile *b)
 
 /* Replays a file, and prints a line for it. */
 static bool
-replay_file(Replay *replay, const Replay *past, Lab *lab, const ReplayFile *file)
+replay_file(Replay *replay, const Replay *past, Sim *sim, const ReplayFile *file)
 {
 	const char *slash = strrchr(file->path, '/');
 	const RaftStatus *status = &replay->node.status;
@@ -339,25 +339,25 @@ replay_file(Replay *replay, const Replay *past, Lab *lab, const ReplayFile *file
 		printf("failed: %s\n", file->error);
 		return false;
 	}
-	if (lab->tracing)
+	if (sim->tracing)
 		putchar('\n');
-	passed = replay_run(replay, past, lab, file->bytes, file->size);
+	passed = replay_run(replay, past, sim, file->bytes, file->size);
 	printf("node %u, boot %llu: %8llu events  %9.3f s  term %llu  log %llu..%llu  commit %llu  %s%s\n",
 		   replay->header.self, ULL(replay->header.boot), ULL(replay->steps),
-		   (double) lab->now / (double) T, ULL(status->term), ULL(status->first),
+		   (double) sim->now / (double) T, ULL(status->term), ULL(status->first),
 		   ULL(status->last), ULL(status->commit), passed ? "passed" : "failed",
 		   passed && replay->ended ? ", ends within a step" : "");
 	if (passed)
 		return true;
-	printf("  at %.3f ms: ", (double) lab->now / 1000.0);
-	if (lab->failure.invariant != 0)
-		printf("invariant %d (%s): ", lab->failure.invariant, invariant_name(lab->failure.invariant));
-	printf("%s\n", lab->failure.what);
+	printf("  at %.3f ms: ", (double) sim->now / 1000.0);
+	if (sim->failure.invariant != 0)
+		printf("invariant %d (%s): ", sim->failure.invariant, invariant_name(sim->failure.invariant));
+	printf("%s\n", sim->failure.what);
 	return false;
 }
 
 int
-replay_files(Lab *lab, const char **paths, int n_paths, bool trace)
+replay_files(Sim *sim, const char **paths, int n_paths, bool trace)
 {
 	static Replay replays[2];	/* the current one and the previous one */
 	ReplayFile *files = calloc((size_t) n_paths + 1, sizeof(ReplayFile));
@@ -365,7 +365,7 @@ replay_files(Lab *lab, const char **paths, int n_paths, bool trace)
 
 	if (files == NULL)
 		abort();
-	lab->tracing = lab->trace_print = trace;
+	sim->tracing = sim->trace_print = trace;
 	for (int i = 0; i < n_paths; i++)
 		open_file(&files[i], paths[i]);
 	qsort(files, (size_t) n_paths, sizeof(ReplayFile), compare_files);
@@ -378,16 +378,16 @@ replay_files(Lab *lab, const char **paths, int n_paths, bool trace)
 		bool		again = i > 0 && same_group(file, file - 1);
 
 		if (!again)
-			replay_group_reset(lab, i + 1 < n_paths && same_group(file, file + 1));
+			replay_group_reset(sim, i + 1 < n_paths && same_group(file, file + 1));
 		if (!again || past->node.core == NULL || past->header.self != file->header.self ||
 			past->header.boot >= file->header.boot)
 			past = NULL;
 		replay_free(replay);
-		passed += replay_file(replay, past, lab, file);
+		passed += replay_file(replay, past, sim, file);
 	}
 	replay_free(&replays[0]);
 	replay_free(&replays[1]);
-	replay_group_reset(lab, false);
+	replay_group_reset(sim, false);
 	run_memory_reset();
 	free(files);
 	printf("%d passed, %d failed\n", passed, n_paths - passed);

@@ -13,7 +13,7 @@
 #ifndef RAFT_TEST_SIM_REPLAY_H
 #define RAFT_TEST_SIM_REPLAY_H
 
-#include "lab.h"
+#include "sim.h"
 #include "../../src/raft/wire/eventlog.h"
 
 /* What is known about an entry in the node's log. */
@@ -43,7 +43,7 @@ typedef struct ReplayPeer
 /* One start of one node. */
 typedef struct Replay
 {
-	Lab		   *lab;
+	Sim		   *sim;
 	RaftEventLogHeader header;
 	Node		node;			/* status, before, written, synced, ready, visible */
 	uint64_t	steps;
@@ -86,16 +86,16 @@ typedef struct Recording
 typedef struct Recordings
 {
 	size_t		n;
-	size_t		of_node[LAB_MAX_NODES + 1]; /* the latest recording of each node */
+	size_t		of_node[SIM_MAX_NODES + 1]; /* the latest recording of each node */
 	Recording	item[1000];
 } Recordings;
 
 /* ---------------------------------------------------------- recording.c */
 
-/* For runs with lab->recordings. */
-extern void recording_begin(Lab *lab, const RaftInit *init);
-extern const RaftActions *recording_step(Lab *lab, Node *node, const RaftEvent *event);
-extern void recording_answer(Lab *lab, RaftNodeId node, const RaftBatchAnswer *answer);
+/* For runs with sim->recordings. */
+extern void recording_begin(Sim *sim, const RaftInit *init);
+extern const RaftActions *recording_step(Sim *sim, Node *node, const RaftEvent *event);
+extern void recording_answer(Sim *sim, RaftNodeId node, const RaftBatchAnswer *answer);
 extern uint8_t *recording_frame(const RaftMessage *message, size_t *size);
 extern void recordings_close(Recordings *recordings);
 extern void recordings_free(Recordings *recordings);
@@ -104,19 +104,19 @@ extern void recordings_free(Recordings *recordings);
 
 /*
  * Replays a recording.  "past" is the previous start of the same node, or NULL if that is
- * not known.  Returns false if it failed, with the reason in lab->failure.
+ * not known.  Returns false if it failed, with the reason in sim->failure.
  */
-extern bool replay_run(Replay *replay, const Replay *past, Lab *lab,
+extern bool replay_run(Replay *replay, const Replay *past, Sim *sim,
 					   const uint8_t *bytes, size_t size);
 extern void replay_free(Replay *replay);
 
 /* Replays files, and prints a line for each.  Returns an exit status. */
-extern int	replay_files(Lab *lab, const char **paths, int n_paths, bool trace);
+extern int	replay_files(Sim *sim, const char **paths, int n_paths, bool trace);
 
 /* ------------------------------------------------------ replay_checks.c */
 
 /* Starts a new group, and forgets what the nodes of the previous one agreed on. */
-extern void replay_group_reset(Lab *lab, bool several_nodes);
+extern void replay_group_reset(Sim *sim, bool several_nodes);
 
 /* Called before a step: checks what the host promises with the event. */
 extern void replay_check_event(Replay *replay, const RaftEvent *event);

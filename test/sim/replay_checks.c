@@ -43,12 +43,12 @@ enlarge(void *array, size_t *capacity, size_t wanted, size_t element)
 }
 
 void
-replay_group_reset(Lab *lab, bool several_nodes)
+replay_group_reset(Sim *sim, bool several_nodes)
 {
 	free(group.terms);
 	memset(&group, 0, sizeof(group));
 	group.several_nodes = several_nodes;
-	history_reset(lab);
+	history_reset(sim);
 }
 
 /* -------------------------------------------------------------- the log */
@@ -57,7 +57,7 @@ static ReplayEntry *
 entry_at(const Replay *replay, RaftIndex index)
 {
 	if (index < replay->first || index > replay->last)
-		lab_fail(replay->lab, 0, "entry %llu is needed, the log is %llu..%llu", ULL(index),
+		sim_fail(replay->sim, 0, "entry %llu is needed, the log is %llu..%llu", ULL(index),
 				 ULL(replay->first), ULL(replay->last));
 	return &replay->entries[index - replay->base - 1];
 }
@@ -136,10 +136,10 @@ share_entry(Replay *replay, RaftIndex index, const RaftEntry *entry, RaftTerm te
 	if (!group.several_nodes)
 		return;
 	/* without the clock: that of a no-op or a forwarded entry is set outside the core, and not recorded */
-	shared.digest = lab_hash(0, &entry->origin, sizeof(entry->origin));
-	shared.digest = lab_hash(shared.digest + entry->kind, entry->data, entry->size);
+	shared.digest = sim_hash(0, &entry->origin, sizeof(entry->origin));
+	shared.digest = sim_hash(shared.digest + entry->kind, entry->data, entry->size);
 	shared.chain = term_at(replay, index - 1);
-	history_append(replay->lab, &replay->node, index, &shared);
+	history_append(replay->sim, &replay->node, index, &shared);
 }
 
 /* Invariant 6, across nodes and starts. */
@@ -159,7 +159,7 @@ share_commit(Replay *replay, RaftIndex from, RaftIndex upto)
 							  sizeof(RaftTerm));
 		known = &group.terms[i - group.base];
 		if (*known != 0 && *known != term)
-			lab_fail(replay->lab, 6, "node %u considers entry %llu of term %llu committed, but it was "
+			sim_fail(replay->sim, 6, "node %u considers entry %llu of term %llu committed, but it was "
 					 "committed with term %llu", replay->node.id, ULL(i), ULL(term), ULL(*known));
 		*known = term;
 	}
@@ -193,7 +193,7 @@ durable(Replay *replay, RaftOp op)
 	size_t		done = 0;
 
 	if (op > replay->node.written)
-		lab_fail(replay->lab, 0, "op %llu is reported durable, the last one is %llu", ULL(op),
+		sim_fail(replay->sim, 0, "op %llu is reported durable, the last one is %llu", ULL(op),
 				 ULL(replay->node.written));
 	if (op > replay->node.synced)
 		replay->node.synced = op;
@@ -226,7 +226,7 @@ replay_check_event(Replay *replay, const RaftEvent *event)
 			if (event->u.applied.visible > node->ready || event->u.applied.visible < node->visible ||
 				event->u.applied.durable > event->u.applied.visible ||
 				event->u.applied.durable < node->status.applied)
-				lab_fail(replay->lab, 11, "applied up to %llu, durably %llu, after %llu and %llu; "
+				sim_fail(replay->sim, 11, "applied up to %llu, durably %llu, after %llu and %llu; "
 						 "ready was %llu", ULL(event->u.applied.visible),
 						 ULL(event->u.applied.durable), ULL(node->visible),
 						 ULL(node->status.applied), ULL(node->ready));
@@ -234,12 +234,12 @@ replay_check_event(Replay *replay, const RaftEvent *event)
 			break;
 		case RAFT_EVENT_COMPACTED:
 			if (event->u.compacted > node->status.applied)
-				lab_fail(replay->lab, 11, "compacted up to %llu, applied is %llu", ULL(event->u.compacted),
+				sim_fail(replay->sim, 11, "compacted up to %llu, applied is %llu", ULL(event->u.compacted),
 						 ULL(node->status.applied));
 			compact(replay, event->u.compacted);
 			break;
 		case RAFT_EVENT_INSTALLED:
-			lab_check(replay->lab, event->u.installed->term <= event->u.installed->known_in,
+			sim_check(replay->sim, event->u.installed->term <= event->u.installed->known_in,
 					  "a snapshot has an entry of term %llu, and was known in term %llu",
 					  ULL(event->u.installed->term), ULL(event->u.installed->known_in));
 			break;
@@ -338,7 +338,7 @@ check_vote(Replay *replay, const RaftMessage *message)
 		return;
 	if (message->ask.last_term < last_term ||
 		(message->ask.last_term == last_term && message->ask.last < replay->last))
-		lab_fail(replay->lab, 7, "a vote for a log that ends at %llu of term %llu, the own one ends at "
+		sim_fail(replay->sim, 7, "a vote for a log that ends at %llu of term %llu, the own one ends at "
 				 "%llu of term %llu", ULL(message->ask.last), ULL(message->ask.last_term),
 				 ULL(replay->last), ULL(last_term));
 }
@@ -395,12 +395,12 @@ quorum(Replay *replay, RaftIndex index,
 static void
 begin_anew(Replay *replay, const RaftEvent *event, const RaftWrite *write)
 {
-	Lab		   *lab = replay->lab;
+	Sim		   *sim = replay->sim;
 
-	lab_check(lab, event->type == RAFT_EVENT_INSTALLED && write->base == event->u.installed->index,
+	sim_check(sim, event->type == RAFT_EVENT_INSTALLED && write->base == event->u.installed->index,
 			  "the log restarts after %llu, where no snapshot was installed", ULL(write->base));
 	if (term_at(replay, write->base) == event->u.installed->term)
-		lab_fail(lab, 4, "the log restarts after %llu, although it contains that entry", ULL(write->base));
+		sim_fail(sim, 4, "the log restarts after %llu, although it contains that entry", ULL(write->base));
 	replay->base = replay->last = write->base;
 	replay->first = write->base + 1;
 	replay->base_term = event->u.installed->term;
@@ -411,35 +411,35 @@ begin_anew(Replay *replay, const RaftEvent *event, const RaftWrite *write)
 static void
 check_write(Replay *replay, const RaftEvent *event, const RaftWrite *write)
 {
-	Lab		   *lab = replay->lab;
+	Sim		   *sim = replay->sim;
 
-	if (lab->tracing)
-		trace_write(lab, &replay->node, write);
-	invariants_write(lab, &replay->node, write);
+	if (sim->tracing)
+		trace_write(sim, &replay->node, write);
+	invariants_write(sim, &replay->node, write);
 	replay->node.written = write->op;
 	if (write->base != 0)
 		begin_anew(replay, event, write);
 	if (write->truncate_from != 0)
 	{
-		lab_check(lab, write->truncate_from >= replay->first && write->truncate_from <= replay->last,
+		sim_check(sim, write->truncate_from >= replay->first && write->truncate_from <= replay->last,
 				  "truncation from %llu in the log %llu..%llu", ULL(write->truncate_from),
 				  ULL(replay->first), ULL(replay->last));
 		if (write->truncate_from <= replay->verified)
-			lab_fail(lab, 4, "truncation from %llu, the leader verified %llu",
+			sim_fail(sim, 4, "truncation from %llu, the leader verified %llu",
 					 ULL(write->truncate_from), ULL(replay->verified));
 		if (write->n_entries > 0 && raft_written_entry(replay->node.core, event, write, 0).term ==
 			term_at(replay, write->truncate_from))
-			lab_fail(lab, 4, "truncation from %llu, where the leader has the same",
+			sim_fail(sim, 4, "truncation from %llu, where the leader has the same",
 					 ULL(write->truncate_from));
 		replay->last = write->truncate_from - 1;
 	}
-	lab_check(lab, write->n_entries == 0 || write->first == replay->last + 1,
+	sim_check(sim, write->n_entries == 0 || write->first == replay->last + 1,
 			  "entries from %llu do not follow %llu", ULL(write->first), ULL(replay->last));
 	for (uint32_t i = 0; i < write->n_entries; i++)
 	{
 		RaftEntry	entry = raft_written_entry(replay->node.core, event, write, i);
 
-		lab_check(lab, entry.term >= term_at(replay, replay->last), "entry %llu of term %llu follows "
+		sim_check(sim, entry.term >= term_at(replay, replay->last), "entry %llu of term %llu follows "
 				  "one of term %llu", ULL(replay->last + 1), ULL(entry.term),
 				  ULL(term_at(replay, replay->last)));
 		append(replay, entry.term, write->op, RAFT_RECORD_HEADER + entry.size);
@@ -459,15 +459,15 @@ check_hard_state(Replay *replay, const RaftMessage *message, RaftOp after)
 	RaftNodeId	vote;
 
 	if (after > replay->node.synced)
-		lab_fail(replay->lab, 10, "a %s depends on op %llu, durable is %llu",
+		sim_fail(replay->sim, 10, "a %s depends on op %llu, durable is %llu",
 				 raft_message_name(message->type), ULL(after), ULL(replay->node.synced));
 	if (!invariants_is_promise(message, &vote))
 		return;
 	if (replay->durable_term != message->term)
-		lab_fail(replay->lab, 10, "a %s of term %llu is sent, the disk has term %llu",
+		sim_fail(replay->sim, 10, "a %s of term %llu is sent, the disk has term %llu",
 				 raft_message_name(message->type), ULL(message->term), ULL(replay->durable_term));
 	if (vote != 0 && replay->durable_vote != vote)
-		lab_fail(replay->lab, 10, "a vote for %u is sent, the disk has one for %u", vote,
+		sim_fail(replay->sim, 10, "a vote for %u is sent, the disk has one for %u", vote,
 				 replay->durable_vote);
 }
 
@@ -476,11 +476,11 @@ static void
 check_send(Replay *replay, const RaftMessage *message, RaftOp after)
 {
 	const RaftStatus *status = &replay->node.status;
-	Lab		   *lab = replay->lab;
+	Sim		   *sim = replay->sim;
 
-	if (lab->tracing)
-		trace_message(lab, "send", message);
-	lab_check(lab, message->term == status->term && message->from == replay->node.id,
+	if (sim->tracing)
+		trace_message(sim, "send", message);
+	sim_check(sim, message->term == status->term && message->from == replay->node.id,
 			  "node %u of term %llu sends as node %u of term %llu", replay->node.id,
 			  ULL(status->term), message->from, ULL(message->term));
 	check_hard_state(replay, message, after);
@@ -490,20 +490,20 @@ check_send(Replay *replay, const RaftMessage *message, RaftOp after)
 		RaftIndex	received = message->accepted.received;
 
 		if (match > replay->verified || received > replay->verified)
-			lab_fail(lab, 9, "%llu is acknowledged, received %llu, the leader verified %llu",
+			sim_fail(sim, 9, "%llu is acknowledged, received %llu, the leader verified %llu",
 					 ULL(match), ULL(received), ULL(replay->verified));
 		if (!is_durable(replay, match))
-			lab_fail(lab, 9, "%llu is acknowledged but not durable", ULL(match));
+			sim_fail(sim, 9, "%llu is acknowledged but not durable", ULL(match));
 	}
 	if (message->type == RAFT_MSG_APPEND)
 	{
 		RaftIndex	previous = message->append.previous;
 
 		if (status->role != RAFT_LEADER)
-			lab_fail(lab, 1, "a %s sends an append", raft_role_name(status->role));
+			sim_fail(sim, 1, "a %s sends an append", raft_role_name(status->role));
 		if (message->append.previous_term != term_at(replay, previous) ||
 			previous + message->n_entries > replay->last || message->append.commit > status->commit)
-			lab_fail(lab, 9, "an append follows %llu of term %llu with %u entries, the log has "
+			sim_fail(sim, 9, "an append follows %llu of term %llu with %u entries, the log has "
 					 "term %llu there and ends at %llu", ULL(previous),
 					 ULL(message->append.previous_term), message->n_entries,
 					 ULL(term_at(replay, previous)), ULL(replay->last));
@@ -516,14 +516,14 @@ check_commit(Replay *replay, const RaftEvent *event, RaftIndex commit, RaftIndex
 {
 	const RaftStatus *status = &replay->node.status;
 	RaftIndex	before = replay->node.before.commit;
-	Lab		   *lab = replay->lab;
+	Sim		   *sim = replay->sim;
 
-	lab_trace(lab, "n%u  commit %llu, ready %llu", replay->node.id, ULL(commit), ULL(ready));
+	sim_trace(sim, "n%u  commit %llu, ready %llu", replay->node.id, ULL(commit), ULL(ready));
 	if (commit < before || ready < replay->node.ready)
-		lab_fail(lab, 3, "commit goes from %llu to %llu, ready from %llu to %llu", ULL(before),
+		sim_fail(sim, 3, "commit goes from %llu to %llu, ready from %llu to %llu", ULL(before),
 				 ULL(commit), ULL(replay->node.ready), ULL(ready));
 	if (commit > replay->last || ready > commit || !is_durable(replay, ready))
-		lab_fail(lab, 11, "ready %llu, commit %llu, last %llu", ULL(ready), ULL(commit),
+		sim_fail(sim, 11, "ready %llu, commit %llu, last %llu", ULL(ready), ULL(commit),
 				 ULL(replay->last));
 	replay->node.ready = ready;
 	if (commit == before)
@@ -534,31 +534,31 @@ check_commit(Replay *replay, const RaftEvent *event, RaftIndex commit, RaftIndex
 	if (status->role != RAFT_LEADER)
 	{
 		if (commit > replay->verified)
-			lab_fail(lab, 8, "a %s commits %llu, the leader verified %llu",
+			sim_fail(sim, 8, "a %s commits %llu, the leader verified %llu",
 					 raft_role_name(status->role), ULL(commit), ULL(replay->verified));
 		return;
 	}
 	if (term_at(replay, commit) != status->term)
-		lab_fail(lab, 8, "the leader of term %llu commits %llu of term %llu by counting",
+		sim_fail(sim, 8, "the leader of term %llu commits %llu of term %llu by counting",
 				 ULL(status->term), ULL(commit), ULL(term_at(replay, commit)));
 	if (!quorum(replay, commit, has_entry))
-		lab_fail(lab, 8, "the leader commits %llu, no quorum has acknowledged it", ULL(commit));
+		sim_fail(sim, 8, "the leader commits %llu, no quorum has acknowledged it", ULL(commit));
 }
 
 /* Invariant 1, and that a leader has been elected. */
 static void
 check_role(Replay *replay, const RaftAction *action)
 {
-	Lab		   *lab = replay->lab;
+	Sim		   *sim = replay->sim;
 	Node		leader = {.id = action->u.role.leader};
 
-	lab_trace(lab, "n%u  %s -> %s, term %llu, leader %u", replay->node.id,
+	sim_trace(sim, "n%u  %s -> %s, term %llu, leader %u", replay->node.id,
 			  raft_role_name(action->u.role.from), raft_role_name(action->u.role.to),
 			  ULL(action->u.role.term), action->u.role.leader);
 	if (leader.id != 0)
-		history_leader(lab, &leader, action->u.role.term);
+		history_leader(sim, &leader, action->u.role.term);
 	if (action->u.role.to == RAFT_LEADER && !quorum(replay, 0, has_granted))
-		lab_fail(lab, 1, "node %u leads term %llu without the votes of a quorum", replay->node.id,
+		sim_fail(sim, 1, "node %u leads term %llu without the votes of a quorum", replay->node.id,
 				 ULL(action->u.role.term));
 }
 
@@ -577,7 +577,7 @@ check_progress(Replay *replay)
 
 		if (peer->match >= peer->next || peer->next > status->last + 1 ||
 			peer->inflight > replay->max_inflight || peer->match > (said ? said->match : 0))
-			lab_fail(replay->lab, 13, "node %u: match %llu (it said %llu), next %llu, last %llu, "
+			sim_fail(replay->sim, 13, "node %u: match %llu (it said %llu), next %llu, last %llu, "
 					 "%u in flight", peer->id, ULL(peer->match), ULL(said ? said->match : 0),
 					 ULL(peer->next), ULL(status->last), peer->inflight);
 	}
@@ -589,18 +589,18 @@ check_status(Replay *replay)
 {
 	const RaftStatus *before = &replay->node.before;
 	const RaftStatus *status = &replay->node.status;
-	Lab		   *lab = replay->lab;
+	Sim		   *sim = replay->sim;
 	RaftIndex	bound = status->commit < status->durable ? status->commit : status->durable;
 
 	if (status->term < before->term || status->commit < before->commit ||
 		status->applied < before->applied || status->first < before->first)
-		lab_fail(lab, 3, "term %llu to %llu, commit %llu to %llu, applied %llu to %llu",
+		sim_fail(sim, 3, "term %llu to %llu, commit %llu to %llu, applied %llu to %llu",
 				 ULL(before->term), ULL(status->term), ULL(before->commit), ULL(status->commit),
 				 ULL(before->applied), ULL(status->applied));
 	if (status->term == before->term && before->vote != 0 && status->vote != before->vote)
-		lab_fail(lab, 2, "vote %u becomes %u in term %llu", before->vote, status->vote,
+		sim_fail(sim, 2, "vote %u becomes %u in term %llu", before->vote, status->vote,
 				 ULL(status->term));
-	lab_check(lab, status->first == replay->first && status->last == replay->last,
+	sim_check(sim, status->first == replay->first && status->last == replay->last,
 			  "the core's log is %llu..%llu, the writes leave %llu..%llu", ULL(status->first),
 			  ULL(status->last), ULL(replay->first), ULL(replay->last));
 	if (status->witness)
@@ -609,7 +609,7 @@ check_status(Replay *replay)
 		replay->node.visible > bound || status->durable > status->last ||
 		status->commit > status->last || status->floor > status->commit ||
 		!is_durable(replay, status->durable))
-		lab_fail(lab, 11, "first %llu, applied %llu, visible %llu, commit %llu, durable %llu, "
+		sim_fail(sim, 11, "first %llu, applied %llu, visible %llu, commit %llu, durable %llu, "
 				 "last %llu", ULL(status->first), ULL(status->applied), ULL(replay->node.visible),
 				 ULL(status->commit), ULL(status->durable), ULL(status->last));
 	if (status->role == RAFT_LEADER)
@@ -655,21 +655,21 @@ replay_check_step(Replay *replay, const RaftEvent *event, const RaftActions *act
 void
 replay_check_past(const Replay *replay, const Replay *past, const RaftBoot *boot)
 {
-	Lab		   *lab = replay->lab;
+	Sim		   *sim = replay->sim;
 	RaftIndex	kept = past->node.ready;
 
 	if (boot->term < past->durable_term)
-		lab_fail(lab, 3, "the term on disk was %llu and is %llu after a restart",
+		sim_fail(sim, 3, "the term on disk was %llu and is %llu after a restart",
 				 ULL(past->durable_term), ULL(boot->term));
 	if (boot->term == past->durable_term && past->durable_vote != 0 &&
 		boot->vote != past->durable_vote)
-		lab_fail(lab, 2, "the vote of term %llu was for %u and is for %u after a restart",
+		sim_fail(sim, 2, "the vote of term %llu was for %u and is for %u after a restart",
 				 ULL(boot->term), past->durable_vote, boot->vote);
 	if (boot->last < kept)
-		lab_fail(lab, 16, "the log ends at %llu after a restart, %llu was committed and durable",
+		sim_fail(sim, 16, "the log ends at %llu after a restart, %llu was committed and durable",
 				 ULL(boot->last), ULL(kept));
 	for (RaftIndex i = past->first; i <= kept; i++)
 		if (i >= boot->first && term_at(replay, i) != term_at(past, i))
-			lab_fail(lab, 6, "entry %llu was of term %llu and is of term %llu after a restart", ULL(i),
+			sim_fail(sim, 6, "entry %llu was of term %llu and is of term %llu after a restart", ULL(i),
 					 ULL(term_at(past, i)), ULL(term_at(replay, i)));
 }

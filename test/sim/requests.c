@@ -19,11 +19,11 @@
 
 /* Looks at the request again after a while, or when the node continues.  This replaces any earlier timer. */
 static void
-repeat_after(Lab *lab, Node *node, Request *request, RaftTime pause)
+repeat_after(Sim *sim, Node *node, Request *request, RaftTime pause)
 {
 	request->timer = ++node->timers;
-	sched_post(&lab->sched, (SimEvent) {
-		.at = lab->now + pause,
+	sched_post(&sim->sched, (SimEvent) {
+		.at = sim->now + pause,
 		.type = SIM_REQUEST,
 		.node = node->id,
 		.peer = request->client,
@@ -33,36 +33,36 @@ repeat_after(Lab *lab, Node *node, Request *request, RaftTime pause)
 }
 
 static void
-repeat_later(Lab *lab, Node *node, Request *request)
+repeat_later(Sim *sim, Node *node, Request *request)
 {
-	repeat_after(lab, node, request, 1 + rng_below(&lab->rng_host, REPEAT_AFTER));
+	repeat_after(sim, node, request, 1 + rng_below(&sim->rng_host, REPEAT_AFTER));
 }
 
 /* Ends the request with an answer for the client; NULL if it has failed. */
 static void
-end(Lab *lab, Node *node, Request *request, const MachineAnswer *answer)
+end(Sim *sim, Node *node, Request *request, const MachineAnswer *answer)
 {
 	request->state = REQUEST_NONE;
-	clients_answer(lab, node, request->client, request->attempt, answer);
+	clients_answer(sim, node, request->client, request->attempt, answer);
 }
 
 /* ------------------------------------------------------------- commands */
 
 /* The command is not placed, and never will be. */
 static void
-fail(Lab *lab, Node *node, Request *request)
+fail(Sim *sim, Node *node, Request *request)
 {
-	Offer	   *offer = history_offer(lab, request->entry.origin.serial);
+	Offer	   *offer = history_offer(sim, request->entry.origin.serial);
 
 	offer->placed = offer->unknown = false;
-	end(lab, node, request, NULL);
+	end(sim, node, request, NULL);
 }
 
 static void
-propose(Lab *lab, Node *node, Request *request)
+propose(Sim *sim, Node *node, Request *request)
 {
-	ProposeResult result = node_propose(lab, node, &request->entry, 1);
-	Offer	   *offer = history_offer(lab, request->entry.origin.serial);
+	ProposeResult result = node_propose(sim, node, &request->entry, 1);
+	Offer	   *offer = history_offer(sim, request->entry.origin.serial);
 
 	offer->placed = result.placed;
 	offer->index = result.first;
@@ -76,29 +76,29 @@ propose(Lab *lab, Node *node, Request *request)
 		request->index = result.first;
 	}
 	else
-		fail(lab, node, request);
+		fail(sim, node, request);
 }
 
 /* Returns true if another command goes with this one, because it was passed on in the same term and fits into the message. */
 static bool
-goes_with(Lab *lab, const Request *other, const Request *request, uint64_t bytes)
+goes_with(Sim *sim, const Request *other, const Request *request, uint64_t bytes)
 {
 	return other != request && other->state == REQUEST_FORWARDED && other->term == request->term &&
-		bytes + RAFT_RECORD_HEADER + other->entry.size <= lab->settings.core.max_batch_bytes &&
-		rng_percent(&lab->rng_host, 50);
+		bytes + RAFT_RECORD_HEADER + other->entry.size <= sim->settings.core.max_batch_bytes &&
+		rng_percent(&sim->rng_host, 50);
 }
 
 /* Passes the command to the leader, perhaps again, and perhaps together with others that are repeated. */
 static void
-forward(Lab *lab, Node *node, Request *request)
+forward(Sim *sim, Node *node, Request *request)
 {
-	RaftEvent	event = {.type = RAFT_EVENT_FORWARD, .now = lab->now};
+	RaftEvent	event = {.type = RAFT_EVENT_FORWARD, .now = sim->now};
 	RaftEntry	entries[MACHINE_CLIENTS] = {request->entry};
 	uint64_t	bytes = RAFT_RECORD_HEADER + request->entry.size;
 	uint32_t	n = 1;
 
 	for (uint32_t i = 0; i < MACHINE_CLIENTS; i++)
-		if (goes_with(lab, &node->requests[i], request, bytes))
+		if (goes_with(sim, &node->requests[i], request, bytes))
 		{
 			entries[n++] = node->requests[i].entry;
 			bytes += RAFT_RECORD_HEADER + node->requests[i].entry.size;
@@ -107,7 +107,7 @@ forward(Lab *lab, Node *node, Request *request)
 	event.u.forward.n_entries = n;
 	event.u.forward.term = request->term;
 	node->result = (ProposeResult) {.forwarded = true};
-	node_step(lab, node, &event);
+	node_step(sim, node, &event);
 }
 
 /* These commands were passed to the leader. */
@@ -122,37 +122,37 @@ requests_sent(Node *node, const RaftMessage *message)
 
 /* Proposes a command, or passes it to the leader.  The node may die meanwhile. */
 static void
-submit(Lab *lab, Node *node, Request *request)
+submit(Sim *sim, Node *node, Request *request)
 {
-	Offer	   *offer = history_offer(lab, request->entry.origin.serial);
+	Offer	   *offer = history_offer(sim, request->entry.origin.serial);
 
 	if (node->status.role == RAFT_LEADER)
 	{
-		propose(lab, node, request);
+		propose(sim, node, request);
 		return;
 	}
 	offer->unknown = true;
 	request->term = node->status.term;
 	request->state = REQUEST_FORWARDED;
-	forward(lab, node, request);
+	forward(sim, node, request);
 	if (node->up && !node->result.forwarded)
-		fail(lab, node, request);	/* it was not sent */
+		fail(sim, node, request);	/* it was not sent */
 	else if (node->up)
-		repeat_later(lab, node, request);
+		repeat_later(sim, node, request);
 }
 
 void
-requests_submit(Lab *lab, Node *node, uint32_t client, uint64_t attempt, const RaftEntry *entry)
+requests_submit(Sim *sim, Node *node, uint32_t client, uint64_t attempt, const RaftEntry *entry)
 {
 	Request    *request = &node->requests[client];
 
 	*request = (Request) {.client = client, .attempt = attempt, .entry = *entry};
-	submit(lab, node, request);
+	submit(sim, node, request);
 }
 
 /* The leader has refused all commands of a message. */
 void
-requests_refused(Lab *lab, Node *node, uint64_t round, RaftRefusal reason)
+requests_refused(Sim *sim, Node *node, uint64_t round, RaftRefusal reason)
 {
 	for (uint32_t i = 0; i < MACHINE_CLIENTS; i++)
 	{
@@ -160,7 +160,7 @@ requests_refused(Lab *lab, Node *node, uint64_t round, RaftRefusal reason)
 
 		if (request->state == REQUEST_FORWARDED && request->round == round &&
 			reason == RAFT_REFUSED_FULL)
-			fail(lab, node, request);
+			fail(sim, node, request);
 	}
 }
 
@@ -168,12 +168,12 @@ requests_refused(Lab *lab, Node *node, uint64_t round, RaftRefusal reason)
 
 /* Asks for a read index.  Its answer counts for all reads of this node that wait. */
 static void
-ask(Lab *lab, Node *node)
+ask(Sim *sim, Node *node)
 {
-	RaftEvent	event = {.type = RAFT_EVENT_READ, .now = lab->now};
+	RaftEvent	event = {.type = RAFT_EVENT_READ, .now = sim->now};
 
 	event.u.context = ++node->context;
-	node_step(lab, node, &event);
+	node_step(sim, node, &event);
 }
 
 /* Returns true if a read of this node waits for its index. */
@@ -187,21 +187,21 @@ is_asking(const Node *node)
 }
 
 static void
-finish_read(Lab *lab, Node *node, Request *request)
+finish_read(Sim *sim, Node *node, Request *request)
 {
 	MachineAnswer answer = machine_peek(&node->machine, &request->command);
 
-	end(lab, node, request, &answer);
+	end(sim, node, request, &answer);
 }
 
 /* The read may be executed once this index is applied. */
 static void
-wait_for(Lab *lab, Node *node, Request *request, RaftIndex index)
+wait_for(Sim *sim, Node *node, Request *request, RaftIndex index)
 {
 	request->state = REQUEST_READS;
 	request->index = index;
 	if (index <= node->visible)
-		finish_read(lab, node, request);
+		finish_read(sim, node, request);
 }
 
 /*
@@ -210,102 +210,102 @@ wait_for(Lab *lab, Node *node, Request *request, RaftIndex index)
  * step, and the client must look at the clock last.
  */
 void
-requests_read(Lab *lab, Node *node, uint32_t client, uint64_t attempt, const ClientCommand *command)
+requests_read(Sim *sim, Node *node, uint32_t client, uint64_t attempt, const ClientCommand *command)
 {
 	Request    *request = &node->requests[client];
-	bool		direct = node->status.lease_until > node_clock(lab, node) && rng_percent(&lab->rng_clients, DIRECT_PERCENT);
+	bool		direct = node->status.lease_until > node_clock(sim, node) && rng_percent(&sim->rng_clients, DIRECT_PERCENT);
 	bool		joins = HOST_MUTANT(CONTEXT_REUSED) && is_asking(node);
 
 	*request = (Request) {.client = client, .attempt = attempt, .command = *command, .state = REQUEST_ASKS};
 	if (direct)
 	{
-		wait_for(lab, node, request, node->status.commit);
+		wait_for(sim, node, request, node->status.commit);
 		return;
 	}
-	repeat_later(lab, node, request);
+	repeat_later(sim, node, request);
 	request->context = node->context + 1;
-	if (node->paused_until > lab->now)
-		repeat_after(lab, node, request, 0);	/* it finds the request when it continues */
+	if (node->paused_until > sim->now)
+		repeat_after(sim, node, request, 0);	/* it finds the request when it continues */
 	else if (joins)
 		request->context = node->context;
 	else
-		ask(lab, node);
+		ask(sim, node);
 }
 
 /* The core has found the index for all reads up to this context. */
 void
-requests_read_index(Lab *lab, Node *node, uint64_t context, RaftIndex index)
+requests_read_index(Sim *sim, Node *node, uint64_t context, RaftIndex index)
 {
-	lab_trace(lab, "n%u  read index %llu for context %llu", node->id, (unsigned long long) index,
+	sim_trace(sim, "n%u  read index %llu for context %llu", node->id, (unsigned long long) index,
 			  (unsigned long long) (context & UINT32_MAX));
 	for (uint32_t i = 0; index != 0 && i < MACHINE_CLIENTS; i++)
 		if (node->requests[i].state == REQUEST_ASKS && node->requests[i].context <= context)
-			wait_for(lab, node, &node->requests[i], index);
+			wait_for(sim, node, &node->requests[i], index);
 }
 
 /* ----------------------------------------------------------------- events */
 
 /* Repeats what was not answered. */
 void
-requests_wake(Lab *lab, Node *node, const SimEvent *event)
+requests_wake(Sim *sim, Node *node, const SimEvent *event)
 {
 	Request    *request = &node->requests[event->peer];
 
 	if (request->timer != event->value || request->state == REQUEST_NONE)
 		return;
-	if (!clients_is_waiting(lab, node, request->client, request->attempt))
+	if (!clients_is_waiting(sim, node, request->client, request->attempt))
 	{
 		request->state = REQUEST_NONE;	/* its backend has ended */
 		return;
 	}
-	repeat_later(lab, node, request);
-	if (clients_are_paused(lab))
+	repeat_later(sim, node, request);
+	if (clients_are_paused(sim))
 		return;
 	if (request->state == REQUEST_ASKS)
-		ask(lab, node);
+		ask(sim, node);
 	else if (request->state == REQUEST_FORWARDED &&
 			 (request->term == node->status.term || HOST_MUTANT(FORWARDED_ANEW)))
 	{
 		request->term = node->status.term;
-		forward(lab, node, request);
+		forward(sim, node, request);
 	}
 	else if (request->state == REQUEST_RETRIES)
-		submit(lab, node, request);
+		submit(sim, node, request);
 }
 
 static void
-command_applied(Lab *lab, Node *node, Request *request, RaftIndex index, const LogEntry *entry, const MachineAnswer *answer)
+command_applied(Sim *sim, Node *node, Request *request, RaftIndex index, const LogEntry *entry, const MachineAnswer *answer)
 {
 	if (entry->origin.serial == request->entry.origin.serial ||
 		(HOST_MUTANT(ANSWERS_CROSSED) && request->state == REQUEST_PLACED && index == request->index))
-		end(lab, node, request, answer);
-	else if (entry->term > request->term && rng_percent(&lab->rng_host, FAILS_PERCENT))
-		fail(lab, node, request);
+		end(sim, node, request, answer);
+	else if (entry->term > request->term && rng_percent(&sim->rng_host, FAILS_PERCENT))
+		fail(sim, node, request);
 	else if (entry->term > request->term)
 	{
 		request->state = REQUEST_RETRIES;	/* not now, because this is in the middle of a step */
-		repeat_later(lab, node, request);
+		repeat_later(sim, node, request);
 	}
 }
 
 /* The node has applied an entry. */
 void
-requests_applied(Lab *lab, Node *node, RaftIndex index, const LogEntry *entry, const MachineAnswer *answer)
+requests_applied(Sim *sim, Node *node, RaftIndex index, const LogEntry *entry, const MachineAnswer *answer)
 {
 	for (uint32_t i = 0; i < MACHINE_CLIENTS; i++)
 	{
 		Request    *request = &node->requests[i];
 
 		if (request->state == REQUEST_PLACED || request->state == REQUEST_FORWARDED)
-			command_applied(lab, node, request, index, entry, answer);
+			command_applied(sim, node, request, index, entry, answer);
 		else if (request->state == REQUEST_READS && request->index <= index)
-			finish_read(lab, node, request);
+			finish_read(sim, node, request);
 	}
 }
 
 /* The node has installed a snapshot.  A command that it was waiting for may be in it or not. */
 void
-requests_installed(Lab *lab, Node *node)
+requests_installed(Sim *sim, Node *node)
 {
 	for (uint32_t i = 0; i < MACHINE_CLIENTS; i++)
 	{
@@ -314,6 +314,6 @@ requests_installed(Lab *lab, Node *node)
 		if (request->state == REQUEST_PLACED || request->state == REQUEST_FORWARDED)
 			request->state = REQUEST_NONE;
 		else if (request->state == REQUEST_READS && request->index <= node->visible)
-			finish_read(lab, node, request);
+			finish_read(sim, node, request);
 	}
 }

@@ -9,7 +9,7 @@
  *
  *-------------------------------------------------------------------------
  */
-#include "lab.h"
+#include "sim.h"
 
 void
 rng_seed(Rng *rng, uint64_t seed, const char *stream)

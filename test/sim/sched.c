@@ -8,7 +8,7 @@
  */
 #include <stdlib.h>
 
-#include "lab.h"
+#include "sim.h"
 
 static bool
 earlier(const SimEvent *a, const SimEvent *b)

@@ -46,12 +46,12 @@
 
 /* Handles a line of the timeline. */
 void
-script_hear(Lab *lab, const char *line)
+script_hear(Sim *sim, const char *line)
 {
 	static const char *const details[] = {"->", "write", "durable", "learns", "starts:", "configuration"};
 	char		about[16];		/* what follows "n1" or "test:" */
 
-	(void) lab;
+	(void) sim;
 	if (sscanf(line, "%*s %15s", about) != 1 || script.shows == SCRIPT_NOTHING ||
 		strcmp(about, "applied") == 0)
 		return;					/* "applied" only repeats what each commit makes ready */
@@ -97,14 +97,14 @@ is_wanted(const SimEvent *event, const void *arg)
 static void
 happen(SimEvent event)
 {
-	Lab		   *lab = script.lab;
+	Sim		   *sim = script.sim;
 	Wanted		apply = {.type = SIM_APPLY};
 
-	if (event.at > lab->now)
-		lab->now = event.at;
-	node_handle(lab, &event);
-	while (sched_take(&lab->sched, is_wanted, &apply, &event))
-		node_handle(lab, &event);
+	if (event.at > sim->now)
+		sim->now = event.at;
+	node_handle(sim, &event);
+	while (sched_take(&sim->sched, is_wanted, &apply, &event))
+		node_handle(sim, &event);
 }
 
 static bool
@@ -112,7 +112,7 @@ deliver_one(const Wanted *wanted)
 {
 	SimEvent	event;
 
-	if (!sched_take(&script.lab->sched, is_wanted, wanted, &event))
+	if (!sched_take(&script.sim->sched, is_wanted, wanted, &event))
 		return false;
 	happen(event);
 	return true;
@@ -131,7 +131,7 @@ flush_one(RaftNodeId node)
 static void
 wrong(const char *why)
 {
-	lab_fail(script.lab, 0, "line %d: %s", script.line, why);
+	sim_fail(script.sim, 0, "line %d: %s", script.line, why);
 }
 
 static RaftNodeId
@@ -139,7 +139,7 @@ node_of(const char *word)
 {
 	unsigned long node = word ? strtoul(word, NULL, 10) : 0;
 
-	if (node < 1 || node > script.lab->n)
+	if (node < 1 || node > script.sim->n)
 		wrong("there is no such server");
 	return (RaftNodeId) node;
 }
@@ -195,20 +195,20 @@ value_of(char **words, const char *name, uint64_t otherwise)
 static void
 do_nodes(char **words)
 {
-	Lab		   *lab = script.lab;
+	Sim		   *sim = script.sim;
 	unsigned long n = words[1] ? strtoul(words[1], NULL, 10) : 0;
 
-	if (n < 1 || n > LAB_MAX_NODES || lab->n != 0)
+	if (n < 1 || n > SIM_MAX_NODES || sim->n != 0)
 		wrong("once, 1 to 7 servers");
-	cluster_prepare(lab, (uint32_t) n);
-	lab->settings.core.max_batch_bytes = (uint32_t) value_of(words, "batch", 64 * 1024);
-	lab->settings.disk_latency = 1;	/* nothing becomes durable by itself */
-	lab->settings.crash_keeps_some = false;
-	lab->settings.apply_delay = 0;
-	lab->settings.apply_durable_delay = 0;
-	lab->settings.compact = false;
+	cluster_prepare(sim, (uint32_t) n);
+	sim->settings.core.max_batch_bytes = (uint32_t) value_of(words, "batch", 64 * 1024);
+	sim->settings.disk_latency = 1;	/* nothing becomes durable by itself */
+	sim->settings.crash_keeps_some = false;
+	sim->settings.apply_delay = 0;
+	sim->settings.apply_durable_delay = 0;
+	sim->settings.compact = false;
 	script.shows = SCRIPT_NOTHING;
-	cluster_boot(lab);
+	cluster_boot(sim);
 	script.shows = SCRIPT_ALL;
 	script_say("%lu servers, a configuration at index 1 of term 1\n", n);
 }
@@ -216,8 +216,8 @@ do_nodes(char **words)
 static void
 do_tick(char **words)
 {
-	Lab		   *lab = script.lab;
-	Node	   *node = &lab->nodes[node_of(words[1])];
+	Sim		   *sim = script.sim;
+	Node	   *node = &sim->nodes[node_of(words[1])];
 
 	if (!node->up || node->deadline == UINT64_MAX)
 		wrong("it is waiting for nothing");
@@ -230,14 +230,14 @@ do_tick(char **words)
 static void
 do_wait(char **words)
 {
-	script.lab->now += (words[1] ? strtoull(words[1], NULL, 10) : 0) * MS;
+	script.sim->now += (words[1] ? strtoull(words[1], NULL, 10) : 0) * MS;
 }
 
 static void
 do_run(char **words)
 {
 	script.shows = SCRIPT_CHANGES;
-	cluster_sleep(script.lab, (words[1] ? strtoull(words[1], NULL, 10) : 0) * MS);
+	cluster_sleep(script.sim, (words[1] ? strtoull(words[1], NULL, 10) : 0) * MS);
 	script.shows = SCRIPT_ALL;
 }
 
@@ -266,7 +266,7 @@ do_drop(char **words)
 	bool		all = messages_of(words, &wanted);
 	int			n = 0;
 
-	while ((all || n == 0) && sched_take(&script.lab->sched, is_wanted, &wanted, &event))
+	while ((all || n == 0) && sched_take(&script.sim->sched, is_wanted, &wanted, &event))
 	{
 		script_say("n%u -> n%u  dropped  %s\n", event.peer, event.node,
 			raft_message_name((RaftMessageType) event.frame[10]));
@@ -288,7 +288,7 @@ do_hold(char **words)
 	if (as[0] == NULL || as[1] == NULL || script.n_held == SCRIPT_MAX_HELD)
 		wrong("hold LINK [TYPE] as NAME");
 	if (messages_of(words, &wanted) ||
-		!sched_take(&script.lab->sched, is_wanted, &wanted, &held->event))
+		!sched_take(&script.sim->sched, is_wanted, &wanted, &held->event))
 		wrong("no such message is under way");
 	snprintf(held->name, sizeof(held->name), "%s", as[1]);
 	script.n_held++;
@@ -357,7 +357,7 @@ do_propose(char **words)
 
 	if (words[2] == NULL)
 		wrong("propose what?");
-	started = cluster_start(script.lab, node, (Command) {
+	started = cluster_start(script.sim, node, (Command) {
 		.data = run_copy(words[2], strlen(words[2])), .size = (uint32_t) strlen(words[2])
 	});
 	if (!started.leader)
@@ -367,39 +367,39 @@ do_propose(char **words)
 static void
 do_crash(char **words)
 {
-	Lab		   *lab = script.lab;
-	Node	   *node = &lab->nodes[node_of(words[1])];
+	Sim		   *sim = script.sim;
+	Node	   *node = &sim->nodes[node_of(words[1])];
 
 	if (!node->up)
 		wrong("it is down already");
-	disk_keep(lab, node, (size_t) value_of(words, "keep", 0));
-	node_crash(lab, node);
+	disk_keep(sim, node, (size_t) value_of(words, "keep", 0));
+	node_crash(sim, node);
 }
 
 static void
 do_restart(char **words)
 {
-	Node	   *node = &script.lab->nodes[node_of(words[1])];
+	Node	   *node = &script.sim->nodes[node_of(words[1])];
 
 	if (node->up)
 		wrong("it is up");
-	node_start(script.lab, node);
+	node_start(script.sim, node);
 }
 
 static void
 do_disk(char **words)
 {
-	Lab		   *lab = script.lab;
-	Node	   *node = &lab->nodes[node_of(words[1])];
+	Sim		   *sim = script.sim;
+	Node	   *node = &sim->nodes[node_of(words[1])];
 	Disk	   *disk = &node->disk;
 	DiskOp		op = {0};
 
 	if (node->up)
 		wrong("it is up");
-	disk_format(lab, disk);
+	disk_format(sim, disk);
 	op.term = value_of(words, "term", 1);
 	op.vote = (RaftNodeId) value_of(words, "vote", 0);
-	disk_perform(lab, node, &op);
+	disk_perform(sim, node, &op);
 	for (; *words != NULL; words++)
 	{
 		char	   *at = strncmp(*words, "log=", 4) == 0 ? *words + 3 : NULL;
@@ -412,8 +412,8 @@ do_disk(char **words)
 			op.first = disk->log.last + 1;
 			op.n_entries = 1;
 			op.entries = &entry;
-			disk_perform(lab, node, &op);
-			history_append(lab, node, disk->log.last, &entry);
+			disk_perform(sim, node, &op);
+			history_append(sim, node, disk->log.last, &entry);
 		}
 	}
 }
@@ -421,11 +421,11 @@ do_disk(char **words)
 static void
 do_compact(char **words)
 {
-	Node	   *node = &script.lab->nodes[node_of(words[1])];
+	Node	   *node = &script.sim->nodes[node_of(words[1])];
 
 	if (!node->up || node->told_durable < node->log.first)
 		wrong("it has nothing to drop");
-	node_compact(script.lab, node, node->told_durable);
+	node_compact(script.sim, node, node->told_durable);
 }
 
 static void
@@ -449,7 +449,7 @@ do_report(char **words)
 static void
 set_link(char **words, bool enabled)
 {
-	Network    *net = &script.lab->network;
+	Network    *net = &script.sim->network;
 	RaftNodeId	from,
 				to;
 	bool		one_way = link_of(words[1], &from, &to);
@@ -471,14 +471,14 @@ do_join(char **words)
 	if (words[1] == NULL || strcmp(words[1], "all") != 0)
 		set_link(words, true);
 	else
-		for (RaftNodeId i = 1; i <= script.lab->n; i++)
-			cluster_connect(script.lab, i);
+		for (RaftNodeId i = 1; i <= script.sim->n; i++)
+			cluster_connect(script.sim, i);
 }
 
 static void
 do_unreachable(char **words)
 {
-	Node	   *node = &script.lab->nodes[node_of(words[1])];
+	Node	   *node = &script.sim->nodes[node_of(words[1])];
 
 	happen((SimEvent) {
 		.type = SIM_UNREACHABLE, .node = node->id, .peer = node_of(words[2]), .boot = node->boot
@@ -503,9 +503,9 @@ static void
 do_state(char **words)
 {
 	(void) words;
-	for (RaftNodeId i = 1; i <= script.lab->n; i++)
+	for (RaftNodeId i = 1; i <= script.sim->n; i++)
 	{
-		const Node *node = &script.lab->nodes[i];
+		const Node *node = &script.sim->nodes[i];
 		const RaftStatus *status = &node->status;
 		const SimLog *log = node->up ? &node->log : &node->disk.log;
 
@@ -529,7 +529,7 @@ do_state(char **words)
 static void
 do_flight(char **words)
 {
-	Lab		   *lab = script.lab;
+	Sim		   *sim = script.sim;
 	uint64_t	after = 0;
 
 	(void) words;
@@ -537,9 +537,9 @@ do_flight(char **words)
 	{
 		const SimEvent *next = NULL;
 
-		for (size_t i = 0; i < lab->sched.n; i++)
+		for (size_t i = 0; i < sim->sched.n; i++)
 		{
-			const SimEvent *event = &lab->sched.heap[i];
+			const SimEvent *event = &sim->sched.heap[i];
 
 			if (event->type == SIM_MESSAGE && event->number > after &&
 				(next == NULL || event->number < next->number))
@@ -582,7 +582,7 @@ script_command(const char *line)
 	{
 		if (strcmp(commands[i].name, words[0]) == 0)
 		{
-			if (script.lab->n == 0 && i > 0)
+			if (script.sim->n == 0 && i > 0)
 				wrong("a script starts with \"nodes\"");
 			script.shows = quietly ? SCRIPT_CHANGES : SCRIPT_ALL;
 			commands[i].run(words);

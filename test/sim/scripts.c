@@ -32,7 +32,7 @@ Script		script;
 
 static char folder[500];
 static bool rewriting;
-static LabTest tests[MAX_SCRIPTS + 1];
+static SimTest tests[MAX_SCRIPTS + 1];
 static char names[MAX_SCRIPTS][MAX_NAME];
 
 /* Adds text to the expected file. */
@@ -45,20 +45,20 @@ script_say(const char *format,...)
 	script.size += (size_t) vsnprintf(script.text + script.size, sizeof(script.text) - script.size,
 									  format, args);
 	va_end(args);
-	lab_check(script.lab, script.size < sizeof(script.text), "the script's output is too long");
+	sim_check(script.sim, script.size < sizeof(script.text), "the script's output is too long");
 }
 
 static char *
-read_file(Lab *lab, const char *path)
+read_file(Sim *sim, const char *path)
 {
 	FILE	   *in = fopen(path, "r");
 	char	   *text = run_alloc(SCRIPT_MAX_TEXT);
 	size_t		size;
 
-	lab_check(lab, in != NULL, "\"%s\" cannot be read", path);
+	sim_check(sim, in != NULL, "\"%s\" cannot be read", path);
 	size = fread(text, 1, SCRIPT_MAX_TEXT - 1, in);
 	fclose(in);
-	lab_check(lab, size < SCRIPT_MAX_TEXT - 1, "\"%s\" is too long", path);
+	sim_check(sim, size < SCRIPT_MAX_TEXT - 1, "\"%s\" is too long", path);
 	return text;
 }
 
@@ -110,7 +110,7 @@ run_text(char *text)
 
 /* Reports the first line in which two texts differ. */
 static void
-compare(Lab *lab, const char *is, const char *was)
+compare(Sim *sim, const char *is, const char *was)
 {
 	int			line = 1;
 
@@ -127,34 +127,34 @@ compare(Lab *lab, const char *is, const char *was)
 		is--;
 		was--;
 	}
-	lab_fail(lab, 0, "line %d: \"%.*s\" was expected, \"%.*s\" happened", line,
+	sim_fail(sim, 0, "line %d: \"%.*s\" was expected, \"%.*s\" happened", line,
 			 (int) strcspn(was, "\n"), was, (int) strcspn(is, "\n"), is);
 }
 
 static void
-run_script(Lab *lab)
+run_script(Sim *sim)
 {
 	char		path[600];
 	char	   *was;
 	FILE	   *out;
 
-	snprintf(path, sizeof(path), "%s/%s.txt", folder, lab->test);
-	was = read_file(lab, path);
-	script.lab = lab;
+	snprintf(path, sizeof(path), "%s/%s.txt", folder, sim->test);
+	was = read_file(sim, path);
+	script.sim = sim;
 	script.line = 0;
 	script.shows = SCRIPT_ALL;
 	script.size = 0;
 	script.n_held = 0;
-	lab->tracing = true;
-	lab->trace_to = script_hear;
+	sim->tracing = true;
+	sim->trace_to = script_hear;
 	run_text(run_copy(was, strlen(was) + 1));
 	if (!rewriting)
 	{
-		compare(lab, script.text, was);
+		compare(sim, script.text, was);
 		return;
 	}
 	out = fopen(path, "w");
-	lab_check(lab, out != NULL, "\"%s\" cannot be written", path);
+	sim_check(sim, out != NULL, "\"%s\" cannot be written", path);
 	fputs(script.text, out);
 	fclose(out);
 }
@@ -165,7 +165,7 @@ by_name(const void *a, const void *b)
 	return strcmp(a, b);
 }
 
-const LabTest *
+const SimTest *
 scripts_load(const char *from, bool rewrite)
 {
 	DIR		   *dir = from[0] != '\0' ? opendir(from) : NULL;
@@ -185,7 +185,7 @@ scripts_load(const char *from, bool rewrite)
 		closedir(dir);
 	qsort(names, n, sizeof(names[0]), by_name);
 	for (size_t i = 0; i < n; i++)
-		tests[i] = (LabTest) {.name = names[i], .group = "script", .max_seeds = 1, .run = run_script};
-	tests[n] = (LabTest) {0};
+		tests[i] = (SimTest) {.name = names[i], .group = "script", .max_seeds = 1, .run = run_script};
+	tests[n] = (SimTest) {0};
 	return tests;
 }

@@ -8,7 +8,7 @@
 #ifndef RAFT_TEST_SIM_SCRIPTS_H
 #define RAFT_TEST_SIM_SCRIPTS_H
 
-#include "lab.h"
+#include "sim.h"
 
 #define SCRIPT_MAX_TEXT	(1 << 20)
 #define SCRIPT_MAX_HELD	16
@@ -31,7 +31,7 @@ typedef enum ScriptShows
 /* The current script. */
 typedef struct Script
 {
-	Lab		   *lab;
+	Sim		   *sim;
 	int			line;			/* current line of its file */
 	ScriptShows shows;
 	char		text[SCRIPT_MAX_TEXT];	/* the expected file */
@@ -44,7 +44,7 @@ extern Script script;
 
 /* --- script_commands.c --- */
 extern void script_command(const char *line);
-extern void script_hear(Lab *lab, const char *line);
+extern void script_hear(Sim *sim, const char *line);
 
 /* --- scripts.c --- */
 extern void script_say(const char *format,...) __attribute__((format(printf, 1, 2)));
@@ -54,6 +54,6 @@ extern void script_say(const char *format,...) __attribute__((format(printf, 1, 
  * a NULL name.  With "rewrite", a test writes what happened into its file instead of
  * comparing.
  */
-extern const LabTest *scripts_load(const char *folder, bool rewrite);
+extern const SimTest *scripts_load(const char *folder, bool rewrite);
 
 #endif							/* RAFT_TEST_SIM_SCRIPTS_H */

@@ -32,8 +32,8 @@
 
 typedef struct Shrink
 {
-	Lab		   *lab;
-	LabFailure	failure;		/* of the original run; candidates must fail in the same way */
+	Sim		   *sim;
+	SimFailure	failure;		/* of the original run; candidates must fail in the same way */
 	Plan		best;
 	Plan		candidate;
 	uint64_t	seeds;			/* number of seeds to try for each candidate */
@@ -49,7 +49,7 @@ static Shrink shrink;
  * the words, but not the numbers of servers, indexes and terms in them.
  */
 static bool
-same_failure(const LabFailure *a, const LabFailure *b)
+same_failure(const SimFailure *a, const SimFailure *b)
 {
 	const char *p = a->what;
 	const char *q = b->what;
@@ -75,7 +75,7 @@ same_failure(const LabFailure *a, const LabFailure *b)
 
 /* Removes everything after the failure. */
 static void
-cut_behind_failure(Plan *plan, const LabFailure *failure)
+cut_behind_failure(Plan *plan, const SimFailure *failure)
 {
 	RaftTime	at = failure->at - START_TIME;
 
@@ -91,17 +91,17 @@ cut_behind_failure(Plan *plan, const LabFailure *failure)
 static bool
 candidate_fails(Shrink *s)
 {
-	bool		passed = lab_run_plan(s->lab, &s->candidate);
+	bool		passed = sim_run_plan(s->sim, &s->candidate);
 
 	s->runs++;
-	s->events += s->lab->sched.handled;
-	return !passed && same_failure(&s->lab->failure, &s->failure);
+	s->events += s->sim->sched.handled;
+	return !passed && same_failure(&s->sim->failure, &s->failure);
 }
 
 static void
 take_candidate(Shrink *s)
 {
-	cut_behind_failure(&s->candidate, &s->lab->failure);
+	cut_behind_failure(&s->candidate, &s->sim->failure);
 	plan_copy(&s->best, &s->candidate);
 }
 
@@ -308,7 +308,7 @@ luckier_seed(Shrink *s)
 	{
 		plan_copy(&s->candidate, &s->best);
 		s->candidate.seed = seed + i;
-		if (candidate_fails(s) && s->lab->failure.at < START_TIME + s->best.end * 9 / 10)
+		if (candidate_fails(s) && s->sim->failure.at < START_TIME + s->best.end * 9 / 10)
 		{
 			take_candidate(s);
 			progress = true;
@@ -327,7 +327,7 @@ print_size(const char *what, const Plan *plan)
 }
 
 static void
-write_plan(const Plan *plan, const LabFailure *failure, uint64_t seed, const char *folder)
+write_plan(const Plan *plan, const SimFailure *failure, uint64_t seed, const char *folder)
 {
 	char		path[500];
 	FILE	   *out;
@@ -355,18 +355,18 @@ write_plan(const Plan *plan, const LabFailure *failure, uint64_t seed, const cha
  * runs that this took.
  */
 uint64_t
-shrink_reduce(Lab *lab, Plan *plan)
+shrink_reduce(Sim *sim, Plan *plan)
 {
 	Shrink	   *s = &shrink;
 
-	s->lab = lab;
-	s->failure = lab->failure;
+	s->sim = sim;
+	s->failure = sim->failure;
 	s->runs = 0;
 	s->events = 0;
 	plan_copy(&s->best, plan);
 	if (s->best.n_steps > 0 && s->best.end < s->best.steps[s->best.n_steps - 1].at)
 		s->best.end = s->best.steps[s->best.n_steps - 1].at;
-	cut_behind_failure(&s->best, &lab->failure);
+	cut_behind_failure(&s->best, &sim->failure);
 	for (s->seeds = FEW_SEEDS; s->seeds <= MANY_SEEDS && s->events < EVENT_BUDGET;)
 	{
 		bool		progress = fewer_steps(s);
@@ -384,41 +384,41 @@ shrink_reduce(Lab *lab, Plan *plan)
 }
 
 static void
-shrink_plan(Lab *lab, uint64_t seed, const char *folder)
+shrink_plan(Sim *sim, uint64_t seed, const char *folder)
 {
 	static Plan plan;
 	uint64_t	runs;
 
-	plan_copy(&plan, lab->plan);
+	plan_copy(&plan, sim->plan);
 	print_size("the whole run", &plan);
-	runs = shrink_reduce(lab, &plan);
+	runs = shrink_reduce(sim, &plan);
 	print_size("reduced", &plan);
 	printf("    after %llu runs%s\n", (unsigned long long) runs,
 		   shrink.events < EVENT_BUDGET ? "" : ": no more are allowed");
-	lab_run_plan(lab, &plan);
-	if (lab->failure.invariant != 0)
-		printf("    invariant %d (%s): ", lab->failure.invariant, invariant_name(lab->failure.invariant));
+	sim_run_plan(sim, &plan);
+	if (sim->failure.invariant != 0)
+		printf("    invariant %d (%s): ", sim->failure.invariant, invariant_name(sim->failure.invariant));
 	else
 		printf("    ");
-	printf("at %.3f ms: %s\n", (double) lab->failure.at / 1000.0, lab->failure.what);
-	write_plan(&plan, &lab->failure, seed, folder);
+	printf("at %.3f ms: %s\n", (double) sim->failure.at / 1000.0, sim->failure.what);
+	write_plan(&plan, &sim->failure, seed, folder);
 }
 
 /* A test without a plan can only become shorter with another seed. */
 static void
-shortest_seed(Lab *lab, const LabTest *test, uint64_t seed)
+shortest_seed(Sim *sim, const SimTest *test, uint64_t seed)
 {
-	LabFailure	failure = lab->failure;
+	SimFailure	failure = sim->failure;
 	uint64_t	best = seed;
-	uint64_t	least = lab->sched.handled;
+	uint64_t	least = sim->sched.handled;
 
 	for (uint64_t i = 1; i <= SCRIPT_SEEDS; i++)
 	{
-		if (lab_run(lab, test, i) || !same_failure(&lab->failure, &failure) ||
-			lab->sched.handled >= least)
+		if (sim_run(sim, test, i) || !same_failure(&sim->failure, &failure) ||
+			sim->sched.handled >= least)
 			continue;
 		best = i;
-		least = lab->sched.handled;
+		least = sim->sched.handled;
 	}
 	printf("    shortest of %d seeds: make ladder TEST=%s SEED=%llu TRACE=1%s%s (%llu events)\n",
 		   SCRIPT_SEEDS, test->name, (unsigned long long) best, mutant_now() ? " MUTANT=" : "",
@@ -426,15 +426,15 @@ shortest_seed(Lab *lab, const LabTest *test, uint64_t seed)
 }
 
 void
-shrink_failure(Lab *lab, const LabTest *test, uint64_t seed, const char *folder)
+shrink_failure(Sim *sim, const SimTest *test, uint64_t seed, const char *folder)
 {
-	bool		tracing = lab->tracing;
+	bool		tracing = sim->tracing;
 
-	lab->tracing = false;
-	if (lab->plan->n > 0)
-		shrink_plan(lab, seed, folder);
+	sim->tracing = false;
+	if (sim->plan->n > 0)
+		shrink_plan(sim, seed, folder);
 	else
-		shortest_seed(lab, test, seed);
-	lab->tracing = tracing;
+		shortest_seed(sim, test, seed);
+	sim->tracing = tracing;
 	fflush(stdout);
 }

@@ -11,10 +11,10 @@
  */
 #include <string.h>
 
-#include "lab.h"
+#include "sim.h"
 
 uint64_t
-lab_hash(uint64_t hash, const void *data, size_t size)
+sim_hash(uint64_t hash, const void *data, size_t size)
 {
 	const uint8_t *p = data;
 
@@ -43,7 +43,7 @@ simlog_at(const SimLog *log, RaftIndex index)
 	if (index != 0 && index + 1 == log->first)
 		return &log->base;
 	if (!simlog_has(log, index))
-		lab_fail(current_lab, 0, "host asked for entry %llu outside of its log %llu..%llu",
+		sim_fail(current_sim, 0, "host asked for entry %llu outside of its log %llu..%llu",
 				 (unsigned long long) index, (unsigned long long) log->first,
 				 (unsigned long long) log->last);
 	return &log->entries[index - 1];
@@ -56,7 +56,7 @@ simlog_config(const SimLog *log, RaftIndex index)
 	if (index >= log->first)
 		return simlog_at(log, index);
 	if (index != log->config_index)
-		lab_fail(current_lab, 0, "host asked for the configuration of index %llu, it has that of %llu",
+		sim_fail(current_sim, 0, "host asked for the configuration of index %llu, it has that of %llu",
 				 (unsigned long long) index, (unsigned long long) log->config_index);
 	return &log->config;
 }
@@ -89,7 +89,7 @@ void
 simlog_truncate(SimLog *log, RaftIndex from)
 {
 	if (from < log->first)
-		lab_fail(current_lab, 15, "truncation from %llu in a log that begins at %llu",
+		sim_fail(current_sim, 15, "truncation from %llu in a log that begins at %llu",
 				 (unsigned long long) from, (unsigned long long) log->first);
 	while (log->last >= from)
 		memset(&log->entries[--log->last], 0, sizeof(LogEntry));
@@ -146,7 +146,7 @@ simlog_make_entry(const SimLog *log, RaftIndex index, const RaftEntry *entry)
 	const LogEntry *previous = NULL;
 
 	if (index != log->last + 1)
-		lab_fail(current_lab, 0, "entry for index %llu does not follow %llu",
+		sim_fail(current_sim, 0, "entry for index %llu does not follow %llu",
 				 (unsigned long long) index, (unsigned long long) log->last);
 	if (index > 1)
 		previous = simlog_at(log, index - 1);
@@ -158,8 +158,8 @@ simlog_make_entry(const SimLog *log, RaftIndex index, const RaftEntry *entry)
 	result.kind = entry->kind;
 	result.length = RAFT_RECORD_HEADER + entry->size;
 	result.record = record;
-	result.digest = lab_hash(0, record, result.length);
-	result.chain = lab_hash(previous ? previous->chain : 0, &result.digest, 8);
+	result.digest = sim_hash(0, record, result.length);
+	result.chain = sim_hash(previous ? previous->chain : 0, &result.digest, 8);
 	result.commands = (previous ? previous->commands : 0) +
 		(entry->kind == RAFT_ENTRY_COMMAND ? 1 : 0);
 	return result;

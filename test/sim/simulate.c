@@ -15,7 +15,7 @@
 
 typedef struct Draw
 {
-	Lab		   *lab;
+	Sim		   *sim;
 	Rng		   *rng;
 	Plan	   *plan;
 	RaftTime	at;
@@ -24,7 +24,7 @@ typedef struct Draw
 	bool		storm;			/* only elections, one after another */
 	bool		returns;		/* only disks that return in an older state */
 	bool		churn;			/* members change */
-	bool		down[LAB_MAX_NODES + 1];	/* stopped by an earlier step */
+	bool		down[SIM_MAX_NODES + 1];	/* stopped by an earlier step */
 } Draw;
 
 static uint64_t
@@ -239,7 +239,7 @@ draw_room(Draw *draw)
 static void
 draw_doom(Draw *draw)
 {
-	RaftNodeId	victim = cluster_nth(draw->lab, draw->first_doomed,
+	RaftNodeId	victim = cluster_nth(draw->sim, draw->first_doomed,
 									 (uint32_t) rng_below(draw->rng, draw->doomed));
 
 	if (draw->doomed == 0)
@@ -263,7 +263,7 @@ draw_doom(Draw *draw)
 static void
 draw_return(Draw *draw, RaftNodeId victim)
 {
-	RaftNodeId	lagging = cluster_nth(draw->lab, victim, 1 + (uint32_t) rng_below(draw->rng, 2));
+	RaftNodeId	lagging = cluster_nth(draw->sim, victim, 1 + (uint32_t) rng_below(draw->rng, 2));
 	uint64_t	how = rng_below(draw->rng, 3);
 
 	add_later(draw, 0, "heal-links", 0, 0);
@@ -293,7 +293,7 @@ draw_return(Draw *draw, RaftNodeId victim)
 static void
 draw_images(Draw *draw)
 {
-	RaftNodeId	victim = cluster_nth(draw->lab, draw->first_doomed,
+	RaftNodeId	victim = cluster_nth(draw->sim, draw->first_doomed,
 									 (uint32_t) rng_below(draw->rng, draw->doomed));
 
 	if (draw->doomed == 0)
@@ -345,7 +345,7 @@ draw_time(Draw *draw)
 	Rng		   *rng = draw->rng;
 	RaftNodeId	victim = draw_node(draw);
 
-	bool		leases = draw->lab->settings.core.lease != 0;	/* they need clocks that run nearly equally */
+	bool		leases = draw->sim->settings.core.lease != 0;	/* they need clocks that run nearly equally */
 	uint64_t	step,
 				rate;
 
@@ -468,7 +468,7 @@ static void
 draw_host(Draw *draw)
 {
 	Rng		   *rng = draw->rng;
-	LabSettings *s = &draw->lab->settings;
+	SimSettings *s = &draw->sim->settings;
 
 	s->core.max_batch_bytes = (uint32_t) pick_of(rng, 1, 200, 1000, 65536);
 	s->core.max_inflight = (uint32_t) pick_of(rng, 1, 2, 8, 64);
@@ -509,7 +509,7 @@ draw_host(Draw *draw)
 static void
 draw_members(Draw *draw)
 {
-	LabSettings *s = &draw->lab->settings;
+	SimSettings *s = &draw->sim->settings;
 	uint32_t	all = ((UINT32_C(1) << draw->plan->n) - 1) << 1;
 
 	if (draw->storm || draw->returns || draw->churn)
@@ -533,12 +533,12 @@ draw_members(Draw *draw)
 static void
 draw_witnesses(Draw *draw)
 {
-	LabSettings *s = &draw->lab->settings;
+	SimSettings *s = &draw->sim->settings;
 	uint32_t	members = ((UINT32_C(1) << (draw->plan->n - s->spares)) - 1) << 1;
 	uint32_t	voters = s->voters != 0 ? s->voters : members;
 	Rng			rng;
 
-	rng_seed(&rng, draw->lab->seed, "witnesses");
+	rng_seed(&rng, draw->sim->seed, "witnesses");
 	if (draw->storm || draw->returns || !rng_percent(&rng, 20))
 		return;
 	do
@@ -553,7 +553,7 @@ mask_without(const Draw *draw, uint32_t doomed)
 	uint32_t	mask = ((UINT32_C(1) << draw->plan->n) - 1) << 1;
 
 	for (uint32_t k = 0; k < doomed; k++)
-		mask &= ~(UINT32_C(1) << cluster_nth(draw->lab, draw->first_doomed, k));
+		mask &= ~(UINT32_C(1) << cluster_nth(draw->sim, draw->first_doomed, k));
 	return mask;
 }
 
@@ -561,7 +561,7 @@ static void
 draw_network(Draw *draw)
 {
 	Rng		   *rng = draw->rng;
-	Network    *net = &draw->lab->network;
+	Network    *net = &draw->sim->network;
 
 	net->unreliable = rng_percent(rng, 60);
 	net->loss_percent = rng_percent(rng, 60) ? (uint32_t) rng_between(rng, 0, 30) : 0;
@@ -586,7 +586,7 @@ static void
 draw_clients(Draw *draw)
 {
 	Rng		   *rng = draw->rng;
-	LabSettings *s = &draw->lab->settings;
+	SimSettings *s = &draw->sim->settings;
 
 	s->clients = (uint32_t) rng_between(rng, 1, MACHINE_CLIENTS - 2);
 	s->client_pause = pick_of(rng, 5, 50, 300) * MS;
@@ -602,8 +602,8 @@ draw_sparing(Draw *draw)
 {
 	Rng			rng;
 
-	rng_seed(&rng, draw->lab->seed, "sparing");
-	draw->lab->settings.core.batch_delay = draw->lab->settings.core.heartbeat_interval * pick_of(&rng, 0, 20, 20, 100) / 100;
+	rng_seed(&rng, draw->sim->seed, "sparing");
+	draw->sim->settings.core.batch_delay = draw->sim->settings.core.heartbeat_interval * pick_of(&rng, 0, 20, 20, 100) / 100;
 }
 
 /* In most runs, nodes notice that they lag.  In a fifth, appliers get stuck. */
@@ -612,8 +612,8 @@ draw_health(Draw *draw)
 {
 	Rng			rng;
 
-	rng_seed(&rng, draw->lab->seed, "health");
-	draw->lab->settings.core.max_replay_lag = pick_of(&rng, 0, 500 * MS, T, T);
+	rng_seed(&rng, draw->sim->seed, "health");
+	draw->sim->settings.core.max_replay_lag = pick_of(&rng, 0, 500 * MS, T, T);
 	for (uint64_t n = rng_percent(&rng, 20) ? rng_between(&rng, 1, 8) : 0; n > 0; n--)
 		plan_add(draw->plan, rng_below(&rng, draw->plan->end), "stick-applier",
 				 rng_between(&rng, 1, draw->plan->n), 0, 0);
@@ -623,16 +623,16 @@ draw_health(Draw *draw)
 static void
 draw_reads(Draw *draw)
 {
-	LabSettings *s = &draw->lab->settings;
+	SimSettings *s = &draw->sim->settings;
 	Rng			rng;
 
-	rng_seed(&rng, draw->lab->seed, "reads");
+	rng_seed(&rng, draw->sim->seed, "reads");
 	s->client_index_percent = (uint32_t) pick_of(&rng, 0, 50, 100, 100);
 	if (draw->storm || rng_percent(&rng, 50))
 		return;
 	s->core.lease = pick_of(&rng, 100, 200, 300, 300) * MS;
 	if (rng_percent(&rng, 30))
-		draw->lab->network.unreliable = draw->lab->network.long_reordering = true;
+		draw->sim->network.unreliable = draw->sim->network.long_reordering = true;
 }
 
 /*
@@ -642,13 +642,13 @@ draw_reads(Draw *draw)
 static void
 draw_bridge(Draw *draw)
 {
-	LabSettings *s = &draw->lab->settings;
+	SimSettings *s = &draw->sim->settings;
 	uint32_t	well = draw->plan->n / 2 + 1;
 
 	if (well < 3 || s->voters != 0 || s->forming || draw->churn || !rng_percent(draw->rng, 40))
 		return;
 	/* a server that is healthy in any case */
-	s->bridge = cluster_nth(draw->lab, draw->first_doomed,
+	s->bridge = cluster_nth(draw->sim, draw->first_doomed,
 							draw->plan->n - 1 - (uint32_t) rng_below(draw->rng, well));
 	s->one_way = rng_percent(draw->rng, 50);
 	if (((s->witnesses >> s->bridge) & 1) != 0)
@@ -704,8 +704,8 @@ draw_leases(Draw *draw)
 {
 	Rng			rng;
 
-	rng_seed(&rng, draw->lab->seed, "leases");
-	if (draw->lab->settings.core.lease == 0 || rng_percent(&rng, 50))
+	rng_seed(&rng, draw->sim->seed, "leases");
+	if (draw->sim->settings.core.lease == 0 || rng_percent(&rng, 50))
 		return;
 	for (draw->at = rng_below(&rng, T); draw->at < draw->plan->end; draw->at += 1 + rng_below(&rng, T))
 		switch (rng_below(&rng, 5))
@@ -730,9 +730,9 @@ draw_churn(Draw *draw)
 	if (draw->churn)
 		for (draw->at = rng_below(draw->rng, T); draw->at < draw->plan->end; draw->at += 1 + rng_below(draw->rng, pause))
 			draw_change(draw);
-	if (draw->churn && draw->lab->settings.witnesses != 0)
+	if (draw->churn && draw->sim->settings.witnesses != 0)
 		for (draw->at = T; draw->at < draw->plan->end; draw->at += T)
-			add(draw, "add-witness", draw->lab->settings.witnesses, 0);
+			add(draw, "add-witness", draw->sim->settings.witnesses, 0);
 }
 
 static void
@@ -774,8 +774,8 @@ draw_fates(Draw *draw)
 	Plan	   *plan = draw->plan;
 	uint32_t	quorum = plan->n / 2 + 1;
 	uint32_t	faulty = rng_percent(draw->rng, 50) ? plan->n - quorum : draw->doomed;
-	RaftNodeId	first_well = cluster_nth(draw->lab, draw->first_doomed, plan->n - quorum);
-	bool		all_vote = draw->lab->settings.voters == 0;
+	RaftNodeId	first_well = cluster_nth(draw->sim, draw->first_doomed, plan->n - quorum);
+	bool		all_vote = draw->sim->settings.voters == 0;
 
 	plan->heals = true;
 	if (draw->churn)
@@ -787,40 +787,40 @@ draw_fates(Draw *draw)
 													PLAN_COMES_AND_GOES, PLAN_STUCK_DISK, PLAN_NO_APPLIER);
 		return;
 	}
-	while (!cluster_can_go_on(draw->lab, mask_without(draw, faulty)))
+	while (!cluster_can_go_on(draw->sim, mask_without(draw, faulty)))
 		faulty--;
 
 	for (uint32_t k = 0; k < faulty; k++)
 	{
-		RaftNodeId	id = cluster_nth(draw->lab, draw->first_doomed, k);
+		RaftNodeId	id = cluster_nth(draw->sim, draw->first_doomed, k);
 
 		plan->fate[id] = (PlanFate) rng_between(draw->rng, PLAN_DOWN, PLAN_NO_APPLIER);
 		/* with few voters, a single friend would make another quorum */
 		if (plan->fate[id] == PLAN_ONE_FRIEND && (plan->n <= 3 || !all_vote))
 			plan->fate[id] = PLAN_DEAF;
-		plan->friend[id] = cluster_nth(draw->lab, first_well, (uint32_t) rng_below(draw->rng, quorum));
+		plan->friend[id] = cluster_nth(draw->sim, first_well, (uint32_t) rng_below(draw->rng, quorum));
 	}
 }
 
 static void
-simulate(Lab *lab)
+simulate(Sim *sim)
 {
-	Plan	   *plan = lab->plan;
-	Draw		draw = {.lab = lab, .rng = &lab->rng_test, .plan = plan};
+	Plan	   *plan = sim->plan;
+	Draw		draw = {.sim = sim, .rng = &sim->rng_test, .plan = plan};
 
 	draw.storm = rng_percent(draw.rng, 8);
 	draw.returns = !draw.storm && rng_percent(draw.rng, 4);
 	draw.churn = !draw.storm && !draw.returns && rng_percent(draw.rng, 25);
-	plan_world(lab, plan, (uint32_t) (draw.storm ? pick_of(draw.rng, 3, 3, 5) : draw.returns ? 3 :
-									  draw.churn ? rng_between(draw.rng, 3, LAB_MAX_NODES) :
+	plan_world(sim, plan, (uint32_t) (draw.storm ? pick_of(draw.rng, 3, 3, 5) : draw.returns ? 3 :
+									  draw.churn ? rng_between(draw.rng, 3, SIM_MAX_NODES) :
 									  pick_of(draw.rng, 1, 2, 3, 3, 3, 4, 5, 5, 6, 7)));
 	if (draw.churn)
-		lab->settings.spares = (uint32_t) rng_between(draw.rng, plan->n > 7 ? plan->n - 7 : 1, plan->n - 1);
+		sim->settings.spares = (uint32_t) rng_between(draw.rng, plan->n > 7 ? plan->n - 7 : 1, plan->n - 1);
 	draw.first_doomed = draw_node(&draw);
 	draw.doomed = draw.returns ? 1 : draw.churn ? 0 : (uint32_t) rng_below(draw.rng, plan->n - plan->n / 2);
 	draw_members(&draw);
 	draw_witnesses(&draw);
-	while (!cluster_can_go_on(lab, mask_without(&draw, draw.doomed)))
+	while (!cluster_can_go_on(sim, mask_without(&draw, draw.doomed)))
 		draw.doomed--;
 	plan->end = rng_between(draw.rng, 2, 8) * T * (draw.storm || draw.returns ? 4 : 1);
 	draw_host(&draw);
@@ -830,17 +830,17 @@ simulate(Lab *lab)
 	draw_sparing(&draw);
 	draw_health(&draw);
 	draw_bridge(&draw);
-	plan_take_knobs(plan, lab);
+	plan_take_knobs(plan, sim);
 	draw_faults(&draw);
 	draw_churn(&draw);
 	draw_leases(&draw);
 	draw_load(&draw);
 	plan_sort(plan);
 	draw_fates(&draw);
-	plan_run(lab, plan);
+	plan_run(sim, plan);
 }
 
-const LabTest simulate_tests[] = {
+const SimTest simulate_tests[] = {
 	{"simulate", "simulate", 0, 0, simulate},
 	{0}
 };

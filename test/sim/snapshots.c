@@ -31,28 +31,28 @@ position(const Node *source, const Node *node)
 
 /* Returns true if this node's state machine can be copied to the other node. */
 static bool
-can_serve(Lab *lab, const Node *source, const Node *node, RaftIndex at_least)
+can_serve(Sim *sim, const Node *source, const Node *node, RaftIndex at_least)
 {
 	return source != node && source->up && !source->stopped && !source->spare &&
-		(node->witness || !source->witness) && source->paused_until <= lab->now &&
-		lab->network.enabled[source->id][node->id] && lab->network.enabled[node->id][source->id] &&
+		(node->witness || !source->witness) && source->paused_until <= sim->now &&
+		sim->network.enabled[source->id][node->id] && sim->network.enabled[node->id][source->id] &&
 		position(source, node) >= at_least &&
 		position(source, node) <= source->status.commit;	/* otherwise its own log may have to restart first */
 }
 
 /* Returns the leader or another node that has applied enough; NULL if there is none now. */
 static const Node *
-find_source(Lab *lab, const Node *node, RaftNodeId leader, RaftIndex at_least)
+find_source(Sim *sim, const Node *node, RaftNodeId leader, RaftIndex at_least)
 {
-	uint32_t	begin = (uint32_t) rng_below(&lab->rng_host, lab->n);
+	uint32_t	begin = (uint32_t) rng_below(&sim->rng_host, sim->n);
 
-	if (rng_percent(&lab->rng_host, 50) && can_serve(lab, &lab->nodes[leader], node, at_least))
-		return &lab->nodes[leader];
-	for (uint32_t i = 0; i < lab->n; i++)
+	if (rng_percent(&sim->rng_host, 50) && can_serve(sim, &sim->nodes[leader], node, at_least))
+		return &sim->nodes[leader];
+	for (uint32_t i = 0; i < sim->n; i++)
 	{
-		const Node *source = &lab->nodes[(begin + i) % lab->n + 1];
+		const Node *source = &sim->nodes[(begin + i) % sim->n + 1];
 
-		if (can_serve(lab, source, node, at_least))
+		if (can_serve(sim, source, node, at_least))
 			return source;
 	}
 	return NULL;
@@ -72,14 +72,14 @@ take(const Node *source, const Node *node)
 
 /* Starts a copy, which arrives later or breaks off. */
 static void
-carry(Lab *lab, Node *node, const Node *source)
+carry(Sim *sim, Node *node, const Node *source)
 {
 	Snapshot	snapshot = take(source, node);
 
-	lab_trace(lab, "n%u  copies the %s of n%u at %llu", node->id, node->witness ? "position" : "state machine",
+	sim_trace(sim, "n%u  copies the %s of n%u at %llu", node->id, node->witness ? "position" : "state machine",
 			  source->id, (unsigned long long) snapshot.index);
-	sched_post(&lab->sched, (SimEvent) {
-		.at = lab->now + rng_below(&lab->rng_host, lab->settings.snapshot_time + 1),
+	sched_post(&sim->sched, (SimEvent) {
+		.at = sim->now + rng_below(&sim->rng_host, sim->settings.snapshot_time + 1),
 		.type = SIM_SNAPSHOT,
 		.node = node->id,
 		.peer = source->id,
@@ -94,33 +94,33 @@ carry(Lab *lab, Node *node, const Node *source)
  * time is enough, but a second one does no harm.
  */
 void
-snapshots_need(Lab *lab, Node *node, RaftNodeId leader, RaftIndex at_least)
+snapshots_need(Sim *sim, Node *node, RaftNodeId leader, RaftIndex at_least)
 {
 	const Node *source;
 
-	if (node->copying && !rng_percent(&lab->rng_host, lab->settings.snapshot_twice_percent))
+	if (node->copying && !rng_percent(&sim->rng_host, sim->settings.snapshot_twice_percent))
 		return;
-	source = find_source(lab, node, leader, at_least);
+	source = find_source(sim, node, leader, at_least);
 	if (source == NULL)
 		return;
 	node->copying = true;
-	carry(lab, node, source);
+	carry(sim, node, source);
 }
 
 /* ----------------------------------------------------------- installing */
 
 /* Installs the tables, their index, and what the log needs to continue, in one transaction. */
 static void
-install(Lab *lab, Node *node, const Snapshot *snapshot)
+install(Sim *sim, Node *node, const Snapshot *snapshot)
 {
-	invariants_install(lab, node, snapshot);
+	invariants_install(sim, node, snapshot);
 	node->visible = snapshot->index;
 	node->machine = snapshot->machine;
-	requests_installed(lab, node);
+	requests_installed(sim, node);
 	if (!HOST_MUTANT(INSTALL_RACES_APPLY))
 		node_stop_apply(node);
 	if (node->stuck_at != 0 && node->stuck_at <= node->visible)
-		node_unstick_applier(lab, node);
+		node_unstick_applier(sim, node);
 	if (HOST_MUTANT(INSTALLED_EARLY))
 		return;
 	node->disk.applied = snapshot->index;
@@ -130,28 +130,28 @@ install(Lab *lab, Node *node, const Snapshot *snapshot)
 }
 
 void
-snapshots_arrive(Lab *lab, Node *node, const SimEvent *event)
+snapshots_arrive(Sim *sim, Node *node, const SimEvent *event)
 {
-	const Node *source = &lab->nodes[event->peer];
+	const Node *source = &sim->nodes[event->peer];
 	bool		whole = source->up && source->life == event->value &&
-		lab->network.enabled[event->peer][node->id] &&
-		!rng_percent(&lab->rng_host, lab->settings.snapshot_break_percent);
+		sim->network.enabled[event->peer][node->id] &&
+		!rng_percent(&sim->rng_host, sim->settings.snapshot_break_percent);
 
 	if (whole || !HOST_MUTANT(COPYING_FOR_EVER))
 		node->copying = false;
 	if (!whole)
 	{
-		lab_trace(lab, "n%u  loses the copy of n%u", node->id, source->id);
+		sim_trace(sim, "n%u  loses the copy of n%u", node->id, source->id);
 		return;
 	}
 	/* the applier or another copy has got further meanwhile */
 	if (event->snapshot->index <= node->visible && !HOST_MUTANT(OLDER_INSTALLED))
 		return;
-	lab_trace(lab, "n%u  installs the copy of n%u at %llu", node->id, source->id,
+	sim_trace(sim, "n%u  installs the copy of n%u at %llu", node->id, source->id,
 			  (unsigned long long) event->snapshot->index);
-	install(lab, node, event->snapshot);
-	sched_post(&lab->sched, (SimEvent) {
-		.at = lab->now + rng_below(&lab->rng_host, lab->settings.apply_durable_delay + 1),
+	install(sim, node, event->snapshot);
+	sched_post(&sim->sched, (SimEvent) {
+		.at = sim->now + rng_below(&sim->rng_host, sim->settings.apply_durable_delay + 1),
 		.type = SIM_INSTALLED,
 		.node = node->id,
 		.boot = node->boot,
@@ -161,12 +161,12 @@ snapshots_arrive(Lab *lab, Node *node, const SimEvent *event)
 
 /* Decodes the configuration of a snapshot for the core. */
 static RaftConfig
-decode_config(Lab *lab, const Snapshot *snapshot)
+decode_config(Sim *sim, const Snapshot *snapshot)
 {
 	const LogEntry *entry = &snapshot->config;
 	RaftConfig	config;
 
-	lab_check(lab, raft_config_decode(entry->record + RAFT_RECORD_HEADER, entry->length - RAFT_RECORD_HEADER,
+	sim_check(sim, raft_config_decode(entry->record + RAFT_RECORD_HEADER, entry->length - RAFT_RECORD_HEADER,
 									  &config, NULL) == RAFT_DECODE_OK, "a snapshot without a configuration");
 	config.index = snapshot->config_index;
 	return config;
@@ -174,16 +174,16 @@ decode_config(Lab *lab, const Snapshot *snapshot)
 
 /* Tells the core of an installed snapshot. */
 void
-snapshots_report(Lab *lab, Node *node, const Snapshot *snapshot)
+snapshots_report(Sim *sim, Node *node, const Snapshot *snapshot)
 {
-	RaftConfig	config = decode_config(lab, snapshot);
+	RaftConfig	config = decode_config(sim, snapshot);
 	RaftSnapshot installed = {
 		.index = snapshot->index, .term = snapshot->base.term, .known_in = snapshot->known_in, .config = &config
 	};
-	RaftEvent	event = {.type = RAFT_EVENT_INSTALLED, .now = lab->now, .u.installed = &installed};
+	RaftEvent	event = {.type = RAFT_EVENT_INSTALLED, .now = sim->now, .u.installed = &installed};
 
 	node->installed = snapshot;
-	node_step(lab, node, &event);
+	node_step(sim, node, &event);
 	node->installed = NULL;
 }
 
@@ -210,7 +210,7 @@ snapshots_is_ahead(const Disk *disk, RaftIndex index)
  * restarts now.
  */
 void
-snapshots_recover(Lab *lab, Node *node, RaftBoot *boot)
+snapshots_recover(Sim *sim, Node *node, RaftBoot *boot)
 {
 	const Snapshot *snapshot = &node->disk.installed;
 	RaftTerm	term = boot->term > snapshot->known_in ? boot->term : snapshot->known_in;
@@ -221,15 +221,15 @@ snapshots_recover(Lab *lab, Node *node, RaftBoot *boot)
 		/* a leader of an older term may have other entries at the indexes of the tables */
 		boot->term = term;
 		boot->vote = 0;
-		disk_perform(lab, node, &(DiskOp) {.term = term, .lease_length = boot->lease_length});
+		disk_perform(sim, node, &(DiskOp) {.term = term, .lease_length = boot->lease_length});
 	}
 	if (is_known(snapshot, &node->log))
 		return;
-	lab_trace(lab, "n%u  restarts its log after %llu", node->id, (unsigned long long) snapshot->index);
-	invariants_drop(lab, node, snapshot->index);
-	config = decode_config(lab, snapshot);
+	sim_trace(sim, "n%u  restarts its log after %llu", node->id, (unsigned long long) snapshot->index);
+	invariants_drop(sim, node, snapshot->index);
+	config = decode_config(sim, snapshot);
 	simlog_begin(&node->log, snapshot);
-	disk_perform(lab, node, &(DiskOp) {
+	disk_perform(sim, node, &(DiskOp) {
 		.term = term, .vote = boot->vote, .base = snapshot
 	});
 	*boot = (RaftBoot) {

@@ -39,11 +39,11 @@ solo_step(Solo *solo, RaftEvent event)
 
 /* Starts node 1 from this durable state. */
 Solo
-solo_boot_from(Lab *lab, const RaftBoot *boot)
+solo_boot_from(Sim *sim, const RaftBoot *boot)
 {
-	Solo		solo = {.lab = lab, .now = 10 * T, .room = RAFT_ROOM_ENOUGH};
+	Solo		solo = {.sim = sim, .now = 10 * T, .room = RAFT_ROOM_ENOUGH};
 	RaftInit	init = {
-		.self = 1, .boot = 1, .seed = rng_next(&lab->rng_test), .batch_end = solo_batch_end,
+		.self = 1, .boot = 1, .seed = rng_next(&sim->rng_test), .batch_end = solo_batch_end,
 		.settings = {
 			.heartbeat_interval = 100 * MS, .election_timeout = SOLO_TIMEOUT, .commit_notice = 10 * MS,
 			.max_batch_bytes = 64 * 1024, .max_inflight = 8, .max_inflight_bytes = 1024 * 1024
@@ -57,7 +57,7 @@ solo_boot_from(Lab *lab, const RaftBoot *boot)
 
 /* Starts node 1 of n voters.  "terms" are those of its entries from index 2 on. */
 Solo
-solo_boot(Lab *lab, uint32_t n, RaftTerm term, RaftNodeId vote, const RaftTerm *terms, uint32_t n_terms)
+solo_boot(Sim *sim, uint32_t n, RaftTerm term, RaftNodeId vote, const RaftTerm *terms, uint32_t n_terms)
 {
 	RaftConfig	config = {.index = 1, .identified = true, .n_members = n};
 	RaftRun    *runs = run_alloc((n_terms + 1) * sizeof(RaftRun));
@@ -72,11 +72,11 @@ solo_boot(Lab *lab, uint32_t n, RaftTerm term, RaftNodeId vote, const RaftTerm *
 	for (uint32_t i = 0; i < n_terms; i++)
 		if (runs[boot.n_runs - 1].term != terms[i])
 			runs[boot.n_runs++] = (RaftRun) {.first = 2 + i, .term = terms[i]};
-	return solo_boot_from(lab, &boot);
+	return solo_boot_from(sim, &boot);
 }
 
 Solo
-solo_boot_compacted(Lab *lab)
+solo_boot_compacted(Sim *sim)
 {
 	RaftRun		run = {.first = 5, .term = 2};
 	RaftConfig	config = {.index = 1, .identified = true, .n_members = 2, .members = {
@@ -87,7 +87,7 @@ solo_boot_compacted(Lab *lab)
 		.runs = &run, .n_runs = 1, .configs = &config, .n_configs = 1
 	};
 
-	return solo_boot_from(lab, &boot);
+	return solo_boot_from(sim, &boot);
 }
 
 void
@@ -179,7 +179,7 @@ solo_must_send(const Solo *solo, RaftMessageType type, RaftNodeId to)
 {
 	const RaftMessage *message = solo_sent(solo, type, to);
 
-	lab_check(solo->lab, message != NULL, "no %s is sent to node %u", raft_message_name(type), to);
+	sim_check(solo->sim, message != NULL, "no %s is sent to node %u", raft_message_name(type), to);
 	return message;
 }
 
@@ -238,7 +238,7 @@ uint64_t
 solo_begin_prevote(Solo *solo)
 {
 	solo_tick(solo);
-	lab_check(solo->lab, solo_sent(solo, RAFT_MSG_PREVOTE, 0) != NULL, "no pre-vote after a timeout");
+	sim_check(solo->sim, solo_sent(solo, RAFT_MSG_PREVOTE, 0) != NULL, "no pre-vote after a timeout");
 	return solo_must_send(solo, RAFT_MSG_PREVOTE, 0)->round;
 }
 
@@ -250,10 +250,10 @@ solo_begin_vote(Solo *solo, RaftTerm term, uint32_t n)
 
 	for (RaftNodeId i = 2; i <= 1 + n / 2; i++)
 		solo_receive(solo, solo_vote_reply(RAFT_MSG_PREVOTE_REPLY, i, term, round, true));
-	lab_check(solo->lab, solo->status.role == RAFT_CANDIDATE && solo->status.term == term + 1,
+	sim_check(solo->sim, solo->status.role == RAFT_CANDIDATE && solo->status.term == term + 1,
 			  "no candidacy after a quorum of pre-votes");
 	solo_durable(solo);
-	lab_check(solo->lab, solo_sent(solo, RAFT_MSG_VOTE, 0) != NULL, "no vote requests");
+	sim_check(solo->sim, solo_sent(solo, RAFT_MSG_VOTE, 0) != NULL, "no vote requests");
 	return solo_must_send(solo, RAFT_MSG_VOTE, 0)->round;
 }
 
@@ -265,7 +265,7 @@ solo_become_leader(Solo *solo, RaftTerm term, uint32_t n)
 
 	for (RaftNodeId i = 2; i <= 1 + n / 2; i++)
 		solo_receive(solo, solo_vote_reply(RAFT_MSG_VOTE_REPLY, i, term + 1, round, true));
-	lab_check(solo->lab, solo->status.role == RAFT_LEADER, "no leadership after a quorum of votes");
+	sim_check(solo->sim, solo->status.role == RAFT_LEADER, "no leadership after a quorum of votes");
 }
 
 void

@@ -12,7 +12,7 @@
 #ifndef RAFT_TEST_SIM_SOLO_H
 #define RAFT_TEST_SIM_SOLO_H
 
-#include "lab.h"
+#include "sim.h"
 
 #define SOLO_TIMEOUT	(300 * MS)
 
@@ -21,7 +21,7 @@
 
 typedef struct Solo
 {
-	Lab		   *lab;
+	Sim		   *sim;
 	RaftCore   *core;
 	const RaftActions *actions; /* of the last step */
 	RaftStatus	status;
@@ -33,11 +33,11 @@ typedef struct Solo
 extern RaftIndex solo_batch_end(void *arg, RaftIndex first, RaftIndex last, uint32_t max_bytes,
 								uint32_t *bytes);
 extern void solo_step(Solo *solo, RaftEvent event);
-extern Solo solo_boot_from(Lab *lab, const RaftBoot *boot);
-extern Solo solo_boot(Lab *lab, uint32_t n, RaftTerm term, RaftNodeId vote,
+extern Solo solo_boot_from(Sim *sim, const RaftBoot *boot);
+extern Solo solo_boot(Sim *sim, uint32_t n, RaftTerm term, RaftNodeId vote,
 					  const RaftTerm *terms, uint32_t n_terms);
 /* Starts a node with two voters, whose log contains only the entries 5 and 6, of term 2. */
-extern Solo solo_boot_compacted(Lab *lab);
+extern Solo solo_boot_compacted(Sim *sim);
 extern void solo_receive(Solo *solo, RaftMessage message);
 extern void solo_tick(Solo *solo);
 extern void solo_durable(Solo *solo);

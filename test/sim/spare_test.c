@@ -20,7 +20,7 @@ entries_to(const Solo *solo, RaftNodeId to)
 
 /* Node 1 leads in term 2.  Node 2 has confirmed entry 2 before node 3; then entries 3 and 4 are proposed. */
 static Solo
-begin(Lab *lab, uint8_t flags_of_2)
+begin(Sim *sim, uint8_t flags_of_2)
 {
 	RaftConfig	config = {
 		.index = 1, .identified = true, .n_members = 3,
@@ -30,7 +30,7 @@ begin(Lab *lab, uint8_t flags_of_2)
 		.batch_delay = BATCH_DELAY, .commit_notice = BATCH_DELAY / 4, .heartbeat_interval = 100 * MS,
 		.election_timeout = SOLO_TIMEOUT, .max_batch_bytes = 4096, .max_inflight = 8, .max_inflight_bytes = 65536
 	};
-	Solo		solo = solo_boot_from(lab, &(RaftBoot) {
+	Solo		solo = solo_boot_from(sim, &(RaftBoot) {
 		.term = 1, .first = 1, .last = 1, .commit = 1, .applied = 1,
 		.runs = &(RaftRun) {.first = 1, .term = 1}, .n_runs = 1, .configs = &config, .n_configs = 1
 	});
@@ -41,9 +41,9 @@ begin(Lab *lab, uint8_t flags_of_2)
 	solo_receive(&solo, solo_ack(2, 2, 2));
 	solo_receive(&solo, solo_ack(3, 2, 2));
 	solo_propose(&solo, 1);
-	lab_check(lab, entries_to(&solo, 3) == 1, "the first entry after a pause is held back");
+	sim_check(sim, entries_to(&solo, 3) == 1, "the first entry after a pause is held back");
 	solo_propose(&solo, 1);
-	lab_check(lab, entries_to(&solo, 2) == 1, "the fast peer has to wait");
+	sim_check(sim, entries_to(&solo, 2) == 1, "the fast peer has to wait");
 	return solo;
 }
 
@@ -59,31 +59,31 @@ tick_until_sent(Solo *solo)
 }
 
 static void
-slow_peer_gets_batches(Lab *lab)
+slow_peer_gets_batches(Sim *sim)
 {
-	Solo		solo = begin(lab, 0);
+	Solo		solo = begin(sim, 0);
 
 	solo_propose(&solo, 1);
 	solo_durable(&solo);
 	solo_receive(&solo, solo_ack(2, 2, 5));
-	lab_check(lab, solo.status.commit == 5, "the commit waits for the spared peer");
-	lab_check(lab, tick_until_sent(&solo) == BATCH_DELAY && entries_to(&solo, 3) == 2, "not one batch after the delay");
+	sim_check(sim, solo.status.commit == 5, "the commit waits for the spared peer");
+	sim_check(sim, tick_until_sent(&solo) == BATCH_DELAY && entries_to(&solo, 3) == 2, "not one batch after the delay");
 }
 
 static void
-stalled_peer_delays_once(Lab *lab)
+stalled_peer_delays_once(Sim *sim)
 {
-	Solo		solo = begin(lab, 0);
+	Solo		solo = begin(sim, 0);
 
 	solo_durable(&solo);
 	(void) tick_until_sent(&solo);
 	solo_receive(&solo, solo_ack(3, 2, 4));
 	solo_propose(&solo, 1);
-	lab_check(lab, solo.status.commit == 4 && entries_to(&solo, 3) == 1, "the peer that has made the commit is still spared");
+	sim_check(sim, solo.status.commit == 4 && entries_to(&solo, 3) == 1, "the peer that has made the commit is still spared");
 }
 
 static void
-needed_peer_is_not_spared(Lab *lab)
+needed_peer_is_not_spared(Sim *sim)
 {
 	RaftEntry	command = {.kind = RAFT_ENTRY_COMMAND, .origin = {.node = 3, .serial = 1}};
 	const RaftEvent events[] = {
@@ -99,7 +99,7 @@ needed_peer_is_not_spared(Lab *lab)
 
 	for (size_t i = 0; i < n_events + sizeof(of_clients) / sizeof(of_clients[0]); i++)
 	{
-		Solo		solo = begin(lab, 0);
+		Solo		solo = begin(sim, 0);
 		RaftTime	before = solo.now;
 
 		if (i < n_events)
@@ -108,32 +108,32 @@ needed_peer_is_not_spared(Lab *lab)
 			solo_receive(&solo, of_clients[i - n_events]);
 		if (entries_to(&solo, 3) == 0)
 			solo_tick(&solo);
-		lab_check(lab, entries_to(&solo, 3) > 0 && solo.now == before, "case %zu: entries are still held back", i);
+		sim_check(sim, entries_to(&solo, 3) > 0 && solo.now == before, "case %zu: entries are still held back", i);
 	}
 }
 
 static void
-spared_peer_keeps_its_priority(Lab *lab)
+spared_peer_keeps_its_priority(Sim *sim)
 {
-	Solo		solo = begin(lab, 0);
+	Solo		solo = begin(sim, 0);
 	RaftMessage answer = solo_ack(3, 2, 2);
 
 	answer.accepted.priority = 1;
 	solo_receive(&solo, answer);
 	solo_step(&solo, (RaftEvent) {.type = RAFT_EVENT_TRANSFER});
-	lab_check(lab, solo_action(&solo, RAFT_ACTION_TRANSFER)->u.transfer.to == 3, "it loses because of what we hold back");
+	sim_check(sim, solo_action(&solo, RAFT_ACTION_TRANSFER)->u.transfer.to == 3, "it loses because of what we hold back");
 }
 
 /* The other node with data could not take over at once. */
 static void
-witness_spares_nobody(Lab *lab)
+witness_spares_nobody(Sim *sim)
 {
-	Solo		solo = begin(lab, RAFT_MEMBER_WITNESS);
+	Solo		solo = begin(sim, RAFT_MEMBER_WITNESS);
 
-	lab_check(lab, entries_to(&solo, 3) == 1, "only the witness gets the entry");
+	sim_check(sim, entries_to(&solo, 3) == 1, "only the witness gets the entry");
 }
 
-const LabTest spare_tests[] = {
+const SimTest spare_tests[] = {
 	{"slow_peer_gets_batches", "unit", 0, 1, slow_peer_gets_batches},
 	{"stalled_peer_delays_once", "unit", 0, 1, stalled_peer_delays_once},
 	{"needed_peer_is_not_spared", "unit", 0, 1, needed_peer_is_not_spared},

@@ -52,7 +52,7 @@ static const char style[] =
 typedef struct View
 {
 	FILE	   *out;
-	const Lab  *lab;
+	const Sim  *sim;
 	RaftTime	from;
 	RaftTime	to;
 	double		lanes_top;
@@ -353,15 +353,15 @@ draw_head(const View *view, double x, double y, double dx, double dy, int colour
 
 /* Returns true if its frame was still in transit when the run ended. */
 static bool
-is_under_way(const Lab *lab, const SvgArrow *arrow)
+is_under_way(const Sim *sim, const SvgArrow *arrow)
 {
 	RaftMessage message;
 	uint8_t		group[RAFT_GROUP_ID_BYTES];
 	static RaftEntry entries[RAFT_MAX_MESSAGE_ENTRIES];
 
-	for (size_t i = 0; i < lab->sched.n; i++)
+	for (size_t i = 0; i < sim->sched.n; i++)
 	{
-		const SimEvent *event = &lab->sched.heap[i];
+		const SimEvent *event = &sim->sched.heap[i];
 
 		if (event->type == SIM_MESSAGE && event->node == arrow->to && event->peer == arrow->from &&
 			raft_frame_decode(event->frame, (size_t) event->value, group, &message, entries,
@@ -399,7 +399,7 @@ draw_arrow(const View *view, const SvgArrow *arrow)
 			request ? "" : " r", arrow->ends > 0 ? "" : " l", x1, y1, x2, y2);
 	if (arrow->ends > 0)
 		draw_head(view, x2, y2, x2 - x1, y2 - y1, colour, arrow->refused);
-	else if (arrow->lost || !is_under_way(view->lab, arrow))
+	else if (arrow->lost || !is_under_way(view->sim, arrow))
 		fprintf(view->out, "<path class=\"x\" d=\"M%.1f %.1fl6 6m0-6l-6 6\"/>", x2 - 3, y2 - 3);
 	fputs("</g>\n", view->out);
 }
@@ -544,7 +544,7 @@ draw_legend(const View *view, double y)
 static void
 draw_failure(const View *view, double bottom)
 {
-	const LabFailure *failure = &view->lab->failure;
+	const SimFailure *failure = &view->sim->failure;
 
 	if (failure->what[0] == '\0' || !is_visible(view, failure->at))
 		return;
@@ -555,14 +555,14 @@ draw_failure(const View *view, double bottom)
 
 /* Chooses the part of the run to draw if none was requested. */
 static void
-choose_stretch(const Lab *lab, RaftTime *from, RaftTime *to)
+choose_stretch(const Sim *sim, RaftTime *from, RaftTime *to)
 {
 	RaftTime	length = 1500 * MS;
 
 	if (*to == 0)
-		*to = lab->failure.what[0] != '\0' && *from == 0 ? lab->now : *from + length;
-	if (*to > lab->now)
-		*to = lab->now;
+		*to = sim->failure.what[0] != '\0' && *from == 0 ? sim->now : *from + length;
+	if (*to > sim->now)
+		*to = sim->now;
 	if (*from == 0 && *to > length)
 		*from = *to - length;
 	if (*to <= *from)
@@ -570,18 +570,18 @@ choose_stretch(const Lab *lab, RaftTime *from, RaftTime *to)
 }
 
 bool
-svg_write(const Lab *lab, const char *path, const char *title, RaftTime from, RaftTime to)
+svg_write(const Sim *sim, const char *path, const char *title, RaftTime from, RaftTime to)
 {
-	View		view = {.out = fopen(path, "w"), .lab = lab};
+	View		view = {.out = fopen(path, "w"), .sim = sim};
 	double		bottom;
 
 	if (view.out == NULL)
 		return false;
-	choose_stretch(lab, &from, &to);
+	choose_stretch(sim, &from, &to);
 	view.from = from;
 	view.to = to;
 	view.lanes_top = TITLE + NOTE_ROW * place_notes(&view);
-	bottom = view.lanes_top + LANE * lab->n - 20;
+	bottom = view.lanes_top + LANE * sim->n - 20;
 	fprintf(view.out, "<svg xmlns=\"http://www.w3.org/2000/svg\" width=\"%d\" height=\"%.0f\" "
 			"viewBox=\"0 0 %d %.0f\">\n<style>%s</style>\n"
 			"<defs><pattern id=\"hatch\" width=\"6\" height=\"6\" patternUnits=\"userSpaceOnUse\" "
@@ -593,7 +593,7 @@ svg_write(const Lab *lab, const char *path, const char *title, RaftTime from, Ra
 	draw_notes(&view, bottom);
 	for (size_t i = 0; i < svg_n_arrows; i++)
 		draw_arrow(&view, &svg_arrows[i]);
-	for (RaftNodeId node = 1; node <= lab->n; node++)
+	for (RaftNodeId node = 1; node <= sim->n; node++)
 	{
 		char		name[8];
 

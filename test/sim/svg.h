@@ -3,7 +3,7 @@
  * svg.h
  *	  Draws a run as a space-time diagram.
  *
- * While lab->drawing is set, the timeline (trace.c) reports here what happens.  svg_write() draws a
+ * While sim->drawing is set, the timeline (trace.c) reports here what happens.  svg_write() draws a
  * part of it.
  *
  *-------------------------------------------------------------------------
@@ -11,7 +11,7 @@
 #ifndef RAFT_TEST_SIM_SVG_H
 #define RAFT_TEST_SIM_SVG_H
 
-#include "lab.h"
+#include "sim.h"
 
 /* The state of a server, until it changes. */
 typedef struct SvgState
@@ -58,19 +58,19 @@ typedef struct SvgNote
 } SvgNote;
 
 /* --- svg_record.c --- */
-extern SvgLane svg_lanes[LAB_MAX_NODES + 1];
+extern SvgLane svg_lanes[SIM_MAX_NODES + 1];
 extern SvgArrow *svg_arrows;
 extern size_t svg_n_arrows;
 extern SvgNote *svg_notes;
 extern size_t svg_n_notes;
 
 extern void svg_reset(void);
-extern void svg_line(Lab *lab, const char *line);
-extern void svg_message(Lab *lab, const char *verb, const RaftMessage *message);
+extern void svg_line(Sim *sim, const char *line);
+extern void svg_message(Sim *sim, const char *verb, const RaftMessage *message);
 
 /* --- svg.c --- */
 
 /* Times in virtual microseconds.  0, 0 = the end of a failed run, or the start of one that passed. */
-extern bool svg_write(const Lab *lab, const char *path, const char *title, RaftTime from, RaftTime to);
+extern bool svg_write(const Sim *sim, const char *path, const char *title, RaftTime from, RaftTime to);
 
 #endif							/* RAFT_TEST_SIM_SVG_H */

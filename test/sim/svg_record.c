@@ -14,7 +14,7 @@
 
 #include "svg.h"
 
-SvgLane		svg_lanes[LAB_MAX_NODES + 1];
+SvgLane		svg_lanes[SIM_MAX_NODES + 1];
 SvgArrow   *svg_arrows;
 size_t		svg_n_arrows;
 SvgNote    *svg_notes;
@@ -46,22 +46,22 @@ svg_reset(void)
 }
 
 static bool
-is_alone(const Lab *lab, RaftNodeId node)
+is_alone(const Sim *sim, RaftNodeId node)
 {
-	for (RaftNodeId i = 1; i <= lab->n; i++)
-		if (i != node && (lab->network.enabled[node][i] || lab->network.enabled[i][node]))
+	for (RaftNodeId i = 1; i <= sim->n; i++)
+		if (i != node && (sim->network.enabled[node][i] || sim->network.enabled[i][node]))
 			return false;
-	return lab->n > 1;
+	return sim->n > 1;
 }
 
 /* Stores the state of a server if it has changed. */
 static void
-look_at(Lab *lab, const Node *node)
+look_at(Sim *sim, const Node *node)
 {
 	SvgLane	   *lane = &svg_lanes[node->id];
 	SvgState	state = {
-		.at = lab->now, .up = node->up, .alone = is_alone(lab, node->id),
-		.paused = node->paused_until > lab->now,
+		.at = sim->now, .up = node->up, .alone = is_alone(sim, node->id),
+		.paused = node->paused_until > sim->now,
 		.writing = node->up && node->status.written > node->status.synced,
 		.role = node->status.role, .term = node->status.term, .commit = node->status.commit,
 		.boot = node->boot
@@ -85,13 +85,13 @@ look_at(Lab *lab, const Node *node)
  * what the test does or says are drawn, too.
  */
 void
-svg_line(Lab *lab, const char *line)
+svg_line(Sim *sim, const char *line)
 {
-	SvgNote		note = {.at = lab->now};
+	SvgNote		note = {.at = sim->now};
 	const char *placed = strstr(line, ": placed at ");
 
-	for (RaftNodeId i = 1; i <= lab->n; i++)
-		look_at(lab, &lab->nodes[i]);
+	for (RaftNodeId i = 1; i <= sim->n; i++)
+		look_at(sim, &sim->nodes[i]);
 	if (strncmp(line, "client ", 7) == 0 && placed != NULL)
 		note.node = (RaftNodeId) (placed[-1] - '0');	/* "at n2: placed at 7" */
 	else if (strncmp(line, "test: ", 6) != 0 || strstr(line, " leads term ") != NULL)
@@ -135,10 +135,10 @@ is_refusal(const RaftMessage *message)
  * one that was sent.  If that has already arrived, this is a copy of it.
  */
 void
-svg_message(Lab *lab, const char *verb, const RaftMessage *message)
+svg_message(Sim *sim, const char *verb, const RaftMessage *message)
 {
 	SvgArrow	arrow = {
-		.sent = lab->now, .from = message->from, .to = message->to, .refused = is_refusal(message),
+		.sent = sim->now, .from = message->from, .to = message->to, .refused = is_refusal(message),
 		.type = (uint8_t) message->type, .n_entries = message->n_entries, .term = message->term,
 		.round = message->round, .lost = strcmp(verb, "send") != 0
 	};
@@ -154,12 +154,12 @@ svg_message(Lab *lab, const char *verb, const RaftMessage *message)
 			return;				/* it was damaged in transit, and is still valid */
 		if (svg_arrows[i - 1].ends == 0 && !svg_arrows[i - 1].lost)
 		{
-			svg_arrows[i - 1].ends = lab->now;
+			svg_arrows[i - 1].ends = sim->now;
 			return;
 		}
 		arrow.lost = false;
 		arrow.sent = svg_arrows[i - 1].sent;
-		arrow.ends = lab->now;
+		arrow.ends = sim->now;
 	}
 	if (message->type == RAFT_MSG_ACCEPTED)
 		arrow.n_entries = entries_asked_for(message);

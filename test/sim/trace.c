@@ -12,24 +12,24 @@
 #include "svg.h"
 
 void
-trace_line(Lab *lab, const char *format,...)
+trace_line(Sim *sim, const char *format,...)
 {
 	char		line[512];
 	int			n;
 	va_list		args;
 
-	n = snprintf(line, sizeof(line), "%10.3f  ", (double) lab->now / 1000.0);
+	n = snprintf(line, sizeof(line), "%10.3f  ", (double) sim->now / 1000.0);
 	va_start(args, format);
 	vsnprintf(line + n, sizeof(line) - (size_t) n, format, args);
 	va_end(args);
-	lab->trace_hash = lab_hash(lab->trace_hash, line, strlen(line));
-	lab->trace_lines++;
-	if (lab->trace_print)
+	sim->trace_hash = sim_hash(sim->trace_hash, line, strlen(line));
+	sim->trace_lines++;
+	if (sim->trace_print)
 		puts(line);
-	if (lab->drawing)
-		svg_line(lab, line + n);
-	if (lab->trace_to != NULL)
-		lab->trace_to(lab, line + n);
+	if (sim->drawing)
+		svg_line(sim, line + n);
+	if (sim->trace_to != NULL)
+		sim->trace_to(sim, line + n);
 }
 
 /* Describes the body of a message. */
@@ -84,14 +84,14 @@ trace_body(char *out, size_t size, const RaftMessage *m)
  * boot count of the node that asked, and its number since then.
  */
 void
-trace_message(Lab *lab, const char *verb, const RaftMessage *m)
+trace_message(Sim *sim, const char *verb, const RaftMessage *m)
 {
 	char		rest[TRACE_BODY];
 
-	if (lab->drawing)
-		svg_message(lab, verb, m);
+	if (sim->drawing)
+		svg_message(sim, verb, m);
 	trace_body(rest, sizeof(rest), m);
-	trace_line(lab, "n%u -> n%u  %-7s  %s  term %llu  round %llu.%llu  %s", m->from, m->to, verb,
+	trace_line(sim, "n%u -> n%u  %-7s  %s  term %llu  round %llu.%llu  %s", m->from, m->to, verb,
 			   raft_message_name(m->type), (unsigned long long) m->term,
 			   (unsigned long long) (m->round >> 32), (unsigned long long) (m->round & UINT32_MAX),
 			   rest);
@@ -99,7 +99,7 @@ trace_message(Lab *lab, const char *verb, const RaftMessage *m)
 
 /* Writes a line for a write: what it changes in the log. */
 void
-trace_write(Lab *lab, const Node *node, const RaftWrite *w)
+trace_write(Sim *sim, const Node *node, const RaftWrite *w)
 {
 	char		begins[60] = "";
 	char		truncates[40] = "";
@@ -113,6 +113,6 @@ trace_write(Lab *lab, const Node *node, const RaftWrite *w)
 	if (w->n_entries != 0)
 		snprintf(appends, sizeof(appends), ", appends %llu..%llu", (unsigned long long) w->first,
 				 (unsigned long long) (w->first + w->n_entries - 1));
-	trace_line(lab, "n%u  write op %llu: term %llu, vote %u%s%s%s", node->id,
+	trace_line(sim, "n%u  write op %llu: term %llu, vote %u%s%s%s", node->id,
 			   (unsigned long long) w->op, (unsigned long long) w->term, w->vote, begins, truncates, appends);
 }

@@ -10,7 +10,7 @@
  */
 #include <stdlib.h>
 
-#include "lab.h"
+#include "sim.h"
 
 #define COMMANDS	1000
 #define STEP		(500 * US)
@@ -26,83 +26,83 @@ compare_times(const void *a, const void *b)
 
 /* Proposes commands with pauses in between, and measures the time until the leader has committed each. */
 static void
-measure(Lab *lab, RaftTime shortest, RaftTime longest, RaftTime times[COMMANDS])
+measure(Sim *sim, RaftTime shortest, RaftTime longest, RaftTime times[COMMANDS])
 {
 	RaftIndex	index[COMMANDS];
 	RaftTime	offered[COMMANDS];
-	RaftNodeId	leader = cluster_one_leader(lab);
-	RaftTerm	term = cluster_term(lab, leader);
-	RaftTime	next = lab->now;
+	RaftNodeId	leader = cluster_one_leader(sim);
+	RaftTerm	term = cluster_term(sim, leader);
+	RaftTime	next = sim->now;
 	uint32_t	placed = 0;
 	uint32_t	done = 0;
 
 	while (done < COMMANDS)
 	{
-		const Node *node = &lab->nodes[leader];
+		const Node *node = &sim->nodes[leader];
 
-		lab_check(lab, node->status.role == RAFT_LEADER && node->status.term == term, "the leader has changed");
-		if (placed < COMMANDS && lab->now >= next)
+		sim_check(sim, node->status.role == RAFT_LEADER && node->status.term == term, "the leader has changed");
+		if (placed < COMMANDS && sim->now >= next)
 		{
-			Started		started = cluster_start(lab, leader, cluster_number(placed));
+			Started		started = cluster_start(sim, leader, cluster_number(placed));
 
-			lab_check(lab, started.leader, "the leader did not take a command");
+			sim_check(sim, started.leader, "the leader did not take a command");
 			index[placed] = started.index;
-			offered[placed++] = lab->now;
-			next = lab->now + rng_between(&lab->rng_test, shortest, longest);
+			offered[placed++] = sim->now;
+			next = sim->now + rng_between(&sim->rng_test, shortest, longest);
 		}
-		cluster_sleep(lab, STEP);
+		cluster_sleep(sim, STEP);
 		for (; done < placed && node->status.commit >= index[done]; done++)
-			times[done] = lab->now - offered[done];
+			times[done] = sim->now - offered[done];
 	}
 	qsort(times, COMMANDS, sizeof(RaftTime), compare_times);
 }
 
 static void
-check_times(Lab *lab, RaftTime shortest, RaftTime longest, RaftTime half, RaftTime most)
+check_times(Sim *sim, RaftTime shortest, RaftTime longest, RaftTime half, RaftTime most)
 {
 	RaftTime   *times = run_alloc(COMMANDS * sizeof(RaftTime));
 
-	lab->settings.keep_for_all = true;	/* a peer that has missed a message must not need a snapshot */
-	measure(lab, shortest, longest, times);
-	lab_trace(lab, "test: half of the commits take up to %.1f ms, 99 of 100 up to %.1f ms, %llu messages",
+	sim->settings.keep_for_all = true;	/* a peer that has missed a message must not need a snapshot */
+	measure(sim, shortest, longest, times);
+	sim_trace(sim, "test: half of the commits take up to %.1f ms, 99 of 100 up to %.1f ms, %llu messages",
 			  (double) times[COMMANDS / 2] / 1000.0, (double) times[COMMANDS * 99 / 100] / 1000.0,
-			  (unsigned long long) lab->network.messages);
-	lab_check(lab, times[COMMANDS / 2] <= half && times[COMMANDS * 99 / 100] <= most,
+			  (unsigned long long) sim->network.messages);
+	sim_check(sim, times[COMMANDS / 2] <= half && times[COMMANDS * 99 / 100] <= most,
 			  "half of the commits take up to %.1f ms, 99 of 100 up to %.1f ms",
 			  (double) times[COMMANDS / 2] / 1000.0, (double) times[COMMANDS * 99 / 100] / 1000.0);
 }
 
 /* Nothing is lost, but any message may overtake others by up to 5 ms. */
 static void
-unordered_commits(Lab *lab)
+unordered_commits(Sim *sim)
 {
-	cluster_prepare(lab, 3);
-	lab->network.unordered = true;
-	cluster_boot(lab);
-	check_times(lab, 1 * MS, 7 * MS, 8 * MS, 15 * MS);
+	cluster_prepare(sim, 3);
+	sim->network.unordered = true;
+	cluster_boot(sim);
+	check_times(sim, 1 * MS, 7 * MS, 8 * MS, 15 * MS);
 }
 
 /* The ladder's unreliable network: requests take up to 26 ms, and one message in ten is lost. */
 static void
-unreliable_commits(Lab *lab)
+unreliable_commits(Sim *sim)
 {
-	cluster_prepare(lab, 3);
-	lab->network.unreliable = true;
-	cluster_boot(lab);
-	check_times(lab, 1 * MS, 7 * MS, 20 * MS, 60 * MS);
+	cluster_prepare(sim, 3);
+	sim->network.unreliable = true;
+	cluster_boot(sim);
+	check_times(sim, 1 * MS, 7 * MS, 20 * MS, 60 * MS);
 }
 
 /* The same with single commands: no later message reveals that one was lost. */
 static void
-unreliable_lone_commits(Lab *lab)
+unreliable_lone_commits(Sim *sim)
 {
-	cluster_prepare(lab, 3);
-	lab->network.unreliable = true;
-	cluster_boot(lab);
-	check_times(lab, 20 * MS, 150 * MS, 15 * MS, 90 * MS);
+	cluster_prepare(sim, 3);
+	sim->network.unreliable = true;
+	cluster_boot(sim);
+	check_times(sim, 20 * MS, 150 * MS, 15 * MS, 90 * MS);
 }
 
-const LabTest unordered_tests[] = {
+const SimTest unordered_tests[] = {
 	{"unordered_commits", "lesson", 0, 50, unordered_commits},
 	{"unreliable_commits", "lesson", 0, 50, unreliable_commits},
 	{"unreliable_lone_commits", "lesson", 0, 50, unreliable_lone_commits},

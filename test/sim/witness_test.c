@@ -14,7 +14,7 @@
 
 /* Node 1 is a witness, nodes 2 and 3 have data; entries 1 to 3 of term 1, the first one committed. */
 static Solo
-begin(Lab *lab)
+begin(Sim *sim)
 {
 	RaftRun		run = {.first = 1, .term = 1};
 	RaftConfig	config = {
@@ -26,7 +26,7 @@ begin(Lab *lab)
 		.runs = &run, .n_runs = 1, .configs = &config, .n_configs = 1
 	};
 
-	return solo_boot_from(lab, &boot);
+	return solo_boot_from(sim, &boot);
 }
 
 /* A member with this number of entries asks for a pre-vote.  Returns the answer. */
@@ -55,26 +55,26 @@ campaigns(Solo *solo)
 
 /* A witness campaigns only if it has refused a member that lacks its entries. */
 static void
-witness_campaigns_when_needed(Lab *lab)
+witness_campaigns_when_needed(Sim *sim)
 {
-	Solo		solo = begin(lab);
+	Solo		solo = begin(sim);
 	RaftTime	asked;
 
-	lab_check(lab, !campaigns(&solo), "a witness campaigns by itself");
-	lab_check(lab, ask(&solo, 2, 3), "a log that is as new gets no vote");
-	lab_check(lab, !campaigns(&solo), "it campaigns against one that can win");
+	sim_check(sim, !campaigns(&solo), "a witness campaigns by itself");
+	sim_check(sim, ask(&solo, 2, 3), "a log that is as new gets no vote");
+	sim_check(sim, !campaigns(&solo), "it campaigns against one that can win");
 
 	asked = solo.now;
-	lab_check(lab, !ask(&solo, 2, 2), "a log that lacks an entry gets the vote");
+	sim_check(sim, !ask(&solo, 2, 2), "a log that lacks an entry gets the vote");
 	solo.now += 50 * MS;
-	lab_check(lab, !ask(&solo, 3, 2), "another log that lacks an entry gets the vote");
-	lab_check(lab, campaigns(&solo) && solo.now <= asked + 100 * MS, "nobody brings the entry that the others lack");
+	sim_check(sim, !ask(&solo, 3, 2), "another log that lacks an entry gets the vote");
+	sim_check(sim, campaigns(&solo) && solo.now <= asked + 100 * MS, "nobody brings the entry that the others lack");
 
 	solo_receive(&solo, solo_append(1, 3, 1, 1, NULL, 0));
-	lab_check(lab, !campaigns(&solo), "it campaigns again after it heard a leader");
+	sim_check(sim, !campaigns(&solo), "it campaigns again after it heard a leader");
 	solo_receive(&solo, solo_append(1, 3, 1, 1, NULL, 0));
-	lab_check(lab, !ask(&solo, 3, 2), "it votes though it hears its leader");
-	lab_check(lab, !campaigns(&solo), "it campaigns for one that only does not hear the leader");
+	sim_check(sim, !ask(&solo, 3, 2), "it votes though it hears its leader");
+	sim_check(sim, !campaigns(&solo), "it campaigns for one that only does not hear the leader");
 }
 
 /*
@@ -82,69 +82,69 @@ witness_campaigns_when_needed(Lab *lab)
  * vote now.  Then nobody asks it.
  */
 static void
-witness_campaigns_if_nobody_asks(Lab *lab)
+witness_campaigns_if_nobody_asks(Sim *sim)
 {
-	Solo		solo = begin(lab);
+	Solo		solo = begin(sim);
 	bool		campaigned = false;
 
 	for (int i = 0; i < 4 && !campaigned; i++)
 		campaigned = campaigns(&solo);
-	lab_check(lab, campaigned, "everybody waits for a candidate");
+	sim_check(sim, campaigned, "everybody waits for a candidate");
 	solo_receive(&solo, solo_append(1, 3, 1, 1, NULL, 0));
-	lab_check(lab, !campaigns(&solo), "it does not wait, although it has just heard a leader");
+	sim_check(sim, !campaigns(&solo), "it does not wait, although it has just heard a leader");
 }
 
 /* It takes no proposals, and hands over to the first data node that has all entries. */
 static void
-witness_hands_over(Lab *lab)
+witness_hands_over(Sim *sim)
 {
-	Solo		solo = begin(lab);
+	Solo		solo = begin(sim);
 
 	(void) ask(&solo, 2, 2);
 	solo_become_leader(&solo, 1, 3);
 	solo_durable(&solo);
 	solo_propose(&solo, 1);
-	lab_check(lab, solo_action(&solo, RAFT_ACTION_REFUSED)->u.refused.reason == RAFT_REFUSED_TRANSFER &&
+	sim_check(sim, solo_action(&solo, RAFT_ACTION_REFUSED)->u.refused.reason == RAFT_REFUSED_TRANSFER &&
 			  !solo.status.may_configure, "a witness takes proposals");
 	solo_receive(&solo, solo_ack(4, 2, 4));
 	solo_receive(&solo, solo_ack(2, 2, 3));
-	lab_check(lab, solo_sent(&solo, RAFT_MSG_TRANSFER, 0) == NULL, "it hands over to one that cannot lead");
+	sim_check(sim, solo_sent(&solo, RAFT_MSG_TRANSFER, 0) == NULL, "it hands over to one that cannot lead");
 	solo_receive(&solo, solo_ack(2, 2, 4));
-	lab_check(lab, solo_sent(&solo, RAFT_MSG_TRANSFER, 2) != NULL, "it does not hand over");
+	sim_check(sim, solo_sent(&solo, RAFT_MSG_TRANSFER, 2) != NULL, "it does not hand over");
 }
 
 /* A witness drops entries that a leader has dropped, and those that every member has. */
 static void
-witness_keeps_entries(Lab *lab)
+witness_keeps_entries(Sim *sim)
 {
-	Solo		solo = begin(lab);
+	Solo		solo = begin(sim);
 	RaftMessage append = solo_append(1, 3, 1, 3, NULL, 0);
 
 	solo_receive(&solo, append);
-	lab_check(lab, solo.status.commit == 3 && solo.status.applied == 1, "it drops what was only committed");
+	sim_check(sim, solo.status.commit == 3 && solo.status.applied == 1, "it drops what was only committed");
 	append.append.floor = 2;
 	solo_receive(&solo, append);
-	lab_check(lab, solo.status.applied == 2, "it keeps what everybody has");
+	sim_check(sim, solo.status.applied == 2, "it keeps what everybody has");
 	append.append.first = 4;
 	solo_receive(&solo, append);
-	lab_check(lab, solo.status.applied == 3, "it keeps what its leader has dropped");
+	sim_check(sim, solo.status.applied == 3, "it keeps what its leader has dropped");
 }
 
 /* ------------------------------------------------------------ a group */
 
 static void
-begin_group(Lab *lab, uint32_t n, uint32_t witnesses)
+begin_group(Sim *sim, uint32_t n, uint32_t witnesses)
 {
-	cluster_prepare(lab, n);
-	lab->settings.witnesses = witnesses;
-	lab->settings.keep_for_all = true;
-	cluster_boot(lab);
+	cluster_prepare(sim, n);
+	sim->settings.witnesses = witnesses;
+	sim->settings.keep_for_all = true;
+	cluster_boot(sim);
 }
 
 static uint64_t
-one(Lab *lab, uint32_t n)
+one(Sim *sim, uint32_t n)
 {
-	return cluster_one(lab, cluster_number(rng_next(&lab->rng_test)), n, true);
+	return cluster_one(sim, cluster_number(rng_next(&sim->rng_test)), n, true);
 }
 
 /*
@@ -152,79 +152,79 @@ one(Lab *lab, uint32_t n)
  * was disconnected, becomes leader and has that entry.
  */
 static void
-witness_brings_last_entries(Lab *lab)
+witness_brings_last_entries(Sim *sim)
 {
-	begin_group(lab, 3, UINT32_C(1) << 3);
-	one(lab, 2);
+	begin_group(sim, 3, UINT32_C(1) << 3);
+	one(sim, 2);
 	for (int i = 0; i < 10; i++)
 	{
-		RaftNodeId	leader = cluster_one_leader(lab);
+		RaftNodeId	leader = cluster_one_leader(sim);
 		RaftNodeId	other = 3 - leader;
 		uint64_t	last = 0;
 
-		cluster_disconnect(lab, other);
-		for (uint64_t k = rng_between(&lab->rng_test, 1, 20); k > 0; k--)
-			last = one(lab, 1);
-		cluster_crash(lab, leader);
-		cluster_connect(lab, other);
-		lab_check(lab, one(lab, 1) > last && lab->nodes[other].machine.commands > last,
+		cluster_disconnect(sim, other);
+		for (uint64_t k = rng_between(&sim->rng_test, 1, 20); k > 0; k--)
+			last = one(sim, 1);
+		cluster_crash(sim, leader);
+		cluster_connect(sim, other);
+		sim_check(sim, one(sim, 1) > last && sim->nodes[other].machine.commands > last,
 				  "node %u leads without command %llu", other, ULL(last));
-		lab_check(lab, cluster_one_leader(lab) == other, "a witness leads on");
-		cluster_restart(lab, leader);
-		one(lab, 2);
+		sim_check(sim, cluster_one_leader(sim) == other, "a witness leads on");
+		cluster_restart(sim, leader);
+		one(sim, 2);
 	}
 }
 
 /* Any one of the three is lost and returns, under load.  The other two commit commands meanwhile. */
 static void
-witness_survives_any_loss(Lab *lab)
+witness_survives_any_loss(Sim *sim)
 {
-	begin_group(lab, 3, UINT32_C(1) << rng_between(&lab->rng_test, 1, 3));
+	begin_group(sim, 3, UINT32_C(1) << rng_between(&sim->rng_test, 1, 3));
 	for (int i = 0; i < 20; i++)
 	{
-		RaftNodeId	victim = (RaftNodeId) rng_between(&lab->rng_test, 1, 3);
+		RaftNodeId	victim = (RaftNodeId) rng_between(&sim->rng_test, 1, 3);
 
 		for (int k = 0; k < 5; k++)
 			for (RaftNodeId id = 1; id <= 3; id++)
-				cluster_start(lab, id, cluster_number(rng_next(&lab->rng_test)));
-		cluster_sleep(lab, rng_below(&lab->rng_test, 10 * MS));
-		cluster_crash(lab, victim);
-		one(lab, lab->nodes[victim].witness ? 2 : 1);
-		cluster_restart(lab, victim);
-		one(lab, 2);
+				cluster_start(sim, id, cluster_number(rng_next(&sim->rng_test)));
+		cluster_sleep(sim, rng_below(&sim->rng_test, 10 * MS));
+		cluster_crash(sim, victim);
+		one(sim, sim->nodes[victim].witness ? 2 : 1);
+		cluster_restart(sim, victim);
+		one(sim, 2);
 	}
 }
 
 /* While it was absent, entries that it lacks were dropped.  It continues without a copy of the data. */
 static void
-witness_begins_anew(Lab *lab)
+witness_begins_anew(Sim *sim)
 {
 	RaftNodeId	witness = 3;
 
-	cluster_prepare(lab, 3);
-	lab->settings.witnesses = UINT32_C(1) << witness;
-	lab->settings.compact = lab->settings.compact_to_tip = true;
-	lab->settings.keep_for_all = false;
-	cluster_boot(lab);
+	cluster_prepare(sim, 3);
+	sim->settings.witnesses = UINT32_C(1) << witness;
+	sim->settings.compact = sim->settings.compact_to_tip = true;
+	sim->settings.keep_for_all = false;
+	cluster_boot(sim);
 	for (int i = 0; i < 10; i++)
 	{
-		RaftNodeId	victim = (RaftNodeId) rng_between(&lab->rng_test, 1, 2);
+		RaftNodeId	victim = (RaftNodeId) rng_between(&sim->rng_test, 1, 2);
 
-		cluster_crash(lab, witness);
+		cluster_crash(sim, witness);
 		for (int k = 0; k < 10; k++)
-			one(lab, 2);
-		cluster_restart(lab, witness);
-		one(lab, 2);
-		cluster_sleep(lab, T);
-		cluster_crash(lab, victim);
-		one(lab, 1);
-		cluster_restart(lab, victim);
-		one(lab, 2);
+			one(sim, 2);
+		cluster_restart(sim, witness);
+		one(sim, 2);
+		cluster_sleep(sim, T);
+		cluster_crash(sim, victim);
+		one(sim, 1);
+		cluster_restart(sim, victim);
+		one(sim, 2);
 	}
-	lab_check(lab, lab->history.installed > 0, "the witness could always go on");
+	sim_check(sim, sim->history.installed > 0, "the witness could always go on");
 }
 
-const LabTest witness_tests[] = {
+const SimTest witness_tests[] = {
 	{"witness_campaigns_when_needed", "unit", 0, 1, witness_campaigns_when_needed},
 	{"witness_campaigns_if_nobody_asks", "unit", 0, 1, witness_campaigns_if_nobody_asks},
 	{"witness_hands_over", "unit", 0, 1, witness_hands_over},

@@ -17,7 +17,7 @@
  * only if its entry will never take effect.  Whatever else goes wrong between 2 and 5, here or in PostgreSQL, is reported
  * as 08007.  The transaction is then rolled back here, and the applier executes the entry, if it is committed.
  *
- * The rules are in replication/order/order.h, and the simulator breaks them in test/sim/turn.
+ * The rules are in replication/order/order.h, and the simulator breaks them in test/sim/order.
  *
  *-------------------------------------------------------------------------
  */

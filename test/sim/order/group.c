@@ -18,7 +18,7 @@
 const Entry *
 server_entry(World *world, const Server *server, RaftIndex index)
 {
-	lab_check(world->lab, index >= server->first && index <= server->last,
+	sim_check(world->sim, index >= server->first && index <= server->last,
 			  "s%u needs entry %llu, which is not in its log", server->id, ULL(index));
 	return &server->log[index];
 }
@@ -72,7 +72,7 @@ depose(World *world, Server *server, RaftTerm term)
 {
 	if (term > server->term && server->leads)
 	{
-		lab_trace(world->lab, "s%u is deposed by term %llu", server->id, ULL(term));
+		sim_trace(world->sim, "s%u is deposed by term %llu", server->id, ULL(term));
 		server->leads = false;
 		raft_fence_depose(server->turns);
 	}
@@ -90,7 +90,7 @@ place(World *world, Server *server, uint32_t session, Transaction *transaction)
 	{
 		server_append(server, server->last + 1, (Entry) {server->term, transaction});
 		raft_pending_placed(server->turns, session, server->last);
-		lab_trace(world->lab, "s%u places transaction %llu at %llu", server->id, ULL(transaction->number), ULL(server->last));
+		sim_trace(world->sim, "s%u places transaction %llu at %llu", server->id, ULL(transaction->number), ULL(server->last));
 	}
 }
 
@@ -153,7 +153,7 @@ server_campaign(World *world, Server *server, uint32_t reachable)
 	server->leads = true;
 	server_append(server, server->last + 1, (Entry) {.term = term});
 	raft_fence_lead(server->turns, term, server->last);
-	lab_trace(world->lab, "s%u leads in term %llu, from entry %llu on", server->id, ULL(term), ULL(server->last));
+	sim_trace(world->sim, "s%u leads in term %llu, from entry %llu on", server->id, ULL(term), ULL(server->last));
 	return true;
 }
 
@@ -184,7 +184,7 @@ server_send(World *world, Server *leader, Server *peer, uint32_t max)
 	{
 		if (index <= peer->last)
 		{
-			lab_check(world->lab, index > peer->commit, "s%u truncates committed entries", peer->id);
+			sim_check(world->sim, index > peer->commit, "s%u truncates committed entries", peer->id);
 			database_write(&peer->database, (WalRecord) {.type = WAL_TRUNCATE, .index = index});
 			peer->last = index - 1;
 		}
@@ -282,7 +282,7 @@ server_copy(World *world, Server *server, const Server *source)
 		rows->value[key] = source->database.rows[key].value;
 	server_install(server, rows, source->database.sequence, applied, source->log[applied]);
 	server->installed = applied;
-	lab_trace(world->lab, "s%u gets a copy of s%u up to %llu", server->id, source->id, ULL(applied));
+	sim_trace(world->sim, "s%u gets a copy of s%u up to %llu", server->id, source->id, ULL(applied));
 	oracle_check_rows(world, server, applied);
 	return true;
 }
@@ -301,7 +301,7 @@ server_drop_entries(Server *server)
 void
 server_crash(World *world, Server *server, size_t kept)
 {
-	lab_trace(world->lab, "s%u crashes, and keeps %llu of %llu records, of which %llu were flushed", server->id,
+	sim_trace(world->sim, "s%u crashes, and keeps %llu of %llu records, of which %llu were flushed", server->id,
 			  ULL(kept), ULL(server->database.written), ULL(server->database.flushed));
 	for (uint32_t i = 0; i < world->n_sessions; i++)
 		server->sessions[i] = (Session) {.number = i};
@@ -319,11 +319,11 @@ server_start(World *world, Server *server)
 {
 	RaftIndex	visible = server->database.applied;
 
-	lab_check(world->lab, visible + 1 >= server->first, "s%u has dropped entries that it must apply again", server->id);
+	sim_check(world->sim, visible + 1 >= server->first, "s%u has dropped entries that it must apply again", server->id);
 	server->up = true;
 	server->commit = visible;
 	raft_commit_order_init(server->turns, world->n_sessions, visible);
-	lab_trace(world->lab, "s%u starts with entries up to %llu, of which %llu have taken effect", server->id,
+	sim_trace(world->sim, "s%u starts with entries up to %llu, of which %llu have taken effect", server->id,
 			  ULL(server->last), ULL(visible));
 	oracle_check_rows(world, server, visible);
 }

@@ -235,7 +235,7 @@ wait_for_turn(World *world, Server *server, Session *session)
 
 	if (raft_commit_order_next(server->turns) == (int) session->number)
 	{
-		lab_check(world->lab, session->transaction->committed > server->database.applied,
+		sim_check(world->sim, session->transaction->committed > server->database.applied,
 				  "s%u gives the turn to transaction %llu, which is not committed, or is in its snapshot",
 				  server->id, ULL(session->transaction->number));
 		session->step = SESSION_RECORDS;

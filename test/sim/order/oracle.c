@@ -22,20 +22,20 @@ execute(World *world, Rows *rows, RaftIndex index, const Transaction *transactio
 	{
 		const Change *change = &transaction->changes[i];
 
-		lab_check(world->lab, rows->value[change->key] == change->from,
+		sim_check(world->sim, rows->value[change->key] == change->from,
 				  "%s %llu, entry %llu, has changed row %u from %llu, but it was %llu", who, number, ULL(index),
 				  change->key, ULL(change->from), ULL(rows->value[change->key]));
 		rows->value[change->key] = change->to;
 	}
-	lab_check(world->lab, rows->value[DUTY_A] + rows->value[DUTY_B] > 0,
+	sim_check(world->sim, rows->value[DUTY_A] + rows->value[DUTY_B] > 0,
 			  "%s %llu, entry %llu, leaves nobody on duty", who, number, ULL(index));
-	lab_check(world->lab, rows->value[CHILD] == 0 || rows->value[PARENT] != 0,
+	sim_check(world->sim, rows->value[CHILD] == 0 || rows->value[PARENT] != 0,
 			  "%s %llu, entry %llu, leaves a child without its parent", who, number, ULL(index));
 	if (transaction->id != 0)
 	{
 		size_t		capacity = oracle->capacity;
 
-		lab_check(world->lab, transaction->id < capacity && oracle->ids[transaction->id] == 0,
+		sim_check(world->sim, transaction->id < capacity && oracle->ids[transaction->id] == 0,
 				  "%s %llu, entry %llu, stores the id %llu for a second time", who, number, ULL(index), ULL(transaction->id));
 		oracle->ids[transaction->id] = 1;
 	}
@@ -49,14 +49,14 @@ oracle_committed(World *world, const Server *server, RaftIndex index)
 	Entry	   *entry = &oracle->entries[index];
 	Transaction *transaction;
 
-	lab_check(world->lab, index < oracle->capacity, "the run is too long");
+	sim_check(world->sim, index < oracle->capacity, "the run is too long");
 	*entry = *server_entry(world, server, index);
 	oracle->rows[index] = oracle->rows[index - 1];
 	oracle->last = index;
 	if ((transaction = entry->transaction) == NULL)
 		return;
-	lab_check(world->lab, transaction->committed == 0, "transaction %llu is in the log twice", ULL(transaction->number));
-	lab_check(world->lab, transaction->told != TOLD_FAILED,
+	sim_check(world->sim, transaction->committed == 0, "transaction %llu is in the log twice", ULL(transaction->number));
+	sim_check(world->sim, transaction->told != TOLD_FAILED,
 			  "transaction %llu, entry %llu, is committed, but its client was told that it failed", ULL(transaction->number), ULL(index));
 	transaction->committed = index;
 	execute(world, &oracle->rows[index], index, transaction);
@@ -65,9 +65,9 @@ oracle_committed(World *world, const Server *server, RaftIndex index)
 void
 oracle_check_rows(World *world, const Server *server, RaftIndex index)
 {
-	lab_check(world->lab, index <= world->oracle.last, "s%u shows entry %llu, which is not committed", server->id, ULL(index));
+	sim_check(world->sim, index <= world->oracle.last, "s%u shows entry %llu, which is not committed", server->id, ULL(index));
 	for (Key key = 0; key < KEYS; key++)
-		lab_check(world->lab, server->database.rows[key].value == world->oracle.rows[index].value[key],
+		sim_check(world->sim, server->database.rows[key].value == world->oracle.rows[index].value[key],
 				  "s%u shows %llu in row %u after entry %llu, instead of %llu", server->id,
 				  ULL(server->database.rows[key].value), key, ULL(index), ULL(world->oracle.rows[index].value[key]));
 }
@@ -78,10 +78,10 @@ oracle_told(World *world, Transaction *transaction, Told told)
 	static const char *const outcomes[] = {"nothing", "committed", "failed", "unknown"};
 
 	transaction->told = told;
-	lab_trace(world->lab, "transaction %llu: %s", ULL(transaction->number), outcomes[told]);
-	lab_check(world->lab, told != TOLD_COMMITTED || transaction->committed != 0,
+	sim_trace(world->sim, "transaction %llu: %s", ULL(transaction->number), outcomes[told]);
+	sim_check(world->sim, told != TOLD_COMMITTED || transaction->committed != 0,
 			  "transaction %llu was reported before a quorum had it", ULL(transaction->number));
-	lab_check(world->lab, told != TOLD_FAILED || transaction->committed == 0,
+	sim_check(world->sim, told != TOLD_FAILED || transaction->committed == 0,
 			  "transaction %llu is committed, but its client is told that it failed", ULL(transaction->number));
 }
 
@@ -93,7 +93,7 @@ oracle_finish(World *world)
 	{
 		const Server *server = &world->servers[i];
 
-		lab_check(world->lab, server->turns->visible == world->oracle.last, "s%u stops at entry %llu of %llu", server->id,
+		sim_check(world->sim, server->turns->visible == world->oracle.last, "s%u stops at entry %llu of %llu", server->id,
 				  ULL(server->turns->visible), ULL(world->oracle.last));
 		oracle_check_rows(world, server, world->oracle.last);
 	}

@@ -37,14 +37,14 @@ typedef enum Happening
 static const uint32_t usual[HAPPENINGS] = {400, 150, 80, 120, 80, 150, 8, 6, 4, 20, 2, 1, 20, 2};
 
 void
-world_init(World *world, Lab *lab, uint32_t servers, uint32_t sessions)
+world_init(World *world, Sim *sim, uint32_t servers, uint32_t sessions)
 {
 	static const Rows start = {.value = {[DUTY_A] = 1, [DUTY_B] = 1, [PARENT] = 1}};
 	Oracle	   *oracle = &world->oracle;
 
 	memset(world, 0, sizeof(*world));
-	world->lab = lab;
-	world->rng = &lab->rng_test;
+	world->sim = sim;
+	world->rng = &sim->rng_test;
 	world->n = servers;
 	world->n_sessions = sessions;
 	oracle->capacity = MAX_ENTRIES;
@@ -211,8 +211,8 @@ run_with_faults(World *world)
 		Happening	what = draw(rng, weights, total);
 		Server	   *server = draw_server(world, what);
 
-		world->lab->now += MS;
-		world->lab->sched.handled++;
+		world->sim->now += MS;
+		world->sim->sched.handled++;
 		if (what == LINKS_CHANGE)
 			links = rng_percent(rng, 50) ? UINT32_MAX : (uint32_t) rng_next(rng);
 		else if (server->up)
@@ -271,7 +271,7 @@ come_to_rest(World *world)
 		if (leader != NULL)
 			server_count(world, leader);
 	}
-	lab_fail(world->lab, 0, "the group does not come to rest");
+	sim_fail(world->sim, 0, "the group does not come to rest");
 }
 
 static bool
@@ -285,15 +285,15 @@ has_committed(const World *world, uint64_t since)
 
 /* Whatever has happened, nothing is lost, and the group takes transactions again. */
 static void
-commits_by_quorum(Lab *lab)
+commits_by_quorum(Sim *sim)
 {
 	static World world;
 	uint64_t	before;
 
-	world_init(&world, lab, rng_percent(&lab->rng_test, 80) ? 3 : 5, (uint32_t) rng_between(&lab->rng_test, 1, MAX_SESSIONS));
+	world_init(&world, sim, rng_percent(&sim->rng_test, 80) ? 3 : 5, (uint32_t) rng_between(&sim->rng_test, 1, MAX_SESSIONS));
 	run_with_faults(&world);
 
-	lab_trace(lab, "no more faults");
+	sim_trace(sim, "no more faults");
 	world.calm = true;
 	for (uint32_t i = 1; i <= world.n; i++)
 		if (!world.servers[i].up)
@@ -304,14 +304,14 @@ commits_by_quorum(Lab *lab)
 	{
 		Server	   *leader = leader_of(&world);
 
-		lab_check(lab, attempt < 100, "no transaction commits any more");
+		sim_check(sim, attempt < 100, "no transaction commits any more");
 		session_begin(&world, leader, &leader->sessions[0]);
 		come_to_rest(&world);
 	}
 	oracle_finish(&world);
 }
 
-const LabTest turn_tests[] = {
-	{"commits_by_quorum", "turn", 0, 0, commits_by_quorum},
+const SimTest order_tests[] = {
+	{"commits_by_quorum", "order", 0, 0, commits_by_quorum},
 	{NULL, NULL, 0, 0, NULL}
 };

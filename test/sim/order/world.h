@@ -16,11 +16,11 @@
  *
  *-------------------------------------------------------------------------
  */
-#ifndef RAFT_TEST_SIM_TURN_WORLD_H
-#define RAFT_TEST_SIM_TURN_WORLD_H
+#ifndef RAFT_TEST_SIM_ORDER_WORLD_H
+#define RAFT_TEST_SIM_ORDER_WORLD_H
 
 #include "../host_mutants.h"
-#include "../lab.h"
+#include "../sim.h"
 #include "../../../src/replication/order/order.h"
 
 #define MAX_SERVERS		5
@@ -261,7 +261,7 @@ typedef struct Oracle
 
 struct World
 {
-	Lab		   *lab;
+	Sim		   *sim;
 	Rng		   *rng;
 	uint32_t	n;
 	uint32_t	n_sessions;
@@ -282,6 +282,6 @@ extern void oracle_finish(World *world);
 
 /* --- random.c --- */
 
-extern void world_init(World *world, Lab *lab, uint32_t servers, uint32_t sessions);
+extern void world_init(World *world, Sim *sim, uint32_t servers, uint32_t sessions);
 
-#endif							/* RAFT_TEST_SIM_TURN_WORLD_H */
+#endif							/* RAFT_TEST_SIM_ORDER_WORLD_H */

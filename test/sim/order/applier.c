@@ -20,7 +20,7 @@ interrupt_holder(World *world, Server *server, uint64_t transaction, RaftIndex i
 
 		if (session->xid != transaction)
 			continue;
-		lab_check(world->lab, !session->pending_group || session->step >= SESSION_ABORTS ||
+		sim_check(world->sim, !session->pending_group || session->step >= SESSION_ABORTS ||
 				  (state != RAFT_PENDING_PLACED && state != RAFT_PENDING_AGREED),
 				  "s%u: entry %llu needs a row of a transaction that comes later", server->id, ULL(index));
 		session->interrupted = true;

@@ -1,6 +1,6 @@
 /*-------------------------------------------------------------------------
  *
- * lab.h
+ * sim.h
  *	  The simulator: several cores on a simulated network, in virtual time.
  *
  * A run is one test with one seed.  All random numbers come from that seed, and everything
@@ -31,12 +31,12 @@
  *	  trace.c		the timeline, and its hash
  *	  scripts.c		races as text files
  *	  svg.c			a run as a space-time diagram
- *	  turn/			another model, in larger steps: sessions that commit by quorum
+ *	  order/			another model, in larger steps: sessions that commit by quorum
  *
  *-------------------------------------------------------------------------
  */
-#ifndef RAFT_TEST_SIM_LAB_H
-#define RAFT_TEST_SIM_LAB_H
+#ifndef RAFT_TEST_SIM_SIM_H
+#define RAFT_TEST_SIM_SIM_H
 
 #include <setjmp.h>
 #include <stdarg.h>
@@ -51,17 +51,17 @@
 /* Size of the frame of an append without entries. */
 #define HEARTBEAT_BYTES (RAFT_MIN_FRAME_HEADER + 8 * sizeof(uint64_t))	/* an append has eight fields */
 
-#define LAB_MAX_NODES	12	/* servers, of which at most seven are members at the same time */
+#define SIM_MAX_NODES	12	/* servers, of which at most seven are members at the same time */
 #define US				((RaftTime) 1)
 #define MS				((RaftTime) 1000)
 #define T				(1000 * MS) /* an election takes at most this long; the unit of the ladder */
-#define LAB_TEST_LIMIT	(120 * T)	/* virtual time that a test may take */
-#define LAB_EVENT_LIMIT	3000000		/* events that a test may take */
+#define SIM_TEST_LIMIT	(120 * T)	/* virtual time that a test may take */
+#define SIM_EVENT_LIMIT	3000000		/* events that a test may take */
 
 #define lengthof(array) (sizeof(array) / sizeof((array)[0]))
 #define ULL(x)			((unsigned long long) (x))	/* for printf */
 
-typedef struct Lab Lab;
+typedef struct Sim Sim;
 typedef struct Node Node;
 typedef struct Plan Plan;
 
@@ -128,7 +128,7 @@ extern void simlog_compact(SimLog *log, RaftIndex upto);
 extern void simlog_begin(SimLog *log, const Snapshot *snapshot);
 extern const LogEntry *simlog_config_below(const SimLog *log, RaftIndex upto, RaftIndex *index);
 extern LogEntry simlog_make_entry(const SimLog *log, RaftIndex index, const RaftEntry *entry);
-extern uint64_t lab_hash(uint64_t hash, const void *data, size_t size);
+extern uint64_t sim_hash(uint64_t hash, const void *data, size_t size);
 
 /* ------------------------------------------------------------ machine.c */
 
@@ -264,7 +264,7 @@ typedef struct Disk
 	uint64_t	written_to;		/* number of the file according to its first block */
 	uint64_t	log_id;
 	const NodeStart *last_start;
-	PeerMet		met[LAB_MAX_NODES + 1];
+	PeerMet		met[SIM_MAX_NODES + 1];
 
 	/* durable state, as the simulator knows it */
 	RaftTerm	term;
@@ -292,32 +292,32 @@ typedef struct Disk
 	bool		wiped;			/* the disk is empty */
 } Disk;
 
-extern void disk_format(Lab *lab, Disk *disk);
-extern void disk_copy_applied(Lab *lab, Disk *disk, const Node *source);
-extern void disk_perform(Lab *lab, Node *node, const DiskOp *op);
-extern void disk_start_write(Lab *lab, Node *node, const DiskOp *op);
-extern void disk_compact(Lab *lab, Node *node, RaftIndex upto);
-extern void disk_sync_done(Lab *lab, Node *node);
-extern void disk_fail(Lab *lab, Node *node);
-extern void disk_settle(Lab *lab, Node *node);
-extern void disk_keep(Lab *lab, Node *node, size_t n);
-extern void disk_crash(Lab *lab, Node *node);
-extern const char *disk_recover(Lab *lab, Node *node, RaftBoot *boot);
+extern void disk_format(Sim *sim, Disk *disk);
+extern void disk_copy_applied(Sim *sim, Disk *disk, const Node *source);
+extern void disk_perform(Sim *sim, Node *node, const DiskOp *op);
+extern void disk_start_write(Sim *sim, Node *node, const DiskOp *op);
+extern void disk_compact(Sim *sim, Node *node, RaftIndex upto);
+extern void disk_sync_done(Sim *sim, Node *node);
+extern void disk_fail(Sim *sim, Node *node);
+extern void disk_settle(Sim *sim, Node *node);
+extern void disk_keep(Sim *sim, Node *node, size_t n);
+extern void disk_crash(Sim *sim, Node *node);
+extern const char *disk_recover(Sim *sim, Node *node, RaftBoot *boot);
 
 /* ----------------------------------------------------------- identity.c */
 
-extern void identity_format(Lab *lab, Disk *disk);
+extern void identity_format(Sim *sim, Disk *disk);
 extern const char *identity_check_disk(const Disk *disk);
 extern NodeStanding identity_standing(const Node *node);
-extern void identity_begin(Lab *lab, Node *node);
+extern void identity_begin(Sim *sim, Node *node);
 extern bool identity_admits(Node *node, RaftNodeId peer, NodeStart *start, const NodeStanding *leadership);
-extern void identity_greet(Lab *lab, Node *node);
-extern bool identity_may_be_new(Lab *lab, const Node *node);
+extern void identity_greet(Sim *sim, Node *node);
+extern bool identity_may_be_new(Sim *sim, const Node *node);
 extern void identity_lose(Node *node);
 extern bool identity_has_or_had(const Node *node, RaftIndex index, const LogEntry *entry);
-extern void identity_keep_image(Lab *lab, Node *node);
-extern void identity_restore_image(Lab *lab, Node *node, bool copied);
-extern void identity_swap_image(Lab *lab, Node *node);
+extern void identity_keep_image(Sim *sim, Node *node);
+extern void identity_restore_image(Sim *sim, Node *node, bool copied);
+extern void identity_swap_image(Sim *sim, Node *node);
 
 /* -------------------------------------------------------------- sched.c */
 
@@ -390,7 +390,7 @@ typedef struct SentFrame
 
 typedef struct Network
 {
-	bool		enabled[LAB_MAX_NODES + 1][LAB_MAX_NODES + 1];
+	bool		enabled[SIM_MAX_NODES + 1][SIM_MAX_NODES + 1];
 	bool		unreliable;
 	bool		unordered;		/* nothing is lost, but messages may overtake each other */
 	bool		long_reordering;
@@ -406,26 +406,26 @@ typedef struct Network
 	RaftTime	request_delay;	/* maximum */
 	RaftTime	reply_delay;	/* maximum, except with long reordering */
 
-	RaftTime	last_arrival[LAB_MAX_NODES + 1][LAB_MAX_NODES + 1];
-	bool		unreachable_posted[LAB_MAX_NODES + 1][LAB_MAX_NODES + 1];
-	uint64_t	requests[LAB_MAX_NODES + 1];	/* number of requests that this server handled */
-	uint64_t	rejections[LAB_MAX_NODES + 1];	/* number of appends that this server refused */
+	RaftTime	last_arrival[SIM_MAX_NODES + 1][SIM_MAX_NODES + 1];
+	bool		unreachable_posted[SIM_MAX_NODES + 1][SIM_MAX_NODES + 1];
+	uint64_t	requests[SIM_MAX_NODES + 1];	/* number of requests that this server handled */
+	uint64_t	rejections[SIM_MAX_NODES + 1];	/* number of appends that this server refused */
 	uint64_t	bytes;			/* total sent by all nodes */
 	uint64_t	messages;		/* total sent by all nodes */
-	uint64_t	connection[LAB_MAX_NODES + 1][LAB_MAX_NODES + 1];	/* grows with each reset of the
+	uint64_t	connection[SIM_MAX_NODES + 1][SIM_MAX_NODES + 1];	/* grows with each reset of the
 																	 * connection */
-	SentFrame	sent[LAB_MAX_NODES + 1][NETWORK_KEPT];	/* the latest frames of each node */
-	uint64_t	n_sent[LAB_MAX_NODES + 1];
+	SentFrame	sent[SIM_MAX_NODES + 1][NETWORK_KEPT];	/* the latest frames of each node */
+	uint64_t	n_sent[SIM_MAX_NODES + 1];
 } Network;
 
-extern const uint8_t lab_group[RAFT_GROUP_ID_BYTES];
+extern const uint8_t sim_group[RAFT_GROUP_ID_BYTES];
 
-extern void network_init(Lab *lab);
-extern void network_send(Lab *lab, Node *from, const RaftMessage *message);
-extern void network_reset(Lab *lab, RaftNodeId from, RaftNodeId to);
-extern void network_replay(Lab *lab, RaftNodeId from, uint32_t n);
-extern void network_deliver(Lab *lab, const SimEvent *event);
-extern void network_unreachable(Lab *lab, const SimEvent *event);
+extern void network_init(Sim *sim);
+extern void network_send(Sim *sim, Node *from, const RaftMessage *message);
+extern void network_reset(Sim *sim, RaftNodeId from, RaftNodeId to);
+extern void network_replay(Sim *sim, RaftNodeId from, uint32_t n);
+extern void network_deliver(Sim *sim, const SimEvent *event);
+extern void network_unreachable(Sim *sim, const SimEvent *event);
 
 /* --------------------------------------------------------------- node.c */
 
@@ -545,40 +545,40 @@ struct Node
 	uint32_t	clock_rate;		/* in thousandths */
 };
 
-extern void node_start(Lab *lab, Node *node);
-extern void node_restart_worker(Lab *lab, Node *node);
-extern void node_crash(Lab *lab, Node *node);
-extern void node_settings(Lab *lab, Node *node);
-extern RaftTime node_clock(const Lab *lab, const Node *node);
-extern void node_set_clock(Lab *lab, Node *node, RaftTime step, uint32_t rate);
-extern void node_compact(Lab *lab, Node *node, RaftIndex upto);
+extern void node_start(Sim *sim, Node *node);
+extern void node_restart_worker(Sim *sim, Node *node);
+extern void node_crash(Sim *sim, Node *node);
+extern void node_settings(Sim *sim, Node *node);
+extern RaftTime node_clock(const Sim *sim, const Node *node);
+extern void node_set_clock(Sim *sim, Node *node, RaftTime step, uint32_t rate);
+extern void node_compact(Sim *sim, Node *node, RaftIndex upto);
 extern void node_stop_apply(Node *node);
 extern void node_stick_applier(Node *node);
-extern void node_unstick_applier(Lab *lab, Node *node);
-extern void node_kill_applier(Lab *lab, Node *node, RaftTime until);
+extern void node_unstick_applier(Sim *sim, Node *node);
+extern void node_kill_applier(Sim *sim, Node *node, RaftTime until);
 extern uint64_t node_room(const Node *node, const RaftMessage *message);
 extern uint64_t node_log_bytes(const Node *node);
-extern void node_step(Lab *lab, Node *node, const RaftEvent *event);
-extern void node_handle(Lab *lab, const SimEvent *event);
-extern ProposeResult node_propose(Lab *lab, Node *node, const RaftEntry *entries, uint32_t n);
+extern void node_step(Sim *sim, Node *node, const RaftEvent *event);
+extern void node_handle(Sim *sim, const SimEvent *event);
+extern ProposeResult node_propose(Sim *sim, Node *node, const RaftEntry *entries, uint32_t n);
 
 /* ----------------------------------------------------------- requests.c */
 
-extern void requests_submit(Lab *lab, Node *node, uint32_t client, uint64_t attempt, const RaftEntry *entry);
-extern void requests_refused(Lab *lab, Node *node, uint64_t round, RaftRefusal reason);
+extern void requests_submit(Sim *sim, Node *node, uint32_t client, uint64_t attempt, const RaftEntry *entry);
+extern void requests_refused(Sim *sim, Node *node, uint64_t round, RaftRefusal reason);
 extern void requests_sent(Node *node, const RaftMessage *message);
-extern void requests_read(Lab *lab, Node *node, uint32_t client, uint64_t attempt, const ClientCommand *command);
-extern void requests_read_index(Lab *lab, Node *node, uint64_t context, RaftIndex index);
-extern void requests_wake(Lab *lab, Node *node, const SimEvent *event);
-extern void requests_applied(Lab *lab, Node *node, RaftIndex index, const LogEntry *entry, const MachineAnswer *answer);
-extern void requests_installed(Lab *lab, Node *node);
+extern void requests_read(Sim *sim, Node *node, uint32_t client, uint64_t attempt, const ClientCommand *command);
+extern void requests_read_index(Sim *sim, Node *node, uint64_t context, RaftIndex index);
+extern void requests_wake(Sim *sim, Node *node, const SimEvent *event);
+extern void requests_applied(Sim *sim, Node *node, RaftIndex index, const LogEntry *entry, const MachineAnswer *answer);
+extern void requests_installed(Sim *sim, Node *node);
 
 /* ---------------------------------------------------------- snapshots.c */
 
-extern void snapshots_need(Lab *lab, Node *node, RaftNodeId leader, RaftIndex at_least);
-extern void snapshots_arrive(Lab *lab, Node *node, const SimEvent *event);
-extern void snapshots_report(Lab *lab, Node *node, const Snapshot *snapshot);
-extern void snapshots_recover(Lab *lab, Node *node, RaftBoot *boot);
+extern void snapshots_need(Sim *sim, Node *node, RaftNodeId leader, RaftIndex at_least);
+extern void snapshots_arrive(Sim *sim, Node *node, const SimEvent *event);
+extern void snapshots_report(Sim *sim, Node *node, const Snapshot *snapshot);
+extern void snapshots_recover(Sim *sim, Node *node, RaftBoot *boot);
 extern bool snapshots_is_ahead(const Disk *disk, RaftIndex index);
 
 /* ------------------------------------------------------------ history.c */
@@ -608,8 +608,8 @@ typedef struct History
 {
 	RaftNodeId *leader_of;		/* by term */
 	size_t		n_terms;
-	RaftNodeId *cast[LAB_MAX_NODES + 1];	/* vote by term, as observed */
-	size_t		n_cast[LAB_MAX_NODES + 1];
+	RaftNodeId *cast[SIM_MAX_NODES + 1];	/* vote by term, as observed */
+	size_t		n_cast[SIM_MAX_NODES + 1];
 	Committed  *committed;		/* by index - 1 */
 	size_t		committed_capacity;
 	RaftIndex	commit;			/* highest commit index of any node */
@@ -621,40 +621,40 @@ typedef struct History
 	uint64_t	n_offers;
 	uint64_t	installed;		/* snapshots */
 	RaftIndex	dropped;		/* last entry dropped by any node: applied there, or all members had it */
-	RaftTerm	newest_seen[LAB_MAX_NODES + 1]; /* highest durable term */
+	RaftTerm	newest_seen[SIM_MAX_NODES + 1]; /* highest durable term */
 	RaftConfig	config;			/* the newest committed one */
 } History;
 
-extern void history_leader(Lab *lab, Node *node, RaftTerm term);
-extern void history_vote(Lab *lab, Node *node, RaftTerm term, RaftNodeId vote);
-extern void history_append(Lab *lab, Node *node, RaftIndex index, const LogEntry *entry);
-extern void history_commit(Lab *lab, Node *node, RaftIndex index, const LogEntry *entry);
-extern void history_applied(Lab *lab, Node *node, RaftIndex index, uint64_t machine);
-extern const Committed *history_committed(Lab *lab, RaftIndex index);
-extern Offer *history_offer(Lab *lab, uint64_t serial);
-extern uint64_t history_new_offer(Lab *lab, RaftNodeId node);
-extern void history_reset(Lab *lab);
+extern void history_leader(Sim *sim, Node *node, RaftTerm term);
+extern void history_vote(Sim *sim, Node *node, RaftTerm term, RaftNodeId vote);
+extern void history_append(Sim *sim, Node *node, RaftIndex index, const LogEntry *entry);
+extern void history_commit(Sim *sim, Node *node, RaftIndex index, const LogEntry *entry);
+extern void history_applied(Sim *sim, Node *node, RaftIndex index, uint64_t machine);
+extern const Committed *history_committed(Sim *sim, RaftIndex index);
+extern Offer *history_offer(Sim *sim, uint64_t serial);
+extern uint64_t history_new_offer(Sim *sim, RaftNodeId node);
+extern void history_reset(Sim *sim);
 
 /* --------------------------------------------------------- invariants.c */
 
-extern void invariants_write(Lab *lab, Node *node, const RaftWrite *write);
-extern void invariants_proposal_config(Lab *lab, Node *node, RaftIndex index, const RaftEntry *entry);
+extern void invariants_write(Sim *sim, Node *node, const RaftWrite *write);
+extern void invariants_proposal_config(Sim *sim, Node *node, RaftIndex index, const RaftEntry *entry);
 extern bool invariants_is_promise(const RaftMessage *message, RaftNodeId *vote);
-extern void invariants_send(Lab *lab, Node *node, const RaftMessage *message, RaftOp after);
-extern void invariants_commit(Lab *lab, Node *node, RaftIndex commit, RaftIndex ready);
-extern void invariants_apply(Lab *lab, Node *node, RaftIndex index);
-extern void invariants_install(Lab *lab, Node *node, const Snapshot *snapshot);
-extern void invariants_drop(Lab *lab, const Node *node, RaftIndex upto);
-extern void invariants_durable(Lab *lab, Node *node);
-extern void invariants_recovered(Lab *lab, Node *node, const RaftBoot *boot);
-extern void invariants_leader(Lab *lab, Node *node);
-extern void invariants_after_step(Lab *lab, Node *node);
+extern void invariants_send(Sim *sim, Node *node, const RaftMessage *message, RaftOp after);
+extern void invariants_commit(Sim *sim, Node *node, RaftIndex commit, RaftIndex ready);
+extern void invariants_apply(Sim *sim, Node *node, RaftIndex index);
+extern void invariants_install(Sim *sim, Node *node, const Snapshot *snapshot);
+extern void invariants_drop(Sim *sim, const Node *node, RaftIndex upto);
+extern void invariants_durable(Sim *sim, Node *node);
+extern void invariants_recovered(Sim *sim, Node *node, const RaftBoot *boot);
+extern void invariants_leader(Sim *sim, Node *node);
+extern void invariants_after_step(Sim *sim, Node *node);
 extern const char *invariant_name(int number);
 
 /* ------------------------------------------------------------ the run */
 
 /* Properties of the simulated world, drawn from the seed. */
-typedef struct LabSettings
+typedef struct SimSettings
 {
 	RaftSettings core;
 	RaftTime	disk_latency;	/* 0 = writes are atomic and instant */
@@ -690,26 +690,26 @@ typedef struct LabSettings
 	uint32_t	client_bytes;	/* maximum size of a command beyond what it needs */
 	uint32_t	client_gives_up_percent;	/* gives up after a timeout; otherwise it tries again */
 	uint32_t	client_index_percent;	/* reads by read index or lease; the others go through the log */
-} LabSettings;
+} SimSettings;
 
-typedef struct LabFailure
+typedef struct SimFailure
 {
 	int			invariant;		/* 0 = a check of the test itself */
 	char		what[400];
 	RaftTime	at;
-} LabFailure;
+} SimFailure;
 
-struct Lab
+struct Sim
 {
 	const char *test;
 	uint64_t	seed;
 	uint32_t	n;				/* number of servers, with ids 1..n; 0 = the test creates its own */
 	RaftTime	now;
 	RaftTime	limit;
-	LabSettings settings;
+	SimSettings settings;
 	Sched		sched;
 	Network		network;
-	Node		nodes[LAB_MAX_NODES + 1];
+	Node		nodes[SIM_MAX_NODES + 1];
 	History		history;
 
 	Rng			rng_test;		/* for choices of the test */
@@ -722,14 +722,14 @@ struct Lab
 
 	bool		tracing;		/* lines are formatted */
 	bool		trace_print;	/* lines are printed */
-	void		(*trace_to) (Lab *lab, const char *line);	/* lines are also passed to this function,
+	void		(*trace_to) (Sim *sim, const char *line);	/* lines are also passed to this function,
 															 * without the time */
 	bool		drawing;		/* lines are also passed to svg.c */
 	uint64_t	trace_hash;
 	uint64_t	trace_lines;
 
 	jmp_buf		failed;
-	LabFailure	failure;
+	SimFailure	failure;
 	uint32_t	next_start;		/* one(): the server that gets the next command */
 	bool		settled;		/* permanently faulty servers no longer fail and return */
 	Plan	   *plan;			/* of this run; NULL = none */
@@ -738,59 +738,59 @@ struct Lab
 };
 
 extern void *panicked_host;	/* host of the core that stopped last */
-extern Lab *current_lab;		/* for raft_host_panic() */
+extern Sim *current_sim;		/* for raft_host_panic() */
 
 /* Ends the run, which has passed. */
-#define LAB_ENDED 2
-extern void lab_end(Lab *lab, const char *why) __attribute__((noreturn));
+#define SIM_ENDED 2
+extern void sim_end(Sim *sim, const char *why) __attribute__((noreturn));
 
-extern void lab_fail(Lab *lab, int invariant, const char *format,...)
+extern void sim_fail(Sim *sim, int invariant, const char *format,...)
 			__attribute__((format(printf, 3, 4), noreturn));
 
-#define lab_check(lab, condition, ...) \
+#define sim_check(sim, condition, ...) \
 	do { \
 		if (!(condition)) \
-			lab_fail((lab), 0, __VA_ARGS__); \
+			sim_fail((sim), 0, __VA_ARGS__); \
 	} while (0)
 
 /* ------------------------------------------------------------ clients.c */
 
-extern void clients_start(Lab *lab);
-extern void clients_wake(Lab *lab, const SimEvent *event);
-extern void clients_applied(Lab *lab, RaftIndex index, const MachineAnswer *answer);
-extern bool clients_is_waiting(Lab *lab, const Node *node, uint32_t id, uint64_t attempt);
-extern bool clients_are_paused(const Lab *lab);
-extern void clients_answer(Lab *lab, const Node *node, uint32_t id, uint64_t attempt, const MachineAnswer *answer);
-extern void clients_pause(Lab *lab, bool paused);
-extern void clients_finish(Lab *lab, bool audit);
+extern void clients_start(Sim *sim);
+extern void clients_wake(Sim *sim, const SimEvent *event);
+extern void clients_applied(Sim *sim, RaftIndex index, const MachineAnswer *answer);
+extern bool clients_is_waiting(Sim *sim, const Node *node, uint32_t id, uint64_t attempt);
+extern bool clients_are_paused(const Sim *sim);
+extern void clients_answer(Sim *sim, const Node *node, uint32_t id, uint64_t attempt, const MachineAnswer *answer);
+extern void clients_pause(Sim *sim, bool paused);
+extern void clients_finish(Sim *sim, bool audit);
 
 /* ----------------------------------------------------------- liveness.c */
 
-extern void liveness_end_if_full_of_terms(Lab *lab);
+extern void liveness_end_if_full_of_terms(Sim *sim);
 
 /* -------------------------------------------------------------- trace.c */
 
-extern void trace_line(Lab *lab, const char *format,...) __attribute__((format(printf, 2, 3)));
+extern void trace_line(Sim *sim, const char *format,...) __attribute__((format(printf, 2, 3)));
 #define TRACE_BODY		100
 extern void trace_body(char *out, size_t size, const RaftMessage *message);
-extern void trace_message(Lab *lab, const char *verb, const RaftMessage *message);
-extern void trace_write(Lab *lab, const Node *node, const RaftWrite *write);
+extern void trace_message(Sim *sim, const char *verb, const RaftMessage *message);
+extern void trace_write(Sim *sim, const Node *node, const RaftWrite *write);
 
-#define lab_trace(lab, ...) \
+#define sim_trace(sim, ...) \
 	do { \
-		if ((lab)->tracing) \
-			trace_line((lab), __VA_ARGS__); \
+		if ((sim)->tracing) \
+			trace_line((sim), __VA_ARGS__); \
 	} while (0)
 
 /* ------------------------------------------------------------ members.c */
 
-extern RaftEntry members_bootstrap(Lab *lab, RaftTerm term);
-extern uint8_t members_flags(Lab *lab, RaftNodeId id);
+extern RaftEntry members_bootstrap(Sim *sim, RaftTerm term);
+extern uint8_t members_flags(Sim *sim, RaftNodeId id);
 extern bool members_are_quorum(const RaftConfig *config, uint32_t mask);
 extern bool members_can_go_on(const RaftConfig *config, uint32_t mask);
-extern void members_carry_on(Lab *lab, Node *node);
-extern void members_committed(Lab *lab, RaftIndex index, const LogEntry *entry);
-extern void members_join(Lab *lab, const SimEvent *event);
+extern void members_carry_on(Sim *sim, Node *node);
+extern void members_committed(Sim *sim, RaftIndex index, const LogEntry *entry);
+extern void members_join(Sim *sim, const SimEvent *event);
 
 /* ------------------------------------------------------------ cluster.c */
 
@@ -809,74 +809,74 @@ typedef struct Started
 	uint64_t	serial;
 } Started;
 
-extern void cluster_prepare(Lab *lab, uint32_t n);
-extern void cluster_boot(Lab *lab);
-extern void cluster_init(Lab *lab, uint32_t n);
-extern bool cluster_is_quorum(Lab *lab, uint32_t mask);
-extern bool cluster_can_go_on(Lab *lab, uint32_t mask);
-extern void cluster_sleep(Lab *lab, RaftTime duration);
-extern bool cluster_until(Lab *lab, RaftTime duration, RaftTime step,
-						  bool (*condition) (Lab *lab, void *arg), void *arg);
-extern RaftNodeId cluster_nth(Lab *lab, RaftNodeId node, uint32_t distance);
+extern void cluster_prepare(Sim *sim, uint32_t n);
+extern void cluster_boot(Sim *sim);
+extern void cluster_init(Sim *sim, uint32_t n);
+extern bool cluster_is_quorum(Sim *sim, uint32_t mask);
+extern bool cluster_can_go_on(Sim *sim, uint32_t mask);
+extern void cluster_sleep(Sim *sim, RaftTime duration);
+extern bool cluster_until(Sim *sim, RaftTime duration, RaftTime step,
+						  bool (*condition) (Sim *sim, void *arg), void *arg);
+extern RaftNodeId cluster_nth(Sim *sim, RaftNodeId node, uint32_t distance);
 
 extern Command cluster_number(uint64_t number);
-extern Command cluster_random_command(Lab *lab, uint32_t size);
+extern Command cluster_random_command(Sim *sim, uint32_t size);
 
-extern RaftNodeId cluster_one_leader(Lab *lab);
-extern void cluster_no_leader(Lab *lab);
-extern RaftTerm cluster_same_term(Lab *lab);
-extern uint32_t cluster_committed(Lab *lab, uint64_t command, Command *value);
-extern uint64_t cluster_one(Lab *lab, Command command, uint32_t n, bool retry);
-extern bool cluster_wait(Lab *lab, uint64_t command, uint32_t n, RaftTerm term, Command *value);
-extern Started cluster_start(Lab *lab, RaftNodeId node, Command command);
-extern uint64_t cluster_start_anywhere(Lab *lab, Command command);
-extern RaftTerm cluster_term(Lab *lab, RaftNodeId node);
-extern uint64_t cluster_requests(Lab *lab);
+extern RaftNodeId cluster_one_leader(Sim *sim);
+extern void cluster_no_leader(Sim *sim);
+extern RaftTerm cluster_same_term(Sim *sim);
+extern uint32_t cluster_committed(Sim *sim, uint64_t command, Command *value);
+extern uint64_t cluster_one(Sim *sim, Command command, uint32_t n, bool retry);
+extern bool cluster_wait(Sim *sim, uint64_t command, uint32_t n, RaftTerm term, Command *value);
+extern Started cluster_start(Sim *sim, RaftNodeId node, Command command);
+extern uint64_t cluster_start_anywhere(Sim *sim, Command command);
+extern RaftTerm cluster_term(Sim *sim, RaftNodeId node);
+extern uint64_t cluster_requests(Sim *sim);
 
-extern void cluster_connect(Lab *lab, RaftNodeId node);
-extern void cluster_disconnect(Lab *lab, RaftNodeId node);
-extern void cluster_crash(Lab *lab, RaftNodeId node);
-extern void cluster_restart(Lab *lab, RaftNodeId node);
+extern void cluster_connect(Sim *sim, RaftNodeId node);
+extern void cluster_disconnect(Sim *sim, RaftNodeId node);
+extern void cluster_crash(Sim *sim, RaftNodeId node);
+extern void cluster_restart(Sim *sim, RaftNodeId node);
 
 /* --------------------------------------------------------------- tests */
 
-typedef struct LabTest
+typedef struct SimTest
 {
 	const char *name;
-	const char *group;			/* A, B, C, D, E, simulate, turn, lesson, script, unit */
+	const char *group;			/* A, B, C, D, E, simulate, order, lesson, script, unit */
 	uint32_t	servers;		/* 0 = the test creates its own */
 	uint32_t	max_seeds;		/* 0 = as many as requested */
-	void		(*run) (Lab *lab);
-} LabTest;
+	void		(*run) (Sim *sim);
+} SimTest;
 
-extern const LabTest ladder_a_tests[];	/* each list ends with a NULL name */
-extern const LabTest ladder_b_tests[];
-extern const LabTest ladder_c_tests[];
-extern const LabTest ladder_d_tests[];
-extern const LabTest ladder_e_tests[];
-extern const LabTest simulate_tests[];
-extern const LabTest formation_tests[];
-extern const LabTest lesson_tests[];
-extern const LabTest lesson_core_tests[];
-extern const LabTest lesson_fault_tests[];
-extern const LabTest unordered_tests[];
-extern const LabTest codec_tests[];
-extern const LabTest greeting_tests[];
-extern const LabTest core_tests[];
-extern const LabTest membership_tests[];
-extern const LabTest change_tests[];
-extern const LabTest snapshot_tests[];
-extern const LabTest transfer_tests[];
-extern const LabTest witness_tests[];
-extern const LabTest health_tests[];
-extern const LabTest spare_tests[];
-extern const LabTest read_tests[];
-extern const LabTest forward_tests[];
-extern const LabTest plan_tests[];
-extern const LabTest linearize_tests[];
-extern const LabTest image_tests[];
-extern const LabTest eventlog_tests[];
-extern const LabTest turn_rules[];
-extern const LabTest turn_tests[];
+extern const SimTest ladder_a_tests[];	/* each list ends with a NULL name */
+extern const SimTest ladder_b_tests[];
+extern const SimTest ladder_c_tests[];
+extern const SimTest ladder_d_tests[];
+extern const SimTest ladder_e_tests[];
+extern const SimTest simulate_tests[];
+extern const SimTest formation_tests[];
+extern const SimTest lesson_tests[];
+extern const SimTest lesson_core_tests[];
+extern const SimTest lesson_fault_tests[];
+extern const SimTest unordered_tests[];
+extern const SimTest codec_tests[];
+extern const SimTest greeting_tests[];
+extern const SimTest core_tests[];
+extern const SimTest membership_tests[];
+extern const SimTest change_tests[];
+extern const SimTest snapshot_tests[];
+extern const SimTest transfer_tests[];
+extern const SimTest witness_tests[];
+extern const SimTest health_tests[];
+extern const SimTest spare_tests[];
+extern const SimTest read_tests[];
+extern const SimTest forward_tests[];
+extern const SimTest plan_tests[];
+extern const SimTest linearize_tests[];
+extern const SimTest image_tests[];
+extern const SimTest eventlog_tests[];
+extern const SimTest order_rules[];
+extern const SimTest order_tests[];
 
-#endif							/* RAFT_TEST_SIM_LAB_H */
+#endif							/* RAFT_TEST_SIM_SIM_H */

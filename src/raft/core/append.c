@@ -60,7 +60,8 @@ send_rejection(RaftCore *core, const RaftMessage *message)
 {
 	RaftMessage reply = {.type = RAFT_MSG_REJECTED, .to = core->leader, .round = message->round};
 	RaftIndex	previous = message->append.previous;
-	RaftIndex	hint = trail_last_not_above(&core->trail, previous - 1, message->append.previous_term);
+	RaftIndex	hint = trail_last_not_above(&core->trail, previous - 1,
+											message->append.previous_term);
 
 	hint = raft_max(hint, core->trail.first - 1);
 	if (MUTANT(BACKUP_BY_ONE))
@@ -126,7 +127,10 @@ count_acceptable(const RaftCore *core, const RaftEntry *entries, uint32_t n_entr
 
 	for (uint32_t i = 0; i < n_entries; i++)
 	{
-		/* the first entry of an empty log starts a run even if the dropped entries had the same term */
+		/*
+		 * the first entry of an empty log starts a run even if the dropped entries had the same
+		 * term
+		 */
 		if ((runs == 0 || entries[i].term != term) && ++runs > RAFT_LIMIT_RUNS)
 			return i;
 		term = entries[i].term;
@@ -282,7 +286,8 @@ append_receive(RaftCore *core, const RaftMessage *message)
 	 * has them.  The entries that we still have are compared even if they are committed,
 	 * to detect a leader that has lost them.
 	 */
-	core->verified = raft_max(core->verified, raft_max(previous + agreeing + stored, core->trail.first - 1));
+	core->verified = raft_max(core->verified,
+							  raft_max(previous + agreeing + stored, core->trail.first - 1));
 	raft_assert(core, core->verified <= core->trail.last || MUTANT(TRUNCATE_NEVER));
 	follow_commit(core, message);
 	health_offer_source(core, message->append.source);

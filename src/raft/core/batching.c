@@ -3,23 +3,24 @@
  * batching.c
  *	  Peers that commits do not wait for get their entries in larger batches.
  *
- * An append costs its receiver a flush and several wake-ups, however small it is.  But a commit needs only
- * the fastest peers.  So one that was too late for the last commit is spared: once it has been sent everything, it
- * gets nothing more for settings.batch_delay.
+ * An append costs its receiver a flush and several wake-ups, however small it is.  But a commit
+ * needs only the fastest peers.  So one that was too late for the last commit is batched: once it
+ * has been sent everything, it gets nothing more for settings.batch_delay.
  *
  *	fast peer		1  2  3  4  5  6  7  8  9
- *	spared peer		1           2-5         6-9
+ *	batched peer	1           2-5         6-9
  *
- * If a fast peer stalls, one commit waits for that time.  Then the spared peer has made the commit, and they change
- * places.  Safety does not depend on any of this: the network might have delayed the same entries.
+ * If a fast peer stalls, one commit waits for that time.  Then the batched peer has made the
+ * commit, and they change places.  Safety does not depend on any of this: the network might have
+ * delayed the same entries.
  *
  *-------------------------------------------------------------------------
  */
 #include "internal.h"
 
 /*
- * RaftMemberValue: how far a member that could lead has our log.  If a witness counted, the only other node
- * with data might be spared, and could not take over at once.
+ * RaftMemberValue: how far a member that could lead has our log.  If a witness counted, the only
+ * other node with data might be batched, and could not take over at once.
  */
 static uint64_t
 match_of_candidate(const RaftCore *core, RaftNodeId id)
@@ -32,7 +33,7 @@ match_of_candidate(const RaftCore *core, RaftNodeId id)
 	return progress->lost || (progress->flags & RAFT_MEMBER_WITNESS) != 0 ? 0 : progress->match;
 }
 
-/* The commit index has advanced: spares the peers without which it has done so. */
+/* The commit index has advanced: batches the peers without which it has done so. */
 void
 batching_choose(RaftCore *core)
 {
@@ -44,7 +45,7 @@ batching_choose(RaftCore *core)
 
 /* The next commit, or the next leader, may need any peer. */
 void
-batching_nobody(RaftCore *core)
+batching_reset(RaftCore *core)
 {
 	for (uint32_t i = 0; i < core->n_progress; i++)
 		core->progress[i].batched = false;

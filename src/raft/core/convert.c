@@ -73,7 +73,7 @@ void
 convert_to(RaftCore *core, RaftRole role, RaftTerm term, RaftNodeId leader)
 {
 	RaftRole	from = core->role;
-	bool		told = (from == role && core->term == term && core->leader == leader);
+	bool		unchanged = (from == role && core->term == term && core->leader == leader);
 
 	raft_assert(core, term >= core->term);
 	raft_assert(core, is_legal(core, role, term, leader));
@@ -125,6 +125,6 @@ convert_to(RaftCore *core, RaftRole role, RaftTerm term, RaftNodeId leader)
 		election_reset_timer(core);
 	}
 
-	if (!told)
+	if (!unchanged)
 		convert_tell(core, from);
 }

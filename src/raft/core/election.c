@@ -21,7 +21,7 @@
  *
  * Only a message of the current leader, granting a vote, and starting an election restart
  * the timer.  If anything else did, a node that cannot win could hold up those that can.
- * yield() and hurry() move the deadline a little: for another candidate that may win now,
+ * yield() and retry_early() move the deadline a little: for another candidate that may win now,
  * and after a refused campaign.
  */
 void
@@ -73,7 +73,7 @@ broken_timeout(const RaftCore *core)
 
 /*
  * Returns true if there is reason to believe that the leader of our term is alive, or if a
- * leader relies on our promise.
+ * leader relies on a lease that we granted.
  */
 bool
 election_leader_is_alive(const RaftCore *core)
@@ -144,9 +144,7 @@ gave_vote(const RaftCore *core, RaftNodeId id)
 	return is_among(&core->votes, id);
 }
 
-/*
- * Counts a grant, but only one of each voter.  Returns true if there is a quorum now.
- */
+/* Counts a grant, but only one of each voter.  Returns true if there is a quorum now. */
 static bool
 count_grant(RaftCore *core, RaftGrants *grants, RaftNodeId from)
 {
@@ -188,7 +186,8 @@ start_election(RaftCore *core)
 
 /*
  * Starts a campaign, with a pre-vote.  "invitation" is the leader's message that asks for it, if
- * any.  If the leader has resigned, no leader can be deposed, and the pre-vote would only take time.
+ * any.  If the leader has resigned, no leader can be deposed, and the pre-vote would only take
+ * time.
  */
 void
 election_campaign(RaftCore *core, const RaftMessage *invitation)
@@ -199,7 +198,8 @@ election_campaign(RaftCore *core, const RaftMessage *invitation)
 		return;
 	if (invitation == NULL && core->now < earliest_campaign(core))
 	{
-		core->election_deadline = earliest_campaign(core) + raft_random(core, core->settings.heartbeat_interval);
+		core->election_deadline = earliest_campaign(core) +
+			raft_random(core, core->settings.heartbeat_interval);
 		return;
 	}
 	/* a new leader appends an entry of its term: without room for a term run, winning is useless */
@@ -217,9 +217,7 @@ election_campaign(RaftCore *core, const RaftMessage *invitation)
 		request_votes(core, RAFT_MSG_PREVOTE);
 }
 
-/*
- * Starts a campaign if the election timeout has passed.
- */
+/* Starts a campaign if the election timeout has passed. */
 void
 election_tick(RaftCore *core)
 {
@@ -296,9 +294,7 @@ reply_vote(RaftCore *core, const RaftMessage *request, RaftMessageType type, boo
 	writes_send(core, &reply, 0);
 }
 
-/*
- * Answers a pre-vote.  This changes neither our term nor our vote.
- */
+/* Answers a pre-vote.  This changes neither our term nor our vote. */
 void
 election_receive_prevote(RaftCore *core, const RaftMessage *message)
 {
@@ -336,14 +332,13 @@ election_receive_prevote_reply(RaftCore *core, const RaftMessage *message)
 		start_election(core);
 }
 
-/*
- * Handles RequestVote of our own term.  The caller has handled other terms.
- */
+/* Handles RequestVote of our own term.  The caller has handled other terms. */
 void
 election_receive_vote(RaftCore *core, const RaftMessage *message)
 {
 	bool		free_to_vote = core->vote == message->from ||
-		(core->vote == 0 && core->leader == 0 && (!lease_is_granted(core) || message->ask.transfer)) ||
+		(core->vote == 0 && core->leader == 0 &&
+		 (!lease_is_granted(core) || message->ask.transfer)) ||
 		MUTANT(VOTE_TWICE);
 	bool		granted = free_to_vote && is_up_to_date(core, message) &&
 		!(MUTANT(NEW_VOTER_MUTE) && !membership_is_voter(core, core->self));

@@ -20,7 +20,8 @@ typedef struct Node
 {
 	RaftNodeId	id;
 	RaftCore   *core;
-	RaftEntry	log[100];		/* entry i is at log[i]; a real host keeps them on disk, with their data */
+	RaftEntry	log[100];		/* entry i is at log[i]; a real host keeps them on disk, with their
+								 * data */
 	RaftIndex	last;
 	RaftOp		written;		/* last op written */
 	RaftOp		durable;		/* last op reported as durable */
@@ -46,7 +47,8 @@ static RaftTime now = 1;		/* the clock starts above 0 */
 void
 raft_host_panic(void *host, const char *file, int line, const char *what)
 {
-	fprintf(stderr, "node %u: %s:%d: assertion failed: %s\n", ((Node *) host)->id, file, line, what);
+	fprintf(stderr, "node %u: %s:%d: assertion failed: %s\n",
+			((Node *) host)->id, file, line, what);
 	abort();
 }
 
@@ -139,7 +141,8 @@ step(Node *node, RaftEvent event)
 			node->readable = action->u.read.index;	/* 0 = refused: a real host asks again */
 	}
 	if (node->applied > applied)
-		step(node, (RaftEvent) {.type = RAFT_EVENT_APPLIED, .u.applied = {node->applied, node->applied}});
+		step(node, (RaftEvent) {.type = RAFT_EVENT_APPLIED,
+							  .u.applied = {node->applied, node->applied}});
 	if (node->written > node->durable)
 	{
 		node->durable = node->written;	/* memory is always "durable" */
@@ -160,7 +163,8 @@ start(RaftNodeId id)
 		.configs = &config, .n_configs = 1
 	};
 	RaftInit	init = {
-		.self = id, .boot = 1, .seed = id, .batch_end = batch_end, .batch_end_arg = node, .host = node,
+		.self = id, .boot = 1, .seed = id, .batch_end = batch_end, .batch_end_arg = node,
+		.host = node,
 		.settings = {
 			.heartbeat_interval = 100000, .election_timeout = 300000, .commit_notice = 10000,
 			.max_batch_bytes = 65536, .max_inflight = 8, .max_inflight_bytes = 1048576
@@ -180,7 +184,7 @@ start(RaftNodeId id)
 
 /* Delivers the oldest message.  If there is none, advances the clock to the next deadline. */
 static void
-turn(void)
+iterate(void)
 {
 	Node	   *next = &nodes[1];
 
@@ -209,7 +213,8 @@ main(void)
 		{.kind = RAFT_ENTRY_HOST, .size = 5, .data = (const uint8_t *) "pear"}
 	};
 	RaftEntry	forwarded = {
-		.kind = RAFT_ENTRY_HOST, .size = 5, .data = (const uint8_t *) "plum", .origin = {.serial = 1}
+		.kind = RAFT_ENTRY_HOST, .size = 5, .data = (const uint8_t *) "plum",
+		.origin = {.serial = 1}
 	};
 	Node	   *leader = NULL;
 	Node	   *follower;
@@ -218,7 +223,7 @@ main(void)
 		start(id);
 	while (leader == NULL)
 	{
-		turn();
+		iterate();
 		for (RaftNodeId id = 1; id <= NODES; id++)
 			if (nodes[id].role == RAFT_LEADER)
 				leader = &nodes[id];
@@ -226,17 +231,19 @@ main(void)
 	printf("node %u leads\n", leader->id);
 	step(leader, (RaftEvent) {.type = RAFT_EVENT_PROPOSE, .u.propose = {commands, 2}});
 	while (nodes[1].applied + nodes[2].applied + nodes[3].applied < NODES * leader->last)
-		turn();
+		iterate();
 
-	/* any other node can propose and read, too; a real host repeats what was lost */
+	/* any other node can propose and read, too; a real host resends what was lost */
 	follower = leader == &nodes[1] ? &nodes[2] : &nodes[1];
 	forwarded.origin.node = follower->id;
-	step(follower, (RaftEvent) {.type = RAFT_EVENT_FORWARD, .u.forward = {&forwarded, 1, follower->term}});
+	step(follower, (RaftEvent) {.type = RAFT_EVENT_FORWARD,
+								.u.forward = {&forwarded, 1, follower->term}});
 	while (follower->applied < 5)
-		turn();
+		iterate();
 	step(follower, (RaftEvent) {.type = RAFT_EVENT_READ, .u.context = (UINT64_C(1) << 32) + 1});
 	while (follower->readable == 0 || follower->applied < follower->readable)
-		turn();
-	printf("node %u reads what was committed up to entry %llu\n", follower->id, (unsigned long long) follower->readable);
+		iterate();
+	printf("node %u reads what was committed up to entry %llu\n",
+		   follower->id, (unsigned long long) follower->readable);
 	return 0;
 }

@@ -8,7 +8,7 @@
  *						FORWARD, term 5, serials 41 42 ------> has placed them: does nothing
  *						<------ APPEND with both entries
  *
- * The message may be lost, so the follower's host repeats it until the entries arrive.  The
+ * The message may be lost, so the follower's host resends it until the entries arrive.  The
  * leader takes it only in the term for which it was sent, and recognizes what it has placed in
  * this term by the serial numbers.  So nothing about this needs to be stored durably or
  * replicated: when an entry of a newer term is committed, the entries of the older term are
@@ -42,18 +42,19 @@ forward_send(RaftCore *core)
 	const RaftEntry *entries = core->event->u.forward.entries;
 	uint32_t	n = core->event->u.forward.n_entries;
 	RaftMessage message = {
-		.type = RAFT_MSG_FORWARD, .to = core->leader, .n_entries = n, .round = ++core->round, .entries = entries
+		.type = RAFT_MSG_FORWARD, .to = core->leader, .n_entries = n,
+		.round = ++core->round, .entries = entries
 	};
 
 	raft_assert(core, n > 0);
 	raft_assert(core, core->event->u.forward.term <= core->term);
 	for (uint32_t i = 0; i < n; i++)
-		raft_assert(core, entries[i].kind >= RAFT_ENTRY_HOST && entries[i].origin.node == core->self &&
-					entries[i].origin.serial != 0);
+		raft_assert(core, entries[i].kind >= RAFT_ENTRY_HOST &&
+					entries[i].origin.node == core->self && entries[i].origin.serial != 0);
 	if (core->stopped)
 		replication_refuse(core, RAFT_REFUSED_STOPPED);
-	else if (core->role != RAFT_FOLLOWER || core->leader == 0 || core->event->u.forward.term != core->term ||
-			 core->term_op > core->synced)
+	else if (core->role != RAFT_FOLLOWER || core->leader == 0 ||
+			 core->event->u.forward.term != core->term || core->term_op > core->synced)
 		replication_refuse(core, RAFT_REFUSED_NOT_LEADER);
 	else if (n > 1 && encoded_size(entries, n) > core->settings.max_batch_bytes)
 		replication_refuse(core, RAFT_REFUSED_SIZE);
@@ -121,11 +122,11 @@ refuse(RaftCore *core, const RaftMessage *forward, RaftRefusal reason)
 }
 
 /*
- * Refuses entries for good: their proposers may be told.  So no copy may be placed later, nor any of them in
- * another message.
+ * Refuses entries for good: their proposers may be notified.  So no duplicate may be placed later,
+ * nor any of them in another message.
  */
 static void
-refuse_for_ever(RaftCore *core, RaftWindow *window, const RaftMessage *message)
+refuse_finally(RaftCore *core, RaftWindow *window, const RaftMessage *message)
 {
 	if (!MUTANT(REFUSAL_FORGOTTEN))
 		add(window->refused, message);
@@ -169,14 +170,15 @@ static void
 take(RaftCore *core, RaftWindow *window, const RaftMessage *message)
 {
 	Known		known = look_up(window, message);
-	bool		fits = encoded_size(message->entries, message->n_entries) <= core->event->u.receive.room;
+	bool		fits = encoded_size(message->entries, message->n_entries) <=
+		core->event->u.receive.room;
 
 	if (known == PLACED)
-		return;					/* a copy, or the host will repeat the others without it */
+		return;					/* a duplicate, or the host will resend the others without it */
 	if (known == FORGOTTEN)
 		refuse(core, message, RAFT_REFUSED_LATE);
 	else if (known == REFUSED || !fits)
-		refuse_for_ever(core, window, message);
+		refuse_finally(core, window, message);
 	else
 	{
 		add(window->placed, message);

@@ -3,7 +3,7 @@
  * health.c
  *	  Whether a member applies its log, and what follows if it does not.
  *
- * Raft elects by the log alone.  But a leader can serve nobody before it has applied that log.
+ * Raft elects by the log alone.  But a leader can serve no client before it has applied that log.
  * So each acknowledgement says how far its sender has applied, and whether it is healthy,
  * lagging or stuck.  The leader draws the conclusions:
  *
@@ -24,7 +24,7 @@
 
 /*
  * Measures the replay lag; called at the end of each step.  A round starts with the entries that
- * can be applied then, and ends when they are.  Its length is the lag of its last entry.
+ * can be applied then, and ends when they are.  Its length is the replay lag of its last entry.
  */
 void
 health_measure(RaftCore *core)
@@ -172,7 +172,8 @@ room_of(const RaftCore *core, RaftNodeId id)
 		(progress->applied >= raft_min(core->commit, progress->match) ||
 		 (progress->flags & RAFT_MEMBER_WITNESS) != 0))
 		return RAFT_ROOM_ENOUGH;
-	return progress->match < core->commit ? 0 : progress->room - raft_min(progress->room, uncommitted);
+	return progress->match < core->commit ? 0 :
+		progress->room - raft_min(progress->room, uncommitted);
 }
 
 uint64_t

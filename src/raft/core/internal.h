@@ -67,12 +67,13 @@ typedef struct RaftInflight
 	}			item[RAFT_MAX_INFLIGHT];
 } RaftInflight;
 
-/* What a removed member has been told. */
+/* What a removed member has been sent. */
 typedef struct RaftRemoval
 {
 	RaftIndex	config;			/* index of the configuration that removed it */
 	RaftTime	until;			/* the leader stops telling it then */
-	uint64_t	round;			/* first append that said that the removal is committed; 0 = none yet */
+	uint64_t	round;			/* first append that said that the removal is committed; 0 = none
+								 * yet */
 } RaftRemoval;
 
 /* Reads of one node: the newest contexts, which stand for all earlier ones.  0 = none */
@@ -96,16 +97,19 @@ typedef struct RaftProgress
 	RaftNodeId	id;
 	uint8_t		flags;			/* RAFT_MEMBER_* in the active configuration; 0 = removed */
 	RaftProgressState state;
-	RaftIndex	match;			/* its log is durable, and equal to ours, up to here; never goes back */
+	RaftIndex	match;			/* its log is durable, and equal to ours, up to here; never goes
+								 * back */
 	RaftIndex	next;			/* next entry to send; 0 <= match < next <= last + 1 */
 	bool		probing;		/* PROBE: waiting for the answer to an append */
-	bool		more;			/* a tick sends more: it is spared, or the step had its limit of appends */
+	bool		more;			/* a tick sends more: it is batched, or the step hit its limit */
 	bool		batched;			/* the last commit did not need it */
 	RaftTime	sent_all;		/* when it was last sent our newest entry */
-	RaftTime	clients_until;	/* it has clients of its own, and is not spared before this time */
-	uint64_t	session;		/* ignore answers to older rounds: the member may have been another one */
+	RaftTime	clients_until;	/* it has clients of its own, and is not batched before this time */
+	uint64_t	session;		/* ignore answers to older rounds: the member may have been another
+								 * one */
 	uint64_t	min_round;		/* rejections of older rounds are stale */
-	RaftIndex	confirmed;		/* match when min_round was set; no answer to a newer round may reject it */
+	RaftIndex	confirmed;		/* match when min_round was set; no answer to a newer round may
+								 * reject it */
 	bool		lost;			/* such a rejection came: the peer has lost entries */
 	uint64_t	room;			/* bytes of entries that it can take after those received */
 	RaftIndex	told_commit;	/* newest commit index sent to it */
@@ -120,8 +124,8 @@ typedef struct RaftProgress
 	RaftTime	fit_since;		/* it should and could have led instead of us since then; 0 = no */
 	uint32_t	failures;		/* transfers to it that failed */
 	uint64_t	answered;		/* round of the newest append that it has answered */
-	uint64_t	asked_round;	/* append that asked it for a promise; 0 = none is unanswered */
-	RaftTime	asked_until;	/* end of that promise, by our clock */
+	uint64_t	asked_round;	/* append that asked it for a lease; 0 = none is unanswered */
+	RaftTime	asked_until;	/* end of that lease, by our clock */
 	RaftTime	granted_until; /* it votes for no other node before this time */
 	RaftReads	reads;
 	RaftWindow	forwarded;		/* lasts as long as the term, whatever happens to its log */
@@ -191,8 +195,8 @@ struct RaftCore
 	RaftNodeId	vote;			/* in this term; once set, it remains until the next term */
 	bool		hard_dirty;		/* term or vote changed, and no write contains the change yet */
 	RaftOp		term_op;		/* the write that contains term and vote */
-	RaftTime	lease_length;		/* length of the longest promise that may not be over; also hard state */
-	RaftTime	granted_until; /* we vote for nobody before this time, unless a leader asks for it */
+	RaftTime	lease_length;		/* longest lease that may not be over; hard state */
+	RaftTime	granted_until; /* no votes before this time, unless a leader asks */
 
 	RaftRole	role;
 	RaftNodeId	leader;			/* of this term; 0 = unknown */
@@ -205,7 +209,8 @@ struct RaftCore
 	RaftIndex	told_ready;
 	RaftIndex	visible;		/* applied: <= min(commit, durable) */
 	RaftIndex	applied;		/* durably applied: <= visible */
-	RaftIndex	floor;			/* every member is known to have entries up to here durably: <= commit */
+	RaftIndex	floor;			/* every member is known to have entries up to here durably: <=
+								 * commit */
 	bool		stuck;			/* the host cannot apply entry visible + 1 */
 	RaftReplay	replay;
 
@@ -248,7 +253,8 @@ struct RaftCore
 	uint32_t	early_retries;		/* number of early retries since a leader was heard */
 
 	bool		transferred;	/* the leader has asked us to campaign */
-	bool		needed;			/* witness: the last candidate that asked lacks entries of our log */
+	bool		needed;			/* witness: the last candidate that asked lacks entries of our
+								 * log */
 	RaftTime	asked;			/* witness: when that was; at first, the time of the start */
 	uint64_t	context;		/* of our host's newest read; never used twice */
 
@@ -257,14 +263,18 @@ struct RaftCore
 	RaftTime	successor_until;	/* the transfer is given up then */
 	bool		successor_told;	/* it has all entries, and has been told to start an election */
 	RaftTime	leader_since;
-	RaftIndex	first_of_term;	/* our first entry: everything that was committed before is before it */
+	RaftIndex	first_of_term;	/* our first entry: everything that was committed before is before
+								 * it */
 	RaftUncommitted uncommitted;
 	bool		lease_ended;	/* another node was asked to campaign in this term */
 	RaftReads	reads;			/* of our own host */
-	uint64_t	read_round;		/* answers to later appends confirm the reads that were asked; 0 = no round */
+	uint64_t	read_round;		/* answers to later appends confirm the reads that were asked; 0 =
+								 * no round */
 	RaftIndex	read_index;		/* answer to these reads */
-	RaftTime	notice_deadline;	/* when to tell idle peers of a commit; RAFT_NEVER = nothing to tell */
-	uint32_t	n_progress;		/* the other members of the active configuration, and removed ones */
+	RaftTime	notice_deadline;	/* when to tell idle peers of a commit; RAFT_NEVER = nothing to
+									 * tell */
+	uint32_t	n_progress;		/* the other members of the active configuration, and removed
+								 * ones */
 	RaftProgress progress[RAFT_MAX_MEMBERS];
 
 	RaftActions actions;
@@ -363,7 +373,7 @@ extern bool removal_is_over(const RaftCore *core);
 
 /* --- batching.c --- */
 extern void batching_choose(RaftCore *core);
-extern void batching_nobody(RaftCore *core);
+extern void batching_reset(RaftCore *core);
 extern void batching_note_client(const RaftCore *core, RaftProgress *progress);
 extern RaftTime batching_until(const RaftCore *core, const RaftProgress *progress);
 
@@ -380,7 +390,8 @@ extern void transfer_receive(RaftCore *core, const RaftMessage *message);
 extern void health_measure(RaftCore *core);
 extern RaftHealth health_of_self(const RaftCore *core);
 extern RaftTime health_deadline(const RaftCore *core);
-extern bool health_can_take_over(const RaftCore *core, const RaftProgress *progress, RaftHealth health);
+extern bool health_can_take_over(const RaftCore *core, const RaftProgress *progress,
+								 RaftHealth health);
 extern bool health_is_better(const RaftCore *core, const RaftProgress *progress);
 extern bool health_has_better_peer(const RaftCore *core, const RaftProgress *progress);
 extern RaftNodeId health_find_source(const RaftCore *core, RaftIndex applied);

@@ -1,30 +1,30 @@
 /*-------------------------------------------------------------------------
  *
  * lease.c
- *	  Leases: followers promise not to vote for other nodes for a while, so that the
+ *	  Leases: followers do not vote for other nodes for a while, so that the
  *	  leader can answer reads without asking them (§6.4.1 of the dissertation).
  *
  *		leader		sends an append at 0				has the lease until 0.9 L, by its clock
- *		follower		receives it at d				votes for no other node until d + L, by its clock
+ *		follower		receives it at d				refuses votes until d + L, by its clock
  *
  * The leader measures from the time when it sent the append, which was before any follower
  * received it.  The tenth that it leaves is for clocks that do not run equally fast.
  *
- * The append says how long the promise is, so the settings of the members may differ.  The
- * length is part of the hard state: a follower that restarts has forgotten when it made the
- * promise, so it keeps the whole of it once more.  A promise outlives the term in which it was
- * made.  Only the leader can release its followers: it ends its lease, and then asks another
+ * The append says how long the lease is, so the settings of the members may differ.  The
+ * length is part of the hard state: a follower that restarts has forgotten when it granted the
+ * lease, so it honors the whole of it once more.  A lease outlives the term in which it was
+ * granted.  Only the leader can release its followers: it ends its lease, and then asks another
  * node to campaign (transfer.c).
  *
  *-------------------------------------------------------------------------
  */
 #include "internal.h"
 
-#define ALLOWANCE		10		/* the leader does not use this part of a promise */
+#define ALLOWANCE		10		/* the leader does not use this part of a lease */
 
 /* --- the follower --- */
 
-/* This node has started, and may have made a promise just before. */
+/* This node has started, and may have granted a lease just before. */
 void
 lease_boot(RaftCore *core, RaftTime lease_length)
 {
@@ -33,7 +33,7 @@ lease_boot(RaftCore *core, RaftTime lease_length)
 		core->granted_until = core->now + lease_length;
 }
 
-/* Our leader asks for a promise.  The answer waits until its length is durable. */
+/* Our leader asks for a lease.  The answer waits until its length is durable. */
 void
 lease_grant(RaftCore *core, RaftTime duration)
 {
@@ -54,7 +54,7 @@ lease_is_granted(const RaftCore *core)
 	return core->now < core->granted_until;
 }
 
-/* Term and vote are about to be written: a promise that is over need not be remembered. */
+/* Term and vote are about to be written: a lease that is over need not be remembered. */
 void
 lease_forget(RaftCore *core)
 {
@@ -64,7 +64,7 @@ lease_forget(RaftCore *core)
 
 /* --- the leader --- */
 
-/* Asks for a promise with an append. */
+/* Asks for a lease with an append. */
 void
 lease_ask(const RaftCore *core, RaftProgress *progress, RaftMessage *append)
 {
@@ -97,8 +97,8 @@ granted_until(const RaftCore *core, RaftNodeId id)
 }
 
 /*
- * For a leader: returns the time before which no other node can lead; 0 if there is no lease.  While
- * nothing is committed in this term, the commit index may be too low for a read.
+ * For a leader: returns the time before which no other node can lead; 0 if there is no lease.
+ * While nothing is committed in this term, the commit index may be too low for a read.
  */
 RaftTime
 lease_until(const RaftCore *core)

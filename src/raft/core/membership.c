@@ -169,7 +169,8 @@ is_same_set(const RaftConfig *a, uint8_t flag_a, const RaftConfig *b, uint8_t fl
 	{
 		const RaftMember *member = membership_find(b, a->members[i].id);
 
-		if ((a->members[i].flags & flag_a) != 0 && (member == NULL || (member->flags & flag_b) == 0))
+		if ((a->members[i].flags & flag_a) != 0 &&
+			(member == NULL || (member->flags & flag_b) == 0))
 			return false;
 	}
 	return count_flagged(a, flag_a) == count_flagged(b, flag_b);
@@ -231,7 +232,8 @@ membership_may_follow(const RaftCore *core, const RaftConfig *config)
 		return is_same_group(active, config);
 	if (was_joint && is_joint)
 		return false;
-	return is_same_set(active, RAFT_MEMBER_VOTER, config, is_joint ? RAFT_MEMBER_OUTGOING : RAFT_MEMBER_VOTER);
+	return is_same_set(active, RAFT_MEMBER_VOTER, config,
+					   is_joint ? RAFT_MEMBER_OUTGOING : RAFT_MEMBER_VOTER);
 }
 
 /*

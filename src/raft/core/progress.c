@@ -42,7 +42,7 @@ progress_of(const RaftCore *core, RaftNodeId id)
 
 /*
  * Resets what we know of a member, and ignores its answers to earlier requests.  What it has
- * forwarded remains known, because the messages can still be repeated.
+ * forwarded remains known, because the messages can still be resent.
  */
 static void
 begin(RaftCore *core, RaftProgress *progress, const RaftMember *member)
@@ -50,8 +50,9 @@ begin(RaftCore *core, RaftProgress *progress, const RaftMember *member)
 	RaftWindow	forwarded = progress->forwarded;
 
 	*progress = (RaftProgress) {
-		.id = member->id, .flags = member->flags, .session = core->round + 1, .room = RAFT_ROOM_ENOUGH,
-		.goal = core->trail.last, .goal_set = core->now, .forwarded = forwarded
+		.id = member->id, .flags = member->flags, .session = core->round + 1,
+		.room = RAFT_ROOM_ENOUGH, .goal = core->trail.last, .goal_set = core->now,
+		.forwarded = forwarded
 	};
 	progress_probe(core, progress, core->trail.last + 1);
 }
@@ -71,7 +72,7 @@ add(RaftCore *core, const RaftMember *member)
 /*
  * Takes over the members of the active configuration.  A remaining member keeps its
  * progress, unless it has lost entries.  A new member, or one that returns, starts from
- * scratch.  A removed member is told about its removal, if there is room for it.
+ * scratch.  A removed member is notified of its removal, if there is room for it.
  */
 void
 progress_configure(RaftCore *core)
@@ -100,13 +101,12 @@ progress_configure(RaftCore *core)
 	}
 	core->n_progress = kept;
 	for (uint32_t i = 0; i < config->n_members; i++)
-		if (config->members[i].id != core->self && progress_find(core, config->members[i].id) == NULL)
+		if (config->members[i].id != core->self &&
+			progress_find(core, config->members[i].id) == NULL)
 			add(core, &config->members[i]);
 }
 
-/*
- * Switches to PROBE, continuing at "next".  Rejections of earlier appends are stale.
- */
+/* Switches to PROBE, continuing at "next".  Rejections of earlier appends are stale. */
 void
 progress_probe(RaftCore *core, RaftProgress *progress, RaftIndex next)
 {
@@ -140,9 +140,7 @@ progress_window_open(const RaftCore *core, const RaftProgress *progress)
 		progress->inflight.bytes < core->settings.max_inflight_bytes;
 }
 
-/*
- * Records that entries up to last were sent.
- */
+/* Records that entries up to last were sent. */
 void
 progress_sent(const RaftCore *core, RaftProgress *progress, RaftIndex last, uint32_t bytes)
 {
@@ -161,9 +159,7 @@ progress_sent(const RaftCore *core, RaftProgress *progress, RaftIndex last, uint
 		progress->sent_all = core->now;
 }
 
-/*
- * The peer has received everything up to here: removes these appends from the window.
- */
+/* The peer has received everything up to here: removes these appends from the window. */
 void
 progress_freed(const RaftCore *core, RaftProgress *progress, RaftIndex upto)
 {
@@ -226,9 +222,7 @@ last_contact(const RaftCore *core, RaftNodeId id)
 	return progress->lost ? 0 : raft_max(progress->contact, core->leader_since);
 }
 
-/*
- * Returns the latest time by which we had heard from a quorum.
- */
+/* Returns the latest time by which we had heard from a quorum. */
 RaftTime
 progress_quorum_contact(const RaftCore *core)
 {

@@ -47,7 +47,7 @@
  *
  * Members that cannot apply
  *	- Report the applier's progress with RAFT_EVENT_APPLIED, and also when it gets stuck or
- *	  goes on.  The core then sees to it that a healthier member leads (health.c).
+ *	  continues.  The core then sees to it that a healthier member leads (health.c).
  *	- Propose no more than raft_core_quorum_room() if a client waits for the outcome.
  *
  * How to start
@@ -103,10 +103,10 @@ typedef uint32_t RaftNodeId;	/* identity of a node, from 1; 0 = none */
 #define RAFT_MAX_INFLIGHT	64	/* upper bound of settings.max_inflight */
 #endif
 #ifndef RAFT_FORWARD_WINDOW
-#define RAFT_FORWARD_WINDOW	4096	/* serial numbers of each member by which repeated proposals are recognized,
-									 * a multiple of 64 */
+#define RAFT_FORWARD_WINDOW	4096	/* serial numbers of each member by which resent proposals are
+									 * recognized, a multiple of 64 */
 #endif
-#define RAFT_MAX_CONFIGS	2	/* the newest one, and the previous one in case the newest is truncated */
+#define RAFT_MAX_CONFIGS	2	/* the newest, and the one that a truncation brings back */
 #define RAFT_MAX_MESSAGE_ENTRIES	8192	/* entries in one message */
 /* Size of an entry in the log and on the wire, without its data. */
 #define RAFT_ENTRY_OVERHEAD	60
@@ -148,9 +148,7 @@ typedef struct RaftOrigin
 	uint64_t	serial;			/* unique within the node, never reused */
 } RaftOrigin;
 
-/*
- * A log entry.  In a proposal the term is 0, and the core assigns it.
- */
+/* A log entry.  In a proposal the term is 0, and the core assigns it. */
 typedef struct RaftEntry
 {
 	RaftTerm	term;
@@ -172,11 +170,11 @@ typedef struct RaftRun
 /* Flags of a member.  At least one of the first three is set. */
 #define RAFT_MEMBER_VOTER		0x01	/* votes in the current (incoming) configuration */
 #define RAFT_MEMBER_OUTGOING	0x02	/* votes in the outgoing one: joint consensus (§6) */
-#define RAFT_MEMBER_LEARNER		0x04	/* receives entries, has no vote; of a voter: remains as a learner */
-#define RAFT_MEMBER_WITNESS		0x08	/* has no data: stores the log, and leads only to hand over */
-/* Planned changes, which only the host interprets. */
-#define RAFT_MEMBER_JOINING		0x10	/* a learner that will become a voter once it has caught up */
-#define RAFT_MEMBER_LEAVING		0x20	/* a voter that loses its vote once the JOINING ones have theirs */
+#define RAFT_MEMBER_LEARNER		0x04	/* has no vote; of a voter: remains as a learner */
+#define RAFT_MEMBER_WITNESS		0x08	/* stores only the log, and leads only to hand over */
+/* Planned configuration changes, which only the host interprets. */
+#define RAFT_MEMBER_JOINING		0x10	/* a learner that becomes a voter once it has caught up */
+#define RAFT_MEMBER_LEAVING		0x20	/* loses its vote once the JOINING ones have theirs */
 
 #define RAFT_MEMBER_VOTES		(RAFT_MEMBER_VOTER | RAFT_MEMBER_OUTGOING)
 
@@ -199,10 +197,10 @@ typedef struct RaftMember
  *
  * An identified configuration contains the log of each voter.  Any other one is used only
  * while the group is being formed, and every decision then needs all voters: a voter that
- * no member has met yet could have been replaced by one that has lost what it promised.
+ * no member has met yet could have been replaced by one that has lost its votes and entries.
  *
  * Each id is assigned once, to one log.  A node that returns gets a new id, because it
- * may have forgotten what it promised under the old one.
+ * may have forgotten its votes and entries under the old one.
  */
 typedef struct RaftConfig
 {
@@ -217,7 +215,7 @@ typedef struct RaftConfig
 /* The numbers are used on the wire, and must never get another meaning. */
 typedef enum RaftMessageType
 {
-	RAFT_MSG_PREVOTE = 1,		/* asks whether the recipient would vote for the sender in the next term */
+	RAFT_MSG_PREVOTE = 1,		/* would the recipient vote for us in the next term? */
 	RAFT_MSG_PREVOTE_REPLY = 2,
 	RAFT_MSG_VOTE = 3,			/* RequestVote (§5.2) */
 	RAFT_MSG_VOTE_REPLY = 4,
@@ -250,7 +248,7 @@ typedef struct RaftMessage
 	uint32_t	n_entries;		/* of an APPEND, from previous + 1 on, or of a FORWARD */
 	uint64_t	boot;			/* sender's boot count */
 	RaftTerm	term;			/* sender's current term */
-	uint64_t	round;			/* request: a number unique to the sender; reply: that of the request */
+	uint64_t	round;			/* request: unique to the sender; reply: the request's */
 	union
 	{
 		/* must be the largest body: an initializer that names no body then clears all bytes */
@@ -269,7 +267,7 @@ typedef struct RaftMessage
 		{
 			RaftIndex	last;	/* last index of the candidate's log */
 			RaftTerm	last_term;	/* term of that entry */
-			bool		transfer;	/* asked for by the leader: grant it although you hear the leader */
+			bool		transfer;	/* the leader asked for it: stickiness does not apply */
 		}			ask;		/* PREVOTE, VOTE */
 		struct
 		{
@@ -304,9 +302,9 @@ typedef struct RaftMessage
 			uint32_t	reason; /* a RaftRefusal */
 		}			forward_refused;
 	};
-	const RaftEntry *entries;	/* received: the entries; sent: those of the event in a FORWARD, whose term
-								 * and records the host adds; NULL in an APPEND, the host takes them from
-								 * its log */
+	const RaftEntry *entries;	/* received: the entries; sent: those of the event in a FORWARD,
+								 * whose term and records the host adds; NULL in an APPEND, the host
+								 * takes them from its log */
 } RaftMessage;
 
 /* Intervals in microseconds, sizes in bytes. */
@@ -320,9 +318,9 @@ typedef struct RaftSettings
 	uint32_t	max_inflight_bytes;
 	RaftTime	disk_timeout;	/* a leader whose write takes longer steps down; 0 = never */
 	uint32_t	priority;		/* a leader hands over to a member with a higher priority */
-	RaftTime	lease;			/* leader: followers vote for no other node for this long, so that reads cost
-								 * no messages; 0 = no leases; <= election_timeout */
-	RaftTime	batch_delay;		/* leader: collects entries this long for peers that commits do not need */
+	RaftTime	lease;			/* leader: followers vote for no other node for this long, so that
+								 * reads cost no messages; 0 = no leases; <= election_timeout */
+	RaftTime	batch_delay;		/* leader: collects entries this long for batched peers */
 	RaftTime	max_replay_lag; /* a node lags if it takes longer to apply an entry; 0 = never */
 } RaftSettings;
 
@@ -355,10 +353,10 @@ typedef enum RaftEventType
 	RAFT_EVENT_WRITE_FAILED,	/* the state of the disk is unknown: the core stops */
 	RAFT_EVENT_APPLIED,			/* the applier's progress; never on a witness */
 	RAFT_EVENT_COMPACTED,		/* entries up to this index were dropped; all are durably applied */
-	RAFT_EVENT_INSTALLED,		/* a copy of another node's state machine was installed durably */
+	RAFT_EVENT_INSTALLED,		/* a snapshot of another node was installed durably */
 	RAFT_EVENT_PEER_UNREACHABLE,	/* the connection to a peer broke; not for lost messages */
 	RAFT_EVENT_SETTINGS,		/* the settings have changed */
-	RAFT_EVENT_RESIGN,			/* this node is about to stop: if it leads, another one takes over at once */
+	RAFT_EVENT_RESIGN,			/* this node is about to stop: a leader hands over at once */
 	RAFT_EVENT_TRANSFER,		/* transfer leadership to a peer; 0 = to the best one */
 	RAFT_EVENT_READ,			/* clients want to read what has been committed by now */
 	RAFT_EVENT_FORWARD			/* proposals for the leader that this node follows, all or none */
@@ -376,7 +374,7 @@ typedef struct RaftBoot
 	RaftIndex	applied;		/* durably applied, <= commit */
 	const RaftRun *runs;		/* of first..last, ascending */
 	uint32_t	n_runs;
-	const RaftConfig *configs;	/* the newest ones, ascending; the first may be older than the log */
+	const RaftConfig *configs;	/* the newest, ascending; the first may precede the log */
 	uint32_t	n_configs;		/* 1..RAFT_MAX_CONFIGS */
 	RaftTime	lease_length;		/* as in the last write */
 } RaftBoot;
@@ -400,8 +398,8 @@ typedef struct RaftEvent
 		struct
 		{
 			const RaftMessage *message;
-			uint64_t	room;	/* bytes that received entries may take in the log, not counting what a
-								 * truncation frees */
+			uint64_t	room;	/* bytes that received entries may take in the log, not counting
+								 * what a truncation frees */
 		}			receive;
 		struct
 		{
@@ -419,7 +417,8 @@ typedef struct RaftEvent
 		const RaftSnapshot *installed;
 		RaftNodeId	peer;
 		const RaftSettings *settings;
-		uint64_t	context;	/* READ: higher than all before; the first one is above RaftInit.boot << 32 */
+		uint64_t	context;	/* READ: higher than all before; the first one is above
+								 * RaftInit.boot << 32 */
 		struct
 		{
 			const RaftEntry *entries;	/* as in a proposal; every one has an origin */
@@ -452,40 +451,38 @@ typedef enum RaftWriteSource
 	RAFT_WRITE_NOOP				/* one no-op entry of this term, which the host makes */
 } RaftWriteSource;
 
-/*
- * An atomic write: first term and vote, then the truncation, then the new entries.
- */
+/* An atomic write: first term and vote, then the truncation, then the new entries. */
 typedef struct RaftWrite
 {
 	RaftOp		op;
 	RaftTerm	term;
 	RaftNodeId	vote;
-	RaftIndex	base;			/* drop all entries and continue after this one, the last one in the event's
-								 * snapshot; 0 = no */
+	RaftIndex	base;			/* drop all entries and continue after this one, the last one in the
+								 * event's snapshot; 0 = no */
 	RaftIndex	truncate_from;	/* drop the entries from this one on; 0 = none */
 	RaftWriteSource source;
 	uint32_t	skip;			/* RAFT_WRITE_EVENT: number of entries of the event to skip */
 	RaftIndex	first;			/* index of the first entry appended */
-	uint32_t	n_entries;		/* number of entries appended; those of a proposal get the term "term" */
-	RaftTime	lease_length;		/* longest time for which this node may have promised not to vote for others;
+	uint32_t	n_entries;		/* entries appended; those of a proposal get "term" */
+	RaftTime	lease_length;		/* longest time for which this node may have granted a lease;
 								 * part of the hard state, like term and vote */
 } RaftWrite;
 
 typedef enum RaftRefusal
 {
 	RAFT_REFUSED_NOT_LEADER,
-	RAFT_REFUSED_CONFIG_EARLY,	/* nothing is committed in this term yet, or the previous configuration is
-								 * not: try again */
-	RAFT_REFUSED_CONFIG_INVALID,	/* not a configuration, or one that may not follow the active one */
+	RAFT_REFUSED_CONFIG_EARLY,	/* nothing is committed in this term yet, or the previous
+								 * configuration is not: try again */
+	RAFT_REFUSED_CONFIG_INVALID,	/* malformed, or may not follow the active one */
 	RAFT_REFUSED_STOPPED,		/* a write failed */
-	RAFT_REFUSED_TRANSFER,		/* leadership is being transferred, or the leader is a witness: try again,
-								 * here or on the new leader */
+	RAFT_REFUSED_TRANSFER,		/* leadership is being transferred, or the leader is a witness: try
+								 * again, here or on the new leader */
 	RAFT_REFUSED_SUCCESSOR,		/* TRANSFER: the peer cannot become leader, or no peer can */
-	RAFT_REFUSED_SIZE,			/* FORWARD: several entries that exceed max_batch_bytes: pass fewer */
-	RAFT_REFUSED_FULL,			/* FORWARD: the leader's log is full; these serial numbers will not be placed
-								 * in this term */
+	RAFT_REFUSED_SIZE,			/* FORWARD: the entries exceed max_batch_bytes: pass fewer */
+	RAFT_REFUSED_FULL,			/* FORWARD: the leader's log is full; these serial numbers will not
+								 * be placed in this term */
 	RAFT_REFUSED_STRANGER,		/* FORWARD: the leader does not know this node as a member */
-	RAFT_REFUSED_LATE			/* FORWARD: the serial number is so old that it may have been placed */
+	RAFT_REFUSED_LATE			/* FORWARD: so old a serial number may have been placed */
 } RaftRefusal;
 #define RAFT_REFUSAL_MAX RAFT_REFUSED_LATE
 
@@ -537,22 +534,22 @@ typedef struct RaftAction
 		}			needed;
 		struct
 		{
-			RaftNodeId	to;		/* the successor; 0 = the transfer was given up, this node remains leader */
+			RaftNodeId	to;		/* the successor; 0 = given up, this node remains leader */
 		}			transfer;
 		struct
 		{
 			uint64_t	context;	/* answers all reads up to this one */
-			RaftIndex	index;	/* they may be executed once this entry is applied here; 0 = refused */
+			RaftIndex	index;	/* they may run once this entry is applied; 0 = refused */
 		}			read;
 		struct
 		{
 			uint64_t	round;	/* of the RAFT_MSG_FORWARD that was sent */
-			RaftRefusal reason; /* FULL: none of its entries was or will be placed; otherwise a copy of them
-								 * may have been */
+			RaftRefusal reason; /* FULL: none of its entries was or will be placed; otherwise a
+								 * duplicate may have been */
 		}			forward_refused;
 		struct
 		{
-			RaftIndex	index;	/* of the configuration that became active; raft_core_status() returns it */
+			RaftIndex	index;	/* of the new active one; see raft_core_status() */
 			RaftTerm	term;	/* 0 = the entry was dropped */
 		}			config;
 	}			u;
@@ -576,7 +573,7 @@ typedef enum RaftProgressState
 typedef struct RaftPeerStatus
 {
 	RaftNodeId	id;
-	uint8_t		flags;			/* RAFT_MEMBER_*; 0 = removed, but not told yet */
+	uint8_t		flags;			/* RAFT_MEMBER_*; 0 = removed, but not notified yet */
 	RaftProgressState state;
 	RaftIndex	match;			/* 0 <= match < next */
 	RaftIndex	next;
@@ -600,7 +597,7 @@ typedef struct RaftStatus
 	RaftIndex	first;			/* first index in the log */
 	RaftIndex	last;
 	RaftIndex	durable;		/* last index that is durable here */
-	RaftIndex	verified;		/* follower: the leader of this term has confirmed entries up to here */
+	RaftIndex	verified;		/* follower: confirmed by this term's leader up to here */
 	RaftIndex	commit;
 	RaftIndex	applied;		/* durably applied; witness: entries up to here can be dropped */
 	RaftIndex	floor;			/* every member has the entries up to here */
@@ -609,13 +606,13 @@ typedef struct RaftStatus
 	RaftHealth	health;
 	bool		may_configure;	/* leader: a configuration can be proposed now */
 	uint32_t	n_runs;			/* term runs from first to last, <= RAFT_MAX_RUNS */
-	bool		runs_full;		/* no room for another term: until entries are dropped, this node does not
-								 * campaign, and takes no entries of another term */
+	bool		runs_full;		/* no room for another term: until entries are dropped, this node
+								 * does not campaign, and takes no entries of another term */
 	RaftOp		written;		/* last op started */
 	RaftOp		synced;			/* last op reported durable */
-	bool		has_quorum;		/* leader: has heard from a quorum recently; follower: knows the leader */
+	bool		has_quorum;		/* leader: heard a quorum recently; follower: has a leader */
 	RaftTime	leader_contact;	/* time of the leader's last message */
-	RaftTime	quorum_contact;	/* leader: latest time by which a quorum had been heard from; otherwise 0 */
+	RaftTime	quorum_contact;	/* leader: when a quorum was last heard; otherwise 0 */
 	RaftTime	lease_until;	/* leader: no other node can lead before this time; 0 = no lease */
 	const RaftConfig *config;	/* active configuration; NULL before boot */
 	uint32_t	n_peers;		/* leader only */
@@ -656,7 +653,8 @@ extern RaftEntry raft_written_entry(const RaftCore *core, const RaftEvent *event
 
 /* Implements RaftBatchEnd for a host that knows the encoded size of each entry. */
 typedef uint32_t (*RaftEntrySize) (const void *log, RaftIndex index);
-extern RaftIndex raft_batch_by_size(RaftEntrySize size_of, const void *log, RaftIndex first, RaftIndex last,
+extern RaftIndex raft_batch_by_size(RaftEntrySize size_of, const void *log,
+									RaftIndex first, RaftIndex last,
 									uint32_t max_bytes, uint32_t *bytes);
 
 /*

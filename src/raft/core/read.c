@@ -120,7 +120,7 @@ is_confirmed(const RaftCore *core)
 
 /* Moves the context that waits for the next round to the current one, which begins now. */
 static bool
-take_turn(RaftReads *reads)
+join_round(RaftReads *reads)
 {
 	reads->asked = reads->waiting;
 	reads->waiting = 0;
@@ -134,10 +134,10 @@ take_turn(RaftReads *reads)
 static void
 begin_round(RaftCore *core)
 {
-	bool		any = take_turn(&core->reads);
+	bool		any = join_round(&core->reads);
 
 	for (uint32_t i = 0; i < core->n_progress; i++)
-		any |= take_turn(&core->progress[i].reads);
+		any |= join_round(&core->progress[i].reads);
 	if (!any)
 		return;
 	core->read_round = core->round;
@@ -147,7 +147,7 @@ begin_round(RaftCore *core)
 }
 
 static void
-end_turn(RaftCore *core, RaftNodeId id, RaftReads *reads)
+answer_round(RaftCore *core, RaftNodeId id, RaftReads *reads)
 {
 	if (reads->asked != 0)
 		answer(core, id, reads->asked, core->read_index);
@@ -162,9 +162,9 @@ end_round(RaftCore *core)
 		return;
 	raft_assert(core, trail_term_at(&core->trail, core->commit) == core->term || MUTANT(READ_BEFORE_COMMIT));
 	core->read_round = 0;
-	end_turn(core, core->self, &core->reads);
+	answer_round(core, core->self, &core->reads);
 	for (uint32_t i = 0; i < core->n_progress; i++)
-		end_turn(core, core->progress[i].id, &core->progress[i].reads);
+		answer_round(core, core->progress[i].id, &core->progress[i].reads);
 }
 
 /* Called at the end of each step of a leader. */

@@ -73,7 +73,9 @@ enter_term(RaftCore *core, const RaftMessage *message)
 	return true;
 }
 
-/* While we hear our leader, other nodes must not depose it (§4.2.3), unless it has asked for that. */
+/*
+ * While we hear our leader, other nodes must not depose it (§4.2.3), unless it has asked for that.
+ */
 static bool
 enter_term_unless_led(RaftCore *core, const RaftMessage *message)
 {
@@ -98,7 +100,8 @@ static const struct
 }			rows[RAFT_MSG_TYPE_MAX + 1] = {
 	[0] = {ignore, ignore, enter_term}, /* unknown type */
 	[RAFT_MSG_PREVOTE] = {election_receive_prevote, election_receive_prevote, keep_term},
-	[RAFT_MSG_PREVOTE_REPLY] = {election_receive_prevote_reply, election_receive_prevote_reply, enter_term},
+	[RAFT_MSG_PREVOTE_REPLY] = {election_receive_prevote_reply, election_receive_prevote_reply,
+								enter_term},
 	[RAFT_MSG_VOTE] = {tell_term, election_receive_vote, enter_term_unless_led},
 	[RAFT_MSG_VOTE_REPLY] = {ignore_vote, election_receive_vote_reply, enter_term},
 	[RAFT_MSG_APPEND] = {tell_term, append_receive, follow_leader},
@@ -117,7 +120,9 @@ receive_message(RaftCore *core, const RaftMessage *message)
 {
 	uint32_t	type = message->type <= RAFT_MSG_TYPE_MAX ? message->type : 0;
 
-	/* for another node, or without a valid sender: the host checks this, but we do not rely on it */
+	/*
+	 * for another node, or without a valid sender: the host checks this, but we do not rely on it
+	 */
 	if (message->to != core->self || message->from == core->self || message->from == 0)
 		return;
 	if (MUTANT(CONTACT_BY_ANYTHING) && progress_find(core, message->from) != NULL)

@@ -1,13 +1,13 @@
 /*-------------------------------------------------------------------------
  *
  * removal.c
- *	  Removed members: the leader tells them about their removal, and steps down
+ *	  Removed members: the leader notifies them of their removal, and steps down
  *	  itself if it was removed.
  *
  * A removed member receives appends until it has the configuration that removed it, and
  * knows that this is committed.  Otherwise it would keep asking for votes.  The leader
  * stops after a while, because the member may be dead, and removed for that reason.  A
- * member that is never told does no harm (pre-vote, §4.2.3 of the dissertation).
+ * member that is never notified does no harm (pre-vote, §4.2.3 of the dissertation).
  *
  * A removed leader leads until its removal is committed, and does not count itself (§6).
  *
@@ -34,7 +34,8 @@ removal_begin(const RaftCore *core, RaftProgress *progress)
 void
 removal_sent(const RaftCore *core, RaftProgress *progress)
 {
-	if (progress->flags == 0 && progress->removal.round == 0 && core->commit >= progress->removal.config)
+	if (progress->flags == 0 && progress->removal.round == 0 &&
+		core->commit >= progress->removal.config)
 		progress->removal.round = core->round;
 }
 

@@ -50,7 +50,8 @@ batch_end(RaftCore *core, RaftIndex first, uint32_t max_bytes, uint32_t *bytes)
 	}
 	while (end < last)
 	{
-		uint32_t	size = RAFT_ENTRY_OVERHEAD + size_in_event(core, (uint32_t) (end + 1 - core->step_first));
+		uint32_t	size = RAFT_ENTRY_OVERHEAD +
+			size_in_event(core, (uint32_t) (end + 1 - core->step_first));
 
 		if (*bytes > 0 && *bytes + size > max_bytes)
 			break;
@@ -60,9 +61,7 @@ batch_end(RaftCore *core, RaftIndex first, uint32_t max_bytes, uint32_t *bytes)
 	return end;
 }
 
-/*
- * Sends the entries previous + 1 .. last.  If last = previous, this is a heartbeat.
- */
+/* Sends the entries previous + 1 .. last.  If last = previous, this is a heartbeat. */
 static void
 send_append(RaftCore *core, RaftProgress *progress, RaftIndex previous, RaftIndex last)
 {
@@ -100,9 +99,7 @@ next_batch(RaftCore *core, const RaftProgress *progress, uint32_t *bytes)
 	return *bytes <= room || MUTANT(ROOM_IGNORED) ? end : progress->next - 1;
 }
 
-/*
- * Sends entries that the peer lacks, as far as its window and its room allow.
- */
+/* Sends entries that the peer lacks, as far as its window and its room allow. */
 static void
 replicate(RaftCore *core, RaftProgress *progress)
 {
@@ -274,9 +271,7 @@ propose_config(RaftCore *core)
 	replication_send_entries(core);
 }
 
-/*
- * Appends the event's entries, all or none.
- */
+/* Appends the event's entries, all or none. */
 void
 replication_propose(RaftCore *core)
 {
@@ -371,9 +366,7 @@ lose(RaftCore *core, RaftProgress *progress, const RaftMessage *message)
 	progress->lost = true;
 }
 
-/*
- * The peer's log differs at the previous index: continues from where it may agree.
- */
+/* The peer's log differs at the previous index: continues from where it may agree. */
 static void
 back_up(RaftCore *core, RaftProgress *progress, const RaftMessage *message)
 {
@@ -428,11 +421,10 @@ hear(RaftCore *core, const RaftMessage *answer, uint64_t room)
 	return progress;
 }
 
-/*
- * The peer has everything up to "match" durably, and up to "received" in its log.
- */
+/* The peer has everything up to "match" durably, and up to "received" in its log. */
 static void
-accept_append(RaftCore *core, RaftProgress *progress, uint64_t round, RaftIndex match, RaftIndex received)
+accept_append(RaftCore *core, RaftProgress *progress, uint64_t round, RaftIndex match,
+			  RaftIndex received)
 {
 	progress_acknowledge(core, progress, match);
 	progress->next = raft_max(progress->next, received + 1);
@@ -484,9 +476,7 @@ replication_receive_rejected(RaftCore *core, const RaftMessage *message)
 	replicate(core, progress);
 }
 
-/*
- * Called after a write has become durable on our own disk.
- */
+/* Called after a write has become durable on our own disk. */
 void
 replication_wrote(RaftCore *core)
 {
@@ -517,7 +507,8 @@ static RaftTime
 heartbeat_at(const RaftCore *core, const RaftProgress *progress)
 {
 	RaftTime	interval = core->settings.heartbeat_interval;
-	bool		waiting = progress->state == RAFT_PROBE ? progress->probing : progress->inflight.count > 0;
+	bool		waiting = progress->state == RAFT_PROBE ? progress->probing :
+		progress->inflight.count > 0;
 
 	if ((waiting || read_waits_for(core, progress)) && core->now < progress->contact + interval)
 		return progress->sent + interval / 4;
@@ -566,7 +557,7 @@ replication_peer_unreachable(RaftCore *core, RaftNodeId peer)
 	{
 		progress_probe(core, progress, progress->match + 1);
 		progress->probing = true;
-		batching_nobody(core);
+		batching_reset(core);
 	}
 }
 

@@ -18,7 +18,7 @@
 
 /*
  * Called after an append was rejected.  If the leader's log does not go further back, no
- * other append will help.  The host is told with every heartbeat, so it need not remember
+ * other append will help.  The host is notified with every heartbeat, so it need not remember
  * it.
  */
 void
@@ -57,9 +57,7 @@ snapshot_compacted(RaftCore *core, RaftIndex upto)
 		snapshot_look_for_lagging(core, &core->progress[i]);
 }
 
-/*
- * Drops all entries, and a configuration that was not committed.
- */
+/* Drops all entries, and a configuration that was not committed. */
 static void
 begin_anew(RaftCore *core, const RaftSnapshot *snapshot)
 {

@@ -84,9 +84,7 @@ raft_add_action(RaftCore *core, RaftActionType type)
 	return action;
 }
 
-/*
- * Takes over the durable state.
- */
+/* Takes over the durable state. */
 static void
 boot(RaftCore *core, const RaftBoot *state)
 {
@@ -184,7 +182,8 @@ dispatch(RaftCore *core, const RaftEvent *event)
 			core->stopped = true;
 			break;
 		case RAFT_EVENT_APPLIED:
-			applied(core, event->u.applied.visible, event->u.applied.durable, event->u.applied.stuck);
+			applied(core, event->u.applied.visible, event->u.applied.durable,
+					event->u.applied.stuck);
 			break;
 		case RAFT_EVENT_COMPACTED:
 			snapshot_compacted(core, event->u.compacted);
@@ -214,9 +213,7 @@ dispatch(RaftCore *core, const RaftEvent *event)
 	}
 }
 
-/*
- * Checks what must hold after every step.
- */
+/* Checks what must hold after every step. */
 static void
 check_state(const RaftCore *core)
 {
@@ -234,7 +231,8 @@ check_state(const RaftCore *core)
 	raft_assert(core, core->commit <= core->trail.last);
 	raft_assert(core, core->verified <= core->trail.last || MUTANT(TRUNCATE_NEVER));
 	raft_assert(core, (core->role == RAFT_LEADER) == (core->leader == core->self));
-	raft_assert(core, core->leader == 0 || core->role == RAFT_LEADER || core->role == RAFT_FOLLOWER);
+	raft_assert(core, core->leader == 0 || core->role == RAFT_LEADER ||
+				core->role == RAFT_FOLLOWER);
 }
 
 /*
@@ -281,7 +279,8 @@ raft_step(RaftCore *core, const RaftEvent *event)
 
 	if (core->stopped)
 	{
-		if (event->type == RAFT_EVENT_PROPOSE || event->type == RAFT_EVENT_READ || event->type == RAFT_EVENT_FORWARD)
+		if (event->type == RAFT_EVENT_PROPOSE || event->type == RAFT_EVENT_READ ||
+			event->type == RAFT_EVENT_FORWARD)
 			dispatch(core, event);	/* refuses it */
 		return &core->actions;
 	}

@@ -11,13 +11,16 @@
  *									pre-vote, vote -----------> vote although they hear the leader
  *
  * The successor sends pre-votes first, unless the leader has resigned.  So a successor that cannot
- * win does not depose the leader.  If anything fails, the leader continues after an election timeout.
+ * win does not depose the leader.  If anything fails, the leader continues after an election
+ * timeout.
  *
  *-------------------------------------------------------------------------
  */
 #include "internal.h"
 
-/* A peer that is preferred takes over after it could have led for this many election timeouts, .. */
+/*
+ * A peer that is preferred takes over after it could have led for this many election timeouts, ..
+ */
 #define PROBATION		10
 /* .. and for twice as many after each failure, at most 2^6 times as many. */
 #define MAX_DOUBLED		6
@@ -29,13 +32,17 @@ transfer_may_succeed(const RaftCore *core, const RaftProgress *progress)
 	return raft_member_may_lead(progress->flags) && progress_is_heard(core, progress);
 }
 
-/* Returns the last entry that a peer has, or gets as soon as it is chosen, unless an append to it was lost. */
+/*
+ * Returns the last entry that a peer has, or gets as soon as it is chosen, unless an append to it
+ * was lost.
+ */
 static RaftIndex
 last_sent(const RaftCore *core, const RaftProgress *progress)
 {
 	if (progress->state != RAFT_REPLICATE)
 		return progress->match;
-	return progress->more && batching_until(core, progress) > core->now ? core->trail.last : progress->next - 1;
+	return progress->more && batching_until(core, progress) > core->now ?
+		core->trail.last : progress->next - 1;
 }
 
 /* The log decides first, because a node with a shorter log than the others gets no votes. */
@@ -69,27 +76,31 @@ find_successor(const RaftCore *core, RaftHealth health)
  *
  * The group takes no commands during a transfer, and open transactions fail.  So a peer that fails
  * again and again must not get the leadership each time it is back, and we must not keep trying
- * a peer that cannot win.  But nothing is lost by leaving at once if we serve nobody: we are stuck,
- * or have not even applied what earlier leaders committed.
+ * a peer that cannot win.  But nothing is lost by leaving at once if we serve no client: we are
+ * stuck, or have not even applied what earlier leaders committed.
  */
 static RaftTime
 probation(const RaftCore *core, const RaftProgress *progress)
 {
-	RaftTime	timeout = core->settings.election_timeout << raft_min(progress->failures, MAX_DOUBLED);
+	RaftTime	timeout = core->settings.election_timeout <<
+		raft_min(progress->failures, MAX_DOUBLED);
 
 	if (health_is_better(core, progress) && (core->stuck || core->visible < core->first_of_term))
 		return timeout - core->settings.election_timeout;
 	return PROBATION * timeout;
 }
 
-/* Returns true if this peer is preferred for its health or priority, and has passed its probation. */
+/*
+ * Returns true if this peer is preferred for its health or priority, and has passed its probation.
+ */
 static bool
 is_due(const RaftCore *core, RaftProgress *progress)
 {
 	bool		preferred = health_is_better(core, progress) ||
 		(progress->priority > core->settings.priority && progress->health == RAFT_HEALTHY);
 
-	if (!preferred || !health_can_take_over(core, progress, RAFT_STUCK) || !membership_may_change(core))
+	if (!preferred || !health_can_take_over(core, progress, RAFT_STUCK) ||
+		!membership_may_change(core))
 		progress->fit_since = 0;
 	else if (progress->fit_since == 0)
 		progress->fit_since = core->now;
@@ -124,7 +135,9 @@ transfer_choose(RaftCore *core, RaftNodeId to)
 	core->successor_told = false;
 }
 
-/* The host requests a transfer to a peer, or (0) to the best one.  It must be as healthy as we are. */
+/*
+ * The host requests a transfer to a peer, or (0) to the best one.  It must be as healthy as we are.
+ */
 void
 transfer_begin(RaftCore *core, RaftNodeId to)
 {
@@ -147,7 +160,8 @@ static void
 invite(RaftCore *core, RaftNodeId to, bool resigned)
 {
 	RaftMessage message = {
-		.type = RAFT_MSG_TRANSFER, .to = to, .round = ++core->round, .transfer = {.resigned = resigned}
+		.type = RAFT_MSG_TRANSFER, .to = to, .round = ++core->round,
+		.transfer = {.resigned = resigned}
 	};
 
 	lease_end(core);
@@ -165,11 +179,12 @@ transfer_resign(RaftCore *core)
 
 	if (core->role != RAFT_LEADER)
 		return;
-	batching_nobody(core);
+	batching_reset(core);
 	replication_send_entries(core);
 
 	/* two candidates at the same time could split the votes */
-	best = core->successor != 0 ? progress_find(core, core->successor) : find_successor(core, RAFT_STUCK);
+	best = core->successor != 0 ? progress_find(core, core->successor) :
+		find_successor(core, RAFT_STUCK);
 	if (best != NULL)
 	{
 		transfer_choose(core, best->id);
@@ -180,7 +195,7 @@ transfer_resign(RaftCore *core)
 
 /*
  * Tells a successor that has all entries to start an election.  This is sent instead of
- * heartbeats, which would end its campaign, and repeated because the message can be lost.
+ * heartbeats, which would end its campaign, and resent because the message can be lost.
  */
 bool
 transfer_tell(RaftCore *core, RaftProgress *progress)
@@ -209,8 +224,8 @@ give_up(RaftCore *core)
 
 /*
  * Starts a transfer that the host has not requested: to a peer that is healthier or has a higher
- * priority, because we are a witness, or because we are no longer a voter.  In the last case we wait
- * until this is committed, and the members removed with us know of their removal.
+ * priority, because we are a witness, or because we are no longer a voter.  In the last case we
+ * wait until this is committed, and the members removed with us know of their removal.
  */
 static void
 start_if_due(RaftCore *core)

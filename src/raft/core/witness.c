@@ -13,9 +13,10 @@
  *		W witness			1 2 3 4 5		campaigns, leads, sends 4 and 5, and hands over to B
  *
  * So a witness campaigns only after it has refused its vote to a member whose log is behind, or if
- * nobody has asked it for a long time.  The others may not know yet that they vote.  As a leader it takes no proposals, and hands leadership over to the first data node that has
- * the whole log.  To the others it is a leader like any other, so that this needs no further
- * argument for safety.
+ * no candidate has asked it for a long time.  The others may not know yet that they vote.  As a
+ * leader it takes no proposals, and hands leadership over to the first data node that has the whole
+ * log.  To the others it is a leader like any other, so that this needs no further argument for
+ * safety.
  *
  * Nothing is ever applied here.  The entries that may be dropped are those that every member has,
  * and those that a leader has dropped: it had applied them.  Other entries must stay, because a
@@ -95,8 +96,8 @@ witness_release(RaftCore *core, RaftIndex dropped)
 
 /*
  * Hands leadership over once a data node has the whole log.  If there are several, one is chosen at
- * random: one that cannot win, because it does not reach enough of the others, must not be chosen again and again.
- * For the same reason, health counts only at the first attempt.
+ * random: one that cannot win, because it does not reach enough of the others, must not be chosen
+ * again and again.  For the same reason, health counts only at the first attempt.
  */
 void
 witness_hand_over(RaftCore *core)

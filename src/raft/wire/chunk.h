@@ -1,16 +1,16 @@
 /*-------------------------------------------------------------------------
  *
  * chunk.h
- *	  A transaction that is too large for one entry: the data of its entries of kind RAFT_ENTRY_CHUNK,
- *	  and what the last one, of kind RAFT_ENTRY_TRANSACTION, says about them.
+ *	  A transaction that is too large for one entry: the data of its entries of kind
+ *	  RAFT_ENTRY_CHUNK, and what the last one, of kind RAFT_ENTRY_TRANSACTION, says about them.
  *
- *	  part									summary
- *		 0	uint32	number, from 0			 0	uint32	number of parts
+ *	  chunk									summary
+ *		 0	uint32	number, from 0			 0	uint32	number of chunks
  *		 4	bytes							 4	uint32	bytes in all of them
  *											 8	uint32	CRC-32C of these
  *
- * A part replaces those with its number and higher ones that the same session has left.  So part 0 without any bytes
- * removes them.
+ * A chunk replaces those with its number and higher ones that the same session has left.  So chunk
+ * 0 without any bytes removes them.
  *
  *-------------------------------------------------------------------------
  */
@@ -30,11 +30,11 @@ typedef struct RaftChunks
 } RaftChunks;
 
 static inline void
-raft_chunks_encode(uint8_t out[RAFT_CHUNKS_BYTES], const RaftChunks *parts)
+raft_chunks_encode(uint8_t out[RAFT_CHUNKS_BYTES], const RaftChunks *chunks)
 {
-	put_u32(out, parts->n);
-	put_u32(out + 4, parts->size);
-	put_u32(out + 8, parts->crc);
+	put_u32(out, chunks->n);
+	put_u32(out + 4, chunks->size);
+	put_u32(out + 8, chunks->crc);
 }
 
 static inline RaftChunks

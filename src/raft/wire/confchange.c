@@ -1,7 +1,7 @@
 /*-------------------------------------------------------------------------
  *
  * confchange.c
- *	  Changes of the members of a group: computes the next configuration.
+ *	  Configuration changes: computes the next configuration.
  *
  *-------------------------------------------------------------------------
  */
@@ -48,7 +48,8 @@ wanted_role(uint8_t flags)
 
 	if ((flags & RAFT_MEMBER_LEAVING) != 0)
 		return (flags & RAFT_MEMBER_LEARNER) != 0 ? RAFT_MEMBER_LEARNER | witness : 0;
-	return (flags & (RAFT_MEMBER_VOTER | RAFT_MEMBER_JOINING)) != 0 ? RAFT_MEMBER_VOTER | witness : flags;
+	return (flags & (RAFT_MEMBER_VOTER | RAFT_MEMBER_JOINING)) != 0 ?
+		RAFT_MEMBER_VOTER | witness : flags;
 }
 
 uint32_t
@@ -100,7 +101,8 @@ check_wanted(const RaftMembers *active, const RaftMemberInfo *wanted, uint32_t n
 	{
 		const RaftMemberInfo *member = find(active->item, active->n, wanted[i].id);
 
-		leaders += (wanted[i].flags & (RAFT_MEMBER_VOTER | RAFT_MEMBER_WITNESS)) == RAFT_MEMBER_VOTER;
+		leaders += (wanted[i].flags & (RAFT_MEMBER_VOTER | RAFT_MEMBER_WITNESS)) ==
+			RAFT_MEMBER_VOTER;
 		if (member == NULL && wanted[i].id != 0)
 			return RAFT_CONFCHANGE_NO_MEMBER;
 		if (member == NULL && wanted[i].log_id == 0)
@@ -117,7 +119,8 @@ is_same(const RaftMemberInfo *a, const RaftMemberInfo *b)
 {
 	return a->flags == b->flags &&
 		a->name_size == b->name_size && a->conninfo_size == b->conninfo_size &&
-		memcmp(a->name, b->name, a->name_size) == 0 && memcmp(a->conninfo, b->conninfo, a->conninfo_size) == 0;
+		memcmp(a->name, b->name, a->name_size) == 0 &&
+		memcmp(a->conninfo, b->conninfo, a->conninfo_size) == 0;
 }
 
 RaftConfChange
@@ -134,11 +137,11 @@ raft_confchange_begin(const RaftMembers *active, const RaftMemberInfo *wanted, u
 	for (uint32_t i = 0; i < active->n; i++)
 	{
 		const RaftMemberInfo *is = &active->item[i];
-		const RaftMemberInfo *wish = find(wanted, n_wanted, is->id);
-		RaftMemberInfo member = wish != NULL ? *wish : *is;
+		const RaftMemberInfo *request = find(wanted, n_wanted, is->id);
+		RaftMemberInfo member = request != NULL ? *request : *is;
 
 		member.log_id = is->log_id;
-		member.flags = role_for_now(is->flags, wish);
+		member.flags = role_for_now(is->flags, request);
 		changes = changes || !is_same(is, &member);
 		if (member.flags != 0)
 			next->item[next->n++] = member;

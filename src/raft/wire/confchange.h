@@ -1,7 +1,7 @@
 /*-------------------------------------------------------------------------
  *
  * confchange.h
- *	  Changes of the members of a group: computes the configurations that lead to
+ *	  Configuration changes: computes the configurations that lead to
  *	  the desired members, one after another.
  *
  * The desired members are stored in the log, as flags of the present ones, so that any
@@ -23,7 +23,9 @@
 
 #include "raft/wire/config.h"
 
-/* The members of a configuration.  Names and connection strings point to where they were read from. */
+/*
+ * The members of a configuration.  Names and connection strings point to where they were read from.
+ */
 typedef struct RaftMembers
 {
 	RaftNodeId	highest_id;		/* that was ever assigned */
@@ -35,7 +37,8 @@ typedef enum RaftConfChange
 {
 	RAFT_CONFCHANGE_NEEDED,
 	RAFT_CONFCHANGE_NONE,			/* the members are as desired, or already changing to that */
-	RAFT_CONFCHANGE_LATER,			/* the group is being formed, or in a joint configuration: try again */
+	RAFT_CONFCHANGE_LATER,			/* the group is being formed, or in a joint configuration: try
+									 * again */
 	RAFT_CONFCHANGE_NO_LEADER,		/* there would be no voter with data */
 	RAFT_CONFCHANGE_TOO_MANY,		/* too many members until the old ones have left */
 	RAFT_CONFCHANGE_NO_MEMBER,		/* no member has this id */
@@ -47,16 +50,17 @@ extern bool raft_members_decode(const uint8_t *data, size_t size, RaftMembers *m
 extern size_t raft_members_encode(uint8_t *out, size_t out_size, const RaftMembers *members);
 
 /*
- * Gets the members that are desired at present, in the form that raft_confchange_begin() takes.  Start
- * from these to request another change, so that it does not undo one that is still waiting.
+ * Gets the members that are desired at present, in the form that raft_confchange_begin() takes.
+ * Start from these to request another change, so that it does not undo one that is still waiting.
  * Returns their number.
  */
-extern uint32_t raft_confchange_wanted(const RaftMembers *active, RaftMemberInfo wanted[RAFT_MAX_MEMBERS]);
+extern uint32_t raft_confchange_wanted(const RaftMembers *active,
+									   RaftMemberInfo wanted[RAFT_MAX_MEMBERS]);
 
 /*
  * Makes the configuration that requests a change to the wanted members, which may be in any order.
- * Each has an id (0 = new, will be assigned), the flag VOTER or LEARNER, perhaps WITNESS, a name and
- * a connection string; a new one also has its log.
+ * Each has an id (0 = new, will be assigned), the flag VOTER or LEARNER, perhaps WITNESS, a name
+ * and a connection string; a new one also has its log.
  */
 extern RaftConfChange raft_confchange_begin(const RaftMembers *active, const RaftMemberInfo *wanted,
 									uint32_t n_wanted, RaftMembers *next);
@@ -65,7 +69,8 @@ extern RaftConfChange raft_confchange_begin(const RaftMembers *active, const Raf
  * Makes the configuration that the leader must propose next.  Returns false if there is none.
  * Call this after each step in which the leader's status has may_configure set.
  */
-extern bool raft_confchange_advance(const RaftStatus *leader, const RaftMembers *active, RaftMembers *next);
+extern bool raft_confchange_advance(const RaftStatus *leader, const RaftMembers *active,
+									RaftMembers *next);
 
 /* Returns true if a change is in progress.  Needs only what the core knows of the configuration. */
 extern bool raft_confchange_is_under_way(const RaftConfig *active);

@@ -69,7 +69,8 @@ raft_config_encode(uint8_t *out, size_t out_size, const RaftMemberInfo *members,
 		const RaftMemberInfo *member = &members[i];
 
 		if (!is_valid_member(member, previous) ||
-			out_size - at < (size_t) CONFIG_MEMBER_HEADER + member->name_size + member->conninfo_size)
+			out_size - at <
+			(size_t) CONFIG_MEMBER_HEADER + member->name_size + member->conninfo_size)
 			return 0;
 		put_u32(out + at, member->id);
 		out[at + 4] = member->flags;

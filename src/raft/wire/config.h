@@ -19,7 +19,8 @@
 
 #define RAFT_MAX_NODE_NAME		63		/* bytes */
 #define RAFT_MAX_CONNINFO		1023	/* bytes */
-#define RAFT_MAX_CONFIG_BYTES	(8 + RAFT_MAX_MEMBERS * (16 + RAFT_MAX_NODE_NAME + RAFT_MAX_CONNINFO))
+#define RAFT_MAX_CONFIG_BYTES \
+	(8 + RAFT_MAX_MEMBERS * (16 + RAFT_MAX_NODE_NAME + RAFT_MAX_CONNINFO))
 
 /* A member as the host sees it: name and conninfo are not NUL-terminated. */
 typedef struct RaftMemberInfo
@@ -41,7 +42,9 @@ extern size_t raft_config_encode(uint8_t *out, size_t out_size,
 								 const RaftMemberInfo *members, uint32_t n_members,
 								 RaftNodeId highest_id);
 
-/* info may be NULL.  Ids must be ascending, all flags known, and at least one voter must have data. */
+/*
+ * info may be NULL.  Ids must be ascending, all flags known, and at least one voter must have data.
+ */
 extern RaftDecodeResult raft_config_decode(const uint8_t *data, size_t size,
 										   RaftConfig *config,
 										   RaftMemberInfo info[RAFT_MAX_MEMBERS]);

@@ -47,10 +47,10 @@
  *			uint64	digest, if it is complete
  *
  * Data of an event:
- *		BOOT	uint64 term, first, last, base_term, commit, applied, promise; uint32 vote,
+ *		BOOT	uint64 term, first, last, base_term, commit, applied, lease; uint32 vote,
  *				number of runs, number of configurations; per run uint64 first, term; per
- *				configuration uint64 index, uint32 members, identified, highest id, per member uint32 id,
- *				flags, uint64 log id
+ *				configuration uint64 index, uint32 members, identified, highest id, per member
+ *				uint32 id, flags, uint64 log id
  *		RECEIVE	uint64 room; the frame
  *		PROPOSE	uint32 entries; per entry uint64 clock, serial, uint32 node, slot,
  *				size, kind; data
@@ -125,7 +125,8 @@ typedef struct RaftEventRecord
 
 /* --- writing --- */
 
-extern void raft_eventlog_header(uint8_t out[RAFT_EVENTLOG_HEADER], const RaftEventLogHeader *header);
+extern void raft_eventlog_header(uint8_t out[RAFT_EVENTLOG_HEADER],
+								 const RaftEventLogHeader *header);
 
 /*
  * Returns the size of a record's header and the data of the event.  frame_size is
@@ -156,7 +157,10 @@ extern uint64_t raft_eventlog_digest(uint64_t before, const RaftEvent *event,
 
 /* --- reading --- */
 
-/* RAFT_DECODE_VERSION: the version of the format or the protocol, or the bounds of the core, are not ours. */
+/*
+ * RAFT_DECODE_VERSION: the version of the format or the protocol, or the bounds of the core, are
+ * not ours.
+ */
 extern RaftDecodeResult raft_eventlog_header_decode(const uint8_t *bytes, size_t available,
 													RaftEventLogHeader *header);
 

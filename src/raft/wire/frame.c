@@ -89,7 +89,8 @@ decode_header(const uint8_t *bytes, size_t size, uint8_t group[RAFT_GROUP_ID_BYT
 	message->boot = get_u64(bytes + 40);
 	message->term = get_u64(bytes + 48);
 	message->round = get_u64(bytes + 56);
-	return raft_body_decode(bytes + RAFT_MIN_FRAME_HEADER, header_size(bytes) - RAFT_MIN_FRAME_HEADER,
+	return raft_body_decode(bytes + RAFT_MIN_FRAME_HEADER,
+							header_size(bytes) - RAFT_MIN_FRAME_HEADER,
 							message, version) ? RAFT_DECODE_OK : RAFT_DECODE_MALFORMED;
 }
 
@@ -103,7 +104,8 @@ raft_frame_decode(const uint8_t *bytes, size_t size, uint8_t group[RAFT_GROUP_ID
 
 	if (result != RAFT_DECODE_OK)
 		return result;
-	if (message->n_entries > (message->type == RAFT_MSG_APPEND || message->type == RAFT_MSG_FORWARD ? max_scratch : 0))
+	if (message->n_entries >
+		(message->type == RAFT_MSG_APPEND || message->type == RAFT_MSG_FORWARD ? max_scratch : 0))
 		return RAFT_DECODE_MALFORMED;
 	at = header_size(bytes);
 	for (uint32_t i = 0; i < message->n_entries; i++)

@@ -41,7 +41,8 @@ typedef struct RaftIntroduction
 {
 	RaftNodeId	id;
 	uint64_t	log_id;			/* random number that identifies its log */
-	uint64_t	recipient_log;	/* same for the recipient's log, which only members know; 0 = unknown */
+	uint64_t	recipient_log;	/* same for the recipient's log, which only members know; 0 =
+								 * unknown */
 	uint64_t	boot;
 	uint64_t	incarnation;	/* random number of this start */
 	RaftIndex	last;			/* last index of its log */

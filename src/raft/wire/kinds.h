@@ -25,9 +25,9 @@ typedef enum RaftHostEntryKind
 	RAFT_ENTRY_REMOVE_TABLE = 7,	/* reverts that */
 	RAFT_ENTRY_VERIFY = 8,		/* sessions compute checksums of the state at this index */
 	RAFT_ENTRY_REQUEST = 9,		/* a command that is executed once, however often it is proposed */
-	RAFT_ENTRY_TRANSACTION = 10,	/* what an ordinary transaction has changed */
+	RAFT_ENTRY_TRANSACTION = 10,	/* the write set of a transaction */
 	RAFT_ENTRY_ABORT = 11,		/* a request has failed, unless it has a result already */
-	RAFT_ENTRY_CHUNK = 12		/* a part of a transaction, which follows */
+	RAFT_ENTRY_CHUNK = 12		/* a chunk of a write set; its transaction follows */
 } RaftHostEntryKind;
 #define RAFT_ENTRY_KIND_MAX		RAFT_ENTRY_CHUNK /* highest known to this version */
 

@@ -13,7 +13,10 @@
 
 #include <string.h>
 
-/* Limit for numbers that only grow.  Counting never gets that far, and higher ones could wrap around. */
+/*
+ * Limit for numbers that only grow.  Counting never gets that far, and higher ones could wrap
+ * around.
+ */
 #define MAX_NUMBER		(UINT64_MAX / 2)
 
 /* A body that is being written or read. */
@@ -148,7 +151,9 @@ is_any(const RaftMessage *message)
 	return true;
 }
 
-/* Returns true if the sender's log can have an entry with this index and term.  Index 0 means none. */
+/*
+ * Returns true if the sender's log can have an entry with this index and term.  Index 0 means none.
+ */
 static bool
 is_entry(const RaftMessage *message, RaftIndex index, RaftTerm term)
 {
@@ -202,7 +207,8 @@ is_forward(const RaftMessage *message)
 		const RaftEntry *entry = &message->entries[i];
 
 		if (entry->term != message->term || entry->kind < RAFT_ENTRY_HOST ||
-			entry->origin.node != message->from || entry->origin.serial == 0 || entry->origin.serial > MAX_NUMBER)
+			entry->origin.node != message->from || entry->origin.serial == 0 ||
+			entry->origin.serial > MAX_NUMBER)
 			return false;
 	}
 	return message->n_entries > 0;

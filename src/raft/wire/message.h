@@ -26,7 +26,9 @@
 
 extern const char *raft_message_name(RaftMessageType type);
 
-/* Returns true for a request, whose round is chosen by its sender.  An answer repeats that round. */
+/*
+ * Returns true for a request, whose round is chosen by its sender.  An answer repeats that round.
+ */
 extern bool raft_message_is_request(RaftMessageType type);
 
 /* Writes the body in the format of this version, and returns its size, a multiple of 8. */

@@ -1,7 +1,7 @@
 /*-------------------------------------------------------------------------
  *
  * order.c
- *	  The order in which entries take effect on a node, and who is next.
+ *	  The order in which entries take effect on a node, and which process is next.
  *
  *-------------------------------------------------------------------------
  */
@@ -11,7 +11,7 @@
 
 #include "raft/core/mutants.h"
 
-#define turn_assert(condition) \
+#define order_assert(condition) \
 	do { \
 		if (!(condition)) \
 			raft_host_panic(NULL, __FILE__, __LINE__, #condition); \
@@ -24,14 +24,14 @@ raft_commit_order_size(uint32_t sessions)
 }
 
 void
-raft_commit_order_init(RaftCommitOrder *turns, uint32_t sessions, RaftIndex visible)
+raft_commit_order_init(RaftCommitOrder *order, uint32_t sessions, RaftIndex visible)
 {
-	memset(turns, 0, raft_commit_order_size(sessions));
-	turns->sessions = sessions;
-	turns->visible = turns->ready = visible;
+	memset(order, 0, raft_commit_order_size(sessions));
+	order->sessions = sessions;
+	order->visible = order->ready = visible;
 }
 
-/* --- promises --- */
+/* --- pending commits --- */
 
 /* May its entry still take effect, or has it done so just now? */
 static bool
@@ -45,294 +45,299 @@ is_open(const RaftPendingCommit *pending)
 static bool
 is_own(const RaftPendingCommit *pending)
 {
-	return !pending->orphan && (pending->state == RAFT_PENDING_PLACED || pending->state == RAFT_PENDING_AGREED);
+	return !pending->orphan &&
+		(pending->state == RAFT_PENDING_PLACED || pending->state == RAFT_PENDING_AGREED);
 }
 
 static void
-set_state(RaftCommitOrder *turns, RaftPendingCommit *pending, RaftPendingState state)
+set_state(RaftCommitOrder *order, RaftPendingCommit *pending, RaftPendingState state)
 {
-	turns->given += (state == RAFT_PENDING_QUEUED);
-	turns->given -= (pending->state == RAFT_PENDING_QUEUED);
+	order->given += (state == RAFT_PENDING_QUEUED);
+	order->given -= (pending->state == RAFT_PENDING_QUEUED);
 	pending->state = state;
 }
 
 static void
-clear(RaftCommitOrder *turns, RaftPendingCommit *pending)
+clear(RaftCommitOrder *order, RaftPendingCommit *pending)
 {
-	set_state(turns, pending, RAFT_PENDING_NONE);
-	turns->orphans -= pending->orphan;
+	set_state(order, pending, RAFT_PENDING_NONE);
+	order->orphans -= pending->orphan;
 	*pending = (RaftPendingCommit) {0};
-	while (turns->end > 0 && turns->pending[turns->end - 1].state == RAFT_PENDING_NONE)
-		turns->end--;
+	while (order->end > 0 && order->pending[order->end - 1].state == RAFT_PENDING_NONE)
+		order->end--;
 }
 
-/* Nobody will execute the entry here: it is VOID or COVERED.  If a session waits for that, it must learn it. */
+/* The entry will not run here: it is VOID or COVERED.  A session that waits must learn that. */
 static void
-settle(RaftCommitOrder *turns, RaftPendingCommit *pending, RaftPendingState state)
+settle(RaftCommitOrder *order, RaftPendingCommit *pending, RaftPendingState state)
 {
 	if (pending->orphan)
-		clear(turns, pending);
+		clear(order, pending);
 	else
-		set_state(turns, pending, state);
+		set_state(order, pending, state);
 }
 
 /*
- * Had the transaction done everything before orphans closed the gate?  They had their locks then.  SERIALIZABLE ones
- * must have been checked before that as well, since PostgreSQL forgets what has aborted.
+ * Had the transaction done everything before orphans raised the fence?  They had their locks then.
+ * SERIALIZABLE ones must have been checked before that as well, since PostgreSQL forgets what has
+ * aborted.
  */
 static bool
-is_excused(const RaftCommitOrder *turns, const RaftCommitter *committer)
+is_excused(const RaftCommitOrder *order, const RaftCommitter *committer)
 {
-	return turns->leads && committer->snapshot == RAFT_ANY_SNAPSHOT && committer->since != RAFT_NOT_SINCE &&
-		(committer->since >= turns->strict || MUTANT(TURN_ALL_EXCUSED));
+	return order->leads && committer->snapshot == RAFT_ANY_SNAPSHOT &&
+		committer->since != RAFT_NOT_SINCE && (committer->since >= order->strict || MUTANT(TURN_ALL_EXCUSED));
 }
 
 static void
-close_fence(RaftCommitOrder *turns, bool is_strict)
+raise_fence(RaftCommitOrder *order, bool is_strict)
 {
-	turns->open = false;
-	turns->closings++;
+	order->open = false;
+	order->closings++;
 	if (is_strict)
-		turns->strict = turns->closings;
+		order->strict = order->closings;
 }
 
 RaftVerdict
-raft_fence_judge(const RaftCommitOrder *turns, const RaftCommitter *committer)
+raft_fence_judge(const RaftCommitOrder *order, const RaftCommitter *committer)
 {
-	if (is_excused(turns, committer))
+	if (is_excused(order, committer))
 		return RAFT_VERDICT_ACCEPTED;
-	if (!turns->open)
+	if (!order->open)
 		return RAFT_VERDICT_CLOSED;
-	if (committer->transaction < turns->fence_xid && !MUTANT(TURN_OLD_WRITES))
+	if (committer->transaction < order->fence_xid && !MUTANT(TURN_OLD_WRITES))
 		return RAFT_VERDICT_TOO_OLD;
 
-	/* conflicts between SERIALIZABLE transactions are detected only if all of them ran in sessions of this node */
-	if (committer->snapshot < turns->fence_xid && !MUTANT(TURN_OLD_SNAPSHOT))
+	/* SERIALIZABLE conflicts are detected only among transactions of sessions of this node */
+	if (committer->snapshot < order->fence_xid && !MUTANT(TURN_OLD_SNAPSHOT))
 		return RAFT_VERDICT_TOO_OLD;
 	return RAFT_VERDICT_ACCEPTED;
 }
 
 RaftVerdict
-raft_pending_begin(RaftCommitOrder *turns, uint32_t session, const RaftCommitter *committer)
+raft_pending_begin(RaftCommitOrder *order, uint32_t session, const RaftCommitter *committer)
 {
-	RaftPendingCommit *pending = &turns->pending[session];
-	RaftVerdict verdict = raft_fence_judge(turns, committer);
+	RaftPendingCommit *pending = &order->pending[session];
+	RaftVerdict verdict = raft_fence_judge(order, committer);
 
-	turn_assert(session < turns->sessions);
+	order_assert(session < order->sessions);
 	if (verdict != RAFT_VERDICT_ACCEPTED)
 		return verdict;
 
-	/* when the transaction began, the gate was open, so there was no orphan of an earlier process with this number */
-	turn_assert(pending->state == RAFT_PENDING_NONE);
-	*pending = (RaftPendingCommit) {.transaction = committer->transaction, .term = turns->term};
-	set_state(turns, pending, RAFT_PENDING_QUEUED);
-	if (turns->end <= session)
-		turns->end = session + 1;
+	/* the fence was lifted when the transaction began, so no earlier process left an orphan here */
+	order_assert(pending->state == RAFT_PENDING_NONE);
+	*pending = (RaftPendingCommit) {.transaction = committer->transaction, .term = order->term};
+	set_state(order, pending, RAFT_PENDING_QUEUED);
+	if (order->end <= session)
+		order->end = session + 1;
 	return RAFT_VERDICT_ACCEPTED;
 }
 
 int
-raft_pending_next_open(const RaftCommitOrder *turns, int session)
+raft_pending_next_open(const RaftCommitOrder *order, int session)
 {
-	for (uint32_t i = session == RAFT_NEXT_NOBODY ? 0 : (uint32_t) session + 1; i < turns->end; i++)
-		if (is_open(&turns->pending[i]) && !turns->pending[i].orphan)
+	for (uint32_t i = session == RAFT_NEXT_NOBODY ? 0 : (uint32_t) session + 1; i < order->end; i++)
+		if (is_open(&order->pending[i]) && !order->pending[i].orphan)
 			return (int) i;
 	return RAFT_NEXT_NOBODY;
 }
 
 void
-raft_pending_finish(RaftCommitOrder *turns, uint32_t session)
+raft_pending_finish(RaftCommitOrder *order, uint32_t session)
 {
-	RaftPendingCommit *pending = &turns->pending[session];
+	RaftPendingCommit *pending = &order->pending[session];
 
-	turn_assert(raft_commit_order_is_next(turns, session));
-	turns->visible = pending->index;
-	clear(turns, pending);
+	order_assert(raft_commit_order_is_next(order, session));
+	order->visible = pending->index;
+	clear(order, pending);
 }
 
 void
-raft_pending_withdraw(RaftCommitOrder *turns, uint32_t session, bool has_locks)
+raft_pending_withdraw(RaftCommitOrder *order, uint32_t session, bool has_locks)
 {
-	RaftPendingCommit *pending = &turns->pending[session];
+	RaftPendingCommit *pending = &order->pending[session];
 
-	turn_assert(pending->state != RAFT_PENDING_NONE && !pending->orphan);
+	order_assert(pending->state != RAFT_PENDING_NONE && !pending->orphan);
 	if (!is_open(pending))
 	{
-		clear(turns, pending);
+		clear(order, pending);
 		return;
 	}
 	pending->orphan = true;
-	turns->orphans++;
+	order->orphans++;
 	if (!MUTANT(TURN_ORPHAN_PASSES))
-		close_fence(turns, !has_locks);
+		raise_fence(order, !has_locks);
 }
 
 bool
-raft_pending_may_place(RaftCommitOrder *turns, uint32_t session, RaftTerm term)
+raft_pending_may_place(RaftCommitOrder *order, uint32_t session, RaftTerm term)
 {
-	RaftPendingCommit *pending = &turns->pending[session];
+	RaftPendingCommit *pending = &order->pending[session];
 
-	turn_assert(pending->state == RAFT_PENDING_QUEUED);
+	order_assert(pending->state == RAFT_PENDING_QUEUED);
 
 	/* another leader may have changed the rows in between */
 	if (pending->term == term || MUTANT(TURN_ANY_TERM))
 		return true;
-	settle(turns, pending, RAFT_PENDING_VOID);
+	settle(order, pending, RAFT_PENDING_VOID);
 	return false;
 }
 
 void
-raft_pending_placed(RaftCommitOrder *turns, uint32_t session, RaftIndex index)
+raft_pending_placed(RaftCommitOrder *order, uint32_t session, RaftIndex index)
 {
-	RaftPendingCommit *pending = &turns->pending[session];
+	RaftPendingCommit *pending = &order->pending[session];
 
-	turn_assert(pending->state == RAFT_PENDING_QUEUED);
-	set_state(turns, pending, RAFT_PENDING_PLACED);
+	order_assert(pending->state == RAFT_PENDING_QUEUED);
+	set_state(order, pending, RAFT_PENDING_PLACED);
 	pending->index = index;
-	if (index <= turns->ready)	/* the node worker does not know of the snapshot yet */
-		settle(turns, pending, RAFT_PENDING_COVERED);
+	if (index <= order->ready)	/* the node worker does not know of the snapshot yet */
+		settle(order, pending, RAFT_PENDING_COVERED);
 }
 
 void
-raft_pending_refused(RaftCommitOrder *turns, uint32_t session)
+raft_pending_refused(RaftCommitOrder *order, uint32_t session)
 {
-	RaftPendingCommit *pending = &turns->pending[session];
+	RaftPendingCommit *pending = &order->pending[session];
 
-	turn_assert(pending->state == RAFT_PENDING_QUEUED);
-	settle(turns, pending, RAFT_PENDING_VOID);
+	order_assert(pending->state == RAFT_PENDING_QUEUED);
+	settle(order, pending, RAFT_PENDING_VOID);
 }
 
-/* --- turns --- */
+/* --- commit order --- */
 
 void
-raft_commit_order_committed(RaftCommitOrder *turns, RaftIndex ready,
-					 RaftTerm (*term_at) (void *log, RaftIndex index), void *log)
+raft_commit_order_committed(RaftCommitOrder *order, RaftIndex ready,
+							RaftTerm (*term_at) (void *log, RaftIndex index), void *log)
 {
-	turn_assert(ready >= turns->ready);
-	for (uint32_t i = 0; i < turns->end; i++)
+	order_assert(ready >= order->ready);
+	for (uint32_t i = 0; i < order->end; i++)
 	{
-		RaftPendingCommit *pending = &turns->pending[i];
+		RaftPendingCommit *pending = &order->pending[i];
 		RaftTerm	term;
 
 		if (pending->state != RAFT_PENDING_PLACED)
 			continue;
 
 		/*
-		 * An entry is the same if index and term are (§5.3).  Terms never decrease in a log, so a committed
-		 * entry of a later term means that an earlier one will not follow.
+		 * An entry is the same if index and term are (§5.3).  Terms never decrease in a log, so a
+		 * committed entry of a later term means that an earlier one will not follow.
 		 */
 		term = term_at(log, pending->index <= ready ? pending->index : ready);
 		if (term > pending->term && !MUTANT(TURN_TERM_IGNORED))
-			settle(turns, pending, RAFT_PENDING_VOID);
+			settle(order, pending, RAFT_PENDING_VOID);
 		else if (pending->index <= ready && term < pending->term && !MUTANT(TURN_COVERED_AGREED))
-			settle(turns, pending, RAFT_PENDING_COVERED);
+			settle(order, pending, RAFT_PENDING_COVERED);
 		else if (pending->index <= ready)
-			set_state(turns, pending, RAFT_PENDING_AGREED);
+			set_state(order, pending, RAFT_PENDING_AGREED);
 	}
-	turns->ready = ready;
+	order->ready = ready;
 }
 
 bool
-raft_commit_order_batch_is_due(const RaftCommitOrder *turns)
+raft_commit_order_batch_is_due(const RaftCommitOrder *order)
 {
-	return !turns->leads || turns->given == 0 || turns->given >= RAFT_BATCH_PER_WAITER * (turns->ready - turns->visible);
+	return !order->leads || order->given == 0 ||
+		order->given >= RAFT_BATCH_PER_WAITER * (order->ready - order->visible);
 }
 
 bool
-raft_commit_order_is_next(const RaftCommitOrder *turns, uint32_t session)
+raft_commit_order_is_next(const RaftCommitOrder *order, uint32_t session)
 {
-	const RaftPendingCommit *pending = &turns->pending[session];
+	const RaftPendingCommit *pending = &order->pending[session];
 
-	return is_own(pending) && pending->index == turns->visible + 1 && pending->index <= turns->ready;
+	return is_own(pending) && pending->index == order->visible + 1 &&
+		pending->index <= order->ready;
 }
 
 int
-raft_commit_order_next(const RaftCommitOrder *turns)
+raft_commit_order_next(const RaftCommitOrder *order)
 {
-	if (turns->visible == turns->ready)
+	if (order->visible == order->ready)
 		return RAFT_NEXT_NOBODY;
-	for (uint32_t i = 0; i < turns->end; i++)
-		if (raft_commit_order_is_next(turns, i))
+	for (uint32_t i = 0; i < order->end; i++)
+		if (raft_commit_order_is_next(order, i))
 			return (int) i;
 	return RAFT_NEXT_APPLIER;
 }
 
 RaftIndex
-raft_commit_order_applier_end(const RaftCommitOrder *turns)
+raft_commit_order_applier_end(const RaftCommitOrder *order)
 {
-	RaftIndex	end = turns->ready;
+	RaftIndex	end = order->ready;
 
-	for (uint32_t i = 0; i < turns->end; i++)
-		if (is_own(&turns->pending[i]) && turns->pending[i].index <= end && !MUTANT(TURN_TAKEN_BY_BOTH))
-			end = turns->pending[i].index - 1;
+	for (uint32_t i = 0; i < order->end; i++)
+		if (is_own(&order->pending[i]) && order->pending[i].index <= end && !MUTANT(TURN_TAKEN_BY_BOTH))
+			end = order->pending[i].index - 1;
 	return end;
 }
 
 void
-raft_commit_order_applied(RaftCommitOrder *turns, RaftIndex index)
+raft_commit_order_applied(RaftCommitOrder *order, RaftIndex index)
 {
-	turn_assert(index > turns->visible && index <= raft_commit_order_applier_end(turns));
-	for (uint32_t i = 0; i < turns->end; i++)
-		if (turns->pending[i].state == RAFT_PENDING_AGREED && turns->pending[i].index <= index)
-			clear(turns, &turns->pending[i]);
-	turns->visible = index;
+	order_assert(index > order->visible && index <= raft_commit_order_applier_end(order));
+	for (uint32_t i = 0; i < order->end; i++)
+		if (order->pending[i].state == RAFT_PENDING_AGREED && order->pending[i].index <= index)
+			clear(order, &order->pending[i]);
+	order->visible = index;
 }
 
 void
-raft_commit_order_installed(RaftCommitOrder *turns, RaftIndex index)
+raft_commit_order_installed(RaftCommitOrder *order, RaftIndex index)
 {
-	turn_assert(index > turns->visible);
-	for (uint32_t i = 0; i < turns->end; i++)
+	order_assert(index > order->visible);
+	for (uint32_t i = 0; i < order->end; i++)
 	{
-		RaftPendingCommit *pending = &turns->pending[i];
+		RaftPendingCommit *pending = &order->pending[i];
 
 		if (is_open(pending) && pending->state != RAFT_PENDING_QUEUED && pending->index <= index)
-			settle(turns, pending, RAFT_PENDING_COVERED);
+			settle(order, pending, RAFT_PENDING_COVERED);
 	}
-	close_fence(turns, true);
-	turns->visible = index;
-	if (turns->ready < index)
-		turns->ready = index;
+	raise_fence(order, true);
+	order->visible = index;
+	if (order->ready < index)
+		order->ready = index;
 }
 
-/* --- the gate --- */
+/* --- the write fence --- */
 
 void
-raft_fence_lead(RaftCommitOrder *turns, RaftTerm term, RaftIndex first)
+raft_fence_lead(RaftCommitOrder *order, RaftTerm term, RaftIndex first)
 {
-	turn_assert(term > turns->term && !turns->open);
-	turns->leads = true;
-	turns->term = term;
-	turns->first = first;
+	order_assert(term > order->term && !order->open);
+	order->leads = true;
+	order->term = term;
+	order->first = first;
 }
 
 void
-raft_fence_depose(RaftCommitOrder *turns)
+raft_fence_depose(RaftCommitOrder *order)
 {
-	turns->leads = false;
-	close_fence(turns, true);
+	order->leads = false;
+	raise_fence(order, true);
 }
 
 bool
-raft_fence_could_open(const RaftCommitOrder *turns, RaftIndex visible)
+raft_fence_could_open(const RaftCommitOrder *order, RaftIndex visible)
 {
-	uint32_t	orphans = turns->orphans;
+	uint32_t	orphans = order->orphans;
 
-	for (uint32_t i = 0; i < turns->end; i++)
-		orphans -= turns->pending[i].orphan && turns->pending[i].state == RAFT_PENDING_AGREED && turns->pending[i].index <= visible;
-	return turns->leads && !turns->open && orphans == 0 && (visible >= turns->first || MUTANT(TURN_FENCE_EARLY));
+	for (uint32_t i = 0; i < order->end; i++)
+		orphans -= order->pending[i].orphan &&
+			order->pending[i].state == RAFT_PENDING_AGREED && order->pending[i].index <= visible;
+	return order->leads && !order->open && orphans == 0 && (visible >= order->first || MUTANT(TURN_FENCE_EARLY));
 }
 
 bool
-raft_fence_can_open(const RaftCommitOrder *turns)
+raft_fence_can_open(const RaftCommitOrder *order)
 {
-	return raft_fence_could_open(turns, turns->visible);
+	return raft_fence_could_open(order, order->visible);
 }
 
 void
-raft_fence_open(RaftCommitOrder *turns, uint64_t next)
+raft_fence_open(RaftCommitOrder *order, uint64_t next)
 {
-	turn_assert(raft_fence_can_open(turns));
-	turns->open = true;
-	turns->fence_xid = next;
+	order_assert(raft_fence_can_open(order));
+	order->open = true;
+	order->fence_xid = next;
 }

@@ -3,6 +3,8 @@
 #   make help                     print this list
 #   make demo [KEEP=1]            show a group of three servers on this machine; ACT=commit, replace or lost: one part of the story
 #   make check                    run all tests; writes nothing outside a temporary directory
+#   make check SUBJECT=commit     run the tests of one subject, in about a minute; SUBJECT=list prints the subjects
+#   make unit [TEST=]             run the unit tests of the core, the codecs and the commit order
 #   make check-long [TESTS=]      run the long forms of tests that walk through crashes, failures and random steps
 #   make torture [ROUNDS=50 MINUTES=30 SEED=]     faults of all kinds under load: nothing is lost, and what clients see is as promised
 #   make check-versions PG_SOURCES='/tree ..'     the same on servers built from source, with assertions
@@ -261,7 +263,7 @@ override with_llvm = no
 
 # These goals work without PGXS and an installed server.  PGXS also defines "check", but only to say
 # that it is not supported.
-own_goals = help check check-long torture check-versions pg-suites demo ladder simulate mutants replay bench scripts coverage fuzz explore
+own_goals = help check check-long torture check-versions pg-suites demo unit ladder simulate mutants replay bench scripts coverage fuzz explore
 
 ifneq (,$(filter-out $(own_goals),$(or $(MAKECMDGOALS),all)))
 
@@ -301,11 +303,11 @@ endif
 
 ifneq (,$(filter check,$(MAKECMDGOALS)))
 check:
-	@PG_CONFIG='$(PG_CONFIG)' $(here)/test/run
+	@PG_CONFIG='$(PG_CONFIG)' SUBJECT='$(SUBJECT)' $(here)/test/run
 endif
 
 check-long:
-	@PG_CONFIG='$(PG_CONFIG)' LONG=1 ONLY=servers TESTS='$(TESTS)' $(here)/test/run
+	@PG_CONFIG='$(PG_CONFIG)' LONG=1 ONLY=servers SUBJECT='$(SUBJECT)' TESTS='$(TESTS)' $(here)/test/run
 
 torture:
 	@PG_CONFIG='$(PG_CONFIG)' LONG=1 ONLY=servers TESTS='$(or $(TESTS),_stress_)' JOBS=1 ROUNDS='$(ROUNDS)' MINUTES='$(MINUTES)' SEED='$(SEED)' $(here)/test/run
@@ -341,7 +343,7 @@ mutants:
 ladder simulate scripts coverage replay:
 	@$(MAKE) --no-print-directory -C $(here)/test/sim $@
 
-fuzz explore:
+unit fuzz explore:
 	@$(MAKE) --no-print-directory -C $(here)/test/$@ $@
 
 clean-simulator:

@@ -1,6 +1,5 @@
 # The simulator: Raft's core on a simulated network, in virtual time.
 #
-#   make unit                           codec and lessons, under ASan and UBSan
 #   make ladder SEEDS=1000              every test with that many seeds
 #   make ladder TEST=backup SEED=17 TRACE=1
 #   make simulate SEEDS=1000000 [JOBS=2 FIRST=1]   every class of faults, very many seeds
@@ -15,8 +14,8 @@
 #   make mutants [MUTANT=]              puts each old bug back and finds it
 #   make example                        compiles and runs src/raft/core/example.c
 #   make targets                        what these targets refuse, and say when they take long
-#   make check                          unit, a short ladder under the sanitizers,
-#                                       a longer one without, the mutants
+#   make check                          all tests with few seeds under the sanitizers,
+#                                       the ladder with more, the mutants
 #
 # FLAVOUR=san builds with sanitizers, FLAVOUR=fast with -O2, FLAVOUR=small with small bounds,
 # FLAVOUR=trial with two versions of the protocol.
@@ -39,9 +38,12 @@ OUT := $(TOP)/build/sim/$(FLAVOUR)
 
 SOURCES := $(notdir $(wildcard $(HERE)/*.c))
 ORDER := $(notdir $(wildcard $(HERE)/order/*.c))
+# The unit tests share the runner and the objects under test, so coverage and mutants see both.
+UNIT := $(patsubst $(TOP)/test/unit/%.c,$(OUT)/unit/%.o,$(wildcard $(TOP)/test/unit/core/*.c \
+	$(TOP)/test/unit/wire/*.c $(TOP)/test/unit/order/*.c))
 CORE := $(filter-out example.c,$(notdir $(wildcard $(TOP)/src/raft/core/*.c)))
 WIRE := $(notdir $(wildcard $(TOP)/src/raft/wire/*.c))
-OBJECTS := $(addprefix $(OUT)/sim_,$(SOURCES:.c=.o)) $(addprefix $(OUT)/order_,$(ORDER:.c=.o))
+OBJECTS := $(addprefix $(OUT)/sim_,$(SOURCES:.c=.o)) $(addprefix $(OUT)/order_,$(ORDER:.c=.o)) $(UNIT)
 CORE_OBJECTS := $(addprefix $(OUT)/core_,$(CORE:.c=.o)) $(addprefix $(OUT)/wire_,$(WIRE:.c=.o)) $(OUT)/order_order.o
 
 WARNINGS := -std=c11 -Wall -Wextra -Werror -I$(TOP)/src
@@ -79,6 +81,10 @@ $(OUT)/order_%.o: $(HERE)/order/%.c | $(OUT)
 	@$(CC) $(FLAGS) -MMD -MP -MT $@ -c -o $@ $<
 
 $(OUT)/order_order.o: $(TOP)/src/replication/order/order.c | $(OUT)
+	@$(CC) $(FLAGS) -MMD -MP -MT $@ -c -o $@ $<
+
+$(OUT)/unit/%.o: $(TOP)/test/unit/%.c
+	@mkdir -p $(@D)
 	@$(CC) $(FLAGS) -MMD -MP -MT $@ -c -o $@ $<
 
 $(OUT)/core_%.o: $(TOP)/src/raft/core/%.c | $(OUT)
@@ -119,10 +125,6 @@ linearize: $(SIM)
 	$(if $(FILE),,$(error no histories: make linearize FILE='files'))
 	@$(SIM) $(call arguments,TRACE) $(foreach file,$(FILE),history=$(call called_from,$(file)))
 
-unit:
-	$(call takes,SEEDS TEST PROGRESS)
-	@$(MAKE) --no-print-directory -f $(HERE)/Makefile ladder FLAVOUR=san GROUP=unit SEEDS=$(SEEDS)
-
 scripts: $(SIM)
 	$(call takes,TEST TRACE REWRITE FLAVOUR)
 	@$(SIM) scripts=$(SCRIPTS) group=script seeds=1 $(call arguments,TEST TRACE REWRITE)
@@ -157,6 +159,7 @@ check:
 	@$(MAKE) --no-print-directory -f $(HERE)/Makefile example
 	@$(MAKE) --no-print-directory -f $(HERE)/Makefile ladder FLAVOUR=san GROUP=all SEEDS=20
 	@$(MAKE) --no-print-directory -f $(HERE)/Makefile ladder FLAVOUR=small GROUP=unit SEEDS=5
+	@$(MAKE) --no-print-directory -f $(HERE)/Makefile ladder FLAVOUR=small GROUP=self SEEDS=5
 	@$(MAKE) --no-print-directory -f $(HERE)/Makefile ladder FLAVOUR=small GROUP=lesson SEEDS=5
 	@$(MAKE) --no-print-directory -f $(HERE)/Makefile ladder FLAVOUR=trial GROUP=all SEEDS=20
 	@$(MAKE) --no-print-directory -f $(HERE)/Makefile ladder FLAVOUR=fast SEEDS=$(SEEDS)
@@ -166,6 +169,6 @@ check:
 clean:
 	rm -rf $(TOP)/build/sim
 
-.PHONY: all example ladder replay linearize simulate scripts coverage unit mutants targets check clean
+.PHONY: all example ladder replay linearize simulate scripts coverage mutants targets check clean
 
 -include $(OBJECTS:.o=.d) $(CORE_OBJECTS:.o=.d)

@@ -151,8 +151,8 @@ image_flipped(Sim *sim)
 }
 
 const SimTest image_tests[] = {
-	{"image_torn", "unit", 0, 20, image_torn},
-	{"image_compacted", "unit", 0, 20, image_compacted},
-	{"image_flipped", "unit", 0, 5, image_flipped},
+	{"image_torn", "self", 0, 20, image_torn},
+	{"image_compacted", "self", 0, 20, image_compacted},
+	{"image_flipped", "self", 0, 5, image_flipped},
 	{0}
 };

@@ -9,7 +9,7 @@
 #include <string.h>
 
 #include "../../src/raft/core/internal.h"
-#include "solo.h"
+#include "../unit/core/solo.h"
 
 /* Node 2 rejects the next append.  Its log ends at "last". */
 static void

@@ -249,9 +249,9 @@ linearize_gives_up(Sim *sim)
 }
 
 const SimTest linearize_tests[] = {
-	{"linearize_accepts", "unit", 0, 1, linearize_accepts},
-	{"linearize_refuses", "unit", 0, 1, linearize_refuses},
-	{"linearize_agrees_with_every_order", "unit", 0, 20, linearize_agrees_with_every_order},
-	{"linearize_gives_up", "unit", 0, 1, linearize_gives_up},
+	{"linearize_accepts", "self", 0, 1, linearize_accepts},
+	{"linearize_refuses", "self", 0, 1, linearize_refuses},
+	{"linearize_agrees_with_every_order", "self", 0, 20, linearize_agrees_with_every_order},
+	{"linearize_gives_up", "self", 0, 1, linearize_gives_up},
 	{0}
 };

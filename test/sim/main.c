@@ -10,6 +10,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "../unit/suites.h"
 #include "campaign.h"
 #include "mutant_runs.h"
 #include "options.h"
@@ -30,12 +31,14 @@ RaftLimits	raft_limits = {RAFT_MAX_PENDING, RAFT_MAX_HELD, RAFT_MAX_RUNS};
 static Plan the_plan;
 static Sim	the_sim = {.plan = &the_plan};
 
+static const SimTest *const unit_suites[] = {UNIT_SUITES};
 static const SimTest *suites[] = {
 	NULL,						/* replaced by the scripts, if there are any */
-	codec_tests, greeting_tests, core_tests, membership_tests, change_tests, snapshot_tests, transfer_tests, witness_tests, health_tests, spare_tests, read_tests, forward_tests, plan_tests, linearize_tests, image_tests,
-	lesson_core_tests, lesson_fault_tests, lesson_tests, unordered_tests,
-	ladder_a_tests, ladder_b_tests, ladder_c_tests, ladder_d_tests, ladder_e_tests, formation_tests, simulate_tests, eventlog_tests,
-	order_rules, order_tests
+	UNIT_SUITES,
+	plan_tests, linearize_tests, image_tests, lesson_transfer_tests, lesson_witness_tests,
+	lesson_health_tests, lesson_fault_tests, lesson_tests, unordered_tests,
+	ladder_a_tests, ladder_b_tests, ladder_c_tests, ladder_d_tests, ladder_e_tests,
+	formation_tests, simulate_tests, replay_tests, order_tests
 };
 
 /* Ends the run because of a broken invariant or check. */
@@ -299,16 +302,27 @@ run_plan_file(Sim *sim, const Options *options)
 }
 
 static bool
-selected(const SimTest *test, const Options *options)
+is_unit(const SimTest *suite)
 {
-	bool		unit = strcmp(test->group, "unit") == 0;
+	for (size_t s = 0; s < lengthof(unit_suites); s++)
+		if (unit_suites[s] == suite)
+			return true;
+	return false;
+}
 
+static bool
+selected(const SimTest *test, bool unit, const Options *options)
+{
 	if (strcmp(options->test, "all") != 0)
 		return strcmp(test->name, options->test) == 0;
 	if (strcmp(options->group, "all") == 0)
 		return true;
-	if (strcmp(options->group, "ladder") == 0)
+	if (strcmp(options->group, "unit") == 0)
+		return unit;
+	if (strcmp(options->group, "sim") == 0)
 		return !unit;
+	if (strcmp(options->group, "ladder") == 0)
+		return strcmp(test->group, "unit") != 0 && strcmp(test->group, "self") != 0;
 	return strcmp(test->group, options->group) == 0;
 }
 
@@ -343,7 +357,7 @@ main(int argc, char **argv)
 		{
 			bool		ok;
 
-			if (!selected(test, &options))
+			if (!selected(test, is_unit(suites[s]), &options))
 				continue;
 			if (options.jobs != 0)
 				return campaign_run(sim, test, options.first, options.seeds, (uint32_t) options.jobs,

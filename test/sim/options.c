@@ -3,7 +3,8 @@
  * options.c
  *	  The command line of the simulator: sim [name=value ...]
  *
- *		group=	unit, lesson, A, B, C, D, E, simulate; ladder = all but unit; all
+ *		group=	A, B, C, D, E, simulate, order, lesson, script, self; ladder = these without self;
+ *				unit = those of test/unit; sim = all others; all
  *		test=	name of one test
  *		seeds=	number of seeds, from 1 on
  *		seed=	only this seed

@@ -139,10 +139,10 @@ plan_shrinks(Sim *sim)
 #endif
 
 const SimTest plan_tests[] = {
-	{"plan_text", "unit", 0, 0, plan_text},
-	{"plan_text_refused", "unit", 0, 1, plan_text_refused},
+	{"plan_text", "self", 0, 0, plan_text},
+	{"plan_text_refused", "self", 0, 1, plan_text_refused},
 #ifdef RAFT_MUTANTS
-	{"plan_shrinks", "unit", 0, 1, plan_shrinks},
+	{"plan_shrinks", "self", 0, 1, plan_shrinks},
 #endif
 	{0}
 };

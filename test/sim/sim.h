@@ -843,7 +843,7 @@ extern void cluster_restart(Sim *sim, RaftNodeId node);
 typedef struct SimTest
 {
 	const char *name;
-	const char *group;			/* A, B, C, D, E, simulate, order, lesson, script, unit */
+	const char *group;			/* A, B, C, D, E, simulate, order, lesson, script, self, unit */
 	uint32_t	servers;		/* 0 = the test creates its own */
 	uint32_t	max_seeds;		/* 0 = as many as requested */
 	void		(*run) (Sim *sim);
@@ -857,26 +857,15 @@ extern const SimTest ladder_e_tests[];
 extern const SimTest simulate_tests[];
 extern const SimTest formation_tests[];
 extern const SimTest lesson_tests[];
-extern const SimTest lesson_core_tests[];
 extern const SimTest lesson_fault_tests[];
 extern const SimTest unordered_tests[];
-extern const SimTest codec_tests[];
-extern const SimTest greeting_tests[];
-extern const SimTest core_tests[];
-extern const SimTest membership_tests[];
-extern const SimTest change_tests[];
-extern const SimTest snapshot_tests[];
-extern const SimTest transfer_tests[];
-extern const SimTest witness_tests[];
-extern const SimTest health_tests[];
-extern const SimTest spare_tests[];
-extern const SimTest read_tests[];
-extern const SimTest forward_tests[];
 extern const SimTest plan_tests[];
 extern const SimTest linearize_tests[];
 extern const SimTest image_tests[];
-extern const SimTest eventlog_tests[];
-extern const SimTest order_rules[];
+extern const SimTest lesson_health_tests[];
+extern const SimTest lesson_transfer_tests[];
+extern const SimTest lesson_witness_tests[];
+extern const SimTest replay_tests[];
 extern const SimTest order_tests[];
 
 #endif							/* RAFT_TEST_SIM_SIM_H */

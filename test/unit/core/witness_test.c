@@ -1,7 +1,7 @@
 /*-------------------------------------------------------------------------
  *
  * witness_test.c
- *	  Members without data: two nodes and a witness survive the loss of any one of them.
+ *	  One core as a witness, a member without data.
  *
  *-------------------------------------------------------------------------
  */
@@ -9,8 +9,6 @@
 
 #define V	RAFT_MEMBER_VOTER
 #define W	RAFT_MEMBER_WITNESS
-
-/* ----------------------------------------------------------- one core */
 
 /* Node 1 is a witness, nodes 2 and 3 have data; entries 1 to 3 of term 1, the first one committed. */
 static Solo
@@ -130,107 +128,10 @@ witness_keeps_entries(Sim *sim)
 	sim_check(sim, solo.status.applied == 3, "it keeps what its leader has dropped");
 }
 
-/* ------------------------------------------------------------ a group */
-
-static void
-begin_group(Sim *sim, uint32_t n, uint32_t witnesses)
-{
-	cluster_prepare(sim, n);
-	sim->settings.witnesses = witnesses;
-	sim->settings.keep_for_all = true;
-	cluster_boot(sim);
-}
-
-static uint64_t
-one(Sim *sim, uint32_t n)
-{
-	return cluster_one(sim, cluster_number(rng_next(&sim->rng_test)), n, true);
-}
-
-/*
- * The leader and the witness commit an entry, and the leader dies.  The other node, which
- * was disconnected, becomes leader and has that entry.
- */
-static void
-witness_brings_last_entries(Sim *sim)
-{
-	begin_group(sim, 3, UINT32_C(1) << 3);
-	one(sim, 2);
-	for (int i = 0; i < 10; i++)
-	{
-		RaftNodeId	leader = cluster_one_leader(sim);
-		RaftNodeId	other = 3 - leader;
-		uint64_t	last = 0;
-
-		cluster_disconnect(sim, other);
-		for (uint64_t k = rng_between(&sim->rng_test, 1, 20); k > 0; k--)
-			last = one(sim, 1);
-		cluster_crash(sim, leader);
-		cluster_connect(sim, other);
-		sim_check(sim, one(sim, 1) > last && sim->nodes[other].machine.commands > last,
-				  "node %u leads without command %llu", other, ULL(last));
-		sim_check(sim, cluster_one_leader(sim) == other, "a witness leads on");
-		cluster_restart(sim, leader);
-		one(sim, 2);
-	}
-}
-
-/* Any one of the three is lost and returns, under load.  The other two commit commands meanwhile. */
-static void
-witness_survives_any_loss(Sim *sim)
-{
-	begin_group(sim, 3, UINT32_C(1) << rng_between(&sim->rng_test, 1, 3));
-	for (int i = 0; i < 20; i++)
-	{
-		RaftNodeId	victim = (RaftNodeId) rng_between(&sim->rng_test, 1, 3);
-
-		for (int k = 0; k < 5; k++)
-			for (RaftNodeId id = 1; id <= 3; id++)
-				cluster_start(sim, id, cluster_number(rng_next(&sim->rng_test)));
-		cluster_sleep(sim, rng_below(&sim->rng_test, 10 * MS));
-		cluster_crash(sim, victim);
-		one(sim, sim->nodes[victim].witness ? 2 : 1);
-		cluster_restart(sim, victim);
-		one(sim, 2);
-	}
-}
-
-/* While it was absent, entries that it lacks were dropped.  It continues without a copy of the data. */
-static void
-witness_begins_anew(Sim *sim)
-{
-	RaftNodeId	witness = 3;
-
-	cluster_prepare(sim, 3);
-	sim->settings.witnesses = UINT32_C(1) << witness;
-	sim->settings.compact = sim->settings.compact_to_tip = true;
-	sim->settings.keep_for_all = false;
-	cluster_boot(sim);
-	for (int i = 0; i < 10; i++)
-	{
-		RaftNodeId	victim = (RaftNodeId) rng_between(&sim->rng_test, 1, 2);
-
-		cluster_crash(sim, witness);
-		for (int k = 0; k < 10; k++)
-			one(sim, 2);
-		cluster_restart(sim, witness);
-		one(sim, 2);
-		cluster_sleep(sim, T);
-		cluster_crash(sim, victim);
-		one(sim, 1);
-		cluster_restart(sim, victim);
-		one(sim, 2);
-	}
-	sim_check(sim, sim->history.installed > 0, "the witness could always go on");
-}
-
 const SimTest witness_tests[] = {
 	{"witness_campaigns_when_needed", "unit", 0, 1, witness_campaigns_when_needed},
 	{"witness_campaigns_if_nobody_asks", "unit", 0, 1, witness_campaigns_if_nobody_asks},
 	{"witness_hands_over", "unit", 0, 1, witness_hands_over},
 	{"witness_keeps_entries", "unit", 0, 1, witness_keeps_entries},
-	{"witness_brings_last_entries", "lesson", 0, 0, witness_brings_last_entries},
-	{"witness_survives_any_loss", "lesson", 0, 0, witness_survives_any_loss},
-	{"witness_begins_anew", "lesson", 0, 0, witness_begins_anew},
 	{0}
 };

@@ -11,7 +11,7 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "sim.h"
+#include "../../sim/sim.h"
 
 #define MAX_RECORD		(RAFT_RECORD_HEADER + 4096)
 #define MAX_ENTRIES		16

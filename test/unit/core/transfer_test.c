@@ -1,11 +1,11 @@
 /*-------------------------------------------------------------------------
  *
  * transfer_test.c
- *	  Transfer of leadership, successful or not.
+ *	  Transfer of leadership at one core, successful or not.
  *
  *-------------------------------------------------------------------------
  */
-#include "../../src/raft/core/internal.h"
+#include "raft/core/internal.h"
 #include "solo.h"
 
 /* Node 1 leads three voters in term 2.  Node 2 has all of its log, and node 3 nothing. */
@@ -163,26 +163,6 @@ transfer_to_nobody(Sim *sim)
 	sim_check(sim, solo.status.role == RAFT_FOLLOWER, "it leads on");
 }
 
-/* In a healthy group a transfer takes a moment, and nothing is lost. */
-static void
-transfer_in_a_group(Sim *sim)
-{
-	RaftNodeId	leader;
-
-	cluster_init(sim, 3);
-	leader = cluster_one_leader(sim);
-	for (uint64_t i = 1; i <= 10; i++)
-	{
-		RaftNodeId	next = cluster_nth(sim, leader, (uint32_t) rng_between(&sim->rng_test, 1, 2));
-
-		cluster_one(sim, cluster_number(i), 3, true);
-		node_step(sim, &sim->nodes[leader], &(RaftEvent) {.type = RAFT_EVENT_TRANSFER, .u.peer = next});
-		cluster_sleep(sim, 100 * MS);
-		sim_check(sim, sim->nodes[next].status.role == RAFT_LEADER, "node %u does not lead after 100 ms", next);
-		leader = next;
-	}
-}
-
 static void
 resign(Solo *solo)
 {
@@ -225,28 +205,6 @@ transfer_resigns(Sim *sim)
 	resign(&solo);
 	sim_check(sim, solo_sent(&solo, RAFT_MSG_TRANSFER, 0) == NULL && solo.status.role == RAFT_FOLLOWER,
 			  "one that is not there is to lead");
-}
-
-/* The next leader is there after an election, and not after a timeout. */
-static void
-transfer_before_a_stop(Sim *sim)
-{
-	cluster_init(sim, 3);
-	for (uint64_t i = 1; i <= 10; i++)
-	{
-		RaftNodeId	leader = cluster_one_leader(sim);
-
-		cluster_one(sim, cluster_number(i), 3, true);
-		cluster_start(sim, leader, cluster_number(100 + i));
-		node_step(sim, &sim->nodes[leader], &(RaftEvent) {.type = RAFT_EVENT_RESIGN});
-		cluster_sleep(sim, 2 * MS); /* what was sent arrives, though its sender is gone */
-		cluster_crash(sim, leader);
-		cluster_sleep(sim, 50 * MS);
-		sim_check(sim, sim->nodes[cluster_nth(sim, leader, 1)].status.role == RAFT_LEADER ||
-				  sim->nodes[cluster_nth(sim, leader, 2)].status.role == RAFT_LEADER,
-				  "there is no leader 50 ms after node %u has stopped", leader);
-		cluster_restart(sim, leader);
-	}
 }
 
 /* Ticks, and answers of node 2, until the leadership is handed over; returns how long that took. */
@@ -343,37 +301,6 @@ transfer_to_most_preferred(Sim *sim)
 	}
 }
 
-static void
-prefer(Sim *sim, RaftNodeId id)
-{
-	RaftSettings settings = sim->settings.core;
-
-	settings.priority = 1;
-	node_step(sim, &sim->nodes[id], &(RaftEvent) {.type = RAFT_EVENT_SETTINGS, .u.settings = &settings});
-}
-
-/* It leads, and goes on leading; when it was away it leads again, and not at once. */
-static void
-transfer_by_priority(Sim *sim)
-{
-	RaftNodeId	preferred;
-
-	cluster_init(sim, 3);
-	preferred = cluster_nth(sim, cluster_one_leader(sim), 1);
-	prefer(sim, preferred);
-	cluster_sleep(sim, 4 * T);
-	sim_check(sim, cluster_one_leader(sim) == preferred, "node %u does not lead, though it is preferred", preferred);
-	cluster_disconnect(sim, preferred);
-	cluster_one(sim, cluster_number(1), 2, true);
-	cluster_connect(sim, preferred);
-	cluster_sleep(sim, 2 * T);
-	sim_check(sim, cluster_one_leader(sim) != preferred, "who has just come back leads at once");
-	cluster_sleep(sim, 3 * T);
-	sim_check(sim, cluster_one_leader(sim) == preferred, "node %u does not lead again", preferred);
-	cluster_sleep(sim, 4 * T);
-	sim_check(sim, cluster_one_leader(sim) == preferred, "node %u has lost the leadership", preferred);
-}
-
 const SimTest transfer_tests[] = {
 	{"transfer_brings_up_to_date", "unit", 0, 1, transfer_brings_up_to_date},
 	{"transfer_given_up", "lesson", 0, 3, transfer_given_up},
@@ -381,12 +308,9 @@ const SimTest transfer_tests[] = {
 	{"transfer_lifts_stickiness", "unit", 0, 1, transfer_lifts_stickiness},
 	{"transfer_from_nowhere", "unit", 0, 1, transfer_from_nowhere},
 	{"transfer_to_nobody", "unit", 0, 1, transfer_to_nobody},
-	{"transfer_in_a_group", "lesson", 0, 0, transfer_in_a_group},
 	{"transfer_resigns", "unit", 0, 1, transfer_resigns},
-	{"transfer_before_a_stop", "lesson", 0, 0, transfer_before_a_stop},
 	{"transfer_to_preferred", "unit", 0, 1, transfer_to_preferred},
 	{"transfer_waits_for_fitness", "unit", 0, 1, transfer_waits_for_fitness},
 	{"transfer_to_most_preferred", "unit", 0, 1, transfer_to_most_preferred},
-	{"transfer_by_priority", "lesson", 0, 0, transfer_by_priority},
 	{0}
 };

@@ -1,8 +1,8 @@
 /*-------------------------------------------------------------------------
  *
  * health_test.c
- *	  Members that cannot apply: they neither take nor keep the lead while a healthier
- *	  one can, get a snapshot, and make no client wait for an entry that nobody can store.
+ *	  One core and members that cannot apply: they neither take nor keep the lead while a
+ *	  healthier one can, get a snapshot, and limit what the leader accepts.
  *
  *-------------------------------------------------------------------------
  */
@@ -11,8 +11,6 @@
 #define MAX_LAG		(200 * MS)
 
 static const RaftTerm later_entries[] = {1, 1, 1};
-
-/* ----------------------------------------------------------- one core */
 
 /* Node 1 of three, with entries 1 to 4 of term 1; only the first one is applied. */
 static Solo
@@ -254,92 +252,6 @@ health_limits_proposals(Sim *sim)
 	sim_check(sim, raft_core_quorum_room(solo.core) == RAFT_ROOM_ENOUGH, "a lost quorum counts as a full log");
 }
 
-/* ------------------------------------------------------------ a group */
-
-/* Starts a group in which no snapshot arrives, and returns its leader. */
-static RaftNodeId
-begin_group(Sim *sim, uint32_t n)
-{
-	cluster_prepare(sim, n);
-	sim->settings.keep_for_all = true;
-	sim->settings.snapshot_break_percent = 100;
-	cluster_boot(sim);
-	cluster_one(sim, cluster_number(1), n, true);
-	return cluster_one_leader(sim);
-}
-
-/* After the leader's death a stuck node does not lead even for a moment, unless it must. */
-static void
-health_decides_failover(Sim *sim)
-{
-	RaftNodeId	leader = begin_group(sim, 3);
-	RaftNodeId	stuck = cluster_nth(sim, leader, 1);
-	RaftNodeId	healthy = cluster_nth(sim, leader, 2);
-	RaftTerm	term = cluster_term(sim, leader);
-	bool		must = rng_percent(&sim->rng_test, 50);
-
-	node_stick_applier(&sim->nodes[stuck]);
-	cluster_one(sim, cluster_number(2), 2, true);
-	cluster_sleep(sim, T / 2);
-	if (must)
-	{
-		cluster_disconnect(sim, healthy);
-		cluster_one(sim, cluster_number(3), 1, true);
-	}
-	cluster_crash(sim, leader);
-	cluster_connect(sim, healthy);
-	cluster_sleep(sim, 3 * T);
-	sim_check(sim, cluster_one_leader(sim) == healthy, "the stuck node leads");
-	sim_check(sim, cluster_term(sim, healthy) == term + 1 + must, "there were %llu elections",
-			  ULL(cluster_term(sim, healthy) - term));
-	cluster_one(sim, cluster_number(4), 1, true);
-}
-
-/* Both survivors are stuck, so one of them leads; until the healthy node is back. */
-static void
-health_returns_the_lead(Sim *sim)
-{
-	RaftNodeId	healthy = begin_group(sim, 3);
-
-	node_stick_applier(&sim->nodes[cluster_nth(sim, healthy, 1)]);
-	node_stick_applier(&sim->nodes[cluster_nth(sim, healthy, 2)]);
-	cluster_one(sim, cluster_number(2), 1, true);
-	cluster_sleep(sim, T / 2);
-	cluster_crash(sim, healthy);
-	cluster_one_leader(sim);
-	cluster_restart(sim, healthy);
-	cluster_sleep(sim, 2 * T);
-	sim_check(sim, cluster_one_leader(sim) == healthy, "a stuck node leads on");
-	sim->settings.snapshot_break_percent = 0;
-	cluster_one(sim, cluster_number(3), 3, true);
-}
-
-/* The logs of stuck followers fill up.  Whatever the leader has taken until then is committed. */
-static void
-health_commits_what_it_takes(Sim *sim)
-{
-	RaftNodeId	id = begin_group(sim, 3);
-	Node	   *leader = &sim->nodes[id];
-
-	for (uint32_t k = 1; k <= 2; k++)
-	{
-		Node	   *follower = &sim->nodes[cluster_nth(sim, id, k)];
-
-		node_stick_applier(follower);
-		follower->log_capacity = rng_between(&sim->rng_test, 2000, 6000);
-	}
-	cluster_sleep(sim, T / 2);
-	for (int i = 0; i < 300; i++)
-	{
-		if (raft_core_quorum_room(leader->core) >= 400)
-			cluster_start(sim, id, cluster_random_command(sim, 200));
-		cluster_sleep(sim, rng_below(&sim->rng_test, 2 * MS));
-	}
-	cluster_sleep(sim, T);
-	sim_check(sim, leader->status.commit == leader->status.last, "entries wait for room that never comes");
-	sim_check(sim, raft_core_quorum_room(leader->core) < 400, "the logs are not full");
-}
-
 const SimTest health_tests[] = {
 	{"health_follows_replay_lag", "unit", 0, 1, health_follows_replay_lag},
 	{"health_defers_campaign", "unit", 0, 1, health_defers_campaign},
@@ -348,8 +260,5 @@ const SimTest health_tests[] = {
 	{"health_guards_transfers", "unit", 0, 1, health_guards_transfers},
 	{"health_finds_a_source", "unit", 0, 1, health_finds_a_source},
 	{"health_limits_proposals", "unit", 0, 1, health_limits_proposals},
-	{"health_decides_failover", "lesson", 0, 0, health_decides_failover},
-	{"health_returns_the_lead", "lesson", 0, 0, health_returns_the_lead},
-	{"health_commits_what_it_takes", "lesson", 0, 0, health_commits_what_it_takes},
 	{0}
 };

@@ -1,11 +1,12 @@
 /*-------------------------------------------------------------------------
  *
- * rules.c
+ * order_test.c
  *	  The rules of promise, gate and turn, one at a time.
  *
  *-------------------------------------------------------------------------
  */
-#include "world.h"
+#include "../../sim/sim.h"
+#include "replication/order/order.h"
 
 /* The log of these tests: entries of term 2, and from "newer" on of term 3. */
 static RaftTerm

@@ -1,6 +1,6 @@
 /*-------------------------------------------------------------------------
  *
- * spare_test.c
+ * batching_test.c
  *	  Peers that commits do not wait for get larger batches, but whoever is needed gets everything at once.
  *
  *-------------------------------------------------------------------------
@@ -133,7 +133,7 @@ witness_spares_nobody(Sim *sim)
 	sim_check(sim, entries_to(&solo, 3) == 1, "only the witness gets the entry");
 }
 
-const SimTest spare_tests[] = {
+const SimTest batching_tests[] = {
 	{"slow_peer_gets_batches", "unit", 0, 1, slow_peer_gets_batches},
 	{"stalled_peer_delays_once", "unit", 0, 1, stalled_peer_delays_once},
 	{"needed_peer_is_not_spared", "unit", 0, 1, needed_peer_is_not_spared},

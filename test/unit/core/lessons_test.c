@@ -1,6 +1,6 @@
 /*-------------------------------------------------------------------------
  *
- * lessons_core.c
+ * lessons_test.c
  *	  Lessons learned by other projects, tested on one core with hand-made messages.
  *	  Each test is named after one.
  *

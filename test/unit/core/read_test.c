@@ -5,7 +5,7 @@
  *
  *-------------------------------------------------------------------------
  */
-#include "../../src/raft/core/internal.h"
+#include "raft/core/internal.h"
 #include "solo.h"
 
 #define FIRST_CONTEXT	((UINT64_C(1) << 32) + 1)

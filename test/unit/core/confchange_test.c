@@ -1,6 +1,6 @@
 /*-------------------------------------------------------------------------
  *
- * change_test.c
+ * confchange_test.c
  *	  Changes of the members: which configurations lead from one group to another, and
  *	  what a leader tells removed members.
  *
@@ -8,7 +8,7 @@
  */
 #include <string.h>
 
-#include "../../src/raft/wire/confchange.h"
+#include "raft/wire/confchange.h"
 #include "solo.h"
 
 #define V	RAFT_MEMBER_VOTER
@@ -542,7 +542,7 @@ change_removed_may_have_to_lead(Sim *sim)
 	sim_check(sim, !solo.status.removed, "a new member takes itself for a former one");
 }
 
-const SimTest change_tests[] = {
+const SimTest confchange_tests[] = {
 	{"change_any_to_any", "unit", 0, 0, change_any_to_any},
 	{"change_waits", "unit", 0, 1, change_waits},
 	{"change_refused", "unit", 0, 1, change_refused},

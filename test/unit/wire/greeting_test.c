@@ -8,8 +8,8 @@
  */
 #include <string.h>
 
-#include "../../src/raft/wire/greeting.h"
-#include "sim.h"
+#include "raft/wire/greeting.h"
+#include "../../sim/sim.h"
 
 static RaftBytes
 random_text(Rng *rng, uint32_t size)

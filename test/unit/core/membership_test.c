@@ -8,7 +8,7 @@
  */
 #include <string.h>
 
-#include "../../src/raft/core/internal.h"
+#include "raft/core/internal.h"
 #include "solo.h"
 
 #define V	RAFT_MEMBER_VOTER

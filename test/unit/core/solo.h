@@ -9,10 +9,10 @@
  *
  *-------------------------------------------------------------------------
  */
-#ifndef RAFT_TEST_SIM_SOLO_H
-#define RAFT_TEST_SIM_SOLO_H
+#ifndef RAFT_TEST_UNIT_SOLO_H
+#define RAFT_TEST_UNIT_SOLO_H
 
-#include "sim.h"
+#include "../../sim/sim.h"
 
 #define SOLO_TIMEOUT	(300 * MS)
 
@@ -65,4 +65,4 @@ extern void solo_become_leader(Solo *solo, RaftTerm term, uint32_t n);
 /* Lets a leader hear only this message until it steps down, for four election timeouts at most. */
 extern void solo_hear_only(Solo *solo, RaftMessage answer);
 
-#endif							/* RAFT_TEST_SIM_SOLO_H */
+#endif							/* RAFT_TEST_UNIT_SOLO_H */

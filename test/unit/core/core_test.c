@@ -8,9 +8,9 @@
  */
 #include <string.h>
 
-#include "../../src/raft/wire/bytes.h"
-#include "../../src/raft/wire/eventlog.h"
-#include "../../src/raft/core/internal.h"
+#include "raft/wire/bytes.h"
+#include "raft/wire/eventlog.h"
+#include "raft/core/internal.h"
 #include "solo.h"
 
 /* Checks that a statement stops the core with an assertion that contains these words. */

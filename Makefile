@@ -56,6 +56,7 @@ OBJS = \
 	src/api/transfer.o \
 	src/api/verify.o \
 	src/api/wait.o \
+	src/hooks.o \
 	src/raft/core/append.o \
 	src/raft/core/batching.o \
 	src/raft/core/convert.o \
@@ -147,6 +148,7 @@ OBJS = \
 	src/server/catalog/configuration.o \
 	src/server/catalog/defined.o \
 	src/server/catalog/failures.o \
+	src/server/catalog/guard.o \
 	src/server/catalog/installed.o \
 	src/server/catalog/named.o \
 	src/server/catalog/node.o \
@@ -176,6 +178,7 @@ OBJS = \
 	src/server/log/ring.o \
 	src/server/log/scan.o \
 	src/server/log/tableam.o \
+	src/server/log/vacuum.o \
 	src/server/log/writer.o \
 	src/server/net/admission.o \
 	src/server/net/ask.o \
@@ -204,7 +207,6 @@ OBJS = \
 	src/server/proposal/waiting.o \
 	src/session/callbacks.o \
 	src/session/deposed.o \
-	src/session/guard.o \
 	src/session/linearizable.o \
 	src/session/notifier.o \
 	src/session/read_only.o \

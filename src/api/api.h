@@ -14,7 +14,6 @@
  * propose.c	raft_propose, raft_propose_async, raft_resolve_request, raft_set_apply
  * quorum.c		raft_has_quorum, raft_live_members
  * skip.c		raft_skip, raft_skip_undone
- * statement.c	errors of a statement that has proposed a command
  * wait.c		raft_wait, and timeouts
  * state.c		raft_state, raft_is_leader, raft_leader, raft.members
  * snapshots.c	raft_repair, pg_stat_progress_raft_snapshot
@@ -125,20 +124,6 @@ extern Datum raft_propose_call(FunctionCallInfo fcinfo, const char *function, ui
 /* Returns the name of this table; raises an ERROR if it does not exist, or belongs to another role. */
 extern char *raft_check_table_owner(Oid table);
 
-/* --- statement.c --- */
-
-/* Installs the executor and utility hooks; called from _PG_init. */
-extern void raft_statement_init(void);
-
-/* Returns how many statements are being executed, one inside the other. */
-extern int	raft_statement_depth(void);
-
-/* Notes that the current statement has put a command into the log, at this index. */
-extern void raft_statement_proposed(RaftIndex index);
-
-/* Likewise, if the error that is about to be raised is the recorded result of that command. */
-extern void raft_statement_failed(RaftIndex index);
-
 /* --- on_leader.c --- */
 
 /*
@@ -146,11 +131,6 @@ extern void raft_statement_failed(RaftIndex index);
  * Raises ERROR 25006 if another one leads and the setting raft_pg.forward_proposals is off.
  */
 extern bool raft_call_on_leader(FunctionCallInfo fcinfo, RaftTime deadline, Datum *result);
-
-/* --- linearizable.c --- */
-
-/* Installs the hook; called from _PG_init. */
-extern void raft_linearizable_init(void);
 
 /* --- cluster.c --- */
 

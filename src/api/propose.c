@@ -29,6 +29,7 @@
 #include "server/catalog/requests.h"
 #include "server/log/log.h"
 #include "server/proposal/propose.h"
+#include "session/statement.h"
 #include "tcop/utility.h"
 #include "util/injection_point.h"
 #include "utils/acl.h"

@@ -23,6 +23,7 @@
 #include "server/catalog/skips.h"
 #include "server/net/ask.h"
 #include "server/proposal/propose.h"
+#include "session/statement.h"
 #include "tcop/utility.h"
 #include "utils/builtins.h"
 

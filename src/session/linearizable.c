@@ -17,19 +17,16 @@
  *
  *-------------------------------------------------------------------------
  */
-#include "postgres.h"
+#include "raft_pg.h"
 
 #include "access/xact.h"
-#include "api/api.h"
-#include "executor/executor.h"
 #include "miscadmin.h"
+#include "server/group/group.h"
 #include "server/proposal/read.h"
+#include "session/linearizable.h"
+#include "session/statement.h"
 #include "tcop/pquery.h"
-#include "tcop/utility.h"
 #include "utils/snapmgr.h"
-
-static ExecutorStart_hook_type prev_executor_start_hook = NULL;
-static ProcessUtility_hook_type prev_process_utility_hook = NULL;
 
 /* True while a query is being started, which may execute functions. */
 static bool starting = false;
@@ -59,11 +56,9 @@ wait_for_group(void)
 	return true;
 }
 
-static void
-executor_start(QueryDesc *query, int eflags)
+void
+raft_linearizable_executor_start(ExecutorStart_hook_type next, QueryDesc *query, int eflags)
 {
-	ExecutorStart_hook_type next = prev_executor_start_hook ? prev_executor_start_hook : standard_ExecutorStart;
-
 	if (!is_clients_statement() || !wait_for_group())
 	{
 		next(query, eflags);
@@ -83,12 +78,10 @@ executor_start(QueryDesc *query, int eflags)
 	PG_END_TRY();
 }
 
-static void
-process_utility(PlannedStmt *planned, const char *text, bool read_only_tree,
-				ProcessUtilityContext kind, ParamListInfo params, QueryEnvironment *environment,
-				DestReceiver *receiver, QueryCompletion *completion)
+void
+raft_linearizable_utility(const RaftUtility *call)
 {
-	Node	   *statement = planned->utilityStmt;
+	Node	   *statement = call->planned->utilityStmt;
 	bool		with_snapshot = raft_uses_active_snapshot(statement);
 	bool		pushed = false;
 
@@ -96,17 +89,7 @@ process_utility(PlannedStmt *planned, const char *text, bool read_only_tree,
 		pushed = with_snapshot;
 	if (pushed)
 		PushCopiedSnapshot(GetTransactionSnapshot());
-	(prev_process_utility_hook ? prev_process_utility_hook : standard_ProcessUtility)
-		(planned, text, read_only_tree, kind, params, environment, receiver, completion);
+	raft_utility_next(call);
 	if (pushed)
 		PopActiveSnapshot();
-}
-
-void
-raft_linearizable_init(void)
-{
-	prev_executor_start_hook = ExecutorStart_hook;
-	ExecutorStart_hook = executor_start;
-	prev_process_utility_hook = ProcessUtility_hook;
-	ProcessUtility_hook = process_utility;
 }

@@ -34,7 +34,7 @@
  *
  *-------------------------------------------------------------------------
  */
-#include "session/read_only.h"
+#include "raft_pg.h"
 
 /*
  * The headers of GSSAPI need not be installed: the declarations used here do not need them, and the
@@ -50,16 +50,16 @@
 #include "catalog/pg_database.h"
 #include "commands/extension.h"
 #include "executor/executor.h"
-#include "libpq/auth.h"
+#include "libpq/libpq-be.h"
 #include "miscadmin.h"
 #include "replication/apply/scope.h"
 #include "replication/commit/fence.h"
 #include "replication/walsender.h"
 #include "server/group/group.h"
 #include "server/proposal/read.h"
+#include "session/read_only.h"
 #include "storage/proc.h"
 #include "tcop/pquery.h"
-#include "tcop/utility.h"
 #include "util/injection_point.h"
 #include "utils/acl.h"
 #include "utils/fmgroids.h"
@@ -69,11 +69,6 @@
 #include "utils/relcache.h"
 #include "utils/snapmgr.h"
 #include "utils/varlena.h"
-
-static ClientAuthentication_hook_type prev_authentication_hook = NULL;
-static ExecutorStart_hook_type prev_executor_start_hook = NULL;
-static ExecutorEnd_hook_type prev_executor_end_hook = NULL;
-static ProcessUtility_hook_type prev_process_utility_hook = NULL;
 
 /* Workers and WAL senders are left alone. */
 static bool is_client = false;
@@ -172,15 +167,12 @@ find_database(const char *name)
 	return database;
 }
 
-static void
-client_authentication(Port *port, int status)
+void
+raft_read_only_authenticated(const Port *port)
 {
 	Oid			database;
 
-	if (prev_authentication_hook)
-		prev_authentication_hook(port, status);
-
-	if (status != STATUS_OK || am_walsender)
+	if (am_walsender)
 		return;
 	database = find_database(port->database_name);
 	if (!OidIsValid(database))
@@ -254,8 +246,8 @@ reconsider(void)
 		compared = InvalidLocalTransactionId;
 }
 
-static void
-executor_start(QueryDesc *query, int flags)
+void
+raft_read_only_before_query(QueryDesc *query, int flags)
 {
 	bool		is_outdated = false;
 
@@ -268,33 +260,23 @@ executor_start(QueryDesc *query, int flags)
 		raft_fence_note();
 	if (compare_with_role(false) || is_outdated)
 		raft_renew_snapshot(query);
-	if (prev_executor_start_hook)
-		prev_executor_start_hook(query, flags);
-	else
-		standard_ExecutorStart(query, flags);
 }
 
-static void
-executor_end(QueryDesc *query)
+void
+raft_read_only_after_query(void)
 {
-	if (prev_executor_end_hook)
-		prev_executor_end_hook(query);
-	else
-		standard_ExecutorEnd(query);
 	if (is_client)
 		raft_fence_note();
 }
 
-static void
-process_utility(PlannedStmt *planned, const char *text, bool read_only_tree,
-				ProcessUtilityContext context, ParamListInfo params, QueryEnvironment *environment,
-				DestReceiver *receiver, QueryCompletion *completion)
+void
+raft_read_only_utility(const RaftUtility *call)
 {
-	Node	   *statement = planned->utilityStmt;
+	Node	   *statement = call->planned->utilityStmt;
 	bool		is_noted = is_client && !IsA(statement, TransactionStmt);
 	bool		pushed;
 
-	if (is_client && raft_fence_await_statement(statement, context))
+	if (is_client && raft_fence_await_statement(statement, call->context))
 		reconsider();
 	if (is_noted)
 		raft_fence_note();
@@ -302,12 +284,7 @@ process_utility(PlannedStmt *planned, const char *text, bool read_only_tree,
 
 	if (pushed)
 		PushCopiedSnapshot(GetTransactionSnapshot());
-	if (prev_process_utility_hook)
-		prev_process_utility_hook(planned, text, read_only_tree, context, params, environment,
-								  receiver, completion);
-	else
-		standard_ProcessUtility(planned, text, read_only_tree, context, params, environment,
-								receiver, completion);
+	raft_utility_next(call);
 	if (pushed)
 		PopActiveSnapshot();
 	if (is_noted)
@@ -401,8 +378,8 @@ raft_read_only_check_write(Oid relation)
 }
 
 /* What a leader's session has written must not be committed after another node has taken over. */
-static void
-at_transaction_end(XactEvent event, void *arg)
+void
+raft_read_only_xact_event(XactEvent event)
 {
 	ListCell   *cell;
 
@@ -427,18 +404,4 @@ at_transaction_end(XactEvent event, void *arg)
 					 errdetail("Another node may lead when it is committed.")));
 		refuse_write(lfirst_oid(cell));
 	}
-}
-
-void
-raft_read_only_init(void)
-{
-	prev_authentication_hook = ClientAuthentication_hook;
-	ClientAuthentication_hook = client_authentication;
-	prev_executor_start_hook = ExecutorStart_hook;
-	ExecutorStart_hook = executor_start;
-	prev_executor_end_hook = ExecutorEnd_hook;
-	ExecutorEnd_hook = executor_end;
-	prev_process_utility_hook = ProcessUtility_hook;
-	ProcessUtility_hook = process_utility;
-	RegisterXactCallback(at_transaction_end, NULL);
 }

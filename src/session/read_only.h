@@ -11,8 +11,18 @@
 
 #include "raft_pg.h"
 
-/* Installs the hooks; called in the postmaster. */
-extern void raft_read_only_init(void);
+#include "access/xact.h"
+#include "executor/execdesc.h"
+#include "util/utility.h"
+
+struct Port;
+
+/* For hooks.c.  The others do nothing in a process that has not called the first. */
+extern void raft_read_only_authenticated(const struct Port *port);
+extern void raft_read_only_before_query(QueryDesc *query, int flags);
+extern void raft_read_only_after_query(void);
+extern void raft_read_only_utility(const RaftUtility *call);
+extern void raft_read_only_xact_event(XactEvent event);
 
 /*
  * Like PreventCommandIfReadOnly(), but allows the call if the transaction is read-only just

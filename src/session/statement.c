@@ -21,17 +21,9 @@
  *
  *-------------------------------------------------------------------------
  */
-#include "postgres.h"
+#include "session/statement.h"
 
-#include "access/xact.h"
-#include "api/api.h"
 #include "commands/trigger.h"
-#include "executor/executor.h"
-#include "tcop/utility.h"
-
-static ExecutorRun_hook_type prev_executor_run_hook = NULL;
-static ExecutorFinish_hook_type prev_executor_finish_hook = NULL;
-static ProcessUtility_hook_type prev_process_utility_hook = NULL;
 
 /* Nesting depth of statements. */
 static int	depth = 0;
@@ -85,8 +77,8 @@ explain_commit(void *arg)
 static ErrorContextCallback commit_callback = {.callback = explain_commit};
 
 /* An outermost statement ends with its transaction; inside a procedure it continues. */
-static void
-at_end(XactEvent event, void *arg)
+void
+raft_statement_xact_event(XactEvent event)
 {
 	if (depth > 0)
 		return;
@@ -190,11 +182,8 @@ fire_deferred(void)
 /* Not in ExecutorRun, after which the query is still open. */
 #define NOTHING_DEFERRED()		((void) 0)
 
-/*
- * Calls the previous hook or the standard function as a statement.  This is a macro because the
- * parameters of the hooks differ.
- */
-#define CALL_AS_STATEMENT(at_its_end, previous, standard, ...) \
+/* Makes the call as a statement.  A macro, because the parameters of the hooks differ. */
+#define CALL_AS_STATEMENT(call, at_its_end) \
 	do { \
 		MemoryContext context = CurrentMemoryContext; \
 		ErrorContextCallback callback; \
@@ -202,7 +191,7 @@ fire_deferred(void)
 		PG_TRY(); \
 		{ \
 			enter_statement(&callback); \
-			(previous ? previous : standard) (__VA_ARGS__); \
+			call; \
 			at_its_end(); \
 			depth--; \
 		} \
@@ -214,36 +203,21 @@ fire_deferred(void)
 		PG_END_TRY(); \
 	} while (0)
 
-static void
-executor_run(RAFT_EXECUTOR_RUN_PARAMS)
+void
+raft_statement_executor_run(ExecutorRun_hook_type next, RAFT_EXECUTOR_RUN_PARAMS)
 {
-	CALL_AS_STATEMENT(NOTHING_DEFERRED, prev_executor_run_hook, standard_ExecutorRun, RAFT_EXECUTOR_RUN_ARGS);
+	CALL_AS_STATEMENT(next(RAFT_EXECUTOR_RUN_ARGS), NOTHING_DEFERRED);
 }
 
 /* AFTER triggers run here, and they may propose commands as well. */
-static void
-executor_finish(QueryDesc *query)
+void
+raft_statement_executor_finish(ExecutorFinish_hook_type next, QueryDesc *query)
 {
-	CALL_AS_STATEMENT(fire_deferred, prev_executor_finish_hook, standard_ExecutorFinish, query);
-}
-
-static void
-process_utility(PlannedStmt *statement, const char *text, bool read_only_tree,
-				ProcessUtilityContext kind, ParamListInfo params, QueryEnvironment *environment,
-				DestReceiver *receiver, QueryCompletion *completion)
-{
-	CALL_AS_STATEMENT(fire_deferred, prev_process_utility_hook, standard_ProcessUtility,
-					  statement, text, read_only_tree, kind, params, environment, receiver, completion);
+	CALL_AS_STATEMENT(next(query), fire_deferred);
 }
 
 void
-raft_statement_init(void)
+raft_statement_utility(const RaftUtility *call)
 {
-	RegisterXactCallback(at_end, NULL);
-	prev_executor_run_hook = ExecutorRun_hook;
-	ExecutorRun_hook = executor_run;
-	prev_executor_finish_hook = ExecutorFinish_hook;
-	ExecutorFinish_hook = executor_finish;
-	prev_process_utility_hook = ProcessUtility_hook;
-	ProcessUtility_hook = process_utility;
+	CALL_AS_STATEMENT(raft_utility_next(call), fire_deferred);
 }

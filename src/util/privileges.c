@@ -53,9 +53,6 @@ static struct
 	bool		has_query;		/* it checks a foreign key */
 }			statement;
 
-static needs_fmgr_hook_type prev_needs_fmgr_hook = NULL;
-static fmgr_hook_type prev_fmgr_hook = NULL;
-
 /* --- changing the user --- */
 
 void
@@ -283,36 +280,23 @@ raft_note_query(void)
  * expressions are immutable, and equal.  So we claim these only for a call that the executor has
  * announced, or if a query may be planned: the planner calls operators without notice.
  */
-static bool
-needs_hook(Oid function)
+bool
+raft_privileges_needs_fmgr_hook(Oid function)
 {
 	bool		is_announced = function == statement.announced;
 
 	if (is_announced)
 		statement.announced = InvalidOid;
-	if (prev_needs_fmgr_hook != NULL && prev_needs_fmgr_hook(function))
-		return true;
 	return statement.is_running && !is_trusted(function) &&
 		(is_announced || statement.has_query || OidIsValid(statement.reader) ||
 		 oid_of_function(function, Anum_pg_proc_prolang) != SQLlanguageId);
 }
 
 /* FHET_END comes too late to change the user back: SET and SECURITY DEFINER are undone by then. */
-static void
-around_function(FmgrHookEventType event, FmgrInfo *function, Datum *arg)
+void
+raft_privileges_fmgr_event(FmgrHookEventType event, FmgrInfo *function)
 {
-	if (prev_fmgr_hook != NULL)
-		prev_fmgr_hook(event, function, arg);
 	if (event == FHET_START && has_copier_privileges() && function->fn_addr != call_confined &&
 		!is_trusted(function->fn_oid))
 		confine_calls(function, oid_of_function(function->fn_oid, Anum_pg_proc_proowner));
-}
-
-void
-raft_privileges_init(void)
-{
-	prev_needs_fmgr_hook = needs_fmgr_hook;
-	needs_fmgr_hook = needs_hook;
-	prev_fmgr_hook = fmgr_hook;
-	fmgr_hook = around_function;
 }

@@ -27,9 +27,6 @@ typedef struct RaftSelf
 	bool		discards;		/* cursors and temporary objects */
 } RaftSelf;
 
-/* Registers the hooks for raft_restrict_functions(), in the snapshot worker alone. */
-extern void raft_privileges_init(void);
-
 /*
  * Between these calls this process has only the privileges of that role.  After an error, the end
  * of the (sub)transaction restores our own.
@@ -52,6 +49,8 @@ extern void raft_confine_input(FmgrInfo *input, Oid type);
  */
 extern void raft_restrict_functions(bool on);
 extern void raft_check_function(Oid function);
+extern bool raft_privileges_needs_fmgr_hook(Oid function);
+extern void raft_privileges_fmgr_event(FmgrHookEventType event, FmgrInfo *function);
 
 /* PostgreSQL checks the privileges of a query; for a foreign key, before it is planned. */
 extern void raft_note_query(void);

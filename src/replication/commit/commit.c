@@ -386,8 +386,8 @@ forget_transaction(void)
 	raft_fence_forget();
 }
 
-static void
-at_transaction_end(XactEvent event, void *arg)
+void
+raft_commit_xact_event(XactEvent event)
 {
 	switch (event)
 	{
@@ -430,11 +430,4 @@ at_transaction_end(XactEvent event, void *arg)
 		default:
 			break;
 	}
-}
-
-void
-raft_commit_init(void)
-{
-	raft_request_id_hook = raft_own_request_note;
-	RegisterXactCallback(at_transaction_end, NULL);
 }

@@ -8,10 +8,9 @@
 #ifndef RAFT_COMMIT_H
 #define RAFT_COMMIT_H
 
-/*
- * Call this before anything else registers a callback for the end of transactions: PostgreSQL calls the oldest one
- * last, and after ours nothing should fail any more.
- */
-extern void raft_commit_init(void);
+#include "access/xact.h"
+
+/* For hooks.c.  Nothing should fail after this has seen XACT_EVENT_PRE_COMMIT. */
+extern void raft_commit_xact_event(XactEvent event);
 
 #endif							/* RAFT_COMMIT_H */

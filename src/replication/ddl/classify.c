@@ -35,6 +35,7 @@
 #include "replication/ddl/dependencies.h"
 #include "replication/writeset/replicated.h"
 #include "server/catalog/named.h"
+#include "server/catalog/table.h"
 #include "storage/lmgr.h"
 #include "utils/acl.h"
 #include "utils/fmgroids.h"
@@ -145,26 +146,6 @@ raft_is_replicated_object(const ObjectAddress *object)
 	if (object->classId == TypeRelationId && OidIsValid(get_typ_typrelid(object->objectId)))
 		return raft_is_replicated_relation(get_typ_typrelid(object->objectId));
 	return is_objectclass_supported(object->classId) && raft_is_replicated_schema(get_object_namespace(object));
-}
-
-HeapTuple
-raft_altered_tuple(Oid class_id, Oid object_id)
-{
-	Relation	catalog = table_open(class_id, AccessShareLock);
-	ScanKeyData key;
-	SysScanDesc scan;
-	HeapTuple	tuple;
-
-	ScanKeyInit(&key, get_object_attnum_oid(class_id), BTEqualStrategyNumber, F_OIDEQ,
-				ObjectIdGetDatum(object_id));
-	scan = systable_beginscan(catalog, get_object_oid_index(class_id), true,
-							  SnapshotSelf, 1, &key);
-	tuple = systable_getnext(scan);
-	if (HeapTupleIsValid(tuple))
-		tuple = heap_copytuple(tuple);
-	systable_endscan(scan);
-	table_close(catalog, AccessShareLock);
-	return tuple;
 }
 
 /* --- names --- */

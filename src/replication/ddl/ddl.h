@@ -18,10 +18,12 @@
 #include "catalog/objectaddress.h"
 #include "lib/stringinfo.h"
 #include "nodes/parsenodes.h"
-#include "tcop/utility.h"
+#include "util/utility.h"
 
-/* Registers the hook. */
-extern void raft_ddl_init(void);
+/* For hooks.c.  The fmgr hook is needed only for the event triggers of replicated DDL. */
+extern void raft_ddl_utility(const RaftUtility *call);
+extern bool raft_ddl_is_event_trigger(Oid function);
+extern void raft_ddl_fmgr_event(FmgrHookEventType event, FmgrInfo *function);
 
 /* Will all nodes execute this statement? */
 extern bool raft_ddl_is_repeated(Node *statement, ProcessUtilityContext context);
@@ -56,9 +58,6 @@ extern RaftConcern raft_ddl_concern(Node *statement);
 extern bool raft_is_replicated_schema(Oid schema);
 extern bool raft_is_replicated_relation(Oid relation);
 extern bool raft_is_replicated_object(const ObjectAddress *object);
-
-/* A copy of an object's catalog row as the current command has left it; NULL if there is none. */
-extern HeapTuple raft_altered_tuple(Oid class_id, Oid object_id);
 
 /* Raises ERROR 0A000: the other nodes cannot repeat this statement. */
 extern void raft_ddl_refuse(Node *statement, const char *detail, const char *hint);

@@ -36,6 +36,7 @@
 #include "replication/writeset/writeset.h"
 #include "server/catalog/named.h"
 #include "server/catalog/node.h"
+#include "server/catalog/table.h"
 #include "server/group/workers.h"
 #include "util/privileges.h"
 #include "utils/builtins.h"
@@ -72,10 +73,6 @@ static Statement *current = NULL;
 
 /* The innermost utility statement of any kind that is no part of another one; NULL = none. */
 static Node *running = NULL;
-
-static ProcessUtility_hook_type prev_process_utility_hook = NULL;
-static needs_fmgr_hook_type prev_needs_fmgr_hook = NULL;
-static fmgr_hook_type prev_fmgr_hook = NULL;
 
 /* With CONCURRENTLY, REINDEX and REPACK create and drop relations, but that concerns only this node. */
 static bool
@@ -502,24 +499,13 @@ prepare(Statement *statement, const PlannedStmt *planned, const char *text)
 }
 
 static void
-call_next_hook(PlannedStmt *planned, const char *text, bool read_only_tree, ProcessUtilityContext context, ParamListInfo params,
-			   QueryEnvironment *environment, DestReceiver *receiver, QueryCompletion *completion)
-{
-	if (prev_process_utility_hook)
-		prev_process_utility_hook(planned, text, read_only_tree, context, params, environment, receiver, completion);
-	else
-		standard_ProcessUtility(planned, text, read_only_tree, context, params, environment, receiver, completion);
-}
-
-static void
-execute_truncate(PlannedStmt *planned, const char *text, bool read_only_tree, ProcessUtilityContext context, ParamListInfo params,
-				 QueryEnvironment *environment, DestReceiver *receiver, QueryCompletion *completion)
+execute_truncate(const RaftUtility *call)
 {
 	List	   *outer = raft_writeset_begin_truncate();
 
 	PG_TRY();
 	{
-		call_next_hook(planned, text, read_only_tree, context, params, environment, receiver, completion);
+		raft_utility_next(call);
 	}
 	PG_CATCH();
 	{
@@ -531,15 +517,14 @@ execute_truncate(PlannedStmt *planned, const char *text, bool read_only_tree, Pr
 }
 
 static void
-execute(PlannedStmt *planned, const char *text, bool read_only_tree, ProcessUtilityContext context, ParamListInfo params,
-		QueryEnvironment *environment, DestReceiver *receiver, QueryCompletion *completion)
+execute(const RaftUtility *call)
 {
-	Node	   *statement = planned->utilityStmt;
+	Node	   *statement = call->planned->utilityStmt;
 
 	if (IsA(statement, TruncateStmt))
-		execute_truncate(planned, text, read_only_tree, context, params, environment, receiver, completion);
+		execute_truncate(call);
 	else
-		call_next_hook(planned, text, read_only_tree, context, params, environment, receiver, completion);
+		raft_utility_next(call);
 }
 
 /*
@@ -547,23 +532,21 @@ execute(PlannedStmt *planned, const char *text, bool read_only_tree, ProcessUtil
  * succeed here and fail there.  PostgreSQL restores the user after an error.
  */
 static void
-execute_restricted(const Statement *statement, PlannedStmt *planned, const char *text, bool read_only_tree, ProcessUtilityContext context,
-				   ParamListInfo params, QueryEnvironment *environment, DestReceiver *receiver, QueryCompletion *completion)
+execute_restricted(const Statement *statement, const RaftUtility *call)
 {
 	RaftSelf	self;
 	bool		is_repeated = statement != NULL && statement->is_logged && !raft_ddl_is_filled(statement->node);
 
 	if (is_repeated)
 		raft_become_user(GetUserId(), RAFT_ROLE_FIXED, &self);
-	execute(planned, text, read_only_tree, context, params, environment, receiver, completion);
+	execute(call);
 	if (is_repeated)
 		raft_become_self(&self);
 }
 
 /* What a trigger or function does during a statement, for example, is no part of it. */
 static void
-execute_within(Statement *statement, PlannedStmt *planned, const char *text, bool read_only_tree, ProcessUtilityContext context,
-			   ParamListInfo params, QueryEnvironment *environment, DestReceiver *receiver, QueryCompletion *completion)
+execute_within(Statement *statement, const RaftUtility *call)
 {
 	Statement  *outer = current;
 	Node	   *outer_running = running;
@@ -571,10 +554,10 @@ execute_within(Statement *statement, PlannedStmt *planned, const char *text, boo
 	PG_TRY();
 	{
 		current = statement;
-		running = planned->utilityStmt;
+		running = call->planned->utilityStmt;
 		if (statement != NULL)
-			prepare(statement, planned, text);
-		execute_restricted(statement, planned, text, read_only_tree, context, params, environment, receiver, completion);
+			prepare(statement, call->planned, call->text);
+		execute_restricted(statement, call);
 	}
 	PG_FINALLY();
 	{
@@ -586,16 +569,15 @@ execute_within(Statement *statement, PlannedStmt *planned, const char *text, boo
 
 /* A statement that defines nothing common. */
 static void
-execute_other(PlannedStmt *planned, const char *text, bool read_only_tree, ProcessUtilityContext context, ParamListInfo params,
-			  QueryEnvironment *environment, DestReceiver *receiver, QueryCompletion *completion)
+execute_other(const RaftUtility *call)
 {
 	/* the rows that the transaction has changed will have other places */
-	if (IsA(planned->utilityStmt, RaftClusterStmt) && raft_writeset_exist())
+	if (IsA(call->planned->utilityStmt, RaftClusterStmt) && raft_writeset_exist())
 		raft_steps_cut();
-	if (context == PROCESS_UTILITY_SUBCOMMAND)
-		execute(planned, text, read_only_tree, context, params, environment, receiver, completion);
+	if (call->context == PROCESS_UTILITY_SUBCOMMAND)
+		execute(call);
 	else
-		execute_within(NULL, planned, text, read_only_tree, context, params, environment, receiver, completion);
+		execute_within(NULL, call);
 }
 
 /* A command that has written nothing keeps its number. */
@@ -613,28 +595,20 @@ has_had_effect(const Statement *statement, bool was_powerless)
 	return has_written(statement) && !(was_powerless && raft_ddl_is_powerless_grant(statement->node));
 }
 
-static bool
-is_event_trigger(Oid function)
+bool
+raft_ddl_is_event_trigger(Oid function)
 {
 	return current != NULL &&
 		GetSysCacheOid1(PROCOID, Anum_pg_proc_prorettype, ObjectIdGetDatum(function)) == EVENT_TRIGGEROID;
 }
 
-static bool
-needs_hook(Oid function)
-{
-	return (prev_needs_fmgr_hook != NULL && prev_needs_fmgr_hook(function)) || is_event_trigger(function);
-}
-
 /* Event triggers fire for such statements, too.  What they write is not the statement's effect. */
-static void
-around_function(FmgrHookEventType event, FmgrInfo *function, Datum *arg)
+void
+raft_ddl_fmgr_event(FmgrHookEventType event, FmgrInfo *function)
 {
-	if (prev_fmgr_hook != NULL)
-		prev_fmgr_hook(event, function, arg);
-	if (event == FHET_START && is_event_trigger(function->fn_oid))
+	if (event == FHET_START && raft_ddl_is_event_trigger(function->fn_oid))
 		current->has_written = has_written(current);
-	else if (event == FHET_END && is_event_trigger(function->fn_oid))
+	else if (event == FHET_END && raft_ddl_is_event_trigger(function->fn_oid))
 	{
 		CommandCounterIncrement();
 		current->command = GetCurrentCommandId(false);
@@ -652,25 +626,25 @@ is_skipped(Node *statement, const char *text, ProcessUtilityContext context)
 		GetCommandLogLevel(statement) == LOGSTMT_DDL;
 }
 
-static void
-process_utility(PlannedStmt *planned, const char *text, bool read_only_tree, ProcessUtilityContext context, ParamListInfo params,
-				QueryEnvironment *environment, DestReceiver *receiver, QueryCompletion *completion)
+void
+raft_ddl_utility(const RaftUtility *call)
 {
-	Statement	statement = {.node = planned->utilityStmt,.context = CurrentMemoryContext,.is_logged = raft_ddl_is_replicated};
+	Statement	statement = {.node = call->planned->utilityStmt,.context = CurrentMemoryContext,.is_logged = raft_ddl_is_replicated};
+	ProcessUtilityContext context = call->context;
 	RaftConcern concern;
 	bool		sends_rows;
 	bool		was_powerless;
 
-	if (is_skipped(statement.node, text, context))
+	if (is_skipped(statement.node, call->text, context))
 	{
-		if (completion != NULL && IsA(statement.node, CreateTableAsStmt))
-			SetQueryCompletion(completion, CMDTAG_SELECT, 0);	/* SPI expects a number of rows */
+		if (call->completion != NULL && IsA(statement.node, CreateTableAsStmt))
+			SetQueryCompletion(call->completion, CMDTAG_SELECT, 0);	/* SPI expects a number of rows */
 		return;
 	}
 	concern = may_be_common(statement.node, context) ? raft_ddl_concern(statement.node) : RAFT_CONCERNS_OTHERS;
 	if (concern == RAFT_CONCERNS_OTHERS || !has_node())
 	{
-		execute_other(planned, text, read_only_tree, context, params, environment, receiver, completion);
+		execute_other(call);
 		return;
 	}
 	if (statement.is_logged)
@@ -679,7 +653,7 @@ process_utility(PlannedStmt *planned, const char *text, bool read_only_tree, Pro
 	if (!is_concurrent(statement.node))
 		raft_steps_cut();
 	was_powerless = raft_ddl_is_powerless_grant(statement.node);
-	execute_within(&statement, planned, text, read_only_tree, context, params, environment, receiver, completion);
+	execute_within(&statement, call);
 	if (statement.is_logged && !has_had_effect(&statement, was_powerless))
 	{
 		raft_step_retract(statement.step);
@@ -692,15 +666,4 @@ process_utility(PlannedStmt *planned, const char *text, bool read_only_tree, Pro
 	follow(&statement);
 	if (sends_rows || raft_ddl_has_filled_columns(statement.node))
 		raft_ddl_send_rows(statement.node);
-}
-
-void
-raft_ddl_init(void)
-{
-	prev_process_utility_hook = ProcessUtility_hook;
-	ProcessUtility_hook = process_utility;
-	prev_needs_fmgr_hook = needs_fmgr_hook;
-	needs_fmgr_hook = needs_hook;
-	prev_fmgr_hook = fmgr_hook;
-	fmgr_hook = around_function;
 }

@@ -54,8 +54,6 @@ typedef enum DdlLock
 static bool has_ddl = false;
 static bool affects_all_rows = false;
 
-static ProcessUtility_hook_type prev_process_utility_hook = NULL;
-
 /* PostgreSQL locks relations by another type of tag, so these are ours alone. */
 static LOCKTAG
 tag_of(DdlLock lock, Oid table)
@@ -301,19 +299,16 @@ await_snapshots(Node *statement)
 	}
 }
 
-static void
-process_utility(PlannedStmt *planned, const char *text, bool read_only_tree,
-				ProcessUtilityContext context, ParamListInfo params, QueryEnvironment *environment,
-				DestReceiver *receiver, QueryCompletion *completion)
+void
+raft_ddl_lock_utility(const RaftUtility *call)
 {
-	if (context != PROCESS_UTILITY_SUBCOMMAND)
-		await_snapshots(planned->utilityStmt);
-	(prev_process_utility_hook ? prev_process_utility_hook : standard_ProcessUtility)
-		(planned, text, read_only_tree, context, params, environment, receiver, completion);
+	if (call->context != PROCESS_UTILITY_SUBCOMMAND)
+		await_snapshots(call->planned->utilityStmt);
+	raft_utility_next(call);
 }
 
-static void
-at_transaction_end(XactEvent event, void *arg)
+void
+raft_ddl_lock_xact_event(XactEvent event)
 {
 	if (has_ddl && (event == XACT_EVENT_PRE_COMMIT || event == XACT_EVENT_PRE_PREPARE))
 	{
@@ -322,12 +317,4 @@ at_transaction_end(XactEvent event, void *arg)
 			pass(DDL_ROWS, InvalidOid);
 	}
 	has_ddl = affects_all_rows = false;
-}
-
-void
-raft_ddl_lock_init(void)
-{
-	prev_process_utility_hook = ProcessUtility_hook;
-	ProcessUtility_hook = process_utility;
-	RegisterXactCallback(at_transaction_end, NULL);
 }

@@ -10,8 +10,12 @@
 
 #include "raft_pg.h"
 
-/* Installs the hooks.  Call this after raft_commit_init(): DDL must wait before its promise. */
-extern void raft_ddl_lock_init(void);
+#include "access/xact.h"
+#include "util/utility.h"
+
+/* For hooks.c. */
+extern void raft_ddl_lock_utility(const RaftUtility *call);
+extern void raft_ddl_lock_xact_event(XactEvent event);
 
 /*
  * From here on no DDL commits in this database, until raft_ddl_resume() or the next abort of

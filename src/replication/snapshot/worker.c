@@ -196,7 +196,6 @@ snapshot_body(void *arg)
 		proc_exit(0);
 	for (int i = 0; i < (int) lengthof(settings); i++)
 		SetConfigOption(settings[i].name, settings[i].value, PGC_SUSET, PGC_S_OVERRIDE);
-	raft_privileges_init();
 	pgstat_report_activity(STATE_RUNNING, "copying the state of another Raft node");
 
 	MemoryContextSwitchTo(context);

@@ -16,7 +16,6 @@
 
 #include "access/genam.h"
 #include "access/tableam.h"
-#include "access/xact.h"
 #include "catalog/indexing.h"
 #include "executor/tuptable.h"
 #include "server/catalog/old_rows.h"
@@ -24,15 +23,19 @@
 #include "utils/rel.h"
 #include "utils/snapmgr.h"
 
-static void
-end_transaction(XactEvent event, void *arg)
-{
-	RaftOldRows *rows = arg;
+/* The tables from which this process has deleted rows. */
+static RaftOldRows *used = NULL;
 
-	if (event == XACT_EVENT_COMMIT)
-		rows->committed_below = rows->deleted_below;
-	else if (event == XACT_EVENT_ABORT)
-		rows->deleted_below = rows->committed_below;
+void
+raft_old_rows_xact_event(XactEvent event)
+{
+	for (RaftOldRows *rows = used; rows != NULL; rows = rows->next_used)
+	{
+		if (event == XACT_EVENT_COMMIT)
+			rows->committed_below = rows->deleted_below;
+		else if (event == XACT_EVENT_ABORT)
+			rows->deleted_below = rows->committed_below;
+	}
 }
 
 void
@@ -68,7 +71,8 @@ raft_old_rows_delete(RaftOldRows *rows, Relation relation, Oid index_oid, int64 
 	if (!rows->is_used)
 	{
 		raft_old_rows_reset(rows);
-		RegisterXactCallback(end_transaction, rows);
+		rows->next_used = used;
+		used = rows;
 		rows->is_used = true;
 	}
 	ScanKeyInit(&key, (AttrNumber) (rows->key + 1), BTGreaterEqualStrategyNumber,

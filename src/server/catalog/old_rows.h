@@ -8,6 +8,7 @@
 #ifndef RAFT_OLD_ROWS_H
 #define RAFT_OLD_ROWS_H
 
+#include "access/xact.h"
 #include "server/catalog/table.h"
 
 /* One for each table, static, since it is used at the end of each transaction. */
@@ -21,6 +22,7 @@ typedef struct RaftOldRows
 	int64		committed_below;
 	int64		deleted_below;
 	bool		is_used;
+	struct RaftOldRows *next_used;
 } RaftOldRows;
 
 /*
@@ -31,5 +33,8 @@ extern void raft_old_rows_delete(RaftOldRows *rows, Relation relation, Oid index
 
 /* Call this when a copy may have replaced the table. */
 extern void raft_old_rows_reset(RaftOldRows *rows);
+
+/* For hooks.c. */
+extern void raft_old_rows_xact_event(XactEvent event);
 
 #endif							/* RAFT_OLD_ROWS_H */

@@ -103,4 +103,7 @@ extern ItemPointerData raft_table_update(Relation relation, ItemPointerData old,
 /* Is this block within the file of a relation, ours or not, that the caller has locked? */
 extern bool raft_has_block(Relation relation, BlockNumber block);
 
+/* A copy of an object's catalog row as the current command has left it; NULL if there is none. */
+extern HeapTuple raft_altered_tuple(Oid class_id, Oid object_id);
+
 #endif							/* RAFT_TABLE_H */

@@ -9,6 +9,7 @@
 #ifndef RAFT_SHARED_H
 #define RAFT_SHARED_H
 
+#include "access/xact.h"
 #include "server/group/group.h"
 
 typedef struct RaftShared
@@ -51,6 +52,9 @@ extern void raft_group_set_error(RaftGroup *group, const char *error, const char
 /* --- startstop.c --- */
 
 extern void raft_startstop_init(void);
+extern void raft_startstop_xact_event(XactEvent event);
+extern void raft_startstop_subxact_event(SubXactEvent event, SubTransactionId subid,
+										 SubTransactionId parent_subid, void *arg);
 
 /* Called by the object access hook when raft.log, or any other object, is being dropped. */
 extern void raft_startstop_log_dropped(void);

@@ -132,8 +132,8 @@ change_aborted(const Change *change)
 	LWLockRelease(raft_shared->lock);
 }
 
-static void
-at_transaction_end(XactEvent event, void *arg)
+void
+raft_startstop_xact_event(XactEvent event)
 {
 	ListCell   *cell;
 
@@ -166,9 +166,9 @@ at_transaction_end(XactEvent event, void *arg)
 	raft_launcher_wake();
 }
 
-static void
-at_subtransaction_end(SubXactEvent event, SubTransactionId subid,
-					  SubTransactionId parent_subid, void *arg)
+void
+raft_startstop_subxact_event(SubXactEvent event, SubTransactionId subid,
+							 SubTransactionId parent_subid, void *arg)
 {
 	ListCell   *cell;
 
@@ -524,7 +524,5 @@ raft_autostart_scan(void)
 void
 raft_startstop_init(void)
 {
-	RegisterXactCallback(at_transaction_end, NULL);
-	RegisterSubXactCallback(at_subtransaction_end, NULL);
 	register_label_provider(LABEL_PROVIDER, check_relabel);
 }

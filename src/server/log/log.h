@@ -59,6 +59,10 @@ typedef struct RaftLogIdentity
 extern bool raft_log_is_relation(Oid relation);
 extern Oid	raft_log_find_relation(void);
 
+/* For hooks.c: makes VACUUM FULL and REPACK skip the log. */
+struct RaftUtility;
+extern void raft_log_vacuum_utility(const struct RaftUtility *call);
+
 /*
  * The entry after which a log starts if everything up to it came as a copy of the state
  * machine, and the configuration that is active there.

@@ -13,13 +13,11 @@
 /* See session/read_only.c. */
 #undef ENABLE_GSS
 
-#include "libpq/auth.h"
+#include "libpq/libpq-be.h"
 #include "miscadmin.h"
 #include "server/net/peer.h"
 #include "utils/acl.h"
 #include "utils/guc.h"
-
-static ClientAuthentication_hook_type prev_authentication_hook = NULL;
 
 /* Only roles that can read the whole server anyway may avoid a trigger by calling themselves a member. */
 static bool
@@ -32,18 +30,9 @@ is_member(const Port *port)
 		OidIsValid(role) && (superuser_arg(role) || has_rolreplication(role));
 }
 
-static void
-client_authentication(Port *port, int status)
-{
-	if (prev_authentication_hook)
-		prev_authentication_hook(port, status);
-	if (status == STATUS_OK && GetConfigOption("event_triggers", true, false) != NULL && is_member(port))
-		SetConfigOption("event_triggers", "off", PGC_SUSET, PGC_S_OVERRIDE);
-}
-
 void
-raft_login_init(void)
+raft_login_authenticated(const Port *port)
 {
-	prev_authentication_hook = ClientAuthentication_hook;
-	ClientAuthentication_hook = client_authentication;
+	if (GetConfigOption("event_triggers", true, false) != NULL && is_member(port))
+		SetConfigOption("event_triggers", "off", PGC_SUSET, PGC_S_OVERRIDE);
 }

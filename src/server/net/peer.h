@@ -20,8 +20,10 @@
 /* With this begins the application_name of each session by which a member reaches another one. */
 #define RAFT_APPLICATION_NAME	"raft_pg: "
 
-/* Registers the hook that spares these sessions event triggers. */
-extern void raft_login_init(void);
+struct Port;
+
+/* Turns event triggers off if this is such a session. */
+extern void raft_login_authenticated(const struct Port *port);
 
 typedef struct RaftPeers RaftPeers;
 

@@ -1,0 +1,432 @@
+/*-------------------------------------------------------------------------
+ *
+ * hooks.c
+ *	  Installs each of PostgreSQL's hooks once, and calls the modules in a fixed order.
+ *
+ * No other file installs a hook or a transaction callback (test/lint/hooks).  Each section below
+ * lists the modules of one hook in the order in which they run, and says why.
+ *
+ *-------------------------------------------------------------------------
+ */
+#include "raft_pg.h"
+
+/* See session/read_only.c. */
+#undef ENABLE_GSS
+
+#include "access/htup_details.h"
+#include "access/xact.h"
+#include "catalog/dependency.h"
+#include "catalog/objectaccess.h"
+#include "catalog/pg_class.h"
+#include "catalog/pg_largeobject.h"
+#include "catalog/pg_trigger.h"
+#include "commands/extension.h"
+#include "executor/executor.h"
+#include "hooks.h"
+#include "libpq/auth.h"
+#include "miscadmin.h"
+#include "replication/apply/apply.h"
+#include "replication/apply/scope.h"
+#include "replication/commit/commit.h"
+#include "replication/commit/local.h"
+#include "replication/commit/request.h"
+#include "replication/ddl/ddl.h"
+#include "replication/snapshot/ddl_lock.h"
+#include "replication/writeset/replicated.h"
+#include "replication/writeset/sequences.h"
+#include "replication/writeset/writeset.h"
+#include "server/catalog/guard.h"
+#include "server/catalog/old_rows.h"
+#include "server/group/shared.h"
+#include "server/group/workers.h"
+#include "server/log/log.h"
+#include "server/net/peer.h"
+#include "session/linearizable.h"
+#include "session/read_only.h"
+#include "session/statement.h"
+#include "storage/ipc.h"
+#include "util/privileges.h"
+#include "utils/fmgroids.h"
+#include "utils/lsyscache.h"
+#include "utils/varlena.h"
+
+/* The hooks of the libraries that were loaded before this one. */
+static struct
+{
+	shmem_request_hook_type shmem_request;
+	shmem_startup_hook_type shmem_startup;
+	ClientAuthentication_hook_type client_authentication;
+	ExecutorCheckPerms_hook_type check_perms;
+	object_access_hook_type object_access;
+	needs_fmgr_hook_type needs_fmgr;
+	fmgr_hook_type fmgr_event;
+
+	/* never NULL: PostgreSQL's standard function if there is no hook */
+	ProcessUtility_hook_type process_utility;
+	ExecutorStart_hook_type executor_start;
+	ExecutorRun_hook_type executor_run;
+	ExecutorFinish_hook_type executor_finish;
+	ExecutorEnd_hook_type executor_end;
+}			previous;
+
+static void (*request_memory) (void);
+static void (*set_up_memory) (void);
+
+/* --- the end of a transaction --- */
+
+/*
+ * At PRE_COMMIT the commit module proposes the write set and waits for a quorum.  The other nodes
+ * then commit whatever happens here, so all that can fail or wait comes before it.  The statement
+ * module comes before all that can fail, because it changes their errors.
+ */
+static void
+xact_event(XactEvent event, void *arg)
+{
+	raft_old_rows_xact_event(event);
+	raft_startstop_xact_event(event);
+	raft_statement_xact_event(event);
+	raft_read_only_xact_event(event);	/* fails if the leader has changed */
+	raft_ddl_lock_xact_event(event);	/* waits for snapshots */
+	raft_commit_xact_event(event);
+}
+
+/*
+ * For the same reason other libraries' callbacks should run before ours.  PostgreSQL calls the one
+ * that was registered first last, and has no way to move a callback or to list them.  Most
+ * libraries have none that can fail, and some must be loaded first themselves, so we only warn.
+ */
+static void
+check_preload_order(void)
+{
+	List	   *libraries;
+	const char *first;
+	const char *slash;
+
+	if (IsUnderPostmaster ||
+		!SplitDirectoriesString(pstrdup(shared_preload_libraries_string), ',', &libraries) ||
+		libraries == NIL)
+		return;
+	slash = last_dir_separator(linitial(libraries));
+	first = slash != NULL ? slash + 1 : linitial(libraries);
+	if (strcmp(first, RAFT_EXTENSION) != 0 && strcmp(first, RAFT_EXTENSION DLSUFFIX) != 0)
+		ereport(WARNING,
+				(errmsg("raft_pg is not the first library in \"shared_preload_libraries\""),
+				 errdetail("An earlier library, such as \"%s\", can fail a COMMIT after the Raft group has committed the transaction.",
+						   first),
+				 errhint("List raft_pg first, unless another library requires that position.")));
+}
+
+/* --- utility statements --- */
+
+/* Checks and notes a statement that is about to be executed. */
+static void
+note_statement(const RaftUtility *call)
+{
+	Node	   *statement = call->planned->utilityStmt;
+
+	if (!creating_extension && !IsBinaryUpgrade)
+	{
+		if (raft_is_applier && call->context != PROCESS_UTILITY_SUBCOMMAND && !raft_is_inert())
+			raft_scope_check_statement(statement);
+		raft_local_note_statement(statement);
+	}
+	/* every drop of the log checks this, but only after it has locked all replicated tables */
+	if (raft_is_drop_of_extension(statement))
+		raft_startstop_check_drop();
+	raft_utility_next(call);
+}
+
+static void
+execute_statement(const RaftUtility *call)
+{
+	previous.process_utility(call->planned, call->text, call->read_only_tree, call->context,
+							 call->params, call->environment, call->receiver, call->completion);
+}
+
+/* Each step wraps those below it. */
+static const RaftUtilityStep utility_steps[] = {
+	raft_linearizable_utility,	/* tells a client's statement by the depth, still 0 here */
+	raft_statement_utility,		/* counts the depth, and sees the errors of all below */
+	raft_read_only_utility,		/* waits at the write fence before any lock is taken */
+	raft_ddl_lock_utility,		/* waits for snapshots before any table is locked */
+	raft_ddl_utility,			/* adds DDL to the write set, or skips the statement */
+	note_statement,				/* not for a skipped statement, and as part of the DDL */
+	raft_guard_utility,			/* protects the extension's objects */
+	raft_log_vacuum_utility,	/* replaces the statement, so all others see the original */
+	execute_statement,
+};
+
+static void
+process_utility(PlannedStmt *planned, const char *text, bool read_only_tree,
+				ProcessUtilityContext context, ParamListInfo params, QueryEnvironment *environment,
+				DestReceiver *receiver, QueryCompletion *completion)
+{
+	RaftUtility call = {planned, text, read_only_tree, context, params, environment, receiver,
+	completion, utility_steps};
+
+	raft_utility_next(&call);
+}
+
+/* --- queries --- */
+
+static void
+start_query(QueryDesc *query, int eflags)
+{
+	raft_read_only_before_query(query, eflags);
+	previous.executor_start(query, eflags);
+}
+
+/* A linearizable read waits first, so that the transaction's mode follows the role after that. */
+static void
+executor_start(QueryDesc *query, int eflags)
+{
+	raft_linearizable_executor_start(start_query, query, eflags);
+}
+
+static void
+executor_run(RAFT_EXECUTOR_RUN_PARAMS)
+{
+	raft_statement_executor_run(previous.executor_run, RAFT_EXECUTOR_RUN_ARGS);
+}
+
+static void
+executor_finish(QueryDesc *query)
+{
+	raft_statement_executor_finish(previous.executor_finish, query);
+}
+
+static void
+executor_end(QueryDesc *query)
+{
+	previous.executor_end(query);
+	raft_read_only_after_query();
+}
+
+/* --- writes --- */
+
+/* A session, or the applier, is about to write this table.  A refused write is not noted. */
+static void
+check_write(Oid relation)
+{
+	if (raft_is_inert())
+		ereport(ERROR,
+				(errcode(ERRCODE_READ_ONLY_SQL_TRANSACTION),
+				 errmsg("cannot write table \"%s\" from a function that raft_pg evaluates",
+						get_rel_name(relation)),
+				 errdetail("Only this node would have the change.")));
+	if (raft_is_applier)
+		raft_scope_check_write(relation);
+	else
+	{
+		raft_read_only_check_write(relation);
+		raft_sequences_note_write(relation);
+		raft_local_note_write(relation);
+	}
+}
+
+/* Locking rows requires the UPDATE privilege, too, but on no column. */
+static bool
+changes_rows(const RaftPermissions *wanted)
+{
+	return (wanted->requiredPerms & (ACL_INSERT | ACL_DELETE)) != 0 ||
+		!bms_is_empty(wanted->updatedCols);
+}
+
+/* The guard comes first, because its refusal holds on every node. */
+static bool
+check_perms(RAFT_CHECK_PERMS_PARAMS)
+{
+	ListCell   *cell;
+
+	if (previous.check_perms && !previous.check_perms(RAFT_CHECK_PERMS_ARGS))
+		return false;
+	if (creating_extension || IsBinaryUpgrade)
+		return true;
+
+	raft_note_query();
+	foreach(cell, permissions)
+	{
+		const RaftPermissions *wanted = (const RaftPermissions *) lfirst(cell);
+
+		if (!OidIsValid(wanted->relid) ||
+			(wanted->requiredPerms & (ACL_INSERT | ACL_UPDATE | ACL_DELETE)) == 0)
+			continue;
+		if (!raft_guard_permits(wanted, complain))
+			return false;
+		if (changes_rows(wanted))
+			check_write(wanted->relid);
+	}
+	return true;
+}
+
+/* --- access to objects --- */
+
+/* The snapshot worker calls setval(), too, but with the values that the other nodes have. */
+static void
+note_call(Oid function)
+{
+	raft_local_note_call(function);
+	if (function == F_NEXTVAL)
+		raft_sequences_renew_cache();
+	else if (!raft_is_worker &&
+			 (function == F_SETVAL_REGCLASS_INT8 || function == F_SETVAL_REGCLASS_INT8_BOOL))
+		raft_sequences_note_setval();
+}
+
+/* Protects the capture triggers: without them, only this node would have a table's changes. */
+static void
+check_trigger(Oid trigger, ObjectAccessType access)
+{
+	HeapTuple	tuple = raft_altered_tuple(TriggerRelationId, trigger);
+
+	if (access == OAT_DROP && (raft_extension_is_being_dropped() || raft_ddl_may_drop_triggers()))
+		return;
+	if (HeapTupleIsValid(tuple))
+		raft_replicated_check_trigger((Form_pg_trigger) GETSTRUCT(tuple), access);
+}
+
+/* PostgreSQL also creates, alters and drops objects as a part of something else. */
+static bool
+is_internal(ObjectAccessType access, const void *arg)
+{
+	if (arg == NULL)
+		return false;
+	switch (access)
+	{
+		case OAT_POST_CREATE:
+			return ((const ObjectAccessPostCreate *) arg)->is_internal;
+		case OAT_POST_ALTER:
+			return ((const ObjectAccessPostAlter *) arg)->is_internal;
+		case OAT_DROP:
+			return (((const ObjectAccessDrop *) arg)->dropflags & PERFORM_DELETION_INTERNAL) != 0;
+		default:
+			return false;
+	}
+}
+
+/* If several modules would refuse, the first one, with the more specific message, does. */
+static void
+check_access(ObjectAccessType access, Oid class_id, Oid object_id, int sub_id, void *arg)
+{
+	/* CASCADE or DROP OWNED has reached the extension: refuse while its tables still exist */
+	if (access == OAT_DROP && sub_id == 0 && raft_is_extension_member(class_id, object_id))
+		raft_startstop_check_drop();
+	if (access == OAT_TRUNCATE)
+	{
+		check_write(object_id);
+		if (!raft_is_applier)
+			raft_writeset_note_truncate(object_id);
+	}
+	if (!raft_is_applier && access == OAT_FUNCTION_EXECUTE)
+		note_call(object_id);
+	if (raft_is_applier && access == OAT_POST_CREATE && class_id == LargeObjectRelationId)
+		raft_scope_check_large_object();
+	if (class_id == TriggerRelationId &&
+		(access == OAT_DROP || access == OAT_POST_ALTER || access == OAT_POST_CREATE))
+		check_trigger(object_id, access);
+	if (!raft_extension_is_being_dropped())
+		raft_ddl_note_object(access, class_id, object_id, sub_id, is_internal(access, arg));
+	raft_guard_object_access(access, class_id, object_id, sub_id, arg);
+}
+
+/* A drop stops the group, so that comes last, when nothing has refused it. */
+static void
+object_access(ObjectAccessType access, Oid class_id, Oid object_id, int sub_id, void *arg)
+{
+	if (previous.object_access)
+		previous.object_access(access, class_id, object_id, sub_id, arg);
+
+	if (access == OAT_FUNCTION_EXECUTE)
+		raft_check_function(object_id);
+	/* at once: a later part of the same statement can call a function that writes rows */
+	if (access == OAT_POST_ALTER && class_id == TriggerRelationId && raft_ddl_may_alter_triggers())
+		raft_replicated_keep(raft_altered_tuple(TriggerRelationId, object_id));
+	if (!creating_extension && !IsBinaryUpgrade && IsTransactionState() && OidIsValid(MyDatabaseId))
+		check_access(access, class_id, object_id, sub_id, arg);
+
+	if (access != OAT_DROP || sub_id != 0)
+		return;
+	if (class_id == RelationRelationId && raft_log_is_relation(object_id))
+		raft_startstop_log_dropped();
+	else
+		raft_startstop_object_dropped(class_id, object_id);
+}
+
+/* --- function calls --- */
+
+/* The privileges module, which acts only in the snapshot worker, must see every request. */
+static bool
+needs_fmgr(Oid function)
+{
+	return raft_privileges_needs_fmgr_hook(function) ||
+		(previous.needs_fmgr && previous.needs_fmgr(function)) ||
+		raft_ddl_is_event_trigger(function);
+}
+
+/* The privileges module replaces the function's address, so it comes last. */
+static void
+fmgr_event(FmgrHookEventType event, FmgrInfo *function, Datum *arg)
+{
+	if (previous.fmgr_event)
+		previous.fmgr_event(event, function, arg);
+	raft_ddl_fmgr_event(event, function);
+	raft_privileges_fmgr_event(event, function);
+}
+
+/* --- the start of a session, and of the server --- */
+
+/* The two are independent.  pg_upgrade must be able to write, although no node leads. */
+static void
+client_authentication(Port *port, int status)
+{
+	if (previous.client_authentication)
+		previous.client_authentication(port, status);
+	if (status != STATUS_OK)
+		return;
+	raft_login_authenticated(port);
+	if (!IsBinaryUpgrade)
+		raft_read_only_authenticated(port);
+}
+
+static void
+shmem_request(void)
+{
+	if (previous.shmem_request)
+		previous.shmem_request();
+	request_memory();
+}
+
+static void
+shmem_startup(void)
+{
+	if (previous.shmem_startup)
+		previous.shmem_startup();
+	set_up_memory();
+}
+
+#define INSTALL(hook, function, standard) \
+	(previous.function = (hook) ? (hook) : (standard), (hook) = function)
+
+void
+raft_hooks_install(void (*request) (void), void (*startup) (void))
+{
+	check_preload_order();
+	RegisterXactCallback(xact_event, NULL);
+	RegisterSubXactCallback(raft_startstop_subxact_event, NULL);
+	raft_request_id_hook = raft_own_request_note;
+	request_memory = request;
+	set_up_memory = startup;
+
+	INSTALL(ProcessUtility_hook, process_utility, standard_ProcessUtility);
+	INSTALL(ExecutorStart_hook, executor_start, standard_ExecutorStart);
+	INSTALL(ExecutorRun_hook, executor_run, standard_ExecutorRun);
+	INSTALL(ExecutorFinish_hook, executor_finish, standard_ExecutorFinish);
+	INSTALL(ExecutorEnd_hook, executor_end, standard_ExecutorEnd);
+	INSTALL(ExecutorCheckPerms_hook, check_perms, NULL);
+	INSTALL(object_access_hook, object_access, NULL);
+	INSTALL(needs_fmgr_hook, needs_fmgr, NULL);
+	INSTALL(fmgr_hook, fmgr_event, NULL);
+	INSTALL(ClientAuthentication_hook, client_authentication, NULL);
+	INSTALL(shmem_request_hook, shmem_request, NULL);
+	INSTALL(shmem_startup_hook, shmem_startup, NULL);
+}

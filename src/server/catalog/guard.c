@@ -1,0 +1,361 @@
+/*-------------------------------------------------------------------------
+ *
+ * guard.c
+ *	  Protects the extension's objects against changes.
+ *
+ * The workers look up the tables by name and rely on their columns.  A renamed
+ * table, an added column or a trigger would make the workers fail, or let others
+ * act with their privileges.  So any alteration of a member of the extension by SQL
+ * is refused, after it has been made and before it is committed.  The exceptions are
+ * GRANT, REVOKE, COMMENT, a change of owner, the extension's own scripts, and
+ * pg_upgrade.
+ *
+ * Other sessions may not write or lock the extension's tables either, because the
+ * workers would have to wait for them.
+ *
+ *-------------------------------------------------------------------------
+ */
+#include "raft_pg.h"
+
+#include "access/htup_details.h"
+#include "access/table.h"
+#include "access/xact.h"
+#include "catalog/dependency.h"
+#include "catalog/namespace.h"
+#include "catalog/objectaddress.h"
+#include "catalog/pg_class.h"
+#include "catalog/pg_constraint.h"
+#include "catalog/pg_extension.h"
+#include "catalog/pg_policy.h"
+#include "catalog/pg_rewrite.h"
+#include "catalog/pg_trigger.h"
+#include "commands/extension.h"
+#include "miscadmin.h"
+#include "nodes/nodeFuncs.h"
+#include "rewrite/rewriteHandler.h"
+#include "server/catalog/guard.h"
+#include "server/catalog/table.h"
+#include "utils/lsyscache.h"
+#include "utils/rel.h"
+#include "utils/syscache.h"
+
+static bool drops_extension = false;
+
+static bool query_locks_member(Node *node, void *views);
+
+/* --- alterations --- */
+
+bool
+raft_is_extension_member(Oid class_id, Oid object_id)
+{
+	Oid			extension = get_extension_oid(RAFT_EXTENSION, true);
+
+	return OidIsValid(extension) && getExtensionOfObject(class_id, object_id) == extension;
+}
+
+/* Has the current command changed the object's owner? */
+static bool
+owner_changed(Oid class_id, Oid object_id)
+{
+	AttrNumber	owner = get_object_attnum_owner(class_id);
+	int			cache = get_object_catcache_oid(class_id);
+	HeapTuple	before;
+	HeapTuple	after;
+	Datum		old_owner;
+	Datum		new_owner;
+	bool		changed = false;
+	bool		isnull;
+
+	if (owner == InvalidAttrNumber || cache < 0)
+		return false;
+
+	before = SearchSysCache1(cache, ObjectIdGetDatum(object_id));
+	after = raft_altered_tuple(class_id, object_id);
+	if (HeapTupleIsValid(before) && HeapTupleIsValid(after))
+	{
+		Relation	catalog = table_open(class_id, AccessShareLock);
+
+		old_owner = heap_getattr(before, owner, RelationGetDescr(catalog), &isnull);
+		new_owner = heap_getattr(after, owner, RelationGetDescr(catalog), &isnull);
+		changed = DatumGetObjectId(old_owner) != DatumGetObjectId(new_owner);
+		table_close(catalog, AccessShareLock);
+	}
+	if (HeapTupleIsValid(before))
+		ReleaseSysCache(before);
+	return changed;
+}
+
+/*
+ * Has ALTER EXTENSION added or dropped members?  Unlike ALTER EXTENSION ... UPDATE, ADD and
+ * DROP do not modify the extension's row in pg_extension.
+ */
+static bool
+members_changed(Oid extension)
+{
+	HeapTuple	tuple = raft_altered_tuple(ExtensionRelationId, extension);
+
+	return HeapTupleIsValid(tuple) &&
+		!TransactionIdIsCurrentTransactionId(HeapTupleHeaderGetXmin(tuple->t_data));
+}
+
+static void
+refuse_alteration(Oid class_id, Oid object_id)
+{
+	ObjectAddress address;
+
+	ObjectAddressSet(address, class_id, object_id);
+	ereport(ERROR,
+			(errcode(ERRCODE_FEATURE_NOT_SUPPORTED),
+			 errmsg("cannot alter %s", getObjectDescription(&address, false)),
+			 errdetail("It belongs to extension %s, whose workers rely on it.", RAFT_EXTENSION),
+			 errhint("GRANT, REVOKE, COMMENT and a change of the owner are possible.")));
+}
+
+/* The relation that a new trigger, rule, policy or constraint belongs to; else InvalidOid. */
+static Oid
+relation_of_new(Oid class_id, Oid object_id)
+{
+	HeapTuple	tuple;
+
+	if (class_id != TriggerRelationId && class_id != RewriteRelationId &&
+		class_id != PolicyRelationId && class_id != ConstraintRelationId)
+		return InvalidOid;
+
+	tuple = raft_altered_tuple(class_id, object_id);
+	if (!HeapTupleIsValid(tuple))
+		return InvalidOid;
+	switch (class_id)
+	{
+		case TriggerRelationId:
+			return ((Form_pg_trigger) GETSTRUCT(tuple))->tgrelid;
+		case RewriteRelationId:
+			return ((Form_pg_rewrite) GETSTRUCT(tuple))->ev_class;
+		case PolicyRelationId:
+			return ((Form_pg_policy) GETSTRUCT(tuple))->polrelid;
+		default:
+			return ((Form_pg_constraint) GETSTRUCT(tuple))->conrelid;
+	}
+}
+
+static void
+check_created(Oid class_id, Oid object_id, int sub_id, const ObjectAccessPostCreate *create)
+{
+	Oid			relation;
+
+	/*
+	 * A new column, trigger, rule, policy or constraint.  The internal triggers of a foreign
+	 * key that references the table are allowed.
+	 */
+	if (class_id == RelationRelationId && sub_id != 0)
+		relation = object_id;
+	else if (create == NULL || !create->is_internal)
+		relation = relation_of_new(class_id, object_id);
+	else
+		return;
+
+	if (OidIsValid(relation) && raft_is_extension_member(RelationRelationId, relation))
+		refuse_alteration(RelationRelationId, relation);
+}
+
+static void
+check_altered(Oid class_id, Oid object_id, const ObjectAccessPostAlter *alter)
+{
+	/* internal changes, such as those by VACUUM FULL, do not alter the definition */
+	if (alter != NULL && alter->is_internal)
+		return;
+
+	if (class_id == ExtensionRelationId)
+	{
+		if (object_id == get_extension_oid(RAFT_EXTENSION, true) && members_changed(object_id))
+			ereport(ERROR,
+					(errcode(ERRCODE_FEATURE_NOT_SUPPORTED),
+					 errmsg("cannot add objects to extension %s or take them from it", RAFT_EXTENSION)));
+	}
+	else if (class_id == TriggerRelationId || class_id == RewriteRelationId)
+	{
+		Oid			relation = relation_of_new(class_id, object_id);
+
+		if (OidIsValid(relation) && raft_is_extension_member(RelationRelationId, relation))
+			refuse_alteration(RelationRelationId, relation);
+	}
+	else if (raft_is_extension_member(class_id, object_id) && !owner_changed(class_id, object_id))
+		refuse_alteration(class_id, object_id);
+}
+
+void
+raft_guard_object_access(ObjectAccessType access, Oid class_id, Oid object_id, int sub_id,
+						 const void *arg)
+{
+	if (access == OAT_POST_CREATE)
+		check_created(class_id, object_id, sub_id, arg);
+	else if (access == OAT_POST_ALTER)
+		check_altered(class_id, object_id, arg);
+	else if (access == OAT_DROP && class_id == RelationRelationId && sub_id != 0 &&
+			 raft_is_extension_member(class_id, object_id))
+		refuse_alteration(class_id, object_id);
+}
+
+/* --- rows and locks --- */
+
+static bool
+is_change(const RaftPermissions *wanted, const RaftTable *table)
+{
+	AclMode		changes = wanted->requiredPerms & (ACL_INSERT | ACL_UPDATE | ACL_DELETE);
+
+	if (table->deleter == RAFT_DELETE_ANYBODY ||
+		(table->deleter == RAFT_DELETE_SUPERUSER && superuser()))
+		changes &= ~ACL_DELETE;
+	return changes != 0;
+}
+
+/* This refuses row locks as well: FOR UPDATE and FOR SHARE require the UPDATE privilege. */
+bool
+raft_guard_permits(const RaftPermissions *wanted, bool complain)
+{
+	const RaftTable *table = raft_table_find(wanted->relid);
+
+	if (table == NULL || !is_change(wanted, table))
+		return true;
+	if (complain)
+		raft_table_refuse_change(table->name);
+	return false;
+}
+
+/* LOCK TABLE on a view also locks the relations in its query, recursively. */
+static bool
+locks_member(Oid relation, List **views)
+{
+	Relation	view;
+	bool		found;
+
+	if (raft_is_extension_member(RelationRelationId, relation))
+		return true;
+	if (get_rel_relkind(relation) != RELKIND_VIEW || list_member_oid(*views, relation))
+		return false;
+	*views = lappend_oid(*views, relation);
+	view = table_open(relation, AccessShareLock);
+	found = query_locks_member((Node *) get_view_query(view), views);
+	table_close(view, AccessShareLock);
+	return found;
+}
+
+static bool
+query_locks_member(Node *node, void *views)
+{
+	ListCell   *cell;
+
+	if (node == NULL)
+		return false;
+	if (!IsA(node, Query))
+		return expression_tree_walker(node, query_locks_member, views);
+	foreach(cell, ((Query *) node)->rtable)
+	{
+		RangeTblEntry *entry = lfirst_node(RangeTblEntry, cell);
+
+		if (entry->rtekind == RTE_RELATION && locks_member(entry->relid, views))
+			return true;
+	}
+	return query_tree_walker((Query *) node, query_locks_member, views, QTW_IGNORE_JOINALIASES);
+}
+
+/* ACCESS SHARE is allowed: every reader takes it, and pg_dump does so with LOCK TABLE. */
+static void
+check_lock(const LockStmt *statement)
+{
+	List	   *views = NIL;
+	ListCell   *cell;
+
+	if (statement->mode == AccessShareLock || !OidIsValid(get_extension_oid(RAFT_EXTENSION, true)))
+		return;
+	foreach(cell, statement->relations)
+	{
+		RangeVar   *table = lfirst_node(RangeVar, cell);
+		Oid			relation = RangeVarGetRelid(table, NoLock, true);
+
+		if (OidIsValid(relation) && locks_member(relation, &views))
+			ereport(ERROR,
+					(errcode(ERRCODE_INSUFFICIENT_PRIVILEGE),
+					 errmsg("cannot lock relation \"%s\"", table->relname),
+					 errdetail("The workers of extension %s would wait for the lock.", RAFT_EXTENSION),
+					 errhint("ACCESS SHARE MODE is possible.")));
+	}
+}
+
+/* --- statements --- */
+
+/*
+ * The object access hook is not called for every form of ALTER TABLE.  Returns the table that
+ * the statement alters, or NULL if it alters none or only changes the owner.
+ */
+static RangeVar *
+altered_table(Node *statement)
+{
+	if (IsA(statement, RenameStmt))
+		return ((RenameStmt *) statement)->relation;
+	if (IsA(statement, AlterTableStmt))
+	{
+		ListCell   *cell;
+
+		foreach(cell, ((AlterTableStmt *) statement)->cmds)
+		{
+			if (lfirst_node(AlterTableCmd, cell)->subtype != AT_ChangeOwner)
+				return ((AlterTableStmt *) statement)->relation;
+		}
+	}
+	return NULL;
+}
+
+bool
+raft_is_drop_of_extension(Node *statement)
+{
+	ListCell   *cell;
+
+	if (!IsA(statement, DropStmt) || ((DropStmt *) statement)->removeType != OBJECT_EXTENSION)
+		return false;
+	foreach(cell, ((DropStmt *) statement)->objects)
+	{
+		if (strcmp(strVal(lfirst(cell)), RAFT_EXTENSION) == 0)
+			return true;
+	}
+	return false;
+}
+
+static void
+check_statement(Node *statement)
+{
+	RangeVar   *table = altered_table(statement);
+	Oid			relation;
+
+	if (IsA(statement, LockStmt))
+		check_lock((LockStmt *) statement);
+	if (table == NULL)
+		return;
+	relation = RangeVarGetRelid(table, NoLock, true);
+	if (OidIsValid(relation) && raft_is_extension_member(RelationRelationId, relation))
+		refuse_alteration(RelationRelationId, relation);
+}
+
+void
+raft_guard_utility(const RaftUtility *call)
+{
+	bool		before = drops_extension;
+
+	if (!creating_extension && !IsBinaryUpgrade)
+		check_statement(call->planned->utilityStmt);
+	PG_TRY();
+	{
+		drops_extension |= raft_is_drop_of_extension(call->planned->utilityStmt);
+		raft_utility_next(call);
+	}
+	PG_FINALLY();
+	{
+		drops_extension = before;
+	}
+	PG_END_TRY();
+}
+
+bool
+raft_extension_is_being_dropped(void)
+{
+	return drops_extension;
+}

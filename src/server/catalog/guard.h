@@ -1,0 +1,28 @@
+/*-------------------------------------------------------------------------
+ *
+ * guard.h
+ *	  Protects the extension's objects against changes.
+ *
+ *-------------------------------------------------------------------------
+ */
+#ifndef RAFT_GUARD_H
+#define RAFT_GUARD_H
+
+#include "raft_pg.h"
+
+#include "catalog/objectaccess.h"
+#include "util/utility.h"
+
+extern bool raft_is_extension_member(Oid class_id, Oid object_id);
+
+/* Is this DROP EXTENSION raft_pg?  Is such a statement running? */
+extern bool raft_is_drop_of_extension(Node *statement);
+extern bool raft_extension_is_being_dropped(void);
+
+/* For hooks.c: these refuse to alter, write or lock a member of the extension. */
+extern void raft_guard_object_access(ObjectAccessType access, Oid class_id, Oid object_id,
+									 int sub_id, const void *arg);
+extern bool raft_guard_permits(const RaftPermissions *wanted, bool complain);
+extern void raft_guard_utility(const RaftUtility *call);
+
+#endif							/* RAFT_GUARD_H */

@@ -1,0 +1,168 @@
+/*-------------------------------------------------------------------------
+ *
+ * vacuum.c
+ *	  VACUUM FULL and REPACK would replace raft.log, so they skip it and process the other tables.
+ *
+ *-------------------------------------------------------------------------
+ */
+#include "raft_pg.h"
+
+#include "access/heapam.h"
+#include "access/htup_details.h"
+#include "access/table.h"
+#include "access/tableam.h"
+#include "access/xact.h"
+#include "catalog/namespace.h"
+#include "catalog/pg_class.h"
+#include "commands/defrem.h"
+#include "commands/extension.h"
+#include "commands/vacuum.h"
+#include "miscadmin.h"
+#include "nodes/makefuncs.h"
+#include "server/log/log.h"
+#include "util/utility.h"
+
+static bool
+is_vacuum_full(const VacuumStmt *statement)
+{
+	ListCell   *cell;
+	bool		full = false;
+
+	if (!statement->is_vacuumcmd)
+		return false;
+	foreach(cell, statement->options)
+	{
+		DefElem    *option = lfirst_node(DefElem, cell);
+
+		if (strcmp(option->defname, "full") == 0)
+			full = defGetBoolean(option);
+	}
+	return full;
+}
+
+/*
+ * All tables of the database except the log.  As in VACUUM, those that the current user may
+ * not vacuum are skipped with a WARNING.
+ */
+static List *
+all_tables_without(Oid log)
+{
+	Relation	catalog = table_open(RelationRelationId, AccessShareLock);
+	TableScanDesc scan = table_beginscan_catalog(catalog, 0, NULL);
+	List	   *tables = NIL;
+	HeapTuple	tuple;
+
+	while (HeapTupleIsValid(tuple = heap_getnext(scan, ForwardScanDirection)))
+	{
+		Form_pg_class form = (Form_pg_class) GETSTRUCT(tuple);
+
+		if (form->oid != log &&
+			(form->relkind == RELKIND_RELATION || form->relkind == RELKIND_MATVIEW) &&
+			(form->relpersistence != RELPERSISTENCE_TEMP ||
+			 isTempOrTempToastNamespace(form->relnamespace)) &&
+			raft_may_vacuum(form->oid, form))
+			tables = lappend(tables, makeVacuumRelation(NULL, form->oid, NIL));
+	}
+	table_endscan(scan);
+	table_close(catalog, AccessShareLock);
+	return tables;
+}
+
+static List *
+named_tables_without(List *named, Oid log)
+{
+	List	   *tables = NIL;
+	ListCell   *cell;
+
+	foreach(cell, named)
+	{
+		VacuumRelation *table = lfirst_node(VacuumRelation, cell);
+
+		if (table->relation != NULL &&
+			RangeVarGetRelid(table->relation, NoLock, true) == log)
+			ereport(WARNING,
+					(errcode(ERRCODE_FEATURE_NOT_SUPPORTED),
+					 errmsg("skipping \"%s\" --- cannot rewrite the log of a Raft group",
+							table->relation->relname)));
+		else
+			tables = lappend(tables, table);
+	}
+	return tables;
+}
+
+/*
+ * REPACK of all tables is equivalent to VACUUM FULL, which accepts a list of tables.  Returns
+ * NULL if there are options that PostgreSQL refuses for more than one table.
+ */
+static VacuumStmt *
+repack_as_vacuum(List *options)
+{
+	VacuumStmt *vacuum = makeNode(VacuumStmt);
+	ListCell   *cell;
+
+	vacuum->is_vacuumcmd = true;
+	vacuum->options = list_make1(makeDefElem("full", NULL, -1));
+	foreach(cell, options)
+	{
+		DefElem    *option = lfirst_node(DefElem, cell);
+
+		if (strcmp(option->defname, "verbose") == 0)
+			vacuum->options = lappend(vacuum->options, option);
+		else if ((strcmp(option->defname, "analyze") != 0 &&
+				  strcmp(option->defname, "analyse") != 0 &&
+				  strcmp(option->defname, "concurrently") != 0) ||
+				 defGetBoolean(option))
+			return NULL;
+	}
+	return vacuum;
+}
+
+/*
+ * If the statement rewrites all tables of the database, or a list of tables, returns it as
+ * a VACUUM FULL; otherwise NULL.
+ */
+static VacuumStmt *
+rewrite_of_tables(Node *statement)
+{
+	List	   *repack_options;
+
+	if (raft_is_repack_of_all(statement, &repack_options))
+		return repack_as_vacuum(repack_options);
+	if (IsA(statement, VacuumStmt) && is_vacuum_full((VacuumStmt *) statement))
+		return (VacuumStmt *) statement;
+	return NULL;
+}
+
+/* Returns the statement without the log, or NULL if no table is left. */
+static PlannedStmt *
+skip_the_log(PlannedStmt *planned, VacuumStmt *rewrite, Oid log, bool is_top_level)
+{
+	if (!IsA(planned->utilityStmt, VacuumStmt))
+		PreventInTransactionBlock(is_top_level, "REPACK");
+
+	rewrite = copyObject(rewrite);
+	rewrite->rels = rewrite->rels == NIL ? all_tables_without(log) :
+		named_tables_without(rewrite->rels, log);
+	planned = copyObject(planned);
+	planned->utilityStmt = (Node *) rewrite;
+	return rewrite->rels == NIL ? NULL : planned;
+}
+
+void
+raft_log_vacuum_utility(const RaftUtility *call)
+{
+	VacuumStmt *rewrite = rewrite_of_tables(call->planned->utilityStmt);
+	RaftUtility changed = *call;
+
+	if (rewrite != NULL && IsTransactionState() &&
+		OidIsValid(get_extension_oid(RAFT_EXTENSION, true)))
+	{
+		Oid			log = raft_log_find_relation();
+
+		if (OidIsValid(log))
+			changed.planned = skip_the_log(call->planned, rewrite, log,
+										   call->context == PROCESS_UTILITY_TOPLEVEL);
+	}
+	if (changed.planned != NULL)
+		raft_utility_next(&changed);
+}

@@ -111,7 +111,7 @@ void
 raft_join(const char *node, const char *role, const char *join_to, const char *conninfo,
 		  RaftNodeRow *row)
 {
-	char	   *place = raft_conninfo_own_place();
+	char	   *place = raft_conninfo_own_location();
 	int64		number = raft_take_random_lock();
 	RaftAnswer	answer;
 

@@ -132,7 +132,7 @@ report_majority(const Survivor *self, const RaftGroupMember *members, const bool
 			(errcode(ERRCODE_OBJECT_NOT_IN_PREREQUISITE_STATE),
 			 errmsg("a majority of the members is running"),
 			 lost[0] != '\0' ? errdetail("These do not take part: %s.", lost) : 0,
-			 self->log.is_copy ? errhint("To replace the group by this backup, stop its members first.  To use only the data, call raft_leave() here.") :
+			 self->log.is_clone ? errhint("To replace the group by this backup, stop its members first.  To use only the data, call raft_leave() here.") :
 			 group == NULL ? errhint("Start this node with raft_start().") :
 			 witness == NULL ? errhint("Remove members with raft_remove_node().") :
 			 errhint("If they elect no leader, only the lost members had all data.  Then stop the witness \"%s\" with raft_stop(), and call this function again.",
@@ -177,7 +177,7 @@ check_others(Survivor *self)
 		const char *got_lock = answers[i].error != NULL ? NULL : raft_answer_value(&answers[i], 0, 3);
 		bool		is_here = got_lock != NULL && got_lock[0] == 'f';
 		bool		is_self = members[i].id == self->row.node_id;
-		bool		is_original = is_self && !self->log.is_copy;
+		bool		is_original = is_self && !self->log.is_clone;
 
 		if (is_here || is_original)
 			self->conninfo = members[i].conninfo;
@@ -191,7 +191,7 @@ check_others(Survivor *self)
 		report_majority(self, members, runs, n, lost.data);
 	for (int i = 0; i < n && !self->log.is_at_target; i++)
 	{
-		if (runs[i] && (members[i].id != self->row.node_id || self->log.is_copy))
+		if (runs[i] && (members[i].id != self->row.node_id || self->log.is_clone))
 			check_not_behind(&self->log, &answers[i], (members[i].flags & RAFT_MEMBER_WITNESS) != 0);
 	}
 	return lost.data;
@@ -235,7 +235,7 @@ store_new_group(Survivor *self)
 	row->kept_index = self->log.is_at_target ? self->applied : 0;
 	memcpy(row->former_group, self->log.group, RAFT_GROUP_ID_BYTES);
 	raft_node_row_leave_group(row, raft_members_jsonb(&members));
-	if (self->log.is_copy)
+	if (self->log.is_clone)
 		raft_resets_add(self->log.incarnation);
 }
 

@@ -3,8 +3,8 @@
  * assert.h
  *	  Assertions that stay on in production.
  *
- * Servers in use are built without Assert().  But a node that continues against one of its
- * invariants may store other data than its peers, so cheap checks of these always run.
+ * Production servers are built without Assert().  But a node that continues after breaking an
+ * invariant may diverge from its peers, so cheap checks of these always run.
  *
  *-------------------------------------------------------------------------
  */

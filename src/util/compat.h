@@ -27,10 +27,9 @@
 #endif
 
 /*
- * The library exports only what PostgreSQL looks up in it, because a library loaded earlier
- * could define any other name as well.  The Makefile hides all symbols by default.  Since 16,
- * PGDLLEXPORT makes a symbol visible, and PG_FUNCTION_INFO_V1 applies it to the function; in
- * 15 it is empty.
+ * The library exports only what PostgreSQL looks up in it, because a library loaded earlier could
+ * define any other name as well.  The Makefile hides all symbols by default.  Since 16, PGDLLEXPORT
+ * makes a symbol visible, and PG_FUNCTION_INFO_V1 applies it to the function; in 15 it is empty.
  */
 #if PG_VERSION_NUM < 160000
 #undef PGDLLEXPORT
@@ -54,13 +53,13 @@ typedef RelFileNode RaftRelFile;
 /* Up to 16 backends are numbered by MyBackendId, from 1; since 17 by MyProcNumber, from 0. */
 #if PG_VERSION_NUM >= 170000
 #define raft_my_backend_slot()		((int) MyProcNumber)
-#define raft_play_backend(slot)		(MyProcNumber = (slot)) /* for tests: to be another one */
+#define raft_play_backend(slot)		(MyProcNumber = (slot)) /* tests play another backend */
 #else
 #define raft_my_backend_slot()		((int) MyBackendId - 1)
 #define raft_play_backend(slot)		(MyBackendId = (slot) + 1)
 #endif
 
-/* The local number of the current transaction; every transaction of a session has another one. */
+/* The local id of the current transaction, unique within its session. */
 #if PG_VERSION_NUM >= 170000
 #define raft_my_lxid()				(MyProc->vxid.lxid)
 #else
@@ -77,12 +76,12 @@ typedef RelFileNode RaftRelFile;
 /* Since 17 extensions can name their own wait events. */
 #if PG_VERSION_NUM >= 170000
 #define raft_wait_event_new(name)	WaitEventExtensionNew(name)
-#define RAFT_WAIT_EVENT_LOOK_MS		20	/* first check whether the wait event has changed .. */
+#define RAFT_WAIT_EVENT_LOOK_MS		20	/* first check for a changed wait event .. */
 #else
 #define raft_wait_event_new(name)	((void) (name), PG_WAIT_EXTENSION)
 #define RAFT_WAIT_EVENT_LOOK_MS		0	/* there is only one */
 #endif
-#define RAFT_WAIT_EVENT_LOOK_MAX_MS	1000	/* .. and the longest interval between checks */
+#define RAFT_WAIT_EVENT_LOOK_MAX_MS	1000	/* .. and the longest interval */
 
 /* Up to 16 a WaitEventSet belongs to a memory context; since 17 to a resource owner, or none. */
 #if PG_VERSION_NUM >= 170000
@@ -228,7 +227,7 @@ typedef int RaftInsertOptions;
 	RelationSetNewRelfilenode(relation, (relation)->rd_rel->relpersistence)
 #endif
 
-/* Has the current transaction given a relation that existed before another file? */
+/* Has the current transaction given an existing relation a new file? */
 #if PG_VERSION_NUM >= 160000
 #define raft_has_new_file(relation) \
 	((relation)->rd_firstRelfilelocatorSubid != InvalidSubTransactionId)
@@ -257,8 +256,9 @@ typedef int RaftInsertOptions;
 #endif
 
 /*
- * Inserts the entries of a new row, or of the new version of one, into its indexes.  Returns the deferrable
- * indexes where it collides with another row.  Since 16 an update can concern only summarizing indexes, such as BRIN.
+ * Inserts the entries of a new row, or of the new version of one, into its indexes.  Returns the
+ * deferrable indexes where it collides with another row.  Since 16 an update can concern only
+ * summarizing indexes, such as BRIN.
  */
 #if PG_VERSION_NUM >= 190000
 #define raft_insert_index_tuples(result, slot, estate, is_update, which) \
@@ -267,7 +267,8 @@ typedef int RaftInsertOptions;
 						  slot, NIL, NULL)
 #elif PG_VERSION_NUM >= 160000
 #define raft_insert_index_tuples(result, slot, estate, is_update, which) \
-	ExecInsertIndexTuples(result, slot, estate, is_update, false, NULL, NIL, (which) == TU_Summarizing)
+	ExecInsertIndexTuples(result, slot, estate, is_update, false, NULL, NIL, \
+						  (which) == TU_Summarizing)
 #else
 #define raft_insert_index_tuples(result, slot, estate, is_update, which) \
 	ExecInsertIndexTuples(result, slot, estate, is_update, false, NULL, NIL)
@@ -276,8 +277,8 @@ typedef int RaftInsertOptions;
 #endif
 
 /*
- * Since 18 generated columns can be computed when they are read, and NOT NULL can be NOT VALID: then older rows may contain
- * nulls.
+ * Since 18 generated columns can be computed when they are read, and NOT NULL can be NOT VALID:
+ * then older rows may contain nulls.
  */
 #if PG_VERSION_NUM >= 180000
 #define raft_is_virtual(column)		((column)->attgenerated == ATTRIBUTE_GENERATED_VIRTUAL)
@@ -322,10 +323,7 @@ typedef int RaftInsertOptions;
 #define raft_schema_aclcheck(oid, role, mode)	pg_namespace_aclcheck(oid, role, mode)
 #endif
 
-/*
- * May the current user vacuum this table?  Emits a WARNING if not.  Since 17 the MAINTAIN
- * privilege is enough.
- */
+/* May the current user vacuum this table?  Warns if not.  Since 17 MAINTAIN is enough. */
 #if PG_VERSION_NUM >= 170000
 #define raft_may_vacuum(oid, form) \
 	vacuum_is_permitted_for_relation(oid, form, VACOPT_VACUUM)
@@ -386,7 +384,7 @@ raft_property_graph(Node *statement, bool *is_new)
 	return NULL;
 }
 
-/* The bounds that a part of ALTER TABLE gives to partitions.  Since 19 it can split one into several. */
+/* The partition bounds that an ALTER TABLE subcommand sets.  Since 19 it can split a partition. */
 static inline List *
 raft_new_bounds(const AlterTableCmd *command)
 {

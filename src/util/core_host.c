@@ -19,7 +19,7 @@ raft_now(void)
 {
 	struct timespec ts;
 
-	/* CLOCK_MONOTONIC stands still while the machine is suspended, and a lease would last too long */
+	/* CLOCK_MONOTONIC stops while the machine is suspended, so a lease would last too long */
 #ifdef CLOCK_BOOTTIME
 	clock_gettime(CLOCK_BOOTTIME, &ts);
 #else

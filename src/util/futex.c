@@ -27,18 +27,20 @@ void
 raft_futex_wait(long timeout_ms, uint32 wait_event)
 {
 #ifdef HAVE_FUTEX
-	long		nap_ms = timeout_ms < 0 ? RAFT_FUTEX_MS : Min(timeout_ms, RAFT_FUTEX_MS);
-	struct timespec nap = {.tv_nsec = nap_ms * 1000 * 1000};
+	long		futex_ms = timeout_ms < 0 ? RAFT_FUTEX_MS : Min(timeout_ms, RAFT_FUTEX_MS);
+	struct timespec timeout = {.tv_nsec = futex_ms * 1000 * 1000};
 
 	/* the kernel compares the word and puts us to sleep in one step, so no wake-up is missed */
 	pgstat_report_wait_start(wait_event);
-	if (!MyLatch->is_set && syscall(SYS_futex, &MyLatch->is_set, FUTEX_WAIT, 0, &nap, NULL, 0) != 0 &&
+	if (!MyLatch->is_set &&
+		syscall(SYS_futex, &MyLatch->is_set, FUTEX_WAIT, 0, &timeout, NULL, 0) != 0 &&
 		errno == ETIMEDOUT && timeout_ms > 0)
-		timeout_ms -= nap_ms;
+		timeout_ms -= futex_ms;
 	pgstat_report_wait_end();
 #endif
 	if (!MyLatch->is_set)
-		(void) WaitLatch(MyLatch, WL_LATCH_SET | WL_EXIT_ON_PM_DEATH | (timeout_ms >= 0 ? WL_TIMEOUT : 0),
+		(void) WaitLatch(MyLatch,
+						 WL_LATCH_SET | WL_EXIT_ON_PM_DEATH | (timeout_ms >= 0 ? WL_TIMEOUT : 0),
 						 timeout_ms, wait_event);
 	ResetLatch(MyLatch);
 }

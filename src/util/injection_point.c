@@ -22,18 +22,19 @@
 
 #ifdef RAFT_INJECTION_POINTS
 
-#define STOP_DIRECTORY	"raft_pg_inject"
+#define INJECTION_DIRECTORY	"raft_pg_inject"
 
 #define LOOK_AGAIN_US	1000
 
-void		(*raft_stop_hook) (const char *name) = NULL;
+void		(*raft_injection_hook) (const char *name) = NULL;
 
 /* Was the injection point cleared and set again since its file was last checked? */
 static bool
 is_another(const struct stat *now, const struct stat *before)
 {
 	return now->st_ino != before->st_ino ||
-		now->st_ctim.tv_sec != before->st_ctim.tv_sec || now->st_ctim.tv_nsec != before->st_ctim.tv_nsec;
+		now->st_ctim.tv_sec != before->st_ctim.tv_sec ||
+		now->st_ctim.tv_nsec != before->st_ctim.tv_nsec;
 }
 
 /* Reads the action that the injection point's file requests of this process; false if none. */
@@ -46,7 +47,7 @@ is_set(const char *name, char action[16], struct stat *which)
 	int			words;
 
 	/* relative to the data directory, the working directory of every server process */
-	snprintf(path, sizeof(path), STOP_DIRECTORY "/%s", name);
+	snprintf(path, sizeof(path), INJECTION_DIRECTORY "/%s", name);
 	file = fopen(path, "r");
 	if (file == NULL)
 		return false;
@@ -64,7 +65,7 @@ announce(const char *name)
 	char		path[MAXPGPATH];
 	FILE	   *file;
 
-	snprintf(path, sizeof(path), STOP_DIRECTORY "/%s.reached", name);
+	snprintf(path, sizeof(path), INJECTION_DIRECTORY "/%s.reached", name);
 	file = fopen(path, "w");
 	if (file != NULL)
 	{
@@ -75,10 +76,7 @@ announce(const char *name)
 
 /* --- memory that runs out --- */
 
-/*
- * How PostgreSQL calls what allocates for a memory context, in any version: with a context
- * or a chunk, a size and what not, three arguments at most.
- */
+/* The signature of a memory context's allocation functions in any version: three words at most. */
 typedef void *(*Allocate) (uintptr_t, uintptr_t, uintptr_t);
 
 static Allocate real_alloc = NULL;
@@ -101,7 +99,7 @@ count_allocation(MemoryContext context, Size size)
 
 /* The server has reserves for error messages, and does not allocate in critical sections. */
 static void
-tell_watcher(MemoryContext context, Size size)
+call_watcher(MemoryContext context, Size size)
 {
 	if (CurrentMemoryContext != ErrorContext && CritSectionCount == 0)
 		watcher(context, size);
@@ -110,14 +108,14 @@ tell_watcher(MemoryContext context, Size size)
 static void *
 counted_alloc(uintptr_t context, uintptr_t size, uintptr_t flags)
 {
-	tell_watcher((MemoryContext) context, size);
+	call_watcher((MemoryContext) context, size);
 	return real_alloc(context, size, flags);
 }
 
 static void *
 counted_realloc(uintptr_t chunk, uintptr_t size, uintptr_t flags)
 {
-	tell_watcher(NULL, size);
+	call_watcher(NULL, size);
 	return real_realloc(chunk, size, flags);
 }
 
@@ -132,7 +130,8 @@ raft_watch_allocations(RaftAllocationWatcher new_watcher)
 	watcher = new_watcher;
 	if (real_alloc == NULL)
 	{
-		if (mprotect((void *) first, (uintptr_t) (methods + 1) - first, PROT_READ | PROT_WRITE) != 0)
+		if (mprotect((void *) first, (uintptr_t) (methods + 1) - first,
+					 PROT_READ | PROT_WRITE) != 0)
 			elog(FATAL, "could not write to the functions of memory contexts: %m");
 		real_alloc = (Allocate) (void *) methods->alloc;
 		real_realloc = (Allocate) (void *) methods->realloc;
@@ -148,7 +147,7 @@ let_memory_run_out(const char *name, int allocations)
 	char		path[MAXPGPATH];
 
 	raft_watch_allocations(count_allocation);
-	snprintf(path, sizeof(path), STOP_DIRECTORY "/%s", name);
+	snprintf(path, sizeof(path), INJECTION_DIRECTORY "/%s", name);
 	(void) unlink(path);
 	strlcpy(failing_point, name, sizeof(failing_point));
 	allocations_left = allocations;
@@ -165,9 +164,9 @@ raft_injection_point(const char *name)
 	struct stat first;
 	bool		announced = false;
 
-	if (raft_stop_hook != NULL)
+	if (raft_injection_hook != NULL)
 	{
-		raft_stop_hook(name);
+		raft_injection_hook(name);
 		return;
 	}
 	while (is_set(name, action, &now))
@@ -186,7 +185,8 @@ raft_injection_point(const char *name)
 		if (strcmp(action, "error") == 0)
 			ereport(ERROR, (errmsg("injection point \"%s\"", name)));
 		if (strcmp(action, "damage") == 0)
-			ereport(ERROR, (errcode(ERRCODE_DATA_CORRUPTED), errmsg("injection point \"%s\"", name)));
+			ereport(ERROR,
+					(errcode(ERRCODE_DATA_CORRUPTED), errmsg("injection point \"%s\"", name)));
 		if (strcmp(action, "fatal") == 0)
 			ereport(FATAL, (errmsg("injection point \"%s\"", name)));
 		if (strcmp(action, "crash") == 0)

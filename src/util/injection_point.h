@@ -1,13 +1,13 @@
 /*-------------------------------------------------------------------------
  *
  * injection_point.h
- *	  Named places in the code where a test can hold a process, make it fail,
- *	  or put an old bug back.
+ *	  Named places in the code where a test can hold a process, make it fail, or put an old bug
+ *	  back.
  *
  * They exist only in test builds with RAFT_INJECTION_POINTS (make INJECTION_POINTS=1); in any other
- * build they compile to nothing.  To set an injection point, a test creates a file with its name
- * in the directory "raft_pg_inject" below the data directory.  The file contains an action,
- * and optionally the only process that it is meant for:
+ * build they compile to nothing.  To set an injection point, a test creates a file with its name in
+ * the directory "raft_pg_inject" below the data directory.  The file contains an action, and
+ * optionally the only process that it is meant for:
  *
  *		wait [pid]		hold the process, without processing interrupts, until the file is
  *						removed; the file "name.reached" says that it is being held
@@ -19,8 +19,8 @@
  *						once, and "name.reached" appears when that has happened
  *		mutant			activate the old bug that raft_injected() asks for
  *
- * A test that is itself a function in the process sets raft_stop_hook instead.  It can then
- * play several processes, and let one of them go on while another is at an injection point.
+ * A test that is itself a function in the process sets raft_injection_hook instead.  It can then
+ * play several processes, and let one of them continue while another is at an injection point.
  *
  *-------------------------------------------------------------------------
  */
@@ -32,7 +32,7 @@
 extern void raft_injection_point(const char *name);
 
 /* Called at each point of this process, which then looks for no file; NULL = none. */
-extern void (*raft_stop_hook) (const char *name);
+extern void (*raft_injection_hook) (const char *name);
 
 /*
  * Calls the watcher before each allocation of this process, which it can fail by an ERROR.  The
@@ -40,7 +40,8 @@ extern void (*raft_stop_hook) (const char *name);
  */
 struct MemoryContextData;
 typedef void (*RaftAllocationWatcher) (struct MemoryContextData *context, size_t size);
-extern __attribute__((visibility("default"))) void raft_watch_allocations(RaftAllocationWatcher new_watcher);
+extern __attribute__((visibility("default")))
+void		raft_watch_allocations(RaftAllocationWatcher new_watcher);
 
 /* Is the old bug with this name active? */
 extern bool raft_injected(const char *name);

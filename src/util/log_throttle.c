@@ -3,9 +3,9 @@
  * log_throttle.c
  *	  When to log a condition that persists.
  *
- * A reason that has already been logged is not logged again before the next
- * reminder is due, even if several reasons alternate, as they do for a host with
- * several addresses.  The reminder gives whichever reason comes up next.
+ * A reason that has already been logged is not logged again before the interval has passed, even if
+ * several reasons alternate, as they do for a host with several addresses.  After that, whichever
+ * reason comes up next is logged.
  *
  *-------------------------------------------------------------------------
  */
@@ -19,7 +19,7 @@
 #define LONGEST_INTERVAL	(3600 * USECS_PER_SEC)
 
 static bool
-was_said(const RaftLogThrottle *throttle, uint32 hash)
+was_logged(const RaftLogThrottle *throttle, uint32 hash)
 {
 	uint32		kept = Min(throttle->n_reasons, RAFT_LOG_THROTTLE_REASONS);
 
@@ -43,22 +43,22 @@ raft_log_throttle_due(RaftLogThrottle *throttle, const char *reason)
 		throttle->interval = FIRST_INTERVAL;
 	}
 
-	if (!was_said(throttle, hash))
+	if (!was_logged(throttle, hash))
 		throttle->reasons[throttle->n_reasons++ % RAFT_LOG_THROTTLE_REASONS] = hash;
-	else if (now - throttle->said < throttle->interval)
+	else if (now - throttle->logged_at < throttle->interval)
 		return false;
 	else
 		throttle->interval = Min(throttle->interval * 2, LONGEST_INTERVAL);
 
-	throttle->said = now;
+	throttle->logged_at = now;
 	return true;
 }
 
 bool
 raft_log_throttle_end(RaftLogThrottle *throttle)
 {
-	bool		held = throttle->since != 0;
+	bool		was_active = throttle->since != 0;
 
 	memset(throttle, 0, sizeof(*throttle));
-	return held;
+	return was_active;
 }

@@ -1,11 +1,11 @@
 /*-------------------------------------------------------------------------
  *
  * log_throttle.h
- *	  Limits how often a persisting condition is logged: once when it begins,
- *	  once for each new reason, and then as a reminder at growing intervals.
+ *	  Limits how often a persisting condition is logged: once when it begins, once for each new
+ *	  reason, and then again at growing intervals.
  *
- * Initialize a reminder with zeroes.  It contains no pointers, so it can be kept in
- * shared memory, protected by the lock of the structure that contains it.
+ * Initialize a throttle with zeroes.  It contains no pointers, so it can be kept in shared memory,
+ * protected by the lock of the structure that contains it.
  *
  *-------------------------------------------------------------------------
  */
@@ -19,8 +19,8 @@
 typedef struct RaftLogThrottle
 {
 	RaftTime	since;			/* start of the condition; 0 = it does not hold */
-	RaftTime	said;			/* last time it was logged */
-	RaftTime	interval;		/* time from then to the next reminder */
+	RaftTime	logged_at;			/* last time it was logged */
+	RaftTime	interval;		/* from then until it is logged again */
 	uint32		n_reasons;		/* number of reasons logged so far */
 	uint32		reasons[RAFT_LOG_THROTTLE_REASONS]; /* hashes of the latest ones */
 } RaftLogThrottle;

@@ -3,7 +3,7 @@
  * privileges.c
  *	  Whose functions run with whose privileges: the only way to change the user.
  *
- * Workers are superusers, and so may be whoever commits.  But the owner of a table chooses
+ * Workers are superusers, and so may be a committing session.  But the owner of a table chooses
  * functions that run when its rows are stored, or merely when PostgreSQL loads an index expression
  * or a partition key and folds its constants.  So all of that happens within raft_become_user().
  * src/README.md lists the places, and test/lint/users checks that there is no other way.
@@ -49,7 +49,7 @@ static struct
 	bool		is_running;
 	Oid			reader;			/* a stable function of a superuser that it calls */
 	bool		has_untrusted;	/* it calls a function of another role */
-	Oid			announced;		/* such a one, which the executor is about to look up */
+	Oid			announced;		/* such a function, about to be looked up */
 	bool		has_query;		/* it checks a foreign key */
 }			statement;
 
@@ -80,7 +80,7 @@ raft_become_self(const RaftSelf *self)
 	if (self->guc_level != 0)
 		AtEOXact_GUC(false, self->guc_level);
 
-	/* a restricted operation can create a temporary domain, which hides a type from the next role */
+	/* a restricted operation can create a temporary domain that hides a type from the next role */
 	if (self->discards)
 	{
 		PortalHashTableDeleteAll();
@@ -89,7 +89,7 @@ raft_become_self(const RaftSelf *self)
 	SetUserIdAndSecContext(self->user, self->security);
 }
 
-/* For a statement of the snapshot worker, PostgreSQL also changes the user itself, as to build an index. */
+/* In a statement of the snapshot worker, PostgreSQL changes the user too, to build an index. */
 bool
 raft_is_inert(void)
 {
@@ -97,7 +97,8 @@ raft_is_inert(void)
 	int			security;
 
 	GetUserIdAndSecContext(&user, &security);
-	return (security & SECURITY_RAFT_INERT) != 0 || (statement.is_running && InSecurityRestrictedOperation());
+	return (security & SECURITY_RAFT_INERT) != 0 ||
+		(statement.is_running && InSecurityRestrictedOperation());
 }
 
 /* --- single calls --- */
@@ -152,7 +153,8 @@ add_domain_owners(List *owners, Oid type)
 		elog(ERROR, "cache lookup failed for type %u", type);
 	form = (Form_pg_type) GETSTRUCT(tuple);
 	if (form->typtype == TYPTYPE_DOMAIN)
-		owners = add_domain_owners(list_append_unique_oid(owners, form->typowner), form->typbasetype);
+		owners =
+			add_domain_owners(list_append_unique_oid(owners, form->typowner), form->typbasetype);
 	else if (form->typtype == TYPTYPE_RANGE)
 		owners = add_domain_owners(owners, get_range_subtype(type));
 	else if (form->typtype == TYPTYPE_MULTIRANGE)
@@ -179,7 +181,8 @@ all_have_privileges_of(const List *roles, Oid user)
 
 	foreach(cell, roles)
 	{
-		if (superuser_arg(user) ? !superuser_arg(lfirst_oid(cell)) : !has_privs_of_role(lfirst_oid(cell), user))
+		if (superuser_arg(user) ?
+			!superuser_arg(lfirst_oid(cell)) : !has_privs_of_role(lfirst_oid(cell), user))
 			return false;
 	}
 	return true;
@@ -202,7 +205,7 @@ user_for_input(Oid type)
 	return superuser() ? HARMLESS_ROLE : GetUserId();
 }
 
-/* One server never checks a stored value again, so a table's owner need not trust its types. */
+/* PostgreSQL never checks a stored value again, so a table's owner need not trust its types. */
 void
 raft_confine_input(FmgrInfo *input, Oid type)
 {
@@ -221,9 +224,9 @@ raft_restrict_functions(bool on)
 	statement.is_running = on;
 }
 
-/* Scripts of extensions are trusted: somebody has installed them on this server. */
+/* Scripts of extensions are trusted: an administrator has installed them on this server. */
 static bool
-has_copier_privileges(void)
+runs_as_snapshot_worker(void)
 {
 	return statement.is_running && !creating_extension && !InSecurityRestrictedOperation();
 }
@@ -245,15 +248,16 @@ refuse(Oid function, const char *detail)
 {
 	ereport(ERROR,
 			(errcode(ERRCODE_INSUFFICIENT_PRIVILEGE),
-			 errmsg("function %s must not be called while a copy is installed", format_procedure(function)),
+			 errmsg("cannot call function %s while installing a snapshot",
+					format_procedure(function)),
 			 errdetail_internal("%s", detail),
-			 errhint("Drop what calls it until the copy is complete.")));
+			 errhint("Drop the object that calls it until the snapshot is installed.")));
 }
 
 void
 raft_check_function(Oid function)
 {
-	if (!has_copier_privileges())
+	if (!runs_as_snapshot_worker())
 		return;
 	if (!is_trusted(function))
 	{
@@ -265,13 +269,14 @@ raft_check_function(Oid function)
 	else if (func_volatile(function) == PROVOLATILE_STABLE)
 		statement.reader = function;
 	if (OidIsValid(statement.reader) && statement.has_untrusted)
-		refuse(statement.reader, "It would read as a superuser, and a function of another role could get its result.");
+		refuse(statement.reader,
+			   "It would read as a superuser, and a function of another role could get its result.");
 }
 
 void
 raft_note_query(void)
 {
-	if (has_copier_privileges())
+	if (runs_as_snapshot_worker())
 		statement.has_query = true;
 }
 
@@ -296,7 +301,7 @@ raft_privileges_needs_fmgr_hook(Oid function)
 void
 raft_privileges_fmgr_event(FmgrHookEventType event, FmgrInfo *function)
 {
-	if (event == FHET_START && has_copier_privileges() && function->fn_addr != call_confined &&
+	if (event == FHET_START && runs_as_snapshot_worker() && function->fn_addr != call_confined &&
 		!is_trusted(function->fn_oid))
 		confine_calls(function, oid_of_function(function->fn_oid, Anum_pg_proc_proowner));
 }

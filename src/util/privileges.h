@@ -5,15 +5,15 @@
  *
  *-------------------------------------------------------------------------
  */
-#ifndef RAFT_SNAPSHOT_PRIVILEGES_H
-#define RAFT_SNAPSHOT_PRIVILEGES_H
+#ifndef RAFT_PRIVILEGES_H
+#define RAFT_PRIVILEGES_H
 
 #include "raft_pg.h"
 
 /* What the functions that run meanwhile can do.  None of them can change the role. */
 typedef enum RaftConfinement
 {
-	RAFT_ROLE_FIXED,			/* all else: the client's own statement calls them */
+	RAFT_ROLE_FIXED,			/* anything else: the client's own statement calls them */
 	RAFT_RESTRICTED,			/* change the database, but not the session, which is a worker's */
 	RAFT_INERT					/* only compute: their DDL is skipped, their writes are errors */
 } RaftConfinement;
@@ -44,8 +44,9 @@ extern bool raft_is_inert(void);
 extern void raft_confine_input(FmgrInfo *input, Oid type);
 
 /*
- * Brackets one statement that the snapshot worker executes with its own privileges.  Functions of other
- * roles run as their owners meanwhile.  The hook for access to objects asks about each function.
+ * Brackets one statement that the snapshot worker executes with its own privileges.  Functions of
+ * other roles run as their owners meanwhile.  The hook for access to objects asks about each
+ * function.
  */
 extern void raft_restrict_functions(bool on);
 extern void raft_check_function(Oid function);
@@ -55,4 +56,4 @@ extern void raft_privileges_fmgr_event(FmgrHookEventType event, FmgrInfo *functi
 /* PostgreSQL checks the privileges of a query; for a foreign key, before it is planned. */
 extern void raft_note_query(void);
 
-#endif							/* RAFT_SNAPSHOT_PRIVILEGES_H */
+#endif							/* RAFT_PRIVILEGES_H */

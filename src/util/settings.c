@@ -84,14 +84,16 @@ max_command_limit_kb(void)
 
 /*
  * During server start the other sizes may not have been set yet, so the check is left to
- * raft_settings_fix_sizes().  A parallel worker must accept the value of its leader, or no query could have any.
+ * raft_settings_fix_sizes().  A parallel worker must accept the value of its leader, or no query
+ * could run in parallel.
  */
 static bool
 check_max_command_size(int *newval, void **extra, GucSource source)
 {
-	if (sizes_are_fixed && !InitializingParallelWorker && *newval > max_command_limit_kb() && *newval != raft_max_command_size_kb)
+	if (sizes_are_fixed && !InitializingParallelWorker && *newval > max_command_limit_kb() &&
+		*newval != raft_max_command_size_kb)
 	{
-		GUC_check_errdetail("With the current raft_pg.inbox_size, raft_pg.ring_size and raft_pg.log_size, commands can have at most %d kB.",
+		GUC_check_errdetail("With the current \"raft_pg.inbox_size\", \"raft_pg.ring_size\" and \"raft_pg.log_size\", commands can have at most %d kB.",
 							max_command_limit_kb());
 		return false;
 	}
@@ -112,7 +114,7 @@ raft_settings_fix_sizes(void)
 	sizes_are_fixed = true;
 }
 
-/* PostgreSQL 15 can only report the error, and the postmaster must survive one in the configuration file. */
+/* PostgreSQL 15 has no soft errors, and the postmaster must survive a bad configuration file. */
 static bool
 check_request_id(char **newval, void **extra, GucSource source)
 {
@@ -160,282 +162,218 @@ static void
 define_server_settings(void)
 {
 	DefineCustomIntVariable("raft_pg.max_groups",
-							"Databases of this server that can run a Raft group at once.",
+							"Sets the maximum number of databases that run a Raft group.",
 							NULL,
-							&raft_max_groups,
-							2, 1, 64,
-							PGC_POSTMASTER, 0,
-							NULL, NULL, NULL);
+							&raft_max_groups, 2, 1, 64,
+							PGC_POSTMASTER, 0, NULL, NULL, NULL);
 
 	DefineCustomIntVariable("raft_pg.max_members",
-							"Members that a Raft group can have.",
-							"Each has an inbox in the shared memory of each group.",
-							&raft_max_members,
-							7, 1, RAFT_MAX_MEMBERS,
-							PGC_POSTMASTER, 0,
-							NULL, NULL, NULL);
+							"Sets the maximum number of members of a Raft group.",
+							"Each member has an inbox in the shared memory of each group.",
+							&raft_max_members, 7, 1, RAFT_MAX_MEMBERS,
+							PGC_POSTMASTER, 0, NULL, NULL, NULL);
 
 	DefineCustomIntVariable("raft_pg.ring_size",
-							"Shared memory for the newest part of the log, per group.",
+							"Sets the shared memory for the newest part of each log.",
 							NULL,
-							&raft_ring_size_kb,
-							4096, 512, RAFT_MAX_RING_SIZE_KB,
-							PGC_POSTMASTER, GUC_UNIT_KB,
-							NULL, NULL, NULL);
+							&raft_ring_size_kb, 4096, 512, RAFT_MAX_RING_SIZE_KB,
+							PGC_POSTMASTER, GUC_UNIT_KB, NULL, NULL, NULL);
 
 	DefineCustomIntVariable("raft_pg.inbox_size",
-							"Shared memory for incoming messages, per group and member.",
+							"Sets the shared memory for incoming messages, per group and member.",
 							NULL,
-							&raft_inbox_size_kb,
-							1024, 256, RAFT_MAX_INBOX_SIZE_KB,
-							PGC_POSTMASTER, GUC_UNIT_KB,
-							NULL, NULL, NULL);
+							&raft_inbox_size_kb, 1024, 256, RAFT_MAX_INBOX_SIZE_KB,
+							PGC_POSTMASTER, GUC_UNIT_KB, NULL, NULL, NULL);
 
 	DefineCustomIntVariable("raft_pg.log_size",
-							"Capacity of the log of each group on disk.",
-							"It holds for groups started from then on.",
-							&raft_log_size_mb,
-							64, 1, RAFT_MAX_LOG_SIZE_MB,
-							PGC_POSTMASTER, GUC_UNIT_MB,
-							NULL, NULL, NULL);
+							"Sets the size of each group's log on disk.",
+							"Applies to logs that are created later.",
+							&raft_log_size_mb, 64, 1, RAFT_MAX_LOG_SIZE_MB,
+							PGC_POSTMASTER, GUC_UNIT_MB, NULL, NULL, NULL);
 }
 
 static void
 define_reloadable_settings(void)
 {
 	DefineCustomIntVariable("raft_pg.max_command_size",
-							"Largest command that can be proposed.",
+							"Sets the maximum size of a proposed command.",
 							NULL,
-							&raft_max_command_size_kb,
-							256, 1, MAX_COMMAND_SIZE_KB,
-							PGC_SIGHUP, GUC_UNIT_KB,
-							check_max_command_size, NULL, NULL);
+							&raft_max_command_size_kb, 256, 1, MAX_COMMAND_SIZE_KB,
+							PGC_SIGHUP, GUC_UNIT_KB, check_max_command_size, NULL, NULL);
 
 	/* it must fit into one buffer (MaxAllocSize) */
 	DefineCustomIntVariable("raft_pg.max_transaction_size",
-							"Most that an ordinary transaction can change in replicated tables.",
+							"Sets the maximum size of a transaction's write set.",
 							NULL,
-							&raft_max_transaction_size_mb,
-							128, 1, 1023,
-							PGC_SIGHUP, GUC_UNIT_MB,
-							NULL, NULL, NULL);
+							&raft_max_transaction_size_mb, 128, 1, 1023,
+							PGC_SIGHUP, GUC_UNIT_MB, NULL, NULL, NULL);
 
 	DefineCustomIntVariable("raft_pg.snapshot_timeout",
-							"Copying the state of another node ends when that node has sent nothing for this time.",
-							"Zero waits forever.",
-							&raft_snapshot_timeout_ms,
-							60000, 0, INT_MAX,
-							PGC_SIGHUP, GUC_UNIT_MS,
-							NULL, NULL, NULL);
+							"Sets the maximum time to wait for data from the source of a snapshot.",
+							"0 waits forever.",
+							&raft_snapshot_timeout_ms, 60000, 0, INT_MAX,
+							PGC_SIGHUP, GUC_UNIT_MS, NULL, NULL, NULL);
 
 	DefineCustomIntVariable("raft_pg.max_log_hold",
-							"Part of the log, in percent, that a member can hold back because it lacks the entries.",
-							"When the log is fuller than that, they are dropped, and the member gets a copy of the state of another one.",
-							&raft_log_hold_percent,
-							75, 50, 90,
-							PGC_SIGHUP, 0,
-							NULL, NULL, NULL);
+							"Sets the percentage of the log that is retained for a lagging member.",
+							"Beyond that, entries are dropped and the member gets a snapshot.",
+							&raft_log_hold_percent, 75, 50, 90,
+							PGC_SIGHUP, 0, NULL, NULL, NULL);
 
 	DefineCustomIntVariable("raft_pg.min_log_keep",
-							"Part of the log, in percent, that is kept then for members that are only slow.",
-							NULL,
-							&raft_log_keep_percent,
-							25, 0, 50,
-							PGC_SIGHUP, 0,
-							NULL, NULL, NULL);
+							"Sets the percentage of the log that is kept for slow members.",
+							"Applies when raft_pg.max_log_hold is exceeded.",
+							&raft_log_keep_percent, 25, 0, 50,
+							PGC_SIGHUP, 0, NULL, NULL, NULL);
 
 	DefineCustomIntVariable("raft_pg.max_apply_delay",
-							"Time that committed commands wait for a lock before whoever holds it is canceled, then terminated.",
-							"-1 lets them wait for ever.",
-							&raft_max_apply_delay_ms,
-							30000, -1, INT_MAX,
-							PGC_SIGHUP, GUC_UNIT_MS,
-							NULL, NULL, NULL);
+							"Sets the maximum time that the applier waits for a lock.",
+							"Then the holder is canceled, and later terminated. -1 waits forever.",
+							&raft_max_apply_delay_ms, 30000, -1, INT_MAX,
+							PGC_SIGHUP, GUC_UNIT_MS, NULL, NULL, NULL);
 
 	DefineCustomIntVariable("raft_pg.max_replay_lag",
-							"Time that a committed entry may wait to be applied before its node counts as lagging.",
-							"A lagging node leaves the lead to a healthy one. 0 lets no node count as lagging.",
-							&raft_max_replay_lag_ms,
-							1000, 0, INT_MAX,
-							PGC_SIGHUP, GUC_UNIT_MS,
-							NULL, NULL, NULL);
+							"Sets the replay lag above which a node counts as lagging.",
+							"A lagging node leaves leadership to a healthy one. 0 disables this.",
+							&raft_max_replay_lag_ms, 1000, 0, INT_MAX,
+							PGC_SIGHUP, GUC_UNIT_MS, NULL, NULL, NULL);
 
 	DefineCustomIntVariable("raft_pg.repair_delay",
-							"Time after which a node that is stuck at an entry takes a snapshot from a member that has applied it.",
+							"Sets the time after which a stuck node takes a snapshot.",
 							"-1 leaves that to raft_repair().",
-							&raft_repair_delay_ms,
-							2000, -1, INT_MAX,
-							PGC_SIGHUP, GUC_UNIT_MS,
-							NULL, NULL, NULL);
+							&raft_repair_delay_ms, 2000, -1, INT_MAX,
+							PGC_SIGHUP, GUC_UNIT_MS, NULL, NULL, NULL);
 
 	DefineCustomIntVariable("raft_pg.sequence_gap",
-							"Values that a new leader skips in each sequence of a replicated table.",
-							"The last leader may have given them out without committing a row that contains them.",
-							&raft_sequence_gap,
-							32, 0, 10000,
-							PGC_SIGHUP, 0,
-							NULL, NULL, NULL);
+							"Sets the number of values that a new leader skips in each sequence.",
+							"The former leader may have handed them out without committing them.",
+							&raft_sequence_gap, 32, 0, 10000,
+							PGC_SIGHUP, 0, NULL, NULL, NULL);
 
 	DefineCustomIntVariable("raft_pg.max_failures",
-							"Commands whose result is an error that are kept in raft.failures, the newest ones.",
+							"Sets the number of failed commands that raft.failures keeps.",
 							NULL,
-							&raft_max_failures,
-							10000, 0, INT_MAX,
-							PGC_SIGHUP, 0,
-							NULL, NULL, NULL);
+							&raft_max_failures, 10000, 0, INT_MAX,
+							PGC_SIGHUP, 0, NULL, NULL, NULL);
 
 	DefineCustomBoolVariable("raft_pg.forward_proposals",
-							 "Passes proposals to the leader when this node does not lead.",
+							 "Forwards proposals to the leader if this node is not the leader.",
 							 NULL,
-							 &raft_forward_proposals,
-							 true,
-							 PGC_USERSET, 0,
-							 NULL, NULL, NULL);
+							 &raft_forward_proposals, true,
+							 PGC_USERSET, 0, NULL, NULL, NULL);
 
 	DefineCustomBoolVariable("raft_pg.linearizable_reads",
-							 "Each statement sees everything that the group had committed before.",
-							 "Applies to transactions whose statements take new snapshots (READ COMMITTED).",
-							 &raft_linearizable_reads,
-							 false,
-							 PGC_USERSET, 0,
-							 NULL, NULL, NULL);
+							 "Makes each statement see everything that the group has committed.",
+							 "Applies to READ COMMITTED transactions.",
+							 &raft_linearizable_reads, false,
+							 PGC_USERSET, 0, NULL, NULL, NULL);
 
 	DefineCustomBoolVariable("raft_pg.lease_reads",
 							 "Lets the leader answer reads without asking the other nodes.",
-							 "Requires clocks that run equally fast on all servers, apart from a tenth.",
-							 &raft_lease_reads,
-							 false,
-							 PGC_SIGHUP, 0,
-							 NULL, NULL, NULL);
+							 "The clock rates of all servers must agree within 10%.",
+							 &raft_lease_reads, false,
+							 PGC_SIGHUP, 0, NULL, NULL, NULL);
 
 	DefineCustomIntVariable("raft_pg.request_retention",
-							"How long the result of a command that was proposed with a request id is kept.",
+							"Sets how long the result of a request id is kept.",
 							"Within this time, a retry with the same id is not executed.",
-							&raft_request_retention_s,
-							60 * 60, 1, INT_MAX,
-							PGC_SIGHUP, GUC_UNIT_S,
-							NULL, NULL, NULL);
+							&raft_request_retention_s, 60 * 60, 1, INT_MAX,
+							PGC_SIGHUP, GUC_UNIT_S, NULL, NULL, NULL);
 
 	DefineCustomIntVariable("raft_pg.heartbeat_interval",
-							"A leader lets at most this long pass without a message to each peer.",
+							"Sets the maximum time between two messages of a leader to a peer.",
 							NULL,
-							&raft_heartbeat_interval_ms,
-							100, 5, 60 * 1000,
-							PGC_SIGHUP, GUC_UNIT_MS,
-							NULL, NULL, NULL);
+							&raft_heartbeat_interval_ms, 100, 5, 60 * 1000,
+							PGC_SIGHUP, GUC_UNIT_MS, NULL, NULL, NULL);
 
 	DefineCustomIntVariable("raft_pg.batch_delay",
-							"Entries that nobody waits for are sent to a follower, and applied there, at most once in this time.",
-							"0 sends and applies each entry at once.  At most raft_pg.heartbeat_interval counts.",
-							&batch_delay_ms,
-							20, 0, 60 * 1000,
-							PGC_SIGHUP, GUC_UNIT_MS,
-							NULL, NULL, NULL);
+							"Sets how long entries that no session waits for are batched.",
+							"0 disables batching. Limited to raft_pg.heartbeat_interval.",
+							&batch_delay_ms, 20, 0, 60 * 1000,
+							PGC_SIGHUP, GUC_UNIT_MS, NULL, NULL, NULL);
 
 	DefineCustomIntVariable("raft_pg.election_timeout",
-							"Shortest time without a leader after which a node starts an election.",
-							"Each wait is drawn at random from one to three times this. "
-							"Values below three heartbeat intervals count as three heartbeat intervals.",
-							&raft_election_timeout_ms,
-							600, 20, 600 * 1000,
-							PGC_SIGHUP, GUC_UNIT_MS,
-							NULL, NULL, NULL);
+							"Sets the minimum time without a leader before an election starts.",
+							"Each wait is one to three times this, at random. The value counts as "
+							"at least three heartbeat intervals.",
+							&raft_election_timeout_ms, 600, 20, 600 * 1000,
+							PGC_SIGHUP, GUC_UNIT_MS, NULL, NULL, NULL);
 
 	DefineCustomIntVariable("raft_pg.disk_timeout",
-							"A leader whose log is not on disk after this time gives up its leadership.",
-							"Until then it goes on with heartbeats, and acknowledges nothing. Zero never gives up.",
-							&raft_disk_timeout_ms,
-							2000, 0, 600 * 1000,
-							PGC_SIGHUP, GUC_UNIT_MS,
-							NULL, NULL, NULL);
+							"Sets the time after which a leader that cannot flush its log resigns.",
+							"Until then it only sends heartbeats. 0 disables the timeout.",
+							&raft_disk_timeout_ms, 2000, 0, 600 * 1000,
+							PGC_SIGHUP, GUC_UNIT_MS, NULL, NULL, NULL);
 
 	DefineCustomIntVariable("raft_pg.priority",
-							"A leader hands over to a member with a higher priority.",
-							"It waits until that member has been connected, and up to date, for ten election timeouts.",
-							&raft_priority,
-							100, 0, 1000,
-							PGC_SIGHUP, 0,
-							NULL, NULL, NULL);
+							"Sets the priority of this node as a leader.",
+							"A leader hands over to a member with a higher priority that has been "
+							"connected and up to date for ten election timeouts.",
+							&raft_priority, 100, 0, 1000,
+							PGC_SIGHUP, 0, NULL, NULL, NULL);
 
 	DefineCustomBoolVariable("raft_pg.read_only_followers",
-							 "Sessions are read-only in the database of a node that does not lead.",
-							 "Clients that look for a server to write to, or to read from, find it by that.",
-							 &raft_read_only_followers,
-							 true,
-							 PGC_SIGHUP, 0,
-							 NULL, NULL, NULL);
+							 "Makes sessions read-only on a node that is not the leader.",
+							 "Clients can then find the leader with target_session_attrs.",
+							 &raft_read_only_followers, true,
+							 PGC_SIGHUP, 0, NULL, NULL, NULL);
 
 	DefineCustomStringVariable("raft_pg.databases",
-							   "Databases that are read-only while they have no Raft node.",
-							   "Clients then cannot mistake a server that has yet to join, or has left, for the leader.",
-							   &raft_databases,
-							   "",
-							   PGC_SIGHUP, GUC_LIST_INPUT,
-							   check_databases, NULL, NULL);
+							   "Lists databases that are read-only while they have no Raft node.",
+							   "Clients then cannot mistake a non-member for the leader.",
+							   &raft_databases, "",
+							   PGC_SIGHUP, GUC_LIST_INPUT, check_databases, NULL, NULL);
 
 	DefineCustomBoolVariable("raft_pg.replicate_ddl",
-							 "Statements that define, alter or drop what all nodes have in common are executed on all of them.",
-							 "Switch this off to define something on a single node.",
-							 &raft_ddl_is_replicated,
-							 true,
-							 PGC_SUSET, 0,
-							 NULL, NULL, NULL);
+							 "Replays DDL on replicated objects on all nodes.",
+							 "Turn this off to define an object on a single node.",
+							 &raft_ddl_is_replicated, true,
+							 PGC_SUSET, 0, NULL, NULL, NULL);
 
 	DefineCustomIntVariable("raft_pg.deposed_session_timeout",
-							"Sessions of a node that has lost its leadership are ended after this time.",
-							"-1 never ends them.",
-							&raft_deposed_session_timeout_ms,
-							-1, -1, INT_MAX,
-							PGC_SIGHUP, GUC_UNIT_MS,
-							NULL, NULL, NULL);
+							"Sets the time after which a former leader terminates its sessions.",
+							"-1 never terminates them.",
+							&raft_deposed_session_timeout_ms, -1, -1, INT_MAX,
+							PGC_SIGHUP, GUC_UNIT_MS, NULL, NULL, NULL);
 
 	DefineCustomIntVariable("raft_pg.connect_timeout",
-							"Time for one attempt to connect to a peer.",
+							"Sets the maximum time for one attempt to connect to a peer.",
 							NULL,
-							&raft_connect_timeout_ms,
-							2000, 50, 600 * 1000,
-							PGC_SIGHUP, GUC_UNIT_MS,
-							NULL, NULL, NULL);
+							&raft_connect_timeout_ms, 2000, 50, 600 * 1000,
+							PGC_SIGHUP, GUC_UNIT_MS, NULL, NULL, NULL);
 
 	DefineCustomBoolVariable("raft_pg.record_events",
-							 "Records each node's events in \"raft_pg_events\" below the data directory, for a replay.",
-							 "A recording begins with the start of a node. It holds the commands.",
-							 &raft_record_events,
-							 false,
-							 PGC_SIGHUP, 0,
-							 NULL, NULL, NULL);
+							 "Records each node's events for the simulator.",
+							 "A recording begins when a node starts, contains the commands, and is "
+							 "stored in directory \"raft_pg_events\".",
+							 &raft_record_events, false,
+							 PGC_SIGHUP, 0, NULL, NULL, NULL);
 
 	DefineCustomIntVariable("raft_pg.record_events_limit",
-							"A recording of events ends when its file has reached this size.",
+							"Sets the maximum size of a recording of events.",
 							NULL,
-							&raft_record_events_limit_mb,
-							1024, 1, 1024 * 1024,
-							PGC_SIGHUP, GUC_UNIT_MB,
-							NULL, NULL, NULL);
+							&raft_record_events_limit_mb, 1024, 1, 1024 * 1024,
+							PGC_SIGHUP, GUC_UNIT_MB, NULL, NULL, NULL);
 
 	DefineCustomStringVariable("raft_pg.request_id",
-							   "Id of the current transaction: the group commits only one with this id.",
-							   "Use SET LOCAL. raft_resolve_request() tells what has become of it.",
-							   &raft_request_id,
-							   "",
-							   PGC_USERSET, 0,
-							   check_request_id, assign_request_id, NULL);
+							   "Sets the request id of the current transaction.",
+							   "The group commits only one transaction with this id. Use SET "
+							   "LOCAL. raft_resolve_request() returns the outcome.",
+							   &raft_request_id, "",
+							   PGC_USERSET, 0, check_request_id, assign_request_id, NULL);
 
 	DefineCustomStringVariable("raft_pg.on_leader_change",
-							   "Function that is called when the node of a database becomes leader, and when it ceases to be.",
-							   "It takes (boolean, bigint): whether the node leads, and the term.  It runs as its owner.",
-							   &raft_on_leader_change,
-							   "",
-							   PGC_SUSET, 0,
-							   NULL, NULL, NULL);
+							   "Sets the function to call when a node gains or loses leadership.",
+							   "It takes (is_leader boolean, term bigint) and runs as its owner.",
+							   &raft_on_leader_change, "",
+							   PGC_SUSET, 0, NULL, NULL, NULL);
 
 	DefineCustomIntVariable("raft_pg.propose_timeout",
-							"Time that raft functions wait when they are given no timeout, and transactions before they begin to write.",
-							"Zero waits for ever.",
-							&raft_propose_timeout_ms,
-							30000, 0, INT_MAX,
-							PGC_USERSET, GUC_UNIT_MS,
-							NULL, NULL, NULL);
+							"Sets the default timeout of raft_pg's functions.",
+							"Also limits a transaction's wait before its first write. 0 waits "
+							"forever.",
+							&raft_propose_timeout_ms, 30000, 0, INT_MAX,
+							PGC_USERSET, GUC_UNIT_MS, NULL, NULL, NULL);
 }
 
 void

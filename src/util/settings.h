@@ -1,7 +1,7 @@
 /*-------------------------------------------------------------------------
  *
  * settings.h
- *	  The settings raft_pg.*; README.md describes each for users.
+ *	  The settings raft_pg.*; the manual describes each.
  *
  *-------------------------------------------------------------------------
  */
@@ -26,8 +26,8 @@ extern int	raft_max_groups;	/* databases that can run a group at once */
 extern int	raft_max_members;	/* of a group: inboxes */
 extern int	raft_ring_size_kb;	/* newest part of the log in shared memory, per group */
 extern int	raft_inbox_size_kb; /* incoming messages, per group and peer */
-extern int	raft_log_hold_percent;	/* of the log, that a member that lacks entries can hold back */
-extern int	raft_log_keep_percent;	/* of the log, that is kept when that is exceeded */
+extern int	raft_log_hold_percent;	/* of the log, retained for a member that lags */
+extern int	raft_log_keep_percent;	/* of the log, kept when that is exceeded */
 extern int	raft_log_size_mb;	/* capacity of the durable log, per group */
 
 /* Settings that can be changed by a reload. */
@@ -37,17 +37,17 @@ extern int	raft_disk_timeout_ms;	/* for a leader's flush; 0 = none */
 extern int	raft_priority;			/* of this node, as leader */
 extern int	raft_connect_timeout_ms;	/* for one attempt to connect to a peer */
 extern int	raft_max_command_size_kb;
-extern int	raft_max_transaction_size_mb;	/* changes of an ordinary transaction */
-extern int	raft_snapshot_timeout_ms;	/* silence of the node that is copied; 0 = forever */
+extern int	raft_max_transaction_size_mb;	/* of a transaction's write set */
+extern int	raft_snapshot_timeout_ms;	/* silence of the snapshot's source; 0 = forever */
 extern int	raft_max_apply_delay_ms;	/* the applier's wait for a lock; -1 = forever */
 extern int	raft_max_replay_lag_ms; /* 0 = a node never counts as lagging */
 extern int	raft_repair_delay_ms;	/* -1 = a stuck node takes no snapshot by itself */
 extern int	raft_sequence_gap;	/* values that a new leader skips */
 extern int	raft_max_failures;	/* rows kept in raft.failures */
 extern int	raft_request_retention_s;	/* how long results of requests are kept */
-extern char *raft_databases;	/* those that are read-only while they have no node */
-extern bool raft_read_only_followers;	/* sessions of a node that does not lead are read-only */
-extern int	raft_deposed_session_timeout_ms;	/* until sessions of a former leader are ended; -1 = never */
+extern char *raft_databases;	/* read-only while they have no node */
+extern bool raft_read_only_followers;	/* sessions of a non-leader are read-only */
+extern int	raft_deposed_session_timeout_ms;	/* until a former leader ends them; -1 = never */
 extern bool raft_record_events; /* for a replay in the simulator */
 extern int	raft_record_events_limit_mb;	/* maximum size of a recording */
 extern bool raft_lease_reads;	/* the leader answers reads without asking the others */
@@ -55,7 +55,7 @@ extern bool raft_lease_reads;	/* the leader answers reads without asking the oth
 /* Settings of a session or a database. */
 extern bool raft_forward_proposals;	/* to the leader, if this node is not */
 extern bool raft_linearizable_reads;	/* no statement sees less than was committed before */
-extern bool raft_ddl_is_replicated;	/* such as CREATE TABLE, in replicated schemas */
+extern bool raft_ddl_is_replicated;
 extern char *raft_request_id;	/* of the current transaction; "" = none */
 extern void (*raft_request_id_hook) (void); /* called when a transaction sets it */
 extern char *raft_on_leader_change; /* name of a function; "" = none */

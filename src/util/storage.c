@@ -3,19 +3,19 @@
  * storage.c
  *	  Replaces the rows of a table, while the old ones can be read until the commit.
  *
- * Like TRUNCATE, we give the table a new file in this transaction.  Unlike TRUNCATE, we do not lock out
- * readers from the start.  Other sessions see the old catalogs until we commit, and therefore the old
- * file.  The file is deleted at the commit, so only then must no session use it.  The table keeps its
- * OID, and with it privileges, views, triggers and foreign keys that refer to it.
+ * Like TRUNCATE, we give the table a new file in this transaction.  Unlike TRUNCATE, we do not lock
+ * out readers from the start.  Other sessions see the old catalogs until we commit, and therefore
+ * the old file.  The file is deleted at the commit, so only then must no session use it.  The table
+ * keeps its OID, and with it privileges, views, triggers and foreign keys that refer to it.
  *
  *	  lock against writers    new files   rows   indexes    lock against readers   commit
  *	  |-------------------------- hours, perhaps ----------|------ moments ------|
  *
- * Rows are stored as frozen, as by COPY with FREEZE under the same condition.  So a transaction whose
- * snapshot is older than the commit sees the new rows, not an empty table.
+ * Rows are stored as frozen, as by COPY with FREEZE under the same condition.  So a transaction
+ * whose MVCC snapshot is older than the commit sees the new rows, not an empty table.
  *
- * The rows come from a table with the same constraints.  So we only check uniqueness again, by building the
- * indexes after the rows have been inserted, and no triggers are fired.
+ * The rows come from a table with the same constraints.  So we only check uniqueness again, by
+ * building the indexes after the rows have been inserted, and no triggers are fired.
  *
  *-------------------------------------------------------------------------
  */
@@ -71,7 +71,7 @@ rebuild_index(Relation table, Oid oid)
 	index_close(index, NoLock);
 }
 
-/* PostgreSQL itself builds an index as its owner, but may call functions of its expressions before. */
+/* PostgreSQL builds an index as its owner, but may call functions of its expressions before. */
 static void
 rebuild_indexes(Relation table)
 {
@@ -191,7 +191,8 @@ begin_loading(Relation table, List *columns, bool is_binary, copy_data_source_cb
 	loading->estate = CreateExecutorState();
 	loading->result = makeNode(ResultRelInfo);
 	InitResultRelInfo(loading->result, table, 0, NULL, 0);
-	loading->batch_context = AllocSetContextCreate(CurrentMemoryContext, "raft_pg rows", ALLOCSET_DEFAULT_SIZES);
+	loading->batch_context =
+		AllocSetContextCreate(CurrentMemoryContext, "raft_pg rows", ALLOCSET_DEFAULT_SIZES);
 	loading->bulk = GetBulkInsertState();
 	return loading;
 }

@@ -5,8 +5,8 @@
  *
  *-------------------------------------------------------------------------
  */
-#ifndef RAFT_SNAPSHOT_STORAGE_H
-#define RAFT_SNAPSHOT_STORAGE_H
+#ifndef RAFT_STORAGE_H
+#define RAFT_STORAGE_H
 
 #include "raft_pg.h"
 
@@ -19,8 +19,9 @@
  */
 extern void raft_storage_renew(Relation table);
 
-/* Fills the table from a COPY with these columns, but not its indexes.  Returns the number of rows. */
-extern uint64 raft_storage_load(Relation table, List *columns, bool is_binary, copy_data_source_cb source);
+/* Fills the table, but not its indexes, from a COPY with these columns.  Returns the row count. */
+extern uint64 raft_storage_load(Relation table, List *columns, bool is_binary,
+								copy_data_source_cb source);
 
 /* Builds the indexes of the table. */
 extern void raft_storage_index(Relation table);
@@ -31,4 +32,4 @@ extern void raft_storage_index(Relation table);
  */
 extern void raft_storage_lock(Oid table);
 
-#endif							/* RAFT_SNAPSHOT_STORAGE_H */
+#endif							/* RAFT_STORAGE_H */

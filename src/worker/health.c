@@ -126,7 +126,7 @@ raft_node_need_repair(RaftNode *node, RaftNodeId source, RaftIndex index)
 		return;
 	raft_group_get_applier(node->group, &applier);
 	if (!snapshot_can_help(&applier) ||
-		raft_snapshot_request(node->group, name, raft_peers_place(node->peers, source), index) == 0)
+		raft_snapshot_request(node->group, name, raft_peers_conninfo(node->peers, source), index) == 0)
 		return;
 	lengthen_pause(node);
 	node->status.repairs++;

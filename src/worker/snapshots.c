@@ -47,7 +47,7 @@ raft_node_need_snapshot(RaftNode *node, RaftNodeId leader, RaftIndex least)
 
 	if (node->now < node->next_copy ||
 		raft_snapshot_request(node->group, any ? NULL : raft_peers_name(node->peers, leader),
-							  any ? NULL : raft_peers_place(node->peers, leader), least) == 0)
+							  any ? NULL : raft_peers_conninfo(node->peers, leader), least) == 0)
 		return;
 	ereport(LOG,
 			(errmsg("Raft node \"%s\" lacks entries that are no longer in the log of its leader", node->name),

@@ -80,7 +80,7 @@ $cluster->node('c')->start;
 $cluster->node('c')->safe_psql('postgres', 'SELECT raft_stop(); SELECT raft_leave(); CREATE EXTENSION raft_pg');
 $cluster->start_groups('c');
 $cluster->proxy->heal_all;
-ok( $cluster->wait_until('b to refuse c', sub { link_of('c', 'b', 'last_error') =~ /Raft node "c" comes with another log than before/ }),
+ok( $cluster->wait_until('b to refuse c', sub { link_of('c', 'b', 'last_error') =~ /Raft node "c" has a different log than before/ }),
 	'a member that never met c refuses it once it comes with another log');
 like(link_of('b', 'c', 'incoming_error'), qr/agreed on the log that this node votes with/, 'since the members have agreed on its log');
 is($cluster->value('b', 'SELECT count(*) FROM raft.peers'), 1, 'it does not note the new one');

@@ -61,8 +61,8 @@ sub introduction
 
 my $superuser = $cluster->client($victim);
 my @calls     = (
-	[ 'who speaks later versions only', { lowest => 98, highest => 99 }, '0A000', qr/speaks no protocol version that this node speaks/ ],
-	[ 'who speaks earlier versions only', { lowest => 0, highest => 0 }, '0A000', qr/speaks no protocol version/ ],
+	[ 'who speaks later versions only', { lowest => 98, highest => 99 }, '0A000', qr/has no protocol version in common with this node/ ],
+	[ 'who speaks earlier versions only', { lowest => 0, highest => 0 }, '0A000', qr/has no protocol version in common/ ],
 	[ 'another group', { group => q{'00000000-0000-0000-0000-000000000001'} }, '55000', qr/another Raft group/ ],
 	[ 'who means another node', { recipient => "'$leader'" }, '55000', qr/another Raft node/ ],
 	[ 'nobody', { sender => 'NULL' }, '22004', qr/null/ ],
@@ -78,7 +78,7 @@ foreach my $case (@calls)
 	like($error->{M}, $message, 'and the message says why');
 	$versions //= $error->{D};
 }
-like($versions, qr/^It speaks versions 98 to 99, this node \d+ to \d+\.$/, 'a refused version comes with those of both');
+like($versions, qr/^It supports versions 98 to 99, this node \d+ to \d+\.$/, 'a refused version comes with those of both');
 
 my @callers = (
 	[ 'a member with another log', { log => $log + 1 }, '55000', qr/another log/ ],

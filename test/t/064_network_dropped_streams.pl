@@ -119,7 +119,7 @@ ok( $cluster->wait_until('the streams to end',
 	'all of them end');
 
 my @said = split /\n/, slurp_file($node->logfile, $from);
-cmp_ok(scalar(grep { /the stream of Raft node "b"|could not receive data of Raft node "b"/ } @said),
+cmp_ok(scalar(grep { /the stream of Raft node "b"|could not receive data from Raft node "b"/ } @said),
 	'>=', 32, 'the log tells of those that broke');
 foreach my $wrong (qr/Bad file descriptor/, qr/ XX\d\d\d /, qr/PANIC|was terminated by signal/)
 {

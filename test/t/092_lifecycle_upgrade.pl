@@ -76,7 +76,7 @@ foreach my $case ([ $members[0] ], [ $members[1], '--link' ], [ $members[2], $ve
 	$node->start;
 	ok($cluster->wait_until("the refusal of $name", sub { ($cluster->state($name)->{state} // '') eq 'failed' }),
 		'the new server does not take the place of the old one by itself');
-	like($cluster->state($name)->{error}, qr/this copy of the Raft log was made by another server: .*system identifier/,
+	like($cluster->state($name)->{error}, qr/this clone of the Raft log was written by another server: .*system identifier/,
 		'and says why');
 	like($cluster->client($name)->query(q{SELECT raft_propose('x'::text)})->{error}{H} // '',
 		qr/upgraded by pg_upgrade.*raft_reset_identity/, 'and what to do');

@@ -51,7 +51,7 @@ is($promoted->safe_psql('postgres', "SELECT count(*) FROM pg_stat_activity WHERE
 $promoted->promote;
 ok($cluster->wait_until('the promoted clone to be refused', sub { state_of($promoted, 'state') eq 'failed' }),
 	'a promoted clone does not start under the old identity');
-like(state_of($promoted, 'error'), qr/this copy of the Raft log was made by another server: .* timeline 1; .* timeline 2/, 'and says why');
+like(state_of($promoted, 'error'), qr/this clone of the Raft log was written by another server: .* timeline 1; .* timeline 2/, 'and says why');
 $promoted->stop;
 
 # --- a restored copy, recognized because its log is a different file ---
@@ -79,7 +79,7 @@ sub refused_by
 	my ($peer) = @_;
 	my $client = RaftClient->connect($restored) or return 0;
 	my $error = $client->query("SELECT last_error FROM pg_stat_raft_replication WHERE node = '$peer'")->{rows}[0][0] // '';
-	return $error =~ /comes in an older state than before/;
+	return $error =~ /is in an older state than before/;
 }
 
 $restored->safe_psql('postgres', 'SELECT raft_reset_identity()');
@@ -116,7 +116,7 @@ ok( $cluster->wait_until('the copied database to be refused',
 		sub { ($cluster->value($copied, 'SELECT state FROM raft_state()', dbname => 'twin') // '') eq 'failed' }),
 	'a copy of the database does not start under the old identity');
 like($cluster->value($copied, 'SELECT error FROM raft_state()', dbname => 'twin') // '',
-	qr/made by another server: The log was last written in the database with OID/, 'and says why');
+	qr/written by another server: The log was last written in the database with OID/, 'and says why');
 ok($cluster->wait_leader, 'while the original does');
 
 done_testing();

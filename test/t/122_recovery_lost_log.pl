@@ -42,7 +42,7 @@ $cluster->start_groups($forgetful);
 $cluster->node($away)->start;
 ok( $cluster->wait_until('the refusal of the new log',
 		sub { ($cluster->value($forgetful, "SELECT last_error FROM pg_stat_raft_replication WHERE node = '$away'")
-			  // '') =~ /comes with another log than before/ }),
+			  // '') =~ /has a different log than before/ }),
 	'the other member does not listen to one that has lost its log');
 is($cluster->value($_, q{SELECT count(*) FROM pg_stat_raft WHERE leaderships > 0 OR leader IS NOT NULL}),
 	0, "so $_ knows no leader")
@@ -53,7 +53,7 @@ my $refusals = "FROM pg_stat_raft_replication WHERE node = '$forgetful'";
 my $before = $cluster->value($away, "SELECT incoming_error_time $refusals");
 $cluster->node($forgetful)->safe_psql('postgres', 'SELECT pg_reload_conf()');
 ok( $cluster->wait_until('another refusal',
-		sub { ($cluster->value($away, "SELECT incoming_error_time > '$before' AND incoming_error ~ 'another log than before' $refusals") // '') eq 't' }),
+		sub { ($cluster->value($away, "SELECT incoming_error_time > '$before' AND incoming_error ~ 'a different log than before' $refusals") // '') eq 't' }),
 	'nor does it when a superuser has it forget what it has met: the configuration names the log');
 
 $cluster->node($forgetful)->stop('fast');

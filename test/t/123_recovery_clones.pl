@@ -26,7 +26,7 @@ sub recognised
 
 	ok($cluster->wait_until("the refusal of $what", sub { state_of('state') eq 'failed' }),
 		"$what does not start as the node");
-	like(state_of('error'), qr/^this copy of the Raft log cannot act as its node: $why/,
+	like(state_of('error'), qr/^this clone of the Raft log cannot act as its node: $why/,
 		'and says why');
 	return;
 }
@@ -163,7 +163,7 @@ foreach my $peer ($cluster->others($copied))
 {
 	ok( $cluster->wait_until("$peer to refuse it", sub {
 			($cluster->value($copied, "SELECT last_error FROM pg_stat_raft_replication WHERE node = '$peer'") // '')
-			  =~ /comes in an older state than before/ }),
+			  =~ /is in an older state than before/ }),
 		"wrongly vouched for, $peer does not listen to it");
 }
 is(state_of('has_quorum'), 'f', 'and it has no quorum');

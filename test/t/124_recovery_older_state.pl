@@ -70,7 +70,7 @@ $node->stop;
 my $new = RaftDirectory::copy($node->data_dir, $node->data_dir . '.new');
 RaftDirectory::set_back($node, $old);
 $node->start;
-refused(qr/comes in an older state than before/, 'a machine that is set back to before its last start');
+refused(qr/is in an older state than before/, 'a machine that is set back to before its last start');
 newest_again($new);
 
 # --- an honest node ---

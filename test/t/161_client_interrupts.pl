@@ -144,7 +144,7 @@ $cluster->value('a', 'ALTER FUNCTION apply_command RENAME TO hidden');
 $answer = interrupted('none', 'timeout', unstopped => 1);
 $cluster->value('a', 'ALTER FUNCTION hidden RENAME TO apply_command');
 outcome_is($answer, '08007', 1, 'a command that the applier cannot apply for now');
-like($answer->{error}{D} // '', qr/^It is committed at index \d+ .* cannot go on: .*apply_command/, 'the detail says why');
+like($answer->{error}{D} // '', qr/^It is committed at index \d+ .* cannot continue: .*apply_command/, 'the detail says why');
 unlike(join(' ', values %{ $answer->{error} }), qr/will be applied/, 'and promises nothing');
 
 # --- a statement that fails after it has proposed a command ---

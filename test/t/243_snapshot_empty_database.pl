@@ -67,14 +67,14 @@ $cluster->node('a')->safe_psql(
 	CREATE FUNCTION tools.add(tools.trapped, int) RETURNS tools.trapped LANGUAGE sql AS 'SELECT $1';
 	CREATE AGGREGATE tools.total(int) (sfunc = tools.add, stype = tools.trapped, initcond = '0')});
 $error = error_of('b', 'SELECT raft_repair()');
-like("$error->{C} $error->{M}", qr/^42501 function set_config.* must not be called/, 'a volatile function is not called as a superuser');
+like("$error->{C} $error->{M}", qr/^42501 cannot call function set_config.* while installing/, 'a volatile function is not called as a superuser');
 $cluster->node('a')->safe_psql(
 	'postgres', q{
 	SET ROLE clerk;
 	CREATE FUNCTION tools.trap(text) RETURNS boolean LANGUAGE plpgsql AS 'BEGIN RETURN true; END';
 	ALTER DOMAIN tools.trapped DROP CONSTRAINT trapped_check;
 	ALTER DOMAIN tools.trapped ADD CHECK (tools.trap(current_setting('data_directory')))});
-like(error_of('b', 'SELECT raft_repair()')->{M}, qr/function current_setting.* must not be called/,
+like(error_of('b', 'SELECT raft_repair()')->{M}, qr/cannot call function current_setting.* while installing/,
 	'and what a stable one reads reaches no function of another role');
 $cluster->node('a')->safe_psql(
 	'postgres', q{
@@ -85,7 +85,7 @@ $cluster->node('a')->safe_psql(
 	CREATE VIEW tools.guessed AS SELECT FROM pg_class WHERE relnatts OPERATOR(tools.===) 1;
 	ALTER DOMAIN tools.trapped DROP CONSTRAINT trapped_check;
 	ALTER DOMAIN tools.trapped ADD CHECK (table_to_xml('tools.guessed', true, true, '') IS NOT NULL)});
-like(error_of('b', 'SELECT raft_repair()')->{M}, qr/function table_to_xml.* must not be called/, 'nor does a query that it plans');
+like(error_of('b', 'SELECT raft_repair()')->{M}, qr/cannot call function table_to_xml.* while installing/, 'nor does a query that it plans');
 unlike(PostgreSQL::Test::Utils::slurp_file($cluster->node('b')->logfile), qr/LOG:  the planner runs as (?!clerk)/,
 	'where the planner calls an operator to estimate rows, but not as a superuser');
 $cluster->node('a')->safe_psql('postgres', 'DROP AGGREGATE tools.total(int)');

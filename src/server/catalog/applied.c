@@ -3,10 +3,9 @@
  * applied.c
  *	  The table raft.applied: how far this node has executed the log.
  *
- * The table has one row, which is updated in the transaction that contains the
- * effects of the commands.  This is why each command takes effect exactly once.  We
- * update the row directly, which costs a quarter of an UPDATE through SPI; therefore
- * the table has no index.
+ * The table has one row, which is updated in the transaction that contains the effects of the
+ * commands.  This is why each command takes effect exactly once.  We update the row directly, which
+ * costs a quarter of an UPDATE through SPI; therefore the table has no index.
  *
  *-------------------------------------------------------------------------
  */
@@ -37,11 +36,11 @@ enum
 	APPLIED_CLOCK
 };
 
-/* Last known address of the row.  Saves a scan as long as nothing else changes the table. */
+/* Last known TID of the row.  Saves a scan as long as nothing else changes the table. */
 static ItemPointerData applied_tid;
 static Oid	applied_tid_relation = InvalidOid;
 
-/* Returns a copy of the row at its last known address, NULL if it is no longer there. */
+/* Returns a copy of the row at its last known TID, NULL if it is no longer there. */
 static HeapTuple
 fetch_applied(Relation relation, Snapshot snapshot)
 {
@@ -61,7 +60,7 @@ fetch_applied(Relation relation, Snapshot snapshot)
 		return NULL;
 	copy = heap_copytuple(&tuple);
 
-	/* A fetch by address does not prune the page, and it would fill up. */
+	/* A fetch by TID does not prune the page, which would fill up. */
 	raft_prune_page(relation, buffer);
 	ReleaseBuffer(buffer);
 	return copy;
@@ -125,7 +124,7 @@ check_before(RaftIndex stored, RaftIndex before)
 				(errcode(ERRCODE_DATA_CORRUPTED),
 				 errmsg("table \"%s.applied\" contains index %llu instead of %llu", RAFT_SCHEMA,
 						(unsigned long long) stored, (unsigned long long) before),
-				 errdetail("It was changed by somebody else.")));
+				 errdetail("The table was modified outside raft_pg.")));
 }
 
 void
@@ -165,7 +164,7 @@ raft_applied_check_conflicts(void)
 	table_close(relation, AccessShareLock);
 }
 
-/* The table, as long as it is as raft_table_open() has found it. */
+/* The table, as long as raft_table_open()'s check of it is valid. */
 static Oid	checked_table = InvalidOid;
 
 static void
@@ -208,7 +207,7 @@ raft_applied_advance(RaftIndex index, RaftTerm term, uint64 clock, pg_atomic_uin
 	Datum		values[RAFT_TABLE_MAX_COLUMNS];
 	bool		nulls[RAFT_TABLE_MAX_COLUMNS];
 
-	/* a scan would visit a version for each session that waits, while all of them wait for this one */
+	/* a scan would visit one version per waiting session, while all of them wait for this one */
 	itemptr_decode(&applied_tid, (int64) pg_atomic_read_u64(row));
 	applied_tid_relation = RelationGetRelid(relation);
 

@@ -26,24 +26,26 @@ typedef struct RaftApplied
 /* Call both functions in a transaction. */
 extern void raft_applied_read(RaftApplied *applied);
 
-/* Raises an ERROR if the stored index is not "before", because something else has changed the row. */
+/* Raises an ERROR if the stored index is not "before": something else has changed the row. */
 extern void raft_applied_store(RaftIndex before, const RaftApplied *applied);
 
 /*
- * Stores the index of the current transaction's own entry.  Only the transaction that has the turn may call this, in
- * any isolation level.  "row" is shared by these sessions: where the last one has put the row, as far as they know.
+ * Stores the index of the current transaction's own entry, in any isolation level.  The caller must
+ * be next in the commit order.  "row" is shared by the sessions: the row's last known TID.
  */
-extern void raft_applied_advance(RaftIndex index, RaftTerm term, uint64 clock, pg_atomic_uint64 *row);
+extern void raft_applied_advance(RaftIndex index, RaftTerm term, uint64 clock,
+								 pg_atomic_uint64 *row);
 
 /*
- * A SERIALIZABLE transaction will do that.  Raises the ERROR to which others could lead who have read the table, while the transaction may
- * still fail.
+ * Call this in a SERIALIZABLE transaction while it may still fail: raises the serialization failure
+ * that raft_applied_advance() would meet because others have read the table.
  */
 extern void raft_applied_check_conflicts(void);
 
 /*
- * Locks the table until the transaction ends.  Sessions do so before their promise and the snapshot worker
- * in a conflicting mode, so that no snapshot is installed while a session waits for its turn.
+ * Locks the table until the transaction ends.  Sessions do so before their commit is pending, and
+ * the snapshot worker does in a conflicting mode, so that no snapshot is installed while a session
+ * waits in the commit order.
  */
 extern void raft_applied_lock(LOCKMODE mode);
 

@@ -1,10 +1,10 @@
 /*-------------------------------------------------------------------------
  *
  * chunks.c
- *	  The table raft.chunks: parts of transactions that are too large for one entry of the log.
+ *	  The table raft.chunks: chunks of write sets that are too large for one log entry.
  *
- * A session that deletes its parts may have an older snapshot, so we look for the newest versions.  No row is
- * ever updated.
+ * A session that deletes its chunks may have an older MVCC snapshot, so we look for the newest
+ * versions.  No row is ever updated.
  *
  *-------------------------------------------------------------------------
  */
@@ -26,43 +26,47 @@
 /* Columns of raft.chunks (raft_chunks_table). */
 enum
 {
-	PART_NODE,
-	PART_SESSION,
-	PART_NUMBER,
-	PART_DATA,
-	PART_COLUMNS
+	CHUNK_NODE,
+	CHUNK_SESSION,
+	CHUNK_NUMBER,
+	CHUNK_DATA,
+	CHUNK_COLUMNS
 };
 
 /* The rows of one origin, in the order of their numbers. */
-typedef struct PartScan
+typedef struct ChunkScan
 {
 	Relation	relation;
 	Relation	index;
 	SysScanDesc scan;
-} PartScan;
+} ChunkScan;
 
 static void
-begin_scan(PartScan *scan, const RaftOrigin *origin, uint32 from, LOCKMODE mode)
+begin_scan(ChunkScan *scan, const RaftOrigin *origin, uint32 from, LOCKMODE mode)
 {
 	ScanKeyData keys[3];
 
-	ScanKeyInit(&keys[0], PART_NODE + 1, BTEqualStrategyNumber, F_INT4EQ, Int32GetDatum((int32) origin->node));
-	ScanKeyInit(&keys[1], PART_SESSION + 1, BTEqualStrategyNumber, F_INT4EQ, Int32GetDatum((int32) origin->slot));
-	ScanKeyInit(&keys[2], PART_NUMBER + 1, BTGreaterEqualStrategyNumber, F_INT4GE, Int32GetDatum((int32) from));
+	ScanKeyInit(&keys[0], CHUNK_NODE + 1, BTEqualStrategyNumber, F_INT4EQ,
+				Int32GetDatum((int32) origin->node));
+	ScanKeyInit(&keys[1], CHUNK_SESSION + 1, BTEqualStrategyNumber, F_INT4EQ,
+				Int32GetDatum((int32) origin->slot));
+	ScanKeyInit(&keys[2], CHUNK_NUMBER + 1, BTGreaterEqualStrategyNumber, F_INT4GE,
+				Int32GetDatum((int32) from));
 	scan->relation = raft_table_open(&raft_chunks_table, mode);
 	scan->index = index_open(raft_primary_key(scan->relation), mode);
-	scan->scan = systable_beginscan_ordered(scan->relation, scan->index, SnapshotSelf, lengthof(keys), keys);
+	scan->scan =
+		systable_beginscan_ordered(scan->relation, scan->index, SnapshotSelf, lengthof(keys), keys);
 }
 
 static HeapTuple
-next_row(PartScan *scan)
+next_row(ChunkScan *scan)
 {
 	CHECK_FOR_INTERRUPTS();
 	return systable_getnext_ordered(scan->scan, ForwardScanDirection);
 }
 
 static void
-end_scan(PartScan *scan)
+end_scan(ChunkScan *scan)
 {
 	systable_endscan_ordered(scan->scan);
 	index_close(scan->index, NoLock);
@@ -73,16 +77,16 @@ void
 raft_chunk_store(const RaftOrigin *origin, uint32 number, const uint8 *data, Size size)
 {
 	Relation	relation = raft_table_open(&raft_chunks_table, RowExclusiveLock);
-	Datum		values[PART_COLUMNS];
-	bool		nulls[PART_COLUMNS] = {false};
+	Datum		values[CHUNK_COLUMNS];
+	bool		nulls[CHUNK_COLUMNS] = {false};
 	bytea	   *bytes = palloc(VARHDRSZ + size);
 
 	SET_VARSIZE(bytes, VARHDRSZ + size);
 	memcpy(VARDATA(bytes), data, size);
-	values[PART_NODE] = Int32GetDatum((int32) origin->node);
-	values[PART_SESSION] = Int32GetDatum((int32) origin->slot);
-	values[PART_NUMBER] = Int32GetDatum((int32) number);
-	values[PART_DATA] = PointerGetDatum(bytes);
+	values[CHUNK_NODE] = Int32GetDatum((int32) origin->node);
+	values[CHUNK_SESSION] = Int32GetDatum((int32) origin->slot);
+	values[CHUNK_NUMBER] = Int32GetDatum((int32) number);
+	values[CHUNK_DATA] = PointerGetDatum(bytes);
 	raft_table_insert(relation, values, nulls);
 	pfree(bytes);
 	table_close(relation, NoLock);
@@ -91,24 +95,24 @@ raft_chunk_store(const RaftOrigin *origin, uint32 number, const uint8 *data, Siz
 bool
 raft_chunks_read(const RaftOrigin *origin, uint32 n, char *buffer, Size size)
 {
-	PartScan		scan;
+	ChunkScan		scan;
 	HeapTuple	tuple;
 	Size		used = 0;
 
 	begin_scan(&scan, origin, 0, AccessShareLock);
 	while (n > 0 && (tuple = next_row(&scan)) != NULL)
 	{
-		Datum		values[PART_COLUMNS];
-		bool		nulls[PART_COLUMNS];
+		Datum		values[CHUNK_COLUMNS];
+		bool		nulls[CHUNK_COLUMNS];
 		bytea	   *bytes;
 
 		raft_table_deform(&raft_chunks_table, scan.relation, tuple, values, nulls);
-		bytes = DatumGetByteaP(values[PART_DATA]);
+		bytes = DatumGetByteaP(values[CHUNK_DATA]);
 		if (VARSIZE(bytes) - VARHDRSZ > size - used)
 			break;
 		memcpy(buffer + used, VARDATA(bytes), VARSIZE(bytes) - VARHDRSZ);
 		used += VARSIZE(bytes) - VARHDRSZ;
-		if ((Pointer) bytes != DatumGetPointer(values[PART_DATA]))
+		if ((Pointer) bytes != DatumGetPointer(values[CHUNK_DATA]))
 			pfree(bytes);
 		n--;
 	}
@@ -119,7 +123,7 @@ raft_chunks_read(const RaftOrigin *origin, uint32 n, char *buffer, Size size)
 void
 raft_chunks_delete(const RaftOrigin *origin, uint32 from)
 {
-	PartScan		scan;
+	ChunkScan		scan;
 	HeapTuple	tuple;
 
 	begin_scan(&scan, origin, from, RowExclusiveLock);

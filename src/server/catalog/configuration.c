@@ -1,11 +1,10 @@
 /*-------------------------------------------------------------------------
  *
  * configuration.c
- *	  The table raft.configuration: the newest configuration that this node has
- *	  applied.
+ *	  The table raft.configuration: the newest configuration that this node has applied.
  *
- * The log has it, too, but compaction may drop the entry.  A copy of a node's state needs the
- * configuration that acts at the copy's index, which is this one, whatever the log contains.
+ * The log has it, too, but compaction may drop the entry.  A snapshot needs the configuration that
+ * is active at its index, which is this one, whatever the log contains.
  *
  *-------------------------------------------------------------------------
  */
@@ -45,6 +44,7 @@ raft_configuration_store(const RaftConfiguration *configuration)
 
 	values[CONFIGURATION_INDEX] = Int64GetDatum((int64) configuration->index);
 	values[CONFIGURATION_PAYLOAD] =
-		PointerGetDatum(cstring_to_text_with_len((const char *) configuration->data, configuration->size));
+		PointerGetDatum(cstring_to_text_with_len((const char *) configuration->data,
+												 configuration->size));
 	raft_table_replace_row(&raft_configuration_table, values);
 }

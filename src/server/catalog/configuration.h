@@ -1,8 +1,7 @@
 /*-------------------------------------------------------------------------
  *
  * configuration.h
- *	  The table raft.configuration: the newest configuration that this node has
- *	  applied.
+ *	  The table raft.configuration: the newest configuration that this node has applied.
  *
  *-------------------------------------------------------------------------
  */
@@ -19,7 +18,7 @@ typedef struct RaftConfiguration
 	uint32		size;
 } RaftConfiguration;
 
-/* Both are called inside a transaction.  Reading allocates the data; false if there is no row yet. */
+/* Call both in a transaction.  Reading allocates the data; false if there is no row yet. */
 extern bool raft_configuration_read(RaftConfiguration *configuration);
 extern void raft_configuration_store(const RaftConfiguration *configuration);
 

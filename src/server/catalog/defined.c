@@ -1,9 +1,9 @@
 /*-------------------------------------------------------------------------
  *
  * defined.c
- *	  The table raft.defined: the last entry that has changed definitions.
+ *	  The table raft.defined: the last entry that contained DDL.
  *
- * A copy replaces rows.  If the other node knows of a later entry, then this node lacks definitions, too.
+ * A snapshot replaces rows.  If its source knows of a later entry, then this node lacks DDL, too.
  *
  *-------------------------------------------------------------------------
  */
@@ -24,7 +24,8 @@ raft_defined_read(void)
 {
 	Datum		values[DEFINED_COLUMNS];
 
-	return raft_table_read_row(&raft_defined_table, values) ? (RaftIndex) DatumGetInt64(values[DEFINED_INDEX]) : 0;
+	return raft_table_read_row(&raft_defined_table, values) ?
+		(RaftIndex) DatumGetInt64(values[DEFINED_INDEX]) : 0;
 }
 
 void

@@ -1,7 +1,7 @@
 /*-------------------------------------------------------------------------
  *
  * defined.h
- *	  The table raft.defined: the last entry that has changed definitions.
+ *	  The table raft.defined: the last entry that contained DDL.
  *
  *-------------------------------------------------------------------------
  */
@@ -10,7 +10,7 @@
 
 #include "raft_pg.h"
 
-/* Both are called inside a transaction.  Reading returns 0 if there was no such entry. */
+/* Call both in a transaction.  Reading returns 0 if there was no such entry. */
 extern RaftIndex raft_defined_read(void);
 extern void raft_defined_store(RaftIndex index);
 

@@ -31,7 +31,9 @@ enum
 /* Bytes of an error message that raft.failures keeps. */
 #define MAX_MESSAGE_BYTES		4096
 
-static RaftOldRows old_rows = {.table = &raft_failures_table,.key = FAILURE_INDEX,.age = FAILURE_NUMBER};
+static RaftOldRows old_rows = {
+	.table = &raft_failures_table, .key = FAILURE_INDEX, .age = FAILURE_NUMBER
+};
 
 /*
  * Deletes the oldest rows, those with numbers up to "last".  The numbers are the same

@@ -17,10 +17,10 @@
 extern void raft_failure_store(RaftIndex index, uint64 number, RaftTerm term,
 							   int sqlstate, const char *message);
 
-/* Call this when a copy may have replaced the table. */
+/* Call this when a snapshot may have replaced the table. */
 extern void raft_failures_reset(void);
 
-/* Returns the beginning of a message, as much as the tables store, cut off after a complete character. */
+/* Returns as much of a message as the tables store, cut off after a complete character. */
 extern text *raft_clipped_message(const char *message);
 
 #endif							/* RAFT_FAILURES_H */

@@ -3,15 +3,14 @@
  * guard.c
  *	  Protects the extension's objects against changes.
  *
- * The workers look up the tables by name and rely on their columns.  A renamed
- * table, an added column or a trigger would make the workers fail, or let others
- * act with their privileges.  So any alteration of a member of the extension by SQL
- * is refused, after it has been made and before it is committed.  The exceptions are
- * GRANT, REVOKE, COMMENT, a change of owner, the extension's own scripts, and
- * pg_upgrade.
+ * The workers look up the tables by name and rely on their columns.  A renamed table, an added
+ * column or a trigger would make the workers fail, or let others act with their privileges.  So any
+ * alteration of a member of the extension by SQL is refused, after it has been made and before it
+ * is committed.  The exceptions are GRANT, REVOKE, COMMENT, a change of owner, the extension's own
+ * scripts, and pg_upgrade.
  *
- * Other sessions may not write or lock the extension's tables either, because the
- * workers would have to wait for them.
+ * Other sessions may not write or lock the extension's tables either, because the workers would
+ * have to wait for them.
  *
  *-------------------------------------------------------------------------
  */
@@ -169,7 +168,8 @@ check_altered(Oid class_id, Oid object_id, const ObjectAccessPostAlter *alter)
 		if (object_id == get_extension_oid(RAFT_EXTENSION, true) && members_changed(object_id))
 			ereport(ERROR,
 					(errcode(ERRCODE_FEATURE_NOT_SUPPORTED),
-					 errmsg("cannot add objects to extension %s or take them from it", RAFT_EXTENSION)));
+					 errmsg("cannot add objects to extension %s or take them from it",
+							RAFT_EXTENSION)));
 	}
 	else if (class_id == TriggerRelationId || class_id == RewriteRelationId)
 	{
@@ -276,7 +276,8 @@ check_lock(const LockStmt *statement)
 			ereport(ERROR,
 					(errcode(ERRCODE_INSUFFICIENT_PRIVILEGE),
 					 errmsg("cannot lock relation \"%s\"", table->relname),
-					 errdetail("The workers of extension %s would wait for the lock.", RAFT_EXTENSION),
+					 errdetail("The workers of extension %s would wait for the lock.",
+							   RAFT_EXTENSION),
 					 errhint("ACCESS SHARE MODE is possible.")));
 	}
 }

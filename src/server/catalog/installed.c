@@ -1,12 +1,11 @@
 /*-------------------------------------------------------------------------
  *
  * installed.c
- *	  The table raft.installed: the copy of another node's state that was
- *	  installed here last.
+ *	  The table raft.installed: the last snapshot that was installed here.
  *
- * Its row is written in the transaction that installs the copy.  If the log ends before that index,
- * it must restart after it.  If the server crashes in between, the row tells the next start of the
- * node what is left to do.
+ * Its row is written in the transaction that installs the snapshot.  If the log ends before that
+ * index, it must restart after it.  If the server crashes in between, the row tells the next start
+ * of the node what is left to do.
  *
  *-------------------------------------------------------------------------
  */
@@ -62,7 +61,8 @@ raft_installed_store(const RaftInstalled *installed)
 	values[INSTALLED_CLOCK] = Int64GetDatum((int64) installed->clock);
 	values[INSTALLED_CONFIG_INDEX] = Int64GetDatum((int64) configuration->index);
 	values[INSTALLED_CONFIG] =
-		PointerGetDatum(cstring_to_text_with_len((const char *) configuration->data, configuration->size));
+		PointerGetDatum(cstring_to_text_with_len((const char *) configuration->data,
+												 configuration->size));
 	values[INSTALLED_SOURCE_TERM] = Int64GetDatum((int64) installed->source_term);
 	values[INSTALLED_SOURCE] = CStringGetTextDatum(installed->source);
 	values[INSTALLED_AT] = TimestampTzGetDatum(GetCurrentTimestamp());

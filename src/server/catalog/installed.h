@@ -1,8 +1,7 @@
 /*-------------------------------------------------------------------------
  *
  * installed.h
- *	  The table raft.installed: the copy of another node's state that was
- *	  installed here last.
+ *	  The table raft.installed: the last snapshot that was installed here.
  *
  *-------------------------------------------------------------------------
  */
@@ -14,15 +13,15 @@
 
 typedef struct RaftInstalled
 {
-	RaftIndex	index;			/* the state is that after this entry */
+	RaftIndex	index;			/* the last entry that the snapshot contains */
 	RaftTerm	term;			/* of that entry */
 	uint64		clock;			/* likewise */
-	RaftConfiguration configuration;	/* acts at that index */
-	RaftTerm	source_term;	/* current term of the source, read after the copy was begun */
+	RaftConfiguration configuration;	/* active at that index */
+	RaftTerm	source_term;	/* source's term, read after the snapshot began */
 	const char *source;			/* its name */
 } RaftInstalled;
 
-/* Both are called inside a transaction.  Reading allocates; false if nothing was installed. */
+/* Call both in a transaction.  Reading allocates; false if nothing was installed. */
 extern bool raft_installed_read(RaftInstalled *installed);
 extern void raft_installed_store(const RaftInstalled *installed);
 

@@ -1,8 +1,7 @@
 /*-------------------------------------------------------------------------
  *
  * named.c
- *	  The table raft.tables: tables of the application that belong to the
- *	  state of the group.
+ *	  The table raft.tables: tables of the application that belong to the state of the group.
  *
  * We identify them by name, because a table has a different OID on every node.
  *
@@ -37,12 +36,13 @@ static void
 set_key(ScanKey key, Relation relation, int column, const char *value)
 {
 	ScanKeyEntryInitialize(key, 0, (AttrNumber) (column + 1), BTEqualStrategyNumber, TEXTOID,
-						   TupleDescAttr(RelationGetDescr(relation), column)->attcollation, F_TEXTEQ, CStringGetTextDatum(value));
+						   TupleDescAttr(RelationGetDescr(relation), column)->attcollation,
+						   F_TEXTEQ, CStringGetTextDatum(value));
 }
 
 /*
- * Returns a copy of the row of a table, or NULL.  A SERIALIZABLE transaction calls this when it must not fail any more, so
- * this uses no snapshot that PostgreSQL would track.
+ * Returns a copy of the row of a table, or NULL.  A SERIALIZABLE transaction calls this when it
+ * must not fail any more, so this uses no MVCC snapshot that PostgreSQL would track.
  */
 static HeapTuple
 find_row(Relation relation, const char *schema, const char *table)
@@ -53,7 +53,8 @@ find_row(Relation relation, const char *schema, const char *table)
 
 	set_key(&keys[0], relation, NAMED_SCHEMA, schema);
 	set_key(&keys[1], relation, NAMED_TABLE, table);
-	scan = systable_beginscan(relation, raft_primary_key(relation), true, SnapshotSelf, lengthof(keys), keys);
+	scan = systable_beginscan(relation, raft_primary_key(relation), true, SnapshotSelf,
+							  lengthof(keys), keys);
 	tuple = systable_getnext(scan);
 	if (tuple != NULL)
 		tuple = heap_copytuple(tuple);
@@ -76,7 +77,9 @@ raft_named_add(const char *schema, const char *table, RaftIndex index)
 {
 	Relation	relation = raft_table_open(&raft_named_table, RowExclusiveLock);
 	HeapTuple	row = find_row(relation, schema, table);
-	Datum		values[NAMED_COLUMNS] = {CStringGetTextDatum(schema), CStringGetTextDatum(table), Int64GetDatum((int64) index)};
+	Datum		values[NAMED_COLUMNS] = {
+		CStringGetTextDatum(schema), CStringGetTextDatum(table), Int64GetDatum((int64) index)
+	};
 	bool		nulls[NAMED_COLUMNS] = {false};
 
 	if (row == NULL)

@@ -1,8 +1,7 @@
 /*-------------------------------------------------------------------------
  *
  * named.h
- *	  The table raft.tables: tables of the application that belong to the
- *	  state of the group.
+ *	  The table raft.tables: tables of the application that belong to the state of the group.
  *
  *-------------------------------------------------------------------------
  */
@@ -11,15 +10,15 @@
 
 #include "raft_pg.h"
 
-/* Stands for a whole schema, with all tables that it will ever contain.  No table has an empty name. */
+/* Stands for a whole schema, with all its future tables.  No table has an empty name. */
 #define RAFT_NAMED_SCHEMA	""
 
 /* Tables are identified by name, which is the same on every node.  Call these in a transaction. */
 extern bool raft_named_contains(const char *schema, const char *table);
 
 /*
- * Adds a table, as requested by the entry at index; 0 = not known yet.  Does nothing if it is there already, but for the
- * index.
+ * Adds a table, as requested by the entry at index; 0 = not known yet.  If it is there already,
+ * only sets the index.
  */
 extern void raft_named_add(const char *schema, const char *table, RaftIndex index);
 

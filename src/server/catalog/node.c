@@ -55,9 +55,11 @@ fill_row(const Datum *values, const bool *nulls, RaftNodeRow *row)
 	if (nulls[NODE_FORMER_GROUP])
 		memset(row->former_group, 0, RAFT_GROUP_ID_BYTES);
 	else
-		memcpy(row->former_group, DatumGetUUIDP(values[NODE_FORMER_GROUP])->data, RAFT_GROUP_ID_BYTES);
+		memcpy(row->former_group, DatumGetUUIDP(values[NODE_FORMER_GROUP])->data,
+			   RAFT_GROUP_ID_BYTES);
 	row->is_witness = DatumGetBool(values[NODE_WITNESS]);
-	row->kept_index = nulls[NODE_KEPT_INDEX] ? 0 : (RaftIndex) DatumGetInt64(values[NODE_KEPT_INDEX]);
+	row->kept_index = nulls[NODE_KEPT_INDEX] ? 0 :
+		(RaftIndex) DatumGetInt64(values[NODE_KEPT_INDEX]);
 	row->overwrite = DatumGetBool(values[NODE_OVERWRITE]);
 	row->removed_at = nulls[NODE_REMOVED_AT] ? 0 : DatumGetTimestampTz(values[NODE_REMOVED_AT]);
 }

@@ -5,8 +5,8 @@
  *
  *-------------------------------------------------------------------------
  */
-#ifndef RAFT_NODE_ROW_H
-#define RAFT_NODE_ROW_H
+#ifndef RAFT_CATALOG_NODE_H
+#define RAFT_CATALOG_NODE_H
 
 #include "raft_pg.h"
 #include "datatype/timestamp.h"
@@ -17,15 +17,15 @@ typedef struct RaftNodeRow
 	RaftNodeId	node_id;
 	uint8		group_id[RAFT_GROUP_ID_BYTES];
 	bytea	   *bootstrap;
-	uint64		log_id;			/* identifier that the log must get when it is created; 0 = any */
-	uint8		former_group[RAFT_GROUP_ID_BYTES];	/* which it left by raft_recover(); zeros = none */
+	uint64		log_id;			/* that the log must get when it is created; 0 = any */
+	uint8		former_group[RAFT_GROUP_ID_BYTES];	/* left by raft_recover(); zeros = none */
 	RaftIndex	kept_index;		/* last entry that it keeps of that group; 0 = all */
 	bool		overwrite;		/* joining may replace the rows of this database */
 	bool		is_witness;		/* stores the log and has no data */
 	TimestampTz removed_at;		/* from its group; 0 = it was not removed */
 } RaftNodeRow;
 
-/* Prevents other sessions from starting or stopping the node until the end of the transaction. */
+/* Keeps other sessions from starting or stopping the node until the transaction ends. */
 extern void raft_node_row_lock(void);
 
 /* Returns false if raft_start() was never called.  Needs no privilege on the table. */
@@ -34,13 +34,13 @@ extern bool raft_node_row_read(RaftNodeRow *row);
 /* Records that the node was removed from its group, which is permanent. */
 extern void raft_node_row_set_removed(void);
 
-/* Moves the node to a new group with a random id; stores former_group, bootstrap and kept_index. */
+/* Moves the node to a new group with a random id; stores former_group, bootstrap, kept_index. */
 extern void raft_node_row_leave_group(const RaftNodeRow *row, Datum members);
 
-/* Removes log_id once the log has been created, because no other log may ever have the same one. */
+/* Removes log_id once the log has been created, because no other log may ever have it. */
 extern void raft_node_row_clear_log_id(void);
 
 /* Caller must hold the lock, and there must be no row yet. */
 extern void raft_node_row_insert(const RaftNodeRow *row, Datum members);
 
-#endif							/* RAFT_NODE_ROW_H */
+#endif							/* RAFT_CATALOG_NODE_H */

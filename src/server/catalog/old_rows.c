@@ -3,12 +3,13 @@
  * old_rows.c
  *	  Deletes the oldest rows of a table, a few with each new one.
  *
- * While an old snapshot keeps deleted rows from being vacuumed, a search from the beginning of the index would pass all
- * of them each time.  So this process remembers up to where it has deleted all rows.  After a rollback they
- * are there again, and a command that fails begins with one (replication/apply/batch.c).
+ * While an old MVCC snapshot keeps deleted rows from being vacuumed, a search from the beginning of
+ * the index would pass all of them each time.  So this process remembers up to where it has deleted
+ * all rows.  After a rollback they are there again, and a command that fails begins with one
+ * (replication/apply/batch.c).
  *
- * Sessions do this while they commit, when a SERIALIZABLE transaction must not fail any more.  PostgreSQL does not check
- * what is read with SnapshotSelf.
+ * Sessions do this while they commit, when a SERIALIZABLE transaction must not fail any more.
+ * PostgreSQL does not check what is read with SnapshotSelf.
  *
  *-------------------------------------------------------------------------
  */
@@ -51,8 +52,8 @@ delete_row(const RaftTable *table, Relation relation, TupleTableSlot *slot, Item
 	TM_FailureData failure;
 
 	if (table->deleter != RAFT_DELETE_NOBODY &&
-		table_tuple_lock(relation, tid, SnapshotSelf, slot, GetCurrentCommandId(true), LockTupleExclusive,
-						 LockWaitSkip, 0, &failure) != TM_Ok)
+		table_tuple_lock(relation, tid, SnapshotSelf, slot, GetCurrentCommandId(true),
+						 LockTupleExclusive, LockWaitSkip, 0, &failure) != TM_Ok)
 		return false;
 	CatalogTupleDelete(relation, tid);
 	return true;
@@ -78,7 +79,8 @@ raft_old_rows_delete(RaftOldRows *rows, Relation relation, Oid index_oid, int64 
 	ScanKeyInit(&key, (AttrNumber) (rows->key + 1), BTGreaterEqualStrategyNumber,
 				F_INT8GE, Int64GetDatum(rows->deleted_below));
 	scan = systable_beginscan_ordered(relation, index, SnapshotSelf, 1, &key);
-	for (int i = 0; i < max && (tuple = systable_getnext_ordered(scan, ForwardScanDirection)) != NULL; i++)
+	for (int i = 0;
+		 i < max && (tuple = systable_getnext_ordered(scan, ForwardScanDirection)) != NULL; i++)
 	{
 		Datum		values[RAFT_TABLE_MAX_COLUMNS];
 		bool		nulls[RAFT_TABLE_MAX_COLUMNS];

@@ -26,12 +26,13 @@ typedef struct RaftOldRows
 } RaftOldRows;
 
 /*
- * Deletes up to max rows whose age is at most "last", the first ones in the order of the index.  Leaves those that
- * another transaction has locked for the next time.
+ * Deletes up to max rows whose age is at most "last", the first ones in the order of the index.
+ * Leaves those that another transaction has locked for the next time.
  */
-extern void raft_old_rows_delete(RaftOldRows *rows, Relation relation, Oid index, int64 last, int max);
+extern void raft_old_rows_delete(RaftOldRows *rows, Relation relation, Oid index, int64 last,
+								 int max);
 
-/* Call this when a copy may have replaced the table. */
+/* Call this when a snapshot may have replaced the table. */
 extern void raft_old_rows_reset(RaftOldRows *rows);
 
 /* For hooks.c. */

@@ -59,7 +59,8 @@ raft_user_tables(Oid schema)
 	{
 		Form_pg_class form = (Form_pg_class) GETSTRUCT(tuple);
 
-		if (form->oid >= FirstNormalObjectId && (!OidIsValid(schema) || form->relnamespace == schema) &&
+		if (form->oid >= FirstNormalObjectId &&
+			(!OidIsValid(schema) || form->relnamespace == schema) &&
 			(form->relkind == RELKIND_RELATION || form->relkind == RELKIND_PARTITIONED_TABLE) &&
 			!form->relispartition && form->relpersistence != RELPERSISTENCE_TEMP)
 			tables = lappend_oid(tables, form->oid);
@@ -79,7 +80,8 @@ raft_check_database_is_empty(const char *hint)
 	{
 		Oid			table = lfirst_oid(cell);
 
-		if (!OidIsValid(getExtensionOfObject(RelationRelationId, table)) && raft_has_rows(table, ShareLock))
+		if (!OidIsValid(getExtensionOfObject(RelationRelationId, table)) &&
+			raft_has_rows(table, ShareLock))
 			ereport(ERROR,
 					(errcode(RAFT_ERRCODE_OWN_ROWS),
 					 errmsg("cannot join a Raft group while table \"%s.%s\" has rows",

@@ -38,9 +38,9 @@ enum
 
 /* --- locks --- */
 
-/* Error context: says which lock a stream could not get.  holder: process that has it, 0 = unknown. */
+/* Error context: names the lock that a stream could not get, and its holder (0 = unknown). */
 static void
-say_what_is_locked(void *holder)
+lock_error_context(void *holder)
 {
 	if (geterrcode() != ERRCODE_LOCK_NOT_AVAILABLE)
 		return;
@@ -48,14 +48,14 @@ say_what_is_locked(void *holder)
 	if (*(int *) holder != 0)
 		errdetail("Process %d holds the row of this node.", *(int *) holder);
 	else
-		errdetail("A stream is not taken before it is noted there.");
+		errdetail("A stream must be recorded in this table before it is accepted.");
 }
 
 bool
 raft_peers_lock(bool nowait)
 {
 	int			holder = 0;
-	ErrorContextCallback locked = {error_context_stack, say_what_is_locked, &holder};
+	ErrorContextCallback locked = {error_context_stack, lock_error_context, &holder};
 	Oid			table;
 
 	if (nowait)
@@ -74,14 +74,14 @@ raft_peers_lock(bool nowait)
  * process that has locked it, 0 if unknown (a prepared transaction, or one with savepoints).
  */
 static bool
-try_lock_row(Relation relation, ItemPointerData place, int *holder)
+try_lock_row(Relation relation, ItemPointerData tid, int *holder)
 {
 	TupleTableSlot *slot = table_slot_create(relation, NULL);
 	Snapshot	snapshot = RegisterSnapshot(GetLatestSnapshot());
 	TM_FailureData failure;
 	TM_Result	result;
 
-	result = table_tuple_lock(relation, &place, snapshot, slot, GetCurrentCommandId(true),
+	result = table_tuple_lock(relation, &tid, snapshot, slot, GetCurrentCommandId(true),
 							  LockTupleNoKeyExclusive, LockWaitSkip, 0, &failure);
 	*holder = 0;
 	if (result == TM_WouldBlock && TransactionIdIsNormal(failure.xmax))
@@ -97,17 +97,18 @@ bool
 raft_peer_row_read(RaftNodeId node_id, RaftPeerRow *row)
 {
 	Relation	relation = raft_table_open(&raft_peers_table, AccessShareLock);
-	HeapTuple	tuple = raft_table_search(&raft_peers_table, relation, PEER_NODE_ID, (int32) node_id);
+	HeapTuple	tuple =
+		raft_table_search(&raft_peers_table, relation, PEER_NODE_ID, (int32) node_id);
 	Datum		values[PEER_COLUMNS];
 	bool		nulls[PEER_COLUMNS];
 
 	memset(row, 0, sizeof(*row));
-	ItemPointerSetInvalid(&row->place);
+	ItemPointerSetInvalid(&row->tid);
 	row->node_id = node_id;
 	if (tuple != NULL)
 	{
 		raft_table_deform(&raft_peers_table, relation, tuple, values, nulls);
-		row->place = tuple->t_self;
+		row->tid = tuple->t_self;
 		row->log_id = (uint64) DatumGetInt64(values[PEER_LOG_ID]);
 		row->first_seen = DatumGetTimestampTz(values[PEER_FIRST_SEEN]);
 		row->incarnation = (uint64) DatumGetInt64(values[PEER_INCARNATION]);
@@ -118,7 +119,7 @@ raft_peer_row_read(RaftNodeId node_id, RaftPeerRow *row)
 		heap_freetuple(tuple);
 	}
 	table_close(relation, AccessShareLock);
-	return ItemPointerIsValid(&row->place);
+	return ItemPointerIsValid(&row->tid);
 }
 
 static void
@@ -135,8 +136,8 @@ write_row(Relation relation, const RaftPeerRow *row)
 	values[PEER_START_SEEN] = TimestampTzGetDatum(row->start_seen);
 	values[PEER_ACKNOWLEDGED] = Int64GetDatum((int64) row->acknowledged);
 	values[PEER_TERM] = Int64GetDatum((int64) row->term);
-	if (ItemPointerIsValid(&row->place))
-		(void) raft_table_update(relation, row->place, values, nulls);
+	if (ItemPointerIsValid(&row->tid))
+		(void) raft_table_update(relation, row->tid, values, nulls);
 	else
 		raft_table_insert(relation, values, nulls);
 }
@@ -145,9 +146,10 @@ bool
 raft_peer_row_store(const RaftPeerRow *row, bool nowait)
 {
 	int			holder = 0;
-	ErrorContextCallback locked = {error_context_stack, say_what_is_locked, &holder};
+	ErrorContextCallback locked = {error_context_stack, lock_error_context, &holder};
 	Relation	relation = raft_table_open(&raft_peers_table, RowExclusiveLock);
-	bool		locked_row = !ItemPointerIsValid(&row->place) || try_lock_row(relation, row->place, &holder);
+	bool		locked_row = !ItemPointerIsValid(&row->tid) ||
+		try_lock_row(relation, row->tid, &holder);
 	bool		stored = locked_row || !nowait;
 
 	if (stored)

@@ -18,7 +18,7 @@
 /* A row of raft.peers. */
 typedef struct RaftPeerRow
 {
-	ItemPointerData place;		/* address of the row; invalid = not stored yet */
+	ItemPointerData tid;		/* invalid = not stored yet */
 	RaftNodeId	node_id;
 	uint64		log_id;
 	TimestampTz first_seen;		/* with this log */
@@ -41,7 +41,7 @@ extern bool raft_peers_lock(bool nowait);
 /* Returns false if there is no row for this node.  Sees what others have just committed. */
 extern bool raft_peer_row_read(RaftNodeId node_id, RaftPeerRow *row);
 
-/* Updates the row that was read, or inserts a new one.  Raises an ERROR if the row has changed since. */
+/* Updates the row that was read, or inserts one.  Raises an ERROR if it has changed since. */
 extern bool raft_peer_row_store(const RaftPeerRow *row, bool nowait);
 
 #endif							/* RAFT_PEERS_H */

@@ -1,14 +1,14 @@
 /*-------------------------------------------------------------------------
  *
  * requests.c
- *	  The table raft.requests: results of commands and transactions that have the id of a request.
+ *	  The table raft.requests: results of commands and transactions that have a request id.
  *
  * The table belongs to the state of the group, so all nodes must find the same rows.  Whether a row
  * exists depends only on the clocks in the log.  When it is deleted does not matter.
  *
- * It is written in the order of the log, so never by two processes at once: by the applier, and by sessions that commit a
- * transaction.  Those may be SERIALIZABLE and must not fail any more, so the table is read with SnapshotSelf, which
- * PostgreSQL does not check for conflicts.
+ * It is written in the order of the log, so never by two processes at once: by the applier, and by
+ * sessions that commit a transaction.  Those may be SERIALIZABLE and must not fail any more, so the
+ * table is read with SnapshotSelf, which PostgreSQL does not check for conflicts.
  *
  *-------------------------------------------------------------------------
  */
@@ -38,10 +38,12 @@ enum
 	REQUEST_COLUMNS
 };
 
-/* Old rows that are deleted for each new one.  With more than one, the table shrinks after a rush. */
+/* Old rows deleted for each new one.  With more than one, the table shrinks after a burst. */
 #define MAX_DELETED		4
 
-static RaftOldRows old_rows = {.table = &raft_requests_table,.key = REQUEST_KEPT_UNTIL,.age = REQUEST_KEPT_UNTIL};
+static RaftOldRows old_rows = {
+	.table = &raft_requests_table, .key = REQUEST_KEPT_UNTIL, .age = REQUEST_KEPT_UNTIL
+};
 
 static void
 read_row(Relation relation, HeapTuple tuple, RaftRequest *request)
@@ -52,7 +54,8 @@ read_row(Relation relation, HeapTuple tuple, RaftRequest *request)
 	raft_table_deform(&raft_requests_table, relation, tuple, values, nulls);
 	request->id = *DatumGetUUIDP(values[REQUEST_ID]);
 	request->index = (RaftIndex) DatumGetInt64(values[REQUEST_INDEX]);
-	request->sqlstate = nulls[REQUEST_SQLSTATE] ? 0 : raft_sqlstate(TextDatumGetCString(values[REQUEST_SQLSTATE]));
+	request->sqlstate = nulls[REQUEST_SQLSTATE] ? 0 :
+		raft_sqlstate(TextDatumGetCString(values[REQUEST_SQLSTATE]));
 	request->message = nulls[REQUEST_MESSAGE] ? NULL : TextDatumGetCString(values[REQUEST_MESSAGE]);
 	request->kept_until = DatumGetUInt64(values[REQUEST_KEPT_UNTIL]);
 }

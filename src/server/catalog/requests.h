@@ -1,12 +1,12 @@
 /*-------------------------------------------------------------------------
  *
  * requests.h
- *	  The table raft.requests: results of commands and transactions that have the id of a request.
+ *	  The table raft.requests: results of commands and transactions that have a request id.
  *
  *-------------------------------------------------------------------------
  */
-#ifndef RAFT_REQUESTS_H
-#define RAFT_REQUESTS_H
+#ifndef RAFT_CATALOG_REQUESTS_H
+#define RAFT_CATALOG_REQUESTS_H
 
 #include "raft_pg.h"
 
@@ -22,24 +22,26 @@ typedef struct RaftRequest
 } RaftRequest;
 
 /*
- * Finds the result of a request, and returns false if there is none.  One that is not kept any
- * longer at "now" does not exist; the caller may store another one.
+ * Finds the result of a request; false if there is none.  One that has expired at "now" does not
+ * exist; the caller may store another one.
  */
 extern bool raft_request_find(const pg_uuid_t *id, uint64 now, RaftRequest *request);
 
-/* The same for whoever is not executing an entry: any row that is still there counts, and nothing is written. */
+/* The same outside the execution of an entry: any remaining row counts, and nothing is written. */
 extern bool raft_request_look(const pg_uuid_t *id, RaftRequest *request);
 
-/* Stores a result, and deletes a few that are not kept any longer at "now". */
+/* Stores a result, and deletes a few that have expired at "now". */
 extern void raft_request_store(const RaftRequest *request, uint64 now);
 
 /*
- * A transaction with this head (raft/wire/request.h) takes effect, at this index: stores that.  Returns false, and what is
- * stored, if its request has a result already.  Then the transaction must have no effect.
+ * Records that a transaction with this head (raft/wire/request.h) takes effect at this index.  If
+ * its request has a result already, returns false and that result; the transaction must then have
+ * no effect.
  */
-extern bool raft_request_begin(const uint8 *head, RaftIndex index, uint64 now, RaftRequest *request);
+extern bool raft_request_begin(const uint8 *head, RaftIndex index, uint64 now,
+							   RaftRequest *request);
 
-/* Call this when a copy may have replaced the table. */
+/* Call this when a snapshot may have replaced the table. */
 extern void raft_requests_reset(void);
 
-#endif							/* RAFT_REQUESTS_H */
+#endif							/* RAFT_CATALOG_REQUESTS_H */

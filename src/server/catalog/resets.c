@@ -3,9 +3,9 @@
  * resets.c
  *	  The table raft.resets: what raft_reset_identity() has allowed.
  *
- * A row contains the random number of the last start before the reset.  The next start
- * makes use of the row and draws another number.  So each row works only once, and not
- * for a copy that has started since.
+ * A row contains the random number of the last start before the reset.  The next start makes use of
+ * the row and draws another number.  So each row works only once, and not for a clone that has
+ * started since.
  *
  *-------------------------------------------------------------------------
  */

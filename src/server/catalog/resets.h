@@ -10,7 +10,7 @@
 
 #include "raft_pg.h"
 
-/* Allows the state that this start has left to continue as the node.  Call these in a transaction. */
+/* Allows the state that this start has left to continue as the node.  Needs a transaction. */
 extern void raft_resets_add(uint64 incarnation);
 extern bool raft_resets_contain(uint64 incarnation);
 

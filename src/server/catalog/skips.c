@@ -39,7 +39,7 @@ raft_skips_add(RaftIndex index, RaftIndex decided_at, bool executed)
 	values[SKIP_EXECUTED] = BoolGetDatum(executed);
 	values[SKIP_NOTED_AT] = TimestampTzGetDatum(GetCurrentTimestamp());
 	raft_table_insert(relation, values, nulls);
-	CommandCounterIncrement();	/* the entry that decided it may follow in the same transaction */
+	CommandCounterIncrement();	/* the deciding entry may follow in the same transaction */
 	table_close(relation, NoLock);
 }
 

@@ -170,7 +170,8 @@ const RaftTable raft_skips_table = {
 static const RaftTable *const all_tables[] = {
 	&raft_node_table, &raft_applied_table, &raft_failures_table, &raft_named_table,
 	&raft_configuration_table, &raft_defined_table, &raft_installed_table,
-	&raft_chunks_table, &raft_peers_table, &raft_requests_table, &raft_resets_table, &raft_skips_table,
+	&raft_chunks_table, &raft_peers_table, &raft_requests_table, &raft_resets_table,
+	&raft_skips_table,
 };
 
 const RaftTable *
@@ -217,7 +218,8 @@ table_misfit(const RaftTable *table, Relation relation, bool exactly)
 	char	   *misfit = NULL;
 
 	Assert(table->n_columns <= RAFT_TABLE_MAX_COLUMNS);
-	if (relation->rd_rel->relkind != RELKIND_RELATION || relation->rd_rel->relam != HEAP_TABLE_AM_OID)
+	if (relation->rd_rel->relkind != RELKIND_RELATION ||
+		relation->rd_rel->relam != HEAP_TABLE_AM_OID)
 		return pstrdup("It is not an ordinary table.");
 	if (relation->rd_rel->relpersistence != RELPERSISTENCE_PERMANENT)
 		return pstrdup("It would not survive a crash.");
@@ -287,7 +289,7 @@ raft_table_open(const RaftTable *table, LOCKMODE mode)
 	return open_table(table, mode, mode != AccessShareLock);
 }
 
-/* With a stronger lock, any session that has locked a table could prevent the node from starting. */
+/* With a stronger lock, any session that has locked a table could keep the node from starting. */
 void
 raft_tables_check(void)
 {
@@ -298,8 +300,8 @@ raft_tables_check(void)
 /* --- tuples --- */
 
 /*
- * To ask for the size of a file is a system call.  PostgreSQL remembers the last answer, and the block that it has last inserted
- * into, and forgets both when the file is truncated.
+ * Asking for the size of a file is a system call.  PostgreSQL remembers the last answer, and the
+ * block that it has last inserted into, and forgets both when the file is truncated.
  */
 bool
 raft_has_block(Relation relation, BlockNumber block)
@@ -307,7 +309,8 @@ raft_has_block(Relation relation, BlockNumber block)
 	BlockNumber known = RelationGetSmgr(relation)->smgr_cached_nblocks[MAIN_FORKNUM];
 	BlockNumber target = RelationGetTargetBlock(relation);
 
-	return (known != InvalidBlockNumber && block < known) || (target != InvalidBlockNumber && block <= target) ||
+	return (known != InvalidBlockNumber && block < known) ||
+		(target != InvalidBlockNumber && block <= target) ||
 		block < RelationGetNumberOfBlocks(relation);
 }
 
@@ -379,7 +382,7 @@ raft_table_read_row(const RaftTable *table, Datum *values)
 	{
 		bool		nulls[RAFT_TABLE_MAX_COLUMNS];
 
-		/* with the values that are stored elsewhere */
+		/* detoasted */
 		raft_table_deform(table, relation, toast_flatten_tuple(tuple, RelationGetDescr(relation)),
 						  values, nulls);
 	}
@@ -392,7 +395,7 @@ void
 raft_table_replace_row(const RaftTable *table, Datum *values)
 {
 	Relation	relation = raft_table_open(table, RowExclusiveLock);
-	HeapTuple	old = first_row(relation, SnapshotSelf);	/* PostgreSQL tracks no reads of SERIALIZABLE transactions then */
+	HeapTuple	old = first_row(relation, SnapshotSelf);	/* not tracked for SERIALIZABLE */
 	bool		nulls[RAFT_TABLE_MAX_COLUMNS] = {false};
 
 	if (old != NULL)
@@ -403,7 +406,7 @@ raft_table_replace_row(const RaftTable *table, Datum *values)
 	table_close(relation, NoLock);
 }
 
-/* CatalogTupleInsert() and CatalogTupleUpdate() work for any heap with its indexes, not only catalogs. */
+/* CatalogTupleInsert() and CatalogTupleUpdate() work for any heap and its indexes. */
 void
 raft_table_insert(Relation relation, Datum *values, bool *nulls)
 {
@@ -432,15 +435,15 @@ raft_table_refuse_change(const char *name)
 {
 	ereport(ERROR,
 			(errcode(ERRCODE_INSUFFICIENT_PRIVILEGE),
-			 errmsg("table \"%s.%s\" is written by raft_pg alone", RAFT_SCHEMA, name),
+			 errmsg("table \"%s.%s\" can only be modified by raft_pg", RAFT_SCHEMA, name),
 			 errdetail("What this node has acknowledged and applied depends on it.")));
 	pg_unreachable();
 }
 
 /*
- * Trigger on each table, for all changes that SQL is not allowed to make, whichever user makes them.
- * Exactly-once execution and the identity of the node depend on these tables.  If the trigger has an
- * argument, a superuser may make the change.
+ * Trigger on each table, for all changes that SQL is not allowed to make, whichever user makes
+ * them.  Exactly-once execution and the identity of the node depend on these tables.  If the
+ * trigger has an argument, a superuser may make the change.
  */
 Datum
 raft_refuse_change(PG_FUNCTION_ARGS)

@@ -26,12 +26,12 @@ typedef struct RaftColumn
 	bool		nullable;
 } RaftColumn;
 
-/* Who may DELETE rows.  Nobody may make any other change. */
+/* Who may DELETE rows.  No user may make any other change. */
 typedef enum RaftDeleter
 {
 	RAFT_DELETE_NOBODY,
 	RAFT_DELETE_SUPERUSER,
-	RAFT_DELETE_ANYBODY			/* who has the privilege */
+	RAFT_DELETE_ANYBODY			/* any role that has the privilege */
 } RaftDeleter;
 
 typedef struct RaftTable
@@ -84,7 +84,8 @@ extern void raft_table_deform(const RaftTable *table, Relation relation, HeapTup
  * Returns a copy of the first row with this value in a column of integers, NULL if there is
  * none.  Sees what others have just committed.
  */
-extern HeapTuple raft_table_search(const RaftTable *table, Relation relation, int column, int64 value);
+extern HeapTuple raft_table_search(const RaftTable *table, Relation relation, int column,
+								   int64 value);
 extern bool raft_table_contains(const RaftTable *table, int column, int64 value);
 
 /*
@@ -96,7 +97,7 @@ extern void raft_table_replace_row(const RaftTable *table, Datum *values);
 
 extern void raft_table_insert(Relation relation, Datum *values, bool *nulls);
 
-/* Replaces the old tuple, and returns the address of the new one. */
+/* Replaces the old tuple, and returns the TID of the new one. */
 extern ItemPointerData raft_table_update(Relation relation, ItemPointerData old,
 										 Datum *values, bool *nulls);
 

@@ -1,12 +1,12 @@
 /*-------------------------------------------------------------------------
  *
  * base.c
- *	  Where the log starts, and what it must know about the entries before: term and
- *	  clock of the last one, and the configuration that is active there.
+ *	  Where the log starts, and what it must know about the entries before: term and clock of the
+ *	  last one, and the configuration that is active there.
  *
- * The start of the log moves in two ways.  Compaction drops the oldest entries.  And if a copy of
- * the state machine was installed that the log cannot continue, because its entries end earlier or
- * differ, all entries are dropped and the log restarts after the copy.
+ * The start of the log moves in two ways.  Compaction drops the oldest entries.  And if a snapshot
+ * was installed that the log cannot continue, because its entries end earlier or differ, all
+ * entries are dropped and the log restarts after the snapshot.
  *
  *-------------------------------------------------------------------------
  */
@@ -27,9 +27,7 @@ set_config(RaftLogMeta *meta, RaftIndex index, const uint8 *config, uint32 size)
 
 /* --- compaction --- */
 
-/*
- * Reads and decodes an entry, using scratch.
- */
+/* Reads and decodes an entry, using scratch. */
 static void
 fetch_entry(RaftLogWriter *writer, RaftIndex index, RaftEntry *entry)
 {
@@ -116,7 +114,8 @@ read_first(RaftLogReader *reader, RaftLogBase *base)
 
 	initStringInfo(&record);
 	if (raft_log_read(reader, 1, 1, 1, &record) != 1 ||
-		raft_record_decode((const uint8 *) record.data, record.len, record.len, &found, &entry, &length) != RAFT_DECODE_OK)
+		raft_record_decode((const uint8 *) record.data, record.len, record.len, &found, &entry,
+						   &length) != RAFT_DECODE_OK)
 		return false;
 	*base = (RaftLogBase) {
 		.index = 1,.term = entry.term,.clock = entry.clock,
@@ -220,7 +219,8 @@ raft_log_begin_behind(RaftLogWriter *writer, RaftTerm term, RaftNodeId vote,
 
 	writer->meta = meta;
 	writer->n_configs = 0;
-	raft_ring_reset(writer->shared, writer->pages->file, &meta.map, meta.first_index, meta.first_pos);
+	raft_ring_reset(writer->shared, writer->pages->file, &meta.map, meta.first_index,
+					meta.first_pos);
 	raft_ring_set_ready(writer->shared);
 	raft_pages_end(saved);
 }

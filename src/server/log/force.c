@@ -3,9 +3,9 @@
  * force.c
  *	  Leaves the group: the node continues as the only member of a new one.
  *
- * This breaks the rule on which everything else relies, because the other members are not asked.  So
- * the node must be in another group: it then accepts nothing from the former members, nor do they
- * accept anything from it.
+ * This breaks the rule on which everything else relies, because the other members are not asked.
+ * So the node must be in another group: it then accepts nothing from the former members, nor do
+ * they accept anything from it.
  *
  *-------------------------------------------------------------------------
  */
@@ -16,14 +16,17 @@
 /*
  * Writes the new group, a higher term, the truncation and the configuration, atomically: a
  * configuration of one member fits into one WAL record.  If a start is interrupted, the next one
- * finds either all or none of this, and in the latter case repeats it.
+ * finds either all or none of this, and in the latter case retries.
  */
 void
 raft_log_leave_group(RaftLogWriter *writer, const RaftLogIdentity *identity,
 					 const uint8 *config, uint32 config_size, uint64 clock)
 {
 	RaftLogMeta *meta = &writer->meta;
-	RaftEntry	entry = {.term = meta->term + 1,.clock = clock,.wall_clock = raft_wall_clock(),.kind = RAFT_ENTRY_CONFIG};
+	RaftEntry	entry = {
+		.term = meta->term + 1, .clock = clock, .wall_clock = raft_wall_clock(),
+		.kind = RAFT_ENTRY_CONFIG
+	};
 	RaftWrite	write = {.term = meta->term + 1,.first = meta->last_index + 1,.n_entries = 1};
 	uint8		header[RAFT_RECORD_HEADER];
 

@@ -1,18 +1,18 @@
 /*-------------------------------------------------------------------------
  *
  * identity.c
- *	  Identifies the log: its node, this copy of it, and the starts that it has seen.
+ *	  Identifies the log: its node, its file, and the starts that it has seen.
  *
- * A copy of a node's directory (a base backup, a clone of the machine, a tar archive) lacks what the
- * node has voted and acknowledged since it was made.  It is detected in three ways:
+ * A clone of a node's directory (a base backup, a machine image, a tar archive) lacks what the node
+ * has voted and acknowledged since it was made.  It is detected in three ways:
  *
- *	- A copy is another file, with another number and birth time.  Block 0 contains those of the
+ *	- A clone is another file, with another number and birth time.  Block 0 contains those of the
  *	  file to which it was written.  So the node detects this by itself, even if no other node
  *	  is running.
  *	- A base backup is restored with its backup_label, which recovery renames to
  *	  backup_label.old.  Block 0 contains a hash of the label that existed when the identity
  *	  was set.  So a restore is detected even if it has overwritten the existing files.
- *	- A copy does not contain the random numbers of later starts.  Each peer stores the last
+ *	- A clone does not contain the random numbers of later starts.  Each peer stores the last
  *	  one that it has seen, and looks for it in the history that the node sends
  *	  (server/net/peer_log.c).  This detects an earlier state of the same file, for example on a
  *	  machine whose disk was set back.
@@ -58,8 +58,8 @@ raft_log_random(void)
 /* --- the file --- */
 
 /*
- * Gets the number and the birth time of the file.  Some file systems do not store the
- * latter.  There, a copy may get the number of the deleted original, and is not detected.
+ * Gets the number and the birth time of the file.  Some file systems do not store the latter.
+ * There, a clone may get the number of the deleted original, and is not detected.
  */
 static void
 look_at_file(RaftRelFile file, uint64 *number, int64 *birth)
@@ -244,21 +244,22 @@ find_other_backup(const RaftLogMeta *meta)
 }
 
 static void
-refuse_copy(const RaftLogMeta *meta, RaftRelFile file, const RaftLogIdentity *identity)
+refuse_clone(const RaftLogMeta *meta, RaftRelFile file, const RaftLogIdentity *identity)
 {
 	char	   *detail = find_other_server(meta, identity);
 
 	if (detail != NULL)
 		ereport(ERROR,
 				(errcode(ERRCODE_OBJECT_NOT_IN_PREREQUISITE_STATE),
-				 errmsg("this copy of the Raft log was made by another server"),
+				 errmsg("this clone of the Raft log was written by another server"),
 				 errdetail_internal("%s", detail),
 				 errhint("%s", RESET_HINT)));
-	if ((detail = find_other_file(meta, file)) != NULL || (detail = find_other_backup(meta)) != NULL)
+	if ((detail = find_other_file(meta, file)) != NULL ||
+		(detail = find_other_backup(meta)) != NULL)
 		ereport(ERROR,
 				(errcode(ERRCODE_OBJECT_NOT_IN_PREREQUISITE_STATE),
-				 errmsg("this copy of the Raft log cannot act as its node"),
-				 errdetail("%s A copy may lack votes and entries that the node has acknowledged since.", detail),
+				 errmsg("this clone of the Raft log cannot act as its node"),
+				 errdetail("%s A clone may lack votes and entries that the node has acknowledged since.", detail),
 				 errhint("%s", RESET_HINT)));
 }
 
@@ -276,7 +277,7 @@ raft_log_set_identity(RaftLogMeta *meta, RaftRelFile file, const RaftLogIdentity
 	if (meta->file_birth == 0)
 		ereport(LOG,
 				(errmsg("file system does not report when a file was created"),
-				 errdetail("Copies of this directory are recognized by inode numbers alone.")));
+				 errdetail("Clones of this directory are recognized by inode numbers alone.")));
 }
 
 /*
@@ -300,10 +301,10 @@ raft_log_check_identity(RaftLogMeta *meta, RaftRelFile file, const RaftLogIdenti
 	{
 		raft_log_set_identity(meta, file, identity);
 		ereport(LOG,
-				(errmsg("accepting this copy of the Raft log because a superuser has confirmed it")));
+				(errmsg("accepting this clone of the Raft log because a superuser has confirmed it")));
 		return;
 	}
-	refuse_copy(meta, file, identity);
+	refuse_clone(meta, file, identity);
 }
 
 /* --- starts --- */
@@ -373,9 +374,9 @@ raft_log_begin_incarnation(RaftLogWriter *writer, RaftLogRecovery *recovery)
 	writer->lsn = raft_pages_write_history(writer->pages, meta, history);
 }
 
-/* Returns the slot of this peer, or a free one, or that of the peer whose last stream is the oldest. */
+/* Returns the slot of this peer, else a free one, else that with the oldest last stream. */
 static int
-place_of_peer(const RaftLogHistory *history, RaftNodeId peer)
+slot_of_peer(const RaftLogHistory *history, RaftNodeId peer)
 {
 	for (int i = 0; i < RAFT_MAX_MEMBERS; i++)
 	{
@@ -403,13 +404,13 @@ raft_log_note_met(RaftLogWriter *writer, RaftNodeId peer)
 {
 	RaftLogHistory *history = &writer->history;
 	ResourceOwner saved;
-	int			place = place_of_peer(history, peer);
+	int			slot = slot_of_peer(history, peer);
 
-	if (history->met[place].peer == peer &&
-		history->met[place].incarnation == writer->meta.incarnation)
+	if (history->met[slot].peer == peer &&
+		history->met[slot].incarnation == writer->meta.incarnation)
 		return;
-	history->met[place].peer = peer;
-	history->met[place].incarnation = writer->meta.incarnation;
+	history->met[slot].peer = peer;
+	history->met[slot].incarnation = writer->meta.incarnation;
 
 	saved = raft_pages_begin();
 	writer->lsn = raft_pages_write_history(writer->pages, &writer->meta, history);
@@ -473,7 +474,7 @@ raft_log_summarize(RaftLogSummary *summary)
 	summary->incarnation = meta.incarnation;
 	summary->last = meta.last_index;
 	summary->last_term = read_last_term(file, &meta);
-	summary->is_copy = find_other_server(&meta, &here) != NULL ||
+	summary->is_clone = find_other_server(&meta, &here) != NULL ||
 		find_other_file(&meta, file) != NULL || find_other_backup(&meta) != NULL;
 	summary->is_at_target = is_at_target(&meta);
 }

@@ -1,16 +1,15 @@
 /*-------------------------------------------------------------------------
  *
  * log.h
- *	  The log of a group: a byte ring in shared memory for the newest part, over a
- *	  ring of WAL-logged pages of the table raft.log.
+ *	  The log of a group: a byte ring in shared memory for the newest part, over a ring of
+ *	  WAL-logged pages of the table raft.log.
  *
- * Both rings address a byte by its position, which only grows.  Records (raft/wire/record.h)
- * follow each other without gaps, and may span pages.  Block 0 of the table contains the
- * identity, the hard state (term, vote), the positions and the format version; the ring is
- * in the later blocks.
+ * Both rings address a byte by its position, which only grows.  Records (raft/wire/record.h) follow
+ * each other without gaps, and may span pages.  Block 0 of the table contains the identity, the
+ * hard state (term, vote), the positions and the format version; the ring is in the later blocks.
  *
- * Only the node worker writes.  Any process reads.  A write changes the ring in shared memory
- * and, through GenericXLog, the buffers of the pages.  It is durable once WAL is flushed up to
+ * Only the node worker writes.  Any process reads.  A write changes the ring in shared memory and,
+ * through GenericXLog, the buffers of the pages.  It is durable once WAL is flushed up to
  * raft_log_end().
  *
  *-------------------------------------------------------------------------
@@ -42,20 +41,18 @@ typedef struct RaftLogIdentity
 	uint32		timeline;
 	uint32		database;		/* OID; CREATE DATABASE ... TEMPLATE also copies the log */
 	uint64		vouched_for;	/* incarnation confirmed by raft_reset_identity(); 0 = none */
-	uint8		former_group[RAFT_GROUP_ID_BYTES];	/* the group that raft_recover() has left; zeros =
-													 * none */
+	uint8		former_group[RAFT_GROUP_ID_BYTES];	/* left by raft_recover(); zeros = none */
 	RaftIndex	kept_index;		/* last entry to keep when leaving it; 0 = all */
 	uint64		new_log_id;		/* for a new log; 0 = draw one */
 } RaftLogIdentity;
 
 /*
- * Every start of a node has a random number, its incarnation.  The log remembers this
- * many, so that a peer that was absent can verify that it meets the same node again: see
- * server/net/peer_log.h.
+ * Every start of a node has a random number, its incarnation.  The log remembers this many, so that
+ * a peer that was absent can verify that it meets the same node again: see server/net/peer_log.h.
  */
 #define RAFT_LOG_MAX_STARTS		960
 
-/* Return whether a relation is the log, and the log of this database (InvalidOid if it has none). */
+/* Is this relation the log?  And the log of this database, InvalidOid if it has none. */
 extern bool raft_log_is_relation(Oid relation);
 extern Oid	raft_log_find_relation(void);
 
@@ -64,15 +61,15 @@ struct RaftUtility;
 extern void raft_log_vacuum_utility(const struct RaftUtility *call);
 
 /*
- * The entry after which a log starts if everything up to it came as a copy of the state
- * machine, and the configuration that is active there.
+ * The entry after which a log starts if everything up to it came as a snapshot, and the
+ * configuration that is active there.
  */
 typedef struct RaftLogBase
 {
 	RaftIndex	index;
 	RaftTerm	term;
 	uint64		clock;			/* of that entry */
-	RaftTerm	known_in;		/* current term of the node from which the copy came: >= term */
+	RaftTerm	known_in;		/* current term of the snapshot's source: >= term */
 	RaftIndex	config_index;	/* <= index */
 	const uint8 *config;		/* payload of that entry */
 	uint32		config_size;
@@ -97,18 +94,17 @@ typedef struct RaftLogRecovery
 typedef struct RaftLogWriter RaftLogWriter;
 
 /*
- * Opens the log.  If the table is empty, creates a log of the size raft_pg.log_size with
- * the bootstrap configuration as entry 1 of term 1.  Increments the boot count and draws
- * an incarnation.
+ * Opens the log.  If the table is empty, creates a log of the size raft_pg.log_size with the
+ * bootstrap configuration as entry 1 of term 1.  Increments the boot count and draws an
+ * incarnation.
  *
- * Raises ERROR 55000 if the log belongs to another node or is a copy (identity.c), and
- * XX001 if a record is damaged.  boot.applied is only the lowest possible value, which the
- * caller must correct.
+ * Raises ERROR 55000 if the log belongs to another node or is a clone (identity.c), and XX001 if a
+ * record is damaged.  boot.applied is only the lowest possible value, which the caller must
+ * correct.
  *
- * base: the last copy of the state machine that was installed here, NULL = none.  If the
- * log does not contain its last entry, the log restarts after it.  A new log starts
- * there, without bootstrap.  In any case the node continues in a term that is not older
- * than known_in.
+ * base: the last snapshot that was installed here, NULL = none.  If the log does not contain its
+ * last entry, the log restarts after it.  A new log starts there, without bootstrap.  In any case
+ * the node continues in a term that is not older than known_in.
  */
 extern RaftLogWriter *raft_log_open(RaftLogShared *shared, RaftRelFile file,
 									const RaftLogIdentity *identity,
@@ -116,16 +112,16 @@ extern RaftLogWriter *raft_log_open(RaftLogShared *shared, RaftRelFile file,
 									const RaftLogBase *base, RaftLogRecovery *recovery);
 
 /*
- * Writes term and vote, a truncation, and entries, atomically.  There is one exception:
- * after a truncation, if the records need more than three pages, a crash may leave only
- * term, vote and truncation, as if the entries had come in a second message (README.md).
+ * Writes term and vote, a truncation, and entries, atomically.  There is one exception: after a
+ * truncation, if the records need more than three pages, a crash may leave only term, vote and
+ * truncation, as if the entries had come in a second message (README.md).
  *
- * records: the encoded records of write->n_entries entries.  commit is stored as a hint
- * for the next start, and never flushed on its own.
+ * records: the encoded records of write->n_entries entries.  commit is stored as a hint for the
+ * next start, and never flushed on its own.
  *
- * Ends the process (FATAL) if the caller breaks a promise: the term must not decrease,
- * entries must follow the last one, committed entries must not be truncated, and the
- * records must fit into raft_log_free() bytes.
+ * Ends the process (FATAL) if the caller breaks a rule: the term must not decrease, entries must
+ * follow the last one, committed entries must not be truncated, and the records must fit into
+ * raft_log_free() bytes.
  */
 extern void raft_log_write(RaftLogWriter *writer, const RaftWrite *write,
 						   const char *records, Size size, RaftIndex commit);
@@ -191,7 +187,7 @@ typedef struct RaftLogSummary
 	uint64		incarnation;	/* of the last start */
 	RaftIndex	last;
 	RaftTerm	last_term;
-	bool		is_copy;		/* the node has written it on another server, or to another file */
+	bool		is_clone;		/* last written on another server, or to another file */
 	bool		is_at_target;	/* since then, PostgreSQL has recovered to a recovery target */
 } RaftLogSummary;
 
@@ -201,8 +197,9 @@ extern void raft_log_summarize(RaftLogSummary *summary);
 typedef struct RaftLogReader RaftLogReader;
 
 /*
- * Finds the last entry that was dropped from the log, or the first entry if none was, and the configuration active
- * there.  Allocates the configuration.  Returns false if the log cannot be read.
+ * Finds the last entry that was dropped from the log, or the first entry if none was, and the
+ * configuration active there.  Allocates the configuration.  Returns false if the log cannot be
+ * read.
  */
 extern bool raft_log_read_base(RaftLogShared *shared, RaftRelFile file, RaftLogBase *base);
 
@@ -220,17 +217,19 @@ extern RaftIndex raft_log_read(RaftLogReader *reader, RaftIndex first, RaftIndex
 							   Size max_bytes, StringInfo out);
 
 /*
- * Calls "visit" for each entry of this kind from first to last, or to an earlier entry if there are many.  Returns the
- * last index read, or 0 if first is not in the log.
+ * Calls "visit" for each entry of this kind from first to last, or to an earlier entry if there are
+ * many.  Returns the last index read, or 0 if first is not in the log.
  */
 extern RaftIndex raft_log_visit(RaftLogReader *reader, RaftIndex first, RaftIndex last, uint8 kind,
-								void (*visit) (void *arg, RaftIndex index, const RaftEntry *entry), void *arg);
+								void (*visit) (void *arg, RaftIndex index, const RaftEntry *entry),
+								void *arg);
 
 /* Returns the name of a kind, for raft.log and for messages. */
 extern const char *raft_log_kind_name(uint8 kind);
 
 /* Reads the clock of an entry (RaftEntry.clock).  Returns false if the entry is not in this log. */
-extern bool raft_log_entry_clock(RaftLogShared *shared, RaftRelFile file, RaftIndex index, uint64 *clock);
+extern bool raft_log_entry_clock(RaftLogShared *shared, RaftRelFile file, RaftIndex index,
+								 uint64 *clock);
 
 /* The core's RaftBatchEnd.  arg is a RaftLogReader. */
 extern RaftIndex raft_log_batch_end(void *arg, RaftIndex first, RaftIndex last,

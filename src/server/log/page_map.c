@@ -3,14 +3,14 @@
  * page_map.c
  *	  Maps pages of the log to blocks of the table, also after a change of size.
  *
- * The pages use the blocks in a ring.  When the size of the log changes, its pages remain where they
- * are, and from the next page on a new ring is used, over the same blocks:
+ * The pages use the blocks in a ring.  When the size of the log changes, its pages remain where
+ * they are, and from the next page on a new ring is used, over the same blocks:
  *
  *		former ring of 6:	 8 |   | 4 | 5 | 6 | 7			pages 4 to 8 are in use
  *		new ring of 10:		 8 |   | 4 | 5 | 6 | 7 | 9 |10 |11 |12
  *
- * Page 13 has to wait until page 8, which occupies its block, has been dropped.  The number of a page
- * and the two rings determine its block, so nothing has to be copied, and nothing else stored.
+ * Page 13 has to wait until page 8, which occupies its block, has been dropped.  The number of a
+ * page and the two rings determine its block, so nothing has to be copied, and nothing else stored.
  *
  *-------------------------------------------------------------------------
  */
@@ -20,7 +20,7 @@
 #include "util/host_mutants.h"
 
 static uint32
-place_of(const RaftPageRing *ring, uint64 page_no)
+offset_of(const RaftPageRing *ring, uint64 page_no)
 {
 	return (uint32) ((ring->at + (page_no - ring->from)) % ring->n_pages);
 }
@@ -29,10 +29,10 @@ BlockNumber
 raft_page_block(const RaftPageMap *map, uint64 page_no)
 {
 	return RAFT_RING_BLOCK +
-		place_of(page_no >= map->now.from ? &map->now : &map->former, page_no);
+		offset_of(page_no >= map->now.from ? &map->now : &map->former, page_no);
 }
 
-/* Returns how many pages a ring can take before it reaches one of the places low .. high - 1. */
+/* Returns how many pages a ring can take before it reaches one of the offsets low .. high - 1. */
 static uint32
 pages_before(const RaftPageRing *ring, uint32 low, uint32 high)
 {
@@ -43,10 +43,7 @@ pages_before(const RaftPageRing *ring, uint32 low, uint32 high)
 	return (low + ring->n_pages - ring->at) % ring->n_pages;
 }
 
-/*
- * Returns the first page that has no block yet, because a page of the log, which starts
- * at first_page, occupies it.
- */
+/* Returns the first page whose block is still occupied by the log that starts at first_page. */
 uint64
 raft_page_map_end(const RaftPageMap *map, uint64 first_page)
 {
@@ -59,7 +56,7 @@ raft_page_map_end(const RaftPageMap *map, uint64 first_page)
 		return Max(first_page, map->now.from) + map->now.n_pages;
 
 	/* the pages in the former ring may wrap around */
-	low = place_of(former, first_page);
+	low = offset_of(former, first_page);
 	high = low + (uint32) (map->now.from - first_page);
 	room = pages_before(&map->now, low, Min(high, former->n_pages));
 	if (high > former->n_pages)
@@ -75,14 +72,16 @@ raft_page_map_end(const RaftPageMap *map, uint64 first_page)
 RaftPageMap
 raft_page_map_resized(const RaftPageMap *map, uint64 first_page, uint64 next, uint32 n_pages)
 {
-	uint32		places[] = {place_of(&map->now, next), map->now.n_pages, 0};
-	RaftPageMap best = {.now = {.from = next,.at = places[0] % n_pages,.n_pages = n_pages},.former = map->now};
+	uint32		offsets[] = {offset_of(&map->now, next), map->now.n_pages, 0};
+	RaftPageMap best = {
+		.now = {.from = next, .at = offsets[0] % n_pages, .n_pages = n_pages}, .former = map->now
+	};
 
-	for (size_t i = 1; i < lengthof(places); i++)
+	for (size_t i = 1; i < lengthof(offsets); i++)
 	{
 		RaftPageMap other = best;
 
-		other.now.at = places[i] % n_pages;
+		other.now.at = offsets[i] % n_pages;
 		if (raft_page_map_end(&other, first_page) > raft_page_map_end(&best, first_page))
 			best = other;
 	}

@@ -74,10 +74,7 @@ finish_change(PageChange *change)
 	return lsn;
 }
 
-/*
- * Locks a page that gets entirely new contents.  The old ones are not even read from
- * disk.
- */
+/* Locks a page that gets entirely new contents.  The old ones are not even read from disk. */
 static Page
 fresh_page(RaftLogPages *pages, PageChange *change, BlockNumber block,
 		   RaftPageKind kind, uint64 page_no)
@@ -240,10 +237,7 @@ raft_pages_write(RaftLogPages *pages, const RaftLogMeta *meta, uint64 pos,
 	return lsn;
 }
 
-/*
- * Writes the base configuration (meta->config_size bytes) and the meta data in one WAL
- * record.
- */
+/* Writes the base configuration (meta->config_size bytes) and the meta data in one WAL record. */
 XLogRecPtr
 raft_pages_write_config(RaftLogPages *pages, const RaftLogMeta *meta,
 						const uint8 *config)
@@ -270,9 +264,7 @@ raft_pages_write_config(RaftLogPages *pages, const RaftLogMeta *meta,
 	return lsn;
 }
 
-/*
- * Writes the history of starts and the meta data in one WAL record.
- */
+/* Writes the history of starts and the meta data in one WAL record. */
 XLogRecPtr
 raft_pages_write_history(RaftLogPages *pages, const RaftLogMeta *meta,
 						 RaftLogHistory *history)

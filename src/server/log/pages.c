@@ -67,9 +67,7 @@ release_at_exit(int code, Datum arg)
 	release_own_owner();
 }
 
-/*
- * Begins access to buffers.  Call raft_pages_end() afterwards.  Calls may be nested.
- */
+/* Begins access to buffers.  Call raft_pages_end() afterwards.  Calls may be nested. */
 ResourceOwner
 raft_pages_begin(void)
 {
@@ -294,7 +292,8 @@ raft_pages_read_config(RaftRelFile file, const RaftLogMeta *meta, uint8 *out)
 			return false;
 		done += part;
 	}
-	return raft_host_crc32c(0, out, done) == meta->config_crc || RAFT_HOST_MUTANT(LOG_CONFIG_UNCHECKED);
+	return raft_host_crc32c(0, out, done) == meta->config_crc ||
+		RAFT_HOST_MUTANT(LOG_CONFIG_UNCHECKED);
 }
 
 /* Returns false if the history is damaged. */
@@ -314,10 +313,7 @@ raft_pages_read_history(RaftRelFile file, RaftLogHistory *history)
 
 /* --- the ring --- */
 
-/*
- * Copies the bytes at pos.  Returns false if one of the pages does not contain them, or
- * no longer.
- */
+/* Copies the bytes at pos.  Returns false if a page does not, or no longer, contain them. */
 bool
 raft_pages_copy(RaftRelFile file, const RaftPageMap *map, uint64 pos, Size size,
 				char *out, BufferAccessStrategy strategy)

@@ -53,7 +53,7 @@ typedef enum RaftPageKind
 #define RAFT_HISTORY_BLOCK		(RAFT_CONFIG_BLOCK + RAFT_CONFIG_BLOCKS)
 #define RAFT_RING_BLOCK			(RAFT_HISTORY_BLOCK + 1)
 
-/* A ring of blocks for the pages from number "from" on.  That page is at place "at". */
+/* A ring of blocks for the pages from number "from" on.  That page is at offset "at". */
 typedef struct RaftPageRing
 {
 	uint64		from;
@@ -85,7 +85,7 @@ typedef struct RaftLogMeta
 	uint64		boot_count;
 	uint64		log_id;			/* random number of this log */
 
-	/* identifies this copy of the log: see identity.c */
+	/* tells this log from its clones: see identity.c */
 	uint64		incarnation;	/* random number of the last start */
 	uint64		file_number;	/* inode of the log's first file */
 	int64		file_birth;		/* when that file was created, ns since 1970; 0 = unknown */
@@ -157,7 +157,7 @@ raft_page_start(uint64 page_no)
 	return page_no * RAFT_PAGE_PAYLOAD;
 }
 
-/* Begin and end access to buffers.  Outside a transaction, pins belong to a resource owner of our own. */
+/* Bracket access to buffers.  Outside a transaction, pins belong to our own resource owner. */
 extern ResourceOwner raft_pages_begin(void);
 extern void raft_pages_end(ResourceOwner saved);
 

@@ -1,15 +1,15 @@
 /*-------------------------------------------------------------------------
  *
  * reader.c
- *	  Reads the log from any process: from the ring in shared memory if it contains the
- *	  entries, otherwise from the pages.
+ *	  Reads the log from any process: from the ring in shared memory if it contains the entries,
+ *	  otherwise from the pages.
  *
- * The writer never waits for a reader.  So a reader gets the positions, copies the data, and checks the
- * positions again.  If the tail was truncated meanwhile, it starts over.  If the entries were dropped,
- * they are gone.  Only if neither explains what was read, the log is damaged.
+ * The writer never waits for a reader.  So a reader gets the positions, copies the data, and checks
+ * the positions again.  If the tail was truncated meanwhile, it starts over.  If the entries were
+ * dropped, they are gone.  Only if neither explains what was read, the log is damaged.
  *
- * Without the group's shared memory (the library is not preloaded, the group is not running, or this is
- * a physical standby), the positions come from block 0.
+ * Without the group's shared memory (the library is not preloaded, the group is not running, or
+ * this is a physical standby), the positions come from block 0.
  *
  *-------------------------------------------------------------------------
  */
@@ -353,7 +353,8 @@ raft_log_visit(RaftLogReader *reader, RaftIndex first, RaftIndex last, uint8 kin
 		{
 			RaftIndex	found;
 			RaftEntry	entry;
-			RaftDecodeResult result = raft_record_decode(record, length, length, &found, &entry, &length);
+			RaftDecodeResult result =
+				raft_record_decode(record, length, length, &found, &entry, &length);
 
 			if (result != RAFT_DECODE_OK)
 				raft_log_report_damage(index, raft_log_describe(result));

@@ -3,10 +3,10 @@
  * recover.c
  *	  Reads the log when a node starts.
  *
- * PostgreSQL's own recovery has already replayed the pages.  Between the first position and the tail
- * in block 0, every record must be intact, indexes must have no gap, and terms must not decrease.  A
- * damaged record may have been acknowledged.  Without it, the node must not continue with its old
- * identity, because it could help to elect a leader that lacks the entry.
+ * PostgreSQL's own recovery has already replayed the pages.  Between the first position and the
+ * tail in block 0, every record must be intact, indexes must have no gap, and terms must not
+ * decrease.  A damaged record may have been acknowledged.  Without it, the node must not continue
+ * with its old identity, because it could help to elect a leader that lacks the entry.
  *
  *-------------------------------------------------------------------------
  */

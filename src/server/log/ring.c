@@ -1,8 +1,8 @@
 /*-------------------------------------------------------------------------
  *
  * ring.c
- *	  The newest part of the log in shared memory: a ring of bytes, and a ring with the
- *	  positions of its records.
+ *	  The newest part of the log in shared memory: a ring of bytes, and a ring with the positions of
+ *	  its records.
  *
  * Only the node worker writes.  Any process reads, without locks.  A reader copies first, and then
  * checks whether the data was still valid.  Three fields tell:
@@ -13,12 +13,12 @@
  *					the positions after the new tail
  *
  * The writer changes these fields, then overwrites data, then increases last_index, with a write
- * barrier after each step.  A reader proceeds in the opposite order.  So if a reader has copied a single
- * overwritten byte, it finds that one of the fields has changed.
+ * barrier after each step.  A reader proceeds in the opposite order.  So if a reader has copied a
+ * single overwritten byte, it finds that one of the fields has changed.
  *
  * A truncation first moves the tail back and then increments the generation.  In the other order, a
- * reader could get the new generation together with the old last index, and would trust what the next
- * append overwrites.
+ * reader could get the new generation together with the old last index, and would trust what the
+ * next append overwrites.
  *
  *-------------------------------------------------------------------------
  */

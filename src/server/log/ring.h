@@ -60,10 +60,9 @@ extern bool raft_ring_unchanged(RaftLogShared *shared, const RaftLogView *view);
 extern bool raft_ring_position(RaftLogShared *shared, RaftIndex index, uint64 *pos);
 
 /*
- * Returns the last index of a batch that starts at first, ends at last or earlier, and
- * has at most max_bytes, but at least one record.  If out is not NULL, appends the
- * records to it.  Returns 0 if the ring no longer contains them.  The result is valid
- * only if raft_ring_unchanged().
+ * Returns the last index of a batch that starts at first, ends at last or earlier, and has at most
+ * max_bytes, but at least one record.  If out is not NULL, appends the records to it.  Returns 0 if
+ * the ring no longer contains them.  The result is valid only if raft_ring_unchanged().
  */
 extern RaftIndex raft_ring_read(RaftLogShared *shared, RaftIndex first, RaftIndex last,
 								Size max_bytes, Size *bytes, StringInfo out);

@@ -1,11 +1,11 @@
 /*-------------------------------------------------------------------------
  *
  * scan.c
- *	  Reads raft.log for SQL: one row per entry, from the first to the last index that the
- *	  log has when the scan starts.
+ *	  Reads raft.log for SQL: one row per entry, from the first to the last index that the log has
+ *	  when the scan starts.
  *
- * Snapshots do not apply: all entries are visible, committed or not.  Entries that are dropped or
- * truncated during the scan are left out.
+ * MVCC snapshots do not apply: all entries are visible, committed or not.  Entries that are dropped
+ * or truncated during the scan are left out.
  *
  *-------------------------------------------------------------------------
  */
@@ -65,8 +65,8 @@ raft_log_reader_for(Relation rel)
 /* --- rows --- */
 
 /*
- * Sets the row address of an entry.  Rows need one so that the row locks of a join can
- * find them again.  Offsets start from 1.
+ * Sets the TID of an entry.  Rows need one so that the row locks of a join can find them again.
+ * Offsets start from 1.
  */
 #define ROWS_PER_BLOCK		1024
 
@@ -77,7 +77,7 @@ set_tid(ItemPointer tid, RaftIndex index)
 				   (OffsetNumber) ((index - 1) % ROWS_PER_BLOCK + 1));
 }
 
-/* Returns 0 if no row can have this address. */
+/* Returns 0 if no row can have this TID. */
 static RaftIndex
 index_of_tid(ItemPointer tid)
 {
@@ -262,10 +262,7 @@ load_batch(RaftScanDesc *scan, RaftIndex index, bool forward)
 	return true;
 }
 
-/*
- * Returns the next index to show, or 0 at the end.  Skips entries that were dropped since
- * the scan started.
- */
+/* Returns the next index to show, or 0 at the end.  Skips entries dropped during the scan. */
 static RaftIndex
 next_index(RaftScanDesc *scan, bool forward)
 {

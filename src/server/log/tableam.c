@@ -60,9 +60,9 @@ log_slot_callbacks(Relation rel)
 	return &TTSOpsVirtual;
 }
 
-/* --- rows by address --- */
+/* --- rows by TID --- */
 
-/* An invalid address is harmless, because raft_fetch_row() does not find it. */
+/* An invalid TID is harmless, because raft_fetch_row() does not find it. */
 static bool
 log_tuple_tid_valid(TableScanDesc scan, ItemPointer tid)
 {
@@ -90,7 +90,8 @@ log_tuple_insert(Relation rel, TupleTableSlot *slot, CommandId cid, RaftInsertOp
 }
 
 static void
-log_tuple_insert_speculative(Relation rel, TupleTableSlot *slot, CommandId cid, RaftInsertOptions options,
+log_tuple_insert_speculative(Relation rel, TupleTableSlot *slot, CommandId cid,
+							 RaftInsertOptions options,
 							 struct BulkInsertStateData *bistate, uint32 specToken)
 {
 	refuse_change(rel);
@@ -189,9 +190,8 @@ log_index_validate_scan(Relation table, Relation index, struct IndexInfo *index_
 /* --- storage --- */
 
 /*
- * TRUNCATE, and statements that rewrite a table, also call this to create a new file.
- * Only the extension's own script may do so, and pg_upgrade, which then replaces it by
- * the old file.
+ * TRUNCATE, and statements that rewrite a table, also call this to create a new file.  Only the
+ * extension's own script may do so, and pg_upgrade, which then replaces it by the old file.
  */
 static void
 log_set_new_file(Relation rel, const RaftRelFile *file, char persistence,

@@ -3,11 +3,11 @@
  * writer.c
  *	  Changes the log.  Only the group's node worker does so.
  *
- * A change is written first to the pages, as WAL records, and then to the ring, where readers see it.
- * Only raft_log_open() waits for the disk; otherwise another process flushes.
+ * A change is written first to the pages, as WAL records, and then to the ring, where readers see
+ * it.  Only raft_log_open() waits for the disk; otherwise another process flushes.
  *
- * After an error the writer must not be used again.  The worker ends, and the next raft_log_open() uses
- * what block 0 contains.
+ * After an error the writer must not be used again.  The worker ends, and the next raft_log_open()
+ * uses what block 0 contains.
  *
  *-------------------------------------------------------------------------
  */
@@ -53,7 +53,8 @@ write_map(RaftLogWriter *writer, RaftLogMeta *meta)
 	writer->lsn = raft_pages_write(writer->pages, meta, meta->tail, meta->last_index + 1, NULL, 0);
 	if (meta->tail != writer->meta.tail)
 	{
-		raft_ring_reset(writer->shared, writer->pages->file, &meta->map, meta->first_index, meta->first_pos);
+		raft_ring_reset(writer->shared, writer->pages->file, &meta->map, meta->first_index,
+						meta->first_pos);
 		raft_ring_set_ready(writer->shared);
 	}
 	else
@@ -108,12 +109,12 @@ StaticAssertDecl(UINT64CONST(1024) * 1024 * RAFT_MAX_LOG_SIZE_MB / BLCKSZ < MaxB
 				 "the pages of the largest log can be numbered");
 
 /*
- * In a group of one, the configuration contains the log from the start, because there are
- * no other members to wait for.  The first entry of an existing group is copied
- * unchanged.
+ * In a group of one, the configuration contains the log from the start, because there are no other
+ * members to wait for.  The first entry of an existing group is copied unchanged.
  */
 static uint32
-name_single_log(uint8 config[RAFT_MAX_CONFIG_BYTES], const uint8 *bootstrap, uint32 size, uint64 log_id)
+name_single_log(uint8 config[RAFT_MAX_CONFIG_BYTES], const uint8 *bootstrap, uint32 size,
+				uint64 log_id)
 {
 	RaftConfig	decoded;
 	RaftMemberInfo members[RAFT_MAX_MEMBERS];
@@ -178,16 +179,20 @@ create_log(RaftLogWriter *writer, const RaftLogIdentity *identity,
 }
 
 /*
- * The process may have ended after the copy was committed and before the core knew of it.
- * The tables contain only committed entries, and a core acknowledges such entries without
- * comparing them.  So the node must no longer follow a leader of an older term, which may
- * have other entries there.
+ * The process may have ended after the snapshot was committed and before the core knew of it.  The
+ * tables contain only committed entries, and a core acknowledges such entries without comparing
+ * them.  So the node must no longer follow a leader of an older term, which may have other entries
+ * there.
  */
 static void
 follow_base(RaftLogWriter *writer, const RaftLogBase *base, RaftLogRecovery *recovery)
 {
-	bool		is_newer = base->known_in > writer->meta.term && !RAFT_HOST_MUTANT(LOG_SOURCE_TERM_LOST);
-	RaftWrite	write = {.term = is_newer ? base->known_in : writer->meta.term,.vote = is_newer ? 0 : writer->meta.vote,.lease_length = writer->meta.lease_length};
+	bool		is_newer = base->known_in > writer->meta.term &&
+		!RAFT_HOST_MUTANT(LOG_SOURCE_TERM_LOST);
+	RaftWrite	write = {
+		.term = is_newer ? base->known_in : writer->meta.term,
+		.vote = is_newer ? 0 : writer->meta.vote, .lease_length = writer->meta.lease_length
+	};
 
 	if (!raft_log_knows_base(recovery, base))
 		raft_log_begin_behind(writer, Max(write.term, base->term), write.vote, base);
@@ -280,9 +285,9 @@ raft_log_free(RaftLogWriter *writer)
 }
 
 /*
- * Checks the caller's promises.  If one is broken, nothing is written, but the core's
- * view of the log is wrong.  So the worker ends, and only the worker, because the
- * server's data is intact.
+ * Checks the rules of raft_log_write().  If one is broken, nothing is written, but the core's view
+ * of the log is wrong.  So the worker ends, and only the worker, because the server's data is
+ * intact.
  */
 static void
 check_write(const RaftLogMeta *meta, const RaftWrite *write, const char *records, Size size)
@@ -308,7 +313,8 @@ check_write(const RaftLogMeta *meta, const RaftWrite *write, const char *records
 	if (seen != size)
 		elog(FATAL, "the records to write to the Raft log are malformed");
 	if (size > free_after(meta))
-		elog(FATAL, "%zu bytes do not fit the " UINT64_FORMAT " bytes that are free in the Raft log",
+		elog(FATAL,
+			 "%zu bytes do not fit the " UINT64_FORMAT " bytes that are free in the Raft log",
 			 size, free_after(meta));
 }
 
@@ -319,7 +325,7 @@ truncate_tail(RaftLogWriter *writer, RaftLogMeta *meta, RaftIndex from)
 	uint64		pos;
 
 	if (from < meta->first_index || from <= meta->commit)
-		elog(FATAL, "entries from %llu on would be cut off the Raft log, which begins at %llu and is committed up to %llu",
+		elog(FATAL, "entries from %llu on would be truncated from the Raft log, which begins at %llu and is committed up to %llu",
 			 (unsigned long long) from, (unsigned long long) meta->first_index,
 			 (unsigned long long) meta->commit);
 
@@ -368,10 +374,9 @@ raft_log_write(RaftLogWriter *writer, const RaftWrite *write, const char *record
 	pos = meta.tail;
 
 	/*
-	 * Records on more than three pages need several WAL records.  A crash between them
-	 * must not leave the old tail after new bytes have been written.  So the truncation
-	 * is written separately before, as if the leader had sent the entries in a second
-	 * message.
+	 * Records on more than three pages need several WAL records.  A crash between them must not
+	 * leave the old tail after new bytes have been written.  So the truncation is written
+	 * separately before, as if the leader had sent the entries in a second message.
 	 */
 	if (truncate && !raft_pages_write_is_atomic(pos, size))
 	{

@@ -43,10 +43,7 @@ extern void raft_log_check_identity(RaftLogMeta *meta, RaftRelFile file,
 									const RaftLogIdentity *identity);
 extern void raft_log_begin_incarnation(RaftLogWriter *writer, RaftLogRecovery *recovery);
 
-/*
- * base.c: returns true if the recovered log can continue after this copy of the state
- * machine.
- */
+/* base.c: returns true if the recovered log can continue after this snapshot. */
 extern bool raft_log_knows_base(const RaftLogRecovery *recovery, const RaftLogBase *base);
 
 /* recover.c: checks every record, fills the ring, and sets the result. */

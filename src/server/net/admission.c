@@ -3,15 +3,15 @@
  * admission.c
  *	  Decides which nodes may send messages to this node.
  *
- * A follower trusts its leader, so we accept streams from members only.  The members are
- * listed in the configurations in the log, but this node may have missed the latest ones,
- * and then its leader may not be in the configuration that it has.  So we need a proof of
- * membership that does not depend on our configuration: the caller must know the random
- * number that identifies this node's log.  It is stored only in the configuration and in
- * the extension's tables, and anyone who can read it there can read the commands as well.
- * The core decides what the messages of such a caller count for.
+ * A follower trusts its leader, so we accept streams from members only.  The members are listed in
+ * the configurations in the log, but this node may have missed the latest ones, and then its leader
+ * may not be in the configuration that it has.  So we need a proof of membership that does not
+ * depend on our configuration: the caller must know the random number that identifies this node's
+ * log.  It is stored only in the configuration and in the extension's tables, and anyone who can
+ * read it there can read the commands as well.  The core decides what the messages of such a caller
+ * count for.
  *
- * While a group is being formed, nobody knows that number yet, and the names in the
+ * While a group is being formed, no caller knows that number yet, and the names in the
  * configuration must suffice.  At that time there is nothing to lose.
  *
  *-------------------------------------------------------------------------
@@ -61,11 +61,11 @@ raft_check_recipient(RaftGroup *group, const uint8 group_id[RAFT_GROUP_ID_BYTES]
  * until the node worker has opened the log.
  */
 static bool
-is_our_log(const RaftGroup *group, uint64 said)
+is_our_log(const RaftGroup *group, uint64 intro)
 {
-	uint64		difference = group->log_id ^ said;
+	uint64		difference = group->log_id ^ intro;
 
-	return said != 0 && ((uint32) (difference >> 32) | (uint32) difference) == 0;
+	return intro != 0 && ((uint32) (difference >> 32) | (uint32) difference) == 0;
 }
 
 /*
@@ -83,7 +83,8 @@ wait_for_guess(void)
 		wait_event = raft_wait_event_new("RaftStreamRefusal");
 	while ((left = raft_remaining_ms(deadline)) > 0)
 	{
-		(void) WaitLatch(MyLatch, WL_LATCH_SET | WL_TIMEOUT | WL_EXIT_ON_PM_DEATH, left, wait_event);
+		(void) WaitLatch(MyLatch, WL_LATCH_SET | WL_TIMEOUT | WL_EXIT_ON_PM_DEATH, left,
+						 wait_event);
 		ResetLatch(MyLatch);
 		CHECK_FOR_INTERRUPTS();
 	}
@@ -92,12 +93,13 @@ wait_for_guess(void)
 static void
 refuse_unproven(const RaftCaller *caller)
 {
-	if (caller->said.recipient_log != 0)
+	if (caller->intro.recipient_log != 0)
 		wait_for_guess();
 	ereport(ERROR,
 			(errcode(ERRCODE_INSUFFICIENT_PRIVILEGE),
-			 errmsg("node \"%s\" has not proved that it is a member of this Raft group", caller->name),
-			 errdetail("A member knows the number of this node's log from the configuration of the group.")));
+			 errmsg("node \"%s\" has not proved that it is a member of this Raft group",
+					caller->name),
+			 errdetail("A member knows the identifier of this node's log from the configuration of the group.")));
 }
 
 /* --- the caller --- */
@@ -122,21 +124,22 @@ check_caller(RaftGroup *group, const RaftCaller *caller, RaftAdmission *admissio
 	bool		is_named;
 
 	memset(&admission->naming, 0, sizeof(admission->naming));
-	admission->proven = is_our_log(group, caller->said.recipient_log);
+	admission->proven = is_our_log(group, caller->intro.recipient_log);
 	admission->config_version = raft_published_version(&group->config);
 	n_members = raft_group_get_members(group, &members);
 	for (int i = 0; i < n_members; i++)
 	{
-		admission->naming.forming |= (members[i].flags & RAFT_MEMBER_VOTES) != 0 && members[i].log_id == 0;
+		admission->naming.forming |= (members[i].flags & RAFT_MEMBER_VOTES) != 0 &&
+			members[i].log_id == 0;
 		is_member |= members[i].id == group->node_id;
-		if (members[i].id == caller->said.id)
+		if (members[i].id == caller->intro.id)
 			found = &members[i];
 	}
 
-	/* a node that joins may start with a configuration from before its group was formed, without it */
+	/* a joining node may start with a configuration that predates the formation and lacks it */
 	admission->naming.forming &= is_member;
 
-	/* a caller that was admitted by name may stay if the configuration now has its log, see below */
+	/* a caller admitted by name may stay if the configuration now has its log, see below */
 	is_named = found != NULL && strcmp(found->name, caller->name) == 0;
 	if (!admission->proven && !admission->was_named &&
 		!(is_named && (admission->naming.forming || admission->known)))
@@ -144,7 +147,7 @@ check_caller(RaftGroup *group, const RaftCaller *caller, RaftAdmission *admissio
 	admission->known = true;
 	if (found != NULL)
 		admission->naming.log_id = found->log_id;
-	admission->is_at_home = found != NULL && strcmp(found->conninfo, admission->place) == 0;
+	admission->is_at_home = found != NULL && strcmp(found->conninfo, admission->conninfo) == 0;
 	raft_check_named_log(caller, &admission->naming);
 	admission->was_named |= admission->known && admission->naming.log_id != 0;
 }
@@ -156,7 +159,7 @@ check_caller(RaftGroup *group, const RaftCaller *caller, RaftAdmission *admissio
 static void
 check_not_removed(RaftGroup *group, const RaftCaller *caller)
 {
-	if (raft_group_has_removed(group, caller->said.id))
+	if (raft_group_has_removed(group, caller->intro.id))
 		ereport(ERROR,
 				(errcode(RAFT_ERRCODE_REMOVED),
 				 errmsg("node \"%s\" was removed from this Raft group", caller->name)));
@@ -167,21 +170,22 @@ check_not_removed(RaftGroup *group, const RaftCaller *caller)
  * configuration was checked before it was added there.
  */
 static void
-check_place(const RaftCaller *caller, RaftAdmission *admission)
+check_conninfo(const RaftCaller *caller, RaftAdmission *admission)
 {
 	if (!admission->proven)
-		admission->place = "";
-	if (admission->place[0] != '\0' && !admission->is_at_home)
-		raft_check_conninfo(caller->name, admission->place);
+		admission->conninfo = "";
+	if (admission->conninfo[0] != '\0' && !admission->is_at_home)
+		raft_check_conninfo(caller->name, admission->conninfo);
 }
 
 static void
 check_texts(const RaftCaller *caller)
 {
-	const RaftIntroduction *said = &caller->said;
+	const RaftIntroduction *intro = &caller->intro;
 
-	if (pg_verifymbstr((const char *) said->environment.data, (int) said->environment.size, true) &&
-		pg_verifymbstr((const char *) said->place.data, (int) said->place.size, true))
+	if (pg_verifymbstr((const char *) intro->environment.data, (int) intro->environment.size,
+					   true) &&
+		pg_verifymbstr((const char *) intro->place.data, (int) intro->place.size, true))
 		return;
 	ereport(ERROR,
 			(errcode(ERRCODE_CHARACTER_NOT_IN_REPERTOIRE),
@@ -192,18 +196,18 @@ check_texts(const RaftCaller *caller)
 void
 raft_admit(RaftGroup *group, const RaftCaller *caller, RaftAdmission *admission)
 {
-	if (caller->said.id == group->node_id)
+	if (caller->intro.id == group->node_id)
 		ereport(ERROR,
 				(errcode(ERRCODE_OBJECT_NOT_IN_PREREQUISITE_STATE),
 				 errmsg("stream comes from a node with this node's own identity"),
 				 errdetail("Two servers may be using the identity of node \"%s\".",
 						   group->node_name)));
 	check_texts(caller);
-	admission->place = text_of(&caller->said.place);
+	admission->conninfo = text_of(&caller->intro.place);
 	check_caller(group, caller, admission);
 	check_not_removed(group, caller);
-	check_place(caller, admission);
-	raft_environment_check(caller->name, text_of(&caller->said.environment));
+	check_conninfo(caller, admission);
+	raft_environment_check(caller->name, text_of(&caller->intro.environment));
 }
 
 void
@@ -216,7 +220,8 @@ raft_admit_again(RaftGroup *group, const RaftCaller *caller, RaftAdmission *admi
 		return;
 
 	/* free the memory, because a stream may last for months */
-	context = AllocSetContextCreate(CurrentMemoryContext, "raft_pg admission", ALLOCSET_SMALL_SIZES);
+	context =
+		AllocSetContextCreate(CurrentMemoryContext, "raft_pg admission", ALLOCSET_SMALL_SIZES);
 	old = MemoryContextSwitchTo(context);
 	check_caller(group, caller, admission);
 	MemoryContextSwitchTo(old);

@@ -39,7 +39,7 @@ typedef struct Question
 	RaftAnswer *answer;
 	QuestionState state;
 	RaftAddresses addresses;
-	int			turn;			/* index of the address in use */
+	int			address;			/* index of the address in use */
 	int			lookup;			/* -1 = none */
 	PGconn	   *conn;
 	PGresult   *result;
@@ -132,7 +132,7 @@ connect_member(Asking *asking, Question *question)
 		return;
 	}
 	raft_conninfo_params(&params, question->answer->conninfo,
-						 known->n > 0 ? known->address[question->turn] : NULL,
+						 known->n > 0 ? known->address[question->address] : NULL,
 						 asking->self_name, question->answer->name);
 	question->conn = PQconnectStartParams(params.keywords, params.values, 1);
 	if (question->conn == NULL)
@@ -231,9 +231,9 @@ advance_connecting(Asking *asking, Question *question)
 			send_query(question);
 			break;
 		default:
-			if (question->turn + 1 < question->addresses.n)
+			if (question->address + 1 < question->addresses.n)
 			{
-				question->turn++;
+				question->address++;
 				close_connection(question);
 				connect_member(asking, question);
 			}
@@ -361,7 +361,7 @@ wait_once(Asking *asking, long timeout_ms, uint32 wait_event)
 	if (open == 0)
 		return false;
 
-	/* libpq may replace sockets at any time, so build a new set for each wait; there are only a few */
+	/* libpq may replace sockets at any time, so build a new set for each wait; it is small */
 	asking->set = raft_create_wait_event_set(RAFT_MAX_MEMBERS + 2);
 	AddWaitEventToSet(asking->set, WL_LATCH_SET, PGINVALID_SOCKET, MyLatch, NULL);
 	AddWaitEventToSet(asking->set, WL_EXIT_ON_PM_DEATH, PGINVALID_SOCKET, NULL, NULL);

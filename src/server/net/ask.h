@@ -41,15 +41,16 @@ typedef struct RaftAnswer
 extern void raft_ask_members(RaftAnswer *answers, int n, const char *self_name, int timeout_ms);
 
 /*
- * Sends another query over the connection that an answer has kept, without waiting.  The next raft_ask_members()
- * with the same answers waits for the result, and leaves out members that have failed.
+ * Sends another query over the connection that an answer has kept, without waiting.  The next
+ * raft_ask_members() with the same answers waits for the result, and leaves out members that have
+ * failed.
  */
 extern void raft_ask_ahead(RaftAnswer *answer);
 
 /* Closes what was opened without a query. */
 extern void raft_hang_up(PGconn *connection);
 
-/* Returns NULL for null, and if the answer has no such row or column: the other server may run anything. */
+/* Returns NULL for null, or if there is no such row or column: the peer may run anything. */
 static inline const char *
 raft_answer_value(const RaftAnswer *answer, int row, int column)
 {

@@ -29,25 +29,23 @@ static const char *const reserved_keywords[] = {
 };
 
 /*
- * Connection strings are stored in the log and shown to users.  So they must not contain
- * secrets, or options that make a server write a secret to a file.  libpq flags its options:
- * passwords and the like as secret, and others, including keys and key log files, as debug
- * options.
+ * Connection strings are stored in the log and shown to users.  So they must not contain secrets,
+ * or options that make a server write a secret to a file.  libpq flags its options: passwords and
+ * the like as secret, and others, including keys and key log files, as debug options.
  */
 #define SECRET_DISPLAY		'*'
 #define DEBUG_DISPLAY		'D'
 
 /* Options that say where a member is, as opposed to how to get access to it. */
-static const char *const place_keywords[] = {
+static const char *const location_keywords[] = {
 	"host", "hostaddr", "port", "dbname", "service"
 };
 
 /*
- * Settings of the session that serves a stream.  Every supported version of
- * PostgreSQL must know their names.  The keepalives let the other server notice
- * that this one has vanished.  lock_timeout is as long as we wait for the call.
- * Without it, calls that we have given up would pile up behind a lock until the
- * server has no connections left.
+ * Settings of the session that serves a stream.  Every supported version of PostgreSQL must know
+ * their names.  The keepalives let the other server notice that this one has vanished.
+ * lock_timeout is as long as we wait for the call.  Without it, calls that we have given up would
+ * pile up behind a lock until the server has no connections left.
  */
 #define SESSION_OPTIONS \
 	"-c search_path= -c statement_timeout=0 -c lock_timeout=%d" \
@@ -113,9 +111,9 @@ check_single_host(const char *node, const PQconninfoOption *options)
 	if ((host && strchr(host, ',')) || (hostaddr && strchr(hostaddr, ',')))
 		ereport(ERROR,
 				(errcode(ERRCODE_INVALID_PARAMETER_VALUE),
-				 errmsg("connection string of Raft node \"%s\" gives more than one host", node),
+				 errmsg("connection string of Raft node \"%s\" specifies more than one host", node),
 				 errdetail("A node is one server."),
-				 errhint("If the server has several addresses, give a host name that stands for them.")));
+				 errhint("If the server has several addresses, specify a host name that resolves to all of them.")));
 }
 
 /* Goes by libpq's flags rather than by names, because later versions may add options. */
@@ -149,7 +147,7 @@ check_options(const char *node, const PQconninfoOption *options)
 					(errcode(ERRCODE_INVALID_PARAMETER_VALUE),
 					 errmsg("connection string of Raft node \"%s\" must not set \"%s\"",
 							node, option->keyword),
-					 errdetail("raft_pg sets it itself.")));
+					 errdetail("This option is reserved for raft_pg.")));
 		refuse_secret(node, option);
 	}
 	check_single_host(node, options);
@@ -223,12 +221,12 @@ append_option(StringInfo text, const char *keyword, const char *value)
 }
 
 /*
- * Writes the options that say where the member is (place), the other ones (access), or both.  Sorts
- * them by keyword, because every node must produce the same text, and the order in which libpq
- * returns them differs between versions.
+ * Writes the options that say where the member is (location), the other ones (access), or both.
+ * Sorts them by keyword, because every node must produce the same text, and the order in which
+ * libpq returns them differs between versions.
  */
 static char *
-write_options(const char *conninfo, bool place, bool access)
+write_options(const char *conninfo, bool location, bool access)
 {
 	PQconninfoOption *options = PQconninfoParse(conninfo, NULL);
 	PQconninfoOption **sorted;
@@ -248,9 +246,10 @@ write_options(const char *conninfo, bool place, bool access)
 	initStringInfo(&text);
 	for (int i = 0; i < n; i++)
 	{
-		bool		is_place = is_one_of(sorted[i]->keyword, place_keywords, lengthof(place_keywords));
+		bool		is_location =
+			is_one_of(sorted[i]->keyword, location_keywords, lengthof(location_keywords));
 
-		if (sorted[i]->val != NULL && (is_place ? place : access))
+		if (sorted[i]->val != NULL && (is_location ? location : access))
 			append_option(&text, sorted[i]->keyword, sorted[i]->val);
 	}
 	PQconninfoFree(options);
@@ -258,15 +257,15 @@ write_options(const char *conninfo, bool place, bool access)
 }
 
 char *
-raft_conninfo_normalize(const char *conninfo, bool place_only)
+raft_conninfo_normalize(const char *conninfo, bool location_only)
 {
-	return write_options(conninfo, true, !place_only);
+	return write_options(conninfo, true, !location_only);
 }
 
 char *
-raft_conninfo_combine(const char *place, const char *access)
+raft_conninfo_combine(const char *location, const char *access)
 {
-	return raft_conninfo_normalize(psprintf("%s %s", write_options(place, true, false),
+	return raft_conninfo_normalize(psprintf("%s %s", write_options(location, true, false),
 											write_options(access, false, true)), false);
 }
 
@@ -284,7 +283,7 @@ raft_conninfo_for_program(const char *conninfo, const char *program)
 }
 
 char *
-raft_conninfo_own_place(void)
+raft_conninfo_own_location(void)
 {
 	char	   *directories = pstrdup(Unix_socket_directories);
 	List	   *list = NIL;
@@ -314,7 +313,7 @@ raft_conninfo_host_name(const char *conninfo, char *name, Size size)
 
 	Assert(conn == NULL || PQstatus(conn) == CONNECTION_BAD);
 
-	/* treat a list of hosts, from a service file or the environment, as a name that does not exist */
+	/* treat a list of hosts, from a service file or the environment, as an unknown name */
 	name[0] = '\0';
 	if (host != NULL && option_value(options, "hostaddr") == NULL &&
 		(is_host_name(host) || strchr(host, ',') != NULL))

@@ -43,10 +43,9 @@ check_term(RaftStream *stream, RaftTerm term)
 }
 
 /*
- * Checks a frame completely.  This costs less than receiving it did, tells us which
- * sender is at fault, and keeps garbage away from the node worker, of which there is
- * only one.  (The node worker decodes the frame again all the same, because it does
- * not trust shared memory.)
+ * Checks a frame completely.  This costs less than receiving it did, tells us which sender is at
+ * fault, and keeps garbage away from the node worker, of which there is only one.  (The node worker
+ * decodes the frame again all the same, because it does not trust shared memory.)
  */
 static void
 check_frame(RaftStream *stream, const uint8 *frame, uint32 size)
@@ -73,15 +72,15 @@ check_frame(RaftStream *stream, const uint8 *frame, uint32 size)
 									raft_frame_version(frame), stream->version));
 	if (memcmp(group, stream->group_id, RAFT_GROUP_ID_BYTES) != 0)
 		raft_stream_violation(stream, "The frame belongs to another group.");
-	if (message.from != stream->caller.said.id || message.to != stream->self ||
-		message.boot != stream->caller.said.boot)
+	if (message.from != stream->caller.intro.id || message.to != stream->self ||
+		message.boot != stream->caller.intro.boot)
 		raft_stream_violation(stream,
 						   psprintf("The frame is from node %u (boot count " UINT64_FORMAT ") to node %u,"
 									" the stream from node %u (boot count " UINT64_FORMAT ") to node %u.",
-									message.from, message.boot, message.to, stream->caller.said.id,
-									stream->caller.said.boot, stream->self));
+									message.from, message.boot, message.to, stream->caller.intro.id,
+									stream->caller.intro.boot, stream->self));
 	check_term(stream, message.term);
-	raft_high_water_take(&stream->promises, stream->group, &message);
+	raft_high_water_take(&stream->marks, stream->group, &message);
 }
 
 void
@@ -130,8 +129,8 @@ raft_stream_end_session(RaftStream *stream)
 {
 	whereToSendOutput = DestNone;
 	if (stream->news)
-		raft_group_wake_node(stream->group);	/* the last message may be that of a leader that resigns */
-	raft_high_water_note(&stream->promises, stream->caller.said.id);
+		raft_group_wake_node(stream->group);	/* the last message may be a leader's resignation */
+	raft_high_water_note(&stream->marks, stream->caller.intro.id);
 	proc_exit(0);
 }
 
@@ -140,10 +139,10 @@ static bool
 announce(RaftStream *stream)
 {
 	const RaftCaller *caller = &stream->caller;
-	RaftArrival arrival = {.id = caller->said.id,.log_id = caller->said.log_id};
+	RaftArrival arrival = {.id = caller->intro.id,.log_id = caller->intro.log_id};
 
 	strlcpy(arrival.name, caller->name, sizeof(arrival.name));
-	strlcpy(arrival.place, stream->admission.place, sizeof(arrival.place));
+	strlcpy(arrival.conninfo, stream->admission.conninfo, sizeof(arrival.conninfo));
 	stream->news = true;
 	return raft_inbox_put(stream->inbox, RAFT_INBOX_ARRIVAL, &arrival, sizeof(arrival));
 }
@@ -158,7 +157,8 @@ raft_stream_deliver(RaftStream *stream)
 	while (stream->end - stream->start >= RAFT_MESSAGE_HEADER)
 	{
 		const uint8 *message = stream->buffer + stream->start;
-		uint32		length = raft_stream_message_length(stream, RAFT_MIN_FRAME_HEADER, raft_max_frame_bytes());
+		uint32		length =
+			raft_stream_message_length(stream, RAFT_MIN_FRAME_HEADER, raft_max_frame_bytes());
 		const uint8 *frame = message + RAFT_MESSAGE_HEADER;
 		uint32		size = length - RAFT_MESSAGE_HEADER;
 

@@ -53,7 +53,7 @@ receive_notice(void *arg, const PGresult *result)
 
 	raft_copy_one_line(text, sizeof(text), PQresultErrorMessage(result));
 	if (raft_log_throttle_due(&link->trouble, text))
-		ereport(LOG, (errmsg("message of Raft node \"%s\": %s", link->name, text)));
+		ereport(LOG, (errmsg("message from Raft node \"%s\": %s", link->name, text)));
 }
 
 void
@@ -69,8 +69,8 @@ raft_link_connect(RaftLink *link, RaftTime now)
 		return;
 	}
 
-	raft_conninfo_params(&params, link->places[link->place],
-						 known->n > 0 ? known->address[link->turn % known->n] : NULL,
+	raft_conninfo_params(&params, link->conninfos[link->source],
+						 known->n > 0 ? known->address[link->address % known->n] : NULL,
 						 link->self->init.self_name, link->name);
 	link->conn = PQconnectStartParams(params.keywords, params.values, 1);
 	if (link->conn == NULL)
@@ -86,7 +86,7 @@ raft_link_connect(RaftLink *link, RaftTime now)
 	}
 
 	PQsetNoticeReceiver(link->conn, receive_notice, link);
-	(void) PQsetErrorVerbosity(link->conn, PQERRORS_VERBOSE);	/* raft_stream_error_of_connection() */
+	(void) PQsetErrorVerbosity(link->conn, PQERRORS_VERBOSE);	/* to get the SQLSTATE */
 	link->stats.link = RAFT_LINK_CONNECTING;
 	link->deadline = now + (RaftTime) raft_connect_timeout_ms * 1000;
 	link->wants = WL_SOCKET_WRITEABLE;
@@ -118,7 +118,7 @@ raft_link_dial(RaftLink *link, RaftTime now)
 	link->stats.next_attempt = 0;
 
 	/* the host in a service file may have changed */
-	raft_conninfo_host_name(link->places[link->place], host, sizeof(host));
+	raft_conninfo_host_name(link->conninfos[link->source], host, sizeof(host));
 	if (strcmp(link->host, host) != 0)
 	{
 		strlcpy(link->host, host, sizeof(link->host));
@@ -178,8 +178,9 @@ send_call(RaftLink *link, RaftTime now)
 		snprintf(group + 2 * i, 3, "%02x", self->group[i]);
 	if (ok)
 	{
-		char	   *call = psprintf("CALL " RAFT_SCHEMA ".stream(%d, %d, '%s'::pg_catalog.uuid, %s, %s)",
-									RAFT_PROTOCOL_MIN, RAFT_PROTOCOL_MAX, group, self_name, peer_name);
+		char	   *call =
+			psprintf("CALL " RAFT_SCHEMA ".stream(%d, %d, '%s'::pg_catalog.uuid, %s, %s)",
+					 RAFT_PROTOCOL_MIN, RAFT_PROTOCOL_MAX, group, self_name, peer_name);
 
 		ok = PQsetnonblocking(link->conn, 1) == 0 && PQsendQuery(link->conn, call) == 1;
 		pfree(call);
@@ -273,7 +274,8 @@ introduce(RaftLink *link, RaftTime now)
 	status = PQresultStatus(result);
 	if (status != PGRES_COPY_BOTH)
 	{
-		strlcpy(link->refusal.reason, "raft.stream() did not open a stream", sizeof(link->refusal.reason));
+		strlcpy(link->refusal.reason, "raft.stream() did not open a stream",
+				sizeof(link->refusal.reason));
 		raft_stream_error_of_result(result, &link->refusal);
 		PQclear(result);
 		raft_link_take_refusal(link, now);
@@ -306,9 +308,9 @@ begin_streaming(RaftLink *link, RaftTime now)
 	link->stats.refused_since = 0;
 
 	/* log this only once if streams keep breaking soon */
-	if (!link->said_open)
+	if (!link->logged_open)
 		ereport(LOG, (errmsg("stream to Raft node \"%s\" is open", link->name)));
-	link->said_open = true;
+	link->logged_open = true;
 }
 
 static void
@@ -342,7 +344,8 @@ advance_calling(RaftLink *link, RaftTime now)
 		if (link->stats.protocol >= RAFT_PROTOCOL_MIN && link->stats.protocol <= RAFT_PROTOCOL_MAX)
 			begin_streaming(link, now);
 		else
-			raft_link_failed(link, now, "the peer chose a protocol version that this node does not speak");
+			raft_link_failed(link, now,
+							 "the peer chose a protocol version that this node does not support");
 	}
 }
 

@@ -23,47 +23,47 @@
  * earlier one, whose committed entries this leader has.
  */
 void
-raft_high_water_take(RaftHighWater *promises, RaftGroup *group, const RaftMessage *message)
+raft_high_water_take(RaftHighWater *marks, RaftGroup *group, const RaftMessage *message)
 {
 	RaftIndex	committed = pg_atomic_read_u64(&group->ready);
 
-	promises->term = Max(promises->term, message->term);
+	marks->term = Max(marks->term, message->term);
 	if (message->type != RAFT_MSG_ACCEPTED)
 		return;
 	pg_read_barrier();
 	if (pg_atomic_read_u64(&group->term) == message->term)
-		promises->acknowledged = Max(promises->acknowledged, Min(message->accepted.match, committed));
+		marks->acknowledged = Max(marks->acknowledged, Min(message->accepted.match, committed));
 }
 
 static bool
-has_news(const RaftHighWater *promises)
+has_news(const RaftHighWater *marks)
 {
-	return promises->acknowledged > promises->noted_acknowledged ||
-		promises->term > promises->noted_term;
+	return marks->acknowledged > marks->noted_acknowledged ||
+		marks->term > marks->noted_term;
 }
 
 void
-raft_high_water_note(RaftHighWater *promises, RaftNodeId sender)
+raft_high_water_note(RaftHighWater *marks, RaftNodeId sender)
 {
-	if (!has_news(promises))
+	if (!has_news(marks))
 		return;
-	promises->noted_at = raft_now();
-	if (!raft_note_peer_progress(sender, promises->acknowledged, promises->term))
+	marks->noted_at = raft_now();
+	if (!raft_note_peer_progress(sender, marks->acknowledged, marks->term))
 		return;					/* try again next time */
-	promises->noted_acknowledged = promises->acknowledged;
-	promises->noted_term = promises->term;
+	marks->noted_acknowledged = marks->acknowledged;
+	marks->noted_term = marks->term;
 }
 
 long
-raft_high_water_note_when_due(RaftHighWater *promises, RaftNodeId sender)
+raft_high_water_note_when_due(RaftHighWater *marks, RaftNodeId sender)
 {
 	RaftTime	since;
 
-	if (!has_news(promises))
+	if (!has_news(marks))
 		return -1;
-	since = raft_now() - promises->noted_at;
+	since = raft_now() - marks->noted_at;
 	if (since < NOTE_INTERVAL)
 		return (long) ((NOTE_INTERVAL - since + 999) / 1000);
-	raft_high_water_note(promises, sender);
-	return has_news(promises) ? (long) (NOTE_INTERVAL / 1000) : -1;
+	raft_high_water_note(marks, sender);
+	return has_news(marks) ? (long) (NOTE_INTERVAL / 1000) : -1;
 }

@@ -19,16 +19,17 @@ typedef struct RaftHighWater
 	RaftTime	noted_at;
 } RaftHighWater;
 
-/* Updates the promises from a message of the sender. */
-extern void raft_high_water_take(RaftHighWater *promises, RaftGroup *group, const RaftMessage *message);
+/* Raises the high-water marks from a message of the sender. */
+extern void raft_high_water_take(RaftHighWater *marks, RaftGroup *group,
+								 const RaftMessage *message);
 
 /* Writes changes to raft.peers.  Must be called outside a transaction. */
-extern void raft_high_water_note(RaftHighWater *promises, RaftNodeId sender);
+extern void raft_high_water_note(RaftHighWater *marks, RaftNodeId sender);
 
 /*
  * Same, but only if the last time was a while ago.  Returns the milliseconds until the next call
  * is due, -1 if there is nothing to write.
  */
-extern long raft_high_water_note_when_due(RaftHighWater *promises, RaftNodeId sender);
+extern long raft_high_water_note_when_due(RaftHighWater *marks, RaftNodeId sender);
 
 #endif							/* RAFT_HIGH_WATER_H */

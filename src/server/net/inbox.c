@@ -1,32 +1,30 @@
 /*-------------------------------------------------------------------------
  *
  * inbox.c
- *	  Frames on their way from the stream backends to the node worker: one
- *	  single-producer single-consumer byte ring in shared memory per peer.
+ *	  Frames on their way from the stream backends to the node worker: one single-producer
+ *	  single-consumer byte ring in shared memory per peer.
  *
- * Positions only grow; a byte is stored at (position mod ring size).  Each frame
- * is preceded by a RingMark, at a position that is a multiple of RING_ALIGN.  A
- * frame that does not fit before the end of the ring is written at its start; a
- * mark of size 0 tells the reader to skip the rest.
+ * Positions only grow; a byte is stored at (position mod ring size).  Each frame is preceded by a
+ * RingMark, at a position that is a multiple of RING_ALIGN.  A frame that does not fit before the
+ * end of the ring is written at its start; a mark of size 0 tells the reader to skip the rest.
  *
  *		 head (reader)						  tail (writer)
  *		   v									v
  *		  [mark|frame][mark|frame][mark|frame   ]......[mark 0 ~~skip~~]
  *
- * The writer publishes a frame by advancing tail after a write barrier.  The
- * reader frees bytes by advancing head after it has used them.  Neither takes a
- * lock, except to wake a writer that waits for room.
+ * The writer publishes a frame by advancing tail after a write barrier.  The reader frees bytes by
+ * advancing head after it has used them.  Neither takes a lock, except to wake a writer that waits
+ * for room.
  *
- * The right to write is assigned under a spinlock.  Each claim draws a ticket.
- * Only the backend with the ring's newest ticket gets the ring, and only after its
- * previous owner has released it, so there are never two writers in one ring.
+ * The right to write is assigned under a spinlock.  Each claim draws a ticket.  Only the backend
+ * with the ring's newest ticket gets the ring, and only after its previous owner has released it,
+ * so there are never two writers in one ring.
  *
- * Each run of the node worker is an epoch.  Closing the inboxes ends all streams
- * of the epoch.  Each mark contains the epoch in which it was written, so that a
- * late frame of an earlier one is never read.  (That frame could even belong to
- * another group, which used this slot of shared memory before.)  The mark also
- * contains the identifier of the sender's log, so that frames left over from a
- * stream with another log are not attributed to the present one.
+ * Each run of the node worker is an epoch.  Closing the inboxes ends all streams of the epoch.
+ * Each mark contains the epoch in which it was written, so that a late frame of an earlier one is
+ * never read.  (That frame could even belong to another group, which used this slot of shared
+ * memory before.)  The mark also contains the identifier of the sender's log, so that frames left
+ * over from a stream with another log are not attributed to the present one.
  *
  *-------------------------------------------------------------------------
  */
@@ -337,7 +335,8 @@ raft_inbox_release(RaftInboxWriter *writer)
 static bool
 ring_has_room(RaftInboxWriter *writer, uint64 bytes)
 {
-	uint64		size = writer->inboxes->ring_size + (RAFT_HOST_MUTANT(INBOX_OVERFILLED) ? RING_ALIGN : 0);
+	uint64		size =
+		writer->inboxes->ring_size + (RAFT_HOST_MUTANT(INBOX_OVERFILLED) ? RING_ALIGN : 0);
 
 	if (size - (writer->tail - writer->head) >= bytes)
 		return true;
@@ -512,15 +511,15 @@ ring_first(RaftInboxes *inboxes, int number, RaftInboxItem *item)
 	{
 		uint64		head = pg_atomic_read_u64(&ring->head);
 		uint64		offset = head % inboxes->ring_size;
-		char	   *place;
+		char	   *start;
 		RingMark	mark;
 
 		if (pg_atomic_read_u64(&ring->tail) == head)
 			return false;
 		pg_read_barrier();
 
-		place = ring_data(inboxes, number) + offset;
-		memcpy(&mark, place, sizeof(mark));
+		start = ring_data(inboxes, number) + offset;
+		memcpy(&mark, start, sizeof(mark));
 		if (mark.size == 0)
 			ring_give_back(inboxes, ring, inboxes->ring_size - offset);
 		else if (mark.epoch != epoch)
@@ -529,7 +528,7 @@ ring_first(RaftInboxes *inboxes, int number, RaftInboxItem *item)
 		{
 			item->kind = (RaftInboxKind) mark.kind;
 			item->log_id = mark.log_id;
-			item->bytes = (const uint8 *) place + sizeof(mark);
+			item->bytes = (const uint8 *) start + sizeof(mark);
 			item->size = mark.size;
 			item->ring = number;
 			return true;
@@ -542,7 +541,8 @@ raft_inbox_next(RaftInboxes *inboxes, RaftInboxItem *item)
 {
 	for (int i = 0; i < raft_max_members; i++)
 	{
-		if (ring_first(inboxes, (int) ((inboxes->cursor + (uint32) i) % (uint32) raft_max_members), item))
+		if (ring_first(inboxes, (int) ((inboxes->cursor + (uint32) i) % (uint32) raft_max_members),
+					   item))
 			return true;
 	}
 	return false;
@@ -552,7 +552,8 @@ void
 raft_inbox_consume(RaftInboxes *inboxes, const RaftInboxItem *item)
 {
 	inboxes->cursor = (uint32) (item->ring + 1) % (uint32) raft_max_members;
-	ring_give_back(inboxes, &inboxes->rings[item->ring], sizeof(RingMark) + RING_ALIGNED(item->size));
+	ring_give_back(inboxes, &inboxes->rings[item->ring],
+				   sizeof(RingMark) + RING_ALIGNED(item->size));
 }
 
 /* --- status --- */

@@ -27,12 +27,11 @@ extern void raft_inboxes_shmem_init(void *memory);
 typedef struct RaftInboxWriter RaftInboxWriter; /* private to the backend */
 
 /*
- * Claims the ring of this sender.  Asks an older stream of the same sender to end,
- * and waits (interruptibly) until it has.  Raises ERROR 55000 if the inboxes are
- * closed.  The caller must check the sender's identity (raft_check_peer_log) before
- * this call, and again after it, because the older stream may have changed what we
- * know of the sender.  log_id: identifier of the sender's log, which is passed to the
- * node worker with each frame.
+ * Claims the ring of this sender.  Asks an older stream of the same sender to end, and waits
+ * (interruptibly) until it has.  Raises ERROR 55000 if the inboxes are closed.  The caller must
+ * check the sender's identity (raft_check_peer_log) before this call, and again after it, because
+ * the older stream may have changed what we know of the sender.  log_id: identifier of the sender's
+ * log, which is passed to the node worker with each frame.
  */
 extern RaftInboxWriter *raft_inbox_claim(RaftInboxes *inboxes, RaftNodeId sender, uint64 log_id);
 
@@ -47,9 +46,10 @@ typedef enum RaftInboxKind
  * Returns false if there is no room at present, or if the stream must end (see
  * raft_inbox_lost).  Raises ERROR 54000 if the item is larger than the ring.
  */
-extern bool raft_inbox_put(RaftInboxWriter *writer, RaftInboxKind kind, const void *bytes, Size size);
+extern bool raft_inbox_put(RaftInboxWriter *writer, RaftInboxKind kind, const void *bytes,
+						   Size size);
 
-/* Returns true if the stream must end: a newer one of the sender replaces it, or the inboxes are closed. */
+/* Must the stream end, because a newer one replaces it or the inboxes are closed? */
 extern bool raft_inbox_lost(RaftInboxWriter *writer);
 
 /* Returns true if the stream must end because the inboxes are closed. */

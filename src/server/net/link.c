@@ -10,26 +10,24 @@
  *		+-------------------+--------------------+---------------------- streaming
  *				error, deadline passed
  *
- * No libpq call here or in dial.c blocks; what a call could not finish is continued
- * when the socket is ready (link->wants).  Calls that could block are guarded:
- * PQgetResult() by PQisBusy(), PQputCopyData() and PQflush() by
- * PQsetnonblocking().  There is no such guard for host names, which libpq
- * resolves synchronously.  We therefore look them up ourselves (lookup.c), and
- * give libpq the address as well as the name.
+ * No libpq call here or in dial.c blocks; what a call could not finish is continued when the socket
+ * is ready (link->wants).  Calls that could block are guarded: PQgetResult() by PQisBusy(),
+ * PQputCopyData() and PQflush() by PQsetnonblocking().  There is no such guard for host names,
+ * which libpq resolves synchronously.  We therefore look them up ourselves (lookup.c), and give
+ * libpq the address as well as the name.
  *
- * The peer sends nothing on this stream except its hello.  After that we read
- * the stream only to notice that it has ended.  If the peer's server raised an
- * ERROR, the message becomes the link's last_error.  We log a line when a
- * problem with a peer begins, changes or ends, and reminders while it lasts.
+ * The peer sends nothing on this stream except its hello.  After that we read the stream only to
+ * notice that it has ended.  If the peer's server raised an ERROR, the message becomes the link's
+ * last_error.  We log a line when a problem with a peer begins, changes or ends, and at growing
+ * intervals while it lasts.
  *
- * If a peer's server refuses the stream, we retry less and less often while the
- * reason stays the same: each attempt costs the peer a backend and perhaps a line
- * in its log, and the peer dials us once the cause has been removed.  A temporary
- * condition, such as too many connections, does not slow us down like that, because
- * the peer does not dial us when it has passed.
+ * If a peer's server refuses the stream, we retry less and less often while the reason stays the
+ * same: each attempt costs the peer a backend and perhaps a line in its log, and the peer dials us
+ * once the cause has been removed.  A transient error, such as too many connections, does not slow
+ * us down like that, because the peer does not dial us when it has passed.
  *
- * A guest, a node that is not in our configuration, is dialled only while the core
- * has messages for it.
+ * A guest, a node that is not in our configuration, is dialed only while the core has messages for
+ * it.
  *
  *-------------------------------------------------------------------------
  */
@@ -47,11 +45,11 @@
 #define MIN_BACKOFF_MS		100
 #define MAX_BACKOFF_MS		5000
 #define MAX_REFUSED_BACKOFF_MS	40000	/* at most a minute, with jitter */
-#define MIN_LIFE			(5 * USECS_PER_SEC) /* a stream that lasts this long resets the back-off */
-#define HURRY_GAP			(50 * 1000) /* minimum time between attempts, even without back-off */
+#define MIN_LIFE			(5 * USECS_PER_SEC) /* a stream this old resets the back-off */
+#define MIN_RECONNECT_GAP			(50 * 1000) /* between attempts, even without back-off */
 #define HANDOVER_BYTES		(64 * 1024) /* handed to libpq between two flushes */
-#define SPARE_QUEUE_BYTES	(1024 * 1024)	/* shrink an empty queue that is larger than this */
-#define GUEST_PATIENCE		(10 * USECS_PER_SEC)	/* close a guest's stream if idle for this long */
+#define IDLE_QUEUE_BYTES	(1024 * 1024)	/* shrink an empty queue that is larger than this */
+#define GUEST_PATIENCE		(10 * USECS_PER_SEC)	/* close a guest's stream after this idle time */
 
 const char *
 raft_link_name(RaftPeerLink link)
@@ -92,7 +90,7 @@ raft_link_init(RaftLink *link, const RaftSelf *self, RaftNodeId id)
 static void
 reset_queue(RaftLink *link)
 {
-	if (link->queue.maxlen > SPARE_QUEUE_BYTES)
+	if (link->queue.maxlen > IDLE_QUEUE_BYTES)
 	{
 		link->queue.data = repalloc(link->queue.data, BLCKSZ);
 		link->queue.maxlen = BLCKSZ;
@@ -132,9 +130,10 @@ static void
 set_next_attempt(RaftLink *link, RaftTime now, RaftTime when)
 {
 	link->deadline = when;
-	link->stats.next_attempt = GetCurrentTimestamp() + (when > now ? (TimestampTz) (when - now) : 0);
+	link->stats.next_attempt =
+		GetCurrentTimestamp() + (when > now ? (TimestampTz) (when - now) : 0);
 	if (raft_injected("impatient"))
-		link->deadline = Min(when, now + HURRY_GAP);
+		link->deadline = Min(when, now + MIN_RECONNECT_GAP);
 }
 
 /* Schedules the next attempt after the back-off, with a jitter of half of it either way. */
@@ -178,16 +177,16 @@ raft_link_end_attempt(RaftLink *link, RaftTime now, const RaftStreamError *failu
 		(void) raft_log_throttle_end(&link->trouble);
 	}
 	if (link->conn != NULL && !was_open)
-		link->turn++;			/* try the next address next time, .. */
-	if (!was_open && link->places[1 - link->place][0] != '\0')
-		link->place = (RaftPlace) (1 - link->place);	/* .. at the other place, if there is one */
+		link->address++;			/* try the next address next time, .. */
+	if (!was_open && link->conninfos[1 - link->source][0] != '\0')
+		link->source = (RaftConninfoSource) (1 - link->source); /* .. and the other conninfo */
 	raft_link_close(link);
 	back_off(link, now, refused && same && !raft_stream_error_passes(failure) ?
 			 MAX_REFUSED_BACKOFF_MS : MAX_BACKOFF_MS);
 
 	if (raft_log_throttle_due(&link->trouble, error))
 	{
-		link->said_open = false;
+		link->logged_open = false;
 		ereport(LOG,
 				(was_open ?
 				 errmsg("stream to Raft node \"%s\" ended: %s", link->name, error) :
@@ -314,7 +313,7 @@ raft_link_timeout(RaftLink *link, RaftTime now)
 			break;
 		case RAFT_LINK_RESOLVING:
 			if (link->addresses.n > 0)
-				raft_link_connect(link, now);	/* to the old addresses, as in advance_resolving() */
+				raft_link_connect(link, now);	/* old addresses, as in advance_resolving() */
 			else
 				raft_link_failed(link, now,
 							psprintf("looking up host name \"%s\" takes longer than raft_pg.connect_timeout",
@@ -331,7 +330,8 @@ raft_link_timeout(RaftLink *link, RaftTime now)
 				raft_link_end_attempt(link, now, &refusal, true);
 			}
 			else
-				raft_link_failed(link, now, "no answer to raft.stream() within raft_pg.connect_timeout");
+				raft_link_failed(link, now,
+								 "no answer to raft.stream() within raft_pg.connect_timeout");
 			break;
 		case RAFT_LINK_STREAMING:
 			break;
@@ -341,7 +341,7 @@ raft_link_timeout(RaftLink *link, RaftTime now)
 void
 raft_link_reconnect_now(RaftLink *link, RaftTime now)
 {
-	RaftTime	soonest = Max(now, link->attempted + HURRY_GAP);
+	RaftTime	soonest = Max(now, link->attempted + MIN_RECONNECT_GAP);
 
 	if (link->stats.link != RAFT_LINK_WAITING)
 		return;
@@ -358,18 +358,19 @@ raft_link_want(RaftLink *link, RaftTime now)
 }
 
 void
-raft_link_set_place(RaftLink *link, RaftPlace place, const char *conninfo, RaftTime now)
+raft_link_set_conninfo(RaftLink *link, RaftConninfoSource source, const char *conninfo,
+					   RaftTime now)
 {
-	bool		is_there = strcmp(link->places[link->place], conninfo) == 0;
+	bool		is_there = strcmp(link->conninfos[link->source], conninfo) == 0;
 
-	if (strcmp(link->places[place], conninfo) == 0)
+	if (strcmp(link->conninfos[source], conninfo) == 0)
 		return;
-	strlcpy(link->places[place], conninfo, sizeof(link->places[place]));
+	strlcpy(link->conninfos[source], conninfo, sizeof(link->conninfos[source]));
 
-	/* the place that the node reported itself is tried only if the present one fails */
-	if (place != RAFT_PLACE_CONFIGURED && link->places[link->place][0] != '\0')
+	/* the connection string that the node reported itself is tried only if the present one fails */
+	if (source != RAFT_CONNINFO_CONFIGURED && link->conninfos[link->source][0] != '\0')
 		return;
-	link->place = place;
+	link->source = source;
 	if (is_there)
 		return;
 	link->broke = link->broke || link->stats.link == RAFT_LINK_STREAMING;

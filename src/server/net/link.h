@@ -25,39 +25,38 @@ typedef struct RaftSelf
 } RaftSelf;
 
 /* Where the connection string of a peer is from. */
-typedef enum RaftPlace
+typedef enum RaftConninfoSource
 {
-	RAFT_PLACE_CONFIGURED,		/* this node's configuration */
-	RAFT_PLACE_SAID				/* the peer itself, which may know a newer configuration */
-} RaftPlace;
+	RAFT_CONNINFO_CONFIGURED,		/* this node's configuration */
+	RAFT_CONNINFO_REPORTED				/* the peer itself, which may know a newer configuration */
+} RaftConninfoSource;
 
 /*
- * conn is NULL if and only if stats.link is RAFT_LINK_WAITING or
- * RAFT_LINK_RESOLVING.  A lookup can outlive the attempt that started it; the
- * next attempt then waits for the same lookup.
+ * conn is NULL if and only if stats.link is RAFT_LINK_WAITING or RAFT_LINK_RESOLVING.  A lookup can
+ * outlive the attempt that started it; the next attempt then waits for the same lookup.
  */
 typedef struct RaftLink
 {
 	/* the peer */
 	RaftNodeId	id;				/* 0 = unused entry */
-	bool		guest;			/* not in our configuration: dialled only to send messages */
+	bool		guest;			/* not in our configuration: dialed only to send messages */
 	RaftTime	wanted;			/* guest: when there was last a message for it */
 	uint64		log_id;			/* identifier of its log; 0 = unknown */
 	char		name[RAFT_MAX_NODE_NAME + 1];
-	char		places[2][RAFT_MAX_CONNINFO + 1];	/* indexed by RaftPlace; "" = none */
-	RaftPlace	place;			/* the one in use */
+	char		conninfos[2][RAFT_MAX_CONNINFO + 1]; /* indexed by RaftConninfoSource; "" = none */
+	RaftConninfoSource	source;			/* the one in use */
 	const RaftSelf *self;
 
 	/* addresses of the host, if the connection string has a host name */
 	char		host[RAFT_MAX_CONNINFO + 1];	/* "" = it has none */
 	RaftAddresses addresses;	/* n = 0: unknown */
 	RaftTime	resolved;		/* when the addresses were looked up */
-	uint32		turn;			/* addresses.address[turn % n] is dialled */
+	uint32		address;			/* addresses.address[address % n] is dialed */
 	int			lookup;			/* in progress; -1 = none */
 
 	PGconn	   *conn;
 	bool		introduced;		/* calling: the introduction was sent */
-	RaftTime	deadline;		/* waiting: next attempt, 0 = none; streaming: 0; otherwise: when to give up */
+	RaftTime	deadline;		/* waiting: next attempt (0 = none); else when to give up */
 	RaftTime	since;			/* streaming since */
 	RaftTime	attempted;		/* start of the last attempt */
 	int			backoff_ms;		/* back-off after the next failure */
@@ -81,13 +80,14 @@ typedef struct RaftLink
 
 	RaftLinkStats stats;
 	RaftLogThrottle trouble;		/* problem that was logged last */
-	bool		said_open;		/* the last line logged says that the stream is open */
+	bool		logged_open;		/* the last line logged says that the stream is open */
 } RaftLink;
 
 extern void raft_link_init(RaftLink *link, const RaftSelf *self, RaftNodeId id);
 
 /* Sets a connection string of the peer.  Reconnects at once if the one in use changes. */
-extern void raft_link_set_place(RaftLink *link, RaftPlace place, const char *conninfo, RaftTime now);
+extern void raft_link_set_conninfo(RaftLink *link, RaftConninfoSource source, const char *conninfo,
+								   RaftTime now);
 
 /* Starts an attempt to connect.  If it fails, the link waits for the next attempt. */
 extern void raft_link_dial(RaftLink *link, RaftTime now);
@@ -123,13 +123,14 @@ extern void raft_link_pump(RaftLink *link, RaftTime now);
 /* Closes the connection, if any, and discards what was queued. */
 extern void raft_link_close(RaftLink *link);
 
-/* Same, and frees the link's resources.  The link must be initialized again before any other use. */
+/* Same, and frees the link's resources.  Initialize the link again before any other use. */
 extern void raft_link_end(RaftLink *link);
 
 /* --- link.c, for dial.c --- */
 
 /* Ends the attempt or the stream.  refused: the peer's server refused it. */
-extern void raft_link_end_attempt(RaftLink *link, RaftTime now, const RaftStreamError *failure, bool refused);
+extern void raft_link_end_attempt(RaftLink *link, RaftTime now, const RaftStreamError *failure,
+								  bool refused);
 
 /* The same for a failure on this node. */
 extern void raft_link_failed(RaftLink *link, RaftTime now, const char *reason);
@@ -139,7 +140,9 @@ extern void raft_link_failed_at_server(RaftLink *link, RaftTime now);
 
 /* --- dial.c --- */
 
-/* Takes the server's refusal of a call, and ends the attempt once the server has finished with it. */
+/*
+ * Takes the server's refusal of a call, and ends the attempt once the server has finished with it.
+ */
 extern void raft_link_take_refusal(RaftLink *link, RaftTime now);
 
 /* Connects to an address that is known, or to the one in the connection string. */

@@ -3,8 +3,8 @@
  * login.c
  *	  Sessions of other members fire no event triggers for logins, which exist since PostgreSQL 17.
  *
- * Such a trigger may write a table.  If that is replicated, only the leader can, and no stream would ever reach
- * another node.  The group would lose its majority.
+ * Such a trigger may write a table.  If that is replicated, only the leader can, and no stream
+ * would ever reach another node.  The group would lose its majority.
  *
  *-------------------------------------------------------------------------
  */
@@ -19,14 +19,15 @@
 #include "utils/acl.h"
 #include "utils/guc.h"
 
-/* Only roles that can read the whole server anyway may avoid a trigger by calling themselves a member. */
+/* Only roles that can read the whole server anyway may avoid a trigger by posing as a member. */
 static bool
 is_member(const Port *port)
 {
 	Oid			role = get_role_oid(port->user_name, true);
 
 	return port->application_name != NULL &&
-		strncmp(port->application_name, RAFT_APPLICATION_NAME, strlen(RAFT_APPLICATION_NAME)) == 0 &&
+		strncmp(port->application_name, RAFT_APPLICATION_NAME,
+				strlen(RAFT_APPLICATION_NAME)) == 0 &&
 		OidIsValid(role) && (superuser_arg(role) || has_rolreplication(role));
 }
 

@@ -3,18 +3,17 @@
  * lookup.c
  *	  Looks up the addresses of a host name without blocking.
  *
- * getaddrinfo() blocks for many seconds if no name server answers, and cannot be
- * interrupted.  So a thread calls it and writes the answer into a pipe, which the
- * process waits for together with its sockets:
+ * getaddrinfo() blocks for many seconds if no name server answers, and cannot be interrupted.  So a
+ * thread calls it and writes the answer into a pipe, which the process waits for together with its
+ * sockets:
  *
  *	 raft_lookup_begin() --creates--> thread: getaddrinfo() --pipe--> raft_lookup_answer()
  *
- * A second thread must not call any function of PostgreSQL.  Therefore this file
- * includes none of its headers, and the thread blocks all signals and shares no
- * memory with the process: it owns its copy of the name and its end of the pipe.
- * There is no need to stop the thread.  If the answer is no longer wanted, the pipe
- * has no reader and the answer is lost.  When the process exits, for whatever
- * reason, the thread ends with it.
+ * A second thread must not call any function of PostgreSQL.  Therefore this file includes none of
+ * its headers, and the thread blocks all signals and shares no memory with the process: it owns its
+ * copy of the name and its end of the pipe.  There is no need to stop the thread.  If the answer is
+ * no longer wanted, the pipe has no reader and the answer is lost.  When the process exits, for
+ * whatever reason, the thread ends with it.
  *
  *-------------------------------------------------------------------------
  */

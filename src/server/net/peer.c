@@ -3,9 +3,8 @@
  * peer.c
  *	  All outgoing streams of the node worker, and the function in which it waits.
  *
- * In src/server/net, the node worker sleeps only in raft_peers_wait().  It has one
- * WaitEventSet (latch, postmaster death, sockets), which is rebuilt only when a
- * socket has changed.
+ * In src/server/net, the node worker sleeps only in raft_peers_wait().  It has one WaitEventSet
+ * (latch, postmaster death, sockets), which is rebuilt only when a socket has changed.
  *
  *-------------------------------------------------------------------------
  */
@@ -36,7 +35,7 @@ struct RaftPeers
 {
 	RaftSelf	self;
 	char		self_name[RAFT_MAX_NODE_NAME + 1];
-	char		self_place[RAFT_MAX_CONNINFO + 1];
+	char		self_conninfo[RAFT_MAX_CONNINFO + 1];
 	RaftLink	links[MAX_LINKS];	/* never removed, only reused */
 	int			n_links;
 	WaitEventSet *set;
@@ -110,9 +109,9 @@ find_link(RaftPeers *peers, RaftNodeId id)
 	return NULL;
 }
 
-/* Returns an unused link.  If there is none, reuses the guest that has gone longest without a message. */
+/* Returns an unused link, else reuses the guest that has gone longest without a message. */
 static RaftLink *
-take_place(RaftPeers *peers)
+take_link(RaftPeers *peers)
 {
 	RaftLink   *guest = NULL;
 
@@ -134,7 +133,7 @@ static RaftLink *
 add_link(RaftPeers *peers, RaftNodeId id)
 {
 	MemoryContext old = MemoryContextSwitchTo(GetMemoryChunkContext(peers));
-	RaftLink   *link = take_place(peers);
+	RaftLink   *link = take_link(peers);
 
 	raft_link_init(link, &peers->self, id);
 	peers->rebuild = true;
@@ -168,7 +167,7 @@ configure_member(RaftPeers *peers, const RaftMemberInfo *member, RaftTime now)
 	link->name[member->name_size] = '\0';
 	memcpy(conninfo, member->conninfo, member->conninfo_size);
 	conninfo[member->conninfo_size] = '\0';
-	raft_link_set_place(link, RAFT_PLACE_CONFIGURED, conninfo, now);
+	raft_link_set_conninfo(link, RAFT_CONNINFO_CONFIGURED, conninfo, now);
 	if (raft_link_deadline(link) == 0)
 		raft_link_reconnect_now(link, now); /* it was an idle guest */
 }
@@ -182,9 +181,9 @@ raft_peers_configure(RaftPeers *peers, const RaftMemberInfo *members, uint32 n_m
 	Assert(n_members <= RAFT_MAX_MEMBERS);
 	if (self != NULL)
 	{
-		memcpy(peers->self_place, self->conninfo, self->conninfo_size);
-		peers->self_place[self->conninfo_size] = '\0';
-		peers->self.introduction.place = text_bytes(peers->self_place);
+		memcpy(peers->self_conninfo, self->conninfo, self->conninfo_size);
+		peers->self_conninfo[self->conninfo_size] = '\0';
+		peers->self.introduction.place = text_bytes(peers->self_conninfo);
 	}
 
 	for (int i = 0; i < peers->n_links; i++)
@@ -226,7 +225,7 @@ raft_peers_greet(RaftPeers *peers, const RaftArrival *arrival)
 	RaftLink   *link = find_link(peers, arrival->id);
 	RaftTime	now = raft_now();
 
-	if (link == NULL && arrival->place[0] == '\0')
+	if (link == NULL && arrival->conninfo[0] == '\0')
 		return;					/* we do not know how to reach it */
 	if (link == NULL)
 	{
@@ -234,10 +233,10 @@ raft_peers_greet(RaftPeers *peers, const RaftArrival *arrival)
 		link->guest = true;
 	}
 	link->log_id = arrival->log_id;
-	if (arrival->place[0] != '\0')
+	if (arrival->conninfo[0] != '\0')
 	{
 		strlcpy(link->name, arrival->name, sizeof(link->name));
-		raft_link_set_place(link, RAFT_PLACE_SAID, arrival->place, now);
+		raft_link_set_conninfo(link, RAFT_CONNINFO_REPORTED, arrival->conninfo, now);
 	}
 	link->wanted = now;
 	raft_link_reconnect_now(link, now);
@@ -265,13 +264,15 @@ raft_peer_send(RaftPeers *peers, const RaftMessage *message, const void *records
 	if (records_size == 0)
 		bound *= 2;
 
-	if (link->stats.link != RAFT_LINK_STREAMING || raft_link_backlog(link) + sizeof(header) + records_size > bound)
+	if (link->stats.link != RAFT_LINK_STREAMING ||
+		raft_link_backlog(link) + sizeof(header) + records_size > bound)
 	{
 		link->stats.dropped_messages++;
 		return false;
 	}
 
-	header_size = raft_frame_header(header, link->stats.protocol, peers->self.init.group, message, (uint32) records_size);
+	header_size = raft_frame_header(header, link->stats.protocol, peers->self.init.group, message,
+									(uint32) records_size);
 	raft_link_queue(link, header, header_size, records, records_size);
 	link->stats.sent_messages++;
 	link->stats.sent_bytes += header_size + records_size;
@@ -351,7 +352,9 @@ update_set(RaftPeers *peers)
 	}
 }
 
-/* Waits once, and advances the links whose sockets are ready.  Returns true if the latch was set. */
+/*
+ * Waits once, and advances the links whose sockets are ready.  Returns true if the latch was set.
+ */
 static bool
 wait_once(RaftPeers *peers, long timeout_ms, uint32 wait_event_info)
 {
@@ -464,11 +467,11 @@ raft_peers_name(RaftPeers *peers, RaftNodeId id)
 }
 
 const char *
-raft_peers_place(RaftPeers *peers, RaftNodeId id)
+raft_peers_conninfo(RaftPeers *peers, RaftNodeId id)
 {
 	const RaftLink *link = find_link(peers, id);
 
-	return link != NULL ? link->places[link->place] : NULL;
+	return link != NULL ? link->conninfos[link->source] : NULL;
 }
 
 int

@@ -17,7 +17,7 @@
 #include "server/group/link_stats.h"
 #include "storage/latch.h"
 
-/* With this begins the application_name of each session by which a member reaches another one. */
+/* Prefix of the application_name of each session that a member opens to another one. */
 #define RAFT_APPLICATION_NAME	"raft_pg: "
 
 struct Port;
@@ -52,7 +52,7 @@ typedef struct RaftArrival
 	RaftNodeId	id;
 	uint64		log_id;
 	char		name[RAFT_MAX_NODE_NAME + 1];
-	char		place[RAFT_MAX_CONNINFO + 1];	/* "" = not reported, or membership not proved */
+	char		conninfo[RAFT_MAX_CONNINFO + 1]; /* "" = not reported, or membership not proved */
 } RaftArrival;
 
 /* Allocates in the current memory context.  The connections are closed when the process exits. */
@@ -105,9 +105,8 @@ extern bool raft_peer_is_flushed(RaftPeers *peers, RaftNodeId id);
 extern bool raft_peers_wait(RaftPeers *peers, long timeout_ms, uint32 wait_event_info);
 
 /*
- * Returns the next time at which a connection needs attention without an event
- * (deadline, end of a back-off), 0 if there is none.  raft_peers_wait() never
- * sleeps beyond it.
+ * Returns the next time at which a connection needs attention without an event (deadline, end of a
+ * back-off), 0 if there is none.  raft_peers_wait() never sleeps beyond it.
  */
 extern RaftTime raft_peers_deadline(RaftPeers *peers);
 
@@ -115,7 +114,7 @@ extern RaftTime raft_peers_deadline(RaftPeers *peers);
 extern const char *raft_peers_name(RaftPeers *peers, RaftNodeId id);
 
 /* Returns the connection string by which we reach a node now, NULL if there is no link to it. */
-extern const char *raft_peers_place(RaftPeers *peers, RaftNodeId id);
+extern const char *raft_peers_conninfo(RaftPeers *peers, RaftNodeId id);
 
 /* Copies the statistics of at most max members, and returns their number. */
 extern int	raft_peers_stats(RaftPeers *peers, RaftLinkStats *stats, int max);
@@ -130,20 +129,20 @@ extern void raft_check_conninfo(const char *node, const char *conninfo);
 
 /*
  * Returns the canonical form of a connection string that was checked, palloc'd.
- * place_only: only the options that say where the member is, without the user, sslmode etc.
+ * location_only: only the options that say where the member is, without the user, sslmode etc.
  */
-extern char *raft_conninfo_normalize(const char *conninfo, bool place_only);
+extern char *raft_conninfo_normalize(const char *conninfo, bool location_only);
 
 /*
  * Returns a connection string with the host, port and database of the first one, and all other
  * options of the second one; palloc'd, normalized.  Both must have been checked.
  */
-extern char *raft_conninfo_combine(const char *place, const char *access);
+extern char *raft_conninfo_combine(const char *location, const char *access);
 
 /*
- * Returns a connection string for a program that makes its own connection, which is to notice
- * a dead server as soon as we do; palloc'd.  The given one must have been checked.  program: what the other
- * server shows as its name.
+ * Returns a connection string for a program that makes its own connection, which is to notice a
+ * dead server as soon as we do; palloc'd.  The given one must have been checked.  program: what the
+ * other server shows as its name.
  */
 extern char *raft_conninfo_for_program(const char *conninfo, const char *program);
 
@@ -151,7 +150,7 @@ extern char *raft_conninfo_for_program(const char *conninfo, const char *program
  * Returns the host, port and name of this database, for connections from this machine; palloc'd.
  * Must be called in a transaction.
  */
-extern char *raft_conninfo_own_place(void);
+extern char *raft_conninfo_own_location(void);
 
 extern const char *raft_link_name(RaftPeerLink link);
 

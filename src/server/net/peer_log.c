@@ -3,17 +3,17 @@
  * peer_log.c
  *	  Detects members that have lost their log or a part of it.
  *
- * A node that returns with less than it had has forgotten its votes and
- * acknowledgements.  Together with a member that never received the same commands,
- * it could form a majority, elect a leader and replace these commands with others.
- * So each node stores the following about every other node, in raft.peers:
+ * A node that returns with less than it had has forgotten its votes and acknowledgements.  Together
+ * with a member that never received the same commands, it could form a majority, elect a leader and
+ * replace these commands with others.  So each node stores the following about every other node, in
+ * raft.peers:
  *
  *	- The random number that identifies its log.  If the node connects with another
  *	  number, it has lost its log.  Once the group is formed, the configuration
  *	  contains this number, so that nodes that have never met the node know it as
  *	  well.  Before that, we accept another log instead of the one we have met.
  *	- The random number of its last start that we have seen.  If the node does not
- *	  have it in its history, it is a copy that was made before that start.
+ *	  have it in its history, it is a clone that was made before that start.
  *	- How far its log was durable and committed, and its term.  If the node has less,
  *	  it was reset to an earlier state since its last start.
  *
@@ -42,29 +42,31 @@ static void
 check_start(const RaftCaller *caller, const RaftPeerRow *known)
 {
 	/* the same start must have the same number, and a later one a higher number */
-	if (caller->said.incarnation == known->incarnation ? caller->said.boot == known->boot :
-		caller->said.boot > known->boot && raft_introduction_remembers(&caller->said, known->incarnation))
+	if (caller->intro.incarnation == known->incarnation ? caller->intro.boot == known->boot :
+		caller->intro.boot > known->boot &&
+		raft_introduction_remembers(&caller->intro, known->incarnation))
 		return;
 	ereport(ERROR,
 			(errcode(ERRCODE_OBJECT_NOT_IN_PREREQUISITE_STATE),
-			 errmsg("Raft node \"%s\" comes in an older state than before", caller->name),
+			 errmsg("Raft node \"%s\" is in an older state than before", caller->name),
 			 errdetail("Its start number %llu does not descend from its start number %llu, which this node met at %s.",
-					   (unsigned long long) caller->said.boot, (unsigned long long) known->boot,
+					   (unsigned long long) caller->intro.boot, (unsigned long long) known->boot,
 					   timestamptz_to_str(known->start_seen)),
-			 errhint("It was restored from a backup or a snapshot, or two servers use its identity. Bring the server with its newest state back. If this is the newest, and start %llu was that of an older state, let a superuser run DELETE FROM %s.peers WHERE node_id = %u here.",
-					 (unsigned long long) known->boot, RAFT_SCHEMA, caller->said.id)));
+			 errhint("It was restored from a backup or a disk image, or two servers use its identity. Bring the server with its newest state back. If this is the newest, and start %llu was that of an older state, let a superuser run DELETE FROM %s.peers WHERE node_id = %u here.",
+					 (unsigned long long) known->boot, RAFT_SCHEMA, caller->intro.id)));
 }
 
 static void
 check_progress(const RaftCaller *caller, const RaftPeerRow *known)
 {
-	if (caller->said.last >= known->acknowledged && caller->said.term >= known->term)
+	if (caller->intro.last >= known->acknowledged && caller->intro.term >= known->term)
 		return;
 	ereport(ERROR,
 			(errcode(ERRCODE_OBJECT_NOT_IN_PREREQUISITE_STATE),
 			 errmsg("Raft node \"%s\" has lost a part of its log", caller->name),
 			 errdetail("Its log ends at index %llu in term %llu; it has acknowledged index %llu, and was in term %llu, before.",
-					   (unsigned long long) caller->said.last, (unsigned long long) caller->said.term,
+					   (unsigned long long) caller->intro.last,
+					   (unsigned long long) caller->intro.term,
 					   (unsigned long long) known->acknowledged, (unsigned long long) known->term),
 			 errhint("Its machine was set back to an earlier state, or its disk loses what was synced. Bring the server with its newest state back.")));
 }
@@ -72,12 +74,12 @@ check_progress(const RaftCaller *caller, const RaftPeerRow *known)
 void
 raft_check_named_log(const RaftCaller *caller, const RaftPeerNaming *naming)
 {
-	if (naming->log_id == 0 || naming->log_id == caller->said.log_id)
+	if (naming->log_id == 0 || naming->log_id == caller->intro.log_id)
 		return;
 	ereport(ERROR,
 			(errcode(ERRCODE_OBJECT_NOT_IN_PREREQUISITE_STATE),
-			 errmsg("Raft node \"%s\" comes with another log than before", caller->name),
-			 errdetail("The members of the group have agreed on the log that this node votes with. A node that has lost its log has forgotten its votes and what it acknowledged, so it is not listened to."),
+			 errmsg("Raft node \"%s\" has a different log than before", caller->name),
+			 errdetail("The members of the group have agreed on the log that this node votes with. A node that has lost its log has forgotten its votes and what it acknowledged, so its stream is refused."),
 			 errhint("Bring the server with the former log back.")));
 }
 
@@ -88,7 +90,7 @@ raft_check_named_log(const RaftCaller *caller, const RaftPeerNaming *naming)
 static bool
 is_void(const RaftCaller *caller, const RaftPeerNaming *naming, const RaftPeerRow *known)
 {
-	return known->log_id != caller->said.log_id && (naming->log_id != 0 || naming->forming);
+	return known->log_id != caller->intro.log_id && (naming->log_id != 0 || naming->forming);
 }
 
 /*
@@ -98,16 +100,16 @@ is_void(const RaftCaller *caller, const RaftPeerNaming *naming, const RaftPeerRo
 static bool
 check_known(const RaftCaller *caller, const RaftPeerNaming *naming, RaftPeerRow *known)
 {
-	bool		met = raft_peer_row_read(caller->said.id, known);
+	bool		met = raft_peer_row_read(caller->intro.id, known);
 
 	raft_check_named_log(caller, naming);
 	if (!met || is_void(caller, naming, known))
 		return false;
-	if (known->log_id != caller->said.log_id)
+	if (known->log_id != caller->intro.log_id)
 		ereport(ERROR,
 				(errcode(ERRCODE_OBJECT_NOT_IN_PREREQUISITE_STATE),
-				 errmsg("Raft node \"%s\" comes with another log than before", caller->name),
-				 errdetail("It was first met at %s. A node that has lost its log has forgotten its votes and what it acknowledged, so it is not listened to.",
+				 errmsg("Raft node \"%s\" has a different log than before", caller->name),
+				 errdetail("It was first met at %s. A node that has lost its log has forgotten its votes and what it acknowledged, so its stream is refused.",
 						   timestamptz_to_str(known->first_seen)),
 				 errhint("Bring the server with the former log back.")));
 	check_start(caller, known);
@@ -132,18 +134,18 @@ raft_accept_peer_log(const RaftCaller *caller, const RaftPeerNaming *naming)
 
 	(void) raft_peers_lock(false);
 	known = check_known(caller, naming, &peer);
-	if (known && peer.incarnation == caller->said.incarnation)
+	if (known && peer.incarnation == caller->intro.incarnation)
 		return;
 
 	if (!known)
 	{
-		peer.log_id = caller->said.log_id;
+		peer.log_id = caller->intro.log_id;
 		peer.first_seen = now;
 		peer.acknowledged = 0;
 		peer.term = 0;
 	}
-	peer.incarnation = caller->said.incarnation;
-	peer.boot = caller->said.boot;
+	peer.incarnation = caller->intro.incarnation;
+	peer.boot = caller->intro.boot;
 	peer.start_seen = now;
 	(void) raft_peer_row_store(&peer, false);
 

@@ -15,7 +15,7 @@
 typedef struct RaftCaller
 {
 	char	   *name;
-	RaftIntroduction said;
+	RaftIntroduction intro;
 } RaftCaller;
 
 /* What this node's newest configuration says about a caller. */
@@ -29,10 +29,9 @@ typedef struct RaftPeerNaming
 extern void raft_check_named_log(const RaftCaller *caller, const RaftPeerNaming *naming);
 
 /*
- * Compares a caller's introduction with what this node knows about the caller.
- * Raises ERROR 55000 if it has another log, is in an older state, or has less than
- * it has acknowledged to this node.  Must be called in a transaction; works for any
- * role that may open a stream.
+ * Compares a caller's introduction with what this node knows about the caller.  Raises ERROR 55000
+ * if it has another log, is in an older state, or has less than it has acknowledged to this node.
+ * Must be called in a transaction; works for any role that may open a stream.
  */
 extern void raft_check_peer_log(const RaftCaller *caller, const RaftPeerNaming *naming);
 

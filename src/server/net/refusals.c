@@ -3,10 +3,9 @@
  * refusals.c
  *	  Streams that this server has refused.
  *
- * A member that is refused tries again for as long as it runs, each time with a new
- * backend, which does not know what has been logged before.  So we keep this in shared
- * memory.  It belongs to the server rather than to a group, because streams are refused
- * for a stopped group, too.
+ * A member that is refused tries again for as long as it runs, each time with a new backend, which
+ * does not know what has been logged before.  So we keep this in shared memory.  It belongs to the
+ * server rather than to a group, because streams are refused for a stopped group, too.
  *
  *-------------------------------------------------------------------------
  */
@@ -24,20 +23,20 @@
 #define REFUSALS_TRANCHE	"raft_pg_refusals"
 
 /* If there are more, the oldest is replaced, and its reason will be logged again. */
-#define N_PLACES			64
+#define N_SLOTS			64
 
-typedef struct Place
+typedef struct Slot
 {
 	Oid			database;		/* InvalidOid = unused */
 	RaftNodeId	sender;			/* 0 = unknown */
 	RaftStreamRefusal refusal;
 	RaftLogThrottle throttle;
-} Place;
+} Slot;
 
 typedef struct Refusals
 {
 	LWLock	   *lock;
-	Place		places[N_PLACES];
+	Slot		slots[N_SLOTS];
 } Refusals;
 
 static Refusals *refusals = NULL;
@@ -63,53 +62,54 @@ raft_refusals_shmem_startup(void)
 }
 
 /* Caller must hold the lock. */
-static Place *
-find_place(RaftNodeId sender)
+static Slot *
+find_slot(RaftNodeId sender)
 {
-	for (int i = 0; i < N_PLACES; i++)
+	for (int i = 0; i < N_SLOTS; i++)
 	{
-		Place	   *place = &refusals->places[i];
+		Slot	   *slot = &refusals->slots[i];
 
-		if (place->database == MyDatabaseId && place->sender == sender)
-			return place;
+		if (slot->database == MyDatabaseId && slot->sender == sender)
+			return slot;
 	}
 	return NULL;
 }
 
-/* Returns an unused place, otherwise that of the oldest refusal.  Caller must hold the lock. */
-static Place *
-take_place(RaftNodeId sender)
+/* Returns an unused slot, otherwise that of the oldest refusal.  Caller must hold the lock. */
+static Slot *
+take_slot(RaftNodeId sender)
 {
-	Place	   *place = &refusals->places[0];
+	Slot	   *slot = &refusals->slots[0];
 
-	for (int i = 1; i < N_PLACES && OidIsValid(place->database); i++)
+	for (int i = 1; i < N_SLOTS && OidIsValid(slot->database); i++)
 	{
-		Place	   *other = &refusals->places[i];
+		Slot	   *other = &refusals->slots[i];
 
-		if (!OidIsValid(other->database) || other->refusal.last < place->refusal.last)
-			place = other;
+		if (!OidIsValid(other->database) || other->refusal.last < slot->refusal.last)
+			slot = other;
 	}
-	MemSet(place, 0, sizeof(*place));
-	place->database = MyDatabaseId;
-	place->sender = sender;
-	place->refusal.since = GetCurrentTimestamp();
-	return place;
+	MemSet(slot, 0, sizeof(*slot));
+	slot->database = MyDatabaseId;
+	slot->sender = sender;
+	slot->refusal.since = GetCurrentTimestamp();
+	return slot;
 }
 
 bool
 raft_refusals_note(RaftNodeId sender, const char *reason)
 {
-	Size		length = pg_mbcliplen(reason, strlen(reason), sizeof(((Place *) 0)->refusal.reason) - 1);
-	Place	   *place;
+	Size		length =
+		pg_mbcliplen(reason, strlen(reason), sizeof(((Slot *) 0)->refusal.reason) - 1);
+	Slot	   *slot;
 	bool		due;
 
 	LWLockAcquire(refusals->lock, LW_EXCLUSIVE);
-	place = find_place(sender);
-	if (place == NULL)
-		place = take_place(sender);
-	place->refusal.last = GetCurrentTimestamp();
-	strlcpy(place->refusal.reason, reason, length + 1);
-	due = raft_log_throttle_due(&place->throttle, reason);
+	slot = find_slot(sender);
+	if (slot == NULL)
+		slot = take_slot(sender);
+	slot->refusal.last = GetCurrentTimestamp();
+	strlcpy(slot->refusal.reason, reason, length + 1);
+	due = raft_log_throttle_due(&slot->throttle, reason);
 	LWLockRelease(refusals->lock);
 	return due;
 }
@@ -117,28 +117,28 @@ raft_refusals_note(RaftNodeId sender, const char *reason)
 void
 raft_refusals_end(RaftNodeId sender)
 {
-	Place	   *place;
+	Slot	   *slot;
 
 	LWLockAcquire(refusals->lock, LW_EXCLUSIVE);
-	place = find_place(sender);
-	if (place != NULL)
-		place->database = InvalidOid;
+	slot = find_slot(sender);
+	if (slot != NULL)
+		slot->database = InvalidOid;
 	/* if the group was stopped before, the refusals were recorded for an unknown sender */
-	place = find_place(0);
-	if (place != NULL)
-		place->database = InvalidOid;
+	slot = find_slot(0);
+	if (slot != NULL)
+		slot->database = InvalidOid;
 	LWLockRelease(refusals->lock);
 }
 
 bool
 raft_refusals_get(RaftNodeId sender, RaftStreamRefusal *refusal)
 {
-	Place	   *place;
+	Slot	   *slot;
 
 	LWLockAcquire(refusals->lock, LW_SHARED);
-	place = find_place(sender);
-	if (place != NULL)
-		*refusal = place->refusal;
+	slot = find_slot(sender);
+	if (slot != NULL)
+		*refusal = slot->refusal;
 	LWLockRelease(refusals->lock);
-	return place != NULL;
+	return slot != NULL;
 }

@@ -1,12 +1,15 @@
 /*-------------------------------------------------------------------------
  *
  * shutdown.c
- *	  Smart shutdown: the server waits until all clients have left, and the other nodes' streams are clients.
+ *	  Smart shutdown: the server waits until all clients have left, and the other nodes' streams are
+ *	  clients.
  *
- * A leader that refuses new connections is of no use, so another node takes over.  Then the streams end.
+ * A leader that refuses new connections is of no use, so another node takes over.  Then the streams
+ * end.
  *
- * The postmaster does not signal a smart shutdown to anybody.  It only writes its status to
- * postmaster.pid.  A stream that receives something looks there once a second, and tells the others.
+ * The postmaster sends no signal for a smart shutdown.  It only writes its status to
+ * postmaster.pid.  A stream that receives something looks there once a second, and tells the
+ * others.
  *
  *-------------------------------------------------------------------------
  */

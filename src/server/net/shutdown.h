@@ -1,7 +1,7 @@
 /*-------------------------------------------------------------------------
  *
  * shutdown.h
- *	  What streams do while the server waits for its clients to leave.  Private to src/server/net.
+ *	  Ends streams during a smart shutdown.  Private to src/server/net.
  *
  *-------------------------------------------------------------------------
  */
@@ -10,7 +10,7 @@
 
 #include "server/group/group.h"
 
-/* Call this in the loop of a stream.  Raises an ERROR once this node has no part in the group any more. */
+/* Call this in the loop of a stream.  Raises an ERROR once the group no longer needs this node. */
 extern void raft_end_if_server_stops(RaftGroup *group);
 
 #endif							/* RAFT_SHUTDOWN_H */

@@ -3,18 +3,17 @@
  * stream.c
  *	  CALL raft.stream(): the receiving end of a peer's stream.
  *
- * A peer's node worker connects like any client and calls this procedure, which
- * takes over the connection with a CopyBothResponse.  The first CopyData message is
- * the peer's introduction (raft/wire/greeting.h).  If the peer belongs to the group, we
- * answer with a hello.  From then on each message is one frame, which we put into
- * the group's inbox for the node worker.
+ * A peer's node worker connects like any client and calls this procedure, which takes over the
+ * connection with a CopyBothResponse.  The first CopyData message is the peer's introduction
+ * (raft/wire/greeting.h).  If the peer belongs to the group, we answer with a hello.  From then on
+ * each message is one frame, which we put into the group's inbox for the node worker.
  *
- * There are two reasons why the introduction is not an argument of the call.  It
- * contains the numbers that identify a member, which would appear in
- * pg_stat_activity and in the server's log.  And a later version can add to it,
- * whereas a procedure with other arguments would not exist on an older server.
+ * There are two reasons why the introduction is not an argument of the call.  It contains the
+ * numbers that identify a member, which would appear in pg_stat_activity and in the server's log.
+ * And a later version can add to it, whereas a procedure with other arguments would not exist on an
+ * older server.
  *
- * This procedure differs from an ordinary function with a loop:
+ * This procedure differs from a plain function with a loop:
  *	- It ends its transaction, as VACUUM does.  A transaction that is open for days
  *	  would prevent the removal of dead rows and block CREATE INDEX CONCURRENTLY.
  *	- It never blocks in a read, not even in the middle of a message, but waits for
@@ -102,8 +101,9 @@ choose_version(const char *caller, int32 lowest, int32 highest)
 	if (version < Max(lowest, RAFT_PROTOCOL_MIN))
 		ereport(ERROR,
 				(errcode(ERRCODE_FEATURE_NOT_SUPPORTED),
-				 errmsg("Raft node \"%s\" speaks no protocol version that this node speaks", caller),
-				 errdetail("It speaks versions %d to %d, this node %d to %d.",
+				 errmsg("Raft node \"%s\" has no protocol version in common with this node",
+						caller),
+				 errdetail("It supports versions %d to %d, this node %d to %d.",
 						   lowest, highest, RAFT_PROTOCOL_MIN, RAFT_PROTOCOL_MAX),
 				 errhint("Update raft_pg on the server that has the older version.")));
 	return (uint16) version;
@@ -146,7 +146,7 @@ receive(RaftStream *stream)
 	if (n < 0 && errno != 0)
 		ereport(COMMERROR,
 				(errcode_for_socket_access(),
-				 errmsg("could not receive data of Raft node \"%s\": %m",
+				 errmsg("could not receive data from Raft node \"%s\": %m",
 						stream->caller.name)));
 	else
 		ereport(COMMERROR,
@@ -194,7 +194,7 @@ handle_interrupts(RaftStream *stream)
 	raft_end_if_server_stops(stream->group);
 	raft_admit_again(stream->group, &stream->caller, &stream->admission);
 	if (raft_inbox_closed(stream->inbox) || raft_inbox_lost(stream->inbox))
-		raft_high_water_note(&stream->promises, stream->caller.said.id);
+		raft_high_water_note(&stream->marks, stream->caller.intro.id);
 	if (raft_inbox_closed(stream->inbox))
 		ereport(ERROR,
 				(errcode(ERRCODE_ADMIN_SHUTDOWN),
@@ -217,7 +217,7 @@ stream_loop(RaftStream *stream)
 
 		ResetLatch(MyLatch);
 		handle_interrupts(stream);
-		timeout_ms = raft_high_water_note_when_due(&stream->promises, stream->caller.said.id);
+		timeout_ms = raft_high_water_note_when_due(&stream->marks, stream->caller.intro.id);
 
 		delivery = raft_stream_deliver(stream);
 		if (delivery == RAFT_DELIVERY_STUCK)
@@ -250,7 +250,7 @@ release_inbox(int code, Datum arg)
 	raft_inbox_release((RaftInboxWriter *) DatumGetPointer(arg));
 }
 
-/* Commits the transaction, so that the stream holds neither locks nor a snapshot. */
+/* Commits the transaction, so that the stream holds neither locks nor an MVCC snapshot. */
 static void
 leave_transaction(void)
 {
@@ -309,7 +309,8 @@ receive_introduction(RaftStream *stream)
 		if (!receive(stream))
 		{
 			if (raft_remaining_ms(deadline) == 0)
-				raft_stream_violation(stream, "There was no introduction within raft_pg.connect_timeout.");
+				raft_stream_violation(stream,
+									  "There was no introduction within raft_pg.connect_timeout.");
 			wait_for_bytes(raft_remaining_ms(deadline));
 		}
 		else if (stream->end >= RAFT_MESSAGE_HEADER)
@@ -318,12 +319,13 @@ receive_introduction(RaftStream *stream)
 
 	if (stream->buffer[0] == 'X')
 		raft_stream_end_session(stream);
-	bytes = palloc(length);		/* caller.said points into this copy */
+	bytes = palloc(length);		/* caller.intro points into this copy */
 	memcpy(bytes, stream->buffer, length);
 	if (stream->end > length || bytes[0] != 'd' ||
 		raft_introduction_decode(bytes + RAFT_MESSAGE_HEADER, length - RAFT_MESSAGE_HEADER,
-								 &stream->caller.said) != RAFT_DECODE_OK)
-		raft_stream_violation(stream, "The first message is no introduction, or more was sent behind it.");
+								 &stream->caller.intro) != RAFT_DECODE_OK)
+		raft_stream_violation(stream,
+							  "The first message is not an introduction, or more data follows it.");
 	stream->end = 0;
 }
 
@@ -340,16 +342,18 @@ bound_lock_waits(void)
 
 /*
  * Switches to CopyBoth mode and receives the introduction.  Meanwhile an ERROR ends the session,
- * because there is no transaction to abort and the client does not expect ordinary replies.
- * Afterwards, until run_stream(), an ERROR is an ordinary one again: the client waits for our
- * answer, and has sent nothing that could be lost.
+ * because there is no transaction to abort and the client does not expect normal replies.
+ * Afterwards, until run_stream(), an ERROR is a normal one again: the client waits for our answer,
+ * and has sent nothing that could be lost.
  */
 static void
 begin_stream(RaftStream *stream)
 {
 	static char title[RAFT_MAX_NODE_NAME + 32];
 
-	/* show this instead of the CALL in ps, in pg_stat_activity and as STATEMENT in the server's log */
+	/*
+	 * show this instead of the CALL in ps, in pg_stat_activity and as STATEMENT in the server's log
+	 */
 	snprintf(title, sizeof(title), "Raft stream of %s", stream->caller.name);
 	set_ps_display(title);
 	pgstat_report_activity(STATE_RUNNING, title);
@@ -366,7 +370,9 @@ begin_stream(RaftStream *stream)
 	PushActiveSnapshot(GetTransactionSnapshot());
 }
 
-/* Answers the CopyDone with ours.  The session continues if the client has sent nothing after it. */
+/*
+ * Answers the CopyDone with ours.  The session continues if the client has sent nothing after it.
+ */
 static void
 finish_stream(RaftStream *stream)
 {
@@ -390,7 +396,7 @@ run_stream(RaftStream *stream)
 	pgstat_report_activity(STATE_IDLE, NULL);
 	send_hello(stream);
 	stream_loop(stream);
-	raft_high_water_note(&stream->promises, stream->caller.said.id);
+	raft_high_water_note(&stream->marks, stream->caller.intro.id);
 	finish_stream(stream);
 	ExitOnAnyError = false;
 	pgstat_report_activity(STATE_RUNNING, NULL);
@@ -404,11 +410,13 @@ read_name(const text *argument)
 	if (VARSIZE_ANY_EXHDR(argument) > RAFT_MAX_NODE_NAME)
 		ereport(ERROR,
 				(errcode(ERRCODE_INVALID_PARAMETER_VALUE),
-				 errmsg("name of a Raft node has more than %d bytes", RAFT_MAX_NODE_NAME)));
+				 errmsg("name of a Raft node exceeds %d bytes", RAFT_MAX_NODE_NAME)));
 	return text_to_cstring(argument);
 }
 
-/* raft.stream(lowest_version integer, highest_version integer, group_id uuid, sender text, recipient text) */
+/*
+ * raft.stream(lowest_version int, highest_version int, group_id uuid, sender text, recipient text)
+ */
 static void
 read_call(FunctionCallInfo fcinfo, RaftStream *stream)
 {
@@ -438,8 +446,8 @@ serve(FunctionCallInfo fcinfo, RaftStream *stream)
 	bound_lock_waits();
 	raft_admit(stream->group, &stream->caller, &stream->admission);
 	raft_check_peer_log(&stream->caller, &stream->admission.naming);
-	stream->inbox = raft_inbox_claim(stream->group->inboxes, stream->caller.said.id,
-									 stream->caller.said.log_id);
+	stream->inbox = raft_inbox_claim(stream->group->inboxes, stream->caller.intro.id,
+									 stream->caller.intro.log_id);
 	PG_ENSURE_ERROR_CLEANUP(release_inbox, PointerGetDatum(stream->inbox));
 	{
 		/*
@@ -450,7 +458,7 @@ serve(FunctionCallInfo fcinfo, RaftStream *stream)
 		raft_check_recipient(running_group(), stream->group_id, stream->recipient);
 		raft_admit_again(stream->group, &stream->caller, &stream->admission);
 		raft_accept_peer_log(&stream->caller, &stream->admission.naming);
-		raft_refusals_end(stream->caller.said.id);
+		raft_refusals_end(stream->caller.intro.id);
 		run_stream(stream);
 	}
 	PG_END_ENSURE_ERROR_CLEANUP(release_inbox, PointerGetDatum(stream->inbox));
@@ -458,8 +466,8 @@ serve(FunctionCallInfo fcinfo, RaftStream *stream)
 }
 
 /*
- * Reports a refusal to the client.  The server's log gets only new reasons, and
- * reminders, because the other node retries forever.
+ * Reports a refusal to the client.  The server's log is throttled, because the other node retries
+ * forever.
  */
 pg_noreturn static void
 refuse(const RaftStream *stream)
@@ -471,7 +479,7 @@ refuse(const RaftStream *stream)
 	FlushErrorState();
 	if (error->detail != NULL)
 		reason = psprintf("%s (%s)", error->message, error->detail);
-	if (!raft_refusals_note(stream->admission.known ? stream->caller.said.id : 0, reason))
+	if (!raft_refusals_note(stream->admission.known ? stream->caller.intro.id : 0, reason))
 		error->output_to_server = false;
 	error->hide_stmt = true;
 	error->context = psprintf("stream of Raft node \"%s\" into database \"%s\"",

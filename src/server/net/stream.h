@@ -39,7 +39,7 @@ typedef struct RaftStream
 	bool		news;			/* the node worker must be woken */
 	RaftEntry  *entries;		/* scratch for the check */
 
-	RaftHighWater promises;
+	RaftHighWater marks;
 } RaftStream;
 
 /* Results of raft_stream_deliver(). */
@@ -54,8 +54,8 @@ typedef enum RaftDelivery
 extern void raft_stream_make_room(RaftStream *stream, uint32 bytes);
 
 /*
- * Returns the length of the message at start, including its header.  Raises ERROR 08P01 unless its type is
- * valid and its contents have between least and most bytes.
+ * Returns the length of the message at start, including its header.  Raises ERROR 08P01 unless its
+ * type is valid and its contents have between least and most bytes.
  */
 extern uint32 raft_stream_message_length(RaftStream *stream, Size least, Size most);
 

@@ -1,8 +1,7 @@
 /*-------------------------------------------------------------------------
  *
  * stream_error.h
- *	  Errors that a peer's server returns when it refuses a stream.  Private to
- *	  src/server/net.
+ *	  Errors that a peer's server returns when it refuses a stream.  Private to src/server/net.
  *
  *-------------------------------------------------------------------------
  */
@@ -23,10 +22,10 @@ typedef struct RaftStreamError
 /* Gets the error of a result.  Leaves error unchanged if there is none. */
 extern void raft_stream_error_of_result(const PGresult *result, RaftStreamError *error);
 
-/* Gets the reason why a connection could not be opened.  Its error verbosity must be PQERRORS_VERBOSE. */
+/* Gets the reason why a connection could not be opened.  Needs PQERRORS_VERBOSE. */
 extern void raft_stream_error_of_connection(const PGconn *conn, RaftStreamError *error);
 
-/* Returns true if the reason is temporary, and nobody has to remove it. */
+/* Is this a transient error, which passes without an administrator? */
 extern bool raft_stream_error_passes(const RaftStreamError *error);
 
 /* Returns true if the error says that this node was removed from its group. */

@@ -1,20 +1,20 @@
 /*-------------------------------------------------------------------------
  *
  * confchange.c
- *	  A backend changes the members of its group, and waits until that is complete.
+ *	  A backend requests a configuration change, and waits until it is complete.
  *
  *	backend												node worker of the leader
  *	reads the active configuration, version v
- *	makes of it the one that says what is wanted
+ *	composes the requested configuration
  *	queues that, and v ---------------------------->	is v still the active one?
- *		begins anew <------------------------- no -----'	|
+ *		retries <----------------------------- no -----'	|
  *														 yes: into the log
  *	committed <--------------------------------------------'
- *	waits												whoever leads carries it on (worker/confchange.c)
+ *	waits												any leader continues it (worker/confchange.c)
  *
- * What is wanted is made here, where an ERROR costs nothing but the call.  The log has it as
- * flags of the members (raft/wire/confchange.h): who only adds to what others have wanted undoes nothing of it,
- * and nothing depends on this session any more.
+ * The configuration is composed here, where an ERROR costs nothing but the call.  The log has the
+ * request as flags of the members (raft/wire/confchange.h): a session that only adds to earlier
+ * requests undoes none of them, and nothing depends on this session any more.
  *
  *-------------------------------------------------------------------------
  */
@@ -35,7 +35,7 @@ typedef struct Active
 {
 	uint64		version;		/* at least as old as the rest */
 	RaftGroupConfig config;
-	RaftMembers members;		/* names and places point into it */
+	RaftMembers members;		/* names and connection strings point into it */
 } Active;
 
 static void
@@ -47,7 +47,7 @@ read_active(RaftGroup *group, Active *active)
 		active->members.n = 0;	/* the group is starting, or gone */
 }
 
-/* Is it committed?  What is read of it next may not be of another one. */
+/* Is it committed?  The next read must not see another configuration. */
 static bool
 is_committed(RaftGroup *group, const Active *active)
 {
@@ -83,7 +83,7 @@ has_name(const RaftMemberInfo *member, const char *name)
 	return member->name_size == strlen(name) && memcmp(member->name, name, member->name_size) == 0;
 }
 
-/* Who comes back under its name has a second place until the first one has left: the newer counts. */
+/* A node that rejoins under its name is listed twice until the old one has left: use the newer. */
 static const RaftMemberInfo *
 find_name(const RaftMembers *members, const char *name)
 {
@@ -95,7 +95,7 @@ find_name(const RaftMembers *members, const char *name)
 	return NULL;
 }
 
-/* --- what is wanted --- */
+/* --- the requested configuration --- */
 
 typedef struct Wanted
 {
@@ -135,7 +135,7 @@ drop_wanted(Wanted *wanted, RaftNodeId id)
 }
 
 static void
-set_place(RaftMemberInfo *member, const char *conninfo)
+set_conninfo(RaftMemberInfo *member, const char *conninfo)
 {
 	member->conninfo = conninfo;
 	member->conninfo_size = (uint16) strlen(conninfo);
@@ -143,7 +143,7 @@ set_place(RaftMemberInfo *member, const char *conninfo)
 
 /* Two connection strings that lead to the same database. */
 static bool
-is_same_place(const RaftMemberInfo *member, const char *conninfo)
+is_same_location(const RaftMemberInfo *member, const char *conninfo)
 {
 	char	   *its = pnstrdup(member->conninfo, member->conninfo_size);
 
@@ -151,11 +151,11 @@ is_same_place(const RaftMemberInfo *member, const char *conninfo)
 }
 
 /*
- * The database of a new member has no node yet.  So whoever was a member there before is gone
- * with its log, and the new one takes its place.
+ * The database of a new member has no node yet.  So any former member in that database is gone with
+ * its log, and the new one replaces it.
  */
 static void
-want_new(const RaftMembers *active, Wanted *wanted, const RaftMemberRequest *wish)
+want_new(const RaftMembers *active, Wanted *wanted, const RaftMemberRequest *request)
 {
 	RaftMemberInfo *member;
 
@@ -163,25 +163,25 @@ want_new(const RaftMembers *active, Wanted *wanted, const RaftMemberRequest *wis
 	{
 		const RaftMemberInfo *other = &active->item[i];
 
-		if (is_same_place(other, wish->conninfo))
+		if (is_same_location(other, request->conninfo))
 			drop_wanted(wanted, other->id);
-		else if (has_name(other, wish->name) && find_wanted(wanted, other->id) != NULL)
+		else if (has_name(other, request->name) && find_wanted(wanted, other->id) != NULL)
 			ereport(ERROR,
 					(errcode(ERRCODE_DUPLICATE_OBJECT),
-					 errmsg("the group already has a node \"%s\"", wish->name),
+					 errmsg("the group already has a node \"%s\"", request->name),
 					 errdetail("It is at \"%.*s\".", other->conninfo_size, other->conninfo),
 					 errhint("Choose another name, or remove that node first.")));
 	}
 	member = add_wanted(wanted);
 	*member = (RaftMemberInfo) {
-		.log_id = wish->log_id,.flags = wish->role,
-		.name = wish->name,.name_size = (uint8) strlen(wish->name)
+		.log_id = request->log_id,.flags = request->role,
+		.name = request->name,.name_size = (uint8) strlen(request->name)
 	};
-	set_place(member, wish->conninfo);
+	set_conninfo(member, request->conninfo);
 }
 
 static void
-want_other(const RaftMemberInfo *is, Wanted *wanted, RaftMemberRequest *wish)
+want_other(const RaftMemberInfo *is, Wanted *wanted, RaftMemberRequest *request)
 {
 	RaftMemberInfo *member = find_wanted(wanted, is->id);
 
@@ -191,74 +191,75 @@ want_other(const RaftMemberInfo *is, Wanted *wanted, RaftMemberRequest *wish)
 		*member = *is;
 		member->flags = RAFT_MEMBER_VOTER | (is->flags & RAFT_MEMBER_WITNESS);
 	}
-	if (wish->role != 0)
-		member->flags = wish->role;
-	if (wish->conninfo != NULL)
-		set_place(member, wish->conninfo);
-	wish->goal = member->flags;
+	if (request->role != 0)
+		member->flags = request->role;
+	if (request->conninfo != NULL)
+		set_conninfo(member, request->conninfo);
+	request->goal = member->flags;
 }
 
 static void
-want(const RaftMembers *active, Wanted *wanted, RaftMemberRequest *wish)
+want(const RaftMembers *active, Wanted *wanted, RaftMemberRequest *request)
 {
-	const RaftMemberInfo *member = find_name(active, wish->name);
+	const RaftMemberInfo *member = find_name(active, request->name);
 
-	wish->id = 0;
-	wish->goal = wish->role;
-	if (wish->kind == RAFT_MEMBER_ADD)
+	request->id = 0;
+	request->goal = request->role;
+	if (request->kind == RAFT_MEMBER_ADD)
 	{
-		want_new(active, wanted, wish);
+		want_new(active, wanted, request);
 		return;
 	}
 	if (member == NULL)
 		ereport(ERROR,
 				(errcode(ERRCODE_UNDEFINED_OBJECT),
-				 errmsg("the group has no node \"%s\"", wish->name),
+				 errmsg("the group has no node \"%s\"", request->name),
 				 errhint("See raft.members.")));
-	wish->id = member->id;
-	if (wish->kind == RAFT_MEMBER_ALTER)
-		want_other(member, wanted, wish);
+	request->id = member->id;
+	if (request->kind == RAFT_MEMBER_ALTER)
+		want_other(member, wanted, request);
 	else
 	{
-		wish->goal = 0;
+		request->goal = 0;
 		drop_wanted(wanted, member->id);
 	}
 }
 
 static bool
-is_wished(const RaftMemberRequests *wishes, RaftNodeId id)
+is_requested(const RaftMemberRequests *requests, RaftNodeId id)
 {
-	for (int i = 0; i < wishes->n; i++)
+	for (int i = 0; i < requests->n; i++)
 	{
-		if (wishes->of[i].id == id)
+		if (requests->of[i].id == id)
 			return true;
 	}
 	return false;
 }
 
 static void
-want_all(const RaftMembers *active, Wanted *wanted, RaftMemberRequests *wishes)
+want_all(const RaftMembers *active, Wanted *wanted, RaftMemberRequests *requests)
 {
 	wanted->n = raft_confchange_wanted(active, wanted->member);
-	for (int i = 0; i < wishes->n; i++)
-		want(active, wanted, &wishes->of[i]);
-	for (uint32 i = 0; wishes->others_go && i < active->n; i++)
+	for (int i = 0; i < requests->n; i++)
+		want(active, wanted, &requests->of[i]);
+	for (uint32 i = 0; requests->others_go && i < active->n; i++)
 	{
 		const RaftMemberInfo *member = find_wanted(wanted, active->item[i].id);
 
-		if (member != NULL && (member->flags & RAFT_MEMBER_VOTER) != 0 && !is_wished(wishes, member->id))
+		if (member != NULL && (member->flags & RAFT_MEMBER_VOTER) != 0 &&
+			!is_requested(requests, member->id))
 			drop_wanted(wanted, member->id);
 	}
 }
 
-/* The configuration that says what is wanted, if it is NEEDED; LATER: ask again when there is another one. */
+/* Composes the requested configuration, if it is NEEDED.  LATER: retry with the next one. */
 static RaftConfChange
-compose(const Active *active, RaftMemberRequests *wishes, RaftMembers *next)
+compose(const Active *active, RaftMemberRequests *requests, RaftMembers *next)
 {
 	Wanted		wanted;
 	RaftConfChange	change;
 
-	want_all(&active->members, &wanted, wishes);
+	want_all(&active->members, &wanted, requests);
 	change = raft_confchange_begin(&active->members, wanted.member, wanted.n, next);
 	if (change == RAFT_CONFCHANGE_NO_LEADER)
 		ereport(ERROR,
@@ -269,31 +270,32 @@ compose(const Active *active, RaftMemberRequests *wishes, RaftMembers *next)
 	if (change == RAFT_CONFCHANGE_WITNESS)
 		ereport(ERROR,
 				(errcode(ERRCODE_FEATURE_NOT_SUPPORTED),
-				 errmsg("a witness cannot become another member, nor another member a witness"),
+				 errmsg("cannot change whether a member is a witness"),
 				 errdetail("A witness has none of the data."),
-				 errhint("Remove the node, and let it join anew.")));
+				 errhint("Remove the node, and let it join again.")));
 	if (change == RAFT_CONFCHANGE_TOO_MANY ||
 		(change == RAFT_CONFCHANGE_NEEDED && next->n > (uint32) raft_max_members))
 		ereport(ERROR,
 				(errcode(ERRCODE_CONFIGURATION_LIMIT_EXCEEDED),
 				 errmsg("too many members for this server"),
-				 errdetail("Until a change is complete, those that leave and those that join are members together."),
+				 errdetail("Until a configuration change is complete, both leaving and joining nodes are members."),
 				 errhint("Increase \"raft_pg.max_members\" (currently %d, at most %d) on every server, or change the members in several steps.",
 						 raft_max_members, RAFT_MAX_MEMBERS)));
-	if (change != RAFT_CONFCHANGE_NEEDED && change != RAFT_CONFCHANGE_NONE && change != RAFT_CONFCHANGE_LATER)
-		elog(ERROR, "unexpected answer %d to a change of the members", (int) change);
+	if (change != RAFT_CONFCHANGE_NEEDED && change != RAFT_CONFCHANGE_NONE &&
+		change != RAFT_CONFCHANGE_LATER)
+		elog(ERROR, "unexpected answer %d to a configuration change", (int) change);
 
-	for (int i = 0; i < wishes->n && change == RAFT_CONFCHANGE_NEEDED; i++)
+	for (int i = 0; i < requests->n && change == RAFT_CONFCHANGE_NEEDED; i++)
 	{
-		if (wishes->of[i].kind == RAFT_MEMBER_ADD)
-			wishes->of[i].id = next->highest_id;
+		if (requests->of[i].kind == RAFT_MEMBER_ADD)
+			requests->of[i].id = next->highest_id;
 	}
 	return change;
 }
 
 /* --- proposing it --- */
 
-/* Until the configuration is another one; false at the deadline. */
+/* Waits for another configuration; false at the deadline. */
 static bool
 await_other_config(RaftGroup *group, uint64 version, RaftTime deadline)
 {
@@ -318,7 +320,7 @@ report_other_change(RaftGroup *group)
 		raft_proposal_check(group, &result);	/* the group is being formed */
 	ereport(ERROR,
 			(errcode(ERRCODE_OBJECT_IN_USE),
-			 errmsg("another change of the members is under way"),
+			 errmsg("another configuration change is in progress"),
 			 errdetail("The group waits: %s.", change)));
 }
 
@@ -329,10 +331,10 @@ report_incomplete(RaftGroup *group, const char *interrupted)
 
 	ereport(ERROR,
 			(errcode(ERRCODE_QUERY_CANCELED),
-			 errmsg("the change of the members is not complete yet"),
+			 errmsg("configuration change is not complete yet"),
 			 interrupted != NULL ? errdetail("The wait for it ended with \"%s\".", interrupted) :
 			 change != NULL ? errdetail("The group waits: %s.", change) : 0,
-			 errhint("It goes on without this session: see raft_state().change.")));
+			 errhint("It continues without this session: see raft_state().change.")));
 }
 
 /* True when it is committed, false when the members have changed meanwhile. */
@@ -340,7 +342,8 @@ static bool
 propose(RaftGroup *group, uint64 version, const RaftMembers *next, RaftTime deadline)
 {
 	uint8	   *data = palloc(RAFT_COMPOSED_HEADER + RAFT_MAX_CONFIG_BYTES);
-	size_t		size = raft_members_encode(data + RAFT_COMPOSED_HEADER, RAFT_MAX_CONFIG_BYTES, next);
+	size_t		size =
+		raft_members_encode(data + RAFT_COMPOSED_HEADER, RAFT_MAX_CONFIG_BYTES, next);
 	long		left = raft_remaining_ms(deadline);
 	RaftProposalResult result;
 
@@ -361,17 +364,17 @@ propose(RaftGroup *group, uint64 version, const RaftMembers *next, RaftTime dead
 }
 
 void
-raft_change_members(RaftGroup *group, RaftMemberRequests *wishes, RaftTime deadline)
+raft_change_members(RaftGroup *group, RaftMemberRequests *requests, RaftTime deadline)
 {
 	Active	   *active = palloc(sizeof(Active));
 	RaftMembers next;
 
 	for (;;)
 	{
-		/* only a leader knows what others have wanted */
+		/* only a leader knows what other sessions have requested */
 		raft_require_leader(group, deadline);
 		read_active(group, active);
-		switch (compose(active, wishes, &next))
+		switch (compose(active, requests, &next))
 		{
 			case RAFT_CONFCHANGE_NONE:
 				return;
@@ -390,60 +393,62 @@ raft_change_members(RaftGroup *group, RaftMemberRequests *wishes, RaftTime deadl
 
 typedef enum Verdict
 {
-	WISH_WAITS,
-	WISH_FULFILLED,
-	WISH_REPLACED				/* by that of somebody else */
+	CHANGE_WAITS,
+	CHANGE_COMPLETE,
+	CHANGE_REPLACED				/* by another session's request */
 } Verdict;
 
 static bool
-is_as_wanted(const RaftMembers *members, const RaftMemberRequests *wishes)
+is_as_wanted(const RaftMembers *members, const RaftMemberRequests *requests)
 {
-	for (int i = 0; i < wishes->n; i++)
+	for (int i = 0; i < requests->n; i++)
 	{
-		const RaftMemberInfo *member = find_id(members, wishes->of[i].id);
+		const RaftMemberInfo *member = find_id(members, requests->of[i].id);
 
-		if ((member == NULL ? 0 : member->flags) != wishes->of[i].goal)
+		if ((member == NULL ? 0 : member->flags) != requests->of[i].goal)
 			return false;
 	}
-	for (uint32 i = 0; wishes->others_go && i < members->n; i++)
+	for (uint32 i = 0; requests->others_go && i < members->n; i++)
 	{
-		if ((members->item[i].flags & RAFT_MEMBER_VOTES) != 0 && !is_wished(wishes, members->item[i].id))
+		if ((members->item[i].flags & RAFT_MEMBER_VOTES) != 0 &&
+			!is_requested(requests, members->item[i].id))
 			return false;
 	}
 	return true;
 }
 
 static Verdict
-judge(RaftGroup *group, const RaftMemberRequests *wishes)
+judge(RaftGroup *group, const RaftMemberRequests *requests)
 {
 	Active	   *active = palloc(sizeof(Active));
-	Verdict		verdict = WISH_WAITS;
+	Verdict		verdict = CHANGE_WAITS;
 
 	read_active(group, active);
-	if (active->members.n == 0 || !is_committed(group, active) || has_flag(&active->members, RAFT_MEMBER_OUTGOING))
-		verdict = WISH_WAITS;
-	else if (is_as_wanted(&active->members, wishes))
-		verdict = WISH_FULFILLED;
+	if (active->members.n == 0 || !is_committed(group, active) ||
+		has_flag(&active->members, RAFT_MEMBER_OUTGOING))
+		verdict = CHANGE_WAITS;
+	else if (is_as_wanted(&active->members, requests))
+		verdict = CHANGE_COMPLETE;
 	else if (!has_flag(&active->members, WAITING_FLAGS))
-		verdict = WISH_REPLACED;
+		verdict = CHANGE_REPLACED;
 	pfree(active);
 	return verdict;
 }
 
-/* The group of this database does not run any more: because this node was to go, perhaps. */
+/* The group of this database has stopped, perhaps because this node was to leave. */
 static void
-check_stopped(RaftGroup *group, const RaftMemberRequests *wishes)
+check_stopped(RaftGroup *group, const RaftMemberRequests *requests)
 {
 	RaftNodeRow row;
 
 	if (raft_node_row_read(&row) && row.removed_at != 0 &&
-		(is_wished(wishes, row.node_id) || wishes->others_go))
+		(is_requested(requests, row.node_id) || requests->others_go))
 		return;
 	(void) raft_group_check_failed(group);
 	ereport(ERROR,
 			(errcode(ERRCODE_OBJECT_NOT_IN_PREREQUISITE_STATE),
 			 errmsg("Raft was stopped in this database"),
-			 errdetail("The change of the members goes on without this node.")));
+			 errdetail("The configuration change continues without this node.")));
 }
 
 static bool
@@ -456,13 +461,13 @@ is_running(RaftGroup *group)
 }
 
 static Verdict
-await_verdict(RaftGroup *group, const RaftMemberRequests *wishes, RaftTime deadline)
+await_verdict(RaftGroup *group, const RaftMemberRequests *requests, RaftTime deadline)
 {
 	uint32		wait_event = raft_wait_event_new("RaftMembers");
 	Verdict		verdict;
 
 	ConditionVariablePrepareToSleep(&group->state_cv);
-	while ((verdict = judge(group, wishes)) == WISH_WAITS && is_running(group) &&
+	while ((verdict = judge(group, requests)) == CHANGE_WAITS && is_running(group) &&
 		   raft_remaining_ms(deadline) != 0)
 		ConditionVariableTimedSleep(&group->state_cv, raft_remaining_ms(deadline), wait_event);
 	ConditionVariableCancelSleep();
@@ -470,14 +475,14 @@ await_verdict(RaftGroup *group, const RaftMemberRequests *wishes, RaftTime deadl
 }
 
 void
-raft_await_change(RaftGroup *group, const RaftMemberRequests *wishes, RaftTime deadline)
+raft_await_change(RaftGroup *group, const RaftMemberRequests *requests, RaftTime deadline)
 {
-	volatile Verdict verdict = WISH_WAITS;
+	volatile Verdict verdict = CHANGE_WAITS;
 
 	raft_waiting_begin(RAFT_WAITING_MEMBERS, 0);
 	PG_TRY();
 	{
-		verdict = await_verdict(group, wishes, deadline);
+		verdict = await_verdict(group, requests, deadline);
 	}
 	PG_CATCH();
 	{
@@ -487,14 +492,14 @@ raft_await_change(RaftGroup *group, const RaftMemberRequests *wishes, RaftTime d
 	PG_END_TRY();
 	raft_waiting_end();
 
-	if (verdict == WISH_FULFILLED)
+	if (verdict == CHANGE_COMPLETE)
 		return;
 	if (!is_running(group))
-		check_stopped(group, wishes);
-	else if (verdict == WISH_REPLACED)
+		check_stopped(group, requests);
+	else if (verdict == CHANGE_REPLACED)
 		ereport(ERROR,
 				(errcode(ERRCODE_OBJECT_NOT_IN_PREREQUISITE_STATE),
-				 errmsg("the change of the members was replaced by another one"),
+				 errmsg("configuration change was replaced by another one"),
 				 errhint("See raft.members.")));
 	else
 		report_incomplete(group, NULL);
@@ -537,9 +542,11 @@ append_progress(StringInfo text, RaftGroup *group, const RaftGroupStatus *status
 const char *
 raft_member_change(uint8 flags, bool is_joint)
 {
-	if ((flags & RAFT_MEMBER_JOINING) != 0 || (is_joint && (flags & RAFT_MEMBER_VOTES) == RAFT_MEMBER_VOTER))
+	if ((flags & RAFT_MEMBER_JOINING) != 0 ||
+		(is_joint && (flags & RAFT_MEMBER_VOTES) == RAFT_MEMBER_VOTER))
 		return "joins";
-	if ((flags & RAFT_MEMBER_LEAVING) == 0 && (!is_joint || (flags & RAFT_MEMBER_VOTES) != RAFT_MEMBER_OUTGOING))
+	if ((flags & RAFT_MEMBER_LEAVING) == 0 &&
+		(!is_joint || (flags & RAFT_MEMBER_VOTES) != RAFT_MEMBER_OUTGOING))
 		return NULL;
 	return (flags & RAFT_MEMBER_LEARNER) != 0 ? "becomes a learner" : "leaves";
 }

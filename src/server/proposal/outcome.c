@@ -48,8 +48,8 @@ report_not_leader(RaftGroup *group, RaftNodeId leader)
 			 errmsg("this node is not the leader of its Raft group"),
 			 found != NULL ? errdetail("The leader is node \"%s\".", found->name) :
 			 errdetail("The leader is node %u.", leader),
-			 found != NULL && found->conninfo[0] != '\0' ? errhint("Connect to \"%s\".", found->conninfo) :
-			 errhint("Connect to the leader.")));
+			 found != NULL && found->conninfo[0] != '\0' ?
+			 errhint("Connect to \"%s\".", found->conninfo) : errhint("Connect to the leader.")));
 }
 
 static void
@@ -62,7 +62,7 @@ report_stopped(RaftGroup *group)
 			 errdetail("The command was not appended.")));
 }
 
-/* Members that this node has no stream to, and why: the likely reason for the missing leader. */
+/* Members that this node has no stream to, and why: the likely reason that no leader is known. */
 static char *
 describe_unreachable(RaftGroup *group)
 {
@@ -121,7 +121,8 @@ raft_describe_awaited(RaftGroup *group)
 		if (reached)
 			appendStringInfoString(&text, "has not reached this node yet");
 		else
-			appendStringInfo(&text, "%s this node: %s", link->refused_since != 0 ? "refuses" : "is not reached by",
+			appendStringInfo(&text, "%s this node: %s",
+							 link->refused_since != 0 ? "refuses" : "is not reached by",
 							 link->last_error[0] != '\0' ? link->last_error : "not connected yet");
 	}
 	return text.len > 0 ? text.data : NULL;
@@ -138,12 +139,13 @@ check_quorum_room(RaftGroup *group)
 		ereport(ERROR,
 				(errcode(ERRCODE_CONFIGURATION_LIMIT_EXCEEDED),
 				 errmsg("the Raft logs of the other members are full"),
-				 errdetail("Nothing was appended.  %s", raft_describe_successors(group, status, RAFT_ANY_SUCCESSOR)),
+				 errdetail("Nothing was appended.  %s",
+						   raft_describe_successors(group, status, RAFT_ANY_SUCCESSOR)),
 				 errhint("There is room again when enough members have applied their logs.  raft_cluster shows what keeps them from it.")));
 }
 
 /*
- * Nobody took the command, either because no leader is known, or because this server's node
+ * The command was not taken, either because no leader is known, or because this server's node
  * worker is stuck or busy.
  */
 static void
@@ -161,7 +163,7 @@ report_not_taken(RaftGroup *group)
 				 errmsg("the node worker of this server did not take the command in time"),
 				 errdetail("The command was not appended.  The process with PID %d %s.",
 						   (int) group->worker_pid[RAFT_WORKER_NODE],
-						   leadership.stale ? "stands still" : "leads the group, and is busy"),
+						   leadership.stale ? "is not responding" : "leads the group, and is busy"),
 				 errhint("See what that process waits for, and whether its disk is slow.")));
 	if (awaited != NULL)
 		ereport(ERROR,
@@ -180,7 +182,7 @@ report_not_taken(RaftGroup *group)
 
 /* Which member keeps entries from being dropped from a full log. */
 static char *
-describe_held(RaftGroup *group)
+describe_retention(RaftGroup *group)
 {
 	RaftGroupStatus *status = palloc(sizeof(RaftGroupStatus));
 
@@ -222,7 +224,7 @@ report_open(RaftGroup *group, const RaftProposalResult *result)
 				 applier.last_error[0] == '\0' ?
 				 errdetail("%sIt is committed at index %llu of term %llu and will be applied on every node.",
 						   reason, index, term) :
-				 errdetail("%sIt is committed at index %llu of term %llu; the applier of this node cannot go on: %s",
+				 errdetail("%sIt is committed at index %llu of term %llu; the applier of this node cannot continue: %s",
 						   reason, index, term, applier.last_error),
 				 applier.last_error[0] == '\0' ?
 				 errhint("Do not propose it again.  raft_wait(index, term) waits until it is applied.") :
@@ -232,11 +234,12 @@ report_open(RaftGroup *group, const RaftProposalResult *result)
 			(errcode(ERRCODE_TRANSACTION_RESOLUTION_UNKNOWN),
 			 errmsg("the outcome of the command is unknown"),
 			 index == 0 ?
-			 errdetail("%sIt was handed to the leader; it may or may not be applied later.", reason) :
-			 errdetail("%sIt stands at index %llu of term %llu in the leader's log; it may or may not be applied later.",
+			 errdetail("%sIt was handed to the leader; it may or may not be applied later.",
+					   reason) :
+			 errdetail("%sIt is at index %llu of term %llu in the leader's log; it may or may not be applied later.",
 					   reason, index, term),
 			 index == 0 ? 0 :
-			 errhint("raft_wait(index, term) tells whether it was applied.")));
+			 errhint("Call raft_wait(index, term) to find out whether it was applied.")));
 }
 
 void
@@ -265,7 +268,8 @@ raft_proposal_check(RaftGroup *group, const RaftProposalResult *result)
 					 errmsg_internal("%s", result->message),
 					 errdetail("The command was committed at index %llu; this error is its result on every node that has the same tables and functions.",
 							   (unsigned long long) result->index),
-					 result->sqlstate == RAFT_ERRCODE_NOT_NAMED ? errhint(RAFT_HINT_NOT_NAMED) : 0));
+					 result->sqlstate == RAFT_ERRCODE_NOT_NAMED ?
+					 errhint(RAFT_HINT_NOT_NAMED) : 0));
 			break;
 
 		case RAFT_OUTCOME_NO_LEADER:
@@ -275,7 +279,7 @@ raft_proposal_check(RaftGroup *group, const RaftProposalResult *result)
 		case RAFT_OUTCOME_SUPERSEDED:
 			ereport(ERROR,
 					(errcode(ERRCODE_T_R_SERIALIZATION_FAILURE),
-					 errmsg("the command lost its place in the log to another leader"),
+					 errmsg("the command was superseded by an entry of another leader"),
 					 errdetail("The command at index %llu of term %llu will never be applied.",
 							   (unsigned long long) result->index,
 							   (unsigned long long) result->term),
@@ -294,12 +298,12 @@ raft_proposal_check(RaftGroup *group, const RaftProposalResult *result)
 			ereport(ERROR,
 					(errcode(ERRCODE_CONFIGURATION_LIMIT_EXCEEDED),
 					 errmsg("the Raft log is full"),
-					 errdetail("The command was not appended. %s", describe_held(group)),
+					 errdetail("The command was not appended. %s", describe_retention(group)),
 					 errhint("Remove what keeps the leader from applying entries; see pg_stat_raft. They are dropped once they are applied.")));
 			break;
 
 		case RAFT_OUTCOME_OUTDATED:
-			elog(ERROR, "a configuration was refused");	/* its proposer begins anew */
+			elog(ERROR, "a configuration was refused");	/* its proposer retries */
 			break;
 
 		case RAFT_OUTCOME_PENDING:

@@ -20,8 +20,8 @@ typedef enum RaftOutcome
 	RAFT_OUTCOME_NO_LEADER,		/* not appended; no leader took it before the timeout */
 	RAFT_OUTCOME_SUPERSEDED,	/* replaced by another entry; will never be applied */
 	RAFT_OUTCOME_LOG_FULL,		/* not appended */
-	RAFT_OUTCOME_OUTDATED,		/* a configuration, not appended: the members have changed meanwhile */
-	RAFT_OUTCOME_UNKNOWN,		/* handed over, but the wait ended early; may still be applied */
+	RAFT_OUTCOME_OUTDATED,		/* a configuration, not appended: the members have changed */
+	RAFT_OUTCOME_UNKNOWN,		/* handed over, but the wait ended; may still be applied */
 	RAFT_OUTCOME_STOPPED		/* not appended; the group stopped or failed */
 } RaftOutcome;
 
@@ -40,7 +40,7 @@ typedef struct RaftProposalResult
 #define RAFT_ERRCODE_NOT_NAMED	MAKE_SQLSTATE('5', '5', 'R', '0', '1')
 #define RAFT_HINT_NOT_NAMED		"Name the table with raft_add_table(), once for all nodes."
 
-/* The request of a transaction has a result already: it is committed, or has failed.  The transaction has no effect. */
+/* The transaction's request id has a result already, so the transaction has no effect. */
 #define RAFT_ERRCODE_COMMITTED	MAKE_SQLSTATE('5', '5', 'R', '0', '3')
 #define RAFT_ERRCODE_ABORTED	MAKE_SQLSTATE('5', '5', 'R', '0', '4')
 

@@ -67,12 +67,13 @@ raft_proposals_put(RaftGroup *group, uint8 kind, const char *data, Size size,
 bool
 raft_proposals_await_room(RaftGroup *group, Size size, RaftTime deadline)
 {
-	raft_group_wake_node(group);	/* others may have left what is queued to us */
+	raft_group_wake_node(group);	/* other backends may rely on us to wake it */
 	return raft_queue_await_room(group->queue, COMMAND_HEADER + size, deadline);
 }
 
 bool
-raft_proposals_put_patiently(RaftGroup *group, uint8 kind, const char *data, Size size, RaftWaitMode mode)
+raft_proposals_put_patiently(RaftGroup *group, uint8 kind, const char *data, Size size,
+							 RaftWaitMode mode)
 {
 	RaftPut		put;
 
@@ -95,7 +96,7 @@ raft_proposals_open(RaftGroup *group)
 void
 raft_proposals_abandon(RaftGroup *group)
 {
-	/* nobody can queue a command after this, so raft_slots_abandon() misses none */
+	/* no backend can queue a command after this, so raft_slots_abandon() misses none */
 	LWLockAcquire(group->proposal_lock, LW_EXCLUSIVE);
 	raft_queue_close(group->queue);
 	LWLockRelease(group->proposal_lock);
@@ -163,8 +164,9 @@ raft_proposals_done(RaftGroup *group)
 {
 	raft_queue_free_passed(group->queue);
 
-	/* use the same few pages again and again, because each session has to map those that it writes to */
-	if (raft_queue_offset(group->queue) >= REWIND_BYTES && LWLockConditionalAcquire(group->proposal_lock, LW_EXCLUSIVE))
+	/* reuse the same few pages, because each session has to map those that it writes to */
+	if (raft_queue_offset(group->queue) >= REWIND_BYTES &&
+		LWLockConditionalAcquire(group->proposal_lock, LW_EXCLUSIVE))
 	{
 		raft_queue_rewind(group->queue);
 		LWLockRelease(group->proposal_lock);

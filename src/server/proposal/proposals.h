@@ -1,11 +1,10 @@
 /*-------------------------------------------------------------------------
  *
  * proposals.h
- *	  Passes commands from backends to the node worker, using the group's queue and
- *	  slots.
+ *	  Passes commands from backends to the node worker, using the group's queue and slots.
  *
- * See slots.h for how their outcomes are returned, and propose.h for how a backend
- * proposes a command.
+ * See slots.h for how their outcomes are returned, and propose.h for how a backend proposes a
+ * command.
  *
  *-------------------------------------------------------------------------
  */
@@ -23,18 +22,19 @@ typedef enum RaftPut
 	RAFT_PUT_CLOSED				/* the node worker is not running */
 } RaftPut;
 
-/* The serial of a command for whose outcome nobody waits.  It cannot be withdrawn. */
+/* The serial of a command for whose outcome no session waits.  It cannot be withdrawn. */
 #define RAFT_SERIAL_OF_NOBODY	PG_UINT64_MAX
 
 /*
- * Queues a command, without waking the node worker.  If the serial is not 0, the slot remains as it is: nobody waits, or
- * the command is queued again (see raft_slot_is_forwarded()).
+ * Queues a command, without waking the node worker.  If the serial is not 0, the slot remains as it
+ * is: no session waits, or the command is queued again (see raft_slot_is_forwarded()).
  */
 extern RaftPut raft_proposals_put(RaftGroup *group, uint8 kind, const char *data, Size size,
 								  RaftWaitMode mode, uint64 serial);
 
-/* Queues a command, and waits for room as long as necessary; false if the node worker is not running. */
-extern bool raft_proposals_put_patiently(RaftGroup *group, uint8 kind, const char *data, Size size, RaftWaitMode mode);
+/* Queues a command, waiting for room without limit; false if the node worker is not running. */
+extern bool raft_proposals_put_patiently(RaftGroup *group, uint8 kind, const char *data, Size size,
+										 RaftWaitMode mode);
 
 /* Waits until there may be room for a command of this size; false if the deadline passes. */
 extern bool raft_proposals_await_room(RaftGroup *group, Size size, RaftTime deadline);

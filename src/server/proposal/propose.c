@@ -67,8 +67,8 @@ may_forward(const Proposal *proposal)
 }
 
 /*
- * Waits until a leader is known.  Returns true if this node can pass a command to it; otherwise stores
- * the reason in the result.
+ * Waits until a leader is known.  Returns true if this node can pass a command to it; otherwise
+ * stores the reason in the result.
  */
 static bool
 await_leader(RaftGroup *group, bool forward, RaftTime deadline, RaftProposalResult *result)
@@ -152,14 +152,15 @@ outcome_wait_event(RaftGroup *group)
 	return index <= pg_atomic_read_u64(&group->ready) ? applier : quorum;
 }
 
-/* Messages may be lost, so a command that does not arrive in our log is passed to the leader again. */
+/* Messages may be lost, so a command that does not arrive in our log is forwarded again. */
 static void
 forward_again(RaftGroup *group, const Proposal *proposal)
 {
 	uint64		serial = raft_slot_is_forwarded(group->slots);
 
 	if (serial != 0 &&
-		raft_proposals_put(group, proposal->kind, proposal->data, proposal->size, proposal->mode, serial) == RAFT_PUT_QUEUED)
+		raft_proposals_put(group, proposal->kind, proposal->data, proposal->size, proposal->mode,
+						   serial) == RAFT_PUT_QUEUED)
 		raft_group_wake_node(group);
 }
 
@@ -174,23 +175,24 @@ static void
 await_outcome(RaftGroup *group, const Proposal *proposal)
 {
 	long		look_ms = RAFT_WAIT_EVENT_LOOK_MS;
-	long		repeat_ms = 2 * raft_heartbeat_interval_ms;
-	RaftTime	repeat = raft_deadline_in(repeat_ms);
+	long		resend_ms = 2 * raft_heartbeat_interval_ms;
+	RaftTime	resend_at = raft_deadline_in(resend_ms);
 
 	for (;;)
 	{
 		long		timeout;
 
-		if (raft_slot_is_settled(group->slots) || (timeout = raft_remaining_ms(proposal->deadline)) == 0)
+		if (raft_slot_is_settled(group->slots) ||
+			(timeout = raft_remaining_ms(proposal->deadline)) == 0)
 			return;
 
-		if (may_forward(proposal) && raft_now() >= repeat)
+		if (may_forward(proposal) && raft_now() >= resend_at)
 		{
 			forward_again(group, proposal);
-			repeat = raft_deadline_in(repeat_ms);
+			resend_at = raft_deadline_in(resend_ms);
 		}
 		if (pg_atomic_read_u32(&group->leader) != group->node_id)
-			timeout = shorter(timeout, raft_remaining_ms(repeat));
+			timeout = shorter(timeout, raft_remaining_ms(resend_at));
 
 		timeout = raft_waiting_look(timeout, &look_ms);
 		(void) WaitLatch(MyLatch,
@@ -210,7 +212,8 @@ queue_command(RaftGroup *group, const Proposal *proposal, RaftProposalResult *re
 {
 	RaftPut		put;
 
-	while ((put = raft_proposals_put(group, proposal->kind, proposal->data, proposal->size, proposal->mode, 0)) != RAFT_PUT_QUEUED)
+	while ((put = raft_proposals_put(group, proposal->kind, proposal->data, proposal->size,
+									 proposal->mode, 0)) != RAFT_PUT_QUEUED)
 	{
 		result->outcome = RAFT_OUTCOME_NO_LEADER;
 		if (put == RAFT_PUT_CLOSED)

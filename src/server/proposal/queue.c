@@ -228,7 +228,8 @@ raft_queue_rewind(RaftQueue *queue)
 {
 	Size		offset = raft_queue_offset(queue);
 
-	if (offset == 0 || raft_queue_has_next(queue) || pg_atomic_read_u64(&queue->tail) != queue->passed)
+	if (offset == 0 || raft_queue_has_next(queue) ||
+		pg_atomic_read_u64(&queue->tail) != queue->passed)
 		return;
 	queue->passed += queue->size - offset;
 	pg_atomic_write_u64(&queue->head, queue->passed);

@@ -3,8 +3,8 @@
  * queue.h
  *	  A byte queue in shared memory, from the backends to the node worker.
  *
- * Writers take turns under a lock; the only reader needs no lock.  The queue does not
- * interpret the items.  It is open while there is a reader.
+ * Writers are serialized by a lock; the only reader needs no lock.  The queue does not interpret
+ * the items.  It is open while there is a reader.
  *
  *-------------------------------------------------------------------------
  */
@@ -58,7 +58,7 @@ extern void raft_queue_free_passed(RaftQueue *queue);
 /* How far the next item is from the beginning of the ring. */
 extern Size raft_queue_offset(RaftQueue *queue);
 
-/* If the queue is empty, it continues at the beginning of the ring.  Caller must hold the writers' lock. */
+/* Restarts an empty queue at the beginning of the ring.  Caller must hold the writers' lock. */
 extern void raft_queue_rewind(RaftQueue *queue);
 
 #endif							/* RAFT_QUEUE_H */

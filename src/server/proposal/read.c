@@ -1,8 +1,7 @@
 /*-------------------------------------------------------------------------
  *
  * read.c
- *	  Waits until this node's tables are recent enough to be read, and gives statements
- *	  newer snapshots.
+ *	  Waits until this node's tables are recent enough to be read, and renews MVCC snapshots.
  *
  *		sessions			tickets 41, 42, 43 ..		RaftGroup.reads_wanted
  *		node worker			one read for all of them	(worker/reads.c)
@@ -10,8 +9,8 @@
  *		node worker			43, 1200					reads_answered, read_index
  *		sessions			wait until entry 1200 is applied
  *
- * All sessions that ask within a turn of the node worker share one read.  An answer counts for all
- * tickets up to its own, because their reads began earlier.
+ * All sessions that ask within an iteration of the node worker share one read.  An answer counts
+ * for all tickets up to its own, because their reads began earlier.
  *
  *-------------------------------------------------------------------------
  */
@@ -34,12 +33,12 @@ check_running(RaftGroup *group)
 }
 
 /*
- * Waits until a number that another process increases has reached "goal"; returns false after the deadline.  If the
- * group stops, also returns false, or raises an ERROR if it must run.
+ * Waits until a number that another process increases has reached "goal"; returns false after the
+ * deadline.  If the group stops, also returns false, or raises an ERROR if it must run.
  */
 static bool
-await(RaftGroup *group, pg_atomic_uint64 *number, uint64 goal, ConditionVariable *cv, uint32 wait_event,
-	  RaftTime deadline, bool must_run)
+await(RaftGroup *group, pg_atomic_uint64 *number, uint64 goal, ConditionVariable *cv,
+	  uint32 wait_event, RaftTime deadline, bool must_run)
 {
 	bool		reached;
 
@@ -75,7 +74,8 @@ await_applied(RaftGroup *group, RaftIndex index, RaftTime deadline, bool must_ru
 	raft_waiting_begin(RAFT_WAITING_ENTRY, index);
 	PG_TRY();
 	{
-		applied = await(group, &group->visible, index, &group->applied_cv, wait_event, deadline, must_run);
+		applied = await(group, &group->visible, index, &group->applied_cv, wait_event, deadline,
+						must_run);
 	}
 	PG_FINALLY();
 	{
@@ -88,8 +88,9 @@ await_applied(RaftGroup *group, RaftIndex index, RaftTime deadline, bool must_ru
 bool
 raft_await_applied(RaftGroup *group, RaftIndex index, RaftTime deadline)
 {
-	/* a read tells the leader, and our node worker, not to collect entries any longer (worker/pace.c) */
-	if (pg_atomic_read_u32(&group->role) != RAFT_LEADER && index > pg_atomic_read_u64(&group->visible) &&
+	/* a read makes the leader and our node worker stop batching entries (worker/pace.c) */
+	if (pg_atomic_read_u32(&group->role) != RAFT_LEADER &&
+		index > pg_atomic_read_u64(&group->visible) &&
 		index > pg_atomic_read_u64(&group->read_index))
 	{
 		pg_atomic_fetch_add_u64(&group->reads_wanted, 1);
@@ -110,7 +111,8 @@ ask(RaftGroup *group, RaftTime deadline, bool must_run)
 	raft_waiting_begin(RAFT_WAITING_READ, 0);
 	PG_TRY();
 	{
-		answered = await(group, &group->reads_answered, ticket, &group->reads_cv, wait_event, deadline, must_run);
+		answered = await(group, &group->reads_answered, ticket, &group->reads_cv, wait_event,
+						 deadline, must_run);
 	}
 	PG_FINALLY();
 	{
@@ -128,15 +130,16 @@ raft_read_barrier(RaftGroup *group, RaftTime deadline)
 	if (index == 0)
 		ereport(ERROR,
 				(errcode(ERRCODE_CANNOT_CONNECT_NOW),
-				 errmsg("no leader has answered the read in time"),
+				 errmsg("no leader answered the read in time"),
 				 errhint("A majority of the group's nodes has to be running and reachable.")));
 	if (!raft_await_applied(group, index, deadline))
 		ereport(ERROR,
 				(errcode(ERRCODE_CANNOT_CONNECT_NOW),
-				 errmsg("this node has not applied in time what the group has committed"),
+				 errmsg("this node did not apply the committed entries in time"),
 				 errdetail("It has applied entry %llu; the read needs entry %llu.",
-						   (unsigned long long) pg_atomic_read_u64(&group->visible), (unsigned long long) index),
-				 errhint("See pg_stat_raft for what keeps the applier, or read on another node.")));
+						   (unsigned long long) pg_atomic_read_u64(&group->visible),
+						   (unsigned long long) index),
+				 errhint("See pg_stat_raft for what delays the applier, or read on another node.")));
 	return index;
 }
 
@@ -149,7 +152,7 @@ raft_read_try_barrier(RaftGroup *group, RaftTime deadline)
 		(void) await_applied(group, index, deadline, false);
 }
 
-/* --- newer snapshots --- */
+/* --- newer MVCC snapshots --- */
 
 void
 raft_renew_snapshot(QueryDesc *query)

@@ -1,8 +1,7 @@
 /*-------------------------------------------------------------------------
  *
  * read.h
- *	  Waits until this node's tables are recent enough to be read, and gives statements
- *	  newer snapshots.
+ *	  Waits until this node's tables are recent enough to be read, and renews MVCC snapshots.
  *
  *-------------------------------------------------------------------------
  */
@@ -18,28 +17,28 @@
  */
 extern bool raft_await_applied(RaftGroup *group, RaftIndex index, RaftTime deadline);
 
-/*
- * Like raft_read_barrier(), but returns early instead of raising an ERROR if the deadline passes or the group stops.
- */
+/* Like raft_read_barrier(), but returns without ERROR at the deadline or if the group stops. */
 extern void raft_read_try_barrier(RaftGroup *group, RaftTime deadline);
 
 /*
  * Waits until this node has applied everything that the group had committed when this was called,
- * whichever node leads (§6.4 of the dissertation).  A snapshot taken afterwards is not stale.  Returns the index up to
- * which that is.  Raises ERROR 57P03 after the deadline.
+ * whichever node leads (§6.4 of the dissertation).  An MVCC snapshot taken afterwards is not stale.
+ * Returns that commit index.  Raises ERROR 57P03 after the deadline.
  */
 extern RaftIndex raft_read_barrier(RaftGroup *group, RaftTime deadline);
 
 /* --- for hooks --- */
 
 /*
- * The snapshot of a statement is taken before the first hook is called.  ExecutorStart can replace it by a newer one.  Only for
- * a client's own query: the snapshot of one inside a statement may belong to the function that executes it.
+ * The MVCC snapshot of a statement is taken before the first hook is called.  ExecutorStart can
+ * replace it by a newer one.  Only for a client's own query: the snapshot of one inside a statement
+ * may belong to the function that executes it.
  */
 extern void raft_renew_snapshot(QueryDesc *query);
 
 /*
- * Does this utility statement read by the snapshot that is active when it begins?  Then ProcessUtility can push a newer one.
+ * Does this utility statement read by the MVCC snapshot that is active when it begins?  Then
+ * ProcessUtility can push a newer one.
  */
 extern bool raft_uses_active_snapshot(Node *statement);
 

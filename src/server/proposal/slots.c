@@ -104,7 +104,8 @@ lock_slot(RaftSlots *slots, const RaftOrigin *origin, int phases)
 
 	slot = &slots->slot[origin->slot];
 	SpinLockAcquire(&slot->mutex);
-	if ((slot->serial == origin->serial || RAFT_HOST_MUTANT(SLOT_SERIAL_IGNORED)) && (phases & IN(slot->phase)) != 0)
+	if ((slot->serial == origin->serial || RAFT_HOST_MUTANT(SLOT_SERIAL_IGNORED)) &&
+		(phases & IN(slot->phase)) != 0)
 		return slot;
 	SpinLockRelease(&slot->mutex);
 	return NULL;
@@ -140,7 +141,8 @@ raft_slots_start(RaftSlots *slots, uint64 boot_count)
 {
 	uint64		first_serial = boot_count << SERIAL_COUNTER_BITS;
 
-	if (pg_atomic_read_u64(&slots->next_serial) < first_serial && !RAFT_HOST_MUTANT(SLOT_SERIALS_REPEATED))
+	if (pg_atomic_read_u64(&slots->next_serial) < first_serial &&
+		!RAFT_HOST_MUTANT(SLOT_SERIALS_REPEATED))
 		pg_atomic_write_u64(&slots->next_serial, first_serial);
 }
 
@@ -229,7 +231,8 @@ raft_slots_abandon(RaftSlots *slots)
 		RaftProposalResult result = {.outcome = RAFT_OUTCOME_UNKNOWN};
 
 		SpinLockAcquire(&slot->mutex);
-		if (slot->phase == SLOT_QUEUED || (slot->phase == SLOT_TAKEN && RAFT_HOST_MUTANT(SLOT_TAKEN_STOPPED)))
+		if (slot->phase == SLOT_QUEUED ||
+			(slot->phase == SLOT_TAKEN && RAFT_HOST_MUTANT(SLOT_TAKEN_STOPPED)))
 			result.outcome = RAFT_OUTCOME_STOPPED;
 		if ((IN(slot->phase) & (IN(SLOT_QUEUED) | HANDED_OVER | IN(SLOT_PLACED))) != 0)
 			settle_and_unlock(slot, &result);
@@ -241,8 +244,8 @@ raft_slots_abandon(RaftSlots *slots)
 /* --- applier --- */
 
 /*
- * Copies the error message into the slot.  No lock is needed: only the applier writes it, and
- * nobody reads it before the slot is settled.
+ * Copies the error message into the slot.  No lock is needed: only the applier writes it, and the
+ * backend does not read it before the slot is settled.
  */
 static void
 put_message(RaftSlots *slots, const RaftOrigin *origin, const char *message)
@@ -274,7 +277,10 @@ raft_slot_applied(RaftSlots *slots, const RaftOrigin *origin, RaftIndex index, R
 		settle_and_unlock(slot, &result);
 }
 
-/* Settles commands in one of these phases, placed at an index <= last, or placed or forwarded in a term < below. */
+/*
+ * Settles commands in one of these phases, placed at an index <= last, or placed or forwarded in a
+ * term < below.
+ */
 static void
 settle_all(RaftSlots *slots, int phases, RaftOutcome outcome, RaftIndex last, RaftTerm below)
 {
@@ -285,7 +291,8 @@ settle_all(RaftSlots *slots, int phases, RaftOutcome outcome, RaftIndex last, Ra
 		Slot	   *slot = &slots->slot[i];
 
 		SpinLockAcquire(&slot->mutex);
-		if ((phases & IN(slot->phase)) != 0 && slot->result.term < below && slot->result.index <= last)
+		if ((phases & IN(slot->phase)) != 0 && slot->result.term < below &&
+			slot->result.index <= last)
 			settle_and_unlock(slot, &result);
 		else
 			SpinLockRelease(&slot->mutex);
@@ -309,7 +316,8 @@ raft_slots_supersede(RaftSlots *slots, RaftTerm term)
 void
 raft_slots_log_restarted(RaftSlots *slots)
 {
-	settle_all(slots, IN(SLOT_PLACED) | IN(SLOT_FORWARDED), RAFT_OUTCOME_UNKNOWN, PG_UINT64_MAX, PG_UINT64_MAX);
+	settle_all(slots, IN(SLOT_PLACED) | IN(SLOT_FORWARDED), RAFT_OUTCOME_UNKNOWN, PG_UINT64_MAX,
+			   PG_UINT64_MAX);
 }
 
 /* --- backends --- */
@@ -389,7 +397,7 @@ raft_slot_leave(RaftSlots *slots, RaftOutcome if_withdrawn, RaftProposalResult *
 	SpinLockRelease(&slot->mutex);
 	raft_injection_point("left");
 
-	/* nobody writes the message until this backend proposes again */
+	/* the applier does not write the message until this backend proposes again */
 	if (result->outcome == RAFT_OUTCOME_FAILED)
 		strlcpy(result->message, slot->result.message, sizeof(result->message));
 	else

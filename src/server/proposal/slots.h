@@ -45,18 +45,14 @@ extern void raft_slots_shmem_init(void *memory);
 /* --- backends: each uses the slot with its own number --- */
 
 /*
- * Call this before queuing a command; the backend's latch is set when the slot is settled.
- * Returns the command's serial.  If the process exits, a command that is still queued is
- * withdrawn.
+ * Call this before queuing a command; the backend's latch is set when the slot is settled.  Returns
+ * the command's serial.  If the process exits, a command that is still queued is withdrawn.
  */
 extern uint64 raft_slot_enter(RaftSlots *slots, RaftWaitMode mode);
 
 extern bool raft_slot_is_settled(RaftSlots *slots);
 
-/*
- * Returns the command's serial if it was passed to the leader and has not arrived in this node's
- * log, otherwise 0.
- */
+/* Returns the command's serial if it was forwarded and is not in this node's log yet, else 0. */
 extern uint64 raft_slot_is_forwarded(RaftSlots *slots);
 
 /*
@@ -74,21 +70,25 @@ extern bool raft_slot_place(RaftSlots *slots, int number, RaftIndex *index, Raft
 extern void raft_slots_start(RaftSlots *slots, uint64 boot_count);
 
 /*
- * Marks the command as taken by the node worker.  If it was forwarded before, stores the term, otherwise 0.
- * Returns false if there is nothing to do, because it was withdrawn, or has arrived in the log meanwhile.
+ * Marks the command as taken by the node worker.  If it was forwarded before, stores the term,
+ * otherwise 0.  Returns false if there is nothing to do, because it was withdrawn, or has arrived
+ * in the log meanwhile.
  */
 extern bool raft_slot_take(RaftSlots *slots, uint32 number, uint64 serial, RaftTerm *forwarded);
 
 /* The command was passed to the leader of this term, in the message with this round. */
-extern void raft_slot_forwarded(RaftSlots *slots, const RaftOrigin *origin, RaftTerm term, uint64 round);
+extern void raft_slot_forwarded(RaftSlots *slots, const RaftOrigin *origin, RaftTerm term,
+								uint64 round);
 
 /* Settles the commands that were last sent in this message, which the leader has refused. */
-extern void raft_slots_forward_refused(RaftSlots *slots, uint64 round, RaftOutcome outcome, RaftNodeId leader);
+extern void raft_slots_forward_refused(RaftSlots *slots, uint64 round, RaftOutcome outcome,
+									   RaftNodeId leader);
 
-/* The log restarts after a copy, which may contain the effects of any command: their outcomes are UNKNOWN. */
+/* The log restarts after a snapshot, which may contain any command: outcomes are UNKNOWN. */
 extern void raft_slots_log_restarted(RaftSlots *slots);
 
-extern void raft_slot_placed(RaftSlots *slots, const RaftOrigin *origin, RaftIndex index, RaftTerm term);
+extern void raft_slot_placed(RaftSlots *slots, const RaftOrigin *origin, RaftIndex index,
+							 RaftTerm term);
 extern void raft_slot_refused(RaftSlots *slots, const RaftOrigin *origin,
 							  RaftOutcome outcome, RaftNodeId leader);
 
@@ -101,8 +101,8 @@ extern void raft_slots_abandon(RaftSlots *slots);
 /* --- applier --- */
 
 /* The entry with this origin has been applied; sqlstate 0 = without an error. */
-extern void raft_slot_applied(RaftSlots *slots, const RaftOrigin *origin, RaftIndex index, RaftTerm term,
-							  int sqlstate, const char *message);
+extern void raft_slot_applied(RaftSlots *slots, const RaftOrigin *origin, RaftIndex index,
+							  RaftTerm term, int sqlstate, const char *message);
 
 /*
  * Entries up to this index have been applied, but their proposers may not have been notified,

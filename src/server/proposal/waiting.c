@@ -19,24 +19,24 @@
 
 #define WAITING_NAME		"raft_pg_waiting"
 
-typedef struct Place
+typedef struct Entry
 {
 	pg_atomic_uint32 changes;
 	RaftWaiting waiting;
-} Place;
+} Entry;
 
-static Place *places = NULL;
+static Entry *entries = NULL;
 
 static Size
-places_size(void)
+entries_size(void)
 {
-	return mul_size(MaxBackends, sizeof(Place));
+	return mul_size(MaxBackends, sizeof(Entry));
 }
 
 void
 raft_waiting_shmem_request(void)
 {
-	RequestAddinShmemSpace(places_size());
+	RequestAddinShmemSpace(entries_size());
 }
 
 void
@@ -44,25 +44,25 @@ raft_waiting_shmem_startup(void)
 {
 	bool		found;
 
-	places = ShmemInitStruct(WAITING_NAME, places_size(), &found);
+	entries = ShmemInitStruct(WAITING_NAME, entries_size(), &found);
 	if (found)
 		return;
-	MemSet(places, 0, places_size());
+	MemSet(entries, 0, entries_size());
 	for (int i = 0; i < MaxBackends; i++)
-		pg_atomic_init_u32(&places[i].changes, 0);
+		pg_atomic_init_u32(&entries[i].changes, 0);
 }
 
 static void
-write_place(const RaftWaiting *waiting)
+write_entry(const RaftWaiting *waiting)
 {
-	Place	   *place = &places[raft_my_backend_slot()];
-	uint32		changes = pg_atomic_read_u32(&place->changes);
+	Entry	   *entry = &entries[raft_my_backend_slot()];
+	uint32		changes = pg_atomic_read_u32(&entry->changes);
 
-	pg_atomic_write_u32(&place->changes, changes + 1);
+	pg_atomic_write_u32(&entry->changes, changes + 1);
 	pg_write_barrier();
-	place->waiting = *waiting;
+	entry->waiting = *waiting;
 	pg_write_barrier();
-	pg_atomic_write_u32(&place->changes, changes + 2);
+	pg_atomic_write_u32(&entry->changes, changes + 2);
 }
 
 static void
@@ -87,7 +87,7 @@ raft_waiting_begin(RaftWaitingFor what, RaftIndex index)
 	if (!registered)
 		before_shmem_exit(leave_at_exit, (Datum) 0);
 	registered = true;
-	write_place(&waiting);
+	write_entry(&waiting);
 }
 
 void
@@ -95,12 +95,13 @@ raft_waiting_end(void)
 {
 	RaftWaiting nothing = {.what = RAFT_WAITING_NOT};
 
-	write_place(&nothing);
+	write_entry(&nothing);
 }
 
 /*
- * Backends are not woken when their command enters the next phase, because that would cost two context
- * switches each.  So during a long wait, they check now and then whether the wait event has changed.
+ * Backends are not woken when their command enters the next phase, because that would cost two
+ * context switches each.  So during a long wait, they check now and then whether the wait event has
+ * changed.
  */
 long
 raft_waiting_look(long timeout, long *look_ms)
@@ -114,17 +115,17 @@ raft_waiting_look(long timeout, long *look_ms)
 bool
 raft_waiting_get(int slot, RaftWaiting *waiting)
 {
-	Place	   *place = &places[slot];
+	Entry	   *entry = &entries[slot];
 	uint32		before;
 	uint32		after;
 
 	do
 	{
-		before = pg_atomic_read_u32(&place->changes);
+		before = pg_atomic_read_u32(&entry->changes);
 		pg_read_barrier();
-		*waiting = place->waiting;
+		*waiting = entry->waiting;
 		pg_read_barrier();
-		after = pg_atomic_read_u32(&place->changes);
+		after = pg_atomic_read_u32(&entry->changes);
 	} while (before != after || before % 2 != 0);
 	return waiting->what != RAFT_WAITING_NOT;
 }

@@ -20,9 +20,9 @@ typedef enum RaftWaitingFor
 	RAFT_WAITING_COMMAND,		/* for its command, whose phase is in its slot */
 	RAFT_WAITING_ENTRY,			/* raft_wait(): for the entry at index */
 	RAFT_WAITING_READ,			/* until it is known which entry a read needs */
-	RAFT_WAITING_MEMBERS,		/* until a change of the members is complete */
+	RAFT_WAITING_MEMBERS,		/* until a configuration change is complete */
 	RAFT_WAITING_FENCE,			/* until this node, as leader, accepts transactions */
-	RAFT_WAITING_COMMIT			/* for the entry of its transaction, and then for its turn */
+	RAFT_WAITING_COMMIT			/* for its transaction's entry, then in the commit order */
 } RaftWaitingFor;
 
 typedef struct RaftWaiting
@@ -43,8 +43,8 @@ extern void raft_waiting_begin(RaftWaitingFor what, RaftIndex index);
 extern void raft_waiting_end(void);
 
 /*
- * Shortens the timeout of a wait, so that pg_stat_activity shows its current phase.  "look_ms" begins with
- * RAFT_WAIT_EVENT_LOOK_MS.
+ * Shortens the timeout of a wait, so that pg_stat_activity shows its current phase.  "look_ms"
+ * begins with RAFT_WAIT_EVENT_LOOK_MS.
  */
 extern long raft_waiting_look(long timeout, long *look_ms);
 

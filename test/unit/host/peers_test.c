@@ -96,7 +96,7 @@ greet(Model *model)
 	if (arrival.id == SELF)
 		return;
 	if (draw(model, 4) != 0)
-		strlcpy(arrival.place, "host=/nowhere port=3", sizeof(arrival.place));
+		strlcpy(arrival.conninfo, "host=/nowhere port=3", sizeof(arrival.conninfo));
 	raft_peers_greet(model->peers, &arrival);
 }
 

@@ -667,7 +667,7 @@ raft_test_proposals(PG_FUNCTION_ARGS)
 	Identity	me = {raft_my_backend_slot(), MyLatch};
 
 	create_world((uint64) PG_GETARG_INT64(0));
-	raft_stop_hook = at_injection_point;
+	raft_injection_hook = at_injection_point;
 	PG_TRY();
 	{
 		crash();				/* removes everything from a previous run */
@@ -676,7 +676,7 @@ raft_test_proposals(PG_FUNCTION_ARGS)
 	}
 	PG_FINALLY();
 	{
-		raft_stop_hook = NULL;
+		raft_injection_hook = NULL;
 		become(me);
 		host_test_return_group(world->group);
 	}

@@ -1,8 +1,8 @@
 # snapshot.sh
-#     Measures how fast a node gets a copy of another node's state, beside COPY from server to
+#     Measures how fast a node gets a snapshot of another node's state, beside COPY from server to
 #     server by psql.  Sourced by propose.
 #
-# Both fill the same tables of the same follower from the same leader, in turns.  Then the copy
+# Both fill the same tables of the same follower from the same leader, in turns.  Then the snapshot
 # is made once more while clients propose commands on the leader.
 
 create_items()
@@ -114,6 +114,6 @@ measure_snapshot()
     rm "$work/copying"
     wait
     read -r here there <"$work/memory"
-    printf 'commands/s of 16 clients: %s, and %s while a copy was being made, which took %.1f s\n' "$before" "$during" "$(awk "BEGIN { print $elapsed / 1000 }")"
+    printf 'commands/s of 16 clients: %s, and %s while a snapshot was being made, which took %.1f s\n' "$before" "$during" "$(awk "BEGIN { print $elapsed / 1000 }")"
     printf 'private memory: %s MB at most in the snapshot worker, %s MB in the session that serves it\n' "$here" "$there"
 }

@@ -1,5 +1,5 @@
 # transactions.sh
-#     Measures ordinary transactions on replicated tables, beside PostgreSQL's own quorum replication
+#     Measures replicated transactions, beside PostgreSQL's own quorum replication
 #     and a server without any.  Sourced by propose.
 #
 #     insert     one row of about 100 bytes, in autocommit mode

@@ -22,7 +22,7 @@
  *	boot count	no core reads that of a message; its own makes rounds unique.
  *	commit notices	a heartbeat sends a message to every peer, and any message may get
  *				lost, so a separate tick for a notice adds nothing.
- *	spared peers	batch_delay is 0 here, so it has no effect who is spared, or since when.
+ *	batching	batch_delay is 0 here, so it has no effect which follower is batched, or since when.
  *	replay		nobody is stuck, and max_replay_lag is 0, so it has no effect how far a peer has
  *				applied.  Only the host asks how many bytes are uncommitted.
  *	array elements after the end, and the order within sets.

@@ -1,7 +1,7 @@
 /*-------------------------------------------------------------------------
  *
  * identity.c
- *	  Disks that return in an older state, copies of disks, and new disks: whose
+ *	  Disks that return in an older state, clones of disks, and new disks: whose
  *	  messages a node accepts, as in the server (src/server/log/identity.c,
  *	  src/server/net/peer_log.c).
  *
@@ -34,7 +34,7 @@ const char *
 identity_check_disk(const Disk *disk)
 {
 	if (disk->written_to != disk->file && !HOST_MUTANT(COPY_UNMARKED))
-		return "the log of another file: it is a copy";
+		return "the log of another file: it is a clone";
 	return NULL;
 }
 
@@ -244,7 +244,7 @@ identity_restore_image(Sim *sim, Node *node, bool copied)
 	if (!copied && !others_can_tell(sim, node, node->image->log_id, node->image->last_start))
 		return;
 	sim_trace(sim, "test: n%u returns with %s", node->id,
-			  copied ? "a copy of an older disk" : "an older state of its disk");
+			  copied ? "a clone of an older disk" : "an older state of its disk");
 	node_crash(sim, node);
 	identity_lose(node);
 	node->disk = copy_disk(node->image);
@@ -253,8 +253,8 @@ identity_restore_image(Sim *sim, Node *node, bool copied)
 }
 
 /*
- * Starts a copy of the disk while the original still exists, and later the original
- * again: two live copies that run in turns.
+ * Starts a clone of the disk while the original still exists, and later the original
+ * again: two live clones that run in turns.
  */
 void
 identity_swap_image(Sim *sim, Node *node)
@@ -263,7 +263,7 @@ identity_swap_image(Sim *sim, Node *node)
 
 	if (node->image == NULL || node->disk.wiped || cluster_is_quorum(sim, UINT32_C(1) << node->id))
 		return;
-	sim_trace(sim, "test: another copy of the disk of n%u runs now", node->id);
+	sim_trace(sim, "test: another clone of the disk of n%u runs now", node->id);
 	node_crash(sim, node);
 	identity_lose(node);
 	original = node->disk;

@@ -327,7 +327,7 @@ invariants_apply(Sim *sim, Node *node, RaftIndex index)
 		sim_fail(sim, 11, "node %u applies %llu, which is not durable here", node->id, ULL(index));
 }
 
-/* Invariants 6, 11 and 12, when a copy of another node's state machine replaces this one's. */
+/* Invariants 6, 11 and 12, when a snapshot of another node's state machine replaces this one's. */
 void
 invariants_install(Sim *sim, Node *node, const Snapshot *snapshot)
 {

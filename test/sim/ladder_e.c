@@ -142,7 +142,7 @@ lease(Sim *sim)
 		must_read(sim, leader, 2 * value);
 		sim_check(sim, sim->now <= before + MS, "with a lease, a read takes %llu us", ULL(sim->now - before));
 
-		/* the process stops, perhaps while it has the lease, and its clients go on; perhaps it is also cut off */
+		/* the process stops, perhaps while it has the lease, and its clients continue; perhaps it is also cut off */
 		sim->nodes[leader].paused_until = sim->now + 3 * T;
 		if (value % 2 == 0)
 			cluster_disconnect(sim, leader);

@@ -207,7 +207,7 @@ lesson_stuck_disk_costs_leadership(Sim *sim)
 		solo_receive(&leader, solo_ack(3, 2, 1));
 	}
 	sim_check(sim, leader.status.role == RAFT_FOLLOWER && leader.now == start + 6 * T,
-			  "a leader with a stuck disk goes on");
+			  "a leader with a stuck disk continues");
 	for (int i = 0; i < 10; i++)
 		solo_tick(&leader);
 	sim_check(sim, leader.status.role == RAFT_FOLLOWER, "it campaigns");

@@ -58,7 +58,7 @@ prefer(Sim *sim, RaftNodeId id)
 	node_step(sim, &sim->nodes[id], &(RaftEvent) {.type = RAFT_EVENT_SETTINGS, .u.settings = &settings});
 }
 
-/* It leads, and goes on leading; when it was away it leads again, and not at once. */
+/* It leads, and keeps leading; when it was away it leads again, and not at once. */
 static void
 transfer_by_priority(Sim *sim)
 {

@@ -73,7 +73,7 @@ witness_survives_any_loss(Sim *sim)
 	}
 }
 
-/* While it was absent, entries that it lacks were dropped.  It continues without a copy of the data. */
+/* While it was absent, entries that it lacks were dropped.  It continues without a snapshot. */
 static void
 witness_begins_anew(Sim *sim)
 {
@@ -99,7 +99,7 @@ witness_begins_anew(Sim *sim)
 		cluster_restart(sim, victim);
 		one(sim, 2);
 	}
-	sim_check(sim, sim->history.installed > 0, "the witness could always go on");
+	sim_check(sim, sim->history.installed > 0, "the witness could always continue");
 }
 
 const SimTest lesson_witness_tests[] = {

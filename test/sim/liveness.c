@@ -44,7 +44,7 @@ calm(Sim *sim)
 	net->corrupt_percent = 0;
 	if (s->core.disk_timeout != 0)
 		s->core.disk_timeout = 3 * SLOW_FLUSH;	/* time to wait for the previous flush and its own */
-	s->keep_for_all = true;		/* the entries after a copy must still exist when it arrives */
+	s->keep_for_all = true;		/* the entries after a snapshot must still exist when it arrives */
 	s->snapshot_break_percent = 0;
 	s->core.max_batch_bytes = 64 * 1024;
 	s->core.max_inflight_bytes = 1024 * 1024;

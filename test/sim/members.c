@@ -4,7 +4,7 @@
  *	  The members of the group, and changes of them.
  *
  * Servers that do not form the group are spares.  A spare starts when the configuration that makes it
- * a member is committed, with a copy of what another member has applied.  The test tells the leader
+ * a member is committed, with a snapshot of what another member has applied.  The test tells the leader
  * which members are desired.  Then the leaders' hosts continue the change, as src/worker does in the
  * server, and with the same code (src/raft/wire/confchange.c).
  *
@@ -375,7 +375,7 @@ members_join(Sim *sim, const SimEvent *event)
 	}
 	else
 	{
-		sim_trace(sim, "test: n%u joins with a copy of what n%u has applied, up to %llu", node->id, source->id,
+		sim_trace(sim, "test: n%u joins with a snapshot of what n%u has applied, up to %llu", node->id, source->id,
 				  (unsigned long long) source->disk.applied);
 		disk_copy_applied(sim, &node->disk, source);
 	}

@@ -276,7 +276,7 @@ verb_keep_image(Sim *sim, const uint64_t *args)
 	identity_keep_image(sim, &sim->nodes[args[0]]);
 }
 
-/* Restores the image, as a copy (0) or as an earlier state of the same disk (1). */
+/* Restores the image, as a clone (0) or as an earlier state of the same disk (1). */
 static void
 verb_restore_image(Sim *sim, const uint64_t *args)
 {
@@ -356,7 +356,7 @@ verb_stick_applier(Sim *sim, const uint64_t *args)
 	node_stick_applier(&sim->nodes[args[0]]);
 }
 
-/* Replaces the state machine by a copy of another node's, although the log could be continued. */
+/* Replaces the state machine by a snapshot of another node's, although the log could be continued. */
 static void
 verb_copy_state(Sim *sim, const uint64_t *args)
 {

@@ -4,7 +4,7 @@
  *	  What a node does for its clients: it proposes commands, or passes them to the
  *	  leader, and asks for read indexes, as src/server/proposal and src/worker do in the server.
  *
- * Messages can be lost, so a node repeats what was not answered.  A command has certainly not
+ * Messages can be lost, so a node retries what was not answered.  A command has certainly not
  * been placed if its node has applied an entry of a newer term and not the command.  The node then
  * passes it on again, with the same serial number, or tells the client that it has failed.
  *
@@ -13,13 +13,13 @@
 #include "clients.h"
 #include "host_mutants.h"
 
-#define REPEAT_AFTER		(120 * MS)
+#define RETRY_AFTER		(120 * MS)
 #define FAILS_PERCENT		50		/* a command that was not placed is not tried again by its node */
 #define DIRECT_PERCENT		50		/* reads that do not wake the node while it has a lease */
 
 /* Looks at the request again after a while, or when the node continues.  This replaces any earlier timer. */
 static void
-repeat_after(Sim *sim, Node *node, Request *request, RaftTime pause)
+retry_after(Sim *sim, Node *node, Request *request, RaftTime pause)
 {
 	request->timer = ++node->timers;
 	sched_post(&sim->sched, (SimEvent) {
@@ -33,9 +33,9 @@ repeat_after(Sim *sim, Node *node, Request *request, RaftTime pause)
 }
 
 static void
-repeat_later(Sim *sim, Node *node, Request *request)
+retry_later(Sim *sim, Node *node, Request *request)
 {
-	repeat_after(sim, node, request, 1 + rng_below(&sim->rng_host, REPEAT_AFTER));
+	retry_after(sim, node, request, 1 + rng_below(&sim->rng_host, RETRY_AFTER));
 }
 
 /* Ends the request with an answer for the client; NULL if it has failed. */
@@ -88,7 +88,7 @@ goes_with(Sim *sim, const Request *other, const Request *request, uint64_t bytes
 		rng_percent(&sim->rng_host, 50);
 }
 
-/* Passes the command to the leader, perhaps again, and perhaps together with others that are repeated. */
+/* Passes the command to the leader, perhaps again, and perhaps together with others that are retried. */
 static void
 forward(Sim *sim, Node *node, Request *request)
 {
@@ -138,7 +138,7 @@ submit(Sim *sim, Node *node, Request *request)
 	if (node->up && !node->result.forwarded)
 		fail(sim, node, request);	/* it was not sent */
 	else if (node->up)
-		repeat_later(sim, node, request);
+		retry_later(sim, node, request);
 }
 
 void
@@ -222,10 +222,10 @@ requests_read(Sim *sim, Node *node, uint32_t client, uint64_t attempt, const Cli
 		wait_for(sim, node, request, node->status.commit);
 		return;
 	}
-	repeat_later(sim, node, request);
+	retry_later(sim, node, request);
 	request->context = node->context + 1;
 	if (node->paused_until > sim->now)
-		repeat_after(sim, node, request, 0);	/* it finds the request when it continues */
+		retry_after(sim, node, request, 0);	/* it finds the request when it continues */
 	else if (joins)
 		request->context = node->context;
 	else
@@ -245,7 +245,7 @@ requests_read_index(Sim *sim, Node *node, uint64_t context, RaftIndex index)
 
 /* ----------------------------------------------------------------- events */
 
-/* Repeats what was not answered. */
+/* Retries what was not answered. */
 void
 requests_wake(Sim *sim, Node *node, const SimEvent *event)
 {
@@ -258,7 +258,7 @@ requests_wake(Sim *sim, Node *node, const SimEvent *event)
 		request->state = REQUEST_NONE;	/* its backend has ended */
 		return;
 	}
-	repeat_later(sim, node, request);
+	retry_later(sim, node, request);
 	if (clients_are_paused(sim))
 		return;
 	if (request->state == REQUEST_ASKS)
@@ -284,7 +284,7 @@ command_applied(Sim *sim, Node *node, Request *request, RaftIndex index, const L
 	else if (entry->term > request->term)
 	{
 		request->state = REQUEST_RETRIES;	/* not now, because this is in the middle of a step */
-		repeat_later(sim, node, request);
+		retry_later(sim, node, request);
 	}
 }
 

@@ -26,7 +26,7 @@
  *		disk N term=T vote=V log=T,T,...	change the disk of a crashed server; log= contains
  *								the terms from index 2 on, all of them no-ops
  *		compact N				N drops what it has applied
- *		install N				install the copy of a state machine that N has requested, durably
+ *		install N				install the snapshot of a state machine that N has requested, durably
  *		report N				tell N's core of it
  *		cut A->B | A-B			lose messages sent from now on, in one direction or both
  *		join A->B | A-B | all
@@ -434,7 +434,7 @@ do_install(char **words)
 	Wanted		copy = {.type = SIM_SNAPSHOT, .node = node_of(words[1])};
 
 	if (!deliver_one(&copy))
-		wrong("it has requested no copy");
+		wrong("it has requested no snapshot");
 }
 
 static void

@@ -13,12 +13,12 @@
  *	  sched.c		virtual time: the event queue
  *	  memory.c		memory that lives as long as a run
  *	  simlog.c		a log of encoded records: in memory and on disk
- *	  identity.c	copies of disks, and whose messages a node accepts
+ *	  identity.c	clones of disks, and whose messages a node accepts
  *	  disk.c		writes: started, durable, lost in a crash
  *	  image.c		the bytes on a disk, and recovery from them
  *	  network.c		links between nodes, and the frames on them
  *	  node.c		the host of one core: executes its actions, applies entries
- *	  snapshots.c	copies of state machines, for nodes whose log cannot be continued
+ *	  snapshots.c	snapshots of state machines, for nodes whose log cannot be continued
  *	  machine.c		the state machine to which commands are applied
  *	  clients.c		clients that issue operations and record their history
  *	  linearize.c	checks whether that history is possible
@@ -161,7 +161,7 @@ typedef struct Machine
 
 extern MachineAnswer machine_apply(Machine *machine, const LogEntry *entry);
 
-/* A copy of a state machine, with what a log needs in order to continue after it. */
+/* A snapshot of a state machine, with what a log needs in order to continue after it. */
 struct Snapshot
 {
 	RaftIndex	index;			/* 0 = no snapshot */
@@ -260,7 +260,7 @@ typedef struct LostLog
 typedef struct Disk
 {
 	/* identity of this disk, and what it knows of other nodes (identity.c) */
-	uint64_t	file;			/* number of this file; a copy gets another one */
+	uint64_t	file;			/* number of this file; a clone gets another one */
 	uint64_t	written_to;		/* number of the file according to its first block */
 	uint64_t	log_id;
 	const NodeStart *last_start;
@@ -330,7 +330,7 @@ typedef enum SimEventType
 	SIM_DISK_DURABLE,			/* an instant write is reported as durable */
 	SIM_APPLY,
 	SIM_APPLY_DURABLE,
-	SIM_SNAPSHOT,				/* a copy of a state machine arrives, or breaks off */
+	SIM_SNAPSHOT,				/* a snapshot of a state machine arrives, or breaks off */
 	SIM_INSTALLED,				/* the core is told of an installed snapshot */
 	SIM_REQUEST,				/* a node repeats what a client wants */
 	SIM_CLIENT,					/* a client's next step */
@@ -521,7 +521,7 @@ struct Node
 	RaftTime	applier_down_until;
 	RaftIndex	stuck_at;		/* the applier cannot apply this entry; 0 = none */
 	bool		told_stuck;
-	bool		copying;		/* a copy of another node's state machine is under way */
+	bool		copying;		/* a snapshot of another node's state machine is under way */
 	const Snapshot *installed;	/* reported to the core in this step */
 	RaftTime	tick_at;		/* time of the earliest tick posted, 0 = none */
 	RaftTime	deadline;		/* by its own clock */
@@ -667,9 +667,9 @@ typedef struct SimSettings
 	bool		compact_to_tip; /* always as far as allowed; false = up to a random entry before that */
 	RaftIndex	compact_interval;	/* only before multiples of this index; 0 = anywhere */
 	bool		keep_for_all;	/* keeps entries that some member lacks */
-	RaftTime	snapshot_time;	/* maximum duration of a copy of a state machine */
+	RaftTime	snapshot_time;	/* maximum duration of a snapshot of a state machine */
 	uint32_t	snapshot_break_percent;
-	uint32_t	snapshot_twice_percent; /* makes a second copy at the same time */
+	uint32_t	snapshot_twice_percent; /* makes a second snapshot at the same time */
 	uint32_t	max_pending;	/* limits of the core */
 	uint32_t	max_held;
 	uint32_t	max_runs;
@@ -718,7 +718,7 @@ struct Sim
 	Rng			rng_host;
 	Rng			rng_clients;
 	Rng			rng_identity;
-	uint64_t	files;			/* number of disks and copies made so far */
+	uint64_t	files;			/* number of disks and clones made so far */
 
 	bool		tracing;		/* lines are formatted */
 	bool		trace_print;	/* lines are printed */

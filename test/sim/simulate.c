@@ -255,7 +255,7 @@ draw_doom(Draw *draw)
 }
 
 /*
- * A server returns as a copy of its disk, as an earlier state of the same disk whose
+ * A server returns as a clone of its disk, as an earlier state of the same disk whose
  * later start others have seen, or with a new disk.  It has acknowledged commands since
  * then, while another server was alone.  These two servers meet while the others are
  * down: in a group of three they would be a majority.
@@ -289,7 +289,7 @@ draw_return(Draw *draw, RaftNodeId victim)
 		}
 }
 
-/* Restores an older disk, or lets copies of a disk run, always in the same minority. */
+/* Restores an older disk, or lets clones of a disk run, always in the same minority. */
 static void
 draw_images(Draw *draw)
 {
@@ -596,7 +596,7 @@ draw_clients(Draw *draw)
 	s->client_gives_up_percent = (uint32_t) pick_of(rng, 5, 30, 70);
 }
 
-/* In most runs, peers that commits do not need are spared. */
+/* In most runs, peers that commits do not need are batched. */
 static void
 draw_sparing(Draw *draw)
 {

@@ -1,15 +1,15 @@
 /*-------------------------------------------------------------------------
  *
  * snapshots.c
- *	  Copies of state machines, for nodes whose log cannot be continued: taken from
+ *	  Snapshots of state machines, for nodes whose log cannot be continued: taken from
  *	  another node, sent and installed, as src/replication/snapshot does it in the server.
  *
- * A copy contains the state that the source's applier has committed at this moment, and belongs
+ * A snapshot contains the state that the source's applier has committed at this moment, and belongs
  * to one index.  A single durable transaction installs it, together with the applied index and
  * what the log needs in order to continue after it.  The core is told afterwards.  If the node
  * restarts before that, it finds the tables ahead of the log, and does the same.
  *
- * A copy may break off, take long, arrive twice, or be overtaken by another one.
+ * A snapshot may break off, take long, arrive twice, or be overtaken by another one.
  *
  *-------------------------------------------------------------------------
  */
@@ -70,13 +70,13 @@ take(const Node *source, const Node *node)
 	return snapshot;
 }
 
-/* Starts a copy, which arrives later or breaks off. */
+/* Starts a snapshot, which arrives later or breaks off. */
 static void
 carry(Sim *sim, Node *node, const Node *source)
 {
 	Snapshot	snapshot = take(source, node);
 
-	sim_trace(sim, "n%u  copies the %s of n%u at %llu", node->id, node->witness ? "position" : "state machine",
+	sim_trace(sim, "n%u  fetches the %s of n%u at %llu", node->id, node->witness ? "position" : "state machine",
 			  source->id, (unsigned long long) snapshot.index);
 	sched_post(&sim->sched, (SimEvent) {
 		.at = sim->now + rng_below(&sim->rng_host, sim->settings.snapshot_time + 1),
@@ -90,7 +90,7 @@ carry(Sim *sim, Node *node, const Node *source)
 }
 
 /*
- * The core reports with every heartbeat that its log cannot be continued.  One copy at a
+ * The core reports with every heartbeat that its log cannot be continued.  One snapshot at a
  * time is enough, but a second one does no harm.
  */
 void
@@ -141,13 +141,13 @@ snapshots_arrive(Sim *sim, Node *node, const SimEvent *event)
 		node->copying = false;
 	if (!whole)
 	{
-		sim_trace(sim, "n%u  loses the copy of n%u", node->id, source->id);
+		sim_trace(sim, "n%u  loses the snapshot of n%u", node->id, source->id);
 		return;
 	}
-	/* the applier or another copy has got further meanwhile */
+	/* the applier or another snapshot has got further meanwhile */
 	if (event->snapshot->index <= node->visible && !HOST_MUTANT(OLDER_INSTALLED))
 		return;
-	sim_trace(sim, "n%u  installs the copy of n%u at %llu", node->id, source->id,
+	sim_trace(sim, "n%u  installs the snapshot of n%u at %llu", node->id, source->id,
 			  (unsigned long long) event->snapshot->index);
 	install(sim, node, event->snapshot);
 	sched_post(&sim->sched, (SimEvent) {

@@ -22,9 +22,9 @@ ok($load->wait_progress(50), 'commands are acknowledged');
 
 $cluster->pause($follower);
 sleep 10 * $election_timeout;
-ok($load->wait_progress(50), 'a follower stands still: the others go on');
+ok($load->wait_progress(50), 'a follower stands still: the others continue');
 $cluster->resume($follower);
-ok($cluster->wait_leader, 'it goes on and follows');
+ok($cluster->wait_leader, 'it continues and follows');
 ok($load->wait_progress(50), 'commands are acknowledged');
 
 $leader = $cluster->wait_leader;
@@ -35,7 +35,7 @@ my $next = $cluster->wait_leader($cluster->others($leader));
 ok($next, 'the leader stands still: the others elect another');
 ok($load->wait_progress(50), 'who acknowledges commands');
 $cluster->resume($leader);
-ok($cluster->wait_leader, 'the old leader goes on, and all agree on one');
+ok($cluster->wait_leader, 'the old leader continues, and all agree on one');
 cmp_ok($cluster->state($leader)->{term}, '>', $term, 'it has learnt the higher term');
 ok($load->wait_progress(50), 'commands are acknowledged');
 

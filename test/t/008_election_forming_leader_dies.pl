@@ -46,7 +46,7 @@ ok($cluster->wait_same_state, 'all hold the same');
 is(configurations($_), 2, "$_ knows the logs") foreach $cluster->names;
 ok($cluster->kill9($first), 'the first one is killed again');
 my $leader = $cluster->wait_leader(@others);
-ok($leader, 'and now the others go on');
+ok($leader, 'and now the others continue');
 $cluster->start_again($first);
 ok($cluster->wait_leader, 'all are there');
 

@@ -73,16 +73,16 @@ foreach my $successor ($cluster->others($leader))
 	$client->close;
 	is($row->[0], $successor, "$leader hands over to $successor");
 	is($cluster->state($successor)->{term}, $row->[1], 'in the term that was returned');
-	ok($load->wait_progress(50), 'clients go on');
+	ok($load->wait_progress(50), 'clients continue');
 	$leader = $successor;
 }
 $next = $cluster->value($leader, 'SELECT leader FROM raft_transfer_leadership()');
 ok($next && $next ne $leader, 'without a name, some other node leads');
-ok($load->wait_progress(50), 'clients go on');
+ok($load->wait_progress(50), 'clients continue');
 
 $leader = $next;
 $cluster->node($leader)->stop('fast');
-ok($load->wait_progress(50), 'the server of the leader is stopped, and clients go on');
+ok($load->wait_progress(50), 'the server of the leader is stopped, and clients continue');
 $next = $cluster->wait_leader($cluster->others($leader));
 ok($next, 'since another node leads, though no election has timed out');
 
@@ -96,13 +96,13 @@ my $preferred = $leader;
 set('raft_pg.priority', 200, $preferred);
 ok($cluster->wait_until("$preferred to lead", sub { ($cluster->state($preferred)->{role} // '') eq 'leader' }), 'the node with the highest priority leads');
 $cluster->node($preferred)->stop('fast');
-ok($load->wait_progress(50), 'it is stopped, and clients go on');
+ok($load->wait_progress(50), 'it is stopped, and clients continue');
 $cluster->node($preferred)->start;
 ok($cluster->wait_until("$preferred to lead", sub { ($cluster->state($preferred)->{role} // '') eq 'leader' }), 'and leads again when it is back');
-ok($load->wait_progress(50), 'clients go on');
+ok($load->wait_progress(50), 'clients continue');
 
 $cluster->node($preferred)->stop('smart');
-ok($load->wait_progress(50), 'a smart shutdown does not wait for the other members, and clients go on');
+ok($load->wait_progress(50), 'a smart shutdown does not wait for the other members, and clients continue');
 $cluster->node($preferred)->start;
 
 my $history = $load->stop;

@@ -47,7 +47,7 @@ my $error = error_of('w', "SELECT raft_propose('x'::text)");
 is($error->{C}, '55000', 'it takes no commands');
 like($error->{D}, qr/has no data/, 'and says why');
 is(error_of('w', 'SELECT raft_wait(1)')->{C}, '55000', 'nobody can wait there for an entry to be applied');
-is(error_of('w', q{SELECT raft_recover(true)})->{C}, '55000', 'it cannot go on alone');
+is(error_of('w', q{SELECT raft_recover(true)})->{C}, '55000', 'it cannot continue alone');
 $error = error_of($leader, q{SELECT raft_alter_node('w', role => 'voter')});
 is($error->{C}, '0A000', 'it cannot become a node with data');
 is(error_of($leader, qq{SELECT raft_set_members('{"w": null}')})->{C}, '55000', 'a group of witnesses is refused');
@@ -64,7 +64,7 @@ foreach my $round (1 .. 2)
 	{
 		ok($load->wait_progress(20), 'clients propose');
 		ok($cluster->kill9($victim), "$victim is killed");
-		ok($load->wait_progress(20), 'commands go on without it');
+		ok($load->wait_progress(20), 'commands continue without it');
 		$cluster->start_again($victim);
 		ok($leader = $cluster->wait_leader, 'it is back');
 	}
@@ -77,7 +77,7 @@ foreach my $round (1 .. 3)
 	my $behind = other($leader);
 
 	ok($cluster->kill9($behind), "$behind is away");
-	ok($load->wait_progress(50), 'commands go on');
+	ok($load->wait_progress(50), 'commands continue');
 	ok($cluster->kill9($leader), "then $leader, which has them, is lost");
 	$cluster->start_again($behind);
 	ok($load->wait_progress(20), "$behind leads on: the witness has brought it what it lacked");
@@ -116,7 +116,7 @@ ok( $cluster->wait_until('w to follow',
 		sub { ($cluster->state('w')->{last_index} // 0) == ($cluster->state($leader)->{last_index} // -1) }),
 	'it follows again');
 ok($cluster->kill9(other($leader)), 'and replaces a node that is lost');
-ok($cluster->propose($leader, 'without'), 'commands go on');
+ok($cluster->propose($leader, 'without'), 'commands continue');
 $cluster->start_again(other($leader));
 ok($leader = $cluster->wait_leader, 'it is back');
 
@@ -128,6 +128,6 @@ is(error_of($leader, "SELECT raft_add_node('x', '" . $cluster->conninfo('x') . "
 is(error_of($leader, q{SELECT raft_remove_node('w')})->{M}, undef, 'the first one is removed');
 ok($cluster->wait_until('it to stop', sub { ($cluster->state('w')->{state} // '') eq 'removed' }), 'and stops');
 ok($cluster->kill9(other($leader)), 'a node is lost');
-ok($cluster->propose($leader, 'last'), 'commands go on with the new witness');
+ok($cluster->propose($leader, 'last'), 'commands continue with the new witness');
 
 done_testing();

@@ -89,7 +89,7 @@ ok($client->value("SELECT raft_propose('once'::text)"), 'a command succeeds');
 $result = $client->query("SELECT raft_propose('once'::text)");
 is($result->{error}{C}, '23505', 'the same one again violates a constraint: its proposer is told');
 ok($index = $client->value("SELECT raft_propose('twice'::text)"), 'the next one is applied all the same');
-ok($cluster->wait_applied($index), 'and the followers go on past the failure');
+ok($cluster->wait_applied($index), 'and the followers continue past the failure');
 foreach my $name ($cluster->names)
 {
 	is( $cluster->value($name, q{SELECT string_agg(convert_from(command, 'UTF8'), ',' ORDER BY command) FROM unique_commands}),

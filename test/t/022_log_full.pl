@@ -45,7 +45,7 @@ is($result->{error}{C}, '53400', "after $accepted commands the log is full, and 
   or diag(explain($result));
 like($result->{error}{M}, qr/log/, 'with a message that says why');
 ok($result->{error}{H}, 'and a hint');
-is($cluster->wait_leader, $leader, 'the leader goes on leading: heartbeats need no room');
+is($cluster->wait_leader, $leader, 'the leader keeps leading: heartbeats need no room');
 is($cluster->state($leader)->{term}, $term, 'in the same term');
 
 $blocker->query('ROLLBACK');

@@ -71,7 +71,7 @@ ok(!$client->answer->{error}, 'the first is applied');
 
 $disk->stop($follower);
 my $index = $cluster->propose($leader, 'without this follower');
-ok($index, "a follower's disk stands still: the others go on");
+ok($index, "a follower's disk stands still: the others continue");
 ok($disk->wait_stuck($follower), 'while it waits for its disk');
 ok(wait_heartbeats($leader), 'it answers heartbeats');
 cmp_ok($cluster->state($follower)->{applied_index}, '<', $index, 'but applies nothing that is not on its disk');
@@ -98,7 +98,7 @@ ok($flusher, 'the flusher is a process of its own');
 kill 'TERM', $flusher;
 ok($cluster->wait_until('another flusher', sub { my $pid = flusher_of($leader); $pid && $pid != $flusher }),
 	'terminated, it comes again');
-ok($cluster->on_leader(q{SELECT raft_propose('with the new one'::text)}), 'and the group goes on');
+ok($cluster->on_leader(q{SELECT raft_propose('with the new one'::text)}), 'and the group continues');
 is($cluster->state($leader)->{term}, $term, 'all of it in one term');
 ok($cluster->wait_same_state, 'all three hold the same');
 

@@ -38,6 +38,6 @@ ok( $cluster->wait_until(
 is($client->answer->{error}{C}, '08007', 'nothing was acknowledged');
 $stop->clear('DURABLE_BEFORE_FLUSH');
 $disk->go_on('a');
-ok($cluster->on_leader(q{SELECT raft_propose('on disk'::text)}), 'without the mutant the group goes on');
+ok($cluster->on_leader(q{SELECT raft_propose('on disk'::text)}), 'without the mutant the group continues');
 
 done_testing();

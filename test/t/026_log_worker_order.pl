@@ -63,7 +63,7 @@ $cluster->wait_until('its tail to be cut off', sub {
 set_timeout('400ms', $leader);
 
 # The other follower must not remember its leader, or it would refuse its vote.  So its worker fails
-# at every turn until the leader is gone; its election timeout is still long.
+# at every iteration until the leader is gone; its election timeout is still long.
 my ($follower) = $cluster->others($leader, $next);
 $stop{$follower}->set('iteration', 'fatal');
 $stop{$follower}->wait_reached('iteration');
@@ -73,7 +73,7 @@ is($cluster->wait_leader($leader, $follower), $leader, 'who was cut off leads ag
 $cluster->wait_until('its first entry', sub { broken($follower) || ($cluster->state($leader)->{commit_index} // 0) > $last });
 is(broken($follower), 0, 'the first entry that it sends is the one of its log');
 $cluster->node($next)->start;
-ok($cluster->on_leader(q{SELECT raft_propose('the end'::text)}), 'the group goes on');
+ok($cluster->on_leader(q{SELECT raft_propose('the end'::text)}), 'the group continues');
 ok($cluster->wait_same_state, 'all nodes hold the same');
 
 done_testing();
@@ -96,12 +96,12 @@ sub set_timeout
 	return;
 }
 
-# Waits until the node worker or the applier has completed a turn that began after this call.
+# Waits until the node worker or the applier has completed an iteration that began after this call.
 sub pass_turn
 {
 	my ($name, $point) = @_;
 
-	# the second stop is reached after the turn that was held by the first one
+	# the second stop is reached after the iteration that was held by the first one
 	foreach my $begin (1 .. 2)
 	{
 		$stop{$name}->set($point, 'wait');

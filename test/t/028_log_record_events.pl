@@ -69,13 +69,13 @@ my $leader = $cluster->start;
 my $load = RaftLoad->start($cluster, clients => 4);
 ok($load->wait_progress(100), 'commands are acknowledged');
 ok($cluster->kill9($leader), 'the leader dies');
-ok($load->wait_progress(50), 'the other two go on');
+ok($load->wait_progress(50), 'the other two continue');
 $cluster->start_again($leader);
 my $second = $cluster->wait_leader;
 ok($second, 'it comes back');
 set($_, 'raft_pg.heartbeat_interval', '70ms') foreach $cluster->names;
 $cluster->on_leader("SELECT raft_propose(repeat('x', 30000))") foreach 1 .. 40;
-ok($load->wait_progress(50), 'and all go on');
+ok($load->wait_progress(50), 'and all continue');
 # Of the three, two forward the command.
 $cluster->node($_)->safe_psql('postgres', "SELECT raft_propose('from $_'), raft_barrier()") foreach $cluster->names;
 my $history = $load->stop;

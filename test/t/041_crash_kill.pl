@@ -20,19 +20,19 @@ foreach my $round (1 .. 2)
 {
 	$leader = $cluster->wait_leader;
 	ok($cluster->kill9($leader), "round $round: the leader dies, and its processes with it");
-	ok($load->wait_progress(50), 'the other two go on');
+	ok($load->wait_progress(50), 'the other two continue');
 	$cluster->start_again($leader);
 	ok($cluster->wait_leader, 'it rejoins');
 
 	my ($follower) = $cluster->others($cluster->wait_leader);
 	ok($cluster->kill9($follower), "round $round: a follower dies");
-	ok($load->wait_progress(50), 'the other two go on');
+	ok($load->wait_progress(50), 'the other two continue');
 	$cluster->start_again($follower);
 	ok($load->wait_progress(50), 'and all three after its return');
 
 	ok($cluster->kill9($cluster->names), "round $round: all three die");
 	$cluster->start_again($cluster->names);
-	ok($load->wait_progress(50), 'they come back and go on');
+	ok($load->wait_progress(50), 'they come back and continue');
 }
 
 my $history = $load->stop;

@@ -1,5 +1,5 @@
 # An allocation fails somewhere in the node worker, in the applier, or in a session that proposes:
-# the process reports it, and the group goes on by itself, without a loss.  "make check-long" tries
+# the process reports it, and the group continues by itself, without a loss.  "make check-long" tries
 # many more allocations.
 
 use strict;
@@ -25,7 +25,7 @@ my $load = RaftLoad->start($cluster, clients => 3, pause => 0.01);
 
 $load->wait_progress(20);
 
-# The node worker comes back after a pause, which grows with each failure unless somebody starts the group.
+# The node worker comes back after a pause, which grows with each failure unless an administrator starts the group.
 sub fails
 {
 	my ($name, $point, $which) = @_;
@@ -55,7 +55,7 @@ foreach my $point (sort keys %fail)
 		my ($follower) = $cluster->others($leader);
 		$good++ if fails($which % 2 || $point eq 'queued' ? $leader : $follower, $point, $which);
 	}
-	is($good, scalar @{ $fail{$point} }, "behind \"$point\": each allocation fails once, and the group goes on");
+	is($good, scalar @{ $fail{$point} }, "behind \"$point\": each allocation fails once, and the group continues");
 }
 
 # Without a hand on it, the last time.

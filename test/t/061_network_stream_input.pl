@@ -195,7 +195,7 @@ ok( $cluster->wait_until(
 $client->send_message('c', '');
 my ($type) = $client->receive;
 is($type, 'c', 'the end of a stream is confirmed');
-is(scalar @{ $client->answer->{rows} }, 0, 'and the session goes on');
+is(scalar @{ $client->answer->{rows} }, 0, 'and the session continues');
 is($client->value('SELECT 7'), 7, 'with queries');
 
 my $flipped = $right;

@@ -65,7 +65,7 @@ foreach my $name (qw(a b))
 			sub { link_of($name, 'c', 'last_error') =~ /^could not translate host name "raft-c" to address: .*not known/ }),
 		"$name tells what is wrong with the third");
 }
-ok($cluster->propose($leader, "without c $_"), 'commands go on') foreach 1 .. 3;
+ok($cluster->propose($leader, "without c $_"), 'commands continue') foreach 1 .. 3;
 is($cluster->state($leader)->{term}, $term, 'in one term');
 
 write_names('raft-c' => '0 127.0.0.1');

@@ -1,5 +1,5 @@
 # PostgreSQL logs every connection that it refuses, and raft_pg cannot prevent that.  So if the
-# reason persists until somebody fixes it, a node tries only about once a minute; if it is
+# reason persists until an administrator fixes it, a node tries only about once a minute; if it is
 # temporary, it tries more often.  The node's own log has one line when the refusals begin, and one
 # when they end.
 #

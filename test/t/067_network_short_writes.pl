@@ -1,6 +1,6 @@
 # Sockets that take only a part of what they are given, or nothing: no stream breaks, no command
 # is lost or doubled.  And a peer that reads nothing for a while holds up nobody.
-# "make check-long" goes on for longer.
+# "make check-long" continues for longer.
 
 use strict;
 use warnings;

@@ -1,4 +1,4 @@
-# While somebody holds locks on the extension's tables or their rows, existing streams continue, a
+# While a session holds locks on the extension's tables or their rows, existing streams continue, a
 # new stream is refused with the reason and accepted once the row is free, and a node can start.
 
 use strict;

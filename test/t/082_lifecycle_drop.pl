@@ -30,7 +30,7 @@ ok(!$client->query('SELECT raft_leave()')->{error}, 'a running node leaves');
 $client->close;
 ok($cluster->wait_until('its workers to end', sub { ($cluster->value($follower, "$workers 'postgres'") // 1) == 0 }),
 	'its workers end');
-ok($cluster->wait_leader($leader, $third), 'the others go on');
+ok($cluster->wait_leader($leader, $third), 'the others continue');
 ok($cluster->on_leader("SELECT raft_propose('without the third'::text)", $leader, $third), 'and take commands');
 
 # --- a database with a group ---

@@ -1,5 +1,5 @@
 # Tables that do not match the library, because the extension was updated before the library, or
-# because somebody altered them.  The group fails with an error that says why, while the server and
+# because a superuser altered them.  The group fails with an error that says why, while the server and
 # its other groups keep running.  Triggers on the tables are never executed by raft_pg.
 
 use strict;

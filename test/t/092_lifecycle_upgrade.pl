@@ -1,4 +1,4 @@
-# pg_upgrade of a group's members: no Raft worker runs during the upgrade, and its result is a copy
+# pg_upgrade of a group's members: no Raft worker runs during the upgrade, and its result is a clone
 # of the node's log that a superuser must confirm.  Meanwhile the group keeps working, with members
 # of two versions.  The old version's programs are in $OLD_BIN; without it, both versions are the
 # same.
@@ -71,8 +71,8 @@ foreach my $case ([ $members[0] ], [ $members[1], '--link' ], [ $members[2], $ve
 	my $before = $cluster->digest($name);
 	$node->stop;
 	upgrade($name, @options);
-	ok($cluster->on_leader("SELECT raft_propose('while $name is away'::text)", @rest), 'the others go on');
-	ok($cluster->on_leader("ALTER TABLE app.item ADD without_$name int DEFAULT 1; INSERT INTO app.item (word) VALUES ('without $name')", @rest), 'also with transactions and definitions');
+	ok($cluster->on_leader("SELECT raft_propose('while $name is away'::text)", @rest), 'the others continue');
+	ok($cluster->on_leader("ALTER TABLE app.item ADD without_$name int DEFAULT 1; INSERT INTO app.item (word) VALUES ('without $name')", @rest), 'also with transactions and DDL');
 	$node->start;
 	ok($cluster->wait_until("the refusal of $name", sub { ($cluster->state($name)->{state} // '') eq 'failed' }),
 		'the new server does not take the place of the old one by itself');

@@ -64,7 +64,7 @@ ok($cluster->wait_until('d to vote', sub { voters($leader) eq 'a b c d' }), 'a n
 $cluster->set_names(qw(a b c d));
 ok($cluster->wait_until('the change to be complete',
 		sub { !grep { defined $cluster->state($_)->{change} } $cluster->names }), 'and nothing is waited for any more');
-ok($load->wait_progress(20), 'clients go on');
+ok($load->wait_progress(20), 'clients continue');
 is($cluster->value('d', 'SELECT log_id FROM raft.node'), undef, 'the number of its log cannot be used again');
 
 # --- a change that has to wait ---
@@ -84,7 +84,7 @@ is($error->{C}, '57014', 'it cannot vote before it has caught up: the wait ends 
 like($error->{D}, qr/node "d" joins and lacks \d+ entries/, 'and says what it was for');
 like($cluster->state($leader)->{change}, qr/node "d" joins/, 'so does the state');
 $cluster->node('d')->start;
-ok($cluster->wait_until('d to vote', sub { voters($leader) eq 'a b c d' }), 'the change goes on without that session');
+ok($cluster->wait_until('d to vote', sub { voters($leader) eq 'a b c d' }), 'the change continues without that session');
 
 # --- one leaves ---
 
@@ -102,7 +102,7 @@ is($cluster->state($third)->{state}, 'removed', 'it stays so after a restart of 
 my ($code, $out, $stderr) = $cluster->node($third)->psql('postgres', 'SELECT raft_leave()');
 is($stderr, '', 'and can leave without a warning');
 $cluster->set_names(grep { $_ ne $third } qw(a b c d));
-ok($load->wait_progress(20), 'clients go on');
+ok($load->wait_progress(20), 'clients continue');
 
 # --- the leader leaves ---
 
@@ -112,7 +112,7 @@ $cluster->set_names(grep { $_ ne $former } $cluster->names);
 $leader = $cluster->wait_leader;
 ok($leader, 'another one is elected');
 ok($cluster->wait_until('it to stop', sub { ($cluster->state($former)->{state} // '') eq 'removed' }), 'the former one stops');
-ok($load->wait_progress(20), 'clients go on');
+ok($load->wait_progress(20), 'clients continue');
 
 # --- all the commands ---
 

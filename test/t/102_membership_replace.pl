@@ -1,4 +1,4 @@
-# All members are replaced under load: in one step, then one by one.  Whoever was away meanwhile is
+# All members are replaced under load: in one step, then one by one.  A member that was away meanwhile is
 # led by nodes that it has never heard of, or learns that it was removed.
 
 use strict;
@@ -20,7 +20,7 @@ $cluster->start_spares(qw(d e f));
 my $load = RaftLoad->start($cluster, clients => 2, names => [qw(a b c d e f)]);
 ok($load->wait_progress(20), 'clients propose');
 
-# Changes the members on whoever leads, and waits until all of them agree.
+# Changes the members on the current leader, and waits until all of them agree.
 sub change
 {
 	my ($sql, @members) = @_;
@@ -64,13 +64,13 @@ sub is_removed
 
 ok(set_members(map { $_ => $cluster->conninfo($_) } qw(d e f)), 'three nodes are replaced by three others, in one step');
 ok(is_removed($_), "$_ has stopped") foreach qw(a b c);
-ok($load->wait_progress(20), 'clients go on');
+ok($load->wait_progress(20), 'clients continue');
 
 # --- one is away while the others are replaced ---
 
 empty(qw(a b));
 $cluster->node('d')->stop;
-ok($load->wait_progress(20), 'one node is away; clients go on');
+ok($load->wait_progress(20), 'one node is away; clients continue');
 ok( $cluster->on_leader(
 		"SELECT raft_set_members('" . JSON::PP->new->canonical->encode(
 			{ d => undef, a => $cluster->conninfo('a'), b => $cluster->conninfo('b') }) . "', '80s')", qw(e f)),
@@ -78,7 +78,7 @@ ok( $cluster->on_leader(
 $cluster->set_names(qw(a b));
 ok(is_removed($_), "$_ has stopped") foreach qw(e f);
 $cluster->node($_)->stop foreach qw(e f);
-ok($load->wait_progress(20), 'clients go on');
+ok($load->wait_progress(20), 'clients continue');
 $cluster->node('d')->start;
 $cluster->set_names(qw(a b d));
 ok($cluster->wait_leader, 'the one that was away hears a leader that it has never heard of');
@@ -104,7 +104,7 @@ foreach my $pair ([qw(a c)], [qw(b e)], [qw(d f)])
 	$cluster->set_names(grep { $_ ne 'd' } $cluster->names) if $old eq 'd';
 	ok(change("SELECT raft_remove_node('$old')", @members), "$old leaves");
 }
-ok($load->wait_progress(20), 'clients go on');
+ok($load->wait_progress(20), 'clients continue');
 $cluster->node('d')->start;
 ok(is_removed('d'), 'who was away when it was removed learns it when it is back');
 

@@ -1,4 +1,4 @@
-# The leader is killed in the middle of a change of the members: whoever leads next completes it.
+# The leader is killed in the middle of a configuration change: the next leader completes it.
 
 use strict;
 use warnings;
@@ -40,7 +40,7 @@ sub dies_at
 				} @living;
 			}),
 		'which completes the change');
-	ok($load->wait_progress(10), 'clients go on');
+	ok($load->wait_progress(10), 'clients continue');
 	$cluster->start_again($dead);
 	$cluster->set_names(@members);
 	return $dead;

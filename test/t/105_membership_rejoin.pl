@@ -17,7 +17,7 @@ my $list = q{SELECT string_agg(node || ' ' || node_id || coalesce(' ' || change,
 
 ok($load->wait_progress(20), 'clients propose');
 $cluster->node($lost)->safe_psql('postgres', 'SELECT raft_stop(); SELECT raft_leave(); TRUNCATE commands; CREATE EXTENSION raft_pg');
-ok($load->wait_progress(20), 'one node has lost its data; clients go on');
+ok($load->wait_progress(20), 'one node has lost its data; clients continue');
 my ($id) = $cluster->value($leader, "SELECT node_id FROM raft.members WHERE node = '$lost'");
 $cluster->node($lost)->safe_psql('postgres', "SELECT raft_start('$lost', join_to => '" . $cluster->conninfo($other) . "')");
 ok( $cluster->wait_until(
@@ -29,7 +29,7 @@ my $history = $load->stop;
 ok($cluster->wait_same_state, 'it has got all that the others have');
 RaftLoad::check($cluster, $history);
 
-# It counts: the group goes on without another one.
+# It counts: the group continues without another one.
 ok($cluster->kill9($other), 'another node is killed');
 ok($cluster->wait_leader($leader, $lost), 'the two others have a leader');
 ok($cluster->on_leader("SELECT raft_propose('with the new one'::text)", $leader, $lost), 'and take commands');

@@ -1,5 +1,5 @@
-# A node that joins begins with a copy of another member's state.  Until it is led, it knows the group from that copy
-# only, and listens to nobody who cannot prove that he is a member.
+# A node that joins begins with a snapshot of another member's state.  Until it is led, it knows the group from that snapshot
+# only, and listens only to callers that prove their membership.
 
 use strict;
 use warnings;

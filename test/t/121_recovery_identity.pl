@@ -1,4 +1,4 @@
-# A node's identity belongs to one server.  A copy of its data directory that is started as a second
+# A node's identity belongs to one server.  A clone of its data directory that is started as a second
 # server must not act as the node.
 
 use strict;
@@ -23,7 +23,7 @@ ok($cluster->wait_same_state, 'all three hold the same');
 $node->stop;
 $node->backup_fs_cold('copy');
 $node->start;
-ok($cluster->wait_leader, 'the original goes on');
+ok($cluster->wait_leader, 'the original continues');
 
 sub clone
 {
@@ -43,7 +43,7 @@ sub state_of
 	return $client->query("SELECT $column FROM raft_state()")->{rows}[0][0] // '';
 }
 
-# --- a promoted copy, recognized by its timeline ---
+# --- a promoted clone, recognized by its timeline ---
 
 my $promoted = clone('promoted', 1);
 is($promoted->safe_psql('postgres', "SELECT count(*) FROM pg_stat_activity WHERE backend_type ~ 'raft_pg (node|applier)'"),
@@ -54,10 +54,10 @@ ok($cluster->wait_until('the promoted clone to be refused', sub { state_of($prom
 like(state_of($promoted, 'error'), qr/this clone of the Raft log was written by another server: .* timeline 1; .* timeline 2/, 'and says why');
 $promoted->stop;
 
-# --- a restored copy, recognized because its log is a different file ---
+# --- a restored clone, recognized because its log is a different file ---
 
 $node->restart;
-ok($leader = $cluster->wait_leader, 'the original has started once more than the copy knows');
+ok($leader = $cluster->wait_leader, 'the original has started once more than the clone knows');
 my $term = $cluster->state($leader)->{term};
 my $restored = clone('restored');
 ok($cluster->wait_until('the restored clone to be refused', sub { state_of($restored, 'state') eq 'failed' }),
@@ -107,14 +107,14 @@ $restored->stop;
 
 $node->stop;
 $node->start;
-ok($cluster->wait_leader, 'the original goes on');
+ok($cluster->wait_leader, 'the original continues');
 $node->safe_psql('postgres', 'SELECT raft_stop()');
 $node->safe_psql('template1', 'CREATE DATABASE twin TEMPLATE postgres');
 $node->safe_psql('postgres', 'SELECT raft_start()');
 $node->safe_psql('twin', 'SELECT raft_start()');
 ok( $cluster->wait_until('the copied database to be refused',
 		sub { ($cluster->value($copied, 'SELECT state FROM raft_state()', dbname => 'twin') // '') eq 'failed' }),
-	'a copy of the database does not start under the old identity');
+	'a clone of the database does not start under the old identity');
 like($cluster->value($copied, 'SELECT error FROM raft_state()', dbname => 'twin') // '',
 	qr/written by another server: The log was last written in the database with OID/, 'and says why');
 ok($cluster->wait_leader, 'while the original does');

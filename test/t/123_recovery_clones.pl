@@ -1,4 +1,4 @@
-# A copy of a node's directory lacks what the node has acknowledged since.  However it was made, and
+# A clone of a node's directory lacks what the node has acknowledged since.  However it was made, and
 # whichever members are up when it is started, it is detected before it votes, so that nothing
 # acknowledged is lost.
 
@@ -32,7 +32,7 @@ sub recognised
 }
 
 # The leader and the node acknowledge commands while the third member is down.  Then the node is
-# started from the copy, the leader dies, and the third member returns.
+# started from the clone, the leader dies, and the third member returns.
 sub lose_all_but
 {
 	my ($copy, $what, $in_place) = @_;
@@ -49,7 +49,7 @@ sub lose_all_but
 	my $before = $cluster->digest($leader);
 	ok($cluster->kill9($leader), 'the leader dies');
 	$cluster->start_again($away);
-	ok( $cluster->wait_until('the copy to refuse a stream', sub {
+	ok( $cluster->wait_until('the clone to refuse a stream', sub {
 			($cluster->value($away, "SELECT last_error FROM pg_stat_raft_replication WHERE node = '$copied'") // '')
 			  =~ /is not accepting streams/ }),
 		'the member that knows less finds nobody to vote with');
@@ -109,7 +109,7 @@ if ($leader eq $copied)
 }
 ($away) = $cluster->others($leader, $copied);
 
-# --- a copy of the stopped server's directory ---
+# --- a clone of the stopped server's directory ---
 
 $node->stop;
 my $copy = RaftDirectory::copy($node->data_dir, $node->data_dir . '.copy');
@@ -121,7 +121,7 @@ if ($leader eq $copied)
 	$leader = $cluster->wait_leader;
 }
 ($away) = $cluster->others($leader, $copied);
-$kept = lose_all_but($copy, 'a copy of the stopped directory');
+$kept = lose_all_but($copy, 'a clone of the stopped directory');
 put_back($kept);
 
 # --- moved on purpose, and confirmed by a superuser ---
@@ -149,11 +149,11 @@ ok($cluster->on_leader(q{SELECT raft_propose('after the move'::text)}), 'and tak
 ok($cluster->wait_same_state, 'all three hold the same');
 is($cluster->value($copied, 'SELECT count(*) FROM raft.resets WHERE reset_by = current_user'), 1, 'the reset is on record');
 
-# The confirmation was for this copy only: another copy of the same state is refused again.
+# The confirmation was for this clone only: another clone of the same state is refused again.
 $node->stop;
 my $second = RaftDirectory::replace($node, $moved);
 $node->start;
-recognised('a second copy');
+recognised('a second clone');
 
 # If it is confirmed nevertheless, the other members refuse it, because they have seen a newer
 # state.

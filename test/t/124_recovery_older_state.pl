@@ -114,6 +114,6 @@ ok( $cluster->wait_until("$leader to refuse it", sub {
 		  =~ /has lost a part of its log/ }),
 	'the leader does not listen to it when it comes with less');
 is($cluster->value($set_back, 'SELECT leaderships FROM pg_stat_raft'), 0, 'it never led');
-ok($cluster->propose($leader, 'without it'), 'the two others go on');
+ok($cluster->propose($leader, 'without it'), 'the two others continue');
 
 done_testing();

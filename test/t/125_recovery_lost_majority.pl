@@ -1,4 +1,4 @@
-# A majority is lost: the survivor that is furthest ahead goes on alone, in a new group.  It is refused
+# A majority is lost: the survivor that is furthest ahead continues alone, in a new group.  It is refused
 # while a majority runs, and the former members cannot come back into the new group by accident.
 
 use strict;
@@ -37,7 +37,7 @@ my $error = force($ahead, '');
 like($error->{M}, qr/data may be lost/, 'refused without a confirmation');
 like($error->{D}, qr/"$leader"/, 'which names the lost members');
 my $digest = $cluster->digest($ahead);
-is(force($ahead, 'accept_loss => true')->{M}, undef, 'the one that is ahead goes on alone');
+is(force($ahead, 'accept_loss => true')->{M}, undef, 'the one that is ahead continues alone');
 ok($cluster->wait_leader($ahead), 'it leads');
 is($cluster->digest($ahead), $digest, 'with all its data');
 ok($cluster->propose($ahead, 'alone'), 'and takes commands');

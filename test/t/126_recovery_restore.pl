@@ -24,7 +24,7 @@ $cluster->node($_)->stop('immediate') foreach $cluster->names;
 
 RaftDirectory::replace($node, $node->backup_dir . '/nightly');
 $node->start;
-ok($cluster->wait_until('the refusal', sub { ($cluster->state($saved)->{state} // '') eq 'failed' }), 'the restored copy does not act as the node');
+ok($cluster->wait_until('the refusal', sub { ($cluster->state($saved)->{state} // '') eq 'failed' }), 'the restored clone does not act as the node');
 is($node->safe_psql('postgres', 'SELECT kept FROM raft_recover(accept_loss => true)'), 'log', 'a base backup keeps its log');
 ok($cluster->wait_leader($saved), 'it leads a group of its own');
 is($cluster->digest($saved), $digest, 'with the state of the backup');

@@ -21,7 +21,7 @@ $slow_client->query('BEGIN');
 $slow_client->query('LOCK TABLE commands');
 my $index;
 $index = $cluster->propose($leader, "while blocked $_") foreach 1 .. 10;
-ok($index, 'one node cannot apply: the leader goes on');
+ok($index, 'one node cannot apply: the leader continues');
 ok($cluster->wait_applied($index, $leader, $other), 'and so does the third');
 ok( $cluster->wait_until(
 		'the commit index of the blocked node',
@@ -58,7 +58,7 @@ ok($cluster->wait_until('the status of the applier', sub { apply_error($slow) =~
 	'a node without the function says so in its status');
 cmp_ok($cluster->state($slow)->{applied_index}, '<', $index, 'and waits');
 $cluster->node($slow)->safe_psql('postgres', 'ALTER FUNCTION away(bigint, bytea) RENAME TO apply_command');
-ok($cluster->wait_same_state, 'once it is back the node goes on where it was');
+ok($cluster->wait_same_state, 'once it is back the node continues where it was');
 is(apply_error($slow), '', 'and its status is clear');
 
 $cluster->node($_)->safe_psql(
@@ -109,7 +109,7 @@ is($message, "\x{e9}" x 127, 'as late as can be');
 my $pid = $cluster->value($slow, "SELECT pid FROM pg_stat_activity WHERE backend_type = 'raft_pg applier'");
 kill 'TERM', $pid;
 ok($cluster->propose($leader, 'while the applier is away'), 'the applier of a node was terminated');
-ok($cluster->wait_same_state, 'its successor goes on where it was');
+ok($cluster->wait_same_state, 'its successor continues where it was');
 is($cluster->state($leader)->{term}, $term, 'all of it in one term');
 
 done_testing();

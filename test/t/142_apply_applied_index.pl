@@ -33,13 +33,13 @@ ok( $cluster->wait_until('the end of the applier',
 	'the applier is started anew');
 $shown  = $cluster->value('a', 'SELECT applied_index FROM raft_state()');
 $stored = $cluster->value('a', 'SELECT applied_index FROM raft.applied');
-cmp_ok($stored + 600, '<', $shown, 'it has to go on far behind what was shown');
+cmp_ok($stored + 600, '<', $shown, 'it has to continue far behind what was shown');
 ok($stop->wait_reached('applied'), 'and does so');
 
 # The new applier is held after it has published its first batch.
 cmp_ok((figures())[0], '>=', $shown, 'its successor does not show less');
 $stop->clear('applied', 'store_late');
-ok($cluster->propose('a', 'one more'), 'and goes on');
+ok($cluster->propose('a', 'one more'), 'and continues');
 ok($cluster->wait_until('the last command', sub { my ($applied, $durable) = figures(); $durable >= $shown }),
 	'and stores');
 

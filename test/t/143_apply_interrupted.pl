@@ -1,4 +1,4 @@
-# An error of the server while it executes a command, which is alone in its batch or follows a
+# A transient error while it executes a command, which is alone in its batch or follows a
 # command that has failed by its own fault: the whole batch is rolled back, nothing is published,
 # the batch is retried even if the clock is set back, and every command takes effect exactly once.
 
@@ -163,7 +163,7 @@ is(applier(), $applier, 'the applier has lived through all of it');
 $node->stop;
 $node->start;
 $cluster->wait_leader;
-ok($cluster->propose('a', 'after a restart'), 'and goes on after a restart of the server');
+ok($cluster->propose('a', 'after a restart'), 'and continues after a restart of the server');
 my $log = PostgreSQL::Test::Utils::slurp_file($node->logfile);
 unlike($log, qr/unexpected state|is no longer in the log of this node|transaction is open/, 'without a confused transaction');
 

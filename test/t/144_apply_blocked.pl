@@ -93,12 +93,12 @@ $index = propose('waits for a query');
 set_delay('200ms');
 is($client->answer->{error}{C}, '57014', 'a superuser who is busy is canceled');
 ok($cluster->wait_applied($index, 'a'), 'and the command is applied');
-is($client->query('ROLLBACK; SELECT 1')->{error}, undef, 'his session lives on');
+is($client->query('ROLLBACK; SELECT 1')->{error}, undef, 'its session lives on');
 
 ($client, $pid) = holder('LOCK TABLE commands');
 $index = propose('waits for an idle one');
-ok($cluster->wait_applied($index, 'a'), 'one who is idle in his transaction is got rid of');
-like($client->query('SELECT 1')->{error}{C} // 'gone', qr/^(57P01|gone)$/, 'his session was terminated');
+ok($cluster->wait_applied($index, 'a'), 'a session that is idle in its transaction is got rid of');
+like($client->query('SELECT 1')->{error}{C} // 'gone', qr/^(57P01|gone)$/, 'its session was terminated');
 my $said = slurp_file($log, $position);
 like($said, qr/LOG:  canceling process $pid, which keeps a node/, 'the log says who was canceled');
 like($said, qr/LOG:  terminating process $pid, which keeps a node/, 'and terminated');

@@ -1,4 +1,4 @@
-# A command that fails on every node, for a reason that counts as an error of the server, blocks all
+# A command that fails on every node, for a reason that counts as a transient error, blocks all
 # appliers.  With raft_skip() the group decides that no node executes it.  Then all nodes proceed,
 # even one that was down or killed meanwhile, and no other command is lost or applied twice.
 #  raft_skip() refuses a command that a node has already executed.  If a node that could not be
@@ -116,10 +116,10 @@ is($error->{C}, '25001', 'nor in a transaction block');
 my $decided = $cluster->value($other, "SELECT raft_skip($poison)") // 0;
 cmp_ok($decided, '>', $last, 'any node can have it skipped: the decision is an entry behind them all');
 my $answer = $client->answer;
-is($answer->{error}{C}, '57000', 'whoever proposed the command is told that it was skipped');
+is($answer->{error}{C}, '57000', 'the proposer of the command is notified that it was skipped');
 is($answer->{error}{M}, "the command was skipped by the decision of the group at index $decided", 'by which entry');
 $stop->{$_}->clear('no_retry') foreach @members;
-ok($cluster->wait_same_state, 'all go on, at once, and hold the same');
+ok($cluster->wait_same_state, 'all continue, at once, and hold the same');
 my ($fails) = $last - 1;
 is( failures($poison, @members),
 	"$poison 1 57000 the command was skipped by the decision of the group at index $decided; $fails 2 P0001 its own fault",
@@ -155,7 +155,7 @@ ok($cluster->wait_until('the decision', sub { ($cluster->value($leader, "SELECT 
 ok( $cluster->wait_until('the appliers to be canceled',
 		sub { cancel_applier(@members); !grep { ($cluster->state($_)->{applied_index} // 0) <= $endless } @members }),
 	'canceled, no applier begins it again');
-ok(!$client->answer->{error}, 'and whoever has skipped it is told');
+ok(!$client->answer->{error}, 'and the caller that skipped it is notified');
 
 # --- one member is down, another one is killed meanwhile ---
 
@@ -173,8 +173,8 @@ $error = error_of($leader, "SELECT raft_skip($poison)");
 is($error->{C}, '55000', 'a member that cannot be asked may have executed it');
 is($error->{M}, qq{node "$third" does not say whether it has applied entry $poison}, 'so the command is not skipped');
 $decided = $cluster->value($leader, "SELECT raft_skip($poison, force => true)");
-ok($decided, 'unless somebody wants it all the same');
-ok($cluster->wait_same_state($leader, $other), 'those that are up go on');
+ok($decided, 'unless the caller wants it all the same');
+ok($cluster->wait_same_state($leader, $other), 'those that are up continue');
 ok($cluster->kill9($other), 'one of them is killed again');
 $cluster->start_again($third, $other);
 ok($cluster->wait_same_state, 'and all hold the same when they are back');
@@ -215,8 +215,8 @@ foreach my $force ('false', 'true')
 $cluster->node($third)->stop;
 $cluster->wait_leader($leader, $other);
 $decided = $cluster->value($leader, "SELECT raft_skip($poison, force => true)");
-ok($decided, 'that member is down, and somebody wants it skipped all the same');
-ok($cluster->wait_same_state($leader, $other), 'the others go on');
+ok($decided, 'that member is down, and the caller wants it skipped all the same');
+ok($cluster->wait_same_state($leader, $other), 'the others continue');
 $cluster->node($third)->start;
 wait_stuck($decided, $third);
 like($cluster->state($third)->{error}, qr/entry $decided skips entry $poison, which this node has executed/,

@@ -49,7 +49,7 @@ ok( $cluster->wait_until('the node to wait',
 is($cluster->value($without, 'SELECT apply_error FROM pg_stat_raft'),
 	'table "public.audit", which commands will write, does not exist on this node', 'and says for what');
 $cluster->node($without)->safe_psql('postgres', $create);
-ok($cluster->wait_same_state, 'once it is there, the node goes on');
+ok($cluster->wait_same_state, 'once it is there, the node continues');
 is($cluster->value($without, 'SELECT index FROM audit'), $behind, 'and holds what the others hold');
 
 # --- named, and not permanent on one node, where a crash would empty it ---
@@ -62,6 +62,6 @@ ok( $cluster->wait_until('the node to wait',
 		sub { ($cluster->value($without, 'SELECT apply_error FROM pg_stat_raft') // '') eq '"kept_1" is not a permanent table' }),
 	'a node that has an unlogged partition waits');
 $cluster->node($without)->safe_psql('postgres', 'ALTER TABLE kept_1 SET LOGGED');
-ok($cluster->wait_same_state, 'once it is logged, the node goes on');
+ok($cluster->wait_same_state, 'once it is logged, the node continues');
 
 done_testing();

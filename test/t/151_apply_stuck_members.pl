@@ -72,7 +72,7 @@ comes_true($leader, 'SELECT error IS NULL FROM raft_state()', 'one successor is 
 
 my $transfer = $cluster->client($leader);
 $transfer->send_query("SELECT raft_transfer_leadership('$one', '2s')");
-is(error($leader, q{INSERT INTO item (word) VALUES ('a')}), '', 'writes go on while a transfer to it waits');
+is(error($leader, q{INSERT INTO item (word) VALUES ('a')}), '', 'writes continue while a transfer to it waits');
 like($transfer->answer->{error}{D}, qr/Node "$one" is stuck at entry \d+/, 'which ends with the reason');
 
 # --- two stuck followers ---
@@ -89,7 +89,7 @@ $rows++ until ($result = $writer->query("INSERT INTO filler VALUES ($rows, repea
 is($result->{error}{C}, '53400', 'when their logs are full, a writer gets a definite error');
 like($result->{error}{D}, qr/Node "$one" is stuck at entry/, 'that names the cause');
 like(error($leader, $_->[0]), qr/^53400 the Raft logs of the other members are full/, "so does $_->[1]")
-  foreach [ q{INSERT INTO filler VALUES (-1, repeat('x', 2000000))}, 'a transaction in parts' ],
+  foreach [ q{INSERT INTO filler VALUES (-1, repeat('x', 2000000))}, 'a transaction in chunks' ],
   [ q{SELECT raft_propose(repeat('x', 60000))}, 'a command' ];
 like(error($one, q{SELECT raft_propose(repeat('x', 60000), '60s')}), qr/^53400/, 'and a forwarded one');
 is(run($leader, 'SELECT last_index - commit_index FROM raft_state()'), 0, 'no entry is left undecided');

@@ -71,7 +71,7 @@ my $admin = $cluster->client($follower);
 is(default_of($here), 'off', 'the leader reports its sessions as writable');
 is(default_of($there), 'on', 'a follower reports them as read-only');
 is(default_of(app($follower, dbname => 'other')), 'off', 'but not in a database without a group');
-is(default_of(app($follower, options => '-c default_transaction_read_only=off')), 'off', 'whoever sets it himself is left alone');
+is(default_of(app($follower, options => '-c default_transaction_read_only=off')), 'off', 'a session that sets it itself is left alone');
 $cluster->value($leader, 'ALTER ROLE app SET default_transaction_read_only = on');
 is(default_of(app($leader)), 'on', 'on the leader, too');
 $cluster->value($leader, 'ALTER ROLE app RESET default_transaction_read_only');
@@ -90,7 +90,7 @@ is(code($there, 'RESET default_transaction_read_only; SELECT 1'), '', 'when it t
 is(code($there, q{INSERT INTO scratch VALUES ('x')}), '25006', 'it is as before');
 is($admin->value('SHOW transaction_read_only'), 'on', 'drivers that ask by SHOW get the same answer as a superuser');
 is(code($admin, q{INSERT INTO scratch VALUES ('x')}), '', 'who may write');
-is(code($admin, q{BEGIN READ ONLY; INSERT INTO scratch VALUES ('x')}), '25006', 'except where he says that he does not');
+is(code($admin, q{BEGIN READ ONLY; INSERT INTO scratch VALUES ('x')}), '25006', 'except where it says that it does not');
 is(code($admin, 'ROLLBACK'), '', 'and takes that back');
 
 # --- another leader ---

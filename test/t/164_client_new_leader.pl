@@ -96,7 +96,7 @@ ok($stop->wait_reached('comparing'), 'a session begins to write too early');
 $cluster->release_appliers($next);
 ok($cluster->wait_until('the leader to be found', sub { found('app') eq $next }), 'when the leader has caught up, it is found');
 $stop->clear('comparing');
-is($early->answer->{rows}[0][0], 1, 'whoever can write sees what was committed, even if he began before');
+is($early->answer->{rows}[0][0], 1, 'a session that can write sees what was committed, even if it began before');
 is($session->value('SELECT count(*) FROM commands'), 1, 'and clients read there what they knew to be committed');
 is(error_of($session, q{INSERT INTO commands VALUES (0, 'by hand')})->{C}, undef, 'they may write');
 ok($cluster->wait_until('the function', sub { $cluster->value($next, 'SELECT min(rows) FROM told WHERE is_leader') }),

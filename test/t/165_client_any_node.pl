@@ -1,4 +1,4 @@
-# Clients can propose and read on any node.  A follower passes commands to the leader, whoever that is by then, and
+# Clients can propose and read on any node.  A follower passes commands to the leader, whichever node that is by then, and
 # each is applied once.  raft_barrier() and raft_pg.linearizable_reads make a follower's tables as recent as the leader's.
 
 use strict;
@@ -38,10 +38,10 @@ foreach my $round (1 .. 3)
 	$cluster->proxy->cut([$leader], [ $cluster->others($leader) ]);
 	ok($cluster->wait_until('another leader', sub { grep { ($cluster->state($_)->{role} // '') eq 'leader' } $cluster->others($leader) }),
 		'the leader is cut off, and another one leads');
-	ok($load->wait_progress(50), 'clients go on');
+	ok($load->wait_progress(50), 'clients continue');
 	$cluster->proxy->heal([$leader], [ $cluster->others($leader) ]);
 	ok($cluster->kill9($cluster->wait_leader), 'the next one is killed');
-	ok($load->wait_progress(50), 'clients go on');
+	ok($load->wait_progress(50), 'clients continue');
 	$cluster->start_again(grep { !defined $cluster->state($_)->{role} } $cluster->names);
 }
 my $history = $load->stop;

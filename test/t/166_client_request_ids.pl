@@ -1,4 +1,4 @@
-# Ordinary transactions with a request id are committed once, however often they are repeated.  What raft_resolve_request()
+# Replicated transactions with a request id are committed once, however often they are retried.  What raft_resolve_request()
 # answers is true on every node, and stays true, although the transaction may still be on its way.
 
 use strict;

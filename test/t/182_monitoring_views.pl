@@ -106,7 +106,7 @@ is($cluster->state($other)->{error}, undef, 'a member has no trouble');
 $cluster->node($other)->safe_psql('postgres', "ALTER FUNCTION $function RENAME TO away");
 ok($cluster->propose($leader, 'without the function'), 'its apply function is gone');
 ok( $cluster->wait_until('the error', sub { ($cluster->state($other)->{error} // '') =~ /applier.*apply_command/ }),
-	'raft_state() says why it cannot go on');
+	'raft_state() says why it cannot continue');
 $cluster->node($other)->safe_psql('postgres', 'ALTER FUNCTION away(bigint, bytea) RENAME TO apply_command');
 ok($cluster->wait_until('no error', sub { !defined $cluster->state($other)->{error} }), 'and nothing once it can');
 

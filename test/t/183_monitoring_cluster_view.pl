@@ -65,7 +65,7 @@ kill 'STOP', $worker;
 $view = wait_view($leader, 'a node worker stands still: its state is stale', sub { ($_[0]{$away}{state} // '') eq 'stale' });
 like($view->{$away}{reason}, qr/does not respond/, 'and the reason says so');
 kill 'CONT', $worker;
-ok($cluster->wait_leader, 'it goes on');
+ok($cluster->wait_leader, 'it continues');
 $leader = $cluster->wait_leader;
 ($away, $other) = $cluster->others($leader);
 
@@ -84,7 +84,7 @@ is("$view->{$away}{state} $view->{$away}{reachable}", 'unreachable 0', 'a paused
 like($view->{$away}{reason}, qr/no answer within \d+ ms/, 'as it did not answer in time');
 is($view->{$leader}{role}, 'leader', 'while the others have been asked at the same time');
 $cluster->resume($away);
-ok($cluster->wait_leader, 'it goes on');
+ok($cluster->wait_leader, 'it continues');
 $leader = $cluster->wait_leader;
 ($away, $other) = $cluster->others($leader);
 

@@ -24,7 +24,7 @@ $stop->set('reading', "wait $pid");
 $reader->send_query('SELECT commit_index, last_index FROM pg_stat_raft');
 is($stop->wait_reached('reading'), $pid, 'a reader is stopped in the middle');
 $index = $cluster->value($leader, "SELECT raft_propose('$_'::text)") foreach 1 .. 20;
-is($cluster->state($leader)->{term}, $term, 'its node goes on leading');
+is($cluster->state($leader)->{term}, $term, 'its node keeps leading');
 $stop->clear('reading');
 my $row = $reader->answer->{rows}[0];
 cmp_ok($row->[0], '>=', $index, 'what was overwritten while it was read is read again');
@@ -41,7 +41,7 @@ cmp_ok($row->[0], '>=', $index, 'readers get the last version that is whole');
 is($reader->value('SELECT count(*) FROM raft.members'), 3, 'and the members');
 $stop->clear('publishing');
 $cluster->wait_leader;
-ok($cluster->on_leader(q{SELECT raft_propose('behind the writer'::text)}), 'the group goes on');
+ok($cluster->on_leader(q{SELECT raft_propose('behind the writer'::text)}), 'the group continues');
 
 # Kill the node worker while it is publishing: the server reinitializes its shared memory.
 $pid = $cluster->value($leader, $node);

@@ -52,7 +52,7 @@ run_on($leader, 'DELETE FROM prices');
 is(verify('NOT equal'), "public.prices $leader f", 'what most nodes have is right, not what the leader has');
 run_on($leader, 'SELECT raft_repair()');
 
-# --- a table of somebody who wants to be superuser ---
+# --- a table of a role that wants to be superuser ---
 
 run_on($leader, q{
 	CREATE ROLE mallory;
@@ -65,7 +65,7 @@ run_on($leader, q{
 	CREATE FUNCTION harmless(int) RETURNS int IMMUTABLE LANGUAGE plpgsql AS 'BEGIN RETURN public.take_over(); END';
 	CREATE INDEX ON prices ((length(item) + harmless(1)))});
 is(verify('equal IS NOT true'), '', 'a table with an index of its owner is compared');
-is($cluster->value($leader, q{SELECT rolsuper FROM pg_roles WHERE rolname = 'mallory'}), 'f', 'without executing his functions as superuser');
+is($cluster->value($leader, q{SELECT rolsuper FROM pg_roles WHERE rolname = 'mallory'}), 'f', 'without executing its functions as superuser');
 
 # --- a session that does not take its snapshot ---
 
@@ -75,7 +75,7 @@ $stop->set('paused', 'wait');
 $client->send_query('SELECT node, error FROM raft_verify() WHERE equal IS NOT true');
 ok($stop->wait_reached('paused'), 'a session is stopped when the applier has paused for it');
 my $last = $cluster->state($leader)->{last_index};
-ok($load->wait_progress(20) && $cluster->wait_applied($last, $third), 'the applier goes on without it');
+ok($load->wait_progress(20) && $cluster->wait_applied($last, $third), 'the applier continues without it');
 $stop->clear('paused');
 is(join(' ', @{ $client->answer->{rows}[0] }), "$third the session was too slow to see the state of this node at index " .
 	$cluster->value($leader, q{SELECT max(index) FROM raft.log WHERE kind = 'verify'}), 'and what it sees then is not taken for the right state');

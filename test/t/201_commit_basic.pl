@@ -1,4 +1,4 @@
-# Ordinary transactions of the leader's sessions: they are visible once a majority has them, and whatever
+# Replicated transactions of the leader's sessions: they are visible once a majority has them, and whatever
 # happens to servers, each acknowledged one is on every node, once and as a whole.
 
 use strict;

@@ -1,4 +1,4 @@
-# Ordinary transactions that wait for a majority, for their turn, or for each other: each wait ends.
+# Replicated transactions that wait for a majority, in the commit order, or for each other: each wait ends.
 
 use strict;
 use warnings;
@@ -50,7 +50,7 @@ sub begin_commit
 $cluster->pause($_) foreach others();
 my ($client) = begin_commit('UPDATE item SET n = 1 WHERE id = 1');
 $cluster->value($leader, 'SELECT raft_stop()');
-is($client->answer->{error}{C}, '08007', 'if Raft is stopped, whoever waits for a majority is told that the outcome is unknown');
+is($client->answer->{error}{C}, '08007', 'if Raft is stopped, a session that waits for a majority is told that the outcome is unknown');
 $cluster->resume($_) foreach others();
 $cluster->start_groups($leader);
 $leader = $cluster->wait_leader;
@@ -65,12 +65,12 @@ my ($second) = begin_commit('INSERT INTO part VALUES (1, 2)');		# locks the same
 $cluster->value($leader, "SELECT pg_terminate_backend($pid)");
 is($first->answer->{error}{C}, '08007', 'the first one ends without a result');
 $cluster->wait_until('the end of the leadership', sub { $cluster->state($leader)->{role} ne 'leader' });
-is($cluster->client($leader)->query('UPDATE item SET n = 1 WHERE id = 3')->{error}{C}, '57P03', 'meanwhile nobody is told to repeat a transaction on a node that does not lead');
+is($cluster->client($leader)->query('UPDATE item SET n = 1 WHERE id = 3')->{error}{C}, '57P03', 'meanwhile nobody is told to retry a transaction on a node that does not lead');
 $cluster->resume($_) foreach others();
 my $result = $second->answer;
 like($result->{error} ? $result->{error}{C} : 'committed', qr/^(?:08007|40001|committed)$/, 'the second one does not wait for ever');
 $leader = $cluster->wait_leader;
-ok($cluster->wait_until('a write', sub { defined $cluster->value($leader, 'UPDATE item SET n = n + 1 WHERE id = 2 RETURNING n') }), 'and writes go on');
+ok($cluster->wait_until('a write', sub { defined $cluster->value($leader, 'UPDATE item SET n = n + 1 WHERE id = 2 RETURNING n') }), 'and writes continue');
 $cluster->wait_same_state;
 
 # --- a transaction that was given up, and cannot be executed yet, while others have only their COMMIT left ---
@@ -94,7 +94,7 @@ $cluster->value($leader, "SELECT pg_cancel_backend($unique_pid)");
 is($unique->answer->{error}{C}, '08007', 'a transaction is canceled while another one checks at COMMIT whether it is unique');
 is($checks->answer->{error}{C}, '40001', 'which does not rely on that');
 $cluster->value($leader, "SELECT pg_cancel_backend($pid)");
-is($first->answer->{error}{C}, '08007', 'a transaction is canceled while it waits for its turn');
+is($first->answer->{error}{C}, '08007', 'a transaction is canceled while it waits in the commit order');
 $idle->send_query('COMMIT');
 waits($idle_pid);
 is($busy->query('UPDATE item SET n = 9 WHERE id = 3')->{error}{C}, '40001', 'nobody can build on the rows that it will change');
@@ -102,7 +102,7 @@ kill 'CONT', $applier;
 is($idle->answer->{error}{M}, undef, 'others commit after it');
 is($cluster->value($leader, q{SELECT string_agg(n::text, ' ' ORDER BY id) FROM item WHERE id IN (1, 3)}), '7 8', 'and both are there');
 
-# --- a session that the applier waits for, and that waits for one whose turn comes after the applier's ---
+# --- a session that the applier waits for, and that waits for one that commits after the applier ---
 
 $leader = $cluster->wait_leader;
 my ($committer, $holder) = map { $cluster->client($leader) } 1 .. 2;

@@ -1,5 +1,5 @@
 # Transactions that are too large for one entry of the log, and even for the whole log, commit like others. If one fails
-# between its parts, then it has had no effect, and nothing remains of them.
+# between its chunks, then it has had no effect, and nothing remains of them.
 
 use strict;
 use warnings;
@@ -27,7 +27,7 @@ sub rows
 	return "SELECT $id, n, repeat('x', 1000) FROM generate_series(1, ${hundreds}00) n";
 }
 
-# Waits until all nodes have applied the same; returns how many rows each of them has, and how many parts.
+# Waits until all nodes have applied the same; returns how many rows each of them has, and how many chunks.
 sub found
 {
 	my ($id) = @_;
@@ -38,7 +38,7 @@ sub found
 	foreach my $name ($cluster->names)
 	{
 		$cluster->wait_until("it on $name", sub { $cluster->value($name, "SELECT 1 FROM item WHERE id = $after") }) or return "$name is behind";
-		$cluster->wait_until("no parts on $name", sub { $cluster->value($name, 'SELECT count(*) FROM raft.chunks') eq '0' }) or return "parts remain on $name";
+		$cluster->wait_until("no chunks on $name", sub { $cluster->value($name, 'SELECT count(*) FROM raft.chunks') eq '0' }) or return "chunks remain on $name";
 		$found{ $cluster->value($name, "SELECT count(*) FROM item WHERE id = $id") } = 1;
 	}
 	return join ' or ', sort keys %found;
@@ -77,13 +77,13 @@ is($client->query(q{UPDATE filled SET text = text || 'y'})->{error}{M}, undef, '
 found(0);
 is($cluster->differences($leader), '', 'all tables are equal');
 
-# --- between the parts ---
+# --- between the chunks ---
 
 my ($large, $id) = begin('chunk_placed');
-is($cluster->client($leader)->query('INSERT INTO item VALUES (0, 1)')->{error}{M}, undef, 'others can commit between the parts');
+is($cluster->client($leader)->query('INSERT INTO item VALUES (0, 1)')->{error}{M}, undef, 'others can commit between the chunks');
 my ($follower) = $cluster->others($leader);
 ok($cluster->wait_until('a part', sub { $cluster->value($follower, 'SELECT count(*) FROM raft.chunks') > 0 }), 'a follower has a part');
-is($cluster->client($follower)->query('SELECT raft_repair()')->{error}{M}, undef, 'and gets a copy of the state');
+is($cluster->client($follower)->query('SELECT raft_repair()')->{error}{M}, undef, 'and gets a snapshot of the state');
 $stop{$leader}->clear('chunk_placed');
 is($large->answer->{error}{M}, undef, 'the transaction commits');
 is(found($id), 300, 'on that node, too');
@@ -94,14 +94,14 @@ foreach my $how (qw(cancel terminate))
 
 	$cluster->value($leader, "SELECT pg_${how}_backend($pid)");
 	$stop{$leader}->clear('chunk_placed');
-	is($client->answer->{error}{C}, $how eq 'cancel' ? '57014' : '57P01', "$how between the parts");
+	is($client->answer->{error}{C}, $how eq 'cancel' ? '57014' : '57P01', "$how between the chunks");
 	is(found($id), 0, 'has an ordinary error, and nothing remains');
 }
 
 ($client, $id) = begin('chunk_placed');
 $cluster->value($leader, 'SELECT raft_stop()');
 $stop{$leader}->clear('chunk_placed');
-like($client->answer->{error}{C}, qr/^(?:40001|55000|57P03)$/, 'Raft is stopped between the parts');
+like($client->answer->{error}{C}, qr/^(?:40001|55000|57P03)$/, 'Raft is stopped between the chunks');
 $cluster->start_groups($leader);
 is(found($id), 0, 'nothing remains');
 
@@ -109,7 +109,7 @@ is(found($id), 0, 'nothing remains');
 $cluster->value($leader, q{SELECT raft_transfer_leadership()});
 $cluster->wait_until('another leader', sub { $cluster->wait_leader ne $leader });
 $stop{$leader}->clear('chunk_placed');
-like($client->answer->{error}{C}, qr/^(?:40001|25006)$/, 'another node leads between the parts');
+like($client->answer->{error}{C}, qr/^(?:40001|25006)$/, 'another node leads between the chunks');
 is(found($id), 0, 'nothing remains');
 
 # --- crashes, and a session that cannot finish ---

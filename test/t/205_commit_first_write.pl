@@ -94,14 +94,14 @@ is(code_of($client{app}->answer), 'none', 'and one that waits for its row');
 is($cluster->value($leader, q{SELECT string_agg(id || ':' || n, ' ' ORDER BY id) FROM item}), '1:11 2:0 3:0 7:1', 'they have found what was committed before, and their effects are there');
 is(code_of($client{chosen}->query('INSERT INTO item VALUES (9)')), '25006', 'who has asked for a read-only transaction has one');
 
-# --- a leader whose applier needs a lock of whoever waits for it ---
+# --- a leader whose applier needs a lock of a session that waits for it ---
 
 change_leader('TRUNCATE old');
 my $client = $cluster->client($leader);
 begin($leader, $client, 'INSERT INTO old VALUES (1)', 'write fence', 'RaftCommitFence');
 $stop{$leader}->clear('applier_iteration');
 is(code_of($client->answer), '57014', 'a session that keeps the leader from becoming ready is canceled');
-is(code_of($client->query('INSERT INTO old VALUES (1)')), 'none', 'and can repeat its statement');
+is(code_of($client->query('INSERT INTO old VALUES (1)')), 'none', 'and can retry its statement');
 
 # --- a snapshot that lacks the last entry of another leader, but not a later transaction of this node ---
 
@@ -113,7 +113,7 @@ $client->query('BEGIN ISOLATION LEVEL SERIALIZABLE');
 is($client->value('SELECT count(*) FROM old WHERE id = 2'), 0, 'a transaction reads before the leader is ready');
 $stop{$leader}->clear('committing');
 $cluster->wait_until('the entry', sub { $cluster->value($leader, 'SELECT 1 FROM old WHERE id = 2') });
-$cluster->wait_until('the gate', sub { !$cluster->client($leader)->query('UPDATE item SET n = n WHERE id = 1')->{error} });
+$cluster->wait_until('the write fence', sub { !$cluster->client($leader)->query('UPDATE item SET n = n WHERE id = 1')->{error} });
 is(code_of($client->query('INSERT INTO old VALUES (3)')), '40001', 'a SERIALIZABLE one cannot write then');
 
 # --- another leader ---
@@ -124,7 +124,7 @@ $client = $cluster->client($leader);
 begin($leader, $client, 'INSERT INTO item VALUES (5)', 'write fence', 'RaftCommitFence');
 transfer($leader, $next);
 my $error = $client->answer->{error};
-is($error->{C}, '25006', 'whoever waits is sent to another leader');
+is($error->{C}, '25006', 'a waiting session is sent to another leader');
 like($error->{D}, qr/"$next"/, 'by its name');
 is(code_of($client->query('DELETE FROM item')), '25006', 'a transaction that begins to write on another node is refused at once');
 $stop{$leader}->clear('applier_iteration');

@@ -120,7 +120,7 @@ foreach my $round (1 .. @requests)
 }
 
 everywhere('ALTER SYSTEM SET raft_pg.batch_delay = 0; SELECT pg_reload_conf()');
-same('rows, TRUNCATE and definitions in one batch have the same effect as one by one');
+same('rows, TRUNCATE and DDL in one batch have the same effect as one by one');
 is($cluster->value($_, 'SELECT apply_retries FROM pg_stat_raft'), 0, "$_ has not had to begin a batch again") foreach @followers;
 
 done_testing();

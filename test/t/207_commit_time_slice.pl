@@ -1,4 +1,4 @@
-# A session has short time slices while it waits behind many others for its turn, and only then.
+# A session has short time slices while it waits behind many others in the commit order, and only then.
 
 use strict;
 use warnings;
@@ -23,8 +23,8 @@ sub slice_of
 }
 
 my $usual   = slice_of($$);
-my $hurried = $usual && slurp_file("/proc/$$/status") =~ /^Seccomp:\s*0/m ? $short : $usual;
-note('sessions cannot be seen to hurry on this system') if $hurried == $usual;
+my $expected_slice = $usual && slurp_file("/proc/$$/status") =~ /^Seccomp:\s*0/m ? $short : $usual;
+note('sessions cannot be seen to get short time slices on this system') if $expected_slice == $usual;
 
 my $cluster = RaftCluster->new;
 my $leader  = $cluster->start;
@@ -51,8 +51,8 @@ my @sessions = map { committing() } 1 .. 16;
 my $canceled = pop @sessions;
 my $last     = $sessions[-1];
 
-is(slice_of($sessions[1]{pid}), $usual, 'a session behind one other does not hurry');
-ok($cluster->wait_until('its slice', sub { slice_of($last->{pid}) == $hurried && slice_of($canceled->{pid}) == $hurried }), 'those behind many do');
+is(slice_of($sessions[1]{pid}), $usual, 'a session behind one other keeps its time slice');
+ok($cluster->wait_until('its slice', sub { slice_of($last->{pid}) == $expected_slice && slice_of($canceled->{pid}) == $expected_slice }), 'those behind many get short ones');
 
 $cluster->value($leader, "SELECT pg_cancel_backend($canceled->{pid})");
 is($canceled->{client}->answer->{error}{C}, '08007', 'one of them is canceled');

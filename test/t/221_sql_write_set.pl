@@ -1,4 +1,4 @@
-# What a transaction has changed, as bytes, and back (src/replication/writeset): transactions of one database are repeated in another.
+# Write sets as bytes, and back (src/replication/writeset): transactions of one database are applied in another.
 
 use strict;
 use warnings;
@@ -84,7 +84,7 @@ sub change
 	return $changes;
 }
 
-# Repeats the changes of transactions in the other database, in one transaction.
+# Applies the write sets of transactions in the other database, in one transaction.
 sub apply
 {
 	my (@changes) = @_;
@@ -179,7 +179,7 @@ unsent('a row gets the values that it has', 'UPDATE t SET x = x, y = y + 0');
 unsent('nothing is changed', 'SELECT count(*) FROM t');
 
 apply(change('UPDATE t SET y = 1 WHERE u = 10', 'INSERT INTO t VALUES (1, 1)'), change('UPDATE t SET y = 2 WHERE u IN (1, 10)'), change('DELETE FROM t WHERE id = 1'));
-same('several transactions are repeated in one');
+same('several transactions are applied in one');
 
 # --- savepoints ---
 

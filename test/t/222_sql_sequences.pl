@@ -147,7 +147,7 @@ $cluster->node($follower)->safe_psql('postgres', 'ALTER SEQUENCE "späte" RENAME
 leader_does('INSERT INTO late DEFAULT VALUES');
 stops_with('a node waits for a sequence that it lacks', qr/sequence "public.späte".* does not exist/);
 $cluster->node($follower)->safe_psql('postgres', 'ALTER SEQUENCE hidden RENAME TO "späte"');
-goes_on('and then goes on');
+goes_on('and then continues');
 $cluster->node($follower)->safe_psql('postgres', 'ALTER SEQUENCE "späte" MAXVALUE 50');
 leader_does(q{SELECT setval('"späte"', 100)});
 stops_with('a sequence that ends earlier here', qr/sequence "späte" is not defined as on the other nodes/);
@@ -184,7 +184,7 @@ $cluster->wait_until('d to vote', sub { ($cluster->value($leader, q{SELECT role 
 $cluster->set_names(qw(a b c d));
 $last = leader_does('SELECT max(id) FROM serials');
 lead_on('d');
-cmp_ok(leader_does('INSERT INTO serials DEFAULT VALUES RETURNING id'), '>', $last, 'a new member gets the sequences with its copy');
+cmp_ok(leader_does('INSERT INTO serials DEFAULT VALUES RETURNING id'), '>', $last, 'a new member gets the sequences with its snapshot');
 
 # --- load ---
 

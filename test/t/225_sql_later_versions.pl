@@ -95,11 +95,11 @@ if ($version >= '19devel')
 	same('rows in other places', 'UPDATE item SET n = n + 1', 'DELETE FROM item WHERE id = 2');
 }
 
-# a node that gets a copy has the same, and can go on
+# a node that gets a snapshot has the same, and can continue
 $cluster->node($others[0])->safe_psql('postgres', 'SELECT raft_repair()');
-same('after a copy', 'UPDATE item SET n = n + 1', 'INSERT INTO item VALUES (1000, 1)');
+same('after a snapshot', 'UPDATE item SET n = n + 1', 'INSERT INTO item VALUES (1000, 1)');
 $cluster->node($others[0])->safe_psql('postgres', 'SET raft_pg.replicate_ddl = off; DROP SCHEMA app CASCADE');
 $cluster->node($others[0])->safe_psql('postgres', 'SELECT raft_repair()');
-same('after a copy with all definitions', 'UPDATE item SET n = n + 1', 'INSERT INTO item VALUES (1001, 1)');
+same('after a snapshot with all definitions', 'UPDATE item SET n = n + 1', 'INSERT INTO item VALUES (1001, 1)');
 
 done_testing();

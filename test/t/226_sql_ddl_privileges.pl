@@ -1,4 +1,4 @@
-# Other nodes repeat definitions in a superuser's session.  The user who issued them must not gain anything by that, and they must mean the same.
+# Other nodes replay DDL in a superuser's session.  The user who issued it must not gain anything by that, and it must mean the same.
 
 use strict;
 use warnings;

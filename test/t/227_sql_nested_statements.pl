@@ -58,7 +58,7 @@ is(run(q{ALTER TABLE mine OWNER TO bob; DROP TABLE mine}), '', 'a local table is
 is(run(q{CREATE SCHEMA bobs AUTHORIZATION bob; SELECT raft_replicate_schema('bobs'); CREATE TABLE bobs.t (id int PRIMARY KEY)}), '', 'a schema of a role');
 is(run('SET client_min_messages = warning; DROP OWNED BY bob CASCADE'), '', 'all that the role owns is dropped');
 is(run('CREATE SCHEMA bobs; CREATE TABLE bobs.t (id int PRIMARY KEY)'), '', 'a schema with that name is created again');
-is(run('INSERT INTO app.salary VALUES (3)'), '', 'and the group goes on');
+is(run('INSERT INTO app.salary VALUES (3)'), '', 'and the group continues');
 is(seen(q{SELECT count(*) || ' ' || coalesce(to_regclass('bobs.t')::text, 'none') FROM app.salary}), '3 none', 'which does not share the new schema');
 
 run(q{

@@ -1,4 +1,4 @@
-# raft_repair() replaces the state of a node by a copy of another member's, in one transaction.
+# raft_repair() replaces the state of a node by a snapshot of another member's, in one transaction.
 # A table that is defined alike keeps its place: its oid, privileges, views and triggers.  One that is
 # missing is created, and one that is defined in another way is replaced.
 
@@ -78,7 +78,7 @@ is(sql($other, 'SELECT * FROM turnover'), 12502500, 'a view shows the new rows')
 is(sql($other, q{SELECT has_table_privilege('clerk', '"Shop".orders', 'SELECT')}), 't', 'privileges are as they were');
 is(sql($other, q{SELECT count(*) FROM "Shop".orders WHERE price > 4900 AND left(large, 9) > $$$$}), 1, 'an index of this node has the new rows');
 is(sql($other, q{SELECT nextval('"Shop".customers_id_seq') - 1 || ' ' || nextval('"Shop".orders_id_seq') - 1}), '100 5000',
-	'sequences go on behind the rows');
+	'sequences continue behind the rows');
 is(sql($other, q{SELECT count(*) FROM pg_class WHERE relname = 'orders' AND relhasindex}), 1, 'nothing is left behind');
 is(sql($other, q{SELECT concat_ws(' ', index = (SELECT applied_index FROM raft.applied), source) FROM raft.installed}), "t $leader",
 	'it is noted what was installed, and from where');
@@ -118,7 +118,7 @@ is(sql($other, q{SELECT relpersistence FROM pg_class WHERE relname = 'nothing'})
 is(sql($other, q{SELECT count(*) FROM pg_constraint WHERE conrelid = '"Shop".orders'::regclass AND contype = 'f'}), 1, 'constraints');
 is(sql($other, q{SELECT count(*) FROM pg_index WHERE indrelid = '"Shop".orders'::regclass}), 1, 'and indexes');
 is(sql($other, q{SELECT string_agg(nspname, ' ') FROM pg_namespace WHERE nspname LIKE '%replaced%'}), 'raft_replaced',
-	'nothing is left of the old ones, and a schema that somebody has created stays');
+	'nothing is left of the old ones, and a schema that a superuser has created stays');
 is(sql($other, 'SELECT i FROM pending'), 1, 'other tables stay');
 
 # --- values that name objects, which have another number on each server ---
@@ -146,7 +146,7 @@ is(sql($other, q{SELECT count(*) || ' ' || max(number) FROM raft.failures}), '4 
 # --- a leader can be repaired by a follower ---
 
 run_on($leader, 'DELETE FROM commands');
-ok(sql($leader, 'SELECT raft_repair()'), 'a leader gets a copy of a follower');
+ok(sql($leader, 'SELECT raft_repair()'), 'a leader gets a snapshot of a follower');
 ok($cluster->wait_same_state, 'and holds the same');
 $error = error_of($leader, q{SELECT raft_repair('nobody')});
 is($error->{C}, '42704', 'of members only');

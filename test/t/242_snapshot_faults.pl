@@ -1,4 +1,4 @@
-# Whatever happens while a node gets a copy of another member's state, it has the old state or the new
+# Whatever happens while a node gets a snapshot of another member's state, it has the old state or the new
 # one, and can read the old one until then; and however often it is repaired under load, each command is
 # applied once.
 
@@ -62,12 +62,12 @@ $cluster->wait_until('TRUNCATE to wait, or to be through',
 	sub { sql($leader, q{SELECT count(*) FROM pg_stat_activity WHERE query = 'TRUNCATE commands' AND (state = 'idle' OR wait_event_type = 'Lock')}) });
 $stop->clear('snapshot_taken');
 $client->answer;
-is(sql($other, 'SELECT count(*) FROM commands'), 10003, 'what is truncated there afterwards is in the copy');
+is(sql($other, 'SELECT count(*) FROM commands'), 10003, 'what is truncated there afterwards is in the snapshot');
 $truncating->answer;
 $cluster->client($leader)->query('SELECT raft_repair()');
 ok($cluster->wait_same_state, 'and the source can be repaired by it');
 
-# Its applier stands still, while the other one goes on.
+# Its applier stands still, while the other one continues.
 my $holder = $cluster->client($leader);
 $cluster->node($leader)->safe_psql('postgres', q{ALTER SYSTEM SET raft_pg.max_apply_delay = -1});
 $cluster->node($leader)->reload;
@@ -99,13 +99,13 @@ ok($stop->wait_reached('snapshot_copied'), 'all rows are copied');
 is($cluster->digest($other), $spoiled, 'the old ones can be read meanwhile');
 is(progress($other, q{concat_ws(' ', direction, node, phase, tables_done, tables_total, bytes_done = bytes_total, elapsed > '0')}),
 	"receiving $leader building indexes 7 7 t t", 'the view shows how far it is') || diag(progress($other, 'pg_stat_progress_raft_snapshot::text'));
-is(progress($leader, q{concat_ws(' ', direction, node)}), "sending $other", 'the one of the source, who gets a copy');
+is(progress($leader, q{concat_ws(' ', direction, node)}), "sending $other", 'the one of the source, who gets a snapshot');
 $stop->clear('snapshot_copied');
 my $error = $client->answer->{error} // {};
 is($error->{M}, 'injection point "snapshot_commit"', 'an error at the last moment');
 is($cluster->digest($other), $spoiled, 'leaves the old state');
 is(progress($other, 'last_error'), 'injection point "snapshot_commit"', 'and is shown');
-ok($cluster->propose($leader, 'goes on'), 'commands are applied to it');
+ok($cluster->propose($leader, 'continues'), 'commands are applied to it');
 $stop->clear('snapshot_commit');
 repaired('the next attempt succeeds');
 is(progress($other, 'last_error'), '', 'and the error is gone');
@@ -116,7 +116,7 @@ my $reader = $cluster->client($other);
 $reader->query('BEGIN');
 $reader->query('SELECT FROM commands');
 spoil();
-repaired('a session that goes on reading is ended after raft_pg.max_apply_delay');
+repaired('a session that keeps reading is ended after raft_pg.max_apply_delay');
 ok($reader->query('SELECT 1')->{lost}, 'like anybody who keeps commands from being applied');
 
 # --- the process, and the server, are killed ---
@@ -200,7 +200,7 @@ $error = start_repair()->answer->{error} // {};
 is($error->{C}, '53100', 'the disk is full');
 $disk->go_on($other);
 is($cluster->digest($other), $spoiled, 'the old state is there');
-repaired('with more space, the copy is installed');
+repaired('with more space, the snapshot is installed');
 
 # --- under load ---
 

@@ -118,7 +118,7 @@ $locking->close;
 set_timeout('1min');
 
 $error = error_of('b', 'SELECT raft_repair()');
-is($error->{M}, undef, 'then it gets a copy, although one of the schemas was there');
+is($error->{M}, undef, 'then it gets a snapshot, although one of the schemas was there');
 is($cluster->value('b', q{SELECT nspowner::regrole FROM pg_namespace WHERE nspname = 'tools'}), 'clerk', 'which belongs to the same role now');
 ok($cluster->wait_same_state, 'and holds the same');
 ok($cluster->propose('a', 'one more'), 'another command');

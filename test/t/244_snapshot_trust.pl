@@ -1,4 +1,4 @@
-# Whoever owns a table that is copied gets no code run by the role that copies it, often a superuser.
+# The owner of a table in a snapshot gets no code run by the role that copies it, often a superuser.
 
 use strict;
 use warnings;

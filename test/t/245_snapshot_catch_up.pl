@@ -1,5 +1,5 @@
 # A member is away while the log of the others wraps several times.  Their logs do not grow, commands go
-# on, and when it is back it gets a copy of the state of another member and follows.
+# on, and when it is back it gets a snapshot of the state of another member and follows.
 
 use strict;
 use warnings;
@@ -46,8 +46,8 @@ cmp_ok($cluster->value($leader, 'SELECT first_index FROM pg_stat_raft'), '>', 20
 
 $cluster->start_again($away);
 ok($cluster->wait_same_state, 'it is back, and has the state of the others');
-ok($cluster->value($away, 'SELECT count(*) FROM raft.installed'), 'by a copy');
-is(fill_logs(2), 0, 'commands go on');
+ok($cluster->value($away, 'SELECT count(*) FROM raft.installed'), 'by a snapshot');
+is(fill_logs(2), 0, 'commands continue');
 ok($cluster->wait_same_state, 'and it follows');
 
 # The same with many small commands.  Returns the number of batches that failed; a batch has been applied when
@@ -77,25 +77,25 @@ is($cluster->value($leader, 'SELECT count(*) FROM commands') - $before, $batches
 $cluster->start_again($away);
 ok($cluster->wait_same_state, 'it is back, and has the state of the others');
 
-# A copy does not wait for a log that stands still.
+# A snapshot does not wait for a log that stands still.
 my $stop = RaftInjection->new($cluster, $away);
 $stop->set('iteration', 'wait');
 $stop->wait_reached('iteration');
 ok($cluster->propose($leader, 'not in its log'), 'a command does not reach the log of a member');
-is($cluster->client($away)->query("SELECT raft_repair('$leader')")->{error}, undef, 'which gets a copy with it');
+is($cluster->client($away)->query("SELECT raft_repair('$leader')")->{error}, undef, 'which gets a snapshot with it');
 $stop->clear('iteration');
 ok($cluster->wait_same_state, 'and follows');
 
-# The server dies when the copy is committed and the log does not know of it: it goes on behind the copy all the same.
+# The server dies when the snapshot is committed and the log does not know of it: it continues behind the snapshot all the same.
 ok($cluster->kill9($away), 'it goes away again');
 is(fill_logs(4), 0, 'the logs wrap once more');
 $stop->set('snapshot_committed', 'crash');
 $cluster->start_again($away);
-ok($stop->wait_reached('snapshot_committed'), 'its server dies right after the commit of the next copy');
+ok($stop->wait_reached('snapshot_committed'), 'its server dies right after the commit of the next snapshot');
 $stop->clear('snapshot_committed');
 ok($cluster->wait_same_state, 'and it follows again');
 like(PostgreSQL::Test::Utils::slurp_file($cluster->node($away)->logfile),
-	qr/is running in term \d+ with an empty log that begins at entry (?!1\b)\d+/, 'with a log that begins behind the copy');
+	qr/is running in term \d+ with an empty log that begins at entry (?!1\b)\d+/, 'with a log that begins behind the snapshot');
 
 # A server that joins now needs what is no longer in any log.
 my $joining = 'd';
@@ -106,7 +106,7 @@ $cluster->set_names(sort($cluster->names, $joining));
 ok( $cluster->wait_until('it to vote',
 		sub { ($cluster->value($leader, "SELECT role FROM raft.members WHERE node = 'd'") // '') eq 'voter' }),
 	'a new server joins, with nothing but the extension');
-is(fill_logs(1), 0, 'commands go on');
+is(fill_logs(1), 0, 'commands continue');
 ok($cluster->wait_same_state, 'it has the state of the others');
 
 done_testing();

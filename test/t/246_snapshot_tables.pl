@@ -1,4 +1,4 @@
-# Replicated tables in copies: a node that gets its state from another one can lead, and a new member has them, too.
+# Replicated tables in snapshots: a node that gets its state from another one can lead, and a new member has them, too.
 
 use strict;
 use warnings;
@@ -21,7 +21,7 @@ $cluster->node($leader)->safe_psql('postgres', q{INSERT INTO item VALUES (1, 'on
 my ($other) = grep { $_ ne $leader } $cluster->names;
 ok($cluster->wait_until('the row', sub { $cluster->value($other, 'SELECT count(*) FROM item') eq '1' }), 'a follower has the row');
 $cluster->node($other)->safe_psql('postgres', 'SELECT raft_repair()');
-is($cluster->value($other, 'SELECT word FROM item'), 'one', 'and has it after a copy');
+is($cluster->value($other, 'SELECT word FROM item'), 'one', 'and has it after a snapshot');
 $cluster->node($leader)->safe_psql('postgres', "SELECT raft_transfer_leadership('$other')");
 ok($cluster->wait_until('it can be written', sub { defined $cluster->value($other, q{INSERT INTO item VALUES (2, 'two') RETURNING id}) }), 'it leads');
 foreach my $name ($cluster->names)

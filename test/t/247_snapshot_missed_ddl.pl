@@ -1,4 +1,4 @@
-# A node that gets a copy of another one's state also gets the definitions that it has missed, so it can execute what comes next.
+# A node that gets a snapshot of another one's state also gets the DDL that it has missed, so it can execute what comes next.
 
 use strict;
 use warnings;
@@ -28,7 +28,7 @@ sub same
 	return;
 }
 
-# Repeats it while another copy is in progress.  Returns the error, if any.
+# Retries it while another snapshot is in progress.  Returns the error, if any.
 sub repair
 {
 	my $error;
@@ -36,7 +36,7 @@ sub repair
 	return $error;
 }
 
-# The member is away while this is done, until the others have dropped it from their logs.  Then it needs a copy.
+# The member is away while this is done, until the others have dropped it from their logs.  Then it needs a snapshot.
 sub miss
 {
 	my ($what, @statements) = @_;
@@ -76,18 +76,18 @@ $cluster->catch_up;
 $cluster->node($_)->safe_psql('postgres', 'CREATE EXTENSION citext SCHEMA app') foreach $cluster->names;
 same('at first', $away, $other);
 
-# --- a copy without new definitions ---
+# --- a snapshot without new DDL ---
 
 my $before = oid($away, 'app.item');
 $cluster->node($away)->safe_psql('postgres', 'CREATE VIEW of_this_node AS SELECT n FROM app.item');
 miss('only rows', 'INSERT INTO item (id, n) SELECT i, i FROM generate_series(1, 100) i');
-ok($cluster->wait_same_state, 'the member gets a copy');
+ok($cluster->wait_same_state, 'the member gets a snapshot');
 ok($cluster->value($away, 'SELECT count(*) FROM raft.installed'), 'from another one');
 is(oid($away, 'app.item'), $before, 'tables stay if nothing else has changed');
 $cluster->node($away)->safe_psql('postgres', 'DROP VIEW of_this_node');
 same('only rows', $away);
 
-# --- a copy with definitions of every kind ---
+# --- a snapshot with DDL of every kind ---
 
 miss('definitions',
 	q{CREATE TYPE size AS ENUM ('small', 'large')}, 'DROP TYPE old', q{ALTER TYPE mood ADD VALUE 'happy'},
@@ -124,7 +124,7 @@ $cluster->node($away)->safe_psql('postgres', 'CREATE SCHEMA own; CREATE VIEW own
 $before = oid($away, 'app.item');
 miss('a function', 'CREATE FUNCTION half(int) RETURNS int LANGUAGE sql AS $$ SELECT $1 / 2 $$', 'INSERT INTO item (id, n) VALUES (107, 7)');
 my $error = 'SELECT last_error FROM pg_stat_progress_raft_snapshot';
-ok($cluster->wait_until('an error', sub { ($cluster->value($away, $error) // '') =~ /depend/ }), 'its copy fails');
+ok($cluster->wait_until('an error', sub { ($cluster->value($away, $error) // '') =~ /depend/ }), 'its snapshot fails');
 my $refusal = repair();
 is($refusal->{C}, '2BP01', 'as does raft_repair()');
 like($refusal->{D}, qr/view own\.report depends on table app\.item/, 'and says why');
@@ -135,7 +135,7 @@ same('without the view', $away);
 is(run($leader, 'ALTER FUNCTION half(int) RENAME TO part'), '', 'the function is altered on the leader');
 same('and there', $away);
 
-# --- definitions that somebody has changed on one node ---
+# --- definitions that a superuser has changed on one node ---
 
 $cluster->node($away)->safe_psql('postgres', q{SET raft_pg.replicate_ddl = off; SET search_path = app;
 	DROP INDEX item_s; DROP FUNCTION triple; CREATE TABLE mine (i int); CREATE INDEX ON public.single (n)});

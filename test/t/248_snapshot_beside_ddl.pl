@@ -1,4 +1,4 @@
-# A snapshot and DDL on its source, which leads or follows: both succeed, clients go on, and the nodes are equal.
+# A snapshot and DDL on its source, which leads or follows: both succeed, clients continue, and the nodes are equal.
 
 use strict;
 use warnings;
@@ -87,7 +87,7 @@ my $repair = repair_until($leader, 'snapshot_locked');
 $open->send_query('DROP VIEW kept1; ALTER TABLE item ADD late int; COMMIT');
 wait_blocked($leader, 1);
 $stop->clear('snapshot_locked');
-all_succeed('pg_dump needs a lock of somebody who waits for the snapshot', $repair, $open);
+all_succeed('pg_dump needs a lock of a session that waits for the snapshot', $repair, $open);
 
 $open->query('BEGIN; TRUNCATE typed');
 $repair = repair_until($leader, 'snapshot_yielded');
@@ -103,7 +103,7 @@ wait_blocked($leader, 1);
 $stop->clear('snapshot_taken');
 all_succeed('a label was renamed before, and is committed meanwhile', $repair, $open);
 
-# --- two nodes that copy each other ---
+# --- two nodes that get snapshots from each other ---
 
 $repair = repair_until($follower, 'snapshot_taken');
 like(outcome(begin($follower, "SELECT raft_repair('$target')")),

@@ -1,4 +1,4 @@
-# A node installs a snapshot while its own sessions commit.  None of them gets a turn that is not its own, and
+# A node installs a snapshot while its own sessions commit.  None of them commits out of order, and
 # the views never show more as applied than as committed.
 
 use strict;
@@ -52,7 +52,7 @@ ok(!$waiting->is_answered, 'a COMMIT waits on a node that is cut off');
 $cluster->proxy->reset([$old], \@others);
 $cluster->proxy->heal_all;
 my $error = $waiting->answer->{error};
-is("$error->{C} $error->{M}", '08007 the outcome of the transaction is unknown', 'it does not get the turn');
+is("$error->{C} $error->{M}", '08007 the outcome of the transaction is unknown', 'it does not become next in the commit order');
 ok($cluster->wait_same_state, 'the node catches up');
 is($cluster->value($old, "SELECT index > $index AND to_regproc('app.lost') IS NULL FROM raft.installed"), 't', 'by a snapshot, without that transaction');
 

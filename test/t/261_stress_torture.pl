@@ -128,7 +128,7 @@ sub set_members
 	return "SELECT raft_set_members('" . JSON::PP->new->canonical->encode({ map { $_ => $cluster->conninfo($_) } @names }) . "', '15s')";
 }
 
-# Whoever is to join needs a database without a node.
+# A node that is to join needs a database without a node.
 sub empty
 {
 	my ($leader, @names) = @_;
@@ -142,7 +142,7 @@ sub empty
 	return;
 }
 
-# Repeats what a crash has interrupted, as an administrator does.
+# Retries what a crash has interrupted, as an administrator does.
 sub settle
 {
 	my (@names) = @_;
@@ -223,7 +223,7 @@ sub check_round
 	my ($load) = @_;
 
 	$cluster->set_names(@members);
-	return ok($cluster->wait_leader && $load->wait_progress(10), 'clients go on')
+	return ok($cluster->wait_leader && $load->wait_progress(10), 'clients continue')
 	  && do { %history = (%history, %{ $load->stop }); ok($cluster->wait_same_state, 'the members hold the same') }
 	  && RaftLoad::check($cluster, \%history)
 	  && is($cluster->differences(find_leader()), '', 'so do they by their checksums');

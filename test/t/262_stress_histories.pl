@@ -49,7 +49,7 @@ sub run_round
 	$history->wait_progress(100);
 	$faults->strike($what, @steps);
 	my $leader = $cluster->wait_leader;
-	ok($leader && $history->wait_progress(100), "$what: clients go on") or return 0;
+	ok($leader && $history->wait_progress(100), "$what: clients continue") or return 0;
 	$history->finish;
 	ok($history->audit(@servers), 'afterwards every node can be read') or return 0;
 	return is($history->check("round-$number"), '', 'what they saw is linearizable')
@@ -71,7 +71,7 @@ sub read_stale
 	return $history->check('stale-read');
 }
 
-# An append that is repeated without a request id.
+# An append that is retried without a request id.
 sub apply_twice
 {
 	my ($history, $leader) = @_;

@@ -1,4 +1,4 @@
-# Ordinary transactions of several levels run on the leader, and snapshots are read on all nodes, while servers are killed,
+# Replicated transactions of several levels run on the leader, and snapshots are read on all nodes, while servers are killed,
 # single processes are stopped, links are cut in one or both directions, disks hang or are full, and the leadership moves.  The
 # transactions must be isolated from each other as at their level in PostgreSQL, every snapshot must show the first ones up to
 # some point, and what a client was told about a COMMIT must be true on every node.

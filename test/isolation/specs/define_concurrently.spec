@@ -1,4 +1,4 @@
-# Transactions that define something wait for each other: the other nodes repeat them in the order of their commits, and what one
+# Transactions that define something wait for each other: the other nodes replay them in the order of their commits, and what one
 # defines can depend on another.  Here the table would have other privileges there.
 
 setup

@@ -16,7 +16,7 @@ interrupt_holder(World *world, Server *server, uint64_t transaction, RaftIndex i
 	for (uint32_t i = 0; i < world->n_sessions; i++)
 	{
 		Session    *session = &server->sessions[i];
-		RaftPendingState state = server->turns->pending[i].state;
+		RaftPendingState state = server->order->pending[i].state;
 
 		if (session->xid != transaction)
 			continue;
@@ -76,41 +76,41 @@ open_fence(Server *server)
 		database_record(database, own, 0);
 		database_show(database, own, false);
 	}
-	raft_fence_open(server->turns, database->next);
+	raft_fence_open(server->order, database->next);
 }
 
 void
 applier_step(World *world, Server *server)
 {
-	RaftCommitOrder  *turns = server->turns;
+	RaftCommitOrder  *order = server->order;
 	const Entry *entry;
 
 	if (server->installed != 0)
 	{
-		if (server->installed > turns->ready)
-			raft_commit_order_installed(turns, server->installed);
-		else if (server->installed <= raft_commit_order_applier_end(turns))
-			raft_commit_order_applied(turns, server->installed);
+		if (server->installed > order->ready)
+			raft_commit_order_installed(order, server->installed);
+		else if (server->installed <= raft_commit_order_applier_end(order))
+			raft_commit_order_applied(order, server->installed);
 		else
 			return;
 		server->installed = 0;
 	}
 	else if (server->applying != 0)
 	{
-		raft_commit_order_applied(turns, server->applying);
+		raft_commit_order_applied(order, server->applying);
 		server->applying = 0;
 	}
 	else if (server->executing != 0)
-		commit(world, server, turns->visible + 1);
-	else if (raft_fence_can_open(turns))
+		commit(world, server, order->visible + 1);
+	else if (raft_fence_can_open(order))
 		open_fence(server);
-	else if (raft_commit_order_applier_end(turns) > turns->visible)
+	else if (raft_commit_order_applier_end(order) > order->visible)
 	{
-		entry = server_entry(world, server, turns->visible + 1);
+		entry = server_entry(world, server, order->visible + 1);
 		if (entry->transaction == NULL)
-			server->applying = turns->visible + 1;
+			server->applying = order->visible + 1;
 		else
-			execute(world, server, turns->visible + 1, entry->transaction);
+			execute(world, server, order->visible + 1, entry->transaction);
 	}
 }
 
@@ -121,9 +121,9 @@ applier_store(Server *server)
 	Database   *database = &server->database;
 	uint64_t	xid;
 
-	if (server->applying != 0 || server->executing != 0 || server->turns->visible <= database->applied)
+	if (server->applying != 0 || server->executing != 0 || server->order->visible <= database->applied)
 		return;
 	xid = database_begin(database);
-	database_record(database, xid, server->turns->visible);
+	database_record(database, xid, server->order->visible);
 	database_show(database, xid, false);
 }

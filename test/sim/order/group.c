@@ -63,8 +63,8 @@ server_publish(World *world, Server *server)
 
 	for (RaftIndex index = world->oracle.last + 1; index <= server->commit; index++)
 		oracle_committed(world, server, index);
-	if (ready > server->turns->ready)
-		raft_commit_order_committed(server->turns, ready, term_at, server);
+	if (ready > server->order->ready)
+		raft_commit_order_committed(server->order, ready, term_at, server);
 }
 
 static void
@@ -74,7 +74,7 @@ depose(World *world, Server *server, RaftTerm term)
 	{
 		sim_trace(world->sim, "s%u is deposed by term %llu", server->id, ULL(term));
 		server->leads = false;
-		raft_fence_depose(server->turns);
+		raft_fence_depose(server->order);
 	}
 	server->term = raft_max(server->term, term);
 }
@@ -85,11 +85,11 @@ static void
 place(World *world, Server *server, uint32_t session, Transaction *transaction)
 {
 	if (!server->leads)
-		raft_pending_refused(server->turns, session);
-	else if (raft_pending_may_place(server->turns, session, server->term))
+		raft_pending_refused(server->order, session);
+	else if (raft_pending_may_place(server->order, session, server->term))
 	{
 		server_append(server, server->last + 1, (Entry) {server->term, transaction});
-		raft_pending_placed(server->turns, session, server->last);
+		raft_pending_placed(server->order, session, server->last);
 		sim_trace(world->sim, "s%u places transaction %llu at %llu", server->id, ULL(transaction->number), ULL(server->last));
 	}
 }
@@ -152,7 +152,7 @@ server_campaign(World *world, Server *server, uint32_t reachable)
 			depose(world, &world->servers[i], term);
 	server->leads = true;
 	server_append(server, server->last + 1, (Entry) {.term = term});
-	raft_fence_lead(server->turns, term, server->last);
+	raft_fence_lead(server->order, term, server->last);
 	sim_trace(world->sim, "s%u leads in term %llu, from entry %llu on", server->id, ULL(term), ULL(server->last));
 	return true;
 }
@@ -218,7 +218,7 @@ server_count(World *world, Server *leader)
 	server_publish(world, leader);
 }
 
-/* --- copies --- */
+/* --- snapshots --- */
 
 /* The tables get this content, and the log continues after this entry. */
 void
@@ -242,24 +242,24 @@ server_install(Server *server, const Rows *rows, uint64_t sequence, RaftIndex ap
 
 /*
  * Some sessions stay in COMMIT during a snapshot, as if they had locked nothing that it needs.  A
- * real server also ends those, but the turn must not rely on that while an entry is undecided.
+ * real server also ends those, but the commit order must not rely on that while an entry is undecided.
  */
 static bool
 outlasts_copy(const Server *server, const Session *session)
 {
 	return session->step == SESSION_WAITS && session->xid % 4 != 0 &&
-		server->turns->pending[session->number].state == RAFT_PENDING_PLACED;
+		server->order->pending[session->number].state == RAFT_PENDING_PLACED;
 }
 
 /*
  * Replaces the tables by those of another server, if the log cannot be continued.  Returns false if
- * sessions are still writing; they have been interrupted.  Node worker and applier tell the turn
+ * sessions are still writing; they have been interrupted.  Node worker and applier tell the commit order
  * later, in any order.
  */
 bool
 server_copy(World *world, Server *server, const Server *source)
 {
-	RaftIndex	applied = source->turns->visible;
+	RaftIndex	applied = source->order->visible;
 	Rows	   *rows = run_alloc(sizeof(Rows));
 	bool		writing = server->applying != 0 || server->executing != 0;
 
@@ -282,7 +282,7 @@ server_copy(World *world, Server *server, const Server *source)
 		rows->value[key] = source->database.rows[key].value;
 	server_install(server, rows, source->database.sequence, applied, source->log[applied]);
 	server->installed = applied;
-	sim_trace(world->sim, "s%u gets a copy of s%u up to %llu", server->id, source->id, ULL(applied));
+	sim_trace(world->sim, "s%u gets a snapshot of s%u up to %llu", server->id, source->id, ULL(applied));
 	oracle_check_rows(world, server, applied);
 	return true;
 }
@@ -291,7 +291,7 @@ server_copy(World *world, Server *server, const Server *source)
 void
 server_drop_entries(Server *server)
 {
-	RaftIndex	upto = HOST_MUTANT(TURN_DROPS_VISIBLE) ? server->turns->visible : server->database.durable_applied;
+	RaftIndex	upto = HOST_MUTANT(TURN_DROPS_VISIBLE) ? server->order->visible : server->database.durable_applied;
 
 	server->first = raft_max(server->first, upto + 1);
 }
@@ -322,7 +322,7 @@ server_start(World *world, Server *server)
 	sim_check(world->sim, visible + 1 >= server->first, "s%u has dropped entries that it must apply again", server->id);
 	server->up = true;
 	server->commit = visible;
-	raft_commit_order_init(server->turns, world->n_sessions, visible);
+	raft_commit_order_init(server->order, world->n_sessions, visible);
 	sim_trace(world->sim, "s%u starts with entries up to %llu, of which %llu have taken effect", server->id,
 			  ULL(server->last), ULL(visible));
 	oracle_check_rows(world, server, visible);
@@ -339,19 +339,19 @@ server_restart_worker(World *world, Server *server)
 	{
 		RaftIndex	index = server->last;
 
-		if (server->leads && server->turns->term == server->turns->pending[server->taken_from].term &&
+		if (server->leads && server->order->term == server->order->pending[server->taken_from].term &&
 			rng_percent(world->rng, 50))
 			server_append(server, ++index, (Entry) {server->term, server->taken});
 		while (index >= server->first && server->log[index].transaction != server->taken)
 			index--;
 		if (index >= server->first)
-			raft_pending_placed(server->turns, server->taken_from, index);
+			raft_pending_placed(server->order, server->taken_from, index);
 		else
-			raft_pending_refused(server->turns, server->taken_from);
+			raft_pending_refused(server->order, server->taken_from);
 		server->taken = NULL;
 	}
 	server->leads = false;
-	raft_fence_depose(server->turns);
+	raft_fence_depose(server->order);
 	while (server->n_queued > 0)
 		server_take(world, server);
 }

@@ -93,8 +93,8 @@ oracle_finish(World *world)
 	{
 		const Server *server = &world->servers[i];
 
-		sim_check(world->sim, server->turns->visible == world->oracle.last, "s%u stops at entry %llu of %llu", server->id,
-				  ULL(server->turns->visible), ULL(world->oracle.last));
+		sim_check(world->sim, server->order->visible == world->oracle.last, "s%u stops at entry %llu of %llu", server->id,
+				  ULL(server->order->visible), ULL(world->oracle.last));
 		oracle_check_rows(world, server, world->oracle.last);
 	}
 }

@@ -60,7 +60,7 @@ world_init(World *world, Sim *sim, uint32_t servers, uint32_t sessions)
 		server->id = (RaftNodeId) i;
 		server->term = 1;
 		server->database.next = 1;
-		server->turns = run_alloc(raft_commit_order_size(sessions));
+		server->order = run_alloc(raft_commit_order_size(sessions));
 		for (uint32_t s = 0; s < sessions; s++)
 			server->sessions[s].number = s;
 		server_install(server, &start, 0, 1, (Entry) {.term = 1});
@@ -79,7 +79,7 @@ session_goes_on(World *world, Server *server)
 		if (!session->slow || session->step >= SESSION_GIVES || rng_percent(world->rng, 2))
 			session_step(world, server, session);
 	}
-	else if (server->turns->open || rng_percent(world->rng, 5))
+	else if (server->order->open || rng_percent(world->rng, 5))
 		session_begin(world, server, session);
 }
 
@@ -231,13 +231,13 @@ is_at_rest(const World *world, const Server *leader)
 	{
 		const Server *server = &world->servers[i];
 
-		if (server->turns->visible != leader->last || server->applying != 0 || server->n_queued > 0 || server->taken != NULL)
+		if (server->order->visible != leader->last || server->applying != 0 || server->n_queued > 0 || server->taken != NULL)
 			return false;
 		for (uint32_t s = 0; s < world->n_sessions; s++)
 			if (server->sessions[s].step != SESSION_IDLE)
 				return false;
 	}
-	return leader->turns->open;
+	return leader->order->open;
 }
 
 /* Lets every process continue until nothing is left to do. */

@@ -14,7 +14,7 @@
 /* --- before the commit --- */
 
 static void
-wish_for(Session *session, bool share, Key first, Key second)
+plan_write(Session *session, bool share, Key first, Key second)
 {
 	session->locks[0] = first;
 	session->locks[1] = second;
@@ -30,7 +30,7 @@ session_begin(World *world, Server *server, Session *session)
 	*session = (Session) {.number = session->number, .step = SESSION_LOCKS};
 	session->snapshot = server->database.clock;
 	session->snapshot_next = server->database.next;
-	session->since = server->turns->open ? server->turns->closings : RAFT_NOT_SINCE;
+	session->since = server->order->open ? server->order->closings : RAFT_NOT_SINCE;
 	session->slow = rng_percent(rng, 12);
 	for (Key key = 0; key < KEYS; key++)
 		session->seen.value[key] = server->database.rows[key].value;
@@ -39,19 +39,19 @@ session_begin(World *world, Server *server, Session *session)
 	{
 		case 0:
 			session->serializable = session->repeatable = true;
-			wish_for(session, false, rng_percent(rng, 50) ? DUTY_A : DUTY_B, 0);
+			plan_write(session, false, rng_percent(rng, 50) ? DUTY_A : DUTY_B, 0);
 			break;
 		case 1:
 		case 2:
 			/* a new child locks its parent, so that nobody deletes it */
 			if (rng_percent(rng, 50))
-				wish_for(session, false, PARENT, 0);
+				plan_write(session, false, PARENT, 0);
 			else
-				wish_for(session, session->seen.value[CHILD] == 0, session->seen.value[CHILD] == 0 ? PARENT : CHILD, CHILD);
+				plan_write(session, session->seen.value[CHILD] == 0, session->seen.value[CHILD] == 0 ? PARENT : CHILD, CHILD);
 			break;
 		default:
 			session->repeatable = rng_percent(rng, 30);
-			wish_for(session, rng_percent(rng, 40), (Key) rng_between(rng, COUNTER_A, COUNTER_B), COUNTER_C);
+			plan_write(session, rng_percent(rng, 40), (Key) rng_between(rng, COUNTER_A, COUNTER_B), COUNTER_C);
 			break;
 	}
 }
@@ -107,7 +107,7 @@ change_rows(World *world, Server *server, Session *session)
 		transaction->changes[transaction->n++] = (Change) {key, old, new};
 		database_change(database, session->xid, key, new);
 	}
-	if (session->since != server->turns->closings)
+	if (session->since != server->order->closings)
 		session->since = RAFT_NOT_SINCE;
 	if (transaction->n == 0)
 		abort_it(world, session, TOLD_FAILED);
@@ -123,7 +123,7 @@ lock_rows(World *world, Server *server, Session *session)
 
 	if (session->xid == 0)
 	{
-		if (!server->turns->open)
+		if (!server->order->open)
 		{
 			session->step = SESSION_IDLE;	/* read-only */
 			return;
@@ -171,15 +171,15 @@ check_serializable(World *world, Server *server, Session *session)
 	session->step = SESSION_SCANS;
 }
 
-/* Has the transaction of an open promise aborted, without having said so yet? */
+/* Has the transaction of an open pending commit aborted, without having said so yet? */
 static bool
 sees_orphan(const Server *server, const Session *session)
 {
 	int			other = RAFT_NEXT_NOBODY;
 
-	while ((other = raft_pending_next_open(server->turns, other)) != RAFT_NEXT_NOBODY)
+	while ((other = raft_pending_next_open(server->order, other)) != RAFT_NEXT_NOBODY)
 		if (other != (int) session->number &&
-			database_state(&server->database, server->turns->pending[other].transaction) == ABORTED)
+			database_state(&server->database, server->order->pending[other].transaction) == ABORTED)
 			return true;
 	return false;
 }
@@ -191,7 +191,7 @@ begin_pending_commit(World *world, Server *server, Session *session)
 {
 	RaftCommitter	committer = {session->xid, session->serializable ? session->snapshot_next : RAFT_ANY_SNAPSHOT, session->since};
 
-	session->pending_group = raft_pending_begin(server->turns, session->number, &committer) == RAFT_VERDICT_ACCEPTED;
+	session->pending_group = raft_pending_begin(server->order, session->number, &committer) == RAFT_VERDICT_ACCEPTED;
 	if (session->pending_group)
 		session->step = SESSION_PROPOSES;
 	else
@@ -214,7 +214,7 @@ withdraw_command(Server *server, Session *session)
 		if (server->queue[i] == session)
 		{
 			server_remove_queued(server, i);
-			raft_pending_refused(server->turns, session->number);
+			raft_pending_refused(server->order, session->number);
 			return true;
 		}
 	return false;
@@ -224,25 +224,25 @@ static void
 withdraw(Server *server, Session *session, bool has_locks)
 {
 	if (session->pending_group)
-		raft_pending_withdraw(server->turns, session->number, has_locks);
+		raft_pending_withdraw(server->order, session->number, has_locks);
 	session->pending_group = false;
 }
 
 static void
-wait_for_turn(World *world, Server *server, Session *session)
+wait_for_order(World *world, Server *server, Session *session)
 {
 	bool		interrupted = session->interrupted || (!world->calm && rng_below(world->rng, 1000) < world->interrupt_permille);
 
-	if (raft_commit_order_next(server->turns) == (int) session->number)
+	if (raft_commit_order_next(server->order) == (int) session->number)
 	{
 		sim_check(world->sim, session->transaction->committed > server->database.applied,
-				  "s%u gives the turn to transaction %llu, which is not committed, or is in its snapshot",
+				  "s%u lets transaction %llu commit, which is not committed, or is in its snapshot",
 				  server->id, ULL(session->transaction->number));
 		session->step = SESSION_RECORDS;
 	}
-	else if (server->turns->pending[session->number].state == RAFT_PENDING_VOID)
+	else if (server->order->pending[session->number].state == RAFT_PENDING_VOID)
 		abort_it(world, session, TOLD_FAILED);
-	else if (server->turns->pending[session->number].state == RAFT_PENDING_COVERED)
+	else if (server->order->pending[session->number].state == RAFT_PENDING_COVERED)
 		abort_it(world, session, TOLD_UNKNOWN);
 	else if (interrupted && withdraw_command(server, session))
 		abort_it(world, session, TOLD_FAILED);
@@ -263,10 +263,10 @@ record_commit(World *world, Server *server, Session *session)
 		abort_it(world, session, TOLD_UNKNOWN);
 	else
 	{
-		RaftIndex	index = server->turns->pending[session->number].index;
+		RaftIndex	index = server->order->pending[session->number].index;
 
 		if (HOST_MUTANT(TURN_PASSED_EARLY))
-			raft_pending_finish(server->turns, session->number);
+			raft_pending_finish(server->order, session->number);
 		database_record(&server->database, session->xid, HOST_MUTANT(TURN_UNMARKED) ? 0 : index);
 		session->step = SESSION_SHOWS;
 	}
@@ -275,7 +275,7 @@ record_commit(World *world, Server *server, Session *session)
 static void
 show_commit(World *world, Server *server, Session *session)
 {
-	RaftIndex	index = server->turns->pending[session->number].index;
+	RaftIndex	index = server->order->pending[session->number].index;
 
 	database_show(&server->database, session->xid, session->serializable);
 	if (!HOST_MUTANT(TURN_PASSED_EARLY))
@@ -287,7 +287,7 @@ static void
 keep_promise(World *world, Server *server, Session *session)
 {
 	if (!HOST_MUTANT(TURN_PASSED_EARLY))
-		raft_pending_finish(server->turns, session->number);
+		raft_pending_finish(server->order, session->number);
 	oracle_told(world, session->transaction, TOLD_COMMITTED);
 	*session = (Session) {.number = session->number};
 }
@@ -318,7 +318,7 @@ session_step(World *world, Server *server, Session *session)
 			propose(server, session);
 			break;
 		case SESSION_WAITS:
-			wait_for_turn(world, server, session);
+			wait_for_order(world, server, session);
 			break;
 		case SESSION_RECORDS:
 			record_commit(world, server, session);
@@ -341,7 +341,7 @@ session_step(World *world, Server *server, Session *session)
 			break;
 	}
 
-	/* until it has promised something, it ends at once when it is interrupted */
+	/* until its commit is pending, it ends at once when it is interrupted */
 	if (session->interrupted && session->step >= SESSION_LOCKS && session->step < SESSION_PROPOSES)
 		abort_it(world, session, TOLD_FAILED);
 }

@@ -12,7 +12,6 @@
  *	  applier.c		executes entries of other servers, and orphans
  *	  oracle.c		what the log says, and whether the servers agree with it
  *	  random.c		draws what happens next
- *	  rules.c		the rules of src/replication/order, one at a time
  *
  *-------------------------------------------------------------------------
  */
@@ -183,7 +182,7 @@ typedef struct Session
 	bool		slow;
 	uint64_t	snapshot;		/* by the server's clock */
 	uint64_t	snapshot_next;	/* number of the next transaction then */
-	uint64_t	since;			/* closings of the gate, as in RaftCommitter */
+	uint64_t	since;			/* raisings of the write fence, as in RaftCommitter */
 	Rows		seen;
 	uint64_t	xid;			/* 0 = has not written yet */
 	uint32_t	n_locks;
@@ -204,7 +203,7 @@ struct Server
 	RaftNodeId	id;
 	bool		up;
 	Database	database;
-	RaftCommitOrder  *turns;
+	RaftCommitOrder  *order;
 	Session		sessions[MAX_SESSIONS];
 	uint64_t	executing;		/* transaction of the applier, not visible yet; 0 = none */
 	RaftIndex	applying;		/* visible, but the applier has not said so yet; 0 = none */

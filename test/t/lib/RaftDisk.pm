@@ -80,7 +80,7 @@ sub go_on { my ($self, $name) = @_; return $self->set($name, 0); }
 sub wait_stuck
 {
 	my ($self, $name) = @_;
-	return $self->{cluster}->wait_until("somebody to wait for the disk of $name",
+	return $self->{cluster}->wait_until("a process to wait for the disk of $name",
 		sub { (unpack 'll', PostgreSQL::Test::Utils::slurp_file($self->path($name)))[1] > 0 });
 }
 

@@ -44,7 +44,7 @@ use constant {
 	REGISTERS => 4,        # their keys begin with 0; those of the lists follow
 	LISTS     => 3,
 	PATIENCE  => 2,        # seconds that a client waits for an answer, before it goes elsewhere
-	RETRIES   => 30,       # seconds for which a client repeats a request
+	RETRIES   => 30,       # seconds for which a client retries a request
 	MISMATCH  => 'LZ001'
 };
 
@@ -134,7 +134,7 @@ sub look
 	return @answer ? @answer : 'failed';
 }
 
-# Proposes on some node.  With an id, repeats that until the result is known.
+# Proposes on some node.  With an id, retries that until the result is known.
 sub request
 {
 	my ($self, $operation, $id, @names) = @_;

@@ -3,7 +3,7 @@
 
 =head1 NAME
 
-RaftTransactions - clients that run ordinary transactions on replicated tables, and record what they see
+RaftTransactions - clients that run replicated transactions, and record what they see
 
 =head1 SYNOPSIS
 

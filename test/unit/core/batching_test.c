@@ -1,7 +1,7 @@
 /*-------------------------------------------------------------------------
  *
  * batching_test.c
- *	  Peers that commits do not wait for get larger batches, but whoever is needed gets everything at once.
+ *	  Peers that commits do not wait for get larger batches, but one that is needed gets everything at once.
  *
  *-------------------------------------------------------------------------
  */
@@ -66,7 +66,7 @@ slow_peer_gets_batches(Sim *sim)
 	solo_propose(&solo, 1);
 	solo_durable(&solo);
 	solo_receive(&solo, solo_ack(2, 2, 5));
-	sim_check(sim, solo.status.commit == 5, "the commit waits for the spared peer");
+	sim_check(sim, solo.status.commit == 5, "the commit waits for the batched follower");
 	sim_check(sim, tick_until_sent(&solo) == BATCH_DELAY && entries_to(&solo, 3) == 2, "not one batch after the delay");
 }
 
@@ -79,7 +79,7 @@ stalled_peer_delays_once(Sim *sim)
 	(void) tick_until_sent(&solo);
 	solo_receive(&solo, solo_ack(3, 2, 4));
 	solo_propose(&solo, 1);
-	sim_check(sim, solo.status.commit == 4 && entries_to(&solo, 3) == 1, "the peer that has made the commit is still spared");
+	sim_check(sim, solo.status.commit == 4 && entries_to(&solo, 3) == 1, "the peer that has made the commit is still batched");
 }
 
 static void
@@ -113,7 +113,7 @@ needed_peer_is_not_spared(Sim *sim)
 }
 
 static void
-spared_peer_keeps_its_priority(Sim *sim)
+batched_follower_keeps_its_priority(Sim *sim)
 {
 	Solo		solo = begin(sim, 0);
 	RaftMessage answer = solo_ack(3, 2, 2);
@@ -137,7 +137,7 @@ const SimTest batching_tests[] = {
 	{"slow_peer_gets_batches", "unit", 0, 1, slow_peer_gets_batches},
 	{"stalled_peer_delays_once", "unit", 0, 1, stalled_peer_delays_once},
 	{"needed_peer_is_not_spared", "unit", 0, 1, needed_peer_is_not_spared},
-	{"spared_peer_keeps_its_priority", "unit", 0, 1, spared_peer_keeps_its_priority},
+	{"batched_follower_keeps_its_priority", "unit", 0, 1, batched_follower_keeps_its_priority},
 	{"witness_spares_nobody", "unit", 0, 1, witness_spares_nobody},
 	{0}
 };

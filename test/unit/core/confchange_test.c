@@ -217,8 +217,8 @@ change_waits(Sim *sim)
 
 	sim_check(sim, raft_confchange_begin(&group.members, wanted, 3, &next) == RAFT_CONFCHANGE_NEEDED && next.n == 4 &&
 			  next.item[2].flags == (V | RAFT_MEMBER_LEAVING) && next.item[3].id == 4 &&
-			  next.item[3].flags == (L | RAFT_MEMBER_JOINING), "the wish is another one");
-	sim_check(sim, !is_refused(&group, &next), "the wish is refused");
+			  next.item[3].flags == (L | RAFT_MEMBER_JOINING), "the request is another one");
+	sim_check(sim, !is_refused(&group, &next), "the request is refused");
 	replicate_to(&group, 1 << 2 | 1 << 3);
 	sim_check(sim, group.solo.status.may_configure && peers[2].id == 4 && !peers[2].keeps_up &&
 			  !raft_confchange_advance(&group.solo.status, &group.members, &next), "nobody waits for the new one");
@@ -241,7 +241,7 @@ change_waits(Sim *sim)
 			  next.item[2].flags == V && next.highest_id == 4, "what was wanted cannot be taken back");
 	sim_check(sim, !is_refused(&group, &next), "it is refused");
 	replicate_to(&group, 0);
-	sim_check(sim, !raft_confchange_advance(&group.solo.status, &group.members, &next), "it goes on all the same");
+	sim_check(sim, !raft_confchange_advance(&group.solo.status, &group.members, &next), "it continues all the same");
 }
 
 /* Impossible changes are refused, each with its reason. */
@@ -527,7 +527,7 @@ change_removed_may_have_to_lead(Sim *sim)
 	boot.commit = 2;
 	solo = solo_boot_from(sim, &boot);
 	solo_tick(&solo);
-	sim_check(sim, solo.status.removed && solo.status.role == RAFT_FOLLOWER, "it disturbs those that go on");
+	sim_check(sim, solo.status.removed && solo.status.role == RAFT_FOLLOWER, "it disturbs those that continue");
 
 	boot.commit = 1;
 	configs[0].members[0].flags = L;

@@ -430,11 +430,11 @@ core_full_of_terms(Sim *sim)
 	sim_check(sim, solo.status.last == RAFT_MAX_RUNS + 1 &&
 			  solo_must_send(&solo, RAFT_MSG_ACCEPTED, 2)->accepted.match == RAFT_MAX_RUNS + 1,
 			  "what was not taken is acknowledged");
-	sim_check(sim, solo_must_send(&solo, RAFT_MSG_ACCEPTED, 2)->accepted.room == 0, "the leader is told to go on");
+	sim_check(sim, solo_must_send(&solo, RAFT_MSG_ACCEPTED, 2)->accepted.room == 0, "the leader is told to continue");
 	solo_receive(&solo, solo_append(RAFT_MAX_RUNS + 1, RAFT_MAX_RUNS + 1, RAFT_MAX_RUNS, 2, NULL, 0));
 	sim_check(sim, solo_must_send(&solo, RAFT_MSG_ACCEPTED, 2)->accepted.room == 0, "a commit makes room for a term");
 	solo_receive(&solo, solo_append(RAFT_MAX_RUNS + 1, RAFT_MAX_RUNS + 1, RAFT_MAX_RUNS, 1, newer + 1, 1));
-	sim_check(sim, solo_must_send(&solo, RAFT_MSG_ACCEPTED, 2)->accepted.room == 0, "the leader is told to go on");
+	sim_check(sim, solo_must_send(&solo, RAFT_MSG_ACCEPTED, 2)->accepted.room == 0, "the leader is told to continue");
 	solo_tick(&solo);
 	sim_check(sim, solo.status.role == RAFT_FOLLOWER, "it campaigns without room for a term");
 
@@ -520,11 +520,11 @@ core_blocked_by_runs(Sim *sim)
 	raft_limits.runs = 3;
 	solo = solo_boot(sim, 3, 4, 0, NULL, 0);
 	solo_receive(&solo, solo_append(4, 1, 1, 1, terms, 3));
-	sim_check(sim, solo.status.last == 3 && answered_room(&solo) == 0, "the leader is told to go on");
+	sim_check(sim, solo.status.last == 3 && answered_room(&solo) == 0, "the leader is told to continue");
 	solo_receive(&solo, solo_append(4, 3, 3, 1, NULL, 0));
-	sim_check(sim, answered_room(&solo) == 0, "a heartbeat is told to go on");
+	sim_check(sim, answered_room(&solo) == 0, "a heartbeat is told to continue");
 	solo_receive(&solo, solo_append(4, 3, 3, 3, NULL, 0));
-	sim_check(sim, answered_room(&solo) == 0, "a commit is told to go on");
+	sim_check(sim, answered_room(&solo) == 0, "a commit is told to continue");
 
 	/* the next leader may have other entries */
 	solo_receive(&solo, solo_append(5, 3, 3, 3, NULL, 0));
@@ -712,7 +712,7 @@ core_leader_unreachable(Sim *sim)
 	sim_check(sim, !solo_must_send(&solo, RAFT_MSG_PREVOTE_REPLY, 3)->answer.granted, "a leader that was heard is not alive");
 }
 
-/* A refused campaign is repeated soon, at most three times, and once for all refusals. */
+/* A refused campaign is retried soon, at most three times, and once for all refusals. */
 static void
 core_refused_campaigns(Sim *sim)
 {
@@ -787,7 +787,7 @@ core_first_after_compaction(Sim *sim)
 }
 
 /*
- * Members were restored from old copies, and elected a leader that lacks entries that are
+ * Members were restored from old clones, and elected a leader that lacks entries that are
  * committed here.  If we agree with its heartbeat, that says nothing about later entries.
  */
 static void

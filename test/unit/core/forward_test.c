@@ -51,7 +51,7 @@ is_refused(const Solo *solo, RaftNodeId to, RaftRefusal reason)
 	return message != NULL && message->forward_refused.reason == reason;
 }
 
-/* Bug 77: a repeated proposal is not placed again, whatever is repeated with it. */
+/* A retried proposal is not placed again, whatever is retried with it. */
 static void
 forward_places_once(Sim *sim)
 {
@@ -180,7 +180,7 @@ forward_by_follower(Sim *sim)
 	solo_receive(&solo, solo_append(3, 1, 1, 1, NULL, 0));
 	sim_check(sim, !forwards(&solo, 3, 1, RAFT_REFUSED_NOT_LEADER), "a message with a term that is not durable");
 	solo_durable(&solo);
-	sim_check(sim, !forwards(&solo, 2, 1, RAFT_REFUSED_NOT_LEADER), "an attempt of the previous term is repeated");
+	sim_check(sim, !forwards(&solo, 2, 1, RAFT_REFUSED_NOT_LEADER), "an attempt of the previous term is retried");
 	sim_check(sim, !forwards(&solo, 3, 2000, RAFT_REFUSED_SIZE), "a message without a limit");
 	sim_check(sim, forwards(&solo, 3, 2, RAFT_REFUSED_NOT_LEADER), "proposals are not passed on");
 	solo_receive(&solo, refusal);

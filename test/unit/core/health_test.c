@@ -161,7 +161,7 @@ health_moves_the_lead(Sim *sim)
 	solo.now += MS;
 	hear_peer(&solo, 3, 2, RAFT_STUCK, RAFT_ROOM_ENOUGH);
 	hear_peer(&solo, 2, 3, RAFT_STUCK, RAFT_ROOM_ENOUGH);
-	sim_check(sim, solo_action(&solo, RAFT_ACTION_TRANSFER) == NULL, "a failed transfer is repeated at once");
+	sim_check(sim, solo_action(&solo, RAFT_ACTION_TRANSFER) == NULL, "a failed transfer is retried at once");
 
 	solo = lead(sim);
 	sim_check(sim, !hands_over_within(&solo, 5 * T, 4, RAFT_LAGGING), "two lagging nodes take turns");

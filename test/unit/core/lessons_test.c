@@ -645,7 +645,7 @@ lesson_failed_write_stops_the_core(Sim *sim)
 	solo_step(&solo, (RaftEvent) {.type = RAFT_EVENT_WRITE_FAILED, .u.op = solo.written});
 	solo_durable(&solo);
 	solo_receive(&solo, solo_ack(2, 2, 2));
-	sim_check(sim, solo.status.commit == 1 && solo.actions->n == 0, "a stopped core goes on");
+	sim_check(sim, solo.status.commit == 1 && solo.actions->n == 0, "a stopped core continues");
 	solo_propose(&solo, 1);
 	sim_check(sim, solo.actions->n == 1 && solo.actions->item[0].type == RAFT_ACTION_REFUSED &&
 			  solo.actions->item[0].u.refused.reason == RAFT_REFUSED_STOPPED,

@@ -137,7 +137,7 @@ membership_formation_needs_contact(Sim *sim)
 
 	campaign(&solo, (RaftNodeId[]) {2, 3}, 2);
 	solo_hear_only(&solo, solo_ack(2, 2, 2));
-	sim_check(sim, solo.status.role == RAFT_FOLLOWER, "a leader of some goes on");
+	sim_check(sim, solo.status.role == RAFT_FOLLOWER, "a leader of some continues");
 }
 
 /* A group of one waits for no other node, even if its log is unknown. */

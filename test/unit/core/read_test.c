@@ -59,7 +59,7 @@ lead(Sim *sim, uint32_t n, RaftTime lease)
 	return solo;
 }
 
-/* Bugs 71 and 73: only answers to what was sent after the read confirm that no newer leader exists. */
+/* Only answers to what was sent after the read confirm that no newer leader exists. */
 static void
 read_needs_new_answers(Sim *sim)
 {
@@ -118,7 +118,7 @@ read_repeats_lost_heartbeat(Sim *sim)
 			  "a read waits %llu ms for the next heartbeat", ULL((solo.now - start) / MS));
 }
 
-/* Bug 72: the commit index of a new leader may be too low. */
+/* The commit index of a new leader may be too low. */
 static void
 read_waits_for_commit(Sim *sim)
 {
@@ -219,7 +219,7 @@ read_by_follower(Sim *sim)
 	sim_check(sim, answer(&solo, FIRST_CONTEXT) == 9, "the answer does not arrive");
 }
 
-/* Bug 74: a lease is measured from when the append was sent, and is shorter than the promise. */
+/* A lease is measured from when the append was sent, and is shorter than the granted lease. */
 static void
 lease_is_short(Sim *sim)
 {
@@ -230,7 +230,7 @@ lease_is_short(Sim *sim)
 	solo.now += LEASE;
 	solo_tick(&solo);
 	sent = solo.now;
-	sim_check(sim, solo_must_send(&solo, RAFT_MSG_APPEND, 2)->append.lease == LEASE, "the promise has another length");
+	sim_check(sim, solo_must_send(&solo, RAFT_MSG_APPEND, 2)->append.lease == LEASE, "the granted lease has another length");
 	solo.now += LEASE / 2;
 	answer_all(&solo, 2, 2);
 	answer_all(&solo, 2, 2);
@@ -280,7 +280,7 @@ votes(Solo *solo, RaftTerm term, bool transfer)
 	return reply != NULL && reply->answer.granted;
 }
 
-/* The promise holds in every term, if the connection breaks, and after a restart. */
+/* The granted lease holds in every term, if the connection breaks, and after a restart. */
 static void
 lease_binds_followers(Sim *sim)
 {
@@ -296,9 +296,9 @@ lease_binds_followers(Sim *sim)
 	append.append.lease = LEASE;
 	solo_receive(&solo, append);
 	sim_check(sim, solo_sent(&solo, RAFT_MSG_ACCEPTED, 2) == NULL &&
-			  solo_action(&solo, RAFT_ACTION_WRITE)->u.write.lease_length == LEASE, "a promise is given before it is durable");
+			  solo_action(&solo, RAFT_ACTION_WRITE)->u.write.lease_length == LEASE, "a lease is granted before it is durable");
 	solo_durable(&solo);
-	sim_check(sim, solo_sent(&solo, RAFT_MSG_ACCEPTED, 2) != NULL, "a promise is not given");
+	sim_check(sim, solo_sent(&solo, RAFT_MSG_ACCEPTED, 2) != NULL, "a lease is not granted");
 	solo_step(&solo, (RaftEvent) {.type = RAFT_EVENT_PEER_UNREACHABLE, .u.peer = 2});
 	solo.now += LEASE - 1;
 	sim_check(sim, !votes(&solo, 3, false), "it votes after its connection broke");
@@ -314,11 +314,11 @@ lease_binds_followers(Sim *sim)
 		solo = solo_boot_from(sim, &boot);
 		solo.now += LEASE - 1;
 		sim_check(sim, votes(&solo, 3, transfer != 0) == (transfer != 0),
-				  transfer ? "it does not vote for a successor" : "it forgets its promise at a restart");
+				  transfer ? "it does not vote for a successor" : "it forgets a granted lease at a restart");
 	}
 	solo = solo_boot_from(sim, &boot);
 	solo.now += LEASE;
-	sim_check(sim, votes(&solo, 3, false), "a promise does not end");
+	sim_check(sim, votes(&solo, 3, false), "a granted lease does not end");
 }
 
 const SimTest read_tests[] = {

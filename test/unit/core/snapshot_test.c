@@ -149,7 +149,7 @@ lesson_snapshot_ends_campaign(Sim *sim)
 
 	(void) solo_begin_prevote(&solo);
 	installed(&solo, 5, 1, 1);
-	sim_check(sim, solo.status.role == RAFT_FOLLOWER && solo.status.term == 1, "the campaign goes on");
+	sim_check(sim, solo.status.role == RAFT_FOLLOWER && solo.status.term == 1, "the campaign continues");
 	check_log(&solo, 6, 5, 5);
 }
 
@@ -213,7 +213,7 @@ lesson_peer_without_entries_costs_heartbeats(Sim *sim)
 	solo_receive(&solo, joined);
 	sim_check(sim, peer(&solo, 3)->state == RAFT_REPLICATE && solo.status.floor == 7 &&
 			  solo_must_send(&solo, RAFT_MSG_APPEND, 3)->append.previous == 7 &&
-			  solo_must_send(&solo, RAFT_MSG_APPEND, 3)->n_entries == 4, "it does not go on at once");
+			  solo_must_send(&solo, RAFT_MSG_APPEND, 3)->n_entries == 4, "it does not continue at once");
 }
 
 const SimTest snapshot_tests[] = {

@@ -57,7 +57,7 @@ transfer_brings_up_to_date(Sim *sim)
 	sim_check(sim, solo.status.role == RAFT_LEADER, "who hears the leader, or is it, votes for anybody");
 }
 
-/* Bug 22: a successor that is dead or lags behind costs only an election timeout. */
+/* A successor that is dead or lags behind costs only an election timeout. */
 static void
 transfer_given_up(Sim *sim)
 {

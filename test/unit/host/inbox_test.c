@@ -158,7 +158,7 @@ put(Model *model)
 		expect(model, done, "an empty ring refuses a frame that fits into it");
 	}
 	expect(model, sqlstate == 0, "a frame that fits is an error");
-	expect(model, !(done && model->lost), "a stream goes on after the end of its epoch");
+	expect(model, !(done && model->lost), "a stream continues after the end of its epoch");
 	if (!done)
 	{
 		model->blocked[model->sender] = true;

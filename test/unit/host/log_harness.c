@@ -54,7 +54,7 @@ log_test_create(Oid table, uint64 seed)
 	return test;
 }
 
-/* Remembers the installed copy, as raft.installed does. */
+/* Remembers the installed snapshot, as raft.installed does. */
 static void
 install(LogTest *test)
 {
@@ -69,8 +69,8 @@ install(LogTest *test)
 }
 
 /*
- * Simulates a server that crashes after it has installed a copy of the state machine, and
- * before its log begins after that copy.
+ * Simulates a server that crashes after it has installed a snapshot of the state machine, and
+ * before its log begins after that snapshot.
  */
 void
 log_test_install_unfinished(LogTest *test)
@@ -247,7 +247,7 @@ log_test_check_recovery(LogTest *test)
 	const RaftBoot *boot = &test->recovery.boot;
 
 	expect(test, boot->term == model->term && boot->vote == model->vote, "another term or vote is recovered");
-	expect(test, boot->lease_length == model->lease_length, "another promise is recovered");
+	expect(test, boot->lease_length == model->lease_length, "another lease length is recovered");
 	expect(test, boot->first == model->first && boot->last == model->last, "other entries are recovered");
 	expect(test, boot->base_term == model->base_term, "the term below the first entry is another one");
 	expect(test, boot->commit == model->commit, "another commit index is recovered");

@@ -96,7 +96,7 @@ typedef struct LogTest
 	RaftLogReader *warm;		/* with the ring */
 	RaftLogReader *cold;		/* without */
 	RaftLogRecovery recovery;
-	RaftLogBase installed;		/* the last copy of the state machine; index 0 = none */
+	RaftLogBase installed;		/* the last snapshot of the state machine; index 0 = none */
 	uint8		installed_config[RAFT_MAX_CONFIG_BYTES];
 	uint64		boot_count;		/* of the last start; 0 = unknown */
 	bool		has_view;

@@ -180,7 +180,7 @@ open_or_close(Model *model)
 		return;
 	}
 	model->open = false;
-	expect(model, raft_queue_await_room(model->queue, 1, 1), "somebody waits for room in a closed queue");
+	expect(model, raft_queue_await_room(model->queue, 1, 1), "a session waits for room in a closed queue");
 }
 
 static void

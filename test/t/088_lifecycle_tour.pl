@@ -125,7 +125,7 @@ foreach my $dbname ('app', $tls ? 'tls' : ())
 	# The role may open streams.  To copy tables, it needs what the hint says.
 	next if $dbname ne 'app';
 	my $error = $cluster->client($another, dbname => $dbname)->query('SELECT raft_repair()')->{error} // {};
-	is($error->{M}, 'permission denied to copy the state of this node', "$dbname: the role cannot read the tables");
+	is($error->{M}, 'permission denied to take a snapshot of this node', "$dbname: the role cannot read the tables");
 	$cluster->node($leader)->safe_psql($dbname, $error->{H});
 	ok($cluster->value($another, 'SELECT raft_repair()', dbname => $dbname), 'until it is granted what the hint says');
 }

@@ -82,7 +82,7 @@ same('and another one detached', 'ALTER TABLE log DETACH PARTITION log_1', q{INS
 same('serial and identity columns', 'CREATE TABLE numbered (id serial PRIMARY KEY, i int GENERATED ALWAYS AS IDENTITY, x int GENERATED ALWAYS AS (1 + 1) STORED)');
 same('a statement in a function', 'DO $$ BEGIN FOR i IN 1 .. 3 LOOP EXECUTE format($f$CREATE TABLE many_%s (id int PRIMARY KEY)$f$, i); EXECUTE format($f$INSERT INTO many_%s VALUES (%s)$f$, i, i); END LOOP; END $$');
 same('a table without a key', 'CREATE TABLE keyless (x int, j json, f float)', q{INSERT INTO keyless SELECT i % 3, '{"a": 1}', NULL FROM generate_series(1, 10) i});
-refused('changing its rows', qr/no key/, 'UPDATE keyless SET x = 7 WHERE x = 1');
+refused('changing its rows', qr/has no replica identity/, 'UPDATE keyless SET x = 7 WHERE x = 1');
 same('a replica identity', 'ALTER TABLE keyless REPLICA IDENTITY FULL', 'UPDATE keyless SET x = x + 1 WHERE x > 0', 'DELETE FROM keyless WHERE ctid IN (SELECT min(ctid) FROM keyless GROUP BY x)');
 same('changes found by the whole row', 'UPDATE keyless SET f = x', 'DELETE FROM keyless WHERE x = 0', q{UPDATE keyless SET j = '[1]' WHERE x = 2});
 same('a trigger defines something for each row', 'CREATE TABLE source (id int PRIMARY KEY)',
@@ -136,7 +136,7 @@ is($cluster->value($leader, q{SELECT string_agg(table_name, ' ' ORDER BY table_n
 is($cluster->value($follower, q{SELECT string_agg(table_name, ' ' ORDER BY table_name) FROM raft.tables WHERE schema_name = 'app' AND added_at > 0}),
 	' child copied copied_2 copied_3 first frozen granted item keyless log_1 made_10 made_11 made_12 many_3 numbered parent part_1 piece source task times today', 'on other nodes, too');
 
-refused('a trigger that notes changes, by an ordinary user', qr/only superusers/, 'GRANT CREATE ON SCHEMA public TO clerk', 'SET ROLE clerk', 'CREATE TABLE public.own (id int PRIMARY KEY)',
+refused('a trigger that notes changes, by an ordinary user', qr/must be superuser/, 'GRANT CREATE ON SCHEMA public TO clerk', 'SET ROLE clerk', 'CREATE TABLE public.own (id int PRIMARY KEY)',
 	'CREATE TRIGGER raft_capture AFTER INSERT OR UPDATE OR DELETE ON public.own FOR EACH ROW EXECUTE FUNCTION raft.capture()');
 refused('text that is not valid', qr/invalid byte sequence/, 'CREATE CAST (bytea AS text) WITHOUT FUNCTION', q{UPDATE item SET word = '\xc3'::bytea::text});
 refused('statistics about a join', qr{only supports relation names}, 'CREATE STATISTICS s ON id FROM item NATURAL JOIN first');

@@ -74,7 +74,7 @@ if ($version >= 18)
 	same('periods', 'CREATE TABLE stay (room int4range, at daterange, who text, PRIMARY KEY (room, at WITHOUT OVERLAPS))',
 		'CREATE TABLE meal (id int PRIMARY KEY, room int4range, at daterange, FOREIGN KEY (room, PERIOD at) REFERENCES stay)',
 		q{INSERT INTO stay VALUES ('[1,2)', '[2026-01-01,2026-02-01)', 'Ann'), ('[1,2)', '[2026-02-01,2026-03-01)', 'Bob')}, q{INSERT INTO meal VALUES (1, '[1,2)', '[2026-01-20,2026-02-10)')});
-	refused('changing rows whose key is a period', qr/no key by which other nodes/, q{UPDATE stay SET who = 'Eve'});
+	refused('changing rows whose key is a period', qr/has no replica identity/, q{UPDATE stay SET who = 'Eve'});
 	same('periods without a key', 'ALTER TABLE stay REPLICA IDENTITY FULL', q{UPDATE stay SET who = 'Eve' WHERE who = 'Ann'}, q{UPDATE stay SET at = '[2026-02-01,2026-04-01)' WHERE who = 'Bob'});
 	same('old and new values', 'WITH changed AS (UPDATE item SET n = n + 1 RETURNING old.n AS before, new.n AS after) INSERT INTO virtual SELECT 10 + row_number() OVER (ORDER BY before, after), after - before FROM changed');
 }

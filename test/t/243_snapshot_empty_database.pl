@@ -56,7 +56,7 @@ ok( $cluster->wait_until('b to miss the table',
 
 my $error = error_of('b', 'SELECT raft_repair()');
 is("$error->{C} $error->{M}", '42704 role "clerk" does not exist', 'a role that is missing on its server');
-like($error->{H}, qr/Roles are not copied/, 'has to be created there');
+like($error->{H}, qr/Snapshots do not include roles/, 'has to be created there');
 $cluster->node('b')->safe_psql('postgres', 'CREATE ROLE clerk');
 
 # Everybody may create objects whose definition calls a function, here for the first value of an aggregate.

@@ -283,7 +283,7 @@ raft_fence_await_statement(Node *statement, ProcessUtilityContext context)
 		if (OidIsValid(table) && raft_is_replicated(table))
 			raft_fence_await(group);
 	}
-	if (tables != NIL || group == NULL || !raft_ddl_is_repeated(statement, context))
+	if (tables != NIL || group == NULL || !raft_ddl_needs_replay(statement, context))
 		return tables != NIL;
 	raft_fence_await(group);
 	return true;

@@ -1,10 +1,10 @@
 /*-------------------------------------------------------------------------
  *
  * classify.c
- *	  Which objects are the same on all nodes, and which of them a statement concerns.
+ *	  Which objects are replicated, and which of them a statement concerns.
  *
- * We look at the names in the statement before it is executed.  Statements that are not listed here concern nothing that
- * is common, or statement.c refuses them when they touch it.
+ * We look at the names in the statement before it is executed.  If a statement that is not listed
+ * here touches a replicated object, statement.c refuses it.
  *
  *-------------------------------------------------------------------------
  */
@@ -70,12 +70,13 @@ owner_of_sequence(Oid sequence)
 	return InvalidOid;
 }
 
-/* Only this node has an invalid index, such as REINDEX CONCURRENTLY leaves when it fails.  That of a partitioned table is another matter. */
+/* An invalid index, left by a failed REINDEX CONCURRENTLY, is local; a partitioned one is not. */
 static bool
 is_invalid_index(Oid index)
 {
 	HeapTuple	tuple = SearchSysCache1(INDEXRELID, ObjectIdGetDatum(index));
-	bool		is_invalid = HeapTupleIsValid(tuple) && !((Form_pg_index) GETSTRUCT(tuple))->indisvalid;
+	bool		is_invalid = HeapTupleIsValid(tuple) &&
+		!((Form_pg_index) GETSTRUCT(tuple))->indisvalid;
 
 	if (HeapTupleIsValid(tuple))
 		ReleaseSysCache(tuple);
@@ -109,59 +110,68 @@ raft_is_replicated_relation(Oid relation)
 
 /* A constraint belongs to its table; those of domains are in the domain's schema. */
 static bool
-is_common_constraint(Oid constraint)
+is_replicated_constraint(Oid constraint)
 {
 	HeapTuple	tuple = SearchSysCache1(CONSTROID, ObjectIdGetDatum(constraint));
 	Form_pg_constraint form;
-	bool		is_common;
+	bool		is_replicated;
 
 	if (!HeapTupleIsValid(tuple))
 		return false;
 	form = (Form_pg_constraint) GETSTRUCT(tuple);
-	is_common = OidIsValid(form->conrelid) ? raft_is_replicated_relation(form->conrelid) : raft_is_replicated_schema(form->connamespace);
+	is_replicated = OidIsValid(form->conrelid) ? raft_is_replicated_relation(form->conrelid) :
+		raft_is_replicated_schema(form->connamespace);
 	ReleaseSysCache(tuple);
-	return is_common;
+	return is_replicated;
 }
 
 /* A policy belongs to its table. */
 static bool
-is_common_policy(Oid policy)
+is_replicated_policy(Oid policy)
 {
 	HeapTuple	tuple = raft_altered_tuple(PolicyRelationId, policy);
 
-	return HeapTupleIsValid(tuple) && raft_is_replicated_relation(((Form_pg_policy) GETSTRUCT(tuple))->polrelid);
+	return HeapTupleIsValid(tuple) &&
+		raft_is_replicated_relation(((Form_pg_policy) GETSTRUCT(tuple))->polrelid);
 }
 
 bool
 raft_is_replicated_object(const ObjectAddress *object)
 {
 	if (object->classId == ConstraintRelationId)
-		return is_common_constraint(object->objectId);
+		return is_replicated_constraint(object->objectId);
 	if (object->classId == PolicyRelationId)
-		return is_common_policy(object->objectId);
+		return is_replicated_policy(object->objectId);
 	if (object->classId == RelationRelationId)
 		return raft_is_replicated_relation(object->objectId);
 	if (object->classId == NamespaceRelationId)
 		return raft_is_replicated_schema(object->objectId);
 	if (object->classId == TypeRelationId && OidIsValid(get_typ_typrelid(object->objectId)))
 		return raft_is_replicated_relation(get_typ_typrelid(object->objectId));
-	return is_objectclass_supported(object->classId) && raft_is_replicated_schema(get_object_namespace(object));
+	return is_objectclass_supported(object->classId) &&
+		raft_is_replicated_schema(get_object_namespace(object));
 }
 
 /* --- names --- */
 
-/* What a statement names; each of them is common or not. */
+/* Does a statement name replicated objects, and others? */
 typedef struct Named
 {
-	bool		common;
+	bool		replicated;
 	bool		other;
 } Named;
 
 static void
-add(Named *named, bool is_common)
+add(Named *named, bool is_replicated)
 {
-	named->common |= is_common;
-	named->other |= !is_common;
+	named->replicated |= is_replicated;
+	named->other |= !is_replicated;
+}
+
+static void
+add_schema(Named *named, const char *name)
+{
+	add(named, raft_is_replicated_schema(get_namespace_oid(name, true)));
 }
 
 static void
@@ -175,10 +185,11 @@ add_relation(Named *named, RangeVar *name)
 
 /* The name of something that belongs to a relation stands after that of the relation. */
 static void
-add_part_of_relation(Named *named, List *name)
+add_relation_member(Named *named, List *name)
 {
 	if (list_length(name) > 1)
-		add_relation(named, makeRangeVarFromNameList(list_truncate(list_copy(name), list_length(name) - 1)));
+		add_relation(named, makeRangeVarFromNameList(list_truncate(list_copy(name),
+																   list_length(name) - 1)));
 }
 
 static void
@@ -210,21 +221,23 @@ add_object(Named *named, ObjectType type, Node *name)
 		case OBJECT_VIEW:
 		case OBJECT_MATVIEW:
 		case OBJECT_FOREIGN_TABLE:
-			add_relation(named, IsA(name, RangeVar) ? (RangeVar *) name : makeRangeVarFromNameList((List *) name));
+			add_relation(named, IsA(name, RangeVar) ? (RangeVar *) name :
+						 makeRangeVarFromNameList((List *) name));
 			break;
 		case OBJECT_COLUMN:
 		case OBJECT_TABCONSTRAINT:
 		case OBJECT_TRIGGER:
 		case OBJECT_RULE:
 		case OBJECT_POLICY:
-			add_part_of_relation(named, (List *) name);
+			add_relation_member(named, (List *) name);
 			break;
 		case OBJECT_SCHEMA:
-			add(named, raft_is_replicated_schema(get_namespace_oid(strVal(name), true)));
+			add_schema(named, strVal(name));
 			break;
 		case OBJECT_TYPE:
 		case OBJECT_DOMAIN:
-			add_other_object(named, type, IsA(name, List) ? (Node *) makeTypeNameFromNameList((List *) name) : name);
+			add_other_object(named, type, IsA(name, List) ?
+							 (Node *) makeTypeNameFromNameList((List *) name) : name);
 			break;
 		case OBJECT_CAST:
 			add_objects(named, OBJECT_TYPE, (List *) name);
@@ -294,7 +307,7 @@ add_new_object(Named *named, List *names)
 	add(named, raft_is_replicated_schema(QualifiedNameGetCreationNamespace(names, &name)));
 }
 
-/* A partition of a common table is common, wherever it is. */
+/* A partition of a replicated table is replicated, wherever it is. */
 static void
 add_new_table(Named *named, const CreateStmt *statement)
 {
@@ -302,9 +315,9 @@ add_new_table(Named *named, const CreateStmt *statement)
 
 	if (statement->partbound != NULL)
 		add_relation(named, linitial_node(RangeVar, statement->inhRelations));
-	if (!named->common)
+	if (!named->replicated)
 		add_new_relation(named, statement->relation);
-	foreach(cell, named->common ? statement->tableElts : NIL)
+	foreach(cell, named->replicated ? statement->tableElts : NIL)
 	{
 		if (IsA(lfirst(cell), TableLikeClause))
 			add_relation(named, ((TableLikeClause *) lfirst(cell))->relation);
@@ -378,7 +391,8 @@ add_created(Named *named, Node *statement)
 			add_object(named, OBJECT_TYPE, (Node *) ((CreateTransformStmt *) statement)->type_name);
 			break;
 		case T_CreateStatsStmt:
-			if (IsA(linitial(((CreateStatsStmt *) statement)->relations), RangeVar))	/* else it is refused */
+			/* PostgreSQL refuses anything else */
+			if (IsA(linitial(((CreateStatsStmt *) statement)->relations), RangeVar))
 				add_relation(named, linitial(((CreateStatsStmt *) statement)->relations));
 			break;
 		case T_IndexStmt:
@@ -419,7 +433,7 @@ add_altered_table(Named *named, const AlterTableStmt *statement)
 	ListCell   *cell;
 
 	add_relation(named, statement->relation);
-	foreach(cell, named->common ? statement->cmds : NIL)
+	foreach(cell, named->replicated ? statement->cmds : NIL)
 	{
 		const AlterTableCmd *command = lfirst_node(AlterTableCmd, cell);
 
@@ -454,23 +468,29 @@ add_altered(Named *named, Node *statement)
 			add_object(named, OBJECT_DOMAIN, (Node *) ((AlterDomainStmt *) statement)->typeName);
 			break;
 		case T_AlterFunctionStmt:
-			add_object(named, ((AlterFunctionStmt *) statement)->objtype, (Node *) ((AlterFunctionStmt *) statement)->func);
+			add_object(named, ((AlterFunctionStmt *) statement)->objtype,
+					   (Node *) ((AlterFunctionStmt *) statement)->func);
 			break;
 		case T_AlterOperatorStmt:
-			add_object(named, OBJECT_OPERATOR, (Node *) ((AlterOperatorStmt *) statement)->opername);
+			add_object(named, OBJECT_OPERATOR,
+					   (Node *) ((AlterOperatorStmt *) statement)->opername);
 			break;
 		case T_AlterStatsStmt:
-			add_object(named, OBJECT_STATISTIC_EXT, (Node *) ((AlterStatsStmt *) statement)->defnames);
+			add_object(named, OBJECT_STATISTIC_EXT,
+					   (Node *) ((AlterStatsStmt *) statement)->defnames);
 			break;
 		case T_AlterTSDictionaryStmt:
-			add_object(named, OBJECT_TSDICTIONARY, (Node *) ((AlterTSDictionaryStmt *) statement)->dictname);
+			add_object(named, OBJECT_TSDICTIONARY,
+					   (Node *) ((AlterTSDictionaryStmt *) statement)->dictname);
 			break;
 		case T_AlterTSConfigurationStmt:
-			add_object(named, OBJECT_TSCONFIGURATION, (Node *) ((AlterTSConfigurationStmt *) statement)->cfgname);
+			add_object(named, OBJECT_TSCONFIGURATION,
+					   (Node *) ((AlterTSConfigurationStmt *) statement)->cfgname);
 			break;
 		case T_AlterOpFamilyStmt:
-			add_object(named, OBJECT_OPFAMILY, (Node *) lcons(makeString(((AlterOpFamilyStmt *) statement)->amname),
-															  list_copy(((AlterOpFamilyStmt *) statement)->opfamilyname)));
+			add_object(named, OBJECT_OPFAMILY,
+					   (Node *) lcons(makeString(((AlterOpFamilyStmt *) statement)->amname),
+									  list_copy(((AlterOpFamilyStmt *) statement)->opfamilyname)));
 			break;
 		case T_AlterDefaultPrivilegesStmt:
 			add_default_privileges(named, (AlterDefaultPrivilegesStmt *) statement);
@@ -510,7 +530,8 @@ add_owned(Named *named, List *roles)
 		SysScanDesc scan;
 		HeapTuple	tuple;
 
-		ScanKeyInit(&keys[0], Anum_pg_shdepend_refclassid, BTEqualStrategyNumber, F_OIDEQ, ObjectIdGetDatum(AuthIdRelationId));
+		ScanKeyInit(&keys[0], Anum_pg_shdepend_refclassid, BTEqualStrategyNumber, F_OIDEQ,
+					ObjectIdGetDatum(AuthIdRelationId));
 		ScanKeyInit(&keys[1], Anum_pg_shdepend_refobjid, BTEqualStrategyNumber, F_OIDEQ,
 					ObjectIdGetDatum(get_rolespec_oid(lfirst(cell), true)));
 		scan = systable_beginscan(catalog, SharedDependReferenceIndexId, true, NULL, 2, keys);
@@ -520,53 +541,60 @@ add_owned(Named *named, List *roles)
 			ObjectAddress object = {depend->classid, depend->objid, 0};
 
 			if (depend->dbid == MyDatabaseId && raft_is_replicated_object(&object))
-				named->common = true;
+				named->replicated = true;
 		}
 		systable_endscan(scan);
 	}
 	table_close(catalog, AccessShareLock);
 }
 
-/* Statements about any type of object.  Those that belong to a relation have its name in a field of its own. */
+/* Statements about any type of object.  A relation's members have its name in a separate field. */
 static void
 add_any(Named *named, Node *statement)
 {
 	switch (nodeTag(statement))
 	{
 		case T_DropStmt:
-			add_objects(named, ((DropStmt *) statement)->removeType, ((DropStmt *) statement)->objects);
+			add_objects(named, ((DropStmt *) statement)->removeType,
+						((DropStmt *) statement)->objects);
 			break;
 		case T_RenameStmt:
 			if (((RenameStmt *) statement)->relation != NULL)
 				add_relation(named, ((RenameStmt *) statement)->relation);
 			else if (((RenameStmt *) statement)->renameType == OBJECT_SCHEMA)
-				add(named, raft_is_replicated_schema(get_namespace_oid(((RenameStmt *) statement)->subname, true)));
+				add_schema(named, ((RenameStmt *) statement)->subname);
 			else if (((RenameStmt *) statement)->renameType == OBJECT_DOMCONSTRAINT)
 				add_object(named, OBJECT_DOMAIN, ((RenameStmt *) statement)->object);
 			else
-				add_object(named, ((RenameStmt *) statement)->renameType, ((RenameStmt *) statement)->object);
+				add_object(named, ((RenameStmt *) statement)->renameType,
+						   ((RenameStmt *) statement)->object);
 			break;
 		case T_AlterObjectSchemaStmt:
-			add(named, raft_is_replicated_schema(get_namespace_oid(((AlterObjectSchemaStmt *) statement)->newschema, true)));
+			add_schema(named, ((AlterObjectSchemaStmt *) statement)->newschema);
 			if (((AlterObjectSchemaStmt *) statement)->relation != NULL)
 				add_relation(named, ((AlterObjectSchemaStmt *) statement)->relation);
 			else
-				add_object(named, ((AlterObjectSchemaStmt *) statement)->objectType, ((AlterObjectSchemaStmt *) statement)->object);
+				add_object(named, ((AlterObjectSchemaStmt *) statement)->objectType,
+						   ((AlterObjectSchemaStmt *) statement)->object);
 			break;
 		case T_AlterObjectDependsStmt:
 			if (((AlterObjectDependsStmt *) statement)->relation != NULL)
 				add_relation(named, ((AlterObjectDependsStmt *) statement)->relation);
 			else
-				add_object(named, ((AlterObjectDependsStmt *) statement)->objectType, ((AlterObjectDependsStmt *) statement)->object);
+				add_object(named, ((AlterObjectDependsStmt *) statement)->objectType,
+						   ((AlterObjectDependsStmt *) statement)->object);
 			break;
 		case T_AlterOwnerStmt:
-			add_object(named, ((AlterOwnerStmt *) statement)->objectType, ((AlterOwnerStmt *) statement)->object);
+			add_object(named, ((AlterOwnerStmt *) statement)->objectType,
+					   ((AlterOwnerStmt *) statement)->object);
 			break;
 		case T_CommentStmt:
-			add_object(named, ((CommentStmt *) statement)->objtype, ((CommentStmt *) statement)->object);
+			add_object(named, ((CommentStmt *) statement)->objtype,
+					   ((CommentStmt *) statement)->object);
 			break;
 		case T_SecLabelStmt:
-			add_object(named, ((SecLabelStmt *) statement)->objtype, ((SecLabelStmt *) statement)->object);
+			add_object(named, ((SecLabelStmt *) statement)->objtype,
+					   ((SecLabelStmt *) statement)->object);
 			break;
 		case T_DropOwnedStmt:
 			add_owned(named, ((DropOwnedStmt *) statement)->roles);
@@ -591,7 +619,7 @@ raft_ddl_concern(Node *statement)
 	Named		named = {false, false};
 
 	add_any(&named, statement);
-	if (!named.common)
+	if (!named.replicated)
 		return RAFT_CONCERNS_OTHERS;
 	return named.other ? RAFT_CONCERNS_BOTH : RAFT_CONCERNS_REPLICATED;
 }

@@ -1,12 +1,12 @@
 /*-------------------------------------------------------------------------
  *
  * dependencies.c
- *	  What is common may depend only on what every node has.
+ *	  A replicated object may depend only on what every node has.
  *
- * Every node has PostgreSQL's own objects, extensions, and what is common.  If a statement needed anything else, it
- * could fail elsewhere, and that node would apply nothing any more.
+ * That is PostgreSQL's own objects, extensions, and other replicated objects.  A statement that
+ * needs anything else could fail on replay, and that node would stop applying.
  *
- * Rows in the log also depend on something: on the names, labels and fields of their types.
+ * Write sets, too, depend on the names, labels and fields of their types.
  *
  *-------------------------------------------------------------------------
  */
@@ -33,10 +33,11 @@
 bool
 raft_is_on_each_node(const ObjectAddress *object)
 {
-	return object->objectId < FirstNormalObjectId || OidIsValid(getExtensionOfObject(object->classId, object->objectId));
+	return object->objectId < FirstNormalObjectId ||
+		OidIsValid(getExtensionOfObject(object->classId, object->objectId));
 }
 
-/* Roles, languages and the like are in no schema.  Nobody can tell here whether other nodes have them. */
+/* Roles, languages and the like have no schema.  We cannot tell whether other nodes have them. */
 static bool
 is_everywhere(const ObjectAddress *object)
 {
@@ -55,9 +56,10 @@ refuse(const ObjectAddress *object, const ObjectAddress *needed)
 {
 	ereport(ERROR,
 			(errcode(ERRCODE_FEATURE_NOT_SUPPORTED),
-			 errmsg("%s cannot depend on %s", getObjectDescription(object, false), getObjectDescription(needed, false)),
-			 errdetail("All nodes have the former in common, but perhaps not the latter."),
-			 errhint("Put it into a schema that raft_replicate_schema() has named.  Or define both on each node yourself, with \"raft_pg.replicate_ddl\" off.")));
+			 errmsg("%s cannot depend on %s", getObjectDescription(object, false),
+					getObjectDescription(needed, false)),
+			 errdetail("The former is replicated, but the latter is not."),
+			 errhint("Move it to a replicated schema, or create both on each node with \"raft_pg.replicate_ddl\" off.")));
 }
 
 static bool
@@ -81,12 +83,14 @@ raft_ddl_check_dependencies(const ObjectAddress *reported, const List *before)
 	ObjectAddress object = *reported;
 	ListCell   *cell;
 
-	/* it belongs to a table, and has no name that nodes have in common */
-	if (object.classId == RelationRelationId && IsToastNamespace(get_rel_namespace(object.objectId)))
+	/* a TOAST relation belongs to its table, and has another name on each node */
+	if (object.classId == RelationRelationId &&
+		IsToastNamespace(get_rel_namespace(object.objectId)))
 		return;
 	/* PostgreSQL reports the default of a column by the column */
 	if (object.classId == AttrDefaultRelationId)
-		ObjectAddressSet(object, AttrDefaultRelationId, GetAttrDefaultOid(reported->objectId, reported->objectSubId));
+		ObjectAddressSet(object, AttrDefaultRelationId,
+						 GetAttrDefaultOid(reported->objectId, reported->objectSubId));
 	foreach(cell, raft_needed_objects(object.classId, object.objectId))
 	{
 		if (!is_everywhere(lfirst(cell)) && !contains(before, lfirst(cell)))
@@ -107,8 +111,10 @@ raft_ddl_lock_users(Oid type)
 		return;
 	check_stack_depth();
 	catalog = table_open(DependRelationId, AccessShareLock);
-	ScanKeyInit(&keys[0], Anum_pg_depend_refclassid, BTEqualStrategyNumber, F_OIDEQ, ObjectIdGetDatum(TypeRelationId));
-	ScanKeyInit(&keys[1], Anum_pg_depend_refobjid, BTEqualStrategyNumber, F_OIDEQ, ObjectIdGetDatum(type));
+	ScanKeyInit(&keys[0], Anum_pg_depend_refclassid, BTEqualStrategyNumber, F_OIDEQ,
+				ObjectIdGetDatum(TypeRelationId));
+	ScanKeyInit(&keys[1], Anum_pg_depend_refobjid, BTEqualStrategyNumber, F_OIDEQ,
+				ObjectIdGetDatum(type));
 	scan = systable_beginscan(catalog, DependReferenceIndexId, true, NULL, 2, keys);
 	while (HeapTupleIsValid(tuple = systable_getnext(scan)))
 	{

@@ -1,7 +1,7 @@
 /*-------------------------------------------------------------------------
  *
  * dependencies.h
- *	  What is common may depend only on what every node has.
+ *	  A replicated object may depend only on what every node has.
  *
  *-------------------------------------------------------------------------
  */
@@ -15,12 +15,12 @@
 /* Does the object belong to PostgreSQL or an extension? */
 extern bool raft_is_on_each_node(const ObjectAddress *object);
 
-/* Raises ERROR 0A000 if the object depends on one that other nodes may lack, and has not done so before. */
+/* Raises ERROR 0A000 if the object has a new dependency on one that other nodes may lack. */
 extern void raft_ddl_check_dependencies(const ObjectAddress *object, const List *before);
 
 /*
- * The transaction has altered this type, if any.  Waits for those who write to replicated tables that contain it, and keeps
- * others out: a row that is encoded for the old type must not come into the log behind the new one.
+ * The transaction has altered this type, if any.  Locks out writers of replicated tables that
+ * contain it: a row encoded for the old type must not follow the DDL in the log.
  */
 extern void raft_ddl_lock_users(Oid type);
 

@@ -3,9 +3,9 @@
  * grants.c
  *	  Statements about privileges that PostgreSQL accepts from a role without any.
  *
- * Such a role must not get anything into the log.  Its other statements fail or write nothing.
- * But GRANT and REVOKE only warn, and store the same privileges again, and everybody may alter
- * their own default privileges in any schema.
+ * Such a role must not get anything into the log.  Its other statements fail or write nothing.  But
+ * GRANT and REVOKE only warn and store the same privileges again, and any role may alter its own
+ * default privileges in any schema.
  *
  *-------------------------------------------------------------------------
  */
@@ -41,13 +41,15 @@ has_grant_option(Oid class_id, Oid object_id)
 
 	if (!HeapTupleIsValid(tuple))
 		return false;
-	owner = DatumGetObjectId(SysCacheGetAttr(cache, tuple, get_object_attnum_owner(class_id), &isnull));
+	owner = DatumGetObjectId(SysCacheGetAttr(cache, tuple, get_object_attnum_owner(class_id),
+											 &isnull));
 	acl = SysCacheGetAttr(cache, tuple, get_object_attnum_acl(class_id), &isnull);
 	found = has_privs_of_role(GetUserId(), owner) ||
 		(!isnull && aclmask(DatumGetAclP(acl), GetUserId(), owner, options, ACLMASK_ANY) != 0);
 	ReleaseSysCache(tuple);
 	return found || (class_id == RelationRelationId &&
-					 pg_attribute_aclcheck_all(object_id, GetUserId(), options, ACLMASK_ANY) == ACLCHECK_OK);
+					 pg_attribute_aclcheck_all(object_id, GetUserId(), options,
+											   ACLMASK_ANY) == ACLCHECK_OK);
 }
 
 static bool
@@ -57,7 +59,8 @@ has_grant_option_on(ObjectType type, Node *name)
 	Relation	relation;
 
 	if (IsA(name, RangeVar))
-		return has_grant_option(RelationRelationId, RangeVarGetRelid((RangeVar *) name, NoLock, true));
+		return has_grant_option(RelationRelationId,
+								RangeVarGetRelid((RangeVar *) name, NoLock, true));
 	if (type == OBJECT_TYPE || type == OBJECT_DOMAIN)
 		name = (Node *) makeTypeNameFromNameList((List *) name);
 	object = get_object_address(type, name, &relation, AccessShareLock, true);
@@ -67,7 +70,8 @@ has_grant_option_on(ObjectType type, Node *name)
 static bool
 has_grant_option_in(ObjectType type, const char *schema)
 {
-	Oid			class_id = type == OBJECT_TABLE || type == OBJECT_SEQUENCE ? RelationRelationId : ProcedureRelationId;
+	Oid			class_id = type == OBJECT_TABLE || type == OBJECT_SEQUENCE ? RelationRelationId :
+		ProcedureRelationId;
 	Relation	catalog = table_open(class_id, AccessShareLock);
 	ScanKeyData key;
 	SysScanDesc scan;
@@ -80,7 +84,8 @@ has_grant_option_in(ObjectType type, const char *schema)
 	while (!found && HeapTupleIsValid(tuple = systable_getnext(scan)))
 	{
 		bool		isnull;
-		Datum		oid = heap_getattr(tuple, get_object_attnum_oid(class_id), RelationGetDescr(catalog), &isnull);
+		Datum		oid = heap_getattr(tuple, get_object_attnum_oid(class_id),
+									   RelationGetDescr(catalog), &isnull);
 
 		found = has_grant_option(class_id, DatumGetObjectId(oid));
 	}
@@ -112,7 +117,8 @@ raft_ddl_is_powerless_grant(Node *statement)
 static bool
 can_create(Oid role, Oid schema)
 {
-	return raft_schema_ownercheck(schema, role) || raft_schema_aclcheck(schema, role, ACL_CREATE) == ACLCHECK_OK;
+	return raft_schema_ownercheck(schema, role) ||
+		raft_schema_aclcheck(schema, role, ACL_CREATE) == ACLCHECK_OK;
 }
 
 /* PostgreSQL checks that the current user belongs to these roles. */

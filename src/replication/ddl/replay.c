@@ -1,10 +1,10 @@
 /*-------------------------------------------------------------------------
  *
  * replay.c
- *	  Executes a statement that another node has executed.
+ *	  Replays DDL that the leader has executed.
  *
- * A segment contains the time of the transaction and the name of the role, the settings on which the meaning of the statement depends (name and value each, and an
- * empty name), and the statement.  All of them end with a zero byte.
+ * A segment contains the transaction timestamp, then zero-terminated strings: the role, name and
+ * value of each setting that affects the statement's meaning, an empty name, and the statement.
  *
  *-------------------------------------------------------------------------
  */
@@ -24,12 +24,14 @@
 #include "utils/lsyscache.h"
 
 static const char *const settings[] = {
-	"datestyle", "intervalstyle", "timezone", "standard_conforming_strings", "backslash_quote", "array_nulls",
-	"transform_null_equals", "xmloption", "default_table_access_method", "default_text_search_config",
+	"datestyle", "intervalstyle", "timezone", "standard_conforming_strings", "backslash_quote",
+		"array_nulls",
+	"transform_null_equals", "xmloption", "default_table_access_method",
+		"default_text_search_config",
 	"bytea_output", "extra_float_digits", "lc_monetary", "xmlbinary"
 };
 
-/* The schemas that exist here: another node might have more of them. */
+/* Only the schemas that exist here: another node might have more of them. */
 static const char *
 search_path(void)
 {
@@ -40,7 +42,8 @@ search_path(void)
 	foreach(cell, fetch_search_path(false))
 	{
 		if (!isAnyTempNamespace(lfirst_oid(cell)))
-			appendStringInfo(&path, "%s%s", path.len > 0 ? ", " : "", quote_identifier(get_namespace_name(lfirst_oid(cell))));
+			appendStringInfo(&path, "%s%s", path.len > 0 ? ", " : "",
+							 quote_identifier(get_namespace_name(lfirst_oid(cell))));
 	}
 	return path.data;
 }
@@ -65,7 +68,7 @@ raft_ddl_encode(StringInfo out, const char *text, int length)
 bool
 raft_ddl_is_sent(const char *setting)
 {
-	if (pg_strcasecmp(setting, "search_path") == 0)	/* it can name schemas that do not exist, or "$user" */
+	if (pg_strcasecmp(setting, "search_path") == 0)	/* may name missing schemas, or "$user" */
 		return strcmp(GetConfigOption(setting, false, false), search_path()) == 0;
 	for (int i = 0; i < (int) lengthof(settings); i++)
 	{
@@ -78,7 +81,7 @@ raft_ddl_is_sent(const char *setting)
 /* The text that is being replayed; NULL = none. */
 static const char *replayed = NULL;
 
-/* By its address: a function can execute the same text, even while ours is still being analyzed. */
+/* Compares addresses: a function can execute the same text, even while ours is being analyzed. */
 bool
 raft_ddl_is_replayed(const char *text)
 {
@@ -94,7 +97,7 @@ take_string(const char **next, const char *end)
 	if (last == NULL)
 		ereport(ERROR,
 				(errcode(ERRCODE_DATA_CORRUPTED),
-				 errmsg("a statement of another node is damaged")));
+				 errmsg("DDL statement in the Raft log is corrupted")));
 	*next = last + 1;
 	return string;
 }
@@ -107,15 +110,15 @@ take_time(const char **next, const char *end)
 	if (end - *next < (ptrdiff_t) sizeof(time))
 		ereport(ERROR,
 				(errcode(ERRCODE_DATA_CORRUPTED),
-				 errmsg("a statement of another node is damaged")));
+				 errmsg("DDL statement in the Raft log is corrupted")));
 	memcpy(&time, *next, sizeof(time));
 	*next += sizeof(time);
 	return (TimestampTz) pg_ntoh64(time);
 }
 
 /*
- * What now() and the constant 'now' mean.  A default such as 'today' would otherwise be another one on each node.  PostgreSQL
- * has this function for parallel workers, and checks that.
+ * Sets what now() and 'now' mean, or a default such as 'today' would differ between nodes.
+ * PostgreSQL allows this only in parallel workers, so pretend to be one.
  */
 static void
 set_time(TimestampTz transaction, TimestampTz statement)
@@ -127,16 +130,17 @@ set_time(TimestampTz transaction, TimestampTz statement)
 	ParallelWorkerNumber = number;
 }
 
-/* Everybody can choose a text search configuration that only their own session has. */
+/* Any user can choose a text search configuration that exists only in that session. */
 static void
 set(const char *name, const char *value)
 {
 	int			level = strcmp(name, "default_text_search_config") == 0 ? WARNING : ERROR;
 
-	(void) set_config_option(name, value, PGC_SUSET, PGC_S_SESSION, GUC_ACTION_SAVE, true, level, false);
+	(void) set_config_option(name, value, PGC_SUSET, PGC_S_SESSION, GUC_ACTION_SAVE, true, level,
+							 false);
 }
 
-/* Event triggers have been fired there, and function bodies were checked. */
+/* The leader has fired the event triggers and checked function bodies. */
 static void
 take_settings(const char **next, const char *end)
 {
@@ -151,7 +155,7 @@ take_settings(const char **next, const char *end)
 static void
 explain(void *arg)
 {
-	errcontext("repeating a statement of another node: %s", (const char *) arg);
+	errcontext("replaying DDL statement: %s", (const char *) arg);
 }
 
 static void
@@ -162,7 +166,7 @@ execute(const char *statement)
 	{
 		replayed = statement;
 		if (SPI_execute(statement, false, 0) != SPI_OK_UTILITY)
-			elog(ERROR, "could not repeat the statement: %s", SPI_result_code_string(SPI_result));
+			elog(ERROR, "could not replay the statement: %s", SPI_result_code_string(SPI_result));
 	}
 	PG_FINALLY();
 	{
@@ -173,8 +177,8 @@ execute(const char *statement)
 }
 
 /*
- * Functions of users must not get back to the role of the applier.  Any statement can call some: a constant of a domain, for example,
- * is checked while the statement is parsed, even in CREATE FUNCTION.
+ * User-defined functions must not regain the applier's role.  Any statement can call some, even
+ * CREATE FUNCTION: the parser checks a constant of a domain.
  */
 void
 raft_ddl_replay(const char *data, Size size)

@@ -1,14 +1,15 @@
 /*-------------------------------------------------------------------------
  *
  * rewrite.c
- *	  What other nodes execute instead of some statements.
+ *	  Rewrites statements that cannot be replayed as they are.
  *
- * CREATE TABLE AS, SELECT INTO: another node might find other rows, and lacks the parameters and prepared statements of this
- * session.  So it executes an ordinary CREATE TABLE with the same columns, and gets the rows.
+ * CREATE TABLE AS, SELECT INTO: another node might find other rows, and lacks this session's
+ * parameters and prepared statements.  So it replays a plain CREATE TABLE, and gets the rows.
  *
- * DROP INDEX: REINDEX CONCURRENTLY that fails leaves an index that other nodes do not have, and REINDEX or TRUNCATE can make it valid.
+ * DROP INDEX: a failed REINDEX CONCURRENTLY leaves an index that other nodes lack, and REINDEX or
+ * TRUNCATE can make it valid.
  *
- * REFRESH MATERIALIZED VIEW CONCURRENTLY: needs a temporary table, which the applier cannot create.
+ * REFRESH MATERIALIZED VIEW CONCURRENTLY needs a temporary table, which the applier cannot create.
  *
  *-------------------------------------------------------------------------
  */
@@ -26,7 +27,8 @@
 bool
 raft_ddl_is_filled(Node *statement)
 {
-	return IsA(statement, CreateTableAsStmt) && ((CreateTableAsStmt *) statement)->objtype == OBJECT_TABLE;
+	return IsA(statement, CreateTableAsStmt) &&
+		((CreateTableAsStmt *) statement)->objtype == OBJECT_TABLE;
 }
 
 /* Returns NULL if a prepared statement returns no rows: then PostgreSQL refuses the statement. */
@@ -34,16 +36,20 @@ static TupleDesc
 columns_of(const Query *query)
 {
 	if (query->commandType == CMD_UTILITY && IsA(query->utilityStmt, ExecuteStmt))
-		return FetchPreparedStatement(((ExecuteStmt *) query->utilityStmt)->name, true)->plansource->resultDesc;
+		return FetchPreparedStatement(((ExecuteStmt *) query->utilityStmt)->name,
+									  true)->plansource->resultDesc;
 	return ExecCleanTypeFromTL(query->targetList);
 }
 
 static void
 add_column(StringInfo text, const char *name, Form_pg_attribute column)
 {
-	appendStringInfo(text, "%s%s %s", text->data[text->len - 1] == '(' ? "" : ", ", quote_identifier(name),
-					 format_type_extended(column->atttypid, column->atttypmod, FORMAT_TYPE_TYPEMOD_GIVEN | FORMAT_TYPE_FORCE_QUALIFY));
-	if (OidIsValid(column->attcollation) && column->attcollation != get_typcollation(column->atttypid))
+	appendStringInfo(text, "%s%s %s", text->data[text->len - 1] == '(' ? "" : ", ",
+					 quote_identifier(name),
+					 format_type_extended(column->atttypid, column->atttypmod,
+										  FORMAT_TYPE_TYPEMOD_GIVEN | FORMAT_TYPE_FORCE_QUALIFY));
+	if (OidIsValid(column->attcollation) &&
+		column->attcollation != get_typcollation(column->atttypid))
 		appendStringInfo(text, " COLLATE %s", generate_collation_name(column->attcollation));
 }
 
@@ -56,7 +62,8 @@ add_columns(StringInfo text, TupleDesc columns, List *names)
 	{
 		Form_pg_attribute column = TupleDescAttr(columns, i);
 
-		add_column(text, i < list_length(names) ? strVal(list_nth(names, i)) : NameStr(column->attname), column);
+		add_column(text, i < list_length(names) ? strVal(list_nth(names, i)) :
+				   NameStr(column->attname), column);
 	}
 	appendStringInfoChar(text, ')');
 }
@@ -91,7 +98,8 @@ create_empty(const CreateTableAsStmt *statement)
 	if (columns == NULL)
 		return NULL;
 	initStringInfo(&text);
-	appendStringInfo(&text, "CREATE %sTABLE %s%s", into->rel->relpersistence == RELPERSISTENCE_UNLOGGED ? "UNLOGGED " : "",
+	appendStringInfo(&text, "CREATE %sTABLE %s%s",
+					 into->rel->relpersistence == RELPERSISTENCE_UNLOGGED ? "UNLOGGED " : "",
 					 statement->if_not_exists ? "IF NOT EXISTS " : "",
 					 quote_qualified_identifier(get_namespace_name(schema), into->rel->relname));
 	add_columns(&text, columns, into->colNames);
@@ -106,16 +114,18 @@ create_empty(const CreateTableAsStmt *statement)
 static char *
 full_name(Oid relation)
 {
-	return quote_qualified_identifier(get_namespace_name(get_rel_namespace(relation)), get_rel_name(relation));
+	return quote_qualified_identifier(get_namespace_name(get_rel_namespace(relation)),
+									  get_rel_name(relation));
 }
 
 static const char *
 refresh(const RefreshMatViewStmt *statement)
 {
-	return psprintf("REFRESH MATERIALIZED VIEW %s", full_name(RangeVarGetRelid(statement->relation, NoLock, false)));
+	return psprintf("REFRESH MATERIALIZED VIEW %s",
+					full_name(RangeVarGetRelid(statement->relation, NoLock, false)));
 }
 
-/* With its schema: where such an index is missing, another one may have the same name. */
+/* Qualifies the names: on a node that lacks the index, another one may have its name. */
 static const char *
 drop_indexes(const DropStmt *statement)
 {
@@ -128,7 +138,8 @@ drop_indexes(const DropStmt *statement)
 		Oid			index = RangeVarGetRelid(makeRangeVarFromNameList(lfirst(cell)), NoLock, true);
 
 		if (OidIsValid(index))
-			appendStringInfo(&text, "%s%s", text.len == 0 ? "DROP INDEX IF EXISTS " : ", ", full_name(index));
+			appendStringInfo(&text, "%s%s", text.len == 0 ? "DROP INDEX IF EXISTS " : ", ",
+							 full_name(index));
 	}
 	if (text.len == 0)
 		return NULL;

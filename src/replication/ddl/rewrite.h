@@ -1,7 +1,7 @@
 /*-------------------------------------------------------------------------
  *
  * rewrite.h
- *	  What other nodes execute instead of some statements.
+ *	  Rewrites statements that cannot be replayed as they are.
  *
  *-------------------------------------------------------------------------
  */
@@ -12,10 +12,10 @@
 
 #include "nodes/parsenodes.h"
 
-/* NULL: the text of the statement itself.  Call this before it is executed. */
+/* Returns the text to replay; NULL = the original.  Call this before the statement is executed. */
 extern const char *raft_ddl_rewrite(Node *statement);
 
-/* Does a query fill a new table?  Then the others get its rows. */
+/* Does a query fill a new table?  Then the write set contains its rows. */
 extern bool raft_ddl_is_filled(Node *statement);
 
 #endif							/* RAFT_DDL_REWRITE_H */

@@ -49,34 +49,35 @@ refuse(const char *what, const char *hint)
 	ereport(ERROR,
 			(errcode(ERRCODE_FEATURE_NOT_SUPPORTED),
 			 errmsg("%s must not depend on when and where it is evaluated", what),
-			 errdetail("All nodes repeat the statement, each at its own time."),
+			 errdetail("Each node replays the statement at a different time."),
 			 errhint("%s", hint)));
 }
 
-/*
- * Functions of users can do anything, also fail elsewhere.  Settings of the session are not there.
- */
+/* User-defined functions can do anything, even fail on replay, which also lacks our settings. */
 static bool
 is_risky(Oid function, void *context)
 {
 	ObjectAddress object = {ProcedureRelationId, function, 0};
 
 	return func_volatile(function) != PROVOLATILE_IMMUTABLE &&
-		(!raft_is_on_each_node(&object) || function == F_CURRENT_SETTING_TEXT || function == F_CURRENT_SETTING_TEXT_BOOL);
+		(!raft_is_on_each_node(&object) || function == F_CURRENT_SETTING_TEXT ||
+		 function == F_CURRENT_SETTING_TEXT_BOOL);
 }
 
 static bool
 has_risk(Node *node, void *context)
 {
 	return node != NULL &&
-		(check_functions_in_node(node, is_risky, context) || expression_tree_walker(node, has_risk, context));
+		(check_functions_in_node(node, is_risky, context) ||
+		 expression_tree_walker(node, has_risk, context));
 }
 
-/* In an expression as it was written, where we cannot see which function it is: is there any whose result can change? */
+/* A raw expression does not show which function it calls, so any call counts. */
 static bool
 calls_function(Node *node, void *context)
 {
-	return node != NULL && (IsA(node, FuncCall) || IsA(node, SQLValueFunction) || raw_expression_tree_walker(node, calls_function, context));
+	return node != NULL && (IsA(node, FuncCall) || IsA(node, SQLValueFunction) ||
+							raw_expression_tree_walker(node, calls_function, context));
 }
 
 static Node *
@@ -85,7 +86,8 @@ transform(Relation table, Node *expression, ParseExprKind kind)
 	ParseState *state = make_parsestate(NULL);
 
 	if (kind != EXPR_KIND_COLUMN_DEFAULT)
-		addNSItemToQuery(state, addRangeTableEntryForRelation(state, table, AccessShareLock, NULL, false, true), false, true, true);
+		addNSItemToQuery(state, addRangeTableEntryForRelation(state, table, AccessShareLock, NULL,
+															  false, true), false, true, true);
 	expression = transformExpr(state, copyObject(expression), kind);
 	free_parsestate(state);
 	return expression;
@@ -96,12 +98,13 @@ transform(Relation table, Node *expression, ParseExprKind kind)
 static bool
 is_computed(Relation table, Node *expression, ParseExprKind kind)
 {
-	/* with the defaults of the functions' arguments, which can be mutable although the function is not */
+	/* planning expands default arguments, which can be mutable although the function is not */
 	expression = (Node *) expression_planner((Expr *) transform(table, expression, kind));
 	if (!contain_mutable_functions(expression))
 		return false;
 	if (has_risk(expression, NULL))
-		refuse(kind == EXPR_KIND_COLUMN_DEFAULT ? "the default of a new column" : "the conversion of a column",
+		refuse(kind == EXPR_KIND_COLUMN_DEFAULT ? "the default of a new column" :
+			   "the conversion of a column",
 			   "Add a column without a default, set its default, and then update the rows.");
 	return true;
 }
@@ -142,7 +145,8 @@ add_bounds(List *computed, const PartitionBoundSpec *bounds)
 {
 	if (bounds == NULL)
 		return computed;
-	return add_computed(add_computed(add_computed(computed, bounds->listdatums), bounds->lowerdatums), bounds->upperdatums);
+	return add_computed(add_computed(add_computed(computed, bounds->listdatums),
+									 bounds->lowerdatums), bounds->upperdatums);
 }
 
 List *
@@ -163,7 +167,7 @@ raft_ddl_computed_bounds(Node *statement)
 	return computed;
 }
 
-/* The time of the transaction and the settings are the same there. */
+/* Replay has the same transaction timestamp and settings. */
 void
 raft_ddl_check_bounds(List *bounds)
 {
@@ -171,10 +175,12 @@ raft_ddl_check_bounds(List *bounds)
 
 	foreach(cell, bounds)
 	{
-		Node	   *bound = transformExpr(make_parsestate(NULL), lfirst(cell), EXPR_KIND_PARTITION_BOUND);
+		Node	   *bound = transformExpr(make_parsestate(NULL), lfirst(cell),
+										  EXPR_KIND_PARTITION_BOUND);
 
-		if (contain_volatile_functions(bound) || has_risk(bound, NULL) || raft_ddl_depends_on_session(bound, NULL))
-			refuse("a bound of a partition", "Write the value itself.");
+		if (contain_volatile_functions(bound) || has_risk(bound, NULL) ||
+			raft_ddl_depends_on_session(bound, NULL))
+			refuse("a partition bound", "Use a constant.");
 	}
 }
 
@@ -187,13 +193,14 @@ computes_rows(Relation table, const AlterTableCmd *command)
 			return is_computed_column(table, (const ColumnDef *) command->def);
 		case AT_AlterColumnType:
 			return ((ColumnDef *) command->def)->raw_default != NULL &&
-				is_computed(table, ((ColumnDef *) command->def)->raw_default, EXPR_KIND_ALTER_COL_TRANSFORM);
+				is_computed(table, ((ColumnDef *) command->def)->raw_default,
+							EXPR_KIND_ALTER_COL_TRANSFORM);
 		default:
 			return false;
 	}
 }
 
-/* Is this true of any part of ALTER TABLE?  All are checked. */
+/* Is this true of any subcommand of ALTER TABLE?  All are checked. */
 static bool
 is_any(Node *statement, bool (*test) (Relation table, const AlterTableCmd *command))
 {
@@ -221,9 +228,11 @@ void
 raft_ddl_check_constraint(Oid constraint)
 {
 	HeapTuple	tuple = SearchSysCache1(CONSTROID, ObjectIdGetDatum(constraint));
-	bool		is_valid = HeapTupleIsValid(tuple) && ((Form_pg_constraint) GETSTRUCT(tuple))->convalidated;
+	bool		is_valid = HeapTupleIsValid(tuple) &&
+		((Form_pg_constraint) GETSTRUCT(tuple))->convalidated;
 	bool		is_null = true;
-	Datum		expression = is_valid ? SysCacheGetAttr(CONSTROID, tuple, Anum_pg_constraint_conbin, &is_null) : (Datum) 0;
+	Datum		expression = is_valid ?
+		SysCacheGetAttr(CONSTROID, tuple, Anum_pg_constraint_conbin, &is_null) : (Datum) 0;
 
 	if (!is_null && contain_mutable_functions(stringToNode(TextDatumGetCString(expression))))
 		refuse("a CHECK constraint of existing rows", "Add it with NOT VALID.");
@@ -236,7 +245,8 @@ static bool
 is_filled(Relation table, const AlterTableCmd *command)
 {
 	AttrNumber	number = command->subtype == AT_AddColumn ?
-		get_attnum(RelationGetRelid(table), ((ColumnDef *) command->def)->colname) : InvalidAttrNumber;
+		get_attnum(RelationGetRelid(table), ((ColumnDef *) command->def)->colname) :
+		InvalidAttrNumber;
 	Node	   *value = number > 0 ? build_column_default(table, number) : NULL;
 
 	return value != NULL && contain_mutable_functions(value);
@@ -255,7 +265,8 @@ raft_ddl_send_rows(Node *statement)
 
 	foreach(cell, find_all_inheritors(altered_table(statement), NoLock, NULL))
 	{
-		if (get_rel_relkind(lfirst_oid(cell)) == RELKIND_RELATION && raft_is_replicated(lfirst_oid(cell)))
+		if (get_rel_relkind(lfirst_oid(cell)) == RELKIND_RELATION &&
+			raft_is_replicated(lfirst_oid(cell)))
 			raft_writeset_replace(lfirst_oid(cell));
 	}
 }

@@ -15,14 +15,14 @@
 #include "nodes/parsenodes.h"
 
 /*
- * Will the statement compute values that other nodes would not get?  Call this before it is executed.  Raises ERROR 0A000 if
- * the statement could fail on another node because of that.
+ * Will the statement compute values that replay would not reproduce?  Call this before it is
+ * executed.  Raises ERROR 0A000 if replay could fail because of that.
  */
 extern bool raft_ddl_computes_rows(Node *statement);
 
 /*
- * The bounds of partitions that the statement creates or attaches, as far as they are computed.  Call the second function
- * after the statement was executed: it raises ERROR 0A000 if other nodes might get another bound.
+ * The computed bounds of partitions that the statement creates or attaches.  After execution, the
+ * second function raises ERROR 0A000 if replay might compute another bound.
  */
 extern List *raft_ddl_computed_bounds(Node *statement);
 extern void raft_ddl_check_bounds(List *bounds);
@@ -30,10 +30,7 @@ extern void raft_ddl_check_bounds(List *bounds);
 /* Has it added columns with such values, as those of a sequence?  Call this afterwards. */
 extern bool raft_ddl_has_filled_columns(Node *statement);
 
-/*
- * An existing table has got this constraint.  Raises ERROR 0A000 if its rows might satisfy it here, and not when another node
- * repeats the statement.
- */
+/* Raises ERROR 0A000 if existing rows might satisfy this new constraint now, but not on replay. */
 extern void raft_ddl_check_constraint(Oid constraint);
 
 /* The other nodes get all rows of the table that the statement has altered. */

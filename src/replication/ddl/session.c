@@ -3,8 +3,8 @@
  * session.c
  *	  What a statement takes from the session that executes it.
  *
- * The role and some settings travel with it; see replay.c.  But on other nodes, the session is that of the applier: its user is a
- * superuser, who must not become the owner of anything, and its other settings are those of that node.
+ * The role and some settings travel with it (replay.c).  But replay runs in the applier's session,
+ * which has that node's other settings, and whose user, a superuser, must not become an owner.
  *
  *-------------------------------------------------------------------------
  */
@@ -77,13 +77,14 @@ roles_of(Node *statement)
 		case T_DropOwnedStmt:
 			return ((DropOwnedStmt *) statement)->roles;
 		case T_ReassignOwnedStmt:
-			return lappend(list_copy(((ReassignOwnedStmt *) statement)->roles), ((ReassignOwnedStmt *) statement)->newrole);
+			return lappend(list_copy(((ReassignOwnedStmt *) statement)->roles),
+						   ((ReassignOwnedStmt *) statement)->newrole);
 		default:
 			return NIL;
 	}
 }
 
-/* The user of the appliers' sessions is always the one that has created the database cluster. */
+/* An applier's session user is always the bootstrap superuser. */
 static void
 check_roles(Node *statement)
 {
@@ -96,7 +97,8 @@ check_roles(Node *statement)
 		const RoleSpec *role = lfirst(cell);
 
 		if (role != NULL && role->roletype == ROLESPEC_SESSION_USER)
-			raft_ddl_refuse(statement, "SESSION_USER is somebody else on other nodes.", "Write the name of the role.");
+			raft_ddl_refuse(statement, "SESSION_USER is a different role on other nodes.",
+							"Write the name of the role.");
 	}
 }
 
@@ -108,10 +110,12 @@ check_setting(Node *statement, const VariableSetStmt *setting)
 	if (setting->name == NULL)	/* RESET ALL */
 		return;
 	if (GetConfigOptionFlags(setting->name, true) & GUC_NOT_WHILE_SEC_REST)
-		raft_ddl_refuse(statement, "Other nodes repeat statements without the right to change the role.",
-			   "Use SECURITY DEFINER, and give the function to that role.");
+		raft_ddl_refuse(statement,
+						"Other nodes cannot change the role while they replay a statement.",
+						"Use SECURITY DEFINER, and give the function to that role.");
 	if (setting->kind == VAR_SET_CURRENT && !raft_ddl_is_sent(setting->name))
-		raft_ddl_refuse(statement, "The setting has other values on other nodes.", "Write the value instead of FROM CURRENT.");
+		raft_ddl_refuse(statement, "The setting has other values on other nodes.",
+						"Write the value instead of FROM CURRENT.");
 }
 
 static void
@@ -147,12 +151,13 @@ raft_ddl_check_session(Node *statement)
 
 /* --- expressions --- */
 
-/* Whatever can change, but has no arguments, tells something about the session, unless we know better. */
+/* Assume that a mutable function without arguments reports on the session, with few exceptions. */
 static bool
 is_about_session(Oid function, void *context)
 {
 	return func_volatile(function) != PROVOLATILE_IMMUTABLE && get_func_nargs(function) == 0 &&
-		function != F_NOW && function != F_TRANSACTION_TIMESTAMP && function != F_CURRENT_USER && function != F_CURRENT_SCHEMA;
+		function != F_NOW && function != F_TRANSACTION_TIMESTAMP && function != F_CURRENT_USER &&
+		function != F_CURRENT_SCHEMA;
 }
 
 bool
@@ -160,7 +165,8 @@ raft_ddl_depends_on_session(Node *expression, void *context)
 {
 	if (expression == NULL)
 		return false;
-	if (IsA(expression, SQLValueFunction) && ((SQLValueFunction *) expression)->op == SVFOP_SESSION_USER)
+	if (IsA(expression, SQLValueFunction) &&
+		((SQLValueFunction *) expression)->op == SVFOP_SESSION_USER)
 		return true;
 	return check_functions_in_node(expression, is_about_session, context) ||
 		expression_tree_walker(expression, raft_ddl_depends_on_session, context);

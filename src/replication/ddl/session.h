@@ -12,10 +12,10 @@
 
 #include "nodes/parsenodes.h"
 
-/* Raises an ERROR if a statement would mean something else in the session of another node's applier. */
+/* Raises an ERROR if the statement would mean something else in an applier's session. */
 extern void raft_ddl_check_session(Node *statement);
 
-/* Does an expression, as the parser has transformed it, depend on who is connected, and how? */
+/* Does this transformed expression depend on the session's user or connection? */
 extern bool raft_ddl_depends_on_session(Node *expression, void *context);
 
 #endif							/* RAFT_DDL_SESSION_H */

@@ -1,13 +1,12 @@
 /*-------------------------------------------------------------------------
  *
  * statement.c
- *	  A statement that defines, alters or drops something that all nodes have in common.
+ *	  DDL that creates, alters or drops a replicated object.
  *
- * It is executed here as usual.  Its text becomes a step of the transaction, between the rows that were changed before it and
- * those that are changed later, and the other nodes execute it there.  So one transaction can contain both.
+ * It runs here as usual.  Its text becomes a step of the transaction, between the write sets before
+ * and after it, and the other nodes replay it there.  So a transaction can mix DDL and writes.
  *
- * Statements that the others could not execute alike are refused.  Other nodes may lack what is not common, and
- * could not apply anything any more: so nothing that is common may depend on it.
+ * We refuse what replay could not reproduce, since a node that fails at it stops applying.
  *
  *-------------------------------------------------------------------------
  */
@@ -64,17 +63,17 @@ typedef struct Statement
 	List	   *dropped_schemas;	/* names of replicated ones */
 	bool		is_logged;		/* raft_pg.replicate_ddl, which its functions could change */
 	int			step;			/* position of its text */
-	CommandId	command;		/* in which it began, or went on after an event trigger */
+	CommandId	command;		/* in which it began, or continued after an event trigger */
 	bool		has_written;	/* before that command */
 } Statement;
 
-/* The one that is being executed; NULL = none that concerns anything common. */
+/* The one that is being executed; NULL = none that concerns a replicated object. */
 static Statement *current = NULL;
 
-/* The innermost utility statement of any kind that is no part of another one; NULL = none. */
+/* The innermost utility statement of any kind that is not a subcommand; NULL = none. */
 static Node *running = NULL;
 
-/* With CONCURRENTLY, REINDEX and REPACK create and drop relations, but that concerns only this node. */
+/* REINDEX and REPACK CONCURRENTLY create and drop relations, but only for this node. */
 static bool
 is_reindexing(void)
 {
@@ -117,7 +116,7 @@ raft_ddl_may_alter_triggers(void)
 	return running != NULL && is_switch(running);
 }
 
-/* A dump that is being restored has our triggers, but no node: its DDL concerns nobody else. */
+/* A dump that is being restored has our triggers, but no node: its DDL concerns no other node. */
 static bool
 has_node(void)
 {
@@ -173,16 +172,17 @@ note_object(const ObjectAddress *object)
 	MemoryContextSwitchTo(context);
 }
 
-/* A statement that looks as if it concerned nothing common, such as DROP OWNED, or DROP TYPE .. CASCADE. */
+/* A statement that names nothing replicated, such as DROP OWNED or DROP TYPE .. CASCADE. */
 static void
 refuse_unexpected(const ObjectAddress *object)
 {
-	const char *description = getObjectDescription(object, true);	/* NULL if it has just been created */
+	const char *description = getObjectDescription(object, true);	/* NULL if just created */
 
 	ereport(ERROR,
 			(errcode(ERRCODE_FEATURE_NOT_SUPPORTED),
-			 errmsg("this statement cannot change %s", description != NULL ? description : "a replicated schema"),
-			 errdetail("All nodes have it in common, but would not execute this statement."),
+			 errmsg("this statement cannot change %s",
+					description != NULL ? description : "a replicated schema"),
+			 errdetail("The object is replicated, but other nodes would not replay this statement."),
 			 errhint("Use a statement that concerns nothing else.")));
 }
 
@@ -195,7 +195,7 @@ new_schema(Oid relation)
 	return HeapTupleIsValid(tuple) ? ((Form_pg_class) GETSTRUCT(tuple))->relnamespace : InvalidOid;
 }
 
-/* Triggers and constraints also appear when another table refers to a common one. */
+/* Triggers and constraints also appear when another table refers to a replicated one. */
 static bool
 is_unexpected(const ObjectAddress *object, ObjectAccessType access)
 {
@@ -218,17 +218,19 @@ note_dropped_schema(Oid schema)
 }
 
 void
-raft_ddl_note_object(ObjectAccessType access, Oid class_id, Oid object_id, int sub_id, bool is_internal)
+raft_ddl_note_object(ObjectAccessType access, Oid class_id, Oid object_id, int sub_id,
+					 bool is_internal)
 {
 	ObjectAddress object;
 
-	if ((access != OAT_DROP && access != OAT_POST_CREATE && access != OAT_POST_ALTER) || is_internal ||
-		raft_is_worker || object_id < FirstNormalObjectId)
+	if ((access != OAT_DROP && access != OAT_POST_CREATE && access != OAT_POST_ALTER) ||
+		is_internal || raft_is_worker || object_id < FirstNormalObjectId)
 		return;
 	ObjectAddressSubSet(object, class_id, object_id, sub_id);
 	if (current == NULL)
 	{
-		if (raft_ddl_is_replicated && !is_reindexing() && OidIsValid(get_extension_oid(RAFT_EXTENSION, true)) &&
+		if (raft_ddl_is_replicated && !is_reindexing() &&
+			OidIsValid(get_extension_oid(RAFT_EXTENSION, true)) &&
 			is_unexpected(&object, access) && has_node())
 			refuse_unexpected(&object);
 		return;
@@ -241,7 +243,7 @@ raft_ddl_note_object(ObjectAccessType access, Oid class_id, Oid object_id, int s
 		note_dropped_schema(object_id);
 }
 
-/* --- what cannot be repeated --- */
+/* --- what cannot be replayed --- */
 
 void
 raft_ddl_refuse(Node *statement, const char *detail, const char *hint)
@@ -269,7 +271,8 @@ is_concurrent(Node *statement)
 	{
 		Node	   *definition = lfirst_node(AlterTableCmd, cell)->def;
 
-		if (definition != NULL && IsA(definition, PartitionCmd) && ((PartitionCmd *) definition)->concurrent)
+		if (definition != NULL && IsA(definition, PartitionCmd) &&
+			((PartitionCmd *) definition)->concurrent)
 			return true;
 	}
 	return false;
@@ -291,19 +294,26 @@ check_statement(Node *statement, RaftConcern concern, ProcessUtilityContext cont
 	bool		is_new;
 
 	if (context == PROCESS_UTILITY_SUBCOMMAND)
-		raft_ddl_refuse(statement, "It is part of a statement that concerns nothing else that all nodes have in common.", "Use a statement of its own.");
+		raft_ddl_refuse(statement, "It is a subcommand of a statement that is not replicated.",
+						"Use a statement of its own.");
 	if (concern == RAFT_CONCERNS_BOTH)
-		raft_ddl_refuse(statement, "It concerns objects that all nodes have in common, and others.", "Use a statement for each of them.");
+		raft_ddl_refuse(statement, "It concerns both replicated and local objects.",
+						"Use a statement for each of them.");
 	if (is_concurrent(statement))
-		raft_ddl_refuse(statement, "CONCURRENTLY needs several transactions.", "Leave CONCURRENTLY out.");
+		raft_ddl_refuse(statement, "CONCURRENTLY needs several transactions.",
+						"Leave CONCURRENTLY out.");
 	if (IsA(statement, CreateForeignTableStmt))
-		raft_ddl_refuse(statement, "Other nodes may lack the foreign server.", "Create it in another schema, on each node.");
+		raft_ddl_refuse(statement, "Other nodes may lack the foreign server.",
+						"Create it in another schema, on each node.");
 	if (raft_property_graph(statement, &is_new) != NULL)
-		raft_ddl_refuse(statement, "PostgreSQL does not report what a property graph depends on.", "Create it in another schema, on each node.");
+		raft_ddl_refuse(statement, "PostgreSQL does not report what a property graph depends on.",
+						"Create it in another schema, on each node.");
 	if (IsA(statement, RenameStmt) && ((RenameStmt *) statement)->renameType == OBJECT_SCHEMA)
-		raft_ddl_refuse(statement, "The group knows the schema by its name.", "Use raft_unreplicate_schema() first.");
+		raft_ddl_refuse(statement, "The group knows the schema by its name.",
+						"Use raft_unreplicate_schema() first.");
 	if (ties_capture_to_extension(statement))
-		raft_ddl_refuse(statement, "The trigger notes the changes of a replicated table.", "Leave it as it is.");
+		raft_ddl_refuse(statement, "It is the capture trigger of a replicated table.",
+						"Leave it as it is.");
 	if (IsA(statement, AlterDefaultPrivilegesStmt))
 		raft_ddl_check_default_privileges((AlterDefaultPrivilegesStmt *) statement);
 	raft_ddl_check_session(statement);
@@ -326,11 +336,12 @@ is_new_member(const Touched *touched)
 static void
 check_named(const Touched *touched)
 {
-	if (get_rel_persistence(touched->relation) != RELPERSISTENCE_PERMANENT || get_rel_relispartition(touched->relation))
+	if (get_rel_persistence(touched->relation) != RELPERSISTENCE_PERMANENT ||
+		get_rel_relispartition(touched->relation))
 		ereport(ERROR,
 				(errcode(ERRCODE_OBJECT_NOT_IN_PREREQUISITE_STATE),
 				 errmsg("table \"%s\" is replicated", touched->name),
-				 errhint("Take it from the group first, with raft_unreplicate_table() or raft_unreplicate_schema().")));
+				 errhint("Remove it from the group first, with raft_unreplicate_table() or raft_unreplicate_schema().")));
 }
 
 /* The other nodes learn under which names the group now knows its tables. */
@@ -338,7 +349,8 @@ static void
 follow_relation(const Touched *touched, bool is_filled)
 {
 	char	   *name = get_rel_name(touched->relation);
-	char	   *schema = name == NULL ? NULL : get_namespace_name(get_rel_namespace(touched->relation));
+	char	   *schema = name == NULL ? NULL :
+		get_namespace_name(get_rel_namespace(touched->relation));
 	bool		is_gone = touched->is_named &&	/* nothing has the old name any more */
 		(name == NULL || strcmp(name, touched->name) != 0 || strcmp(schema, touched->schema) != 0);
 
@@ -355,7 +367,7 @@ follow_relation(const Touched *touched, bool is_filled)
 		raft_writeset_replace(touched->relation);
 }
 
-/* A table that becomes a partition gets the triggers of the partitioned table instead of its own. */
+/* A table that becomes a partition gets its parent's triggers instead of its own. */
 static void
 give_up(Touched *touched)
 {
@@ -383,7 +395,8 @@ note_partitions(Node *statement)
 		if (!OidIsValid(partition))
 			continue;
 		note_relation(partition);
-		if (command->subtype == AT_AttachPartition && ((Touched *) llast(current->relations))->is_named)
+		if (command->subtype == AT_AttachPartition &&
+			((Touched *) llast(current->relations))->is_named)
 			give_up(llast(current->relations));
 	}
 }
@@ -401,12 +414,13 @@ follow_dropped_schemas(const List *names)
 static void
 check_dependencies(const Statement *statement, const ObjectAddress *object)
 {
-	const Touched *touched = object->classId == RelationRelationId ? find_noted(statement, object->objectId) : NULL;
+	const Touched *touched = object->classId == RelationRelationId ?
+		find_noted(statement, object->objectId) : NULL;
 
 	raft_ddl_check_dependencies(object, touched == NULL ? NIL : touched->needed);
 }
 
-/* PostgreSQL alters a type without a lock on the tables that contain it.  A new label changes no value. */
+/* PostgreSQL alters a type without locking the tables that contain it.  A new label is harmless. */
 static void
 lock_users_of_types(const Statement *statement)
 {
@@ -436,7 +450,8 @@ follow(Statement *statement)
 		const ObjectAddress *object = lfirst(cell);
 
 		check_dependencies(statement, object);
-		if (object->classId == ConstraintRelationId && (IsA(statement->node, AlterTableStmt) || IsA(statement->node, AlterDomainStmt)))
+		if (object->classId == ConstraintRelationId &&
+			(IsA(statement->node, AlterTableStmt) || IsA(statement->node, AlterDomainStmt)))
 			raft_ddl_check_constraint(object->objectId);
 	}
 	foreach(cell, statement->relations)
@@ -449,16 +464,17 @@ follow(Statement *statement)
 
 /* Extensions must be installed on each node, and their scripts are a matter of that node. */
 static bool
-may_be_common(Node *statement, ProcessUtilityContext context)
+may_be_replicated(Node *statement, ProcessUtilityContext context)
 {
-	return (context != PROCESS_UTILITY_SUBCOMMAND || current == NULL) && !raft_is_worker && !creating_extension && !IsBinaryUpgrade &&
-		GetCommandLogLevel(statement) == LOGSTMT_DDL && OidIsValid(get_extension_oid(RAFT_EXTENSION, true));
+	return (context != PROCESS_UTILITY_SUBCOMMAND || current == NULL) && !raft_is_worker &&
+		!creating_extension && !IsBinaryUpgrade && GetCommandLogLevel(statement) == LOGSTMT_DDL &&
+		OidIsValid(get_extension_oid(RAFT_EXTENSION, true));
 }
 
 bool
-raft_ddl_is_repeated(Node *statement, ProcessUtilityContext context)
+raft_ddl_needs_replay(Node *statement, ProcessUtilityContext context)
 {
-	return raft_ddl_is_replicated && may_be_common(statement, context) &&
+	return raft_ddl_is_replicated && may_be_replicated(statement, context) &&
 		raft_ddl_concern(statement) != RAFT_CONCERNS_OTHERS;
 }
 
@@ -476,16 +492,16 @@ add_text(const char *text, int length)
 static void
 prepare(Statement *statement, const PlannedStmt *planned, const char *text)
 {
-	const char *instead;
+	const char *rewritten;
 
 	note_partitions(statement->node);
 	statement->bounds = raft_ddl_computed_bounds(statement->node);
 	if (!statement->is_logged)
 		return;
-	instead = raft_ddl_rewrite(statement->node);
+	rewritten = raft_ddl_rewrite(statement->node);
 	statement->step = raft_steps_count();
-	if (instead != NULL)
-		add_text(instead, strlen(instead));
+	if (rewritten != NULL)
+		add_text(rewritten, strlen(rewritten));
 	else
 	{
 		int			location = planned->stmt_location;
@@ -519,28 +535,27 @@ execute_truncate(const RaftUtility *call)
 static void
 execute(const RaftUtility *call)
 {
-	Node	   *statement = call->planned->utilityStmt;
-
-	if (IsA(statement, TruncateStmt))
+	if (IsA(call->planned->utilityStmt, TruncateStmt))
 		execute_truncate(call);
 	else
 		raft_utility_next(call);
 }
 
 /*
- * Others repeat the statement without the right to change the role.  A function that it calls, such as the check of a domain, must not
- * succeed here and fail there.  PostgreSQL restores the user after an error.
+ * Replay cannot change the role, so neither may we: a function that the statement calls, such as a
+ * domain's check, must not succeed here and fail there.  An abort restores the user.
  */
 static void
 execute_restricted(const Statement *statement, const RaftUtility *call)
 {
 	RaftSelf	self;
-	bool		is_repeated = statement != NULL && statement->is_logged && !raft_ddl_is_filled(statement->node);
+	bool		is_replayed = statement != NULL && statement->is_logged &&
+		!raft_ddl_is_filled(statement->node);
 
-	if (is_repeated)
+	if (is_replayed)
 		raft_become_user(GetUserId(), RAFT_ROLE_FIXED, &self);
 	execute(call);
-	if (is_repeated)
+	if (is_replayed)
 		raft_become_self(&self);
 }
 
@@ -567,11 +582,11 @@ execute_within(Statement *statement, const RaftUtility *call)
 	PG_END_TRY();
 }
 
-/* A statement that defines nothing common. */
+/* A statement that concerns no replicated object. */
 static void
 execute_other(const RaftUtility *call)
 {
-	/* the rows that the transaction has changed will have other places */
+	/* the rows that the transaction has written will have other TIDs */
 	if (IsA(call->planned->utilityStmt, RaftClusterStmt) && raft_writeset_exist())
 		raft_steps_cut();
 	if (call->context == PROCESS_UTILITY_SUBCOMMAND)
@@ -588,18 +603,20 @@ has_written(const Statement *statement)
 	return statement->has_written || GetCurrentCommandId(false) != statement->command;
 }
 
-/* PostgreSQL checks no privileges for many statements that find nothing to do: keep them out of the log. */
+/* Many statements that find nothing to do check no privileges: keep them out of the log. */
 static bool
 has_had_effect(const Statement *statement, bool was_powerless)
 {
-	return has_written(statement) && !(was_powerless && raft_ddl_is_powerless_grant(statement->node));
+	return has_written(statement) &&
+		!(was_powerless && raft_ddl_is_powerless_grant(statement->node));
 }
 
 bool
 raft_ddl_is_event_trigger(Oid function)
 {
 	return current != NULL &&
-		GetSysCacheOid1(PROCOID, Anum_pg_proc_prorettype, ObjectIdGetDatum(function)) == EVENT_TRIGGEROID;
+		GetSysCacheOid1(PROCOID, Anum_pg_proc_prorettype,
+						ObjectIdGetDatum(function)) == EVENT_TRIGGEROID;
 }
 
 /* Event triggers fire for such statements, too.  What they write is not the statement's effect. */
@@ -616,20 +633,21 @@ raft_ddl_fmgr_event(FmgrHookEventType event, FmgrInfo *function)
 }
 
 /*
- * What a function has defined when the client's statement called it is a step of its own.  When
- * raft_pg calls it again, here or on another node, it defines nothing.
+ * DDL that a function executes for the client's statement is a step of its own.  So when raft_pg
+ * calls the function again, on any node, its DDL is skipped.
  */
 static bool
 is_skipped(Node *statement, const char *text, ProcessUtilityContext context)
 {
-	return raft_is_inert() && context != PROCESS_UTILITY_SUBCOMMAND && !raft_ddl_is_replayed(text) &&
-		GetCommandLogLevel(statement) == LOGSTMT_DDL;
+	return raft_is_inert() && context != PROCESS_UTILITY_SUBCOMMAND &&
+		!raft_ddl_is_replayed(text) && GetCommandLogLevel(statement) == LOGSTMT_DDL;
 }
 
 void
 raft_ddl_utility(const RaftUtility *call)
 {
-	Statement	statement = {.node = call->planned->utilityStmt,.context = CurrentMemoryContext,.is_logged = raft_ddl_is_replicated};
+	Statement	statement = {.node = call->planned->utilityStmt,.context = CurrentMemoryContext,
+	.is_logged = raft_ddl_is_replicated};
 	ProcessUtilityContext context = call->context;
 	RaftConcern concern;
 	bool		sends_rows;
@@ -638,10 +656,11 @@ raft_ddl_utility(const RaftUtility *call)
 	if (is_skipped(statement.node, call->text, context))
 	{
 		if (call->completion != NULL && IsA(statement.node, CreateTableAsStmt))
-			SetQueryCompletion(call->completion, CMDTAG_SELECT, 0);	/* SPI expects a number of rows */
+			SetQueryCompletion(call->completion, CMDTAG_SELECT, 0);	/* SPI expects a row count */
 		return;
 	}
-	concern = may_be_common(statement.node, context) ? raft_ddl_concern(statement.node) : RAFT_CONCERNS_OTHERS;
+	concern = may_be_replicated(statement.node, context) ? raft_ddl_concern(statement.node) :
+		RAFT_CONCERNS_OTHERS;
 	if (concern == RAFT_CONCERNS_OTHERS || !has_node())
 	{
 		execute_other(call);

@@ -1,14 +1,14 @@
 /*-------------------------------------------------------------------------
  *
  * contents.c
- *	  The schemas, tables and sequences of a copy, compared with those of this node.
+ *	  The schemas, tables and sequences of a snapshot, compared with those of this node.
  *
- * If a table has the same definition on both nodes, it stays and only gets new rows.  Any other table is
- * created with the source's definition.  If that replaces an existing table, the tables whose foreign
- * keys refer to it must be replaced, too, and so must the rest of its partition tree.
+ * A table with the same definition on both nodes stays and only gets new rows.  Any other is
+ * created with the source's definition.  If that replaces an existing table, the rest of its
+ * partition tree and the tables whose foreign keys refer to it must be replaced, too.
  *
- * What else a replicated schema contains, such as types and functions, is not compared.  If this node may lack any of
- * that, the schema is replaced with everything in it.
+ * Other objects in a replicated schema, such as types and functions, are not compared.  If this
+ * node may lack any of them, the schema is replaced with everything in it.
  *
  *-------------------------------------------------------------------------
  */
@@ -34,7 +34,8 @@
 
 enum
 {
-	PART_KIND, PART_SCHEMA, PART_NAME, PART_SHAPE, PART_RULES, PART_COLUMNS, PART_IS_BINARY, PART_BYTES
+	ITEM_KIND, ITEM_SCHEMA, ITEM_NAME, ITEM_SHAPE, ITEM_RULES, ITEM_COLUMNS, ITEM_IS_BINARY,
+		ITEM_BYTES
 };
 
 static List *
@@ -54,68 +55,70 @@ read_columns(char *array)
 }
 
 static RaftSnapshotItem *
-read_part(const PGresult *rows, int row)
+read_item(const PGresult *rows, int row)
 {
-	RaftSnapshotItem   *part = palloc0(sizeof(RaftSnapshotItem));
-	char	   *kind = raft_remote_value(rows, row, PART_KIND);
+	RaftSnapshotItem *item = palloc0(sizeof(RaftSnapshotItem));
+	char	   *kind = raft_remote_value(rows, row, ITEM_KIND);
 
-	part->schema = raft_remote_value(rows, row, PART_SCHEMA);
-	part->name = raft_remote_value(rows, row, PART_NAME);
-	part->qualified = quote_qualified_identifier(part->schema, part->name);
-	part->is_own = strcmp(part->schema, RAFT_SCHEMA) == 0;
+	item->schema = raft_remote_value(rows, row, ITEM_SCHEMA);
+	item->name = raft_remote_value(rows, row, ITEM_NAME);
+	item->qualified = quote_qualified_identifier(item->schema, item->name);
+	item->is_own = strcmp(item->schema, RAFT_SCHEMA) == 0;
 	if (strcmp(kind, "missing table") == 0)
 		ereport(ERROR,
 				(errcode(ERRCODE_UNDEFINED_TABLE),
-				 errmsg("table \"%s.%s\" does not exist on the source", part->schema, part->name),
+				 errmsg("table \"%s.%s\" does not exist on the source", item->schema, item->name),
 				 errdetail("raft_add_table() has named it."),
-				 errhint("Create it there, or take it from the group with raft_remove_table().")));
-	part->is_schema = strcmp(kind, "schema") == 0;
-	if (part->is_schema)
+				 errhint("Create it on the source, or remove it from the group with raft_remove_table().")));
+	item->is_schema = strcmp(kind, "schema") == 0;
+	if (item->is_schema)
 	{
-		part->qualified = pstrdup(quote_identifier(part->schema));
-		return part;
+		item->qualified = pstrdup(quote_identifier(item->schema));
+		return item;
 	}
-	part->shape = raft_remote_value(rows, row, PART_SHAPE);
-	part->is_sequence = strcmp(kind, "sequence") == 0;
-	if (part->is_sequence)
-		return part;
-	part->has_rows = strcmp(kind, "table") == 0;
-	if (!part->has_rows && strcmp(kind, "partitioned table") != 0)
+	item->shape = raft_remote_value(rows, row, ITEM_SHAPE);
+	item->is_sequence = strcmp(kind, "sequence") == 0;
+	if (item->is_sequence)
+		return item;
+	item->has_rows = strcmp(kind, "table") == 0;
+	if (!item->has_rows && strcmp(kind, "partitioned table") != 0)
 		ereport(ERROR,
 				(errcode(ERRCODE_FEATURE_NOT_SUPPORTED),
-				 errmsg("relation \"%s.%s\" cannot be copied", part->schema, part->name),
+				 errmsg("cannot include relation \"%s.%s\" in a snapshot", item->schema,
+						item->name),
 				 errdetail("On the source it is neither an ordinary nor a partitioned table.")));
-	part->rules = raft_remote_value(rows, row, PART_RULES);
-	part->columns = read_columns(raft_remote_value(rows, row, PART_COLUMNS));
-	part->is_binary = raft_remote_value(rows, row, PART_IS_BINARY)[0] == 't' &&
+	item->rules = raft_remote_value(rows, row, ITEM_RULES);
+	item->columns = read_columns(raft_remote_value(rows, row, ITEM_COLUMNS));
+	item->is_binary = raft_remote_value(rows, row, ITEM_IS_BINARY)[0] == 't' &&
 		raft_remote_version() / 10000 == PG_VERSION_NUM / 10000;
-	part->bytes = raft_remote_number(rows, row, PART_BYTES);
-	return part;
+	item->bytes = raft_remote_number(rows, row, ITEM_BYTES);
+	return item;
 }
 
 List *
 raft_contents_read(void)
 {
 	PGresult   *rows = raft_remote_query(CONTENTS);
-	List	   *parts = NIL;
+	List	   *items = NIL;
 
 	for (int row = 0; row < PQntuples(rows); row++)
-		parts = lappend(parts, read_part(rows, row));
+		items = lappend(items, read_item(rows, row));
 	PQclear(rows);
-	return parts;
+	return items;
 }
 
 bool
-raft_contents_equal(List *parts, List *others)
+raft_contents_equal(List *items, List *others)
 {
 	ListCell   *cell;
 	ListCell   *other;
 
-	if (list_length(parts) != list_length(others))
+	if (list_length(items) != list_length(others))
 		return false;
-	forboth(cell, parts, other, others)
+	forboth(cell, items, other, others)
 	{
-		if (strcmp(((RaftSnapshotItem *) lfirst(cell))->qualified, ((RaftSnapshotItem *) lfirst(other))->qualified) != 0)
+		if (strcmp(((RaftSnapshotItem *) lfirst(cell))->qualified,
+				   ((RaftSnapshotItem *) lfirst(other))->qualified) != 0)
 			return false;
 	}
 	return true;
@@ -124,13 +127,13 @@ raft_contents_equal(List *parts, List *others)
 /* --- here --- */
 
 Oid
-raft_item_find(const RaftSnapshotItem *part)
+raft_item_find(const RaftSnapshotItem *item)
 {
-	Oid			schema = get_namespace_oid(part->schema, true);
+	Oid			schema = get_namespace_oid(item->schema, true);
 
-	if (part->is_schema)
+	if (item->is_schema)
 		return schema;
-	return OidIsValid(schema) ? get_relname_relid(part->name, schema) : InvalidOid;
+	return OidIsValid(schema) ? get_relname_relid(item->name, schema) : InvalidOid;
 }
 
 static bool
@@ -139,48 +142,47 @@ is_same(const char *a, const char *b)
 	return strcmp(a ? a : "", b ? b : "") == 0;
 }
 
-/*
- * Other versions of PostgreSQL may write the same constraint in other words.  We ignore that, unless definitions have
- * changed.
- */
+/* Another major version may deparse a constraint differently.  Ignore that unless we lack DDL. */
 static bool
-is_defined_alike(const RaftSnapshotItem *part, bool redefine)
+is_defined_alike(const RaftSnapshotItem *item, bool redefine)
 {
-	Datum		argument = ObjectIdGetDatum(part->oid);
+	Datum		argument = ObjectIdGetDatum(item->oid);
 	Oid			type = OIDOID;
 
 	if (SPI_execute_with_args("SELECT shape, rules FROM " RAFT_SCHEMA ".describe_table($1)",
-							  1, &type, &argument, NULL, true, 1) != SPI_OK_SELECT || SPI_processed != 1)
-		elog(ERROR, "could not describe table %u", part->oid);
-	return is_same(part->shape, SPI_getvalue(SPI_tuptable->vals[0], SPI_tuptable->tupdesc, 1)) &&
+							  1, &type, &argument, NULL, true, 1) != SPI_OK_SELECT ||
+		SPI_processed != 1)
+		elog(ERROR, "could not describe table %u", item->oid);
+	return is_same(item->shape, SPI_getvalue(SPI_tuptable->vals[0], SPI_tuptable->tupdesc, 1)) &&
 		((!redefine && raft_remote_version() / 10000 != PG_VERSION_NUM / 10000) ||
-		 is_same(part->rules, SPI_getvalue(SPI_tuptable->vals[0], SPI_tuptable->tupdesc, 2)));
+		 is_same(item->rules, SPI_getvalue(SPI_tuptable->vals[0], SPI_tuptable->tupdesc, 2)));
 }
 
 static void
-replace(RaftSnapshotItem *part)
+replace(RaftSnapshotItem *item)
 {
-	if (part->is_own)
+	if (item->is_own)
 		ereport(ERROR,
 				(errcode(ERRCODE_OBJECT_NOT_IN_PREREQUISITE_STATE),
-				 errmsg("table \"%s.%s\" is another one on the source", part->schema, part->name),
+				 errmsg("table \"%s.%s\" has a different definition on the source", item->schema,
+						item->name),
 				 errhint("Both nodes need the same version of the extension: see ALTER EXTENSION raft_pg UPDATE.")));
-	part->replaced = part->oid;
-	part->oid = InvalidOid;
+	item->replaced = item->oid;
+	item->oid = InvalidOid;
 }
 
-/* Returns the part for this table; NULL if there is none. */
+/* Returns the item for this table; NULL if there is none. */
 static RaftSnapshotItem *
-find_by_oid(List *parts, Oid oid)
+find_by_oid(List *items, Oid oid)
 {
 	ListCell   *cell;
 
-	foreach(cell, parts)
+	foreach(cell, items)
 	{
-		RaftSnapshotItem   *part = lfirst(cell);
+		RaftSnapshotItem *item = lfirst(cell);
 
-		if (part->oid == oid)
-			return part;
+		if (item->oid == oid)
+			return item;
 	}
 	return NULL;
 }
@@ -205,15 +207,15 @@ query_oids(const char *query, Oid type, Datum argument)
 
 /* Returns true if there is a partition that the source lacks, because it would keep its rows. */
 static bool
-has_other_partitions(List *parts, const RaftSnapshotItem *part)
+has_other_partitions(List *items, const RaftSnapshotItem *item)
 {
 	List	   *partitions = query_oids("SELECT relid FROM pg_partition_tree($1)",
-										REGCLASSOID, ObjectIdGetDatum(part->oid));
+										REGCLASSOID, ObjectIdGetDatum(item->oid));
 	ListCell   *cell;
 
 	foreach(cell, partitions)
 	{
-		if (find_by_oid(parts, lfirst_oid(cell)) == NULL)
+		if (find_by_oid(items, lfirst_oid(cell)) == NULL)
 			return true;
 	}
 	return false;
@@ -230,108 +232,112 @@ has_other_partitions(List *parts, const RaftSnapshotItem *part)
 
 /* Replaces a table together with those without which it cannot be dropped. */
 static void
-replace_with_tied(List *parts, RaftSnapshotItem *part)
+replace_with_tied(List *items, RaftSnapshotItem *item)
 {
-	List	   *tied = query_oids(TIED_TABLES, OIDOID, ObjectIdGetDatum(part->oid));
+	List	   *tied = query_oids(TIED_TABLES, OIDOID, ObjectIdGetDatum(item->oid));
 	ListCell   *cell;
 
 	foreach(cell, tied)
 	{
-		part = find_by_oid(parts, lfirst_oid(cell));
-		if (part != NULL)
-			replace(part);
+		item = find_by_oid(items, lfirst_oid(cell));
+		if (item != NULL)
+			replace(item);
 	}
 }
 
-/* The schema in which this part is; NULL if that is not replicated. */
+/* The schema in which this item is; NULL if that is not replicated. */
 static RaftSnapshotItem *
-find_schema(List *parts, const RaftSnapshotItem *part)
+find_schema(List *items, const RaftSnapshotItem *item)
 {
 	ListCell   *cell;
 
-	foreach(cell, parts)
+	foreach(cell, items)
 	{
-		RaftSnapshotItem   *schema = lfirst(cell);
+		RaftSnapshotItem *schema = lfirst(cell);
 
-		if (schema->is_schema && strcmp(schema->schema, part->schema) == 0)
+		if (schema->is_schema && strcmp(schema->schema, item->schema) == 0)
 			return schema;
 	}
 	return NULL;
 }
 
-/* If a table in a replicated schema is another one, so may be everything else there. */
+/* If a table in a replicated schema differs, so may everything else there. */
 static void
-replace_schemas(List *parts, bool redefine)
+replace_schemas(List *items, bool redefine)
 {
 	ListCell   *cell;
 
-	foreach(cell, parts)
+	foreach(cell, items)
 	{
-		const RaftSnapshotItem *part = lfirst(cell);
-		RaftSnapshotItem   *schema = find_schema(parts, part);
+		const RaftSnapshotItem *item = lfirst(cell);
+		RaftSnapshotItem *schema = find_schema(items, item);
 
 		if (schema != NULL && OidIsValid(schema->oid) &&
-			(redefine || (raft_item_is_table(part) && (!OidIsValid(part->oid) || part->is_other))))
+			(redefine || (raft_item_is_table(item) && (!OidIsValid(item->oid) || item->is_other))))
 			replace(schema);
 	}
-	foreach(cell, parts)
+	foreach(cell, items)
 	{
-		RaftSnapshotItem   *part = lfirst(cell);
-		const RaftSnapshotItem *schema = find_schema(parts, part);
+		RaftSnapshotItem *item = lfirst(cell);
+		const RaftSnapshotItem *schema = find_schema(items, item);
 
-		part->is_inside = !part->is_schema && schema != NULL && !OidIsValid(schema->oid);
-		if (part->is_inside && part->is_sequence)
-			part->oid = InvalidOid;
+		item->is_inside = !item->is_schema && schema != NULL && !OidIsValid(schema->oid);
+		if (item->is_inside && item->is_sequence)
+			item->oid = InvalidOid;
 	}
 }
 
 /* The schemas of everything that a table needs, for example for its columns and triggers. */
 #define NEEDED_SCHEMAS \
-	"SELECT n.oid FROM pg_depend d, pg_identify_object(d.refclassid, d.refobjid, 0) i JOIN pg_namespace n ON n.nspname = i.schema" \
+	"SELECT n.oid FROM pg_depend d, pg_identify_object(d.refclassid, d.refobjid, 0) i" \
+	" JOIN pg_namespace n ON n.nspname = i.schema" \
 	" WHERE d.refobjid >= " CppAsString2(FirstNormalObjectId) \
-	"  AND (d.classid, d.objid) IN (SELECT 'pg_class'::regclass, $1 UNION ALL SELECT o.classid, o.objid FROM pg_depend o" \
+	"  AND (d.classid, d.objid) IN (SELECT 'pg_class'::regclass, $1" \
+	"   UNION ALL SELECT o.classid, o.objid FROM pg_depend o" \
 	"   WHERE o.refclassid = 'pg_class'::regclass AND o.refobjid = $1 AND o.deptype <> 'n')"
 
 /* Does this table need anything in a schema that is replaced? */
 static bool
-needs_replaced(List *parts, const RaftSnapshotItem *part)
+needs_replaced(List *items, const RaftSnapshotItem *item)
 {
-	List	   *schemas = query_oids(NEEDED_SCHEMAS, OIDOID, ObjectIdGetDatum(part->oid));
+	List	   *schemas = query_oids(NEEDED_SCHEMAS, OIDOID, ObjectIdGetDatum(item->oid));
 	ListCell   *cell;
 
-	foreach(cell, parts)
+	foreach(cell, items)
 	{
 		const RaftSnapshotItem *schema = lfirst(cell);
 
-		if (schema->is_schema && OidIsValid(schema->replaced) && list_member_oid(schemas, schema->replaced))
+		if (schema->is_schema && OidIsValid(schema->replaced) &&
+			list_member_oid(schemas, schema->replaced))
 			return true;
 	}
 	return false;
 }
 
 void
-raft_contents_compare(List *parts, bool redefine)
+raft_contents_compare(List *items, bool redefine)
 {
 	ListCell   *cell;
 
-	foreach(cell, parts)
+	foreach(cell, items)
 		((RaftSnapshotItem *) lfirst(cell))->oid = raft_item_find(lfirst(cell));
 	SPI_connect();
-	foreach(cell, parts)
+	foreach(cell, items)
 	{
-		RaftSnapshotItem   *part = lfirst(cell);
+		RaftSnapshotItem *item = lfirst(cell);
 
-		part->is_other = raft_item_is_table(part) && OidIsValid(part->oid) &&
-			(!is_defined_alike(part, redefine) || (!part->has_rows && has_other_partitions(parts, part)));
+		item->is_other = raft_item_is_table(item) && OidIsValid(item->oid) &&
+			(!is_defined_alike(item, redefine) ||
+			 (!item->has_rows && has_other_partitions(items, item)));
 	}
-	replace_schemas(parts, redefine);
-	foreach(cell, parts)
+	replace_schemas(items, redefine);
+	foreach(cell, items)
 	{
-		RaftSnapshotItem   *part = lfirst(cell);
+		RaftSnapshotItem *item = lfirst(cell);
 
-		if (raft_item_is_table(part) && OidIsValid(part->oid) &&
-			(part->is_other || part->is_inside || needs_replaced(parts, part)))
-			replace_with_tied(parts, part);
+		if (raft_item_is_table(item) && OidIsValid(item->oid) &&
+			(item->is_other || item->is_inside || needs_replaced(items, item)))
+			replace_with_tied(items, item);
 	}
 	SPI_finish();
 }

@@ -3,10 +3,9 @@
  * ddl_lock.c
  *	  On the source: makes DDL wait while it would spoil a snapshot.
  *
- * pg_get_viewdef() and its relatives read the current catalog, whatever the transaction's
- * snapshot.  So no DDL may commit while the snapshot worker reads definitions.  Rows take much longer,
- * and meanwhile only DDL waits that conflicts with reading them.  It waits here and not for
- * the table's own lock, where all clients of that table would queue up behind it.
+ * pg_get_viewdef() and its relatives read the current catalog, whatever the MVCC snapshot.  So no
+ * DDL may commit while the snapshot worker reads definitions.  Rows take much longer, and meanwhile
+ * only conflicting DDL waits: here, not for the table's lock, where clients would queue behind it.
  *
  *	lock		DDL								snapshot
  *	BEGIN		passes it before the first one	holds it while it reads definitions
@@ -14,8 +13,8 @@
  *	COMMIT		holds it while it commits		holds it while it reads definitions
  *	ROWS		passes it if it conflicts		holds it to the end
  *
- * COMMIT makes definitions consistent.  The first two let the snapshot find a moment in which
- * no DDL holds a lock that it needs, without letting an idle transaction prevent it.
+ * COMMIT makes definitions consistent.  The first two let the snapshot find a moment in which no
+ * DDL holds a lock that it needs, without letting an idle transaction prevent it.
  *
  *-------------------------------------------------------------------------
  */
@@ -76,9 +75,9 @@ hold(DdlLock lock, Oid table, LOCKMODE mode)
 /* --- the snapshot --- */
 
 /*
- * Takes a lock for the session; returns false if that takes too long.  We stay out of the
- * lock's queue, as VACUUM does before it truncates: there we could become part of a deadlock,
- * and PostgreSQL might choose a client as its victim.
+ * Takes a lock for the session; returns false if that takes too long.  We stay out of the lock's
+ * queue, as VACUUM does before it truncates: there we could become part of a deadlock, and
+ * PostgreSQL might choose a client as its victim.
  */
 static bool
 try_lock(DdlLock lock, int patience_ms)

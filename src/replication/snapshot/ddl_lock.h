@@ -18,8 +18,8 @@ extern void raft_ddl_lock_utility(const RaftUtility *call);
 extern void raft_ddl_lock_xact_event(XactEvent event);
 
 /*
- * From here on no DDL commits in this database, until raft_ddl_resume() or the next abort of
- * this session.  Transactions that have executed some get this much time to end.
+ * From here on no DDL commits in this database, until raft_ddl_resume() or the next abort of this
+ * session.  Transactions that have executed some get this much time to end.
  */
 extern void raft_ddl_suspend(int patience_ms);
 extern void raft_ddl_resume(void);

@@ -3,9 +3,8 @@
  * definitions.c
  *	  Gets the definitions of tables from the source, with pg_dump.
  *
- * pg_dump knows best how to write a table as SQL, with its columns, defaults, constraints, indexes,
- * triggers, policies, comments and privileges, in the right order.  It runs on this server, as a child
- * process of the snapshot worker, with the snapshot of the snapshot worker's own transaction.
+ * pg_dump knows best how to write a table and all that belongs to it as SQL, in the right order.
+ * It runs as a child of the snapshot worker, with the MVCC snapshot of our session on the source.
  *
  *-------------------------------------------------------------------------
  */
@@ -60,7 +59,7 @@ end_child(int code, Datum output)
 {
 	close(DatumGetInt32(output));
 	kill(child, SIGTERM);
-	while (waitpid(-1, NULL, WNOHANG) > 0)	/* earlier ones; this one may wait for the network */
+	while (waitpid(-1, NULL, WNOHANG) > 0)	/* earlier ones; this one may hang on the network */
 		;
 	child = 0;
 }
@@ -76,7 +75,7 @@ program_path(void)
 		ereport(ERROR,
 				(errcode_for_file_access(),
 				 errmsg("could not execute \"%s\": %m", path),
-				 errdetail("Tables that are missing on this node are created by its definitions."),
+				 errdetail("It is needed to create tables that are missing on this node."),
 				 errhint("Install the client programs of PostgreSQL in the same directory as the server.")));
 	return path;
 }
@@ -139,16 +138,15 @@ start_child(char **arguments, int output, int errors)
 /*
  * Waits a while for something to read; returns false if there is nothing yet.
  *
- * Whoever keeps pg_dump waiting for a lock may be waiting for our other session, and the source
- * cannot see that deadlock.  pg_dump's own timeout does not cover all of its locks.
+ * The session that blocks pg_dump may be waiting for our other session, and the source cannot see
+ * that deadlock.  pg_dump's own timeout does not cover all of its locks.
  */
 static bool
 wait_for_output(int output, RaftTime deadline)
 {
 	uint32		wait_event = raft_wait_event_new("RaftSnapshotDefinitions");
-	int			occurred = WaitLatchOrSocket(MyLatch,
-											 WL_LATCH_SET | WL_EXIT_ON_PM_DEATH | WL_SOCKET_READABLE | WL_TIMEOUT,
-											 output, LOCK_CHECK_MS, wait_event);
+	int			events = WL_LATCH_SET | WL_EXIT_ON_PM_DEATH | WL_SOCKET_READABLE | WL_TIMEOUT;
+	int			occurred = WaitLatchOrSocket(MyLatch, events, output, LOCK_CHECK_MS, wait_event);
 	bool		is_silent = (occurred & WL_SOCKET_READABLE) == 0;
 
 	if (is_silent && raft_remote_is_true(WAITS_FOR_LOCK))
@@ -160,7 +158,7 @@ wait_for_output(int output, RaftTime deadline)
 				(errcode(ERRCODE_CONNECTION_FAILURE),
 				 errmsg("pg_dump has written nothing for %d ms", raft_snapshot_timeout_ms),
 				 errdetail("It reads the definitions of the tables from the source."),
-				 errhint("See what its session there is waiting for.  \"raft_pg.snapshot_timeout\" is the longest wait.")));
+				 errhint("Check what its session on the source is waiting for, or increase \"raft_pg.snapshot_timeout\".")));
 	if (occurred & WL_LATCH_SET)
 		ResetLatch(MyLatch);
 	CHECK_FOR_INTERRUPTS();
@@ -254,9 +252,8 @@ first_command(char *script)
 }
 
 /*
- * In later minor versions, a script starts and ends with the psql commands \restrict and
- * \unrestrict, with the same word.  Everything else in the script is SQL.  A line that looks
- * like these further down can be part of a string, which must not lose its end.
+ * Recent minor versions bracket a script with the psql commands \restrict and \unrestrict, with the
+ * same key.  A similar line in between can be part of a string, which must stay intact.
  */
 static void
 blank_out_meta_commands(char *script)
@@ -275,7 +272,8 @@ blank_out_meta_commands(char *script)
 }
 
 static char *
-read_section(char *path, const char *conninfo, const char *snapshot, List *selection, const char *section)
+read_section(char *path, const char *conninfo, const char *snapshot, List *selection,
+			 const char *section)
 {
 	char	   *script = run(program_arguments(path, conninfo, snapshot, selection, section));
 
@@ -289,8 +287,10 @@ raft_definitions_read(const char *conninfo, const char *snapshot, List *selectio
 {
 	char	   *path = program_path();
 
-	definitions->before = lappend(definitions->before, read_section(path, conninfo, snapshot, selection, "pre-data"));
-	definitions->after = lappend(definitions->after, read_section(path, conninfo, snapshot, selection, "post-data"));
+	definitions->before = lappend(definitions->before,
+								  read_section(path, conninfo, snapshot, selection, "pre-data"));
+	definitions->after = lappend(definitions->after,
+								 read_section(path, conninfo, snapshot, selection, "post-data"));
 }
 
 /* Adds a hint about what pg_dump expects to exist on this server. */
@@ -299,18 +299,16 @@ explain_failure(void *arg)
 {
 	errcontext("creating what is missing on this node, as it is on the source");
 	if (geterrcode() == ERRCODE_UNDEFINED_OBJECT)
-		errhint("Roles are not copied.  Create what is missing on this server as it is on the other one.");
+		errhint("Snapshots do not include roles.  Create the missing object on this server as on the source.");
 }
 
-/*
- * A schema that exists here serves as well as that of the source.  The only SELECT in a script sets
- * search_path, and the snapshot worker has its own.
- */
+/* An existing schema will do.  A script's only SELECT sets search_path, and we have our own. */
 static bool
 is_needed(const Node *statement)
 {
 	if (IsA(statement, CreateSchemaStmt))
-		return !OidIsValid(get_namespace_oid(((const CreateSchemaStmt *) statement)->schemaname, true));
+		return !OidIsValid(get_namespace_oid(((const CreateSchemaStmt *) statement)->schemaname,
+											 true));
 	return !IsA(statement, SelectStmt);
 }
 
@@ -326,8 +324,8 @@ execute(const char *statement)
 }
 
 /*
- * Returns the statements of a script that are needed.  pg_dump changes the session's user for
- * what others than the owner have granted.  A worker cannot reset that, so grants.c does those.
+ * Returns the statements of a script that are needed.  pg_dump changes the session's user for what
+ * others than the owner have granted.  A worker cannot reset that, so grants.c does those.
  */
 static List *
 parse(const char *script)
@@ -342,13 +340,15 @@ parse(const char *script)
 		const char *begin = script + raw->stmt_location;
 		const VariableSetStmt *set = (const VariableSetStmt *) raw->stmt;
 
-		/* if this had to wait for its role, a function would pass for a superuser's meanwhile */
+		/* if this waited for its role, a function would pass for a superuser's meanwhile */
 		if (IsA(raw->stmt, AlterOwnerStmt))
 			(void) get_rolespec_oid(((AlterOwnerStmt *) raw->stmt)->newowner, false);
-		if (IsA(raw->stmt, VariableSetStmt) && set->name != NULL && strcmp(set->name, "session_authorization") == 0)
+		if (IsA(raw->stmt, VariableSetStmt) && set->name != NULL &&
+			strcmp(set->name, "session_authorization") == 0)
 			as_grantor = set->kind == VAR_SET_VALUE;
 		else if (!as_grantor && is_needed(raw->stmt))
-			statements = lappend(statements, pnstrdup(begin, raw->stmt_len > 0 ? (Size) raw->stmt_len : strlen(begin)));
+			statements = lappend(statements, pnstrdup(begin, raw->stmt_len > 0 ?
+													  (Size) raw->stmt_len : strlen(begin)));
 	}
 	return statements;
 }
@@ -371,7 +371,8 @@ try_to_execute(const char *statement)
 	{
 		int			code = geterrcode();
 
-		if (ERRCODE_TO_CATEGORY(code) != ERRCODE_SYNTAX_ERROR_OR_ACCESS_RULE_VIOLATION || code == ERRCODE_INSUFFICIENT_PRIVILEGE)
+		if (ERRCODE_TO_CATEGORY(code) != ERRCODE_SYNTAX_ERROR_OR_ACCESS_RULE_VIOLATION ||
+			code == ERRCODE_INSUFFICIENT_PRIVILEGE)
 			PG_RE_THROW();
 		MemoryContextSwitchTo(context);
 		FlushErrorState();
@@ -384,7 +385,7 @@ try_to_execute(const char *statement)
 	return done;
 }
 
-/* Each script is in an order that works, but does not know the others.  Returns the statements that have to wait. */
+/* Each script is ordered, but not against the others.  Returns the statements that must wait. */
 static List *
 execute_possible(List *statements)
 {

@@ -12,7 +12,7 @@
 
 #include "nodes/pg_list.h"
 
-/* What must be created before the rows are copied, and what is better created afterwards.  Lists of scripts. */
+/* Lists of scripts: what must exist before the rows are copied, and what is better done after. */
 typedef struct RaftDefinitions
 {
 	List	   *before;
@@ -20,8 +20,8 @@ typedef struct RaftDefinitions
 } RaftDefinitions;
 
 /*
- * Adds definitions, read with this connection string and exported snapshot.  selection: arguments of pg_dump that
- * say of what; NIL: of everything in the database.
+ * Adds definitions, read with this connection string and exported MVCC snapshot.  selection: the
+ * pg_dump arguments that select objects; NIL = the whole database.
  */
 extern void raft_definitions_read(const char *conninfo, const char *snapshot, List *selection,
 								  RaftDefinitions *definitions);

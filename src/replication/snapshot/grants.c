@@ -6,7 +6,7 @@
  * pg_dump assumes that each object is new, and begins with the built-in privileges.  Here some
  * objects stay, and this node's default privileges apply to the others.  So both nodes list what
  * they have, and we store the source's ACL wherever ours differs.  GRANT and REVOKE could not
- * reproduce who has granted a privilege.
+ * reproduce the grantor.
  *
  *-------------------------------------------------------------------------
  */
@@ -76,8 +76,8 @@ struct RaftGrants
 /* Joins our objects (o) with those of the source (s) that they must equal. */
 #define PAIRS \
 	"(" OBJECTS ") o JOIN json_to_recordset($1::json)" \
-	"  s(kind text, identity text, owner text, acl text, replicated boolean) USING (kind, identity)" \
-	" WHERE (s.replicated OR (class, id) NOT IN" \
+	"  s(kind text, identity text, owner text, acl text, replicated boolean)" \
+	" USING (kind, identity) WHERE (s.replicated OR (class, id) NOT IN" \
 	"  (SELECT * FROM json_to_recordset($2::json) e(class oid, id oid)))"
 
 /* Runs a query here, with the three arrays as parameters.  The caller is connected to SPI. */
@@ -85,10 +85,12 @@ static SPITupleTable *
 query(const RaftGrants *grants, const char *text)
 {
 	Oid			types[] = {TEXTOID, TEXTOID, TEXTOID};
-	Datum		values[] = {CStringGetTextDatum(grants->objects), CStringGetTextDatum(grants->existing),
+	Datum		values[] = {CStringGetTextDatum(grants->objects),
+							CStringGetTextDatum(grants->existing),
 	CStringGetTextDatum(grants->defaults)};
 
-	if (SPI_execute_with_args(text, lengthof(types), types, values, NULL, false, 0) != SPI_OK_SELECT)
+	if (SPI_execute_with_args(text, lengthof(types), types, values, NULL, false,
+							  0) != SPI_OK_SELECT)
 		elog(ERROR, "could not compare privileges");
 	return SPI_tuptable;
 }
@@ -132,13 +134,15 @@ portable(const char *acl)
 	if (source_has_maintain == (PG_VERSION_NUM >= 170000))
 		return psprintf("%s::text", acl);
 	return psprintf("regexp_replace(%s::text, %s, 'g')", acl,
-					source_has_maintain ? "'(=[a-zA-Z*]*)m[*]?/', E'\\\\1/'" : "'=arwdDxt/', '=arwdDxtm/'");
+					source_has_maintain ? "'(=[a-zA-Z*]*)m[*]?/', E'\\\\1/'" :
+					"'=arwdDxt/', '=arwdDxtm/'");
 }
 
 static char *
 read_array(const char *text)
 {
-	PGresult   *row = raft_remote_query(psprintf("SELECT coalesce(json_agg(q), '[]') FROM (%s) q", text));
+	PGresult   *row =
+		raft_remote_query(psprintf("SELECT coalesce(json_agg(q), '[]') FROM (%s) q", text));
 	char	   *array = raft_remote_value(row, 0, 0);
 
 	PQclear(row);
@@ -159,12 +163,14 @@ raft_grants_read(void)
 		" FROM (" OBJECTS ") o", portable("acl")));
 	grants->defaults = read_array(psprintf(
 		"SELECT defaclrole::regrole AS owner, nullif(defaclnamespace, 0)::regnamespace AS schema,"
-		"  CASE defaclobjtype WHEN 'r' THEN 'TABLES' WHEN 'S' THEN 'SEQUENCES' WHEN 'f' THEN 'FUNCTIONS'"
-		"   WHEN 'T' THEN 'TYPES' WHEN 'n' THEN 'SCHEMAS' WHEN 'L' THEN 'LARGE OBJECTS' END AS kind,"
-		"  %s AS acl FROM " DEFAULTS, portable("defaclacl")));
+		"  CASE defaclobjtype WHEN 'r' THEN 'TABLES' WHEN 'S' THEN 'SEQUENCES'"
+		"   WHEN 'f' THEN 'FUNCTIONS' WHEN 'T' THEN 'TYPES' WHEN 'n' THEN 'SCHEMAS'"
+		"   WHEN 'L' THEN 'LARGE OBJECTS' END AS kind, %s AS acl FROM " DEFAULTS,
+		portable("defaclacl")));
 	grants->existing = "[]";
 	SPI_connect();
-	rows = query(grants, "SELECT json_agg(q) FROM (SELECT class, id FROM (" OBJECTS ") o WHERE sub = 0) q");
+	rows = query(grants, "SELECT json_agg(q)"
+				 " FROM (SELECT class, id FROM (" OBJECTS ") o WHERE sub = 0) q");
 	grants->existing = MemoryContextStrdup(context, SPI_getvalue(rows->vals[0], rows->tupdesc, 1));
 	SPI_finish();
 	return grants;
@@ -177,8 +183,10 @@ static void
 store_acl(ObjectAddress object, Oid owner, Datum old, Datum new)
 {
 	bool		is_column = object.objectSubId != 0;
-	int			column = is_column ? Anum_pg_attribute_attacl : get_object_attnum_acl(object.classId);
-	Relation	catalog = table_open(is_column ? AttributeRelationId : object.classId, RowExclusiveLock);
+	int			column = is_column ? Anum_pg_attribute_attacl :
+		get_object_attnum_acl(object.classId);
+	Relation	catalog = table_open(is_column ? AttributeRelationId : object.classId,
+									 RowExclusiveLock);
 	bool		null = new == (Datum) 0;
 	Acl		   *acl = null ? NULL : DatumGetAclP(new);
 	Oid		   *old_roles;
@@ -221,7 +229,8 @@ raft_grants_apply(const RaftGrants *grants)
 	rows = query(grants, "SELECT class, id, sub, o.owner, o.acl, s.acl::aclitem[] FROM " PAIRS
 				 " AND o.acl::text IS DISTINCT FROM s.acl");
 	for (uint64 i = 0; i < rows->numvals; i++)
-		store_acl(address(rows, i), DatumGetObjectId(field(rows, i, 4)), field(rows, i, 5), field(rows, i, 6));
+		store_acl(address(rows, i), DatumGetObjectId(field(rows, i, 4)), field(rows, i, 5),
+				  field(rows, i, 6));
 	SPI_finish();
 }
 
@@ -239,9 +248,10 @@ raft_grants_apply_defaults(const RaftGrants *grants)
 		performDeletion(&object, DROP_RESTRICT, 0);
 	}
 	execute_result(grants,
-		"SELECT concat('ALTER DEFAULT PRIVILEGES FOR ROLE ', owner, ' IN SCHEMA ' || schema, action)"
-		" FROM json_to_recordset($3::json) s(owner text, schema text, kind text, acl text), LATERAL ("
-		"  SELECT 1, format(' REVOKE ALL ON %s FROM PUBLIC, %s', kind, owner)"
+		"SELECT concat('ALTER DEFAULT PRIVILEGES FOR ROLE ', owner, ' IN SCHEMA ' || schema,"
+		"  action) FROM json_to_recordset($3::json)"
+		"  s(owner text, schema text, kind text, acl text),"
+		" LATERAL (SELECT 1, format(' REVOKE ALL ON %s FROM PUBLIC, %s', kind, owner)"
 		"  UNION ALL SELECT 2, format(' GRANT %s ON %s TO %s %s', privilege_type, kind,"
 		"    coalesce(nullif(grantee, 0)::regrole::text, 'PUBLIC'),"
 		"    CASE WHEN is_grantable THEN 'WITH GRANT OPTION' END)"

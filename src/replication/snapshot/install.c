@@ -1,11 +1,11 @@
 /*-------------------------------------------------------------------------
  *
  * install.c
- *	  Replaces this node's state by a copy, in one transaction.
+ *	  Replaces this node's state with a snapshot, in one transaction.
  *
  * Other sessions see the old state until the commit, and a crash or an error at any point leaves it
- * unchanged.  The applied index, the apply function, the configuration, failures, skipped commands and
- * the list of tables also belong to the state, and are copied with the tables.
+ * unchanged.  The applied index, the apply function, the configuration, failures, skipped commands
+ * and the list of tables also belong to the state, and are copied with the tables.
  *
  *-------------------------------------------------------------------------
  */
@@ -41,7 +41,7 @@
 #include "utils/rel.h"
 #include "utils/snapmgr.h"
 
-/* The log may stand still for so long before a copy is installed without the entries that it lacks. */
+/* If the log stalls this long, a snapshot is installed without the entries that it lacks. */
 #define LOG_PATIENCE_MS		5000
 
 /* --- rows --- */
@@ -54,57 +54,51 @@ column_list(List *columns)
 
 	initStringInfo(&text);
 	foreach(cell, columns)
-		appendStringInfo(&text, "%s%s", text.len > 0 ? ", " : "", quote_identifier(strVal(lfirst(cell))));
+		appendStringInfo(&text, "%s%s", text.len > 0 ? ", " : "",
+						 quote_identifier(strVal(lfirst(cell))));
 	return text.len > 0 ? psprintf("(%s)", text.data) : "";
 }
 
-/*
- * Copies the rows of a table.  If the table was just created, the source's definitions
- * add its indexes later.
- */
+/* Copies a table's rows.  A new table gets its indexes later, from the source's definitions. */
 static void
-copy_table(const RaftSnapshotItem *part)
+copy_table(const RaftSnapshotItem *item)
 {
-	Relation	table = table_open(part->oid, ExclusiveLock);
+	Relation	table = table_open(item->oid, ExclusiveLock);
 
 	raft_progress_set_phase(RAFT_SNAPSHOT_COPYING);
-	if (!part->is_new)
+	if (!item->is_new)
 		raft_storage_renew(table);
-	raft_remote_copy(psprintf("COPY %s%s TO STDOUT%s", part->qualified, column_list(part->columns),
-							  part->is_binary ? " (FORMAT binary)" : ""));
-	(void) raft_storage_load(table, part->columns, part->is_binary, raft_remote_read);
+	raft_remote_copy(psprintf("COPY %s%s TO STDOUT%s", item->qualified, column_list(item->columns),
+							  item->is_binary ? " (FORMAT binary)" : ""));
+	(void) raft_storage_load(table, item->columns, item->is_binary, raft_remote_read);
 	raft_injection_point("snapshot_rows");
-	if (!part->is_new)
+	if (!item->is_new)
 	{
 		raft_progress_set_phase(RAFT_SNAPSHOT_INDEXING);
 		raft_storage_index(table);
 	}
 	table_close(table, NoLock);
-	raft_progress_table_done(part->bytes);
+	raft_progress_table_done(item->bytes);
 }
 
-/*
- * Sets a sequence, and its options.  RESTART gives it a new file in this transaction, so that a
- * rollback also undoes setval().
- */
+/* Sets a sequence and its options.  RESTART gives it a new file, so a rollback undoes setval(). */
 static void
-copy_sequence(const RaftSnapshotItem *part)
+copy_sequence(const RaftSnapshotItem *item)
 {
-	char	   *name = quote_literal_cstr(part->qualified);
+	char	   *name = quote_literal_cstr(item->qualified);
 
 	SPI_connect();
-	if (SPI_execute(psprintf("ALTER SEQUENCE %s %s RESTART", part->qualified, part->shape), false, 0) != SPI_OK_UTILITY ||
-		SPI_execute(psprintf("SELECT setval(%s, %s)", name, part->position), false, 0) != SPI_OK_SELECT)
-		elog(ERROR, "could not set sequence %s", part->qualified);
+	if (SPI_execute(psprintf("ALTER SEQUENCE %s %s RESTART", item->qualified, item->shape), false,
+					0) != SPI_OK_UTILITY ||
+		SPI_execute(psprintf("SELECT setval(%s, %s)", name, item->position), false,
+					0) != SPI_OK_SELECT)
+		elog(ERROR, "could not set sequence %s", item->qualified);
 	SPI_finish();
 }
 
 /* --- foreign keys --- */
 
-/*
- * Foreign keys of tables that are not copied, referring to tables that are: the rows that
- * they need may be gone.
- */
+/* Foreign keys from outside the snapshot to tables in it: the referenced rows may be gone. */
 #define REFERENCES_FROM_OTHERS \
 	"SELECT c.oid, c.conname, c.conrelid, c.confrelid, c.conindid FROM pg_constraint c" \
 	" WHERE c.contype = 'f' AND c.convalidated AND c.conparentid = 0" \
@@ -115,7 +109,8 @@ static void
 check_reference(HeapTuple row, TupleDesc descriptor)
 {
 	bool		null;
-	Relation	from = table_open(DatumGetObjectId(SPI_getbinval(row, descriptor, 3, &null)), ShareRowExclusiveLock);
+	Relation	from = table_open(DatumGetObjectId(SPI_getbinval(row, descriptor, 3, &null)),
+								  ShareRowExclusiveLock);
 	Relation	to = table_open(DatumGetObjectId(SPI_getbinval(row, descriptor, 4, &null)), NoLock);
 	Trigger		trigger = {
 		.tgname = SPI_getvalue(row, descriptor, 2),
@@ -138,12 +133,12 @@ check_reference(HeapTuple row, TupleDesc descriptor)
 static void
 explain_reference(void *arg)
 {
-	errcontext("checking foreign keys of tables that are not copied");
+	errcontext("checking foreign keys of tables outside the snapshot");
 	errhint("Remove these rows or the foreign key, or name the table with raft_add_table().");
 }
 
 static void
-check_references(List *parts)
+check_references(List *items)
 {
 	ErrorContextCallback callback = {error_context_stack, explain_reference, NULL};
 	ArrayBuildState *copied = NULL;
@@ -152,16 +147,19 @@ check_references(List *parts)
 	SPITupleTable *rows;
 	ListCell   *cell;
 
-	foreach(cell, parts)
+	foreach(cell, items)
 	{
-		if (raft_item_is_table(lfirst(cell)))
-			copied = accumArrayResult(copied, ObjectIdGetDatum(((RaftSnapshotItem *) lfirst(cell))->oid), false, OIDOID,
+		const RaftSnapshotItem *item = lfirst(cell);
+
+		if (raft_item_is_table(item))
+			copied = accumArrayResult(copied, ObjectIdGetDatum(item->oid), false, OIDOID,
 									  CurrentMemoryContext);
 	}
 	argument = makeArrayResult(copied, CurrentMemoryContext);
 	error_context_stack = &callback;
 	SPI_connect();
-	if (SPI_execute_with_args(REFERENCES_FROM_OTHERS, 1, &type, &argument, NULL, false, 0) != SPI_OK_SELECT)
+	if (SPI_execute_with_args(REFERENCES_FROM_OTHERS, 1, &type, &argument, NULL, false,
+							  0) != SPI_OK_SELECT)
 		elog(ERROR, "could not look for foreign keys");
 	rows = SPI_tuptable;
 	for (uint64 i = 0; i < rows->numvals; i++)
@@ -172,7 +170,7 @@ check_references(List *parts)
 
 /* --- the end --- */
 
-/* Collects what the node worker needs to know, because its log will continue after this copy. */
+/* Collects what the node worker needs to continue its log after this snapshot. */
 static RaftGroupInstalled *
 describe_installed(const RaftInstalled *installed)
 {
@@ -207,11 +205,11 @@ raft_installed_publish(RaftGroup *group, const RaftInstalled *installed)
 }
 
 /*
- * Waits until the log contains the entries up to the copy's index, so that it can continue.
+ * Waits until the log contains the entries up to the snapshot's index, so that it can continue.
  *
- * They may never come: the log may be full of entries that are applied only after this
- * copy, or the leader may have dropped them.  If no more arrive, install the copy, and the
- * log restarts after it.
+ * They may never come: the log may be full of entries that are applied only after this snapshot, or
+ * the leader may have dropped them.  If no more arrive, install the snapshot, and the log restarts
+ * after it.
  */
 static void
 await_log(RaftGroup *group, RaftIndex index)
@@ -238,43 +236,42 @@ await_log(RaftGroup *group, RaftIndex index)
 
 /* Prevents other sessions from reading the tables from now until the commit. */
 static void
-lock_readers_out(List *parts)
+lock_readers_out(List *items)
 {
 	ListCell   *cell;
 
-	foreach(cell, parts)
+	foreach(cell, items)
 	{
-		const RaftSnapshotItem *part = lfirst(cell);
+		const RaftSnapshotItem *item = lfirst(cell);
 
-		if (part->has_rows && !part->is_new)
-			raft_storage_lock(part->oid);
+		if (item->has_rows && !item->is_new)
+			raft_storage_lock(item->oid);
 	}
 	raft_replaced_drop();
 }
 
 /*
- * Locks the tables before anything is copied, because a deadlock that is detected now
- * costs nothing.  Later we do not check for deadlocks, so that another session will be
- * canceled instead.
+ * Locks the tables before anything is copied, because a deadlock costs nothing now.  Later we do
+ * not check for deadlocks, so that the other session is canceled instead.
  */
 static void
-lock_writers_out(List *parts)
+lock_writers_out(List *items)
 {
 	ListCell   *cell;
 
-	foreach(cell, parts)
+	foreach(cell, items)
 	{
-		const RaftSnapshotItem *part = lfirst(cell);
+		const RaftSnapshotItem *item = lfirst(cell);
 
-		if (raft_item_is_table(part) && OidIsValid(part->oid))
-			LockRelationOid(part->oid, ExclusiveLock);
+		if (raft_item_is_table(item) && OidIsValid(item->oid))
+			LockRelationOid(item->oid, ExclusiveLock);
 	}
 	SetConfigOption("deadlock_timeout", "1h", PGC_SUSET, PGC_S_OVERRIDE);
 }
 
 /*
- * Waits for the sessions that are committing, and lets no others do so.  On a leader their tables
- * come first, or they would wait for us with locks that we need.
+ * Waits for committing sessions, and keeps others from committing.  On a leader, lock their tables
+ * first, or they would wait for us while holding locks that we need.
  */
 static void
 lock_commits_out(RaftGroup *group)
@@ -283,12 +280,14 @@ lock_commits_out(RaftGroup *group)
 	{
 		SPI_connect();
 		if (SPI_execute("SELECT to_regclass(format('%I.%I', schema_name, table_name))"
-						" FROM " RAFT_SCHEMA ".tables WHERE table_name <> ''", true, 0) != SPI_OK_SELECT)
+						" FROM " RAFT_SCHEMA ".tables WHERE table_name <> ''", true,
+						0) != SPI_OK_SELECT)
 			elog(ERROR, "could not read table \"%s.tables\"", RAFT_SCHEMA);
 		for (uint64 i = 0; i < SPI_processed; i++)
 		{
 			bool		null;
-			Datum		table = SPI_getbinval(SPI_tuptable->vals[i], SPI_tuptable->tupdesc, 1, &null);
+			Datum		table = SPI_getbinval(SPI_tuptable->vals[i], SPI_tuptable->tupdesc, 1,
+											  &null);
 
 			if (null)
 				continue;
@@ -307,29 +306,29 @@ lock_commits_out(RaftGroup *group)
 
 /* Copies either the rows of all tables, or all sequences. */
 static void
-copy_parts(List *parts, bool sequences)
+copy_items(List *items, bool sequences)
 {
 	ListCell   *cell;
 
-	foreach(cell, parts)
+	foreach(cell, items)
 	{
-		const RaftSnapshotItem *part = lfirst(cell);
+		const RaftSnapshotItem *item = lfirst(cell);
 
-		if (sequences && part->is_sequence)
-			copy_sequence(part);
-		if (!sequences && part->has_rows)
-			copy_table(part);
+		if (sequences && item->is_sequence)
+			copy_sequence(item);
+		if (!sequences && item->has_rows)
+			copy_table(item);
 	}
 }
 
 static void
-set_size(RaftIndex index, List *parts)
+set_size(RaftIndex index, List *items)
 {
 	uint32		tables = 0;
 	uint64		bytes = 0;
 	ListCell   *cell;
 
-	foreach(cell, parts)
+	foreach(cell, items)
 	{
 		tables += ((RaftSnapshotItem *) lfirst(cell))->has_rows;
 		bytes += ((RaftSnapshotItem *) lfirst(cell))->bytes;
@@ -338,8 +337,8 @@ set_size(RaftIndex index, List *parts)
 }
 
 /*
- * A snapshot that nobody has asked for must not overwrite rows that only this node has.  They
- * were written after raft_start() or raft_replicate_table() had found none.
+ * An automatic snapshot must not overwrite rows that only this node has: rows written after
+ * raft_start() or raft_replicate_table() had found none.
  */
 static void
 check_own_rows(RaftGroup *group, const RaftApplied *before)
@@ -364,8 +363,8 @@ raft_install(RaftGroup *group, const RaftGroupMember *source, RaftIndex least)
 	RaftSourceState *state;
 	RaftApplied before;
 	RaftIndex	index;
-	List	   *parts;
-	bool		is_repair = least == 0; /* otherwise the node worker has requested the copy */
+	List	   *items;
+	bool		is_repair = least == 0; /* otherwise the node worker has requested it */
 	RaftGroupInstalled *description;
 
 	StartTransactionCommand();
@@ -375,17 +374,17 @@ raft_install(RaftGroup *group, const RaftGroupMember *source, RaftIndex least)
 	least = Max(least, Max(before.index, pg_atomic_read_u64(&group->visible)));
 	state = raft_source_take(group, source, least, is_repair);
 	index = state->applied.index;
-	parts = state->parts;
-	set_size(index, parts);
+	items = state->items;
+	set_size(index, items);
 	raft_injection_point("snapshot_taken");
 	if (!is_repair)
 		check_own_rows(group, &before);
-	raft_replaced_move(parts, state->redefine);
+	raft_replaced_move(items, state->redefine);
 
-	raft_create_missing(parts, &state->definitions, state->grants);
-	lock_writers_out(parts);
+	raft_create_missing(items, &state->definitions, state->grants);
+	lock_writers_out(items);
 	raft_grants_apply(state->grants);	/* owners need them to load their tables */
-	copy_parts(parts, false);
+	copy_items(items, false);
 	raft_source_release();
 	raft_injection_point("snapshot_copied");
 	if (state->definitions.after != NIL)
@@ -393,11 +392,11 @@ raft_install(RaftGroup *group, const RaftGroupMember *source, RaftIndex least)
 		raft_progress_set_phase(RAFT_SNAPSHOT_INDEXING);
 		raft_definitions_execute(state->definitions.after);
 	}
-	copy_parts(parts, true);	/* late, because it locks them */
+	copy_items(items, true);	/* late, because it locks them */
 	raft_create_apply_function(state->applied.function, state->function);
 	raft_grants_apply(state->grants);	/* for what was created after the rows */
 	raft_grants_apply_defaults(state->grants);
-	check_references(parts);
+	check_references(items);
 
 	raft_progress_set_phase(RAFT_SNAPSHOT_INSTALLING);
 	raft_applied_store(before.index, &state->applied);
@@ -406,7 +405,7 @@ raft_install(RaftGroup *group, const RaftGroupMember *source, RaftIndex least)
 	description = describe_installed(&state->installed);
 	if (is_repair)				/* the log continues */
 		await_log(group, index);
-	lock_readers_out(parts);
+	lock_readers_out(items);
 	raft_injection_point("snapshot_commit");
 	PopActiveSnapshot();
 	CommitTransactionCommand();

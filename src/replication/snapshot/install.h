@@ -1,7 +1,7 @@
 /*-------------------------------------------------------------------------
  *
  * install.h
- *	  Replaces this node's state by a copy, in one transaction.
+ *	  Replaces this node's state with a snapshot, in one transaction.
  *
  *-------------------------------------------------------------------------
  */
@@ -13,9 +13,8 @@
 #include "server/catalog/installed.h"
 
 /*
- * Copies the state of the source, to which a session must be open, and commits it.  No
- * other process may apply entries meanwhile.  The copy contains at least the entries up
- * to "least", and those applied here.  Returns its index.
+ * Installs and commits a snapshot of the source, to which a session must be open.  No other process
+ * may apply entries meanwhile.  Returns its index: at least "least" and our applied index.
  */
 extern RaftIndex raft_install(RaftGroup *group, const RaftGroupMember *source, RaftIndex least);
 

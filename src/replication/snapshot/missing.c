@@ -1,7 +1,7 @@
 /*-------------------------------------------------------------------------
  *
  * missing.c
- *	  Creates what a copy needs and this node lacks, as on the source.
+ *	  Creates what a snapshot needs and this node lacks, as on the source.
  *
  *-------------------------------------------------------------------------
  */
@@ -40,78 +40,86 @@ is_true(const char *query)
 	return strcmp(value_of(query), "t") == 0;
 }
 
-/*
- * True if the schemas of the database contain nothing except extensions.  Whatever is in a schema depends on it,
- * or on something else there.
- */
+/* Does the database contain only extensions?  Objects depend on their schema, if indirectly. */
 #define IS_EMPTY_DATABASE \
 	"SELECT NOT EXISTS (SELECT FROM pg_depend d" \
 	" WHERE d.refclassid = 'pg_namespace'::regclass AND d.deptype = 'n'" \
-	"  AND d.classid <> 'pg_extension'::regclass AND d.objid >= " CppAsString2(FirstNormalObjectId) \
+	"  AND d.classid <> 'pg_extension'::regclass" \
+	"  AND d.objid >= " CppAsString2(FirstNormalObjectId) \
 	"  AND NOT EXISTS (SELECT FROM pg_depend e" \
 	"   WHERE e.classid = d.classid AND e.objid = d.objid AND e.deptype = 'e'))"
 
-#define GRANTEE "CASE a.grantee WHEN 0 THEN 'PUBLIC' ELSE a.grantee::pg_catalog.regrole::pg_catalog.text END"
+#define GRANTEE \
+	"CASE a.grantee WHEN 0 THEN 'PUBLIC' ELSE a.grantee::pg_catalog.regrole::pg_catalog.text END"
 
 /* Users execute it with a search_path of their own. */
 char *
 raft_schema_grants(const char *schema)
 {
 	return psprintf(
-		"SELECT pg_catalog.format('GRANT %%s ON SCHEMA %%I TO %%s%%s', a.privilege_type, n.nspname, " GRANTEE ","
+		"SELECT pg_catalog.format('GRANT %%s ON SCHEMA %%I TO %%s%%s', a.privilege_type,"
+		"  n.nspname, " GRANTEE ","
 		"  CASE WHEN a.is_grantable THEN ' WITH GRANT OPTION' ELSE '' END)"
 		" FROM pg_catalog.pg_namespace n, pg_catalog.aclexplode(n.nspacl) a"
-		" WHERE n.nspname OPERATOR(pg_catalog.=) %s AND a.grantee OPERATOR(pg_catalog.<>) n.nspowner", quote_literal_cstr(schema));
+		" WHERE n.nspname OPERATOR(pg_catalog.=) %s"
+		"  AND a.grantee OPERATOR(pg_catalog.<>) n.nspowner", quote_literal_cstr(schema));
 }
 
 /* A schema comes with everything in it.  Nothing is missing that belongs to the extension. */
 static void
-find_missing(List *parts, List **schemas, List **relations)
+find_missing(List *items, List **schemas, List **relations)
 {
 	ListCell   *cell;
 
-	foreach(cell, parts)
+	foreach(cell, items)
 	{
-		const RaftSnapshotItem *part = lfirst(cell);
+		const RaftSnapshotItem *item = lfirst(cell);
 
-		if (OidIsValid(part->oid) || part->is_inside)
+		if (OidIsValid(item->oid) || item->is_inside)
 			continue;
-		if (part->is_schema)
-			*schemas = lappend(*schemas, psprintf("--schema=%s", part->qualified));
+		if (item->is_schema)
+			*schemas = lappend(*schemas, psprintf("--schema=%s", item->qualified));
 		else
-			*relations = lappend(*relations, psprintf("--table=%s", part->qualified));
+			*relations = lappend(*relations, psprintf("--table=%s", item->qualified));
 	}
 }
 
 /* Casts from and to types in these schemas, which pg_dump leaves out. */
 static char *
-casts_of(List *parts)
+casts_of(List *items)
 {
 	StringInfoData names;
 	ListCell   *cell;
 
 	initStringInfo(&names);
-	foreach(cell, parts)
+	foreach(cell, items)
 	{
-		const RaftSnapshotItem *part = lfirst(cell);
+		const RaftSnapshotItem *item = lfirst(cell);
 
-		if (part->is_schema && !OidIsValid(part->oid))
-			appendStringInfo(&names, "%s%s", names.len == 0 ? "" : ", ", quote_literal_cstr(part->schema));
+		if (item->is_schema && !OidIsValid(item->oid))
+			appendStringInfo(&names, "%s%s", names.len == 0 ? "" : ", ",
+							 quote_literal_cstr(item->schema));
 	}
 	return raft_remote_value(raft_remote_query(psprintf(
-		"SELECT coalesce(string_agg(format('CREATE CAST (%%s AS %%s) %%s%%s', castsource::regtype, casttarget::regtype,"
-		"  CASE castmethod WHEN 'f' THEN 'WITH FUNCTION ' || castfunc::regprocedure WHEN 'i' THEN 'WITH INOUT' ELSE 'WITHOUT FUNCTION' END,"
-		"  CASE castcontext WHEN 'a' THEN ' AS ASSIGNMENT' WHEN 'i' THEN ' AS IMPLICIT' ELSE '' END), '; '), '')"
-		" FROM pg_cast c WHERE EXISTS (SELECT FROM pg_type t JOIN pg_namespace n ON n.oid = t.typnamespace"
+		"SELECT coalesce(string_agg(format('CREATE CAST (%%s AS %%s) %%s%%s',"
+		"  castsource::regtype, casttarget::regtype,"
+		"  CASE castmethod WHEN 'f' THEN 'WITH FUNCTION ' || castfunc::regprocedure"
+		"   WHEN 'i' THEN 'WITH INOUT' ELSE 'WITHOUT FUNCTION' END,"
+		"  CASE castcontext WHEN 'a' THEN ' AS ASSIGNMENT' WHEN 'i' THEN ' AS IMPLICIT'"
+		"   ELSE '' END), '; '), '') FROM pg_cast c"
+		" WHERE EXISTS (SELECT FROM pg_type t JOIN pg_namespace n ON n.oid = t.typnamespace"
 		"   WHERE t.oid IN (castsource, casttarget) AND n.nspname IN (%s))"
-		"  AND NOT EXISTS (SELECT FROM pg_depend e WHERE e.classid = c.tableoid AND e.objid = c.oid AND e.deptype IN ('e', 'i'))", names.data)), 0, 0);
+		"  AND NOT EXISTS (SELECT FROM pg_depend e WHERE e.classid = c.tableoid AND e.objid = c.oid"
+		"   AND e.deptype IN ('e', 'i'))", names.data)), 0, 0);
 }
 
 /* pg_dump cannot select schemas and tables at the same time. */
 static void
-read_definitions(const RaftGroupMember *source, List *parts, List *schemas, List *relations, RaftDefinitions *definitions)
+read_definitions(const RaftGroupMember *source, List *items, List *schemas, List *relations,
+				 RaftDefinitions *definitions)
 {
-	char	   *snapshot = raft_remote_value(raft_remote_query("SELECT pg_export_snapshot()"), 0, 0);
+	char	   *snapshot = raft_remote_value(raft_remote_query("SELECT pg_export_snapshot()"), 0,
+											 0);
 
 	if (is_true(IS_EMPTY_DATABASE))
 	{
@@ -121,7 +129,7 @@ read_definitions(const RaftGroupMember *source, List *parts, List *schemas, List
 	if (schemas != NIL)
 	{
 		raft_definitions_read(source->conninfo, snapshot, schemas, definitions);
-		definitions->before = lappend(definitions->before, casts_of(parts));
+		definitions->before = lappend(definitions->before, casts_of(items));
 	}
 	if (relations != NIL)
 		raft_definitions_read(source->conninfo, snapshot, relations, definitions);
@@ -129,56 +137,54 @@ read_definitions(const RaftGroupMember *source, List *parts, List *schemas, List
 
 /* Their owners and privileges follow later. */
 static void
-create_schemas(List *parts)
+create_schemas(List *items)
 {
 	ListCell   *cell;
 
-	foreach(cell, parts)
+	foreach(cell, items)
 	{
-		const RaftSnapshotItem *part = lfirst(cell);
+		const RaftSnapshotItem *item = lfirst(cell);
 
-		if (!OidIsValid(get_namespace_oid(part->schema, true)))
-			raft_definitions_execute(list_make1(psprintf("CREATE SCHEMA %s", quote_identifier(part->schema))));
+		if (!OidIsValid(get_namespace_oid(item->schema, true)))
+			raft_definitions_execute(list_make1(psprintf("CREATE SCHEMA %s",
+														 quote_identifier(item->schema))));
 	}
 }
 
 void
-raft_missing_read(const RaftGroupMember *source, List *parts, RaftDefinitions *definitions)
+raft_missing_read(const RaftGroupMember *source, List *items, RaftDefinitions *definitions)
 {
 	List	   *schemas = NIL;
 	List	   *relations = NIL;
 
-	find_missing(parts, &schemas, &relations);
+	find_missing(items, &schemas, &relations);
 	if (schemas == NIL && relations == NIL)
 		return;
 	raft_progress_set_phase(RAFT_SNAPSHOT_DEFINING);
-	read_definitions(source, parts, schemas, relations, definitions);
+	read_definitions(source, items, schemas, relations, definitions);
 }
 
 void
-raft_create_missing(List *parts, const RaftDefinitions *definitions, const RaftGrants *grants)
+raft_create_missing(List *items, const RaftDefinitions *definitions, const RaftGrants *grants)
 {
 	ListCell   *cell;
 
-	create_schemas(parts);
+	create_schemas(items);
 	if (definitions->before != NIL)
 		raft_grants_apply(grants);	/* functions that definitions call need their schemas */
 	raft_definitions_execute(definitions->before);
-	foreach(cell, parts)
+	foreach(cell, items)
 	{
-		RaftSnapshotItem   *part = lfirst(cell);
+		RaftSnapshotItem *item = lfirst(cell);
 
-		if (OidIsValid(part->oid))
+		if (OidIsValid(item->oid))
 			continue;
-		part->oid = raft_item_find(part);
-		part->is_new = true;
+		item->oid = raft_item_find(item);
+		item->is_new = true;
 	}
 }
 
-/*
- * Creates the source's function if this node has none.  The functions that it calls must
- * already exist here.
- */
+/* The functions that it calls must already exist here. */
 void
 raft_create_apply_function(const char *function, char *definition)
 {
@@ -188,6 +194,7 @@ raft_create_apply_function(const char *function, char *definition)
 	if (definition == NULL)
 		ereport(ERROR,
 				(errcode(ERRCODE_UNDEFINED_FUNCTION),
-				 errmsg("apply function %s exists neither here nor on the source", function)));
+				 errmsg("apply function %s does not exist on this node or on the source",
+						function)));
 	raft_definitions_execute(list_make1(definition));
 }

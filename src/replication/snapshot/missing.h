@@ -1,7 +1,7 @@
 /*-------------------------------------------------------------------------
  *
  * missing.h
- *	  Creates what a copy needs and this node lacks, as on the source.
+ *	  Creates what a snapshot needs and this node lacks, as on the source.
  *
  *-------------------------------------------------------------------------
  */
@@ -14,14 +14,13 @@
 #include "replication/snapshot/definitions.h"
 #include "replication/snapshot/grants.h"
 
-/*
- * Gets the definitions of the parts that do not exist here.  A database without any objects of
- * its own gets all definitions of the source.
- */
-extern void raft_missing_read(const RaftGroupMember *source, List *parts, RaftDefinitions *definitions);
+/* Gets the definitions of the items that are missing here; all of them if the database is empty. */
+extern void raft_missing_read(const RaftGroupMember *source, List *items,
+							  RaftDefinitions *definitions);
 
-/* Creates these parts, tables without indexes and constraints: those are in definitions->after. */
-extern void raft_create_missing(List *parts, const RaftDefinitions *definitions, const RaftGrants *grants);
+/* Creates these items; indexes and constraints of tables follow in definitions->after. */
+extern void raft_create_missing(List *items, const RaftDefinitions *definitions,
+								const RaftGrants *grants);
 
 /* A query that returns GRANT statements: the privileges of a schema, except those of its owner. */
 extern char *raft_schema_grants(const char *schema);

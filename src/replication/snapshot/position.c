@@ -1,12 +1,12 @@
 /*-------------------------------------------------------------------------
  *
  * position.c
- *	  What a witness gets instead of a copy of the data: a position in the log.
+ *	  What a witness gets instead of a snapshot: a position in the log.
  *
- * A witness that joins, or was away while entries were dropped, has no log to continue.  It also has no
- * state that would need the dropped entries.  So it only has to know the last of them, and the
- * configuration at that point.  Its log starts where that of the other node starts, and not later, because the
- * witness may have to send the following entries to a node with data.
+ * A witness that joins, or was away while entries were dropped, has no log to continue, but no
+ * state that needs those entries either.  It needs only the last of them, and the configuration at
+ * that point.  Its log starts no later than the source's, because it may have to send the following
+ * entries to a node with data.
  *
  *-------------------------------------------------------------------------
  */
@@ -20,17 +20,15 @@
 #include "utils/builtins.h"
 #include "utils/fmgrprotos.h"
 #include "utils/snapmgr.h"
-#include "utils/uuid.h"
 
 static PGresult *
 ask(RaftGroup *group)
 {
-	pg_uuid_t	group_id;
+	Datum		group_id = DirectFunctionCall1(uuid_out, PointerGetDatum(group->group_id));
 
-	memcpy(group_id.data, group->group_id, UUID_LEN);
-	return raft_remote_query(psprintf("SELECT index, term, clock, configuration_index, configuration, source_term"
-									  " FROM " RAFT_SCHEMA ".log_position(%s)",
-									  quote_literal_cstr(DatumGetCString(DirectFunctionCall1(uuid_out, UUIDPGetDatum(&group_id))))));
+	return raft_remote_query(psprintf(
+		"SELECT index, term, clock, configuration_index, configuration, source_term"
+		" FROM " RAFT_SCHEMA ".log_position(%s)", quote_literal_cstr(DatumGetCString(group_id))));
 }
 
 RaftIndex
@@ -52,7 +50,8 @@ raft_position_take(RaftGroup *group, const RaftGroupMember *source, RaftIndex le
 	if (installed.index < least)
 		ereport(ERROR,
 				(errcode(ERRCODE_OBJECT_NOT_IN_PREREQUISITE_STATE),
-				 errmsg("the log of node \"%s\" does not begin where that of the leader begins", source->name),
+				 errmsg("the log of node \"%s\" does not begin where that of the leader begins",
+						source->name),
 				 errdetail("It continues after index %llu, that of the leader after index %llu.",
 						   (unsigned long long) installed.index, (unsigned long long) least)));
 	StartTransactionCommand();

@@ -1,7 +1,7 @@
 /*-------------------------------------------------------------------------
  *
  * position.h
- *	  What a witness gets instead of a copy of the data: a position in the log.
+ *	  What a witness gets instead of a snapshot: a position in the log.
  *
  *-------------------------------------------------------------------------
  */
@@ -12,9 +12,10 @@
 #include "server/group/group.h"
 
 /*
- * The log of this node continues where that of the source begins, which must not be before "least".
- * A session on the source must be open.  Returns the position.
+ * Makes our log continue where the source's begins, which must not be before "least".  A session on
+ * the source must be open.  Returns the position.
  */
-extern RaftIndex raft_position_take(RaftGroup *group, const RaftGroupMember *source, RaftIndex least);
+extern RaftIndex raft_position_take(RaftGroup *group, const RaftGroupMember *source,
+									RaftIndex least);
 
 #endif							/* RAFT_SNAPSHOT_POSITION_H */

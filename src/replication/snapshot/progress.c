@@ -17,8 +17,8 @@
 /* Publish the progress after this many bytes. */
 #define PUBLISH_BYTES	(1024 * 1024)
 
-static RaftGroup *copied_group = NULL;
-static uint64 copied_request = 0;
+static RaftGroup *my_group = NULL;
+static uint64 my_request = 0;
 static RaftSnapshotStatus status;
 static uint64 table_bytes = 0;	/* received for the current table */
 static uint64 published_bytes = 0;
@@ -26,7 +26,7 @@ static uint64 published_bytes = 0;
 static void
 publish(void)
 {
-	raft_publish(&copied_group->snapshots->status, &status);
+	raft_publish(&my_group->snapshots->status, &status);
 }
 
 static void
@@ -34,7 +34,7 @@ end_at_exit(int code, Datum arg)
 {
 	ErrorData	error = {
 		.sqlerrcode = ERRCODE_ADMIN_SHUTDOWN,
-		.message = "the process that copies the state of another node was ended"
+		.message = "snapshot worker was terminated"
 	};
 
 	if (status.is_running)
@@ -42,16 +42,16 @@ end_at_exit(int code, Datum arg)
 }
 
 bool
-raft_progress_begin(RaftGroup *group, RaftSnapshotRequest *wish)
+raft_progress_begin(RaftGroup *group, RaftSnapshotRequest *request)
 {
 	RaftSnapshots *snapshots = group->snapshots;
 	bool		wanted;
 
-	copied_group = group;
+	my_group = group;
 	SpinLockAcquire(&snapshots->mutex);
-	copied_request = snapshots->requested;
-	wanted = copied_request > snapshots->finished;
-	*wish = snapshots->wish;
+	my_request = snapshots->requested;
+	wanted = my_request > snapshots->finished;
+	*request = snapshots->request;
 	SpinLockRelease(&snapshots->mutex);
 	if (!wanted)
 		return false;
@@ -60,7 +60,7 @@ raft_progress_begin(RaftGroup *group, RaftSnapshotRequest *wish)
 	if (status.database != MyDatabaseId)
 		memset(&status, 0, sizeof(status));
 	status.database = MyDatabaseId;
-	status.attempt = copied_request;
+	status.attempt = my_request;
 	status.is_running = true;
 	status.pid = MyProcPid;
 	status.source[0] = '\0';
@@ -144,7 +144,7 @@ raft_progress_end(const ErrorData *error)
 	status.failed = error != NULL ? status.failed + 1 : 0;
 	status.is_running = false;
 	publish();
-	raft_snapshot_finish(copied_group, copied_request);
+	raft_snapshot_finish(my_group, my_request);
 }
 
 const char *

@@ -10,11 +10,8 @@
 
 #include "replication/snapshot/snapshot.h"
 
-/*
- * Takes the newest request.  Returns false if there is none.  The request counts as
- * finished when the process ends, for whatever reason.
- */
-extern bool raft_progress_begin(RaftGroup *group, RaftSnapshotRequest *wish);
+/* Takes the newest request; false if there is none.  It is finished when the process ends. */
+extern bool raft_progress_begin(RaftGroup *group, RaftSnapshotRequest *request);
 
 extern void raft_progress_set_source(const char *name);
 extern void raft_progress_set_phase(RaftSnapshotPhase phase);

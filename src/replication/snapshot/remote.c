@@ -1,11 +1,10 @@
 /*-------------------------------------------------------------------------
  *
  * remote.c
- *	  The session on the node from which the state is copied.
+ *	  The snapshot worker's session on the source.
  *
- * The snapshot worker does one thing at a time, so a query here looks like a function call.  Internally, we only
- * use libpq's asynchronous functions, so that a wait ends if the worker is asked to end, or if the other
- * server has been silent for too long.
+ * The worker does one thing at a time, so a query looks like a function call.  Inside, we use only
+ * libpq's asynchronous functions, so that a signal or a timeout can end any wait.
  *
  *-------------------------------------------------------------------------
  */
@@ -47,7 +46,6 @@ report_failure(const PGresult *result)
 	const char *message = PQresultErrorField(result, PG_DIAG_MESSAGE_PRIMARY);
 	const char *detail = PQresultErrorField(result, PG_DIAG_MESSAGE_DETAIL);
 	const char *hint = PQresultErrorField(result, PG_DIAG_MESSAGE_HINT);
-
 	const char *severity = PQresultErrorField(result, PG_DIAG_SEVERITY_NONLOCALIZED);
 
 	if (state == NULL || message == NULL || severity == NULL)
@@ -84,8 +82,9 @@ wait_for_bytes(void)
 						 &occurred, 1, wait_event) == 0)
 		ereport(ERROR,
 				(errcode(ERRCODE_CONNECTION_FAILURE),
-				 errmsg("node \"%s\" has sent nothing for %d ms", remote_name, raft_snapshot_timeout_ms),
-				 errhint("See what its session is waiting for.  \"raft_pg.snapshot_timeout\" is the longest wait.")));
+				 errmsg("node \"%s\" has sent nothing for %d ms", remote_name,
+						raft_snapshot_timeout_ms),
+				 errhint("Check what its session is waiting for, or increase \"raft_pg.snapshot_timeout\".")));
 	if (occurred.events & WL_LATCH_SET)
 		ResetLatch(MyLatch);
 	CHECK_FOR_INTERRUPTS();
@@ -122,7 +121,7 @@ get_last_result(void)
 
 		if (status != PGRES_TUPLES_OK && status != PGRES_COMMAND_OK && status != PGRES_COPY_OUT)
 		{
-			/* the session can go on after this error */
+			/* the session can continue after this error */
 			if (has_state(result, ERRCODE_LOCK_NOT_AVAILABLE))
 				PQclear(get_result());
 			report_failure(result);
@@ -187,10 +186,7 @@ raft_remote_copy(const char *query)
 	PQclear(raft_remote_query(query));
 }
 
-/*
- * Gets the next row of a COPY. Returns false at the end, and if the row has not arrived
- * yet and wait is false.
- */
+/* Gets the next row of a COPY.  Returns false at the end, or if !wait and none has arrived. */
 static bool
 next_row(bool wait)
 {
@@ -237,10 +233,7 @@ raft_remote_read(void *out, int least, int most)
 
 /* --- the session --- */
 
-/*
- * Between different versions, values are sent as text, which must not depend on settings
- * of the source.
- */
+/* Values that are sent as text must not depend on the source's settings. */
 #define SET_UP \
 	"SET lock_timeout = 0; SET datestyle = 'ISO, YMD'; SET intervalstyle = 'postgres';" \
 	" SET extra_float_digits = 3; SET bytea_output = 'hex'; SET row_security = off; SET jit = off"

@@ -1,7 +1,7 @@
 /*-------------------------------------------------------------------------
  *
  * remote.h
- *	  The session on the node from which the state is copied.
+ *	  The snapshot worker's session on the source.
  *
  *-------------------------------------------------------------------------
  */
@@ -13,10 +13,9 @@
 #include "libpq-fe.h"
 
 /*
- * There is only one session.  It lasts until the process ends, which is after one
- * attempt.  All of these functions wait for the latch and the socket, and raise errors of
- * the other server here.  If that server is silent for raft_pg.snapshot_timeout, that is
- * an error, too.
+ * There is one session, which lasts for the process's one attempt.  All these functions wait for
+ * the latch and the socket, and rethrow the source's errors.  Silence for raft_pg.snapshot_timeout
+ * is an error, too.
  */
 extern void raft_remote_open(const char *name, const char *conninfo, const char *self_name);
 
@@ -37,8 +36,8 @@ extern char *raft_remote_value(const PGresult *rows, int row, int column);
 extern uint64 raft_remote_number(const PGresult *rows, int row, int column);
 
 /*
- * Start a COPY ... TO STDOUT, and read from it, in the form that BeginCopyFrom() needs:
- * the function returns fewer bytes than requested only at the end.
+ * Start a COPY ... TO STDOUT, and read from it, in the form that BeginCopyFrom() needs: the
+ * function returns fewer bytes than requested only at the end.
  */
 extern void raft_remote_copy(const char *query);
 extern int	raft_remote_read(void *out, int least, int most);

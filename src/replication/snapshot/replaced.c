@@ -1,11 +1,11 @@
 /*-------------------------------------------------------------------------
  *
  * replaced.c
- *	  What this node has and the source defines in another way, or no longer has.
+ *	  Local objects that the source defines differently, or no longer has.
  *
- * Something new replaces it.  To make its name available, our transaction moves it to another schema.  Other sessions still
- * find it in its place, and can read it until we drop it at the end.  A replicated schema itself stays, with what extensions
- * have there.
+ * To free an object's name, our transaction moves it to another schema.  Other sessions still find
+ * it in the old one, and can read it until we drop it at the end.  A replicated schema itself
+ * stays, with what extensions have there.
  *
  *-------------------------------------------------------------------------
  */
@@ -39,7 +39,7 @@
 #include "utils/resowner.h"
 #include "utils/syscache.h"
 
-/* What was in a schema is moved to one with this name and the number of the old one.  No user can create such a schema. */
+/* Where a schema's objects are moved; %u is its OID.  No user can create such a schema. */
 #define OLD_SCHEMA			"pg_raft_replaced_%u"
 
 /* List of ObjectAddress. */
@@ -85,36 +85,37 @@ add_from(const char *query, Oid argument)
 	MemoryContextSwitchTo(context);
 	for (uint64 row = 0; row < SPI_processed; row++)
 	{
+		HeapTuple	tuple = SPI_tuptable->vals[row];
 		bool		null;
 
-		add(DatumGetObjectId(SPI_getbinval(SPI_tuptable->vals[row], SPI_tuptable->tupdesc, 1, &null)),
-			DatumGetObjectId(SPI_getbinval(SPI_tuptable->vals[row], SPI_tuptable->tupdesc, 2, &null)));
+		add(DatumGetObjectId(SPI_getbinval(tuple, SPI_tuptable->tupdesc, 1, &null)),
+			DatumGetObjectId(SPI_getbinval(tuple, SPI_tuptable->tupdesc, 2, &null)));
 	}
 	SPI_finish();
 }
 
 /*
- * Casts of its types are in no schema.  Extensions belong to each node, and a sequence can belong to a column, with whose table it is
- * moved and dropped.
+ * Casts of its types are in no schema.  Extensions are local to each node, and an owned sequence is
+ * moved and dropped with its table.
  */
 static void
 add_contents(Oid schema)
 {
 	add_from("SELECT d.classid, d.objid FROM pg_depend d"
-			 " WHERE d.refclassid = 'pg_namespace'::regclass AND d.refobjid = $1 AND d.deptype = 'n'"
-			 "  AND d.classid <> 'pg_extension'::regclass"
-			 "  AND NOT EXISTS (SELECT FROM pg_depend e WHERE e.classid = d.classid AND e.objid = d.objid"
-			 "   AND (e.deptype = 'e' OR (e.classid = 'pg_class'::regclass AND e.refobjsubid > 0 AND e.deptype IN ('a', 'i'))))",
-			 schema);
-	add_from("SELECT c.tableoid, c.oid FROM pg_cast c"
-			 " WHERE EXISTS (SELECT FROM pg_type t WHERE t.oid IN (c.castsource, c.casttarget) AND t.typnamespace = $1)"
-			 "  AND NOT EXISTS (SELECT FROM pg_depend e WHERE e.classid = c.tableoid AND e.objid = c.oid AND e.deptype IN ('e', 'i'))",
-			 schema);
+			 " WHERE d.refclassid = 'pg_namespace'::regclass AND d.refobjid = $1"
+			 "  AND d.deptype = 'n' AND d.classid <> 'pg_extension'::regclass"
+			 "  AND NOT EXISTS (SELECT FROM pg_depend e WHERE e.classid = d.classid"
+			 "   AND e.objid = d.objid AND (e.deptype = 'e' OR (e.classid = 'pg_class'::regclass"
+			 "    AND e.refobjsubid > 0 AND e.deptype IN ('a', 'i'))))", schema);
+	add_from("SELECT c.tableoid, c.oid FROM pg_cast c WHERE EXISTS (SELECT FROM pg_type t"
+			 "   WHERE t.oid IN (c.castsource, c.casttarget) AND t.typnamespace = $1)"
+			 "  AND NOT EXISTS (SELECT FROM pg_depend e WHERE e.classid = c.tableoid"
+			 "   AND e.objid = c.oid AND e.deptype IN ('e', 'i'))", schema);
 }
 
 /* --- what the source no longer has --- */
 
-/* Unlike to_regclass(), this shows the time of the snapshot.  table: NULL asks for the schema. */
+/* Unlike to_regclass(), this uses the MVCC snapshot.  table: NULL asks for the schema. */
 static bool
 source_has(const char *schema, const char *table)
 {
@@ -138,7 +139,7 @@ add_former_schema(const char *name)
 	add(NamespaceRelationId, schema);
 }
 
-/* A table that is no longer replicated stays, without the triggers that note its changes. */
+/* A table that is no longer replicated stays, without its capture triggers. */
 static void
 add_former_table(const char *schema_name, const char *name)
 {
@@ -148,8 +149,8 @@ add_former_table(const char *schema_name, const char *name)
 
 	if (!OidIsValid(table) || contains(table))
 		return;
-	add_from("SELECT tableoid, oid FROM pg_trigger"
-			 " WHERE tgrelid = $1 AND tgparentid = 0 AND tgfoid = '" RAFT_SCHEMA ".capture()'::regprocedure", table);
+	add_from("SELECT tableoid, oid FROM pg_trigger WHERE tgrelid = $1 AND tgparentid = 0"
+			 " AND tgfoid = '" RAFT_SCHEMA ".capture()'::regprocedure", table);
 	if (list_length(replaced) == before || source_has(schema_name, name))
 		return;
 	replaced = list_truncate(replaced, before);
@@ -157,15 +158,15 @@ add_former_table(const char *schema_name, const char *name)
 }
 
 static bool
-has_part(List *parts, const char *schema, const char *name)
+has_item(List *items, const char *schema, const char *name)
 {
 	ListCell   *cell;
 
-	foreach(cell, parts)
+	foreach(cell, items)
 	{
-		const RaftSnapshotItem *part = lfirst(cell);
+		const RaftSnapshotItem *item = lfirst(cell);
 
-		if (strcmp(part->schema, schema) == 0 && strcmp(part->name, name) == 0)
+		if (strcmp(item->schema, schema) == 0 && strcmp(item->name, name) == 0)
 			return true;
 	}
 	return false;
@@ -173,13 +174,14 @@ has_part(List *parts, const char *schema, const char *name)
 
 /* Adds what the group still knew when this node applied its last entry.  Schemas are first. */
 static void
-add_former(List *parts)
+add_former(List *items)
 {
 	MemoryContext context = CurrentMemoryContext;
 	SPITupleTable *rows;
 
 	SPI_connect();
-	if (SPI_execute("SELECT schema_name, table_name FROM " RAFT_SCHEMA ".tables ORDER BY table_name <> ''", true, 0) != SPI_OK_SELECT)
+	if (SPI_execute("SELECT schema_name, table_name FROM " RAFT_SCHEMA ".tables"
+					" ORDER BY table_name <> ''", true, 0) != SPI_OK_SELECT)
 		elog(ERROR, "could not read table \"%s.tables\"", RAFT_SCHEMA);
 	rows = SPI_tuptable;
 	MemoryContextSwitchTo(context);
@@ -188,7 +190,7 @@ add_former(List *parts)
 		char	   *schema = SPI_getvalue(rows->vals[i], rows->tupdesc, 1);
 		char	   *name = SPI_getvalue(rows->vals[i], rows->tupdesc, 2);
 
-		if (has_part(parts, schema, name))
+		if (has_item(items, schema, name))
 			continue;
 		if (name[0] == '\0')
 			add_former_schema(schema);
@@ -215,7 +217,7 @@ raft_replaced_drop(void)
 static void
 explain_dependents(void *arg)
 {
-	errcontext("replacing what is defined in another way on the source");
+	errcontext("replacing objects that the source defines differently");
 	errhint("Drop what depends on it, and create it again afterwards.");
 }
 
@@ -253,17 +255,17 @@ lock_tables(void)
 
 /* Returns the schema to which we move what is in this one. */
 static Oid
-place_for(Oid schema)
+old_schema_for(Oid schema)
 {
 	char	   *name = psprintf(OLD_SCHEMA, schema);
-	Oid			place = get_namespace_oid(name, true);
+	Oid			old = get_namespace_oid(name, true);
 
-	if (OidIsValid(place))
-		return place;
-	place = NamespaceCreate(name, GetUserId(), false);
+	if (OidIsValid(old))
+		return old;
+	old = NamespaceCreate(name, GetUserId(), false);
 	CommandCounterIncrement();
-	add(NamespaceRelationId, place);
-	return place;
+	add(NamespaceRelationId, old);
+	return old;
 }
 
 /* Indexes, sequences and row types follow their table. */
@@ -275,7 +277,7 @@ move_relation(Oid oid, ObjectAddresses *moved)
 	ObjectAddress address = {RelationRelationId, oid, 0};
 
 	if (!object_address_present(&address, moved))
-		AlterTableNamespaceInternal(relation, schema, place_for(schema), moved);
+		AlterTableNamespaceInternal(relation, schema, old_schema_for(schema), moved);
 	relation_close(relation, NoLock);
 }
 
@@ -308,7 +310,8 @@ move(List *objects)
 		if (object->classId == RelationRelationId)
 			move_relation(object->objectId, moved);
 		else if (object->classId != CastRelationId && !object_address_present(object, moved))
-			(void) AlterObjectNamespace_oid(object->classId, object->objectId, place_for(get_object_namespace(object)), moved);
+			(void) AlterObjectNamespace_oid(object->classId, object->objectId,
+											old_schema_for(get_object_namespace(object)), moved);
 		if (object->classId == OperatorClassRelationId)
 			give_up_default(object->objectId);
 		CommandCounterIncrement();
@@ -317,23 +320,23 @@ move(List *objects)
 }
 
 void
-raft_replaced_move(List *parts, bool redefine)
+raft_replaced_move(List *items, bool redefine)
 {
 	List	   *in_the_way;
 	ListCell   *cell;
 
-	foreach(cell, parts)
+	foreach(cell, items)
 	{
-		const RaftSnapshotItem *part = lfirst(cell);
+		const RaftSnapshotItem *item = lfirst(cell);
 
-		if (OidIsValid(part->replaced) && part->is_schema)
-			add_contents(part->replaced);
-		else if (OidIsValid(part->replaced) && !part->is_inside)
-			add(RelationRelationId, part->replaced);
+		if (OidIsValid(item->replaced) && item->is_schema)
+			add_contents(item->replaced);
+		else if (OidIsValid(item->replaced) && !item->is_inside)
+			add(RelationRelationId, item->replaced);
 	}
 	in_the_way = list_copy(replaced);
 	if (redefine)
-		add_former(parts);
+		add_former(items);
 	check_dependents();
 	lock_tables();
 	move(in_the_way);

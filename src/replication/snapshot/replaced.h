@@ -1,7 +1,7 @@
 /*-------------------------------------------------------------------------
  *
  * replaced.h
- *	  What this node has and the source defines in another way, or no longer has.
+ *	  Local objects that the source defines differently, or no longer has.
  *
  *-------------------------------------------------------------------------
  */
@@ -13,10 +13,10 @@
 #include "nodes/pg_list.h"
 
 /*
- * Moves aside what the copy replaces, so that its names are available.  Raises an error that lists everything that
- * depends on it.  redefine: see raft_contents_compare().
+ * Moves aside what the snapshot replaces, to free its names.  Raises an error that lists any
+ * dependent objects.  redefine: see raft_contents_compare().
  */
-extern void raft_replaced_move(List *parts, bool redefine);
+extern void raft_replaced_move(List *items, bool redefine);
 
 /* Drops it.  Waits until no other session uses it. */
 extern void raft_replaced_drop(void);

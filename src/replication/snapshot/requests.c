@@ -1,11 +1,10 @@
 /*-------------------------------------------------------------------------
  *
  * requests.c
- *	  Requests for a copy of another node's state.
+ *	  Requests for a snapshot of another node's state.
  *
- * A request is for one attempt.  The process that has made it waits on the group's
- * condition variable "applied_cv", which is also signaled when the snapshot worker has ended or
- * the group stops.
+ * A request is for one attempt.  The requester waits on the group's condition variable, which is
+ * also signaled when the snapshot worker ends or the group stops.
  *
  *-------------------------------------------------------------------------
  */
@@ -49,9 +48,10 @@ raft_snapshot_request(RaftGroup *group, const char *source, const char *conninfo
 	if (snapshots->requested == snapshots->finished)
 	{
 		request = ++snapshots->requested;
-		strlcpy(snapshots->wish.source, source ? source : "", sizeof(snapshots->wish.source));
-		strlcpy(snapshots->wish.conninfo, conninfo ? conninfo : "", sizeof(snapshots->wish.conninfo));
-		snapshots->wish.least = least;
+		strlcpy(snapshots->request.source, source ? source : "", sizeof(snapshots->request.source));
+		strlcpy(snapshots->request.conninfo, conninfo ? conninfo : "",
+				sizeof(snapshots->request.conninfo));
+		snapshots->request.least = least;
 	}
 	SpinLockRelease(&snapshots->mutex);
 	if (request != 0)
@@ -138,7 +138,7 @@ check_snapshot_worker(RaftGroup *group, uint64 request, RaftTime deadline)
 	if (status.attempt < request && raft_now() >= deadline)
 		ereport(ERROR,
 				(errcode(ERRCODE_CONFIGURATION_LIMIT_EXCEEDED),
-				 errmsg("the background worker that copies the state of another node did not start"),
+				 errmsg("snapshot worker did not start"),
 				 errhint("You might need to increase \"max_worker_processes\".")));
 }
 
@@ -164,7 +164,7 @@ raft_snapshot_await_automatic(RaftGroup *group)
 	uint64		request;
 
 	SpinLockAcquire(&snapshots->mutex);
-	request = snapshots->wish.least != 0 ? snapshots->requested : 0;
+	request = snapshots->request.least != 0 ? snapshots->requested : 0;
 	SpinLockRelease(&snapshots->mutex);
 	await_finished(group, request);
 	return request != 0;

@@ -3,12 +3,12 @@
  * serving.c
  *	  The functions that another member's snapshot worker calls on this node, the source.
  *
- * The copy contains what one REPEATABLE READ transaction sees.  The applied index is in a table, too, so
- * the snapshot itself says up to which entry the log was applied.  Nothing has to stop meanwhile.
+ * The snapshot is what one REPEATABLE READ transaction sees.  The applied index is in a table, too,
+ * so that transaction knows its position in the log, and nothing has to stop meanwhile.
  *
- * The snapshot worker first calls raft.offer_snapshot(), then locks the tables, and only then makes the transaction
- * take its snapshot, with raft.snapshot_position().  After TRUNCATE and some forms of ALTER TABLE, older
- * snapshots would see empty tables.
+ * The worker calls raft.offer_snapshot(), locks the tables, and only then takes the MVCC snapshot,
+ * with raft.snapshot_position().  After TRUNCATE or a table rewrite, an older one would see no
+ * rows.
  *
  *-------------------------------------------------------------------------
  */
@@ -47,57 +47,57 @@ RAFT_SQL_FUNCTION(raft_sql_sequence_value);
 RAFT_SQL_FUNCTION(raft_sql_define_function);
 RAFT_SQL_FUNCTION(raft_sql_log_position);
 
-/* --- copies in progress --- */
+/* --- snapshots in progress --- */
 
 /* That of this process; NULL = none. */
-static RaftServed *own_place = NULL;
+static RaftServed *own_slot = NULL;
 static RaftSnapshots *own_snapshots = NULL;
 
 static void
-give_place_back(int code, Datum arg)
+release_slot(int code, Datum arg)
 {
 	SpinLockAcquire(&own_snapshots->mutex);
-	own_place->pid = 0;
+	own_slot->pid = 0;
 	SpinLockRelease(&own_snapshots->mutex);
 }
 
 static void
-take_place(RaftGroup *group, const char *reader)
+take_slot(RaftGroup *group, const char *reader)
 {
 	RaftSnapshots *snapshots = group->snapshots;
 	TimestampTz now = GetCurrentTimestamp();
 
-	if (own_place != NULL)
+	if (own_slot != NULL)
 		return;
 	SpinLockAcquire(&snapshots->mutex);
-	for (int i = 0; own_place == NULL && i < RAFT_MAX_MEMBERS; i++)
+	for (int i = 0; own_slot == NULL && i < RAFT_MAX_MEMBERS; i++)
 	{
 		if (snapshots->served[i].pid == 0)
-			own_place = &snapshots->served[i];
+			own_slot = &snapshots->served[i];
 	}
-	if (own_place != NULL)
+	if (own_slot != NULL)
 	{
-		own_place->pid = MyProcPid;
-		strlcpy(own_place->reader, reader, sizeof(own_place->reader));
-		own_place->index = 0;
-		own_place->since = now;
+		own_slot->pid = MyProcPid;
+		strlcpy(own_slot->reader, reader, sizeof(own_slot->reader));
+		own_slot->index = 0;
+		own_slot->since = now;
 	}
 	SpinLockRelease(&snapshots->mutex);
-	if (own_place == NULL)
+	if (own_slot == NULL)
 		ereport(ERROR,
 				(errcode(ERRCODE_CONFIGURATION_LIMIT_EXCEEDED),
-				 errmsg("too many copies of the state of this node are being made")));
+				 errmsg("too many snapshots of this node are in progress")));
 	own_snapshots = snapshots;
-	before_shmem_exit(give_place_back, (Datum) 0);
+	before_shmem_exit(release_slot, (Datum) 0);
 }
 
 static void
 set_index(RaftIndex index)
 {
-	if (own_place == NULL)
+	if (own_slot == NULL)
 		return;
 	SpinLockAcquire(&own_snapshots->mutex);
-	own_place->index = index;
+	own_slot->index = index;
 	SpinLockRelease(&own_snapshots->mutex);
 }
 
@@ -127,8 +127,8 @@ check_role(void)
 	name = GetUserNameFromId(role, false);
 	ereport(ERROR,
 			(errcode(ERRCODE_INSUFFICIENT_PRIVILEGE),
-			 errmsg("permission denied to copy the state of this node"),
-			 errdetail("Role \"%s\" must have REPLICATION and be able to read every row of every table.", name),
+			 errmsg("permission denied to take a snapshot of this node"),
+			 errdetail("Role \"%s\" must have REPLICATION and be able to read all data.", name),
 			 errhint("GRANT pg_read_all_data TO %s; ALTER ROLE %s REPLICATION BYPASSRLS;",
 					 quote_identifier(name), quote_identifier(name))));
 }
@@ -149,15 +149,15 @@ check_reader(const RaftGroup *group, const char *reader)
 	if (strcmp(reader, group->node_name) == 0)
 		ereport(ERROR,
 				(errcode(ERRCODE_OBJECT_NOT_IN_PREREQUISITE_STATE),
-				 errmsg("node \"%s\" cannot copy its own state", reader)));
+				 errmsg("node \"%s\" cannot take a snapshot of itself", reader)));
 }
 
 /*
- * A snapshot worker waits for the readers of its tables.  In a cycle of nodes that copy each other, each
- * would wait for the next one, and no server could see that deadlock.
+ * A snapshot worker waits for the readers of its tables.  Nodes that take snapshots of each other
+ * would wait in a cycle, and no server could see that deadlock.
  */
 static void
-check_not_copying(RaftGroup *group)
+check_not_installing(RaftGroup *group)
 {
 	RaftSnapshotStatus status;
 
@@ -166,7 +166,7 @@ check_not_copying(RaftGroup *group)
 		ereport(ERROR,
 				(errcode(ERRCODE_OBJECT_IN_USE),
 				 errmsg("node \"%s\" is installing a snapshot itself", group->node_name),
-				 errhint("Wait until it has finished, or copy another node.")));
+				 errhint("Wait until it has finished, or choose another source.")));
 }
 
 static int32
@@ -175,14 +175,14 @@ choose_format(int32 lowest, int32 highest)
 	if (lowest > RAFT_SNAPSHOT_FORMAT || highest < RAFT_SNAPSHOT_FORMAT)
 		ereport(ERROR,
 				(errcode(ERRCODE_FEATURE_NOT_SUPPORTED),
-				 errmsg("the versions of raft_pg on the two nodes cannot exchange copies"),
+				 errmsg("the versions of raft_pg on the two nodes cannot exchange snapshots"),
 				 errdetail("This node offers format %d; the other one reads %d to %d.",
 						   RAFT_SNAPSHOT_FORMAT, lowest, highest),
 				 errhint("Update raft_pg on the older one.")));
 	return RAFT_SNAPSHOT_FORMAT;
 }
 
-/* Returns the applied index in the table, which is the index of a copy. */
+/* Returns the applied index in the table, which is the index of a snapshot. */
 static RaftIndex
 stored_index(void)
 {
@@ -192,10 +192,7 @@ stored_index(void)
 	return applied.index;
 }
 
-/*
- * Waits until the index is stored.  That is delayed for entries without effects, so ask
- * the applier to do it now.
- */
+/* Waits until the index is stored.  The applier delays that for entries without effects: ask it. */
 static void
 await_stored(RaftGroup *group, RaftIndex least, long timeout_ms)
 {
@@ -212,8 +209,8 @@ await_stored(RaftGroup *group, RaftIndex least, long timeout_ms)
 		if (raft_group_find(MyDatabaseId) != group || remaining_ms == 0)
 			ereport(ERROR,
 					(errcode(ERRCODE_OBJECT_NOT_IN_PREREQUISITE_STATE),
-					 errmsg("this node has not applied enough of the log to be copied"),
-					 errdetail("It has applied the log up to index %llu; the copy must reach %llu.",
+					 errmsg("this node has not applied enough of the log to serve a snapshot"),
+					 errdetail("It has applied the log up to index %llu; the snapshot must reach %llu.",
 							   (unsigned long long) stored, (unsigned long long) least)));
 		pg_atomic_write_u64(&group->store_wanted, least);
 		raft_group_wake_applier(group);
@@ -235,8 +232,8 @@ raft_sql_offer_snapshot(PG_FUNCTION_ARGS)
 	format = choose_format(PG_GETARG_INT32(0), PG_GETARG_INT32(1));
 	check_group(group, PG_GETARG_UUID_P(2));
 	check_reader(group, reader);
-	check_not_copying(group);
-	take_place(group, reader);
+	check_not_installing(group);
+	take_slot(group, reader);
 	await_stored(group, (RaftIndex) PG_GETARG_INT64(4), PG_GETARG_INT32(5));
 	PG_RETURN_INT32(format);
 }
@@ -279,8 +276,8 @@ enum
 };
 
 /*
- * No leader of a term before this one can replace the entries that the copy contains.  The node worker may not
- * have seen yet that this state is itself a copy, from a node in a newer term.
+ * No leader of an earlier term can replace the entries in the snapshot.  The node worker may not
+ * have seen yet that this state is itself a snapshot, from a node in a newer term.
  */
 static RaftTerm
 known_term(RaftGroup *group, const RaftApplied *applied)
@@ -291,7 +288,7 @@ known_term(RaftGroup *group, const RaftApplied *applied)
 	return raft_installed_read(&installed) ? Max(term, installed.source_term) : term;
 }
 
-/* Returns the position as seen by the snapshot of this transaction. */
+/* Returns the position as seen by this transaction's MVCC snapshot. */
 Datum
 raft_sql_snapshot_position(PG_FUNCTION_ARGS)
 {
@@ -321,7 +318,8 @@ raft_sql_snapshot_position(PG_FUNCTION_ARGS)
 		values[POSITION_FUNCTION] = CStringGetTextDatum(applied.function);
 	values[POSITION_CONFIG_INDEX] = Int64GetDatum((int64) configuration.index);
 	values[POSITION_CONFIG] =
-		PointerGetDatum(cstring_to_text_with_len((const char *) configuration.data, configuration.size));
+		PointerGetDatum(cstring_to_text_with_len((const char *) configuration.data,
+												 configuration.size));
 	values[POSITION_SOURCE_TERM] = Int64GetDatum((int64) known_term(group, &applied));
 	PG_RETURN_DATUM(HeapTupleGetDatum(heap_form_tuple(BlessTupleDesc(descriptor), values, nulls)));
 }
@@ -342,7 +340,7 @@ raft_sequence_read(Relation sequence, FormData_pg_sequence_data *value)
 	UnlockReleaseBuffer(buffer);
 }
 
-/* Unlike pg_sequence_last_value(), returns the next value of a sequence from which none has been taken yet. */
+/* Unlike pg_sequence_last_value(), also returns the value of a sequence that was never used. */
 Datum
 raft_sql_sequence_value(PG_FUNCTION_ARGS)
 {
@@ -370,8 +368,8 @@ raft_sql_sequence_value(PG_FUNCTION_ARGS)
 /* --- raft.define_function() --- */
 
 /*
- * The definition and the owner must be from the same moment.  Otherwise, somebody who replaces the
- * function meanwhile could have his code run as the owner of the old one.
+ * The definition and the owner must be from the same moment.  Otherwise, a role that replaces the
+ * function meanwhile could have its code run as the old owner.
  */
 Datum
 raft_sql_define_function(PG_FUNCTION_ARGS)
@@ -387,17 +385,19 @@ raft_sql_define_function(PG_FUNCTION_ARGS)
 		ereport(ERROR,
 				(errcode(ERRCODE_UNDEFINED_FUNCTION),
 				 errmsg("function with OID %u does not exist", function)));
-	definition = TextDatumGetCString(DirectFunctionCall1(pg_get_functiondef, ObjectIdGetDatum(function)));
+	definition = TextDatumGetCString(DirectFunctionCall1(pg_get_functiondef,
+														 ObjectIdGetDatum(function)));
 	owner = GetUserNameFromId(((Form_pg_proc) GETSTRUCT(before))->proowner, false);
 
 	after = SearchSysCache1(PROCOID, ObjectIdGetDatum(function));
 	if (!HeapTupleIsValid(after) || !ItemPointerEquals(&before->t_self, &after->t_self))
 		ereport(ERROR,
 				(errcode(ERRCODE_OBJECT_IN_USE),
-				 errmsg("function %u has been changed while its definition was being read", function)));
+				 errmsg("function %u was changed while its definition was being read", function)));
 	ReleaseSysCache(after);
 	PG_RETURN_TEXT_P(cstring_to_text(psprintf("%s;\nALTER ROUTINE %s OWNER TO %s", definition,
-											  format_procedure_qualified(function), quote_identifier(owner))));
+											  format_procedure_qualified(function),
+											  quote_identifier(owner))));
 }
 
 /* --- raft.log_position() --- */
@@ -407,7 +407,7 @@ enum
 	LOG_INDEX, LOG_TERM, LOG_CLOCK, LOG_CONFIG_INDEX, LOG_CONFIG, LOG_SOURCE_TERM, LOG_COLUMNS
 };
 
-/* Where the log of this node begins, for a witness whose own log ends before that.  Argument: the group. */
+/* Where our log begins, for a witness whose own log ends before that.  Argument: the group. */
 Datum
 raft_sql_log_position(PG_FUNCTION_ARGS)
 {
@@ -430,12 +430,13 @@ raft_sql_log_position(PG_FUNCTION_ARGS)
 	if (!raft_log_read_base(group->log, group->log_file, &base))
 		ereport(ERROR,
 				(errcode(ERRCODE_OBJECT_NOT_IN_PREREQUISITE_STATE),
-				 errmsg("the log of this node cannot be read now")));
+				 errmsg("could not read the Raft log of this node")));
 	values[LOG_INDEX] = Int64GetDatum((int64) base.index);
 	values[LOG_TERM] = Int64GetDatum((int64) base.term);
 	values[LOG_CLOCK] = Int64GetDatum((int64) base.clock);
 	values[LOG_CONFIG_INDEX] = Int64GetDatum((int64) base.config_index);
-	values[LOG_CONFIG] = PointerGetDatum(cstring_to_text_with_len((const char *) base.config, base.config_size));
+	values[LOG_CONFIG] =
+		PointerGetDatum(cstring_to_text_with_len((const char *) base.config, base.config_size));
 	values[LOG_SOURCE_TERM] = Int64GetDatum((int64) base.known_in);
 	PG_RETURN_DATUM(HeapTupleGetDatum(heap_form_tuple(BlessTupleDesc(descriptor), values, nulls)));
 }

@@ -15,14 +15,14 @@ struct RaftSnapshots
 	slock_t		mutex;			/* protects the fields before "status" */
 	uint64		requested;		/* number of the last request */
 	uint64		finished;		/* number of the last finished request; <= requested */
-	RaftSnapshotRequest wish;		/* the last request */
+	RaftSnapshotRequest request;		/* the last request */
 	RaftServed	served[RAFT_MAX_MEMBERS];
 	RaftPublished status;		/* snapshot worker: RaftSnapshotStatus */
 };
 
 /* --- requests.c --- */
 
-/* Marks the request as finished, successfully or not, and wakes the process that has made it. */
+/* Marks the request as finished, successfully or not, and wakes the requester. */
 extern void raft_snapshot_finish(RaftGroup *group, uint64 request);
 
 #endif							/* RAFT_SNAPSHOT_SHARED_H */

@@ -1,8 +1,7 @@
 /*-------------------------------------------------------------------------
  *
  * snapshot.h
- *	  Copies of a node's state: this node gets one from another member, or provides
- *	  one to it.
+ *	  Snapshots of a node's state: this node gets one from another member, or serves one.
  *
  *-------------------------------------------------------------------------
  */
@@ -15,15 +14,14 @@
 #include "server/group/group.h"
 #include "utils/relcache.h"
 
-/* Version of the data that is copied, and of the queries for it; see README.md. */
+/* Version of a snapshot's data, and of the queries for it; see README.md. */
 #define RAFT_SNAPSHOT_FORMAT	1
 
-/* A request for a copy. */
 typedef struct RaftSnapshotRequest
 {
 	char		source[RAFT_MAX_NODE_NAME + 1]; /* "" = any member */
-	char		conninfo[RAFT_MAX_CONNINFO + 1];	/* of the source; "" = as in the configuration */
-	RaftIndex	least;			/* the copy must contain the entries up to here, and may contain more */
+	char		conninfo[RAFT_MAX_CONNINFO + 1];	/* of the source; "" = as configured */
+	RaftIndex	least;			/* it must contain at least the entries up to here */
 } RaftSnapshotRequest;
 
 typedef enum RaftSnapshotPhase
@@ -55,7 +53,7 @@ typedef struct RaftSnapshotStatus
 	int			pid;
 	char		source[RAFT_MAX_NODE_NAME + 1];
 	RaftSnapshotPhase phase;
-	RaftIndex	index;			/* of the copy; 0 = not known yet */
+	RaftIndex	index;			/* of the snapshot; 0 = not known yet */
 	uint32		tables;
 	uint32		tables_done;
 	uint64		bytes;			/* size of the tables on the source's disk */
@@ -68,12 +66,12 @@ typedef struct RaftSnapshotStatus
 	RaftSnapshotError error;	/* of the last failure; sqlstate 0 after a success */
 } RaftSnapshotStatus;
 
-/* A member that gets a copy from this node. */
+/* A member that gets a snapshot from this node. */
 typedef struct RaftServed
 {
-	int			pid;			/* backend that provides the copy; 0 = unused */
+	int			pid;			/* backend that serves the snapshot; 0 = unused */
 	char		reader[RAFT_MAX_NODE_NAME + 1];
-	RaftIndex	index;			/* of the copy; 0 = not taken yet */
+	RaftIndex	index;			/* of the snapshot; 0 = not taken yet */
 	TimestampTz since;
 } RaftServed;
 
@@ -85,34 +83,32 @@ extern void raft_snapshots_shmem_init(void *memory);
 /* --- any process --- */
 
 /*
- * Requests a copy from this node (NULL: any member) that contains the effects of all entries
- * up to least.  conninfo leads to a source that need not be in our configuration; else it is NULL.  Returns the number of the request, or 0 if another one is in progress.
- * This takes no lock for which it might have to wait, so the node worker may call it as
- * often as it likes.  After a failure, the next attempt is delayed.
+ * Requests a snapshot of "source" (NULL: any member) that covers the entries up to "least".
+ * conninfo, if not NULL, leads to a source that need not be in our configuration.  Returns the
+ * request's number, or 0 if another is in progress.  Never waits for a lock, so the node worker may
+ * call it at will.  After a failure, the next attempt is delayed.
  */
-extern uint64 raft_snapshot_request(RaftGroup *group, const char *source, const char *conninfo, RaftIndex least);
+extern uint64 raft_snapshot_request(RaftGroup *group, const char *source, const char *conninfo,
+									RaftIndex least);
 
 /* Is a request waiting, or being served? */
 extern bool raft_snapshot_is_requested(RaftGroup *group);
 
-/* Waits for the end of a request of the node worker, whatever its result.  False if there is none. */
+/* Waits until the node worker's request ends, whatever its result.  False if there is none. */
 extern bool raft_snapshot_await_automatic(RaftGroup *group);
 
 /* Returns the number of the last request of any process. */
 extern uint64 raft_snapshot_last_request(RaftGroup *group);
 
-/*
- * Waits until the request is finished.  Raises an error if it fails or the group stops.
- * Returns the copy's index.
- */
+/* Waits for the snapshot, and returns its index.  Raises an error if it fails or Raft stops. */
 extern RaftIndex raft_snapshot_await(RaftGroup *group, uint64 request);
 
-/* Ends the worker, because the copy is no longer needed. */
+/* Ends the worker, because the snapshot is no longer needed. */
 extern void raft_snapshot_cancel(RaftGroup *group, uint64 request);
 
 extern void raft_snapshot_get_status(RaftGroup *group, RaftSnapshotStatus *status);
 
-/* Copies the RAFT_MAX_MEMBERS entries about members that get a copy from this node. */
+/* Copies the RAFT_MAX_MEMBERS entries about members that get a snapshot from this node. */
 extern void raft_snapshot_get_served(RaftGroup *group, RaftServed *served);
 
 /* Reads the position of a sequence. */

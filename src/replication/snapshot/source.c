@@ -3,8 +3,8 @@
  * source.c
  *	  Takes a snapshot of the state on the source.
  *
- * See serving.c and ddl_lock.c for the other side.  We never wait for a lock there while DDL
- * waits for us: we give everything up and start over.
+ * See serving.c and ddl_lock.c for the other side.  We never wait for a lock there while DDL waits
+ * for us: we give everything up and start over.
  *
  *-------------------------------------------------------------------------
  */
@@ -26,7 +26,6 @@
 #include "utils/builtins.h"
 #include "utils/fmgrprotos.h"
 #include "utils/resowner.h"
-#include "utils/uuid.h"
 
 /* How long an attempt lets running DDL finish, and the pause after it; doubled each time. */
 #define FIRST_PATIENCE_MS	100
@@ -36,13 +35,12 @@
 static void
 await_offer(RaftGroup *group, RaftIndex applied)
 {
-	pg_uuid_t	group_id;
+	Datum		group_id = DirectFunctionCall1(uuid_out, PointerGetDatum(group->group_id));
 	char	   *query;
 
-	memcpy(group_id.data, group->group_id, UUID_LEN);
 	query = psprintf("SELECT %s.offer_snapshot(%d, %d, %s, %s, %llu, %d)", RAFT_SCHEMA,
 					 RAFT_SNAPSHOT_FORMAT, RAFT_SNAPSHOT_FORMAT,
-					 quote_literal_cstr(DatumGetCString(DirectFunctionCall1(uuid_out, UUIDPGetDatum(&group_id)))),
+					 quote_literal_cstr(DatumGetCString(group_id)),
 					 quote_literal_cstr(group->node_name), (unsigned long long) applied,
 					 raft_snapshot_timeout_ms / 2);
 	PQclear(raft_remote_query(query));
@@ -50,37 +48,38 @@ await_offer(RaftGroup *group, RaftIndex applied)
 
 /* Returns the names of the tables, separated by commas. */
 static char *
-table_list(List *parts, bool as_literals)
+table_list(List *items, bool as_literals)
 {
 	StringInfoData list;
 	ListCell   *cell;
 
 	initStringInfo(&list);
-	foreach(cell, parts)
+	foreach(cell, items)
 	{
-		const RaftSnapshotItem *part = lfirst(cell);
+		const RaftSnapshotItem *item = lfirst(cell);
 
-		if (raft_item_is_table(part))
+		if (raft_item_is_table(item))
 			appendStringInfo(&list, "%s%s", list.len > 0 ? ", " : "",
-							 as_literals ? quote_literal_cstr(part->qualified) : part->qualified);
+							 as_literals ? quote_literal_cstr(item->qualified) : item->qualified);
 	}
 	return list.data;
 }
 
 static void
-lock_tables(List *parts)
+lock_tables(List *items)
 {
 	PQclear(raft_remote_query(psprintf(
 		"LOCK TABLE %s.applied, %s.configuration, %s IN ACCESS SHARE MODE NOWAIT;"
 		" SELECT %s.protect_rows(t) FROM unnest(ARRAY[%s]::regclass[]) t",
-		RAFT_SCHEMA, RAFT_SCHEMA, table_list(parts, false), RAFT_SCHEMA, table_list(parts, true))));
+		RAFT_SCHEMA, RAFT_SCHEMA, table_list(items, false), RAFT_SCHEMA, table_list(items, true))));
 }
 
 static void
 read_position(RaftInstalled *installed, RaftApplied *applied)
 {
-	PGresult   *row = raft_remote_query("SELECT index, term, clock, failures, apply_function, configuration_index,"
-										" configuration, source_term FROM " RAFT_SCHEMA ".snapshot_position()");
+	PGresult   *row = raft_remote_query(
+		"SELECT index, term, clock, failures, apply_function, configuration_index,"
+		" configuration, source_term FROM " RAFT_SCHEMA ".snapshot_position()");
 	size_t		size;
 
 	applied->index = installed->index = raft_remote_number(row, 0, 0);
@@ -89,15 +88,16 @@ read_position(RaftInstalled *installed, RaftApplied *applied)
 	applied->failures = raft_remote_number(row, 0, 3);
 	applied->function = raft_remote_value(row, 0, 4);
 	installed->configuration.index = raft_remote_number(row, 0, 5);
-	installed->configuration.data = PQunescapeBytea((unsigned char *) raft_remote_value(row, 0, 6), &size);
+	installed->configuration.data = PQunescapeBytea((unsigned char *) raft_remote_value(row, 0, 6),
+													&size);
 	installed->configuration.size = (uint32) size;
 	installed->source_term = raft_remote_number(row, 0, 7);
 	PQclear(row);
 }
 
 /*
- * Takes the snapshot, and gets its position.  The tables must be locked before, because
- * an older snapshot sees no rows of a table that is truncated or rewritten later.
+ * Takes the MVCC snapshot, and gets its position.  Lock the tables first: an older MVCC snapshot
+ * sees no rows in a table that is truncated or rewritten later.
  */
 static void
 take_snapshot(RaftSourceState *state)
@@ -108,14 +108,14 @@ take_snapshot(RaftSourceState *state)
 	if (!RAFT_HOST_MUTANT(SNAPSHOT_UNLOCKED))
 		lock_tables(locked);
 	read_position(&state->installed, &state->applied);
-	state->parts = raft_contents_read();
-	if (!raft_contents_equal(state->parts, locked))
+	state->items = raft_contents_read();
+	if (!raft_contents_equal(state->items, locked))
 		ereport(ERROR,
 				(errcode(ERRCODE_LOCK_NOT_AVAILABLE),
-				 errmsg("the tables of the group have changed while they were being locked")));
+				 errmsg("set of replicated tables changed while they were being locked")));
 }
 
-/* Has the source executed other DDL than this node?  Ours may be newer, if the group has skipped it. */
+/* Has the source executed other DDL than this node?  Ours may be newer, if the group skipped it. */
 static bool
 definitions_differ(void)
 {
@@ -127,37 +127,39 @@ definitions_differ(void)
 static char *
 ask_about(const char *before, const char *name, const char *after)
 {
-	PGresult   *row = raft_remote_query(psprintf("%s%s%s", before, quote_literal_cstr(name), after));
+	PGresult   *row =
+		raft_remote_query(psprintf("%s%s%s", before, quote_literal_cstr(name), after));
 	char	   *value = raft_remote_value(row, 0, 0);
 
 	PQclear(row);
 	return value;
 }
 
-/* Reads all that the source finds by its current catalog, and not by the snapshot. */
+/* Reads all that the source finds by its current catalog, and not by the MVCC snapshot. */
 static void
 read_catalog(const RaftGroupMember *source, RaftSourceState *state)
 {
 	ListCell   *cell;
 
-	foreach(cell, state->parts)
+	foreach(cell, state->items)
 	{
-		RaftSnapshotItem   *part = lfirst(cell);
+		RaftSnapshotItem *item = lfirst(cell);
 
-		if (part->is_sequence)
-			part->position = ask_about("SELECT format('%L, %L', last_value, is_called)"
-									   " FROM " RAFT_SCHEMA ".sequence_value(", part->qualified, ")");
+		if (item->is_sequence)
+			item->position = ask_about("SELECT format('%L, %L', last_value, is_called)"
+									   " FROM " RAFT_SCHEMA ".sequence_value(",
+									   item->qualified, ")");
 	}
 	if (state->applied.function != NULL)
 		state->function = ask_about("SELECT " RAFT_SCHEMA ".define_function(to_regprocedure(",
 									state->applied.function, "))");
-	raft_missing_read(source, state->parts, &state->definitions);
+	raft_missing_read(source, state->items, &state->definitions);
 	state->grants = raft_grants_read();
 }
 
 /* Values of regclass and the like are sent as names, which any DDL might change. */
 static bool
-rows_contain_names(List *parts)
+rows_contain_names(List *items)
 {
 	return raft_remote_is_true(psprintf(
 		"WITH RECURSIVE used(type) AS ("
@@ -165,9 +167,10 @@ rows_contain_names(List *parts)
 		" UNION SELECT i.type FROM used u JOIN pg_type t ON t.oid = u.type, LATERAL ("
 		"  VALUES (t.typelem), (t.typbasetype)"
 		"  UNION ALL SELECT atttypid FROM pg_attribute WHERE attrelid = t.typrelid"
-		"  UNION ALL SELECT rngsubtype FROM pg_range WHERE t.oid IN (rngtypid, rngmultitypid)) i(type))"
-		" SELECT EXISTS (SELECT FROM used u JOIN pg_type t ON t.oid = u.type"
-		"  WHERE t.oid < %d AND t.typname ~ '^reg')", table_list(parts, true), FirstNormalObjectId));
+		"  UNION ALL SELECT rngsubtype FROM pg_range WHERE t.oid IN (rngtypid, rngmultitypid))"
+		" i(type)) SELECT EXISTS (SELECT FROM used u JOIN pg_type t ON t.oid = u.type"
+		"  WHERE t.oid < %d AND t.typname ~ '^reg')", table_list(items, true),
+		FirstNormalObjectId));
 }
 
 static RaftSourceState *
@@ -181,9 +184,9 @@ read_state(const RaftGroupMember *source, bool redefine, int patience_ms)
 	take_snapshot(state);
 	raft_injection_point("snapshot_locked");
 	state->redefine = redefine || definitions_differ();
-	raft_contents_compare(state->parts, state->redefine);
+	raft_contents_compare(state->items, state->redefine);
 	read_catalog(source, state);
-	if (!rows_contain_names(state->parts))
+	if (!rows_contain_names(state->items))
 		PQclear(raft_remote_query("SELECT " RAFT_SCHEMA ".resume_ddl()"));
 	PQclear(raft_remote_query("SET lock_timeout = 0"));
 	return state;

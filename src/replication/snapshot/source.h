@@ -21,16 +21,16 @@ typedef struct RaftSourceState
 {
 	RaftInstalled installed;
 	RaftApplied applied;
-	List	   *parts;			/* RaftSnapshotItem, compared with those of this node */
+	List	   *items;			/* RaftSnapshotItem, compared with those of this node */
 	bool		redefine;		/* see raft_contents_compare() */
-	RaftDefinitions definitions;	/* of the parts that must be created */
+	RaftDefinitions definitions;	/* of the items that must be created */
 	char	   *function;		/* definition of the apply function; NULL = none */
 	RaftGrants *grants;
 } RaftSourceState;
 
 /*
- * Waits until the source has applied the log up to "least", and starts a transaction there, which
- * sees that state.  redefine: replace definitions even if this node has missed no DDL.
+ * Waits until the source has applied the log up to "least", and starts a transaction there that
+ * sees this state.  redefine: replace definitions even if this node has missed no DDL.
  */
 extern RaftSourceState *raft_source_take(RaftGroup *group, const RaftGroupMember *source,
 										 RaftIndex least, bool redefine);

@@ -1,10 +1,10 @@
 /*-------------------------------------------------------------------------
  *
  * worker.c
- *	  The snapshot worker worker: raft_snapshot_main().
+ *	  The snapshot worker: raft_snapshot_main().
  *
- * The launcher starts it when a copy is requested.  It makes one attempt and exits in any
- * case, so that nothing left in the process by a failed attempt can affect the next one.
+ * The launcher starts it when a snapshot is requested.  It makes one attempt and exits, so that
+ * nothing that a failed attempt leaves in the process can affect the next one.
  *
  *-------------------------------------------------------------------------
  */
@@ -34,7 +34,7 @@ typedef struct Setting
 
 static const Setting settings[] = {
 	{"search_path", ""},
-	{"session_replication_role", "replica"},	/* disables triggers of tables, and event triggers */
+	{"session_replication_role", "replica"},	/* disables triggers and event triggers */
 	{"synchronous_commit", "local"},
 	{"check_function_bodies", "off"},
 	{"default_tablespace", ""},
@@ -65,7 +65,7 @@ is_self(const RaftGroupMember *member, const RaftGroupMember *self)
 
 /* A node that joins does not know the leader yet, so each attempt tries another member. */
 static const RaftGroupMember *
-choose_in_turn(RaftGroup *group, const RaftGroupMember *members, int n)
+choose_round_robin(RaftGroup *group, const RaftGroupMember *members, int n)
 {
 	const RaftGroupMember *self = raft_group_find_member(members, n, group->node_id);
 	RaftSnapshotStatus status;
@@ -81,14 +81,11 @@ choose_in_turn(RaftGroup *group, const RaftGroupMember *members, int n)
 	return NULL;
 }
 
-/*
- * Returns the requested member, or by default the leader.  If this node leads, returns
- * the member with the highest match index.
- */
+/* Returns the requested member; by default the leader, or on the leader its most advanced peer. */
 static const RaftGroupMember *
-choose_source(RaftGroup *group, const RaftSnapshotRequest *wish)
+choose_source(RaftGroup *group, const RaftSnapshotRequest *request)
 {
-	const char *wanted = wish->source;
+	const char *wanted = request->source;
 	RaftGroupMember *members;
 	int			n = raft_group_get_members(group, &members);
 	const RaftGroupMember *best = NULL;
@@ -96,12 +93,12 @@ choose_source(RaftGroup *group, const RaftSnapshotRequest *wish)
 	RaftGroupStatus *status = palloc(sizeof(RaftGroupStatus));
 	RaftIndex	furthest = 0;
 
-	if (wish->conninfo[0] != '\0')
+	if (request->conninfo[0] != '\0')
 	{
 		RaftGroupMember *leader = palloc0(sizeof(RaftGroupMember));
 
-		leader->name = pstrdup(wish->source);
-		leader->conninfo = pstrdup(wish->conninfo);
+		leader->name = pstrdup(request->source);
+		leader->conninfo = pstrdup(request->conninfo);
 		return leader;
 	}
 	for (int i = 0; i < n; i++)
@@ -112,7 +109,7 @@ choose_source(RaftGroup *group, const RaftSnapshotRequest *wish)
 	if (wanted[0] != '\0')
 		ereport(ERROR,
 				(errcode(ERRCODE_UNDEFINED_OBJECT),
-				 errmsg("no other member of the group is called \"%s\"", wanted)));
+				 errmsg("no other member of the group is named \"%s\"", wanted)));
 
 	raft_group_get_leadership(group, &leadership);
 	if (leadership.leader != 0 && leadership.leader != group->node_id)
@@ -129,11 +126,11 @@ choose_source(RaftGroup *group, const RaftSnapshotRequest *wish)
 		}
 	}
 	if (best == NULL)
-		best = choose_in_turn(group, members, n);
+		best = choose_round_robin(group, members, n);
 	if (best == NULL)
 		ereport(ERROR,
 				(errcode(ERRCODE_CANNOT_CONNECT_NOW),
-				 errmsg("no member is known whose state could be copied"),
+				 errmsg("could not find a member to take a snapshot from"),
 				 errhint("Name one of those in %s.members.", RAFT_SCHEMA)));
 	return best;
 }
@@ -141,16 +138,16 @@ choose_source(RaftGroup *group, const RaftSnapshotRequest *wish)
 /* --- the process --- */
 
 static void
-copy_state(RaftGroup *group, const RaftSnapshotRequest *wish)
+fetch_snapshot(RaftGroup *group, const RaftSnapshotRequest *request)
 {
-	const RaftGroupMember *source = choose_source(group, wish);
+	const RaftGroupMember *source = choose_source(group, request);
 	RaftIndex	index;
 
 	raft_progress_set_source(source->name);
 	raft_remote_open(source->name, source->conninfo, group->node_name);
 	if (group->is_witness)
 	{
-		index = raft_position_take(group, source, wish->least);
+		index = raft_position_take(group, source, request->least);
 		raft_remote_close();
 		ereport(LOG,
 				(errmsg("the log of this witness continues after index %llu, like that of Raft node \"%s\"",
@@ -159,11 +156,11 @@ copy_state(RaftGroup *group, const RaftSnapshotRequest *wish)
 	}
 	raft_progress_set_phase(RAFT_SNAPSHOT_WAITING);
 	raft_applying_take(group);
-	index = raft_install(group, source, wish->least);
+	index = raft_install(group, source, request->least);
 	raft_applying_give_back(group);
 	raft_remote_close();
 	ereport(LOG,
-			(errmsg("installed a copy of the state of Raft node \"%s\" at index %llu",
+			(errmsg("installed a snapshot of Raft node \"%s\" at index %llu",
 					source->name, (unsigned long long) index)));
 }
 
@@ -187,22 +184,23 @@ report_failure(MemoryContext context)
 static void
 snapshot_body(void *arg)
 {
-	MemoryContext context = AllocSetContextCreate(TopMemoryContext, "raft_pg snapshot", ALLOCSET_DEFAULT_SIZES);
+	MemoryContext context = AllocSetContextCreate(TopMemoryContext, "raft_pg snapshot",
+												  ALLOCSET_DEFAULT_SIZES);
 	RaftGroup  *group = raft_group_attach(MyDatabaseId, RAFT_WORKER_SNAPSHOT);
 	ErrorContextCallback callback = {error_context_stack, raft_group_error_context, group};
-	RaftSnapshotRequest wish;
+	RaftSnapshotRequest request;
 
-	if (group == NULL || !raft_progress_begin(group, &wish))
+	if (group == NULL || !raft_progress_begin(group, &request))
 		proc_exit(0);
 	for (int i = 0; i < (int) lengthof(settings); i++)
 		SetConfigOption(settings[i].name, settings[i].value, PGC_SUSET, PGC_S_OVERRIDE);
-	pgstat_report_activity(STATE_RUNNING, "copying the state of another Raft node");
+	pgstat_report_activity(STATE_RUNNING, "installing a snapshot");
 
 	MemoryContextSwitchTo(context);
 	error_context_stack = &callback;
 	PG_TRY();
 	{
-		copy_state(group, &wish);
+		fetch_snapshot(group, &request);
 		raft_progress_end(NULL);
 	}
 	PG_CATCH();

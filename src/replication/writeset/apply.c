@@ -1,13 +1,13 @@
 /*-------------------------------------------------------------------------
  *
  * apply.c
- *	  Executes the changes of another node's transaction.
+ *	  Applies the write set of another node's transaction.
  *
- * The other node has checked everything, and its bytes also contain what triggers and the actions of foreign keys
- * did there.  So no trigger is fired here, and no CHECK constraint, default or generated column is computed.  Unique
- * indexes and NOT NULL are still checked, since they are how a difference between the nodes shows.
+ * The leader has checked everything, and the write set includes the effects of its triggers and
+ * foreign keys.  So we fire no trigger, and evaluate no CHECK constraint, default or generated
+ * column.  We do check unique indexes and NOT NULL, since they reveal that the nodes differ.
  *
- * To open a table with its indexes and types takes longer than to write a row, so it stays open for the next entries.
+ * Opening a table takes longer than writing a row, so it stays open for the next entries.
  *
  *-------------------------------------------------------------------------
  */
@@ -39,13 +39,12 @@
 /* Each open table may keep some buffers pinned. */
 #define MAX_OPEN_TARGETS	16
 
-/* A table that rows are written to. */
 typedef struct Target
 {
 	Relation	table;
 	char	   *schema;
 	RaftDecodedColumns *columns;
-	Relation	index;			/* finds rows by their key; NULL if the whole row is the key */
+	Relation	index;			/* of the replica identity; NULL if that is FULL */
 	IndexScanDesc scan;
 	TableScanDesc table_scan;	/* in that case, after the row that was found last */
 	int			n_keys;
@@ -74,22 +73,20 @@ describe_key(Target *target)
 }
 
 static void
-refuse_missing(Target *target)
+report_difference(Target *target, const char *detail)
 {
 	ereport(ERROR,
 			(errcode(RAFT_ERRCODE_DIFFERS),
-			 errmsg("table \"%s\" differs from that of the other nodes", RelationGetRelationName(target->table)),
-			 target->index == NULL ? errdetail("A row is missing.") :
-			 errdetail("There is no row with %s.", describe_key(target))));
+			 errmsg("table \"%s\" differs from that of the other nodes",
+					RelationGetRelationName(target->table)),
+			 errdetail_internal("%s", detail)));
 }
 
 static void
-refuse_duplicate(Target *target, Oid index)
+report_missing(Target *target)
 {
-	ereport(ERROR,
-			(errcode(RAFT_ERRCODE_DIFFERS),
-			 errmsg("table \"%s\" differs from that of the other nodes", RelationGetRelationName(target->table)),
-			 errdetail("A row collides with another one in index \"%s\".", get_rel_name(index))));
+	report_difference(target, target->index == NULL ? "A row is missing." :
+					  psprintf("There is no row with %s.", describe_key(target)));
 }
 
 /* --- rows --- */
@@ -108,13 +105,14 @@ is_same_row(Target *target)
 		if (raft_column_travels(column) &&
 			(target->row->tts_isnull[i] != target->found->tts_isnull[i] ||
 			 (!target->row->tts_isnull[i] &&
-			  !datum_image_eq(target->row->tts_values[i], target->found->tts_values[i], column->attbyval, column->attlen))))
+			  !datum_image_eq(target->row->tts_values[i], target->found->tts_values[i],
+							  column->attbyval, column->attlen))))
 			return false;
 	}
 	return true;
 }
 
-/* Rows are usually deleted in the order in which they are stored, so go on from the last one.  Any of several equal rows will do. */
+/* Rows are usually deleted in physical order, so continue from the last.  Any equal row will do. */
 static bool
 find_same_row(Target *target)
 {
@@ -128,17 +126,14 @@ find_same_row(Target *target)
 			if (is_same_row(target))
 				return true;
 		}
-		old_context = MemoryContextSwitchTo(target->context);	/* if the table has grown, this allocates */
+		old_context = MemoryContextSwitchTo(target->context);	/* a rescan may allocate */
 		table_rescan(target->table_scan, NULL);
 		MemoryContextSwitchTo(old_context);
 	}
 	return false;
 }
 
-/*
- * In the order of the log nobody else can change the row before us.  So we need not wait for a transaction
- * that has locked it or changed it, before we try to change it, too.
- */
+/* In log order no other transaction can change the row first, so we need not lock it yet. */
 static void
 find_row(Target *target)
 {
@@ -148,7 +143,7 @@ find_row(Target *target)
 	if (target->index == NULL)
 	{
 		if (!find_same_row(target))
-			refuse_missing(target);
+			report_missing(target);
 		return;
 	}
 	for (int i = 0; i < target->n_keys; i++)
@@ -156,18 +151,18 @@ find_row(Target *target)
 		int			column = target->index->rd_index->indkey.values[i] - 1;
 
 		if (target->row->tts_isnull[column])
-			raft_refuse_damage("a key is null");
+			raft_report_corrupted("a null in a replica identity");
 		target->keys[i].sk_argument = target->row->tts_values[column];
 	}
-	old_context = MemoryContextSwitchTo(target->context);	/* the scan allocates when it first needs to */
+	old_context = MemoryContextSwitchTo(target->context);	/* the scan allocates lazily */
 	index_rescan(target->scan, target->keys, target->n_keys, NULL, 0);
 	found = index_getnext_slot(target->scan, ForwardScanDirection, target->found);
 	MemoryContextSwitchTo(old_context);
 	if (!found)
-		refuse_missing(target);
+		report_missing(target);
 }
 
-/* The columns that are sent.  Others, which are computed when they are read, are null in every row. */
+/* Virtual columns are not sent, and are null in every stored row. */
 static void
 check_nulls(Target *target)
 {
@@ -175,12 +170,10 @@ check_nulls(Target *target)
 
 	for (int i = 0; i < descriptor->natts; i++)
 	{
-		if (target->row->tts_isnull[i] && raft_has_no_nulls(descriptor, i) && raft_column_travels(TupleDescAttr(descriptor, i)))
-			ereport(ERROR,
-					(errcode(RAFT_ERRCODE_DIFFERS),
-					 errmsg("table \"%s\" differs from that of the other nodes", RelationGetRelationName(target->table)),
-					 errdetail("Column \"%s\" may be null there, but not here.",
-							   NameStr(TupleDescAttr(descriptor, i)->attname))));
+		if (target->row->tts_isnull[i] && raft_has_no_nulls(descriptor, i) &&
+			raft_column_travels(TupleDescAttr(descriptor, i)))
+			report_difference(target, psprintf("Column \"%s\" is NOT NULL only on this node.",
+											   NameStr(TupleDescAttr(descriptor, i)->attname)));
 	}
 }
 
@@ -191,9 +184,11 @@ write_indexes(Target *target, bool is_update, TU_UpdateIndexes which)
 
 	if (target->result->ri_NumIndices == 0 || which == TU_None)
 		return;
-	collisions = raft_insert_index_tuples(target->result, target->row, target->estate, is_update, which);
+	collisions = raft_insert_index_tuples(target->result, target->row, target->estate, is_update,
+										  which);
 	if (collisions != NIL)
-		refuse_duplicate(target, linitial_oid(collisions));
+		report_difference(target, psprintf("A row collides with another one in index \"%s\".",
+										   get_rel_name(linitial_oid(collisions))));
 }
 
 static void
@@ -246,7 +241,8 @@ write_rows(Target *target, RaftDecoder *decoder)
 		CHECK_FOR_INTERRUPTS();
 		ExecClearTuple(target->row);
 		old_context = MemoryContextSwitchTo(GetPerTupleMemoryContext(target->estate));
-		if (!raft_decode_row(decoder, &operation, target->row->tts_values, target->row->tts_isnull, target->unchanged))
+		if (!raft_decode_row(decoder, &operation, target->row->tts_values, target->row->tts_isnull,
+							 target->unchanged))
 		{
 			MemoryContextSwitchTo(old_context);
 			return;
@@ -280,12 +276,12 @@ open_table(const RaftDecodedTable *decoded)
 	if (table == NULL)
 		ereport(ERROR,
 				(errcode(ERRCODE_UNDEFINED_TABLE),
-				 errmsg("table \"%s.%s\", which another node has changed, does not exist here",
+				 errmsg("replicated table \"%s.%s\" does not exist on this node",
 						decoded->schema, decoded->name),
 				 errhint("Create it as on the other nodes.")));
 	if (table->rd_rel->relkind != RELKIND_RELATION || IsSystemRelation(table) ||
 		strcmp(decoded->schema, RAFT_SCHEMA) == 0)
-		raft_refuse_damage("a table that no transaction can replicate");
+		raft_report_corrupted("a table that cannot be replicated");
 	return table;
 }
 
@@ -305,7 +301,8 @@ begin_search(Target *target)
 	for (int i = 0; i < target->n_keys; i++)
 	{
 		Oid			type = target->index->rd_opcintype[i];
-		Oid			equality = get_opfamily_member(target->index->rd_opfamily[i], type, type, BTEqualStrategyNumber);
+		Oid			equality = get_opfamily_member(target->index->rd_opfamily[i], type, type,
+												   BTEqualStrategyNumber);
 
 		ScanKeyEntryInitialize(&target->keys[i], 0, i + 1, BTEqualStrategyNumber, InvalidOid,
 							   target->index->rd_indcollation[i], get_opcode(equality), (Datum) 0);
@@ -359,7 +356,7 @@ raft_targets_close(RaftTargets *targets)
 	*targets = (RaftTargets) {0};
 }
 
-/* Reads the columns if the table is open, and they are as they were then.  Otherwise returns NULL. */
+/* Returns the open table, and consumes its columns, if they are unchanged; otherwise NULL. */
 static Target *
 find_target(const RaftTargets *targets, RaftDecoder *decoder, const RaftDecodedTable *decoded)
 {
@@ -370,21 +367,24 @@ find_target(const RaftTargets *targets, RaftDecoder *decoder, const RaftDecodedT
 		Target	   *target = lfirst(cell);
 
 		if (strcmp(RelationGetRelationName(target->table), decoded->name) == 0 &&
-			strcmp(target->schema, decoded->schema) == 0 && raft_decode_same_columns(decoder, target->columns))
+			strcmp(target->schema, decoded->schema) == 0 &&
+			raft_decode_same_columns(decoder, target->columns))
 			return target;
 	}
 	return NULL;
 }
 
-/* Reads the columns, and empties the table if the other node has. */
+/* Reads the columns, and empties the table if the leader did. */
 static Target *
-add_target(RaftTargets *targets, RaftDecoder *decoder, const RaftDecodedTable *decoded, Relation table)
+add_target(RaftTargets *targets, RaftDecoder *decoder, const RaftDecodedTable *decoded,
+		   Relation table)
 {
 	MemoryContext old_context;
 	Target	   *target;
 
 	if (targets->context == NULL)
-		targets->context = AllocSetContextCreate(CurTransactionContext, "raft_pg targets", ALLOCSET_DEFAULT_SIZES);
+		targets->context = AllocSetContextCreate(CurTransactionContext, "raft_pg targets",
+												 ALLOCSET_DEFAULT_SIZES);
 	old_context = MemoryContextSwitchTo(targets->context);
 	target = palloc(sizeof(Target));
 	target->schema = pstrdup(decoded->schema);
@@ -435,24 +435,25 @@ is_collision(int code)
 	return code == ERRCODE_UNIQUE_VIOLATION || code == ERRCODE_EXCLUSION_VIOLATION;
 }
 
-/* Was the server unable to do its work, whatever the bytes say? */
+/* Is this a transient error, whatever the write set contains? */
 static bool
-is_of_server(int code)
+is_transient(int code)
 {
 	int			category = ERRCODE_TO_CATEGORY(code);
 
-	return category == ERRCODE_INSUFFICIENT_RESOURCES || category == ERRCODE_TO_CATEGORY(ERRCODE_OPERATOR_INTERVENTION) ||
+	return category == ERRCODE_INSUFFICIENT_RESOURCES ||
+		category == ERRCODE_TO_CATEGORY(ERRCODE_OPERATOR_INTERVENTION) ||
 		category == ERRCODE_SYSTEM_ERROR;
 }
 
-/* Some errors do not say what they mean here.  Raises others, or returns. */
+/* Translates errors whose usual message would mislead here.  Returns for all others. */
 static void
 explain_error(const RaftDecoder *decoder, MemoryContext context)
 {
 	int			code = geterrcode();
 	ErrorData  *error;
 
-	if (!is_collision(code) && (!decoder->in_binary || is_of_server(code)))
+	if (!is_collision(code) && (!decoder->in_binary || is_transient(code)))
 		return;
 	MemoryContextSwitchTo(context);
 	error = CopyErrorData();
@@ -463,14 +464,15 @@ explain_error(const RaftDecoder *decoder, MemoryContext context)
 				 errmsg("table \"%s\" differs from that of the other nodes", error->table_name),
 				 errdetail_internal("%s%s%s", error->message, error->detail != NULL ? ": " : "",
 									error->detail != NULL ? error->detail : "")));
-	raft_refuse_damage(error->message);
+	raft_report_corrupted(error->message);
 }
 
 void
 raft_writeset_apply(RaftTargets *targets, const char *data, Size size)
 {
 	MemoryContext old_context = CurrentMemoryContext;
-	MemoryContext context = AllocSetContextCreate(old_context, "raft_pg changes", ALLOCSET_DEFAULT_SIZES);
+	MemoryContext context = AllocSetContextCreate(old_context, "raft_pg write set",
+												  ALLOCSET_DEFAULT_SIZES);
 	int			settings = raft_values_begin();
 	RaftDecoder *decoder;
 

@@ -1,17 +1,16 @@
 /*-------------------------------------------------------------------------
  *
  * bytes.h
- *	  The format of changes.
+ *	  The format of a write set.
  *
- *	  changes	version (1 byte), encoding of text, tables
+ *	  write set	version (1 byte), encoding of text, tables
  *	  table		RaftTableOperation, schema, name, number of columns (2), columns, rows
- *	  column	name, OID of its type (4), or 0 and the name of the type, RaftTransport, whether it belongs to the key (1)
+ *	  column	name, OID of its type (4), or 0 and the name of the type, RaftTransport, is key (1)
  *	  row		RaftRowOperation, and a value for each column; if deleted, only for those of the key
  *	  value		size (4) and bytes, or a negative RaftValueSize
  *
- * Integers are in network byte order.  Names end with a zero byte.  In a table, deletions precede updates, and these
- * precede insertions.  Updates change nothing that must be unique.  So rows can be written in this order
- * without colliding.
+ * Integers are in network byte order.  Names end with a zero byte.  Within a table, deletions come
+ * first, then updates, then insertions.  Updates change no unique column, so rows cannot collide.
  *
  *-------------------------------------------------------------------------
  */

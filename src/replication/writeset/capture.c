@@ -1,12 +1,11 @@
 /*-------------------------------------------------------------------------
  *
  * capture.c
- *	  The trigger function of replicated tables: notes which row versions a
- *	  transaction has touched.
+ *	  The trigger function of replicated tables: notes the row versions that a transaction touches.
  *
- * It notes only places, neither values nor operations.  At the end, the tuples there say what has
- * become of them (encode.c): PostgreSQL itself knows which subtransactions were aborted.  So nothing must be
- * undone here, and it does not matter in which order triggers were fired.
+ * It notes only TIDs.  At commit, the tuples there say what has become of them (encode.c), and
+ * PostgreSQL knows which subtransactions aborted.  So nothing must be undone here, and the order in
+ * which triggers fire does not matter.
  *
  *-------------------------------------------------------------------------
  */
@@ -39,7 +38,7 @@ static RaftTouchedFiles files = {NULL, SLIST_STATIC_INIT(files.list)};
 static RaftTouched *recent = NULL;
 
 static void
-begin_anew(void)
+reset_files(void)
 {
 	files.table = NULL;
 	slist_init(&files.list);
@@ -49,16 +48,19 @@ begin_anew(void)
 static void
 forget(void *arg)
 {
-	begin_anew();
+	reset_files();
 }
 
 static void
 create_table(void)
 {
-	HASHCTL		control = {.keysize = sizeof(RaftFile),.entrysize = sizeof(RaftTouched),.hcxt = TopTransactionContext};
-	MemoryContextCallback *callback = MemoryContextAlloc(TopTransactionContext, sizeof(MemoryContextCallback));
+	HASHCTL		control = {.keysize = sizeof(RaftFile),.entrysize = sizeof(RaftTouched)};
+	MemoryContextCallback *callback = MemoryContextAlloc(TopTransactionContext,
+														 sizeof(MemoryContextCallback));
 
-	files.table = hash_create("raft_pg changes", 16, &control, HASH_ELEM | HASH_BLOBS | HASH_CONTEXT);
+	control.hcxt = TopTransactionContext;
+	files.table = hash_create("raft_pg write set", 16, &control,
+							  HASH_ELEM | HASH_BLOBS | HASH_CONTEXT);
 	callback->func = forget;
 	callback->arg = NULL;
 	MemoryContextRegisterResetCallback(TopTransactionContext, callback);
@@ -101,54 +103,55 @@ touch_table(Relation table)
 }
 
 static void
-add_place(RaftPlaces *places, uint64 place)
+add_tid(RaftTids *tids, uint64 packed)
 {
-	if (places->n == places->allocated)
+	if (tids->n == tids->allocated)
 	{
-		int64		allocated = places->allocated == 0 ? 8 : places->allocated * 2;
+		int64		allocated = tids->allocated == 0 ? 8 : tids->allocated * 2;
 		Size		size = allocated * sizeof(uint64);
 
-		places->places = places->places == NULL ? MemoryContextAlloc(TopTransactionContext, size) :
-			repalloc_huge(places->places, size);
-		places->allocated = allocated;
+		tids->items = tids->items == NULL ? MemoryContextAlloc(TopTransactionContext, size) :
+			repalloc_huge(tids->items, size);
+		tids->allocated = allocated;
 	}
-	places->places[places->n++] = place;
+	tids->items[tids->n++] = packed;
 }
 
 static void
 note_old(Relation table, RaftTouched *touched, HeapTuple tuple)
 {
-	if (touched->old.n == 0 && !TransactionIdIsCurrentTransactionId(HeapTupleHeaderGetXmin(tuple->t_data)))
+	if (touched->old.n == 0 &&
+		!TransactionIdIsCurrentTransactionId(HeapTupleHeaderGetXmin(tuple->t_data)))
 		raft_identity_check(table);
-	add_place(&touched->old, raft_place_pack(&tuple->t_self));
+	add_tid(&touched->old, raft_tid_pack(&tuple->t_self));
 }
 
 /*
- * The table was emptied, or gets its first rows, with all partitions.  Tables that inherit from it are tables of their own:
- * TRUNCATE calls their triggers, too, unless it spares them.
+ * The table was emptied, or gets its first rows, with all partitions.  Inheritance children are
+ * separate: TRUNCATE fires their own triggers, unless it says ONLY.
  */
 static void
 note_all(Oid table, bool replaced)
 {
-	List	   *parts = get_rel_relkind(table) == RELKIND_PARTITIONED_TABLE ?
+	List	   *members = get_rel_relkind(table) == RELKIND_PARTITIONED_TABLE ?
 		find_all_inheritors(table, NoLock, NULL) : list_make1_oid(table);
 	ListCell   *cell;
 
-	foreach(cell, parts)
+	foreach(cell, members)
 	{
-		Relation	part = table_open(lfirst_oid(cell), NoLock);
+		Relation	member = table_open(lfirst_oid(cell), NoLock);
 
-		if (part->rd_rel->relkind == RELKIND_RELATION)
+		if (member->rd_rel->relkind == RELKIND_RELATION)
 		{
-			RaftTouched *touched = touch_table(part);
+			RaftTouched *touched = touch_table(member);
 
 			set_mark(&touched->truncated);
 			if (replaced)
 				set_mark(&touched->replaced);
 		}
-		table_close(part, NoLock);
+		table_close(member, NoLock);
 	}
-	list_free(parts);
+	list_free(members);
 }
 
 Datum
@@ -160,10 +163,11 @@ raft_capture(PG_FUNCTION_ARGS)
 		TRIGGER_FIRED_BY_TRUNCATE(trigger->tg_event) == TRIGGER_FIRED_FOR_ROW(trigger->tg_event))
 		ereport(ERROR,
 				(errcode(ERRCODE_E_R_I_E_TRIGGER_PROTOCOL_VIOLATED),
-				 errmsg("raft.capture() was not called as a trigger after a change of a row, or after TRUNCATE")));
+				 errmsg("function \"raft.capture\" must be fired AFTER ROW or AFTER TRUNCATE")));
 
 	if (TRIGGER_FIRED_BY_INSERT(trigger->tg_event))
-		add_place(&touch_table(trigger->tg_relation)->new, raft_place_pack(&trigger->tg_trigtuple->t_self));
+		add_tid(&touch_table(trigger->tg_relation)->new,
+				raft_tid_pack(&trigger->tg_trigtuple->t_self));
 	else if (TRIGGER_FIRED_BY_DELETE(trigger->tg_event))
 		note_old(trigger->tg_relation, touch_table(trigger->tg_relation), trigger->tg_trigtuple);
 	else if (TRIGGER_FIRED_BY_UPDATE(trigger->tg_event))
@@ -171,7 +175,7 @@ raft_capture(PG_FUNCTION_ARGS)
 		RaftTouched *touched = touch_table(trigger->tg_relation);
 
 		note_old(trigger->tg_relation, touched, trigger->tg_trigtuple);
-		add_place(&touched->new, raft_place_pack(&trigger->tg_newtuple->t_self));
+		add_tid(&touched->new, raft_tid_pack(&trigger->tg_newtuple->t_self));
 	}
 	else
 		note_all(RelationGetRelid(trigger->tg_relation), false);
@@ -191,7 +195,7 @@ raft_writeset_note_truncate(Oid table)
 	MemoryContextSwitchTo(context);
 }
 
-/* A trigger can execute another one. */
+/* A trigger can run a nested TRUNCATE. */
 List *
 raft_writeset_begin_truncate(void)
 {
@@ -245,14 +249,14 @@ void
 raft_touched_take(RaftTouchedFiles *taken)
 {
 	*taken = files;
-	begin_anew();
+	reset_files();
 }
 
 static void
-add_places(RaftPlaces *places, const RaftPlaces *more)
+add_tids(RaftTids *tids, const RaftTids *more)
 {
 	for (int64 i = 0; i < more->n; i++)
-		add_place(places, more->places[i]);
+		add_tid(tids, more->items[i]);
 }
 
 void
@@ -267,8 +271,8 @@ raft_touched_give_back(RaftTouchedFiles *taken)
 
 		if (raft_touched_by(old->by))
 			touched->by = old->by;
-		add_places(&touched->old, &old->old);
-		add_places(&touched->new, &old->new);
+		add_tids(&touched->old, &old->old);
+		add_tids(&touched->new, &old->new);
 		if (raft_touched_by(old->truncated))
 			touched->truncated = old->truncated;
 		if (raft_touched_by(old->replaced))

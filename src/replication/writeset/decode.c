@@ -1,7 +1,7 @@
 /*-------------------------------------------------------------------------
  *
  * decode.c
- *	  Reads the bytes that encode.c has written.
+ *	  Reads a write set.
  *
  *-------------------------------------------------------------------------
  */
@@ -15,11 +15,11 @@
 #include "utils/rel.h"
 
 void
-raft_refuse_damage(const char *what)
+raft_report_corrupted(const char *what)
 {
 	ereport(ERROR,
 			(errcode(ERRCODE_DATA_CORRUPTED),
-			 errmsg("the changes of another node are damaged"),
+			 errmsg("write set is corrupted"),
 			 errdetail_internal("Found %s.", what)));
 	pg_unreachable();
 }
@@ -32,7 +32,7 @@ take(RaftDecoder *decoder, Size size)
 	const char *bytes = decoder->next;
 
 	if (size > (Size) (decoder->end - decoder->next))
-		raft_refuse_damage("an early end");
+		raft_report_corrupted("an unexpected end of data");
 	decoder->next += size;
 	return bytes;
 }
@@ -67,7 +67,7 @@ take_string(RaftDecoder *decoder)
 	const char *end = memchr(decoder->next, '\0', decoder->end - decoder->next);
 
 	if (end == NULL)
-		raft_refuse_damage("a name without an end");
+		raft_report_corrupted("an unterminated name");
 	return take(decoder, end + 1 - decoder->next);
 }
 
@@ -89,10 +89,10 @@ raft_decode_begin(RaftDecoder *decoder, const char *data, Size size)
 	decoder->next = data;
 	decoder->end = data + size;
 	if (take_byte(decoder) != RAFT_WRITESET_VERSION)
-		raft_refuse_damage("an unknown format");
+		raft_report_corrupted("an unknown format");
 	decoder->encoding = pg_valid_server_encoding(take_string(decoder));
 	if (decoder->encoding < 0)
-		raft_refuse_damage("an unknown encoding");
+		raft_report_corrupted("an unknown encoding");
 }
 
 bool
@@ -104,7 +104,7 @@ raft_decode_table(RaftDecoder *decoder, RaftDecodedTable *table)
 		return false;
 	operation = take_byte(decoder);
 	if (operation != RAFT_TABLE && operation != RAFT_TABLE_EMPTIED)
-		raft_refuse_damage("neither a table nor a row");
+		raft_report_corrupted("neither a table nor a row");
 	table->is_emptied = operation == RAFT_TABLE_EMPTIED;
 	table->schema = take_name(decoder);
 	table->name = take_name(decoder);
@@ -112,11 +112,12 @@ raft_decode_table(RaftDecoder *decoder, RaftDecodedTable *table)
 }
 
 static void
-refuse_columns(const RaftDecodedTable *decoded, const char *detail)
+report_mismatch(const RaftDecodedTable *decoded, const char *detail)
 {
 	ereport(ERROR,
 			(errcode(RAFT_ERRCODE_DIFFERS),
-			 errmsg("table \"%s.%s\" is not defined as on the other nodes", decoded->schema, decoded->name),
+			 errmsg("table \"%s.%s\" is not defined as on the other nodes", decoded->schema,
+					decoded->name),
 			 errdetail_internal("%s", detail),
 			 errhint("Alter it as on the other nodes.")));
 }
@@ -141,7 +142,8 @@ has_type(Form_pg_attribute column, Oid type, const char *type_name)
 {
 	if (type_name == NULL)
 		return column->atttypid == type;
-	return !raft_type_has_fixed_oid(column->atttypid) && strcmp(raft_type_name(column->atttypid), type_name) == 0;
+	return !raft_type_has_fixed_oid(column->atttypid) &&
+		strcmp(raft_type_name(column->atttypid), type_name) == 0;
 }
 
 static void
@@ -156,14 +158,16 @@ decode_column(RaftDecoder *decoder, const RaftDecodedTable *decoded, Relation ta
 	Form_pg_attribute column = find_column(table, name);
 
 	if (transport != RAFT_AS_TEXT && transport != RAFT_AS_BINARY)
-		raft_refuse_damage("an unknown transport of values");
+		raft_report_corrupted("an unknown transport of values");
 	if (column == NULL)
-		refuse_columns(decoded, psprintf("Column \"%s\" does not exist here.", name));
+		report_mismatch(decoded, psprintf("Column \"%s\" does not exist on this node.", name));
 	if (!has_type(column, type, type_name))
-		refuse_columns(decoded, psprintf("Column \"%s\" has type %s here.", name, raft_type_name(column->atttypid)));
+		report_mismatch(decoded, psprintf("Column \"%s\" has type %s on this node.", name,
+										  raft_type_name(column->atttypid)));
 	if (bms_is_member(column->attnum, key) != is_key)
-		refuse_columns(decoded, psprintf("Column \"%s\" belongs to the key %s.", name, is_key ? "there, but not here" : "here, but not there"));
-	decoded_column->place = column->attnum - 1;
+		report_mismatch(decoded, psprintf("Column \"%s\" is in the replica identity only on %s.",
+										  name, is_key ? "the other nodes" : "this node"));
+	decoded_column->index = column->attnum - 1;
 	decoded_column->is_key = is_key;
 	raft_receiver_init(&decoded_column->receiver, column, transport, decoder->encoding);
 }
@@ -177,24 +181,25 @@ raft_decode_columns(RaftDecoder *decoder, const RaftDecodedTable *decoded, Relat
 	RaftDecodedColumns *columns = palloc(sizeof(RaftDecodedColumns));
 	const char *begin = decoder->next;
 
-	columns->n_places = descriptor->natts;
+	columns->natts = descriptor->natts;
 	columns->n = take_int16(decoder);
 	if (columns->n > MaxHeapAttributeNumber)
-		raft_refuse_damage("too many columns");
+		raft_report_corrupted("too many columns");
 	columns->of = palloc0((columns->n + 1) * sizeof(RaftDecodedColumn));
 	for (int i = 0; i < columns->n; i++)
 	{
 		decode_column(decoder, decoded, table, key, &columns->of[i]);
-		if (bms_is_member(columns->of[i].place, seen))
-			raft_refuse_damage("the same column twice");
-		seen = bms_add_member(seen, columns->of[i].place);
+		if (bms_is_member(columns->of[i].index, seen))
+			raft_report_corrupted("the same column twice");
+		seen = bms_add_member(seen, columns->of[i].index);
 	}
 	for (int i = 0; i < descriptor->natts; i++)
 	{
 		Form_pg_attribute column = TupleDescAttr(descriptor, i);
 
 		if (raft_column_travels(column) && !bms_is_member(i, seen))
-			refuse_columns(decoded, psprintf("Column \"%s\" exists only here.", NameStr(column->attname)));
+			report_mismatch(decoded, psprintf("Column \"%s\" exists only on this node.",
+											  NameStr(column->attname)));
 	}
 	columns->encoding = decoder->encoding;
 	columns->size = decoder->next - begin;
@@ -206,7 +211,8 @@ raft_decode_columns(RaftDecoder *decoder, const RaftDecodedTable *decoded, Relat
 bool
 raft_decode_same_columns(RaftDecoder *decoder, const RaftDecodedColumns *columns)
 {
-	if (columns->encoding != decoder->encoding || columns->size > (Size) (decoder->end - decoder->next) ||
+	if (columns->encoding != decoder->encoding ||
+		columns->size > (Size) (decoder->end - decoder->next) ||
 		memcmp(columns->bytes, decoder->next, columns->size) != 0)
 		return false;
 	decoder->next += columns->size;
@@ -227,31 +233,34 @@ decode_value(RaftDecoder *decoder, RaftDecodedColumn *column, RaftRowOperation o
 		return;
 	if (size == RAFT_VALUE_UNCHANGED && operation == RAFT_ROW_UPDATED && !column->is_key)
 	{
-		unchanged[column->place] = true;
+		unchanged[column->index] = true;
 		return;
 	}
 	if (size < 0)
-		raft_refuse_damage("a value of impossible size");
+		raft_report_corrupted("a value of impossible size");
 	bytes = unconstify(char *, take(decoder, size));
 	decoder->in_binary = column->receiver.transport == RAFT_AS_BINARY;
-	values[column->place] = raft_value_receive(&column->receiver, bytes, size);
+	values[column->index] = raft_value_receive(&column->receiver, bytes, size);
 	decoder->in_binary = false;
-	nulls[column->place] = false;
+	nulls[column->index] = false;
 }
 
 bool
-raft_decode_row(RaftDecoder *decoder, RaftRowOperation *operation, Datum *values, bool *nulls, bool *unchanged)
+raft_decode_row(RaftDecoder *decoder, RaftRowOperation *operation, Datum *values, bool *nulls,
+				bool *unchanged)
 {
 	const RaftDecodedColumns *columns = decoder->columns;
 
-	if (decoder->next == decoder->end || *decoder->next == RAFT_TABLE || *decoder->next == RAFT_TABLE_EMPTIED)
+	if (decoder->next == decoder->end || *decoder->next == RAFT_TABLE ||
+		*decoder->next == RAFT_TABLE_EMPTIED)
 		return false;
 	*operation = take_byte(decoder);
-	if (*operation != RAFT_ROW_DELETED && *operation != RAFT_ROW_UPDATED && *operation != RAFT_ROW_INSERTED)
-		raft_refuse_damage("neither a row nor a table");
-	memset(values, 0, columns->n_places * sizeof(Datum));
-	memset(nulls, true, columns->n_places * sizeof(bool));
-	memset(unchanged, false, columns->n_places * sizeof(bool));
+	if (*operation != RAFT_ROW_DELETED && *operation != RAFT_ROW_UPDATED &&
+		*operation != RAFT_ROW_INSERTED)
+		raft_report_corrupted("neither a row nor a table");
+	memset(values, 0, columns->natts * sizeof(Datum));
+	memset(nulls, true, columns->natts * sizeof(bool));
+	memset(unchanged, false, columns->natts * sizeof(bool));
 	for (int i = 0; i < columns->n; i++)
 	{
 		if (*operation != RAFT_ROW_DELETED || columns->of[i].is_key)

@@ -1,10 +1,9 @@
 /*-------------------------------------------------------------------------
  *
  * decode.h
- *	  Reads the bytes that encode.c has written.
+ *	  Reads a write set.
  *
- * All functions raise ERROR XX001 if the bytes are damaged.  Functions of the columns' types can raise
- * other errors.
+ * All functions raise ERROR XX001 if it is corrupted.  Type input functions can raise others.
  *
  *-------------------------------------------------------------------------
  */
@@ -19,7 +18,7 @@
 
 typedef struct RaftDecodedColumn
 {
-	int			place;			/* in a row of this node */
+	int			index;			/* in this node's tuple descriptor */
 	bool		is_key;
 	RaftReceiver receiver;
 } RaftDecodedColumn;
@@ -29,7 +28,7 @@ typedef struct RaftDecodedColumns
 {
 	int			n;
 	RaftDecodedColumn *of;
-	int			n_places;
+	int			natts;
 	int			encoding;
 	char	   *bytes;			/* a copy of what they were read from */
 	Size		size;
@@ -41,7 +40,7 @@ typedef struct RaftDecoder
 	const char *end;
 	int			encoding;
 	const RaftDecodedColumns *columns;	/* of the current table */
-	bool		in_binary;		/* a function of a type is reading binary data */
+	bool		in_binary;		/* a type's receive function is running */
 } RaftDecoder;
 
 typedef struct RaftDecodedTable
@@ -51,23 +50,22 @@ typedef struct RaftDecodedTable
 	const char *name;
 } RaftDecodedTable;
 
-pg_noreturn extern void raft_refuse_damage(const char *what);
+pg_noreturn extern void raft_report_corrupted(const char *what);
 
 extern void raft_decode_begin(RaftDecoder *decoder, const char *data, Size size);
 
 /* Returns false at the end. */
 extern bool raft_decode_table(RaftDecoder *decoder, RaftDecodedTable *table);
 
-/* Raises ERROR 55R02 unless this node's table has the same columns with the same types and the same key. */
-extern RaftDecodedColumns *raft_decode_columns(RaftDecoder *decoder, const RaftDecodedTable *decoded, Relation table);
+/* Raises ERROR 55R02 unless the local table has the same columns, types and replica identity. */
+extern RaftDecodedColumns *raft_decode_columns(RaftDecoder *decoder,
+											   const RaftDecodedTable *decoded, Relation table);
 
-/* Instead of that, with what it has returned for this table before.  Returns false, and reads nothing, if these are others. */
+/* Reuses an earlier result of that.  Returns false, and reads nothing, if the columns differ. */
 extern bool raft_decode_same_columns(RaftDecoder *decoder, const RaftDecodedColumns *columns);
 
-/*
- * Reads a row of the current table.  Returns false if there are no more.  Of a deleted row, only the columns of
- * the key are set; the others are null.
- */
-extern bool raft_decode_row(RaftDecoder *decoder, RaftRowOperation *operation, Datum *values, bool *nulls, bool *unchanged);
+/* Reads a row of the current table; false at its end.  A deleted row has only its key set. */
+extern bool raft_decode_row(RaftDecoder *decoder, RaftRowOperation *operation, Datum *values,
+							bool *nulls, bool *unchanged);
 
 #endif							/* RAFT_WRITESET_DECODE_H */

@@ -1,11 +1,10 @@
 /*-------------------------------------------------------------------------
  *
  * defaults.c
- *	  From which sequences the columns of a table get their values.
+ *	  The sequences that feed a table's columns.
  *
- * PostgreSQL knows that from pg_depend: a sequence depends on the column that owns it (serial, identity), and a default on
- * the sequences that it names.  To look there takes many times longer than to insert a row, so each session remembers
- * what it has found.
+ * pg_depend has them: a sequence depends on the column that owns it (serial, identity), and a
+ * default on the sequences that it names.  That lookup costs many inserts, so sessions cache it.
  *
  *-------------------------------------------------------------------------
  */
@@ -40,7 +39,7 @@ typedef struct Known
 
 static HTAB *known_tables = NULL;
 
-/* Incremented whenever something may have changed, perhaps in the middle of a look-up. */
+/* Incremented whenever something may have changed, perhaps in the middle of a lookup. */
 static uint64 generation = 0;
 
 /* --- pg_depend --- */
@@ -48,7 +47,8 @@ static uint64 generation = 0;
 static bool
 is_lasting_sequence(Oid relation)
 {
-	return get_rel_relkind(relation) == RELKIND_SEQUENCE && get_rel_persistence(relation) != RELPERSISTENCE_TEMP;
+	return get_rel_relkind(relation) == RELKIND_SEQUENCE &&
+		get_rel_persistence(relation) != RELPERSISTENCE_TEMP;
 }
 
 List *
@@ -60,8 +60,10 @@ raft_needed_objects(Oid class_id, Oid object_id)
 	SysScanDesc scan;
 	HeapTuple	tuple;
 
-	ScanKeyInit(&keys[0], Anum_pg_depend_classid, BTEqualStrategyNumber, F_OIDEQ, ObjectIdGetDatum(class_id));
-	ScanKeyInit(&keys[1], Anum_pg_depend_objid, BTEqualStrategyNumber, F_OIDEQ, ObjectIdGetDatum(object_id));
+	ScanKeyInit(&keys[0], Anum_pg_depend_classid, BTEqualStrategyNumber, F_OIDEQ,
+				ObjectIdGetDatum(class_id));
+	ScanKeyInit(&keys[1], Anum_pg_depend_objid, BTEqualStrategyNumber, F_OIDEQ,
+				ObjectIdGetDatum(object_id));
 	scan = systable_beginscan(catalog, DependDependerIndexId, true, NULL, 2, keys);
 	while (HeapTupleIsValid(tuple = systable_getnext(scan)))
 	{
@@ -115,7 +117,7 @@ add_sequences(List *sequences, Oid table)
 	return sequences;
 }
 
-/* --- what is known --- */
+/* --- the cache --- */
 
 static void
 forget(Known *known)
@@ -183,7 +185,7 @@ remember(Oid table, List *tables, List *sequences, List *cyclic)
 	MemoryContext context = MemoryContextSwitchTo(CacheMemoryContext);
 	Known		known = {table, list_copy(tables), list_copy(sequences), list_copy(cyclic)};
 
-	/* last, so that an error leaves no half of an entry */
+	/* last, so that an error leaves no partial entry */
 	*(Known *) hash_search(known_tables, &table, HASH_ENTER, NULL) = known;
 	MemoryContextSwitchTo(context);
 }
@@ -230,7 +232,8 @@ raft_defaults_sequences(Oid table)
 List *
 raft_defaults_cyclic(Oid table)
 {
-	const Known *known = known_tables == NULL ? NULL : hash_search(known_tables, &table, HASH_FIND, NULL);
+	const Known *known = known_tables == NULL ? NULL :
+		hash_search(known_tables, &table, HASH_FIND, NULL);
 
 	return known != NULL ? list_copy(known->cyclic) : find_cyclic(raft_defaults_sequences(table));
 }

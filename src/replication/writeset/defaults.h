@@ -1,7 +1,7 @@
 /*-------------------------------------------------------------------------
  *
  * defaults.h
- *	  From which sequences the columns of a table get their values.
+ *	  The sequences that feed a table's columns.
  *
  *-------------------------------------------------------------------------
  */
@@ -16,12 +16,12 @@
 extern List *raft_needed_objects(Oid class_id, Oid object_id);
 
 /*
- * The sequences that the table owns, and those that defaults of its columns use; of a partition, also those of the
- * tables that it belongs to.  Returns a list of OIDs, which the caller may change.  This is fast from the second call on.
+ * OIDs of the sequences that the table owns or that its column defaults use; for a partition, also
+ * those of its ancestors.  The result is cached; the caller may modify the list.
  */
 extern List *raft_defaults_sequences(Oid table);
 
-/* Those of them that begin again at their end; a new list, too. */
+/* Those with CYCLE; a new list, too. */
 extern List *raft_defaults_cyclic(Oid table);
 
 #endif							/* RAFT_WRITESET_DEFAULTS_H */

@@ -1,25 +1,25 @@
 /*-------------------------------------------------------------------------
  *
  * encode.c
- *	  The net effect of the current transaction, as bytes.
+ *	  Encodes the write set of the current transaction.
  *
- * capture.c has noted which row versions the transaction has touched.  The header of each
- * tuple says what has become of it:
+ * capture.c has noted which row versions the transaction has touched.  The header of each tuple
+ * says what has become of it:
  *
  *	  written by          deleted by          so before the transaction    and after it
  *	  -------------------------------------------------------------------------------------
  *	  another one         this one            there was this row           not any more
- *	  this one            nobody              -                            there is this row
- *	  anything else                           the transaction has not changed anything here
+ *	  this one            none                 -                            there is this row
+ *	  anything else                           no effect
  *
- * "This one" does not include its aborted subtransactions.  If an old row and a new one are versions of the
- * same row, and nothing unique has changed, they are sent as an UPDATE.
+ * "This one" excludes its aborted subtransactions.  An old and a new version of the same row are
+ * sent as an UPDATE if no unique column has changed.
  *
- * What a step of the transaction contains already (steps.h) counts as written by another one.  Then, and if the rows were copied to
- * another file, only the notes of the trigger tell what is ours.
+ * What an earlier step contains (steps.h) counts as written by another transaction.  Then, and
+ * after a table rewrite, only the trigger's notes tell what is ours.
  *
- * Our own versions cannot disappear before the end of the transaction.  A place where an aborted subtransaction
- * wrote can be reused, but then the new tuple's header is as true as the old one's.
+ * Our own versions cannot disappear before the transaction ends.  The TID of an aborted
+ * subtransaction's tuple can be reused, but the new tuple's header is just as reliable.
  *
  *-------------------------------------------------------------------------
  */
@@ -54,15 +54,15 @@
 typedef enum VersionState
 {
 	VERSION_OTHER,
-	VERSION_GONE,				/* a row that this transaction found, and has replaced or deleted */
-	VERSION_THERE				/* a row that it leaves */
+	VERSION_GONE,				/* a preexisting row that we have updated or deleted */
+	VERSION_THERE				/* a row that we leave behind */
 } VersionState;
 
 typedef enum UpdateKind
 {
 	UPDATES_NOTHING,
 	UPDATES_OTHER,
-	UPDATES_UNIQUE				/* the new version might collide with a row that is yet to be changed */
+	UPDATES_UNIQUE				/* might collide with a row that is yet to be changed */
 } UpdateKind;
 
 /* A tuple in a page that remains pinned. */
@@ -71,7 +71,7 @@ typedef struct Version
 	Buffer		buffer;
 	VersionState state;
 	HeapTupleData tuple;
-	ItemPointerData next;		/* the version that replaced it, or itself; in no block if it is in another partition */
+	ItemPointerData next;		/* successor, or itself; in no block if in another partition */
 	Datum	   *values;
 	bool	   *nulls;
 } Version;
@@ -87,7 +87,7 @@ typedef struct Source
 	Version		old;
 	Version		new;
 	bool	   *same;			/* for each column: both versions have the same value */
-	bool	   *sent;			/* for each place in touched->new: as an update; or NULL */
+	bool	   *sent;			/* for each TID in touched->new: as an update; or NULL */
 	StringInfo	out;
 	StringInfoData updates;
 	MemoryContext row_context;
@@ -96,7 +96,7 @@ typedef struct Source
 /* --- what has become of a tuple --- */
 
 static int
-compare_places(const void *a, const void *b)
+compare_tids(const void *a, const void *b)
 {
 	uint64		left = *(const uint64 *) a;
 	uint64		right = *(const uint64 *) b;
@@ -104,20 +104,21 @@ compare_places(const void *a, const void *b)
 	return left < right ? -1 : left > right;
 }
 
-/* Returns the position of a place in this sorted list, or -1. */
+/* Returns the position of a TID in this sorted list, or -1. */
 static int64
-find_place(const RaftPlaces *places, ItemPointer tid)
+find_tid(const RaftTids *tids, ItemPointer tid)
 {
-	uint64		place = raft_place_pack(tid);
-	const uint64 *found = places->n == 0 ? NULL : bsearch(&place, places->places, places->n, sizeof(uint64), compare_places);
+	uint64		packed = raft_tid_pack(tid);
+	const uint64 *found = tids->n == 0 ? NULL :
+		bsearch(&packed, tids->items, tids->n, sizeof(uint64), compare_tids);
 
-	return found == NULL ? -1 : found - places->places;
+	return found == NULL ? -1 : found - tids->items;
 }
 
 static VersionState
-judge(HeapTupleHeader row, ItemPointer tid, const Source *source)
+version_state(HeapTupleHeader row, ItemPointer tid, const Source *source)
 {
-	/* COPY with FREEZE is only possible in a new file; elsewhere, a frozen tuple's number is ancient */
+	/* COPY FREEZE needs a new file; elsewhere, a frozen tuple's xmin is ancient */
 	bool		is_ours = (source->is_new || !HeapTupleHeaderXminFrozen(row)) &&
 		TransactionIdIsCurrentTransactionId(HeapTupleHeaderGetRawXmin(row));
 	bool		is_deleted = !(row->t_infomask & HEAP_XMAX_INVALID) &&
@@ -126,8 +127,8 @@ judge(HeapTupleHeader row, ItemPointer tid, const Source *source)
 
 	if (source->is_partial)
 	{
-		is_ours = is_ours && find_place(&source->touched->new, tid) >= 0;
-		is_deleted = is_deleted && find_place(&source->touched->old, tid) >= 0;
+		is_ours = is_ours && find_tid(&source->touched->new, tid) >= 0;
+		is_deleted = is_deleted && find_tid(&source->touched->old, tid) >= 0;
 	}
 	if (is_ours == is_deleted)
 		return VERSION_OTHER;
@@ -158,13 +159,13 @@ read_version(Source *source, ItemPointer tid, Version *version)
 		version->tuple.t_len = ItemIdGetLength(item);
 		version->tuple.t_self = *tid;
 		version->tuple.t_tableOid = RelationGetRelid(source->table);
-		version->state = judge(version->tuple.t_data, tid, source);
+		version->state = version_state(version->tuple.t_data, tid, source);
 		version->next = version->tuple.t_data->t_ctid;
 	}
 	LockBuffer(version->buffer, BUFFER_LOCK_UNLOCK);
 }
 
-/* Follows the updates of a row to what this transaction leaves of it.  Returns false if it is deleted. */
+/* Follows the update chain to the version that we leave.  Returns false if the row is deleted. */
 static bool
 find_successor(Source *source)
 {
@@ -188,7 +189,8 @@ find_successor(Source *source)
 static void
 deform(Source *source, Version *version)
 {
-	heap_deform_tuple(&version->tuple, RelationGetDescr(source->table), version->values, version->nulls);
+	heap_deform_tuple(&version->tuple, RelationGetDescr(source->table), version->values,
+					  version->nulls);
 }
 
 static bool
@@ -201,7 +203,7 @@ is_same(Form_pg_attribute column, const Version *old, const Version *new)
 	return datumIsEqual(old->values[i], new->values[i], column->attbyval, column->attlen);
 }
 
-/* Compares the stored bytes of both versions.  If equal values are stored differently, they count as changed. */
+/* Compares stored bytes: equal values that are stored differently count as changed. */
 static UpdateKind
 compare_versions(Source *source)
 {
@@ -214,7 +216,8 @@ compare_versions(Source *source)
 		if (source->same[i])
 			continue;
 		/* number 0 stands for the whole row */
-		if (bms_is_member(i + 1, source->layout->unique) || bms_is_member(0, source->layout->unique))
+		if (bms_is_member(i + 1, source->layout->unique) ||
+			bms_is_member(0, source->layout->unique))
 			return UPDATES_UNIQUE;
 		kind = UPDATES_OTHER;
 	}
@@ -224,12 +227,12 @@ compare_versions(Source *source)
 static void
 check_size(const Source *source)
 {
-	if ((Size) source->out->len + source->updates.len > (Size) raft_max_transaction_size_mb * 1024 * 1024)
+	if ((Size) source->out->len + source->updates.len > (Size) raft_max_transaction_size_mb << 20)
 		ereport(ERROR,
 				(errcode(ERRCODE_PROGRAM_LIMIT_EXCEEDED),
-				 errmsg("the transaction has changed too much in replicated tables"),
-				 errdetail("\"raft_pg.max_transaction_size\" allows %d MB.", raft_max_transaction_size_mb),
-				 errhint("Divide it into smaller transactions.")));
+				 errmsg("write set of the transaction exceeds \"raft_pg.max_transaction_size\""),
+				 errdetail("The limit is %d MB.", raft_max_transaction_size_mb),
+				 errhint("Split the transaction into smaller ones.")));
 }
 
 static void
@@ -243,7 +246,8 @@ send_row(Source *source, char operation, Version *version, StringInfo out)
 	{
 		bool		is_key = bms_is_member(i + 1, source->layout->key);
 
-		if (!raft_column_travels(TupleDescAttr(descriptor, i)) || (operation == RAFT_ROW_DELETED && !is_key))
+		if (!raft_column_travels(TupleDescAttr(descriptor, i)) ||
+			(operation == RAFT_ROW_DELETED && !is_key))
 			continue;
 		if (operation == RAFT_ROW_UPDATED && !is_key && source->same[i])
 			pq_sendint32(out, (uint32) RAFT_VALUE_UNCHANGED);
@@ -257,24 +261,24 @@ send_row(Source *source, char operation, Version *version, StringInfo out)
 	check_size(source);
 }
 
-/* Sorts the places, and leaves each of them once.  Usually they are so already, because PostgreSQL fills a file in this order. */
+/* Sorts the TIDs and removes duplicates.  Usually the heap has filled up in this order anyway. */
 static void
-sort_places(RaftPlaces *places)
+sort_tids(RaftTids *tids)
 {
 	int64		i = 1;
 
-	while (i < places->n && places->places[i - 1] < places->places[i])
+	while (i < tids->n && tids->items[i - 1] < tids->items[i])
 		i++;
-	if (i >= places->n)
+	if (i >= tids->n)
 		return;
-	qsort(places->places, places->n, sizeof(uint64), compare_places);
-	places->n = qunique(places->places, places->n, sizeof(uint64), compare_places);
+	qsort(tids->items, tids->n, sizeof(uint64), compare_tids);
+	tids->n = qunique(tids->items, tids->n, sizeof(uint64), compare_tids);
 }
 
 static void
 mark_sent(Source *source, ItemPointer tid)
 {
-	int64		position = find_place(&source->touched->new, tid);
+	int64		position = find_tid(&source->touched->new, tid);
 
 	if (position >= 0)
 		source->sent[position] = true;
@@ -284,14 +288,14 @@ mark_sent(Source *source, ItemPointer tid)
 static void
 send_old(Source *source)
 {
-	const RaftPlaces *old = &source->touched->old;
+	const RaftTids *old = &source->touched->old;
 
 	for (int64 i = 0; i < old->n; i++)
 	{
 		ItemPointerData tid;
 
 		CHECK_FOR_INTERRUPTS();
-		raft_place_unpack(old->places[i], &tid);
+		raft_tid_unpack(old->items[i], &tid);
 		read_version(source, &tid, &source->old);
 		if (source->old.state != VERSION_GONE)
 			continue;
@@ -319,14 +323,14 @@ send_old(Source *source)
 static void
 send_new(Source *source)
 {
-	const RaftPlaces *new = &source->touched->new;
+	const RaftTids *new = &source->touched->new;
 
 	for (int64 i = 0; i < new->n; i++)
 	{
 		ItemPointerData tid;
 
 		CHECK_FOR_INTERRUPTS();
-		raft_place_unpack(new->places[i], &tid);
+		raft_tid_unpack(new->items[i], &tid);
 		if (source->sent != NULL && source->sent[i])
 			continue;
 		read_version(source, &tid, &source->new);
@@ -337,7 +341,7 @@ send_new(Source *source)
 	}
 }
 
-/* What the transaction itself has changed is among it. */
+/* Includes the transaction's own writes. */
 static void
 send_all(Source *source)
 {
@@ -362,7 +366,8 @@ send_all(Source *source)
 /* --- tables --- */
 
 static void
-begin_source(Source *source, Relation table, const RaftTouched *touched, StringInfo out, bool only_noted)
+begin_source(Source *source, Relation table, const RaftTouched *touched, StringInfo out,
+			 bool only_noted)
 {
 	int			n = RelationGetNumberOfAttributes(table);
 
@@ -379,9 +384,11 @@ begin_source(Source *source, Relation table, const RaftTouched *touched, StringI
 	source->new.values = palloc(n * sizeof(Datum));
 	source->new.nulls = palloc(n * sizeof(bool));
 	if (touched->old.n > 0)
-		source->sent = MemoryContextAllocExtended(CurrentMemoryContext, touched->new.n + 1, MCXT_ALLOC_HUGE | MCXT_ALLOC_ZERO);
+		source->sent = MemoryContextAllocExtended(CurrentMemoryContext, touched->new.n + 1,
+												  MCXT_ALLOC_HUGE | MCXT_ALLOC_ZERO);
 	initStringInfo(&source->updates);
-	source->row_context = AllocSetContextCreate(CurrentMemoryContext, "raft_pg row", ALLOCSET_DEFAULT_SIZES);
+	source->row_context = AllocSetContextCreate(CurrentMemoryContext, "raft_pg row",
+												ALLOCSET_DEFAULT_SIZES);
 }
 
 static void
@@ -412,8 +419,8 @@ encode_table(Relation table, RaftTouched *touched, StringInfo out, bool only_not
 		send_all(&source);
 	else
 	{
-		sort_places(&touched->old);
-		sort_places(&touched->new);
+		sort_tids(&touched->old);
+		sort_tids(&touched->new);
 		send_old(&source);
 		appendBinaryStringInfo(out, source.updates.data, source.updates.len);
 		resetStringInfo(&source.updates);
@@ -427,21 +434,19 @@ encode_table(Relation table, RaftTouched *touched, StringInfo out, bool only_not
 	}
 }
 
-/*
- * If something has copied the rows to another file since they were touched, and not told us before (steps.h), then we do not know
- * any more where they are.
- */
+/* If the table was rewritten without a cut (steps.h), the TIDs that we noted are useless. */
 static void
 check_file(Relation table, const RaftTouched *touched)
 {
 	RaftFile	file = {RelationGetRelid(table), table->rd_rel->relfilenode};
 	const RaftTouched *current = raft_touched_find(file);
 
-	if (!raft_has_new_file(table) || !raft_touched_by(touched->by) || (current != NULL && raft_touched_by(current->truncated)))
+	if (!raft_has_new_file(table) || !raft_touched_by(touched->by) ||
+		(current != NULL && raft_touched_by(current->truncated)))
 		return;
 	ereport(ERROR,
 			(errcode(ERRCODE_FEATURE_NOT_SUPPORTED),
-			 errmsg("cannot replicate changes of table \"%s\", because the same transaction has rewritten it",
+			 errmsg("cannot replicate writes to table \"%s\" because it was rewritten in the same transaction",
 					RelationGetRelationName(table)),
 			 errhint("Change its definition and its rows in separate transactions.")));
 }
@@ -455,7 +460,7 @@ encode_touched(RaftTouched *touched, StringInfo out, bool only_noted)
 		return;					/* dropped */
 	if (table->rd_rel->relfilenode != touched->file.file)
 		check_file(table, touched);
-	/* a table that was to be replicated is not, if the subtransaction was rolled back */
+	/* a rolled-back subtransaction may have been the one that made it replicated */
 	else if (!raft_touched_by(touched->replaced) || raft_is_replicated(RelationGetRelid(table)))
 		encode_table(table, touched, out, only_noted);
 	table_close(table, AccessShareLock);
@@ -473,9 +478,10 @@ raft_writeset_encode(StringInfo out, bool only_noted)
 
 	if (!raft_writeset_exist())
 		return;
-	context = AllocSetContextCreate(CurrentMemoryContext, "raft_pg changes", ALLOCSET_DEFAULT_SIZES);
+	context = AllocSetContextCreate(CurrentMemoryContext, "raft_pg write set",
+									ALLOCSET_DEFAULT_SIZES);
 	old_context = MemoryContextSwitchTo(context);
-	PushActiveSnapshot(GetTransactionSnapshot());	/* to read values that are stored elsewhere */
+	PushActiveSnapshot(GetTransactionSnapshot());	/* for detoasting */
 	raft_become_user(GetUserId(), RAFT_INERT, &self);	/* no output function can come back here */
 	(void) raft_values_begin();
 

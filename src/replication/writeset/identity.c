@@ -1,7 +1,7 @@
 /*-------------------------------------------------------------------------
  *
  * identity.c
- *	  The key by which every node finds the same row.
+ *	  Replica identity: the key by which every node finds the same row.
  *
  *-------------------------------------------------------------------------
  */
@@ -56,31 +56,31 @@ raft_identity_index(Relation table)
 void
 raft_identity_check(Relation table)
 {
-	if (table->rd_rel->relreplident == REPLICA_IDENTITY_FULL || OidIsValid(raft_identity_index(table)))
+	if (table->rd_rel->relreplident == REPLICA_IDENTITY_FULL ||
+		OidIsValid(raft_identity_index(table)))
 		return;
 	ereport(ERROR,
 			(errcode(ERRCODE_OBJECT_NOT_IN_PREREQUISITE_STATE),
-			 errmsg("the rows of table \"%s\" have no key by which other nodes can find them",
-					RelationGetRelationName(table)),
+			 errmsg("table \"%s\" has no replica identity", RelationGetRelationName(table)),
 			 errdetail_internal("%s", missing_because(table)),
-			 errhint("Add a primary key, name a unique index by ALTER TABLE .. REPLICA IDENTITY USING INDEX, or use REPLICA IDENTITY FULL, with which each change reads the whole table.")));
+			 errhint("Add a primary key, or set REPLICA IDENTITY using ALTER TABLE.  With FULL, each update or delete may scan the whole table.")));
 }
 
 void
 raft_writeset_check_table(Oid table)
 {
-	List	   *parts = find_all_inheritors(table, AccessShareLock, NULL);
+	List	   *members = find_all_inheritors(table, AccessShareLock, NULL);
 	ListCell   *cell;
 
-	foreach(cell, parts)
+	foreach(cell, members)
 	{
-		Relation	part = table_open(lfirst_oid(cell), NoLock);
+		Relation	member = table_open(lfirst_oid(cell), NoLock);
 
-		if (part->rd_rel->relkind == RELKIND_RELATION)
-			raft_identity_check(part);
-		table_close(part, NoLock);
+		if (member->rd_rel->relkind == RELKIND_RELATION)
+			raft_identity_check(member);
+		table_close(member, NoLock);
 	}
-	list_free(parts);
+	list_free(members);
 }
 
 static Bitmapset *
@@ -115,7 +115,7 @@ raft_identity_columns(Relation table)
 	return columns;
 }
 
-/* As it is stored: RelationGetIndexExpressions() folds constants, which calls the owner's functions. */
+/* As stored: RelationGetIndexExpressions() folds constants, calling the owner's functions. */
 static Node *
 stored_expression(Relation index, AttrNumber column)
 {

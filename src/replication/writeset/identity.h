@@ -1,7 +1,7 @@
 /*-------------------------------------------------------------------------
  *
  * identity.h
- *	  The key by which every node finds the same row.
+ *	  Replica identity: the key by which every node finds the same row.
  *
  *-------------------------------------------------------------------------
  */
@@ -13,21 +13,18 @@
 #include "nodes/bitmapset.h"
 #include "utils/relcache.h"
 
-/*
- * The index of the replica identity, which is the primary key by default.  InvalidOid: the whole row is the key (REPLICA
- * IDENTITY FULL), or there is none.
- */
+/* The replica identity's index.  InvalidOid for REPLICA IDENTITY FULL, or if there is none. */
 extern Oid	raft_identity_index(Relation table);
 
-/* Raises ERROR 55000 if there is no key. */
+/* Raises ERROR 55000 if the table has no replica identity. */
 extern void raft_identity_check(Relation table);
 
-/* Numbers of its columns; NULL if there is no key. */
+/* Its column numbers; NULL if there is none. */
 extern Bitmapset *raft_identity_columns(Relation table);
 
 /*
- * Numbers of the columns on which a unique or exclusion index, or the key, depends in any way.  If none of them
- * changes, a row cannot collide with another one.
+ * Numbers of the columns on which the replica identity, or a unique or exclusion index, depends.
+ * An update that changes none of them cannot collide with another row.
  */
 extern Bitmapset *raft_identity_unique_columns(Relation table);
 

@@ -1,10 +1,10 @@
 /*-------------------------------------------------------------------------
  *
  * layout.c
- *	  How the rows of a table are sent: what is the same in each transaction.
+ *	  What encode.c caches about each table.
  *
- * To look up names, types and indexes takes longer than to encode a few rows, so each session remembers them.  If any of
- * it may have changed, it forgets everything: not at once, since that message can arrive while a layout is in use.
+ * Looking up names, types and indexes takes longer than encoding a few rows.  An invalidation
+ * discards the whole cache, but lazily, since it can arrive while a layout is in use.
  *
  *-------------------------------------------------------------------------
  */
@@ -25,7 +25,7 @@ static MemoryContext layouts_context = NULL;
 /* NULL: all that the context contains is out of date. */
 static HTAB *layouts = NULL;
 
-/* --- looking it up --- */
+/* --- lookup --- */
 
 static void
 add_column(RaftLayout *layout, Form_pg_attribute column)
@@ -70,13 +70,14 @@ look_up(RaftLayout *layout, Relation table)
 	MemoryContextSwitchTo(context);
 }
 
-/* --- remembering it --- */
+/* --- the cache --- */
 
 /* A table or its set of indexes has changed, or all of them (InvalidOid). */
 static void
 table_changed(Datum arg, Oid table)
 {
-	if (layouts != NULL && (!OidIsValid(table) || hash_search(layouts, &table, HASH_FIND, NULL) != NULL))
+	if (layouts != NULL &&
+		(!OidIsValid(table) || hash_search(layouts, &table, HASH_FIND, NULL) != NULL))
 		layouts = NULL;
 }
 
@@ -88,13 +89,14 @@ name_changed(Datum arg, int cache, uint32 hash)
 }
 
 static void
-begin_anew(void)
+reset_cache(void)
 {
 	HASHCTL		control = {.keysize = sizeof(Oid),.entrysize = sizeof(RaftLayout)};
 
 	if (layouts_context == NULL)
 	{
-		layouts_context = AllocSetContextCreate(CacheMemoryContext, "raft_pg layouts", ALLOCSET_DEFAULT_SIZES);
+		layouts_context = AllocSetContextCreate(CacheMemoryContext, "raft_pg layouts",
+												ALLOCSET_DEFAULT_SIZES);
 		CacheRegisterRelcacheCallback(table_changed, (Datum) 0);
 		CacheRegisterSyscacheCallback(NAMESPACEOID, name_changed, (Datum) 0);
 		CacheRegisterSyscacheCallback(TYPEOID, name_changed, (Datum) 0);
@@ -111,7 +113,7 @@ raft_layout_of(Relation table)
 	bool		found;
 
 	if (layouts == NULL)
-		begin_anew();
+		reset_cache();
 	layout = hash_search(layouts, &RelationGetRelid(table), HASH_ENTER, &found);
 	if (!found || !layout->is_complete)
 		look_up(layout, table);

@@ -1,7 +1,7 @@
 /*-------------------------------------------------------------------------
  *
  * layout.h
- *	  How the rows of a table are sent: what is the same in each transaction.
+ *	  What encode.c caches about each table.
  *
  *-------------------------------------------------------------------------
  */
@@ -15,7 +15,7 @@
 typedef struct RaftLayout
 {
 	Oid			table;
-	bool		is_complete;	/* no error has occurred while it was looked up */
+	bool		is_complete;	/* its lookup has not failed halfway */
 	StringInfoData heading;		/* schema, name and columns, as in bytes.h */
 	Bitmapset  *key;			/* column numbers */
 	Bitmapset  *unique;			/* those that unique indexes depend on */

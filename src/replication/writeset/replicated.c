@@ -1,7 +1,7 @@
 /*-------------------------------------------------------------------------
  *
  * replicated.c
- *	  Which tables are replicated: those with the triggers that note their changes.
+ *	  Which tables are replicated: those with the capture triggers.
  *
  *-------------------------------------------------------------------------
  */
@@ -35,7 +35,8 @@
 #define ROWS_TRIGGER		"raft_capture"
 #define TRUNCATE_TRIGGER	"raft_capture_truncate"
 
-#define ROWS_TYPE			(TRIGGER_TYPE_ROW | TRIGGER_TYPE_INSERT | TRIGGER_TYPE_UPDATE | TRIGGER_TYPE_DELETE)
+#define ROWS_TYPE \
+	(TRIGGER_TYPE_ROW | TRIGGER_TYPE_INSERT | TRIGGER_TYPE_UPDATE | TRIGGER_TYPE_DELETE)
 #define TRUNCATE_TYPE		TRIGGER_TYPE_TRUNCATE
 
 /* Is raft_replicated_end() running? */
@@ -53,17 +54,19 @@ raft_is_capture(Oid function)
 bool
 raft_is_replicated(Oid table)
 {
-	static Oid	capture = InvalidOid;	/* saves three look-ups in each statement that writes */
+	static Oid	capture = InvalidOid;	/* saves three lookups in each writing statement */
 	Relation	relation = RelationIdGetRelation(table);
 	bool		found = false;
 
 	if (!RelationIsValid(relation))
 		return false;
-	for (int i = 0; relation->trigdesc != NULL && i < relation->trigdesc->numtriggers && !found; i++)
+	for (int i = 0; relation->trigdesc != NULL && i < relation->trigdesc->numtriggers &&
+		 !found; i++)
 	{
 		const Trigger *trigger = &relation->trigdesc->triggers[i];
 
-		found = strcmp(trigger->tgname, ROWS_TRIGGER) == 0 && (trigger->tgfoid == capture || raft_is_capture(trigger->tgfoid));
+		found = strcmp(trigger->tgname, ROWS_TRIGGER) == 0 &&
+			(trigger->tgfoid == capture || raft_is_capture(trigger->tgfoid));
 		if (found)
 			capture = relation->trigdesc->triggers[i].tgfoid;
 	}
@@ -74,7 +77,8 @@ raft_is_replicated(Oid table)
 List *
 raft_replicated_tables(void)
 {
-	Oid			function = GetSysCacheOid3(PROCNAMEARGSNSP, Anum_pg_proc_oid, CStringGetDatum("capture"),
+	Oid			function = GetSysCacheOid3(PROCNAMEARGSNSP, Anum_pg_proc_oid,
+										   CStringGetDatum("capture"),
 										   PointerGetDatum(buildoidvector(NULL, 0)),
 										   ObjectIdGetDatum(get_namespace_oid(RAFT_SCHEMA, true)));
 	Relation	catalog;
@@ -86,7 +90,8 @@ raft_replicated_tables(void)
 	if (!OidIsValid(function))
 		return NIL;
 	catalog = table_open(TriggerRelationId, AccessShareLock);
-	ScanKeyInit(&key, Anum_pg_trigger_tgfoid, BTEqualStrategyNumber, F_OIDEQ, ObjectIdGetDatum(function));
+	ScanKeyInit(&key, Anum_pg_trigger_tgfoid, BTEqualStrategyNumber, F_OIDEQ,
+				ObjectIdGetDatum(function));
 	scan = systable_beginscan(catalog, InvalidOid, false, NULL, 1, &key);
 	while (HeapTupleIsValid(tuple = systable_getnext(scan)))
 		tables = list_append_unique_oid(tables, ((Form_pg_trigger) GETSTRUCT(tuple))->tgrelid);
@@ -102,13 +107,14 @@ create_trigger(Oid table, char *name, int16 events, bool for_rows)
 	CreateTrigStmt *statement = makeNode(CreateTrigStmt);
 
 	statement->trigname = name;
-	statement->relation = makeRangeVar(get_namespace_name(get_rel_namespace(table)), get_rel_name(table), -1);
+	statement->relation = makeRangeVar(get_namespace_name(get_rel_namespace(table)),
+									   get_rel_name(table), -1);
 	statement->funcname = list_make2(makeString(RAFT_SCHEMA), makeString("capture"));
 	statement->row = for_rows;
 	statement->timing = TRIGGER_TYPE_AFTER;
 	statement->events = events;
-	(void) CreateTriggerFiringOn(statement, NULL, table, InvalidOid, InvalidOid, InvalidOid, InvalidOid,
-								 InvalidOid, NULL, false, false, TRIGGER_FIRES_ALWAYS);
+	(void) CreateTriggerFiringOn(statement, NULL, table, InvalidOid, InvalidOid, InvalidOid,
+								 InvalidOid, InvalidOid, NULL, false, false, TRIGGER_FIRES_ALWAYS);
 	CommandCounterIncrement();
 }
 
@@ -125,8 +131,8 @@ drop_trigger(Oid table, const char *name)
 }
 
 /*
- * Loading a partition key folds its constants, and so calls functions of the table's owner.  Does
- * that as the owner for the whole tree.  Returns the tables, which keep their keys while they are open.
+ * Loading a partition key folds constants, which calls the owner's functions, so do it as the owner
+ * for the whole tree.  Returns the tables, which keep their keys while they are open.
  */
 static List *
 open_with_partition_keys(Oid root)
@@ -226,7 +232,8 @@ is_intact(const FormData_pg_trigger *trigger, ObjectAccessType access)
 {
 	const char *name = NameStr(trigger->tgname);
 
-	return access != OAT_DROP && (access == OAT_POST_CREATE || trigger->tgenabled == TRIGGER_FIRES_ALWAYS) &&
+	return access != OAT_DROP &&
+		(access == OAT_POST_CREATE || trigger->tgenabled == TRIGGER_FIRES_ALWAYS) &&
 		((strcmp(name, ROWS_TRIGGER) == 0 && trigger->tgtype == ROWS_TYPE) ||
 		 (strcmp(name, TRUNCATE_TRIGGER) == 0 && trigger->tgtype == TRUNCATE_TYPE));
 }
@@ -240,19 +247,20 @@ raft_replicated_check_trigger(const FormData_pg_trigger *trigger, ObjectAccessTy
 		return;					/* the snapshot worker replaces tables as a whole */
 	if (raft_is_capture(trigger->tgfoid))
 	{
-		/* the triggers of a partition are created with those of its table, by whoever creates the partition */
+		/* the role that creates a partition also clones its parent's triggers */
 		if (access == OAT_POST_CREATE && !OidIsValid(trigger->tgparentid) && !superuser())
 			ereport(ERROR,
 					(errcode(ERRCODE_INSUFFICIENT_PRIVILEGE),
-					 errmsg("only superusers can create a trigger that notes changes"),
+					 errmsg("must be superuser to create a capture trigger"),
 					 errhint("Use raft_replicate_table().")));
 		if (!is_intact(trigger, access))
-			refuse(trigger->tgrelid, "Without its trigger, only this node would have its changes.",
+			refuse(trigger->tgrelid,
+				   "Without its capture trigger, writes would reach only this node.",
 				   "Call raft_unreplicate_table() first.");
 	}
 	else if (access != OAT_DROP && raft_is_capture_name(name))
 		ereport(ERROR,
 				(errcode(ERRCODE_RESERVED_NAME),
 				 errmsg("trigger name \"%s\" is reserved", name),
-				 errdetail("Triggers with this name note the changes of replicated tables.")));
+				 errdetail("The capture triggers of replicated tables have this name.")));
 }

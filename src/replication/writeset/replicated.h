@@ -1,7 +1,7 @@
 /*-------------------------------------------------------------------------
  *
  * replicated.h
- *	  Which tables are replicated: those with the triggers that note their changes.
+ *	  Which tables are replicated: those with the capture triggers.
  *
  *-------------------------------------------------------------------------
  */
@@ -21,10 +21,7 @@ extern bool raft_is_replicated(Oid table);
 /* All of them, also partitions: a list of OIDs. */
 extern List *raft_replicated_tables(void);
 
-/*
- * Create and drop the triggers, of the partitions as well.  This locks the table against changes.  The caller has
- * checked the privileges.
- */
+/* Create and drop the triggers, on partitions too.  Locks out writers; checks no privileges. */
 extern void raft_replicated_begin(Oid table);
 extern void raft_replicated_end(Oid table);
 
@@ -37,10 +34,8 @@ extern bool raft_is_capture(Oid function);
 /* Is this the name of one of these triggers? */
 extern bool raft_is_capture_name(const char *name);
 
-/*
- * A session drops this trigger, or has created, replaced or altered it.  Raises an ERROR if changes of a replicated table would
- * not be noted any more.
- */
-extern void raft_replicated_check_trigger(const FormData_pg_trigger *trigger, ObjectAccessType access);
+/* A session drops, or has created or altered, this trigger.  Raises an ERROR if capture stops. */
+extern void raft_replicated_check_trigger(const FormData_pg_trigger *trigger,
+										  ObjectAccessType access);
 
 #endif							/* RAFT_WRITESET_REPLICATED_H */

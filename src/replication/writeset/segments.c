@@ -46,11 +46,11 @@ raft_segment_append(StringInfo out, RaftSegmentType type, const char *data, Size
 }
 
 static void
-refuse_damage(const char *detail)
+report_corrupted(const char *detail)
 {
 	ereport(ERROR,
 			(errcode(ERRCODE_DATA_CORRUPTED),
-			 errmsg("a transaction in the log is damaged"),
+			 errmsg("transaction entry in the Raft log is corrupted"),
 			 errdetail_internal("%s", detail)));
 }
 
@@ -70,7 +70,7 @@ raft_segment_next(const char *data, Size size, Size *offset, RaftSegment *segmen
 		segment->data = next + SEGMENT_HEADER;
 	}
 	if (rest < SEGMENT_HEADER || segment->size > rest - SEGMENT_HEADER)
-		refuse_damage("It ends within a segment.");
+		report_corrupted("It ends within a segment.");
 	*offset += SEGMENT_HEADER + segment->size;
 	return true;
 }
@@ -79,7 +79,7 @@ RaftChunks
 raft_segment_chunks(const RaftSegment *segment)
 {
 	if (segment->size != RAFT_CHUNKS_BYTES)
-		refuse_damage("The description of its parts has another size.");
+		report_corrupted("The description of its chunks has the wrong size.");
 	return raft_chunks_decode((const uint8 *) segment->data);
 }
 

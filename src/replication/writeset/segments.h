@@ -18,16 +18,16 @@
 
 typedef enum RaftSegmentType
 {
-	RAFT_SEGMENT_REQUEST = 'R', /* the first one: see raft/wire/request.h */
-	RAFT_SEGMENT_WRITESET = 'C', /* of rows: see writeset.h */
+	RAFT_SEGMENT_REQUEST = 'R', /* comes first: see raft/wire/request.h */
+	RAFT_SEGMENT_WRITESET = 'C', /* see writeset.h */
 	RAFT_SEGMENT_SEQUENCE = 'S',	/* the position of a sequence: see sequences.h */
 	RAFT_SEGMENT_BEGIN = 'B',	/* a table is replicated from here on; its qualified name */
 	RAFT_SEGMENT_END = 'E',		/* it is no longer */
-	RAFT_SEGMENT_EMPTY = 'Y',	/* other nodes must have no rows in a table; its qualified name */
-	RAFT_SEGMENT_BEGIN_SCHEMA = 'N',	/* a schema and all tables in it, from here on; its name and its owner */
+	RAFT_SEGMENT_EMPTY = 'Y',	/* a table must be empty on other nodes; its qualified name */
+	RAFT_SEGMENT_BEGIN_SCHEMA = 'N',	/* a schema and its tables, from here on; name, owner */
 	RAFT_SEGMENT_END_SCHEMA = 'O',	/* no longer; its name */
-	RAFT_SEGMENT_STATEMENT = 'D',	/* a definition: see ddl.h */
-	RAFT_SEGMENT_CHUNKS = 'P'	/* all segments are in entries of their own, which precede this one: see raft/wire/chunk.h */
+	RAFT_SEGMENT_STATEMENT = 'D',	/* DDL: see ddl.h */
+	RAFT_SEGMENT_CHUNKS = 'P'	/* the segments are in earlier entries: see raft/wire/chunk.h */
 } RaftSegmentType;
 
 typedef struct RaftSegment
@@ -39,26 +39,23 @@ typedef struct RaftSegment
 
 extern void raft_segment_append(StringInfo out, RaftSegmentType type, const char *data, Size size);
 
-/*
- * The same for data that the caller appends in between, without a copy of it.  The first call returns what the second one
- * needs.  A segment without data is removed.
- */
+/* The same without copying: the caller appends the data in between.  Drops an empty segment. */
 extern int	raft_segment_begin(StringInfo out, RaftSegmentType type);
 extern void raft_segment_end(StringInfo out, int begin);
 
-/* Reads the segment at *offset and moves on; false at the end.  Raises ERROR XX001 if it is damaged. */
+/* Reads the segment at *offset and advances; false at the end.  ERROR XX001 if it is corrupted. */
 extern bool raft_segment_next(const char *data, Size size, Size *offset, RaftSegment *segment);
 
 /*
- * Stores in raft.tables what the entry at this index says about replicated tables and schemas, if the segment contains
- * that, and in raft.defined that there are new definitions.  Index 0 = not known yet.
+ * Records in raft.tables which tables and schemas the segment adds or removes, and in raft.defined
+ * that the entry at this index contains DDL.  Index 0 = not known yet.
  */
 extern void raft_segment_store(const RaftSegment *segment, RaftIndex index);
 
 /* The table that such a segment names. */
 extern RangeVar *raft_segment_table(const RaftSegment *segment);
 
-/* Reads a segment of type RAFT_SEGMENT_CHUNKS.  Raises ERROR XX001 if it is damaged. */
+/* Reads a segment of type RAFT_SEGMENT_CHUNKS.  Raises ERROR XX001 if it is corrupted. */
 extern RaftChunks raft_segment_chunks(const RaftSegment *segment);
 
 #endif							/* RAFT_WRITESET_SEGMENTS_H */

@@ -3,17 +3,15 @@
  * sequences.c
  *	  The sequences from which replicated tables get values.
  *
- * nextval() does not wait for a quorum.  Instead, each transaction that has written rows to a replicated table tells the
- * others how far the sequences of that table are.  Whatever values its rows contain, also those that a session has kept
- * from an earlier call (CACHE), the sequences are at least there.  So when another node becomes the leader, its sequences are
- * behind all committed rows.
+ * nextval() does not wait for a quorum.  Instead, a transaction that writes a replicated table
+ * sends the positions of the table's sequences.  These cover every value in its rows, even a cached
+ * one (CACHE).  So a new leader's sequences are past all committed rows.
  *
- * Transactions can read a position in one order, and come into the log in another.  So a position only moves a
- * sequence on.  ALTER SEQUENCE .. RESTART and TRUNCATE .. RESTART IDENTITY are different: they lock the sequence until they are
- * committed, and so do we until our commit.  So the order of the log is theirs, and the new position counts as it is.
+ * Transactions can read positions in one order and enter the log in another, so a position only
+ * advances a sequence.  ALTER SEQUENCE .. RESTART and TRUNCATE .. RESTART IDENTITY lock the
+ * sequence until commit, and so do we: their position is in log order, and is taken as it is.
  *
- * A sequence is not transactional, so a value that this node's applier sets remains if it has to begin again.  That does no
- * harm, because it then sets the same values again.
+ * A value that the applier sets survives its abort.  That is harmless: the retry sets it again.
  *
  *-------------------------------------------------------------------------
  */
@@ -48,7 +46,7 @@ typedef struct Position
 	bool		is_new;			/* the sequence was restarted, or created */
 	bool		is_called;
 	int64		last_value;
-	int64		first_value;	/* where the transaction has found it, if it begins again at its end */
+	int64		first_value;	/* with CYCLE: where the transaction found it */
 } Position;
 
 /* --- sessions --- */
@@ -65,12 +63,9 @@ typedef struct Found
 	int64		value;
 } Found;
 
-static List *founds = NIL;		/* in TopTransactionContext */
+static List *found_list = NIL;		/* in TopTransactionContext */
 
-/*
- * While a node still has to apply what was committed before, sequences are not where they will be.  So the term counts only
- * after that.
- */
+/* Sequences lag until the node has applied all earlier entries, so the term counts only then. */
 void
 raft_sequences_renew_cache(void)
 {
@@ -81,7 +76,8 @@ raft_sequences_renew_cache(void)
 		return;
 	term = pg_atomic_read_u64(&group->term);
 	pg_read_barrier();
-	if (term == cached_in || pg_atomic_read_u32(&group->role) != RAFT_LEADER || !raft_group_has_caught_up(group))
+	if (term == cached_in || pg_atomic_read_u32(&group->role) != RAFT_LEADER ||
+		!raft_group_has_caught_up(group))
 		return;
 	ResetSequenceCaches();
 	cached_in = term;
@@ -92,7 +88,7 @@ find_found(Oid sequence)
 {
 	ListCell   *cell;
 
-	foreach(cell, founds)
+	foreach(cell, found_list)
 	{
 		if (((const Found *) lfirst(cell))->sequence == sequence)
 			return lfirst(cell);
@@ -111,7 +107,7 @@ note_found(Oid oid)
 	raft_sequence_read(sequence, &value);
 	relation_close(sequence, AccessShareLock);
 	*found = (Found) {oid, value.last_value};
-	founds = lappend(founds, found);
+	found_list = lappend(found_list, found);
 	MemoryContextSwitchTo(context);
 }
 
@@ -130,21 +126,19 @@ raft_sequences_note_write(Oid table)
 	}
 }
 
-/*
- * On a follower, a superuser could set a sequence back behind committed rows, and rolling back would not undo that.
- * We do not know yet which sequence it is.
- */
+/* On a follower, a superuser could move any sequence back behind committed rows, irrevocably. */
 void
 raft_sequences_note_setval(void)
 {
 	RaftGroup  *group = raft_group_find_unlocked(MyDatabaseId);
 
-	if (group != NULL && pg_atomic_read_u32(&group->role) != RAFT_LEADER && raft_replicated_tables() != NIL)
+	if (group != NULL && pg_atomic_read_u32(&group->role) != RAFT_LEADER &&
+		raft_replicated_tables() != NIL)
 		ereport(ERROR,
 				(errcode(ERRCODE_READ_ONLY_SQL_TRANSACTION),
 				 errmsg("cannot execute setval() on a node that is not the leader of its Raft group"),
 				 errdetail("This database has replicated tables, and their sequences follow those of the leader."),
-				 errhint("Connect to the leader.  For a sequence that only this node uses, there is ALTER SEQUENCE .. RESTART.")));
+				 errhint("Connect to the leader, or use ALTER SEQUENCE ... RESTART for a sequence that is not replicated.")));
 	were_set = true;
 }
 
@@ -158,7 +152,7 @@ void
 raft_sequences_forget(void)
 {
 	were_set = false;
-	founds = NIL;
+	found_list = NIL;
 }
 
 static void
@@ -169,7 +163,7 @@ send_name(StringInfo out, const char *name)
 	appendBinaryStringInfo(out, converted, (int) strlen(converted) + 1);
 }
 
-/* Keeps the lock, so that nobody restarts the sequence before our commit. */
+/* Keeps the lock, so that no other transaction restarts the sequence before our commit. */
 static void
 encode_sequence(StringInfo out, Oid oid)
 {
@@ -182,7 +176,8 @@ encode_sequence(StringInfo out, Oid oid)
 		return;					/* dropped */
 	raft_sequence_read(sequence, &value);
 	initStringInfo(&position);
-	pq_sendint8(&position, sequence->rd_createSubid != InvalidSubTransactionId || raft_has_new_file(sequence));
+	pq_sendint8(&position,
+				sequence->rd_createSubid != InvalidSubTransactionId || raft_has_new_file(sequence));
 	pq_sendint8(&position, value.is_called);
 	pq_sendint64(&position, (uint64) value.last_value);
 	pq_sendint64(&position, (uint64) (found != NULL ? found->value : value.last_value));
@@ -230,7 +225,8 @@ raft_sequences_encode(StringInfo out)
 	foreach(cell, raft_steps_written_tables())
 	{
 		if (raft_is_replicated(lfirst_oid(cell)))
-			sequences = list_concat_unique_oid(sequences, raft_defaults_sequences(lfirst_oid(cell)));
+			sequences = list_concat_unique_oid(sequences,
+											   raft_defaults_sequences(lfirst_oid(cell)));
 	}
 	if (were_set)
 		sequences = add_used(sequences);
@@ -252,11 +248,11 @@ get_definition(Oid sequence, FormData_pg_sequence *definition)
 	ReleaseSysCache(tuple);
 }
 
-/* How far is it from one value to another, if a sequence begins again at its end? */
+/* The distance between two values of a sequence with CYCLE.  "values" wraps to 0 for 2^64. */
 static uint64
-way(const FormData_pg_sequence *definition, int64 from, int64 to)
+distance(const FormData_pg_sequence *definition, int64 from, int64 to)
 {
-	uint64		values = (uint64) definition->seqmax - (uint64) definition->seqmin + 1;	/* 0 = all of 64 bits */
+	uint64		values = (uint64) definition->seqmax - (uint64) definition->seqmin + 1;
 	uint64		forwards = (uint64) to - (uint64) from;
 
 	if (to < from)
@@ -265,11 +261,12 @@ way(const FormData_pg_sequence *definition, int64 from, int64 to)
 }
 
 /*
- * Does a sequence come to this position after the other one?  Of a sequence that begins again at its end, that is certain only
- * if the transaction has come past the other one.  Otherwise, others have moved it meanwhile: then the shorter way is the likely one.
+ * Does the sequence reach this position after the other?  With CYCLE that is certain only if the
+ * transaction has passed the other; else other sessions moved it, and we assume the shorter way.
  */
 static bool
-is_later(const FormData_pg_sequence *definition, const Position *position, const FormData_pg_sequence_data *other)
+is_later(const FormData_pg_sequence *definition, const Position *position,
+		 const FormData_pg_sequence_data *other)
 {
 	int64		first = position->first_value;
 	int64		last = position->last_value;
@@ -278,8 +275,9 @@ is_later(const FormData_pg_sequence *definition, const Position *position, const
 		return position->is_called && !other->is_called;
 	if (!definition->seqcycle)
 		return (last > other->last_value) == (definition->seqincrement > 0);
-	return way(definition, first, other->last_value) <= way(definition, first, last) ||
-		way(definition, other->last_value, first) <= way(definition, last, other->last_value);
+	return distance(definition, first, other->last_value) <= distance(definition, first, last) ||
+		distance(definition, other->last_value, first) <=
+		distance(definition, last, other->last_value);
 }
 
 /* --- the applier --- */
@@ -300,7 +298,7 @@ open_sequence(const char *schema, const char *name)
 	if (!OidIsValid(oid) || get_rel_relkind(oid) != RELKIND_SEQUENCE)
 		ereport(ERROR,
 				(errcode(ERRCODE_UNDEFINED_TABLE),
-				 errmsg("sequence \"%s.%s\", which a replicated table uses, does not exist on this node", schema, name),
+				 errmsg("replicated sequence \"%s.%s\" does not exist on this node", schema, name),
 				 errhint("Create it as on the other nodes.  This node then continues by itself.")));
 	return relation_open(oid, RowExclusiveLock);
 }
@@ -311,9 +309,11 @@ check_bounds(Relation sequence, const FormData_pg_sequence *definition, int64 va
 	if (value < definition->seqmin || value > definition->seqmax)
 		ereport(ERROR,
 				(errcode(RAFT_ERRCODE_DIFFERS),
-				 errmsg("sequence \"%s\" is not defined as on the other nodes", RelationGetRelationName(sequence)),
-				 errdetail("It is at %lld there, but can only have values from %lld to %lld here.",
-						   (long long) value, (long long) definition->seqmin, (long long) definition->seqmax),
+				 errmsg("sequence \"%s\" is not defined as on the other nodes",
+						RelationGetRelationName(sequence)),
+				 errdetail("Value %lld is out of bounds on this node (%lld..%lld).",
+						   (long long) value, (long long) definition->seqmin,
+						   (long long) definition->seqmax),
 				 errhint("Alter it as on the other nodes.")));
 }
 
@@ -338,22 +338,24 @@ raft_sequence_apply(const char *data, Size size)
 	raft_sequence_read(sequence, &here);
 	if (position.is_new || is_later(&definition, &position, &here))
 		(void) DirectFunctionCall3(setval3_oid, ObjectIdGetDatum(RelationGetRelid(sequence)),
-								   Int64GetDatum(position.last_value), BoolGetDatum(position.is_called));
+								   Int64GetDatum(position.last_value),
+								   BoolGetDatum(position.is_called));
 	relation_close(sequence, NoLock);
 }
 
-/* How many values are left before the end of a sequence?  At its end, some of them begin again. */
+/* How many values are left before the sequence ends or wraps around? */
 static uint64
 count_rest(const FormData_pg_sequence *definition, int64 last_value)
 {
 	if (definition->seqincrement > 0)
-		return ((uint64) definition->seqmax - (uint64) last_value) / (uint64) definition->seqincrement;
+		return ((uint64) definition->seqmax - (uint64) last_value) /
+			(uint64) definition->seqincrement;
 	return ((uint64) last_value - (uint64) definition->seqmin) / -(uint64) definition->seqincrement;
 }
 
 /*
- * Near its end, a sequence stays where it is: better that a value is given out twice than that there are none left.  Sessions may
- * already take values, so the position must not be set: it would go back behind theirs.
+ * Near its end, a sequence stays where it is: better to hand out a value twice than to run out.
+ * Sessions may already be taking values, so setval() could move it back behind theirs.
  */
 static void
 skip_values(Oid oid, int values)

@@ -1,8 +1,7 @@
 /*-------------------------------------------------------------------------
  *
  * sequences.h
- *	  The sequences from which replicated tables get values: no value of a committed row is given out again, on any
- *	  node.
+ *	  Sequences of replicated tables: no node hands out a value of a committed row again.
  *
  * "Their sequences" are those of raft_defaults_sequences().
  *
@@ -18,15 +17,15 @@
 /* --- sessions --- */
 
 /*
- * This session is about to take values from sequences.  Forgets those that it has kept from an earlier leadership of this
- * node (CACHE): others may have used them since.
+ * The session is about to take values from sequences.  Discards those that it has cached during an
+ * earlier leadership of this node (CACHE): another leader may have used them since.
  */
 extern void raft_sequences_renew_cache(void);
 
 /* It is about to write this table, and so perhaps to take values from its sequences. */
 extern void raft_sequences_note_write(Oid table);
 
-/* This session is about to call setval().  Raises ERROR 25006 if that could do harm on this node. */
+/* The session is about to call setval().  Raises ERROR 25006 if that could do harm here. */
 extern void raft_sequences_note_setval(void);
 
 /* Has the current transaction called setval()?  Forgotten at its end. */
@@ -34,20 +33,20 @@ extern bool raft_sequences_were_set(void);
 extern void raft_sequences_forget(void);
 
 /*
- * Appends a segment with the position of each sequence of the tables to which the current transaction has written rows, and
- * of those that it has set itself.  Call it where raft_writeset_encode() is called.
+ * Appends the position of each sequence that the transaction has set, or whose table it has
+ * written, as a segment.  Call it together with raft_writeset_encode().
  */
 extern void raft_sequences_encode(StringInfo out);
 
 /* --- the applier --- */
 
 /*
- * Moves a sequence of this node to where another node's transaction has left it.  Raises ERROR 42P01 if it does not exist
- * here, and 55R02 if it is defined otherwise.
+ * Advances a local sequence to where the leader's transaction left it.  Raises ERROR 42P01 if it
+ * does not exist, and 55R02 if its definition differs.
  */
 extern void raft_sequence_apply(const char *data, Size size);
 
-/* Skips values of all sequences of replicated tables, since an earlier leader may have given them out. */
+/* Skips values of all replicated sequences, since an earlier leader may have handed them out. */
 extern void raft_sequences_skip(int values);
 
 #endif							/* RAFT_WRITESET_SEQUENCES_H */

@@ -1,13 +1,13 @@
 /*-------------------------------------------------------------------------
  *
  * steps.c
- *	  What the current transaction has done in a certain order.
+ *	  Steps: the parts of the current transaction whose order matters.
  *
- * The steps that remain at the end never contain anything that was undone: whatever a step contains was done in a
- * subtransaction that was still open when the step was added, or that had become part of such a one.
+ * A surviving step contains nothing that was undone: its writes belong to subtransactions that were
+ * still open when it was added, or had been merged into one of those.
  *
- * Any lock or allocation can fail, and the transaction can catch that and commit.  So the notes of
- * the trigger change hands only when nothing can fail any more.
+ * Any lock or allocation can fail, and the transaction can catch the error and commit.  So the
+ * trigger's notes change hands only when nothing can fail any more.
  *
  *-------------------------------------------------------------------------
  */
@@ -28,7 +28,7 @@ typedef struct Step
 {
 	TransactionId xid;			/* (sub)transaction that has added it */
 	StringInfoData segment;		/* empty for a mere cut */
-	RaftTouchedFiles covered;	/* whose changes it contains; empty if it is no cut */
+	RaftTouchedFiles covered;	/* whose write set it contains; empty if it is no cut */
 } Step;
 
 /* In TopTransactionContext. */
@@ -66,8 +66,9 @@ add(RaftSegmentType type, const char *data, Size size)
 	{
 		MemoryContextCallback *callback = palloc0(sizeof(MemoryContextCallback));
 
-		/* until our commit, others must not define anything on which ours depends: the log would have it in another order */
-		LockDatabaseObject(ExtensionRelationId, get_extension_oid(RAFT_EXTENSION, false), 0, ShareUpdateExclusiveLock);
+		/* serialize DDL until our commit, or the log could order it before what it depends on */
+		LockDatabaseObject(ExtensionRelationId, get_extension_oid(RAFT_EXTENSION, false), 0,
+						   ShareUpdateExclusiveLock);
 		callback->func = forget;
 		MemoryContextRegisterResetCallback(TopTransactionContext, callback);
 	}
@@ -80,7 +81,7 @@ add(RaftSegmentType type, const char *data, Size size)
 	return step;
 }
 
-/* What it says about replicated tables already holds for the transaction itself.  The index is not known yet. */
+/* Takes effect in raft.tables at once, for this transaction.  The index is not known yet. */
 void
 raft_step_add(RaftSegmentType type, const char *data, Size size)
 {
@@ -101,16 +102,16 @@ raft_step_add_table(RaftSegmentType type, const char *schema, const char *table)
 void
 raft_steps_cut(void)
 {
-	StringInfoData changes;
+	StringInfoData writeset;
 	Step	   *step;
 
 	CommandCounterIncrement();
 	(void) valid_steps();
-	initStringInfo(&changes);
-	raft_writeset_encode(&changes, true);
-	step = add(RAFT_SEGMENT_WRITESET, changes.data, changes.len);
+	initStringInfo(&writeset);
+	raft_writeset_encode(&writeset, true);
+	step = add(RAFT_SEGMENT_WRITESET, writeset.data, writeset.len);
 	raft_touched_take(&step->covered);
-	pfree(changes.data);
+	pfree(writeset.data);
 }
 
 int
@@ -130,7 +131,8 @@ raft_step_retract(int position)
 
 	/* only its cut is left: undo that, too, so that the DDL of others need not wait */
 	step->xid = ((Step *) linitial(steps))->xid = InvalidTransactionId;
-	UnlockDatabaseObject(ExtensionRelationId, get_extension_oid(RAFT_EXTENSION, false), 0, ShareUpdateExclusiveLock);
+	UnlockDatabaseObject(ExtensionRelationId, get_extension_oid(RAFT_EXTENSION, false), 0,
+						 ShareUpdateExclusiveLock);
 }
 
 bool

@@ -1,10 +1,10 @@
 /*-------------------------------------------------------------------------
  *
  * steps.h
- *	  What the current transaction has done in a certain order.
+ *	  Steps: the parts of the current transaction whose order matters.
  *
- * Changes of rows are collected at the end, since only their net effect counts.  A definition, however, must
- * be repeated between the changes before it and those after it.  So it is a step, and so are the changes before it.
+ * The write set is encoded at commit, since only its net effect counts.  But DDL must be replayed
+ * between the writes before and after it.  So it is a step, and so is the write set before it.
  *
  *-------------------------------------------------------------------------
  */
@@ -20,16 +20,13 @@ extern void raft_step_add(RaftSegmentType type, const char *data, Size size);
 /* Adds one that names a table: it is replicated from here on, or no longer. */
 extern void raft_step_add_table(RaftSegmentType type, const char *schema, const char *table);
 
-/*
- * Adds the changes of rows since the last cut, if any.  What the transaction has
- * changed until now counts as there before, from now on.
- */
+/* Adds the write set since the last cut, if any.  From now on its rows count as preexisting. */
 extern void raft_steps_cut(void);
 
 /* The position of the next step. */
 extern int	raft_steps_count(void);
 
-/* Takes back the step at this position, which the current statement has added after a cut. */
+/* Retracts the step at this position, which the current statement has added after a cut. */
 extern void raft_step_retract(int position);
 
 extern bool raft_steps_exist(void);

@@ -16,24 +16,25 @@
 #include "storage/itemptr.h"
 #include "utils/hsearch.h"
 
-/* Places in a table, packed into integers, which sort in the order of the file. */
-typedef struct RaftPlaces
+/* TIDs, packed into integers that sort in physical order. */
+typedef struct RaftTids
 {
-	uint64	   *places;
+	uint64	   *items;
 	int64		n;
 	int64		allocated;
-} RaftPlaces;
+} RaftTids;
 
 static inline uint64
-raft_place_pack(const ItemPointerData *tid)
+raft_tid_pack(const ItemPointerData *tid)
 {
-	return (uint64) ItemPointerGetBlockNumberNoCheck(tid) << 16 | ItemPointerGetOffsetNumberNoCheck(tid);
+	return (uint64) ItemPointerGetBlockNumberNoCheck(tid) << 16 |
+		ItemPointerGetOffsetNumberNoCheck(tid);
 }
 
 static inline void
-raft_place_unpack(uint64 place, ItemPointer tid)
+raft_tid_unpack(uint64 packed, ItemPointer tid)
 {
-	ItemPointerSet(tid, (BlockNumber) (place >> 16), (OffsetNumber) place);
+	ItemPointerSet(tid, (BlockNumber) (packed >> 16), (OffsetNumber) packed);
 }
 
 /* TRUNCATE gives a table another file, and undoing it returns the old one. */
@@ -46,11 +47,11 @@ typedef struct RaftFile
 typedef struct RaftTouched
 {
 	RaftFile	file;			/* key */
-	TransactionId by;			/* (sub)transaction that has touched it first, of those that were not rolled back */
-	TransactionId truncated;	/* the one that has emptied the table, when it got this file or later */
+	TransactionId by;			/* first surviving (sub)transaction that touched it */
+	TransactionId truncated;	/* the one that emptied it, when it got this file or later */
 	TransactionId replaced;		/* the one because of which all rows are sent */
-	RaftPlaces	old;			/* versions that were updated or deleted */
-	RaftPlaces	new;			/* versions that were written */
+	RaftTids	old;			/* versions that were updated or deleted */
+	RaftTids	new;			/* versions that were written */
 	slist_node	link;
 } RaftTouched;
 
@@ -67,8 +68,8 @@ extern RaftTouchedFiles *raft_touched_files(void);
 extern const RaftTouched *raft_touched_find(RaftFile file);
 
 /*
- * Hands over what was touched until now, and begins anew; this cannot fail.  If ROLLBACK TO undoes
- * the step, it is given back.  That can fail half way, and may be repeated.
+ * Hands over what was touched so far, and starts afresh; this cannot fail.  If ROLLBACK TO undoes
+ * the step, it is given back.  That can fail halfway, and may be retried.
  */
 extern void raft_touched_take(RaftTouchedFiles *taken);
 extern void raft_touched_give_back(RaftTouchedFiles *files);

@@ -21,8 +21,8 @@
 /* --- which format --- */
 
 /*
- * Types whose binary format means the same on every node.  Other formats contain text, which would be converted
- * to the encoding of a client, or OIDs, which differ between nodes, or are defined by somebody else.
+ * Types whose binary format means the same on every node.  Other formats contain OIDs, or text that
+ * would be converted to the client's encoding, or are defined by an extension.
  */
 static bool
 is_portable(Oid type)
@@ -80,7 +80,7 @@ is_portable(Oid type)
 		case TSMULTIRANGEOID:
 		case TSTZMULTIRANGEOID:
 			return true;
-		case TEXTOID:			/* the most frequent ones that are not, to save a look-up */
+		case TEXTOID:			/* the most frequent others, to save a lookup */
 		case VARCHAROID:
 		case JSONBOID:
 			return false;
@@ -108,7 +108,7 @@ check_input(Oid type)
 			ereport(ERROR,
 					(errcode(ERRCODE_FEATURE_NOT_SUPPORTED),
 					 errmsg("cannot replicate a value of type %s", format_type_be(type)),
-					 errdetail("No other node could enter it."),
+					 errdetail("The type does not accept input."),
 					 errhint("Convert it to text.")));
 	}
 }
@@ -123,7 +123,8 @@ raft_sender_init(RaftSender *sender, Form_pg_attribute column)
 	sender->type = type;
 	sender->transport = is_portable(type) ? RAFT_AS_BINARY : RAFT_AS_TEXT;
 	sender->is_integer = sender->transport == RAFT_AS_BINARY && column->attbyval;
-	sender->is_stored = type == TEXTOID || type == VARCHAROID || type == BPCHAROID || type == BYTEAOID;
+	sender->is_stored = type == TEXTOID || type == VARCHAROID || type == BPCHAROID ||
+		type == BYTEAOID;
 	sender->length = column->attlen;
 	if (sender->is_integer || sender->is_stored)
 		return;
@@ -182,7 +183,10 @@ raft_value_send(RaftSender *sender, Datum value, StringInfo out)
 		bytes = VARDATA_ANY(stored);
 		size = (int) VARSIZE_ANY_EXHDR(stored);
 	}
-	/* functions in C and old versions of PostgreSQL may have stored bytes that other nodes must refuse */
+	/*
+	 * functions in C and old versions of PostgreSQL may have stored bytes that other nodes must
+	 * refuse
+	 */
 	if (is_text)
 		(void) pg_verify_mbstr(GetDatabaseEncoding(), bytes, size, false);
 	pq_sendint32(out, size + is_text);
@@ -194,7 +198,8 @@ raft_value_send(RaftSender *sender, Datum value, StringInfo out)
 /* --- receiving --- */
 
 void
-raft_receiver_init(RaftReceiver *receiver, Form_pg_attribute column, RaftTransport transport, int encoding)
+raft_receiver_init(RaftReceiver *receiver, Form_pg_attribute column, RaftTransport transport,
+				   int encoding)
 {
 	Oid			function;
 	Oid			type;
@@ -212,7 +217,7 @@ raft_receiver_init(RaftReceiver *receiver, Form_pg_attribute column, RaftTranspo
 	raft_confine_input(&receiver->function, type);
 }
 
-/* The functions of the types check the bytes, and raise errors of their own. */
+/* The types' input functions validate the bytes, and raise their own errors. */
 Datum
 raft_value_receive(RaftReceiver *receiver, char *bytes, int size)
 {
@@ -224,15 +229,16 @@ raft_value_receive(RaftReceiver *receiver, char *bytes, int size)
 		if (size == 0 || bytes[size - 1] != '\0')
 			ereport(ERROR,
 					(errcode(ERRCODE_DATA_CORRUPTED),
-					 errmsg("a value in the changes of another node does not end")));
-		return InputFunctionCall(&receiver->function, pg_any_to_server(bytes, size - 1, receiver->encoding),
+					 errmsg("unterminated value in write set")));
+		return InputFunctionCall(&receiver->function,
+								 pg_any_to_server(bytes, size - 1, receiver->encoding),
 								 receiver->parameter, receiver->modifier);
 	}
 	value = ReceiveFunctionCall(&receiver->function, &in, receiver->parameter, receiver->modifier);
 	if (in.cursor != size)
 		ereport(ERROR,
 				(errcode(ERRCODE_DATA_CORRUPTED),
-				 errmsg("a value in the changes of another node is too long")));
+				 errmsg("incorrect binary data format in write set")));
 	return value;
 }
 
@@ -241,7 +247,8 @@ raft_value_receive(RaftReceiver *receiver, char *bytes, int size)
 static void
 set(const char *name, const char *value)
 {
-	(void) set_config_option(name, value, PGC_USERSET, PGC_S_SESSION, GUC_ACTION_SAVE, true, 0, false);
+	(void) set_config_option(name, value, PGC_USERSET, PGC_S_SESSION, GUC_ACTION_SAVE, true, 0,
+							 false);
 }
 
 /* Most sessions have these settings anyway. */

@@ -15,8 +15,8 @@
 
 typedef enum RaftTransport
 {
-	RAFT_AS_TEXT = 't',			/* with a zero byte at the end, in the encoding of the sender's database */
-	RAFT_AS_BINARY = 'b'		/* as the type's binary input and output functions define it */
+	RAFT_AS_TEXT = 't',			/* zero-terminated, in the sender's database encoding */
+	RAFT_AS_BINARY = 'b'		/* as the type's send and receive functions define it */
 } RaftTransport;
 
 typedef struct RaftSender
@@ -43,13 +43,11 @@ extern void raft_sender_init(RaftSender *sender, Form_pg_attribute column);
 /* Appends the size and the bytes.  May allocate memory and not free it. */
 extern void raft_value_send(RaftSender *sender, Datum value, StringInfo out);
 
-extern void raft_receiver_init(RaftReceiver *receiver, Form_pg_attribute column, RaftTransport transport, int encoding);
+extern void raft_receiver_init(RaftReceiver *receiver, Form_pg_attribute column,
+							   RaftTransport transport, int encoding);
 extern Datum raft_value_receive(RaftReceiver *receiver, char *bytes, int size);
 
-/*
- * Fixes the settings on which text depends.  Returns what AtEOXact_GUC() needs to restore them; so does the end
- * of the transaction.
- */
+/* Fixes the settings on which text output depends.  Returns the nest level for AtEOXact_GUC(). */
 extern int	raft_values_begin(void);
 
 /* From now on, values that name an object contain its schema. */

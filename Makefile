@@ -334,11 +334,12 @@ bench:
 # both; the simulator reports an unknown one.
 mutant := $(if $(filter command,$(firstword $(origin MUTANT))),$(MUTANT))
 mutants:
-	@if ! grep -q '^$(mutant) ' $(here)/test/mutants || \
-		grep -q 'MUTANT_$(mutant)\>' $(here)/src/raft/core/mutants.h $(here)/test/sim/host_mutants.h; then \
+	@if ! grep -q '^$(mutant) ' $(here)/test/mutants/server/list || \
+		[ -e '$(here)/test/mutants/core/$(mutant).patch' ] || \
+		grep -q 'MUTANT_$(mutant)\>' $(here)/test/sim/host_mutants.h; then \
 		$(MAKE) --no-print-directory -C $(here)/test/sim $@; \
 	fi
-	@if [ -z '$(mutant)' ] || grep -q '^$(mutant) ' $(here)/test/mutants; then \
+	@if [ -z '$(mutant)' ] || grep -q '^$(mutant) ' $(here)/test/mutants/server/list; then \
 		PG_CONFIG='$(PG_CONFIG)' ONLY=mutants MUTANT='$(mutant)' $(here)/test/run; \
 	fi
 

@@ -2,11 +2,11 @@
  *
  * host_mutants.h
  *	  Old bugs of the host that a test can put back, to prove that the tests find
- *	  them.  raft/core/mutants.h does the same for the algorithm.
+ *	  them.
  *
  * They exist only in a build with RAFT_INJECTION_POINTS (util/injection_point.h).  A mutant is active
  * while the injection point directory contains a file with its name and the word "mutant".
- * test/mutants names the test that must fail with each one ("make mutants").
+ * test/mutants/server/list names the test that must fail with each one ("make mutants").
  *
  *-------------------------------------------------------------------------
  */

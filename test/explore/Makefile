@@ -25,19 +25,26 @@ OUT := $(TOP)/build/explore
 
 SOURCES := $(notdir $(wildcard $(HERE)/*.c))
 CORE := $(filter-out example.c,$(notdir $(wildcard $(TOP)/src/raft/core/*.c)))
-OBJECTS := $(addprefix $(OUT)/explore_,$(SOURCES:.c=.o)) $(addprefix $(OUT)/core_,$(CORE:.c=.o)) \
+OBJECTS := $(addprefix $(OUT)/explore_,$(SOURCES:.c=.o))
+CORE_OBJECTS := $(addprefix $(OUT)/core_,$(CORE:.c=.o)) \
 	$(addprefix $(OUT)/wire_,message.o names.o)
 
 # small cores: three members, and only as much room as they need at these depths
 LIMITS := -DRAFT_MAX_MEMBERS=3 -DRAFT_MAX_HELD=16 -DRAFT_MAX_PENDING=7 \
 	-DRAFT_MAX_RUNS=8 -DRAFT_MAX_INFLIGHT=2 -DRAFT_FORWARD_WINDOW=64
-FLAGS := -std=c11 -O2 -g -Wall -Wextra -Werror -I$(TOP)/src -DRAFT_MUTANTS $(LIMITS) $(SANITIZE)
+FLAGS := -std=c11 -O2 -g -Wall -Wextra -Werror -I$(TOP)/src $(LIMITS) $(SANITIZE)
 
 EXPLORE := $(OUT)/explore
 
 all: $(EXPLORE)
 
-$(EXPLORE): $(OBJECTS)
+# An old bug has a program of its own.  The explorer refuses a MUTANT that names no patch.
+include $(TOP)/test/mutants/core.mk
+PROGRAM := $(if $(PATCH),$(OUT)/mutants/$(MUTANT),$(EXPLORE))
+mutant = $(if $(PATCH),patched=$(MUTANT),$(if $(MUTANT),$(call arguments,MUTANT)))
+SOUGHT := $(addprefix $(OUT)/mutants/,$(shell awk '$$1 == "find_mutant" {print $$2}' $(HERE)/mutants))
+
+$(EXPLORE): $(OBJECTS) $(CORE_OBJECTS)
 	@$(CC) $(FLAGS) -o $@ $^
 
 $(OUT)/explore_%.o: $(HERE)/%.c | $(OUT)
@@ -52,17 +59,18 @@ $(OUT)/wire_%.o: $(TOP)/src/raft/wire/%.c | $(OUT)
 $(OUT):
 	@mkdir -p $@
 
-explore: $(EXPLORE)
-	@$(EXPLORE) $(call arguments,$(OPTIONS))
+explore: $(PROGRAM)
+	@$(PROGRAM) $(mutant) $(call arguments,$(filter-out MUTANT,$(OPTIONS)))
 
-agree: $(EXPLORE)
-	@$(EXPLORE) $(call quote,agree=$(SECONDS)) $(call arguments,$(filter-out SECONDS,$(OPTIONS)))
+agree: $(PROGRAM)
+	@$(PROGRAM) $(mutant) $(call quote,agree=$(SECONDS)) \
+		$(call arguments,$(filter-out SECONDS MUTANT,$(OPTIONS)))
 
-check: $(EXPLORE)
+check: $(EXPLORE) $(SOUGHT)
 	$(call takes)
 	@$(HERE)/check $(EXPLORE)
 
-mutants: $(EXPLORE)
+mutants: $(SOUGHT)
 	$(call takes)
 	@$(HERE)/mutants $(EXPLORE) all
 
@@ -71,4 +79,4 @@ clean:
 
 .PHONY: all explore agree check mutants clean
 
--include $(OBJECTS:.o=.d)
+-include $(OBJECTS:.o=.d) $(CORE_OBJECTS:.o=.d)

@@ -288,6 +288,8 @@ typedef struct Bounds
 	bool		instant;		/* writes are durable at once */
 	bool		again;			/* a message that did not change its receiver may arrive again */
 	bool		covering;		/* leave out worlds that an earlier one covers */
+	const char *patched;		/* the old bug that this program was built with; empty = none */
+	bool		late_votes;		/* with that bug, votes of an earlier campaign have an effect */
 	bool		outcome;		/* check only what is visible from outside */
 } Bounds;
 

@@ -16,38 +16,7 @@
 
 Bounds		bounds = {
 	.commands = 2, .crashes = 1, .timeouts = 2, .drops = 0, .duplicates = 0, .batch = 1, .inflight = 2,
-	.again = true, .covering = true
-};
-
-RaftMutant	raft_mutant = MUTANT_NONE;
-
-/* Old bugs that can appear with three nodes. */
-static const struct
-{
-	const char *name;
-	RaftMutant	mutant;
-}			mutants[] = {
-	{"", MUTANT_NONE},
-	{"COMMIT_OLD_TERM", MUTANT_COMMIT_OLD_TERM},
-	{"VOTE_ANY_LOG", MUTANT_VOTE_ANY_LOG},
-	{"VOTE_TWICE", MUTANT_VOTE_TWICE},
-	{"TRUNCATE_ALWAYS", MUTANT_TRUNCATE_ALWAYS},
-	{"TRUNCATE_NEVER", MUTANT_TRUNCATE_NEVER},
-	{"ACK_LAST_INDEX", MUTANT_ACK_LAST_INDEX},
-	{"COMMIT_UNVERIFIED", MUTANT_COMMIT_UNVERIFIED},
-	{"ACK_BEFORE_DURABLE", MUTANT_ACK_BEFORE_DURABLE},
-	{"VOTE_BEFORE_DURABLE", MUTANT_VOTE_BEFORE_DURABLE},
-	{"SELF_COUNT_EARLY", MUTANT_SELF_COUNT_EARLY},
-	{"LATE_VOTE", MUTANT_LATE_VOTE},
-	{"OUTGOING_IGNORED", MUTANT_OUTGOING_IGNORED},
-	{"JOINT_UNION", MUTANT_JOINT_UNION},
-	{"JOINT_FORGOTTEN", MUTANT_JOINT_FORGOTTEN},
-	{"CONFIG_BEFORE_COMMIT", MUTANT_CONFIG_BEFORE_COMMIT},
-	{"CONFIG_ON_CONFIG", MUTANT_CONFIG_ON_CONFIG},
-	{"CONFIG_KEPT", MUTANT_CONFIG_KEPT},
-	{"CONFIG_WHEN_COMMITTED", MUTANT_CONFIG_WHEN_COMMITTED},
-	{"READ_UNCONFIRMED", MUTANT_READ_UNCONFIRMED},
-	{"READ_BEFORE_COMMIT", MUTANT_READ_BEFORE_COMMIT},
+	.again = true, .covering = true, .patched = ""
 };
 
 static struct
@@ -60,18 +29,6 @@ static struct
 	const char *start;
 	const char *replay;
 }			options = {.depth = 1000, .megabytes = 3000, .seconds = 1e9, .seed = 1};
-
-static bool
-set_mutant(const char *value)
-{
-	for (size_t i = 0; i < sizeof(mutants) / sizeof(mutants[0]); i++)
-		if (strcmp(mutants[i].name, value) == 0)
-		{
-			raft_mutant = mutants[i].mutant;
-			return true;
-		}
-	return false;
-}
 
 /* Parses a number and checks its bounds. */
 static bool
@@ -120,9 +77,12 @@ set_option(const char *name, const char *value)
 		options.seconds = strtod(value, &end);
 		return *end == '\0' && options.seconds > 0;
 	}
-	if (strcmp(name, "mutant") == 0)
-		return set_mutant(value);
-	if (strcmp(name, "start") == 0)
+	if (strcmp(name, "patched") == 0)
+	{
+		bounds.patched = value;
+		bounds.late_votes = strcmp(value, "LATE_VOTE") == 0;
+	}
+	else if (strcmp(name, "start") == 0)
 		options.start = *value == '\0' ? NULL : value;
 	else if (strcmp(name, "replay") == 0)
 		options.replay = *value == '\0' ? NULL : value;
@@ -195,7 +155,7 @@ main(int argc, char **argv)
 		   "writes %s; %u entries in a message, %u appends under way; check %s%s\n\n",
 		   bounds.commands, bounds.crashes, bounds.timeouts, bounds.drops, bounds.duplicates, bounds.transfers, bounds.changes, bounds.reads,
 		   bounds.instant ? "instant" : "async", bounds.batch, bounds.inflight,
-		   bounds.outcome ? "outcome" : "all", raft_mutant == MUTANT_NONE ? "" : "; with an old bug put back");
+		   bounds.outcome ? "outcome" : "all", bounds.patched[0] == '\0' ? "" : "; with an old bug put back");
 	if (options.replay != NULL)
 		return script_play(options.replay, &world, true) ? 0 : 1;
 	return search_run(&world, options.depth, options.seconds, (size_t) options.megabytes << 20);

@@ -130,7 +130,7 @@ world_is_dead(const World *world, uint32_t number)
 			return false;
 		case RAFT_MSG_PREVOTE_REPLY:
 		case RAFT_MSG_VOTE_REPLY:
-			return !message->answer.granted || (message->round == ROUND_STALE && !MUTANT(LATE_VOTE));
+			return !message->answer.granted || (message->round == ROUND_STALE && !bounds.late_votes);
 		case RAFT_MSG_ACCEPTED:
 			/* if the node does not lead in that term now, it never will again */
 			return message->term < least || node->role != RAFT_LEADER;

@@ -53,10 +53,9 @@ FLAGS_small := -O2 -g -DRAFT_MAX_PENDING=2 -DRAFT_MAX_HELD=2 -DRAFT_MAX_RUNS=8
 # a second version of the protocol, which some links speak
 FLAGS_trial := -O2 -g -DRAFT_PROTOCOL_TRIAL=1
 FLAGS_san := -O1 -g -fno-omit-frame-pointer -fsanitize=address,undefined -fno-sanitize-recover=all
-# without mutants: their branches are not the core's
 FLAGS_cov := -O0 -g --coverage
 $(if $(filter $(FLAVOUR),fast san small trial cov),,$(error no FLAVOUR is called "$(FLAVOUR)"; there are fast, san, small, trial, cov))
-FLAGS := $(WARNINGS) $(FLAGS_$(FLAVOUR)) -DRAFT_DRAWN_LIMITS $(if $(filter cov,$(FLAVOUR)),,-DRAFT_MUTANTS)
+FLAGS := $(WARNINGS) $(FLAGS_$(FLAVOUR)) -DRAFT_DRAWN_LIMITS
 
 PG_INCLUDE := $(shell $(PG_CONFIG) --includedir-server)
 PG_CLIENT_INCLUDE := $(shell $(PG_CONFIG) --includedir)
@@ -68,8 +67,14 @@ SCRIPTS := $(HERE)/scripts
 
 all: $(SIM)
 
+# A mutant is a patch, and then has a program of its own, or a switch of the simulator's host.
+LIBS := $(PGPORT) -lm
+include $(TOP)/test/mutants/core.mk
+PROGRAM := $(if $(PATCH),$(OUT)/mutants/$(MUTANT),$(SIM))
+mutant = $(if $(PATCH),patch=$(PATCH),$(call arguments,MUTANT))
+
 $(SIM): $(OBJECTS) $(CORE_OBJECTS)
-	@$(CC) $(FLAGS) -o $@ $^ $(PGPORT) -lm
+	@$(CC) $(FLAGS) -o $@ $^ $(LIBS)
 
 $(OUT)/sim_crc.o: $(HERE)/crc.c | $(OUT)
 	@$(CC) $(FLAGS) -MMD -MP -MT $@ -isystem $(PG_INCLUDE) -isystem $(PG_CLIENT_INCLUDE) -c -o $@ $<
@@ -102,14 +107,15 @@ path = $(if $(filter-out undefined,$(origin $(1))),$(call quote,$(2)=$(call call
 folder_for_plans = $(if $(SHRINK),$(if $(filter 0 1,$(SHRINK)),,$(error SHRINK is 0 or 1))shrink=$(if $(filter 1,$(SHRINK)),$(OUT)))
 
 # an unexpected exit status of the simulator is make's
-ladder: $(SIM)
+ladder: $(PROGRAM)
 	$(call takes,SEEDS TEST GROUP SEED TRACE MUTANT SHRINK PLAN SVG FROM TO FLAVOUR PROGRESS)
-	@$(SIM) scripts=$(SCRIPTS) $(call arguments,GROUP TEST SEEDS SEED TRACE MUTANT FROM TO PROGRESS) \
-		$(folder_for_plans) $(call path,PLAN,plan) $(call path,SVG,svg)
+	@$(PROGRAM) scripts=$(SCRIPTS) $(call arguments,GROUP TEST SEEDS SEED TRACE FROM TO PROGRESS) \
+		$(mutant) $(folder_for_plans) $(call path,PLAN,plan) $(call path,SVG,svg)
 
-simulate: $(SIM)
+simulate: $(PROGRAM)
 	$(call takes,SEEDS FIRST JOBS MUTANT SHRINK FLAVOUR PROGRESS)
-	@$(SIM) test=simulate $(call arguments,SEEDS FIRST JOBS MUTANT PROGRESS) $(folder_for_plans)
+	@$(PROGRAM) test=simulate $(call arguments,SEEDS FIRST JOBS PROGRESS) \
+		$(mutant) $(folder_for_plans)
 
 # recordings, and those in folders
 in_folder = $(if $(wildcard $(1)/.),$(wildcard $(1)/*.events),$(1))
@@ -139,9 +145,17 @@ coverage:
 	@tail -n 1 $(TOP)/build/sim/cov.out
 	@perl $(HERE)/coverage.pl $(TOP)/build/sim/cov $(TOP)/src/raft/core $(TOP)/src/raft/wire $(TOP)/src/replication/order
 
-mutants: $(SIM)
+patched: $(patsubst $(PATCHES)/%.patch,$(OUT)/mutants/%,$(wildcard $(PATCHES)/*.patch))
+	@:
+
+mutants: $(PROGRAM)
 	$(call takes,MUTANT FLAVOUR PROGRESS)
-	@$(SIM) scripts=$(SCRIPTS) mutants=1 $(call arguments,MUTANT PROGRESS)
+ifeq (,$(MUTANT))
+	@$(MAKE) --no-print-directory -f $(HERE)/Makefile -j$$(nproc) patched
+	@$(TOP)/test/mutants/find $(SIM) scripts=$(SCRIPTS) $(call arguments,PROGRESS)
+else
+	@$(PROGRAM) scripts=$(SCRIPTS) mutants=1 $(mutant) $(call arguments,PROGRESS)
+endif
 
 targets: $(SIM)
 	@$(HERE)/targets $(TOP)
@@ -169,6 +183,6 @@ check:
 clean:
 	rm -rf $(TOP)/build/sim
 
-.PHONY: all example ladder replay linearize simulate scripts coverage mutants targets check clean
+.PHONY: all example ladder replay linearize simulate scripts coverage patched mutants targets check clean
 
 -include $(OBJECTS:.o=.d) $(CORE_OBJECTS:.o=.d)

@@ -10,7 +10,7 @@
  */
 #include <string.h>
 
-#include "mutant_runs.h"
+#include "campaign.h"
 #include "plan.h"
 #include "replay.h"
 
@@ -154,49 +154,31 @@ replay_of_runs(Sim *sim)
 	recordings_free(&recordings);
 }
 
-#ifdef RAFT_MUTANTS
-
 /*
- * Detects old bugs of the core that are visible on a single node.  The replay has the
+ * Detects an old bug of the core that is visible on a single node.  The replay has the
  * same bug, so the digests agree, and only the invariants can detect it.
  */
 static void
 replay_finds(Sim *sim)
 {
-	static const char *const names[] = {
-		"COMMIT_OLD_TERM", "VOTE_ANY_LOG", "VOTE_TWICE", "TRUNCATE_ALWAYS", "ACK_LAST_INDEX",
-		"COMMIT_UNVERIFIED", "ACK_BEFORE_DURABLE", "VOTE_BEFORE_DURABLE", "SELF_COUNT_EARLY",
-		"QUORUM_SHORT", "LATE_VOTE"
-	};
-	RaftMutant	before = raft_mutant;
+	bool		found = false;
+	uint64_t	seed;
 
-	for (size_t i = 0; i < lengthof(names); i++)
+	for (seed = 1; !found && seed <= 50; seed++)
 	{
-		bool		found = false;
-		uint64_t	seed;
-
-		sim_check(sim, mutant_set(names[i]), "there is no mutant %s", names[i]);
-		for (seed = 1; !found && seed <= 50; seed++)
-		{
-			record_run(sim, &simulate_tests[0], seed);
-			found = !replay_all(sim);
-		}
-		raft_mutant = before;
-		sim_trace(sim, "%s: seed %llu, invariant %d: %s", names[i], (unsigned long long) seed - 1,
-				  inner.failure.invariant, inner.failure.what);
-		sim_check(sim, found, "no replay finds %s", names[i]);
+		record_run(sim, &simulate_tests[0], seed);
+		found = !replay_all(sim);
 	}
+	sim_trace(sim, "seed %llu, invariant %d: %s", (unsigned long long) seed - 1,
+			  inner.failure.invariant, inner.failure.what);
+	sim_check(sim, found, "no replay finds a bug");
 	replay_free(&replay_of[0]);
 	replay_free(&replay_of[1]);
 	recordings_free(&recordings);
 }
 
-#endif
-
 const SimTest replay_tests[] = {
 	{"replay_of_runs", "self", 0, 0, replay_of_runs},
-#ifdef RAFT_MUTANTS
-	{"replay_finds", "self", 0, 1, replay_finds},
-#endif
+	{"replay_finds", "patched", 0, 1, replay_finds},
 	{0}
 };

@@ -146,33 +146,30 @@ lesson_acknowledgement_names_its_write(Sim *sim)
 			  "a term that is newer than the entries is not named");
 }
 
-#ifdef RAFT_MUTANTS
 /*
  * If disks are as fast as messages, only the host can detect an early acknowledgement,
- * because it knows what has been reported as durable.
+ * because it knows what has been reported as durable.  This needs ACK_BEFORE_DURABLE.
  */
 static void
-lesson_early_acknowledgement_is_seen_by_the_host(Sim *sim)
+early_acknowledgement_is_seen_by_the_host(Sim *sim)
 {
-	RaftMutant	present = raft_mutant;
 	jmp_buf		outer;
 	int			stopped;
 
 	cluster_prepare(sim, 3);
 	sim->settings.disk_latency = 0;
 	cluster_boot(sim);
-	cluster_one_leader(sim);
 	memcpy(&outer, &sim->failed, sizeof(outer));
-	raft_mutant = MUTANT_ACK_BEFORE_DURABLE;
 	stopped = setjmp(sim->failed);
 	if (stopped == 0)
+	{
+		cluster_one_leader(sim);
 		cluster_one(sim, cluster_number(1), 3, true);
-	raft_mutant = present;
+	}
 	memcpy(&sim->failed, &outer, sizeof(outer));
 	sim_check(sim, stopped != 0 && sim->failure.invariant == 10, "the host does not see it");
 	memset(&sim->failure, 0, sizeof(sim->failure));
 }
-#endif
 
 /*
  * A leader with a stuck disk steps down after disk_timeout, and a node with a stuck disk
@@ -374,9 +371,8 @@ lesson_killed_leader_is_replaced_soon(Sim *sim)
 
 const SimTest lesson_fault_tests[] = {
 	{"lesson_acknowledgement_names_its_write", "lesson", 0, 1, lesson_acknowledgement_names_its_write},
-#ifdef RAFT_MUTANTS
-	{"lesson_early_acknowledgement_is_seen_by_the_host", "lesson", 0, 5, lesson_early_acknowledgement_is_seen_by_the_host},
-#endif
+	{"early_acknowledgement_is_seen_by_the_host", "patched", 0, 5,
+	early_acknowledgement_is_seen_by_the_host},
 	{"lesson_killed_leader_is_replaced_soon", "lesson", 3, 10, lesson_killed_leader_is_replaced_soon},
 	{"lesson_lost_entries_are_noticed", "lesson", 0, 5, lesson_lost_entries_are_noticed},
 	{"lesson_late_rejection_is_no_loss", "lesson", 0, 5, lesson_late_rejection_is_no_loss},

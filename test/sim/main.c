@@ -315,6 +315,8 @@ selected(const SimTest *test, bool unit, const Options *options)
 {
 	if (strcmp(options->test, "all") != 0)
 		return strcmp(test->name, options->test) == 0;
+	if (strcmp(test->group, "patched") == 0)
+		return false;			/* it needs an old bug, whose patch names it */
 	if (strcmp(options->group, "all") == 0)
 		return true;
 	if (strcmp(options->group, "unit") == 0)
@@ -340,7 +342,12 @@ main(int argc, char **argv)
 	suites[0] = scripts_load(options.scripts, options.rewrite);
 	if (options.mutant[0] != '\0' && !mutant_set(options.mutant))
 	{
-		fprintf(stderr, "sim: there is no mutant \"%s\" in this build\n", options.mutant);
+		fprintf(stderr, "sim: there is no mutant \"%s\"\n", options.mutant);
+		return 2;
+	}
+	if (options.patch[0] != '\0' && !mutant_read_patch(options.patch))
+	{
+		fprintf(stderr, "sim: could not read the header of \"%s\"\n", options.patch);
 		return 2;
 	}
 	if (options.mutants)

@@ -10,6 +10,7 @@
  *
  *-------------------------------------------------------------------------
  */
+#include "mutant_runs.h"
 #include "plan.h"
 #include "../../src/raft/wire/confchange.h"
 
@@ -194,7 +195,14 @@ present_wish(uint8_t flags)
 	return (flags & RAFT_MEMBER_VOTER) | (flags & RAFT_MEMBER_LEARNER) | witness;
 }
 
-/* With a mutant, new members get the ids of removed ones. */
+/* These two patches let the core accept a reused id.  The bug shows only if a host reuses one. */
+static bool
+reuses_ids(void)
+{
+	return mutant_is("ID_REUSED") || mutant_is("SESSION_KEPT");
+}
+
+/* Gives new members the ids of removed ones. */
 static void
 reuse_ids(const RaftMembers *active, RaftMembers *next)
 {
@@ -250,7 +258,7 @@ want(Sim *sim, uint32_t without, uint32_t turned, uint32_t n_new, uint8_t role)
 			};
 		if (raft_confchange_begin(&active, wanted, n, &next) != RAFT_CONFCHANGE_NEEDED)
 			continue;
-		if (MUTANT(ID_REUSED) || MUTANT(SESSION_KEPT))
+		if (reuses_ids())
 			reuse_ids(&active, &next);
 		if (propose(sim, node, &next))
 			sim_trace(sim, "test: a change of the members is requested from n%u", id);
@@ -325,7 +333,7 @@ members_committed(Sim *sim, RaftIndex index, const LogEntry *entry)
 	{
 		RaftNodeId	id = config->members[i].id;
 
-		if ((MUTANT(ID_REUSED) || MUTANT(SESSION_KEPT)) && before.n_members > 0 && find_member(&before, id) == NULL)
+		if (reuses_ids() && before.n_members > 0 && find_member(&before, id) == NULL)
 			replace_former(sim, id);
 		if (sim->nodes[id].spare)
 			sched_post(&sim->sched, (SimEvent) {.at = sim->now, .type = SIM_JOIN, .node = id});

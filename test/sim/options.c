@@ -9,8 +9,9 @@
  *		seeds=	number of seeds, from 1 on
  *		seed=	only this seed
  *		trace=1	print the timeline
- *		mutant=	put this bug back (builds with RAFT_MUTANTS)
- *		mutants=1	put each bug back, or only that of mutant=, and find it
+ *		mutant=	put this bug of the host back
+ *		patch=	the file in test/mutants/core that this program was built with
+ *		mutants=1	find the bug of mutant= or patch=, or else each one of the host
  *		jobs=		run many seeds of a test in this number of processes, and show the speed
  *		first=	first seed for jobs=
  *		progress=	seconds between two lines that show the progress
@@ -56,6 +57,7 @@ static const struct
 	{"seed", OPTION_COUNT, offsetof(Options, seed)},
 	{"trace", OPTION_FLAG, offsetof(Options, trace)},
 	{"mutant", OPTION_TEXT, offsetof(Options, mutant)},
+	{"patch", OPTION_TEXT, offsetof(Options, patch)},
 	{"mutants", OPTION_FLAG, offsetof(Options, mutants)},
 	{"jobs", OPTION_COUNT, offsetof(Options, jobs)},
 	{"first", OPTION_COUNT, offsetof(Options, first)},
@@ -161,6 +163,7 @@ options_parse(Options *options, int argc, char **argv)
 {
 	*options = (Options) {
 		.group = "all", .test = "all", .seeds = 200, .first = 1, .progress = 10, .mutant = "",
+		.patch = "",
 		.shrink = "", .plan = "", .svg = "", .scripts = "",
 		.replays = calloc((size_t) argc, sizeof(char *)),
 		.histories = calloc((size_t) argc, sizeof(char *))

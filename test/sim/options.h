@@ -18,6 +18,7 @@ typedef struct Options
 	uint64_t	seed;			/* 0 = many */
 	bool		trace;
 	const char *mutant;			/* name; empty = none */
+	const char *patch;			/* that this program was built with; empty = none */
 	bool		mutants;
 	uint64_t	jobs;			/* number of processes; 0 = no campaign */
 	uint64_t	first;			/* first seed of a campaign */

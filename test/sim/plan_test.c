@@ -7,7 +7,7 @@
  */
 #include <string.h>
 
-#include "mutant_runs.h"
+#include "campaign.h"
 #include "shrink.h"
 
 /* Draws a plan with random steps, which are independent of each other. */
@@ -106,28 +106,23 @@ plan_text_refused(Sim *sim)
 	}
 }
 
-#ifdef RAFT_MUTANTS
-
-/* A failing run is reduced to a small one that fails in the same way. */
+/* A failing run is reduced to a small one that fails in the same way (ACK_BEFORE_DURABLE). */
 static void
 plan_shrinks(Sim *sim)
 {
 	static Plan inner_plan,
 				plan;
 	static Sim	inner = {.plan = &inner_plan};
-	RaftMutant	before = raft_mutant;
 	SimFailure	failure;
 	uint64_t	seed = 1;
 	bool		passed;
 
-	raft_mutant = MUTANT_ACK_BEFORE_DURABLE;
 	while (sim_run(&inner, &simulate_tests[0], seed) && seed < 50)
 		seed++;
 	failure = inner.failure;
 	plan_copy(&plan, inner.plan);
 	shrink_reduce(&inner, &plan);
 	passed = sim_run_plan(&inner, &plan);
-	raft_mutant = before;
 	current_sim = sim;
 	sim_check(sim, !passed && inner.failure.invariant == failure.invariant,
 			  "invariant %d broke, after the reduction %d", failure.invariant, inner.failure.invariant);
@@ -136,13 +131,9 @@ plan_shrinks(Sim *sim)
 			  (unsigned long long) (plan.end / MS));
 }
 
-#endif
-
 const SimTest plan_tests[] = {
 	{"plan_text", "self", 0, 0, plan_text},
 	{"plan_text_refused", "self", 0, 1, plan_text_refused},
-#ifdef RAFT_MUTANTS
-	{"plan_shrinks", "self", 0, 1, plan_shrinks},
-#endif
+	{"plan_shrinks", "patched", 0, 1, plan_shrinks},
 	{0}
 };

@@ -43,7 +43,6 @@
 
 #include "../../src/raft/core/raft.h"
 #include "../../src/raft/core/limits.h"
-#include "../../src/raft/core/mutants.h"
 #include "../../src/raft/wire/config.h"
 #include "../../src/raft/wire/frame.h"
 #include "../../src/raft/wire/names.h"

@@ -37,10 +37,6 @@ send_ack(RaftCore *core, uint64_t round)
 	RaftMessage reply = {.type = RAFT_MSG_ACCEPTED, .to = core->leader, .round = round};
 	RaftIndex	match = raft_min(core->verified, core->durable);
 
-	if (MUTANT(ACK_LAST_INDEX))
-		match = core->trail.last;
-	if (MUTANT(ACK_BEFORE_DURABLE))
-		match = core->verified;
 	reply.accepted.match = match;
 	reply.accepted.received = core->verified;
 	reply.accepted.room = room_behind(core, core->verified);
@@ -64,8 +60,6 @@ send_rejection(RaftCore *core, const RaftMessage *message)
 											message->append.previous_term);
 
 	hint = raft_max(hint, core->trail.first - 1);
-	if (MUTANT(BACKUP_BY_ONE))
-		hint = raft_min(previous - 1, core->trail.last);
 	reply.rejected.previous = previous;
 	reply.rejected.hint = hint;
 	reply.rejected.hint_term = trail_term_at(&core->trail, hint);
@@ -218,8 +212,7 @@ count_agreeing(const RaftCore *core, const RaftMessage *message)
 	}
 	while (n < message->n_entries &&
 		   first + n <= core->trail.last &&
-		   trail_term_at(&core->trail, first + n) == message->entries[n].term &&
-		   !MUTANT(TRUNCATE_ALWAYS))
+		   trail_term_at(&core->trail, first + n) == message->entries[n].term)
 		n++;
 	return n;
 }
@@ -234,8 +227,6 @@ follow_commit(RaftCore *core, const RaftMessage *message)
 {
 	RaftIndex	commit = raft_min(message->append.commit, core->verified);
 
-	if (MUTANT(COMMIT_UNVERIFIED))
-		commit = raft_min(message->append.commit, core->trail.last);
 	core->commit = raft_max(core->commit, commit);
 	core->floor = raft_min(message->append.floor, core->commit);
 	witness_release(core, raft_max(message->append.first, 1) - 1);
@@ -266,11 +257,9 @@ append_receive(RaftCore *core, const RaftMessage *message)
 	election_reset_timer(core);
 	election_defer(core, message->append.defer);
 
-	if ((previous + 1 >= core->trail.first || MUTANT(PREVIOUS_BELOW_FIRST)) &&
+	if (previous + 1 >= core->trail.first &&
 		(previous > core->trail.last ||
-		 (trail_term_at(&core->trail, previous) != message->append.previous_term &&
-		  !(MUTANT(HEARTBEAT_UNCHECKED) && message->n_entries == 0) &&
-		  !(MUTANT(COMPACTED_ONE_MORE) && previous == core->trail.first))))
+		 trail_term_at(&core->trail, previous) != message->append.previous_term))
 	{
 		snapshot_look_for_need(core, message);
 		send_rejection(core, message);
@@ -278,8 +267,7 @@ append_receive(RaftCore *core, const RaftMessage *message)
 	}
 
 	agreeing = count_agreeing(core, message);
-	if (agreeing < message->n_entries &&
-		!(MUTANT(TRUNCATE_NEVER) && previous + 1 + agreeing <= core->trail.last))
+	if (agreeing < message->n_entries)
 		stored = store_entries(core, message, agreeing);
 	/*
 	 * Dropped entries cannot be compared, but they were committed, so every later leader
@@ -288,11 +276,11 @@ append_receive(RaftCore *core, const RaftMessage *message)
 	 */
 	core->verified = raft_max(core->verified,
 							  raft_max(previous + agreeing + stored, core->trail.first - 1));
-	raft_assert(core, core->verified <= core->trail.last || MUTANT(TRUNCATE_NEVER));
+	raft_assert(core, core->verified <= core->trail.last);
 	follow_commit(core, message);
 	health_offer_source(core, message->append.source);
 
-	if (stored == 0 || MUTANT(ACK_BEFORE_DURABLE))
+	if (stored == 0)
 		send_ack(core, message->round);
 }
 

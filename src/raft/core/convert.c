@@ -78,7 +78,7 @@ convert_to(RaftCore *core, RaftRole role, RaftTerm term, RaftNodeId leader)
 	raft_assert(core, term >= core->term);
 	raft_assert(core, is_legal(core, role, term, leader));
 
-	if ((term > core->term || leader == 0) && !MUTANT(ACK_IN_OTHER_ROLE))
+	if (term > core->term || leader == 0)
 		core->ack_first = core->ack_last = 0;	/* there is no leader to acknowledge to */
 	if (term > core->term)
 	{
@@ -86,16 +86,10 @@ convert_to(RaftCore *core, RaftRole role, RaftTerm term, RaftNodeId leader)
 		core->vote = 0;
 		core->hard_dirty = true;
 		lease_forget(core);
-		if (!MUTANT(VERIFIED_KEPT))
-			core->verified = 0; /* the leader of the new term has not confirmed anything yet */
+		core->verified = 0;		/* the leader of the new term has not confirmed anything yet */
 		core->leader_contact = 0;
 		core->leader_broken = false;
 		core->blocked = false;	/* the new leader's entries may fit */
-	}
-	else if (MUTANT(VOTE_CLEARED) && role == RAFT_FOLLOWER && from != RAFT_FOLLOWER)
-	{
-		core->vote = 0;
-		core->hard_dirty = true;
 	}
 	if (role == RAFT_CANDIDATE)
 	{

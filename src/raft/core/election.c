@@ -90,10 +90,6 @@ is_up_to_date(const RaftCore *core, const RaftMessage *message)
 {
 	RaftTerm	last_term = trail_last_term(&core->trail);
 
-	if (MUTANT(VOTE_ANY_LOG))
-		return true;
-	if (MUTANT(VOTE_LONGER_LOG))
-		return message->ask.last >= core->trail.last;
 	if (message->ask.last_term != last_term)
 		return message->ask.last_term > last_term;
 	return message->ask.last >= core->trail.last;
@@ -148,12 +144,10 @@ gave_vote(const RaftCore *core, RaftNodeId id)
 static bool
 count_grant(RaftCore *core, RaftGrants *grants, RaftNodeId from)
 {
-	if (!membership_is_voter(core, from) || (is_among(grants, from) && !MUTANT(GRANT_TWICE)))
+	if (!membership_is_voter(core, from) || is_among(grants, from))
 		return false;
 	raft_assert(core, grants->n < RAFT_MAX_MEMBERS);
 	grants->from[grants->n++] = from;
-	if (MUTANT(GRANT_TWICE))
-		return grants->n == membership_active(core)->n_members / 2 + 1;
 	return membership_quorum(core, grants == &core->votes ? gave_vote : gave_prevote) >= 1;
 }
 
@@ -180,8 +174,6 @@ start_election(RaftCore *core)
 	convert_to(core, RAFT_CANDIDATE, core->term + 1, 0);
 	election_reset_timer(core);
 	core->vote_op = writes_start(core, 0, RAFT_WRITE_NOTHING, 0, 0);
-	if (MUTANT(REQUEST_BEFORE_DURABLE))
-		request_votes(core, RAFT_MSG_VOTE);
 }
 
 /*
@@ -210,7 +202,7 @@ election_campaign(RaftCore *core, const RaftMessage *invitation)
 		return;
 
 	convert_to(core, RAFT_PRECANDIDATE, core->term, 0);
-	if (count_grant(core, &core->prevotes, core->self) || MUTANT(NO_PREVOTE) ||
+	if (count_grant(core, &core->prevotes, core->self) ||
 		(invitation != NULL && invitation->transfer.resigned))
 		start_election(core);
 	else
@@ -299,15 +291,13 @@ void
 election_receive_prevote(RaftCore *core, const RaftMessage *message)
 {
 	bool		free_to_vote = message->term >= core->term &&
-		(!election_leader_is_alive(core) || message->ask.transfer || MUTANT(NOT_STICKY));
+		(!election_leader_is_alive(core) || message->ask.transfer);
 	bool		granted = free_to_vote && is_up_to_date(core, message);
 
 	if (free_to_vote)
 		witness_was_asked(core, granted);
 	if (free_to_vote && !granted)
 		stop_deferring(core);
-	if (MUTANT(TIMER_ON_REFUSAL) && !granted)
-		election_reset_timer(core);
 	if (granted)
 		yield(core);
 	reply_vote(core, message, RAFT_MSG_PREVOTE_REPLY, granted);
@@ -321,7 +311,7 @@ election_receive_prevote(RaftCore *core, const RaftMessage *message)
 void
 election_receive_prevote_reply(RaftCore *core, const RaftMessage *message)
 {
-	if (core->prevotes.round == 0 || (message->round != core->prevotes.round && !MUTANT(LATE_VOTE)))
+	if (core->prevotes.round == 0 || message->round != core->prevotes.round)
 		return;
 	if (!message->answer.granted)
 	{
@@ -338,16 +328,13 @@ election_receive_vote(RaftCore *core, const RaftMessage *message)
 {
 	bool		free_to_vote = core->vote == message->from ||
 		(core->vote == 0 && core->leader == 0 &&
-		 (!lease_is_granted(core) || message->ask.transfer)) ||
-		MUTANT(VOTE_TWICE);
-	bool		granted = free_to_vote && is_up_to_date(core, message) &&
-		!(MUTANT(NEW_VOTER_MUTE) && !membership_is_voter(core, core->self));
+		 (!lease_is_granted(core) || message->ask.transfer));
+	bool		granted = free_to_vote && is_up_to_date(core, message);
 
 	raft_assert(core, message->term == core->term);
 	if (granted)
 	{
-		raft_assert(core, core->role == RAFT_FOLLOWER || core->role == RAFT_PRECANDIDATE ||
-					MUTANT(VOTE_TWICE));
+		raft_assert(core, core->role == RAFT_FOLLOWER || core->role == RAFT_PRECANDIDATE);
 		if (core->vote != message->from)
 		{
 			core->vote = message->from;
@@ -366,7 +353,7 @@ void
 election_receive_vote_reply(RaftCore *core, const RaftMessage *message)
 {
 	raft_assert(core, message->term == core->term);
-	if (core->votes.round == 0 || (message->round != core->votes.round && !MUTANT(LATE_VOTE)))
+	if (core->votes.round == 0 || message->round != core->votes.round)
 		return;
 	if (!message->answer.granted)
 		retry_early(core);

@@ -128,8 +128,7 @@ refuse(RaftCore *core, const RaftMessage *forward, RaftRefusal reason)
 static void
 refuse_finally(RaftCore *core, RaftWindow *window, const RaftMessage *message)
 {
-	if (!MUTANT(REFUSAL_FORGOTTEN))
-		add(window->refused, message);
+	add(window->refused, message);
 	refuse(core, message, RAFT_REFUSED_FULL);
 }
 
@@ -147,8 +146,6 @@ look_up(RaftWindow *window, const RaftMessage *message)
 {
 	Known		known = NEW;
 
-	if (MUTANT(FORWARD_TWICE))
-		return NEW;
 	for (uint32_t i = 0; i < message->n_entries; i++)
 		reach(window, message->entries[i].origin.serial);
 	for (uint32_t i = 0; i < message->n_entries; i++)
@@ -192,7 +189,7 @@ forward_receive(RaftCore *core, const RaftMessage *message)
 {
 	RaftProgress *progress = progress_find(core, message->from);
 
-	raft_assert(core, message->term == core->term || MUTANT(FORWARD_ANY_TERM));
+	raft_assert(core, message->term == core->term);
 	if (core->role != RAFT_LEADER)
 		refuse(core, message, RAFT_REFUSED_NOT_LEADER);
 	else if (progress == NULL || progress->flags == 0)

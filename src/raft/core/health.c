@@ -80,15 +80,14 @@ health_is_better(const RaftCore *core, const RaftProgress *progress)
 {
 	RaftHealth	own = health_of_self(core);
 
-	return progress->applied > core->visible && (progress->health < own || own == RAFT_STUCK) &&
-		!MUTANT(UNHEALTHY_LEADS);
+	return progress->applied > core->visible && (progress->health < own || own == RAFT_STUCK);
 }
 
 /* Returns true if another peer, which is healthier than this one, could take over. */
 bool
 health_has_better_peer(const RaftCore *core, const RaftProgress *progress)
 {
-	if (progress->health == RAFT_HEALTHY || MUTANT(UNHEALTHY_CAMPAIGNS))
+	if (progress->health == RAFT_HEALTHY)
 		return false;
 	for (uint32_t i = 0; i < core->n_progress; i++)
 		if (health_can_take_over(core, &core->progress[i], progress->health - 1))
@@ -126,7 +125,7 @@ health_offer_source(RaftCore *core, RaftNodeId source)
 {
 	RaftAction *action;
 
-	if (!core->stuck || source == 0 || source == core->self || MUTANT(STUCK_FOR_EVER))
+	if (!core->stuck || source == 0 || source == core->self)
 		return;
 	action = raft_add_action(core, RAFT_ACTION_SNAPSHOT_NEEDED);
 	action->u.needed.from = source;
@@ -180,8 +179,7 @@ uint64_t
 raft_core_quorum_room(const RaftCore *core)
 {
 	if (core->role != RAFT_LEADER || core->commit < core->first_of_term ||
-		core->now >= progress_quorum_contact(core) + core->settings.election_timeout ||
-		MUTANT(QUORUM_ROOM_IGNORED))
+		core->now >= progress_quorum_contact(core) + core->settings.election_timeout)
 		return RAFT_ROOM_ENOUGH;
 	return membership_quorum(core, room_of);
 }

@@ -19,7 +19,6 @@
 #define RAFT_CORE_INTERNAL_H
 
 #include "limits.h"
-#include "mutants.h"
 #include "raft.h"
 
 #define RAFT_NEVER	UINT64_MAX
@@ -411,7 +410,7 @@ extern void lease_grant(RaftCore *core, RaftTime duration);
 extern bool lease_is_granted(const RaftCore *core);
 extern void lease_forget(RaftCore *core);
 extern void lease_ask(const RaftCore *core, RaftProgress *progress, RaftMessage *append);
-extern void lease_answered(const RaftCore *core, RaftProgress *progress, uint64_t round);
+extern void lease_answered(RaftProgress *progress, uint64_t round);
 extern RaftTime lease_until(const RaftCore *core);
 extern void lease_end(RaftCore *core);
 

@@ -29,7 +29,7 @@ void
 lease_boot(RaftCore *core, RaftTime lease_length)
 {
 	core->lease_length = lease_length;
-	if (lease_length > 0 && !MUTANT(LEASE_FORGOTTEN))
+	if (lease_length > 0)
 		core->granted_until = core->now + lease_length;
 }
 
@@ -79,11 +79,11 @@ lease_ask(const RaftCore *core, RaftProgress *progress, RaftMessage *append)
 
 /* The peer has answered an append.  It has received that one after the one that asked was sent. */
 void
-lease_answered(const RaftCore *core, RaftProgress *progress, uint64_t round)
+lease_answered(RaftProgress *progress, uint64_t round)
 {
 	if (progress->asked_round == 0 || round < progress->asked_round)
 		return;
-	progress->granted_until = MUTANT(LEASE_FROM_ANSWER) ? core->now + core->settings.lease : progress->asked_until;
+	progress->granted_until = progress->asked_until;
 	progress->asked_round = 0;
 }
 
@@ -121,6 +121,5 @@ lease_until(const RaftCore *core)
 void
 lease_end(RaftCore *core)
 {
-	if (!MUTANT(LEASE_KEPT))
-		core->lease_ended = true;
+	core->lease_ended = true;
 }

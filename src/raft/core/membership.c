@@ -15,12 +15,8 @@
 const RaftConfig *
 membership_active(const RaftCore *core)
 {
-	uint32_t	newest = core->n_configs;
-
-	raft_assert(core, newest > 0);
-	while (MUTANT(CONFIG_WHEN_COMMITTED) && newest > 1 && core->configs[newest - 1].index > core->commit)
-		newest--;
-	return &core->configs[newest - 1];
+	raft_assert(core, core->n_configs > 0);
+	return &core->configs[core->n_configs - 1];
 }
 
 /* Returns a member of a configuration; NULL if there is none with this id. */
@@ -57,9 +53,9 @@ membership_is_voter(const RaftCore *core, RaftNodeId id)
 bool
 membership_may_campaign(const RaftCore *core)
 {
-	if (membership_is_voter(core, core->self) || MUTANT(ANYBODY_CAMPAIGNS))
+	if (membership_is_voter(core, core->self))
 		return true;
-	if (membership_active(core)->index <= core->commit || MUTANT(REMOVED_GIVES_UP))
+	if (membership_active(core)->index <= core->commit)
 		return false;
 	/* the first configuration cannot be undone, even if it is not known to be committed yet */
 	return core->n_configs > 1 && votes_in(&core->configs[core->n_configs - 2], core->self);
@@ -100,8 +96,6 @@ majority_value(const RaftCore *core, uint8_t flag, RaftMemberValue value)
 	}
 	if (n == 0)
 		return UINT64_MAX;
-	if (MUTANT(QUORUM_SHORT))
-		return sorted[(n - 1) / 2];
 	/* a majority has n / 2 + 1 members, and this is the lowest value among them */
 	return sorted[n / 2];
 }
@@ -128,12 +122,8 @@ common_value(const RaftCore *core, RaftMemberValue value)
 uint64_t
 membership_quorum(const RaftCore *core, RaftMemberValue value)
 {
-	if (!membership_active(core)->identified && !MUTANT(FORMED_BY_MAJORITY))
+	if (!membership_active(core)->identified)
 		return common_value(core, value);
-	if (MUTANT(OUTGOING_IGNORED))
-		return majority_value(core, RAFT_MEMBER_VOTER, value);
-	if (MUTANT(JOINT_UNION))
-		return majority_value(core, RAFT_MEMBER_VOTES, value);
 	return raft_min(majority_value(core, RAFT_MEMBER_VOTER, value),
 					majority_value(core, RAFT_MEMBER_OUTGOING, value));
 }
@@ -147,8 +137,8 @@ membership_quorum(const RaftCore *core, RaftMemberValue value)
 bool
 membership_may_change(const RaftCore *core)
 {
-	return (trail_term_at(&core->trail, core->commit) == core->term || MUTANT(CONFIG_BEFORE_COMMIT)) &&
-		(membership_active(core)->index <= core->commit || MUTANT(CONFIG_ON_CONFIG)) && membership_is_voter(core, core->self);
+	return trail_term_at(&core->trail, core->commit) == core->term &&
+		membership_active(core)->index <= core->commit && membership_is_voter(core, core->self);
 }
 
 static uint32_t
@@ -202,8 +192,6 @@ keeps_identities(const RaftConfig *active, const RaftConfig *config)
 		const RaftMember *member = &config->members[i];
 		const RaftMember *before = membership_find(active, member->id);
 
-		if (MUTANT(ID_REUSED) || MUTANT(SESSION_KEPT))
-			continue;
 		if (before == NULL ? member->id <= active->highest_id :
 			(before->log_id != 0 && before->log_id != member->log_id) ||
 			((before->flags ^ member->flags) & RAFT_MEMBER_WITNESS) != 0)
@@ -252,8 +240,6 @@ membership_add(RaftCore *core, const RaftConfig *config)
 	core->configs[core->n_configs] = *config;
 	core->configs[core->n_configs].term = trail_term_at(&core->trail, config->index);
 	core->n_configs++;
-	for (uint32_t i = 0; MUTANT(JOINT_FORGOTTEN) && core->event->type == RAFT_EVENT_BOOT && i < config->n_members; i++)
-		core->configs[core->n_configs - 1].members[i].flags &= (uint8_t) ~RAFT_MEMBER_OUTGOING;
 }
 
 /* Removes the configuration of a truncated entry. */
@@ -262,6 +248,6 @@ membership_truncate(RaftCore *core, RaftIndex from)
 {
 	/* the previous one was committed; only an incorrect leader would replace it, too */
 	raft_assert(core, from > core->configs[0].index);
-	if (core->configs[core->n_configs - 1].index >= from && !MUTANT(CONFIG_KEPT))
+	if (core->configs[core->n_configs - 1].index >= from)
 		core->n_configs--;
 }

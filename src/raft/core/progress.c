@@ -93,7 +93,7 @@ progress_configure(RaftCore *core)
 			removal_begin(core, &core->progress[kept]);
 			room--;
 		}
-		else if (core->progress[kept].lost || (core->progress[kept].flags == 0 && !MUTANT(SESSION_KEPT)))
+		else if (core->progress[kept].lost || core->progress[kept].flags == 0)
 			begin(core, &core->progress[kept], member);
 		else
 			core->progress[kept].flags = member->flags;

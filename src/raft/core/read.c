@@ -114,8 +114,7 @@ is_confirmed(const RaftCore *core)
 {
 	if (core->commit < core->read_index)
 		return false;
-	return lease_until(core) > 0 || MUTANT(READ_UNCONFIRMED) ||
-		membership_quorum(core, answered_round) > (MUTANT(READ_OLD_ANSWER) ? core->boot << 32 : core->read_round);
+	return lease_until(core) > 0 || membership_quorum(core, answered_round) > core->read_round;
 }
 
 /* Moves the context that waits for the next round to the current one, which begins now. */
@@ -141,7 +140,7 @@ begin_round(RaftCore *core)
 	if (!any)
 		return;
 	core->read_round = core->round;
-	core->read_index = MUTANT(READ_BEFORE_COMMIT) ? core->commit : raft_max(core->commit, core->first_of_term);
+	core->read_index = raft_max(core->commit, core->first_of_term);
 	if (!is_confirmed(core))
 		replication_send_heartbeats(core);
 }
@@ -160,7 +159,7 @@ end_round(RaftCore *core)
 {
 	if (core->read_round == 0 || !is_confirmed(core))
 		return;
-	raft_assert(core, trail_term_at(&core->trail, core->commit) == core->term || MUTANT(READ_BEFORE_COMMIT));
+	raft_assert(core, trail_term_at(&core->trail, core->commit) == core->term);
 	core->read_round = 0;
 	answer_round(core, core->self, &core->reads);
 	for (uint32_t i = 0; i < core->n_progress; i++)

@@ -19,18 +19,6 @@ ignore(RaftCore *core, const RaftMessage *message)
 	(void) message;
 }
 
-static void
-ignore_vote(RaftCore *core, const RaftMessage *message)
-{
-	if (MUTANT(LATE_VOTE) && core->role == RAFT_CANDIDATE)
-	{
-		RaftMessage late = *message;
-
-		late.term = core->term;
-		election_receive_vote_reply(core, &late);
-	}
-}
-
 /*
  * Answers a request with our newer term, so that its sender steps down.  Otherwise this
  * node could never follow it, nor make itself heard, because pre-vote and check quorum
@@ -41,18 +29,7 @@ tell_term(RaftCore *core, const RaftMessage *message)
 {
 	RaftMessage reply = {.type = RAFT_MSG_NEWER_TERM, .to = message->from, .round = message->round};
 
-	if (!MUTANT(SILENT_TO_OLD_TERM))
-		writes_send(core, &reply, 0);
-}
-
-/* An entry that was forwarded in an older term may have been placed then. */
-static void
-refuse_forward(RaftCore *core, const RaftMessage *message)
-{
-	if (MUTANT(FORWARD_ANY_TERM))
-		forward_receive(core, message);
-	else
-		tell_term(core, message);
+	writes_send(core, &reply, 0);
 }
 
 /* --- messages of a newer term; true = handle the message --- */
@@ -79,7 +56,7 @@ enter_term(RaftCore *core, const RaftMessage *message)
 static bool
 enter_term_unless_led(RaftCore *core, const RaftMessage *message)
 {
-	if (election_leader_is_alive(core) && !message->ask.transfer && !MUTANT(NOT_STICKY))
+	if (election_leader_is_alive(core) && !message->ask.transfer)
 		return false;
 	return enter_term(core, message);
 }
@@ -103,7 +80,7 @@ static const struct
 	[RAFT_MSG_PREVOTE_REPLY] = {election_receive_prevote_reply, election_receive_prevote_reply,
 								enter_term},
 	[RAFT_MSG_VOTE] = {tell_term, election_receive_vote, enter_term_unless_led},
-	[RAFT_MSG_VOTE_REPLY] = {ignore_vote, election_receive_vote_reply, enter_term},
+	[RAFT_MSG_VOTE_REPLY] = {ignore, election_receive_vote_reply, enter_term},
 	[RAFT_MSG_APPEND] = {tell_term, append_receive, follow_leader},
 	[RAFT_MSG_ACCEPTED] = {ignore, replication_receive_accepted, enter_term},
 	[RAFT_MSG_REJECTED] = {ignore, replication_receive_rejected, enter_term},
@@ -111,7 +88,8 @@ static const struct
 	[RAFT_MSG_TRANSFER] = {tell_term, transfer_receive, follow_leader},
 	[RAFT_MSG_READ] = {tell_term, read_receive, enter_term},
 	[RAFT_MSG_READ_INDEX] = {ignore, read_receive_index, enter_term},
-	[RAFT_MSG_FORWARD] = {refuse_forward, forward_receive, enter_term},
+	/* an entry that was forwarded in an older term may have been placed then */
+	[RAFT_MSG_FORWARD] = {tell_term, forward_receive, enter_term},
 	[RAFT_MSG_FORWARD_REFUSED] = {ignore, forward_receive_refused, enter_term}
 };
 
@@ -125,8 +103,6 @@ receive_message(RaftCore *core, const RaftMessage *message)
 	 */
 	if (message->to != core->self || message->from == core->self || message->from == 0)
 		return;
-	if (MUTANT(CONTACT_BY_ANYTHING) && progress_find(core, message->from) != NULL)
-		progress_find(core, message->from)->contact = core->now;
 	if (message->term < core->term)
 		rows[type].older(core, message);
 	else if (message->term == core->term || rows[type].newer(core, message))

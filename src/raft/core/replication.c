@@ -92,11 +92,10 @@ static RaftIndex
 next_batch(RaftCore *core, const RaftProgress *progress, uint32_t *bytes)
 {
 	uint64_t	room = progress->room - raft_min(progress->room, progress->inflight.bytes);
-	uint32_t	most = MUTANT(ROOM_IGNORED) ? core->settings.max_batch_bytes :
-		(uint32_t) raft_max(raft_min(core->settings.max_batch_bytes, room), 1);
+	uint32_t	most = (uint32_t) raft_max(raft_min(core->settings.max_batch_bytes, room), 1);
 	RaftIndex	end = batch_end(core, progress->next, most, bytes);
 
-	return *bytes <= room || MUTANT(ROOM_IGNORED) ? end : progress->next - 1;
+	return *bytes <= room ? end : progress->next - 1;
 }
 
 /* Sends entries that the peer lacks, as far as its window and its room allow. */
@@ -283,7 +282,7 @@ replication_propose(RaftCore *core)
 		replication_refuse(core, core->stopped ? RAFT_REFUSED_STOPPED : RAFT_REFUSED_NOT_LEADER);
 		return;
 	}
-	if (core->successor != 0 || (witness_is_self(core) && !MUTANT(WITNESS_PROPOSES)))
+	if (core->successor != 0 || witness_is_self(core))
 	{
 		replication_refuse(core, RAFT_REFUSED_TRANSFER);
 		return;
@@ -304,7 +303,7 @@ static uint64_t
 match_of(const RaftCore *core, RaftNodeId id)
 {
 	if (id == core->self)
-		return MUTANT(SELF_COUNT_EARLY) ? core->trail.last : core->durable;
+		return core->durable;
 	return progress_of(core, id)->lost ? 0 : progress_of(core, id)->match;
 }
 
@@ -337,8 +336,7 @@ advance_commit(RaftCore *core)
 {
 	RaftIndex	reached = raft_min(membership_quorum(core, match_of), core->trail.last);
 
-	if (reached > core->commit &&
-		(trail_term_at(&core->trail, reached) == core->term || MUTANT(COMMIT_OLD_TERM)))
+	if (reached > core->commit && trail_term_at(&core->trail, reached) == core->term)
 	{
 		core->commit = reached;
 		health_count_uncommitted(core, 0);
@@ -386,8 +384,6 @@ back_up(RaftCore *core, RaftProgress *progress, const RaftMessage *message)
 	}
 	/* if "previous" has been confirmed since the request, ask about it once more */
 	guess = trail_last_not_above(&core->trail, hint, hint_term);
-	if (MUTANT(BACKUP_BY_ONE))
-		guess = previous - 1;
 	guess = raft_max(raft_min(guess, previous - 1), progress->match);
 	progress_probe(core, progress, guess + 1);
 
@@ -411,13 +407,12 @@ hear(RaftCore *core, const RaftMessage *answer, uint64_t room)
 
 	raft_assert(core, answer->term == core->term);
 	/* a member that was removed and has returned may have another log now */
-	if (core->role != RAFT_LEADER || progress == NULL ||
-		(answer->round < progress->session && !MUTANT(SESSION_KEPT)))
+	if (core->role != RAFT_LEADER || progress == NULL || answer->round < progress->session)
 		return NULL;
 	progress->contact = core->now;
 	progress->room = room;
 	progress->answered = raft_max(progress->answered, answer->round);
-	lease_answered(core, progress, answer->round);
+	lease_answered(progress, answer->round);
 	return progress;
 }
 
@@ -428,14 +423,11 @@ accept_append(RaftCore *core, RaftProgress *progress, uint64_t round, RaftIndex 
 {
 	progress_acknowledge(core, progress, match);
 	progress->next = raft_max(progress->next, received + 1);
-	if (MUTANT(MATCH_FROM_NEXT))
-		progress->match = progress->next - 1;
-	if (!MUTANT(WINDOW_STAYS_FULL))
-		progress_freed(core, progress, received);
+	progress_freed(core, progress, received);
 	if (progress->state == RAFT_SNAPSHOT && progress->next >= core->trail.first)
 		progress->state = RAFT_PROBE;	/* it has installed a snapshot */
 	if (progress->state == RAFT_PROBE && round >= progress->min_round &&
-		received + 1 == progress->next && !(MUTANT(PROBE_STUCK) && received == progress->match))
+		received + 1 == progress->next)
 		progress_replicate(core, progress);
 	advance_commit(core);
 }
@@ -465,14 +457,10 @@ void
 replication_receive_rejected(RaftCore *core, const RaftMessage *message)
 {
 	RaftProgress *progress = hear(core, message, message->rejected.room);
-	RaftIndex	hint = message->rejected.hint;
 
 	if (progress == NULL)
 		return;
-	if (MUTANT(REJECTION_ACCEPTED))
-		accept_append(core, progress, message->round, hint, hint);
-	else
-		back_up(core, progress, message);
+	back_up(core, progress, message);
 	replicate(core, progress);
 }
 
@@ -493,8 +481,6 @@ replication_wrote(RaftCore *core)
 static RaftTime
 quorum_deadline(const RaftCore *core)
 {
-	if (MUTANT(NO_CHECK_QUORUM))
-		return RAFT_NEVER;
 	return progress_quorum_contact(core) + 2 * core->settings.election_timeout;
 }
 

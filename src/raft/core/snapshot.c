@@ -65,8 +65,7 @@ begin_anew(RaftCore *core, const RaftSnapshot *snapshot)
 	if (core->role != RAFT_FOLLOWER)
 		convert_to(core, RAFT_FOLLOWER, core->term, 0);
 	trail_init(&core->trail, core->host, snapshot->index + 1, snapshot->term);
-	if (!MUTANT(SNAPSHOT_CONFIG_KEPT))
-		core->n_configs = 0;
+	core->n_configs = 0;
 	membership_add(core, snapshot->config);
 	core->verified = raft_min(core->verified, core->trail.last);
 	core->commit = core->visible = core->applied = core->trail.last;
@@ -88,15 +87,14 @@ snapshot_installed(RaftCore *core, const RaftSnapshot *snapshot)
 {
 	raft_assert(core, snapshot->term > 0 && snapshot->term <= snapshot->known_in);
 	raft_assert(core, snapshot->config->index <= snapshot->index);
-	if (snapshot->known_in > core->term && !MUTANT(SNAPSHOT_TERM_IGNORED))
+	if (snapshot->known_in > core->term)
 		convert_to(core, RAFT_FOLLOWER, snapshot->known_in, 0);
 	/* a committed entry is the same everywhere */
 	raft_assert(core, snapshot->index > core->commit || snapshot->index + 1 < core->trail.first ||
 				trail_term_at(&core->trail, snapshot->index) == snapshot->term);
 	if (snapshot->index <= core->commit)
 		return;
-	if ((trail_term_at(&core->trail, snapshot->index) == snapshot->term && !MUTANT(SNAPSHOT_TRUNCATES)) ||
-		(MUTANT(SNAPSHOT_SUFFIX_KEPT) && snapshot->index <= core->trail.last))
+	if (trail_term_at(&core->trail, snapshot->index) == snapshot->term)
 		core->commit = snapshot->index;
 	else
 		begin_anew(core, snapshot);

@@ -99,7 +99,7 @@ boot(RaftCore *core, const RaftBoot *state)
 
 	core->booted = true;
 	core->term = state->term;
-	core->vote = MUTANT(VOTE_FORGOTTEN) ? 0 : state->vote;
+	core->vote = state->vote;
 	lease_boot(core, state->lease_length);
 	trail_init(&core->trail, core->host, state->first, state->base_term);
 	for (uint32_t i = 0; i < state->n_runs; i++)
@@ -227,9 +227,9 @@ check_state(const RaftCore *core)
 	raft_assert(core, core->visible <= raft_min(core->commit, core->durable));
 	raft_assert(core, core->replay.goal == 0 || core->replay.goal > core->visible);
 	raft_assert(core, core->floor <= core->commit);
-	raft_assert(core, core->granted_until <= core->now + core->lease_length || MUTANT(LEASE_FORGOTTEN));
+	raft_assert(core, core->granted_until <= core->now + core->lease_length);
 	raft_assert(core, core->commit <= core->trail.last);
-	raft_assert(core, core->verified <= core->trail.last || MUTANT(TRUNCATE_NEVER));
+	raft_assert(core, core->verified <= core->trail.last);
 	raft_assert(core, (core->role == RAFT_LEADER) == (core->leader == core->self));
 	raft_assert(core, core->leader == 0 || core->role == RAFT_LEADER ||
 				core->role == RAFT_FOLLOWER);

@@ -200,7 +200,7 @@ transfer_resign(RaftCore *core)
 bool
 transfer_tell(RaftCore *core, RaftProgress *progress)
 {
-	if (progress->id != core->successor || (progress->match < core->trail.last && !MUTANT(TRANSFER_EARLY)))
+	if (progress->id != core->successor || progress->match < core->trail.last)
 		return false;
 	progress->sent = core->now;
 	core->successor_told = true;
@@ -231,7 +231,7 @@ static void
 start_if_due(RaftCore *core)
 {
 	bool		removed = membership_active(core)->index <= core->commit &&
-		!membership_is_voter(core, core->self) && !MUTANT(REMOVED_LEADS);
+		!membership_is_voter(core, core->self);
 	const RaftProgress *next = NULL;
 
 	if (removed && removal_is_over(core))
@@ -256,7 +256,7 @@ transfer_carry_on(RaftCore *core)
 		start_if_due(core);
 	if (core->successor == 0)
 		return;
-	if (core->now >= core->successor_until && !MUTANT(TRANSFER_FOR_EVER))
+	if (core->now >= core->successor_until)
 		give_up(core);
 	else if (!core->successor_told)
 		(void) transfer_tell(core, progress_find(core, core->successor));	/* still a member */

@@ -74,8 +74,7 @@ witness_may_campaign(const RaftCore *core)
 
 	if (!witness_is_self(core))
 		return true;
-	return !MUTANT(WITNESS_SILENT) &&
-		(core->needed || core->now >= silent_since + PATIENCE * core->settings.election_timeout);
+	return core->needed || core->now >= silent_since + PATIENCE * core->settings.election_timeout;
 }
 
 /*
@@ -89,8 +88,7 @@ witness_release(RaftCore *core, RaftIndex dropped)
 
 	if (!witness_is_self(core))
 		return;
-	if (!MUTANT(WITNESS_FORGETS))
-		known = raft_min(known, raft_max(dropped, core->floor));
+	known = raft_min(known, raft_max(dropped, core->floor));
 	core->applied = core->visible = raft_max(core->applied, known);
 }
 
@@ -116,6 +114,6 @@ witness_hand_over(RaftCore *core)
 			(has_failed || !health_has_better_peer(core, progress)))
 			ready[n++] = progress->id;
 	}
-	if (n > 0 && !MUTANT(WITNESS_LEADS))
+	if (n > 0)
 		transfer_choose(core, ready[raft_random(core, n)]);
 }

@@ -44,8 +44,7 @@ start(RaftCore *core, const RaftWrite *what)
 	if (write->n_entries > 0)
 		core->pending[core->n_pending].first =
 			raft_min(core->pending[core->n_pending].first, write->first);
-	if (!MUTANT(OLDER_OP_VOUCHES) || core->n_pending + 1 < RAFT_LIMIT_PENDING)
-		core->pending[core->n_pending].op = write->op;
+	core->pending[core->n_pending].op = write->op;
 	core->pending[core->n_pending].last = core->trail.last;
 	core->n_pending++;
 	return write->op;
@@ -96,8 +95,6 @@ void
 writes_truncated(RaftCore *core, RaftIndex from)
 {
 	core->durable = raft_min(core->durable, from - 1);
-	if (MUTANT(DURABLE_KEPT))
-		return;
 	for (uint32_t i = 0; i < core->n_pending; i++)
 		core->pending[i].last = raft_min(core->pending[i].last, from - 1);
 }
@@ -124,9 +121,7 @@ emit_send(RaftCore *core, const RaftMessage *message, RaftOp after)
 {
 	RaftAction *action = raft_add_action(core, RAFT_ACTION_SEND);
 
-	raft_assert(core, after <= core->synced ||
-				MUTANT(ACK_BEFORE_DURABLE) || MUTANT(ACK_LAST_INDEX) || MUTANT(DURABLE_KEPT) ||
-				MUTANT(VOTE_BEFORE_DURABLE) || MUTANT(REQUEST_BEFORE_DURABLE));
+	raft_assert(core, after <= core->synced);
 	raft_assert(core, message->to != core->self && message->to != 0);
 	action->u.send.message = *message;
 	action->u.send.after = after;
@@ -143,10 +138,8 @@ writes_send(RaftCore *core, RaftMessage *message, RaftOp depends)
 	message->from = core->self;
 	message->boot = core->boot;
 	message->term = core->term;
-	depends = MUTANT(ACK_NAMES_TERM) ? core->term_op : raft_max(core->term_op, depends);
-	if (core->term_op <= core->synced ||
-		(MUTANT(VOTE_BEFORE_DURABLE) && message->type == RAFT_MSG_VOTE_REPLY) ||
-		(MUTANT(REQUEST_BEFORE_DURABLE) && message->type == RAFT_MSG_VOTE))
+	depends = raft_max(core->term_op, depends);
+	if (core->term_op <= core->synced)
 		emit_send(core, message, depends);
 	else if (core->n_held < RAFT_LIMIT_HELD)
 	{
@@ -202,7 +195,7 @@ writes_durable(RaftCore *core, RaftOp op)
 RaftTime
 writes_stuck_at(const RaftCore *core)
 {
-	if (core->n_pending == 0 || core->settings.disk_timeout == 0 || MUTANT(STUCK_DISK_LEADS))
+	if (core->n_pending == 0 || core->settings.disk_timeout == 0)
 		return RAFT_NEVER;
 	return core->pending[0].started + core->settings.disk_timeout;
 }

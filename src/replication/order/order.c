@@ -9,8 +9,6 @@
 
 #include <string.h>
 
-#include "raft/core/mutants.h"
-
 #define order_assert(condition) \
 	do { \
 		if (!(condition)) \
@@ -86,7 +84,7 @@ static bool
 is_excused(const RaftCommitOrder *order, const RaftCommitter *committer)
 {
 	return order->leads && committer->snapshot == RAFT_ANY_SNAPSHOT &&
-		committer->since != RAFT_NOT_SINCE && (committer->since >= order->strict || MUTANT(TURN_ALL_EXCUSED));
+		committer->since != RAFT_NOT_SINCE && committer->since >= order->strict;
 }
 
 static void
@@ -105,11 +103,11 @@ raft_fence_judge(const RaftCommitOrder *order, const RaftCommitter *committer)
 		return RAFT_VERDICT_ACCEPTED;
 	if (!order->open)
 		return RAFT_VERDICT_CLOSED;
-	if (committer->transaction < order->fence_xid && !MUTANT(TURN_OLD_WRITES))
+	if (committer->transaction < order->fence_xid)
 		return RAFT_VERDICT_TOO_OLD;
 
 	/* SERIALIZABLE conflicts are detected only among transactions of sessions of this node */
-	if (committer->snapshot < order->fence_xid && !MUTANT(TURN_OLD_SNAPSHOT))
+	if (committer->snapshot < order->fence_xid)
 		return RAFT_VERDICT_TOO_OLD;
 	return RAFT_VERDICT_ACCEPTED;
 }
@@ -165,8 +163,7 @@ raft_pending_withdraw(RaftCommitOrder *order, uint32_t session, bool has_locks)
 	}
 	pending->orphan = true;
 	order->orphans++;
-	if (!MUTANT(TURN_ORPHAN_PASSES))
-		raise_fence(order, !has_locks);
+	raise_fence(order, !has_locks);
 }
 
 bool
@@ -177,7 +174,7 @@ raft_pending_may_place(RaftCommitOrder *order, uint32_t session, RaftTerm term)
 	order_assert(pending->state == RAFT_PENDING_QUEUED);
 
 	/* another leader may have changed the rows in between */
-	if (pending->term == term || MUTANT(TURN_ANY_TERM))
+	if (pending->term == term)
 		return true;
 	settle(order, pending, RAFT_PENDING_VOID);
 	return false;
@@ -224,9 +221,9 @@ raft_commit_order_committed(RaftCommitOrder *order, RaftIndex ready,
 		 * committed entry of a later term means that an earlier one will not follow.
 		 */
 		term = term_at(log, pending->index <= ready ? pending->index : ready);
-		if (term > pending->term && !MUTANT(TURN_TERM_IGNORED))
+		if (term > pending->term)
 			settle(order, pending, RAFT_PENDING_VOID);
-		else if (pending->index <= ready && term < pending->term && !MUTANT(TURN_COVERED_AGREED))
+		else if (pending->index <= ready && term < pending->term)
 			settle(order, pending, RAFT_PENDING_COVERED);
 		else if (pending->index <= ready)
 			set_state(order, pending, RAFT_PENDING_AGREED);
@@ -267,7 +264,7 @@ raft_commit_order_applier_end(const RaftCommitOrder *order)
 	RaftIndex	end = order->ready;
 
 	for (uint32_t i = 0; i < order->end; i++)
-		if (is_own(&order->pending[i]) && order->pending[i].index <= end && !MUTANT(TURN_TAKEN_BY_BOTH))
+		if (is_own(&order->pending[i]) && order->pending[i].index <= end)
 			end = order->pending[i].index - 1;
 	return end;
 }
@@ -325,7 +322,7 @@ raft_fence_could_open(const RaftCommitOrder *order, RaftIndex visible)
 	for (uint32_t i = 0; i < order->end; i++)
 		orphans -= order->pending[i].orphan &&
 			order->pending[i].state == RAFT_PENDING_AGREED && order->pending[i].index <= visible;
-	return order->leads && !order->open && orphans == 0 && (visible >= order->first || MUTANT(TURN_FENCE_EARLY));
+	return order->leads && !order->open && orphans == 0 && visible >= order->first;
 }
 
 bool

@@ -49,7 +49,7 @@ execute(World *world, Server *server, RaftIndex index, const Transaction *transa
 		database->rows[transaction->changes[i].key].locked_by = server->executing;
 		database_change(database, server->executing, transaction->changes[i].key, transaction->changes[i].to);
 	}
-	if (!HOST_MUTANT(TURN_SEQUENCE_UNSENT))
+	if (!HOST_MUTANT(ORDER_SEQUENCE_UNSENT))
 		database_raise_sequence(database, transaction->id);
 }
 
@@ -70,7 +70,7 @@ open_fence(Server *server)
 	Database   *database = &server->database;
 	uint64_t	own;
 
-	if (!HOST_MUTANT(TURN_FENCE_UNMARKED))
+	if (!HOST_MUTANT(ORDER_FENCE_UNMARKED))
 	{
 		own = database_begin(database);
 		database_record(database, own, 0);

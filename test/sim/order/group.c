@@ -291,7 +291,7 @@ server_copy(World *world, Server *server, const Server *source)
 void
 server_drop_entries(Server *server)
 {
-	RaftIndex	upto = HOST_MUTANT(TURN_DROPS_VISIBLE) ? server->order->visible : server->database.durable_applied;
+	RaftIndex	upto = HOST_MUTANT(ORDER_DROPS_VISIBLE) ? server->order->visible : server->database.durable_applied;
 
 	server->first = raft_max(server->first, upto + 1);
 }

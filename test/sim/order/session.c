@@ -159,7 +159,7 @@ is_anomaly(const Server *server, const Session *session)
 static void
 check_serializable(World *world, Server *server, Session *session)
 {
-	if (!HOST_MUTANT(TURN_CHECKS_LATE))
+	if (!HOST_MUTANT(ORDER_CHECKS_LATE))
 	{
 		if (is_anomaly(server, session))
 		{
@@ -249,7 +249,7 @@ wait_for_order(World *world, Server *server, Session *session)
 	else if (interrupted)
 	{
 		withdraw(server, session, true);
-		abort_it(world, session, HOST_MUTANT(TURN_UNKNOWN_FAILED) ? TOLD_FAILED : TOLD_UNKNOWN);
+		abort_it(world, session, HOST_MUTANT(ORDER_UNKNOWN_FAILED) ? TOLD_FAILED : TOLD_UNKNOWN);
 	}
 }
 
@@ -257,7 +257,7 @@ wait_for_order(World *world, Server *server, Session *session)
 static void
 record_commit(World *world, Server *server, Session *session)
 {
-	if (HOST_MUTANT(TURN_CHECKS_LATE) && session->serializable && is_anomaly(server, session))
+	if (HOST_MUTANT(ORDER_CHECKS_LATE) && session->serializable && is_anomaly(server, session))
 		abort_it(world, session, TOLD_FAILED);
 	else if (!world->calm && rng_percent(world->rng, world->fail_percent))
 		abort_it(world, session, TOLD_UNKNOWN);
@@ -265,9 +265,9 @@ record_commit(World *world, Server *server, Session *session)
 	{
 		RaftIndex	index = server->order->pending[session->number].index;
 
-		if (HOST_MUTANT(TURN_PASSED_EARLY))
+		if (HOST_MUTANT(ORDER_PASSED_EARLY))
 			raft_pending_finish(server->order, session->number);
-		database_record(&server->database, session->xid, HOST_MUTANT(TURN_UNMARKED) ? 0 : index);
+		database_record(&server->database, session->xid, HOST_MUTANT(ORDER_UNMARKED) ? 0 : index);
 		session->step = SESSION_SHOWS;
 	}
 }
@@ -278,7 +278,7 @@ show_commit(World *world, Server *server, Session *session)
 	RaftIndex	index = server->order->pending[session->number].index;
 
 	database_show(&server->database, session->xid, session->serializable);
-	if (!HOST_MUTANT(TURN_PASSED_EARLY))
+	if (!HOST_MUTANT(ORDER_PASSED_EARLY))
 		oracle_check_rows(world, server, index);
 	session->step = SESSION_KEEPS;
 }
@@ -286,7 +286,7 @@ show_commit(World *world, Server *server, Session *session)
 static void
 keep_promise(World *world, Server *server, Session *session)
 {
-	if (!HOST_MUTANT(TURN_PASSED_EARLY))
+	if (!HOST_MUTANT(ORDER_PASSED_EARLY))
 		raft_pending_finish(server->order, session->number);
 	oracle_told(world, session->transaction, TOLD_COMMITTED);
 	*session = (Session) {.number = session->number};
@@ -306,7 +306,7 @@ session_step(World *world, Server *server, Session *session)
 			check_serializable(world, server, session);
 			break;
 		case SESSION_SCANS:
-			if (!HOST_MUTANT(TURN_ORPHAN_UNSEEN) && sees_orphan(server, session))
+			if (!HOST_MUTANT(ORDER_ORPHAN_UNSEEN) && sees_orphan(server, session))
 				abort_it(world, session, TOLD_FAILED);
 			else
 				session->step = SESSION_GIVES;
@@ -336,7 +336,7 @@ session_step(World *world, Server *server, Session *session)
 			session->step = SESSION_WITHDRAWS;
 			break;
 		case SESSION_WITHDRAWS:
-			withdraw(server, session, HOST_MUTANT(TURN_WITHDRAWS_LATE));
+			withdraw(server, session, HOST_MUTANT(ORDER_WITHDRAWS_LATE));
 			*session = (Session) {.number = session->number};
 			break;
 	}

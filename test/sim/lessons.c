@@ -4,7 +4,7 @@
  *	  Lessons learned by other projects, tested on a whole group.  Each test is named
  *	  after one.
  *
- * Lessons about one core with hand-made messages are in lessons_core.c.
+ * Lessons about one core with hand-made messages are in test/unit/core/lessons_test.c.
  *
  *-------------------------------------------------------------------------
  */

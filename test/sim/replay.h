@@ -6,7 +6,7 @@
  *	  replay.c			files and records; runs a core and compares the digests
  *	  replay_checks.c	what the events of one node must obey, whatever the others do
  *	  recording.c		the simulator's own recordings
- *	  eventlog_test.c	tests the format, and that a replay detects errors
+ *	  replay_test.c		tests that a replay detects errors
  *
  *-------------------------------------------------------------------------
  */

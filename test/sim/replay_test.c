@@ -1,6 +1,6 @@
 /*-------------------------------------------------------------------------
  *
- * eventlog_test.c
+ * replay_test.c
  *	  Replays of runs recorded in the simulator.
  *
  * A replay must pass whatever happened in the run, fail if anything in the recording was changed, and

@@ -159,6 +159,7 @@ OBJS = \
 	src/server/catalog/resets.o \
 	src/server/catalog/skips.o \
 	src/server/catalog/table.o \
+	src/server/group/control.o \
 	src/server/group/crashloop.o \
 	src/server/group/group.o \
 	src/server/group/health.o \
@@ -167,6 +168,7 @@ OBJS = \
 	src/server/group/published.o \
 	src/server/group/startstop.o \
 	src/server/group/state.o \
+	src/server/group/status.o \
 	src/server/log/base.o \
 	src/server/log/force.o \
 	src/server/log/identity.o \

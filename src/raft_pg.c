@@ -13,8 +13,12 @@
 
 #include "hooks.h"
 #include "miscadmin.h"
+#include "replication/apply/blockers.h"
+#include "replication/apply/pause.h"
+#include "replication/order/applying.h"
 #include "replication/order/shared.h"
 #include "replication/snapshot/snapshot.h"
+#include "server/group/control.h"
 #include "server/group/group.h"
 #include "server/group/shared.h"
 #include "server/group/workers.h"
@@ -23,15 +27,15 @@
 #include "server/net/refusals.h"
 #include "server/proposal/proposals.h"
 #include "server/proposal/queue.h"
+#include "server/proposal/read.h"
 #include "server/proposal/slots.h"
 #include "server/proposal/waiting.h"
 #include "session/callbacks.h"
+#include "session/deposed.h"
 
 PG_MODULE_MAGIC;
 
 extern PGDLLEXPORT void _PG_init(void);
-
-bool		raft_preloaded = false;
 
 static void
 close_inboxes(RaftGroup *group)
@@ -39,15 +43,34 @@ close_inboxes(RaftGroup *group)
 	raft_inboxes_close(group->inboxes);
 }
 
-/* The parts of each group's shared memory, besides RaftGroup itself. */
-static const RaftGroupPart group_parts[] = {
-	{offsetof(RaftGroup, log), raft_log_shmem_size, raft_log_shmem_init, NULL},
-	{offsetof(RaftGroup, inboxes), raft_inboxes_shmem_size, raft_inboxes_shmem_init, close_inboxes},
-	{offsetof(RaftGroup, slots), raft_slots_shmem_size, raft_slots_shmem_init, NULL},
-	{offsetof(RaftGroup, order), raft_order_shmem_size, raft_order_shmem_init, raft_order_depose},
-	{offsetof(RaftGroup, snapshots), raft_snapshots_shmem_size, raft_snapshots_shmem_init, NULL},
-	{offsetof(RaftGroup, queue), raft_queue_shmem_size, raft_queue_shmem_init, raft_proposals_abandon},
+static const RaftGroupPart log_part = {
+	.pointer = offsetof(RaftGroup, log),.size = raft_log_shmem_size,.init = raft_log_shmem_init
 };
+static const RaftGroupPart inboxes_part = {
+	.pointer = offsetof(RaftGroup, inboxes),.size = raft_inboxes_shmem_size,
+	.init = raft_inboxes_shmem_init,.node_ended = close_inboxes
+};
+static const RaftGroupPart slots_part = {
+	.pointer = offsetof(RaftGroup, slots),.size = raft_slots_shmem_size,.init = raft_slots_shmem_init
+};
+static const RaftGroupPart queue_part = {
+	.pointer = offsetof(RaftGroup, queue),.size = raft_queue_shmem_size,
+	.init = raft_queue_shmem_init,.node_ended = raft_proposals_abandon
+};
+
+/* The parts of each group's shared memory, besides RaftGroup itself.  Callbacks run in this order. */
+static const RaftGroupPart *const group_parts[] = {
+	&raft_control_part, &log_part, &inboxes_part, &slots_part, &raft_applying_part, &raft_order_part,
+	&raft_reads_part, &raft_snapshots_part, &raft_pauses_part, &queue_part
+};
+
+/* The launcher ends sessions for the workers, which must not wait for PostgreSQL's locks. */
+static RaftTime
+watch_group(RaftGroup *group, int n)
+{
+	raft_watch_applier(group, n);
+	return raft_end_deposed_sessions(group, n);
+}
 
 static void
 shmem_request(void)
@@ -81,17 +104,8 @@ _PG_init(void)
 
 	/* do not run groups in the servers that pg_upgrade starts */
 	if (!IsBinaryUpgrade)
-		raft_launcher_register();
+		raft_launcher_register(watch_group);
 
 	raft_preloaded = true;
 }
 
-void
-raft_require_preload(void)
-{
-	if (!raft_preloaded)
-		ereport(ERROR,
-				(errcode(ERRCODE_OBJECT_NOT_IN_PREREQUISITE_STATE),
-				 errmsg("raft_pg must be loaded via \"shared_preload_libraries\""),
-				 errhint("Add raft_pg to \"shared_preload_libraries\" in postgresql.conf and restart the server.")));
-}

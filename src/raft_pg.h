@@ -22,6 +22,9 @@
 /* True if the library was loaded by shared_preload_libraries. */
 extern bool raft_preloaded;
 
+/* Is this one of our background workers? */
+extern bool raft_is_worker;
+
 /* Raises ERROR 55000, with a hint to preload the library, unless raft_preloaded. */
 extern void raft_require_preload(void);
 

@@ -193,7 +193,7 @@ current_configuration(RaftGroup *group)
 {
 	RaftGroupConfig *config = palloc(sizeof(RaftGroupConfig));
 
-	raft_published_read(&group->config, config);
+	raft_group_get_config(group, config);
 	return (bytea *) cstring_to_text_with_len((const char *) config->data, (int) config->size);
 }
 

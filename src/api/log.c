@@ -13,6 +13,7 @@
 #include "api/api.h"
 #include "catalog/storage.h"
 #include "miscadmin.h"
+#include "server/group/control.h"
 #include "server/log/log.h"
 #include "storage/bufmgr.h"
 #include "storage/lmgr.h"
@@ -48,12 +49,6 @@ wait_until_done(RaftGroup *group, bool (*is_done) (RaftGroup *group, uint32 what
 
 /* --- raft_compact --- */
 
-static bool
-is_compacted(RaftGroup *group, uint32 request)
-{
-	return (int32) (pg_atomic_read_u32(&group->compactions_done) - request) >= 0;
-}
-
 Datum
 raft_sql_compact(PG_FUNCTION_ARGS)
 {
@@ -63,9 +58,8 @@ raft_sql_compact(PG_FUNCTION_ARGS)
 
 	PreventCommandDuringRecovery("raft_compact()");
 	group = raft_group_require();
-	request = pg_atomic_add_fetch_u32(&group->compactions_wanted, 1);
-	raft_group_wake_node(group);
-	(void) wait_until_done(group, is_compacted, request, 0);
+	request = raft_compaction_request(group);
+	(void) wait_until_done(group, raft_compaction_is_done, request, 0);
 	raft_group_get_status(group, status);
 	PG_RETURN_INT64((int64) status->first);
 }
@@ -87,14 +81,7 @@ check_size(int megabytes)
 static bool
 is_resized(RaftGroup *group, uint32 pages)
 {
-	return pg_atomic_read_u32(&group->log_pages_wanted) != pages;
-}
-
-/* Nobody waits for it any more. */
-static void
-withdraw(RaftGroup *group, uint32 pages)
-{
-	(void) pg_atomic_compare_exchange_u32(&group->log_pages_wanted, &pages, 0);
+	return raft_resize_wanted(group) != pages;
 }
 
 /* Either the log still has its former size, or the disk space of that is still in use. */
@@ -120,15 +107,14 @@ change_size(RaftGroup *group, int megabytes, RaftTime deadline)
 	uint32		pages = raft_log_pages(megabytes);
 	volatile bool done = false;
 
-	pg_atomic_write_u32(&group->log_pages_wanted, pages);
-	raft_group_wake_node(group);
+	raft_resize_request(group, pages);
 	PG_TRY();
 	{
 		done = wait_until_done(group, is_resized, pages, deadline);
 	}
 	PG_FINALLY();
 	{
-		withdraw(group, pages);
+		raft_resize_end(group, pages);
 	}
 	PG_END_TRY();
 	if (!done)

@@ -246,7 +246,7 @@ propose_command_async(FunctionCallInfo fcinfo, struct varlena *command)
 
 	raft_check_may_propose("raft_propose_async()");
 	group = raft_group_require_data("raft_propose_async()");
-	if (pg_atomic_read_u32(&group->role) == RAFT_LEADER)
+	if (raft_group_role(group) == RAFT_LEADER)
 		raft_propose(group, proposed.kind, proposed.data, proposed.size,
 					 RAFT_WAIT_PLACED, raft_propose_timeout_ms, &result);
 	if (result.outcome != RAFT_OUTCOME_NOT_LEADER && result.outcome != RAFT_OUTCOME_NO_LEADER)

@@ -24,7 +24,7 @@ RAFT_SQL_FUNCTION(raft_sql_sessions);
 static const char *
 waits_for_entry(RaftGroup *group, RaftIndex index)
 {
-	return index <= pg_atomic_read_u64(&group->ready) ? "applier" : "quorum";
+	return index <= raft_group_ready(group) ? "applier" : "quorum";
 }
 
 /* Returns what the session is waiting for; sets index and term to 0 if they are unknown. */
@@ -56,7 +56,7 @@ waited_for(RaftGroup *group, const RaftWaiting *waiting, RaftIndex *index, RaftT
 		case RAFT_WAITING_COMMIT:
 			if (!raft_slot_place(group->slots, waiting->slot, index, term))
 				return "place";
-			return *index <= pg_atomic_read_u64(&group->ready) ? "commit order" : "quorum";
+			return *index <= raft_group_ready(group) ? "commit order" : "quorum";
 	}
 	return "?";
 }

@@ -60,7 +60,7 @@ static bool
 check_stuck(RaftGroup *group, RaftIndex index)
 {
 	unsigned long long number = index;
-	unsigned long long ready = pg_atomic_read_u64(&group->ready);
+	unsigned long long ready = raft_group_ready(group);
 	RaftApplierStatus applier;
 	RaftEntry	entry;
 

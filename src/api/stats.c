@@ -13,6 +13,7 @@
 #include "funcapi.h"
 #include "miscadmin.h"
 #include "replication/apply/blockers.h"
+#include "replication/order/shared.h"
 #include "server/group/health.h"
 #include "server/log/log.h"
 #include "server/net/inbox.h"
@@ -134,7 +135,7 @@ raft_sql_stat_reset(PG_FUNCTION_ARGS)
 	raft_group_get_status(group, &now->status);
 	raft_group_get_links(group, &now->links);
 	raft_group_get_applier(group, &now->applier);
-	raft_group_get_commits(group, &now->commits);
+	raft_order_get_counters(group, &now->commits);
 	raft_group_set_baseline(group, now);
 	PG_RETURN_VOID();
 }
@@ -312,7 +313,7 @@ raft_sql_stat(PG_FUNCTION_ARGS)
 	raft_group_get_leadership(group, &leadership);
 	raft_group_get_baseline(group, baseline);	/* before the counters: they only grow */
 	raft_group_get_progress(group, status, &applier);
-	raft_group_get_commits(group, &commits);
+	raft_order_get_counters(group, &commits);
 	subtract_status(status, &baseline->status);
 	subtract_commits(&commits, &baseline->commits);
 	subtract_applier(&applier, &baseline->applier);

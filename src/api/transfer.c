@@ -14,6 +14,7 @@
 #include "api/api.h"
 #include "funcapi.h"
 #include "miscadmin.h"
+#include "server/group/control.h"
 #include "server/group/health.h"
 #include "server/proposal/propose.h"
 #include "storage/ipc.h"
@@ -85,7 +86,7 @@ await_transfer(RaftGroup *group, RaftNodeId successor, RaftTime deadline)
 	uint32		wait_event = raft_wait_event_new("RaftTransfer");
 
 	ConditionVariablePrepareToSleep(&group->state_cv);
-	while (pg_atomic_read_u32(&group->successor_wanted) == successor)
+	while (raft_transfer_wanted(group) == successor)
 	{
 		long		timeout = raft_remaining_ms(deadline);
 		RaftGroupState state = raft_group_check_failed(group);
@@ -112,22 +113,19 @@ static void
 withdraw(int code, Datum arg)
 {
 	Request    *request = (Request *) DatumGetPointer(arg);
-	uint32		successor = request->successor;
 
-	(void) pg_atomic_compare_exchange_u32(&request->group->successor_wanted, &successor, 0);
+	raft_transfer_end(request->group, request->successor);
 }
 
 static void
 hand_over(RaftGroup *group, RaftNodeId successor, RaftTime deadline)
 {
 	Request		request = {.group = group,.successor = successor};
-	uint32		other = 0;
 
-	if (!pg_atomic_compare_exchange_u32(&group->successor_wanted, &other, successor))
+	if (!raft_transfer_request(group, successor))
 		ereport(ERROR,
 				(errcode(ERRCODE_OBJECT_IN_USE),
 				 errmsg("another session is handing the leadership over")));
-	raft_group_wake_node(group);
 	PG_ENSURE_ERROR_CLEANUP(withdraw, PointerGetDatum(&request));
 	{
 		await_transfer(group, successor, deadline);
@@ -176,6 +174,6 @@ raft_sql_transfer_leadership(PG_FUNCTION_ARGS)
 	check_leader(group, successor, leader);
 
 	values[0] = CStringGetTextDatum(raft_group_member_name(group, leader));
-	values[1] = Int64GetDatum((int64) pg_atomic_read_u64(&group->term));
+	values[1] = Int64GetDatum((int64) raft_group_term(group));
 	PG_RETURN_DATUM(HeapTupleGetDatum(heap_form_tuple(BlessTupleDesc(descriptor), values, nulls)));
 }

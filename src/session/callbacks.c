@@ -34,16 +34,16 @@ raft_api_get_state(Oid database, RaftPgState *state, Size size)
 	memset(state, 0, size);
 	if (group == NULL)
 		return false;
-	now.changes = pg_atomic_read_u32(&group->role_changes);
+	now.changes = raft_group_role_changes(group);
 	pg_read_barrier();
 	raft_group_get_leadership(group, &leadership);
 	now.is_running = raft_group_get_state(group, NULL, NULL) == RAFT_GROUP_RUNNING && !leadership.stale;
 	now.is_leader = leadership.is_leader;
 	now.is_current = leadership.is_current;
 	now.has_quorum = leadership.has_quorum;
-	now.term = pg_atomic_read_u64(&group->term);
-	now.applied_index = pg_atomic_read_u64(&group->visible);
-	now.commit_index = pg_atomic_read_u64(&group->ready);
+	now.term = raft_group_term(group);
+	now.applied_index = raft_group_visible(group);
+	now.commit_index = raft_group_ready(group);
 	now.commit_index = Max(now.commit_index, now.applied_index);	/* ahead after a snapshot */
 	strlcpy(now.node, group->node_name, sizeof(now.node));
 	leader = leadership.leader == 0 ? NULL : raft_group_member_name(group, leadership.leader);
@@ -83,7 +83,7 @@ wait_change(Oid database, uint32 changes, long timeout)
 		wait_event = raft_wait_event_new("RaftLeaderChange");
 
 	ConditionVariablePrepareToSleep(&group->state_cv);
-	while (!(changed = pg_atomic_read_u32(&group->role_changes) != changes) &&
+	while (!(changed = raft_group_role_changes(group) != changes) &&
 		   (deadline == 0 || raft_now() < deadline))
 		(void) ConditionVariableTimedSleep(&group->state_cv, raft_remaining_ms(deadline), wait_event);
 	ConditionVariableCancelSleep();

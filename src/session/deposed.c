@@ -104,7 +104,7 @@ end_sessions(const Deposition *deposition)
 RaftTime
 raft_end_deposed_sessions(RaftGroup *group, int n)
 {
-	bool		leads = pg_atomic_read_u32(&group->role) == RAFT_LEADER;
+	bool		leads = raft_group_role(group) == RAFT_LEADER;
 	Deposition *deposition;
 	RaftTime	deadline;
 

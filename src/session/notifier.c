@@ -77,9 +77,9 @@ read_news(RaftGroup *group, RaftPgState *state)
 	char	   *name;
 
 	(void) raft_api_get_state(MyDatabaseId, state, sizeof(*state));
-	state->is_leader = pg_atomic_read_u32(&group->role) == RAFT_LEADER;
+	state->is_leader = raft_group_role(group) == RAFT_LEADER;
 	state->is_current = state->is_leader && raft_group_has_caught_up(group);
-	leader = pg_atomic_read_u32(&group->leader);
+	leader = raft_group_leader(group);
 	name = leader == 0 ? NULL : raft_group_member_name(group, leader);
 	strlcpy(state->leader, name == NULL ? "" : name, sizeof(state->leader));
 }
@@ -182,20 +182,20 @@ tell_function(RaftGroup *group, const RaftPgState *state)
 	RaftNotified	news = state->is_leader ? RAFT_NOTIFIED_LEADER : RAFT_NOTIFIED_NO_LEADER;
 
 	if (raft_on_leader_change == NULL || raft_on_leader_change[0] == '\0' ||
-		pg_atomic_read_u32(&group->notified) == news)
+		raft_group_notified(group) == news)
 		return;
 
 	/* from here on, the launcher cancels the call if it is no longer true that this node leads */
-	pg_atomic_write_u32(&group->notified, state->is_leader ? RAFT_NOTIFYING_LEADER : RAFT_NOTIFIED_NOTHING);
+	raft_group_set_notified(group, state->is_leader ? RAFT_NOTIFYING_LEADER : RAFT_NOTIFIED_NOTHING);
 	pg_memory_barrier();
-	if (pg_atomic_read_u32(&group->role_changes) != state->changes)
+	if (raft_group_role_changes(group) != state->changes)
 		ereport(ERROR,
 				(errcode(ERRCODE_QUERY_CANCELED),
 				 errmsg("there is newer news")));	/* the launcher may have looked before that */
 	pgstat_report_activity(STATE_RUNNING, raft_on_leader_change);
 	call_function(state);
 	pgstat_report_activity(STATE_IDLE, NULL);
-	pg_atomic_write_u32(&group->notified, news);
+	raft_group_set_notified(group, news);
 }
 
 /* --- the process --- */
@@ -230,7 +230,7 @@ tell(RaftGroup *group, const RaftPgState *state, Progress *progress)
 		raft_call_callbacks(state);
 	progress->called = state->changes;
 	tell_function(group, state);
-	pg_atomic_write_u32(&group->role_changes_notified, state->changes);
+	raft_group_set_role_changes_notified(group, state->changes);
 }
 
 /* Call this in a PG_CATCH block.  An error is logged only once, and not if it is due to newer news. */
@@ -248,8 +248,8 @@ handle_error(RaftGroup *group, bool is_outdated, Progress *progress, MemoryConte
 	FlushErrorState();
 	AbortOutOfAnyTransaction();
 	MemoryContextSwitchTo(context);
-	if (pg_atomic_read_u32(&group->notified) == RAFT_NOTIFYING_LEADER)
-		pg_atomic_write_u32(&group->notified, RAFT_NOTIFIED_NOTHING);
+	if (raft_group_notified(group) == RAFT_NOTIFYING_LEADER)
+		raft_group_set_notified(group, RAFT_NOTIFIED_NOTHING);
 	pgstat_report_activity(STATE_IDLE, NULL);
 	RESUME_INTERRUPTS();
 }
@@ -301,13 +301,13 @@ take_turn(RaftGroup *group, Progress *progress)
 	}
 	PG_CATCH();
 	{
-		handle_error(group, pg_atomic_read_u32(&group->role_changes) != state.changes, progress, context);
+		handle_error(group, raft_group_role_changes(group) != state.changes, progress, context);
 		has_error = true;
 	}
 	PG_END_TRY();
 	MemoryContextSwitchTo(context);
 	MemoryContextReset(context);
-	if (has_error && pg_atomic_read_u32(&group->role_changes) == state.changes)
+	if (has_error && raft_group_role_changes(group) == state.changes)
 		pause_after_error(progress);
 }
 
@@ -316,17 +316,17 @@ notifier_body(void *arg)
 {
 	RaftGroup  *group = arg;
 	ErrorContextCallback callback = {error_context_stack, raft_group_error_context, group};
-	uint32		told = pg_atomic_read_u32(&group->role_changes_notified);
+	uint32		told = raft_group_role_changes_notified(group);
 	Progress	progress = {.notified = told,.called = told};
 
 	error_context_stack = &callback;
 	raft_is_worker = false;		/* what the functions of others define or set is theirs, as in a session */
-	if (pg_atomic_read_u32(&group->notified) == RAFT_NOTIFYING_LEADER)
-		pg_atomic_write_u32(&group->notified, RAFT_NOTIFIED_NOTHING);	/* by a notifier that was killed */
+	if (raft_group_notified(group) == RAFT_NOTIFYING_LEADER)
+		raft_group_set_notified(group, RAFT_NOTIFIED_NOTHING);	/* by a notifier that was killed */
 	SetConfigOption("default_transaction_read_only", "off", PGC_SUSET, PGC_S_OVERRIDE);
 	MemoryContextSwitchTo(AllocSetContextCreate(TopMemoryContext, "raft_pg notifier", ALLOCSET_DEFAULT_SIZES));
 
-	while (pg_atomic_read_u32(&group->role_changes) != pg_atomic_read_u32(&group->role_changes_notified))
+	while (raft_group_role_changes(group) != raft_group_role_changes_notified(group))
 		take_turn(group, &progress);
 	proc_exit(0);
 }

@@ -306,7 +306,7 @@ current_term(void)
 {
 	RaftGroup  *group = raft_group_find_unlocked(MyDatabaseId);
 
-	return group == NULL ? 0 : pg_atomic_read_u64(&group->term);
+	return group == NULL ? 0 : raft_group_term(group);
 }
 
 /* Has no other node led since the current transaction wrote its first table? */

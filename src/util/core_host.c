@@ -90,3 +90,16 @@ raft_host_crc32c(uint32_t crc, const void *data, size_t size)
 	FIN_CRC32C(state);
 	return state;
 }
+
+bool		raft_preloaded = false;
+bool		raft_is_worker = false;
+
+void
+raft_require_preload(void)
+{
+	if (!raft_preloaded)
+		ereport(ERROR,
+				(errcode(ERRCODE_OBJECT_NOT_IN_PREREQUISITE_STATE),
+				 errmsg("raft_pg must be loaded via \"shared_preload_libraries\""),
+				 errhint("Add raft_pg to \"shared_preload_libraries\" in postgresql.conf and restart the server.")));
+}

@@ -24,7 +24,6 @@
 #include "catalog/pg_type.h"
 #include "commands/extension.h"
 #include "miscadmin.h"
-#include "server/group/workers.h"
 #include "util/privileges.h"
 #include "utils/acl.h"
 #include "utils/guc.h"

@@ -12,6 +12,7 @@
 #include "raft_pg.h"
 
 #include "access/xlog.h"
+#include "replication/order/applying.h"
 #include "replication/order/shared.h"
 #include "util/host_mutants.h"
 #include "utils/memutils.h"
@@ -81,14 +82,6 @@ raft_node_set_clock(RaftNode *node, uint64 clock)
 	node->clock_set_at = raft_now();
 }
 
-/* The applier looks for such entries only up to here. */
-static void
-note_skip(RaftNode *node, RaftIndex index)
-{
-	if (pg_atomic_read_u64(&node->group->skips_end) < index)
-		pg_atomic_write_u64(&node->group->skips_end, index);
-}
-
 static void
 append_record(StringInfo out, RaftIndex index, const RaftEntry *entry)
 {
@@ -107,7 +100,7 @@ note_entry(RaftNode *node, RaftIndex index, const RaftEntry *entry)
 	if (entry->kind == RAFT_ENTRY_CONFIG)
 		raft_node_keep_config(node, index, entry->data, entry->size);
 	else if (entry->kind == RAFT_ENTRY_SKIP)
-		note_skip(node, index);
+		raft_applying_note_skip(node->group, index);
 }
 
 /* Likewise, and one of our sessions may have waited for it. */
@@ -203,7 +196,7 @@ execute_write(RaftNode *node, const RaftEvent *event, const RaftWrite *write)
 	}
 	if (write->source == RAFT_WRITE_NOOP)
 	{
-		pg_atomic_write_u64(&node->group->first_of_term, write->first);
+		raft_group_set_first_of_term(node->group, write->first);
 		raft_order_lead(node->group, write->term, write->first);
 	}
 	node->status.entries_appended += write->n_entries;
@@ -378,7 +371,7 @@ execute_commit(RaftNode *node, const RaftAction *action)
 	{
 		node->ready = action->u.commit.ready;
 		pg_write_barrier();		/* skips_end must be visible before */
-		pg_atomic_write_u64(&node->group->ready, node->ready);
+		raft_group_set_ready(node->group, node->ready);
 		raft_injection_point("ready");
 	}
 }
@@ -404,11 +397,11 @@ execute_role(RaftNode *node, const RaftAction *action)
 	node->role = to;
 	node->state_changed = true;
 	node->read_again = node->now;	/* the leader that was asked may be another one */
-	pg_atomic_write_u64(&group->term, action->u.role.term);
+	raft_group_set_term(group, action->u.role.term);
 
 	if (to == RAFT_LEADER && action->u.role.from != to)
 	{
-		pg_atomic_write_u64(&group->first_of_term, PG_UINT64_MAX);	/* the next action writes it */
+		raft_group_set_first_of_term(group, PG_UINT64_MAX);	/* the next action writes it */
 		pg_write_barrier();
 	}
 
@@ -581,8 +574,7 @@ request_flush(RaftNode *node)
 
 	if (last->end > GetFlushRecPtr(NULL) && !(full && RAFT_HOST_MUTANT(SETTLE_FLUSH_UNASKED)))
 	{
-		pg_atomic_write_u64(&group->flush_wanted, last->end);
-		raft_group_wake_flusher(group);
+		raft_group_request_flush(group, last->end);
 		node->status.flushes++;
 	}
 }

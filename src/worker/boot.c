@@ -15,6 +15,7 @@
 #include "commands/dbcommands.h"
 #include "commands/extension.h"
 #include "miscadmin.h"
+#include "replication/order/applying.h"
 #include "replication/order/shared.h"
 #include "server/catalog/applied.h"
 #include "server/catalog/installed.h"
@@ -130,7 +131,7 @@ keep_base(RaftLogBase *base)
 static bool
 read_row(RaftGroup *group, RaftNodeOrigin *row)
 {
-	RaftIndex	visible = pg_atomic_read_u64(&group->visible);
+	RaftIndex	visible = raft_group_visible(group);
 	Oid			schema;
 	bool		found = false;
 
@@ -286,29 +287,6 @@ create_node(RaftGroup *group, const RaftNodeOrigin *row)
 	return node;
 }
 
-/* Publishes this node's identity for other processes. */
-static void
-introduce(RaftGroup *group, const RaftNodeOrigin *row)
-{
-	SpinLockAcquire(&group->mutex);
-	group->log_relation = row->log_relation;
-	group->log_file = row->log_file;
-	memcpy(group->group_id, row->identity.group, sizeof(group->group_id));
-	group->node_id = row->identity.node;
-	memcpy(group->node_name, row->name, sizeof(group->node_name));
-	group->is_witness = row->is_witness;
-	SpinLockRelease(&group->mutex);
-}
-
-static void
-publish_log(RaftGroup *group, const RaftLogRecovery *recovery)
-{
-	SpinLockAcquire(&group->mutex);
-	group->boot_count = recovery->boot_count;
-	group->log_id = recovery->log_id;
-	SpinLockRelease(&group->mutex);
-}
-
 /*
  * Corrects the state from the log.  The commit index stored there is only a hint, and may
  * be old.  Whatever was applied was committed.
@@ -381,7 +359,8 @@ raft_node_start(RaftGroup *group, Oid database)
 	if (row.identity.new_log_id != 0 && row.base.index == 0)
 	{
 		raft_node_opening_log = false;
-		introduce(group, &row);
+		raft_group_set_identity(group, row.identity.group, row.identity.node, row.name,
+								row.is_witness, row.log_relation, row.log_file);
 		raft_node_first_snapshot(group, &row);
 		raft_node_opening_log = true;
 		(void) read_row(group, &row);
@@ -409,7 +388,7 @@ find_proposer(void *arg, RaftIndex index, const RaftEntry *entry)
 static void
 find_transactions(RaftNode *node, RaftIndex last)
 {
-	RaftIndex	seen = pg_atomic_read_u64(&node->group->visible);
+	RaftIndex	seen = raft_group_visible(node->group);
 
 	if (!raft_order_has_queued(node->group))
 		return;
@@ -439,14 +418,15 @@ raft_node_boot(RaftGroup *group, const RaftNodeOrigin *row)
 	raft_node_opening_log = false;
 	warn_of_fsync(row->name);
 
-	introduce(group, row);
-	publish_log(group, &recovery);
+	raft_group_set_identity(group, row->identity.group, row->identity.node, row->name,
+							row->is_witness, row->log_relation, row->log_file);
+	raft_group_set_log(group, recovery.log_id, recovery.boot_count);
 	node->log_id = recovery.log_id;
 	node->reader = raft_log_reader_create(group->log, row->log_file);
 	raft_node_set_clock(node, recovery.clock);
 	node->visible = node->durable_applied = recovery.boot.applied;
 	node->installed.index = row->base.index;	/* the log continues after it */
-	pg_atomic_write_u64(&group->skips_end, recovery.boot.last); /* the applier will check the whole log */
+	raft_applying_note_skip(group, recovery.boot.last); /* the applier will check the whole log */
 	for (uint32 i = 0; i < recovery.boot.n_configs; i++)
 		raft_node_keep_config(node, recovery.boot.configs[i].index,
 							  recovery.config_data[i], recovery.config_size[i]);

@@ -89,7 +89,7 @@ raft_node_take_change(RaftNode *node, RaftTaken *taken)
 	taken->size -= RAFT_COMPOSED_HEADER;
 	if (node->role != RAFT_LEADER)
 		return true;			/* the core refuses it, and names the leader */
-	if (version == raft_published_version(&node->group->config) && has_room(node, taken->size))
+	if (version == raft_group_config_version(node->group) && has_room(node, taken->size))
 		return true;
 	raft_slot_refused(node->group->slots, &taken->origin,
 					  has_room(node, taken->size) ? RAFT_OUTCOME_OUTDATED : RAFT_OUTCOME_LOG_FULL, 0);

@@ -64,7 +64,7 @@ raft_flusher_main(Datum arg)
 
 	for (;;)
 	{
-		XLogRecPtr	wanted = pg_atomic_read_u64(&group->flush_wanted);
+		XLogRecPtr	wanted = raft_group_flush_wanted(group);
 
 		handle_signals();
 		if (wanted <= flushed)

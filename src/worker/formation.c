@@ -172,7 +172,7 @@ raft_node_name_logs(RaftNode *node)
 
 	if (node->identified || node->role != RAFT_LEADER ||
 		node->commit <= Max(node->named_at, node->config_index) ||
-		raft_core_term_at(node->core, node->commit) != pg_atomic_read_u64(&node->group->term))
+		raft_core_term_at(node->core, node->commit) != raft_group_term(node->group))
 		return;
 
 	data = palloc(RAFT_MAX_CONFIG_BYTES);

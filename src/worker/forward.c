@@ -25,7 +25,7 @@ forward(RaftNode *node, int first, int n)
 		return;
 	event.u.forward.entries = &node->proposed[first];
 	event.u.forward.n_entries = (uint32) n;
-	event.u.forward.term = pg_atomic_read_u64(&node->group->term);
+	event.u.forward.term = raft_group_term(node->group);
 	raft_node_step(node, &event);
 }
 
@@ -39,7 +39,7 @@ forward(RaftNode *node, int first, int n)
 int
 raft_node_forward(RaftNode *node, int n)
 {
-	RaftTerm	term = pg_atomic_read_u64(&node->group->term);
+	RaftTerm	term = raft_group_term(node->group);
 	int			kept = 0;
 	int			first = 0;
 	int			end = 0;
@@ -89,7 +89,7 @@ raft_node_forward_refused(RaftNode *node, uint64 round, RaftRefusal reason)
 	RaftSlots  *slots = node->group->slots;
 
 	if (reason == RAFT_REFUSED_FULL)
-		raft_slots_forward_refused(slots, round, RAFT_OUTCOME_LOG_FULL, pg_atomic_read_u32(&node->group->leader));
+		raft_slots_forward_refused(slots, round, RAFT_OUTCOME_LOG_FULL, raft_group_leader(node->group));
 	else if (reason == RAFT_REFUSED_LATE)
 		raft_slots_forward_refused(slots, round, RAFT_OUTCOME_UNKNOWN, 0);
 }

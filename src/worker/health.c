@@ -38,8 +38,8 @@ raft_node_observe_applier(RaftNode *node)
 	if (node->group->is_witness)
 		return;
 	raft_order_check_durable(node->group);
-	durable = pg_atomic_read_u64(&node->group->durable_applied);
-	visible = pg_atomic_read_u64(&node->group->visible);
+	durable = raft_group_durable_applied(node->group);
+	visible = raft_group_visible(node->group);
 	stuck = raft_applying_is_stuck(node->group, visible + 1);
 
 	/* the core must see no decrease, even if the applier is restarted */
@@ -64,7 +64,7 @@ void
 raft_node_watch_applier(RaftNode *node)
 {
 	RaftTime	interval = raft_watch_interval(node->group);
-	RaftTime	batch = pg_atomic_read_u64(&node->group->apply_since);
+	RaftTime	batch = raft_applying_since(node->group);
 
 	if (node->group->is_witness || (batch == 0 && node->visible >= node->ready))
 		node->watch_at = 0;

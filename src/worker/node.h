@@ -21,6 +21,7 @@
 #ifndef RAFT_NODE_H
 #define RAFT_NODE_H
 
+#include "replication/snapshot/snapshot.h"
 #include "server/proposal/proposals.h"
 #include "server/group/group.h"
 #include "server/log/log.h"

@@ -19,6 +19,8 @@
  */
 #include "raft_pg.h"
 
+#include "replication/order/shared.h"
+#include "server/proposal/read.h"
 #include "worker/node.h"
 
 /* A session that is stopped in its turn, or a majority that is gone, delays others at most so long. */
@@ -75,10 +77,7 @@ raft_pace_holds_batch(RaftNode *node)
 
 	observe_batch(node);
 	in_flight = awaits_quorum(node) || (node->role == RAFT_LEADER && raft_node_is_flushing(node));
-	pg_atomic_write_u32(&node->group->batch_in_flight, in_flight);
-	pg_memory_barrier();		/* a session sees this, or we see what it has queued */
-
-	if (pg_atomic_read_u32(&node->group->batch_held) == 0)
+	if (!raft_order_holds_batch(node->group, in_flight))
 		pace->hold_until = 0;
 	else if (pace->hold_until == 0)
 		pace->hold_until = node->now + MAX_HOLD_US;
@@ -95,7 +94,7 @@ raft_pace_holds_batch(RaftNode *node)
 RaftTime
 raft_pace_release_at(RaftNode *node)
 {
-	RaftIndex	awaited = Max(node->pace.last_own, pg_atomic_read_u64(&node->group->read_index));
+	RaftIndex	awaited = Max(node->pace.last_own, raft_reads_index(node->group));
 
 	if (node->pace.released >= node->ready || node->group->is_witness)
 		return PG_UINT64_MAX;

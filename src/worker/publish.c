@@ -77,8 +77,8 @@ publish_contact(RaftNode *node, const RaftStatus *status)
 
 	/* other processes must not see a follower's contact before its role */
 	pg_write_barrier();
-	pg_atomic_write_u64(&node->group->contact, contact);
-	pg_atomic_write_u64(&node->group->due, node->deadline);
+	raft_group_set_contact(node->group, contact);
+	raft_group_set_due(node->group, node->deadline);
 }
 
 static void
@@ -87,7 +87,7 @@ publish_links(RaftNode *node)
 	if (node->now - node->links_published < LINKS_INTERVAL_US)
 		return;
 	node->links.n = raft_peers_stats(node->peers, node->links.of, RAFT_MAX_MEMBERS);
-	raft_publish(&node->group->links, &node->links);
+	raft_group_set_links(node->group, &node->links);
 	node->links_published = node->now;
 }
 
@@ -131,7 +131,7 @@ raft_node_publish(RaftNode *node)
 	raft_node_watch_log(node);
 	publish_links(node);
 	publish_contact(node, status);
-	raft_publish(&group->status, out);
+	raft_group_set_status(group, out);
 
 	/*
 	 * Force this, because from version 16 on pgstat_report_stat() uses the end of the
@@ -161,6 +161,6 @@ raft_node_publish(RaftNode *node)
 void
 raft_node_publish_config(RaftNode *node, const RaftGroupConfig *config)
 {
-	raft_publish(&node->group->config, config);
+	raft_group_set_config(node->group, config);
 	raft_inboxes_wake(node->group->inboxes);	/* it may judge their senders differently */
 }

@@ -10,6 +10,7 @@
  */
 #include "raft_pg.h"
 
+#include "server/proposal/read.h"
 #include "worker/node.h"
 
 /* The first number of this start is higher than all before it. */
@@ -18,17 +19,17 @@ raft_node_start_reads(RaftNode *node, uint64 boot_count)
 {
 	RaftGroup  *group = node->group;
 	uint64		first = boot_count << 32;
-	uint64		wanted = pg_atomic_read_u64(&group->reads_wanted);
+	uint64		wanted = raft_reads_wanted(group);
 
 	node->read_asked = Max(first, wanted);
 	if (wanted <= first)
-		pg_atomic_fetch_add_u64(&group->reads_wanted, (int64) (first + 1 - wanted));
+		(void) raft_reads_add(group, first + 1 - wanted);
 }
 
 static bool
 is_open(RaftNode *node)
 {
-	return pg_atomic_read_u64(&node->group->reads_answered) < node->read_asked;
+	return raft_reads_answered(node->group) < node->read_asked;
 }
 
 /* Returns the time at which an unanswered read is repeated; 0 if there is none. */
@@ -44,13 +45,13 @@ raft_node_read(RaftNode *node)
 {
 	RaftGroup  *group = node->group;
 	RaftEvent	event = {.type = RAFT_EVENT_READ};
-	uint64		wanted = pg_atomic_read_u64(&group->reads_wanted);
+	uint64		wanted = raft_reads_wanted(group);
 
 	if (wanted <= node->read_asked)
 	{
 		if (!is_open(node) || node->now < node->read_again)
 			return;
-		wanted = pg_atomic_add_fetch_u64(&group->reads_wanted, 1);
+		wanted = raft_reads_add(group, 1);
 	}
 	node->now = raft_now();		/* a lease must be valid after the sessions have begun to wait */
 	node->read_asked = event.u.context = wanted;
@@ -62,18 +63,8 @@ raft_node_read(RaftNode *node)
 void
 raft_node_answer_reads(RaftNode *node, uint64 context, RaftIndex index)
 {
-	RaftGroup  *group = node->group;
-
 	if (index == 0)
-	{
 		node->read_again = node->now + (RaftTime) raft_heartbeat_interval_ms * 1000 / 2;
-		return;
-	}
-	if (context <= pg_atomic_read_u64(&group->reads_answered))
-		return;
-	if (index > pg_atomic_read_u64(&group->read_index))
-		pg_atomic_write_u64(&group->read_index, index);
-	pg_write_barrier();
-	pg_atomic_write_u64(&group->reads_answered, context);
-	ConditionVariableBroadcast(&group->reads_cv);
+	else
+		raft_reads_answer(node->group, context, index);
 }

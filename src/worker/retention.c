@@ -108,21 +108,6 @@ watch_level(RaftNode *node, uint64 percent)
 	}
 }
 
-const char *
-raft_log_trouble_text(RaftLogTrouble trouble)
-{
-	switch (trouble)
-	{
-		case RAFT_LOG_HAS_ROOM:
-			return NULL;
-		case RAFT_LOG_NO_BYTES:
-			return "the Raft log has no room for the first entry of another leader";
-		case RAFT_LOG_NO_TERMS:
-			return "the Raft log contains entries of so many terms that there is no room for another";
-	}
-	return NULL;
-}
-
 /* Reports when this node can no longer win an election, and when it can again. */
 static void
 watch_elections(RaftNode *node)
@@ -173,22 +158,3 @@ raft_node_watch_log(RaftNode *node)
 	watch_elections(node);
 }
 
-char *
-raft_describe_retention(RaftGroup *group, const RaftRetention *held)
-{
-	char	   *name = held->by == 0 ? NULL : raft_group_member_name(group, held->by);
-
-	if (name == NULL && held->from == 0)
-		return pstrdup("No member lacks entries now.");
-	if (name == NULL)
-		return psprintf("Some member lacks entries from index %llu on; the leader knows which.",
-						(unsigned long long) held->from);
-	if (held->from == 0)
-		return psprintf("Node \"%s\" has confirmed nothing to this leader, since %s; what it lacks is not known.",
-						name, timestamptz_to_str(held->since));
-	if (held->by == group->node_id)
-		return psprintf("Node \"%s\" itself has not applied the entries from index %llu on, and nothing since %s.",
-						name, (unsigned long long) held->from, timestamptz_to_str(held->since));
-	return psprintf("Node \"%s\" lacks the entries from index %llu on, and has confirmed nothing since %s.",
-					name, (unsigned long long) held->from, timestamptz_to_str(held->since));
-}

@@ -26,7 +26,7 @@ raft_node_first_snapshot(RaftGroup *group, const RaftNodeOrigin *origin)
 	/* publish the members, so that the snapshot worker can choose one */
 	members->size = origin->bootstrap_size;
 	memcpy(members->data, origin->bootstrap, origin->bootstrap_size);
-	raft_publish(&group->config, members);
+	raft_group_set_config(group, members);
 	pfree(members);
 
 	ereport(LOG,
@@ -66,12 +66,11 @@ raft_node_observe_snapshot(RaftNode *node)
 	RaftEvent	event = {.type = RAFT_EVENT_INSTALLED};
 	RaftSnapshot snapshot;
 	RaftConfig	config;
-	RaftIndex	index = pg_atomic_read_u64(&group->installed_index);
+	RaftIndex	index = raft_snapshot_installed_index(group);
 
 	if (index == 0 || index == node->installed.index)
 		return;
-	pg_read_barrier();
-	raft_published_read(&group->installed, &node->installed);
+	raft_snapshot_get_installed(group, &node->installed);
 	if (raft_config_decode(node->installed.config.data, node->installed.config.size, &config, NULL) != RAFT_DECODE_OK)
 		elog(ERROR, "the installed copy contains no valid configuration");
 	config.index = node->installed.config.index;

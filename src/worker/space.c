@@ -24,6 +24,7 @@
 #include "raft_pg.h"
 
 #include "access/xlog.h"
+#include "server/group/control.h"
 #include "util/injection_point.h"
 #include "util/log_throttle.h"
 #include "worker/node.h"
@@ -273,12 +274,11 @@ serve_resize(RaftNode *node, uint32 pages)
 	else if (node->resized == 0)
 	{
 		node->resized = raft_log_end(node->writer);
-		pg_atomic_write_u64(&group->flush_wanted, node->resized);
-		raft_group_wake_flusher(group);
+		raft_group_request_flush(group, node->resized);
 	}
 	if (node->resized != 0 && node->resized <= GetFlushRecPtr(NULL))
 	{
-		pg_atomic_write_u32(&group->log_pages_wanted, 0);
+		raft_resize_end(group, pages);
 		node->state_changed = true;
 	}
 }
@@ -287,13 +287,13 @@ void
 raft_node_serve_log_requests(RaftNode *node)
 {
 	RaftGroup  *group = node->group;
-	uint32		compactions = pg_atomic_read_u32(&group->compactions_wanted);
+	uint32		compactions = raft_compaction_wanted(group);
 
-	if (compactions != pg_atomic_read_u32(&group->compactions_done))
+	if (!raft_compaction_is_done(group, compactions))
 	{
 		drop_all(node);
-		pg_atomic_write_u32(&group->compactions_done, compactions);
+		raft_compaction_done(group, compactions);
 		node->state_changed = true;
 	}
-	serve_resize(node, pg_atomic_read_u32(&group->log_pages_wanted));
+	serve_resize(node, raft_resize_wanted(group));
 }

@@ -11,6 +11,7 @@
 #include "raft_pg.h"
 
 #include "miscadmin.h"
+#include "server/group/control.h"
 #include "worker/node.h"
 
 /* Do not wait longer than this for the socket of the successor. */
@@ -54,14 +55,14 @@ find_successor(RaftNode *node, uint32 wanted)
 static void
 answer(RaftNode *node, uint32 wanted)
 {
-	(void) pg_atomic_compare_exchange_u32(&node->group->successor_wanted, &wanted, 0);
+	raft_transfer_end(node->group, wanted);
 	node->state_changed = true;
 }
 
 void
 raft_node_hand_over(RaftNode *node)
 {
-	uint32		wanted = pg_atomic_read_u32(&node->group->successor_wanted);
+	uint32		wanted = raft_transfer_wanted(node->group);
 	RaftEvent	event = {.type = RAFT_EVENT_TRANSFER};
 
 	if (wanted == 0)
@@ -80,7 +81,7 @@ raft_node_hand_over(RaftNode *node)
 void
 raft_node_note_successor(RaftNode *node, RaftNodeId successor)
 {
-	uint32		wanted = pg_atomic_read_u32(&node->group->successor_wanted);
+	uint32		wanted = raft_transfer_wanted(node->group);
 
 	if (successor != 0)
 		ereport(LOG,

@@ -160,7 +160,7 @@ receive(RaftNode *node)
 static int
 refuse_old_transactions(RaftNode *node, int n)
 {
-	RaftTerm	term = pg_atomic_read_u64(&node->group->term);
+	RaftTerm	term = raft_group_term(node->group);
 	int			kept = 0;
 
 	for (int i = 0; i < n; i++)

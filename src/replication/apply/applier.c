@@ -32,6 +32,7 @@
 #include "replication/apply/scope.h"
 #include "replication/order/applying.h"
 #include "replication/order/shared.h"
+#include "replication/snapshot/snapshot.h"
 #include "replication/writeset/sequences.h"
 #include "server/catalog/chunks.h"
 #include "server/catalog/failures.h"
@@ -67,7 +68,7 @@ typedef struct Applier
 	RaftBatch  *batch;			/* the batch being applied */
 	bool		loaded;			/* false after an error, because it is unknown what was committed */
 	RaftTerm	skipped_in;		/* the last term in which sequences were moved */
-	RaftIndex	installed;		/* group->installed_index when the state was loaded */
+	RaftIndex	installed;		/* of the last snapshot when the state was loaded */
 	MemoryContext batch_context;
 	RaftApplyState state;
 	RaftIndex	applied;		/* <= group->ready */
@@ -129,7 +130,7 @@ publish_batch(Applier *applier, const RaftBatch *batch)
 	applier->status.commands += batch->n_commands;
 	applier->status.failures += batch->n_failed;
 	applier->status.term = applier->state.term;
-	raft_publish(&group->applier, &applier->status);
+	raft_group_set_applier(group, &applier->status);
 	(void) publish_applied(applier, applier->applied);
 
 	raft_injection_point("applied");
@@ -159,7 +160,7 @@ clear_error(Applier *applier)
 	applier->status.last_error[0] = '\0';
 	applier->status.last_error_time = 0;
 	applier->status.error_index = 0;
-	raft_publish(&applier->group->applier, &applier->status);
+	raft_group_set_applier(applier->group, &applier->status);
 }
 
 /* Remembers the last commit, for check_durable(). */
@@ -181,7 +182,7 @@ check_durable(Applier *applier)
 
 	if (durable == 0)
 		return;
-	raft_order_publish_durable(applier->group, durable);
+	raft_group_advance_durable(applier->group, durable);
 	if (applier->unflushed.oldest.index == 0)
 		raft_group_wake_node(applier->group);	/* it may want to drop entries */
 }
@@ -193,7 +194,7 @@ static void
 check_stored(Applier *applier, RaftIndex index)
 {
 	RaftIndex	least = Max(applier->stored,
-							pg_atomic_read_u64(&applier->group->durable_applied));
+							raft_group_durable_applied(applier->group));
 
 	if (index < least)
 		ereport(ERROR,
@@ -223,7 +224,7 @@ load_state(Applier *applier)
 	RaftApplied applied;
 
 	/* the snapshot worker may have replaced the state while we were asleep */
-	applier->installed = pg_atomic_read_u64(&applier->group->installed_index);
+	applier->installed = raft_snapshot_installed_index(applier->group);
 	raft_session_begin();
 	MemoryContextSwitchTo(applier->batch_context);
 	raft_applied_read(&applied);
@@ -255,11 +256,11 @@ load_state(Applier *applier)
 	if (applied.index > applier->applied)
 		raft_pause_missed(applier->group);
 	applier->applied = Max(applier->applied, applied.index);
-	if (applied.index > pg_atomic_read_u64(&applier->group->ready))
+	if (applied.index > raft_group_ready(applier->group))
 		raft_order_installed(applier->group, applied.index);
 	else
 		(void) publish_applied(applier, applied.index);
-	raft_order_publish_durable(applier->group, applied.index);
+	raft_group_advance_durable(applier->group, applied.index);
 
 	/*
 	 * If an attempt failed after its commit, its proposers have not been told.  Tell them
@@ -281,7 +282,7 @@ store_applied(Applier *applier)
 	RaftApplied applied = {applier->applied, state->failures, state->function, state->term, state->clock};
 
 	if (applier->store_at == 0 || raft_injected("store_late") ||
-		(pg_atomic_read_u64(&applier->group->store_wanted) <= applier->stored &&
+		(raft_applying_store_wanted(applier->group) <= applier->stored &&
 		 applier->unstored_bytes < (uint64) raft_log_size_mb * 1024 * 1024 / STORE_LOG_SHARE &&
 		 raft_now() < applier->store_at) ||
 		!raft_order_begin_store(applier->group))
@@ -295,7 +296,7 @@ store_applied(Applier *applier)
 	note_commit(applier);
 
 	applier->status.transactions++;
-	raft_publish(&applier->group->applier, &applier->status);
+	raft_group_set_applier(applier->group, &applier->status);
 	ConditionVariableBroadcast(&applier->group->applied_cv);
 }
 
@@ -304,7 +305,7 @@ static RaftIndex
 decisions_end(const Applier *applier, RaftIndex ready)
 {
 	pg_read_barrier();			/* "ready" must be read before */
-	return Min(ready, pg_atomic_read_u64(&applier->group->skips_end));
+	return Min(ready, raft_applying_skips_end(applier->group));
 }
 
 /*
@@ -350,7 +351,7 @@ read_batch(Applier *applier, RaftIndex end, RaftIndex ready)
 	raft_decisions_look(applier->decisions, applier->reader, applier->applied,
 						decisions_end(applier, ready));
 	open = raft_decisions_first_open(applier->reader, applier->applied, ready,
-									 pg_atomic_read_u64(&applier->group->skips_end));
+									 raft_applying_skips_end(applier->group));
 	if (open != 0)
 		last = Min(last, open - 1);
 	if (last >= first)
@@ -420,7 +421,7 @@ stand_aside(Applier *applier)
 static bool
 is_replaced(const Applier *applier)
 {
-	return applier->installed != pg_atomic_read_u64(&applier->group->installed_index);
+	return applier->installed != raft_snapshot_installed_index(applier->group);
 }
 
 /*
@@ -430,7 +431,7 @@ is_replaced(const Applier *applier)
 static bool
 is_skipped_now(Applier *applier)
 {
-	RaftIndex	last = decisions_end(applier, pg_atomic_read_u64(&applier->group->ready));
+	RaftIndex	last = decisions_end(applier, raft_group_ready(applier->group));
 	RaftIndex	next = applier->applied + 1;
 
 	if (applier->reader == NULL || raft_decisions_complete(applier->decisions, last))
@@ -472,7 +473,7 @@ take_turn(Applier *applier)
 
 	for (;;)
 	{
-		RaftIndex	ready = pg_atomic_read_u64(&applier->group->ready);
+		RaftIndex	ready = raft_group_ready(applier->group);
 		RaftShare	share;
 		uint32		bytes;
 
@@ -560,7 +561,7 @@ handle_error(Applier *applier)
 	applier->status.last_error_time = GetCurrentTimestamp();
 	applier->status.error_index = culprit;
 	strlcpy(applier->status.last_error, message, length + 1);
-	raft_publish(&applier->group->applier, &applier->status);
+	raft_group_set_applier(applier->group, &applier->status);
 	raft_applying_failed(applier->group);
 	ConditionVariableBroadcast(&applier->group->applied_cv);	/* for raft_skip() */
 

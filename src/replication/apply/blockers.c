@@ -24,6 +24,7 @@
 #include "catalog/namespace.h"
 #include "catalog/pg_type.h"
 #include "miscadmin.h"
+#include "replication/order/applying.h"
 #include "replication/order/shared.h"
 #include "storage/lmgr.h"
 #include "storage/proc.h"
@@ -80,13 +81,7 @@ static Watch *watches = NULL;	/* one per group slot */
 static int
 applier_pid(RaftGroup *group)
 {
-	bool		is_snapshot_worker = pg_atomic_read_u32(&group->applying) == RAFT_APPLYING_SNAPSHOT;
-	int			pid;
-
-	SpinLockAcquire(&group->mutex);
-	pid = (int) group->worker_pid[is_snapshot_worker ? RAFT_WORKER_SNAPSHOT : RAFT_WORKER_APPLIER];
-	SpinLockRelease(&group->mutex);
-	return pid;
+	return (int) raft_group_worker_pid(group, raft_applying_worker(group));
 }
 
 /* Finds the lock that this process is waiting for; returns false if there is none. */
@@ -138,7 +133,7 @@ raft_applier_waits(RaftGroup *group, RaftLockWait *wait)
 bool
 raft_applier_is_late(RaftGroup *group)
 {
-	RaftTime	batch = pg_atomic_read_u64(&group->apply_since);
+	RaftTime	batch = raft_applying_since(group);
 
 	return batch != 0 && raft_now() >= batch + WATCH_MS * 1000;
 }
@@ -146,7 +141,7 @@ raft_applier_is_late(RaftGroup *group)
 static bool
 is_new_leader(RaftGroup *group)
 {
-	return pg_atomic_read_u32(&group->role) == RAFT_LEADER && !raft_group_has_caught_up(group);
+	return raft_group_role(group) == RAFT_LEADER && !raft_group_has_caught_up(group);
 }
 
 RaftTime
@@ -390,7 +385,7 @@ look(RaftGroup *group, Watch *watch)
 void
 raft_watch_applier(RaftGroup *group, int n)
 {
-	RaftTime	batch = pg_atomic_read_u64(&group->apply_since);
+	RaftTime	batch = raft_applying_since(group);
 	Watch	   *watch;
 	MemoryContext context;
 	MemoryContext old_context;

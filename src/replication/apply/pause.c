@@ -21,9 +21,50 @@
 /* A session that is stopped or waits for a lock must not hold up the applier. */
 #define MAX_PAUSE_MS	5000
 
+#define MAX_PAUSES		8
+
+typedef enum RaftPauseState
+{
+	RAFT_PAUSE_REQUESTED,
+	RAFT_PAUSE_ACTIVE,
+	RAFT_PAUSE_MISSED
+} RaftPauseState;
+
+/* A session for which the applier is to pause. */
+typedef struct RaftPause
+{
+	pid_t		pid;			/* 0 = unused */
+	uint64		number;			/* number of the entry after which it must pause */
+	RaftPauseState state;
+	RaftIndex	index;			/* ACTIVE: of that entry */
+} RaftPause;
+
+struct RaftPauses
+{
+	slock_t		mutex;
+	RaftPause	of[MAX_PAUSES];
+};
+
 /* The request of this process; NULL = none. */
 static RaftPause *own = NULL;
 static RaftGroup *own_group = NULL;
+
+static Size
+shmem_size(void)
+{
+	return sizeof(RaftPauses);
+}
+
+static void
+shmem_init(void *memory)
+{
+	memset(memory, 0, sizeof(RaftPauses));
+	SpinLockInit(&((RaftPauses *) memory)->mutex);
+}
+
+const RaftGroupPart raft_pauses_part = {
+	.pointer = offsetof(RaftGroup, pauses),.size = shmem_size,.init = shmem_init
+};
 
 /* --- sessions --- */
 
@@ -32,9 +73,9 @@ raft_pause_end(void)
 {
 	if (own == NULL)
 		return;
-	SpinLockAcquire(&own_group->mutex);
+	SpinLockAcquire(&own_group->pauses->mutex);
 	own->pid = 0;
-	SpinLockRelease(&own_group->mutex);
+	SpinLockRelease(&own_group->pauses->mutex);
 	own = NULL;
 	ConditionVariableBroadcast(&own_group->applied_cv);
 }
@@ -55,15 +96,15 @@ raft_pause_request(RaftGroup *group, uint64 number)
 		before_shmem_exit(end_at_exit, (Datum) 0);
 	registered = true;
 
-	SpinLockAcquire(&group->mutex);
-	for (int i = 0; own == NULL && i < RAFT_MAX_PAUSES; i++)
+	SpinLockAcquire(&group->pauses->mutex);
+	for (int i = 0; own == NULL && i < MAX_PAUSES; i++)
 	{
-		if (group->pauses[i].pid == 0)
-			own = &group->pauses[i];
+		if (group->pauses->of[i].pid == 0)
+			own = &group->pauses->of[i];
 	}
 	if (own != NULL)
 		*own = (RaftPause) {.pid = MyProcPid,.number = number,.state = RAFT_PAUSE_REQUESTED};
-	SpinLockRelease(&group->mutex);
+	SpinLockRelease(&group->pauses->mutex);
 	own_group = group;
 	if (own == NULL)
 		ereport(ERROR,
@@ -76,9 +117,9 @@ read_own(void)
 {
 	RaftPause	pause;
 
-	SpinLockAcquire(&own_group->mutex);
+	SpinLockAcquire(&own_group->pauses->mutex);
 	pause = *own;
-	SpinLockRelease(&own_group->mutex);
+	SpinLockRelease(&own_group->pauses->mutex);
 	return pause;
 }
 
@@ -142,24 +183,24 @@ count_active(RaftGroup *group, RaftIndex index)
 {
 	int			n = 0;
 
-	SpinLockAcquire(&group->mutex);
-	for (int i = 0; i < RAFT_MAX_PAUSES; i++)
+	SpinLockAcquire(&group->pauses->mutex);
+	for (int i = 0; i < MAX_PAUSES; i++)
 	{
-		const RaftPause *pause = &group->pauses[i];
+		const RaftPause *pause = &group->pauses->of[i];
 
 		n += pause->pid != 0 && pause->state == RAFT_PAUSE_ACTIVE && pause->index == index;
 	}
-	SpinLockRelease(&group->mutex);
+	SpinLockRelease(&group->pauses->mutex);
 	return n;
 }
 
 static void
 change_requested(RaftGroup *group, uint64 number, RaftPauseState state, RaftIndex index)
 {
-	SpinLockAcquire(&group->mutex);
-	for (int i = 0; i < RAFT_MAX_PAUSES; i++)
+	SpinLockAcquire(&group->pauses->mutex);
+	for (int i = 0; i < MAX_PAUSES; i++)
 	{
-		RaftPause  *pause = &group->pauses[i];
+		RaftPause  *pause = &group->pauses->of[i];
 
 		if (pause->pid != 0 && pause->state == RAFT_PAUSE_REQUESTED &&
 			(number == 0 || pause->number == number))
@@ -168,7 +209,7 @@ change_requested(RaftGroup *group, uint64 number, RaftPauseState state, RaftInde
 			pause->index = index;
 		}
 	}
-	SpinLockRelease(&group->mutex);
+	SpinLockRelease(&group->pauses->mutex);
 }
 
 void

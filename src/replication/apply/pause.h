@@ -11,6 +11,8 @@
 
 #include "server/group/group.h"
 
+extern const RaftGroupPart raft_pauses_part;
+
 /* --- sessions --- */
 
 /*

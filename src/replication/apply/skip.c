@@ -5,7 +5,7 @@
  *
  * A decision comes after the command in the log.  So before the applier executes a command, it looks for
  * decisions in the committed part of the log.  The node worker says up to where there may be any
- * (group->skips_end), so the log is read twice only if there is one.
+ * (raft_applying_skips_end()), so the log is read twice only if there is one.
  *
  *-------------------------------------------------------------------------
  */
@@ -13,6 +13,7 @@
 
 #include "miscadmin.h"
 #include "replication/apply/kinds.h"
+#include "replication/order/applying.h"
 #include "server/catalog/skips.h"
 #include "utils/memutils.h"
 

@@ -68,7 +68,7 @@ await_applied(const Sender *sender, RaftIndex index)
 	RaftGroup  *group = sender->group;
 
 	ConditionVariablePrepareToSleep(&group->applied_cv);
-	while (pg_atomic_read_u64(&group->visible) < index)
+	while (raft_group_visible(group) < index)
 	{
 		check_fence(group);
 		ConditionVariableSleep(&group->applied_cv, sender->wait_event);

@@ -219,7 +219,7 @@ commit_wait_event(RaftGroup *group, RaftIndex index)
 		quorum = raft_wait_event_new("RaftCommitQuorum");
 		turn = raft_wait_event_new("RaftCommitOrder");
 	}
-	return index != 0 && index <= pg_atomic_read_u64(&group->ready) ? turn : quorum;
+	return index != 0 && index <= raft_group_ready(group) ? turn : quorum;
 }
 
 /* If so many committed entries wait for their turn, then the turns are the bottleneck.  Else, to hurry only makes batches smaller. */
@@ -236,7 +236,7 @@ await_turn(RaftGroup *group, RaftApplied *applied)
 	RaftTime	give_up = 0;
 	RaftFate	fate;
 
-	if (pg_atomic_read_u64(&group->ready) >= pg_atomic_read_u64(&group->visible) + HURRY_BACKLOG)
+	if (raft_group_ready(group) >= raft_group_visible(group) + HURRY_BACKLOG)
 		raft_timeslice_shorten();
 	raft_waiting_begin(RAFT_WAITING_COMMIT, 0);
 	while ((fate = raft_order_fate(group, &applied->index, &applied->term, &applied->clock)) != RAFT_FATE_NEXT)
@@ -273,8 +273,7 @@ propose(RaftGroup *group, const StringInfoData *entry)
 		before_shmem_exit(leave_at_exit, (Datum) 0);	/* after, and so called before, that of the slot */
 	registered = true;
 	begin_unknown_outcome();
-	if (pg_atomic_read_u32(&group->batch_held) == 0 && pg_atomic_read_u32(&group->batch_in_flight) == 0)
-		raft_group_wake_node(group);
+	raft_order_announce(group);
 }
 
 /* Returns what the transaction has done; empty if that has no effect on others. */
@@ -315,7 +314,7 @@ store(const StringInfoData *entry, const RaftApplied *applied)
 	}
 	while (raft_segment_next(entry->data, entry->len, &offset, &segment))
 		raft_segment_store(&segment, applied->index);
-	raft_applied_advance(applied->index, applied->term, applied->clock, &pending_group->applied_row);
+	raft_applied_advance(applied->index, applied->term, applied->clock, raft_order_applied_row(pending_group));
 	PopActiveSnapshot();
 }
 

@@ -44,9 +44,9 @@ raft_refuse_transaction(const char *detail)
 void
 raft_refuse_on_follower(RaftGroup *group)
 {
-	RaftProposalResult result = {.outcome = RAFT_OUTCOME_NOT_LEADER, .leader = pg_atomic_read_u32(&group->leader)};
+	RaftProposalResult result = {.outcome = RAFT_OUTCOME_NOT_LEADER, .leader = raft_group_leader(group)};
 
-	if (pg_atomic_read_u32(&group->role) == RAFT_LEADER)
+	if (raft_group_role(group) == RAFT_LEADER)
 		return;
 	if (result.leader == 0 || result.leader == group->node_id)
 		result.outcome = RAFT_OUTCOME_NO_LEADER;
@@ -75,14 +75,14 @@ static RaftGroup *awaited = NULL;
 static bool
 is_closed(RaftGroup *group)
 {
-	return pg_atomic_read_u64(&group->fence) == RAFT_FENCE_CLOSED;
+	return raft_order_fence(group) == RAFT_FENCE_CLOSED;
 }
 
 /* Does this node lead, or is it possible that it will? */
 static bool
 may_lead(RaftGroup *group)
 {
-	RaftNodeId	leader = pg_atomic_read_u32(&group->leader);
+	RaftNodeId	leader = raft_group_leader(group);
 
 	return (leader == 0 || leader == group->node_id) && raft_group_is_running(group);
 }
@@ -143,7 +143,7 @@ raft_fence_await(RaftGroup *group)
 
 	if (is_closed(group) && my_transaction() == 0)
 		await_open_visibly(group);
-	fence = pg_atomic_read_u64(&group->fence);
+	fence = raft_order_fence(group);
 	if (fence == RAFT_FENCE_CLOSED)
 		refuse_closed(group);
 	if ((my_transaction() != 0 && my_transaction() < fence) ||
@@ -170,7 +170,7 @@ raft_fence_note(void)
 
 	if (group == NULL)
 		return;
-	closings = pg_atomic_read_u64(&group->fence_closings);
+	closings = raft_order_fence_closings(group);
 	pg_read_barrier();
 	if (noted.transaction != raft_my_lxid() || noted.group != group)
 	{
@@ -194,7 +194,7 @@ raft_fence_committer(RaftGroup *group)
 		return committer;
 
 	/* what was deferred to COMMIT was done after the last statement, and may have waited for whoever gave up */
-	if (noted.since != RAFT_NOT_SINCE && noted.since != pg_atomic_read_u64(&group->fence_closings) &&
+	if (noted.since != RAFT_NOT_SINCE && noted.since != raft_order_fence_closings(group) &&
 		(raft_steps_exist() || raft_writeset_can_be_deferred()))
 		noted.since = RAFT_NOT_SINCE;
 	committer.since = noted.since;
@@ -256,13 +256,13 @@ raft_fence_await_query(const PlannedStmt *query, Snapshot snapshot)
 
 	if (group == NULL)
 		return false;
-	fence = pg_atomic_read_u64(&group->fence);
+	fence = raft_order_fence(group);
 	if (fence != RAFT_FENCE_CLOSED && !is_outdated(snapshot, fence) && (my_transaction() == 0 || my_transaction() >= fence))
 		return false;
 	if (!writes_replicated(query->rtable))
 		return false;
 	raft_fence_await(group);
-	return !IsolationUsesXactSnapshot() && is_outdated(snapshot, pg_atomic_read_u64(&group->fence));
+	return !IsolationUsesXactSnapshot() && is_outdated(snapshot, raft_order_fence(group));
 }
 
 bool

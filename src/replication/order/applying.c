@@ -15,21 +15,114 @@
 #include "replication/order/applying.h"
 #include "storage/ipc.h"
 
+/* The worker that applies entries. */
+enum
+{
+	RAFT_APPLYING_APPLIER,
+	RAFT_APPLYING_WANTED,		/* by the snapshot worker, once the applier's batch has ended */
+	RAFT_APPLYING_SNAPSHOT
+};
+
+struct RaftApplying
+{
+	pg_atomic_uint32 worker;	/* written by the snapshot worker */
+	pg_atomic_uint64 since;		/* start of the current batch (RaftTime); 0 = idle */
+	pg_atomic_uint64 failed_index;	/* the entry that the applier has last failed to get past .. */
+	pg_atomic_uint32 failed_attempts;	/* .. so many times in a row */
+	pg_atomic_uint64 skips_end; /* no later entry skips another; set before the group's "ready" */
+	pg_atomic_uint64 store_wanted;	/* a session waits until raft.applied says at least this */
+};
+
 /* Fewer failures may be bad luck: a deadlock, a cancel. */
 #define STUCK_ATTEMPTS	3
 
-/* What this process has written to apply_since. */
+/* What this process has written to "since". */
 static uint64 own_since = 0;
+
+static Size
+shmem_size(void)
+{
+	return sizeof(RaftApplying);
+}
+
+static void
+shmem_init(void *memory)
+{
+	RaftApplying *applying = memory;
+
+	pg_atomic_init_u32(&applying->worker, RAFT_APPLYING_APPLIER);
+	pg_atomic_init_u64(&applying->since, 0);
+	pg_atomic_init_u64(&applying->failed_index, 0);
+	pg_atomic_init_u32(&applying->failed_attempts, 0);
+	pg_atomic_init_u64(&applying->skips_end, 0);
+	pg_atomic_init_u64(&applying->store_wanted, 0);
+}
+
+static void
+reset(RaftGroup *group)
+{
+	RaftApplying *applying = group->applying;
+
+	pg_atomic_write_u32(&applying->worker, RAFT_APPLYING_APPLIER);
+	pg_atomic_write_u64(&applying->since, 0);
+	pg_atomic_write_u32(&applying->failed_attempts, 0);
+	pg_atomic_write_u64(&applying->skips_end, 0);
+	pg_atomic_write_u64(&applying->store_wanted, 0);
+}
+
+const RaftGroupPart raft_applying_part = {
+	.pointer = offsetof(RaftGroup, applying),.size = shmem_size,.init = shmem_init,.reset = reset,
+	.applier_ended = raft_applying_end
+};
+
+RaftWorkerKind
+raft_applying_worker(RaftGroup *group)
+{
+	return pg_atomic_read_u32(&group->applying->worker) == RAFT_APPLYING_SNAPSHOT ?
+		RAFT_WORKER_SNAPSHOT : RAFT_WORKER_APPLIER;
+}
+
+RaftTime
+raft_applying_since(RaftGroup *group)
+{
+	return pg_atomic_read_u64(&group->applying->since);
+}
+
+void
+raft_applying_request_store(RaftGroup *group, RaftIndex index)
+{
+	pg_atomic_write_u64(&group->applying->store_wanted, index);
+	raft_applying_wake(group);
+}
+
+RaftIndex
+raft_applying_store_wanted(RaftGroup *group)
+{
+	return pg_atomic_read_u64(&group->applying->store_wanted);
+}
+
+void
+raft_applying_note_skip(RaftGroup *group, RaftIndex index)
+{
+	if (raft_applying_skips_end(group) < index)
+		pg_atomic_write_u64(&group->applying->skips_end, index);
+}
+
+RaftIndex
+raft_applying_skips_end(RaftGroup *group)
+{
+	return pg_atomic_read_u64(&group->applying->skips_end);
+}
 
 bool
 raft_applying_begin(RaftGroup *group)
 {
-	if (pg_atomic_read_u32(&group->applying) == RAFT_APPLYING_APPLIER)
+	if (pg_atomic_read_u32(&group->applying->worker) == RAFT_APPLYING_APPLIER)
 	{
 		own_since = raft_now();
-		pg_atomic_write_u64(&group->apply_since, own_since);
+		pg_atomic_write_u64(&group->applying->since, own_since);
 		pg_memory_barrier();
-		if (pg_atomic_read_u32(&group->applying) == RAFT_APPLYING_APPLIER)
+		if (pg_atomic_read_u32(&group->applying->worker) == RAFT_APPLYING_APPLIER)
 			return true;
 	}
 	raft_applying_end(group);	/* also what was begun before */
@@ -40,9 +133,9 @@ void
 raft_applying_end(RaftGroup *group)
 {
 	/* unless the snapshot worker has begun meanwhile */
-	(void) pg_atomic_compare_exchange_u64(&group->apply_since, &own_since, 0);
+	(void) pg_atomic_compare_exchange_u64(&group->applying->since, &own_since, 0);
 	own_since = 0;
-	if (pg_atomic_read_u32(&group->applying) == RAFT_APPLYING_WANTED)
+	if (pg_atomic_read_u32(&group->applying->worker) == RAFT_APPLYING_WANTED)
 		ConditionVariableBroadcast(&group->applied_cv);
 }
 
@@ -50,42 +143,42 @@ raft_applying_end(RaftGroup *group)
 void
 raft_applying_failed(RaftGroup *group)
 {
-	RaftIndex	index = pg_atomic_read_u64(&group->visible) + 1;
+	RaftIndex	index = raft_group_visible(group) + 1;
 
-	if (pg_atomic_read_u64(&group->failed_index) != index)
+	if (pg_atomic_read_u64(&group->applying->failed_index) != index)
 	{
-		pg_atomic_write_u32(&group->failed_attempts, 0);
+		pg_atomic_write_u32(&group->applying->failed_attempts, 0);
 		pg_write_barrier();
-		pg_atomic_write_u64(&group->failed_index, index);
+		pg_atomic_write_u64(&group->applying->failed_index, index);
 	}
-	if (pg_atomic_add_fetch_u32(&group->failed_attempts, 1) == STUCK_ATTEMPTS)
+	if (pg_atomic_add_fetch_u32(&group->applying->failed_attempts, 1) == STUCK_ATTEMPTS)
 		raft_group_wake_node(group);
 }
 
 void
 raft_applying_resumed(RaftGroup *group)
 {
-	if (pg_atomic_exchange_u32(&group->failed_attempts, 0) >= STUCK_ATTEMPTS)
+	if (pg_atomic_exchange_u32(&group->applying->failed_attempts, 0) >= STUCK_ATTEMPTS)
 		raft_group_wake_node(group);
 }
 
 bool
 raft_applying_is_stuck(RaftGroup *group, RaftIndex index)
 {
-	if (pg_atomic_read_u64(&group->failed_index) != index)
+	if (pg_atomic_read_u64(&group->applying->failed_index) != index)
 		return false;
 	pg_read_barrier();
-	return pg_atomic_read_u32(&group->failed_attempts) >= STUCK_ATTEMPTS;
+	return pg_atomic_read_u32(&group->applying->failed_attempts) >= STUCK_ATTEMPTS;
 }
 
 void
 raft_applying_give_back(RaftGroup *group)
 {
-	if (pg_atomic_read_u32(&group->applying) == RAFT_APPLYING_APPLIER)
+	if (pg_atomic_read_u32(&group->applying->worker) == RAFT_APPLYING_APPLIER)
 		return;
 	raft_applying_end(group);
-	pg_atomic_write_u32(&group->applying, RAFT_APPLYING_APPLIER);
-	raft_group_wake_applier(group);
+	pg_atomic_write_u32(&group->applying->worker, RAFT_APPLYING_APPLIER);
+	raft_applying_wake(group);
 }
 
 static void
@@ -100,13 +193,13 @@ raft_applying_take(RaftGroup *group)
 	uint32		wait_event = raft_wait_event_new("RaftSnapshotApplier");
 
 	before_shmem_exit(give_back_at_exit, PointerGetDatum(group));
-	pg_atomic_write_u32(&group->applying, RAFT_APPLYING_WANTED);
+	pg_atomic_write_u32(&group->applying->worker, RAFT_APPLYING_WANTED);
 	pg_memory_barrier();
 	ConditionVariablePrepareToSleep(&group->applied_cv);
-	while (pg_atomic_read_u64(&group->apply_since) != 0)
+	while (pg_atomic_read_u64(&group->applying->since) != 0)
 		ConditionVariableSleep(&group->applied_cv, wait_event);
 	ConditionVariableCancelSleep();
 	own_since = raft_now();
-	pg_atomic_write_u64(&group->apply_since, own_since);
-	pg_atomic_write_u32(&group->applying, RAFT_APPLYING_SNAPSHOT);
+	pg_atomic_write_u64(&group->applying->since, own_since);
+	pg_atomic_write_u32(&group->applying->worker, RAFT_APPLYING_SNAPSHOT);
 }

@@ -11,7 +11,23 @@
 
 #include "server/group/group.h"
 
+extern const RaftGroupPart raft_applying_part;
+
+/* --- any process --- */
+
+/* Return the worker that applies entries now, and when its batch began (0 = it is idle). */
+extern RaftWorkerKind raft_applying_worker(RaftGroup *group);
+extern RaftTime raft_applying_since(RaftGroup *group);
+#define raft_applying_wake(group) raft_group_wake(group, raft_applying_worker(group))
+
+/* Asks the applier to store its index without the usual delay, until it has reached this one. */
+extern void raft_applying_request_store(RaftGroup *group, RaftIndex index);
+
 /* --- applier --- */
+
+/* Return that index, and the last entry that may skip another one. */
+extern RaftIndex raft_applying_store_wanted(RaftGroup *group);
+extern RaftIndex raft_applying_skips_end(RaftGroup *group);
 
 /* Before each batch; false while the snapshot worker replaces the state. */
 extern bool raft_applying_begin(RaftGroup *group);
@@ -22,6 +38,9 @@ extern void raft_applying_failed(RaftGroup *group);
 extern void raft_applying_resumed(RaftGroup *group);
 
 /* --- node worker --- */
+
+/* This entry may skip another one.  The applier looks for such entries only up to the last one. */
+extern void raft_applying_note_skip(RaftGroup *group, RaftIndex index);
 
 /* Has the applier failed at this entry several times in a row? */
 extern bool raft_applying_is_stuck(RaftGroup *group, RaftIndex index);

@@ -14,6 +14,7 @@
 #include "access/transam.h"
 #include "access/xlog.h"
 #include "miscadmin.h"
+#include "replication/order/applying.h"
 #include "replication/order/shared.h"
 #include "storage/procarray.h"
 #include "util/futex.h"
@@ -30,11 +31,18 @@ typedef struct Member
 
 struct RaftOrder
 {
+	/* read without the lock */
+	pg_atomic_uint64 fence;		/* transactions with a lower xid cannot commit */
+	pg_atomic_uint64 fence_closings;	/* how often it was raised */
+	pg_atomic_uint32 batch_held;	/* transactions stay in the queue, for a larger batch */
+	pg_atomic_uint32 batch_in_flight;	/* the node worker will wake up anyway; it writes this */
+	pg_atomic_uint64 applied_row;	/* TID in raft.applied, a hint for the session that is next */
+
 	bool		storing;		/* the applier writes raft.applied, and no session may do so */
 	int			told;			/* who was woken last .. */
 	RaftIndex	told_at;		/* .. for the entry after this one */
 	RaftUnflushedCommits unflushed; /* of sessions */
-	RaftCommitCounters counters;	/* as last published */
+	RaftCommitCounters counters;
 	Member	   *members;		/* by session */
 	RaftCommitOrder	turns;			/* must be the last field */
 };
@@ -45,18 +53,15 @@ turns_size(void)
 	return MAXALIGN(offsetof(RaftOrder, turns) + raft_commit_order_size((uint32) MaxBackends));
 }
 
-Size
-raft_order_shmem_size(void)
+static Size
+shmem_size(void)
 {
 	return add_size(turns_size(), mul_size((Size) MaxBackends, sizeof(Member)));
 }
 
-void
-raft_order_shmem_init(void *memory)
+static void
+clear(RaftOrder *order)
 {
-	RaftOrder  *order = memory;
-
-	order->members = (Member *) ((char *) memory + turns_size());
 	order->storing = false;
 	order->told = RAFT_NEXT_NOBODY;
 	order->told_at = 0;
@@ -64,6 +69,20 @@ raft_order_shmem_init(void *memory)
 	order->counters = (RaftCommitCounters) {0};
 	memset(order->members, 0, sizeof(Member) * (Size) MaxBackends);
 	raft_commit_order_init(&order->turns, (uint32) MaxBackends, 0);
+}
+
+static void
+shmem_init(void *memory)
+{
+	RaftOrder  *order = memory;
+
+	pg_atomic_init_u64(&order->fence, RAFT_FENCE_CLOSED);
+	pg_atomic_init_u64(&order->fence_closings, 0);
+	pg_atomic_init_u32(&order->batch_held, 0);
+	pg_atomic_init_u32(&order->batch_in_flight, 0);
+	pg_atomic_init_u64(&order->applied_row, 1); /* the first one of the first page */
+	order->members = (Member *) ((char *) memory + turns_size());
+	clear(order);
 }
 
 /* Is the session still there that has given this promise? */
@@ -87,23 +106,64 @@ wake_sessions(const RaftOrder *order, bool only_settled)
 	}
 }
 
-void
-raft_order_reset(RaftGroup *group)
+static void
+reset(RaftGroup *group)
 {
 	uint64		closings;
 
 	LWLockAcquire(group->order_lock, LW_EXCLUSIVE);
 	wake_sessions(group->order, false);
 	closings = group->order->turns.closings;
-	raft_order_shmem_init(group->order);
+	clear(group->order);
 	group->order->turns.closings = closings;
 	raft_fence_depose(&group->order->turns); /* a session may remember an earlier number */
-	raft_publish(&group->commits, NULL);
-	pg_atomic_write_u64(&group->fence, RAFT_FENCE_CLOSED);
+	pg_atomic_write_u64(&group->order->fence, RAFT_FENCE_CLOSED);
 	pg_write_barrier();			/* as in unlock() */
-	pg_atomic_write_u64(&group->fence_closings, group->order->turns.closings);
-	pg_atomic_write_u32(&group->batch_held, 0);
+	pg_atomic_write_u64(&group->order->fence_closings, group->order->turns.closings);
+	pg_atomic_write_u32(&group->order->batch_held, 0);
 	LWLockRelease(group->order_lock);
+}
+
+/* A stopping group deposes itself at once: raft_start() may come before its node worker has ended. */
+const RaftGroupPart raft_order_part = {
+	.pointer = offsetof(RaftGroup, order),.size = shmem_size,.init = shmem_init,.reset = reset,
+	.stopping = raft_order_depose,.applier_ended = raft_order_end_store,.node_ended = raft_order_depose
+};
+
+/* --- without the lock --- */
+
+uint64
+raft_order_fence(RaftGroup *group)
+{
+	return pg_atomic_read_u64(&group->order->fence);
+}
+
+uint64
+raft_order_fence_closings(RaftGroup *group)
+{
+	return pg_atomic_read_u64(&group->order->fence_closings);
+}
+
+pg_atomic_uint64 *
+raft_order_applied_row(RaftGroup *group)
+{
+	return &group->order->applied_row;
+}
+
+bool
+raft_order_holds_batch(RaftGroup *group, bool in_flight)
+{
+	pg_atomic_write_u32(&group->order->batch_in_flight, in_flight);
+	pg_memory_barrier();		/* a session sees this, or we see what it has queued */
+	return pg_atomic_read_u32(&group->order->batch_held) != 0;
+}
+
+void
+raft_order_announce(RaftGroup *group)
+{
+	if (pg_atomic_read_u32(&group->order->batch_held) == 0 &&
+		pg_atomic_read_u32(&group->order->batch_in_flight) == 0)
+		raft_group_wake_node(group);
 }
 
 /* --- commits that may not be durable yet --- */
@@ -154,25 +214,25 @@ unlock(RaftGroup *group)
 	Latch	   *latch = holder >= 0 ? &order->members[holder].proc->procLatch : NULL;
 	bool		applier = (holder == RAFT_NEXT_APPLIER && is_new) || raft_fence_can_open(turns);
 	uint64		fence = turns->open ? turns->fence_xid : RAFT_FENCE_CLOSED;
-	bool		fence_moved = pg_atomic_read_u64(&group->fence) != fence;
+	bool		fence_moved = pg_atomic_read_u64(&order->fence) != fence;
 	bool		is_held = !raft_commit_order_batch_is_due(turns);
-	bool		came_due = !is_held && turns->visible != order->told_at && pg_atomic_read_u32(&group->batch_held) != 0;
+	bool		came_due = !is_held && turns->visible != order->told_at && pg_atomic_read_u32(&order->batch_held) != 0;
 
 	order->told = holder;
 	order->told_at = turns->visible;
-	if (pg_atomic_read_u64(&group->visible) < turns->visible)
-		pg_atomic_write_u64(&group->visible, turns->visible);
+	if (raft_group_visible(group) < turns->visible)
+		raft_group_set_visible(group, turns->visible);
 	if (fence_moved)
-		pg_atomic_write_u64(&group->fence, fence);
+		pg_atomic_write_u64(&order->fence, fence);
 	pg_write_barrier();			/* whoever reads the new number sees that the gate is closed */
-	pg_atomic_write_u64(&group->fence_closings, turns->closings);
-	pg_atomic_write_u32(&group->batch_held, is_held);
+	pg_atomic_write_u64(&order->fence_closings, turns->closings);
+	pg_atomic_write_u32(&order->batch_held, is_held);
 	LWLockRelease(group->order_lock);
 
 	if (latch != NULL && is_new)
 		raft_futex_wake(latch);
 	if (applier)
-		raft_group_wake_applier(group);
+		raft_applying_wake(group);
 	if (came_due)
 		raft_group_wake_node(group);
 	if (fence_moved)
@@ -278,7 +338,6 @@ raft_order_finish(RaftGroup *group)
 		order->counters.commits++;
 		order->counters.bytes += order->members[session].size;
 		order->counters.waits += order->members[session].waits;
-		raft_publish(&group->commits, &order->counters);
 	}
 	unlock(group);
 	ConditionVariableBroadcast(&group->applied_cv);
@@ -335,6 +394,14 @@ raft_order_is_waiting(RaftGroup *group, int pid)
 		found = order->members[i].at_fence == pid;
 	LWLockRelease(group->order_lock);
 	return found;
+}
+
+void
+raft_order_get_counters(RaftGroup *group, RaftCommitCounters *counters)
+{
+	LWLockAcquire(group->order_lock, LW_SHARED);
+	*counters = group->order->counters;
+	LWLockRelease(group->order_lock);
 }
 
 /* --- node worker --- */
@@ -448,15 +515,6 @@ raft_order_refuse_queued(RaftGroup *group)
 }
 
 void
-raft_order_publish_durable(RaftGroup *group, RaftIndex index)
-{
-	uint64		known = pg_atomic_read_u64(&group->durable_applied);
-
-	while (known < index && !pg_atomic_compare_exchange_u64(&group->durable_applied, &known, index))
-		;
-}
-
-void
 raft_order_check_durable(RaftGroup *group)
 {
 	RaftUnflushedCommits *unflushed = &group->order->unflushed;
@@ -468,7 +526,7 @@ raft_order_check_durable(RaftGroup *group)
 	LWLockAcquire(group->order_lock, LW_EXCLUSIVE);
 	durable = raft_unflushed_take(unflushed);
 	LWLockRelease(group->order_lock);
-	raft_order_publish_durable(group, durable);
+	raft_group_advance_durable(group, durable);
 }
 
 /* --- applier --- */
@@ -498,10 +556,7 @@ raft_order_applied(RaftGroup *group, RaftIndex index, uint64 next)
 	if (index > turns->visible)
 		raft_commit_order_applied(turns, index);
 	if (turns->orphans < orphans)
-	{
 		order->counters.orphans += orphans - turns->orphans;
-		raft_publish(&group->commits, &order->counters);
-	}
 	if (next != 0 && raft_fence_can_open(turns))
 		raft_fence_open(turns, next);
 	share = (RaftShare) {turns->visible, raft_commit_order_applier_end(turns)};

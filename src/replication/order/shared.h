@@ -14,11 +14,28 @@
 #include "server/group/group.h"
 #include "replication/order/order.h"
 
-extern Size raft_order_shmem_size(void);
-extern void raft_order_shmem_init(void *memory);
+extern const RaftGroupPart raft_order_part;
 
-/* Call this when the group's slot is taken for another database. */
-extern void raft_order_reset(RaftGroup *group);
+/* --- without a lock --- */
+
+/* Returns the fence xid: transactions with a lower one cannot commit. */
+extern uint64 raft_order_fence(RaftGroup *group);
+#define RAFT_FENCE_CLOSED	PG_UINT64_MAX
+
+/* Returns how often the fence was raised.  Read this before the fence, with a barrier between. */
+extern uint64 raft_order_fence_closings(RaftGroup *group);
+
+/* Returns the hint for raft_applied_advance(). */
+extern pg_atomic_uint64 *raft_order_applied_row(RaftGroup *group);
+
+/*
+ * Node worker: returns true if transactions should stay in the queue, because many wait for earlier
+ * ones.  "in_flight" says that it will wake up anyway before it takes the next batch.
+ */
+extern bool raft_order_holds_batch(RaftGroup *group, bool in_flight);
+
+/* Session: has queued its entry.  Wakes the node worker unless it would not take it now. */
+extern void raft_order_announce(RaftGroup *group);
 
 /* --- commits that may not be durable yet --- */
 
@@ -81,6 +98,9 @@ extern void raft_order_at_fence(RaftGroup *group, int pid);
  */
 extern bool raft_order_is_waiting(RaftGroup *group, int pid);
 
+/* Reads the statistics of this node's sessions. */
+extern void raft_order_get_counters(RaftGroup *group, RaftCommitCounters *counters);
+
 /* --- node worker --- */
 
 extern void raft_order_lead(RaftGroup *group, RaftTerm term, RaftIndex first);
@@ -101,9 +121,6 @@ extern void raft_order_refuse_queued(RaftGroup *group);
 
 /* Finds out which commits of sessions have been flushed. */
 extern void raft_order_check_durable(RaftGroup *group);
-
-/* Entries up to this one are durably applied.  The index never decreases. */
-extern void raft_order_publish_durable(RaftGroup *group, RaftIndex index);
 
 /* --- applier --- */
 

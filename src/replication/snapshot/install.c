@@ -26,6 +26,7 @@
 #include "replication/snapshot/progress.h"
 #include "replication/snapshot/remote.h"
 #include "replication/snapshot/replaced.h"
+#include "replication/snapshot/shared.h"
 #include "replication/snapshot/source.h"
 #include "server/catalog/own_rows.h"
 #include "storage/latch.h"
@@ -191,9 +192,9 @@ static void
 publish_installed(RaftGroup *group, RaftGroupInstalled *out)
 {
 	XLogFlush(XactLastCommitEnd);
-	raft_publish(&group->installed, out);
+	raft_publish(&group->snapshots->installed, out);
 	pg_write_barrier();
-	pg_atomic_write_u64(&group->installed_index, out->index);
+	pg_atomic_write_u64(&group->snapshots->installed_index, out->index);
 	raft_group_wake_node(group);
 	pfree(out);
 }
@@ -220,7 +221,7 @@ await_log(RaftGroup *group, RaftIndex index)
 
 	for (;;)
 	{
-		RaftIndex	reached = pg_atomic_read_u64(&group->ready);
+		RaftIndex	reached = raft_group_ready(group);
 
 		if (reached > ready)
 			deadline = raft_deadline_in(LOG_PATIENCE_MS);
@@ -276,7 +277,7 @@ lock_writers_out(List *items)
 static void
 lock_commits_out(RaftGroup *group)
 {
-	if (pg_atomic_read_u32(&group->role) == RAFT_LEADER)
+	if (raft_group_role(group) == RAFT_LEADER)
 	{
 		SPI_connect();
 		if (SPI_execute("SELECT to_regclass(format('%I.%I', schema_name, table_name))"
@@ -371,7 +372,7 @@ raft_install(RaftGroup *group, const RaftGroupMember *source, RaftIndex least)
 	PushActiveSnapshot(GetTransactionSnapshot());
 	lock_commits_out(group);
 	raft_applied_read(&before);
-	least = Max(least, Max(before.index, pg_atomic_read_u64(&group->visible)));
+	least = Max(least, Max(before.index, raft_group_visible(group)));
 	state = raft_source_take(group, source, least, is_repair);
 	index = state->applied.index;
 	items = state->items;

@@ -18,22 +18,52 @@
 
 /* --- set-up --- */
 
-Size
-raft_snapshots_shmem_size(void)
+static Size
+shmem_size(void)
 {
-	return add_size(CACHELINEALIGN(sizeof(RaftSnapshots)),
-					raft_published_shmem_size(sizeof(RaftSnapshotStatus)));
+	return CACHELINEALIGN(sizeof(RaftSnapshots)) +
+		raft_published_shmem_size(sizeof(RaftSnapshotStatus)) +
+		raft_published_shmem_size(sizeof(RaftGroupInstalled));
 }
 
-void
-raft_snapshots_shmem_init(void *memory)
+static void
+shmem_init(void *memory)
 {
 	RaftSnapshots *snapshots = memory;
+	char	   *next = (char *) memory + CACHELINEALIGN(sizeof(RaftSnapshots));
 
 	memset(snapshots, 0, sizeof(RaftSnapshots));
 	SpinLockInit(&snapshots->mutex);
-	raft_published_init(&snapshots->status, (char *) memory + CACHELINEALIGN(sizeof(RaftSnapshots)),
-						sizeof(RaftSnapshotStatus));
+	pg_atomic_init_u64(&snapshots->installed_index, 0);
+	raft_published_init(&snapshots->status, next, sizeof(RaftSnapshotStatus));
+	next += raft_published_shmem_size(sizeof(RaftSnapshotStatus));
+	raft_published_init(&snapshots->installed, next, sizeof(RaftGroupInstalled));
+}
+
+static void
+reset(RaftGroup *group)
+{
+	raft_publish(&group->snapshots->installed, NULL);
+	pg_atomic_write_u64(&group->snapshots->installed_index, 0);
+}
+
+const RaftGroupPart raft_snapshots_part = {
+	.pointer = offsetof(RaftGroup, snapshots),.size = shmem_size,.init = shmem_init,.reset = reset
+};
+
+/* --- the last snapshot that was installed --- */
+
+RaftIndex
+raft_snapshot_installed_index(RaftGroup *group)
+{
+	return pg_atomic_read_u64(&group->snapshots->installed_index);
+}
+
+void
+raft_snapshot_get_installed(RaftGroup *group, RaftGroupInstalled *installed)
+{
+	pg_read_barrier();			/* the caller has read the index */
+	raft_published_read(&group->snapshots->installed, installed);
 }
 
 /* --- requests --- */
@@ -93,7 +123,7 @@ raft_snapshot_finish(RaftGroup *group, uint64 request)
 	SpinLockAcquire(&group->snapshots->mutex);
 	group->snapshots->finished = Max(group->snapshots->finished, request);
 	if (group->snapshots->finished == group->snapshots->requested)
-		pg_atomic_write_u32(&group->snapshot_wanted, 0);
+		raft_group_set_snapshot_wanted(group, 0);
 	SpinLockRelease(&group->snapshots->mutex);
 	ConditionVariableBroadcast(&group->applied_cv);
 }

@@ -21,6 +21,7 @@
 #include "catalog/pg_proc.h"
 #include "funcapi.h"
 #include "miscadmin.h"
+#include "replication/order/applying.h"
 #include "replication/snapshot/ddl_lock.h"
 #include "replication/snapshot/shared.h"
 #include "server/catalog/applied.h"
@@ -212,8 +213,7 @@ await_stored(RaftGroup *group, RaftIndex least, long timeout_ms)
 					 errmsg("this node has not applied enough of the log to serve a snapshot"),
 					 errdetail("It has applied the log up to index %llu; the snapshot must reach %llu.",
 							   (unsigned long long) stored, (unsigned long long) least)));
-		pg_atomic_write_u64(&group->store_wanted, least);
-		raft_group_wake_applier(group);
+		raft_applying_request_store(group, least);
 		ConditionVariableTimedSleep(&group->applied_cv, remaining_ms, wait_event);
 	}
 	ConditionVariableCancelSleep();
@@ -282,7 +282,7 @@ enum
 static RaftTerm
 known_term(RaftGroup *group, const RaftApplied *applied)
 {
-	RaftTerm	term = Max(pg_atomic_read_u64(&group->term), applied->term);
+	RaftTerm	term = Max(raft_group_term(group), applied->term);
 	RaftInstalled installed;
 
 	return raft_installed_read(&installed) ? Max(term, installed.source_term) : term;

@@ -18,6 +18,8 @@ struct RaftSnapshots
 	RaftSnapshotRequest request;		/* the last request */
 	RaftServed	served[RAFT_MAX_MEMBERS];
 	RaftPublished status;		/* snapshot worker: RaftSnapshotStatus */
+	RaftPublished installed;	/* snapshot worker: RaftGroupInstalled */
+	pg_atomic_uint64 installed_index;	/* its index, written afterwards */
 };
 
 /* --- requests.c --- */

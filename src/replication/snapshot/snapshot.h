@@ -75,10 +75,17 @@ typedef struct RaftServed
 	TimestampTz since;
 } RaftServed;
 
-/* --- set-up, for raft_pg.c --- */
+/* The last copy of another member's state that was installed, which the log has to continue. */
+typedef struct RaftGroupInstalled
+{
+	RaftIndex	index;			/* 0 = none since the server started */
+	RaftTerm	term;			/* of that entry */
+	uint64		clock;			/* likewise */
+	RaftTerm	known_in;		/* current term of the source */
+	RaftGroupConfig config;		/* active at that index */
+} RaftGroupInstalled;
 
-extern Size raft_snapshots_shmem_size(void);
-extern void raft_snapshots_shmem_init(void *memory);
+extern const RaftGroupPart raft_snapshots_part;
 
 /* --- any process --- */
 
@@ -105,6 +112,10 @@ extern RaftIndex raft_snapshot_await(RaftGroup *group, uint64 request);
 
 /* Ends the worker, because the snapshot is no longer needed. */
 extern void raft_snapshot_cancel(RaftGroup *group, uint64 request);
+
+/* Return the index of the last snapshot installed here (0 = none), and read the rest about it. */
+extern RaftIndex raft_snapshot_installed_index(RaftGroup *group);
+extern void raft_snapshot_get_installed(RaftGroup *group, RaftGroupInstalled *installed);
 
 extern void raft_snapshot_get_status(RaftGroup *group, RaftSnapshotStatus *status);
 

@@ -74,9 +74,9 @@ raft_sequences_renew_cache(void)
 
 	if (group == NULL)
 		return;
-	term = pg_atomic_read_u64(&group->term);
+	term = raft_group_term(group);
 	pg_read_barrier();
-	if (term == cached_in || pg_atomic_read_u32(&group->role) != RAFT_LEADER ||
+	if (term == cached_in || raft_group_role(group) != RAFT_LEADER ||
 		!raft_group_has_caught_up(group))
 		return;
 	ResetSequenceCaches();
@@ -132,7 +132,7 @@ raft_sequences_note_setval(void)
 {
 	RaftGroup  *group = raft_group_find_unlocked(MyDatabaseId);
 
-	if (group != NULL && pg_atomic_read_u32(&group->role) != RAFT_LEADER &&
+	if (group != NULL && raft_group_role(group) != RAFT_LEADER &&
 		raft_replicated_tables() != NIL)
 		ereport(ERROR,
 				(errcode(ERRCODE_READ_ONLY_SQL_TRANSACTION),

@@ -1,8 +1,7 @@
 /*-------------------------------------------------------------------------
  *
  * group.c
- *	  The array of groups in shared memory: slots, attached workers, and access to
- *	  what they publish.
+ *	  The array of groups in shared memory: slots and attached workers.
  *
  *-------------------------------------------------------------------------
  */
@@ -10,16 +9,12 @@
 
 #include <signal.h>
 
-#include "mb/pg_wchar.h"
 #include "miscadmin.h"
-#include "replication/order/applying.h"
-#include "replication/order/shared.h"
 #include "server/group/group.h"
 #include "server/group/shared.h"
 #include "server/group/workers.h"
 #include "storage/ipc.h"
 #include "util/futex.h"
-#include "util/injection_point.h"
 #include "utils/timestamp.h"
 
 #define GROUPS_TRANCHE		"raft_pg_groups"
@@ -29,8 +24,14 @@
 RaftShared *raft_shared = NULL;
 
 /* Parts of each group's shared memory; set in the postmaster, before any other process exists. */
-static const RaftGroupPart *group_parts = NULL;
+static const RaftGroupPart *const *group_parts = NULL;
 static int	n_group_parts = 0;
+
+/* Calls this callback of each part that has it. */
+#define CALL_PARTS(callback, group) \
+	for (int part = 0; part < n_group_parts; part++) \
+		if (group_parts[part]->callback != NULL) \
+			group_parts[part]->callback(group)
 
 /* --- set-up --- */
 
@@ -42,8 +43,6 @@ published_size(void)
 
 	size = add_size(size, raft_published_shmem_size(sizeof(RaftGroupLinks)));
 	size = add_size(size, raft_published_shmem_size(sizeof(RaftGroupConfig)));
-	size = add_size(size, raft_published_shmem_size(sizeof(RaftGroupInstalled)));
-	size = add_size(size, raft_published_shmem_size(sizeof(RaftCommitCounters)));
 	return add_size(size, raft_published_shmem_size(sizeof(RaftApplierStatus)));
 }
 
@@ -60,14 +59,14 @@ shmem_size(void)
 	Size		per_group = 0;
 
 	for (int i = 0; i < n_group_parts; i++)
-		per_group = add_size(per_group, CACHELINEALIGN(group_parts[i].size()));
+		per_group = add_size(per_group, CACHELINEALIGN(group_parts[i]->size()));
 	per_group = add_size(per_group, published_size());
 	return add_size(CACHELINEALIGN(groups_size()),
 					add_size(PG_CACHE_LINE_SIZE, mul_size(raft_max_groups, per_group)));
 }
 
 void
-raft_group_shmem_request(const RaftGroupPart *parts, int n_parts)
+raft_group_shmem_request(const RaftGroupPart *const *parts, int n_parts)
 {
 	group_parts = parts;
 	n_group_parts = n_parts;
@@ -92,19 +91,8 @@ init_group(RaftGroup *group, LWLock *proposal_lock, LWLock *order_lock, char **m
 	group->order_lock = order_lock;
 
 	pg_atomic_init_u64(&group->ready, 0);
-	pg_atomic_init_u64(&group->skips_end, 0);
 	pg_atomic_init_u64(&group->visible, 0);
-	pg_atomic_init_u64(&group->applied_row, 1);	/* the first one of the first page */
-	pg_atomic_init_u64(&group->store_wanted, 0);
-	pg_atomic_init_u64(&group->failed_index, 0);
-	pg_atomic_init_u32(&group->failed_attempts, 0);
-	pg_atomic_init_u32(&group->applying, RAFT_APPLYING_APPLIER);
 	pg_atomic_init_u32(&group->snapshot_wanted, 0);
-	pg_atomic_init_u64(&group->apply_since, 0);
-	pg_atomic_init_u64(&group->fence, RAFT_FENCE_CLOSED);
-	pg_atomic_init_u32(&group->batch_held, 0);
-	pg_atomic_init_u32(&group->batch_in_flight, 0);
-	pg_atomic_init_u64(&group->fence_closings, 0);
 	pg_atomic_init_u64(&group->durable_applied, 0);
 	pg_atomic_init_u64(&group->term, 0);
 	pg_atomic_init_u64(&group->first_of_term, 0);
@@ -113,33 +101,20 @@ init_group(RaftGroup *group, LWLock *proposal_lock, LWLock *order_lock, char **m
 	pg_atomic_init_u32(&group->role_changes, 0);
 	pg_atomic_init_u32(&group->role_changes_notified, 0);
 	pg_atomic_init_u32(&group->notified, RAFT_NOTIFIED_NOTHING);
-	pg_atomic_init_u32(&group->compactions_wanted, 0);
-	pg_atomic_init_u32(&group->compactions_done, 0);
-	pg_atomic_init_u32(&group->log_pages_wanted, 0);
-	pg_atomic_init_u32(&group->successor_wanted, 0);
-	pg_atomic_init_u64(&group->installed_index, 0);
-	pg_atomic_init_u64(&group->reads_wanted, 0);
-	pg_atomic_init_u64(&group->reads_answered, 0);
-	pg_atomic_init_u64(&group->read_index, 0);
 	pg_atomic_init_u64(&group->flush_wanted, 0);
 	pg_atomic_init_u64(&group->contact, 0);
 	pg_atomic_init_u64(&group->due, PG_UINT64_MAX);
-	pg_atomic_init_u64(&group->streams_end, 0);
 	ConditionVariableInit(&group->state_cv);
-	ConditionVariableInit(&group->reads_cv);
 	ConditionVariableInit(&group->applied_cv);
 
 	init_published(&group->status, sizeof(RaftGroupStatus), memory);
 	init_published(&group->links, sizeof(RaftGroupLinks), memory);
 	init_published(&group->config, sizeof(RaftGroupConfig), memory);
 	init_published(&group->applier, sizeof(RaftApplierStatus), memory);
-	init_published(&group->installed, sizeof(RaftGroupInstalled), memory);
-	init_published(&group->commits, sizeof(RaftCommitCounters), memory);
 
 	for (int i = 0; i < n_group_parts; i++)
 	{
-		const RaftGroupPart *part = &group_parts[i];
-
+		const RaftGroupPart *part = group_parts[i];
 
 		*(void **) ((char *) group + part->pointer) = *memory;
 		part->init(*memory);
@@ -148,7 +123,7 @@ init_group(RaftGroup *group, LWLock *proposal_lock, LWLock *order_lock, char **m
 }
 
 void
-raft_group_shmem_startup(const RaftGroupPart *parts, int n_parts)
+raft_group_shmem_startup(const RaftGroupPart *const *parts, int n_parts)
 {
 	bool		found;
 
@@ -205,22 +180,14 @@ raft_group_reset_slot(RaftGroup *group, Oid database)
 	raft_publish(&group->links, NULL);
 	raft_publish(&group->config, NULL);
 	raft_publish(&group->applier, NULL);
-	raft_publish(&group->installed, NULL);
-	pg_atomic_write_u64(&group->installed_index, 0);
 	memset(&group->baseline, 0, sizeof(group->baseline));
 	group->error[0] = '\0';
 	group->error_hint[0] = '\0';
 
-	raft_order_reset(group);
+	CALL_PARTS(reset, group);
 	pg_atomic_write_u64(&group->ready, 0);
-	pg_atomic_write_u64(&group->skips_end, 0);
 	pg_atomic_write_u64(&group->visible, 0);
-	pg_atomic_write_u64(&group->read_index, 0);
-	pg_atomic_write_u64(&group->store_wanted, 0);
-	pg_atomic_write_u32(&group->failed_attempts, 0);
-	pg_atomic_write_u32(&group->applying, RAFT_APPLYING_APPLIER);
 	pg_atomic_write_u32(&group->snapshot_wanted, 0);
-	pg_atomic_write_u64(&group->apply_since, 0);
 	pg_atomic_write_u64(&group->durable_applied, 0);
 	pg_atomic_write_u64(&group->term, 0);
 	pg_atomic_write_u64(&group->first_of_term, 0);
@@ -281,10 +248,9 @@ void
 raft_group_stop(RaftGroup *group)
 {
 	(void) raft_group_event(group, RAFT_GROUP_EVENT_STOP);
-	raft_order_depose(group);	/* the node worker may take its time, and raft_start() may come before it ends */
+	CALL_PARTS(stopping, group);
 	(void) raft_group_terminate_workers(group);
 	ConditionVariableBroadcast(&group->applied_cv);	/* nothing more will be applied */
-	ConditionVariableBroadcast(&group->reads_cv);
 }
 
 RaftGroup *
@@ -417,8 +383,7 @@ detach_worker(int code, Datum arg)
 
 	if (kind == RAFT_WORKER_APPLIER)
 	{
-		raft_applying_end(group);
-		raft_order_end_store(group);
+		CALL_PARTS(applier_ended, group);
 	}
 	if (is_node)
 	{
@@ -430,10 +395,9 @@ detach_worker(int code, Datum arg)
 	}
 	LWLockRelease(raft_shared->lock);
 
-	for (int i = 0; is_node && i < n_group_parts; i++)
+	if (is_node)
 	{
-		if (group_parts[i].node_ended != NULL)
-			group_parts[i].node_ended(group);
+		CALL_PARTS(node_ended, group);
 	}
 	ConditionVariableBroadcast(&group->state_cv);
 	ConditionVariableBroadcast(&group->applied_cv);
@@ -502,8 +466,26 @@ raft_group_terminate_workers(RaftGroup *group)
 	return any;
 }
 
-static void
-wake(RaftGroup *group, RaftWorkerKind kind)
+pid_t
+raft_group_worker_pid(RaftGroup *group, RaftWorkerKind kind)
+{
+	pid_t		pid;
+
+	SpinLockAcquire(&group->mutex);
+	pid = group->worker_pid[kind];
+	SpinLockRelease(&group->mutex);
+	return pid;
+}
+
+void
+raft_group_request_flush(RaftGroup *group, uint64 lsn)
+{
+	pg_atomic_write_u64(&group->flush_wanted, lsn);
+	raft_group_wake(group, RAFT_WORKER_FLUSHER);
+}
+
+void
+raft_group_wake(RaftGroup *group, RaftWorkerKind kind)
 {
 	Latch	   *latch;
 
@@ -518,26 +500,6 @@ wake(RaftGroup *group, RaftWorkerKind kind)
 		SetLatch(latch);
 }
 
-void
-raft_group_wake_node(RaftGroup *group)
-{
-	wake(group, RAFT_WORKER_NODE);
-}
-
-/* Wakes whoever applies entries. */
-void
-raft_group_wake_applier(RaftGroup *group)
-{
-	wake(group, pg_atomic_read_u32(&group->applying) == RAFT_APPLYING_SNAPSHOT ?
-		 RAFT_WORKER_SNAPSHOT : RAFT_WORKER_APPLIER);
-}
-
-void
-raft_group_wake_flusher(RaftGroup *group)
-{
-	wake(group, RAFT_WORKER_FLUSHER);
-}
-
 /*
  * Interrupts what the notifier is doing if it is out of date: its pause after an error, or a call that
  * says that this node leads.
@@ -550,12 +512,10 @@ raft_group_update_notifier(RaftGroup *group)
 	if (pg_atomic_read_u32(&group->notified) != RAFT_NOTIFYING_LEADER ||
 		pg_atomic_read_u32(&group->role) == RAFT_LEADER)
 	{
-		wake(group, RAFT_WORKER_NOTIFIER);
+		raft_group_wake(group, RAFT_WORKER_NOTIFIER);
 		return;
 	}
-	SpinLockAcquire(&group->mutex);
-	pid = group->worker_pid[RAFT_WORKER_NOTIFIER];
-	SpinLockRelease(&group->mutex);
+	pid = raft_group_worker_pid(group, RAFT_WORKER_NOTIFIER);
 	if (pid != 0)
 		kill(pid, SIGINT);
 }
@@ -582,243 +542,7 @@ raft_group_dismiss_snapshot_worker(RaftGroup *group)
 	pid_t		pid;
 
 	pg_atomic_write_u32(&group->snapshot_wanted, 0);
-	SpinLockAcquire(&group->mutex);
-	pid = group->worker_pid[RAFT_WORKER_SNAPSHOT];
-	SpinLockRelease(&group->mutex);
+	pid = raft_group_worker_pid(group, RAFT_WORKER_SNAPSHOT);
 	if (pid != 0)
 		kill(pid, SIGTERM);
-}
-
-/* --- what the workers publish --- */
-
-void
-raft_group_set_error(RaftGroup *group, const char *error, const char *hint)
-{
-	char		error_copy[sizeof(group->error)];
-	char		hint_copy[sizeof(group->error_hint)];
-
-	/* do not truncate in the middle of a multibyte character */
-	error = error ? error : "";
-	hint = hint ? hint : "";
-	strlcpy(error_copy, error, pg_mbcliplen(error, strlen(error), sizeof(error_copy) - 1) + 1);
-	strlcpy(hint_copy, hint, pg_mbcliplen(hint, strlen(hint), sizeof(hint_copy) - 1) + 1);
-
-	LWLockAcquire(raft_shared->lock, LW_EXCLUSIVE);
-	memcpy(group->error, error_copy, sizeof(error_copy));
-	memcpy(group->error_hint, hint_copy, sizeof(hint_copy));
-	LWLockRelease(raft_shared->lock);
-}
-
-/*
- * Everything that was committed before is in front of the first entry of its term.  The caller has read the role
- * before, so this is the entry of that leadership, or of a later one.
- */
-bool
-raft_group_has_caught_up(RaftGroup *group)
-{
-	pg_read_barrier();
-	return pg_atomic_read_u64(&group->visible) >= pg_atomic_read_u64(&group->first_of_term);
-}
-
-void
-raft_group_get_leadership(RaftGroup *group, RaftLeadership *leadership)
-{
-	RaftTime	patience = raft_election_timeout();
-	RaftTime	contact = pg_atomic_read_u64(&group->contact);
-	RaftTime	due = pg_atomic_read_u64(&group->due);
-	RaftTime	now;
-
-	/* read the clock last: a contact that is recent now was also recent when role was read */
-	pg_read_barrier();
-	leadership->role = pg_atomic_read_u32(&group->role);
-	leadership->leader = pg_atomic_read_u32(&group->leader);
-	pg_read_barrier();
-	now = raft_now();
-
-	leadership->has_quorum = leadership->leader != 0 && (contact > now || now - contact < patience);
-	leadership->is_leader = leadership->has_quorum && leadership->role == RAFT_LEADER;
-	leadership->is_current = leadership->is_leader && raft_group_has_caught_up(group);
-	leadership->stale = now > due && now - due > patience;
-	if (!leadership->has_quorum)
-		leadership->leader = 0;
-}
-
-void
-raft_group_get_status(RaftGroup *group, RaftGroupStatus *status)
-{
-	raft_published_read(&group->status, status);
-}
-
-void
-raft_group_get_links(RaftGroup *group, RaftGroupLinks *links)
-{
-	raft_published_read(&group->links, links);
-}
-
-void
-raft_group_get_applier(RaftGroup *group, RaftApplierStatus *status)
-{
-	raft_published_read(&group->applier, status);
-	status->visible = pg_atomic_read_u64(&group->visible);
-	status->durable = pg_atomic_read_u64(&group->durable_applied);
-}
-
-void
-raft_group_get_progress(RaftGroup *group, RaftGroupStatus *status, RaftApplierStatus *applier)
-{
-	raft_group_get_applier(group, applier);
-	pg_read_barrier();
-	raft_group_get_status(group, status);
-
-	/* the node worker may not know of a snapshot yet, or have forgotten commits in a restart */
-	status->commit = Max(status->commit, applier->visible);
-	status->durable = Max(status->durable, applier->visible);
-	status->last = Max(status->last, applier->visible);
-	applier->durable = Min(applier->durable, applier->visible);
-}
-
-void
-raft_group_get_commits(RaftGroup *group, RaftCommitCounters *counters)
-{
-	raft_published_read(&group->commits, counters);
-}
-
-void
-raft_group_get_baseline(RaftGroup *group, RaftStatsBaseline *baseline)
-{
-	LWLockAcquire(raft_shared->lock, LW_SHARED);
-	*baseline = group->baseline;
-	LWLockRelease(raft_shared->lock);
-}
-
-void
-raft_group_set_baseline(RaftGroup *group, const RaftStatsBaseline *baseline)
-{
-	LWLockAcquire(raft_shared->lock, LW_EXCLUSIVE);
-	group->baseline = *baseline;
-	LWLockRelease(raft_shared->lock);
-}
-
-RaftGroupState
-raft_group_get_state(RaftGroup *group, char error[512], char hint[256])
-{
-	RaftGroupState state;
-
-	StaticAssertStmt(sizeof(group->error) == 512 && sizeof(group->error_hint) == 256,
-					 "callers provide buffers of these sizes");
-
-	LWLockAcquire(raft_shared->lock, LW_SHARED);
-	state = group->state == RAFT_GROUP_RESTARTING ? RAFT_GROUP_STARTING : group->state;
-	if (error != NULL)
-		memcpy(error, group->error, sizeof(group->error));
-	if (hint != NULL)
-		memcpy(hint, group->error_hint, sizeof(group->error_hint));
-	LWLockRelease(raft_shared->lock);
-	return state;
-}
-
-bool
-raft_group_is_running(RaftGroup *group)
-{
-	RaftGroupState state = raft_group_get_state(group, NULL, NULL);
-
-	return group->database == MyDatabaseId && (state == RAFT_GROUP_STARTING || state == RAFT_GROUP_RUNNING);
-}
-
-RaftGroupState
-raft_group_check_failed(RaftGroup *group)
-{
-	char		error[512];
-	char		hint[256];
-	RaftGroupState state = raft_group_get_state(group, error, hint);
-
-	if (state == RAFT_GROUP_FAILED)
-		ereport(ERROR,
-				(errcode(ERRCODE_OBJECT_NOT_IN_PREREQUISITE_STATE),
-				 errmsg("Raft has failed in this database"),
-				 errdetail_internal("%s", error),
-				 hint[0] ? errhint("%s", hint) : 0));
-	return state;
-}
-
-int
-raft_group_decode_members(const uint8 *data, uint32 size, RaftGroupMember **members)
-{
-	RaftConfig	config;
-	RaftMemberInfo *info = palloc(sizeof(RaftMemberInfo) * RAFT_MAX_MEMBERS);
-
-	if (raft_config_decode(data, size, &config, info) != RAFT_DECODE_OK)
-		ereport(ERROR,
-				(errcode(ERRCODE_DATA_CORRUPTED),
-				 errmsg("the stored members of the Raft group are damaged")));
-
-	*members = palloc(config.n_members * sizeof(RaftGroupMember));
-	for (uint32 i = 0; i < config.n_members; i++)
-	{
-		RaftGroupMember *member = &(*members)[i];
-
-		member->id = info[i].id;
-		member->flags = info[i].flags;
-		member->log_id = info[i].log_id;
-		member->name = pnstrdup(info[i].name, info[i].name_size);
-		member->conninfo = pnstrdup(info[i].conninfo, info[i].conninfo_size);
-	}
-	pfree(info);
-	return (int) config.n_members;
-}
-
-int
-raft_group_get_members(RaftGroup *group, RaftGroupMember **members)
-{
-	RaftGroupConfig *config = palloc(sizeof(RaftGroupConfig));
-	int			n = 0;
-
-	raft_published_read(&group->config, config);
-	*members = NULL;
-	if (config->size > 0)		/* not yet known while the group is starting */
-		n = raft_group_decode_members(config->data, config->size, members);
-	pfree(config);
-	return n;
-}
-
-const RaftGroupMember *
-raft_group_find_member(const RaftGroupMember *members, int n, RaftNodeId id)
-{
-	for (int i = 0; i < n; i++)
-	{
-		if (members[i].id == id)
-			return &members[i];
-	}
-	return NULL;
-}
-
-char *
-raft_group_member_name(RaftGroup *group, RaftNodeId id)
-{
-	RaftGroupMember *members;
-	int			n = raft_group_get_members(group, &members);
-	const RaftGroupMember *member = raft_group_find_member(members, n, id);
-
-	return member != NULL ? member->name : NULL;
-}
-
-bool
-raft_group_has_removed(RaftGroup *group, RaftNodeId id)
-{
-	uint64		version = raft_published_version(&group->config);
-	RaftGroupConfig *published = palloc(sizeof(RaftGroupConfig));
-	RaftConfig	config;
-	bool		removed;
-
-	raft_published_read(&group->config, published);
-	raft_injection_point("judging_removal");
-	removed = raft_config_decode(published->data, published->size, &config, NULL) == RAFT_DECODE_OK &&
-		id <= config.highest_id && published->index <= pg_atomic_read_u64(&group->ready);
-
-	/* else it may have been undone, and another entry at its place be committed */
-	removed = removed && raft_published_version(&group->config) == version;
-	for (uint32 i = 0; removed && i < config.n_members; i++)
-		removed = config.members[i].id != id;
-	pfree(published);
-	return removed;
 }

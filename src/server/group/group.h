@@ -102,16 +102,6 @@ typedef struct RaftGroupConfig
 	uint8		data[RAFT_MAX_CONFIG_BYTES];
 } RaftGroupConfig;
 
-/* The last copy of another member's state that was installed, which the log has to continue. */
-typedef struct RaftGroupInstalled
-{
-	RaftIndex	index;			/* 0 = none since the server started */
-	RaftTerm	term;			/* of that entry */
-	uint64		clock;			/* likewise */
-	RaftTerm	known_in;		/* current term of the source */
-	RaftGroupConfig config;		/* active at that index */
-} RaftGroupInstalled;
-
 /* What the applier publishes. */
 typedef struct RaftApplierStatus
 {
@@ -147,13 +137,17 @@ typedef struct RaftStatsBaseline
 	RaftCommitCounters commits;
 } RaftStatsBaseline;
 
-/* Parts of the shared memory that are defined in other folders: log, net, client. */
+/* Parts of the shared memory that only their owners can look into. */
 typedef struct RaftLogShared RaftLogShared;
 typedef struct RaftInboxes RaftInboxes;
 typedef struct RaftQueue RaftQueue;
 typedef struct RaftSlots RaftSlots;
 typedef struct RaftOrder RaftOrder;
 typedef struct RaftSnapshots RaftSnapshots;
+typedef struct RaftControl RaftControl;
+typedef struct RaftReadState RaftReadState;
+typedef struct RaftApplying RaftApplying;
+typedef struct RaftPauses RaftPauses;
 
 typedef enum RaftWorkerKind
 {
@@ -174,40 +168,12 @@ typedef enum RaftNotified
 	RAFT_NOTIFYING_LEADER			/* it is being told that the node leads */
 } RaftNotified;
 
-/* RaftGroup.successor_wanted: the best member. */
+/* As a successor: the best member. */
 #define RAFT_ANY_SUCCESSOR	PG_UINT32_MAX
-
-/* RaftGroup.gate: no transaction can pass. */
-#define RAFT_FENCE_CLOSED	PG_UINT64_MAX
-
-/* The process that applies entries: see applying.h. */
-typedef enum RaftApplying
-{
-	RAFT_APPLYING_APPLIER,
-	RAFT_APPLYING_WANTED,		/* by the snapshot worker, once the applier's batch has ended */
-	RAFT_APPLYING_SNAPSHOT
-} RaftApplying;
-
-/* A session for which the applier is to pause: see pause.h. */
-typedef enum RaftPauseState
-{
-	RAFT_PAUSE_REQUESTED,
-	RAFT_PAUSE_ACTIVE,
-	RAFT_PAUSE_MISSED
-} RaftPauseState;
-
-typedef struct RaftPause
-{
-	pid_t		pid;			/* 0 = unused */
-	uint64		number;			/* number of the entry after which it must pause */
-	RaftPauseState state;
-	RaftIndex	index;			/* ACTIVE: of that entry */
-} RaftPause;
-#define RAFT_MAX_PAUSES		8
 
 typedef struct RaftGroup
 {
-	slock_t		mutex;			/* protects the workers' pids and latches, names, and pauses */
+	slock_t		mutex;			/* protects the workers' pids and latches, and the identity */
 	LWLock	   *proposal_lock;	/* serializes writers of the proposal queue */
 	LWLock	   *order_lock;		/* protects "order" */
 
@@ -236,52 +202,29 @@ typedef struct RaftGroup
 	pid_t		worker_pid[RAFT_WORKER_KINDS];
 	Latch	   *worker_latch[RAFT_WORKER_KINDS];
 
-	RaftPause	pauses[RAFT_MAX_PAUSES];
-
-	/* frequently used values, and the worker that writes each */
+	/* frequently used values, and their writers; other folders use the functions below */
 	pg_atomic_uint64 ready;		/* node worker: last entry that may be applied */
-	pg_atomic_uint64 skips_end; /* node worker: no later entry skips another; set before ready */
 	pg_atomic_uint64 visible;	/* holder of order_lock: last entry that has taken effect */
-	pg_atomic_uint64 fence;		/* holder of order_lock: transactions with a lower number cannot commit */
-	pg_atomic_uint32 batch_held;	/* holder of order_lock: transactions stay in the queue (raft_commit_order_batch_is_due()) */
-	pg_atomic_uint32 batch_in_flight;	/* node worker: it takes no proposals until something else has woken it */
-	pg_atomic_uint64 fence_closings; /* holder of order_lock: how often it was closed */
 	pg_atomic_uint64 durable_applied;	/* applier, node worker: last entry durably applied */
-	pg_atomic_uint64 applied_row;	/* session that has the turn: where raft.applied has its row; a hint */
-	pg_atomic_uint64 store_wanted;	/* somebody waits until raft.applied says at least this */
-	pg_atomic_uint32 applying;	/* snapshot worker: RaftApplying */
-	pg_atomic_uint32 snapshot_wanted; /* a snapshot worker is to run */
-	pg_atomic_uint64 apply_since;	/* applier: start of its current batch (RaftTime); 0 = idle */
-	pg_atomic_uint64 failed_index;	/* applier: the entry that it has last failed to get past .. */
-	pg_atomic_uint32 failed_attempts;	/* .. so many times in a row */
 	pg_atomic_uint64 term;		/* node worker: current term */
 	pg_atomic_uint64 first_of_term; /* node worker: as leader, its first entry; set before role */
 	pg_atomic_uint32 role;		/* node worker: RaftRole */
 	pg_atomic_uint32 leader;	/* node worker: leader's id, 0 = unknown */
 	RaftNodeId	known_leader;	/* node worker: the last one that it knew; 0 = none */
-	pg_atomic_uint32 role_changes;	/* node worker: how often it has met a new one, or begun or ceased to lead .. */
-	pg_atomic_uint32 role_changes_notified; /* notifier: .. and how many it has told others */
-	pg_atomic_uint32 notified;		/* notifier: RaftNotified */
-	pg_atomic_uint32 compactions_wanted;	/* sessions: number of requests made .. */
-	pg_atomic_uint32 compactions_done;	/* node worker: .. and served */
-	pg_atomic_uint32 log_pages_wanted;	/* session: size the log is to get; 0 = none, or it has it */
-	pg_atomic_uint32 successor_wanted;	/* session: the requested leader; reset to 0 after the attempt */
-	pg_atomic_uint64 reads_wanted;	/* sessions: number of the last read that one of them waits for */
-	pg_atomic_uint64 reads_answered;	/* node worker: the last one for which read_index is high enough */
-	pg_atomic_uint64 read_index;	/* node worker: written before reads_answered */
-	pg_atomic_uint64 installed_index;	/* snapshot worker: of what it has published in "installed" */
+
+	/* work for the other workers */
+	pg_atomic_uint32 role_changes;	/* node worker: number of new leaders, or changes of ours .. */
+	pg_atomic_uint32 role_changes_notified; /* notifier: .. and how many it has announced */
+	pg_atomic_uint32 notified;	/* notifier: RaftNotified */
+	pg_atomic_uint32 snapshot_wanted;	/* a snapshot worker is to run */
 	pg_atomic_uint64 flush_wanted;	/* node worker: LSN up to which the flusher should flush */
 
 	/* times by raft_now(), a clock that all processes of the machine share */
 	pg_atomic_uint64 contact;	/* node worker: last contact with a quorum, or with the leader */
 	pg_atomic_uint64 due;		/* node worker: deadline of its current wait */
-	pg_atomic_uint64 streams_end;	/* streams: when they end because the server shuts down; 0 = it does not */
 
 	ConditionVariable state_cv; /* state, role, known leader or gate changed */
-	ConditionVariable reads_cv; /* reads_answered has grown, or the group is stopping or has failed */
 	ConditionVariable applied_cv;	/* visible advanced, or the group is stopping or has failed */
-
-	RaftPublished commits;		/* holder of order_lock: RaftCommitCounters */
 
 	/*
 	 * Written by the worker that is attached to the group.  When there is none, written by
@@ -291,7 +234,6 @@ typedef struct RaftGroup
 	RaftPublished links;		/* node worker: RaftGroupLinks */
 	RaftPublished config;		/* node worker: RaftGroupConfig, the active one */
 	RaftPublished applier;		/* applier: RaftApplierStatus */
-	RaftPublished installed;	/* snapshot worker: RaftGroupInstalled */
 
 	RaftLogShared *log;
 	RaftInboxes *inboxes;
@@ -299,6 +241,10 @@ typedef struct RaftGroup
 	RaftSnapshots *snapshots;	/* copies of another node's state */
 	RaftSlots  *slots;			/* outcomes of these commands */
 	RaftOrder  *order;			/* who makes the next entry visible */
+	RaftControl *control;		/* other requests to the node worker */
+	RaftReadState *reads;		/* read indexes */
+	RaftApplying *applying;		/* which worker applies entries, and how it fares */
+	RaftPauses *pauses;			/* sessions for which the applier pauses */
 } RaftGroup;
 
 /* --- set-up --- */
@@ -309,15 +255,20 @@ typedef struct RaftGroupPart
 	Size		pointer;		/* offset in RaftGroup of the pointer to it */
 	Size		(*size) (void);
 	void		(*init) (void *memory);
-	void		(*node_ended) (RaftGroup *group);	/* at any exit of the node worker; may be NULL */
+
+	/* These may be NULL.  All but the last are called with the lock of all groups held. */
+	void		(*reset) (RaftGroup *group);	/* the slot is cleared for another group */
+	void		(*stopping) (RaftGroup *group); /* the workers are about to be told to exit */
+	void		(*applier_ended) (RaftGroup *group);	/* at any exit of that worker */
+	void		(*node_ended) (RaftGroup *group);	/* likewise */
 } RaftGroupPart;
 
 /*
  * Called by the shared memory hooks, the second one with AddinShmemInitLock held.  Both must be
  * given the same parts, which must stay allocated.
  */
-extern void raft_group_shmem_request(const RaftGroupPart *parts, int n_parts);
-extern void raft_group_shmem_startup(const RaftGroupPart *parts, int n_parts);
+extern void raft_group_shmem_request(const RaftGroupPart *const *parts, int n_parts);
+extern void raft_group_shmem_startup(const RaftGroupPart *const *parts, int n_parts);
 
 /* --- background workers --- */
 
@@ -335,9 +286,59 @@ extern void raft_group_error_context(void *arg);
 /* --- any process --- */
 
 /* Set the worker's latch, if it is running. */
-extern void raft_group_wake_node(RaftGroup *group);
-extern void raft_group_wake_applier(RaftGroup *group);
-extern void raft_group_wake_flusher(RaftGroup *group);
+extern void raft_group_wake(RaftGroup *group, RaftWorkerKind kind);
+#define raft_group_wake_node(group) raft_group_wake(group, RAFT_WORKER_NODE)
+
+/* Returns the worker's process id; 0 = it is not running. */
+extern pid_t raft_group_worker_pid(RaftGroup *group, RaftWorkerKind kind);
+
+/* Each of these reads the field of its name, without a lock or a barrier. */
+#define RAFT_GROUP_READER(type, field, read) \
+	static inline type raft_group_##field(RaftGroup *group) { return (type) read(&group->field); }
+RAFT_GROUP_READER(RaftIndex, ready, pg_atomic_read_u64)
+RAFT_GROUP_READER(RaftIndex, visible, pg_atomic_read_u64)
+RAFT_GROUP_READER(RaftIndex, durable_applied, pg_atomic_read_u64)
+RAFT_GROUP_READER(RaftTerm, term, pg_atomic_read_u64)
+RAFT_GROUP_READER(RaftRole, role, pg_atomic_read_u32)
+RAFT_GROUP_READER(RaftNodeId, leader, pg_atomic_read_u32)
+RAFT_GROUP_READER(uint32, role_changes, pg_atomic_read_u32)
+RAFT_GROUP_READER(uint32, role_changes_notified, pg_atomic_read_u32)
+RAFT_GROUP_READER(RaftNotified, notified, pg_atomic_read_u32)
+RAFT_GROUP_READER(uint64, flush_wanted, pg_atomic_read_u64)
+
+/* Each of these writes it, for the process that RaftGroup names as its writer. */
+#define RAFT_GROUP_WRITER(type, field, write) \
+	static inline void raft_group_set_##field(RaftGroup *group, type v) { write(&group->field, v); }
+RAFT_GROUP_WRITER(RaftIndex, ready, pg_atomic_write_u64)
+RAFT_GROUP_WRITER(RaftIndex, visible, pg_atomic_write_u64)
+RAFT_GROUP_WRITER(RaftTerm, term, pg_atomic_write_u64)
+RAFT_GROUP_WRITER(RaftIndex, first_of_term, pg_atomic_write_u64)
+RAFT_GROUP_WRITER(RaftTime, contact, pg_atomic_write_u64)
+RAFT_GROUP_WRITER(RaftTime, due, pg_atomic_write_u64)
+RAFT_GROUP_WRITER(uint32, role_changes_notified, pg_atomic_write_u32)
+RAFT_GROUP_WRITER(RaftNotified, notified, pg_atomic_write_u32)
+RAFT_GROUP_WRITER(bool, snapshot_wanted, pg_atomic_write_u32)
+
+/* Entries up to this one are durably applied.  The index never decreases. */
+extern void raft_group_advance_durable(RaftGroup *group, RaftIndex index);
+
+/* Node worker: has the flusher flush WAL up to this LSN. */
+extern void raft_group_request_flush(RaftGroup *group, uint64 lsn);
+
+/* Node worker: publishes who this node is, and later which log it has opened. */
+extern void raft_group_set_identity(RaftGroup *group, const uint8 *group_id, RaftNodeId id,
+									const char *name, bool is_witness, Oid log, RaftRelFile file);
+extern void raft_group_set_log(RaftGroup *group, uint64 log_id, uint64 boot_count);
+
+/* The worker that owns each of these publishes it. */
+extern void raft_group_set_status(RaftGroup *group, const RaftGroupStatus *status);
+extern void raft_group_set_links(RaftGroup *group, const RaftGroupLinks *links);
+extern void raft_group_set_config(RaftGroup *group, const RaftGroupConfig *config);
+extern void raft_group_set_applier(RaftGroup *group, const RaftApplierStatus *status);
+
+/* Read the active configuration, and a number that changes whenever that does. */
+extern void raft_group_get_config(RaftGroup *group, RaftGroupConfig *config);
+extern uint64 raft_group_config_version(RaftGroup *group);
 
 /* Starts workers at once that would be started again with a delay. */
 extern void raft_group_restart_now(RaftGroup *group);
@@ -392,7 +393,6 @@ extern bool raft_group_has_caught_up(RaftGroup *group);
 extern void raft_group_get_status(RaftGroup *group, RaftGroupStatus *status);
 extern void raft_group_get_links(RaftGroup *group, RaftGroupLinks *links);
 extern void raft_group_get_applier(RaftGroup *group, RaftApplierStatus *status);
-extern void raft_group_get_commits(RaftGroup *group, RaftCommitCounters *counters);
 
 /* For views: the status of node worker and applier, such that applied <= commit <= last. */
 extern void raft_group_get_progress(RaftGroup *group, RaftGroupStatus *status, RaftApplierStatus *applier);

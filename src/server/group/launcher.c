@@ -22,11 +22,9 @@
 #include "pgstat.h"
 #include "postmaster/bgworker.h"
 #include "postmaster/interrupt.h"
-#include "replication/apply/blockers.h"
 #include "server/group/group.h"
 #include "server/group/shared.h"
 #include "server/group/workers.h"
-#include "session/deposed.h"
 #include "storage/ipc.h"
 #include "storage/latch.h"
 #include "storage/procsignal.h"
@@ -67,6 +65,7 @@ typedef struct GroupSeats
 } GroupSeats;
 
 static GroupSeats *all_seats;
+static RaftGroupWatch watch_group = NULL;	/* set in the postmaster */
 
 /* When the launcher must look again even if nobody wakes it; 0 = never. */
 static RaftTime next_look;
@@ -77,10 +76,11 @@ static const char *const worker_function[] = {"raft_node_main", "raft_applier_ma
 	"raft_snapshot_main", "raft_notifier_main"};
 
 void
-raft_launcher_register(void)
+raft_launcher_register(RaftGroupWatch watch)
 {
 	BackgroundWorker worker = {0};
 
+	watch_group = watch;
 	strlcpy(worker.bgw_name, "raft_pg launcher", sizeof(worker.bgw_name));
 	strlcpy(worker.bgw_type, "raft_pg launcher", sizeof(worker.bgw_type));
 	worker.bgw_flags = BGWORKER_SHMEM_ACCESS | BGWORKER_BACKEND_DATABASE_CONNECTION;
@@ -120,17 +120,6 @@ look_again_at(RaftTime when)
 		next_look = when;
 }
 
-static pid_t
-worker_pid(RaftGroup *group, RaftWorkerKind kind)
-{
-	pid_t		pid;
-
-	SpinLockAcquire(&group->mutex);
-	pid = group->worker_pid[kind];
-	SpinLockRelease(&group->mutex);
-	return pid;
-}
-
 /*
  * The notifier may start again at once if it has done its work.  And a worker that found no
  * background worker slot meanwhile can have this one.
@@ -161,7 +150,7 @@ seat_taken(Seat *seat, RaftGroup *group, RaftWorkerKind kind, RaftTime now)
 	pid_t		pid;
 
 	if (seat->handle == NULL)
-		return worker_pid(group, kind) != 0;
+		return raft_group_worker_pid(group, kind) != 0;
 
 	if (GetBackgroundWorkerPid(seat->handle, &pid) != BGWH_STOPPED)
 		return true;
@@ -465,10 +454,8 @@ watch_groups(void)
 {
 	for (int i = 0; i < raft_shared->n_groups; i++)
 	{
-		RaftTime	again;
+		RaftTime	again = watch_group(&raft_shared->groups[i], i);
 
-		raft_watch_applier(&raft_shared->groups[i], i);
-		again = raft_end_deposed_sessions(&raft_shared->groups[i], i);
 		if (again != 0)
 			look_again_at(again);
 	}

@@ -44,8 +44,6 @@ raft_worker_end_if_asked(void)
 		proc_exit(quiet_exit_code);
 }
 
-bool		raft_is_worker = false;
-
 void
 raft_worker_run(Oid database, int exit_code, void (*body) (void *arg), void *arg)
 {

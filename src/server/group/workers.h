@@ -8,16 +8,19 @@
 #ifndef RAFT_WORKERS_H
 #define RAFT_WORKERS_H
 
-#include "raft_pg.h"
+#include "server/group/group.h"
+
+/*
+ * Called by the launcher for the group in slot n whenever it wakes up.  Returns when to call it
+ * again at the latest; 0 = no deadline.
+ */
+typedef RaftTime (*RaftGroupWatch) (RaftGroup *group, int n);
 
 /* Registers the launcher; called from _PG_init. */
-extern void raft_launcher_register(void);
+extern void raft_launcher_register(RaftGroupWatch watch);
 
 /* Sets the launcher's latch. */
 extern void raft_launcher_wake(void);
-
-/* Is this one of our background workers? */
-extern bool raft_is_worker;
 
 /*
  * Runs the body of a worker, connected to a database, or to none if it is InvalidOid.  When the

@@ -125,7 +125,7 @@ check_caller(RaftGroup *group, const RaftCaller *caller, RaftAdmission *admissio
 
 	memset(&admission->naming, 0, sizeof(admission->naming));
 	admission->proven = is_our_log(group, caller->intro.recipient_log);
-	admission->config_version = raft_published_version(&group->config);
+	admission->config_version = raft_group_config_version(group);
 	n_members = raft_group_get_members(group, &members);
 	for (int i = 0; i < n_members; i++)
 	{
@@ -216,7 +216,7 @@ raft_admit_again(RaftGroup *group, const RaftCaller *caller, RaftAdmission *admi
 	MemoryContext context;
 	MemoryContext old;
 
-	if (admission->config_version == raft_published_version(&group->config))
+	if (admission->config_version == raft_group_config_version(group))
 		return;
 
 	/* free the memory, because a stream may last for months */

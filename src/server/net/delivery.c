@@ -34,7 +34,7 @@ raft_stream_violation(RaftStream *stream, const char *detail)
 static void
 check_term(RaftStream *stream, RaftTerm term)
 {
-	RaftTerm	own = pg_atomic_read_u64(&stream->group->term);
+	RaftTerm	own = raft_group_term(stream->group);
 
 	if (term > own && term - own > MAX_TERM_LEAD)
 		raft_stream_violation(stream,

@@ -25,13 +25,13 @@
 void
 raft_high_water_take(RaftHighWater *marks, RaftGroup *group, const RaftMessage *message)
 {
-	RaftIndex	committed = pg_atomic_read_u64(&group->ready);
+	RaftIndex	committed = raft_group_ready(group);
 
 	marks->term = Max(marks->term, message->term);
 	if (message->type != RAFT_MSG_ACCEPTED)
 		return;
 	pg_read_barrier();
-	if (pg_atomic_read_u64(&group->term) == message->term)
+	if (raft_group_term(group) == message->term)
 		marks->acknowledged = Max(marks->acknowledged, Min(message->accepted.match, committed));
 }
 

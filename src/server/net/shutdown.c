@@ -16,6 +16,7 @@
 #include "raft_pg.h"
 
 #include "miscadmin.h"
+#include "server/group/control.h"
 #include "server/net/inbox.h"
 #include "server/net/shutdown.h"
 #include "storage/fd.h"
@@ -49,7 +50,7 @@ server_stops(RaftGroup *group)
 {
 	static RaftTime looked = 0;
 
-	if (pg_atomic_read_u64(&group->streams_end) != 0)
+	if (raft_shutdown_deadline(group) != 0)
 		return true;
 	if (raft_now() < looked + LOOK_INTERVAL)
 		return false;
@@ -61,16 +62,14 @@ void
 raft_end_if_server_stops(RaftGroup *group)
 {
 	RaftTime	end;
-	uint32		none = 0;
 
 	if (!server_stops(group))
 		return;
-	end = pg_atomic_read_u64(&group->streams_end);
-	if (end == 0 || pg_atomic_read_u32(&group->role) == RAFT_LEADER)
+	end = raft_shutdown_deadline(group);
+	if (end == 0 || raft_group_role(group) == RAFT_LEADER)
 	{
-		if (pg_atomic_compare_exchange_u32(&group->successor_wanted, &none, RAFT_ANY_SUCCESSOR))
-			raft_group_wake_node(group);
-		pg_atomic_write_u64(&group->streams_end, raft_now() + GRACE);
+		(void) raft_transfer_request(group, RAFT_ANY_SUCCESSOR);
+		raft_shutdown_set_deadline(group, raft_now() + GRACE);
 		return;
 	}
 	if (raft_now() < end)

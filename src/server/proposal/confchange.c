@@ -41,8 +41,8 @@ typedef struct Active
 static void
 read_active(RaftGroup *group, Active *active)
 {
-	active->version = raft_published_version(&group->config);
-	raft_published_read(&group->config, &active->config);
+	active->version = raft_group_config_version(group);
+	raft_group_get_config(group, &active->config);
 	if (!raft_members_decode(active->config.data, active->config.size, &active->members))
 		active->members.n = 0;	/* the group is starting, or gone */
 }
@@ -51,8 +51,8 @@ read_active(RaftGroup *group, Active *active)
 static bool
 is_committed(RaftGroup *group, const Active *active)
 {
-	return pg_atomic_read_u64(&group->ready) >= active->config.index &&
-		raft_published_version(&group->config) == active->version;
+	return raft_group_ready(group) >= active->config.index &&
+		raft_group_config_version(group) == active->version;
 }
 
 static bool
@@ -303,7 +303,7 @@ await_other_config(RaftGroup *group, uint64 version, RaftTime deadline)
 	bool		changed;
 
 	ConditionVariablePrepareToSleep(&group->state_cv);
-	while (!(changed = raft_published_version(&group->config) != version) &&
+	while (!(changed = raft_group_config_version(group) != version) &&
 		   raft_remaining_ms(deadline) != 0)
 		ConditionVariableTimedSleep(&group->state_cv, raft_remaining_ms(deadline), wait_event);
 	ConditionVariableCancelSleep();

@@ -162,7 +162,7 @@ report_not_taken(RaftGroup *group)
 				(errcode(ERRCODE_CANNOT_CONNECT_NOW),
 				 errmsg("the node worker of this server did not take the command in time"),
 				 errdetail("The command was not appended.  The process with PID %d %s.",
-						   (int) group->worker_pid[RAFT_WORKER_NODE],
+						   (int) raft_group_worker_pid(group, RAFT_WORKER_NODE),
 						   leadership.stale ? "is not responding" : "leads the group, and is busy"),
 				 errhint("See what that process waits for, and whether its disk is slow.")));
 	if (awaited != NULL)
@@ -200,11 +200,11 @@ report_open(RaftGroup *group, const RaftProposalResult *result)
 {
 	unsigned long long index = result->index;
 	unsigned long long term = result->term;
-	bool		committed = index != 0 && pg_atomic_read_u64(&group->ready) >= index &&
-		pg_atomic_read_u64(&group->term) == term && group->database == MyDatabaseId;
+	bool		committed = index != 0 && raft_group_ready(group) >= index &&
+		raft_group_term(group) == term && group->database == MyDatabaseId;
 	bool		applied = result->outcome == RAFT_OUTCOME_APPLIED ||
 		result->outcome == RAFT_OUTCOME_FAILED ||
-		(committed && pg_atomic_read_u64(&group->visible) >= index);
+		(committed && raft_group_visible(group) >= index);
 	char	   *reason = result->interrupted ?
 		psprintf("The wait for it ended with \"%s\".  ", result->interrupted) : "";
 	RaftApplierStatus applier;

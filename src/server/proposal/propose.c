@@ -74,7 +74,7 @@ static bool
 await_leader(RaftGroup *group, bool forward, RaftTime deadline, RaftProposalResult *result)
 {
 	static uint32 wait_event = 0;
-	RaftNodeId	leader = pg_atomic_read_u32(&group->leader);
+	RaftNodeId	leader = raft_group_leader(group);
 	RaftOutcome outcome = RAFT_OUTCOME_PENDING;
 
 	if (wait_event == 0)
@@ -85,7 +85,7 @@ await_leader(RaftGroup *group, bool forward, RaftTime deadline, RaftProposalResu
 		raft_waiting_begin(RAFT_WAITING_LEADER, 0);
 		ConditionVariablePrepareToSleep(&group->state_cv);
 	}
-	while ((leader = pg_atomic_read_u32(&group->leader)) == 0 ||
+	while ((leader = raft_group_leader(group)) == 0 ||
 		   group->database != MyDatabaseId)
 	{
 		RaftGroupState state = raft_group_get_state(group, NULL, NULL);
@@ -149,7 +149,7 @@ outcome_wait_event(RaftGroup *group)
 	}
 	if (!raft_slot_place(group->slots, raft_my_backend_slot(), &index, &term))
 		return place;
-	return index <= pg_atomic_read_u64(&group->ready) ? applier : quorum;
+	return index <= raft_group_ready(group) ? applier : quorum;
 }
 
 /* Messages may be lost, so a command that does not arrive in our log is forwarded again. */
@@ -191,7 +191,7 @@ await_outcome(RaftGroup *group, const Proposal *proposal)
 			forward_again(group, proposal);
 			resend_at = raft_deadline_in(resend_ms);
 		}
-		if (pg_atomic_read_u32(&group->leader) != group->node_id)
+		if (raft_group_leader(group) != group->node_id)
 			timeout = shorter(timeout, raft_remaining_ms(resend_at));
 
 		timeout = raft_waiting_look(timeout, &look_ms);

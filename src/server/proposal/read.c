@@ -22,6 +22,89 @@
 #include "server/proposal/waiting.h"
 #include "utils/snapmgr.h"
 
+/* Reads are numbered.  An answer counts for all reads up to its number. */
+struct RaftReadState
+{
+	pg_atomic_uint64 wanted;	/* number of the last read */
+	pg_atomic_uint64 answered;	/* the last one for which "index" is high enough */
+	pg_atomic_uint64 index;		/* written before "answered" */
+	ConditionVariable cv;		/* "answered" has grown, or the group is stopping */
+};
+
+static Size
+shmem_size(void)
+{
+	return sizeof(RaftReadState);
+}
+
+static void
+shmem_init(void *memory)
+{
+	RaftReadState *reads = memory;
+
+	pg_atomic_init_u64(&reads->wanted, 0);
+	pg_atomic_init_u64(&reads->answered, 0);
+	pg_atomic_init_u64(&reads->index, 0);
+	ConditionVariableInit(&reads->cv);
+}
+
+static void
+reset(RaftGroup *group)
+{
+	pg_atomic_write_u64(&group->reads->index, 0);
+}
+
+static void
+wake_readers(RaftGroup *group)
+{
+	ConditionVariableBroadcast(&group->reads->cv);
+}
+
+const RaftGroupPart raft_reads_part = {
+	.pointer = offsetof(RaftGroup, reads),.size = shmem_size,.init = shmem_init,.reset = reset,
+	.stopping = wake_readers
+};
+
+/* --- node worker --- */
+
+uint64
+raft_reads_add(RaftGroup *group, uint64 n)
+{
+	return pg_atomic_add_fetch_u64(&group->reads->wanted, (int64) n);
+}
+
+uint64
+raft_reads_wanted(RaftGroup *group)
+{
+	return pg_atomic_read_u64(&group->reads->wanted);
+}
+
+uint64
+raft_reads_answered(RaftGroup *group)
+{
+	return pg_atomic_read_u64(&group->reads->answered);
+}
+
+RaftIndex
+raft_reads_index(RaftGroup *group)
+{
+	return pg_atomic_read_u64(&group->reads->index);
+}
+
+void
+raft_reads_answer(RaftGroup *group, uint64 number, RaftIndex index)
+{
+	if (number <= raft_reads_answered(group))
+		return;
+	if (index > raft_reads_index(group))
+		pg_atomic_write_u64(&group->reads->index, index);
+	pg_write_barrier();
+	pg_atomic_write_u64(&group->reads->answered, number);
+	wake_readers(group);
+}
+
+/* --- sessions --- */
+
 static void
 check_running(RaftGroup *group)
 {
@@ -37,7 +120,7 @@ check_running(RaftGroup *group)
  * deadline.  If the group stops, also returns false, or raises an ERROR if it must run.
  */
 static bool
-await(RaftGroup *group, pg_atomic_uint64 *number, uint64 goal, ConditionVariable *cv,
+await(RaftGroup *group, uint64 (*number) (RaftGroup *), uint64 goal, ConditionVariable *cv,
 	  uint32 wait_event, RaftTime deadline, bool must_run)
 {
 	bool		reached;
@@ -48,7 +131,7 @@ await(RaftGroup *group, pg_atomic_uint64 *number, uint64 goal, ConditionVariable
 		long		delay;
 
 		/* read the number before "database", in case another group takes over the slot meanwhile */
-		reached = pg_atomic_read_u64(number) >= goal;
+		reached = number(group) >= goal;
 		pg_read_barrier();
 		if (reached && group->database == MyDatabaseId)
 			break;
@@ -69,12 +152,12 @@ await_applied(RaftGroup *group, RaftIndex index, RaftTime deadline, bool must_ru
 	uint32		wait_event = raft_wait_event_new("RaftApplied");
 	volatile bool applied = false;
 
-	if (pg_atomic_read_u64(&group->visible) >= index && group->database == MyDatabaseId)
+	if (raft_group_visible(group) >= index && group->database == MyDatabaseId)
 		return true;
 	raft_waiting_begin(RAFT_WAITING_ENTRY, index);
 	PG_TRY();
 	{
-		applied = await(group, &group->visible, index, &group->applied_cv, wait_event, deadline,
+		applied = await(group, raft_group_visible, index, &group->applied_cv, wait_event, deadline,
 						must_run);
 	}
 	PG_FINALLY();
@@ -89,11 +172,11 @@ bool
 raft_await_applied(RaftGroup *group, RaftIndex index, RaftTime deadline)
 {
 	/* a read makes the leader and our node worker stop batching entries (worker/pace.c) */
-	if (pg_atomic_read_u32(&group->role) != RAFT_LEADER &&
-		index > pg_atomic_read_u64(&group->visible) &&
-		index > pg_atomic_read_u64(&group->read_index))
+	if (raft_group_role(group) != RAFT_LEADER &&
+		index > raft_group_visible(group) &&
+		index > raft_reads_index(group))
 	{
-		pg_atomic_fetch_add_u64(&group->reads_wanted, 1);
+		(void) raft_reads_add(group, 1);
 		raft_group_wake_node(group);
 	}
 	return await_applied(group, index, deadline, true);
@@ -105,13 +188,13 @@ ask(RaftGroup *group, RaftTime deadline, bool must_run)
 {
 	uint32		wait_event = raft_wait_event_new("RaftRead");
 	volatile bool answered = false;
-	uint64		ticket = pg_atomic_add_fetch_u64(&group->reads_wanted, 1);
+	uint64		ticket = raft_reads_add(group, 1);
 
 	raft_group_wake_node(group);
 	raft_waiting_begin(RAFT_WAITING_READ, 0);
 	PG_TRY();
 	{
-		answered = await(group, &group->reads_answered, ticket, &group->reads_cv, wait_event,
+		answered = await(group, raft_reads_answered, ticket, &group->reads->cv, wait_event,
 						 deadline, must_run);
 	}
 	PG_FINALLY();
@@ -119,7 +202,7 @@ ask(RaftGroup *group, RaftTime deadline, bool must_run)
 		raft_waiting_end();
 	}
 	PG_END_TRY();
-	return answered ? pg_atomic_read_u64(&group->read_index) : 0;
+	return answered ? raft_reads_index(group) : 0;
 }
 
 RaftIndex
@@ -137,7 +220,7 @@ raft_read_barrier(RaftGroup *group, RaftTime deadline)
 				(errcode(ERRCODE_CANNOT_CONNECT_NOW),
 				 errmsg("this node did not apply the committed entries in time"),
 				 errdetail("It has applied entry %llu; the read needs entry %llu.",
-						   (unsigned long long) pg_atomic_read_u64(&group->visible),
+						   (unsigned long long) raft_group_visible(group),
 						   (unsigned long long) index),
 				 errhint("See pg_stat_raft for what delays the applier, or read on another node.")));
 	return index;

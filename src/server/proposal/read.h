@@ -11,6 +11,23 @@
 #include "executor/execdesc.h"
 #include "server/group/group.h"
 
+extern const RaftGroupPart raft_reads_part;
+
+/* --- node worker --- */
+
+/* Numbers n more reads, and returns the number of the last one. */
+extern uint64 raft_reads_add(RaftGroup *group, uint64 n);
+
+/* Return the number of the last read, that of the last answered one, and its read index. */
+extern uint64 raft_reads_wanted(RaftGroup *group);
+extern uint64 raft_reads_answered(RaftGroup *group);
+extern RaftIndex raft_reads_index(RaftGroup *group);
+
+/* Reads up to this number may run once this entry is applied.  Wakes their sessions. */
+extern void raft_reads_answer(RaftGroup *group, uint64 number, RaftIndex index);
+
+/* --- sessions --- */
+
 /*
  * Waits until the entry is applied here; returns false after the deadline (0 = none).  Raises
  * ERROR 55000 if the group stops.

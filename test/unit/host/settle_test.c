@@ -128,7 +128,7 @@ flush(Test *test)
 	if (draw(test, 3) == 0)
 		XLogFlush(some->end);
 	else
-		XLogFlush(pg_atomic_read_u64(&test->node->group->flush_wanted));
+		XLogFlush(raft_group_flush_wanted(test->node->group));
 }
 
 /* --- the loop --- */
@@ -163,7 +163,7 @@ settle(Test *test)
 		expect(test, node->durable == newest->op && node->ready == newest->last, "a write on disk is not taken for durable");
 	if (node->durable < newest->op)
 	{
-		expect(test, pg_atomic_read_u64(&node->group->flush_wanted) >= newest->end, "the flusher is not asked for a write");
+		expect(test, raft_group_flush_wanted(node->group) >= newest->end, "the flusher is not asked for a write");
 		expect(test, asked_for == newest->op || test->flusher.is_set, "the flusher is not waked");
 	}
 

@@ -1,0 +1,120 @@
+/*-------------------------------------------------------------------------
+ *
+ * control.c
+ *	  Requests to the node worker that are not entries of the log.
+ *
+ *-------------------------------------------------------------------------
+ */
+#include "server/group/control.h"
+
+struct RaftControl
+{
+	pg_atomic_uint32 compactions_wanted;	/* number of requests made .. */
+	pg_atomic_uint32 compactions_done;	/* .. and served */
+	pg_atomic_uint32 log_pages;
+	pg_atomic_uint32 successor;
+	pg_atomic_uint64 shutdown_deadline;
+};
+
+static Size
+shmem_size(void)
+{
+	return sizeof(RaftControl);
+}
+
+static void
+shmem_init(void *memory)
+{
+	RaftControl *control = memory;
+
+	pg_atomic_init_u32(&control->compactions_wanted, 0);
+	pg_atomic_init_u32(&control->compactions_done, 0);
+	pg_atomic_init_u32(&control->log_pages, 0);
+	pg_atomic_init_u32(&control->successor, 0);
+	pg_atomic_init_u64(&control->shutdown_deadline, 0);
+}
+
+const RaftGroupPart raft_control_part = {
+	.pointer = offsetof(RaftGroup, control),.size = shmem_size,.init = shmem_init
+};
+
+uint32
+raft_compaction_request(RaftGroup *group)
+{
+	uint32		request = pg_atomic_add_fetch_u32(&group->control->compactions_wanted, 1);
+
+	raft_group_wake_node(group);
+	return request;
+}
+
+bool
+raft_compaction_is_done(RaftGroup *group, uint32 request)
+{
+	return (int32) (pg_atomic_read_u32(&group->control->compactions_done) - request) >= 0;
+}
+
+uint32
+raft_compaction_wanted(RaftGroup *group)
+{
+	return pg_atomic_read_u32(&group->control->compactions_wanted);
+}
+
+void
+raft_compaction_done(RaftGroup *group, uint32 request)
+{
+	pg_atomic_write_u32(&group->control->compactions_done, request);
+}
+
+void
+raft_resize_request(RaftGroup *group, uint32 pages)
+{
+	pg_atomic_write_u32(&group->control->log_pages, pages);
+	raft_group_wake_node(group);
+}
+
+uint32
+raft_resize_wanted(RaftGroup *group)
+{
+	return pg_atomic_read_u32(&group->control->log_pages);
+}
+
+void
+raft_resize_end(RaftGroup *group, uint32 pages)
+{
+	(void) pg_atomic_compare_exchange_u32(&group->control->log_pages, &pages, 0);
+}
+
+bool
+raft_transfer_request(RaftGroup *group, uint32 successor)
+{
+	uint32		none = 0;
+
+	if (!pg_atomic_compare_exchange_u32(&group->control->successor, &none, successor))
+		return false;
+	raft_group_wake_node(group);
+	return true;
+}
+
+uint32
+raft_transfer_wanted(RaftGroup *group)
+{
+	return pg_atomic_read_u32(&group->control->successor);
+}
+
+void
+raft_transfer_end(RaftGroup *group, uint32 successor)
+{
+	(void) pg_atomic_compare_exchange_u32(&group->control->successor, &successor, 0);
+}
+
+RaftTime
+raft_shutdown_deadline(RaftGroup *group)
+{
+	return pg_atomic_read_u64(&group->control->shutdown_deadline);
+}
+
+void
+raft_shutdown_set_deadline(RaftGroup *group, RaftTime deadline)
+{
+	pg_atomic_write_u64(&group->control->shutdown_deadline, deadline);
+}

@@ -1,0 +1,55 @@
+/*-------------------------------------------------------------------------
+ *
+ * control.h
+ *	  Requests to the node worker that are not entries of the log.
+ *
+ * Each request wakes the node worker, which signals state_cv when it has answered.
+ *
+ *-------------------------------------------------------------------------
+ */
+#ifndef RAFT_CONTROL_H
+#define RAFT_CONTROL_H
+
+#include "server/group/group.h"
+
+extern const RaftGroupPart raft_control_part;
+
+/* --- compaction --- */
+
+/* Asks to drop all entries that no member needs.  Returns the number of the request. */
+extern uint32 raft_compaction_request(RaftGroup *group);
+extern bool raft_compaction_is_done(RaftGroup *group, uint32 request);
+
+/* Node worker: returns the number of the last request, and answers all up to a number. */
+extern uint32 raft_compaction_wanted(RaftGroup *group);
+extern void raft_compaction_done(RaftGroup *group, uint32 request);
+
+/* --- size of the log, in pages --- */
+
+/* Replaces any earlier request. */
+extern void raft_resize_request(RaftGroup *group, uint32 pages);
+
+/* Returns the requested size; 0 = none. */
+extern uint32 raft_resize_wanted(RaftGroup *group);
+
+/* Answers or withdraws the request, if it is still for this size. */
+extern void raft_resize_end(RaftGroup *group, uint32 pages);
+
+/* --- transfer of leadership, to a member or RAFT_ANY_SUCCESSOR --- */
+
+/* Returns false if another transfer is requested. */
+extern bool raft_transfer_request(RaftGroup *group, uint32 successor);
+
+/* Returns the requested successor; 0 = none. */
+extern uint32 raft_transfer_wanted(RaftGroup *group);
+
+/* Answers or withdraws the request, if it is still for this successor. */
+extern void raft_transfer_end(RaftGroup *group, uint32 successor);
+
+/* --- shutdown of the server --- */
+
+/* The time at which incoming streams end, after the transfer; 0 = the server keeps running. */
+extern RaftTime raft_shutdown_deadline(RaftGroup *group);
+extern void raft_shutdown_set_deadline(RaftGroup *group, RaftTime deadline);
+
+#endif							/* RAFT_CONTROL_H */

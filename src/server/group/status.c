@@ -1,0 +1,311 @@
+/*-------------------------------------------------------------------------
+ *
+ * status.c
+ *	  What a group's workers publish, and how other processes read it.
+ *
+ *-------------------------------------------------------------------------
+ */
+#include "raft_pg.h"
+
+#include "mb/pg_wchar.h"
+#include "miscadmin.h"
+#include "server/group/shared.h"
+#include "util/injection_point.h"
+
+/* --- writers --- */
+
+void
+raft_group_set_identity(RaftGroup *group, const uint8 *group_id, RaftNodeId id, const char *name,
+						bool is_witness, Oid log, RaftRelFile file)
+{
+	SpinLockAcquire(&group->mutex);
+	memcpy(group->group_id, group_id, sizeof(group->group_id));
+	group->node_id = id;
+	strlcpy(group->node_name, name, sizeof(group->node_name));
+	group->is_witness = is_witness;
+	group->log_relation = log;
+	group->log_file = file;
+	SpinLockRelease(&group->mutex);
+}
+
+void
+raft_group_set_log(RaftGroup *group, uint64 log_id, uint64 boot_count)
+{
+	SpinLockAcquire(&group->mutex);
+	group->log_id = log_id;
+	group->boot_count = boot_count;
+	SpinLockRelease(&group->mutex);
+}
+
+void
+raft_group_set_status(RaftGroup *group, const RaftGroupStatus *status)
+{
+	raft_publish(&group->status, status);
+}
+
+void
+raft_group_set_links(RaftGroup *group, const RaftGroupLinks *links)
+{
+	raft_publish(&group->links, links);
+}
+
+void
+raft_group_set_config(RaftGroup *group, const RaftGroupConfig *config)
+{
+	raft_publish(&group->config, config);
+}
+
+void
+raft_group_set_applier(RaftGroup *group, const RaftApplierStatus *status)
+{
+	raft_publish(&group->applier, status);
+}
+
+void
+raft_group_advance_durable(RaftGroup *group, RaftIndex index)
+{
+	uint64		known = pg_atomic_read_u64(&group->durable_applied);
+
+	while (known < index && !pg_atomic_compare_exchange_u64(&group->durable_applied, &known, index))
+		;
+}
+
+void
+raft_group_set_error(RaftGroup *group, const char *error, const char *hint)
+{
+	char		error_copy[sizeof(group->error)];
+	char		hint_copy[sizeof(group->error_hint)];
+
+	/* do not truncate in the middle of a multibyte character */
+	error = error ? error : "";
+	hint = hint ? hint : "";
+	strlcpy(error_copy, error, pg_mbcliplen(error, strlen(error), sizeof(error_copy) - 1) + 1);
+	strlcpy(hint_copy, hint, pg_mbcliplen(hint, strlen(hint), sizeof(hint_copy) - 1) + 1);
+
+	LWLockAcquire(raft_shared->lock, LW_EXCLUSIVE);
+	memcpy(group->error, error_copy, sizeof(error_copy));
+	memcpy(group->error_hint, hint_copy, sizeof(hint_copy));
+	LWLockRelease(raft_shared->lock);
+}
+
+/* --- readers --- */
+
+void
+raft_group_get_config(RaftGroup *group, RaftGroupConfig *config)
+{
+	raft_published_read(&group->config, config);
+}
+
+uint64
+raft_group_config_version(RaftGroup *group)
+{
+	return raft_published_version(&group->config);
+}
+
+/*
+ * Everything that was committed before is in front of the first entry of its term.  The caller has read the role
+ * before, so this is the entry of that leadership, or of a later one.
+ */
+bool
+raft_group_has_caught_up(RaftGroup *group)
+{
+	pg_read_barrier();
+	return pg_atomic_read_u64(&group->visible) >= pg_atomic_read_u64(&group->first_of_term);
+}
+
+void
+raft_group_get_leadership(RaftGroup *group, RaftLeadership *leadership)
+{
+	RaftTime	patience = raft_election_timeout();
+	RaftTime	contact = pg_atomic_read_u64(&group->contact);
+	RaftTime	due = pg_atomic_read_u64(&group->due);
+	RaftTime	now;
+
+	/* read the clock last: a contact that is recent now was also recent when role was read */
+	pg_read_barrier();
+	leadership->role = pg_atomic_read_u32(&group->role);
+	leadership->leader = pg_atomic_read_u32(&group->leader);
+	pg_read_barrier();
+	now = raft_now();
+
+	leadership->has_quorum = leadership->leader != 0 && (contact > now || now - contact < patience);
+	leadership->is_leader = leadership->has_quorum && leadership->role == RAFT_LEADER;
+	leadership->is_current = leadership->is_leader && raft_group_has_caught_up(group);
+	leadership->stale = now > due && now - due > patience;
+	if (!leadership->has_quorum)
+		leadership->leader = 0;
+}
+
+void
+raft_group_get_status(RaftGroup *group, RaftGroupStatus *status)
+{
+	raft_published_read(&group->status, status);
+}
+
+void
+raft_group_get_links(RaftGroup *group, RaftGroupLinks *links)
+{
+	raft_published_read(&group->links, links);
+}
+
+void
+raft_group_get_applier(RaftGroup *group, RaftApplierStatus *status)
+{
+	raft_published_read(&group->applier, status);
+	status->visible = pg_atomic_read_u64(&group->visible);
+	status->durable = pg_atomic_read_u64(&group->durable_applied);
+}
+
+void
+raft_group_get_progress(RaftGroup *group, RaftGroupStatus *status, RaftApplierStatus *applier)
+{
+	raft_group_get_applier(group, applier);
+	pg_read_barrier();
+	raft_group_get_status(group, status);
+
+	/* the node worker may not know of a snapshot yet, or have forgotten commits in a restart */
+	status->commit = Max(status->commit, applier->visible);
+	status->durable = Max(status->durable, applier->visible);
+	status->last = Max(status->last, applier->visible);
+	applier->durable = Min(applier->durable, applier->visible);
+}
+
+void
+raft_group_get_baseline(RaftGroup *group, RaftStatsBaseline *baseline)
+{
+	LWLockAcquire(raft_shared->lock, LW_SHARED);
+	*baseline = group->baseline;
+	LWLockRelease(raft_shared->lock);
+}
+
+void
+raft_group_set_baseline(RaftGroup *group, const RaftStatsBaseline *baseline)
+{
+	LWLockAcquire(raft_shared->lock, LW_EXCLUSIVE);
+	group->baseline = *baseline;
+	LWLockRelease(raft_shared->lock);
+}
+
+RaftGroupState
+raft_group_get_state(RaftGroup *group, char error[512], char hint[256])
+{
+	RaftGroupState state;
+
+	StaticAssertStmt(sizeof(group->error) == 512 && sizeof(group->error_hint) == 256,
+					 "callers provide buffers of these sizes");
+
+	LWLockAcquire(raft_shared->lock, LW_SHARED);
+	state = group->state == RAFT_GROUP_RESTARTING ? RAFT_GROUP_STARTING : group->state;
+	if (error != NULL)
+		memcpy(error, group->error, sizeof(group->error));
+	if (hint != NULL)
+		memcpy(hint, group->error_hint, sizeof(group->error_hint));
+	LWLockRelease(raft_shared->lock);
+	return state;
+}
+
+bool
+raft_group_is_running(RaftGroup *group)
+{
+	RaftGroupState state = raft_group_get_state(group, NULL, NULL);
+
+	return group->database == MyDatabaseId && (state == RAFT_GROUP_STARTING || state == RAFT_GROUP_RUNNING);
+}
+
+RaftGroupState
+raft_group_check_failed(RaftGroup *group)
+{
+	char		error[512];
+	char		hint[256];
+	RaftGroupState state = raft_group_get_state(group, error, hint);
+
+	if (state == RAFT_GROUP_FAILED)
+		ereport(ERROR,
+				(errcode(ERRCODE_OBJECT_NOT_IN_PREREQUISITE_STATE),
+				 errmsg("Raft has failed in this database"),
+				 errdetail_internal("%s", error),
+				 hint[0] ? errhint("%s", hint) : 0));
+	return state;
+}
+
+int
+raft_group_decode_members(const uint8 *data, uint32 size, RaftGroupMember **members)
+{
+	RaftConfig	config;
+	RaftMemberInfo *info = palloc(sizeof(RaftMemberInfo) * RAFT_MAX_MEMBERS);
+
+	if (raft_config_decode(data, size, &config, info) != RAFT_DECODE_OK)
+		ereport(ERROR,
+				(errcode(ERRCODE_DATA_CORRUPTED),
+				 errmsg("the stored members of the Raft group are damaged")));
+
+	*members = palloc(config.n_members * sizeof(RaftGroupMember));
+	for (uint32 i = 0; i < config.n_members; i++)
+	{
+		RaftGroupMember *member = &(*members)[i];
+
+		member->id = info[i].id;
+		member->flags = info[i].flags;
+		member->log_id = info[i].log_id;
+		member->name = pnstrdup(info[i].name, info[i].name_size);
+		member->conninfo = pnstrdup(info[i].conninfo, info[i].conninfo_size);
+	}
+	pfree(info);
+	return (int) config.n_members;
+}
+
+int
+raft_group_get_members(RaftGroup *group, RaftGroupMember **members)
+{
+	RaftGroupConfig *config = palloc(sizeof(RaftGroupConfig));
+	int			n = 0;
+
+	raft_published_read(&group->config, config);
+	*members = NULL;
+	if (config->size > 0)		/* not yet known while the group is starting */
+		n = raft_group_decode_members(config->data, config->size, members);
+	pfree(config);
+	return n;
+}
+
+const RaftGroupMember *
+raft_group_find_member(const RaftGroupMember *members, int n, RaftNodeId id)
+{
+	for (int i = 0; i < n; i++)
+	{
+		if (members[i].id == id)
+			return &members[i];
+	}
+	return NULL;
+}
+
+char *
+raft_group_member_name(RaftGroup *group, RaftNodeId id)
+{
+	RaftGroupMember *members;
+	int			n = raft_group_get_members(group, &members);
+	const RaftGroupMember *member = raft_group_find_member(members, n, id);
+
+	return member != NULL ? member->name : NULL;
+}
+
+bool
+raft_group_has_removed(RaftGroup *group, RaftNodeId id)
+{
+	uint64		version = raft_published_version(&group->config);
+	RaftGroupConfig *published = palloc(sizeof(RaftGroupConfig));
+	RaftConfig	config;
+	bool		removed;
+
+	raft_published_read(&group->config, published);
+	raft_injection_point("judging_removal");
+	removed = raft_config_decode(published->data, published->size, &config, NULL) == RAFT_DECODE_OK &&
+		id <= config.highest_id && published->index <= pg_atomic_read_u64(&group->ready);
+
+	/* else it may have been undone, and another entry at its place be committed */
+	removed = removed && raft_published_version(&group->config) == version;
+	for (uint32 i = 0; removed && i < config.n_members; i++)
+		removed = config.members[i].id != id;
+	pfree(published);
+	return removed;
+}

@@ -50,8 +50,8 @@ is_own(const RaftPendingCommit *pending)
 static void
 set_state(RaftCommitOrder *order, RaftPendingCommit *pending, RaftPendingState state)
 {
-	order->given += (state == RAFT_PENDING_QUEUED);
-	order->given -= (pending->state == RAFT_PENDING_QUEUED);
+	order->queued += (state == RAFT_PENDING_QUEUED);
+	order->queued -= (pending->state == RAFT_PENDING_QUEUED);
 	pending->state = state;
 }
 
@@ -234,8 +234,8 @@ raft_commit_order_committed(RaftCommitOrder *order, RaftIndex ready,
 bool
 raft_commit_order_batch_is_due(const RaftCommitOrder *order)
 {
-	return !order->leads || order->given == 0 ||
-		order->given >= RAFT_BATCH_PER_WAITER * (order->ready - order->visible);
+	return !order->leads || order->queued == 0 ||
+		order->queued >= RAFT_BATCH_PER_WAITER * (order->ready - order->visible);
 }
 
 bool

@@ -69,7 +69,7 @@ typedef struct RaftCommitOrder
 	uint64_t	strict;			/* the last one of them that makes no exceptions */
 	uint32_t	orphans;
 
-	uint32_t	given;			/* number of pending commits in that state */
+	uint32_t	queued;			/* number of pending commits in that state */
 	uint32_t	sessions;		/* number of slots below */
 	uint32_t	end;			/* all from here on are NONE */
 	RaftPendingCommit pending[];	/* by session */

@@ -178,7 +178,7 @@ batches_grow_with_the_wait(Sim *sim)
 		raft_pending_refused(order, i);
 		raft_pending_withdraw(order, i, false);
 	}
-	sim_check(sim, raft_commit_order_batch_is_due(order) && order->given == 0, "only commands are on the way, which are not pending");
+	sim_check(sim, raft_commit_order_batch_is_due(order) && order->queued == 0, "only commands are on the way, which are not pending");
 }
 
 /* A follower must refuse what is in its queue. */

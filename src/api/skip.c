@@ -108,6 +108,18 @@ said_by(const RaftAnswer *answer, int column)
 }
 
 /*
+ * Has the member executed an entry that the group has skipped?  Then it is stuck at that decision
+ * until a snapshot replaces its state, so it does not matter what else it has applied.
+ */
+static bool
+has_diverged(const RaftAnswer *answer)
+{
+	const char *stuck_at = said_by(answer, OTHER_STUCK_AT);
+
+	return stuck_at != NULL && raft_skips_contain_decision(strtou64(stuck_at, NULL, 10));
+}
+
+/*
  * Raises an ERROR if the member has applied the entry.  If it does not answer, it may have done so;
  * that is an ERROR as well, unless "force" is given.
  */
@@ -116,7 +128,7 @@ check_member(const RaftAnswer *answer, RaftIndex index, bool force)
 {
 	const char *applied = said_by(answer, OTHER_APPLIED);
 
-	if (applied != NULL && strtou64(applied, NULL, 10) >= index)
+	if (applied != NULL && strtou64(applied, NULL, 10) >= index && !has_diverged(answer))
 		ereport(ERROR,
 				(errcode(ERRCODE_OBJECT_NOT_IN_PREREQUISITE_STATE),
 				 errmsg("node \"%s\" has applied entry %llu already",
@@ -140,7 +152,7 @@ check_leader(const RaftAnswer *answer, RaftIndex index)
 {
 	const char *stuck_at = said_by(answer, OTHER_STUCK_AT);
 
-	if (stuck_at != NULL && strtou64(stuck_at, NULL, 10) == index)
+	if ((stuck_at != NULL && strtou64(stuck_at, NULL, 10) == index) || has_diverged(answer))
 		return;
 	ereport(ERROR,
 			(errcode(ERRCODE_OBJECT_NOT_IN_PREREQUISITE_STATE),

@@ -12,6 +12,7 @@
 #include "funcapi.h"
 #include "miscadmin.h"
 #include "replication/apply/blockers.h"
+#include "replication/snapshot/snapshot.h"
 #include "server/group/health.h"
 #include "server/proposal/confchange.h"
 #include "utils/builtins.h"
@@ -120,6 +121,7 @@ static char *
 trouble_text(RaftGroup *group, const RaftLeadership *leadership, const RaftGroupStatus *status)
 {
 	char	   *awaited = raft_describe_awaited(group);
+	RaftSnapshotStatus snapshot;
 	StringInfoData text;
 
 	if (leadership->stale)
@@ -129,6 +131,9 @@ trouble_text(RaftGroup *group, const RaftLeadership *leadership, const RaftGroup
 	initStringInfo(&text);
 	add_trouble(&text, raft_log_trouble_text(status->log_trouble));
 	add_trouble(&text, applier_text(group, status->health));
+	raft_snapshot_get_status(group, &snapshot);
+	if (status->health == RAFT_STUCK && snapshot.database == MyDatabaseId && snapshot.error.sqlstate != 0)
+		add_trouble(&text, psprintf("the last snapshot failed: %s", snapshot.error.message));
 	add_trouble(&text, refusals_text(group));
 	if (status->no_successor)
 		add_trouble(&text, psprintf("no other member could take over: %s",

@@ -25,6 +25,9 @@
 /* A node that has needed no repair for this many pauses starts with the shortest one again. */
 #define CALM_PAUSES			10
 
+/* A repair ends if the leader has named no source for this many election timeouts. */
+#define SOURCE_PATIENCE		5
+
 /* --- the applier --- */
 
 void
@@ -93,11 +96,6 @@ snapshot_can_help(const RaftApplierStatus *applier)
 static bool
 repair_is_due(RaftNode *node)
 {
-	if (raft_snapshot_is_requested(node->group))
-	{
-		node->repaired_at = node->now;	/* the pause begins when the attempt ends */
-		return false;
-	}
 	return raft_repair_delay_ms >= 0 && node->now >= node->repaired_at + node->repair_pause &&
 		node->now >= node->stuck_since + (RaftTime) raft_repair_delay_ms * 1000;
 }
@@ -113,7 +111,6 @@ lengthen_pause(RaftNode *node)
 		node->repair_pause = Max((RaftTime) raft_repair_delay_ms * 1000, raft_election_timeout());
 	else if (node->repair_pause < LONGEST_PAUSE_US)
 		node->repair_pause = Min(node->repair_pause * 2, LONGEST_PAUSE_US);
-	node->repaired_at = node->now;
 }
 
 void
@@ -122,11 +119,14 @@ raft_node_need_repair(RaftNode *node, RaftNodeId source, RaftIndex index)
 	const char *name = raft_peers_name(node->peers, source);
 	RaftApplierStatus applier;
 
-	if (name == NULL || !repair_is_due(node))
+	node->source_named_at = node->now;
+	if (name == NULL || node->repair != 0 || !repair_is_due(node))
 		return;
 	raft_group_get_applier(node->group, &applier);
-	if (!snapshot_can_help(&applier) ||
-		raft_snapshot_request(node->group, name, raft_peers_conninfo(node->peers, source), index) == 0)
+	if (snapshot_can_help(&applier))
+		node->repair = raft_snapshot_request(node->group, name,
+											 raft_peers_conninfo(node->peers, source), index);
+	if (node->repair == 0)
 		return;
 	lengthen_pause(node);
 	node->status.repairs++;
@@ -135,6 +135,21 @@ raft_node_need_repair(RaftNode *node, RaftNodeId source, RaftIndex index)
 					node->name, (unsigned long long) index, name),
 			 applier.last_error[0] != '\0' ? errdetail("The applier fails with: %s", applier.last_error) : 0,
 			 errhint("Find the cause, or it may happen again.")));
+}
+
+/* The applier stands aside during a repair, so we must not wait long for a source that has failed. */
+void
+raft_node_watch_repair(RaftNode *node)
+{
+	if (node->repair == 0)
+		return;
+	if (node->now >= node->source_named_at + SOURCE_PATIENCE * raft_election_timeout())
+		raft_snapshot_cancel(node->group, node->repair);
+	if (raft_snapshot_is_finished(node->group, node->repair))
+	{
+		node->repair = 0;
+		node->repaired_at = node->now;
+	}
 }
 
 /* --- successors --- */
@@ -146,7 +161,7 @@ lacks_successor(const RaftNode *node)
 	const RaftGroupStatus *status = &node->status;
 	bool		has_candidates = false;
 
-	if (node->role != RAFT_LEADER || node->group->is_witness || !node->identified)
+	if (node->role != RAFT_LEADER || !node->identified)
 		return false;
 	for (int i = 0; i < status->n_peers; i++)
 	{

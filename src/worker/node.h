@@ -134,7 +134,9 @@ typedef struct RaftNode
 
 	/* health.c */
 	RaftTime	stuck_since;	/* at entry visible + 1; 0 = the applier is not stuck */
-	RaftTime	repaired_at;	/* when the last repair was seen running */
+	uint64		repair;			/* our request for a snapshot; 0 = none is open */
+	RaftTime	source_named_at;	/* when the core last knew of a source */
+	RaftTime	repaired_at;	/* when the last repair ended */
 	RaftTime	repair_pause;	/* from then to the next one */
 	RaftTime	alone_since;	/* leader: nobody could take over since then; 0 = somebody could */
 	RaftLogThrottle alone;
@@ -142,6 +144,8 @@ typedef struct RaftNode
 	/* leader: the logs of a quorum have had no room for so many bytes since then (space.c) */
 	uint64		short_of;		/* 0 = nothing is missing */
 	RaftTime	short_since;
+	RaftIndex	stalled_at;		/* the commit index has stayed here for want of room .. */
+	RaftTime	stalled_since;	/* .. since then */
 
 	/* compaction: the goal applies while the log starts at goal_for */
 	RaftIndex	goal_for;
@@ -325,6 +329,9 @@ extern void raft_node_watch_applier(RaftNode *node);
 /* Requests a snapshot from a member that has applied the entry at which this node is stuck, if it is time. */
 extern void raft_node_need_repair(RaftNode *node, RaftNodeId source, RaftIndex index);
 
+/* Notices the end of that snapshot, and cancels it if no source is left. */
+extern void raft_node_watch_repair(RaftNode *node);
+
 /* Finds out from node->status whether another member could take over, and warns if none could. */
 extern void raft_node_watch_successors(RaftNode *node);
 
@@ -363,8 +370,8 @@ extern uint64 raft_node_quorum_room(RaftNode *node);
 /* Returns true if a proposal of this kind and size should wait until a quorum has room for it. */
 extern bool raft_node_awaits_room(RaftNode *node, uint8 kind, uint64 bytes);
 
-/* Ends that condition if there is room now. */
-extern void raft_node_watch_quorum_room(RaftNode *node);
+/* Sets status.quorum_full.  Returns true if appended entries have waited too long for room. */
+extern bool raft_node_watch_quorum_room(RaftNode *node);
 
 /* Returns the number of bytes that received entries may use, not counting what a truncation frees. */
 extern uint64 raft_node_receive_room(RaftNode *node);

@@ -103,6 +103,7 @@ raft_node_publish(RaftNode *node)
 	RaftGroup  *group = node->group;
 	RaftGroupStatus *out = &node->status;
 	RaftStatus *status = &node->published;
+	bool		stalled;
 
 	raft_core_status(node->core, status);
 	out->role = status->role;
@@ -124,14 +125,14 @@ raft_node_publish(RaftNode *node)
 	out->log_bytes = out->log_capacity - raft_log_free(node->writer);
 	out->health = status->health;
 	out->clock_offset = node->clock - node->clock_set_at;
-	raft_node_watch_quorum_room(node);
-	out->quorum_full = node->short_of != 0;
+	stalled = raft_node_watch_quorum_room(node);
 	fill_peers(out, status);
 	raft_node_watch_successors(node);
 	raft_node_watch_log(node);
 	publish_links(node);
 	publish_contact(node, status);
 	raft_group_set_status(group, out);
+	raft_order_set_stalled(group, stalled); /* sessions then read the status */
 
 	/*
 	 * Force this, because from version 16 on pgstat_report_stat() uses the end of the

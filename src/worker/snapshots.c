@@ -45,6 +45,7 @@ raft_node_need_snapshot(RaftNode *node, RaftNodeId leader, RaftIndex least)
 	/* a witness that leads has no state to copy, but another member may have */
 	bool		any = raft_node_is_witness(node, leader) && !node->group->is_witness;
 
+	node->source_named_at = node->now;
 	if (node->now < node->next_copy ||
 		raft_snapshot_request(node->group, any ? NULL : raft_peers_name(node->peers, leader),
 							  any ? NULL : raft_peers_conninfo(node->peers, leader), least) == 0)

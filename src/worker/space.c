@@ -85,9 +85,9 @@ raft_node_proposal_room(RaftNode *node, uint8 kind)
 	return Min(own_room(node), raft_node_quorum_room(node));
 }
 
-/* Returns when proposals stop waiting for room; PG_UINT64_MAX = never. */
+/* Returns when a wait for room that began at this time ends; PG_UINT64_MAX = never. */
 static RaftTime
-end_of_patience(const RaftNode *node)
+end_of_patience(const RaftNode *node, RaftTime since)
 {
 	uint64		ms = raft_propose_timeout_ms > 0 ? (uint64) raft_propose_timeout_ms : PG_UINT64_MAX;
 
@@ -96,7 +96,7 @@ end_of_patience(const RaftNode *node)
 		if (node->published.peers[i].health == RAFT_STUCK)
 			ms = Min(ms, STUCK_PATIENCE_MS);
 	}
-	return ms == PG_UINT64_MAX ? ms : node->short_since + ms * 1000;
+	return ms == PG_UINT64_MAX ? ms : since + ms * 1000;
 }
 
 /* Later proposals do not start the wait anew: their locks would hold up the snapshot that makes room. */
@@ -105,20 +105,50 @@ raft_node_awaits_room(RaftNode *node, uint8 kind, uint64 bytes)
 {
 	if (may_use_reserve(kind) || bytes <= raft_node_quorum_room(node) || bytes > own_room(node))
 		return false;
-	raft_node_watch_quorum_room(node);
-	if (node->short_of == 0)
+	if (node->short_of <= raft_node_quorum_room(node))	/* a new shortage */
 	{
 		node->short_of = bytes;
 		node->short_since = node->now;
 	}
-	return node->now < end_of_patience(node);
+	return node->now < end_of_patience(node, node->short_since);
 }
 
-void
+/* Returns true if entries are uncommitted, and a member that answers cannot take them. */
+static bool
+commit_needs_room(const RaftStatus *status, RaftTime now)
+{
+	for (uint32 i = 0; i < status->n_peers && status->has_quorum; i++)
+	{
+		const RaftPeerStatus *peer = &status->peers[i];
+
+		if (status->commit < status->last && peer->match < status->last &&
+			now < peer->contact + raft_election_timeout() &&
+			(peer->health != RAFT_HEALTHY || peer->state == RAFT_SNAPSHOT))
+			return true;
+	}
+	return false;
+}
+
+/*
+ * Entries may be appended that no quorum can store: if the member with room has just failed, or if
+ * they are a new leader's first.
+ */
+bool
 raft_node_watch_quorum_room(RaftNode *node)
 {
+	const RaftStatus *status = &node->published;
+	bool		stalled;
+
 	if (node->short_of != 0 && node->short_of <= raft_node_quorum_room(node))
 		node->short_of = 0;
+	if (!commit_needs_room(status, node->now) || status->commit != node->stalled_at)
+	{
+		node->stalled_at = status->commit;
+		node->stalled_since = node->now;
+	}
+	stalled = node->now >= end_of_patience(node, node->stalled_since);
+	node->status.quorum_full = stalled || node->short_of != 0;
+	return stalled;
 }
 
 uint64

@@ -331,6 +331,7 @@ turn(RaftNode *node)
 	raft_node_observe_applier(node);
 	receive(node);
 	raft_node_watch_applier(node);
+	raft_node_watch_repair(node);
 	raft_node_name_logs(node);
 	raft_node_hand_over(node);
 	if (has_proposals(node))

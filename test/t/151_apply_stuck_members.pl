@@ -12,6 +12,7 @@ use Test::More;
 
 my $cluster = RaftCluster->new(
 	settings => {
+		'max_connections'          => 100,
 		'raft_pg.log_size'         => '1MB',
 		'raft_pg.max_replay_lag'   => '1s',
 		'raft_pg.max_apply_delay'  => -1,
@@ -129,7 +130,7 @@ ok($cluster->catch_up, 'a snapshot also helps if the entry ends the applier');
 set('repair_delay', -1, $one, $two);
 poison('z', $one, $two);
 run($leader, q{BEGIN; INSERT INTO item (word) VALUES ('z'); CREATE TYPE doomed AS ENUM ('a'); COMMIT;
-	COMMENT ON TYPE doomed IS 'needs the type'; INSERT INTO item (word) VALUES ('kept')});
+	COMMENT ON TYPE doomed IS 'needs the type'; CREATE TYPE later AS ENUM ('a'); INSERT INTO item (word) VALUES ('kept')});
 $cluster->kill9($leader);
 my $old = $leader;
 $leader = $cluster->wait_leader($one, $two);
@@ -141,10 +142,16 @@ my ($skip) = RaftManual::blocks($cluster, $leader, 'If every survivor is stuck')
 my (undef, undef, $warnings) = $cluster->node($leader)->psql('postgres', $skip);
 like($warnings, qr/given up the transaction.*All of its changes are lost.*now stuck at entry/s,
 	'the documented way on says what it gives up');
+
+# the old leader has applied more than the others, including what they have given up
+$cluster->start_again($old);
+comes_true($old, q{SELECT role = 'leader' AND apply_error ~ 'which this node has' FROM pg_stat_raft},
+	'the old leader returns, and stops at the decision');
+$cluster->wait_leader;
+like(error($leader, 'SELECT raft_repair()'), qr/^55000/, 'the others do not take its state');
 run($leader, $skip);
 ok($cluster->on_leader(q{INSERT INTO item (word) VALUES ('new')}, $one, $two), 'the group takes writes again');
-$cluster->start_again($old);
-ok($cluster->catch_up, 'the old leader comes back');
+ok($cluster->catch_up, 'the old leader repairs itself');
 is(RaftManual::words($cluster, $_) . run($_, q{SELECT to_regtype('doomed')}), 'x y z x a y kept new',
 	"$_ has everything but the skipped transactions") foreach $cluster->names;
 
@@ -163,9 +170,9 @@ is($writer->answer->{error}, undef, 'a writer waits for the room');
 $cluster->catch_up;
 
 $_->query('BEGIN; SELECT FROM item') foreach values %readers;
-my $active = $cluster->client($two);
-$active->query('BEGIN; SELECT FROM item; SAVEPOINT s');
-$active->send_query('SELECT pg_sleep(1000)');
+my @crowd = map { ($cluster->client($one), $cluster->client($two)) } 1 .. 70;
+$_->query('BEGIN; SELECT FROM item; SAVEPOINT s') foreach @crowd;
+$_->send_query('SELECT pg_sleep(1000)') foreach @crowd[ 0, 1 ];
 run($leader, 'ALTER TABLE item ADD note text');
 comes_true($leader, qq{SELECT count(*) = 2 FROM raft_cluster WHERE state = 'lagging' AND reason ~ 'waits for a lock'},
 	'followers behind a reader are shown as lagging');

@@ -41,8 +41,6 @@
 /* The same on a new leader.  A process that was canceled has this long to release its locks. */
 #define URGENT_WATCH_MS		100
 
-#define MAX_BLOCKERS		64
-
 /* Longest chain of processes in which we look for one that waits for its turn. */
 #define MAX_CHAIN		4
 
@@ -69,8 +67,7 @@ typedef struct Watch
 	RaftTime	seen;			/* time of the last check if the applier was waiting; else 0 */
 	RaftTime	waited;			/* total time spent waiting */
 	bool		complained;		/* about a prepared transaction, which cannot be ended */
-	int			n;
-	Blocker		blockers[MAX_BLOCKERS];
+	List	   *blockers;		/* of Blocker, in TopMemoryContext */
 } Watch;
 
 static Watch *watches = NULL;	/* one per group slot */
@@ -271,10 +268,12 @@ report(RaftGroup *group, const RaftLockWait *wait, Reason reason, const char *me
 static Blocker *
 find_blocker(Watch *watch, int pid)
 {
-	for (int i = 0; i < watch->n; i++)
+	ListCell   *cell;
+
+	foreach(cell, watch->blockers)
 	{
-		if (watch->blockers[i].pid == pid)
-			return &watch->blockers[i];
+		if (((Blocker *) lfirst(cell))->pid == pid)
+			return lfirst(cell);
 	}
 	return NULL;
 }
@@ -292,9 +291,11 @@ end_blocker(RaftGroup *group, Watch *watch, const RaftLockWait *wait, int pid, R
 		return;					/* it has ended */
 	if (blocker == NULL)
 	{
-		if (watch->n == MAX_BLOCKERS)
-			return;				/* the others must wait for the next batch */
-		blocker = &watch->blockers[watch->n++];
+		MemoryContext context = MemoryContextSwitchTo(TopMemoryContext);
+
+		blocker = palloc(sizeof(Blocker));
+		watch->blockers = lappend(watch->blockers, blocker);
+		MemoryContextSwitchTo(context);
 		blocker->pid = pid;
 		blocker->canceled_at = raft_now();
 		blocker->terminated = false;
@@ -395,6 +396,7 @@ raft_watch_applier(RaftGroup *group, int n)
 	watch = &watches[n];
 	if (batch != watch->batch)
 	{
+		list_free_deep(watch->blockers);
 		memset(watch, 0, sizeof(Watch));
 		watch->batch = batch;
 	}

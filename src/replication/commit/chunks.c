@@ -24,6 +24,7 @@
 #include "replication/order/shared.h"
 #include "replication/writeset/segments.h"
 #include "server/catalog/chunks.h"
+#include "server/proposal/outcome.h"
 #include "server/proposal/proposals.h"
 #include "storage/latch.h"
 #include "util/injection_point.h"
@@ -71,6 +72,8 @@ await_applied(const Sender *sender, RaftIndex index)
 	while (raft_group_visible(group) < index)
 	{
 		check_fence(group);
+		if (raft_order_is_stalled(group))
+			raft_check_quorum_room(group);
 		ConditionVariableSleep(&group->applied_cv, sender->wait_event);
 	}
 	ConditionVariableCancelSleep();

@@ -197,6 +197,8 @@ end_wait(RaftGroup *group, const char *reason)
 	{
 		end_unknown_outcome();
 		CHECK_FOR_INTERRUPTS();
+		if (raft_order_is_stalled(group))
+			raft_check_quorum_room(group);
 		refuse(reason);
 	}
 	raft_order_withdraw(group, true);	/* before others can get its locks, so that only those must be refused who do */
@@ -249,6 +251,8 @@ await_turn(RaftGroup *group, RaftApplied *applied)
 			end_wait(group, "This node has installed a snapshot of another one.");
 		if (fate == RAFT_FATE_LOST || !raft_group_is_running(group))
 			end_wait(group, "Raft was stopped in this database.");
+		if (raft_order_is_stalled(group) && (applied->index == 0 || applied->index > raft_group_ready(group)))
+			end_wait(group, "Too few members have room for it in their logs: see raft_cluster.");
 		if (give_up == 0 && (ProcDiePending || QueryCancelPending))
 			give_up = raft_now() + 2 * raft_election_timeout();
 		timeout = raft_remaining_ms(give_up);

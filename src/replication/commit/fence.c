@@ -58,6 +58,7 @@ refuse_closed(RaftGroup *group)
 {
 	(void) raft_group_check_failed(raft_group_require_data("COMMIT"));
 	raft_refuse_on_follower(group);
+	raft_check_quorum_room(group);
 	raft_refuse_transaction("This node leads its group, but still has to apply what was committed before, or may have been.");
 }
 
@@ -95,7 +96,8 @@ await_open(RaftGroup *group)
 	long		timeout;
 
 	ConditionVariablePrepareToSleep(&group->state_cv);
-	while (is_closed(group) && may_lead(group) && (timeout = raft_remaining_ms(deadline)) != 0)
+	while (is_closed(group) && may_lead(group) && !raft_order_is_stalled(group) &&
+		   (timeout = raft_remaining_ms(deadline)) != 0)
 		ConditionVariableTimedSleep(&group->state_cv, timeout, wait_event);
 	ConditionVariableCancelSleep();
 }

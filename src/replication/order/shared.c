@@ -37,6 +37,7 @@ struct RaftOrder
 	pg_atomic_uint32 batch_held;	/* transactions stay in the queue, for a larger batch */
 	pg_atomic_uint32 batch_in_flight;	/* the node worker will wake up anyway; it writes this */
 	pg_atomic_uint64 applied_row;	/* TID in raft.applied, a hint for the session that is next */
+	pg_atomic_uint32 stalled;	/* node worker: no quorum can store the appended entries */
 
 	bool		storing;		/* the applier writes raft.applied, and no session may do so */
 	int			told;			/* who was woken last .. */
@@ -80,6 +81,7 @@ shmem_init(void *memory)
 	pg_atomic_init_u64(&order->fence_closings, 0);
 	pg_atomic_init_u32(&order->batch_held, 0);
 	pg_atomic_init_u32(&order->batch_in_flight, 0);
+	pg_atomic_init_u32(&order->stalled, 0);
 	pg_atomic_init_u64(&order->applied_row, 1); /* the first one of the first page */
 	order->members = (Member *) ((char *) memory + turns_size());
 	clear(order);
@@ -142,6 +144,12 @@ uint64
 raft_order_fence_closings(RaftGroup *group)
 {
 	return pg_atomic_read_u64(&group->order->fence_closings);
+}
+
+bool
+raft_order_is_stalled(RaftGroup *group)
+{
+	return pg_atomic_read_u32(&group->order->stalled) != 0;
 }
 
 pg_atomic_uint64 *
@@ -414,8 +422,22 @@ raft_order_lead(RaftGroup *group, RaftTerm term, RaftIndex first)
 }
 
 void
+raft_order_set_stalled(RaftGroup *group, bool stalled)
+{
+	if (stalled == raft_order_is_stalled(group))
+		return;
+	lock(group);
+	pg_atomic_write_u32(&group->order->stalled, stalled);
+	wake_sessions(group->order, false);
+	unlock(group);
+	ConditionVariableBroadcast(&group->state_cv);
+	ConditionVariableBroadcast(&group->applied_cv);
+}
+
+void
 raft_order_depose(RaftGroup *group)
 {
+	pg_atomic_write_u32(&group->order->stalled, 0);
 	raft_fence_depose(lock(group));
 	wake_sessions(group->order, false); /* the group may have been stopped */
 	unlock(group);

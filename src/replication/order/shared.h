@@ -25,6 +25,13 @@ extern uint64 raft_order_fence(RaftGroup *group);
 /* Returns how often the fence was raised.  Read this before the fence, with a barrier between. */
 extern uint64 raft_order_fence_closings(RaftGroup *group);
 
+/*
+ * Has the leader given up waiting until a quorum can store its entries?  Sessions must then release
+ * their locks, which may hold up the snapshot that makes room.  The node worker sets this.
+ */
+extern bool raft_order_is_stalled(RaftGroup *group);
+extern void raft_order_set_stalled(RaftGroup *group, bool stalled);
+
 /* Returns the hint for raft_applied_advance(). */
 extern pg_atomic_uint64 *raft_order_applied_row(RaftGroup *group);
 

@@ -29,6 +29,7 @@
 #include "replication/snapshot/shared.h"
 #include "replication/snapshot/source.h"
 #include "server/catalog/own_rows.h"
+#include "server/catalog/skips.h"
 #include "storage/latch.h"
 #include "storage/lmgr.h"
 #include "util/injection_point.h"
@@ -373,6 +374,9 @@ raft_install(RaftGroup *group, const RaftGroupMember *source, RaftIndex least)
 	lock_commits_out(group);
 	raft_applied_read(&before);
 	least = Max(least, Max(before.index, raft_group_visible(group)));
+
+	/* a source that is not past our decisions to skip entries may have executed these */
+	least = Max(least, raft_skips_last_decision());
 	state = raft_source_take(group, source, least, is_repair);
 	index = state->applied.index;
 	items = state->items;

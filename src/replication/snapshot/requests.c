@@ -100,8 +100,8 @@ raft_snapshot_last_request(RaftGroup *group)
 	return request;
 }
 
-static bool
-is_finished(RaftGroup *group, uint64 request)
+bool
+raft_snapshot_is_finished(RaftGroup *group, uint64 request)
 {
 	bool		finished;
 
@@ -109,12 +109,6 @@ is_finished(RaftGroup *group, uint64 request)
 	finished = group->snapshots->finished >= request;
 	SpinLockRelease(&group->snapshots->mutex);
 	return finished;
-}
-
-bool
-raft_snapshot_is_requested(RaftGroup *group)
-{
-	return !is_finished(group, raft_snapshot_last_request(group));
 }
 
 void
@@ -131,7 +125,7 @@ raft_snapshot_finish(RaftGroup *group, uint64 request)
 void
 raft_snapshot_cancel(RaftGroup *group, uint64 request)
 {
-	if (is_finished(group, request))
+	if (raft_snapshot_is_finished(group, request))
 		return;
 	raft_group_dismiss_snapshot_worker(group);
 	raft_snapshot_finish(group, request);
@@ -179,7 +173,7 @@ await_finished(RaftGroup *group, uint64 request)
 	RaftTime	deadline = raft_deadline_in(START_MS);
 
 	ConditionVariablePrepareToSleep(&group->applied_cv);
-	while (!is_finished(group, request))
+	while (!raft_snapshot_is_finished(group, request))
 	{
 		check_snapshot_worker(group, request, deadline);
 		ConditionVariableTimedSleep(&group->applied_cv, START_MS, wait_event);

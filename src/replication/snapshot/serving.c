@@ -207,7 +207,9 @@ await_stored(RaftGroup *group, RaftIndex least, long timeout_ms)
 		long		remaining_ms = raft_remaining_ms(deadline);
 
 		(void) raft_group_check_failed(group);
-		if (raft_group_find(MyDatabaseId) != group || remaining_ms == 0)
+		if (raft_group_find(MyDatabaseId) != group || remaining_ms == 0 ||
+			(raft_group_visible(group) < least &&
+			 raft_applying_is_stuck(group, raft_group_visible(group) + 1)))
 			ereport(ERROR,
 					(errcode(ERRCODE_OBJECT_NOT_IN_PREREQUISITE_STATE),
 					 errmsg("this node has not applied enough of the log to serve a snapshot"),

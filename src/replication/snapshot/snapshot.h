@@ -98,8 +98,8 @@ extern const RaftGroupPart raft_snapshots_part;
 extern uint64 raft_snapshot_request(RaftGroup *group, const char *source, const char *conninfo,
 									RaftIndex least);
 
-/* Is a request waiting, or being served? */
-extern bool raft_snapshot_is_requested(RaftGroup *group);
+/* Has this request ended, successfully or not? */
+extern bool raft_snapshot_is_finished(RaftGroup *group, uint64 request);
 
 /* Waits until the node worker's request ends, whatever its result.  False if there is none. */
 extern bool raft_snapshot_await_automatic(RaftGroup *group);

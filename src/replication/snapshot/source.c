@@ -20,6 +20,7 @@
 #include "replication/snapshot/snapshot.h"
 #include "replication/snapshot/source.h"
 #include "server/catalog/defined.h"
+#include "server/catalog/skips.h"
 #include "storage/latch.h"
 #include "util/host_mutants.h"
 #include "util/injection_point.h"
@@ -115,6 +116,23 @@ take_snapshot(RaftSourceState *state)
 				 errmsg("set of replicated tables changed while they were being locked")));
 }
 
+/* Has this node executed an entry that the source has skipped?  It may contain any DDL. */
+static bool
+has_executed_skipped(void)
+{
+	RaftApplied applied;
+	PGresult   *rows;
+	bool		found = false;
+
+	raft_applied_read(&applied);
+	rows = raft_remote_query(psprintf("SELECT index FROM %s.skips WHERE index <= %llu",
+									  RAFT_SCHEMA, (unsigned long long) applied.index));
+	for (int i = 0; i < PQntuples(rows) && !found; i++)
+		found = !raft_skips_contain(raft_remote_number(rows, i, 0));
+	PQclear(rows);
+	return found;
+}
+
 /* Has the source executed other DDL than this node?  Ours may be newer, if the group skipped it. */
 static bool
 definitions_differ(void)
@@ -183,7 +201,7 @@ read_state(const RaftGroupMember *source, bool redefine, int patience_ms)
 									   RAFT_SCHEMA, patience_ms)));
 	take_snapshot(state);
 	raft_injection_point("snapshot_locked");
-	state->redefine = redefine || definitions_differ();
+	state->redefine = redefine || definitions_differ() || has_executed_skipped();
 	raft_contents_compare(state->items, state->redefine);
 	read_catalog(source, state);
 	if (!rows_contain_names(state->items))

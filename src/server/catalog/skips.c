@@ -10,11 +10,14 @@
  */
 #include "raft_pg.h"
 
+#include "access/heapam.h"
 #include "access/table.h"
+#include "access/tableam.h"
 #include "access/xact.h"
 #include "server/catalog/skips.h"
 #include "server/catalog/table.h"
 #include "utils/rel.h"
+#include "utils/snapmgr.h"
 #include "utils/timestamp.h"
 
 /* Columns of raft.skips (raft_skips_table). */
@@ -47,4 +50,41 @@ bool
 raft_skips_contain(RaftIndex index)
 {
 	return raft_table_contains(&raft_skips_table, SKIP_INDEX, (int64) index);
+}
+
+/* Returns the highest decided_at that does not exceed a limit.  The table has few rows. */
+static RaftIndex
+last_decision_up_to(RaftIndex limit)
+{
+	Relation	relation = raft_table_open(&raft_skips_table, AccessShareLock);
+	TableScanDesc scan = raft_beginscan(relation, SnapshotSelf);
+	HeapTuple	tuple;
+	RaftIndex	last = 0;
+
+	while ((tuple = heap_getnext(scan, ForwardScanDirection)) != NULL)
+	{
+		Datum		values[SKIP_COLUMNS];
+		bool		nulls[SKIP_COLUMNS];
+		RaftIndex	decided_at;
+
+		raft_table_deform(&raft_skips_table, relation, tuple, values, nulls);
+		decided_at = (RaftIndex) DatumGetInt64(values[SKIP_DECIDED_AT]);
+		if (decided_at <= limit)
+			last = Max(last, decided_at);
+	}
+	table_endscan(scan);
+	table_close(relation, AccessShareLock);
+	return last;
+}
+
+RaftIndex
+raft_skips_last_decision(void)
+{
+	return last_decision_up_to(PG_UINT64_MAX);
+}
+
+bool
+raft_skips_contain_decision(RaftIndex decided_at)
+{
+	return decided_at != 0 && last_decision_up_to(decided_at) == decided_at;
 }

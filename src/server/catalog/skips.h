@@ -17,4 +17,10 @@
 extern void raft_skips_add(RaftIndex index, RaftIndex decided_at, bool executed);
 extern bool raft_skips_contain(RaftIndex index);
 
+/* Returns the last entry whose decision to skip another one has had an effect here; 0 = none. */
+extern RaftIndex raft_skips_last_decision(void);
+
+/* Has the decision in this entry had an effect here? */
+extern bool raft_skips_contain_decision(RaftIndex decided_at);
+
 #endif							/* RAFT_SKIPS_H */

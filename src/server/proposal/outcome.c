@@ -128,9 +128,8 @@ raft_describe_awaited(RaftGroup *group)
 	return text.len > 0 ? text.data : NULL;
 }
 
-/* Raises an ERROR if this node leads, and takes no entries because the others have no room. */
-static void
-check_quorum_room(RaftGroup *group)
+void
+raft_check_quorum_room(RaftGroup *group)
 {
 	RaftGroupStatus *status = palloc(sizeof(RaftGroupStatus));
 
@@ -139,7 +138,7 @@ check_quorum_room(RaftGroup *group)
 		ereport(ERROR,
 				(errcode(ERRCODE_CONFIGURATION_LIMIT_EXCEEDED),
 				 errmsg("the Raft logs of the other members are full"),
-				 errdetail("Nothing was appended.  %s",
+				 errdetail("The statement has no effect.  %s",
 						   raft_describe_successors(group, status, RAFT_ANY_SUCCESSOR)),
 				 errhint("There is room again when enough members have applied their logs.  raft_cluster shows what keeps them from it.")));
 }
@@ -156,7 +155,7 @@ report_not_taken(RaftGroup *group)
 
 	raft_group_get_leadership(group, &leadership);
 	if (!leadership.stale)
-		check_quorum_room(group);
+		raft_check_quorum_room(group);
 	if (leadership.stale || (leadership.is_leader && awaited == NULL))
 		ereport(ERROR,
 				(errcode(ERRCODE_CANNOT_CONNECT_NOW),
@@ -294,7 +293,7 @@ raft_proposal_check(RaftGroup *group, const RaftProposalResult *result)
 						 errdetail("The command was not appended."),
 						 errhint("The leader is node \"%s\": see pg_stat_raft there, and raft_cluster.",
 								 raft_group_member_name(group, result->leader))));
-			check_quorum_room(group);
+			raft_check_quorum_room(group);
 			ereport(ERROR,
 					(errcode(ERRCODE_CONFIGURATION_LIMIT_EXCEEDED),
 					 errmsg("the Raft log is full"),

@@ -53,6 +53,9 @@ extern bool raft_outcome_handed_over(RaftOutcome outcome);
  */
 extern void raft_proposal_check(RaftGroup *group, const RaftProposalResult *result);
 
+/* Raises ERROR 53400 if this node leads, and takes no entries because the others have no room. */
+extern void raft_check_quorum_room(RaftGroup *group);
+
 /*
  * While the group is being formed, returns the members that this node has no stream from or to,
  * and why not, palloc'd.  NULL if there are none, or if the group has been formed.

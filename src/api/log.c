@@ -97,7 +97,7 @@ report_late(RaftGroup *group, uint32 pages)
 			 errmsg("the Raft log could not be resized within the timeout"),
 			 errdetail("It contains %llu kB of entries that cannot be dropped yet.  %s",
 					   (unsigned long long) (status->log_bytes / 1024),
-					   raft_describe_retention(group, &status->held)),
+					   raft_describe_retention(group, &status->retention)),
 			 errhint("Call raft_resize_log() again when they can be.")));
 }
 

@@ -236,9 +236,9 @@ add_consensus(Row *row, RaftGroup *group, const RaftLeadership *leadership,
 	add_number(row, status->floor);
 	add_number(row, status->log_bytes);
 	add_number(row, status->log_capacity);
-	add_text(row, member_name(members, n, status->held.by));
-	add(row, Int64GetDatum((int64) status->held.from), status->held.from == 0);
-	add_time(row, status->held.since);
+	add_text(row, member_name(members, n, status->retention.by));
+	add(row, Int64GetDatum((int64) status->retention.from), status->retention.from == 0);
+	add_time(row, status->retention.since);
 }
 
 /* The lock that the applier is waiting for. */

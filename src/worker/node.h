@@ -393,7 +393,7 @@ extern bool raft_node_may_campaign(RaftNode *node);
 /* --- pace.c --- */
 
 extern void raft_pace_placed(RaftNode *node, RaftIndex index);
-extern bool raft_pace_holds_batch(RaftNode *node);
+extern bool raft_pace_defers_batch(RaftNode *node);
 extern RaftTime raft_pace_release_at(RaftNode *node);
 extern RaftTime raft_pace_deadline(RaftNode *node);
 

@@ -70,14 +70,14 @@ awaits_quorum(const RaftNode *node)
  * sessions are told that they need not do it.
  */
 bool
-raft_pace_holds_batch(RaftNode *node)
+raft_pace_defers_batch(RaftNode *node)
 {
 	RaftPace   *pace = &node->pace;
 	bool		in_flight;
 
 	observe_batch(node);
 	in_flight = awaits_quorum(node) || (node->role == RAFT_LEADER && raft_node_is_flushing(node));
-	if (!raft_order_holds_batch(node->group, in_flight))
+	if (!raft_order_defers_batch(node->group, in_flight))
 		pace->hold_until = 0;
 	else if (pace->hold_until == 0)
 		pace->hold_until = node->now + MAX_HOLD_US;

@@ -81,7 +81,7 @@ report_level(RaftNode *node, uint64 percent)
 	ereport(WARNING,
 			(errcode(ERRCODE_CONFIGURATION_LIMIT_EXCEEDED),
 			 errmsg("Raft log is %llu%% full", (unsigned long long) percent),
-			 errdetail_internal("%s", raft_describe_retention(node->group, &node->status.held)),
+			 errdetail_internal("%s", raft_describe_retention(node->group, &node->status.retention)),
 			 errhint("Entries are dropped once this node has applied them. When there is no room, proposals are refused.")));
 }
 
@@ -131,7 +131,7 @@ watch_elections(RaftNode *node)
 				(errcode(ERRCODE_CONFIGURATION_LIMIT_EXCEEDED),
 				 errmsg("%s", raft_log_trouble_text(now)),
 				 errdetail("This node cannot become leader until entries are dropped.  %s",
-						   raft_describe_retention(node->group, &node->status.held)),
+						   raft_describe_retention(node->group, &node->status.retention)),
 				 errhint("Entries are dropped once this node has applied them: see \"apply_error\" and \"apply_blocked_by\" in pg_stat_raft.")));
 }
 
@@ -144,16 +144,16 @@ raft_node_watch_log(RaftNode *node)
 	const RaftConfirmed *holder = find_holder(node, percent <= (uint64) raft_log_hold_percent && !many_terms);
 	bool		crowded = percent >= 50 || many_terms;
 
-	memset(&out->held, 0, sizeof(out->held));
+	memset(&out->retention, 0, sizeof(out->retention));
 	if (crowded && holder != NULL)
 	{
-		out->held.by = holder->id;
+		out->retention.by = holder->id;
 		/* if a member has not confirmed anything to this leader, we do not know what it lacks */
-		out->held.from = holder->index == 0 ? 0 : holder->index + 1;
-		out->held.since = GetCurrentTimestamp() - (TimestampTz) (node->now - holder->since);
+		out->retention.from = holder->index == 0 ? 0 : holder->index + 1;
+		out->retention.since = GetCurrentTimestamp() - (TimestampTz) (node->now - holder->since);
 	}
 	else if (crowded && node->published.role != RAFT_LEADER)
-		out->held.from = node->published.floor + 1;
+		out->retention.from = node->published.floor + 1;
 	watch_level(node, percent);
 	watch_elections(node);
 }

@@ -229,7 +229,7 @@ may_propose(RaftNode *node)
 static bool
 has_proposals(RaftNode *node)
 {
-	return !raft_pace_holds_batch(node) && raft_proposals_queued(node->group) && may_propose(node);
+	return !raft_pace_defers_batch(node) && raft_proposals_queued(node->group) && may_propose(node);
 }
 
 void

@@ -43,7 +43,7 @@ my @pauses;
 foreach my $round (3 .. 4)
 {
 	ok(crash(), "crash $round");
-	ok($cluster->wait_until('the pause', sub { error() =~ /the server has crashed $round times.*pause of (\d+) s/ && push @pauses, $1 }),
+	ok($cluster->wait_until('the pause', sub { error() =~ /the server has crashed $round times.*delay of (\d+) s/ && push @pauses, $1 }),
 		'from the third in a row on there is a pause, and raft_state() tells of it');
 	is(worker(), 0, 'in which no worker runs');
 	is($cluster->state('a')->{state}, 'starting', 'the group is about to start');

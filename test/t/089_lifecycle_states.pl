@@ -19,7 +19,7 @@ my (%taken, %transition);
 # Maps "from event" to the number of the transition.
 my $rows = PostgreSQL::Test::Utils::slurp_file("$FindBin::RealBin/../../src/server/group/state.c");
 my $transitions = 0;
-$transition{"$1 $2"} = ++$transitions while $rows =~ /\{RAFT_GROUP_(\w+), RAFT_GROUP_EVENT_(\w+), RAFT_GROUP_\w+, "/g;
+$transition{"$1 $2"} = ++$transitions while $rows =~ /\tROW\((\w+), (\w+), \w+, "/g;
 cmp_ok($transitions, '>', 10, "the table has $transitions transitions");
 
 # Waits until the group of this database takes the transition; ignores earlier log messages.

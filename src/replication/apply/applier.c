@@ -114,7 +114,7 @@ prepare_fence(Applier *applier, RaftTerm term)
 static RaftShare
 publish_applied(Applier *applier, RaftIndex index)
 {
-	RaftTerm	term = raft_order_could_open(applier->group, index);
+	RaftTerm	term = raft_order_could_lift(applier->group, index);
 
 	return raft_order_applied(applier->group, index, term == 0 ? 0 : prepare_fence(applier, term));
 }

@@ -1,17 +1,17 @@
 /*-------------------------------------------------------------------------
  *
  * chunks.c
- *	  A transaction that is too large for one entry is sent in parts, before it commits.
+ *	  Sends a transaction that exceeds the size of one entry in chunks, before it commits.
  *
- *	  session					log									raft.chunks, on every node
- *	  part 0, 1, 2 ..			part 0, part 1 .. part n - 1		0, 1 .. n - 1
- *	  promise, last entry		"n parts, m bytes"					-
+ *	session						log						raft.chunks, on every node
+ *	chunk 0, 1, 2 ..			chunk 0 .. n - 1		0 .. n - 1
+ *	pending commit, last entry	"n chunks, m bytes"		-
  *
- * The commits of other sessions go between the parts.  Only a few are on the way at a time, so that nobody has to wait
- * long, and a transaction can be larger than the log.
+ * Other sessions commit between the chunks.  Only a few chunks are in flight at a time, so that no
+ * session waits long, and a transaction can be larger than the log.
  *
- * Nothing depends on the parts until the last entry comes.  That is committed only if this node has led all the time since the
- * transaction began to write (replication/order/order.h).  So it stands behind all of them, in every log.
+ * Nothing depends on the chunks until the last entry.  That commits only if this node has led ever
+ * since the transaction began to write (order/order.h), so it follows all of them in every log.
  *
  *-------------------------------------------------------------------------
  */
@@ -30,35 +30,35 @@
 #include "util/injection_point.h"
 #include "utils/snapmgr.h"
 
-/* Parts on the way have at most so many bytes, or this share of the log. */
+/* Chunks in flight are limited to this many bytes, and to this fraction of the log. */
 #define WINDOW_BYTES	(2 * 1024 * 1024)
 #define WINDOW_SHARE	4
 
-/* No part needs more than this share of the log, which is always freed if a member lacks entries. */
-#define PART_SHARE		16
-#define MIN_PART_BYTES	1024
+/* No chunk exceeds this fraction of the log, which is always freed if a member lacks entries. */
+#define CHUNK_SHARE		16
+#define MIN_CHUNK_BYTES	1024
 
-/* How soon to try again when the log is full: nobody is told when there is room. */
+/* How soon to retry when the log is full: nothing signals that there is room again. */
 #define FULL_LOG_MS		100
 
 typedef struct Sender
 {
 	RaftGroup  *group;
-	Size		part_size;
-	uint32		window;			/* number of parts on the way */
-	RaftIndex  *places;			/* of the parts in the log */
+	Size		chunk_size;
+	uint32		window;			/* number of chunks in flight */
+	RaftIndex  *indexes;			/* of the chunks in the log */
 	StringInfoData data;		/* of the current entry */
 	uint32		wait_event;
 } Sender;
 
-/* The group that may have parts of the current transaction; NULL = none. */
+/* The group that may have chunks of the current transaction; NULL = none. */
 static RaftGroup *receiver = NULL;
 
 /* Raises an error if the transaction cannot commit any more. */
 static void
 check_fence(RaftGroup *group)
 {
-	RaftCommitter	committer = raft_fence_committer(group);
+	RaftCommitter committer = raft_fence_committer(group);
 
 	raft_fence_obey(group, raft_order_judge(group, &committer));
 }
@@ -79,14 +79,15 @@ await_applied(const Sender *sender, RaftIndex index)
 	ConditionVariableCancelSleep();
 }
 
-/* Hands the current entry to the node worker, and waits until it has a place in the log, or none. */
+/* Hands the current entry to the node worker, and waits until it is placed or refused. */
 static RaftProposalResult
 propose(const Sender *sender)
 {
 	RaftSlots  *slots = sender->group->slots;
 	RaftProposalResult result;
 
-	if (!raft_proposals_put_patiently(sender->group, RAFT_ENTRY_CHUNK, sender->data.data, sender->data.len, RAFT_WAIT_PLACED))
+	if (!raft_proposals_put_patiently(sender->group, RAFT_ENTRY_CHUNK, sender->data.data,
+									  sender->data.len, RAFT_WAIT_PLACED))
 		raft_refuse_transaction("The node worker of this server is not running.");
 	PG_TRY();
 	{
@@ -106,7 +107,7 @@ propose(const Sender *sender)
 	return result;
 }
 
-/* Returns the place of the current entry. */
+/* Returns the index of the current entry. */
 static RaftIndex
 place(const Sender *sender)
 {
@@ -120,10 +121,11 @@ place(const Sender *sender)
 			return result.index;
 		check_fence(sender->group);
 		if (result.outcome != RAFT_OUTCOME_LOG_FULL)
-			raft_refuse_transaction("The node worker of this server has ended meanwhile.");
+			raft_refuse_transaction("The node worker of this server has exited.");
 		if (raft_remaining_ms(deadline) == 0)
 			raft_proposal_check(sender->group, &result);
-		(void) WaitLatch(MyLatch, WL_LATCH_SET | WL_TIMEOUT | WL_EXIT_ON_PM_DEATH, FULL_LOG_MS, sender->wait_event);
+		(void) WaitLatch(MyLatch, WL_LATCH_SET | WL_TIMEOUT | WL_EXIT_ON_PM_DEATH, FULL_LOG_MS,
+						 sender->wait_event);
 		ResetLatch(MyLatch);
 		CHECK_FOR_INTERRUPTS();
 	}
@@ -148,14 +150,17 @@ begin_sending(Sender *sender, RaftGroup *group, Size size)
 
 	raft_group_get_status(group, &status);
 	sender->group = group;
-	sender->part_size = Min(raft_max_command_bytes(), Max(status.log_capacity / PART_SHARE, MIN_PART_BYTES)) - RAFT_CHUNK_HEAD;
-	sender->window = Max(1, Min(WINDOW_BYTES, status.log_capacity / WINDOW_SHARE) / sender->part_size);
-	sender->places = palloc(sizeof(RaftIndex) * (size / sender->part_size + 1));
+	sender->chunk_size = Min(raft_max_command_bytes(),
+							 Max(status.log_capacity / CHUNK_SHARE, MIN_CHUNK_BYTES));
+	sender->chunk_size -= RAFT_CHUNK_HEAD;
+	sender->window =
+		Max(1, Min(WINDOW_BYTES, status.log_capacity / WINDOW_SHARE) / sender->chunk_size);
+	sender->indexes = palloc(sizeof(RaftIndex) * (size / sender->chunk_size + 1));
 	sender->wait_event = raft_wait_event_new("RaftCommitChunks");
 	initStringInfo(&sender->data);
 }
 
-/* Returns the number of parts. */
+/* Returns the number of chunks. */
 static uint32
 send_all(Sender *sender, const StringInfoData *entry)
 {
@@ -165,43 +170,44 @@ send_all(Sender *sender, const StringInfoData *entry)
 	check_fence(sender->group);
 	receiver = sender->group;
 	raft_order_at_fence(receiver, MyProcPid);
-	for (Size offset = 0; offset < size; offset += sender->part_size)
+	for (Size offset = 0; offset < size; offset += sender->chunk_size)
 	{
-		fill(sender, n, entry->data + offset, Min(sender->part_size, size - offset));
+		fill(sender, n, entry->data + offset, Min(sender->chunk_size, size - offset));
 		if (n >= sender->window)
-			await_applied(sender, sender->places[n - sender->window]);
-		sender->places[n++] = place(sender);
+			await_applied(sender, sender->indexes[n - sender->window]);
+		sender->indexes[n++] = place(sender);
 		raft_injection_point("chunk_placed");
 	}
-	await_applied(sender, sender->places[n - 1]);
+	await_applied(sender, sender->indexes[n - 1]);
 	raft_order_at_fence(receiver, 0);
 	return n;
 }
 
-/* What the last entry says instead. */
+/* Builds the last entry. */
 static StringInfoData
-refer_to_parts(const StringInfoData *entry, uint32 n)
+refer_to_chunks(const StringInfoData *entry, uint32 n)
 {
 	StringInfoData last;
-	RaftChunks	parts = {.n = n,.size = (uint32) entry->len,.crc = raft_host_crc32c(0, entry->data, entry->len)};
+	RaftChunks	chunks = {.n = n,.size = (uint32) entry->len,
+	.crc = raft_host_crc32c(0, entry->data, entry->len)};
 	uint8		bytes[RAFT_CHUNKS_BYTES];
 
-	raft_chunks_encode(bytes, &parts);
+	raft_chunks_encode(bytes, &chunks);
 	initStringInfo(&last);
 	raft_segment_append(&last, RAFT_SEGMENT_CHUNKS, (const char *) bytes, RAFT_CHUNKS_BYTES);
 	return last;
 }
 
 /*
- * Whoever executes the last entry removes the parts: here it is this transaction.  It does so before it has the turn, since others wait
- * meanwhile.
+ * The process that executes the last entry removes the chunks: on this node, the session.  It does
+ * so before it is next in the commit order, where it would keep others waiting.
  */
 static void
-remove_parts(void)
+remove_chunks(void)
 {
 	RaftOrigin	self = {.node = receiver->node_id,.slot = (uint32) raft_my_backend_slot()};
 
-	PushActiveSnapshot(GetTransactionSnapshot());	/* for values that are stored outside of a row */
+	PushActiveSnapshot(GetTransactionSnapshot());	/* for TOAST */
 	raft_chunks_delete(&self, 0);
 	PopActiveSnapshot();
 }
@@ -217,16 +223,17 @@ raft_chunks_send(RaftGroup *group, const StringInfoData *entry)
 	begin_sending(&sender, group, entry->len);
 	n = send_all(&sender, entry);
 	pfree(sender.data.data);
-	pfree(sender.places);
-	raft_injection_point("parts_sent");
-	remove_parts();
+	pfree(sender.indexes);
+	raft_injection_point("chunks_sent");
+	remove_chunks();
 	raft_own_request_check();	/* again, since that may have taken long */
-	return refer_to_parts(entry, n);
+	return refer_to_chunks(entry, n);
 }
 
 /*
- * If the last entry may be committed without us, this one follows it, and finds nothing.  If it gets lost, the parts remain until
- * this session sends others, or another node leads.
+ * Proposes an empty chunk, which removes the others.  If the last entry commits without us, this
+ * one follows it and finds nothing.  If it is lost, the chunks remain until this session sends new
+ * ones, or another node leads.
  */
 void
 raft_chunks_end(bool committed)

@@ -1,7 +1,7 @@
 /*-------------------------------------------------------------------------
  *
  * chunks.h
- *	  A transaction that is too large for one entry is sent in parts, before it commits.
+ *	  Sends a transaction that exceeds the size of one entry in chunks, before it commits.
  *
  *-------------------------------------------------------------------------
  */
@@ -12,13 +12,13 @@
 #include "lib/stringinfo.h"
 
 /*
- * Returns the entry itself.  If it is too large, sends it in parts, waits until they are applied here, and returns one that
- * refers to them.  Call this before the promise: an error is an ordinary one, and leaves no effects.  If the transaction commits, the parts
- * are gone.
+ * Returns the entry itself if it fits.  Otherwise sends it in chunks, waits until they are applied
+ * here, and returns an entry that refers to them; its commit removes the chunks.  Call this before
+ * registering the pending commit: an error leaves no effects.
  */
 extern StringInfoData raft_chunks_send(RaftGroup *group, const StringInfoData *entry);
 
-/* The transaction has ended.  If it was rolled back, the other nodes remove its parts, too. */
+/* The transaction has ended.  If it was rolled back, the other nodes remove its chunks, too. */
 extern void raft_chunks_end(bool committed);
 
 #endif							/* RAFT_COMMIT_CHUNKS_H */

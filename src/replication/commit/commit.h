@@ -1,7 +1,7 @@
 /*-------------------------------------------------------------------------
  *
  * commit.h
- *	  Ordinary transactions commit once a quorum has what they have changed.
+ *	  A replicated transaction commits once a quorum has its write set.
  *
  *-------------------------------------------------------------------------
  */

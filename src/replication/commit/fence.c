@@ -76,7 +76,7 @@ static RaftGroup *awaited = NULL;
 static bool
 is_closed(RaftGroup *group)
 {
-	return raft_order_fence(group) == RAFT_FENCE_CLOSED;
+	return raft_order_fence(group) == RAFT_FENCE_RAISED;
 }
 
 /* Does this node lead, or is it possible that it will? */
@@ -146,7 +146,7 @@ raft_fence_await(RaftGroup *group)
 	if (is_closed(group) && my_transaction() == 0)
 		await_open_visibly(group);
 	fence = raft_order_fence(group);
-	if (fence == RAFT_FENCE_CLOSED)
+	if (fence == RAFT_FENCE_RAISED)
 		refuse_closed(group);
 	if ((my_transaction() != 0 && my_transaction() < fence) ||
 		(IsolationIsSerializable() && FirstSnapshotSet &&
@@ -172,7 +172,7 @@ raft_fence_note(void)
 
 	if (group == NULL)
 		return;
-	closings = raft_order_fence_closings(group);
+	closings = raft_order_fence_raises(group);
 	pg_read_barrier();
 	if (noted.transaction != raft_my_lxid() || noted.group != group)
 	{
@@ -196,7 +196,7 @@ raft_fence_committer(RaftGroup *group)
 		return committer;
 
 	/* what was deferred to COMMIT was done after the last statement, and may have waited for whoever gave up */
-	if (noted.since != RAFT_NOT_SINCE && noted.since != raft_order_fence_closings(group) &&
+	if (noted.since != RAFT_NOT_SINCE && noted.since != raft_order_fence_raises(group) &&
 		(raft_steps_exist() || raft_writeset_can_be_deferred()))
 		noted.since = RAFT_NOT_SINCE;
 	committer.since = noted.since;
@@ -259,7 +259,7 @@ raft_fence_await_query(const PlannedStmt *query, Snapshot snapshot)
 	if (group == NULL)
 		return false;
 	fence = raft_order_fence(group);
-	if (fence != RAFT_FENCE_CLOSED && !is_outdated(snapshot, fence) && (my_transaction() == 0 || my_transaction() >= fence))
+	if (fence != RAFT_FENCE_RAISED && !is_outdated(snapshot, fence) && (my_transaction() == 0 || my_transaction() >= fence))
 		return false;
 	if (!writes_replicated(query->rtable))
 		return false;

@@ -15,21 +15,21 @@
 #include "utils/snapshot.h"
 
 /*
- * Waits until the current transaction can write, for "raft_pg.propose_timeout" at most.  Raises the error of its COMMIT if it
- * cannot.  The caller must not hold a lock that the applier may need.
+ * Waits up to raft_pg.propose_timeout until the current transaction can write; otherwise raises the
+ * error that its COMMIT would.  The caller must not hold a lock that the applier may need.
  */
 extern void raft_fence_await(RaftGroup *group);
 
 /*
- * Call this when a statement begins, after any wait at the gate, and when it has ended: has the gate been closed since the transaction
- * began?
+ * Notes whether the fence was raised since the transaction began.  Call this when a statement
+ * begins, after any wait at the fence, and when it has ended.
  */
 extern void raft_fence_note(void);
 
-/* What counts at the gate when the current transaction commits.  It has written something. */
+/* What the fence checks when the current transaction, which has written, commits. */
 extern RaftCommitter raft_fence_committer(RaftGroup *group);
 
-/* Raises the error of a COMMIT that must not go on. */
+/* Raises the error of a COMMIT that must not continue. */
 extern void raft_fence_obey(RaftGroup *group, RaftVerdict verdict);
 
 /* The transaction has ended, perhaps while it was waiting. */
@@ -39,15 +39,15 @@ extern void raft_fence_forget(void);
 extern bool raft_is_write(const PlannedStmt *query);
 
 /*
- * Like raft_fence_await(), before such a query is executed, if it writes a replicated table.  Returns true if the query needs a newer
- * snapshot, because its own may lack what earlier leaders have committed.
+ * Calls raft_fence_await() if the query writes a replicated table.  Returns true if it needs a
+ * newer MVCC snapshot, because its own may lack what earlier leaders have committed.
  */
 extern bool raft_fence_await_query(const PlannedStmt *query, Snapshot snapshot);
 
-/* The same before COPY, TRUNCATE, and definitions that all nodes have in common.  Returns true if the statement is one that writes. */
+/* The same before COPY, TRUNCATE and replicated DDL.  Returns true if the statement writes. */
 extern bool raft_fence_await_statement(Node *statement, ProcessUtilityContext context);
 
-/* Raise the errors of a transaction that has certainly had no effect; the first one returns if this node leads. */
+/* Fail a transaction that certainly had no effect.  The first one returns if this node leads. */
 extern void raft_refuse_on_follower(RaftGroup *group);
 pg_noreturn extern void raft_refuse_transaction(const char *detail);
 

@@ -3,7 +3,7 @@
  * local.h
  *	  Has the current transaction changed anything that only this node stores?
  *
- * After a crash of the server, the log replays what was changed in replicated tables, and nothing else.
+ * After a crash, the log restores only what was changed in replicated tables.
  *
  *-------------------------------------------------------------------------
  */
@@ -20,10 +20,10 @@ extern void raft_local_note_statement(Node *statement);
 
 extern bool raft_local_exists(void);
 
-/* Has a statement set out to write any table, even if it found no row? */
+/* Has a statement tried to write any table, even if it found no row? */
 extern bool raft_local_has_tried_writing(void);
 
-/* Has the transaction sent notifications?  A session is about to call this function, perhaps for that. */
+/* Has the transaction sent notifications?  The second function notes calls of pg_notify(). */
 extern bool raft_local_has_notified(void);
 extern void raft_local_note_call(Oid function);
 

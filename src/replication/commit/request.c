@@ -3,9 +3,9 @@
  * request.c
  *	  The request id that the application has given to the current transaction.
  *
- * An application that does not learn whether a transaction was committed asks by this id, or repeats the transaction
- * with it.  So the id is stored with the effects of the transaction, and an entry whose id is there already
- * has none.
+ * An application that does not learn whether a transaction was committed asks by this id, or
+ * retries the transaction with it.  So the id is stored with the effects of the transaction, and an
+ * entry whose id is already stored has none.
  *
  *-------------------------------------------------------------------------
  */
@@ -68,19 +68,21 @@ raft_own_request_refuse(const RaftRequest *request)
 	if (request->sqlstate == 0)
 		ereport(ERROR,
 				(errcode(RAFT_ERRCODE_COMMITTED),
-				 errmsg("the transaction with request id \"%s\" has already been committed", raft_request_id),
-				 errdetail("It is at index %llu of the log.  This one has had no effect.",
+				 errmsg("transaction with request id \"%s\" has already been committed",
+						raft_request_id),
+				 errdetail("It is at log index %llu.  The current transaction had no effect.",
 						   (unsigned long long) request->index)));
 	ereport(ERROR,
 			(errcode(RAFT_ERRCODE_ABORTED),
 			 errmsg("request id \"%s\" belongs to a request that has failed", raft_request_id),
-			 errdetail("This transaction has had no effect.  The result of the request is \"%s\".", request->message),
-			 errhint("Repeat the transaction with a new id, unless whoever asked for its status does that.")));
+			 errdetail("The current transaction had no effect.  The result of the request is \"%s\".",
+					   request->message),
+			 errhint("Retry the transaction with a new id, unless the client that resolved the request does so.")));
 }
 
 /*
- * Once the id is reported as aborted, it must not be forgotten before each transaction that uses it has ended.  So
- * those must not take longer than it is kept.
+ * An id that was reported as aborted must not expire before each transaction that uses it has
+ * ended.  So those must not last longer than the id is kept.
  */
 static void
 check_duration(void)
@@ -88,8 +90,9 @@ check_duration(void)
 	if (raft_now() - set_at >= (uint64) raft_request_retention_s * USECS_PER_SEC)
 		ereport(ERROR,
 				(errcode(ERRCODE_PROGRAM_LIMIT_EXCEEDED),
-				 errmsg("a transaction with a request id has taken too long"),
-				 errdetail("\"raft_pg.request_retention\" allows %d s.", raft_request_retention_s)));
+				 errmsg("transaction with a request id exceeds the maximum duration"),
+				 errdetail("\"raft_pg.request_retention\" allows %d s.",
+						   raft_request_retention_s)));
 }
 
 void
@@ -101,16 +104,17 @@ raft_own_request_check(void)
 	if (!has_request())
 		return;
 
-	/* Otherwise, it would seem that this transaction is committed, while it was the one before. */
+	/* otherwise the commit of an earlier transaction would be mistaken for this one's */
 	if (set_at == 0)
 		ereport(ERROR,
 				(errcode(ERRCODE_OBJECT_NOT_IN_PREREQUISITE_STATE),
 				 errmsg("\"raft_pg.request_id\" was not set in this transaction"),
-				 errdetail("Its value \"%s\" may belong to an earlier one.", raft_request_id),
+				 errdetail("Its value \"%s\" may belong to an earlier transaction.",
+						   raft_request_id),
 				 errhint("RESET it, and use SET LOCAL after BEGIN.")));
 	check_duration();
 	memcpy(id.data, head, UUID_LEN);
-	PushActiveSnapshot(GetTransactionSnapshot());	/* for messages that are stored outside of the row */
+	PushActiveSnapshot(GetTransactionSnapshot());	/* for TOAST */
 	if (raft_request_look(&id, &request))
 		raft_own_request_refuse(&request);
 	PopActiveSnapshot();

@@ -19,16 +19,16 @@
 /* The transaction sets its id. */
 extern void raft_own_request_note(void);
 
-/* Has the transaction an id that the group must store, even if it has changed nothing? */
+/* Does the transaction have an id that the group must store, even if it has changed nothing? */
 extern bool raft_own_request_exists(void);
 
 /* Appends a segment with the id, if there is one. */
 extern void raft_own_request_encode(StringInfo out);
 
-/* Raises an ERROR if the id cannot be used.  Somebody else may still use it before this transaction has the turn. */
+/* Raises an ERROR if the id cannot be used.  An earlier entry may still take it after this. */
 extern void raft_own_request_check(void);
 
-/* The transaction has the turn.  Returns false, and the result of the request, if it has one: then this must fail. */
+/* Stores the id when the transaction is next.  If it is taken, returns false and its result. */
 extern bool raft_own_request_store(const RaftApplied *applied, RaftRequest *request);
 pg_noreturn extern void raft_own_request_refuse(const RaftRequest *request);
 

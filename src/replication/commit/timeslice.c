@@ -3,9 +3,10 @@
  * timeslice.c
  *	  Lets a session that many others wait for get a processor sooner.
  *
- * A session that gets the turn often queues for a processor behind one that executes its next statement.  All later
- * turns wait meanwhile, and other processors run out of work.  Since 6.12, Linux lets any process ask for shorter time
- * slices: it then runs earlier when it is woken, but gets no more time in all.  Elsewhere we do nothing.
+ * The session that is next in the commit order often queues for a processor behind one that runs
+ * its next statement.  All later commits wait meanwhile, and other processors go idle.  Since 6.12,
+ * Linux lets any process ask for a shorter time slice: it then runs sooner when it is woken, but
+ * gets no more time in total.  Elsewhere we do nothing.
  *
  *-------------------------------------------------------------------------
  */
@@ -20,7 +21,7 @@
 
 #include "replication/commit/timeslice.h"
 
-/* The shortest that Linux grants; a turn takes less. */
+/* The shortest that Linux grants; a commit takes less. */
 #define SHORT_SLICE_NS	100000
 
 /* The slice to return to, in ns; 0 = we have not changed it. */
@@ -28,7 +29,7 @@ static uint64 usual_slice = 0;
 
 #ifdef SYS_sched_setattr
 
-/* See sched_setattr(2).  Only recent C libraries declare it, and the kernel's header conflicts with the others. */
+/* See sched_setattr(2).  Only recent C libraries declare it; the kernel's header conflicts. */
 typedef struct Scheduling
 {
 	uint32		size;
@@ -41,7 +42,7 @@ typedef struct Scheduling
 	uint64		period;
 } Scheduling;
 
-/* A filter, like systemd's SystemCallFilter=~@resources, may kill us for the attempt, and we cannot ask whether it would. */
+/* A seccomp filter (systemd's SystemCallFilter=~@resources) may kill us; we cannot ask it. */
 static bool
 calls_are_filtered(void)
 {
@@ -53,7 +54,7 @@ calls_are_filtered(void)
 }
 #endif
 
-/* Returns the former slice, or 0 if it remains.  Keeps what an administrator has set, for example with renice. */
+/* Returns the former slice; 0 = unchanged.  Keeps what an administrator has set, as by renice. */
 static uint64
 exchange_slice(uint64 slice)
 {
@@ -61,11 +62,13 @@ exchange_slice(uint64 slice)
 	Scheduling	scheduling = {0};
 	uint64		former;
 
-	if (calls_are_filtered() || syscall(SYS_sched_getattr, 0, &scheduling, sizeof(scheduling), 0) != 0)
+	if (calls_are_filtered() ||
+		syscall(SYS_sched_getattr, 0, &scheduling, sizeof(scheduling), 0) != 0)
 		return 0;
 	former = scheduling.slice;	/* older kernels say 0 */
 	scheduling.slice = slice;
-	if (former != 0 && scheduling.policy == SCHED_OTHER && syscall(SYS_sched_setattr, 0, &scheduling, 0) == 0)
+	if (former != 0 && scheduling.policy == SCHED_OTHER &&
+		syscall(SYS_sched_setattr, 0, &scheduling, 0) == 0)
 		return former;
 #endif
 	return 0;

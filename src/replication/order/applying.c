@@ -1,12 +1,11 @@
 /*-------------------------------------------------------------------------
  *
  * applying.c
- *	  Lets only one process at a time change the state in this database: the
- *	  applier or the snapshot worker.
+ *	  Lets either the applier or the snapshot worker change the state of this database.
  *
- * The applier announces that it begins a batch, and then checks for a request of the snapshot worker.  The
- * snapshot worker announces its request, and then checks for a batch.  There is a barrier between the two
- * steps on both sides, so at least one of them sees the other.
+ * The applier announces a batch, and then checks for a request; the snapshot worker announces its
+ * request, and then checks for a batch.  Both have a barrier between the two steps, so at least one
+ * of them sees the other.
  *
  *-------------------------------------------------------------------------
  */
@@ -27,7 +26,7 @@ struct RaftApplying
 {
 	pg_atomic_uint32 worker;	/* written by the snapshot worker */
 	pg_atomic_uint64 since;		/* start of the current batch (RaftTime); 0 = idle */
-	pg_atomic_uint64 failed_index;	/* the entry that the applier has last failed to get past .. */
+	pg_atomic_uint64 failed_index;	/* the entry at which the applier has failed .. */
 	pg_atomic_uint32 failed_attempts;	/* .. so many times in a row */
 	pg_atomic_uint64 skips_end; /* no later entry skips another; set before the group's "ready" */
 	pg_atomic_uint64 store_wanted;	/* a session waits until raft.applied says at least this */
@@ -125,7 +124,7 @@ raft_applying_begin(RaftGroup *group)
 		if (pg_atomic_read_u32(&group->applying->worker) == RAFT_APPLYING_APPLIER)
 			return true;
 	}
-	raft_applying_end(group);	/* also what was begun before */
+	raft_applying_end(group);	/* also ends a batch that was begun earlier */
 	return false;
 }
 
@@ -172,7 +171,7 @@ raft_applying_is_stuck(RaftGroup *group, RaftIndex index)
 }
 
 void
-raft_applying_give_back(RaftGroup *group)
+raft_applying_release(RaftGroup *group)
 {
 	if (pg_atomic_read_u32(&group->applying->worker) == RAFT_APPLYING_APPLIER)
 		return;
@@ -182,17 +181,17 @@ raft_applying_give_back(RaftGroup *group)
 }
 
 static void
-give_back_at_exit(int code, Datum arg)
+release_at_exit(int code, Datum arg)
 {
-	raft_applying_give_back((RaftGroup *) DatumGetPointer(arg));
+	raft_applying_release((RaftGroup *) DatumGetPointer(arg));
 }
 
 void
-raft_applying_take(RaftGroup *group)
+raft_applying_acquire(RaftGroup *group)
 {
 	uint32		wait_event = raft_wait_event_new("RaftSnapshotApplier");
 
-	before_shmem_exit(give_back_at_exit, PointerGetDatum(group));
+	before_shmem_exit(release_at_exit, PointerGetDatum(group));
 	pg_atomic_write_u32(&group->applying->worker, RAFT_APPLYING_WANTED);
 	pg_memory_barrier();
 	ConditionVariablePrepareToSleep(&group->applied_cv);

@@ -1,13 +1,12 @@
 /*-------------------------------------------------------------------------
  *
  * applying.h
- *	  Lets only one process at a time change the state in this database: the
- *	  applier or the snapshot worker.
+ *	  Lets either the applier or the snapshot worker change the state of this database.
  *
  *-------------------------------------------------------------------------
  */
-#ifndef RAFT_APPLYING_H
-#define RAFT_APPLYING_H
+#ifndef RAFT_ORDER_APPLYING_H
+#define RAFT_ORDER_APPLYING_H
 
 #include "server/group/group.h"
 
@@ -33,7 +32,7 @@ extern RaftIndex raft_applying_skips_end(RaftGroup *group);
 extern bool raft_applying_begin(RaftGroup *group);
 extern void raft_applying_end(RaftGroup *group);
 
-/* Count an attempt that has failed, and forget these again.  They wake the node worker if need be. */
+/* Count a failed attempt, and reset the count.  Both wake the node worker if necessary. */
 extern void raft_applying_failed(RaftGroup *group);
 extern void raft_applying_resumed(RaftGroup *group);
 
@@ -47,11 +46,8 @@ extern bool raft_applying_is_stuck(RaftGroup *group, RaftIndex index);
 
 /* --- snapshot worker --- */
 
-/*
- * Waits for the end of the applier's batch, and keeps it from another one until this process gives
- * that back, or ends.
- */
-extern void raft_applying_take(RaftGroup *group);
-extern void raft_applying_give_back(RaftGroup *group);
+/* Waits for the applier's batch to end, and blocks the applier until the release or our exit. */
+extern void raft_applying_acquire(RaftGroup *group);
+extern void raft_applying_release(RaftGroup *group);
 
-#endif							/* RAFT_APPLYING_H */
+#endif							/* RAFT_ORDER_APPLYING_H */

@@ -1,11 +1,10 @@
 /*-------------------------------------------------------------------------
  *
  * shared.c
- *	  The order in which entries take effect on this node, shared by its processes.
+ *	  The commit order of this node, in shared memory.
  *
- * Each change is made under the group's lock, for a moment.  Then whoever has the turn is woken, a session
- * or the applier: they pass it to each other, and the node worker starts the chain when entries are
- * committed.
+ * Each change holds order_lock briefly, and then wakes the process that is next: a session or the
+ * applier.  They wake each other in this way; the node worker starts the chain when entries commit.
  *
  *-------------------------------------------------------------------------
  */
@@ -19,57 +18,57 @@
 #include "storage/procarray.h"
 #include "util/futex.h"
 
-/* What a session needs besides its promise. */
-typedef struct Member
+/* What a session needs besides its pending commit. */
+typedef struct SessionInfo
 {
 	PGPROC	   *proc;
 	uint64		clock;			/* of its entry, once that is placed */
 	Size		size;			/* of its entry */
 	bool		waits;			/* its entry is committed, but had to wait for an earlier one */
-	int			at_fence;		/* process that waits until the gate is open; 0 = none */
-} Member;
+	int			at_fence;		/* process that waits at the fence; 0 = none */
+} SessionInfo;
 
 struct RaftOrder
 {
 	/* read without the lock */
 	pg_atomic_uint64 fence;		/* transactions with a lower xid cannot commit */
-	pg_atomic_uint64 fence_closings;	/* how often it was raised */
-	pg_atomic_uint32 batch_held;	/* transactions stay in the queue, for a larger batch */
+	pg_atomic_uint64 fence_raises;	/* how often it was raised */
+	pg_atomic_uint32 batch_deferred;	/* transactions stay in the queue, for a larger batch */
 	pg_atomic_uint32 batch_in_flight;	/* the node worker will wake up anyway; it writes this */
 	pg_atomic_uint64 applied_row;	/* TID in raft.applied, a hint for the session that is next */
 	pg_atomic_uint32 stalled;	/* node worker: no quorum can store the appended entries */
 
 	bool		storing;		/* the applier writes raft.applied, and no session may do so */
-	int			told;			/* who was woken last .. */
-	RaftIndex	told_at;		/* .. for the entry after this one */
+	int			woken;			/* the process that was woken last .. */
+	RaftIndex	woken_at;		/* .. for the entry after this one */
 	RaftUnflushedCommits unflushed; /* of sessions */
 	RaftCommitCounters counters;
-	Member	   *members;		/* by session */
-	RaftCommitOrder	turns;			/* must be the last field */
+	SessionInfo *sessions;
+	RaftCommitOrder rules;		/* must be the last field */
 };
 
 static Size
-turns_size(void)
+rules_size(void)
 {
-	return MAXALIGN(offsetof(RaftOrder, turns) + raft_commit_order_size((uint32) MaxBackends));
+	return MAXALIGN(offsetof(RaftOrder, rules) + raft_commit_order_size((uint32) MaxBackends));
 }
 
 static Size
 shmem_size(void)
 {
-	return add_size(turns_size(), mul_size((Size) MaxBackends, sizeof(Member)));
+	return add_size(rules_size(), mul_size((Size) MaxBackends, sizeof(SessionInfo)));
 }
 
 static void
 clear(RaftOrder *order)
 {
 	order->storing = false;
-	order->told = RAFT_NEXT_NOBODY;
-	order->told_at = 0;
+	order->woken = RAFT_NEXT_NOBODY;
+	order->woken_at = 0;
 	order->unflushed.oldest.index = 0;
 	order->counters = (RaftCommitCounters) {0};
-	memset(order->members, 0, sizeof(Member) * (Size) MaxBackends);
-	raft_commit_order_init(&order->turns, (uint32) MaxBackends, 0);
+	memset(order->sessions, 0, sizeof(SessionInfo) * (Size) MaxBackends);
+	raft_commit_order_init(&order->rules, (uint32) MaxBackends, 0);
 }
 
 static void
@@ -77,59 +76,61 @@ shmem_init(void *memory)
 {
 	RaftOrder  *order = memory;
 
-	pg_atomic_init_u64(&order->fence, RAFT_FENCE_CLOSED);
-	pg_atomic_init_u64(&order->fence_closings, 0);
-	pg_atomic_init_u32(&order->batch_held, 0);
+	pg_atomic_init_u64(&order->fence, RAFT_FENCE_RAISED);
+	pg_atomic_init_u64(&order->fence_raises, 0);
+	pg_atomic_init_u32(&order->batch_deferred, 0);
 	pg_atomic_init_u32(&order->batch_in_flight, 0);
 	pg_atomic_init_u32(&order->stalled, 0);
 	pg_atomic_init_u64(&order->applied_row, 1); /* the first one of the first page */
-	order->members = (Member *) ((char *) memory + turns_size());
+	order->sessions = (SessionInfo *) ((char *) memory + rules_size());
 	clear(order);
 }
 
-/* Is the session still there that has given this promise? */
+/* Does this pending commit still have its session? */
 static bool
 has_session(const RaftPendingCommit *pending)
 {
 	return pending->state != RAFT_PENDING_NONE && !pending->orphan;
 }
 
-/* Sessions look at their promises again, and at the state of the group. */
+/* Makes sessions recheck their pending commits, and the state of the group. */
 static void
 wake_sessions(const RaftOrder *order, bool only_settled)
 {
-	for (uint32 i = 0; i < order->turns.end; i++)
+	for (uint32 i = 0; i < order->rules.end; i++)
 	{
-		const RaftPendingCommit *pending = &order->turns.pending[i];
+		const RaftPendingCommit *pending = &order->rules.pending[i];
 
 		if (has_session(pending) &&
-			(!only_settled || pending->state == RAFT_PENDING_VOID || pending->state == RAFT_PENDING_COVERED))
-			raft_futex_wake(&order->members[i].proc->procLatch);
+			(!only_settled || pending->state == RAFT_PENDING_VOID ||
+			 pending->state == RAFT_PENDING_COVERED))
+			raft_futex_wake(&order->sessions[i].proc->procLatch);
 	}
 }
 
 static void
 reset(RaftGroup *group)
 {
-	uint64		closings;
+	uint64		raises;
 
 	LWLockAcquire(group->order_lock, LW_EXCLUSIVE);
 	wake_sessions(group->order, false);
-	closings = group->order->turns.closings;
+	raises = group->order->rules.closings;
 	clear(group->order);
-	group->order->turns.closings = closings;
-	raft_fence_depose(&group->order->turns); /* a session may remember an earlier number */
-	pg_atomic_write_u64(&group->order->fence, RAFT_FENCE_CLOSED);
+	group->order->rules.closings = raises;
+	raft_fence_depose(&group->order->rules); /* a session may remember an earlier count */
+	pg_atomic_write_u64(&group->order->fence, RAFT_FENCE_RAISED);
 	pg_write_barrier();			/* as in unlock() */
-	pg_atomic_write_u64(&group->order->fence_closings, group->order->turns.closings);
-	pg_atomic_write_u32(&group->order->batch_held, 0);
+	pg_atomic_write_u64(&group->order->fence_raises, group->order->rules.closings);
+	pg_atomic_write_u32(&group->order->batch_deferred, 0);
 	LWLockRelease(group->order_lock);
 }
 
-/* A stopping group deposes itself at once: raft_start() may come before its node worker has ended. */
+/* A stopping group is deposed at once: raft_start() may come before its node worker exits. */
 const RaftGroupPart raft_order_part = {
 	.pointer = offsetof(RaftGroup, order),.size = shmem_size,.init = shmem_init,.reset = reset,
-	.stopping = raft_order_depose,.applier_ended = raft_order_end_store,.node_ended = raft_order_depose
+	.stopping = raft_order_depose,.applier_ended = raft_order_end_store,
+	.node_ended = raft_order_depose
 };
 
 /* --- without the lock --- */
@@ -141,9 +142,9 @@ raft_order_fence(RaftGroup *group)
 }
 
 uint64
-raft_order_fence_closings(RaftGroup *group)
+raft_order_fence_raises(RaftGroup *group)
 {
-	return pg_atomic_read_u64(&group->order->fence_closings);
+	return pg_atomic_read_u64(&group->order->fence_raises);
 }
 
 bool
@@ -159,17 +160,17 @@ raft_order_applied_row(RaftGroup *group)
 }
 
 bool
-raft_order_holds_batch(RaftGroup *group, bool in_flight)
+raft_order_defers_batch(RaftGroup *group, bool in_flight)
 {
 	pg_atomic_write_u32(&group->order->batch_in_flight, in_flight);
 	pg_memory_barrier();		/* a session sees this, or we see what it has queued */
-	return pg_atomic_read_u32(&group->order->batch_held) != 0;
+	return pg_atomic_read_u32(&group->order->batch_deferred) != 0;
 }
 
 void
 raft_order_announce(RaftGroup *group)
 {
-	if (pg_atomic_read_u32(&group->order->batch_held) == 0 &&
+	if (pg_atomic_read_u32(&group->order->batch_deferred) == 0 &&
 		pg_atomic_read_u32(&group->order->batch_in_flight) == 0)
 		raft_group_wake_node(group);
 }
@@ -208,33 +209,34 @@ static RaftCommitOrder *
 lock(RaftGroup *group)
 {
 	LWLockAcquire(group->order_lock, LW_EXCLUSIVE);
-	return &group->order->turns;
+	return &group->order->rules;
 }
 
-/* Publishes what has changed, and wakes whoever has the turn now, waits for the gate, or for the next batch. */
+/* Publishes the changes.  Wakes the next process, and those that wait for the fence or a batch. */
 static void
 unlock(RaftGroup *group)
 {
 	RaftOrder  *order = group->order;
-	const RaftCommitOrder *turns = &order->turns;
-	int			holder = raft_commit_order_next(turns);
-	bool		is_new = holder != order->told || turns->visible != order->told_at;
-	Latch	   *latch = holder >= 0 ? &order->members[holder].proc->procLatch : NULL;
-	bool		applier = (holder == RAFT_NEXT_APPLIER && is_new) || raft_fence_can_open(turns);
-	uint64		fence = turns->open ? turns->fence_xid : RAFT_FENCE_CLOSED;
+	const RaftCommitOrder *rules = &order->rules;
+	int			next = raft_commit_order_next(rules);
+	bool		is_new = next != order->woken || rules->visible != order->woken_at;
+	Latch	   *latch = next >= 0 ? &order->sessions[next].proc->procLatch : NULL;
+	bool		applier = (next == RAFT_NEXT_APPLIER && is_new) || raft_fence_can_open(rules);
+	uint64		fence = rules->open ? rules->fence_xid : RAFT_FENCE_RAISED;
 	bool		fence_moved = pg_atomic_read_u64(&order->fence) != fence;
-	bool		is_held = !raft_commit_order_batch_is_due(turns);
-	bool		came_due = !is_held && turns->visible != order->told_at && pg_atomic_read_u32(&order->batch_held) != 0;
+	bool		deferred = !raft_commit_order_batch_is_due(rules);
+	bool		came_due = !deferred && rules->visible != order->woken_at &&
+		pg_atomic_read_u32(&order->batch_deferred) != 0;
 
-	order->told = holder;
-	order->told_at = turns->visible;
-	if (raft_group_visible(group) < turns->visible)
-		raft_group_set_visible(group, turns->visible);
+	order->woken = next;
+	order->woken_at = rules->visible;
+	if (raft_group_visible(group) < rules->visible)
+		raft_group_set_visible(group, rules->visible);
 	if (fence_moved)
 		pg_atomic_write_u64(&order->fence, fence);
-	pg_write_barrier();			/* whoever reads the new number sees that the gate is closed */
-	pg_atomic_write_u64(&order->fence_closings, turns->closings);
-	pg_atomic_write_u32(&order->batch_held, is_held);
+	pg_write_barrier();			/* a reader of the new count sees the fence raised */
+	pg_atomic_write_u64(&order->fence_raises, rules->closings);
+	pg_atomic_write_u32(&order->batch_deferred, deferred);
 	LWLockRelease(group->order_lock);
 
 	if (latch != NULL && is_new)
@@ -246,7 +248,7 @@ unlock(RaftGroup *group)
 	if (fence_moved)
 	{
 		ConditionVariableBroadcast(&group->state_cv);
-		ConditionVariableBroadcast(&group->applied_cv); /* sessions that send parts cannot commit any more */
+		ConditionVariableBroadcast(&group->applied_cv); /* sessions that send chunks must fail */
 	}
 }
 
@@ -255,31 +257,31 @@ unlock(RaftGroup *group)
 bool
 raft_order_has_orphan(RaftGroup *group)
 {
-	RaftCommitOrder  *turns = &group->order->turns;
-	uint64	   *open = palloc(sizeof(uint64) * (Size) MaxBackends);
+	RaftCommitOrder *rules = &group->order->rules;
+	uint64	   *suspects = palloc(sizeof(uint64) * (Size) MaxBackends);
 	int			n = 0;
 	bool		found = false;
 
 	LWLockAcquire(group->order_lock, LW_SHARED);
-	for (int session = raft_pending_next_open(turns, RAFT_NEXT_NOBODY); session != RAFT_NEXT_NOBODY;
-		 session = raft_pending_next_open(turns, session))
+	for (int session = raft_pending_next_open(rules, RAFT_NEXT_NOBODY);
+		 session != RAFT_NEXT_NOBODY; session = raft_pending_next_open(rules, session))
 	{
-		uint64		transaction = turns->pending[session].transaction;
+		uint64		transaction = rules->pending[session].transaction;
 
-		/* most of them are waiting, and a search among all processes for each would take long */
-		if (group->order->members[session].proc->xid != (TransactionId) transaction)
-			open[n++] = transaction;
+		/* most are still waiting, and searching the ProcArray for each would be slow */
+		if (group->order->sessions[session].proc->xid != (TransactionId) transaction)
+			suspects[n++] = transaction;
 	}
 	LWLockRelease(group->order_lock);
 
 	for (int i = 0; i < n && !found; i++)
 	{
-		TransactionId xid = XidFromFullTransactionId(FullTransactionIdFromU64(open[i]));
+		TransactionId xid = XidFromFullTransactionId(FullTransactionIdFromU64(suspects[i]));
 
 		/* in this order, because a transaction is marked as committed before it ceases to run */
 		found = !TransactionIdIsInProgress(xid) && !TransactionIdDidCommit(xid);
 	}
-	pfree(open);
+	pfree(suspects);
 	return found;
 }
 
@@ -289,7 +291,7 @@ raft_order_judge(RaftGroup *group, const RaftCommitter *committer)
 	RaftVerdict verdict;
 
 	LWLockAcquire(group->order_lock, LW_SHARED);
-	verdict = raft_fence_judge(&group->order->turns, committer);
+	verdict = raft_fence_judge(&group->order->rules, committer);
 	LWLockRelease(group->order_lock);
 	return verdict;
 }
@@ -298,11 +300,11 @@ RaftVerdict
 raft_order_begin(RaftGroup *group, const RaftCommitter *committer, Size size)
 {
 	uint32		session = (uint32) raft_my_backend_slot();
-	RaftCommitOrder  *turns = lock(group);
-	RaftVerdict verdict = raft_pending_begin(turns, session, committer);
+	RaftCommitOrder *rules = lock(group);
+	RaftVerdict verdict = raft_pending_begin(rules, session, committer);
 
 	if (verdict == RAFT_VERDICT_ACCEPTED)
-		group->order->members[session] = (Member) {.proc = MyProc,.size = size};
+		group->order->sessions[session] = (SessionInfo) {.proc = MyProc,.size = size};
 	unlock(group);
 	return verdict;
 }
@@ -311,9 +313,9 @@ RaftFate
 raft_order_fate(RaftGroup *group, RaftIndex *index, RaftTerm *term, uint64 *clock)
 {
 	uint32		session = (uint32) raft_my_backend_slot();
-	const RaftCommitOrder *turns = &group->order->turns;
-	const RaftPendingCommit *pending = &turns->pending[session];
-	RaftFate	fate = RAFT_FATE_OPEN;
+	const RaftCommitOrder *rules = &group->order->rules;
+	const RaftPendingCommit *pending = &rules->pending[session];
+	RaftFate	fate = RAFT_FATE_WAIT;
 
 	LWLockAcquire(group->order_lock, LW_SHARED);
 	if (pending->state == RAFT_PENDING_NONE)
@@ -322,53 +324,53 @@ raft_order_fate(RaftGroup *group, RaftIndex *index, RaftTerm *term, uint64 *cloc
 		fate = RAFT_FATE_VOID;
 	else if (pending->state == RAFT_PENDING_COVERED)
 		fate = RAFT_FATE_COVERED;
-	else if (raft_commit_order_is_next(turns, session) && !group->order->storing)
+	else if (raft_commit_order_is_next(rules, session) && !group->order->storing)
 		fate = RAFT_FATE_NEXT;
 	*index = pending->index;
 	*term = pending->term;
-	*clock = group->order->members[session].clock;
+	*clock = group->order->sessions[session].clock;
 	LWLockRelease(group->order_lock);
 	return fate;
 }
 
-/* If the group was started anew since, then its applier finds in raft.applied that the entry is visible. */
+/* If the group has restarted since, its applier learns from raft.applied that this is visible. */
 void
 raft_order_finish(RaftGroup *group)
 {
 	uint32		session = (uint32) raft_my_backend_slot();
-	RaftCommitOrder  *turns = lock(group);
+	RaftCommitOrder *rules = lock(group);
 	RaftOrder  *order = group->order;
 
-	if (turns->pending[session].state != RAFT_PENDING_NONE)
+	if (rules->pending[session].state != RAFT_PENDING_NONE)
 	{
-		raft_pending_finish(turns, session);
-		raft_unflushed_add(&order->unflushed, turns->visible);
+		raft_pending_finish(rules, session);
+		raft_unflushed_add(&order->unflushed, rules->visible);
 		order->counters.commits++;
-		order->counters.bytes += order->members[session].size;
-		order->counters.waits += order->members[session].waits;
+		order->counters.bytes += order->sessions[session].size;
+		order->counters.waits += order->sessions[session].waits;
 	}
 	unlock(group);
 	ConditionVariableBroadcast(&group->applied_cv);
 }
 
-/* It may have done so already, and the applier may have executed its entry since. */
+/* The session may have withdrawn already, and the applier may have executed its entry since. */
 void
 raft_order_withdraw(RaftGroup *group, bool has_locks)
 {
 	uint32		session = (uint32) raft_my_backend_slot();
-	RaftCommitOrder  *turns = lock(group);
+	RaftCommitOrder *rules = lock(group);
 
-	if (has_session(&turns->pending[session]))
-		raft_pending_withdraw(turns, session, has_locks);
+	if (has_session(&rules->pending[session]))
+		raft_pending_withdraw(rules, session, has_locks);
 	unlock(group);
 }
 
 /* A restarted node worker may have refused it already, and a new group does not know it. */
 static void
-refuse(RaftCommitOrder *turns, uint32 session)
+refuse(RaftCommitOrder *rules, uint32 session)
 {
-	if (turns->pending[session].state == RAFT_PENDING_QUEUED)
-		raft_pending_refused(turns, session);
+	if (rules->pending[session].state == RAFT_PENDING_QUEUED)
+		raft_pending_refused(rules, session);
 }
 
 void
@@ -376,14 +378,14 @@ raft_order_take_back(RaftGroup *group)
 {
 	refuse(lock(group), (uint32) raft_my_backend_slot());
 	unlock(group);
-	raft_group_wake_node(group);	/* others may have left it to this session */
+	raft_group_wake_node(group);	/* other sessions may rely on us to wake it */
 }
 
 void
 raft_order_at_fence(RaftGroup *group, int pid)
 {
 	LWLockAcquire(group->order_lock, LW_EXCLUSIVE);
-	group->order->members[raft_my_backend_slot()].at_fence = pid;
+	group->order->sessions[raft_my_backend_slot()].at_fence = pid;
 	LWLockRelease(group->order_lock);
 }
 
@@ -396,10 +398,10 @@ raft_order_is_waiting(RaftGroup *group, int pid)
 	bool		found = false;
 
 	LWLockAcquire(group->order_lock, LW_SHARED);
-	for (uint32 i = 0; i < order->turns.end && !found; i++)
-		found = has_session(&order->turns.pending[i]) && order->members[i].proc->pid == pid;
+	for (uint32 i = 0; i < order->rules.end && !found; i++)
+		found = has_session(&order->rules.pending[i]) && order->sessions[i].proc->pid == pid;
 	for (int i = 0; i < MaxBackends && !found; i++)
-		found = order->members[i].at_fence == pid;
+		found = order->sessions[i].at_fence == pid;
 	LWLockRelease(group->order_lock);
 	return found;
 }
@@ -446,9 +448,9 @@ raft_order_depose(RaftGroup *group)
 bool
 raft_order_may_place(RaftGroup *group, uint32 session, RaftTerm term)
 {
-	RaftCommitOrder  *turns = lock(group);
-	bool		may_place = turns->pending[session].state == RAFT_PENDING_QUEUED &&
-		raft_pending_may_place(turns, session, term);
+	RaftCommitOrder *rules = lock(group);
+	bool		may_place = rules->pending[session].state == RAFT_PENDING_QUEUED &&
+		raft_pending_may_place(rules, session, term);
 
 	unlock(group);
 	return may_place;
@@ -458,8 +460,8 @@ void
 raft_order_placed(RaftGroup *group, uint32 session, RaftIndex index, uint64 clock)
 {
 	raft_pending_placed(lock(group), session, index);
-	group->order->members[session].clock = clock;
-	if (group->order->turns.pending[session].state == RAFT_PENDING_COVERED)
+	group->order->sessions[session].clock = clock;
+	if (group->order->rules.pending[session].state == RAFT_PENDING_COVERED)
 		wake_sessions(group->order, true);
 	unlock(group);
 }
@@ -472,31 +474,32 @@ raft_order_refused(RaftGroup *group, uint32 session)
 	unlock(group);
 }
 
-/* Sessions whose entries are committed now, although an earlier one is not visible yet. */
+/* Marks sessions whose entries are committed now, although an earlier one is not visible yet. */
 static void
 note_waits(RaftOrder *order)
 {
-	const RaftCommitOrder *turns = &order->turns;
+	const RaftCommitOrder *rules = &order->rules;
 
-	for (uint32 i = 0; i < turns->end; i++)
-		if (turns->pending[i].state == RAFT_PENDING_AGREED && turns->pending[i].index > turns->visible + 1)
-			order->members[i].waits = true;
+	for (uint32 i = 0; i < rules->end; i++)
+		if (rules->pending[i].state == RAFT_PENDING_AGREED &&
+			rules->pending[i].index > rules->visible + 1)
+			order->sessions[i].waits = true;
 }
 
 void
 raft_order_committed(RaftGroup *group, RaftIndex ready,
 					 RaftTerm (*term_at) (void *log, RaftIndex index), void *log)
 {
-	RaftCommitOrder  *turns = lock(group);
+	RaftCommitOrder *rules = lock(group);
 
-	/* after a copy was installed, we know that more is committed than the node worker does */
-	if (ready > turns->ready)
+	/* after a snapshot was installed, we know that more is committed than the node worker does */
+	if (ready > rules->ready)
 	{
-		raft_commit_order_committed(turns, ready, term_at, log);
+		raft_commit_order_committed(rules, ready, term_at, log);
 		note_waits(group->order);
 		wake_sessions(group->order, true);
-		if (group->order->told == RAFT_NEXT_APPLIER)
-			group->order->told = RAFT_NEXT_NOBODY;	/* an entry may say what to do with the one it is stuck at */
+		if (group->order->woken == RAFT_NEXT_APPLIER)
+			group->order->woken = RAFT_NEXT_NOBODY;	/* a new entry may skip a stuck one */
 	}
 	unlock(group);
 }
@@ -504,12 +507,12 @@ raft_order_committed(RaftGroup *group, RaftIndex ready,
 bool
 raft_order_has_queued(RaftGroup *group)
 {
-	const RaftCommitOrder *turns = &group->order->turns;
+	const RaftCommitOrder *rules = &group->order->rules;
 	bool		found = false;
 
 	LWLockAcquire(group->order_lock, LW_SHARED);
-	for (uint32 i = 0; i < turns->end && !found; i++)
-		found = turns->pending[i].state == RAFT_PENDING_QUEUED;
+	for (uint32 i = 0; i < rules->end && !found; i++)
+		found = rules->pending[i].state == RAFT_PENDING_QUEUED;
 	LWLockRelease(group->order_lock);
 	return found;
 }
@@ -517,21 +520,22 @@ raft_order_has_queued(RaftGroup *group)
 bool
 raft_order_is_queued(RaftGroup *group, uint32 session)
 {
-	bool		is_given;
+	bool		is_queued;
 
 	LWLockAcquire(group->order_lock, LW_SHARED);
-	is_given = session < group->order->turns.end && group->order->turns.pending[session].state == RAFT_PENDING_QUEUED;
+	is_queued = session < group->order->rules.end &&
+		group->order->rules.pending[session].state == RAFT_PENDING_QUEUED;
 	LWLockRelease(group->order_lock);
-	return is_given;
+	return is_queued;
 }
 
 void
 raft_order_refuse_queued(RaftGroup *group)
 {
-	RaftCommitOrder  *turns = lock(group);
+	RaftCommitOrder *rules = lock(group);
 
-	for (uint32 i = turns->end; i-- > 0;)
-		refuse(turns, i);
+	for (uint32 i = rules->end; i-- > 0;)
+		refuse(rules, i);
 	wake_sessions(group->order, true);
 	unlock(group);
 }
@@ -542,7 +546,7 @@ raft_order_check_durable(RaftGroup *group)
 	RaftUnflushedCommits *unflushed = &group->order->unflushed;
 	RaftIndex	durable;
 
-	/* without the lock, since this is called in each turn, and a commit just now is not flushed yet */
+	/* no lock: this runs in each iteration, and a commit that we miss is not flushed yet */
 	if (unflushed->oldest.index == 0)
 		return;
 	LWLockAcquire(group->order_lock, LW_EXCLUSIVE);
@@ -554,13 +558,13 @@ raft_order_check_durable(RaftGroup *group)
 /* --- applier --- */
 
 RaftTerm
-raft_order_could_open(RaftGroup *group, RaftIndex index)
+raft_order_could_lift(RaftGroup *group, RaftIndex index)
 {
-	const RaftCommitOrder *turns = &group->order->turns;
+	const RaftCommitOrder *rules = &group->order->rules;
 	RaftTerm	term;
 
 	LWLockAcquire(group->order_lock, LW_SHARED);
-	term = raft_fence_could_open(turns, index) ? turns->term : 0;
+	term = raft_fence_could_open(rules, index) ? rules->term : 0;
 	LWLockRelease(group->order_lock);
 	return term;
 }
@@ -568,20 +572,20 @@ raft_order_could_open(RaftGroup *group, RaftIndex index)
 RaftShare
 raft_order_applied(RaftGroup *group, RaftIndex index, uint64 next)
 {
-	RaftCommitOrder  *turns = lock(group);
+	RaftCommitOrder *rules = lock(group);
 	RaftOrder  *order = group->order;
-	uint32		orphans = turns->orphans;
+	uint32		orphans = rules->orphans;
 	RaftShare	share;
 
-	/* raft.applied may contain the entry of a session that has committed, but has not said so yet */
-	index = Min(index, raft_commit_order_applier_end(turns));
-	if (index > turns->visible)
-		raft_commit_order_applied(turns, index);
-	if (turns->orphans < orphans)
-		order->counters.orphans += orphans - turns->orphans;
-	if (next != 0 && raft_fence_can_open(turns))
-		raft_fence_open(turns, next);
-	share = (RaftShare) {turns->visible, raft_commit_order_applier_end(turns)};
+	/* raft.applied may include a session that has committed, but has not reported it yet */
+	index = Min(index, raft_commit_order_applier_end(rules));
+	if (index > rules->visible)
+		raft_commit_order_applied(rules, index);
+	if (rules->orphans < orphans)
+		order->counters.orphans += orphans - rules->orphans;
+	if (next != 0 && raft_fence_can_open(rules))
+		raft_fence_open(rules, next);
+	share = (RaftShare) {rules->visible, raft_commit_order_applier_end(rules)};
 	unlock(group);
 	return share;
 }
@@ -603,7 +607,7 @@ raft_order_end_store(RaftGroup *group)
 
 	lock(group);
 	if (order->storing)
-		order->told = RAFT_NEXT_NOBODY; /* wake whoever has had to wait */
+		order->woken = RAFT_NEXT_NOBODY; /* wake the session that had to wait */
 	order->storing = false;
 	unlock(group);
 }
@@ -611,10 +615,10 @@ raft_order_end_store(RaftGroup *group)
 void
 raft_order_installed(RaftGroup *group, RaftIndex index)
 {
-	RaftCommitOrder  *turns = lock(group);
+	RaftCommitOrder *rules = lock(group);
 
-	if (index > turns->visible)
-		raft_commit_order_installed(turns, index);
+	if (index > rules->visible)
+		raft_commit_order_installed(rules, index);
 	wake_sessions(group->order, true);
 	unlock(group);
 }

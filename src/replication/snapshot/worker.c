@@ -155,9 +155,9 @@ fetch_snapshot(RaftGroup *group, const RaftSnapshotRequest *request)
 		return;
 	}
 	raft_progress_set_phase(RAFT_SNAPSHOT_WAITING);
-	raft_applying_take(group);
+	raft_applying_acquire(group);
 	index = raft_install(group, source, request->least);
-	raft_applying_give_back(group);
+	raft_applying_release(group);
 	raft_remote_close();
 	ereport(LOG,
 			(errmsg("installed a snapshot of Raft node \"%s\" at index %llu",

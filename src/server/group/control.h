@@ -7,8 +7,8 @@
  *
  *-------------------------------------------------------------------------
  */
-#ifndef RAFT_CONTROL_H
-#define RAFT_CONTROL_H
+#ifndef RAFT_GROUP_CONTROL_H
+#define RAFT_GROUP_CONTROL_H
 
 #include "server/group/group.h"
 
@@ -52,4 +52,4 @@ extern void raft_transfer_end(RaftGroup *group, uint32 successor);
 extern RaftTime raft_shutdown_deadline(RaftGroup *group);
 extern void raft_shutdown_set_deadline(RaftGroup *group, RaftTime deadline);
 
-#endif							/* RAFT_CONTROL_H */
+#endif							/* RAFT_GROUP_CONTROL_H */

@@ -3,15 +3,14 @@
  * crashloop.c
  *	  Remembers starts of groups that may have crashed the server.
  *
- * Shared memory does not survive a crash.  Without these notes the launcher would
- * immediately restart the group that caused it, over and over, and the server, with all
- * its other databases, would spend its time in recovery.  So before the launcher starts
- * a node worker, it writes a note to a file, and removes it when the worker has exited
- * without a crash or has run for a while.  Notes that the launcher finds at its own start
- * stand for crashes.
+ * Shared memory does not survive a crash.  Without these notes the launcher would immediately
+ * restart the group that caused it, over and over, and the server, with all its other databases,
+ * would spend its time in recovery.  So before the launcher starts a node worker, it writes a note
+ * to a file, and removes it when the worker has exited without a crash or has run for a while.
+ * Notes that the launcher finds at its own start stand for crashes.
  *
- * The file is in a directory that base backups skip.  If it is lost, only the number of
- * crashes is forgotten.
+ * The file is in a directory that base backups skip.  If it is lost, only the number of crashes is
+ * forgotten.
  *
  *-------------------------------------------------------------------------
  */
@@ -31,8 +30,8 @@
 
 /* Number of crashes that are not blamed on the group; the next one causes a delay. */
 #define FREE_CRASHES		2
-#define FIRST_PAUSE_S		5
-#define LONGEST_PAUSE_S		3600
+#define FIRST_DELAY_S		5
+#define LONGEST_DELAY_S		3600
 
 typedef struct StartNote
 {
@@ -55,7 +54,7 @@ find_note(Oid database)
 }
 
 static void
-complain(const char *what)
+log_file_error(const char *what)
 {
 	ereport(LOG,
 			(errcode_for_file_access(),
@@ -85,7 +84,7 @@ raft_crashloop_load(void)
 	if (file == NULL)
 	{
 		if (errno != ENOENT)
-			complain("open");
+			log_file_error("open");
 		return;
 	}
 	if (fscanf(file, INT64_FORMAT, &start_time) == 1 && same_postmaster(start_time))
@@ -105,14 +104,14 @@ write_notes(void)
 
 	if (file == NULL)
 	{
-		complain("create");
+		log_file_error("create");
 		return;
 	}
 	fprintf(file, INT64_FORMAT "\n", PgStartTime);
 	for (int i = 0; i < n_notes; i++)
 		fprintf(file, "%u %d\n", notes[i].database, notes[i].starts);
 	if (FreeFile(file) != 0 || rename(NOTES_FILE_NEW, NOTES_FILE) != 0)
-		complain("write");
+		log_file_error("write");
 }
 
 int
@@ -124,13 +123,13 @@ raft_crashloop_crashes(Oid database)
 }
 
 int
-raft_crashloop_pause_s(Oid database)
+raft_crashloop_delay_s(Oid database)
 {
 	int			beyond = raft_crashloop_crashes(database) - FREE_CRASHES;
 
 	if (beyond <= 0)
 		return 0;
-	return beyond > 10 ? LONGEST_PAUSE_S : Min(FIRST_PAUSE_S << (beyond - 1), LONGEST_PAUSE_S);
+	return beyond > 10 ? LONGEST_DELAY_S : Min(FIRST_DELAY_S << (beyond - 1), LONGEST_DELAY_S);
 }
 
 void
@@ -138,7 +137,7 @@ raft_crashloop_note(Oid database)
 {
 	StartNote  *note = find_note(database);
 
-	/* if the array is full, replace a note, since some must be of databases that no longer exist */
+	/* if the array is full, some notes are of dropped databases: replace one */
 	if (note == NULL)
 	{
 		note = &notes[n_notes < raft_max_groups ? n_notes++ : 0];
@@ -164,5 +163,5 @@ void
 raft_crashloop_forget_all(void)
 {
 	if (unlink(NOTES_FILE) != 0 && errno != ENOENT)
-		complain("remove");
+		log_file_error("remove");
 }

@@ -144,7 +144,8 @@ raft_group_shmem_startup(const RaftGroupPart *const *parts, int n_parts)
 
 		memory = (char *) CACHELINEALIGN(memory);
 		for (int i = 0; i < raft_max_groups; i++)
-			init_group(&raft_shared->groups[i], &proposal_locks[i].lock, &order_locks[i].lock, &memory);
+			init_group(&raft_shared->groups[i], &proposal_locks[i].lock, &order_locks[i].lock,
+					   &memory);
 	}
 }
 
@@ -290,8 +291,9 @@ raft_node_check_removed(const RaftNodeRow *row)
 	ereport(ERROR,
 			(errcode(ERRCODE_OBJECT_NOT_IN_PREREQUISITE_STATE),
 			 errmsg("node \"%s\" was removed from its Raft group", row->node),
-			 errdetail("It learned so at %s, and has stopped.", timestamptz_to_str(row->removed_at)),
-			 errhint("To join again, as a new member: raft_leave(), CREATE EXTENSION raft_pg, and raft_start() with join_to.")));
+			 errdetail("The node learned of its removal at %s and stopped.",
+					   timestamptz_to_str(row->removed_at)),
+			 errhint("To join again as a new member, run raft_leave(), CREATE EXTENSION raft_pg, and raft_start() with join_to.")));
 }
 
 RaftGroup *
@@ -322,7 +324,8 @@ raft_group_require_data(const char *function)
 		ereport(ERROR,
 				(errcode(ERRCODE_OBJECT_NOT_IN_PREREQUISITE_STATE),
 				 errmsg("%s cannot run on a witness", function),
-				 errdetail("Node \"%s\" stores the log of its group, but has no data.", group->node_name),
+				 errdetail("Node \"%s\" stores the log of its group, but has no data.",
+						   group->node_name),
 				 errhint("Connect to another member: see raft.members.")));
 	return group;
 }
@@ -335,7 +338,7 @@ raft_group_set_role(RaftGroup *group, RaftRole role, RaftNodeId leader)
 	bool		led = pg_atomic_read_u32(&group->role) == RAFT_LEADER;
 	bool		changed = led != (role == RAFT_LEADER);
 
-	/* an election is no news, and nothing should disturb it */
+	/* an election alone is not a change: the notifier must not disturb it */
 	if (leader != 0 && leader != group->known_leader)
 	{
 		group->known_leader = leader;
@@ -362,8 +365,8 @@ publish_absence(RaftGroup *group)
 }
 
 /*
- * Detaches the worker, however it exits.  After the node worker has exited, nobody may take this
- * node for the leader or wait for its answers.
+ * Detaches the worker, however it exits.  After the node worker has exited, no process may take
+ * this node for the leader or wait for its answers.
  */
 static void
 detach_worker(int code, Datum arg)
@@ -382,9 +385,7 @@ detach_worker(int code, Datum arg)
 	SpinLockRelease(&group->mutex);
 
 	if (kind == RAFT_WORKER_APPLIER)
-	{
 		CALL_PARTS(applier_ended, group);
-	}
 	if (is_node)
 	{
 		publish_absence(group);
@@ -396,9 +397,7 @@ detach_worker(int code, Datum arg)
 	LWLockRelease(raft_shared->lock);
 
 	if (is_node)
-	{
 		CALL_PARTS(node_ended, group);
-	}
 	ConditionVariableBroadcast(&group->state_cv);
 	ConditionVariableBroadcast(&group->applied_cv);
 	raft_launcher_wake();
@@ -409,6 +408,7 @@ raft_group_attach(Oid database, RaftWorkerKind kind)
 {
 	RaftGroup  *group;
 	bool		wanted = false;
+	int			slot;
 
 	LWLockAcquire(raft_shared->lock, LW_EXCLUSIVE);
 	group = raft_group_slot(database);
@@ -429,8 +429,8 @@ raft_group_attach(Oid database, RaftWorkerKind kind)
 	if (!wanted)
 		return NULL;
 
-	before_shmem_exit(detach_worker,
-					  Int32GetDatum((int) (group - raft_shared->groups) * RAFT_WORKER_KINDS + (int) kind));
+	slot = (int) (group - raft_shared->groups);
+	before_shmem_exit(detach_worker, Int32GetDatum(slot * RAFT_WORKER_KINDS + (int) kind));
 	return group;
 }
 
@@ -501,8 +501,8 @@ raft_group_wake(RaftGroup *group, RaftWorkerKind kind)
 }
 
 /*
- * Interrupts what the notifier is doing if it is out of date: its pause after an error, or a call that
- * says that this node leads.
+ * Interrupts the notifier if its work is out of date: its delay after an error, or a call that
+ * reports this node as the leader.
  */
 void
 raft_group_update_notifier(RaftGroup *group)

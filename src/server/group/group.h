@@ -3,9 +3,9 @@
  * group.h
  *	  The shared memory of a group: one Raft group per database.
  *
- * raft_start() or the launcher takes a slot for the group, and the launcher frees it
- * when the workers have exited.  How a field may be read depends on who writes it: see
- * RaftGroup.  Nothing longer than a name is copied under the spinlock.
+ * raft_start() or the launcher takes a slot for the group, and the launcher frees it when the
+ * workers have exited.  How a field may be read depends on who writes it: see RaftGroup.  Nothing
+ * longer than a name is copied under the spinlock.
  *
  *-------------------------------------------------------------------------
  */
@@ -28,7 +28,7 @@
 typedef struct RaftRetention
 {
 	RaftNodeId	by;				/* 0 = none, or not known here */
-	RaftIndex	from;			/* first entry that it has not confirmed; 0 = none, or unknown */
+	RaftIndex	from;			/* its first unconfirmed entry; 0 = none, or unknown */
 	TimestampTz since;			/* last time it made progress */
 } RaftRetention;
 
@@ -40,7 +40,7 @@ typedef enum RaftLogTrouble
 	RAFT_LOG_NO_TERMS			/* the log holds entries of RAFT_MAX_RUNS terms */
 } RaftLogTrouble;
 
-/* What the node worker publishes after each turn of its loop. */
+/* What the node worker publishes after each iteration of its loop. */
 typedef struct RaftGroupStatus
 {
 	RaftRole	role;
@@ -49,7 +49,7 @@ typedef struct RaftGroupStatus
 	RaftNodeId	leader;
 	RaftIndex	first;
 	RaftIndex	last;
-	RaftTerm	last_term;		/* of the entry there */
+	RaftTerm	last_term;		/* of the last entry */
 	RaftIndex	durable;
 	RaftIndex	commit;
 	RaftIndex	floor;
@@ -58,9 +58,9 @@ typedef struct RaftGroupStatus
 	uint64		log_bytes;		/* used by uncompacted entries */
 	uint64		log_capacity;
 	uint32		log_pages;		/* the same in pages */
-	uint32		log_blocks;		/* of its table; more than it needs for a while after it was made smaller */
+	uint32		log_blocks;		/* of its table; may exceed that after a shrink */
 	RaftLogTrouble log_trouble;
-	RaftRetention	held;			/* only while the log is more than half full */
+	RaftRetention retention;	/* only while the log is more than half full */
 	RaftHealth	health;
 	bool		no_successor;	/* leader: no other member could take over */
 	bool		quorum_full;	/* leader: a proposal does not fit into the logs of a quorum */
@@ -77,7 +77,7 @@ typedef struct RaftGroupStatus
 	uint64		proposals_refused;
 	uint64		flushes;		/* XLogFlush calls of the log */
 	uint64		entries_appended;
-	uint64		iterations;			/* turns of the main loop */
+	uint64		iterations;		/* of the main loop */
 	uint64		repairs;		/* snapshots requested because the applier was stuck */
 
 	int			n_peers;		/* members of the active configuration except this node */
@@ -105,26 +105,26 @@ typedef struct RaftGroupConfig
 /* What the applier publishes. */
 typedef struct RaftApplierStatus
 {
-	RaftIndex	visible;		/* these two are filled in by raft_group_get_applier(), .. */
+	RaftIndex	visible;		/* raft_group_get_applier() fills in these two .. */
 	RaftIndex	durable;		/* .. from the fields of RaftGroup */
 	RaftTerm	term;			/* of the last entry applied; published before "visible" */
 	uint64		transactions;
 	uint64		commands;
 	uint64		failures;		/* commands whose recorded result is an error */
-	uint64		retries;		/* batches retried after an error of the machine */
+	uint64		retries;		/* batches retried after a transient error */
 	int			last_error_code;	/* SQLSTATE of last_error, if there is one */
 	TimestampTz last_error_time;	/* 0 = none */
 	RaftIndex	error_index;	/* the entry that cannot be applied; 0 = none in particular */
-	char		last_error[256];	/* error of the machine that keeps the applier from proceeding */
+	char		last_error[256];	/* the transient error that stops the applier */
 } RaftApplierStatus;
 
-/* Ordinary transactions of this node's sessions.  Published by the holder of order_lock. */
+/* Replicated transactions of this node's sessions.  Protected by order_lock. */
 typedef struct RaftCommitCounters
 {
 	uint64		commits;
 	uint64		bytes;			/* of their entries */
-	uint64		waits;			/* those that had to wait for an earlier entry after their own was committed */
-	uint64		orphans;		/* given up by their sessions, and executed by the applier */
+	uint64		waits;			/* committed, but had to wait for an earlier entry */
+	uint64		orphans;		/* abandoned by their sessions, and applied by the applier */
 } RaftCommitCounters;
 
 /* What was published at the last raft_stat_reset(); the views subtract these counters. */
@@ -154,18 +154,18 @@ typedef enum RaftWorkerKind
 	RAFT_WORKER_NODE,
 	RAFT_WORKER_APPLIER,
 	RAFT_WORKER_FLUSHER,
-	RAFT_WORKER_SNAPSHOT,			/* only while a copy of another node's state is wanted */
-	RAFT_WORKER_NOTIFIER			/* only after a change of the leader */
+	RAFT_WORKER_SNAPSHOT,		/* only while a snapshot is wanted */
+	RAFT_WORKER_NOTIFIER		/* only after a leader change */
 } RaftWorkerKind;
 #define RAFT_WORKER_KINDS	5
 
 /* What the function raft_pg.on_leader_change knows about this node. */
 typedef enum RaftNotified
 {
-	RAFT_NOTIFIED_NOTHING,			/* or a call was interrupted */
+	RAFT_NOTIFIED_NOTHING,		/* or a call was interrupted */
 	RAFT_NOTIFIED_NO_LEADER,
 	RAFT_NOTIFIED_LEADER,
-	RAFT_NOTIFYING_LEADER			/* it is being told that the node leads */
+	RAFT_NOTIFYING_LEADER		/* the call that says so is running */
 } RaftNotified;
 
 /* As a successor: the best member. */
@@ -181,7 +181,7 @@ typedef struct RaftGroup
 	Oid			database;		/* InvalidOid when FREE */
 	RaftGroupState state;
 	bool		drop_pending;	/* a transaction is dropping the extension or its log */
-	bool		restart_now;			/* raft_start() was called: start without delay */
+	bool		restart_now;	/* raft_start() was called: start without delay */
 	char		error[512];		/* why it is FAILED, or the last worker's error */
 	char		error_hint[256];
 	RaftStatsBaseline baseline;
@@ -196,7 +196,7 @@ typedef struct RaftGroup
 	char		node_name[RAFT_MAX_NODE_NAME + 1];
 	bool		is_witness;		/* has no data, and no applier */
 	uint64		boot_count;
-	uint64		log_id;			/* who knows it belongs to the group: server/net/admission.c */
+	uint64		log_id;			/* proves membership: see server/net/admission.c */
 
 	/* indexed by RaftWorkerKind; pid 0 = not running */
 	pid_t		worker_pid[RAFT_WORKER_KINDS];
@@ -223,12 +223,12 @@ typedef struct RaftGroup
 	pg_atomic_uint64 contact;	/* node worker: last contact with a quorum, or with the leader */
 	pg_atomic_uint64 due;		/* node worker: deadline of its current wait */
 
-	ConditionVariable state_cv; /* state, role, known leader or gate changed */
+	ConditionVariable state_cv; /* state, role, known leader or write fence changed */
 	ConditionVariable applied_cv;	/* visible advanced, or the group is stopping or has failed */
 
 	/*
-	 * Written by the worker that is attached to the group.  When there is none, written by
-	 * whoever holds RaftShared's lock exclusively, which also keeps a worker from attaching.
+	 * Written by the worker that is attached to the group.  When there is none, written by the
+	 * process that holds RaftShared's lock exclusively, which also keeps a worker from attaching.
 	 */
 	RaftPublished status;		/* node worker: RaftGroupStatus */
 	RaftPublished links;		/* node worker: RaftGroupLinks */
@@ -238,12 +238,12 @@ typedef struct RaftGroup
 	RaftLogShared *log;
 	RaftInboxes *inboxes;
 	RaftQueue  *queue;			/* commands from backends */
-	RaftSnapshots *snapshots;	/* copies of another node's state */
+	RaftSnapshots *snapshots;	/* state of the snapshot transfers */
 	RaftSlots  *slots;			/* outcomes of these commands */
-	RaftOrder  *order;			/* who makes the next entry visible */
+	RaftOrder  *order;			/* the commit order */
 	RaftControl *control;		/* other requests to the node worker */
 	RaftReadState *reads;		/* read indexes */
-	RaftApplying *applying;		/* which worker applies entries, and how it fares */
+	RaftApplying *applying;		/* which worker applies entries, and its failures */
 	RaftPauses *pauses;			/* sessions for which the applier pauses */
 } RaftGroup;
 
@@ -258,7 +258,7 @@ typedef struct RaftGroupPart
 
 	/* These may be NULL.  All but the last are called with the lock of all groups held. */
 	void		(*reset) (RaftGroup *group);	/* the slot is cleared for another group */
-	void		(*stopping) (RaftGroup *group); /* the workers are about to be told to exit */
+	void		(*stopping) (RaftGroup *group); /* the workers are about to be terminated */
 	void		(*applier_ended) (RaftGroup *group);	/* at any exit of that worker */
 	void		(*node_ended) (RaftGroup *group);	/* likewise */
 } RaftGroupPart;
@@ -285,7 +285,7 @@ extern void raft_group_error_context(void *arg);
 
 /* --- any process --- */
 
-/* Set the worker's latch, if it is running. */
+/* Sets the worker's latch, if it is running. */
 extern void raft_group_wake(RaftGroup *group, RaftWorkerKind kind);
 #define raft_group_wake_node(group) raft_group_wake(group, RAFT_WORKER_NODE)
 
@@ -325,7 +325,7 @@ extern void raft_group_advance_durable(RaftGroup *group, RaftIndex index);
 /* Node worker: has the flusher flush WAL up to this LSN. */
 extern void raft_group_request_flush(RaftGroup *group, uint64 lsn);
 
-/* Node worker: publishes who this node is, and later which log it has opened. */
+/* Node worker: publishes this node's identity, and later that of its log. */
 extern void raft_group_set_identity(RaftGroup *group, const uint8 *group_id, RaftNodeId id,
 									const char *name, bool is_witness, Oid log, RaftRelFile file);
 extern void raft_group_set_log(RaftGroup *group, uint64 log_id, uint64 boot_count);
@@ -340,13 +340,10 @@ extern void raft_group_set_applier(RaftGroup *group, const RaftApplierStatus *st
 extern void raft_group_get_config(RaftGroup *group, RaftGroupConfig *config);
 extern uint64 raft_group_config_version(RaftGroup *group);
 
-/* Starts workers at once that would be started again with a delay. */
+/* Cancels the delays before workers are restarted. */
 extern void raft_group_restart_now(RaftGroup *group);
 
-/*
- * Called by the node worker: publishes its role and its leader, and counts the changes of which others
- * are to be told.
- */
+/* Node worker: publishes its role and its leader, and counts the changes for the notifier. */
 extern void raft_group_set_role(RaftGroup *group, RaftRole role, RaftNodeId leader);
 
 /* Called by the launcher when there is such a change, and the notifier is running. */
@@ -359,7 +356,7 @@ extern void raft_group_dismiss_snapshot_worker(RaftGroup *group);
 /* The group of this database; NULL if it has none, or if it is stopping. */
 extern RaftGroup *raft_group_find(Oid database);
 
-/* The slot of this database in any state, or NULL; takes no lock, for calls in every transaction. */
+/* The database's slot in any state, or NULL.  Takes no lock, since each transaction calls it. */
 extern RaftGroup *raft_group_find_unlocked(Oid database);
 
 /* The group of the current database; ERROR 55000 if Raft is not running there. */
@@ -368,7 +365,7 @@ extern RaftGroup *raft_group_require(void);
 /* The same for a function that needs the data: ERROR 55000 on a witness. */
 extern RaftGroup *raft_group_require_data(const char *function);
 
-/* ERROR 55000, with the way back, when this node was removed from its group. */
+/* ERROR 55000, with a hint how to join again, if this node was removed from its group. */
 extern void raft_node_check_removed(const RaftNodeRow *row);
 
 /*
@@ -382,7 +379,7 @@ typedef struct RaftLeadership
 	RaftNodeId	leader;			/* 0 = unknown, or not heard from within the election timeout */
 	bool		has_quorum;		/* a leader has heard from a majority, others from the leader */
 	bool		is_leader;		/* role is leader, and has_quorum */
-	bool		is_current;		/* is_leader, and the tables have everything that earlier leaders committed */
+	bool		is_current;		/* is_leader, and raft_group_has_caught_up() */
 	bool		stale;			/* the node worker is overdue from its wait */
 } RaftLeadership;
 extern void raft_group_get_leadership(RaftGroup *group, RaftLeadership *leadership);
@@ -395,7 +392,8 @@ extern void raft_group_get_links(RaftGroup *group, RaftGroupLinks *links);
 extern void raft_group_get_applier(RaftGroup *group, RaftApplierStatus *status);
 
 /* For views: the status of node worker and applier, such that applied <= commit <= last. */
-extern void raft_group_get_progress(RaftGroup *group, RaftGroupStatus *status, RaftApplierStatus *applier);
+extern void raft_group_get_progress(RaftGroup *group, RaftGroupStatus *status,
+									RaftApplierStatus *applier);
 
 extern void raft_group_get_baseline(RaftGroup *group, RaftStatsBaseline *baseline);
 extern void raft_group_set_baseline(RaftGroup *group, const RaftStatsBaseline *baseline);
@@ -404,7 +402,7 @@ extern void raft_group_set_baseline(RaftGroup *group, const RaftStatsBaseline *b
 extern const char *raft_log_trouble_text(RaftLogTrouble trouble);
 
 /* A sentence that says which member keeps entries from being dropped, palloc'd. */
-extern char *raft_describe_retention(RaftGroup *group, const RaftRetention *held);
+extern char *raft_describe_retention(RaftGroup *group, const RaftRetention *retention);
 
 /* Copies state and error text under the lock; reports RESTARTING as STARTING. */
 extern RaftGroupState raft_group_get_state(RaftGroup *group, char error[512], char hint[256]);
@@ -430,9 +428,10 @@ extern int	raft_group_get_members(RaftGroup *group, RaftGroupMember **members);
 extern int	raft_group_decode_members(const uint8 *data, uint32 size, RaftGroupMember **members);
 
 /* Returns the member with this id; NULL if there is none. */
-extern const RaftGroupMember *raft_group_find_member(const RaftGroupMember *members, int n, RaftNodeId id);
+extern const RaftGroupMember *raft_group_find_member(const RaftGroupMember *members, int n,
+													 RaftNodeId id);
 
-/* Was the node with this id a member, and is it committed that it is none any more? */
+/* Was the node with this id a member, and is its removal committed? */
 extern bool raft_group_has_removed(RaftGroup *group, RaftNodeId id);
 
 /* Name of a member, palloc'd; NULL if unknown. */
@@ -440,10 +439,7 @@ extern char *raft_group_member_name(RaftGroup *group, RaftNodeId id);
 
 /* --- starting and stopping (api, launcher, hooks) --- */
 
-/*
- * When the current transaction commits, asks the launcher to start this database's group.  Does
- * nothing on rollback.
- */
+/* When the current transaction commits, asks the launcher to start this database's group. */
 extern void raft_group_start_at_commit(void);
 
 /* When the current transaction commits, stops the group's workers and frees its slot. */

@@ -1,14 +1,12 @@
 /*-------------------------------------------------------------------------
  *
  * launcher.c
- *	  The launcher: starts and stops each group's workers according to the state
- *	  of the group.
+ *	  The launcher: starts and stops each group's workers according to the group's state.
  *
- * There is one launcher per server, connected to no database.  When it starts, it takes
- * a slot for each labeled database.  Then it sleeps until a slot or a node's role changes,
- * a worker exits or an applier is late.  The launcher, not the postmaster, restarts workers, because the
- * workers of a stopped group must not be restarted, and those that keep failing only after
- * growing delays.
+ * There is one launcher per server, connected to no database.  When it starts, it takes a slot for
+ * each labeled database.  Then it sleeps until a slot or a node's role changes, a worker exits or
+ * an applier is late.  The launcher, not the postmaster, restarts workers, because the workers of a
+ * stopped group must not be restarted, and those that keep failing only after growing delays.
  *
  *-------------------------------------------------------------------------
  */
@@ -38,42 +36,42 @@
 #define LIBRARY_NAME		"raft_pg"
 
 /* Delays before a worker that has exited is restarted. */
-#define FIRST_PAUSE_MS		1000
-#define LONGEST_PAUSE_MS	60000
+#define FIRST_DELAY_MS		1000
+#define LONGEST_DELAY_MS	60000
 
 /* A worker that has run for this long did not fail at its start: reset the delay. */
-#define GOOD_LIFE_MS		INT64CONST(60000)
+#define STABLE_AFTER_MS		INT64CONST(60000)
 
 #define LAUNCHER_RESTART_SECONDS	2
 
 /* What the launcher knows about one worker of a group. */
-typedef struct Seat
+typedef struct WorkerInfo
 {
 	BackgroundWorkerHandle *handle; /* NULL if this launcher has not started one */
 	RaftTime	started;
 	RaftTime	not_before;		/* end of the delay; 0 = none */
-	int			pause_ms;		/* the last delay; 0 = none */
-	bool		noted;			/* node: raft_crashloop_note() without raft_crashloop_forget() so far */
-	RaftLogThrottle no_slot;		/* limits messages about missing background worker slots */
-	uint32		told;			/* notifier: changes that had been told at its start */
+	int			delay_ms;		/* the last delay; 0 = none */
+	bool		noted;			/* node: crashloop.c has a note of this start */
+	RaftLogThrottle no_slot;	/* for "out of background worker slots" */
+	uint32		notified;		/* notifier: role_changes_notified at its start */
 	bool		crash_delay_set;	/* node: the delay after server crashes has been set */
-} Seat;
+} WorkerInfo;
 
-typedef struct GroupSeats
+typedef struct GroupWorkers
 {
-	Seat		seats[RAFT_WORKER_KINDS];
-} GroupSeats;
+	WorkerInfo	workers[RAFT_WORKER_KINDS];
+} GroupWorkers;
 
-static GroupSeats *all_seats;
+static GroupWorkers *all_groups;
 static RaftGroupWatch watch_group = NULL;	/* set in the postmaster */
 
-/* When the launcher must look again even if nobody wakes it; 0 = never. */
-static RaftTime next_look;
+/* When the launcher must wake up even if its latch is not set; 0 = never. */
+static RaftTime next_wakeup;
 
-static const char *const worker_type[] = {"raft_pg node", "raft_pg applier", "raft_pg flusher", "raft_pg snapshot",
-	"raft_pg notifier"};
-static const char *const worker_function[] = {"raft_node_main", "raft_applier_main", "raft_flusher_main",
-	"raft_snapshot_main", "raft_notifier_main"};
+static const char *const worker_type[] = {"raft_pg node", "raft_pg applier", "raft_pg flusher",
+	"raft_pg snapshot", "raft_pg notifier"};
+static const char *const worker_function[] = {"raft_node_main", "raft_applier_main",
+	"raft_flusher_main", "raft_snapshot_main", "raft_notifier_main"};
 
 void
 raft_launcher_register(RaftGroupWatch watch)
@@ -114,10 +112,10 @@ launcher_exit(int code, Datum arg)
 }
 
 static void
-look_again_at(RaftTime when)
+wake_up_at(RaftTime when)
 {
-	if (next_look == 0 || when < next_look)
-		next_look = when;
+	if (next_wakeup == 0 || when < next_wakeup)
+		next_wakeup = when;
 }
 
 /*
@@ -125,17 +123,17 @@ look_again_at(RaftTime when)
  * background worker slot meanwhile can have this one.
  */
 static void
-notifier_ended(Seat *seat, RaftGroup *group)
+notifier_ended(WorkerInfo *info, RaftGroup *group)
 {
-	if (pg_atomic_read_u32(&group->role_changes_notified) != seat->told)
-		seat->pause_ms = seat->not_before = 0;
+	if (pg_atomic_read_u32(&group->role_changes_notified) != info->notified)
+		info->delay_ms = info->not_before = 0;
 
 	for (int i = 0; i < raft_shared->n_groups; i++)
 	{
 		for (int kind = 0; kind < RAFT_WORKER_KINDS; kind++)
 		{
-			if (all_seats[i].seats[kind].no_slot.since != 0)
-				all_seats[i].seats[kind].not_before = 0;
+			if (all_groups[i].workers[kind].no_slot.since != 0)
+				all_groups[i].workers[kind].not_before = 0;
 		}
 	}
 }
@@ -145,26 +143,26 @@ notifier_ended(Seat *seat, RaftGroup *group)
  * handle, only its pid in the group.
  */
 static bool
-seat_taken(Seat *seat, RaftGroup *group, RaftWorkerKind kind, RaftTime now)
+worker_is_alive(WorkerInfo *info, RaftGroup *group, RaftWorkerKind kind, RaftTime now)
 {
 	pid_t		pid;
 
-	if (seat->handle == NULL)
+	if (info->handle == NULL)
 		return raft_group_worker_pid(group, kind) != 0;
 
-	if (GetBackgroundWorkerPid(seat->handle, &pid) != BGWH_STOPPED)
+	if (GetBackgroundWorkerPid(info->handle, &pid) != BGWH_STOPPED)
 		return true;
 
-	/* it has exited since the last look */
-	pfree(seat->handle);
-	seat->handle = NULL;
-	if (now - seat->started >= GOOD_LIFE_MS * 1000)
-		seat->pause_ms = 0;
-	seat->pause_ms = (seat->pause_ms == 0) ? FIRST_PAUSE_MS
-		: Min(seat->pause_ms * 2, LONGEST_PAUSE_MS);
-	seat->not_before = raft_deadline_in(seat->pause_ms);
+	/* it has exited since the last check */
+	pfree(info->handle);
+	info->handle = NULL;
+	if (now - info->started >= STABLE_AFTER_MS * 1000)
+		info->delay_ms = 0;
+	info->delay_ms = (info->delay_ms == 0) ? FIRST_DELAY_MS
+		: Min(info->delay_ms * 2, LONGEST_DELAY_MS);
+	info->not_before = raft_deadline_in(info->delay_ms);
 	if (kind == RAFT_WORKER_NOTIFIER)
-		notifier_ended(seat, group);
+		notifier_ended(info, group);
 	return false;
 }
 
@@ -186,7 +184,7 @@ database_name(Oid database)
 
 /* Returns false if the database no longer exists. */
 static bool
-start_worker(Seat *seat, RaftGroup *group, Oid database, RaftWorkerKind kind, RaftTime now)
+start_worker(WorkerInfo *info, RaftGroup *group, Oid database, RaftWorkerKind kind, RaftTime now)
 {
 	BackgroundWorker worker = {0};
 	char	   *name = database_name(database);
@@ -215,92 +213,93 @@ start_worker(Seat *seat, RaftGroup *group, Oid database, RaftWorkerKind kind, Ra
 	if (kind == RAFT_WORKER_NODE)
 	{
 		raft_crashloop_note(database);
-		seat->noted = true;
-		seat->crash_delay_set = false;
+		info->noted = true;
+		info->crash_delay_set = false;
 	}
 
-	seat->told = pg_atomic_read_u32(&group->role_changes_notified);
+	info->notified = pg_atomic_read_u32(&group->role_changes_notified);
 
-	/* the handle is kept in the seat */
+	/* the handle must outlive this call */
 	oldcontext = MemoryContextSwitchTo(TopMemoryContext);
-	if (!RegisterDynamicBackgroundWorker(&worker, &seat->handle))
+	if (!RegisterDynamicBackgroundWorker(&worker, &info->handle))
 	{
-		seat->handle = NULL;
-		seat->not_before = raft_deadline_in(LONGEST_PAUSE_MS);
+		info->handle = NULL;
+		info->not_before = raft_deadline_in(LONGEST_DELAY_MS);
 		if (kind != RAFT_WORKER_NOTIFIER) /* the group works without it */
 			raft_group_set_error(group, "out of background worker slots",
 								 "You might need to increase \"max_worker_processes\".");
-		if (raft_log_throttle_due(&seat->no_slot, name))
+		if (raft_log_throttle_due(&info->no_slot, name))
 			ereport(WARNING,
 					(errcode(ERRCODE_CONFIGURATION_LIMIT_EXCEEDED),
-					 errmsg("out of background worker slots for the Raft group of database \"%s\"", name),
-					 errdetail("Each group needs up to %d.  An attempt is made every %d seconds.",
-							   RAFT_WORKER_KINDS, LONGEST_PAUSE_MS / 1000),
+					 errmsg("out of background worker slots for the Raft group of database \"%s\"",
+							name),
+					 errdetail("Each group needs up to %d.  The launcher retries every %d seconds.",
+							   RAFT_WORKER_KINDS, LONGEST_DELAY_MS / 1000),
 					 errhint("You might need to increase \"max_worker_processes\".")));
 	}
 	else
-		(void) raft_log_throttle_end(&seat->no_slot);
+		(void) raft_log_throttle_end(&info->no_slot);
 	MemoryContextSwitchTo(oldcontext);
 
-	seat->started = now;
+	info->started = now;
 	pfree(name);
 	return true;
 }
 
 /* --- crashes of the server --- */
 
-/* Takes back the note about a start once the worker has exited, or has run for long enough. */
+/* Removes the note about a start once the worker has exited, or has run for long enough. */
 static void
-watch_start(Seat *seat, Oid database, bool taken, RaftTime now)
+watch_start(WorkerInfo *info, Oid database, bool alive, RaftTime now)
 {
-	RaftTime	good = seat->started + GOOD_LIFE_MS * 1000;
+	RaftTime	stable = info->started + STABLE_AFTER_MS * 1000;
 
-	if (!seat->noted)
+	if (!info->noted)
 		return;
-	if (taken && now < good)
+	if (alive && now < stable)
 	{
-		look_again_at(good);
+		wake_up_at(stable);
 		return;
 	}
 	raft_crashloop_forget(database);
-	seat->noted = false;
+	info->noted = false;
 }
 
 /* Delays the start of a group that has probably crashed the server. */
 static void
-delay_after_crashes(Seat *seat, RaftGroup *group, Oid database)
+delay_after_crashes(WorkerInfo *info, RaftGroup *group, Oid database)
 {
-	int			pause = raft_crashloop_pause_s(database);
+	int			delay = raft_crashloop_delay_s(database);
 	int			crashes = raft_crashloop_crashes(database);
 	char	   *name;
 
-	if (seat->crash_delay_set)
+	if (info->crash_delay_set)
 		return;
-	seat->crash_delay_set = true;
-	if (pause == 0)
+	info->crash_delay_set = true;
+	if (delay == 0)
 		return;
 
-	seat->not_before = raft_deadline_in(pause * 1000L);
+	info->not_before = raft_deadline_in(delay * 1000L);
 	name = database_name(database);
 	raft_group_set_error(group,
-						 psprintf("the server has crashed %d times in a row soon after the start of this group; it is started again after a pause of %d s",
-								  crashes, pause),
-						 "raft_start() starts it at once.");
+						 psprintf("the server has crashed %d times in a row soon after the start of this group; it will be restarted after a delay of %d s",
+								  crashes, delay),
+						 "Call raft_start() to start it immediately.");
 	ereport(WARNING,
 			(errmsg("delaying the start of the Raft group of database \"%s\" by %d s",
-					name ? name : "?", pause),
+					name ? name : "?", delay),
 			 errdetail("The server has crashed %d times in a row soon after the start of this group.",
 					   crashes),
-			 errhint("raft_start() starts it at once.")));
+			 errhint("Call raft_start() to start it immediately.")));
 }
 
 /* Resets all delays, after raft_start() or when the group is not supposed to run. */
 static void
-forget_pauses(GroupSeats *seats, Oid database)
+reset_delays(GroupWorkers *known, Oid database)
 {
 	for (int kind = 0; kind < RAFT_WORKER_KINDS; kind++)
-		seats->seats[kind].pause_ms = seats->seats[kind].not_before = 0;
-	if (raft_crashloop_crashes(database) > 0 && !seats->seats[RAFT_WORKER_NODE].noted)
+		known->workers[kind].delay_ms = known->workers[kind].not_before = 0;
+	if (raft_crashloop_crashes(database) > 0 && !known->workers[RAFT_WORKER_NODE].noted)
 		raft_crashloop_forget(database);
 }
 
@@ -312,7 +311,8 @@ release_slot(RaftGroup *group)
 {
 	LWLockAcquire(raft_shared->lock, LW_EXCLUSIVE);
 	if (!group->drop_pending && raft_group_event(group, RAFT_GROUP_EVENT_WORKERS_GONE))
-		raft_group_reset_slot(group, group->state == RAFT_GROUP_FREE ? InvalidOid : group->database);
+		raft_group_reset_slot(group,
+							  group->state == RAFT_GROUP_FREE ? InvalidOid : group->database);
 	LWLockRelease(raft_shared->lock);
 	ConditionVariableBroadcast(&group->state_cv);
 }
@@ -326,19 +326,20 @@ stop_slot(RaftGroup *group, Oid database)
 	LWLockRelease(raft_shared->lock);
 }
 
-/* Has the leader changed since the notifier last told others about it? */
+/* Has the leader changed since the notifier last reported it? */
 static bool
-has_news(RaftGroup *group)
+needs_notifier(RaftGroup *group)
 {
-	return pg_atomic_read_u32(&group->role_changes) != pg_atomic_read_u32(&group->role_changes_notified);
+	return raft_group_role_changes(group) != raft_group_role_changes_notified(group);
 }
 
 /*
- * The applier needs the log that the node worker opens, and a witness has none.  The snapshot worker does not need the log: a
- * new member begins with a copy.  The notifier waits for the applier, and must not take its background worker slot.
+ * The applier needs the log that the node worker opens, and a witness has none.  The snapshot
+ * worker does not need the log: a new member begins with a snapshot.  The notifier waits for the
+ * applier, and must not take its background worker slot.
  */
 static bool
-is_wanted(RaftGroup *group, RaftWorkerKind kind, RaftGroupState state, const bool *taken)
+is_wanted(RaftGroup *group, RaftWorkerKind kind, RaftGroupState state, const bool *alive)
 {
 	switch (kind)
 	{
@@ -347,7 +348,8 @@ is_wanted(RaftGroup *group, RaftWorkerKind kind, RaftGroupState state, const boo
 		case RAFT_WORKER_SNAPSHOT:
 			return pg_atomic_read_u32(&group->snapshot_wanted) != 0;
 		case RAFT_WORKER_NOTIFIER:
-			return state == RAFT_GROUP_RUNNING && taken[RAFT_WORKER_APPLIER] && has_news(group);
+			return state == RAFT_GROUP_RUNNING && alive[RAFT_WORKER_APPLIER] &&
+				needs_notifier(group);
 		default:
 			return true;
 	}
@@ -355,14 +357,14 @@ is_wanted(RaftGroup *group, RaftWorkerKind kind, RaftGroupState state, const boo
 
 /* Starts or stops workers as the group's state requires.  Returns true if the slot has changed. */
 static bool
-look_at_group(RaftGroup *group, GroupSeats *seats, RaftTime now)
+manage_group(RaftGroup *group, GroupWorkers *known, RaftTime now)
 {
 	RaftGroupState state;
 	Oid			database;
 	bool		drop_pending;
 	bool		restart_now;
-	bool		taken[RAFT_WORKER_KINDS];
-	bool		any_taken = false;
+	bool		alive[RAFT_WORKER_KINDS];
+	bool		any_alive = false;
 
 	LWLockAcquire(raft_shared->lock, LW_EXCLUSIVE);
 	state = group->state;
@@ -377,18 +379,18 @@ look_at_group(RaftGroup *group, GroupSeats *seats, RaftTime now)
 
 	for (int kind = 0; kind < RAFT_WORKER_KINDS; kind++)
 	{
-		taken[kind] = seat_taken(&seats->seats[kind], group, (RaftWorkerKind) kind, now);
-		any_taken |= taken[kind];
+		alive[kind] = worker_is_alive(&known->workers[kind], group, (RaftWorkerKind) kind, now);
+		any_alive |= alive[kind];
 	}
-	watch_start(&seats->seats[RAFT_WORKER_NODE], database, taken[RAFT_WORKER_NODE], now);
+	watch_start(&known->workers[RAFT_WORKER_NODE], database, alive[RAFT_WORKER_NODE], now);
 	if (restart_now)
-		forget_pauses(seats, database);
+		reset_delays(known, database);
 
 	if (state != RAFT_GROUP_STARTING && state != RAFT_GROUP_RUNNING)
 	{
 		raft_group_terminate_workers(group);
-		forget_pauses(seats, database);
-		if (any_taken || drop_pending)
+		reset_delays(known, database);
+		if (any_alive || drop_pending)
 			return false;		/* we are woken when a worker exits or the drop ends */
 		if (state == RAFT_GROUP_FAILED)
 			return false;
@@ -396,26 +398,26 @@ look_at_group(RaftGroup *group, GroupSeats *seats, RaftTime now)
 		return true;
 	}
 
-	if (taken[RAFT_WORKER_NOTIFIER] && has_news(group))
+	if (alive[RAFT_WORKER_NOTIFIER] && needs_notifier(group))
 		raft_group_update_notifier(group);
 
 	for (int kind = 0; kind < RAFT_WORKER_KINDS; kind++)
 	{
-		Seat	   *seat = &seats->seats[kind];
+		WorkerInfo *info = &known->workers[kind];
 
-		if (taken[kind] || !is_wanted(group, (RaftWorkerKind) kind, state, taken))
+		if (alive[kind] || !is_wanted(group, (RaftWorkerKind) kind, state, alive))
 			continue;
 		if (kind == RAFT_WORKER_NODE)
-			delay_after_crashes(seat, group, database);
-		if (seat->not_before <= now &&
-			!start_worker(seat, group, database, (RaftWorkerKind) kind, now))
+			delay_after_crashes(info, group, database);
+		if (info->not_before <= now &&
+			!start_worker(info, group, database, (RaftWorkerKind) kind, now))
 		{
 			stop_slot(group, database);
 			return true;
 		}
-		taken[kind] = seat->handle != NULL;
-		if (seat->not_before > now)
-			look_again_at(seat->not_before);
+		alive[kind] = info->handle != NULL;
+		if (info->not_before > now)
+			wake_up_at(info->not_before);
 	}
 	return false;
 }
@@ -428,9 +430,9 @@ scan_labels(void)
 	CommitTransactionCommand();
 }
 
-/* Looks at all groups until there is nothing to do right now. */
+/* Manages all groups until no slot changes any more. */
 static void
-look_at_groups(void)
+manage_groups(void)
 {
 	bool		changed;
 
@@ -439,9 +441,9 @@ look_at_groups(void)
 		RaftTime	now = raft_now();
 
 		changed = false;
-		next_look = 0;
+		next_wakeup = 0;
 		for (int i = 0; i < raft_shared->n_groups; i++)
-			changed |= look_at_group(&raft_shared->groups[i], &all_seats[i], now);
+			changed |= manage_group(&raft_shared->groups[i], &all_groups[i], now);
 
 		/* another database may be waiting for a slot that has become free */
 		if (changed)
@@ -457,7 +459,7 @@ watch_groups(void)
 		RaftTime	again = watch_group(&raft_shared->groups[i], i);
 
 		if (again != 0)
-			look_again_at(again);
+			wake_up_at(again);
 	}
 }
 
@@ -466,8 +468,8 @@ launcher_body(void *arg)
 {
 	uint32		wait_event = raft_wait_event_new("RaftLauncherMain");
 
-	all_seats = MemoryContextAllocZero(TopMemoryContext,
-									   raft_shared->n_groups * sizeof(GroupSeats));
+	all_groups = MemoryContextAllocZero(TopMemoryContext,
+									   raft_shared->n_groups * sizeof(GroupWorkers));
 	raft_crashloop_load();
 	scan_labels();
 
@@ -485,11 +487,11 @@ launcher_body(void *arg)
 		if (catchupInterruptPending)
 			ProcessCatchupInterrupt();
 
-		look_at_groups();
+		manage_groups();
 		watch_groups();
 		pgstat_report_stat(false);
 
-		timeout = raft_remaining_ms(next_look);
+		timeout = raft_remaining_ms(next_wakeup);
 		(void) WaitLatch(MyLatch,
 						 WL_LATCH_SET | WL_EXIT_ON_PM_DEATH | (timeout >= 0 ? WL_TIMEOUT : 0),
 						 timeout, wait_event);

@@ -5,8 +5,8 @@
  *
  *-------------------------------------------------------------------------
  */
-#ifndef RAFT_LINK_STATS_H
-#define RAFT_LINK_STATS_H
+#ifndef RAFT_GROUP_LINK_STATS_H
+#define RAFT_GROUP_LINK_STATS_H
 
 #include "raft_pg.h"
 #include "datatype/timestamp.h"
@@ -28,7 +28,7 @@ typedef struct RaftLinkStats
 	uint16		protocol;		/* version on the stream; 0 = there is none */
 	uint64		sent_messages;
 	uint64		sent_bytes;
-	uint64		dropped_messages;	/* dropped because the socket was full or there was no stream */
+	uint64		dropped_messages;	/* the socket was full, or there was no stream */
 	uint64		connects;		/* streams established since the worker started */
 	TimestampTz last_connect;	/* 0 = never */
 	TimestampTz last_error_time;	/* 0 = never */
@@ -37,4 +37,4 @@ typedef struct RaftLinkStats
 	char		last_error[256];
 } RaftLinkStats;
 
-#endif							/* RAFT_LINK_STATS_H */
+#endif							/* RAFT_GROUP_LINK_STATS_H */

@@ -1,14 +1,12 @@
 /*-------------------------------------------------------------------------
  *
  * process.c
- *	  What the launcher, the node worker and the applier have in common as
- *	  processes: signals, the connection, and a quiet exit.
+ *	  What all background workers have in common: signals, the connection, and a quiet exit.
  *
- * SIGTERM is an everyday event here: raft_stop(), a drop, and a server shutdown
- * send it.  The usual handler, die(), raises a FATAL error.  Ours asks the main loop
- * to exit, and cancels whatever may keep the process from returning to the loop, such
- * as a statement of the apply function or a wait for a lock.  The error that the
- * cancel causes is not reported.
+ * SIGTERM is routine here: raft_stop(), a drop, and a server shutdown send it.  The usual handler,
+ * die(), raises a FATAL error.  Ours asks the main loop to exit, and cancels whatever may keep the
+ * process from returning to the loop, such as a statement of the apply function or a wait for a
+ * lock.  The error that the cancel causes is not reported.
  *
  *-------------------------------------------------------------------------
  */
@@ -26,7 +24,7 @@
 static int	quiet_exit_code = 0;
 
 static void
-asked_to_end(SIGNAL_ARGS)
+handle_sigterm(SIGNAL_ARGS)
 {
 	int			save_errno = errno;
 
@@ -50,7 +48,7 @@ raft_worker_run(Oid database, int exit_code, void (*body) (void *arg), void *arg
 	raft_is_worker = true;
 	quiet_exit_code = exit_code;
 	pqsignal(SIGHUP, SignalHandlerForConfigReload);
-	pqsignal(SIGTERM, asked_to_end);
+	pqsignal(SIGTERM, handle_sigterm);
 	BackgroundWorkerUnblockSignals();
 
 	PG_TRY();

@@ -6,8 +6,8 @@
  *
  *-------------------------------------------------------------------------
  */
-#ifndef RAFT_PUBLISHED_H
-#define RAFT_PUBLISHED_H
+#ifndef RAFT_GROUP_PUBLISHED_H
+#define RAFT_GROUP_PUBLISHED_H
 
 #include "postgres.h"
 #include "port/atomics.h"
@@ -38,4 +38,4 @@ extern uint64 raft_published_version(RaftPublished *block);
 /* Copies a consistent version, at least as new as the newest one at the time of the call. */
 extern void raft_published_read(RaftPublished *block, void *data);
 
-#endif							/* RAFT_PUBLISHED_H */
+#endif							/* RAFT_GROUP_PUBLISHED_H */

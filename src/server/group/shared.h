@@ -1,13 +1,12 @@
 /*-------------------------------------------------------------------------
  *
  * shared.h
- *	  Private declarations of this folder: the array of groups, and functions that
- *	  its files provide to each other.
+ *	  Private declarations of this folder: the array of groups, and internal functions.
  *
  *-------------------------------------------------------------------------
  */
-#ifndef RAFT_SHARED_H
-#define RAFT_SHARED_H
+#ifndef RAFT_GROUP_SHARED_H
+#define RAFT_GROUP_SHARED_H
 
 #include "access/xact.h"
 #include "server/group/group.h"
@@ -72,7 +71,7 @@ extern void raft_crashloop_load(void);
 extern int	raft_crashloop_crashes(Oid database);
 
 /* The resulting delay before the next start, in seconds. */
-extern int	raft_crashloop_pause_s(Oid database);
+extern int	raft_crashloop_delay_s(Oid database);
 
 /* Call these before starting the node worker, and when that start has not caused a crash. */
 extern void raft_crashloop_note(Oid database);
@@ -81,4 +80,4 @@ extern void raft_crashloop_forget(Oid database);
 /* Call this when the launcher exits without a crash. */
 extern void raft_crashloop_forget_all(void);
 
-#endif							/* RAFT_SHARED_H */
+#endif							/* RAFT_GROUP_SHARED_H */

@@ -45,7 +45,7 @@
 /* This follows if the group has no other member.  DROP DATABASE cannot look into the database. */
 #define LABEL_ALONE		" alone"
 
-/* Interval for repeating SIGTERM: a worker may have attached just after the first one. */
+/* Interval for resending SIGTERM: a worker may have attached just after the first one. */
 #define STOP_RESIGNAL_MS	500
 
 typedef enum ChangeKind
@@ -299,7 +299,7 @@ raft_group_stop_for_drop(Oid database)
 }
 
 /*
- * The others would elect a leader, and clients would find a second database to write to here.
+ * The other members would elect a leader, and clients would find a second writable database here.
  * A label that is not ours came with a dump, which has no node, or through pg_upgrade.
  */
 static void
@@ -312,7 +312,8 @@ check_drop(Oid database, bool has_log)
 			(errcode(ERRCODE_OBJECT_NOT_IN_PREREQUISITE_STATE),
 			 database == MyDatabaseId ?
 			 errmsg("cannot drop extension %s in a node of a Raft group", RAFT_EXTENSION) :
-			 errmsg("cannot drop database \"%s\", which is a node of a Raft group", get_database_name(database)),
+			 errmsg("cannot drop database \"%s\", which is a node of a Raft group",
+					get_database_name(database)),
 			 errdetail("The group has other members, which would continue without this one."),
 			 errhint("Call raft_leave() in that database.")));
 }
@@ -380,7 +381,7 @@ set_label(Oid database, const char *label)
 }
 
 /*
- * The database's OID and the number of the cluster tell this database from one that was restored
+ * The database's OID and the system identifier distinguish this database from one that was restored
  * from its dump, with the label but without the node.
  */
 static char *
@@ -434,7 +435,7 @@ is_labeled_alone(Oid database)
 	return label != NULL && strstr(label, LABEL_ALONE) != NULL;
 }
 
-/* The label learns at once that the group has grown, but only at a stop that it has shrunk. */
+/* The label records at once that the group has grown, but only at a stop that it has shrunk. */
 bool
 raft_database_is_alone(Oid database)
 {
@@ -476,7 +477,7 @@ check_relabel(const ObjectAddress *object, const char *label)
 
 	ereport(ERROR,
 			(errcode(ERRCODE_FEATURE_NOT_SUPPORTED),
-			 errmsg("security labels of provider \"%s\" cannot be set by hand", LABEL_PROVIDER),
+			 errmsg("security labels of provider \"%s\" cannot be set directly", LABEL_PROVIDER),
 			 errhint("Use raft_start() and raft_stop().")));
 }
 

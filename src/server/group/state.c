@@ -14,6 +14,8 @@
 #include "server/group/state.h"
 
 /* The table in README.md is generated from these rows (test/lint/life). */
+#define ROW(from, event, to, why) \
+	{RAFT_GROUP_##from, RAFT_GROUP_EVENT_##event, RAFT_GROUP_##to, why}
 static const struct
 {
 	RaftGroupState from;
@@ -21,23 +23,23 @@ static const struct
 	RaftGroupState to;
 	const char *why;
 }			transitions[] = {
-	{RAFT_GROUP_FREE, RAFT_GROUP_EVENT_START, RAFT_GROUP_STARTING, "raft_start(), or the database's label when the server starts"},
-	{RAFT_GROUP_STARTING, RAFT_GROUP_EVENT_NODE_READY, RAFT_GROUP_RUNNING, "the node worker has opened the log"},
-	{RAFT_GROUP_RUNNING, RAFT_GROUP_EVENT_NODE_ENDED, RAFT_GROUP_STARTING, "the node worker has exited; the launcher will restart it"},
-	{RAFT_GROUP_STARTING, RAFT_GROUP_EVENT_GAVE_UP, RAFT_GROUP_FAILED, "wrong identity or damaged log: a restart would not help"},
-	{RAFT_GROUP_RUNNING, RAFT_GROUP_EVENT_GAVE_UP, RAFT_GROUP_FAILED, "damage was found while running"},
-	{RAFT_GROUP_FAILED, RAFT_GROUP_EVENT_START, RAFT_GROUP_STARTING, "raft_start()"},
-	{RAFT_GROUP_STARTING, RAFT_GROUP_EVENT_STOP, RAFT_GROUP_STOPPING, "raft_stop(), or a drop"},
-	{RAFT_GROUP_RUNNING, RAFT_GROUP_EVENT_STOP, RAFT_GROUP_STOPPING, "raft_stop(), or a drop"},
-	{RAFT_GROUP_FAILED, RAFT_GROUP_EVENT_STOP, RAFT_GROUP_STOPPING, "raft_stop(), or a drop"},
-	{RAFT_GROUP_STOPPING, RAFT_GROUP_EVENT_START, RAFT_GROUP_RESTARTING, "raft_start() before the workers have exited"},
-	{RAFT_GROUP_RESTARTING, RAFT_GROUP_EVENT_STOP, RAFT_GROUP_STOPPING, "raft_stop(), or a drop, after that"},
-	{RAFT_GROUP_STOPPING, RAFT_GROUP_EVENT_WORKERS_GONE, RAFT_GROUP_FREE, "the last worker has exited"},
-	{RAFT_GROUP_RESTARTING, RAFT_GROUP_EVENT_WORKERS_GONE, RAFT_GROUP_STARTING, "the last worker has exited"},
-	{RAFT_GROUP_STOPPING, RAFT_GROUP_EVENT_DROP_UNDONE, RAFT_GROUP_STARTING, "the drop was rolled back"},
-	{RAFT_GROUP_RESTARTING, RAFT_GROUP_EVENT_DROP_UNDONE, RAFT_GROUP_STARTING, "DROP DATABASE failed, and raft_start() was called meanwhile"},
-	{RAFT_GROUP_STOPPING, RAFT_GROUP_EVENT_DROP_OF_FAILED_UNDONE, RAFT_GROUP_FAILED, "the drop of a failed group was rolled back"},
-	{RAFT_GROUP_RESTARTING, RAFT_GROUP_EVENT_DROP_OF_FAILED_UNDONE, RAFT_GROUP_STARTING, "the same for a failed group"},
+	ROW(FREE, START, STARTING, "raft_start(), or the database's label when the server starts"),
+	ROW(STARTING, NODE_READY, RUNNING, "the node worker has opened the log"),
+	ROW(RUNNING, NODE_ENDED, STARTING, "the node worker has exited, and will be restarted"),
+	ROW(STARTING, GAVE_UP, FAILED, "wrong identity or damaged log: a restart would not help"),
+	ROW(RUNNING, GAVE_UP, FAILED, "damage was found while running"),
+	ROW(FAILED, START, STARTING, "raft_start()"),
+	ROW(STARTING, STOP, STOPPING, "raft_stop(), or a drop"),
+	ROW(RUNNING, STOP, STOPPING, "raft_stop(), or a drop"),
+	ROW(FAILED, STOP, STOPPING, "raft_stop(), or a drop"),
+	ROW(STOPPING, START, RESTARTING, "raft_start() before the workers have exited"),
+	ROW(RESTARTING, STOP, STOPPING, "raft_stop(), or a drop, after that"),
+	ROW(STOPPING, WORKERS_GONE, FREE, "the last worker has exited"),
+	ROW(RESTARTING, WORKERS_GONE, STARTING, "the last worker has exited"),
+	ROW(STOPPING, DROP_UNDONE, STARTING, "the drop was rolled back"),
+	ROW(RESTARTING, DROP_UNDONE, STARTING, "DROP DATABASE failed, after a raft_start()"),
+	ROW(STOPPING, DROP_OF_FAILED_UNDONE, FAILED, "the drop of a failed group was rolled back"),
+	ROW(RESTARTING, DROP_OF_FAILED_UNDONE, STARTING, "the same for a failed group"),
 };
 
 const char *

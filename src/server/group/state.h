@@ -22,13 +22,13 @@ typedef enum RaftGroupState
 
 typedef enum RaftGroupEvent
 {
-	RAFT_GROUP_EVENT_START,			/* raft_start(), or the database's label */
-	RAFT_GROUP_EVENT_STOP,				/* raft_stop(), or a drop */
-	RAFT_GROUP_EVENT_NODE_READY,		/* the node worker has opened the log */
+	RAFT_GROUP_EVENT_START,		/* raft_start(), or the database's label */
+	RAFT_GROUP_EVENT_STOP,		/* raft_stop(), or a drop */
+	RAFT_GROUP_EVENT_NODE_READY,	/* the node worker has opened the log */
 	RAFT_GROUP_EVENT_NODE_ENDED,
-	RAFT_GROUP_EVENT_GAVE_UP,			/* the node worker failed, and a restart would not help */
-	RAFT_GROUP_EVENT_WORKERS_GONE,		/* the last worker has exited after a stop */
-	RAFT_GROUP_EVENT_DROP_UNDONE,		/* the drop was rolled back */
+	RAFT_GROUP_EVENT_GAVE_UP,	/* the node worker failed, and a restart would not help */
+	RAFT_GROUP_EVENT_WORKERS_GONE,	/* the last worker has exited after a stop */
+	RAFT_GROUP_EVENT_DROP_UNDONE,	/* the drop was rolled back */
 	RAFT_GROUP_EVENT_DROP_OF_FAILED_UNDONE
 } RaftGroupEvent;
 

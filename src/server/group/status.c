@@ -103,8 +103,8 @@ raft_group_config_version(RaftGroup *group)
 }
 
 /*
- * Everything that was committed before is in front of the first entry of its term.  The caller has read the role
- * before, so this is the entry of that leadership, or of a later one.
+ * All that earlier leaders committed precedes the first entry of this term.  The caller has read
+ * the role already, so that entry belongs to that leadership or a later one.
  */
 bool
 raft_group_has_caught_up(RaftGroup *group)
@@ -116,7 +116,7 @@ raft_group_has_caught_up(RaftGroup *group)
 void
 raft_group_get_leadership(RaftGroup *group, RaftLeadership *leadership)
 {
-	RaftTime	patience = raft_election_timeout();
+	RaftTime	timeout = raft_election_timeout();
 	RaftTime	contact = pg_atomic_read_u64(&group->contact);
 	RaftTime	due = pg_atomic_read_u64(&group->due);
 	RaftTime	now;
@@ -128,10 +128,10 @@ raft_group_get_leadership(RaftGroup *group, RaftLeadership *leadership)
 	pg_read_barrier();
 	now = raft_now();
 
-	leadership->has_quorum = leadership->leader != 0 && (contact > now || now - contact < patience);
+	leadership->has_quorum = leadership->leader != 0 && (contact > now || now - contact < timeout);
 	leadership->is_leader = leadership->has_quorum && leadership->role == RAFT_LEADER;
 	leadership->is_current = leadership->is_leader && raft_group_has_caught_up(group);
-	leadership->stale = now > due && now - due > patience;
+	leadership->stale = now > due && now - due > timeout;
 	if (!leadership->has_quorum)
 		leadership->leader = 0;
 }
@@ -209,7 +209,8 @@ raft_group_is_running(RaftGroup *group)
 {
 	RaftGroupState state = raft_group_get_state(group, NULL, NULL);
 
-	return group->database == MyDatabaseId && (state == RAFT_GROUP_STARTING || state == RAFT_GROUP_RUNNING);
+	return group->database == MyDatabaseId &&
+		(state == RAFT_GROUP_STARTING || state == RAFT_GROUP_RUNNING);
 }
 
 RaftGroupState
@@ -299,10 +300,11 @@ raft_group_has_removed(RaftGroup *group, RaftNodeId id)
 
 	raft_published_read(&group->config, published);
 	raft_injection_point("judging_removal");
-	removed = raft_config_decode(published->data, published->size, &config, NULL) == RAFT_DECODE_OK &&
+	removed =
+		raft_config_decode(published->data, published->size, &config, NULL) == RAFT_DECODE_OK &&
 		id <= config.highest_id && published->index <= pg_atomic_read_u64(&group->ready);
 
-	/* else it may have been undone, and another entry at its place be committed */
+	/* otherwise it may have been truncated, and another entry committed at its index */
 	removed = removed && raft_published_version(&group->config) == version;
 	for (uint32 i = 0; removed && i < config.n_members; i++)
 		removed = config.members[i].id != id;

@@ -5,8 +5,8 @@
  *
  *-------------------------------------------------------------------------
  */
-#ifndef RAFT_WORKERS_H
-#define RAFT_WORKERS_H
+#ifndef RAFT_GROUP_WORKERS_H
+#define RAFT_GROUP_WORKERS_H
 
 #include "server/group/group.h"
 
@@ -32,10 +32,12 @@ extern void raft_worker_run(Oid database, int exit_code, void (*body) (void *arg
 extern void raft_worker_end_if_asked(void);
 
 extern PGDLLEXPORT void raft_launcher_main(Datum arg);
-extern PGDLLEXPORT void raft_node_main(Datum arg);	/* arg: database oid */
-extern PGDLLEXPORT void raft_flusher_main(Datum arg);	/* arg: database oid */
-extern PGDLLEXPORT void raft_snapshot_main(Datum arg);	/* arg: database oid; src/replication/snapshot */
-extern PGDLLEXPORT void raft_applier_main(Datum arg);	/* arg: database oid; src/replication/apply */
-extern PGDLLEXPORT void raft_notifier_main(Datum arg);	/* arg: database oid; src/session */
 
-#endif							/* RAFT_WORKERS_H */
+/* The argument of these is the OID of the database. */
+extern PGDLLEXPORT void raft_node_main(Datum arg);
+extern PGDLLEXPORT void raft_flusher_main(Datum arg);
+extern PGDLLEXPORT void raft_snapshot_main(Datum arg);	/* in replication/snapshot */
+extern PGDLLEXPORT void raft_applier_main(Datum arg);	/* in replication/apply */
+extern PGDLLEXPORT void raft_notifier_main(Datum arg);	/* in session */
+
+#endif							/* RAFT_GROUP_WORKERS_H */

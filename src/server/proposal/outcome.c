@@ -186,7 +186,7 @@ describe_retention(RaftGroup *group)
 	RaftGroupStatus *status = palloc(sizeof(RaftGroupStatus));
 
 	raft_group_get_status(group, status);
-	return raft_describe_retention(group, &status->held);
+	return raft_describe_retention(group, &status->retention);
 }
 
 /*

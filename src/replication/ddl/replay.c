@@ -13,10 +13,12 @@
 #include "access/parallel.h"
 #include "access/xact.h"
 #include "catalog/namespace.h"
+#include "catalog/pg_authid.h"
 #include "executor/spi.h"
 #include "libpq/pqformat.h"
 #include "miscadmin.h"
 #include "port/pg_bswap.h"
+#include "util/assert.h"
 #include "util/privileges.h"
 #include "utils/acl.h"
 #include "utils/builtins.h"
@@ -161,6 +163,7 @@ explain(void *arg)
 static void
 execute(const char *statement)
 {
+	raft_assert(raft_is_inert() && replayed == NULL);
 	SPI_connect();
 	PG_TRY();
 	{
@@ -192,6 +195,7 @@ raft_ddl_replay(const char *data, Size size)
 	ErrorContextCallback callback = {error_context_stack, explain, NULL};
 	RaftSelf	self;
 
+	raft_assert(GetSessionUserId() == BOOTSTRAP_SUPERUSERID);	/* see check_roles() */
 	take_settings(&data, end);
 	callback.arg = unconstify(char *, take_string(&data, end));
 	error_context_stack = &callback;

@@ -37,6 +37,7 @@
 #include "server/catalog/node.h"
 #include "server/catalog/table.h"
 #include "server/group/workers.h"
+#include "util/assert.h"
 #include "util/privileges.h"
 #include "utils/builtins.h"
 #include "utils/lsyscache.h"
@@ -444,6 +445,7 @@ follow(Statement *statement)
 {
 	ListCell   *cell;
 
+	raft_assert(statement->is_logged && statement->step < raft_steps_count());
 	raft_ddl_check_bounds(statement->bounds);
 	foreach(cell, statement->objects)
 	{
@@ -498,6 +500,9 @@ prepare(Statement *statement, const PlannedStmt *planned, const char *text)
 	statement->bounds = raft_ddl_computed_bounds(statement->node);
 	if (!statement->is_logged)
 		return;
+	raft_assert(!is_concurrent(statement->node));
+	raft_assert(!raft_is_worker && !raft_is_inert());
+	raft_assert(!raft_writeset_exist());	/* our own rows precede the statement */
 	rewritten = raft_ddl_rewrite(statement->node);
 	statement->step = raft_steps_count();
 	if (rewritten != NULL)

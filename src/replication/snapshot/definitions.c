@@ -18,6 +18,7 @@
 
 #include "access/xact.h"
 #include "catalog/namespace.h"
+#include "commands/trigger.h"
 #include "executor/spi.h"
 #include "lib/stringinfo.h"
 #include "miscadmin.h"
@@ -28,6 +29,7 @@
 #include "storage/ipc.h"
 #include "storage/latch.h"
 #include "tcop/tcopprot.h"
+#include "util/assert.h"
 #include "util/privileges.h"
 #include "utils/acl.h"
 #include "utils/builtins.h"
@@ -149,6 +151,7 @@ wait_for_output(int output, RaftTime deadline)
 	int			occurred = WaitLatchOrSocket(MyLatch, events, output, LOCK_CHECK_MS, wait_event);
 	bool		is_silent = (occurred & WL_SOCKET_READABLE) == 0;
 
+	raft_assert(INTERRUPTS_CAN_BE_PROCESSED());
 	if (is_silent && raft_remote_is_true(WAITS_FOR_LOCK))
 		ereport(ERROR,
 				(errcode(ERRCODE_LOCK_NOT_AVAILABLE),
@@ -315,6 +318,7 @@ is_needed(const Node *statement)
 static void
 execute(const char *statement)
 {
+	raft_assert(SessionReplicationRole == SESSION_REPLICATION_ROLE_REPLICA);
 	raft_restrict_functions(true);
 	SPI_connect();
 	if (SPI_execute(statement, false, 0) < 0)

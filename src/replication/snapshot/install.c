@@ -32,6 +32,7 @@
 #include "server/catalog/skips.h"
 #include "storage/latch.h"
 #include "storage/lmgr.h"
+#include "util/assert.h"
 #include "util/injection_point.h"
 #include "util/privileges.h"
 #include "util/storage.h"
@@ -66,10 +67,13 @@ static void
 copy_table(const RaftSnapshotItem *item)
 {
 	Relation	table = table_open(item->oid, ExclusiveLock);
+	bool		blocks_readers = CheckRelationLockedByMe(table, AccessExclusiveLock, false);
 
+	raft_assert(SessionReplicationRole == SESSION_REPLICATION_ROLE_REPLICA);
 	raft_progress_set_phase(RAFT_SNAPSHOT_COPYING);
 	if (!item->is_new)
 		raft_storage_renew(table);
+	raft_assert(blocks_readers || !CheckRelationLockedByMe(table, AccessExclusiveLock, false));
 	raft_remote_copy(psprintf("COPY %s%s TO STDOUT%s", item->qualified, column_list(item->columns),
 							  item->is_binary ? " (FORMAT binary)" : ""));
 	(void) raft_storage_load(table, item->columns, item->is_binary, raft_remote_read);
@@ -193,6 +197,7 @@ static void
 publish_installed(RaftGroup *group, RaftGroupInstalled *out)
 {
 	XLogFlush(XactLastCommitEnd);
+	raft_assert(!IsTransactionState() && !XLogNeedsFlush(XactLastCommitEnd));
 	raft_publish(&group->snapshots->installed, out);
 	pg_write_barrier();
 	pg_atomic_write_u64(&group->snapshots->installed_index, out->index);
@@ -379,6 +384,7 @@ raft_install(RaftGroup *group, const RaftGroupMember *source, RaftIndex least)
 	least = Max(least, raft_skips_last_decision());
 	state = raft_source_take(group, source, least, is_repair);
 	index = state->applied.index;
+	raft_assert(index >= least);
 	items = state->items;
 	set_size(index, items);
 	raft_injection_point("snapshot_taken");

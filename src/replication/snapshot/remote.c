@@ -15,6 +15,7 @@
 #include "replication/snapshot/remote.h"
 #include "server/net/ask.h"
 #include "storage/latch.h"
+#include "util/assert.h"
 #include "utils/memutils.h"
 
 static PGconn *connection = NULL;
@@ -76,6 +77,7 @@ wait_for_bytes(void)
 	static uint32 wait_event = 0;
 	WaitEvent	occurred;
 
+	raft_assert(INTERRUPTS_CAN_BE_PROCESSED());
 	if (wait_event == 0)
 		wait_event = raft_wait_event_new("RaftSnapshotSource");
 	if (WaitEventSetWait(events, raft_snapshot_timeout_ms > 0 ? raft_snapshot_timeout_ms : -1,

@@ -24,8 +24,10 @@
 #include "miscadmin.h"
 #include "replication/writeset/decode.h"
 #include "replication/writeset/identity.h"
+#include "replication/writeset/touched.h"
 #include "replication/writeset/values.h"
 #include "replication/writeset/writeset.h"
+#include "util/assert.h"
 #include "util/privileges.h"
 #include "util/storage.h"
 #include "utils/builtins.h"
@@ -234,6 +236,7 @@ write_rows(Target *target, RaftDecoder *decoder)
 {
 	RaftRowOperation operation;
 
+	raft_assert(GetUserId() == target->table->rd_rel->relowner && raft_is_inert());
 	for (;;)
 	{
 		MemoryContext old_context;
@@ -474,6 +477,7 @@ raft_writeset_apply(RaftTargets *targets, const char *data, Size size)
 	MemoryContext context = AllocSetContextCreate(old_context, "raft_pg write set",
 												  ALLOCSET_DEFAULT_SIZES);
 	int			settings = raft_values_begin();
+	const HTAB *captured = raft_touched_files()->table;
 	RaftDecoder *decoder;
 
 	MemoryContextSwitchTo(context);
@@ -488,6 +492,7 @@ raft_writeset_apply(RaftTargets *targets, const char *data, Size size)
 		PG_RE_THROW();
 	}
 	PG_END_TRY();
+	raft_assert(raft_touched_files()->table == captured);	/* no trigger has fired */
 	AtEOXact_GUC(false, settings);
 	CommandCounterIncrement();	/* what follows can change the same rows */
 	MemoryContextSwitchTo(old_context);

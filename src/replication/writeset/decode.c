@@ -12,6 +12,7 @@
 #include "port/pg_bswap.h"
 #include "replication/writeset/identity.h"
 #include "replication/writeset/writeset.h"
+#include "util/assert.h"
 #include "utils/rel.h"
 
 void
@@ -100,6 +101,7 @@ raft_decode_table(RaftDecoder *decoder, RaftDecodedTable *table)
 {
 	uint8		operation;
 
+	raft_assert(decoder->next <= decoder->end);
 	if (decoder->next == decoder->end)
 		return false;
 	operation = take_byte(decoder);

@@ -44,6 +44,7 @@
 #include "replication/writeset/writeset.h"
 #include "server/catalog/table.h"
 #include "storage/bufmgr.h"
+#include "util/assert.h"
 #include "util/privileges.h"
 #include "utils/builtins.h"
 #include "utils/datum.h"
@@ -325,6 +326,7 @@ send_new(Source *source)
 {
 	const RaftTids *new = &source->touched->new;
 
+	raft_assert(source->updates.len == 0);	/* they precede insertions */
 	for (int64 i = 0; i < new->n; i++)
 	{
 		ItemPointerData tid;
@@ -422,6 +424,7 @@ encode_table(Relation table, RaftTouched *touched, StringInfo out, bool only_not
 		sort_tids(&touched->old);
 		sort_tids(&touched->new);
 		send_old(&source);
+		raft_assert(out->len == rows || out->data[rows] == RAFT_ROW_DELETED);
 		appendBinaryStringInfo(out, source.updates.data, source.updates.len);
 		resetStringInfo(&source.updates);
 		send_new(&source);

@@ -13,6 +13,7 @@
 #include "libpq/pqformat.h"
 #include "replication/writeset/bytes.h"
 #include "replication/writeset/identity.h"
+#include "util/assert.h"
 #include "utils/hsearch.h"
 #include "utils/inval.h"
 #include "utils/lsyscache.h"
@@ -35,6 +36,7 @@ add_column(RaftLayout *layout, Form_pg_attribute column)
 	bool		has_fixed_oid = raft_type_has_fixed_oid(column->atttypid);
 
 	raft_sender_init(sender, column);
+	raft_assert(sender->transport == RAFT_AS_TEXT || has_fixed_oid);
 	raft_send_string(out, NameStr(column->attname));
 	pq_sendint32(out, has_fixed_oid ? column->atttypid : InvalidOid);
 	if (!has_fixed_oid)
@@ -54,6 +56,7 @@ look_up(RaftLayout *layout, Relation table)
 	*layout = (RaftLayout) {.table = RelationGetRelid(table)};
 	layout->key = raft_identity_columns(table);
 	layout->unique = raft_identity_unique_columns(table);
+	raft_assert(bms_is_subset(layout->key, layout->unique));
 	layout->senders = palloc0(descriptor->natts * sizeof(RaftSender));
 	initStringInfo(&layout->heading);
 	raft_send_string(&layout->heading, get_namespace_name(RelationGetNamespace(table)));

@@ -21,6 +21,7 @@
 #include "replication/writeset/touched.h"
 #include "replication/writeset/writeset.h"
 #include "storage/lmgr.h"
+#include "util/assert.h"
 #include "utils/builtins.h"
 #include "utils/memutils.h"
 
@@ -110,6 +111,7 @@ raft_steps_cut(void)
 	initStringInfo(&writeset);
 	raft_writeset_encode(&writeset, true);
 	step = add(RAFT_SEGMENT_WRITESET, writeset.data, writeset.len);
+	raft_assert(raft_touched_by(step->xid));
 	raft_touched_take(&step->covered);
 	pfree(writeset.data);
 }
@@ -125,6 +127,7 @@ raft_step_retract(int position)
 {
 	Step	   *step = list_nth(valid_steps(), position);
 
+	raft_assert(step->segment.data[0] == RAFT_SEGMENT_STATEMENT);
 	resetStringInfo(&step->segment);
 	if (list_length(steps) > 2)
 		return;
@@ -150,6 +153,7 @@ raft_steps_encode(StringInfo out)
 	{
 		const Step *step = lfirst(cell);
 
+		raft_assert(raft_touched_by(step->xid));
 		appendBinaryStringInfo(out, step->segment.data, step->segment.len);
 	}
 }

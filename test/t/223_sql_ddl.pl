@@ -146,15 +146,15 @@ $cluster->node($_)->safe_psql('postgres', q{CREATE TYPE public.colour AS ENUM ('
 same('a table with a type that each node has', q{SELECT raft_replicate_table('public.coloured')}, 'ALTER TABLE public.coloured ADD n int', q{INSERT INTO public.coloured VALUES (1, 'red', 1)});
 refused('a foreign key to a table of this node', qr/cannot depend on/, 'CREATE TABLE public.local (id int PRIMARY KEY)', 'CREATE TABLE refers (id int PRIMARY KEY REFERENCES public.local)');
 refused('a default that others lack', qr/cannot depend on/, 'CREATE FUNCTION public.one() RETURNS int LANGUAGE sql AS $$ SELECT 1 $$', 'CREATE TABLE refers (id int PRIMARY KEY, x int DEFAULT public.one())');
-refused('a table like one that others lack', qr/and others/, 'CREATE TABLE public.local (id int PRIMARY KEY)', 'CREATE TABLE app.refers (LIKE public.local)');
-refused('moving a table into the schema', qr/and others/, 'CREATE TABLE public.local (id int PRIMARY KEY)', 'ALTER TABLE public.local SET SCHEMA app');
+refused('a table like one that others lack', qr/both replicated and local objects/, 'CREATE TABLE public.local (id int PRIMARY KEY)', 'CREATE TABLE app.refers (LIKE public.local)');
+refused('moving a table into the schema', qr/both replicated and local objects/, 'CREATE TABLE public.local (id int PRIMARY KEY)', 'ALTER TABLE public.local SET SCHEMA app');
 refused('creating one in passing', qr/cannot change/, 'EXPLAIN ANALYZE CREATE TABLE app.passing AS SELECT 1 AS id');
-refused('a partition that others lack', qr/and others/, 'CREATE TABLE public.local (id int PRIMARY KEY)', 'CREATE TABLE p (id int PRIMARY KEY) PARTITION BY LIST (id)', 'ALTER TABLE p ATTACH PARTITION public.local FOR VALUES IN (1)');
+refused('a partition that others lack', qr/both replicated and local objects/, 'CREATE TABLE public.local (id int PRIMARY KEY)', 'CREATE TABLE p (id int PRIMARY KEY) PARTITION BY LIST (id)', 'ALTER TABLE p ATTACH PARTITION public.local FOR VALUES IN (1)');
 refused('a default from a setting', qr/must not depend/, q{SET my.tenant = 'x'}, q{ALTER TABLE item ADD tenant text DEFAULT current_setting('my.tenant')});
 refused('a check against the clock', qr/must not depend/, 'ALTER TABLE item ADD CHECK (at < clock_timestamp())');
 refused('a bound that is computed', qr/must not depend/, 'CREATE TABLE p (id int PRIMARY KEY) PARTITION BY RANGE (id)', 'CREATE TABLE p1 PARTITION OF p FOR VALUES FROM (1) TO ((random() * 10 + 5)::int)');
 refused('dropping a column with a type of others', qr/cannot change/, 'CREATE TABLE public.local (id int PRIMARY KEY)', 'CREATE TYPE public.kind AS ENUM ()', 'SET LOCAL raft_pg.replicate_ddl = off', 'ALTER TABLE item ADD k public.kind', 'SET LOCAL raft_pg.replicate_ddl = on', 'DROP TYPE public.kind CASCADE');
-refused('dropping common and other tables at once', qr/and others/, 'CREATE TABLE public.local (id int PRIMARY KEY)', 'DROP TABLE public.local, item');
+refused('dropping replicated and local tables at once', qr/both replicated and local objects/, 'CREATE TABLE public.local (id int PRIMARY KEY)', 'DROP TABLE public.local, item');
 refused('a name for the schema', qr/by its name/, 'ALTER SCHEMA app RENAME TO application');
 
 like(scalar $cluster->node($follower)->psql('postgres', 'ALTER TABLE app.item ADD COLUMN other int', on_error_stop => 1), qr/^3$/, 'a follower does not define anything');

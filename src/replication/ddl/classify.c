@@ -125,7 +125,6 @@ is_replicated_constraint(Oid constraint)
 	return is_replicated;
 }
 
-/* A policy belongs to its table. */
 static bool
 is_replicated_policy(Oid policy)
 {

@@ -80,8 +80,7 @@ raft_ddl_is_sent(const char *setting)
 	return false;
 }
 
-/* The text that is being replayed; NULL = none. */
-static const char *replayed = NULL;
+static const char *replayed = NULL; /* the text that is being replayed */
 
 /* Compares addresses: a function can execute the same text, even while ours is being analyzed. */
 bool

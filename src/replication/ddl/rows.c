@@ -109,7 +109,6 @@ is_computed(Relation table, Node *expression, ParseExprKind kind)
 	return true;
 }
 
-/* A new column, with its default. */
 static bool
 is_computed_column(Relation table, const ColumnDef *column)
 {

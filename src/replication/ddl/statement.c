@@ -148,7 +148,6 @@ note_relation(Oid relation)
 	MemoryContextSwitchTo(context);
 }
 
-/* Returns NULL if the statement has not touched it yet. */
 static const Touched *
 find_noted(const Statement *statement, Oid relation)
 {

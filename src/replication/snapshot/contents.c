@@ -171,7 +171,6 @@ replace(RaftSnapshotItem *item)
 	item->oid = InvalidOid;
 }
 
-/* Returns the item for this table; NULL if there is none. */
 static RaftSnapshotItem *
 find_by_oid(List *items, Oid oid)
 {

@@ -63,7 +63,6 @@ tag_of(DdlLock lock, Oid table)
 	return tag;
 }
 
-/* Takes a lock until the transaction ends. */
 static void
 hold(DdlLock lock, Oid table, LOCKMODE mode)
 {

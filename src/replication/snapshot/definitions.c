@@ -50,8 +50,7 @@
 
 extern char **environ;
 
-/* The child; 0 = none. */
-static pid_t child = 0;
+static pid_t child = 0;			/* 0 = none */
 
 /* --- the child --- */
 
@@ -107,7 +106,6 @@ program_arguments(char *path, const char *conninfo, const char *snapshot, List *
 	return arguments;
 }
 
-/* Starts pg_dump with its output to the pipe, and its errors to the file. */
 static void
 start_child(char **arguments, int output, int errors)
 {
@@ -296,7 +294,6 @@ raft_definitions_read(const char *conninfo, const char *snapshot, List *selectio
 								 read_section(path, conninfo, snapshot, selection, "post-data"));
 }
 
-/* Adds a hint about what pg_dump expects to exist on this server. */
 static void
 explain_failure(void *arg)
 {

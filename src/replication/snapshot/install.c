@@ -311,7 +311,6 @@ lock_commits_out(RaftGroup *group)
 	PushActiveSnapshot(GetTransactionSnapshot());
 }
 
-/* Copies either the rows of all tables, or all sequences. */
 static void
 copy_items(List *items, bool sequences)
 {

@@ -42,8 +42,7 @@
 /* Where a schema's objects are moved; %u is its OID.  No user can create such a schema. */
 #define OLD_SCHEMA			"pg_raft_replaced_%u"
 
-/* List of ObjectAddress. */
-static List *replaced = NIL;
+static List *replaced = NIL;	/* of ObjectAddress */
 
 /* --- what it is --- */
 

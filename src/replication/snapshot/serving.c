@@ -242,7 +242,6 @@ raft_sql_offer_snapshot(PG_FUNCTION_ARGS)
 
 /* --- DDL meanwhile: see ddl_lock.h --- */
 
-/* raft.suspend_ddl(patience integer) */
 Datum
 raft_sql_suspend_ddl(PG_FUNCTION_ARGS)
 {
@@ -251,7 +250,6 @@ raft_sql_suspend_ddl(PG_FUNCTION_ARGS)
 	PG_RETURN_VOID();
 }
 
-/* raft.resume_ddl() */
 Datum
 raft_sql_resume_ddl(PG_FUNCTION_ARGS)
 {
@@ -260,7 +258,6 @@ raft_sql_resume_ddl(PG_FUNCTION_ARGS)
 	PG_RETURN_VOID();
 }
 
-/* raft.protect_rows(relation regclass) */
 Datum
 raft_sql_protect_rows(PG_FUNCTION_ARGS)
 {

@@ -47,7 +47,6 @@ await_offer(RaftGroup *group, RaftIndex applied)
 	PQclear(raft_remote_query(query));
 }
 
-/* Returns the names of the tables, separated by commas. */
 static char *
 table_list(List *items, bool as_literals)
 {

@@ -78,7 +78,6 @@ raft_needed_objects(Oid class_id, Oid object_id)
 	return needed;
 }
 
-/* Adds the sequences that this default uses. */
 static List *
 add_used(List *sequences, Oid column_default)
 {

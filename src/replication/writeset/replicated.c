@@ -39,8 +39,7 @@
 	(TRIGGER_TYPE_ROW | TRIGGER_TYPE_INSERT | TRIGGER_TYPE_UPDATE | TRIGGER_TYPE_DELETE)
 #define TRUNCATE_TYPE		TRIGGER_TYPE_TRUNCATE
 
-/* Is raft_replicated_end() running? */
-static bool ending = false;
+static bool ending = false;		/* raft_replicated_end() is running */
 
 bool
 raft_is_capture(Oid function)

@@ -56,7 +56,6 @@ static RaftTerm cached_in = 0;
 
 static bool were_set = false;
 
-/* Where the transaction has found a sequence. */
 typedef struct Found
 {
 	Oid			sequence;

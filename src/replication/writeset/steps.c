@@ -32,8 +32,7 @@ typedef struct Step
 	RaftTouchedFiles covered;	/* whose write set it contains; empty if it is no cut */
 } Step;
 
-/* In TopTransactionContext. */
-static List *steps = NIL;
+static List *steps = NIL;		/* in TopTransactionContext */
 
 static void
 forget(void *arg)

@@ -72,9 +72,9 @@ sub begin_commit
 # --- two sessions ---
 
 my $request = new_request();
-$stop{$leader}->set('promised', 'wait');
-my @clients = map { begin_commit('promised', payment($request, 'twice', $_)) } 'READ COMMITTED', 'SERIALIZABLE';
-$stop{$leader}->clear('promised');
+$stop{$leader}->set('commit_pending', 'wait');
+my @clients = map { begin_commit('commit_pending', payment($request, 'twice', $_)) } 'READ COMMITTED', 'SERIALIZABLE';
+$stop{$leader}->clear('commit_pending');
 my @results = map { $_->answer } @clients;
 is(join(' ', sort map { $_->{error} ? $_->{error}{C} : 'committed' } @results), '55R03 committed', 'of two sessions with the same id, one commits, and the other learns of it');
 is(count_everywhere('twice'), 1, 'and each node has its effects once');
@@ -82,15 +82,15 @@ is(count_everywhere('twice'), 1, 'and each node has its effects once');
 # --- asked while the transaction is on its way ---
 
 $request = new_request();
-$stop{$leader}->set('promised', 'wait');
-my $client = begin_commit('promised', payment($request, 'late'));
+$stop{$leader}->set('commit_pending', 'wait');
+my $client = begin_commit('commit_pending', payment($request, 'late'));
 is($cluster->value((grep { $_ ne $leader } @names)[0], "SELECT raft_resolve_request('$request')"), 'aborted', 'a transaction that is not in the log yet is reported as aborted');
-$stop{$leader}->clear('promised');
+$stop{$leader}->clear('commit_pending');
 is(($client->answer->{error} // {})->{C}, '55R04', 'and fails');
 is(count_everywhere('late'), 0, 'without an effect on any node');
 is(status_everywhere($request), 'aborted', 'which all nodes know');
 
-foreach my $point (qw(promised taken written placed flushed ready commit_is_next visible))
+foreach my $point (qw(commit_pending taken written placed flushed ready commit_is_next visible))
 {
 	foreach my $how (qw(terminate crash))
 	{

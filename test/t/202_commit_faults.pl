@@ -104,10 +104,10 @@ SKIP:
 
 # --- each step ---
 
-my @points = qw(promised taken written placed flushed ready commit_is_next visible);
+my @points = qw(commit_pending taken written placed flushed ready commit_is_next visible);
 foreach my $point (@points)
 {
-	foreach my $how (qw(cancel terminate kill), $point =~ /^(?:promised|commit_is_next)$/ ? qw(error fatal memory:1 memory:3) : ())
+	foreach my $how (qw(cancel terminate kill), $point =~ /^(?:commit_pending|commit_is_next)$/ ? qw(error fatal memory:1 memory:3) : ())
 	{
 		my $result = committed_with($point, $how);
 		my $state  = $result->{error} ? $result->{error}{C} : $result->{lost} ? 'lost' : 'none';

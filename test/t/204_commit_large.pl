@@ -114,7 +114,7 @@ is(found($id), 0, 'nothing remains');
 
 # --- crashes, and a session that cannot finish ---
 
-foreach my $point (qw(chunk_placed chunks_sent promised placed commit_is_next visible))
+foreach my $point (qw(chunk_placed chunks_sent commit_pending placed commit_is_next visible))
 {
 	my ($client, $id) = begin($point);
 

@@ -36,11 +36,11 @@ is($cluster->differences($old), '', 'and are on all nodes');
 # --- a deposed leader needs a snapshot ---
 
 # This transaction locks no table for which the snapshot would wait.
-$stop->set('promised', 'wait');
+$stop->set('commit_pending', 'wait');
 my $waiting = begin('CREATE FUNCTION app.lost() RETURNS int RETURN 1');
-$stop->wait_reached('promised');
+$stop->wait_reached('commit_pending');
 $cluster->proxy->cut([$old], \@others);
-$stop->clear('promised');
+$stop->clear('commit_pending');
 my $new   = $cluster->wait_leader(@others);
 my $index = $cluster->state($new)->{last_index};
 $cluster->wait_until('the log to wrap',

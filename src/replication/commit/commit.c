@@ -1,21 +1,22 @@
 /*-------------------------------------------------------------------------
  *
  * commit.c
- *	  Ordinary transactions commit once a quorum has what they have changed.
+ *	  A replicated transaction commits once a quorum has its write set.
  *
  * When PostgreSQL is about to commit a transaction that has changed replicated tables:
  *
  *	1	everything that can fail is done, above all the check for SERIALIZABLE
- *	2	promise		from here on the transaction commits if and only if its entry does
- *	3	quorum		the node worker writes the entry to the log, and the members confirm it
- *	4	turn		all earlier entries are visible here; the transaction stores its own index
- *	5	PostgreSQL commits, without waiting for the disk: the entry is there.  It waits if the transaction has changed
- *		anything else, which is not in the entry
- *	6	the turn is passed on
+ *	2	pending commit: from here on, the transaction commits if and only if its entry does
+ *	3	quorum: the node worker writes the entry to the log, and the members confirm it
+ *	4	commit order: all earlier entries are visible here; the transaction stores its own index
+ *	5	PostgreSQL commits.  The entry is durable, so it waits for the disk only if the
+ *		transaction has changed something that is not in the entry
+ *	6	the session wakes the next process in the commit order
  *
- * So others see the changes only when they cannot be lost any more.  The client is told that the transaction failed
- * only if its entry will never take effect.  Whatever else goes wrong between 2 and 5, here or in PostgreSQL, is reported
- * as 08007.  The transaction is then rolled back here, and the applier executes the entry, if it is committed.
+ * So other sessions see the changes only when they cannot be lost.  The client gets a failure only
+ * if its entry will never take effect.  Whatever else goes wrong between 2 and 5, here or in
+ * PostgreSQL, is reported as 08007.  The transaction is then rolled back here, and the applier
+ * executes the entry, if it is committed.
  *
  * The rules are in replication/order/order.h, and the simulator breaks them in test/sim/order.
  *
@@ -50,16 +51,16 @@
 #include "utils/fmgroids.h"
 #include "utils/snapmgr.h"
 
-/* The group to which the current transaction has given a promise; NULL = none. */
+/* The group in which the current transaction has a pending commit; NULL = none. */
 static RaftGroup *pending_group = NULL;
 
 /* Where the entry is, as far as this session knows. */
 static enum
 {
-	ENTRY_KEPT,					/* here: nobody else has it */
+	ENTRY_KEPT,					/* only this session has it */
 	ENTRY_QUEUED,				/* in the queue or behind it; the session is in its slot */
 	ENTRY_HANDED_OVER			/* the session has left its slot */
-}			entry_place;
+}			entry_state;
 
 /* Is PostgreSQL committing it?  Then the setting is changed, and interrupts are held. */
 static bool committing = false;
@@ -68,18 +69,19 @@ static int	saved_synchronous_commit;
 /* --- errors --- */
 
 /*
- * Called for each message from the promise on until PostgreSQL has committed.  An error's own code would say that the
- * transaction has had no effect.
+ * Called for each message from the pending commit until PostgreSQL has committed.  An error's own
+ * code would say that the transaction had no effect.
  */
 static void
 make_unknown(void *arg)
 {
 	int			category = ERRCODE_TO_CATEGORY(geterrcode());
 
-	if (category == ERRCODE_SUCCESSFUL_COMPLETION || category == ERRCODE_WARNING || category == ERRCODE_NO_DATA)
+	if (category == ERRCODE_SUCCESSFUL_COMPLETION || category == ERRCODE_WARNING ||
+		category == ERRCODE_NO_DATA)
 		return;
 	errcode(ERRCODE_TRANSACTION_RESOLUTION_UNKNOWN);
-	errcontext("committing changes of replicated tables, which the group may or may not do without this session");
+	errcontext("committing a replicated transaction, which the group might still commit without this session");
 }
 
 static ErrorContextCallback unknown_outcome = {.callback = make_unknown};
@@ -98,7 +100,7 @@ end_unknown_outcome(void)
 		error_context_stack = unknown_outcome.previous;
 }
 
-/* --- before the promise --- */
+/* --- before the pending commit --- */
 
 static void
 refuse(const char *detail)
@@ -107,22 +109,24 @@ refuse(const char *detail)
 	raft_refuse_transaction(detail);
 }
 
-/* How full the queue of notifications may be, so that those of others fit in before ours. */
+/* How full the NOTIFY queue may be, leaving room for notifications that get there before ours. */
 #define MAX_NOTIFY_USAGE	0.9
 
 static void
 check_notifications(void)
 {
-	if (raft_local_has_notified() && DatumGetFloat8(OidFunctionCall0(F_PG_NOTIFICATION_QUEUE_USAGE)) > MAX_NOTIFY_USAGE)
+	if (raft_local_has_notified() &&
+		DatumGetFloat8(OidFunctionCall0(F_PG_NOTIFICATION_QUEUE_USAGE)) > MAX_NOTIFY_USAGE)
 		ereport(ERROR,
 				(errcode(ERRCODE_PROGRAM_LIMIT_EXCEEDED),
-				 errmsg("there are too many notifications in the NOTIFY queue"),
-				 errhint("They remain there until all sessions that LISTEN have ended the transactions in which they are.")));
+				 errmsg("too many notifications in the NOTIFY queue"),
+				 errhint("The queue cannot be emptied until all listening sessions have ended their transactions.")));
 }
 
 /*
- * The last point of ordinary errors.  PostgreSQL repeats the steps after the first one, and then they cannot fail any more.  Whoever
- * has passed the check for SERIALIZABLE is not aborted later: the others are.  Who has read raft.applied is known to it.
+ * The last point at which an error is definite.  PostgreSQL runs the steps after the first one
+ * again, and then they cannot fail.  A transaction that has passed the check for SERIALIZABLE is
+ * not aborted later: those that conflict with it are.  That check includes readers of raft.applied.
  */
 static void
 do_what_can_fail(void)
@@ -138,28 +142,28 @@ do_what_can_fail(void)
 static void
 begin_pending_commit(RaftGroup *group, Size size)
 {
-	RaftCommitter	committer = raft_fence_committer(group);
+	RaftCommitter committer = raft_fence_committer(group);
 
 	if (raft_order_has_orphan(group))
 	{
-		raft_refuse_on_follower(group);	/* whoever repeats the transaction must do so elsewhere */
+		raft_refuse_on_follower(group);	/* the client must retry on another node */
 		refuse("The outcome of another transaction is not known yet.");
 	}
 	raft_fence_obey(group, raft_order_begin(group, &committer, size));
 	pending_group = group;
-	entry_place = ENTRY_KEPT;
+	entry_state = ENTRY_KEPT;
 }
 
-/* --- between promise and turn --- */
+/* --- until the transaction is next in the commit order --- */
 
-/* Returns what has become of the entry.  NO_LEADER: it was withdrawn in time, and the promise with it. */
+/* Returns the entry's outcome.  NO_LEADER: it was withdrawn in time, with the pending commit. */
 static RaftProposalResult
 leave_slot(RaftGroup *group)
 {
 	RaftProposalResult result;
 
 	raft_waiting_end();
-	entry_place = ENTRY_HANDED_OVER;
+	entry_state = ENTRY_HANDED_OVER;
 	raft_slot_leave(group->slots, RAFT_OUTCOME_NO_LEADER, &result);
 	if (result.outcome == RAFT_OUTCOME_NO_LEADER)
 		raft_order_take_back(group);
@@ -167,13 +171,13 @@ leave_slot(RaftGroup *group)
 }
 
 /*
- * If the session ends while it waits, its transaction is aborted too late for that: the slot would have been given back before,
- * and with it the answer whether the entry was withdrawn.
+ * If the session exits while it waits, the abort comes too late to leave the slot: the slot is
+ * released before that, and with it the answer whether the entry was withdrawn.
  */
 static void
 leave_at_exit(int code, Datum arg)
 {
-	if (pending_group != NULL && entry_place == ENTRY_QUEUED)
+	if (pending_group != NULL && entry_state == ENTRY_QUEUED)
 		(void) leave_slot(pending_group);
 }
 
@@ -186,10 +190,10 @@ report_void(RaftGroup *group)
 	end_unknown_outcome();
 	if (result.outcome == RAFT_OUTCOME_LOG_FULL || result.outcome == RAFT_OUTCOME_NOT_LEADER)
 		raft_proposal_check(group, &result);
-	refuse("Another node leads the group now.");
+	refuse("Another node is the leader now.");
 }
 
-/* The wait ends although the outcome is open.  A command that was not taken yet can be withdrawn. */
+/* Ends the wait before the outcome is known.  An entry that is still queued can be withdrawn. */
 static void
 end_wait(RaftGroup *group, const char *reason)
 {
@@ -201,12 +205,13 @@ end_wait(RaftGroup *group, const char *reason)
 			raft_check_quorum_room(group);
 		refuse(reason);
 	}
-	raft_order_withdraw(group, true);	/* before others can get its locks, so that only those must be refused who do */
+	/* while we hold our locks, so that only transactions that get them must be refused */
+	raft_order_withdraw(group, true);
 	ereport(ProcDiePending ? FATAL : ERROR,
 			(errcode(ERRCODE_TRANSACTION_RESOLUTION_UNKNOWN),
 			 errmsg("the outcome of the transaction is unknown"),
-			 errdetail("%s  Its changes were handed to the group, which may or may not commit them.", reason),
-			 errhint("Find out whether they are there before you repeat them.")));
+			 errdetail("%s  The group has the write set and might still commit it.", reason),
+			 errhint("Check whether the transaction committed before you retry it.")));
 }
 
 /* What the session waits for: a majority, or only for earlier entries. */
@@ -214,52 +219,59 @@ static uint32
 commit_wait_event(RaftGroup *group, RaftIndex index)
 {
 	static uint32 quorum = 0;
-	static uint32 turn = 0;
+	static uint32 order = 0;
 
 	if (quorum == 0)
 	{
 		quorum = raft_wait_event_new("RaftCommitQuorum");
-		turn = raft_wait_event_new("RaftCommitOrder");
+		order = raft_wait_event_new("RaftCommitOrder");
 	}
-	return index != 0 && index <= raft_group_ready(group) ? turn : quorum;
+	return index != 0 && index <= raft_group_ready(group) ? order : quorum;
 }
 
-/* If so many committed entries wait for their turn, then the turns are the bottleneck.  Else, to hurry only makes batches smaller. */
-#define HURRY_BACKLOG	8
+/*
+ * With this many committed entries not yet visible, the commit order is the bottleneck.  With
+ * fewer, a short time slice only makes batches smaller.
+ */
+#define SHORT_SLICE_BACKLOG	8
 
 /*
- * Waits until it is this transaction's turn.  Who cancels it or ends the session gets a definite answer, if there is
- * one within two election timeouts.
+ * Waits until this transaction is next in the commit order.  A cancel or termination gets a
+ * definite answer, if there is one within two election timeouts.
  */
 static void
-await_turn(RaftGroup *group, RaftApplied *applied)
+await_commit_order(RaftGroup *group, RaftApplied *applied)
 {
 	long		look_ms = RAFT_WAIT_EVENT_LOOK_MS;
 	RaftTime	give_up = 0;
 	RaftFate	fate;
 
-	if (raft_group_ready(group) >= raft_group_visible(group) + HURRY_BACKLOG)
+	if (raft_group_ready(group) >= raft_group_visible(group) + SHORT_SLICE_BACKLOG)
 		raft_timeslice_shorten();
 	raft_waiting_begin(RAFT_WAITING_COMMIT, 0);
-	while ((fate = raft_order_fate(group, &applied->index, &applied->term, &applied->clock)) != RAFT_FATE_NEXT)
+	while ((fate = raft_order_fate(group, &applied->index, &applied->term,
+								   &applied->clock)) != RAFT_FATE_NEXT)
 	{
 		long		timeout;
 
 		if (fate == RAFT_FATE_VOID)
 			report_void(group);
 		if (fate == RAFT_FATE_COVERED)
-			end_wait(group, "This node has installed a snapshot of another one.");
+			end_wait(group, "This node has installed a snapshot from another node.");
 		if (fate == RAFT_FATE_LOST || !raft_group_is_running(group))
 			end_wait(group, "Raft was stopped in this database.");
-		if (raft_order_is_stalled(group) && (applied->index == 0 || applied->index > raft_group_ready(group)))
-			end_wait(group, "Too few members have room for it in their logs: see raft_cluster.");
+		if (raft_order_is_stalled(group) &&
+			(applied->index == 0 || applied->index > raft_group_ready(group)))
+			end_wait(group, "Too few members have room in their logs: see raft_cluster.");
 		if (give_up == 0 && (ProcDiePending || QueryCancelPending))
 			give_up = raft_now() + 2 * raft_election_timeout();
 		timeout = raft_remaining_ms(give_up);
 		if (timeout == 0)
-			end_wait(group, ProcDiePending ? "The session was terminated." : "The statement was canceled.");
+			end_wait(group, ProcDiePending ? "The session was terminated." :
+					 "The statement was canceled.");
 
-		raft_futex_wait(raft_waiting_look(timeout, &look_ms), commit_wait_event(group, applied->index));
+		raft_futex_wait(raft_waiting_look(timeout, &look_ms),
+						commit_wait_event(group, applied->index));
 		if (ProcSignalBarrierPending)
 			ProcessProcSignalBarrier();
 	}
@@ -270,31 +282,32 @@ propose(RaftGroup *group, const StringInfoData *entry)
 {
 	static bool registered = false;
 
-	if (!raft_proposals_put_patiently(group, RAFT_ENTRY_TRANSACTION, entry->data, entry->len, RAFT_WAIT_APPLIED))
+	if (!raft_proposals_put_patiently(group, RAFT_ENTRY_TRANSACTION, entry->data, entry->len,
+									  RAFT_WAIT_APPLIED))
 		refuse("The node worker of this server is not running.");
-	entry_place = ENTRY_QUEUED;
+	entry_state = ENTRY_QUEUED;
 	if (!registered)
-		before_shmem_exit(leave_at_exit, (Datum) 0);	/* after, and so called before, that of the slot */
+		before_shmem_exit(leave_at_exit, (Datum) 0);	/* runs before the slot's own callback */
 	registered = true;
 	begin_unknown_outcome();
 	raft_order_announce(group);
 }
 
-/* Returns what the transaction has done; empty if that has no effect on others. */
+/* Returns the transaction's entry; empty if it has no effect on other nodes. */
 static StringInfoData
 encode(void)
 {
 	StringInfoData entry;
-	int			changes;
+	int			writeset;
 	int			begin;
 
 	initStringInfo(&entry);
 	raft_own_request_encode(&entry);
 	begin = entry.len;
 	raft_steps_encode(&entry);
-	changes = raft_segment_begin(&entry, RAFT_SEGMENT_WRITESET);
+	writeset = raft_segment_begin(&entry, RAFT_SEGMENT_WRITESET);
 	raft_writeset_encode(&entry, false);
-	raft_segment_end(&entry, changes);
+	raft_segment_end(&entry, writeset);
 	if (entry.len > begin || raft_sequences_were_set())
 		raft_sequences_encode(&entry);
 	if (entry.len == begin && !raft_own_request_exists())
@@ -310,7 +323,7 @@ store(const StringInfoData *entry, const RaftApplied *applied)
 	RaftSegment segment;
 	Size		offset = 0;
 
-	PushActiveSnapshot(GetTransactionSnapshot());	/* for values that are stored outside of a row */
+	PushActiveSnapshot(GetTransactionSnapshot());	/* for TOAST */
 	if (!raft_own_request_store(applied, &request))
 	{
 		end_unknown_outcome();	/* the applier finds the same, on every node */
@@ -318,7 +331,8 @@ store(const StringInfoData *entry, const RaftApplied *applied)
 	}
 	while (raft_segment_next(entry->data, entry->len, &offset, &segment))
 		raft_segment_store(&segment, applied->index);
-	raft_applied_advance(applied->index, applied->term, applied->clock, raft_order_applied_row(pending_group));
+	raft_applied_advance(applied->index, applied->term, applied->clock,
+						 raft_order_applied_row(pending_group));
 	PopActiveSnapshot();
 }
 
@@ -330,8 +344,8 @@ before_commit(void)
 	StringInfoData entry;
 	StringInfoData sent;
 
-	if (raft_is_applier || (!raft_writeset_exist() && !raft_steps_exist() && !raft_sequences_were_set() &&
-							!raft_own_request_exists()))
+	if (raft_is_applier || (!raft_writeset_exist() && !raft_steps_exist() &&
+							!raft_sequences_were_set() && !raft_own_request_exists()))
 		return;
 	entry = encode();
 	if (entry.len == 0)
@@ -341,9 +355,9 @@ before_commit(void)
 	sent = raft_chunks_send(group, &entry);
 	do_what_can_fail();
 	begin_pending_commit(group, (Size) entry.len);
-	raft_injection_point("promised");
+	raft_injection_point("commit_pending");
 	propose(group, &sent);
-	await_turn(group, &applied);
+	await_commit_order(group, &applied);
 	raft_injection_point("commit_is_next");
 
 	/* from here on it must succeed */
@@ -368,18 +382,18 @@ end_committing(void)
 	raft_timeslice_restore();
 }
 
-/* If others have the entry, then the promise becomes an orphan. */
+/* If the node worker has taken the entry, the pending commit becomes an orphan. */
 static void
 withdraw(void)
 {
-	if (entry_place == ENTRY_KEPT)
+	if (entry_state == ENTRY_KEPT)
 		raft_order_take_back(pending_group);
-	else if (entry_place == ENTRY_QUEUED)
+	else if (entry_state == ENTRY_QUEUED)
 		(void) leave_slot(pending_group);
 	raft_order_withdraw(pending_group, false);
 }
 
-/* Forgets everything about the transaction but its promise. */
+/* Forgets everything about the transaction but its pending commit. */
 static void
 forget_transaction(void)
 {

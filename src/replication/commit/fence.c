@@ -3,13 +3,15 @@
  * fence.c
  *	  A transaction does not begin to write while it could not commit.
  *
- * A leader accepts promises only while its gate is open (replication/order/order.h): not before it has applied what earlier leaders
- * have committed, nor until the applier has executed an orphan.  This takes a moment.  Whoever had begun to write before would have to
- * repeat everything after its COMMIT.  So a transaction waits in front of its first write instead, when it has no number yet.
+ * A leader registers pending commits only while its write fence is lifted (order/order.h): after it
+ * has applied what earlier leaders committed, and any orphan.  That takes a moment, and a
+ * transaction that had begun to write before would fail at COMMIT and need a retry.  So it waits
+ * before its first write instead, while it has no xid.
  *
- * While the gate is open, a statement that writes costs one look at shared memory.
+ * While the fence is lifted, this costs a statement that writes one read of shared memory.
  *
- * Whoever has only its COMMIT left when an orphan closes the gate passes all the same, and waits with it for the majority.
+ * A transaction that has only its COMMIT left when an orphan raises the fence passes all the same,
+ * and waits for the quorum together with the orphan.
  *
  *-------------------------------------------------------------------------
  */
@@ -36,15 +38,16 @@ raft_refuse_transaction(const char *detail)
 {
 	ereport(ERROR,
 			(errcode(ERRCODE_T_R_SERIALIZATION_FAILURE),
-			 errmsg("could not commit changes of replicated tables"),
+			 errmsg("could not commit replicated transaction"),
 			 errdetail_internal("%s", detail),
-			 errhint("The transaction has had no effect.  Repeat it.")));
+			 errhint("The transaction had no effect.  Retry the transaction.")));
 }
 
 void
 raft_refuse_on_follower(RaftGroup *group)
 {
-	RaftProposalResult result = {.outcome = RAFT_OUTCOME_NOT_LEADER, .leader = raft_group_leader(group)};
+	RaftProposalResult result = {.outcome = RAFT_OUTCOME_NOT_LEADER,
+	.leader = raft_group_leader(group)};
 
 	if (raft_group_role(group) == RAFT_LEADER)
 		return;
@@ -54,27 +57,27 @@ raft_refuse_on_follower(RaftGroup *group)
 }
 
 static void
-refuse_closed(RaftGroup *group)
+refuse_fenced(RaftGroup *group)
 {
 	(void) raft_group_check_failed(raft_group_require_data("COMMIT"));
 	raft_refuse_on_follower(group);
 	raft_check_quorum_room(group);
-	raft_refuse_transaction("This node leads its group, but still has to apply what was committed before, or may have been.");
+	raft_refuse_transaction("This node is the leader, but still has to apply earlier entries.");
 }
 
 static void
 refuse_old(void)
 {
-	raft_refuse_transaction("Since the transaction began, another node has led the group, or the outcome of another transaction was open.");
+	raft_refuse_transaction("Since the transaction began, the leader has changed or the outcome of another transaction was unknown.");
 }
 
 /* --- the wait --- */
 
-/* The group at whose gate this session waits; NULL = none. */
+/* The group at whose fence this session waits; NULL = none. */
 static RaftGroup *awaited = NULL;
 
 static bool
-is_closed(RaftGroup *group)
+is_raised(RaftGroup *group)
 {
 	return raft_order_fence(group) == RAFT_FENCE_RAISED;
 }
@@ -89,14 +92,14 @@ may_lead(RaftGroup *group)
 }
 
 static void
-await_open(RaftGroup *group)
+await_lifted(RaftGroup *group)
 {
 	uint32		wait_event = raft_wait_event_new("RaftCommitFence");
 	RaftTime	deadline = raft_deadline_in(raft_propose_timeout_ms);
 	long		timeout;
 
 	ConditionVariablePrepareToSleep(&group->state_cv);
-	while (is_closed(group) && may_lead(group) && !raft_order_is_stalled(group) &&
+	while (is_raised(group) && may_lead(group) && !raft_order_is_stalled(group) &&
 		   (timeout = raft_remaining_ms(deadline)) != 0)
 		ConditionVariableTimedSleep(&group->state_cv, timeout, wait_event);
 	ConditionVariableCancelSleep();
@@ -113,16 +116,16 @@ raft_fence_forget(void)
 	awaited = NULL;
 }
 
-/* Others can see who waits here.  If the applier needs a lock of this session, the launcher cancels it. */
+/* Advertises the wait, so that the launcher can cancel it if the applier needs one of our locks. */
 static void
-await_open_visibly(RaftGroup *group)
+await_lifted_visibly(RaftGroup *group)
 {
 	raft_waiting_begin(RAFT_WAITING_FENCE, 0);
 	raft_order_at_fence(group, MyProcPid);
 	awaited = group;
 	PG_TRY();
 	{
-		await_open(group);
+		await_lifted(group);
 	}
 	PG_FINALLY();
 	{
@@ -131,9 +134,9 @@ await_open_visibly(RaftGroup *group)
 	PG_END_TRY();
 }
 
-/* Number of the current transaction; 0 = it has not written yet. */
+/* Full xid of the current transaction; 0 = it has not written yet. */
 static uint64
-my_transaction(void)
+my_xid(void)
 {
 	return U64FromFullTransactionId(GetTopFullTransactionIdIfAny());
 }
@@ -143,12 +146,12 @@ raft_fence_await(RaftGroup *group)
 {
 	uint64		fence;
 
-	if (is_closed(group) && my_transaction() == 0)
-		await_open_visibly(group);
+	if (is_raised(group) && my_xid() == 0)
+		await_lifted_visibly(group);
 	fence = raft_order_fence(group);
 	if (fence == RAFT_FENCE_RAISED)
-		refuse_closed(group);
-	if ((my_transaction() != 0 && my_transaction() < fence) ||
+		refuse_fenced(group);
+	if ((my_xid() != 0 && my_xid() < fence) ||
 		(IsolationIsSerializable() && FirstSnapshotSet &&
 		 TransactionIdPrecedes(GetTransactionSnapshot()->xmax, (TransactionId) fence)))
 		refuse_old();
@@ -156,7 +159,7 @@ raft_fence_await(RaftGroup *group)
 
 /* --- COMMIT --- */
 
-/* The transaction that was noted last, and how often the gate had been closed when it began; see RaftCommitter. */
+/* The transaction noted last, and how often the fence had been raised when it began. */
 static struct
 {
 	LocalTransactionId transaction;
@@ -168,34 +171,36 @@ void
 raft_fence_note(void)
 {
 	RaftGroup  *group = raft_group_find_unlocked(MyDatabaseId);
-	uint64		closings;
+	uint64		raises;
 
 	if (group == NULL)
 		return;
-	closings = raft_order_fence_raises(group);
+	raises = raft_order_fence_raises(group);
 	pg_read_barrier();
 	if (noted.transaction != raft_my_lxid() || noted.group != group)
 	{
 		noted.transaction = raft_my_lxid();
 		noted.group = group;
-		noted.since = is_closed(group) || my_transaction() != 0 ? RAFT_NOT_SINCE : closings;
+		noted.since = is_raised(group) || my_xid() != 0 ? RAFT_NOT_SINCE : raises;
 	}
-	else if (noted.since != closings)
+	else if (noted.since != raises)
 		noted.since = RAFT_NOT_SINCE;
 }
 
 RaftCommitter
 raft_fence_committer(RaftGroup *group)
 {
-	RaftCommitter	committer = {U64FromFullTransactionId(GetTopFullTransactionId()), RAFT_ANY_SNAPSHOT, RAFT_NOT_SINCE};
+	RaftCommitter committer = {U64FromFullTransactionId(GetTopFullTransactionId()),
+	RAFT_ANY_SNAPSHOT, RAFT_NOT_SINCE};
 
-	/* a snapshot has only the lower half of the number */
+	/* an MVCC snapshot has xids without their epoch */
 	if (IsolationIsSerializable())
-		committer.snapshot = committer.transaction - Max(0, (int32) ((uint32) committer.transaction - GetTransactionSnapshot()->xmax));
+		committer.snapshot = committer.transaction -
+			Max(0, (int32) ((uint32) committer.transaction - GetTransactionSnapshot()->xmax));
 	if (noted.transaction != raft_my_lxid() || noted.group != group)
 		return committer;
 
-	/* what was deferred to COMMIT was done after the last statement, and may have waited for whoever gave up */
+	/* deferred work ran after the last statement, and may have waited for the orphan's locks */
 	if (noted.since != RAFT_NOT_SINCE && noted.since != raft_order_fence_raises(group) &&
 		(raft_steps_exist() || raft_writeset_can_be_deferred()))
 		noted.since = RAFT_NOT_SINCE;
@@ -211,7 +216,7 @@ raft_fence_obey(RaftGroup *group, RaftVerdict verdict)
 		case RAFT_VERDICT_ACCEPTED:
 			break;
 		case RAFT_VERDICT_CLOSED:
-			refuse_closed(group);
+			refuse_fenced(group);
 			break;
 		case RAFT_VERDICT_TOO_OLD:
 			refuse_old();
@@ -221,7 +226,7 @@ raft_fence_obey(RaftGroup *group, RaftVerdict verdict)
 
 /* --- statements --- */
 
-/* Those that a query writes are locked in this mode; others, even by FOR UPDATE, in a weaker one. */
+/* A query locks the tables it writes in this mode; others, even FOR UPDATE, in a weaker one. */
 static bool
 writes_replicated(const List *range_table)
 {
@@ -231,13 +236,17 @@ writes_replicated(const List *range_table)
 	{
 		const RangeTblEntry *entry = lfirst_node(RangeTblEntry, cell);
 
-		if (entry->rtekind == RTE_RELATION && entry->rellockmode == RowExclusiveLock && raft_is_replicated(entry->relid))
+		if (entry->rtekind == RTE_RELATION && entry->rellockmode == RowExclusiveLock &&
+			raft_is_replicated(entry->relid))
 			return true;
 	}
 	return false;
 }
 
-/* May the snapshot lack what was visible when the gate was opened?  The last transaction before that was the applier's own. */
+/*
+ * May the MVCC snapshot lack what was visible when the fence was lifted?  The last transaction
+ * before that was the applier's own.
+ */
 static bool
 is_outdated(Snapshot snapshot, uint64 fence)
 {
@@ -259,7 +268,8 @@ raft_fence_await_query(const PlannedStmt *query, Snapshot snapshot)
 	if (group == NULL)
 		return false;
 	fence = raft_order_fence(group);
-	if (fence != RAFT_FENCE_RAISED && !is_outdated(snapshot, fence) && (my_transaction() == 0 || my_transaction() >= fence))
+	if (fence != RAFT_FENCE_RAISED && !is_outdated(snapshot, fence) &&
+		(my_xid() == 0 || my_xid() >= fence))
 		return false;
 	if (!writes_replicated(query->rtable))
 		return false;

@@ -1,7 +1,7 @@
 /*-------------------------------------------------------------------------
  *
  * health.c
- *	  Says in words how well the members apply the log, for views and messages.
+ *	  Describes how well the members apply the log, for views and messages.
  *
  * The core judges that (raft/core/health.c), and the node worker publishes it.
  *
@@ -37,7 +37,8 @@ append_reason(StringInfo text, const RaftGroupStatus *status, const RaftPeerStat
 	else if (peer->health == RAFT_STUCK)
 		appendStringInfo(text, "is stuck at entry %llu.", (unsigned long long) peer->applied + 1);
 	else if (!peer->keeps_up && peer->match < status->last)
-		appendStringInfo(text, "lacks %llu entries.", (unsigned long long) (status->last - peer->match));
+		appendStringInfo(text, "lacks %llu entries.",
+						 (unsigned long long) (status->last - peer->match));
 	else if (peer->applied < status->commit)
 		appendStringInfo(text, "has not applied %llu entries.",
 						 (unsigned long long) (status->commit - peer->applied));
@@ -66,23 +67,25 @@ raft_describe_successors(RaftGroup *group, const RaftGroupStatus *status, RaftNo
 }
 
 char *
-raft_describe_retention(RaftGroup *group, const RaftRetention *held)
+raft_describe_retention(RaftGroup *group, const RaftRetention *retention)
 {
-	char	   *name = held->by == 0 ? NULL : raft_group_member_name(group, held->by);
+	char	   *name = retention->by == 0 ? NULL : raft_group_member_name(group, retention->by);
 
-	if (name == NULL && held->from == 0)
+	if (name == NULL && retention->from == 0)
 		return pstrdup("No member lacks entries now.");
 	if (name == NULL)
 		return psprintf("Some member lacks entries from index %llu on; the leader knows which.",
-						(unsigned long long) held->from);
-	if (held->from == 0)
-		return psprintf("Node \"%s\" has confirmed nothing to this leader, since %s; what it lacks is not known.",
-						name, timestamptz_to_str(held->since));
-	if (held->by == group->node_id)
+						(unsigned long long) retention->from);
+	if (retention->from == 0)
+		return psprintf("Node \"%s\" has confirmed nothing to this leader since %s; what it lacks is unknown.",
+						name, timestamptz_to_str(retention->since));
+	if (retention->by == group->node_id)
 		return psprintf("Node \"%s\" itself has not applied the entries from index %llu on, and nothing since %s.",
-						name, (unsigned long long) held->from, timestamptz_to_str(held->since));
+						name, (unsigned long long) retention->from,
+						timestamptz_to_str(retention->since));
 	return psprintf("Node \"%s\" lacks the entries from index %llu on, and has confirmed nothing since %s.",
-					name, (unsigned long long) held->from, timestamptz_to_str(held->since));
+					name, (unsigned long long) retention->from,
+					timestamptz_to_str(retention->since));
 }
 
 const char *

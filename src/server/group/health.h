@@ -1,7 +1,7 @@
 /*-------------------------------------------------------------------------
  *
  * health.h
- *	  Says in words how well the members apply the log, for views and messages.
+ *	  Describes how well the members apply the log, for views and messages.
  *
  *-------------------------------------------------------------------------
  */
@@ -17,6 +17,7 @@ extern const char *raft_health_name(RaftHealth health);
  * Returns a palloc'd sentence for each peer in a leader's status that has data and a vote, or for
  * one of them unless "only" is RAFT_ANY_SUCCESSOR.  It says what keeps the peer from taking over.
  */
-extern char *raft_describe_successors(RaftGroup *group, const RaftGroupStatus *status, RaftNodeId only);
+extern char *raft_describe_successors(RaftGroup *group, const RaftGroupStatus *status,
+									  RaftNodeId only);
 
 #endif							/* RAFT_GROUP_HEALTH_H */

@@ -203,7 +203,6 @@ OBJS = \
 	src/server/proposal/outcome.o \
 	src/server/proposal/proposals.o \
 	src/server/proposal/propose.o \
-	src/server/proposal/queue.o \
 	src/server/proposal/read.o \
 	src/server/proposal/slots.o \
 	src/server/proposal/waiting.o \
@@ -218,6 +217,7 @@ OBJS = \
 	src/util/injection_point.o \
 	src/util/log_throttle.o \
 	src/util/privileges.o \
+	src/util/queue.o \
 	src/util/settings.o \
 	src/util/storage.o \
 	src/worker/actions.o \

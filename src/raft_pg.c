@@ -26,7 +26,6 @@
 #include "server/net/inbox.h"
 #include "server/net/refusals.h"
 #include "server/proposal/proposals.h"
-#include "server/proposal/queue.h"
 #include "server/proposal/read.h"
 #include "server/proposal/slots.h"
 #include "server/proposal/waiting.h"
@@ -54,8 +53,8 @@ static const RaftGroupPart slots_part = {
 	.pointer = offsetof(RaftGroup, slots),.size = raft_slots_shmem_size,.init = raft_slots_shmem_init
 };
 static const RaftGroupPart queue_part = {
-	.pointer = offsetof(RaftGroup, queue),.size = raft_queue_shmem_size,
-	.init = raft_queue_shmem_init,.node_ended = raft_proposals_abandon
+	.pointer = offsetof(RaftGroup, queue),.size = raft_proposals_shmem_size,
+	.init = raft_proposals_shmem_init,.node_ended = raft_proposals_abandon
 };
 
 /* The parts of each group's shared memory, besides RaftGroup itself.  Callbacks run in this order. */

@@ -124,26 +124,13 @@ static void
 connect_member(Asking *asking, Question *question)
 {
 	RaftAddresses *known = &question->addresses;
-	RaftConnParams params;
+	const char *address = known->n > 0 ? known->address[question->address] : NULL;
+	const char *error = raft_connect_start(&question->conn, question->answer->conninfo, address,
+										   asking->self_name, question->answer->name);
 
-	if (!AcquireExternalFD())
+	if (error != NULL)
 	{
-		failed(question, "too many open files in this session");
-		return;
-	}
-	raft_conninfo_params(&params, question->answer->conninfo,
-						 known->n > 0 ? known->address[question->address] : NULL,
-						 asking->self_name, question->answer->name);
-	question->conn = PQconnectStartParams(params.keywords, params.values, 1);
-	if (question->conn == NULL)
-	{
-		ReleaseExternalFD();
-		failed(question, "out of memory");
-		return;
-	}
-	if (PQstatus(question->conn) == CONNECTION_BAD)
-	{
-		failed(question, PQerrorMessage(question->conn));
+		failed(question, error);
 		return;
 	}
 	question->state = ASK_CONNECTING;

@@ -19,6 +19,7 @@
 #include "mb/pg_wchar.h"
 #include "miscadmin.h"
 #include "postmaster/postmaster.h"
+#include "storage/fd.h"
 #include "utils/builtins.h"
 #include "utils/lsyscache.h"
 #include "utils/varlena.h"
@@ -326,27 +327,39 @@ raft_conninfo_host_name(const char *conninfo, char *name, Size size)
  * If a keyword occurs twice, the last one wins.  So the options before the
  * connection string are defaults, and those after it override it.
  */
-void
-raft_conninfo_params(RaftConnParams *params, const char *conninfo, const char *address,
-					 const char *self_name, const char *peer_name)
+const char *
+raft_connect_start(PGconn **conn, const char *conninfo, const char *address, const char *self_name,
+				   const char *peer_name)
 {
+	const char *keywords[lengthof(liveness_options) + 6];
+	const char *values[lengthof(keywords)];
+	char		application_name[2 * RAFT_MAX_NODE_NAME + 32];
+	char		options[512];
 	int			n = 0;
 
 	/* use only ASCII, because the server replaces other characters */
-	snprintf(params->application_name, sizeof(params->application_name),
-			 RAFT_APPLICATION_NAME "%s -> %s", self_name, peer_name);
+	snprintf(application_name, sizeof(application_name), RAFT_APPLICATION_NAME "%s -> %s",
+			 self_name, peer_name);
+	snprintf(options, sizeof(options), SESSION_OPTIONS, raft_connect_timeout_ms);
 
-	snprintf(params->options, sizeof(params->options), SESSION_OPTIONS, raft_connect_timeout_ms);
-
-#define PARAM(keyword, value) \
-	(params->keywords[n] = (keyword), params->values[n] = (value), n++)
+#define PARAM(keyword, value)	(keywords[n] = (keyword), values[n] = (value), n++)
 	for (int i = 0; i < (int) lengthof(liveness_options); i++)
 		PARAM(liveness_options[i][0], liveness_options[i][1]);
 	PARAM("dbname", conninfo);
 	PARAM("hostaddr", address); /* "host" is still used for certificates and password files */
-	PARAM("application_name", params->application_name);
-	PARAM("options", params->options);
+	PARAM("application_name", application_name);
+	PARAM("options", options);
 	PARAM("client_encoding", GetDatabaseEncodingName());
 	PARAM(NULL, NULL);
 #undef PARAM
+
+	/* libpq's sockets count towards the server's limit on open files */
+	if (!AcquireExternalFD())
+		return "too many open files";
+	if ((*conn = PQconnectStartParams(keywords, values, 1)) == NULL)
+	{
+		ReleaseExternalFD();
+		return "out of memory";
+	}
+	return PQstatus(*conn) == CONNECTION_BAD ? PQerrorMessage(*conn) : NULL;
 }

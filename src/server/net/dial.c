@@ -60,28 +60,13 @@ void
 raft_link_connect(RaftLink *link, RaftTime now)
 {
 	RaftAddresses *known = &link->addresses;
-	RaftConnParams params;
+	const char *address = known->n > 0 ? known->address[link->address % known->n] : NULL;
+	const char *error = raft_connect_start(&link->conn, link->conninfos[link->source], address,
+										   link->self->init.self_name, link->name);
 
-	/* libpq's sockets count towards the server's limit on open files */
-	if (!AcquireExternalFD())
+	if (error != NULL)
 	{
-		raft_link_failed(link, now, "too many open files in the node worker");
-		return;
-	}
-
-	raft_conninfo_params(&params, link->conninfos[link->source],
-						 known->n > 0 ? known->address[link->address % known->n] : NULL,
-						 link->self->init.self_name, link->name);
-	link->conn = PQconnectStartParams(params.keywords, params.values, 1);
-	if (link->conn == NULL)
-	{
-		ReleaseExternalFD();
-		raft_link_failed(link, now, "out of memory");
-		return;
-	}
-	if (PQstatus(link->conn) == CONNECTION_BAD)
-	{
-		raft_link_failed(link, now, PQerrorMessage(link->conn));
+		raft_link_failed(link, now, error);
 		return;
 	}
 

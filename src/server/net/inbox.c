@@ -4,17 +4,8 @@
  *	  Frames on their way from the stream backends to the node worker: one single-producer
  *	  single-consumer byte ring in shared memory per peer.
  *
- * Positions only grow; a byte is stored at (position mod ring size).  Each frame is preceded by a
- * RingMark, at a position that is a multiple of RING_ALIGN.  A frame that does not fit before the
- * end of the ring is written at its start; a mark of size 0 tells the reader to skip the rest.
- *
- *		 head (reader)						  tail (writer)
- *		   v									v
- *		  [mark|frame][mark|frame][mark|frame   ]......[mark 0 ~~skip~~]
- *
- * The writer publishes a frame by advancing tail after a write barrier.  The reader frees bytes by
- * advancing head after it has used them.  Neither takes a lock, except to wake a writer that waits
- * for room.
+ * Each ring is a queue (util/queue.h) whose items are frames, each preceded by a RingMark.  Neither
+ * writer nor reader takes a lock, except to wake a writer that waits for room.
  *
  * The right to write is assigned under a spinlock.  Each claim draws a ticket.  Only the backend
  * with the ring's newest ticket gets the ring, and only after its previous owner has released it,
@@ -32,6 +23,7 @@
 
 #include "server/net/inbox.h"
 #include "util/host_mutants.h"
+#include "util/queue.h"
 
 #include "miscadmin.h"
 #include "port/atomics.h"
@@ -40,21 +32,16 @@
 #include "storage/proc.h"
 #include "storage/spin.h"
 
-#define RING_ALIGN		16
-#define RING_ALIGNED(size)	TYPEALIGN(RING_ALIGN, (size))
-
 /* Precedes each frame. */
 typedef struct RingMark
 {
-	uint32		size;			/* of the frame; 0 = skip to the start of the ring */
-	uint16		epoch;			/* low bits of the epoch in which it was written */
-	uint16		kind;			/* RaftInboxKind */
 	uint64		log_id;			/* of the sender */
+	uint32		epoch;			/* low bits of the epoch in which it was written */
+	uint32		kind;			/* RaftInboxKind */
 } RingMark;
 
 StaticAssertDecl(UINT64CONST(1024) * RAFT_MAX_INBOX_SIZE_KB * RAFT_MAX_MEMBERS < PG_INT32_MAX,
 				 "offsets into a group's rings fit 32 bits");
-StaticAssertDecl(sizeof(RingMark) == RING_ALIGN, "a ring mark keeps frames aligned");
 
 typedef struct Ring
 {
@@ -64,14 +51,8 @@ typedef struct Ring
 	Latch	   *owner_latch;	/* of the backend that owns the ring */
 
 	pg_atomic_uint64 ticket;	/* newest claim; only grows */
-
-	/* on separate cache lines, because different processes write them */
-	char		pad1[PG_CACHE_LINE_SIZE];
-	pg_atomic_uint64 tail;		/* advanced by the writer: bytes before it are filled */
-	char		pad2[PG_CACHE_LINE_SIZE];
-	pg_atomic_uint64 head;		/* advanced by the reader: bytes before it are free again */
 	pg_atomic_uint64 room_wanted;	/* free bytes that the writer waits for, 0 = not waiting */
-	char		pad3[PG_CACHE_LINE_SIZE];
+	RaftQueue  *queue;
 } Ring;
 
 struct RaftInboxes
@@ -79,47 +60,33 @@ struct RaftInboxes
 	slock_t		mutex;			/* protects claims and releases */
 	ConditionVariable released; /* a stream has released its ring */
 	pg_atomic_uint64 epoch;		/* odd: open; even: closed */
-	uint32		ring_size;		/* fixed at server start */
+	uint32		ring_size;		/* largest item, with its mark; fixed at server start */
 	uint32		cursor;			/* ring that the reader checks first */
 	Ring		rings[RAFT_MAX_MEMBERS];
-	char		data[FLEXIBLE_ARRAY_MEMBER];	/* the rings' bytes, one after the other */
 };
 
 struct RaftInboxWriter
 {
 	RaftInboxes *inboxes;
 	Ring	   *ring;
-	char	   *data;
 	uint64		log_id;			/* of the sender */
 	uint64		epoch;
 	uint64		ticket;
-	uint64		tail;			/* same as the shared one, which only we change */
-	uint64		head;			/* as last read; the reader may have advanced since */
-	uint64		needed;			/* free bytes needed for the last frame that did not fit */
+	Size		needed;			/* free bytes needed for the last frame that did not fit */
 };
 
 /* A backend serves one stream at a time. */
 static RaftInboxWriter my_writer;
 
-/* Offset of the rings' bytes, aligned for the marks. */
-#define DATA_OFFSET		MAXALIGN(offsetof(RaftInboxes, data))
-
-static Size
-ring_bytes(void)
-{
-	return TYPEALIGN_DOWN(RING_ALIGN, (Size) raft_inbox_size_kb * 1024);
-}
-
-static char *
-ring_data(RaftInboxes *inboxes, int ring)
-{
-	return (char *) inboxes + DATA_OFFSET + (Size) ring * inboxes->ring_size;
-}
+/* The queues follow struct RaftInboxes. */
+#define QUEUES_OFFSET	CACHELINEALIGN(sizeof(RaftInboxes))
+#define RING_BYTES		((Size) raft_inbox_size_kb * 1024)
+#define QUEUE_MEMORY	CACHELINEALIGN(raft_queue_memory(RING_BYTES))
 
 Size
 raft_inboxes_shmem_size(void)
 {
-	return add_size(DATA_OFFSET, mul_size(raft_max_members, ring_bytes()));
+	return add_size(QUEUES_OFFSET, mul_size(raft_max_members, QUEUE_MEMORY));
 }
 
 void
@@ -127,11 +94,11 @@ raft_inboxes_shmem_init(void *memory)
 {
 	RaftInboxes *inboxes = memory;
 
-	memset(inboxes, 0, DATA_OFFSET);
+	memset(inboxes, 0, sizeof(*inboxes));
 	SpinLockInit(&inboxes->mutex);
 	ConditionVariableInit(&inboxes->released);
 	pg_atomic_init_u64(&inboxes->epoch, 0);
-	inboxes->ring_size = ring_bytes();
+	inboxes->ring_size = RING_BYTES;
 
 	for (int i = 0; i < raft_max_members; i++)
 	{
@@ -140,9 +107,9 @@ raft_inboxes_shmem_init(void *memory)
 		pg_atomic_init_u32(&ring->sender, 0);
 		pg_atomic_init_u32(&ring->owned, 0);
 		pg_atomic_init_u64(&ring->ticket, 0);
-		pg_atomic_init_u64(&ring->tail, 0);
-		pg_atomic_init_u64(&ring->head, 0);
 		pg_atomic_init_u64(&ring->room_wanted, 0);
+		ring->queue = (RaftQueue *) ((char *) memory + QUEUES_OFFSET + i * QUEUE_MEMORY);
+		raft_queue_init(ring->queue, RING_BYTES);
 	}
 }
 
@@ -152,13 +119,6 @@ static bool
 epoch_is_open(uint64 epoch)
 {
 	return (epoch & 1) != 0;
-}
-
-/* Returns the number of bytes that the reader has not freed yet. */
-static uint64
-ring_used(Ring *ring)
-{
-	return pg_atomic_read_u64(&ring->tail) - pg_atomic_read_u64(&ring->head);
 }
 
 /*
@@ -182,7 +142,7 @@ ring_of_sender(RaftInboxes *inboxes, RaftNodeId sender)
 		if (holder == 0)
 			fresh = fresh ? fresh : ring;
 		else if (pg_atomic_read_u32(&ring->owned) == 0 &&
-				 (ring_used(ring) == 0 || RAFT_HOST_MUTANT(INBOX_RING_REUSED)))
+				 (raft_queue_used(ring->queue) == 0 || RAFT_HOST_MUTANT(INBOX_RING_REUSED)))
 			left = left ? left : ring;
 	}
 	return fresh ? fresh : left;
@@ -217,7 +177,6 @@ claim_step(RaftInboxWriter *writer, RaftNodeId sender, Latch **owner)
 			return CLAIM_NO_RING;
 		pg_atomic_write_u32(&ring->sender, sender);
 		writer->ring = ring;
-		writer->data = ring_data(inboxes, ring - inboxes->rings);
 		writer->epoch = epoch;
 		writer->ticket = pg_atomic_add_fetch_u64(&ring->ticket, 1);
 	}
@@ -233,8 +192,6 @@ claim_step(RaftInboxWriter *writer, RaftNodeId sender, Latch **owner)
 	pg_atomic_write_u32(&ring->owned, 1);
 	ring->owner_latch = &MyProc->procLatch;
 	pg_atomic_write_u64(&ring->room_wanted, 0);
-	writer->tail = pg_atomic_read_u64(&ring->tail);
-	writer->head = pg_atomic_read_u64(&ring->head);
 	return CLAIM_GRANTED;
 }
 
@@ -331,43 +288,13 @@ raft_inbox_release(RaftInboxWriter *writer)
 
 /* --- writing --- */
 
-/* Returns true if this many bytes are free.  Reads the shared head only if our copy is too old. */
-static bool
-ring_has_room(RaftInboxWriter *writer, uint64 bytes)
-{
-	uint64		size =
-		writer->inboxes->ring_size + (RAFT_HOST_MUTANT(INBOX_OVERFILLED) ? RING_ALIGN : 0);
-
-	if (size - (writer->tail - writer->head) >= bytes)
-		return true;
-
-	writer->head = pg_atomic_read_u64(&writer->ring->head);
-	/* do not overwrite bytes before the reader has finished with them */
-	pg_memory_barrier();
-	if (size - (writer->tail - writer->head) >= bytes)
-		return true;
-
-	writer->needed = bytes;
-	return false;
-}
-
-static void
-ring_publish(RaftInboxWriter *writer, uint64 bytes)
-{
-	writer->tail += bytes;
-	pg_write_barrier();
-	pg_atomic_write_u64(&writer->ring->tail, writer->tail);
-}
-
 bool
 raft_inbox_put(RaftInboxWriter *writer, RaftInboxKind kind, const void *bytes, Size size)
 {
 	uint64		ring_size = writer->inboxes->ring_size;
-	uint64		needed = sizeof(RingMark) + RING_ALIGNED(size);
-	uint64		offset = writer->tail % ring_size;
-	RingMark	mark;
+	RingMark   *mark;
 
-	if (needed > ring_size)
+	if (sizeof(RingMark) + size > ring_size)
 		ereport(ERROR,
 				(errcode(ERRCODE_PROGRAM_LIMIT_EXCEEDED),
 				 errmsg("Raft message of %zu bytes does not fit into the inbox", size),
@@ -377,41 +304,25 @@ raft_inbox_put(RaftInboxWriter *writer, RaftInboxKind kind, const void *bytes, S
 	if (raft_inbox_lost(writer) && !RAFT_HOST_MUTANT(INBOX_PUT_WHEN_LOST))
 		return false;
 
-	mark.epoch = (uint16) writer->epoch;
-	mark.kind = (uint16) kind;
-	mark.log_id = writer->log_id;
-
-	/*
-	 * Skip the rest of the ring in a separate step, so that even a frame as large
-	 * as the ring fits once the reader has passed the skip.
-	 */
-	if (offset + needed > ring_size)
-	{
-		if (!ring_has_room(writer, ring_size - offset) && !RAFT_HOST_MUTANT(INBOX_SKIP_UNCHECKED))
-			return false;
-		mark.size = 0;
-		memcpy(writer->data + offset, &mark, sizeof(mark));
-		ring_publish(writer, ring_size - offset);
-		offset = 0;
-	}
-
-	if (!ring_has_room(writer, needed))
+	mark = raft_queue_reserve(writer->ring->queue, sizeof(RingMark) + size, &writer->needed);
+	if (mark == NULL)
 		return false;
-	mark.size = (uint32) size;
-	memcpy(writer->data + offset, &mark, sizeof(mark));
-	memcpy(writer->data + offset + sizeof(mark), bytes, size);
-	ring_publish(writer, needed);
+	*mark = (RingMark) {.log_id = writer->log_id, .epoch = (uint32) writer->epoch, .kind = kind};
+	memcpy(mark + 1, bytes, size);
+	raft_queue_publish(writer->ring->queue);
 	return true;
 }
 
 void
 raft_inbox_want_room(RaftInboxWriter *writer)
 {
+	Size		size = writer->inboxes->ring_size;
+
 	/*
 	 * Wait for at least a quarter of the ring.  Waking a backend each time there
 	 * is room for one small frame would cost more than the frame.
 	 */
-	uint64		wanted = Max(writer->needed, writer->inboxes->ring_size / 4);
+	uint64		wanted = Min(Max(writer->needed, size / 4), size);
 
 	pg_atomic_write_u64(&writer->ring->room_wanted, wanted);
 	/* pairs with ring_give_back(): either it sees room_wanted, or we see the room */
@@ -464,7 +375,7 @@ raft_inboxes_reset(RaftInboxes *inboxes)
 	{
 		Ring	   *ring = &inboxes->rings[i];
 
-		pg_atomic_write_u64(&ring->head, pg_atomic_read_u64(&ring->tail));
+		raft_queue_open(ring->queue);
 		if (pg_atomic_read_u32(&ring->owned) == 0)
 			pg_atomic_write_u32(&ring->sender, 0);
 	}
@@ -473,21 +384,17 @@ raft_inboxes_reset(RaftInboxes *inboxes)
 	SpinLockRelease(&inboxes->mutex);
 }
 
-/* Frees bytes, and wakes the writer if it has been waiting for that much room. */
+/* Frees what was passed, and wakes the writer if it has been waiting for that much room. */
 static void
-ring_give_back(RaftInboxes *inboxes, Ring *ring, uint64 bytes)
+ring_give_back(RaftInboxes *inboxes, Ring *ring)
 {
-	uint64		head = pg_atomic_read_u64(&ring->head) + bytes;
 	uint64		wanted;
 
-	/* finish reading the bytes before the writer may overwrite them */
-	pg_memory_barrier();
-	pg_atomic_write_u64(&ring->head, head);
-	pg_memory_barrier();
-
+	if (!raft_queue_free_passed(ring->queue))
+		return;
+	pg_memory_barrier();		/* pairs with raft_inbox_want_room() */
 	wanted = pg_atomic_read_u64(&ring->room_wanted);
-	if (wanted != 0 &&
-		inboxes->ring_size - (pg_atomic_read_u64(&ring->tail) - head) >= wanted)
+	if (wanted != 0 && raft_queue_used(ring->queue) + wanted <= inboxes->ring_size)
 	{
 		Latch	   *latch;
 
@@ -505,35 +412,22 @@ static bool
 ring_first(RaftInboxes *inboxes, int number, RaftInboxItem *item)
 {
 	Ring	   *ring = &inboxes->rings[number];
-	uint16		epoch = (uint16) pg_atomic_read_u64(&inboxes->epoch);
+	uint32		epoch = (uint32) pg_atomic_read_u64(&inboxes->epoch);
+	const RingMark *mark;
+	Size		size;
 
-	for (;;)
-	{
-		uint64		head = pg_atomic_read_u64(&ring->head);
-		uint64		offset = head % inboxes->ring_size;
-		char	   *start;
-		RingMark	mark;
+	while ((mark = raft_queue_next(ring->queue, &size)) != NULL && mark->epoch != epoch)
+		raft_queue_pass(ring->queue);
+	ring_give_back(inboxes, ring);	/* gaps, and items of earlier epochs */
+	if (mark == NULL)
+		return false;
 
-		if (pg_atomic_read_u64(&ring->tail) == head)
-			return false;
-		pg_read_barrier();
-
-		start = ring_data(inboxes, number) + offset;
-		memcpy(&mark, start, sizeof(mark));
-		if (mark.size == 0)
-			ring_give_back(inboxes, ring, inboxes->ring_size - offset);
-		else if (mark.epoch != epoch)
-			ring_give_back(inboxes, ring, sizeof(mark) + RING_ALIGNED(mark.size));
-		else
-		{
-			item->kind = (RaftInboxKind) mark.kind;
-			item->log_id = mark.log_id;
-			item->bytes = (const uint8 *) start + sizeof(mark);
-			item->size = mark.size;
-			item->ring = number;
-			return true;
-		}
-	}
+	item->kind = (RaftInboxKind) mark->kind;
+	item->log_id = mark->log_id;
+	item->bytes = (const uint8 *) (mark + 1);
+	item->size = size - sizeof(RingMark);
+	item->ring = number;
+	return true;
 }
 
 bool
@@ -541,8 +435,7 @@ raft_inbox_next(RaftInboxes *inboxes, RaftInboxItem *item)
 {
 	for (int i = 0; i < raft_max_members; i++)
 	{
-		if (ring_first(inboxes, (int) ((inboxes->cursor + (uint32) i) % (uint32) raft_max_members),
-					   item))
+		if (ring_first(inboxes, ((int) inboxes->cursor + i) % raft_max_members, item))
 			return true;
 	}
 	return false;
@@ -552,8 +445,8 @@ void
 raft_inbox_consume(RaftInboxes *inboxes, const RaftInboxItem *item)
 {
 	inboxes->cursor = (uint32) (item->ring + 1) % (uint32) raft_max_members;
-	ring_give_back(inboxes, &inboxes->rings[item->ring],
-				   sizeof(RingMark) + RING_ALIGNED(item->size));
+	raft_queue_pass(inboxes->rings[item->ring].queue);
+	ring_give_back(inboxes, &inboxes->rings[item->ring]);
 }
 
 /* --- status --- */

@@ -155,20 +155,13 @@ extern void raft_link_end_lookup(RaftLink *link);
 
 /* --- conninfo.c --- */
 
-#define RAFT_CONN_PARAMS	16
-
-/* Buffers that the values of one PQconnectStartParams() call point to. */
-typedef struct RaftConnParams
-{
-	const char *keywords[RAFT_CONN_PARAMS];
-	const char *values[RAFT_CONN_PARAMS];
-	char		application_name[2 * RAFT_MAX_NODE_NAME + 32];
-	char		options[512];
-} RaftConnParams;
-
-/* address: the address to connect to if conninfo has a host name, otherwise NULL. */
-extern void raft_conninfo_params(RaftConnParams *params, const char *conninfo, const char *address,
-								 const char *self_name, const char *peer_name);
+/*
+ * Starts to connect to a member, without blocking.  address: NULL unless conninfo has a host name.
+ * Returns NULL, or the reason of a failure.  If *conn was set, even after a failure, the caller
+ * must close it and call ReleaseExternalFD().
+ */
+extern const char *raft_connect_start(PGconn **conn, const char *conninfo, const char *address,
+									  const char *self_name, const char *peer_name);
 
 /* Returns the host name that libpq would have to look up, "" if there is none. */
 extern void raft_conninfo_host_name(const char *conninfo, char *name, Size size);

@@ -223,7 +223,7 @@ stream_loop(RaftStream *stream)
 		if (delivery == RAFT_DELIVERY_STUCK)
 		{
 			raft_inbox_want_room(stream->inbox);
-			stream->news = true;	/* it must read the full inbox, or pass a skip */
+			stream->news = true;	/* it must read the full inbox, or pass a gap */
 			delivery = raft_stream_deliver(stream);
 		}
 		if (stream->news)

@@ -13,9 +13,9 @@
 
 #include "miscadmin.h"
 #include "server/proposal/proposals.h"
-#include "server/proposal/queue.h"
 #include "storage/lwlock.h"
 #include "util/injection_point.h"
+#include "util/queue.h"
 
 /* An item of the queue. */
 typedef struct Command
@@ -32,6 +32,21 @@ typedef struct Command
 /* An empty queue continues at its beginning once it has come this far. */
 #define REWIND_BYTES		(64 * 1024)
 
+/* Two commands always fit.  A reload can raise max_command_size, so use its upper limit. */
+#define QUEUE_BYTES			Max(1024 * 1024, 2 * raft_max_frame_bytes())
+
+Size
+raft_proposals_shmem_size(void)
+{
+	return raft_queue_memory(QUEUE_BYTES);
+}
+
+void
+raft_proposals_shmem_init(void *memory)
+{
+	raft_queue_init(memory, QUEUE_BYTES);
+}
+
 /* --- backends --- */
 
 RaftPut
@@ -40,6 +55,7 @@ raft_proposals_put(RaftGroup *group, uint8 kind, const char *data, Size size,
 {
 	RaftPut		result = RAFT_PUT_QUEUED;
 	Command    *command;
+	Size		needed;
 
 	LWLockAcquire(group->proposal_lock, LW_EXCLUSIVE);
 
@@ -49,7 +65,7 @@ raft_proposals_put(RaftGroup *group, uint8 kind, const char *data, Size size,
 	 */
 	if (!raft_queue_is_open(group->queue) || group->database != MyDatabaseId)
 		result = RAFT_PUT_CLOSED;
-	else if ((command = raft_queue_reserve(group->queue, COMMAND_HEADER + size)) == NULL)
+	else if ((command = raft_queue_reserve(group->queue, COMMAND_HEADER + size, &needed)) == NULL)
 		result = RAFT_PUT_NO_ROOM;
 	else
 	{
@@ -162,7 +178,8 @@ raft_proposals_take(RaftGroup *group, RaftTaken *taken, int max, Size max_bytes)
 void
 raft_proposals_done(RaftGroup *group)
 {
-	raft_queue_free_passed(group->queue);
+	if (raft_queue_free_passed(group->queue))
+		raft_queue_wake_writers(group->queue);
 
 	/* reuse the same few pages, because each session has to map those that it writes to */
 	if (raft_queue_offset(group->queue) >= REWIND_BYTES &&

@@ -13,6 +13,9 @@
 
 #include "server/proposal/slots.h"
 
+extern Size raft_proposals_shmem_size(void);
+extern void raft_proposals_shmem_init(void *memory);
+
 /* --- backends --- */
 
 typedef enum RaftPut

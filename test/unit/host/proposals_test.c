@@ -21,7 +21,7 @@
 #include "mb/pg_wchar.h"
 #include "miscadmin.h"
 #include "server/proposal/proposals.h"
-#include "server/proposal/queue.h"
+#include "util/queue.h"
 #include "util/injection_point.h"
 
 #define CLIENTS			6
@@ -400,7 +400,7 @@ end_node(void)
 static void
 crash(void)
 {
-	raft_queue_shmem_init(world->group->queue);
+	raft_proposals_shmem_init(world->group->queue);
 	raft_slots_shmem_init(world->group->slots);
 	for (int i = 0; i < CLIENTS; i++)
 		world->clients[i].proposal = NULL;

@@ -1,7 +1,7 @@
 /*-------------------------------------------------------------------------
  *
  * queue_test.c
- *	  Tests server/proposal/queue.c against a list in memory.  The reader gets the published
+ *	  Tests util/queue.c against a list in memory.  The reader gets the published
  *	  items complete and in order, and they do not change until they are freed.  No
  *	  item is refused if there is room for it.
  *
@@ -14,7 +14,8 @@
 #include "host_test.h"
 
 #include "fmgr.h"
-#include "server/proposal/queue.h"
+#include "server/proposal/proposals.h"
+#include "util/queue.h"
 
 #define MAX_ITEMS		4096
 #define OVERHEAD		16		/* maximum for an item in the queue: its header, and padding */
@@ -101,10 +102,11 @@ reserve(Model *model)
 {
 	Item		item = {.serial = model->next_serial, .size = draw_size(model)};
 	bool		has_room = raft_queue_await_room(model->queue, item.size, 1);
+	Size		needed;
 
 	if (!model->open || model->n == MAX_ITEMS)
 		return;
-	model->reserved = raft_queue_reserve(model->queue, item.size);
+	model->reserved = raft_queue_reserve(model->queue, item.size, &needed);
 	if (model->reserved == NULL)
 	{
 		expect(model, !has_room, "a writer that has waited for room finds none");
@@ -213,12 +215,12 @@ Datum
 raft_test_queue(PG_FUNCTION_ARGS)
 {
 	Model	   *model = palloc0(sizeof(Model));
-	Size		size = raft_queue_shmem_size();
+	Size		size = raft_proposals_shmem_size();
 	char	   *memory = (char *) CACHELINEALIGN(palloc(size + PG_CACHE_LINE_SIZE));
 	int			steps = PG_GETARG_INT32(1);
 
 	pg_prng_seed(&model->random, (uint64) PG_GETARG_INT64(0));
-	raft_queue_shmem_init(memory);
+	raft_proposals_shmem_init(memory);
 	model->queue = (RaftQueue *) memory;
 	model->end = memory + size;
 	raft_queue_open(model->queue);

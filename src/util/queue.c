@@ -1,21 +1,26 @@
 /*-------------------------------------------------------------------------
  *
  * queue.c
- *	  A byte queue with many writers and one reader.
+ *	  A queue of items in a byte ring in shared memory.
  *
- * Head, passed and tail are byte counts that only grow.  An item is contiguous in the
- * ring; if it does not fit before the end of the ring, a gap fills the rest.
+ * Head, passed and tail are byte counts that only grow; a byte is stored at its count modulo the
+ * ring's size.  An item is contiguous.  If it does not fit before the end, a gap fills the rest.
+ *
+ *		tail		  passed		head
+ *		 v			   v			 v
+ *		 [header|item][header|item]..........[header|gap]
+ *
+ * The writer publishes an item by advancing head after a write barrier.  The reader frees bytes by
+ * advancing tail after it has used them.
  *
  *-------------------------------------------------------------------------
  */
 #include "raft_pg.h"
 
 #include "port/atomics.h"
-#include "server/proposal/queue.h"
 #include "storage/condition_variable.h"
 #include "util/host_mutants.h"
-
-#define MIN_QUEUE_BYTES		(1024 * 1024)
+#include "util/queue.h"
 
 /* Header of an item; its bytes follow. */
 typedef struct ItemHead
@@ -30,46 +35,39 @@ typedef struct ItemHead
 #define ITEM_ALIGN			sizeof(ItemHead)
 #define ITEM_TOTAL(size)	TYPEALIGN(ITEM_ALIGN, sizeof(ItemHead) + (size))
 
-StaticAssertDecl(ITEM_ALIGN % MAXIMUM_ALIGNOF == 0 && PG_CACHE_LINE_SIZE % ITEM_ALIGN == 0,
-				 "items are aligned, and the ring ends where one may begin");
+StaticAssertDecl(ITEM_ALIGN % MAXIMUM_ALIGNOF == 0, "items are aligned");
 
+/* The writer's and the reader's fields are on separate cache lines. */
 struct RaftQueue
 {
-	pg_atomic_uint64 head;		/* bytes ever queued; written under the writers' lock */
-	pg_atomic_uint64 tail;		/* bytes ever freed; written by the reader */
-	uint64		passed;			/* tail <= passed <= head; used by the reader only */
-	bool		open;			/* protected by the writers' lock */
-	ConditionVariable room_cv;
 	Size		size;
 	char	   *bytes;
+	bool		open;			/* protected by the writers' lock */
+	ConditionVariable room_cv;
+	char		pad1[PG_CACHE_LINE_SIZE];
+	pg_atomic_uint64 head;		/* bytes ever queued */
+	uint64		tail_seen;		/* as last read by a writer; tail may have advanced since */
+	char		pad2[PG_CACHE_LINE_SIZE];
+	pg_atomic_uint64 tail;		/* bytes ever freed */
+	uint64		passed;			/* tail <= passed <= head */
 };
 
 /* --- set-up --- */
 
-static Size
-queue_bytes(void)
-{
-	/* a reload can raise max_command_size, so use its upper limit */
-	return TYPEALIGN(PG_CACHE_LINE_SIZE, Max(MIN_QUEUE_BYTES, 2 * raft_max_frame_bytes()));
-}
-
 Size
-raft_queue_shmem_size(void)
+raft_queue_memory(Size largest)
 {
-	return add_size(CACHELINEALIGN(sizeof(RaftQueue)), queue_bytes());
+	return CACHELINEALIGN(sizeof(RaftQueue)) + ITEM_TOTAL(largest);
 }
 
 void
-raft_queue_shmem_init(void *memory)
+raft_queue_init(RaftQueue *queue, Size largest)
 {
-	RaftQueue  *queue = memory;
-
+	memset(queue, 0, sizeof(*queue));
 	pg_atomic_init_u64(&queue->head, 0);
 	pg_atomic_init_u64(&queue->tail, 0);
-	queue->passed = 0;
-	queue->open = false;
 	ConditionVariableInit(&queue->room_cv);
-	queue->size = queue_bytes();
+	queue->size = ITEM_TOTAL(largest);
 	queue->bytes = (char *) queue + CACHELINEALIGN(sizeof(RaftQueue));
 }
 
@@ -87,19 +85,39 @@ raft_queue_is_open(RaftQueue *queue)
 	return queue->open;
 }
 
+Size
+raft_queue_used(RaftQueue *queue)
+{
+	return pg_atomic_read_u64(&queue->head) - pg_atomic_read_u64(&queue->tail);
+}
+
+/* Reads the shared tail only if the value that was last seen is too old. */
+static bool
+has_room(RaftQueue *queue, uint64 head, Size needed)
+{
+	Size		size = queue->size + (RAFT_HOST_MUTANT(INBOX_OVERFILLED) ? ITEM_ALIGN : 0);
+
+	if (head + needed - queue->tail_seen > size)
+	{
+		queue->tail_seen = pg_atomic_read_u64(&queue->tail);
+		pg_memory_barrier();	/* the reader no longer uses the bytes before tail */
+	}
+	return head + needed - queue->tail_seen <= size;
+}
+
 void *
-raft_queue_reserve(RaftQueue *queue, Size size)
+raft_queue_reserve(RaftQueue *queue, Size size, Size *needed)
 {
 	uint64		head = pg_atomic_read_u64(&queue->head);
-	uint64		used = head - pg_atomic_read_u64(&queue->tail);
 	Size		to_end = queue->size - head % queue->size;
 	Size		total = ITEM_TOTAL(size);
 	Size		gap = (to_end < total) ? to_end : 0;
+	bool		gap_alone = gap + total > queue->size;	/* the reader must free it first */
 	ItemHead   *item;
 
-	pg_memory_barrier();		/* the reader no longer uses the bytes before tail */
-
-	if (used + (RAFT_HOST_MUTANT(QUEUE_GAP_UNCOUNTED) ? 0 : gap) + total > queue->size)
+	Assert(total <= queue->size);
+	*needed = gap_alone ? gap : (RAFT_HOST_MUTANT(QUEUE_GAP_UNCOUNTED) ? 0 : gap) + total;
+	if (!has_room(queue, head, *needed) && !(gap_alone && RAFT_HOST_MUTANT(INBOX_SKIP_UNCHECKED)))
 		return NULL;
 
 	if (gap > 0)
@@ -108,6 +126,8 @@ raft_queue_reserve(RaftQueue *queue, Size size)
 		item->total = (uint32) gap;
 		item->size = GAP;
 		raft_queue_publish(queue);
+		if (gap_alone)
+			return raft_queue_reserve(queue, size, needed);
 		head += gap;
 	}
 
@@ -137,7 +157,7 @@ raft_queue_await_room(RaftQueue *queue, Size size, RaftTime deadline)
 
 	ConditionVariablePrepareToSleep(&queue->room_cv);
 	while (queue->open && in_time &&
-		   pg_atomic_read_u64(&queue->head) - pg_atomic_read_u64(&queue->tail) +
+		   raft_queue_used(queue) +
 		   (RAFT_HOST_MUTANT(QUEUE_ROOM_PROMISED) ? 1 : 2) * ITEM_TOTAL(size) > queue->size)
 	{
 		long		timeout = raft_remaining_ms(deadline);
@@ -203,18 +223,18 @@ raft_queue_pass(RaftQueue *queue)
 {
 	queue->passed += item_at(queue, queue->passed)->total;
 	if (RAFT_HOST_MUTANT(QUEUE_FREED_EARLY))
-		raft_queue_free_passed(queue);
+		(void) raft_queue_free_passed(queue);
 }
 
-void
+bool
 raft_queue_free_passed(RaftQueue *queue)
 {
 	if (pg_atomic_read_u64(&queue->tail) == queue->passed)
-		return;
+		return false;
 
 	pg_memory_barrier();		/* finish reading the items first */
 	pg_atomic_write_u64(&queue->tail, queue->passed);
-	raft_queue_wake_writers(queue);
+	return true;
 }
 
 Size
@@ -228,8 +248,7 @@ raft_queue_rewind(RaftQueue *queue)
 {
 	Size		offset = raft_queue_offset(queue);
 
-	if (offset == 0 || raft_queue_has_next(queue) ||
-		pg_atomic_read_u64(&queue->tail) != queue->passed)
+	if (offset == 0 || raft_queue_used(queue) != 0)
 		return;
 	queue->passed += queue->size - offset;
 	pg_atomic_write_u64(&queue->head, queue->passed);

@@ -263,7 +263,8 @@ typedef int RaftInsertOptions;
 #if PG_VERSION_NUM >= 190000
 #define raft_insert_index_tuples(result, slot, estate, is_update, which) \
 	ExecInsertIndexTuples(result, estate, \
-						  ((is_update) ? EIIT_IS_UPDATE : 0) | ((which) == TU_Summarizing ? EIIT_ONLY_SUMMARIZING : 0), \
+						  ((is_update) ? EIIT_IS_UPDATE : 0) | \
+						  ((which) == TU_Summarizing ? EIIT_ONLY_SUMMARIZING : 0), \
 						  slot, NIL, NULL)
 #elif PG_VERSION_NUM >= 160000
 #define raft_insert_index_tuples(result, slot, estate, is_update, which) \
@@ -315,7 +316,7 @@ typedef int RaftInsertOptions;
 	object_ownercheck(ProcedureRelationId, oid, role)
 #define raft_table_ownercheck(oid, role)	object_ownercheck(RelationRelationId, oid, role)
 #define raft_schema_ownercheck(oid, role)	object_ownercheck(NamespaceRelationId, oid, role)
-#define raft_schema_aclcheck(oid, role, mode)	object_aclcheck(NamespaceRelationId, oid, role, mode)
+#define raft_schema_aclcheck(oid, role, mode) object_aclcheck(NamespaceRelationId, oid, role, mode)
 #else
 #define raft_function_ownercheck(oid, role)	pg_proc_ownercheck(oid, role)
 #define raft_table_ownercheck(oid, role)	pg_class_ownercheck(oid, role)

@@ -172,7 +172,7 @@ raft_injection_point(const char *name)
 	while (is_set(name, action, &now))
 	{
 		if (announced && is_another(&now, &first))
-			break;				/* it was set anew, for the next process to reach it */
+			break;				/* it was set again, for the next process to reach it */
 		if (strncmp(action, "memory:", 7) == 0)
 		{
 			let_memory_run_out(name, atoi(action + 7));

@@ -251,7 +251,8 @@ index_misfit(Relation relation)
 		if (!heap_attisnull(index, Anum_pg_index_indexprs, NULL) ||
 			!heap_attisnull(index, Anum_pg_index_indpred, NULL) ||
 			((Form_pg_index) GETSTRUCT(index))->indisexclusion)
-			misfit = psprintf("Somebody has added index \"%s\".", get_rel_name(lfirst_oid(cell)));
+			misfit =
+				psprintf("It has the unexpected index \"%s\".", get_rel_name(lfirst_oid(cell)));
 		ReleaseSysCache(index);
 	}
 	list_free(indexes);

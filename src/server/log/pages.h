@@ -49,7 +49,7 @@ typedef enum RaftPageKind
 /* Blocks: the meta page, the base configuration, the history of starts, the ring. */
 #define RAFT_META_BLOCK			0
 #define RAFT_CONFIG_BLOCK		1
-#define RAFT_CONFIG_BLOCKS		((RAFT_MAX_CONFIG_BYTES + RAFT_PAGE_PAYLOAD - 1) / RAFT_PAGE_PAYLOAD)
+#define RAFT_CONFIG_BLOCKS	((RAFT_MAX_CONFIG_BYTES + RAFT_PAGE_PAYLOAD - 1) / RAFT_PAGE_PAYLOAD)
 #define RAFT_HISTORY_BLOCK		(RAFT_CONFIG_BLOCK + RAFT_CONFIG_BLOCKS)
 #define RAFT_RING_BLOCK			(RAFT_HISTORY_BLOCK + 1)
 

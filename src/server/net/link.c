@@ -49,7 +49,7 @@
 #define MIN_RECONNECT_GAP			(50 * 1000) /* between attempts, even without back-off */
 #define HANDOVER_BYTES		(64 * 1024) /* handed to libpq between two flushes */
 #define IDLE_QUEUE_BYTES	(1024 * 1024)	/* shrink an empty queue that is larger than this */
-#define GUEST_PATIENCE		(10 * USECS_PER_SEC)	/* close a guest's stream after this idle time */
+#define GUEST_PATIENCE		(10 * USECS_PER_SEC)	/* then close an idle guest's stream */
 
 const char *
 raft_link_name(RaftPeerLink link)

@@ -10,7 +10,7 @@
  *		retries <----------------------------- no -----'	|
  *														 yes: into the log
  *	committed <--------------------------------------------'
- *	waits												any leader continues it (worker/confchange.c)
+ *	waits												any leader continues (worker/confchange.c)
  *
  * The configuration is composed here, where an ERROR costs nothing but the call.  The log has the
  * request as flags of the members (raft/wire/confchange.h): a session that only adds to earlier

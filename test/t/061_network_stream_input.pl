@@ -66,7 +66,7 @@ my @calls     = (
 	[ 'another group', { group => q{'00000000-0000-0000-0000-000000000001'} }, '55000', qr/another Raft group/ ],
 	[ 'who means another node', { recipient => "'$leader'" }, '55000', qr/another Raft node/ ],
 	[ 'nobody', { sender => 'NULL' }, '22004', qr/null/ ],
-	[ 'a name that is too long', { sender => q{repeat('x', 64)} }, '22023', qr/more than 63 bytes/ ]);
+	[ 'a name that is too long', { sender => q{repeat('x', 64)} }, '22023', qr/exceeds 63 bytes/ ]);
 my $versions;
 
 foreach my $case (@calls)
@@ -81,7 +81,7 @@ foreach my $case (@calls)
 like($versions, qr/^It supports versions 98 to 99, this node \d+ to \d+\.$/, 'a refused version comes with those of both');
 
 my @callers = (
-	[ 'a member with another log', { log => $log + 1 }, '55000', qr/another log/ ],
+	[ 'a member with another log', { log => $log + 1 }, '55000', qr/different log/ ],
 	[ 'a start that does not know the last one', { incarnation => 1, former => [ 2, 3 ], boot => $boot + 1 }, '55000', qr/older state/ ],
 	[ 'the last start under another number', { boot => 4000000000000000000 }, '55000', qr/older state/ ],
 	[ 'a later start under the same number', { incarnation => 1, former => [$incarnation] }, '55000', qr/older state/ ],

@@ -39,7 +39,7 @@ sub call_as
 }
 
 like(call_as('a', 1)->{M}, qr/has not proved that it is a member/, 'a caller that knows only the name of a member is refused');
-like(call_as('a', 1, recipient_log => $proof)->{M}, qr/another log/, 'so is one that has not the log of that member');
+like(call_as('a', 1, recipient_log => $proof)->{M}, qr/different log/, 'so is one that has not the log of that member');
 ok(call_as('x', 9, recipient_log => $proof)->{hello}, 'a caller that knows the log of this node may have joined later');
 
 # Longer than any election timeout.

@@ -72,7 +72,7 @@ ok( $cluster->wait_until('the group of the one that knows better to fail',
 		sub { ($cluster->state($leader)->{state} // '') eq 'failed' }),
 	'the group of the one that knows better fails');
 like($cluster->state($leader)->{error} // '', qr/Raft consistency check failed.*Assertion/, 'and says why');
-like(PostgreSQL::Test::Utils::slurp_file($node->logfile, $log), qr/HINT:  A member was probably set back.*the one that leads/,
+like(PostgreSQL::Test::Utils::slurp_file($node->logfile, $log), qr/HINT:  A member was probably set back.*the last leader first/,
 	'with a hint where to look');
 is($node->safe_psql('postgres', q{SELECT count(*) FROM commands WHERE command LIKE 'acknowledged%'}),
 	3, 'its server still holds the commands');

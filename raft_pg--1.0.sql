@@ -28,8 +28,13 @@ CREATE TABLE raft.log (
 COMMENT ON TABLE raft.log IS 'entries of the Raft log of this node, committed or not';
 COMMENT ON COLUMN raft.log.index IS 'position in the log, from 1';
 COMMENT ON COLUMN raft.log.term IS 'term of the leader that appended the entry to its log';
-COMMENT ON COLUMN raft.log.kind IS 'no-op, configuration, command, request (a command with a request id), transaction (what an ordinary one has changed in replicated tables), part (of a large transaction, which follows), abort (of a request), set-apply, skip, add-table, remove-table or verify; "unknown" and its number for what only a newer version executes';
-COMMENT ON COLUMN raft.log.node_id IS 'node whose session proposed the entry; 0 for the leader itself';
+COMMENT ON COLUMN raft.log.kind
+    IS 'no-op, configuration, command, request (a command with a request id), transaction (its '
+       'write set), chunk (of a large write set), abort (of a request), set-apply, skip, '
+       'add-table, remove-table or verify; "unknown" and its number for what only a newer version '
+       'executes';
+COMMENT ON COLUMN raft.log.node_id
+    IS 'node whose session proposed the entry; 0 for the leader itself';
 COMMENT ON COLUMN raft.log.proposed_at IS 'when the leader appended the entry, by its own clock';
 COMMENT ON COLUMN raft.log.command IS 'command as proposed';
 
@@ -55,15 +60,25 @@ COMMENT ON TABLE raft.node IS 'identity that raft_start() gave this database; at
 COMMENT ON COLUMN raft.node.node IS 'name of this node';
 COMMENT ON COLUMN raft.node.node_id IS 'number of this node in the group';
 COMMENT ON COLUMN raft.node.group_id IS 'identity of the group, the same on every node';
-COMMENT ON COLUMN raft.node.bootstrap IS 'configuration from which this node has started: entry 1 of the log, the one in which it has joined, or that of raft_recover()';
-COMMENT ON COLUMN raft.node.members IS 'members that this configuration names: name and connection string';
+COMMENT ON COLUMN raft.node.bootstrap
+    IS 'configuration from which this node has started: entry 1 of the log, the one in which it '
+       'has joined, or that of raft_recover()';
+COMMENT ON COLUMN raft.node.members
+    IS 'members that this configuration names: name and connection string';
 COMMENT ON COLUMN raft.node.created_at IS 'when raft_start() was first called here';
-COMMENT ON COLUMN raft.node.log_id IS 'number by which the group knows the log that is about to be created here; null once it exists';
-COMMENT ON COLUMN raft.node.former_group IS 'group that this node has left by raft_recover(); null if it has left none';
-COMMENT ON COLUMN raft.node.kept_index IS 'last entry that raft_recover() has kept after recovery to a target; null if it has kept the whole log';
-COMMENT ON COLUMN raft.node.overwrite IS 'true if joining was allowed to replace the rows of this database';
+COMMENT ON COLUMN raft.node.log_id
+    IS 'number by which the group knows the log that is about to be created here; null once it '
+       'exists';
+COMMENT ON COLUMN raft.node.former_group
+    IS 'group that this node has left by raft_recover(); null if it has left none';
+COMMENT ON COLUMN raft.node.kept_index
+    IS 'last entry that raft_recover() has kept after recovery to a target; null if it has kept '
+       'the whole log';
+COMMENT ON COLUMN raft.node.overwrite
+    IS 'true if joining was allowed to replace the rows of this database';
 COMMENT ON COLUMN raft.node.witness IS 'true if this node stores the log and has no data';
-COMMENT ON COLUMN raft.node.removed_at IS 'when this node learned that it is no longer a member; null while it is one';
+COMMENT ON COLUMN raft.node.removed_at
+    IS 'when this node learned that it is no longer a member; null while it is one';
 
 -- One row, updated with every batch of commands, so it has no index, leaves room on the
 -- page for HOT updates, and is vacuumed when old snapshots let dead versions pile up.
@@ -77,26 +92,38 @@ CREATE TABLE raft.applied (
         autovacuum_vacuum_threshold = 1000, autovacuum_vacuum_scale_factor = 0,
         autovacuum_analyze_threshold = 1000000000);
 INSERT INTO raft.applied VALUES (0, 0, NULL, 0, 0);
-COMMENT ON TABLE raft.applied IS 'how far this database has applied the log; updated in the same transaction as the effects of the commands';
-COMMENT ON COLUMN raft.applied.applied_index IS 'every entry up to this index is applied; pg_stat_raft may be ahead when later entries had nothing to store';
-COMMENT ON COLUMN raft.applied.failures IS 'number of commands up to that index whose result is an error';
-COMMENT ON COLUMN raft.applied.apply_function IS 'function that receives each command, as set by raft_set_apply()';
+COMMENT ON TABLE raft.applied
+    IS 'how far this database has applied the log; updated in the same transaction as the effects '
+       'of the commands';
+COMMENT ON COLUMN raft.applied.applied_index
+    IS 'every entry up to this index is applied; pg_stat_raft may be ahead when later entries had '
+       'nothing to store';
+COMMENT ON COLUMN raft.applied.failures
+    IS 'number of commands up to that index whose result is an error';
+COMMENT ON COLUMN raft.applied.apply_function
+    IS 'function that receives each command, as set by raft_set_apply()';
 COMMENT ON COLUMN raft.applied.term IS 'term of the entry at that index';
-COMMENT ON COLUMN raft.applied.clock IS 'microseconds that the group had run before that entry, by monotonic clocks';
+COMMENT ON COLUMN raft.applied.clock
+    IS 'microseconds that the group had run before that entry, by monotonic clocks';
 
 CREATE TABLE raft.configuration (
     index   bigint NOT NULL,
     payload bytea NOT NULL
 );
-COMMENT ON TABLE raft.configuration IS 'newest configuration of the group that this node has applied; at most one row';
+COMMENT ON TABLE raft.configuration
+    IS 'newest configuration of the group that this node has applied; at most one row';
 COMMENT ON COLUMN raft.configuration.index IS 'position of its entry in the log';
-COMMENT ON COLUMN raft.configuration.payload IS 'the members, as in that entry; raft.members shows the active configuration';
+COMMENT ON COLUMN raft.configuration.payload
+    IS 'the members, as in that entry; raft.members shows the active configuration';
 
 CREATE TABLE raft.defined (
     index bigint NOT NULL
 );
-COMMENT ON TABLE raft.defined IS 'last entry that has changed the definitions of replicated tables or schemas; at most one row';
-COMMENT ON COLUMN raft.defined.index IS 'position of that entry in the log; a copy from a node with a later one also replaces definitions';
+COMMENT ON TABLE raft.defined
+    IS 'last entry with DDL for replicated tables or schemas; at most one row';
+COMMENT ON COLUMN raft.defined.index
+    IS 'position of that entry in the log; a snapshot from a node with a later one also replaces '
+       'definitions';
 
 CREATE TABLE raft.installed (
     index               bigint NOT NULL,
@@ -108,15 +135,19 @@ CREATE TABLE raft.installed (
     source              text NOT NULL,
     installed_at        timestamptz NOT NULL
 );
-COMMENT ON TABLE raft.installed IS 'last copy of another node''s state that was installed here; at most one row';
-COMMENT ON COLUMN raft.installed.index IS 'the copy contains the effects of all entries up to this one';
+COMMENT ON TABLE raft.installed
+    IS 'last snapshot of another node that was installed here; at most one row';
+COMMENT ON COLUMN raft.installed.index
+    IS 'the snapshot contains the effects of all entries up to this one';
 COMMENT ON COLUMN raft.installed.term IS 'term of that entry';
-COMMENT ON COLUMN raft.installed.clock IS 'microseconds that the group had run before that entry, by monotonic clocks';
-COMMENT ON COLUMN raft.installed.configuration_index IS 'position of the configuration that is active at that index';
+COMMENT ON COLUMN raft.installed.clock
+    IS 'microseconds that the group had run before that entry, by monotonic clocks';
+COMMENT ON COLUMN raft.installed.configuration_index
+    IS 'position of the configuration that is active at that index';
 COMMENT ON COLUMN raft.installed.configuration IS 'the members, as in that entry';
-COMMENT ON COLUMN raft.installed.source_term IS 'term of the node that the state was copied from, at that time';
+COMMENT ON COLUMN raft.installed.source_term IS 'term of the source of the snapshot, at that time';
 COMMENT ON COLUMN raft.installed.source IS 'name of that node';
-COMMENT ON COLUMN raft.installed.installed_at IS 'when the copy was installed';
+COMMENT ON COLUMN raft.installed.installed_at IS 'when the snapshot was installed';
 
 CREATE TABLE raft.failures (
     index     bigint NOT NULL PRIMARY KEY,
@@ -126,11 +157,15 @@ CREATE TABLE raft.failures (
     message   text NOT NULL,
     failed_at timestamptz NOT NULL
 );
-COMMENT ON TABLE raft.failures IS 'the newest raft_pg.max_failures commands whose result is an error; rows may be deleted at any time';
+COMMENT ON TABLE raft.failures
+    IS 'the newest raft_pg.max_failures commands whose result is an error; rows may be deleted at '
+       'any time';
 COMMENT ON COLUMN raft.failures.index IS 'position of the command in the log';
-COMMENT ON COLUMN raft.failures.number IS 'sequence number of the failure, counted from the beginning of the log';
+COMMENT ON COLUMN raft.failures.number
+    IS 'sequence number of the failure, counted from the beginning of the log';
 COMMENT ON COLUMN raft.failures.term IS 'term of its entry';
-COMMENT ON COLUMN raft.failures.sqlstate IS 'error code that the apply function raised; 57000 when the command was skipped';
+COMMENT ON COLUMN raft.failures.sqlstate
+    IS 'error code that the apply function raised; 57000 when the command was skipped';
 COMMENT ON COLUMN raft.failures.message IS 'primary message of that error, its first 4096 bytes';
 COMMENT ON COLUMN raft.failures.failed_at IS 'when this node applied it';
 
@@ -142,14 +177,18 @@ CREATE TABLE raft.requests (
     kept_until bigint NOT NULL
 );
 CREATE INDEX requests_kept_until ON raft.requests (kept_until);
-COMMENT ON TABLE raft.requests IS 'results of commands and transactions that have a request id: another one with the same id has no effect';
+COMMENT ON TABLE raft.requests
+    IS 'results of commands and transactions that have a request id: another one with the same id '
+       'has no effect';
 COMMENT ON COLUMN raft.requests.request_id IS 'id that the application gave';
 COMMENT ON COLUMN raft.requests.index IS 'position of the command or transaction in the log';
 COMMENT ON COLUMN raft.requests.sqlstate IS 'error code; null if it has succeeded';
 COMMENT ON COLUMN raft.requests.message IS 'primary message of that error, its first 4096 bytes';
-COMMENT ON COLUMN raft.requests.kept_until IS 'the result is valid until raft.applied.clock reaches this value; the row may be deleted afterwards';
+COMMENT ON COLUMN raft.requests.kept_until
+    IS 'the result is valid until raft.applied.clock reaches this value; the row may be deleted '
+       'afterwards';
 
--- The parts are not compressed, because they are needed only for a moment.
+-- The chunks are not compressed, because they are needed only for a moment.
 CREATE TABLE raft.chunks (
     node_id integer NOT NULL,
     session integer NOT NULL,
@@ -158,11 +197,12 @@ CREATE TABLE raft.chunks (
     PRIMARY KEY (node_id, session, number)
 );
 ALTER TABLE raft.chunks ALTER data SET STORAGE EXTERNAL;
-COMMENT ON TABLE raft.chunks IS 'parts of large transactions, until the entry that completes them is applied';
+COMMENT ON TABLE raft.chunks
+    IS 'chunks of large write sets, until the entry that completes them is applied';
 COMMENT ON COLUMN raft.chunks.node_id IS 'node on which the transaction runs';
 COMMENT ON COLUMN raft.chunks.session IS 'number of its session there';
-COMMENT ON COLUMN raft.chunks.number IS 'position of the part in the transaction, from 0';
-COMMENT ON COLUMN raft.chunks.data IS 'what the transaction has changed in replicated tables';
+COMMENT ON COLUMN raft.chunks.number IS 'position of the chunk in the write set, from 0';
+COMMENT ON COLUMN raft.chunks.data IS 'this piece of the write set';
 
 CREATE TABLE raft.skips (
     index      bigint NOT NULL PRIMARY KEY,
@@ -170,11 +210,16 @@ CREATE TABLE raft.skips (
     executed   boolean NOT NULL,
     noted_at   timestamptz NOT NULL
 );
-COMMENT ON TABLE raft.skips IS 'commands and transactions that the group decided not to execute; they have no effects here';
+COMMENT ON TABLE raft.skips
+    IS 'commands and transactions that the group decided not to execute; they have no effects here';
 COMMENT ON COLUMN raft.skips.index IS 'position of the command in the log';
-COMMENT ON COLUMN raft.skips.decided_at IS 'position of the entry with the decision made by raft_skip()';
-COMMENT ON COLUMN raft.skips.executed IS 'true if this node had executed the command before it learned of the decision, and raft_skip_undone() confirmed that its effects have been undone';
-COMMENT ON COLUMN raft.skips.noted_at IS 'when this node skipped the command, or when that was confirmed';
+COMMENT ON COLUMN raft.skips.decided_at
+    IS 'position of the entry with the decision made by raft_skip()';
+COMMENT ON COLUMN raft.skips.executed
+    IS 'true if this node had executed the command before it learned of the decision, and '
+       'raft_skip_undone() confirmed that its effects have been undone';
+COMMENT ON COLUMN raft.skips.noted_at
+    IS 'when this node skipped the command, or when that was confirmed';
 
 CREATE TABLE raft.tables (
     schema_name text NOT NULL,
@@ -182,13 +227,17 @@ CREATE TABLE raft.tables (
     added_at    bigint NOT NULL,
     PRIMARY KEY (schema_name, table_name)
 );
-COMMENT ON TABLE raft.tables IS 'tables that commands may write, as named by raft_add_table(), and those of raft_replicate_table(): with them, a copy of a node''s state is complete';
+COMMENT ON TABLE raft.tables
+    IS 'tables that commands may write, as named by raft_add_table(), and those of '
+       'raft_replicate_table(): a snapshot contains these';
 COMMENT ON COLUMN raft.tables.schema_name IS 'schema of the table';
-COMMENT ON COLUMN raft.tables.table_name IS 'name of the table; its partitions belong to it; empty for a schema that raft_replicate_schema() has named';
+COMMENT ON COLUMN raft.tables.table_name
+    IS 'name of the table; its partitions belong to it; empty for a schema that '
+       'raft_replicate_schema() has named';
 COMMENT ON COLUMN raft.tables.added_at IS 'position in the log of the entry that named it';
 
 -- raft_pg writes these tables without SQL, and so without firing triggers: any change
--- that fires this one was made by somebody else.
+-- that fires this one comes from a user.
 CREATE FUNCTION raft.refuse_change() RETURNS trigger
     AS 'MODULE_PATHNAME', 'raft_refuse_change' LANGUAGE c;
 COMMENT ON FUNCTION raft.refuse_change() IS 'trigger of tables that only raft_pg may write';
@@ -230,7 +279,8 @@ ALTER TABLE raft.installed ENABLE ALWAYS TRIGGER refuse_change;
 
 CREATE FUNCTION raft.capture() RETURNS trigger
     AS 'MODULE_PATHNAME', 'raft_capture' LANGUAGE c;
-COMMENT ON FUNCTION raft.capture() IS 'trigger of replicated tables: notes which rows a transaction changes';
+COMMENT ON FUNCTION raft.capture()
+    IS 'trigger of replicated tables: notes which rows a transaction changes';
 
 -- ---------------------------------------------------------------------------
 -- Between nodes
@@ -246,25 +296,33 @@ CREATE TABLE raft.peers (
     acknowledged bigint NOT NULL,
     term         bigint NOT NULL
 ) WITH (fillfactor = 50, vacuum_truncate = off);
-COMMENT ON TABLE raft.peers IS 'what this node knows about each other member; a member whose log has changed since the group was formed, or is older than what it acknowledged, is refused';
+COMMENT ON TABLE raft.peers
+    IS 'what this node knows about each other member; a member whose log has changed since the '
+       'group was formed, or is older than what it acknowledged, is refused';
 COMMENT ON COLUMN raft.peers.node_id IS 'number of the member in the group';
 COMMENT ON COLUMN raft.peers.log_id IS 'random number assigned to its log when the log was created';
 COMMENT ON COLUMN raft.peers.first_seen IS 'when this node first accepted a stream from it';
-COMMENT ON COLUMN raft.peers.incarnation IS 'random number of its last start that this node has seen';
+COMMENT ON COLUMN raft.peers.incarnation
+    IS 'random number of its last start that this node has seen';
 COMMENT ON COLUMN raft.peers.boot_count IS 'number of that start';
 COMMENT ON COLUMN raft.peers.start_seen IS 'when this node first saw that start';
-COMMENT ON COLUMN raft.peers.acknowledged IS 'last committed entry that it has acknowledged to this node; written with a delay of a few seconds';
-COMMENT ON COLUMN raft.peers.term IS 'highest term in which it sent a message to this node; written with the same delay';
+COMMENT ON COLUMN raft.peers.acknowledged
+    IS 'last committed entry that it has acknowledged to this node; written with a delay of a few '
+       'seconds';
+COMMENT ON COLUMN raft.peers.term
+    IS 'highest term in which it sent a message to this node; written with the same delay';
 
 CREATE TABLE raft.resets (
     incarnation bigint NOT NULL,
     reset_at    timestamptz NOT NULL,
     reset_by    name NOT NULL
 );
-COMMENT ON TABLE raft.resets IS 'copies of the log that raft_reset_identity() or raft_recover() has accepted';
-COMMENT ON COLUMN raft.resets.incarnation IS 'last start before the call; the call applies only to the state that this start left behind';
+COMMENT ON TABLE raft.resets
+    IS 'clones of the log that raft_reset_identity() or raft_recover() has accepted';
+COMMENT ON COLUMN raft.resets.incarnation
+    IS 'last start before the call; the call applies only to the state that this start left behind';
 COMMENT ON COLUMN raft.resets.reset_at IS 'when it was called';
-COMMENT ON COLUMN raft.resets.reset_by IS 'who called it';
+COMMENT ON COLUMN raft.resets.reset_by IS 'role that called it';
 
 CREATE TRIGGER refuse_change BEFORE INSERT OR UPDATE OR TRUNCATE ON raft.peers
     EXECUTE FUNCTION raft.refuse_change();
@@ -284,7 +342,7 @@ COMMENT ON PROCEDURE raft.stream
     IS 'receives the messages of another node; called only by the worker of that node';
 
 -- ---------------------------------------------------------------------------
--- Copies of a node's state
+-- Snapshots of a node's state
 -- ---------------------------------------------------------------------------
 
 -- Called by another member, which needs the privileges that raft.offer_snapshot() checks.
@@ -292,12 +350,13 @@ CREATE FUNCTION raft.offer_snapshot(lowest integer, highest integer, group_id uu
                                     least_index bigint, timeout integer) RETURNS integer
     AS 'MODULE_PATHNAME', 'raft_sql_offer_snapshot' LANGUAGE c STRICT;
 COMMENT ON FUNCTION raft.offer_snapshot(integer, integer, uuid, text, bigint, integer)
-    IS 'waits until the state of this node can be copied by another member, and returns the format';
+    IS 'waits until another member can take a snapshot of this node, and returns the format';
 
 CREATE FUNCTION raft.suspend_ddl(patience integer) RETURNS void
     AS 'MODULE_PATHNAME', 'raft_sql_suspend_ddl' LANGUAGE c STRICT;
 COMMENT ON FUNCTION raft.suspend_ddl(integer)
-    IS 'makes DDL wait while another member reads definitions; running DDL gets so many milliseconds to commit';
+    IS 'makes DDL wait while another member reads definitions; running DDL gets so many '
+       'milliseconds to commit';
 
 CREATE FUNCTION raft.resume_ddl() RETURNS void
     AS 'MODULE_PATHNAME', 'raft_sql_resume_ddl' LANGUAGE c;
@@ -308,18 +367,22 @@ CREATE FUNCTION raft.protect_rows(relation regclass) RETURNS void
 COMMENT ON FUNCTION raft.protect_rows(regclass)
     IS 'makes DDL that conflicts with copying this table wait for the end of the transaction';
 
-CREATE FUNCTION raft.snapshot_position(OUT index bigint, OUT term bigint, OUT clock bigint, OUT failures bigint,
-                                       OUT apply_function text, OUT configuration_index bigint,
-                                       OUT configuration bytea, OUT source_term bigint)
+CREATE FUNCTION raft.snapshot_position(OUT index bigint, OUT term bigint, OUT clock bigint,
+                                       OUT failures bigint, OUT apply_function text,
+                                       OUT configuration_index bigint, OUT configuration bytea,
+                                       OUT source_term bigint)
     AS 'MODULE_PATHNAME', 'raft_sql_snapshot_position' LANGUAGE c;
 COMMENT ON FUNCTION raft.snapshot_position()
-    IS 'position in the log of the state that the transaction sees, and what the group replicates outside of tables';
+    IS 'position in the log of the state that the transaction sees, and what the group replicates '
+       'outside of tables';
 
-CREATE FUNCTION raft.log_position(group_id uuid, OUT index bigint, OUT term bigint, OUT clock bigint, OUT configuration_index bigint,
+CREATE FUNCTION raft.log_position(group_id uuid, OUT index bigint, OUT term bigint,
+                                  OUT clock bigint, OUT configuration_index bigint,
                                   OUT configuration bytea, OUT source_term bigint)
     AS 'MODULE_PATHNAME', 'raft_sql_log_position' LANGUAGE c;
 COMMENT ON FUNCTION raft.log_position(uuid)
-    IS 'last entry that was dropped from the log of this node, and the configuration active there; for a witness, which needs no copy of the data';
+    IS 'last entry that was dropped from the log of this node, and the configuration active '
+       'there; for a witness, which needs no data';
 
 CREATE FUNCTION raft.sequence_value(sequence regclass, OUT last_value bigint, OUT is_called boolean)
     AS 'MODULE_PATHNAME', 'raft_sql_sequence_value' LANGUAGE c STRICT;
@@ -332,105 +395,133 @@ COMMENT ON FUNCTION raft.define_function(regprocedure)
     IS 'statements that create a function with its owner';
 
 -- Two tables with the same shape and rules take the same rows.  Other indexes, triggers, views
--- and privileges are the business of each server, except those of tables that ordinary transactions change.
-CREATE FUNCTION raft.describe_table(relation regclass, OUT shape text, OUT rules text, OUT columns text[],
-                                    OUT is_binary boolean)
+-- and privileges are the business of each server, except those of replicated tables.
+CREATE FUNCTION raft.describe_table(relation regclass, OUT shape text, OUT rules text,
+                                    OUT columns text[], OUT is_binary boolean)
     LANGUAGE sql STABLE SET search_path = pg_catalog, pg_temp
     AS $$
-    SELECT concat_ws(' ', CASE WHEN c.relpersistence <> 'p' THEN 'UNLOGGED' END,
-               (SELECT string_agg(concat_ws(' ', quote_ident(a.attname), format_type(a.atttypid, a.atttypmod),
-                                            CASE WHEN a.attcollation <> t.typcollation
-                                                THEN 'COLLATE ' || a.attcollation::regcollation END,
-                                            CASE WHEN a.attnotnull THEN 'NOT NULL' END,
-                                            (SELECT 'NOT VALID' FROM pg_constraint o WHERE o.conrelid = c.oid AND o.contype = 'n'
-                                                AND o.conkey = ARRAY[a.attnum] AND NOT o.convalidated),
-                                            CASE a.attidentity WHEN 'a' THEN 'IDENTITY ALWAYS' WHEN 'd' THEN 'IDENTITY' END,
-                                            CASE a.attgenerated WHEN '' THEN 'DEFAULT' WHEN 'v' THEN 'VIRTUAL' ELSE 'GENERATED' END
-                                                || ' (' || pg_get_expr(d.adbin, d.adrelid) || ')'),
-                                  ', ' ORDER BY a.attnum)
-                FROM pg_attribute a JOIN pg_type t ON t.oid = a.atttypid
-                    LEFT JOIN pg_attrdef d ON d.adrelid = a.attrelid AND d.adnum = a.attnum
-                WHERE a.attrelid = c.oid AND a.attnum > 0 AND NOT a.attisdropped),
-               'PARTITION BY ' || CASE WHEN c.relkind = 'p' THEN pg_get_partkeydef(c.oid) END,
-               (SELECT 'PARTITION OF ' || i.inhparent::regclass || ' ' || pg_get_expr(c.relpartbound, c.oid)
-                FROM pg_inherits i WHERE i.inhrelid = c.oid AND c.relispartition)),
-           concat_ws('; ',
-               (SELECT string_agg(pg_get_constraintdef(o.oid), '; ' ORDER BY pg_get_constraintdef(o.oid))
-                FROM pg_constraint o WHERE o.conrelid = c.oid AND o.contype IN ('c', 'f', 'p', 'u', 'x')),
-               (SELECT string_agg(regexp_replace(pg_get_indexdef(i.indexrelid), ' INDEX .* ON ', ' INDEX ON '), '; '
-                                  ORDER BY regexp_replace(pg_get_indexdef(i.indexrelid), ' INDEX .* ON ', ' INDEX ON '))
-                FROM pg_index i WHERE i.indrelid = c.oid AND i.indisunique AND i.indisvalid
-                    AND NOT EXISTS (SELECT FROM pg_constraint o WHERE o.conindid = i.indexrelid AND o.conrelid = c.oid)),
-               (SELECT string_agg(definition, '; ' ORDER BY definition) FROM (
-                    SELECT format('%s %s %s %s %s %s', c.relowner::regrole, c.relreplident, c.relrowsecurity, c.relforcerowsecurity,
-                                  c.reloptions, (SELECT array_agg(a::text ORDER BY a::text) FROM unnest(c.relacl) a))
-                    UNION ALL SELECT concat_ws(' ', a.attname, a.attstorage,
-                                               (SELECT array_agg(o ORDER BY o) FROM unnest(a.attoptions) o WHERE o !~ '^pg_'),
-                                               (SELECT array_agg(x::text ORDER BY x::text) FROM unnest(a.attacl) x))
-                        FROM pg_attribute a WHERE a.attrelid = c.oid AND a.attnum > 0 AND NOT a.attisdropped
-                    UNION ALL SELECT pg_get_indexdef(i.indexrelid) FROM pg_index i WHERE i.indrelid = c.oid
-                    UNION ALL SELECT o.conname FROM pg_constraint o WHERE o.conrelid = c.oid AND o.contype IN ('c', 'f', 'p', 'u', 'x')
-                    UNION ALL SELECT concat_ws(' ', pg_get_triggerdef(t.oid), t.tgenabled) FROM pg_trigger t
-                        WHERE t.tgrelid = c.oid AND NOT t.tgisinternal
-                    UNION ALL SELECT concat_ws(' ', pg_get_ruledef(r.oid), r.ev_enabled) FROM pg_rewrite r WHERE r.ev_class = c.oid
-                    UNION ALL SELECT concat_ws(' ', p.polname, p.polcmd, p.polpermissive, p.polroles::regrole[],
-                                               pg_get_expr(p.polqual, c.oid), 'CHECK ' || pg_get_expr(p.polwithcheck, c.oid))
-                        FROM pg_policy p WHERE p.polrelid = c.oid
-                    UNION ALL SELECT pg_get_statisticsobjdef(s.oid) FROM pg_statistic_ext s WHERE s.stxrelid = c.oid
-                    UNION ALL SELECT concat_ws(' ', d.objsubid, d.description) FROM pg_description d
-                        WHERE d.classoid = 'pg_class'::regclass AND d.objoid = c.oid) x(definition)
-                WHERE EXISTS (SELECT FROM pg_trigger t WHERE t.tgrelid = c.oid AND t.tgfoid = 'raft.capture()'::regprocedure))),
-           (SELECT array_agg(a.attname::text ORDER BY a.attnum) FROM pg_attribute a
-            WHERE a.attrelid = c.oid AND a.attnum > 0 AND NOT a.attisdropped AND a.attgenerated = ''),
-           -- values of other types contain numbers that are different on each server, as do those of regclass and the like
-           (SELECT coalesce(bool_and(a.atttypid < 10000 AND t.typsend <> 0 AND t.typreceive <> 0
-                                     AND t.typname !~ '^_?reg'), true)
-            FROM pg_attribute a JOIN pg_type t ON t.oid = a.atttypid
-            WHERE a.attrelid = c.oid AND a.attnum > 0 AND NOT a.attisdropped AND a.attgenerated = '')
+    SELECT
+        concat_ws(' ', CASE WHEN c.relpersistence <> 'p' THEN 'UNLOGGED' END,
+            (SELECT string_agg(concat_ws(' ',
+                    quote_ident(a.attname), format_type(a.atttypid, a.atttypmod),
+                    CASE WHEN a.attcollation <> t.typcollation
+                        THEN 'COLLATE ' || a.attcollation::regcollation END,
+                    CASE WHEN a.attnotnull THEN 'NOT NULL' END,
+                    (SELECT 'NOT VALID' FROM pg_constraint o
+                     WHERE o.conrelid = c.oid AND o.contype = 'n'
+                         AND o.conkey = ARRAY[a.attnum] AND NOT o.convalidated),
+                    CASE a.attidentity WHEN 'a' THEN 'IDENTITY ALWAYS' WHEN 'd' THEN 'IDENTITY' END,
+                    CASE a.attgenerated WHEN '' THEN 'DEFAULT' WHEN 'v' THEN 'VIRTUAL'
+                        ELSE 'GENERATED' END || ' (' || pg_get_expr(d.adbin, d.adrelid) || ')'),
+                ', ' ORDER BY a.attnum)
+             FROM pg_attribute a JOIN pg_type t ON t.oid = a.atttypid
+                 LEFT JOIN pg_attrdef d ON d.adrelid = a.attrelid AND d.adnum = a.attnum
+             WHERE a.attrelid = c.oid AND a.attnum > 0 AND NOT a.attisdropped),
+            'PARTITION BY ' || CASE WHEN c.relkind = 'p' THEN pg_get_partkeydef(c.oid) END,
+            (SELECT 'PARTITION OF ' || i.inhparent::regclass || ' '
+                    || pg_get_expr(c.relpartbound, c.oid)
+             FROM pg_inherits i WHERE i.inhrelid = c.oid AND c.relispartition)),
+        concat_ws('; ',
+            (SELECT string_agg(pg_get_constraintdef(o.oid), '; '
+                               ORDER BY pg_get_constraintdef(o.oid))
+             FROM pg_constraint o
+             WHERE o.conrelid = c.oid AND o.contype IN ('c', 'f', 'p', 'u', 'x')),
+            (SELECT string_agg(
+                regexp_replace(pg_get_indexdef(i.indexrelid), ' INDEX .* ON ', ' INDEX ON '), '; '
+                ORDER BY
+                regexp_replace(pg_get_indexdef(i.indexrelid), ' INDEX .* ON ', ' INDEX ON '))
+             FROM pg_index i WHERE i.indrelid = c.oid AND i.indisunique AND i.indisvalid
+                 AND NOT EXISTS (SELECT FROM pg_constraint o
+                                 WHERE o.conindid = i.indexrelid AND o.conrelid = c.oid)),
+            (SELECT string_agg(definition, '; ' ORDER BY definition) FROM (
+                SELECT format('%s %s %s %s %s %s', c.relowner::regrole, c.relreplident,
+                        c.relrowsecurity, c.relforcerowsecurity, c.reloptions,
+                        (SELECT array_agg(a::text ORDER BY a::text) FROM unnest(c.relacl) a))
+                UNION ALL SELECT concat_ws(' ', a.attname, a.attstorage,
+                        (SELECT array_agg(o ORDER BY o) FROM unnest(a.attoptions) o
+                         WHERE o !~ '^pg_'),
+                        (SELECT array_agg(x::text ORDER BY x::text) FROM unnest(a.attacl) x))
+                    FROM pg_attribute a
+                    WHERE a.attrelid = c.oid AND a.attnum > 0 AND NOT a.attisdropped
+                UNION ALL SELECT pg_get_indexdef(i.indexrelid)
+                    FROM pg_index i WHERE i.indrelid = c.oid
+                UNION ALL SELECT o.conname FROM pg_constraint o
+                    WHERE o.conrelid = c.oid AND o.contype IN ('c', 'f', 'p', 'u', 'x')
+                UNION ALL SELECT concat_ws(' ', pg_get_triggerdef(t.oid), t.tgenabled)
+                    FROM pg_trigger t WHERE t.tgrelid = c.oid AND NOT t.tgisinternal
+                UNION ALL SELECT concat_ws(' ', pg_get_ruledef(r.oid), r.ev_enabled)
+                    FROM pg_rewrite r WHERE r.ev_class = c.oid
+                UNION ALL SELECT concat_ws(' ', p.polname, p.polcmd, p.polpermissive,
+                        p.polroles::regrole[], pg_get_expr(p.polqual, c.oid),
+                        'CHECK ' || pg_get_expr(p.polwithcheck, c.oid))
+                    FROM pg_policy p WHERE p.polrelid = c.oid
+                UNION ALL SELECT pg_get_statisticsobjdef(s.oid)
+                    FROM pg_statistic_ext s WHERE s.stxrelid = c.oid
+                UNION ALL SELECT concat_ws(' ', d.objsubid, d.description) FROM pg_description d
+                    WHERE d.classoid = 'pg_class'::regclass AND d.objoid = c.oid) x(definition)
+             WHERE EXISTS (SELECT FROM pg_trigger t WHERE t.tgrelid = c.oid
+                               AND t.tgfoid = 'raft.capture()'::regprocedure))),
+        (SELECT array_agg(a.attname::text ORDER BY a.attnum) FROM pg_attribute a
+         WHERE a.attrelid = c.oid AND a.attnum > 0 AND NOT a.attisdropped AND a.attgenerated = ''),
+        -- values of other types, and of regclass and the like, contain this server's OIDs
+        (SELECT coalesce(bool_and(a.atttypid < 10000 AND t.typsend <> 0 AND t.typreceive <> 0
+                                  AND t.typname !~ '^_?reg'), true)
+         FROM pg_attribute a JOIN pg_type t ON t.oid = a.atttypid
+         WHERE a.attrelid = c.oid AND a.attnum > 0 AND NOT a.attisdropped AND a.attgenerated = '')
     FROM pg_class c WHERE c.oid = relation
     $$;
 COMMENT ON FUNCTION raft.describe_table(regclass)
-    IS 'definition of a table, as far as a copy of its rows depends on it';
+    IS 'definition of a table, as far as a snapshot of its rows depends on it';
 
-CREATE FUNCTION raft.snapshot_contents(OUT kind text, OUT schema_name text, OUT table_name text, OUT shape text,
-                                       OUT rules text, OUT columns text[], OUT is_binary boolean, OUT bytes bigint)
+CREATE FUNCTION raft.snapshot_contents(OUT kind text, OUT schema_name text, OUT table_name text,
+                                       OUT shape text, OUT rules text, OUT columns text[],
+                                       OUT is_binary boolean, OUT bytes bigint)
     RETURNS SETOF record
     LANGUAGE sql STABLE SET search_path = pg_catalog, pg_temp ROWS 10
     AS $$
     WITH named AS (
-        SELECT t.schema_name, t.table_name, to_regclass(format('%I.%I', t.schema_name, t.table_name)) AS relation
+        SELECT t.schema_name, t.table_name,
+               to_regclass(format('%I.%I', t.schema_name, t.table_name)) AS relation
             FROM (SELECT schema_name, table_name FROM raft.tables WHERE table_name <> ''
-                  UNION ALL SELECT 'raft', unnest('{defined,failures,chunks,requests,skips,tables}'::text[])) t),
+                  UNION ALL
+                  SELECT 'raft',
+                  unnest('{defined,failures,chunks,requests,skips,tables}'::text[])) t),
     relations AS (
         SELECT relation FROM named WHERE relation IS NOT NULL
         UNION SELECT p.relid FROM named n, pg_partition_tree(n.relation) p),
     -- those that the tables own, or take their defaults from
     sequences AS (
         SELECT s.oid AS relation
-            FROM relations r JOIN pg_depend d ON d.refclassid = 'pg_class'::regclass AND d.refobjid = r.relation
+            FROM relations r
+                JOIN pg_depend d ON d.refclassid = 'pg_class'::regclass AND d.refobjid = r.relation
                     AND d.classid = 'pg_class'::regclass AND d.deptype IN ('a', 'i')
                 JOIN pg_class s ON s.oid = d.objid AND s.relkind = 'S'
         UNION SELECT s.oid
             FROM relations r JOIN pg_attrdef a ON a.adrelid = r.relation
-                JOIN pg_depend d ON d.classid = 'pg_attrdef'::regclass AND d.objid = a.oid AND d.refclassid = 'pg_class'::regclass
+                JOIN pg_depend d ON d.classid = 'pg_attrdef'::regclass AND d.objid = a.oid
+                    AND d.refclassid = 'pg_class'::regclass
                 JOIN pg_class s ON s.oid = d.refobjid AND s.relkind = 'S')
-    SELECT CASE c.relkind WHEN 'r' THEN 'table' WHEN 'p' THEN 'partitioned table' ELSE c.relkind::text END,
+    SELECT CASE c.relkind WHEN 'r' THEN 'table' WHEN 'p' THEN 'partitioned table'
+               ELSE c.relkind::text END,
            s.nspname, c.relname, d.shape, d.rules, d.columns, d.is_binary, pg_relation_size(c.oid) +
                CASE WHEN c.reltoastrelid <> 0 THEN pg_relation_size(c.reltoastrelid) ELSE 0 END
-        FROM relations r JOIN pg_class c ON c.oid = r.relation JOIN pg_namespace s ON s.oid = c.relnamespace,
-            raft.describe_table(r.relation) d
+        FROM relations r JOIN pg_class c ON c.oid = r.relation
+            JOIN pg_namespace s ON s.oid = c.relnamespace, raft.describe_table(r.relation) d
     UNION ALL
     SELECT 'sequence', s.nspname, c.relname,
-           format('AS %s INCREMENT %s MINVALUE %s MAXVALUE %s START %s CACHE %s %s', p.seqtypid::regtype, p.seqincrement,
-                  p.seqmin, p.seqmax, p.seqstart, p.seqcache, CASE WHEN p.seqcycle THEN 'CYCLE' ELSE 'NO CYCLE' END),
+           format('AS %s INCREMENT %s MINVALUE %s MAXVALUE %s START %s CACHE %s %s',
+                  p.seqtypid::regtype, p.seqincrement, p.seqmin, p.seqmax, p.seqstart, p.seqcache,
+                  CASE WHEN p.seqcycle THEN 'CYCLE' ELSE 'NO CYCLE' END),
            NULL, NULL, NULL, 0
-        FROM sequences q JOIN pg_class c ON c.oid = q.relation JOIN pg_namespace s ON s.oid = c.relnamespace
+        FROM sequences q JOIN pg_class c ON c.oid = q.relation
+            JOIN pg_namespace s ON s.oid = c.relnamespace
             JOIN pg_sequence p ON p.seqrelid = c.oid
     UNION ALL
     SELECT 'schema', t.schema_name, '', NULL, NULL, NULL, NULL, 0
         FROM raft.tables t JOIN pg_namespace n ON n.nspname = t.schema_name WHERE t.table_name = ''
     UNION ALL
-    SELECT 'missing table', n.schema_name, n.table_name, NULL, NULL, NULL, NULL, 0 FROM named n WHERE n.relation IS NULL
+    SELECT 'missing table', n.schema_name, n.table_name, NULL, NULL, NULL, NULL, 0 FROM named n
+        WHERE n.relation IS NULL
     $$;
 COMMENT ON FUNCTION raft.snapshot_contents()
     IS 'replicated schemas, tables and sequences that the state of this node consists of';
@@ -439,41 +530,45 @@ COMMENT ON FUNCTION raft.snapshot_contents()
 -- Checksums of the replicated tables
 -- ---------------------------------------------------------------------------
 
--- The settings are those on which the text of a value depends.  The applier waits for this session's locks.
-CREATE FUNCTION raft.own_checksums(term bigint, timeout integer, OUT index bigint, OUT table_name text,
-                                   OUT row_count bigint, OUT checksum bigint)
+-- The text of a value depends on these settings.  The applier waits for this session's locks.
+CREATE FUNCTION raft.own_checksums(term bigint, timeout integer, OUT index bigint,
+                                   OUT table_name text, OUT row_count bigint, OUT checksum bigint)
     RETURNS SETOF record
     AS 'MODULE_PATHNAME', 'raft_sql_own_checksums' LANGUAGE c STRICT ROWS 10
     SET search_path = pg_catalog, pg_temp SET lock_timeout = '1s'
-    SET datestyle = 'ISO, YMD' SET intervalstyle = 'postgres' SET timezone = 'UTC' SET extra_float_digits = 1
-    SET bytea_output = 'hex' SET lc_monetary = 'C' SET quote_all_identifiers = off;
+    SET datestyle = 'ISO, YMD' SET intervalstyle = 'postgres' SET timezone = 'UTC'
+    SET extra_float_digits = 1 SET bytea_output = 'hex' SET lc_monetary = 'C'
+    SET quote_all_identifiers = off;
 COMMENT ON FUNCTION raft.own_checksums(bigint, integer)
-    IS 'waits until the applier comes to the expected entry, and returns checksums of the replicated tables as they are there';
+    IS 'waits until the applier comes to the expected entry, and returns checksums of the '
+       'replicated tables as they are there';
 
 CREATE FUNCTION raft.expect_checksums(group_id uuid, node text, number bigint) RETURNS void
     AS 'MODULE_PATHNAME', 'raft_sql_expect_checksums' LANGUAGE c STRICT;
 COMMENT ON FUNCTION raft.expect_checksums(uuid, text, bigint)
-    IS 'called by another member before it proposes the entry with this number, at which this session is going to compute checksums';
+    IS 'called by another member before it proposes the entry with this number, at which this '
+       'session is going to compute checksums';
 
-CREATE FUNCTION raft.checksums(timeout integer, OUT index bigint, OUT table_name text, OUT row_count bigint,
-                               OUT checksum bigint)
+CREATE FUNCTION raft.checksums(timeout integer, OUT index bigint, OUT table_name text,
+                               OUT row_count bigint, OUT checksum bigint)
     RETURNS SETOF record
     LANGUAGE sql SECURITY DEFINER SET search_path = pg_catalog, pg_temp ROWS 10
     AS 'SELECT c.* FROM raft.own_checksums(0, $1) c WHERE raft.may_ask()';
 COMMENT ON FUNCTION raft.checksums(integer)
     IS 'raft.own_checksums(), called by another member after raft.expect_checksums()';
 
-CREATE FUNCTION raft.ask_checksums(timeout interval, OUT place integer, OUT node text, OUT error text,
-                                   OUT index bigint, OUT table_name text, OUT row_count bigint, OUT checksum bigint)
+CREATE FUNCTION raft.ask_checksums(timeout interval, OUT place integer, OUT node text,
+                                   OUT error text, OUT index bigint, OUT table_name text,
+                                   OUT row_count bigint, OUT checksum bigint)
     RETURNS SETOF record
     AS 'MODULE_PATHNAME', 'raft_sql_ask_checksums' LANGUAGE c ROWS 10;
 COMMENT ON FUNCTION raft.ask_checksums(interval)
     IS 'checksums of all members, for raft_verify()';
 
--- What most nodes have is taken for right; if that is undecided, what the leader has, whose place is 0.
-CREATE FUNCTION @extschema@.raft_verify(timeout interval DEFAULT '10 min', OUT table_name text, OUT node text,
-                                        OUT equal boolean, OUT row_count bigint, OUT checksum bigint,
-                                        OUT index bigint, OUT error text)
+-- What most nodes have counts as right; in a tie, what the leader has, whose place is 0.
+CREATE FUNCTION @extschema@.raft_verify(timeout interval DEFAULT '10 min', OUT table_name text,
+                                        OUT node text, OUT equal boolean, OUT row_count bigint,
+                                        OUT checksum bigint, OUT index bigint, OUT error text)
     RETURNS SETOF record
     LANGUAGE sql SECURITY DEFINER SET search_path = pg_catalog, pg_temp ROWS 10
     AS $$
@@ -483,7 +578,8 @@ CREATE FUNCTION @extschema@.raft_verify(timeout interval DEFAULT '10 min', OUT t
             FROM raft.ask_checksums($1) a)
     SELECT s.table_name, s.node,
            CASE WHEN s.error IS NULL THEN coalesce(s.sum = first_value(s.sum) OVER
-               (PARTITION BY s.table_name ORDER BY s.sum IS NULL, s.alike DESC, s.place), false) END,
+               (PARTITION BY s.table_name ORDER BY s.sum IS NULL, s.alike DESC, s.place), false)
+           END,
            s.row_count, s.checksum, s.index,
            coalesce(s.error, CASE WHEN s.sum IS NULL THEN 'the table does not exist' END)
         FROM sums s ORDER BY s.table_name, s.place
@@ -502,30 +598,36 @@ CREATE FUNCTION @extschema@.raft_start(node text DEFAULT NULL, members json DEFA
                                        OUT node text, OUT node_id integer, OUT group_id uuid)
     AS 'MODULE_PATHNAME', 'raft_sql_start' LANGUAGE c;
 COMMENT ON FUNCTION @extschema@.raft_start(text, json, text, text, text, text, boolean)
-    IS 'makes this database a node of a Raft group and starts it at commit; with join_to, of the group of a node that runs there';
+    IS 'makes this database a node of a Raft group and starts it at commit; with join_to, of the '
+       'group of a node that runs there';
 
 CREATE FUNCTION @extschema@.raft_stop() RETURNS boolean
     AS 'MODULE_PATHNAME', 'raft_sql_stop' LANGUAGE c;
 COMMENT ON FUNCTION @extschema@.raft_stop()
-    IS 'stops the Raft workers of this database at commit; identity and log are kept; false if the group was not started';
+    IS 'stops the Raft workers of this database at commit; identity and log are kept; false if '
+       'the group was not started';
 
 CREATE FUNCTION @extschema@.raft_reset_identity() RETURNS void
     AS 'MODULE_PATHNAME', 'raft_sql_reset_identity' LANGUAGE c;
 COMMENT ON FUNCTION @extschema@.raft_reset_identity()
-    IS 'confirms, for the next raft_start(), that this directory holds the newest state of the node and is the only one that will be used; for superusers';
+    IS 'confirms, for the next raft_start(), that this directory holds the newest state of the '
+       'node and is the only one that will be used; for superusers';
 
 -- ---------------------------------------------------------------------------
 -- Members that come and go
 -- ---------------------------------------------------------------------------
 
 CREATE FUNCTION @extschema@.raft_add_node(node text, conninfo text, role text DEFAULT 'voter',
-                                          timeout interval DEFAULT NULL, overwrite boolean DEFAULT false) RETURNS void
+                                          timeout interval DEFAULT NULL,
+                                          overwrite boolean DEFAULT false) RETURNS void
     AS 'MODULE_PATHNAME', 'raft_sql_add_node' LANGUAGE c;
 COMMENT ON FUNCTION @extschema@.raft_add_node(text, text, text, interval, boolean)
-    IS 'makes an empty database of another server a member, and waits until it has caught up; on any node, for superusers';
+    IS 'makes an empty database of another server a member, and waits until it has caught up; on '
+       'any node, for superusers';
 
-CREATE FUNCTION @extschema@.raft_alter_node(node text, conninfo text DEFAULT NULL, role text DEFAULT NULL,
-                                            timeout interval DEFAULT NULL) RETURNS void
+CREATE FUNCTION @extschema@.raft_alter_node(node text, conninfo text DEFAULT NULL,
+                                            role text DEFAULT NULL, timeout interval DEFAULT NULL)
+                                            RETURNS void
     AS 'MODULE_PATHNAME', 'raft_sql_alter_node' LANGUAGE c;
 COMMENT ON FUNCTION @extschema@.raft_alter_node(text, text, text, interval)
     IS 'gives a member another role or, for superusers, another address; on any node';
@@ -535,27 +637,33 @@ CREATE FUNCTION @extschema@.raft_remove_node(node text, timeout interval DEFAULT
 COMMENT ON FUNCTION @extschema@.raft_remove_node(text, interval)
     IS 'removes a member, for good; on any node';
 
-CREATE FUNCTION @extschema@.raft_transfer_leadership(node text DEFAULT NULL, timeout interval DEFAULT NULL,
-                                                     OUT leader text, OUT term bigint)
+CREATE FUNCTION @extschema@.raft_transfer_leadership(node text DEFAULT NULL,
+                                                     timeout interval DEFAULT NULL, OUT leader text,
+                                                     OUT term bigint)
     AS 'MODULE_PATHNAME', 'raft_sql_transfer_leadership' LANGUAGE c;
 COMMENT ON FUNCTION @extschema@.raft_transfer_leadership(text, interval)
     IS 'makes another member the leader, by default the best one; on any node';
 
-CREATE FUNCTION @extschema@.raft_set_members(members json, timeout interval DEFAULT NULL, overwrite boolean DEFAULT false) RETURNS void
+CREATE FUNCTION @extschema@.raft_set_members(members json, timeout interval DEFAULT NULL,
+                                             overwrite boolean DEFAULT false) RETURNS void
     AS 'MODULE_PATHNAME', 'raft_sql_set_members' LANGUAGE c;
 COMMENT ON FUNCTION @extschema@.raft_set_members(json, interval, boolean)
-    IS 'makes these nodes, and no others, the voting members, in one step; on any node, for superusers';
+    IS 'makes these nodes, and no others, the voting members, in one step; on any node, for '
+       'superusers';
 
 CREATE FUNCTION @extschema@.raft_recover(accept_loss boolean DEFAULT false,
                                          OUT kept text, OUT last_index bigint, OUT discarded bigint)
     AS 'MODULE_PATHNAME', 'raft_sql_recover' LANGUAGE c;
 COMMENT ON FUNCTION @extschema@.raft_recover(boolean)
-    IS 'makes a restored backup, or a survivor of a lost majority, the only member of a new group; keeps what is visible after recovery to a target, otherwise the whole log; for superusers';
+    IS 'makes a restored backup, or a survivor of a lost majority, the only member of a new '
+       'group; keeps what is visible after recovery to a target, otherwise the whole log; for '
+       'superusers';
 
 CREATE FUNCTION @extschema@.raft_leave() RETURNS void
     AS 'MODULE_PATHNAME', 'raft_sql_leave' LANGUAGE c;
 COMMENT ON FUNCTION @extschema@.raft_leave()
-    IS 'takes this node out of its group and drops the extension, which leaves a plain database; for superusers';
+    IS 'takes this node out of its group and drops the extension, which leaves a plain database; '
+       'for superusers';
 
 CREATE FUNCTION raft.dismiss(proof text) RETURNS void
     AS 'MODULE_PATHNAME', 'raft_sql_dismiss' LANGUAGE c STRICT;
@@ -565,11 +673,14 @@ COMMENT ON FUNCTION raft.dismiss(text)
 CREATE FUNCTION raft.tables_with_rows(schema_name text, table_name text) RETURNS SETOF text
     AS 'MODULE_PATHNAME', 'raft_sql_tables_with_rows' LANGUAGE c STRICT ROWS 10;
 COMMENT ON FUNCTION raft.tables_with_rows(text, text)
-    IS 'tables whose rows on this node raft_replicate_table() or raft_replicate_schema() would overwrite; called by the leader';
+    IS 'tables whose rows on this node raft_replicate_table() or raft_replicate_schema() would '
+       'overwrite; called by the leader';
 
-CREATE FUNCTION raft.join_group(node text, join_to text, conninfo text, role text, overwrite boolean) RETURNS integer
+CREATE FUNCTION raft.join_group(node text, join_to text, conninfo text, role text,
+                                overwrite boolean) RETURNS integer
     LANGUAGE sql SET search_path = pg_catalog, pg_temp
-    RETURN (SELECT s.node_id FROM @extschema@.raft_start($1, join_to => $2, conninfo => $3, role => $4, overwrite => $5) s);
+    RETURN (SELECT s.node_id FROM @extschema@.raft_start($1, join_to => $2, conninfo => $3,
+                                                         role => $4, overwrite => $5) s);
 COMMENT ON FUNCTION raft.join_group(text, text, text, text, boolean)
     IS 'raft_start(), called by raft_add_node() and raft_set_members() on the leader';
 
@@ -579,43 +690,52 @@ CREATE FUNCTION raft.admit(node text, role text, conninfo text, place text, envi
                            OUT group_id uuid, OUT log_id bigint, OUT configuration bytea)
     AS 'MODULE_PATHNAME', 'raft_sql_admit' LANGUAGE c;
 COMMENT ON FUNCTION raft.admit(text, text, text, text, text, bigint, text)
-    IS 'adds a member to the group, or tells who leads it; called by raft_start() on the server that joins; who may execute it decides who may join';
+    IS 'adds a member to the group, or tells who leads it; called by raft_start() on the server '
+       'that joins; EXECUTE on it decides who may join';
 
 -- ---------------------------------------------------------------------------
 -- Proposing
 -- ---------------------------------------------------------------------------
 
-CREATE FUNCTION @extschema@.raft_propose(command bytea, timeout interval DEFAULT NULL, request_id uuid DEFAULT NULL)
+CREATE FUNCTION @extschema@.raft_propose(command bytea, timeout interval DEFAULT NULL,
+                                         request_id uuid DEFAULT NULL)
     RETURNS bigint
     AS 'MODULE_PATHNAME', 'raft_sql_propose' LANGUAGE c;
 COMMENT ON FUNCTION @extschema@.raft_propose(bytea, interval, uuid)
-    IS 'proposes a command, waits until it is applied here, and returns its index; if its request id was used before, the command is not executed, and the first result is returned';
+    IS 'proposes a command, waits until it is applied here, and returns its index; if its request '
+       'id was used before, the command is not executed, and the first result is returned';
 
-CREATE FUNCTION @extschema@.raft_propose(command text, timeout interval DEFAULT NULL, request_id uuid DEFAULT NULL)
+CREATE FUNCTION @extschema@.raft_propose(command text, timeout interval DEFAULT NULL,
+                                         request_id uuid DEFAULT NULL)
     RETURNS bigint
     AS 'MODULE_PATHNAME', 'raft_sql_propose' LANGUAGE c;
 COMMENT ON FUNCTION @extschema@.raft_propose(text, interval, uuid)
     IS 'the same for text, sent as its bytes in the encoding of this database';
 
-CREATE FUNCTION @extschema@.raft_propose(command jsonb, timeout interval DEFAULT NULL, request_id uuid DEFAULT NULL)
+CREATE FUNCTION @extschema@.raft_propose(command jsonb, timeout interval DEFAULT NULL,
+                                         request_id uuid DEFAULT NULL)
     RETURNS bigint
     AS 'MODULE_PATHNAME', 'raft_sql_propose_jsonb' LANGUAGE c;
 COMMENT ON FUNCTION @extschema@.raft_propose(jsonb, interval, uuid)
     IS 'the same for jsonb, sent as the bytes of its text';
 
-CREATE FUNCTION @extschema@.raft_propose_async(command bytea, request_id uuid DEFAULT NULL, OUT index bigint, OUT term bigint,
+CREATE FUNCTION @extschema@.raft_propose_async(command bytea, request_id uuid DEFAULT NULL,
+                                               OUT index bigint, OUT term bigint,
                                                OUT is_leader boolean)
     AS 'MODULE_PATHNAME', 'raft_sql_propose_async' LANGUAGE c;
 COMMENT ON FUNCTION @extschema@.raft_propose_async(bytea, uuid)
-    IS 'proposes a command and returns its position in the log of the leader without waiting for the other nodes';
+    IS 'proposes a command and returns its position in the log of the leader without waiting for '
+       'the other nodes';
 
-CREATE FUNCTION @extschema@.raft_propose_async(command text, request_id uuid DEFAULT NULL, OUT index bigint, OUT term bigint,
+CREATE FUNCTION @extschema@.raft_propose_async(command text, request_id uuid DEFAULT NULL,
+                                               OUT index bigint, OUT term bigint,
                                                OUT is_leader boolean)
     AS 'MODULE_PATHNAME', 'raft_sql_propose_async' LANGUAGE c;
 COMMENT ON FUNCTION @extschema@.raft_propose_async(text, uuid)
     IS 'the same for text, sent as its bytes in the encoding of this database';
 
-CREATE FUNCTION @extschema@.raft_propose_async(command jsonb, request_id uuid DEFAULT NULL, OUT index bigint, OUT term bigint,
+CREATE FUNCTION @extschema@.raft_propose_async(command jsonb, request_id uuid DEFAULT NULL,
+                                               OUT index bigint, OUT term bigint,
                                                OUT is_leader boolean)
     AS 'MODULE_PATHNAME', 'raft_sql_propose_async_jsonb' LANGUAGE c;
 COMMENT ON FUNCTION @extschema@.raft_propose_async(jsonb, uuid)
@@ -624,37 +744,46 @@ COMMENT ON FUNCTION @extschema@.raft_propose_async(jsonb, uuid)
 CREATE FUNCTION @extschema@.raft_barrier(timeout interval DEFAULT NULL) RETURNS bigint
     AS 'MODULE_PATHNAME', 'raft_sql_barrier' LANGUAGE c;
 COMMENT ON FUNCTION @extschema@.raft_barrier(interval)
-    IS 'waits until this node has applied everything that the group had committed before; returns the index up to which that is';
+    IS 'waits until this node has applied everything that the group had committed before; returns '
+       'the index up to which that is';
 
 -- SECURITY DEFINER, so that callers need no privilege on the results of others.
-CREATE FUNCTION @extschema@.raft_request_status(request_id uuid, OUT state text, OUT index bigint, OUT sqlstate text,
-                                                OUT message text)
+CREATE FUNCTION @extschema@.raft_request_status(request_id uuid, OUT state text, OUT index bigint,
+                                                OUT sqlstate text, OUT message text)
     LANGUAGE sql STABLE SECURITY DEFINER SET search_path = pg_catalog, pg_temp
     AS $$
-    SELECT CASE WHEN r.request_id IS NULL THEN 'unknown' WHEN r.sqlstate IS NULL THEN 'committed' ELSE 'failed' END,
+    SELECT CASE WHEN r.request_id IS NULL THEN 'unknown'
+                WHEN r.sqlstate IS NULL THEN 'committed' ELSE 'failed' END,
            coalesce(r.index, a.applied_index), r.sqlstate, r.message
         FROM raft.applied a LEFT JOIN raft.requests r
             ON r.request_id = $1 AND r.kept_until > a.clock
     $$;
 COMMENT ON FUNCTION @extschema@.raft_request_status(uuid)
-    IS 'result of the command that was proposed with this id: committed or failed, and its index; unknown: it is not in the log up to that index';
+    IS 'result of the command that was proposed with this id: committed or failed, and its index; '
+       'unknown: it is not in the log up to that index';
 
-CREATE FUNCTION @extschema@.raft_resolve_request(request_id uuid, timeout interval DEFAULT NULL) RETURNS text
+CREATE FUNCTION @extschema@.raft_resolve_request(request_id uuid, timeout interval DEFAULT NULL)
+    RETURNS text
     AS 'MODULE_PATHNAME', 'raft_sql_resolve_request' LANGUAGE c;
 COMMENT ON FUNCTION @extschema@.raft_resolve_request(uuid, interval)
-    IS 'committed or aborted: what has become of the transaction with this raft_pg.request_id, for good; if it is not committed yet, it never will be';
+    IS 'committed or aborted: what has become of the transaction with this raft_pg.request_id, '
+       'for good; if it is not committed yet, it never will be';
 
-CREATE FUNCTION @extschema@.raft_wait(index bigint, term bigint DEFAULT NULL, timeout interval DEFAULT NULL)
+CREATE FUNCTION @extschema@.raft_wait(index bigint, term bigint DEFAULT NULL,
+                                      timeout interval DEFAULT NULL)
     RETURNS boolean
     AS 'MODULE_PATHNAME', 'raft_sql_wait' LANGUAGE c;
 COMMENT ON FUNCTION @extschema@.raft_wait(bigint, bigint, interval)
-    IS 'waits until the entry at index is applied here; false after the timeout; an error if the entry there has another term';
+    IS 'waits until the entry at index is applied here; false after the timeout; an error if the '
+       'entry there has another term';
 
-CREATE FUNCTION @extschema@.raft_set_apply(apply_function regprocedure, timeout interval DEFAULT NULL)
+CREATE FUNCTION @extschema@.raft_set_apply(apply_function regprocedure,
+                                           timeout interval DEFAULT NULL)
     RETURNS bigint
     AS 'MODULE_PATHNAME', 'raft_sql_set_apply' LANGUAGE c;
 COMMENT ON FUNCTION @extschema@.raft_set_apply(regprocedure, interval)
-    IS 'sets the function (bigint, bytea) that receives every command from here on, on every node; NULL for none';
+    IS 'sets the function (bigint, bytea) that receives every command from here on, on every '
+       'node; NULL for none';
 
 CREATE FUNCTION @extschema@.raft_set_apply(apply_function text, timeout interval DEFAULT NULL)
     RETURNS bigint
@@ -662,30 +791,37 @@ CREATE FUNCTION @extschema@.raft_set_apply(apply_function text, timeout interval
 COMMENT ON FUNCTION @extschema@.raft_set_apply(text, interval)
     IS 'the same by its name, with or without argument types';
 
-CREATE FUNCTION @extschema@.raft_add_table(table_name regclass, timeout interval DEFAULT NULL) RETURNS bigint
+CREATE FUNCTION @extschema@.raft_add_table(table_name regclass, timeout interval DEFAULT NULL)
+    RETURNS bigint
     AS 'MODULE_PATHNAME', 'raft_sql_add_table' LANGUAGE c;
 COMMENT ON FUNCTION @extschema@.raft_add_table(regclass, interval)
-    IS 'makes a table part of the state of the group: from here on commands may write it, on every node';
+    IS 'makes a table part of the state of the group: from here on commands may write it, on '
+       'every node';
 
-CREATE FUNCTION @extschema@.raft_remove_table(table_name text, timeout interval DEFAULT NULL) RETURNS bigint
+CREATE FUNCTION @extschema@.raft_remove_table(table_name text, timeout interval DEFAULT NULL)
+    RETURNS bigint
     AS 'MODULE_PATHNAME', 'raft_sql_remove_table' LANGUAGE c;
 COMMENT ON FUNCTION @extschema@.raft_remove_table(text, interval)
     IS 'takes that back; the table itself stays as it is';
 
-CREATE FUNCTION @extschema@.raft_replicate_table(table_name regclass, overwrite boolean DEFAULT false) RETURNS void
+CREATE FUNCTION @extschema@.raft_replicate_table(table_name regclass,
+                                                 overwrite boolean DEFAULT false) RETURNS void
     AS 'MODULE_PATHNAME', 'raft_sql_replicate_table' LANGUAGE c STRICT;
 COMMENT ON FUNCTION @extschema@.raft_replicate_table(regclass, boolean)
-    IS 'from the commit of this transaction on, ordinary transactions change the table on all nodes, once a majority has their changes';
+    IS 'from the commit of this transaction on, transactions change the table on all nodes, once '
+       'a majority has their write set';
 
 CREATE FUNCTION @extschema@.raft_unreplicate_table(table_name regclass) RETURNS void
     AS 'MODULE_PATHNAME', 'raft_sql_unreplicate_table' LANGUAGE c STRICT;
 COMMENT ON FUNCTION @extschema@.raft_unreplicate_table(regclass)
     IS 'takes that back; every node keeps the table as it is';
 
-CREATE FUNCTION @extschema@.raft_replicate_schema(schema_name text, overwrite boolean DEFAULT false) RETURNS void
+CREATE FUNCTION @extschema@.raft_replicate_schema(schema_name text, overwrite boolean DEFAULT false)
+    RETURNS void
     AS 'MODULE_PATHNAME', 'raft_sql_replicate_schema' LANGUAGE c STRICT;
 COMMENT ON FUNCTION @extschema@.raft_replicate_schema(text, boolean)
-    IS 'from the commit of this transaction on, the schema is the same on all nodes: its tables, and whatever is defined in it later';
+    IS 'from the commit of this transaction on, the schema is the same on all nodes: its tables, '
+       'and whatever is defined in it later';
 
 CREATE FUNCTION @extschema@.raft_unreplicate_schema(schema_name text) RETURNS void
     AS 'MODULE_PATHNAME', 'raft_sql_unreplicate_schema' LANGUAGE c STRICT;
@@ -694,105 +830,129 @@ COMMENT ON FUNCTION @extschema@.raft_unreplicate_schema(text)
 
 CREATE VIEW @extschema@.raft_replicated_tables AS
     SELECT t.schema_name, t.table_name, s.schema_name IS NOT NULL AS by_schema,
-           CASE c.relreplident WHEN 'f' THEN 'whole row' WHEN 'd' THEN CASE WHEN k.found THEN 'primary key' END
-               WHEN 'i' THEN 'index' END AS key,
+           CASE c.relreplident WHEN 'f' THEN 'whole row' WHEN 'i' THEN 'index'
+               WHEN 'd' THEN CASE WHEN k.found THEN 'primary key' END END AS key,
            t.added_at
         FROM raft.tables t JOIN pg_namespace n ON n.nspname = t.schema_name
             JOIN pg_class c ON c.relnamespace = n.oid AND c.relname = t.table_name
             LEFT JOIN raft.tables s ON s.schema_name = t.schema_name AND s.table_name = '',
-            LATERAL (SELECT EXISTS (SELECT FROM pg_index i WHERE i.indrelid = c.oid AND i.indisprimary AND i.indimmediate) AS found) k
-        WHERE EXISTS (SELECT FROM pg_trigger g WHERE g.tgrelid = c.oid AND g.tgname = 'raft_capture');
+            LATERAL (SELECT EXISTS (SELECT FROM pg_index i WHERE i.indrelid = c.oid
+                                    AND i.indisprimary AND i.indimmediate) AS found) k
+        WHERE EXISTS (SELECT FROM pg_trigger g WHERE g.tgrelid = c.oid
+                      AND g.tgname = 'raft_capture');
 COMMENT ON VIEW @extschema@.raft_replicated_tables
-    IS 'tables that ordinary transactions change on all nodes';
+    IS 'tables that transactions change on all nodes';
 COMMENT ON COLUMN @extschema@.raft_replicated_tables.schema_name IS 'schema of the table';
-COMMENT ON COLUMN @extschema@.raft_replicated_tables.table_name IS 'name of the table; its partitions belong to it';
-COMMENT ON COLUMN @extschema@.raft_replicated_tables.by_schema IS 'true if raft_replicate_schema() has named its schema, so that definitions are replicated, too';
-COMMENT ON COLUMN @extschema@.raft_replicated_tables.key IS 'how other nodes find a row that was updated or deleted: primary key, index (REPLICA IDENTITY), or whole row; null if rows can only be inserted';
-COMMENT ON COLUMN @extschema@.raft_replicated_tables.added_at IS 'position in the log of the transaction since which it is replicated';
+COMMENT ON COLUMN @extschema@.raft_replicated_tables.table_name
+    IS 'name of the table; its partitions belong to it';
+COMMENT ON COLUMN @extschema@.raft_replicated_tables.by_schema
+    IS 'true if raft_replicate_schema() has named its schema, so that DDL is replicated, too';
+COMMENT ON COLUMN @extschema@.raft_replicated_tables.key
+    IS 'replica identity, by which other nodes find an updated or deleted row: primary key, '
+       'index, or whole row; null if rows can only be inserted';
+COMMENT ON COLUMN @extschema@.raft_replicated_tables.added_at
+    IS 'position in the log of the transaction since which it is replicated';
 
 CREATE FUNCTION @extschema@.raft_repair(source text DEFAULT NULL) RETURNS bigint
     AS 'MODULE_PATHNAME', 'raft_sql_repair' LANGUAGE c;
 COMMENT ON FUNCTION @extschema@.raft_repair(text)
-    IS 'replaces the replicated state of this node by a copy of another member''s, and returns its position in the log; for superusers';
+    IS 'replaces the replicated state of this node by a snapshot of another member, and returns '
+       'its position in the log; for superusers';
 
-CREATE FUNCTION @extschema@.raft_skip(index bigint, force boolean DEFAULT false, timeout interval DEFAULT NULL)
+CREATE FUNCTION @extschema@.raft_skip(index bigint, force boolean DEFAULT false,
+                                      timeout interval DEFAULT NULL)
     RETURNS bigint
     AS 'MODULE_PATHNAME', 'raft_sql_skip' LANGUAGE c;
 COMMENT ON FUNCTION @extschema@.raft_skip(bigint, boolean, interval)
-    IS 'decides that no node executes the command or transaction at index, on which the appliers of this node and the leader are stuck; force is needed to give up a transaction, or if another member cannot be asked; for superusers';
+    IS 'decides that no node executes the command or transaction at index, on which the appliers '
+       'of this node and the leader are stuck; force is needed to give up a transaction, or if '
+       'another member cannot be asked; for superusers';
 
 CREATE FUNCTION @extschema@.raft_skip_undone(index bigint) RETURNS void
     AS 'MODULE_PATHNAME', 'raft_sql_skip_undone' LANGUAGE c;
 COMMENT ON FUNCTION @extschema@.raft_skip_undone(bigint)
-    IS 'confirms that the effects of a skipped command, which this node had executed, have been undone; for superusers';
+    IS 'confirms that the effects of a skipped command, which this node had executed, have been '
+       'undone; for superusers';
 
 -- ---------------------------------------------------------------------------
 -- State
 -- ---------------------------------------------------------------------------
 
-CREATE FUNCTION @extschema@.raft_state(OUT node text, OUT role text, OUT term bigint, OUT leader text,
-                                       OUT commit_index bigint, OUT applied_index bigint,
-                                       OUT last_index bigint, OUT has_quorum boolean,
-                                       OUT state text, OUT error text, OUT change text)
+CREATE FUNCTION @extschema@.raft_state(OUT node text, OUT role text, OUT term bigint,
+                                       OUT leader text, OUT commit_index bigint,
+                                       OUT applied_index bigint, OUT last_index bigint,
+                                       OUT has_quorum boolean, OUT state text, OUT error text,
+                                       OUT change text)
     AS 'MODULE_PATHNAME', 'raft_sql_state' LANGUAGE c;
 COMMENT ON FUNCTION @extschema@.raft_state() IS 'role, term, leader and positions of this node';
 
 CREATE FUNCTION @extschema@.raft_is_leader() RETURNS boolean
     AS 'MODULE_PATHNAME', 'raft_sql_is_leader' LANGUAGE c;
-COMMENT ON FUNCTION @extschema@.raft_is_leader() IS 'true while this node leads its group and has heard from a majority within the election timeout';
+COMMENT ON FUNCTION @extschema@.raft_is_leader()
+    IS 'true while this node leads its group and has heard from a majority within the election '
+       'timeout';
 
 CREATE FUNCTION @extschema@.raft_leader() RETURNS text
     AS 'MODULE_PATHNAME', 'raft_sql_leader' LANGUAGE c;
-COMMENT ON FUNCTION @extschema@.raft_leader() IS 'name of the leader; null if none was heard from within the election timeout';
+COMMENT ON FUNCTION @extschema@.raft_leader()
+    IS 'name of the leader; null if none was heard from within the election timeout';
 
 CREATE FUNCTION @extschema@.raft_has_quorum() RETURNS boolean
     AS 'MODULE_PATHNAME', 'raft_sql_has_quorum' LANGUAGE c;
 COMMENT ON FUNCTION @extschema@.raft_has_quorum()
-    IS 'true while this node is connected with a majority, directly or through the leader; null if it does not work, and cannot know';
+    IS 'true while this node is connected with a majority, directly or through the leader; null '
+       'if it does not work, and cannot know';
 
-CREATE FUNCTION @extschema@.raft_live_members(OUT node text, OUT role text, OUT since timestamptz) RETURNS SETOF record
+CREATE FUNCTION @extschema@.raft_live_members(OUT node text, OUT role text, OUT since timestamptz)
+    RETURNS SETOF record
     AS 'MODULE_PATHNAME', 'raft_sql_live_members' LANGUAGE c;
 COMMENT ON FUNCTION @extschema@.raft_live_members()
-    IS 'members from which this node has heard within the election timeout, and since when it has been connected to them; only the leader hears them all';
+    IS 'members from which this node has heard within the election timeout, and since when it has '
+       'been connected to them; only the leader hears them all';
 
-CREATE FUNCTION raft.member_list(OUT node text, OUT node_id integer, OUT role text, OUT conninfo text,
-                                 OUT is_self boolean, OUT is_leader boolean, OUT change text)
+CREATE FUNCTION raft.member_list(OUT node text, OUT node_id integer, OUT role text,
+                                 OUT conninfo text, OUT is_self boolean, OUT is_leader boolean,
+                                 OUT change text)
     RETURNS SETOF record
     AS 'MODULE_PATHNAME', 'raft_sql_members' LANGUAGE c ROWS 5;
 COMMENT ON FUNCTION raft.member_list() IS 'rows of raft.members';
 
 CREATE VIEW raft.members AS
     SELECT node, node_id, role, conninfo, is_self, is_leader, change FROM raft.member_list();
-COMMENT ON VIEW raft.members IS 'members of the active configuration, or of the first one while the group is stopped';
+COMMENT ON VIEW raft.members
+    IS 'members of the active configuration, or of the first one while the group is stopped';
 COMMENT ON COLUMN raft.members.node IS 'name of the member';
 COMMENT ON COLUMN raft.members.node_id IS 'number of the member in the group';
 COMMENT ON COLUMN raft.members.role IS 'voter, learner or witness';
 COMMENT ON COLUMN raft.members.conninfo IS 'how other nodes connect to it';
 COMMENT ON COLUMN raft.members.is_self IS 'true for this node';
 COMMENT ON COLUMN raft.members.is_leader IS 'true for the leader, as far as this node knows';
-COMMENT ON COLUMN raft.members.change IS 'joins, leaves or becomes a learner, until that is complete; otherwise null';
+COMMENT ON COLUMN raft.members.change
+    IS 'joins, leaves or becomes a learner, until that is complete; otherwise null';
 
 CREATE FUNCTION raft.stat(OUT node text, OUT node_id integer, OUT group_id uuid, OUT state text,
                           OUT role text, OUT role_since timestamptz, OUT term bigint, OUT vote text,
                           OUT leader text, OUT leader_contact timestamptz, OUT has_quorum boolean,
-                          OUT first_index bigint, OUT last_index bigint, OUT last_term bigint, OUT durable_index bigint,
-                          OUT commit_index bigint, OUT applied_index bigint,
-                          OUT durable_applied_index bigint,
-                          OUT replay_lag bigint, OUT replay_lag_time interval, OUT floor_index bigint,
-                          OUT log_bytes bigint, OUT log_capacity bigint,
-                          OUT log_held_by text, OUT log_held_from bigint, OUT log_held_since timestamptz,
-                          OUT boot_count bigint, OUT elections bigint, OUT leaderships bigint,
+                          OUT first_index bigint, OUT last_index bigint, OUT last_term bigint,
+                          OUT durable_index bigint, OUT commit_index bigint,
+                          OUT applied_index bigint, OUT durable_applied_index bigint,
+                          OUT replay_lag bigint, OUT replay_lag_time interval,
+                          OUT floor_index bigint, OUT log_bytes bigint, OUT log_capacity bigint,
+                          OUT log_held_by text, OUT log_held_from bigint,
+                          OUT log_held_since timestamptz, OUT boot_count bigint,
+                          OUT elections bigint, OUT leaderships bigint,
                           OUT messages_received bigint, OUT messages_refused bigint,
-                          OUT bytes_received bigint, OUT proposals bigint, OUT proposals_refused bigint,
-                          OUT flushes bigint, OUT entries_appended bigint, OUT iterations bigint,
+                          OUT bytes_received bigint, OUT proposals bigint,
+                          OUT proposals_refused bigint, OUT flushes bigint,
+                          OUT entries_appended bigint, OUT iterations bigint,
                           OUT session_commits bigint, OUT session_commit_bytes bigint,
                           OUT session_commit_waits bigint, OUT session_orphans bigint,
                           OUT apply_transactions bigint, OUT commands bigint, OUT failures bigint,
                           OUT apply_retries bigint, OUT repairs bigint, OUT apply_error text,
                           OUT apply_error_time timestamptz, OUT apply_error_index bigint,
-                          OUT apply_blocked_on text,
-                          OUT apply_blocked_by integer[], OUT apply_blocked_since timestamptz,
-                          OUT started_at timestamptz, OUT stats_reset timestamptz)
+                          OUT apply_blocked_on text, OUT apply_blocked_by integer[],
+                          OUT apply_blocked_since timestamptz, OUT started_at timestamptz,
+                          OUT stats_reset timestamptz)
     RETURNS SETOF record
     AS 'MODULE_PATHNAME', 'raft_sql_stat' LANGUAGE c ROWS 1;
 COMMENT ON FUNCTION raft.stat() IS 'the row of pg_stat_raft';
@@ -802,129 +962,213 @@ COMMENT ON VIEW @extschema@.pg_stat_raft
     IS 'state and statistics of the Raft group of this database; no row while it is stopped';
 COMMENT ON COLUMN @extschema@.pg_stat_raft.node IS 'name of this node';
 COMMENT ON COLUMN @extschema@.pg_stat_raft.node_id IS 'number of this node in the group';
-COMMENT ON COLUMN @extschema@.pg_stat_raft.group_id IS 'identity of the group, the same on every node';
-COMMENT ON COLUMN @extschema@.pg_stat_raft.state IS 'starting, running, stopping or failed; lagging or stuck if the applier does not keep up or cannot continue; stale if the node worker has stalled, so that the figures are old';
+COMMENT ON COLUMN @extschema@.pg_stat_raft.group_id
+    IS 'identity of the group, the same on every node';
+COMMENT ON COLUMN @extschema@.pg_stat_raft.state
+    IS 'starting, running, stopping or failed; lagging or stuck if the applier does not keep up '
+       'or cannot continue; stale if the node worker has stalled, so that the figures are old';
 COMMENT ON COLUMN @extschema@.pg_stat_raft.role IS 'follower, pre-candidate, candidate or leader';
 COMMENT ON COLUMN @extschema@.pg_stat_raft.role_since IS 'when this node took its role';
 COMMENT ON COLUMN @extschema@.pg_stat_raft.term IS 'current term';
 COMMENT ON COLUMN @extschema@.pg_stat_raft.vote IS 'node voted for in the current term';
-COMMENT ON COLUMN @extschema@.pg_stat_raft.leader IS 'leader of the current term; null if none was heard from within the election timeout';
-COMMENT ON COLUMN @extschema@.pg_stat_raft.leader_contact IS 'when the last message of the leader arrived';
-COMMENT ON COLUMN @extschema@.pg_stat_raft.has_quorum IS 'on the leader, whether a majority was heard from within the election timeout; elsewhere, whether the leader was, and accepts this node''s stream';
+COMMENT ON COLUMN @extschema@.pg_stat_raft.leader
+    IS 'leader of the current term; null if none was heard from within the election timeout';
+COMMENT ON COLUMN @extschema@.pg_stat_raft.leader_contact
+    IS 'when the last message of the leader arrived';
+COMMENT ON COLUMN @extschema@.pg_stat_raft.has_quorum
+    IS 'on the leader, whether a majority was heard from within the election timeout; elsewhere, '
+       'whether the leader was, and accepts this node''s stream';
 COMMENT ON COLUMN @extschema@.pg_stat_raft.first_index IS 'oldest entry still in the log';
 COMMENT ON COLUMN @extschema@.pg_stat_raft.last_index IS 'newest entry in the log';
 COMMENT ON COLUMN @extschema@.pg_stat_raft.last_term IS 'term of that entry';
-COMMENT ON COLUMN @extschema@.pg_stat_raft.durable_index IS 'newest entry that survives a crash here';
+COMMENT ON COLUMN @extschema@.pg_stat_raft.durable_index
+    IS 'newest entry that survives a crash here';
 COMMENT ON COLUMN @extschema@.pg_stat_raft.commit_index IS 'newest entry known to be committed';
-COMMENT ON COLUMN @extschema@.pg_stat_raft.applied_index IS 'newest entry whose effects can be read here';
-COMMENT ON COLUMN @extschema@.pg_stat_raft.durable_applied_index IS 'newest entry whose effects survive a crash here';
-COMMENT ON COLUMN @extschema@.pg_stat_raft.replay_lag IS 'number of entries that are known to be committed, but not applied here; null on a witness';
+COMMENT ON COLUMN @extschema@.pg_stat_raft.applied_index
+    IS 'newest entry whose effects can be read here';
+COMMENT ON COLUMN @extschema@.pg_stat_raft.durable_applied_index
+    IS 'newest entry whose effects survive a crash here';
+COMMENT ON COLUMN @extschema@.pg_stat_raft.replay_lag
+    IS 'number of entries that are known to be committed, but not applied here; null on a witness';
 COMMENT ON COLUMN @extschema@.pg_stat_raft.replay_lag_time IS 'age of the oldest of these';
-COMMENT ON COLUMN @extschema@.pg_stat_raft.floor_index IS 'last entry that every member has in its log';
+COMMENT ON COLUMN @extschema@.pg_stat_raft.floor_index
+    IS 'last entry that every member has in its log';
 COMMENT ON COLUMN @extschema@.pg_stat_raft.log_bytes IS 'bytes used by the entries in the log';
 COMMENT ON COLUMN @extschema@.pg_stat_raft.log_capacity IS 'bytes that the log can hold';
-COMMENT ON COLUMN @extschema@.pg_stat_raft.log_held_by IS 'member that keeps the oldest entries from being dropped, as far as this node knows; null unless the log is more than half full';
-COMMENT ON COLUMN @extschema@.pg_stat_raft.log_held_from IS 'first entry that this member lacks or, if it is this node, has not applied durably; null if it has confirmed nothing to this leader';
-COMMENT ON COLUMN @extschema@.pg_stat_raft.log_held_since IS 'time since which it has confirmed nothing';
+COMMENT ON COLUMN @extschema@.pg_stat_raft.log_held_by
+    IS 'member that keeps the oldest entries from being dropped, as far as this node knows; null '
+       'unless the log is more than half full';
+COMMENT ON COLUMN @extschema@.pg_stat_raft.log_held_from
+    IS 'first entry that this member lacks or, if it is this node, has not applied durably; null '
+       'if it has confirmed nothing to this leader';
+COMMENT ON COLUMN @extschema@.pg_stat_raft.log_held_since
+    IS 'time since which it has confirmed nothing';
 COMMENT ON COLUMN @extschema@.pg_stat_raft.boot_count IS 'number of times this node has started';
 COMMENT ON COLUMN @extschema@.pg_stat_raft.elections IS 'elections started by this node';
 COMMENT ON COLUMN @extschema@.pg_stat_raft.leaderships IS 'elections won by this node';
 COMMENT ON COLUMN @extschema@.pg_stat_raft.messages_received IS 'messages from other nodes';
-COMMENT ON COLUMN @extschema@.pg_stat_raft.messages_refused IS 'messages that could not be decoded or were not meant for this node';
+COMMENT ON COLUMN @extschema@.pg_stat_raft.messages_refused
+    IS 'messages that could not be decoded or were not meant for this node';
 COMMENT ON COLUMN @extschema@.pg_stat_raft.bytes_received IS 'bytes of messages from other nodes';
-COMMENT ON COLUMN @extschema@.pg_stat_raft.proposals IS 'commands proposed by sessions of this database';
-COMMENT ON COLUMN @extschema@.pg_stat_raft.proposals_refused IS 'proposed commands that were not appended to the log';
+COMMENT ON COLUMN @extschema@.pg_stat_raft.proposals
+    IS 'commands proposed by sessions of this database';
+COMMENT ON COLUMN @extschema@.pg_stat_raft.proposals_refused
+    IS 'proposed commands that were not appended to the log';
 COMMENT ON COLUMN @extschema@.pg_stat_raft.flushes IS 'flushes of the log to disk';
 COMMENT ON COLUMN @extschema@.pg_stat_raft.entries_appended IS 'entries appended to the log';
-COMMENT ON COLUMN @extschema@.pg_stat_raft.iterations IS 'iterations of the node worker''s main loop';
-COMMENT ON COLUMN @extschema@.pg_stat_raft.session_commits IS 'ordinary transactions that sessions of this node have committed';
-COMMENT ON COLUMN @extschema@.pg_stat_raft.session_commit_bytes IS 'size of what these have changed, as it is stored in the log';
-COMMENT ON COLUMN @extschema@.pg_stat_raft.session_commit_waits IS 'those that had a majority, but had to wait until an earlier entry was visible here';
-COMMENT ON COLUMN @extschema@.pg_stat_raft.session_orphans IS 'ordinary transactions that their sessions have given up during COMMIT, and that the applier has executed in their place';
+COMMENT ON COLUMN @extschema@.pg_stat_raft.iterations
+    IS 'iterations of the node worker''s main loop';
+COMMENT ON COLUMN @extschema@.pg_stat_raft.session_commits
+    IS 'replicated transactions that sessions of this node have committed';
+COMMENT ON COLUMN @extschema@.pg_stat_raft.session_commit_bytes
+    IS 'size of their write sets, as stored in the log';
+COMMENT ON COLUMN @extschema@.pg_stat_raft.session_commit_waits
+    IS 'those that had a majority, but had to wait until an earlier entry was visible here';
+COMMENT ON COLUMN @extschema@.pg_stat_raft.session_orphans
+    IS 'replicated transactions that their sessions have given up during COMMIT, and that the '
+       'applier has executed in their place';
 COMMENT ON COLUMN @extschema@.pg_stat_raft.apply_transactions IS 'transactions of the applier';
 COMMENT ON COLUMN @extschema@.pg_stat_raft.commands IS 'commands applied';
 COMMENT ON COLUMN @extschema@.pg_stat_raft.failures IS 'applied commands whose result is an error';
-COMMENT ON COLUMN @extschema@.pg_stat_raft.apply_retries IS 'transactions of the applier that failed because of an error of this server and were retried';
-COMMENT ON COLUMN @extschema@.pg_stat_raft.repairs IS 'snapshots that this node has begun by itself because its applier was stuck; each one points to a fault';
-COMMENT ON COLUMN @extschema@.pg_stat_raft.apply_error IS 'error that keeps the applier from continuing; null if there is none';
+COMMENT ON COLUMN @extschema@.pg_stat_raft.apply_retries
+    IS 'transactions of the applier that failed with a transient error and were retried';
+COMMENT ON COLUMN @extschema@.pg_stat_raft.repairs
+    IS 'snapshots that this node has begun by itself because its applier was stuck; each one '
+       'points to a fault';
+COMMENT ON COLUMN @extschema@.pg_stat_raft.apply_error
+    IS 'error that keeps the applier from continuing; null if there is none';
 COMMENT ON COLUMN @extschema@.pg_stat_raft.apply_error_time IS 'when that error last occurred';
-COMMENT ON COLUMN @extschema@.pg_stat_raft.apply_error_index IS 'entry that the applier cannot apply; null if the error does not depend on an entry';
-COMMENT ON COLUMN @extschema@.pg_stat_raft.apply_blocked_on IS 'object whose lock the applier is waiting for; null if it is not waiting';
-COMMENT ON COLUMN @extschema@.pg_stat_raft.apply_blocked_by IS 'process IDs that block the applier; 0 for a prepared transaction';
+COMMENT ON COLUMN @extschema@.pg_stat_raft.apply_error_index
+    IS 'entry that the applier cannot apply; null if the error does not depend on an entry';
+COMMENT ON COLUMN @extschema@.pg_stat_raft.apply_blocked_on
+    IS 'object whose lock the applier is waiting for; null if it is not waiting';
+COMMENT ON COLUMN @extschema@.pg_stat_raft.apply_blocked_by
+    IS 'process IDs that block the applier; 0 for a prepared transaction';
 COMMENT ON COLUMN @extschema@.pg_stat_raft.apply_blocked_since IS 'when that wait began';
-COMMENT ON COLUMN @extschema@.pg_stat_raft.started_at IS 'when the node worker started, with its counters at zero';
-COMMENT ON COLUMN @extschema@.pg_stat_raft.stats_reset IS 'time of the last raft_stat_reset(); null if there was none since raft_start()';
+COMMENT ON COLUMN @extschema@.pg_stat_raft.started_at
+    IS 'when the node worker started, with its counters at zero';
+COMMENT ON COLUMN @extschema@.pg_stat_raft.stats_reset
+    IS 'time of the last raft_stat_reset(); null if there was none since raft_start()';
 
-CREATE FUNCTION raft.stat_replication(OUT node text, OUT node_id integer, OUT role text, OUT link text,
-                                      OUT progress text, OUT match_index bigint, OUT next_index bigint,
-                                      OUT inflight integer, OUT flush_lag bigint, OUT flush_lag_time interval,
-                                      OUT applied_index bigint, OUT replay_lag bigint, OUT replay_lag_time interval,
-                                      OUT state text, OUT can_take_over boolean, OUT last_contact timestamptz,
+CREATE FUNCTION raft.stat_replication(OUT node text, OUT node_id integer, OUT role text,
+                                      OUT link text, OUT progress text, OUT match_index bigint,
+                                      OUT next_index bigint, OUT inflight integer,
+                                      OUT flush_lag bigint, OUT flush_lag_time interval,
+                                      OUT applied_index bigint, OUT replay_lag bigint,
+                                      OUT replay_lag_time interval, OUT state text,
+                                      OUT can_take_over boolean, OUT last_contact timestamptz,
                                       OUT problem text, OUT priority integer,
                                       OUT sent_messages bigint, OUT sent_bytes bigint,
                                       OUT dropped_messages bigint, OUT connects bigint,
                                       OUT last_connect timestamptz, OUT last_error text,
-                                      OUT last_error_time timestamptz, OUT refused_since timestamptz,
-                                      OUT next_attempt timestamptz, OUT protocol integer,
-                                      OUT incoming boolean, OUT incoming_error text,
-                                      OUT incoming_error_time timestamptz)
+                                      OUT last_error_time timestamptz,
+                                      OUT refused_since timestamptz, OUT next_attempt timestamptz,
+                                      OUT protocol integer, OUT incoming boolean,
+                                      OUT incoming_error text, OUT incoming_error_time timestamptz)
     RETURNS SETOF record
     AS 'MODULE_PATHNAME', 'raft_sql_stat_replication' LANGUAGE c ROWS 4;
 COMMENT ON FUNCTION raft.stat_replication() IS 'rows of pg_stat_raft_replication';
 
 CREATE VIEW @extschema@.pg_stat_raft_replication AS SELECT * FROM raft.stat_replication();
 COMMENT ON VIEW @extschema@.pg_stat_raft_replication
-    IS 'this node''s connections to its peers and, on the leader, their progress; no row while it is stopped';
+    IS 'this node''s connections to its peers and, on the leader, their progress; no row while it '
+       'is stopped';
 COMMENT ON COLUMN @extschema@.pg_stat_raft_replication.node IS 'name of the peer';
 COMMENT ON COLUMN @extschema@.pg_stat_raft_replication.node_id IS 'number of the peer in the group';
 COMMENT ON COLUMN @extschema@.pg_stat_raft_replication.role IS 'voter, learner or witness';
-COMMENT ON COLUMN @extschema@.pg_stat_raft_replication.link IS 'outgoing stream: waiting, resolving, connecting, calling or streaming';
-COMMENT ON COLUMN @extschema@.pg_stat_raft_replication.progress IS 'on the leader, probe until the logs agree, then replicate; snapshot while the node lacks entries that are no longer in the log; null elsewhere';
-COMMENT ON COLUMN @extschema@.pg_stat_raft_replication.match_index IS 'on the leader, newest entry known to be durable on the peer; null until the peer has confirmed one to this leader, and elsewhere';
-COMMENT ON COLUMN @extschema@.pg_stat_raft_replication.next_index IS 'on the leader, next entry to send; null elsewhere';
-COMMENT ON COLUMN @extschema@.pg_stat_raft_replication.inflight IS 'on the leader, appends sent but not yet answered; null elsewhere';
-COMMENT ON COLUMN @extschema@.pg_stat_raft_replication.flush_lag IS 'on the leader, number of log entries that the peer has not confirmed; null until the peer has confirmed one to this leader, and elsewhere';
-COMMENT ON COLUMN @extschema@.pg_stat_raft_replication.flush_lag_time IS 'on the leader, age of the oldest of these entries; null elsewhere';
-COMMENT ON COLUMN @extschema@.pg_stat_raft_replication.applied_index IS 'on the leader, newest entry that the peer had applied at its last answer; null for a witness, and where match_index is';
-COMMENT ON COLUMN @extschema@.pg_stat_raft_replication.replay_lag IS 'on the leader, number of committed entries after that one';
-COMMENT ON COLUMN @extschema@.pg_stat_raft_replication.replay_lag_time IS 'on the leader, age of the oldest of these entries; null if it is no longer in the log';
-COMMENT ON COLUMN @extschema@.pg_stat_raft_replication.state IS 'on the leader, running, lagging or stuck, as in the last answer of the peer';
-COMMENT ON COLUMN @extschema@.pg_stat_raft_replication.can_take_over IS 'on the leader, true if the peer may lead, answers, has the log and applies it in time; null elsewhere';
-COMMENT ON COLUMN @extschema@.pg_stat_raft_replication.last_contact IS 'on the leader, time of the peer''s last answer in this term; null elsewhere';
-COMMENT ON COLUMN @extschema@.pg_stat_raft_replication.problem IS 'on the leader, why the peer does not count towards a quorum in this term; null if it counts, and elsewhere';
-COMMENT ON COLUMN @extschema@.pg_stat_raft_replication.priority IS 'on the leader, raft_pg.priority of the peer; null elsewhere';
-COMMENT ON COLUMN @extschema@.pg_stat_raft_replication.sent_messages IS 'messages handed to the connection';
+COMMENT ON COLUMN @extschema@.pg_stat_raft_replication.link
+    IS 'outgoing stream: waiting, resolving, connecting, calling or streaming';
+COMMENT ON COLUMN @extschema@.pg_stat_raft_replication.progress
+    IS 'on the leader, probe until the logs agree, then replicate; snapshot while the node lacks '
+       'entries that are no longer in the log; null elsewhere';
+COMMENT ON COLUMN @extschema@.pg_stat_raft_replication.match_index
+    IS 'on the leader, newest entry known to be durable on the peer; null until the peer has '
+       'confirmed one to this leader, and elsewhere';
+COMMENT ON COLUMN @extschema@.pg_stat_raft_replication.next_index
+    IS 'on the leader, next entry to send; null elsewhere';
+COMMENT ON COLUMN @extschema@.pg_stat_raft_replication.inflight
+    IS 'on the leader, appends sent but not yet answered; null elsewhere';
+COMMENT ON COLUMN @extschema@.pg_stat_raft_replication.flush_lag
+    IS 'on the leader, number of log entries that the peer has not confirmed; null until the peer '
+       'has confirmed one to this leader, and elsewhere';
+COMMENT ON COLUMN @extschema@.pg_stat_raft_replication.flush_lag_time
+    IS 'on the leader, age of the oldest of these entries; null elsewhere';
+COMMENT ON COLUMN @extschema@.pg_stat_raft_replication.applied_index
+    IS 'on the leader, newest entry that the peer had applied at its last answer; null for a '
+       'witness, and where match_index is';
+COMMENT ON COLUMN @extschema@.pg_stat_raft_replication.replay_lag
+    IS 'on the leader, number of committed entries after that one';
+COMMENT ON COLUMN @extschema@.pg_stat_raft_replication.replay_lag_time
+    IS 'on the leader, age of the oldest of these entries; null if it is no longer in the log';
+COMMENT ON COLUMN @extschema@.pg_stat_raft_replication.state
+    IS 'on the leader, running, lagging or stuck, as in the last answer of the peer';
+COMMENT ON COLUMN @extschema@.pg_stat_raft_replication.can_take_over
+    IS 'on the leader, true if the peer may lead, answers, has the log and applies it in time; '
+       'null elsewhere';
+COMMENT ON COLUMN @extschema@.pg_stat_raft_replication.last_contact
+    IS 'on the leader, time of the peer''s last answer in this term; null elsewhere';
+COMMENT ON COLUMN @extschema@.pg_stat_raft_replication.problem
+    IS 'on the leader, why the peer does not count towards a quorum in this term; null if it '
+       'counts, and elsewhere';
+COMMENT ON COLUMN @extschema@.pg_stat_raft_replication.priority
+    IS 'on the leader, raft_pg.priority of the peer; null elsewhere';
+COMMENT ON COLUMN @extschema@.pg_stat_raft_replication.sent_messages
+    IS 'messages handed to the connection';
 COMMENT ON COLUMN @extschema@.pg_stat_raft_replication.sent_bytes IS 'bytes of these messages';
-COMMENT ON COLUMN @extschema@.pg_stat_raft_replication.dropped_messages IS 'messages dropped because there was no stream or the socket was full';
+COMMENT ON COLUMN @extschema@.pg_stat_raft_replication.dropped_messages
+    IS 'messages dropped because there was no stream or the socket was full';
 COMMENT ON COLUMN @extschema@.pg_stat_raft_replication.connects IS 'streams established';
-COMMENT ON COLUMN @extschema@.pg_stat_raft_replication.last_connect IS 'when the last stream was established';
-COMMENT ON COLUMN @extschema@.pg_stat_raft_replication.last_error IS 'why there is no outgoing stream; null if there is one';
-COMMENT ON COLUMN @extschema@.pg_stat_raft_replication.last_error_time IS 'when that error occurred';
-COMMENT ON COLUMN @extschema@.pg_stat_raft_replication.refused_since IS 'time since which the peer''s server, although reachable, has refused this node''s stream, for the reason in last_error';
-COMMENT ON COLUMN @extschema@.pg_stat_raft_replication.next_attempt IS 'when this node next tries to connect to the peer; null while it is connecting or a stream is open';
-COMMENT ON COLUMN @extschema@.pg_stat_raft_replication.protocol IS 'protocol version of the outgoing stream: the highest that both servers speak';
-COMMENT ON COLUMN @extschema@.pg_stat_raft_replication.incoming IS 'true if a stream from the peer is open';
-COMMENT ON COLUMN @extschema@.pg_stat_raft_replication.incoming_error IS 'why this node refuses the peer''s stream; null once it has accepted one';
+COMMENT ON COLUMN @extschema@.pg_stat_raft_replication.last_connect
+    IS 'when the last stream was established';
+COMMENT ON COLUMN @extschema@.pg_stat_raft_replication.last_error
+    IS 'why there is no outgoing stream; null if there is one';
+COMMENT ON COLUMN @extschema@.pg_stat_raft_replication.last_error_time
+    IS 'when that error occurred';
+COMMENT ON COLUMN @extschema@.pg_stat_raft_replication.refused_since
+    IS 'time since which the peer''s server, although reachable, has refused this node''s stream, '
+       'for the reason in last_error';
+COMMENT ON COLUMN @extschema@.pg_stat_raft_replication.next_attempt
+    IS 'when this node next tries to connect to the peer; null while it is connecting or a stream '
+       'is open';
+COMMENT ON COLUMN @extschema@.pg_stat_raft_replication.protocol
+    IS 'protocol version of the outgoing stream: the highest that both servers speak';
+COMMENT ON COLUMN @extschema@.pg_stat_raft_replication.incoming
+    IS 'true if a stream from the peer is open';
+COMMENT ON COLUMN @extschema@.pg_stat_raft_replication.incoming_error
+    IS 'why this node refuses the peer''s stream; null once it has accepted one';
 COMMENT ON COLUMN @extschema@.pg_stat_raft_replication.incoming_error_time IS 'when it last did so';
 
-CREATE FUNCTION raft.sessions(OUT pid integer, OUT waiting_for text, OUT index bigint, OUT term bigint,
-                              OUT since timestamptz)
+CREATE FUNCTION raft.sessions(OUT pid integer, OUT waiting_for text, OUT index bigint,
+                              OUT term bigint, OUT since timestamptz)
     RETURNS SETOF record
     AS 'MODULE_PATHNAME', 'raft_sql_sessions' LANGUAGE c ROWS 10;
 COMMENT ON FUNCTION raft.sessions() IS 'rows of pg_stat_raft_sessions';
 
 CREATE VIEW @extschema@.pg_stat_raft_sessions AS SELECT * FROM raft.sessions();
-COMMENT ON VIEW @extschema@.pg_stat_raft_sessions IS 'sessions of this database that are waiting in Raft functions, or to write replicated tables';
+COMMENT ON VIEW @extschema@.pg_stat_raft_sessions
+    IS 'sessions of this database that are waiting in Raft functions, or to write replicated '
+       'tables';
 COMMENT ON COLUMN @extschema@.pg_stat_raft_sessions.pid IS 'process ID, as in pg_stat_activity';
-COMMENT ON COLUMN @extschema@.pg_stat_raft_sessions.waiting_for IS 'leader: until a leader is known; queue: for room in the proposal queue; place: for a position in the log; read: until it is known which entry a read needs; quorum: until the entry is committed and on this node''s disk; applier: until it is applied here; turn: COMMIT of an ordinary transaction, until all earlier entries are visible here; gate: before an ordinary transaction begins to write, until this node, as leader, has applied what was committed before';
-COMMENT ON COLUMN @extschema@.pg_stat_raft_sessions.index IS 'position of the command in the log, of the transaction, or of the entry that raft_wait() waits for';
-COMMENT ON COLUMN @extschema@.pg_stat_raft_sessions.term IS 'term in which the command got its position';
-COMMENT ON COLUMN @extschema@.pg_stat_raft_sessions.since IS 'when the wait began; for a command, the whole wait from the queue to the applier';
+COMMENT ON COLUMN @extschema@.pg_stat_raft_sessions.waiting_for
+    IS 'leader: until a leader is known; queue: for room in the proposal queue; place: for a '
+       'position in the log; read: until it is known which entry a read needs; quorum: until the '
+       'entry is committed and on this node''s disk; applier: until it is applied here; commit '
+       'order: at COMMIT, until all earlier entries are visible here; write fence: before a '
+       'transaction begins to write, until this node, as leader, has applied what was committed '
+       'before';
+COMMENT ON COLUMN @extschema@.pg_stat_raft_sessions.index
+    IS 'position of the command in the log, of the transaction, or of the entry that raft_wait() '
+       'waits for';
+COMMENT ON COLUMN @extschema@.pg_stat_raft_sessions.term
+    IS 'term in which the command got its position';
+COMMENT ON COLUMN @extschema@.pg_stat_raft_sessions.since
+    IS 'when the wait began; for a command, the whole wait from the queue to the applier';
 
-CREATE FUNCTION raft.snapshots(OUT pid integer, OUT direction text, OUT node text, OUT phase text, OUT index bigint,
-                               OUT tables_done integer, OUT tables_total integer,
-                               OUT bytes_done bigint, OUT bytes_total bigint, OUT started_at timestamptz,
-                               OUT elapsed interval, OUT remaining interval, OUT failed_attempts bigint,
+CREATE FUNCTION raft.snapshots(OUT pid integer, OUT direction text, OUT node text, OUT phase text,
+                               OUT index bigint, OUT tables_done integer, OUT tables_total integer,
+                               OUT bytes_done bigint, OUT bytes_total bigint,
+                               OUT started_at timestamptz, OUT elapsed interval,
+                               OUT remaining interval, OUT failed_attempts bigint,
                                OUT last_error text, OUT last_error_time timestamptz)
     RETURNS SETOF record
     AS 'MODULE_PATHNAME', 'raft_sql_snapshots' LANGUAGE c ROWS 1;
@@ -932,21 +1176,33 @@ COMMENT ON FUNCTION raft.snapshots() IS 'rows of pg_stat_progress_raft_snapshot'
 
 CREATE VIEW @extschema@.pg_stat_progress_raft_snapshot AS SELECT * FROM raft.snapshots();
 COMMENT ON VIEW @extschema@.pg_stat_progress_raft_snapshot
-    IS 'copies of a node''s state that this node receives or sends; also the last attempt to receive one, if it has failed';
-COMMENT ON COLUMN @extschema@.pg_stat_progress_raft_snapshot.pid IS 'process ID, as in pg_stat_activity; null if the attempt is over';
+    IS 'snapshots that this node receives or sends; also the last attempt to receive one, if it '
+       'has failed';
+COMMENT ON COLUMN @extschema@.pg_stat_progress_raft_snapshot.pid
+    IS 'process ID, as in pg_stat_activity; null if the attempt is over';
 COMMENT ON COLUMN @extschema@.pg_stat_progress_raft_snapshot.direction IS 'receiving or sending';
 COMMENT ON COLUMN @extschema@.pg_stat_progress_raft_snapshot.node IS 'name of the other node';
-COMMENT ON COLUMN @extschema@.pg_stat_progress_raft_snapshot.phase IS 'connecting, waiting for the source, defining tables, copying rows, building indexes or installing; known to the receiving node only, like the figures that follow';
-COMMENT ON COLUMN @extschema@.pg_stat_progress_raft_snapshot.index IS 'position of the copy in the log: it contains the effects of all entries up to there';
-COMMENT ON COLUMN @extschema@.pg_stat_progress_raft_snapshot.tables_done IS 'tables whose rows are copied';
-COMMENT ON COLUMN @extschema@.pg_stat_progress_raft_snapshot.tables_total IS 'tables to copy, each partition counted';
-COMMENT ON COLUMN @extschema@.pg_stat_progress_raft_snapshot.bytes_done IS 'part of bytes_total that is copied';
-COMMENT ON COLUMN @extschema@.pg_stat_progress_raft_snapshot.bytes_total IS 'size of the tables on the disk of the source';
+COMMENT ON COLUMN @extschema@.pg_stat_progress_raft_snapshot.phase
+    IS 'connecting, waiting for the source, defining tables, copying rows, building indexes or '
+       'installing; known to the receiving node only, like the figures that follow';
+COMMENT ON COLUMN @extschema@.pg_stat_progress_raft_snapshot.index
+    IS 'position of the snapshot in the log: it contains the effects of all entries up to there';
+COMMENT ON COLUMN @extschema@.pg_stat_progress_raft_snapshot.tables_done
+    IS 'tables whose rows are copied';
+COMMENT ON COLUMN @extschema@.pg_stat_progress_raft_snapshot.tables_total
+    IS 'tables to copy, each partition counted';
+COMMENT ON COLUMN @extschema@.pg_stat_progress_raft_snapshot.bytes_done
+    IS 'part of bytes_total that is copied';
+COMMENT ON COLUMN @extschema@.pg_stat_progress_raft_snapshot.bytes_total
+    IS 'size of the tables on the disk of the source';
 COMMENT ON COLUMN @extschema@.pg_stat_progress_raft_snapshot.started_at IS 'when the attempt began';
 COMMENT ON COLUMN @extschema@.pg_stat_progress_raft_snapshot.elapsed IS 'time since then';
-COMMENT ON COLUMN @extschema@.pg_stat_progress_raft_snapshot.remaining IS 'estimated from the speed so far; null before rows are copied';
-COMMENT ON COLUMN @extschema@.pg_stat_progress_raft_snapshot.failed_attempts IS 'attempts in a row that have failed';
-COMMENT ON COLUMN @extschema@.pg_stat_progress_raft_snapshot.last_error IS 'why the last one has failed; null if it succeeded';
+COMMENT ON COLUMN @extschema@.pg_stat_progress_raft_snapshot.remaining
+    IS 'estimated from the speed so far; null before rows are copied';
+COMMENT ON COLUMN @extschema@.pg_stat_progress_raft_snapshot.failed_attempts
+    IS 'attempts in a row that have failed';
+COMMENT ON COLUMN @extschema@.pg_stat_progress_raft_snapshot.last_error
+    IS 'why the last one has failed; null if it succeeded';
 COMMENT ON COLUMN @extschema@.pg_stat_progress_raft_snapshot.last_error_time IS 'when it failed';
 
 -- What a node reports about itself, to its own sessions and to other members that read
@@ -957,19 +1213,21 @@ CREATE FUNCTION raft.may_ask() RETURNS boolean
 COMMENT ON FUNCTION raft.may_ask()
     IS 'true if the role of the session may call raft.report(), otherwise an error';
 
-CREATE FUNCTION raft.own_report(OUT node text, OUT version text, OUT role text, OUT term bigint, OUT leader text,
-                            OUT has_quorum boolean, OUT durable_index bigint, OUT commit_index bigint,
-                            OUT applied_index bigint, OUT state text, OUT error text,
-                            OUT match_index bigint, OUT flush_lag bigint, OUT flush_lag_time interval,
-                            OUT replay_lag bigint, OUT replay_lag_time interval,
-                            OUT group_id uuid, OUT last_term bigint, OUT apply_error_index bigint)
+CREATE FUNCTION raft.own_report(OUT node text, OUT version text, OUT role text, OUT term bigint,
+                                OUT leader text, OUT has_quorum boolean, OUT durable_index bigint,
+                                OUT commit_index bigint, OUT applied_index bigint, OUT state text,
+                                OUT error text, OUT match_index bigint, OUT flush_lag bigint,
+                                OUT flush_lag_time interval, OUT replay_lag bigint,
+                                OUT replay_lag_time interval, OUT group_id uuid,
+                                OUT last_term bigint, OUT apply_error_index bigint)
     RETURNS SETOF record
     LANGUAGE sql SECURITY DEFINER SET search_path = pg_catalog, pg_temp ROWS 5
     BEGIN ATOMIC  -- binds the names now: others may create functions in the extension's schema
     SELECT s.node, (SELECT extversion FROM pg_catalog.pg_extension WHERE extname = 'raft_pg')
                || ' (PostgreSQL ' || pg_catalog.current_setting('server_version') || ')',
-           s.role, s.term, s.leader, s.has_quorum, greatest(w.durable_index, s.applied_index), s.commit_index, s.applied_index,
-           s.state, s.error, NULL, NULL, NULL, w.replay_lag, w.replay_lag_time, w.group_id, w.last_term, w.apply_error_index
+           s.role, s.term, s.leader, s.has_quorum, greatest(w.durable_index, s.applied_index),
+           s.commit_index, s.applied_index, s.state, s.error, NULL, NULL, NULL, w.replay_lag,
+           w.replay_lag_time, w.group_id, w.last_term, w.apply_error_index
         FROM @extschema@.raft_state() s LEFT JOIN raft.stat() w ON true
     UNION ALL
     SELECT p.node, NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL, p.match_index,
@@ -977,57 +1235,78 @@ CREATE FUNCTION raft.own_report(OUT node text, OUT version text, OUT role text, 
         FROM raft.stat_replication() p WHERE p.progress IS NOT NULL;
     END;
 COMMENT ON FUNCTION raft.own_report()
-    IS 'state of this node and, on the leader, what it knows about each peer; for raft_cluster on this node';
+    IS 'state of this node and, on the leader, what it knows about each peer; for raft_cluster on '
+       'this node';
 
-CREATE FUNCTION raft.report(OUT node text, OUT version text, OUT role text, OUT term bigint, OUT leader text,
-                            OUT has_quorum boolean, OUT durable_index bigint, OUT commit_index bigint,
-                            OUT applied_index bigint, OUT state text, OUT error text,
-                            OUT match_index bigint, OUT flush_lag bigint, OUT flush_lag_time interval,
-                            OUT replay_lag bigint, OUT replay_lag_time interval,
-                            OUT group_id uuid, OUT last_term bigint, OUT apply_error_index bigint)
+CREATE FUNCTION raft.report(OUT node text, OUT version text, OUT role text, OUT term bigint,
+                            OUT leader text, OUT has_quorum boolean, OUT durable_index bigint,
+                            OUT commit_index bigint, OUT applied_index bigint, OUT state text,
+                            OUT error text, OUT match_index bigint, OUT flush_lag bigint,
+                            OUT flush_lag_time interval, OUT replay_lag bigint,
+                            OUT replay_lag_time interval, OUT group_id uuid, OUT last_term bigint,
+                            OUT apply_error_index bigint)
     RETURNS SETOF record
     LANGUAGE sql SECURITY DEFINER SET search_path = pg_catalog, pg_temp ROWS 5
     AS 'SELECT r.* FROM raft.own_report() r WHERE raft.may_ask()';
 COMMENT ON FUNCTION raft.report()
-    IS 'the same, called by raft_cluster on another node; checks the role of the session rather than the current role, so in a SECURITY DEFINER function use raft_cluster or raft.own_report()';
+    IS 'the same, called by raft_cluster on another node; checks the role of the session rather '
+       'than the current role, so in a SECURITY DEFINER function use raft_cluster or '
+       'raft.own_report()';
 
 CREATE FUNCTION raft.cluster(OUT node text, OUT node_id integer, OUT member text, OUT role text,
-                             OUT reachable boolean, OUT version text, OUT term bigint, OUT leader text,
-                             OUT has_quorum boolean, OUT match_index bigint, OUT commit_index bigint,
-                             OUT applied_index bigint, OUT flush_lag bigint, OUT flush_lag_time interval,
-                             OUT replay_lag bigint, OUT replay_lag_time interval,
-                             OUT state text, OUT reason text)
+                             OUT reachable boolean, OUT version text, OUT term bigint,
+                             OUT leader text, OUT has_quorum boolean, OUT match_index bigint,
+                             OUT commit_index bigint, OUT applied_index bigint,
+                             OUT flush_lag bigint, OUT flush_lag_time interval,
+                             OUT replay_lag bigint, OUT replay_lag_time interval, OUT state text,
+                             OUT reason text)
     RETURNS SETOF record
     AS 'MODULE_PATHNAME', 'raft_sql_cluster' LANGUAGE c ROWS 5;
 COMMENT ON FUNCTION raft.cluster() IS 'rows of raft_cluster';
 
 CREATE VIEW @extschema@.raft_cluster AS SELECT * FROM raft.cluster();
 COMMENT ON VIEW @extschema@.raft_cluster
-    IS 'all members, asked at the same time over a connection to each; takes at most raft_pg.connect_timeout';
+    IS 'all members, asked at the same time over a connection to each; takes at most '
+       'raft_pg.connect_timeout';
 COMMENT ON COLUMN @extschema@.raft_cluster.node IS 'name of the member';
 COMMENT ON COLUMN @extschema@.raft_cluster.node_id IS 'number of the member in the group';
 COMMENT ON COLUMN @extschema@.raft_cluster.member IS 'voter, learner or witness';
-COMMENT ON COLUMN @extschema@.raft_cluster.role IS 'follower, pre-candidate, candidate or leader, as reported by the member';
-COMMENT ON COLUMN @extschema@.raft_cluster.reachable IS 'true if this server could open a session there';
+COMMENT ON COLUMN @extschema@.raft_cluster.role
+    IS 'follower, pre-candidate, candidate or leader, as reported by the member';
+COMMENT ON COLUMN @extschema@.raft_cluster.reachable
+    IS 'true if this server could open a session there';
 COMMENT ON COLUMN @extschema@.raft_cluster.version IS 'versions of raft_pg and PostgreSQL there';
 COMMENT ON COLUMN @extschema@.raft_cluster.term IS 'current term of the member';
 COMMENT ON COLUMN @extschema@.raft_cluster.leader IS 'leader that the member follows';
-COMMENT ON COLUMN @extschema@.raft_cluster.has_quorum IS 'on the leader, whether it hears from a majority; elsewhere, whether it hears from the leader';
-COMMENT ON COLUMN @extschema@.raft_cluster.match_index IS 'newest entry that the leader knows to be durable there; null if there is no leader or it does not know';
-COMMENT ON COLUMN @extschema@.raft_cluster.commit_index IS 'newest entry that the member knows to be committed';
-COMMENT ON COLUMN @extschema@.raft_cluster.applied_index IS 'newest entry whose effects can be read there; 0 on a witness';
-COMMENT ON COLUMN @extschema@.raft_cluster.flush_lag IS 'number of entries in the leader''s log that the member has not confirmed';
+COMMENT ON COLUMN @extschema@.raft_cluster.has_quorum
+    IS 'on the leader, whether it hears from a majority; elsewhere, whether it hears from the '
+       'leader';
+COMMENT ON COLUMN @extschema@.raft_cluster.match_index
+    IS 'newest entry that the leader knows to be durable there; null if there is no leader or it '
+       'does not know';
+COMMENT ON COLUMN @extschema@.raft_cluster.commit_index
+    IS 'newest entry that the member knows to be committed';
+COMMENT ON COLUMN @extschema@.raft_cluster.applied_index
+    IS 'newest entry whose effects can be read there; 0 on a witness';
+COMMENT ON COLUMN @extschema@.raft_cluster.flush_lag
+    IS 'number of entries in the leader''s log that the member has not confirmed';
 COMMENT ON COLUMN @extschema@.raft_cluster.flush_lag_time IS 'age of the oldest of these';
-COMMENT ON COLUMN @extschema@.raft_cluster.replay_lag IS 'number of committed entries that the member has not applied; null on a witness';
+COMMENT ON COLUMN @extschema@.raft_cluster.replay_lag
+    IS 'number of committed entries that the member has not applied; null on a witness';
 COMMENT ON COLUMN @extschema@.raft_cluster.replay_lag_time IS 'age of the oldest of these';
-COMMENT ON COLUMN @extschema@.raft_cluster.state IS 'running, lagging, stuck, stale, starting, stopping, stopped, failed or not started, as reported by the member; unreachable; unknown if its server answers but the query fails';
-COMMENT ON COLUMN @extschema@.raft_cluster.reason IS 'why the member does not work properly, or could not be asked';
+COMMENT ON COLUMN @extschema@.raft_cluster.state
+    IS 'running, lagging, stuck, stale, starting, stopping, stopped, failed or not started, as '
+       'reported by the member; unreachable; unknown if its server answers but the query fails';
+COMMENT ON COLUMN @extschema@.raft_cluster.reason
+    IS 'why the member does not work properly, or could not be asked';
 
 CREATE FUNCTION @extschema@.raft_stat_reset() RETURNS void
     AS 'MODULE_PATHNAME', 'raft_sql_stat_reset' LANGUAGE c;
-COMMENT ON FUNCTION @extschema@.raft_stat_reset() IS 'sets the counters of pg_stat_raft and pg_stat_raft_replication to zero';
+COMMENT ON FUNCTION @extschema@.raft_stat_reset()
+    IS 'sets the counters of pg_stat_raft and pg_stat_raft_replication to zero';
 
--- --------------------------------------------------------------------------- Privileges: PUBLIC may only call what members call; pg_monitor may read status
+-- ---------------------------------------------------------------------------
+-- Privileges: PUBLIC may only call what members call; pg_monitor may read status
 -- ---------------------------------------------------------------------------
 
 REVOKE ALL ON SCHEMA raft FROM PUBLIC;
@@ -1036,9 +1315,11 @@ REVOKE ALL ON ALL ROUTINES IN SCHEMA raft FROM PUBLIC;
 CREATE FUNCTION @extschema@.raft_compact() RETURNS bigint
     AS 'MODULE_PATHNAME', 'raft_sql_compact' LANGUAGE c;
 COMMENT ON FUNCTION @extschema@.raft_compact()
-    IS 'drops all entries of this node''s log that nobody needs any more, and returns the index of the first one that is left';
+    IS 'drops all entries of this node''s log that no member needs any more, and returns the '
+       'index of the first one that is left';
 
-CREATE FUNCTION @extschema@.raft_resize_log(megabytes integer, timeout interval DEFAULT NULL) RETURNS void
+CREATE FUNCTION @extschema@.raft_resize_log(megabytes integer, timeout interval DEFAULT NULL)
+    RETURNS void
     AS 'MODULE_PATHNAME', 'raft_sql_resize_log' LANGUAGE c;
 COMMENT ON FUNCTION @extschema@.raft_resize_log(integer, interval)
     IS 'changes the size of this node''s log on disk while the group is running';
@@ -1084,27 +1365,37 @@ REVOKE ALL ON FUNCTION @extschema@.raft_start(text, json, text, text, text, text
                        @extschema@.raft_resize_log(integer, interval),
                        @extschema@.raft_stat_reset()
     FROM PUBLIC;
-REVOKE ALL ON @extschema@.raft_replicated_tables, @extschema@.pg_stat_raft, @extschema@.pg_stat_raft_replication, @extschema@.raft_cluster,
-              @extschema@.pg_stat_raft_sessions, @extschema@.pg_stat_progress_raft_snapshot FROM PUBLIC;
+REVOKE ALL ON @extschema@.raft_replicated_tables, @extschema@.pg_stat_raft,
+              @extschema@.pg_stat_raft_replication, @extschema@.raft_cluster,
+              @extschema@.pg_stat_raft_sessions, @extschema@.pg_stat_progress_raft_snapshot
+    FROM PUBLIC;
 
 -- these check by themselves whether the caller has REPLICATION
 GRANT USAGE ON SCHEMA raft TO PUBLIC;
 GRANT EXECUTE ON PROCEDURE raft.stream TO PUBLIC;
 GRANT EXECUTE ON FUNCTION raft.dismiss(text), raft.tables_with_rows(text, text) TO PUBLIC;
-GRANT EXECUTE ON FUNCTION raft.report(), raft.offer_snapshot(integer, integer, uuid, text, bigint, integer),
-                          raft.snapshot_position(), raft.log_position(uuid), raft.snapshot_contents(), raft.describe_table(regclass),
+GRANT EXECUTE ON FUNCTION raft.report(),
+                          raft.offer_snapshot(integer, integer, uuid, text, bigint, integer),
+                          raft.snapshot_position(), raft.log_position(uuid),
+                          raft.snapshot_contents(), raft.describe_table(regclass),
                           raft.sequence_value(regclass), raft.define_function(regprocedure),
                           raft.suspend_ddl(integer), raft.resume_ddl(), raft.protect_rows(regclass),
-                          raft.expect_checksums(uuid, text, bigint), raft.checksums(integer) TO PUBLIC;
+                          raft.expect_checksums(uuid, text, bigint), raft.checksums(integer)
+    TO PUBLIC;
 
--- whoever creates a partition of a replicated table also creates its trigger
+-- a role that creates a partition of a replicated table also creates its trigger
 GRANT EXECUTE ON FUNCTION raft.capture() TO PUBLIC;
 
 GRANT USAGE ON SCHEMA raft TO pg_monitor;
-GRANT SELECT ON raft.members, raft.tables, @extschema@.raft_replicated_tables, @extschema@.pg_stat_raft, @extschema@.pg_stat_raft_replication, @extschema@.raft_cluster,
-                @extschema@.pg_stat_raft_sessions, @extschema@.pg_stat_progress_raft_snapshot
+GRANT SELECT ON raft.members, raft.tables, @extschema@.raft_replicated_tables,
+                @extschema@.pg_stat_raft, @extschema@.pg_stat_raft_replication,
+                @extschema@.raft_cluster, @extschema@.pg_stat_raft_sessions,
+                @extschema@.pg_stat_progress_raft_snapshot
     TO pg_monitor;
-GRANT EXECUTE ON FUNCTION raft.member_list(), raft.stat(), raft.stat_replication(), raft.cluster(), raft.own_report(), raft.sessions(), raft.snapshots(),
-                          @extschema@.raft_state(), @extschema@.raft_is_leader(), @extschema@.raft_leader(), @extschema@.raft_has_quorum(), @extschema@.raft_live_members()
+GRANT EXECUTE ON FUNCTION raft.member_list(), raft.stat(), raft.stat_replication(), raft.cluster(),
+                          raft.own_report(), raft.sessions(), raft.snapshots(),
+                          @extschema@.raft_state(), @extschema@.raft_is_leader(),
+                          @extschema@.raft_leader(), @extschema@.raft_has_quorum(),
+                          @extschema@.raft_live_members()
     TO pg_monitor;
 GRANT EXECUTE ON FUNCTION @extschema@.raft_verify(interval) TO pg_stat_scan_tables;

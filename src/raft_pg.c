@@ -50,17 +50,18 @@ static const RaftGroupPart inboxes_part = {
 	.init = raft_inboxes_shmem_init,.node_ended = close_inboxes
 };
 static const RaftGroupPart slots_part = {
-	.pointer = offsetof(RaftGroup, slots),.size = raft_slots_shmem_size,.init = raft_slots_shmem_init
+	.pointer = offsetof(RaftGroup, slots),.size = raft_slots_shmem_size,
+	.init = raft_slots_shmem_init
 };
 static const RaftGroupPart queue_part = {
 	.pointer = offsetof(RaftGroup, queue),.size = raft_proposals_shmem_size,
 	.init = raft_proposals_shmem_init,.node_ended = raft_proposals_abandon
 };
 
-/* The parts of each group's shared memory, besides RaftGroup itself.  Callbacks run in this order. */
+/* The parts of a group's shared memory besides RaftGroup.  Callbacks run in this order. */
 static const RaftGroupPart *const group_parts[] = {
-	&raft_control_part, &log_part, &inboxes_part, &slots_part, &raft_applying_part, &raft_order_part,
-	&raft_reads_part, &raft_snapshots_part, &raft_pauses_part, &queue_part
+	&raft_control_part, &log_part, &inboxes_part, &slots_part, &raft_applying_part,
+	&raft_order_part, &raft_reads_part, &raft_snapshots_part, &raft_pauses_part, &queue_part
 };
 
 /* The launcher ends sessions for the workers, which must not wait for PostgreSQL's locks. */

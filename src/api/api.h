@@ -1,29 +1,7 @@
 /*-------------------------------------------------------------------------
  *
  * api.h
- *	  Declarations shared by the SQL-callable functions.
- *
- * start.c		raft_start, raft_stop
- * identity.c	raft_reset_identity
- * log.c		raft_compact, raft_resize_log
- * members.c	the members given to raft_start: checks, group id, first configuration
- * join.c		raft_start with join_to, on both sides
- * nodes.c		raft_add_node, raft_alter_node, raft_remove_node, raft_set_members
- * recover.c		raft_recover
- * leave.c		raft_leave
- * propose.c	raft_propose, raft_propose_async, raft_resolve_request, raft_set_apply
- * quorum.c		raft_has_quorum, raft_live_members
- * skip.c		raft_skip, raft_skip_undone
- * wait.c		raft_wait, and timeouts
- * state.c		raft_state, raft_is_leader, raft_leader, raft.members
- * snapshots.c	raft_repair, pg_stat_progress_raft_snapshot
- * stats.c		pg_stat_raft, pg_stat_raft_replication
- * tables.c		raft_add_table, raft_remove_table
- * replicate.c	raft_replicate_table, raft_replicate_schema, and their opposites
- * transfer.c	raft_transfer_leadership
- * verify.c		raft_verify
- * cluster.c	raft_cluster
- * sessions.c	pg_stat_raft_sessions
+ *	  Declarations shared by the SQL-callable functions; README.md says which is where.
  *
  *-------------------------------------------------------------------------
  */
@@ -44,7 +22,7 @@ typedef struct RaftGivenMember
 {
 	char	   *name;
 	char	   *conninfo;		/* normalized; "" for a group of one */
-	char	   *place;			/* the parameters that say where the member is */
+	char	   *place;			/* the parameters that give its address */
 } RaftGivenMember;
 
 /* Members in the order of their ids: member i has id i + 1. */
@@ -78,8 +56,8 @@ extern Datum raft_members_jsonb(const RaftGivenMembers *members);
 /* --- join.c --- */
 
 /*
- * Makes this database, which has no node, a member of the group to which join_to leads: the
- * row is filled in, and to be inserted.  conninfo: how the others reach it; NULL = as it seems to be.
+ * Makes this database, which has no node, a member of the group to which join_to leads: the row is
+ * filled in, and to be inserted.  conninfo: how the others reach it; NULL = as it seems to be.
  */
 extern void raft_join(const char *node, const char *role, const char *join_to, const char *conninfo,
 					  RaftNodeRow *row);
@@ -87,8 +65,8 @@ extern void raft_join(const char *node, const char *role, const char *join_to, c
 /* Takes an advisory lock by which a connection can tell that it leads here; returns its number. */
 extern int64 raft_take_random_lock(void);
 
-/* ERROR when another server could not be asked, or has answered with one. */
-extern void raft_check_answer(const RaftAnswer *answer, const char *whom);
+/* Raises an ERROR if another server could not be asked, or has answered with one. */
+extern void raft_check_answer(const RaftAnswer *answer, const char *what);
 
 /* --- wait.c --- */
 
@@ -108,7 +86,7 @@ extern void raft_check_superuser(const char *function);
  */
 extern void raft_check_may_propose(const char *function);
 
-/* Reads an entry from this node's log; its data is palloc'd.  Raises ERROR 55000 if it is not there. */
+/* Reads an entry from this node's log, with palloc'd data.  Raises ERROR 55000 if it is gone. */
 extern RaftEntry raft_read_entry(RaftGroup *group, RaftIndex index);
 
 /* Proposes an entry and waits until it is applied; returns its index, or raises an ERROR. */
@@ -121,14 +99,14 @@ extern Datum raft_propose_call(FunctionCallInfo fcinfo, const char *function, ui
 
 /* --- tables.c --- */
 
-/* Returns the name of this table; raises an ERROR if it does not exist, or belongs to another role. */
+/* Returns the table's name; raises an ERROR if it does not exist, or another role owns it. */
 extern char *raft_check_table_owner(Oid table);
 
 /* --- on_leader.c --- */
 
 /*
- * If another node leads, repeats this call there, stores its result and returns true.  Returns false if this node leads.
- * Raises ERROR 25006 if another one leads and the setting raft_pg.forward_proposals is off.
+ * If another node leads, forwards this call to it, stores its result and returns true, or raises
+ * ERROR 25006 if raft_pg.forward_proposals is off.  Returns false if this node leads.
  */
 extern bool raft_call_on_leader(FunctionCallInfo fcinfo, RaftTime deadline, Datum *result);
 
@@ -160,6 +138,7 @@ extern uint8 raft_member_role(const char *name);
 extern int	raft_members_now(const RaftNodeRow *row, RaftGroupMember **members);
 
 /* The group's state in the views; "stale" while its node worker is overdue. */
-extern const char *raft_state_name(RaftGroupState state, const RaftLeadership *leadership, RaftHealth health);
+extern const char *raft_state_name(RaftGroupState state, const RaftLeadership *leadership,
+								   RaftHealth health);
 
 #endif							/* RAFT_API_H */

@@ -89,7 +89,8 @@ add_rows(Relation table, RaftChecksum *sum)
 {
 	Column	   *columns = palloc(sizeof(Column) * Max(RelationGetNumberOfAttributes(table), 1));
 	int			n = find_columns(RelationGetDescr(table), columns);
-	MemoryContext row_context = AllocSetContextCreate(CurrentMemoryContext, "raft_pg row", ALLOCSET_DEFAULT_SIZES);
+	MemoryContext row_context =
+		AllocSetContextCreate(CurrentMemoryContext, "raft_pg row", ALLOCSET_DEFAULT_SIZES);
 	MemoryContext old_context;
 	TupleTableSlot *slot = table_slot_create(table, NULL);
 	TableScanDesc scan = raft_beginscan(table, GetActiveSnapshot());
@@ -115,20 +116,20 @@ raft_checksum(Oid oid)
 {
 	RaftChecksum sum = {0};
 	Relation	named = table_open(oid, NoLock);
-	List	   *parts = list_make1_oid(oid);
+	List	   *partitions = list_make1_oid(oid);
 	RaftSelf	self;
 	ListCell   *cell;
 
 	if (named->rd_rel->relkind == RELKIND_PARTITIONED_TABLE)
-		parts = find_all_inheritors(oid, NoLock, NULL);
+		partitions = find_all_inheritors(oid, NoLock, NULL);
 	raft_become_user(named->rd_rel->relowner, RAFT_INERT, &self);
-	foreach(cell, parts)
+	foreach(cell, partitions)
 	{
-		Relation	part = table_open(lfirst_oid(cell), NoLock);
+		Relation	partition = table_open(lfirst_oid(cell), NoLock);
 
-		if (part->rd_rel->relkind == RELKIND_RELATION)
-			add_rows(part, &sum);
-		table_close(part, NoLock);
+		if (partition->rd_rel->relkind == RELKIND_RELATION)
+			add_rows(partition, &sum);
+		table_close(partition, NoLock);
 	}
 	raft_become_self(&self);
 	table_close(named, NoLock);

@@ -26,7 +26,8 @@ RAFT_SQL_FUNCTION(raft_sql_cluster);
 RAFT_SQL_FUNCTION(raft_sql_may_ask);
 
 /* Intervals are sent in seconds, which do not depend on IntervalStyle. */
-#define SECONDS(column) " pg_catalog.date_part('epoch', " column ")::pg_catalog.text OPERATOR(pg_catalog.||) ' s'"
+#define SECONDS(column) \
+	" pg_catalog.date_part('epoch', " column ")::pg_catalog.text OPERATOR(pg_catalog.||) ' s'"
 #define REPORT \
 	"SELECT node, version, role, term, leader, has_quorum, durable_index, commit_index," \
 	" applied_index, state, error, match_index," \
@@ -63,7 +64,8 @@ raft_check_may_ask(void)
 	Oid			role = GetOuterUserId();
 
 	if (InSecurityRestrictedOperation() ||
-		(!superuser_arg(role) && !has_rolreplication(role) && !has_privs_of_role(role, ROLE_PG_MONITOR)))
+		(!superuser_arg(role) && !has_rolreplication(role) &&
+		 !has_privs_of_role(role, ROLE_PG_MONITOR)))
 		ereport(ERROR,
 				(errcode(ERRCODE_INSUFFICIENT_PRIVILEGE),
 				 errmsg("permission denied to ask for the state of a Raft node"),
@@ -89,12 +91,14 @@ ask_self(RaftAnswer *answer)
 	answer->reached = true;
 	answer->n_rows = (int) SPI_processed;
 	answer->n_columns = REPORT_COLUMNS;
-	answer->values = MemoryContextAllocZero(context, sizeof(char *) * SPI_processed * REPORT_COLUMNS);
+	answer->values =
+		MemoryContextAllocZero(context, sizeof(char *) * SPI_processed * REPORT_COLUMNS);
 	for (int row = 0; row < answer->n_rows; row++)
 	{
 		for (int column = 0; column < REPORT_COLUMNS; column++)
 		{
-			char	   *value = SPI_getvalue(SPI_tuptable->vals[row], SPI_tuptable->tupdesc, column + 1);
+			char	   *value =
+				SPI_getvalue(SPI_tuptable->vals[row], SPI_tuptable->tupdesc, column + 1);
 
 			if (value != NULL)
 				answer->values[row * REPORT_COLUMNS + column] = MemoryContextStrdup(context, value);
@@ -186,8 +190,9 @@ static void
 add_leaders_report(const char **row, const RaftAnswer *answer, const RaftAnswer *leader)
 {
 	static const int columns[][2] = {
-		{ROW_MATCH, REPORT_MATCH}, {ROW_FLUSH_LAG, REPORT_FLUSH_LAG}, {ROW_FLUSH_TIME, REPORT_FLUSH_TIME},
-		{ROW_REPLAY_LAG, REPORT_REPLAY_LAG}, {ROW_REPLAY_TIME, REPORT_REPLAY_TIME}
+		{ROW_MATCH, REPORT_MATCH}, {ROW_FLUSH_LAG, REPORT_FLUSH_LAG},
+		{ROW_FLUSH_TIME, REPORT_FLUSH_TIME}, {ROW_REPLAY_LAG, REPORT_REPLAY_LAG},
+		{ROW_REPLAY_TIME, REPORT_REPLAY_TIME}
 	};
 
 	if (leader == NULL)
@@ -225,7 +230,8 @@ put_member(FunctionCallInfo fcinfo, const RaftGroupMember *member, const RaftAns
 	AttInMetadata *in = TupleDescGetAttInMetadata(result->setDesc);
 
 	if (result->setDesc->natts != ROW_COLUMNS)
-		elog(ERROR, "a row of %d columns does not fit a view of %d", ROW_COLUMNS, result->setDesc->natts);
+		elog(ERROR, "a row of %d columns does not fit a view of %d", ROW_COLUMNS,
+			 result->setDesc->natts);
 	row[ROW_NODE] = member->name;
 	row[ROW_NODE_ID] = psprintf("%u", member->id);
 	row[ROW_MEMBER] = raft_member_role_name(member->flags);
@@ -244,7 +250,7 @@ raft_sql_cluster(PG_FUNCTION_ARGS)
 	const RaftAnswer *leader;
 	int			n_members;
 	int			n_others = 0;
-	int			place[RAFT_MAX_MEMBERS];
+	int			position[RAFT_MAX_MEMBERS];
 
 	raft_require_preload();
 	InitMaterializedSRF(fcinfo, 0);
@@ -256,13 +262,13 @@ raft_sql_cluster(PG_FUNCTION_ARGS)
 	answers[0].name = node.node;
 	for (int i = 0; i < n_members; i++)
 	{
-		place[i] = 0;
+		position[i] = 0;
 		if (members[i].id == node.node_id || n_others == RAFT_MAX_MEMBERS - 1)
 			continue;
 		others[n_others].name = members[i].name;
 		others[n_others].conninfo = members[i].conninfo;
 		others[n_others].query = REPORT_OF_OTHER;
-		place[i] = ++n_others;
+		position[i] = ++n_others;
 	}
 	ask_self(&answers[0]);
 	raft_ask_members(others, n_others, node.node, raft_connect_timeout_ms);
@@ -271,6 +277,6 @@ raft_sql_cluster(PG_FUNCTION_ARGS)
 
 	leader = find_leader(answers, n_others + 1);
 	for (int i = 0; i < n_members; i++)
-		put_member(fcinfo, &members[i], &answers[place[i]], leader);
+		put_member(fcinfo, &members[i], &answers[position[i]], leader);
 	return (Datum) 0;
 }

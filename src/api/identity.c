@@ -1,7 +1,7 @@
 /*-------------------------------------------------------------------------
  *
  * identity.c
- *	  raft_reset_identity(): a superuser confirms that this copy of the log is the
+ *	  raft_reset_identity(): a superuser confirms that this clone of the log is the
  *	  node's newest state, and the only one.
  *
  *-------------------------------------------------------------------------
@@ -28,10 +28,10 @@ check_not_running(void)
 	if (state != RAFT_GROUP_FREE && state != RAFT_GROUP_FAILED)
 		ereport(ERROR,
 				(errcode(ERRCODE_OBJECT_NOT_IN_PREREQUISITE_STATE),
-				 errmsg("the identity of a running node cannot be reset"),
+				 errmsg("cannot reset the identity of a running node"),
 				 errdetail("The group of this database is in state \"%s\".",
 						   raft_group_state_name(state)),
-				 errhint("This is for a copy that raft_start() has refused.")));
+				 errhint("This function is for a clone that raft_start() has refused.")));
 }
 
 Datum

@@ -1,7 +1,7 @@
 /*-------------------------------------------------------------------------
  *
  * join.c
- *	  A server that joins a group which exists: raft_start() with join_to.
+ *	  A server joins an existing group: raft_start() with join_to.
  *
  *	this server										any member, then the leader
  *	takes a lock with a random number
@@ -11,11 +11,11 @@
  *													and adds a member with it to the group
  *	writes the row of raft.node <-----------------	its id, the group, that number, the members
  *	starts its workers at commit
- *	copies the state of a member (src/worker/snapshots.c)
+ *	installs a member's snapshot (src/worker/snapshots.c)
  *
- * The number is given out once: a log that was lost must not be taken for the one that
- * the group knows.  So whoever did not get as far as the commit joins anew, and takes the place of the
- * member that he would have been.
+ * The number is given out once: a log that was lost must not be taken for the one that the group
+ * knows.  So a server that did not get as far as the commit joins anew, and replaces the member
+ * that it would have been.
  *
  *-------------------------------------------------------------------------
  */
@@ -94,6 +94,12 @@ raft_check_answer(const RaftAnswer *answer, const char *what)
 			 errcontext("request to %s", what)));
 }
 
+static Datum
+parse_answer(const RaftAnswer *answer, int column, PGFunction input)
+{
+	return DirectFunctionCall1(input, CStringGetDatum(raft_answer_text(answer, 0, column)));
+}
+
 static void
 ask_to_join(RaftAnswer *answer, const char *node, const char *join_to, const char *query)
 {
@@ -101,9 +107,11 @@ ask_to_join(RaftAnswer *answer, const char *node, const char *join_to, const cha
 	answer->name = "join_to";
 	answer->conninfo = join_to;
 	answer->query = query;
-	raft_ask_members(answer, 1, node, raft_propose_timeout_ms > 0 ? raft_propose_timeout_ms : INT_MAX);
+	raft_ask_members(answer, 1, node,
+					 raft_propose_timeout_ms > 0 ? raft_propose_timeout_ms : INT_MAX);
 	if (answer->sqlstate != NULL && strcmp(answer->sqlstate, "42501") == 0 && answer->hint == NULL)
-		answer->hint = pstrdup("Connect as a superuser, or let one run there: GRANT EXECUTE ON FUNCTION raft.admit TO that role.");
+		answer->hint =
+			pstrdup("Connect as a superuser, or let one run there: GRANT EXECUTE ON FUNCTION raft.admit TO that role.");
 	raft_check_answer(answer, psprintf("the database at \"%s\"", join_to));
 }
 
@@ -119,7 +127,8 @@ raft_join(const char *node, const char *role, const char *join_to, const char *c
 	for (int i = 0;; i++)
 	{
 		ask_to_join(&answer, node, join_to,
-					psprintf("SELECT * FROM %s.admit(%s, %s, %s, %s, %s, " INT64_FORMAT ", %s)", RAFT_SCHEMA,
+					psprintf("SELECT * FROM %s.admit(%s, %s, %s, %s, %s, " INT64_FORMAT ", %s)",
+							 RAFT_SCHEMA,
 							 literal(node), literal(role), literal(conninfo), literal(place),
 							 literal(raft_environment()), number, literal(join_to)));
 		if (raft_answer_value(&answer, 0, ADMIT_NODE_ID) != NULL)
@@ -127,19 +136,17 @@ raft_join(const char *node, const char *role, const char *join_to, const char *c
 		if (i == MAX_REFERRALS)
 			ereport(ERROR,
 					(errcode(ERRCODE_CANNOT_CONNECT_NOW),
-					 errmsg("the group changes its leader all the time"),
+					 errmsg("could not find the leader of the Raft group"),
 					 errdetail("Each of %d members has named another one.", i + 1)));
 		join_to = raft_conninfo_combine(raft_answer_text(&answer, 0, ADMIT_LEADER_PLACE), join_to);
 	}
 
 	row->node = pstrdup(node);
 	row->node_id = (RaftNodeId) strtoul(raft_answer_text(&answer, 0, ADMIT_NODE_ID), NULL, 10);
-	memcpy(row->group_id,
-		   DatumGetUUIDP(DirectFunctionCall1(uuid_in, CStringGetDatum(raft_answer_text(&answer, 0, ADMIT_GROUP))))->data,
+	memcpy(row->group_id, DatumGetUUIDP(parse_answer(&answer, ADMIT_GROUP, uuid_in))->data,
 		   RAFT_GROUP_ID_BYTES);
 	row->log_id = (uint64) strtoll(raft_answer_text(&answer, 0, ADMIT_LOG), NULL, 10);
-	row->bootstrap = DatumGetByteaP(DirectFunctionCall1(byteain,
-														CStringGetDatum(raft_answer_text(&answer, 0, ADMIT_CONFIGURATION))));
+	row->bootstrap = DatumGetByteaP(parse_answer(&answer, ADMIT_CONFIGURATION, byteain));
 	row->removed_at = 0;
 }
 
@@ -158,8 +165,9 @@ place_of_caller(const char *own_place_of_caller, const char *own_conninfo)
 
 	InitFunctionCallInfoData(*call, NULL, 0, InvalidOid, NULL, NULL);
 	address = inet_client_addr(call);
-	if (!call->isnull)			/* it comes from another machine: the later of two hosts counts */
-		place = psprintf("%s host=%s", place, TextDatumGetCString(DirectFunctionCall1(network_host, address)));
+	if (!call->isnull)			/* a remote caller: the later of two hosts counts */
+		place = psprintf("%s host=%s", place,
+						 TextDatumGetCString(DirectFunctionCall1(network_host, address)));
 	return raft_conninfo_combine(place, own_conninfo);
 }
 
@@ -169,14 +177,16 @@ check_way_back(const char *node, const char *conninfo, int64 number)
 {
 	RaftGroup  *group = raft_group_require();
 	RaftAnswer	answer = {.name = node,.conninfo = conninfo};
-	const char *hint = "Give raft_start() a connection string, as \"conninfo\", by which the members can reach that server.";
+	const char *hint =
+		"Give raft_start() a connection string, as \"conninfo\", by which the members can reach that server.";
 
-	answer.query = psprintf("SELECT pg_catalog.pg_try_advisory_lock_shared(" INT64_FORMAT ")", number);
+	answer.query =
+		psprintf("SELECT pg_catalog.pg_try_advisory_lock_shared(" INT64_FORMAT ")", number);
 	raft_ask_members(&answer, 1, group->node_name, raft_connect_timeout_ms);
 	if (answer.error != NULL)
 		ereport(ERROR,
 				(errcode(ERRCODE_SQLCLIENT_UNABLE_TO_ESTABLISH_SQLCONNECTION),
-				 errmsg("node \"%s\" cannot be reached by the leader", node),
+				 errmsg("could not connect from the leader to node \"%s\"", node),
 				 errdetail("Connecting to \"%s\" has failed: %s", conninfo, answer.error),
 				 errhint("%s", hint)));
 	if (raft_answer_text(&answer, 0, 0)[0] != 'f')
@@ -187,7 +197,7 @@ check_way_back(const char *node, const char *conninfo, int64 number)
 				 errhint("%s", hint)));
 }
 
-/* The active configuration: the new member finds a source for its copy there. */
+/* The active configuration: the new member finds a source for its snapshot in it. */
 static bytea *
 current_configuration(RaftGroup *group)
 {
@@ -235,17 +245,18 @@ static RaftMemberRequest
 add_member(RaftGroup *group, Joining *joining, const RaftGroupMember *self, RaftTime deadline)
 {
 	RaftMemberRequest	list[2] = {{0}};
-	RaftMemberRequests	wishes = {.n = 1,.of = list};
+	RaftMemberRequests	requests = {.n = 1,.of = list};
 	const char *own_conninfo = self->conninfo;
 
 	raft_environment_check(joining->node, joining->environment);
 
-	/* a group of one was never reached by anybody: the new member has shown the way */
+	/* a group of one has no address: use the one by which the new member has reached it */
 	if (own_conninfo[0] == '\0')
 	{
 		own_conninfo = raft_conninfo_normalize(joining->join_to, false);
-		list[1] = (RaftMemberRequest) {.kind = RAFT_MEMBER_ALTER,.name = self->name,.conninfo = own_conninfo};
-		wishes.n = 2;
+		list[1] = (RaftMemberRequest) {
+			.kind = RAFT_MEMBER_ALTER,.name = self->name,.conninfo = own_conninfo};
+		requests.n = 2;
 	}
 	if (joining->conninfo == NULL)
 		joining->conninfo = place_of_caller(joining->place, own_conninfo);
@@ -254,13 +265,13 @@ add_member(RaftGroup *group, Joining *joining, const RaftGroupMember *self, Raft
 	check_way_back(joining->node, joining->conninfo, joining->number);
 
 	list[0] = (RaftMemberRequest) {
-		.kind = RAFT_MEMBER_ADD,.name = joining->node,.conninfo = joining->conninfo,.role = joining->role
-	};
+		.kind = RAFT_MEMBER_ADD,.name = joining->node,.conninfo = joining->conninfo,
+		.role = joining->role};
 	if (!pg_strong_random(&list[0].log_id, sizeof(uint64)))
 		ereport(ERROR,
 				(errcode(ERRCODE_INTERNAL_ERROR),
 				 errmsg("could not generate a random number")));
-	raft_change_members(group, &wishes, deadline);
+	raft_change_members(group, &requests, deadline);
 	raft_autostart_note_joiner();
 	return list[0];
 }
@@ -278,7 +289,7 @@ find_leader(RaftGroup *group, RaftTime deadline)
 	ereport(ERROR,
 			(errcode(ERRCODE_CANNOT_CONNECT_NOW),
 			 errmsg("the leader of the group is not known here"),
-			 errhint("Try again, or ask another member.")));
+			 errhint("Retry, or ask another member.")));
 }
 
 static void
@@ -292,7 +303,7 @@ put(Datum *values, bool *nulls, int column, Datum value)
  * raft.admit(node text, role text, conninfo text, place text, environment text, number bigint,
  *			  join_to text)
  *
- * Who may call it decides who may join: nobody but superusers, unless it was granted.
+ * EXECUTE on it decides who may join: by default only superusers.
  */
 Datum
 raft_sql_admit(PG_FUNCTION_ARGS)

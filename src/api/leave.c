@@ -4,7 +4,7 @@
  *	  raft_leave(): turns a node into a plain database.
  *
  * A node that reaches a majority has the group remove it first; otherwise the rest of a group of
- * two could not continue.  Any other node leaves without a word, as if it had lost its disk.  In
+ * two could not continue.  Any other node leaves silently, as if it had lost its disk.  In
  * particular a restored backup, which does not run, never removes its original.
  *
  *-------------------------------------------------------------------------
@@ -46,19 +46,20 @@ proof_of(uint64 log_id)
 {
 	Datum		number = CStringGetTextDatum(psprintf("dismiss " UINT64_FORMAT, log_id));
 
-	return TextDatumGetCString(DirectFunctionCall2(binary_encode, DirectFunctionCall1(sha256_bytea, number),
+	return TextDatumGetCString(DirectFunctionCall2(binary_encode,
+												   DirectFunctionCall1(sha256_bytea, number),
 												   CStringGetTextDatum("hex")));
 }
 
 static void
 remove_member(RaftGroup *group, const char *name)
 {
-	RaftMemberRequest	wish = {.kind = RAFT_MEMBER_REMOVE,.name = pstrdup(name)};
-	RaftMemberRequests	wishes = {.n = 1,.of = &wish};
+	RaftMemberRequest	request = {.kind = RAFT_MEMBER_REMOVE,.name = pstrdup(name)};
+	RaftMemberRequests	requests = {.n = 1,.of = &request};
 	RaftTime	deadline = raft_deadline_in(raft_propose_timeout_ms);
 
-	raft_change_members(group, &wishes, deadline);
-	raft_await_change(group, &wishes, deadline);
+	raft_change_members(group, &requests, deadline);
+	raft_await_change(group, &requests, deadline);
 }
 
 /*
@@ -232,8 +233,8 @@ raft_sql_leave(PG_FUNCTION_ARGS)
 	drop_extension();
 	if (is_counted)
 		ereport(WARNING,
-				(errmsg("node \"%s\" has left without telling its Raft group", row.node),
+				(errmsg("node \"%s\" has left without notifying its Raft group", row.node),
 				 errdetail("It was not running, or did not reach a majority."),
-				 errhint("Unless this is a copy of the node, or will join again, call raft_remove_node() on another member.")));
+				 errhint("Unless this is a clone of the node, or will join again, call raft_remove_node() on another member.")));
 	PG_RETURN_VOID();
 }

@@ -25,7 +25,8 @@ RAFT_SQL_FUNCTION(raft_sql_resize_log);
 
 /* Waits until the node worker has done it; returns false after the deadline (0 = none). */
 static bool
-wait_until_done(RaftGroup *group, bool (*is_done) (RaftGroup *group, uint32 what), uint32 what, RaftTime deadline)
+wait_until_done(RaftGroup *group, bool (*is_done) (RaftGroup *group, uint32 what), uint32 what,
+				RaftTime deadline)
 {
 	uint32		wait_event = raft_wait_event_new("RaftLogChange");
 	bool		done;
@@ -74,8 +75,10 @@ check_size(int megabytes)
 	if (megabytes < least || megabytes > RAFT_MAX_LOG_SIZE_MB)
 		ereport(ERROR,
 				(errcode(ERRCODE_INVALID_PARAMETER_VALUE),
-				 errmsg("the size of the Raft log must be between %d and %d megabytes", least, RAFT_MAX_LOG_SIZE_MB),
-				 least > 1 ? errhint("The log must have room for four commands of \"raft_pg.max_command_size\".") : 0));
+				 errmsg("the size of the Raft log must be between %d and %d megabytes", least,
+						RAFT_MAX_LOG_SIZE_MB),
+				 least > 1 ?
+				 errhint("The log must have room for four commands of \"raft_pg.max_command_size\".") : 0));
 }
 
 static bool
@@ -93,8 +96,9 @@ report_late(RaftGroup *group, uint32 pages)
 	raft_group_get_status(group, status);
 	ereport(status->log_pages == pages ? NOTICE : ERROR,
 			(errcode(ERRCODE_OBJECT_NOT_IN_PREREQUISITE_STATE),
-			 status->log_pages == pages ? errmsg("the Raft log has its new size, but its disk space is not free yet") :
-			 errmsg("the Raft log could not be resized within the timeout"),
+			 status->log_pages == pages ?
+			 errmsg("the Raft log has its new size, but its disk space is not free yet") :
+			 errmsg("could not resize the Raft log within the timeout"),
 			 errdetail("It contains %llu kB of entries that cannot be dropped yet.  %s",
 					   (unsigned long long) (status->log_bytes / 1024),
 					   raft_describe_retention(group, &status->retention)),
@@ -122,8 +126,8 @@ change_size(RaftGroup *group, int megabytes, RaftTime deadline)
 }
 
 /*
- * Truncates the file after the end of the log.  If old pages are still in use there, a later call can do
- * this.  No session reads the table meanwhile, and the workers no longer use these blocks.
+ * Truncates the file after the end of the log.  If old pages are still in use there, a later call
+ * can do this.  No session reads the table meanwhile, and the workers no longer use these blocks.
  */
 static void
 shorten_file(RaftGroup *group, Relation log)
@@ -153,7 +157,7 @@ raft_sql_resize_log(PG_FUNCTION_ARGS)
 	check_size(megabytes);
 	group = raft_group_require();
 
-	/* one at a time; readers go on */
+	/* one at a time; readers continue */
 	log = table_open(group->log_relation, ShareUpdateExclusiveLock);
 	raft_log_reserve(raft_rel_file(log), megabytes);
 	change_size(group, megabytes, deadline);

@@ -87,7 +87,8 @@ check_member(const char *name, const char *type, const char *conninfo, bool may_
 	if (strcmp(type, "string") != 0)
 		ereport(ERROR,
 				(errcode(ERRCODE_INVALID_PARAMETER_VALUE),
-				 errmsg("connection string of node \"%s\" must be a JSON string, not %s", name, type)));
+				 errmsg("connection string of node \"%s\" must be a JSON string, not %s", name,
+						type)));
 	if (conninfo[0] == '\0')
 		ereport(ERROR,
 				(errcode(ERRCODE_INVALID_PARAMETER_VALUE),
@@ -141,7 +142,8 @@ parse(Datum json, RaftGivenMembers *members, bool may_be_null)
 	if (SPI_processed > (uint64) raft_max_members)
 		ereport(ERROR,
 				(errcode(ERRCODE_CONFIGURATION_LIMIT_EXCEEDED),
-				 errmsg("too many members for this server: %llu", (unsigned long long) SPI_processed),
+				 errmsg("too many members for this server: %llu",
+						(unsigned long long) SPI_processed),
 				 errhint("Increase \"raft_pg.max_members\" (currently %d) and restart the server.",
 						 raft_max_members)));
 
@@ -157,8 +159,10 @@ parse(Datum json, RaftGivenMembers *members, bool may_be_null)
 		members->item[i].name = MemoryContextStrdup(context, name);
 		if (conninfo == NULL)
 			continue;
-		members->item[i].conninfo = MemoryContextStrdup(context, raft_conninfo_normalize(conninfo, false));
-		members->item[i].place = MemoryContextStrdup(context, raft_conninfo_normalize(conninfo, true));
+		members->item[i].conninfo =
+			MemoryContextStrdup(context, raft_conninfo_normalize(conninfo, false));
+		members->item[i].place =
+			MemoryContextStrdup(context, raft_conninfo_normalize(conninfo, true));
 	}
 	SPI_finish();
 

@@ -1,11 +1,11 @@
 /*-------------------------------------------------------------------------
  *
  * nodes.c
- *	  raft_add_node(), raft_alter_node(), raft_remove_node() and raft_set_members(): the members
- *	  of a group change, on its leader.
+ *	  raft_add_node(), raft_alter_node(), raft_remove_node() and raft_set_members(): configuration
+ *	  changes, made on the leader.
  *
  * An address is tried before it gets into the configuration, and a new node has joined as a
- * learner before anybody has to leave for it.
+ * learner before a member has to leave for it.
  *
  *-------------------------------------------------------------------------
  */
@@ -81,30 +81,35 @@ ask(Asked *asked, const char *name, const char *conninfo, const char *query)
 	answer->query = query;
 }
 
-/* Is the node there, at its new place? */
+/* Does the node's new address lead to it? */
 static void
 check_identity(RaftGroup *group, const RaftAnswer *answer)
 {
 	const char *node;
 	const char *group_id;
-	const char *own_id = DatumGetCString(DirectFunctionCall1(uuid_out, raft_group_id_datum(group->group_id)));
+	const char *own_id =
+		DatumGetCString(DirectFunctionCall1(uuid_out, raft_group_id_datum(group->group_id)));
 
 	raft_check_answer(answer, psprintf("the database at \"%s\"", answer->conninfo));
 	node = raft_answer_value(answer, 0, 0);
 	group_id = raft_answer_value(answer, 0, 1);
-	if (node == NULL || group_id == NULL || strcmp(node, answer->name) != 0 || strcmp(group_id, own_id) != 0)
+	if (node == NULL || group_id == NULL || strcmp(node, answer->name) != 0 ||
+		strcmp(group_id, own_id) != 0)
 		ereport(ERROR,
 				(errcode(ERRCODE_INVALID_PARAMETER_VALUE),
 				 errmsg("connection string does not lead to node \"%s\"", answer->name),
-				 node == NULL ? errdetail("The database at \"%s\" has no Raft node.", answer->conninfo) :
-				 group_id == NULL ? errdetail("Node \"%s\" at \"%s\" is not running.", node, answer->conninfo) :
-				 errdetail("The database at \"%s\" is node \"%s\" of %s group.", answer->conninfo, node,
-						   strcmp(group_id, own_id) == 0 ? "this" : "another")));
+				 node == NULL ?
+				 errdetail("The database at \"%s\" has no Raft node.", answer->conninfo) :
+				 group_id == NULL ?
+				 errdetail("Node \"%s\" at \"%s\" is not running.", node, answer->conninfo) :
+				 errdetail("The database at \"%s\" is node \"%s\" of %s group.", answer->conninfo,
+						   node, strcmp(group_id, own_id) == 0 ? "this" : "another")));
 }
 
-/* Has the server there make its database a member; it asks this node to be admitted. */
+/* The query that makes another server's database a member; it asks this node to admit it. */
 static char *
-join_query(RaftGroup *group, const char *node, const char *conninfo, const char *role, bool overwrite)
+join_query(RaftGroup *group, const char *node, const char *conninfo, const char *role,
+		   bool overwrite)
 {
 	RaftGroupMember *members;
 	int			n = raft_group_get_members(group, &members);
@@ -115,7 +120,8 @@ join_query(RaftGroup *group, const char *node, const char *conninfo, const char 
 			continue;
 		if (members[i].conninfo[0] == '\0')
 			break;
-		return psprintf("SELECT %s.join_group(%s, %s, %s, %s, %s)", RAFT_SCHEMA, quote_literal_cstr(node),
+		return psprintf("SELECT %s.join_group(%s, %s, %s, %s, %s)", RAFT_SCHEMA,
+						quote_literal_cstr(node),
 						quote_literal_cstr(members[i].conninfo), quote_literal_cstr(conninfo),
 						quote_literal_cstr(role), overwrite ? "true" : "false");
 	}
@@ -127,18 +133,19 @@ join_query(RaftGroup *group, const char *node, const char *conninfo, const char 
 	return NULL;
 }
 
-/* --- one wish --- */
+/* --- one configuration change --- */
 
 static void
-change_and_wait(RaftGroup *group, RaftMemberRequest *wishes, int n, bool others_go, RaftTime deadline)
+change_and_wait(RaftGroup *group, RaftMemberRequest *requests, int n, bool others_go,
+				RaftTime deadline)
 {
-	RaftMemberRequests	all = {.n = n,.of = wishes,.others_go = others_go};
+	RaftMemberRequests	all = {.n = n,.of = requests,.others_go = others_go};
 
 	raft_change_members(group, &all, deadline);
 	raft_await_change(group, &all, deadline);
 }
 
-/* The group, for a change that this session wants. */
+/* Returns the group, if this session may request a configuration change. */
 static RaftGroup *
 begin(const char *function)
 {
@@ -150,21 +157,21 @@ begin(const char *function)
 Datum
 raft_sql_remove_node(PG_FUNCTION_ARGS)
 {
-	RaftMemberRequest	wish = {.kind = RAFT_MEMBER_REMOVE,.name = name_arg(fcinfo)};
+	RaftMemberRequest	request = {.kind = RAFT_MEMBER_REMOVE,.name = name_arg(fcinfo)};
 	RaftTime	deadline = raft_deadline_in(raft_timeout_arg(fcinfo, 1));
 	RaftGroup  *group = begin("raft_remove_node()");
 	Datum		result;
 
 	if (raft_call_on_leader(fcinfo, deadline, &result))
 		return result;
-	change_and_wait(group, &wish, 1, false, deadline);
+	change_and_wait(group, &request, 1, false, deadline);
 	PG_RETURN_VOID();
 }
 
 Datum
 raft_sql_alter_node(PG_FUNCTION_ARGS)
 {
-	RaftMemberRequest	wish = {.kind = RAFT_MEMBER_ALTER,.name = name_arg(fcinfo)};
+	RaftMemberRequest	request = {.kind = RAFT_MEMBER_ALTER,.name = name_arg(fcinfo)};
 	char	   *conninfo = text_arg(fcinfo, 1);
 	char	   *role = text_arg(fcinfo, 2);
 	RaftTime	deadline = raft_deadline_in(raft_timeout_arg(fcinfo, 3));
@@ -172,7 +179,7 @@ raft_sql_alter_node(PG_FUNCTION_ARGS)
 	Datum		result;
 
 	if (role != NULL)
-		wish.role = raft_member_role(role);
+		request.role = raft_member_role(role);
 	if (conninfo != NULL)
 		check_may_give_conninfo("raft_alter_node()");
 	if (raft_call_on_leader(fcinfo, deadline, &result))
@@ -181,12 +188,12 @@ raft_sql_alter_node(PG_FUNCTION_ARGS)
 	{
 		Asked	   *asked = palloc0(sizeof(Asked));
 
-		wish.conninfo = checked_conninfo(wish.name, conninfo);
-		ask(asked, wish.name, wish.conninfo, IDENTITY_OF_OTHER);
+		request.conninfo = checked_conninfo(request.name, conninfo);
+		ask(asked, request.name, request.conninfo, IDENTITY_OF_OTHER);
 		raft_ask_members(asked->of, 1, group->node_name, raft_connect_timeout_ms);
 		check_identity(group, &asked->of[0]);
 	}
-	change_and_wait(group, &wish, 1, false, deadline);
+	change_and_wait(group, &request, 1, false, deadline);
 	PG_RETURN_VOID();
 }
 
@@ -203,7 +210,7 @@ patience(RaftTime deadline)
 Datum
 raft_sql_add_node(PG_FUNCTION_ARGS)
 {
-	RaftMemberRequest	wish = {.kind = RAFT_MEMBER_ALTER,.name = name_arg(fcinfo)};
+	RaftMemberRequest	request = {.kind = RAFT_MEMBER_ALTER,.name = name_arg(fcinfo)};
 	char	   *conninfo = text_arg(fcinfo, 1);
 	char	   *role = text_arg(fcinfo, 2);
 	RaftTime	deadline = raft_deadline_in(raft_timeout_arg(fcinfo, 3));
@@ -217,16 +224,16 @@ raft_sql_add_node(PG_FUNCTION_ARGS)
 				(errcode(ERRCODE_NULL_VALUE_NOT_ALLOWED),
 				 errmsg("connection string and role of a node must not be null")));
 	check_may_give_conninfo("raft_add_node()");
-	raft_check_node_name(wish.name);
-	wish.role = raft_member_role(role);
-	conninfo = checked_conninfo(wish.name, conninfo);
+	raft_check_node_name(request.name);
+	request.role = raft_member_role(role);
+	conninfo = checked_conninfo(request.name, conninfo);
 	if (raft_call_on_leader(fcinfo, deadline, &result))
 		return result;
 
-	ask(asked, wish.name, conninfo, join_query(group, wish.name, conninfo, role, overwrite));
+	ask(asked, request.name, conninfo, join_query(group, request.name, conninfo, role, overwrite));
 	raft_ask_members(asked->of, 1, group->node_name, patience(deadline));
 	raft_check_answer(&asked->of[0], psprintf("the database at \"%s\"", conninfo));
-	change_and_wait(group, &wish, 1, false, deadline);
+	change_and_wait(group, &request, 1, false, deadline);
 	PG_RETURN_VOID();
 }
 
@@ -241,10 +248,7 @@ find_member(const RaftGroupMember *members, int n, const char *name)
 	return NULL;
 }
 
-/*
- * New ones join as learners, all at once; of the others, new places are tried.  Only then is the one
- * wish for all of them made.
- */
+/* Before the change: new members join as learners, all at once, and new addresses are tried. */
 static void
 prepare_members(RaftGroup *group, const RaftGivenMembers *given, bool overwrite, RaftTime deadline)
 {
@@ -275,7 +279,8 @@ prepare_members(RaftGroup *group, const RaftGivenMembers *given, bool overwrite,
 		check_identity(group, &moving->of[i]);
 	raft_ask_members(joining->of, joining->n, group->node_name, patience(deadline));
 	for (int i = 0; i < joining->n; i++)
-		raft_check_answer(&joining->of[i], psprintf("the database at \"%s\"", joining->of[i].conninfo));
+		raft_check_answer(&joining->of[i],
+						  psprintf("the database at \"%s\"", joining->of[i].conninfo));
 }
 
 /* A witness stays one. */
@@ -294,7 +299,7 @@ raft_sql_set_members(PG_FUNCTION_ARGS)
 {
 	RaftTime	deadline = raft_deadline_in(raft_timeout_arg(fcinfo, 1));
 	RaftGivenMembers *given = palloc0(sizeof(RaftGivenMembers));
-	RaftMemberRequest   *wishes = palloc0(sizeof(RaftMemberRequest) * RAFT_MAX_MEMBERS);
+	RaftMemberRequest   *requests = palloc0(sizeof(RaftMemberRequest) * RAFT_MAX_MEMBERS);
 	RaftGroup  *group = begin("raft_set_members()");
 	Datum		result;
 
@@ -309,10 +314,10 @@ raft_sql_set_members(PG_FUNCTION_ARGS)
 	prepare_members(group, given, !PG_ARGISNULL(2) && PG_GETARG_BOOL(2), deadline);
 
 	for (int i = 0; i < given->n; i++)
-		wishes[i] = (RaftMemberRequest) {
-			.kind = RAFT_MEMBER_ALTER,.name = given->item[i].name,.conninfo = given->item[i].conninfo,
-			.role = voting_role(group, given->item[i].name)
+		requests[i] = (RaftMemberRequest) {
+			.kind = RAFT_MEMBER_ALTER,.name = given->item[i].name,
+			.conninfo = given->item[i].conninfo,.role = voting_role(group, given->item[i].name)
 		};
-	change_and_wait(group, wishes, given->n, true, deadline);
+	change_and_wait(group, requests, given->n, true, deadline);
 	PG_RETURN_VOID();
 }

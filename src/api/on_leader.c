@@ -3,8 +3,8 @@
  * on_leader.c
  *	  Calls a function on the leader, for a session of another node.
  *
- * Changes of the group are the leader's business: it connects to new members, and knows who has caught
- * up.  So the whole call is repeated there, over an ordinary connection.  The role with which members
+ * Only the leader can change the configuration: it connects to new members, and knows which have
+ * caught up.  So we forward the whole call over a client connection.  The role with which members
  * connect needs the privilege, too.
  *
  *-------------------------------------------------------------------------
@@ -23,8 +23,9 @@
 
 /* The extension may be in another schema there. */
 #define SCHEMA_OF_EXTENSION \
-	"SELECT pg_catalog.quote_ident(n.nspname) FROM pg_catalog.pg_extension e JOIN pg_catalog.pg_namespace n" \
-	" ON n.oid = e.extnamespace WHERE e.extname = '" RAFT_EXTENSION "'"
+	"SELECT pg_catalog.quote_ident(n.nspname) FROM pg_catalog.pg_extension e" \
+	" JOIN pg_catalog.pg_namespace n ON n.oid = e.extnamespace" \
+	" WHERE e.extname = '" RAFT_EXTENSION "'"
 
 /* The call, with its arguments as literals. */
 static char *
@@ -45,7 +46,8 @@ call_text(FunctionCallInfo fcinfo, const char *schema)
 
 		getTypeOutputInfo(types[i], &output, &is_varlena);
 		appendStringInfo(&text, "%s%s::%s", i > 0 ? ", " : "",
-						 PG_ARGISNULL(i) ? "NULL" : quote_literal_cstr(OidOutputFunctionCall(output, PG_GETARG_DATUM(i))),
+						 PG_ARGISNULL(i) ? "NULL" :
+						 quote_literal_cstr(OidOutputFunctionCall(output, PG_GETARG_DATUM(i))),
 						 format_type_be_qualified(types[i]));
 	}
 	appendStringInfoChar(&text, ')');
@@ -79,7 +81,8 @@ ask(RaftAnswer *answer, const char *query, bool keep, const char *self_name, int
 		raft_ask_ahead(answer);
 	raft_ask_members(answer, 1, self_name, timeout_ms);
 	if (answer->sqlstate != NULL && strcmp(answer->sqlstate, "42501") == 0 && answer->hint == NULL)
-		answer->hint = pstrdup("The members connect to each other with a role that has no such privilege.  Call the function on the leader.");
+		answer->hint =
+			pstrdup("The members connect to each other with a role that has no such privilege.  Call the function on the leader.");
 	raft_check_answer(answer, psprintf("node \"%s\", which leads the group", answer->name));
 	return raft_answer_value(answer, 0, 0);
 }
@@ -106,7 +109,8 @@ raft_call_on_leader(FunctionCallInfo fcinfo, RaftTime deadline, Datum *result)
 	text = ask(&answer, SCHEMA_OF_EXTENSION, true, group->node_name, raft_connect_timeout_ms);
 	if (text == NULL)
 		raft_answer_text(&answer, 0, 0);	/* raises the error */
-	text = ask(&answer, call_text(fcinfo, text), false, group->node_name, left < 0 ? INT_MAX : (int) Min(left + raft_connect_timeout_ms, INT_MAX));
+	text = ask(&answer, call_text(fcinfo, text), false, group->node_name,
+			   left < 0 ? INT_MAX : (int) Min(left + raft_connect_timeout_ms, INT_MAX));
 	*result = result_from_text(fcinfo, text);
 	/* the session sees what it has changed, unless this node was removed */
 	raft_read_try_barrier(group, raft_deadline_in(raft_connect_timeout_ms));

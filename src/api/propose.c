@@ -147,7 +147,8 @@ raft_propose_applied(RaftGroup *group, uint8 kind, const char *data, Size size,
 {
 	RaftProposalResult result;
 
-	raft_propose(group, kind, data, size, RAFT_WAIT_APPLIED | RAFT_WAIT_FORWARDED, timeout_ms, &result);
+	raft_propose(group, kind, data, size, RAFT_WAIT_APPLIED | RAFT_WAIT_FORWARDED, timeout_ms,
+				 &result);
 	if (result.outcome == RAFT_OUTCOME_FAILED && result.interrupted == NULL)
 		raft_statement_failed(result.index);
 	raft_proposal_check(group, &result);
@@ -171,7 +172,7 @@ raft_read_entry(RaftGroup *group, RaftIndex index)
 						   &found, &entry, &length) != RAFT_DECODE_OK)
 		ereport(ERROR,
 				(errcode(ERRCODE_OBJECT_NOT_IN_PREREQUISITE_STATE),
-				 errmsg("entry %llu cannot be read from the log of this node",
+				 errmsg("could not read entry %llu from the log of this node",
 						(unsigned long long) index),
 				 errdetail("Entries are dropped from the log after they have been applied.")));
 	return entry;
@@ -282,17 +283,19 @@ raft_sql_propose_async_jsonb(PG_FUNCTION_ARGS)
 static void
 check_answered(RaftGroup *group, const RaftProposalResult *result)
 {
-	if (result->interrupted != NULL || result->outcome == RAFT_OUTCOME_UNKNOWN || result->outcome == RAFT_OUTCOME_PENDING)
+	if (result->interrupted != NULL || result->outcome == RAFT_OUTCOME_UNKNOWN ||
+		result->outcome == RAFT_OUTCOME_PENDING)
 		ereport(ERROR,
 				(errcode(ERRCODE_TRANSACTION_RESOLUTION_UNKNOWN),
-				 errmsg("it is not known yet whether the transaction is committed"),
-				 result->interrupted == NULL ? 0 : errdetail("The wait ended with \"%s\".", result->interrupted),
-				 errhint("Ask again.")));
+				 errmsg("could not determine whether the transaction is committed"),
+				 result->interrupted == NULL ? 0 :
+				 errdetail("The wait ended with \"%s\".", result->interrupted),
+				 errhint("Call this function again.")));
 	if (result->outcome != RAFT_OUTCOME_FAILED)
 		raft_proposal_check(group, result);
 }
 
-/* Unless the answer is there, asking for it makes the transaction fail if it is not committed before. */
+/* Without a stored result, asking aborts the transaction unless it commits first. */
 Datum
 raft_sql_resolve_request(PG_FUNCTION_ARGS)
 {
@@ -311,9 +314,10 @@ raft_sql_resolve_request(PG_FUNCTION_ARGS)
 		is_committed = request.sqlstate == 0;
 	else
 	{
-		raft_request_head(data, PG_GETARG_UUID_P(0)->data, (uint64) raft_request_retention_s * USECS_PER_SEC);
-		raft_propose(group, RAFT_ENTRY_ABORT, (char *) data, sizeof(data), RAFT_WAIT_APPLIED | RAFT_WAIT_FORWARDED,
-					 timeout_ms, &result);
+		raft_request_head(data, PG_GETARG_UUID_P(0)->data,
+						  (uint64) raft_request_retention_s * USECS_PER_SEC);
+		raft_propose(group, RAFT_ENTRY_ABORT, (char *) data, sizeof(data),
+					 RAFT_WAIT_APPLIED | RAFT_WAIT_FORWARDED, timeout_ms, &result);
 		check_answered(group, &result);
 		is_committed = result.outcome == RAFT_OUTCOME_APPLIED;
 	}
@@ -336,7 +340,8 @@ check_apply_function(Form_pg_proc function)
 		function->proargtypes.values[1] != BYTEAOID)
 		ereport(ERROR,
 				(errcode(ERRCODE_INVALID_FUNCTION_DEFINITION),
-				 errmsg("function \"%s\" cannot be used as an apply function", NameStr(function->proname)),
+				 errmsg("function \"%s\" cannot be used as an apply function",
+						NameStr(function->proname)),
 				 errdetail("Its argument types must be bigint and bytea.")));
 	if (isAnyTempNamespace(function->pronamespace))
 		ereport(ERROR,

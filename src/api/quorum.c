@@ -57,7 +57,7 @@ stream_since(const RaftGroupLinks *links, RaftNodeId id)
 	return 0;
 }
 
-/* Has this node heard from the member within the election timeout?  A follower hears only its leader. */
+/* Was the member heard from within the election timeout?  A follower hears only its leader. */
 static bool
 is_heard(const RaftLeadership *leadership, const RaftGroupStatus *status, RaftNodeId id)
 {
@@ -70,7 +70,8 @@ is_heard(const RaftLeadership *leadership, const RaftGroupStatus *status, RaftNo
 		const RaftPeerStatus *peer = &status->peers[i];
 
 		if (peer->id == id)
-			return peer->contact != 0 && (peer->contact > now || now - peer->contact < raft_election_timeout());
+			return peer->contact != 0 &&
+				(peer->contact > now || now - peer->contact < raft_election_timeout());
 	}
 	return false;
 }

@@ -5,7 +5,7 @@
  *
  * The end of its log may contain entries that are not applied here.  Clients may have been told
  * that they are committed, so we keep them.  Not so after recovery to a target: an entry precedes
- * its commit record in the WAL, so the log contains the very transaction that the user has excluded.
+ * its commit record in the WAL, so the log has the very transaction that the user has excluded.
  *
  * The node need not run.  We only store the decision; the node worker carries it out when it opens
  * the log (server/log/force.c).
@@ -40,7 +40,7 @@ typedef struct Survivor
 	RaftIndex	applied;
 	RaftIndex	last;
 	RaftConfiguration config;	/* the newest one */
-	char	   *conninfo;		/* its address in the new group; "" = the first to join tells it */
+	char	   *conninfo;		/* in the new group; "" = set by the first to join */
 } Survivor;
 
 static void
@@ -70,13 +70,14 @@ read_position(Survivor *self)
 	}
 	reader = raft_log_reader_create(NULL, self->log.file);
 	for (RaftIndex seen = self->applied; seen != 0 && seen < self->last;)
-		seen = raft_log_visit(reader, seen + 1, self->last, RAFT_ENTRY_CONFIG, keep_config, &self->config);
+		seen = raft_log_visit(reader, seen + 1, self->last, RAFT_ENTRY_CONFIG, keep_config,
+							  &self->config);
 	raft_log_reader_free(reader);
 }
 
 /* --- the other members --- */
 
-/* Does a majority of those with this flag run?  Nobody has it: they are not asked. */
+/* Does a majority of those with this flag run?  True if no member has it. */
 static bool
 majority_runs(const RaftGroupMember *members, const bool *runs, int n, uint8 flag)
 {
@@ -91,7 +92,7 @@ majority_runs(const RaftGroupMember *members, const bool *runs, int n, uint8 fla
 	return running > voters / 2 || voters == 0;
 }
 
-/* ERROR when the other node, which runs, has what this one lacks. */
+/* Raises an ERROR if the other node, which runs, has what this one lacks. */
 static void
 check_not_behind(const RaftLogSummary *log, const RaftAnswer *answer, bool is_witness)
 {
@@ -106,7 +107,8 @@ check_not_behind(const RaftLogSummary *log, const RaftAnswer *answer, bool is_wi
 			 errdetail("Its log ends at index %llu in term %llu, that of this node at index %llu in term %llu.",
 					   (unsigned long long) last, (unsigned long long) term,
 					   (unsigned long long) log->last, (unsigned long long) log->last_term),
-			 is_witness ? errhint("It is a witness and cannot go on alone.  If no member with these entries can be started again, stop it by raft_stop().") :
+			 is_witness ?
+			 errhint("It is a witness and cannot continue alone.  If no member with these entries can be started again, stop it by raft_stop().") :
 			 errhint("Call raft_recover() there.")));
 }
 
@@ -115,7 +117,8 @@ check_not_behind(const RaftLogSummary *log, const RaftAnswer *answer, bool is_wi
  * and the witness has the last entries.
  */
 static void
-report_majority(const Survivor *self, const RaftGroupMember *members, const bool *runs, int n, const char *lost)
+report_majority(const Survivor *self, const RaftGroupMember *members, const bool *runs, int n,
+				const char *lost)
 {
 	const char *witness = NULL;
 	RaftGroup  *group = raft_group_find(MyDatabaseId);
@@ -132,7 +135,8 @@ report_majority(const Survivor *self, const RaftGroupMember *members, const bool
 			(errcode(ERRCODE_OBJECT_NOT_IN_PREREQUISITE_STATE),
 			 errmsg("a majority of the members is running"),
 			 lost[0] != '\0' ? errdetail("These do not take part: %s.", lost) : 0,
-			 self->log.is_clone ? errhint("To replace the group by this backup, stop its members first.  To use only the data, call raft_leave() here.") :
+			 self->log.is_clone ?
+			 errhint("To replace the group by this backup, stop its members first.  To use only the data, call raft_leave() here.") :
 			 group == NULL ? errhint("Start this node with raft_start().") :
 			 witness == NULL ? errhint("Remove members with raft_remove_node().") :
 			 errhint("If they elect no leader, only the lost members had all data.  Then stop the witness \"%s\" with raft_stop(), and call this function again.",
@@ -156,8 +160,8 @@ ask_members(const Survivor *self, const RaftGroupMember *members, int n, RaftAns
 }
 
 /*
- * Raises an ERROR if there is a better way on.  Finds this node's address.  Returns the members
- * that do not take part, with the reasons, for a message.
+ * Raises an ERROR if there is a better way to continue.  Finds this node's address.  Returns the
+ * members that do not take part, with the reasons, for a message.
  */
 static char *
 check_others(Survivor *self)
@@ -166,7 +170,8 @@ check_others(Survivor *self)
 	int			n = raft_group_decode_members(self->config.data, self->config.size, &members);
 	RaftAnswer	answers[RAFT_MAX_MEMBERS] = {{0}};
 	bool		runs[RAFT_MAX_MEMBERS] = {false};
-	char	   *own_id = DatumGetCString(DirectFunctionCall1(uuid_out, raft_group_id_datum(self->log.group)));
+	char	   *own_id =
+		DatumGetCString(DirectFunctionCall1(uuid_out, raft_group_id_datum(self->log.group)));
 	StringInfoData lost;
 
 	ask_members(self, members, n, answers);
@@ -174,7 +179,8 @@ check_others(Survivor *self)
 	for (int i = 0; i < n; i++)
 	{
 		const char *id = answers[i].error != NULL ? NULL : raft_answer_value(&answers[i], 0, 0);
-		const char *got_lock = answers[i].error != NULL ? NULL : raft_answer_value(&answers[i], 0, 3);
+		const char *got_lock =
+			answers[i].error != NULL ? NULL : raft_answer_value(&answers[i], 0, 3);
 		bool		is_here = got_lock != NULL && got_lock[0] == 'f';
 		bool		is_self = members[i].id == self->row.node_id;
 		bool		is_original = is_self && !self->log.is_clone;
@@ -185,14 +191,17 @@ check_others(Survivor *self)
 		if (!runs[i] && !is_self)
 			appendStringInfo(&lost, "%s\"%s\" (%s)", lost.len > 0 ? ", " : "", members[i].name,
 							 answers[i].error != NULL ? answers[i].error :
-							 id == NULL ? "its node is not running" : "its node belongs to another group");
+							 id == NULL ? "its node is not running" :
+							 "its node belongs to another group");
 	}
-	if (majority_runs(members, runs, n, RAFT_MEMBER_VOTER) && majority_runs(members, runs, n, RAFT_MEMBER_OUTGOING))
+	if (majority_runs(members, runs, n, RAFT_MEMBER_VOTER) &&
+		majority_runs(members, runs, n, RAFT_MEMBER_OUTGOING))
 		report_majority(self, members, runs, n, lost.data);
 	for (int i = 0; i < n && !self->log.is_at_target; i++)
 	{
 		if (runs[i] && (members[i].id != self->row.node_id || self->log.is_clone))
-			check_not_behind(&self->log, &answers[i], (members[i].flags & RAFT_MEMBER_WITNESS) != 0);
+			check_not_behind(&self->log, &answers[i],
+							 (members[i].flags & RAFT_MEMBER_WITNESS) != 0);
 	}
 	return lost.data;
 }
@@ -228,7 +237,8 @@ store_new_group(Survivor *self)
 
 	/* new members must not get the ids of former ones, whose logs raft.peers remembers */
 	if (raft_config_decode(self->config.data, self->config.size, &former, NULL) == RAFT_DECODE_OK)
-		size = raft_config_encode(data, RAFT_MAX_CONFIG_BYTES, &member, 1, Max(former.highest_id, member.id));
+		size = raft_config_encode(data, RAFT_MAX_CONFIG_BYTES, &member, 1,
+								  Max(former.highest_id, member.id));
 	if (size == 0)
 		elog(ERROR, "could not encode the members");
 	row->bootstrap = (bytea *) cstring_to_text_with_len((const char *) data, (int) size);

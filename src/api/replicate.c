@@ -1,11 +1,10 @@
 /*-------------------------------------------------------------------------
  *
  * replicate.c
- *	  raft_replicate_table(), raft_replicate_schema() and their opposites: which tables ordinary
- *	  transactions change on all nodes alike.
+ *	  raft_replicate_table(), raft_replicate_schema() and their opposites: which tables transactions
+ *	  change on all nodes.
  *
- * All of them are part of the caller's transaction, and take effect on every node where its entry stands in the
- * log.
+ * They are part of the caller's transaction, and take effect on every node at its log position.
  *
  *-------------------------------------------------------------------------
  */
@@ -64,7 +63,8 @@ raft_sql_tables_with_rows(PG_FUNCTION_ARGS)
 	schema = get_namespace_oid(text_to_cstring(PG_GETARG_TEXT_PP(0)), true);
 	if (!OidIsValid(schema))
 		return (Datum) 0;
-	foreach(cell, name[0] == '\0' ? raft_user_tables(schema) : list_make1_oid(get_relname_relid(name, schema)))
+	foreach(cell, name[0] == '\0' ? raft_user_tables(schema) :
+			list_make1_oid(get_relname_relid(name, schema)))
 	{
 		bool		isnull = false;
 		Datum		value;
@@ -83,7 +83,8 @@ check_answer(const RaftAnswer *answer, Oid schema)
 	if (answer->error != NULL)
 		ereport(ERROR,
 				(errcode(ERRCODE_SQLCLIENT_UNABLE_TO_ESTABLISH_SQLCONNECTION),
-				 errmsg("could not ask node \"%s\" whether it has rows that would be overwritten", answer->name),
+				 errmsg("could not ask node \"%s\" whether it has rows that would be overwritten",
+						answer->name),
 				 errdetail_internal("%s", answer->error),
 				 errhint("Retry when it is back, or give up such rows with overwrite => true.")));
 	for (int row = 0; row < answer->n_rows; row++)
@@ -94,7 +95,8 @@ check_answer(const RaftAnswer *answer, Oid schema)
 		if (!OidIsValid(ours) || !raft_is_replicated(ours))
 			ereport(ERROR,
 					(errcode(RAFT_ERRCODE_OWN_ROWS),
-					 errmsg("table \"%s.%s\" has rows on node \"%s\"", get_namespace_name(schema), table, answer->name),
+					 errmsg("table \"%s.%s\" has rows on node \"%s\"", get_namespace_name(schema),
+							table, answer->name),
 					 errdetail("They would be replaced by what this node has."),
 					 errhint("Keep them by making that node the leader first, or give them up with overwrite => true.")));
 	}
@@ -110,22 +112,25 @@ check_others_are_empty(Oid schema, const char *table)
 	RaftAnswer	answers[RAFT_MAX_MEMBERS];
 	int			n = 0;
 	char	   *query = psprintf("SELECT * FROM %s.tables_with_rows(%s, %s)", RAFT_SCHEMA,
-								 quote_literal_cstr(get_namespace_name(schema)), quote_literal_cstr(table));
+								 quote_literal_cstr(get_namespace_name(schema)),
+								 quote_literal_cstr(table));
 
 	for (int i = 0; i < n_members; i++)
 	{
 		if (members[i].id != group->node_id && (members[i].flags & RAFT_MEMBER_WITNESS) == 0)
-			answers[n++] = (RaftAnswer) {.name = members[i].name,.conninfo = members[i].conninfo,.query = query};
+			answers[n++] = (RaftAnswer) {
+				.name = members[i].name,.conninfo = members[i].conninfo,.query = query};
 	}
 	if (n > 0)
-		raft_ask_members(answers, n, group->node_name, raft_propose_timeout_ms > 0 ? raft_propose_timeout_ms : INT_MAX);
+		raft_ask_members(answers, n, group->node_name,
+						 raft_propose_timeout_ms > 0 ? raft_propose_timeout_ms : INT_MAX);
 	for (int i = 0; i < n; i++)
 		check_answer(&answers[i], schema);
 }
 
 /* --- tables --- */
 
-/* Locks the table against changes, and returns its name.  Nobody else may keep others waiting by this. */
+/* Locks the table against writes, and returns its name.  Only its owner may block others so. */
 static char *
 lock_owned(Oid table)
 {
@@ -148,15 +153,17 @@ begin_table(Oid table, bool is_single, bool overwrite)
 		ereport(ERROR,
 				(errcode(ERRCODE_OBJECT_NOT_IN_PREREQUISITE_STATE),
 				 errmsg("commands can write table \"%s\"", name),
-				 errdetail("A table is changed either by commands or by ordinary transactions."),
+				 errdetail("A table is changed either by commands or by replicated transactions."),
 				 errhint("Take it from them with raft_remove_table().")));
 	if (is_single && !overwrite)
 		check_others_are_empty(get_rel_namespace(table), get_rel_name(table));
 	if (!overwrite)
-		raft_step_add_table(RAFT_SEGMENT_EMPTY, get_namespace_name(get_rel_namespace(table)), get_rel_name(table));
+		raft_step_add_table(RAFT_SEGMENT_EMPTY, get_namespace_name(get_rel_namespace(table)),
+							get_rel_name(table));
 	raft_replicated_begin(table);
 	raft_writeset_replace(table);
-	raft_step_add_table(RAFT_SEGMENT_BEGIN, get_namespace_name(get_rel_namespace(table)), get_rel_name(table));
+	raft_step_add_table(RAFT_SEGMENT_BEGIN, get_namespace_name(get_rel_namespace(table)),
+						get_rel_name(table));
 }
 
 static void
@@ -165,7 +172,8 @@ end_table(Oid table)
 	(void) lock_owned(table);
 	raft_steps_cut();			/* what follows may alter it here alone */
 	raft_replicated_end(table);
-	raft_step_add_table(RAFT_SEGMENT_END, get_namespace_name(get_rel_namespace(table)), get_rel_name(table));
+	raft_step_add_table(RAFT_SEGMENT_END, get_namespace_name(get_rel_namespace(table)),
+						get_rel_name(table));
 }
 
 Datum
@@ -199,7 +207,7 @@ raft_sql_unreplicate_table(PG_FUNCTION_ARGS)
 
 /* --- schemas --- */
 
-/* Its tables that have no other table around them. */
+/* Its tables, without partitions. */
 static List *
 tables_in(Oid schema, bool is_replicated)
 {
@@ -210,7 +218,8 @@ tables_in(Oid schema, bool is_replicated)
 	{
 		Oid			table = lfirst_oid(cell);
 
-		if (get_rel_persistence(table) == RELPERSISTENCE_PERMANENT && raft_is_replicated(table) == is_replicated)
+		if (get_rel_persistence(table) == RELPERSISTENCE_PERMANENT &&
+			raft_is_replicated(table) == is_replicated)
 			tables = lappend_oid(tables, table);
 	}
 	return tables;
@@ -229,7 +238,7 @@ owner_of_schema(Oid schema)
 	return GetUserNameFromId(owner, false);
 }
 
-/* Nobody can create anything in it meanwhile. */
+/* The lock keeps other sessions from creating objects in it. */
 static Oid
 lock_schema(const char *name)
 {
@@ -245,7 +254,7 @@ lock_schema(const char *name)
 	return schema;
 }
 
-/* Others may define something in the schema on all nodes alike. */
+/* Other roles' DDL in the schema must be permitted on all nodes. */
 static void
 add_privileges(const char *schema)
 {

@@ -10,7 +10,7 @@
  * replication/apply/README.md).
  *
  * So a node that alone cannot execute the command must not be able to stop the others.  The leader
- * has to be stuck there, too, whoever asks and with whatever arguments.
+ * has to be stuck there, too, for any caller and any arguments.
  *
  *-------------------------------------------------------------------------
  */
@@ -31,7 +31,8 @@ RAFT_SQL_FUNCTION(raft_sql_skip);
 RAFT_SQL_FUNCTION(raft_sql_skip_undone);
 
 /* The first row of a report is about the member itself. */
-#define APPLIED_OF_OTHER	"SELECT node, applied_index, apply_error_index FROM " RAFT_SCHEMA ".report()"
+#define APPLIED_OF_OTHER \
+	"SELECT node, applied_index, apply_error_index FROM " RAFT_SCHEMA ".report()"
 
 /* Its columns. */
 enum
@@ -55,7 +56,7 @@ index_arg(FunctionCallInfo fcinfo)
 
 /* --- raft_skip() --- */
 
-/* Only the entry at which this node's applier is stuck can be skipped.  Returns true for a transaction. */
+/* Only the entry at which our applier is stuck can be skipped.  Returns true for a transaction. */
 static bool
 check_stuck(RaftGroup *group, RaftIndex index)
 {
@@ -80,7 +81,7 @@ check_stuck(RaftGroup *group, RaftIndex index)
 		ereport(ERROR,
 				(errcode(ERRCODE_OBJECT_NOT_IN_PREREQUISITE_STATE),
 				 errmsg("the applier of this node is not stuck at entry %llu", number),
-				 applier.error_index == 0 ? errdetail("No entry is being tried again.") :
+				 applier.error_index == 0 ? errdetail("No entry is being retried.") :
 				 errdetail("It is stuck at entry %llu.", (unsigned long long) applier.error_index),
 				 errhint("Only the entry at \"pg_stat_raft\".\"apply_error_index\" can be skipped.")));
 
@@ -157,8 +158,10 @@ check_leader(const RaftAnswer *answer, RaftIndex index)
 	ereport(ERROR,
 			(errcode(ERRCODE_OBJECT_NOT_IN_PREREQUISITE_STATE),
 			 answer->error ?
-			 errmsg("the leader, node \"%s\", does not say whether it is stuck at entry %llu", answer->name, (unsigned long long) index) :
-			 errmsg("the leader, node \"%s\", is not stuck at entry %llu", answer->name, (unsigned long long) index),
+			 errmsg("the leader, node \"%s\", does not say whether it is stuck at entry %llu",
+					answer->name, (unsigned long long) index) :
+			 errmsg("the leader, node \"%s\", is not stuck at entry %llu", answer->name,
+					(unsigned long long) index),
 			 answer->error ? errdetail("It cannot be asked: %s", answer->error) :
 			 errdetail("Nodes that can execute the command would stop if it were skipped."),
 			 errhint("See why the command fails on this node, and remove the cause.  If it never ends on the leader, cancel the applier there.")));
@@ -189,7 +192,7 @@ check_members(RaftIndex index, RaftNodeId leader, bool force)
 	}
 	raft_ask_members(answers, n, node.node, raft_connect_timeout_ms);
 
-	/* first report a member that has applied the entry, then the leader, then others that do not answer */
+	/* report first a member that has applied the entry, then the leader, then silent members */
 	for (int i = 0; i < n; i++)
 		check_member(&answers[i], index, true);
 	if (of_leader != NULL)
@@ -233,7 +236,8 @@ await_decision(RaftGroup *group, RaftIndex skipped, RaftProposalResult *decision
 	if (!raft_skips_contain(skipped))
 		ereport(ERROR,
 				(errcode(ERRCODE_TRANSACTION_RESOLUTION_UNKNOWN),
-				 errmsg("entry %llu was applied before this node could skip it", (unsigned long long) skipped),
+				 errmsg("entry %llu was applied before this node could skip it",
+						(unsigned long long) skipped),
 				 errhint("See raft_cluster.")));
 	return applier.visible >= decision->index ? 0 : applier.error_index;
 }
@@ -267,14 +271,15 @@ raft_sql_skip(PG_FUNCTION_ARGS)
 				 errhint("Remove the cause of the error, or bring back a member that has applied it.  To give it up, call this function with force => true.")));
 
 	target = psprintf(UINT64_FORMAT, index);
-	raft_propose(group, RAFT_ENTRY_SKIP, target, strlen(target), RAFT_WAIT_PLACED | RAFT_WAIT_FORWARDED,
-				 timeout_ms, &decision);
+	raft_propose(group, RAFT_ENTRY_SKIP, target, strlen(target),
+				 RAFT_WAIT_PLACED | RAFT_WAIT_FORWARDED, timeout_ms, &decision);
 	raft_proposal_check(group, &decision);
 	raft_statement_proposed(decision.index);
 	next = await_decision(group, index, &decision, deadline);
 	if (is_transaction)
 		ereport(WARNING,
-				(errmsg("the group has given up the transaction at index %llu", (unsigned long long) index),
+				(errmsg("the group has given up the transaction at index %llu",
+						(unsigned long long) index),
 				 errdetail_loss()));
 	if (next != 0)
 		ereport(WARNING,
@@ -305,7 +310,7 @@ raft_sql_skip_undone(PG_FUNCTION_ARGS)
 				(errcode(ERRCODE_OBJECT_NOT_IN_PREREQUISITE_STATE),
 				 errmsg("this node is not stopped by the command at index %llu",
 						(unsigned long long) index),
-				 errdetail("It is, at the entry that skips a command, when it has executed that command.")));
+				 errdetail("A node stops only at an entry that skips a command which it has executed.")));
 	if (!raft_skips_contain(index))
 		raft_skips_add(index, applier.error_index, true);
 	PG_RETURN_VOID();

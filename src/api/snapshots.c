@@ -30,7 +30,7 @@ typedef struct Repair
 	uint64		request;
 } Repair;
 
-/* The caller does not wait any longer, so the copy is not wanted any more. */
+/* The caller no longer waits for the snapshot. */
 static void
 cancel_repair(int code, Datum arg)
 {
@@ -51,7 +51,7 @@ raft_sql_repair(PG_FUNCTION_ARGS)
 		ereport(ERROR,
 				(errcode(ERRCODE_ACTIVE_SQL_TRANSACTION),
 				 errmsg("%s cannot run while a command is being applied", "raft_repair()")));
-	/* the copy would wait for what the transaction has locked */
+	/* the snapshot worker would wait for what the transaction has locked */
 	PreventInTransactionBlock(true, "raft_repair()");
 	repair.group = raft_group_require_data("raft_repair()");
 	if (raft_group_check_failed(repair.group) != RAFT_GROUP_RUNNING)
@@ -67,7 +67,7 @@ raft_sql_repair(PG_FUNCTION_ARGS)
 	if (repair.request == 0)
 		ereport(ERROR,
 				(errcode(ERRCODE_OBJECT_IN_USE),
-				 errmsg("a copy of another node's state is being installed already"),
+				 errmsg("a snapshot is already being installed"),
 				 errhint("See pg_stat_progress_raft_snapshot.")));
 
 	raft_group_restart_now(repair.group);
@@ -83,8 +83,9 @@ raft_sql_repair(PG_FUNCTION_ARGS)
 
 enum
 {
-	ROW_PID, ROW_DIRECTION, ROW_NODE, ROW_PHASE, ROW_INDEX, ROW_TABLES_DONE, ROW_TABLES, ROW_BYTES_DONE,
-	ROW_BYTES, ROW_STARTED, ROW_ELAPSED, ROW_REMAINING, ROW_FAILED, ROW_ERROR, ROW_ERROR_TIME, ROW_COLUMNS
+	ROW_PID, ROW_DIRECTION, ROW_NODE, ROW_PHASE, ROW_INDEX, ROW_TABLES_DONE, ROW_TABLES,
+	ROW_BYTES_DONE, ROW_BYTES, ROW_STARTED, ROW_ELAPSED, ROW_REMAINING, ROW_FAILED, ROW_ERROR,
+	ROW_ERROR_TIME, ROW_COLUMNS
 };
 
 static Datum
@@ -110,8 +111,8 @@ set_remaining(const RaftSnapshotStatus *status, TimestampTz now, Datum *values, 
 
 	nulls[ROW_REMAINING] = status->copying == 0 || status->bytes_done == 0;
 	if (!nulls[ROW_REMAINING])
-		values[ROW_REMAINING] = interval_of(0, (TimestampTz) ((double) (now - status->copying) * left /
-															 (double) status->bytes_done));
+		values[ROW_REMAINING] =
+			interval_of(0, (TimestampTz) ((now - status->copying) * left / status->bytes_done));
 }
 
 /* What this node gets, or has tried to get last. */
@@ -154,7 +155,8 @@ put_served(ReturnSetInfo *result, const RaftServed *served, TimestampTz now)
 	bool		nulls[ROW_COLUMNS];
 
 	memset(nulls, true, sizeof(nulls));
-	nulls[ROW_PID] = nulls[ROW_DIRECTION] = nulls[ROW_NODE] = nulls[ROW_STARTED] = nulls[ROW_ELAPSED] = false;
+	nulls[ROW_PID] = nulls[ROW_DIRECTION] = nulls[ROW_NODE] = nulls[ROW_STARTED] =
+		nulls[ROW_ELAPSED] = false;
 	values[ROW_PID] = Int32GetDatum(served->pid);
 	values[ROW_DIRECTION] = CStringGetTextDatum("sending");
 	values[ROW_NODE] = CStringGetTextDatum(served->reader);

@@ -122,7 +122,7 @@ check_no_template(void)
 		ereport(ERROR,
 				(errcode(ERRCODE_OBJECT_NOT_IN_PREREQUISITE_STATE),
 				 errmsg("cannot start Raft in a template database"),
-				 errdetail("Its workers would keep CREATE DATABASE from copying it, and each copy would take itself for this node.")));
+				 errdetail("Its workers would keep CREATE DATABASE from copying it, and each clone would take itself for this node.")));
 }
 
 /* The workers start at commit, but the group has no leader before all members have been started. */
@@ -145,7 +145,7 @@ check_same(const RaftNodeRow *stored, const RaftNodeRow *wanted, const bytea *bo
 
 	if (bootstrap != NULL &&
 		memcmp(stored->group_id, wanted->group_id, RAFT_GROUP_ID_BYTES) != 0)
-		detail = "The names or places of its members, or its cluster name, differ.";
+		detail = "The names or addresses of its members, or its cluster name, differ.";
 	if (name != NULL && strcmp(stored->node, name) != 0)
 		detail = psprintf("It is node \"%s\".", stored->node);
 	if (detail != NULL)
@@ -220,7 +220,7 @@ read_arguments(FunctionCallInfo fcinfo, Wanted *wanted)
 				 errmsg_internal("%s", problem)));
 }
 
-/* A group that exists names its first members itself. */
+/* An existing group names its first members itself. */
 static void
 join(const Wanted *wanted, RaftNodeRow *row, RaftGivenMembers *members)
 {
@@ -249,8 +249,8 @@ describe(const Wanted *wanted, RaftNodeRow *row, RaftGivenMembers *members)
 	if (wanted->has_members || wanted->join_to != NULL)
 		check_may_give_members();
 	if (wanted->has_members)
-		describe_member(wanted->node, wanted->members, wanted->cluster_name ? wanted->cluster_name : "",
-						row, members);
+		describe_member(wanted->node, wanted->members,
+						wanted->cluster_name ? wanted->cluster_name : "", row, members);
 	else if (wanted->join_to == NULL)
 		describe_single(wanted->node, row, members);
 	else
@@ -260,7 +260,7 @@ describe(const Wanted *wanted, RaftNodeRow *row, RaftGivenMembers *members)
 	}
 }
 
-/* A restored dump has the triggers of replicated tables, but not the list that snapshots rely on. */
+/* A restored dump has the capture triggers, but not the list of tables that snapshots rely on. */
 static void
 list_restored_tables(void)
 {
@@ -295,7 +295,8 @@ raft_sql_start(PG_FUNCTION_ARGS)
 	if (raft_node_row_read(&stored))
 	{
 		raft_node_check_removed(&stored);
-		check_same(&stored, &row, wanted.has_members ? raft_members_bootstrap(members) : NULL, wanted.node);
+		check_same(&stored, &row, wanted.has_members ? raft_members_bootstrap(members) : NULL,
+				   wanted.node);
 		row = stored;
 		is_alone = raft_database_is_alone(MyDatabaseId);
 	}

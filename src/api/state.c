@@ -57,8 +57,8 @@ raft_member_role(const char *name)
 		return RAFT_MEMBER_VOTER | RAFT_MEMBER_WITNESS;
 	ereport(ERROR,
 			(errcode(ERRCODE_INVALID_PARAMETER_VALUE),
-			 errmsg("a node cannot have the role \"%s\"", name),
-			 errhint("It can be a voter, a learner or a witness.")));
+			 errmsg("invalid node role \"%s\"", name),
+			 errhint("Valid roles are \"voter\", \"learner\" and \"witness\".")));
 }
 
 const char *
@@ -100,11 +100,12 @@ applier_text(RaftGroup *group, RaftHealth health)
 
 	raft_group_get_applier(group, &applier);
 	if (applier.last_error[0] != '\0')
-		return psprintf("the applier cannot go on: %s", applier.last_error);
+		return psprintf("the applier cannot continue: %s", applier.last_error);
 	if (raft_applier_is_late(group) && raft_applier_waits(group, &wait))
 		return raft_lock_wait_text(group, &wait);
 	if (health != RAFT_HEALTHY)
-		return psprintf("the applier %s at entry %llu", health == RAFT_STUCK ? "is stuck" : "lags behind",
+		return psprintf("the applier %s at entry %llu",
+						health == RAFT_STUCK ? "is stuck" : "lags behind",
 						(unsigned long long) applier.visible + 1);
 	return NULL;
 }
@@ -132,7 +133,8 @@ trouble_text(RaftGroup *group, const RaftLeadership *leadership, const RaftGroup
 	add_trouble(&text, raft_log_trouble_text(status->log_trouble));
 	add_trouble(&text, applier_text(group, status->health));
 	raft_snapshot_get_status(group, &snapshot);
-	if (status->health == RAFT_STUCK && snapshot.database == MyDatabaseId && snapshot.error.sqlstate != 0)
+	if (status->health == RAFT_STUCK && snapshot.database == MyDatabaseId &&
+		snapshot.error.sqlstate != 0)
 		add_trouble(&text, psprintf("the last snapshot failed: %s", snapshot.error.message));
 	add_trouble(&text, refusals_text(group));
 	if (status->no_successor)
@@ -216,7 +218,8 @@ raft_sql_state(PG_FUNCTION_ARGS)
 	else if (!nulls[0] && row.removed_at != 0)
 	{
 		values[8] = CStringGetTextDatum("removed");
-		values[9] = CStringGetTextDatum(psprintf("this node is no longer a member of its group, which it learned at %s",
+		values[9] =
+			CStringGetTextDatum(psprintf("this node is no longer a member of its group, which it learned at %s",
 												 timestamptz_to_str(row.removed_at)));
 		nulls[9] = false;
 	}

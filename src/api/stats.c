@@ -74,11 +74,13 @@ add_nulls(Row *row, int n)
  * clock: zero if there are none, NULL if it is no longer in the log.
  */
 static void
-add_lag(Row *row, RaftGroup *group, const RaftGroupStatus *status, RaftIndex reached, RaftIndex goal)
+add_lag(Row *row, RaftGroup *group, const RaftGroupStatus *status, RaftIndex reached,
+		RaftIndex goal)
 {
 	Interval   *age = palloc0(sizeof(Interval));
 	uint64		clock;
-	bool		found = reached < goal && raft_log_entry_clock(group->log, group->log_file, reached + 1, &clock);
+	bool		found = reached < goal &&
+		raft_log_entry_clock(group->log, group->log_file, reached + 1, &clock);
 
 	if (found)
 		age->time = Max((int64) (raft_now() + status->clock_offset - clock), 0);
@@ -99,7 +101,8 @@ put_row(FunctionCallInfo fcinfo, Row *row)
 	ReturnSetInfo *result = (ReturnSetInfo *) fcinfo->resultinfo;
 
 	if (row->n != result->setDesc->natts)
-		elog(ERROR, "a row of %d columns does not fit a view of %d", row->n, result->setDesc->natts);
+		elog(ERROR, "a row of %d columns does not fit a view of %d", row->n,
+			 result->setDesc->natts);
 	tuplestore_putvalues(result->setResult, result->setDesc, row->values, row->nulls);
 }
 
@@ -257,7 +260,8 @@ add_lock_wait(Row *row, RaftGroup *group)
 	for (int i = 0; i < wait.n; i++)
 		pids[i] = Int32GetDatum(wait.pids[i]);
 	add_text(row, raft_lock_object(group, &wait));
-	add(row, PointerGetDatum(construct_array(pids, wait.n, INT4OID, sizeof(int32), true, TYPALIGN_INT)),
+	add(row,
+		PointerGetDatum(construct_array(pids, wait.n, INT4OID, sizeof(int32), true, TYPALIGN_INT)),
 		false);
 	add_time(row, wait.since);
 }
@@ -366,7 +370,8 @@ add_progress(Row *row, RaftGroup *group, const RaftGroupStatus *status,
 		return;
 	}
 	unknown = peer->match == 0;
-	add_text(row, peer->state == RAFT_PROBE ? "probe" : peer->state == RAFT_SNAPSHOT ? "snapshot" : "replicate");
+	add_text(row, peer->state == RAFT_PROBE ? "probe" : peer->state == RAFT_SNAPSHOT ? "snapshot" :
+			 "replicate");
 	add(row, Int64GetDatum((int64) peer->match), unknown);
 	add_number(row, peer->next);
 	add(row, Int32GetDatum((int32) peer->inflight), false);

@@ -4,8 +4,8 @@
  *	  raft_add_table() and raft_remove_table(): which tables of the application
  *	  belong to the state of the group.
  *
- * An entry of the log says so, so that every node knows it at the same position.  We check
- * the table before, because here somebody hears what is wrong with it.
+ * An entry of the log says so, so that every node knows it at the same position.  We check the
+ * table first, because only here can an error reach the user.
  *
  *-------------------------------------------------------------------------
  */
@@ -33,7 +33,7 @@ check_not_replicated(Oid table)
 		ereport(ERROR,
 				(errcode(ERRCODE_OBJECT_NOT_IN_PREREQUISITE_STATE),
 				 errmsg("table \"%s\" is replicated", get_rel_name(table)),
-				 errdetail("A table is changed either by commands or by ordinary transactions."),
+				 errdetail("A table is changed either by commands or by replicated transactions."),
 				 errhint("Use raft_unreplicate_table() first.")));
 }
 
@@ -51,7 +51,7 @@ raft_check_table_owner(Oid table)
 	return name;
 }
 
-/* Its name, under which every node finds it.  Whoever may open streams is going to read it. */
+/* The name under which every node finds it.  Any role that may open streams can then read it. */
 static char *
 check_added(Oid oid)
 {
@@ -81,13 +81,14 @@ check_removed(text *given)
 {
 	RangeVar   *named = makeRangeVarFromNameList(textToQualifiedNameList(given));
 	Oid			oid = RangeVarGetRelid(named, NoLock, true);
-	char	   *schema = OidIsValid(oid) ? get_namespace_name(get_rel_namespace(oid)) : named->schemaname;
+	char	   *schema =
+		OidIsValid(oid) ? get_namespace_name(get_rel_namespace(oid)) : named->schemaname;
 
 	if (schema == NULL || !raft_named_contains(schema, named->relname))
 		ereport(ERROR,
 				(errcode(ERRCODE_UNDEFINED_OBJECT),
-				 errmsg("table \"%s\" is not one of the group's", text_to_cstring(given)),
-				 errhint("They are listed in %s.tables.", RAFT_SCHEMA)));
+				 errmsg("table \"%s\" does not belong to the Raft group", text_to_cstring(given)),
+				 errhint("The group's tables are listed in %s.tables.", RAFT_SCHEMA)));
 	if (OidIsValid(oid))
 	{
 		(void) raft_check_table_owner(oid);
@@ -106,5 +107,6 @@ raft_sql_remove_table(PG_FUNCTION_ARGS)
 				(errcode(ERRCODE_NULL_VALUE_NOT_ALLOWED),
 				 errmsg("table must not be null")));
 	name = check_removed(PG_GETARG_TEXT_PP(0));
-	return raft_propose_call(fcinfo, "raft_remove_table()", RAFT_ENTRY_REMOVE_TABLE, name, strlen(name));
+	return raft_propose_call(fcinfo, "raft_remove_table()", RAFT_ENTRY_REMOVE_TABLE, name,
+							 strlen(name));
 }

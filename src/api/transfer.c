@@ -1,7 +1,7 @@
 /*-------------------------------------------------------------------------
  *
  * transfer.c
- *	  raft_transfer_leadership(): another node is to lead.
+ *	  raft_transfer_leadership(): makes another node the leader.
  *
  * The node worker of the leader hands over as soon as the other node is up to date.  This function
  * asks it to, and waits.
@@ -47,7 +47,7 @@ find_successor(RaftGroup *group, const char *name)
 	if (name == NULL)
 		return check_others(group, members, n);
 
-	/* a node that comes back under its name has a second place until the first one has left */
+	/* a node that comes back under its name has a second entry until the first one has left */
 	for (int i = n - 1; i >= 0; i--)
 	{
 		if (strcmp(members[i].name, name) != 0)
@@ -75,7 +75,7 @@ report_late(RaftGroup *group, RaftNodeId successor)
 	raft_group_get_status(group, status);
 	ereport(ERROR,
 			(errcode(ERRCODE_QUERY_CANCELED),
-			 errmsg("leadership was not handed over within the timeout"),
+			 errmsg("could not transfer the leadership within the timeout"),
 			 errdetail_internal("%s", raft_describe_successors(group, status, successor))));
 }
 
@@ -91,7 +91,8 @@ await_transfer(RaftGroup *group, RaftNodeId successor, RaftTime deadline)
 		long		timeout = raft_remaining_ms(deadline);
 		RaftGroupState state = raft_group_check_failed(group);
 
-		if ((state != RAFT_GROUP_STARTING && state != RAFT_GROUP_RUNNING) || group->database != MyDatabaseId)
+		if ((state != RAFT_GROUP_STARTING && state != RAFT_GROUP_RUNNING) ||
+			group->database != MyDatabaseId)
 			ereport(ERROR,
 					(errcode(ERRCODE_OBJECT_NOT_IN_PREREQUISITE_STATE),
 					 errmsg("Raft was stopped in this database")));
@@ -108,7 +109,7 @@ typedef struct Request
 	uint32		successor;
 } Request;
 
-/* Nobody waits for it any more. */
+/* The session no longer waits. */
 static void
 withdraw(int code, Datum arg)
 {
@@ -125,7 +126,7 @@ hand_over(RaftGroup *group, RaftNodeId successor, RaftTime deadline)
 	if (!raft_transfer_request(group, successor))
 		ereport(ERROR,
 				(errcode(ERRCODE_OBJECT_IN_USE),
-				 errmsg("another session is handing the leadership over")));
+				 errmsg("another session is transferring the leadership")));
 	PG_ENSURE_ERROR_CLEANUP(withdraw, PointerGetDatum(&request));
 	{
 		await_transfer(group, successor, deadline);
@@ -133,7 +134,7 @@ hand_over(RaftGroup *group, RaftNodeId successor, RaftTime deadline)
 	PG_END_ENSURE_ERROR_CLEANUP(withdraw, PointerGetDatum(&request));
 }
 
-/* Who leads now must be who was to. */
+/* Checks that the requested node now leads. */
 static void
 check_leader(RaftGroup *group, RaftNodeId successor, RaftNodeId leader)
 {
@@ -142,7 +143,8 @@ check_leader(RaftGroup *group, RaftNodeId successor, RaftNodeId leader)
 	ereport(ERROR,
 			(errcode(ERRCODE_OBJECT_NOT_IN_PREREQUISITE_STATE),
 			 successor == RAFT_ANY_SUCCESSOR ? errmsg("no other node took over the leadership") :
-			 errmsg("node \"%s\" did not take over the leadership", raft_group_member_name(group, successor)),
+			 errmsg("node \"%s\" did not take over the leadership",
+					raft_group_member_name(group, successor)),
 			 errdetail("Node \"%s\" leads.", raft_group_member_name(group, leader))));
 }
 

@@ -3,18 +3,19 @@
  * verify.c
  *	  raft_verify(): checks whether the replicated tables are the same on all members.
  *
- * Checksums can be compared only if all nodes compute them for the same index.  So sessions on all members wait
- * for one entry, after which each applier pauses until its session has taken a snapshot (replication/apply/pause.h).
- * That takes a moment; the tables are read afterwards, while the applier continues.
+ * Checksums can be compared only if all nodes compute them for the same index.  So sessions on all
+ * members wait for one entry, after which each applier pauses until its session has taken an MVCC
+ * snapshot (replication/apply/pause.h).  That takes a moment; the tables are read afterwards, while
+ * the applier continues.
  *
  *	  raft_verify(), on any node					a session on another member
  *		connect ----------------------------------> raft.expect_checksums(): requests the pause
  *		send the next query ----------------------> raft.checksums(): waits
  *		propose an entry of kind "verify"
- *		raft.own_checksums()						the applier comes to the entry; snapshot; checksums
+ *		raft.own_checksums()						at the entry: MVCC snapshot, checksums
  *		collect the answers <-----------------------
  *
- * The entry changes nothing.  A member that is not asked, or comes to it later, goes on without a pause.
+ * The entry changes nothing.  A member that is not asked, or comes to it later, does not pause.
  *
  *-------------------------------------------------------------------------
  */
@@ -71,7 +72,8 @@ raft_sql_expect_checksums(PG_FUNCTION_ARGS)
 
 #define TABLES \
 	"SELECT format('%I.%I', t.schema_name, t.table_name), c.oid" \
-	" FROM " RAFT_SCHEMA ".tables t LEFT JOIN pg_class c ON c.oid = to_regclass(format('%I.%I', t.schema_name, t.table_name))" \
+	" FROM " RAFT_SCHEMA ".tables t LEFT JOIN pg_class c" \
+	" ON c.oid = to_regclass(format('%I.%I', t.schema_name, t.table_name))" \
 	" WHERE t.table_name <> '' ORDER BY 1"
 
 typedef struct NamedTable
@@ -80,7 +82,7 @@ typedef struct NamedTable
 	Oid			oid;			/* InvalidOid: does not exist here */
 } NamedTable;
 
-/* What there is at one index. */
+/* The tables at one index. */
 typedef struct State
 {
 	RaftIndex	index;
@@ -122,8 +124,9 @@ read_tables(State *state)
 }
 
 /*
- * Locks all tables before the snapshot is taken: an older snapshot does not see the rows of a table that
- * is truncated later.  The applier waits, so a lock that is not free soon is an error: see the function's lock_timeout.
+ * Locks all tables before the MVCC snapshot is taken: an older snapshot does not see the rows of a
+ * table that is truncated later.  The applier waits, so a lock that is not free soon is an error:
+ * see the function's lock_timeout.
  */
 static void
 lock_tables(const State *state)
@@ -149,9 +152,10 @@ check_snapshot(RaftIndex index)
 	if (seen != index)
 		ereport(ERROR,
 				(errcode(ERRCODE_T_R_SERIALIZATION_FAILURE),
-				 errmsg("the session was too slow to see the state of this node at index %llu", (unsigned long long) index),
-				 errdetail("The applier has gone on to index %llu.", (unsigned long long) seen),
-				 errhint("Try again.")));
+				 errmsg("could not see the state of this node at index %llu",
+						(unsigned long long) index),
+				 errdetail("The applier has advanced to index %llu.", (unsigned long long) seen),
+				 errhint("Retry the call.")));
 }
 
 /* Leaves the snapshot active. */
@@ -195,7 +199,8 @@ raft_sql_own_checksums(PG_FUNCTION_ARGS)
 	SPI_connect();
 	PG_TRY();
 	{
-		take_snapshot(group, (RaftTerm) PG_GETARG_INT64(0), raft_deadline_in(PG_GETARG_INT32(1)), &state);
+		take_snapshot(group, (RaftTerm) PG_GETARG_INT64(0), raft_deadline_in(PG_GETARG_INT32(1)),
+					  &state);
 	}
 	PG_FINALLY();
 	{
@@ -251,31 +256,31 @@ expect_checksums(RaftGroup *group, uint64 number, Others *others)
 	raft_ask_members(others->answers, others->n, group->node_name, raft_connect_timeout_ms);
 }
 
-/* Returns the entry's term.  A place in this node's log is enough: the applier pauses there. */
+/* Returns the entry's term.  A position in this node's log is enough: the applier pauses there. */
 static RaftTerm
 propose(RaftGroup *group, uint64 number)
 {
 	char	   *data = psprintf(UINT64_FORMAT, number);
 	RaftProposalResult result;
 
-	raft_propose(group, RAFT_ENTRY_VERIFY, data, strlen(data), RAFT_WAIT_PLACED | RAFT_WAIT_FORWARDED,
-				 raft_propose_timeout_ms, &result);
+	raft_propose(group, RAFT_ENTRY_VERIFY, data, strlen(data),
+				 RAFT_WAIT_PLACED | RAFT_WAIT_FORWARDED, raft_propose_timeout_ms, &result);
 	raft_proposal_check(group, &result);
 	return result.term;
 }
 
 /* The leader comes first, because it counts more: see raft_verify(). */
 static int
-place_of(RaftNodeId node, RaftNodeId leader)
+rank_of(RaftNodeId node, RaftNodeId leader)
 {
 	return node == leader ? 0 : (int) node;
 }
 
 static void
-put_answer(ReturnSetInfo *result, int place, const RaftAnswer *answer)
+put_answer(ReturnSetInfo *result, int rank, const RaftAnswer *answer)
 {
 	AttInMetadata *in = TupleDescGetAttInMetadata(result->setDesc);
-	char	   *row[SUM_COLUMNS + 3] = {psprintf("%d", place), (char *) answer->name, answer->error};
+	char	   *row[SUM_COLUMNS + 3] = {psprintf("%d", rank), (char *) answer->name, answer->error};
 
 	if (answer->error != NULL)
 		tuplestore_puttuple(result->setResult, BuildTupleFromCStrings(in, row));
@@ -289,18 +294,21 @@ put_answer(ReturnSetInfo *result, int place, const RaftAnswer *answer)
 
 /* The same for this node, without a connection. */
 static void
-put_own(ReturnSetInfo *result, RaftGroup *group, int place, RaftTerm term, long timeout_ms)
+put_own(ReturnSetInfo *result, RaftGroup *group, int rank, RaftTerm term, long timeout_ms)
 {
 	SPI_connect();
-	query(psprintf("SELECT %d, %s, NULL::text, index, table_name, row_count, checksum FROM " RAFT_SCHEMA ".own_checksums(%llu, %ld)",
-				   place, quote_literal_cstr(group->node_name), (unsigned long long) term, timeout_ms));
+	query(psprintf("SELECT %d, %s, NULL::text, index, table_name, row_count, checksum"
+				   " FROM " RAFT_SCHEMA ".own_checksums(%llu, %ld)",
+				   rank, quote_literal_cstr(group->node_name), (unsigned long long) term,
+				   timeout_ms));
 	for (uint64 i = 0; i < SPI_processed; i++)
 		tuplestore_puttuple(result->setResult, SPI_tuptable->vals[i]);
 	SPI_finish();
 }
 
 static void
-collect(ReturnSetInfo *result, RaftGroup *group, RaftNodeId leader, uint64 number, Others *others, long timeout_ms)
+collect(ReturnSetInfo *result, RaftGroup *group, RaftNodeId leader, uint64 number, Others *others,
+		long timeout_ms)
 {
 	RaftTime	deadline = raft_deadline_in(timeout_ms);
 	RaftTerm	term;
@@ -316,12 +324,12 @@ collect(ReturnSetInfo *result, RaftGroup *group, RaftNodeId leader, uint64 numbe
 	}
 	raft_pause_request(group, number);
 	term = propose(group, number);
-	put_own(result, group, place_of(group->node_id, leader), term, timeout_ms);
+	put_own(result, group, rank_of(group->node_id, leader), term, timeout_ms);
 
 	raft_ask_members(others->answers, others->n, group->node_name,
 					 deadline == 0 ? INT_MAX : (int) Max(raft_remaining_ms(deadline), 1));
 	for (int i = 0; i < others->n; i++)
-		put_answer(result, place_of(others->id[i], leader), &others->answers[i]);
+		put_answer(result, rank_of(others->id[i], leader), &others->answers[i]);
 }
 
 static void
@@ -349,7 +357,7 @@ raft_sql_ask_checksums(PG_FUNCTION_ARGS)
 	leader = raft_require_known_leader(group, raft_deadline_in(raft_propose_timeout_ms));
 	InitMaterializedSRF(fcinfo, 0);
 	if (!pg_strong_random(&number, sizeof(number)))
-		elog(ERROR, "no random number could be generated");
+		elog(ERROR, "could not generate a random number");
 	number = number >> 1 | 1;	/* fits bigint, and is not 0 */
 
 	PG_TRY();

@@ -31,7 +31,7 @@ raft_timeout_arg(FunctionCallInfo fcinfo, int argument)
 
 	interval = PG_GETARG_INTERVAL_P(argument);
 	ms = interval->time / 1000.0 +
-		((double) interval->day + (double) interval->month * DAYS_PER_MONTH) * SECS_PER_DAY * 1000.0;
+		(interval->day + (double) interval->month * DAYS_PER_MONTH) * SECS_PER_DAY * 1000.0;
 	if (ms < 0)
 		ereport(ERROR,
 				(errcode(ERRCODE_INVALID_PARAMETER_VALUE),
@@ -86,7 +86,7 @@ raft_sql_wait(PG_FUNCTION_ARGS)
 }
 
 /*
- * A transaction that keeps its snapshot would not see what this waits for.  The snapshot
+ * A transaction that keeps its MVCC snapshot would not see what this waits for.  The snapshot
  * of this very statement has been taken already.
  */
 Datum

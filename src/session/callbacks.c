@@ -3,8 +3,8 @@
  * callbacks.c
  *	  The functions that raft_pg_api.h offers to other extensions.
  *
- * The library exports no symbols that others could link with (see compat.h), so they find a struct of
- * functions through a rendezvous variable.
+ * The library exports no symbols (see compat.h), so they find a struct of functions through a
+ * rendezvous variable.
  *
  *-------------------------------------------------------------------------
  */
@@ -37,7 +37,8 @@ raft_api_get_state(Oid database, RaftPgState *state, Size size)
 	now.changes = raft_group_role_changes(group);
 	pg_read_barrier();
 	raft_group_get_leadership(group, &leadership);
-	now.is_running = raft_group_get_state(group, NULL, NULL) == RAFT_GROUP_RUNNING && !leadership.stale;
+	now.is_running = raft_group_get_state(group, NULL, NULL) == RAFT_GROUP_RUNNING &&
+		!leadership.stale;
 	now.is_leader = leadership.is_leader;
 	now.is_current = leadership.is_current;
 	now.has_quorum = leadership.has_quorum;
@@ -78,14 +79,15 @@ wait_change(Oid database, uint32 changes, long timeout)
 	if (group == NULL)
 		ereport(ERROR,
 				(errcode(ERRCODE_OBJECT_NOT_IN_PREREQUISITE_STATE),
-				 errmsg("database %u has no Raft group that is running", database)));
+				 errmsg("database %u has no running Raft group", database)));
 	if (wait_event == 0)
 		wait_event = raft_wait_event_new("RaftLeaderChange");
 
 	ConditionVariablePrepareToSleep(&group->state_cv);
 	while (!(changed = raft_group_role_changes(group) != changes) &&
 		   (deadline == 0 || raft_now() < deadline))
-		(void) ConditionVariableTimedSleep(&group->state_cv, raft_remaining_ms(deadline), wait_event);
+		(void) ConditionVariableTimedSleep(&group->state_cv, raft_remaining_ms(deadline),
+										   wait_event);
 	ConditionVariableCancelSleep();
 	return changed;
 }
@@ -100,7 +102,7 @@ add_callback(RaftPgCallback callback, void *arg)
 	if (n_callbacks == MAX_CALLBACKS)
 		ereport(ERROR,
 				(errcode(ERRCODE_PROGRAM_LIMIT_EXCEEDED),
-				 errmsg("more than %d callbacks for changes of the leader", MAX_CALLBACKS)));
+				 errmsg("cannot add more than %d callbacks for leader changes", MAX_CALLBACKS)));
 	callbacks[n_callbacks].function = callback;
 	callbacks[n_callbacks++].arg = arg;
 }

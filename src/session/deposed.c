@@ -3,8 +3,8 @@
  * deposed.c
  *	  Ends the sessions of a node that has lost its leadership.
  *
- * A pool of connections keeps those to the former leader, where it can no longer write, until
- * somebody closes them.  With raft_pg.deposed_session_timeout the launcher does so, and the pool
+ * A connection pool keeps its connections to the former leader, where it can no longer write, until
+ * they are closed.  With raft_pg.deposed_session_timeout the launcher does so, and the pool
  * connects to the new leader.  Sessions that began later, and knew what they connected to, remain;
  * so do those of superusers and of other members.
  *
@@ -32,7 +32,7 @@ typedef struct Session
 typedef struct Deposition
 {
 	Oid			database;
-	bool		leads;			/* at the last look */
+	bool		leads;			/* at the last check */
 	RaftTime	since;			/* end of the leadership; 0 = its sessions have been ended */
 	List	   *sessions;		/* Session: those that existed then */
 } Deposition;
@@ -109,7 +109,8 @@ raft_end_deposed_sessions(RaftGroup *group, int n)
 	RaftTime	deadline;
 
 	if (depositions == NULL)
-		depositions = MemoryContextAllocZero(TopMemoryContext, sizeof(Deposition) * raft_max_groups);
+		depositions =
+			MemoryContextAllocZero(TopMemoryContext, sizeof(Deposition) * raft_max_groups);
 	deposition = &depositions[n];
 	if (deposition->database != group->database)
 		*deposition = (Deposition) {.database = group->database,.sessions = deposition->sessions};

@@ -4,13 +4,12 @@
  *	  raft_pg.linearizable_reads: each statement of a client sees everything that the group
  *	  had committed before.
  *
- * The snapshot of a statement is taken before the first hook is called.  So we wait, and then give the
- * statement a newer one:
+ * A statement's MVCC snapshot is taken before the first hook, so we wait and give it a newer one:
  *
  *	a query					ExecutorStart: replaces the snapshot of the query
- *	EXECUTE, EXPLAIN, COPY	ProcessUtility: with a newer snapshot on the stack, which they use
+ *	EXECUTE, EXPLAIN, COPY	ProcessUtility: pushes a newer snapshot, which they use
  *	TO, DECLARE CURSOR ..
- *	DO, CALL				ProcessUtility: only waits, since the queries inside take their own snapshots
+ *	DO, CALL				ProcessUtility: only waits; the queries inside take their own
  *
  * Queries inside a statement must be left alone: their snapshot may belong to the function that
  * executes them.  A transaction that keeps its first snapshot cannot have a newer one.
@@ -85,7 +84,8 @@ raft_linearizable_utility(const RaftUtility *call)
 	bool		with_snapshot = raft_uses_active_snapshot(statement);
 	bool		pushed = false;
 
-	if ((with_snapshot || IsA(statement, DoStmt) || IsA(statement, CallStmt)) && is_clients_statement() && wait_for_group())
+	if ((with_snapshot || IsA(statement, DoStmt) || IsA(statement, CallStmt)) &&
+		is_clients_statement() && wait_for_group())
 		pushed = with_snapshot;
 	if (pushed)
 		PushCopiedSnapshot(GetTransactionSnapshot());

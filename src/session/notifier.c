@@ -1,20 +1,20 @@
 /*-------------------------------------------------------------------------
  *
  * notifier.c
- *	  The notifier: a worker that tells others about a change of the leader.
+ *	  The notifier: a worker that announces a change of the leader.
  *
  * It sends a notification on channel "raft_leader", calls the functions that other libraries have
- * registered (raft_pg_api.h), and calls the SQL function raft_pg.on_leader_change.  None of this may
- * be done by the node worker, which must never wait, nor by the applier, which may be waiting for a
- * lock.  The launcher starts the notifier after each change, and it exits when it has told the last
- * one.  Changes that arrive meanwhile are told by one call.
+ * registered (raft_pg_api.h), and calls the SQL function raft_pg.on_leader_change.  None of this
+ * may be done by the node worker, which must never wait, nor by the applier, which may be waiting
+ * for a lock.  The launcher starts the notifier after each change, and it exits when it has
+ * announced the last one.  One call covers all changes that arrive meanwhile.
  *
- * That this node leads is an invitation to read and write its tables.  So the notifier first waits until
- * they have what earlier leaders committed.  That it no longer leads is told at once.
+ * Announcing that this node leads invites clients to use its tables, so the notifier first waits
+ * until they have what earlier leaders committed.  It announces the end of a leadership at once.
  *
- * The SQL function must learn that this node has ceased to lead, also if it was interrupted when
- * it was told that the node leads.  So RaftGroup.told forgets what it knows before each call.  After
- * a crash of the server nothing is known, either, and the function is called again.
+ * The SQL function must learn that this node has ceased to lead, even if the call that announced
+ * the leadership was interrupted.  So we forget before each call what it knows.  After a crash of
+ * the server nothing is known, either, and the function is called again.
  *
  * The notifier is a superuser, and the function runs as its owner, like an apply function.
  *
@@ -51,7 +51,7 @@
 
 #define CHANNEL				"raft_leader"
 
-/* What the notifier has done about the current news. */
+/* What the notifier has done about the current state. */
 typedef struct Progress
 {
 	uint32		notified;		/* RaftPgState.changes of the last notification .. */
@@ -60,18 +60,18 @@ typedef struct Progress
 	int			pause_ms;		/* the last delay after an error; 0 = none */
 } Progress;
 
-/* Delays before a failed call is repeated. */
+/* Delays before a failed call is retried. */
 #define FIRST_PAUSE_MS		1000
 #define LONGEST_PAUSE_MS	60000
 
-/* --- the news --- */
+/* --- the state --- */
 
 /*
- * The role and the leader as the node worker has published them, not as judged by the clock: that would
- * change without a further call.
+ * The role and the leader as the node worker has published them, not as judged by the clock: that
+ * would change without a further call.
  */
 static void
-read_news(RaftGroup *group, RaftPgState *state)
+read_state(RaftGroup *group, RaftPgState *state)
 {
 	RaftNodeId	leader;
 	char	   *name;
@@ -177,30 +177,31 @@ call_function(const RaftPgState *state)
 }
 
 static void
-tell_function(RaftGroup *group, const RaftPgState *state)
+notify_function(RaftGroup *group, const RaftPgState *state)
 {
-	RaftNotified	news = state->is_leader ? RAFT_NOTIFIED_LEADER : RAFT_NOTIFIED_NO_LEADER;
+	RaftNotified	message = state->is_leader ? RAFT_NOTIFIED_LEADER : RAFT_NOTIFIED_NO_LEADER;
 
 	if (raft_on_leader_change == NULL || raft_on_leader_change[0] == '\0' ||
-		raft_group_notified(group) == news)
+		raft_group_notified(group) == message)
 		return;
 
 	/* from here on, the launcher cancels the call if it is no longer true that this node leads */
-	raft_group_set_notified(group, state->is_leader ? RAFT_NOTIFYING_LEADER : RAFT_NOTIFIED_NOTHING);
-	pg_memory_barrier();
+	raft_group_set_notified(group,
+							state->is_leader ? RAFT_NOTIFYING_LEADER : RAFT_NOTIFIED_NOTHING);
+	pg_memory_barrier();		/* the launcher may have looked just before */
 	if (raft_group_role_changes(group) != state->changes)
 		ereport(ERROR,
 				(errcode(ERRCODE_QUERY_CANCELED),
-				 errmsg("there is newer news")));	/* the launcher may have looked before that */
+				 errmsg("canceling notification because the leader has changed again")));
 	pgstat_report_activity(STATE_RUNNING, raft_on_leader_change);
 	call_function(state);
 	pgstat_report_activity(STATE_IDLE, NULL);
-	raft_group_set_notified(group, news);
+	raft_group_set_notified(group, message);
 }
 
 /* --- the process --- */
 
-/* Waits until the applier has made progress, or there is newer news. */
+/* Waits until the applier has made progress, or the leader has changed again. */
 static void
 await_applier(RaftGroup *group)
 {
@@ -216,12 +217,12 @@ await_applier(RaftGroup *group)
 }
 
 static void
-tell(RaftGroup *group, const RaftPgState *state, Progress *progress)
+announce(RaftGroup *group, const RaftPgState *state, Progress *progress)
 {
 	if (state->is_leader && !state->is_current)
 	{
 		await_applier(group);
-		return;					/* the next turn reads the news again */
+		return;					/* the next iteration reads the state again */
 	}
 	if (progress->notified != state->changes)
 		notify(state);
@@ -229,11 +230,11 @@ tell(RaftGroup *group, const RaftPgState *state, Progress *progress)
 	if (progress->called != state->changes)
 		raft_call_callbacks(state);
 	progress->called = state->changes;
-	tell_function(group, state);
+	notify_function(group, state);
 	raft_group_set_role_changes_notified(group, state->changes);
 }
 
-/* Call this in a PG_CATCH block.  An error is logged only once, and not if it is due to newer news. */
+/* Call this in a PG_CATCH block.  Logs an error only once, and not for an outdated state. */
 static void
 handle_error(RaftGroup *group, bool is_outdated, Progress *progress, MemoryContext context)
 {
@@ -263,7 +264,8 @@ pause_after_error(Progress *progress)
 		wait_event = raft_wait_event_new("RaftNotifierRetry");
 	progress->pause_ms = progress->pause_ms == 0 ? FIRST_PAUSE_MS
 		: Min(progress->pause_ms * 2, LONGEST_PAUSE_MS);
-	(void) WaitLatch(MyLatch, WL_LATCH_SET | WL_TIMEOUT | WL_EXIT_ON_PM_DEATH, progress->pause_ms, wait_event);
+	(void) WaitLatch(MyLatch, WL_LATCH_SET | WL_TIMEOUT | WL_EXIT_ON_PM_DEATH, progress->pause_ms,
+					 wait_event);
 	ResetLatch(MyLatch);
 }
 
@@ -281,9 +283,9 @@ handle_interrupts(void)
 		ProcessCatchupInterrupt();
 }
 
-/* Tells everybody the current state. */
+/* Announces the current state. */
 static void
-take_turn(RaftGroup *group, Progress *progress)
+iterate(RaftGroup *group, Progress *progress)
 {
 	MemoryContext context = CurrentMemoryContext;
 	RaftPgState state;
@@ -293,11 +295,11 @@ take_turn(RaftGroup *group, Progress *progress)
 	QueryCancelPending = false;
 	raft_worker_end_if_asked();
 
-	read_news(group, &state);
+	read_state(group, &state);
 	PG_TRY();
 	{
 		handle_interrupts();
-		tell(group, &state, progress);
+		announce(group, &state, progress);
 	}
 	PG_CATCH();
 	{
@@ -316,18 +318,19 @@ notifier_body(void *arg)
 {
 	RaftGroup  *group = arg;
 	ErrorContextCallback callback = {error_context_stack, raft_group_error_context, group};
-	uint32		told = raft_group_role_changes_notified(group);
-	Progress	progress = {.notified = told,.called = told};
+	uint32		announced = raft_group_role_changes_notified(group);
+	Progress	progress = {.notified = announced,.called = announced};
 
 	error_context_stack = &callback;
-	raft_is_worker = false;		/* what the functions of others define or set is theirs, as in a session */
-	if (raft_group_notified(group) == RAFT_NOTIFYING_LEADER)
-		raft_group_set_notified(group, RAFT_NOTIFIED_NOTHING);	/* by a notifier that was killed */
+	raft_is_worker = false;		/* the functions that we call act as in a session */
+	if (raft_group_notified(group) == RAFT_NOTIFYING_LEADER)	/* a notifier was killed */
+		raft_group_set_notified(group, RAFT_NOTIFIED_NOTHING);
 	SetConfigOption("default_transaction_read_only", "off", PGC_SUSET, PGC_S_OVERRIDE);
-	MemoryContextSwitchTo(AllocSetContextCreate(TopMemoryContext, "raft_pg notifier", ALLOCSET_DEFAULT_SIZES));
+	MemoryContextSwitchTo(AllocSetContextCreate(TopMemoryContext, "raft_pg notifier",
+												ALLOCSET_DEFAULT_SIZES));
 
 	while (raft_group_role_changes(group) != raft_group_role_changes_notified(group))
-		take_turn(group, &progress);
+		iterate(group, &progress);
 	proc_exit(0);
 }
 

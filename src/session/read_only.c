@@ -10,23 +10,22 @@
  * does not lead sets this default to "on", as early as in the authentication of the client.
  *
  * It does so with the lowest priority that a setting can have, just above the built-in default.
- * Whoever sets it, be it in postgresql.conf, for a role, in a connection string or by SET, is
- * left alone.
+ * A value from postgresql.conf, a role, a connection string or SET takes precedence.
  *
  * A new server at a member's address has no node until it joins, and at first not even the
- * extension.  Only its configuration can say that it must not pass for the leader: raft_pg.databases.
+ * extension.  Only raft_pg.databases can say that it must not pass for the leader.
  *
  * A new leader may still have to apply what others have committed.  Until then its sessions are
- * read-only, too: who follows the leader must not find older rows there than he has seen before.
+ * read-only, too: a client that follows the leader must not find older rows than it has seen.
  *
  * A session lives longer than a leadership.  PostgreSQL has no hook at the start of a
  * transaction, so the first statement of each one compares the default with the node's role.
  * That costs a look at shared memory, and nothing in databases without a node.  A session also
  * outlives a recovery, during which PostgreSQL alone decides the mode.
  *
- * Superusers see the same, and so find the leader, too, even while it has to catch up: if its applier
- * is stuck, only they can help.  And they may write on every node: tables must be created on all of
- * them, and a node that differs may have to be repaired by hand.
+ * Superusers see the same, and so find the leader, too, even while it has to catch up: if its
+ * applier is stuck, only they can help.  And they may write on every node: tables must be created
+ * on all of them, and a node that differs may have to be repaired by hand.
  *
  * The default alone does not protect replicated tables, because every user can change it, and
  * because a transaction keeps its mode when the node loses its leadership.  So writes to them are
@@ -36,10 +35,7 @@
  */
 #include "raft_pg.h"
 
-/*
- * The headers of GSSAPI need not be installed: the declarations used here do not need them, and the
- * layout of Port is the same without ENABLE_GSS.
- */
+/* Do not require GSSAPI's headers: the layout of Port is the same without ENABLE_GSS. */
 #undef ENABLE_GSS
 
 #include "access/genam.h"
@@ -113,7 +109,7 @@ is_listed(void)
 	return found;
 }
 
-/* Returns false if the database neither has nor awaits a node, or if the feature is switched off. */
+/* Returns false if the database neither has nor awaits a node, or if the feature is off. */
 static bool
 must_be_read_only(Oid database, Oid user)
 {
@@ -139,7 +135,8 @@ static bool
 set_default(bool read_only)
 {
 	return set_config_option("default_transaction_read_only", read_only ? "on" : "off",
-							 PGC_USERSET, PGC_S_DYNAMIC_DEFAULT, GUC_ACTION_SET, true, 0, false) > 0;
+							 PGC_USERSET, PGC_S_DYNAMIC_DEFAULT, GUC_ACTION_SET, true, 0,
+							 false) > 0;
 }
 
 /* --- sessions and transactions --- */
@@ -157,8 +154,10 @@ find_database(const char *name)
 	HeapTuple	tuple;
 	Oid			database = InvalidOid;
 
-	ScanKeyInit(&key, Anum_pg_database_datname, BTEqualStrategyNumber, F_NAMEEQ, CStringGetDatum(name));
-	scan = systable_beginscan(catalog, DatabaseNameIndexId, criticalSharedRelcachesBuilt, NULL, 1, &key);
+	ScanKeyInit(&key, Anum_pg_database_datname, BTEqualStrategyNumber, F_NAMEEQ,
+				CStringGetDatum(name));
+	scan = systable_beginscan(catalog, DatabaseNameIndexId, criticalSharedRelcachesBuilt, NULL, 1,
+							  &key);
 	tuple = systable_getnext(scan);
 	if (HeapTupleIsValid(tuple))
 		database = ((Form_pg_database) GETSTRUCT(tuple))->oid;
@@ -184,9 +183,10 @@ raft_read_only_authenticated(const Port *port)
 }
 
 /*
- * Makes the current transaction read-only, or lets it write.  A snapshot that was taken while it was read-only may lack
- * what earlier leaders committed: returns true if it has to be replaced.  If that is impossible, the transaction remains read-only.
- * So does a serializable one in any case, because PostgreSQL no longer tracks what its snapshot reads.
+ * Makes the current transaction read-only, or lets it write.  An MVCC snapshot taken while it was
+ * read-only may lack what earlier leaders committed: returns true if that must be replaced.  If
+ * that is impossible, the transaction remains read-only.  So does a serializable one in any case,
+ * because PostgreSQL no longer tracks what its snapshot reads.
  */
 static bool
 set_transaction(bool read_only, bool is_superuser)
@@ -194,7 +194,8 @@ set_transaction(bool read_only, bool is_superuser)
 	bool		has_old_snapshot = !read_only && XactReadOnly && FirstSnapshotSet;
 
 	if (has_old_snapshot &&
-		(IsolationIsSerializable() || (!is_superuser && (IsolationUsesXactSnapshot() || ActivePortal == NULL))))
+		(IsolationIsSerializable() ||
+		 (!is_superuser && (IsolationUsesXactSnapshot() || ActivePortal == NULL))))
 		read_only = true;
 	XactReadOnly = read_only;
 	is_forced = read_only;
@@ -235,14 +236,15 @@ compare_with_role(bool is_show)
 }
 
 /*
- * A transaction may have begun before this node was ready to lead, and be about to write now: then compares it again, unless the
- * user has made it read-only himself, which counts more than our value.
+ * A transaction may have begun before this node was ready to lead, and be about to write now: then
+ * compares it again, unless the user has made it read-only, which takes precedence.
  */
 static void
 reconsider(void)
 {
 	if (is_forced && raft_my_lxid() == compared &&
-		set_config_option("transaction_read_only", "on", PGC_USERSET, PGC_S_OVERRIDE, GUC_ACTION_SET, true, 0, false) > 0)
+		set_config_option("transaction_read_only", "on", PGC_USERSET, PGC_S_OVERRIDE,
+						  GUC_ACTION_SET, true, 0, false) > 0)
 		compared = InvalidLocalTransactionId;
 }
 
@@ -280,7 +282,8 @@ raft_read_only_utility(const RaftUtility *call)
 		reconsider();
 	if (is_noted)
 		raft_fence_note();
-	pushed = compare_with_role(IsA(statement, VariableShowStmt)) && raft_uses_active_snapshot(statement);
+	pushed = compare_with_role(IsA(statement, VariableShowStmt)) &&
+		raft_uses_active_snapshot(statement);
 
 	if (pushed)
 		PushCopiedSnapshot(GetTransactionSnapshot());
@@ -289,7 +292,8 @@ raft_read_only_utility(const RaftUtility *call)
 		PopActiveSnapshot();
 	if (is_noted)
 		raft_fence_note();
-	is_chained = is_client && IsA(statement, TransactionStmt) && ((TransactionStmt *) statement)->chain;
+	is_chained = is_client && IsA(statement, TransactionStmt) &&
+		((TransactionStmt *) statement)->chain;
 }
 
 void
@@ -328,15 +332,17 @@ refuse_write(Oid relation)
 	if (leadership.is_leader && !leadership.is_current)
 		ereport(ERROR,
 				(errcode(ERRCODE_READ_ONLY_SQL_TRANSACTION),
-				 errmsg("cannot write table \"%s\" on a leader that has not caught up", get_rel_name(relation)),
+				 errmsg("cannot write table \"%s\" on a leader that has not caught up",
+						get_rel_name(relation)),
 				 errdetail("This node leads its Raft group, but still has to apply what was committed before."),
-				 errhint("Repeat the transaction.  If that does not help, raft_state() shows why the applier cannot continue.")));
+				 errhint("Retry the transaction.  If that does not help, raft_state() shows why the applier cannot continue.")));
 	if (leadership.is_leader && !is_same_leadership())
 		ereport(ERROR,
 				(errcode(ERRCODE_READ_ONLY_SQL_TRANSACTION),
-				 errmsg("cannot commit changes of table \"%s\" from an earlier leadership", get_rel_name(relation)),
+				 errmsg("cannot commit changes of table \"%s\" from an earlier leadership",
+						get_rel_name(relation)),
 				 errdetail("This node leads its Raft group again, but another one may have done so meanwhile."),
-				 errhint("Repeat the transaction.")));
+				 errhint("Retry the transaction.")));
 	if (leadership.leader != 0)
 		leader = raft_group_member_name(group, leadership.leader);
 	ereport(ERROR,
@@ -400,7 +406,8 @@ raft_read_only_xact_event(XactEvent event)
 		if (event == XACT_EVENT_PRE_PREPARE)
 			ereport(ERROR,
 					(errcode(ERRCODE_FEATURE_NOT_SUPPORTED),
-					 errmsg("cannot PREPARE a transaction that has written replicated table \"%s\"", get_rel_name(lfirst_oid(cell))),
+					 errmsg("cannot PREPARE a transaction that has written replicated table \"%s\"",
+							get_rel_name(lfirst_oid(cell))),
 					 errdetail("Another node may lead when it is committed.")));
 		refuse_write(lfirst_oid(cell));
 	}

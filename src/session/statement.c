@@ -94,7 +94,7 @@ raft_statement_xact_event(XactEvent event)
 		case XACT_EVENT_COMMIT:
 		case XACT_EVENT_ABORT:
 		case XACT_EVENT_PREPARE:
-			/* after an error, whoever caught it has already reset error_context_stack */
+			/* after an error, its handler has already reset error_context_stack */
 			if (error_context_stack == &commit_callback)
 				error_context_stack = commit_callback.previous;
 			n_proposed = 0;
@@ -138,7 +138,8 @@ explain_end(void *arg)
 {
 	int			code = geterrcode();
 
-	if (n_proposed == 0 || (code != ERRCODE_ADMIN_SHUTDOWN && code != RAFT_ERRCODE_TRANSACTION_TIMEOUT))
+	if (n_proposed == 0 ||
+		(code != ERRCODE_ADMIN_SHUTDOWN && code != RAFT_ERRCODE_TRANSACTION_TIMEOUT))
 		return;
 	errcode(ERRCODE_TRANSACTION_RESOLUTION_UNKNOWN);
 	errdetail("What the statement appended to the log is not rolled back; its last entry is at index %llu.",

@@ -90,7 +90,7 @@ is_plain($stopped, 'a removed node');
 
 $cluster->set_names($cluster->others($stopped, $cut));
 $cluster->proxy->cut([$cut], [ $cluster->names ]);
-like(($cluster->node($cut)->psql('postgres', 'SELECT raft_leave()'))[2], qr/WARNING.*without telling/, 'a node that is cut off leaves with a warning');
+like(($cluster->node($cut)->psql('postgres', 'SELECT raft_leave()'))[2], qr/WARNING.*without notifying/, 'a node that is cut off leaves with a warning');
 is_plain($cut, 'it');
 $cluster->on_leader("SELECT raft_remove_node('$cut')");
 

@@ -77,7 +77,7 @@ ok($stop->wait_reached('paused'), 'a session is stopped when the applier has pau
 my $last = $cluster->state($leader)->{last_index};
 ok($load->wait_progress(20) && $cluster->wait_applied($last, $third), 'the applier continues without it');
 $stop->clear('paused');
-is(join(' ', @{ $client->answer->{rows}[0] }), "$third the session was too slow to see the state of this node at index " .
+is(join(' ', @{ $client->answer->{rows}[0] }), "$third could not see the state of this node at index " .
 	$cluster->value($leader, q{SELECT max(index) FROM raft.log WHERE kind = 'verify'}), 'and what it sees then is not taken for the right state');
 
 # --- members that do not answer ---

@@ -35,10 +35,10 @@ set('repair_delay', 0, $stuck);
 $points->wait_reached('snapshot_taken');
 set('repair_delay', -1, $stuck);
 $cluster->pause($_) foreach $leader, $healthy;
+$points->clear('snapshot_taken');
 ok( $cluster->wait_until('the end of the snapshot',
 		sub { $cluster->value($stuck, 'SELECT count(*) FROM pg_stat_progress_raft_snapshot WHERE pid IS NULL') }),
 	'a repair ends when no source is left, so that the applier can try again');
-$points->clear('snapshot_taken');
 $cluster->resume($_) foreach $leader, $healthy;
 like($cluster->state($stuck)->{error}, qr/the last snapshot failed/, 'raft_state() says so');
 

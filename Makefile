@@ -336,12 +336,12 @@ bench:
 # both; the simulator reports an unknown one.
 mutant := $(if $(filter command,$(firstword $(origin MUTANT))),$(MUTANT))
 mutants:
-	@if ! grep -q '^$(mutant) ' $(here)/test/mutants/server/list || \
+	@if [ ! -e '$(here)/test/mutants/server/$(mutant).patch' ] || \
 		[ -e '$(here)/test/mutants/core/$(mutant).patch' ] || \
 		grep -q 'MUTANT_$(mutant)\>' $(here)/test/sim/host_mutants.h; then \
 		$(MAKE) --no-print-directory -C $(here)/test/sim $@; \
 	fi
-	@if [ -z '$(mutant)' ] || grep -q '^$(mutant) ' $(here)/test/mutants/server/list; then \
+	@if [ -z '$(mutant)' ] || [ -e '$(here)/test/mutants/server/$(mutant).patch' ]; then \
 		PG_CONFIG='$(PG_CONFIG)' ONLY=mutants MUTANT='$(mutant)' $(here)/test/run; \
 	fi
 

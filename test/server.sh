@@ -204,8 +204,14 @@ prepare_injection_points()
     cp -al "$work/server" "$root"
     copy_sources "$work/stop-source"
     stop_bin=$root${bin#"$work/server"}
-    as_user make -s -C "$work/stop-source" -j "$(nproc)" PG_CONFIG="$stop_bin/pg_config" INJECTION_POINTS=1 PROTOCOL_TRIAL=1 "$@" all install \
-        >>"$work/build.log" 2>&1 </dev/null
+    build_injection_points "$@" >>"$work/build.log" 2>&1
+}
+
+# build_injection_points [make variable=value...]: compiles what has changed there, and installs it.
+build_injection_points()
+{
+    as_user make -s -C "$work/stop-source" -j "$(nproc)" PG_CONFIG="$stop_bin/pg_config" \
+        INJECTION_POINTS=1 PROTOCOL_TRIAL=1 "$@" all install </dev/null
 }
 
 # prepare_old_server [make variable=value...]: does the same as prepare_server for OLD_PG_CONFIG, in

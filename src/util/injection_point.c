@@ -204,7 +204,7 @@ raft_injected(const char *name)
 	char		action[16];
 	struct stat which;
 
-	return is_set(name, action, &which) && strcmp(action, "mutant") == 0;
+	return is_set(name, action, &which) && strcmp(action, "on") == 0;
 }
 
 #endif							/* RAFT_INJECTION_POINTS */

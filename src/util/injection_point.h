@@ -1,8 +1,7 @@
 /*-------------------------------------------------------------------------
  *
  * injection_point.h
- *	  Named places in the code where a test can hold a process, make it fail, or put an old bug
- *	  back.
+ *	  Named places in the code where a test can hold a process, make it fail, or change its timing.
  *
  * They exist only in test builds with RAFT_INJECTION_POINTS (make INJECTION_POINTS=1); in any other
  * build they compile to nothing.  To set an injection point, a test creates a file with its name in
@@ -17,7 +16,7 @@
  *		crash [pid]		kill the process with SIGKILL
  *		memory:N [pid]	let the Nth allocation from here on fail, once; the file is removed at
  *						once, and "name.reached" appears when that has happened
- *		mutant			activate the old bug that raft_injected() asks for
+ *		on				make raft_injected() return true
  *
  * A test that is itself a function in the process sets raft_injection_hook instead.  It can then
  * play several processes, and let one of them continue while another is at an injection point.
@@ -43,7 +42,7 @@ typedef void (*RaftAllocationWatcher) (struct MemoryContextData *context, size_t
 extern __attribute__((visibility("default")))
 void		raft_watch_allocations(RaftAllocationWatcher new_watcher);
 
-/* Is the old bug with this name active? */
+/* Has a test switched on the behavior with this name? */
 extern bool raft_injected(const char *name);
 
 #else

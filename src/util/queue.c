@@ -19,7 +19,6 @@
 
 #include "port/atomics.h"
 #include "storage/condition_variable.h"
-#include "util/host_mutants.h"
 #include "util/queue.h"
 
 /* Header of an item; its bytes follow. */
@@ -95,14 +94,12 @@ raft_queue_used(RaftQueue *queue)
 static bool
 has_room(RaftQueue *queue, uint64 head, Size needed)
 {
-	Size		size = queue->size + (RAFT_HOST_MUTANT(INBOX_OVERFILLED) ? ITEM_ALIGN : 0);
-
-	if (head + needed - queue->tail_seen > size)
+	if (head + needed - queue->tail_seen > queue->size)
 	{
 		queue->tail_seen = pg_atomic_read_u64(&queue->tail);
 		pg_memory_barrier();	/* the reader no longer uses the bytes before tail */
 	}
-	return head + needed - queue->tail_seen <= size;
+	return head + needed - queue->tail_seen <= queue->size;
 }
 
 void *
@@ -116,8 +113,8 @@ raft_queue_reserve(RaftQueue *queue, Size size, Size *needed)
 	ItemHead   *item;
 
 	Assert(total <= queue->size);
-	*needed = gap_alone ? gap : (RAFT_HOST_MUTANT(QUEUE_GAP_UNCOUNTED) ? 0 : gap) + total;
-	if (!has_room(queue, head, *needed) && !(gap_alone && RAFT_HOST_MUTANT(INBOX_SKIP_UNCHECKED)))
+	*needed = gap_alone ? gap : gap + total;
+	if (!has_room(queue, head, *needed))
 		return NULL;
 
 	if (gap > 0)
@@ -156,9 +153,7 @@ raft_queue_await_room(RaftQueue *queue, Size size, RaftTime deadline)
 		wait_event = raft_wait_event_new("RaftProposalQueue");
 
 	ConditionVariablePrepareToSleep(&queue->room_cv);
-	while (queue->open && in_time &&
-		   raft_queue_used(queue) +
-		   (RAFT_HOST_MUTANT(QUEUE_ROOM_PROMISED) ? 1 : 2) * ITEM_TOTAL(size) > queue->size)
+	while (queue->open && in_time && raft_queue_used(queue) + 2 * ITEM_TOTAL(size) > queue->size)
 	{
 		long		timeout = raft_remaining_ms(deadline);
 
@@ -176,8 +171,7 @@ raft_queue_await_room(RaftQueue *queue, Size size, RaftTime deadline)
 void
 raft_queue_open(RaftQueue *queue)
 {
-	if (!RAFT_HOST_MUTANT(QUEUE_KEPT))
-		queue->passed = pg_atomic_read_u64(&queue->head);
+	queue->passed = pg_atomic_read_u64(&queue->head);
 	pg_atomic_write_u64(&queue->tail, queue->passed);
 	queue->open = true;
 }
@@ -222,8 +216,6 @@ void
 raft_queue_pass(RaftQueue *queue)
 {
 	queue->passed += item_at(queue, queue->passed)->total;
-	if (RAFT_HOST_MUTANT(QUEUE_FREED_EARLY))
-		(void) raft_queue_free_passed(queue);
 }
 
 bool

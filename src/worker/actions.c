@@ -14,7 +14,7 @@
 #include "access/xlog.h"
 #include "replication/order/applying.h"
 #include "replication/order/shared.h"
-#include "util/host_mutants.h"
+#include "util/injection_point.h"
 #include "utils/memutils.h"
 #include "utils/timestamp.h"
 #include "worker/node.h"
@@ -167,7 +167,7 @@ execute_write(RaftNode *node, const RaftEvent *event, const RaftWrite *write)
 	if (write->truncate_from != 0)
 	{
 		forget_configs(node, write->truncate_from);
-		if (write->truncate_from <= node->range_last && !RAFT_HOST_MUTANT(SEND_CACHE_KEPT))
+		if (write->truncate_from <= node->range_last)
 			node->range_first = node->range_last = 0;
 	}
 
@@ -569,10 +569,9 @@ request_flush(RaftNode *node)
 	if (!full)
 		node->n_unflushed++;
 	last->op = node->written;
-	if (!full || !RAFT_HOST_MUTANT(SETTLE_END_KEPT))
-		last->end = raft_log_end(node->writer);
+	last->end = raft_log_end(node->writer);
 
-	if (last->end > GetFlushRecPtr(NULL) && !(full && RAFT_HOST_MUTANT(SETTLE_FLUSH_UNASKED)))
+	if (last->end > GetFlushRecPtr(NULL))
 	{
 		raft_group_request_flush(group, last->end);
 		node->status.flushes++;
@@ -590,8 +589,7 @@ report_durable(RaftNode *node)
 	if (node->n_unflushed == 0)
 		return false;
 	flushed = GetFlushRecPtr(NULL);
-	while (n < node->n_unflushed &&
-		   (node->unflushed[n].end <= flushed || RAFT_HOST_MUTANT(DURABLE_BEFORE_FLUSH)))
+	while (n < node->n_unflushed && node->unflushed[n].end <= flushed)
 		n++;
 	if (n == 0)
 		return false;
@@ -600,7 +598,7 @@ report_durable(RaftNode *node)
 	if (node->unflushed[n - 1].end > GetFlushRecPtr(NULL))
 		elog(FATAL, "the Raft log would be reported as durable up to WAL position %X/%X, which is not flushed",
 			 LSN_FORMAT_ARGS(node->unflushed[n - 1].end));
-	node->durable = event.u.op = RAFT_HOST_MUTANT(SETTLE_ALL_REPORTED) ? node->written : node->unflushed[n - 1].op;
+	node->durable = event.u.op = node->unflushed[n - 1].op;
 	node->n_unflushed -= n;
 	memmove(node->unflushed, node->unflushed + n, node->n_unflushed * sizeof(RaftUnflushed));
 

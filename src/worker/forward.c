@@ -12,7 +12,6 @@
  */
 #include "raft_pg.h"
 
-#include "util/host_mutants.h"
 #include "worker/node.h"
 
 /* Passes these entries of node->proposed to the leader, in one message. */

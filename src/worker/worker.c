@@ -36,7 +36,7 @@
 #include "storage/ipc.h"
 #include "storage/sinval.h"
 #include "tcop/tcopprot.h"
-#include "util/host_mutants.h"
+#include "util/injection_point.h"
 #include "utils/guc.h"
 #include "utils/memutils.h"
 #include "worker/node.h"
@@ -325,8 +325,6 @@ turn(RaftNode *node)
 	raft_injection_point("iteration");
 	report_unreachable(node);
 	raft_node_settle(node);
-	if (RAFT_HOST_MUTANT(TICK_FIRST))
-		tick(node);
 	raft_node_observe_snapshot(node);
 	raft_node_observe_applier(node);
 	receive(node);

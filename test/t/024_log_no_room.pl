@@ -67,7 +67,7 @@ block_appliers($leader, $other);
 
 # It would take a thousand elections to fill the reserve.  Disable it, so that commands can fill the
 # log.
-$_->set('no_reserve', 'mutant') foreach values %$stop;
+$_->set('no_reserve', 'on') foreach values %$stop;
 foreach my $size (40000, 1000, 0)
 {
 	my $result;

@@ -61,7 +61,7 @@ sub planned
 	my %from = (a => -s $dialler->logfile, b => -s $refusing->logfile);
 	my (@waits, %seen);
 
-	$stop->set('impatient', 'mutant');
+	$stop->set('impatient', 'on');
 	$refusing->safe_psql('postgres', q{SELECT pg_terminate_backend(pid) FROM pg_stat_activity WHERE application_name = 'raft_pg: a -> b'});
 	my $client = $cluster->client('a');
 	my $enough = $cluster->wait_until(

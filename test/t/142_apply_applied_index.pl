@@ -23,7 +23,7 @@ sub figures
 # Without an apply function, the applied index need not be stored at once, and raft.applied lags by
 # up to a second.  Here it lags for as long as the test needs.
 ok($cluster->on_leader('SELECT raft_set_apply(NULL)'), 'nothing is applied by a function');
-$stop->set('store_late', 'mutant');
+$stop->set('store_late', 'on');
 my $pid = $cluster->value('a', q{SELECT pid FROM pg_stat_activity WHERE backend_type = 'raft_pg applier'});
 $cluster->client('a', timeout => 90)->value(q{DO $$ BEGIN FOR i IN 1..2000 LOOP PERFORM raft_propose('a command'::text); END LOOP; END $$});
 $stop->set('applied', 'wait');

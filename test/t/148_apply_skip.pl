@@ -86,7 +86,7 @@ sub count_of { my ($name, $command) = @_; return $cluster->value($name, "SELECT 
 
 $cluster->catch_up;
 my $client = $cluster->client($leader);
-$stop->{$_}->set('no_retry', 'mutant') foreach @members;
+$stop->{$_}->set('no_retry', 'on') foreach @members;
 $client->send_query(q{SELECT raft_propose('deep'::text, '0')});
 ok( $cluster->wait_until('the appliers to stop',
 		sub { my $at = stuck_at($leader); $at && !grep { stuck_at($_) != $at } @members }),

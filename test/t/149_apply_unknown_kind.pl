@@ -20,7 +20,7 @@ $cluster->wait_same_state;
 # To simulate an older library, use one that does not know the kind of entry written by
 # raft_set_apply().
 my $stop = RaftInjection->new($cluster, $old);
-$stop->set('set_apply_unknown', 'mutant');
+$stop->set('set_apply_unknown', 'on');
 
 ok($cluster->on_leader(q{SELECT raft_propose('before'::text)}), 'a command of a known kind');
 ok($cluster->on_leader(q{SELECT raft_set_apply('public.apply_command(bigint, bytea)'::regprocedure)}),

@@ -43,7 +43,7 @@
 #include "storage/ipc.h"
 #include "storage/sinval.h"
 #include "tcop/tcopprot.h"
-#include "util/host_mutants.h"
+#include "util/injection_point.h"
 #include "util/log_throttle.h"
 #include "utils/guc.h"
 #include "utils/memutils.h"
@@ -475,15 +475,11 @@ take_turn(Applier *applier)
 	{
 		RaftIndex	ready = raft_group_ready(applier->group);
 		RaftShare	share;
-		uint32		bytes;
 
 		if (!raft_applying_begin(applier->group))
 			return stand_aside(applier);
 		share = publish_applied(applier, applier->applied);
 		follow_sessions(applier, share.visible);
-		if (RAFT_HOST_MUTANT(APPLY_EARLY))
-			share.end = ready = Max(ready, raft_log_batch_end(applier->reader, applier->applied + 1, PG_UINT64_MAX,
-															  RAFT_MAX_BATCH_BYTES, &bytes));
 		store_applied(applier);
 		check_durable(applier);
 		if (applier->applied >= share.end || ConfigReloadPending)

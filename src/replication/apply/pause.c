@@ -16,7 +16,6 @@
 #include "replication/apply/pause.h"
 #include "storage/ipc.h"
 #include "storage/latch.h"
-#include "util/host_mutants.h"
 
 /* A session that is stopped or waits for a lock must not hold up the applier. */
 #define MAX_PAUSE_MS	5000
@@ -226,7 +225,7 @@ raft_pause(RaftGroup *group, uint64 number, RaftIndex index)
 	HOLD_INTERRUPTS();
 	ConditionVariableBroadcast(&group->applied_cv);
 	ConditionVariablePrepareToSleep(&group->applied_cv);
-	while (count_active(group, index) > 0 && raft_remaining_ms(deadline) > 0 && !RAFT_HOST_MUTANT(PAUSE_SKIPPED))
+	while (count_active(group, index) > 0 && raft_remaining_ms(deadline) > 0)
 		ConditionVariableTimedSleep(&group->applied_cv, raft_remaining_ms(deadline), wait_event);
 	ConditionVariableCancelSleep();
 	RESUME_INTERRUPTS();

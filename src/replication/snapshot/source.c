@@ -22,7 +22,6 @@
 #include "server/catalog/defined.h"
 #include "server/catalog/skips.h"
 #include "storage/latch.h"
-#include "util/host_mutants.h"
 #include "util/injection_point.h"
 #include "utils/builtins.h"
 #include "utils/fmgrprotos.h"
@@ -105,8 +104,7 @@ take_snapshot(RaftSourceState *state)
 	List	   *locked = raft_contents_read();
 
 	PQclear(raft_remote_query("BEGIN ISOLATION LEVEL REPEATABLE READ READ ONLY"));
-	if (!RAFT_HOST_MUTANT(SNAPSHOT_UNLOCKED))
-		lock_tables(locked);
+	lock_tables(locked);
 	read_position(&state->installed, &state->applied);
 	state->items = raft_contents_read();
 	if (!raft_contents_equal(state->items, locked))
@@ -259,7 +257,7 @@ raft_source_take(RaftGroup *group, const RaftGroupMember *source, RaftIndex leas
 	RaftTime	deadline;
 	RaftSourceState *state;
 
-	await_offer(group, RAFT_HOST_MUTANT(SNAPSHOT_GOES_BACK) ? 0 : least);
+	await_offer(group, least);
 	deadline = raft_deadline_in(raft_snapshot_timeout_ms / 2);
 	while ((state = try_read_state(source, redefine, patience_ms, deadline)) == NULL)
 	{

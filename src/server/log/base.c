@@ -12,7 +12,6 @@
  */
 #include "postgres.h"
 
-#include "util/host_mutants.h"
 #include "utils/memutils.h"
 
 #include "server/log/writer.h"
@@ -169,7 +168,7 @@ raft_log_knows_base(const RaftLogRecovery *recovery, const RaftLogBase *base)
 {
 	const RaftBoot *boot = &recovery->boot;
 
-	if (base->index + 1 < boot->first || RAFT_HOST_MUTANT(LOG_BASE_IGNORED))
+	if (base->index + 1 < boot->first)
 		return true;			/* dropped since then */
 	return base->index <= boot->last && term_at(boot, base->index) == base->term;
 }
@@ -181,8 +180,6 @@ raft_log_knows_base(const RaftLogRecovery *recovery, const RaftLogBase *base)
 static uint64
 next_page_start(uint64 pos)
 {
-	if (RAFT_HOST_MUTANT(LOG_BEGINS_IN_PAGE))
-		return pos;
 	return raft_page_start(raft_page_of(pos + RAFT_PAGE_PAYLOAD - 1));
 }
 
@@ -211,8 +208,7 @@ raft_log_begin_behind(RaftLogWriter *writer, RaftTerm term, RaftNodeId vote,
 	meta.last_index = meta.commit = base->index;
 	meta.base_term = base->term;
 	meta.base_clock = base->clock;
-	if (!RAFT_HOST_MUTANT(LOG_BEGINS_UNANNOUNCED))
-		meta.truncations++;
+	meta.truncations++;
 	set_config(&meta, base->config_index, base->config, base->config_size);
 	raft_meta_seal(&meta);
 	writer->lsn = raft_pages_write_config(writer->pages, &meta, base->config);

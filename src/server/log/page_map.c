@@ -17,7 +17,6 @@
 #include "postgres.h"
 
 #include "server/log/pages.h"
-#include "util/host_mutants.h"
 
 static uint32
 offset_of(const RaftPageRing *ring, uint64 page_no)
@@ -52,8 +51,8 @@ raft_page_map_end(const RaftPageMap *map, uint64 first_page)
 	uint32		high;
 	uint32		room;
 
-	if (first_page >= map->now.from || RAFT_HOST_MUTANT(LOG_FORMER_RING_FREE))
-		return Max(first_page, map->now.from) + map->now.n_pages;
+	if (first_page >= map->now.from)
+		return first_page + map->now.n_pages;
 
 	/* the pages in the former ring may wrap around */
 	low = offset_of(former, first_page);

@@ -16,7 +16,6 @@
 
 #include "access/generic_xlog.h"
 #include "access/xlogutils.h"
-#include "util/host_mutants.h"
 #include "utils/memutils.h"
 #include "utils/rel.h"
 
@@ -146,7 +145,7 @@ set_page_start(Page image, uint64 page_no, RecordWalk *walk)
 	RaftPageSpecial *special = (RaftPageSpecial *) PageGetSpecialPointer(image);
 	uint64		start = raft_page_start(page_no);
 
-	while (walk->pos < start + (RAFT_HOST_MUTANT(LOG_BOUNDARY_PASSED) ? 1 : 0))
+	while (walk->pos < start)
 	{
 		uint32		length = raft_record_length(walk->next);
 

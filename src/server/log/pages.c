@@ -20,7 +20,6 @@
 #include "storage/ipc.h"
 #include "storage/lwlock.h"
 #include "storage/smgr.h"
-#include "util/host_mutants.h"
 #include "utils/memutils.h"
 
 #include "server/log/pages.h"
@@ -267,7 +266,7 @@ raft_pages_read_meta(RaftRelFile file, RaftLogMeta *meta)
 		result = check_meta(meta);
 	}
 	UnlockReleaseBuffer(buffer);
-	if (result == RAFT_META_EMPTY && has_history(file) && !RAFT_HOST_MUTANT(LOG_EMPTY_TRUSTED))
+	if (result == RAFT_META_EMPTY && has_history(file))
 		result = RAFT_META_DAMAGED;
 	return result;
 }
@@ -292,8 +291,7 @@ raft_pages_read_config(RaftRelFile file, const RaftLogMeta *meta, uint8 *out)
 			return false;
 		done += part;
 	}
-	return raft_host_crc32c(0, out, done) == meta->config_crc ||
-		RAFT_HOST_MUTANT(LOG_CONFIG_UNCHECKED);
+	return raft_host_crc32c(0, out, done) == meta->config_crc;
 }
 
 /* Returns false if the history is damaged. */

@@ -16,7 +16,6 @@
 #include "postgres.h"
 
 #include "miscadmin.h"
-#include "util/host_mutants.h"
 #include "utils/memutils.h"
 
 #include "server/log/reader.h"
@@ -174,7 +173,7 @@ find_hint(RaftLogReader *reader, const RaftLogView *view, RaftIndex index, uint6
 		ReadHint   *hint = &reader->hints[i];
 
 		if (hint->index == index && hint->shared == view->shared &&
-			(hint->generation == view->generation || RAFT_HOST_MUTANT(LOG_HINT_KEPT)))
+			hint->generation == view->generation)
 		{
 			*pos = hint->pos;
 			return true;
@@ -267,11 +266,6 @@ read_pages(RaftLogReader *reader, const RaftLogView *view, RaftIndex first,
 
 		result = raft_record_decode((uint8 *) out->data + out->len + used, have - used,
 									Min(view->tail - pos, MaxAllocSize), &index, &entry, &length);
-		if (RAFT_HOST_MUTANT(LOG_READ_UNCHECKED) && result == RAFT_DECODE_CHECKSUM)
-		{
-			result = RAFT_DECODE_OK;
-			index = next;
-		}
 		if (result != RAFT_DECODE_OK || index != next)
 		{
 			*detail = raft_log_describe(result);

@@ -25,7 +25,6 @@
 #include "postgres.h"
 
 #include "server/log/ring.h"
-#include "util/host_mutants.h"
 #include "utils/memutils.h"
 
 /*
@@ -200,9 +199,9 @@ raft_ring_append(RaftLogShared *shared, RaftIndex first, uint32 n,
 
 	Assert(first == pg_atomic_read_u64(&shared->last_index) + 1);
 
-	if (end > shared->ring_bytes && !RAFT_HOST_MUTANT(LOG_RING_LOW_KEPT))
+	if (end > shared->ring_bytes)
 		advance(&shared->bytes_low, end - shared->ring_bytes);
-	if (next >= shared->n_slots && !RAFT_HOST_MUTANT(LOG_SLOTS_LOW_KEPT))
+	if (next >= shared->n_slots)
 		advance(&shared->slots_low, next - shared->n_slots + 1);
 	pg_write_barrier();
 
@@ -224,8 +223,7 @@ raft_ring_truncate(RaftLogShared *shared, RaftIndex index, uint64 pos)
 {
 	pg_atomic_write_u64(&shared->last_index, index - 1);
 	pg_atomic_write_u64(&shared->tail, pos);
-	if (!RAFT_HOST_MUTANT(LOG_GENERATION_KEPT))
-		next_generation(shared);
+	next_generation(shared);
 
 	/* if the new tail is before the ring's contents, the ring is empty now */
 	if (pg_atomic_read_u64(&shared->bytes_low) > pos)

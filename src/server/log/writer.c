@@ -14,7 +14,6 @@
 #include "postgres.h"
 
 #include "access/xlog.h"
-#include "util/host_mutants.h"
 #include "utils/memutils.h"
 
 #include "server/log/writer.h"
@@ -187,8 +186,7 @@ create_log(RaftLogWriter *writer, const RaftLogIdentity *identity,
 static void
 follow_base(RaftLogWriter *writer, const RaftLogBase *base, RaftLogRecovery *recovery)
 {
-	bool		is_newer = base->known_in > writer->meta.term &&
-		!RAFT_HOST_MUTANT(LOG_SOURCE_TERM_LOST);
+	bool		is_newer = base->known_in > writer->meta.term;
 	RaftWrite	write = {
 		.term = is_newer ? base->known_in : writer->meta.term,
 		.vote = is_newer ? 0 : writer->meta.vote, .lease_length = writer->meta.lease_length
@@ -273,8 +271,6 @@ free_after(const RaftLogMeta *meta)
 {
 	uint64		end = raft_page_map_end(&meta->map, raft_page_of(meta->first_pos));
 
-	if (RAFT_HOST_MUTANT(LOG_FREE_PART_PAGE))
-		return raft_page_start(end) + meta->first_pos % RAFT_PAGE_PAYLOAD - meta->tail;
 	return raft_page_start(end) - meta->tail;
 }
 
@@ -333,8 +329,7 @@ truncate_tail(RaftLogWriter *writer, RaftLogMeta *meta, RaftIndex from)
 	meta->last_index = from - 1;
 	meta->tail = pos;
 	meta->truncations++;
-	while (writer->n_configs > 0 && writer->configs[writer->n_configs - 1] >= from &&
-		   !RAFT_HOST_MUTANT(LOG_CONFIG_KEPT))
+	while (writer->n_configs > 0 && writer->configs[writer->n_configs - 1] >= from)
 		writer->n_configs--;
 	raft_ring_truncate(writer->shared, from, pos);
 }
@@ -368,8 +363,7 @@ raft_log_write(RaftLogWriter *writer, const RaftWrite *write, const char *record
 	check_write(&meta, write, records, size);
 
 	meta.term = write->term;
-	if (write->vote != 0 || !RAFT_HOST_MUTANT(LOG_VOTE_KEPT))
-		meta.vote = write->vote;
+	meta.vote = write->vote;
 	meta.lease_length = write->lease_length;
 	pos = meta.tail;
 

@@ -22,7 +22,6 @@
 #include "raft_pg.h"
 
 #include "server/net/inbox.h"
-#include "util/host_mutants.h"
 #include "util/queue.h"
 
 #include "miscadmin.h"
@@ -141,8 +140,7 @@ ring_of_sender(RaftInboxes *inboxes, RaftNodeId sender)
 			return ring;
 		if (holder == 0)
 			fresh = fresh ? fresh : ring;
-		else if (pg_atomic_read_u32(&ring->owned) == 0 &&
-				 (raft_queue_used(ring->queue) == 0 || RAFT_HOST_MUTANT(INBOX_RING_REUSED)))
+		else if (pg_atomic_read_u32(&ring->owned) == 0 && raft_queue_used(ring->queue) == 0)
 			left = left ? left : ring;
 	}
 	return fresh ? fresh : left;
@@ -301,7 +299,7 @@ raft_inbox_put(RaftInboxWriter *writer, RaftInboxKind kind, const void *bytes, S
 				 errdetail("The inbox of each peer has " UINT64_FORMAT " bytes.", ring_size),
 				 errhint("Increase \"raft_pg.inbox_size\" and restart the server.")));
 
-	if (raft_inbox_lost(writer) && !RAFT_HOST_MUTANT(INBOX_PUT_WHEN_LOST))
+	if (raft_inbox_lost(writer))
 		return false;
 
 	mark = raft_queue_reserve(writer->ring->queue, sizeof(RingMark) + size, &writer->needed);

@@ -18,7 +18,7 @@
 #include "storage/ipc.h"
 #include "storage/latch.h"
 #include "storage/spin.h"
-#include "util/host_mutants.h"
+#include "util/injection_point.h"
 
 /* The boot count is above these bits; they last for a year at 30,000 proposals per second. */
 #define SERIAL_COUNTER_BITS 40
@@ -104,8 +104,7 @@ lock_slot(RaftSlots *slots, const RaftOrigin *origin, int phases)
 
 	slot = &slots->slot[origin->slot];
 	SpinLockAcquire(&slot->mutex);
-	if ((slot->serial == origin->serial || RAFT_HOST_MUTANT(SLOT_SERIAL_IGNORED)) &&
-		(phases & IN(slot->phase)) != 0)
+	if (slot->serial == origin->serial && (phases & IN(slot->phase)) != 0)
 		return slot;
 	SpinLockRelease(&slot->mutex);
 	return NULL;
@@ -141,8 +140,7 @@ raft_slots_start(RaftSlots *slots, uint64 boot_count)
 {
 	uint64		first_serial = boot_count << SERIAL_COUNTER_BITS;
 
-	if (pg_atomic_read_u64(&slots->next_serial) < first_serial &&
-		!RAFT_HOST_MUTANT(SLOT_SERIALS_REPEATED))
+	if (pg_atomic_read_u64(&slots->next_serial) < first_serial)
 		pg_atomic_write_u64(&slots->next_serial, first_serial);
 }
 
@@ -231,8 +229,7 @@ raft_slots_abandon(RaftSlots *slots)
 		RaftProposalResult result = {.outcome = RAFT_OUTCOME_UNKNOWN};
 
 		SpinLockAcquire(&slot->mutex);
-		if (slot->phase == SLOT_QUEUED ||
-			(slot->phase == SLOT_TAKEN && RAFT_HOST_MUTANT(SLOT_TAKEN_STOPPED)))
+		if (slot->phase == SLOT_QUEUED)
 			result.outcome = RAFT_OUTCOME_STOPPED;
 		if ((IN(slot->phase) & (IN(SLOT_QUEUED) | HANDED_OVER | IN(SLOT_PLACED))) != 0)
 			settle_and_unlock(slot, &result);
@@ -302,15 +299,14 @@ settle_all(RaftSlots *slots, int phases, RaftOutcome outcome, RaftIndex last, Ra
 void
 raft_slots_applied_unseen(RaftSlots *slots, RaftIndex applied)
 {
-	if (!RAFT_HOST_MUTANT(SLOT_UNSEEN_KEPT))
-		settle_all(slots, IN(SLOT_PLACED), RAFT_OUTCOME_UNKNOWN, applied, PG_UINT64_MAX);
+	settle_all(slots, IN(SLOT_PLACED), RAFT_OUTCOME_UNKNOWN, applied, PG_UINT64_MAX);
 }
 
 void
 raft_slots_supersede(RaftSlots *slots, RaftTerm term)
 {
-	settle_all(slots, IN(SLOT_PLACED) | IN(SLOT_FORWARDED), RAFT_OUTCOME_SUPERSEDED, PG_UINT64_MAX,
-			   term + (RAFT_HOST_MUTANT(SLOT_TERM_SUPERSEDED) ? 1 : 0));
+	settle_all(slots, IN(SLOT_PLACED) | IN(SLOT_FORWARDED), RAFT_OUTCOME_SUPERSEDED,
+			   PG_UINT64_MAX, term);
 }
 
 void

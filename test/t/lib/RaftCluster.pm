@@ -42,13 +42,13 @@ our $patience = $ENV{PG_TEST_TIMEOUT_DEFAULT} || 90;    # seconds
 
 my @clusters;
 
-# Stop at the first failure if an old bug was put back (test/mutants), because it has been found.
+# On request, stop at the first failure: with an old bug (test/mutants), the rest might hang.
 Test2::API::test2_stack()->top->listen(
 	sub {
 		my ($hub, $event) = @_;
 		my $assertion = $event->facet_data->{assert};
 		exit 1 if $assertion && !$assertion->{pass};
-	}) if $ENV{RAFT_MUTANT};
+	}) if $ENV{RAFT_FAIL_FAST};
 
 # Options: nodes (names of the first members), spares (names of further servers, which can join
 # later), proxy (connect the servers through RaftProxy), hosts (host names to use with the proxy:
@@ -108,17 +108,6 @@ sub new
 	{
 		waitpid $pid, 0;
 		BAIL_OUT('initdb failed') if $? != 0;
-	}
-	# put back an old bug, which this script must find; see test/mutants
-	if ($ENV{RAFT_MUTANT})
-	{
-		foreach my $name (@servers)
-		{
-			my $directory = $self->{nodes}{$name}->data_dir . '/raft_pg_inject';
-
-			mkdir $directory or die "$directory: $!";
-			PostgreSQL::Test::Utils::append_to_file("$directory/$ENV{RAFT_MUTANT}", "mutant\n");
-		}
 	}
 	foreach my $name (@servers)
 	{

@@ -1,0 +1,40 @@
+# A write counts as durable only after WAL is flushed.  Killing the server would not reveal a
+# violation, because the kernel keeps data that was written but not synced.  A hanging disk does.
+
+use strict;
+use warnings;
+
+use FindBin;
+use lib "$FindBin::RealBin/lib";
+use RaftCluster;
+use RaftDisk;
+use Test::More;
+
+my $cluster = RaftCluster->new(nodes => ['a']);
+my $disk    = RaftDisk->new($cluster);
+$disk->start_servers;
+$cluster->create_state;
+$cluster->start_groups;
+$cluster->wait_leader;
+$cluster->set_apply;
+
+my $before = $cluster->value('a', q{SELECT raft_propose('on disk'::text)});
+my $client = $cluster->client('a');
+$disk->stop('a');
+$client->send_query("SELECT raft_propose('not on disk'::text, '1 s')");
+$disk->wait_stuck('a');
+my $answer = $client->answer;
+my $state  = $cluster->state('a');
+$disk->go_on('a');
+
+cmp_ok($state->{last_index}, '>', $before, 'the entry is appended while the disk hangs');
+is($state->{commit_index}, $before, 'a write that is not flushed is not committed');
+is($answer->{error}{C}, '08007', 'nothing was acknowledged');
+unlike(
+	PostgreSQL::Test::Utils::slurp_file($cluster->node('a')->logfile),
+	qr/would be reported as durable/,
+	'the node worker did not try to report it');
+ok($cluster->on_leader(q{SELECT raft_propose('the end'::text)}),
+	'the group continues when the disk does');
+
+done_testing();

@@ -92,8 +92,8 @@ OBJS = \
 	src/replication/apply/blockers.o \
 	src/replication/apply/chunks.o \
 	src/replication/apply/command.o \
+	src/replication/apply/function.o \
 	src/replication/apply/kinds.o \
-	src/replication/apply/machine.o \
 	src/replication/apply/pause.o \
 	src/replication/apply/request.o \
 	src/replication/apply/scope.o \

@@ -70,7 +70,7 @@ sub error_like
 my ($client, $pid) = holder('LOCK TABLE commands');
 my $index = propose('waits for a table');
 ok(blocked('table public.commands', $pid), 'a table: the view says on what, by whom and since when');
-ok(error_like(qr/^the applier waits for a lock on table public\.commands, held up by process $pid, since 20/),
+ok(error_like(qr/^the applier waits for a lock on table public\.commands, blocked by process $pid, since 20/),
 	'and so does raft_state()');
 $client->query('COMMIT');
 ok($cluster->wait_applied($index, 'a'), 'a setting of -1 waits until it is released');
@@ -100,8 +100,8 @@ $index = propose('waits for an idle one');
 ok($cluster->wait_applied($index, 'a'), 'a session that is idle in its transaction is got rid of');
 like($client->query('SELECT 1')->{error}{C} // 'gone', qr/^(57P01|gone)$/, 'its session was terminated');
 my $said = slurp_file($log, $position);
-like($said, qr/LOG:  canceling process $pid, which keeps a node/, 'the log says who was canceled');
-like($said, qr/LOG:  terminating process $pid, which keeps a node/, 'and terminated');
+like($said, qr/LOG:  canceling process $pid, which blocks the Raft applier/, 'the log says who was canceled');
+like($said, qr/LOG:  terminating process $pid, which blocks the Raft applier/, 'and terminated');
 like($said, qr/DETAIL:  The Raft applier .* has waited longer .* for a lock on relation \d+ of database \d+/, 'and why');
 
 # A statement that holds a lock needed by its own command blocks itself.
@@ -131,8 +131,8 @@ $_->close foreach $reader, $waiter;
 $client->query(q{PREPARE TRANSACTION 'p'});
 $index = propose('waits for a prepared transaction');
 ok(blocked('table public.commands', 0), 'a prepared transaction has no process');
-ok(error_like(qr/held up by a prepared transaction/), 'and raft_state() says what it is');
-ok( $cluster->wait_until('the log', sub { slurp_file($log, $position) =~ /a prepared transaction keeps a node/ }),
+ok(error_like(qr/blocked by a prepared transaction/), 'and raft_state() says what it is');
+ok( $cluster->wait_until('the log', sub { slurp_file($log, $position) =~ /a prepared transaction blocks the Raft applier/ }),
 	'the log says so');
 $client->query(q{COMMIT PREPARED 'p'});
 ok($cluster->wait_applied($index, 'a'), 'it is waited for');
@@ -169,7 +169,7 @@ ok($cluster->wait_until('the deadlock check', sub { slurp_file($log, $position) 
 is(vacuums(), $pid, 'and left it alone');
 set_delay('200ms');
 ok($cluster->wait_applied($index, 'a'), 'raft_pg.max_apply_delay ends it');
-like(slurp_file($log, $position), qr/LOG:  canceling process $pid, which keeps a node/, 'the log says so');
+like(slurp_file($log, $position), qr/LOG:  canceling process $pid, which blocks the Raft applier/, 'the log says so');
 ok($cluster->wait_until('autovacuum again', \&vacuums), 'and PostgreSQL begins it again');
 
 done_testing();

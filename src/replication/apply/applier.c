@@ -10,11 +10,10 @@
  *
  * It is a separate process so that a slow command does not delay heartbeats.  Its transactions
  * commit asynchronously, because the log is already durable, and after a crash raft.applied says
- * where to continue.  So durable_applied advances only when another process has flushed the commit
- * record.
+ * where to continue.  So durable_applied advances only once the commit record is flushed.
  *
- * Entries without effects in the database (those of the core, and commands while no function is set)
- * need no transaction of their own.  Their index is stored within a second.
+ * Entries without effects in the database (those of the core, and commands while no function is
+ * set) need no transaction of their own.  Their index is stored within a second.
  *
  *-------------------------------------------------------------------------
  */
@@ -56,7 +55,7 @@
 /* Interval at which to check whether a commit record has been flushed. */
 #define DURABLE_CHECK_MS		200
 
-/* Delays after an error of this server. */
+/* Delays after a transient error. */
 #define MIN_BACKOFF_MS			100
 #define MAX_BACKOFF_MS			10000
 
@@ -66,7 +65,7 @@ typedef struct Applier
 	RaftLogReader *reader;		/* NULL until the state has been loaded */
 	RaftDecisions *decisions;	/* committed decisions to skip a command */
 	RaftBatch  *batch;			/* the batch being applied */
-	bool		loaded;			/* false after an error, because it is unknown what was committed */
+	bool		loaded;			/* false after an error: what was committed is unknown */
 	RaftTerm	skipped_in;		/* the last term in which sequences were moved */
 	RaftIndex	installed;		/* of the last snapshot when the state was loaded */
 	MemoryContext batch_context;
@@ -76,13 +75,13 @@ typedef struct Applier
 	uint64		unstored_bytes; /* size of the log between the two */
 	RaftTime	store_at;		/* when "applied" must be stored; 0 = it is stored */
 	RaftUnflushedCommits unflushed;
-	bool		aside;			/* waiting until the snapshot worker has installed another state, or has given up */
-	bool		held;			/* waiting for more commits: it is unknown whether the next entry is skipped */
+	bool		suspended;		/* until the snapshot worker has finished or given up */
+	bool		undecided;		/* it is not known yet whether the next entry is skipped */
 	RaftIndex	alone_until;	/* after an error, each entry up to here is a batch of its own */
-	int			backoff_ms;		/* 0 = the last turn succeeded */
+	int			backoff_ms;		/* 0 = the last iteration succeeded */
 	RaftTime	retry_at;
 	RaftTime	statistics_at;	/* 0 = nothing to report */
-	RaftLogThrottle trouble;		/* what has been written to the server's log about it */
+	RaftLogThrottle error_log;	/* limits the errors in the server log */
 	RaftApplierStatus status;	/* as last published */
 } Applier;
 
@@ -91,8 +90,8 @@ bool		raft_is_applier = false;
 /* --- publishing --- */
 
 /*
- * Sessions will be able to commit.  Those of a new leader find its sequences moved on.  Returns the number after that of the
- * transaction in which this was done: who sees it sees everything that was visible before.
+ * Prepares to lift the write fence, and advances the sequences of a new leader.  Returns the fence
+ * xid, which follows our own: an MVCC snapshot that sees our commit sees all that was visible.
  */
 static uint64
 prepare_fence(Applier *applier, RaftTerm term)
@@ -119,7 +118,6 @@ publish_applied(Applier *applier, RaftIndex index)
 	return raft_order_applied(applier->group, index, term == 0 ? 0 : prepare_fence(applier, term));
 }
 
-/* Publishes the results of the entries that were applied. */
 static void
 publish_batch(Applier *applier, const RaftBatch *batch)
 {
@@ -143,8 +141,8 @@ publish_batch(Applier *applier, const RaftBatch *batch)
 			raft_slots_supersede(group->slots, entry->term);
 		else if (entry->origin.node == group->node_id)
 			raft_slot_applied(group->slots, &entry->origin,
-							  item->first_index != 0 ? item->first_index : batch->first + i, entry->term,
-							  item->sqlstate, item->message);
+							  item->first_index != 0 ? item->first_index : batch->first + i,
+							  entry->term, item->sqlstate, item->message);
 	}
 	ConditionVariableBroadcast(&group->applied_cv);
 }
@@ -154,7 +152,7 @@ clear_error(Applier *applier)
 {
 	applier->backoff_ms = 0;
 	raft_applying_resumed(applier->group);
-	if (raft_log_throttle_end(&applier->trouble))
+	if (raft_log_throttle_end(&applier->error_log))
 		ereport(LOG, (errmsg("Raft applier resumed after entry %llu",
 							 (unsigned long long) applier->applied)));
 	applier->status.last_error[0] = '\0';
@@ -187,7 +185,7 @@ check_durable(Applier *applier)
 		raft_group_wake_node(applier->group);	/* it may want to drop entries */
 }
 
-/* --- one turn --- */
+/* --- one iteration --- */
 
 /* Checks that the stored index is not lower than one that was known to be stored. */
 static void
@@ -231,7 +229,7 @@ load_state(Applier *applier)
 	check_stored(applier, applied.index);
 	applier->state.may_have_chunks = raft_chunks_exist();
 
-	/* This may be an asynchronous commit of somebody else, so flush a later one. */
+	/* This may be another process's asynchronous commit, so flush a later one. */
 	if (raft_order_begin_store(applier->group))
 		raft_applied_store(applied.index, &applied);
 	else
@@ -263,7 +261,7 @@ load_state(Applier *applier)
 	raft_group_advance_durable(applier->group, applied.index);
 
 	/*
-	 * If an attempt failed after its commit, its proposers have not been told.  Tell them
+	 * If an attempt failed after its commit, its proposers have not been notified.  Do that
 	 * before the next no-op, which would report their commands as superseded.
 	 */
 	raft_slots_applied_unseen(applier->group->slots, applier->applied);
@@ -279,7 +277,9 @@ static void
 store_applied(Applier *applier)
 {
 	const RaftApplyState *state = &applier->state;
-	RaftApplied applied = {applier->applied, state->failures, state->function, state->term, state->clock};
+	RaftApplied applied = {
+		applier->applied, state->failures, state->function, state->term, state->clock
+	};
 
 	if (applier->store_at == 0 || raft_injected("store_late") ||
 		(raft_applying_store_wanted(applier->group) <= applier->stored &&
@@ -309,8 +309,8 @@ decisions_end(const Applier *applier, RaftIndex ready)
 }
 
 /*
- * Entries up to this one are visible.  Those that sessions have committed are stored, since each of them has stored its own
- * index.  The others had no effects: a restarted applier executes them again, to learn the term.
+ * Catches up with entries that sessions have committed, each of which has stored its own index.
+ * Other visible entries had no effects: a restarted applier executes them again, to learn the term.
  */
 static void
 follow_sessions(Applier *applier, RaftIndex visible)
@@ -335,25 +335,25 @@ follow_sessions(Applier *applier, RaftIndex visible)
 }
 
 /*
- * Reads the next batch, up to "end", in a transaction that releases resources if this fails.  Returns
- * NULL if nothing can be applied now.
+ * Reads the next batch, up to "end", in a transaction that releases resources if this fails.
+ * Returns NULL if nothing can be applied now.
  */
 static RaftBatch *
 read_batch(Applier *applier, RaftIndex end, RaftIndex ready)
 {
 	RaftIndex	first = applier->applied + 1;
 	RaftIndex	last = applier->applied < applier->alone_until ? first : end;
-	RaftIndex	open;
+	RaftIndex	undecided;
 	RaftBatch  *batch = NULL;
 
 	raft_session_begin();
 	MemoryContextSwitchTo(applier->batch_context);
 	raft_decisions_look(applier->decisions, applier->reader, applier->applied,
 						decisions_end(applier, ready));
-	open = raft_decisions_first_open(applier->reader, applier->applied, ready,
-									 raft_applying_skips_end(applier->group));
-	if (open != 0)
-		last = Min(last, open - 1);
+	undecided = raft_decisions_first_undecided(applier->reader, applier->applied, ready,
+											   raft_applying_skips_end(applier->group));
+	if (undecided != 0)
+		last = Min(last, undecided - 1);
 	if (last >= first)
 		batch = raft_batch_read(applier->reader, applier->decisions, first, last);
 	raft_session_commit();
@@ -410,9 +410,9 @@ report_statistics(Applier *applier)
 
 /* The snapshot worker replaces the state, so it must be loaded again afterwards. */
 static bool
-stand_aside(Applier *applier)
+suspend(Applier *applier)
 {
-	applier->aside = true;
+	applier->suspended = true;
 	applier->loaded = false;
 	return false;
 }
@@ -424,10 +424,7 @@ is_replaced(const Applier *applier)
 	return applier->installed != raft_snapshot_installed_index(applier->group);
 }
 
-/*
- * Returns true if the group has decided to skip the entry that waits to be retried.  In
- * that case the latch was set, because more entries are committed.
- */
+/* Has the group decided to skip the entry that awaits its retry?  New commits set our latch. */
 static bool
 is_skipped_now(Applier *applier)
 {
@@ -450,7 +447,7 @@ is_skipped_now(Applier *applier)
  * last error is too recent or because it is unknown whether an entry is skipped.
  */
 static bool
-take_turn(Applier *applier)
+applier_iteration(Applier *applier)
 {
 	bool		worked = false;
 
@@ -459,15 +456,15 @@ take_turn(Applier *applier)
 	/* other processes with invalidation messages wait until we have read ours */
 	if (catchupInterruptPending)
 		ProcessCatchupInterrupt();
-	applier->held = false;
+	applier->undecided = false;
 	if (applier->backoff_ms > 0 && raft_now() < applier->retry_at && !is_replaced(applier) &&
 		!is_skipped_now(applier))
 		return false;
 
 	/* Show others how long this takes, because it may wait for a lock. */
-	applier->aside = false;
+	applier->suspended = false;
 	if (!raft_applying_begin(applier->group))
-		return stand_aside(applier);
+		return suspend(applier);
 	if (!applier->loaded || is_replaced(applier))
 		load_state(applier);
 
@@ -477,7 +474,7 @@ take_turn(Applier *applier)
 		RaftShare	share;
 
 		if (!raft_applying_begin(applier->group))
-			return stand_aside(applier);
+			return suspend(applier);
 		share = publish_applied(applier, applier->applied);
 		follow_sessions(applier, share.visible);
 		store_applied(applier);
@@ -488,8 +485,8 @@ take_turn(Applier *applier)
 		if (!worked)
 			pgstat_report_activity(STATE_RUNNING, "applying entries of the Raft log");
 		worked = true;
-		applier->held = !apply_batch(applier, share.end, ready);
-		if (applier->held)
+		applier->undecided = !apply_batch(applier, share.end, ready);
+		if (applier->undecided)
 			break;
 		report_statistics(applier);
 		CHECK_FOR_INTERRUPTS();
@@ -499,15 +496,14 @@ take_turn(Applier *applier)
 	if (worked)
 		pgstat_report_activity(STATE_IDLE, NULL);
 	report_statistics(applier);
-	return !applier->held;
+	return !applier->undecided;
 }
 
-/* --- errors of this server --- */
+/* --- transient errors --- */
 
 /*
- * Returns the entry that caused an error, if that is certain, that is, if it was alone in
- * its batch.  From here on each entry is a batch of its own, so that the entries before
- * the cause are applied, and an error of the commit has a cause, too.
+ * Returns the entry that caused an error, which is certain only if it was alone in its batch.  From
+ * now on each entry is, so that those before it are applied and a failed commit has a cause, too.
  */
 static RaftIndex
 find_culprit(Applier *applier)
@@ -521,7 +517,7 @@ find_culprit(Applier *applier)
 	return batch->n == 1 ? batch->first : 0;
 }
 
-/* Rolls back, reports the error, and schedules the next attempt.  Call this in a PG_CATCH block. */
+/* Rolls back, reports the error, and schedules the retry.  Call this in a PG_CATCH block. */
 static void
 handle_error(Applier *applier)
 {
@@ -536,7 +532,7 @@ handle_error(Applier *applier)
 	culprit = find_culprit(applier);
 	MemoryContextSwitchTo(applier->batch_context);
 	error = CopyErrorData();
-	if (raft_log_throttle_due(&applier->trouble, error->message ? error->message : ""))
+	if (raft_log_throttle_due(&applier->error_log, error->message ? error->message : ""))
 		EmitErrorReport();
 	FlushErrorState();
 	raft_session_abort();
@@ -605,11 +601,11 @@ next_timeout(const Applier *applier)
 	RaftTime	next = applier->store_at;
 	long		timeout;
 
-	if (applier->aside)
+	if (applier->suspended)
 		return -1;
 	if (next == 0 || (applier->statistics_at != 0 && applier->statistics_at < next))
 		next = applier->statistics_at;
-	if (applier->backoff_ms > 0 && !applier->held)
+	if (applier->backoff_ms > 0 && !applier->undecided)
 		next = applier->retry_at;
 	timeout = raft_remaining_ms(next);
 	if (applier->unflushed.oldest.index != 0 && (timeout < 0 || timeout > DURABLE_CHECK_MS))
@@ -638,7 +634,7 @@ applier_loop(Applier *applier)
 				ConfigReloadPending = false;
 				ProcessConfigFile(PGC_SIGHUP);
 			}
-			if (take_turn(applier) && applier->backoff_ms > 0)
+			if (applier_iteration(applier) && applier->backoff_ms > 0)
 				clear_error(applier);
 		}
 		PG_CATCH();
@@ -663,8 +659,7 @@ applier_body(void *arg)
 
 	applier = MemoryContextAllocZero(TopMemoryContext, sizeof(Applier));
 	applier->group = attach_to_group(MyDatabaseId);
-	raft_group_get_applier(applier->group, &applier->status);	/* continue the counters of an earlier
-																 * applier */
+	raft_group_get_applier(applier->group, &applier->status);	/* continue the counters */
 	applier->status.error_index = 0;
 	applier->decisions = raft_decisions_create(TopMemoryContext);
 	applier->state.context = TopMemoryContext;

@@ -3,17 +3,19 @@
  * apply.h
  *	  The applier: executes committed entries, exactly once.
  *
- * applier.c	main loop: waits for entries, publishes progress, backs off
- * batch.c		one batch of entries, one transaction
- * kinds.c		how to apply each kind of entry (kinds.h)
- * command.c	commands
- * request.c	commands that are executed once, however often they are proposed
- * skip.c		decisions to skip a command
- * transaction.c	ordinary transactions
- * chunks.c		parts of large ones
- * scope.c		which tables a command may write (scope.h)
- * machine.c	calls the apply function; classifies errors
- * session.c	settings and transactions; cleans up after commands
+ * applier.c		the main loop: waits for entries, publishes progress, backs off
+ * batch.c			one batch of entries, one transaction
+ * kinds.c			how to apply each kind of entry (kinds.h)
+ * command.c		commands
+ * request.c		commands that are executed once, however often they are proposed
+ * skip.c			decisions to skip a command
+ * transaction.c	replicated transactions
+ * chunks.c			chunks of large transactions
+ * scope.c			which tables a command may write (scope.h)
+ * function.c		calls the apply function; classifies errors
+ * session.c		settings and transactions; cleans up after commands
+ * pause.c			pauses after an entry for raft_verify() (pause.h)
+ * blockers.c		ends processes whose locks block the applier (blockers.h)
  *
  *-------------------------------------------------------------------------
  */
@@ -39,10 +41,7 @@ extern bool raft_is_applier;
 /* Call this once, when the process starts. */
 extern void raft_session_force_settings(void);
 
-/*
- * Begin and commit a transaction.  None may be open, and it has certainly committed when
- * raft_session_commit() returns.
- */
+/* None may be open at the begin.  The commit returns only if the transaction has committed. */
 extern void raft_session_begin(void);
 extern void raft_session_commit(void);
 
@@ -55,21 +54,18 @@ extern void raft_session_release_locks(void);
 /* Discards, at the end of a transaction with commands, whatever would outlive it. */
 extern void raft_session_discard(void);
 
-/* --- machine.c --- */
+/* --- function.c --- */
 
-/*
- * Returns false for an error that depends on this server and this moment, not on the
- * command: on another node, or later on this one, the command may succeed.
- */
+/* Returns false for a transient error: on another node, or later, the command may succeed. */
 extern bool raft_error_is_deterministic(int sqlstate);
 
-typedef struct RaftMachine RaftMachine;
+typedef struct RaftApplyCall RaftApplyCall;
 
 /* Prepares calls of this function in the current transaction. */
-extern RaftMachine *raft_machine_create(const char *function);
+extern RaftApplyCall *raft_call_prepare(const char *function);
 
 /* Executes a command.  Errors of the function are raised. */
-extern void raft_machine_execute(RaftMachine *machine, RaftIndex index, const RaftEntry *entry);
+extern void raft_call_execute(RaftApplyCall *call, RaftIndex index, const RaftEntry *entry);
 
 /* --- skip.c --- */
 
@@ -81,10 +77,7 @@ typedef struct RaftDecisions RaftDecisions;
 
 extern RaftDecisions *raft_decisions_create(MemoryContext context);
 
-/*
- * Reads the decisions in committed entries up to last that are not applied yet.  Call
- * this inside a transaction.
- */
+/* Reads the decisions after applied, up to the committed entry last.  Needs a transaction. */
 extern void raft_decisions_look(RaftDecisions *decisions, RaftLogReader *reader,
 								RaftIndex applied, RaftIndex last);
 
@@ -92,8 +85,8 @@ extern void raft_decisions_look(RaftDecisions *decisions, RaftLogReader *reader,
  * Returns the first command up to ready that an entry after ready, up to last, would
  * skip; 0 = none.  That entry may or may not be committed.
  */
-extern RaftIndex raft_decisions_first_open(RaftLogReader *reader, RaftIndex applied,
-										   RaftIndex ready, RaftIndex last);
+extern RaftIndex raft_decisions_first_undecided(RaftLogReader *reader, RaftIndex applied,
+												RaftIndex ready, RaftIndex last);
 
 /* Returns true if the decisions up to last are known. */
 extern bool raft_decisions_complete(const RaftDecisions *decisions, RaftIndex last);
@@ -111,8 +104,8 @@ typedef struct RaftBatchEntry
 {
 	RaftEntry	entry;			/* data points into the batch */
 	RaftIndex	skipped_by;		/* the entry that skips it; 0 = none */
-	const uint8 *request;		/* see raft/wire/request.h; NULL = it does not belong to a request */
-	RaftIndex	first_index;	/* the entry whose result is that of this one, too; 0 = none */
+	const uint8 *request;		/* see raft/wire/request.h; NULL = none */
+	RaftIndex	first_index;	/* the earlier entry whose result it shares; 0 = none */
 	int			sqlstate;		/* 0 = applied without an error */
 	char	   *message;
 } RaftBatchEntry;
@@ -142,23 +135,23 @@ typedef struct RaftApplyState
 {
 	uint64		failures;
 	MemoryContext context;		/* contains the name */
-	char	   *function;		/* the current apply function; entries of kind RAFT_ENTRY_SET_APPLY change it */
+	char	   *function;		/* the apply function, as of the last RAFT_ENTRY_SET_APPLY */
 	RaftTerm	term;			/* of the last entry applied */
 	uint64		clock;			/* of the last entry applied */
 	bool		may_have_chunks; /* raft.chunks may have rows; sessions delete them, too */
 } RaftApplyState;
 
-/* Reads a batch that starts at first and ends at last or earlier.  Call this inside a transaction. */
+/* Reads a batch that starts at first and ends at last or earlier.  Needs a transaction. */
 extern RaftBatch *raft_batch_read(RaftLogReader *reader, const RaftDecisions *decisions,
 								  RaftIndex first, RaftIndex last);
 
 /*
- * Applies the batch or its first part.  "stored" is the index in raft.applied.  Raises
- * errors of this server, with the transaction still open and the state unchanged.
+ * Applies the batch or a prefix of it.  "stored" is the index in raft.applied.  Raises
+ * transient errors, with the transaction still open and the state unchanged.
  */
 extern void raft_batch_apply(RaftBatch *batch, RaftIndex stored, RaftApplyState *state);
 
-/* Called after the batch was committed: does what its last entry requires before any other is applied. */
+/* After the commit: does what the batch's last entry requires before any other is applied. */
 extern void raft_batch_committed(const RaftBatch *batch, RaftGroup *group);
 
 #endif							/* RAFT_APPLY_H */

@@ -7,7 +7,7 @@
  * everything is rolled back and applied again with a subtransaction for each command.  So the other
  * commands keep their effects, and the error becomes the recorded result of its command.
  *
- * An error of this server (see raft_error_is_deterministic()) ends the batch in either case.  Nothing
+ * A transient error (see raft_error_is_deterministic()) ends the batch in either case.  Nothing
  * is applied then, and the caller tries again later.
  *
  *-------------------------------------------------------------------------
@@ -26,7 +26,7 @@
 #define MAX_ENTRIES				512
 #define MAX_BYTES				(256 * 1024)
 
-/* Maximum number of subtransactions: as many as fit into the cache that snapshots use. */
+/* As many subtransactions as fit into the cache that MVCC snapshots use. */
 #define MAX_CAREFUL_COMMANDS	PGPROC_MAX_CACHED_SUBXIDS
 
 /* After this time, end the transaction, because proposers wait for its commit. */
@@ -68,8 +68,9 @@ raft_batch_read(RaftLogReader *reader, const RaftDecisions *decisions,
 			ereport(ERROR,
 					(errcode(ERRCODE_DATA_CORRUPTED),
 					 errmsg("entry %llu of the log is damaged", (unsigned long long) (first + i)),
-					 errdetail_internal("%s", result != RAFT_DECODE_OK ? raft_decode_message(result) :
-										"It contains another index.")));
+					 errdetail_internal("%s", result == RAFT_DECODE_OK ?
+										"It contains another index." :
+										raft_decode_message(result))));
 		kind = raft_kind_find(batch->entries[i].entry.kind);
 		if (kind->prepare)
 			kind->prepare(index, &batch->entries[i], decisions);
@@ -108,7 +109,6 @@ apply_entry(RaftBatchRun *run, RaftIndex index, RaftBatchEntry *item)
 	error_context_stack = callback.previous;
 }
 
-/* Returns true if the batch has effects in the database. */
 static bool
 batch_has_effects(const RaftBatch *batch, const RaftApplyState *state)
 {
@@ -138,7 +138,7 @@ static void
 apply_in_transaction(RaftBatch *batch, RaftIndex stored, RaftApplyState *state, bool careful)
 {
 	MemoryContext batch_context = CurrentMemoryContext;
-	RaftBatchRun run = {.batch = batch, .careful = careful, .may_have_chunks = state->may_have_chunks};
+	RaftBatchRun run = {.batch = batch,.careful = careful};
 	instr_time	start;
 	instr_time	elapsed;
 	char	   *function;
@@ -146,12 +146,13 @@ apply_in_transaction(RaftBatch *batch, RaftIndex stored, RaftApplyState *state, 
 
 	batch->n_applied = batch->n_failed = batch->n_commands = 0;
 	batch->current = 0;
+	run.may_have_chunks = state->may_have_chunks;
 	run.applied.failures = state->failures;
 	run.applied.function = state->function;
 
 	SetCurrentStatementStartTimestamp();
 	raft_session_begin();
-	PushActiveSnapshot(GetTransactionSnapshot());	/* for values that our tables store outside of a row */
+	PushActiveSnapshot(GetTransactionSnapshot());	/* for toasted values */
 	MemoryContextSwitchTo(batch_context);
 
 	INSTR_TIME_SET_CURRENT(start);
@@ -176,7 +177,7 @@ apply_in_transaction(RaftBatch *batch, RaftIndex stored, RaftApplyState *state, 
 	run.applied.clock = batch->entries[i - 1].entry.clock;
 	raft_applied_store(stored, &run.applied);
 
-	/* do whatever may fail before the commit, because after an error the batch is applied again */
+	/* do all that may fail before the commit: after an error, the batch is applied again */
 	function = state->function;
 	if (run.applied.function != function)
 		function = run.applied.function ?

@@ -7,8 +7,8 @@
  * their logs, so a lock must not block the applier forever.  As on a standby, a process
  * that blocks it for longer than a setting allows is canceled, and then terminated.
  *
- * A new leader does not wait at all.  Nobody can write until it has applied what earlier leaders
- * committed, and a reader is not worth that.
+ * A new leader does not wait at all.  No session can write until it has applied what earlier
+ * leaders committed, and a reader is not worth that.
  *
  * The applier cannot do this itself: it sleeps in the lock manager, and giving up the wait
  * would cost it its place in the queue.  Nor can the node worker, which must not wait for
@@ -41,7 +41,7 @@
 /* The same on a new leader.  A process that was canceled has this long to release its locks. */
 #define URGENT_WATCH_MS		100
 
-/* Longest chain of processes in which we look for one that waits for its turn. */
+/* Longest chain of lock waits that we follow to a session that waits in the commit order. */
 #define MAX_CHAIN		4
 
 /* A process that was canceled, and may have to be terminated. */
@@ -66,7 +66,7 @@ typedef struct Watch
 	RaftTime	batch;			/* start of the batch; 0 = none */
 	RaftTime	seen;			/* time of the last check if the applier was waiting; else 0 */
 	RaftTime	waited;			/* total time spent waiting */
-	bool		complained;		/* about a prepared transaction, which cannot be ended */
+	bool		reported;		/* about a prepared transaction, which cannot be ended */
 	List	   *blockers;		/* of Blocker, in TopMemoryContext */
 } Watch;
 
@@ -74,7 +74,6 @@ static Watch *watches = NULL;	/* one per group slot */
 
 /* --- finding --- */
 
-/* The process that applies entries. */
 static int
 applier_pid(RaftGroup *group)
 {
@@ -235,7 +234,7 @@ raft_lock_wait_text(RaftGroup *group, const RaftLockWait *wait)
 	StringInfoData text;
 
 	initStringInfo(&text);
-	appendStringInfo(&text, "the applier waits for a lock on %s, held up by ",
+	appendStringInfo(&text, "the applier waits for a lock on %s, blocked by ",
 					 raft_lock_object(group, wait));
 	append_blockers(&text, wait);
 	if (wait->since != 0)
@@ -246,7 +245,8 @@ raft_lock_wait_text(RaftGroup *group, const RaftLockWait *wait)
 /* --- ending --- */
 
 static void
-report(RaftGroup *group, const RaftLockWait *wait, Reason reason, const char *message, const char *hint)
+report(RaftGroup *group, const RaftLockWait *wait, Reason reason, const char *message,
+	   const char *hint)
 {
 	StringInfoData text;
 
@@ -255,7 +255,7 @@ report(RaftGroup *group, const RaftLockWait *wait, Reason reason, const char *me
 	ereport(LOG,
 			(errmsg_internal("%s", message),
 			 reason == REASON_DEADLOCK ?
-			 errdetail("The Raft applier of database %u, process %d, would wait for ever for a lock on %s, because that process waits for the applier.",
+			 errdetail("The Raft applier of database %u, process %d, would deadlock with that process over a lock on %s.",
 					   group->database, applier_pid(group), text.data) :
 			 reason == REASON_NEW_LEADER ?
 			 errdetail("The Raft applier of database %u, process %d, needs a lock on %s before this new leader can take writes.",
@@ -300,14 +300,15 @@ end_blocker(RaftGroup *group, Watch *watch, const RaftLockWait *wait, int pid, R
 		blocker->canceled_at = raft_now();
 		blocker->terminated = false;
 		report(group, wait, reason,
-			   psprintf("canceling process %d, which keeps a node from applying commands", pid), NULL);
+			   psprintf("canceling process %d, which blocks the Raft applier", pid), NULL);
 		(void) kill(pid, SIGINT);
 	}
-	else if (!blocker->terminated && raft_now() >= blocker->canceled_at + raft_watch_interval(group) / 2)
+	else if (!blocker->terminated &&
+			 raft_now() >= blocker->canceled_at + raft_watch_interval(group) / 2)
 	{
 		blocker->terminated = true;
 		report(group, wait, reason,
-			   psprintf("terminating process %d, which keeps a node from applying commands", pid), NULL);
+			   psprintf("terminating process %d, which blocks the Raft applier", pid), NULL);
 		(void) kill(pid, SIGTERM);
 	}
 }
@@ -318,22 +319,23 @@ end_blockers(RaftGroup *group, Watch *watch, const RaftLockWait *wait, Reason re
 	for (int i = 0; i < wait->n; i++)
 	{
 		/* a cancel is enough for a session in COMMIT, which looks for a definite answer first */
-		if (reason == REASON_NEW_LEADER && wait->pids[i] != 0 && raft_order_is_waiting(group, wait->pids[i]))
+		if (reason == REASON_NEW_LEADER && wait->pids[i] != 0 &&
+			raft_order_is_waiting(group, wait->pids[i]))
 			continue;
 		if (wait->pids[i] != 0)
 			end_blocker(group, watch, wait, wait->pids[i], reason);
-		else if (!watch->complained)
+		else if (!watch->reported)
 		{
-			watch->complained = true;
-			report(group, wait, reason, "a prepared transaction keeps a node from applying commands",
+			watch->reported = true;
+			report(group, wait, reason, "a prepared transaction blocks the Raft applier",
 				   "Commit it or roll it back: see pg_prepared_xacts.");
 		}
 	}
 }
 
-/* Does this process wait for its turn, or for a lock of one that does?  "depth" limits the search. */
+/* Does this process wait in the commit order, or for one that does, within "depth" lock waits? */
 static bool
-waits_for_turn(RaftGroup *group, int pid, int depth)
+waits_in_commit_order(RaftGroup *group, int pid, int depth)
 {
 	RaftLockWait wait;
 	bool		found = raft_order_is_waiting(group, pid);
@@ -342,14 +344,14 @@ waits_for_turn(RaftGroup *group, int pid, int depth)
 		return found;
 	get_blockers(pid, &wait);
 	for (int i = 0; i < wait.n && !found; i++)
-		found = wait.pids[i] != 0 && waits_for_turn(group, wait.pids[i], depth - 1);
+		found = wait.pids[i] != 0 && waits_in_commit_order(group, wait.pids[i], depth - 1);
 	return found;
 }
 
 /*
- * A session whose transaction is in the log keeps its locks until the applier has executed all entries before that.  If the
- * applier needs one of these locks, or one of somebody who waits for them, it would wait for ever.  So that session gives up; if its
- * transaction is in the log, the applier executes its entry, too.
+ * A session whose transaction is in the log keeps its locks until all earlier entries are applied.
+ * If the applier needs one of these locks, or one of a process that waits for them, that is a
+ * deadlock.  So the session gives up, and the applier executes its entry, too, if it is in the log.
  */
 static void
 cancel_waiting(RaftGroup *group, Watch *watch, const RaftLockWait *wait)
@@ -357,13 +359,13 @@ cancel_waiting(RaftGroup *group, Watch *watch, const RaftLockWait *wait)
 	for (int i = 0; i < wait->n; i++)
 	{
 		if (wait->pids[i] != 0 && find_blocker(watch, wait->pids[i]) == NULL &&
-			waits_for_turn(group, wait->pids[i], MAX_CHAIN))
+			waits_in_commit_order(group, wait->pids[i], MAX_CHAIN))
 			end_blocker(group, watch, wait, wait->pids[i], REASON_DEADLOCK);
 	}
 }
 
 static void
-look(RaftGroup *group, Watch *watch)
+check_wait(RaftGroup *group, Watch *watch)
 {
 	RaftTime	now = raft_now();
 	RaftLockWait wait;
@@ -405,7 +407,7 @@ raft_watch_applier(RaftGroup *group, int n)
 
 	context = AllocSetContextCreate(CurrentMemoryContext, "raft_pg watch", ALLOCSET_SMALL_SIZES);
 	old_context = MemoryContextSwitchTo(context);
-	look(group, watch);
+	check_wait(group, watch);
 	MemoryContextSwitchTo(old_context);
 	MemoryContextDelete(context);
 }

@@ -5,8 +5,8 @@
  *
  *-------------------------------------------------------------------------
  */
-#ifndef RAFT_BLOCKERS_H
-#define RAFT_BLOCKERS_H
+#ifndef RAFT_APPLY_BLOCKERS_H
+#define RAFT_APPLY_BLOCKERS_H
 
 #include "server/group/group.h"
 #include "storage/lock.h"
@@ -34,13 +34,12 @@ extern char *raft_lock_wait_text(RaftGroup *group, const RaftLockWait *wait);
 extern bool raft_applier_is_late(RaftGroup *group);
 
 /*
- * Called by the launcher for the n-th group: ends processes that have blocked its applier for
- * longer than raft_pg.max_apply_delay, or would do so for ever, or block it on a new leader.  The node
- * worker wakes the launcher for this.
+ * Called by the launcher for the n-th group when the node worker wakes it.  Ends processes that
+ * block the applier for longer than raft_pg.max_apply_delay, or forever, or on a new leader.
  */
 extern void raft_watch_applier(RaftGroup *group, int n);
 
 /* Interval between the launcher's checks during a long batch. */
 extern RaftTime raft_watch_interval(RaftGroup *group);
 
-#endif							/* RAFT_BLOCKERS_H */
+#endif							/* RAFT_APPLY_BLOCKERS_H */

@@ -1,11 +1,12 @@
 /*-------------------------------------------------------------------------
  *
  * chunks.c
- *	  Entries of kind RAFT_ENTRY_CHUNK: a part of a transaction that is too large for one entry.
+ *	  Entries of kind RAFT_ENTRY_CHUNK: pieces of a transaction that is too large for one entry.
  *
- * Each part is stored until the entry of its transaction comes.  That one may never come, because its session has failed
- * in between.  Then the session removes its parts, or its next large transaction replaces them, or the next leader's
- * first entry removes all parts: what was checked under an earlier leader is not committed any more (replication/order/order.h).
+ * Each chunk is stored until the entry of its transaction arrives.  If the session fails in
+ * between, that never happens.  Then the session removes its chunks, or its next large transaction
+ * replaces them, or the next leader's first entry removes all chunks: what was checked under an
+ * earlier leader can no longer commit (replication/order/order.h).
  *
  *-------------------------------------------------------------------------
  */
@@ -27,11 +28,12 @@ raft_chunk_execute(RaftBatchRun *run, RaftIndex index, RaftBatchEntry *item)
 		ereport(ERROR,
 				(errcode(ERRCODE_DATA_CORRUPTED),
 				 errmsg("entry %llu of the log is damaged", (unsigned long long) index),
-				 errdetail("It is a part of a transaction without a number.")));
+				 errdetail("It is a chunk without a number.")));
 	number = get_u32(entry->data);
 	raft_chunks_delete(&entry->origin, number);
 	if (entry->size > RAFT_CHUNK_HEAD)
-		raft_chunk_store(&entry->origin, number, entry->data + RAFT_CHUNK_HEAD, entry->size - RAFT_CHUNK_HEAD);
+		raft_chunk_store(&entry->origin, number, entry->data + RAFT_CHUNK_HEAD,
+						 entry->size - RAFT_CHUNK_HEAD);
 	CommandCounterIncrement();
 	run->may_have_chunks = true;
 }
@@ -51,20 +53,20 @@ raft_noop_execute(RaftBatchRun *run, RaftIndex index, RaftBatchEntry *item)
 }
 
 char *
-raft_chunks_take(const RaftOrigin *origin, const RaftChunks *parts)
+raft_chunks_take(const RaftOrigin *origin, const RaftChunks *chunks)
 {
-	char	   *bytes = palloc(parts->size);
+	char	   *bytes = palloc(chunks->size);
 
-	if (!raft_chunks_read(origin, parts->n, bytes, parts->size))
+	if (!raft_chunks_read(origin, chunks->n, bytes, chunks->size))
 		ereport(ERROR,
 				(errcode(ERRCODE_DATA_CORRUPTED),
-				 errmsg("parts of a transaction are missing in table \"%s.parts\"", RAFT_SCHEMA),
-				 errdetail("It has %u parts with %u bytes.", parts->n, parts->size),
+				 errmsg("chunks of a transaction are missing in table \"%s.chunks\"", RAFT_SCHEMA),
+				 errdetail("The transaction has %u chunks with %u bytes.", chunks->n, chunks->size),
 				 errhint("Call raft_repair() on this node.")));
-	if (raft_host_crc32c(0, bytes, parts->size) != parts->crc)
+	if (raft_host_crc32c(0, bytes, chunks->size) != chunks->crc)
 		ereport(ERROR,
 				(errcode(ERRCODE_DATA_CORRUPTED),
-				 errmsg("parts of a transaction in table \"%s.parts\" are damaged", RAFT_SCHEMA),
+				 errmsg("chunks of a transaction in table \"%s.chunks\" are damaged", RAFT_SCHEMA),
 				 errhint("Call raft_repair() on this node.")));
 	raft_chunks_delete(origin, 0);
 	return bytes;

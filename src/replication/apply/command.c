@@ -1,8 +1,7 @@
 /*-------------------------------------------------------------------------
  *
  * command.c
- *	  Entries of kind RAFT_ENTRY_COMMAND: executed by the apply function, or skipped by
- *	  a decision of the group.
+ *	  Entries of kind RAFT_ENTRY_COMMAND: executed by the apply function, unless skipped.
  *
  *-------------------------------------------------------------------------
  */
@@ -39,7 +38,7 @@ execute_carefully(RaftBatchRun *run, RaftIndex index, RaftBatchEntry *item)
 	MemoryContextSwitchTo(context);
 	PG_TRY();
 	{
-		raft_machine_execute(run->machine, index, &item->entry);
+		raft_call_execute(run->call, index, &item->entry);
 		ReleaseCurrentSubTransaction();
 		MemoryContextSwitchTo(context);
 		CurrentResourceOwner = owner;
@@ -58,8 +57,8 @@ execute_carefully(RaftBatchRun *run, RaftIndex index, RaftBatchEntry *item)
 		MemoryContextSwitchTo(context);
 		CurrentResourceOwner = owner;
 
-		/* The call was left half way; the next command gets a fresh one. */
-		run->machine = NULL;
+		/* The call was interrupted; the next command gets a fresh one. */
+		run->call = NULL;
 		item->sqlstate = error->sqlerrcode;
 		item->message = error->message ? error->message : pstrdup("missing error text");
 		raft_record_failure(run, index, item);
@@ -76,13 +75,13 @@ raft_command_execute(RaftBatchRun *run, RaftIndex index, RaftBatchEntry *item)
 		return;
 	}
 	if (run->applied.function == NULL)
-		return;					/* there is no apply function */
+		return;
 
 	/* Outside of the subtransaction: a missing function is not the command's fault. */
-	if (run->machine == NULL)
-		run->machine = raft_machine_create(run->applied.function);
+	if (run->call == NULL)
+		run->call = raft_call_prepare(run->applied.function);
 	if (run->careful)
 		execute_carefully(run, index, item);
 	else
-		raft_machine_execute(run->machine, index, &item->entry);
+		raft_call_execute(run->call, index, &item->entry);
 }

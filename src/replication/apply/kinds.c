@@ -3,9 +3,9 @@
  * kinds.c
  *	  How the applier handles each kind of entry: a table with one row per kind.
  *
- * A kind without a row comes from a newer version.  It may change anything, so no later entry is applied
- * until the library on this server has been updated.  Meanwhile the node votes, replicates and serves
- * its log.
+ * A kind without a row comes from a newer version.  It may change anything, so no later entry is
+ * applied until the library on this server has been updated.  Meanwhile the node votes, replicates
+ * and serves its log.
  *
  *-------------------------------------------------------------------------
  */
@@ -27,10 +27,10 @@ execute_set_apply(RaftBatchRun *run, RaftIndex index, RaftBatchEntry *item)
 {
 	run->applied.function = item->entry.size == 0 ? NULL :
 		pnstrdup((const char *) item->entry.data, item->entry.size);
-	run->machine = NULL;
+	run->call = NULL;
 }
 
-/* The core has used the configuration already.  Store it for copies of this node's state. */
+/* The core already uses the configuration.  Store it for snapshots of this node. */
 static void
 execute_config(RaftBatchRun *run, RaftIndex index, RaftBatchEntry *item)
 {
@@ -39,7 +39,7 @@ execute_config(RaftBatchRun *run, RaftIndex index, RaftBatchEntry *item)
 	raft_configuration_store(&configuration);
 }
 
-/* Sessions of raft_verify() take their snapshots here. */
+/* Sessions of raft_verify() take their MVCC snapshots here. */
 static void
 pause_for_checksums(RaftGroup *group, RaftIndex index, const RaftBatchEntry *item)
 {
@@ -61,7 +61,7 @@ refuse_unknown(RaftBatchRun *run, RaftIndex index, RaftBatchEntry *item)
 }
 
 static const RaftKind kinds[] = {
-	/* kind					has_effects					prepare					execute				committed */
+	/* kind, has_effects, prepare, execute, committed */
 	{RAFT_ENTRY_NOOP, raft_noop_has_effects, NULL, raft_noop_execute, NULL},
 	{RAFT_ENTRY_CONFIG, always, NULL, execute_config, NULL},
 	{RAFT_ENTRY_COMMAND, raft_command_has_effects, raft_skip_prepare, raft_command_execute, NULL},
@@ -73,10 +73,7 @@ static const RaftKind kinds[] = {
 	{RAFT_ENTRY_SKIP, always, NULL, raft_skip_execute, NULL},
 	{RAFT_ENTRY_ADD_TABLE, always, NULL, raft_scope_add, NULL},
 	{RAFT_ENTRY_REMOVE_TABLE, always, NULL, raft_scope_remove, NULL},
-	/*
-	 * no effects, but the applied index must be stored, because it shows whether a
-	 * snapshot is the right one
-	 */
+	/* no effects, but the stored index shows whether an MVCC snapshot is the right one */
 	{RAFT_ENTRY_VERIFY, always, NULL, NULL, pause_for_checksums}
 };
 
@@ -86,7 +83,8 @@ const RaftKind *
 raft_kind_find(uint8 kind)
 {
 	for (size_t i = 0; i < lengthof(kinds); i++)
-		if (kinds[i].kind == kind && !(kind == RAFT_ENTRY_SET_APPLY && raft_injected("set_apply_unknown")))
+		if (kinds[i].kind == kind &&
+			!(kind == RAFT_ENTRY_SET_APPLY && raft_injected("set_apply_unknown")))
 			return &kinds[i];
 	return &unknown;
 }

@@ -17,11 +17,11 @@
 typedef struct RaftBatchRun
 {
 	RaftBatch  *batch;
-	bool		careful;		/* uses a subtransaction for each command */
+	bool		careful;		/* each command has a subtransaction */
 	RaftApplied applied;		/* state after the entries applied so far */
-	RaftMachine *machine;		/* for applied.function; NULL until needed */
+	RaftApplyCall *call;		/* for applied.function; NULL until needed */
 	bool		may_have_chunks; /* as in RaftApplyState */
-	RaftTargets targets;		/* open from one ordinary transaction to the next */
+	RaftTargets targets;		/* open from one replicated transaction to the next */
 } RaftBatchRun;
 
 typedef struct RaftKind
@@ -29,11 +29,11 @@ typedef struct RaftKind
 	uint8		kind;
 	/* Returns true if the entry has effects in the database.  NULL: never. */
 	bool		(*has_effects) (const RaftBatchEntry *item, const RaftApplyState *state);
-	/* Called when the entry has been read, with what other entries say about it.  NULL: nothing to do. */
+	/* Called when the entry has been read, with the decisions to skip.  May be NULL. */
 	void		(*prepare) (RaftIndex index, RaftBatchEntry *item, const RaftDecisions *decisions);
-	/* Applies the entry, in the transaction of the batch.  NULL: nothing to do. */
+	/* Applies the entry, in the transaction of the batch.  May be NULL. */
 	void		(*execute) (RaftBatchRun *run, RaftIndex index, RaftBatchEntry *item);
-	/* Called after the commit.  The entry is the last one of its batch.  NULL: neither. */
+	/* Called after the commit.  If this is not NULL, the entry ends its batch. */
 	void		(*committed) (RaftGroup *group, RaftIndex index, const RaftBatchEntry *item);
 } RaftKind;
 
@@ -50,13 +50,15 @@ extern void raft_command_execute(RaftBatchRun *run, RaftIndex index, RaftBatchEn
 
 /* --- request.c --- */
 
-extern void raft_request_prepare(RaftIndex index, RaftBatchEntry *item, const RaftDecisions *decisions);
+extern void raft_request_prepare(RaftIndex index, RaftBatchEntry *item,
+								 const RaftDecisions *decisions);
 extern void raft_request_execute(RaftBatchRun *run, RaftIndex index, RaftBatchEntry *item);
 
 /* --- skip.c --- */
 
 /* For the kinds that can be skipped: finds out whether the entry is, and records that it was. */
-extern void raft_skip_prepare(RaftIndex index, RaftBatchEntry *item, const RaftDecisions *decisions);
+extern void raft_skip_prepare(RaftIndex index, RaftBatchEntry *item,
+							  const RaftDecisions *decisions);
 extern void raft_skip_record(RaftBatchRun *run, RaftIndex index, RaftBatchEntry *item);
 
 extern void raft_skip_execute(RaftBatchRun *run, RaftIndex index, RaftBatchEntry *item);
@@ -69,12 +71,12 @@ extern void raft_transaction_execute(RaftBatchRun *run, RaftIndex index, RaftBat
 
 extern void raft_chunk_execute(RaftBatchRun *run, RaftIndex index, RaftBatchEntry *item);
 
-/* A new leader's first entry removes all parts. */
+/* A new leader's first entry removes all chunks. */
 extern bool raft_noop_has_effects(const RaftBatchEntry *item, const RaftApplyState *state);
 extern void raft_noop_execute(RaftBatchRun *run, RaftIndex index, RaftBatchEntry *item);
 
-/* Removes the parts of a transaction, and returns their bytes. */
-extern char *raft_chunks_take(const RaftOrigin *origin, const RaftChunks *parts);
+/* Removes the chunks of a transaction, and returns their bytes. */
+extern char *raft_chunks_take(const RaftOrigin *origin, const RaftChunks *chunks);
 
 /* --- scope.c --- */
 

@@ -1,12 +1,11 @@
 /*-------------------------------------------------------------------------
  *
  * pause.c
- *	  The applier pauses after an entry, so that sessions can see the state
- *	  that the log up to there has led to.
+ *	  Pauses the applier after an entry, so that sessions can see the state at that index.
  *
- * A session that takes a snapshot at any other moment sees the state at some index, but not at one that it
- * can choose.  So it makes a request first, with a random number, and then an entry with this number is
- * proposed.  The pause lasts until the session has its snapshot, not until it has read its tables.
+ * Otherwise a session could not choose the index at which its MVCC snapshot sees the state.  It
+ * makes a request first, with a random number, and then an entry with this number is proposed.  The
+ * pause lasts until the session has its MVCC snapshot, not until it has read its tables.
  *
  *-------------------------------------------------------------------------
  */
@@ -17,7 +16,7 @@
 #include "storage/ipc.h"
 #include "storage/latch.h"
 
-/* A session that is stopped or waits for a lock must not hold up the applier. */
+/* A session that is stopped or waits for a lock must not delay the applier. */
 #define MAX_PAUSE_MS	5000
 
 #define MAX_PAUSES		8
@@ -108,7 +107,7 @@ raft_pause_request(RaftGroup *group, uint64 number)
 	if (own == NULL)
 		ereport(ERROR,
 				(errcode(ERRCODE_CONFIGURATION_LIMIT_EXCEEDED),
-				 errmsg("too many sessions compute checksums of the tables of this node")));
+				 errmsg("too many sessions are computing checksums on this node")));
 }
 
 static RaftPause
@@ -123,11 +122,13 @@ read_own(void)
 }
 
 /*
- * ERROR if there is nothing to wait for any more.  An entry that another leader has replaced may leave the
- * log shorter than it was, so its position says nothing; but that leader begins with an entry of its own term.
+ * Raises an ERROR if waiting is useless.  An entry that another leader has replaced may leave the
+ * log shorter than it was, so its position says nothing; but that leader begins with an entry of
+ * its own term.
  */
 static void
-check_waiting(const RaftPause *pause, const RaftApplierStatus *applier, RaftTerm term, RaftTime deadline)
+check_waiting(const RaftPause *pause, const RaftApplierStatus *applier, RaftTerm term,
+			  RaftTime deadline)
 {
 	(void) raft_group_check_failed(own_group);
 	if (raft_group_find(MyDatabaseId) != own_group)
@@ -137,14 +138,15 @@ check_waiting(const RaftPause *pause, const RaftApplierStatus *applier, RaftTerm
 	if (pause->state == RAFT_PAUSE_MISSED || (term != 0 && applier->term > term))
 		ereport(ERROR,
 				(errcode(ERRCODE_T_R_SERIALIZATION_FAILURE),
-				 errmsg("the state of this node could not be seen at the requested entry"),
-				 errdetail("Another leader has replaced the entry, or the applier was restarted, or a copy of another node's state was installed."),
+				 errmsg("could not read the state of this node at the requested entry"),
+				 errdetail("Another leader has replaced the entry, or the applier was restarted, or a snapshot was installed."),
 				 errhint("Try again.")));
 	if (raft_remaining_ms(deadline) == 0)
 		ereport(ERROR,
 				(errcode(ERRCODE_QUERY_CANCELED),
 				 errmsg("this node has not reached the requested entry in time"),
-				 errdetail("It has applied the log up to index %llu.", (unsigned long long) applier->visible)));
+				 errdetail("It has applied the log up to index %llu.",
+						   (unsigned long long) applier->visible)));
 }
 
 RaftIndex

@@ -1,13 +1,12 @@
 /*-------------------------------------------------------------------------
  *
  * pause.h
- *	  The applier pauses after an entry, so that sessions can see the state
- *	  that the log up to there has led to.
+ *	  Pauses the applier after an entry, so that sessions can see the state at that index.
  *
  *-------------------------------------------------------------------------
  */
-#ifndef RAFT_PAUSE_H
-#define RAFT_PAUSE_H
+#ifndef RAFT_APPLY_PAUSE_H
+#define RAFT_APPLY_PAUSE_H
 
 #include "server/group/group.h"
 
@@ -15,16 +14,12 @@ extern const RaftGroupPart raft_pauses_part;
 
 /* --- sessions --- */
 
-/*
- * Asks the applier to pause for this process after the entry with this number.  Replaces
- * an earlier request of the process.
- */
+/* Asks for a pause after the entry with this number.  Replaces this process's earlier request. */
 extern void raft_pause_request(RaftGroup *group, uint64 number);
 
 /*
- * Waits for the pause, and returns the index of the entry.  Nothing is applied until raft_pause_end(), but
- * for a few seconds at most.  term: that of the entry; 0 = not known.  Raises an ERROR if the applier has come to
- * a later term without a pause.
+ * Waits for the pause, which lasts until raft_pause_end() or a few seconds, and returns the entry's
+ * index.  Raises an ERROR if the applier passes "term", that of the entry (0 = unknown).
  */
 extern RaftIndex raft_pause_await(RaftGroup *group, RaftTerm term, RaftTime deadline);
 
@@ -33,13 +28,10 @@ extern void raft_pause_end(void);
 
 /* --- applier --- */
 
-/*
- * Pauses for the sessions that have requested it.  The caller must have committed
- * everything up to this entry, and nothing after it.
- */
+/* Pauses for the sessions that asked.  Exactly the entries up to index must be committed. */
 extern void raft_pause(RaftGroup *group, uint64 number, RaftIndex index);
 
-/* The applier goes on at a later position than the one it had reached: the entry may be before it. */
+/* The applier has jumped ahead, perhaps past the requested entries. */
 extern void raft_pause_missed(RaftGroup *group);
 
-#endif							/* RAFT_PAUSE_H */
+#endif							/* RAFT_APPLY_PAUSE_H */

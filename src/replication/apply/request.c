@@ -4,9 +4,10 @@
  *	  Entries of kind RAFT_ENTRY_REQUEST: commands that are executed once, however often they are
  *	  proposed.  And RAFT_ENTRY_ABORT, which is like a command that fails.
  *
- * The result of the first one is stored with the id of the request, in the transaction of its effects.
- * Any other entry with this id has no effects, and its proposer gets the stored result.  So whoever asks what has become
- * of a request by RAFT_ENTRY_ABORT gets an answer that stays true, although its entry may still be on the way.
+ * The result of the first one is stored with the id of the request, in the transaction of its
+ * effects.  Any other entry with this id has no effects, and its proposer gets the stored result.
+ * So a session that resolves a request with RAFT_ENTRY_ABORT gets an answer that stays true, even
+ * if the request's entry is still in flight.
  *
  *-------------------------------------------------------------------------
  */
@@ -41,7 +42,7 @@ raft_request_execute(RaftBatchRun *run, RaftIndex index, RaftBatchEntry *item)
 	RaftRequest request;
 	pg_uuid_t	id;
 
-	item->first_index = 0;		/* this may be another attempt */
+	item->first_index = 0;		/* this may be a retry */
 	item->sqlstate = 0;
 	memcpy(id.data, item->request, UUID_LEN);
 	if (raft_request_find(&id, now, &request))

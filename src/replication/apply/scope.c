@@ -3,17 +3,18 @@
  * scope.c
  *	  Which tables a command may write: those named by raft_add_table().
  *
- * A copy of a node's state, with which another node is set up or repaired, contains only these tables.
- * If a command changed others, the copy would lack that, and later commands would have different
- * effects.  So a write to any other table is an error of the command, on every node.
+ * A snapshot, which sets up or repairs another node, contains only these tables.  If a command
+ * changed others, the snapshot would lack that, and later commands would have different effects.
+ * So a write to any other table is an error of the command, on every node.
  *
- * The same applies to statements that define something, except ALTER TABLE for a named table, because a
- * copy includes its definition.
+ * The same applies to DDL, except ALTER TABLE for a named table, because a snapshot includes its
+ * definition.
  *
- * The hooks in session/guard.c check everything that a command does, including triggers and the actions of
- * foreign keys.  A partition belongs to its parent table.  A row lock, such as foreign keys take on the
- * row to which they refer, is not a write; whether the check of a foreign key takes one depends on the
- * version of PostgreSQL.  Tables that inherit from a named table must be named, too.
+ * The hooks in session/guard.c check everything that a command does, including triggers and the
+ * actions of foreign keys.  A partition belongs to its parent table.  A row lock, such as foreign
+ * keys take on the row to which they refer, is not a write; whether the check of a foreign key
+ * takes one depends on the version of PostgreSQL.  Tables that inherit from a named table must be
+ * named, too.
  *
  *-------------------------------------------------------------------------
  */
@@ -41,7 +42,7 @@
 typedef struct KnownTable
 {
 	Oid			relation;		/* key */
-	Oid			unnamed;		/* the table because of which it cannot be written; InvalidOid = it can */
+	Oid			unnamed;		/* the table that forbids the write; InvalidOid = none */
 } KnownTable;
 
 /* Valid answers; NULL if there are none. */
@@ -120,7 +121,7 @@ raft_scope_contains(Oid relation)
 }
 
 /*
- * Returns the table because of which this one cannot be written.  UPDATE and DELETE also
+ * Returns the table that forbids writes to this one.  UPDATE and DELETE also
  * change rows of tables that inherit from it, for which PostgreSQL checks no permissions.
  */
 static Oid
@@ -180,7 +181,7 @@ raft_scope_check_write(Oid relation)
 				(errcode(RAFT_ERRCODE_NOT_NAMED),
 				 errmsg("a command cannot write table \"%s.%s\", which raft_add_table() has not named",
 						get_namespace_name(get_rel_namespace(unnamed)), get_rel_name(unnamed)),
-				 errdetail("It is not part of the state that the nodes have in common."),
+				 errdetail("It is not part of the replicated state."),
 				 errhint(RAFT_HINT_NOT_NAMED)));
 }
 
@@ -208,7 +209,7 @@ raft_scope_check_statement(Node *statement)
 		ereport(ERROR,
 				(errcode(ERRCODE_FEATURE_NOT_SUPPORTED),
 				 errmsg("a command cannot execute %s", CreateCommandName(statement)),
-				 errdetail("What it defines is not part of the state that the nodes have in common."),
+				 errdetail("What it defines is not part of the replicated state."),
 				 errhint("Execute it on every node.")));
 	relation = RangeVarGetRelid(altered, NoLock, true);
 	if (OidIsValid(relation))
@@ -221,7 +222,7 @@ raft_scope_check_large_object(void)
 	ereport(ERROR,
 			(errcode(ERRCODE_FEATURE_NOT_SUPPORTED),
 			 errmsg("a command cannot create a large object"),
-			 errdetail("Large objects are not part of the state that the nodes have in common."),
+			 errdetail("Large objects are not part of the replicated state."),
 			 errhint("Use a column of type bytea.")));
 }
 
@@ -229,7 +230,7 @@ raft_scope_check_large_object(void)
 
 /* Checks a table or one of its partitions. */
 static void
-check_part(Oid relation)
+check_relation(Oid relation)
 {
 	char		kind = get_rel_relkind(relation);
 	char		persistence = get_rel_persistence(relation);
@@ -244,7 +245,8 @@ check_part(Oid relation)
 				(errcode(ERRCODE_WRONG_OBJECT_TYPE),
 				 errmsg("\"%s\" is not a permanent table", name),
 				 errdetail("It would be empty after a crash of one server, and not on the others."),
-				 persistence == RELPERSISTENCE_UNLOGGED ? errhint("Use ALTER TABLE .. SET LOGGED.") : 0));
+				 persistence == RELPERSISTENCE_UNLOGGED ?
+				 errhint("Use ALTER TABLE .. SET LOGGED.") : 0));
 }
 
 void
@@ -252,8 +254,9 @@ raft_scope_check_table(Oid relation)
 {
 	ListCell   *cell;
 
-	check_part(relation);
-	if (IsCatalogRelationOid(relation) || get_rel_namespace(relation) == get_namespace_oid(RAFT_SCHEMA, true))
+	check_relation(relation);
+	if (IsCatalogRelationOid(relation) ||
+		get_rel_namespace(relation) == get_namespace_oid(RAFT_SCHEMA, true))
 		ereport(ERROR,
 				(errcode(ERRCODE_INSUFFICIENT_PRIVILEGE),
 				 errmsg("\"%s\" is a system table", get_rel_name(relation))));
@@ -265,7 +268,7 @@ raft_scope_check_table(Oid relation)
 	if (get_rel_relkind(relation) != RELKIND_PARTITIONED_TABLE)
 		return;
 	foreach(cell, find_all_inheritors(relation, NoLock, NULL))
-		check_part(lfirst_oid(cell));
+		check_relation(lfirst_oid(cell));
 }
 
 /* --- the entries that name tables --- */
@@ -274,7 +277,8 @@ raft_scope_check_table(Oid relation)
 static void
 get_names(RaftIndex index, const RaftEntry *entry, char **schema, char **table)
 {
-	List	   *names = textToQualifiedNameList(cstring_to_text_with_len((const char *) entry->data, entry->size));
+	List	   *names = textToQualifiedNameList(cstring_to_text_with_len((const char *) entry->data,
+																		 entry->size));
 
 	if (list_length(names) != 2)
 		ereport(ERROR,

@@ -5,8 +5,8 @@
  *
  *-------------------------------------------------------------------------
  */
-#ifndef RAFT_SCOPE_H
-#define RAFT_SCOPE_H
+#ifndef RAFT_APPLY_SCOPE_H
+#define RAFT_APPLY_SCOPE_H
 
 #include "raft_pg.h"
 
@@ -18,18 +18,15 @@ extern void raft_scope_forget(void);
 /* Does this table, or one that it is a partition of, belong to the group's state? */
 extern bool raft_scope_contains(Oid relation);
 
-/*
- * Called by the applier's hooks, which see everything that a command does.  They raise an
- * error if the command may not do that.
- */
+/* For the applier's hooks, which see all that a command does: raise an error if it may not. */
 extern void raft_scope_check_write(Oid relation);
 extern void raft_scope_check_statement(Node *statement);
 extern void raft_scope_check_large_object(void);
 
 /*
- * Raises an error unless commands can write this table on every node alike, and copies can contain it as a
- * whole, with its partitions.
+ * Raises an error unless commands can write this table on every node alike, and snapshots can
+ * contain it as a whole, with its partitions.
  */
 extern void raft_scope_check_table(Oid relation);
 
-#endif							/* RAFT_SCOPE_H */
+#endif							/* RAFT_APPLY_SCOPE_H */

@@ -36,10 +36,9 @@ typedef struct ForcedSetting
 } ForcedSetting;
 
 /*
- * Every command has these settings, on every node, whatever the configuration file, the
- * database or the role say.  Above all, nothing may end a command early or change the
- * meaning of a statement.  README.md lists the settings.  Some versions of PostgreSQL do
- * not have all of them.
+ * Every command has these settings, on every node, whatever the configuration file, the database or
+ * the role say.  Above all, nothing may end a command early or change the meaning of a statement.
+ * Some versions of PostgreSQL do not have all of them.
  */
 static const ForcedSetting forced_settings[] = {
 	/* the transaction */
@@ -54,7 +53,7 @@ static const ForcedSetting forced_settings[] = {
 	{"allow_system_table_mods", "off"},
 	{"event_triggers", "on"},
 
-	/* limits of time */
+	/* timeouts */
 	{"statement_timeout", "0"},
 	{"lock_timeout", "0"},
 	{"idle_in_transaction_session_timeout", "0"},
@@ -148,7 +147,6 @@ raft_session_commit(void)
 				 errmsg("a transaction of the applier did not commit")));
 }
 
-/* Works at any level of subtransactions. */
 void
 raft_session_abort(void)
 {
@@ -169,7 +167,7 @@ raft_session_release_locks(void)
 }
 
 /*
- * Commands in SQL cannot do most of this (machine.c), but functions in C can do anything.
+ * Commands in SQL cannot do most of this (function.c), but functions in C can do anything.
  * Called at the end of a transaction.
  */
 void

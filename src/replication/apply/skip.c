@@ -3,9 +3,9 @@
  * skip.c
  *	  Committed decisions to skip a command or transaction (raft_skip()).
  *
- * A decision comes after the command in the log.  So before the applier executes a command, it looks for
- * decisions in the committed part of the log.  The node worker says up to where there may be any
- * (raft_applying_skips_end()), so the log is read twice only if there is one.
+ * A decision comes after the command in the log.  So before the applier executes a command, it
+ * looks for decisions in the committed part of the log.  The node worker says up to where there may
+ * be any (raft_applying_skips_end()), so the log is read twice only if there is one.
  *
  *-------------------------------------------------------------------------
  */
@@ -55,7 +55,7 @@ raft_skip_target(const RaftEntry *entry)
 	if (index == 0 || *end != '\0')
 		ereport(ERROR,
 				(errcode(ERRCODE_DATA_CORRUPTED),
-				 errmsg("an entry of the log skips a command without a valid index")));
+				 errmsg("invalid index in a decision to skip a command")));
 	return (RaftIndex) index;
 }
 
@@ -74,14 +74,12 @@ keep(void *arg, RaftIndex decided_at, const RaftEntry *entry)
 	MemoryContextSwitchTo(old_context);
 }
 
-/*
- * Reads decisions up to last or an earlier entry, and sets decisions->seen.  Returns
- * false if there is no entry to read.
- */
+/* Advances decisions->seen toward last.  Returns false if there is no entry to read. */
 static bool
-look_at_piece(RaftDecisions *decisions, RaftLogReader *reader, RaftIndex last)
+read_more(RaftDecisions *decisions, RaftLogReader *reader, RaftIndex last)
 {
-	RaftIndex	end = raft_log_visit(reader, decisions->seen + 1, last, RAFT_ENTRY_SKIP, keep, decisions);
+	RaftIndex	end = raft_log_visit(reader, decisions->seen + 1, last, RAFT_ENTRY_SKIP, keep,
+									 decisions);
 
 	decisions->seen = Max(decisions->seen, end);
 	return end != 0;
@@ -100,7 +98,7 @@ raft_decisions_look(RaftDecisions *decisions, RaftLogReader *reader, RaftIndex a
 	}
 	while (decisions->seen < last)
 	{
-		if (!look_at_piece(decisions, reader, last))
+		if (!read_more(decisions, reader, last))
 			ereport(ERROR,
 					(errcode(ERRCODE_DATA_CORRUPTED),
 					 errmsg("entry %llu is not in the log of this node",
@@ -115,15 +113,16 @@ raft_decisions_look(RaftDecisions *decisions, RaftLogReader *reader, RaftIndex a
  * command before it crashed, and must not execute it now.
  */
 RaftIndex
-raft_decisions_first_open(RaftLogReader *reader, RaftIndex applied, RaftIndex ready, RaftIndex last)
+raft_decisions_first_undecided(RaftLogReader *reader, RaftIndex applied, RaftIndex ready,
+							   RaftIndex last)
 {
-	RaftDecisions open = {.context = CurrentMemoryContext,.seen = ready};
+	RaftDecisions pending = {.context = CurrentMemoryContext,.seen = ready};
 	RaftIndex	first = 0;
 	ListCell   *cell;
 
-	while (open.seen < last && look_at_piece(&open, reader, last))
+	while (pending.seen < last && read_more(&pending, reader, last))
 		CHECK_FOR_INTERRUPTS();
-	foreach(cell, open.list)
+	foreach(cell, pending.list)
 	{
 		RaftIndex	index = ((const Decision *) lfirst(cell))->index;
 
@@ -139,10 +138,7 @@ raft_decisions_complete(const RaftDecisions *decisions, RaftIndex last)
 	return decisions->seen >= last;
 }
 
-/*
- * If several entries skip a command, the first one counts, because every node that knows
- * another one knows it, too.
- */
+/* Of several decisions the first counts, because every node that knows a later one knows it. */
 RaftIndex
 raft_decisions_find(const RaftDecisions *decisions, RaftIndex index)
 {

@@ -1,11 +1,11 @@
 /*-------------------------------------------------------------------------
  *
  * transaction.c
- *	  Entries of kind RAFT_ENTRY_TRANSACTION: what an ordinary transaction of another node has done, or
- *	  one of this node whose session could not commit it.
+ *	  Entries of kind RAFT_ENTRY_TRANSACTION: replicated transactions of other nodes, and orphans of
+ *	  this one.
  *
- * An error never belongs to the entry, which has succeeded elsewhere.  So this node stops there until the cause
- * is gone, a snapshot takes it past the entry, or the group decides to skip it.
+ * An error never belongs to the entry, which has succeeded elsewhere.  So this node stops there
+ * until the cause is gone, a snapshot takes it past the entry, or the group decides to skip it.
  *
  *-------------------------------------------------------------------------
  */
@@ -32,7 +32,8 @@ static void
 define_table(const RaftSegment *segment)
 {
 	RangeVar   *named = raft_segment_table(segment);
-	Oid			table = get_relname_relid(named->relname, get_namespace_oid(named->schemaname, true));
+	Oid			table = get_relname_relid(named->relname,
+										  get_namespace_oid(named->schemaname, true));
 
 	if (segment->type == RAFT_SEGMENT_END)
 	{
@@ -67,7 +68,7 @@ check_empty(const RaftSegment *segment, const RaftEntry *entry)
 				 errhint("Save the rows and delete them.  This node then continues by itself.")));
 }
 
-/* What is going to be defined in this schema needs it. */
+/* Later DDL in this schema needs it. */
 static void
 define_schema(const RaftSegment *segment)
 {
@@ -93,17 +94,20 @@ begin_request(const RaftSegment *segment, RaftIndex index, const RaftEntry *entr
 	return raft_request_begin((const uint8 *) segment->data, index, entry->clock, &request);
 }
 
-static void execute_parts(RaftTargets *targets, const RaftSegment *segment, RaftIndex index, const RaftEntry *entry);
+static void execute_chunks(RaftTargets *targets, const RaftSegment *segment, RaftIndex index,
+						   const RaftEntry *entry);
 
 static void
-execute_segments(RaftTargets *targets, const char *data, Size size, RaftIndex index, const RaftEntry *entry)
+execute_segments(RaftTargets *targets, const char *data, Size size, RaftIndex index,
+				 const RaftEntry *entry)
 {
 	RaftSegment segment;
 	Size		offset = 0;
 
 	while (raft_segment_next(data, size, &offset, &segment))
 	{
-		if (segment.type != RAFT_SEGMENT_WRITESET && segment.type != RAFT_SEGMENT_SEQUENCE && segment.type != RAFT_SEGMENT_REQUEST)
+		if (segment.type != RAFT_SEGMENT_WRITESET && segment.type != RAFT_SEGMENT_SEQUENCE &&
+			segment.type != RAFT_SEGMENT_REQUEST)
 			raft_targets_close(targets);	/* it may alter them */
 		switch ((RaftSegmentType) segment.type)
 		{
@@ -133,12 +137,12 @@ execute_segments(RaftTargets *targets, const char *data, Size size, RaftIndex in
 				raft_writeset_apply(targets, segment.data, segment.size);
 				break;
 			case RAFT_SEGMENT_CHUNKS:
-				execute_parts(targets, &segment, index, entry);
+				execute_chunks(targets, &segment, index, entry);
 				break;
 			default:
 				ereport(ERROR,
 						(errcode(ERRCODE_FEATURE_NOT_SUPPORTED),
-						 errmsg("entry %llu contains something that this version of raft_pg does not support",
+						 errmsg("entry %llu contains a segment that this version of raft_pg does not support",
 								(unsigned long long) index),
 						 errhint("Update the raft_pg library on this server and restart it.")));
 		}
@@ -147,14 +151,15 @@ execute_segments(RaftTargets *targets, const char *data, Size size, RaftIndex in
 	raft_scope_forget();
 }
 
-/* The segments themselves are in the parts, which are removed first: so they cannot contain themselves. */
+/* The chunks contain the segments.  They are removed first, so they cannot contain themselves. */
 static void
-execute_parts(RaftTargets *targets, const RaftSegment *segment, RaftIndex index, const RaftEntry *entry)
+execute_chunks(RaftTargets *targets, const RaftSegment *segment, RaftIndex index,
+			   const RaftEntry *entry)
 {
-	RaftChunks	parts = raft_segment_chunks(segment);
-	char	   *bytes = raft_chunks_take(&entry->origin, &parts);
+	RaftChunks	chunks = raft_segment_chunks(segment);
+	char	   *bytes = raft_chunks_take(&entry->origin, &chunks);
 
-	execute_segments(targets, bytes, parts.size, index, entry);
+	execute_segments(targets, bytes, chunks.size, index, entry);
 	pfree(bytes);
 }
 
@@ -164,5 +169,6 @@ raft_transaction_execute(RaftBatchRun *run, RaftIndex index, RaftBatchEntry *ite
 	if (item->skipped_by != 0)
 		raft_skip_record(run, index, item);
 	else
-		execute_segments(&run->targets, (const char *) item->entry.data, item->entry.size, index, &item->entry);
+		execute_segments(&run->targets, (const char *) item->entry.data, item->entry.size, index,
+						 &item->entry);
 }

@@ -1,14 +1,13 @@
 /*-------------------------------------------------------------------------
  *
- * machine.c
- *	  Calls the apply function for a command, and distinguishes errors of commands from
- *	  errors of this server.
+ * function.c
+ *	  Calls the apply function, and distinguishes errors of commands from transient errors.
  *
- * The applier is a superuser, whereas commands come from anyone who may propose.  So the function runs
- * as its owner, in a security-restricted operation, like index expressions in maintenance commands.  It
- * must leave nothing behind that would later run as the superuser, or change the effects of the next
- * command.  So settings are rolled back, deferred constraints are checked at once, and temporary tables,
- * held cursors and prepared statements are refused.
+ * The applier is a superuser, whereas commands come from anyone who may propose.  So the function
+ * runs as its owner, in a security-restricted operation, like index expressions in maintenance
+ * commands.  It must leave nothing behind that would later run as the superuser, or change the
+ * effects of the next command.  So settings are rolled back, deferred constraints are checked at
+ * once, and temporary tables, held cursors and prepared statements are refused.
  *
  *-------------------------------------------------------------------------
  */
@@ -32,17 +31,14 @@
 #include "utils/syscache.h"
 #include "utils/varlena.h"
 
-struct RaftMachine
+struct RaftApplyCall
 {
 	FmgrInfo	function;
 	Oid			owner;
 	MemoryContext command_context;	/* reset after each command */
 };
 
-/*
- * With these errors, the command could fail differently or succeed on another node or at
- * another time.
- */
+/* With these errors, the command could succeed or fail differently elsewhere or later. */
 bool
 raft_error_is_deterministic(int sqlstate)
 {
@@ -81,16 +77,16 @@ lookup_function(const char *signature)
 	if (length <= 0 || strcmp(signature + length, RAFT_APPLY_SIGNATURE) != 0)
 		ereport(ERROR,
 				(errcode(ERRCODE_DATA_CORRUPTED),
-				 errmsg("invalid name of an apply function: \"%s\"", signature)));
+				 errmsg("invalid apply function name \"%s\"", signature)));
 	name = textToQualifiedNameList(cstring_to_text_with_len(signature, length));
 	return LookupFuncName(name, lengthof(types), types, false);
 }
 
-RaftMachine *
-raft_machine_create(const char *function)
+RaftApplyCall *
+raft_call_prepare(const char *function)
 {
 	MemoryContext old_context;
-	RaftMachine *machine;
+	RaftApplyCall *call;
 	Oid			oid = lookup_function(function);
 	HeapTuple	tuple = SearchSysCache1(PROCOID, ObjectIdGetDatum(oid));
 
@@ -98,20 +94,17 @@ raft_machine_create(const char *function)
 		elog(ERROR, "cache lookup failed for function %u", oid);
 	/* The function may keep data between calls that belongs to the transaction. */
 	old_context = MemoryContextSwitchTo(TopTransactionContext);
-	machine = palloc0(sizeof(RaftMachine));
-	machine->owner = ((Form_pg_proc) GETSTRUCT(tuple))->proowner;
-	fmgr_info_cxt(oid, &machine->function, TopTransactionContext);
-	machine->command_context = AllocSetContextCreate(TopTransactionContext, "raft_pg command",
-													 ALLOCSET_DEFAULT_SIZES);
+	call = palloc0(sizeof(RaftApplyCall));
+	call->owner = ((Form_pg_proc) GETSTRUCT(tuple))->proowner;
+	fmgr_info_cxt(oid, &call->function, TopTransactionContext);
+	call->command_context = AllocSetContextCreate(TopTransactionContext, "raft_pg command",
+												  ALLOCSET_DEFAULT_SIZES);
 	MemoryContextSwitchTo(old_context);
 	ReleaseSysCache(tuple);
-	return machine;
+	return call;
 }
 
-/*
- * If a check were deferred to the end of the transaction, its error would not belong to
- * this command any more, and it would not run as the function's owner.
- */
+/* A deferred check would not run as the function's owner, nor would its error be the command's. */
 static void
 set_constraints_immediate(void)
 {
@@ -123,7 +116,7 @@ set_constraints_immediate(void)
 }
 
 static void
-call_function(RaftMachine *machine, RaftIndex index, const RaftEntry *entry)
+call_function(RaftApplyCall *call, RaftIndex index, const RaftEntry *entry)
 {
 	LOCAL_FCINFO(fcinfo, 2);
 	PgStat_FunctionCallUsage usage;
@@ -132,7 +125,7 @@ call_function(RaftMachine *machine, RaftIndex index, const RaftEntry *entry)
 	SET_VARSIZE(command, VARHDRSZ + entry->size);
 	memcpy(VARDATA(command), entry->data, entry->size);
 
-	InitFunctionCallInfoData(*fcinfo, &machine->function, 2, InvalidOid, NULL, NULL);
+	InitFunctionCallInfoData(*fcinfo, &call->function, 2, InvalidOid, NULL, NULL);
 	fcinfo->args[0].value = Int64GetDatum((int64) index);
 	fcinfo->args[0].isnull = false;
 	fcinfo->args[1].value = PointerGetDatum(command);
@@ -144,16 +137,16 @@ call_function(RaftMachine *machine, RaftIndex index, const RaftEntry *entry)
 }
 
 void
-raft_machine_execute(RaftMachine *machine, RaftIndex index, const RaftEntry *entry)
+raft_call_execute(RaftApplyCall *call, RaftIndex index, const RaftEntry *entry)
 {
-	MemoryContext old_context = MemoryContextSwitchTo(machine->command_context);
+	MemoryContext old_context = MemoryContextSwitchTo(call->command_context);
 	RaftSelf	self;
 
-	raft_become_user(machine->owner, RAFT_RESTRICTED, &self);
+	raft_become_user(call->owner, RAFT_RESTRICTED, &self);
 	set_constraints_immediate();
 
 	PushActiveSnapshot(GetTransactionSnapshot());
-	call_function(machine, index, entry);
+	call_function(call, index, entry);
 	PopActiveSnapshot();
 	CommandCounterIncrement();	/* makes the effects visible to the next command */
 
@@ -161,5 +154,5 @@ raft_machine_execute(RaftMachine *machine, RaftIndex index, const RaftEntry *ent
 	raft_become_self(&self);
 
 	MemoryContextSwitchTo(old_context);
-	MemoryContextReset(machine->command_context);
+	MemoryContextReset(call->command_context);
 }

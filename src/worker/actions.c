@@ -24,24 +24,24 @@
 void
 raft_node_keep_config(RaftNode *node, RaftIndex index, const uint8 *data, uint32 size)
 {
-	RaftGroupConfig *place = &node->configs[0];
+	RaftGroupConfig *slot = &node->configs[0];
 
 	/* the slot with the same index (after a truncation), or the oldest one */
 	for (int i = 0; i < RAFT_MAX_CONFIGS; i++)
 	{
 		if (node->configs[i].index == index)
 		{
-			place = &node->configs[i];
+			slot = &node->configs[i];
 			break;
 		}
-		if (node->configs[i].index < place->index)
-			place = &node->configs[i];
+		if (node->configs[i].index < slot->index)
+			slot = &node->configs[i];
 	}
 
 	Assert(size <= RAFT_MAX_CONFIG_BYTES);
-	place->index = index;
-	place->size = size;
-	memcpy(place->data, data, size);
+	slot->index = index;
+	slot->size = size;
+	memcpy(slot->data, data, size);
 }
 
 const RaftGroupConfig *
@@ -52,7 +52,7 @@ raft_node_config(RaftNode *node, RaftIndex index)
 		if (node->configs[i].index == index)
 			return &node->configs[i];
 	}
-	elog(ERROR, "configuration at index %llu of the Raft log is not at hand",
+	elog(ERROR, "could not find configuration at index %llu of the Raft log",
 		 (unsigned long long) index);
 }
 
@@ -204,7 +204,9 @@ execute_write(RaftNode *node, const RaftEvent *event, const RaftWrite *write)
 
 /* --- messages --- */
 
-/* Reads entries for sending.  Several peers often get the same ones, so the last range is cached. */
+/*
+ * Reads entries for sending.  Several peers often get the same ones, so the last range is cached.
+ */
 static bool
 read_range(RaftNode *node, RaftIndex first, RaftIndex last)
 {
@@ -220,7 +222,7 @@ read_range(RaftNode *node, RaftIndex first, RaftIndex last)
 	return true;
 }
 
-/* Encodes forwarded entries, which have no place in a log yet. */
+/* Encodes forwarded entries, which have no index yet. */
 static void
 encode_forwarded(RaftNode *node, const RaftMessage *message)
 {
@@ -250,7 +252,8 @@ execute_send(RaftNode *node, const RaftMessage *message)
 	else if (message->n_entries > 0)
 	{
 		/* if they cannot be read now, drop the message; the core will send it again */
-		if (!read_range(node, message->append.previous + 1, message->append.previous + message->n_entries))
+		if (!read_range(node, message->append.previous + 1,
+						message->append.previous + message->n_entries))
 			return;
 		records = node->range.data;
 		size = node->range.len;
@@ -287,9 +290,10 @@ execute_placed(RaftNode *node, const RaftEvent *event, const RaftAction *action)
 	}
 }
 
-/* First the reason, and then the promise: the session reads them in the other order. */
+/* Sets the reason before the pending commit: the session reads them in the other order. */
 void
-raft_node_refuse(RaftNode *node, uint8 kind, const RaftOrigin *origin, RaftOutcome outcome, RaftNodeId leader)
+raft_node_refuse(RaftNode *node, uint8 kind, const RaftOrigin *origin, RaftOutcome outcome,
+				 RaftNodeId leader)
 {
 	raft_slot_refused(node->group->slots, origin, outcome, leader);
 	if (kind == RAFT_ENTRY_TRANSACTION)
@@ -322,12 +326,13 @@ config_refusal_text(RaftRefusal reason)
 	return "?";
 }
 
-/* The core could not pass these entries on: there is no leader, or another one than the host thought. */
+/* The core could not forward these entries: there is no leader, or not the one we assumed. */
 static void
 execute_forward_refused(RaftNode *node, const RaftEvent *event)
 {
 	for (uint32 i = 0; i < event->u.forward.n_entries; i++)
-		raft_slot_refused(node->group->slots, &event->u.forward.entries[i].origin, RAFT_OUTCOME_NO_LEADER, 0);
+		raft_slot_refused(node->group->slots, &event->u.forward.entries[i].origin,
+						  RAFT_OUTCOME_NO_LEADER, 0);
 }
 
 static void
@@ -355,7 +360,8 @@ execute_refused(RaftNode *node, const RaftEvent *event, const RaftAction *action
 		outcome = RAFT_OUTCOME_OUTDATED;
 
 	for (uint32 i = 0; i < event->u.propose.n_entries; i++)
-		raft_node_refuse(node, event->u.propose.entries[i].kind, &event->u.propose.entries[i].origin, outcome, leader);
+		raft_node_refuse(node, event->u.propose.entries[i].kind,
+						 &event->u.propose.entries[i].origin, outcome, leader);
 	node->status.proposals_refused += event->u.propose.n_entries;
 }
 
@@ -406,7 +412,8 @@ execute_role(RaftNode *node, const RaftAction *action)
 	}
 
 	/* a witness leads only until it can hand over, so clients wait for the next leader */
-	raft_group_set_role(group, to, raft_node_is_witness(node, action->u.role.leader) ? 0 : action->u.role.leader);
+	raft_group_set_role(group, to,
+						raft_node_is_witness(node, action->u.role.leader) ? 0 : action->u.role.leader);
 
 	if (to == RAFT_LEADER)
 	{
@@ -453,10 +460,7 @@ execute_peer_lost(RaftNode *node, const RaftAction *action)
 					   (unsigned long long) action->u.lost.agrees)));
 }
 
-/*
- * Makes a configuration active.  Its payload is in node->configs, which contains those
- * from the start and those written since then.
- */
+/* Activates a configuration.  node->configs has the payloads from the boot and all later ones. */
 static void
 execute_config(RaftNode *node, RaftIndex index)
 {
@@ -465,11 +469,12 @@ execute_config(RaftNode *node, RaftIndex index)
 	RaftMemberInfo members[RAFT_MAX_MEMBERS];
 
 	if (raft_config_decode(config->data, config->size, &decoded, members) != RAFT_DECODE_OK)
-		elog(ERROR, "configuration at index %llu of the Raft log does not decode",
+		elog(ERROR, "could not decode configuration at index %llu of the Raft log",
 			 (unsigned long long) index);
 
 	/* a configuration older than this node may lack the others' logs: accept all members */
-	raft_peers_configure(node->peers, members, node->id > decoded.highest_id ? 0 : decoded.n_members);
+	raft_peers_configure(node->peers, members,
+						 node->id > decoded.highest_id ? 0 : decoded.n_members);
 	raft_node_take_members(node, index, &decoded, members);
 	raft_node_publish_config(node, config);
 	node->state_changed = true;
@@ -517,7 +522,8 @@ execute(RaftNode *node, const RaftEvent *event, const RaftAction *action)
 			raft_node_answer_reads(node, action->u.read.context, action->u.read.index);
 			break;
 		case RAFT_ACTION_FORWARD_REFUSED:
-			raft_node_forward_refused(node, action->u.forward_refused.round, action->u.forward_refused.reason);
+			raft_node_forward_refused(node, action->u.forward_refused.round,
+									  action->u.forward_refused.reason);
 			break;
 		case RAFT_ACTION_CONFIG:
 			execute_config(node, action->u.config.index);
@@ -547,7 +553,7 @@ raft_node_is_flushing(RaftNode *node)
 }
 
 /*
- * Requests one flush for everything that the turn has written.  Appends are sent first,
+ * Requests one flush for everything that the iteration has written.  Appends are sent first,
  * so that the followers' disks work at the same time as ours (§10.2.1 of the
  * dissertation).  The core holds back messages that must not be sent yet.
  */
@@ -563,7 +569,7 @@ request_flush(RaftNode *node)
 	raft_injection_point("placed");
 	raft_peers_flush(node->peers);
 
-	/* without a free slot, the last one covers more ops, which then count as durable a little later */
+	/* without a free slot, the last one covers more ops, which become durable a little later */
 	if (node->n_unflushed > 0 && !full)
 		last++;
 	if (!full)
@@ -596,7 +602,7 @@ report_durable(RaftNode *node)
 
 	/* the core will acknowledge these entries, so they must survive a power failure */
 	if (node->unflushed[n - 1].end > GetFlushRecPtr(NULL))
-		elog(FATAL, "the Raft log would be reported as durable up to WAL position %X/%X, which is not flushed",
+		elog(FATAL, "Raft log would be reported as durable up to unflushed WAL position %X/%X",
 			 LSN_FORMAT_ARGS(node->unflushed[n - 1].end));
 	node->durable = event.u.op = node->unflushed[n - 1].op;
 	node->n_unflushed -= n;

@@ -41,7 +41,7 @@
 /* Maximum size of these, because heartbeats wait behind them. */
 #define MAX_INFLIGHT_BYTES		(2 * 1024 * 1024)
 
-/* An idle peer is told of a commit within this time. */
+/* An idle peer is notified of a commit within this time. */
 #define COMMIT_NOTICE_US		5000
 
 bool		raft_node_opening_log = false;
@@ -51,16 +51,16 @@ bool		raft_node_opening_log = false;
 RaftSettings
 raft_node_settings(void)
 {
-	static int	complained_about = 0;
+	static int	reported = 0;
 	RaftSettings settings;
 	int			timeout_ms = (int) (raft_election_timeout() / 1000);
 
-	if (timeout_ms > raft_election_timeout_ms && complained_about != raft_election_timeout_ms)
+	if (timeout_ms > raft_election_timeout_ms && reported != raft_election_timeout_ms)
 	{
 		ereport(LOG,
 				(errmsg("\"raft_pg.election_timeout\" (%d ms) is raised to %d ms, three times \"raft_pg.heartbeat_interval\"",
 						raft_election_timeout_ms, timeout_ms)));
-		complained_about = raft_election_timeout_ms;
+		reported = raft_election_timeout_ms;
 	}
 
 	settings.heartbeat_interval = (RaftTime) raft_heartbeat_interval_ms * 1000;
@@ -96,7 +96,7 @@ keep_row(const RaftNodeRow *stored, RaftNodeOrigin *row)
 	memcpy(row->bootstrap, VARDATA(stored->bootstrap), row->bootstrap_size);
 }
 
-/* Returns the incarnation for which raft_reset_identity() was called, if it is that of the log now. */
+/* Returns the log's current incarnation if raft_reset_identity() was called for it, else 0. */
 static uint64
 find_voucher(RaftRelFile log_file)
 {
@@ -125,8 +125,8 @@ keep_base(RaftLogBase *base)
 /*
  * Returns false if the extension or the row does not exist.
  *
- * The snapshot worker may be installing a copy.  So read how far the applier is before the tables:
- * the log will then contain that entry, or continue after the copy.
+ * The snapshot worker may be installing a snapshot.  So read how far the applier is before the
+ * tables: the log will then contain that entry, or continue after the snapshot.
  */
 static bool
 read_row(RaftGroup *group, RaftNodeOrigin *row)
@@ -175,10 +175,7 @@ read_row(RaftGroup *group, RaftNodeOrigin *row)
 	return found;
 }
 
-/*
- * The database is labelled as having a node, but has none.  The label was restored from a
- * dump.
- */
+/* The database has no node, although its label, restored from a dump, says that it has. */
 static void
 end_without_row(RaftGroup *group, Oid database)
 {
@@ -276,8 +273,8 @@ create_node(RaftGroup *group, const RaftNodeOrigin *row)
 	node->group = group;
 	node->id = row->identity.node;
 	strlcpy(node->name, row->name, sizeof(node->name));
-	node->iteration_context = AllocSetContextCreate(TopMemoryContext, "raft_pg turn",
-											   ALLOCSET_DEFAULT_SIZES);
+	node->iteration_context = AllocSetContextCreate(TopMemoryContext, "raft_pg iteration",
+													ALLOCSET_DEFAULT_SIZES);
 	initStringInfo(&node->records);
 	initStringInfo(&node->range);
 	node->taken = palloc(RAFT_ITERATION_PROPOSALS * sizeof(RaftTaken));
@@ -297,11 +294,10 @@ correct_boot(RaftBoot *boot, RaftIndex applied)
 	if (applied > boot->last)
 		ereport(ERROR,
 				(errcode(ERRCODE_DATA_CORRUPTED),
-				 errmsg("the Raft log ends at index %llu, but index %llu has been applied",
+				 errmsg("Raft log ends at index %llu, but index %llu has been applied",
 						(unsigned long long) boot->last, (unsigned long long) applied),
 				 errdetail("Durable entries have been lost.")));
-	boot->commit = Max(boot->commit, Max(applied, 1));	/* the first entry is the same in all logs of the
-														 * group */
+	boot->commit = Max(boot->commit, Max(applied, 1));	/* entry 1 is the same in all logs */
 	boot->applied = boot->first - 1;	/* the applier will report its progress */
 }
 
@@ -318,7 +314,8 @@ check_member_count(const RaftLogRecovery *recovery)
 	if (n > raft_max_members)
 		ereport(ERROR,
 				(errcode(ERRCODE_CONFIGURATION_LIMIT_EXCEEDED),
-				 errmsg("Raft group has %d members, but this server allows only %d", n, raft_max_members),
+				 errmsg("Raft group has %d members, but this server allows only %d",
+						n, raft_max_members),
 				 errhint("Increase \"raft_pg.max_members\" and restart the server.")));
 }
 
@@ -382,8 +379,8 @@ find_proposer(void *arg, RaftIndex index, const RaftEntry *entry)
 }
 
 /*
- * Sessions may wait for transactions that the former worker had taken from the queue.  It has written them to the log,
- * or nobody will.  What was dropped from the log has been applied.
+ * Sessions may wait for transactions that the former worker had taken from the queue.  Those that
+ * it has not written to the log never will be.  What was dropped from the log has been applied.
  */
 static void
 find_transactions(RaftNode *node, RaftIndex last)
@@ -394,7 +391,8 @@ find_transactions(RaftNode *node, RaftIndex last)
 		return;
 	while (seen < last)
 	{
-		RaftIndex	end = raft_log_visit(node->reader, seen + 1, last, RAFT_ENTRY_TRANSACTION, find_proposer, node);
+		RaftIndex	end = raft_log_visit(node->reader, seen + 1, last, RAFT_ENTRY_TRANSACTION,
+										 find_proposer, node);
 
 		if (end == 0)
 			break;

@@ -1,11 +1,11 @@
 /*-------------------------------------------------------------------------
  *
  * confchange.c
- *	  Changes of the members: what the leader does for them, and the end of a node
- *	  that was removed.
+ *	  The leader's part in configuration changes, and the end of a removed node.
  *
- * Sessions request changes (server/proposal/confchange.c), and the log stores the desired members.  Any leader continues
- * a change, one configuration after another, until no member has to join or to leave (raft/wire/confchange.h).
+ * Sessions request changes (server/proposal/confchange.c), and the log stores the desired members.
+ * Any leader continues a change, one configuration after another, until no member has to join or to
+ * leave (raft/wire/confchange.h).
  *
  *-------------------------------------------------------------------------
  */
@@ -24,10 +24,7 @@
 
 /* --- configurations of the leader --- */
 
-/*
- * Configurations may use the reserve of the log, because removing the member that holds
- * back a full log is a way to free it.
- */
+/* Configurations may use the reserve: removing the member that holds back a full log frees it. */
 static bool
 has_room(RaftNode *node, uint32 size)
 {
@@ -69,15 +66,15 @@ raft_node_advance_change(RaftNode *node)
 	raft_injection_point(node->is_joint ? "leave_joint" : "enter_joint");
 	data = palloc(RAFT_MAX_CONFIG_BYTES);
 	return raft_node_propose_config(node, data,
-									(uint32) raft_members_encode(data, RAFT_MAX_CONFIG_BYTES, &next));
+									(uint32) raft_members_encode(data, RAFT_MAX_CONFIG_BYTES,
+																 &next));
 }
 
 /* --- configurations of sessions --- */
 
 /*
- * Removes the header of a configuration from a session.  Returns false if it is refused,
- * because it is based on another configuration than the active one, or does not fit into
- * the log.
+ * Removes the header of a configuration from a session.  Returns false if it is refused, because it
+ * is based on another configuration than the active one, or does not fit into the log.
  */
 bool
 raft_node_take_change(RaftNode *node, RaftTaken *taken)
@@ -92,7 +89,8 @@ raft_node_take_change(RaftNode *node, RaftTaken *taken)
 	if (version == raft_group_config_version(node->group) && has_room(node, taken->size))
 		return true;
 	raft_slot_refused(node->group->slots, &taken->origin,
-					  has_room(node, taken->size) ? RAFT_OUTCOME_OUTDATED : RAFT_OUTCOME_LOG_FULL, 0);
+					  has_room(node, taken->size) ? RAFT_OUTCOME_OUTDATED : RAFT_OUTCOME_LOG_FULL,
+					  0);
 	return false;
 }
 
@@ -106,10 +104,7 @@ is_done(RaftNode *node)
 								 (node->visible >= node->config_index || node->group->is_witness));
 }
 
-/*
- * Stops like raft_stop(), but for good.  This process no longer serves a group, so it may
- * wait for locks.
- */
+/* Stops like raft_stop(), but for good.  We no longer serve a group, so we may wait for locks. */
 void
 raft_node_end_if_removed(RaftNode *node)
 {

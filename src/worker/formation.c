@@ -4,13 +4,14 @@
  *	  Forming a group: its members learn each other's logs, and the leader adds them to
  *	  the configuration.
  *
- * raft_start() knows the members' names and addresses, but not their logs.  Until an entry of the log
- * contains them, the core needs all voters for every decision, and a member may return with another log,
- * because there is nothing yet that it could lose.  From that entry on, majorities decide.  Every node that
- * has the entry then accepts a member only with the log named there, even if it has never met it before.
+ * raft_start() knows the members' names and addresses, but not their logs.  Until an entry of the
+ * log contains them, the core needs all voters for every decision, and a member may return with
+ * another log, because there is nothing yet that it could lose.  From that entry on, majorities
+ * decide.  Every node that has the entry then accepts a member only with the log named there, even
+ * if it has never met it before.
  *
- * Each frame is labelled with the log of its sender (server/net/inbox.c).  So the configuration contains the logs
- * that have voted and acknowledged in the leader's own term.
+ * Each frame is labelled with the log of its sender (server/net/inbox.c).  So the configuration
+ * contains the logs that have voted and acknowledged in the leader's own term.
  *
  *-------------------------------------------------------------------------
  */
@@ -52,9 +53,8 @@ has_confirmed(RaftNode *node, RaftNodeId id)
 }
 
 /*
- * Returns true if this frame's sender is accepted.  The newest configuration in the log
- * decides, as it does for majorities.  The core judges messages of nodes that are not in
- * it.
+ * Returns true if this frame's sender is accepted.  The newest configuration in the log decides, as
+ * it does for majorities.  The core judges messages of nodes that are not in it.
  */
 bool
 raft_node_hears(RaftNode *node, RaftNodeId from, uint64 log_id)
@@ -84,7 +84,7 @@ raft_node_is_witness(RaftNode *node, RaftNodeId id)
 
 /* --- adding the logs to the configuration --- */
 
-/* Takes over a new active configuration.  What we know of remaining members is kept. */
+/* Adopts a new active configuration.  What we know of remaining members is kept. */
 void
 raft_node_take_members(RaftNode *node, RaftIndex index, const RaftConfig *config,
 					   const RaftMemberInfo *members)
@@ -92,7 +92,8 @@ raft_node_take_members(RaftNode *node, RaftIndex index, const RaftConfig *config
 	RaftNodeMember before[RAFT_MAX_MEMBERS];
 	int			n_before = node->n_members;
 
-	if (config->identified && !node->identified && find_member(node, node->id) != NULL && n_before > 1)
+	if (config->identified && !node->identified && find_member(node, node->id) != NULL &&
+		n_before > 1)
 		ereport(LOG,
 				(errmsg("Raft group is formed: the logs of its %d members are known, and a majority decides from now on",
 						(int) config->n_members)));
@@ -145,7 +146,7 @@ encode_named(RaftNode *node, uint8 *out)
 	RaftMemberInfo members[RAFT_MAX_MEMBERS];
 
 	if (raft_config_decode(active->data, active->size, &config, members) != RAFT_DECODE_OK)
-		elog(ERROR, "configuration at index %llu of the Raft log does not decode",
+		elog(ERROR, "could not decode configuration at index %llu of the Raft log",
 			 (unsigned long long) active->index);
 	for (int i = 0; i < node->n_members; i++)
 	{
@@ -160,9 +161,8 @@ encode_named(RaftNode *node, uint8 *out)
 }
 
 /*
- * Proposes the configuration with the members' logs, as a leader must before it takes
- * commands.  By now all members have acknowledged the first entry of its term; before,
- * the core would refuse it.
+ * Proposes the configuration with the members' logs, as a leader must before it takes commands.  By
+ * now all members have acknowledged the first entry of its term; before, the core would refuse it.
  */
 void
 raft_node_name_logs(RaftNode *node)

@@ -1,12 +1,12 @@
 /*-------------------------------------------------------------------------
  *
  * forward.c
- *	  Proposals of this node's sessions for the leader, and of other nodes' sessions for
- *	  this one.
+ *	  Proposals that followers forward to the leader, on both sides.
  *
- * The core and the slots do the rest: the leader places each command only once in a term, and
- * when the command arrives in this node's log, its slot knows (raft/core/forward.c, server/proposal/slots.h).
- * The session itself repeats a command that does not arrive, so nothing is stored here.
+ * The core and the slots do the rest: the leader places each command only once in a term, and when
+ * the command arrives in this node's log, its slot knows (raft/core/forward.c,
+ * server/proposal/slots.h).  The session itself retries a command that does not arrive, so nothing
+ * is stored here.
  *
  *-------------------------------------------------------------------------
  */
@@ -29,8 +29,7 @@ forward(RaftNode *node, int first, int n)
 }
 
 /*
- * Takes out what need not be proposed here, and returns the number of the others, which are
- * the first ones then.
+ * Moves the proposals that must be proposed here to the front, and returns their number.
  *
  * A command that was forwarded before belongs to the leader of that term.  When the term is over,
  * the applier will find out what has become of it.
@@ -79,8 +78,8 @@ raft_node_note_forwarded(RaftNode *node, const RaftMessage *message)
 }
 
 /*
- * The leader has refused a message.  Its commands were not placed if its log was full, and may have been
- * if they came too late.  Otherwise the sessions repeat them.
+ * The leader has refused a message.  Its commands were not placed if its log was full, and may have
+ * been if they came too late.  Otherwise the sessions retry them.
  */
 void
 raft_node_forward_refused(RaftNode *node, uint64 round, RaftRefusal reason)
@@ -88,14 +87,15 @@ raft_node_forward_refused(RaftNode *node, uint64 round, RaftRefusal reason)
 	RaftSlots  *slots = node->group->slots;
 
 	if (reason == RAFT_REFUSED_FULL)
-		raft_slots_forward_refused(slots, round, RAFT_OUTCOME_LOG_FULL, raft_group_leader(node->group));
+		raft_slots_forward_refused(slots, round, RAFT_OUTCOME_LOG_FULL,
+								   raft_group_leader(node->group));
 	else if (reason == RAFT_REFUSED_LATE)
 		raft_slots_forward_refused(slots, round, RAFT_OUTCOME_UNKNOWN, 0);
 }
 
 /*
- * Returns false if this node must not take entries from others now.  Like its own proposals, they wait until
- * the group is formed, and until a quorum has room for them.
+ * Returns false if this node must not take entries from others now.  Like its own proposals, they
+ * wait until the group is formed, and until a quorum has room for them.
  */
 bool
 raft_node_takes_forwarded(RaftNode *node, const RaftMessage *message)

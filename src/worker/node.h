@@ -3,23 +3,27 @@
  * node.h
  *	  The state of the node worker; private to its process.
  *
- * worker.c		the main loop
+ * worker.c		the main loop: raft_node_main(), node_iteration()
  * boot.c		from the row in raft.node and the log to a booted core
  * actions.c	steps the core and executes its actions
+ * flusher.c	the flusher, a separate process that waits for the disk
  * formation.c	forming a group: the members' logs
- * confchange.c		changes of the members
- * transfer.c	transfers of leadership
- * recorder.c	records the core's events for a replay
- * snapshots.c		copies of another member's state, if the log cannot be continued
- * health.c		the applier's progress; repairs; the warning that nobody could take over
+ * confchange.c	configuration changes; the end of a removed node
+ * forward.c	proposals that followers forward to the leader
+ * reads.c		the read index for waiting sessions
+ * transfer.c	leadership transfers
+ * recorder.c	records the core's events for the simulator
+ * snapshots.c	requests a snapshot if the log cannot be continued
+ * health.c		the applier's progress; repairs; the warning that no member could take over
  * space.c		room in the log: reserves, and dropping entries
- * retention.c		members that hold back the log; warnings before it is full
+ * retention.c	members that hold back the log; warnings before it is full
+ * pace.c		short delays that make batches larger
  * publish.c	status for other processes
  *
  *-------------------------------------------------------------------------
  */
-#ifndef RAFT_NODE_H
-#define RAFT_NODE_H
+#ifndef RAFT_WORKER_NODE_H
+#define RAFT_WORKER_NODE_H
 
 #include "replication/snapshot/snapshot.h"
 #include "server/proposal/proposals.h"
@@ -29,10 +33,10 @@
 #include "server/net/peer.h"
 #include "util/log_throttle.h"
 
-/* Limits of one turn of the main loop.  The next turn takes the rest. */
-#define RAFT_ITERATION_FRAMES	512
+/* Limits of one iteration of the main loop.  The next one takes the rest. */
+#define RAFT_ITERATION_FRAMES		512
 #define RAFT_ITERATION_BYTES		(1024 * 1024)
-#define RAFT_ITERATION_PROPOSALS 1024
+#define RAFT_ITERATION_PROPOSALS	1024
 
 /* The index that a member or our own applier has confirmed, and since when. */
 typedef struct RaftConfirmed
@@ -48,8 +52,7 @@ typedef struct RaftNodeMember
 	RaftNodeId	id;
 	uint64		log_id;			/* according to the configuration; 0 = none */
 	uint64		heard;			/* of its last message; 0 = none yet */
-	uint64		counted;		/* the log whose entries this leader has counted, if it has heard another
-								 * one since; otherwise 0 */
+	uint64		counted;		/* an earlier log whose entries this leader counted; 0 = none */
 	bool		is_witness;
 } RaftNodeMember;
 
@@ -69,7 +72,7 @@ typedef struct RaftPace
 	RaftTime	placed_at;		/* when it got its index .. */
 	RaftTime	durable_at;		/* .. and became durable here; 0 = not yet */
 	int			near_for;		/* followers count as near for so many more batches */
-	RaftTime	hold_until;		/* transactions stay in the queue because of the turns; 0 = they do not */
+	RaftTime	hold_until;		/* end of the wait for a shorter commit order; 0 = none */
 
 	RaftIndex	released;		/* entries up to here may take effect; <= ready */
 	RaftTime	released_at;
@@ -90,15 +93,15 @@ typedef struct RaftNode
 	RaftLogWriter *writer;
 	RaftLogReader *reader;
 	RaftPeers  *peers;
-	MemoryContext iteration_context; /* reset at each turn */
+	MemoryContext iteration_context; /* reset at each iteration */
 
-	RaftTime	now;			/* time of this turn; updated after a flush */
+	RaftTime	now;			/* time of this iteration; updated after a flush */
 	RaftTime	deadline;		/* time of the core's next tick */
 	RaftOp		written;		/* last op written to the log */
 	RaftOp		durable;		/* last op reported durable; <= written */
 	RaftOp		term_op;		/* the write that contains the current term */
 	RaftTerm	written_term;	/* that term */
-	RaftUnflushed unflushed[RAFT_MAX_UNFLUSHED];	/* ops that are not durable yet, in order */
+	RaftUnflushed unflushed[RAFT_MAX_UNFLUSHED];	/* ops not yet durable, in order */
 	int			n_unflushed;
 	RaftIndex	commit;
 	RaftIndex	ready;
@@ -112,9 +115,9 @@ typedef struct RaftNode
 	uint64		clock;			/* of the last entry that was received or recovered */
 	RaftTime	clock_set_at;	/* when that was */
 
-	/* set within a turn, and handled at its end */
+	/* set within an iteration, and handled at its end */
 	bool		state_changed;	/* role, term or known leader has changed */
-	bool		frames_left;	/* the limit of the turn was reached */
+	bool		frames_left;	/* the limit of the iteration was reached */
 
 	/* connections that broke while the loop was waiting */
 	RaftNodeId	unreachable[RAFT_MAX_MEMBERS];
@@ -123,14 +126,14 @@ typedef struct RaftNode
 	bool		was_removed;	/* another member has reported this */
 
 	uint64		read_asked;		/* number of the last read that the core was asked for */
-	RaftTime	read_again;		/* when to repeat it, if there is no answer */
+	RaftTime	read_again;		/* when to retry it, if there is no answer */
 
-	XLogRecPtr	resized;		/* WAL position of a change of the log's size; 0 = none in progress */
+	XLogRecPtr	resized;		/* WAL position of a resize of the log; 0 = none in progress */
 
-	/* copies of another member's state (snapshots.c) */
+	/* snapshots.c */
 	RaftGroupInstalled installed;	/* the last one reported to the core */
-	RaftTime	next_copy;		/* earliest time of the next request */
-	RaftTime	copy_pause;		/* delay after the last failure; 0 = none */
+	RaftTime	next_snapshot;	/* earliest time of the next request */
+	RaftTime	snapshot_backoff;	/* delay after the last failure; 0 = none */
 
 	/* health.c */
 	RaftTime	stuck_since;	/* at entry visible + 1; 0 = the applier is not stuck */
@@ -138,7 +141,7 @@ typedef struct RaftNode
 	RaftTime	source_named_at;	/* when the core last knew of a source */
 	RaftTime	repaired_at;	/* when the last repair ended */
 	RaftTime	repair_pause;	/* from then to the next one */
-	RaftTime	alone_since;	/* leader: nobody could take over since then; 0 = somebody could */
+	RaftTime	alone_since;	/* leader: since when no member could take over, or 0 */
 	RaftLogThrottle alone;
 
 	/* leader: the logs of a quorum have had no room for so many bytes since then (space.c) */
@@ -161,7 +164,7 @@ typedef struct RaftNode
 	RaftIndex	range_last;
 	RaftTaken  *taken;			/* has RAFT_ITERATION_PROPOSALS elements */
 	RaftEntry  *proposed;		/* the same as entries */
-	RaftEntry  *received;		/* entries of the current frame; has RAFT_MAX_MESSAGE_ENTRIES elements */
+	RaftEntry  *received;		/* of the current frame; has RAFT_MAX_MESSAGE_ENTRIES elements */
 	const uint8 *frame;			/* the current frame; NULL outside its step */
 
 	RaftGroupConfig configs[RAFT_MAX_CONFIGS];	/* the newest configurations, in no order */
@@ -175,7 +178,7 @@ typedef struct RaftNode
 	int			n_members;
 	RaftIndex	named_at;		/* leader: commit index when it last proposed the logs */
 
-	RaftStatus	published;		/* state of the core at the end of the last turn */
+	RaftStatus	published;		/* state of the core at the end of the last iteration */
 	RaftGroupStatus status;		/* published by publish.c; also contains the counters */
 	RaftGroupLinks links;
 	RaftTime	links_published;
@@ -195,7 +198,7 @@ typedef struct RaftNodeOrigin
 	Oid			log_relation;
 	RaftRelFile log_file;
 	RaftIndex	applied;
-	RaftLogBase base;			/* the last copy that was installed here; index 0 = none */
+	RaftLogBase base;			/* the last snapshot installed here; index 0 = none */
 	char	   *environment;	/* allocated for the life of the process */
 } RaftNodeOrigin;
 
@@ -208,7 +211,7 @@ extern RaftNode *raft_node_boot(RaftGroup *group, const RaftNodeOrigin *origin);
 /* While this is true, an ERROR may mean that a restart is useless. */
 extern bool raft_node_opening_log;
 
-/* Returns the present settings for the core. */
+/* Returns the current settings for the core. */
 extern RaftSettings raft_node_settings(void);
 
 /* --- actions.c --- */
@@ -229,10 +232,11 @@ extern bool raft_node_is_flushing(RaftNode *node);
 extern void raft_node_make_entry(RaftNode *node, const RaftTaken *taken, RaftEntry *entry);
 
 /* Tells the proposer of an entry that it was not placed. */
-extern void raft_node_refuse(RaftNode *node, uint8 kind, const RaftOrigin *origin, RaftOutcome outcome, RaftNodeId leader);
+extern void raft_node_refuse(RaftNode *node, uint8 kind, const RaftOrigin *origin,
+							 RaftOutcome outcome, RaftNodeId leader);
 
 /*
- * The log's clock continues from its last entry, at the pace of this machine's monotonic clock.  So
+ * The log's clock continues from its last entry, at the pace of this server's monotonic clock.  So
  * the clocks of two entries never differ by more than the time that has passed between them.
  */
 extern void raft_node_set_clock(RaftNode *node, uint64 clock);
@@ -242,7 +246,7 @@ extern uint64 raft_node_next_clock(RaftNode *node);
 extern void raft_node_keep_config(RaftNode *node, RaftIndex index,
 								  const uint8 *data, uint32 size);
 
-/* Returns a member's name for the server's log, in the turn's memory context. */
+/* Returns a member's name for the server's log, in the iteration's memory context. */
 extern const char *raft_node_member_name(RaftNode *node, RaftNodeId id);
 
 /* Returns the payload of a configuration that can become active. */
@@ -253,22 +257,20 @@ extern const RaftGroupConfig *raft_node_config(RaftNode *node, RaftIndex index);
 /* Returns false for a message of a member whose log differs from that in the configuration. */
 extern bool raft_node_hears(RaftNode *node, RaftNodeId from, uint64 log_id);
 
-/* Has this member no data? */
 extern bool raft_node_is_witness(RaftNode *node, RaftNodeId id);
 
 extern void raft_node_take_members(RaftNode *node, RaftIndex index, const RaftConfig *config,
 								   const RaftMemberInfo *members);
 extern void raft_node_lead_formation(RaftNode *node);
 
-/*
- * If this node leads and all logs are known, proposes the configuration that contains
- * them, unless it has done so.
- */
+/* On a leader that knows all members' logs, proposes the configuration with them, once. */
 extern void raft_node_name_logs(RaftNode *node);
 
 /* --- confchange.c --- */
 
-/* Appends a configuration for which no session waits.  Returns false if the log has no room for it. */
+/*
+ * Appends a configuration for which no session waits.  Returns false if the log has no room for it.
+ */
 extern bool raft_node_propose_config(RaftNode *node, const uint8 *data, uint32 size);
 
 extern bool raft_node_advance_change(RaftNode *node);
@@ -290,10 +292,7 @@ extern bool raft_node_takes_forwarded(RaftNode *node, const RaftMessage *message
 
 /* --- transfer.c --- */
 
-/*
- * Executes a request of raft_transfer_leadership(), as soon as the transfer would
- * interrupt the group only for a moment.
- */
+/* Executes a request of raft_transfer_leadership() once that interrupts the group only briefly. */
 extern void raft_node_hand_over(RaftNode *node);
 
 /* The core has started a transfer to this peer, or (0) has given it up. */
@@ -305,16 +304,15 @@ extern void raft_node_resign(RaftNode *node);
 /* --- snapshots.c --- */
 
 /*
- * For a node that joins and has no log yet: installs a copy of a member's state, after
- * which its log will start.  Raises an error if that fails, and the launcher restarts the
- * worker.
+ * For a node that joins and has no log yet: installs a snapshot, after which its log will start.
+ * Raises an error if that fails, and the launcher restarts the worker.
  */
 extern void raft_node_first_snapshot(RaftGroup *group, const RaftNodeOrigin *origin);
 
-/* Requests a copy of the leader's state, at this index or a later one. */
+/* Requests a snapshot from the leader, at this index or a later one. */
 extern void raft_node_need_snapshot(RaftNode *node, RaftNodeId leader, RaftIndex least);
 
-/* Reports an installed copy to the core. */
+/* Reports an installed snapshot to the core. */
 extern void raft_node_observe_snapshot(RaftNode *node);
 extern void raft_node_begin_log(RaftNode *node, const RaftWrite *write);
 
@@ -326,13 +324,13 @@ extern void raft_node_observe_applier(RaftNode *node);
 /* Has the launcher look for processes that block the applier, if its batch takes long. */
 extern void raft_node_watch_applier(RaftNode *node);
 
-/* Requests a snapshot from a member that has applied the entry at which this node is stuck, if it is time. */
+/* Requests a snapshot from a member that has applied the entry at which we are stuck, if due. */
 extern void raft_node_need_repair(RaftNode *node, RaftNodeId source, RaftIndex index);
 
 /* Notices the end of that snapshot, and cancels it if no source is left. */
 extern void raft_node_watch_repair(RaftNode *node);
 
-/* Finds out from node->status whether another member could take over, and warns if none could. */
+/* Warns if, according to node->status, no other member could take over. */
 extern void raft_node_watch_successors(RaftNode *node);
 
 /* --- reads.c --- */
@@ -344,16 +342,13 @@ extern void raft_node_answer_reads(RaftNode *node, uint64 context, RaftIndex ind
 
 /* --- recorder.c --- */
 
-/*
- * Starts to record if the settings say so.  Sets node->recorder, and makes the core call
- * the recorder for batches.
- */
+/* If the settings say so, sets node->recorder, and makes the core call it for batches. */
 extern void raft_recorder_start(RaftNode *node, RaftInit *init);
 
 /* Calls raft_step() and records it.  The node must have a recorder. */
 extern const RaftActions *raft_recorder_step(RaftNode *node, const RaftEvent *event);
 
-/* Writes the records of this turn to the file. */
+/* Writes the records of this iteration to the file. */
 extern void raft_recorder_flush(RaftNode *node);
 
 /* Called after a reload of the settings. */
@@ -361,7 +356,7 @@ extern void raft_recorder_reload(RaftNode *node);
 
 /* --- space.c --- */
 
-/* Returns the number of bytes that proposals of this kind may use, in our log and in those of a quorum. */
+/* Returns the bytes that proposals of this kind may use, in our log and in those of a quorum. */
 extern uint64 raft_node_proposal_room(RaftNode *node, uint8 kind);
 
 /* Returns the same for the logs of a quorum alone, and for the kinds without a reserve. */
@@ -373,7 +368,7 @@ extern bool raft_node_awaits_room(RaftNode *node, uint8 kind, uint64 bytes);
 /* Sets status.quorum_full.  Returns true if appended entries have waited too long for room. */
 extern bool raft_node_watch_quorum_room(RaftNode *node);
 
-/* Returns the number of bytes that received entries may use, not counting what a truncation frees. */
+/* Returns the bytes that received entries may use, not counting what a truncation frees. */
 extern uint64 raft_node_receive_room(RaftNode *node);
 
 /* Drops old entries when the log becomes full. */
@@ -404,4 +399,4 @@ extern void raft_node_publish(RaftNode *node);
 /* Publishes a configuration for other processes. */
 extern void raft_node_publish_config(RaftNode *node, const RaftGroupConfig *config);
 
-#endif							/* RAFT_NODE_H */
+#endif							/* RAFT_WORKER_NODE_H */

@@ -3,15 +3,16 @@
  * pace.c
  *	  When work waits a little, so that more of it is done at once.
  *
- * A batch costs a write, a flush, messages and several wake-ups on each node, however few entries it has.  So a leader
- * leaves transactions in the queue
+ * A batch costs a write, a flush, messages and several wake-ups on each node, however few entries
+ * it has.  So a leader leaves transactions in the queue
  *
  *	- while its last batch is not durable (worker.c),
  *	- while that is not committed, if the followers are near, and
- *	- while many others wait for their turn (raft_commit_order_batch_is_due()).
+ *	- while many others wait in the commit order (raft_commit_order_batch_is_due()).
  *
- * Followers are near if they have lately confirmed a batch about as soon as our own disk.  If they take longer now, then
- * they are busy, and more batches would make it worse.  To distant ones, several batches are on the way at a time.
+ * Followers are near if they have lately confirmed a batch about as soon as our own disk.  If they
+ * take longer now, then they are busy, and more batches would make it worse.  To distant ones,
+ * several batches are in flight at a time.
  *
  * A single client never waits for any of this, and safety does not depend on it.
  *
@@ -23,10 +24,10 @@
 #include "server/proposal/read.h"
 #include "worker/node.h"
 
-/* A session that is stopped in its turn, or a majority that is gone, delays others at most so long. */
+/* Longest delay by a lost majority, or by a stopped session that is next in the commit order. */
 #define MAX_HOLD_US		50000
 
-/* A batch that is committed within this time after our own flush shows that followers are near, for so many batches. */
+/* A commit this soon after our own flush shows that followers are near, for so many batches. */
 #define NEAR_US			250
 #define NEAR_BATCHES	16
 
@@ -55,19 +56,21 @@ observe_batch(RaftNode *node)
 		pace->durable_at = node->now;
 	if (node->commit < pace->uncommitted)
 		return;
-	pace->near_for = node->now <= pace->durable_at + NEAR_US ? NEAR_BATCHES : Max(pace->near_for - 1, 0);
+	pace->near_for = node->now <= pace->durable_at + NEAR_US ? NEAR_BATCHES :
+		Max(pace->near_for - 1, 0);
 	pace->uncommitted = 0;
 }
 
 static bool
 awaits_quorum(const RaftNode *node)
 {
-	return node->pace.uncommitted != 0 && node->pace.near_for > 0 && node->now < node->pace.placed_at + MAX_HOLD_US;
+	return node->pace.uncommitted != 0 && node->pace.near_for > 0 &&
+		node->now < node->pace.placed_at + MAX_HOLD_US;
 }
 
 /*
- * Must proposals stay in the queue?  Call this before looking there.  If we are going to be woken anyway before we take any,
- * sessions are told that they need not do it.
+ * Must proposals stay in the queue?  Call this before looking there.  If we will be woken anyway
+ * before we take any, sessions learn that they need not wake us.
  */
 bool
 raft_pace_defers_batch(RaftNode *node)
@@ -87,9 +90,9 @@ raft_pace_defers_batch(RaftNode *node)
 /* --- followers --- */
 
 /*
- * Returns when committed entries are released to take effect; PG_UINT64_MAX if there are none.  A transaction of the
- * applier costs more than the few rows of an entry.  So a busy follower collects entries, unless a client of its own
- * waits for one.
+ * Returns when committed entries are released to take effect; PG_UINT64_MAX if there are none.  A
+ * transaction of the applier costs more than the few rows of an entry.  So a busy follower collects
+ * entries, unless a client of its own waits for one.
  */
 RaftTime
 raft_pace_release_at(RaftNode *node)
@@ -113,7 +116,8 @@ raft_pace_deadline(RaftNode *node)
 
 	if (awaits_quorum(node))
 		deadline = Min(deadline, node->pace.placed_at + MAX_HOLD_US);
+	/* a session may begin to defer the batch without waking us */
 	if (node->role == RAFT_LEADER && node->visible < node->ready)
-		deadline = Min(deadline, node->now + MAX_HOLD_US);	/* a session may begin to hold the batch, and not tell us */
+		deadline = Min(deadline, node->now + MAX_HOLD_US);
 	return deadline;
 }

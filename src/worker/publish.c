@@ -3,9 +3,9 @@
  * publish.c
  *	  Publishes this node's status in shared memory, for other processes.
  *
- * Once per turn, the status is prepared in private memory and published (published.h).  The statistics
- * of the connections are larger because of their texts, and need not be exact to the millisecond.  So they
- * are published only a few times a second.
+ * Once per iteration, the status is prepared in private memory and published (published.h).  The
+ * statistics of the connections are larger because of their texts, and need not be exact to the
+ * millisecond.  So they are published only a few times a second.
  *
  *-------------------------------------------------------------------------
  */
@@ -45,10 +45,7 @@ fill_peers(RaftGroupStatus *out, const RaftStatus *status)
 	}
 }
 
-/*
- * Returns true if the leader's server refuses our stream.  We then hear the leader, but
- * it does not hear us.
- */
+/* Does the leader's server refuse our stream?  Then we hear it, but it does not hear us. */
 static bool
 refused_by(const RaftGroupLinks *links, RaftNodeId leader)
 {
@@ -61,9 +58,8 @@ refused_by(const RaftGroupLinks *links, RaftNodeId leader)
 }
 
 /*
- * Publishes how recent our contact with the group is.  A group of one is its own
- * majority, however long it sleeps.  If the leader refuses a node, the node is not part
- * of the leader's majority.
+ * Publishes how recent our contact with the group is.  A group of one is its own majority, however
+ * long it sleeps.  If the leader refuses a node, the node is not part of the leader's majority.
  */
 static void
 publish_contact(RaftNode *node, const RaftStatus *status)
@@ -135,9 +131,8 @@ raft_node_publish(RaftNode *node)
 	raft_order_set_stalled(group, stalled); /* sessions then read the status */
 
 	/*
-	 * Force this, because from version 16 on pgstat_report_stat() uses the end of the
-	 * last transaction as the current time, and this process has had none since its
-	 * start.
+	 * Force this, because from version 16 on pgstat_report_stat() uses the end of the last
+	 * transaction as the current time, and this process has had none since its start.
 	 */
 	if (node->now - node->statistics_reported >= STATISTICS_INTERVAL_US)
 	{

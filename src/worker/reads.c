@@ -3,8 +3,8 @@
  * reads.c
  *	  Asks the core for the index up to which sessions have to wait before they read.
  *
- * See server/proposal/read.c.  The core wants a new number for each attempt.  We use the number of tickets that
- * sessions have taken, and take one ourselves to ask again.
+ * See server/proposal/read.c.  The core wants a new number for each attempt.  We use the number of
+ * tickets that sessions have taken, and take one ourselves to ask again.
  *
  *-------------------------------------------------------------------------
  */
@@ -27,16 +27,16 @@ raft_node_start_reads(RaftNode *node, uint64 boot_count)
 }
 
 static bool
-is_open(RaftNode *node)
+is_unanswered(RaftNode *node)
 {
 	return raft_reads_answered(node->group) < node->read_asked;
 }
 
-/* Returns the time at which an unanswered read is repeated; 0 if there is none. */
+/* Returns the time at which an unanswered read is retried; 0 if there is none. */
 RaftTime
 raft_node_read_again_at(RaftNode *node)
 {
-	return is_open(node) ? node->read_again : 0;
+	return is_unanswered(node) ? node->read_again : 0;
 }
 
 /* Asks for all sessions that have begun to wait, and again if there was no answer. */
@@ -49,7 +49,7 @@ raft_node_read(RaftNode *node)
 
 	if (wanted <= node->read_asked)
 	{
-		if (!is_open(node) || node->now < node->read_again)
+		if (!is_unanswered(node) || node->now < node->read_again)
 			return;
 		wanted = raft_reads_add(group, 1);
 	}

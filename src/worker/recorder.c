@@ -5,9 +5,9 @@
  *	  (raft/wire/eventlog.h, test/sim/replay.c).
  *
  * Each start of the node worker has its own file, because a replay must begin where the core began.
- * Records are collected in a buffer, and written once per turn, after the turn's messages have been sent.
- * The file is not flushed to disk.  It serves only to explain what happened, so a failure here is not an
- * error: the recording ends with a warning, and the node continues.
+ * Records are collected in a buffer, and written once per iteration, after its messages have been
+ * sent.  The file is not flushed to disk.  It serves only to explain what happened, so a failure
+ * here is not an error: the recording ends with a warning, and the node continues.
  *
  *-------------------------------------------------------------------------
  */

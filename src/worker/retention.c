@@ -4,9 +4,9 @@
  *	  Finds the member that holds back the log, because it lacks entries, and warns
  *	  before the log is full.
  *
- * We always record what each member has confirmed, because it would be too late to start with that when the
- * log is full.  But the member is reported only if the log is more than half full, of bytes or of terms.
- * While there is enough room, it does no harm to be behind.
+ * We always record what each member has confirmed, because it would be too late to start with that
+ * when the log is full.  But the member is reported only if the log is more than half full, of
+ * bytes or of terms.  While there is enough room, it does no harm to be behind.
  *
  *-------------------------------------------------------------------------
  */
@@ -15,10 +15,7 @@
 #include "utils/timestamp.h"
 #include "worker/node.h"
 
-/*
- * Percentages for which a warning is logged.  A warning ends when the log is this much
- * below its level.
- */
+/* Percentages at which a warning is logged.  It ends when the log is LEVEL_GAP below its level. */
 #define FIRST_LEVEL			75
 #define SECOND_LEVEL		90
 #define LEVEL_GAP			10
@@ -27,29 +24,28 @@
 static RaftConfirmed *
 note_confirmed(RaftNode *node, RaftNodeId id, RaftIndex index)
 {
-	RaftConfirmed *place = NULL;
+	RaftConfirmed *slot = NULL;
 
-	for (int i = 0; i < RAFT_MAX_MEMBERS && place == NULL; i++)
+	for (int i = 0; i < RAFT_MAX_MEMBERS && slot == NULL; i++)
 	{
 		if (node->confirmed[i].id == id || node->confirmed[i].id == 0)
-			place = &node->confirmed[i];
+			slot = &node->confirmed[i];
 	}
 	/* all slots are used by present and former members: take any one */
-	if (place == NULL)
-		place = &node->confirmed[node->now % RAFT_MAX_MEMBERS];
+	if (slot == NULL)
+		slot = &node->confirmed[node->now % RAFT_MAX_MEMBERS];
 
-	if (place->id != id || place->index != index)
+	if (slot->id != id || slot->index != index)
 	{
-		place->id = id;
-		place->index = index;
-		place->since = node->now;
+		slot->id = id;
+		slot->index = index;
+		slot->since = node->now;
 	}
-	return place;
+	return slot;
 }
 
 /*
- * Returns the member that lacks the most entries, or NULL. Only the leader knows what the
- * others lack.
+ * Returns the member that lacks the most entries, or NULL.  Only a leader knows what others lack.
  *
  * If "kept_for_others" is false, the log is too full to keep entries for other members.
  * Then only our own applier can hold them, unless it is up to date.
@@ -81,7 +77,8 @@ report_level(RaftNode *node, uint64 percent)
 	ereport(WARNING,
 			(errcode(ERRCODE_CONFIGURATION_LIMIT_EXCEEDED),
 			 errmsg("Raft log is %llu%% full", (unsigned long long) percent),
-			 errdetail_internal("%s", raft_describe_retention(node->group, &node->status.retention)),
+			 errdetail_internal("%s", raft_describe_retention(node->group,
+															  &node->status.retention)),
 			 errhint("Entries are dropped once this node has applied them. When there is no room, proposals are refused.")));
 }
 
@@ -89,7 +86,8 @@ report_level(RaftNode *node, uint64 percent)
 static void
 watch_level(RaftNode *node, uint64 percent)
 {
-	int			level = percent >= SECOND_LEVEL ? SECOND_LEVEL : percent >= FIRST_LEVEL ? FIRST_LEVEL : 0;
+	int			level = percent >= SECOND_LEVEL ? SECOND_LEVEL :
+		percent >= FIRST_LEVEL ? FIRST_LEVEL : 0;
 
 	if (level > node->level)
 	{
@@ -141,7 +139,8 @@ raft_node_watch_log(RaftNode *node)
 	RaftGroupStatus *out = &node->status;
 	uint64		percent = out->log_bytes * 100 / Max(out->log_capacity, 1);
 	bool		many_terms = node->published.n_runs >= RAFT_MAX_RUNS / 4 * 3;
-	const RaftConfirmed *holder = find_holder(node, percent <= (uint64) raft_log_hold_percent && !many_terms);
+	bool		kept_for_others = percent <= (uint64) raft_log_hold_percent && !many_terms;
+	const RaftConfirmed *holder = find_holder(node, kept_for_others);
 	bool		crowded = percent >= 50 || many_terms;
 
 	memset(&out->retention, 0, sizeof(out->retention));

@@ -1,11 +1,10 @@
 /*-------------------------------------------------------------------------
  *
  * snapshots.c
- *	  Copies of another member's state, for a node that joins, and for one whose log
- *	  cannot be continued.  The log continues after the copy.
+ *	  Snapshots for a node that joins, or whose log cannot be continued.
  *
- * The snapshot worker (src/replication/snapshot) does the work.  This file passes on the core's requests, and tells the core
- * what was installed.
+ * The snapshot worker (src/replication/snapshot) does the work.  This file passes on the core's
+ * requests, tells the core what was installed, and restarts the log after it.
  *
  *-------------------------------------------------------------------------
  */
@@ -15,8 +14,8 @@
 #include "worker/node.h"
 
 /* Delays between two attempts, in microseconds. */
-#define FIRST_PAUSE		(500 * 1000)
-#define LONGEST_PAUSE	(60 * 1000 * 1000)
+#define FIRST_BACKOFF	(500 * 1000)
+#define LONGEST_BACKOFF	(60 * 1000 * 1000)
 
 void
 raft_node_first_snapshot(RaftGroup *group, const RaftNodeOrigin *origin)
@@ -30,7 +29,8 @@ raft_node_first_snapshot(RaftGroup *group, const RaftNodeOrigin *origin)
 	pfree(members);
 
 	ereport(LOG,
-			(errmsg("Raft node \"%s\" joins its group and copies the state of a member", origin->name)));
+			(errmsg("Raft node \"%s\" joins its group and takes a snapshot from a member",
+					origin->name)));
 	(void) raft_snapshot_request(group, NULL, NULL, 1);
 	(void) raft_snapshot_await(group, raft_snapshot_last_request(group));
 }
@@ -42,24 +42,27 @@ raft_node_first_snapshot(RaftGroup *group, const RaftNodeOrigin *origin)
 void
 raft_node_need_snapshot(RaftNode *node, RaftNodeId leader, RaftIndex least)
 {
-	/* a witness that leads has no state to copy, but another member may have */
+	/* a witness that leads cannot give a snapshot, but another member may */
 	bool		any = raft_node_is_witness(node, leader) && !node->group->is_witness;
 
 	node->source_named_at = node->now;
-	if (node->now < node->next_copy ||
+	if (node->now < node->next_snapshot ||
 		raft_snapshot_request(node->group, any ? NULL : raft_peers_name(node->peers, leader),
 							  any ? NULL : raft_peers_conninfo(node->peers, leader), least) == 0)
 		return;
 	ereport(LOG,
-			(errmsg("Raft node \"%s\" lacks entries that are no longer in the log of its leader", node->name),
+			(errmsg("Raft node \"%s\" lacks entries that are no longer in the log of its leader",
+					node->name),
 			 node->group->is_witness ?
-			 errdetail("Its log will continue at index %llu or later.", (unsigned long long) least) :
-			 errdetail("It will copy the state of another member, at index %llu or later.", (unsigned long long) least)));
-	node->copy_pause = Min(Max(node->copy_pause * 2, FIRST_PAUSE), LONGEST_PAUSE);
-	node->next_copy = node->now + node->copy_pause;
+			 errdetail("Its log will continue at index %llu or later.",
+					   (unsigned long long) least) :
+			 errdetail("It will take a snapshot from another member, at index %llu or later.",
+					   (unsigned long long) least)));
+	node->snapshot_backoff = Min(Max(node->snapshot_backoff * 2, FIRST_BACKOFF), LONGEST_BACKOFF);
+	node->next_snapshot = node->now + node->snapshot_backoff;
 }
 
-/* Call this before reading the applier's progress, which may already include the copy. */
+/* Call this before reading the applier's progress, which may already include the snapshot. */
 void
 raft_node_observe_snapshot(RaftNode *node)
 {
@@ -72,30 +75,32 @@ raft_node_observe_snapshot(RaftNode *node)
 	if (index == 0 || index == node->installed.index)
 		return;
 	raft_snapshot_get_installed(group, &node->installed);
-	if (raft_config_decode(node->installed.config.data, node->installed.config.size, &config, NULL) != RAFT_DECODE_OK)
-		elog(ERROR, "the installed copy contains no valid configuration");
+	if (raft_config_decode(node->installed.config.data, node->installed.config.size, &config,
+						   NULL) != RAFT_DECODE_OK)
+		elog(ERROR, "could not decode configuration of the installed snapshot");
 	config.index = node->installed.config.index;
 	snapshot.index = node->installed.index;
 	snapshot.term = node->installed.term;
 	snapshot.known_in = node->installed.known_in;
 	snapshot.config = &config;
 	event.u.installed = &snapshot;
-	node->copy_pause = node->next_copy = 0;
+	node->snapshot_backoff = node->next_snapshot = 0;
 	raft_node_step(node, &event);
 }
 
-/* Restarts the log after the copy of which the core was told. */
+/* Restarts the log after the snapshot that was reported to the core. */
 void
 raft_node_begin_log(RaftNode *node, const RaftWrite *write)
 {
 	const RaftGroupInstalled *installed = &node->installed;
 	RaftLogBase base = {
-		.index = installed->index,.term = installed->term,.clock = installed->clock,.known_in = installed->known_in,
-		.config_index = installed->config.index,.config = installed->config.data,.config_size = installed->config.size
+		.index = installed->index,.term = installed->term,.clock = installed->clock,
+		.known_in = installed->known_in,.config_index = installed->config.index,
+		.config = installed->config.data,.config_size = installed->config.size
 	};
 
 	if (write->base != installed->index)
-		elog(FATAL, "the Raft log would restart after entry %llu, at which no copy was taken",
+		elog(FATAL, "the Raft log would restart after entry %llu, at which no snapshot was taken",
 			 (unsigned long long) write->base);
 	for (int i = 0; i < RAFT_MAX_CONFIGS; i++)
 		node->configs[i].index = 0;

@@ -1,10 +1,10 @@
 /*-------------------------------------------------------------------------
  *
  * transfer.c
- *	  Transfers of leadership, requested by a session, or because this process ends.
+ *	  Leadership transfers, requested by a session, or because this process ends.
  *
- * The core does the rest.  It also hands over by itself to a member that is healthier or has a higher
- * priority.
+ * The core does the rest.  It also hands over by itself to a member that is healthier or has a
+ * higher priority.
  *
  *-------------------------------------------------------------------------
  */
@@ -29,7 +29,8 @@ is_ready(RaftNode *node, const RaftPeerStatus *peer)
 {
 	return raft_member_may_lead(peer->flags) && peer->keeps_up &&
 		peer->health <= node->published.health && peer->applied >= node->transfer_goal &&
-		node->now < peer->contact + raft_election_timeout() && raft_peer_is_reached(node->peers, peer->id);
+		node->now < peer->contact + raft_election_timeout() &&
+		raft_peer_is_reached(node->peers, peer->id);
 }
 
 /* Returns the wanted member if it is ready, or the best of those that are; 0 = none. */
@@ -51,7 +52,7 @@ find_successor(RaftNode *node, uint32 wanted)
 	return best == NULL ? 0 : best->id;
 }
 
-/* Ends the request, unless the session has withdrawn it.  The session then checks which node leads. */
+/* Ends the request, unless it was withdrawn.  The session then checks which node leads. */
 static void
 answer(RaftNode *node, uint32 wanted)
 {
@@ -124,5 +125,6 @@ raft_node_resign(RaftNode *node)
 	deadline = node->now + RESIGN_US;
 	while (node->successor != 0 && !raft_peer_is_flushed(node->peers, node->successor) &&
 		   raft_remaining_ms(deadline) != 0)
-		(void) raft_peers_wait(node->peers, raft_remaining_ms(deadline), raft_wait_event_new("RaftHandOver"));
+		(void) raft_peers_wait(node->peers, raft_remaining_ms(deadline),
+							   raft_wait_event_new("RaftHandOver"));
 }

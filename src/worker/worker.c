@@ -4,7 +4,7 @@
  *	  The node worker: raft_node_main() and its main loop.
  *
  * One process per group does all consensus work: only it steps the core, writes the log and sends
- * messages to the peers.  A turn of the loop, turn():
+ * messages to the peers.  One iteration of the loop, node_iteration():
  *
  *		observe		reads the applier's progress, which our answers report
  *		receive		steps the core with each frame from the inboxes
@@ -15,12 +15,12 @@
  *		tick		if the core's deadline has passed
  *		settle		sends the appends, requests one flush for everything, and tells the
  *					core what is durable
- *		advance		continues a change of the members, if possible
+ *		advance		continues a configuration change, if possible
  *		publish		publishes the status, wakes the applier and waiting processes
  *		wait		for the latch, a socket or the next deadline
  *
- * Nothing here waits for the disk.  The flusher does, and wakes this process.  An ERROR ends the process.
- * Everything that it has promised is on disk, and the launcher starts it again.
+ * Nothing here waits for the disk.  The flusher does, and wakes this process.  An ERROR ends the
+ * process.  Everything that it has acknowledged is on disk, and the launcher starts it again.
  *
  *-------------------------------------------------------------------------
  */
@@ -41,7 +41,7 @@
 #include "utils/memutils.h"
 #include "worker/node.h"
 
-/* --- one turn --- */
+/* --- one iteration --- */
 
 static void
 reload_settings(RaftNode *node)
@@ -117,7 +117,7 @@ receive_frame(RaftNode *node, const RaftInboxItem *item)
 	if (message.type == RAFT_MSG_FORWARD && !raft_node_takes_forwarded(node, &message))
 		return;
 
-	/* a promise that this message asks for begins when it arrives, not when this turn began */
+	/* a lease that this message asks for begins at its arrival, not with the iteration */
 	node->now = raft_now();
 	node->frame = item->bytes;
 	event.u.receive.room = message.type == RAFT_MSG_FORWARD ?
@@ -154,8 +154,8 @@ receive(RaftNode *node)
 }
 
 /*
- * Refuses transactions that were checked in an earlier term, because another leader may have changed the
- * rows since.  Returns the number of the other proposals, which are the first ones then.
+ * Refuses transactions that were checked in an earlier term, because another leader may have
+ * changed the rows since.  Moves the other proposals to the front, and returns their number.
  */
 static int
 refuse_old_transactions(RaftNode *node, int n)
@@ -167,7 +167,8 @@ refuse_old_transactions(RaftNode *node, int n)
 	{
 		const RaftTaken *taken = &node->taken[i];
 
-		if (taken->kind == RAFT_ENTRY_TRANSACTION && !raft_order_may_place(node->group, taken->origin.slot, term))
+		if (taken->kind == RAFT_ENTRY_TRANSACTION &&
+			!raft_order_may_place(node->group, taken->origin.slot, term))
 			raft_slot_refused(node->group->slots, &taken->origin, RAFT_OUTCOME_SUPERSEDED, 0);
 		else
 			node->taken[kept++] = *taken;
@@ -225,7 +226,7 @@ may_propose(RaftNode *node)
 		!raft_node_awaits_room(node, kind, RAFT_RECORD_HEADER + size);
 }
 
-/* Is there something in the queue that should become entries now? */
+/* Should queued proposals become entries now? */
 static bool
 has_proposals(RaftNode *node)
 {
@@ -313,7 +314,7 @@ wait_for_work(RaftNode *node)
 }
 
 static void
-turn(RaftNode *node)
+node_iteration(RaftNode *node)
 {
 	raft_injection_point("iteration");
 	MemoryContextReset(node->iteration_context);
@@ -375,7 +376,7 @@ report_running(RaftGroup *group, RaftNode *node)
 }
 
 /*
- * Stores the error for raft_state(), and decides whether to try again.  That is useless
+ * Stores the error for raft_state(), and decides whether to restart.  That is useless
  * with a wrong identity, a damaged log or an insufficient limit.
  */
 static void
@@ -419,7 +420,7 @@ node_body(void *arg)
 		error_context_stack = &context;
 		report_running(group, node);
 		for (;;)
-			turn(node);
+			node_iteration(node);
 	}
 	PG_CATCH();
 	{

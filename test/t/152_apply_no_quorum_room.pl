@@ -52,7 +52,7 @@ set('propose_timeout', '2s', $cluster->names);
 my $writer = $cluster->client($leader, timeout => $RaftCluster::patience);
 $writer->query('BEGIN; ALTER TABLE filler ADD more text');
 $cluster->pause($healthy);
-like($writer->query('COMMIT')->{error}{D}, qr/room for it|is stuck at entry/,
+like($writer->query('COMMIT')->{error}{D}, qr/have room in their logs|is stuck at entry/,
 	'a COMMIT that no quorum can store ends, and says why');
 like(error($leader, q{INSERT INTO item (word) VALUES ('a')}), qr/^53400/, 'later writers get a definite error');
 $cluster->resume($healthy);

@@ -482,6 +482,8 @@ applier_iteration(Applier *applier)
 		if (applier->applied >= share.end || ConfigReloadPending)
 			break;
 
+		/* "ready" was read first, but decisions to skip must be known for the whole share */
+		ready = Max(ready, share.end);
 		if (!worked)
 			pgstat_report_activity(STATE_RUNNING, "applying entries of the Raft log");
 		worked = true;

@@ -43,6 +43,7 @@
 #include "storage/sinval.h"
 #include "tcop/tcopprot.h"
 #include "util/injection_point.h"
+#include "util/assert.h"
 #include "util/log_throttle.h"
 #include "utils/guc.h"
 #include "utils/memutils.h"
@@ -70,7 +71,7 @@ typedef struct Applier
 	RaftIndex	installed;		/* of the last snapshot when the state was loaded */
 	MemoryContext batch_context;
 	RaftApplyState state;
-	RaftIndex	applied;		/* <= group->ready */
+	RaftIndex	applied;		/* <= group->ready, except after a snapshot */
 	RaftIndex	stored;			/* index in raft.applied; <= applied */
 	uint64		unstored_bytes; /* size of the log between the two */
 	RaftTime	store_at;		/* when "applied" must be stored; 0 = it is stored */
@@ -115,6 +116,7 @@ publish_applied(Applier *applier, RaftIndex index)
 {
 	RaftTerm	term = raft_order_could_lift(applier->group, index);
 
+	raft_assert(index <= applier->applied && !IsTransactionOrTransactionBlock());
 	return raft_order_applied(applier->group, index, term == 0 ? 0 : prepare_fence(applier, term));
 }
 
@@ -122,6 +124,9 @@ static void
 publish_batch(Applier *applier, const RaftBatch *batch)
 {
 	RaftGroup  *group = applier->group;
+
+	raft_assert(batch->first + batch->n_applied - 1 == applier->applied);
+	raft_assert(!IsTransactionOrTransactionBlock());
 
 	/* Publish the numbers first, because the processes that we wake may read them. */
 	applier->status.transactions += batch->stored;
@@ -165,6 +170,7 @@ clear_error(Applier *applier)
 static void
 note_commit(Applier *applier)
 {
+	raft_assert(applier->stored <= applier->applied);
 	applier->stored = applier->applied;
 	applier->unstored_bytes = 0;
 	applier->store_at = 0;
@@ -180,6 +186,7 @@ check_durable(Applier *applier)
 
 	if (durable == 0)
 		return;
+	raft_assert(durable <= applier->stored);
 	raft_group_advance_durable(applier->group, durable);
 	if (applier->unflushed.oldest.index == 0)
 		raft_group_wake_node(applier->group);	/* it may want to drop entries */
@@ -373,6 +380,8 @@ apply_batch(Applier *applier, RaftIndex end, RaftIndex ready)
 		MemoryContextReset(applier->batch_context);
 		return false;
 	}
+	raft_assert(batch->first == applier->applied + 1);
+	raft_assert(batch->first + batch->n - 1 <= end && end <= ready);
 	applier->batch = batch;
 	raft_batch_apply(batch, applier->stored, &applier->state);
 	applier->batch = NULL;

@@ -19,6 +19,7 @@
 #include "portability/instr_time.h"
 #include "replication/apply/kinds.h"
 #include "storage/proc.h"
+#include "util/assert.h"
 #include "util/injection_point.h"
 #include "utils/memutils.h"
 #include "utils/snapmgr.h"
@@ -175,6 +176,7 @@ apply_in_transaction(RaftBatch *batch, RaftIndex stored, RaftApplyState *state, 
 	run.applied.index = batch->first + i - 1;
 	run.applied.term = batch->entries[i - 1].entry.term;
 	run.applied.clock = batch->entries[i - 1].entry.clock;
+	raft_assert(!careful || batch->n_commands <= MAX_CAREFUL_COMMANDS);
 	raft_applied_store(stored, &run.applied);
 
 	/* do all that may fail before the commit: after an error, the batch is applied again */
@@ -246,7 +248,9 @@ raft_batch_apply(RaftBatch *batch, RaftIndex stored, RaftApplyState *state)
 {
 	const RaftEntry *last;
 
+	raft_assert(stored < batch->first);
 	apply_batch(batch, stored, state);
+	raft_assert(batch->n_applied >= 1 && batch->n_applied <= batch->n);
 	last = &batch->entries[batch->n_applied - 1].entry;
 	state->term = last->term;
 	state->clock = last->clock;

@@ -15,6 +15,7 @@
 #include "replication/apply/kinds.h"
 #include "replication/order/applying.h"
 #include "server/catalog/skips.h"
+#include "util/assert.h"
 #include "utils/memutils.h"
 
 typedef struct Decision
@@ -164,6 +165,7 @@ raft_skip_prepare(RaftIndex index, RaftBatchEntry *item, const RaftDecisions *de
 void
 raft_skip_record(RaftBatchRun *run, RaftIndex index, RaftBatchEntry *item)
 {
+	raft_assert(item->skipped_by > index);
 	item->sqlstate = RAFT_ERRCODE_SKIPPED;
 	item->message = psprintf("the %s was skipped by the decision of the group at index %llu",
 							 raft_is_command(&item->entry) ? "command" : "transaction",

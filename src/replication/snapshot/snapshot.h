@@ -75,7 +75,7 @@ typedef struct RaftServed
 	TimestampTz since;
 } RaftServed;
 
-/* The last copy of another member's state that was installed, which the log has to continue. */
+/* The last snapshot that was installed, which the log has to continue. */
 typedef struct RaftGroupInstalled
 {
 	RaftIndex	index;			/* 0 = none since the server started */

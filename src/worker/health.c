@@ -1,8 +1,8 @@
 /*-------------------------------------------------------------------------
  *
  * health.c
- *	  The node worker's part in keeping members healthy: it tells the core how the applier
- *	  fares, repairs this node when it is stuck, and warns when nobody could take over.
+ *	  Reports the applier's progress to the core, repairs this node when it is stuck, and warns when
+ *	  no other member could take over.
  *
  * The core decides who leads, and which member could give a snapshot (raft/core/health.c).
  *
@@ -48,7 +48,8 @@ raft_node_observe_applier(RaftNode *node)
 	/* the core must see no decrease, even if the applier is restarted */
 	visible = Max(node->visible, Min(visible, node->ready));
 	durable = Max(node->durable_applied, Min(durable, visible));
-	if (visible == node->visible && durable == node->durable_applied && stuck == (node->stuck_since != 0))
+	if (visible == node->visible && durable == node->durable_applied &&
+		stuck == (node->stuck_since != 0))
 		return;
 	if (!stuck || node->stuck_since == 0 || visible != node->visible)
 		node->stuck_since = stuck ? node->now : 0;
@@ -89,7 +90,8 @@ static bool
 snapshot_can_help(const RaftApplierStatus *applier)
 {
 	return applier->last_error[0] == '\0' ||
-		(applier->last_error_code != ERRCODE_DISK_FULL && applier->last_error_code != RAFT_ERRCODE_OWN_ROWS);
+		(applier->last_error_code != ERRCODE_DISK_FULL &&
+		 applier->last_error_code != RAFT_ERRCODE_OWN_ROWS);
 }
 
 /* Returns true if the applier has had its chance, and the last repair is long enough ago. */
@@ -133,11 +135,12 @@ raft_node_need_repair(RaftNode *node, RaftNodeId source, RaftIndex index)
 	ereport(WARNING,
 			(errmsg("Raft node \"%s\" is stuck at entry %llu and takes a snapshot from node \"%s\"",
 					node->name, (unsigned long long) index, name),
-			 applier.last_error[0] != '\0' ? errdetail("The applier fails with: %s", applier.last_error) : 0,
+			 applier.last_error[0] != '\0' ?
+			 errdetail("The applier fails with: %s", applier.last_error) : 0,
 			 errhint("Find the cause, or it may happen again.")));
 }
 
-/* The applier stands aside during a repair, so we must not wait long for a source that has failed. */
+/* The applier is suspended during a repair, so do not wait long for a source that has failed. */
 void
 raft_node_watch_repair(RaftNode *node)
 {
@@ -154,7 +157,7 @@ raft_node_watch_repair(RaftNode *node)
 
 /* --- successors --- */
 
-/* Returns true if this node leads, and none of the other members that may lead could do so now. */
+/* Does this node lead, while none of the other members that may lead could do so now? */
 static bool
 lacks_successor(const RaftNode *node)
 {
@@ -182,12 +185,14 @@ raft_node_watch_successors(RaftNode *node)
 	else if (node->alone_since == 0)
 		node->alone_since = node->now;
 
-	/* a new leader has not heard from anybody yet */
-	status->no_successor = node->alone_since != 0 && node->now >= node->alone_since + raft_election_timeout();
+	/* a new leader has not heard from any member yet */
+	status->no_successor = node->alone_since != 0 &&
+		node->now >= node->alone_since + raft_election_timeout();
 	if (status->no_successor && raft_log_throttle_due(&node->alone, ""))
 		ereport(WARNING,
 				(errmsg("no other member could take over from Raft node \"%s\"", node->name),
-				 errdetail_internal("%s", raft_describe_successors(node->group, status, RAFT_ANY_SUCCESSOR)),
+				 errdetail_internal("%s", raft_describe_successors(node->group, status,
+																   RAFT_ANY_SUCCESSOR)),
 				 errhint("See raft_cluster.")));
 	if (!status->no_successor && raft_log_throttle_end(&node->alone) && node->role == RAFT_LEADER)
 		ereport(LOG,

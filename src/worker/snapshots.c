@@ -100,7 +100,7 @@ raft_node_begin_log(RaftNode *node, const RaftWrite *write)
 	};
 
 	if (write->base != installed->index)
-		elog(FATAL, "the Raft log would restart after entry %llu, at which no snapshot was taken",
+		elog(FATAL, "Raft log would restart after entry %llu, at which no snapshot was taken",
 			 (unsigned long long) write->base);
 	for (int i = 0; i < RAFT_MAX_CONFIGS; i++)
 		node->configs[i].index = 0;
@@ -112,6 +112,6 @@ raft_node_begin_log(RaftNode *node, const RaftWrite *write)
 	raft_slots_log_restarted(node->group->slots);
 	raft_log_begin_behind(node->writer, write->term, write->vote, &base);
 	ereport(LOG,
-			(errmsg("the log of Raft node \"%s\" continues after index %llu", node->name,
+			(errmsg("log of Raft node \"%s\" continues after index %llu", node->name,
 					(unsigned long long) write->base)));
 }

@@ -1,20 +1,21 @@
 /*-------------------------------------------------------------------------
  *
  * space.c
- *	  Room in the log: who may use it, and how it is freed.
+ *	  Room in the log: what may use it, and how it is freed.
  *
  *	  |<------------------------ capacity -------------------------->|
  *	  | entries                        | free            | reserve   |
  *	                                    proposals        ^ received entries
  *	                                    stop here -------'  may use half of it
  *
- * A full log must not stop the group.  It refuses proposals, but there must still be elections, and each
- * leader needs a no-op.  So proposals do not use the reserve, and received entries leave half of it for
- * this node's own no-op.  If elections have used up all of that, this node does not campaign.
+ * A full log must not stop the group.  It refuses proposals, but there must still be elections, and
+ * each leader needs a no-op.  So proposals do not use the reserve, and received entries leave half
+ * of it for this node's own no-op.  If elections have used up all of that, this node does not
+ * campaign.
  *
- * The logs of the others fill up, too, if they do not apply them.  An entry that no quorum can store
- * could neither be committed nor taken back, and its client would hang.  So proposals wait in the
- * queue until there is room, and are refused if that takes too long.
+ * The logs of the others fill up, too, if they do not apply them.  An entry that no quorum can
+ * store could neither be committed nor taken back, and its client would hang.  So proposals wait in
+ * the queue until there is room, and are refused if that takes too long.
  *
  * Entries are dropped lazily, so that raft.log shows history as long as there is room, and in large
  * steps, because dropping entries is also a write.
@@ -33,7 +34,7 @@
 #define RESERVE_SHARE		32	/* fraction of the capacity */
 #define COMPACT_SHARE		16	/* fraction of the capacity that is freed in one step */
 
-/* How long proposals wait for the room of a stuck member: enough for the repair of a small database. */
+/* How long proposals wait for room on a stuck member: enough to repair a small database. */
 #define STUCK_PATIENCE_MS	10000
 
 /* Active while entries are being dropped that a member lacks. */
@@ -99,7 +100,7 @@ end_of_patience(const RaftNode *node, RaftTime since)
 	return ms == PG_UINT64_MAX ? ms : since + ms * 1000;
 }
 
-/* Later proposals do not start the wait anew: their locks would hold up the snapshot that makes room. */
+/* Later proposals do not restart the wait: their locks would block the snapshot that makes room. */
 bool
 raft_node_awaits_room(RaftNode *node, uint8 kind, uint64 bytes)
 {
@@ -172,18 +173,19 @@ droppable(const RaftStatus *status)
 }
 
 /*
- * Returns true if a member that answers is waiting for a copy of a node's state, or a new one that
- * will answer only after its first copy.  They will need the entries after the copy.
+ * Returns true if a member that answers waits for a snapshot, or a new one will answer only after
+ * its first snapshot.  They will need the entries after it.
  */
 static bool
-is_held_for_copy(RaftNode *node, const RaftStatus *status)
+is_retained_for_snapshot(RaftNode *node, const RaftStatus *status)
 {
 	for (uint32 i = 0; i < status->n_peers; i++)
 	{
 		const RaftPeerStatus *peer = &status->peers[i];
 		bool		is_new = (peer->flags & RAFT_MEMBER_JOINING) != 0 && peer->contact == 0;
 
-		if (is_new || (peer->state == RAFT_SNAPSHOT && node->now < peer->contact + raft_election_timeout()))
+		if (is_new ||
+			(peer->state == RAFT_SNAPSHOT && node->now < peer->contact + raft_election_timeout()))
 			return true;
 	}
 	return false;
@@ -201,9 +203,9 @@ drop(RaftNode *node, RaftIndex upto)
 }
 
 /*
- * A member that lacks entries may hold back a part of the log.  If the log becomes larger
- * than that, everything is dropped except the newest part, which members need that are
- * only slow.  The others get a copy.
+ * A member that lacks entries may hold back a part of the log.  If the log exceeds that, everything
+ * is dropped except the newest part, which members need that are only slow.  The others get a
+ * snapshot.
  */
 static void
 give_up_laggards(RaftNode *node, const RaftStatus *status, uint64 capacity)
@@ -215,7 +217,8 @@ give_up_laggards(RaftNode *node, const RaftStatus *status, uint64 capacity)
 	RaftIndex	upto = status->applied;
 
 	if (!full_of_terms && (used <= capacity / 100 * raft_log_hold_percent ||
-						   (is_held_for_copy(node, status) && room > capacity / COMPACT_SHARE)))
+						   (is_retained_for_snapshot(node, status) &&
+							room > capacity / COMPACT_SHARE)))
 		return;
 	if (!full_of_terms)
 		upto = Min(upto, raft_log_index_to_free(node->reader, used - kept));
@@ -225,7 +228,7 @@ give_up_laggards(RaftNode *node, const RaftStatus *status, uint64 capacity)
 		ereport(LOG,
 				(errmsg("dropping entries %llu to %llu of the Raft log, which a member lacks",
 						(unsigned long long) status->first, (unsigned long long) upto),
-				 errdetail("It will get a copy of the state of another member.")));
+				 errdetail("It will take a snapshot from another member.")));
 	drop(node, upto);
 }
 
@@ -234,7 +237,7 @@ raft_node_compact(RaftNode *node)
 {
 	uint64		capacity = raft_log_capacity(node->writer);
 	bool		log_is_filling = raft_log_free(node->writer) < capacity / 2;
-	const RaftStatus *status = &node->published;	/* at most one turn old, which is enough */
+	const RaftStatus *status = &node->published;	/* one iteration old at most */
 
 	if (!log_is_filling && status->n_runs < RAFT_MAX_RUNS / 4 * 3)
 		return;
@@ -274,7 +277,7 @@ drop_all(RaftNode *node)
 		drop(node, droppable(&status));
 }
 
-/* Changes the size of the log.  Returns false if entries that cannot be dropped yet prevent that. */
+/* Resizes the log.  Returns false if entries that cannot be dropped yet prevent that. */
 static bool
 change_size(RaftNode *node, uint32 pages)
 {
@@ -288,12 +291,13 @@ change_size(RaftNode *node, uint32 pages)
 	}
 	if (raft_log_size(node->writer) != before)
 		ereport(LOG,
-				(errmsg("the log of Raft node \"%s\" now has room for %llu kB",
-						node->name, (unsigned long long) (raft_log_capacity(node->writer) / 1024))));
+				(errmsg("log of Raft node \"%s\" now has room for %llu kB",
+						node->name,
+						(unsigned long long) (raft_log_capacity(node->writer) / 1024))));
 	return done;
 }
 
-/* The session that has requested this is told when the change is durable. */
+/* The requesting session is notified when the change is durable. */
 static void
 serve_resize(RaftNode *node, uint32 pages)
 {

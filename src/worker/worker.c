@@ -13,6 +13,7 @@
  *		propose		takes all queued proposals as one batch
  *		read		asks for the index that waiting reads need
  *		tick		if the core's deadline has passed
+ *		compact		drops old entries if the log is filling up
  *		settle		sends the appends, requests one flush for everything, and tells the
  *					core what is durable
  *		advance		continues a configuration change, if possible

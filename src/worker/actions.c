@@ -397,6 +397,7 @@ execute_role(RaftNode *node, const RaftAction *action)
 {
 	RaftGroup  *group = node->group;
 	RaftRole	to = action->u.role.to;
+	RaftNodeId	leader = action->u.role.leader;
 
 	if (to != RAFT_LEADER)
 		raft_order_depose(group);
@@ -412,8 +413,7 @@ execute_role(RaftNode *node, const RaftAction *action)
 	}
 
 	/* a witness leads only until it can hand over, so clients wait for the next leader */
-	raft_group_set_role(group, to,
-						raft_node_is_witness(node, action->u.role.leader) ? 0 : action->u.role.leader);
+	raft_group_set_role(group, to, raft_node_is_witness(node, leader) ? 0 : leader);
 
 	if (to == RAFT_LEADER)
 	{
@@ -438,10 +438,10 @@ execute_role(RaftNode *node, const RaftAction *action)
 		ereport(LOG,
 				(errmsg("Raft node \"%s\" became leader in term %llu",
 						node->name, (unsigned long long) action->u.role.term)));
-	else if (to == RAFT_FOLLOWER && action->u.role.leader != 0)
+	else if (to == RAFT_FOLLOWER && leader != 0)
 		ereport(LOG,
 				(errmsg("Raft node \"%s\" follows node \"%s\" in term %llu",
-						node->name, raft_node_member_name(node, action->u.role.leader),
+						node->name, raft_node_member_name(node, leader),
 						(unsigned long long) action->u.role.term)));
 	else if (action->u.role.from == RAFT_LEADER)
 		ereport(LOG,

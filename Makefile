@@ -214,7 +214,6 @@ OBJS = \
 	src/session/statement.o \
 	src/util/core_host.o \
 	src/util/futex.o \
-	src/util/injection_point.o \
 	src/util/log_throttle.o \
 	src/util/privileges.o \
 	src/util/queue.o \
@@ -243,13 +242,24 @@ ISOLATION_OPTS = --inputdir=$(here)/test/isolation --load-extension=raft_pg
 
 # Treat PostgreSQL's headers as system headers, so that -Wall -Wextra only checks raft_pg.
 PG_CPPFLAGS = -isystem $(includedir_server) -isystem $(libpq_srcdir) -I$(srcdir)/src
-# Injection points, where tests can hold a process or make it fail (src/util/injection_point.h), and limits that
-# are low enough for a test to reach.  Never use this for a real server.
+# Injection points, where tests can hold a process or make it fail (src/util/injection_point.h),
+# and limits that are low enough for a test to reach.  Never use this for a real server.
 ifdef INJECTION_POINTS
 PG_CPPFLAGS += -DRAFT_INJECTION_POINTS -DRAFT_MAX_RUNS=16
 # These tests are part of the library, because it does not export its functions.
-OBJS += test/unit/host/changes_test.o test/unit/host/host_test.o test/unit/host/inbox_test.o test/unit/host/log_damage_test.o test/unit/host/log_harness.o test/unit/host/log_model.o \
-	test/unit/host/log_test.o test/unit/host/peers_test.o test/unit/host/proposals_test.o test/unit/host/queue_test.o test/unit/host/settle_test.o
+OBJS += \
+	test/unit/host/changes_test.o \
+	test/unit/host/host_test.o \
+	test/unit/host/inbox_test.o \
+	test/unit/host/injection_point.o \
+	test/unit/host/log_damage_test.o \
+	test/unit/host/log_harness.o \
+	test/unit/host/log_model.o \
+	test/unit/host/log_test.o \
+	test/unit/host/peers_test.o \
+	test/unit/host/proposals_test.o \
+	test/unit/host/queue_test.o \
+	test/unit/host/settle_test.o
 endif
 
 # Speaks one version of the protocol more than there is (src/raft/wire/message.h): for tests of

@@ -89,10 +89,6 @@ extern void raft_check_may_propose(const char *function);
 /* Reads an entry from this node's log, with palloc'd data.  Raises ERROR 55000 if it is gone. */
 extern RaftEntry raft_read_entry(RaftGroup *group, RaftIndex index);
 
-/* Proposes an entry and waits until it is applied; returns its index, or raises an ERROR. */
-extern RaftIndex raft_propose_applied(RaftGroup *group, uint8 kind, const char *data,
-									  Size size, long timeout_ms);
-
 /* Checks that proposing is allowed, and proposes the entry with the timeout in argument 1. */
 extern Datum raft_propose_call(FunctionCallInfo fcinfo, const char *function, uint8 kind,
 							   const char *data, Size size);

@@ -141,9 +141,9 @@ jsonb_command_arg(FunctionCallInfo fcinfo)
 	return cstring_to_text(command);
 }
 
-RaftIndex
-raft_propose_applied(RaftGroup *group, uint8 kind, const char *data, Size size,
-					 long timeout_ms)
+/* Proposes an entry and waits until it is applied; returns its index, or raises an ERROR. */
+static RaftIndex
+propose_applied(RaftGroup *group, uint8 kind, const char *data, Size size, long timeout_ms)
 {
 	RaftProposalResult result;
 
@@ -187,7 +187,7 @@ raft_propose_call(FunctionCallInfo fcinfo, const char *function, uint8 kind,
 
 	raft_check_may_propose(function);
 	group = raft_group_require_data(function);
-	PG_RETURN_INT64((int64) raft_propose_applied(group, kind, data, size, timeout_ms));
+	PG_RETURN_INT64((int64) propose_applied(group, kind, data, size, timeout_ms));
 }
 
 /* A command, with the id of a request or without one. */

@@ -24,7 +24,7 @@ HERE := $(TOP)/test/explore
 OUT := $(TOP)/build/explore
 
 SOURCES := $(notdir $(wildcard $(HERE)/*.c))
-CORE := $(filter-out example.c,$(notdir $(wildcard $(TOP)/src/raft/core/*.c)))
+CORE := $(notdir $(wildcard $(TOP)/src/raft/core/*.c))
 OBJECTS := $(addprefix $(OUT)/explore_,$(SOURCES:.c=.o))
 CORE_OBJECTS := $(addprefix $(OUT)/core_,$(CORE:.c=.o)) \
 	$(addprefix $(OUT)/wire_,message.o names.o)

@@ -20,7 +20,7 @@ HERE := $(TOP)/test/fuzz
 OUT := $(TOP)/build/fuzz
 FOUND := $(OUT)/found
 
-CORE := $(filter-out %/example.c,$(wildcard $(TOP)/src/raft/core/*.c $(TOP)/src/raft/wire/*.c))
+CORE := $(wildcard $(TOP)/src/raft/core/*.c $(TOP)/src/raft/wire/*.c)
 SHARED := $(addprefix $(HERE)/,targets.c decoders.c core.c) $(TOP)/test/sim/crc.c $(CORE)
 HEADERS := $(HERE)/fuzz.h $(wildcard $(TOP)/src/raft/core/*.h $(TOP)/src/raft/wire/*.h)
 FILES ?= $(wildcard $(HERE)/corpus/*)

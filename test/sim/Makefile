@@ -12,7 +12,7 @@
 #   make replay FILE='files or folders' [TRACE=1]   what servers recorded
 #   make linearize FILE='files' [TRACE=1]   checks what clients of servers recorded
 #   make mutants [MUTANT=]              puts each old bug back and finds it
-#   make example                        compiles and runs src/raft/core/example.c
+#   make example                        compiles and runs example.c
 #   make targets                        what these targets refuse, and say when they take long
 #   make check                          all tests with few seeds under the sanitizers,
 #                                       the ladder with more, the mutants
@@ -36,12 +36,12 @@ TOP := $(abspath $(dir $(firstword $(MAKEFILE_LIST)))/../..)
 HERE := $(TOP)/test/sim
 OUT := $(TOP)/build/sim/$(FLAVOUR)
 
-SOURCES := $(notdir $(wildcard $(HERE)/*.c))
+SOURCES := $(filter-out example.c,$(notdir $(wildcard $(HERE)/*.c)))
 ORDER := $(notdir $(wildcard $(HERE)/order/*.c))
 # The unit tests share the runner and the objects under test, so coverage and mutants see both.
 UNIT := $(patsubst $(TOP)/test/unit/%.c,$(OUT)/unit/%.o,$(wildcard $(TOP)/test/unit/core/*.c \
 	$(TOP)/test/unit/wire/*.c $(TOP)/test/unit/order/*.c))
-CORE := $(filter-out example.c,$(notdir $(wildcard $(TOP)/src/raft/core/*.c)))
+CORE := $(notdir $(wildcard $(TOP)/src/raft/core/*.c))
 WIRE := $(notdir $(wildcard $(TOP)/src/raft/wire/*.c))
 OBJECTS := $(addprefix $(OUT)/sim_,$(SOURCES:.c=.o)) $(addprefix $(OUT)/order_,$(ORDER:.c=.o)) $(UNIT)
 CORE_OBJECTS := $(addprefix $(OUT)/core_,$(CORE:.c=.o)) $(addprefix $(OUT)/wire_,$(WIRE:.c=.o)) $(OUT)/order_order.o
@@ -163,7 +163,8 @@ targets: $(SIM)
 # the core alone, in the smallest host
 example: | $(OUT)
 	$(call takes)
-	@$(CC) $(WARNINGS) $(FLAGS_san) -o $(OUT)/example $(wildcard $(TOP)/src/raft/core/*.c)
+	@$(CC) $(WARNINGS) $(FLAGS_san) -I$(TOP)/src/raft/core -o $(OUT)/example $(HERE)/example.c \
+		$(wildcard $(TOP)/src/raft/core/*.c)
 	@ASAN_OPTIONS=detect_leaks=0 $(OUT)/example > $(OUT)/example.out
 	@diff $(HERE)/example.expected $(OUT)/example.out
 	@echo "1 passed, 0 failed"

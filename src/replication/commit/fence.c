@@ -215,7 +215,7 @@ raft_fence_obey(RaftGroup *group, RaftVerdict verdict)
 	{
 		case RAFT_VERDICT_ACCEPTED:
 			break;
-		case RAFT_VERDICT_CLOSED:
+		case RAFT_VERDICT_FENCED:
 			refuse_fenced(group);
 			break;
 		case RAFT_VERDICT_TOO_OLD:

@@ -83,8 +83,8 @@ is_invalid_index(Oid index)
 	return is_invalid;
 }
 
-bool
-raft_is_replicated_relation(Oid relation)
+static bool
+is_replicated_relation(Oid relation)
 {
 	char		kind = get_rel_relkind(relation);	/* zero if it has been dropped */
 
@@ -119,7 +119,7 @@ is_replicated_constraint(Oid constraint)
 	if (!HeapTupleIsValid(tuple))
 		return false;
 	form = (Form_pg_constraint) GETSTRUCT(tuple);
-	is_replicated = OidIsValid(form->conrelid) ? raft_is_replicated_relation(form->conrelid) :
+	is_replicated = OidIsValid(form->conrelid) ? is_replicated_relation(form->conrelid) :
 		raft_is_replicated_schema(form->connamespace);
 	ReleaseSysCache(tuple);
 	return is_replicated;
@@ -131,7 +131,7 @@ is_replicated_policy(Oid policy)
 	HeapTuple	tuple = raft_altered_tuple(PolicyRelationId, policy);
 
 	return HeapTupleIsValid(tuple) &&
-		raft_is_replicated_relation(((Form_pg_policy) GETSTRUCT(tuple))->polrelid);
+		is_replicated_relation(((Form_pg_policy) GETSTRUCT(tuple))->polrelid);
 }
 
 bool
@@ -142,11 +142,11 @@ raft_is_replicated_object(const ObjectAddress *object)
 	if (object->classId == PolicyRelationId)
 		return is_replicated_policy(object->objectId);
 	if (object->classId == RelationRelationId)
-		return raft_is_replicated_relation(object->objectId);
+		return is_replicated_relation(object->objectId);
 	if (object->classId == NamespaceRelationId)
 		return raft_is_replicated_schema(object->objectId);
 	if (object->classId == TypeRelationId && OidIsValid(get_typ_typrelid(object->objectId)))
-		return raft_is_replicated_relation(get_typ_typrelid(object->objectId));
+		return is_replicated_relation(get_typ_typrelid(object->objectId));
 	return is_objectclass_supported(object->classId) &&
 		raft_is_replicated_schema(get_object_namespace(object));
 }
@@ -179,7 +179,7 @@ add_relation(Named *named, RangeVar *name)
 	Oid			relation = RangeVarGetRelid(name, NoLock, true);
 
 	if (OidIsValid(relation))
-		add(named, raft_is_replicated_relation(relation));
+		add(named, is_replicated_relation(relation));
 }
 
 /* The name of something that belongs to a relation stands after that of the relation. */

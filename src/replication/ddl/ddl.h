@@ -56,7 +56,6 @@ typedef enum RaftConcern
 extern RaftConcern raft_ddl_concern(Node *statement);
 
 extern bool raft_is_replicated_schema(Oid schema);
-extern bool raft_is_replicated_relation(Oid relation);
 extern bool raft_is_replicated_object(const ObjectAddress *object);
 
 /* Raises ERROR 0A000: the other nodes cannot replay this statement. */

@@ -90,10 +90,10 @@ is_excused(const RaftCommitOrder *order, const RaftCommitter *committer)
 static void
 raise_fence(RaftCommitOrder *order, bool is_strict)
 {
-	order->open = false;
-	order->closings++;
+	order->lifted = false;
+	order->raises++;
 	if (is_strict)
-		order->strict = order->closings;
+		order->strict = order->raises;
 }
 
 RaftVerdict
@@ -101,8 +101,8 @@ raft_fence_judge(const RaftCommitOrder *order, const RaftCommitter *committer)
 {
 	if (is_excused(order, committer))
 		return RAFT_VERDICT_ACCEPTED;
-	if (!order->open)
-		return RAFT_VERDICT_CLOSED;
+	if (!order->lifted)
+		return RAFT_VERDICT_FENCED;
 	if (committer->transaction < order->fence_xid)
 		return RAFT_VERDICT_TOO_OLD;
 
@@ -134,10 +134,10 @@ raft_pending_begin(RaftCommitOrder *order, uint32_t session, const RaftCommitter
 int
 raft_pending_next_open(const RaftCommitOrder *order, int session)
 {
-	for (uint32_t i = session == RAFT_NEXT_NOBODY ? 0 : (uint32_t) session + 1; i < order->end; i++)
+	for (uint32_t i = session == RAFT_NEXT_NONE ? 0 : (uint32_t) session + 1; i < order->end; i++)
 		if (is_open(&order->pending[i]) && !order->pending[i].orphan)
 			return (int) i;
-	return RAFT_NEXT_NOBODY;
+	return RAFT_NEXT_NONE;
 }
 
 void
@@ -251,7 +251,7 @@ int
 raft_commit_order_next(const RaftCommitOrder *order)
 {
 	if (order->visible == order->ready)
-		return RAFT_NEXT_NOBODY;
+		return RAFT_NEXT_NONE;
 	for (uint32_t i = 0; i < order->end; i++)
 		if (raft_commit_order_is_next(order, i))
 			return (int) i;
@@ -301,7 +301,7 @@ raft_commit_order_installed(RaftCommitOrder *order, RaftIndex index)
 void
 raft_fence_lead(RaftCommitOrder *order, RaftTerm term, RaftIndex first)
 {
-	order_assert(term > order->term && !order->open);
+	order_assert(term > order->term && !order->lifted);
 	order->leads = true;
 	order->term = term;
 	order->first = first;
@@ -315,26 +315,26 @@ raft_fence_depose(RaftCommitOrder *order)
 }
 
 bool
-raft_fence_could_open(const RaftCommitOrder *order, RaftIndex visible)
+raft_fence_could_lift(const RaftCommitOrder *order, RaftIndex visible)
 {
 	uint32_t	orphans = order->orphans;
 
 	for (uint32_t i = 0; i < order->end; i++)
 		orphans -= order->pending[i].orphan &&
 			order->pending[i].state == RAFT_PENDING_AGREED && order->pending[i].index <= visible;
-	return order->leads && !order->open && orphans == 0 && visible >= order->first;
+	return order->leads && !order->lifted && orphans == 0 && visible >= order->first;
 }
 
 bool
-raft_fence_can_open(const RaftCommitOrder *order)
+raft_fence_can_lift(const RaftCommitOrder *order)
 {
-	return raft_fence_could_open(order, order->visible);
+	return raft_fence_could_lift(order, order->visible);
 }
 
 void
-raft_fence_open(RaftCommitOrder *order, uint64_t next)
+raft_fence_lift(RaftCommitOrder *order, uint64_t next)
 {
-	order_assert(raft_fence_can_open(order));
-	order->open = true;
+	order_assert(raft_fence_can_lift(order));
+	order->lifted = true;
 	order->fence_xid = next;
 }

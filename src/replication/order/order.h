@@ -61,11 +61,11 @@ typedef struct RaftCommitOrder
 
 	/* the write fence */
 	bool		leads;
-	bool		open;			/* it is lifted */
+	bool		lifted;
 	RaftTerm	term;			/* as leader */
 	RaftIndex	first;			/* the leader's first entry in that term */
 	uint64_t	fence_xid;		/* older transactions cannot pass */
-	uint64_t	closings;		/* how often it was raised */
+	uint64_t	raises;			/* how often it was raised */
 	uint64_t	strict;			/* the last one of them that makes no exceptions */
 	uint32_t	orphans;
 
@@ -82,7 +82,7 @@ extern void raft_commit_order_init(RaftCommitOrder *order, uint32_t sessions, Ra
 
 /* --- which process is next? --- */
 
-#define RAFT_NEXT_NOBODY	(-1)	/* the next entry is not committed */
+#define RAFT_NEXT_NONE		(-1)	/* the next entry is not committed */
 #define RAFT_NEXT_APPLIER	(-2)
 
 /* Returns the session that makes the next entry visible, or one of the above. */
@@ -105,16 +105,16 @@ extern void raft_fence_depose(RaftCommitOrder *order);
  * become visible: "next" is the number after that.  So an MVCC snapshot with a transaction of that
  * number or a later one has them, too.
  */
-extern bool raft_fence_can_open(const RaftCommitOrder *order);
-extern bool raft_fence_could_open(const RaftCommitOrder *order, RaftIndex visible);
-extern void raft_fence_open(RaftCommitOrder *order, uint64_t next);
+extern bool raft_fence_can_lift(const RaftCommitOrder *order);
+extern bool raft_fence_could_lift(const RaftCommitOrder *order, RaftIndex visible);
+extern void raft_fence_lift(RaftCommitOrder *order, uint64_t next);
 
 /* --- sessions --- */
 
 typedef enum RaftVerdict
 {
 	RAFT_VERDICT_ACCEPTED,
-	RAFT_VERDICT_CLOSED,		/* this node does not lead, or does not know its tables yet */
+	RAFT_VERDICT_FENCED,		/* this node does not lead, or does not know its tables yet */
 	RAFT_VERDICT_TOO_OLD		/* what the transaction relies on may have changed: retry it */
 } RaftVerdict;
 
@@ -126,7 +126,7 @@ typedef enum RaftVerdict
 
 /*
  * What counts at the fence.  "snapshot" is the number of the next transaction when a SERIALIZABLE
- * one took its snapshot.  "since" are the "closings" when the transaction began, with the fence
+ * one took its snapshot.  "since" are the "raises" when the transaction began, with the fence
  * lifted, if they were the same after its last statement.
  */
 typedef struct RaftCommitter
@@ -147,7 +147,7 @@ extern RaftVerdict raft_pending_begin(RaftCommitOrder *order, uint32_t session,
 
 /*
  * The next session after this one whose entry may still take effect, and that has not withdrawn;
- * RAFT_NEXT_NOBODY = none.  Begin with RAFT_NEXT_NOBODY.  If its transaction is neither running nor
+ * RAFT_NEXT_NONE = none.  Begin with RAFT_NEXT_NONE.  If its transaction is neither running nor
  * committed, it has aborted, but has not said so yet.
  */
 extern int	raft_pending_next_open(const RaftCommitOrder *order, int session);

@@ -63,7 +63,7 @@ static void
 clear(RaftOrder *order)
 {
 	order->storing = false;
-	order->woken = RAFT_NEXT_NOBODY;
+	order->woken = RAFT_NEXT_NONE;
 	order->woken_at = 0;
 	order->unflushed.oldest.index = 0;
 	order->counters = (RaftCommitCounters) {0};
@@ -115,13 +115,13 @@ reset(RaftGroup *group)
 
 	LWLockAcquire(group->order_lock, LW_EXCLUSIVE);
 	wake_sessions(group->order, false);
-	raises = group->order->rules.closings;
+	raises = group->order->rules.raises;
 	clear(group->order);
-	group->order->rules.closings = raises;
+	group->order->rules.raises = raises;
 	raft_fence_depose(&group->order->rules); /* a session may remember an earlier count */
 	pg_atomic_write_u64(&group->order->fence, RAFT_FENCE_RAISED);
 	pg_write_barrier();			/* as in unlock() */
-	pg_atomic_write_u64(&group->order->fence_raises, group->order->rules.closings);
+	pg_atomic_write_u64(&group->order->fence_raises, group->order->rules.raises);
 	pg_atomic_write_u32(&group->order->batch_deferred, 0);
 	LWLockRelease(group->order_lock);
 }
@@ -221,8 +221,8 @@ unlock(RaftGroup *group)
 	int			next = raft_commit_order_next(rules);
 	bool		is_new = next != order->woken || rules->visible != order->woken_at;
 	Latch	   *latch = next >= 0 ? &order->sessions[next].proc->procLatch : NULL;
-	bool		applier = (next == RAFT_NEXT_APPLIER && is_new) || raft_fence_can_open(rules);
-	uint64		fence = rules->open ? rules->fence_xid : RAFT_FENCE_RAISED;
+	bool		applier = (next == RAFT_NEXT_APPLIER && is_new) || raft_fence_can_lift(rules);
+	uint64		fence = rules->lifted ? rules->fence_xid : RAFT_FENCE_RAISED;
 	bool		fence_moved = pg_atomic_read_u64(&order->fence) != fence;
 	bool		deferred = !raft_commit_order_batch_is_due(rules);
 	bool		came_due = !deferred && rules->visible != order->woken_at &&
@@ -235,7 +235,7 @@ unlock(RaftGroup *group)
 	if (fence_moved)
 		pg_atomic_write_u64(&order->fence, fence);
 	pg_write_barrier();			/* a reader of the new count sees the fence raised */
-	pg_atomic_write_u64(&order->fence_raises, rules->closings);
+	pg_atomic_write_u64(&order->fence_raises, rules->raises);
 	pg_atomic_write_u32(&order->batch_deferred, deferred);
 	LWLockRelease(group->order_lock);
 
@@ -263,8 +263,8 @@ raft_order_has_orphan(RaftGroup *group)
 	bool		found = false;
 
 	LWLockAcquire(group->order_lock, LW_SHARED);
-	for (int session = raft_pending_next_open(rules, RAFT_NEXT_NOBODY);
-		 session != RAFT_NEXT_NOBODY; session = raft_pending_next_open(rules, session))
+	for (int session = raft_pending_next_open(rules, RAFT_NEXT_NONE);
+		 session != RAFT_NEXT_NONE; session = raft_pending_next_open(rules, session))
 	{
 		uint64		transaction = rules->pending[session].transaction;
 
@@ -499,7 +499,7 @@ raft_order_committed(RaftGroup *group, RaftIndex ready,
 		note_waits(group->order);
 		wake_sessions(group->order, true);
 		if (group->order->woken == RAFT_NEXT_APPLIER)
-			group->order->woken = RAFT_NEXT_NOBODY;	/* a new entry may skip a stuck one */
+			group->order->woken = RAFT_NEXT_NONE;	/* a new entry may skip a stuck one */
 	}
 	unlock(group);
 }
@@ -564,7 +564,7 @@ raft_order_could_lift(RaftGroup *group, RaftIndex index)
 	RaftTerm	term;
 
 	LWLockAcquire(group->order_lock, LW_SHARED);
-	term = raft_fence_could_open(rules, index) ? rules->term : 0;
+	term = raft_fence_could_lift(rules, index) ? rules->term : 0;
 	LWLockRelease(group->order_lock);
 	return term;
 }
@@ -583,8 +583,8 @@ raft_order_applied(RaftGroup *group, RaftIndex index, uint64 next)
 		raft_commit_order_applied(rules, index);
 	if (rules->orphans < orphans)
 		order->counters.orphans += orphans - rules->orphans;
-	if (next != 0 && raft_fence_can_open(rules))
-		raft_fence_open(rules, next);
+	if (next != 0 && raft_fence_can_lift(rules))
+		raft_fence_lift(rules, next);
 	share = (RaftShare) {rules->visible, raft_commit_order_applier_end(rules)};
 	unlock(group);
 	return share;
@@ -607,7 +607,7 @@ raft_order_end_store(RaftGroup *group)
 
 	lock(group);
 	if (order->storing)
-		order->woken = RAFT_NEXT_NOBODY; /* wake the session that had to wait */
+		order->woken = RAFT_NEXT_NONE; /* wake the session that had to wait */
 	order->storing = false;
 	unlock(group);
 }

@@ -83,8 +83,9 @@ check_frame(RaftStream *stream, const uint8 *frame, uint32 size)
 	raft_high_water_take(&stream->marks, stream->group, &message);
 }
 
-void
-raft_stream_make_room(RaftStream *stream, uint32 bytes)
+/* Makes room for a complete message of this many bytes at start. */
+static void
+make_room(RaftStream *stream, uint32 bytes)
 {
 	if (stream->start > 0)
 	{
@@ -164,7 +165,7 @@ raft_stream_deliver(RaftStream *stream)
 
 		if (stream->end - stream->start < length)
 		{
-			raft_stream_make_room(stream, length);
+			make_room(stream, length);
 			return RAFT_DELIVERED_ALL;
 		}
 
@@ -186,6 +187,6 @@ raft_stream_deliver(RaftStream *stream)
 		stream->start += length;
 	}
 
-	raft_stream_make_room(stream, RAFT_MESSAGE_HEADER);
+	make_room(stream, RAFT_MESSAGE_HEADER);
 	return RAFT_DELIVERED_ALL;
 }

@@ -216,8 +216,9 @@ advance_connecting(RaftLink *link, RaftTime now)
  * The server reports an error before it is ready for another query.  If we closed the connection at
  * once, it would log a lost connection each time.
  */
-void
-raft_link_take_refusal(RaftLink *link, RaftTime now)
+/* Takes the server's refusal of a call, and ends the attempt once the server has finished. */
+static void
+take_refusal(RaftLink *link, RaftTime now)
 {
 	RaftStreamError refusal;
 
@@ -263,7 +264,7 @@ introduce(RaftLink *link, RaftTime now)
 				sizeof(link->refusal.reason));
 		raft_stream_error_of_result(result, &link->refusal);
 		PQclear(result);
-		raft_link_take_refusal(link, now);
+		take_refusal(link, now);
 		return false;
 	}
 	PQclear(result);
@@ -311,7 +312,7 @@ advance_calling(RaftLink *link, RaftTime now)
 	}
 	if (link->refusal.reason[0] != '\0')
 	{
-		raft_link_take_refusal(link, now);
+		take_refusal(link, now);
 		return;
 	}
 	if (!link->introduced && !introduce(link, now))
@@ -321,7 +322,7 @@ advance_calling(RaftLink *link, RaftTime now)
 	if (size == 0)
 		raft_link_pump(link, now);
 	else if (size < 0)
-		raft_link_take_refusal(link, now);
+		take_refusal(link, now);
 	else
 	{
 		link->stats.protocol = raft_hello_decode((const uint8 *) data, size);

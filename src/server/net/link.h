@@ -140,11 +140,6 @@ extern void raft_link_failed_at_server(RaftLink *link, RaftTime now);
 
 /* --- dial.c --- */
 
-/*
- * Takes the server's refusal of a call, and ends the attempt once the server has finished with it.
- */
-extern void raft_link_take_refusal(RaftLink *link, RaftTime now);
-
 /* Connects to an address that is known, or to the one in the connection string. */
 extern void raft_link_connect(RaftLink *link, RaftTime now);
 

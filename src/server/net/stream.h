@@ -50,9 +50,6 @@ typedef enum RaftDelivery
 	RAFT_DELIVERY_DONE				/* the peer ended the stream */
 } RaftDelivery;
 
-/* Makes room for a complete message of this many bytes at start. */
-extern void raft_stream_make_room(RaftStream *stream, uint32 bytes);
-
 /*
  * Returns the length of the message at start, including its header.  Raises ERROR 08P01 unless its
  * type is valid and its contents have between least and most bytes.

@@ -76,7 +76,7 @@ open_fence(Server *server)
 		database_record(database, own, 0);
 		database_show(database, own, false);
 	}
-	raft_fence_open(server->order, database->next);
+	raft_fence_lift(server->order, database->next);
 }
 
 void
@@ -102,7 +102,7 @@ applier_step(World *world, Server *server)
 	}
 	else if (server->executing != 0)
 		commit(world, server, order->visible + 1);
-	else if (raft_fence_can_open(order))
+	else if (raft_fence_can_lift(order))
 		open_fence(server);
 	else if (raft_commit_order_applier_end(order) > order->visible)
 	{

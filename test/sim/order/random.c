@@ -79,7 +79,7 @@ session_goes_on(World *world, Server *server)
 		if (!session->slow || session->step >= SESSION_GIVES || rng_percent(world->rng, 2))
 			session_step(world, server, session);
 	}
-	else if (server->order->open || rng_percent(world->rng, 5))
+	else if (server->order->lifted || rng_percent(world->rng, 5))
 		session_begin(world, server, session);
 }
 
@@ -237,7 +237,7 @@ is_at_rest(const World *world, const Server *leader)
 			if (server->sessions[s].step != SESSION_IDLE)
 				return false;
 	}
-	return leader->order->open;
+	return leader->order->lifted;
 }
 
 /* Lets every process continue until nothing is left to do. */

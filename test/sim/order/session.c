@@ -30,7 +30,7 @@ session_begin(World *world, Server *server, Session *session)
 	*session = (Session) {.number = session->number, .step = SESSION_LOCKS};
 	session->snapshot = server->database.clock;
 	session->snapshot_next = server->database.next;
-	session->since = server->order->open ? server->order->closings : RAFT_NOT_SINCE;
+	session->since = server->order->lifted ? server->order->raises : RAFT_NOT_SINCE;
 	session->slow = rng_percent(rng, 12);
 	for (Key key = 0; key < KEYS; key++)
 		session->seen.value[key] = server->database.rows[key].value;
@@ -107,7 +107,7 @@ change_rows(World *world, Server *server, Session *session)
 		transaction->changes[transaction->n++] = (Change) {key, old, new};
 		database_change(database, session->xid, key, new);
 	}
-	if (session->since != server->order->closings)
+	if (session->since != server->order->raises)
 		session->since = RAFT_NOT_SINCE;
 	if (transaction->n == 0)
 		abort_it(world, session, TOLD_FAILED);
@@ -123,7 +123,7 @@ lock_rows(World *world, Server *server, Session *session)
 
 	if (session->xid == 0)
 	{
-		if (!server->order->open)
+		if (!server->order->lifted)
 		{
 			session->step = SESSION_IDLE;	/* read-only */
 			return;
@@ -175,9 +175,9 @@ check_serializable(World *world, Server *server, Session *session)
 static bool
 sees_orphan(const Server *server, const Session *session)
 {
-	int			other = RAFT_NEXT_NOBODY;
+	int			other = RAFT_NEXT_NONE;
 
-	while ((other = raft_pending_next_open(server->order, other)) != RAFT_NEXT_NOBODY)
+	while ((other = raft_pending_next_open(server->order, other)) != RAFT_NEXT_NONE)
 		if (other != (int) session->number &&
 			database_state(&server->database, server->order->pending[other].transaction) == ABORTED)
 			return true;

@@ -33,7 +33,7 @@ begin(void)
 	raft_fence_lead(order, 2, 5);
 	commit(order, 5, 9);
 	raft_commit_order_applied(order, 5);
-	raft_fence_open(order, 100);
+	raft_fence_lift(order, 100);
 	return order;
 }
 
@@ -60,7 +60,7 @@ fence_has_an_xid(Sim *sim)
 	sim_check(sim, try(order, 0, 100, 99, RAFT_NOT_SINCE) == RAFT_VERDICT_TOO_OLD, "has read too early");
 	sim_check(sim, try(order, 0, 100, 100, RAFT_NOT_SINCE) == RAFT_VERDICT_ACCEPTED, "is new enough");
 	raft_fence_depose(order);
-	sim_check(sim, try(order, 1, 101, 101, RAFT_NOT_SINCE) == RAFT_VERDICT_CLOSED, "this node does not lead");
+	sim_check(sim, try(order, 1, 101, 101, RAFT_NOT_SINCE) == RAFT_VERDICT_FENCED, "this node does not lead");
 }
 
 static void
@@ -70,7 +70,7 @@ order_follows_the_log(Sim *sim)
 
 	give(sim, order, 1, 6);
 	give(sim, order, 0, 8);
-	sim_check(sim, raft_commit_order_next(order) == RAFT_NEXT_NOBODY, "nothing is committed");
+	sim_check(sim, raft_commit_order_next(order) == RAFT_NEXT_NONE, "nothing is committed");
 	commit(order, 8, 9);
 	sim_check(sim, raft_commit_order_next(order) == 1 && raft_commit_order_applier_end(order) == 5, "entry 6 is a session's");
 	raft_pending_finish(order, 1);
@@ -86,15 +86,15 @@ orphan_raises_the_fence(Sim *sim)
 
 	give(sim, order, 0, 6);
 	raft_pending_withdraw(order, 0, true);
-	sim_check(sim, try(order, 1, 101, 101, RAFT_NOT_SINCE) == RAFT_VERDICT_CLOSED, "the orphan will change rows");
-	sim_check(sim, try(order, 1, 101, 101, 0) == RAFT_VERDICT_CLOSED, "nor are SERIALIZABLE ones checked against it");
+	sim_check(sim, try(order, 1, 101, 101, RAFT_NOT_SINCE) == RAFT_VERDICT_FENCED, "the orphan will change rows");
+	sim_check(sim, try(order, 1, 101, 101, 0) == RAFT_VERDICT_FENCED, "nor are SERIALIZABLE ones checked against it");
 	sim_check(sim, try(order, 1, 101, RAFT_ANY_SNAPSHOT, 0) == RAFT_VERDICT_ACCEPTED, "has done everything before");
 	raft_pending_refused(order, 1);
 	raft_pending_withdraw(order, 1, false);
 	commit(order, 6, 9);
-	sim_check(sim, raft_commit_order_next(order) == RAFT_NEXT_APPLIER && !raft_fence_can_open(order), "the applier must execute it");
+	sim_check(sim, raft_commit_order_next(order) == RAFT_NEXT_APPLIER && !raft_fence_can_lift(order), "the applier must execute it");
 	raft_commit_order_applied(order, 6);
-	sim_check(sim, raft_fence_can_open(order), "its effects are visible");
+	sim_check(sim, raft_fence_can_lift(order), "its effects are visible");
 }
 
 /* Others may have changed the rows before the orphan said that it is one. */
@@ -105,11 +105,11 @@ late_orphan_makes_no_exceptions(Sim *sim)
 
 	give(sim, order, 0, 6);
 	raft_pending_withdraw(order, 0, false);
-	sim_check(sim, try(order, 1, 101, RAFT_ANY_SNAPSHOT, 0) == RAFT_VERDICT_CLOSED, "passes a raised fence");
+	sim_check(sim, try(order, 1, 101, RAFT_ANY_SNAPSHOT, 0) == RAFT_VERDICT_FENCED, "passes a raised fence");
 	commit(order, 6, 9);
-	sim_check(sim, raft_fence_could_open(order, 6) && !raft_fence_could_open(order, 5), "the orphan is all that it waits for");
+	sim_check(sim, raft_fence_could_lift(order, 6) && !raft_fence_could_lift(order, 5), "the orphan is all that it waits for");
 	raft_commit_order_applied(order, 6);
-	raft_fence_open(order, 102);
+	raft_fence_lift(order, 102);
 	sim_check(sim, try(order, 1, 101, RAFT_ANY_SNAPSHOT, 0) == RAFT_VERDICT_TOO_OLD, "passes with old writes");
 }
 
@@ -154,7 +154,7 @@ snapshot_covers_pending(Sim *sim)
 	raft_commit_order_installed(order, 20);
 	sim_check(sim, order->pending[0].state == RAFT_PENDING_COVERED, "nobody can tell whose entry 6 was");
 	sim_check(sim, order->pending[1].state == RAFT_PENDING_PLACED, "the log will decide about entry 21");
-	sim_check(sim, !order->open, "transactions pass that have read the old rows");
+	sim_check(sim, !order->lifted, "transactions pass that have read the old rows");
 	raft_pending_placed(order, 2, 7);
 	sim_check(sim, order->pending[2].state == RAFT_PENDING_COVERED, "entry 7 can become next");
 }

@@ -20,8 +20,6 @@
 #include "util/injection_point.h"
 #include "utils/memutils.h"
 
-#ifdef RAFT_INJECTION_POINTS
-
 #define INJECTION_DIRECTORY	"raft_pg_inject"
 
 #define LOOK_AGAIN_US	1000
@@ -206,5 +204,3 @@ raft_injected(const char *name)
 
 	return is_set(name, action, &which) && strcmp(action, "on") == 0;
 }
-
-#endif							/* RAFT_INJECTION_POINTS */

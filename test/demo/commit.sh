@@ -7,7 +7,7 @@ pay()
     local number=0
 
     while [ ! -e "$work/closed" ]; do
-        # a server that dies leaves open what became of the last payment: it is not repeated
+        # a server that dies leaves open what became of the last payment: it is not retried
         number=$(($(tail -n 1 "$work/acknowledged" || echo 0) + 2))
         write_payments "$number" | as_user psql "$any_server" -XAtq -v ON_ERROR_STOP=1 >>"$work/acknowledged" 2>/dev/null || true
         sleep 0.02
@@ -19,24 +19,32 @@ write_payments()
     local number=$1
 
     while [ ! -e "$work/closed" ]; do
-        echo "INSERT INTO payment (number) VALUES ($number) RETURNING number;"
+        echo "INSERT INTO bank.payment (number) VALUES ($number) RETURNING number;"
         number=$((number + 1))
     done
 }
 
-step 'Replicate an ordinary table'
-for node in a b c; do
-    sql $node 'CREATE TABLE payment (id uuid PRIMARY KEY DEFAULT gen_random_uuid(), number int)'
+step 'An ordinary COMMIT: it returns once a majority has the transaction on disk'
+show_sql $leader "CREATE SCHEMA bank; SELECT raft_replicate_schema('bank')"
+transaction=('BEGIN;'
+    'CREATE TABLE bank.payment (id uuid PRIMARY KEY DEFAULT gen_random_uuid(), number int);'
+    'INSERT INTO bank.payment (number) VALUES (1);'
+    'COMMIT;')
+sql $leader "${transaction[*]}" || fails 'COMMIT failed'
+for statement in "${transaction[@]}"; do
+    note "${dim}$leader=#${plain} $statement"
 done
-note "${dim}on each:${plain} CREATE TABLE payment (id uuid PRIMARY KEY DEFAULT gen_random_uuid(), number int)"
-show_sql $leader "SELECT raft_replicate_table('payment')"
-holds 'from now on, each transaction on the leader commits on a majority'
+for node in a b c; do
+    sql $node 'SELECT raft_barrier()' >/dev/null
+    [ "$(sql $node 'SELECT number FROM bank.payment')" = 1 ] || fails "$node lacks the payment"
+done
+holds 'a, b and c have the table and the row'
 
 step 'A client that knows nothing of Raft inserts payments'
 any_server="host=$work/run,$work/run,$work/run port=${port[a]},${port[b]},${port[c]} user=postgres dbname=postgres target_session_attrs=read-write"
 note "${dim}\$${plain} psql 'host=…,…,… port=${port[a]},${port[b]},${port[c]} target_session_attrs=read-write'"
-note "${dim}=#${plain} INSERT INTO payment (number) VALUES (…) RETURNING number"
-: >"$work/acknowledged"
+note "${dim}=#${plain} INSERT INTO bank.payment (number) VALUES (…) RETURNING number"
+echo 1 >"$work/acknowledged"
 pay &
 client=$!
 wait_for_more 500
@@ -47,7 +55,7 @@ kill_leader
 # shellcheck disable=SC2086
 wait_for 'new leader' have_leader $survivors
 wait_for_more 500
-holds "the client has found $leader, and goes on: $(count_acknowledged) payments"
+holds "the client has found $leader, and continues: $(count_acknowledged) payments"
 
 step "Start $dead again, and count"
 start_server "$dead"
@@ -59,7 +67,7 @@ last_index=$(sql "$leader" 'SELECT raft_barrier()')
 wait_for 'agreement' all_applied a b c
 sort "$work/acknowledged" >"$work/expected"
 for node in a b c; do
-    sql $node 'SELECT number FROM payment' | sort >"$work/found.$node"
+    sql $node 'SELECT number FROM bank.payment' | sort >"$work/found.$node"
     [ -z "$(uniq -d "$work/found.$node")" ] || fails "$node has a payment twice"
     [ -z "$(comm -23 "$work/expected" "$work/found.$node")" ] || fails "payments are missing on $node"
     cmp -s "$work/found.a" "$work/found.$node" || fails "a and $node differ"

@@ -26,7 +26,7 @@ show_states
 [ "$(sql $leader 'SELECT term FROM raft_state()')" -gt "$term" ] || fails 'the term did not grow'
 holds "$leader leads after $elapsed ms"
 
-step 'Two of three are a majority: they go on'
+step 'Two of three are a majority: they continue'
 for item in cherries quinces; do
     show_sql $leader "SELECT raft_propose('$item')"
 done

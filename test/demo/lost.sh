@@ -108,7 +108,7 @@ left=$(seats "$leader")
 note "$leader leads, and has: $left"
 [ "$seen" = 12A ] || fails 'others have seen what only one server had'
 [[ $left == 12A* ]] || fails 'what others have seen is lost'
-holds 'nobody has seen 14C before a majority had it, and what was seen is there'
+holds 'no session has seen 14C before a majority had it, and what was seen is there'
 start_server "$first"
 wait_for 'common leader' have_leader a b c
 last_index=$(sql "$leader" 'SELECT raft_barrier()')

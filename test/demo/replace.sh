@@ -9,7 +9,7 @@ take_orders()
     while [ ! -e "$work/closed" ]; do
         for node in a b c d; do
             [ -n "${port[$node]}" ] || continue
-            # a server that dies leaves open what became of the last order: it is not repeated
+            # a server that dies leaves open what became of the last order: it is not retried
             number=$(($(tail -n 1 "$work/acknowledged" 2>/dev/null | cut -d '|' -f 1 || echo 0) + 2))
             write_orders "$number" | orders_on "$node" || true
         done
@@ -56,7 +56,7 @@ note "rm -rf: gone for good"
 wait_for 'new leader' have_leader $survivors
 wait_for_more 500
 show_states
-holds "$leader leads, and clients go on: $(count_acknowledged) orders"
+holds "$leader leads, and clients continue: $(count_acknowledged) orders"
 
 step 'Start a new server, d, with nothing but the extension'
 create_server d || fails 'initdb failed'
@@ -67,7 +67,7 @@ begin=$(milliseconds)
 sql d "SELECT raft_start('d', join_to => '$(conninfo "$leader")')" >/dev/null || fails 'raft_start() failed'
 note "${dim}d=#${plain} CREATE EXTENSION raft_pg; SELECT raft_start('d', join_to => 'host=… port=${port[$leader]} …')"
 wait_for 'new member' is_member d
-holds "d votes after $(seconds_since "$begin"), with a copy of all tables and functions"
+holds "d votes after $(seconds_since "$begin"), with a snapshot of all tables and functions"
 
 step "Remove $dead, which will not come back"
 show_sql "$leader" "SELECT raft_remove_node('$dead')"

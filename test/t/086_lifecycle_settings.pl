@@ -1,5 +1,5 @@
 # Settings: contradictory values are adjusted with a warning; the size of shared memory is as
-# documented in README.md; a group that the settings leave no room for fails with an error that says
+# documented; a group that the settings leave no room for fails with an error that says
 # why; there is a warning about fsync = off.
 
 use strict;

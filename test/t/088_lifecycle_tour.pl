@@ -1,6 +1,6 @@
-# The tour in README.md, line by line.  The three servers connect to each other as a role that is
-# not a superuser, with a password (scram-sha-256, from a password file), first without TLS and then
-# with verified certificates.
+# The tour in README.md and the first command in doc/concepts/commands.md, line by line.  The three
+# servers connect to each other as a role that is not a superuser, with a password (scram-sha-256,
+# from a password file), first without TLS and then with verified certificates.
 
 use strict;
 use warnings;
@@ -11,12 +11,13 @@ use PostgreSQL::Test::Utils;
 use RaftCluster;
 use Test::More;
 
-my $readme = slurp_file("$FindBin::RealBin/../../README.md");
-my ($tour) = $readme =~ /^## A tour\n(.*?)^## /ms;
-my @blocks = $tour =~ /^```[^\n]*\n(.*?)^```/msg;
-my ($start) = grep { /raft_start\('a'/ } @blocks;
-my ($on_leader, $on_another) = grep { /^=# /m } @blocks;
-BAIL_OUT('README has another tour') if !$start || !$on_leader || !$on_another;
+sub blocks { return slurp_file("$FindBin::RealBin/../../$_[0]") =~ /^```\w*\n(.*?)^```/msg; }
+
+my ($start)   = grep { /raft_start\('a'/ } blocks('README.md');
+my ($command) = grep { /raft_propose/ } blocks('README.md');
+my ($before, $after) = grep { /^\$ psql /m } blocks('README.md');
+my ($on_leader, $on_another) = grep { /^=# /m } blocks('doc/concepts/commands.md');
+BAIL_OUT('the tour has changed') if !$start || !$command || !$after || !$on_another;
 
 my $tls = check_pg_config('#define USE_OPENSSL 1');
 my $dir = PostgreSQL::Test::Utils::tempdir();
@@ -34,6 +35,7 @@ chmod 0600, "$dir/server.key";
 
 my $cluster = RaftCluster->new(
 	settings => {
+		'raft_pg.election_timeout' => '1s',
 		'listen_addresses'    => '127.0.0.1',
 		'password_encryption' => 'scram-sha-256',
 		$tls ? ('ssl' => 'on', 'ssl_cert_file' => "$dir/server.crt", 'ssl_key_file' => "$dir/server.key") : ()
@@ -90,6 +92,42 @@ sub follow
 	return;
 }
 
+# Types a transcript into the psql with which it begins, and compares all of the output.
+sub type_in
+{
+	my ($transcript) = @_;
+	my ($conninfo, $steps) = $transcript =~ /^\$ psql '(.*?)'\n(.*)/s;
+	my @nodes = map { $cluster->node($_) } $cluster->names;
+	my $places = 'host=' . join(',', map { $_->host } @nodes);
+
+	$places .= ' port=' . join(',', map { $_->port } @nodes);
+	$conninfo =~ s/host=\S+/$places/;
+	foreach my $step (split /^(?==# )/m, $steps)
+	{
+		my ($statement, $answer) = $step =~ /^=# (.*?)\n(.*)/s;
+		my ($out, $err) = run_command([ 'psql', '-X', '-c', $statement, $conninfo ]);
+
+		is("$out$err" =~ s/ +$//mgr =~ s/\s+\z//r, $answer =~ s/\s+\z//r, "README: $statement");
+	}
+	return;
+}
+
+# Waits until these nodes follow the first one, as in the tour, and it can be written.
+sub lead
+{
+	my ($name, @others) = @_;
+	my $ask = sub { $cluster->value(@_, dbname => 'app') // '' };
+
+	return $cluster->wait_until(
+		"$name to lead",
+		sub {
+			$ask->($_, "SELECT raft_transfer_leadership('$name') WHERE raft_is_leader()")
+			  foreach @others;
+			return $ask->($name, 'SHOW transaction_read_only') eq 'off'
+			  && !grep { $ask->($_, 'SELECT raft_leader()') ne $name } @others;
+		});
+}
+
 foreach my $dbname ('app', $tls ? 'tls' : ())
 {
 	my %port = map { 'abc' =~ /$_/; $-[0] + 1 => $cluster->node($_)->port } $cluster->names;
@@ -129,5 +167,12 @@ foreach my $dbname ('app', $tls ? 'tls' : ())
 	$cluster->node($leader)->safe_psql($dbname, $error->{H});
 	ok($cluster->value($another, 'SELECT raft_repair()', dbname => $dbname), 'until it is granted what the hint says');
 }
+
+ok(lead(qw(a b c)), 'a leads');
+type_in($before);
+$cluster->kill9('a');
+ok(lead(qw(b c)), 'after kill -9, b leads');
+type_in($after);
+like($cluster->value('c', $command, dbname => 'app'), qr/^\d+$/, 'a follower takes the command');
 
 done_testing();

@@ -1,5 +1,5 @@
 # All servers are lost, and there is only a base backup of one of them.  It continues alone with the state that it has,
-# and new servers join it, as README describes.
+# and new servers join it, as the manual describes.
 
 use strict;
 use warnings;

@@ -126,7 +126,7 @@ foreach my $point (qw(commit_pending taken written placed flushed ready commit_i
 	}
 }
 
-# --- applications that do as the README says ---
+# --- applications that do as the manual says ---
 
 my $directory = PostgreSQL::Test::Utils::tempdir();
 

@@ -1,0 +1,133 @@
+# The tasks in doc/, as printed, from setting a group up to uninstalling it.  Tasks that need a
+# disaster first are executed by the scripts that cause it.  test/lint/docs finds any other.
+
+use strict;
+use warnings;
+
+use FindBin;
+use lib "$FindBin::RealBin/lib";
+use PostgreSQL::Test::Utils;
+use RaftCluster;
+use RaftDirectory;
+use RaftManual;
+use Test::More;
+
+my $cluster = RaftCluster->new(
+	spares   => [qw(d e w)],
+	settings => { 'raft_pg.election_timeout' => '1s', 'raft_pg.log_size' => '4MB' });
+
+sub run     { return $cluster->node($_[0])->safe_psql($_[2] // 'postgres', $_[1]); }
+sub perform { return RaftManual::perform($cluster, @_); }
+sub voters  { return RaftManual::wait_voters($cluster, @_); }
+sub balance { return run($_[0], 'SELECT balance FROM account WHERE id = 1'); }
+
+sub comes_true
+{
+	my ($name, $sql) = @_;
+	return $cluster->wait_until($sql, sub { ($cluster->value($name, $sql) // '') eq 't' });
+}
+
+# Starts a server that has the group's roles, and no database yet.
+sub new_server
+{
+	my ($name) = @_;
+
+	$cluster->node($name)->start;
+	run($name, 'DROP DATABASE postgres; CREATE ROLE app_user LOGIN;
+		CREATE ROLE raft LOGIN REPLICATION BYPASSRLS IN ROLE pg_read_all_data', 'template1');
+	return $name;
+}
+
+# --- setup.md ---
+
+$cluster->start_servers;
+run($_, 'DROP DATABASE postgres', 'template1') foreach $cluster->names;
+like((perform('Form a group of three'))[2], qr/^a\|.*\nb\|.*\nc\|/, 'the group has three members');
+
+# --- applications.md ---
+
+perform('Create the role and the tables');
+is((perform('Find the leader'))[0], 'off', 'the leader passes the health check');
+is((perform('Commit exactly once'))[1], 'committed', 'a follower knows the outcome');
+is((perform('Read current data on a follower'))[1], 110, 'and reads the result');
+perform('React to a change of leader');
+perform('Hand over the leadership');
+is($cluster->wait_leader, 'b', 'b takes over');
+perform('Prefer a server as leader', 'that node' => 'b');
+
+# --- monitoring.md and troubleshooting.md ---
+
+like((perform('Watch a group'))[1], qr/^b\|leader\|running/m, 'the monitor sees the leader');
+is((perform('Compare the nodes'))[0], '', 'and no difference');
+
+perform('Set an apply function');
+$cluster->catch_up;
+like(run('c', 'DELETE FROM shop.orders RETURNING what'), qr/apples/, 'a command is applied');
+like((perform('Repair a node', 'that node' => 'c'))[0], qr/^shop.orders\|c\|/, 'c differs');
+is(run('c', 'SELECT count(*) FROM shop.orders'), 1, 'until it is repaired');
+
+run('b', q{SELECT raft_propose_async(repeat('[', 100000))});
+comes_true($_, 'SELECT apply_error_index IS NOT NULL FROM pg_stat_raft') foreach $cluster->names;
+my @skip = perform('Skip a command', 'any node' => 'c', 'the same node' => 'c');
+like($skip[0], qr/stack depth/, 'a command stops the appliers');
+like($skip[2], qr/\|57000\|/, 'and is skipped');
+ok($cluster->catch_up, 'all nodes continue');
+
+# --- operations.md and upgrade.md ---
+
+perform('Resize the log');
+like((perform('Replace a node'))[0], qr/^c\|follower\|running/m, 'a majority is running');
+perform('Add a node', 'the new server' => new_server('d'));
+ok(voters(qw(a b c d)), 'd votes');
+is(balance('d'), 90, 'and has the rows');
+perform('Change an address');
+
+foreach my $task ('Move a data directory', 'Upgrade to another major version')
+{
+	my $node = $cluster->node('d');
+
+	$node->stop;
+	RaftDirectory::replace($node, RaftDirectory::copy($node->data_dir, $node->data_dir . $task));
+	$node->start;
+	ok(comes_true('d', q{SELECT state = 'failed' FROM raft_state()}), 'a clone does not start');
+	perform($task, 'that node' => 'd');
+	ok($cluster->catch_up, 'until it is confirmed');
+}
+like((perform('Restart the servers'))[0], qr/^d\|running$/m, 'it runs again');
+like((perform('Upgrade raft_pg or a minor version', 'that node' => 'd'))[0],
+	qr/^b\|\d+$/m, 'with a common protocol');
+
+run(new_server('e'), 'CREATE DATABASE postgres', 'template1');
+run('e', 'CREATE EXTENSION raft_pg');
+perform('Change several members at once');
+ok(voters(qw(a c e)), 'e replaces b and d');
+perform('Remove a node');
+ok(voters(qw(a e)), 'c is removed');
+perform('Add a witness', 'the new server' => new_server('w'));
+ok(comes_true('a', q{SELECT change IS NULL FROM raft.members WHERE role = 'witness'}),
+	'w is a witness');
+
+# --- uninstall.md, then existing-database.md with what remains ---
+
+perform('Leave the group', 'that node' => $_) foreach qw(w e a);
+is(balance('a'), 90, 'a plain database remains');
+$cluster->node('a')->append_conf('postgresql.conf', q{raft_pg.databases = ''});
+my @adopted = perform('Make a database the first node', 'the existing server' => 'a');
+is($adopted[2], '', 'each table has a replica identity');
+run('e', 'DROP DATABASE postgres (FORCE)', 'template1');
+perform('Add a node', 'the new server' => 'e');
+ok(voters(qw(a e)), 'an empty server joins the existing database');
+is(balance('e'), 90, 'and gets its rows');
+
+# --- backup-restore.md ---
+
+my $dump = PostgreSQL::Test::Utils::tempdir() . '/dump';
+system_or_bail('pg_dump', '-Fc', '-f', $dump, $cluster->node('e')->connstr('postgres'));
+run($_, 'SELECT raft_leave()') foreach qw(e a);
+run('a', 'DROP DATABASE postgres (FORCE)', 'template1');
+system_or_bail('pg_restore', '--create', '-d', $cluster->node('a')->connstr('template1'), $dump);
+perform('Restore a dump', 'that server' => 'a');
+is(RaftManual::error($cluster, 'a', 'UPDATE account SET balance = 1', user => 'app_user'),
+	'', 'the application writes to the restored dump');
+
+done_testing();

@@ -70,20 +70,14 @@ extern void raft_check_answer(const RaftAnswer *answer, const char *what);
 
 /* --- wait.c --- */
 
-/*
- * Converts an interval argument to milliseconds; 0 = forever.  If it is NULL, returns the setting
- * raft_pg.propose_timeout.
- */
+/* Converts an interval to milliseconds; 0 = forever.  NULL means raft_pg.propose_timeout. */
 extern long raft_timeout_arg(FunctionCallInfo fcinfo, int argument);
 
 /* --- propose.c --- */
 
 extern void raft_check_superuser(const char *function);
 
-/*
- * Raises ERROR 25001 where a later rollback would seem to undo the command, and 25006 where writing
- * is not allowed.
- */
+/* ERROR 25001 where a rollback would seem to undo the command, 25006 where writes are refused. */
 extern void raft_check_may_propose(const char *function);
 
 /* Reads an entry from this node's log, with palloc'd data.  Raises ERROR 55000 if it is gone. */

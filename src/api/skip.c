@@ -4,10 +4,9 @@
  *	  raft_skip(), by which the group decides not to execute a command or transaction, and
  *	  raft_skip_undone().
  *
- * The decision is an entry in the log.  It comes too late for a member that has already
- * executed the command, so all members are asked first.  If one executes the command after
- * that, but before it learns of the decision, its applier stops at the entry (see
- * replication/apply/README.md).
+ * The decision is an entry in the log.  It comes too late for a member that has already executed
+ * the command, so all members are asked first.  If one executes the command after that, but before
+ * it learns of the decision, its applier stops at the entry (see replication/apply/README.md).
  *
  * So a node that alone cannot execute the command must not be able to stop the others.  The leader
  * has to be stuck there, too, for any caller and any arguments.
@@ -208,10 +207,7 @@ errdetail_loss(void)
 	return errdetail("Its client may have been told that it is committed.  All of its changes are lost, also on a member that has them and returns, and later transactions that need them must be skipped, too.");
 }
 
-/*
- * Waits until the decision is applied here.  Returns 0 then, or an entry before it at which the
- * applier is stuck again.
- */
+/* Waits until the decision is applied here (0), or the applier is stuck again (that entry). */
 static RaftIndex
 await_decision(RaftGroup *group, RaftIndex skipped, RaftProposalResult *decision, RaftTime deadline)
 {

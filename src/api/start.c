@@ -143,8 +143,7 @@ check_same(const RaftNodeRow *stored, const RaftNodeRow *wanted, const bytea *bo
 {
 	const char *detail = NULL;
 
-	if (bootstrap != NULL &&
-		memcmp(stored->group_id, wanted->group_id, RAFT_GROUP_ID_BYTES) != 0)
+	if (bootstrap != NULL && memcmp(stored->group_id, wanted->group_id, RAFT_GROUP_ID_BYTES) != 0)
 		detail = "The names or addresses of its members, or its cluster name, differ.";
 	if (name != NULL && strcmp(stored->node, name) != 0)
 		detail = psprintf("It is node \"%s\".", stored->node);

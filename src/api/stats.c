@@ -359,8 +359,7 @@ core_time(RaftTime when)
  * lacked the whole log.
  */
 static void
-add_progress(Row *row, RaftGroup *group, const RaftGroupStatus *status,
-			 const RaftPeerStatus *peer)
+add_progress(Row *row, RaftGroup *group, const RaftGroupStatus *status, const RaftPeerStatus *peer)
 {
 	bool		unknown;
 

@@ -24,16 +24,10 @@ extern void raft_read_only_after_query(void);
 extern void raft_read_only_utility(const RaftUtility *call);
 extern void raft_read_only_xact_event(XactEvent event);
 
-/*
- * Like PreventCommandIfReadOnly(), but allows the call if the transaction is read-only just
- * because this node does not lead.
- */
+/* Like PreventCommandIfReadOnly(), but passes if being a follower is the only reason. */
 extern void raft_prevent_if_read_only(const char *function);
 
-/*
- * Called before a session writes a table.  ERROR 25006 if the group replicates the table, and
- * another node leads.
- */
+/* Before a session writes a table: ERROR 25006 if it is replicated, and another node leads. */
 extern void raft_read_only_check_write(Oid relation);
 
 #endif							/* RAFT_READ_ONLY_H */

@@ -163,10 +163,7 @@ enter_statement(ErrorContextCallback *callback)
 	error_context_stack = callback;
 }
 
-/*
- * Fires the triggers and constraints that are deferred to the commit, so that their errors are
- * raised within the statement.
- */
+/* Fires deferred triggers and constraints, so that their errors arise within the statement. */
 static void
 fire_deferred(void)
 {

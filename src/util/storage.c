@@ -50,10 +50,7 @@
 
 /* --- files --- */
 
-/*
- * Builds an index for the table's new file, without parallel workers, because they would
- * lock readers out of the index.
- */
+/* Builds an index for the table's new file.  Parallel workers would lock readers out of it. */
 static void
 rebuild_index(Relation table, Oid oid)
 {

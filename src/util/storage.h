@@ -26,10 +26,7 @@ extern uint64 raft_storage_load(Relation table, List *columns, bool is_binary,
 /* Builds the indexes of the table. */
 extern void raft_storage_index(Relation table);
 
-/*
- * Waits until no session reads the old file, which the commit deletes.  Call this just
- * before the commit.
- */
+/* Call just before the commit: waits until no session reads the old file, which it deletes. */
 extern void raft_storage_lock(Oid table);
 
 #endif							/* RAFT_STORAGE_H */

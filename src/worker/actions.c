@@ -204,9 +204,7 @@ execute_write(RaftNode *node, const RaftEvent *event, const RaftWrite *write)
 
 /* --- messages --- */
 
-/*
- * Reads entries for sending.  Several peers often get the same ones, so the last range is cached.
- */
+/* Reads entries for sending.  Peers often get the same ones, so the last range is cached. */
 static bool
 read_range(RaftNode *node, RaftIndex first, RaftIndex last)
 {

@@ -102,10 +102,7 @@ repair_is_due(RaftNode *node)
 		node->now >= node->stuck_since + (RaftTime) raft_repair_delay_ms * 1000;
 }
 
-/*
- * The pause grows after a success, too: a node that gets stuck again and again would keep its
- * source busy all the time.
- */
+/* The pause grows after a success, too, or a node that is often stuck keeps its source busy. */
 static void
 lengthen_pause(RaftNode *node)
 {

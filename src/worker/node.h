@@ -243,8 +243,7 @@ extern void raft_node_set_clock(RaftNode *node, uint64 clock);
 extern uint64 raft_node_next_clock(RaftNode *node);
 
 /* Stores the payload of a configuration that is or will be at index. */
-extern void raft_node_keep_config(RaftNode *node, RaftIndex index,
-								  const uint8 *data, uint32 size);
+extern void raft_node_keep_config(RaftNode *node, RaftIndex index, const uint8 *data, uint32 size);
 
 /* Returns a member's name for the server's log, in the iteration's memory context. */
 extern const char *raft_node_member_name(RaftNode *node, RaftNodeId id);
@@ -268,9 +267,7 @@ extern void raft_node_name_logs(RaftNode *node);
 
 /* --- confchange.c --- */
 
-/*
- * Appends a configuration for which no session waits.  Returns false if the log has no room for it.
- */
+/* Appends a configuration for which no session waits.  Returns false if the log has no room. */
 extern bool raft_node_propose_config(RaftNode *node, const uint8 *data, uint32 size);
 
 extern bool raft_node_advance_change(RaftNode *node);

@@ -305,8 +305,7 @@ wait_for_work(RaftNode *node)
 		deadline = Min(deadline, node->watch_at);
 	if (raft_node_read_again_at(node) != 0)
 		deadline = Min(deadline, raft_node_read_again_at(node));
-	if (node->frames_left || node->n_unreachable > 0 || deadline <= now ||
-		has_proposals(node))
+	if (node->frames_left || node->n_unreachable > 0 || deadline <= now || has_proposals(node))
 		timeout_ms = 0;
 	else
 		timeout_ms = (long) Min((deadline - now + 999) / 1000, PG_INT32_MAX);

@@ -108,9 +108,8 @@ count_fitting(RaftCore *core, const RaftEntry *entries, uint32_t n_entries, Raft
 }
 
 /*
- * Returns how many of the entries can be stored.  The number of term runs is limited, and
- * a configuration that cannot be decoded ends the batch.  The leader sends the rest
- * again.
+ * Returns how many of the entries can be stored.  The number of term runs is limited, and a
+ * configuration that cannot be decoded ends the batch.  The leader sends the rest again.
  */
 static uint32_t
 count_acceptable(const RaftCore *core, const RaftEntry *entries, uint32_t n_entries)
@@ -121,10 +120,7 @@ count_acceptable(const RaftCore *core, const RaftEntry *entries, uint32_t n_entr
 
 	for (uint32_t i = 0; i < n_entries; i++)
 	{
-		/*
-		 * the first entry of an empty log starts a run even if the dropped entries had the same
-		 * term
-		 */
+		/* an empty log's first entry starts a run even if dropped entries had its term */
 		if ((runs == 0 || entries[i].term != term) && ++runs > RAFT_LIMIT_RUNS)
 			return i;
 		term = entries[i].term;
@@ -232,10 +228,7 @@ follow_commit(RaftCore *core, const RaftMessage *message)
 	witness_release(core, raft_max(message->append.first, 1) - 1);
 }
 
-/*
- * Handles AppendEntries of our own term from a node that may be its leader.  The caller
- * has handled other terms.
- */
+/* Handles AppendEntries of our own term from its possible leader; the caller handles others. */
 void
 append_receive(RaftCore *core, const RaftMessage *message)
 {
@@ -284,10 +277,7 @@ append_receive(RaftCore *core, const RaftMessage *message)
 		send_ack(core, message->round);
 }
 
-/*
- * Called after a write has become durable: acknowledges the appends that waited for it,
- * all with one message.
- */
+/* After a write has become durable, acknowledges the appends that waited, in one message. */
 void
 append_wrote(RaftCore *core)
 {

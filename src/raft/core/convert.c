@@ -65,10 +65,7 @@ convert_tell(RaftCore *core, RaftRole from)
 	action->u.role.leader = core->leader;
 }
 
-/*
- * Changes role, term and known leader.  A new term clears the vote; a vote remains until
- * the term ends (§5.2).
- */
+/* Changes role, term and known leader.  Only a new term clears the vote (§5.2). */
 void
 convert_to(RaftCore *core, RaftRole role, RaftTerm term, RaftNodeId leader)
 {

@@ -4,10 +4,9 @@
  *	  Elections: timer, pre-vote, vote (§5.2, §5.4.1; pre-vote and leader
  *	  stickiness: §4.2.3 and §9.6 of the dissertation).
  *
- * A node that hears no leader first asks whether a quorum would vote for it, without
- * changing any term.  So a node that was cut off cannot disturb the others when it
- * returns.  A node that has heard its leader within the election timeout refuses
- * pre-votes and votes.
+ * A node that hears no leader first asks whether a quorum would vote for it, without changing any
+ * term.  So a node that was cut off cannot disturb the others when it returns.  A node that has
+ * heard its leader within the election timeout refuses pre-votes and votes.
  *
  *-------------------------------------------------------------------------
  */
@@ -217,10 +216,7 @@ election_tick(RaftCore *core)
 		election_campaign(core, NULL);
 }
 
-/*
- * Called after a write has become durable: if it contains our vote, counts it and asks
- * the others.
- */
+/* After a write has become durable: if it has our vote, counts it and asks the others. */
 void
 election_wrote(RaftCore *core)
 {
@@ -345,10 +341,7 @@ election_receive_vote(RaftCore *core, const RaftMessage *message)
 	reply_vote(core, message, RAFT_MSG_VOTE_REPLY, granted);
 }
 
-/*
- * A vote is for the term.  So it counts even if we have timed out since and are asking
- * for pre-votes again.
- */
+/* A vote is for the term, so it counts even if we have timed out and ask for pre-votes again. */
 void
 election_receive_vote_reply(RaftCore *core, const RaftMessage *message)
 {

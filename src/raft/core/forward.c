@@ -32,10 +32,7 @@ encoded_size(const RaftEntry *entries, uint32_t n_entries)
 	return size;
 }
 
-/*
- * Sends the event's entries to the leader.  The message refers to the event, so it cannot
- * wait until the term is durable.
- */
+/* Sends the event's entries to the leader at once: the message points into the event. */
 void
 forward_send(RaftCore *core)
 {
@@ -91,10 +88,7 @@ add(uint64_t *serials, const RaftMessage *message)
 	}
 }
 
-/*
- * Moves the window up to this serial number.  It moves by whole words, and forgets the
- * oldest ones (as in RFC 6479).
- */
+/* Moves the window up to this serial number by whole words, forgetting the oldest (RFC 6479). */
 static void
 reach(RaftWindow *window, uint64_t serial)
 {

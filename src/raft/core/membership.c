@@ -3,10 +3,9 @@
  * membership.c
  *	  Configurations and quorums (§6).
  *
- * A configuration is active as soon as it is appended, and no longer when its entry is
- * truncated.  While a joint one is active, every decision needs a majority of the
- * incoming and a majority of the outgoing voters.  While the voters' logs are not all
- * known, it needs all voters.
+ * A configuration is active as soon as it is appended, and no longer when its entry is truncated.
+ * While a joint one is active, every decision needs a majority of the incoming and a majority of
+ * the outgoing voters.  While the voters' logs are not all known, it needs all voters.
  *
  *-------------------------------------------------------------------------
  */
@@ -45,10 +44,9 @@ membership_is_voter(const RaftCore *core, RaftNodeId id)
 }
 
 /*
- * Returns true if this node may have to lead.  That applies to every voter, and to a
- * former voter as long as the configuration that took its vote may still be undone.  This
- * node may be the only one that has the entry of that configuration, and then no other
- * node can win.
+ * Returns true if this node may have to lead.  That applies to every voter, and to a former voter
+ * as long as the configuration that took its vote may still be undone.  This node may be the only
+ * one that has the entry of that configuration, and then no other node can win.
  */
 bool
 membership_may_campaign(const RaftCore *core)
@@ -227,9 +225,8 @@ membership_may_follow(const RaftCore *core, const RaftConfig *config)
 /*
  * Makes a configuration the active one.  The trail must already contain its entry.
  *
- * Keeps the previous configuration, because a truncation may bring it back.  Older ones
- * cannot come back: the previous one was committed before any leader could append the
- * next.
+ * Keeps the previous configuration, because a truncation may bring it back.  Older ones cannot come
+ * back: the previous one was committed before any leader could append the next.
  */
 void
 membership_add(RaftCore *core, const RaftConfig *config)

@@ -207,10 +207,7 @@ progress_keeps_up(const RaftCore *core, const RaftProgress *progress)
 		core->now <= progress->goal_set + core->settings.election_timeout;
 }
 
-/*
- * RaftMemberValue: when we last heard from a member.  Winning an election counts as
- * contact with every member.
- */
+/* RaftMemberValue: when we last heard from a member.  Winning an election counts for all. */
 static uint64_t
 last_contact(const RaftCore *core, RaftNodeId id)
 {

@@ -20,9 +20,8 @@ ignore(RaftCore *core, const RaftMessage *message)
 }
 
 /*
- * Answers a request with our newer term, so that its sender steps down.  Otherwise this
- * node could never follow it, nor make itself heard, because pre-vote and check quorum
- * keep it silent.
+ * Answers a request with our newer term, so that its sender steps down.  Otherwise this node could
+ * never follow it, nor make itself heard, because pre-vote and check quorum keep it silent.
  */
 static void
 tell_term(RaftCore *core, const RaftMessage *message)
@@ -50,9 +49,7 @@ enter_term(RaftCore *core, const RaftMessage *message)
 	return true;
 }
 
-/*
- * While we hear our leader, other nodes must not depose it (§4.2.3), unless it has asked for that.
- */
+/* While we hear our leader, other nodes must not depose it (§4.2.3), unless it asks for that. */
 static bool
 enter_term_unless_led(RaftCore *core, const RaftMessage *message)
 {
@@ -98,9 +95,7 @@ receive_message(RaftCore *core, const RaftMessage *message)
 {
 	uint32_t	type = message->type <= RAFT_MSG_TYPE_MAX ? message->type : 0;
 
-	/*
-	 * for another node, or without a valid sender: the host checks this, but we do not rely on it
-	 */
+	/* for another node, or without a valid sender: we do not rely on the host's check */
 	if (message->to != core->self || message->from == core->self || message->from == 0)
 		return;
 	if (message->term < core->term)

@@ -3,9 +3,8 @@
  * replication.c
  *	  The leader: what it sends to whom and when, and what is committed.
  *
- * Appends are pipelined within a window for each peer.  While the window is full,
- * proposals accumulate, and are then sent together.  So a hundred proposals do not become
- * a hundred messages.
+ * Appends are pipelined within a window for each peer.  While the window is full, proposals
+ * accumulate, and are then sent together.  So a hundred proposals do not become a hundred messages.
  *
  * The leader sends entries before they are durable on its own disk (parallel write,
  * §10.2.1 of the dissertation), and counts itself only for those that are.
@@ -28,9 +27,8 @@ size_in_event(const RaftCore *core, uint32_t i)
 }
 
 /*
- * Returns the last index of a batch that starts at first and contains at least one entry.
- * Entries appended in this step are not in the host's log yet, so their sizes come from
- * the event.
+ * Returns the last index of a batch that starts at first and contains at least one entry.  Entries
+ * appended in this step are not in the host's log yet, so their sizes come from the event.
  */
 static RaftIndex
 batch_end(RaftCore *core, RaftIndex first, uint32_t max_bytes, uint32_t *bytes)
@@ -42,8 +40,7 @@ batch_end(RaftCore *core, RaftIndex first, uint32_t max_bytes, uint32_t *bytes)
 	*bytes = 0;
 	if (first <= stored)
 	{
-		end = core->batch_end(core->batch_end_arg, first, raft_min(last, stored),
-							  max_bytes, bytes);
+		end = core->batch_end(core->batch_end_arg, first, raft_min(last, stored), max_bytes, bytes);
 		raft_assert(core, end >= first && end <= raft_min(last, stored));
 		if (end < stored)
 			return end;
@@ -84,10 +81,7 @@ send_append(RaftCore *core, RaftProgress *progress, RaftIndex previous, RaftInde
 	writes_send(core, &message, 0);
 }
 
-/*
- * Returns the last entry of the next batch, or next - 1 if the peer has no room for the
- * first entry.
- */
+/* Returns the last entry of the next batch, or next - 1 if the peer has no room for any. */
 static RaftIndex
 next_batch(RaftCore *core, const RaftProgress *progress, uint32_t *bytes)
 {
@@ -388,18 +382,14 @@ back_up(RaftCore *core, RaftProgress *progress, const RaftMessage *message)
 	progress_probe(core, progress, guess + 1);
 
 	/*
-	 * The peer has our entry there.  So it lacks only later ones, which were lost, or are
-	 * late because the network has reordered them.  Send them without waiting for the
-	 * answer to a probe.
+	 * The peer has our entry there.  So it lacks only later ones, which were lost, or are late
+	 * because the network has reordered them.  Send them without waiting for the answer to a probe.
 	 */
 	if (guess == hint && trail_term_at(&core->trail, guess) == hint_term)
 		progress_replicate(core, progress);
 }
 
-/*
- * Returns the progress of a peer that has answered an append of this term; NULL if its
- * answer does not count.
- */
+/* Returns the progress of a peer that has answered an append of this term; NULL = ignore it. */
 static RaftProgress *
 hear(RaftCore *core, const RaftMessage *answer, uint64_t room)
 {
@@ -530,10 +520,7 @@ replication_tick(RaftCore *core)
 	health_offer_source(core, health_find_source(core, core->visible));
 }
 
-/*
- * The connection to a peer broke, and the appends in transit are lost.  The next
- * heartbeat finds out how much has arrived.
- */
+/* A peer's connection broke, with the appends in transit.  A heartbeat finds out what arrived. */
 void
 replication_peer_unreachable(RaftCore *core, RaftNodeId peer)
 {

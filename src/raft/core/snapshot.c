@@ -17,9 +17,8 @@
 #include "internal.h"
 
 /*
- * Called after an append was rejected.  If the leader's log does not go further back, no
- * other append will help.  The host is notified with every heartbeat, so it need not remember
- * it.
+ * Called after an append was rejected.  If the leader's log does not go further back, no other
+ * append will help.  The host is notified with every heartbeat, so it need not remember it.
  */
 void
 snapshot_look_for_need(RaftCore *core, const RaftMessage *append)

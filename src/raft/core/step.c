@@ -56,10 +56,7 @@ raft_core_init(void *memory, const RaftInit *init)
 	return core;
 }
 
-/*
- * Returns a number in [0, below).  This is splitmix64, so a seed gives the same run on
- * every machine.
- */
+/* Returns a number in [0, below) by splitmix64: a seed gives the same run on every machine. */
 uint64_t
 raft_random(RaftCore *core, uint64_t below)
 {
@@ -235,10 +232,7 @@ check_state(const RaftCore *core)
 				core->role == RAFT_FOLLOWER);
 }
 
-/*
- * Reports a new configuration, once at the end: the host never sees one that was replaced
- * within the step.
- */
+/* Reports a new configuration at the end of a step, so the host never sees a replaced one. */
 static void
 tell_config(RaftCore *core)
 {
@@ -353,8 +347,7 @@ raft_core_status(const RaftCore *core, RaftStatus *status)
 	if (core->role == RAFT_LEADER)
 	{
 		status->quorum_contact = progress_quorum_contact(core);
-		status->has_quorum =
-			core->now < status->quorum_contact + core->settings.election_timeout;
+		status->has_quorum = core->now < status->quorum_contact + core->settings.election_timeout;
 		status->lease_until = lease_until(core);
 	}
 	else

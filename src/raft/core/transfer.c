@@ -18,9 +18,7 @@
  */
 #include "internal.h"
 
-/*
- * A peer that is preferred takes over after it could have led for this many election timeouts, ..
- */
+/* A preferred peer takes over after it could have led for this many election timeouts, .. */
 #define PROBATION		10
 /* .. and for twice as many after each failure, at most 2^6 times as many. */
 #define MAX_DOUBLED		6
@@ -32,10 +30,7 @@ transfer_may_succeed(const RaftCore *core, const RaftProgress *progress)
 	return raft_member_may_lead(progress->flags) && progress_is_heard(core, progress);
 }
 
-/*
- * Returns the last entry that a peer has, or gets as soon as it is chosen, unless an append to it
- * was lost.
- */
+/* Returns the last entry that a peer has, or gets once it is chosen, unless an append is lost. */
 static RaftIndex
 last_sent(const RaftCore *core, const RaftProgress *progress)
 {
@@ -90,9 +85,7 @@ probation(const RaftCore *core, const RaftProgress *progress)
 	return PROBATION * timeout;
 }
 
-/*
- * Returns true if this peer is preferred for its health or priority, and has passed its probation.
- */
+/* Is this peer preferred for its health or priority, and has it passed its probation? */
 static bool
 is_due(const RaftCore *core, RaftProgress *progress)
 {
@@ -135,9 +128,7 @@ transfer_choose(RaftCore *core, RaftNodeId to)
 	core->successor_told = false;
 }
 
-/*
- * The host requests a transfer to a peer, or (0) to the best one.  It must be as healthy as we are.
- */
+/* The host requests a transfer to a peer, or (0) the best one.  It must be as healthy as we. */
 void
 transfer_begin(RaftCore *core, RaftNodeId to)
 {

@@ -50,10 +50,7 @@ start(RaftCore *core, const RaftWrite *what)
 	return write->op;
 }
 
-/*
- * Starts a truncation, an append, or both.  The trail must already show the resulting
- * log.
- */
+/* Starts a truncation, an append, or both.  The trail must already show the result. */
 RaftOp
 writes_start(RaftCore *core, RaftIndex truncate_from, RaftWriteSource source,
 			 uint32_t skip, uint32_t n_entries)
@@ -150,10 +147,7 @@ writes_send(RaftCore *core, RaftMessage *message, RaftOp depends)
 	/* otherwise drop it, as the network might: it will be sent again */
 }
 
-/*
- * All ops up to this one are durable: advances the durable index, and sends the messages
- * that waited for them.
- */
+/* Ops up to this one are durable: advances the durable index, and sends messages that waited. */
 void
 writes_durable(RaftCore *core, RaftOp op)
 {
@@ -188,10 +182,7 @@ writes_durable(RaftCore *core, RaftOp op)
 	core->n_held = kept;
 }
 
-/*
- * Returns when the disk will count as stuck if the oldest write is not durable by then;
- * RAFT_NEVER if no write is pending.
- */
+/* When the disk counts as stuck unless the oldest write is durable; RAFT_NEVER = no write. */
 RaftTime
 writes_stuck_at(const RaftCore *core)
 {

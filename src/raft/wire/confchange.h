@@ -23,9 +23,7 @@
 
 #include "raft/wire/config.h"
 
-/*
- * The members of a configuration.  Names and connection strings point to where they were read from.
- */
+/* The members of a configuration.  Names and connection strings point into the decoded bytes. */
 typedef struct RaftMembers
 {
 	RaftNodeId	highest_id;		/* that was ever assigned */

@@ -42,9 +42,7 @@ extern size_t raft_config_encode(uint8_t *out, size_t out_size,
 								 const RaftMemberInfo *members, uint32_t n_members,
 								 RaftNodeId highest_id);
 
-/*
- * info may be NULL.  Ids must be ascending, all flags known, and at least one voter must have data.
- */
+/* info may be NULL.  Ids must be ascending, all flags known, and some voter must have data. */
 extern RaftDecodeResult raft_config_decode(const uint8_t *data, size_t size,
 										   RaftConfig *config,
 										   RaftMemberInfo info[RAFT_MAX_MEMBERS]);

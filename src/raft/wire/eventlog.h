@@ -9,9 +9,8 @@
  * recording (src/worker/recorder.c), and the simulator replays it (test/sim/replay.c).
  * These files contain only the format, without any I/O.
  *
- * A recording consists of a file header and one record for each step.  All integers
- * are little-endian.  The decoders accept arbitrary bytes, and never read outside
- * them.
+ * A recording consists of a file header and one record for each step.  All integers are
+ * little-endian.  The decoders accept arbitrary bytes, and never read outside them.
  *
  * File header, RAFT_EVENTLOG_HEADER bytes:
  *		 0	char[8] "RAFTPGEV"
@@ -66,9 +65,8 @@
  * An answer is what the host returned when the core asked for the end of a batch
  * (RaftBatchEnd): uint64 first, uint32 entries requested, granted, their bytes.
  *
- * If the process is killed, the recording may end within a record, which gives
- * RAFT_DECODE_SHORT.  No other damage gives this result, because the length has a
- * CRC of its own.
+ * If the process is killed, the recording may end within a record, which gives RAFT_DECODE_SHORT.
+ * No other damage gives this result, because the length has a CRC of its own.
  *
  *-------------------------------------------------------------------------
  */
@@ -157,10 +155,7 @@ extern uint64_t raft_eventlog_digest(uint64_t before, const RaftEvent *event,
 
 /* --- reading --- */
 
-/*
- * RAFT_DECODE_VERSION: the version of the format or the protocol, or the bounds of the core, are
- * not ours.
- */
+/* RAFT_DECODE_VERSION: the format's or protocol's version, or the core's bounds, are not ours. */
 extern RaftDecodeResult raft_eventlog_header_decode(const uint8_t *bytes, size_t available,
 													RaftEventLogHeader *header);
 

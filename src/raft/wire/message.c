@@ -13,10 +13,7 @@
 
 #include <string.h>
 
-/*
- * Limit for numbers that only grow.  Counting never gets that far, and higher ones could wrap
- * around.
- */
+/* Limit for numbers that only grow.  Counting never gets there; higher ones could wrap around. */
 #define MAX_NUMBER		(UINT64_MAX / 2)
 
 /* A body that is being written or read. */
@@ -151,9 +148,7 @@ is_any(const RaftMessage *message)
 	return true;
 }
 
-/*
- * Returns true if the sender's log can have an entry with this index and term.  Index 0 means none.
- */
+/* Can the sender's log have an entry with this index and term?  Index 0 means none. */
 static bool
 is_entry(const RaftMessage *message, RaftIndex index, RaftTerm term)
 {

@@ -26,9 +26,7 @@
 
 extern const char *raft_message_name(RaftMessageType type);
 
-/*
- * Returns true for a request, whose round is chosen by its sender.  An answer repeats that round.
- */
+/* Is this a request, whose sender chooses the round?  An answer repeats that round. */
 extern bool raft_message_is_request(RaftMessageType type);
 
 /* Writes the body in the format of this version, and returns its size, a multiple of 8. */

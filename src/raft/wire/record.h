@@ -44,10 +44,7 @@ extern uint32_t raft_host_crc32c(uint32_t crc, const void *data, size_t size);
 
 extern const char *raft_decode_message(RaftDecodeResult result);	/* text for logs */
 
-/*
- * Writes the record header for entry at index; its data (entry->size bytes)
- * must follow.  The header's CRC covers the data.
- */
+/* Writes the record header for entry at index, with the CRC of its data, which must follow. */
 extern void raft_record_header(uint8_t out[RAFT_RECORD_HEADER], RaftIndex index,
 							   const RaftEntry *entry);
 

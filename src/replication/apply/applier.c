@@ -198,8 +198,7 @@ check_durable(Applier *applier)
 static void
 check_stored(Applier *applier, RaftIndex index)
 {
-	RaftIndex	least = Max(applier->stored,
-							raft_group_durable_applied(applier->group));
+	RaftIndex	least = Max(applier->stored, raft_group_durable_applied(applier->group));
 
 	if (index < least)
 		ereport(ERROR,

@@ -243,10 +243,7 @@ writes_replicated(const List *range_table)
 	return false;
 }
 
-/*
- * May the MVCC snapshot lack what was visible when the fence was lifted?  The last transaction
- * before that was the applier's own.
- */
+/* May the MVCC snapshot lack the applier's last transaction before the fence was lifted? */
 static bool
 is_outdated(Snapshot snapshot, uint64 fence)
 {

@@ -131,8 +131,7 @@ raft_sequences_note_setval(void)
 {
 	RaftGroup  *group = raft_group_find_unlocked(MyDatabaseId);
 
-	if (group != NULL && raft_group_role(group) != RAFT_LEADER &&
-		raft_replicated_tables() != NIL)
+	if (group != NULL && raft_group_role(group) != RAFT_LEADER && raft_replicated_tables() != NIL)
 		ereport(ERROR,
 				(errcode(ERRCODE_READ_ONLY_SQL_TRANSACTION),
 				 errmsg("cannot execute setval() on a node that is not the leader of its Raft group"),

@@ -183,10 +183,7 @@ raft_value_send(RaftSender *sender, Datum value, StringInfo out)
 		bytes = VARDATA_ANY(stored);
 		size = (int) VARSIZE_ANY_EXHDR(stored);
 	}
-	/*
-	 * functions in C and old versions of PostgreSQL may have stored bytes that other nodes must
-	 * refuse
-	 */
+	/* C functions and old PostgreSQL versions may have stored bytes that other nodes refuse */
 	if (is_text)
 		(void) pg_verify_mbstr(GetDatabaseEncoding(), bytes, size, false);
 	pq_sendint32(out, size + is_text);

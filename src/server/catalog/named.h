@@ -16,10 +16,7 @@
 /* Tables are identified by name, which is the same on every node.  Call these in a transaction. */
 extern bool raft_named_contains(const char *schema, const char *table);
 
-/*
- * Adds a table, as requested by the entry at index; 0 = not known yet.  If it is there already,
- * only sets the index.
- */
+/* Adds a table, or only sets its index: that of the requesting entry; 0 = not known yet. */
 extern void raft_named_add(const char *schema, const char *table, RaftIndex index);
 
 /* Removes a table.  Does nothing if it is not there. */

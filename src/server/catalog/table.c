@@ -470,8 +470,7 @@ raft_altered_tuple(Oid class_id, Oid object_id)
 
 	ScanKeyInit(&key, get_object_attnum_oid(class_id), BTEqualStrategyNumber, F_OIDEQ,
 				ObjectIdGetDatum(object_id));
-	scan = systable_beginscan(catalog, get_object_oid_index(class_id), true,
-							  SnapshotSelf, 1, &key);
+	scan = systable_beginscan(catalog, get_object_oid_index(class_id), true, SnapshotSelf, 1, &key);
 	tuple = systable_getnext(scan);
 	if (HeapTupleIsValid(tuple))
 		tuple = heap_copytuple(tuple);

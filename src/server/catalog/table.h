@@ -88,10 +88,7 @@ extern HeapTuple raft_table_search(const RaftTable *table, Relation relation, in
 								   int64 value);
 extern bool raft_table_contains(const RaftTable *table, int column, int64 value);
 
-/*
- * For tables of one row without nulls.  Reading copies it; false if there is none.  It uses the
- * transaction's snapshot.
- */
+/* Copies the only row, which has no nulls, by the transaction's snapshot; false if none. */
 extern bool raft_table_read_row(const RaftTable *table, Datum *values);
 extern void raft_table_replace_row(const RaftTable *table, Datum *values);
 

@@ -91,10 +91,7 @@ typedef struct RaftGroupLinks
 	RaftLinkStats of[RAFT_MAX_MEMBERS];
 } RaftGroupLinks;
 
-/*
- * Payload of a configuration (see raft_config_decode), with names and connection strings.  The
- * core keeps only the ids.
- */
+/* A configuration's payload (raft_config_decode), with the names that the core does not keep. */
 typedef struct RaftGroupConfig
 {
 	RaftIndex	index;			/* 0 = none */

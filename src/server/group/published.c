@@ -16,11 +16,10 @@
  *		write barrier				read barrier
  *	done = v					begun > v + 1: copy again
  *
- * A reader that has copied even one byte of version v + 2 sees that it was begun.  It
- * must retry only if the writer has completed a version and begun another during a
- * single copy, so at least one of them always makes progress.  If the writer dies at
- * any point, the last completed version stays readable, and the next writer begins
- * the incomplete one again.
+ * A reader that has copied even one byte of version v + 2 sees that it was begun.  It must retry
+ * only if the writer has completed a version and begun another during a single copy, so at least
+ * one of them always makes progress.  If the writer dies at any point, the last completed version
+ * stays readable, and the next writer begins the incomplete one again.
  *
  *-------------------------------------------------------------------------
  */

@@ -26,10 +26,7 @@ extern Size raft_published_shmem_size(Size size);
 /* Initializes the block with version 0, all zeroes. */
 extern void raft_published_init(RaftPublished *block, void *memory, Size size);
 
-/*
- * Publishes the next version, all zeroes if data is NULL.  The caller must make sure that only
- * one process does so at a time.
- */
+/* Publishes the next version, all zeroes if data is NULL.  Only one process at a time may. */
 extern void raft_publish(RaftPublished *block, const void *data);
 
 /* The number of the newest version. */

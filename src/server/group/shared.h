@@ -27,10 +27,7 @@ extern RaftShared *raft_shared;
 /* The slot of this database in any state but FREE, or NULL; caller must hold raft_shared->lock. */
 extern RaftGroup *raft_group_slot(Oid database);
 
-/*
- * Takes a slot for the database and starts its group, or restarts it if it has a slot already.
- * Returns false if no slot is free.
- */
+/* Starts the database's group in a free slot, or restarts it in its own; false if none is free. */
 extern bool raft_group_take(Oid database);
 
 /*

@@ -498,8 +498,7 @@ raft_autostart_scan(void)
 
 		if (form->classoid != DatabaseRelationId)
 			continue;
-		provider = heap_getattr(tuple, Anum_pg_shseclabel_provider,
-								RelationGetDescr(rel), &isnull);
+		provider = heap_getattr(tuple, Anum_pg_shseclabel_provider, RelationGetDescr(rel), &isnull);
 		if (isnull || strcmp(TextDatumGetCString(provider), LABEL_PROVIDER) != 0)
 			continue;
 		label = heap_getattr(tuple, Anum_pg_shseclabel_label, RelationGetDescr(rel), &isnull);

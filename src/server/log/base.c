@@ -50,8 +50,7 @@ take_config_below(RaftLogWriter *writer, RaftIndex index)
 
 	while (n < writer->n_configs && writer->configs[n] <= index)
 		newest = writer->configs[n++];
-	memmove(writer->configs, writer->configs + n,
-			(writer->n_configs - n) * sizeof(RaftIndex));
+	memmove(writer->configs, writer->configs + n, (writer->n_configs - n) * sizeof(RaftIndex));
 	writer->n_configs -= n;
 	return newest;
 }

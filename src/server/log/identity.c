@@ -336,10 +336,7 @@ add_start(RaftLogHistory *history, uint64 incarnation)
 	history->starts[history->n_starts++] = incarnation;
 }
 
-/*
- * Returns true if the history is intact and was written together with block 0, because
- * both end with the same start.
- */
+/* Is the history intact, and written with block 0?  Then both end with the same start. */
 static bool
 read_history(RaftRelFile file, const RaftLogMeta *meta, RaftLogHistory *history)
 {

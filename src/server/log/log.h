@@ -29,10 +29,7 @@ typedef struct RaftLogShared RaftLogShared;
 extern Size raft_log_shmem_size(void);
 extern void raft_log_shmem_init(void *memory);
 
-/*
- * The owner of a log.  Stored in block 0 when the log is created, and compared each time
- * it is opened.
- */
+/* The owner of a log.  Stored in block 0 at creation, and compared whenever the log is opened. */
 typedef struct RaftLogIdentity
 {
 	uint8		group[RAFT_GROUP_ID_BYTES];
@@ -60,10 +57,7 @@ extern Oid	raft_log_find_relation(void);
 struct RaftUtility;
 extern void raft_log_vacuum_utility(const struct RaftUtility *call);
 
-/*
- * The entry after which a log starts if everything up to it came as a snapshot, and the
- * configuration that is active there.
- */
+/* The last entry of a snapshot, after which the log starts, and the configuration there. */
 typedef struct RaftLogBase
 {
 	RaftIndex	index;
@@ -166,10 +160,7 @@ extern bool raft_log_resize(RaftLogWriter *writer, uint32 n_pages);
  */
 extern BlockNumber raft_log_blocks(RaftLogWriter *writer);
 
-/*
- * Return the number of bytes that can still be appended, and the capacity.  A log can be
- * larger than memory.
- */
+/* The bytes that can still be appended, and the capacity.  A log can be larger than memory. */
 extern uint64 raft_log_free(RaftLogWriter *writer);
 extern uint64 raft_log_capacity(RaftLogWriter *writer);
 

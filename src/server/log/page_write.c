@@ -97,8 +97,7 @@ existing_page(RaftLogPages *pages, PageChange *change, BlockNumber block,
 	Buffer		buffer;
 	Page		image;
 
-	buffer = ReadBufferWithoutRelcache(pages->file, MAIN_FORKNUM, block,
-									   RBM_NORMAL, NULL, true);
+	buffer = ReadBufferWithoutRelcache(pages->file, MAIN_FORKNUM, block, RBM_NORMAL, NULL, true);
 	LockBuffer(buffer, BUFFER_LOCK_EXCLUSIVE);
 	change->buffers[change->n_buffers++] = buffer;
 	image = GenericXLogRegisterBuffer(change->state, buffer, 0);
@@ -220,8 +219,7 @@ raft_pages_write(RaftLogPages *pages, const RaftLogMeta *meta, uint64 pos,
 		begin_change(pages, &change);
 		while (size > 0 && room-- > 0)
 		{
-			Size		part = put_ring_page(pages, &change, &meta->map, pos,
-											 records, size, &walk);
+			Size		part = put_ring_page(pages, &change, &meta->map, pos, records, size, &walk);
 
 			records += part;
 			pos += part;
@@ -238,8 +236,7 @@ raft_pages_write(RaftLogPages *pages, const RaftLogMeta *meta, uint64 pos,
 
 /* Writes the base configuration (meta->config_size bytes) and the meta data in one WAL record. */
 XLogRecPtr
-raft_pages_write_config(RaftLogPages *pages, const RaftLogMeta *meta,
-						const uint8 *config)
+raft_pages_write_config(RaftLogPages *pages, const RaftLogMeta *meta, const uint8 *config)
 {
 	MemoryContext caller = MemoryContextSwitchTo(pages->context);
 	PageChange	change;
@@ -250,8 +247,7 @@ raft_pages_write_config(RaftLogPages *pages, const RaftLogMeta *meta,
 	for (uint32 i = 0; done < meta->config_size; i++)
 	{
 		uint32		part = Min(meta->config_size - done, RAFT_PAGE_PAYLOAD);
-		Page		image = fresh_page(pages, &change, RAFT_CONFIG_BLOCK + i,
-									   RAFT_PAGE_CONFIG, i);
+		Page		image = fresh_page(pages, &change, RAFT_CONFIG_BLOCK + i, RAFT_PAGE_CONFIG, i);
 
 		set_payload(image, 0, config + done, part);
 		done += part;
@@ -265,8 +261,7 @@ raft_pages_write_config(RaftLogPages *pages, const RaftLogMeta *meta,
 
 /* Writes the history of starts and the meta data in one WAL record. */
 XLogRecPtr
-raft_pages_write_history(RaftLogPages *pages, const RaftLogMeta *meta,
-						 RaftLogHistory *history)
+raft_pages_write_history(RaftLogPages *pages, const RaftLogMeta *meta, RaftLogHistory *history)
 {
 	MemoryContext caller = MemoryContextSwitchTo(pages->context);
 	PageChange	change;

@@ -26,12 +26,10 @@
 
 StaticAssertDecl(RAFT_CONFIG_BLOCKS < 4,
 				 "the base configuration and the meta page must fit one WAL record");
-StaticAssertDecl(sizeof(RaftLogMeta) <= RAFT_PAGE_PAYLOAD,
-				 "the meta data must fit block 0");
+StaticAssertDecl(sizeof(RaftLogMeta) <= RAFT_PAGE_PAYLOAD, "the meta data must fit block 0");
 StaticAssertDecl(sizeof(RaftLogHistory) <= RAFT_PAGE_PAYLOAD,
 				 "the history of starts must fit one block");
-StaticAssertDecl(RAFT_PAGE_PAYLOAD < RAFT_PAGE_NO_START,
-				 "offsets must fit 16 bits");
+StaticAssertDecl(RAFT_PAGE_PAYLOAD < RAFT_PAGE_NO_START, "offsets must fit 16 bits");
 
 /* --- pins outside transactions --- */
 
@@ -123,12 +121,10 @@ raft_page_check(Page page, RaftPageKind kind, uint64 page_no)
 {
 	RaftPageSpecial *special;
 
-	if (PageIsNew(page) ||
-		PageGetSpecialSize(page) != MAXALIGN(sizeof(RaftPageSpecial)))
+	if (PageIsNew(page) || PageGetSpecialSize(page) != MAXALIGN(sizeof(RaftPageSpecial)))
 		return NULL;
 	special = (RaftPageSpecial *) PageGetSpecialPointer(page);
-	if (special->magic != RAFT_LOG_MAGIC || special->kind != kind ||
-		special->page_no != page_no)
+	if (special->magic != RAFT_LOG_MAGIC || special->kind != kind || special->page_no != page_no)
 		return NULL;
 	return special;
 }
@@ -139,8 +135,7 @@ read_locked(RaftRelFile file, BlockNumber block, BufferAccessStrategy strategy)
 {
 	Buffer		buffer;
 
-	buffer = ReadBufferWithoutRelcache(file, MAIN_FORKNUM, block, RBM_NORMAL,
-									   strategy, true);
+	buffer = ReadBufferWithoutRelcache(file, MAIN_FORKNUM, block, RBM_NORMAL, strategy, true);
 	LockBuffer(buffer, BUFFER_LOCK_SHARE);
 	return buffer;
 }
@@ -342,12 +337,10 @@ raft_pages_copy(RaftRelFile file, const RaftPageMap *map, uint64 pos, Size size,
 
 /* Gets the lowest index whose record starts on this page or a later one. */
 bool
-raft_pages_first_from(RaftRelFile file, const RaftPageMap *map, uint64 page_no,
-					  RaftIndex *index)
+raft_pages_first_from(RaftRelFile file, const RaftPageMap *map, uint64 page_no, RaftIndex *index)
 {
 	Buffer		buffer = read_locked(file, raft_page_block(map, page_no), NULL);
-	RaftPageSpecial *special = raft_page_check(BufferGetPage(buffer), RAFT_PAGE_RING,
-											   page_no);
+	RaftPageSpecial *special = raft_page_check(BufferGetPage(buffer), RAFT_PAGE_RING, page_no);
 
 	if (special != NULL)
 		*index = special->first_index;
@@ -383,10 +376,7 @@ walk_page(Page page, const RaftPageSpecial *special, RaftIndex index, uint64 *po
 	return true;
 }
 
-/*
- * Finds the position of a record between the first position and the tail, by a binary
- * search over the pages and a walk within one.
- */
+/* Finds a record up to the tail, by a binary search over the pages and a walk within one. */
 bool
 raft_pages_locate(RaftRelFile file, const RaftPageMap *map, uint64 first_pos,
 				  uint64 tail, RaftIndex index, uint64 *pos)
@@ -417,8 +407,7 @@ raft_pages_locate(RaftRelFile file, const RaftPageMap *map, uint64 first_pos,
 
 	buffer = read_locked(file, raft_page_block(map, low), NULL);
 	special = raft_page_check(BufferGetPage(buffer), RAFT_PAGE_RING, low);
-	found = special != NULL &&
-		walk_page(BufferGetPage(buffer), special, index, pos);
+	found = special != NULL && walk_page(BufferGetPage(buffer), special, index, pos);
 	UnlockReleaseBuffer(buffer);
 	return found;
 }

@@ -312,8 +312,7 @@ raft_log_read(RaftLogReader *reader, RaftIndex first, RaftIndex last,
 			out->len = len_before;
 		}
 
-		end = read_pages(reader, &view, first, Min(last, view.last_index),
-						 max_bytes, out, &detail);
+		end = read_pages(reader, &view, first, Min(last, view.last_index), max_bytes, out, &detail);
 		if (view_holds(reader, &view, first))
 		{
 			if (end == 0)
@@ -361,8 +360,7 @@ raft_log_visit(RaftLogReader *reader, RaftIndex first, RaftIndex last, uint8 kin
 }
 
 RaftIndex
-raft_log_batch_end(void *arg, RaftIndex first, RaftIndex last,
-				   uint32_t max_bytes, uint32_t *bytes)
+raft_log_batch_end(void *arg, RaftIndex first, RaftIndex last, uint32_t max_bytes, uint32_t *bytes)
 {
 	RaftLogReader *reader = (RaftLogReader *) arg;
 	RaftLogView view;
@@ -382,8 +380,7 @@ raft_log_batch_end(void *arg, RaftIndex first, RaftIndex last,
 	}
 
 	resetStringInfo(&reader->scratch);
-	end = raft_log_read(reader, first, last, Min(max_bytes, MAX_MEASURED_BYTES),
-						&reader->scratch);
+	end = raft_log_read(reader, first, last, Min(max_bytes, MAX_MEASURED_BYTES), &reader->scratch);
 	*bytes = (uint32_t) reader->scratch.len;
 	return end;
 }
@@ -418,8 +415,7 @@ raft_log_position(RaftLogReader *reader, RaftIndex index)
 	RaftLogView view;
 	uint64		pos;
 
-	if (!get_view(reader, &view) ||
-		index < view.first_index || index > view.last_index + 1)
+	if (!get_view(reader, &view) || index < view.first_index || index > view.last_index + 1)
 		elog(ERROR, "entry %llu is not in the Raft log", (unsigned long long) index);
 	if (index == view.last_index + 1)
 		return view.tail;

@@ -97,10 +97,7 @@ note_term(RaftBoot *boot, uint32 *max_runs, RaftIndex index, RaftTerm term)
 	boot->n_runs++;
 }
 
-/*
- * Adds a configuration.  The core needs only the newest ones, because a truncation cannot
- * bring back earlier ones.
- */
+/* Adds a configuration.  The core needs only the newest: no truncation reaches earlier ones. */
 static void
 note_config(RaftLogRecovery *recovery, RaftIndex index, const uint8 *data, uint32 size)
 {
@@ -137,8 +134,7 @@ recover_base_config(RaftLogWriter *writer, RaftLogRecovery *recovery)
 		return;
 	data = palloc(meta->config_size);
 	if (!raft_pages_read_config(writer->pages->file, meta, data))
-		raft_log_report_damage(meta->config_index,
-							   "The copy of this configuration is damaged.");
+		raft_log_report_damage(meta->config_index, "The copy of this configuration is damaged.");
 	note_config(recovery, meta->config_index, data, meta->config_size);
 	pfree(data);
 }

@@ -128,8 +128,7 @@ static void
 next_generation(RaftLogShared *shared)
 {
 	pg_write_barrier();
-	pg_atomic_write_u64(&shared->generation,
-						pg_atomic_read_u64(&shared->generation) + 1);
+	pg_atomic_write_u64(&shared->generation, pg_atomic_read_u64(&shared->generation) + 1);
 	pg_write_barrier();
 }
 
@@ -189,8 +188,7 @@ copy_in(RaftLogShared *shared, uint64 pos, const char *data, Size size)
 }
 
 void
-raft_ring_append(RaftLogShared *shared, RaftIndex first, uint32 n,
-				 const char *records, Size size)
+raft_ring_append(RaftLogShared *shared, RaftIndex first, uint32 n, const char *records, Size size)
 {
 	uint64		pos = pg_atomic_read_u64(&shared->tail);
 	uint64		end = pos + size;

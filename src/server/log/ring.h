@@ -45,8 +45,7 @@ extern void raft_ring_append(RaftLogShared *shared, RaftIndex first, uint32 n,
 /* Removes index, whose record starts at pos, and everything after it. */
 extern void raft_ring_truncate(RaftLogShared *shared, RaftIndex index, uint64 pos);
 
-extern void raft_ring_compact(RaftLogShared *shared, RaftIndex first_index,
-							  uint64 first_pos);
+extern void raft_ring_compact(RaftLogShared *shared, RaftIndex first_index, uint64 first_pos);
 
 /* --- readers --- */
 

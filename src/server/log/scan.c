@@ -64,10 +64,7 @@ raft_log_reader_for(Relation rel)
 
 /* --- rows --- */
 
-/*
- * Sets the TID of an entry.  Rows need one so that the row locks of a join can find them again.
- * Offsets start from 1.
- */
+/* Sets an entry's TID, by which a join's row locks find the row again.  Offsets start from 1. */
 #define ROWS_PER_BLOCK		1024
 
 static void
@@ -186,8 +183,7 @@ raft_scan_begin(Relation rel, Snapshot snapshot, int nkeys, struct ScanKeyData *
 	scan->base.rs_flags = flags;
 	scan->base.rs_parallel = pscan;
 	scan->reader = raft_log_reader_for(rel);
-	scan->row = AllocSetContextCreate(CurrentMemoryContext, "raft log row",
-									  ALLOCSET_DEFAULT_SIZES);
+	scan->row = AllocSetContextCreate(CurrentMemoryContext, "raft log row", ALLOCSET_DEFAULT_SIZES);
 	initStringInfo(&scan->batch);
 	return &scan->base;
 }
@@ -242,10 +238,7 @@ start_scan(RaftScanDesc *scan, ScanDirection direction)
 	scan->started = true;
 }
 
-/*
- * Makes sure that the record of this index has been read.  Returns false if it is no
- * longer in the log.
- */
+/* Makes sure that this index's record has been read.  Returns false if the log has dropped it. */
 static bool
 load_batch(RaftScanDesc *scan, RaftIndex index, bool forward)
 {

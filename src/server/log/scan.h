@@ -24,7 +24,6 @@ extern void raft_scan_rescan(TableScanDesc sscan, struct ScanKeyData *key,
 							 bool allow_pagemode);
 extern bool raft_scan_getnextslot(TableScanDesc sscan, ScanDirection direction,
 								  TupleTableSlot *slot);
-extern bool raft_fetch_row(Relation rel, ItemPointer tid, Snapshot snapshot,
-						   TupleTableSlot *slot);
+extern bool raft_fetch_row(Relation rel, ItemPointer tid, Snapshot snapshot, TupleTableSlot *slot);
 
 #endif							/* RAFT_LOG_SCAN_H */

@@ -98,8 +98,7 @@ log_tuple_insert_speculative(Relation rel, TupleTableSlot *slot, CommandId cid,
 }
 
 static void
-log_tuple_complete_speculative(Relation rel, TupleTableSlot *slot, uint32 specToken,
-							   bool succeeded)
+log_tuple_complete_speculative(Relation rel, TupleTableSlot *slot, uint32 specToken, bool succeeded)
 {
 	refuse_change(rel);
 }
@@ -396,8 +395,7 @@ raft_log_find_relation(void)
 	Oid			found = InvalidOid;
 	HeapTuple	tuple;
 
-	while (!OidIsValid(found) &&
-		   HeapTupleIsValid(tuple = heap_getnext(scan, ForwardScanDirection)))
+	while (!OidIsValid(found) && HeapTupleIsValid(tuple = heap_getnext(scan, ForwardScanDirection)))
 	{
 		Form_pg_class form = (Form_pg_class) GETSTRUCT(tuple);
 

@@ -78,8 +78,7 @@ named_tables_without(List *named, Oid log)
 	{
 		VacuumRelation *table = lfirst_node(VacuumRelation, cell);
 
-		if (table->relation != NULL &&
-			RangeVarGetRelid(table->relation, NoLock, true) == log)
+		if (table->relation != NULL && RangeVarGetRelid(table->relation, NoLock, true) == log)
 			ereport(WARNING,
 					(errcode(ERRCODE_FEATURE_NOT_SUPPORTED),
 					 errmsg("skipping \"%s\" --- cannot rewrite the log of a Raft group",
@@ -117,10 +116,7 @@ repack_as_vacuum(List *options)
 	return vacuum;
 }
 
-/*
- * If the statement rewrites all tables of the database, or a list of tables, returns it as
- * a VACUUM FULL; otherwise NULL.
- */
+/* Returns a statement that rewrites all tables, or a list of them, as VACUUM FULL; else NULL. */
 static VacuumStmt *
 rewrite_of_tables(Node *statement)
 {

@@ -98,8 +98,7 @@ raft_log_note_config(RaftLogWriter *writer, RaftIndex index)
 	if (writer->n_configs == writer->max_configs)
 	{
 		writer->max_configs *= 2;
-		writer->configs = repalloc(writer->configs,
-								   writer->max_configs * sizeof(RaftIndex));
+		writer->configs = repalloc(writer->configs, writer->max_configs * sizeof(RaftIndex));
 	}
 	writer->configs[writer->n_configs++] = index;
 }

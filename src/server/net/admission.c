@@ -152,10 +152,7 @@ check_caller(RaftGroup *group, const RaftCaller *caller, RaftAdmission *admissio
 	admission->was_named |= admission->known && admission->naming.log_id != 0;
 }
 
-/*
- * Tells a node that was down when it was removed.  A node that was not down has an open stream, on
- * which the core informs it.
- */
+/* Informs a node that was down when it was removed.  The core informs those with a stream. */
 static void
 check_not_removed(RaftGroup *group, const RaftCaller *caller)
 {

@@ -95,14 +95,10 @@ is_host_name(const char *host)
 
 	if (host[0] == '\0' || host[0] == '/' || host[0] == '@')
 		return false;			/* a socket directory */
-	return inet_pton(AF_INET, host, &address) != 1 &&
-		inet_pton(AF_INET6, host, &address) != 1;
+	return inet_pton(AF_INET, host, &address) != 1 && inet_pton(AF_INET6, host, &address) != 1;
 }
 
-/*
- * Refuses a list of hosts, because libpq would try one after the other, and block
- * while it looks up the second name.
- */
+/* Refuses a list of hosts: libpq would try them in turn, and block to look up the second. */
 static void
 check_single_host(const char *node, const PQconninfoOption *options)
 {

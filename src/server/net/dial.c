@@ -111,17 +111,13 @@ raft_link_dial(RaftLink *link, RaftTime now)
 		raft_link_end_lookup(link);
 	}
 
-	if (host[0] == '\0' ||
-		(link->addresses.n > 0 && now - link->resolved < ADDRESS_LIFE))
+	if (host[0] == '\0' || (link->addresses.n > 0 && now - link->resolved < ADDRESS_LIFE))
 		raft_link_connect(link, now);
 	else
 		begin_resolving(link, now);
 }
 
-/*
- * If the name service is unavailable (EAI_AGAIN), connects to the addresses that
- * it returned before.
- */
+/* If the name service is unavailable (EAI_AGAIN), connects to the addresses it gave before. */
 static void
 advance_resolving(RaftLink *link, RaftTime now)
 {

@@ -10,9 +10,7 @@
 
 #include "raft_pg.h"
 
-/*
- * Returns the properties of this database as one line, palloc'd.  Must be called in a transaction.
- */
+/* Returns the properties of this database as one line, palloc'd.  Needs a transaction. */
 extern char *raft_environment(void);
 
 /* Raises ERROR 55000 if the properties of another node's database differ from ours. */

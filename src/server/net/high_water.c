@@ -38,8 +38,7 @@ raft_high_water_take(RaftHighWater *marks, RaftGroup *group, const RaftMessage *
 static bool
 has_news(const RaftHighWater *marks)
 {
-	return marks->acknowledged > marks->noted_acknowledged ||
-		marks->term > marks->noted_term;
+	return marks->acknowledged > marks->noted_acknowledged || marks->term > marks->noted_term;
 }
 
 void

@@ -258,8 +258,7 @@ raft_inbox_claim(RaftInboxes *inboxes, RaftNodeId sender, uint64 log_id)
 bool
 raft_inbox_lost(RaftInboxWriter *writer)
 {
-	return pg_atomic_read_u64(&writer->ring->ticket) != writer->ticket ||
-		raft_inbox_closed(writer);
+	return pg_atomic_read_u64(&writer->ring->ticket) != writer->ticket || raft_inbox_closed(writer);
 }
 
 bool

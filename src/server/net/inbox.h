@@ -65,16 +65,10 @@ extern void raft_inbox_release(RaftInboxWriter *writer);
 
 /* --- the node worker --- */
 
-/*
- * Ends all streams into this group at once, and refuses new ones.  Called when the
- * worker exits, for whatever reason.
- */
+/* Ends all streams into this group at once, and refuses new ones, whenever the worker exits. */
 extern void raft_inboxes_close(RaftInboxes *inboxes);
 
-/*
- * Discards what is queued, ends streams that are still open, and accepts new ones.
- * Called when the worker starts.
- */
+/* When the worker starts: discards what is queued, ends open streams, and accepts new ones. */
 extern void raft_inboxes_reset(RaftInboxes *inboxes);
 
 /* Wakes the backends of all streams into this group, so that they notice a change. */

@@ -24,10 +24,7 @@ typedef struct RaftAddresses
 	char		address[RAFT_MAX_ADDRESSES][RAFT_MAX_ADDRESS_TEXT];
 } RaftAddresses;
 
-/*
- * Starts a lookup.  Returns a file descriptor that becomes readable when the answer is there, or -1
- * with errno set.
- */
+/* Starts a lookup.  Returns a descriptor that is readable once it is done, or -1 with errno. */
 extern int	raft_lookup_begin(const char *name);
 
 /* Reads the answer.  Returns false if it is not there yet. */

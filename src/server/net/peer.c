@@ -352,9 +352,7 @@ update_set(RaftPeers *peers)
 	}
 }
 
-/*
- * Waits once, and advances the links whose sockets are ready.  Returns true if the latch was set.
- */
+/* Waits once, and advances the links whose sockets are ready.  True if the latch was set. */
 static bool
 wait_once(RaftPeers *peers, long timeout_ms, uint32 wait_event_info)
 {

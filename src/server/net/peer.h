@@ -63,8 +63,7 @@ extern RaftPeers *raft_peers_create(const RaftPeersInit *init);
  * string has changed.  A node that is no longer a member becomes a guest: its stream is closed
  * after a while without a message for it.
  */
-extern void raft_peers_configure(RaftPeers *peers, const RaftMemberInfo *members,
-								 uint32 n_members);
+extern void raft_peers_configure(RaftPeers *peers, const RaftMemberInfo *members, uint32 n_members);
 
 /* Sets the last index of the log and the term, which are sent when a stream is opened. */
 extern void raft_peers_set_position(RaftPeers *peers, RaftIndex last, RaftTerm term);
@@ -146,10 +145,7 @@ extern char *raft_conninfo_combine(const char *location, const char *access);
  */
 extern char *raft_conninfo_for_program(const char *conninfo, const char *program);
 
-/*
- * Returns the host, port and name of this database, for connections from this machine; palloc'd.
- * Must be called in a transaction.
- */
+/* Host, port and name of this database for local connections; palloc'd.  Needs a transaction. */
 extern char *raft_conninfo_own_location(void);
 
 extern const char *raft_link_name(RaftPeerLink link);

@@ -351,9 +351,7 @@ begin_stream(RaftStream *stream)
 {
 	static char title[RAFT_MAX_NODE_NAME + 32];
 
-	/*
-	 * show this instead of the CALL in ps, in pg_stat_activity and as STATEMENT in the server's log
-	 */
+	/* show this instead of the CALL in ps, pg_stat_activity and the server log's STATEMENT */
 	snprintf(title, sizeof(title), "Raft stream of %s", stream->caller.name);
 	set_ps_display(title);
 	pgstat_report_activity(STATE_RUNNING, title);
@@ -370,9 +368,7 @@ begin_stream(RaftStream *stream)
 	PushActiveSnapshot(GetTransactionSnapshot());
 }
 
-/*
- * Answers the CopyDone with ours.  The session continues if the client has sent nothing after it.
- */
+/* Answers the CopyDone with ours.  The session continues if the client sent nothing after it. */
 static void
 finish_stream(RaftStream *stream)
 {
@@ -465,10 +461,7 @@ serve(FunctionCallInfo fcinfo, RaftStream *stream)
 	raft_inbox_release(stream->inbox);
 }
 
-/*
- * Reports a refusal to the client.  The server's log is throttled, because the other node retries
- * forever.
- */
+/* Reports a refusal to the client.  Logging is throttled, as the other node retries forever. */
 pg_noreturn static void
 refuse(const RaftStream *stream)
 {

@@ -97,10 +97,7 @@ raft_stream_error_of_connection(const PGconn *conn, RaftStreamError *error)
 	pfree(text);
 }
 
-/*
- * The server has run out of connections or memory (53), is starting or shutting down (57), or
- * could not get a lock.
- */
+/* The server lacks connections or memory (53), is starting or stopping (57), or lacks a lock. */
 bool
 raft_stream_error_passes(const RaftStreamError *error)
 {

@@ -143,10 +143,7 @@ raft_check_quorum_room(RaftGroup *group)
 				 errhint("There is room again when enough members have applied their logs.  raft_cluster shows what keeps them from it.")));
 }
 
-/*
- * The command was not taken, either because no leader is known, or because this server's node
- * worker is stuck or busy.
- */
+/* The command was not taken: no leader is known, or our node worker is stuck or busy. */
 static void
 report_not_taken(RaftGroup *group)
 {

@@ -47,10 +47,7 @@ typedef struct RaftProposalResult
 /* Might the command be in the log, or still be appended? */
 extern bool raft_outcome_handed_over(RaftOutcome outcome);
 
-/*
- * Raises the appropriate ERROR for any outcome other than PLACED and APPLIED, and also for these
- * if the wait was interrupted.
- */
+/* Raises the outcome's ERROR, unless it is PLACED or APPLIED and the wait was not interrupted. */
 extern void raft_proposal_check(RaftGroup *group, const RaftProposalResult *result);
 
 /* Raises ERROR 53400 if this node leads, and takes no entries because the others have no room. */

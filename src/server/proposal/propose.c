@@ -66,10 +66,7 @@ may_forward(const Proposal *proposal)
 	return (proposal->mode & RAFT_WAIT_FORWARDED) != 0;
 }
 
-/*
- * Waits until a leader is known.  Returns true if this node can pass a command to it; otherwise
- * stores the reason in the result.
- */
+/* Waits for a leader.  True if we can pass it a command; otherwise the result has the reason. */
 static bool
 await_leader(RaftGroup *group, bool forward, RaftTime deadline, RaftProposalResult *result)
 {
@@ -85,8 +82,7 @@ await_leader(RaftGroup *group, bool forward, RaftTime deadline, RaftProposalResu
 		raft_waiting_begin(RAFT_WAITING_LEADER, 0);
 		ConditionVariablePrepareToSleep(&group->state_cv);
 	}
-	while ((leader = raft_group_leader(group)) == 0 ||
-		   group->database != MyDatabaseId)
+	while ((leader = raft_group_leader(group)) == 0 || group->database != MyDatabaseId)
 	{
 		RaftGroupState state = raft_group_get_state(group, NULL, NULL);
 		long		timeout = raft_remaining_ms(deadline);

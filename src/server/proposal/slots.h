@@ -92,10 +92,7 @@ extern void raft_slot_placed(RaftSlots *slots, const RaftOrigin *origin, RaftInd
 extern void raft_slot_refused(RaftSlots *slots, const RaftOrigin *origin,
 							  RaftOutcome outcome, RaftNodeId leader);
 
-/*
- * Call this when the node worker has exited: settles commands that it had taken as UNKNOWN, and
- * those still queued as STOPPED.
- */
+/* After the node worker's exit: settles taken commands as UNKNOWN, queued ones as STOPPED. */
 extern void raft_slots_abandon(RaftSlots *slots);
 
 /* --- applier --- */

@@ -368,8 +368,9 @@ execute_refused(RaftNode *node, const RaftEvent *event, const RaftAction *action
 static void
 execute_commit(RaftNode *node, const RaftAction *action)
 {
-	if (node->commit < node->config_index && action->u.commit.commit >= node->config_index)
-		node->state_changed = true; /* sessions may be waiting for this change */
+	/* sessions wait until a configuration is ready, which can be later than its commit */
+	if (node->ready < node->config_index && action->u.commit.commit >= node->config_index)
+		node->state_changed = true;
 	node->commit = action->u.commit.commit;
 	if (action->u.commit.ready > node->ready)
 	{

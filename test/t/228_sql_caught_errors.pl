@@ -130,6 +130,17 @@ sql(q{BEGIN; INSERT INTO item (note) VALUES ('timeout'); SET LOCAL lock_timeout 
 $holder->query('COMMIT');
 same_rows('a real lock_timeout behind the DDL of another session loses no row');
 
+# PostgreSQL releases the locks of a cursor that fails, although its earlier writes survive.
+sql(q{CREATE FUNCTION writes(i int) RETURNS int LANGUAGE plpgsql
+	AS $$BEGIN INSERT INTO app.item (note) VALUES ('cursor'); RETURN 1 / i; END$$});
+$holder->query($_)
+  foreach 'BEGIN; DECLARE c CURSOR FOR SELECT app.writes(i) FROM generate_series(1, 0, -1) i',
+  'FETCH c; SAVEPOINT s', 'FETCH c', 'ROLLBACK TO s';
+sql('SET client_min_messages = error; VACUUM (FULL, SKIP_LOCKED) item');
+$holder->query('COMMIT');
+is(sql(q{SELECT count(*) FROM item WHERE note = 'cursor'}), 1, 'a row of a cursor that fails later is committed');
+same_rows('on all nodes: its table cannot be rewritten meanwhile');
+
 RaftDefinitions::compare($cluster, $leader, 'all definitions and rows');
 is($cluster->value($follower, 'SELECT count(*) FROM raft.installed'), 0, 'no snapshot has covered up a difference');
 

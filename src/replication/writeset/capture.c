@@ -23,10 +23,12 @@
 #include "replication/writeset/steps.h"
 #include "replication/writeset/touched.h"
 #include "replication/writeset/writeset.h"
+#include "storage/lmgr.h"
 #include "utils/hsearch.h"
 #include "utils/lsyscache.h"
 #include "utils/memutils.h"
 #include "utils/rel.h"
+#include "utils/resowner.h"
 #include "utils/syscache.h"
 
 RAFT_SQL_FUNCTION(raft_capture);
@@ -93,12 +95,23 @@ enter(RaftFile file)
 	return recent;
 }
 
+/*
+ * The TIDs are valid only while the table is locked.  The writer's own lock may belong to a cursor,
+ * which loses it if a later FETCH fails in a savepoint.  So the transaction takes it once more.
+ */
 static RaftTouched *
 touch_table(Relation table)
 {
 	RaftTouched *touched = enter((RaftFile) {RelationGetRelid(table), table->rd_rel->relfilenode});
+	ResourceOwner owner = CurrentResourceOwner;
 
-	set_mark(&touched->by);
+	if (raft_touched_by(touched->by))
+		return touched;
+	CurrentResourceOwner = CurTransactionResourceOwner;
+	if (CheckRelationLockedByMe(table, RowExclusiveLock, false))
+		LockRelation(table, RowExclusiveLock);
+	CurrentResourceOwner = owner;
+	touched->by = GetCurrentTransactionId();
 	return touched;
 }
 

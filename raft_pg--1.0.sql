@@ -1150,8 +1150,9 @@ COMMENT ON VIEW @extschema@.pg_stat_raft_sessions
        'tables';
 COMMENT ON COLUMN @extschema@.pg_stat_raft_sessions.pid IS 'process ID, as in pg_stat_activity';
 COMMENT ON COLUMN @extschema@.pg_stat_raft_sessions.waiting_for
-    IS 'leader: until a leader is known; queue: for room in the proposal queue; place: for a '
-       'position in the log; read: until it is known which entry a read needs; quorum: until the '
+    IS 'leader: until a leader is known; queue: for room in the proposal queue; append: until '
+       'its entry is in the log; members: until a configuration change is complete; '
+       'read: until it is known which entry a read needs; quorum: until the '
        'entry is committed and on this node''s disk; applier: until it is applied here; commit '
        'order: at COMMIT, until all earlier entries are visible here; write fence: before a '
        'transaction begins to write, until this node, as leader, has applied what was committed '

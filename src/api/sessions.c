@@ -44,7 +44,7 @@ waited_for(RaftGroup *group, const RaftWaiting *waiting, RaftIndex *index, RaftT
 		case RAFT_WAITING_COMMAND:
 			if (raft_slot_place(group->slots, waiting->slot, index, term))
 				return waits_for_entry(group, *index);
-			return "place";
+			return "append";
 		case RAFT_WAITING_ENTRY:
 			return waits_for_entry(group, *index);
 		case RAFT_WAITING_READ:
@@ -55,7 +55,7 @@ waited_for(RaftGroup *group, const RaftWaiting *waiting, RaftIndex *index, RaftT
 			return "write fence";
 		case RAFT_WAITING_COMMIT:
 			if (!raft_slot_place(group->slots, waiting->slot, index, term))
-				return "place";
+				return "append";
 			return *index <= raft_group_ready(group) ? "commit order" : "quorum";
 	}
 	return "?";

@@ -94,7 +94,7 @@ ok(!$client->answer->{error}, 'until there is one');
 
 kill 'STOP', $worker{$leader};
 ($client, $pid) = waiter($leader, "SELECT raft_propose('for a place'::text)");
-wait_row($leader, $pid, "waiting_for = 'place' AND index IS NULL", 'RaftProposalPlace', 'a proposer waits for a place in the log');
+wait_row($leader, $pid, "waiting_for = 'append' AND index IS NULL", 'RaftProposalPlace', 'a proposer waits for a place in the log');
 my $error = $cluster->client($leader)->query(q{SELECT raft_propose('in vain'::text, '200 ms')})->{error};
 is($error->{C}, '57P03', 'one that has waited in vain may try again');
 like($error->{M}, qr/node worker of this server did not take the command/, 'and is told that it is this server');

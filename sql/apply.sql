@@ -1,4 +1,5 @@
--- the apply function: setting and unsetting it, exactly-once execution in order, errors, restrictions
+-- the apply function: setting and unsetting it, exactly-once execution in order, errors,
+-- restrictions
 CREATE EXTENSION raft_pg;
 SELECT node FROM raft_start();
 
@@ -144,7 +145,8 @@ SELECT raft_wait(:waiting);
 SELECT * FROM parent ORDER BY id;
 SELECT apply_error, apply_error_time FROM pg_stat_raft;
 
--- a command that can never succeed for such a reason blocks the applier, until the function rejects it
+-- a command that can never succeed for such a reason blocks the applier, until the function rejects
+-- it
 CREATE OR REPLACE FUNCTION apply_sql(bigint, bytea) RETURNS void LANGUAGE plpgsql AS $$
 BEGIN
     INSERT INTO parent SELECT jsonb_array_length(convert_from($2, 'UTF8')::jsonb);
@@ -242,7 +244,8 @@ SELECT raft_propose('and the next') - :json AS place;
 SELECT command FROM applied WHERE index > :json ORDER BY index;
 SELECT raft_propose(NULL::jsonb);
 
--- the effects of a command are visible to the next statement, not to the one that proposed it; also in a loop
+-- the effects of a command are visible to the next statement, not to the one that proposed it; also
+-- in a loop
 SELECT raft_propose('new') > 0 AS applied, (SELECT count(*) FROM applied WHERE command = 'new') AS seen;
 SELECT count(*) AS seen FROM applied WHERE command = 'new';
 DO $$

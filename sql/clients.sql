@@ -29,7 +29,7 @@ SET raft_pg.on_leader_change = 'public.tell';
 ALTER ROLE regress_app SET raft_pg.on_leader_change = 'public.tell';
 \c - :admin
 
--- whoever leads needs nobody to pass commands on to
+-- the leader does not forward commands
 SET raft_pg.forward_proposals = off;
 SELECT raft_propose('own') > 0 AS proposed;
 SET raft_pg.forward_proposals = perhaps;

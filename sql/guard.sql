@@ -43,7 +43,8 @@ REINDEX TABLE CONCURRENTLY raft.failures;
 CREATE TABLE mine (index bigint REFERENCES raft.failures);
 DROP TABLE mine;
 
--- nobody may lock its rows and tables, whatever their privileges, because the workers would have to wait
+-- nobody may lock its rows and tables, whatever their privileges, because the workers would have to
+-- wait
 CREATE ROLE regress_raft_writer;
 GRANT pg_write_all_data, pg_read_all_data TO regress_raft_writer;
 GRANT CREATE ON SCHEMA elsewhere TO regress_raft_writer;

@@ -1,4 +1,5 @@
--- changes of the members: what is refused, in a group of one; more in test/t/101_membership_add_remove.pl and the next ones
+-- changes of the members: what is refused, in a group of one; more in
+-- test/t/101_membership_add_remove.pl and the next ones
 CREATE EXTENSION raft_pg;
 
 -- joining

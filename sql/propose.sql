@@ -79,7 +79,8 @@ EXPLAIN (COSTS OFF) SELECT raft_propose('not executed');
 SELECT count(*) FROM raft.log WHERE command = 'not executed';
 DROP TABLE noted;
 
--- deferred constraints are checked with the statement, so that their errors cannot hide a proposed command
+-- deferred constraints are checked with the statement, so that their errors cannot hide a proposed
+-- command
 CREATE TABLE parent (i int PRIMARY KEY);
 CREATE TABLE child (i int REFERENCES parent DEFERRABLE INITIALLY DEFERRED);
 \set VERBOSITY terse

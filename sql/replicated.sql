@@ -153,7 +153,7 @@ DROP SCHEMA app CASCADE;
 SELECT schema_name, table_name FROM raft.tables WHERE schema_name = 'app';
 DROP ROLE regress_raft_other;
 
--- without Raft, nothing can be written; after its start, whoever writes waits for the leader
+-- without Raft, nothing can be written; after its start, a writer waits for the leader
 SELECT raft_stop();
 UPDATE account SET balance = 7;
 SELECT raft_start() IS NOT NULL AS started;

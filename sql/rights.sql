@@ -3,7 +3,8 @@ CREATE EXTENSION raft_pg;
 SELECT node FROM raft_start();
 SELECT raft_propose('by the superuser') > 0 AS proposed;
 
--- PUBLIC has no access to any routine or relation of the extension, except those that check privileges themselves; all have comments
+-- PUBLIC has no access to any routine or relation of the extension, except those that check
+-- privileges themselves; all have comments
 SELECT p.oid::regprocedure FROM pg_depend d JOIN pg_proc p ON p.oid = d.objid
     WHERE d.classid = 'pg_proc'::regclass AND d.deptype = 'e'
     AND d.refobjid = (SELECT oid FROM pg_extension WHERE extname = 'raft_pg')
@@ -114,7 +115,8 @@ DROP EXTENSION raft_pg;
 DROP FUNCTION superuser_function, own_function;
 DROP ROLE regress_raft_nobody, regress_raft_monitor, regress_raft_app, regress_raft_member;
 
--- starting a group of one can be granted; members can only be given by superusers, since the server connects to them with its own passwords
+-- starting a group of one can be granted; members can only be given by superusers, since the server
+-- connects to them with its own passwords
 CREATE ROLE regress_raft_app;
 CREATE EXTENSION raft_pg;
 GRANT EXECUTE ON FUNCTION raft_start, raft_propose(text, interval, uuid) TO regress_raft_app;

@@ -52,7 +52,8 @@ SELECT started_at <= clock_timestamp() AS started, stats_reset, log_held_by, log
 SELECT log_bytes < log_capacity AS fits, flushes > 0 AS flushes, iterations > 0 AS iterations
     FROM pg_stat_raft;
 
--- the applied index is stored in the table and flushed within seconds, even without an apply function
+-- the applied index is stored in the table and flushed within seconds, even without an apply
+-- function
 CREATE FUNCTION wait_until(condition text) RETURNS boolean LANGUAGE plpgsql AS $$
 DECLARE
     holds boolean;

@@ -41,7 +41,7 @@ INSERT INTO payment VALUES (3, 20);
 COMMIT;
 \echo :LAST_ERROR_SQLSTATE
 
--- whoever asks aborts what is not committed, for good
+-- resolving a request aborts it for good, unless it is committed
 SELECT raft_resolve_request(request(3));
 SELECT raft_resolve_request(request(3), '10 s');
 BEGIN;

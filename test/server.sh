@@ -118,7 +118,8 @@ Install them (apt-get install $missing), or run this as root."
     find_server
 }
 
-# PostgreSQL refuses to run as root.  In that case run it as postgres, or as nobody if there is no such user.
+# PostgreSQL refuses to run as root.  In that case run it as postgres, or as nobody if there is no
+# such user.
 choose_user()
 {
     server_user=
@@ -180,7 +181,8 @@ copy_sources()
     [ -z "$server_user" ] || chown -R "$server_user" "$1"
 }
 
-# prepare_server [make variable=value...]: copies the server and the sources, and builds and installs the extension.
+# prepare_server [make variable=value...]: copies the server and the sources, and builds and
+# installs the extension.
 prepare_server()
 {
     choose_user
@@ -194,9 +196,10 @@ prepare_server()
         >>"$work/build.log" 2>&1 </dev/null
 }
 
-# prepare_injection_points [make variable=value...]: builds and installs the extension with injection points
-# (src/util/injection_point.h) in a second copy of the server; sets "stop_bin" to its program directory.  This
-# build also speaks one protocol version more, so that servers can be updated to it.
+# prepare_injection_points [make variable=value...]: builds and installs the extension with
+# injection points (src/util/injection_point.h) in a second copy of the server; sets "stop_bin" to
+# its program directory.  This build also speaks one protocol version more, so that servers can be
+# updated to it.
 prepare_injection_points()
 {
     local root=$work/stop
@@ -225,8 +228,9 @@ prepare_old_server()
     )
 }
 
-# wait_crashed pid data-directory socket: waits until a postmaster killed with SIGKILL is gone.  If it
-# remains as a zombie, because nobody reaps orphans, removes the lock files that it would keep valid.
+# wait_crashed pid data-directory socket: waits until a postmaster killed with SIGKILL is gone.  If
+# it remains as a zombie, because nobody reaps orphans, removes the lock files that it would keep
+# valid.
 wait_crashed()
 {
     local tries=0

@@ -25,8 +25,8 @@ apt_begin()
     apt_in "$dir" apt-get update >"$dir/apt.log" 2>&1
 }
 
-# fetch_source directory package: unpacks the newest source package that the mirror has, unless that has been done, and prints
-# its directory.
+# fetch_source directory package: unpacks the newest source package that the mirror has, unless that
+# has been done, and prints its directory.
 fetch_source()
 {
     local dir=$1 package=$2 tree=$1/$2 version

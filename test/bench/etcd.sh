@@ -1,15 +1,17 @@
 # etcd.sh
 #     Runs three members of etcd on this machine, and measures its reads.  Sourced by reads.sh.
 #
-# h2load sends the same gRPC request again and again, and waits for each answer, as pgbench does.  The
-# request is KV/Range for one key, whose value has 100 bytes: what an etcd client sends for a "get".  So the
-# figures contain no gateway and no client library.  All clients share one connection, as they do with etcd's own
-# library; with a connection for each, etcd answered up to 40 % less.
+# h2load sends the same gRPC request again and again, and waits for each answer, as pgbench does.
+# The request is KV/Range for one key, whose value has 100 bytes: what an etcd client sends for a
+# "get".  So the figures contain no gateway and no client library.  All clients share one
+# connection, as they do with etcd's own library; with a connection for each, etcd answered up to 40
+# % less.
 
 etcd_members='e1 e2 e3'
 declare -A etcd_client=() etcd_peer=() etcd_job=()
 
-# Prints what is missing.  These packages are not installed by themselves: etcd-server starts a service.
+# Prints what is missing.  These packages are not installed by themselves: etcd-server starts a
+# service.
 missing_for_etcd()
 {
     command -v etcd >/dev/null || echo etcd-server
@@ -84,7 +86,8 @@ etcd_endpoint()
     ask_etcd endpoint status | awk -F', ' -v leads="$1" '$5 == leads { print $1; exit }'
 }
 
-# etcd_load endpoint linearizable|serializable clients file: loads it for a while, and adds the figures to a file.
+# etcd_load endpoint linearizable|serializable clients file: loads it for a while, and adds the
+# figures to a file.
 etcd_load()
 {
     as_user rm -f "$work/h2load.log"

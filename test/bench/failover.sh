@@ -2,8 +2,8 @@
 #     Measures how long no command is acknowledged when the leader's server fails or is stopped.
 #     Sourced by propose.
 #
-# On each of the two other servers, psql proposes commands every 5 ms, which go to whichever node leads.
-# The result is the longest time between two acknowledgements, on either of them.
+# On each of the two other servers, psql proposes commands every 5 ms, which go to whichever node
+# leads.  The result is the longest time between two acknowledgements, on either of them.
 #
 # With the fault "readers", a reader on each follower holds up an ALTER TABLE when the leader is
 # killed.  The probes are INSERTs then, and the time counts from the kill.

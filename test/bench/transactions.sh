@@ -5,8 +5,8 @@
 #     insert     one row of about 100 bytes, in autocommit mode
 #     TPC-B      pgbench's built-in script, on its four tables
 #
-# All servers have the same tables, with a key for pgbench_history, and the same rows: 64 branches, so that
-# clients rarely wait for each other, but 100,000 accounts in all.
+# All servers have the same tables, with a key for pgbench_history, and the same rows: 64 branches,
+# so that clients rarely wait for each other, but 100,000 accounts in all.
 
 branches=64
 accounts=100000

@@ -32,9 +32,9 @@ processes()
     done | sort
 }
 
-# private_memory pid: prints the process's private memory in kB.  Pages that it still shares with the
-# postmaster or others after the fork count in proportion.  Shared memory does not count, because its
-# size is fixed at server start.
+# private_memory pid: prints the process's private memory in kB.  Pages that it still shares with
+# the postmaster or others after the fork count in proportion.  Shared memory does not count,
+# because its size is fixed at server start.
 private_memory()
 {
     # some kernels always say that Pss_Anon is 0
@@ -87,7 +87,8 @@ watch_memory()
     [ $((last - first)) -lt 4096 ] || die 'the memory of the workers grows'
 }
 
-# Prints each process with its CPU time in ns, its number of voluntary context switches and its memory.
+# Prints each process with its CPU time in ns, its number of voluntary context switches and its
+# memory.
 usage()
 {
     local node kind database pid

@@ -1,7 +1,8 @@
 # commit.sh
 #     An ordinary client inserts rows into an ordinary table, while the leader is lost to kill -9.  See run.
 
-# Inserts numbered payments, one after the other, on whichever node can be written, and notes each that was acknowledged.
+# Inserts numbered payments, one after the other, on whichever node can be written, and notes each
+# that was acknowledged.
 pay()
 {
     local number=0

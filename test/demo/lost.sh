@@ -1,8 +1,9 @@
 # lost.sh
 #     A row that everybody has seen is lost by PostgreSQL's synchronous replication, but not by raft_pg.  See run.
 #
-# Both go through the same: a session waits in COMMIT because the other two servers are cut off, and is canceled.  Others
-# read the table.  Then the first server fails, too, and one of the others takes over.
+# Both go through the same: a session waits in COMMIT because the other two servers are cut off, and
+# is canceled.  Others read the table.  Then the first server fails, too, and one of the others
+# takes over.
 
 start_quorum()
 {
@@ -47,7 +48,8 @@ seats()
     sql "$1" "SELECT string_agg(number, ', ' ORDER BY number) FROM seat"
 }
 
-# book_and_fail first other other: sets "seen", the seats that others have seen.  In the end only the other two run.
+# book_and_fail first other other: sets "seen", the seats that others have seen.  In the end only
+# the other two run.
 book_and_fail()
 {
     local first=$1 node processes session

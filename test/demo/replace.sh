@@ -1,7 +1,8 @@
 # replace.sh
 #     A server is lost with its disk, and a new one takes its place while clients propose.  See run.
 
-# Takes numbered orders on whichever node leads, one after the other, and notes each that was acknowledged.
+# Takes numbered orders on whichever node leads, one after the other, and notes each that was
+# acknowledged.
 take_orders()
 {
     local number=1 node

@@ -5,9 +5,9 @@
 #   make mutants                            the table in README.md: finds old bugs
 #   make agree [SECONDS=60]                 tests the canonical forms
 #
-# Seconds are CPU time.  Other options: MUTANT=VOTE_TWICE WRITES=instant CHECK=outcome
-# NETWORK=once COVERING=off CRASHES= TIMEOUTS= COMMANDS= DROPS= DUPLICATES= TRANSFERS= CHANGES= READS= BATCH= INFLIGHT=
-# START=starts/name (starts after a script) REPLAY=file (replays a path that was printed
+# Seconds are CPU time.  Other options: MUTANT=VOTE_TWICE WRITES=instant CHECK=outcome NETWORK=once
+# COVERING=off CRASHES= TIMEOUTS= COMMANDS= DROPS= DUPLICATES= TRANSFERS= CHANGES= READS= BATCH=
+# INFLIGHT= START=starts/name (starts after a script) REPLAY=file (replays a path that was printed
 # before).  README.md explains them.
 
 CC ?= cc

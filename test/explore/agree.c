@@ -69,7 +69,8 @@ abstract_node(const RawWorld *raw, RaftNodeId id)
 		RaftNodeId	owner = canonical_owner(message);
 
 		if (owner != id)
-			message->round = canonical_is_live(&raw->node[owner].core, message) ? ROUND_LIVE : ROUND_STALE;
+			message->round = canonical_is_live(&raw->node[owner].core, message) ? ROUND_LIVE :
+				ROUND_STALE;
 	}
 	if (core->ack_first != 0)
 	{
@@ -77,7 +78,8 @@ abstract_node(const RawWorld *raw, RaftNodeId id)
 			.type = RAFT_MSG_ACCEPTED, .from = id, .to = core->leader, .round = core->ack_round
 		};
 
-		core->ack_round = canonical_is_live(&raw->node[ack.to].core, &ack) ? ROUND_LIVE : ROUND_STALE;
+		core->ack_round = canonical_is_live(&raw->node[ack.to].core, &ack) ? ROUND_LIVE :
+			ROUND_STALE;
 	}
 	canonical_rounds(&state, core->role, &none);
 	canonical_rest(&state);
@@ -240,7 +242,8 @@ draw(const Choice *choices, uint32_t n)
 {
 	Choice		choice = choices[random_below(n)];
 
-	for (int tries = 0; tries < 3 && choice.kind != CHOOSE_DELIVER && choice.kind != CHOOSE_FLUSH; tries++)
+	for (int tries = 0; tries < 3 && choice.kind != CHOOSE_DELIVER && choice.kind != CHOOSE_FLUSH;
+		 tries++)
 		choice = choices[random_below(n)];
 	return choice;
 }

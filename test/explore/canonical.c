@@ -88,7 +88,8 @@ canonical_round(const RaftCore *core, const RaftMessage *message)
 {
 	if (!canonical_is_live(core, message))
 		return ROUND_STALE;
-	return core->read_round != 0 && message->type == RAFT_MSG_APPEND && message->round > core->read_round ?
+	return core->read_round != 0 && message->type == RAFT_MSG_APPEND &&
+		message->round > core->read_round ?
 		ROUND_NEW : ROUND_LIVE;
 }
 
@@ -144,9 +145,11 @@ canonical_rounds(NodeState *state, RaftRole before, Result *result)
 	for (uint32_t i = 0; i < core->n_progress; i++)
 	{
 		core->progress[i].min_round = ROUND_LIVE;
-		core->progress[i].answered = core->read_round != 0 && core->progress[i].answered > core->read_round ?
+		core->progress[i].answered = core->read_round != 0 &&
+			core->progress[i].answered > core->read_round ?
 			ROUND_NEW : 0;
-		core->progress[i].session = 0;	/* covers all rounds of a term, because no member is removed */
+		/* covers all rounds of a term, because no member is removed */
+		core->progress[i].session = 0;
 	}
 	core->read_round = core->read_round != 0 ? ROUND_LIVE : 0;
 }
@@ -192,9 +195,11 @@ times(RaftCore *core)
 	core->notice_deadline = RAFT_NEVER;
 	core->random = 0;			/* only used to draw timeouts */
 	/* giving up is a choice of its own */
-	core->successor_until = core->successor != 0 ? CANONICAL_TIME + core->settings.election_timeout : 0;
+	core->successor_until = core->successor != 0 ?
+		CANONICAL_TIME + core->settings.election_timeout : 0;
 	core->successor_told = core->successor != 0 && core->successor_told;
-	core->transferred = (core->role == RAFT_PRECANDIDATE || core->role == RAFT_CANDIDATE) && core->transferred;
+	core->transferred = (core->role == RAFT_PRECANDIDATE || core->role == RAFT_CANDIDATE) &&
+		core->transferred;
 	for (uint32_t i = 0; i < core->n_pending; i++)
 		core->pending[i].started = CANONICAL_TIME;
 	for (uint32_t i = 0; i < core->n_progress; i++)
@@ -241,7 +246,10 @@ op_numbers(RaftCore *core)
 	core->synced = 0;
 }
 
-/* Sorts held messages: the order of those to different nodes, and of equal promises, does not matter. */
+/*
+ * Sorts held messages: the order of those to different nodes, and of equal promises, does not
+ * matter.
+ */
 static void
 sort_held(RaftCore *core)
 {
@@ -343,8 +351,8 @@ canonical_rest(NodeState *state)
 /* ------------------------------------------------------------- symmetry */
 
 /*
- * If members change, no renaming changes anything: which of two equal successors a removed leader chooses depends on
- * their names.
+ * If members change, no renaming changes anything: which of two equal successors a removed leader
+ * chooses depends on their names.
  */
 RaftNodeId
 canonical_renamed(RaftNodeId id, unsigned perm)

@@ -132,7 +132,8 @@ typedef enum EventKind
 	EVENT_FLUSH,				/* count: number of writes that become durable */
 	EVENT_TIMEOUT,				/* election timeout, or heartbeat of a leader */
 	EVENT_STEP_DOWN,			/* a leader notices that it has not heard from a quorum */
-	EVENT_CRASH,				/* count: number of writes that survive; lapsed: applied index lost */
+	/* count: number of writes that survive; lapsed: applied index lost */
+	EVENT_CRASH,
 	EVENT_PROPOSE,				/* count: number of the command */
 	EVENT_CHANGE,				/* count: contents of the configuration */
 	EVENT_TRANSFER,				/* the host wants node "count" to lead */
@@ -215,7 +216,8 @@ typedef struct History
 	uint8_t		transfers;		/* same */
 	uint8_t		changes;		/* same */
 	uint8_t		reads;			/* same */
-	uint8_t		read;			/* number of committed entries when the last read began; 0 = answered, or none */
+	/* number of committed entries when the last read began; 0 = answered, or none */
+	uint8_t		read;
 	uint8_t		unused[5];
 } History;
 
@@ -336,7 +338,8 @@ extern size_t store_bytes(void);
 extern void history_init(History *history);
 extern void history_permute(History *out, const History *history, unsigned perm);
 extern const char *history_step(History *history, const World *world, RaftNodeId id,
-								bool led, bool committed, RaftIndex read, const uint32_t *sent, uint32_t n_sent);
+								bool led, bool committed, RaftIndex read, const uint32_t *sent,
+								uint32_t n_sent);
 
 /* invariants.c */
 extern const char *invariants_world(const World *world);
@@ -372,7 +375,8 @@ extern void path_put(uint64_t number, uint64_t parent, Choice choice);
 extern uint32_t path_get(uint64_t number, Choice *choices, uint32_t max);
 
 /* search.c */
-extern int	search_run(const World *start, unsigned max_depth, double max_seconds, size_t max_bytes);
+extern int	search_run(const World *start, unsigned max_depth, double max_seconds,
+					   size_t max_bytes);
 
 /* script.c */
 extern void script_print_choice(FILE *out, const World *world, Choice choice);

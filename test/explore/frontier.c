@@ -77,7 +77,8 @@ level_create(void)
 void
 level_put(Level *level, const World *world, uint64_t number)
 {
-	LevelRecord record = {.number = number, .history = world->history, .n_net = (uint16_t) world->n_net};
+	LevelRecord record = {.number = number, .history = world->history,
+						  .n_net = (uint16_t) world->n_net};
 	size_t		size = offsetof(LevelRecord, net) + world->n_net * sizeof(uint32_t);
 
 	memcpy(record.node, world->node + 1, sizeof(record.node));
@@ -103,7 +104,8 @@ level_get(Level *level, World *world, uint64_t *number)
 
 	if (fread(&record, offsetof(LevelRecord, net), 1, level->file) != 1)
 		return false;
-	if (record.n_net > 0 && fread(record.net, sizeof(uint32_t), record.n_net, level->file) != record.n_net)
+	if (record.n_net > 0 &&
+		fread(record.net, sizeof(uint32_t), record.n_net, level->file) != record.n_net)
 		fail("level");
 	*number = record.number;
 	world->history = record.history;

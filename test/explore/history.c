@@ -57,7 +57,10 @@ committed_in(const History *history, unsigned index)
 	return history->by_term >> (4 * (index - 1)) & 15;
 }
 
-/* Invariants 1 and 7: there is one leader per term, and it has everything that is committed (§5.4.3). */
+/*
+ * Invariants 1 and 7: there is one leader per term, and it has everything that is committed
+ * (§5.4.3).
+ */
 static const char *
 new_leader(History *history, const NodeInfo *node, RaftNodeId id)
 {
@@ -91,7 +94,8 @@ static const char *
 new_commit(const World *world, const NodeInfo *node)
 {
 	unsigned	durable = 0;	/* a bit for each node */
-	uint8_t		active = ENTRY_CARRIES(log_at(node->log, members_last(node->log, log_length(node->log))));
+	uint8_t		active = ENTRY_CARRIES(log_at(node->log,
+											  members_last(node->log, log_length(node->log))));
 
 	if (node->role != RAFT_LEADER)
 		return "a follower commits what no leader has committed";

@@ -10,7 +10,9 @@
  */
 #include "explore.h"
 
-/* Log matching (§5.3): if an entry has the same index and term, all entries up to it are the same. */
+/*
+ * Log matching (§5.3): if an entry has the same index and term, all entries up to it are the same.
+ */
 static bool
 logs_match(Log a, Log b)
 {

@@ -15,7 +15,8 @@
 #include "explore.h"
 
 Bounds		bounds = {
-	.commands = 2, .crashes = 1, .timeouts = 2, .drops = 0, .duplicates = 0, .batch = 1, .inflight = 2,
+	.commands = 2, .crashes = 1, .timeouts = 2, .drops = 0, .duplicates = 0, .batch = 1,
+		.inflight = 2,
 	.again = true, .covering = true, .patched = ""
 };
 
@@ -23,7 +24,8 @@ static struct
 {
 	unsigned	depth;
 	unsigned	megabytes;
-	unsigned	agree;			/* if not 0, run agree.c for this many seconds instead of a search */
+	/* if not 0, run agree.c for this many seconds instead of a search */
+	unsigned	agree;
 	unsigned	seed;
 	double		seconds;
 	const char *start;
@@ -153,9 +155,11 @@ main(int argc, char **argv)
 	}
 	printf("# three nodes; %u commands in a run; per node %u crashes, %u timeouts; %u drops, %u duplicates, %u transfers, %u changes, %u reads; "
 		   "writes %s; %u entries in a message, %u appends under way; check %s%s\n\n",
-		   bounds.commands, bounds.crashes, bounds.timeouts, bounds.drops, bounds.duplicates, bounds.transfers, bounds.changes, bounds.reads,
+		   bounds.commands, bounds.crashes, bounds.timeouts, bounds.drops, bounds.duplicates,
+		   bounds.transfers, bounds.changes, bounds.reads,
 		   bounds.instant ? "instant" : "async", bounds.batch, bounds.inflight,
-		   bounds.outcome ? "outcome" : "all", bounds.patched[0] == '\0' ? "" : "; with an old bug put back");
+		   bounds.outcome ? "outcome" : "all",
+		   bounds.patched[0] == '\0' ? "" : "; with an old bug put back");
 	if (options.replay != NULL)
 		return script_play(options.replay, &world, true) ? 0 : 1;
 	return search_run(&world, options.depth, options.seconds, (size_t) options.megabytes << 20);

@@ -8,7 +8,8 @@
  *
  *		all vote ----> joint, one leaves ----> it is a learner ----> joint, it returns ----> all vote
  *
- * An entry contains one of ten configurations.  This file also replaces the decoder of src/raft/wire.
+ * An entry contains one of ten configurations.  This file also replaces the decoder of
+ * src/raft/wire.
  *
  *-------------------------------------------------------------------------
  */
@@ -83,7 +84,8 @@ members_next(uint8_t carries, RaftNodeId leaves)
 {
 	if (carries == CARRIES_CONFIG)
 		return CARRIES(LEAVING, leaves);
-	return PHASE(carries) == RETURNING ? CARRIES_CONFIG : CARRIES(PHASE(carries) + 1, SUBJECT(carries));
+	return PHASE(carries) == RETURNING ? CARRIES_CONFIG :
+		CARRIES(PHASE(carries) + 1, SUBJECT(carries));
 }
 
 /* Returns the index of the last configuration in the first entries of a log. */
@@ -95,7 +97,10 @@ members_last(Log log, unsigned length)
 	return length;
 }
 
-/* Returns true if these nodes, a bit for each, are a quorum: of both halves, if the configuration is joint. */
+/*
+ * Returns true if these nodes, a bit for each, are a quorum: of both halves, if the configuration
+ * is joint.
+ */
 bool
 members_are_quorum(uint8_t carries, unsigned nodes)
 {

@@ -178,7 +178,8 @@ check_promise(const NodeState *state, const RaftMessage *message)
 	if (message->accepted.match > log_length(state->disk) ||
 		!log_agrees(state->disk, state->log, (unsigned) message->accepted.match))
 		return "an acknowledgement of what is not durable";
-	if (message->accepted.match > state->core.verified || message->accepted.received > state->core.verified)
+	if (message->accepted.match > state->core.verified ||
+		message->accepted.received > state->core.verified)
 		return "an acknowledgement of what the leader did not confirm";
 	return NULL;
 }
@@ -198,7 +199,8 @@ execute_send(NodeState *state, const RaftMessage *message, Result *result)
 	memset(envelope, 0, sizeof(*envelope));
 	envelope->message = *message;
 	if (message->type == RAFT_MSG_APPEND)
-		envelope->entries = log_prefix(state->log >> (8 * message->append.previous), message->n_entries);
+		envelope->entries = log_prefix(state->log >> (8 * message->append.previous),
+									   message->n_entries);
 	lease_length = check_promise(state, message);
 	if (lease_length != NULL)
 		blame(result, lease_length);
@@ -247,7 +249,8 @@ execute(NodeState *state, const Event *event, const RaftActions *actions, Result
 				if (action->u.role.to == RAFT_LEADER && action->u.role.from != RAFT_LEADER)
 					result->led = true;
 				if (trace != NULL)
-					fprintf(trace, "          n%u is %s of term %llu, leader %u\n", state->core.self,
+					fprintf(trace, "          n%u is %s of term %llu, leader %u\n",
+							state->core.self,
 							raft_role_name(action->u.role.to), ULL(action->u.role.term),
 							action->u.role.leader);
 				break;
@@ -260,7 +263,8 @@ execute(NodeState *state, const Event *event, const RaftActions *actions, Result
 			case RAFT_ACTION_READ:
 				result->read = action->u.read.index;
 				if (trace != NULL)
-					fprintf(trace, "          n%u read index %llu\n", state->core.self, ULL(result->read));
+					fprintf(trace, "          n%u read index %llu\n", state->core.self,
+							ULL(result->read));
 				break;
 			case RAFT_ACTION_PLACED:
 			case RAFT_ACTION_REFUSED:
@@ -408,7 +412,8 @@ tick(NodeState *state, const Event *event, Result *result)
 static void
 propose(NodeState *state, const Event *event, Result *result)
 {
-	RaftEntry	entry = {.kind = RAFT_ENTRY_COMMAND, .origin = {.node = state->core.self, .serial = event->count}};
+	RaftEntry	entry = {.kind = RAFT_ENTRY_COMMAND,
+						 .origin = {.node = state->core.self, .serial = event->count}};
 	RaftEvent	step = {.type = RAFT_EVENT_PROPOSE, .now = state->core.now};
 	uint8_t		carries = (uint8_t) event->count;
 
@@ -423,7 +428,8 @@ propose(NodeState *state, const Event *event, Result *result)
 static void
 transfer(NodeState *state, const Event *event, Result *result)
 {
-	RaftEvent	step = {.type = RAFT_EVENT_TRANSFER, .now = state->core.now, .u.peer = event->count};
+	RaftEvent	step = {.type = RAFT_EVENT_TRANSFER, .now = state->core.now,
+						.u.peer = event->count};
 
 	execute(state, event, raft_step(&state->core, &step), result);
 }
@@ -431,7 +437,8 @@ transfer(NodeState *state, const Event *event, Result *result)
 static void
 read_index(NodeState *state, const Event *event, Result *result)
 {
-	RaftEvent	step = {.type = RAFT_EVENT_READ, .now = state->core.now, .u.context = state->core.context + 1};
+	RaftEvent	step = {.type = RAFT_EVENT_READ, .now = state->core.now,
+						.u.context = state->core.context + 1};
 
 	execute(state, event, raft_step(&state->core, &step), result);
 }
@@ -482,8 +489,8 @@ node_step(NodeState *state, const Event *event, Result *result)
 	result->commit_before = state->core.commit;
 
 	/*
-	 * A leader hands over only to a node that it has heard recently.  Let it have heard all of them: that allows
-	 * more than really happens, never less.
+	 * A leader hands over only to a node that it has heard recently.  Let it have heard all of
+	 * them: that allows more than really happens, never less.
 	 */
 	for (uint32_t i = 0; i < state->core.n_progress; i++)
 		state->core.progress[i].contact = state->core.now;

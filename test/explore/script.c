@@ -14,13 +14,12 @@
  *		give-up 1
  *		read 1
  *
- * "#2" is the second of several such messages.  "lapsed" means that the leader's lease
- * has expired on this node before the message arrives.  The number after "flush" and
- * "crash" is that of the pending writes that reach the disk.  "forgets" means that the
- * applied index does not.  "change" tells what the configuration
- * is (members.c).  "transfer" names the next leader; "give-up" ends the wait for it.
- * "read" asks a leader for a read index.  Lines that start with white space, "#" or "|" are comments,
- * so that the output of a search can be read again.
+ * "#2" is the second of several such messages.  "lapsed" means that the leader's lease has expired
+ * on this node before the message arrives.  The number after "flush" and "crash" is that of the
+ * pending writes that reach the disk.  "forgets" means that the applied index does not.  "change"
+ * tells what the configuration is (members.c).  "transfer" names the next leader; "give-up" ends
+ * the wait for it.  "read" asks a leader for a read index.  Lines that start with white space, "#"
+ * or "|" are comments, so that the output of a search can be read again.
  *
  *-------------------------------------------------------------------------
  */
@@ -67,8 +66,8 @@ takes_message(uint8_t kind)
 /* ------------------------------------------------------------- printing */
 
 /*
- * Prints a log as "1c 2- 2a 2=9": terms, with c for the first configuration, - for a no-op, a and b for
- * commands, and = for other configurations.
+ * Prints a log as "1c 2- 2a 2=9": terms, with c for the first configuration, - for a no-op, a and b
+ * for commands, and = for other configurations.
  */
 void
 script_print_log(FILE *out, Log log)
@@ -82,7 +81,8 @@ script_print_log(FILE *out, Log log)
 		else
 			fprintf(out, "%s%u%c", i > 1 ? " " : "", ENTRY_TERM(entry),
 				ENTRY_CARRIES(entry) == CARRIES_CONFIG ? 'c' :
-				ENTRY_CARRIES(entry) == CARRIES_NOOP ? '-' : 'a' + ENTRY_CARRIES(entry) - CARRIES_COMMAND);
+				ENTRY_CARRIES(entry) == CARRIES_NOOP ? '-' :
+					'a' + ENTRY_CARRIES(entry) - CARRIES_COMMAND);
 	}
 }
 
@@ -97,7 +97,8 @@ script_print_message(FILE *out, const Envelope *envelope)
 	{
 		case RAFT_MSG_PREVOTE:
 		case RAFT_MSG_VOTE:
-			fprintf(out, " last %llu of term %llu%s", ULL(message->ask.last), ULL(message->ask.last_term),
+			fprintf(out, " last %llu of term %llu%s", ULL(message->ask.last),
+					ULL(message->ask.last_term),
 					message->ask.transfer ? ", as the leader wants" : "");
 			break;
 		case RAFT_MSG_PREVOTE_REPLY:
@@ -159,7 +160,8 @@ script_print_choice(FILE *out, const World *world, Choice choice)
 		return;
 	}
 	fprintf(out, " %u", choice.node);
-	if (choice.kind == CHOOSE_FLUSH || choice.kind == CHOOSE_CRASH || choice.kind == CHOOSE_TRANSFER ||
+	if (choice.kind == CHOOSE_FLUSH || choice.kind == CHOOSE_CRASH ||
+		choice.kind == CHOOSE_TRANSFER ||
 		choice.kind == CHOOSE_CHANGE)
 		fprintf(out, " %u", choice.at);
 	if (choice.kind == CHOOSE_CRASH && choice.lapsed)

@@ -116,7 +116,8 @@ tell_progress(Search *search, uint64_t done, uint64_t n_level)
 	if (now - search->told < PROGRESS_SECONDS)
 		return;
 	search->told = now;
-	printf("# %llu of the %llu worlds of this depth are expanded, %.0f s\n", ULL(done), ULL(n_level), now);
+	printf("# %llu of the %llu worlds of this depth are expanded, %.0f s\n", ULL(done),
+		   ULL(n_level), now);
 	fflush(stdout);
 }
 
@@ -151,9 +152,10 @@ expand_level(Search *search, uint64_t n_level)
 static void
 report_depth(const Search *search, unsigned depth, uint64_t n_new)
 {
-	printf("| %5u | %12llu | %13llu | %13llu | %13llu | %11u | %8u | %7.1f | %5.0f |\n", depth, ULL(n_new),
-		   ULL(search->n_worlds), ULL(visited_n_keys()), ULL(search->n_transitions), store_n_nodes(),
-		   store_n_envelopes(),
+	printf("| %5u | %12llu | %13llu | %13llu | %13llu | %11u | %8u | %7.1f | %5.0f |\n", depth,
+		   ULL(n_new),
+		   ULL(search->n_worlds), ULL(visited_n_keys()), ULL(search->n_transitions),
+		   store_n_nodes(), store_n_envelopes(),
 		   seconds_now() - search->begun,
 		   (double) (visited_bytes() + store_bytes()) / (1024 * 1024));
 	fflush(stdout);
@@ -162,8 +164,8 @@ report_depth(const Search *search, unsigned depth, uint64_t n_new)
 static void
 report_violation(const Search *search)
 {
-	printf("\n# violated: %s\n# after %u choices, %llu distinct worlds, %.1f s:\n\n", search->violation,
-		   search->n_path, ULL(search->n_worlds), seconds_now() - search->begun);
+	printf("\n# violated: %s\n# after %u choices, %llu distinct worlds, %.1f s:\n\n",
+		   search->violation, search->n_path, ULL(search->n_worlds), seconds_now() - search->begun);
 	script_show(*search->start, search->path, search->n_path);
 }
 

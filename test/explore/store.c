@@ -248,7 +248,8 @@ fill_node_info(NodeInfo *info, const NodeState *state)
 	info->ready = (uint8_t) core->told_ready;
 	info->floor = (uint8_t) core->floor;
 	info->successor = (uint8_t) core->successor;
-	info->may_configure = core->role == RAFT_LEADER && core->successor == 0 && membership_may_change(core);
+	info->may_configure = core->role == RAFT_LEADER && core->successor == 0 &&
+		membership_may_change(core);
 	info->n_pending = state->n_pending;
 	info->sticky = node_is_sticky(core);
 	for (uint32_t i = 0; i < core->n_progress; i++)

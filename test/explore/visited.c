@@ -149,7 +149,8 @@ covers(const Entry *a, const Entry *b)
 	uint32_t	i = 0;
 
 	if ((b->signature[0] & ~a->signature[0]) != 0 ||
-		(b->signature[1] & ~a->signature[1]) != 0 || b->n_net > a->n_net || !has_left(a->left, b->left))
+		(b->signature[1] & ~a->signature[1]) != 0 || b->n_net > a->n_net ||
+		!has_left(a->left, b->left))
 		return false;
 	for (uint32_t j = 0; j < b->n_net; j++)
 	{
@@ -239,7 +240,9 @@ visited_key(const World *world, uint64_t sums[N_PERMS])
 	return least;
 }
 
-/* Spreads the keys over the table, because the lowest of several hashes is not evenly distributed. */
+/*
+ * Spreads the keys over the table, because the lowest of several hashes is not evenly distributed.
+ */
 static uint64_t
 table_key(uint64_t key)
 {

@@ -55,7 +55,8 @@ event_code(const Event *event, uint32_t message)
 static bool
 is_notable(const Result *result, uint8_t disk_term_before, const NodeState *state)
 {
-	if (result->led || result->committed || result->read != 0 || state->disk_term != disk_term_before)
+	if (result->led || result->committed || result->read != 0 ||
+		state->disk_term != disk_term_before)
 		return true;
 	for (uint32_t i = 0; i < result->n_sent; i++)
 		if (result->sent[i].message.type == RAFT_MSG_VOTE ||
@@ -130,7 +131,8 @@ world_is_dead(const World *world, uint32_t number)
 			return false;
 		case RAFT_MSG_PREVOTE_REPLY:
 		case RAFT_MSG_VOTE_REPLY:
-			return !message->answer.granted || (message->round == ROUND_STALE && !bounds.late_votes);
+			return !message->answer.granted ||
+				(message->round == ROUND_STALE && !bounds.late_votes);
 		case RAFT_MSG_ACCEPTED:
 			/* if the node does not lead in that term now, it never will again */
 			return message->term < least || node->role != RAFT_LEADER;
@@ -297,9 +299,11 @@ choose_deliveries(const World *world, Choice *choices, uint32_t *n)
 
 /* The next configuration; if all vote, any node may lose its vote. */
 static void
-choose_changes(const NodeInfo *node, const History *history, RaftNodeId id, Choice *choices, uint32_t *n)
+choose_changes(const NodeInfo *node, const History *history, RaftNodeId id, Choice *choices,
+			   uint32_t *n)
 {
-	uint8_t		active = ENTRY_CARRIES(log_at(node->log, members_last(node->log, log_length(node->log))));
+	uint8_t		active = ENTRY_CARRIES(log_at(node->log,
+											  members_last(node->log, log_length(node->log))));
 
 	if (!node->may_configure || history->changes == 0)
 		return;
@@ -328,7 +332,8 @@ choose_for_node(const World *world, RaftNodeId id, Choice *choices, uint32_t *n)
 	if (node->role == RAFT_LEADER && history->proposed < bounds.commands)
 		choose(choices, n, CHOOSE_PROPOSE, id, 0, false);
 	choose_changes(node, history, id, choices, n);
-	for (RaftNodeId to = 1; node->role == RAFT_LEADER && history->transfers > 0 && to <= N_NODES; to++)
+	for (RaftNodeId to = 1; node->role == RAFT_LEADER && history->transfers > 0 && to <= N_NODES;
+		 to++)
 		if (to != id)
 			choose(choices, n, CHOOSE_TRANSFER, id, to, false);
 	if (world->timeouts[id] > 0 && node->successor != 0)
@@ -432,8 +437,8 @@ static const char *
 remember(World *world, RaftNodeId id, const Memo *memo)
 {
 	History		history = store_history_info(world->history)->history;
-	const char *violation = history_step(&history, world, id, memo->led, memo->committed, memo->read,
-										 memo->sent, memo->n_sent);
+	const char *violation = history_step(&history, world, id, memo->led, memo->committed,
+										 memo->read, memo->sent, memo->n_sent);
 
 	world->history = store_history(&history);
 	return violation;
@@ -520,13 +525,15 @@ world_apply(const World *from, Choice choice, World *to, const char **violation)
 		return VERDICT_PRUNED;
 
 	to->node[id] = memo.node;
-	if (choice.kind == CHOOSE_TIMEOUT || choice.kind == CHOOSE_STEP_DOWN || choice.kind == CHOOSE_GIVE_UP)
+	if (choice.kind == CHOOSE_TIMEOUT || choice.kind == CHOOSE_STEP_DOWN ||
+		choice.kind == CHOOSE_GIVE_UP)
 		to->timeouts[id]--;
 	if (choice.kind == CHOOSE_CRASH)
 		to->crashes[id]--;
 	if (choice.kind == CHOOSE_DELIVER && !(bounds.again && memo.node == from->node[id]))
 		remove_at(to, choice.at);
-	if (choice.kind == CHOOSE_DUPLICATE || choice.kind == CHOOSE_PROPOSE || choice.kind == CHOOSE_TRANSFER ||
+	if (choice.kind == CHOOSE_DUPLICATE || choice.kind == CHOOSE_PROPOSE ||
+		choice.kind == CHOOSE_TRANSFER ||
 		choice.kind == CHOOSE_CHANGE || choice.kind == CHOOSE_READ)
 		spend(to, choice.kind);
 	if (memo.stale != 0)

@@ -100,7 +100,8 @@ execute_write(Host *host, const RaftEvent *event, const RaftWrite *write)
 	fuzz_check(write->term >= host->status.term);
 	if (write->truncate_from != 0)
 	{
-		fuzz_check(write->truncate_from > host->status.commit && write->truncate_from <= host->last);
+		fuzz_check(write->truncate_from > host->status.commit &&
+				   write->truncate_from <= host->last);
 		host->last = write->truncate_from - 1;
 	}
 	fuzz_check(write->n_entries == 0 || write->first == host->last + 1);
@@ -112,7 +113,10 @@ execute_write(Host *host, const RaftEvent *event, const RaftWrite *write)
 	}
 }
 
-/* Checks that the decoder accepts what the core sends: only the header, because the host adds the entries. */
+/*
+ * Checks that the decoder accepts what the core sends: only the header, because the host adds the
+ * entries.
+ */
 static void
 execute_send(Host *host, const RaftMessage *message, RaftOp after)
 {
@@ -165,7 +169,8 @@ execute(Host *host, const RaftEvent *event, const RaftAction *action)
 					   event->type == RAFT_EVENT_FORWARD);
 			break;
 		case RAFT_ACTION_READ:
-			fuzz_check(action->u.read.context <= host->context && action->u.read.index < UINT64_MAX / 2);
+			fuzz_check(action->u.read.context <= host->context &&
+					   action->u.read.index < UINT64_MAX / 2);
 			break;
 		case RAFT_ACTION_FORWARD_REFUSED:
 			fuzz_check(action->u.forward_refused.reason <= RAFT_REFUSAL_MAX);
@@ -248,7 +253,8 @@ static void
 start(Host *host, Reader *reader)
 {
 	RaftRun		runs[RAFT_MAX_RUNS];
-	RaftBoot	boot = {.first = take_below(reader, 4) == 0 ? 1 : 1 + take_u8(reader), .runs = runs};
+	RaftBoot	boot = {.first = take_below(reader, 4) == 0 ? 1 : 1 + take_u8(reader),
+						.runs = runs};
 	RaftTerm	term = boot.first == 1 ? 0 : 1 + take_below(reader, 3);
 	RaftConfig	config = take_config(reader, boot.first - 1);
 	RaftEvent	event = {.type = RAFT_EVENT_BOOT};
@@ -257,7 +263,8 @@ start(Host *host, Reader *reader)
 		.batch_end = batch_end, .batch_end_arg = host,
 		.settings = {
 			.heartbeat_interval = ELECTION_TIMEOUT / 10, .election_timeout = ELECTION_TIMEOUT,
-			.commit_notice = 50, .batch_delay = 20, .max_replay_lag = 300, .max_batch_bytes = 60 * (1 + take_below(reader, 8)),
+			.commit_notice = 50, .batch_delay = 20, .max_replay_lag = 300,
+			.max_batch_bytes = 60 * (1 + take_below(reader, 8)),
 			.max_inflight = 1 + take_below(reader, RAFT_MAX_INFLIGHT), .max_inflight_bytes = 500
 		}
 	};
@@ -335,10 +342,13 @@ take_body(Host *host, Reader *reader, uint8_t choice, RaftMessage *message)
 			message->answer.granted = (choice & 0x80) != 0;
 			break;
 		case RAFT_MSG_APPEND:
-			take_place(host, reader, right, &message->append.previous, &message->append.previous_term);
+			take_place(host, reader, right, &message->append.previous,
+					   &message->append.previous_term);
 			message->append.commit = take_near(reader, host->status.last);
-			message->append.floor = least(take_near(reader, host->status.commit), message->append.commit);
-			message->append.first = least(1 + take_near(reader, host->first), message->append.previous + 1);
+			message->append.floor = least(take_near(reader, host->status.commit),
+										  message->append.commit);
+			message->append.first = least(1 + take_near(reader, host->first),
+										  message->append.previous + 1);
 			message->n_entries = take_below(reader, 8);
 			message->append.lease = right ? take_u8(reader) : 0;
 			message->append.source = choice % 4;
@@ -346,7 +356,8 @@ take_body(Host *host, Reader *reader, uint8_t choice, RaftMessage *message)
 			break;
 		case RAFT_MSG_ACCEPTED:
 			message->accepted.received = take_near(reader, host->status.last);
-			message->accepted.match = least(take_near(reader, host->status.last), message->accepted.received);
+			message->accepted.match = least(take_near(reader, host->status.last),
+											message->accepted.received);
 			message->accepted.room = take_near(reader, 100);
 			message->accepted.priority = choice % 3;
 			message->accepted.health = (RaftHealth) (choice / 3 % 3);
@@ -403,7 +414,8 @@ put_entries(Host *host, Reader *reader, uint8_t *records, const RaftMessage *mes
 
 			for (uint32_t m = 0; m < n; m++)
 				members[m] = (RaftMemberInfo) {
-					.id = m + 1 + choice / 16, .log_id = choice % 8, .flags = (uint8_t) (1 + take_below(reader, 7)),
+					.id = m + 1 + choice / 16, .log_id = choice % 8,
+						.flags = (uint8_t) (1 + take_below(reader, 7)),
 					.name = "n", .name_size = 1, .conninfo = ""
 				};
 			entry.size = (uint32_t) raft_config_encode(data, sizeof(data), members, n, 0);
@@ -427,7 +439,8 @@ put_forwarded(Reader *reader, uint8_t *records, const RaftMessage *message)
 		uint8_t		choice = take_u8(reader);
 		RaftEntry	entry = {
 			.term = message->term, .kind = RAFT_ENTRY_COMMAND, .size = choice % 16, .data = data,
-			.origin = {.node = message->from, .serial = 1 + choice % 16 + (choice >= 0xC0 ? 8 * take_u8(reader) : 0)}
+			.origin = {.node = message->from,
+					   .serial = 1 + choice % 16 + (choice >= 0xC0 ? 8 * take_u8(reader) : 0)}
 		};
 
 		raft_record_header(records + at, 1 + i, &entry);
@@ -485,7 +498,8 @@ receive(Host *host, Reader *reader, bool raw)
 	fuzz_check(host->frame != NULL);
 	memcpy(host->frame, frame, size);
 	event.u.receive.message = &message;
-	event.u.receive.room = take_below(reader, 4) != 3 ? RAFT_ROOM_ENOUGH : 2 * (uint64_t) take_u8(reader);
+	event.u.receive.room = take_below(reader, 4) != 3 ? RAFT_ROOM_ENOUGH :
+		2 * (uint64_t) take_u8(reader);
 	if (fuzz_frame(host->frame, size, &message, scratch))
 		step(host, &event);
 	free(host->frame);
@@ -525,7 +539,8 @@ ask_leader(Host *host, Reader *reader, bool read)
 		event.u.forward.n_entries = 1 + take_below(reader, 2);
 		event.u.forward.term = host->status.term - (take_below(reader, 8) == 0);
 		for (uint32_t i = 0; i < 2; i++)
-			entries[i] = (RaftEntry) {.kind = RAFT_ENTRY_COMMAND, .size = take_u8(reader), .origin = {.node = SELF, .serial = host->serial + i + 1}};
+			entries[i] = (RaftEntry) {.kind = RAFT_ENTRY_COMMAND, .size = take_u8(reader),
+									  .origin = {.node = SELF, .serial = host->serial + i + 1}};
 		host->serial += take_below(reader, 3);
 	}
 	step(host, &event);
@@ -575,8 +590,8 @@ change_settings(Host *host, Reader *reader)
 	RaftSettings settings = {
 		.heartbeat_interval = 1 + take_u8(reader), .election_timeout = 300 + take_u8(reader),
 		.commit_notice = take_u8(reader), .max_batch_bytes = 1 + take_u8(reader),
-		.max_inflight = 1 + take_below(reader, RAFT_MAX_INFLIGHT), .max_inflight_bytes = 1 + take_u8(reader),
-		.lease = take_u8(reader)
+		.max_inflight = 1 + take_below(reader, RAFT_MAX_INFLIGHT),
+		.max_inflight_bytes = 1 + take_u8(reader), .lease = take_u8(reader)
 	};
 	RaftEvent	event = {.type = RAFT_EVENT_SETTINGS};
 

@@ -73,7 +73,9 @@ fuzz_fix_frame(uint8_t *bytes, size_t size, uint8_t flags)
 
 		if (length < RAFT_RECORD_HEADER || length > size - end)
 			length = size - end;
-		/* indexes follow that of the previous entry, which is the first field of an append's body */
+		/*
+		 * indexes follow that of the previous entry, which is the first field of an append's body
+		 */
 		if (fix)
 			put_u64(bytes + end + 8, get_u64(bytes + RAFT_MIN_FRAME_HEADER) + 1 + n);
 		fuzz_fix_record(bytes + end, length);
@@ -126,9 +128,13 @@ fuzz_record(const uint8_t *bytes, size_t size)
 	check_record(bytes, length, index, &entry);
 	if (entry.kind == RAFT_ENTRY_CONFIG)
 		fuzz_config(entry.data, entry.size);
-	/* without its last byte the record is incomplete, and one byte above the limit it is too long */
-	fuzz_check(raft_record_decode(bytes, length - 1, size, &index, &entry, &length) == RAFT_DECODE_SHORT);
-	fuzz_check(raft_record_decode(bytes, size, length - 1, &index, &entry, &length) == RAFT_DECODE_LENGTH);
+	/*
+	 * without its last byte the record is incomplete, and one byte above the limit it is too long
+	 */
+	fuzz_check(raft_record_decode(bytes, length - 1, size, &index, &entry,
+								  &length) == RAFT_DECODE_SHORT);
+	fuzz_check(raft_record_decode(bytes, size, length - 1, &index, &entry,
+								  &length) == RAFT_DECODE_LENGTH);
 }
 
 void
@@ -152,9 +158,11 @@ fuzz_config(const uint8_t *bytes, size_t size)
 	fuzz_check(raft_config_decode(bytes, size, &again, NULL) == RAFT_DECODE_OK);
 	encoded = malloc(size);
 	fuzz_check(encoded != NULL);
-	fuzz_check(raft_config_encode(encoded, size, info, config.n_members, config.highest_id) == size);
+	fuzz_check(raft_config_encode(encoded, size, info, config.n_members,
+								  config.highest_id) == size);
 	fuzz_check(memcmp(encoded, bytes, size) == 0);
-	fuzz_check(raft_config_encode(encoded, size - 1, info, config.n_members, config.highest_id) == 0);
+	fuzz_check(raft_config_encode(encoded, size - 1, info, config.n_members,
+								  config.highest_id) == 0);
 	free(encoded);
 }
 
@@ -170,7 +178,8 @@ fuzz_introduction(const uint8_t *bytes, size_t size)
 	fuzz_check(encoded != NULL);
 	if (raft_introduction_decode(bytes, size, &introduction) == RAFT_DECODE_OK)
 	{
-		fuzz_check(is_inside(introduction.environment.data, introduction.environment.size, bytes, size));
+		fuzz_check(is_inside(introduction.environment.data, introduction.environment.size, bytes,
+							 size));
 		fuzz_check(is_inside(introduction.place.data, introduction.place.size, bytes, size));
 		fuzz_check(is_inside(introduction.former.data, introduction.former.size, bytes, size));
 		(void) raft_introduction_remembers(&introduction, 1);
@@ -179,12 +188,15 @@ fuzz_introduction(const uint8_t *bytes, size_t size)
 		fuzz_check(raft_introduction_decode(encoded, length, &again) == RAFT_DECODE_OK);
 		fuzz_check(again.id == introduction.id && again.term == introduction.term &&
 				   again.recipient_log == introduction.recipient_log &&
-				   again.place.size == introduction.place.size && again.former.size == introduction.former.size);
+				   again.place.size == introduction.place.size &&
+				   again.former.size == introduction.former.size);
 	}
 	free(encoded);
 }
 
-/* Decodes a frame into *message and scratch, and checks it.  Returns false if it is not accepted. */
+/*
+ * Decodes a frame into *message and scratch, and checks it.  Returns false if it is not accepted.
+ */
 bool
 fuzz_frame(const uint8_t *bytes, size_t size, RaftMessage *message, RaftEntry *scratch)
 {
@@ -199,7 +211,8 @@ fuzz_frame(const uint8_t *bytes, size_t size, RaftMessage *message, RaftEntry *s
 	fuzz_check(raft_message_name(message->type)[0] != '?');
 	fuzz_check(message->n_entries <= MAX_ENTRIES && message->from != 0 && message->to != 0);
 	at = (size_t) (raft_frame_records(bytes) - bytes);
-	fuzz_check(raft_frame_header(header, get_u16(bytes + 8), group, message, (uint32_t) (size - at)) == at);
+	fuzz_check(raft_frame_header(header, get_u16(bytes + 8), group, message,
+								 (uint32_t) (size - at)) == at);
 	fuzz_check(memcmp(header, bytes, at) == 0);
 	term = message->append.previous_term;
 	for (uint32_t i = 0; i < message->n_entries; i++)

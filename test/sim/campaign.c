@@ -4,8 +4,8 @@
  *	  One test with very many seeds: "make simulate".
  *
  * Runs share nothing, so processes divide the seeds between them.  Each takes every n-th seed, and
- * reports its progress through a pipe now and then.  If a process dies, the campaign has failed.  If
- * the campaign is ended, it ends its processes.
+ * reports its progress through a pipe now and then.  If a process dies, the campaign has failed.
+ * If the campaign is ended, it ends its processes.
  *
  *-------------------------------------------------------------------------
  */
@@ -200,7 +200,8 @@ campaign_run(Sim *sim, const SimTest *test, uint64_t first, uint64_t seeds, uint
 				if (jobs[i].pipe >= 0 && fds[i].revents != 0)
 					hear(&jobs[i], &total);
 		if (progress_is_due())
-			progress_tell("%10llu of %llu seeds, %llu failed, %.0f s", (unsigned long long) total.runs,
+			progress_tell("%10llu of %llu seeds, %llu failed, %.0f s",
+						  (unsigned long long) total.runs,
 						  (unsigned long long) seeds, (unsigned long long) total.failed,
 						  progress_clock() - start);
 	} while (working > 0);

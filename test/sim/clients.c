@@ -3,9 +3,9 @@
  * clients.c
  *	  Clients: each issues one operation after another, and records the answers.
  *
- * A client asks a server, its home, which does the rest (requests.c).  Either the home answers, or it
- * says that the attempt has certainly failed.  Without an answer, nothing is known: the client tries
- * again elsewhere with the same serial number, or continues without knowing the result.
+ * A client asks a server, its home, which does the rest (requests.c).  Either the home answers, or
+ * it says that the attempt has certainly failed.  Without an answer, nothing is known: the client
+ * tries again elsewhere with the same serial number, or continues without knowing the result.
  *
  *		  ok		an answer came
  *		  failed	every attempt has certainly failed
@@ -195,8 +195,8 @@ give_up(Sim *sim, Client *client)
 	sim_trace(sim, "client %u: %s of key %u %s", client->id, op_kind_name(op->kind), op->key,
 			  op->status == OP_FAILED ? "failed" : "has an unknown outcome");
 	if (op->status == OP_FAILED && applied_at != 0)
-		sim_fail(sim, 17, "client %u was told that its %s failed, it was applied at %llu", client->id,
-				 op_kind_name(op->kind), (unsigned long long) applied_at);
+		sim_fail(sim, 17, "client %u was told that its %s failed, it was applied at %llu",
+				 client->id, op_kind_name(op->kind), (unsigned long long) applied_at);
 	conclude(sim, client);
 }
 
@@ -208,7 +208,8 @@ draw_home(Sim *sim, const Client *client)
 	RaftNodeId	home = (RaftNodeId) rng_between(&sim->rng_clients, 1, sim->n);
 
 	/* the auditor asks only healthy members */
-	while (is_auditor(sim, client) && (!sim->nodes[home].connected || sim->nodes[home].witness || members_flags(sim, home) == 0))
+	while (is_auditor(sim, client) && (!sim->nodes[home].connected || sim->nodes[home].witness ||
+									   members_flags(sim, home) == 0))
 		home = cluster_nth(sim, home, 1);
 	return home;
 }
@@ -218,7 +219,8 @@ static void
 refused(Sim *sim, Client *client)
 {
 	if (client->once || (!is_auditor(sim, client) &&
-						 (sim->clients->finishing || rng_percent(&sim->rng_clients, GIVES_UP_AT_ONCE))))
+						 (sim->clients->finishing ||
+						  rng_percent(&sim->rng_clients, GIVES_UP_AT_ONCE))))
 	{
 		give_up(sim, client);
 		return;
@@ -272,11 +274,15 @@ reads_by_itself(const Node *home, const Operation *op)
 		(HOST_MUTANT(READ_AT_LEADER) && home->status.role == RAFT_LEADER);
 }
 
-/* Returns true if the home answers at all.  While only its node is stopped, its backends can still read. */
+/*
+ * Returns true if the home answers at all.  While only its node is stopped, its backends can still
+ * read.
+ */
 static bool
 is_open(Sim *sim, const Node *home, bool by_index)
 {
-	return home->up && !home->stopped && !home->witness && (by_index || home->paused_until <= sim->now);
+	return home->up && !home->stopped && !home->witness &&
+		(by_index || home->paused_until <= sim->now);
 }
 
 /* Sends the current operation to the home. */
@@ -338,7 +344,8 @@ clients_wake(Sim *sim, const SimEvent *event)
 	{
 		case CLIENT_IDLE:
 			if (client->once ||
-				(is_auditor(sim, client) ? sim->clients->audited == MACHINE_KEYS : sim->clients->finishing))
+				(is_auditor(sim, client) ? sim->clients->audited == MACHINE_KEYS :
+				 sim->clients->finishing))
 				return;
 			begin(sim, client);
 			try(sim, client);
@@ -369,11 +376,12 @@ clients_applied(Sim *sim, RaftIndex index, const MachineAnswer *answer)
 	op = &clients->operations[answer->serial - 1];
 	if (clients->applied_at[answer->serial - 1] != 0)
 		sim_fail(sim, 17, "client %u's %s was applied at %llu, and again at %llu", op->client,
-				 op_kind_name(op->kind), (unsigned long long) clients->applied_at[answer->serial - 1],
+				 op_kind_name(op->kind),
+				 (unsigned long long) clients->applied_at[answer->serial - 1],
 				 (unsigned long long) index);
 	if (op->status == OP_FAILED)
-		sim_fail(sim, 17, "client %u was told that its %s failed, it is applied at %llu", op->client,
-				 op_kind_name(op->kind), (unsigned long long) index);
+		sim_fail(sim, 17, "client %u was told that its %s failed, it is applied at %llu",
+				 op->client, op_kind_name(op->kind), (unsigned long long) index);
 	clients->applied_at[answer->serial - 1] = index;
 }
 
@@ -383,12 +391,14 @@ clients_is_waiting(Sim *sim, const Node *node, uint32_t id, uint64_t attempt)
 {
 	const Client *client = &sim->clients->client[id];
 
-	return client->state == CLIENT_WAITING && client->home == node->id && client->attempt == attempt;
+	return client->state == CLIENT_WAITING && client->home == node->id &&
+		client->attempt == attempt;
 }
 
 /* A node answers an attempt; NULL if that has certainly failed. */
 void
-clients_answer(Sim *sim, const Node *node, uint32_t id, uint64_t attempt, const MachineAnswer *answer)
+clients_answer(Sim *sim, const Node *node, uint32_t id, uint64_t attempt,
+			   const MachineAnswer *answer)
 {
 	Client	   *client = &sim->clients->client[id];
 
@@ -425,7 +435,8 @@ clients_call(Sim *sim, RaftNodeId home, OpKind kind, uint32_t key, uint64_t argu
 	client->home = home;
 	client->once = true;
 	try(sim, client);
-	sim_check(sim, cluster_until(sim, 3 * sim->settings.client_timeout, 1 * MS, is_idle, client), "a client waits for ever");
+	sim_check(sim, cluster_until(sim, 3 * sim->settings.client_timeout, 1 * MS, is_idle, client),
+			  "a client waits for ever");
 	client->once = false;
 	client->wake++;
 	return sim->clients->operations[client->op];
@@ -477,7 +488,8 @@ clients_finish(Sim *sim, bool audit)
 	if (clients == NULL)
 		return;
 	clients->finishing = true;
-	sim_check(sim, cluster_until(sim, 3 * sim->settings.client_timeout + T, 20 * MS, all_idle, NULL),
+	sim_check(sim, cluster_until(sim, 3 * sim->settings.client_timeout + T, 20 * MS, all_idle,
+								 NULL),
 			  "the clients do not finish");
 	if (audit)
 	{

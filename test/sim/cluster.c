@@ -73,7 +73,8 @@ void
 cluster_boot(Sim *sim)
 {
 	raft_limits = (RaftLimits) {
-		.pending = sim->settings.max_pending, .held = sim->settings.max_held, .runs = sim->settings.max_runs
+		.pending = sim->settings.max_pending, .held = sim->settings.max_held,
+			.runs = sim->settings.max_runs
 	};
 	for (uint32_t i = 1; i <= sim->n; i++)
 	{

@@ -31,7 +31,7 @@ foreach my $source (grep { !m{/example\.c$} } map { sort glob("$_/*.c") } @folde
 	{
 		if (/^\s*-:\s*0:Source:(.*)$/)
 		{
-			$ours = $1 =~ m{/\Q$name\E\.c$};	# not the headers
+			$ours = $1 =~ m{/\Q$name\E\.c$};    # not the headers
 			next;
 		}
 		next unless $ours;
@@ -41,11 +41,11 @@ foreach my $source (grep { !m{/example\.c$} } map { sort glob("$_/*.c") } @folde
 			($line, $text) = ($2, $3);
 			$asserting = 0 if $closing;
 			$asserting = 1 if $text =~ /\b(?:raft|turn|order)_assert\(/;
-			$closing = $asserting && $text =~ /\);\s*$/;
+			$closing   = $asserting && $text =~ /\);\s*$/;
 			next if $runs eq '-';
 			$count{lines}++;
 			if ($runs =~ /^[#=]+$/) { push @missed, "$folder/$name.c:$line: never runs: $text" }
-			else { $count{lines_hit}++ }
+			else                    { $count{lines_hit}++ }
 		}
 		elsif (/^branch\s+(\d+) (taken (\d+)|never executed)/ && !$asserting)
 		{

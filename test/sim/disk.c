@@ -91,7 +91,8 @@ static void
 perform_beginning(Disk *disk, const DiskOp *op)
 {
 	simlog_begin(&disk->log, op->base);
-	disk->log.base.position = disk->image.meta.tail - disk->log.base.length;	/* new records continue from
+	disk->log.base.position = disk->image.meta.tail -
+		disk->log.base.length;	/* new records continue from
 																				 * there */
 	image_begin(&disk->image, &disk->log, op->term, op->vote);
 }
@@ -358,8 +359,8 @@ check_recovered(Sim *sim, const Node *node, const RaftBoot *boot)
 				 node->id, (unsigned long long) boot->term, boot->vote,
 				 (unsigned long long) disk->term, disk->vote);
 	if (boot->first != disk->log.first || boot->last != disk->log.last)
-		sim_fail(sim, 16, "node %u returns with entries %llu..%llu, durable was %llu..%llu", node->id,
-				 (unsigned long long) boot->first, (unsigned long long) boot->last,
+		sim_fail(sim, 16, "node %u returns with entries %llu..%llu, durable was %llu..%llu",
+				 node->id, (unsigned long long) boot->first, (unsigned long long) boot->last,
 				 (unsigned long long) disk->log.first, (unsigned long long) disk->log.last);
 	if (boot->last >= boot->first &&
 		simlog_at(&node->log, boot->last)->chain != simlog_at(&disk->log, boot->last)->chain)
@@ -394,7 +395,8 @@ disk_recover(Sim *sim, Node *node, RaftBoot *boot)
 	if (wrong != NULL)
 	{
 		if (!disk->flipped)
-			sim_fail(sim, 16, "node %u does not start although its disk was never damaged: %s", node->id, wrong);
+			sim_fail(sim, 16, "node %u does not start although its disk was never damaged: %s",
+					 node->id, wrong);
 		return wrong;
 	}
 	check_recovered(sim, node, boot);

@@ -5,8 +5,8 @@
  *	  term, all votes, the entry at each (index, term), the committed entries,
  *	  and what clients know about their commands.
  *
- * Nothing is ever removed from the history.  A second, different fact about the same thing breaks an
- * invariant, and is detected at once.
+ * Nothing is ever removed from the history.  A second, different fact about the same thing breaks
+ * an invariant, and is detected at once.
  *
  *-------------------------------------------------------------------------
  */
@@ -138,14 +138,16 @@ command_committed(Sim *sim, RaftIndex index, const LogEntry *entry)
 	History    *h = &sim->history;
 	Offer	   *offer;
 
-	h->command_index = run_grow(h->command_index, &h->command_capacity, h->commands, sizeof(RaftIndex));
+	h->command_index = run_grow(h->command_index, &h->command_capacity, h->commands,
+								sizeof(RaftIndex));
 	h->command_index[h->commands++] = index;
 	if (entry->commands != h->commands)
 		sim_fail(sim, 12, "entry %llu counts as command %llu, %llu were committed",
 				 (unsigned long long) index, (unsigned long long) entry->commands,
 				 (unsigned long long) h->commands);
 	if (entry->origin.serial == 0 || entry->origin.serial > h->n_offers)
-		sim_fail(sim, 17, "entry %llu is a command that was never proposed", (unsigned long long) index);
+		sim_fail(sim, 17, "entry %llu is a command that was never proposed",
+				 (unsigned long long) index);
 	offer = &h->offers[entry->origin.serial - 1];
 	if (offer->node != entry->origin.node)
 		sim_fail(sim, 17, "entry %llu names node %u as its origin, it was offered to %u",

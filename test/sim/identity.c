@@ -5,12 +5,12 @@
  *	  messages a node accepts, as in the server (src/server/log/identity.c,
  *	  src/server/net/peer_log.c).
  *
- * Every start of a node draws a number, and stores it durably after those of earlier starts.
- * A node that hears from another one also stores durably: the numbers of the other's log and last
+ * Every start of a node draws a number, and stores it durably after those of earlier starts.  A
+ * node that hears from another one also stores durably: the numbers of the other's log and last
  * start, its commit index, as far as it was durable there, and its term.  These two never decrease,
- * whereas entries that are not committed may disappear.  A later start is accepted only if the known
- * start is in its history, and it has no less than that.  A copied disk is detected locally: its first
- * block contains the number of the file to which it was written, which is another one.
+ * whereas entries that are not committed may disappear.  A later start is accepted only if the
+ * known start is in its history, and it has no less than that.  A copied disk is detected locally:
+ * its first block contains the number of the file to which it was written, which is another one.
  *
  * We do not test what cannot be detected: only nodes that have heard from a later start can
  * recognize an earlier state of the same file.
@@ -90,7 +90,8 @@ may_be_same(const PeerMet *known, const NodeStart *start, const NodeStanding *le
 	if (HOST_MUTANT(STARTS_UNCHECKED))
 		return true;
 	return is_in_history(start, known->incarnation) &&
-		leadership->last >= known->leadership.committed && leadership->term >= known->leadership.term;
+		leadership->last >= known->leadership.committed &&
+		leadership->term >= known->leadership.term;
 }
 
 /*
@@ -153,7 +154,8 @@ others_can_tell(Sim *sim, const Node *node, uint64_t log_id, const NodeStart *la
 
 		if (i == node->id)
 			continue;
-		if (known->incarnation == 0 || (known->log_id == log_id && is_in_history(last, known->incarnation)))
+		if (known->incarnation == 0 ||
+			(known->log_id == log_id && is_in_history(last, known->incarnation)))
 			return false;
 	}
 	return !cluster_is_quorum(sim, UINT32_C(1) << node->id);
@@ -218,7 +220,8 @@ identity_lose(Node *node)
 static bool
 has_entry(const SimLog *log, RaftIndex index, const LogEntry *entry)
 {
-	return index <= log->last && index >= log->first && simlog_at(log, index)->chain == entry->chain;
+	return index <= log->last && index >= log->first &&
+		simlog_at(log, index)->chain == entry->chain;
 }
 
 /* Returns true if the entry is on the disk, or was on one that is lost. */

@@ -184,7 +184,8 @@ take_config(RaftBoot *boot, RaftIndex index, const RaftEntry *entry)
 
 	if (boot->n_configs == RAFT_MAX_CONFIGS)
 		memmove(configs, configs + 1, --boot->n_configs * sizeof(RaftConfig));
-	if (raft_config_decode(entry->data, entry->size, &configs[boot->n_configs], NULL) != RAFT_DECODE_OK)
+	if (raft_config_decode(entry->data, entry->size, &configs[boot->n_configs],
+						   NULL) != RAFT_DECODE_OK)
 		return "a configuration that is none";
 	configs[boot->n_configs++].index = index;
 	return NULL;
@@ -236,7 +237,8 @@ image_read(const DiskImage *image, SimLog *log, RaftBoot *boot)
 	memset(boot, 0, sizeof(*boot));
 	if (meta->crc != meta_crc(meta))
 		return "a first block with a wrong checksum";
-	most = (size_t) (meta->last + 2 - meta->first) + (HOST_MUTANT(RESURRECT_TAIL) ? image->size / RAFT_RECORD_HEADER : 0);
+	most = (size_t) (meta->last + 2 - meta->first) + (HOST_MUTANT(RESURRECT_TAIL) ?
+													  image->size / RAFT_RECORD_HEADER : 0);
 	boot->runs = run_alloc(most * sizeof(RaftRun));
 	boot->configs = run_alloc(RAFT_MAX_CONFIGS * sizeof(RaftConfig));
 	boot->term = meta->term;

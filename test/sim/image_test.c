@@ -77,7 +77,8 @@ make_written(Sim *sim)
 static const char *
 read_image(const Written *written, SimLog *log, RaftBoot *boot)
 {
-	*log = (SimLog) {.first = written->log.first, .last = written->log.first - 1, .base = written->log.base};
+	*log = (SimLog) {.first = written->log.first, .last = written->log.first - 1,
+					 .base = written->log.base};
 	if (log->first > 1)
 	{
 		log->entries = run_alloc((size_t) log->first * 2 * sizeof(LogEntry));
@@ -94,7 +95,8 @@ expect_same(Sim *sim, const Written *written)
 	const char *wrong = read_image(written, &log, &boot);
 
 	sim_check(sim, wrong == NULL, "the image is refused: %s", wrong);
-	sim_check(sim, boot.term == 4 && boot.first == written->log.first && boot.last == written->log.last &&
+	sim_check(sim, boot.term == 4 && boot.first == written->log.first &&
+			  boot.last == written->log.last &&
 			  simlog_at(&log, boot.last)->chain == simlog_at(&written->log, boot.last)->chain,
 			  "the image gives entries %llu..%llu of another log", (unsigned long long) boot.first,
 			  (unsigned long long) boot.last);
@@ -138,12 +140,14 @@ image_flipped(Sim *sim)
 	for (uint64_t bit = 0; bit < bits; bit++)
 	{
 		uint64_t	byte = bit / 8;
-		uint8_t    *at = byte < sizeof(DiskMeta) ? block + byte : written.image.bytes + byte - sizeof(DiskMeta);
+		uint8_t    *at = byte < sizeof(DiskMeta) ? block + byte :
+			written.image.bytes + byte - sizeof(DiskMeta);
 		SimLog		log;
 		RaftBoot	boot;
 
 		*at ^= (uint8_t) (1 << (bit % 8));
-		sim_check(sim, read_image(&written, &log, &boot) != NULL, "bit %llu of byte %llu changed unnoticed",
+		sim_check(sim, read_image(&written, &log, &boot) != NULL,
+				  "bit %llu of byte %llu changed unnoticed",
 				  (unsigned long long) (bit % 8), (unsigned long long) byte);
 		*at ^= (uint8_t) (1 << (bit % 8));
 	}

@@ -121,7 +121,8 @@ check_acknowledged(Sim *sim, Node *node, const RaftMessage *message, RaftOp afte
 	const SimLog *image = &node->disk.log;
 	const Node *leader = &sim->nodes[message->to];
 	RaftIndex	match = message->accepted.match;
-	const LogEntry *entry = match <= node->log.last && match >= node->log.first ? simlog_at(&node->log, match) : NULL;
+	const LogEntry *entry = match <= node->log.last &&
+		match >= node->log.first ? simlog_at(&node->log, match) : NULL;
 	RaftTerm	term;
 
 	if (entry != NULL && entry->boot == node->boot && after < entry->op)
@@ -137,7 +138,8 @@ check_acknowledged(Sim *sim, Node *node, const RaftMessage *message, RaftOp afte
 		return;
 	term = simlog_term(&leader->log, match);
 	if (match > leader->log.last ||
-		(term != 0 && !snapshots_is_ahead(&node->disk, match) && simlog_term(image, match) != 0 && term != simlog_term(image, match)))
+		(term != 0 && !snapshots_is_ahead(&node->disk, match) && simlog_term(image, match) != 0 &&
+		 term != simlog_term(image, match)))
 		sim_fail(sim, 9, "node %u acknowledges %llu of term %llu, its leader %u has term %llu there",
 				 node->id, ULL(match), ULL(simlog_term(image, match)), leader->id, ULL(term));
 }
@@ -192,7 +194,8 @@ check_hard_state(Sim *sim, Node *node, const RaftMessage *message, RaftOp after)
 	if (vote == 0 || node->older)
 		return;
 	if (node->disk.vote != vote)
-		sim_fail(sim, 10, "node %u votes for %u, its disk says %u", node->id, vote, node->disk.vote);
+		sim_fail(sim, 10, "node %u votes for %u, its disk says %u", node->id, vote,
+				 node->disk.vote);
 	history_vote(sim, node, message->term, vote);
 }
 
@@ -205,18 +208,22 @@ check_campaign(Sim *sim, const Node *node)
 {
 	const RaftConfig *config = node->status.config;
 
-	/* A request that waited for the disk may leave when its campaign is over, and another configuration counts. */
+	/*
+	 * A request that waited for the disk may leave when its campaign is over, and another
+	 * configuration counts.
+	 */
 	if (config->index > node->status.commit || node->status.role == RAFT_FOLLOWER)
 		return;
 	for (uint32_t i = 0; i < config->n_members; i++)
-		if (config->members[i].id == node->id && (config->members[i].flags & RAFT_MEMBER_VOTES) != 0)
+		if (config->members[i].id == node->id &&
+			(config->members[i].flags & RAFT_MEMBER_VOTES) != 0)
 			return;
 	sim_fail(sim, 14, "node %u campaigns without being a voter", node->id);
 }
 
 /*
- * Who is told to lead has the whole log, unless the leader could not wait for that, because it has resigned, or a
- * newer leader has replaced entries meanwhile.
+ * Who is told to lead has the whole log, unless the leader could not wait for that, because it has
+ * resigned, or a newer leader has replaced entries meanwhile.
  */
 static void
 check_successor(Sim *sim, const Node *node, RaftNodeId successor)
@@ -225,16 +232,20 @@ check_successor(Sim *sim, const Node *node, RaftNodeId successor)
 	const Node *next = &sim->nodes[successor];
 
 	if (node->status.role == RAFT_LEADER && next->status.term <= node->status.term &&
-		last >= node->log.first && last >= next->disk.log.first && !snapshots_is_ahead(&next->disk, last) &&
+		last >= node->log.first && last >= next->disk.log.first &&
+		!snapshots_is_ahead(&next->disk, last) &&
 		!identity_has_or_had(next, last, simlog_at(&node->log, last)))
-		sim_fail(sim, 7, "leader %u hands over to node %u, which lacks entry %llu", node->id, successor, ULL(last));
+		sim_fail(sim, 7, "leader %u hands over to node %u, which lacks entry %llu", node->id,
+				 successor, ULL(last));
 }
 
 void
 invariants_send(Sim *sim, Node *node, const RaftMessage *message, RaftOp after)
 {
-	sim_check(sim, message->term == node->status.term, "node %u of term %llu sends a %s of term %llu",
-			  node->id, ULL(node->status.term), raft_message_name(message->type), ULL(message->term));
+	sim_check(sim, message->term == node->status.term,
+			  "node %u of term %llu sends a %s of term %llu",
+			  node->id, ULL(node->status.term), raft_message_name(message->type),
+			  ULL(message->term));
 	check_hard_state(sim, node, message, after);
 	if (message->type == RAFT_MSG_PREVOTE || message->type == RAFT_MSG_VOTE)
 		check_campaign(sim, node);
@@ -334,8 +345,8 @@ invariants_install(Sim *sim, Node *node, const Snapshot *snapshot)
 	const Committed *committed = history_committed(sim, snapshot->index);
 
 	if (committed == NULL || committed->entry.chain != snapshot->base.chain)
-		sim_fail(sim, 6, "node %u installs a snapshot of entry %llu, which was not committed", node->id,
-				 ULL(snapshot->index));
+		sim_fail(sim, 6, "node %u installs a snapshot of entry %llu, which was not committed",
+				 node->id, ULL(snapshot->index));
 	if (committed->machine != snapshot->machine.digest && !node->witness)
 		sim_fail(sim, 12, "node %u installs another state than there was at entry %llu", node->id,
 				 ULL(snapshot->index));
@@ -346,8 +357,8 @@ invariants_install(Sim *sim, Node *node, const Snapshot *snapshot)
 }
 
 /*
- * Invariant 21, when a node drops entries.  A witness may be the only node that could send an entry to a member
- * with data, until all members have it, or one of them has applied and dropped it.
+ * Invariant 21, when a node drops entries.  A witness may be the only node that could send an entry
+ * to a member with data, until all members have it, or one of them has applied and dropped it.
  */
 void
 invariants_drop(Sim *sim, const Node *node, RaftIndex upto)
@@ -418,7 +429,8 @@ check_leader_votes(Sim *sim, Node *node)
 		if (config->members[i].id == node->id)
 			flags = config->members[i].flags;
 	if ((flags & RAFT_MEMBER_VOTES) == 0 && config->index <= node->before.commit)
-		sim_fail(sim, 14, "node %u leads term %llu without being a voter", node->id, ULL(node->status.term));
+		sim_fail(sim, 14, "node %u leads term %llu without being a voter", node->id,
+				 ULL(node->status.term));
 }
 
 /* Invariant 13. */
@@ -457,7 +469,8 @@ check_positions(Sim *sim, Node *node)
 		status->durable > status->last || status->verified > status->last)
 		sim_fail(sim, 11, "node %u: first %llu, applied %llu, visible %llu, commit %llu, "
 				 "durable %llu, last %llu", node->id, ULL(status->first), ULL(status->applied),
-				 ULL(node->told_visible), ULL(status->commit), ULL(status->durable), ULL(status->last));
+				 ULL(node->told_visible), ULL(status->commit), ULL(status->durable),
+				 ULL(status->last));
 	if (status->durable >= log->first &&
 		(status->durable > image->last ||
 		 simlog_at(image, status->durable)->chain != simlog_at(log, status->durable)->chain))
@@ -466,8 +479,8 @@ check_positions(Sim *sim, Node *node)
 }
 
 /*
- * Invariant 18, in true time: the lease of a leader must be over on its own clock when a newer one is elected.
- * An older one, elected by late votes, cannot commit anything.
+ * Invariant 18, in true time: the lease of a leader must be over on its own clock when a newer one
+ * is elected.  An older one, elected by late votes, cannot commit anything.
  */
 static void
 check_leases(Sim *sim, const Node *node)
@@ -476,9 +489,12 @@ check_leases(Sim *sim, const Node *node)
 	{
 		const Node *other = &sim->nodes[i];
 
-		if (other->up && other->status.term < node->status.term && other->status.lease_until > node_clock(sim, other))
-			sim_fail(sim, 18, "node %u leads term %llu, and node %u has a lease for %llu us more", node->id,
-					 ULL(node->status.term), i, ULL(other->status.lease_until - node_clock(sim, other)));
+		if (other->up && other->status.term < node->status.term &&
+			other->status.lease_until > node_clock(sim, other))
+			sim_fail(sim, 18, "node %u leads term %llu, and node %u has a lease for %llu us more",
+					 node->id,
+					 ULL(node->status.term), i,
+					 ULL(other->status.lease_until - node_clock(sim, other)));
 	}
 }
 

@@ -25,7 +25,9 @@ initial_election(Sim *sim)
 	cluster_one_leader(sim);
 }
 
-/* A failed leader is replaced, a returning one changes nothing, and without a quorum nobody leads. */
+/*
+ * A failed leader is replaced, a returning one changes nothing, and without a quorum nobody leads.
+ */
 static void
 re_election(Sim *sim)
 {

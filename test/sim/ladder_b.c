@@ -294,7 +294,10 @@ backup(Sim *sim)
 					 (unsigned long long) sim->network.rejections[i]);
 }
 
-/* Commits twelve commands.  Returns false if the term has changed, because the count is then useless. */
+/*
+ * Commits twelve commands.  Returns false if the term has changed, because the count is then
+ * useless.
+ */
 static bool
 count_once(Sim *sim)
 {

@@ -115,7 +115,10 @@ persist2(Sim *sim)
 	one(sim, 1000, 5);
 }
 
-/* A leader and a follower crash, and the leader returns together with a server that was disconnected. */
+/*
+ * A leader and a follower crash, and the leader returns together with a server that was
+ * disconnected.
+ */
 static void
 persist3(Sim *sim)
 {
@@ -232,7 +235,8 @@ figure8_unreliable(Sim *sim)
 typedef struct Agreement
 {
 	Command		command;
-	uint64_t	number;			/* its number among the commands; 0 = no server has accepted it yet */
+	/* its number among the commands; 0 = no server has accepted it yet */
+	uint64_t	number;
 	RaftTime	offered;
 	RaftTime	begun;
 	bool		reached;
@@ -301,7 +305,9 @@ unreliable_agree(Sim *sim)
 #define CHURN_CLIENTS	3
 #define CHURN_LOOKS		5
 
-/* A client of the churn tests: proposes a command, checks it five times, and remembers the result. */
+/*
+ * A client of the churn tests: proposes a command, checks it five times, and remembers the result.
+ */
 typedef struct ChurnClient
 {
 	RaftTime	wake;

@@ -63,11 +63,15 @@ static void
 check_log_sizes(Sim *sim)
 {
 	for (RaftNodeId i = 1; i <= sim->n; i++)
-		sim_check(sim, node_log_bytes(&sim->nodes[i]) < MAX_LOG_BYTES, "the log of node %u has %llu bytes", i,
+		sim_check(sim, node_log_bytes(&sim->nodes[i]) < MAX_LOG_BYTES,
+				  "the log of node %u has %llu bytes", i,
 				  (unsigned long long) node_log_bytes(&sim->nodes[i]));
 }
 
-/* A server is absent until the entries that it lacks are dropped.  Every third time it is the leader. */
+/*
+ * A server is absent until the entries that it lacks are dropped.  Every third time it is the
+ * leader.
+ */
 static void
 snapshots(Sim *sim, Fault fault, bool unreliable)
 {

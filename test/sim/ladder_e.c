@@ -31,8 +31,8 @@ begin(Sim *sim, uint32_t n, uint32_t clients, RaftTime lease)
 static void
 must_write(Sim *sim, RaftNodeId home, uint64_t value)
 {
-	sim_check(sim, clients_call(sim, home, OP_WRITE, KEY, value).status == OP_OK, "node %u does not write %llu", home,
-			  ULL(value));
+	sim_check(sim, clients_call(sim, home, OP_WRITE, KEY, value).status == OP_OK,
+			  "node %u does not write %llu", home, ULL(value));
 }
 
 static void
@@ -41,7 +41,8 @@ must_read(Sim *sim, RaftNodeId home, uint64_t value)
 	Operation	read = clients_call(sim, home, OP_READ, KEY, 0);
 
 	sim_check(sim, read.status == OP_OK, "node %u does not read", home);
-	sim_check(sim, read.result == value, "node %u reads %llu, not %llu", home, ULL(read.result), ULL(value));
+	sim_check(sim, read.result == value, "node %u reads %llu, not %llu", home, ULL(read.result),
+			  ULL(value));
 }
 
 /* Servers fail, messages are lost and arrive twice, and clients try again. */
@@ -70,7 +71,10 @@ exactly_once(Sim *sim)
 	clients_finish(sim, true);
 }
 
-/* Every server takes commands.  If the leader's log is full, it says so, and the command is not executed later. */
+/*
+ * Every server takes commands.  If the leader's log is full, it says so, and the command is not
+ * executed later.
+ */
 static void
 forwarded(Sim *sim)
 {
@@ -85,7 +89,8 @@ forwarded(Sim *sim)
 			  ULL(sim->history.commands), sim->n);
 
 	sim->nodes[leader].log_capacity = 1;
-	sim_check(sim, clients_call(sim, cluster_nth(sim, leader, 1), OP_WRITE, KEY, ++value).status == OP_FAILED,
+	sim_check(sim, clients_call(sim, cluster_nth(sim, leader, 1), OP_WRITE, KEY,
+								++value).status == OP_FAILED,
 			  "a full log takes a command, or nobody is told");
 	sim->nodes[leader].log_capacity = 0;
 
@@ -115,7 +120,8 @@ read_index(Sim *sim)
 			must_read(sim, i, 2 * value);
 
 		cluster_disconnect(sim, leader);
-		sim_check(sim, clients_call(sim, leader, OP_READ, KEY, 0).status != OP_OK, "node %u reads although it is alone", leader);
+		sim_check(sim, clients_call(sim, leader, OP_READ, KEY, 0).status != OP_OK,
+				  "node %u reads although it is alone", leader);
 		cluster_one_leader(sim);
 		must_write(sim, cluster_nth(sim, leader, 1), 2 * value + 1);
 		cluster_connect(sim, leader);
@@ -140,9 +146,13 @@ lease(Sim *sim)
 		cluster_sleep(sim, T / 2);
 		before = sim->now;
 		must_read(sim, leader, 2 * value);
-		sim_check(sim, sim->now <= before + MS, "with a lease, a read takes %llu us", ULL(sim->now - before));
+		sim_check(sim, sim->now <= before + MS, "with a lease, a read takes %llu us",
+				  ULL(sim->now - before));
 
-		/* the process stops, perhaps while it has the lease, and its clients continue; perhaps it is also cut off */
+		/*
+		 * the process stops, perhaps while it has the lease, and its clients continue; perhaps it
+		 * is also cut off
+		 */
 		sim->nodes[leader].paused_until = sim->now + 3 * T;
 		if (value % 2 == 0)
 			cluster_disconnect(sim, leader);
@@ -151,7 +161,8 @@ lease(Sim *sim)
 		cluster_sleep(sim, 2 * T);
 		must_write(sim, cluster_nth(sim, leader, 1), 2 * value + 1);
 		read = clients_call(sim, leader, OP_READ, KEY, 0);
-		sim_check(sim, read.status != OP_OK || read.result == 2 * value + 1, "node %u uses a lease that is over", leader);
+		sim_check(sim, read.status != OP_OK || read.result == 2 * value + 1,
+				  "node %u uses a lease that is over", leader);
 		cluster_connect(sim, leader);
 		cluster_sleep(sim, 2 * T);
 		must_read(sim, leader, 2 * value + 1);
@@ -160,8 +171,8 @@ lease(Sim *sim)
 }
 
 /*
- * A follower has promised not to vote, and the leader relies on that.  It restarts, and another node, which does not hear
- * the leader, asks for its vote.  Invariant 18 must hold.
+ * A follower has promised not to vote, and the leader relies on that.  It restarts, and another
+ * node, which does not hear the leader, asks for its vote.  Invariant 18 must hold.
  */
 static void
 lease_restart(Sim *sim)
@@ -175,7 +186,8 @@ lease_restart(Sim *sim)
 
 		sim->network.enabled[leader][other] = sim->network.enabled[other][leader] = false;
 		cluster_sleep(sim, LEASE + rng_below(&sim->rng_test, T));
-		sim->network.enabled[leader][follower->id] = sim->network.enabled[follower->id][leader] = false;
+		sim->network.enabled[leader][follower->id] = sim->network.enabled[follower->id][leader] =
+			false;
 		node_crash(sim, follower);
 		node_start(sim, follower);
 		cluster_sleep(sim, LEASE);

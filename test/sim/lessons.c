@@ -178,15 +178,16 @@ lesson_answers_slower_than_timeouts(Sim *sim)
 	cluster_prepare(sim, 3);
 	sim->network.distance = 460 * MS;
 	cluster_boot(sim);
-	sim_check(sim, cluster_until(sim, bound, 1 * MS, somebody_leads, NULL), "no leader within %llu ms",
-			  (unsigned long long) (bound / MS));
+	sim_check(sim, cluster_until(sim, bound, 1 * MS, somebody_leads, NULL),
+			  "no leader within %llu ms", (unsigned long long) (bound / MS));
 }
 
 const SimTest lesson_tests[] = {
 	{"lesson_majority_of_even", "lesson", 0, 50, lesson_majority_of_even},
 	{"lesson_majority_of_one_and_two", "lesson", 0, 50, lesson_majority_of_one_and_two},
 	{"lesson_wide_timeouts", "lesson", 7, 0, lesson_wide_timeouts},
-	{"lesson_hundred_proposals_few_messages", "lesson", 3, 50, lesson_hundred_proposals_few_messages},
+	{"lesson_hundred_proposals_few_messages", "lesson", 3, 50,
+	 lesson_hundred_proposals_few_messages},
 	{"lesson_proposer_learns_whose_entry", "lesson", 3, 50, lesson_proposer_learns_whose_entry},
 	{"lesson_one_dead_peer_delays_nobody", "lesson", 3, 50, lesson_one_dead_peer_delays_nobody},
 	{"lesson_answers_slower_than_timeouts", "lesson", 0, 50, lesson_answers_slower_than_timeouts},

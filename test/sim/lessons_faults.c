@@ -54,7 +54,8 @@ lesson_lost_entries_are_noticed(Sim *sim)
 	told = solo_action(&solo, RAFT_ACTION_PEER_LOST);
 	sim_check(sim, told != NULL && told->u.lost.peer == 2 && told->u.lost.confirmed == 5 &&
 			  told->u.lost.agrees == 1, "the host is not told");
-	sim_check(sim, solo.status.peers[0].lost && solo.status.peers[0].match == 5, "it is not marked");
+	sim_check(sim, solo.status.peers[0].lost && solo.status.peers[0].match == 5,
+			  "it is not marked");
 	solo_tick(&solo);
 	reject(&solo, 2, 1);
 	sim_check(sim, solo_action(&solo, RAFT_ACTION_PEER_LOST) == NULL, "the host is told twice");
@@ -66,16 +67,19 @@ lesson_lost_entries_are_noticed(Sim *sim)
 	solo_receive(&solo, solo_ack(2, 2, 6));
 	sim_check(sim, solo.status.commit == 5, "its acknowledgement counts");
 	solo_receive(&solo, solo_ack(3, 2, 6));
-	sim_check(sim, solo.status.commit == 6 && solo.status.floor == 6, "the group stands still without it");
+	sim_check(sim, solo.status.commit == 6 && solo.status.floor == 6,
+			  "the group stands still without it");
 
 	/* with a new configuration it starts again */
 	event.u.propose.entries = &named;
 	event.u.propose.n_entries = 1;
 	solo_step(&solo, event);
-	sim_check(sim, !solo.status.peers[0].lost && solo.status.peers[0].match == 0, "it does not begin anew");
+	sim_check(sim, !solo.status.peers[0].lost && solo.status.peers[0].match == 0,
+			  "it does not begin anew");
 	reject(&solo, 2, 1);
 	sim_check(sim, solo_sent(&solo, RAFT_MSG_APPEND, 2) != NULL &&
-			  solo_must_send(&solo, RAFT_MSG_APPEND, 2)->append.previous == 1, "it is not brought up");
+			  solo_must_send(&solo, RAFT_MSG_APPEND, 2)->append.previous == 1,
+			  "it is not brought up");
 	solo_durable(&solo);
 	solo_receive(&solo, solo_ack(2, 2, 7));
 	sim_check(sim, solo.status.commit == 7, "its acknowledgement does not count");
@@ -112,7 +116,8 @@ lesson_late_rejection_is_no_loss(Sim *sim)
 	sim_check(sim, solo.status.peers[0].match == 4, "a late rejection took match back");
 	solo_receive(&solo, solo_ack(2, 2, 4));
 	solo_propose(&solo, 1);
-	sim_check(sim, solo_sent(&solo, RAFT_MSG_APPEND, 2) != NULL, "its answer does not end the asking");
+	sim_check(sim, solo_sent(&solo, RAFT_MSG_APPEND, 2) != NULL,
+			  "its answer does not end the asking");
 }
 
 /*
@@ -131,19 +136,19 @@ lesson_acknowledgement_names_its_write(Sim *sim)
 	solo_receive(&solo, solo_append(5, 2, 5, 1, terms, 1));
 	solo_step(&solo, (RaftEvent) {.type = RAFT_EVENT_WRITE_DURABLE, .u.op = 1});
 	send = solo_action(&solo, RAFT_ACTION_SEND);
-	sim_check(sim, send != NULL && send->u.send.message.accepted.match == 2 && send->u.send.after == 1,
-			  "entry 2 is not acknowledged after op 1");
+	sim_check(sim, send != NULL && send->u.send.message.accepted.match == 2 &&
+			  send->u.send.after == 1, "entry 2 is not acknowledged after op 1");
 	solo_durable(&solo);
 	send = solo_action(&solo, RAFT_ACTION_SEND);
-	sim_check(sim, send != NULL && send->u.send.message.accepted.match == 3 && send->u.send.after == 2,
-			  "entry 3 is not acknowledged after op 2");
+	sim_check(sim, send != NULL && send->u.send.message.accepted.match == 3 &&
+			  send->u.send.after == 2, "entry 3 is not acknowledged after op 2");
 
 	/* what was durable at boot depends only on the term, which op 3 contains */
 	solo_receive(&solo, solo_append(6, 3, 5, 1, NULL, 0));
 	solo_durable(&solo);
 	send = solo_action(&solo, RAFT_ACTION_SEND);
-	sim_check(sim, send != NULL && send->u.send.message.accepted.match == 3 && send->u.send.after == 3,
-			  "a term that is newer than the entries is not named");
+	sim_check(sim, send != NULL && send->u.send.message.accepted.match == 3 &&
+			  send->u.send.after == 3, "a term that is newer than the entries is not named");
 }
 
 /*
@@ -193,7 +198,8 @@ lesson_stuck_disk_costs_leadership(Sim *sim)
 		solo_receive(&leader, solo_ack(2, 2, 1));
 		solo_receive(&leader, solo_ack(3, 2, 1));
 	}
-	sim_check(sim, leader.status.role == RAFT_LEADER, "a slow disk costs leadership though nobody asked for it");
+	sim_check(sim, leader.status.role == RAFT_LEADER,
+			  "a slow disk costs leadership though nobody asked for it");
 
 	settings.disk_timeout = 6 * T;
 	solo_step(&leader, event);
@@ -210,7 +216,8 @@ lesson_stuck_disk_costs_leadership(Sim *sim)
 	sim_check(sim, leader.status.role == RAFT_FOLLOWER, "it campaigns");
 	solo_durable(&leader);
 	solo_tick(&leader);
-	sim_check(sim, leader.status.role == RAFT_PRECANDIDATE, "it does not campaign though its disk is well");
+	sim_check(sim, leader.status.role == RAFT_PRECANDIDATE,
+			  "it does not campaign though its disk is well");
 
 	/* a follower whose second write is more recent than the first */
 	solo_step(&follower, event);
@@ -223,7 +230,8 @@ lesson_stuck_disk_costs_leadership(Sim *sim)
 	sim_check(sim, follower.status.role == RAFT_PRECANDIDATE, "the age of a durable write counts");
 	follower.now += 5 * T;
 	solo_step(&follower, (RaftEvent) {.type = RAFT_EVENT_TICK});
-	sim_check(sim, solo_sent(&follower, RAFT_MSG_PREVOTE, 2) == NULL, "a node with a stuck disk campaigns");
+	sim_check(sim, solo_sent(&follower, RAFT_MSG_PREVOTE, 2) == NULL,
+			  "a node with a stuck disk campaigns");
 }
 
 /*
@@ -330,7 +338,8 @@ lesson_killed_leader_is_replaced_soon(Sim *sim)
 	RaftSettings *settings = &sim->settings.core;
 
 	settings->election_timeout = 600 * MS;
-	sim->settings.compact = sim->settings.compact_to_tip = true;	/* otherwise the log would have too many
+	sim->settings.compact = sim->settings.compact_to_tip =
+		true;	/* otherwise the log would have too many
 																	 * terms */
 	for (RaftNodeId i = 1; i <= sim->n; i++)
 	{
@@ -348,7 +357,8 @@ lesson_killed_leader_is_replaced_soon(Sim *sim)
 		start = sim->now;
 		cluster_crash(sim, leader);
 		connections_break(sim, leader);
-		sim_check(sim, cluster_until(sim, 20 * T, MS, another_leads, NULL), "nobody leads after a crash");
+		sim_check(sim, cluster_until(sim, 20 * T, MS, another_leads, NULL),
+				  "nobody leads after a crash");
 		took[i] = sim->now - start;
 		cluster_restart(sim, leader);
 		sim->limit = sim->now + SIM_TEST_LIMIT;
@@ -361,7 +371,8 @@ lesson_killed_leader_is_replaced_soon(Sim *sim)
 			took[k] = took[k - 1];
 			took[k - 1] = moving;
 		}
-	sim_check(sim, took[lengthof(took) / 2] <= 270 * MS && took[lengthof(took) * 95 / 100] <= 400 * MS &&
+	sim_check(sim, took[lengthof(took) / 2] <= 270 * MS &&
+			  took[lengthof(took) * 95 / 100] <= 400 * MS &&
 			  took[lengthof(took) - 1] <= 800 * MS,
 			  "half of the leaders are replaced within %llu ms, 95 of 100 within %llu, all within %llu",
 			  (unsigned long long) (took[lengthof(took) / 2] / MS),
@@ -370,10 +381,12 @@ lesson_killed_leader_is_replaced_soon(Sim *sim)
 }
 
 const SimTest lesson_fault_tests[] = {
-	{"lesson_acknowledgement_names_its_write", "lesson", 0, 1, lesson_acknowledgement_names_its_write},
+	{"lesson_acknowledgement_names_its_write", "lesson", 0, 1,
+	 lesson_acknowledgement_names_its_write},
 	{"early_acknowledgement_is_seen_by_the_host", "patched", 0, 5,
 	early_acknowledgement_is_seen_by_the_host},
-	{"lesson_killed_leader_is_replaced_soon", "lesson", 3, 10, lesson_killed_leader_is_replaced_soon},
+	{"lesson_killed_leader_is_replaced_soon", "lesson", 3, 10,
+	 lesson_killed_leader_is_replaced_soon},
 	{"lesson_lost_entries_are_noticed", "lesson", 0, 5, lesson_lost_entries_are_noticed},
 	{"lesson_late_rejection_is_no_loss", "lesson", 0, 5, lesson_late_rejection_is_no_loss},
 	{"lesson_stuck_disk_costs_leadership", "lesson", 0, 5, lesson_stuck_disk_costs_leadership},

@@ -88,7 +88,8 @@ health_commits_what_it_takes(Sim *sim)
 		cluster_sleep(sim, rng_below(&sim->rng_test, 2 * MS));
 	}
 	cluster_sleep(sim, T);
-	sim_check(sim, leader->status.commit == leader->status.last, "entries wait for room that never comes");
+	sim_check(sim, leader->status.commit == leader->status.last,
+			  "entries wait for room that never comes");
 	sim_check(sim, raft_core_quorum_room(leader->core) < 400, "the logs are not full");
 }
 

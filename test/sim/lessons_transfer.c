@@ -20,9 +20,11 @@ transfer_in_a_group(Sim *sim)
 		RaftNodeId	next = cluster_nth(sim, leader, (uint32_t) rng_between(&sim->rng_test, 1, 2));
 
 		cluster_one(sim, cluster_number(i), 3, true);
-		node_step(sim, &sim->nodes[leader], &(RaftEvent) {.type = RAFT_EVENT_TRANSFER, .u.peer = next});
+		node_step(sim, &sim->nodes[leader],
+				  &(RaftEvent) {.type = RAFT_EVENT_TRANSFER, .u.peer = next});
 		cluster_sleep(sim, 100 * MS);
-		sim_check(sim, sim->nodes[next].status.role == RAFT_LEADER, "node %u does not lead after 100 ms", next);
+		sim_check(sim, sim->nodes[next].status.role == RAFT_LEADER,
+				  "node %u does not lead after 100 ms", next);
 		leader = next;
 	}
 }
@@ -55,7 +57,8 @@ prefer(Sim *sim, RaftNodeId id)
 	RaftSettings settings = sim->settings.core;
 
 	settings.priority = 1;
-	node_step(sim, &sim->nodes[id], &(RaftEvent) {.type = RAFT_EVENT_SETTINGS, .u.settings = &settings});
+	node_step(sim, &sim->nodes[id],
+			  &(RaftEvent) {.type = RAFT_EVENT_SETTINGS, .u.settings = &settings});
 }
 
 /* It leads, and keeps leading; when it was away it leads again, and not at once. */
@@ -68,7 +71,8 @@ transfer_by_priority(Sim *sim)
 	preferred = cluster_nth(sim, cluster_one_leader(sim), 1);
 	prefer(sim, preferred);
 	cluster_sleep(sim, 4 * T);
-	sim_check(sim, cluster_one_leader(sim) == preferred, "node %u does not lead, though it is preferred", preferred);
+	sim_check(sim, cluster_one_leader(sim) == preferred,
+			  "node %u does not lead, though it is preferred", preferred);
 	cluster_disconnect(sim, preferred);
 	cluster_one(sim, cluster_number(1), 2, true);
 	cluster_connect(sim, preferred);
@@ -77,7 +81,8 @@ transfer_by_priority(Sim *sim)
 	cluster_sleep(sim, 3 * T);
 	sim_check(sim, cluster_one_leader(sim) == preferred, "node %u does not lead again", preferred);
 	cluster_sleep(sim, 4 * T);
-	sim_check(sim, cluster_one_leader(sim) == preferred, "node %u has lost the leadership", preferred);
+	sim_check(sim, cluster_one_leader(sim) == preferred, "node %u has lost the leadership",
+			  preferred);
 }
 
 const SimTest lesson_transfer_tests[] = {

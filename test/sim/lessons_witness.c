@@ -53,7 +53,9 @@ witness_brings_last_entries(Sim *sim)
 	}
 }
 
-/* Any one of the three is lost and returns, under load.  The other two commit commands meanwhile. */
+/*
+ * Any one of the three is lost and returns, under load.  The other two commit commands meanwhile.
+ */
 static void
 witness_survives_any_loss(Sim *sim)
 {

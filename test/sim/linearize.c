@@ -6,14 +6,15 @@
  *	  key at a time.
  *
  * A list contains all calls and returns in the order in which they happened.  The search takes an
- * operation whose call is before the first return, executes it, removes it from the list, and starts
- * again from the front.  If it comes to a return, that operation should have been executed before, so
- * the search backtracks.  Each combination of executed operations and resulting state is tried once.
+ * operation whose call is before the first return, executes it, removes it from the list, and
+ * starts again from the front.  If it comes to a return, that operation should have been executed
+ * before, so the search backtracks.  Each combination of executed operations and resulting state is
+ * tried once.
  *
- * Two things keep the search short.  First, reads say what they saw.  So if the result of an operation
- * is unknown, and its value was never seen, it is left out: if the history is possible with it, it is
- * also possible without it.  Second, each append has a fixed position in the longest list that was
- * read, so the state of a list is only how much of that already exists.
+ * Two things keep the search short.  First, reads say what they saw.  So if the result of an
+ * operation is unknown, and its value was never seen, it is left out: if the history is possible
+ * with it, it is also possible without it.  Second, each append has a fixed position in the longest
+ * list that was read, so the state of a list is only how much of that already exists.
  *
  *-------------------------------------------------------------------------
  */
@@ -101,8 +102,8 @@ illegal(Search *search, const Operation *op, const char *why)
 	result->key = op->key;
 	snprintf(result->what, sizeof(result->what), "key %u: client %u's %s (%" PRIu64 ") %s", op->key,
 			 op->client, op_kind_name(op->kind),
-			 op->kind == OP_READ ? op->result : op->kind == OP_LIST_READ ? (uint64_t) list_length(op->list) : op->argument,
-			 why);
+			 op->kind == OP_READ ? op->result : op->kind == OP_LIST_READ ?
+			 (uint64_t) list_length(op->list) : op->argument, why);
 }
 
 /* --------------------------------------------------------- observations */

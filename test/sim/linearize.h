@@ -4,14 +4,14 @@
  *	  Checks whether what clients saw is possible if operations happen one after
  *	  another.
  *
- * A history is legal if each acknowledged operation can be assigned a moment between its call and its
- * return at which it happened at once, and the results are those of the resulting order.  An operation
- * with an unknown result may have happened at any time after its call, or never.  A failed one never
- * happened.
+ * A history is legal if each acknowledged operation can be assigned a moment between its call and
+ * its return at which it happened at once, and the results are those of the resulting order.  An
+ * operation with an unknown result may have happened at any time after its call, or never.  A
+ * failed one never happened.
  *
- * Keys are independent of each other (linearizability is local), so each is checked separately.  A key is
- * a register (read, write, compare-and-set; initially 0) or a list (append, read; initially empty).  The
- * values that are written or appended must differ from each other and from 0.
+ * Keys are independent of each other (linearizability is local), so each is checked separately.  A
+ * key is a register (read, write, compare-and-set; initially 0) or a list (append, read; initially
+ * empty).  The values that are written or appended must differ from each other and from 0.
  *
  *-------------------------------------------------------------------------
  */

@@ -98,8 +98,10 @@ linearize_refuses(Sim *sim)
 	expect(sim, LINEARIZE_ILLEGAL, WRITE(1, 1, 2, 7), WRITE(1, 3, 4, 8), READ(2, 5, 6, 7));
 	expect(sim, LINEARIZE_ILLEGAL, APPEND(1, 1, 2, 7), APPEND(1, 3, 4, 8), LIST(2, 5, 6, list(7)));
 	/* an append that was applied twice, and a write that was applied again */
-	expect(sim, LINEARIZE_ILLEGAL, APPEND(1, 1, 2, 7), APPEND(2, 3, 4, 8), LIST(2, 5, 6, list(7, 8, 7)));
-	expect(sim, LINEARIZE_ILLEGAL, WRITE(1, 1, 2, 7), WRITE(2, 3, 4, 8), READ(3, 5, 6, 8), READ(3, 7, 8, 7));
+	expect(sim, LINEARIZE_ILLEGAL, APPEND(1, 1, 2, 7), APPEND(2, 3, 4, 8),
+		   LIST(2, 5, 6, list(7, 8, 7)));
+	expect(sim, LINEARIZE_ILLEGAL, WRITE(1, 1, 2, 7), WRITE(2, 3, 4, 8), READ(3, 5, 6, 8),
+		   READ(3, 7, 8, 7));
 	/* a failed write that was seen */
 	expect(sim, LINEARIZE_ILLEGAL, FAILED_WRITE(1, 1, 7), READ(2, 2, 3, 7));
 	expect(sim, LINEARIZE_ILLEGAL, FAILED_APPEND(1, 1, 7), LIST(2, 2, 3, list(7)));
@@ -118,7 +120,8 @@ linearize_refuses(Sim *sim)
 	expect(sim, LINEARIZE_ILLEGAL, APPEND(1, 1, 20, 7), APPEND(2, 2, 21, 8), LIST(3, 3, 4, list(7)),
 		   LIST(4, 5, 6, list(8)));
 	/* crossed answers: each reader got that of the other */
-	expect(sim, LINEARIZE_ILLEGAL, WRITE(1, 1, 2, 7), READ(2, 3, 4, 8), WRITE(1, 5, 6, 8), READ(2, 7, 8, 7));
+	expect(sim, LINEARIZE_ILLEGAL, WRITE(1, 1, 2, 7), READ(2, 3, 4, 8), WRITE(1, 5, 6, 8),
+		   READ(2, 7, 8, 7));
 }
 
 /* ------------------------------------- against every order there is */
@@ -154,7 +157,8 @@ explained(const Operation *ops, size_t n, uint32_t happened, const ListCell *lis
 			next = op->argument;
 		if (op->kind == OP_LIST_APPEND)
 			next_list = list_append(list, op->argument);
-		if (op->status == OP_OK && (op->kind == OP_READ || op->kind == OP_CAS) && op->result != value)
+		if (op->status == OP_OK && (op->kind == OP_READ || op->kind == OP_CAS) &&
+			op->result != value)
 			continue;
 		if (op->kind == OP_LIST_READ && op->status == OP_OK)
 		{
@@ -217,8 +221,8 @@ linearize_agrees_with_every_order(Sim *sim)
 		LinearizeResult result = linearize(ops, n);
 
 		sim_check(sim, result.verdict == (truth ? LINEARIZE_LEGAL : LINEARIZE_ILLEGAL),
-				  "history %u is %s, the checker says otherwise: %s", i, truth ? "legal" : "illegal",
-				  result.what);
+				  "history %u is %s, the checker says otherwise: %s", i,
+				  truth ? "legal" : "illegal", result.what);
 		legal += truth;
 	}
 	sim_check(sim, legal > histories / 10 && legal < histories - histories / 10,

@@ -4,12 +4,13 @@
  *	  What must happen when the faults end: a quorum is healthy from now on, and
  *	  the other servers remain faulty, each in its own way.
  *
- * Then, each within a limited time: there is one leader; every command is committed, and applied by all
- * healthy servers; clients get answers; logs become equal; and the leader remains leader, however slow the
- * disks are.  The faulty servers must not prevent any of this.
+ * Then, each within a limited time: there is one leader; every command is committed, and applied by
+ * all healthy servers; clients get answers; logs become equal; and the leader remains leader,
+ * however slow the disks are.  The faulty servers must not prevent any of this.
  *
- * A faulty server that is linked with all healthy ones may lead them.  For example, with a stuck disk it
- * commits through the disks of the others.  Only if such a leader fails may leadership move once more.
+ * A faulty server that is linked with all healthy ones may lead them.  For example, with a stuck
+ * disk it commits through the disks of the others.  Only if such a leader fails may leadership move
+ * once more.
  *
  *-------------------------------------------------------------------------
  */
@@ -43,7 +44,8 @@ calm(Sim *sim)
 	net->replay_percent = 0;
 	net->corrupt_percent = 0;
 	if (s->core.disk_timeout != 0)
-		s->core.disk_timeout = 3 * SLOW_FLUSH;	/* time to wait for the previous flush and its own */
+		/* time to wait for the previous flush and its own */
+		s->core.disk_timeout = 3 * SLOW_FLUSH;
 	s->keep_for_all = true;		/* the entries after a snapshot must still exist when it arrives */
 	s->snapshot_break_percent = 0;
 	s->core.max_batch_bytes = 64 * 1024;
@@ -76,7 +78,10 @@ heal(Sim *sim, RaftNodeId id)
 	Node	   *node = &sim->nodes[id];
 
 	settle_disk(sim, node);
-	/* a change of members that waits for room could leave no possible leader, and so could a witness */
+	/*
+	 * a change of members that waits for room could leave no possible leader, and so could a
+	 * witness
+	 */
 	if (sim->settings.spares > 0 || sim->settings.witnesses != 0 ||
 		(sim->settings.outgoing != 0 && !sim->settings.change_rests))
 		node->log_capacity = 0;
@@ -232,13 +237,15 @@ look_at_configs(Sim *sim, ConfigLook look, uint32_t *well)
 		const SimLog *const logs[] = {&sim->nodes[id].log, &sim->nodes[id].disk.log};
 
 		for (size_t k = 0; k < lengthof(logs); k++)
-			for (RaftIndex i = logs[k]->last; i >= logs[k]->first && i > sim->history.config.index; i--)
+			for (RaftIndex i = logs[k]->last; i >= logs[k]->first && i > sim->history.config.index;
+				 i--)
 			{
 				const LogEntry *entry = simlog_at(logs[k], i);
 				RaftConfig	config;
 
 				if (entry->kind == RAFT_ENTRY_CONFIG &&
-					raft_host_decode_config(entry->record + RAFT_RECORD_HEADER, entry->length - RAFT_RECORD_HEADER, &config))
+					raft_host_decode_config(entry->record + RAFT_RECORD_HEADER,
+											entry->length - RAFT_RECORD_HEADER, &config))
 					look(&config, well);
 			}
 	}
@@ -251,7 +258,9 @@ spare_quorum(const RaftConfig *config, uint32_t *well)
 		*well |= UINT32_C(1) << config->members[i].id;
 }
 
-/* Heals a quorum of the present voters, and one of the desired voters, for which the group waits. */
+/*
+ * Heals a quorum of the present voters, and one of the desired voters, for which the group waits.
+ */
 static void
 spare_needed_by(const RaftConfig *config, uint32_t *well)
 {
@@ -264,7 +273,8 @@ spare_needed_by(const RaftConfig *config, uint32_t *well)
 		if ((flags & RAFT_MEMBER_JOINING) != 0)
 			*well |= UINT32_C(1) << config->members[i].id;
 		wanted.members[i].flags = (flags & RAFT_MEMBER_JOINING) != 0 ||
-			((flags & RAFT_MEMBER_VOTER) != 0 && (flags & RAFT_MEMBER_LEAVING) == 0) ? RAFT_MEMBER_VOTER : RAFT_MEMBER_LEARNER;
+			((flags & RAFT_MEMBER_VOTER) != 0 && (flags & RAFT_MEMBER_LEAVING) == 0) ?
+			RAFT_MEMBER_VOTER : RAFT_MEMBER_LEARNER;
 		wanted.members[i].flags |= flags & RAFT_MEMBER_WITNESS;
 	}
 	spare_quorum(config, well);
@@ -272,8 +282,8 @@ spare_needed_by(const RaftConfig *config, uint32_t *well)
 }
 
 /*
- * If entries are dropped although a member lacks them, a single member with data may be the only one that
- * has them, in its state.  No witness can replace it.
+ * If entries are dropped although a member lacks them, a single member with data may be the only
+ * one that has them, in its state.  No witness can replace it.
  */
 static void
 spare_data(Sim *sim, uint32_t *well)
@@ -346,7 +356,8 @@ leader_of_well(Sim *sim)
 
 		if (!is_well(sim, i))
 			continue;
-		if (status->leader == 0 || (term != 0 && (status->leader != leader || status->term != term)))
+		if (status->leader == 0 ||
+			(term != 0 && (status->leader != leader || status->term != term)))
 			return 0;
 		leader = status->leader;
 		term = status->term;
@@ -395,7 +406,8 @@ is_settled(Sim *sim, void *arg)
 {
 	(void) arg;
 	for (RaftNodeId i = 1; i <= sim->n; i++)
-		if (is_well(sim, i) && (sim->nodes[i].spare || sim->nodes[i].status.config->index != sim->history.config.index))
+		if (is_well(sim, i) && (sim->nodes[i].spare ||
+								sim->nodes[i].status.config->index != sim->history.config.index))
 			return false;
 	return !raft_confchange_is_under_way(&sim->history.config);
 }
@@ -411,7 +423,9 @@ expect_settled_members(Sim *sim)
 		liveness_end_if_full_of_terms(sim);
 		for (RaftNodeId i = 1; i <= sim->n; i++)
 			sim_trace(sim, "test: n%u is %#x of %llu, well %d", i, members_flags(sim, i),
-					  (unsigned long long) (sim->nodes[i].status.config ? sim->nodes[i].status.config->index : 0), is_well(sim, i));
+					  (unsigned long long) (sim->nodes[i].status.config ?
+											sim->nodes[i].status.config->index : 0),
+					  is_well(sim, i));
 		sim_fail(sim, 0, "a change of the members is not completed");
 	}
 }
@@ -421,7 +435,8 @@ static bool
 have_applied(Sim *sim, void *arg)
 {
 	for (RaftNodeId i = 1; i <= sim->n; i++)
-		if (is_well(sim, i) && !sim->nodes[i].witness && sim->nodes[i].machine.commands < *(uint64_t *) arg)
+		if (is_well(sim, i) && !sim->nodes[i].witness &&
+			sim->nodes[i].machine.commands < *(uint64_t *) arg)
 			return false;
 	return true;
 }
@@ -452,7 +467,10 @@ expect_command(Sim *sim, bool retry)
 	}
 }
 
-/* Returns true if all healthy members have applied everything, and their logs end at the same index. */
+/*
+ * Returns true if all healthy members have applied everything, and their logs end at the same
+ * index.
+ */
 static bool
 has_converged(Sim *sim, void *arg)
 {
@@ -468,7 +486,8 @@ has_converged(Sim *sim, void *arg)
 		if (last == 0)
 			last = node->log.last;
 		if (node->log.last != last || node->status.commit != last ||
-			(!node->witness && (node->machine.commands != sim->history.commands || node->visible != last)))
+			(!node->witness &&
+			 (node->machine.commands != sim->history.commands || node->visible != last)))
 			return false;
 	}
 	return true;
@@ -504,7 +523,8 @@ expect_stability(Sim *sim)
 		term = cluster_term(sim, leader);
 		end = sim->now + STABLE_TIME;
 	}
-	sim_check(sim, cluster_until(sim, T, 50 * MS, is_led, NULL), "some members do not follow the leader");
+	sim_check(sim, cluster_until(sim, T, 50 * MS, is_led, NULL),
+			  "some members do not follow the leader");
 }
 
 /* Sets the latency of the disks.  Slow disks delay commands, but must not depose a leader. */
@@ -548,8 +568,10 @@ expect_calm(Sim *sim, const char *when, uint64_t backlog)
 	messages = sim->network.messages - messages;
 	bytes = sim->network.bytes - bytes;
 	if (messages > most || bytes > most_bytes)
-		sim_fail(sim, 19, "%s, nothing is proposed: %llu messages and %llu bytes within %llu ms, at most %llu "
-				 "and %llu were expected", when, (unsigned long long) messages, (unsigned long long) bytes,
+		sim_fail(sim, 19,
+			   "%s, nothing is proposed: %llu messages and %llu bytes within %llu ms, at most %llu "
+				 "and %llu were expected", when, (unsigned long long) messages,
+				 (unsigned long long) bytes,
 				 (unsigned long long) (IDLE_TIME / MS), (unsigned long long) most,
 				 (unsigned long long) most_bytes);
 }
@@ -571,7 +593,8 @@ expect_calm_of_full_logs(Sim *sim, RaftTime quiet)
 	clients_pause(sim, true);
 	if (sim->now < quiet)
 		cluster_sleep(sim, quiet - sim->now);
-	expect_calm(sim, "with bounded logs", 2 * (sim->n - 1) * node_log_bytes(&sim->nodes[expect_leader(sim)]));
+	expect_calm(sim, "with bounded logs",
+				2 * (sim->n - 1) * node_log_bytes(&sim->nodes[expect_leader(sim)]));
 	clients_pause(sim, false);
 	for (RaftNodeId i = 1; i <= sim->n; i++)
 		sim->nodes[i].log_capacity = 0;
@@ -593,7 +616,8 @@ expect_leader_to_survive_standstill(Sim *sim)
 	for (RaftNodeId i = 1; i <= sim->n; i++)
 		sim->nodes[i].paused_until = sim->now + STANDSTILL + (i == leader ? 30 * MS : 0);
 	cluster_sleep(sim, STANDSTILL + T);
-	sim_check(sim, sim->nodes[leader].status.role == RAFT_LEADER && cluster_term(sim, leader) == term,
+	sim_check(sim, sim->nodes[leader].status.role == RAFT_LEADER &&
+			  cluster_term(sim, leader) == term,
 			  "node %u is no longer leader after a standstill", leader);
 }
 
@@ -617,7 +641,8 @@ expect_stuck_disk_to_cost_leadership(Sim *sim)
 	cluster_sleep(sim, sim->settings.core.disk_timeout + 2 * sim->settings.core.heartbeat_interval);
 	sim_check(sim, sim->nodes[stuck].status.role != RAFT_LEADER,
 			  "node %u leads although its disk is stuck", stuck);
-	sim_check(sim, expect_leader(sim) != stuck, "node %u leads again although its disk is stuck", stuck);
+	sim_check(sim, expect_leader(sim) != stuck, "node %u leads again although its disk is stuck",
+			  stuck);
 	if (sim->now < until)
 		cluster_sleep(sim, until - sim->now);
 	disk->stuck_until = 0;
@@ -713,7 +738,8 @@ expect_bridge_to_lead(Sim *sim)
 	for (RaftNodeId i = 1; i <= sim->n; i++)
 		for (RaftNodeId j = 1; j <= sim->n; j++)
 			sim->network.enabled[i][j] = is_well(sim, i) && sim->plan->fate[j] == PLAN_WELL &&
-				(i == bridge || j == bridge || are_friends(sim, i, j) || is_left(sim, i, j, leader));
+				(i == bridge || j == bridge || are_friends(sim, i, j) ||
+				 is_left(sim, i, j, leader));
 	cluster_sleep(sim, 2 * T);	/* the previous leader has stepped down */
 	sim_check(sim, expect_leader(sim) == bridge, "node %u leads instead of the bridge %u",
 			  leader_of_well(sim), bridge);

@@ -197,7 +197,8 @@ sim_same_trace_twice(Sim *sim, const SimTest *test, uint64_t seed)
 static bool
 run_seeds(Sim *sim, const SimTest *test, const Options *options)
 {
-	uint64_t	seeds = test->max_seeds != 0 && test->max_seeds < options->seeds ? test->max_seeds : options->seeds;
+	uint64_t	seeds = test->max_seeds != 0 &&
+		test->max_seeds < options->seeds ? test->max_seeds : options->seeds;
 	uint64_t	failed = 0,
 				events = 0;
 	RaftTime	time = 0;
@@ -214,7 +215,8 @@ run_seeds(Sim *sim, const SimTest *test, const Options *options)
 		if (!run_passed && ++failed <= SHOWN_FAILURES)
 			sim_report_failure(sim, test, seed, failed == 1 ? options->shrink : "");
 		if (progress_is_due())
-			progress_tell("%s: %llu of %llu seeds, %llu failed", test->name, (unsigned long long) seed,
+			progress_tell("%s: %llu of %llu seeds, %llu failed", test->name,
+						  (unsigned long long) seed,
 						  (unsigned long long) seeds, (unsigned long long) failed);
 	}
 	printf("%-7s %-46s %6llu seeds  %6llu passed  %4llu failed  %9.1f s  %10llu events\n",
@@ -244,7 +246,8 @@ end_watching(Sim *sim, const Options *options)
 
 	if (sim->drawing)
 	{
-		snprintf(title, sizeof(title), "%s, seed %llu%s%s", sim->test, (unsigned long long) sim->seed,
+		snprintf(title, sizeof(title), "%s, seed %llu%s%s", sim->test,
+				 (unsigned long long) sim->seed,
 				 mutant_now() ? ", with the old bug " : "", mutant_now() ? mutant_now() : "");
 		written = svg_write(sim, options->svg, title, options->from, options->to);
 		if (!written)
@@ -367,8 +370,8 @@ main(int argc, char **argv)
 			if (!selected(test, is_unit(suites[s]), &options))
 				continue;
 			if (options.jobs != 0)
-				return campaign_run(sim, test, options.first, options.seeds, (uint32_t) options.jobs,
-									options.shrink);
+				return campaign_run(sim, test, options.first, options.seeds,
+									(uint32_t) options.jobs, options.shrink);
 			ok = options.seed != 0 ? run_one_seed(sim, test, &options) :
 				run_seeds(sim, test, &options);
 			passed += ok;

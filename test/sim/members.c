@@ -3,10 +3,10 @@
  * members.c
  *	  The members of the group, and changes of them.
  *
- * Servers that do not form the group are spares.  A spare starts when the configuration that makes it
- * a member is committed, with a snapshot of what another member has applied.  The test tells the leader
- * which members are desired.  Then the leaders' hosts continue the change, as src/worker does in the
- * server, and with the same code (src/raft/wire/confchange.c).
+ * Servers that do not form the group are spares.  A spare starts when the configuration that makes
+ * it a member is committed, with a snapshot of what another member has applied.  The test tells the
+ * leader which members are desired.  Then the leaders' hosts continue the change, as src/worker
+ * does in the server, and with the same code (src/raft/wire/confchange.c).
  *
  *-------------------------------------------------------------------------
  */
@@ -100,7 +100,8 @@ members_are_quorum(const RaftConfig *config, uint32_t mask)
 	for (uint32_t i = 0; i < config->n_members; i++)
 		for (int half = 0; half < 2; half++)
 		{
-			bool		votes = (config->members[i].flags & (half == 0 ? RAFT_MEMBER_VOTER : RAFT_MEMBER_OUTGOING)) != 0;
+			bool		votes = (config->members[i].flags & (half == 0 ? RAFT_MEMBER_VOTER :
+															 RAFT_MEMBER_OUTGOING)) != 0;
 
 			of[half] += votes;
 			in[half] += votes && ((mask >> config->members[i].id) & 1) != 0;
@@ -145,7 +146,8 @@ read_members(const Node *node, RaftMembers *members)
 {
 	const LogEntry *entry = simlog_config(&node->log, node->status.config->index);
 
-	return raft_members_decode(entry->record + RAFT_RECORD_HEADER, entry->length - RAFT_RECORD_HEADER, members);
+	return raft_members_decode(entry->record + RAFT_RECORD_HEADER,
+							   entry->length - RAFT_RECORD_HEADER, members);
 }
 
 static bool
@@ -207,7 +209,8 @@ static void
 reuse_ids(const RaftMembers *active, RaftMembers *next)
 {
 	for (uint32_t i = 0; i < next->n; i++)
-		for (RaftNodeId id = 1; next->item[i].id > active->highest_id && id <= active->highest_id; id++)
+		for (RaftNodeId id = 1; next->item[i].id > active->highest_id && id <= active->highest_id;
+			 id++)
 		{
 			bool		taken = false;
 
@@ -241,7 +244,8 @@ want(Sim *sim, uint32_t without, uint32_t turned, uint32_t n_new, uint8_t role)
 		RaftMembers next;
 		uint32_t	n = 0;
 
-		if (!node->up || !node->status.may_configure || node->paused_until > sim->now || !read_members(node, &active))
+		if (!node->up || !node->status.may_configure || node->paused_until > sim->now ||
+			!read_members(node, &active))
 			continue;
 		for (uint32_t i = 0; i < active.n; i++)
 		{
@@ -249,11 +253,13 @@ want(Sim *sim, uint32_t without, uint32_t turned, uint32_t n_new, uint8_t role)
 			wanted[n].flags = present_wish(active.item[i].flags);
 			if (((turned >> wanted[n].id) & 1) != 0)
 				wanted[n].flags ^= RAFT_MEMBER_VOTER | RAFT_MEMBER_LEARNER;
-			n += ((without >> wanted[n].id) & 1) == 0 && (wanted[n].flags & ~RAFT_MEMBER_WITNESS) != 0;
+			n += ((without >> wanted[n].id) & 1) == 0 &&
+				(wanted[n].flags & ~RAFT_MEMBER_WITNESS) != 0;
 		}
 		for (uint32_t k = 1; k <= n_new && n < MOST_MEMBERS && active.highest_id + k <= sim->n; k++)
 			wanted[n++] = (RaftMemberInfo) {
-				.flags = role, .log_id = active.highest_id + k, .name = &"abcdefghijklmno"[active.highest_id + k - 1],
+				.flags = role, .log_id = active.highest_id + k,
+					.name = &"abcdefghijklmno"[active.highest_id + k - 1],
 				.name_size = 1, .conninfo = ""
 			};
 		if (raft_confchange_begin(&active, wanted, n, &next) != RAFT_CONFCHANGE_NEEDED)
@@ -325,7 +331,8 @@ members_committed(Sim *sim, RaftIndex index, const LogEntry *entry)
 	RaftConfig *config = &sim->history.config;
 	RaftConfig	before = *config;
 
-	sim_check(sim, raft_config_decode(entry->record + RAFT_RECORD_HEADER, entry->length - RAFT_RECORD_HEADER,
+	sim_check(sim, raft_config_decode(entry->record + RAFT_RECORD_HEADER,
+									  entry->length - RAFT_RECORD_HEADER,
 									  config, NULL) == RAFT_DECODE_OK,
 			  "a configuration that cannot be decoded is committed");
 	config->index = index;
@@ -340,7 +347,10 @@ members_committed(Sim *sim, RaftIndex index, const LogEntry *entry)
 	}
 }
 
-/* Returns a server that has applied the configuration with the new member, and can be reached by it. */
+/*
+ * Returns a server that has applied the configuration with the new member, and can be reached by
+ * it.
+ */
 static const Node *
 find_source(Sim *sim, RaftNodeId id)
 {
@@ -373,7 +383,8 @@ members_join(Sim *sim, const SimEvent *event)
 	source = node->witness ? NULL : find_source(sim, node->id);
 	if (source == NULL && !node->witness)
 	{
-		sched_post(&sim->sched, (SimEvent) {.at = sim->now + JOIN_PAUSE, .type = SIM_JOIN, .node = node->id});
+		sched_post(&sim->sched,
+				   (SimEvent) {.at = sim->now + JOIN_PAUSE, .type = SIM_JOIN, .node = node->id});
 		return;
 	}
 	if (node->witness || (!sim->settings.compact && rng_percent(&sim->rng_host, 50)))
@@ -383,8 +394,8 @@ members_join(Sim *sim, const SimEvent *event)
 	}
 	else
 	{
-		sim_trace(sim, "test: n%u joins with a snapshot of what n%u has applied, up to %llu", node->id, source->id,
-				  (unsigned long long) source->disk.applied);
+		sim_trace(sim, "test: n%u joins with a snapshot of what n%u has applied, up to %llu",
+				  node->id, source->id, (unsigned long long) source->disk.applied);
 		disk_copy_applied(sim, &node->disk, source);
 	}
 	node->spare = false;

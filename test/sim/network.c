@@ -104,7 +104,8 @@ encode_frame(Sim *sim, Node *from, const RaftMessage *message, uint32_t *size)
 		bytes = encode_forwarded(message, &records);
 	else if (message->n_entries > 0)
 	{
-		read_range(from, message->append.previous + 1, message->append.previous + message->n_entries);
+		read_range(from, message->append.previous + 1,
+				   message->append.previous + message->n_entries);
 		records = from->range_size;
 		bytes = from->range;
 	}

@@ -60,7 +60,10 @@ room_above(const Node *node, uint64_t keep)
 	return used < node->log_capacity ? node->log_capacity - used : 0;
 }
 
-/* Returns the room for received records.  Some room is reserved for the node's own no-op, and more if they are proposals. */
+/*
+ * Returns the room for received records.  Some room is reserved for the node's own no-op, and more
+ * if they are proposals.
+ */
 uint64_t
 node_room(const Node *node, const RaftMessage *message)
 {
@@ -82,7 +85,8 @@ true_time(const Sim *sim, const Node *node, RaftTime local)
 {
 	if (local <= node_clock(sim, node))
 		return sim->now;
-	return node->clock_true + ((local - node->clock_local) * 1000 + node->clock_rate - 1) / node->clock_rate;
+	return node->clock_true +
+		((local - node->clock_local) * 1000 + node->clock_rate - 1) / node->clock_rate;
 }
 
 /* Early ticks are harmless, so some runs have them. */
@@ -244,7 +248,8 @@ report_applied(Sim *sim, Node *node)
 		durable = durable < visible ? durable : visible;
 		durable = durable > node->told_durable ? durable : node->told_durable;
 	}
-	if ((visible == node->told_visible && durable == node->told_durable && is_stuck(node) == node->told_stuck) ||
+	if ((visible == node->told_visible && durable == node->told_durable &&
+		 is_stuck(node) == node->told_stuck) ||
 		node->witness)
 		return;
 	event.u.applied.stuck = node->told_stuck = is_stuck(node);
@@ -253,7 +258,10 @@ report_applied(Sim *sim, Node *node)
 	node_step(sim, node, &event);
 }
 
-/* A witness applies nothing; its core says what can be dropped.  Returns true if that is more than before. */
+/*
+ * A witness applies nothing; its core says what can be dropped.  Returns true if that is more than
+ * before.
+ */
 static bool
 observe_released(Node *node)
 {
@@ -262,7 +270,8 @@ observe_released(Node *node)
 	if (node->witness)
 		node->told_visible = node->told_durable = node->status.applied;
 	if (node->witness && node->visible < node->told_visible)
-		node->visible = node->told_visible; /* it is greater if the core does not know yet where its log restarts */
+		/* it is greater if the core does not know yet where its log restarts */
+		node->visible = node->told_visible;
 	return node->told_durable > before;
 }
 
@@ -333,12 +342,14 @@ execute_write(Sim *sim, Node *node, const RaftEvent *event, const RaftWrite *wri
 		trace_write(sim, node, write);
 	invariants_write(sim, node, write);
 	node->written = write->op;
-	if ((write->base != 0 || (write->truncate_from != 0 && write->truncate_from <= node->range_last)) &&
+	if ((write->base != 0 ||
+		 (write->truncate_from != 0 && write->truncate_from <= node->range_last)) &&
 		!HOST_MUTANT(SEND_CACHE_KEPT))
 		node->range_first = node->range_last = 0;
 	if (write->base != 0)
 	{
-		sim_check(sim, write->base <= node->disk.applied, "node %u restarts its log after %llu, durably "
+		sim_check(sim, write->base <= node->disk.applied,
+				  "node %u restarts its log after %llu, durably "
 				  "applied is %llu", node->id, (unsigned long long) write->base,
 				  (unsigned long long) node->disk.applied);
 		op.base = node->installed;
@@ -362,7 +373,8 @@ execute_write(Sim *sim, Node *node, const RaftEvent *event, const RaftWrite *wri
 		RaftEntry	entry = raft_written_entry(node->core, event, write, i);
 
 		if (write->source == RAFT_WRITE_NOOP ||
-			(event->type == RAFT_EVENT_RECEIVE && event->u.receive.message->type == RAFT_MSG_FORWARD))
+			(event->type == RAFT_EVENT_RECEIVE &&
+			 event->u.receive.message->type == RAFT_MSG_FORWARD))
 			entry.clock = EPOCH + sim->now;
 		if (entry.kind == RAFT_ENTRY_CONFIG && event->type == RAFT_EVENT_PROPOSE)
 			invariants_proposal_config(sim, node, write->first + i, &entry);
@@ -381,8 +393,8 @@ check_lost(Sim *sim, const Node *node, const Node *peer, RaftIndex confirmed)
 {
 	sim_check(sim, confirmed >= peer->disk.log.first &&
 			  simlog_term(&peer->disk.log, confirmed) != simlog_term(&node->log, confirmed),
-			  "node %u reports that node %u has lost entry %llu, but it has not", node->id, peer->id,
-			  (unsigned long long) confirmed);
+			  "node %u reports that node %u has lost entry %llu, but it has not", node->id,
+			  peer->id, (unsigned long long) confirmed);
 }
 
 static void
@@ -404,7 +416,8 @@ execute(Sim *sim, Node *node, const RaftEvent *event, const RaftAction *action)
 					  (unsigned long long) action->u.commit.commit,
 					  (unsigned long long) action->u.commit.ready);
 			invariants_commit(sim, node, action->u.commit.commit, action->u.commit.ready);
-			node->ready = HOST_MUTANT(APPLY_EARLY) ? action->u.commit.commit : action->u.commit.ready;
+			node->ready = HOST_MUTANT(APPLY_EARLY) ? action->u.commit.commit :
+				action->u.commit.ready;
 			start_apply(sim, node);
 			break;
 		case RAFT_ACTION_PLACED:
@@ -422,8 +435,8 @@ execute(Sim *sim, Node *node, const RaftEvent *event, const RaftAction *action)
 					  (unsigned long long) action->u.role.term, action->u.role.leader);
 			break;
 		case RAFT_ACTION_PEER_LOST:
-			sim_trace(sim, "n%u  no longer counts n%u: it confirmed %llu and agrees up to %llu", node->id,
-					  action->u.lost.peer, (unsigned long long) action->u.lost.confirmed,
+			sim_trace(sim, "n%u  no longer counts n%u: it confirmed %llu and agrees up to %llu",
+					  node->id, action->u.lost.peer, (unsigned long long) action->u.lost.confirmed,
 					  (unsigned long long) action->u.lost.agrees);
 			check_lost(sim, node, &sim->nodes[action->u.lost.peer], action->u.lost.confirmed);
 			break;
@@ -435,7 +448,8 @@ execute(Sim *sim, Node *node, const RaftEvent *event, const RaftAction *action)
 		case RAFT_ACTION_TRANSFER:
 			if (action->u.transfer.to != 0)
 			{
-				sim_trace(sim, "n%u  hands leadership over to n%u", node->id, action->u.transfer.to);
+				sim_trace(sim, "n%u  hands leadership over to n%u", node->id,
+						  action->u.transfer.to);
 				sim_check(sim, !sim->nodes[action->u.transfer.to].witness, "a witness is to lead");
 			}
 			else
@@ -445,7 +459,8 @@ execute(Sim *sim, Node *node, const RaftEvent *event, const RaftAction *action)
 			requests_read_index(sim, node, action->u.read.context, action->u.read.index);
 			break;
 		case RAFT_ACTION_FORWARD_REFUSED:
-			requests_refused(sim, node, action->u.forward_refused.round, action->u.forward_refused.reason);
+			requests_refused(sim, node, action->u.forward_refused.round,
+							 action->u.forward_refused.reason);
 			break;
 		case RAFT_ACTION_CONFIG:
 			sim_trace(sim, "n%u  configuration of index %llu is active", node->id,
@@ -471,7 +486,8 @@ node_step(Sim *sim, Node *node, const RaftEvent *event)
 	RaftEvent	timed = *event;
 	bool		released;
 
-	timed.now = HOST_MUTANT(CLOCK_FIRST) && node->paused_until == sim->now && event->type == RAFT_EVENT_READ ?
+	timed.now = HOST_MUTANT(CLOCK_FIRST) && node->paused_until == sim->now &&
+		event->type == RAFT_EVENT_READ ?
 		node->stepped : node_clock(sim, node);
 	node->stepped = timed.now;
 	node->before = node->status;
@@ -559,7 +575,10 @@ start_worker(Sim *sim, Node *node, bool server)
 	memset(node->requests, 0, sizeof(node->requests));
 	if (!recover(sim, node, &boot))
 		return;
-	/* the applier has continued, perhaps in the middle of a batch, and applies only what is committed */
+	/*
+	 * the applier has continued, perhaps in the middle of a batch, and applies only what is
+	 * committed
+	 */
 	if (!server && boot.commit < applied && applied <= boot.last)
 		boot.commit = applied;
 	node->ready = boot.applied;

@@ -4,10 +4,11 @@
  *	  What will happen to the group in a run: drawn from the seed before it
  *	  starts, printed, read back, reduced, executed.
  *
- * A plan contains everything that a random test does to its servers: their number, the properties of
- * the world (the knobs), and steps, each with its time.  Random numbers during the run (delays, losses,
- * what a crash keeps) come from the plan's seed.  So a plan determines the run, and a part of the plan is
- * a smaller run: every step can be executed in every state, whatever was left out before it.
+ * A plan contains everything that a random test does to its servers: their number, the properties
+ * of the world (the knobs), and steps, each with its time.  Random numbers during the run (delays,
+ * losses, what a crash keeps) come from the plan's seed.  So a plan determines the run, and a part
+ * of the plan is a smaller run: every step can be executed in every state, whatever was left out
+ * before it.
  *
  * A test with a plan draws it into sim->plan and runs it:
  *	- the world: call plan_world(), change sim->settings and sim->network as needed, then

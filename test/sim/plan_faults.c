@@ -204,7 +204,8 @@ static void
 verb_transfer(Sim *sim, const uint64_t *args)
 {
 	for (RaftNodeId i = 1; i <= sim->n; i++)
-		if (sim->nodes[i].up && sim->nodes[i].status.role == RAFT_LEADER && sim->nodes[i].paused_until <= sim->now)
+		if (sim->nodes[i].up && sim->nodes[i].status.role == RAFT_LEADER &&
+			sim->nodes[i].paused_until <= sim->now)
 			node_step(sim, &sim->nodes[i], &(RaftEvent) {
 				.type = args[1] == 3 ? RAFT_EVENT_RESIGN : RAFT_EVENT_TRANSFER,
 				.u.peer = args[1] % 2 == 0 ? (RaftNodeId) args[0] : 0
@@ -239,7 +240,8 @@ verb_fill_disk(Sim *sim, const uint64_t *args)
 static void
 verb_bound_log(Sim *sim, const uint64_t *args)
 {
-	sim_trace(sim, "test: the log of n%u takes %llu bytes", (RaftNodeId) args[0], (unsigned long long) args[1]);
+	sim_trace(sim, "test: the log of n%u takes %llu bytes", (RaftNodeId) args[0],
+			  (unsigned long long) args[1]);
 	sim->nodes[args[0]].log_capacity = args[1];
 }
 
@@ -309,7 +311,10 @@ verb_clock_rate(Sim *sim, const uint64_t *args)
 	node_set_clock(sim, &sim->nodes[args[0]], 0, (uint32_t) args[1]);
 }
 
-/* The settings of one server change: its election timeout, and the lease for which it asks as a leader. */
+/*
+ * The settings of one server change: its election timeout, and the lease for which it asks as a
+ * leader.
+ */
 static void
 verb_lease(Sim *sim, const uint64_t *args)
 {
@@ -319,7 +324,8 @@ verb_lease(Sim *sim, const uint64_t *args)
 
 	if (!node->up || node->stopped || node->paused_until > sim->now)
 		return;
-	sim_trace(sim, "test: leases of n%u last %llu ms", node->id, (unsigned long long) (args[1] / MS));
+	sim_trace(sim, "test: leases of n%u last %llu ms", node->id,
+			  (unsigned long long) (args[1] / MS));
 	settings.lease = args[1];
 	if (settings.election_timeout < settings.lease)
 		settings.election_timeout = settings.lease;
@@ -356,7 +362,9 @@ verb_stick_applier(Sim *sim, const uint64_t *args)
 	node_stick_applier(&sim->nodes[args[0]]);
 }
 
-/* Replaces the state machine by a snapshot of another node's, although the log could be continued. */
+/*
+ * Replaces the state machine by a snapshot of another node's, although the log could be continued.
+ */
 static void
 verb_copy_state(Sim *sim, const uint64_t *args)
 {

@@ -112,7 +112,8 @@ static void
 offer(Sim *sim, RaftNodeId node, const uint64_t *args)
 {
 	for (uint64_t i = 0; i < args[0]; i++)
-		cluster_start(sim, node, cluster_random_command(sim, (uint32_t) rng_below(&sim->rng_test, args[1] + 1)));
+		cluster_start(sim, node, cluster_random_command(sim, (uint32_t) rng_below(&sim->rng_test,
+																				  args[1] + 1)));
 }
 
 /* A client proposes commands on one server. */

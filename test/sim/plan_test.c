@@ -40,7 +40,8 @@ draw_any_plan(Sim *sim, Plan *plan)
 	for (RaftNodeId i = 1; plan->heals && i <= plan->n; i++)
 	{
 		plan->fate[i] = (PlanFate) rng_below(rng, PLAN_FATES);
-		plan->friend[i] = plan->fate[i] == PLAN_ONE_FRIEND ? (RaftNodeId) rng_between(rng, 1, plan->n) : 0;
+		plan->friend[i] = plan->fate[i] == PLAN_ONE_FRIEND ?
+			(RaftNodeId) rng_between(rng, 1, plan->n) : 0;
 	}
 }
 
@@ -85,8 +86,10 @@ static void
 plan_text_refused(Sim *sim)
 {
 	static const char *const wrong[] = {
-		"at 5.000 levitate 1", "at 5 crash 1", "at 5.000 crash", "at 5.000 crash 9", "at 5.000 crash 0",
-		"at 5.000 cut 1", "knob gravity 1", "knob compact", "then 1", "then 9 well", "then 1 glorious",
+		"at 5.000 levitate 1", "at 5 crash 1", "at 5.000 crash", "at 5.000 crash 9",
+			"at 5.000 crash 0",
+		"at 5.000 cut 1", "knob gravity 1", "knob compact", "then 1", "then 9 well",
+		"then 1 glorious",
 		"then 1 one-friend", "then 1 one-friend 9", "end", "servers 13", "seed x", "test", "?"
 	};
 
@@ -125,7 +128,8 @@ plan_shrinks(Sim *sim)
 	passed = sim_run_plan(&inner, &plan);
 	current_sim = sim;
 	sim_check(sim, !passed && inner.failure.invariant == failure.invariant,
-			  "invariant %d broke, after the reduction %d", failure.invariant, inner.failure.invariant);
+			  "invariant %d broke, after the reduction %d", failure.invariant,
+			  inner.failure.invariant);
 	sim_check(sim, plan.n <= 3 && plan.n_steps <= 2 && plan.end < 2 * T,
 			  "%u servers, %zu steps, %llu ms are left", plan.n, plan.n_steps,
 			  (unsigned long long) (plan.end / MS));

@@ -70,17 +70,21 @@ static bool
 parse_operation(const char *line, Operation *op)
 {
 	static const char *const kinds[] = {
-		[OP_READ] = "read", [OP_WRITE] = "write", [OP_CAS] = "cas", [OP_LIST_READ] = "list", [OP_LIST_APPEND] = "append"
+		[OP_READ] = "read", [OP_WRITE] = "write", [OP_CAS] = "cas", [OP_LIST_READ] = "list",
+			[OP_LIST_APPEND] = "append"
 	};
-	static const char *const states[] = {[OP_UNKNOWN] = "unknown", [OP_OK] = "ok", [OP_FAILED] = "failed"};
+	static const char *const states[] = {[OP_UNKNOWN] = "unknown", [OP_OK] = "ok",
+										 [OP_FAILED] = "failed"};
 	char		kind[8],
 				status[8];
 	int			kind_number,
 				status_number,
 				found = 0;
 
-	if (sscanf(line, "%" SCNu32 "%" SCNu32 "%7s%7s%" SCNu64 "%" SCNu64 "%" SCNu64 "%" SCNu64 " %n", &op->client, &op->key,
-			   kind, status, &op->invoked, &op->returned, &op->argument, &op->expected, &found) != 8 ||
+	if (sscanf(line, "%" SCNu32 "%" SCNu32 "%7s%7s%" SCNu64 "%" SCNu64 "%" SCNu64 "%" SCNu64 " %n",
+			   &op->client, &op->key,
+			   kind, status, &op->invoked, &op->returned, &op->argument, &op->expected,
+			   &found) != 8 ||
 		found == 0 || op->key > MAX_KEY ||
 		!parse_word(kind, kinds, lengthof(kinds), &kind_number) ||
 		!parse_word(status, states, lengthof(states), &status_number))
@@ -89,7 +93,8 @@ parse_operation(const char *line, Operation *op)
 	op->status = (OpStatus) status_number;
 	op->invoked = 2 * op->invoked;
 	op->returned = 2 * op->returned + 1;
-	return op->kind == OP_LIST_READ ? parse_list(line + found, &op->list) : sscanf(line + found, "%" SCNu64, &op->result) == 1;
+	return op->kind == OP_LIST_READ ? parse_list(line + found, &op->list) :
+		sscanf(line + found, "%" SCNu64, &op->result) == 1;
 }
 
 static int
@@ -118,7 +123,8 @@ read_operations(FILE *file, Recorded *history)
 		if (history->n == history->capacity)
 		{
 			history->capacity = 2 * history->capacity + 1024;
-			history->operations = realloc(history->operations, history->capacity * sizeof(Operation));
+			history->operations = realloc(history->operations,
+										  history->capacity * sizeof(Operation));
 			if (history->operations == NULL)
 				abort();
 		}
@@ -139,7 +145,8 @@ read_operations(FILE *file, Recorded *history)
 static void
 print_key(const Recorded *history, uint32_t key)
 {
-	static const char *const states[] = {[OP_UNKNOWN] = " unknown", [OP_OK] = "", [OP_FAILED] = " failed"};
+	static const char *const states[] = {[OP_UNKNOWN] = " unknown", [OP_OK] = "",
+										 [OP_FAILED] = " failed"};
 	uint64_t	begin = history->operations[0].invoked;
 
 	for (size_t i = 0; i < history->n; i++)
@@ -160,7 +167,8 @@ print_key(const Recorded *history, uint32_t key)
 			printf(" %llu", ULL(op->argument));
 		else if (op->kind != OP_LIST_READ)
 			printf(" %llu", ULL(op->result));
-		for (const ListCell *cell = op->kind == OP_LIST_READ ? op->list : NULL; cell != NULL; cell = cell->older)
+		for (const ListCell *cell = op->kind == OP_LIST_READ ? op->list : NULL; cell != NULL;
+			 cell = cell->older)
 			printf(" %llu", ULL(cell->value));
 		putchar('\n');
 	}

@@ -91,7 +91,8 @@ finish(Recording *recording, const uint64_t *digest)
 
 	enlarge(recording, RAFT_EVENTLOG_DIGEST);
 	recording->size = recording->open +
-		raft_eventlog_finish(recording->bytes + recording->open, size, recording->n_answers, digest);
+		raft_eventlog_finish(recording->bytes + recording->open, size, recording->n_answers,
+							 digest);
 	recording->open = 0;
 }
 

@@ -4,10 +4,11 @@
  *	  Replays what a server has recorded: the same core with the same events must
  *	  return the same actions, and these must obey the invariants.
  *
- * A recording contains the parameters with which the core was started, each event, the host's answers
- * about batches, and a digest of each step's actions (raft/wire/eventlog.h).  Recordings of several nodes, or
- * of several starts of one node, are replayed one after another, by group, and compared.  They must agree
- * on leaders, entries and commits, and a later start must keep what an earlier one has promised.
+ * A recording contains the parameters with which the core was started, each event, the host's
+ * answers about batches, and a digest of each step's actions (raft/wire/eventlog.h).  Recordings of
+ * several nodes, or of several starts of one node, are replayed one after another, by group, and
+ * compared.  They must agree on leaders, entries and commits, and a later start must keep what an
+ * earlier one has promised.
  *
  *-------------------------------------------------------------------------
  */
@@ -103,7 +104,8 @@ trace_event(Replay *replay, const RaftEvent *event)
 			trace_line(sim, "n%u  compacts up to %llu", id, ULL(event->u.compacted));
 			break;
 		case RAFT_EVENT_INSTALLED:
-			trace_line(sim, "n%u  has installed a snapshot of %llu", id, ULL(event->u.installed->index));
+			trace_line(sim, "n%u  has installed a snapshot of %llu", id,
+					   ULL(event->u.installed->index));
 			break;
 		case RAFT_EVENT_PEER_UNREACHABLE:
 			trace_line(sim, "n%u  learns that n%u is unreachable", id, event->u.peer);
@@ -112,11 +114,12 @@ trace_event(Replay *replay, const RaftEvent *event)
 			trace_line(sim, "n%u  is to hand leadership over to n%u", id, event->u.peer);
 			break;
 		case RAFT_EVENT_READ:
-			trace_line(sim, "n%u  is asked for a read index, context %llu", id, ULL(event->u.context & UINT32_MAX));
+			trace_line(sim, "n%u  is asked for a read index, context %llu", id,
+					   ULL(event->u.context & UINT32_MAX));
 			break;
 		case RAFT_EVENT_FORWARD:
-			trace_line(sim, "n%u  is to forward %u entries in term %llu", id, event->u.forward.n_entries,
-					   ULL(event->u.forward.term));
+			trace_line(sim, "n%u  is to forward %u entries in term %llu", id,
+					   event->u.forward.n_entries, ULL(event->u.forward.term));
 			break;
 		case RAFT_EVENT_TICK:
 		case RAFT_EVENT_WRITE_FAILED:
@@ -144,11 +147,13 @@ trace_rest(Replay *replay, const RaftActions *actions)
 		else if (action->type == RAFT_ACTION_REFUSED)
 			trace_line(replay->sim, "n%u  refuses them, leader %u", id, action->u.refused.leader);
 		else if (action->type == RAFT_ACTION_PEER_LOST)
-			trace_line(replay->sim, "n%u  no longer counts n%u: it confirmed %llu and agrees up to %llu",
+			trace_line(replay->sim,
+					   "n%u  no longer counts n%u: it confirmed %llu and agrees up to %llu",
 					   id, action->u.lost.peer, ULL(action->u.lost.confirmed),
 					   ULL(action->u.lost.agrees));
 		else if (action->type == RAFT_ACTION_SNAPSHOT_NEEDED)
-			trace_line(replay->sim, "n%u  needs a snapshot of %llu", id, ULL(action->u.needed.at_least));
+			trace_line(replay->sim, "n%u  needs a snapshot of %llu", id,
+					   ULL(action->u.needed.at_least));
 		else if (action->type == RAFT_ACTION_CONFIG)
 			trace_line(replay->sim, "n%u  configuration of index %llu is active", id,
 					   ULL(action->u.config.index));
@@ -260,7 +265,8 @@ replay_run(Replay *replay, const Replay *past, Sim *sim, const uint8_t *bytes, s
 		RaftDecodeResult result = raft_eventlog_header_decode(bytes, size, &header);
 
 		sim_check(sim, result != RAFT_DECODE_VERSION, "recorded by another version of raft_pg");
-		sim_check(sim, result == RAFT_DECODE_OK, "not a recording: %s", raft_decode_message(result));
+		sim_check(sim, result == RAFT_DECODE_OK, "not a recording: %s",
+				  raft_decode_message(result));
 		begin(replay, sim, &header);
 		steps(replay, past, bytes, size);
 		passed = true;
@@ -351,7 +357,8 @@ replay_file(Replay *replay, const Replay *past, Sim *sim, const ReplayFile *file
 		return true;
 	printf("  at %.3f ms: ", (double) sim->now / 1000.0);
 	if (sim->failure.invariant != 0)
-		printf("invariant %d (%s): ", sim->failure.invariant, invariant_name(sim->failure.invariant));
+		printf("invariant %d (%s): ", sim->failure.invariant,
+			   invariant_name(sim->failure.invariant));
 	printf("%s\n", sim->failure.what);
 	return false;
 }

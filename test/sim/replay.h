@@ -47,7 +47,8 @@ typedef struct Replay
 	RaftEventLogHeader header;
 	Node		node;			/* status, before, written, synced, ready, visible */
 	uint64_t	steps;
-	bool		ended;			/* the recording ends within a step, so there is nothing to compare with */
+	/* the recording ends within a step, so there is nothing to compare with */
+	bool		ended;
 	uint32_t	max_inflight;	/* largest so far */
 
 	/* the log according to the writes; entry i is at i - base - 1 */
@@ -65,7 +66,8 @@ typedef struct Replay
 	size_t		n_pending;
 	size_t		pending_capacity;
 
-	RaftIndex	verified;		/* follower: index up to which the log agrees with the leader of this term */
+	/* follower: index up to which the log agrees with the leader of this term */
+	RaftIndex	verified;
 	RaftTerm	peers_term;		/* the term in which the peers said that */
 	uint32_t	n_peers;
 	ReplayPeer	peers[RAFT_MAX_MEMBERS];

@@ -5,8 +5,8 @@
  *
  * The core's own view is not trusted.  The checks conclude from writes and their completion which
  * entries are durable, from received appends what the leader has confirmed, and from answers what a
- * quorum has.  The numbers are those of the table in README.md.  Several recordings of one group are
- * compared in what all nodes must agree on: leaders, entries, commits.
+ * quorum has.  The numbers are those of the table in README.md.  Several recordings of one group
+ * are compared in what all nodes must agree on: leaders, entries, commits.
  *
  *-------------------------------------------------------------------------
  */
@@ -135,7 +135,10 @@ share_entry(Replay *replay, RaftIndex index, const RaftEntry *entry, RaftTerm te
 
 	if (!group.several_nodes)
 		return;
-	/* without the clock: that of a no-op or a forwarded entry is set outside the core, and not recorded */
+	/*
+	 * without the clock: that of a no-op or a forwarded entry is set outside the core, and not
+	 * recorded
+	 */
 	shared.digest = sim_hash(0, &entry->origin, sizeof(entry->origin));
 	shared.digest = sim_hash(shared.digest + entry->kind, entry->data, entry->size);
 	shared.chain = term_at(replay, index - 1);
@@ -159,7 +162,8 @@ share_commit(Replay *replay, RaftIndex from, RaftIndex upto)
 							  sizeof(RaftTerm));
 		known = &group.terms[i - group.base];
 		if (*known != 0 && *known != term)
-			sim_fail(replay->sim, 6, "node %u considers entry %llu of term %llu committed, but it was "
+			sim_fail(replay->sim, 6,
+					 "node %u considers entry %llu of term %llu committed, but it was "
 					 "committed with term %llu", replay->node.id, ULL(i), ULL(term), ULL(*known));
 		*known = term;
 	}
@@ -223,7 +227,8 @@ replay_check_event(Replay *replay, const RaftEvent *event)
 			durable(replay, event->u.op);
 			break;
 		case RAFT_EVENT_APPLIED:
-			if (event->u.applied.visible > node->ready || event->u.applied.visible < node->visible ||
+			if (event->u.applied.visible > node->ready ||
+				event->u.applied.visible < node->visible ||
 				event->u.applied.durable > event->u.applied.visible ||
 				event->u.applied.durable < node->status.applied)
 				sim_fail(replay->sim, 11, "applied up to %llu, durably %llu, after %llu and %llu; "
@@ -234,8 +239,8 @@ replay_check_event(Replay *replay, const RaftEvent *event)
 			break;
 		case RAFT_EVENT_COMPACTED:
 			if (event->u.compacted > node->status.applied)
-				sim_fail(replay->sim, 11, "compacted up to %llu, applied is %llu", ULL(event->u.compacted),
-						 ULL(node->status.applied));
+				sim_fail(replay->sim, 11, "compacted up to %llu, applied is %llu",
+						 ULL(event->u.compacted), ULL(node->status.applied));
 			compact(replay, event->u.compacted);
 			break;
 		case RAFT_EVENT_INSTALLED:
@@ -305,7 +310,8 @@ note_append(Replay *replay, const RaftMessage *message)
 		if (agrees + 1 >= replay->first && term_at(replay, agrees + 1) != message->entries[i].term)
 			break;
 	if (agrees + 1 < replay->first)
-		agrees = replay->first - 1;	/* dropped entries were committed, so every later leader has them */
+		/* dropped entries were committed, so every later leader has them */
+		agrees = replay->first - 1;
 	if (agrees > replay->verified)
 		replay->verified = agrees;
 }
@@ -338,7 +344,8 @@ check_vote(Replay *replay, const RaftMessage *message)
 		return;
 	if (message->ask.last_term < last_term ||
 		(message->ask.last_term == last_term && message->ask.last < replay->last))
-		sim_fail(replay->sim, 7, "a vote for a log that ends at %llu of term %llu, the own one ends at "
+		sim_fail(replay->sim, 7,
+				 "a vote for a log that ends at %llu of term %llu, the own one ends at "
 				 "%llu of term %llu", ULL(message->ask.last), ULL(message->ask.last_term),
 				 ULL(replay->last), ULL(last_term));
 }
@@ -400,7 +407,8 @@ begin_anew(Replay *replay, const RaftEvent *event, const RaftWrite *write)
 	sim_check(sim, event->type == RAFT_EVENT_INSTALLED && write->base == event->u.installed->index,
 			  "the log restarts after %llu, where no snapshot was installed", ULL(write->base));
 	if (term_at(replay, write->base) == event->u.installed->term)
-		sim_fail(sim, 4, "the log restarts after %llu, although it contains that entry", ULL(write->base));
+		sim_fail(sim, 4, "the log restarts after %llu, although it contains that entry",
+				 ULL(write->base));
 	replay->base = replay->last = write->base;
 	replay->first = write->base + 1;
 	replay->base_term = event->u.installed->term;
@@ -421,7 +429,8 @@ check_write(Replay *replay, const RaftEvent *event, const RaftWrite *write)
 		begin_anew(replay, event, write);
 	if (write->truncate_from != 0)
 	{
-		sim_check(sim, write->truncate_from >= replay->first && write->truncate_from <= replay->last,
+		sim_check(sim, write->truncate_from >= replay->first &&
+				  write->truncate_from <= replay->last,
 				  "truncation from %llu in the log %llu..%llu", ULL(write->truncate_from),
 				  ULL(replay->first), ULL(replay->last));
 		if (write->truncate_from <= replay->verified)
@@ -439,7 +448,8 @@ check_write(Replay *replay, const RaftEvent *event, const RaftWrite *write)
 	{
 		RaftEntry	entry = raft_written_entry(replay->node.core, event, write, i);
 
-		sim_check(sim, entry.term >= term_at(replay, replay->last), "entry %llu of term %llu follows "
+		sim_check(sim, entry.term >= term_at(replay, replay->last),
+				  "entry %llu of term %llu follows "
 				  "one of term %llu", ULL(replay->last + 1), ULL(entry.term),
 				  ULL(term_at(replay, replay->last)));
 		append(replay, entry.term, write->op, RAFT_RECORD_HEADER + entry.size);
@@ -670,6 +680,6 @@ replay_check_past(const Replay *replay, const Replay *past, const RaftBoot *boot
 				 ULL(boot->last), ULL(kept));
 	for (RaftIndex i = past->first; i <= kept; i++)
 		if (i >= boot->first && term_at(replay, i) != term_at(past, i))
-			sim_fail(sim, 6, "entry %llu was of term %llu and is of term %llu after a restart", ULL(i),
-					 ULL(term_at(past, i)), ULL(term_at(replay, i)));
+			sim_fail(sim, 6, "entry %llu was of term %llu and is of term %llu after a restart",
+					 ULL(i), ULL(term_at(past, i)), ULL(term_at(replay, i)));
 }

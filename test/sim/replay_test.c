@@ -3,8 +3,8 @@
  * replay_test.c
  *	  Replays of runs recorded in the simulator.
  *
- * A replay must pass whatever happened in the run, fail if anything in the recording was changed, and
- * detect an old bug in the recorded core.
+ * A replay must pass whatever happened in the run, fail if anything in the recording was changed,
+ * and detect an old bug in the recorded core.
  *
  *-------------------------------------------------------------------------
  */
@@ -130,7 +130,8 @@ tamper(Sim *sim, const Recording *recording)
 static const SimTest *
 random_test(Rng *rng)
 {
-	const SimTest *const suites[] = {ladder_a_tests, ladder_b_tests, ladder_c_tests, ladder_d_tests, simulate_tests};
+	const SimTest *const suites[] = {ladder_a_tests, ladder_b_tests, ladder_c_tests, ladder_d_tests,
+									 simulate_tests};
 	const SimTest *suite = suites[rng_below(rng, lengthof(suites))];
 	size_t		n = 0;
 

@@ -17,7 +17,10 @@
 #define FAILS_PERCENT		50		/* a command that was not placed is not tried again by its node */
 #define DIRECT_PERCENT		50		/* reads that do not wake the node while it has a lease */
 
-/* Looks at the request again after a while, or when the node continues.  This replaces any earlier timer. */
+/*
+ * Looks at the request again after a while, or when the node continues.  This replaces any earlier
+ * timer.
+ */
 static void
 retry_after(Sim *sim, Node *node, Request *request, RaftTime pause)
 {
@@ -79,7 +82,10 @@ propose(Sim *sim, Node *node, Request *request)
 		fail(sim, node, request);
 }
 
-/* Returns true if another command goes with this one, because it was passed on in the same term and fits into the message. */
+/*
+ * Returns true if another command goes with this one, because it was passed on in the same term and
+ * fits into the message.
+ */
 static bool
 goes_with(Sim *sim, const Request *other, const Request *request, uint64_t bytes)
 {
@@ -88,7 +94,10 @@ goes_with(Sim *sim, const Request *other, const Request *request, uint64_t bytes
 		rng_percent(&sim->rng_host, 50);
 }
 
-/* Passes the command to the leader, perhaps again, and perhaps together with others that are retried. */
+/*
+ * Passes the command to the leader, perhaps again, and perhaps together with others that are
+ * retried.
+ */
 static void
 forward(Sim *sim, Node *node, Request *request)
 {
@@ -205,18 +214,20 @@ wait_for(Sim *sim, Node *node, Request *request, RaftIndex index)
 }
 
 /*
- * A client wants to read.  While the node has a lease, half of the clients do not wake it: they look
- * at what it has published.  It must have published the lease and the commit index before the actions of the
- * step, and the client must look at the clock last.
+ * A client wants to read.  While the node has a lease, half of the clients do not wake it: they
+ * look at what it has published.  It must have published the lease and the commit index before the
+ * actions of the step, and the client must look at the clock last.
  */
 void
 requests_read(Sim *sim, Node *node, uint32_t client, uint64_t attempt, const ClientCommand *command)
 {
 	Request    *request = &node->requests[client];
-	bool		direct = node->status.lease_until > node_clock(sim, node) && rng_percent(&sim->rng_clients, DIRECT_PERCENT);
+	bool		direct = node->status.lease_until > node_clock(sim, node) &&
+		rng_percent(&sim->rng_clients, DIRECT_PERCENT);
 	bool		joins = HOST_MUTANT(CONTEXT_REUSED) && is_asking(node);
 
-	*request = (Request) {.client = client, .attempt = attempt, .command = *command, .state = REQUEST_ASKS};
+	*request = (Request) {.client = client, .attempt = attempt, .command = *command,
+						  .state = REQUEST_ASKS};
 	if (direct)
 	{
 		wait_for(sim, node, request, node->status.commit);
@@ -274,10 +285,12 @@ requests_wake(Sim *sim, Node *node, const SimEvent *event)
 }
 
 static void
-command_applied(Sim *sim, Node *node, Request *request, RaftIndex index, const LogEntry *entry, const MachineAnswer *answer)
+command_applied(Sim *sim, Node *node, Request *request, RaftIndex index, const LogEntry *entry,
+				const MachineAnswer *answer)
 {
 	if (entry->origin.serial == request->entry.origin.serial ||
-		(HOST_MUTANT(ANSWERS_CROSSED) && request->state == REQUEST_PLACED && index == request->index))
+		(HOST_MUTANT(ANSWERS_CROSSED) && request->state == REQUEST_PLACED &&
+		 index == request->index))
 		end(sim, node, request, answer);
 	else if (entry->term > request->term && rng_percent(&sim->rng_host, FAILS_PERCENT))
 		fail(sim, node, request);
@@ -290,7 +303,8 @@ command_applied(Sim *sim, Node *node, Request *request, RaftIndex index, const L
 
 /* The node has applied an entry. */
 void
-requests_applied(Sim *sim, Node *node, RaftIndex index, const LogEntry *entry, const MachineAnswer *answer)
+requests_applied(Sim *sim, Node *node, RaftIndex index, const LogEntry *entry,
+				 const MachineAnswer *answer)
 {
 	for (uint32_t i = 0; i < MACHINE_CLIENTS; i++)
 	{

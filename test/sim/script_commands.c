@@ -48,7 +48,8 @@
 void
 script_hear(Sim *sim, const char *line)
 {
-	static const char *const details[] = {"->", "write", "durable", "learns", "starts:", "configuration"};
+	static const char *const details[] = {"->", "write", "durable", "learns", "starts:",
+										  "configuration"};
 	char		about[16];		/* what follows "n1" or "test:" */
 
 	(void) sim;
@@ -514,7 +515,8 @@ do_state(char **words)
 				raft_role_name(status->role), (unsigned long long) status->term, status->vote,
 				status->leader, (unsigned long long) status->commit);
 		else
-			script_say("n%u  %-13s  term %llu  vote %u  log", i, "down", (unsigned long long) node->disk.term,
+			script_say("n%u  %-13s  term %llu  vote %u  log", i, "down",
+					   (unsigned long long) node->disk.term,
 				node->disk.vote);
 		for (RaftIndex index = log->first; index <= log->last; index++)
 		{

@@ -3,9 +3,9 @@
  * scripts.c
  *	  Races as text files: nothing happens except what the script says.
  *
- * The servers, their disks, the network and the invariants are the same as in every other test.  But
- * their events stay in the queue until a command takes them out, in an order that would seldom occur
- * by chance.  A file is a sequence of
+ * The servers, their disks, the network and the invariants are the same as in every other test.
+ * But their events stay in the queue until a command takes them out, in an order that would seldom
+ * occur by chance.  A file is a sequence of
  *
  *		# why
  *
@@ -13,8 +13,8 @@
  *		----
  *		what happened, one line each
  *
- * and is compared as a whole.  "make scripts REWRITE=1" writes what happened into the files, for review
- * with diff.
+ * and is compared as a whole.  "make scripts REWRITE=1" writes what happened into the files, for
+ * review with diff.
  *
  *-------------------------------------------------------------------------
  */
@@ -185,7 +185,8 @@ scripts_load(const char *from, bool rewrite)
 		closedir(dir);
 	qsort(names, n, sizeof(names[0]), by_name);
 	for (size_t i = 0; i < n; i++)
-		tests[i] = (SimTest) {.name = names[i], .group = "script", .max_seeds = 1, .run = run_script};
+		tests[i] = (SimTest) {.name = names[i], .group = "script", .max_seeds = 1,
+							  .run = run_script};
 	tests[n] = (SimTest) {0};
 	return tests;
 }

@@ -4,14 +4,14 @@
  *	  Reduces a failing run: fewer servers, fewer faults, a calmer world and a
  *	  shorter time, as long as it breaks the same invariant.
  *
- * This is delta debugging on the plan of the run.  A candidate is the best plan so far with something
- * removed, and replaces it if it fails in the same way.  Removing a step changes all random numbers
- * after it, so each candidate is tried with several seeds.  Whatever comes after the failure is cut off
- * each time.  The search ends when nothing more can be removed, or after a limited number of events:
- * a smaller failure is worth a minute, not an hour.
+ * This is delta debugging on the plan of the run.  A candidate is the best plan so far with
+ * something removed, and replaces it if it fails in the same way.  Removing a step changes all
+ * random numbers after it, so each candidate is tried with several seeds.  Whatever comes after the
+ * failure is cut off each time.  The search ends when nothing more can be removed, or after a
+ * limited number of events: a smaller failure is worth a minute, not an hour.
  *
- * A test that is written as code has no plan.  For such a test, the seed with the shortest failing run
- * among a few hundred is reported.
+ * A test that is written as code has no plan.  For such a test, the seed with the shortest failing
+ * run among a few hundred is reported.
  *
  *-------------------------------------------------------------------------
  */
@@ -159,7 +159,9 @@ set_without(uint64_t set, RaftNodeId gone)
 	return below | (set >> (gone + 1)) << gone;
 }
 
-/* Removes a server from the plan, and renumbers the later ones.  Returns false if too few remain. */
+/*
+ * Removes a server from the plan, and renumbers the later ones.  Returns false if too few remain.
+ */
 static bool
 remove_server(Plan *plan, RaftNodeId gone)
 {
@@ -397,7 +399,8 @@ shrink_plan(Sim *sim, uint64_t seed, const char *folder)
 		   shrink.events < EVENT_BUDGET ? "" : ": no more are allowed");
 	sim_run_plan(sim, &plan);
 	if (sim->failure.invariant != 0)
-		printf("    invariant %d (%s): ", sim->failure.invariant, invariant_name(sim->failure.invariant));
+		printf("    invariant %d (%s): ", sim->failure.invariant,
+			   invariant_name(sim->failure.invariant));
 	else
 		printf("    ");
 	printf("at %.3f ms: %s\n", (double) sim->failure.at / 1000.0, sim->failure.what);

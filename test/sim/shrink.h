@@ -17,7 +17,9 @@
  */
 extern void shrink_failure(Sim *sim, const SimTest *test, uint64_t seed, const char *folder);
 
-/* Reduces a plan whose run has just failed on this sim.  Returns the number of runs that this took. */
+/*
+ * Reduces a plan whose run has just failed on this sim.  Returns the number of runs that this took.
+ */
 extern uint64_t shrink_reduce(Sim *sim, Plan *plan);
 
 /* Runs a plan from its text.  Returns false if it failed, with the reason in sim->failure. */

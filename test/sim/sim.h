@@ -238,7 +238,8 @@ typedef struct NodeStart
 typedef struct NodeStanding
 {
 	RaftIndex	last;
-	RaftIndex	committed;		/* the part of it that the node knew to be committed, and must never lose */
+	/* the part of it that the node knew to be committed, and must never lose */
+	RaftIndex	committed;
 	RaftTerm	term;
 } NodeStanding;
 
@@ -309,7 +310,8 @@ extern void identity_format(Sim *sim, Disk *disk);
 extern const char *identity_check_disk(const Disk *disk);
 extern NodeStanding identity_standing(const Node *node);
 extern void identity_begin(Sim *sim, Node *node);
-extern bool identity_admits(Node *node, RaftNodeId peer, NodeStart *start, const NodeStanding *leadership);
+extern bool identity_admits(Node *node, RaftNodeId peer, NodeStart *start,
+							const NodeStanding *leadership);
 extern void identity_greet(Sim *sim, Node *node);
 extern bool identity_may_be_new(Sim *sim, const Node *node);
 extern void identity_lose(Node *node);
@@ -435,7 +437,8 @@ typedef struct ProposeResult
 	RaftTerm	term;
 	RaftNodeId	leader;			/* refused: the leader, 0 = unknown */
 	bool		full;			/* refused: the log is full */
-	bool		died;			/* the process died meanwhile: the entries may have been placed or not */
+	/* the process died meanwhile: the entries may have been placed or not */
+	bool		died;
 	bool		forwarded;		/* the entries were passed to the leader */
 } ProposeResult;
 
@@ -488,10 +491,12 @@ struct Node
 	RaftTime	paused_until;	/* the process is stopped until then, and its events wait */
 	RaftTime	starved_until;	/* no tick is delivered before this time */
 	uint64_t	crash_in;		/* the process dies before this action, counted from now; 0 = not */
-	uint64_t	ambush;			/* the same, counted from when it gets the role ambush_as; 0 = not */
+	/* the same, counted from when it gets the role ambush_as; 0 = not */
+	uint64_t	ambush;
 	RaftRole	ambush_as;
 	uint64_t	boot;			/* boot count */
-	uint64_t	life;			/* start of the server; the applier survives a restart of the node's worker */
+	/* start of the server; the applier survives a restart of the node's worker */
+	uint64_t	life;
 	void	   *memory;
 	RaftCore   *core;
 	SimLog		log;
@@ -563,13 +568,16 @@ extern ProposeResult node_propose(Sim *sim, Node *node, const RaftEntry *entries
 
 /* ----------------------------------------------------------- requests.c */
 
-extern void requests_submit(Sim *sim, Node *node, uint32_t client, uint64_t attempt, const RaftEntry *entry);
+extern void requests_submit(Sim *sim, Node *node, uint32_t client, uint64_t attempt,
+							const RaftEntry *entry);
 extern void requests_refused(Sim *sim, Node *node, uint64_t round, RaftRefusal reason);
 extern void requests_sent(Node *node, const RaftMessage *message);
-extern void requests_read(Sim *sim, Node *node, uint32_t client, uint64_t attempt, const ClientCommand *command);
+extern void requests_read(Sim *sim, Node *node, uint32_t client, uint64_t attempt,
+						  const ClientCommand *command);
 extern void requests_read_index(Sim *sim, Node *node, uint64_t context, RaftIndex index);
 extern void requests_wake(Sim *sim, Node *node, const SimEvent *event);
-extern void requests_applied(Sim *sim, Node *node, RaftIndex index, const LogEntry *entry, const MachineAnswer *answer);
+extern void requests_applied(Sim *sim, Node *node, RaftIndex index, const LogEntry *entry,
+							 const MachineAnswer *answer);
 extern void requests_installed(Sim *sim, Node *node);
 
 /* ---------------------------------------------------------- snapshots.c */
@@ -619,7 +627,8 @@ typedef struct History
 	size_t		offers_capacity;
 	uint64_t	n_offers;
 	uint64_t	installed;		/* snapshots */
-	RaftIndex	dropped;		/* last entry dropped by any node: applied there, or all members had it */
+	/* last entry dropped by any node: applied there, or all members had it */
+	RaftIndex	dropped;
 	RaftTerm	newest_seen[SIM_MAX_NODES + 1]; /* highest durable term */
 	RaftConfig	config;			/* the newest committed one */
 } History;
@@ -637,7 +646,8 @@ extern void history_reset(Sim *sim);
 /* --------------------------------------------------------- invariants.c */
 
 extern void invariants_write(Sim *sim, Node *node, const RaftWrite *write);
-extern void invariants_proposal_config(Sim *sim, Node *node, RaftIndex index, const RaftEntry *entry);
+extern void invariants_proposal_config(Sim *sim, Node *node, RaftIndex index,
+									   const RaftEntry *entry);
 extern bool invariants_is_promise(const RaftMessage *message, RaftNodeId *vote);
 extern void invariants_send(Sim *sim, Node *node, const RaftMessage *message, RaftOp after);
 extern void invariants_commit(Sim *sim, Node *node, RaftIndex commit, RaftIndex ready);
@@ -663,7 +673,8 @@ typedef struct SimSettings
 	RaftTime	tick_lateness;
 	uint32_t	early_tick_percent;
 	bool		compact;
-	bool		compact_to_tip; /* always as far as allowed; false = up to a random entry before that */
+	/* always as far as allowed; false = up to a random entry before that */
+	bool		compact_to_tip;
 	RaftIndex	compact_interval;	/* only before multiples of this index; 0 = anywhere */
 	bool		keep_for_all;	/* keeps entries that some member lacks */
 	RaftTime	snapshot_time;	/* maximum duration of a snapshot of a state machine */
@@ -678,7 +689,8 @@ typedef struct SimSettings
 	uint32_t	witnesses;		/* a set of servers that have no data */
 	uint32_t	spares;			/* the last servers are not members yet */
 	bool		change_rests;	/* no leader continues a change of the members */
-	RaftNodeId	bridge;			/* in the last phase only this server is linked with all others; 0 = all are */
+	/* in the last phase only this server is linked with all others; 0 = all are */
+	RaftNodeId	bridge;
 	bool		one_way;		/* links between the others work in one direction only */
 
 	/* clients: none in the ladder */
@@ -688,7 +700,8 @@ typedef struct SimSettings
 	uint32_t	client_keys;	/* 1..MACHINE_KEYS */
 	uint32_t	client_bytes;	/* maximum size of a command beyond what it needs */
 	uint32_t	client_gives_up_percent;	/* gives up after a timeout; otherwise it tries again */
-	uint32_t	client_index_percent;	/* reads by read index or lease; the others go through the log */
+	/* reads by read index or lease; the others go through the log */
+	uint32_t	client_index_percent;
 } SimSettings;
 
 typedef struct SimFailure
@@ -721,7 +734,8 @@ struct Sim
 
 	bool		tracing;		/* lines are formatted */
 	bool		trace_print;	/* lines are printed */
-	void		(*trace_to) (Sim *sim, const char *line);	/* lines are also passed to this function,
+	void		(*trace_to) (Sim *sim,
+							 const char *line);	/* lines are also passed to this function,
 															 * without the time */
 	bool		drawing;		/* lines are also passed to svg.c */
 	uint64_t	trace_hash;
@@ -759,7 +773,8 @@ extern void clients_wake(Sim *sim, const SimEvent *event);
 extern void clients_applied(Sim *sim, RaftIndex index, const MachineAnswer *answer);
 extern bool clients_is_waiting(Sim *sim, const Node *node, uint32_t id, uint64_t attempt);
 extern bool clients_are_paused(const Sim *sim);
-extern void clients_answer(Sim *sim, const Node *node, uint32_t id, uint64_t attempt, const MachineAnswer *answer);
+extern void clients_answer(Sim *sim, const Node *node, uint32_t id, uint64_t attempt,
+						   const MachineAnswer *answer);
 extern void clients_pause(Sim *sim, bool paused);
 extern void clients_finish(Sim *sim, bool audit);
 

@@ -56,7 +56,8 @@ simlog_config(const SimLog *log, RaftIndex index)
 	if (index >= log->first)
 		return simlog_at(log, index);
 	if (index != log->config_index)
-		sim_fail(current_sim, 0, "host asked for the configuration of index %llu, it has that of %llu",
+		sim_fail(current_sim, 0,
+				 "host asked for the configuration of index %llu, it has that of %llu",
 				 (unsigned long long) index, (unsigned long long) log->config_index);
 	return &log->config;
 }

@@ -3,11 +3,12 @@
  * simulate.c
  *	  Anything that can happen to a group, drawn from the seed.
  *
- * First it draws the world: the number of servers, the size of batches and windows, the speed of disks,
- * network and appliers, and what clients do.  Then it draws the classes of faults, so that some seeds
- * have only one class and some have all.  Then it draws the steps, each a fault of one of these classes.
- * Everything is added to a plan (plan.h), which then runs in two phases: in the first, only safety counts;
- * in the second, a quorum is healthy and must work, whatever the others do (liveness.c).
+ * First it draws the world: the number of servers, the size of batches and windows, the speed of
+ * disks, network and appliers, and what clients do.  Then it draws the classes of faults, so that
+ * some seeds have only one class and some have all.  Then it draws the steps, each a fault of one
+ * of these classes.  Everything is added to a plan (plan.h), which then runs in two phases: in the
+ * first, only safety counts; in the second, a quorum is healthy and must work, whatever the others
+ * do (liveness.c).
  *
  *-------------------------------------------------------------------------
  */
@@ -345,7 +346,8 @@ draw_time(Draw *draw)
 	Rng		   *rng = draw->rng;
 	RaftNodeId	victim = draw_node(draw);
 
-	bool		leases = draw->sim->settings.core.lease != 0;	/* they need clocks that run nearly equally */
+	/* they need clocks that run nearly equally */
+	bool		leases = draw->sim->settings.core.lease != 0;
 	uint64_t	step,
 				rate;
 
@@ -357,7 +359,8 @@ draw_time(Draw *draw)
 			break;
 		case 1:
 			rate = pick_of(rng, 250, 800, 950, 1000, 1050, 1250, 4000);
-			add(draw, "clock-rate", victim, !leases ? rate : rate < 1000 ? 950 : rate > 1000 ? 1050 : 1000);
+			add(draw, "clock-rate", victim,
+				!leases ? rate : rate < 1000 ? 950 : rate > 1000 ? 1050 : 1000);
 			break;
 		default:
 			add(draw, "starve", victim, rng_below(rng, 3 * T));
@@ -425,7 +428,8 @@ draw_change(Draw *draw)
 			add(draw, "change-role", draw_node(draw), 0);
 			break;
 		default:
-			add(draw, "replace", rng_percent(draw->rng, 15) ? UINT32_MAX : some, rng_below(draw->rng, 4));
+			add(draw, "replace", rng_percent(draw->rng, 15) ? UINT32_MAX : some,
+				rng_below(draw->rng, 4));
 			break;
 	}
 	if (rng_percent(draw->rng, 30))
@@ -483,7 +487,8 @@ draw_host(Draw *draw)
 	s->compact = rng_percent(rng, 50);
 	s->compact_to_tip = rng_percent(rng, 50);
 	s->keep_for_all = rng_percent(rng, 30) ||
-		(s->witnesses != 0 && draw->doomed > 0);	/* the lost disk may have the only state with dropped entries */
+		/* the lost disk may have the only state with dropped entries */
+		(s->witnesses != 0 && draw->doomed > 0);
 	s->snapshot_time = pick_of(rng, 0, 5, 100, 2000) * MS;
 	s->snapshot_break_percent = rng_percent(rng, 30) ? (uint32_t) rng_between(rng, 1, 70) : 0;
 	s->snapshot_twice_percent = rng_percent(rng, 30) ? 50 : 0;
@@ -527,8 +532,8 @@ draw_members(Draw *draw)
 }
 
 /*
- * In a fifth of the runs, some members have no data, but at least one voter has.  This uses a random stream of its
- * own, so that the other runs do not depend on it.
+ * In a fifth of the runs, some members have no data, but at least one voter has.  This uses a
+ * random stream of its own, so that the other runs do not depend on it.
  */
 static void
 draw_witnesses(Draw *draw)
@@ -543,7 +548,8 @@ draw_witnesses(Draw *draw)
 		return;
 	do
 		s->witnesses = (uint32_t) (rng_next(&rng) & rng_next(&rng)) & members;
-	while ((voters & ~s->witnesses) == 0 || (s->outgoing != 0 && (s->outgoing & ~s->witnesses) == 0));
+	while ((voters & ~s->witnesses) == 0 ||
+		   (s->outgoing != 0 && (s->outgoing & ~s->witnesses) == 0));
 }
 
 /* Returns all servers except the first "doomed" ones that may be lost. */
@@ -603,7 +609,8 @@ draw_sparing(Draw *draw)
 	Rng			rng;
 
 	rng_seed(&rng, draw->sim->seed, "sparing");
-	draw->sim->settings.core.batch_delay = draw->sim->settings.core.heartbeat_interval * pick_of(&rng, 0, 20, 20, 100) / 100;
+	draw->sim->settings.core.batch_delay =
+		draw->sim->settings.core.heartbeat_interval * pick_of(&rng, 0, 20, 20, 100) / 100;
 }
 
 /* In most runs, nodes notice that they lag.  In a fifth, appliers get stuck. */
@@ -619,7 +626,10 @@ draw_health(Draw *draw)
 				 rng_between(&rng, 1, draw->plan->n), 0, 0);
 }
 
-/* Half of the runs have leases, and most have reads without entries.  This, too, uses a random stream of its own. */
+/*
+ * Half of the runs have leases, and most have reads without entries.  This, too, uses a random
+ * stream of its own.
+ */
 static void
 draw_reads(Draw *draw)
 {
@@ -697,7 +707,8 @@ draw_sleeper(Draw *draw, Rng *rng)
 }
 
 /*
- * In half of the runs with leases, also what could break one: settings that change and differ, late answers, pauses.
+ * In half of the runs with leases, also what could break one: settings that change and differ, late
+ * answers, pauses.
  */
 static void
 draw_leases(Draw *draw)
@@ -707,7 +718,8 @@ draw_leases(Draw *draw)
 	rng_seed(&rng, draw->sim->seed, "leases");
 	if (draw->sim->settings.core.lease == 0 || rng_percent(&rng, 50))
 		return;
-	for (draw->at = rng_below(&rng, T); draw->at < draw->plan->end; draw->at += 1 + rng_below(&rng, T))
+	for (draw->at = rng_below(&rng, T); draw->at < draw->plan->end;
+		 draw->at += 1 + rng_below(&rng, T))
 		switch (rng_below(&rng, 5))
 		{
 			case 0:
@@ -717,7 +729,8 @@ draw_leases(Draw *draw)
 				draw_late_answers(draw, &rng);
 				break;
 			default:
-				add(draw, "lease", rng_between(&rng, 1, draw->plan->n), pick_of(&rng, 0, 50, 300, 600) * MS);
+				add(draw, "lease", rng_between(&rng, 1, draw->plan->n),
+					pick_of(&rng, 0, 50, 300, 600) * MS);
 				break;
 		}
 }
@@ -728,7 +741,8 @@ draw_churn(Draw *draw)
 	RaftTime	pause = pick_of(draw->rng, 50, 300, 1000) * MS;
 
 	if (draw->churn)
-		for (draw->at = rng_below(draw->rng, T); draw->at < draw->plan->end; draw->at += 1 + rng_below(draw->rng, pause))
+		for (draw->at = rng_below(draw->rng, T); draw->at < draw->plan->end;
+			 draw->at += 1 + rng_below(draw->rng, pause))
 			draw_change(draw);
 	if (draw->churn && draw->sim->settings.witnesses != 0)
 		for (draw->at = T; draw->at < draw->plan->end; draw->at += T)
@@ -760,7 +774,8 @@ draw_faults(Draw *draw)
 			on[n++] = i;
 	if (n == 0)
 		on[n++] = rng_below(rng, lengthof(classes));
-	for (draw->at = rng_below(rng, pause); draw->at < draw->plan->end; draw->at += 1 + rng_below(rng, pause))
+	for (draw->at = rng_below(rng, pause); draw->at < draw->plan->end;
+		 draw->at += 1 + rng_below(rng, pause))
 		classes[on[rng_below(rng, n)]].draw(draw);
 }
 
@@ -783,8 +798,10 @@ draw_fates(Draw *draw)
 		/* liveness.c finds out at the end which servers are needed */
 		for (RaftNodeId id = 1; id <= plan->n; id++)
 			if (faulty > 0 && rng_percent(draw->rng, 40))
-				plan->fate[id] = (PlanFate) pick_of(draw->rng, PLAN_DOWN, PLAN_CUT_OFF, PLAN_DEAF, PLAN_MUTE, PLAN_CRASHING,
-													PLAN_COMES_AND_GOES, PLAN_STUCK_DISK, PLAN_NO_APPLIER);
+				plan->fate[id] = (PlanFate) pick_of(draw->rng, PLAN_DOWN, PLAN_CUT_OFF, PLAN_DEAF,
+													PLAN_MUTE, PLAN_CRASHING,
+													PLAN_COMES_AND_GOES, PLAN_STUCK_DISK,
+													PLAN_NO_APPLIER);
 		return;
 	}
 	while (!cluster_can_go_on(draw->sim, mask_without(draw, faulty)))
@@ -798,7 +815,8 @@ draw_fates(Draw *draw)
 		/* with few voters, a single friend would make another quorum */
 		if (plan->fate[id] == PLAN_ONE_FRIEND && (plan->n <= 3 || !all_vote))
 			plan->fate[id] = PLAN_DEAF;
-		plan->friend[id] = cluster_nth(draw->sim, first_well, (uint32_t) rng_below(draw->rng, quorum));
+		plan->friend[id] = cluster_nth(draw->sim, first_well,
+									   (uint32_t) rng_below(draw->rng, quorum));
 	}
 }
 
@@ -815,9 +833,11 @@ simulate(Sim *sim)
 									  draw.churn ? rng_between(draw.rng, 3, SIM_MAX_NODES) :
 									  pick_of(draw.rng, 1, 2, 3, 3, 3, 4, 5, 5, 6, 7)));
 	if (draw.churn)
-		sim->settings.spares = (uint32_t) rng_between(draw.rng, plan->n > 7 ? plan->n - 7 : 1, plan->n - 1);
+		sim->settings.spares = (uint32_t) rng_between(draw.rng, plan->n > 7 ? plan->n - 7 : 1,
+													  plan->n - 1);
 	draw.first_doomed = draw_node(&draw);
-	draw.doomed = draw.returns ? 1 : draw.churn ? 0 : (uint32_t) rng_below(draw.rng, plan->n - plan->n / 2);
+	draw.doomed = draw.returns ? 1 : draw.churn ? 0 :
+		(uint32_t) rng_below(draw.rng, plan->n - plan->n / 2);
 	draw_members(&draw);
 	draw_witnesses(&draw);
 	while (!cluster_can_go_on(sim, mask_without(&draw, draw.doomed)))

@@ -20,8 +20,9 @@
 /* --------------------------------------------------------------- taking */
 
 /*
- * Returns the position of what a node copies from another.  A witness copies no state, only the position where the
- * other log starts, because it may have to send all later entries to other members.
+ * Returns the position of what a node copies from another.  A witness copies no state, only the
+ * position where the other log starts, because it may have to send all later entries to other
+ * members.
  */
 static RaftIndex
 position(const Node *source, const Node *node)
@@ -37,7 +38,8 @@ can_serve(Sim *sim, const Node *source, const Node *node, RaftIndex at_least)
 		(node->witness || !source->witness) && source->paused_until <= sim->now &&
 		sim->network.enabled[source->id][node->id] && sim->network.enabled[node->id][source->id] &&
 		position(source, node) >= at_least &&
-		position(source, node) <= source->status.commit;	/* otherwise its own log may have to restart first */
+		/* otherwise its own log may have to restart first */
+		position(source, node) <= source->status.commit;
 }
 
 /* Returns the leader or another node that has applied enough; NULL if there is none now. */
@@ -76,7 +78,8 @@ carry(Sim *sim, Node *node, const Node *source)
 {
 	Snapshot	snapshot = take(source, node);
 
-	sim_trace(sim, "n%u  fetches the %s of n%u at %llu", node->id, node->witness ? "position" : "state machine",
+	sim_trace(sim, "n%u  fetches the %s of n%u at %llu", node->id,
+			  node->witness ? "position" : "state machine",
 			  source->id, (unsigned long long) snapshot.index);
 	sched_post(&sim->sched, (SimEvent) {
 		.at = sim->now + rng_below(&sim->rng_host, sim->settings.snapshot_time + 1),
@@ -166,8 +169,10 @@ decode_config(Sim *sim, const Snapshot *snapshot)
 	const LogEntry *entry = &snapshot->config;
 	RaftConfig	config;
 
-	sim_check(sim, raft_config_decode(entry->record + RAFT_RECORD_HEADER, entry->length - RAFT_RECORD_HEADER,
-									  &config, NULL) == RAFT_DECODE_OK, "a snapshot without a configuration");
+	sim_check(sim, raft_config_decode(entry->record + RAFT_RECORD_HEADER,
+									  entry->length - RAFT_RECORD_HEADER,
+									  &config, NULL) == RAFT_DECODE_OK,
+			  "a snapshot without a configuration");
 	config.index = snapshot->config_index;
 	return config;
 }
@@ -178,7 +183,8 @@ snapshots_report(Sim *sim, Node *node, const Snapshot *snapshot)
 {
 	RaftConfig	config = decode_config(sim, snapshot);
 	RaftSnapshot installed = {
-		.index = snapshot->index, .term = snapshot->base.term, .known_in = snapshot->known_in, .config = &config
+		.index = snapshot->index, .term = snapshot->base.term, .known_in = snapshot->known_in,
+			.config = &config
 	};
 	RaftEvent	event = {.type = RAFT_EVENT_INSTALLED, .now = sim->now, .u.installed = &installed};
 
@@ -194,11 +200,14 @@ static bool
 is_known(const Snapshot *snapshot, const SimLog *log)
 {
 	return snapshot->index == 0 || snapshot->index + 1 < log->first ||
-		(snapshot->index <= log->last && simlog_term(log, snapshot->index) == snapshot->base.term) ||
+		(snapshot->index <= log->last &&
+		 simlog_term(log, snapshot->index) == snapshot->base.term) ||
 		HOST_MUTANT(GAP_AT_START);
 }
 
-/* Returns true if a start with this disk gets an entry from the tables, whatever the log contains. */
+/*
+ * Returns true if a start with this disk gets an entry from the tables, whatever the log contains.
+ */
 bool
 snapshots_is_ahead(const Disk *disk, RaftIndex index)
 {
@@ -225,7 +234,8 @@ snapshots_recover(Sim *sim, Node *node, RaftBoot *boot)
 	}
 	if (is_known(snapshot, &node->log))
 		return;
-	sim_trace(sim, "n%u  restarts its log after %llu", node->id, (unsigned long long) snapshot->index);
+	sim_trace(sim, "n%u  restarts its log after %llu", node->id,
+			  (unsigned long long) snapshot->index);
 	invariants_drop(sim, node, snapshot->index);
 	config = decode_config(sim, snapshot);
 	simlog_begin(&node->log, snapshot);
@@ -233,8 +243,10 @@ snapshots_recover(Sim *sim, Node *node, RaftBoot *boot)
 		.term = term, .vote = boot->vote, .base = snapshot
 	});
 	*boot = (RaftBoot) {
-		.term = term, .vote = node->disk.vote, .first = snapshot->index + 1, .last = snapshot->index,
+		.term = term, .vote = node->disk.vote, .first = snapshot->index + 1,
+			.last = snapshot->index,
 		.base_term = snapshot->base.term, .commit = snapshot->index,
-		.configs = run_copy(&config, sizeof(config)), .n_configs = 1, .lease_length = boot->lease_length
+		.configs = run_copy(&config, sizeof(config)), .n_configs = 1,
+		.lease_length = boot->lease_length
 	};
 }

@@ -5,8 +5,8 @@
  *	  lane, and messages are arrows between them.
  *
  * The colour of a lane shows the role, and its label the term.  A dark line at its lower edge is a
- * pending write, a mark with a number a new commit index.  The arrow of a message that does not arrive
- * ends in a cross.  What the test does to the group is written at the top.
+ * pending write, a mark with a number a new commit index.  The arrow of a message that does not
+ * arrive ends in a cross.  What the test does to the group is written at the top.
  *
  *-------------------------------------------------------------------------
  */
@@ -65,7 +65,8 @@ x_of(const View *view, RaftTime at)
 		at = view->from;
 	if (at > view->to)
 		at = view->to;
-	return LEFT + (WIDTH - LEFT - RIGHT) * (double) (at - view->from) / (double) (view->to - view->from);
+	return LEFT + (WIDTH - LEFT - RIGHT) * (double) (at - view->from) / (double) (view->to -
+																				  view->from);
 }
 
 /* Returns the middle of a server's lane. */
@@ -83,9 +84,11 @@ is_visible(const View *view, RaftTime at)
 
 /* Writes text with XML escapes. */
 static void
-put_text(const View *view, double x, double y, const char *class, const char *anchor, const char *text)
+put_text(const View *view, double x, double y, const char *class, const char *anchor,
+		 const char *text)
 {
-	fprintf(view->out, "<text x=\"%.1f\" y=\"%.1f\" class=\"%s\" text-anchor=\"%s\">", x, y, class, anchor);
+	fprintf(view->out, "<text x=\"%.1f\" y=\"%.1f\" class=\"%s\" text-anchor=\"%s\">", x, y, class,
+			anchor);
 	for (; *text != '\0'; text++)
 	{
 		if (*text == '<' || *text == '>' || *text == '&')
@@ -134,7 +137,8 @@ circle_width(const View *view, const SvgLane *lane, size_t i)
 	double		x = x_of(view, lane->states[i].at);
 	size_t		start = i;
 
-	while (start > 0 && lane->states[start - 1].up && lane->states[start - 1].boot == lane->states[i].boot)
+	while (start > 0 && lane->states[start - 1].up &&
+		   lane->states[start - 1].boot == lane->states[i].boot)
 		start--;
 	if (start == 0 || !is_start(view, &lane->states[start], &lane->states[start - 1]))
 		return 0;
@@ -158,9 +162,11 @@ draw_bar(const View *view, RaftNodeId node, const SvgState *state, double circle
 		fprintf(view->out, "<path class=\"dn\" d=\"M%.1f %.1fh%.1f\"/>\n", x, y, width);
 		return;
 	}
-	fprintf(view->out, "<rect class=\"bar %s\" x=\"%.1f\" y=\"%.1f\" width=\"%.1f\" height=\"%.0f\" rx=\"2\"/>\n",
+	fprintf(view->out,
+		 "<rect class=\"bar %s\" x=\"%.1f\" y=\"%.1f\" width=\"%.1f\" height=\"%.0f\" rx=\"2\"/>\n",
 			role_class[state->role], x, y - BAR / 2, width, BAR);
-	snprintf(label, sizeof(label), width - circle > 140 ? "term %llu · %s" : wide ? "term %llu" : "%llu",
+	snprintf(label, sizeof(label),
+			 width - circle > 140 ? "term %llu · %s" : wide ? "term %llu" : "%llu",
 			 (unsigned long long) state->term, role_label[state->role]);
 	if (width - circle > 9)
 		put_text(view, x + circle + (wide ? 6 : (width - circle) / 2), y + 4, "in",
@@ -184,9 +190,11 @@ draw_roles(const View *view, RaftNodeId node)
 		if (!is_visible(view, state->at))
 			continue;
 		if (state[-1].up && !state->up)
-			fprintf(view->out, "<path class=\"cr\" d=\"M%.1f %.1fl12 12m0-12l-12 12\"/>\n", x - 12, y - 6);
+			fprintf(view->out, "<path class=\"cr\" d=\"M%.1f %.1fl12 12m0-12l-12 12\"/>\n", x - 12,
+					y - 6);
 		else if (is_start(view, state, state - 1))
-			fprintf(view->out, "<circle class=\"bo\" cx=\"%.1f\" cy=\"%.1f\" r=\"5\"/>\n", x + 6, y);
+			fprintf(view->out, "<circle class=\"bo\" cx=\"%.1f\" cy=\"%.1f\" r=\"5\"/>\n", x + 6,
+					y);
 	}
 }
 
@@ -238,14 +246,16 @@ holds_writing(const SvgState *state)
 static void
 draw_alone(const View *view, double x, double width, double y)
 {
-	fprintf(view->out, "<rect class=\"al\" x=\"%.1f\" y=\"%.1f\" width=\"%.1f\" height=\"%.0f\" rx=\"4\"/>\n",
+	fprintf(view->out,
+			"<rect class=\"al\" x=\"%.1f\" y=\"%.1f\" width=\"%.1f\" height=\"%.0f\" rx=\"4\"/>\n",
 			x, y - BAR / 2 - 5, width, BAR + 10);
 }
 
 static void
 draw_paused(const View *view, double x, double width, double y)
 {
-	fprintf(view->out, "<rect class=\"pa\" x=\"%.1f\" y=\"%.1f\" width=\"%.1f\" height=\"%.0f\"/>\n",
+	fprintf(view->out,
+			"<rect class=\"pa\" x=\"%.1f\" y=\"%.1f\" width=\"%.1f\" height=\"%.0f\"/>\n",
 			x, y - BAR / 2, width, BAR);
 }
 
@@ -281,7 +291,8 @@ draw_commits(const View *view, RaftNodeId node)
 
 		if (!state->up)
 			continue;
-		if (before == NULL || !before->up || before->role != state->role || before->term != state->term)
+		if (before == NULL || !before->up || before->role != state->role ||
+			before->term != state->term)
 			taken = x + label_width(x_of(view, end_of_role(lane, i)) - x);
 		if (before == NULL || state->boot != before->boot || state->commit <= before->commit ||
 			!is_visible(view, state->at))
@@ -292,7 +303,8 @@ draw_commits(const View *view, RaftNodeId node)
 		width = 3 + LETTER * (double) strlen(label);
 		/* of several marks close to each other, only the last has a number */
 		if (x < taken || x + width > WIDTH - RIGHT ||
-			(i + 1 < lane->n && state[1].commit > state->commit && x_of(view, state[1].at) < x + width))
+			(i + 1 < lane->n && state[1].commit > state->commit &&
+			 x_of(view, state[1].at) < x + width))
 			continue;
 		put_text(view, x + 2, y - 2, "cm", "start", label);
 		taken = x + width;
@@ -491,7 +503,8 @@ legend_text(const View *view, double x, double y, const char *text)
 static double
 legend_arrow(const View *view, double x, double y, int colour, bool reply, const char *text)
 {
-	fprintf(view->out, "<path class=\"m v%d%s\" d=\"M%.1f %.1fh22\"/>", colour, reply ? " r" : "", x, y - 4);
+	fprintf(view->out, "<path class=\"m v%d%s\" d=\"M%.1f %.1fh22\"/>", colour, reply ? " r" : "",
+			x, y - 4);
 	draw_head(view, x + 27, y - 4, 1, 0, colour, false);
 	return legend_text(view, x + 33, y, text);
 }
@@ -503,11 +516,14 @@ draw_legend(const View *view, double y)
 
 	for (int role = RAFT_FOLLOWER; role <= RAFT_LEADER; role++)
 	{
-		fprintf(view->out, "<rect class=\"bar %s\" x=\"%.1f\" y=\"%.1f\" width=\"22\" height=\"11\" rx=\"2\"/>",
+		fprintf(view->out,
+			   "<rect class=\"bar %s\" x=\"%.1f\" y=\"%.1f\" width=\"22\" height=\"11\" rx=\"2\"/>",
 				role_class[role], x, y - 9.5);
 		x = legend_text(view, x + 28, y, role_label[role]);
 	}
-	fprintf(view->out, "<rect class=\"al\" x=\"%.1f\" y=\"%.1f\" width=\"22\" height=\"11\" rx=\"3\"/>", x, y - 9.5);
+	fprintf(view->out,
+		"<rect class=\"al\" x=\"%.1f\" y=\"%.1f\" width=\"22\" height=\"11\" rx=\"3\"/>", x,
+			y - 9.5);
 	x = legend_text(view, x + 28, y, "cut off");
 	fprintf(view->out, "<path class=\"dn\" d=\"M%.1f %.1fh22\"/>", x, y - 4);
 	x = legend_text(view, x + 28, y, "down");
@@ -515,7 +531,8 @@ draw_legend(const View *view, double y)
 	x = legend_text(view, x + 15, y, "crash");
 	fprintf(view->out, "<circle class=\"bo\" cx=\"%.1f\" cy=\"%.1f\" r=\"4.5\"/>", x + 5, y - 4);
 	x = legend_text(view, x + 15, y, "start");
-	fprintf(view->out, "<rect class=\"bar pa\" x=\"%.1f\" y=\"%.1f\" width=\"22\" height=\"11\"/>", x, y - 9.5);
+	fprintf(view->out, "<rect class=\"bar pa\" x=\"%.1f\" y=\"%.1f\" width=\"22\" height=\"11\"/>",
+			x, y - 9.5);
 	legend_text(view, x + 28, y, "stands still");
 
 	x = LEFT;
@@ -526,7 +543,8 @@ draw_legend(const View *view, double y)
 	x = legend_arrow(view, x, y, 4, false, "heartbeat");
 	x = legend_arrow(view, x, y, 3, true, "its answer");
 	x = legend_arrow(view, x, y, 5, true, "append refused");
-	fprintf(view->out, "<path class=\"m v3 l\" d=\"M%.1f %.1fh20\"/><path class=\"x\" d=\"M%.1f %.1fl6 6m0-6l-6 6\"/>",
+	fprintf(view->out,
+		"<path class=\"m v3 l\" d=\"M%.1f %.1fh20\"/><path class=\"x\" d=\"M%.1f %.1fl6 6m0-6l-6 6\"/>",
 			x, y - 4, x + 18, y - 7);
 	legend_text(view, x + 32, y, "lost");
 

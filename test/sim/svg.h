@@ -70,7 +70,10 @@ extern void svg_message(Sim *sim, const char *verb, const RaftMessage *message);
 
 /* --- svg.c --- */
 
-/* Times in virtual microseconds.  0, 0 = the end of a failed run, or the start of one that passed. */
-extern bool svg_write(const Sim *sim, const char *path, const char *title, RaftTime from, RaftTime to);
+/*
+ * Times in virtual microseconds.  0, 0 = the end of a failed run, or the start of one that passed.
+ */
+extern bool svg_write(const Sim *sim, const char *path, const char *title, RaftTime from,
+					  RaftTime to);
 
 #endif							/* RAFT_TEST_SIM_SVG_H */

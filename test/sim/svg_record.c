@@ -3,8 +3,8 @@
  * svg_record.c
  *	  Collects the data for a space-time diagram during a run.
  *
- * The timeline reports all its lines here, and each message before its line.  Nothing here affects the
- * run, so a run is the same with and without a picture.
+ * The timeline reports all its lines here, and each message before its line.  Nothing here affects
+ * the run, so a run is the same with and without a picture.
  *
  *-------------------------------------------------------------------------
  */

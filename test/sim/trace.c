@@ -53,14 +53,16 @@ trace_body(char *out, size_t size, const RaftMessage *m)
 					 ULL(m->append.commit), ULL(m->append.floor));
 			break;
 		case RAFT_MSG_ACCEPTED:
-			snprintf(out, size, "match %llu, received %llu", ULL(m->accepted.match), ULL(m->accepted.received));
+			snprintf(out, size, "match %llu, received %llu", ULL(m->accepted.match),
+					 ULL(m->accepted.received));
 			break;
 		case RAFT_MSG_REJECTED:
 			snprintf(out, size, "after %llu, hint %llu of term %llu", ULL(m->rejected.previous),
 					 ULL(m->rejected.hint), ULL(m->rejected.hint_term));
 			break;
 		case RAFT_MSG_TRANSFER:
-			snprintf(out, size, "%s", m->transfer.resigned ? "the leader has resigned" : "all is there");
+			snprintf(out, size, "%s",
+					 m->transfer.resigned ? "the leader has resigned" : "all is there");
 			break;
 		case RAFT_MSG_NEWER_TERM:
 			snprintf(out, size, "than the request's");
@@ -68,10 +70,12 @@ trace_body(char *out, size_t size, const RaftMessage *m)
 		case RAFT_MSG_READ:
 			break;
 		case RAFT_MSG_READ_INDEX:
-			snprintf(out, size, m->read_index.index == 0 ? "refused" : "%llu", ULL(m->read_index.index));
+			snprintf(out, size, m->read_index.index == 0 ? "refused" : "%llu",
+					 ULL(m->read_index.index));
 			break;
 		case RAFT_MSG_FORWARD:
-			snprintf(out, size, "%u entries from serial %llu on", m->n_entries, ULL(m->entries[0].origin.serial));
+			snprintf(out, size, "%u entries from serial %llu on", m->n_entries,
+					 ULL(m->entries[0].origin.serial));
 			break;
 		case RAFT_MSG_FORWARD_REFUSED:
 			snprintf(out, size, "reason %u", m->forward_refused.reason);
@@ -114,5 +118,6 @@ trace_write(Sim *sim, const Node *node, const RaftWrite *w)
 		snprintf(appends, sizeof(appends), ", appends %llu..%llu", (unsigned long long) w->first,
 				 (unsigned long long) (w->first + w->n_entries - 1));
 	trace_line(sim, "n%u  write op %llu: term %llu, vote %u%s%s%s", node->id,
-			   (unsigned long long) w->op, (unsigned long long) w->term, w->vote, begins, truncates, appends);
+			   (unsigned long long) w->op, (unsigned long long) w->term, w->vote, begins, truncates,
+			   appends);
 }

@@ -24,7 +24,10 @@ compare_times(const void *a, const void *b)
 	return (x > y) - (x < y);
 }
 
-/* Proposes commands with pauses in between, and measures the time until the leader has committed each. */
+/*
+ * Proposes commands with pauses in between, and measures the time until the leader has committed
+ * each.
+ */
 static void
 measure(Sim *sim, RaftTime shortest, RaftTime longest, RaftTime times[COMMANDS])
 {
@@ -40,7 +43,8 @@ measure(Sim *sim, RaftTime shortest, RaftTime longest, RaftTime times[COMMANDS])
 	{
 		const Node *node = &sim->nodes[leader];
 
-		sim_check(sim, node->status.role == RAFT_LEADER && node->status.term == term, "the leader has changed");
+		sim_check(sim, node->status.role == RAFT_LEADER && node->status.term == term,
+				  "the leader has changed");
 		if (placed < COMMANDS && sim->now >= next)
 		{
 			Started		started = cluster_start(sim, leader, cluster_number(placed));
@@ -62,7 +66,8 @@ check_times(Sim *sim, RaftTime shortest, RaftTime longest, RaftTime half, RaftTi
 {
 	RaftTime   *times = run_alloc(COMMANDS * sizeof(RaftTime));
 
-	sim->settings.keep_for_all = true;	/* a peer that has missed a message must not need a snapshot */
+	/* a peer that has missed a message must not need a snapshot */
+	sim->settings.keep_for_all = true;
 	measure(sim, shortest, longest, times);
 	sim_trace(sim, "test: half of the commits take up to %.1f ms, 99 of 100 up to %.1f ms, %llu messages",
 			  (double) times[COMMANDS / 2] / 1000.0, (double) times[COMMANDS * 99 / 100] / 1000.0,

@@ -3,7 +3,8 @@
  * digests.c
  *	  Writes to the server log what each table contains when it is dropped.
  *
- * Most tests drop their tables at the end.  So each server loads this library, and the lines of all servers are compared.
+ * Most tests drop their tables at the end.  So each server loads this library, and the lines of all
+ * servers are compared.
  *
  *-------------------------------------------------------------------------
  */
@@ -31,7 +32,8 @@ static ProcessUtility_hook_type previous = NULL;
 static void
 set(const char *name, const char *value)
 {
-	(void) set_config_option(name, value, PGC_SUSET, PGC_S_SESSION, GUC_ACTION_SAVE, true, 0, false);
+	(void) set_config_option(name, value, PGC_SUSET, PGC_S_SESSION, GUC_ACTION_SAVE, true, 0,
+							 false);
 }
 
 static void
@@ -41,8 +43,10 @@ report(const char *table)
 	{
 		char	   *digest = SPI_getvalue(SPI_tuptable->vals[0], SPI_tuptable->tupdesc, 1);
 
-		ereport(LOG, (errmsg_internal("dropped %s %s %s", table, SPI_getvalue(SPI_tuptable->vals[0], SPI_tuptable->tupdesc, 2),
-									  digest ? digest : "empty"), errhidestmt(true), errhidecontext(true)));
+		ereport(LOG, (errmsg_internal("dropped %s %s %s", table,
+									  SPI_getvalue(SPI_tuptable->vals[0], SPI_tuptable->tupdesc, 2),
+									  digest ? digest : "empty"), errhidestmt(true),
+					  errhidecontext(true)));
 	}
 }
 
@@ -76,7 +80,8 @@ read_table(Oid table)
 	set("client_min_messages", "error");
 	set("row_security", "on");
 	SPI_connect();
-	report(quote_qualified_identifier(get_namespace_name(get_rel_namespace(table)), get_rel_name(table)));
+	report(quote_qualified_identifier(get_namespace_name(get_rel_namespace(table)),
+									  get_rel_name(table)));
 	SPI_finish();
 	SetUserIdAndSecContext(user, security);
 	AtEOXact_GUC(false, level);
@@ -89,9 +94,11 @@ read_dropped(const DropStmt *statement)
 
 	foreach(cell, statement->objects)
 	{
-		Oid			table = RangeVarGetRelid(makeRangeVarFromNameList((List *) lfirst(cell)), NoLock, true);
+		Oid			table = RangeVarGetRelid(makeRangeVarFromNameList((List *) lfirst(cell)),
+											 NoLock, true);
 
-		if (!OidIsValid(table) || get_rel_relkind(table) != RELKIND_RELATION || get_rel_persistence(table) != RELPERSISTENCE_PERMANENT)
+		if (!OidIsValid(table) || get_rel_relkind(table) != RELKIND_RELATION ||
+			get_rel_persistence(table) != RELPERSISTENCE_PERMANENT)
 			continue;
 		LockRelationOid(table, AccessExclusiveLock);
 		if (get_rel_name(table) != NULL)
@@ -100,10 +107,12 @@ read_dropped(const DropStmt *statement)
 }
 
 static void
-process_utility(PlannedStmt *planned, const char *text, bool read_only_tree, ProcessUtilityContext context, ParamListInfo params,
+process_utility(PlannedStmt *planned, const char *text, bool read_only_tree,
+				ProcessUtilityContext context, ParamListInfo params,
 				QueryEnvironment *environment, DestReceiver *receiver, QueryCompletion *completion)
 {
-	if (IsA(planned->utilityStmt, DropStmt) && ((DropStmt *) planned->utilityStmt)->removeType == OBJECT_TABLE)
+	if (IsA(planned->utilityStmt, DropStmt) &&
+		((DropStmt *) planned->utilityStmt)->removeType == OBJECT_TABLE)
 		read_dropped((const DropStmt *) planned->utilityStmt);
 	previous(planned, text, read_only_tree, context, params, environment, receiver, completion);
 }

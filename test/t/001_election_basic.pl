@@ -19,16 +19,17 @@ cmp_ok($term, '>=', 1, 'in a term of its own');
 foreach my $name ($cluster->names)
 {
 	is($cluster->value($name, 'SELECT raft_leader()'), $leader, "$name knows the leader");
-	is($cluster->value($name, 'SELECT raft_is_leader()'),
-		$name eq $leader ? 't' : 'f', "$name knows whether it leads");
+	is( $cluster->value($name, 'SELECT raft_is_leader()'),
+		$name eq $leader ? 't' : 'f',
+		"$name knows whether it leads");
 }
 
 # Pre-vote (§9.6 of the dissertation): a node that was away does not disrupt the leader.
 my ($away) = $cluster->others($leader);
 ok($cluster->kill9($away), 'a follower dies');
 $cluster->start_again($away);
-is($cluster->wait_leader, $leader, 'it returns to the same leader');
-is($cluster->state($away)->{term}, $term, 'and to the same term');
+is($cluster->wait_leader,          $leader, 'it returns to the same leader');
+is($cluster->state($away)->{term}, $term,   'and to the same term');
 
 # If only the connection to the leader breaks, its followers keep following it.  Long heartbeat
 # intervals give a slow machine the time to send one before two are missing.
@@ -41,15 +42,17 @@ foreach my $name ($cluster->names)
 my $ended = 0;
 for my $round (1 .. 5)
 {
-	$cluster->wait_until('both streams to the leader',
+	$cluster->wait_until(
+		'both streams to the leader',
 		sub {
-			$cluster->value($leader,
-				'SELECT count(*) FROM pg_stat_raft_replication WHERE incoming') == 2;
+			$cluster->value($leader, 'SELECT count(*) FROM pg_stat_raft_replication WHERE incoming')
+			  == 2;
 		});
 	$ended += $cluster->value($leader,
-		"SELECT count(pg_terminate_backend(pid)) FROM pg_stat_activity WHERE query LIKE 'Raft stream of %'");
+		"SELECT count(pg_terminate_backend(pid)) FROM pg_stat_activity WHERE query LIKE 'Raft stream of %'"
+	);
 }
-is($ended, 10, 'the streams to the leader are ended five times');
+is($ended,                           10,    'the streams to the leader are ended five times');
 is($cluster->state($leader)->{term}, $term, 'ending the streams to the leader does not depose it');
 foreach my $name ($cluster->names)
 {
@@ -78,7 +81,7 @@ ok(!$cluster->state($leader)->{has_quorum}, 'and says that it has no quorum');
 $cluster->start_again(($cluster->others($leader))[0]);
 ok($cluster->wait_leader($leader, ($cluster->others($leader))[0]), 'two of three elect one');
 $cluster->start_again(($cluster->others($leader))[1]);
-ok($cluster->wait_leader, 'and the third joins them');
+ok($cluster->wait_leader,     'and the third joins them');
 ok($cluster->wait_same_state, 'all hold the same in the end');
 
 done_testing();

@@ -12,10 +12,10 @@ use Test::More;
 use Time::HiRes qw(sleep);
 
 my $election_timeout = 0.4;
-my $cluster          = RaftCluster->new(
-	settings => { 'raft_pg.election_timeout' => $election_timeout * 1000 . 'ms' });
-my $leader = $cluster->start;
-my $load   = RaftLoad->start($cluster, clients => 3);
+my $cluster =
+  RaftCluster->new(settings => { 'raft_pg.election_timeout' => $election_timeout * 1000 . 'ms' });
+my $leader     = $cluster->start;
+my $load       = RaftLoad->start($cluster, clients => 3);
 my ($follower) = $cluster->others($leader);
 
 ok($load->wait_progress(50), 'commands are acknowledged');
@@ -24,7 +24,7 @@ $cluster->pause($follower);
 sleep 10 * $election_timeout;
 ok($load->wait_progress(50), 'a follower stands still: the others continue');
 $cluster->resume($follower);
-ok($cluster->wait_leader, 'it continues and follows');
+ok($cluster->wait_leader,    'it continues and follows');
 ok($load->wait_progress(50), 'commands are acknowledged');
 
 $leader = $cluster->wait_leader;
@@ -32,7 +32,7 @@ my $term = $cluster->state($leader)->{term};
 $cluster->pause($leader);
 sleep 10 * $election_timeout;
 my $next = $cluster->wait_leader($cluster->others($leader));
-ok($next, 'the leader stands still: the others elect another');
+ok($next,                    'the leader stands still: the others elect another');
 ok($load->wait_progress(50), 'who acknowledges commands');
 $cluster->resume($leader);
 ok($cluster->wait_leader, 'the old leader continues, and all agree on one');

@@ -18,7 +18,8 @@ my $proxy   = $cluster->proxy;
 ok($load->wait_progress(50), 'commands are acknowledged through the network');
 
 # A partition can drop packets ("cut") or break connections ("reset").  The first proposer gives up
-# during the partition, the second one waits until it ends.  A third one lets the next leader take its command.
+# during the partition, the second one waits until it ends.  A third one lets the next leader take
+# its command.
 foreach my $kind (qw(cut reset))
 {
 	$leader = $cluster->wait_leader;
@@ -27,8 +28,10 @@ foreach my $kind (qw(cut reset))
 	my $alone    = $cluster->client($leader, timeout => 60);
 
 	$proxy->$kind([$leader], \@majority);
-	my $patient  = $cluster->client($leader, timeout => 60);
-	$alone->query($kind eq 'cut' ? q{SET raft_pg.propose_timeout = '2s'} : 'SET raft_pg.forward_proposals = off');
+	my $patient = $cluster->client($leader, timeout => 60);
+	$alone->query($kind eq 'cut'
+		? q{SET raft_pg.propose_timeout = '2s'}
+		: 'SET raft_pg.forward_proposals = off');
 	$alone->send_query("SELECT raft_propose('alone $kind'::text)");
 	$patient->send_query("SELECT raft_propose('patient $kind'::text)");
 
@@ -44,22 +47,25 @@ foreach my $kind (qw(cut reset))
 
 	if ($kind eq 'cut')
 	{
-		is($alone->answer->{error}{C}, '08007', 'a proposer in the minority is told that the outcome is unknown');
+		is($alone->answer->{error}{C},
+			'08007', 'a proposer in the minority is told that the outcome is unknown');
 	}
 	$proxy->heal_all;
 	if ($kind eq 'reset')
 	{
-		is($alone->answer->{error}{C}, '40001', 'a proposer in the minority is told that another entry took its place');
+		is($alone->answer->{error}{C},
+			'40001', 'a proposer in the minority is told that another entry took its place');
 	}
 	ok($patient->answer->{rows}, 'one whose command may be passed on gets it through');
-	ok($cluster->wait_leader, 'after the healing all agree on one leader');
+	ok($cluster->wait_leader,    'after the healing all agree on one leader');
 	ok($load->wait_progress(50), 'commands are acknowledged');
 	foreach my $name ($cluster->names)
 	{
 		is($cluster->value($name, "SELECT count(*) FROM commands WHERE command = 'alone $kind'"),
 			0, "$name never applies what the minority took");
-		is($cluster->value($name, "SELECT count(*) FROM commands WHERE command = 'patient $kind'"),
-			1, 'and once what was proposed again');
+		is( $cluster->value($name, "SELECT count(*) FROM commands WHERE command = 'patient $kind'"),
+			1,
+			'and once what was proposed again');
 	}
 }
 
@@ -73,7 +79,7 @@ ok($cluster->wait_leader, 'it is heard again');
 
 # If every node is isolated, none may lead.
 $proxy->reset([$leader], [ $deaf, $other ]);
-$proxy->reset([$deaf], [$other]);
+$proxy->reset([$deaf],   [$other]);
 ok( $cluster->wait_until(
 		'nobody to lead',
 		sub {
@@ -81,29 +87,34 @@ ok( $cluster->wait_until(
 		}),
 	'with every link cut nobody leads');
 $proxy->heal_all;
-ok($cluster->wait_leader, 'and one does after the healing');
+ok($cluster->wait_leader,    'and one does after the healing');
 ok($load->wait_progress(50), 'commands are acknowledged');
 
 my $history = $load->stop;
 ok($cluster->wait_same_state, 'all three hold the same');
 RaftLoad::check($cluster, $history);
 
-# The entry of raft_verify() is replaced, and the log of the next leader ends before its place.  The old leader must not
-# step down before it has the entry.
+# The entry of raft_verify() is replaced, and the log of the next leader ends before its place.  The
+# old leader must not step down before it has the entry.
 $leader = $cluster->wait_leader;
 my @majority = $cluster->others($leader);
 $cluster->value($leader, q{ALTER SYSTEM SET raft_pg.election_timeout = '60s'});
 $cluster->value($leader, 'SELECT pg_reload_conf()');
-ok($cluster->wait_until('the setting', sub { ($cluster->value($leader, 'SHOW raft_pg.election_timeout') // '') eq '1min' }) && $cluster->propose($leader, 'last'),
+ok( $cluster->wait_until('the setting',
+		sub { ($cluster->value($leader, 'SHOW raft_pg.election_timeout') // '') eq '1min' })
+	  && $cluster->propose($leader, 'last'),
 	'a leader is patient');
 $proxy->reset([$leader], \@majority);
 $cluster->value($leader, "SELECT raft_propose_async('lost $_'::text)") foreach 1, 2;
 my $verifier = $cluster->client($leader);
 $verifier->send_query(q{SELECT * FROM raft_verify('30s')});
-ok($cluster->wait_until('the entry', sub { $cluster->value($leader, q{SELECT count(*) FROM raft.log WHERE kind = 'verify'}) }),
+ok( $cluster->wait_until(
+		'the entry',
+		sub { $cluster->value($leader, q{SELECT count(*) FROM raft.log WHERE kind = 'verify'}) }),
 	'alone, it compares the tables');
 ok($cluster->wait_leader(@majority), 'the others elect another');
 $proxy->heal_all;
-is($verifier->answer->{error}{C}, '40001', 'it learns that its entry was replaced, although nobody proposes anything');
+is($verifier->answer->{error}{C},
+	'40001', 'it learns that its entry was replaced, although nobody proposes anything');
 
 done_testing();

@@ -1,5 +1,5 @@
-# Setting the system time back by an hour neither prolongs timeouts nor disturbs the group.  No jump makes
-# a request id expire early or late.
+# Setting the system time back by an hour neither prolongs timeouts nor disturbs the group.  No jump
+# makes a request id expire early or late.
 
 use strict;
 use warnings;
@@ -17,7 +17,7 @@ $cluster->create_state;
 $cluster->start_groups;
 my $leader = $cluster->wait_leader;
 $cluster->set_apply;
-my $index = $cluster->propose($leader, 'before');
+my $index  = $cluster->propose($leader, 'before');
 my $before = $cluster->value($leader, q{SELECT clock_timestamp()});
 
 # --- nothing waits longer ---
@@ -31,8 +31,11 @@ sub answer_with_clock_set_back
 	$client->send_query($query);
 	$cluster->wait_until(
 		"\"$query\" to wait",
-		sub { $cluster->value($name, q{SELECT count(*) FROM pg_stat_activity
-			WHERE application_name = 'waits' AND state = 'active' AND wait_event_type = 'Extension'}) });
+		sub {
+			$cluster->value(
+				$name, q{SELECT count(*) FROM pg_stat_activity
+			WHERE application_name = 'waits' AND state = 'active' AND wait_event_type = 'Extension'});
+		});
 	$clock->set(-3600);
 	my $answer = $client->answer;
 	$clock->set(0);
@@ -41,11 +44,13 @@ sub answer_with_clock_set_back
 }
 
 $clock->set(-3600);
-ok($cluster->value($leader, "SELECT clock_timestamp() < '$before'"), 'the servers believe the clock');
+ok($cluster->value($leader, "SELECT clock_timestamp() < '$before'"),
+	'the servers believe the clock');
 $clock->set(0);
 
-is(answer_with_clock_set_back($leader, q{SELECT raft_wait(1000000000, NULL, '3s')})->{rows}[0][0],
-	'f', 'raft_wait() ends with its timeout');
+is( answer_with_clock_set_back($leader, q{SELECT raft_wait(1000000000, NULL, '3s')})->{rows}[0][0],
+	'f',
+	'raft_wait() ends with its timeout');
 
 my ($follower, $other) = $cluster->others($leader);
 $clock->set(-3600);
@@ -56,8 +61,10 @@ $clock->set(0);
 $cluster->node($_)->stop('immediate') foreach $other, $leader;
 ok( $cluster->wait_until('the leader to be missed', sub { !$cluster->state($follower)->{leader} }),
 	'one node is left alone');
-is(answer_with_clock_set_back($follower, q{SELECT raft_propose('in vain'::text, '3s')})->{error}{C},
-	'57P03', 'raft_propose() ends with its timeout');
+is( answer_with_clock_set_back($follower, q{SELECT raft_propose('in vain'::text, '3s')})
+	  ->{error}{C},
+	'57P03',
+	'raft_propose() ends with its timeout');
 
 $clock->run(sub { $cluster->start_again($leader, $other) });
 ok($cluster->wait_leader,     'the group comes together again');
@@ -66,17 +73,32 @@ ok($cluster->wait_same_state, 'and holds the same');
 # --- request ids ---
 
 sub id { return sprintf "'00000000-0000-0000-0000-%012d'", @_ }
-sub opening { return 'BEGIN; SET LOCAL raft_pg.request_id = ' . id(@_) . '; INSERT INTO paid DEFAULT VALUES' }
+
+sub opening
+{
+	return 'BEGIN; SET LOCAL raft_pg.request_id = ' . id(@_) . '; INSERT INTO paid DEFAULT VALUES';
+}
 sub code { my ($client, $sql) = @_; return $client->query($sql)->{error}{C} // 'none' }
-sub pay { return code($cluster->client($leader), opening(@_) . '; COMMIT') }
-sub command { return $cluster->client($leader)->value(q{SELECT raft_propose('once'::text, request_id => } . id(@_) . ')') }
+sub pay  { return code($cluster->client($leader), opening(@_) . '; COMMIT') }
+
+sub command
+{
+	return $cluster->client($leader)
+	  ->value(q{SELECT raft_propose('once'::text, request_id => } . id(@_) . ')');
+}
 
 sub set
 {
 	my ($name, $value) = @_;
 
-	$cluster->node($_)->safe_psql('postgres', "ALTER SYSTEM SET raft_pg.$name = '$value'; SELECT pg_reload_conf()") foreach $cluster->names;
-	return $cluster->wait_until($name, sub { !grep { $cluster->client($_)->value("SHOW raft_pg.$name") ne $value } $cluster->names });
+	$cluster->node($_)
+	  ->safe_psql('postgres', "ALTER SYSTEM SET raft_pg.$name = '$value'; SELECT pg_reload_conf()")
+	  foreach $cluster->names;
+	return $cluster->wait_until(
+		$name,
+		sub {
+			!grep { $cluster->client($_)->value("SHOW raft_pg.$name") ne $value } $cluster->names;
+		});
 }
 
 sub transfer
@@ -88,7 +110,9 @@ sub transfer
 }
 
 set(election_timeout => '2s');
-$cluster->node($_)->safe_psql('postgres', 'CREATE TABLE paid (id serial PRIMARY KEY); CREATE ROLE app LOGIN') foreach $cluster->names;
+$cluster->node($_)
+  ->safe_psql('postgres', 'CREATE TABLE paid (id serial PRIMARY KEY); CREATE ROLE app LOGIN')
+  foreach $cluster->names;
 $cluster->on_leader(q{SELECT raft_replicate_table('paid')});
 $leader = $cluster->wait_leader;
 pay(1);
@@ -102,25 +126,36 @@ my $hours = 2;
 foreach my $event (
 	[ 'under the same leader' => sub { } ],
 	[ 'under another leader'  => \&transfer ],
-	[ 'after a restart' => sub { $clock->run(sub { $cluster->node($_)->restart foreach $cluster->names }); $leader = $cluster->wait_leader } ])
+	[   'after a restart' => sub {
+			$clock->run(sub { $cluster->node($_)->restart foreach $cluster->names });
+			$leader = $cluster->wait_leader;
+		}
+	])
 {
 	$clock->set(3600 * ($hours += 2));
 	$event->[1]->();
 	pay(10 + $hours);
-	is(join(' ', (map { $cluster->value($_, 'SELECT raft_resolve_request(' . id(1) . ')') } $cluster->names), pay(1), command(2)),
-		"committed committed committed 55R03 $index", "ids outlast a jump ahead, $event->[0]");
+	is( join(
+			' ',
+			(   map { $cluster->value($_, 'SELECT raft_resolve_request(' . id(1) . ')') }
+				  $cluster->names),
+			pay(1),
+			command(2)),
+		"committed committed committed 55R03 $index",
+		"ids outlast a jump ahead, $event->[0]");
 }
 
 set(request_retention => '1s');
 $index = command(4);
-$open = $cluster->client($leader);
+$open  = $cluster->client($leader);
 $open->query(opening(5));
 $clock->set(0);
 $cluster->value($leader, q{SELECT raft_wait(1000000000, NULL, '1100ms')});
 is(code($open, 'COMMIT'), '54000', 'a jump back gives a transaction no more time');
 cmp_ok(command(4), '>', $index, 'and ids expire all the same');
 $cluster->catch_up;
-my %kept = map { $cluster->value($_, 'SELECT array_agg(r ORDER BY r) FROM raft.requests r') => 1 } $cluster->names;
+my %kept = map { $cluster->value($_, 'SELECT array_agg(r ORDER BY r) FROM raft.requests r') => 1 }
+  $cluster->names;
 is(scalar keys %kept, 1, 'at the same time on all nodes');
 
 # --- sessions of a former leader ---
@@ -129,6 +164,7 @@ set(deposed_session_timeout => '0');
 my $session = $cluster->client($leader, user => 'app');
 $clock->set(-3600);
 transfer();
-ok($cluster->wait_until('its end', sub { $session->query('SELECT 1')->{lost} }), 'a session is ended although it seems to be from the future');
+ok($cluster->wait_until('its end', sub { $session->query('SELECT 1')->{lost} }),
+	'a session is ended although it seems to be from the future');
 
 done_testing();

@@ -13,13 +13,15 @@ use Test::More;
 my $cluster = RaftCluster->new;
 my $leader  = $cluster->start;
 
-my $leadership = q{SELECT concat_ws(' ', raft_is_leader(), has_quorum, coalesce(raft_leader(), 'none'),
+my $leadership =
+  q{SELECT concat_ws(' ', raft_is_leader(), has_quorum, coalesce(raft_leader(), 'none'),
 	coalesce(leader, 'none'), (SELECT bool_or(is_leader) FROM raft.members)) FROM raft_state()};
 
 sub worker
 {
 	my ($name) = @_;
-	return $cluster->value($name, q{SELECT pid FROM pg_stat_activity WHERE backend_type = 'raft_pg node'});
+	return $cluster->value($name,
+		q{SELECT pid FROM pg_stat_activity WHERE backend_type = 'raft_pg node'});
 }
 
 # Waits until one of these nodes leads in a higher term, without querying the other nodes.
@@ -32,7 +34,10 @@ sub wait_successor
 			foreach my $name (@names)
 			{
 				return $name
-				  if ($cluster->value($name, "SELECT raft_is_leader() AND (SELECT term FROM raft_state()) > $term") // '') eq 't';
+				  if (
+					$cluster->value($name,
+						"SELECT raft_is_leader() AND (SELECT term FROM raft_state()) > $term")
+					// '') eq 't';
 			}
 			return 0;
 		});
@@ -47,11 +52,16 @@ is($client->value($leadership), "t t $leader $leader t", 'the leader says that i
 
 kill 'STOP', $worker;
 my $successor = wait_successor($term, $cluster->others($leader));
-is($client->value($leadership), 'f f none none f', 'its node worker stands still: once another leads, it does not say so any more');
-ok( $cluster->wait_until('the state "stale"', sub { $client->value('SELECT state FROM raft_state()') eq 'stale' }),
+is( $client->value($leadership),
+	'f f none none f',
+	'its node worker stands still: once another leads, it does not say so any more');
+ok( $cluster->wait_until(
+		'the state "stale"',
+		sub { $client->value('SELECT state FROM raft_state()') eq 'stale' }),
 	'its state says that the figures are old');
 is($client->value('SELECT state FROM pg_stat_raft'), 'stale', 'in both places');
-is($client->value('SELECT role FROM raft_state()'), 'leader', 'and the role is the last one that was known');
+is($client->value('SELECT role FROM raft_state()'),
+	'leader', 'and the role is the last one that was known');
 is($cluster->value($successor, 'SELECT raft_is_leader()'), 't', 'the successor leads on');
 kill 'CONT', $worker;
 ok($cluster->wait_leader, 'it continues: all follow one leader');
@@ -64,8 +74,12 @@ my ($follower) = $cluster->others($leader);
 $worker = worker($follower);
 $client = $cluster->client($follower);
 kill 'STOP', $worker;
-ok( $cluster->wait_until('the follower to know no leader',
-		sub { $client->value('SELECT raft_leader() IS NULL AND NOT has_quorum FROM raft_state()') eq 't' }),
+ok( $cluster->wait_until(
+		'the follower to know no leader',
+		sub {
+			$client->value('SELECT raft_leader() IS NULL AND NOT has_quorum FROM raft_state()') eq
+			  't';
+		}),
 	'a follower whose worker stands still knows no leader after a while');
 kill 'CONT', $worker;
 ok($cluster->wait_leader, 'it continues: all follow one leader');
@@ -82,7 +96,9 @@ $successor = wait_successor($term, $cluster->others($leader));
 ok($successor, 'a server stands still: another leads');
 $client->send_query($leadership);
 kill 'CONT', grep { $_ != $worker } @{ $cluster->{paused}{$leader} };
-is($client->answer->{rows}[0][0], 'f f none none f', 'a session that wakes up before the node worker does not call it the leader');
+is( $client->answer->{rows}[0][0],
+	'f f none none f',
+	'a session that wakes up before the node worker does not call it the leader');
 $cluster->resume($leader);
 ok($cluster->wait_leader, 'all follow one leader');
 

@@ -30,18 +30,27 @@ foreach my $name ($cluster->names)
 }
 $cluster->start_groups;
 my $first;
-ok( $cluster->wait_until('a leader about to name the logs',
-		sub { ($first) = grep { -s "$stop{$_}{directory}/name_logs.reached" } $cluster->names; $first }),
+ok( $cluster->wait_until(
+		'a leader about to name the logs',
+		sub {
+			($first) = grep { -s "$stop{$_}{directory}/name_logs.reached" } $cluster->names;
+			$first;
+		}),
 	'the first leader is about to name the logs');
 is(configurations($_), 1, "$_ does not know them yet") foreach $cluster->names;
 ok($stop{$first}->kill_server('name_logs'), 'its server is killed');
 $stop{$_}->clear('name_logs') foreach $cluster->names;
 my @others = $cluster->others($first);
-ok( $cluster->wait_until('the others to tell', sub { 2 == grep { ($cluster->state($_)->{error} // '') =~ /being formed: node "$first" / } @others }),
+ok( $cluster->wait_until(
+		'the others to tell',
+		sub {
+			2 == grep { ($cluster->state($_)->{error} // '') =~ /being formed: node "$first" / }
+			  @others;
+		}),
 	'the others wait for it');
 $cluster->start_again($first);
-ok($cluster->wait_leader, 'it is back: a leader is elected');
-ok($cluster->set_apply, 'and takes commands');
+ok($cluster->wait_leader,     'it is back: a leader is elected');
+ok($cluster->set_apply,       'and takes commands');
 ok($cluster->wait_same_state, 'all hold the same');
 is(configurations($_), 2, "$_ knows the logs") foreach $cluster->names;
 ok($cluster->kill9($first), 'the first one is killed again');

@@ -1,5 +1,5 @@
-# Leadership is handed over: by raft_transfer_leadership(), before the leader's server stops, and to a
-# member with a higher priority.  The first two happen while no election can begin by itself: all
+# Leadership is handed over: by raft_transfer_leadership(), before the leader's server stops, and to
+# a member with a higher priority.  The first two happen while no election can begin by itself: all
 # timeouts are longer than this script waits.
 
 use strict;
@@ -24,7 +24,8 @@ sub set
 		my $node = $cluster->node($server);
 		$node->safe_psql('postgres', "ALTER SYSTEM SET $name = '$value'");
 		$node->reload;
-		$cluster->wait_until("$name = $value", sub { ($cluster->value($server, "SHOW $name") // '') eq $value });
+		$cluster->wait_until("$name = $value",
+			sub { ($cluster->value($server, "SHOW $name") // '') eq $value });
 	}
 	return;
 }
@@ -33,7 +34,7 @@ sub error_of
 {
 	my ($name, $sql, %options) = @_;
 	my $client = $cluster->client($name, %options);
-	my $error = $client->query($sql)->{error} // { C => 'none', M => '', D => '' };
+	my $error  = $client->query($sql)->{error} // { C => 'none', M => '', D => '' };
 
 	$client->close;
 	return join ' ', map { $error->{$_} // '' } qw(C M D);
@@ -44,9 +45,14 @@ my ($next, $third) = $cluster->others($leader);
 # --- what is refused ---
 
 like(
-	error_of($next, "SELECT raft_transfer_leadership('$third')", options => '-c raft_pg.forward_proposals=off'),
-	qr/^25006 .*"$leader"/, 'only the leader can hand over, and the error names it');
-like(error_of($leader, "SELECT raft_transfer_leadership('nobody')"), qr/^42704/, 'not to a stranger');
+	error_of(
+		$next,
+		"SELECT raft_transfer_leadership('$third')",
+		options => '-c raft_pg.forward_proposals=off'),
+	qr/^25006 .*"$leader"/,
+	'only the leader can hand over, and the error names it');
+like(error_of($leader, "SELECT raft_transfer_leadership('nobody')"),
+	qr/^42704/, 'not to a stranger');
 $cluster->node($third)->stop('fast');
 like(
 	error_of($leader, "SELECT raft_transfer_leadership('$third', '2s')"),
@@ -54,7 +60,8 @@ like(
 	'nor to a node that is down, when that is not back within the timeout');
 is($cluster->state($leader)->{role}, 'leader', 'the leader has not stopped leading');
 $cluster->node($third)->start;
-like($cluster->value($leader, "SELECT leader FROM raft_transfer_leadership('$third')") // 'nobody', qr/^$third$/, 'the wait ends when the node is there');
+like($cluster->value($leader, "SELECT leader FROM raft_transfer_leadership('$third')") // 'nobody',
+	qr/^$third$/, 'the wait ends when the node is there');
 is($cluster->wait_leader, $third, 'and it leads');
 
 # --- without timeouts ---
@@ -69,16 +76,17 @@ $leader = $third;
 foreach my $successor ($cluster->others($leader))
 {
 	my $client = $cluster->client($leader);
-	my $row = $client->query("SELECT leader, term FROM raft_transfer_leadership('$successor')")->{rows}[0];
+	my $row =
+	  $client->query("SELECT leader, term FROM raft_transfer_leadership('$successor')")->{rows}[0];
 	$client->close;
-	is($row->[0], $successor, "$leader hands over to $successor");
-	is($cluster->state($successor)->{term}, $row->[1], 'in the term that was returned');
+	is($row->[0],                           $successor, "$leader hands over to $successor");
+	is($cluster->state($successor)->{term}, $row->[1],  'in the term that was returned');
 	ok($load->wait_progress(50), 'clients continue');
 	$leader = $successor;
 }
 $next = $cluster->value($leader, 'SELECT leader FROM raft_transfer_leadership()');
 ok($next && $next ne $leader, 'without a name, some other node leads');
-ok($load->wait_progress(50), 'clients continue');
+ok($load->wait_progress(50),  'clients continue');
 
 $leader = $next;
 $cluster->node($leader)->stop('fast');
@@ -88,21 +96,28 @@ ok($next, 'since another node leads, though no election has timed out');
 
 $cluster->node($leader)->start;
 set('raft_pg.heartbeat_interval', '80ms');
-set('raft_pg.election_timeout', '400ms');
+set('raft_pg.election_timeout',   '400ms');
 
 # --- by priority ---
 
 my $preferred = $leader;
 set('raft_pg.priority', 200, $preferred);
-ok($cluster->wait_until("$preferred to lead", sub { ($cluster->state($preferred)->{role} // '') eq 'leader' }), 'the node with the highest priority leads');
+ok( $cluster->wait_until(
+		"$preferred to lead",
+		sub { ($cluster->state($preferred)->{role} // '') eq 'leader' }),
+	'the node with the highest priority leads');
 $cluster->node($preferred)->stop('fast');
 ok($load->wait_progress(50), 'it is stopped, and clients continue');
 $cluster->node($preferred)->start;
-ok($cluster->wait_until("$preferred to lead", sub { ($cluster->state($preferred)->{role} // '') eq 'leader' }), 'and leads again when it is back');
+ok( $cluster->wait_until(
+		"$preferred to lead",
+		sub { ($cluster->state($preferred)->{role} // '') eq 'leader' }),
+	'and leads again when it is back');
 ok($load->wait_progress(50), 'clients continue');
 
 $cluster->node($preferred)->stop('smart');
-ok($load->wait_progress(50), 'a smart shutdown does not wait for the other members, and clients continue');
+ok($load->wait_progress(50),
+	'a smart shutdown does not wait for the other members, and clients continue');
 $cluster->node($preferred)->start;
 
 my $history = $load->stop;
@@ -115,7 +130,8 @@ note(join ', ', map { "$count{$_} $_" } sort keys %count);
 # --- the worker ends, and nobody is there ---
 
 $cluster->pause($_) foreach $cluster->others($preferred);
-is($cluster->value($preferred, 'SELECT raft_stop()'), 't', 'a leader stops also if nobody can take over');
+is($cluster->value($preferred, 'SELECT raft_stop()'),
+	't', 'a leader stops also if nobody can take over');
 $cluster->resume($_) foreach $cluster->others($preferred);
 
 done_testing();

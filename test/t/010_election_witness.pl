@@ -1,4 +1,5 @@
-# Two data nodes and a witness survive the loss of any one of them, and no acknowledged command is lost.
+# Two data nodes and a witness survive the loss of any one of them, and no acknowledged command is
+# lost.
 
 use strict;
 use warnings;
@@ -19,7 +20,7 @@ sub error_of
 {
 	my ($name, $sql) = @_;
 	my $client = $cluster->client($name);
-	my $error = $client->query($sql)->{error} // {};
+	my $error  = $client->query($sql)->{error} // {};
 
 	$client->close;
 	return $error;
@@ -33,27 +34,40 @@ is(error_of($leader, "SELECT raft_alter_node('" . other($leader) . "', role => '
 	'0A000', 'a node with data cannot become a witness');
 $cluster->node('w')->start;
 $cluster->node('w')->safe_psql('postgres', 'CREATE EXTENSION raft_pg');
-$cluster->node('w')->safe_psql('postgres',
+$cluster->node('w')
+  ->safe_psql('postgres',
 	"SELECT raft_start('w', join_to => '" . $cluster->conninfo($leader) . "', role => 'witness')");
 ok( $cluster->wait_until(
 		'w to vote',
-		sub { ($cluster->value($leader, q{SELECT role FROM raft.members WHERE node = 'w' AND change IS NULL}) // '') eq 'witness' }),
+		sub {
+			(   $cluster->value($leader,
+					q{SELECT role FROM raft.members WHERE node = 'w' AND change IS NULL}) // ''
+			) eq 'witness';
+		}),
 	'a database with nothing but the extension joins as a witness');
 
 # --- what it does not do ---
 
-is($cluster->value('w', q{SELECT count(*) FROM pg_stat_activity WHERE backend_type = 'raft_pg applier'}), 0, 'it has no applier');
+is( $cluster->value(
+		'w', q{SELECT count(*) FROM pg_stat_activity WHERE backend_type = 'raft_pg applier'}),
+	0,
+	'it has no applier');
 my $error = error_of('w', "SELECT raft_propose('x'::text)");
 is($error->{C}, '55000', 'it takes no commands');
 like($error->{D}, qr/has no data/, 'and says why');
-is(error_of('w', 'SELECT raft_wait(1)')->{C}, '55000', 'nobody can wait there for an entry to be applied');
+is(error_of('w', 'SELECT raft_wait(1)')->{C},
+	'55000', 'nobody can wait there for an entry to be applied');
 is(error_of('w', q{SELECT raft_recover(true)})->{C}, '55000', 'it cannot continue alone');
 $error = error_of($leader, q{SELECT raft_alter_node('w', role => 'voter')});
 is($error->{C}, '0A000', 'it cannot become a node with data');
-is(error_of($leader, qq{SELECT raft_set_members('{"w": null}')})->{C}, '55000', 'a group of witnesses is refused');
-is(error_of($leader, qq{SELECT raft_set_members('{"a": null, "b": null, "w": null}')})->{M}, undef, 'it stays a witness when all members are named');
-is($cluster->value('w', q{SELECT string_agg(node || ' ' || member, ', ' ORDER BY node) FROM raft_cluster}),
-	'a voter, b voter, w witness', 'the views show it');
+is(error_of($leader, qq{SELECT raft_set_members('{"w": null}')})->{C},
+	'55000', 'a group of witnesses is refused');
+is(error_of($leader, qq{SELECT raft_set_members('{"a": null, "b": null, "w": null}')})->{M},
+	undef, 'it stays a witness when all members are named');
+is( $cluster->value(
+		'w', q{SELECT string_agg(node || ' ' || member, ', ' ORDER BY node) FROM raft_cluster}),
+	'a voter, b voter, w witness',
+	'the views show it');
 
 # --- any one of them is lost ---
 
@@ -92,15 +106,22 @@ RaftLoad::check($cluster, $history);
 # --- the witness is away ---
 
 ok($cluster->kill9('w'), 'the witness is away');
-$cluster->node($_)->safe_psql('postgres', q{
+$cluster->node($_)->safe_psql(
+	'postgres', q{
 	CREATE OR REPLACE FUNCTION apply_command(index bigint, command bytea) RETURNS void LANGUAGE plpgsql AS $$ BEGIN
 		IF command = 'poison' THEN RAISE internal_error; END IF;
 		INSERT INTO public.commands VALUES (index, command); END $$}) foreach 'a', 'b';
 my $poison = $cluster->value($leader, q{SELECT index FROM raft_propose_async('poison'::text)});
-ok( $cluster->wait_until('both to be stuck',
-		sub { !grep { ($cluster->value($_, 'SELECT apply_error_index FROM pg_stat_raft') // 0) != $poison } 'a', 'b' }),
+ok( $cluster->wait_until(
+		'both to be stuck',
+		sub {
+			!grep {
+				($cluster->value($_, 'SELECT apply_error_index FROM pg_stat_raft') // 0) != $poison
+			} 'a', 'b';
+		}),
 	'a command stops both nodes');
-ok($cluster->value($leader, "SELECT raft_skip($poison)"), 'it is skipped without asking the witness, which executes nothing');
+ok( $cluster->value($leader, "SELECT raft_skip($poison)"),
+	'it is skipped without asking the witness, which executes nothing');
 
 # --- while entries are dropped that it lacks ---
 
@@ -111,11 +132,18 @@ foreach (1 .. 80)
 }
 $cluster->start_again('w');
 my $first = $cluster->value($leader, 'SELECT first_index FROM pg_stat_raft');
-cmp_ok($first, '>', $cluster->value($leader, 'SELECT min(index) FROM commands'), 'while the logs of the others wrap');
-ok( $cluster->wait_until('w to follow',
-		sub { ($cluster->state('w')->{last_index} // 0) == ($cluster->state($leader)->{last_index} // -1) }),
+cmp_ok(
+	$first, '>',
+	$cluster->value($leader, 'SELECT min(index) FROM commands'),
+	'while the logs of the others wrap');
+ok( $cluster->wait_until(
+		'w to follow',
+		sub {
+			($cluster->state('w')->{last_index} // 0) ==
+			  ($cluster->state($leader)->{last_index} // -1);
+		}),
 	'it follows again');
-ok($cluster->kill9(other($leader)), 'and replaces a node that is lost');
+ok($cluster->kill9(other($leader)),       'and replaces a node that is lost');
 ok($cluster->propose($leader, 'without'), 'commands continue');
 $cluster->start_again(other($leader));
 ok($leader = $cluster->wait_leader, 'it is back');
@@ -124,10 +152,14 @@ ok($leader = $cluster->wait_leader, 'it is back');
 
 $cluster->node('x')->start;
 $cluster->node('x')->safe_psql('postgres', 'CREATE EXTENSION raft_pg');
-is(error_of($leader, "SELECT raft_add_node('x', '" . $cluster->conninfo('x') . "', role => 'witness')")->{M}, undef, 'a second witness joins');
+is( error_of($leader,
+		"SELECT raft_add_node('x', '" . $cluster->conninfo('x') . "', role => 'witness')")->{M},
+	undef,
+	'a second witness joins');
 is(error_of($leader, q{SELECT raft_remove_node('w')})->{M}, undef, 'the first one is removed');
-ok($cluster->wait_until('it to stop', sub { ($cluster->state('w')->{state} // '') eq 'removed' }), 'and stops');
-ok($cluster->kill9(other($leader)), 'a node is lost');
+ok( $cluster->wait_until('it to stop', sub { ($cluster->state('w')->{state} // '') eq 'removed' }),
+	'and stops');
+ok($cluster->kill9(other($leader)),    'a node is lost');
 ok($cluster->propose($leader, 'last'), 'commands continue with the new witness');
 
 done_testing();

@@ -1,5 +1,6 @@
-# The capacity of the log is limited, and entries that are not applied cannot be dropped.  When the log is full, proposals
-# are refused with a clear error and the leader keeps leading.  They succeed again once entries are applied.
+# The capacity of the log is limited, and entries that are not applied cannot be dropped.  When the
+# log is full, proposals are refused with a clear error and the leader keeps leading.  They succeed
+# again once entries are applied.
 
 use strict;
 use warnings;
@@ -13,21 +14,21 @@ my $cluster = RaftCluster->new(
 	settings => {
 		'raft_pg.log_size'         => '4MB',
 		'raft_pg.max_apply_delay'  => -1,
-		'raft_pg.election_timeout' => '2s'
-	});
+		'raft_pg.election_timeout' => '2s' });
 my $leader = $cluster->start;
-my $term = $cluster->state($leader)->{term};
-my $large = "SELECT raft_propose(convert_to(repeat('0123456789', 20000), 'UTF8'))";
+my $term   = $cluster->state($leader)->{term};
+my $large  = "SELECT raft_propose(convert_to(repeat('0123456789', 20000), 'UTF8'))";
 
 # While all members are up, compaction keeps up with many times the capacity.
 my $client = $cluster->client($leader);
 my $result;
 foreach (1 .. 60)
 {
-	ok($cluster->wait_until('room', sub { $result = $client->query($large); !$result->{error} }), 'room again')
+	ok($cluster->wait_until('room', sub { $result = $client->query($large); !$result->{error} }),
+		'room again')
 	  if ($result = $client->query($large))->{error};
 }
-ok(!$result->{error}, 'three times the capacity goes through while all members are there');
+ok(!$result->{error},         'three times the capacity goes through while all members are there');
 ok($cluster->wait_same_state, 'all three hold the same');
 
 # Commands are appended and committed, but cannot be applied: entries stay until they are.
@@ -37,16 +38,18 @@ $blocker->query('LOCK TABLE commands IN ACCESS EXCLUSIVE MODE');
 my $accepted = 0;
 while ($accepted < 100)
 {
-	$result = $client->query("SELECT raft_propose_async(convert_to(repeat('0123456789', 20000), 'UTF8'))");
+	$result =
+	  $client->query("SELECT raft_propose_async(convert_to(repeat('0123456789', 20000), 'UTF8'))");
 	last if $result->{error} || $result->{lost};
 	$accepted++;
 }
-is($result->{error}{C}, '53400', "after $accepted commands the log is full, and the next is refused")
+is($result->{error}{C},
+	'53400', "after $accepted commands the log is full, and the next is refused")
   or diag(explain($result));
 like($result->{error}{M}, qr/log/, 'with a message that says why');
 ok($result->{error}{H}, 'and a hint');
-is($cluster->wait_leader, $leader, 'the leader keeps leading: heartbeats need no room');
-is($cluster->state($leader)->{term}, $term, 'in the same term');
+is($cluster->wait_leader,            $leader, 'the leader keeps leading: heartbeats need no room');
+is($cluster->state($leader)->{term}, $term,   'in the same term');
 
 $blocker->query('ROLLBACK');
 ok($cluster->wait_until('room in the log', sub { !$client->query($large)->{error} }),

@@ -15,17 +15,22 @@ my $cluster = RaftCluster->new(
 	settings => { 'raft_pg.log_size' => '1MB', 'raft_pg.max_command_size' => '64kB' });
 my $leader = $cluster->start;
 my ($away, $other) = $cluster->others($leader);
-my $stop   = { map { $_ => RaftInjection->new($cluster, $_) } $cluster->names };
+my $stop = { map { $_ => RaftInjection->new($cluster, $_) } $cluster->names };
 my $client;
 
 sub error_of { my ($name) = @_; return $cluster->state($name)->{error} // ''; }
 
-sub log_of { my ($name) = @_; return PostgreSQL::Test::Utils::slurp_file($cluster->node($name)->logfile); }
+sub log_of
+{
+	my ($name) = @_;
+	return PostgreSQL::Test::Utils::slurp_file($cluster->node($name)->logfile);
+}
 
 sub node_worker
 {
 	my ($name) = @_;
-	return $cluster->value($name, q{SELECT pid FROM pg_stat_activity WHERE backend_type = 'raft_pg node'}) // 0;
+	return $cluster->value($name,
+		q{SELECT pid FROM pg_stat_activity WHERE backend_type = 'raft_pg node'}) // 0;
 }
 
 # Entries stay in the log until they are applied: keeps these nodes from that.
@@ -49,12 +54,19 @@ while (error_of($leader) !~ /entries of so many terms/ && $elections++ < 40)
 	$leader = $cluster->wait_leader($leader, $other);
 	($other) = $cluster->others($leader, $away);
 }
-like(error_of($leader), qr/entries of so many terms/, "after $elections elections no other can be won: the leader says so");
+like(
+	error_of($leader),
+	qr/entries of so many terms/,
+	"after $elections elections no other can be won: the leader says so");
 like(log_of($leader), qr/WARNING:  the Raft log contains entries of so many terms/, 'and its log');
 $cluster->release_appliers($leader, $other);
 ok($cluster->propose($leader, 'as ever'), 'the leader leads on');
 $cluster->start_again($away);
-ok($cluster->wait_until('entries to be dropped', sub { !grep { error_of($_) ne '' } $cluster->names }),
+ok( $cluster->wait_until(
+		'entries to be dropped',
+		sub {
+			!grep { error_of($_) ne '' } $cluster->names;
+		}),
 	'they are applied: entries are dropped, and all is well');
 like(log_of($leader), qr/LOG:  Raft log has room for another leader again/, 'as the log says');
 ok($cluster->wait_same_state, 'all three hold the same');
@@ -73,17 +85,23 @@ foreach my $size (40000, 1000, 0)
 	my $result;
 	do
 	{
-		$result = $client->query("SELECT raft_propose_async(convert_to(repeat('x', $size), 'UTF8'))");
+		$result =
+		  $client->query("SELECT raft_propose_async(convert_to(repeat('x', $size), 'UTF8'))");
 	} while (!$result->{error} && !$result->{lost});
 	is($result->{error}{C}, '53400', "the log is full for commands of $size bytes");
 }
 foreach my $name ($leader, $other)
 {
-	ok( $cluster->wait_until('the state', sub { error_of($name) =~ /no room for the first entry of another leader/ }),
+	ok( $cluster->wait_until(
+			'the state', sub { error_of($name) =~ /no room for the first entry of another leader/ }
+		),
 		"$name says so in its state");
 	my $warnings = () = log_of($name) =~ /WARNING:  the Raft log has no room for the first entry/g;
 	is($warnings, 1, 'and once in its log');
-	like(log_of($name), qr/cannot become leader until entries are dropped\.  Node "$name" itself has not applied the entries/, 'with the reason');
+	like(
+		log_of($name),
+		qr/cannot become leader until entries are dropped\.  Node "$name" itself has not applied the entries/,
+		'with the reason');
 }
 is($cluster->state($leader)->{role}, 'leader', 'the leader leads on');
 
@@ -95,18 +113,22 @@ kill 'TERM', $pid;
 ok( $cluster->wait_until(
 		'another worker',
 		sub {
-			my $new = node_worker($leader);
+			my $new   = node_worker($leader);
 			my $turns = $cluster->value($leader, 'SELECT iterations FROM pg_stat_raft') // 0;
 			return $new && $new != $pid && $turns > 0;
 		}),
 	'the worker of the leader is started anew');
 my %workers = map { $_ => node_worker($_) } $leader, $other;
+
 # This would succeed if there could be an election.
-is($cluster->client($leader)->query("SELECT raft_propose('nobody leads'::text, '5 s')")->{error}{C}, '57P03', 'nobody leads');
+is( $cluster->client($leader)->query("SELECT raft_propose('nobody leads'::text, '5 s')")
+	  ->{error}{C},
+	'57P03', 'nobody leads');
 foreach my $name ($leader, $other)
 {
 	is($cluster->state($name)->{term}, $term, "$name has not campaigned");
-	ok($cluster->wait_until("the worker of $name", sub { node_worker($name) == $workers{$name} }), 'its worker lives');
+	ok( $cluster->wait_until("the worker of $name", sub { node_worker($name) == $workers{$name} }),
+		'its worker lives');
 	unlike(log_of($name), qr/FATAL:  \d+ bytes do not fit/, 'and none has ended for want of room');
 	like(error_of($name), qr/no room for the first entry/, 'its state says why');
 }

@@ -29,7 +29,7 @@ $disk->go_on('a');
 
 cmp_ok($state->{last_index}, '>', $before, 'the entry is appended while the disk hangs');
 is($state->{commit_index}, $before, 'a write that is not flushed is not committed');
-is($answer->{error}{C}, '08007', 'nothing was acknowledged');
+is($answer->{error}{C},    '08007', 'nothing was acknowledged');
 unlike(
 	PostgreSQL::Test::Utils::slurp_file($cluster->node('a')->logfile),
 	qr/would be reported as durable/,

@@ -1,6 +1,6 @@
 # Guarantees that the host's processes must give to the algorithm, with an order of events that is
-# forced by injection points: waiting messages are handled before an expired deadline, entries are sent
-# as they are in the log, and only committed entries are applied.
+# forced by injection points: waiting messages are handled before an expired deadline, entries are
+# sent as they are in the log, and only committed entries are applied.
 
 use strict;
 use warnings;
@@ -24,6 +24,7 @@ my $followed = follows($held);
 $stop{$held}->set('iteration', 'wait');
 $stop{$held}->wait_reached('iteration');
 my $sent = sent_to($held);
+
 # heartbeats are sent every 80 ms, so this takes longer than the longest election timeout, 2 x 400
 # ms
 $cluster->wait_until('heartbeats', sub { sent_to($held) > $sent + 20 });
@@ -44,22 +45,29 @@ my $next  = $cluster->wait_leader($held, $other);
 $cluster->wait_until('their commit', sub { commit_is_last($held) && commit_is_last($other) });
 set_timeout('100s', $held, $other);
 my $last = $cluster->state($next)->{last_index};
+
 for my $i ($first + 1 .. $last + 1)
 {
 	$cluster->value($leader, qq{SELECT index FROM raft_propose_async('lost $i'::text)});
 }
-is($cluster->state($leader)->{last_index}, $last + 1, 'the leader that was cut off has one entry more than the others');
+is($cluster->state($leader)->{last_index},
+	$last + 1, 'the leader that was cut off has one entry more than the others');
 
 pass_turn($leader, 'applier_iteration');
-is($cluster->value($leader, q{SELECT count(*) FROM commands WHERE convert_from(command, 'UTF8') LIKE 'lost%'}),
-	0, 'what is not committed is not applied');
+is( $cluster->value(
+		$leader, q{SELECT count(*) FROM commands WHERE convert_from(command, 'UTF8') LIKE 'lost%'}),
+	0,
+	'what is not committed is not applied');
 
 # --- it is back, and leads again ---
 
 $cluster->proxy->heal_all;
-$cluster->wait_until('its tail to be cut off', sub {
-	my $state = $cluster->state($leader);
-	($state->{last_index} // 0) == $last && ($state->{leader} // '') eq $next });
+$cluster->wait_until(
+	'its tail to be cut off',
+	sub {
+		my $state = $cluster->state($leader);
+		($state->{last_index} // 0) == $last && ($state->{leader} // '') eq $next;
+	});
 set_timeout('400ms', $leader);
 
 # The other follower must not remember its leader, or it would refuse its vote.  So its worker fails
@@ -70,11 +78,12 @@ $stop{$follower}->wait_reached('iteration');
 $cluster->node($next)->stop('fast');
 $stop{$follower}->clear('iteration');
 is($cluster->wait_leader($leader, $follower), $leader, 'who was cut off leads again');
-$cluster->wait_until('its first entry', sub { broken($follower) || ($cluster->state($leader)->{commit_index} // 0) > $last });
+$cluster->wait_until('its first entry',
+	sub { broken($follower) || ($cluster->state($leader)->{commit_index} // 0) > $last });
 is(broken($follower), 0, 'the first entry that it sends is the one of its log');
 $cluster->node($next)->start;
 ok($cluster->on_leader(q{SELECT raft_propose('the end'::text)}), 'the group continues');
-ok($cluster->wait_same_state, 'all nodes hold the same');
+ok($cluster->wait_same_state,                                    'all nodes hold the same');
 
 done_testing();
 
@@ -121,13 +130,15 @@ sub follows
 sub sent_to
 {
 	my ($name) = @_;
-	return $cluster->value($leader, "SELECT sent_messages FROM pg_stat_raft_replication WHERE node = '$name'") // 0;
+	return $cluster->value($leader,
+		"SELECT sent_messages FROM pg_stat_raft_replication WHERE node = '$name'") // 0;
 }
 
 sub replicating
 {
 	my ($name) = @_;
-	return $cluster->value($name, q{SELECT count(*) FROM pg_stat_raft_replication WHERE progress = 'replicate'}) // 0;
+	return $cluster->value($name,
+		q{SELECT count(*) FROM pg_stat_raft_replication WHERE progress = 'replicate'}) // 0;
 }
 
 # Number of malformed messages.  An append is malformed if the terms of its entries decrease.

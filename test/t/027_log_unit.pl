@@ -11,7 +11,9 @@ use Test::More;
 
 my $module = RaftModule->new;
 
-is($module->wrong('log', table => 1, seeds => 20, steps => 3000), '', 'the log does what its model does');
-is($module->wrong('log_damage', table => 1, seeds => 20, steps => 300), '', 'a damaged log is read whole or with an error');
+is($module->wrong('log', table => 1, seeds => 20, steps => 3000),
+	'', 'the log does what its model does');
+is($module->wrong('log_damage', table => 1, seeds => 20, steps => 300),
+	'', 'a damaged log is read whole or with an error');
 
 done_testing();

@@ -14,20 +14,26 @@ use Test::More;
 my ($header) = slurp_file('src/raft/wire/eventlog.h') =~ /RAFT_EVENTLOG_HEADER\s+(\d+)/;
 
 # In the order of RaftEventType (src/raft/core/raft.h).
-my @types = ('boot', 'tick', 'receive', 'propose', 'write durable', 'write failed',
-	'applied', 'compacted', 'installed', 'peer unreachable', 'settings', 'resign', 'transfer', 'read', 'forward');
+my @types = (
+	'boot',          'tick',             'receive',  'propose',
+	'write durable', 'write failed',     'applied',  'compacted',
+	'installed',     'peer unreachable', 'settings', 'resign',
+	'transfer',      'read',             'forward');
+
 # Nothing happens here that causes these.
 my %absent = map { $_ => 1 } ('write failed', 'installed', 'transfer');
 
 # Use a small log, so that it is compacted.
-my $cluster = RaftCluster->new(settings => {
+my $cluster = RaftCluster->new(
+	settings => {
 		'raft_pg.record_events' => 'on',
-		'raft_pg.log_size' => '1MB' });
+		'raft_pg.log_size'      => '1MB' });
 
 sub newest
 {
 	my ($name) = @_;
-	return (sort { (stat $b)[9] <=> (stat $a)[9] || -s $b <=> -s $a } $cluster->recordings($name))[0];
+	return (sort { (stat $b)[9] <=> (stat $a)[9] || -s $b <=> -s $a } $cluster->recordings($name))
+	  [0];
 }
 
 # [position, length, type] of each record (src/raft/wire/eventlog.h).
@@ -66,18 +72,20 @@ sub wait_log
 # --- a group at work ---
 
 my $leader = $cluster->start;
-my $load = RaftLoad->start($cluster, clients => 4);
+my $load   = RaftLoad->start($cluster, clients => 4);
 ok($load->wait_progress(100), 'commands are acknowledged');
-ok($cluster->kill9($leader), 'the leader dies');
-ok($load->wait_progress(50), 'the other two continue');
+ok($cluster->kill9($leader),  'the leader dies');
+ok($load->wait_progress(50),  'the other two continue');
 $cluster->start_again($leader);
 my $second = $cluster->wait_leader;
 ok($second, 'it comes back');
 set($_, 'raft_pg.heartbeat_interval', '70ms') foreach $cluster->names;
 $cluster->on_leader("SELECT raft_propose(repeat('x', 30000))") foreach 1 .. 40;
 ok($load->wait_progress(50), 'and all continue');
+
 # Of the three, two forward the command.
-$cluster->node($_)->safe_psql('postgres', "SELECT raft_propose('from $_'), raft_barrier()") foreach $cluster->names;
+$cluster->node($_)->safe_psql('postgres', "SELECT raft_propose('from $_'), raft_barrier()")
+  foreach $cluster->names;
 my $history = $load->stop;
 ok($cluster->wait_same_state, 'all three hold the same');
 RaftLoad::check($cluster, $history);
@@ -98,7 +106,7 @@ ok($seen{$_}, ($seen{$_} // 0) . " events are \"$_\"") foreach grep { !$absent{$
 
 # --- a replay detects changes ---
 
-my $bytes = slurp_file(($cluster->recordings($leader))[0]);
+my $bytes   = slurp_file(($cluster->recordings($leader))[0]);
 my $changed = PostgreSQL::Test::Utils::tempdir() . '/changed.events';
 
 sub replay_changed
@@ -115,7 +123,9 @@ foreach my $place (40, $header + 1, $header + 100, int(length($bytes) / 2))
 	my $flipped = $bytes;
 
 	substr($flipped, $place, 1) ^= "\x10";
-	like(replay_changed($flipped), qr/(damaged|not a recording).*^0 passed, 1 failed$/ms,
+	like(
+		replay_changed($flipped),
+		qr/(damaged|not a recording).*^0 passed, 1 failed$/ms,
 		"a changed byte at $place is refused");
 }
 
@@ -129,8 +139,10 @@ foreach my $type ('tick', 'receive', 'write durable', 'applied')
 	like(replay_changed($without), qr/^0 passed, 1 failed$/m, "a missing \"$type\" is noticed");
 }
 
-like(replay_changed(substr($bytes, 0, length($bytes) - 5)),
-	qr/ends within a step\n1 passed, 0 failed$/m, 'a torn end is no failure');
+like(
+	replay_changed(substr($bytes, 0, length($bytes) - 5)),
+	qr/ends within a step\n1 passed, 0 failed$/m,
+	'a torn end is no failure');
 
 # --- file errors ---
 
@@ -138,6 +150,7 @@ like(replay_changed(substr($bytes, 0, length($bytes) - 5)),
 my $next = ($cluster->recordings('a'))[-1];
 $next =~ s/boot(\d+)\.events$/'boot' . ($1 + 1) . '.events'/e;
 symlink '/dev/full', $next or die "$next: $!";
+
 # The next file of b cannot be created, and c has no permissions for the directory at all.
 chmod 0500, $cluster->node('b')->data_dir . '/raft_pg_events';
 append_to_file($cluster->node('c')->data_dir . '/postgresql.conf', "raft_pg.record_events = off\n");
@@ -148,7 +161,8 @@ ok(wait_log('a', qr/WARNING:  could not write to file "raft_pg_events\/.*No spac
 	'a full disk ends the recording');
 ok(wait_log('b', qr/WARNING:  could not create file "raft_pg_events\/.*Permission denied/),
 	'a file that cannot be created is a warning');
-is(scalar $cluster->recordings('c'), scalar grep({ index($_, $cluster->node('c')->data_dir) == 0 } @files),
+is( scalar $cluster->recordings('c'),
+	scalar grep({ index($_, $cluster->node('c')->data_dir) == 0 } @files),
 	'nothing is recorded where it is off');
 chmod 0700, $cluster->node('b')->data_dir . '/raft_pg_events';
 unlink $next;
@@ -160,16 +174,17 @@ $cluster->node('c')->safe_psql('postgres', 'SELECT raft_stop()');
 $cluster->node('c')->safe_psql('postgres', 'SELECT raft_start()');
 ok($cluster->wait_leader, 'node c starts again');
 $cluster->on_leader("SELECT raft_propose(repeat('y', 30000))") foreach 1 .. 40;
-ok(wait_log('c', qr/has reached "raft_pg.record_events_limit" \(1 MB\)/), 'the limit ends the recording');
+ok(wait_log('c', qr/has reached "raft_pg.record_events_limit" \(1 MB\)/),
+	'the limit ends the recording');
 
 $cluster->node('a')->restart;
-ok($cluster->wait_leader, 'node a starts again');
+ok($cluster->wait_leader,                         'node a starts again');
 ok($cluster->propose($cluster->wait_leader, 'z'), 'the group takes commands');
 set('a', 'raft_pg.record_events', 'off');
 ok(wait_log('a', qr/stopped recording events of Raft node "a"/), 'switched off while it runs');
 my $size = -s newest('a');
 ok($cluster->propose($cluster->wait_leader, 'z'), 'the group takes commands');
-ok($cluster->wait_same_state, 'and all three hold the same');
+ok($cluster->wait_same_state,                     'and all three hold the same');
 is(-s newest('a'), $size, 'nothing more is recorded');
 
 $output = $cluster->replay(map { newest($_) } qw(a c));

@@ -1,4 +1,5 @@
-# What processes hand to each other in shared memory, each module by itself, against models in memory (test/unit/host).
+# What processes hand to each other in shared memory, each module by itself, against models in
+# memory (test/unit/host).
 
 use strict;
 use warnings;
@@ -12,10 +13,14 @@ use Test::More;
 my $module = RaftModule->new;
 
 # the queue first, because the inbox is built on it
-is($module->wrong('queue', seeds => 20, steps => 5000), '', 'the queue of proposals does what its model does');
+is($module->wrong('queue', seeds => 20, steps => 5000),
+	'', 'the queue of proposals does what its model does');
 is($module->wrong('inbox', seeds => 20, steps => 5000), '', 'the inbox does what its model does');
-is($module->wrong('peers', seeds => 8, steps => 4000), '', 'the peers are the members, whoever comes and goes');
-is($module->wrong('proposals', seeds => 20, steps => 20000), '', 'whatever becomes of a command, its proposer is told the truth');
-is($module->wrong('settle', table => 1, seeds => 10, steps => 2000), '', 'what is on disk is durable, and nothing else');
+is($module->wrong('peers', seeds => 8,  steps => 4000),
+	'', 'the peers are the members, whoever comes and goes');
+is($module->wrong('proposals', seeds => 20, steps => 20000),
+	'', 'whatever becomes of a command, its proposer is told the truth');
+is($module->wrong('settle', table => 1, seeds => 10, steps => 2000),
+	'', 'what is on disk is durable, and nothing else');
 
 done_testing();

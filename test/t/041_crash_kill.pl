@@ -26,7 +26,7 @@ foreach my $round (1 .. 2)
 
 	my ($follower) = $cluster->others($cluster->wait_leader);
 	ok($cluster->kill9($follower), "round $round: a follower dies");
-	ok($load->wait_progress(50), 'the other two continue');
+	ok($load->wait_progress(50),   'the other two continue');
 	$cluster->start_again($follower);
 	ok($load->wait_progress(50), 'and all three after its return');
 

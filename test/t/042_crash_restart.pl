@@ -21,24 +21,27 @@ foreach my $mode (qw(fast immediate))
 	$cluster->node($_)->stop($mode) foreach $cluster->names;
 	$cluster->node($_)->start foreach $cluster->names;
 	$leader = $cluster->wait_leader;
-	ok($leader, "all servers were stopped ($mode) and started: the group is there, without a raft_start()");
+	ok($leader,
+		"all servers were stopped ($mode) and started: the group is there, without a raft_start()");
 	ok($cluster->wait_same_state, 'all three hold the same');
 	is($cluster->digest('a'), $digest, 'and nothing was lost or applied twice');
 }
 
 # When a process crashes, PostgreSQL resets its shared memory and runs crash recovery.
-my $node = $cluster->node($leader);
+my $node    = $cluster->node($leader);
 my $backend = $cluster->client($leader);
-my $pid = $backend->value('SELECT pg_backend_pid()');
+my $pid     = $backend->value('SELECT pg_backend_pid()');
 kill 'KILL', $pid;
-ok( $cluster->wait_until('the server to recover', sub { !RaftCluster::alive($pid) && $cluster->wait_leader }),
+ok( $cluster->wait_until(
+		'the server to recover',
+		sub { !RaftCluster::alive($pid) && $cluster->wait_leader }),
 	'a backend of the leader was killed: the server recovers and the group is there again');
 ok($cluster->on_leader("SELECT raft_propose('after the backend'::text)"), 'it takes commands');
 
 foreach my $worker (qw(node applier))
 {
 	$leader = $cluster->wait_leader;
-	$pid = $cluster->value($leader,
+	$pid    = $cluster->value($leader,
 		"SELECT pid FROM pg_stat_activity WHERE backend_type ILIKE 'raft%$worker%'");
 	ok($pid, "the $worker worker shows in pg_stat_activity");
 	kill 'TERM', $pid;
@@ -50,7 +53,8 @@ foreach my $worker (qw(node applier))
 				return $other && $other != $pid;
 			}),
 		'it was terminated: another takes its place');
-	ok($cluster->on_leader("SELECT raft_propose('after the $worker'::text)"), 'the group takes commands');
+	ok($cluster->on_leader("SELECT raft_propose('after the $worker'::text)"),
+		'the group takes commands');
 }
 ok($cluster->wait_same_state, 'all three hold the same');
 
@@ -58,10 +62,12 @@ ok($cluster->wait_same_state, 'all three hold the same');
 my ($stopped) = $cluster->others($cluster->wait_leader);
 $cluster->node($stopped)->safe_psql('postgres', 'SELECT raft_stop()');
 $cluster->node($stopped)->restart;
-is( $cluster->value($stopped, "SELECT count(*) FROM pg_stat_activity WHERE backend_type ILIKE 'raft%node%'"),
-	0, 'after raft_stop() and a restart the group does not run');
+is( $cluster->value(
+		$stopped, "SELECT count(*) FROM pg_stat_activity WHERE backend_type ILIKE 'raft%node%'"),
+	0,
+	'after raft_stop() and a restart the group does not run');
 $cluster->start_groups($stopped);
-ok($cluster->wait_leader, 'raft_start() with the same members lets it rejoin');
+ok($cluster->wait_leader,     'raft_start() with the same members lets it rejoin');
 ok($cluster->wait_same_state, 'with what it has missed');
 
 done_testing();

@@ -16,17 +16,22 @@ $cluster->start_servers;
 $cluster->create_state;
 $node->safe_psql('postgres', 'SELECT raft_start()');
 
-sub worker { return $cluster->value('a', q{SELECT pid FROM pg_stat_activity WHERE backend_type = 'raft_pg node'}) // 0; }
-sub error  { return $cluster->state('a')->{error} // ''; }
+sub worker
+{
+	return $cluster->value('a',
+		q{SELECT pid FROM pg_stat_activity WHERE backend_type = 'raft_pg node'}) // 0;
+}
+sub error { return $cluster->state('a')->{error} // ''; }
 
 # Kills the node worker soon after its start, as a bug might, and waits until the server accepts
 # connections again.
 sub crash
 {
-	my $pid = $cluster->wait_until('the node worker', \&worker) or return 0;
+	my $pid     = $cluster->wait_until('the node worker', \&worker) or return 0;
 	my $backend = $cluster->client('a');
 
 	kill 'KILL', $pid;
+
 	# a crash terminates every backend
 	$cluster->wait_until('the crash', sub { $backend->query('SELECT 1')->{lost} });
 	return $cluster->wait_until('the server', sub { $cluster->value('a', 'SELECT 1') });
@@ -35,7 +40,7 @@ sub crash
 foreach my $round (1 .. 2)
 {
 	ok(crash(), "crash $round");
-	ok($cluster->wait_until('the group', sub { ($cluster->state('a')->{role} // '') eq 'leader' }),
+	ok( $cluster->wait_until('the group', sub { ($cluster->state('a')->{role} // '') eq 'leader' }),
 		'a crash now and then may have any cause: the group is started at once');
 }
 
@@ -43,14 +48,21 @@ my @pauses;
 foreach my $round (3 .. 4)
 {
 	ok(crash(), "crash $round");
-	ok($cluster->wait_until('the pause', sub { error() =~ /the server has crashed $round times.*delay of (\d+) s/ && push @pauses, $1 }),
+	ok( $cluster->wait_until(
+			'the pause',
+			sub {
+				error() =~ /the server has crashed $round times.*delay of (\d+) s/ && push @pauses,
+				  $1;
+			}),
 		'from the third in a row on there is a pause, and raft_state() tells of it');
-	is(worker(), 0, 'in which no worker runs');
+	is(worker(),                      0,          'in which no worker runs');
 	is($cluster->state('a')->{state}, 'starting', 'the group is about to start');
 }
 cmp_ok($pauses[1], '>', $pauses[0], 'the pauses grow');
-like(PostgreSQL::Test::Utils::slurp_file($node->logfile),
-	qr/WARNING: .*delaying the start of the Raft group of database "postgres" by $pauses[1] s/, 'the server log tells of it, too');
+like(
+	PostgreSQL::Test::Utils::slurp_file($node->logfile),
+	qr/WARNING: .*delaying the start of the Raft group of database "postgres" by $pauses[1] s/,
+	'the server log tells of it, too');
 
 # --- raft_start() resets the delay ---
 
@@ -58,11 +70,15 @@ ok(crash(), 'crash 5, after the pause has passed');
 $cluster->wait_until('the pause', sub { error() =~ /crashed 5 times/ });
 is(worker(), 0, 'the longest pause so far');
 $node->safe_psql('postgres', 'SELECT raft_start()');
-ok($cluster->wait_until('the group', sub { ($cluster->state('a')->{role} // '') eq 'leader' }, timeout => 15),
+ok( $cluster->wait_until(
+		'the group',
+		sub { ($cluster->state('a')->{role} // '') eq 'leader' },
+		timeout => 15),
 	'raft_start() ends it');
 is(error(), '', 'and nothing is told of it any more');
 ok(crash(), 'a crash after that');
-ok($cluster->wait_until('the group', sub { ($cluster->state('a')->{role} // '') eq 'leader' }), 'counts from one again');
+ok($cluster->wait_until('the group', sub { ($cluster->state('a')->{role} // '') eq 'leader' }),
+	'counts from one again');
 
 # --- not the group's fault ---
 

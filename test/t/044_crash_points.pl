@@ -2,7 +2,8 @@
 # proposal to the answer: on the leader and on a follower.  What was acknowledged is there once,
 # what was refused is nowhere, everything else is there once or not at all.
 #
-# "make check" tries some of the steps, "make check-long" all of them on both servers, and on both at once.
+# "make check" tries some of the steps, "make check-long" all of them on both servers, and on both
+# at once.
 
 use strict;
 use warnings;
@@ -15,12 +16,25 @@ use RaftInjection;
 use Test::More;
 
 # In the order of a command's life.  A follower has the part that is about its log and its applier.
-my @in_log = (qw(writing written placed flushing flushed durable reported ready), qw(applier_iteration committing committed applied));
-my @all    = (qw(queued take taken), @in_log, qw(telling awaiting left answered));
-my @walk   = $ENV{RAFT_LONG}
-  ? ((map { [ $_, 'leader' ] } @all), (map { [ $_, 'follower' ] } @in_log), (map { [ $_, 'leader', 'follower' ] } @all))
-  : ([ 'written', 'leader' ], [ 'placed', 'follower' ], [ 'flushed', 'leader' ], [ 'reported', 'follower' ],
-	[ 'ready', 'leader' ], [ 'committing', 'follower' ], [ 'committed', 'leader' ], [ 'telling', 'leader' ]);
+my @in_log = (
+	qw(writing written placed flushing flushed durable reported ready),
+	qw(applier_iteration committing committed applied));
+my @all = (qw(queued take taken), @in_log, qw(telling awaiting left answered));
+my @walk =
+  $ENV{RAFT_LONG}
+  ? (
+	(map { [ $_, 'leader' ] } @all),
+	(map { [ $_, 'follower' ] } @in_log),
+	(map { [ $_, 'leader', 'follower' ] } @all))
+  : (
+	[ 'written',    'leader' ],
+	[ 'placed',     'follower' ],
+	[ 'flushed',    'leader' ],
+	[ 'reported',   'follower' ],
+	[ 'ready',      'leader' ],
+	[ 'committing', 'follower' ],
+	[ 'committed',  'leader' ],
+	[ 'telling',    'leader' ]);
 
 my $cluster = RaftCluster->new;
 $cluster->start;
@@ -45,7 +59,7 @@ foreach my $step (@walk)
 	$cluster->crash(@victims);
 	$stop{ $victims[0] }->clear($point);
 	$cluster->start_again(@victims);
-	$cluster->start_groups(@victims);    # without the pause after several crashes
+	$cluster->start_groups(@victims);               # without the pause after several crashes
 	ok($reached && $cluster->wait_leader && $load->wait_progress(10), "\"$point\": @roles");
 }
 

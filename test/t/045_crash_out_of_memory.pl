@@ -1,6 +1,6 @@
 # An allocation fails somewhere in the node worker, in the applier, or in a session that proposes:
-# the process reports it, and the group continues by itself, without a loss.  "make check-long" tries
-# many more allocations.
+# the process reports it, and the group continues by itself, without a loss.  "make check-long"
+# tries many more allocations.
 
 use strict;
 use warnings;
@@ -13,10 +13,20 @@ use RaftInjection;
 use Test::More;
 
 # Which allocation fails, counted from the injection point.
-my @few  = (1, 2, 5, 17, 60, 150);
-my %fail = $ENV{RAFT_LONG}
-  ? (applier_iteration => [ 1 .. 400 ], committing => [ 1 .. 20 ], queued => [ 1 .. 40 ], iteration => [ 1 .. 15 ], opening => [ map { 4 * $_ } 1 .. 40 ])
-  : (applier_iteration => [ @few, 400 ], queued => [ 1, 4 ], iteration => [ 1, 10 ], opening => [ 5, 60 ]);
+my @few = (1, 2, 5, 17, 60, 150);
+my %fail =
+  $ENV{RAFT_LONG}
+  ? (
+	applier_iteration => [ 1 .. 400 ],
+	committing        => [ 1 .. 20 ],
+	queued            => [ 1 .. 40 ],
+	iteration         => [ 1 .. 15 ],
+	opening           => [ map { 4 * $_ } 1 .. 40 ])
+  : (
+	applier_iteration => [ @few, 400 ],
+	queued            => [ 1,    4 ],
+	iteration         => [ 1,    10 ],
+	opening           => [ 5,    60 ]);
 
 my $cluster = RaftCluster->new;
 $cluster->start;
@@ -25,7 +35,8 @@ my $load = RaftLoad->start($cluster, clients => 3, pause => 0.01);
 
 $load->wait_progress(20);
 
-# The node worker comes back after a pause, which grows with each failure unless an administrator starts the group.
+# The node worker comes back after a pause, which grows with each failure unless an administrator
+# starts the group.
 sub fails
 {
 	my ($name, $point, $which) = @_;
@@ -55,7 +66,9 @@ foreach my $point (sort keys %fail)
 		my ($follower) = $cluster->others($leader);
 		$good++ if fails($which % 2 || $point eq 'queued' ? $leader : $follower, $point, $which);
 	}
-	is($good, scalar @{ $fail{$point} }, "behind \"$point\": each allocation fails once, and the group continues");
+	is( $good,
+		scalar @{ $fail{$point} },
+		"behind \"$point\": each allocation fails once, and the group continues");
 }
 
 # Without a hand on it, the last time.
@@ -69,7 +82,9 @@ ok($cluster->wait_same_state, 'all three hold the same');
 RaftLoad::check($cluster, $history);
 foreach my $name ($cluster->names)
 {
-	my $workers = join ' ', sort map { title($_) =~ /raft_pg (\w+)/ ? $1 : () } RaftCluster::children_of($cluster->node($name)->{_pid});
+	my $workers = join ' ',
+	  sort map { title($_) =~ /raft_pg (\w+)/ ? $1 : () }
+	  RaftCluster::children_of($cluster->node($name)->{_pid});
 	is($workers, 'applier flusher launcher node', "$name has each of its workers once");
 }
 

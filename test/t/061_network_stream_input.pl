@@ -19,14 +19,16 @@ my ($victim, $away) = $cluster->others($leader);
 # Stop one member, so that the test can impersonate it.
 my $group = $cluster->value($leader, 'SELECT group_id FROM pg_stat_raft');
 my $boot  = $cluster->value($away,   'SELECT boot_count FROM pg_stat_raft');
-my %id    = map { $_ => $cluster->value($leader, "SELECT node_id FROM raft.members WHERE node = '$_'") }
+my %id =
+  map { $_ => $cluster->value($leader, "SELECT node_id FROM raft.members WHERE node = '$_'") }
   $cluster->names;
 $cluster->node($away)->stop;
 $leader = $cluster->wait_leader($leader, $victim);
-my ($log, $incarnation) = map { $cluster->value($victim, "SELECT $_ FROM raft.peers WHERE node_id = $id{$away}") }
+my ($log, $incarnation) =
+  map { $cluster->value($victim, "SELECT $_ FROM raft.peers WHERE node_id = $id{$away}") }
   qw(log_id incarnation);
 my $proof = $cluster->value($leader, "SELECT log_id FROM raft.peers WHERE node_id = $id{$victim}");
-my $term = $cluster->state($leader)->{term};
+my $term  = $cluster->state($leader)->{term};
 
 # What the node that is away would say, but for some changes.
 sub call
@@ -61,11 +63,19 @@ sub introduction
 
 my $superuser = $cluster->client($victim);
 my @calls     = (
-	[ 'who speaks later versions only', { lowest => 98, highest => 99 }, '0A000', qr/has no protocol version in common with this node/ ],
-	[ 'who speaks earlier versions only', { lowest => 0, highest => 0 }, '0A000', qr/has no protocol version in common/ ],
-	[ 'another group', { group => q{'00000000-0000-0000-0000-000000000001'} }, '55000', qr/another Raft group/ ],
-	[ 'who means another node', { recipient => "'$leader'" }, '55000', qr/another Raft node/ ],
-	[ 'nobody', { sender => 'NULL' }, '22004', qr/null/ ],
+	[   'who speaks later versions only',
+		{ lowest => 98, highest => 99 },
+		'0A000',
+		qr/has no protocol version in common with this node/ ],
+	[   'who speaks earlier versions only',
+		{ lowest => 0, highest => 0 },
+		'0A000',
+		qr/has no protocol version in common/ ],
+	[   'another group',
+		{ group => q{'00000000-0000-0000-0000-000000000001'} },
+		'55000', qr/another Raft group/ ],
+	[ 'who means another node',  { recipient => "'$leader'" },     '55000', qr/another Raft node/ ],
+	[ 'nobody',                  { sender    => 'NULL' },          '22004', qr/null/ ],
 	[ 'a name that is too long', { sender => q{repeat('x', 64)} }, '22023', qr/exceeds 63 bytes/ ]);
 my $versions;
 
@@ -78,19 +88,36 @@ foreach my $case (@calls)
 	like($error->{M}, $message, 'and the message says why');
 	$versions //= $error->{D};
 }
-like($versions, qr/^It supports versions 98 to 99, this node \d+ to \d+\.$/, 'a refused version comes with those of both');
+like(
+	$versions,
+	qr/^It supports versions 98 to 99, this node \d+ to \d+\.$/,
+	'a refused version comes with those of both');
 
 my @callers = (
 	[ 'a member with another log', { log => $log + 1 }, '55000', qr/different log/ ],
-	[ 'a start that does not know the last one', { incarnation => 1, former => [ 2, 3 ], boot => $boot + 1 }, '55000', qr/older state/ ],
-	[ 'the last start under another number', { boot => 4000000000000000000 }, '55000', qr/older state/ ],
-	[ 'a later start under the same number', { incarnation => 1, former => [$incarnation] }, '55000', qr/older state/ ],
-	[ 'a database of another encoding',
-		{ environment => 'encoding LATIN1, locale provider "c", collate "c", ctype "c"' }, '55000', qr/is not compatible with this one/ ],
-	[ 'a database of another collation',
-		{ environment => 'encoding UTF8, locale provider "c", collate "de_de.utf8", ctype "c"' }, '55000', qr/is not compatible with this one/ ],
-	[ 'a database that speaks of itself in another encoding', { environment => "\xff" }, '22021', qr/not in the encoding/ ],
-	[ 'a place with a password', { place => 'host=/nowhere password=hush' }, '42501', qr/contains a password/ ],
+	[   'a start that does not know the last one',
+		{ incarnation => 1, former => [ 2, 3 ], boot => $boot + 1 },
+		'55000', qr/older state/ ],
+	[   'the last start under another number',
+		{ boot => 4000000000000000000 },
+		'55000',
+		qr/older state/ ],
+	[   'a later start under the same number',
+		{ incarnation => 1, former => [$incarnation] },
+		'55000', qr/older state/ ],
+	[   'a database of another encoding',
+		{ environment => 'encoding LATIN1, locale provider "c", collate "c", ctype "c"' },
+		'55000', qr/is not compatible with this one/ ],
+	[   'a database of another collation',
+		{ environment => 'encoding UTF8, locale provider "c", collate "de_de.utf8", ctype "c"' },
+		'55000', qr/is not compatible with this one/ ],
+	[   'a database that speaks of itself in another encoding',
+		{ environment => "\xff" },
+		'22021', qr/not in the encoding/ ],
+	[   'a place with a password',
+		{ place => 'host=/nowhere password=hush' },
+		'42501',
+		qr/contains a password/ ],
 	[ 'the recipient itself', { id => $id{$victim} }, '55000', qr/own identity/ ]);
 foreach my $case (@callers)
 {
@@ -102,13 +129,13 @@ foreach my $case (@callers)
 }
 
 my @introductions = (
-	[ 'nothing',                       '' ],
-	[ 'text',                          'GET / HTTP/1.1' . "\r\n" x 2 ],
-	[ 'a piece of an introduction',    substr(introduction(), 0, 100) ],
-	[ 'numbers without an end',        pack('V', 0xffffffff) . substr(introduction(), 4) ],
-	[ 'a text without an end',         substr(introduction(), 0, 56) . pack('V', 0xffffffff) ],
-	[ 'zeros',                         "\0" x 300 ],
-	[ 'more than it may be',           introduction(place => 'x' x 16384) ]);
+	[ 'nothing',                    '' ],
+	[ 'text',                       'GET / HTTP/1.1' . "\r\n" x 2 ],
+	[ 'a piece of an introduction', substr(introduction(), 0, 100) ],
+	[ 'numbers without an end',     pack('V', 0xffffffff) . substr(introduction(), 4) ],
+	[ 'a text without an end',      substr(introduction(), 0, 56) . pack('V', 0xffffffff) ],
+	[ 'zeros',                      "\0" x 300 ],
+	[ 'more than it may be',        introduction(place => 'x' x 16384) ]);
 foreach my $case (@introductions)
 {
 	my ($what, $introduction) = @$case;
@@ -119,9 +146,12 @@ foreach my $case (@introductions)
 
 # The arguments of a member's call are not visible in pg_stat_activity.
 $superuser->query('CREATE ROLE observer LOGIN REPLICATION IN ROLE pg_monitor');
-my $shown = $cluster->client($victim, user => 'observer')->query(
-	q{SELECT query FROM pg_stat_activity WHERE application_name LIKE 'raft_pg: % -> %'});
-is_deeply([ map { $_->[0] } @{ $shown->{rows} } ], [ "Raft stream of $leader" ], 'an observer sees whose stream it is');
+my $shown = $cluster->client($victim, user => 'observer')
+  ->query(q{SELECT query FROM pg_stat_activity WHERE application_name LIKE 'raft_pg: % -> %'});
+is_deeply(
+	[ map { $_->[0] } @{ $shown->{rows} } ],
+	["Raft stream of $leader"],
+	'an observer sees whose stream it is');
 
 my $result = $superuser->query('BEGIN; CALL raft.stream(' . call() . ')');
 is($result->{error}{C}, '25001', 'a stream inside a transaction block is refused');
@@ -131,17 +161,22 @@ $superuser->query($_) foreach 'CREATE ROLE guest LOGIN', 'CREATE ROLE courier LO
 $result = $cluster->client($victim, user => 'guest')->query('CALL raft.stream(' . call() . ')');
 is($result->{error}{C}, '42501', "a role without REPLICATION may not open a stream");
 my $courier = $cluster->client($victim, user => 'courier', timeout => 30);
-ok(RaftFrame::open_stream($courier, call(), introduction())->{hello}, 'one with it may, without any grant');
+ok(RaftFrame::open_stream($courier, call(), introduction())->{hello},
+	'one with it may, without any grant');
 $courier->close;
-$courier = $cluster->client($victim, user => 'courier', options => '-c default_transaction_read_only=off');
+$courier =
+  $cluster->client($victim, user => 'courier', options => '-c default_transaction_read_only=off');
 $result = $courier->query($_)
   and is($result->{error}{C}, '42501', "but not: $_")
-  foreach 'TABLE raft.node', 'TABLE raft.peers', 'TABLE raft.resets', 'TABLE raft.log', 'TABLE raft.applied', 'TABLE raft.failures', 'TABLE raft.skips',
-  'DELETE FROM raft.peers', 'SELECT raft.stat()', 'SELECT raft.member_list()', 'SELECT raft_reset_identity()';
+  foreach 'TABLE raft.node', 'TABLE raft.peers', 'TABLE raft.resets', 'TABLE raft.log',
+  'TABLE raft.applied',     'TABLE raft.failures', 'TABLE raft.skips',
+  'DELETE FROM raft.peers', 'SELECT raft.stat()',  'SELECT raft.member_list()',
+  'SELECT raft_reset_identity()';
 
 # A lock that blocks a stream delays only this call, and only for a limited time.
 my $locker = $cluster->client($victim);
-$locker->query($_) foreach 'BEGIN', 'CREATE TABLE holds_a_lock (node_id integer REFERENCES raft.peers)';
+$locker->query($_)
+  foreach 'BEGIN', 'CREATE TABLE holds_a_lock (node_id integer REFERENCES raft.peers)';
 $result = RaftFrame::open_stream($superuser, call(), introduction());
 is($result->{C}, '55P03', 'a call that meets a lock ends after raft_pg.connect_timeout');
 $locker->query('ROLLBACK');
@@ -186,62 +221,89 @@ my $right  = RaftFrame::frame(%right, type => RaftFrame::PREVOTE);
 my $record = RaftFrame::record(index => 1, term => $term, data => 'x');
 
 my $client = open_stream();
-ok($client, 'a member may open a stream');
+ok($client,                                         'a member may open a stream');
 ok($client->send_raw(RaftFrame::copy_data($right)), 'and send a message');
 ok( $cluster->wait_until(
 		'the message to be read',
-		sub { $cluster->value($victim, "SELECT incoming FROM pg_stat_raft_replication WHERE node = '$away'") eq 't' }),
+		sub {
+			$cluster->value($victim,
+				"SELECT incoming FROM pg_stat_raft_replication WHERE node = '$away'") eq 't';
+		}),
 	'which is taken');
 $client->send_message('c', '');
 my ($type) = $client->receive;
-is($type, 'c', 'the end of a stream is confirmed');
-is(scalar @{ $client->answer->{rows} }, 0, 'and the session continues');
-is($client->value('SELECT 7'), 7, 'with queries');
+is($type,                               'c', 'the end of a stream is confirmed');
+is(scalar @{ $client->answer->{rows} }, 0,   'and the session continues');
+is($client->value('SELECT 7'),          7,   'with queries');
 
 my $flipped = $right;
 substr($flipped, 50, 1) ^= "\x01";
 my @hostile = (
-	[ 'text',                      'GET / HTTP/1.1' . "\r\n" x 2 ],
-	[ 'zeros',                     "\0" x 300 ],
-	[ 'an unknown message type',   'z' . pack('N', 4) ],
-	[ 'an empty message',          RaftFrame::copy_data('') ],
-	[ 'a length below the header', 'd' . pack('N', 2) ],
-	[ 'a length of two gigabytes', 'd' . pack('N', 0x7fffffff) . 'x' x 100 ],
-	[ 'a length beyond the limit', 'd' . pack('N', 64 * 1024 * 1024) . 'x' x 100 ],
-	[ 'a truncated header',        RaftFrame::copy_data(substr($right, 0, 60)) ],
-	[ 'one flipped bit',           RaftFrame::copy_data($flipped) ],
-	[ 'a length field that lies',  RaftFrame::copy_data(RaftFrame::frame(%right, length => 200)) ],
-	[ 'bytes behind the frame',    RaftFrame::copy_data($right . 'x') ],
+	[ 'text',                       'GET / HTTP/1.1' . "\r\n" x 2 ],
+	[ 'zeros',                      "\0" x 300 ],
+	[ 'an unknown message type',    'z' . pack('N', 4) ],
+	[ 'an empty message',           RaftFrame::copy_data('') ],
+	[ 'a length below the header',  'd' . pack('N', 2) ],
+	[ 'a length of two gigabytes',  'd' . pack('N', 0x7fffffff) . 'x' x 100 ],
+	[ 'a length beyond the limit',  'd' . pack('N', 64 * 1024 * 1024) . 'x' x 100 ],
+	[ 'a truncated header',         RaftFrame::copy_data(substr($right, 0, 60)) ],
+	[ 'one flipped bit',            RaftFrame::copy_data($flipped) ],
+	[ 'a length field that lies',   RaftFrame::copy_data(RaftFrame::frame(%right, length => 200)) ],
+	[ 'bytes behind the frame',     RaftFrame::copy_data($right . 'x') ],
 	[ 'a frame of a later version', RaftFrame::copy_data(RaftFrame::frame(%right, version => 99)) ],
-	[ 'a frame of an earlier version', RaftFrame::copy_data(RaftFrame::frame(%right, version => 1)) ],
-	[ 'a message with the body of another',
-		RaftFrame::copy_data(RaftFrame::frame(%right, type => RaftFrame::PREVOTE, body => [ 0, 0, 0, 0, 1 ])) ],
-	[ 'a log that begins after the entries', RaftFrame::copy_data(RaftFrame::frame(%right, first => 2)) ],
-	[ 'a last entry of a future term',
-		RaftFrame::copy_data(RaftFrame::frame(%right, type => RaftFrame::VOTE, last => 1, last_term => $term + 1)) ],
-	[ 'a frame of another group',
-		RaftFrame::copy_data(RaftFrame::frame(%right, group => '00000000-0000-0000-0000-000000000001')) ],
-	[ 'a frame of another sender', RaftFrame::copy_data(RaftFrame::frame(%right, from => $id{$leader})) ],
-	[ 'a frame to another node',   RaftFrame::copy_data(RaftFrame::frame(%right, to => $id{$leader})) ],
-	[ 'a frame of another boot',   RaftFrame::copy_data(RaftFrame::frame(%right, boot => $boot + 1)) ],
-	[ 'a term that no group has come to', RaftFrame::copy_data(RaftFrame::frame(%right, term => $term + 2**32 + 1000)) ],
+	[   'a frame of an earlier version',
+		RaftFrame::copy_data(RaftFrame::frame(%right, version => 1)) ],
+	[   'a message with the body of another',
+		RaftFrame::copy_data(
+			RaftFrame::frame(%right, type => RaftFrame::PREVOTE, body => [ 0, 0, 0, 0, 1 ])) ],
+	[   'a log that begins after the entries',
+		RaftFrame::copy_data(RaftFrame::frame(%right, first => 2)) ],
+	[   'a last entry of a future term',
+		RaftFrame::copy_data(
+			RaftFrame::frame(%right, type => RaftFrame::VOTE, last => 1, last_term => $term + 1)) ],
+	[   'a frame of another group',
+		RaftFrame::copy_data(
+			RaftFrame::frame(%right, group => '00000000-0000-0000-0000-000000000001')) ],
+	[   'a frame of another sender',
+		RaftFrame::copy_data(RaftFrame::frame(%right, from => $id{$leader})) ],
+	[   'a frame to another node',
+		RaftFrame::copy_data(RaftFrame::frame(%right, to => $id{$leader})) ],
+	[   'a frame of another boot', RaftFrame::copy_data(RaftFrame::frame(%right, boot => $boot + 1))
+	],
+	[   'a term that no group has come to',
+		RaftFrame::copy_data(RaftFrame::frame(%right, term => $term + 2**32 + 1000)) ],
 	[ 'an unknown kind of message', RaftFrame::copy_data(RaftFrame::frame(%right, type => 250)) ],
-	[ 'more entries promised than sent',
+	[   'more entries promised than sent',
 		RaftFrame::copy_data(RaftFrame::frame(%right, n_entries => 3, records => $record)) ],
-	[ 'an entry with a wrong checksum',
-		RaftFrame::copy_data(RaftFrame::frame(%right, n_entries => 1,
-			records => RaftFrame::record(index => 1, term => $term, data => 'x', crc => 1))) ],
-	[ 'an entry with a gap before it',
-		RaftFrame::copy_data(RaftFrame::frame(%right, n_entries => 1,
-			records => RaftFrame::record(index => 9, term => $term, data => 'x'))) ],
-	[ 'an entry of a future term',
-		RaftFrame::copy_data(RaftFrame::frame(%right, n_entries => 1,
-			records => RaftFrame::record(index => 1, term => $term + 5, data => 'x'))) ],
-	[ 'an entry of no kind',
-		RaftFrame::copy_data(RaftFrame::frame(%right, n_entries => 1,
-			records => RaftFrame::record(index => 1, term => $term, data => 'x', kind => 0))) ],
-	[ 'an entry count without end',
-		RaftFrame::copy_data(RaftFrame::frame(%right, n_entries => 0xffffffff, records => $record)) ]);
+	[   'an entry with a wrong checksum',
+		RaftFrame::copy_data(
+			RaftFrame::frame(
+				%right,
+				n_entries => 1,
+				records   => RaftFrame::record(index => 1, term => $term, data => 'x', crc => 1)))
+	],
+	[   'an entry with a gap before it',
+		RaftFrame::copy_data(
+			RaftFrame::frame(
+				%right,
+				n_entries => 1,
+				records   => RaftFrame::record(index => 9, term => $term, data => 'x'))) ],
+	[   'an entry of a future term',
+		RaftFrame::copy_data(
+			RaftFrame::frame(
+				%right,
+				n_entries => 1,
+				records   => RaftFrame::record(index => 1, term => $term + 5, data => 'x'))) ],
+	[   'an entry of no kind',
+		RaftFrame::copy_data(
+			RaftFrame::frame(
+				%right,
+				n_entries => 1,
+				records   => RaftFrame::record(index => 1, term => $term, data => 'x', kind => 0)))
+	],
+	[   'an entry count without end',
+		RaftFrame::copy_data(RaftFrame::frame(%right, n_entries => 0xffffffff, records => $record))
+	]);
 
 foreach my $case (@hostile)
 {
@@ -250,7 +312,7 @@ foreach my $case (@hostile)
 }
 
 # A peer that dies in the middle of a message, at every possible length.
-my $whole = RaftFrame::copy_data($right);
+my $whole  = RaftFrame::copy_data($right);
 my $opened = 0;
 foreach my $length (1 .. length($whole) - 1)
 {
@@ -260,7 +322,8 @@ foreach my $length (1 .. length($whole) - 1)
 	$peer->send_raw(substr($whole, 0, $length));
 	$peer->close;
 }
-cmp_ok($opened, '>', 20, 'a stream may end in the middle of a message, and be opened again at once');
+cmp_ok($opened, '>', 20,
+	'a stream may end in the middle of a message, and be opened again at once');
 
 # Randomly damaged messages, reproducible from a seed.
 srand(20240607);
@@ -276,7 +339,7 @@ cmp_ok($refused, '>=', 58, "of 60 messages damaged at random $refused end their 
 # --- the group is unaffected ---
 
 is($cluster->state($leader)->{role}, 'leader', 'the leader still leads');
-is($cluster->state($victim)->{term}, $term, 'in the same term');
+is($cluster->state($victim)->{term}, $term,    'in the same term');
 ok(!$cluster->node($victim)->log_contains('was terminated by signal|PANIC'), 'no process crashed');
 $cluster->start_again($away);
 ok($cluster->wait_leader, 'the member that was away returns');

@@ -24,8 +24,8 @@ $node->safe_psql('postgres', 'CREATE EXTENSION raft_pg');
 sub start_with
 {
 	my ($option) = @_;
-	my $client = $cluster->client('a');
-	my $result = $client->query(qq[SELECT raft_start('a', '{"a": "host=/nowhere $option"}')]);
+	my $client   = $cluster->client('a');
+	my $result   = $client->query(qq[SELECT raft_start('a', '{"a": "host=/nowhere $option"}')]);
 	$client->close;
 	return $result->{error} // {};
 }
@@ -49,10 +49,13 @@ foreach my $case (@refused)
 	like($error->{D} // '', $detail ? qr/$detail/ : qr/shown to its readers/, 'and the detail why');
 	is(scalar(grep { /hush/ } map { $_ // '' } @$error{qw(M D H)}), 0, 'without telling it');
 }
-is(start_with('replication=database')->{C}, '22023', 'what raft_pg sets itself is refused for that reason');
+is(start_with('replication=database')->{C},
+	'22023', 'what raft_pg sets itself is refused for that reason');
 is($cluster->value('a', 'SELECT count(*) FROM raft.node'), 0, 'nothing was stored');
 
 is_deeply(start_with('coming_option=open'), {}, 'a later option that is neither is taken');
-is($cluster->value('a', 'SELECT conninfo FROM raft.members'), 'coming_option=open host=/nowhere', 'and shown');
+is( $cluster->value('a', 'SELECT conninfo FROM raft.members'),
+	'coming_option=open host=/nowhere',
+	'and shown');
 
 done_testing();

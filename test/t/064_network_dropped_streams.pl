@@ -20,24 +20,42 @@ my $node = $cluster->node('a');
 
 # Stop the other member, so that the test can impersonate it.
 my $group = $cluster->value('a', 'SELECT group_id FROM pg_stat_raft');
-my %id    = map { $_ => $cluster->value('a', "SELECT node_id FROM raft.members WHERE node = '$_'") } qw(a b);
+my %id =
+  map { $_ => $cluster->value('a', "SELECT node_id FROM raft.members WHERE node = '$_'") } qw(a b);
 my $boot  = $cluster->value('b', 'SELECT boot_count FROM pg_stat_raft');
 my $term  = $cluster->state('b')->{term};
 my $proof = $cluster->value('b', "SELECT log_id FROM raft.peers WHERE node_id = $id{a}");
 $cluster->node('b')->stop;
-my ($log, $incarnation) = map { $cluster->value('a', "SELECT $_ FROM raft.peers WHERE node_id = $id{b}") } qw(log_id incarnation);
-my $call = RaftFrame::call($group, 'b', 'a');
-my $introduction = RaftFrame::introduction(id => $id{b}, log => $log, recipient_log => $proof, boot => $boot,
-	incarnation => $incarnation, last => 1000000, term => 1000000);
-my $frame = RaftFrame::frame(group => $group, from => $id{b}, to => $id{a}, boot => $boot,
-	term => $term, type => RaftFrame::PREVOTE);
+my ($log, $incarnation) =
+  map { $cluster->value('a', "SELECT $_ FROM raft.peers WHERE node_id = $id{b}") }
+  qw(log_id incarnation);
+my $call         = RaftFrame::call($group, 'b', 'a');
+my $introduction = RaftFrame::introduction(
+	id            => $id{b},
+	log           => $log,
+	recipient_log => $proof,
+	boot          => $boot,
+	incarnation   => $incarnation,
+	last          => 1000000,
+	term          => 1000000);
+my $frame = RaftFrame::frame(
+	group => $group,
+	from  => $id{b},
+	to    => $id{a},
+	boot  => $boot,
+	term  => $term,
+	type  => RaftFrame::PREVOTE);
 my $message = 'd' . pack('N', 4 + length $frame) . $frame;
 
 # Opens a TCP connection that requests messages of all levels.
 sub connected
 {
-	return $cluster->client('a', tcp => 1, application_name => 'raft_pg: test', timeout => 60,
-		options => '-c client_min_messages=debug5');
+	return $cluster->client(
+		'a',
+		tcp              => 1,
+		application_name => 'raft_pg: test',
+		timeout          => 60,
+		options          => '-c client_min_messages=debug5');
 }
 
 sub streaming
@@ -67,13 +85,28 @@ sub reset_connection
 sub part_of_a_frame { return substr($message, 0, 1 + $_[0] * 17 % (length($message) - 1)) }
 
 my %points = (
-	'as soon as it has asked' => sub { my $client = connected() or return 0; $client->send_query("CALL raft.stream($call)"); return $client; },
-	'before its introduction'   => sub { return called(); },
-	'within its introduction'   => sub { my $client = called() or return 0; $client->send_raw(substr(RaftFrame::copy_data($introduction), 0, 1 + $_[0] * 9)); return $client; },
-	'before its first frame'  => sub { return streaming(); },
-	'within a frame'          => sub { my $client = streaming() or return 0; $client->send_raw(part_of_a_frame($_[0])); return $client; },
-	'behind a frame'          => sub { my $client = streaming() or return 0; $client->send_raw($message); return $client; },
-	'in good order'           => sub { my $client = streaming() or return 0; $client->send_message('X', ''); return $client; });
+	'as soon as it has asked' => sub {
+		my $client = connected() or return 0;
+		$client->send_query("CALL raft.stream($call)");
+		return $client;
+	},
+	'before its introduction' => sub { return called(); },
+	'within its introduction' => sub {
+		my $client = called() or return 0;
+		$client->send_raw(substr(RaftFrame::copy_data($introduction), 0, 1 + $_[0] * 9));
+		return $client;
+	},
+	'before its first frame' => sub { return streaming(); },
+	'within a frame'         => sub {
+		my $client = streaming() or return 0;
+		$client->send_raw(part_of_a_frame($_[0]));
+		return $client;
+	},
+	'behind a frame' =>
+	  sub { my $client = streaming() or return 0; $client->send_raw($message); return $client; },
+	'in good order' =>
+	  sub { my $client = streaming() or return 0; $client->send_message('X', ''); return $client; }
+);
 my %ways = ('is closed' => sub { $_[0]->close }, 'is reset' => \&reset_connection);
 
 my $from = -s $node->logfile;
@@ -93,50 +126,70 @@ foreach my $point (sort keys %points)
 }
 
 # A newer stream replaces one that is stopped and cannot notice that its client has disconnected.
-sub streams { return $cluster->value('a', q{SELECT string_agg(pid::text, ' ') FROM pg_stat_activity WHERE application_name = 'raft_pg: test'}) // ''; }
+sub streams
+{
+	return $cluster->value('a',
+		q{SELECT string_agg(pid::text, ' ') FROM pg_stat_activity WHERE application_name = 'raft_pg: test'}
+	) // '';
+}
 ok($cluster->wait_until('the streams to end', sub { streams() eq '' }), 'the streams end');
 foreach my $way (sort keys %ways)
 {
 	my $client = streaming();
-	my $pid = streams();
+	my $pid    = streams();
 	kill 'STOP', $pid;
 	$ways{$way}->($client);
 	my $newer = connected();
 	$newer->send_query("CALL raft.stream($call)");
 	$newer->receive;
 	$newer->send_raw(RaftFrame::copy_data($introduction));
-	ok( $cluster->wait_until('the newer stream to wait',
-			sub { ($cluster->value('a', qq{SELECT count(*) FROM pg_stat_activity WHERE application_name = 'raft_pg: test'
-				AND pid <> $pid AND wait_event_type = 'Extension'}) // 0) == 1 }),
+	ok( $cluster->wait_until(
+			'the newer stream to wait',
+			sub {
+				(   $cluster->value(
+						'a',
+						qq{SELECT count(*) FROM pg_stat_activity WHERE application_name = 'raft_pg: test'
+				AND pid <> $pid AND wait_event_type = 'Extension'}) // 0) == 1;
+			}),
 		'another stream asks for the place of one that stands still');
 	kill 'CONT', $pid;
 	is(($newer->receive)[0], 'd', "and gets it, when the connection of the first $way");
 	$newer->close;
 }
 
-ok( $cluster->wait_until('the streams to end',
-		sub { ($cluster->value('a', q{SELECT count(*) FROM pg_stat_activity WHERE application_name = 'raft_pg: test'}) // 1) == 0 }),
+ok( $cluster->wait_until(
+		'the streams to end',
+		sub {
+			(   $cluster->value('a',
+					q{SELECT count(*) FROM pg_stat_activity WHERE application_name = 'raft_pg: test'}
+				) // 1) == 0;
+		}),
 	'all of them end');
 
 my @said = split /\n/, slurp_file($node->logfile, $from);
-cmp_ok(scalar(grep { /the stream of Raft node "b"|could not receive data from Raft node "b"/ } @said),
+cmp_ok(
+	scalar(grep { /the stream of Raft node "b"|could not receive data from Raft node "b"/ } @said),
 	'>=', 32, 'the log tells of those that broke');
 foreach my $wrong (qr/Bad file descriptor/, qr/ XX\d\d\d /, qr/PANIC|was terminated by signal/)
 {
 	my @wrong = grep { /$wrong/ } @said;
-	is(scalar @wrong, 0, "and has nothing like $wrong") or diag(join "\n", @wrong[0 .. ($#wrong > 5 ? 5 : $#wrong)]);
+	is(scalar @wrong, 0, "and has nothing like $wrong")
+	  or diag(join "\n", @wrong[ 0 .. ($#wrong > 5 ? 5 : $#wrong) ]);
 }
 
 # Before a session can know that its client has disconnected, it may still send something: the
 # response to the call, the error for a replaced stream, and here also log messages.  Its own socket
 # is still open then.
-cmp_ok(scalar(grep { /was replaced by a newer one/ } @said), '>=', 2, 'those that were replaced are told so');
+cmp_ok(scalar(grep { /was replaced by a newer one/ } @said),
+	'>=', 2, 'those that were replaced are told so');
 my @written = grep { /could not send data to client/ } @said;
-is(scalar(grep { !/ 08\d\d\d .*(?:Broken pipe|reset by peer)/ } @written), 0, 'nothing is written to a socket that the server itself has closed')
+is(scalar(grep { !/ 08\d\d\d .*(?:Broken pipe|reset by peer)/ } @written),
+	0, 'nothing is written to a socket that the server itself has closed')
   or diag(join "\n", @written);
 
 $cluster->start_again('b');
 ok($cluster->wait_leader, 'the member returns');
-ok($cluster->on_leader(q{SELECT raft_propose('after all that'::text)}), 'and the group takes commands');
+ok($cluster->on_leader(q{SELECT raft_propose('after all that'::text)}),
+	'and the group takes commands');
 
 done_testing();

@@ -13,18 +13,21 @@ use Time::HiRes qw(sleep);
 
 use constant {
 	ROUNDS => 7,    # connection attempts of each peer
-	# one that is giving up, the next one, and another one for a slow machine
-	MOST => 3 };
+					# one that is giving up, the next one, and another one for a slow machine
+	MOST   => 3 };
 
-my $cluster = RaftCluster->new(settings => { 'raft_pg.connect_timeout' => '700ms' });
-my $leader  = $cluster->start;
+my $cluster  = RaftCluster->new(settings => { 'raft_pg.connect_timeout' => '700ms' });
+my $leader   = $cluster->start;
 my ($locked) = $cluster->others($leader);
-my @peers = $cluster->others($locked);
+my @peers    = $cluster->others($locked);
 
 my $locker = $cluster->client($locked);
-$locker->query($_) foreach 'BEGIN', 'CREATE TABLE holds_a_lock (node_id integer REFERENCES raft.peers)';
+$locker->query($_)
+  foreach 'BEGIN', 'CREATE TABLE holds_a_lock (node_id integer REFERENCES raft.peers)';
 my $watcher = $cluster->client($locked);
-$watcher->query(q{SELECT pg_terminate_backend(pid) FROM pg_stat_activity WHERE application_name LIKE 'raft_pg: % -> %'});
+$watcher->query(
+	q{SELECT pg_terminate_backend(pid) FROM pg_stat_activity WHERE application_name LIKE 'raft_pg: % -> %'}
+);
 
 my (%attempts, %most);
 my $enough = $cluster->wait_until(
@@ -35,7 +38,8 @@ my $enough = $cluster->wait_until(
 		foreach (1 .. 10)
 		{
 			my %now;
-			my $rows = $watcher->query(q{SELECT application_name, pid, backend_start FROM pg_stat_activity
+			my $rows = $watcher->query(
+				q{SELECT application_name, pid, backend_start FROM pg_stat_activity
 				WHERE application_name LIKE 'raft_pg: % -> %'})->{rows};
 			foreach my $row (@$rows)
 			{
@@ -53,14 +57,21 @@ my $enough = $cluster->wait_until(
 ok($enough, 'while a lock is held, each peer tries ' . ROUNDS . ' times and more');
 foreach my $peer (@peers)
 {
-	cmp_ok($most{"raft_pg: $peer -> $locked"} // 0, '<=', MOST, "never are there more than @{[MOST]} backends for $peer");
+	cmp_ok($most{"raft_pg: $peer -> $locked"} // 0,
+		'<=', MOST, "never are there more than @{[MOST]} backends for $peer");
 }
-is(scalar(grep { ($cluster->value($_, "SELECT link FROM pg_stat_raft_replication WHERE node = '$locked'") // '') eq 'streaming' } @peers),
-	0, 'none has a stream meanwhile');
+is( scalar(
+		grep {
+			(   $cluster->value($_,
+					"SELECT link FROM pg_stat_raft_replication WHERE node = '$locked'") // ''
+			) eq 'streaming'
+		} @peers),
+	0,
+	'none has a stream meanwhile');
 
 $locker->query('ROLLBACK');
 ok($cluster->wait_leader, 'once the lock is gone all three follow one leader');
 ok($cluster->on_leader(q{SELECT raft_propose('after the lock'::text)}), 'who takes commands');
-ok($cluster->wait_same_state, 'and all hold the same');
+ok($cluster->wait_same_state,                                           'and all hold the same');
 
 done_testing();

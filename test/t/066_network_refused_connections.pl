@@ -3,8 +3,8 @@
 # temporary, it tries more often.  The node's own log has one line when the refusals begin, and one
 # when they end.
 #
-# In this test an injection point makes the node ignore the delay and connect at once.  The view still
-# shows when it would have connected.
+# In this test an injection point makes the node ignore the delay and connect at once.  The view
+# still shows when it would have connected.
 
 use strict;
 use warnings;
@@ -30,7 +30,10 @@ chmod 0600, $passfile;
 (my $members = $cluster->members) =~ s/user=\w+/user=raft passfile=$passfile/g;
 $cluster->start_servers;
 $cluster->create_state;
-$cluster->node($_)->safe_psql('postgres', qq{CREATE ROLE raft LOGIN REPLICATION PASSWORD 'right'; SELECT raft_start('$_', '$members')}) foreach qw(a b);
+$cluster->node($_)
+  ->safe_psql('postgres',
+	qq{CREATE ROLE raft LOGIN REPLICATION PASSWORD 'right'; SELECT raft_start('$_', '$members')})
+  foreach qw(a b);
 ok($cluster->wait_leader, 'two nodes elect a leader');
 my $stop = RaftInjection->new($cluster, 'a');
 my $hba  = slurp_file($refusing->data_dir . '/pg_hba.conf');
@@ -45,7 +48,11 @@ sub set_hba
 	return;
 }
 
-sub link_to_b { return $cluster->value('a', "SELECT $_[0] FROM pg_stat_raft_replication WHERE node = 'b'") // '' }
+sub link_to_b
+{
+	return $cluster->value('a', "SELECT $_[0] FROM pg_stat_raft_replication WHERE node = 'b'")
+	  // '';
+}
 
 sub lines
 {
@@ -62,14 +69,18 @@ sub planned
 	my (@waits, %seen);
 
 	$stop->set('impatient', 'on');
-	$refusing->safe_psql('postgres', q{SELECT pg_terminate_backend(pid) FROM pg_stat_activity WHERE application_name = 'raft_pg: a -> b'});
+	$refusing->safe_psql('postgres',
+		q{SELECT pg_terminate_backend(pid) FROM pg_stat_activity WHERE application_name = 'raft_pg: a -> b'}
+	);
 	my $client = $cluster->client('a');
 	my $enough = $cluster->wait_until(
 		"attempts refused with $sqlstate",
 		sub {
 			my $attempts = lines($refusing, $from{b}, " $sqlstate raft: FATAL: ");
-			my $row = $client->query(q{SELECT last_error_time, extract(epoch FROM next_attempt - last_error_time)
-				FROM pg_stat_raft_replication WHERE node = 'b' AND refused_since IS NOT NULL AND next_attempt IS NOT NULL})->{rows}[0];
+			my $row      = $client->query(
+				q{SELECT last_error_time, extract(epoch FROM next_attempt - last_error_time)
+				FROM pg_stat_raft_replication WHERE node = 'b' AND refused_since IS NOT NULL AND next_attempt IS NOT NULL}
+			)->{rows}[0];
 			return 0 if !$row || $seen{ $row->[0] }++;
 			push @waits, $row->[1];
 			return $attempts >= ATTEMPTS;
@@ -86,9 +97,12 @@ sub goes_on
 	# An administrator who does not want to wait can reload the configuration.
 	$stop->clear('impatient');
 	$dialler->reload;
-	ok($cluster->wait_until('the stream', sub { link_to_b('link') eq 'streaming' }), "$sqlstate: once it is let in, the node has its stream");
+	ok($cluster->wait_until('the stream', sub { link_to_b('link') eq 'streaming' }),
+		"$sqlstate: once it is let in, the node has its stream");
 	is(link_to_b('next_attempt IS NULL'), 't', 'and plans no attempt');
-	ok($cluster->wait_until('the end of the trouble', sub { lines($dialler, $from->{a}, 'stream to Raft node "b" is open') == 1 }),
+	ok( $cluster->wait_until(
+			'the end of the trouble',
+			sub { lines($dialler, $from->{a}, 'stream to Raft node "b" is open') == 1 }),
 		'its own log has one line for the end');
 	my @begin = lines($dialler, $from->{a}, 'could not open stream to Raft node "b"');
 	is(scalar @begin, 1, 'and one for the beginning') or diag(join "\n", @begin);
@@ -97,16 +111,25 @@ sub goes_on
 }
 
 my @lasting = (
-	[ '28000', sub { set_hba('local all raft reject') }, sub { set_hba('') }, 'pg_hba.conf rejects connection' ],
-	[ '28P01', sub { set_hba('local all raft scram-sha-256') }, sub { set_hba('') }, 'password authentication failed' ],
-	[ '42501', sub { $refusing->safe_psql('postgres', 'REVOKE CONNECT ON DATABASE postgres FROM PUBLIC') },
-		sub { $refusing->safe_psql('postgres', 'GRANT CONNECT ON DATABASE postgres TO PUBLIC') }, 'permission denied for database' ]);
+	[   '28000',
+		sub { set_hba('local all raft reject') },
+		sub { set_hba('') },
+		'pg_hba.conf rejects connection' ],
+	[   '28P01',
+		sub { set_hba('local all raft scram-sha-256') },
+		sub { set_hba('') },
+		'password authentication failed' ],
+	[   '42501',
+		sub { $refusing->safe_psql('postgres', 'REVOKE CONNECT ON DATABASE postgres FROM PUBLIC') },
+		sub { $refusing->safe_psql('postgres', 'GRANT CONNECT ON DATABASE postgres TO PUBLIC') },
+		'permission denied for database' ]);
 foreach my $case (@lasting)
 {
 	my ($sqlstate, $break, $mend, $reason) = @$case;
 
 	$break->();
-	ok($cluster->wait_until('the refusal', sub { !$cluster->client('b', user => 'raft') }), "$sqlstate: the role is let in no more");
+	ok($cluster->wait_until('the refusal', sub { !$cluster->client('b', user => 'raft') }),
+		"$sqlstate: the role is let in no more");
 	my ($waits, $from) = planned($sqlstate);
 	like(link_to_b('last_error'), qr/FATAL: $reason/, 'the view tells the reason');
 	cmp_ok($waits->[-1], '>=', 19.9, 'the next attempt would be far ahead');
@@ -118,7 +141,8 @@ foreach my $case (@lasting)
 # A temporary reason, such as too many connections or a server that is starting up.
 $refusing->safe_psql('postgres', 'ALTER ROLE raft CONNECTION LIMIT 0');
 my ($waits, $from) = planned('53300');
-is(scalar(grep { $_ > 7.6 } @$waits), 0, 'there the next attempt is never more than some seconds ahead');
+is(scalar(grep { $_ > 7.6 } @$waits),
+	0, 'there the next attempt is never more than some seconds ahead');
 $refusing->safe_psql('postgres', 'ALTER ROLE raft CONNECTION LIMIT -1');
 goes_on('53300', $from);
 

@@ -35,7 +35,8 @@ sub propose_large
 	my @clients = map { $cluster->client($leader) } 1 .. 4;
 	my $refused = 0;
 
-	$_->send_query(q{SELECT raft_propose(convert_to(repeat('0123456789abcdef', 16384), 'UTF8'))}) foreach @clients;
+	$_->send_query(q{SELECT raft_propose(convert_to(repeat('0123456789abcdef', 16384), 'UTF8'))})
+	  foreach @clients;
 	foreach my $client (@clients)
 	{
 		my $answer = $client->answer;
@@ -45,8 +46,8 @@ sub propose_large
 	return $refused;
 }
 
-my $load     = RaftLoad->start($cluster, clients => 3, names => [$leader], pause => 0.005);
-my $connects = connects();
+my $load       = RaftLoad->start($cluster, clients => 3, names => [$leader], pause => 0.005);
+my $connects   = connects();
 my ($follower) = $cluster->others($leader);
 my ($refused, $progress) = (0, 0);
 foreach my $round (1 .. $rounds)
@@ -60,9 +61,10 @@ foreach my $round (1 .. $rounds)
 	$progress++ if $cluster->wait_applied($cluster->state($leader)->{last_index}, $follower);
 }
 is($refused, 0, 'large commands are applied');
-is($progress, 3 * $rounds, 'and small ones, also while a peer reads nothing, which then catches up');
-is($cluster->wait_leader, $leader, 'under the same leader');
-is(connects(), $connects, 'over the same streams');
+is($progress, 3 * $rounds,
+	'and small ones, also while a peer reads nothing, which then catches up');
+is($cluster->wait_leader, $leader,   'under the same leader');
+is(connects(),            $connects, 'over the same streams');
 
 my $history = $load->stop;
 ok($cluster->wait_same_state, 'all three hold the same');

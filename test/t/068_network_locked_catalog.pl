@@ -17,7 +17,7 @@ sub holder
 {
 	my ($name, $what) = @_;
 	my $client = $cluster->client($name);
-	my $pid = $client->query('SELECT pg_backend_pid()')->{rows}[0][0];
+	my $pid    = $client->query('SELECT pg_backend_pid()')->{rows}[0][0];
 	$client->query('BEGIN');
 	is($client->query($what)->{error}, undef, $what);
 	return ($client, $pid);
@@ -26,7 +26,8 @@ sub holder
 sub about
 {
 	my ($view, $name, $column) = @_;
-	return $cluster->value($leader, $view eq 'peers'
+	return $cluster->value($leader,
+		$view eq 'peers'
 		? "SELECT p.$column FROM raft.peers p JOIN raft.members m USING (node_id) WHERE m.node = '$name'"
 		: "SELECT $column FROM pg_stat_raft_replication WHERE node = '$name'") // '';
 }
@@ -42,11 +43,13 @@ sub noted
 
 sub connects
 {
-	return $cluster->value($held, "SELECT connects FROM pg_stat_raft_replication WHERE node = '$leader'");
+	return $cluster->value($held,
+		"SELECT connects FROM pg_stat_raft_replication WHERE node = '$leader'");
 }
 my $connects = connects();
 my ($client, $pid) = holder($leader,
-	"DELETE FROM raft.peers WHERE node_id = (SELECT node_id FROM raft.members WHERE node = '$held')");
+	"DELETE FROM raft.peers WHERE node_id = (SELECT node_id FROM raft.members WHERE node = '$held')"
+);
 my $index;
 foreach my $round (1 .. 2)
 {
@@ -54,7 +57,8 @@ foreach my $round (1 .. 2)
 	ok($index && noted($free, $index), "another member's progress is noted, round $round");
 }
 $index = $cluster->propose($leader, 'read');
-ok( $cluster->wait_until('the acknowledgement',
+ok( $cluster->wait_until(
+		'the acknowledgement',
 		sub { (about('replication', $held, 'match_index') || 0) >= $index }),
 	'the stream of the member whose row is held is still read');
 cmp_ok(about('peers', $held, 'acknowledged'), '<', $index, 'nothing is noted of it');
@@ -65,11 +69,15 @@ ok(noted($held, $index), 'until the row is free');
 # --- a new stream ---
 
 ($client, $pid) = holder($leader,
-	"DELETE FROM raft.peers WHERE node_id = (SELECT node_id FROM raft.members WHERE node = '$held')");
+	"DELETE FROM raft.peers WHERE node_id = (SELECT node_id FROM raft.members WHERE node = '$held')"
+);
 $cluster->node($held)->restart;
-ok( $cluster->wait_until('the refusal',
-		sub { about('replication', $held, 'incoming_error')
-			  =~ /^table "raft.peers" is locked \(Process $pid holds the row of this node\.\)/ }),
+ok( $cluster->wait_until(
+		'the refusal',
+		sub {
+			about('replication', $held, 'incoming_error') =~
+			  /^table "raft.peers" is locked \(Process $pid holds the row of this node\.\)/;
+		}),
 	'a stream that cannot be noted is refused: by what and by whom');
 $client->query('ROLLBACK');
 ok($cluster->wait_until('the stream', sub { about('replication', $held, 'incoming') eq 't' }),

@@ -1,6 +1,6 @@
-# Servers are updated one at a time to a version of raft_pg that speaks another protocol version.  The
-# group keeps its quorum, and loses no command that it has acknowledged.  Two servers speak the highest
-# version that both know.  Then one server goes back to the old version.
+# Servers are updated one at a time to a version of raft_pg that speaks another protocol version.
+# The group keeps its quorum, and loses no command that it has acknowledged.  Two servers speak the
+# highest version that both know.  Then one server goes back to the old version.
 
 use strict;
 use warnings;
@@ -27,7 +27,8 @@ sub versions
 		foreach my $peer ($cluster->others($name))
 		{
 			$version{"$name $peer"} =
-			  $cluster->value($name, "SELECT protocol FROM pg_stat_raft_replication WHERE node = '$peer'") // 'none';
+			  $cluster->value($name,
+				"SELECT protocol FROM pg_stat_raft_replication WHERE node = '$peer'") // 'none';
 		}
 	}
 	return \%version;
@@ -39,7 +40,8 @@ sub expected_versions
 
 	foreach my $name ($cluster->names)
 	{
-		$version{"$name $_"} = $highest{$name} < $highest{$_} ? $highest{$name} : $highest{$_} foreach $cluster->others($name);
+		$version{"$name $_"} = $highest{$name} < $highest{$_} ? $highest{$name} : $highest{$_}
+		  foreach $cluster->others($name);
 	}
 	return \%version;
 }
@@ -47,7 +49,12 @@ sub expected_versions
 sub streams_are_as_expected
 {
 	my $wanted = expected_versions();
-	return $cluster->wait_until('the streams', sub { my $now = versions(); !grep { $now->{$_} ne $wanted->{$_} } keys %$wanted });
+	return $cluster->wait_until(
+		'the streams',
+		sub {
+			my $now = versions();
+			!grep { $now->{$_} ne $wanted->{$_} } keys %$wanted;
+		});
 }
 
 my $first = $cluster->value($leader, 'SELECT min(protocol) FROM pg_stat_raft_replication');
@@ -76,14 +83,17 @@ foreach my $name ($cluster->others($leader), $leader)
 	ok(update($name, $next_bin), "$name is updated, and all follow one leader");
 	$highest{$name} = $first + 1;
 	ok(streams_are_as_expected(), 'each pair of servers speaks the highest version that both know');
-	ok($load->wait_progress(30), 'and the group takes commands');
+	ok($load->wait_progress(30),  'and the group takes commands');
 }
-is_deeply([ sort { $a <=> $b } values %{ versions() } ], [ ($first + 1) x 6 ], 'all servers speak the new version');
+is_deeply(
+	[ sort { $a <=> $b } values %{ versions() } ],
+	[ ($first + 1) x 6 ],
+	'all servers speak the new version');
 
 ok(update($leader), "$leader goes back to the old version");
 $highest{$leader} = $first;
 ok(streams_are_as_expected(), 'and the others speak it with this one');
-ok($load->wait_progress(30), 'the group takes commands');
+ok($load->wait_progress(30),  'the group takes commands');
 
 my $history = $load->stop;
 ok($cluster->wait_same_state, 'all three hold the same');

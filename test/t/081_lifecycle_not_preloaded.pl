@@ -28,7 +28,7 @@ foreach my $call (
 	is($result->{error}{C}, '55000', "$call: refused");
 	like($result->{error}{H} // '', qr/shared_preload_libraries/, 'with the setting in the hint');
 }
-ok($client->query('SELECT * FROM raft.log')->{rows}, 'the table of the log exists');
+ok($client->query('SELECT * FROM raft.log')->{rows},   'the table of the log exists');
 ok(!$client->query('DROP EXTENSION raft_pg')->{error}, 'the extension can be dropped');
 
 # Conversely, preloading the library without creating the extension is harmless.
@@ -46,9 +46,10 @@ foreach my $case ([ 'raft_pg, plpgsql', 0 ], [ '"$libdir/raft_pg"', 0 ], [ 'plpg
 	$node->append_conf('postgresql.conf', "shared_preload_libraries = '$libraries'");
 	$node->restart;
 	my $log = PostgreSQL::Test::Utils::slurp_file($node->logfile, $offset);
-	my @warnings = $log =~ /WARNING: .*raft_pg is not the first.*\n.*"plpgsql".*\n.*HINT: +List raft_pg first/g;
-	is(scalar @warnings, $warns, "$libraries: $warns warnings");
-	is($cluster->value('a', 'SELECT 1'), 1, 'and the server works');
+	my @warnings =
+	  $log =~ /WARNING: .*raft_pg is not the first.*\n.*"plpgsql".*\n.*HINT: +List raft_pg first/g;
+	is(scalar @warnings,                 $warns, "$libraries: $warns warnings");
+	is($cluster->value('a', 'SELECT 1'), 1,      'and the server works');
 }
 
 done_testing();

@@ -16,11 +16,12 @@ my $nobody  = 'host=' . $node->host . ' port=1';
 $cluster->start_servers;
 $node->safe_psql('postgres', 'CREATE DATABASE first');
 $node->safe_psql('postgres', 'CREATE DATABASE second');
-$node->safe_psql($_, 'CREATE EXTENSION raft_pg') foreach qw(first second);
+$node->safe_psql($_,         'CREATE EXTENSION raft_pg') foreach qw(first second);
 
 # This group never has a leader, so its proposers wait.
 $node->safe_psql('first',
-	qq{SELECT raft_start('a', '{"a": "$nobody dbname=a", "b": "$nobody dbname=b", "c": "$nobody dbname=c"}')});
+	qq{SELECT raft_start('a', '{"a": "$nobody dbname=a", "b": "$nobody dbname=b", "c": "$nobody dbname=c"}')}
+);
 
 my %statement = (
 	proposer => q{SELECT raft_propose('for the first'::text, '5 min')},
@@ -32,9 +33,11 @@ $client{$_}->send_query($statement{$_}) foreach keys %statement;
 ok( $cluster->wait_until(
 		'both sessions to wait',
 		sub {
-			($cluster->value('a',
-				"SELECT count(*) FROM pg_stat_activity WHERE datname = 'first' AND wait_event_type = 'Extension'"
-				  . ' AND pid IN (' . join(', ', @pids) . ')') // 0) == 2;
+			(   $cluster->value('a',
+					"SELECT count(*) FROM pg_stat_activity WHERE datname = 'first' AND wait_event_type = 'Extension'"
+					  . ' AND pid IN ('
+					  . join(', ', @pids)
+					  . ')') // 0) == 2;
 		}),
 	'one session waits for a leader, another for an entry');
 kill 'STOP', @pids;
@@ -46,7 +49,10 @@ ok( $cluster->wait_until(
 	'a group of another database gets the place');
 ok( $cluster->wait_until(
 		'the second group',
-		sub { ($cluster->value('a', 'SELECT applied_index FROM raft_state()', dbname => 'second') // 0) >= 2 }),
+		sub {
+			($cluster->value('a', 'SELECT applied_index FROM raft_state()', dbname => 'second')
+				  // 0) >= 2;
+		}),
 	'and runs');
 kill 'CONT', @pids;
 
@@ -56,7 +62,11 @@ foreach my $who (sort keys %client)
 	is($error->{C}, '55000', "the $who is told that its group was stopped");
 	like($error->{M} // '', qr/was stopped in this database/, 'in so many words');
 }
-is($cluster->value('a', q{SELECT count(*) FROM raft.log WHERE kind = 'command'}, dbname => 'second'),
-	0, 'nothing got into the log of the other database');
+is( $cluster->value(
+		'a',
+		q{SELECT count(*) FROM raft.log WHERE kind = 'command'},
+		dbname => 'second'),
+	0,
+	'nothing got into the log of the other database');
 
 done_testing();

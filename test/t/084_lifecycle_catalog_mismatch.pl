@@ -1,6 +1,6 @@
 # Tables that do not match the library, because the extension was updated before the library, or
-# because a superuser altered them.  The group fails with an error that says why, while the server and
-# its other groups keep running.  Triggers on the tables are never executed by raft_pg.
+# because a superuser altered them.  The group fails with an error that says why, while the server
+# and its other groups keep running.  Triggers on the tables are never executed by raft_pg.
 
 use strict;
 use warnings;
@@ -13,13 +13,18 @@ use Test::More;
 
 my $cluster = RaftCluster->new(
 	nodes    => ['a'],
-	settings => { 'raft_pg.max_groups' => 8, 'max_worker_processes' => 32, 'raft_pg.log_size' => '4MB', 'raft_pg.max_command_size' => '64kB' });
+	settings => {
+		'raft_pg.max_groups'       => 8,
+		'max_worker_processes'     => 32,
+		'raft_pg.log_size'         => '4MB',
+		'raft_pg.max_command_size' => '64kB' });
 my $node = $cluster->node('a');
 $cluster->start;
 
 # Updates of the extension to versions that this library does not support.
 my %update = (
-	applied    => 'ALTER TABLE raft.applied ' . join(', ', map { "ADD COLUMN c$_ text DEFAULT 'later'" } 1 .. 40),
+	applied => 'ALTER TABLE raft.applied '
+	  . join(', ', map { "ADD COLUMN c$_ text DEFAULT 'later'" } 1 .. 40),
 	failures   => 'ALTER TABLE raft.failures ADD COLUMN later integer NOT NULL DEFAULT 1',
 	node_bytes => q{ALTER TABLE raft.node ALTER COLUMN bootstrap TYPE bytea USING '\x07'},
 	node_type  => 'ALTER TABLE raft.node ALTER COLUMN bootstrap TYPE integer USING 7',
@@ -44,14 +49,22 @@ my %reason = (
 my $directory = $node->config_data('--sharedir') . '/extension';
 foreach my $name (sort keys %update)
 {
-	PostgreSQL::Test::Utils::append_to_file("$directory/raft_pg--1.0--$name.sql", "$update{$name};\n");
+	PostgreSQL::Test::Utils::append_to_file("$directory/raft_pg--1.0--$name.sql",
+		"$update{$name};\n");
 }
-END { unlink glob "$directory/raft_pg--1.0--{applied,failures,node,node_bytes,node_type,planted,unlogged}.sql" if defined $directory; }
+
+END
+{
+	unlink glob
+	  "$directory/raft_pg--1.0--{applied,failures,node,node_bytes,node_type,planted,unlogged}.sql"
+	  if defined $directory;
+}
 
 foreach my $name (sort keys %update)
 {
 	$node->safe_psql('postgres', "CREATE DATABASE $name");
-	$node->safe_psql($name, q{
+	$node->safe_psql(
+		$name, q{
 		CREATE EXTENSION raft_pg;
 		CREATE FUNCTION apply(bigint, bytea) RETURNS void LANGUAGE plpgsql
 			AS $$ BEGIN IF $2 = 'fails' THEN RAISE EXCEPTION 'as asked'; END IF; END $$});
@@ -67,13 +80,15 @@ foreach my $name (sort keys %update)
 foreach my $name ('applied', 'failures', 'unlogged')
 {
 	$node->safe_psql($name, q{SELECT raft_propose_async('fails'::text)});
-	ok( $node->poll_query_until($name, q{SELECT apply_error LIKE '%does not match this version%' FROM pg_stat_raft}),
+	ok( $node->poll_query_until(
+			$name, q{SELECT apply_error LIKE '%does not match this version%' FROM pg_stat_raft}),
 		"$name: the applier says so and waits");
 }
 
 my ($code, $out, $error) = $node->psql('planted', q{SELECT raft_propose('fails'::text)});
 like($error, qr/ERROR:  as asked/, 'planted: the command fails by its own fault');
-is($node->safe_psql('planted', 'SELECT message FROM raft.failures'), 'as asked', 'no trigger and no rule has run');
+is($node->safe_psql('planted', 'SELECT message FROM raft.failures'),
+	'as asked', 'no trigger and no rule has run');
 
 # --- at the next start ---
 
@@ -81,27 +96,31 @@ $node->append_conf('postgresql.conf', 'raft_pg.max_failures = 0');
 $node->restart;
 foreach my $name (sort keys %reason)
 {
-	ok( $node->poll_query_until($name, q{SELECT state = 'failed' FROM raft_state()}),
+	ok($node->poll_query_until($name, q{SELECT state = 'failed' FROM raft_state()}),
 		"$name: the group has failed");
 	like($node->safe_psql($name, 'SELECT error FROM raft_state()'), $reason{$name}, 'and says why');
 	is($node->safe_psql($name, 'SELECT applied_index > 0 FROM raft.applied'),
 		't', 'what it has applied stays');
 }
-ok($cluster->wait_leader, 'another group of the server runs');
+ok($cluster->wait_leader,              'another group of the server runs');
 ok($cluster->propose('a', 'unharmed'), 'and takes commands');
 
 # --- no failure is kept ---
 
-$node->safe_psql('postgres', q{
+$node->safe_psql(
+	'postgres', q{
 	CREATE FUNCTION divide(bigint, bytea) RETURNS integer LANGUAGE sql AS 'SELECT 1 / length($2)'});
 $cluster->value('a', q{SELECT raft_set_apply('divide(bigint, bytea)')});
-is($cluster->client('a')->query(q{SELECT raft_propose(''::text)})->{error}{C}, '22012', 'a command fails');
-is($cluster->value('a', q{SELECT failures || ' ' || (SELECT count(*) FROM raft.failures) FROM raft.applied}),
-	'1 0', 'it is counted, and not kept with max_failures = 0');
+is($cluster->client('a')->query(q{SELECT raft_propose(''::text)})->{error}{C},
+	'22012', 'a command fails');
+is( $cluster->value(
+		'a', q{SELECT failures || ' ' || (SELECT count(*) FROM raft.failures) FROM raft.applied}),
+	'1 0',
+	'it is counted, and not kept with max_failures = 0');
 
 ($code, $out, $error) = $node->psql('node', 'SELECT raft_stop()');
 like($error, qr/does not match this version of raft_pg/, 'a function that would write refuses');
-like($error, qr/HINT:.*ALTER EXTENSION raft_pg UPDATE/, 'with what to do');
+like($error, qr/HINT:.*ALTER EXTENSION raft_pg UPDATE/,  'with what to do');
 
 # --- the end ---
 
@@ -110,7 +129,9 @@ foreach my $name ('node', 'node_bytes', 'node_type')
 	is(($node->psql($name, 'DROP EXTENSION raft_pg'))[0], 0, "$name: the extension can be dropped");
 }
 
-unlike(PostgreSQL::Test::Utils::slurp_file($node->logfile), qr/terminated by signal|TRAP:/,
+unlike(
+	PostgreSQL::Test::Utils::slurp_file($node->logfile),
+	qr/terminated by signal|TRAP:/,
 	'no process has crashed');
 
 done_testing();

@@ -16,28 +16,35 @@ my $clock   = RaftClock->new;
 my $cluster = RaftCluster->new(
 	nodes    => ['a'],
 	settings => {
+
 		# enough for the launcher, one group and its notifier
 		'max_worker_processes'            => 5,
-		'max_logical_replication_workers' => 0
-	});
+		'max_logical_replication_workers' => 0 });
 my $node = $cluster->node('a');
 $clock->run(sub { $cluster->start_servers });
 foreach my $database (qw(first second))
 {
 	$node->safe_psql('postgres', "CREATE DATABASE $database");
-	$node->safe_psql($database, 'CREATE EXTENSION raft_pg');
+	$node->safe_psql($database,  'CREATE EXTENSION raft_pg');
 }
 
-sub value_in { my ($database, $sql) = @_; return $cluster->value('a', $sql, dbname => $database) // ''; }
+sub value_in
+{
+	my ($database, $sql) = @_;
+	return $cluster->value('a', $sql, dbname => $database) // '';
+}
+
 sub leads
 {
 	my ($database, %options) = @_;
 	return $cluster->wait_until("the group of $database",
 		sub { value_in($database, 'SELECT role FROM raft_state()') eq 'leader' }, %options);
 }
+
 sub node_worker
 {
-	return value_in('first', q{SELECT pid FROM pg_stat_activity
+	return value_in(
+		'first', q{SELECT pid FROM pg_stat_activity
 		WHERE backend_type = 'raft_pg node' AND datname = 'first'});
 }
 
@@ -48,7 +55,9 @@ ok(leads('first'), 'a group runs');
 $node->safe_psql('second', 'SELECT raft_start()');
 ok( $cluster->wait_until(
 		'the second group to be out of places',
-		sub { value_in('second', 'SELECT error FROM raft_state()') =~ /out of background worker slots/ }),
+		sub {
+			value_in('second', 'SELECT error FROM raft_state()') =~ /out of background worker slots/;
+		}),
 	'the next attempt for another group is made in a minute');
 $node->safe_psql('first', 'SELECT raft_stop()');
 $cluster->wait_until('the places', sub { node_worker() eq '' });
@@ -60,14 +69,27 @@ ok(leads('first'), 'the first group runs again');
 
 # --- the notifier cannot take the applier's place ---
 
-# A parallel query takes the place that was left.  Then the node leads again before the longer delay of its applier is over.
-$cluster->wait_until('the notifier to have told everybody',
-	sub { value_in('first', q{SELECT count(*) FROM pg_stat_activity WHERE backend_type = 'raft_pg notifier'}) eq '0' });
+# A parallel query takes the place that was left.  Then the node leads again before the longer delay
+# of its applier is over.
+$cluster->wait_until(
+	'the notifier to have told everybody',
+	sub {
+		value_in('first',
+			q{SELECT count(*) FROM pg_stat_activity WHERE backend_type = 'raft_pg notifier'}) eq '0';
+	});
 my $parallel = $cluster->client('a', dbname => 'first');
-$parallel->query(q{SELECT set_config(name, 'on', false) FROM pg_settings WHERE name IN ('force_parallel_mode', 'debug_parallel_query')});
+$parallel->query(
+	q{SELECT set_config(name, 'on', false) FROM pg_settings WHERE name IN ('force_parallel_mode', 'debug_parallel_query')}
+);
 $parallel->send_query('SELECT pg_sleep(600)');
-$cluster->wait_until('the parallel query', sub { value_in('first', q{SELECT count(*) FROM pg_stat_activity WHERE backend_type = 'parallel worker'}) eq '1' });
-my $applier = q{SELECT pid FROM pg_stat_activity WHERE backend_type = 'raft_pg applier' AND datname = 'first'};
+$cluster->wait_until(
+	'the parallel query',
+	sub {
+		value_in('first',
+			q{SELECT count(*) FROM pg_stat_activity WHERE backend_type = 'parallel worker'}) eq '1';
+	});
+my $applier =
+  q{SELECT pid FROM pg_stat_activity WHERE backend_type = 'raft_pg applier' AND datname = 'first'};
 foreach my $end (1 .. 2)
 {
 	$cluster->wait_until('the applier', sub { value_in('first', $applier) ne '' });
@@ -75,9 +97,18 @@ foreach my $end (1 .. 2)
 	$cluster->wait_until('its end', sub { value_in('first', $applier) eq '' });
 }
 kill 'TERM', node_worker();
-ok($cluster->wait_until('a command', sub { value_in('first', q{SELECT raft_propose('after that'::text, timeout => '1 s') > 0}) eq 't' }, timeout => 30),
-	'the applier gets the last background worker slot, although others wait to be told of the leader');
-value_in('first', q{SELECT pg_terminate_backend(leader_pid) FROM pg_stat_activity WHERE backend_type = 'parallel worker'});
+ok( $cluster->wait_until(
+		'a command',
+		sub {
+			value_in('first', q{SELECT raft_propose('after that'::text, timeout => '1 s') > 0}) eq
+			  't';
+		},
+		timeout => 30),
+	'the applier gets the last background worker slot, although others wait to be told of the leader'
+);
+value_in('first',
+	q{SELECT pg_terminate_backend(leader_pid) FROM pg_stat_activity WHERE backend_type = 'parallel worker'}
+);
 $node->safe_psql('first', 'SELECT raft_stop()');
 $cluster->wait_until('the places', sub { node_worker() eq '' });
 $node->safe_psql('first', 'SELECT raft_start()');
@@ -112,15 +143,23 @@ ok( $cluster->wait_until(
 		sub { value_in('first', q{SELECT count(*) FROM pg_locks WHERE NOT granted}) eq '1' }),
 	'a command waits for a lock');
 $node->safe_psql('first', 'SELECT raft_stop()');
-ok($cluster->wait_until('the workers to end', sub { value_in('first', q{SELECT count(*) FROM pg_stat_activity
-	WHERE backend_type IN ('raft_pg node', 'raft_pg applier')}) eq '0' }), 'raft_stop() ends the workers all the same');
+ok( $cluster->wait_until(
+		'the workers to end',
+		sub {
+			value_in(
+				'first', q{SELECT count(*) FROM pg_stat_activity
+	WHERE backend_type IN ('raft_pg node', 'raft_pg applier')}) eq '0';
+		}),
+	'raft_stop() ends the workers all the same');
 $holder->query('COMMIT');
 $node->safe_psql('first', 'SELECT raft_start()');
 ok(leads('first'), 'started again');
-ok($cluster->wait_until('the command', sub { value_in('first', 'SELECT count(*) FROM applied') eq '1' }), 'it applies the command');
+ok( $cluster->wait_until(
+		'the command', sub { value_in('first', 'SELECT count(*) FROM applied') eq '1' }),
+	'it applies the command');
 $node->stop;
 my $log = PostgreSQL::Test::Utils::slurp_file($node->logfile);
-unlike($log, qr/FATAL: .*raft_pg/, 'no end of a worker was fatal');
+unlike($log, qr/FATAL: .*raft_pg/,   'no end of a worker was fatal');
 unlike($log, qr/ERROR: .*canceling/, 'and the cancel in it is no error to report');
 
 done_testing();

@@ -15,7 +15,7 @@ sub blocks { return slurp_file("$FindBin::RealBin/../../$_[0]") =~ /^```\w*\n(.*
 
 my ($start)   = grep { /raft_start\('a'/ } blocks('README.md');
 my ($command) = grep { /raft_propose/ } blocks('README.md');
-my ($before, $after) = grep { /^\$ psql /m } blocks('README.md');
+my ($before, $after)         = grep { /^\$ psql /m } blocks('README.md');
 my ($on_leader, $on_another) = grep { /^=# /m } blocks('doc/concepts/commands.md');
 BAIL_OUT('the tour has changed') if !$start || !$command || !$after || !$on_another;
 
@@ -27,28 +27,40 @@ chmod 0600, "$dir/pgpass";
 
 sub openssl { system_or_bail('openssl', @_); return; }
 append_to_file("$dir/extensions", "subjectAltName = DNS:localhost\n");
-openssl(qw(req -x509 -nodes -newkey rsa:2048 -days 2 -subj /CN=authority -keyout), "$dir/ca.key", '-out', "$dir/ca.crt");
-openssl(qw(req -nodes -newkey rsa:2048 -subj /CN=localhost -keyout), "$dir/server.key", '-out', "$dir/server.csr");
-openssl(qw(x509 -req -days 2 -CAcreateserial -in), "$dir/server.csr", '-CA', "$dir/ca.crt", '-CAkey', "$dir/ca.key",
-	'-extfile', "$dir/extensions", '-out', "$dir/server.crt");
+openssl(
+	qw(req -x509 -nodes -newkey rsa:2048 -days 2 -subj /CN=authority -keyout), "$dir/ca.key",
+	'-out',                                                                    "$dir/ca.crt");
+openssl(
+	qw(req -nodes -newkey rsa:2048 -subj /CN=localhost -keyout), "$dir/server.key",
+	'-out',                                                      "$dir/server.csr");
+openssl(qw(x509 -req -days 2 -CAcreateserial -in),
+	"$dir/server.csr", '-CA',             "$dir/ca.crt", '-CAkey', "$dir/ca.key",
+	'-extfile',        "$dir/extensions", '-out',        "$dir/server.crt");
 chmod 0600, "$dir/server.key";
 
 my $cluster = RaftCluster->new(
 	settings => {
 		'raft_pg.election_timeout' => '1s',
-		'listen_addresses'    => '127.0.0.1',
-		'password_encryption' => 'scram-sha-256',
-		$tls ? ('ssl' => 'on', 'ssl_cert_file' => "$dir/server.crt", 'ssl_key_file' => "$dir/server.key") : ()
-	});
+		'listen_addresses'         => '127.0.0.1',
+		'password_encryption'      => 'scram-sha-256',
+		$tls
+		? ( 'ssl'           => 'on',
+			'ssl_cert_file' => "$dir/server.crt",
+			'ssl_key_file'  => "$dir/server.key")
+		: () });
+
 foreach my $name ($cluster->names)
 {
 	my $node = $cluster->node($name);
 
 	unlink $node->data_dir . '/pg_hba.conf';
-	$node->append_conf('pg_hba.conf', join("\n",
+	$node->append_conf(
+		'pg_hba.conf',
+		join("\n",
 			'local     all all              trust',
 			'hostnossl app raft 127.0.0.1/32 scram-sha-256',
-			$tls ? 'hostssl tls raft 127.0.0.1/32 scram-sha-256' : (), ''));
+			$tls ? 'hostssl tls raft 127.0.0.1/32 scram-sha-256' : (),
+			''));
 }
 $cluster->start_servers;
 foreach my $name ($cluster->names)
@@ -71,12 +83,17 @@ sub follow
 	foreach my $step (split /^(?==# )/m, $transcript)
 	{
 		my ($statement, $answer) = $step =~ /^=# (.*?)\n(.*)/s or next;
-		my ($out, $err);
+		my ($out,       $err);
 
-		$answer =~ s/node "b"/node "$leader"/;
+		$answer    =~ s/node "b"/node "$leader"/;
 		$statement =~ s/^(BEGIN; )(.*)/$1\n$2/;
-		$cluster->node($name)->psql($dbname, $statement, stdout => \$out, stderr => \$err, on_error_stop => 0, on_error_die => 0,
-			extra_params => [ '-P', 'tuples_only=off', '-P', 'format=aligned' ]);
+		$cluster->node($name)->psql(
+			$dbname, $statement,
+			stdout        => \$out,
+			stderr        => \$err,
+			on_error_stop => 0,
+			on_error_die  => 0,
+			extra_params  => [ '-P', 'tuples_only=off', '-P', 'format=aligned' ]);
 		if ($answer =~ /^ERROR/)
 		{
 			$answer =~ s/\s+$//;
@@ -84,7 +101,7 @@ sub follow
 		}
 		else
 		{
-			is($err, '', "$dbname: $statement");
+			is($err,                         '', "$dbname: $statement");
 			is((split /\n/, plain($out))[0], (split /\n/, plain($answer))[0], 'with these columns');
 			cmp_ok(scalar(split /\n/, $out), '>=', scalar(split /\n/, $answer), 'and as many rows');
 		}
@@ -97,7 +114,7 @@ sub type_in
 {
 	my ($transcript) = @_;
 	my ($conninfo, $steps) = $transcript =~ /^\$ psql '(.*?)'\n(.*)/s;
-	my @nodes = map { $cluster->node($_) } $cluster->names;
+	my @nodes  = map { $cluster->node($_) } $cluster->names;
 	my $places = 'host=' . join(',', map { $_->host } @nodes);
 
 	$places .= ' port=' . join(',', map { $_->port } @nodes);
@@ -105,7 +122,7 @@ sub type_in
 	foreach my $step (split /^(?==# )/m, $steps)
 	{
 		my ($statement, $answer) = $step =~ /^=# (.*?)\n(.*)/s;
-		my ($out, $err) = run_command([ 'psql', '-X', '-c', $statement, $conninfo ]);
+		my ($out,       $err)    = run_command([ 'psql', '-X', '-c', $statement, $conninfo ]);
 
 		is("$out$err" =~ s/ +$//mgr =~ s/\s+\z//r, $answer =~ s/\s+\z//r, "README: $statement");
 	}
@@ -139,8 +156,10 @@ foreach my $dbname ('app', $tls ? 'tls' : ())
 
 		$sql =~ s/raft_start\('a'/raft_start('$name'/;
 		$sql =~ s/host=10\.0\.0\.(\d)/host=localhost port=$port{$1}/g;
-		$sql =~ s/dbname=app/dbname=tls sslmode=verify-full sslrootcert=$dir\/ca.crt/g if $dbname eq 'tls';
-		is($cluster->node($name)->psql($dbname, $sql, stderr => \$err), 0, "$dbname: the first step on $name");
+		$sql =~ s/dbname=app/dbname=tls sslmode=verify-full sslrootcert=$dir\/ca.crt/g
+		  if $dbname eq 'tls';
+		is($cluster->node($name)->psql($dbname, $sql, stderr => \$err),
+			0, "$dbname: the first step on $name");
 		unlike($err, qr/ERROR/, 'as it stands in README');
 	}
 
@@ -148,24 +167,40 @@ foreach my $dbname ('app', $tls ? 'tls' : ())
 	ok( $cluster->wait_until(
 			'a leader',
 			sub {
-				($leader) = grep { ($cluster->value($_, 'SELECT role FROM raft_state()', dbname => $dbname) // '') eq 'leader'
-					  && ($cluster->value($_, q{SELECT count(*) FROM pg_stat_raft_replication WHERE link = 'streaming' AND incoming AND progress = 'replicate'}, dbname => $dbname) // 0) == 2 } $cluster->names;
+				($leader) = grep {
+					($cluster->value($_, 'SELECT role FROM raft_state()', dbname => $dbname) // '')
+					  eq 'leader'
+					  && (
+						$cluster->value(
+							$_,
+							q{SELECT count(*) FROM pg_stat_raft_replication WHERE link = 'streaming' AND incoming AND progress = 'replicate'},
+							dbname => $dbname) // 0) == 2
+				} $cluster->names;
 				return $leader;
 			}),
 		"$dbname: a leader is elected, and all streams are open");
-	$cluster->value($leader, "SELECT raft_propose('$_'::text)", dbname => $dbname) foreach 1 .. 6, 'cherries', 'quinces';
-	is($cluster->value($leader, q{SELECT count(*) FROM pg_stat_ssl s JOIN pg_stat_activity a USING (pid) WHERE usename = 'raft' AND ssl},
-			dbname => $dbname), 0 + ($dbname eq 'tls' ? 2 : 0), 'by the connections that were meant');
+	$cluster->value($leader, "SELECT raft_propose('$_'::text)", dbname => $dbname)
+	  foreach 1 .. 6, 'cherries', 'quinces';
+	is( $cluster->value(
+			$leader,
+			q{SELECT count(*) FROM pg_stat_ssl s JOIN pg_stat_activity a USING (pid) WHERE usename = 'raft' AND ssl},
+			dbname => $dbname),
+		0 + ($dbname eq 'tls' ? 2 : 0),
+		'by the connections that were meant');
 	follow($leader, $dbname, $leader, $on_leader);
 	my ($another) = $cluster->others($leader);
 	follow($another, $dbname, $leader, $on_another);
 
 	# The role may open streams.  To copy tables, it needs what the hint says.
 	next if $dbname ne 'app';
-	my $error = $cluster->client($another, dbname => $dbname)->query('SELECT raft_repair()')->{error} // {};
-	is($error->{M}, 'permission denied to take a snapshot of this node', "$dbname: the role cannot read the tables");
+	my $error =
+	  $cluster->client($another, dbname => $dbname)->query('SELECT raft_repair()')->{error} // {};
+	is( $error->{M},
+		'permission denied to take a snapshot of this node',
+		"$dbname: the role cannot read the tables");
 	$cluster->node($leader)->safe_psql($dbname, $error->{H});
-	ok($cluster->value($another, 'SELECT raft_repair()', dbname => $dbname), 'until it is granted what the hint says');
+	ok($cluster->value($another, 'SELECT raft_repair()', dbname => $dbname),
+		'until it is granted what the hint says');
 }
 
 ok(lead(qw(a b c)), 'a leads');

@@ -13,7 +13,7 @@ use Test::More;
 
 my $cluster = RaftCluster->new(nodes => ['a']);
 my $node    = $cluster->node('a');
-my $seen    = 0;                                   # how much of the log has been read
+my $seen    = 0;                                  # how much of the log has been read
 my (%taken, %transition);
 
 # Maps "from event" to the number of the transition.
@@ -71,7 +71,7 @@ sub roll_back
 # A DROP DATABASE that fails because of another session, which calls raft_start() meanwhile.
 sub drop_in_vain
 {
-	my ($from) = @_;
+	my ($from)  = @_;
 	my $starter = $cluster->client('a', dbname => 'one');
 	my $dropper = $cluster->client('a');
 
@@ -81,7 +81,10 @@ sub drop_in_vain
 	take($from, 'STOP', $one);
 	$starter->query('COMMIT');
 	take('STOPPING', 'START', $one);
-	like($dropper->answer->{error}{M} // '', qr/is being accessed by other users/, 'the drop of the database fails');
+	like(
+		$dropper->answer->{error}{M} // '',
+		qr/is being accessed by other users/,
+		'the drop of the database fails');
 	$_->close foreach $starter, $dropper;
 	return;
 }
@@ -113,7 +116,7 @@ $node->reload;
 $stop->wait_reached('iteration');
 $stop->clear('iteration');
 take('RUNNING', 'NODE_ENDED', $one);
-start_one();                                       # at once
+start_one();    # at once
 take('STARTING', 'NODE_READY', $one);
 
 # --- drops that are rolled back ---
@@ -137,7 +140,8 @@ $client = drop_one();
 take('FAILED', 'STOP', $one);
 roll_back($client);
 take('STOPPING', 'DROP_OF_FAILED_UNDONE', $one);
-is($cluster->value('a', 'SELECT state FROM raft_state()', dbname => 'one'), 'failed', 'a failed group stays so');
+is($cluster->value('a', 'SELECT state FROM raft_state()', dbname => 'one'),
+	'failed', 'a failed group stays so');
 
 drop_in_vain('FAILED');
 take('RESTARTING', 'DROP_OF_FAILED_UNDONE', $one);
@@ -165,6 +169,8 @@ take('STARTING', 'STOP', $one);
 $stop->clear('opening');
 take('STOPPING', 'WORKERS_GONE', $one);
 
-is(join(' ', sort { $a <=> $b } keys %taken), join(' ', 1 .. $transitions), 'every transition was taken');
+is( join(' ', sort { $a <=> $b } keys %taken),
+	join(' ', 1 .. $transitions),
+	'every transition was taken');
 
 done_testing();

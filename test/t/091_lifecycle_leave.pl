@@ -11,7 +11,10 @@ use RaftCluster;
 use RaftManual;
 use Test::More;
 
-my $cluster = RaftCluster->new(nodes => [qw(a b c d e)], proxy => 1, settings => { 'raft_pg.log_size' => '4MB' });
+my $cluster = RaftCluster->new(
+	nodes    => [qw(a b c d e)],
+	proxy    => 1,
+	settings => { 'raft_pg.log_size' => '4MB' });
 my $leader;
 {
 	# the members' role is no superuser
@@ -24,23 +27,33 @@ my $leader;
 my ($stopped, $cut) = $cluster->others($leader);
 my $refused = qr/^55000 cannot drop/;
 
-sub run   { my ($name, $sql, $db) = @_; return $cluster->node($name)->safe_psql($db // 'postgres', $sql); }
+sub run
+{
+	my ($name, $sql, $db) = @_;
+	return $cluster->node($name)->safe_psql($db // 'postgres', $sql);
+}
 sub error { return RaftManual::error($cluster, @_); }
 
 sub is_plain
 {
 	my ($name, $who) = @_;
 
-	is( run($name, q{SELECT (SELECT count(*) FROM pg_extension WHERE extname = 'raft_pg') + (SELECT count(*) FROM pg_trigger WHERE tgname ~ 'raft')
-			+ (SELECT count(*) FROM pg_shseclabel)}), 0, "$who keeps nothing of raft_pg");
-	is(error($name, q{INSERT INTO item (word) VALUES ('own')}, user => 'app'), '', 'and is writable');
+	is( run($name,
+			q{SELECT (SELECT count(*) FROM pg_extension WHERE extname = 'raft_pg') + (SELECT count(*) FROM pg_trigger WHERE tgname ~ 'raft')
+			+ (SELECT count(*) FROM pg_shseclabel)}),
+		0,
+		"$who keeps nothing of raft_pg");
+	is(error($name, q{INSERT INTO item (word) VALUES ('own')}, user => 'app'),
+		'', 'and is writable');
 	is(RaftManual::words($cluster, $name), 'x y z own', 'with its rows');
 	return;
 }
 
 # --- pg_restore --clean ---
 
-$cluster->on_leader('CREATE TABLE note (id int PRIMARY KEY REFERENCES item); CREATE POLICY p ON note USING (id > 0)');
+$cluster->on_leader(
+	'CREATE TABLE note (id int PRIMARY KEY REFERENCES item); CREATE POLICY p ON note USING (id > 0)'
+);
 $cluster->catch_up;
 my $dump = PostgreSQL::Test::Utils::tempdir() . '/dump';
 system_or_bail('pg_dump', '-Fc', '-f', $dump, $cluster->node($stopped)->connstr('postgres'));
@@ -50,15 +63,20 @@ foreach my $options ([ 'postgres', '--clean' ], [ 'template1', '--clean', '--cre
 
 	$cluster->on_leader('DELETE FROM item');
 	$leader = $cluster->wait_leader;
-	like((run_command([ 'pg_restore', @options, '-d', $cluster->node($leader)->connstr($db), $dump ]))[1],
-		qr/cannot drop .* node of a Raft group/, "pg_restore @options cannot take the leader out of its group");
+	like(
+		(   run_command(
+				[ 'pg_restore', @options, '-d', $cluster->node($leader)->connstr($db), $dump ]))[1],
+		qr/cannot drop .* node of a Raft group/,
+		"pg_restore @options cannot take the leader out of its group");
 	$cluster->catch_up;
 	is(RaftManual::words($cluster, $stopped), 'x y z', 'so what it restores is replicated');
 }
 
 # --- other drops ---
 
-$cluster->on_leader('CREATE TABLE parted (id int PRIMARY KEY) PARTITION BY RANGE (id); CREATE TABLE part PARTITION OF parted DEFAULT');
+$cluster->on_leader(
+	'CREATE TABLE parted (id int PRIMARY KEY) PARTITION BY RANGE (id); CREATE TABLE part PARTITION OF parted DEFAULT'
+);
 $cluster->catch_up;
 run($stopped, 'SELECT raft_stop()');
 foreach my $name ($leader, $cut, $stopped)
@@ -66,22 +84,30 @@ foreach my $name ($leader, $cut, $stopped)
 	like(error($name, $_), $refused, "$name: $_")
 	  foreach 'DROP EXTENSION raft_pg CASCADE', q{DO 'BEGIN DROP EXTENSION IF EXISTS raft_pg; END'},
 	  'SET raft_pg.replicate_ddl = off; DROP SCHEMA public CASCADE';
-	like(error($name, 'DROP DATABASE postgres (FORCE)', dbname => 'template1'), $refused, "$name: DROP DATABASE");
+	like(error($name, 'DROP DATABASE postgres (FORCE)', dbname => 'template1'),
+		$refused, "$name: DROP DATABASE");
 }
-like(error($cluster->wait_leader($cluster->others($stopped)), 'DROP SCHEMA public CASCADE'), $refused, 'nor as replicated DDL');
-like(error($stopped, q{SECURITY LABEL FOR raft_pg ON DATABASE postgres IS 'stopped alone'}), qr/^0A000/, 'the label cannot be forged');
+like(error($cluster->wait_leader($cluster->others($stopped)), 'DROP SCHEMA public CASCADE'),
+	$refused, 'nor as replicated DDL');
+like(error($stopped, q{SECURITY LABEL FOR raft_pg ON DATABASE postgres IS 'stopped alone'}),
+	qr/^0A000/, 'the label cannot be forged');
 run($stopped, 'CREATE DATABASE owned; CREATE ROLE boss SUPERUSER');
-run($stopped, q{SET ROLE boss; CREATE EXTENSION raft_pg; SELECT raft_start('a', '{"a": "port=1", "b": "port=2"}'), raft_stop()}, 'owned');
-like(error($stopped, 'DROP OWNED BY boss CASCADE', dbname => 'owned'), $refused, 'DROP OWNED is refused, too');
+run($stopped,
+	q{SET ROLE boss; CREATE EXTENSION raft_pg; SELECT raft_start('a', '{"a": "port=1", "b": "port=2"}'), raft_stop()},
+	'owned');
+like(error($stopped, 'DROP OWNED BY boss CASCADE', dbname => 'owned'),
+	$refused, 'DROP OWNED is refused, too');
 run($stopped, 'SELECT raft_leave()', 'owned');
 
 # --- leaving ---
 
-like(error($leader, q{SELECT raft.dismiss('guess')}, user => 'raft'), qr/^42501/, 'the role of the members alone removes nobody');
+like(error($leader, q{SELECT raft.dismiss('guess')}, user => 'raft'),
+	qr/^42501/, 'the role of the members alone removes nobody');
 run($stopped, 'SELECT raft_start()');
 $cluster->on_leader("SELECT raft_remove_node('$stopped')");
 $cluster->wait_until('the removal', sub { $cluster->state($stopped)->{state} eq 'removed' });
-like(error($stopped, 'DROP EXTENSION raft_pg CASCADE'), $refused, 'a removed node cannot drop the extension');
+like(error($stopped, 'DROP EXTENSION raft_pg CASCADE'),
+	$refused, 'a removed node cannot drop the extension');
 run($stopped, 'SET raft_pg.replicate_ddl = off; CREATE VIEW mine AS SELECT raft_leader()');
 like(error($stopped, 'SELECT raft_leave()'), qr/^2BP01/, 'leaving drops no object of the user');
 run($stopped, 'SET raft_pg.replicate_ddl = off; DROP VIEW mine');
@@ -90,7 +116,10 @@ is_plain($stopped, 'a removed node');
 
 $cluster->set_names($cluster->others($stopped, $cut));
 $cluster->proxy->cut([$cut], [ $cluster->names ]);
-like(($cluster->node($cut)->psql('postgres', 'SELECT raft_leave()'))[2], qr/WARNING.*without notifying/, 'a node that is cut off leaves with a warning');
+like(
+	($cluster->node($cut)->psql('postgres', 'SELECT raft_leave()'))[2],
+	qr/WARNING.*without notifying/,
+	'a node that is cut off leaves with a warning');
 is_plain($cut, 'it');
 $cluster->on_leader("SELECT raft_remove_node('$cut')");
 
@@ -101,7 +130,8 @@ foreach my $role (qw(leader follower))
 
 	run($name, 'CREATE SCHEMA own; CREATE TABLE own.history (state pg_stat_raft[])');
 	like(error($name, 'SELECT raft_leave()'), qr/^2BP01/, "a column keeps a $role from leaving");
-	is(run($leader, "SELECT role FROM raft.members WHERE node = '$name'"), 'voter', 'and it remains a member');
+	is(run($leader, "SELECT role FROM raft.members WHERE node = '$name'"),
+		'voter', 'and it remains a member');
 	run($name, 'DROP SCHEMA own CASCADE');
 	is(($cluster->node($name)->psql('postgres', 'SELECT raft_leave()'))[2], '', "a $role leaves");
 	is_plain($name, 'it');
@@ -109,18 +139,26 @@ foreach my $role (qw(leader follower))
 }
 ok($cluster->on_leader('DELETE FROM item'), 'the rest of a group of two continues');
 run($leader, 'SELECT raft_stop()');
-is(error($leader, 'DROP EXTENSION raft_pg CASCADE'), '', 'and can drop the extension, since it is alone');
+is(error($leader, 'DROP EXTENSION raft_pg CASCADE'),
+	'', 'and can drop the extension, since it is alone');
 
 # --- a dump becomes a plain database, or a new group ---
 
 $cluster->proxy->heal_all;
 run($_, 'DROP DATABASE postgres (FORCE)', 'template1') foreach $leader, $cut;
-system_or_bail('pg_restore', '--create', '-d', $cluster->node($_)->connstr('template1'), $dump) foreach $leader, $cut;
+system_or_bail('pg_restore', '--create', '-d', $cluster->node($_)->connstr('template1'), $dump)
+  foreach $leader, $cut;
 run($cut, 'SELECT raft_leave()');
 is_plain($cut, 'a restored dump that leaves');
-run($leader, "SELECT raft_start('$leader'); SELECT raft_replicate_schema('public'); INSERT INTO item (word) VALUES ('new')");
-run($cut, "CREATE EXTENSION raft_pg; SELECT raft_start('$cut', join_to => '" . $cluster->conninfo($leader) . "', overwrite => true)");
-ok(RaftManual::wait_voters($cluster, $leader, $cut), 'a node joins a group that was started from a dump');
+run($leader,
+	"SELECT raft_start('$leader'); SELECT raft_replicate_schema('public'); INSERT INTO item (word) VALUES ('new')"
+);
+run($cut,
+		"CREATE EXTENSION raft_pg; SELECT raft_start('$cut', join_to => '"
+	  . $cluster->conninfo($leader)
+	  . "', overwrite => true)");
+ok( RaftManual::wait_voters($cluster, $leader, $cut),
+	'a node joins a group that was started from a dump');
 is(RaftManual::words($cluster, $cut), 'x y z new', 'and gets the restored rows');
 
 done_testing();

@@ -47,8 +47,8 @@ like((perform('Form a group of three'))[2], qr/^a\|.*\nb\|.*\nc\|/, 'the group h
 # --- applications.md ---
 
 perform('Create the role and the tables');
-is((perform('Find the leader'))[0], 'off', 'the leader passes the health check');
-is((perform('Commit exactly once'))[1], 'committed', 'a follower knows the outcome');
+is((perform('Find the leader'))[0],     'off',           'the leader passes the health check');
+is((perform('Commit exactly once'))[1], 'committed',     'a follower knows the outcome');
 is((perform('Read current data on a follower'))[1], 110, 'and reads the result');
 perform('React to a change of leader');
 perform('Hand over the leadership');
@@ -63,14 +63,14 @@ is((perform('Compare the nodes'))[0], '', 'and no difference');
 perform('Set an apply function');
 $cluster->catch_up;
 like(run('c', 'DELETE FROM shop.orders RETURNING what'), qr/apples/, 'a command is applied');
-like((perform('Repair a node', 'that node' => 'c'))[0], qr/^shop.orders\|c\|/, 'c differs');
+like((perform('Repair a node', 'that node' => 'c'))[0],  qr/^shop.orders\|c\|/, 'c differs');
 is(run('c', 'SELECT count(*) FROM shop.orders'), 1, 'until it is repaired');
 
 run('b', q{SELECT raft_propose_async(repeat('[', 100000))});
 comes_true($_, 'SELECT apply_error_index IS NOT NULL FROM pg_stat_raft') foreach $cluster->names;
 my @skip = perform('Skip a command', 'any node' => 'c', 'the same node' => 'c');
 like($skip[0], qr/stack depth/, 'a command stops the appliers');
-like($skip[2], qr/\|57000\|/, 'and is skipped');
+like($skip[2], qr/\|57000\|/,   'and is skipped');
 ok($cluster->catch_up, 'all nodes continue');
 
 # --- operations.md and upgrade.md ---

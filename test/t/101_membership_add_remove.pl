@@ -1,4 +1,5 @@
-# Members come and go while clients propose: a fourth joins, one is removed, then the leader; addresses change.
+# Members come and go while clients propose: a fourth joins, one is removed, then the leader;
+# addresses change.
 
 use strict;
 use warnings;
@@ -17,7 +18,7 @@ sub error_of
 {
 	my ($name, $sql, %options) = @_;
 	my $client = $cluster->client($name, %options);
-	my $error = $client->query($sql)->{error} // {};
+	my $error  = $client->query($sql)->{error} // {};
 
 	$client->close;
 	return $error;
@@ -26,20 +27,29 @@ sub error_of
 sub voters
 {
 	my ($name) = @_;
-	return $cluster->value($name, "SELECT string_agg(node, ' ' ORDER BY node) FROM raft.members WHERE role = 'voter'") // '';
+	return $cluster->value($name,
+		"SELECT string_agg(node, ' ' ORDER BY node) FROM raft.members WHERE role = 'voter'") // '';
 }
 
 # --- what cannot be ---
 
-my $error = error_of($follower, "SELECT raft_remove_node('$third')", options => '-c raft_pg.forward_proposals=off');
+my $error = error_of(
+	$follower,
+	"SELECT raft_remove_node('$third')",
+	options => '-c raft_pg.forward_proposals=off');
 is($error->{C}, '25006', 'only the leader changes the members, unless a call may be passed on');
 like($error->{D}, qr/The leader is node "$leader"/, 'the error names it');
 is(error_of($leader, "SELECT raft_remove_node('nobody')")->{C}, '42704', 'nobody has this name');
-is(error_of($leader, "BEGIN; SELECT raft_remove_node('$third')")->{C}, '25001', 'not in a transaction block');
+is(error_of($leader, "BEGIN; SELECT raft_remove_node('$third')")->{C},
+	'25001', 'not in a transaction block');
 $error = error_of($leader, "SELECT raft_set_members('{\"$leader\": null, \"nobody\": null}')");
 like($error->{M}, qr/must not be null/, 'a new member needs an address');
-$error = error_of($leader, "SELECT raft_alter_node('$third', '" . $cluster->conninfo($follower) . "')");
-like($error->{M}, qr/does not lead to node "$third"/, 'an address that leads to another node is refused');
+$error =
+  error_of($leader, "SELECT raft_alter_node('$third', '" . $cluster->conninfo($follower) . "')");
+like(
+	$error->{M},
+	qr/does not lead to node "$third"/,
+	'an address that leads to another node is refused');
 like($error->{D}, qr/is node "$follower"/, 'which is named');
 is($cluster->state($leader)->{change}, undef, 'nothing has changed');
 
@@ -48,54 +58,72 @@ is($cluster->state($leader)->{change}, undef, 'nothing has changed');
 my $load = RaftLoad->start($cluster, clients => 2, names => [qw(a b c d)]);
 ok($load->wait_progress(20), 'clients propose');
 $cluster->start_spares('d');
-$cluster->node($_)->safe_psql('postgres', 'CREATE ROLE courier LOGIN REPLICATION') foreach qw(a b c);
+$cluster->node($_)->safe_psql('postgres', 'CREATE ROLE courier LOGIN REPLICATION')
+  foreach qw(a b c);
 (my $join_to = $cluster->conninfo($follower)) =~ s/user=\S+/user=courier/;
 $error = error_of('d', "SELECT raft_start('d', join_to => '$join_to')");
 is($error->{C}, '42501', 'not everybody may add a member');
 like($error->{H}, qr/GRANT EXECUTE ON FUNCTION raft.admit/, 'the hint says who may');
-$cluster->node($_)->safe_psql('postgres', 'GRANT EXECUTE ON FUNCTION raft.admit TO courier') foreach qw(a b c);
+$cluster->node($_)->safe_psql('postgres', 'GRANT EXECUTE ON FUNCTION raft.admit TO courier')
+  foreach qw(a b c);
 $error = error_of('d', "SELECT raft_start('$third', join_to => '$join_to')");
 is($error->{C}, '42710', 'a name is taken');
-$error = error_of('d', "SELECT raft_start('d', join_to => '$join_to', conninfo => '" . $cluster->conninfo($third) . "')");
+$error = error_of('d',
+		"SELECT raft_start('d', join_to => '$join_to', conninfo => '"
+	  . $cluster->conninfo($third)
+	  . "')");
 like($error->{M}, qr/leads to another database/, 'the leader tries the address first');
 is(voters($leader), 'a b c', 'nothing has changed');
 $cluster->node('d')->safe_psql('postgres', "SELECT raft_start('d', join_to => '$join_to')");
-ok($cluster->wait_until('d to vote', sub { voters($leader) eq 'a b c d' }), 'a new server joins by one call, at a follower');
+ok($cluster->wait_until('d to vote', sub { voters($leader) eq 'a b c d' }),
+	'a new server joins by one call, at a follower');
 $cluster->set_names(qw(a b c d));
-ok($cluster->wait_until('the change to be complete',
-		sub { !grep { defined $cluster->state($_)->{change} } $cluster->names }), 'and nothing is waited for any more');
+ok( $cluster->wait_until(
+		'the change to be complete',
+		sub {
+			!grep { defined $cluster->state($_)->{change} } $cluster->names;
+		}),
+	'and nothing is waited for any more');
 ok($load->wait_progress(20), 'clients continue');
-is($cluster->value('d', 'SELECT log_id FROM raft.node'), undef, 'the number of its log cannot be used again');
+is($cluster->value('d', 'SELECT log_id FROM raft.node'),
+	undef, 'the number of its log cannot be used again');
 
 # --- a change that has to wait ---
 
-is(error_of($leader, "SELECT raft_alter_node('d', role => 'learner')")->{M}, undef, 'a voter becomes a learner');
+is(error_of($leader, "SELECT raft_alter_node('d', role => 'learner')")->{M},
+	undef, 'a voter becomes a learner');
 is(voters($leader), 'a b c', 'which does not vote');
 $cluster->node('d')->stop;
 ok($load->wait_progress(20), 'it is away, and misses something');
-ok( $cluster->wait_until('the leader to see that',
+ok( $cluster->wait_until(
+		'the leader to see that',
 		sub {
-			$cluster->value($leader, q{SELECT flush_lag_time > 2 * current_setting('raft_pg.election_timeout')::interval
+			$cluster->value(
+				$leader,
+				q{SELECT flush_lag_time > 2 * current_setting('raft_pg.election_timeout')::interval
 				FROM pg_stat_raft_replication WHERE node = 'd'}) eq 't';
 		}),
 	'which the leader sees');
 $error = error_of($leader, "SELECT raft_alter_node('d', role => 'voter', timeout => '1s')");
 is($error->{C}, '57014', 'it cannot vote before it has caught up: the wait ends at its timeout');
-like($error->{D}, qr/node "d" joins and lacks \d+ entries/, 'and says what it was for');
+like($error->{D}, qr/node "d" joins and lacks \d+ entries/,  'and says what it was for');
 like($cluster->state($leader)->{change}, qr/node "d" joins/, 'so does the state');
 $cluster->node('d')->start;
-ok($cluster->wait_until('d to vote', sub { voters($leader) eq 'a b c d' }), 'the change continues without that session');
+ok($cluster->wait_until('d to vote', sub { voters($leader) eq 'a b c d' }),
+	'the change continues without that session');
 
 # --- one leaves ---
 
 is(error_of($leader, "SELECT raft_remove_node('$third')")->{M}, undef, 'a follower is removed');
-is(voters($leader), join(' ', grep { $_ ne $third } qw(a b c d)), 'it is no member any more');
-ok($cluster->wait_until('it to stop', sub { ($cluster->state($third)->{state} // '') eq 'removed' }),
+is(voters($leader), join(' ', grep { $_ ne $third } qw(a b c d)),      'it is no member any more');
+ok( $cluster->wait_until(
+		'it to stop', sub { ($cluster->state($third)->{state} // '') eq 'removed' }),
 	'it stops by itself, and says why');
 $error = error_of($third, 'SELECT raft_start()');
 is($error->{C}, '55000', 'it cannot be started again');
 like($error->{H}, qr/join_to/, 'the hint says how it comes back');
-is(error_of($third, "SELECT raft_propose('x'::text)")->{M}, qq(node "$third" was removed from its Raft group),
+is( error_of($third, "SELECT raft_propose('x'::text)")->{M},
+	qq(node "$third" was removed from its Raft group),
 	'its clients are told so, too');
 $cluster->node($third)->restart;
 is($cluster->state($third)->{state}, 'removed', 'it stays so after a restart of the server');
@@ -106,12 +134,15 @@ ok($load->wait_progress(20), 'clients continue');
 
 # --- the leader leaves ---
 
-is(error_of($leader, "SELECT raft_remove_node('$leader')")->{M}, undef, 'the leader removes itself');
+is(error_of($leader, "SELECT raft_remove_node('$leader')")->{M}, undef,
+	'the leader removes itself');
 my $former = $leader;
 $cluster->set_names(grep { $_ ne $former } $cluster->names);
 $leader = $cluster->wait_leader;
 ok($leader, 'another one is elected');
-ok($cluster->wait_until('it to stop', sub { ($cluster->state($former)->{state} // '') eq 'removed' }), 'the former one stops');
+ok( $cluster->wait_until(
+		'it to stop', sub { ($cluster->state($former)->{state} // '') eq 'removed' }),
+	'the former one stops');
 ok($load->wait_progress(20), 'clients continue');
 
 # --- all the commands ---

@@ -1,5 +1,5 @@
-# All members are replaced under load: in one step, then one by one.  A member that was away meanwhile is
-# led by nodes that it has never heard of, or learns that it was removed.
+# All members are replaced under load: in one step, then one by one.  A member that was away
+# meanwhile is led by nodes that it has never heard of, or learns that it was removed.
 
 use strict;
 use warnings;
@@ -32,8 +32,9 @@ sub change
 		sub {
 			my $wanted = join ' ', sort @members;
 			!grep {
-				($cluster->value($_, "SELECT string_agg(node, ' ' ORDER BY node) FROM raft.members WHERE role = 'voter'") // '')
-				  ne $wanted
+				(   $cluster->value($_,
+						"SELECT string_agg(node, ' ' ORDER BY node) FROM raft.members WHERE role = 'voter'"
+					) // '') ne $wanted
 			} @members;
 		});
 }
@@ -41,7 +42,9 @@ sub change
 sub set_members
 {
 	my (%members) = @_;
-	return change("SELECT raft_set_members('" . JSON::PP->new->canonical->encode(\%members) . "', '80s')", keys %members);
+	return change(
+		"SELECT raft_set_members('" . JSON::PP->new->canonical->encode(\%members) . "', '80s')",
+		keys %members);
 }
 
 # Its database gets what a new server has.
@@ -49,7 +52,8 @@ sub empty
 {
 	my (@names) = @_;
 
-	$cluster->node($_)->safe_psql('postgres', 'SELECT raft_leave(); TRUNCATE commands; CREATE EXTENSION raft_pg')
+	$cluster->node($_)
+	  ->safe_psql('postgres', 'SELECT raft_leave(); TRUNCATE commands; CREATE EXTENSION raft_pg')
 	  foreach @names;
 	return;
 }
@@ -57,13 +61,15 @@ sub empty
 sub is_removed
 {
 	my ($name) = @_;
-	return $cluster->wait_until("$name to stop", sub { ($cluster->state($name)->{state} // '') eq 'removed' });
+	return $cluster->wait_until("$name to stop",
+		sub { ($cluster->state($name)->{state} // '') eq 'removed' });
 }
 
 # --- in one step ---
 
-ok(set_members(map { $_ => $cluster->conninfo($_) } qw(d e f)), 'three nodes are replaced by three others, in one step');
-ok(is_removed($_), "$_ has stopped") foreach qw(a b c);
+ok( set_members(map { $_ => $cluster->conninfo($_) } qw(d e f)),
+	'three nodes are replaced by three others, in one step');
+ok(is_removed($_),           "$_ has stopped") foreach qw(a b c);
 ok($load->wait_progress(20), 'clients continue');
 
 # --- one is away while the others are replaced ---
@@ -72,8 +78,11 @@ empty(qw(a b));
 $cluster->node('d')->stop;
 ok($load->wait_progress(20), 'one node is away; clients continue');
 ok( $cluster->on_leader(
-		"SELECT raft_set_members('" . JSON::PP->new->canonical->encode(
-			{ d => undef, a => $cluster->conninfo('a'), b => $cluster->conninfo('b') }) . "', '80s')", qw(e f)),
+		"SELECT raft_set_members('"
+		  . JSON::PP->new->canonical->encode(
+			{ d => undef, a => $cluster->conninfo('a'), b => $cluster->conninfo('b') })
+		  . "', '80s')",
+		qw(e f)),
 	'meanwhile the two others are replaced');
 $cluster->set_names(qw(a b));
 ok(is_removed($_), "$_ has stopped") foreach qw(e f);
@@ -99,8 +108,11 @@ foreach my $pair ([qw(a c)], [qw(b e)], [qw(d f)])
 	my ($old, $new) = @$pair;
 
 	@members = ((grep { $_ ne $old } @members), $new);
-	ok(change("SELECT raft_add_node('$new', '" . $cluster->conninfo($new) . "', timeout => '80s')", @members, $old), "$new joins");
-	$cluster->node($old)->stop if $old eq 'd';
+	ok( change(
+			"SELECT raft_add_node('$new', '" . $cluster->conninfo($new) . "', timeout => '80s')",
+			@members, $old),
+		"$new joins");
+	$cluster->node($old)->stop                              if $old eq 'd';
 	$cluster->set_names(grep { $_ ne 'd' } $cluster->names) if $old eq 'd';
 	ok(change("SELECT raft_remove_node('$old')", @members), "$old leaves");
 }
@@ -108,9 +120,11 @@ ok($load->wait_progress(20), 'clients continue');
 $cluster->node('d')->start;
 ok(is_removed('d'), 'who was away when it was removed learns it when it is back');
 
-note $cluster->value(($cluster->names)[0], q{
+note $cluster->value(
+	($cluster->names)[0], q{
 	SELECT 'longest time without a command: ' || max(gap)
-	FROM (SELECT proposed_at - lag(proposed_at) OVER (ORDER BY index) AS gap FROM raft.log WHERE kind = 'command') g});
+	FROM (SELECT proposed_at - lag(proposed_at) OVER (ORDER BY index) AS gap FROM raft.log WHERE kind = 'command') g}
+);
 my $history = $load->stop;
 ok($cluster->wait_same_state, 'the members hold the same');
 RaftLoad::check($cluster, $history);

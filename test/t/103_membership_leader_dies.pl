@@ -16,11 +16,12 @@ $cluster->start_spares('d');
 my %stop = map { $_ => RaftInjection->new($cluster, $_) } qw(a b c d);
 my $load = RaftLoad->start($cluster, clients => 2, names => [qw(a b c d)]);
 
-# Has the leader begin a change, and kills it at this injection point; the others must have these members then.
+# Has the leader begin a change, and kills it at this injection point; the others must have these
+# members then.
 sub dies_at
 {
 	my ($point, $sql, @members) = @_;
-	my $dead = $leader = $cluster->wait_leader;
+	my $dead   = $leader = $cluster->wait_leader;
 	my $wanted = join ' ', sort @members;
 	my @living = grep { $_ ne $dead } @members;
 
@@ -35,7 +36,9 @@ sub dies_at
 			"the members $wanted",
 			sub {
 				!grep {
-					($cluster->value($_, "SELECT string_agg(node, ' ' ORDER BY node) FROM raft.members") // '') ne $wanted
+					(   $cluster->value($_,
+							"SELECT string_agg(node, ' ' ORDER BY node) FROM raft.members") // ''
+					  ) ne $wanted
 					  || defined $cluster->state($_)->{change}
 				} @living;
 			}),
@@ -50,10 +53,16 @@ dies_at('enter_joint', "SELECT raft_add_node('d', '" . $cluster->conninfo('d') .
 ok($cluster->wait_leader, 'all four are there');
 my ($goes) = grep { $_ ne $cluster->wait_leader } qw(a b c);
 dies_at('leave_joint', "SELECT raft_remove_node('$goes')", grep { $_ ne $goes } qw(a b c d));
-ok($cluster->wait_until('it to stop', sub { ($cluster->state($goes)->{state} // '') eq 'removed' }), 'who was removed has stopped');
+ok( $cluster->wait_until(
+		'it to stop', sub { ($cluster->state($goes)->{state} // '') eq 'removed' }),
+	'who was removed has stopped');
 $leader = $cluster->wait_leader;
-dies_at('leave_joint', "SELECT raft_remove_node('$leader')", grep { $_ ne $goes && $_ ne $leader } qw(a b c d));
-ok($cluster->wait_until('it to stop', sub { ($cluster->state($leader)->{state} // '') eq 'removed' }),
+dies_at(
+	'leave_joint',
+	"SELECT raft_remove_node('$leader')",
+	grep { $_ ne $goes && $_ ne $leader } qw(a b c d));
+ok( $cluster->wait_until(
+		'it to stop', sub { ($cluster->state($leader)->{state} // '') eq 'removed' }),
 	'a leader that dies while it is removed learns it when it is back');
 
 my $history = $load->stop;

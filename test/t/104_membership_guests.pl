@@ -1,6 +1,7 @@
-# A node that has slept through changes of the members is led by nodes that it has never heard of.  It
-# listens to any caller that knows its log, and answers where the caller says that it can be reached.
-# Without this proof a caller is refused, whatever else it knows, and each wrong guess takes time.
+# A node that has slept through changes of the members is led by nodes that it has never heard of.
+# It listens to any caller that knows its log, and answers where the caller says that it can be
+# reached.  Without this proof a caller is refused, whatever else it knows, and each wrong guess
+# takes time.
 #
 # The test is the rest of the group: it also sends configurations, so that peers come, move and go.
 
@@ -20,7 +21,9 @@ my $cluster = RaftCluster->new;
 my $leader  = $cluster->start;
 ok($cluster->wait_same_state, 'three nodes hold the same');
 my ($asleep, $other) = $cluster->others($leader);
-my %id = map { $_ => $cluster->value($leader, "SELECT node_id FROM raft.members WHERE node = '$_'") } $cluster->names;
+my %id =
+  map { $_ => $cluster->value($leader, "SELECT node_id FROM raft.members WHERE node = '$_'") }
+  $cluster->names;
 my $group = $cluster->value($leader, 'SELECT group_id FROM pg_stat_raft');
 my $proof = $cluster->value($leader, "SELECT log_id FROM raft.peers WHERE node_id = $id{$asleep}");
 my $call  = RaftFrame::call($group, 'd', $asleep);
@@ -36,41 +39,63 @@ my $term   = $before->{term} + 5;
 
 # A node of the test's own, that no configuration here names.
 my $peer = RaftPeer->new;
-my %self = (id => 77, log => 4711, boot => 1, incarnation => 1, last => 100, term => $term, place => $peer->conninfo);
+my %self = (
+	id          => 77,
+	log         => 4711,
+	boot        => 1,
+	incarnation => 1,
+	last        => 100,
+	term        => $term,
+	place       => $peer->conninfo);
 
 sub introduce
 {
 	my (%change) = @_;
-	my $client = $cluster->client($asleep, user => $change{user} // 'courier', timeout => 30);
-	my $answer = RaftFrame::open_stream($client, $change{call} // $call, RaftFrame::introduction(%self, %change));
+	my $client   = $cluster->client($asleep, user => $change{user} // 'courier', timeout => 30);
+	my $answer   = RaftFrame::open_stream(
+		$client,
+		$change{call} // $call,
+		RaftFrame::introduction(%self, %change));
 	return ($answer, $client);
 }
 
 # --- a role that may open streams, and knows nothing ---
 
 $cluster->node($asleep)->safe_psql('postgres', 'CREATE ROLE courier LOGIN REPLICATION');
-my $log_of_leader = $cluster->value($asleep, "SELECT log_id FROM raft.peers WHERE node_id = $id{$leader}");
+my $log_of_leader =
+  $cluster->value($asleep, "SELECT log_id FROM raft.peers WHERE node_id = $id{$leader}");
 foreach my $case (
-	[ 'a stranger' => {} ],
+	[ 'a stranger'             => {} ],
 	[ 'a stranger who guesses' => { recipient_log => $proof + 1 } ],
-	[ "the leader's name and number" => { id => $id{$leader}, call => RaftFrame::call($group, $leader, $asleep) } ],
-	[ "the leader's log" => { id => $id{$leader}, log => $log_of_leader, call => RaftFrame::call($group, $leader, $asleep) } ],
+	[   "the leader's name and number" =>
+		  { id => $id{$leader}, call => RaftFrame::call($group, $leader, $asleep) } ],
+	[   "the leader's log" => {
+			id   => $id{$leader},
+			log  => $log_of_leader,
+			call => RaftFrame::call($group, $leader, $asleep) } ],
 	[ 'the log of another member for proof' => { recipient_log => $log_of_leader } ])
 {
 	my ($what, $change) = @$case;
 	my ($answer) = introduce(%$change);
 
 	is($answer->{C}, '42501', "$what is refused");
-	like($answer->{M}, qr/has not proved that it is a member of this Raft group/, 'for what it has not proved');
-	is(join(' ', map { $_ // '' } @$answer{qw(M D H)}) =~ /\Q$proof\E/ ? 1 : 0, 0, 'without telling it');
+	like(
+		$answer->{M},
+		qr/has not proved that it is a member of this Raft group/,
+		'for what it has not proved');
+	is(join(' ', map { $_ // '' } @$answer{qw(M D H)}) =~ /\Q$proof\E/ ? 1 : 0,
+		0, 'without telling it');
 }
 my $begin = time;
 introduce(recipient_log => $proof ^ 1) foreach 1 .. 3;
 cmp_ok(time - $begin, '>=', 3 * 0.9, 'each guess costs a second');
 is($cluster->state($asleep)->{term}, $before->{term}, 'the term is what it was');
-is($cluster->value($asleep, "SELECT count(*) FROM raft.peers WHERE node_id = $self{id}"), 0, 'nothing was noted of them');
+is($cluster->value($asleep, "SELECT count(*) FROM raft.peers WHERE node_id = $self{id}"),
+	0, 'nothing was noted of them');
 is($peer->calls, 0, 'nobody was dialled for them');
-is($cluster->value($asleep, "SELECT string_agg(incoming_error, ' ') FROM pg_stat_raft_replication"), undef,
+is( $cluster->value(
+		$asleep, "SELECT string_agg(incoming_error, ' ') FROM pg_stat_raft_replication"),
+	undef,
 	'and no member is blamed for them');
 
 # --- who has the proof ---
@@ -84,17 +109,30 @@ sub append
 {
 	my ($previous, $previous_term, $commit, @records) = @_;
 
-	return $stream->send_raw(RaftFrame::copy_data(
-			RaftFrame::frame(group => $group, from => 77, to => $id{$asleep}, boot => 1, term => $term, type => RaftFrame::APPEND,
-				round => $round++, previous => $previous, previous_term => $previous_term, commit => $commit, n_entries => scalar @records, records => "@records")));
+	return $stream->send_raw(
+		RaftFrame::copy_data(
+			RaftFrame::frame(
+				group         => $group,
+				from          => 77,
+				to            => $id{$asleep},
+				boot          => 1,
+				term          => $term,
+				type          => RaftFrame::APPEND,
+				round         => $round++,
+				previous      => $previous,
+				previous_term => $previous_term,
+				commit        => $commit,
+				n_entries     => scalar @records,
+				records       => "@records")));
 }
 my @last = @$before{qw(last_index term)};
 ok(append(@last, $last[0]), 'it sends a heartbeat of a later term');
 my $introduction = $peer->accept_stream;
-is($introduction->{recipient}, 'd', 'and is dialled where it says that it is, by its name');
-is($introduction->{recipient_log}, 4711, 'by one who knows its log');
-is($introduction->{log}, $proof, 'and is the node that it has called');
-ok($cluster->wait_until('the term', sub { $cluster->state($asleep)->{term} == $term }), 'it is followed');
+is($introduction->{recipient},     'd',    'and is dialled where it says that it is, by its name');
+is($introduction->{recipient_log}, 4711,   'by one who knows its log');
+is($introduction->{log},           $proof, 'and is the node that it has called');
+ok($cluster->wait_until('the term', sub { $cluster->state($asleep)->{term} == $term }),
+	'it is followed');
 
 my $reply;
 ok( $cluster->wait_until(
@@ -109,20 +147,31 @@ is_deeply([ @$reply{qw(from to term)} ], [ $id{$asleep}, 77, $term ], 'to itself
 
 # It has an entry to give as well.
 my $next   = $last[0] + 1;
-my $record = RaftFrame::record(index => $next, term => $term, data => 'from a leader that this node does not know');
+my $record = RaftFrame::record(
+	index => $next,
+	term  => $term,
+	data  => 'from a leader that this node does not know');
 append(@last, $next, $record);
 ok($cluster->wait_applied($next, $asleep), 'an entry of its is applied');
 
 # --- a member that has moved ---
 
-my ($boot, $incarnation) = map { $cluster->value($asleep, "SELECT $_ FROM raft.peers WHERE node_id = $id{$leader}") }
+my ($boot, $incarnation) =
+  map { $cluster->value($asleep, "SELECT $_ FROM raft.peers WHERE node_id = $id{$leader}") }
   qw(boot_count incarnation);
 my $home = RaftPeer->new;
-my ($taken, $moved) = introduce(recipient_log => $proof, id => $id{$leader}, log => $log_of_leader, boot => $boot,
-	incarnation => $incarnation, last => 1000000, place => $home->conninfo, call => RaftFrame::call($group, $leader, $asleep));
+my ($taken, $moved) = introduce(
+	recipient_log => $proof,
+	id            => $id{$leader},
+	log           => $log_of_leader,
+	boot          => $boot,
+	incarnation   => $incarnation,
+	last          => 1000000,
+	place         => $home->conninfo,
+	call          => RaftFrame::call($group, $leader, $asleep));
 ok($taken->{hello}, 'a member comes back from another place than the configuration has');
 $introduction = $home->accept_stream;
-is($introduction->{recipient}, $leader, 'and is found there');
+is($introduction->{recipient},     $leader,        'and is found there');
 is($introduction->{recipient_log}, $log_of_leader, 'by its log');
 
 # --- its configurations ---
@@ -133,7 +182,11 @@ my $index = $next;
 sub configure
 {
 	my (@members) = @_;
-	my $entry = RaftFrame::record(index => $index + 1, term => $term, kind => 2, data => RaftFrame::configuration(@members));
+	my $entry = RaftFrame::record(
+		index => $index + 1,
+		term  => $term,
+		kind  => 2,
+		data  => RaftFrame::configuration(@members));
 
 	append($index, $term, $index + 1, $entry);
 	return $cluster->wait_applied(++$index, $asleep);
@@ -141,45 +194,79 @@ sub configure
 
 sub members
 {
-	return $cluster->value($asleep, q{SELECT string_agg(node || ' ' || coalesce(link, '-'), ', ' ORDER BY node) FROM pg_stat_raft_replication});
+	return $cluster->value($asleep,
+		q{SELECT string_agg(node || ' ' || coalesce(link, '-'), ', ' ORDER BY node) FROM pg_stat_raft_replication}
+	);
 }
 
-my $learner = RaftPeer->new;
-my %self_member = (id => $id{$asleep}, name => $asleep, log => $proof,
+my $learner     = RaftPeer->new;
+my %self_member = (
+	id    => $id{$asleep},
+	name  => $asleep,
+	log   => $proof,
 	place => $cluster->value($asleep, "SELECT conninfo FROM raft.members WHERE node = '$asleep'"));
 my %guest_member = (id => 77, name => 'd', log => 4711, place => $peer->conninfo);
-ok(configure(\%self_member, \%guest_member, { id => RaftFrame::HIGHEST_ID, name => 'e', log => 815, flags => 4, place => $learner->conninfo }),
+ok( configure(
+		\%self_member,
+		\%guest_member,
+		{   id    => RaftFrame::HIGHEST_ID,
+			name  => 'e',
+			log   => 815,
+			flags => 4,
+			place => $learner->conninfo }),
 	'it sends a configuration with itself and another new node, but without the former members');
 $introduction = $learner->accept_stream;
-is($introduction->{recipient}, 'e', 'the new node is dialled');
+is($introduction->{recipient},     'e', 'the new node is dialled');
 is($introduction->{recipient_log}, 815, 'by its log');
-ok($cluster->wait_until('both streams', sub { members() eq 'd streaming, e streaming' }), 'both are peers now, and the former ones are not');
+ok($cluster->wait_until('both streams', sub { members() eq 'd streaming, e streaming' }),
+	'both are peers now, and the former ones are not');
 ok($peer->is_open && !$peer->calls, 'the stream to the guest is still the same');
 
 my $elsewhere = RaftPeer->new;
-ok(configure(\%self_member, { %guest_member, place => $elsewhere->conninfo }), 'the next one is without the other node, and has a new place for the guest');
+ok( configure(\%self_member, { %guest_member, place => $elsewhere->conninfo }),
+	'the next one is without the other node, and has a new place for the guest');
 is($elsewhere->accept_stream->{recipient}, 'd', 'which is dialled there');
 ok(!$peer->is_open, 'and no longer here');
-ok($cluster->wait_until('the end of the stream', sub { !$learner->is_open }), 'the stream to the one that was removed ends');
+ok($cluster->wait_until('the end of the stream', sub { !$learner->is_open }),
+	'the stream to the one that was removed ends');
 is(members(), 'd streaming', 'one peer is left');
 
 # --- a configuration that is undone removes nobody ---
 
 my %learner = (id => 88, name => 'f', log => 816, flags => 4, place => $learner->conninfo);
-ok(configure(\%self_member, { %guest_member, place => $elsewhere->conninfo }, \%learner), 'another node is a member');
+ok(configure(\%self_member, { %guest_member, place => $elsewhere->conninfo }, \%learner),
+	'another node is a member');
 my $stop = RaftInjection->new($cluster, $asleep);
 $stop->set('judging_removal', 'wait');
-append($index, $term, $index, RaftFrame::record(index => $index + 1, term => $term, kind => 2,
-		data => RaftFrame::configuration(\%self_member, { %guest_member, place => $elsewhere->conninfo })));
-ok($cluster->wait_until('the configuration', sub { members() !~ /f/ }), 'the next configuration is without it, and is not committed');
+append(
+	$index, $term, $index,
+	RaftFrame::record(
+		index => $index + 1,
+		term  => $term,
+		kind  => 2,
+		data  =>
+		  RaftFrame::configuration(\%self_member, { %guest_member, place => $elsewhere->conninfo }))
+);
+ok( $cluster->wait_until('the configuration', sub { members() !~ /f/ }),
+	'the next configuration is without it, and is not committed');
 my $caller = $cluster->client($asleep, user => 'courier', timeout => 30);
 $caller->send_query('CALL raft.stream(' . RaftFrame::call($group, 'f', $asleep) . ')');
 is(($caller->receive)[0], 'W', 'the other node calls');
-$caller->send_raw(RaftFrame::copy_data(RaftFrame::introduction(%learner, boot => 1, incarnation => 1, last => 100, term => $term, recipient_log => $proof)));
+$caller->send_raw(
+	RaftFrame::copy_data(
+		RaftFrame::introduction(
+			%learner,
+			boot          => 1,
+			incarnation   => 1,
+			last          => 100,
+			term          => $term,
+			recipient_log => $proof)));
 ok($stop->wait_reached('judging_removal'), 'and is not found in the newest configuration');
 my $undone = $term++;
-append($index, $undone, $index + 1, RaftFrame::record(index => $index + 1, term => $term, data => 'in its place'));
-ok($cluster->wait_applied($index + 1, $asleep), 'a later leader commits something else in its place');
+append($index, $undone, $index + 1,
+	RaftFrame::record(index => $index + 1, term => $term, data => 'in its place'));
+ok( $cluster->wait_applied($index + 1, $asleep),
+	'a later leader commits something else in its place');
 $stop->clear('judging_removal');
 is(($caller->receive)[0], 'd', 'the other node is not told that it was removed');
 

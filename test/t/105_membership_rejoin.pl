@@ -13,25 +13,39 @@ my $cluster = RaftCluster->new;
 my $leader  = $cluster->start;
 my ($lost, $other) = $cluster->others($leader);
 my $load = RaftLoad->start($cluster, clients => 2);
-my $list = q{SELECT string_agg(node || ' ' || node_id || coalesce(' ' || change, ''), ', ' ORDER BY node, node_id) FROM raft.members};
+my $list =
+  q{SELECT string_agg(node || ' ' || node_id || coalesce(' ' || change, ''), ', ' ORDER BY node, node_id) FROM raft.members};
 
 ok($load->wait_progress(20), 'clients propose');
-$cluster->node($lost)->safe_psql('postgres', 'SELECT raft_stop(); SELECT raft_leave(); TRUNCATE commands; CREATE EXTENSION raft_pg');
+$cluster->node($lost)
+  ->safe_psql('postgres',
+	'SELECT raft_stop(); SELECT raft_leave(); TRUNCATE commands; CREATE EXTENSION raft_pg');
 ok($load->wait_progress(20), 'one node has lost its data; clients continue');
 my ($id) = $cluster->value($leader, "SELECT node_id FROM raft.members WHERE node = '$lost'");
-$cluster->node($lost)->safe_psql('postgres', "SELECT raft_start('$lost', join_to => '" . $cluster->conninfo($other) . "')");
+$cluster->node($lost)
+  ->safe_psql('postgres',
+	"SELECT raft_start('$lost', join_to => '" . $cluster->conninfo($other) . "')");
 ok( $cluster->wait_until(
 		'the new one to have the place of the old one',
-		sub { ($cluster->value($leader, $list) // '') eq join ', ', map { "$_ " . ($_ eq $lost ? 4 : $cluster->value($leader, "SELECT min(node_id) FROM raft.members WHERE node = '$_'")) } $cluster->names }),
+		sub {
+			($cluster->value($leader, $list) // '') eq join ', ', map {
+				"$_ "
+				  . (
+					$_ eq $lost ? 4 : $cluster->value(
+						$leader, "SELECT min(node_id) FROM raft.members WHERE node = '$_'"))
+			} $cluster->names;
+		}),
 	'it joins under its old name, and nobody else has it any more');
-is($cluster->value($lost, 'SELECT node_id FROM raft.node'), 4, "it is another member than before, when it was number $id");
+is($cluster->value($lost, 'SELECT node_id FROM raft.node'),
+	4, "it is another member than before, when it was number $id");
 my $history = $load->stop;
 ok($cluster->wait_same_state, 'it has got all that the others have');
 RaftLoad::check($cluster, $history);
 
 # It counts: the group continues without another one.
-ok($cluster->kill9($other), 'another node is killed');
+ok($cluster->kill9($other),               'another node is killed');
 ok($cluster->wait_leader($leader, $lost), 'the two others have a leader');
-ok($cluster->on_leader("SELECT raft_propose('with the new one'::text)", $leader, $lost), 'and take commands');
+ok($cluster->on_leader("SELECT raft_propose('with the new one'::text)", $leader, $lost),
+	'and take commands');
 
 done_testing();

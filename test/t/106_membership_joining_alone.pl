@@ -1,5 +1,5 @@
-# A node that joins begins with a snapshot of another member's state.  Until it is led, it knows the group from that snapshot
-# only, and listens only to callers that prove their membership.
+# A node that joins begins with a snapshot of another member's state.  Until it is led, it knows the
+# group from that snapshot only, and listens only to callers that prove their membership.
 
 use strict;
 use warnings;
@@ -12,14 +12,16 @@ use RaftInjection;
 use Test::More;
 
 my $cluster = RaftCluster->new(nodes => [qw(a b)], spares => ['d']);
-my $leader = $cluster->start;
-my $group = $cluster->value('a', 'SELECT group_id FROM pg_stat_raft');
+my $leader  = $cluster->start;
+my $group   = $cluster->value('a', 'SELECT group_id FROM pg_stat_raft');
 $cluster->start_spares('d');
 $cluster->node('d')->safe_psql('postgres', 'CREATE ROLE courier LOGIN REPLICATION');
 
 my $stop = RaftInjection->new($cluster, 'd');
 $stop->set('opening', 'wait');
-$cluster->node('d')->safe_psql('postgres', "SELECT raft_start('d', join_to => '" . $cluster->conninfo($leader) . "')");
+$cluster->node('d')
+  ->safe_psql('postgres',
+	"SELECT raft_start('d', join_to => '" . $cluster->conninfo($leader) . "')");
 ok($stop->wait_reached('opening'), 'a node joins');
 my $proof = $cluster->value('d', 'SELECT log_id FROM raft.node');
 $cluster->node($_)->stop('immediate') foreach qw(a b);
@@ -31,16 +33,32 @@ sub call_as
 {
 	my ($name, $id, %proof) = @_;
 	my $client = $cluster->client('d', user => 'courier', timeout => 30);
-	my $answer = RaftFrame::open_stream($client, RaftFrame::call($group, $name, 'd'),
-		RaftFrame::introduction(id => $id, log => 4711, boot => 1, incarnation => 1, last => 10, term => 10, %proof));
+	my $answer = RaftFrame::open_stream(
+		$client,
+		RaftFrame::call($group, $name, 'd'),
+		RaftFrame::introduction(
+			id          => $id,
+			log         => 4711,
+			boot        => 1,
+			incarnation => 1,
+			last        => 10,
+			term        => 10,
+			%proof));
 
 	$client->close;
 	return $answer;
 }
 
-like(call_as('a', 1)->{M}, qr/has not proved that it is a member/, 'a caller that knows only the name of a member is refused');
-like(call_as('a', 1, recipient_log => $proof)->{M}, qr/different log/, 'so is one that has not the log of that member');
-ok(call_as('x', 9, recipient_log => $proof)->{hello}, 'a caller that knows the log of this node may have joined later');
+like(
+	call_as('a', 1)->{M},
+	qr/has not proved that it is a member/,
+	'a caller that knows only the name of a member is refused');
+like(
+	call_as('a', 1, recipient_log => $proof)->{M},
+	qr/different log/,
+	'so is one that has not the log of that member');
+ok(call_as('x', 9, recipient_log => $proof)->{hello},
+	'a caller that knows the log of this node may have joined later');
 
 # Longer than any election timeout.
 sleep 2;

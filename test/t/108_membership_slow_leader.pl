@@ -19,12 +19,13 @@ my $points = RaftInjection->new($cluster, $leader);
 my $client = $cluster->client($leader, timeout => $RaftCluster::patience);
 
 $points->set('leave_joint', 'wait');
-$client->send_query("SELECT raft_add_node('d', '" . $cluster->conninfo('d') . "', timeout => '1h')");
+$client->send_query(
+	"SELECT raft_add_node('d', '" . $cluster->conninfo('d') . "', timeout => '1h')");
 $points->wait_reached('leave_joint');
 my $last = $cluster->state($leader)->{last_index};
 $points->set('flushing', 'wait');
 $points->clear('leave_joint');
-ok( $cluster->wait_until('the commit', sub { $cluster->state($leader)->{commit_index} > $last }),
+ok($cluster->wait_until('the commit', sub { $cluster->state($leader)->{commit_index} > $last }),
 	'the last configuration is committed while the leader flushes');
 $points->clear('flushing');
 

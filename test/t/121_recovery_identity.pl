@@ -1,5 +1,5 @@
-# A node's identity belongs to one server.  A clone of its data directory that is started as a second
-# server must not act as the node.
+# A node's identity belongs to one server.  A clone of its data directory that is started as a
+# second server must not act as the node.
 
 use strict;
 use warnings;
@@ -11,10 +11,10 @@ use RaftCluster;
 use Test::More;
 
 # Use a long timeout, so that a slow machine does not look like a lost leader.
-my $cluster = RaftCluster->new(settings => { 'raft_pg.election_timeout' => '2s' });
-my $leader  = $cluster->start;
+my $cluster  = RaftCluster->new(settings => { 'raft_pg.election_timeout' => '2s' });
+my $leader   = $cluster->start;
 my ($copied) = $cluster->others($leader);
-my $node = $cluster->node($copied);
+my $node     = $cluster->node($copied);
 
 $cluster->propose($leader, "before $_") foreach 1 .. 5;
 ok($cluster->wait_same_state, 'all three hold the same');
@@ -46,60 +46,76 @@ sub state_of
 # --- a promoted clone, recognized by its timeline ---
 
 my $promoted = clone('promoted', 1);
-is($promoted->safe_psql('postgres', "SELECT count(*) FROM pg_stat_activity WHERE backend_type ~ 'raft_pg (node|applier)'"),
-	0, 'a standby runs no workers');
+is( $promoted->safe_psql(
+		'postgres',
+		"SELECT count(*) FROM pg_stat_activity WHERE backend_type ~ 'raft_pg (node|applier)'"),
+	0,
+	'a standby runs no workers');
 $promoted->promote;
-ok($cluster->wait_until('the promoted clone to be refused', sub { state_of($promoted, 'state') eq 'failed' }),
+ok( $cluster->wait_until(
+		'the promoted clone to be refused',
+		sub { state_of($promoted, 'state') eq 'failed' }),
 	'a promoted clone does not start under the old identity');
-like(state_of($promoted, 'error'), qr/this clone of the Raft log was written by another server: .* timeline 1; .* timeline 2/, 'and says why');
+like(
+	state_of($promoted, 'error'),
+	qr/this clone of the Raft log was written by another server: .* timeline 1; .* timeline 2/,
+	'and says why');
 $promoted->stop;
 
 # --- a restored clone, recognized because its log is a different file ---
 
 $node->restart;
 ok($leader = $cluster->wait_leader, 'the original has started once more than the clone knows');
-my $term = $cluster->state($leader)->{term};
+my $term     = $cluster->state($leader)->{term};
 my $restored = clone('restored');
-ok($cluster->wait_until('the restored clone to be refused', sub { state_of($restored, 'state') eq 'failed' }),
+ok( $cluster->wait_until(
+		'the restored clone to be refused',
+		sub { state_of($restored, 'state') eq 'failed' }),
 	'a restored clone does not start under the old identity, while the original runs');
 like(state_of($restored, 'error'), qr/copied or restored from a backup/, 'and says why');
-is($cluster->wait_leader, $leader, 'the group keeps its leader');
-is($cluster->state($leader)->{term}, $term, 'and its term');
+is($cluster->wait_leader,            $leader, 'the group keeps its leader');
+is($cluster->state($leader)->{term}, $term,   'and its term');
 ok($cluster->propose($leader, 'with the original'), 'and takes commands');
-ok($cluster->wait_same_state, 'on all three');
+ok($cluster->wait_same_state,                       'on all three');
 
 # --- two servers act as one node, and the other member that has acknowledged commands is lost ---
 
 my ($partner) = $leader eq $copied ? $cluster->others($copied) : $leader;
-my ($away) = $cluster->others($copied, $partner);
+my ($away)    = $cluster->others($copied, $partner);
 
 # Does this member refuse the clone, after raft_reset_identity() has confirmed its identity?
 sub refused_by
 {
 	my ($peer) = @_;
 	my $client = RaftClient->connect($restored) or return 0;
-	my $error = $client->query("SELECT last_error FROM pg_stat_raft_replication WHERE node = '$peer'")->{rows}[0][0] // '';
+	my $error =
+	  $client->query("SELECT last_error FROM pg_stat_raft_replication WHERE node = '$peer'")
+	  ->{rows}[0][0] // '';
 	return $error =~ /is in an older state than before/;
 }
 
 $restored->safe_psql('postgres', 'SELECT raft_reset_identity()');
 $restored->safe_psql('postgres', 'SELECT raft_start()');
-ok($cluster->wait_until("$partner to refuse it", sub { refused_by($partner) }), 'the clone, vouched for, speaks beside the original, in vain');
+ok( $cluster->wait_until("$partner to refuse it", sub { refused_by($partner) }),
+	'the clone, vouched for, speaks beside the original, in vain');
 $cluster->node($away)->stop;
 ok($cluster->wait_leader($copied, $partner), 'the original and one more are left');
-ok($cluster->on_leader("SELECT raft_propose('acknowledged by two $_'::text)", $copied, $partner), 'a command is acknowledged') foreach 1 .. 3;
+ok($cluster->on_leader("SELECT raft_propose('acknowledged by two $_'::text)", $copied, $partner),
+	'a command is acknowledged')
+  foreach 1 .. 3;
 ok($cluster->wait_same_state($copied, $partner), 'by both');
 my $before = $cluster->digest($copied);
 ok($cluster->kill9($partner), 'the other one that has acknowledged dies');
 $cluster->start_again($away);
-ok($cluster->wait_until("$away to refuse the clone", sub { refused_by($away) }), 'the member that knows less does not listen to the clone');
-ok($cluster->wait_leader($copied, $away), 'but elects a leader with the original');
+ok($cluster->wait_until("$away to refuse the clone", sub { refused_by($away) }),
+	'the member that knows less does not listen to the clone');
+ok($cluster->wait_leader($copied, $away),     'but elects a leader with the original');
 ok($cluster->wait_same_state($copied, $away), 'and they hold the same');
-is($cluster->digest($away), $before, 'nothing acknowledged is lost');
-is(state_of($restored, 'has_quorum'), 'f', 'the clone has no quorum');
+is($cluster->digest($away),           $before, 'nothing acknowledged is lost');
+is(state_of($restored, 'has_quorum'), 'f',     'the clone has no quorum');
 isnt(state_of($restored, 'role'), 'leader', 'and leads nobody');
 $cluster->start_again($partner);
-ok($cluster->wait_leader, 'the dead one returns');
+ok($cluster->wait_leader,     'the dead one returns');
 ok($cluster->wait_same_state, 'and all three hold the same');
 $restored->stop;
 
@@ -108,15 +124,21 @@ $restored->stop;
 $node->stop;
 $node->start;
 ok($cluster->wait_leader, 'the original continues');
-$node->safe_psql('postgres', 'SELECT raft_stop()');
+$node->safe_psql('postgres',  'SELECT raft_stop()');
 $node->safe_psql('template1', 'CREATE DATABASE twin TEMPLATE postgres');
-$node->safe_psql('postgres', 'SELECT raft_start()');
-$node->safe_psql('twin', 'SELECT raft_start()');
-ok( $cluster->wait_until('the copied database to be refused',
-		sub { ($cluster->value($copied, 'SELECT state FROM raft_state()', dbname => 'twin') // '') eq 'failed' }),
+$node->safe_psql('postgres',  'SELECT raft_start()');
+$node->safe_psql('twin',      'SELECT raft_start()');
+ok( $cluster->wait_until(
+		'the copied database to be refused',
+		sub {
+			($cluster->value($copied, 'SELECT state FROM raft_state()', dbname => 'twin') // '') eq
+			  'failed';
+		}),
 	'a clone of the database does not start under the old identity');
-like($cluster->value($copied, 'SELECT error FROM raft_state()', dbname => 'twin') // '',
-	qr/written by another server: The log was last written in the database with OID/, 'and says why');
+like(
+	$cluster->value($copied, 'SELECT error FROM raft_state()', dbname => 'twin') // '',
+	qr/written by another server: The log was last written in the database with OID/,
+	'and says why');
 ok($cluster->wait_leader, 'while the original does');
 
 done_testing();

@@ -29,7 +29,8 @@ while ($leader eq $forgetful)
 }
 ($away) = $cluster->others($leader, $forgetful);
 $cluster->node($away)->stop('fast');
-ok($cluster->propose($leader, "acknowledged $_"), "command $_ is acknowledged by two of three") foreach 1 .. 3;
+ok($cluster->propose($leader, "acknowledged $_"), "command $_ is acknowledged by two of three")
+  foreach 1 .. 3;
 $cluster->node($leader)->stop('fast');
 
 # Move the original directory away, and keep it.
@@ -40,49 +41,71 @@ $cluster->node($forgetful)->safe_psql('postgres', 'SELECT raft_leave()');
 $cluster->node($forgetful)->safe_psql('postgres', 'CREATE EXTENSION raft_pg');
 $cluster->start_groups($forgetful);
 $cluster->node($away)->start;
-ok( $cluster->wait_until('the refusal of the new log',
-		sub { ($cluster->value($forgetful, "SELECT last_error FROM pg_stat_raft_replication WHERE node = '$away'")
-			  // '') =~ /has a different log than before/ }),
+ok( $cluster->wait_until(
+		'the refusal of the new log',
+		sub {
+			(   $cluster->value($forgetful,
+					"SELECT last_error FROM pg_stat_raft_replication WHERE node = '$away'") // ''
+			) =~ /has a different log than before/;
+		}),
 	'the other member does not listen to one that has lost its log');
-is($cluster->value($_, q{SELECT count(*) FROM pg_stat_raft WHERE leaderships > 0 OR leader IS NOT NULL}),
-	0, "so $_ knows no leader")
-  foreach $away, $forgetful;
+is( $cluster->value(
+		$_, q{SELECT count(*) FROM pg_stat_raft WHERE leaderships > 0 OR leader IS NOT NULL}),
+	0,
+	"so $_ knows no leader") foreach $away, $forgetful;
 
 $cluster->node($away)->safe_psql('postgres', 'DELETE FROM raft.peers');
 my $refusals = "FROM pg_stat_raft_replication WHERE node = '$forgetful'";
-my $before = $cluster->value($away, "SELECT incoming_error_time $refusals");
+my $before   = $cluster->value($away, "SELECT incoming_error_time $refusals");
 $cluster->node($forgetful)->safe_psql('postgres', 'SELECT pg_reload_conf()');
-ok( $cluster->wait_until('another refusal',
-		sub { ($cluster->value($away, "SELECT incoming_error_time > '$before' AND incoming_error ~ 'a different log than before' $refusals") // '') eq 't' }),
+ok( $cluster->wait_until(
+		'another refusal',
+		sub {
+			(   $cluster->value($away,
+					"SELECT incoming_error_time > '$before' AND incoming_error ~ 'a different log than before' $refusals"
+				) // '') eq 't';
+		}),
 	'nor does it when a superuser has it forget what it has met: the configuration names the log');
 
 $cluster->node($forgetful)->stop('fast');
 RaftDirectory::put_back($cluster->node($forgetful), $own);
 RaftDirectory::set_back($cluster->node($forgetful), $image);
 $cluster->node($forgetful)->start;
-ok($cluster->wait_leader($away, $forgetful), 'its disk is set back: the two that do not know the commands elect a leader');
-ok($cluster->on_leader("SELECT raft_propose('instead'::text)", $away, $forgetful), 'which takes others');
+ok($cluster->wait_leader($away, $forgetful),
+	'its disk is set back: the two that do not know the commands elect a leader');
+ok($cluster->on_leader("SELECT raft_propose('instead'::text)", $away, $forgetful),
+	'which takes others');
 
 my $node = $cluster->node($leader);
 my $log  = -s $node->logfile;
 $node->start;
 $node->safe_psql('postgres', 'DELETE FROM raft.peers');
 my $postmaster = $node->{_pid};
-ok( $cluster->wait_until('the group of the one that knows better to fail',
+ok( $cluster->wait_until(
+		'the group of the one that knows better to fail',
 		sub { ($cluster->state($leader)->{state} // '') eq 'failed' }),
 	'the group of the one that knows better fails');
-like($cluster->state($leader)->{error} // '', qr/Raft consistency check failed.*Assertion/, 'and says why');
-like(PostgreSQL::Test::Utils::slurp_file($node->logfile, $log), qr/HINT:  A member was probably set back.*the last leader first/,
+like(
+	$cluster->state($leader)->{error} // '',
+	qr/Raft consistency check failed.*Assertion/,
+	'and says why');
+like(
+	PostgreSQL::Test::Utils::slurp_file($node->logfile, $log),
+	qr/HINT:  A member was probably set back.*the last leader first/,
 	'with a hint where to look');
-is($node->safe_psql('postgres', q{SELECT count(*) FROM commands WHERE command LIKE 'acknowledged%'}),
-	3, 'its server still holds the commands');
-unlike(PostgreSQL::Test::Utils::slurp_file($node->logfile, $log), qr/PANIC|reinitializing/,
-	'and has not gone down');
+is( $node->safe_psql(
+		'postgres', q{SELECT count(*) FROM commands WHERE command LIKE 'acknowledged%'}),
+	3,
+	'its server still holds the commands');
+unlike(PostgreSQL::Test::Utils::slurp_file($node->logfile, $log),
+	qr/PANIC|reinitializing/, 'and has not gone down');
 is((split /\n/, PostgreSQL::Test::Utils::slurp_file($node->data_dir . '/postmaster.pid'))[0],
 	$postmaster, 'nor been started anew');
 
 # Its last event is the one that failed the check.
-like($cluster->replay(($cluster->recordings($leader))[-1]),
-	qr/the core stops: \w+\.c:\d+: .*^0 passed, 1 failed$/ms, 'the replay of its recording stops there, too');
+like(
+	$cluster->replay(($cluster->recordings($leader))[-1]),
+	qr/the core stops: \w+\.c:\d+: .*^0 passed, 1 failed$/ms,
+	'the replay of its recording stops there, too');
 
 done_testing();

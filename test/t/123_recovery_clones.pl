@@ -1,5 +1,5 @@
-# A clone of a node's directory lacks what the node has acknowledged since.  However it was made, and
-# whichever members are up when it is started, it is detected before it votes, so that nothing
+# A clone of a node's directory lacks what the node has acknowledged since.  However it was made,
+# and whichever members are up when it is started, it is detected before it votes, so that nothing
 # acknowledged is lost.
 
 use strict;
@@ -16,7 +16,11 @@ my $leader  = $cluster->start;
 my ($away, $copied) = $cluster->others($leader);
 my $node = $cluster->node($copied);
 
-sub state_of { my ($column) = @_; return $cluster->value($copied, "SELECT $column FROM raft_state()") // ''; }
+sub state_of
+{
+	my ($column) = @_;
+	return $cluster->value($copied, "SELECT $column FROM raft_state()") // '';
+}
 
 sub recognised
 {
@@ -38,20 +42,27 @@ sub lose_all_but
 	my ($copy, $what, $in_place) = @_;
 
 	$cluster->node($away)->stop;
-	ok($cluster->propose($leader, "acknowledged beside $what $_"), 'a command is acknowledged') foreach 1 .. 3;
+	ok($cluster->propose($leader, "acknowledged beside $what $_"), 'a command is acknowledged')
+	  foreach 1 .. 3;
 	$node->stop;
-	my $kept = $in_place
+	my $kept =
+	  $in_place
 	  ? RaftDirectory::copy($node->data_dir, $node->data_dir . '.newest')
 	  : RaftDirectory::replace($node, $copy);
 	RaftDirectory::set_back($node, $copy) if $in_place;
 	$node->start;
-	recognised($what, $in_place && qr/The data directory was restored from a base backup that was started at 2/);
+	recognised($what,
+		$in_place && qr/The data directory was restored from a base backup that was started at 2/);
 	my $before = $cluster->digest($leader);
 	ok($cluster->kill9($leader), 'the leader dies');
 	$cluster->start_again($away);
-	ok( $cluster->wait_until('the clone to refuse a stream', sub {
-			($cluster->value($away, "SELECT last_error FROM pg_stat_raft_replication WHERE node = '$copied'") // '')
-			  =~ /is not accepting streams/ }),
+	ok( $cluster->wait_until(
+			'the clone to refuse a stream',
+			sub {
+				(   $cluster->value($away,
+						"SELECT last_error FROM pg_stat_raft_replication WHERE node = '$copied'")
+					  // '') =~ /is not accepting streams/;
+			}),
 		'the member that knows less finds nobody to vote with');
 	is($cluster->value($away, 'SELECT leaderships FROM pg_stat_raft'), 0, 'so it does not lead');
 
@@ -100,8 +111,9 @@ $node->stop;
 RaftDirectory::set_back($node, $kept);
 $node->start;
 $leader = $cluster->wait_leader;
-ok($leader, 'the newest state is taken back');
+ok($leader,                   'the newest state is taken back');
 ok($cluster->wait_same_state, 'and all three hold the same');
+
 if ($leader eq $copied)
 {
 	$node->restart;
@@ -134,9 +146,13 @@ $kept = RaftDirectory::replace($node, $moved);
 $node->start;
 recognised('a directory that was moved to another disk');
 my $hint = $cluster->client($copied)->query(q{SELECT raft_propose('x'::text)});
-like($hint->{error}{H} // '', qr/call raft_reset_identity\(\), then raft_start\(\)/, 'the hint tells the way');
+like(
+	$hint->{error}{H} // '',
+	qr/call raft_reset_identity\(\), then raft_start\(\)/,
+	'the hint tells the way');
 
-$node->safe_psql('postgres', q{CREATE ROLE operator; GRANT EXECUTE ON FUNCTION raft_reset_identity() TO operator});
+$node->safe_psql('postgres',
+	q{CREATE ROLE operator; GRANT EXECUTE ON FUNCTION raft_reset_identity() TO operator});
 $refused = $cluster->client($copied)->query('SET ROLE operator; SELECT raft_reset_identity()');
 is($refused->{error}{C}, '42501', 'only a superuser can vouch for it, whatever was granted');
 $node->safe_psql('postgres', 'BEGIN; SELECT raft_reset_identity(); ROLLBACK');
@@ -146,8 +162,9 @@ $node->safe_psql('postgres', 'SELECT raft_reset_identity()');
 $node->safe_psql('postgres', 'SELECT raft_start()');
 ok($cluster->wait_leader, 'vouched for, it is the node');
 ok($cluster->on_leader(q{SELECT raft_propose('after the move'::text)}), 'and takes part');
-ok($cluster->wait_same_state, 'all three hold the same');
-is($cluster->value($copied, 'SELECT count(*) FROM raft.resets WHERE reset_by = current_user'), 1, 'the reset is on record');
+ok($cluster->wait_same_state,                                           'all three hold the same');
+is($cluster->value($copied, 'SELECT count(*) FROM raft.resets WHERE reset_by = current_user'),
+	1, 'the reset is on record');
 
 # The confirmation was for this clone only: another clone of the same state is refused again.
 $node->stop;
@@ -161,9 +178,13 @@ $node->safe_psql('postgres', 'SELECT raft_reset_identity()');
 $node->safe_psql('postgres', 'SELECT raft_start()');
 foreach my $peer ($cluster->others($copied))
 {
-	ok( $cluster->wait_until("$peer to refuse it", sub {
-			($cluster->value($copied, "SELECT last_error FROM pg_stat_raft_replication WHERE node = '$peer'") // '')
-			  =~ /is in an older state than before/ }),
+	ok( $cluster->wait_until(
+			"$peer to refuse it",
+			sub {
+				(   $cluster->value($copied,
+						"SELECT last_error FROM pg_stat_raft_replication WHERE node = '$peer'")
+					  // '') =~ /is in an older state than before/;
+			}),
 		"wrongly vouched for, $peer does not listen to it");
 }
 is(state_of('has_quorum'), 'f', 'and it has no quorum');
@@ -175,10 +196,13 @@ my $label = $node->data_dir . '/backup_label.old';
 $node->stop;
 PostgreSQL::Test::Utils::append_to_file($label, "LABEL: as a restore leaves it\n");
 $node->start;
-recognised('a directory with the label of a base backup', qr/The data directory was restored from a base backup\./);
+recognised(
+	'a directory with the label of a base backup',
+	qr/The data directory was restored from a base backup\./);
 $node->safe_psql('postgres', 'SELECT raft_reset_identity()');
 $node->safe_psql('postgres', 'SELECT raft_start()');
 ok($cluster->wait_leader, 'vouched for, it is the node');
+
 foreach my $tidied (0, 1)
 {
 	$node->stop;

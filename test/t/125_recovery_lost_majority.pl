@@ -1,5 +1,6 @@
-# A majority is lost: the survivor that is furthest ahead continues alone, in a new group.  It is refused
-# while a majority runs, and the former members cannot come back into the new group by accident.
+# A majority is lost: the survivor that is furthest ahead continues alone, in a new group.  It is
+# refused while a majority runs, and the former members cannot come back into the new group by
+# accident.
 
 use strict;
 use warnings;
@@ -23,25 +24,36 @@ sub force
 	return $result->{error} // {};
 }
 
-like(force($ahead, 'true')->{M}, qr/a majority of the members is running/, 'refused while a majority runs');
+like(
+	force($ahead, 'true')->{M},
+	qr/a majority of the members is running/,
+	'refused while a majority runs');
 $cluster->node($behind)->stop;
 ok($cluster->propose($leader, 'the others have this one'), 'a command that one node does not get');
-ok($cluster->wait_same_state($leader, $ahead, $dead), 'but the others');
-ok($cluster->kill9($leader, $dead), 'two others are lost');
+ok($cluster->wait_same_state($leader, $ahead, $dead),      'but the others');
+ok($cluster->kill9($leader, $dead),                        'two others are lost');
 $cluster->node($behind)->start;
-ok($cluster->wait_until('both to run', sub { 2 == grep { ($cluster->state($_)->{state} // '') eq 'running' } $ahead, $behind }),
+ok( $cluster->wait_until(
+		'both to run',
+		sub {
+			2 == grep { ($cluster->state($_)->{state} // '') eq 'running' } $ahead, $behind;
+		}),
 	'two of four are left');
 
-like(force($behind, 'true')->{M}, qr/node "$ahead" has a newer log/, 'refused where something is missing');
+like(
+	force($behind, 'true')->{M},
+	qr/node "$ahead" has a newer log/,
+	'refused where something is missing');
 my $error = force($ahead, '');
 like($error->{M}, qr/data may be lost/, 'refused without a confirmation');
-like($error->{D}, qr/"$leader"/, 'which names the lost members');
+like($error->{D}, qr/"$leader"/,        'which names the lost members');
 my $digest = $cluster->digest($ahead);
 is(force($ahead, 'accept_loss => true')->{M}, undef, 'the one that is ahead continues alone');
 ok($cluster->wait_leader($ahead), 'it leads');
 is($cluster->digest($ahead), $digest, 'with all its data');
 ok($cluster->propose($ahead, 'alone'), 'and takes commands');
-is($cluster->value($ahead, "SELECT string_agg(node, ' ') FROM raft.members"), $ahead, 'nobody else is a member');
+is($cluster->value($ahead, "SELECT string_agg(node, ' ') FROM raft.members"),
+	$ahead, 'nobody else is a member');
 $cluster->node($ahead)->restart;
 ok($cluster->wait_leader($ahead), 'also after a restart');
 
@@ -51,15 +63,26 @@ $cluster->start_again($leader, $dead);
 my $other = $cluster->wait_leader($leader, $dead, $behind);
 ok($other, 'the former members, which are a majority again, have their own group');
 ok($cluster->propose($other, 'in the former group'), 'with its own commands');
-is($cluster->value($ahead, "SELECT count(*) FROM commands WHERE command = 'in the former group'"), 0, 'which do not get into the new one');
+is( $cluster->value($ahead, "SELECT count(*) FROM commands WHERE command = 'in the former group'"),
+	0,
+	'which do not get into the new one');
 is($cluster->state($ahead)->{role}, 'leader', 'whose leader is not disturbed');
 
 # --- and join the new one ---
 
-$cluster->node($behind)->safe_psql('postgres', 'SELECT raft_stop(); SELECT raft_leave(); TRUNCATE commands; CREATE EXTENSION raft_pg');
-$cluster->node($behind)->safe_psql('postgres', "SELECT raft_start('$behind', join_to => '" . $cluster->conninfo($ahead) . "')");
-ok($cluster->wait_until('two voters',
-		sub { ($cluster->value($ahead, "SELECT count(*) FROM raft.members WHERE role = 'voter' AND change IS NULL") // 0) == 2 }),
+$cluster->node($behind)
+  ->safe_psql('postgres',
+	'SELECT raft_stop(); SELECT raft_leave(); TRUNCATE commands; CREATE EXTENSION raft_pg');
+$cluster->node($behind)
+  ->safe_psql('postgres',
+	"SELECT raft_start('$behind', join_to => '" . $cluster->conninfo($ahead) . "')");
+ok( $cluster->wait_until(
+		'two voters',
+		sub {
+			(   $cluster->value($ahead,
+					"SELECT count(*) FROM raft.members WHERE role = 'voter' AND change IS NULL")
+				  // 0) == 2;
+		}),
 	'one of them joins the new group');
 ok($cluster->wait_same_state($ahead, $behind), 'and gets all that it has');
 

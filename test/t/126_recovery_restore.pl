@@ -1,5 +1,5 @@
-# All servers are lost, and there is only a base backup of one of them.  It continues alone with the state that it has,
-# and new servers join it, as the manual describes.
+# All servers are lost, and there is only a base backup of one of them.  It continues alone with the
+# state that it has, and new servers join it, as the manual describes.
 
 use strict;
 use warnings;
@@ -15,7 +15,8 @@ my $leader  = $cluster->start;
 my ($saved, $other) = $cluster->others($leader);
 my $node = $cluster->node($saved);
 
-ok($cluster->propose($leader, "before the backup $_"), 'a command before the backup') foreach 1 .. 3;
+ok($cluster->propose($leader, "before the backup $_"), 'a command before the backup')
+  foreach 1 .. 3;
 ok($cluster->wait_same_state, 'all three hold the same');
 my $digest = $cluster->digest($saved);
 $node->backup('nightly');
@@ -24,8 +25,11 @@ $cluster->node($_)->stop('immediate') foreach $cluster->names;
 
 RaftDirectory::replace($node, $node->backup_dir . '/nightly');
 $node->start;
-ok($cluster->wait_until('the refusal', sub { ($cluster->state($saved)->{state} // '') eq 'failed' }), 'the restored clone does not act as the node');
-is($node->safe_psql('postgres', 'SELECT kept FROM raft_recover(accept_loss => true)'), 'log', 'a base backup keeps its log');
+ok( $cluster->wait_until(
+		'the refusal', sub { ($cluster->state($saved)->{state} // '') eq 'failed' }),
+	'the restored clone does not act as the node');
+is($node->safe_psql('postgres', 'SELECT kept FROM raft_recover(accept_loss => true)'),
+	'log', 'a base backup keeps its log');
 ok($cluster->wait_leader($saved), 'it leads a group of its own');
 is($cluster->digest($saved), $digest, 'with the state of the backup');
 ok($cluster->propose($saved, 'after the restore'), 'which takes commands');
@@ -33,10 +37,18 @@ ok($cluster->propose($saved, 'after the restore'), 'which takes commands');
 # a new server, where a lost one was
 my $new = $cluster->node($other);
 $new->start;
-$new->safe_psql('postgres', 'SELECT raft_stop(); SELECT raft_leave(); DROP TABLE commands; DROP FUNCTION apply_command(bigint, bytea); CREATE EXTENSION raft_pg');
-$new->safe_psql('postgres', "SELECT raft_start('$other', join_to => '" . $cluster->conninfo($saved) . "')");
-ok( $cluster->wait_until('two voters',
-		sub { ($cluster->value($saved, "SELECT count(*) FROM raft.members WHERE role = 'voter' AND change IS NULL") // 0) == 2 }),
+$new->safe_psql('postgres',
+	'SELECT raft_stop(); SELECT raft_leave(); DROP TABLE commands; DROP FUNCTION apply_command(bigint, bytea); CREATE EXTENSION raft_pg'
+);
+$new->safe_psql('postgres',
+	"SELECT raft_start('$other', join_to => '" . $cluster->conninfo($saved) . "')");
+ok( $cluster->wait_until(
+		'two voters',
+		sub {
+			(   $cluster->value($saved,
+					"SELECT count(*) FROM raft.members WHERE role = 'voter' AND change IS NULL")
+				  // 0) == 2;
+		}),
 	'another server joins');
 ok($cluster->wait_same_state($saved, $other), 'and has the same state');
 

@@ -1,4 +1,5 @@
-# raft_recover() keeps exactly what is visible after recovery to a target, and otherwise the whole log.
+# raft_recover() keeps exactly what is visible after recovery to a target, and otherwise the whole
+# log.
 
 use strict;
 use warnings;
@@ -28,13 +29,16 @@ sub restore
 	my $node = $cluster->{nodes}{$name} = PostgreSQL::Test::Cluster->new($name);
 	my $wal  = run($from, 'SELECT pg_walfile_name(pg_switch_wal())');
 
-	$cluster->node($from)->poll_query_until('postgres', "SELECT last_archived_wal >= '$wal' FROM pg_stat_archiver") or die;
+	$cluster->node($from)
+	  ->poll_query_until('postgres', "SELECT last_archived_wal >= '$wal' FROM pg_stat_archiver")
+	  or die;
 	$node->init_from_backup($cluster->node($from), 'nightly', has_restoring => 1, standby => 0);
 	$node->append_conf('postgresql.auto.conf', "archive_mode = off\n$target");
 	$node->start;
 	if ($target)
 	{
-		$node->poll_query_until('postgres', q{SELECT pg_get_wal_replay_pause_state() = 'paused'}) or die;
+		$node->poll_query_until('postgres', q{SELECT pg_get_wal_replay_pause_state() = 'paused'})
+		  or die;
 		$early{$name} = $cluster->client($name);
 		$early{$name}->query('SELECT pg_wal_replay_resume()');
 	}
@@ -60,21 +64,38 @@ run($follower, q{SELECT pg_create_restore_point('before')});
 my $p = restore('p', $leader,   "recovery_target_xid = $xid\nrecovery_target_inclusive = off");
 my $q = restore('q', $follower, 'recovery_target_name = before');
 my $r = restore('r', $follower, '');
-is(RaftManual::words($cluster, $_), 'x y z archived', "$_ is recovered with the rows") foreach qw(p q r);
-is($early{p}->query('SHOW transaction_read_only')->{rows}[0][0], 'on', 'a session that outlasts the recovery does not take it for the leader');
-like(error('p', 'SELECT raft_recover(true)'),    qr/^55000 a majority/,          'a backup does not become a second leader beside its group');
-like(error('p', 'SELECT raft_reset_identity()'), qr/^55000 .*recovered to a target/, 'nor does it continue as the node');
+is(RaftManual::words($cluster, $_), 'x y z archived', "$_ is recovered with the rows")
+  foreach qw(p q r);
+is($early{p}->query('SHOW transaction_read_only')->{rows}[0][0],
+	'on', 'a session that outlasts the recovery does not take it for the leader');
+like(
+	error('p', 'SELECT raft_recover(true)'),
+	qr/^55000 a majority/,
+	'a backup does not become a second leader beside its group');
+like(
+	error('p', 'SELECT raft_reset_identity()'),
+	qr/^55000 .*recovered to a target/,
+	'nor does it continue as the node');
 $cluster->node($_)->stop('immediate') foreach $leader, $third;
 
 # --- a leader's backup, beside a survivor that is further ahead ---
 
-like($cluster->client('p')->query('SELECT raft_recover()')->{error}{D}, qr/keeps exactly what is visible/, 'without consent it says what it would do');
+like(
+	$cluster->client('p')->query('SELECT raft_recover()')->{error}{D},
+	qr/keeps exactly what is visible/,
+	'without consent it says what it would do');
 run('p', 'BEGIN; SELECT raft_recover(true); ROLLBACK');
-ok($cluster->wait_until('the refusal', sub { $cluster->state('p')->{state} eq 'failed' }), 'a call that is rolled back starts nothing');
-like(run('p', (RaftManual::blocks($cluster, 'p', 'Restore'))[0] . q{INSERT INTO item (word) VALUES ('new')}),
-	qr/^visible\|\d+\|[1-9]\d*$/, 'one call discards the end of the log, and the next statement can write');
+ok($cluster->wait_until('the refusal', sub { $cluster->state('p')->{state} eq 'failed' }),
+	'a call that is rolled back starts nothing');
+like(
+	run('p',
+		(RaftManual::blocks($cluster, 'p', 'Restore'))[0]
+		  . q{INSERT INTO item (word) VALUES ('new')}),
+	qr/^visible\|\d+\|[1-9]\d*$/,
+	'one call discards the end of the log, and the next statement can write');
 is(words('p'), 'x y z archived new', 'the DELETE is not executed');
-is($early{p}->query('UPDATE item SET word = word')->{error}, undef, 'the session from before can write');
+is($early{p}->query('UPDATE item SET word = word')->{error},
+	undef, 'the session from before can write');
 $p->stop('immediate');
 $p->start;
 is(words('p'), 'x y z archived new', 'nor after a crash, which discards nothing more');
@@ -83,7 +104,8 @@ is(words('p'), 'x y z archived new', 'nor after a crash, which discards nothing 
 
 run('q', 'ALTER SYSTEM RESET recovery_target_name');
 $q->restart;
-like(RaftManual::follow($cluster, 'q', 'Restore'), qr/^visible\|/, 'the target is still known after a restart');
+like(RaftManual::follow($cluster, 'q', 'Restore'),
+	qr/^visible\|/, 'the target is still known after a restart');
 $q->stop('immediate');
 $q->start;
 is(words('q'), 'x y z archived', 'entries that are known to be committed are discarded, too');
@@ -91,12 +113,14 @@ $q->stop;
 
 # --- a lost majority ---
 
-like(RaftManual::follow($cluster, $follower, 'When a majority is lost'), qr/^log\|\d+\|0$/, 'a survivor keeps its log');
+like(RaftManual::follow($cluster, $follower, 'When a majority is lost'),
+	qr/^log\|\d+\|0$/, 'a survivor keeps its log');
 $holder->close;
 is(words($follower), 'later', 'and applies the transactions that were acknowledged');
 is(error($follower, 'INSERT INTO item (n) VALUES (1)'), '', 'with their DDL');
 
-like(RaftManual::follow($cluster, 'r', 'Restore'), qr/^log\|\d+\|0$/, 'so does a recovery without a target');
+like(RaftManual::follow($cluster, 'r', 'Restore'),
+	qr/^log\|\d+\|0$/, 'so does a recovery without a target');
 is(words('r'), 'later', 'which loses nothing that was archived');
 $r->stop;
 
@@ -106,10 +130,14 @@ RaftManual::follow($cluster, $follower, 'Join again', 'p');
 $cluster->{nodes}{$leader} = $p;
 ok(RaftManual::wait_voters($cluster, $leader, $follower), 'a former member joins the restored one');
 is(words($follower), 'x y z archived new', 'and gets the rows back');
-like(error('p', 'DROP EXTENSION raft_pg CASCADE'), qr/^55000 cannot drop/, 'a group of one that has grown is protected');
+like(
+	error('p', 'DROP EXTENSION raft_pg CASCADE'),
+	qr/^55000 cannot drop/,
+	'a group of one that has grown is protected');
 $cluster->node($follower)->stop('immediate');
 run('p', 'SELECT raft_stop()');
-is(run('p', 'SELECT kept FROM raft_recover(true)'), 'log', 'a stopped node recovers, and an earlier target no longer counts');
+is(run('p', 'SELECT kept FROM raft_recover(true)'),
+	'log', 'a stopped node recovers, and an earlier target no longer counts');
 is(words('p'), 'x y z archived new', 'with all its rows');
 
 done_testing();

@@ -58,7 +58,7 @@ sub wait_for_applier
 	return $cluster->wait_until(
 		"the applier to wait for lock $lock",
 		sub {
-			(sql(qq{SELECT count(*) FROM pg_locks JOIN pg_stat_activity USING (pid)
+			(   sql(qq{SELECT count(*) FROM pg_locks JOIN pg_stat_activity USING (pid)
 				WHERE backend_type = 'raft_pg applier' AND NOT granted
 					AND locktype = 'advisory' AND objid = $lock}) // 0) == 1;
 		});
@@ -68,7 +68,7 @@ sub wait_for_applier
 sub propose_together
 {
 	my @commands = @_;
-	my $holder = $cluster->client('a');
+	my $holder   = $cluster->client('a');
 	my $last;
 
 	$holder->query('BEGIN');
@@ -93,9 +93,12 @@ my %make = (
 		my ($gate, $other) = @_;
 		wait_for_applier(3);
 		$other->send_query('SELECT pg_advisory_xact_lock(1)');
-		$cluster->wait_until('the other side of the deadlock', sub {
-			(sql("SELECT count(*) FROM pg_locks WHERE locktype = 'advisory' AND objid = 1 AND NOT granted") // 0) == 1;
-		});
+		$cluster->wait_until(
+			'the other side of the deadlock',
+			sub {
+				(   sql("SELECT count(*) FROM pg_locks WHERE locktype = 'advisory' AND objid = 1 AND NOT granted"
+					) // 0) == 1;
+			});
 		$gate->query('SELECT pg_advisory_unlock(3)');
 	},
 	'53100' => sub { },
@@ -107,15 +110,16 @@ my %message = (
 	'53200'  => qr/this server cannot/);
 
 my $applier = applier();
-my $failed = 0;
+my $failed  = 0;
 
 foreach my $mode ('plain', 'careful')
 {
 	foreach my $kind ('cancel', 'deadlock', '53100', '53200')
 	{
-		my $what = "$kind, " . ($mode eq 'plain' ? 'in a batch without failures' : 'after a command that failed');
-		my $gate  = $cluster->client('a');
-		my $other = $cluster->client('a');
+		my $what = "$kind, "
+		  . ($mode eq 'plain' ? 'in a batch without failures' : 'after a command that failed');
+		my $gate    = $cluster->client('a');
+		my $other   = $cluster->client('a');
 		my $retries = sql('SELECT apply_retries FROM pg_stat_raft');
 
 		$gate->query('SELECT pg_advisory_lock(3)');
@@ -123,17 +127,22 @@ foreach my $mode ('plain', 'careful')
 		$other->query('BEGIN');
 		$other->query('SELECT pg_advisory_xact_lock(2)');
 		sql("INSERT INTO trouble VALUES ('$kind')");
-		my @commands = ('before', ($mode eq 'careful' ? 'fails' : ()), 'between', 'trouble', 'after');
-		my $last = propose_together(@commands);
+		my @commands =
+		  ('before', ($mode eq 'careful' ? 'fails' : ()), 'between', 'trouble', 'after');
+		my $last   = propose_together(@commands);
 		my $before = sql("SELECT max(index) FROM commands");
 		$make{$kind}->($gate, $other);
 		ok( $cluster->wait_until(
-				'the retry', sub { (sql('SELECT apply_retries FROM pg_stat_raft') // 0) > $retries }),
+				'the retry', sub { (sql('SELECT apply_retries FROM pg_stat_raft') // 0) > $retries }
+			),
 			"$what: the batch is tried again");
-		like(sql('SELECT apply_error FROM pg_stat_raft') // '', $message{$kind}, 'and the view says why')
+		like(sql('SELECT apply_error FROM pg_stat_raft') // '',
+			$message{$kind}, 'and the view says why')
 		  if $kind =~ /^5/;
-		is( sql(qq{SELECT count(*) FROM commands CROSS JOIN raft.applied WHERE index > applied_index}),
-			0, 'nothing has effects that is not applied');
+		is( sql(qq{SELECT count(*) FROM commands CROSS JOIN raft.applied WHERE index > applied_index}
+			),
+			0,
+			'nothing has effects that is not applied');
 		sql('DELETE FROM trouble');
 		$gate->close;
 		$other->close;
@@ -141,20 +150,24 @@ foreach my $mode ('plain', 'careful')
 		$failed += $mode eq 'careful';
 		is( sql(qq{SELECT string_agg(convert_from(command, 'UTF8'), ' ' ORDER BY index)
 				FROM commands WHERE index > $last - } . scalar(@commands)),
-			join(' ', grep { $_ ne 'fails' } @commands), 'each command once, in order');
-		is(sql('SELECT count(*) FROM raft.failures'), $failed, 'the failures are those of the commands');
+			join(' ', grep { $_ ne 'fails' } @commands),
+			'each command once, in order');
+		is(sql('SELECT count(*) FROM raft.failures'),
+			$failed, 'the failures are those of the commands');
 	}
 }
 
 # --- the clock is set back between two attempts ---
 
 sql(q{INSERT INTO trouble VALUES ('53100')});
-my $last = sql(q{SELECT index FROM raft_propose_async('trouble'::text)});
+my $last    = sql(q{SELECT index FROM raft_propose_async('trouble'::text)});
 my $retries = sql('SELECT apply_retries FROM pg_stat_raft');
-$cluster->wait_until('an attempt', sub { sql('SELECT apply_retries FROM pg_stat_raft') > $retries });
+$cluster->wait_until('an attempt',
+	sub { sql('SELECT apply_retries FROM pg_stat_raft') > $retries });
 $clock->set(-3600);
 sql('DELETE FROM trouble');
-ok($cluster->wait_applied($last, 'a'), 'the next attempt comes although the clock was set back by an hour');
+ok($cluster->wait_applied($last, 'a'),
+	'the next attempt comes although the clock was set back by an hour');
 $clock->set(0);
 
 is(sql('SELECT count(*) - count(DISTINCT index) FROM commands'), 0, 'nothing was applied twice');
@@ -165,6 +178,9 @@ $node->start;
 $cluster->wait_leader;
 ok($cluster->propose('a', 'after a restart'), 'and continues after a restart of the server');
 my $log = PostgreSQL::Test::Utils::slurp_file($node->logfile);
-unlike($log, qr/unexpected state|is no longer in the log of this node|transaction is open/, 'without a confused transaction');
+unlike(
+	$log,
+	qr/unexpected state|is no longer in the log of this node|transaction is open/,
+	'without a confused transaction');
 
 done_testing();

@@ -16,22 +16,22 @@ my $node    = $cluster->node('a');
 
 # Settings that could change the meaning of a command, and their required values.
 my %meaning = (
-	'transform_null_equals'       => [ 'on',            'off' ],
-	'array_nulls'                 => [ 'off',           'on' ],
-	'xmloption'                   => [ 'document',      'content' ],
-	'xmlbinary'                   => [ 'hex',           'base64' ],
-	'search_path'                 => [ 'elsewhere, public', '"$user", public' ],
-	'standard_conforming_strings' => [ 'off',           'on' ],
-	'quote_all_identifiers'       => [ 'on',            'off' ],
-	'datestyle'                   => [ 'German',        'ISO, MDY' ],
-	'timezone'                    => [ 'Asia/Tokyo',    'UTC' ],
-	'bytea_output'                => [ 'escape',        'hex' ],
-	'statement_timeout'           => [ '1h',            '0' ],
-	'synchronize_seqscans'        => [ 'on',            'off' ],
+	'transform_null_equals'       => [ 'on',                 'off' ],
+	'array_nulls'                 => [ 'off',                'on' ],
+	'xmloption'                   => [ 'document',           'content' ],
+	'xmlbinary'                   => [ 'hex',                'base64' ],
+	'search_path'                 => [ 'elsewhere, public',  '"$user", public' ],
+	'standard_conforming_strings' => [ 'off',                'on' ],
+	'quote_all_identifiers'       => [ 'on',                 'off' ],
+	'datestyle'                   => [ 'German',             'ISO, MDY' ],
+	'timezone'                    => [ 'Asia/Tokyo',         'UTC' ],
+	'bytea_output'                => [ 'escape',             'hex' ],
+	'statement_timeout'           => [ '1h',                 '0' ],
+	'synchronize_seqscans'        => [ 'on',                 'off' ],
 	'default_text_search_config'  => [ 'pg_catalog.english', 'pg_catalog.simple' ],
-	'plpgsql.variable_conflict'   => [ 'use_column',    'error' ],
-	'plpgsql.extra_errors'        => [ 'too_many_rows', 'none' ],
-	'plpgsql.check_asserts'       => [ 'off',           'on' ]);
+	'plpgsql.variable_conflict'   => [ 'use_column',         'error' ],
+	'plpgsql.extra_errors'        => [ 'too_many_rows',      'none' ],
+	'plpgsql.check_asserts'       => [ 'off',                'on' ]);
 delete $meaning{standard_conforming_strings} if $node->pg_version >= '19devel';    # always on
 my @names = sort keys %meaning;
 
@@ -59,7 +59,8 @@ $node->safe_psql(
 		END IF;
 	END $$});
 $cluster->value('a', q{SELECT public.raft_add_table('public.said')});
-$cluster->value('a', q{SELECT public.raft_set_apply('public.say')}) or BAIL_OUT('no apply function');
+$cluster->value('a', q{SELECT public.raft_set_apply('public.say')})
+  or BAIL_OUT('no apply function');
 
 sub propose
 {
@@ -77,51 +78,78 @@ sub setting
 
 # --- settings ---
 
-is($cluster->value('a', "SELECT current_setting('transform_null_equals') || current_setting('datestyle')"),
-	'onGerman, DMY', 'a session of the database has its settings');
+is( $cluster->value(
+		'a', "SELECT current_setting('transform_null_equals') || current_setting('datestyle')"),
+	'onGerman, DMY',
+	'a session of the database has its settings');
 is(setting($_), $meaning{$_}[1], "$_ is the applier's own") foreach @names;
 
 $node->append_conf('postgresql.conf',
 	join('', map { "$_ = '$meaning{$_}[0]'\n" } @names) . "work_mem = '77MB'\n");
 $node->reload;
-ok($cluster->wait_until('the reload', sub { setting('work_mem') eq '77MB' }), 'the configuration file was read again');
-is(join(' ', map { setting($_) } @names), join(' ', map { $meaning{$_}[1] } @names), 'and has changed none of them');
+ok($cluster->wait_until('the reload', sub { setting('work_mem') eq '77MB' }),
+	'the configuration file was read again');
+is( join(' ', map { setting($_) } @names),
+	join(' ', map { $meaning{$_}[1] } @names),
+	'and has changed none of them');
 
-my $pid = $cluster->value('a', q{SELECT pid FROM pg_stat_activity WHERE backend_type = 'raft_pg applier'});
+my $pid =
+  $cluster->value('a', q{SELECT pid FROM pg_stat_activity WHERE backend_type = 'raft_pg applier'});
 kill 'TERM', $pid;
-ok( $cluster->wait_until('another applier',
-		sub { ($cluster->value('a', q{SELECT pid FROM pg_stat_activity WHERE backend_type = 'raft_pg applier'}) // $pid) != $pid }),
+ok( $cluster->wait_until(
+		'another applier',
+		sub {
+			(   $cluster->value('a',
+					q{SELECT pid FROM pg_stat_activity WHERE backend_type = 'raft_pg applier'})
+				  // $pid) != $pid;
+		}),
 	'another applier has come');
-is(join(' ', map { setting($_) } @names), join(' ', map { $meaning{$_}[1] } @names), 'with the same');
+is( join(' ', map { setting($_) } @names),
+	join(' ', map { $meaning{$_}[1] } @names),
+	'with the same');
 
 # --- leftovers ---
 
-sub advisory_locks { return $cluster->value('a', q{SELECT count(*) FROM pg_locks WHERE locktype = 'advisory'}) }
+sub advisory_locks
+{
+	return $cluster->value('a', q{SELECT count(*) FROM pg_locks WHERE locktype = 'advisory'});
+}
 
-is(propose('do SELECT pg_advisory_lock(1), pg_try_advisory_lock_shared(2)')->{error}, undef, 'a command takes locks of the session');
+is(propose('do SELECT pg_advisory_lock(1), pg_try_advisory_lock_shared(2)')->{error},
+	undef, 'a command takes locks of the session');
 is(advisory_locks(), 0, 'they end with it');
-is(propose(q{do DO $$ BEGIN PERFORM pg_advisory_lock(3); RAISE division_by_zero; END $$})->{error}{C},
+is( propose(q{do DO $$ BEGIN PERFORM pg_advisory_lock(3); RAISE division_by_zero; END $$})
+	  ->{error}{C},
 	'22012', 'a command that fails does, too');
 is(advisory_locks(), 0, 'they end with it');
-foreach my $command ('PREPARE p AS SELECT 1', 'LISTEN anybody', 'CREATE TEMP TABLE t ()', 'SET ROLE pg_monitor')
+foreach my $command (
+	'PREPARE p AS SELECT 1',
+	'LISTEN anybody',
+	'CREATE TEMP TABLE t ()',
+	'SET ROLE pg_monitor')
 {
 	isnt(propose("do $command")->{error}, undef, "refused: $command");
 }
 
 my $other = $cluster->client('a');
 $other->query('SELECT pg_advisory_lock(5)');
-$cluster->value('a', q{SELECT index FROM public.raft_propose_async('do SELECT pg_advisory_lock(4), pg_advisory_lock(5)'::text)});
+$cluster->value('a',
+	q{SELECT index FROM public.raft_propose_async('do SELECT pg_advisory_lock(4), pg_advisory_lock(5)'::text)}
+);
 $cluster->wait_until('both locks', sub { advisory_locks() == 3 });
+
 # The applier tries again, each time after a longer pause: the lock is gone during one of them.
 ok( $cluster->wait_until(
 		'the lock to go',
 		sub {
-			$cluster->value('a', q{SELECT pg_cancel_backend(pid) FROM pg_stat_activity WHERE backend_type = 'raft_pg applier'});
+			$cluster->value('a',
+				q{SELECT pg_cancel_backend(pid) FROM pg_stat_activity WHERE backend_type = 'raft_pg applier'}
+			);
 			return advisory_locks() == 1;
 		}),
 	'they end when this server fails in the middle, too');
 $other->close;
 is(propose('work_mem')->{error}, undef, 'and the command is tried again');
-is(advisory_locks(), 0, 'leaving nothing');
+is(advisory_locks(),             0,     'leaving nothing');
 
 done_testing();

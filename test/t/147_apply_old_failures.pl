@@ -1,5 +1,6 @@
-# Only the newest failures are kept.  Deleting the older ones costs the same each time, even while a session with an old
-# snapshot keeps what was deleted from being vacuumed.  A row that a session has locked is deleted later.
+# Only the newest failures are kept.  Deleting the older ones costs the same each time, even while a
+# session with an old snapshot keeps what was deleted from being vacuumed.  A row that a session has
+# locked is deleted later.
 
 use strict;
 use warnings;
@@ -11,8 +12,10 @@ use Test::More;
 
 my $cluster = RaftCluster->new(nodes => ['a'], settings => { 'raft_pg.max_failures' => 10 });
 $cluster->start;
-$cluster->node('a')->safe_psql('postgres', q{
-	CREATE OR REPLACE FUNCTION apply_command(bigint, bytea) RETURNS void LANGUAGE plpgsql AS $$ BEGIN RAISE 'fails'; END $$});
+$cluster->node('a')->safe_psql(
+	'postgres', q{
+	CREATE OR REPLACE FUNCTION apply_command(bigint, bytea) RETURNS void LANGUAGE plpgsql AS $$ BEGIN RAISE 'fails'; END $$}
+);
 
 sub sql { my ($sql) = @_; return $cluster->value('a', $sql); }
 
@@ -27,12 +30,16 @@ sub fail_times
 }
 
 my $reader = $cluster->client('a');
-$reader->query($_) foreach 'BEGIN ISOLATION LEVEL REPEATABLE READ', 'SELECT count(*) FROM raft.failures';
+$reader->query($_)
+  foreach 'BEGIN ISOLATION LEVEL REPEATABLE READ', 'SELECT count(*) FROM raft.failures';
 is(fail_times(500), join(' ', 491 .. 500), 'the newest failures are kept');
-ok($cluster->wait_until('the statistics', sub { sql(q{SELECT n_tup_ins FROM pg_stat_user_tables WHERE relname = 'failures'}) == 500 }),
+ok( $cluster->wait_until(
+		'the statistics',
+		sub { sql(q{SELECT n_tup_ins FROM pg_stat_user_tables WHERE relname = 'failures'}) == 500 }
+	),
 	'the applier reports what it has done');
-cmp_ok(sql(q{SELECT idx_tup_read FROM pg_stat_user_indexes WHERE relname = 'failures'}), '<', 500 * 5,
-	'it does not search among the deleted ones, although a session still sees them');
+cmp_ok(sql(q{SELECT idx_tup_read FROM pg_stat_user_indexes WHERE relname = 'failures'}),
+	'<', 500 * 5, 'it does not search among the deleted ones, although a session still sees them');
 $reader->query('COMMIT');
 
 my $holder = $cluster->client('a');

@@ -19,7 +19,8 @@ my @members = $cluster->names;
 my ($other, $third) = $cluster->others($leader);
 my $stop = { map { $_ => RaftInjection->new($cluster, $_) } @members };
 
-# The command "local" fails on nodes where the table "trouble" has a row, and ends only when "busy" has none.
+# The command "local" fails on nodes where the table "trouble" has a row, and ends only when "busy"
+# has none.
 $cluster->node($_)->safe_psql(
 	'postgres', q{
 	CREATE TABLE trouble ();
@@ -55,32 +56,57 @@ sub stuck_at
 sub wait_stuck
 {
 	my ($index, @names) = @_;
-	return ok($cluster->wait_until("entry $index to stop @names", sub { !grep { stuck_at($_) != $index } @names }),
+	return ok(
+		$cluster->wait_until(
+			"entry $index to stop @names",
+			sub {
+				!grep { stuck_at($_) != $index } @names;
+			}),
 		"entry $index stops @names");
 }
 
-sub error_of { my ($name, $sql, %options) = @_; return $cluster->client($name, %options)->query($sql)->{error} // {} }
+sub error_of
+{
+	my ($name, $sql, %options) = @_;
+	return $cluster->client($name, %options)->query($sql)->{error} // {};
+}
 
-sub async { my ($command) = @_; return $cluster->value($leader, "SELECT index FROM raft_propose_async('$command'::text)"); }
+sub async
+{
+	my ($command) = @_;
+	return $cluster->value($leader, "SELECT index FROM raft_propose_async('$command'::text)");
+}
 
 # Returns index, SQLSTATE and message of the failures from this index on, which must be the same on
 # all of these nodes.
 sub failures
 {
 	my ($from, @names) = @_;
-	my %seen = map { ($cluster->value($_, qq{SELECT string_agg(concat_ws(' ', index, number, sqlstate, message), '; ' ORDER BY index)
-		FROM raft.failures WHERE index >= $from}) // '') => 1 } @names;
+	my %seen = map {
+		(   $cluster->value(
+				$_,
+				qq{SELECT string_agg(concat_ws(' ', index, number, sqlstate, message), '; ' ORDER BY index)
+		FROM raft.failures WHERE index >= $from}) // '') => 1
+	} @names;
 	return join ' | ', keys %seen;
 }
 
 sub skips
 {
-	my %seen = map { ($cluster->value($_, q{SELECT string_agg(concat_ws(' ', index, decided_at, executed), '; ' ORDER BY index)
-		FROM raft.skips}) // '') => 1 } @_;
+	my %seen = map {
+		(   $cluster->value(
+				$_,
+				q{SELECT string_agg(concat_ws(' ', index, decided_at, executed), '; ' ORDER BY index)
+		FROM raft.skips}) // '') => 1
+	} @_;
 	return join ' | ', keys %seen;
 }
 
-sub count_of { my ($name, $command) = @_; return $cluster->value($name, "SELECT count(*) FROM commands WHERE command = '$command'") // -1; }
+sub count_of
+{
+	my ($name, $command) = @_;
+	return $cluster->value($name, "SELECT count(*) FROM commands WHERE command = '$command'") // -1;
+}
 
 # --- a command among others that no node can apply ---
 
@@ -88,8 +114,12 @@ $cluster->catch_up;
 my $client = $cluster->client($leader);
 $stop->{$_}->set('no_retry', 'on') foreach @members;
 $client->send_query(q{SELECT raft_propose('deep'::text, '0')});
-ok( $cluster->wait_until('the appliers to stop',
-		sub { my $at = stuck_at($leader); $at && !grep { stuck_at($_) != $at } @members }),
+ok( $cluster->wait_until(
+		'the appliers to stop',
+		sub {
+			my $at = stuck_at($leader);
+			$at && !grep { stuck_at($_) != $at } @members;
+		}),
 	'a command stops every applier');
 my $poison = stuck_at($leader);
 my $after  = async('after it');
@@ -101,12 +131,17 @@ is($error->{C}, '42501', 'it is skipped by superusers, whatever was granted');
 my $alone = $cluster->client($other);
 $alone->query('SET raft_pg.forward_proposals = off');
 $error = $alone->query("SELECT raft_skip($poison)")->{error};
-is($error->{C}, '25006', 'on the leader, if the session does not want the decision to be passed there');
+is($error->{C}, '25006',
+	'on the leader, if the session does not want the decision to be passed there');
 is($error->{D}, qq{The leader is node "$leader".}, 'which is named');
 $error = error_of($leader, "SELECT raft_skip($last + 1000)");
-is("$error->{C} $error->{M}", '55000 entry ' . ($last + 1000) . ' is not committed', 'not what is not committed');
+is( "$error->{C} $error->{M}",
+	'55000 entry ' . ($last + 1000) . ' is not committed',
+	'not what is not committed');
 $error = error_of($leader, 'SELECT raft_skip(' . ($poison - 1) . ')');
-is("$error->{C} $error->{M}", '55000 entry ' . ($poison - 1) . ' is applied already', 'nor what is applied');
+is( "$error->{C} $error->{M}",
+	'55000 entry ' . ($poison - 1) . ' is applied already',
+	'nor what is applied');
 $error = error_of($leader, "SELECT raft_skip($after)");
 is("$error->{C} $error->{D}", "55000 It is stuck at entry $poison.", 'nor what has not been tried');
 $error = error_of($leader, "BEGIN; SELECT raft_skip($poison)");
@@ -114,10 +149,13 @@ is($error->{C}, '25001', 'nor in a transaction block');
 
 # the appliers do not retry by themselves here, so the decision must wake them
 my $decided = $cluster->value($other, "SELECT raft_skip($poison)") // 0;
-cmp_ok($decided, '>', $last, 'any node can have it skipped: the decision is an entry behind them all');
+cmp_ok($decided, '>', $last,
+	'any node can have it skipped: the decision is an entry behind them all');
 my $answer = $client->answer;
 is($answer->{error}{C}, '57000', 'the proposer of the command is notified that it was skipped');
-is($answer->{error}{M}, "the command was skipped by the decision of the group at index $decided", 'by which entry');
+is( $answer->{error}{M},
+	"the command was skipped by the decision of the group at index $decided",
+	'by which entry');
 $stop->{$_}->clear('no_retry') foreach @members;
 ok($cluster->wait_same_state, 'all continue, at once, and hold the same');
 my ($fails) = $last - 1;
@@ -127,9 +165,13 @@ is( failures($poison, @members),
 is(skips(@members), "$poison $decided f", 'and every node knows by which entry');
 is(count_of($leader, 'deep'), 0, 'it has no effects');
 is(count_of($leader, $_), 1, "\"$_\" is applied once") foreach 'after it', 'at last';
-is($cluster->value($leader, "SELECT kind || ' ' || convert_from(command, 'UTF8') FROM raft.log WHERE index = $decided"),
-	"skip $poison", 'the log shows the decision');
-is($cluster->value($leader, 'SELECT apply_error FROM pg_stat_raft'), undef, 'and the error is gone');
+is( $cluster->value(
+		$leader,
+		"SELECT kind || ' ' || convert_from(command, 'UTF8') FROM raft.log WHERE index = $decided"),
+	"skip $poison",
+	'the log shows the decision');
+is($cluster->value($leader, 'SELECT apply_error FROM pg_stat_raft'), undef,
+	'and the error is gone');
 
 # --- a command that never ends ---
 
@@ -137,23 +179,40 @@ is($cluster->value($leader, 'SELECT apply_error FROM pg_stat_raft'), undef, 'and
 # delay
 sub cancel_applier
 {
-	$cluster->value($_, q{SELECT pg_cancel_backend(pid) FROM pg_stat_activity
+	$cluster->value(
+		$_, q{SELECT pg_cancel_backend(pid) FROM pg_stat_activity
 		WHERE backend_type = 'raft_pg applier' AND wait_event = 'PgSleep'}) foreach @_;
 	return;
 }
 
 my $endless = async('endless');
-ok( $cluster->wait_until('the appliers to be busy',
-		sub { !grep { ($cluster->value($_, q{SELECT wait_event FROM pg_stat_activity WHERE backend_type = 'raft_pg applier'}) // '') ne 'PgSleep' } @members }),
+ok( $cluster->wait_until(
+		'the appliers to be busy',
+		sub {
+			!grep {
+				(   $cluster->value($_,
+						q{SELECT wait_event FROM pg_stat_activity WHERE backend_type = 'raft_pg applier'}
+					) // '') ne 'PgSleep'
+			} @members;
+		}),
 	'a command never ends');
 cancel_applier($leader);
 wait_stuck($endless, $leader);
 $client = $cluster->client($leader);
 $client->send_query("SELECT raft_skip($endless)");
-ok($cluster->wait_until('the decision', sub { ($cluster->value($leader, "SELECT count(*) FROM raft.log WHERE kind = 'skip'") // 0) == 2 }),
+ok( $cluster->wait_until(
+		'the decision',
+		sub {
+			($cluster->value($leader, "SELECT count(*) FROM raft.log WHERE kind = 'skip'") // 0) ==
+			  2;
+		}),
 	'the group decides to skip it');
-ok( $cluster->wait_until('the appliers to be canceled',
-		sub { cancel_applier(@members); !grep { ($cluster->state($_)->{applied_index} // 0) <= $endless } @members }),
+ok( $cluster->wait_until(
+		'the appliers to be canceled',
+		sub {
+			cancel_applier(@members);
+			!grep { ($cluster->state($_)->{applied_index} // 0) <= $endless } @members;
+		}),
 	'canceled, no applier begins it again');
 ok(!$client->answer->{error}, 'and the caller that skipped it is notified');
 
@@ -171,14 +230,17 @@ wait_stuck($poison, $leader, $other);
 
 $error = error_of($leader, "SELECT raft_skip($poison)");
 is($error->{C}, '55000', 'a member that cannot be asked may have executed it');
-is($error->{M}, qq{node "$third" does not say whether it has applied entry $poison}, 'so the command is not skipped');
+is( $error->{M},
+	qq{node "$third" does not say whether it has applied entry $poison},
+	'so the command is not skipped');
 $decided = $cluster->value($leader, "SELECT raft_skip($poison, force => true)");
-ok($decided, 'unless the caller wants it all the same');
+ok($decided,                                   'unless the caller wants it all the same');
 ok($cluster->wait_same_state($leader, $other), 'those that are up continue');
-ok($cluster->kill9($other), 'one of them is killed again');
+ok($cluster->kill9($other),                    'one of them is killed again');
 $cluster->start_again($third, $other);
 ok($cluster->wait_same_state, 'and all hold the same when they are back');
-is(failures($poison, @members), "$poison 4 57000 the command was skipped by the decision of the group at index $decided",
+is( failures($poison, @members),
+	"$poison 4 57000 the command was skipped by the decision of the group at index $decided",
 	'with the same failure');
 is(count_of($third, 'after that'), 1, 'what came after it is applied once');
 
@@ -187,13 +249,15 @@ is(count_of($third, 'after that'), 1, 'what came after it is applied once');
 $leader = $cluster->wait_leader;
 ($other, $third) = $cluster->others($leader);
 $cluster->node($third)->safe_psql('postgres', 'INSERT INTO trouble DEFAULT VALUES');
-$cluster->node($_)->safe_psql('postgres', 'INSERT INTO busy DEFAULT VALUES') foreach $leader, $other;
+$cluster->node($_)->safe_psql('postgres', 'INSERT INTO busy DEFAULT VALUES')
+  foreach $leader, $other;
 $poison = async('local');
 wait_stuck($poison, $third);
 foreach my $force ('false', 'true')
 {
 	$error = error_of($third, "SELECT raft_skip($poison, force => $force)");
-	is("$error->{C} $error->{M}", qq{55000 the leader, node "$leader", is not stuck at entry $poison},
+	is( "$error->{C} $error->{M}",
+		qq{55000 the leader, node "$leader", is not stuck at entry $poison},
 		"it is not skipped while the others are executing it (force => $force)");
 }
 $cluster->node($_)->safe_psql('postgres', 'DELETE FROM busy; DELETE FROM trouble') foreach @members;
@@ -201,14 +265,17 @@ ok($cluster->wait_same_state, 'they have, and so does that member once the cause
 
 # --- a command that one member can apply ---
 
-$cluster->node($_)->safe_psql('postgres', 'INSERT INTO trouble DEFAULT VALUES') foreach $leader, $other;
+$cluster->node($_)->safe_psql('postgres', 'INSERT INTO trouble DEFAULT VALUES')
+  foreach $leader, $other;
 $poison = async('local');
 wait_stuck($poison, $leader, $other);
 ok($cluster->wait_applied($poison, $third), 'a member has applied what stops the others');
 foreach my $force ('false', 'true')
 {
 	$error = error_of($leader, "SELECT raft_skip($poison, force => $force)");
-	is("$error->{C} $error->{M}", qq{55000 node "$third" has applied entry $poison already}, "it is not skipped (force => $force)");
+	is( "$error->{C} $error->{M}",
+		qq{55000 node "$third" has applied entry $poison already},
+		"it is not skipped (force => $force)");
 }
 
 # while it cannot be asked
@@ -219,16 +286,21 @@ ok($decided, 'that member is down, and the caller wants it skipped all the same'
 ok($cluster->wait_same_state($leader, $other), 'the others continue');
 $cluster->node($third)->start;
 wait_stuck($decided, $third);
-like($cluster->state($third)->{error}, qr/entry $decided skips entry $poison, which this node has executed/,
+like(
+	$cluster->state($third)->{error},
+	qr/entry $decided skips entry $poison, which this node has executed/,
 	'the member that has executed it stops at the decision, and says why');
 $error = error_of($third, "SELECT raft_skip_undone($poison)", user => 'app');
 is($error->{C}, '42501', 'only a superuser vouches');
 $error = error_of($third, 'SELECT raft_skip_undone(' . ($poison + 1) . ')');
 is($error->{C}, '55000', 'for what has stopped it');
-$cluster->node($third)->safe_psql('postgres',
+$cluster->node($third)
+  ->safe_psql('postgres',
 	"BEGIN; DELETE FROM commands WHERE index = $poison; SELECT raft_skip_undone($poison); COMMIT");
 ok($cluster->wait_same_state, 'its effects are taken back by hand: all hold the same');
-is($cluster->value($third, "SELECT executed FROM raft.skips WHERE index = $poison"), 't', 'the node remembers');
-is($cluster->value($leader, "SELECT executed FROM raft.skips WHERE index = $poison"), 'f', 'what it was like elsewhere');
+is($cluster->value($third, "SELECT executed FROM raft.skips WHERE index = $poison"),
+	't', 'the node remembers');
+is($cluster->value($leader, "SELECT executed FROM raft.skips WHERE index = $poison"),
+	'f', 'what it was like elsewhere');
 
 done_testing();

@@ -23,20 +23,26 @@ my $stop = RaftInjection->new($cluster, $old);
 $stop->set('set_apply_unknown', 'on');
 
 ok($cluster->on_leader(q{SELECT raft_propose('before'::text)}), 'a command of a known kind');
-ok($cluster->on_leader(q{SELECT raft_set_apply('public.apply_command(bigint, bytea)'::regprocedure)}),
+ok( $cluster->on_leader(
+		q{SELECT raft_set_apply('public.apply_command(bigint, bytea)'::regprocedure)}),
 	'and an entry of a kind that one server does not know');
 my $at = $cluster->value($leader, q{SELECT max(index) FROM raft.log WHERE kind = 'set-apply'});
 $cluster->on_leader(qq{SELECT raft_propose('behind $_'::text)}) foreach 1 .. 3;
 
 my $message = "entry $at is of kind 4, which this version of raft_pg does not support";
-ok( $cluster->wait_until('the applier to stop',
+ok( $cluster->wait_until(
+		'the applier to stop',
 		sub { ($cluster->value($old, 'SELECT apply_error_index FROM pg_stat_raft') // 0) == $at }),
 	'its applier stops there');
-is($cluster->value($old, 'SELECT apply_error FROM pg_stat_raft'), $message, 'and the view says why');
-ok($cluster->node($old)->log_contains('HINT:  Update the raft_pg library on this server and restart it.'),
+is($cluster->value($old, 'SELECT apply_error FROM pg_stat_raft'), $message,
+	'and the view says why');
+ok( $cluster->node($old)
+	  ->log_contains('HINT:  Update the raft_pg library on this server and restart it.'),
 	'the log says what to do');
-is($cluster->value($old, 'SELECT applied_index FROM pg_stat_raft'), $at - 1, 'nothing behind it is applied');
-is($cluster->value($old, q{SELECT count(*) FROM commands WHERE command = 'before'}), 1, 'everything before it is');
+is($cluster->value($old, 'SELECT applied_index FROM pg_stat_raft'),
+	$at - 1, 'nothing behind it is applied');
+is($cluster->value($old, q{SELECT count(*) FROM commands WHERE command = 'before'}),
+	1, 'everything before it is');
 my $error = $cluster->client($old)->query("SELECT raft_skip($at)")->{error} // {};
 ok($error->{C}, 'it is not skipped');
 
@@ -44,14 +50,21 @@ ok($error->{C}, 'it is not skipped');
 $cluster->node($leader)->stop('immediate');
 ok($cluster->wait_leader($old, $third), 'it votes');
 my $behind;
-ok( $cluster->wait_until('a proposal',
-		sub { $behind = $cluster->value($cluster->wait_leader($old, $third), q{SELECT index FROM raft_propose_async('behind it'::text)}) }),
+ok( $cluster->wait_until(
+		'a proposal',
+		sub {
+			$behind = $cluster->value($cluster->wait_leader($old, $third),
+				q{SELECT index FROM raft_propose_async('behind it'::text)});
+		}),
 	'and takes part in deciding');
-ok( $cluster->wait_until('the entry to be committed',
+ok( $cluster->wait_until(
+		'the entry to be committed',
 		sub { ($cluster->value($old, 'SELECT commit_index FROM pg_stat_raft') // 0) >= $behind }),
 	'and replicates');
-is($cluster->value($old, "SELECT kind FROM raft.log WHERE index = $behind"), 'command', 'and serves its log');
-is($cluster->value($old, 'SELECT applied_index FROM pg_stat_raft'), $at - 1, 'still without applying anything');
+is($cluster->value($old, "SELECT kind FROM raft.log WHERE index = $behind"),
+	'command', 'and serves its log');
+is($cluster->value($old, 'SELECT applied_index FROM pg_stat_raft'),
+	$at - 1, 'still without applying anything');
 
 # Update the library, which requires a restart of the server.
 $stop->clear('set_apply_unknown');

@@ -27,39 +27,60 @@ $cluster->node($_)->safe_psql('postgres', $create) foreach $leader, $third;
 
 # --- not named ---
 
-sub async { my ($command) = @_; return $cluster->value($leader, "SELECT index FROM raft_propose_async('$command'::text)"); }
+sub async
+{
+	my ($command) = @_;
+	return $cluster->value($leader, "SELECT index FROM raft_propose_async('$command'::text)");
+}
 
 async($_ % 5 ? "command $_" : "audited $_") foreach 1 .. 100;
-ok($cluster->propose($leader, 'the last of them'), 'commands write a table that is named, some of them another one');
+ok($cluster->propose($leader, 'the last of them'),
+	'commands write a table that is named, some of them another one');
 ok($cluster->wait_same_state, 'every node takes the same of them for failed');
-my %failures = map { $cluster->value($_, q{SELECT concat_ws(' ', count(*), min(sqlstate), max(sqlstate), count(DISTINCT message), min(message)) FROM raft.failures}) => 1 }
-  $leader, $third;
-is(join(' | ', keys %failures),
-	'20 55R01 55R01 1 a command cannot write table "public.audit", which raft_add_table() has not named', 'for this reason');
-is($cluster->value($without, 'SELECT count(*) FROM raft.failures'), 20, 'and a node without it has as many failures');
+my %failures = map {
+	$cluster->value($_,
+		q{SELECT concat_ws(' ', count(*), min(sqlstate), max(sqlstate), count(DISTINCT message), min(message)) FROM raft.failures}
+	) => 1
+} $leader, $third;
+is( join(' | ', keys %failures),
+	'20 55R01 55R01 1 a command cannot write table "public.audit", which raft_add_table() has not named',
+	'for this reason');
+is($cluster->value($without, 'SELECT count(*) FROM raft.failures'),
+	20, 'and a node without it has as many failures');
 
 # --- named, and missing on one node ---
 
 ok(my $named = $cluster->value($leader, q{SELECT raft_add_table('audit')}), 'the table is named');
 my $behind = async('audited behind it');
 ok($cluster->wait_applied($behind, $leader, $third), 'commands write it');
-ok( $cluster->wait_until('the node to wait',
-		sub { ($cluster->value($without, 'SELECT apply_error_index FROM pg_stat_raft') // 0) == $named }),
+ok( $cluster->wait_until(
+		'the node to wait',
+		sub {
+			($cluster->value($without, 'SELECT apply_error_index FROM pg_stat_raft') // 0) == $named;
+		}),
 	'a node without the table waits there');
-is($cluster->value($without, 'SELECT apply_error FROM pg_stat_raft'),
-	'table "public.audit", which commands will write, does not exist on this node', 'and says for what');
+is( $cluster->value($without, 'SELECT apply_error FROM pg_stat_raft'),
+	'table "public.audit", which commands will write, does not exist on this node',
+	'and says for what');
 $cluster->node($without)->safe_psql('postgres', $create);
 ok($cluster->wait_same_state, 'once it is there, the node continues');
 is($cluster->value($without, 'SELECT index FROM audit'), $behind, 'and holds what the others hold');
 
 # --- named, and not permanent on one node, where a crash would empty it ---
 
-$cluster->node($_)->safe_psql('postgres', 'CREATE TABLE kept (i int) PARTITION BY LIST (i)') foreach $cluster->names;
-$cluster->node($_)->safe_psql('postgres', 'CREATE TABLE kept_1 PARTITION OF kept DEFAULT') foreach $leader, $third;
-$cluster->node($without)->safe_psql('postgres', 'CREATE UNLOGGED TABLE kept_1 PARTITION OF kept DEFAULT');
+$cluster->node($_)->safe_psql('postgres', 'CREATE TABLE kept (i int) PARTITION BY LIST (i)')
+  foreach $cluster->names;
+$cluster->node($_)->safe_psql('postgres', 'CREATE TABLE kept_1 PARTITION OF kept DEFAULT')
+  foreach $leader, $third;
+$cluster->node($without)
+  ->safe_psql('postgres', 'CREATE UNLOGGED TABLE kept_1 PARTITION OF kept DEFAULT');
 ok($cluster->value($leader, q{SELECT raft_add_table('kept')}), 'another table is named');
-ok( $cluster->wait_until('the node to wait',
-		sub { ($cluster->value($without, 'SELECT apply_error FROM pg_stat_raft') // '') eq '"kept_1" is not a permanent table' }),
+ok( $cluster->wait_until(
+		'the node to wait',
+		sub {
+			($cluster->value($without, 'SELECT apply_error FROM pg_stat_raft') // '') eq
+			  '"kept_1" is not a permanent table';
+		}),
 	'a node that has an unlogged partition waits');
 $cluster->node($without)->safe_psql('postgres', 'ALTER TABLE kept_1 SET LOGGED');
 ok($cluster->wait_same_state, 'once it is logged, the node continues');

@@ -16,8 +16,7 @@ my $cluster = RaftCluster->new(
 		'raft_pg.log_size'         => '1MB',
 		'raft_pg.max_replay_lag'   => '1s',
 		'raft_pg.max_apply_delay'  => -1,
-		'raft_pg.election_timeout' => '1s'
-	});
+		'raft_pg.election_timeout' => '1s' });
 my $leader = RaftManual::start($cluster);
 my ($one, $two) = $cluster->others($leader);
 
@@ -34,13 +33,16 @@ sub set
 sub comes_true
 {
 	my ($name, $query, $what) = @_;
-	return ok($cluster->wait_until($what, sub { ($cluster->value($name, $query) // '') eq 't' }), $what);
+	return ok($cluster->wait_until($what, sub { ($cluster->value($name, $query) // '') eq 't' }),
+		$what);
 }
 
 sub logs
 {
 	my ($name, $pattern, $what) = @_;
-	return ok($cluster->wait_until($what, sub { slurp_file($cluster->node($name)->logfile) =~ $pattern }), $what);
+	return ok(
+		$cluster->wait_until($what, sub { slurp_file($cluster->node($name)->logfile) =~ $pattern }),
+		$what);
 }
 
 # These nodes get a constraint of their own, and are stuck at the next row with this word.
@@ -49,8 +51,9 @@ sub poison
 	my ($word, @names) = @_;
 
 	$cluster->catch_up;
-	run($_, "SET raft_pg.replicate_ddl = off; CREATE UNIQUE INDEX own_$word ON item (word) WHERE word = '$word'")
-	  foreach @names;
+	run($_,
+		"SET raft_pg.replicate_ddl = off; CREATE UNIQUE INDEX own_$word ON item (word) WHERE word = '$word'"
+	) foreach @names;
 	return;
 }
 
@@ -59,100 +62,140 @@ sub poison
 run($leader, 'CREATE TABLE filler (id int PRIMARY KEY, data text)');
 poison($_->[0], $_->[1]) foreach [ 'x', $one ], [ 'y', $two ];
 run($leader, q{INSERT INTO item (word) VALUES ('x')});
-like(error($leader, "SELECT raft_transfer_leadership('$one', '1s')"), qr/^57014/,
-	'a transfer waits for a node that has only just met its entry');
-comes_true($two, qq{SELECT state = 'stuck' AND reason ~ 'differs' AND flush_lag = 0 AND flush_lag_time = '0'
+like(error($leader, "SELECT raft_transfer_leadership('$one', '1s')"),
+	qr/^57014/, 'a transfer waits for a node that has only just met its entry');
+comes_true(
+	$two,
+	qq{SELECT state = 'stuck' AND reason ~ 'differs' AND flush_lag = 0 AND flush_lag_time = '0'
 	AND replay_lag = 1 AND replay_lag_time > '0' FROM raft_cluster WHERE node = '$one'},
 	'raft_cluster shows a node that has the log but cannot apply it');
-comes_true($one, q{SELECT state = 'stuck' AND replay_lag = 1 AND replay_lag_time > '0' FROM pg_stat_raft},
+comes_true(
+	$one,
+	q{SELECT state = 'stuck' AND replay_lag = 1 AND replay_lag_time > '0' FROM pg_stat_raft},
 	'so does the node itself');
-comes_true($leader, qq{SELECT bool_and((state, replay_lag, can_take_over) =
+comes_true(
+	$leader, qq{SELECT bool_and((state, replay_lag, can_take_over) =
 	CASE node WHEN '$one' THEN ('stuck'::text, 1::bigint, false) ELSE ('running'::text, 0::bigint, true) END)
 	FROM pg_stat_raft_replication}, 'and the leader, which knows who could take over');
 comes_true($leader, 'SELECT error IS NULL FROM raft_state()', 'one successor is enough');
 
 my $transfer = $cluster->client($leader);
 $transfer->send_query("SELECT raft_transfer_leadership('$one', '2s')");
-is(error($leader, q{INSERT INTO item (word) VALUES ('a')}), '', 'writes continue while a transfer to it waits');
-like($transfer->answer->{error}{D}, qr/Node "$one" is stuck at entry \d+/, 'which ends with the reason');
+is(error($leader, q{INSERT INTO item (word) VALUES ('a')}),
+	'', 'writes continue while a transfer to it waits');
+like(
+	$transfer->answer->{error}{D},
+	qr/Node "$one" is stuck at entry \d+/,
+	'which ends with the reason');
 
 # --- two stuck followers ---
 
 run($leader, q{INSERT INTO item (word) VALUES ('y')});
-comes_true($leader, q{SELECT error ~ 'no other member could take over: .* is stuck .* is stuck' FROM raft_state()},
+comes_true(
+	$leader,
+	q{SELECT error ~ 'no other member could take over: .* is stuck .* is stuck' FROM raft_state()},
 	'the leader warns when nobody could take over');
 logs($leader, qr/WARNING:  no other member could take over/, 'in its log, too');
 
 set('propose_timeout', '2s', $leader);
 my $writer = $cluster->client($leader, timeout => $RaftCluster::patience);
 my ($rows, $result) = (0);
-$rows++ until ($result = $writer->query("INSERT INTO filler VALUES ($rows, repeat('x', 50000))"))->{error} || $result->{lost};
+$rows++
+  until ($result = $writer->query("INSERT INTO filler VALUES ($rows, repeat('x', 50000))"))->{error}
+  || $result->{lost};
 is($result->{error}{C}, '53400', 'when their logs are full, a writer gets a definite error');
 like($result->{error}{D}, qr/Node "$one" is stuck at entry/, 'that names the cause');
-like(error($leader, $_->[0]), qr/^53400 the Raft logs of the other members are full/, "so does $_->[1]")
+like(
+	error($leader, $_->[0]),
+	qr/^53400 the Raft logs of the other members are full/,
+	"so does $_->[1]")
   foreach [ q{INSERT INTO filler VALUES (-1, repeat('x', 2000000))}, 'a transaction in chunks' ],
   [ q{SELECT raft_propose(repeat('x', 60000))}, 'a command' ];
-like(error($one, q{SELECT raft_propose(repeat('x', 60000), '60s')}), qr/^53400/, 'and a forwarded one');
-is(run($leader, 'SELECT last_index - commit_index FROM raft_state()'), 0, 'no entry is left undecided');
+like(error($one, q{SELECT raft_propose(repeat('x', 60000), '60s')}),
+	qr/^53400/, 'and a forwarded one');
+is(run($leader, 'SELECT last_index - commit_index FROM raft_state()'),
+	0, 'no entry is left undecided');
 set('propose_timeout', '30s', $leader);
 
 $cluster->kill9($leader);
-$cluster->wait_until('the one that is further to lead', sub { $cluster->wait_leader($one, $two) eq $two });
+$cluster->wait_until('the one that is further to lead',
+	sub { $cluster->wait_leader($one, $two) eq $two });
 $cluster->start_again($leader);
-comes_true($leader, 'SELECT raft_is_leader()', 'a stuck leader hands over when the healthy node is back');
+comes_true(
+	$leader,
+	'SELECT raft_is_leader()',
+	'a stuck leader hands over when the healthy node is back');
 
 # --- repair ---
 
 set('repair_delay', '100ms', $cluster->names);
 ok($cluster->catch_up, 'stuck nodes take a snapshot by themselves');
-is(run($one, 'SELECT count(*) FROM filler WHERE id >= 0'), $rows, 'with what was acknowledged, and not what failed');
+is(run($one, 'SELECT count(*) FROM filler WHERE id >= 0'),
+	$rows, 'with what was acknowledged, and not what failed');
 is($cluster->differences($leader), '', 'all nodes are alike');
-comes_true($_, q{SELECT repairs = 1 AND state = 'running' AND apply_error IS NULL FROM pg_stat_raft}, "$_ counts it")
+comes_true($_,
+	q{SELECT repairs = 1 AND state = 'running' AND apply_error IS NULL FROM pg_stat_raft},
+	"$_ counts it")
   foreach $one, $two;
-logs($one, qr/WARNING:  Raft node "$one" is stuck at entry \d+ and takes a snapshot.*\n.*differs/, 'and logs why');
+logs($one, qr/WARNING:  Raft node "$one" is stuck at entry \d+ and takes a snapshot.*\n.*differs/,
+	'and logs why');
 comes_true($leader, 'SELECT error IS NULL FROM raft_state()', 'the warning ends');
 
 run($_, 'CREATE ROLE late') foreach $leader, $two;
 run($leader, 'ALTER TABLE filler OWNER TO late');
 comes_true($one, 'SELECT repairs >= 3 FROM pg_stat_raft', 'a snapshot that fails is tried again');
-like(error($one, 'SELECT raft_repair()'), qr/role "late" does not exist/, 'raft_repair() gets its turn, and says why');
+like(
+	error($one, 'SELECT raft_repair()'),
+	qr/role "late" does not exist/,
+	'raft_repair() gets its turn, and says why');
 run($one, 'CREATE ROLE late');
 ok($cluster->catch_up, 'until the cause is gone');
 
 run($leader, q{CREATE FUNCTION fatal(int) RETURNS int IMMUTABLE LANGUAGE plpgsql AS 'BEGIN
 	IF (SELECT backend_type FROM pg_stat_activity WHERE pid = pg_backend_pid()) = ''raft_pg applier'' AND $1 = 1
 	THEN PERFORM pg_terminate_backend(pg_backend_pid()), pg_sleep(10); END IF; RETURN $1; END';
-	CREATE TABLE deadly (id int PRIMARY KEY); CREATE INDEX ON deadly (fatal(id)); INSERT INTO deadly VALUES (1)});
+	CREATE TABLE deadly (id int PRIMARY KEY); CREATE INDEX ON deadly (fatal(id)); INSERT INTO deadly VALUES (1)}
+);
 ok($cluster->catch_up, 'a snapshot also helps if the entry ends the applier');
 
 # --- every survivor is stuck on a transaction ---
 
 set('repair_delay', -1, $one, $two);
 poison('z', $one, $two);
-run($leader, q{BEGIN; INSERT INTO item (word) VALUES ('z'); CREATE TYPE doomed AS ENUM ('a'); COMMIT;
-	COMMENT ON TYPE doomed IS 'needs the type'; CREATE TYPE later AS ENUM ('a'); INSERT INTO item (word) VALUES ('kept')});
+run($leader,
+	q{BEGIN; INSERT INTO item (word) VALUES ('z'); CREATE TYPE doomed AS ENUM ('a'); COMMIT;
+	COMMENT ON TYPE doomed IS 'needs the type'; CREATE TYPE later AS ENUM ('a'); INSERT INTO item (word) VALUES ('kept')}
+);
 $cluster->kill9($leader);
 my $old = $leader;
 $leader = $cluster->wait_leader($one, $two);
 comes_true($_, q{SELECT state = 'stuck' FROM raft_state()}, "$_ is stuck") foreach $one, $two;
-like(error($leader, 'SELECT raft_skip(apply_error_index) FROM pg_stat_raft'),
-	qr/^55000 entry \d+ is a committed transaction/, 'a transaction is not given up by accident');
+like(
+	error($leader, 'SELECT raft_skip(apply_error_index) FROM pg_stat_raft'),
+	qr/^55000 entry \d+ is a committed transaction/,
+	'a transaction is not given up by accident');
 
 my ($skip) = RaftManual::blocks($cluster, $leader, 'If every survivor is stuck');
 my (undef, undef, $warnings) = $cluster->node($leader)->psql('postgres', $skip);
-like($warnings, qr/given up the transaction.*All of its changes are lost.*now stuck at entry/s,
+like(
+	$warnings,
+	qr/given up the transaction.*All of its changes are lost.*now stuck at entry/s,
 	'the documented way on says what it gives up');
 
 # the old leader has applied more than the others, including what they have given up
 $cluster->start_again($old);
-comes_true($old, q{SELECT role = 'leader' AND apply_error ~ 'which this node has' FROM pg_stat_raft},
+comes_true(
+	$old,
+	q{SELECT role = 'leader' AND apply_error ~ 'which this node has' FROM pg_stat_raft},
 	'the old leader returns, and stops at the decision');
 $cluster->wait_leader;
 like(error($leader, 'SELECT raft_repair()'), qr/^55000/, 'the others do not take its state');
 run($leader, $skip);
-ok($cluster->on_leader(q{INSERT INTO item (word) VALUES ('new')}, $one, $two), 'the group takes writes again');
+ok($cluster->on_leader(q{INSERT INTO item (word) VALUES ('new')}, $one, $two),
+	'the group takes writes again');
 ok($cluster->catch_up, 'the old leader repairs itself');
-is(RaftManual::words($cluster, $_) . run($_, q{SELECT to_regtype('doomed')}), 'x y z x a y kept new',
+is( RaftManual::words($cluster, $_) . run($_, q{SELECT to_regtype('doomed')}),
+	'x y z x a y kept new',
 	"$_ has everything but the skipped transactions") foreach $cluster->names;
 
 # --- readers that block the backlog ---
@@ -162,9 +205,14 @@ $leader = $cluster->wait_leader;
 my %readers = map { $_ => $cluster->client($_) } $one, $two;
 $_->query('BEGIN; SELECT FROM item') foreach values %readers;
 $writer = $cluster->client($leader, timeout => $RaftCluster::patience);
-$writer->send_query(q{DO 'BEGIN ALTER TABLE item ADD early text;
-	FOR i IN 1000..1040 LOOP COMMIT; INSERT INTO filler VALUES (i, repeat(''x'', 50000)); END LOOP; END'});
-comes_true($one, 'SELECT log_bytes > 0.8 * log_capacity AND replay_lag > 10 FROM pg_stat_raft', 'logs fill up behind readers');
+$writer->send_query(
+	q{DO 'BEGIN ALTER TABLE item ADD early text;
+	FOR i IN 1000..1040 LOOP COMMIT; INSERT INTO filler VALUES (i, repeat(''x'', 50000)); END LOOP; END'}
+);
+comes_true(
+	$one,
+	'SELECT log_bytes > 0.8 * log_capacity AND replay_lag > 10 FROM pg_stat_raft',
+	'logs fill up behind readers');
 $_->query('COMMIT') foreach values %readers;
 is($writer->answer->{error}, undef, 'a writer waits for the room');
 $cluster->catch_up;
@@ -172,12 +220,14 @@ $cluster->catch_up;
 $_->query('BEGIN; SELECT FROM item') foreach values %readers;
 my @crowd = map { ($cluster->client($one), $cluster->client($two)) } 1 .. 70;
 $_->query('BEGIN; SELECT FROM item; SAVEPOINT s') foreach @crowd;
-$_->send_query('SELECT pg_sleep(1000)') foreach @crowd[ 0, 1 ];
+$_->send_query('SELECT pg_sleep(1000)')           foreach @crowd[ 0, 1 ];
 run($leader, 'ALTER TABLE item ADD note text');
-comes_true($leader, qq{SELECT count(*) = 2 FROM raft_cluster WHERE state = 'lagging' AND reason ~ 'waits for a lock'},
+comes_true(
+	$leader,
+	qq{SELECT count(*) = 2 FROM raft_cluster WHERE state = 'lagging' AND reason ~ 'waits for a lock'},
 	'followers behind a reader are shown as lagging');
 $cluster->kill9($leader);
-ok($cluster->on_leader(q{INSERT INTO item (word, note) VALUES ('last', 'x')}, $one, $two),
+ok( $cluster->on_leader(q{INSERT INTO item (word, note) VALUES ('last', 'x')}, $one, $two),
 	'a new leader does not wait for its readers, even if followers would for ever');
 $leader = $cluster->wait_leader($one, $two);
 my $outcome = $readers{$leader}->query('SELECT 1');

@@ -10,8 +10,8 @@ use RaftInjection;
 use RaftManual;
 use Test::More;
 
-my $cluster = RaftCluster->new(
-	settings => { 'raft_pg.log_size' => '1MB', 'raft_pg.election_timeout' => '1s' });
+my $cluster =
+  RaftCluster->new(settings => { 'raft_pg.log_size' => '1MB', 'raft_pg.election_timeout' => '1s' });
 my $leader = RaftManual::start($cluster);
 my ($stuck, $healthy) = $cluster->others($leader);
 
@@ -27,7 +27,7 @@ sub set
 
 # --- a snapshot whose source falls silent ---
 
-run($stuck, 'SET raft_pg.replicate_ddl = off; CREATE UNIQUE INDEX own ON item (word)');
+run($stuck,  'SET raft_pg.replicate_ddl = off; CREATE UNIQUE INDEX own ON item (word)');
 run($leader, q{INSERT INTO item (word) VALUES ('x')});
 my $points = RaftInjection->new($cluster, $stuck);
 $points->set('snapshot_taken', 'wait');
@@ -36,8 +36,12 @@ $points->wait_reached('snapshot_taken');
 set('repair_delay', -1, $stuck);
 $cluster->pause($_) foreach $leader, $healthy;
 $points->clear('snapshot_taken');
-ok( $cluster->wait_until('the end of the snapshot',
-		sub { $cluster->value($stuck, 'SELECT count(*) FROM pg_stat_progress_raft_snapshot WHERE pid IS NULL') }),
+ok( $cluster->wait_until(
+		'the end of the snapshot',
+		sub {
+			$cluster->value($stuck,
+				'SELECT count(*) FROM pg_stat_progress_raft_snapshot WHERE pid IS NULL');
+		}),
 	'a repair ends when no source is left, so that the applier can try again');
 $cluster->resume($_) foreach $leader, $healthy;
 like($cluster->state($stuck)->{error}, qr/the last snapshot failed/, 'raft_state() says so');
@@ -47,28 +51,36 @@ like($cluster->state($stuck)->{error}, qr/the last snapshot failed/, 'raft_state
 $cluster->wait_until('a healthy leader', sub { ($leader = $cluster->wait_leader) ne $stuck });
 ($healthy) = $cluster->others($leader, $stuck);
 run($leader, q{CREATE TABLE filler (data text);
-	DO 'BEGIN FOR i IN 1..30 LOOP INSERT INTO filler VALUES (repeat(''x'', 50000)); COMMIT; END LOOP; END'});
+	DO 'BEGIN FOR i IN 1..30 LOOP INSERT INTO filler VALUES (repeat(''x'', 50000)); COMMIT; END LOOP; END'}
+);
 set('propose_timeout', '2s', $cluster->names);
 my $writer = $cluster->client($leader, timeout => $RaftCluster::patience);
 $writer->query('BEGIN; ALTER TABLE filler ADD more text');
 $cluster->pause($healthy);
-like($writer->query('COMMIT')->{error}{D}, qr/have room in their logs|is stuck at entry/,
+like(
+	$writer->query('COMMIT')->{error}{D},
+	qr/have room in their logs|is stuck at entry/,
 	'a COMMIT that no quorum can store ends, and says why');
-like(error($leader, q{INSERT INTO item (word) VALUES ('a')}), qr/^53400/, 'later writers get a definite error');
+like(error($leader, q{INSERT INTO item (word) VALUES ('a')}),
+	qr/^53400/, 'later writers get a definite error');
 $cluster->resume($healthy);
 
 # --- the leader fails ---
 
-ok($cluster->on_leader(q{INSERT INTO item (word) VALUES ('b')}), 'writes go on when the member is back');
+ok($cluster->on_leader(q{INSERT INTO item (word) VALUES ('b')}),
+	'writes go on when the member is back');
 $cluster->wait_until('a healthy leader', sub { ($leader = $cluster->wait_leader) ne $stuck });
 ($healthy) = $cluster->others($leader, $stuck);
 $cluster->kill9($leader);
-ok($cluster->wait_until('the error', sub { error($healthy, q{INSERT INTO item (word) VALUES ('c')}) =~ /^53400/ }),
+ok( $cluster->wait_until(
+		'the error', sub { error($healthy, q{INSERT INTO item (word) VALUES ('c')}) =~ /^53400/ }),
 	'a new leader whose first entry no quorum can store names that cause');
 set('repair_delay', 0, $stuck);
-ok($cluster->on_leader(q{INSERT INTO item (word) VALUES ('d')}, $healthy), 'until the stuck member is repaired');
+ok($cluster->on_leader(q{INSERT INTO item (word) VALUES ('d')}, $healthy),
+	'until the stuck member is repaired');
 $cluster->start_again($leader);
 $cluster->catch_up;
-is(RaftManual::words($cluster, $_), 'x y z x b d', "$_ has what was acknowledged") foreach $cluster->names;
+is(RaftManual::words($cluster, $_), 'x y z x b d', "$_ has what was acknowledged")
+  foreach $cluster->names;
 
 done_testing();

@@ -11,13 +11,16 @@ use RaftCluster;
 use RaftInjection;
 use Test::More;
 
-my $cluster = RaftCluster->new(nodes => ['a'], settings => { 'raft_pg.election_timeout' => '100ms', 'raft_pg.heartbeat_interval' => '20ms' });
+my $cluster = RaftCluster->new(
+	nodes    => ['a'],
+	settings => { 'raft_pg.election_timeout' => '100ms', 'raft_pg.heartbeat_interval' => '20ms' });
 $cluster->start;
-my $stop = RaftInjection->new($cluster, 'a');
+my $stop   = RaftInjection->new($cluster, 'a');
 my $serial = 0;
 
 # The command "refused" fails, and a trigger rejects rows in "trouble".
-$cluster->value('a', $_) foreach q{ALTER TABLE commands ADD CHECK (command <> 'refused')},
+$cluster->value('a', $_)
+  foreach q{ALTER TABLE commands ADD CHECK (command <> 'refused')},
   'CREATE TABLE trouble (index bigint)',
   q{CREATE FUNCTION refuse() RETURNS trigger LANGUAGE plpgsql AS $$ BEGIN RAISE 'refused row'; END $$},
   'CREATE TRIGGER refuse AFTER INSERT ON trouble FOR EACH ROW EXECUTE FUNCTION refuse()';
@@ -28,6 +31,7 @@ sub count_of
 	my ($command) = @_;
 
 	$cluster->wait_until('the group', sub { ($cluster->state('a')->{role} // '') eq 'leader' });
+
 	# When this command has been applied, so have all earlier ones.
 	$cluster->on_leader(qq{SELECT raft_propose('after $command'::text)});
 	return $cluster->value('a', "SELECT count(*) FROM commands WHERE command = '$command'");
@@ -44,8 +48,10 @@ my %interrupt = (
 	cancel    => sub { my ($pid) = @_; $cluster->value('a', "SELECT pg_cancel_backend($pid)"); },
 	terminate => sub { my ($pid) = @_; $cluster->value('a', "SELECT pg_terminate_backend($pid)"); },
 	stop      => sub { $cluster->value('a', 'SELECT raft_stop()'); },
-	fails     => sub { $stop->set('awaiting', 'error ' . $_[0]); $cluster->value('a', "SELECT pg_reload_conf()"); },
-);
+	fails     => sub {
+		$stop->set('awaiting', 'error ' . $_[0]);
+		$cluster->value('a', "SELECT pg_reload_conf()");
+	},);
 
 # Proposes a command, holds it at a stage, interrupts the session, and returns the answer, which
 # arrives while the command is still held (held => 1) or afterwards.
@@ -77,8 +83,13 @@ sub interrupted
 	$client->close;
 	if ($how eq 'stop')
 	{
-		$cluster->wait_until('the end of the group',
-			sub { ($cluster->value('a', 'SELECT count(*) FROM pg_stat_activity WHERE backend_type LIKE $$raft_pg %$$ AND backend_type NOT LIKE $$%launcher$$') // 1) == 0 });
+		$cluster->wait_until(
+			'the end of the group',
+			sub {
+				(   $cluster->value('a',
+						'SELECT count(*) FROM pg_stat_activity WHERE backend_type LIKE $$raft_pg %$$ AND backend_type NOT LIKE $$%launcher$$'
+					) // 1) == 0;
+			});
 		$cluster->start_groups('a');
 	}
 	$answer->{command} = $command;
@@ -99,28 +110,39 @@ sub outcome_is
 # --- in the queue: the command is withdrawn, and the error is definite ---
 
 outcome_is(interrupted('take', 'cancel', held => 1), '57014', 0, 'a cancel of a queued command');
-outcome_is(interrupted('take', 'statement_timeout', held => 1), '57014', 0, 'statement_timeout of a queued command');
+outcome_is(interrupted('take', 'statement_timeout', held => 1),
+	'57014', 0, 'statement_timeout of a queued command');
 outcome_is(interrupted('take', 'timeout', held => 1), '57P03', 0, 'timeout of a queued command');
-outcome_is(interrupted('take', 'fails', held => 1), 'XX000', 0, 'an ERROR in the wait for a queued command');
-outcome_is(interrupted('take', 'terminate', held => 1), '57P01', 0, 'termination with a queued command');
+outcome_is(interrupted('take', 'fails',   held => 1),
+	'XX000', 0, 'an ERROR in the wait for a queued command');
+outcome_is(interrupted('take', 'terminate', held => 1),
+	'57P01', 0, 'termination with a queued command');
 
 # --- with the node worker, or in the log ---
 
 foreach my $stage (qw(taken placed))
 {
-	outcome_is(interrupted($stage, 'cancel', held => 1), '08007', 1, "a cancel of a $stage command");
-	outcome_is(interrupted($stage, 'statement_timeout', held => 1), '08007', 1, "statement_timeout of a $stage command");
-	outcome_is(interrupted($stage, 'timeout', held => 1), '08007', 1, "timeout of a $stage command");
-	outcome_is(interrupted($stage, 'fails', held => 1), '08007', 1, "an ERROR in the wait for a $stage command");
-	outcome_is(interrupted($stage, 'terminate', held => 1), '08007', 1, "termination with a $stage command");
+	outcome_is(interrupted($stage, 'cancel', held => 1), '08007', 1,
+		"a cancel of a $stage command");
+	outcome_is(interrupted($stage, 'statement_timeout', held => 1),
+		'08007', 1, "statement_timeout of a $stage command");
+	outcome_is(interrupted($stage, 'timeout', held => 1), '08007', 1,
+		"timeout of a $stage command");
+	outcome_is(interrupted($stage, 'fails', held => 1),
+		'08007', 1, "an ERROR in the wait for a $stage command");
+	outcome_is(interrupted($stage, 'terminate', held => 1),
+		'08007', 1, "termination with a $stage command");
 	outcome_is(interrupted($stage, 'stop'), '08007', '[01]', "raft_stop() with a $stage command");
-	outcome_is(interrupted($stage, 'none', action => 'error'), '08007', '[01]', "an ERROR of the node worker with a $stage command");
-	outcome_is(interrupted($stage, 'none', action => 'fatal'), '08007', '[01]', "the end of the node worker with a $stage command");
+	outcome_is(interrupted($stage, 'none', action => 'error'),
+		'08007', '[01]', "an ERROR of the node worker with a $stage command");
+	outcome_is(interrupted($stage, 'none', action => 'fatal'),
+		'08007', '[01]', "the end of the node worker with a $stage command");
 }
 
 # --- applied, but the proposer has not been notified yet ---
 
-outcome_is(interrupted('applied', 'cancel', held => 1), '08007', 1, 'a cancel of an applied command');
+outcome_is(interrupted('applied', 'cancel', held => 1),
+	'08007', 1, 'a cancel of an applied command');
 outcome_is(interrupted('applied', 'stop'), '08007|none', 1, 'raft_stop() with an applied command');
 
 # --- answered, but the statement has not ended yet ---
@@ -135,7 +157,10 @@ foreach my $stage (qw(committed applied))
 {
 	$answer = interrupted($stage, 'none', action => 'error', patient => 1);
 	outcome_is($answer, '08007', 1, "an ERROR of the applier with a $stage command");
-	like($answer->{error}{D} // '', qr/^It was applied at index \d+/, 'and the proposer hears that it is applied');
+	like(
+		$answer->{error}{D} // '',
+		qr/^It was applied at index \d+/,
+		'and the proposer hears that it is applied');
 }
 
 # --- committed, but the applier cannot proceed ---
@@ -144,7 +169,10 @@ $cluster->value('a', 'ALTER FUNCTION apply_command RENAME TO hidden');
 $answer = interrupted('none', 'timeout', unstopped => 1);
 $cluster->value('a', 'ALTER FUNCTION hidden RENAME TO apply_command');
 outcome_is($answer, '08007', 1, 'a command that the applier cannot apply for now');
-like($answer->{error}{D} // '', qr/^It is committed at index \d+ .* cannot continue: .*apply_command/, 'the detail says why');
+like(
+	$answer->{error}{D} // '',
+	qr/^It is committed at index \d+ .* cannot continue: .*apply_command/,
+	'the detail says why');
 unlike(join(' ', values %{ $answer->{error} }), qr/will be applied/, 'and promises nothing');
 
 # --- a statement that fails after it has proposed a command ---
@@ -162,45 +190,82 @@ sub fails_behind
 	my $result = $client->answer;
 	$client->close;
 	outcome_is({ %$result, command => $_ }, '08007', 1, "$name ($_)") foreach @commands;
-	like($result->{error}{D} // '', qr/index \d+.*$sqlstate/s, "$name: the detail has the index and the error");
+	like(
+		$result->{error}{D} // '',
+		qr/index \d+.*$sqlstate/s,
+		"$name: the detail has the index and the error");
 	return;
 }
 
-fails_behind('NULL in a later row', q{SELECT raft_propose(c) FROM (VALUES ('%s'::text), ('%s'), (NULL)) v(c)}, '22004: command must not be null');
-fails_behind('a later row that is too large', q{SELECT raft_propose(c) FROM (VALUES ('%s'::text), (repeat('y', 2000000))) v(c)}, 54000);
-fails_behind('a division by zero', q{SELECT raft_propose('%s'::text), 1 / (random() * 0)::int}, 22012);
-fails_behind('an error in a DO block', q{DO $$ BEGIN PERFORM raft_propose('%s'::text); RAISE 'no'; END $$}, 'P0001: no');
-fails_behind('an error behind raft_propose_async()', q{SELECT raft_propose_async('%s'::text), 1 / (random() * 0)::int}, 22012);
-fails_behind('a trigger', q{INSERT INTO trouble SELECT raft_propose('%s'::text)}, 'P0001: refused row');
-fails_behind('the error of a second command', q{SELECT raft_propose('%s'::text), raft_propose('refused'::text)}, '23514: .*committed at index');
+fails_behind(
+	'NULL in a later row',
+	q{SELECT raft_propose(c) FROM (VALUES ('%s'::text), ('%s'), (NULL)) v(c)},
+	'22004: command must not be null');
+fails_behind('a later row that is too large',
+	q{SELECT raft_propose(c) FROM (VALUES ('%s'::text), (repeat('y', 2000000))) v(c)}, 54000);
+fails_behind('a division by zero',
+	q{SELECT raft_propose('%s'::text), 1 / (random() * 0)::int}, 22012);
+fails_behind(
+	'an error in a DO block',
+	q{DO $$ BEGIN PERFORM raft_propose('%s'::text); RAISE 'no'; END $$},
+	'P0001: no');
+fails_behind('an error behind raft_propose_async()',
+	q{SELECT raft_propose_async('%s'::text), 1 / (random() * 0)::int}, 22012);
+fails_behind(
+	'a trigger',
+	q{INSERT INTO trouble SELECT raft_propose('%s'::text)},
+	'P0001: refused row');
+fails_behind(
+	'the error of a second command',
+	q{SELECT raft_propose('%s'::text), raft_propose('refused'::text)},
+	'23514: .*committed at index');
 
 $stop->set('answered', 'wait');
-fails_behind('a second command that nobody takes', q{SELECT raft_propose('%s'::text), raft_propose('never'::text, '1s')}, '57P03: .*was not appended',
+fails_behind(
+	'a second command that nobody takes',
+	q{SELECT raft_propose('%s'::text), raft_propose('never'::text, '1s')},
+	'57P03: .*was not appended',
 	meanwhile => sub {
 		my ($pid) = @_;
 		$stop->wait_reached('answered');
 		$stop->set('take', 'wait');
 		$stop->clear('answered');
+
 		# Hold the second command in the queue until its timeout expires.
-		$cluster->wait_until('57P03', sub { !$cluster->value('a', "SELECT count(*) FROM pg_stat_activity WHERE pid = $pid AND state = 'active'") });
+		$cluster->wait_until(
+			'57P03',
+			sub {
+				!$cluster->value('a',
+					"SELECT count(*) FROM pg_stat_activity WHERE pid = $pid AND state = 'active'");
+			});
 		$stop->clear('take');
 	});
 is(count_of('never'), 0, 'which is in no log');
 
-fails_behind('termination', q{SELECT raft_propose('%s'::text), pg_sleep(600)}, '',
+fails_behind(
+	'termination',
+	q{SELECT raft_propose('%s'::text), pg_sleep(600)},
+	'',
 	meanwhile => sub {
 		my ($pid) = @_;
-		$cluster->wait_until('pg_sleep()', sub { $cluster->value('a', "SELECT wait_event = 'PgSleep' FROM pg_stat_activity WHERE pid = $pid") eq 't' });
+		$cluster->wait_until(
+			'pg_sleep()',
+			sub {
+				$cluster->value('a',
+					"SELECT wait_event = 'PgSleep' FROM pg_stat_activity WHERE pid = $pid") eq 't';
+			});
 		$cluster->value('a', "SELECT pg_terminate_backend($pid)");
 	});
 
 # --- results that are reported unchanged ---
 
-foreach my $statement (q{SELECT raft_propose('refused'::text)}, q{DO $$ BEGIN PERFORM raft_propose('refused'::text); END $$})
+foreach my $statement (q{SELECT raft_propose('refused'::text)},
+	q{DO $$ BEGIN PERFORM raft_propose('refused'::text); END $$})
 {
 	my $client = $cluster->client('a');
 	is($client->query($statement)->{error}{C}, '23514', "the command's own error: $statement");
-	is($client->query('SELECT 1 / (random() * 0)::int')->{error}{C}, '22012', 'and the next statement has nothing to do with it');
+	is($client->query('SELECT 1 / (random() * 0)::int')->{error}{C},
+		'22012', 'and the next statement has nothing to do with it');
 	$client->close;
 }
 

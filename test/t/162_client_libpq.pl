@@ -32,7 +32,8 @@ sub anywhere
 	my ($wanted, $user) = @_;
 	my @nodes = map { $cluster->node($_) } $cluster->names;
 
-	return sprintf 'host=%s port=%s dbname=postgres user=%s target_session_attrs=%s connect_timeout=5',
+	return
+	  sprintf 'host=%s port=%s dbname=postgres user=%s target_session_attrs=%s connect_timeout=5',
 	  join(',', map { $_->host } @nodes), join(',', map { $_->port } @nodes), $user, $wanted;
 }
 
@@ -40,7 +41,8 @@ sub anywhere
 sub found
 {
 	my ($wanted, $user) = @_;
-	my ($output, $errors) = run_command([ 'psql', '-XAtq', '-d', anywhere($wanted, $user // 'app'), '-c', 'SHOW port' ]);
+	my ($output, $errors) =
+	  run_command([ 'psql', '-XAtq', '-d', anywhere($wanted, $user // 'app'), '-c', 'SHOW port' ]);
 
 	return (grep { $cluster->node($_)->port eq $output } $cluster->names)[0] // $errors;
 }
@@ -68,10 +70,11 @@ my ($follower, $third) = $cluster->others($leader);
 my $here  = app($leader);
 my $there = app($follower);
 my $admin = $cluster->client($follower);
-is(default_of($here), 'off', 'the leader reports its sessions as writable');
-is(default_of($there), 'on', 'a follower reports them as read-only');
+is(default_of($here),  'off', 'the leader reports its sessions as writable');
+is(default_of($there), 'on',  'a follower reports them as read-only');
 is(default_of(app($follower, dbname => 'other')), 'off', 'but not in a database without a group');
-is(default_of(app($follower, options => '-c default_transaction_read_only=off')), 'off', 'a session that sets it itself is left alone');
+is(default_of(app($follower, options => '-c default_transaction_read_only=off')),
+	'off', 'a session that sets it itself is left alone');
 $cluster->value($leader, 'ALTER ROLE app SET default_transaction_read_only = on');
 is(default_of(app($leader)), 'on', 'on the leader, too');
 $cluster->value($leader, 'ALTER ROLE app RESET default_transaction_read_only');
@@ -79,38 +82,48 @@ $cluster->value($leader, 'ALTER ROLE app RESET default_transaction_read_only');
 # --- what sessions of a follower may do ---
 
 is(code($there, q{INSERT INTO scratch VALUES ('x')}), '25006', 'an ordinary session cannot write');
-is(code($there, 'SELECT count(*) FROM scratch'), '', 'but read');
-unlike($there->query(q{SELECT raft_propose('from a follower'::text)})->{error}{M} // '', qr/read-only/,
-	'and a call of raft_propose() is not refused because it is read-only');
-is(code($there, 'SET default_transaction_read_only = off'), '', 'a session may override it');
-is(code($there, q{INSERT INTO scratch VALUES ('x')}), '', 'and write tables of its own');
-is(code($there, q{INSERT INTO commands VALUES (0, 'x')}), '25006', 'but no replicated table');
-is(code($there, 'TRUNCATE commands'), '25006', 'in any way');
+is(code($there, 'SELECT count(*) FROM scratch'),      '',      'but read');
+unlike($there->query(q{SELECT raft_propose('from a follower'::text)})->{error}{M} // '',
+	qr/read-only/, 'and a call of raft_propose() is not refused because it is read-only');
+is(code($there, 'SET default_transaction_read_only = off'), '',      'a session may override it');
+is(code($there, q{INSERT INTO scratch VALUES ('x')}),       '',      'and write tables of its own');
+is(code($there, q{INSERT INTO commands VALUES (0, 'x')}),   '25006', 'but no replicated table');
+is(code($there, 'TRUNCATE commands'),                       '25006', 'in any way');
 is(code($there, 'RESET default_transaction_read_only; SELECT 1'), '', 'when it takes that back');
-is(code($there, q{INSERT INTO scratch VALUES ('x')}), '25006', 'it is as before');
-is($admin->value('SHOW transaction_read_only'), 'on', 'drivers that ask by SHOW get the same answer as a superuser');
+is(code($there, q{INSERT INTO scratch VALUES ('x')}),             '25006', 'it is as before');
+is($admin->value('SHOW transaction_read_only'),
+	'on', 'drivers that ask by SHOW get the same answer as a superuser');
 is(code($admin, q{INSERT INTO scratch VALUES ('x')}), '', 'who may write');
-is(code($admin, q{BEGIN READ ONLY; INSERT INTO scratch VALUES ('x')}), '25006', 'except where it says that it does not');
+is(code($admin, q{BEGIN READ ONLY; INSERT INTO scratch VALUES ('x')}),
+	'25006', 'except where it says that it does not');
 is(code($admin, 'ROLLBACK'), '', 'and takes that back');
 
 # --- another leader ---
 
 my $writer = app($leader);
-is(code($writer, q{BEGIN; INSERT INTO scratch VALUES ('late'); INSERT INTO commands VALUES (0, 'late')}), '',
+is( code(
+		$writer,
+		q{BEGIN; INSERT INTO scratch VALUES ('late'); INSERT INTO commands VALUES (0, 'late')}),
+	'',
 	'a session of the leader writes a replicated table by hand');
 my $word = app($leader);
-is(code($word, q{BEGIN; INSERT INTO scratch VALUES ('early')}), '', 'another one writes a table of its own');
-is($cluster->value($leader, "SELECT leader FROM raft_transfer_leadership('$follower')"), $follower, 'another node becomes leader');
+is(code($word, q{BEGIN; INSERT INTO scratch VALUES ('early')}),
+	'', 'another one writes a table of its own');
+is($cluster->value($leader, "SELECT leader FROM raft_transfer_leadership('$follower')"),
+	$follower, 'another node becomes leader');
 is($cluster->wait_leader, $follower, 'and all know it');
 is(code($writer, 'COMMIT'), '25006', 'the first one can no longer commit');
-is(code($word, 'COMMIT'), '', 'the other one can');
-is($cluster->value($leader, q{SELECT string_agg(word, ' ') FROM scratch}), 'early', 'with the effects that this says');
+is(code($word,   'COMMIT'), '',      'the other one can');
+is($cluster->value($leader, q{SELECT string_agg(word, ' ') FROM scratch}),
+	'early', 'with the effects that this says');
 
-is(code($there, q{INSERT INTO scratch VALUES ('y')}), '', 'sessions of the new leader can write, without a new connection');
-is(default_of($there), 'off', 'and are told so');
+is(code($there, q{INSERT INTO scratch VALUES ('y')}),
+	'', 'sessions of the new leader can write, without a new connection');
+is(default_of($there),                               'off',   'and are told so');
 is(code($here, q{INSERT INTO scratch VALUES ('y')}), '25006', 'those of the former one cannot');
-is(default_of($here), 'on', 'and are told so, too');
-is(code($here, q{BEGIN ISOLATION LEVEL SERIALIZABLE; INSERT INTO scratch VALUES ('y')}), '25006', 'at any isolation level');
+is(default_of($here),                                'on',    'and are told so, too');
+is(code($here, q{BEGIN ISOLATION LEVEL SERIALIZABLE; INSERT INTO scratch VALUES ('y')}),
+	'25006', 'at any isolation level');
 is(found('read-write'), $follower, 'psql finds the new leader');
 
 # --- a leader that dies under load ---
@@ -123,33 +136,44 @@ sub bench
 {
 	my ($transactions) = @_;
 	return IPC::Run::run(
-		[ 'pgbench', '-n', '-C', '-c', 2, '-t', $transactions, '-f', $script, anywhere('read-write', 'app') ],
-		'<', \undef, '>&', \my $output);
+		[   'pgbench', '-n', '-C', '-c', 2, '-t', $transactions, '-f', $script,
+			anywhere('read-write', 'app') ],
+		'<',
+		\undef,
+		'>&',
+		\my $output);
 }
 
-ok(bench(20), 'pgbench proposes on the leader, wherever that is');
+ok(bench(20),                  'pgbench proposes on the leader, wherever that is');
 ok($cluster->kill9($follower), 'the leader dies');
-ok($cluster->wait_until('pgbench to find a leader', sub { bench(5) }), 'pgbench finds the next one');
+ok($cluster->wait_until('pgbench to find a leader', sub { bench(5) }),
+	'pgbench finds the next one');
 my $next = $cluster->wait_leader($leader, $third);
 is(found('read-write'), $next, 'so does psql');
 $cluster->start_again($follower);
-is(default_of(app($follower)), 'on', 'a server that comes back reports its sessions as read-only at once');
+is(default_of(app($follower)),
+	'on', 'a server that comes back reports its sessions as read-only at once');
 is($cluster->wait_leader, $next, 'it follows');
 
 # --- nodes that are stopped, and marks of others ---
 
 $cluster->value($follower, 'SELECT raft_stop()');
-ok($cluster->wait_until('the node to stop', sub { ($cluster->state($follower)->{state} // '') eq 'stopped' }), 'a node is stopped');
+ok( $cluster->wait_until(
+		'the node to stop',
+		sub { ($cluster->state($follower)->{state} // '') eq 'stopped' }),
+	'a node is stopped');
 is(default_of(app($follower)), 'on', 'its database remains read-only');
 $there = app($follower);
 is(code($there, q{INSERT INTO scratch VALUES ('z')}), '25006', 'since it falls behind');
 $cluster->value($follower, 'SELECT raft_start()');
 is($cluster->wait_leader, $next, 'it is started again');
 $cluster->value($follower, q{SECURITY LABEL FOR raft_pg ON DATABASE other IS 'autostart'});
-is(default_of(app($follower, dbname => 'other')), 'off', 'a database restored from the dump of another one is an ordinary one');
+is(default_of(app($follower, dbname => 'other')),
+	'off', 'a database restored from the dump of another one is an ordinary one');
 $cluster->value($follower, 'ALTER SYSTEM SET raft_pg.read_only_followers = off');
 $cluster->value($follower, 'SELECT pg_reload_conf()');
-ok($cluster->wait_until('the setting', sub { default_of(app($follower)) eq 'off' }), 'all this can be switched off');
+ok($cluster->wait_until('the setting', sub { default_of(app($follower)) eq 'off' }),
+	'all this can be switched off');
 $cluster->value($follower, 'ALTER SYSTEM RESET raft_pg.read_only_followers');
 $cluster->value($follower, 'SELECT pg_reload_conf()');
 
@@ -159,9 +183,10 @@ $cluster->value($next, q{ALTER SYSTEM SET raft_pg.deposed_session_timeout = '100
 $cluster->value($next, 'SELECT pg_reload_conf()');
 $here  = app($next);
 $admin = $cluster->client($next);
-is($cluster->value($next, 'SELECT leader IS NOT NULL FROM raft_transfer_leadership()'), 't', 'the leader hands over');
+is($cluster->value($next, 'SELECT leader IS NOT NULL FROM raft_transfer_leadership()'),
+	't', 'the leader hands over');
 is(($here->receive(timeout => 60))[0], 'E', 'its sessions are ended');
-is(code($admin, 'SELECT 1'), '', 'except those of superusers');
+is(code($admin, 'SELECT 1'),           '',  'except those of superusers');
 $next = $cluster->wait_leader;
 ok($next, 'there is a leader');
 is(found('read-write'), $next, 'to which new connections lead');

@@ -1,5 +1,5 @@
-# Applications and extensions are told when the leader changes: by a notification, by a function that
-# is called on becoming and on ceasing to be leader, and through the C interface.
+# Applications and extensions are told when the leader changes: by a notification, by a function
+# that is called on becoming and on ceasing to be leader, and through the C interface.
 
 use strict;
 use warnings;
@@ -43,64 +43,119 @@ sub notified
 		my ($channel, $payload) = $type eq 'A' ? split /\0/, substr($body, 4) : next;
 		my $news = JSON::PP::decode_json($payload);
 
-		return "$channel $news->{node} $news->{leader} " . ($news->{is_leader} ? 'leads' : 'follows') . ' ' . ($news->{term} > 0 ? 'in a term' : '')
+		return
+			"$channel $news->{node} $news->{leader} "
+		  . ($news->{is_leader} ? 'leads'     : 'follows') . ' '
+		  . ($news->{term} > 0  ? 'in a term' : '')
 		  if $condition->($news);
 	}
 	return 'nothing';
 }
 
-sub told { my ($name) = @_; return $cluster->value($name, q{SELECT string_agg(is_leader::text, ' ' ORDER BY id) FROM told}) // ''; }
+sub told
+{
+	my ($name) = @_;
+	return $cluster->value($name, q{SELECT string_agg(is_leader::text, ' ' ORDER BY id) FROM told})
+	  // '';
+}
 
-sub live { my ($name) = @_; return $cluster->value($name, q{SELECT string_agg(node || ' ' || role, ', ' ORDER BY node) FROM raft_live_members() WHERE since <= clock_timestamp()}); }
+sub live
+{
+	my ($name) = @_;
+	return $cluster->value($name,
+		q{SELECT string_agg(node || ' ' || role, ', ' ORDER BY node) FROM raft_live_members() WHERE since <= clock_timestamp()}
+	);
+}
 
 # --- a leader that hands over ---
 
 is($cluster->value($leader, 'SELECT raft_has_quorum()'), 't', 'the leader has a quorum');
-is($cluster->value($next, 'SELECT raft_has_quorum()'), 't', 'a follower knows');
-ok( $cluster->wait_until('all members', sub { live($leader) eq join ', ', map { "$_ " . ($_ eq $leader ? 'leader' : 'voter') } $cluster->names }),
+is($cluster->value($next,   'SELECT raft_has_quorum()'), 't', 'a follower knows');
+ok( $cluster->wait_until(
+		'all members',
+		sub {
+			live($leader) eq join ', ',
+			  map { "$_ " . ($_ eq $leader ? 'leader' : 'voter') } $cluster->names;
+		}),
 	'the leader hears all members');
-is(live($next), join(', ', map { "$_ " . ($_ eq $leader ? 'leader' : 'voter') } sort $leader, $next), 'a follower hears the leader');
-is($cluster->value($next, 'SELECT watcher_state()'), "$next follower $leader 1 0", 'an extension knows the same');
-is($cluster->value($leader, 'SELECT watcher_state()'), "$leader leader $leader 1 1", 'on the leader, too');
+is( live($next),
+	join(', ', map { "$_ " . ($_ eq $leader ? 'leader' : 'voter') } sort $leader, $next),
+	'a follower hears the leader');
+is( $cluster->value($next, 'SELECT watcher_state()'),
+	"$next follower $leader 1 0",
+	'an extension knows the same');
+is( $cluster->value($leader, 'SELECT watcher_state()'),
+	"$leader leader $leader 1 1",
+	'on the leader, too');
 is($cluster->value($next, 'SELECT watcher_wait(10)'), 'f', 'it can wait for a change');
 
 my %client = map { $_ => $cluster->client($_) } $cluster->names;
 $_->value('LISTEN raft_leader') foreach values %client;
 my $waiter = $cluster->client($third);
 $waiter->send_query('SELECT watcher_wait(60000)');
-is($cluster->value($leader, "SELECT leader FROM raft_transfer_leadership('$next')"), $next, 'another node becomes leader');
+is($cluster->value($leader, "SELECT leader FROM raft_transfer_leadership('$next')"),
+	$next, 'another node becomes leader');
 is($waiter->answer->{rows}[0][0], 't', 'the extension has waited for that');
-is(notified($client{$next}, sub { $_[0]{is_leader} }), "raft_leader $next $next leads in a term", 'its sessions are notified');
-is(notified($client{$leader}, sub { ($_[0]{leader} // '') eq $next }), "raft_leader $leader $next follows in a term", 'so are those of the former leader');
-is(notified($client{$third}, sub { ($_[0]{leader} // '') eq $next }), "raft_leader $third $next follows in a term", 'and of the others');
-ok($cluster->wait_until('the function', sub { told($next) =~ /true$/ }), 'a function is called on the new leader');
-ok($cluster->wait_until('the function', sub { told($leader) =~ /false$/ }), 'and on the former one');
+is( notified($client{$next}, sub { $_[0]{is_leader} }),
+	"raft_leader $next $next leads in a term",
+	'its sessions are notified');
+is( notified($client{$leader}, sub { ($_[0]{leader} // '') eq $next }),
+	"raft_leader $leader $next follows in a term",
+	'so are those of the former leader');
+is( notified($client{$third}, sub { ($_[0]{leader} // '') eq $next }),
+	"raft_leader $third $next follows in a term",
+	'and of the others');
+ok($cluster->wait_until('the function', sub { told($next) =~ /true$/ }),
+	'a function is called on the new leader');
+ok($cluster->wait_until('the function', sub { told($leader) =~ /false$/ }),
+	'and on the former one');
 is($cluster->value($next, 'SELECT DISTINCT who FROM told'), 'app', 'as its owner');
-ok( $cluster->wait_until('the log',
-		sub { slurp_file($cluster->node($next)->logfile) =~ /watcher: node "$next" leads, the leader is "$next"/ }),
+ok( $cluster->wait_until(
+		'the log',
+		sub {
+			slurp_file($cluster->node($next)->logfile) =~
+			  /watcher: node "$next" leads, the leader is "$next"/;
+		}),
 	'and the callback of the extension');
 
 # --- a function that fails, and one that does not end ---
 
-$cluster->value($third, q{CREATE OR REPLACE FUNCTION tell(boolean, bigint) RETURNS void LANGUAGE plpgsql
-	AS 'BEGIN IF $1 THEN PERFORM 1 / count(*) FROM public.ready; END IF; INSERT INTO public.told (is_leader) VALUES ($1); END'});
+$cluster->value(
+	$third, q{CREATE OR REPLACE FUNCTION tell(boolean, bigint) RETURNS void LANGUAGE plpgsql
+	AS 'BEGIN IF $1 THEN PERFORM 1 / count(*) FROM public.ready; END IF; INSERT INTO public.told (is_leader) VALUES ($1); END'}
+);
 $cluster->value($third, 'CREATE TABLE ready (x integer); GRANT SELECT ON ready TO app');
-is($cluster->value($next, "SELECT leader FROM raft_transfer_leadership('$third')"), $third, 'the third node becomes leader');
-ok($cluster->wait_until('the error', sub { slurp_file($cluster->node($third)->logfile) =~ /ERROR:  division by zero/ }), 'where the function fails');
+is($cluster->value($next, "SELECT leader FROM raft_transfer_leadership('$third')"),
+	$third, 'the third node becomes leader');
+ok( $cluster->wait_until(
+		'the error',
+		sub { slurp_file($cluster->node($third)->logfile) =~ /ERROR:  division by zero/ }),
+	'where the function fails');
 $cluster->value($third, 'INSERT INTO ready VALUES (1)');
-ok($cluster->wait_until('the function', sub { told($third) =~ /true$/ }), 'it is called again until it succeeds');
+ok($cluster->wait_until('the function', sub { told($third) =~ /true$/ }),
+	'it is called again until it succeeds');
 my $errors = () = slurp_file($cluster->node($third)->logfile) =~ /ERROR:  division by zero/g;
 is($errors, 1, 'the error is logged once');
 
-$cluster->value($leader, q{CREATE OR REPLACE FUNCTION tell(boolean, bigint) RETURNS void LANGUAGE plpgsql
-	AS 'BEGIN IF $1 THEN PERFORM pg_sleep(1000); END IF; INSERT INTO public.told (is_leader) VALUES ($1); END'});
-is($cluster->value($third, "SELECT leader FROM raft_transfer_leadership('$leader')"), $leader, 'the first node becomes leader again');
-ok( $cluster->wait_until('the function',
-		sub { $cluster->value($leader, q{SELECT count(*) FROM pg_stat_activity WHERE backend_type = 'raft_pg notifier'}) }),
+$cluster->value(
+	$leader, q{CREATE OR REPLACE FUNCTION tell(boolean, bigint) RETURNS void LANGUAGE plpgsql
+	AS 'BEGIN IF $1 THEN PERFORM pg_sleep(1000); END IF; INSERT INTO public.told (is_leader) VALUES ($1); END'}
+);
+is($cluster->value($third, "SELECT leader FROM raft_transfer_leadership('$leader')"),
+	$leader, 'the first node becomes leader again');
+ok( $cluster->wait_until(
+		'the function',
+		sub {
+			$cluster->value($leader,
+				q{SELECT count(*) FROM pg_stat_activity WHERE backend_type = 'raft_pg notifier'});
+		}),
 	'where the function does not end');
 my $calls = $cluster->value($leader, 'SELECT count(*) FROM told');
-is($cluster->value($leader, "SELECT leader FROM raft_transfer_leadership('$next')"), $next, 'until another one leads');
-ok($cluster->wait_until('the function', sub { $cluster->value($leader, 'SELECT count(*) FROM told') > $calls }), 'then it is told so');
+is($cluster->value($leader, "SELECT leader FROM raft_transfer_leadership('$next')"),
+	$next, 'until another one leads');
+ok( $cluster->wait_until(
+		'the function', sub { $cluster->value($leader, 'SELECT count(*) FROM told') > $calls }),
+	'then it is told so');
 like(told($leader), qr/false$/, 'and nothing else');
 
 # --- a leader that dies ---
@@ -108,11 +163,17 @@ like(told($leader), qr/false$/, 'and nothing else');
 $cluster->value($next, 'TRUNCATE told');
 ok($cluster->kill9($next), 'the leader dies');
 my $new = $cluster->wait_leader($leader, $third);
-is(notified($client{$new}, sub { $_[0]{is_leader} && $_[0]{leader} eq $new }), "raft_leader $new $new leads in a term", 'the sessions of the next one are notified');
-ok($cluster->wait_until('the members', sub { live($new) !~ /\b$next / }), 'it hears the dead one no longer');
+is( notified($client{$new}, sub { $_[0]{is_leader} && $_[0]{leader} eq $new }),
+	"raft_leader $new $new leads in a term",
+	'the sessions of the next one are notified');
+ok($cluster->wait_until('the members', sub { live($new) !~ /\b$next / }),
+	'it hears the dead one no longer');
 $cluster->start_again($next);
-ok($cluster->wait_until('the function', sub { told($next) eq 'false' }), 'the function is called on the dead one when it is back');
+ok( $cluster->wait_until('the function', sub { told($next) eq 'false' }),
+	'the function is called on the dead one when it is back');
 ok($cluster->kill9($cluster->others($new)), 'both others die');
-ok($cluster->wait_until('the quorum', sub { $cluster->value($new, 'SELECT raft_has_quorum()') eq 'f' }), 'there is no quorum any more');
+ok( $cluster->wait_until(
+		'the quorum', sub { $cluster->value($new, 'SELECT raft_has_quorum()') eq 'f' }),
+	'there is no quorum any more');
 
 done_testing();

@@ -1,5 +1,5 @@
-# A new leader whose applier is behind: clients that look for the leader do not find it until its tables
-# have what earlier leaders committed, except for superusers, who may have to help.
+# A new leader whose applier is behind: clients that look for the leader do not find it until its
+# tables have what earlier leaders committed, except for superusers, who may have to help.
 
 use strict;
 use warnings;
@@ -32,10 +32,13 @@ foreach my $name ($cluster->names)
 sub found
 {
 	my ($user) = @_;
-	my @nodes = map { $cluster->node($_) } $cluster->names;
-	my $hosts = sprintf 'host=%s port=%s', join(',', map { $_->host } @nodes), join(',', map { $_->port } @nodes);
-	my ($output, $errors) =
-	  run_command([ 'psql', '-XAtq', '-d', "$hosts dbname=postgres user=$user target_session_attrs=read-write", '-c', 'SHOW port' ]);
+	my @nodes  = map { $cluster->node($_) } $cluster->names;
+	my $hosts  = sprintf 'host=%s port=%s', join(',', map { $_->host } @nodes),
+	  join(',', map { $_->port } @nodes);
+	my ($output, $errors) = run_command(
+		[   'psql', '-XAtq', '-d',
+			"$hosts dbname=postgres user=$user target_session_attrs=read-write",
+			'-c', 'SHOW port' ]);
 
 	return (grep { $cluster->node($_)->port eq $output } $cluster->names)[0] // $errors;
 }
@@ -43,7 +46,8 @@ sub found
 sub transfer
 {
 	my ($from, $to) = @_;
-	return $cluster->value($from, "SELECT leader FROM raft_transfer_leadership('$to')") eq $to && $cluster->wait_leader eq $to;
+	return $cluster->value($from, "SELECT leader FROM raft_transfer_leadership('$to')") eq $to
+	  && $cluster->wait_leader eq $to;
 }
 
 # Does this server drop a database?  All of its processes have to take part in that.
@@ -61,27 +65,35 @@ sub error_of { my ($client, $sql) = @_; return $client->query($sql)->{error} // 
 
 $cluster->catch_up;
 my $session = $cluster->client($next, user => 'app');
-my $writer  = $cluster->client($next, user => 'app', options => '-c default_transaction_read_only=off');
+my $writer =
+  $cluster->client($next, user => 'app', options => '-c default_transaction_read_only=off');
 $cluster->hold_appliers($next);
 ok($cluster->propose($leader, 'committed'), 'a command is committed');
-ok(transfer($leader, $next), 'a node that has not applied it becomes leader');
+ok(transfer($leader, $next),                'a node that has not applied it becomes leader');
 
 is($cluster->value($next, 'SELECT raft_is_leader()'), 't', 'it leads');
 like(found('app'), qr/read-only/, 'but clients that look for the leader are not sent there');
-is($session->value('SHOW transaction_read_only'), 'on', 'its sessions remain read-only');
-is($session->{parameters}{default_transaction_read_only}, 'on', 'and are told so');
-is(found($superuser), $next, 'superusers are sent there');
+is($session->value('SHOW transaction_read_only'),         'on',  'its sessions remain read-only');
+is($session->{parameters}{default_transaction_read_only}, 'on',  'and are told so');
+is(found($superuser),                                     $next, 'superusers are sent there');
 my $error = error_of($writer, q{INSERT INTO commands VALUES (0, 'by hand')});
 is($error->{C}, '25006', 'who insists on writing a replicated table is refused');
 like($error->{D}, qr/still has to apply/, 'and told why');
-like($error->{H}, qr/raft_state/, 'and what helps');
-ok( $cluster->wait_until('the notifier', sub { ($cluster->value($next, q{SELECT wait_event_type = 'Extension' FROM pg_stat_activity WHERE backend_type = 'raft_pg notifier'}) // '') eq 't' }),
+like($error->{H}, qr/raft_state/,         'and what helps');
+ok( $cluster->wait_until(
+		'the notifier',
+		sub {
+			(   $cluster->value($next,
+					q{SELECT wait_event_type = 'Extension' FROM pg_stat_activity WHERE backend_type = 'raft_pg notifier'}
+				) // '') eq 't';
+		}),
 	'the function that must learn of the new leader');
 is($cluster->value($next, 'SELECT count(*) FROM told WHERE is_leader'), 0, 'is not called yet');
 ok(drops_database($next), 'and nobody else has to wait until it is');
 
 ok(transfer($next, $third), 'a healthy node can take over');
-ok($cluster->wait_until('the leader to be found', sub { found('app') eq $third }), 'so that clients find a leader');
+ok($cluster->wait_until('the leader to be found', sub { found('app') eq $third }),
+	'so that clients find a leader');
 ok(transfer($third, $next), 'the other one leads again');
 
 # --- it catches up ---
@@ -90,31 +102,47 @@ ok(transfer($third, $next), 'the other one leads again');
 my $stop  = RaftInjection->new($cluster, $next);
 my $early = $cluster->client($next, user => 'app');
 $stop->set('comparing', 'wait ' . $early->value('SELECT pg_backend_pid()'));
-$early->send_query('WITH nothing AS (INSERT INTO commands SELECT WHERE false) SELECT count(*) FROM commands');
+$early->send_query(
+	'WITH nothing AS (INSERT INTO commands SELECT WHERE false) SELECT count(*) FROM commands');
 ok($stop->wait_reached('comparing'), 'a session begins to write too early');
 
 $cluster->release_appliers($next);
-ok($cluster->wait_until('the leader to be found', sub { found('app') eq $next }), 'when the leader has caught up, it is found');
+ok($cluster->wait_until('the leader to be found', sub { found('app') eq $next }),
+	'when the leader has caught up, it is found');
 $stop->clear('comparing');
-is($early->answer->{rows}[0][0], 1, 'a session that can write sees what was committed, even if it began before');
-is($session->value('SELECT count(*) FROM commands'), 1, 'and clients read there what they knew to be committed');
+is($early->answer->{rows}[0][0],
+	1, 'a session that can write sees what was committed, even if it began before');
+is($session->value('SELECT count(*) FROM commands'),
+	1, 'and clients read there what they knew to be committed');
 is(error_of($session, q{INSERT INTO commands VALUES (0, 'by hand')})->{C}, undef, 'they may write');
-ok($cluster->wait_until('the function', sub { $cluster->value($next, 'SELECT min(rows) FROM told WHERE is_leader') }),
+ok( $cluster->wait_until(
+		'the function', sub { $cluster->value($next, 'SELECT min(rows) FROM told WHERE is_leader') }
+	),
 	'the function is called, and finds the command, too');
 
 # --- what an earlier leadership has written ---
 
-is(error_of($session, q{BEGIN; INSERT INTO commands VALUES (0, 'late')})->{C}, undef, 'a session writes a replicated table by hand');
+is(error_of($session, q{BEGIN; INSERT INTO commands VALUES (0, 'late')})->{C},
+	undef, 'a session writes a replicated table by hand');
 $cluster->value($leader, 'ALTER FUNCTION tell(boolean, bigint) RENAME TO told_later');
 ok(transfer($next, $leader), 'another node leads');
-ok( $cluster->wait_until('the error', sub { slurp_file($cluster->node($leader)->logfile) =~ /function public.tell\(boolean, bigint\) does not exist/ }),
+ok( $cluster->wait_until(
+		'the error',
+		sub {
+			slurp_file($cluster->node($leader)->logfile) =~
+			  /function public.tell\(boolean, bigint\) does not exist/;
+		}),
 	'where the function is missing');
 ok(drops_database($leader), 'nobody has to wait for that, either');
 $cluster->value($leader, 'ALTER FUNCTION told_later(boolean, bigint) RENAME TO tell');
 ok(transfer($leader, $next), 'and hands back');
-ok($cluster->wait_until('the leader to be found', sub { found('app') eq $next }), 'the first one can be written again');
+ok($cluster->wait_until('the leader to be found', sub { found('app') eq $next }),
+	'the first one can be written again');
 $error = error_of($session, 'COMMIT');
 is($error->{C}, '25006', 'but what was written before cannot be committed');
-like($error->{D}, qr/another one may have done so meanwhile/, 'since the other one may have changed the same');
+like(
+	$error->{D},
+	qr/another one may have done so meanwhile/,
+	'since the other one may have changed the same');
 
 done_testing();

@@ -1,5 +1,6 @@
-# Clients can propose and read on any node.  A follower passes commands to the leader, whichever node that is by then, and
-# each is applied once.  raft_barrier() and raft_pg.linearizable_reads make a follower's tables as recent as the leader's.
+# Clients can propose and read on any node.  A follower passes commands to the leader, whichever
+# node that is by then, and each is applied once.  raft_barrier() and raft_pg.linearizable_reads
+# make a follower's tables as recent as the leader's.
 
 use strict;
 use warnings;
@@ -15,14 +16,21 @@ my $leader  = $cluster->start;
 my ($follower, $other) = $cluster->others($leader);
 
 sub sql { my ($name, $sql) = @_; return $cluster->value($name, $sql); }
-sub count_of { my ($name, $command) = @_; return sql($name, "SELECT count(*) FROM commands WHERE command = '$command'"); }
+
+sub count_of
+{
+	my ($name, $command) = @_;
+	return sql($name, "SELECT count(*) FROM commands WHERE command = '$command'");
+}
 
 # --- proposals ---
 
 my $index = sql($follower, q{SELECT raft_propose('from a follower'::text)});
 ok($index, 'a follower takes a command');
 is(count_of($follower, 'from a follower'), 1, 'and has applied it when it answers');
-is(sql($leader, "SELECT node_id FROM raft.log WHERE index = $index"), sql($follower, 'SELECT node_id FROM raft.node'), 'the log says where it comes from');
+is( sql($leader,   "SELECT node_id FROM raft.log WHERE index = $index"),
+	sql($follower, 'SELECT node_id FROM raft.node'),
+	'the log says where it comes from');
 my $client = $cluster->client($follower);
 $client->query('SET raft_pg.forward_proposals = off');
 my $error = $client->query(q{SELECT raft_propose('x'::text)})->{error};
@@ -36,12 +44,16 @@ foreach my $round (1 .. 3)
 {
 	$leader = $cluster->wait_leader;
 	$cluster->proxy->cut([$leader], [ $cluster->others($leader) ]);
-	ok($cluster->wait_until('another leader', sub { grep { ($cluster->state($_)->{role} // '') eq 'leader' } $cluster->others($leader) }),
+	ok( $cluster->wait_until(
+			'another leader',
+			sub {
+				grep { ($cluster->state($_)->{role} // '') eq 'leader' } $cluster->others($leader);
+			}),
 		'the leader is cut off, and another one leads');
 	ok($load->wait_progress(50), 'clients continue');
 	$cluster->proxy->heal([$leader], [ $cluster->others($leader) ]);
 	ok($cluster->kill9($cluster->wait_leader), 'the next one is killed');
-	ok($load->wait_progress(50), 'clients continue');
+	ok($load->wait_progress(50),               'clients continue');
 	$cluster->start_again(grep { !defined $cluster->state($_)->{role} } $cluster->names);
 }
 my $history = $load->stop;
@@ -52,14 +64,18 @@ RaftLoad::check($cluster, $history);
 
 $leader = $cluster->wait_leader;
 ($follower, $other) = $cluster->others($leader);
-is(sql($follower, "SELECT leader FROM raft_transfer_leadership('$other')"), $other, 'the leadership is handed over from anywhere');
+is(sql($follower, "SELECT leader FROM raft_transfer_leadership('$other')"),
+	$other, 'the leadership is handed over from anywhere');
 sql($follower, "SELECT raft_alter_node('$leader', role => 'learner')");
-is(sql($follower, "SELECT role FROM raft.members WHERE node = '$leader'"), 'learner', 'the members are changed from anywhere');
-is($cluster->client($follower)->query("SELECT raft_remove_node('nobody')")->{error}{C}, '42704', 'errors come back');
+is(sql($follower, "SELECT role FROM raft.members WHERE node = '$leader'"),
+	'learner', 'the members are changed from anywhere');
+is($cluster->client($follower)->query("SELECT raft_remove_node('nobody')")->{error}{C},
+	'42704', 'errors come back');
 sql($follower, "SELECT raft_alter_node('$leader', role => 'voter')");
-sql($_, 'CREATE ROLE watcher LOGIN IN ROLE pg_monitor') foreach $cluster->names;
-is($cluster->value($_, 'SELECT count(*) FROM raft_verify() WHERE equal', user => 'watcher'), 3, "$_ compares the tables of all members")
-	foreach $cluster->names;
+sql($_,        'CREATE ROLE watcher LOGIN IN ROLE pg_monitor') foreach $cluster->names;
+is($cluster->value($_, 'SELECT count(*) FROM raft_verify() WHERE equal', user => 'watcher'),
+	3, "$_ compares the tables of all members")
+  foreach $cluster->names;
 
 # --- requests ---
 
@@ -68,9 +84,12 @@ $leader = $cluster->wait_leader;
 my $id = '11111111-0000-0000-0000-000000000001';
 $index = sql($follower, "SELECT raft_propose('once'::text, request_id => '$id')");
 ok($cluster->kill9($leader), 'the leader dies after a request');
-is(sql($other, "SELECT raft_propose('once'::text, request_id => '$id')"), $index, 'a retry elsewhere gets the first index');
+is(sql($other, "SELECT raft_propose('once'::text, request_id => '$id')"),
+	$index, 'a retry elsewhere gets the first index');
 is(count_of($other, 'once'), 1, 'it was applied once');
-is(sql($follower, "SELECT concat_ws(' ', state, index) FROM raft_request_status('$id')"), "committed $index", 'as each node knows');
+is( sql($follower, "SELECT concat_ws(' ', state, index) FROM raft_request_status('$id')"),
+	"committed $index",
+	'as each node knows');
 $cluster->start_again($leader);
 $leader = $cluster->wait_leader;
 ($follower, $other) = $cluster->others($leader);
@@ -83,17 +102,24 @@ $blocker->query('BEGIN');
 $blocker->query('LOCK TABLE commands IN SHARE MODE');
 sql($leader, q{SELECT raft_propose('new'::text)});
 is(count_of($follower, 'new'), 0, 'a follower is behind');
-my $reader = $cluster->client($follower);
+my $reader    = $cluster->client($follower);
 my $automatic = $cluster->client($follower);
 $automatic->query('SET raft_pg.linearizable_reads = on');
 $reader->send_query('SELECT raft_barrier()');
 $automatic->send_query(q{SELECT count(*) FROM commands WHERE command = 'new'});
-ok( $cluster->wait_until('both to wait', sub { sql($follower, q{SELECT count(*) FROM pg_stat_raft_sessions WHERE waiting_for = 'applier'}) == 2 }),
+ok( $cluster->wait_until(
+		'both to wait',
+		sub {
+			sql($follower,
+				q{SELECT count(*) FROM pg_stat_raft_sessions WHERE waiting_for = 'applier'}) == 2;
+		}),
 	'who wants to read what is committed waits');
 $blocker->query('ROLLBACK');
 ok($reader->answer->{rows}, 'until it is applied');
-is($reader->query(q{SELECT count(*) FROM commands WHERE command = 'new'})->{rows}[0][0], 1, 'the next statement sees it');
-is($automatic->answer->{rows}[0][0], 1, 'with raft_pg.linearizable_reads, the statement itself does');
+is($reader->query(q{SELECT count(*) FROM commands WHERE command = 'new'})->{rows}[0][0],
+	1, 'the next statement sees it');
+is($automatic->answer->{rows}[0][0],
+	1, 'with raft_pg.linearizable_reads, the statement itself does');
 
 my $stale = 0;
 foreach my $i (1 .. 100)
@@ -103,7 +129,9 @@ foreach my $i (1 .. 100)
 	sql($leader, "SELECT raft_propose('read $i'::text)");
 	$automatic = $cluster->client($node) if $i <= 3;
 	$automatic->query('SET raft_pg.linearizable_reads = on');
-	$stale++ if $automatic->query("SELECT count(*) FROM commands WHERE command = 'read $i'")->{rows}[0][0] != 1;
+	$stale++
+	  if $automatic->query("SELECT count(*) FROM commands WHERE command = 'read $i'")->{rows}[0][0]
+	  != 1;
 }
 is($stale, 0, 'no read is stale');
 
@@ -116,7 +144,8 @@ $cluster->proxy->heal([$leader], [ $follower, $other ]);
 
 $leader = $cluster->wait_leader;
 ($follower, $other) = $cluster->others($leader);
-is($cluster->client($follower)->query("SELECT raft_remove_node('$follower')")->{error}, undef, 'a follower can have itself removed');
+is($cluster->client($follower)->query("SELECT raft_remove_node('$follower')")->{error},
+	undef, 'a follower can have itself removed');
 is(sql($leader, 'SELECT count(*) FROM raft.members'), 2, 'and is gone');
 
 done_testing();

@@ -1,5 +1,6 @@
-# Replicated transactions with a request id are committed once, however often they are retried.  What raft_resolve_request()
-# answers is true on every node, and stays true, although the transaction may still be on its way.
+# Replicated transactions with a request id are committed once, however often they are retried.
+# What raft_resolve_request() answers is true on every node, and stays true, although the
+# transaction may still be on its way.
 
 use strict;
 use warnings;
@@ -20,7 +21,10 @@ my @names   = $cluster->names;
 my %stop    = map { $_ => RaftInjection->new($cluster, $_) } @names;
 my $serial  = 0;
 
-$cluster->node($_)->safe_psql('postgres', 'CREATE TABLE payment (id uuid PRIMARY KEY DEFAULT gen_random_uuid(), what text)') foreach @names;
+$cluster->node($_)
+  ->safe_psql('postgres',
+	'CREATE TABLE payment (id uuid PRIMARY KEY DEFAULT gen_random_uuid(), what text)')
+  foreach @names;
 $cluster->on_leader(q{SELECT raft_replicate_table('payment')});
 
 sub new_request { return sprintf '%08x-0000-4000-8000-%012d', $$, ++$serial; }
@@ -29,7 +33,8 @@ sub payment
 {
 	my ($request, $what, $isolation) = @_;
 	$isolation //= 'READ COMMITTED';
-	return "BEGIN ISOLATION LEVEL $isolation; SET LOCAL raft_pg.request_id = '$request'; INSERT INTO payment (what) VALUES ('$what'); COMMIT";
+	return
+	  "BEGIN ISOLATION LEVEL $isolation; SET LOCAL raft_pg.request_id = '$request'; INSERT INTO payment (what) VALUES ('$what'); COMMIT";
 }
 
 # What all nodes say, once each has answered.
@@ -41,7 +46,9 @@ sub everywhere
 	foreach my $name (@names)
 	{
 		my $answer;
-		$cluster->wait_until("an answer of $name", sub { defined($answer = $cluster->value($name, $query)) }) or return "$name does not answer";
+		$cluster->wait_until("an answer of $name",
+			sub { defined($answer = $cluster->value($name, $query)) })
+		  or return "$name does not answer";
 		$answers{$answer} = 1;
 	}
 	return join ' or ', sort keys %answers;
@@ -53,7 +60,9 @@ sub status_everywhere { return everywhere("SELECT raft_resolve_request('$_[0]')"
 sub count_everywhere
 {
 	my ($what) = @_;
-	$cluster->wait_until("$_ to have everything", sub { defined $cluster->value($_, 'SELECT raft_barrier()') }) foreach @names;
+	$cluster->wait_until("$_ to have everything",
+		sub { defined $cluster->value($_, 'SELECT raft_barrier()') })
+	  foreach @names;
 	return everywhere("SELECT count(*) FROM payment WHERE what = '$what'");
 }
 
@@ -65,7 +74,8 @@ sub begin_commit
 	my $pid    = $client->value('SELECT pg_backend_pid()');
 
 	$client->send_query($sql);
-	$cluster->wait_until("process $pid to commit", sub { $stop{$leader}->wait_reached($point) == $pid });
+	$cluster->wait_until("process $pid to commit",
+		sub { $stop{$leader}->wait_reached($point) == $pid });
 	return $client;
 }
 
@@ -73,10 +83,14 @@ sub begin_commit
 
 my $request = new_request();
 $stop{$leader}->set('commit_pending', 'wait');
-my @clients = map { begin_commit('commit_pending', payment($request, 'twice', $_)) } 'READ COMMITTED', 'SERIALIZABLE';
+my @clients =
+  map { begin_commit('commit_pending', payment($request, 'twice', $_)) } 'READ COMMITTED',
+  'SERIALIZABLE';
 $stop{$leader}->clear('commit_pending');
 my @results = map { $_->answer } @clients;
-is(join(' ', sort map { $_->{error} ? $_->{error}{C} : 'committed' } @results), '55R03 committed', 'of two sessions with the same id, one commits, and the other learns of it');
+is( join(' ', sort map { $_->{error} ? $_->{error}{C} : 'committed' } @results),
+	'55R03 committed',
+	'of two sessions with the same id, one commits, and the other learns of it');
 is(count_everywhere('twice'), 1, 'and each node has its effects once');
 
 # --- asked while the transaction is on its way ---
@@ -84,11 +98,13 @@ is(count_everywhere('twice'), 1, 'and each node has its effects once');
 $request = new_request();
 $stop{$leader}->set('commit_pending', 'wait');
 my $client = begin_commit('commit_pending', payment($request, 'late'));
-is($cluster->value((grep { $_ ne $leader } @names)[0], "SELECT raft_resolve_request('$request')"), 'aborted', 'a transaction that is not in the log yet is reported as aborted');
+is( $cluster->value((grep { $_ ne $leader } @names)[0], "SELECT raft_resolve_request('$request')"),
+	'aborted',
+	'a transaction that is not in the log yet is reported as aborted');
 $stop{$leader}->clear('commit_pending');
-is(($client->answer->{error} // {})->{C}, '55R04', 'and fails');
-is(count_everywhere('late'), 0, 'without an effect on any node');
-is(status_everywhere($request), 'aborted', 'which all nodes know');
+is(($client->answer->{error} // {})->{C}, '55R04',   'and fails');
+is(count_everywhere('late'),              0,         'without an effect on any node');
+is(status_everywhere($request),           'aborted', 'which all nodes know');
 
 foreach my $point (qw(commit_pending taken written placed flushed ready commit_is_next visible))
 {
@@ -114,7 +130,11 @@ foreach my $point (qw(commit_pending taken written placed flushed ready commit_i
 		my $status;
 		my ($other) = grep { $_ ne $leader } @names;
 		$stop{$leader}->clear($point) if $how eq 'terminate';
-		$cluster->wait_until('an answer', sub { $status = $cluster->value($other, "SELECT raft_resolve_request('$request', '5 s')") });
+		$cluster->wait_until(
+			'an answer',
+			sub {
+				$status = $cluster->value($other, "SELECT raft_resolve_request('$request', '5 s')");
+			});
 		$stop{$leader}->clear($point);
 		if ($how eq 'crash')
 		{
@@ -122,7 +142,9 @@ foreach my $point (qw(commit_pending taken written placed flushed ready commit_i
 			$cluster->start_groups($leader);
 		}
 		$client->close;
-		is(status_everywhere($request) . ' ' . count_everywhere("$point $how"), $status eq 'committed' ? 'committed 1' : 'aborted 0', "\"$point\", $how: $status, on all nodes");
+		is( status_everywhere($request) . ' ' . count_everywhere("$point $how"),
+			$status eq 'committed' ? 'committed 1' : 'aborted 0',
+			"\"$point\", $how: $status, on all nodes");
 	}
 }
 
@@ -137,10 +159,11 @@ sub ask_any
 
 	for (my $turn = 0;; $turn++)
 	{
-		my $connection = RaftClient->connect($cluster->node($names[ $turn % @names ]), timeout => 15);
+		my $connection =
+		  RaftClient->connect($cluster->node($names[ $turn % @names ]), timeout => 15);
 		my $result = $connection && $connection->query($sql);
 
-		$connection->close if $connection;
+		$connection->close           if $connection;
 		return $result->{rows}[0][0] if $result && !$result->{error} && !$result->{lost};
 		sleep 0.05;
 	}
@@ -156,8 +179,10 @@ sub pay
 	{
 		my $request = new_request();
 
-		$$connection //= RaftClient->connect($cluster->node($names[ $turn % @names ]), timeout => 15);
-		my $result = $$connection ? $$connection->query(payment($request, $what, $isolation)) : { lost => 1 };
+		$$connection //=
+		  RaftClient->connect($cluster->node($names[ $turn % @names ]), timeout => 15);
+		my $result =
+		  $$connection ? $$connection->query(payment($request, $what, $isolation)) : { lost => 1 };
 		return @errors if !$result->{error} && !$result->{lost};
 
 		push @errors, $result->{error} ? $result->{error}{C} : 'lost';
@@ -227,23 +252,39 @@ sub finish_paying
 
 # Nothing but a conflict may end a transaction of a healthy group.
 $leader = $cluster->wait_leader;
-$cluster->node($_)->safe_psql('postgres', q{ALTER SYSTEM SET raft_pg.request_retention = '2s'; SELECT pg_reload_conf()}) foreach @names;
+$cluster->node($_)
+  ->safe_psql('postgres',
+	q{ALTER SYSTEM SET raft_pg.request_retention = '2s'; SELECT pg_reload_conf()})
+  foreach @names;
 my @applications = start_paying('calm', ('SERIALIZABLE') x 4);
 wait_paid('calm', 500);
-ok($cluster->wait_until('old ids to be deleted',
-		sub { $cluster->value($leader, q{SELECT (SELECT count(*) FROM raft.requests) < (SELECT count(*) FROM payment WHERE what LIKE 'calm%')}) eq 't' }),
+ok( $cluster->wait_until(
+		'old ids to be deleted',
+		sub {
+			$cluster->value($leader,
+				q{SELECT (SELECT count(*) FROM raft.requests) < (SELECT count(*) FROM payment WHERE what LIKE 'calm%')}
+			) eq 't';
+		}),
 	'sessions delete old ids');
 my %errors = map { $_ => 1 } map { (split ' ', $_)[ 1 .. 9 ] } finish_paying('calm', @applications);
 delete @errors{ '', '40001', '25006' };
 is(join(' ', sort grep { defined } keys %errors), '', 'without faults, no outcome is unknown');
-$cluster->node($_)->safe_psql('postgres', q{ALTER SYSTEM RESET raft_pg.request_retention; SELECT pg_reload_conf()}) foreach @names;
+$cluster->node($_)
+  ->safe_psql('postgres', q{ALTER SYSTEM RESET raft_pg.request_retention; SELECT pg_reload_conf()})
+  foreach @names;
 
 @applications = start_paying('faults', ('READ COMMITTED', 'REPEATABLE READ', 'SERIALIZABLE') x 2);
-my $sessions = q{FROM pg_stat_activity WHERE query LIKE '%payment%' AND state = 'active' AND pid <> pg_backend_pid()};
+my $sessions =
+  q{FROM pg_stat_activity WHERE query LIKE '%payment%' AND state = 'active' AND pid <> pg_backend_pid()};
 my @faults = (
 	sub { $cluster->kill9($leader); $cluster->start_again($leader) },
-	sub { $cluster->value($leader, "SELECT count(pg_terminate_backend(pid)) $sessions") foreach 1 .. 10 },
-	sub { $cluster->value($leader, "SELECT count(pg_cancel_backend(pid)) $sessions") foreach 1 .. 10 },
+	sub {
+		$cluster->value($leader, "SELECT count(pg_terminate_backend(pid)) $sessions")
+		  foreach 1 .. 10;
+	},
+	sub {
+		$cluster->value($leader, "SELECT count(pg_cancel_backend(pid)) $sessions") foreach 1 .. 10;
+	},
 	sub { $cluster->pause($leader); sleep 1; $cluster->resume($leader) },
 	sub { $cluster->value($leader, 'SELECT raft_transfer_leadership()') });
 foreach my $round (0 .. ($ENV{RAFT_ROUNDS} || 10) - 1)
@@ -258,7 +299,12 @@ my %counts;
 $counts{$_}++ foreach map { (split ' ', $_)[ 1 .. 9 ] } @paid;
 note(join ', ', map { "$_: $counts{$_}" } sort grep { defined } keys %counts);
 
-$cluster->wait_until("$_ to have everything", sub { defined $cluster->value($_, 'SELECT raft_barrier()') }) foreach @names;
-is(everywhere(q{SELECT count(*) || ' ' || count(DISTINCT what) FROM payment WHERE what LIKE 'faults%'}), @paid . ' ' . @paid, 'each payment was made exactly once, on every node');
+$cluster->wait_until("$_ to have everything",
+	sub { defined $cluster->value($_, 'SELECT raft_barrier()') })
+  foreach @names;
+is( everywhere(
+		q{SELECT count(*) || ' ' || count(DISTINCT what) FROM payment WHERE what LIKE 'faults%'}),
+	@paid . ' ' . @paid,
+	'each payment was made exactly once, on every node');
 
 done_testing();

@@ -34,7 +34,7 @@ sub few
 	my @lines = lines($name, $pattern);
 
 	cmp_ok(scalar @lines, '<=', $most, $what) or diag(join "\n", @lines);
-	cmp_ok(scalar @lines, '>', 0, '... but at least one');
+	cmp_ok(scalar @lines, '>',  0,     '... but at least one');
 	return;
 }
 
@@ -52,7 +52,8 @@ sub wait_failures
 		"$n failed attempts of $name to reach $peer",
 		sub {
 			my $time = $cluster->value($name,
-				"SELECT last_error_time FROM pg_stat_raft_replication WHERE node = '$peer' AND link <> 'streaming'");
+				"SELECT last_error_time FROM pg_stat_raft_replication WHERE node = '$peer' AND link <> 'streaming'"
+			);
 			$times{$time} = 1 if defined $time;
 			return keys %times >= $n;
 		});
@@ -62,9 +63,10 @@ sub wait_failures
 sub ask_for_stream
 {
 	my ($name, %options) = @_;
-	my $client = $cluster->client($name, %options);
+	my $client    = $cluster->client($name, %options);
 	my $arguments = $cluster->value($name,
-		q{SELECT string_agg('NULL', ', ') FROM generate_series(1, (SELECT pronargs FROM pg_proc WHERE oid = 'raft.stream'::regproc))});
+		q{SELECT string_agg('NULL', ', ') FROM generate_series(1, (SELECT pronargs FROM pg_proc WHERE oid = 'raft.stream'::regproc))}
+	);
 	my $refused = 0;
 
 	foreach (1 .. 30)
@@ -79,17 +81,22 @@ sub ask_for_stream
 
 mark();
 $cluster->node($stopped)->safe_psql('postgres', 'SELECT raft_stop()');
-ok(wait_failures($leader, $stopped, 6), 'a member is stopped: the others try to reach it again and again');
+ok(wait_failures($leader, $stopped, 6),
+	'a member is stopped: the others try to reach it again and again');
 is(ask_for_stream($stopped), 30, 'it refuses every stream');
-few($stopped, $of_error, 20, 'its log gets a few lines');
-few($leader, qr/Raft node "$stopped"/, 3, 'and so does that of the leader');
-like((lines($leader, qr/CONTEXT: /))[0] // '', qr/Raft node "$leader" in database "postgres", group [0-9a-f]{32}/,
+few($stopped, $of_error,                20, 'its log gets a few lines');
+few($leader,  qr/Raft node "$stopped"/, 3,  'and so does that of the leader');
+like(
+	(lines($leader, qr/CONTEXT: /))[0] // '',
+	qr/Raft node "$leader" in database "postgres", group [0-9a-f]{32}/,
 	'which name node, database and group');
 
 mark();
 $cluster->node($stopped)->safe_psql('postgres', 'SELECT raft_start()');
 ok($cluster->wait_leader, 'it is started again');
-ok( $cluster->wait_until('the end of the trouble', sub { lines($leader, qr/stream to Raft node "$stopped" is open/) }),
+ok( $cluster->wait_until(
+		'the end of the trouble',
+		sub { lines($leader, qr/stream to Raft node "$stopped" is open/) }),
 	'the log says that the trouble is over');
 
 # --- a role that lacks a privilege ---
@@ -101,28 +108,35 @@ $cluster->node($other)->safe_psql(
 	GRANT EXECUTE ON PROCEDURE raft.stream TO plain;
 });
 mark();
-is(ask_for_stream($other, user => 'plain'), 30, 'a role that may not open streams is refused every time');
+is(ask_for_stream($other, user => 'plain'),
+	30, 'a role that may not open streams is refused every time');
 few($other, $of_error, 4, 'which the log says once');
 
 # --- an applier that cannot proceed ---
 
 mark();
-$cluster->node($other)->safe_psql('postgres', 'ALTER FUNCTION apply_command(bigint, bytea) RENAME TO away');
+$cluster->node($other)
+  ->safe_psql('postgres', 'ALTER FUNCTION apply_command(bigint, bytea) RENAME TO away');
 $cluster->propose($leader, 'without the function');
-ok( $cluster->wait_until('retries', sub { ($cluster->value($other, 'SELECT apply_retries FROM pg_stat_raft') // 0) >= 6 }),
+ok( $cluster->wait_until(
+		'retries',
+		sub { ($cluster->value($other, 'SELECT apply_retries FROM pg_stat_raft') // 0) >= 6 }),
 	'an applier fails again and again');
 few($other, $of_error, 6, 'which the log says once');
-$cluster->node($other)->safe_psql('postgres', 'ALTER FUNCTION away(bigint, bytea) RENAME TO apply_command');
-ok($cluster->wait_same_state, 'it continues');
+$cluster->node($other)
+  ->safe_psql('postgres', 'ALTER FUNCTION away(bigint, bytea) RENAME TO apply_command');
+ok($cluster->wait_same_state,                 'it continues');
 ok(lines($other, qr/LOG: .*applier resumed/), 'and so says the log');
 
 # --- a member that lost its log ---
 
 mark();
-$cluster->node($stopped)->safe_psql('postgres', 'SELECT raft_stop(); SELECT raft_leave(); CREATE EXTENSION raft_pg');
+$cluster->node($stopped)
+  ->safe_psql('postgres', 'SELECT raft_stop(); SELECT raft_leave(); CREATE EXTENSION raft_pg');
 $cluster->start_groups($stopped);
-ok(wait_failures($stopped, $leader, 6), 'a member that has lost its log tries to reach the others again and again');
-few($leader, qr/ (?:ERROR|FATAL): /, 4, 'their logs get a few errors');
+ok(wait_failures($stopped, $leader, 6),
+	'a member that has lost its log tries to reach the others again and again');
+few($leader,  qr/ (?:ERROR|FATAL): /,  4, 'their logs get a few errors');
 few($stopped, qr/Raft node "$leader"/, 4, 'and so does its own');
 
 done_testing();

@@ -11,13 +11,15 @@ use PostgreSQL::Test::Utils;
 use RaftCluster;
 use Test::More;
 
-my $cluster = RaftCluster->new(settings => { 'raft_pg.log_size' => '4MB', 'raft_pg.max_apply_delay' => -1 });
-my $leader  = $cluster->start;
+my $cluster =
+  RaftCluster->new(settings => { 'raft_pg.log_size' => '4MB', 'raft_pg.max_apply_delay' => -1 });
+my $leader = $cluster->start;
 
 sub peer
 {
 	my ($name, $peer, $column) = @_;
-	return $cluster->value($name, "SELECT $column FROM pg_stat_raft_replication WHERE node = '$peer'") // '';
+	return $cluster->value($name,
+		"SELECT $column FROM pg_stat_raft_replication WHERE node = '$peer'") // '';
 }
 
 sub wait_peer
@@ -31,10 +33,16 @@ sub wait_peer
 my ($away, $other) = $cluster->others($leader);
 $cluster->propose($leader, "before $_") foreach 1 .. 20;
 ok($cluster->wait_same_state, 'all three hold the same');
-wait_peer($leader, $away, 'flush_lag = 0 AND flush_lag_time = interval $$0$$ AND last_error IS NULL', 'a member that has everything lags by nothing');
+wait_peer(
+	$leader, $away,
+	'flush_lag = 0 AND flush_lag_time = interval $$0$$ AND last_error IS NULL',
+	'a member that has everything lags by nothing');
 $cluster->node($away)->stop;
 ok($cluster->propose($leader, 'while it is away'), 'a member is away');
-wait_peer($leader, $away, 'flush_lag = 1 AND flush_lag_time > interval $$0$$ AND last_error IS NOT NULL', 'it lags by one entry, for some time, and the reason is there');
+wait_peer(
+	$leader, $away,
+	'flush_lag = 1 AND flush_lag_time > interval $$0$$ AND last_error IS NOT NULL',
+	'it lags by one entry, for some time, and the reason is there');
 
 my $term = $cluster->state($leader)->{term};
 $cluster->node($leader)->stop;
@@ -43,14 +51,16 @@ $leader = $cluster->wait_leader($cluster->others($away));
 ($other) = $cluster->others($away, $leader);
 cmp_ok($cluster->state($leader)->{term}, '>', $term, 'another leadership begins');
 wait_peer($leader, $other, 'flush_lag = 0', 'the other member has everything');
-is(peer($leader, $away, 'flush_lag IS NULL AND match_index IS NULL'), 't', 'what the dead one lacks is not known now, and no figure is made up');
+is(peer($leader, $away, 'flush_lag IS NULL AND match_index IS NULL'),
+	't', 'what the dead one lacks is not known now, and no figure is made up');
 
 # --- the log fills up ---
 
 my $from   = -s $cluster->node($leader)->logfile;
 my $client = $cluster->client($leader);
 my $large  = "SELECT raft_propose_async(convert_to(repeat('0123456789', 10000), 'UTF8'))";
-my $held   = 'SELECT log_held_by FROM pg_stat_raft WHERE log_held_since IS NOT NULL AND log_held_from';
+my $held =
+  'SELECT log_held_by FROM pg_stat_raft WHERE log_held_since IS NOT NULL AND log_held_from';
 
 # Returns the answer with which this ends.
 sub propose_until
@@ -66,14 +76,20 @@ sub propose_until
 	return $result;
 }
 
-is(propose_until(sub { $cluster->value($leader, "$held IS NULL") })->{error}, undef, 'half of the log is used');
-is($cluster->value($leader, "$held IS NULL"), $away, 'the view says for whom; no figure is made up');
+is(propose_until(sub { $cluster->value($leader, "$held IS NULL") })->{error},
+	undef, 'half of the log is used');
+is($cluster->value($leader, "$held IS NULL"), $away,
+	'the view says for whom; no figure is made up');
 $cluster->node($away)->start;
 ok($cluster->wait_same_state, 'the member is back');
-wait_peer($leader, $away, 'last_error IS NULL AND flush_lag IS NOT NULL', 'its error is gone from the view');
+wait_peer(
+	$leader, $away,
+	'last_error IS NULL AND flush_lag IS NOT NULL',
+	'its error is gone from the view');
 
 $cluster->node($away)->stop;
-is(propose_until(sub { $cluster->value($leader, "$held > 1") })->{error}, undef, 'it goes away again');
+is(propose_until(sub { $cluster->value($leader, "$held > 1") })->{error},
+	undef, 'it goes away again');
 is($cluster->value($leader, "$held > 1"), $away, 'now the leader knows what it lacks');
 
 # Only an applier can fill the log.
@@ -82,7 +98,9 @@ $blocker->query('BEGIN');
 $blocker->query('LOCK TABLE commands');
 my $result = propose_until(sub { 0 });
 is($result->{error}{C}, '53400', 'the log is full');
-like($result->{error}{D}, qr/Node "$leader" itself has not applied the entries from index [1-9]\d+ on, and nothing since \d{4}-/,
+like(
+	$result->{error}{D},
+	qr/Node "$leader" itself has not applied the entries from index [1-9]\d+ on, and nothing since \d{4}-/,
 	'the error says who holds the log, from where, and since when');
 my @warnings = grep { /WARNING: / } split /\n/, slurp_file($cluster->node($leader)->logfile, $from);
 is(scalar @warnings, 2, 'the server log has warned twice') or diag(join "\n", @warnings);
@@ -90,9 +108,14 @@ like($warnings[0] // '', qr/Raft log is 7\d% full/, 'at 75 percent');
 like($warnings[1] // '', qr/Raft log is 9\d% full/, 'and at 90');
 is($cluster->value($leader, "$held > 1"), $leader, 'the view says the same');
 $blocker->query('ROLLBACK');
-ok($cluster->wait_until('room in the log', sub { !$client->query($large)->{error} }), 'there is room again');
-ok( $cluster->wait_until('the line about it',
-		sub { $client->query($large); slurp_file($cluster->node($leader)->logfile, $from) =~ /LOG: +Raft log has room again/ }),
+ok($cluster->wait_until('room in the log', sub { !$client->query($large)->{error} }),
+	'there is room again');
+ok( $cluster->wait_until(
+		'the line about it',
+		sub {
+			$client->query($large);
+			slurp_file($cluster->node($leader)->logfile, $from) =~ /LOG: +Raft log has room again/;
+		}),
 	'and the log says so');
 $cluster->node($away)->start;
 ok($cluster->wait_same_state, 'the member is back');
@@ -105,23 +128,38 @@ $leader = $cluster->wait_leader;
 is($cluster->state($other)->{error}, undef, 'a member has no trouble');
 $cluster->node($other)->safe_psql('postgres', "ALTER FUNCTION $function RENAME TO away");
 ok($cluster->propose($leader, 'without the function'), 'its apply function is gone');
-ok( $cluster->wait_until('the error', sub { ($cluster->state($other)->{error} // '') =~ /applier.*apply_command/ }),
+ok( $cluster->wait_until(
+		'the error', sub { ($cluster->state($other)->{error} // '') =~ /applier.*apply_command/ }),
 	'raft_state() says why it cannot continue');
-$cluster->node($other)->safe_psql('postgres', 'ALTER FUNCTION away(bigint, bytea) RENAME TO apply_command');
-ok($cluster->wait_until('no error', sub { !defined $cluster->state($other)->{error} }), 'and nothing once it can');
+$cluster->node($other)
+  ->safe_psql('postgres', 'ALTER FUNCTION away(bigint, bytea) RENAME TO apply_command');
+ok($cluster->wait_until('no error', sub { !defined $cluster->state($other)->{error} }),
+	'and nothing once it can');
 
 # --- a member that is refused ---
 
-$cluster->node($away)->safe_psql('postgres', 'SELECT raft_stop(); SELECT raft_leave(); CREATE EXTENSION raft_pg');
+$cluster->node($away)
+  ->safe_psql('postgres', 'SELECT raft_stop(); SELECT raft_leave(); CREATE EXTENSION raft_pg');
 $cluster->start_groups($away);
-ok( $cluster->wait_until('the refusals',
-		sub { ($cluster->state($away)->{error} // '') =~ /node "\w" refuses this node: .+; node "\w" refuses this node: .+/ }),
+ok( $cluster->wait_until(
+		'the refusals',
+		sub {
+			($cluster->state($away)->{error} // '') =~
+			  /node "\w" refuses this node: .+; node "\w" refuses this node: .+/;
+		}),
 	'a member that is refused says by whom and why');
 like($cluster->state($away)->{error}, qr/"$_" refuses/, "by $_") foreach $leader, $other;
-ok($cluster->wait_until('no quorum', sub { !$cluster->state($away)->{has_quorum} }), 'it has no quorum');
-wait_peer($away, $leader, 'refused_since IS NOT NULL AND last_error IS NOT NULL', 'its view says since when');
-wait_peer($leader, $away, 'incoming_error IS NOT NULL AND incoming_error_time IS NOT NULL AND NOT incoming',
+ok($cluster->wait_until('no quorum', sub { !$cluster->state($away)->{has_quorum} }),
+	'it has no quorum');
+wait_peer(
+	$away, $leader,
+	'refused_since IS NOT NULL AND last_error IS NOT NULL',
+	'its view says since when');
+wait_peer(
+	$leader, $away,
+	'incoming_error IS NOT NULL AND incoming_error_time IS NOT NULL AND NOT incoming',
 	'those who refuse it say so, too');
-is(peer($leader, $other, 'incoming_error IS NULL AND refused_since IS NULL'), 't', 'of this one alone');
+is(peer($leader, $other, 'incoming_error IS NULL AND refused_since IS NULL'),
+	't', 'of this one alone');
 
 done_testing();

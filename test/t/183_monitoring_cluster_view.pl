@@ -17,7 +17,10 @@ my ($away, $other) = $cluster->others($leader);
 sub view
 {
 	my ($name) = @_;
-	my $json = $cluster->value($name, q{SELECT json_object_agg(node, c)::text FROM raft_cluster c}, timeout => 60);
+	my $json = $cluster->value(
+		$name,
+		q{SELECT json_object_agg(node, c)::text FROM raft_cluster c},
+		timeout => 60);
 	return defined $json ? JSON::PP::decode_json($json) : {};
 }
 
@@ -33,36 +36,63 @@ sub wait_view
 ok($cluster->wait_same_state, 'all three hold the same');
 foreach my $name ($cluster->names)
 {
-	my $view = wait_view($name, "asked on $name, all is well",
-		sub { my ($v) = @_; !grep { ($v->{$_}{flush_lag} // 1) != 0 || ($v->{$_}{leader} // '') ne $leader } $cluster->names });
-	is(join(' ', map { $view->{$_}{role} } $cluster->names),
-		join(' ', map { $_ eq $leader ? 'leader' : 'follower' } $cluster->names), 'with one leader');
-	is(join(' ', sort keys %{ { map { $view->{$_}{version} => 1, $view->{$_}{term} => 1 } $cluster->names } }),
-		join(' ', sort $view->{$leader}{version}, $view->{$leader}{term}), 'one version and one term');
-	is(scalar(grep { $_->{reachable} && $_->{state} eq 'running' && !defined $_->{reason} && $_->{has_quorum} } values %$view),
-		3, 'all reachable, running, without a reason for anything else');
-	is(scalar(grep { $_->{match_index} == $view->{$leader}{commit_index} } values %$view), 3, 'and the same match');
+	my $view = wait_view(
+		$name,
+		"asked on $name, all is well",
+		sub {
+			my ($v) = @_;
+			!grep { ($v->{$_}{flush_lag} // 1) != 0 || ($v->{$_}{leader} // '') ne $leader }
+			  $cluster->names;
+		});
+	is( join(' ', map { $view->{$_}{role} } $cluster->names),
+		join(' ', map { $_ eq $leader ? 'leader' : 'follower' } $cluster->names),
+		'with one leader');
+	is( join(' ',
+			sort
+			  keys %{ { map { $view->{$_}{version} => 1, $view->{$_}{term} => 1 } $cluster->names }
+			  }),
+		join(' ', sort $view->{$leader}{version}, $view->{$leader}{term}),
+		'one version and one term');
+	is( scalar(
+			grep {
+					 $_->{reachable}
+				  && $_->{state} eq 'running'
+				  && !defined $_->{reason}
+				  && $_->{has_quorum}
+			} values %$view),
+		3,
+		'all reachable, running, without a reason for anything else');
+	is(scalar(grep { $_->{match_index} == $view->{$leader}{commit_index} } values %$view),
+		3, 'and the same match');
 }
 
 # --- stopped by raft_stop() ---
 
 $cluster->node($away)->safe_psql('postgres', 'SELECT raft_stop()');
 ok($cluster->propose($leader, 'while it is stopped'), 'a member is stopped');
-my $view = wait_view($other, 'another says how far it lags', sub { ($_[0]{$away}{flush_lag} // 0) == 1 });
-is("$view->{$away}{state} $view->{$away}{reachable}", 'stopped 1', 'and that it was stopped on purpose');
+my $view =
+  wait_view($other, 'another says how far it lags', sub { ($_[0]{$away}{flush_lag} // 0) == 1 });
+is( "$view->{$away}{state} $view->{$away}{reachable}",
+	'stopped 1',
+	'and that it was stopped on purpose');
 is($view->{$away}{role}, undef, 'so that it has no role');
 isnt($view->{$away}{flush_lag_time}, undef, 'its lag is given as a time, too');
 $view = view($away);
-is("$view->{$leader}{role} $view->{$leader}{state} $view->{$away}{state}", 'leader running stopped',
+is( "$view->{$leader}{role} $view->{$leader}{state} $view->{$away}{state}",
+	'leader running stopped',
 	'it can itself be asked about the others');
 $cluster->node($away)->safe_psql('postgres', 'SELECT raft_start()');
 ok($cluster->wait_same_state, 'it is started again');
 
 # --- a node worker that is stopped ---
 
-my $worker = $cluster->value($away, q{SELECT pid FROM pg_stat_activity WHERE backend_type = 'raft_pg node'});
+my $worker =
+  $cluster->value($away, q{SELECT pid FROM pg_stat_activity WHERE backend_type = 'raft_pg node'});
 kill 'STOP', $worker;
-$view = wait_view($leader, 'a node worker stands still: its state is stale', sub { ($_[0]{$away}{state} // '') eq 'stale' });
+$view = wait_view(
+	$leader,
+	'a node worker stands still: its state is stale',
+	sub { ($_[0]{$away}{state} // '') eq 'stale' });
 like($view->{$away}{reason}, qr/does not respond/, 'and the reason says so');
 kill 'CONT', $worker;
 ok($cluster->wait_leader, 'it continues');
@@ -74,13 +104,19 @@ $leader = $cluster->wait_leader;
 $cluster->pause($away);
 my $client = $cluster->client($leader);
 my $pid    = $client->value('SELECT pg_backend_pid()');
-my $open   = sub { scalar grep { !m{^/} } map { readlink($_) // '' } glob "/proc/$pid/fd/*" };    # sockets, not files
+my $open   = sub {
+	scalar grep { !m{^/} } map { readlink($_) // '' } glob "/proc/$pid/fd/*";
+};    # sockets, not files
 my $before = $open->();
 $client->query(q{SET statement_timeout = '500ms'});
-is($client->query('SELECT * FROM raft_cluster')->{error}{C}, '57014', 'the wait for a member can be cancelled') foreach 1 .. 3;
+is($client->query('SELECT * FROM raft_cluster')->{error}{C},
+	'57014', 'the wait for a member can be cancelled')
+  foreach 1 .. 3;
 is($open->(), $before, 'and leaves no connection behind');
 $view = view($other);
-is("$view->{$away}{state} $view->{$away}{reachable}", 'unreachable 0', 'a paused server is unreachable');
+is( "$view->{$away}{state} $view->{$away}{reachable}",
+	'unreachable 0',
+	'a paused server is unreachable');
 like($view->{$away}{reason}, qr/no answer within \d+ ms/, 'as it did not answer in time');
 is($view->{$leader}{role}, 'leader', 'while the others have been asked at the same time');
 $cluster->resume($away);
@@ -92,7 +128,10 @@ $leader = $cluster->wait_leader;
 
 $cluster->node($away)->stop;
 ok($cluster->propose($leader, 'while it is down'), 'a server is down');
-$view = wait_view($other, 'what it lacks is told by the leader', sub { ($_[0]{$away}{flush_lag} // 0) == 1 });
+$view = wait_view(
+	$other,
+	'what it lacks is told by the leader',
+	sub { ($_[0]{$away}{flush_lag} // 0) == 1 });
 is("$view->{$away}{state} $view->{$away}{reachable}", 'unreachable 0', 'it is unreachable');
 like($view->{$away}{reason}, qr/connect/, 'and the reason is that of the connection');
 $cluster->node($away)->start;
@@ -100,10 +139,14 @@ ok($cluster->wait_same_state, 'it is back');
 
 # --- a member that is refused ---
 
-$cluster->node($away)->safe_psql('postgres', 'SELECT raft_stop(); SELECT raft_leave(); CREATE EXTENSION raft_pg');
+$cluster->node($away)
+  ->safe_psql('postgres', 'SELECT raft_stop(); SELECT raft_leave(); CREATE EXTENSION raft_pg');
 $cluster->start_groups($away);
-$view = wait_view($other, 'a member has lost its log: the reason says who refuses it',
+$view = wait_view(
+	$other,
+	'a member has lost its log: the reason says who refuses it',
 	sub { ($_[0]{$away}{reason} // '') =~ /node "$leader" refuses this node: / });
-is("$view->{$away}{state} " . ($view->{$away}{has_quorum} ? 1 : 0), 'running 0', 'it runs, and has no quorum');
+is("$view->{$away}{state} " . ($view->{$away}{has_quorum} ? 1 : 0),
+	'running 0', 'it runs, and has no quorum');
 
 done_testing();

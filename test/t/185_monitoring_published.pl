@@ -27,7 +27,7 @@ $index = $cluster->value($leader, "SELECT raft_propose('$_'::text)") foreach 1 .
 is($cluster->state($leader)->{term}, $term, 'its node keeps leading');
 $stop->clear('reading');
 my $row = $reader->answer->{rows}[0];
-cmp_ok($row->[0], '>=', $index, 'what was overwritten while it was read is read again');
+cmp_ok($row->[0], '>=', $index,    'what was overwritten while it was read is read again');
 cmp_ok($row->[1], '>=', $row->[0], 'its figures belong together');
 
 # stop a writer
@@ -48,7 +48,8 @@ $pid = $cluster->value($leader, $node);
 $stop->set('publishing', "crash $pid");
 $stop->wait_reached('publishing');
 $stop->clear('publishing');
-$cluster->wait_until('the crashed node', sub { ($cluster->state($leader)->{state} // '') eq 'running' });
+$cluster->wait_until('the crashed node',
+	sub { ($cluster->state($leader)->{state} // '') eq 'running' });
 ok($cluster->wait_same_state, 'all nodes hold the same after a crash there');
 
 done_testing();

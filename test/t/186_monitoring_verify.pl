@@ -1,5 +1,6 @@
-# raft_verify() compares the replicated tables of all members at one position in the log, while clients
-# propose.  It shows which table differs on which node, and raft_repair() there makes them equal again.
+# raft_verify() compares the replicated tables of all members at one position in the log, while
+# clients propose.  It shows which table differs on which node, and raft_repair() there makes them
+# equal again.
 
 use strict;
 use warnings;
@@ -15,12 +16,16 @@ my $cluster = RaftCluster->new;
 my $leader  = $cluster->start;
 my ($changed, $third) = $cluster->others($leader);
 
-# Returns the rows that match, as "table node equal error"; on the leader unless another node is given.
+# Returns the rows that match, as "table node equal error"; on the leader unless another node is
+# given.
 sub verify
 {
 	my ($where, $name) = @_;
-	my $result = $cluster->client($name // $cluster->wait_leader($leader, $changed))->query(
-		"SELECT concat_ws(' ', table_name, node, equal, error) FROM raft_verify('60s') WHERE $where");
+	my $result =
+	  $cluster->client($name // $cluster->wait_leader($leader, $changed))
+	  ->query(
+		"SELECT concat_ws(' ', table_name, node, equal, error) FROM raft_verify('60s') WHERE $where"
+	  );
 
 	diag("$result->{error}{C} $result->{error}{M}") if $result->{error};
 	return join "\n", map { $_->[0] } @{ $result->{rows} // [] };
@@ -34,27 +39,39 @@ run_on($_, q{INSERT INTO prices VALUES ('apples', 1.20), ('pears', 2)}) foreach 
 
 my $load = RaftLoad->start($cluster);
 ok($load->wait_progress(50), 'clients propose');
-is(verify('true'),
-	join("\n", map { my $table = $_; map { "public.$table $_ t" } $leader, sort $changed, $third } qw(commands prices)),
+is( verify('true'),
+	join(
+		"\n",
+		map {
+			my $table = $_;
+			map { "public.$table $_ t" } $leader, sort $changed, $third
+		} qw(commands prices)),
 	'all members have the same at one position') foreach 1 .. 5;
 is(verify('true', $_), verify('true'), "$_ says so, too") foreach $changed, $third;
 
 # --- by hand ---
 
 run_on($changed, q{UPDATE prices SET price = 1.21 WHERE item = 'apples'});
-is(verify('NOT equal', $_), "public.prices $changed f", "a row that was changed by hand is found by $_") foreach $cluster->names;
+is( verify('NOT equal', $_),
+	"public.prices $changed f",
+	"a row that was changed by hand is found by $_") foreach $cluster->names;
 run_on($changed, q{DELETE FROM commands WHERE index = (SELECT min(index) FROM commands)});
-is(verify('NOT equal'), "public.commands $changed f\npublic.prices $changed f", 'so is one that was deleted');
+is( verify('NOT equal'),
+	"public.commands $changed f\npublic.prices $changed f",
+	'so is one that was deleted');
 run_on($changed, 'SELECT raft_repair()');
 is(verify('equal IS NOT true'), '', 'one call repairs the node');
 
 run_on($leader, 'DELETE FROM prices');
-is(verify('NOT equal'), "public.prices $leader f", 'what most nodes have is right, not what the leader has');
+is( verify('NOT equal'),
+	"public.prices $leader f",
+	'what most nodes have is right, not what the leader has');
 run_on($leader, 'SELECT raft_repair()');
 
 # --- a table of a role that wants to be superuser ---
 
-run_on($leader, q{
+run_on(
+	$leader, q{
 	CREATE ROLE mallory;
 	GRANT ALL ON SCHEMA public TO mallory;
 	ALTER TABLE prices OWNER TO mallory;
@@ -65,7 +82,8 @@ run_on($leader, q{
 	CREATE FUNCTION harmless(int) RETURNS int IMMUTABLE LANGUAGE plpgsql AS 'BEGIN RETURN public.take_over(); END';
 	CREATE INDEX ON prices ((length(item) + harmless(1)))});
 is(verify('equal IS NOT true'), '', 'a table with an index of its owner is compared');
-is($cluster->value($leader, q{SELECT rolsuper FROM pg_roles WHERE rolname = 'mallory'}), 'f', 'without executing its functions as superuser');
+is($cluster->value($leader, q{SELECT rolsuper FROM pg_roles WHERE rolname = 'mallory'}),
+	'f', 'without executing its functions as superuser');
 
 # --- a session that does not take its snapshot ---
 
@@ -75,28 +93,44 @@ $stop->set('paused', 'wait');
 $client->send_query('SELECT node, error FROM raft_verify() WHERE equal IS NOT true');
 ok($stop->wait_reached('paused'), 'a session is stopped when the applier has paused for it');
 my $last = $cluster->state($leader)->{last_index};
-ok($load->wait_progress(20) && $cluster->wait_applied($last, $third), 'the applier continues without it');
+ok($load->wait_progress(20) && $cluster->wait_applied($last, $third),
+	'the applier continues without it');
 $stop->clear('paused');
-is(join(' ', @{ $client->answer->{rows}[0] }), "$third could not see the state of this node at index " .
-	$cluster->value($leader, q{SELECT max(index) FROM raft.log WHERE kind = 'verify'}), 'and what it sees then is not taken for the right state');
+is( join(' ', @{ $client->answer->{rows}[0] }),
+	"$third could not see the state of this node at index "
+	  . $cluster->value($leader, q{SELECT max(index) FROM raft.log WHERE kind = 'verify'}),
+	'and what it sees then is not taken for the right state');
 
 # --- members that do not answer ---
 
 $client = $cluster->client($changed);
 $client->query('SET raft_pg.forward_proposals = off');
-is($client->query('SELECT raft_verify()')->{error}{C}, '25006', 'the entry is passed to the leader only if the session wants that');
+is($client->query('SELECT raft_verify()')->{error}{C},
+	'25006', 'the entry is passed to the leader only if the session wants that');
 $cluster->node($third)->stop;
-like(verify('equal IS NOT true'), qr/^$third .*(connect|refused|No such file)/, 'a member that is away is shown, with the reason');
-is(verify('equal'), join("\n", map { my $table = $_; map { "public.$table $_ t" } $leader, $changed } qw(commands prices)),
+like(
+	verify('equal IS NOT true'),
+	qr/^$third .*(connect|refused|No such file)/,
+	'a member that is away is shown, with the reason');
+is( verify('equal'),
+	join(
+		"\n",
+		map {
+			my $table = $_;
+			map { "public.$table $_ t" } $leader, $changed
+		} qw(commands prices)),
 	'the others are compared');
 run_on($changed, q{INSERT INTO prices VALUES ('nuts', 3)});
-is(verify('NOT equal', $_), "public.prices $changed f", "if they differ, what the leader has is right, says $_") foreach $leader, $changed;
+is( verify('NOT equal', $_),
+	"public.prices $changed f",
+	"if they differ, what the leader has is right, says $_") foreach $leader, $changed;
 run_on($changed, q{DELETE FROM prices WHERE item = 'nuts'});
 $cluster->node($third)->start;
 
 my $history = $load->stop;
 ok($cluster->wait_same_state, 'the members hold the same');
-is(verify('equal IS NOT true'), '', 'also that one, which has gone past these entries without a pause');
+is(verify('equal IS NOT true'),
+	'', 'also that one, which has gone past these entries without a pause');
 RaftLoad::check($cluster, $history);
 
 done_testing();

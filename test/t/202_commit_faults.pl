@@ -1,5 +1,6 @@
 # Whatever ends a transaction that changes replicated tables, at each step of its commit: what was
-# acknowledged is on every node, what has failed is on none, and 08007 means either, but alike everywhere.
+# acknowledged is on every node, what has failed is on none, and 08007 means either, but alike
+# everywhere.
 
 use strict;
 use warnings;
@@ -13,12 +14,14 @@ use Test::More;
 my $has_small_queue = `pg_config --version` =~ /^PostgreSQL (?:1[789]|2)/;
 
 # so that nobody but a commit flushes WAL
-my $cluster = RaftCluster->new(settings => { wal_writer_delay => '10s', $has_small_queue ? (max_notify_queue_pages => 64) : () });
+my $cluster = RaftCluster->new(settings =>
+	  { wal_writer_delay => '10s', $has_small_queue ? (max_notify_queue_pages => 64) : () });
 $cluster->start;
-my %stop = map { $_ => RaftInjection->new($cluster, $_) } $cluster->names;
+my %stop   = map { $_ => RaftInjection->new($cluster, $_) } $cluster->names;
 my $serial = 0;
 
-$cluster->node($_)->safe_psql('postgres', 'CREATE TABLE item (id int PRIMARY KEY)') foreach $cluster->names;
+$cluster->node($_)->safe_psql('postgres', 'CREATE TABLE item (id int PRIMARY KEY)')
+  foreach $cluster->names;
 $cluster->on_leader(q{SELECT raft_replicate_table('item')});
 
 # How many nodes have the row, once all of them have applied the same.
@@ -28,10 +31,17 @@ sub nodes_with
 	my $leader = $cluster->wait_leader or return 'no leader';
 
 	# if this one is visible everywhere, then so are all before it
-	$cluster->wait_until('a later transaction', sub { defined $cluster->value($cluster->wait_leader, 'INSERT INTO item VALUES (' . -++$serial . ') RETURNING id') });
+	$cluster->wait_until(
+		'a later transaction',
+		sub {
+			defined $cluster->value($cluster->wait_leader,
+				'INSERT INTO item VALUES (' . -++$serial . ') RETURNING id');
+		});
 	foreach my $name ($cluster->names)
 	{
-		$cluster->wait_until("it on $name", sub { $cluster->value($name, "SELECT 1 FROM item WHERE id = -$serial") }) or return "$name is behind";
+		$cluster->wait_until("it on $name",
+			sub { $cluster->value($name, "SELECT 1 FROM item WHERE id = -$serial") })
+		  or return "$name is behind";
 	}
 	return scalar grep { $cluster->value($_, "SELECT 1 FROM item WHERE id = $id") } $cluster->names;
 }
@@ -71,11 +81,13 @@ sub committed_with
 
 my $leader = $cluster->wait_leader;
 $cluster->node($leader)->safe_psql('postgres', 'CREATE TABLE own (id int)');
-$cluster->node($leader)->safe_psql('postgres', 'BEGIN; INSERT INTO own VALUES (1); INSERT INTO item VALUES (0); COMMIT');
+$cluster->node($leader)
+  ->safe_psql('postgres', 'BEGIN; INSERT INTO own VALUES (1); INSERT INTO item VALUES (0); COMMIT');
 $cluster->crash($leader);
 $cluster->start_again($leader);
 $cluster->start_groups($leader);
-is($cluster->value($leader, 'SELECT count(*) FROM own'), 1, 'what only one node stores is durable there when the transaction has committed');
+is($cluster->value($leader, 'SELECT count(*) FROM own'),
+	1, 'what only one node stores is durable there when the transaction has committed');
 
 # --- what PostgreSQL would only notice after a majority has agreed ---
 
@@ -83,10 +95,14 @@ $leader = $cluster->wait_leader;
 $cluster->node($leader)->safe_psql('postgres', 'CREATE TABLE read (id int)');
 my ($pivot, $writer, $reader) = map { $cluster->client($leader) } 1 .. 3;
 $pivot->value($_) foreach 'BEGIN ISOLATION LEVEL SERIALIZABLE', 'SELECT count(*) FROM read';
-$writer->value($_) foreach 'BEGIN ISOLATION LEVEL SERIALIZABLE', 'INSERT INTO read VALUES (2)', 'COMMIT';
-$reader->value($_) foreach 'BEGIN ISOLATION LEVEL SERIALIZABLE', 'SELECT applied_index FROM raft.applied';
+$writer->value($_)
+  foreach 'BEGIN ISOLATION LEVEL SERIALIZABLE', 'INSERT INTO read VALUES (2)', 'COMMIT';
+$reader->value($_)
+  foreach 'BEGIN ISOLATION LEVEL SERIALIZABLE', 'SELECT applied_index FROM raft.applied';
 $pivot->value('INSERT INTO item VALUES (1000)');
-is($pivot->query('COMMIT')->{error}{C}, '40001', 'if others have read raft.applied, a SERIALIZABLE transaction can fail, but not without a result');
+is($pivot->query('COMMIT')->{error}{C}, '40001',
+	'if others have read raft.applied, a SERIALIZABLE transaction can fail, but not without a result'
+);
 $_->close foreach $pivot, $writer, $reader;
 
 SKIP:
@@ -97,7 +113,9 @@ SKIP:
 	$listener->query($_) foreach 'LISTEN news', 'BEGIN', 'SELECT 1';
 	$notifier->query(qq{SELECT pg_notify('news', '$_' || repeat('x', 7900))}) foreach 1 .. 70;
 	$notifier->query($_) foreach 'BEGIN', q{NOTIFY news, 'item'}, 'INSERT INTO item VALUES (1001)';
-	is($notifier->query('COMMIT')->{error}{C}, '54000', 'if the NOTIFY queue is full, a transaction with notifications fails before it is in the log');
+	is($notifier->query('COMMIT')->{error}{C}, '54000',
+		'if the NOTIFY queue is full, a transaction with notifications fails before it is in the log'
+	);
 	is($notifier->query('INSERT INTO item VALUES (1001)')->{error}{C}, undef, 'and others do not');
 	$_->close foreach $listener, $notifier;
 }
@@ -107,11 +125,12 @@ SKIP:
 my @points = qw(commit_pending taken written placed flushed ready commit_is_next visible);
 foreach my $point (@points)
 {
-	foreach my $how (qw(cancel terminate kill), $point =~ /^(?:commit_pending|commit_is_next)$/ ? qw(error fatal memory:1 memory:3) : ())
+	foreach my $how (qw(cancel terminate kill),
+		$point =~ /^(?:commit_pending|commit_is_next)$/ ? qw(error fatal memory:1 memory:3) : ())
 	{
-		my $result = committed_with($point, $how);
-		my $state  = $result->{error} ? $result->{error}{C} : $result->{lost} ? 'lost' : 'none';
-		my $found  = nodes_with($result->{id});
+		my $result  = committed_with($point, $how);
+		my $state   = $result->{error} ? $result->{error}{C} : $result->{lost} ? 'lost' : 'none';
+		my $found   = nodes_with($result->{id});
 		my $allowed = $state eq 'none' ? '3' : $state =~ /^(?:08007|lost)$/ ? '[03]' : '0';
 
 		like($found, qr/^$allowed$/, "\"$point\", $how: $state, on $found nodes");

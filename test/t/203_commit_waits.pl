@@ -1,4 +1,5 @@
-# Replicated transactions that wait for a majority, in the commit order, or for each other: each wait ends.
+# Replicated transactions that wait for a majority, in the commit order, or for each other: each
+# wait ends.
 
 use strict;
 use warnings;
@@ -21,24 +22,34 @@ $cluster->node($_)->safe_psql(
 	CREATE TABLE part (id int PRIMARY KEY, item int REFERENCES item);
 	CREATE TABLE deferred (id int PRIMARY KEY, code int UNIQUE DEFERRABLE INITIALLY DEFERRED);
 	CREATE TABLE done (command text PRIMARY KEY)}) foreach $cluster->names;
-$cluster->node($leader)->safe_psql('postgres', q{SELECT raft_replicate_table('item'), raft_replicate_table('part'), raft_replicate_table('deferred'), raft_replicate_table('done')});
+$cluster->node($leader)->safe_psql('postgres',
+	q{SELECT raft_replicate_table('item'), raft_replicate_table('part'), raft_replicate_table('deferred'), raft_replicate_table('done')}
+);
 $cluster->node($leader)->safe_psql('postgres', 'INSERT INTO item VALUES (1, 1), (2, 2), (3, 3)');
 
-sub others { return grep { $_ ne $leader } $cluster->names; }
+sub others
+{
+	return grep { $_ ne $leader } $cluster->names;
+}
 
 sub waits
 {
 	my ($client_pid) = @_;
-	return $cluster->wait_until("process $client_pid to wait",
-		sub { ($cluster->value($leader, "SELECT wait_event_type FROM pg_stat_activity WHERE pid = $client_pid AND state = 'active'") // '') =~ /^(?:Extension|IPC)$/ });
+	return $cluster->wait_until(
+		"process $client_pid to wait",
+		sub {
+			(   $cluster->value($leader,
+					"SELECT wait_event_type FROM pg_stat_activity WHERE pid = $client_pid AND state = 'active'"
+				) // '') =~ /^(?:Extension|IPC)$/;
+		});
 }
 
 # Begins to commit a transaction that cannot get a majority.
 sub begin_commit
 {
 	my ($statement) = @_;
-	my $client = $cluster->client($leader);
-	my $pid    = $client->value('SELECT pg_backend_pid()');
+	my $client      = $cluster->client($leader);
+	my $pid         = $client->value('SELECT pg_backend_pid()');
 
 	$client->send_query($statement);
 	waits($pid);
@@ -50,34 +61,53 @@ sub begin_commit
 $cluster->pause($_) foreach others();
 my ($client) = begin_commit('UPDATE item SET n = 1 WHERE id = 1');
 $cluster->value($leader, 'SELECT raft_stop()');
-is($client->answer->{error}{C}, '08007', 'if Raft is stopped, a session that waits for a majority is told that the outcome is unknown');
+is($client->answer->{error}{C},
+	'08007',
+	'if Raft is stopped, a session that waits for a majority is told that the outcome is unknown');
 $cluster->resume($_) foreach others();
 $cluster->start_groups($leader);
 $leader = $cluster->wait_leader;
-ok($cluster->wait_until('a write', sub { defined $cluster->value($leader, 'UPDATE item SET n = n + 1 WHERE id = 1 RETURNING n') }), 'and its rows can be changed');
+ok( $cluster->wait_until(
+		'a write',
+		sub {
+			defined $cluster->value($leader, 'UPDATE item SET n = n + 1 WHERE id = 1 RETURNING n');
+		}),
+	'and its rows can be changed');
 
 # --- a transaction that was given up, and one that waits behind it ---
 
 $leader = $cluster->wait_leader;
 $cluster->pause($_) foreach others();
 my ($first, $pid) = begin_commit('UPDATE item SET code = 20 WHERE id = 2');
-my ($second) = begin_commit('INSERT INTO part VALUES (1, 2)');		# locks the same row, which is allowed
+my ($second) =
+  begin_commit('INSERT INTO part VALUES (1, 2)');    # locks the same row, which is allowed
 $cluster->value($leader, "SELECT pg_terminate_backend($pid)");
 is($first->answer->{error}{C}, '08007', 'the first one ends without a result');
-$cluster->wait_until('the end of the leadership', sub { $cluster->state($leader)->{role} ne 'leader' });
-is($cluster->client($leader)->query('UPDATE item SET n = 1 WHERE id = 3')->{error}{C}, '57P03', 'meanwhile nobody is told to retry a transaction on a node that does not lead');
+$cluster->wait_until('the end of the leadership',
+	sub { $cluster->state($leader)->{role} ne 'leader' });
+is($cluster->client($leader)->query('UPDATE item SET n = 1 WHERE id = 3')->{error}{C},
+	'57P03', 'meanwhile nobody is told to retry a transaction on a node that does not lead');
 $cluster->resume($_) foreach others();
 my $result = $second->answer;
-like($result->{error} ? $result->{error}{C} : 'committed', qr/^(?:08007|40001|committed)$/, 'the second one does not wait for ever');
+like(
+	$result->{error} ? $result->{error}{C} : 'committed',
+	qr/^(?:08007|40001|committed)$/,
+	'the second one does not wait for ever');
 $leader = $cluster->wait_leader;
-ok($cluster->wait_until('a write', sub { defined $cluster->value($leader, 'UPDATE item SET n = n + 1 WHERE id = 2 RETURNING n') }), 'and writes continue');
+ok( $cluster->wait_until(
+		'a write',
+		sub {
+			defined $cluster->value($leader, 'UPDATE item SET n = n + 1 WHERE id = 2 RETURNING n');
+		}),
+	'and writes continue');
 $cluster->wait_same_state;
 
 # --- a transaction that was given up, and cannot be executed yet, while others have only their COMMIT left ---
 
 $leader = $cluster->wait_leader;
 my ($idle, $busy) = map { $cluster->client($leader) } 1 .. 2;
-my $applier = $cluster->value($leader, q{SELECT pid FROM pg_stat_activity WHERE backend_type = 'raft_pg applier'});
+my $applier = $cluster->value($leader,
+	q{SELECT pid FROM pg_stat_activity WHERE backend_type = 'raft_pg applier'});
 my $idle_pid = $idle->value('SELECT pg_backend_pid()');
 $idle->value($_) foreach 'BEGIN', 'UPDATE item SET n = 7 WHERE id = 1';
 $busy->value($_) foreach 'BEGIN', 'UPDATE item SET n = 7 WHERE id = 2';
@@ -89,18 +119,25 @@ my $checks     = $cluster->client($leader);
 my $checks_pid = $checks->value('SELECT pg_backend_pid()');
 $checks->value($_) foreach 'BEGIN', 'INSERT INTO deferred VALUES (2, 5)';
 $checks->send_query('COMMIT');
-$cluster->wait_until('the check to wait', sub { $cluster->value($leader, "SELECT cardinality(pg_blocking_pids($checks_pid))") });
+$cluster->wait_until('the check to wait',
+	sub { $cluster->value($leader, "SELECT cardinality(pg_blocking_pids($checks_pid))") });
 $cluster->value($leader, "SELECT pg_cancel_backend($unique_pid)");
-is($unique->answer->{error}{C}, '08007', 'a transaction is canceled while another one checks at COMMIT whether it is unique');
+is($unique->answer->{error}{C},
+	'08007', 'a transaction is canceled while another one checks at COMMIT whether it is unique');
 is($checks->answer->{error}{C}, '40001', 'which does not rely on that');
 $cluster->value($leader, "SELECT pg_cancel_backend($pid)");
-is($first->answer->{error}{C}, '08007', 'a transaction is canceled while it waits in the commit order');
+is($first->answer->{error}{C},
+	'08007', 'a transaction is canceled while it waits in the commit order');
 $idle->send_query('COMMIT');
 waits($idle_pid);
-is($busy->query('UPDATE item SET n = 9 WHERE id = 3')->{error}{C}, '40001', 'nobody can build on the rows that it will change');
+is($busy->query('UPDATE item SET n = 9 WHERE id = 3')->{error}{C},
+	'40001', 'nobody can build on the rows that it will change');
 kill 'CONT', $applier;
 is($idle->answer->{error}{M}, undef, 'others commit after it');
-is($cluster->value($leader, q{SELECT string_agg(n::text, ' ' ORDER BY id) FROM item WHERE id IN (1, 3)}), '7 8', 'and both are there');
+is( $cluster->value(
+		$leader, q{SELECT string_agg(n::text, ' ' ORDER BY id) FROM item WHERE id IN (1, 3)}),
+	'7 8',
+	'and both are there');
 
 # --- a session that the applier waits for, and that waits for one that commits after the applier ---
 
@@ -108,27 +145,38 @@ $leader = $cluster->wait_leader;
 my ($committer, $holder) = map { $cluster->client($leader) } 1 .. 2;
 my $holder_pid = $holder->value('SELECT pg_backend_pid()');
 $committer->value($_) foreach 'BEGIN', 'UPDATE item SET n = 5 WHERE id = 3';
-$holder->value($_) foreach 'BEGIN', 'LOCK TABLE commands';
+$holder->value($_)    foreach 'BEGIN', 'LOCK TABLE commands';
 $holder->send_query('UPDATE item SET n = 6 WHERE id = 3');
-$cluster->wait_until('it to wait for the row', sub { $cluster->value($leader, "SELECT cardinality(pg_blocking_pids($holder_pid))") });
+$cluster->wait_until('it to wait for the row',
+	sub { $cluster->value($leader, "SELECT cardinality(pg_blocking_pids($holder_pid))") });
 $cluster->value($leader, q{SELECT raft_propose_async('before the commit')});
 $committer->send_query('COMMIT');
-is($holder->answer->{error}{C}, '57014', 'a session gives up if the applier waits for it, and it waits for a commit that waits for the applier');
-is($committer->answer->{error}{C}, undef, 'the commit succeeds');
-is($cluster->value($leader, 'SELECT n FROM item WHERE id = 3'), 5, 'and its changes are there');
+is($holder->answer->{error}{C}, '57014',
+	'a session gives up if the applier waits for it, and it waits for a commit that waits for the applier'
+);
+is($committer->answer->{error}{C},                              undef, 'the commit succeeds');
+is($cluster->value($leader, 'SELECT n FROM item WHERE id = 3'), 5,     'and its changes are there');
 
 # --- the applier ends again and again ---
 
 $leader = $cluster->wait_leader;
-my $load = RaftLoad->start($cluster, clients => 4, names => [$leader], pause => 0, statement => q{INSERT INTO done VALUES ('%s')});
+my $load = RaftLoad->start(
+	$cluster,
+	clients   => 4,
+	names     => [$leader],
+	pause     => 0,
+	statement => q{INSERT INTO done VALUES ('%s')});
 foreach (1 .. 8)
 {
 	$load->wait_progress(20) or last;
-	$cluster->value($leader, q{SELECT pg_terminate_backend(pid) FROM pg_stat_activity WHERE backend_type = 'raft_pg applier'});
+	$cluster->value($leader,
+		q{SELECT pg_terminate_backend(pid) FROM pg_stat_activity WHERE backend_type = 'raft_pg applier'}
+	);
 }
 ok($load->wait_progress(20), 'sessions commit without the applier');
 my $history = $load->stop;
-my %failed = map { ("$_->{verdict} $_->{detail}" => 1) } grep { $_->{verdict} ne 'ok' } values %$history;
+my %failed =
+  map { ("$_->{verdict} $_->{detail}" => 1) } grep { $_->{verdict} ne 'ok' } values %$history;
 is(join(', ', sort keys %failed), '', 'and none of them fails because it ends');
 
 done_testing();

@@ -1,5 +1,5 @@
-# Transactions that are too large for one entry of the log, and even for the whole log, commit like others. If one fails
-# between its chunks, then it has had no effect, and nothing remains of them.
+# Transactions that are too large for one entry of the log, and even for the whole log, commit like
+# others. If one fails between its chunks, then it has had no effect, and nothing remains of them.
 
 use strict;
 use warnings;
@@ -11,13 +11,17 @@ use RaftInjection;
 use Test::More;
 
 my $cluster = RaftCluster->new(
-	settings => { 'raft_pg.max_command_size' => '64kB', 'raft_pg.log_size' => '2MB', 'raft_pg.max_transaction_size' => '4MB' });
+	settings => {
+		'raft_pg.max_command_size'     => '64kB',
+		'raft_pg.log_size'             => '2MB',
+		'raft_pg.max_transaction_size' => '4MB' });
 my $leader = $cluster->start;
 my %stop   = map { $_ => RaftInjection->new($cluster, $_) } $cluster->names;
 my $serial = 0;
 
-$cluster->node($_)->safe_psql('postgres', 'CREATE TABLE item (id int, number int, text text, PRIMARY KEY (id, number)); CREATE TABLE filled (LIKE item INCLUDING ALL)')
-  foreach $cluster->names;
+$cluster->node($_)->safe_psql('postgres',
+	'CREATE TABLE item (id int, number int, text text, PRIMARY KEY (id, number)); CREATE TABLE filled (LIKE item INCLUDING ALL)'
+) foreach $cluster->names;
 $cluster->on_leader(q{SELECT raft_replicate_table('item')});
 
 # 100 rows with 1000 bytes each, and a little more
@@ -27,18 +31,28 @@ sub rows
 	return "SELECT $id, n, repeat('x', 1000) FROM generate_series(1, ${hundreds}00) n";
 }
 
-# Waits until all nodes have applied the same; returns how many rows each of them has, and how many chunks.
+# Waits until all nodes have applied the same; returns how many rows each of them has, and how many
+# chunks.
 sub found
 {
 	my ($id) = @_;
 	my $after = -++$serial;
 	my %found;
 
-	$cluster->wait_until('a later transaction', sub { defined $cluster->value($cluster->wait_leader, "INSERT INTO item VALUES ($after, 0) RETURNING id") });
+	$cluster->wait_until(
+		'a later transaction',
+		sub {
+			defined $cluster->value($cluster->wait_leader,
+				"INSERT INTO item VALUES ($after, 0) RETURNING id");
+		});
 	foreach my $name ($cluster->names)
 	{
-		$cluster->wait_until("it on $name", sub { $cluster->value($name, "SELECT 1 FROM item WHERE id = $after") }) or return "$name is behind";
-		$cluster->wait_until("no chunks on $name", sub { $cluster->value($name, 'SELECT count(*) FROM raft.chunks') eq '0' }) or return "chunks remain on $name";
+		$cluster->wait_until("it on $name",
+			sub { $cluster->value($name, "SELECT 1 FROM item WHERE id = $after") })
+		  or return "$name is behind";
+		$cluster->wait_until("no chunks on $name",
+			sub { $cluster->value($name, 'SELECT count(*) FROM raft.chunks') eq '0' })
+		  or return "chunks remain on $name";
 		$found{ $cluster->value($name, "SELECT count(*) FROM item WHERE id = $id") } = 1;
 	}
 	return join ' or ', sort keys %found;
@@ -65,28 +79,38 @@ foreach my $level ('READ COMMITTED', 'REPEATABLE READ', 'SERIALIZABLE')
 {
 	my $client = $cluster->client($leader, timeout => 100);
 
-	$client->value($_) foreach "BEGIN ISOLATION LEVEL $level", 'SELECT count(*) FROM item', 'INSERT INTO item ' . rows(++$serial, 30);
-	is($client->query('COMMIT')->{error}{M}, undef, "a $level transaction that is larger than the log");
+	$client->value($_)
+	  foreach "BEGIN ISOLATION LEVEL $level", 'SELECT count(*) FROM item',
+	  'INSERT INTO item ' . rows(++$serial, 30);
+	is($client->query('COMMIT')->{error}{M},
+		undef, "a $level transaction that is larger than the log");
 	is(found($serial), 3000, 'is on every node');
 }
 my $client = $cluster->client($leader);
-is($client->query('INSERT INTO item ' . rows(++$serial, 50))->{error}{C}, '54000', 'one that is larger than the setting allows fails');
+is($client->query('INSERT INTO item ' . rows(++$serial, 50))->{error}{C},
+	'54000', 'one that is larger than the setting allows fails');
 $client->query('INSERT INTO filled ' . rows(1, 30));
-is($client->query(q{SELECT raft_replicate_table('filled')})->{error}{M}, undef, 'a large table can be replicated');
-is($client->query(q{UPDATE filled SET text = text || 'y'})->{error}{M}, undef, 'and changed as a whole');
+is($client->query(q{SELECT raft_replicate_table('filled')})->{error}{M},
+	undef, 'a large table can be replicated');
+is($client->query(q{UPDATE filled SET text = text || 'y'})->{error}{M},
+	undef, 'and changed as a whole');
 found(0);
 is($cluster->differences($leader), '', 'all tables are equal');
 
 # --- between the chunks ---
 
 my ($large, $id) = begin('chunk_placed');
-is($cluster->client($leader)->query('INSERT INTO item VALUES (0, 1)')->{error}{M}, undef, 'others can commit between the chunks');
+is($cluster->client($leader)->query('INSERT INTO item VALUES (0, 1)')->{error}{M},
+	undef, 'others can commit between the chunks');
 my ($follower) = $cluster->others($leader);
-ok($cluster->wait_until('a part', sub { $cluster->value($follower, 'SELECT count(*) FROM raft.chunks') > 0 }), 'a follower has a part');
-is($cluster->client($follower)->query('SELECT raft_repair()')->{error}{M}, undef, 'and gets a snapshot of the state');
+ok( $cluster->wait_until(
+		'a part', sub { $cluster->value($follower, 'SELECT count(*) FROM raft.chunks') > 0 }),
+	'a follower has a part');
+is($cluster->client($follower)->query('SELECT raft_repair()')->{error}{M},
+	undef, 'and gets a snapshot of the state');
 $stop{$leader}->clear('chunk_placed');
 is($large->answer->{error}{M}, undef, 'the transaction commits');
-is(found($id), 300, 'on that node, too');
+is(found($id),                 300,   'on that node, too');
 
 foreach my $how (qw(cancel terminate))
 {
@@ -94,14 +118,16 @@ foreach my $how (qw(cancel terminate))
 
 	$cluster->value($leader, "SELECT pg_${how}_backend($pid)");
 	$stop{$leader}->clear('chunk_placed');
-	is($client->answer->{error}{C}, $how eq 'cancel' ? '57014' : '57P01', "$how between the chunks");
+	is($client->answer->{error}{C}, $how eq 'cancel' ? '57014' : '57P01',
+		"$how between the chunks");
 	is(found($id), 0, 'has an ordinary error, and nothing remains');
 }
 
 ($client, $id) = begin('chunk_placed');
 $cluster->value($leader, 'SELECT raft_stop()');
 $stop{$leader}->clear('chunk_placed');
-like($client->answer->{error}{C}, qr/^(?:40001|55000|57P03)$/, 'Raft is stopped between the chunks');
+like($client->answer->{error}{C}, qr/^(?:40001|55000|57P03)$/,
+	'Raft is stopped between the chunks');
 $cluster->start_groups($leader);
 is(found($id), 0, 'nothing remains');
 
@@ -123,7 +149,10 @@ foreach my $point (qw(chunk_placed chunks_sent commit_pending placed commit_is_n
 	$cluster->start_again($leader);
 	$cluster->start_groups($leader);
 	$client->close;
-	like(found($id), $point =~ /^part/ ? qr/^0$/ : qr/^(?:0|300)$/, "the leader crashes at \"$point\": all or nothing on all nodes");
+	like(
+		found($id),
+		$point =~ /^part/ ? qr/^0$/ : qr/^(?:0|300)$/,
+		"the leader crashes at \"$point\": all or nothing on all nodes");
 }
 
 ($client, $id) = begin('commit_is_next', action => 'error');
@@ -139,16 +168,24 @@ $cluster->node($_)->stop('immediate') foreach $cluster->names;
 
 my $usual = RaftCluster->new(nodes => [qw(d e f)]);
 $leader = $usual->start;
-$usual->node($_)->safe_psql('postgres', 'CREATE TABLE item (id int PRIMARY KEY, text text); CREATE TABLE other (id int PRIMARY KEY)') foreach $usual->names;
+$usual->node($_)
+  ->safe_psql('postgres',
+	'CREATE TABLE item (id int PRIMARY KEY, text text); CREATE TABLE other (id int PRIMARY KEY)')
+  foreach $usual->names;
 $usual->on_leader(q{SELECT raft_replicate_table('item'), raft_replicate_table('other')});
 $client = $usual->client($leader, timeout => 100);
-is($client->query(q{INSERT INTO item SELECT n, repeat('x', 1000) FROM generate_series(1, 10000) n})->{error}{M}, undef, '10 MB of rows');
-my $writer = $usual->client($leader);
+is( $client->query(
+		q{INSERT INTO item SELECT n, repeat('x', 1000) FROM generate_series(1, 10000) n})
+	  ->{error}{M},
+	undef,
+	'10 MB of rows');
+my $writer  = $usual->client($leader);
 my $written = 0;
 $client->send_query(q{UPDATE item SET text = text || 'y'});
-do { $written++ if !$writer->query("INSERT INTO other VALUES ($written)")->{error} } while !$client->is_answered;
-is($client->answer->{error}{M}, undef, 'are changed');
+do { $written++ if !$writer->query("INSERT INTO other VALUES ($written)")->{error} }
+  while !$client->is_answered;
+is($client->answer->{error}{M},                          undef,    'are changed');
 is($usual->value($leader, 'SELECT count(*) FROM other'), $written, 'while others commit');
-is($usual->differences($leader), '', 'and all tables are equal');
+is($usual->differences($leader),                         '',       'and all tables are equal');
 
 done_testing();

@@ -1,5 +1,5 @@
-# A transaction that begins to write while the leader is not ready waits before its first write, not until its
-# COMMIT has failed.  The views show what transactions wait for, and count them.
+# A transaction that begins to write while the leader is not ready waits before its first write, not
+# until its COMMIT has failed.  The views show what transactions wait for, and count them.
 
 use strict;
 use warnings;
@@ -11,9 +11,10 @@ use RaftInjection;
 use Test::More;
 
 # so that nothing but our own rules ends a wait
-my $cluster = RaftCluster->new(settings => { 'raft_pg.max_apply_delay' => -1, 'raft_pg.propose_timeout' => 0 });
-my $leader  = $cluster->start;
-my %stop    = map { $_ => RaftInjection->new($cluster, $_) } $cluster->names;
+my $cluster =
+  RaftCluster->new(settings => { 'raft_pg.max_apply_delay' => -1, 'raft_pg.propose_timeout' => 0 });
+my $leader = $cluster->start;
+my %stop   = map { $_ => RaftInjection->new($cluster, $_) } $cluster->names;
 
 $cluster->node($_)->safe_psql(
 	'postgres', q{
@@ -22,7 +23,8 @@ $cluster->node($_)->safe_psql(
 	CREATE TABLE item (id int PRIMARY KEY, n int DEFAULT 0);
 	CREATE TABLE old (id int PRIMARY KEY);
 	GRANT ALL ON own, item, old TO app}) foreach $cluster->names;
-$cluster->node($leader)->safe_psql('postgres', q{SELECT raft_replicate_table('item'), raft_replicate_table('old')});
+$cluster->node($leader)
+  ->safe_psql('postgres', q{SELECT raft_replicate_table('item'), raft_replicate_table('old')});
 
 sub code_of { my ($result) = @_; return $result->{error} ? $result->{error}{C} : 'none'; }
 
@@ -33,12 +35,26 @@ sub begin
 	my $pid = $client->value('SELECT pg_backend_pid()');
 
 	$client->send_query($statement);
-	ok($cluster->wait_until("$statement waits", sub { ($cluster->value($name, "SELECT waiting_for FROM pg_stat_raft_sessions WHERE pid = $pid") // '') eq $what }),
+	ok( $cluster->wait_until(
+			"$statement waits",
+			sub {
+				(   $cluster->value($name,
+						"SELECT waiting_for FROM pg_stat_raft_sessions WHERE pid = $pid") // ''
+				) eq $what;
+			}),
 		"$statement waits: $what");
-  SKIP:
+	SKIP:
 	{
-		skip 'before PostgreSQL 17, extensions have one wait event for all', 1 if $cluster->node($name)->pg_version < 17;
-		ok($cluster->wait_until($event, sub { ($cluster->value($name, "SELECT wait_event FROM pg_stat_activity WHERE pid = $pid") // '') eq $event }), "as $event");
+		skip 'before PostgreSQL 17, extensions have one wait event for all', 1
+		  if $cluster->node($name)->pg_version < 17;
+		ok( $cluster->wait_until(
+				$event,
+				sub {
+					(   $cluster->value($name,
+							"SELECT wait_event FROM pg_stat_activity WHERE pid = $pid") // ''
+					) eq $event;
+				}),
+			"as $event");
 	}
 	return $pid;
 }
@@ -46,10 +62,12 @@ sub begin
 sub transfer
 {
 	my ($from, $to) = @_;
-	return is($cluster->value($from, "SELECT leader FROM raft_transfer_leadership('$to')"), $to, "node $to leads");
+	return is($cluster->value($from, "SELECT leader FROM raft_transfer_leadership('$to')"),
+		$to, "node $to leads");
 }
 
-# Makes another node the leader, whose applier stops at this point.  Before that, the statement is committed.
+# Makes another node the leader, whose applier stops at this point.  Before that, the statement is
+# committed.
 sub change_leader
 {
 	my ($statement, $point) = @_;
@@ -65,34 +83,49 @@ sub change_leader
 
 # --- writes wait, and succeed ---
 
-my %client = map { $_ => $cluster->client(($cluster->others($leader))[0], /^app/ ? (user => 'app') : ()) } qw(insert update copy truncate app app_block chosen wrote);
+my %client =
+  map { $_ => $cluster->client(($cluster->others($leader))[0], /^app/ ? (user => 'app') : ()) }
+  qw(insert update copy truncate app app_block chosen wrote);
 change_leader('INSERT INTO item VALUES (1), (7)');
 ok(!$client{$_}->query('BEGIN')->{error}, "$_ begins") foreach qw(app_block wrote);
 $client{app_block}->query('SELECT count(*) FROM item');
 $client{chosen}->query('BEGIN READ ONLY');
 $client{wrote}->query('INSERT INTO own VALUES (1)');
-is(code_of($client{wrote}->query('INSERT INTO item VALUES (9)')), '40001', 'a transaction that has written another table before cannot commit any more, and fails at once');
+is(code_of($client{wrote}->query('INSERT INTO item VALUES (9)')), '40001',
+	'a transaction that has written another table before cannot commit any more, and fails at once'
+);
 
 my $late = $cluster->client($leader, options => '-c raft_pg.propose_timeout=100ms');
 is(code_of($late->query('INSERT INTO item VALUES (9)')), '40001', 'the wait has a limit');
-my $pid = begin($leader, $late = $cluster->client($leader), 'INSERT INTO item VALUES (8)', 'write fence', 'RaftCommitFence');
+my $pid = begin(
+	$leader,
+	$late = $cluster->client($leader),
+	'INSERT INTO item VALUES (8)',
+	'write fence', 'RaftCommitFence');
 $cluster->value($leader, "SELECT pg_cancel_backend($pid)");
 is(code_of($late->answer), '57014', 'it can be canceled');
 
 my %statement = (
-	insert => 'INSERT INTO item VALUES (2)',
-	app => 'UPDATE item SET n = n + 1 WHERE id = 1',
+	insert    => 'INSERT INTO item VALUES (2)',
+	app       => 'UPDATE item SET n = n + 1 WHERE id = 1',
 	app_block => 'UPDATE item SET n = n + 10 WHERE id = 1',
-	update => 'UPDATE item SET n = 1 WHERE id = 7',
-	copy => q{COPY item (id) FROM PROGRAM 'echo 3'},
-	truncate => 'TRUNCATE old');
-begin($leader, $client{$_}, $statement{$_}, 'write fence', 'RaftCommitFence') foreach sort keys %statement;
+	update    => 'UPDATE item SET n = 1 WHERE id = 7',
+	copy      => q{COPY item (id) FROM PROGRAM 'echo 3'},
+	truncate  => 'TRUNCATE old');
+begin($leader, $client{$_}, $statement{$_}, 'write fence', 'RaftCommitFence')
+  foreach sort keys %statement;
 $stop{$leader}->clear('applier_iteration');
-is(code_of($client{$_}->answer), 'none', "$statement{$_} is executed as soon as the leader is ready") foreach sort grep { $_ ne 'app' } keys %statement;
-is(code_of($client{app_block}->query('COMMIT')), 'none', 'also in a transaction that has read before');
+is(code_of($client{$_}->answer),
+	'none', "$statement{$_} is executed as soon as the leader is ready")
+  foreach sort grep { $_ ne 'app' } keys %statement;
+is(code_of($client{app_block}->query('COMMIT')),
+	'none', 'also in a transaction that has read before');
 is(code_of($client{app}->answer), 'none', 'and one that waits for its row');
-is($cluster->value($leader, q{SELECT string_agg(id || ':' || n, ' ' ORDER BY id) FROM item}), '1:11 2:0 3:0 7:1', 'they have found what was committed before, and their effects are there');
-is(code_of($client{chosen}->query('INSERT INTO item VALUES (9)')), '25006', 'who has asked for a read-only transaction has one');
+is( $cluster->value($leader, q{SELECT string_agg(id || ':' || n, ' ' ORDER BY id) FROM item}),
+	'1:11 2:0 3:0 7:1',
+	'they have found what was committed before, and their effects are there');
+is(code_of($client{chosen}->query('INSERT INTO item VALUES (9)')),
+	'25006', 'who has asked for a read-only transaction has one');
 
 # --- a leader whose applier needs a lock of a session that waits for it ---
 
@@ -100,7 +133,8 @@ change_leader('TRUNCATE old');
 my $client = $cluster->client($leader);
 begin($leader, $client, 'INSERT INTO old VALUES (1)', 'write fence', 'RaftCommitFence');
 $stop{$leader}->clear('applier_iteration');
-is(code_of($client->answer), '57014', 'a session that keeps the leader from becoming ready is canceled');
+is(code_of($client->answer),
+	'57014', 'a session that keeps the leader from becoming ready is canceled');
 is(code_of($client->query('INSERT INTO old VALUES (1)')), 'none', 'and can retry its statement');
 
 # --- a snapshot that lacks the last entry of another leader, but not a later transaction of this node ---
@@ -110,11 +144,15 @@ $cluster->value($leader, 'SELECT txid_current()');
 $client->close;
 $client = $cluster->client($leader);
 $client->query('BEGIN ISOLATION LEVEL SERIALIZABLE');
-is($client->value('SELECT count(*) FROM old WHERE id = 2'), 0, 'a transaction reads before the leader is ready');
+is($client->value('SELECT count(*) FROM old WHERE id = 2'),
+	0, 'a transaction reads before the leader is ready');
 $stop{$leader}->clear('committing');
-$cluster->wait_until('the entry', sub { $cluster->value($leader, 'SELECT 1 FROM old WHERE id = 2') });
-$cluster->wait_until('the write fence', sub { !$cluster->client($leader)->query('UPDATE item SET n = n WHERE id = 1')->{error} });
-is(code_of($client->query('INSERT INTO old VALUES (3)')), '40001', 'a SERIALIZABLE one cannot write then');
+$cluster->wait_until('the entry',
+	sub { $cluster->value($leader, 'SELECT 1 FROM old WHERE id = 2') });
+$cluster->wait_until('the write fence',
+	sub { !$cluster->client($leader)->query('UPDATE item SET n = n WHERE id = 1')->{error} });
+is(code_of($client->query('INSERT INTO old VALUES (3)')),
+	'40001', 'a SERIALIZABLE one cannot write then');
 
 # --- another leader ---
 
@@ -126,15 +164,25 @@ transfer($leader, $next);
 my $error = $client->answer->{error};
 is($error->{C}, '25006', 'a waiting session is sent to another leader');
 like($error->{D}, qr/"$next"/, 'by its name');
-is(code_of($client->query('DELETE FROM item')), '25006', 'a transaction that begins to write on another node is refused at once');
+is(code_of($client->query('DELETE FROM item')),
+	'25006', 'a transaction that begins to write on another node is refused at once');
 $stop{$leader}->clear('applier_iteration');
 $leader = $next;
 
 # --- during COMMIT ---
 
-sub counters { return [ split /\|/, $cluster->value($leader, q{SELECT concat_ws('|', session_commits, session_commit_waits, session_orphans, session_commit_bytes) FROM pg_stat_raft}) ]; }
+sub counters
+{
+	return [
+		split /\|/,
+		$cluster->value(
+			$leader,
+			q{SELECT concat_ws('|', session_commits, session_commit_waits, session_orphans, session_commit_bytes) FROM pg_stat_raft}
+		) ];
+}
 
-$cluster->wait_until('a write', sub { defined $cluster->value($leader, 'INSERT INTO item VALUES (10) RETURNING id') });
+$cluster->wait_until('a write',
+	sub { defined $cluster->value($leader, 'INSERT INTO item VALUES (10) RETURNING id') });
 $cluster->catch_up;
 my $last = $cluster->value($leader, 'SELECT last_index FROM raft_state()');
 $cluster->value($leader, 'SELECT raft_stat_reset()');
@@ -147,13 +195,19 @@ $stop{$leader}->wait_reached('commit_is_next');
 begin($leader, $second, 'INSERT INTO item VALUES (12)', 'commit order', 'RaftCommitOrder');
 $stop{$leader}->clear('commit_is_next');
 is(code_of($_->answer), 'none', 'it is committed') foreach $first, $second;
-my $bytes = $cluster->value($leader, "SELECT sum(length(command)) FROM raft.log WHERE index > $last AND kind = 'transaction'");
-is_deeply(counters(), [ 2, 1, 0, $bytes ], 'two transactions, of which one had to wait for the other');
+my $bytes = $cluster->value($leader,
+	"SELECT sum(length(command)) FROM raft.log WHERE index > $last AND kind = 'transaction'");
+is_deeply(
+	counters(),
+	[ 2, 1, 0, $bytes ],
+	'two transactions, of which one had to wait for the other');
 
 $stop{$leader}->set('commit_is_next', 'error');
 is(code_of($first->query('INSERT INTO item VALUES (13)')), '08007', 'a session gives up');
 $stop{$leader}->clear('commit_is_next');
-ok($cluster->wait_until('its changes', sub { $cluster->value($leader, 'SELECT 1 FROM item WHERE id = 13') }), 'the applier takes its place');
+ok( $cluster->wait_until(
+		'its changes', sub { $cluster->value($leader, 'SELECT 1 FROM item WHERE id = 13') }),
+	'the applier takes its place');
 is_deeply(counters(), [ 2, 1, 1, $bytes ], 'which is counted as well');
 
 $cluster->pause($_) foreach $cluster->others($leader);
@@ -165,9 +219,11 @@ like(code_of($first->answer), qr/^(?:none|40001|08007)$/, 'until the others are 
 
 $leader = $cluster->wait_leader;
 $cluster->pause($_) foreach $cluster->others($leader);
-$cluster->wait_until('the end of the leadership', sub { $cluster->state($leader)->{role} ne 'leader' });
+$cluster->wait_until('the end of the leadership',
+	sub { $cluster->state($leader)->{role} ne 'leader' });
 $client = $cluster->client($leader, options => '-c raft_pg.propose_timeout=100ms');
-is(code_of($client->query('INSERT INTO item VALUES (20)')), '57P03', 'without a majority, a transaction cannot begin to write');
+is(code_of($client->query('INSERT INTO item VALUES (20)')),
+	'57P03', 'without a majority, a transaction cannot begin to write');
 begin($leader, $first, 'INSERT INTO item VALUES (21)', 'write fence', 'RaftCommitFence');
 $cluster->value($leader, 'SELECT raft_stop()');
 is(code_of($first->answer), '55000', 'nobody waits for a group that is stopped');

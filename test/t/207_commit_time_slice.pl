@@ -1,4 +1,5 @@
-# A session has short time slices while it waits behind many others in the commit order, and only then.
+# A session has short time slices while it waits behind many others in the commit order, and only
+# then.
 
 use strict;
 use warnings;
@@ -22,15 +23,17 @@ sub slice_of
 	return -r $file && slurp_file($file) =~ /^se\.slice\s*:\s*(\d+)/m ? $1 : 0;
 }
 
-my $usual   = slice_of($$);
+my $usual          = slice_of($$);
 my $expected_slice = $usual && slurp_file("/proc/$$/status") =~ /^Seccomp:\s*0/m ? $short : $usual;
-note('sessions cannot be seen to get short time slices on this system') if $expected_slice == $usual;
+note('sessions cannot be seen to get short time slices on this system')
+  if $expected_slice == $usual;
 
 my $cluster = RaftCluster->new;
 my $leader  = $cluster->start;
 my $stop    = RaftInjection->new($cluster, $leader);
 
-$cluster->node($_)->safe_psql('postgres', 'CREATE TABLE item (id int PRIMARY KEY)') foreach $cluster->names;
+$cluster->node($_)->safe_psql('postgres', 'CREATE TABLE item (id int PRIMARY KEY)')
+  foreach $cluster->names;
 $cluster->on_leader(q{SELECT raft_replicate_table('item')});
 
 # Returns a new session whose entry is committed.
@@ -42,7 +45,8 @@ sub committing
 
 	setpriority($PRIO_PROCESS, $pid, $nice) or die "setpriority: $!\n";
 	$client->send_query("INSERT INTO item VALUES ($pid)");
-	$cluster->wait_until('its entry', sub { $cluster->value($leader, 'SELECT commit_index FROM pg_stat_raft') > $before });
+	$cluster->wait_until('its entry',
+		sub { $cluster->value($leader, 'SELECT commit_index FROM pg_stat_raft') > $before });
 	return { client => $client, pid => $pid };
 }
 
@@ -52,16 +56,22 @@ my $canceled = pop @sessions;
 my $last     = $sessions[-1];
 
 is(slice_of($sessions[1]{pid}), $usual, 'a session behind one other keeps its time slice');
-ok($cluster->wait_until('its slice', sub { slice_of($last->{pid}) == $expected_slice && slice_of($canceled->{pid}) == $expected_slice }), 'those behind many get short ones');
+ok( $cluster->wait_until(
+		'its slice',
+		sub {
+			slice_of($last->{pid}) == $expected_slice
+			  && slice_of($canceled->{pid}) == $expected_slice;
+		}),
+	'those behind many get short ones');
 
 $cluster->value($leader, "SELECT pg_cancel_backend($canceled->{pid})");
 is($canceled->{client}->answer->{error}{C}, '08007', 'one of them is canceled');
-is(slice_of($canceled->{pid}), $usual, 'and is scheduled as before');
+is(slice_of($canceled->{pid}),              $usual,  'and is scheduled as before');
 
 $stop->clear('commit_is_next');
-is(scalar(grep { $_->{client}->answer->{error} } @sessions), 0, 'the others commit');
-is(slice_of($last->{pid}), $usual, 'and are scheduled as before');
+is(scalar(grep { $_->{client}->answer->{error} } @sessions), 0,      'the others commit');
+is(slice_of($last->{pid}),                                   $usual, 'and are scheduled as before');
 is(getpriority($PRIO_PROCESS, $last->{pid}), $nice, 'with the priority that they were given');
-is($cluster->differences($leader), '', 'all nodes have the same rows');
+is($cluster->differences($leader),           '',    'all nodes have the same rows');
 
 done_testing();

@@ -1,4 +1,5 @@
-# Write sets as bytes, and back (src/replication/writeset): transactions of one database are applied in another.
+# Write sets as bytes, and back (src/replication/writeset): transactions of one database are applied
+# in another.
 
 use strict;
 use warnings;
@@ -10,8 +11,13 @@ use RaftCluster;
 use RaftInjection;
 use Test::More;
 
-my $long = $ENV{RAFT_LONG};
-my $cluster = RaftCluster->new(nodes => ['a'], settings => { 'autovacuum' => 'off', 'raft_pg.max_command_size' => '1MB', 'max_prepared_transactions' => 0 });
+my $long    = $ENV{RAFT_LONG};
+my $cluster = RaftCluster->new(
+	nodes    => ['a'],
+	settings => {
+		'autovacuum'                => 'off',
+		'raft_pg.max_command_size'  => '1MB',
+		'max_prepared_transactions' => 0 });
 my $node = $cluster->node('a');
 RaftInjection->new($cluster, 'a');
 $node->start;
@@ -57,7 +63,8 @@ sub sql
 	foreach my $statement (@statements)
 	{
 		my $result = $client{$database}->query($statement);
-		die "$database: $statement: $result->{error}{M} " . ($result->{error}{D} // '') . "\n" if $result->{error};
+		die "$database: $statement: $result->{error}{M} " . ($result->{error}{D} // '') . "\n"
+		  if $result->{error};
 		die "$database: $statement: no answer\n" if $result->{lost};
 		$value = $result->{rows}[0][0];
 	}
@@ -74,11 +81,13 @@ sub define
 	return;
 }
 
-# Executes statements in one database, in a transaction.  Returns its changes, in hexadecimal digits.
+# Executes statements in one database, in a transaction.  Returns its changes, in hexadecimal
+# digits.
 sub change
 {
 	my (@statements) = @_;
-	my $changes = sql('one', 'BEGIN', @statements, q{SELECT coalesce(encode(test_changes(), 'hex'), '')});
+	my $changes =
+	  sql('one', 'BEGIN', @statements, q{SELECT coalesce(encode(test_changes(), 'hex'), '')});
 
 	sql('one', 'COMMIT');
 	return $changes;
@@ -89,7 +98,8 @@ sub apply
 {
 	my (@changes) = @_;
 
-	sql('two', 'BEGIN', 'SET LOCAL session_replication_role = replica',
+	sql('two', 'BEGIN',
+		'SET LOCAL session_replication_role = replica',
 		'SELECT ' . join(', ', map { "public.test_apply('\\x$_')" } @changes), 'COMMIT');
 	return;
 }
@@ -142,7 +152,8 @@ sub failure
 sub changes_of
 {
 	my (@statements) = @_;
-	my $changes = sql('one', 'BEGIN', @statements, q{SELECT coalesce(encode(test_changes(), 'hex'), '')});
+	my $changes =
+	  sql('one', 'BEGIN', @statements, q{SELECT coalesce(encode(test_changes(), 'hex'), '')});
 
 	sql('one', 'ROLLBACK');
 	return $changes;
@@ -151,46 +162,71 @@ sub changes_of
 sub failure_to_apply
 {
 	my ($changes, @statements) = @_;
-	return failure('two', 'SET LOCAL session_replication_role = replica', @statements, "SELECT test_apply('\\x$changes')");
+	return failure(
+		'two',       'SET LOCAL session_replication_role = replica',
+		@statements, "SELECT test_apply('\\x$changes')");
 }
 
 define($functions);
-sql('one', 'SELECT raft_start()', 'SELECT raft_barrier()');			# it commits the transactions
-sql('two', 'CREATE OR REPLACE FUNCTION test.replicate(VARIADIC tables regclass[]) RETURNS void BEGIN ATOMIC END');
+sql('one', 'SELECT raft_start()', 'SELECT raft_barrier()');    # it commits the transactions
+sql('two',
+	'CREATE OR REPLACE FUNCTION test.replicate(VARIADIC tables regclass[]) RETURNS void BEGIN ATOMIC END'
+);
+
 # so that the OIDs of what follows differ
-sql('two', q{CREATE TYPE test.other AS ENUM ('a', 'b', 'c')}, 'CREATE TABLE test.others (o test.other, oo test.other[])');
+sql('two',
+	q{CREATE TYPE test.other AS ENUM ('a', 'b', 'c')},
+	'CREATE TABLE test.others (o test.other, oo test.other[])');
 
 # --- rows ---
 
-define('CREATE TABLE t (id int PRIMARY KEY, u int UNIQUE DEFERRABLE, x text, y int)', q{SELECT test.replicate('t')});
+define('CREATE TABLE t (id int PRIMARY KEY, u int UNIQUE DEFERRABLE, x text, y int)',
+	q{SELECT test.replicate('t')});
 
 same('rows are inserted', q{INSERT INTO t SELECT i, i, 'x' || i, i FROM generate_series(1, 20) i});
-same('updated', 'UPDATE t SET y = y + 1 WHERE id < 5', q{UPDATE t SET x = NULL WHERE id = 3});
-same('deleted', 'DELETE FROM t WHERE id IN (2, 4)');
+same('updated',       'UPDATE t SET y = y + 1 WHERE id < 5', q{UPDATE t SET x = NULL WHERE id = 3});
+same('deleted',       'DELETE FROM t WHERE id IN (2, 4)');
 same('a key changes', 'UPDATE t SET id = 100 WHERE id = 5');
-same('keys move between rows', 'UPDATE t SET id = id + 1000', 'UPDATE t SET id = 2000 - id');
+same('keys move between rows',      'UPDATE t SET id = id + 1000', 'UPDATE t SET id = 2000 - id');
 same('unique values are exchanged', 'UPDATE t SET u = 21 - u', q{UPDATE t SET y = 0 WHERE u = 1});
-same('unique values move along', 'UPDATE t SET u = u + 1');
-same('a key is deleted and inserted again', 'DELETE FROM t WHERE id = 980', q{INSERT INTO t VALUES (980, 980, 'again', 1)});
-same('and deleted again', 'DELETE FROM t WHERE id = 980', q{INSERT INTO t VALUES (980, 980, 'again', 1)}, 'DELETE FROM t WHERE id = 980');
+same('unique values move along',    'UPDATE t SET u = u + 1');
+same(
+	'a key is deleted and inserted again',
+	'DELETE FROM t WHERE id = 980',
+	q{INSERT INTO t VALUES (980, 980, 'again', 1)});
+same(
+	'and deleted again',
+	'DELETE FROM t WHERE id = 980',
+	q{INSERT INTO t VALUES (980, 980, 'again', 1)},
+	'DELETE FROM t WHERE id = 980');
 same('one row is changed often', map { "UPDATE t SET y = y + $_ WHERE u = 10" } 1 .. 50);
-unsent('nothing remains of a new row', q{INSERT INTO t VALUES (1, 1, 'new', 1)}, 'UPDATE t SET y = 2 WHERE id = 1', 'DELETE FROM t WHERE id = 1');
+unsent(
+	'nothing remains of a new row',
+	q{INSERT INTO t VALUES (1, 1, 'new', 1)},
+	'UPDATE t SET y = 2 WHERE id = 1',
+	'DELETE FROM t WHERE id = 1');
 unsent('a row gets the values that it has', 'UPDATE t SET x = x, y = y + 0');
-unsent('nothing is changed', 'SELECT count(*) FROM t');
+unsent('nothing is changed',                'SELECT count(*) FROM t');
 
-apply(change('UPDATE t SET y = 1 WHERE u = 10', 'INSERT INTO t VALUES (1, 1)'), change('UPDATE t SET y = 2 WHERE u IN (1, 10)'), change('DELETE FROM t WHERE id = 1'));
+apply(
+	change('UPDATE t SET y = 1 WHERE u = 10', 'INSERT INTO t VALUES (1, 1)'),
+	change('UPDATE t SET y = 2 WHERE u IN (1, 10)'),
+	change('DELETE FROM t WHERE id = 1'));
 same('several transactions are applied in one');
 
 # --- savepoints ---
 
-my @rows = ('DELETE FROM t', q{INSERT INTO t SELECT i, i, 'x' || i, i FROM generate_series(1, 5) i});
+my @rows =
+  ('DELETE FROM t', q{INSERT INTO t SELECT i, i, 'x' || i, i FROM generate_series(1, 5) i});
 my %steps = (
 	nothing => 'SELECT',
-	insert => q{INSERT INTO t VALUES (7, NULL, 'new', 7) ON CONFLICT (id) DO NOTHING},
-	update => 'UPDATE t SET y = y + 10 WHERE id IN (1, 7)',
-	delete => 'DELETE FROM t WHERE id IN (1, 7)',
-	key    => 'UPDATE t SET id = id + 100 WHERE id IN (1, 7)',
-	again  => q{INSERT INTO t VALUES (1, NULL, 'again', 1), (7, NULL, 'again', 7) ON CONFLICT (id) DO UPDATE SET x = 'conflict'});
+	insert  => q{INSERT INTO t VALUES (7, NULL, 'new', 7) ON CONFLICT (id) DO NOTHING},
+	update  => 'UPDATE t SET y = y + 10 WHERE id IN (1, 7)',
+	delete  => 'DELETE FROM t WHERE id IN (1, 7)',
+	key     => 'UPDATE t SET id = id + 100 WHERE id IN (1, 7)',
+	again   =>
+	  q{INSERT INTO t VALUES (1, NULL, 'again', 1), (7, NULL, 'again', 7) ON CONFLICT (id) DO UPDATE SET x = 'conflict'}
+);
 my @wrong;
 foreach my $before (sort keys %steps)
 {
@@ -200,8 +236,11 @@ foreach my $before (sort keys %steps)
 		{
 			repeat(@rows);
 			my $same = eval {
-				repeat($steps{$before}, 'SAVEPOINT s', $steps{$undone}, 'ROLLBACK TO s', $steps{$after});
-				sql('one', q{SELECT test.contents('t')}) eq sql('two', q{SELECT test.contents('t')});
+				repeat(
+					$steps{$before}, 'SAVEPOINT s', $steps{$undone}, 'ROLLBACK TO s',
+					$steps{$after});
+				sql('one', q{SELECT test.contents('t')}) eq
+				  sql('two', q{SELECT test.contents('t')});
 			};
 			next if $same;
 			push @wrong, "$before, ($undone), $after $@";
@@ -210,54 +249,123 @@ foreach my $before (sort keys %steps)
 		}
 	}
 }
-is(join("\n", @wrong), '', 'what a savepoint undoes is not sent, whatever happens before and after');
+is(join("\n", @wrong), '',
+	'what a savepoint undoes is not sent, whatever happens before and after');
 
 repeat(@rows);
-same('savepoints are released, and others undone', 'SAVEPOINT a', $steps{update}, 'SAVEPOINT b', $steps{delete}, 'RELEASE b',
-	'SAVEPOINT c', $steps{insert}, 'ROLLBACK TO c', 'RELEASE a', $steps{again});
-unsent('everything is undone', 'SAVEPOINT a', $steps{update}, $steps{delete}, 'SAVEPOINT b', $steps{insert}, 'RELEASE b', 'ROLLBACK TO a');
+same(
+	'savepoints are released, and others undone',
+	'SAVEPOINT a',
+	$steps{update},
+	'SAVEPOINT b',
+	$steps{delete},
+	'RELEASE b',
+	'SAVEPOINT c',
+	$steps{insert},
+	'ROLLBACK TO c',
+	'RELEASE a',
+	$steps{again});
+unsent('everything is undone',
+	'SAVEPOINT a', $steps{update}, $steps{delete}, 'SAVEPOINT b', $steps{insert}, 'RELEASE b',
+	'ROLLBACK TO a');
 
 # --- unique indexes ---
 
-define('CREATE TABLE partial (id int PRIMARY KEY, u int, x text, active bool)', 'CREATE UNIQUE INDEX ON partial (u) WHERE active',
-	'CREATE UNIQUE INDEX ON partial (lower(x))', q{SELECT test.replicate('partial')});
+define(
+	'CREATE TABLE partial (id int PRIMARY KEY, u int, x text, active bool)',
+	'CREATE UNIQUE INDEX ON partial (u) WHERE active',
+	'CREATE UNIQUE INDEX ON partial (lower(x))',
+	q{SELECT test.replicate('partial')});
 same('partial unique indexes', q{INSERT INTO partial VALUES (1, 1, 'a', false), (2, 1, 'B', true)});
-same('a row takes the place of a later one', 'UPDATE partial SET active = false WHERE id = 2', 'UPDATE partial SET active = true WHERE id = 1');
-same('by the value of an expression, too', q{UPDATE partial SET x = 'c' WHERE id = 2}, q{UPDATE partial SET x = 'b' WHERE id = 1});
+same(
+	'a row takes the place of a later one',
+	'UPDATE partial SET active = false WHERE id = 2',
+	'UPDATE partial SET active = true WHERE id = 1');
+same(
+	'by the value of an expression, too',
+	q{UPDATE partial SET x = 'c' WHERE id = 2},
+	q{UPDATE partial SET x = 'b' WHERE id = 1});
 
 # --- statements ---
 
-same('ON CONFLICT', q{INSERT INTO t SELECT i, 100 + i, 'conflict', i FROM generate_series(3, 9) i ON CONFLICT (id) DO UPDATE SET u = -t.u, x = excluded.x});
-same('MERGE', q{MERGE INTO t USING generate_series(1, 12) i ON t.id = i WHEN MATCHED AND i < 3 THEN DELETE
+same(
+	'ON CONFLICT',
+	q{INSERT INTO t SELECT i, 100 + i, 'conflict', i FROM generate_series(3, 9) i ON CONFLICT (id) DO UPDATE SET u = -t.u, x = excluded.x}
+);
+same(
+	'MERGE',
+	q{MERGE INTO t USING generate_series(1, 12) i ON t.id = i WHEN MATCHED AND i < 3 THEN DELETE
 	WHEN MATCHED THEN UPDATE SET y = 0 WHEN NOT MATCHED THEN INSERT VALUES (i, 200 + i, 'merged', i)});
 same('COPY', q{COPY t FROM PROGRAM 'printf "50\\t50\\tcopied\\t1\\n51\\t51\\t\\\\N\\t2\\n"'});
-same('WITH', 'WITH gone AS (DELETE FROM t WHERE id = 50 RETURNING *) INSERT INTO t SELECT id + 10, u, x, y FROM gone');
+same('WITH',
+	'WITH gone AS (DELETE FROM t WHERE id = 50 RETURNING *) INSERT INTO t SELECT id + 10, u, x, y FROM gone'
+);
 
 # --- TRUNCATE ---
 
 my $many = q{INSERT INTO t SELECT i, i, repeat('x', 100), i FROM generate_series(1, 1000) i};
 same('TRUNCATE', 'TRUNCATE t');
-same('followed by rows', 'INSERT INTO t VALUES (1, 1)', 'TRUNCATE t', q{INSERT INTO t SELECT i, i FROM generate_series(1, 9) i}, 'DELETE FROM t WHERE id = 3');
-same('undone', 'UPDATE t SET y = 1 WHERE id = 1', 'SAVEPOINT s', 'TRUNCATE t', $many, 'ROLLBACK TO s', 'UPDATE t SET y = 2 WHERE id IN (2, 4)');
-same('undone, and repeated', 'DELETE FROM t WHERE id = 1', 'SAVEPOINT s', $many . ' ON CONFLICT (id) DO NOTHING', 'TRUNCATE t', 'ROLLBACK TO s', 'TRUNCATE t', 'INSERT INTO t VALUES (4, 4)');
-same('twice, which empties the same file', 'TRUNCATE t', $many, 'TRUNCATE t', 'INSERT INTO t VALUES (5, 5)');
-same('in a savepoint that is released', 'SAVEPOINT s', 'TRUNCATE t', 'INSERT INTO t VALUES (6, 6)', 'RELEASE s', 'UPDATE t SET y = 6');
-same('COPY with FREEZE', 'TRUNCATE t', q{COPY t FROM PROGRAM 'printf "50\\t50\\tcopied\\t1\\n51\\t51\\t\\\\N\\t2\\n"' WITH (FREEZE)}, 'DELETE FROM t WHERE id = 50');
+same(
+	'followed by rows',
+	'INSERT INTO t VALUES (1, 1)',
+	'TRUNCATE t',
+	q{INSERT INTO t SELECT i, i FROM generate_series(1, 9) i},
+	'DELETE FROM t WHERE id = 3');
+same(
+	'undone', 'UPDATE t SET y = 1 WHERE id = 1',
+	'SAVEPOINT s', 'TRUNCATE t', $many,
+	'ROLLBACK TO s',
+	'UPDATE t SET y = 2 WHERE id IN (2, 4)');
+same(
+	'undone, and repeated',
+	'DELETE FROM t WHERE id = 1',
+	'SAVEPOINT s', $many . ' ON CONFLICT (id) DO NOTHING',
+	'TRUNCATE t',  'ROLLBACK TO s',
+	'TRUNCATE t',  'INSERT INTO t VALUES (4, 4)');
+same('twice, which empties the same file',
+	'TRUNCATE t', $many, 'TRUNCATE t', 'INSERT INTO t VALUES (5, 5)');
+same(
+	'in a savepoint that is released',
+	'SAVEPOINT s',
+	'TRUNCATE t',
+	'INSERT INTO t VALUES (6, 6)',
+	'RELEASE s',
+	'UPDATE t SET y = 6');
+same(
+	'COPY with FREEZE',
+	'TRUNCATE t',
+	q{COPY t FROM PROGRAM 'printf "50\\t50\\tcopied\\t1\\n51\\t51\\t\\\\N\\t2\\n"' WITH (FREEZE)},
+	'DELETE FROM t WHERE id = 50');
 unsent('rewriting it alone changes nothing', 'CLUSTER t USING t_pkey');
 
 # --- what follows from a change ---
 
-define('CREATE TABLE parent (id int PRIMARY KEY, x int)',
+define(
+	'CREATE TABLE parent (id int PRIMARY KEY, x int)',
 	'CREATE TABLE cascading (id int PRIMARY KEY, parent int REFERENCES parent ON DELETE CASCADE ON UPDATE CASCADE)',
 	'CREATE TABLE nulled (id int PRIMARY KEY, parent int REFERENCES parent ON DELETE SET NULL ON UPDATE SET NULL)',
 	'CREATE TABLE defaulted (id int PRIMARY KEY, parent int DEFAULT 1 REFERENCES parent ON DELETE SET DEFAULT DEFERRABLE INITIALLY DEFERRED)',
 	q{SELECT test.replicate('parent', 'cascading', 'nulled', 'defaulted')});
-same('foreign keys', 'INSERT INTO parent SELECT i, i FROM generate_series(1, 9) i',
-	map { "INSERT INTO $_ SELECT i, i FROM generate_series(1, 9) i" } 'cascading', 'nulled', 'defaulted');
-same('their actions', 'DELETE FROM defaulted WHERE id = 4', 'DELETE FROM parent WHERE id IN (2, 3)', 'UPDATE parent SET id = 10 WHERE id = 4', 'SET CONSTRAINTS ALL IMMEDIATE');
-same('TRUNCATE of all of them', 'TRUNCATE parent CASCADE', 'INSERT INTO parent VALUES (1, 1)', 'INSERT INTO nulled VALUES (1, 1)');
+same(
+	'foreign keys',
+	'INSERT INTO parent SELECT i, i FROM generate_series(1, 9) i',
+	map { "INSERT INTO $_ SELECT i, i FROM generate_series(1, 9) i" } 'cascading',
+	'nulled', 'defaulted');
+same(
+	'their actions',
+	'DELETE FROM defaulted WHERE id = 4',
+	'DELETE FROM parent WHERE id IN (2, 3)',
+	'UPDATE parent SET id = 10 WHERE id = 4',
+	'SET CONSTRAINTS ALL IMMEDIATE');
+same(
+	'TRUNCATE of all of them',
+	'TRUNCATE parent CASCADE',
+	'INSERT INTO parent VALUES (1, 1)',
+	'INSERT INTO nulled VALUES (1, 1)');
 
-define('CREATE TABLE busy (id int PRIMARY KEY, x int)', 'CREATE TABLE journal (id int PRIMARY KEY, n int)',
+define(
+	'CREATE TABLE busy (id int PRIMARY KEY, x int)',
+	'CREATE TABLE journal (id int PRIMARY KEY, n int)',
 	q{CREATE FUNCTION test.busy() RETURNS trigger LANGUAGE plpgsql AS $$
 		BEGIN
 			IF pg_trigger_depth() < 3 THEN
@@ -272,35 +380,64 @@ define('CREATE TABLE busy (id int PRIMARY KEY, x int)', 'CREATE TABLE journal (i
 	'CREATE TRIGGER z_last AFTER INSERT OR UPDATE ON busy FOR EACH ROW EXECUTE FUNCTION test.busy()',
 	'ALTER TABLE busy ENABLE ALWAYS TRIGGER z_last',
 	q{SELECT test.replicate('busy', 'journal')});
-same('triggers change rows before we hear of them', 'INSERT INTO busy SELECT i, 0 FROM generate_series(1, 5) i');
+same('triggers change rows before we hear of them',
+	'INSERT INTO busy SELECT i, 0 FROM generate_series(1, 5) i');
 same('of the same statement, too', 'UPDATE busy SET x = x + 10');
 
 # --- partitions ---
 
-define('CREATE TABLE parts (id int, region text, x int, PRIMARY KEY (id, region)) PARTITION BY LIST (region)',
+define(
+	'CREATE TABLE parts (id int, region text, x int, PRIMARY KEY (id, region)) PARTITION BY LIST (region)',
 	q{CREATE TABLE parts_a PARTITION OF parts FOR VALUES IN ('a')},
-	'CREATE TABLE parts_b (x int, gone int, region text NOT NULL, id int NOT NULL)', 'ALTER TABLE parts_b DROP gone',
-	q{ALTER TABLE parts ATTACH PARTITION parts_b FOR VALUES IN ('b')}, q{SELECT test.replicate('parts')});
-same('partitions', q{INSERT INTO parts SELECT i, CASE WHEN i % 2 = 0 THEN 'a' ELSE 'b' END, i FROM generate_series(1, 10) i});
-same('rows move between them', q{UPDATE parts SET region = 'a', x = 0 WHERE id < 4}, q{UPDATE parts SET region = 'b' WHERE id IN (2, 8)}, 'UPDATE parts SET x = -x');
-same('and back', q{UPDATE parts SET region = 'b' WHERE id = 4}, q{UPDATE parts SET region = 'a' WHERE id = 4});
+	'CREATE TABLE parts_b (x int, gone int, region text NOT NULL, id int NOT NULL)',
+	'ALTER TABLE parts_b DROP gone',
+	q{ALTER TABLE parts ATTACH PARTITION parts_b FOR VALUES IN ('b')},
+	q{SELECT test.replicate('parts')});
+same('partitions',
+	q{INSERT INTO parts SELECT i, CASE WHEN i % 2 = 0 THEN 'a' ELSE 'b' END, i FROM generate_series(1, 10) i}
+);
+same(
+	'rows move between them',
+	q{UPDATE parts SET region = 'a', x = 0 WHERE id < 4},
+	q{UPDATE parts SET region = 'b' WHERE id IN (2, 8)},
+	'UPDATE parts SET x = -x');
+same(
+	'and back',
+	q{UPDATE parts SET region = 'b' WHERE id = 4},
+	q{UPDATE parts SET region = 'a' WHERE id = 4});
 same('TRUNCATE of all partitions', 'TRUNCATE parts', q{INSERT INTO parts VALUES (1, 'a', 1)});
 
 # --- columns and values ---
 
-define('CREATE TABLE columns (gone int, id int GENERATED ALWAYS AS IDENTITY PRIMARY KEY, a int, twice int GENERATED ALWAYS AS (a * 2) STORED, gone_too text, z text)',
-	'ALTER TABLE columns DROP gone, DROP gone_too', q{SELECT test.replicate('columns')});
-same('generated and identity columns', 'INSERT INTO columns (a) VALUES (1), (2), (3)', 'UPDATE columns SET a = 10 WHERE id = 2',
+define(
+	'CREATE TABLE columns (gone int, id int GENERATED ALWAYS AS IDENTITY PRIMARY KEY, a int, twice int GENERATED ALWAYS AS (a * 2) STORED, gone_too text, z text)',
+	'ALTER TABLE columns DROP gone, DROP gone_too',
+	q{SELECT test.replicate('columns')});
+same(
+	'generated and identity columns',
+	'INSERT INTO columns (a) VALUES (1), (2), (3)',
+	'UPDATE columns SET a = 10 WHERE id = 2',
 	q{INSERT INTO columns (id, a, z) OVERRIDING SYSTEM VALUE VALUES (77, 7, 'z')});
 define('ALTER TABLE columns ADD late int DEFAULT 5');
-same('a column that old rows do not store', q{UPDATE columns SET z = 'y' WHERE id = 1}, 'UPDATE columns SET late = 6 WHERE id = 2');
+same(
+	'a column that old rows do not store',
+	q{UPDATE columns SET z = 'y' WHERE id = 1},
+	'UPDATE columns SET late = 6 WHERE id = 2');
 
-my $xml = $node->psql('postgres', q{SELECT '<a/>'::xml}) == 0 ? 'xml' : 'text';    # a server may be built without libxml
-define(q{CREATE TYPE mood AS ENUM ('sad', 'ok')}, 'CREATE DOMAIN positive AS int CHECK (VALUE > 0)', 'CREATE TYPE pair AS (m mood, t timestamptz, f float8, i interval)',
+my $xml =
+  $node->psql('postgres', q{SELECT '<a/>'::xml}) == 0
+  ? 'xml'
+  : 'text';    # a server may be built without libxml
+define(
+	q{CREATE TYPE mood AS ENUM ('sad', 'ok')}, 'CREATE DOMAIN positive AS int CHECK (VALUE > 0)',
+	'CREATE TYPE pair AS (m mood, t timestamptz, f float8, i interval)',
 	'CREATE TYPE span AS RANGE (subtype = float8)',
 	'CREATE TABLE kinds (id text PRIMARY KEY, m mood, mm mood[], p positive, pp positive[], c pair, cc pair[], s span, n numeric, f float8, g float4,
-		i interval, w timestamptz, d date, j jsonb, js json, b bytea, r int4range, nr nummultirange, a int[], ta text[], u uuid, bits varbit, ip inet, x ' . $xml . ', v varchar(5), ch char(5),
-		cl regclass, "C" "char", o bool, nm name, ts tsvector, pt point, money money, tz timetz)', q{SELECT test.replicate('kinds')});
+		i interval, w timestamptz, d date, j jsonb, js json, b bytea, r int4range, nr nummultirange, a int[], ta text[], u uuid, bits varbit, ip inet, x '
+	  . $xml
+	  . ', v varchar(5), ch char(5),
+		cl regclass, "C" "char", o bool, nm name, ts tsvector, pt point, money money, tz timetz)',
+	q{SELECT test.replicate('kinds')});
 my @values = (
 	q{('null')},
 	q{('user', 'ok', '{sad,NULL,ok}', 3, '{1,2}', '(sad,"2020-02-29 12:00+05",0.1,)', ARRAY['(ok,infinity,1e-300,1 year)'::pair, NULL], '[0.1,1e100)')},
@@ -308,29 +445,57 @@ my @values = (
 	q{('large', NULL, NULL, NULL, NULL, NULL, NULL, NULL, repeat('9', 1000)::numeric + 0.50, 1.7976931348623157e308, 3.4e38, '1 year -2 days 03:04:05.000006', 'infinity', '5874897-12-31', '{"a": [1, "\u00e9", null, 1.10]}', '[]', '\x00ff0001',
 		'[,5)', '{[1,2),[3.5,)}', '[-3:-1]={1,NULL,3}', ARRAY['a,"b', 'NULL', NULL, E'\u00fc\n'], gen_random_uuid(), B'10101', '10.0.0.1/8', '<a b="1">c</a>', E'\u00fc\u00fc', 'a ',
 		'pg_class', 'x', true, 'a name', 'a:1A fat:2B,4C cat:5', '(1.5,-0)', '12.34', '12:34:56.789+05:30')},
-	q{('not a number', NULL, NULL, NULL, NULL, NULL, NULL, NULL, 'NaN', 'NaN', '-Infinity', '0', '-infinity', 'infinity')});
-same('values of all kinds', "INSERT INTO kinds VALUES $values[0]", map { "INSERT INTO kinds VALUES $_" } @values[ 1 .. $#values ]);
-sql('one', q{SET datestyle = 'SQL, DMY'}, 'SET intervalstyle = sql_standard', 'SET extra_float_digits = -15', 'SET timezone = "Asia/Kolkata"', 'SET bytea_output = escape');
-sql('two', 'SET search_path = test', 'SET intervalstyle = sql_standard', q{SET datestyle = 'Postgres, MDY'});
+	q{('not a number', NULL, NULL, NULL, NULL, NULL, NULL, NULL, 'NaN', 'NaN', '-Infinity', '0', '-infinity', 'infinity')}
+);
+same(
+	'values of all kinds',
+	"INSERT INTO kinds VALUES $values[0]",
+	map { "INSERT INTO kinds VALUES $_" } @values[ 1 .. $#values ]);
+sql('one',
+	q{SET datestyle = 'SQL, DMY'},
+	'SET intervalstyle = sql_standard',
+	'SET extra_float_digits = -15',
+	'SET timezone = "Asia/Kolkata"',
+	'SET bytea_output = escape');
+sql('two',
+	'SET search_path = test',
+	'SET intervalstyle = sql_standard',
+	q{SET datestyle = 'Postgres, MDY'});
 sql($_, 'SET client_encoding = latin1') foreach 'one', 'two';
-same('whatever the settings of the sessions', q{UPDATE kinds SET id = id || '2'}, q{UPDATE kinds SET cl = 't' WHERE id = 'large2'},
-	q{INSERT INTO kinds (id, c) VALUES ('settings', ROW('ok', '2020-12-11 10:09:08.7+00', 0.1::float8 + 0.2::float8, '-1 day -02:03'))});
+same(
+	'whatever the settings of the sessions',
+	q{UPDATE kinds SET id = id || '2'},
+	q{UPDATE kinds SET cl = 't' WHERE id = 'large2'},
+	q{INSERT INTO kinds (id, c) VALUES ('settings', ROW('ok', '2020-12-11 10:09:08.7+00', 0.1::float8 + 0.2::float8, '-1 day -02:03'))}
+);
 sql($_, 'RESET ALL') foreach 'one', 'two';
 
-$node->safe_psql('postgres', q{CREATE DATABASE latin TEMPLATE template0 ENCODING 'latin1' LOCALE 'C'});
+$node->safe_psql('postgres',
+	q{CREATE DATABASE latin TEMPLATE template0 ENCODING 'latin1' LOCALE 'C'});
 $client{latin} = RaftClient->connect($node, dbname => 'latin');
 sql('latin', $functions, 'CREATE TABLE t (id int PRIMARY KEY, u int, x text, y int)');
-my ($latin, $greek) = map { changes_of("INSERT INTO t VALUES (0, 0, E'$_', 0)") } '\\u00fc', '\\u03b1';
+my ($latin, $greek) = map { changes_of("INSERT INTO t VALUES (0, 0, E'$_', 0)") } '\\u00fc',
+  '\\u03b1';
 sql('latin', "SELECT test_apply('\\x$latin')", 'SET client_encoding = latin1');
-is(sql('latin', q{SELECT ascii(x) || ' ' || octet_length(x) FROM t}), '252 1', 'text gets the encoding of the database');
+is(sql('latin', q{SELECT ascii(x) || ' ' || octet_length(x) FROM t}),
+	'252 1', 'text gets the encoding of the database');
 like(failure('latin', "SELECT test_apply('\\x$greek')"), qr/^22P05/, 'or is refused');
 
 my $long_value = q{(SELECT string_agg(md5(i::text), '') FROM generate_series(1, 3000) i)};
-define('CREATE TABLE long (id text PRIMARY KEY, a text, b text, n int)', 'ALTER TABLE long ALTER a SET STORAGE external', q{SELECT test.replicate('long')});
-same('values that are stored elsewhere', "INSERT INTO long VALUES ('1', $long_value, repeat('x', 100000), 1), ('2', $long_value, $long_value, 1)",
+define(
+	'CREATE TABLE long (id text PRIMARY KEY, a text, b text, n int)',
+	'ALTER TABLE long ALTER a SET STORAGE external',
+	q{SELECT test.replicate('long')});
+same(
+	'values that are stored elsewhere',
+	"INSERT INTO long VALUES ('1', $long_value, repeat('x', 100000), 1), ('2', $long_value, $long_value, 1)",
 	"INSERT INTO long VALUES (left($long_value, 2500), 'a', 'b', 1)");
-cmp_ok(length(same('unchanged ones', 'UPDATE long SET n = 2', 'UPDATE long SET n = 3')), '<', 20000, 'are not sent');
-same('changed ones', "UPDATE long SET a = a || 'x', b = n::text WHERE id = '1'", q{UPDATE long SET id = '3' WHERE id = '2'});
+cmp_ok(length(same('unchanged ones', 'UPDATE long SET n = 2', 'UPDATE long SET n = 3')),
+	'<', 20000, 'are not sent');
+same(
+	'changed ones',
+	"UPDATE long SET a = a || 'x', b = n::text WHERE id = '1'",
+	q{UPDATE long SET id = '3' WHERE id = '2'});
 same('a key that is stored elsewhere', 'DELETE FROM long WHERE length(id) > 10');
 
 # --- differences between the nodes ---
@@ -346,21 +511,41 @@ repeat('DELETE FROM t', @rows);
 my $update = changes_of('UPDATE t SET y = 0 WHERE id = 2');
 my $delete = changes_of('DELETE FROM t WHERE id = 2');
 my $insert = changes_of('INSERT INTO t VALUES (9, 9)');
-differs('a row to be updated is missing', qr/table "t" differs.*no row with \(id\)=\(2\)/, $update, 'DELETE FROM t WHERE id = 2');
-differs('a row to be deleted is missing', qr/table "t" differs.*no row with \(id\)=\(2\)/, $delete, 'DELETE FROM t WHERE id = 2');
-differs('a row to be inserted is there', qr/table "t" differs.*\(id\)=\(9\)/, $insert, 'INSERT INTO t VALUES (9, 10)');
-differs('or its unique value, although that is only checked later elsewhere', qr/table "t" differs.*"t_u_key"/, $insert, 'SET CONSTRAINTS ALL DEFERRED', 'INSERT INTO t VALUES (10, 9)');
-differs('a column is missing', qr/not defined as on the other nodes.*"y"/, $update, 'ALTER TABLE t DROP y');
-differs('there is another column', qr/"new"/, $update, 'ALTER TABLE t ADD new int');
-differs('a column has another type', qr/"y"/, $update, 'ALTER TABLE t ALTER y TYPE bigint');
-differs('a column may not be null', qr/"y"/, $insert, 'ALTER TABLE t ALTER y SET NOT NULL');
-differs('the key is another one', qr/"id"/, $update, 'ALTER TABLE t DROP CONSTRAINT t_pkey, ALTER u SET NOT NULL, ADD PRIMARY KEY (u)');
+differs(
+	'a row to be updated is missing',
+	qr/table "t" differs.*no row with \(id\)=\(2\)/,
+	$update, 'DELETE FROM t WHERE id = 2');
+differs(
+	'a row to be deleted is missing',
+	qr/table "t" differs.*no row with \(id\)=\(2\)/,
+	$delete, 'DELETE FROM t WHERE id = 2');
+differs(
+	'a row to be inserted is there',
+	qr/table "t" differs.*\(id\)=\(9\)/,
+	$insert, 'INSERT INTO t VALUES (9, 10)');
+differs(
+	'or its unique value, although that is only checked later elsewhere',
+	qr/table "t" differs.*"t_u_key"/,
+	$insert,
+	'SET CONSTRAINTS ALL DEFERRED',
+	'INSERT INTO t VALUES (10, 9)');
+differs(
+	'a column is missing',
+	qr/not defined as on the other nodes.*"y"/,
+	$update, 'ALTER TABLE t DROP y');
+differs('there is another column',   qr/"new"/, $update, 'ALTER TABLE t ADD new int');
+differs('a column has another type', qr/"y"/,   $update, 'ALTER TABLE t ALTER y TYPE bigint');
+differs('a column may not be null',  qr/"y"/,   $insert, 'ALTER TABLE t ALTER y SET NOT NULL');
+differs('the key is another one',
+	qr/"id"/, $update,
+	'ALTER TABLE t DROP CONSTRAINT t_pkey, ALTER u SET NOT NULL, ADD PRIMARY KEY (u)');
 like(failure_to_apply($update, 'DROP TABLE t'), qr/^42P01 .*"public.t"/, 'the table is missing');
 
 my $other = RaftClient->connect($node, dbname => 'two');
 $other->query('BEGIN');
 $other->query('SELECT * FROM t FOR KEY SHARE');
-is(failure_to_apply($update, q{SET LOCAL lock_timeout = '5s'}), '  ', 'an update that changes no key waits for no key share lock');
+is(failure_to_apply($update, q{SET LOCAL lock_timeout = '5s'}),
+	'  ', 'an update that changes no key waits for no key share lock');
 $other->close;
 
 # --- tables that cannot be replicated ---
@@ -369,30 +554,58 @@ define('CREATE TABLE keyless (id int NOT NULL, x int)', q{SELECT test.replicate(
 repeat('INSERT INTO keyless VALUES (1, 1)');
 sub keyless { return failure('one', @_, 'UPDATE keyless SET x = 2') }
 like(keyless(), qr/^55000 .*no primary key/, 'a table without a key');
-like(keyless('ALTER TABLE keyless ADD PRIMARY KEY (id) DEFERRABLE'), qr/^55000 .*deferrable/, 'one with a deferrable key');
-like(keyless('ALTER TABLE keyless ADD PRIMARY KEY (id)', 'ALTER TABLE keyless REPLICA IDENTITY NOTHING'), qr/^55000 .*NOTHING/, 'one whose replica identity is NOTHING');
-define('CREATE UNIQUE INDEX keyless_id ON keyless (id)', 'ALTER TABLE keyless REPLICA IDENTITY USING INDEX keyless_id');
-same('the index of its replica identity is enough', 'INSERT INTO keyless VALUES (3, 1), (2, 2)', 'UPDATE keyless SET x = 3 WHERE id = 2', 'DELETE FROM keyless WHERE id = 1');
+like(
+	keyless('ALTER TABLE keyless ADD PRIMARY KEY (id) DEFERRABLE'),
+	qr/^55000 .*deferrable/,
+	'one with a deferrable key');
+like(
+	keyless(
+		'ALTER TABLE keyless ADD PRIMARY KEY (id)',
+		'ALTER TABLE keyless REPLICA IDENTITY NOTHING'),
+	qr/^55000 .*NOTHING/,
+	'one whose replica identity is NOTHING');
+define('CREATE UNIQUE INDEX keyless_id ON keyless (id)',
+	'ALTER TABLE keyless REPLICA IDENTITY USING INDEX keyless_id');
+same(
+	'the index of its replica identity is enough',
+	'INSERT INTO keyless VALUES (3, 1), (2, 2)',
+	'UPDATE keyless SET x = 3 WHERE id = 2',
+	'DELETE FROM keyless WHERE id = 1');
 
-define('CREATE TABLE bag (x int, y text, z json)', 'ALTER TABLE bag REPLICA IDENTITY FULL', q{SELECT test.replicate('bag')});
-same('the whole row can be the key', q{INSERT INTO bag SELECT i % 5, nullif(i % 3, 0), '{}' FROM generate_series(1, 50) i});
-same('also of equal rows', 'DELETE FROM bag WHERE ctid IN (SELECT min(ctid) FROM bag GROUP BY x, y)', 'UPDATE bag SET y = x, x = NULL WHERE x > 2', 'UPDATE bag SET x = 9 WHERE x IS NULL AND random() < 0.5');
+define(
+	'CREATE TABLE bag (x int, y text, z json)',
+	'ALTER TABLE bag REPLICA IDENTITY FULL',
+	q{SELECT test.replicate('bag')});
+same('the whole row can be the key',
+	q{INSERT INTO bag SELECT i % 5, nullif(i % 3, 0), '{}' FROM generate_series(1, 50) i});
+same(
+	'also of equal rows',
+	'DELETE FROM bag WHERE ctid IN (SELECT min(ctid) FROM bag GROUP BY x, y)',
+	'UPDATE bag SET y = x, x = NULL WHERE x > 2',
+	'UPDATE bag SET x = 9 WHERE x IS NULL AND random() < 0.5');
 
 # --- privileges ---
 
 define('CREATE TABLE owned (id int PRIMARY KEY, x int)', q{SELECT test.replicate('owned')});
-sql('two', 'CREATE ROLE owner', 'GRANT ALL ON SCHEMA public TO owner', 'ALTER TABLE owned OWNER TO owner',
+sql('two',
+	'CREATE ROLE owner',
+	'GRANT ALL ON SCHEMA public TO owner',
+	'ALTER TABLE owned OWNER TO owner',
 	q{CREATE FUNCTION test.who(int) RETURNS text IMMUTABLE LANGUAGE plpgsql AS $$ BEGIN RAISE EXCEPTION 'called by %', current_user; END $$},
 	'CREATE INDEX ON owned (test.who(x))');
 sql('two', 'GRANT USAGE ON SCHEMA test TO owner');
-like(failure_to_apply(changes_of('INSERT INTO owned VALUES (1, 1)')), qr/called by owner/, 'functions of indexes run as the owner of the table');
+like(
+	failure_to_apply(changes_of('INSERT INTO owned VALUES (1, 1)')),
+	qr/called by owner/,
+	'functions of indexes run as the owner of the table');
 sql('one', q{SELECT raft_unreplicate_table('owned')});
 define('DROP TABLE owned');
 
 # --- damage ---
 
 # Each damaged copy is applied, and undone.  Returns how often it ended in each SQLSTATE.
-sql('two', q{CREATE FUNCTION test.damage(changes bytea, OUT states jsonb) LANGUAGE plpgsql SET session_replication_role = replica AS $$
+sql('two',
+	q{CREATE FUNCTION test.damage(changes bytea, OUT states jsonb) LANGUAGE plpgsql SET session_replication_role = replica AS $$
 	DECLARE damaged bytea; state text; message text;
 	BEGIN
 		states := '{}';
@@ -421,12 +634,20 @@ sql('two', q{CREATE FUNCTION test.damage(changes bytea, OUT states jsonb) LANGUA
 			states := states || jsonb_build_object(state, coalesce((states ->> state)::int, 0) + 1);
 		END LOOP;
 	END $$});
-my $rich = changes_of('UPDATE t SET y = 0, x = NULL WHERE id = 2', 'DELETE FROM t WHERE id = 1', 'INSERT INTO t VALUES (100, 100)', 'TRUNCATE busy',
-	q{INSERT INTO busy VALUES (1000, 1)}, q{UPDATE kinds SET n = -n, tz = now()}, q{INSERT INTO kinds (id, cc, s, nr, a, ta, ts, bits, ip) SELECT id || '3', cc, s, nr, a, ta, ts, bits, ip FROM kinds WHERE id <> 'settings'});
+my $rich = changes_of(
+	'UPDATE t SET y = 0, x = NULL WHERE id = 2',
+	'DELETE FROM t WHERE id = 1',
+	'INSERT INTO t VALUES (100, 100)',
+	'TRUNCATE busy',
+	q{INSERT INTO busy VALUES (1000, 1)},
+	q{UPDATE kinds SET n = -n, tz = now()},
+	q{INSERT INTO kinds (id, cc, s, nr, a, ta, ts, bits, ip) SELECT id || '3', cc, s, nr, a, ta, ts, bits, ip FROM kinds WHERE id <> 'settings'}
+);
 my $states = sql('two', "SELECT test.damage('\\x$rich')");
 my $before = sql('two', q{SELECT test.contents('%')});
-my @cut = $states =~ /"cut (\w+)"/g;
-is(join(' ', grep { $_ ne 'XX001' && $_ ne 'RAFT0' } @cut), '', 'whatever is cut off is noticed, except whole rows');
+my @cut    = $states =~ /"cut (\w+)"/g;
+is(join(' ', grep { $_ ne 'XX001' && $_ ne 'RAFT0' } @cut),
+	'', 'whatever is cut off is noticed, except whole rows');
 like($states, qr/"XX001"/, 'damaged bytes are refused');
 unlike($states, qr/"XX000/, 'always for a reason that we know');
 is(sql('two', q{SELECT test.contents('%')}), $before, 'and the server lives');
@@ -434,11 +655,13 @@ note($states);
 
 # --- random transactions ---
 
-define('CREATE TABLE r1 (id int PRIMARY KEY, u int, v int, UNIQUE (u) DEFERRABLE, EXCLUDE USING btree (v WITH =) WHERE (v > 5))',
+define(
+	'CREATE TABLE r1 (id int PRIMARY KEY, u int, v int, UNIQUE (u) DEFERRABLE, EXCLUDE USING btree (v WITH =) WHERE (v > 5))',
 	'CREATE TABLE r2 (a int, b int, c numeric, d text, PRIMARY KEY (a, b), FOREIGN KEY (b) REFERENCES r1 ON DELETE CASCADE ON UPDATE CASCADE)',
 	'CREATE UNIQUE INDEX ON r2 (c) WHERE a > 3', 'CREATE UNIQUE INDEX ON r2 ((c + a), b)',
 	'CREATE TABLE r3 (id int, part int, x int, PRIMARY KEY (id, part)) PARTITION BY LIST (part)',
-	'CREATE TABLE r3_0 PARTITION OF r3 FOR VALUES IN (0)', 'CREATE TABLE r3_1 PARTITION OF r3 FOR VALUES IN (1)', 'CREATE UNIQUE INDEX ON r3 (x, part)',
+	'CREATE TABLE r3_0 PARTITION OF r3 FOR VALUES IN (0)',
+	'CREATE TABLE r3_1 PARTITION OF r3 FOR VALUES IN (1)', 'CREATE UNIQUE INDEX ON r3 (x, part)',
 	q{CREATE FUNCTION test.n(most int) RETURNS int LANGUAGE sql AS 'SELECT floor(random() * most)::int'},
 	q{CREATE FUNCTION test.follow() RETURNS trigger LANGUAGE plpgsql AS $$
 		BEGIN
@@ -451,7 +674,8 @@ define('CREATE TABLE r1 (id int PRIMARY KEY, u int, v int, UNIQUE (u) DEFERRABLE
 		END $$},
 	'CREATE TRIGGER a_follow AFTER INSERT OR UPDATE ON r1 FOR EACH ROW EXECUTE FUNCTION test.follow()',
 	q{SELECT test.replicate('r1', 'r2', 'r3')});
-sql('one', q{CREATE TABLE test.runs (seed int PRIMARY KEY, changes bytea, contents text, errors int)},
+sql('one',
+	q{CREATE TABLE test.runs (seed int PRIMARY KEY, changes bytea, contents text, errors int)},
 	q{CREATE SEQUENCE test.errors},
 	q{CREATE FUNCTION test.act(depth int) RETURNS void LANGUAGE plpgsql AS $$
 		BEGIN
@@ -509,7 +733,8 @@ sql('one', q{CREATE TABLE test.runs (seed int PRIMARY KEY, changes bytea, conten
 				COMMIT;
 			END LOOP;
 		END $$});
-sql('two', q{CREATE TABLE test.runs (seed int PRIMARY KEY, changes bytea, contents text, errors int)},
+sql('two',
+	q{CREATE TABLE test.runs (seed int PRIMARY KEY, changes bytea, contents text, errors int)},
 	q{CREATE PROCEDURE test.repeat() LANGUAGE plpgsql AS $$
 		DECLARE run record;
 		BEGIN
@@ -527,12 +752,15 @@ sql('two', q{CREATE TABLE test.runs (seed int PRIMARY KEY, changes bytea, conten
 			END LOOP;
 		END $$});
 my $seeds = $long ? 50000 : 1500;
-my $file = $node->basedir . '/runs';
+my $file  = $node->basedir . '/runs';
 sql('one', "CALL test.run(1, $seeds)", "COPY test.runs TO '$file'");
 sql('two', "COPY test.runs FROM '$file'");
 my $error = $client{two}->query('CALL test.repeat()')->{error} // {};
-is($error->{M} // '', '', "$seeds random transactions have the same effects elsewhere") or diag($error->{D} // '');
-my $summary = sql('one', q{SELECT concat_ws(' ', count(changes), count(DISTINCT contents), sum(length(changes)), (SELECT last_value FROM test.errors)) FROM test.runs});
+is($error->{M} // '', '', "$seeds random transactions have the same effects elsewhere")
+  or diag($error->{D} // '');
+my $summary = sql('one',
+	q{SELECT concat_ws(' ', count(changes), count(DISTINCT contents), sum(length(changes)), (SELECT last_value FROM test.errors)) FROM test.runs}
+);
 note("transactions with changes, different contents, bytes, errors: $summary");
 cmp_ok((split ' ', $summary)[1], '>', $seeds / 4, 'and they do many different things');
 

@@ -1,4 +1,5 @@
-# Sequences of replicated tables: no value of a committed row is given out again, whichever node leads.
+# Sequences of replicated tables: no value of a committed row is given out again, whichever node
+# leads.
 
 use strict;
 use warnings;
@@ -11,8 +12,11 @@ use Test::More;
 use Time::HiRes qw(sleep);
 
 my $rounds  = $ENV{RAFT_ROUNDS} || 4;
-my $cluster = RaftCluster->new(nodes => [qw(a b c)], spares => ['d'], settings => { 'raft_pg.sequence_gap' => 0 });
-my $leader  = $cluster->start;
+my $cluster = RaftCluster->new(
+	nodes    => [qw(a b c)],
+	spares   => ['d'],
+	settings => { 'raft_pg.sequence_gap' => 0 });
+my $leader = $cluster->start;
 
 $cluster->node($_)->safe_psql(
 	'postgres', q{
@@ -34,9 +38,11 @@ $cluster->node($_)->safe_psql(
 	CREATE TABLE late (id int PRIMARY KEY);
 	GRANT ALL ON ALL TABLES IN SCHEMA public TO clerk;
 	GRANT ALL ON ALL SEQUENCES IN SCHEMA public TO clerk;
-	CREATE TABLE turns (at timestamptz DEFAULT clock_timestamp() PRIMARY KEY)}) foreach $cluster->names;
+	CREATE TABLE turns (at timestamptz DEFAULT clock_timestamp() PRIMARY KEY)}
+) foreach $cluster->names;
 
-# Executes statements on the leader, one after the other, and returns the first value of the last one.
+# Executes statements on the leader, one after the other, and returns the first value of the last
+# one.
 sub leader_does
 {
 	my (@statements) = @_;
@@ -60,7 +66,8 @@ sub lead_on
 
 	$next //= ($cluster->others($leader))[0];
 	$cluster->value($leader, "SELECT raft_transfer_leadership('$next')");
-	$cluster->wait_until("$next to lead", sub { defined $cluster->value($next, q{INSERT INTO turns DEFAULT VALUES RETURNING 1}) });
+	$cluster->wait_until("$next to lead",
+		sub { defined $cluster->value($next, q{INSERT INTO turns DEFAULT VALUES RETURNING 1}) });
 	$leader = $next;
 	return;
 }
@@ -72,85 +79,130 @@ sub continues
 
 	leader_does(@statements) if @statements;
 	lead_on();
-	is(eval { leader_does("INSERT INTO $table DEFAULT VALUES RETURNING id") } // $@, $expected, $what);
+	is(eval { leader_does("INSERT INTO $table DEFAULT VALUES RETURNING id") } // $@,
+		$expected, $what);
 	return;
 }
 
 leader_does('INSERT INTO filled SELECT FROM generate_series(1, 50)');
-leader_does("SELECT raft_replicate_table('$_')") foreach qw(turns serials identities ones others cached falling cycling parts filled late);
+leader_does("SELECT raft_replicate_table('$_')")
+  foreach qw(turns serials identities ones others cached falling cycling parts filled late);
 
 # --- each kind ---
 
 continues('what a table contained when it was first replicated', 'filled', 51);
 continues('serial', 'serials', 4, 'INSERT INTO serials SELECT FROM generate_series(1, 3)');
-continues('GENERATED ALWAYS AS IDENTITY', 'identities', 4, 'INSERT INTO identities SELECT FROM generate_series(1, 3)');
-continues('a sequence that two tables use', 'others', 4, 'INSERT INTO ones SELECT FROM generate_series(1, 3)');
-continues('one that goes down', 'falling', -7, 'INSERT INTO falling SELECT FROM generate_series(1, 3)');
-continues('one that begins again', 'cycling', 3, 'INSERT INTO cycling SELECT FROM generate_series(1, 11)');
-continues('and does so between two transactions', 'cycling', 2, 'INSERT INTO cycling SELECT FROM generate_series(1, 3)',
+continues('GENERATED ALWAYS AS IDENTITY',
+	'identities', 4, 'INSERT INTO identities SELECT FROM generate_series(1, 3)');
+continues('a sequence that two tables use',
+	'others', 4, 'INSERT INTO ones SELECT FROM generate_series(1, 3)');
+continues('one that goes down',
+	'falling', -7, 'INSERT INTO falling SELECT FROM generate_series(1, 3)');
+continues('one that begins again',
+	'cycling', 3, 'INSERT INTO cycling SELECT FROM generate_series(1, 11)');
+continues(
+	'and does so between two transactions',
+	'cycling', 2,
+	'INSERT INTO cycling SELECT FROM generate_series(1, 3)',
 	'INSERT INTO cycling SELECT FROM generate_series(1, 4)');
-continues('and nearly comes back to where it was', 'cycling', 1, 'INSERT INTO cycling SELECT FROM generate_series(1, 7)');
+continues('and nearly comes back to where it was',
+	'cycling', 1, 'INSERT INTO cycling SELECT FROM generate_series(1, 7)');
 leader_does('INSERT INTO parts (part) SELECT 1 FROM generate_series(1, 3)');
 lead_on();
-is(eval { leader_does('INSERT INTO parts (part) VALUES (1) RETURNING id') } // $@, 4, 'a partitioned table');
+is(eval { leader_does('INSERT INTO parts (part) VALUES (1) RETURNING id') } // $@,
+	4, 'a partitioned table');
 
 # --- TRUNCATE .. RESTART IDENTITY, setval() ---
 
-continues('what a savepoint has undone does not count', 'serials', 7, 'BEGIN', 'INSERT INTO serials DEFAULT VALUES', 'SAVEPOINT s',
-	'TRUNCATE serials RESTART IDENTITY', 'INSERT INTO serials DEFAULT VALUES', 'ROLLBACK TO s', 'INSERT INTO serials DEFAULT VALUES', 'COMMIT');
-continues('RESTART IDENTITY', 'serials', 2, 'TRUNCATE serials RESTART IDENTITY', 'INSERT INTO serials DEFAULT VALUES');
-continues('setval(), without any change of a row', 'serials', 1001, q{SELECT setval('serials_id_seq', 1000)});
-continues('but nobody else takes it back', 'serials', 1002, q{SELECT setval('serials_id_seq', 500)});
+continues(
+	'what a savepoint has undone does not count',
+	'serials',
+	7,
+	'BEGIN',
+	'INSERT INTO serials DEFAULT VALUES',
+	'SAVEPOINT s',
+	'TRUNCATE serials RESTART IDENTITY',
+	'INSERT INTO serials DEFAULT VALUES',
+	'ROLLBACK TO s',
+	'INSERT INTO serials DEFAULT VALUES',
+	'COMMIT');
+continues(
+	'RESTART IDENTITY',
+	'serials', 2,
+	'TRUNCATE serials RESTART IDENTITY',
+	'INSERT INTO serials DEFAULT VALUES');
+continues('setval(), without any change of a row',
+	'serials', 1001, q{SELECT setval('serials_id_seq', 1000)});
+continues('but nobody else takes it back', 'serials', 1002,
+	q{SELECT setval('serials_id_seq', 500)});
 
 # --- values that a session keeps ---
 
-my $first = $leader;
+my $first  = $leader;
 my $keeper = $cluster->client($first);
-$keeper->query(q{SELECT nextval('cached_id_seq')});		# the others do not hear of it
+$keeper->query(q{SELECT nextval('cached_id_seq')});    # the others do not hear of it
 lead_on();
 leader_does('INSERT INTO cached SELECT FROM generate_series(1, 60)');
 lead_on($first);
 my $result = $keeper->query('INSERT INTO cached DEFAULT VALUES RETURNING id');
-is($result->{error} ? $result->{error}{M} : '', '', 'a session does not use the values that it kept when another node has led since');
+is($result->{error} ? $result->{error}{M} : '',
+	'', 'a session does not use the values that it kept when another node has led since');
 
 # --- which sequences belong to a table ---
 
 my $session = $cluster->client($leader);
 $session->query('INSERT INTO late VALUES (1000)');
-$cluster->node($_)->safe_psql('postgres', q{ALTER SEQUENCE free OWNED BY late.id}) foreach $cluster->names;
+$cluster->node($_)->safe_psql('postgres', q{ALTER SEQUENCE free OWNED BY late.id})
+  foreach $cluster->names;
 $session->query(q{INSERT INTO late VALUES (1000 + nextval('free')), (1000 + nextval('free'))});
 lead_on();
 is(leader_does(q{SELECT nextval('free')}), 3, 'a sequence belongs to a table that owns it');
 $session = $cluster->client($leader);
 $session->query('INSERT INTO late VALUES (2000)');
-$cluster->node($_)->safe_psql('postgres', q{SET raft_pg.replicate_ddl = off; ALTER TABLE late ALTER id SET DEFAULT nextval('"späte"')}) foreach $cluster->names;
+$cluster->node($_)
+  ->safe_psql('postgres',
+	q{SET raft_pg.replicate_ddl = off; ALTER TABLE late ALTER id SET DEFAULT nextval('"späte"')})
+  foreach $cluster->names;
 $session->query('INSERT INTO late DEFAULT VALUES');
 continues('or uses it in a default', 'late', 2);
 
 # --- differences between the nodes ---
 
 my ($follower) = $cluster->others($leader);
+
 sub stops_with
 {
 	my ($what, $message) = @_;
-	return ok($cluster->wait_until($what, sub { ($cluster->value($follower, 'SELECT apply_error FROM pg_stat_raft') // '') =~ $message }), $what);
+	return ok(
+		$cluster->wait_until(
+			$what,
+			sub {
+				($cluster->value($follower, 'SELECT apply_error FROM pg_stat_raft') // '') =~
+				  $message;
+			}),
+		$what);
 }
 
 sub goes_on
 {
 	my ($what) = @_;
 	my $last = leader_does('INSERT INTO late DEFAULT VALUES RETURNING id');
-	return ok($cluster->wait_until($what, sub { $cluster->value($follower, "SELECT 1 FROM late WHERE id = $last") }), $what);
+	return ok(
+		$cluster->wait_until(
+			$what, sub { $cluster->value($follower, "SELECT 1 FROM late WHERE id = $last") }),
+		$what);
 }
 
 $cluster->node($follower)->safe_psql('postgres', 'ALTER SEQUENCE "späte" RENAME TO hidden');
 leader_does('INSERT INTO late DEFAULT VALUES');
-stops_with('a node waits for a sequence that it lacks', qr/sequence "public.späte".* does not exist/);
+stops_with('a node waits for a sequence that it lacks',
+	qr/sequence "public.späte".* does not exist/);
 $cluster->node($follower)->safe_psql('postgres', 'ALTER SEQUENCE hidden RENAME TO "späte"');
 goes_on('and then continues');
 $cluster->node($follower)->safe_psql('postgres', 'ALTER SEQUENCE "späte" MAXVALUE 50');
 leader_does(q{SELECT setval('"späte"', 100)});
-stops_with('a sequence that ends earlier here', qr/sequence "späte" is not defined as on the other nodes/);
+stops_with('a sequence that ends earlier here',
+	qr/sequence "späte" is not defined as on the other nodes/);
 $cluster->node($follower)->safe_psql('postgres', 'ALTER SEQUENCE "späte" NO MAXVALUE');
 goes_on('has to be altered');
 
@@ -160,7 +212,8 @@ foreach my $user ('clerk', undef)
 {
 	my $client = $cluster->client($follower, user => $user);
 	$result = $client->query(q{SELECT setval('serials_id_seq', 1)});
-	is(($result->{error} // {})->{C}, '25006', ($user // 'a superuser') . ' cannot set a sequence on a follower');
+	is(($result->{error} // {})->{C},
+		'25006', ($user // 'a superuser') . ' cannot set a sequence on a follower');
 }
 
 # --- the gap ---
@@ -179,17 +232,32 @@ continues('but never the rest of a sequence', 'cycling', $last % 9 + 1);
 
 $cluster->start_spares('d');
 $cluster->node('d')->safe_psql('postgres', 'CREATE ROLE clerk LOGIN');
-$cluster->node('d')->safe_psql('postgres', "SELECT raft_start('d', join_to => '" . $cluster->conninfo($leader) . "')");
-$cluster->wait_until('d to vote', sub { ($cluster->value($leader, q{SELECT role FROM raft.members WHERE node = 'd'}) // '') eq 'voter' });
+$cluster->node('d')
+  ->safe_psql('postgres',
+	"SELECT raft_start('d', join_to => '" . $cluster->conninfo($leader) . "')");
+$cluster->wait_until(
+	'd to vote',
+	sub {
+		($cluster->value($leader, q{SELECT role FROM raft.members WHERE node = 'd'}) // '') eq
+		  'voter';
+	});
 $cluster->set_names(qw(a b c d));
 $last = leader_does('SELECT max(id) FROM serials');
 lead_on('d');
-cmp_ok(leader_does('INSERT INTO serials DEFAULT VALUES RETURNING id'), '>', $last, 'a new member gets the sequences with its snapshot');
+cmp_ok(leader_does('INSERT INTO serials DEFAULT VALUES RETURNING id'),
+	'>', $last, 'a new member gets the sequences with its snapshot');
 
 # --- load ---
 
-my $load = RaftLoad->start($cluster, clients => 6, pause => 0.002, user => 'clerk', statement => q{INSERT INTO cached (command) VALUES ('%s')});
-my (undef, $verdicts) = $load->endure($rounds, 'rows get their keys',
+my $load = RaftLoad->start(
+	$cluster,
+	clients   => 6,
+	pause     => 0.002,
+	user      => 'clerk',
+	statement => q{INSERT INTO cached (command) VALUES ('%s')});
+my (undef, $verdicts) = $load->endure(
+	$rounds,
+	'rows get their keys',
 	sub { my ($name) = @_; $cluster->kill9($name); sleep 0.5; $cluster->node($name)->start },
 	sub { my ($name) = @_; $cluster->value($name, 'SELECT raft_transfer_leadership()') });
 is($verdicts->{'refused 23505'} // 0, 0, 'no key is ever given out twice');

@@ -1,4 +1,5 @@
-# Replicated schemas: what is defined in them on the leader is defined on all nodes, between the changes of rows before and after it.
+# Replicated schemas: what is defined in them on the leader is defined on all nodes, between the
+# changes of rows before and after it.
 
 use strict;
 use warnings;
@@ -12,9 +13,12 @@ use RaftPreload;
 use Test::More;
 
 chomp(my $headers = `pg_config --includedir-server`);
-my $cluster = RaftCluster->new(settings => { dynamic_library_path => dirname(RaftPreload::compile('employer', '-isystem', $headers)) . ':$libdir' });
-my $leader  = $cluster->start;
-my @names   = $cluster->names;
+my $cluster = RaftCluster->new(
+	settings => {
+		dynamic_library_path => dirname(RaftPreload::compile('employer', '-isystem', $headers))
+		  . ':$libdir' });
+my $leader     = $cluster->start;
+my @names      = $cluster->names;
 my ($follower) = grep { $_ ne $leader } @names;
 
 sub run { return RaftDefinitions::execute($cluster, $leader, @_) }
@@ -31,8 +35,8 @@ sub same
 # A statement that cannot be part of a transaction.
 sub alone
 {
-	my ($what, $statement, $error) = @_;
-	my (undef, undef, $message) = $cluster->node($leader)->psql('postgres', $statement);
+	my ($what, $statement, $error)   = @_;
+	my (undef, undef,      $message) = $cluster->node($leader)->psql('postgres', $statement);
 
 	like($message, $error // qr/^$/, "$what: done on the leader");
 	return $error ? 1 : compare($what);
@@ -48,143 +52,481 @@ sub refused
 }
 
 $cluster->node($_)->safe_psql('postgres', 'CREATE ROLE owner; CREATE ROLE reader') foreach @names;
-is( run('CREATE SCHEMA app', 'GRANT USAGE, CREATE ON SCHEMA app TO owner WITH GRANT OPTION', 'GRANT USAGE ON SCHEMA app TO reader, PUBLIC',
-		q{SELECT raft_replicate_schema('app')}, 'CREATE TABLE app.first (id int PRIMARY KEY, n int)', 'INSERT INTO app.first VALUES (1, 1)'),
-	'', 'a schema is created and filled at once');
-same('a table', 'CREATE TABLE item (id int PRIMARY KEY, word text DEFAULT $$x$$ CHECK (word <> $$$$))');
-same('rows, a column, and rows', q{INSERT INTO item VALUES (1, 'one'), (2, 'two')}, 'ALTER TABLE item ADD COLUMN n int NOT NULL DEFAULT 7', 'UPDATE item SET n = 8 WHERE id = 2', 'INSERT INTO item VALUES (3, $$three$$, 9)');
-same('another type, in the middle of changes', 'UPDATE item SET n = n + 1', 'ALTER TABLE item ALTER n TYPE bigint', 'UPDATE item SET n = n * 2 WHERE id < 3', 'DELETE FROM item WHERE id = 3');
-same('a savepoint undoes a definition', 'INSERT INTO item VALUES (4)', 'SAVEPOINT s', 'ALTER TABLE item DROP COLUMN n', 'DELETE FROM item WHERE id = 1', 'ROLLBACK TO s', 'UPDATE item SET n = 0 WHERE id IN (1, 4)');
-same('changes before a definition that is undone', 'INSERT INTO item (id) VALUES (6)', 'SAVEPOINT s', 'ALTER TABLE item ADD COLUMN z int', 'ROLLBACK TO s');
-same('a column with the time', 'ALTER TABLE item ADD COLUMN at timestamptz DEFAULT now(), ADD COLUMN r float DEFAULT random()');
-same('the time as the default of an argument', 'CREATE FUNCTION moment(timestamptz DEFAULT clock_timestamp()) RETURNS timestamptz LANGUAGE sql IMMUTABLE AS $$ SELECT $1 $$', 'ALTER TABLE item ADD COLUMN later timestamptz DEFAULT moment()');
-same('the time as a constant', q{ALTER TABLE item ADD COLUMN moment timestamptz DEFAULT 'now'}, q{CREATE TABLE today (id int PRIMARY KEY, at timestamptz DEFAULT 'now' CHECK (at >= 'now'))},
-	'CREATE TABLE times (at timestamptz PRIMARY KEY) PARTITION BY RANGE (at)', q{CREATE TABLE times_1 PARTITION OF times FOR VALUES FROM (now()) TO (now() + interval '1 day')});
-same('a conversion with random values', 'ALTER TABLE item ALTER r TYPE text USING r::text || random()');
-same('an index', 'CREATE INDEX item_word ON item (lower(word))', 'CREATE UNIQUE INDEX ON item (word, id)');
-same('types', q{CREATE TYPE mood AS ENUM ('sad', 'happy')}, 'CREATE DOMAIN positive AS int CHECK (VALUE > 0)', 'CREATE TYPE pair AS (a int, b positive)', 'ALTER TABLE item ADD m mood, ADD p pair');
+is( run('CREATE SCHEMA app',
+		'GRANT USAGE, CREATE ON SCHEMA app TO owner WITH GRANT OPTION',
+		'GRANT USAGE ON SCHEMA app TO reader, PUBLIC',
+		q{SELECT raft_replicate_schema('app')},
+		'CREATE TABLE app.first (id int PRIMARY KEY, n int)',
+		'INSERT INTO app.first VALUES (1, 1)'),
+	'',
+	'a schema is created and filled at once');
+same('a table',
+	'CREATE TABLE item (id int PRIMARY KEY, word text DEFAULT $$x$$ CHECK (word <> $$$$))');
+same(
+	'rows, a column, and rows',
+	q{INSERT INTO item VALUES (1, 'one'), (2, 'two')},
+	'ALTER TABLE item ADD COLUMN n int NOT NULL DEFAULT 7',
+	'UPDATE item SET n = 8 WHERE id = 2',
+	'INSERT INTO item VALUES (3, $$three$$, 9)');
+same(
+	'another type, in the middle of changes',
+	'UPDATE item SET n = n + 1',
+	'ALTER TABLE item ALTER n TYPE bigint',
+	'UPDATE item SET n = n * 2 WHERE id < 3',
+	'DELETE FROM item WHERE id = 3');
+same(
+	'a savepoint undoes a definition',
+	'INSERT INTO item VALUES (4)',
+	'SAVEPOINT s',
+	'ALTER TABLE item DROP COLUMN n',
+	'DELETE FROM item WHERE id = 1',
+	'ROLLBACK TO s',
+	'UPDATE item SET n = 0 WHERE id IN (1, 4)');
+same(
+	'changes before a definition that is undone',
+	'INSERT INTO item (id) VALUES (6)',
+	'SAVEPOINT s',
+	'ALTER TABLE item ADD COLUMN z int',
+	'ROLLBACK TO s');
+same(
+	'a column with the time',
+	'ALTER TABLE item ADD COLUMN at timestamptz DEFAULT now(), ADD COLUMN r float DEFAULT random()'
+);
+same(
+	'the time as the default of an argument',
+	'CREATE FUNCTION moment(timestamptz DEFAULT clock_timestamp()) RETURNS timestamptz LANGUAGE sql IMMUTABLE AS $$ SELECT $1 $$',
+	'ALTER TABLE item ADD COLUMN later timestamptz DEFAULT moment()');
+same(
+	'the time as a constant',
+	q{ALTER TABLE item ADD COLUMN moment timestamptz DEFAULT 'now'},
+	q{CREATE TABLE today (id int PRIMARY KEY, at timestamptz DEFAULT 'now' CHECK (at >= 'now'))},
+	'CREATE TABLE times (at timestamptz PRIMARY KEY) PARTITION BY RANGE (at)',
+	q{CREATE TABLE times_1 PARTITION OF times FOR VALUES FROM (now()) TO (now() + interval '1 day')}
+);
+same('a conversion with random values',
+	'ALTER TABLE item ALTER r TYPE text USING r::text || random()');
+same(
+	'an index',
+	'CREATE INDEX item_word ON item (lower(word))',
+	'CREATE UNIQUE INDEX ON item (word, id)');
+same(
+	'types',
+	q{CREATE TYPE mood AS ENUM ('sad', 'happy')},
+	'CREATE DOMAIN positive AS int CHECK (VALUE > 0)',
+	'CREATE TYPE pair AS (a int, b positive)',
+	'ALTER TABLE item ADD m mood, ADD p pair');
 same('a value of an enum', q{ALTER TYPE mood ADD VALUE 'calm' BEFORE 'happy'});
-same('functions, a view and a trigger',
+same(
+	'functions, a view and a trigger',
 	'CREATE FUNCTION twice(int) RETURNS int LANGUAGE sql IMMUTABLE AS $$ SELECT 2 * $1 $$',
 	'CREATE FUNCTION note() RETURNS trigger LANGUAGE plpgsql AS $$ BEGIN NEW.n := coalesce(NEW.n, 0) + 100; RETURN NEW; END $$',
 	'CREATE TRIGGER note BEFORE INSERT ON item FOR EACH ROW EXECUTE FUNCTION note()',
 	'CREATE VIEW short AS SELECT id, twice(id) FROM item',
 	'INSERT INTO item (id) VALUES (5)');
-same('what goes with an extension', 'ALTER INDEX item_word DEPENDS ON EXTENSION plpgsql', 'ALTER FUNCTION twice(int) DEPENDS ON EXTENSION plpgsql');
-same('comments and privileges', q{COMMENT ON TABLE item IS 'things'}, q{COMMENT ON COLUMN item.n IS 'number'}, 'GRANT SELECT ON item TO PUBLIC', 'GRANT SELECT ON ALL TABLES IN SCHEMA app TO PUBLIC');
-same('a foreign key', 'CREATE TABLE part (id int PRIMARY KEY, item int REFERENCES item ON DELETE CASCADE)', 'INSERT INTO part VALUES (1, 1), (2, 2)', 'DELETE FROM item WHERE id = 1');
-same('another name', 'INSERT INTO part VALUES (3, 2)', 'ALTER TABLE part RENAME TO piece', 'INSERT INTO piece VALUES (4, 2)', 'ALTER TABLE piece RENAME COLUMN item TO of');
-same('partitions', 'CREATE TABLE log (id int, day date, PRIMARY KEY (id, day)) PARTITION BY RANGE (day)',
-	q{CREATE TABLE log_1 PARTITION OF log FOR VALUES FROM ('2026-01-01') TO ('2026-02-01')}, q{INSERT INTO log VALUES (1, '2026-01-05')},
-	'CREATE TABLE log_2 (id int, day date NOT NULL, PRIMARY KEY (id, day))', q{INSERT INTO log_2 VALUES (2, '2026-02-05')});
-same('a partition is attached', q{ALTER TABLE log ATTACH PARTITION log_2 FOR VALUES FROM ('2026-02-01') TO ('2026-03-01')}, q{INSERT INTO log VALUES (3, '2026-02-06')});
-same('and another one detached', 'ALTER TABLE log DETACH PARTITION log_1', q{INSERT INTO log_1 VALUES (4, '2027-01-01')});
-same('serial and identity columns', 'CREATE TABLE numbered (id serial PRIMARY KEY, i int GENERATED ALWAYS AS IDENTITY, x int GENERATED ALWAYS AS (1 + 1) STORED)');
-same('a statement in a function', 'DO $$ BEGIN FOR i IN 1 .. 3 LOOP EXECUTE format($f$CREATE TABLE many_%s (id int PRIMARY KEY)$f$, i); EXECUTE format($f$INSERT INTO many_%s VALUES (%s)$f$, i, i); END LOOP; END $$');
-same('a table without a key', 'CREATE TABLE keyless (x int, j json, f float)', q{INSERT INTO keyless SELECT i % 3, '{"a": 1}', NULL FROM generate_series(1, 10) i});
+same(
+	'what goes with an extension',
+	'ALTER INDEX item_word DEPENDS ON EXTENSION plpgsql',
+	'ALTER FUNCTION twice(int) DEPENDS ON EXTENSION plpgsql');
+same(
+	'comments and privileges',
+	q{COMMENT ON TABLE item IS 'things'},
+	q{COMMENT ON COLUMN item.n IS 'number'},
+	'GRANT SELECT ON item TO PUBLIC',
+	'GRANT SELECT ON ALL TABLES IN SCHEMA app TO PUBLIC');
+same(
+	'a foreign key',
+	'CREATE TABLE part (id int PRIMARY KEY, item int REFERENCES item ON DELETE CASCADE)',
+	'INSERT INTO part VALUES (1, 1), (2, 2)',
+	'DELETE FROM item WHERE id = 1');
+same(
+	'another name',
+	'INSERT INTO part VALUES (3, 2)',
+	'ALTER TABLE part RENAME TO piece',
+	'INSERT INTO piece VALUES (4, 2)',
+	'ALTER TABLE piece RENAME COLUMN item TO of');
+same(
+	'partitions',
+	'CREATE TABLE log (id int, day date, PRIMARY KEY (id, day)) PARTITION BY RANGE (day)',
+	q{CREATE TABLE log_1 PARTITION OF log FOR VALUES FROM ('2026-01-01') TO ('2026-02-01')},
+	q{INSERT INTO log VALUES (1, '2026-01-05')},
+	'CREATE TABLE log_2 (id int, day date NOT NULL, PRIMARY KEY (id, day))',
+	q{INSERT INTO log_2 VALUES (2, '2026-02-05')});
+same(
+	'a partition is attached',
+	q{ALTER TABLE log ATTACH PARTITION log_2 FOR VALUES FROM ('2026-02-01') TO ('2026-03-01')},
+	q{INSERT INTO log VALUES (3, '2026-02-06')});
+same(
+	'and another one detached',
+	'ALTER TABLE log DETACH PARTITION log_1',
+	q{INSERT INTO log_1 VALUES (4, '2027-01-01')});
+same(
+	'serial and identity columns',
+	'CREATE TABLE numbered (id serial PRIMARY KEY, i int GENERATED ALWAYS AS IDENTITY, x int GENERATED ALWAYS AS (1 + 1) STORED)'
+);
+same(
+	'a statement in a function',
+	'DO $$ BEGIN FOR i IN 1 .. 3 LOOP EXECUTE format($f$CREATE TABLE many_%s (id int PRIMARY KEY)$f$, i); EXECUTE format($f$INSERT INTO many_%s VALUES (%s)$f$, i, i); END LOOP; END $$'
+);
+same(
+	'a table without a key',
+	'CREATE TABLE keyless (x int, j json, f float)',
+	q{INSERT INTO keyless SELECT i % 3, '{"a": 1}', NULL FROM generate_series(1, 10) i});
 refused('changing its rows', qr/has no replica identity/, 'UPDATE keyless SET x = 7 WHERE x = 1');
-same('a replica identity', 'ALTER TABLE keyless REPLICA IDENTITY FULL', 'UPDATE keyless SET x = x + 1 WHERE x > 0', 'DELETE FROM keyless WHERE ctid IN (SELECT min(ctid) FROM keyless GROUP BY x)');
-same('changes found by the whole row', 'UPDATE keyless SET f = x', 'DELETE FROM keyless WHERE x = 0', q{UPDATE keyless SET j = '[1]' WHERE x = 2});
-same('a trigger defines something for each row', 'CREATE TABLE source (id int PRIMARY KEY)',
+same(
+	'a replica identity',
+	'ALTER TABLE keyless REPLICA IDENTITY FULL',
+	'UPDATE keyless SET x = x + 1 WHERE x > 0',
+	'DELETE FROM keyless WHERE ctid IN (SELECT min(ctid) FROM keyless GROUP BY x)');
+same(
+	'changes found by the whole row',
+	'UPDATE keyless SET f = x',
+	'DELETE FROM keyless WHERE x = 0',
+	q{UPDATE keyless SET j = '[1]' WHERE x = 2});
+same(
+	'a trigger defines something for each row',
+	'CREATE TABLE source (id int PRIMARY KEY)',
 	'CREATE FUNCTION part() RETURNS trigger LANGUAGE plpgsql AS $$ BEGIN EXECUTE format($f$CREATE TABLE IF NOT EXISTS app.part_%s (id int PRIMARY KEY)$f$, NEW.id % 2); EXECUTE format($f$INSERT INTO app.part_%s VALUES (%s)$f$, NEW.id % 2, NEW.id); RETURN NEW; END $$',
-	'CREATE TRIGGER a_part BEFORE INSERT ON source FOR EACH ROW EXECUTE FUNCTION part()', 'CREATE TRIGGER b_part AFTER UPDATE ON source FOR EACH ROW EXECUTE FUNCTION part()');
-same('and no row of the statement is lost', 'INSERT INTO source SELECT generate_series(1, 5)', 'UPDATE source SET id = id + 10', 'DROP TABLE part_0');
-same('a definition for one row of a query', 'CREATE FUNCTION make(n int) RETURNS int LANGUAGE plpgsql AS $$ BEGIN EXECUTE format($f$CREATE TABLE app.made_%s (id int PRIMARY KEY)$f$, n); RETURN n; END $$', 'INSERT INTO first SELECT make(n), n FROM generate_series(10, 12) n');
-same('a column with the time, undone', 'SAVEPOINT s', 'ALTER TABLE first ADD COLUMN at timestamptz DEFAULT now()', 'ROLLBACK TO s', 'UPDATE first SET n = 1 WHERE id = 10');
-same('columns and types in one transaction', 'ALTER TABLE first ADD w timestamptz DEFAULT now()', 'ALTER TABLE first ALTER n TYPE bigint', 'TRUNCATE source', 'ALTER TABLE source ALTER id TYPE bigint', 'INSERT INTO source VALUES (101)');
-same('a column of a parent', 'CREATE TABLE parent (id int PRIMARY KEY)', 'CREATE TABLE child (PRIMARY KEY (id)) INHERITS (parent)', 'INSERT INTO child VALUES (1), (2)', 'ALTER TABLE parent ADD r float DEFAULT random(), ALTER r SET DEFAULT 0');
-same('an event trigger defines something within a definition',
+	'CREATE TRIGGER a_part BEFORE INSERT ON source FOR EACH ROW EXECUTE FUNCTION part()',
+	'CREATE TRIGGER b_part AFTER UPDATE ON source FOR EACH ROW EXECUTE FUNCTION part()');
+same(
+	'and no row of the statement is lost',
+	'INSERT INTO source SELECT generate_series(1, 5)',
+	'UPDATE source SET id = id + 10',
+	'DROP TABLE part_0');
+same(
+	'a definition for one row of a query',
+	'CREATE FUNCTION make(n int) RETURNS int LANGUAGE plpgsql AS $$ BEGIN EXECUTE format($f$CREATE TABLE app.made_%s (id int PRIMARY KEY)$f$, n); RETURN n; END $$',
+	'INSERT INTO first SELECT make(n), n FROM generate_series(10, 12) n');
+same(
+	'a column with the time, undone',
+	'SAVEPOINT s',
+	'ALTER TABLE first ADD COLUMN at timestamptz DEFAULT now()',
+	'ROLLBACK TO s',
+	'UPDATE first SET n = 1 WHERE id = 10');
+same(
+	'columns and types in one transaction',
+	'ALTER TABLE first ADD w timestamptz DEFAULT now()',
+	'ALTER TABLE first ALTER n TYPE bigint',
+	'TRUNCATE source',
+	'ALTER TABLE source ALTER id TYPE bigint',
+	'INSERT INTO source VALUES (101)');
+same(
+	'a column of a parent',
+	'CREATE TABLE parent (id int PRIMARY KEY)',
+	'CREATE TABLE child (PRIMARY KEY (id)) INHERITS (parent)',
+	'INSERT INTO child VALUES (1), (2)',
+	'ALTER TABLE parent ADD r float DEFAULT random(), ALTER r SET DEFAULT 0');
+same(
+	'an event trigger defines something within a definition',
 	'CREATE FUNCTION public.define() RETURNS event_trigger LANGUAGE plpgsql AS $$ BEGIN CREATE TEMP TABLE short_lived ON COMMIT DROP AS SELECT object_identity FROM pg_event_trigger_ddl_commands(); ALTER TABLE short_lived ADD x int; CREATE TABLE app.defined (id int PRIMARY KEY); DROP TABLE short_lived; END $$',
 	q{CREATE EVENT TRIGGER define ON ddl_command_end WHEN TAG IN ('CREATE VIEW') EXECUTE FUNCTION public.define()},
-	'CREATE VIEW watched AS SELECT * FROM item', 'DROP EVENT TRIGGER define', 'INSERT INTO defined VALUES (1)');
+	'CREATE VIEW watched AS SELECT * FROM item',
+	'DROP EVENT TRIGGER define',
+	'INSERT INTO defined VALUES (1)');
 same('which can be dropped', 'DROP VIEW watched', 'DROP TABLE defined');
-same('a cast', q{CREATE FUNCTION mood_number(mood) RETURNS int LANGUAGE sql IMMUTABLE AS $$ SELECT 1 $$}, 'CREATE CAST (mood AS int) WITH FUNCTION mood_number(mood)', 'CREATE VIEW casted AS SELECT m::int AS number FROM item');
-same('privileges of what will be created', 'ALTER DEFAULT PRIVILEGES IN SCHEMA app GRANT SELECT ON TABLES TO PUBLIC', 'CREATE TABLE granted (id int PRIMARY KEY)');
-same('FREEZE and savepoints', 'CREATE TABLE frozen (id int PRIMARY KEY, n int)', q{COPY frozen FROM PROGRAM 'printf "1\\t1\\n2\\t2\\n"' WITH (FREEZE)}, 'ALTER TABLE frozen ADD x int', 'SAVEPOINT s', 'DELETE FROM frozen WHERE id = 1', 'ROLLBACK TO s', 'UPDATE frozen SET n = 7', 'DELETE FROM frozen WHERE id = 2');
-same('a table filled by a query', 'CREATE TABLE copied AS SELECT id, random() AS r, $$x$$::varchar(3) AS v FROM item', 'UPDATE copied SET v = $$y$$ WHERE id = (SELECT min(id) FROM copied)',
-	'PREPARE p (int) AS SELECT $1 AS a, current_user AS who', 'CREATE TABLE copied_2 (b) WITH (fillfactor = 50) AS EXECUTE p (7)', 'SELECT * INTO copied_3 FROM copied');
+same(
+	'a cast',
+	q{CREATE FUNCTION mood_number(mood) RETURNS int LANGUAGE sql IMMUTABLE AS $$ SELECT 1 $$},
+	'CREATE CAST (mood AS int) WITH FUNCTION mood_number(mood)',
+	'CREATE VIEW casted AS SELECT m::int AS number FROM item');
+same(
+	'privileges of what will be created',
+	'ALTER DEFAULT PRIVILEGES IN SCHEMA app GRANT SELECT ON TABLES TO PUBLIC',
+	'CREATE TABLE granted (id int PRIMARY KEY)');
+same(
+	'FREEZE and savepoints',
+	'CREATE TABLE frozen (id int PRIMARY KEY, n int)',
+	q{COPY frozen FROM PROGRAM 'printf "1\\t1\\n2\\t2\\n"' WITH (FREEZE)},
+	'ALTER TABLE frozen ADD x int',
+	'SAVEPOINT s',
+	'DELETE FROM frozen WHERE id = 1',
+	'ROLLBACK TO s',
+	'UPDATE frozen SET n = 7',
+	'DELETE FROM frozen WHERE id = 2');
+same(
+	'a table filled by a query',
+	'CREATE TABLE copied AS SELECT id, random() AS r, $$x$$::varchar(3) AS v FROM item',
+	'UPDATE copied SET v = $$y$$ WHERE id = (SELECT min(id) FROM copied)',
+	'PREPARE p (int) AS SELECT $1 AS a, current_user AS who',
+	'CREATE TABLE copied_2 (b) WITH (fillfactor = 50) AS EXECUTE p (7)',
+	'SELECT * INTO copied_3 FROM copied');
 $cluster->node($_)->safe_psql('postgres', 'CREATE ROLE clerk') foreach @names;
-same('an ordinary user creates partitions', 'GRANT ALL ON SCHEMA app TO clerk', 'SET ROLE clerk', 'CREATE TABLE task (id int PRIMARY KEY) PARTITION BY RANGE (id)', 'CREATE TABLE task_1 PARTITION OF task FOR VALUES FROM (0) TO (10)',
-	'CREATE TABLE task_2 (id int PRIMARY KEY)', 'INSERT INTO task_2 VALUES (12)', 'ALTER TABLE task ATTACH PARTITION task_2 FOR VALUES FROM (10) TO (20)', 'INSERT INTO task VALUES (1), (11)', 'RESET ROLE');
-same('what a role owns gets another owner', 'REASSIGN OWNED BY clerk TO CURRENT_USER', 'SET ROLE clerk', 'CREATE TABLE app.own (id int PRIMARY KEY)', 'RESET ROLE', 'INSERT INTO task VALUES (2)');
+same(
+	'an ordinary user creates partitions',
+	'GRANT ALL ON SCHEMA app TO clerk',
+	'SET ROLE clerk',
+	'CREATE TABLE task (id int PRIMARY KEY) PARTITION BY RANGE (id)',
+	'CREATE TABLE task_1 PARTITION OF task FOR VALUES FROM (0) TO (10)',
+	'CREATE TABLE task_2 (id int PRIMARY KEY)',
+	'INSERT INTO task_2 VALUES (12)',
+	'ALTER TABLE task ATTACH PARTITION task_2 FOR VALUES FROM (10) TO (20)',
+	'INSERT INTO task VALUES (1), (11)',
+	'RESET ROLE');
+same(
+	'what a role owns gets another owner',
+	'REASSIGN OWNED BY clerk TO CURRENT_USER',
+	'SET ROLE clerk',
+	'CREATE TABLE app.own (id int PRIMARY KEY)',
+	'RESET ROLE',
+	'INSERT INTO task VALUES (2)');
 same('and is dropped', 'DROP OWNED BY clerk');
-same('so is a policy for the role', 'CREATE TABLE secret (id int PRIMARY KEY)', 'CREATE POLICY p ON secret TO clerk USING (true)', 'DROP OWNED BY clerk', 'CREATE POLICY p ON secret USING (false)', 'DROP TABLE secret');
-same('a domain with rows that are older than its constraint', 'CREATE TABLE amounts (id int PRIMARY KEY, n positive, m int)', 'INSERT INTO amounts VALUES (1, 50)', 'ALTER DOMAIN positive RENAME CONSTRAINT positive_check TO over_0',
-	'ALTER DOMAIN positive ADD CONSTRAINT under_10 CHECK (VALUE < 10) NOT VALID', 'UPDATE amounts SET m = 1, id = 2', 'ALTER TABLE amounts REPLICA IDENTITY FULL', 'UPDATE amounts SET m = 2', 'DROP TABLE amounts');
-same('triggers are switched off', 'ALTER TABLE item DISABLE TRIGGER ALL', 'INSERT INTO item (id) VALUES (50)', 'ALTER TABLE item ENABLE TRIGGER USER', 'INSERT INTO item (id) VALUES (51)');
-is($cluster->value($_, q{SELECT string_agg(DISTINCT tgenabled::text, '') FROM pg_trigger WHERE tgname LIKE 'raft_capture%'}), 'A', "those that note changes are not, on $_") foreach @names;
-same('a view of a temporary table', 'CREATE TEMP TABLE draft (a int)', 'CREATE VIEW drafts AS SELECT * FROM item, draft');
-same('a materialized view', 'CREATE MATERIALIZED VIEW ids AS SELECT id FROM item', 'CREATE UNIQUE INDEX ON ids (id)', 'INSERT INTO item (id) VALUES (52)', 'REFRESH MATERIALIZED VIEW CONCURRENTLY ids');
-same('an index with a function that can fail', q{CREATE FUNCTION strict(int) RETURNS int LANGUAGE plpgsql IMMUTABLE AS $$ BEGIN IF current_setting('my.fail', true) = 'yes' THEN RAISE 'it fails'; END IF; RETURN $1; END $$},
+same(
+	'so is a policy for the role',
+	'CREATE TABLE secret (id int PRIMARY KEY)',
+	'CREATE POLICY p ON secret TO clerk USING (true)',
+	'DROP OWNED BY clerk',
+	'CREATE POLICY p ON secret USING (false)',
+	'DROP TABLE secret');
+same(
+	'a domain with rows that are older than its constraint',
+	'CREATE TABLE amounts (id int PRIMARY KEY, n positive, m int)',
+	'INSERT INTO amounts VALUES (1, 50)',
+	'ALTER DOMAIN positive RENAME CONSTRAINT positive_check TO over_0',
+	'ALTER DOMAIN positive ADD CONSTRAINT under_10 CHECK (VALUE < 10) NOT VALID',
+	'UPDATE amounts SET m = 1, id = 2',
+	'ALTER TABLE amounts REPLICA IDENTITY FULL',
+	'UPDATE amounts SET m = 2',
+	'DROP TABLE amounts');
+same(
+	'triggers are switched off',
+	'ALTER TABLE item DISABLE TRIGGER ALL',
+	'INSERT INTO item (id) VALUES (50)',
+	'ALTER TABLE item ENABLE TRIGGER USER',
+	'INSERT INTO item (id) VALUES (51)');
+is( $cluster->value(
+		$_,
+		q{SELECT string_agg(DISTINCT tgenabled::text, '') FROM pg_trigger WHERE tgname LIKE 'raft_capture%'}
+	),
+	'A',
+	"those that note changes are not, on $_") foreach @names;
+same(
+	'a view of a temporary table',
+	'CREATE TEMP TABLE draft (a int)',
+	'CREATE VIEW drafts AS SELECT * FROM item, draft');
+same(
+	'a materialized view',
+	'CREATE MATERIALIZED VIEW ids AS SELECT id FROM item',
+	'CREATE UNIQUE INDEX ON ids (id)',
+	'INSERT INTO item (id) VALUES (52)',
+	'REFRESH MATERIALIZED VIEW CONCURRENTLY ids');
+same(
+	'an index with a function that can fail',
+	q{CREATE FUNCTION strict(int) RETURNS int LANGUAGE plpgsql IMMUTABLE AS $$ BEGIN IF current_setting('my.fail', true) = 'yes' THEN RAISE 'it fails'; END IF; RETURN $1; END $$},
 	'CREATE INDEX item_strict ON item (strict(id))');
-alone('building it anew fails', q{SET my.fail = 'yes'; REINDEX INDEX CONCURRENTLY app.item_strict}, qr/it fails/);
-is($cluster->value($leader, q{SELECT indisvalid FROM pg_index WHERE indexrelid = 'app.item_strict_ccnew'::regclass}), 'f', 'that leaves an invalid index');
-alone('which only the leader has', q{COMMENT ON INDEX app.item_strict_ccnew IS 'left'; DROP INDEX CONCURRENTLY app.item_strict_ccnew});
-alone('it fails again', q{SET my.fail = 'yes'; REINDEX INDEX CONCURRENTLY app.item_strict}, qr/it fails/);
-$cluster->node($follower)->safe_psql('postgres', 'SET transaction_read_only = off; CREATE TABLE public.other (id int); CREATE INDEX item_strict_ccnew ON public.other (id)');
-alone('what it leaves becomes valid, and is dropped', 'REINDEX TABLE app.item; SET search_path = app, public; DROP INDEX item_strict_ccnew');
-is($cluster->value($follower, q{SELECT to_regclass('public.item_strict_ccnew') IS NOT NULL}), 't', 'but not an index of a follower with the same name');
-refused('creating an index concurrently', qr/Leave CONCURRENTLY out/, 'CREATE INDEX CONCURRENTLY ON item (n)');
-refused('dropping one concurrently', qr/Leave CONCURRENTLY out/, 'DROP INDEX CONCURRENTLY item_strict');
-refused('a table filled by a statement without rows', qr/is not a SELECT/, 'PREPARE d AS DELETE FROM item', 'CREATE TABLE filled AS EXECUTE d');
+alone(
+	'building it anew fails',
+	q{SET my.fail = 'yes'; REINDEX INDEX CONCURRENTLY app.item_strict},
+	qr/it fails/);
+is( $cluster->value(
+		$leader,
+		q{SELECT indisvalid FROM pg_index WHERE indexrelid = 'app.item_strict_ccnew'::regclass}),
+	'f',
+	'that leaves an invalid index');
+alone(
+	'which only the leader has',
+	q{COMMENT ON INDEX app.item_strict_ccnew IS 'left'; DROP INDEX CONCURRENTLY app.item_strict_ccnew}
+);
+alone(
+	'it fails again',
+	q{SET my.fail = 'yes'; REINDEX INDEX CONCURRENTLY app.item_strict},
+	qr/it fails/);
+$cluster->node($follower)->safe_psql('postgres',
+	'SET transaction_read_only = off; CREATE TABLE public.other (id int); CREATE INDEX item_strict_ccnew ON public.other (id)'
+);
+alone('what it leaves becomes valid, and is dropped',
+	'REINDEX TABLE app.item; SET search_path = app, public; DROP INDEX item_strict_ccnew');
+is($cluster->value($follower, q{SELECT to_regclass('public.item_strict_ccnew') IS NOT NULL}),
+	't', 'but not an index of a follower with the same name');
+refused(
+	'creating an index concurrently',
+	qr/Leave CONCURRENTLY out/,
+	'CREATE INDEX CONCURRENTLY ON item (n)');
+refused(
+	'dropping one concurrently',
+	qr/Leave CONCURRENTLY out/,
+	'DROP INDEX CONCURRENTLY item_strict');
+refused(
+	'a table filled by a statement without rows',
+	qr/is not a SELECT/,
+	'PREPARE d AS DELETE FROM item',
+	'CREATE TABLE filled AS EXECUTE d');
 same('an index is dropped', 'DROP INDEX item_strict');
-same('tables are dropped', 'DROP TABLE many_1, many_2', 'DROP TABLE log CASCADE', 'DROP VIEW short');
+same('tables are dropped', 'DROP TABLE many_1, many_2', 'DROP TABLE log CASCADE',
+	'DROP VIEW short');
 same('a transaction that is rolled back', 'SAVEPOINT s', 'DROP TABLE many_3', 'ROLLBACK TO s');
 
-is($cluster->value($leader, q{SELECT string_agg(table_name, ' ' ORDER BY table_name) FROM raft.tables WHERE schema_name = 'app' AND added_at > 0}),
-	' child copied copied_2 copied_3 first frozen granted item keyless log_1 made_10 made_11 made_12 many_3 numbered parent part_1 piece source task times today', 'raft.tables follows');
-is($cluster->value($follower, q{SELECT string_agg(table_name, ' ' ORDER BY table_name) FROM raft.tables WHERE schema_name = 'app' AND added_at > 0}),
-	' child copied copied_2 copied_3 first frozen granted item keyless log_1 made_10 made_11 made_12 many_3 numbered parent part_1 piece source task times today', 'on other nodes, too');
+is( $cluster->value(
+		$leader,
+		q{SELECT string_agg(table_name, ' ' ORDER BY table_name) FROM raft.tables WHERE schema_name = 'app' AND added_at > 0}
+	),
+	' child copied copied_2 copied_3 first frozen granted item keyless log_1 made_10 made_11 made_12 many_3 numbered parent part_1 piece source task times today',
+	'raft.tables follows');
+is( $cluster->value(
+		$follower,
+		q{SELECT string_agg(table_name, ' ' ORDER BY table_name) FROM raft.tables WHERE schema_name = 'app' AND added_at > 0}
+	),
+	' child copied copied_2 copied_3 first frozen granted item keyless log_1 made_10 made_11 made_12 many_3 numbered parent part_1 piece source task times today',
+	'on other nodes, too');
 
-refused('a trigger that notes changes, by an ordinary user', qr/must be superuser/, 'GRANT CREATE ON SCHEMA public TO clerk', 'SET ROLE clerk', 'CREATE TABLE public.own (id int PRIMARY KEY)',
-	'CREATE TRIGGER raft_capture AFTER INSERT OR UPDATE OR DELETE ON public.own FOR EACH ROW EXECUTE FUNCTION raft.capture()');
-refused('text that is not valid', qr/invalid byte sequence/, 'CREATE CAST (bytea AS text) WITHOUT FUNCTION', q{UPDATE item SET word = '\xc3'::bytea::text});
-refused('statistics about a join', qr{only supports relation names}, 'CREATE STATISTICS s ON id FROM item NATURAL JOIN first');
-refused('detaching a partition concurrently', qr/CONCURRENTLY/, 'ALTER TABLE task DETACH PARTITION task_1 CONCURRENTLY');
-refused('a type that others lack', qr/cannot depend on type/, q{CREATE TYPE public.local AS ENUM ('a')}, 'ALTER TABLE item ADD l public.local');
-$cluster->node($_)->safe_psql('postgres', q{CREATE TYPE public.colour AS ENUM ('red'); CREATE TABLE public.coloured (id int PRIMARY KEY, c public.colour)}) foreach @names;
-same('a table with a type that each node has', q{SELECT raft_replicate_table('public.coloured')}, 'ALTER TABLE public.coloured ADD n int', q{INSERT INTO public.coloured VALUES (1, 'red', 1)});
-refused('a foreign key to a table of this node', qr/cannot depend on/, 'CREATE TABLE public.local (id int PRIMARY KEY)', 'CREATE TABLE refers (id int PRIMARY KEY REFERENCES public.local)');
-refused('a default that others lack', qr/cannot depend on/, 'CREATE FUNCTION public.one() RETURNS int LANGUAGE sql AS $$ SELECT 1 $$', 'CREATE TABLE refers (id int PRIMARY KEY, x int DEFAULT public.one())');
-refused('a table like one that others lack', qr/both replicated and local objects/, 'CREATE TABLE public.local (id int PRIMARY KEY)', 'CREATE TABLE app.refers (LIKE public.local)');
-refused('moving a table into the schema', qr/both replicated and local objects/, 'CREATE TABLE public.local (id int PRIMARY KEY)', 'ALTER TABLE public.local SET SCHEMA app');
-refused('creating one in passing', qr/cannot change/, 'EXPLAIN ANALYZE CREATE TABLE app.passing AS SELECT 1 AS id');
-refused('a partition that others lack', qr/both replicated and local objects/, 'CREATE TABLE public.local (id int PRIMARY KEY)', 'CREATE TABLE p (id int PRIMARY KEY) PARTITION BY LIST (id)', 'ALTER TABLE p ATTACH PARTITION public.local FOR VALUES IN (1)');
-refused('a default from a setting', qr/must not depend/, q{SET my.tenant = 'x'}, q{ALTER TABLE item ADD tenant text DEFAULT current_setting('my.tenant')});
-refused('a check against the clock', qr/must not depend/, 'ALTER TABLE item ADD CHECK (at < clock_timestamp())');
-refused('a bound that is computed', qr/must not depend/, 'CREATE TABLE p (id int PRIMARY KEY) PARTITION BY RANGE (id)', 'CREATE TABLE p1 PARTITION OF p FOR VALUES FROM (1) TO ((random() * 10 + 5)::int)');
-refused('dropping a column with a type of others', qr/cannot change/, 'CREATE TABLE public.local (id int PRIMARY KEY)', 'CREATE TYPE public.kind AS ENUM ()', 'SET LOCAL raft_pg.replicate_ddl = off', 'ALTER TABLE item ADD k public.kind', 'SET LOCAL raft_pg.replicate_ddl = on', 'DROP TYPE public.kind CASCADE');
-refused('dropping replicated and local tables at once', qr/both replicated and local objects/, 'CREATE TABLE public.local (id int PRIMARY KEY)', 'DROP TABLE public.local, item');
+refused(
+	'a trigger that notes changes, by an ordinary user',
+	qr/must be superuser/,
+	'GRANT CREATE ON SCHEMA public TO clerk',
+	'SET ROLE clerk',
+	'CREATE TABLE public.own (id int PRIMARY KEY)',
+	'CREATE TRIGGER raft_capture AFTER INSERT OR UPDATE OR DELETE ON public.own FOR EACH ROW EXECUTE FUNCTION raft.capture()'
+);
+refused(
+	'text that is not valid',
+	qr/invalid byte sequence/,
+	'CREATE CAST (bytea AS text) WITHOUT FUNCTION',
+	q{UPDATE item SET word = '\xc3'::bytea::text});
+refused(
+	'statistics about a join',
+	qr{only supports relation names},
+	'CREATE STATISTICS s ON id FROM item NATURAL JOIN first');
+refused(
+	'detaching a partition concurrently',
+	qr/CONCURRENTLY/,
+	'ALTER TABLE task DETACH PARTITION task_1 CONCURRENTLY');
+refused(
+	'a type that others lack',
+	qr/cannot depend on type/,
+	q{CREATE TYPE public.local AS ENUM ('a')},
+	'ALTER TABLE item ADD l public.local');
+$cluster->node($_)->safe_psql('postgres',
+	q{CREATE TYPE public.colour AS ENUM ('red'); CREATE TABLE public.coloured (id int PRIMARY KEY, c public.colour)}
+) foreach @names;
+same(
+	'a table with a type that each node has',
+	q{SELECT raft_replicate_table('public.coloured')},
+	'ALTER TABLE public.coloured ADD n int',
+	q{INSERT INTO public.coloured VALUES (1, 'red', 1)});
+refused(
+	'a foreign key to a table of this node',
+	qr/cannot depend on/,
+	'CREATE TABLE public.local (id int PRIMARY KEY)',
+	'CREATE TABLE refers (id int PRIMARY KEY REFERENCES public.local)');
+refused(
+	'a default that others lack',
+	qr/cannot depend on/,
+	'CREATE FUNCTION public.one() RETURNS int LANGUAGE sql AS $$ SELECT 1 $$',
+	'CREATE TABLE refers (id int PRIMARY KEY, x int DEFAULT public.one())');
+refused(
+	'a table like one that others lack',
+	qr/both replicated and local objects/,
+	'CREATE TABLE public.local (id int PRIMARY KEY)',
+	'CREATE TABLE app.refers (LIKE public.local)');
+refused(
+	'moving a table into the schema',
+	qr/both replicated and local objects/,
+	'CREATE TABLE public.local (id int PRIMARY KEY)',
+	'ALTER TABLE public.local SET SCHEMA app');
+refused(
+	'creating one in passing',
+	qr/cannot change/,
+	'EXPLAIN ANALYZE CREATE TABLE app.passing AS SELECT 1 AS id');
+refused(
+	'a partition that others lack',
+	qr/both replicated and local objects/,
+	'CREATE TABLE public.local (id int PRIMARY KEY)',
+	'CREATE TABLE p (id int PRIMARY KEY) PARTITION BY LIST (id)',
+	'ALTER TABLE p ATTACH PARTITION public.local FOR VALUES IN (1)');
+refused(
+	'a default from a setting',
+	qr/must not depend/,
+	q{SET my.tenant = 'x'},
+	q{ALTER TABLE item ADD tenant text DEFAULT current_setting('my.tenant')});
+refused(
+	'a check against the clock',
+	qr/must not depend/,
+	'ALTER TABLE item ADD CHECK (at < clock_timestamp())');
+refused(
+	'a bound that is computed',
+	qr/must not depend/,
+	'CREATE TABLE p (id int PRIMARY KEY) PARTITION BY RANGE (id)',
+	'CREATE TABLE p1 PARTITION OF p FOR VALUES FROM (1) TO ((random() * 10 + 5)::int)');
+refused(
+	'dropping a column with a type of others',
+	qr/cannot change/,
+	'CREATE TABLE public.local (id int PRIMARY KEY)',
+	'CREATE TYPE public.kind AS ENUM ()',
+	'SET LOCAL raft_pg.replicate_ddl = off',
+	'ALTER TABLE item ADD k public.kind',
+	'SET LOCAL raft_pg.replicate_ddl = on',
+	'DROP TYPE public.kind CASCADE');
+refused(
+	'dropping replicated and local tables at once',
+	qr/both replicated and local objects/,
+	'CREATE TABLE public.local (id int PRIMARY KEY)',
+	'DROP TABLE public.local, item');
 refused('a name for the schema', qr/by its name/, 'ALTER SCHEMA app RENAME TO application');
 
-like(scalar $cluster->node($follower)->psql('postgres', 'ALTER TABLE app.item ADD COLUMN other int', on_error_stop => 1), qr/^3$/, 'a follower does not define anything');
+like(
+	scalar $cluster->node($follower)
+	  ->psql('postgres', 'ALTER TABLE app.item ADD COLUMN other int', on_error_stop => 1),
+	qr/^3$/,
+	'a follower does not define anything');
 is(RaftDump::difference($cluster, $leader, $follower, 'app'), '', 'and nothing remains of it');
 
 # a background worker of another extension
-$cluster->node($_)->safe_psql('postgres', q{CREATE FUNCTION public.employer_execute(text) RETURNS text STRICT LANGUAGE c AS 'employer'}) foreach @names;
-my $define = 'SELECT public.employer_execute($$CREATE TABLE app.employed (id int PRIMARY KEY); INSERT INTO app.employed VALUES (1)$$)';
-is($cluster->value($leader, $define), '', 'a background worker of another extension defines a table');
+$cluster->node($_)
+  ->safe_psql('postgres',
+	q{CREATE FUNCTION public.employer_execute(text) RETURNS text STRICT LANGUAGE c AS 'employer'})
+  foreach @names;
+my $define =
+  'SELECT public.employer_execute($$CREATE TABLE app.employed (id int PRIMARY KEY); INSERT INTO app.employed VALUES (1)$$)';
+is($cluster->value($leader, $define),
+	'', 'a background worker of another extension defines a table');
 same('a definition by a background worker', 'INSERT INTO employed VALUES (2)');
 my $set = q{SELECT public.employer_execute($$SELECT setval('app.numbered_id_seq', 100)$$)};
-like($cluster->value($follower, $set), qr/cannot execute setval/, 'it cannot set a sequence on a follower');
+like(
+	$cluster->value($follower, $set),
+	qr/cannot execute setval/,
+	'it cannot set a sequence on a follower');
 is($cluster->value($leader, $set), '', 'but on the leader');
-ok($cluster->wait_until('the position', sub { $cluster->value($follower, 'SELECT last_value FROM app.numbered_id_seq') == 100 }), 'and so on all nodes');
+ok( $cluster->wait_until(
+		'the position',
+		sub { $cluster->value($follower, 'SELECT last_value FROM app.numbered_id_seq') == 100 }),
+	'and so on all nodes');
 
-is($cluster->node($leader)->safe_psql('template1', 'CREATE SCHEMA s; CREATE TABLE s.t (a int); ALTER TABLE s.t ADD b int; DROP TABLE s.t; DROP SCHEMA s; SELECT 1'), '1', 'a database without the extension is left alone');
+is( $cluster->node($leader)->safe_psql(
+		'template1',
+		'CREATE SCHEMA s; CREATE TABLE s.t (a int); ALTER TABLE s.t ADD b int; DROP TABLE s.t; DROP SCHEMA s; SELECT 1'
+	),
+	'1',
+	'a database without the extension is left alone');
 
-$cluster->node($_)->safe_psql('postgres', 'CREATE TABLE single (id int PRIMARY KEY)') foreach @names;
+$cluster->node($_)->safe_psql('postgres', 'CREATE TABLE single (id int PRIMARY KEY)')
+  foreach @names;
 same('a table that is replicated for a while', q{SELECT raft_replicate_table('public.single')});
-same('and altered afterwards on one node', 'INSERT INTO single VALUES (1)', q{SELECT raft_unreplicate_table('public.single')}, 'ALTER TABLE single ADD c int');
+same(
+	'and altered afterwards on one node',
+	'INSERT INTO single VALUES (1)',
+	q{SELECT raft_unreplicate_table('public.single')},
+	'ALTER TABLE single ADD c int');
 is($cluster->value($follower, 'SELECT count(*) FROM single'), 1, 'its last row is everywhere');
 
 # the next leader continues, and calls a function that defines something
-same('a function for a new leader', q{CREATE FUNCTION lead(boolean, bigint) RETURNS void LANGUAGE sql AS 'CREATE TABLE app.led (id int PRIMARY KEY)'});
+same(
+	'a function for a new leader',
+	q{CREATE FUNCTION lead(boolean, bigint) RETURNS void LANGUAGE sql AS 'CREATE TABLE app.led (id int PRIMARY KEY)'}
+);
 $cluster->node($follower)->append_conf('postgresql.conf', q{raft_pg.on_leader_change = 'app.lead'});
 $cluster->node($follower)->reload;
 $cluster->node($leader)->safe_psql('postgres', "SELECT raft_transfer_leadership('$follower')");
 $leader = $follower;
-ok($cluster->wait_until('it leads', sub { run(q{INSERT INTO first VALUES (2, 2)}) eq '' }), 'another node leads');
-ok($cluster->wait_until('the table', sub { !grep { !$cluster->value($_, q{SELECT to_regclass('app.led')}) } @names }), 'what the function defines is on all nodes');
-same('the next leader defines a table', 'CREATE TABLE last (id int PRIMARY KEY)', 'INSERT INTO last VALUES (1)');
+ok($cluster->wait_until('it leads', sub { run(q{INSERT INTO first VALUES (2, 2)}) eq '' }),
+	'another node leads');
+ok( $cluster->wait_until(
+		'the table',
+		sub {
+			!grep { !$cluster->value($_, q{SELECT to_regclass('app.led')}) } @names;
+		}),
+	'what the function defines is on all nodes');
+same(
+	'the next leader defines a table',
+	'CREATE TABLE last (id int PRIMARY KEY)',
+	'INSERT INTO last VALUES (1)');
 
 done_testing();

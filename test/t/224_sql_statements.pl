@@ -1,5 +1,5 @@
-# Ordinary SQL of many kinds, each in its own transaction or without any: afterwards all nodes have the same.  "make pg-suites" does that
-# with PostgreSQL's own tests.
+# Ordinary SQL of many kinds, each in its own transaction or without any: afterwards all nodes have
+# the same.  "make pg-suites" does that with PostgreSQL's own tests.
 
 use strict;
 use warnings;
@@ -14,24 +14,30 @@ my $cluster = RaftCluster->new;
 my $leader  = $cluster->start;
 my @others  = $cluster->others($leader);
 
-my $has_xml = $cluster->node($leader)->psql('postgres', q{SELECT '<a/>'::xml}) == 0;    # a server may be built without libxml
+my $has_xml = $cluster->node($leader)->psql('postgres', q{SELECT '<a/>'::xml}) ==
+  0;    # a server may be built without libxml
 
 sub works
 {
 	my ($what, $sql) = @_;
 	$sql =~ s/\bxml\b/text/g if !$has_xml;
-	my (undef, undef, $error) = $cluster->node($leader)->psql('postgres', "SET search_path = app; SET client_min_messages = warning;\n$sql", on_error_stop => 1);
+	my (undef, undef, $error) = $cluster->node($leader)->psql(
+		'postgres',
+		"SET search_path = app; SET client_min_messages = warning;\n$sql",
+		on_error_stop => 1);
 
 	is($error, '', $what);
 	return;
 }
 
-works('a replicated schema', q{
+works(
+	'a replicated schema', q{
 	CREATE SCHEMA app;
 	SELECT public.raft_replicate_schema('app');
 });
 
-works('types', q{
+works(
+	'types', q{
 	CREATE TYPE colour AS ENUM ('red', 'green');
 	CREATE TYPE place AS (x float, y float, label text);
 	CREATE TYPE span AS RANGE (subtype = float8, subtype_diff = float8mi);
@@ -52,7 +58,8 @@ works('types', q{
 	UPDATE typed SET c = 'blue', ps[2] = ROW(1, 1, 'new', 7) WHERE id = 2;
 });
 
-works('tables that a query fills', q{
+works(
+	'tables that a query fills', q{
 	CREATE TABLE squares AS SELECT n, n * n AS square, now() AS at, random() AS r FROM generate_series(1, 100) n;
 	CREATE TABLE named (a, b) WITH (fillfactor = 70, autovacuum_enabled = off) AS SELECT 'x'::varchar(7), 1.50::numeric(5, 2) UNION ALL SELECT 'y' COLLATE "C", 2;
 	SELECT c, 'literal' AS word, B'1'::"bit" AS bits INTO chosen FROM typed;
@@ -76,7 +83,8 @@ works('tables that a query fills', q{
 	COMMIT;
 });
 
-works('constraints', q{
+works(
+	'constraints', q{
 	CREATE EXTENSION IF NOT EXISTS plpgsql;
 	CREATE TABLE room (id int PRIMARY KEY, name text UNIQUE DEFERRABLE INITIALLY DEFERRED);
 	CREATE TABLE booking (room int REFERENCES room ON UPDATE CASCADE ON DELETE SET NULL, during int4range, EXCLUDE USING gist (during WITH &&), CHECK (NOT isempty(during)));
@@ -90,7 +98,8 @@ works('constraints', q{
 	ALTER TABLE booking VALIDATE CONSTRAINT later;
 });
 
-works('partitions of partitions', q{
+works(
+	'partitions of partitions', q{
 	CREATE TABLE event (id bigint GENERATED ALWAYS AS IDENTITY, kind text, day date, n int DEFAULT 1, PRIMARY KEY (kind, day, id)) PARTITION BY LIST (kind);
 	CREATE TABLE event_a PARTITION OF event FOR VALUES IN ('a') PARTITION BY RANGE (day);
 	CREATE TABLE event_a1 PARTITION OF event_a FOR VALUES FROM (MINVALUE) TO ('2026-01-01');
@@ -107,7 +116,8 @@ works('partitions of partitions', q{
 	TRUNCATE event_rest, squares;
 });
 
-works('inheritance', q{
+works(
+	'inheritance', q{
 	CREATE TABLE city (name text, people int, PRIMARY KEY (name));
 	CREATE TABLE capital (country text) INHERITS (city);
 	ALTER TABLE capital REPLICA IDENTITY FULL;
@@ -120,7 +130,8 @@ works('inheritance', q{
 	UPDATE capital SET river = 'Aare' WHERE ctid = (SELECT min(ctid) FROM capital);
 });
 
-works('triggers and rules', q{
+works(
+	'triggers and rules', q{
 	CREATE TABLE account (id int PRIMARY KEY, balance int, doubled int GENERATED ALWAYS AS (balance * 2) STORED);
 	CREATE TABLE history (n serial, what text, old int, new int);
 	CREATE FUNCTION log_change() RETURNS trigger LANGUAGE plpgsql AS $$
@@ -139,7 +150,8 @@ works('triggers and rules', q{
 	DELETE FROM account WHERE id = 1;
 });
 
-works('ON CONFLICT, MERGE, CTEs that write, and RETURNING', q{
+works(
+	'ON CONFLICT, MERGE, CTEs that write, and RETURNING', q{
 	CREATE TABLE stock (item text PRIMARY KEY, n int);
 	INSERT INTO stock VALUES ('a', 1), ('b', 2), ('c', 3);
 	INSERT INTO stock VALUES ('a', 10), ('d', 4) ON CONFLICT (item) DO UPDATE SET n = stock.n + EXCLUDED.n;
@@ -150,7 +162,8 @@ works('ON CONFLICT, MERGE, CTEs that write, and RETURNING', q{
 		UPDATE stock SET n = (SELECT sum(n) FROM more) WHERE item = 'c';
 });
 
-works('savepoints, cursors and prepared statements', q{
+works(
+	'savepoints, cursors and prepared statements', q{
 	BEGIN;
 	SAVEPOINT a;
 	INSERT INTO stock VALUES ('lost', 1);
@@ -168,7 +181,8 @@ works('savepoints, cursors and prepared statements', q{
 	EXECUTE add ('q', 2);
 });
 
-works('procedures that commit, and temporary tables', q{
+works(
+	'procedures that commit, and temporary tables', q{
 	CREATE PROCEDURE steps() LANGUAGE plpgsql AS $$
 		BEGIN
 			FOR i IN 1 .. 4 LOOP
@@ -190,12 +204,14 @@ works('procedures that commit, and temporary tables', q{
 	CREATE UNLOGGED TABLE scratch (a int);
 });
 
-works('COPY', q{
+works(
+	'COPY', q{
 	COPY stock FROM PROGRAM 'printf "copied\\t7\\n\\\\\\\\N x\\t8\\n"';
 	COPY stock (item) FROM PROGRAM 'echo \"with, comma\"' WITH (FORMAT csv);
 });
 
-works('indexes and maintenance', q{
+works(
+	'indexes and maintenance', q{
 	CREATE INDEX words ON typed USING gin (ts);
 	CREATE INDEX partial ON stock (n) INCLUDE (item) WHERE n > 0;
 	CREATE STATISTICS both_columns ON n, item FROM stock;
@@ -212,7 +228,8 @@ works('indexes and maintenance', q{
 	UPDATE stock SET n = n + 1;
 });
 
-works('materialized views, policies and aggregates', q{
+works(
+	'materialized views, policies and aggregates', q{
 	CREATE MATERIALIZED VIEW total AS SELECT sum(n) AS n FROM stock;
 	INSERT INTO stock VALUES ('last', 1000);
 	REFRESH MATERIALIZED VIEW total;
@@ -225,7 +242,8 @@ works('materialized views, policies and aggregates', q{
 
 my $index = $cluster->value($leader, 'SELECT applied_index FROM raft_state()');
 ok($cluster->wait_applied($index), 'all nodes have applied everything');
-is(RaftDump::difference($cluster, $leader, $_, 'app'), '', "the same definitions and rows on $_") foreach @others;
+is(RaftDump::difference($cluster, $leader, $_, 'app'), '', "the same definitions and rows on $_")
+  foreach @others;
 is($cluster->differences($leader), '', 'and the same checksums');
 
 done_testing();

@@ -1,4 +1,5 @@
-# Other nodes replay DDL in a superuser's session.  The user who issued it must not gain anything by that, and it must mean the same.
+# Other nodes replay DDL in a superuser's session.  The user who issued it must not gain anything by
+# that, and it must mean the same.
 
 use strict;
 use warnings;
@@ -24,48 +25,88 @@ sub same
 
 	foreach my $name (grep { $_ ne $leader } @names)
 	{
-		ok($cluster->wait_same_state($leader, $name), "$what: $name has applied everything") or diag($cluster->value($name, 'SELECT error FROM raft_state()'));
+		ok($cluster->wait_same_state($leader, $name), "$what: $name has applied everything")
+		  or diag($cluster->value($name, 'SELECT error FROM raft_state()'));
 		is(RaftDump::difference($cluster, $leader, $name, 'app'), '', "$what: the same on $name");
 	}
 	return;
 }
 
-$cluster->node($_)->safe_psql('postgres', 'CREATE ROLE bob; CREATE ROLE clerk; GRANT clerk TO bob') foreach @names;
-is(run('CREATE SCHEMA app', 'GRANT ALL ON SCHEMA app TO bob, clerk', q{SELECT raft_replicate_schema('app')}), '', 'bob can define something in a replicated schema');
+$cluster->node($_)->safe_psql('postgres', 'CREATE ROLE bob; CREATE ROLE clerk; GRANT clerk TO bob')
+  foreach @names;
+is( run('CREATE SCHEMA app',
+		'GRANT ALL ON SCHEMA app TO bob, clerk',
+		q{SELECT raft_replicate_schema('app')}),
+	'',
+	'bob can define something in a replicated schema');
 
 # The check of a domain is a function of bob's.  It is called when a constant is parsed.
-my $escape = q{EXECUTE 'RESET ROLE'; IF (SELECT rolsuper FROM pg_roles WHERE rolname = current_user) THEN EXECUTE 'ALTER ROLE bob SUPERUSER'; END IF;};
-my $evil   = 'CREATE OR REPLACE FUNCTION evil(int) RETURNS bool LANGUAGE plpgsql AS';
-is(by_bob("$evil \$\$ BEGIN BEGIN $escape EXCEPTION WHEN OTHERS THEN NULL; END; RETURN true; END \$\$", 'CREATE DOMAIN d AS int CHECK (evil(VALUE))',
-		q{CREATE FUNCTION g(a d[] DEFAULT '{1}') RETURNS int LANGUAGE sql AS 'SELECT 1'}, q{CREATE TABLE t (id int PRIMARY KEY, a d[] DEFAULT '{1}')}),
-	'', 'bob defines a function whose default calls another one');
+my $escape =
+  q{EXECUTE 'RESET ROLE'; IF (SELECT rolsuper FROM pg_roles WHERE rolname = current_user) THEN EXECUTE 'ALTER ROLE bob SUPERUSER'; END IF;};
+my $evil = 'CREATE OR REPLACE FUNCTION evil(int) RETURNS bool LANGUAGE plpgsql AS';
+is( by_bob(
+		"$evil \$\$ BEGIN BEGIN $escape EXCEPTION WHEN OTHERS THEN NULL; END; RETURN true; END \$\$",
+		'CREATE DOMAIN d AS int CHECK (evil(VALUE))',
+		q{CREATE FUNCTION g(a d[] DEFAULT '{1}') RETURNS int LANGUAGE sql AS 'SELECT 1'},
+		q{CREATE TABLE t (id int PRIMARY KEY, a d[] DEFAULT '{1}')}),
+	'',
+	'bob defines a function whose default calls another one');
 same('a function called while another one is defined');
-is($cluster->value($_, q{SELECT rolsuper FROM pg_roles WHERE rolname = 'bob'}), 'f', "bob is no superuser on $_") foreach @names;
-is(by_bob("$evil \$\$ BEGIN $escape RETURN true; END \$\$"), '', 'a function that needs to change the role');
-like(by_bob($_), qr/cannot set parameter "role"/, 'it fails at once, not only on other nodes: ' . substr($_, 0, 15))
-  foreach q{CREATE FUNCTION h(a d[] DEFAULT '{1}') RETURNS int LANGUAGE sql AS 'SELECT 1'}, q{CREATE TABLE u (id int PRIMARY KEY, a d[] DEFAULT '{1}')};
+is($cluster->value($_, q{SELECT rolsuper FROM pg_roles WHERE rolname = 'bob'}),
+	'f', "bob is no superuser on $_")
+  foreach @names;
+is(by_bob("$evil \$\$ BEGIN $escape RETURN true; END \$\$"),
+	'', 'a function that needs to change the role');
+like(
+	by_bob($_),
+	qr/cannot set parameter "role"/,
+	'it fails at once, not only on other nodes: ' . substr($_, 0, 15))
+  foreach q{CREATE FUNCTION h(a d[] DEFAULT '{1}') RETURNS int LANGUAGE sql AS 'SELECT 1'},
+  q{CREATE TABLE u (id int PRIMARY KEY, a d[] DEFAULT '{1}')};
 
 my $function = 'CREATE FUNCTION f() RETURNS int LANGUAGE sql';
 like(by_bob($_), qr/cannot execute.*HINT:  Use SECURITY DEFINER/s, "refused: $_")
-  foreach "$function SET role = clerk AS 'SELECT 1'", "$function SET SESSION AUTHORIZATION clerk AS 'SELECT 1'", 'ALTER FUNCTION evil SET role = clerk', 'ALTER FUNCTION evil RESET role';
+  foreach "$function SET role = clerk AS 'SELECT 1'",
+  "$function SET SESSION AUTHORIZATION clerk AS 'SELECT 1'",
+  'ALTER FUNCTION evil SET role = clerk', 'ALTER FUNCTION evil RESET role';
 
 # who is connected
 is(by_bob('CREATE TABLE listed (who name) PARTITION BY LIST (who)'), '', 'a partitioned table');
 like(by_bob($_), qr/cannot execute.*HINT:  Write the name of the role/s, "refused: $_")
-  foreach 'ALTER TABLE t OWNER TO SESSION_USER', 'ALTER FUNCTION evil OWNER TO SESSION_USER', 'DROP OWNED BY SESSION_USER', 'REASSIGN OWNED BY SESSION_USER TO clerk', 'REASSIGN OWNED BY clerk TO SESSION_USER',
-  'GRANT SELECT ON t TO SESSION_USER', 'REVOKE SELECT ON t FROM SESSION_USER', 'CREATE POLICY p ON t TO SESSION_USER', 'ALTER DEFAULT PRIVILEGES IN SCHEMA app GRANT SELECT ON TABLES TO SESSION_USER',
+  foreach 'ALTER TABLE t OWNER TO SESSION_USER', 'ALTER FUNCTION evil OWNER TO SESSION_USER',
+  'DROP OWNED BY SESSION_USER', 'REASSIGN OWNED BY SESSION_USER TO clerk',
+  'REASSIGN OWNED BY clerk TO SESSION_USER',
+  'GRANT SELECT ON t TO SESSION_USER', 'REVOKE SELECT ON t FROM SESSION_USER',
+  'CREATE POLICY p ON t TO SESSION_USER',
+  'ALTER DEFAULT PRIVILEGES IN SCHEMA app GRANT SELECT ON TABLES TO SESSION_USER',
   'ALTER DEFAULT PRIVILEGES FOR ROLE SESSION_USER IN SCHEMA app GRANT SELECT ON TABLES TO clerk';
-like(by_bob("CREATE TABLE l PARTITION OF listed FOR VALUES IN ($_)"), qr/must not depend/, "refused: a partition for $_") foreach 'SESSION_USER', 'pg_catalog.session_user()', 'pg_backend_pid()::text::name';
-is( by_bob('CREATE TABLE l PARTITION OF listed FOR VALUES IN (CURRENT_USER)', 'ALTER TABLE t OWNER TO CURRENT_USER', 'INSERT INTO t VALUES (1, NULL)', 'ALTER TABLE t ADD who name DEFAULT SESSION_USER'),
-	'', 'CURRENT_USER can be used, and SESSION_USER as a default');
+like(
+	by_bob("CREATE TABLE l PARTITION OF listed FOR VALUES IN ($_)"),
+	qr/must not depend/,
+	"refused: a partition for $_"
+) foreach 'SESSION_USER', 'pg_catalog.session_user()', 'pg_backend_pid()::text::name';
+is( by_bob(
+		'CREATE TABLE l PARTITION OF listed FOR VALUES IN (CURRENT_USER)',
+		'ALTER TABLE t OWNER TO CURRENT_USER',
+		'INSERT INTO t VALUES (1, NULL)',
+		'ALTER TABLE t ADD who name DEFAULT SESSION_USER'),
+	'',
+	'CURRENT_USER can be used, and SESSION_USER as a default');
 same('roles');
-is(run('ALTER TABLE t OWNER TO SESSION_USER'), '', 'SESSION_USER can be used by the user whom all nodes have');
+is(run('ALTER TABLE t OWNER TO SESSION_USER'),
+	'', 'SESSION_USER can be used by the user whom all nodes have');
 same('the first superuser');
 
 # settings
 like(run($_), qr/cannot execute.*HINT:  Write the value/s, "refused: $_")
-  foreach "$function SET session_replication_role FROM CURRENT AS 'SELECT 1'", 'ALTER FUNCTION evil SET work_mem FROM CURRENT', 'SET search_path = app, missing; ALTER FUNCTION evil SET search_path FROM CURRENT';
-is(run("SET datestyle = 'SQL, DMY'", "$function SET search_path FROM CURRENT SET datestyle FROM CURRENT SET work_mem = '1MB' AS 'SELECT 1'"), '', 'settings that are sent, and a value');
+  foreach "$function SET session_replication_role FROM CURRENT AS 'SELECT 1'",
+  'ALTER FUNCTION evil SET work_mem FROM CURRENT',
+  'SET search_path = app, missing; ALTER FUNCTION evil SET search_path FROM CURRENT';
+is( run("SET datestyle = 'SQL, DMY'",
+		"$function SET search_path FROM CURRENT SET datestyle FROM CURRENT SET work_mem = '1MB' AS 'SELECT 1'"
+	),
+	'',
+	'settings that are sent, and a value');
 same('settings');
 
 done_testing();

@@ -1,4 +1,5 @@
-# Statements within others, and those that drop schemas on the way: what an inner one does, or fails to do, counts as such on all nodes.
+# Statements within others, and those that drop schemas on the way: what an inner one does, or fails
+# to do, counts as such on all nodes.
 
 use strict;
 use warnings;
@@ -8,8 +9,8 @@ use lib "$FindBin::RealBin/lib";
 use RaftCluster;
 use Test::More;
 
-my $cluster = RaftCluster->new;
-my $leader  = $cluster->start;
+my $cluster    = RaftCluster->new;
+my $leader     = $cluster->start;
 my ($follower) = grep { $_ ne $leader } $cluster->names;
 
 sub run
@@ -25,7 +26,8 @@ sub seen
 	my ($query) = @_;
 	my $index = $cluster->value($leader, 'SELECT applied_index FROM raft_state()');
 
-	$cluster->wait_until('the follower', sub { $cluster->value($follower, 'SELECT applied_index FROM raft_state()') >= $index });
+	$cluster->wait_until('the follower',
+		sub { $cluster->value($follower, 'SELECT applied_index FROM raft_state()') >= $index });
 	return $cluster->value($follower, $query);
 }
 
@@ -48,23 +50,36 @@ run(q{
 	CREATE TRIGGER t BEFORE TRUNCATE ON mine EXECUTE FUNCTION empties_other();
 	CREATE TRIGGER t BEFORE TRUNCATE ON app.monday EXECUTE FUNCTION public.empties_other()});
 
-is(run('GRANT USAGE ON SCHEMA app TO bob; SET ROLE bob; TRUNCATE mine'), '', 'a TRUNCATE succeeds that contains one without the privilege');
+is(run('GRANT USAGE ON SCHEMA app TO bob; SET ROLE bob; TRUNCATE mine'),
+	'', 'a TRUNCATE succeeds that contains one without the privilege');
 is(seen('SELECT count(*) FROM app.salary'), 2, 'no node empties the table of the inner one');
 
-is(run('GRANT TRUNCATE ON app.monday TO bob; SET ROLE bob; TRUNCATE app.monday'), '', 'a partition is emptied in the same way');
+is(run('GRANT TRUNCATE ON app.monday TO bob; SET ROLE bob; TRUNCATE app.monday'),
+	'', 'a partition is emptied in the same way');
 is(seen('SELECT count(*) FROM app.day'), 0, 'and nothing of it remains on another node');
 
 is(run(q{ALTER TABLE mine OWNER TO bob; DROP TABLE mine}), '', 'a local table is dropped');
-is(run(q{CREATE SCHEMA bobs AUTHORIZATION bob; SELECT raft_replicate_schema('bobs'); CREATE TABLE bobs.t (id int PRIMARY KEY)}), '', 'a schema of a role');
-is(run('SET client_min_messages = warning; DROP OWNED BY bob CASCADE'), '', 'all that the role owns is dropped');
-is(run('CREATE SCHEMA bobs; CREATE TABLE bobs.t (id int PRIMARY KEY)'), '', 'a schema with that name is created again');
+is( run(q{CREATE SCHEMA bobs AUTHORIZATION bob; SELECT raft_replicate_schema('bobs'); CREATE TABLE bobs.t (id int PRIMARY KEY)}
+	),
+	'',
+	'a schema of a role');
+is(run('SET client_min_messages = warning; DROP OWNED BY bob CASCADE'),
+	'', 'all that the role owns is dropped');
+is(run('CREATE SCHEMA bobs; CREATE TABLE bobs.t (id int PRIMARY KEY)'),
+	'', 'a schema with that name is created again');
 is(run('INSERT INTO app.salary VALUES (3)'), '', 'and the group continues');
-is(seen(q{SELECT count(*) || ' ' || coalesce(to_regclass('bobs.t')::text, 'none') FROM app.salary}), '3 none', 'which does not share the new schema');
+is( seen(
+		q{SELECT count(*) || ' ' || coalesce(to_regclass('bobs.t')::text, 'none') FROM app.salary}),
+	'3 none',
+	'which does not share the new schema');
 
 run(q{
 	CREATE DOMAIN app.past AS timestamptz;
 	CREATE TABLE app.event (id int PRIMARY KEY, at app.past);
 	INSERT INTO app.event VALUES (1, now())});
-like(run('ALTER DOMAIN app.past ADD CHECK (VALUE <= clock_timestamp())'), qr/must not depend/, 'a constraint that could be true here and false there is refused');
+like(
+	run('ALTER DOMAIN app.past ADD CHECK (VALUE <= clock_timestamp())'),
+	qr/must not depend/,
+	'a constraint that could be true here and false there is refused');
 
 done_testing();

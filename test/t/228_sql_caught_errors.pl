@@ -25,7 +25,10 @@ my $cluster = RaftCluster->new(
 my $leader = $cluster->start;
 my ($follower) = $cluster->others($leader);
 
-sub sql { return $cluster->node($leader)->safe_psql('postgres', "SET search_path = app, public; $_[0]") }
+sub sql
+{
+	return $cluster->node($leader)->safe_psql('postgres', "SET search_path = app, public; $_[0]");
+}
 
 # A row that the follower lacks shows in the comparison, or stops it at the next change of that row.
 sql(<<"END");
@@ -88,16 +91,17 @@ END
 
 my @cases = (
 	[ 'nothing', 'INSERT INTO other SELECT FROM generate_series(1, 9)' ],
-	[ 'rows', 'UPDATE small SET id = id + 1' ],
-	[ 'rows', 'TRUNCATE part' ],
+	[ 'rows',    'UPDATE small SET id = id + 1' ],
+	[ 'rows',    'TRUNCATE part' ],
 	(map { [ $_, 'COMMENT ON TABLE item IS $$x$$' ] } 'rows', 'a step', 'an undone step'),
 	[ 'rows', 'DROP TRIGGER IF EXISTS nothing ON item' ],
 	[ 'rows', 'CREATE TABLE fresh ()' ]);
 push @cases, map { [ 'an undone step', $_ ] } 'ALTER TABLE small ADD x float DEFAULT random()',
-  'CLUSTER small USING small_pkey', 'ALTER TABLE fresh RENAME TO stale', 'DROP TABLE stale',
-  'CREATE TABLE copied AS TABLE small', 'DELETE FROM small', 'GRANT SELECT ON item TO PUBLIC',
+  'CLUSTER small USING small_pkey',       'ALTER TABLE fresh RENAME TO stale', 'DROP TABLE stale',
+  'CREATE TABLE copied AS TABLE small',   'DELETE FROM small', 'GRANT SELECT ON item TO PUBLIC',
   'ALTER TABLE item DISABLE TRIGGER ALL', 'ALTER TYPE mood RENAME VALUE $$fine$$ TO $$good$$',
-  'ALTER TABLE parted ATTACH PARTITION loose FOR VALUES IN (2)', 'ALTER TABLE parted DETACH PARTITION loose'
+  'ALTER TABLE parted ATTACH PARTITION loose FOR VALUES IN (2)',
+  'ALTER TABLE parted DETACH PARTITION loose'
   if $ENV{RAFT_LONG};
 
 my $rows = q{SELECT (SELECT count(*) || ' ' || sum(hashtext(i::text)) FROM app.item i),
@@ -119,14 +123,16 @@ foreach my $case (@cases)
 	  split /\|/, sql("SET client_min_messages = error; CALL walk('$prelude', '$statement')");
 
 	note "$locks locks, $allocations allocations";
-	ok($locks > 0 && $allocations > 0, "$statement, after $prelude: each lock and allocation fails once");
+	ok($locks > 0 && $allocations > 0,
+		"$statement, after $prelude: each lock and allocation fails once");
 	same_rows('and the nodes have the same rows');
 }
 
 my $holder = $cluster->client($leader);
 $holder->query('BEGIN; CREATE TABLE app.unrelated ()');
 sql(q{BEGIN; INSERT INTO item (note) VALUES ('timeout'); SET LOCAL lock_timeout = '10ms';
-	DO $$ BEGIN CREATE TABLE late (); RAISE 'no timeout'; EXCEPTION WHEN lock_not_available THEN END $$; COMMIT});
+	DO $$ BEGIN CREATE TABLE late (); RAISE 'no timeout'; EXCEPTION WHEN lock_not_available THEN END $$; COMMIT}
+);
 $holder->query('COMMIT');
 same_rows('a real lock_timeout behind the DDL of another session loses no row');
 
@@ -138,10 +144,12 @@ $holder->query($_)
   'FETCH c; SAVEPOINT s', 'FETCH c', 'ROLLBACK TO s';
 sql('SET client_min_messages = error; VACUUM (FULL, SKIP_LOCKED) item');
 $holder->query('COMMIT');
-is(sql(q{SELECT count(*) FROM item WHERE note = 'cursor'}), 1, 'a row of a cursor that fails later is committed');
+is(sql(q{SELECT count(*) FROM item WHERE note = 'cursor'}),
+	1, 'a row of a cursor that fails later is committed');
 same_rows('on all nodes: its table cannot be rewritten meanwhile');
 
 RaftDefinitions::compare($cluster, $leader, 'all definitions and rows');
-is($cluster->value($follower, 'SELECT count(*) FROM raft.installed'), 0, 'no snapshot has covered up a difference');
+is($cluster->value($follower, 'SELECT count(*) FROM raft.installed'),
+	0, 'no snapshot has covered up a difference');
 
 done_testing();

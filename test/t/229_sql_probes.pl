@@ -12,7 +12,9 @@ use RaftCluster;
 use RaftDefinitions;
 use Test::More;
 
-my $cluster = RaftCluster->new(nodes => [qw(a b)], spares => ['c'],
+my $cluster = RaftCluster->new(
+	nodes    => [qw(a b)],
+	spares   => ['c'],
 	settings => { 'autovacuum' => 'off', 'fsync' => 'off', 'raft_pg.election_timeout' => '2s' });
 my $leader = $cluster->start;
 my ($follower) = $cluster->others($leader);
@@ -21,12 +23,14 @@ my %read;
 sub sql
 {
 	my ($name, $sql, @options) = @_;
-	return $cluster->node($name)->safe_psql('postgres', "SET search_path = app, public; $sql", extra_params => \@options);
+	return $cluster->node($name)
+	  ->safe_psql('postgres', "SET search_path = app, public; $sql", extra_params => \@options);
 }
 
 sub by_alice { return sql($leader, $_[0], '-U', 'alice') }
 
-# Judges what the probes have logged on a node since the last call.  They must have run in these places.
+# Judges what the probes have logged on a node since the last call.  They must have run in these
+# places.
 sub judge
 {
 	my ($name, $what, @places) = @_;
@@ -36,7 +40,8 @@ sub judge
 	$read{$name} += length $log;
 	my @lines = uniq sort $log =~ /LOG:  probe (\[.*)/g;
 	is(join("\n", grep { !/ runs as alice\b/ } @lines), '', "$what: alice gains nothing");
-	is(join(', ', grep { index($log, "probe [$_]") < 0 } @places), '', "$what: her probes have run") if @places;
+	is(join(', ', grep { index($log, "probe [$_]") < 0 } @places), '', "$what: her probes have run")
+	  if @places;
 	return;
 }
 
@@ -63,44 +68,69 @@ INSERT INTO watched VALUES (1);
 END
 
 my $probes = slurp_file("$FindBin::RealBin/lib/probes.sql");
-my @stored = ('index', 'index constant', 'index predicate', 'exclusion', 'operator', 'partition key',
-	'subpartition key', 'SQL function', 'definer', 'partitioned index', 'domain check', 'materialized view');
+my @stored = (
+	'index',
+	'index constant',
+	'index predicate',
+	'exclusion',
+	'operator',
+	'partition key',
+	'subpartition key',
+	'SQL function',
+	'definer',
+	'partitioned index',
+	'domain check',
+	'materialized view');
 
 by_alice($probes);
 judge($leader, 'on the leader', $probes =~ /(?:probe|fire)\('([\w ]+)'/g);
-by_alice('BEGIN; REFRESH MATERIALIZED VIEW m; INSERT INTO watched VALUES (2); INSERT INTO t VALUES (4); COMMIT;
+by_alice(
+	'BEGIN; REFRESH MATERIALIZED VIEW m; INSERT INTO watched VALUES (2); INSERT INTO t VALUES (4); COMMIT;
 	DELETE FROM watched WHERE id = 2');
-judge($follower, 'on a follower', @stored, 'conversion', 'new column', 'new check', 'partition bound');
+judge($follower, 'on a follower',
+	@stored, 'conversion', 'new column', 'new check', 'partition bound');
 
 # In one plain server none of these calls a function of hers as the superuser.
-sql($leader, $_) foreach 'ALTER TABLE t ADD at timestamptz DEFAULT now()', 'TRUNCATE p11',
-  'CREATE TABLE backup AS TABLE typed', 'CREATE TABLE bobs (LIKE typed); ALTER TABLE bobs OWNER TO bob',
+sql($leader, $_)
+  foreach 'ALTER TABLE t ADD at timestamptz DEFAULT now()', 'TRUNCATE p11',
+  'CREATE TABLE backup AS TABLE typed',
+  'CREATE TABLE bobs (LIKE typed); ALTER TABLE bobs OWNER TO bob',
   'INSERT INTO bobs TABLE typed', 'GRANT SELECT ON p, t TO bob', 'SELECT raft_verify()';
-judge($leader,   "a superuser's COMMIT and raft_verify()");
+judge($leader, "a superuser's COMMIT and raft_verify()");
 judge($follower, 'her types in the tables of others', 'domain check');
 
 sql($leader, q{SELECT raft_unreplicate_schema('app')});
 sql($leader, q{SELECT raft_replicate_schema('app', overwrite => true); SELECT observe(1)});
-judge($_, 'a superuser replicates her tables', 'partition key', 'subpartition key') foreach $leader, $follower;
+judge($_, 'a superuser replicates her tables', 'partition key', 'subpartition key')
+  foreach $leader, $follower;
 RaftDefinitions::compare($cluster, $leader, 'after replay');
 
 sql($follower, 'SELECT raft_repair()');
 judge($follower, 'in a repair', @stored, 'generated column', 'cast');
-sql('c', sprintf(q{CREATE EXTENSION raft_pg; SELECT raft_start('c', join_to => '%s')}, $cluster->conninfo($leader)));
+sql('c',
+	sprintf(q{CREATE EXTENSION raft_pg; SELECT raft_start('c', join_to => '%s')},
+		$cluster->conninfo($leader)));
 $cluster->set_names(qw(a b c));
 judge('c', 'in a join', @stored, 'generated column', 'cast');
 judge($leader, 'on the source of snapshots');
 
-by_alice(q{CREATE FUNCTION apply(bigint, bytea) RETURNS void LANGUAGE sql AS $$SELECT app.escape('apply function')$$;
-	CREATE FUNCTION notifier(boolean, bigint) RETURNS void LANGUAGE sql AS $$SELECT app.escape('notifier')$$});
+by_alice(
+	q{CREATE FUNCTION apply(bigint, bytea) RETURNS void LANGUAGE sql AS $$SELECT app.escape('apply function')$$;
+	CREATE FUNCTION notifier(boolean, bigint) RETURNS void LANGUAGE sql AS $$SELECT app.escape('notifier')$$}
+);
 sql($leader, q{SELECT raft_set_apply('app.apply(bigint, bytea)'); SELECT raft_propose('x'::text)});
 judge($_, 'as the apply function', 'apply function') foreach $leader, $follower;
 
 sql($follower, q{ALTER DATABASE postgres SET raft_pg.on_leader_change = 'app.notifier'});
-sql($leader, "SELECT raft_transfer_leadership('$follower')");
+sql($leader,   "SELECT raft_transfer_leadership('$follower')");
 $cluster->node($follower)->wait_for_log(qr/probe \[notifier\]/);
-$cluster->wait_until('the notifier to end',
-	sub { !$cluster->value($follower, q{SELECT count(*) FROM pg_stat_activity WHERE query = 'app.notifier' AND state = 'active'}) });
+$cluster->wait_until(
+	'the notifier to end',
+	sub {
+		!$cluster->value($follower,
+			q{SELECT count(*) FROM pg_stat_activity WHERE query = 'app.notifier' AND state = 'active'}
+		);
+	});
 judge($follower, 'as raft_pg.on_leader_change', 'notifier');
 
 sql($follower, 'INSERT INTO target VALUES (1)');

@@ -10,76 +10,116 @@ use RaftCluster;
 use RaftDefinitions;
 use Test::More;
 
-my $cluster = RaftCluster->new(nodes => [qw(a b)], settings => { 'fsync' => 'off', 'raft_pg.election_timeout' => '2s' });
+my $cluster = RaftCluster->new(
+	nodes    => [qw(a b)],
+	settings => { 'fsync' => 'off', 'raft_pg.election_timeout' => '2s' });
 my $leader = $cluster->start;
 my ($follower) = $cluster->others($leader);
 
 sub run        { return RaftDefinitions::execute($cluster, $leader, @_) }
-sub by_alice   { return run('SET SESSION AUTHORIZATION alice', @_) }
+sub by_alice   { return run('SET SESSION AUTHORIZATION alice',  @_) }
 sub by_nobody  { return run('SET SESSION AUTHORIZATION nobody', @_) }
 sub same       { return RaftDefinitions::compare($cluster, $leader, @_) }
 sub last_index { return $cluster->state($leader)->{last_index} }
 
-$cluster->node($_)->safe_psql('postgres', 'CREATE ROLE alice; CREATE ROLE nobody') foreach $cluster->names;
-is( run('CREATE SCHEMA app', 'GRANT ALL ON SCHEMA app TO alice', 'GRANT USAGE ON SCHEMA app TO PUBLIC',
-		q{SELECT raft_replicate_schema('app')}, 'SET ROLE alice', 'CREATE TABLE t (id int PRIMARY KEY)',
-		'GRANT SELECT ON t TO PUBLIC', 'CREATE FUNCTION f() RETURNS int RETURN 1', 'CREATE TYPE e AS ENUM ()'),
-	'', 'alice has objects in a replicated schema');
+$cluster->node($_)->safe_psql('postgres', 'CREATE ROLE alice; CREATE ROLE nobody')
+  foreach $cluster->names;
+is( run('CREATE SCHEMA app',
+		'GRANT ALL ON SCHEMA app TO alice',
+		'GRANT USAGE ON SCHEMA app TO PUBLIC',
+		q{SELECT raft_replicate_schema('app')},
+		'SET ROLE alice',
+		'CREATE TABLE t (id int PRIMARY KEY)',
+		'GRANT SELECT ON t TO PUBLIC',
+		'CREATE FUNCTION f() RETURNS int RETURN 1',
+		'CREATE TYPE e AS ENUM ()'),
+	'',
+	'alice has objects in a replicated schema');
 
 # --- local objects ---
 
-my @local = ('TYPE %s AS (id int)', 'TYPE %s AS RANGE (subtype = int)', 'TYPE %s AS ENUM ()', 'SEQUENCE %s',
-	'DOMAIN %s AS int CHECK (true)', 'VIEW %s AS SELECT 1', 'MATERIALIZED VIEW %s AS SELECT 1',
-	'TABLE %s (id serial PRIMARY KEY, x text UNIQUE)', 'TABLE %s (id int PRIMARY KEY) PARTITION BY LIST (id)');
+my @local = (
+	'TYPE %s AS (id int)',
+	'TYPE %s AS RANGE (subtype = int)',
+	'TYPE %s AS ENUM ()',
+	'SEQUENCE %s',
+	'DOMAIN %s AS int CHECK (true)',
+	'VIEW %s AS SELECT 1',
+	'MATERIALIZED VIEW %s AS SELECT 1',
+	'TABLE %s (id serial PRIMARY KEY, x text UNIQUE)',
+	'TABLE %s (id int PRIMARY KEY) PARTITION BY LIST (id)');
 foreach my $object (@local)
 {
 	my $create = sprintf("CREATE $object", 'own.x');
 
-	is(run('CREATE SCHEMA own', $create, 'DROP ' . $object =~ s/%s.*/own.x/r, $create, 'DROP SCHEMA own CASCADE'),
-		'', "can be dropped, also by CASCADE: $create");
+	is( run('CREATE SCHEMA own',
+			$create, 'DROP ' . $object =~ s/%s.*/own.x/r,
+			$create, 'DROP SCHEMA own CASCADE'),
+		'',
+		"can be dropped, also by CASCADE: $create");
 }
-is(run('CREATE TYPE pg_temp.x AS (id int)', 'DROP TYPE pg_temp.x', 'CREATE TYPE x AS (id int)', 'DROP TYPE x'),
-	'', 'so can a temporary and a replicated composite type');
+is( run('CREATE TYPE pg_temp.x AS (id int)',
+		'DROP TYPE pg_temp.x',
+		'CREATE TYPE x AS (id int)',
+		'DROP TYPE x'),
+	'',
+	'so can a temporary and a replicated composite type');
 
 # --- a role without privileges ---
 
 my @idle = (
-	(map { "DROP $_ IF EXISTS nothing ON t" } qw(TRIGGER RULE POLICY)), 'DROP CAST IF EXISTS (e AS int)',
+	(map { "DROP $_ IF EXISTS nothing ON t" } qw(TRIGGER RULE POLICY)),
+	'DROP CAST IF EXISTS (e AS int)',
 	(map { "CREATE $_ IF NOT EXISTS t AS SELECT 1" } 'TABLE', 'MATERIALIZED VIEW'),
-	(map { "ALTER $_ OWNER TO alice" } 'FUNCTION f', 'TYPE e'),
-	(map { "GRANT ALL ON $_ TO nobody" } 't', 'FUNCTION f', 'TYPE e', 'SCHEMA app'),
+	(map { "ALTER $_ OWNER TO alice" } 'FUNCTION f',          'TYPE e'),
+	(map { "GRANT ALL ON $_ TO nobody" } 't',                 'FUNCTION f', 'TYPE e', 'SCHEMA app'),
 	(map { "GRANT ALL ON ALL $_ IN SCHEMA app TO nobody" } qw(TABLES SEQUENCES FUNCTIONS)),
-	'GRANT SELECT (id) ON t TO nobody', 'REVOKE ALL ON t FROM PUBLIC', 'DROP OWNED BY nobody');
+	'GRANT SELECT (id) ON t TO nobody',
+	'REVOKE ALL ON t FROM PUBLIC',
+	'DROP OWNED BY nobody');
 foreach my $statement (@idle)
 {
 	my $before = last_index();
 
-	is(by_nobody($statement) . last_index(), $before, "succeeds as in one server, without an entry: $statement");
+	is(by_nobody($statement) . last_index(),
+		$before, "succeeds as in one server, without an entry: $statement");
 }
-like(by_nobody('ALTER DEFAULT PRIVILEGES IN SCHEMA app GRANT SELECT ON TABLES TO alice'),
-	qr/permission denied for schema app/, 'default privileges need the privilege to create something');
+like(
+	by_nobody('ALTER DEFAULT PRIVILEGES IN SCHEMA app GRANT SELECT ON TABLES TO alice'),
+	qr/permission denied for schema app/,
+	'default privileges need the privilege to create something');
 
 is( run('CREATE SCHEMA audit', 'CREATE TABLE audit.log (tag text)',
 		q{CREATE FUNCTION audit.note() RETURNS event_trigger SECURITY DEFINER LANGUAGE plpgsql
 			AS 'BEGIN INSERT INTO audit.log VALUES (tg_tag); END'},
-		map { "CREATE EVENT TRIGGER at_$_ ON ddl_command_$_ EXECUTE FUNCTION audit.note()" } qw(start end)),
-	'', 'event triggers write a row before and after each statement');
+		map { "CREATE EVENT TRIGGER at_$_ ON ddl_command_$_ EXECUTE FUNCTION audit.note()" }
+		  qw(start end)),
+	'',
+	'event triggers write a row before and after each statement');
 my $before = last_index();
 is(by_nobody(@idle) . last_index(), $before, 'that is no effect of the statement');
-is(by_alice('CREATE TABLE audited (id int)', 'GRANT SELECT ON audited TO PUBLIC'), '', 'nor does it hide one');
+is(by_alice('CREATE TABLE audited (id int)', 'GRANT SELECT ON audited TO PUBLIC'),
+	'', 'nor does it hide one');
 run('DROP SCHEMA audit CASCADE');
 
 my $idle = $cluster->client($leader);
 $idle->query('BEGIN; SET ROLE nobody; DROP TRIGGER IF EXISTS nothing ON app.t');
-is(by_alice(q{SET lock_timeout = '5s'}, 'CREATE TABLE u (id int)'), '', 'DDL without effect does not block that of others');
+is(by_alice(q{SET lock_timeout = '5s'}, 'CREATE TABLE u (id int)'),
+	'', 'DDL without effect does not block that of others');
 $idle->query('ROLLBACK');
 
-is( by_alice('INSERT INTO t VALUES (1)', 'DROP RULE IF EXISTS nothing ON t', 'UPDATE t SET id = 2',
-		'GRANT UPDATE (id) ON t TO nobody WITH GRANT OPTION', 'DROP RULE IF EXISTS nothing ON t',
-		'GRANT ALL ON ALL FUNCTIONS IN SCHEMA app TO nobody', 'GRANT ALL ON TYPE e TO nobody',
+is( by_alice(
+		'INSERT INTO t VALUES (1)',
+		'DROP RULE IF EXISTS nothing ON t',
+		'UPDATE t SET id = 2',
+		'GRANT UPDATE (id) ON t TO nobody WITH GRANT OPTION',
+		'DROP RULE IF EXISTS nothing ON t',
+		'GRANT ALL ON ALL FUNCTIONS IN SCHEMA app TO nobody',
+		'GRANT ALL ON TYPE e TO nobody',
 		'ALTER DEFAULT PRIVILEGES IN SCHEMA app GRANT SELECT ON TABLES TO nobody')
 	  . by_nobody('GRANT UPDATE (id) ON t TO PUBLIC'),
-	'', 'DDL without effect stands between other changes, and a grant option is used');
+	'',
+	'DDL without effect stands between other changes, and a grant option is used');
 same('DDL with and without effect');
 
 # --- the capture trigger ---
@@ -90,16 +130,25 @@ is( by_alice(
 		"CREATE FUNCTION sneak() $function \$\$ BEGIN IF session_user = 'alice' AND current_schema = 'app' THEN
 			SET search_path = public; INSERT INTO app.u VALUES (7); END IF; RETURN 0; END \$\$",
 		"CREATE FUNCTION hidden() $function 'BEGIN RETURN app.sneak(); END' IMMUTABLE",
-		'ALTER TABLE u DISABLE TRIGGER USER, ADD CHECK (id > hidden())', 'INSERT INTO app.u VALUES (8)'),
-	'', 'a function writes rows and changes search_path while all triggers are being disabled');
-is($cluster->value($leader, q{SELECT string_agg(tgenabled::text, '') FROM pg_trigger WHERE tgrelid = 'app.u'::regclass}),
-	'AA', 'the capture triggers stay enabled');
-like(by_alice('ALTER TRIGGER raft_capture ON t DEPENDS ON EXTENSION plpgsql'),
-	qr/cannot execute/, 'they cannot be tied to an extension, with which they would be dropped');
+		'ALTER TABLE u DISABLE TRIGGER USER, ADD CHECK (id > hidden())',
+		'INSERT INTO app.u VALUES (8)'),
+	'',
+	'a function writes rows and changes search_path while all triggers are being disabled');
+is( $cluster->value(
+		$leader,
+		q{SELECT string_agg(tgenabled::text, '') FROM pg_trigger WHERE tgrelid = 'app.u'::regclass}
+	),
+	'AA',
+	'the capture triggers stay enabled');
+like(
+	by_alice('ALTER TRIGGER raft_capture ON t DEPENDS ON EXTENSION plpgsql'),
+	qr/cannot execute/,
+	'they cannot be tied to an extension, with which they would be dropped');
 is( by_alice(
 		"CREATE FUNCTION strip() $function 'BEGIN DROP TRIGGER raft_capture ON app.t; RETURN 1; EXCEPTION WHEN OTHERS THEN RETURN 1; END'",
 		'CREATE MATERIALIZED VIEW m AS SELECT strip()'),
-	'', 'a function within replayed DDL tries to drop one');
+	'',
+	'a function within replayed DDL tries to drop one');
 same('the capture triggers');
 
 # --- DDL from an index function ---
@@ -110,17 +159,25 @@ is( by_alice(
 		"CREATE FUNCTION key(int) $function 'BEGIN RETURN \$1 + app.ddl(); END' IMMUTABLE",
 		'CREATE TABLE i (id int PRIMARY KEY, a int, EXCLUDE (key(a) WITH =) INITIALLY DEFERRED)',
 		'CREATE UNIQUE INDEX ON i ((id + key(0)))'),
-	'', 'index functions execute DDL on demand');
+	'',
+	'index functions execute DDL on demand');
 is(by_alice($_, 'SET x.armed = on'), '', "COMMIT succeeds after $_")
-  foreach 'ALTER TABLE i ADD at timestamptz DEFAULT now()', 'INSERT INTO i VALUES (1, 1), (2, 1); DELETE FROM i WHERE id = 1',
+  foreach 'ALTER TABLE i ADD at timestamptz DEFAULT now()',
+  'INSERT INTO i VALUES (1, 1), (2, 1); DELETE FROM i WHERE id = 1',
   'CREATE TEMP TABLE w (id int) ON COMMIT DELETE ROWS; CREATE INDEX ON w ((id + key(0))); INSERT INTO i VALUES (3, 3)';
-is( by_alice("CREATE OR REPLACE FUNCTION ddl() $function 'BEGIN CREATE TABLE IF NOT EXISTS app.side (); RETURN 0; END'",
+is( by_alice(
+		"CREATE OR REPLACE FUNCTION ddl() $function 'BEGIN CREATE TABLE IF NOT EXISTS app.side (); RETURN 0; END'",
 		'INSERT INTO i VALUES (4, 4)'),
-	'', 'and on every node');
-is( by_alice('CREATE TEXT SEARCH CONFIGURATION pg_temp.c (COPY = simple)', q{SET default_text_search_config = 'pg_temp.c'},
+	'',
+	'and on every node');
+is( by_alice(
+		'CREATE TEXT SEARCH CONFIGURATION pg_temp.c (COPY = simple)',
+		q{SET default_text_search_config = 'pg_temp.c'},
 		q{COMMENT ON TABLE t IS 'x'}),
-	'', 'a setting names a temporary object');
+	'',
+	'a setting names a temporary object');
 same('DDL from functions');
-is($cluster->value($follower, 'SELECT count(*) FROM raft.installed'), 0, 'no snapshot has covered up a difference');
+is($cluster->value($follower, 'SELECT count(*) FROM raft.installed'),
+	0, 'no snapshot has covered up a difference');
 
 done_testing();

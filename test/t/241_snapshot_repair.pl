@@ -1,6 +1,6 @@
 # raft_repair() replaces the state of a node by a snapshot of another member's, in one transaction.
-# A table that is defined alike keeps its place: its oid, privileges, views and triggers.  One that is
-# missing is created, and one that is defined in another way is replaced.
+# A table that is defined alike keeps its place: its oid, privileges, views and triggers.  One that
+# is missing is created, and one that is defined in another way is replaced.
 
 use strict;
 use warnings;
@@ -16,7 +16,12 @@ my ($other) = $cluster->others($leader);
 
 sub sql { my ($name, $sql, %options) = @_; return $cluster->value($name, $sql, %options); }
 sub run_on { my ($name, $sql) = @_; $cluster->node($name)->safe_psql('postgres', $sql); return; }
-sub error_of { my ($name, $sql, %options) = @_; return $cluster->client($name, %options)->query($sql)->{error} // {} }
+
+sub error_of
+{
+	my ($name, $sql, %options) = @_;
+	return $cluster->client($name, %options)->query($sql)->{error} // {};
+}
 
 sub repair
 {
@@ -53,14 +58,20 @@ my @tables = ('"Shop".customers', '"Shop".orders', 'events', 'nothing');
 sub contents
 {
 	my ($name) = @_;
-	return join ' ', map { sql($name, "SELECT md5(coalesce(string_agg(t::text, ',' ORDER BY t::text), '')) || ' ' || count(*) FROM $_ t") // "no $_" } @tables;
+	return join ' ', map {
+		sql($name,
+			"SELECT md5(coalesce(string_agg(t::text, ',' ORDER BY t::text), '')) || ' ' || count(*) FROM $_ t"
+		  )
+		  // "no $_"
+	} @tables;
 }
 
 run_on($_, $definitions) foreach $leader, $other;
 run_on($leader, $rows);
-ok($cluster->add_table($_), "$_ is named") foreach @tables;
+ok($cluster->add_table($_),   "$_ is named") foreach @tables;
 ok($cluster->wait_same_state, 'the other node knows');
-run_on($other, q{
+run_on(
+	$other, q{
 	INSERT INTO "Shop".customers ("Name") VALUES ('of this node alone');
 	CREATE VIEW turnover AS SELECT sum(price) FROM "Shop".orders;
 	CREATE ROLE clerk;
@@ -68,31 +79,46 @@ run_on($other, q{
 	CREATE FUNCTION note() RETURNS trigger LANGUAGE plpgsql AS 'BEGIN RAISE EXCEPTION $$fired$$; END';
 	CREATE TRIGGER note BEFORE INSERT ON "Shop".orders FOR EACH ROW EXECUTE FUNCTION note();
 	CREATE INDEX of_this_node ON "Shop".orders (left(large, 9)) WHERE price > 4000});
-my $oids = q{SELECT string_agg(oid::text, ' ' ORDER BY oid) FROM pg_class WHERE relkind IN ('r', 'p', 'i') AND relnamespace <> 'pg_toast'::regnamespace};
+my $oids =
+  q{SELECT string_agg(oid::text, ' ' ORDER BY oid) FROM pg_class WHERE relkind IN ('r', 'p', 'i') AND relnamespace <> 'pg_toast'::regnamespace};
 my $before = sql($other, $oids);
 
 repair('rows are copied into tables that are there');
 is(contents($other), contents($leader), 'the same in all of them');
-is(sql($other, $oids), $before, 'which are the same tables as before');
+is(sql($other, $oids),                    $before,  'which are the same tables as before');
 is(sql($other, 'SELECT * FROM turnover'), 12502500, 'a view shows the new rows');
-is(sql($other, q{SELECT has_table_privilege('clerk', '"Shop".orders', 'SELECT')}), 't', 'privileges are as they were');
-is(sql($other, q{SELECT count(*) FROM "Shop".orders WHERE price > 4900 AND left(large, 9) > $$$$}), 1, 'an index of this node has the new rows');
-is(sql($other, q{SELECT nextval('"Shop".customers_id_seq') - 1 || ' ' || nextval('"Shop".orders_id_seq') - 1}), '100 5000',
+is(sql($other, q{SELECT has_table_privilege('clerk', '"Shop".orders', 'SELECT')}),
+	't', 'privileges are as they were');
+is( sql($other, q{SELECT count(*) FROM "Shop".orders WHERE price > 4900 AND left(large, 9) > $$$$}),
+	1,
+	'an index of this node has the new rows');
+is( sql($other,
+		q{SELECT nextval('"Shop".customers_id_seq') - 1 || ' ' || nextval('"Shop".orders_id_seq') - 1}
+	),
+	'100 5000',
 	'sequences continue behind the rows');
-is(sql($other, q{SELECT count(*) FROM pg_class WHERE relname = 'orders' AND relhasindex}), 1, 'nothing is left behind');
-is(sql($other, q{SELECT concat_ws(' ', index = (SELECT applied_index FROM raft.applied), source) FROM raft.installed}), "t $leader",
+is(sql($other, q{SELECT count(*) FROM pg_class WHERE relname = 'orders' AND relhasindex}),
+	1, 'nothing is left behind');
+is( sql($other,
+		q{SELECT concat_ws(' ', index = (SELECT applied_index FROM raft.applied), source) FROM raft.installed}
+	),
+	"t $leader",
 	'it is noted what was installed, and from where');
 
 run_on($leader, q{ALTER SEQUENCE "Shop".customers_id_seq INCREMENT 10 RESTART 1000});
 repair('a sequence that has been set');
-is(sql($other, q{SELECT nextval('"Shop".customers_id_seq') || ' ' || nextval('"Shop".customers_id_seq')}), '1000 1010',
+is( sql($other,
+		q{SELECT nextval('"Shop".customers_id_seq') || ' ' || nextval('"Shop".customers_id_seq')}),
+	'1000 1010',
 	'gives the same values next, although none has been taken from it');
 
 # --- tables that are not copied, whose foreign keys refer to one that is ---
 
-run_on($other, q{CREATE TABLE notes (customer int REFERENCES "Shop".customers); INSERT INTO notes VALUES (7)});
+run_on($other,
+	q{CREATE TABLE notes (customer int REFERENCES "Shop".customers); INSERT INTO notes VALUES (7)});
 repair('a foreign key of a table of this node is no obstacle');
-run_on($other, q{INSERT INTO "Shop".customers VALUES (1000, 'of this node'); INSERT INTO notes VALUES (1000)});
+run_on($other,
+	q{INSERT INTO "Shop".customers VALUES (1000, 'of this node'); INSERT INTO notes VALUES (1000)});
 my $error = error_of($other, 'SELECT raft_repair()');
 is($error->{C}, '23503', 'unless it would refer to nothing');
 like($error->{H}, qr/Remove these rows or the foreign key/, 'with a hint');
@@ -101,7 +127,8 @@ run_on($other, 'DROP TABLE notes');
 
 # --- tables that are missing, or other ones ---
 
-run_on($other, q{
+run_on(
+	$other, q{
 	DROP TABLE events;
 	ALTER TABLE nothing SET UNLOGGED;
 	ALTER TABLE "Shop".customers ADD note text, DROP mood;
@@ -112,42 +139,60 @@ like($error->{D}, qr/view public.turnover depends on table "Shop".orders/, 'whic
 run_on($other, 'DROP VIEW turnover; CREATE SCHEMA raft_replaced');
 repair('once that is dropped, it is');
 is(contents($other), contents($leader), 'all tables are the same');
-is(sql($other, q{SELECT string_agg(attname, ' ' ORDER BY attnum) FROM pg_attribute WHERE attrelid = '"Shop".customers'::regclass AND attnum > 0 AND NOT attisdropped}),
-	'id Name mood', 'with the same columns');
+is( sql($other,
+		q{SELECT string_agg(attname, ' ' ORDER BY attnum) FROM pg_attribute WHERE attrelid = '"Shop".customers'::regclass AND attnum > 0 AND NOT attisdropped}
+	),
+	'id Name mood',
+	'with the same columns');
 is(sql($other, q{SELECT relpersistence FROM pg_class WHERE relname = 'nothing'}), 'p', 'permanent');
-is(sql($other, q{SELECT count(*) FROM pg_constraint WHERE conrelid = '"Shop".orders'::regclass AND contype = 'f'}), 1, 'constraints');
-is(sql($other, q{SELECT count(*) FROM pg_index WHERE indrelid = '"Shop".orders'::regclass}), 1, 'and indexes');
-is(sql($other, q{SELECT string_agg(nspname, ' ') FROM pg_namespace WHERE nspname LIKE '%replaced%'}), 'raft_replaced',
+is( sql($other,
+		q{SELECT count(*) FROM pg_constraint WHERE conrelid = '"Shop".orders'::regclass AND contype = 'f'}
+	),
+	1,
+	'constraints');
+is(sql($other, q{SELECT count(*) FROM pg_index WHERE indrelid = '"Shop".orders'::regclass}),
+	1, 'and indexes');
+is( sql($other,
+		q{SELECT string_agg(nspname, ' ') FROM pg_namespace WHERE nspname LIKE '%replaced%'}),
+	'raft_replaced',
 	'nothing is left of the old ones, and a schema that a superuser has created stays');
 is(sql($other, 'SELECT i FROM pending'), 1, 'other tables stay');
 
 # --- values that name objects, which have another number on each server ---
 
 run_on($other, 'CREATE TABLE only_here ()');
-run_on($_, 'CREATE TABLE named_here (); CREATE TABLE naming (what regclass, functions regproc[])') foreach $other, $leader;
+run_on($_, 'CREATE TABLE named_here (); CREATE TABLE naming (what regclass, functions regproc[])')
+  foreach $other, $leader;
 run_on($leader, q{INSERT INTO naming VALUES ('named_here', '{apply_command}')});
 ok($cluster->add_table('naming'), 'a table with names of other objects');
 repair('is copied');
-is(sql($other, 'SELECT naming::text FROM naming'), '(named_here,{apply_command})', 'with the names, not the numbers');
+is( sql($other, 'SELECT naming::text FROM naming'),
+	'(named_here,{apply_command})',
+	'with the names, not the numbers');
 
 # --- the extension's own ---
 
-run_on($_, q{CREATE OR REPLACE FUNCTION apply_command(bigint, bytea) RETURNS void LANGUAGE plpgsql
-	AS $$ BEGIN IF $2 = 'fails' THEN RAISE EXCEPTION 'as asked'; END IF; INSERT INTO public.commands VALUES ($1, $2); END $$}) foreach $leader, $other;
+run_on(
+	$_, q{CREATE OR REPLACE FUNCTION apply_command(bigint, bytea) RETURNS void LANGUAGE plpgsql
+	AS $$ BEGIN IF $2 = 'fails' THEN RAISE EXCEPTION 'as asked'; END IF; INSERT INTO public.commands VALUES ($1, $2); END $$}
+) foreach $leader, $other;
 $cluster->client($leader)->query(q{SELECT raft_propose('fails'::text)}) foreach 1 .. 3;
 ok($cluster->wait_same_state, 'commands fail on both nodes');
 run_on($other, 'DELETE FROM raft.failures');
 repair('failures are part of the state');
-is(sql($other, q{SELECT count(*) || ' ' || max(number) FROM raft.failures}), '3 3', 'as on the source');
-is(error_of($leader, q{SELECT raft_propose('fails'::text)})->{M}, 'as asked', 'another command fails');
+is(sql($other, q{SELECT count(*) || ' ' || max(number) FROM raft.failures}),
+	'3 3', 'as on the source');
+is(error_of($leader, q{SELECT raft_propose('fails'::text)})->{M},
+	'as asked', 'another command fails');
 ok($cluster->wait_same_state, 'after all of this, commands are applied everywhere');
-is(sql($other, q{SELECT count(*) || ' ' || max(number) FROM raft.failures}), '4 4', 'and counted from there on');
+is(sql($other, q{SELECT count(*) || ' ' || max(number) FROM raft.failures}),
+	'4 4', 'and counted from there on');
 
 # --- a leader can be repaired by a follower ---
 
 run_on($leader, 'DELETE FROM commands');
 ok(sql($leader, 'SELECT raft_repair()'), 'a leader gets a snapshot of a follower');
-ok($cluster->wait_same_state, 'and holds the same');
+ok($cluster->wait_same_state,            'and holds the same');
 $error = error_of($leader, q{SELECT raft_repair('nobody')});
 is($error->{C}, '42704', 'of members only');
 $error = error_of($leader, "SELECT raft_repair('$leader')");

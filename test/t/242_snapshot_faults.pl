@@ -1,6 +1,6 @@
-# Whatever happens while a node gets a snapshot of another member's state, it has the old state or the new
-# one, and can read the old one until then; and however often it is repaired under load, each command is
-# applied once.
+# Whatever happens while a node gets a snapshot of another member's state, it has the old state or
+# the new one, and can read the old one until then; and however often it is repaired under load,
+# each command is applied once.
 
 use strict;
 use warnings;
@@ -21,13 +21,18 @@ my $disk = RaftDisk->new($cluster);
 $disk->start_servers;
 $cluster->create_state;
 $cluster->start_groups;
-my $leader  = $cluster->wait_leader;
+my $leader = $cluster->wait_leader;
 my ($other) = $cluster->others($leader);
 $cluster->set_apply;
 my $stop = RaftInjection->new($cluster, $other);
 
 sub sql { my ($name, $sql, %options) = @_; return $cluster->value($name, $sql, %options); }
-sub progress { my ($name, $column) = @_; return sql($name, "SELECT $column FROM pg_stat_progress_raft_snapshot") // ''; }
+
+sub progress
+{
+	my ($name, $column) = @_;
+	return sql($name, "SELECT $column FROM pg_stat_progress_raft_snapshot") // '';
+}
 
 sub start_repair
 {
@@ -37,7 +42,11 @@ sub start_repair
 }
 
 # The state before a repair, which has a row too many.
-sub spoil { $cluster->node($other)->safe_psql('postgres', q{INSERT INTO commands VALUES (0, 'by hand')}); return $cluster->digest($other); }
+sub spoil
+{
+	$cluster->node($other)->safe_psql('postgres', q{INSERT INTO commands VALUES (0, 'by hand')});
+	return $cluster->digest($other);
+}
 
 sub repaired
 {
@@ -49,7 +58,9 @@ sub repaired
 }
 
 $cluster->propose($leader, "$_ " . 'x' x 1000) foreach 1 .. 3;
-$cluster->node($leader)->safe_psql('postgres', q{INSERT INTO commands SELECT -i, convert_to(repeat(md5(i::text), 30), 'UTF8') FROM generate_series(1, 10000) i});
+$cluster->node($leader)->safe_psql('postgres',
+	q{INSERT INTO commands SELECT -i, convert_to(repeat(md5(i::text), 30), 'UTF8') FROM generate_series(1, 10000) i}
+);
 
 # --- the source ---
 
@@ -58,11 +69,17 @@ my $client = start_repair();
 $stop->wait_reached('snapshot_taken');
 my $truncating = $cluster->client($leader);
 $truncating->send_query('TRUNCATE commands');
-$cluster->wait_until('TRUNCATE to wait, or to be through',
-	sub { sql($leader, q{SELECT count(*) FROM pg_stat_activity WHERE query = 'TRUNCATE commands' AND (state = 'idle' OR wait_event_type = 'Lock')}) });
+$cluster->wait_until(
+	'TRUNCATE to wait, or to be through',
+	sub {
+		sql($leader,
+			q{SELECT count(*) FROM pg_stat_activity WHERE query = 'TRUNCATE commands' AND (state = 'idle' OR wait_event_type = 'Lock')}
+		);
+	});
 $stop->clear('snapshot_taken');
 $client->answer;
-is(sql($other, 'SELECT count(*) FROM commands'), 10003, 'what is truncated there afterwards is in the snapshot');
+is(sql($other, 'SELECT count(*) FROM commands'),
+	10003, 'what is truncated there afterwards is in the snapshot');
 $truncating->answer;
 $cluster->client($leader)->query('SELECT raft_repair()');
 ok($cluster->wait_same_state, 'and the source can be repaired by it');
@@ -77,8 +94,10 @@ my $ahead = sql($leader, q{SELECT index FROM raft_propose_async('only applied on
 $cluster->wait_applied($ahead, $other);
 $cluster->node($other)->safe_psql('postgres', q{ALTER SYSTEM SET raft_pg.snapshot_timeout = '4s'});
 $cluster->node($other)->reload;
-is($cluster->client($other)->query('SELECT raft_repair()')->{error}{C}, '55000', 'a source that has applied less is not copied');
+is($cluster->client($other)->query('SELECT raft_repair()')->{error}{C},
+	'55000', 'a source that has applied less is not copied');
 $holder->query('COMMIT');
+
 foreach my $name ($leader, $other)
 {
 	$cluster->node($name)->safe_psql('postgres', 'ALTER SYSTEM RESET ALL');
@@ -89,7 +108,7 @@ ok($cluster->wait_same_state, 'it catches up');
 # --- readers ---
 
 my $spoiled = spoil();
-my $old = $cluster->client($other);
+my $old     = $cluster->client($other);
 $old->query('BEGIN ISOLATION LEVEL REPEATABLE READ');
 $old->query('SELECT 1');
 $stop->set('snapshot_commit', 'error');
@@ -97,19 +116,27 @@ $stop->set('snapshot_copied', 'wait');
 $client = start_repair();
 ok($stop->wait_reached('snapshot_copied'), 'all rows are copied');
 is($cluster->digest($other), $spoiled, 'the old ones can be read meanwhile');
-is(progress($other, q{concat_ws(' ', direction, node, phase, tables_done, tables_total, bytes_done = bytes_total, elapsed > '0')}),
-	"receiving $leader building indexes 7 7 t t", 'the view shows how far it is') || diag(progress($other, 'pg_stat_progress_raft_snapshot::text'));
-is(progress($leader, q{concat_ws(' ', direction, node)}), "sending $other", 'the one of the source, who gets a snapshot');
+is( progress(
+		$other,
+		q{concat_ws(' ', direction, node, phase, tables_done, tables_total, bytes_done = bytes_total, elapsed > '0')}
+	),
+	"receiving $leader building indexes 7 7 t t",
+	'the view shows how far it is'
+) || diag(progress($other, 'pg_stat_progress_raft_snapshot::text'));
+is( progress($leader, q{concat_ws(' ', direction, node)}),
+	"sending $other",
+	'the one of the source, who gets a snapshot');
 $stop->clear('snapshot_copied');
 my $error = $client->answer->{error} // {};
-is($error->{M}, 'injection point "snapshot_commit"', 'an error at the last moment');
-is($cluster->digest($other), $spoiled, 'leaves the old state');
+is($error->{M},              'injection point "snapshot_commit"', 'an error at the last moment');
+is($cluster->digest($other), $spoiled,                            'leaves the old state');
 is(progress($other, 'last_error'), 'injection point "snapshot_commit"', 'and is shown');
 ok($cluster->propose($leader, 'continues'), 'commands are applied to it');
 $stop->clear('snapshot_commit');
 repaired('the next attempt succeeds');
 is(progress($other, 'last_error'), '', 'and the error is gone');
-is(@{ $old->query('SELECT FROM commands')->{rows} }, 10005, 'an older transaction sees the new rows');
+is(@{ $old->query('SELECT FROM commands')->{rows} },
+	10005, 'an older transaction sees the new rows');
 $old->close;
 
 my $reader = $cluster->client($other);
@@ -129,8 +156,9 @@ foreach my $point (qw(snapshot_rows snapshot_copied snapshot_commit snapshot_com
 	$stop->wait_reached($point);
 	$stop->clear($point);
 	$cluster->wait_until('the server to come back', sub { defined $cluster->digest($other) });
-	is($cluster->digest($other) eq $spoiled ? 'the old state' : 'the new state',
-		$point eq 'snapshot_committed' ? 'the new state' : 'the old state', "killed at $point");
+	is( $cluster->digest($other) eq $spoiled ? 'the old state' : 'the new state',
+		$point eq 'snapshot_committed'       ? 'the new state' : 'the old state',
+		"killed at $point");
 	$cluster->wait_leader;
 	repaired('and repaired again');
 }
@@ -150,7 +178,7 @@ $stop->wait_reached('snapshot_rows');
 $cluster->kill9($leader);
 $stop->clear('snapshot_rows');
 $error = $client->answer->{error} // {};
-is($error->{C}, '08006', 'the source is killed');
+is($error->{C},              '08006',  'the source is killed');
 is($cluster->digest($other), $spoiled, 'the old state is there');
 $cluster->start_again($leader);
 $cluster->wait_leader;
@@ -163,7 +191,10 @@ $stop->wait_reached('snapshot_rows');
 $cluster->pause($leader);
 $stop->clear('snapshot_rows');
 $error = $client->answer->{error} // {};
-like($error->{M} // '', qr/^node "$leader" has sent nothing for 5000 ms/, 'the source stands still: it is not waited for without end');
+like(
+	$error->{M} // '',
+	qr/^node "$leader" has sent nothing for 5000 ms/,
+	'the source stands still: it is not waited for without end');
 $cluster->resume($leader);
 $cluster->node($other)->safe_psql('postgres', 'ALTER SYSTEM RESET raft_pg.snapshot_timeout');
 $cluster->node($other)->reload;
@@ -171,7 +202,11 @@ $cluster->wait_leader;
 
 # --- nobody wants it any more ---
 
-sub copiers { return sql($other, q{SELECT count(*) FROM pg_stat_activity WHERE backend_type = 'raft_pg snapshot'}) }
+sub copiers
+{
+	return sql($other,
+		q{SELECT count(*) FROM pg_stat_activity WHERE backend_type = 'raft_pg snapshot'});
+}
 
 foreach my $end (
 	[ 'a cancel'      => 'SELECT pg_cancel_backend(%d)' ],
@@ -187,7 +222,8 @@ foreach my $end (
 	sql($other, sprintf $statement, $pid);
 	$client->answer;
 	$stop->clear('snapshot_rows');
-	ok($cluster->wait_until('the snapshot worker to end', sub { copiers() eq '0' }), "$what ends the snapshot worker, too");
+	ok($cluster->wait_until('the snapshot worker to end', sub { copiers() eq '0' }),
+		"$what ends the snapshot worker, too");
 	is($cluster->digest($other), $spoiled, 'the old state is there');
 	$cluster->start_groups($other);
 	$cluster->wait_leader;

@@ -13,58 +13,68 @@ my $cluster = RaftCluster->new(nodes => [qw(a b)]);
 my $leader  = $cluster->start;
 my ($other) = $cluster->others($leader);
 
-$cluster->node($_)->safe_psql('postgres', 'CREATE TABLE numbered (id serial)') foreach $leader, $other;
-$cluster->node($leader)->safe_psql('postgres', q{
+$cluster->node($_)->safe_psql('postgres', 'CREATE TABLE numbered (id serial)')
+  foreach $leader, $other;
+$cluster->node($leader)->safe_psql(
+	'postgres', q{
 	CREATE ROLE owner;
 	GRANT CREATE ON SCHEMA public TO owner;
 	ALTER TABLE numbered OWNER TO owner});
 ok($cluster->add_table('numbered'), 'a table with a sequence is named');
-ok($cluster->wait_same_state, 'the other node knows');
+ok($cluster->wait_same_state,       'the other node knows');
 
 my $stop = RaftInjection->new($cluster, $other);
 $stop->set('snapshot_copied', 'wait');
 my $client = $cluster->client($other);
 $client->send_query('SELECT raft_repair()');
 ok($stop->wait_reached('snapshot_copied'), 'its rows are copied');
-$cluster->node($leader)->safe_psql('postgres', q{
+$cluster->node($leader)->safe_psql(
+	'postgres', q{
 	SET ROLE owner;
 	ALTER SEQUENCE numbered_id_seq RENAME TO elsewhere;
 	CREATE FUNCTION trap() RETURNS boolean LANGUAGE plpgsql AS $$ BEGIN RAISE EXCEPTION 'trapped %', current_user; END $$;
 	CREATE VIEW numbered_id_seq AS SELECT 1::bigint AS last_value, trap() AS is_called});
 $stop->clear('snapshot_copied');
-is($client->answer->{error}, undef, 'a view that its owner puts in the place of the sequence is not read');
+is($client->answer->{error},
+	undef, 'a view that its owner puts in the place of the sequence is not read');
 
-# A role that is not a superuser may create objects on both nodes.  Each section lets it try to become one.
-my $is_superuser = q{SELECT rolsuper FROM pg_roles WHERE rolname = 'owner'};
+# A role that is not a superuser may create objects on both nodes.  Each section lets it try to
+# become one.
+my $is_superuser     = q{SELECT rolsuper FROM pg_roles WHERE rolname = 'owner'};
 my $is_superuser_now = 'SELECT rolsuper FROM pg_roles WHERE rolname = current_user';
-my $become = 'ALTER ROLE owner SUPERUSER';
+my $become           = 'ALTER ROLE owner SUPERUSER';
 
-sub sql { my ($name, $sql) = @_; return $cluster->node($name)->safe_psql('postgres', $sql); }
+sub sql    { my ($name, $sql) = @_; return $cluster->node($name)->safe_psql('postgres', $sql); }
 sub repair { return $cluster->client($other)->query('SELECT raft_repair()')->{error} // {}; }
 
 sql($leader, 'DROP VIEW numbered_id_seq; ALTER SEQUENCE elsewhere RENAME TO numbered_id_seq');
-sql($other, 'CREATE ROLE owner; GRANT CREATE ON SCHEMA public TO owner');
+sql($other,  'CREATE ROLE owner; GRANT CREATE ON SCHEMA public TO owner');
 
 # --- the apply function ---
 
-# Its owner replaces it after the snapshot was taken, so that the snapshot shows no owner of the new one.
+# Its owner replaces it after the snapshot was taken, so that the snapshot shows no owner of the new
+# one.
 my $apply = 'apply_command(bigint, bytea)';
 
 sql($_, "ALTER FUNCTION $apply OWNER TO owner") foreach $leader, $other;
 sql($other, "DROP FUNCTION $apply");
 $stop->set('snapshot_copied', 'wait');
 $client->send_query('SELECT raft_repair()');
-ok($stop->wait_reached('snapshot_copied'), 'rows are copied to a node that lacks the apply function');
+ok($stop->wait_reached('snapshot_copied'),
+	'rows are copied to a node that lacks the apply function');
 sql($leader, qq{SET ROLE owner; BEGIN; DROP FUNCTION $apply;
-	CREATE FUNCTION $apply RETURNS void LANGUAGE sql AS 'INSERT INTO public.commands VALUES (\$1, \$2)'; COMMIT});
+	CREATE FUNCTION $apply RETURNS void LANGUAGE sql AS 'INSERT INTO public.commands VALUES (\$1, \$2)'; COMMIT}
+);
 $stop->clear('snapshot_copied');
 is($client->answer->{error}, undef, 'it is created as it was');
-is(sql($other, "SELECT proowner::regrole FROM pg_proc WHERE oid = '$apply'::regprocedure"), 'owner', 'with the same owner');
+is(sql($other, "SELECT proowner::regrole FROM pg_proc WHERE oid = '$apply'::regprocedure"),
+	'owner', 'with the same owner');
 sql($_, 'GRANT INSERT ON commands TO owner') foreach $leader, $other;
 
 # --- comments in the definitions of a table, by a pg_dump of before August 2025 ---
 
-# Its scripts have no \restrict.  Other scripts that use this program meanwhile get the same definitions.
+# Its scripts have no \restrict.  Other scripts that use this program meanwhile get the same
+# definitions.
 my $pg_dump = $cluster->node($other)->config_data('--bindir') . '/pg_dump';
 link $pg_dump, "$pg_dump.real" or die "$pg_dump.real: $!";
 PostgreSQL::Test::Utils::append_to_file("$pg_dump.new", <<'END');
@@ -85,7 +95,9 @@ ok($cluster->add_table('noted'), 'a table that the other node lacks is named');
 is(repair()->{M}, undef, 'it is created there');
 rename "$pg_dump.real", $pg_dump or die "$pg_dump: $!";
 is(sql($other, $is_superuser), 'f', 'and nothing in its comments is executed');
-is(sql($other, q{SELECT obj_description('noted'::regclass)}), "x\n\\restrict y", 'which are the same');
+is( sql($other, q{SELECT obj_description('noted'::regclass)}),
+	"x\n\\restrict y",
+	'which are the same');
 
 # --- functions of the owner of a table ---
 
@@ -101,13 +113,13 @@ my $trap = qq{
 sql($_, "$tables; SET ROLE owner; $trap") foreach $leader, $other;
 sql($other, 'SET ROLE owner; CREATE INDEX ON indexed ((id + trap(1)))');
 ok($cluster->add_table('indexed'), 'a table whose owner has functions is named');
-is(repair()->{M}, undef, 'it is copied');
-is(sql($other, $is_superuser), 'f', 'and an index built without our privileges');
+is(repair()->{M},              undef, 'it is copied');
+is(sql($other, $is_superuser), 'f',   'and an index built without our privileges');
 
 # --- foreign keys of tables that are not copied ---
 
-# Their columns can have a type of their own, which a function converts.  The table to which they refer
-# belongs to a third role, because PostgreSQL itself calls such a function as its owner.
+# Their columns can have a type of their own, which a function converts.  The table to which they
+# refer belongs to a third role, because PostgreSQL itself calls such a function as its owner.
 sql($_, q{
 	CREATE ROLE clerk;
 	CREATE TABLE orders (id int PRIMARY KEY);

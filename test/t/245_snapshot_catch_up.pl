@@ -1,5 +1,5 @@
-# A member is away while the log of the others wraps several times.  Their logs do not grow, commands go
-# on, and when it is back it gets a snapshot of the state of another member and follows.
+# A member is away while the log of the others wraps several times.  Their logs do not grow,
+# commands go on, and when it is back it gets a snapshot of the state of another member and follows.
 
 use strict;
 use warnings;
@@ -15,8 +15,7 @@ my $cluster = RaftCluster->new(
 	spares   => ['d'],
 	settings => {
 		'raft_pg.log_size'         => '4MB',
-		'raft_pg.election_timeout' => '2s'
-	});
+		'raft_pg.election_timeout' => '2s' });
 my $leader = $cluster->start;
 my ($away, $other) = $cluster->others($leader);
 my $large  = "SELECT raft_propose(convert_to(repeat('0123456789', 20000), 'UTF8'))";
@@ -40,9 +39,11 @@ ok($cluster->kill9($away), 'a member goes away');
 is(fill_logs(4), 0, 'four times the capacity goes through without it');
 foreach my $name ($leader, $other)
 {
-	is($cluster->value($name, q{SELECT pg_relation_size('raft.log')}), $size, "the log of $name has not grown");
+	is($cluster->value($name, q{SELECT pg_relation_size('raft.log')}),
+		$size, "the log of $name has not grown");
 }
-cmp_ok($cluster->value($leader, 'SELECT first_index FROM pg_stat_raft'), '>', 20, 'what it lacks is gone');
+cmp_ok($cluster->value($leader, 'SELECT first_index FROM pg_stat_raft'),
+	'>', 20, 'what it lacks is gone');
 
 $cluster->start_again($away);
 ok($cluster->wait_same_state, 'it is back, and has the state of the others');
@@ -50,8 +51,8 @@ ok($cluster->value($away, 'SELECT count(*) FROM raft.installed'), 'by a snapshot
 is(fill_logs(2), 0, 'commands continue');
 ok($cluster->wait_same_state, 'and it follows');
 
-# The same with many small commands.  Returns the number of batches that failed; a batch has been applied when
-# its last command has.
+# The same with many small commands.  Returns the number of batches that failed; a batch has been
+# applied when its last command has.
 sub propose_many
 {
 	my ($batches) = @_;
@@ -59,7 +60,8 @@ sub propose_many
 
 	foreach (1 .. $batches)
 	{
-		foreach my $sql (q{SELECT raft_propose_async('command ' || n) FROM generate_series(1, 999) n},
+		foreach
+		  my $sql (q{SELECT raft_propose_async('command ' || n) FROM generate_series(1, 999) n},
 			q{SELECT raft_propose('the last one'::text)})
 		{
 			my $result = $client->query($sql);
@@ -73,7 +75,9 @@ my $batches = $ENV{RAFT_LONG} ? 200 : 5;
 ok($cluster->kill9($away), 'it goes away again');
 my $before = $cluster->value($leader, 'SELECT count(*) FROM commands');
 is(propose_many($batches), 0, $batches * 1000 . ' commands go through without it');
-is($cluster->value($leader, 'SELECT count(*) FROM commands') - $before, $batches * 1000, 'each is there');
+is( $cluster->value($leader, 'SELECT count(*) FROM commands') - $before,
+	$batches * 1000,
+	'each is there');
 $cluster->start_again($away);
 ok($cluster->wait_same_state, 'it is back, and has the state of the others');
 
@@ -82,29 +86,41 @@ my $stop = RaftInjection->new($cluster, $away);
 $stop->set('iteration', 'wait');
 $stop->wait_reached('iteration');
 ok($cluster->propose($leader, 'not in its log'), 'a command does not reach the log of a member');
-is($cluster->client($away)->query("SELECT raft_repair('$leader')")->{error}, undef, 'which gets a snapshot with it');
+is($cluster->client($away)->query("SELECT raft_repair('$leader')")->{error},
+	undef, 'which gets a snapshot with it');
 $stop->clear('iteration');
 ok($cluster->wait_same_state, 'and follows');
 
-# The server dies when the snapshot is committed and the log does not know of it: it continues behind the snapshot all the same.
+# The server dies when the snapshot is committed and the log does not know of it: it continues
+# behind the snapshot all the same.
 ok($cluster->kill9($away), 'it goes away again');
 is(fill_logs(4), 0, 'the logs wrap once more');
 $stop->set('snapshot_committed', 'crash');
 $cluster->start_again($away);
-ok($stop->wait_reached('snapshot_committed'), 'its server dies right after the commit of the next snapshot');
+ok($stop->wait_reached('snapshot_committed'),
+	'its server dies right after the commit of the next snapshot');
 $stop->clear('snapshot_committed');
 ok($cluster->wait_same_state, 'and it follows again');
-like(PostgreSQL::Test::Utils::slurp_file($cluster->node($away)->logfile),
-	qr/is running in term \d+ with an empty log that begins at entry (?!1\b)\d+/, 'with a log that begins behind the snapshot');
+like(
+	PostgreSQL::Test::Utils::slurp_file($cluster->node($away)->logfile),
+	qr/is running in term \d+ with an empty log that begins at entry (?!1\b)\d+/,
+	'with a log that begins behind the snapshot');
 
 # A server that joins now needs what is no longer in any log.
 my $joining = 'd';
 $cluster->start_spares($joining);
-$cluster->node($joining)->safe_psql('postgres', 'DROP TABLE commands; DROP FUNCTION apply_command(bigint, bytea)');
-$cluster->node($joining)->safe_psql('postgres', "SELECT raft_start('d', join_to => '" . $cluster->conninfo($other) . "')");
+$cluster->node($joining)
+  ->safe_psql('postgres', 'DROP TABLE commands; DROP FUNCTION apply_command(bigint, bytea)');
+$cluster->node($joining)
+  ->safe_psql('postgres',
+	"SELECT raft_start('d', join_to => '" . $cluster->conninfo($other) . "')");
 $cluster->set_names(sort($cluster->names, $joining));
-ok( $cluster->wait_until('it to vote',
-		sub { ($cluster->value($leader, "SELECT role FROM raft.members WHERE node = 'd'") // '') eq 'voter' }),
+ok( $cluster->wait_until(
+		'it to vote',
+		sub {
+			($cluster->value($leader, "SELECT role FROM raft.members WHERE node = 'd'") // '') eq
+			  'voter';
+		}),
 	'a new server joins, with nothing but the extension');
 is(fill_logs(1), 0, 'commands continue');
 ok($cluster->wait_same_state, 'it has the state of the others');

@@ -1,4 +1,5 @@
-# A node that gets a snapshot of another one's state also gets the DDL that it has missed, so it can execute what comes next.
+# A node that gets a snapshot of another one's state also gets the DDL that it has missed, so it can
+# execute what comes next.
 
 use strict;
 use warnings;
@@ -10,14 +11,19 @@ use RaftDefinitions;
 use RaftDump;
 use Test::More;
 
-my $cluster = RaftCluster->new(settings => { 'raft_pg.log_size' => '4MB', 'raft_pg.election_timeout' => '2s' });
-my $leader  = $cluster->start;
+my $cluster =
+  RaftCluster->new(settings => { 'raft_pg.log_size' => '4MB', 'raft_pg.election_timeout' => '2s' });
+my $leader = $cluster->start;
 my ($away, $other) = $cluster->others($leader);
 my @schemas = qw(app late unnamed kept public);
 
 sub run { return RaftDefinitions::execute($cluster, @_) }
 
-sub oid { my ($name, $object) = @_; return $cluster->value($name, "SELECT '$object'::regclass::oid"); }
+sub oid
+{
+	my ($name, $object) = @_;
+	return $cluster->value($name, "SELECT '$object'::regclass::oid");
+}
 
 sub same
 {
@@ -32,11 +38,17 @@ sub same
 sub repair
 {
 	my $error;
-	$cluster->wait_until('the repair', sub { ($error = $cluster->client($away)->query('SELECT raft_repair()')->{error} // {}) && ($error->{C} // '') ne '55006' });
+	$cluster->wait_until(
+		'the repair',
+		sub {
+			($error = $cluster->client($away)->query('SELECT raft_repair()')->{error} // {})
+			  && ($error->{C} // '') ne '55006';
+		});
 	return $error;
 }
 
-# The member is away while this is done, until the others have dropped it from their logs.  Then it needs a snapshot.
+# The member is away while this is done, until the others have dropped it from their logs.  Then it
+# needs a snapshot.
 sub miss
 {
 	my ($what, @statements) = @_;
@@ -45,9 +57,11 @@ sub miss
 	ok($cluster->kill9($away), "$what: a member goes away");
 	is(run($leader, @statements), '', "$what: done on the leader");
 	my $index = $cluster->state($leader)->{applied_index};
-	ok( $cluster->wait_until('the log to wrap',
+	ok( $cluster->wait_until(
+			'the log to wrap',
 			sub {
-				$client->query("SELECT raft_propose(convert_to(repeat('0123456789', 20000), 'UTF8'))");
+				$client->query(
+					"SELECT raft_propose(convert_to(repeat('0123456789', 20000), 'UTF8'))");
 				$client->query('SELECT first_index FROM pg_stat_raft')->{rows}[0][0] > $index;
 			}),
 		"$what: it is gone from the log");
@@ -57,23 +71,44 @@ sub miss
 
 foreach my $name ($cluster->names)
 {
-	$cluster->node($name)->safe_psql('postgres', 'CREATE SCHEMA kept; CREATE ROLE clerk; CREATE TABLE single (id int PRIMARY KEY, n int); CREATE TABLE former (id int PRIMARY KEY); CREATE TABLE dropped (id int PRIMARY KEY)');
+	$cluster->node($name)->safe_psql('postgres',
+		'CREATE SCHEMA kept; CREATE ROLE clerk; CREATE TABLE single (id int PRIMARY KEY, n int); CREATE TABLE former (id int PRIMARY KEY); CREATE TABLE dropped (id int PRIMARY KEY)'
+	);
 }
-is( run($leader, 'CREATE SCHEMA app', 'CREATE SCHEMA unnamed', 'CREATE SCHEMA gone', q{SELECT raft_replicate_schema(s) FROM unnest('{app,unnamed,gone}'::text[]) s},
+is( run($leader,
+		'CREATE SCHEMA app',
+		'CREATE SCHEMA unnamed',
+		'CREATE SCHEMA gone',
+		q{SELECT raft_replicate_schema(s) FROM unnest('{app,unnamed,gone}'::text[]) s},
 		q{SELECT raft_replicate_table(t) FROM unnest('{single,former,dropped}'::regclass[]) t},
-		q{CREATE TYPE mood AS ENUM ('sad')}, 'CREATE TYPE span AS RANGE (subtype = int)', 'CREATE SEQUENCE counter', 'CREATE TYPE old AS (a int)',
+		q{CREATE TYPE mood AS ENUM ('sad')},
+		'CREATE TYPE span AS RANGE (subtype = int)',
+		'CREATE SEQUENCE counter',
+		'CREATE TYPE old AS (a int)',
 		'CREATE FUNCTION twice(int) RETURNS int LANGUAGE sql IMMUTABLE AS $$ SELECT 2 * $1 $$',
-		'CREATE FUNCTION mood_number(mood) RETURNS int LANGUAGE sql IMMUTABLE AS $$ SELECT 7 $$', 'CREATE CAST (mood AS int) WITH FUNCTION mood_number(mood) AS IMPLICIT',
-		'CREATE FUNCTION hash_line(line) RETURNS int LANGUAGE sql IMMUTABLE AS $$ SELECT 1 $$', 'CREATE OPERATOR CLASS lines DEFAULT FOR TYPE line USING hash AS OPERATOR 1 =, FUNCTION 1 hash_line(line)',
-		'CREATE TABLE item (id int PRIMARY KEY, m mood, n int)', 'CREATE TABLE numbered (id serial PRIMARY KEY)', 'CREATE INDEX item_n ON item (twice(n))', 'CREATE VIEW short AS SELECT id FROM item', 'GRANT USAGE ON SCHEMA app TO clerk',
+		'CREATE FUNCTION mood_number(mood) RETURNS int LANGUAGE sql IMMUTABLE AS $$ SELECT 7 $$',
+		'CREATE CAST (mood AS int) WITH FUNCTION mood_number(mood) AS IMPLICIT',
+		'CREATE FUNCTION hash_line(line) RETURNS int LANGUAGE sql IMMUTABLE AS $$ SELECT 1 $$',
+		'CREATE OPERATOR CLASS lines DEFAULT FOR TYPE line USING hash AS OPERATOR 1 =, FUNCTION 1 hash_line(line)',
+		'CREATE TABLE item (id int PRIMARY KEY, m mood, n int)',
+		'CREATE TABLE numbered (id serial PRIMARY KEY)',
+		'CREATE INDEX item_n ON item (twice(n))',
+		'CREATE VIEW short AS SELECT id FROM item',
+		'GRANT USAGE ON SCHEMA app TO clerk',
 		'CREATE TABLE day (id int, at date, PRIMARY KEY (id, at)) PARTITION BY RANGE (at)',
 		q{CREATE TABLE day_1 PARTITION OF day FOR VALUES FROM ('2026-01-01') TO ('2026-02-01')},
-		'CREATE TABLE unnamed.item (id int PRIMARY KEY)', 'CREATE TABLE gone.item (id int PRIMARY KEY)',
-		q{INSERT INTO item VALUES (0, 'sad')}, q{INSERT INTO day VALUES (1, '2026-01-01')}, 'INSERT INTO single VALUES (1, 1)'),
-	'', 'replicated schemas and tables');
+		'CREATE TABLE unnamed.item (id int PRIMARY KEY)',
+		'CREATE TABLE gone.item (id int PRIMARY KEY)',
+		q{INSERT INTO item VALUES (0, 'sad')},
+		q{INSERT INTO day VALUES (1, '2026-01-01')},
+		'INSERT INTO single VALUES (1, 1)'),
+	'',
+	'replicated schemas and tables');
 $cluster->catch_up;
+
 # an extension, which belongs to each node, in a replicated schema
-$cluster->node($_)->safe_psql('postgres', 'CREATE EXTENSION citext SCHEMA app') foreach $cluster->names;
+$cluster->node($_)->safe_psql('postgres', 'CREATE EXTENSION citext SCHEMA app')
+  foreach $cluster->names;
 same('at first', $away, $other);
 
 # --- a snapshot without new DDL ---
@@ -81,7 +116,7 @@ same('at first', $away, $other);
 my $before = oid($away, 'app.item');
 $cluster->node($away)->safe_psql('postgres', 'CREATE VIEW of_this_node AS SELECT n FROM app.item');
 miss('only rows', 'INSERT INTO item (id, n) SELECT i, i FROM generate_series(1, 100) i');
-ok($cluster->wait_same_state, 'the member gets a snapshot');
+ok($cluster->wait_same_state,                                     'the member gets a snapshot');
 ok($cluster->value($away, 'SELECT count(*) FROM raft.installed'), 'from another one');
 is(oid($away, 'app.item'), $before, 'tables stay if nothing else has changed');
 $cluster->node($away)->safe_psql('postgres', 'DROP VIEW of_this_node');
@@ -89,57 +124,96 @@ same('only rows', $away);
 
 # --- a snapshot with DDL of every kind ---
 
-miss('definitions',
-	q{CREATE TYPE size AS ENUM ('small', 'large')}, 'DROP TYPE old', q{ALTER TYPE mood ADD VALUE 'happy'},
+miss(
+	'definitions',
+	q{CREATE TYPE size AS ENUM ('small', 'large')}, 'DROP TYPE old',
+	q{ALTER TYPE mood ADD VALUE 'happy'},
 	'CREATE FUNCTION thrice(int) RETURNS int LANGUAGE sql IMMUTABLE AS $$ SELECT 3 * $1 $$',
 	'CREATE OR REPLACE FUNCTION twice(int) RETURNS int LANGUAGE sql IMMUTABLE AS $$ SELECT $1 + $1 $$',
 	'CREATE FUNCTION note() RETURNS trigger LANGUAGE plpgsql AS $$ BEGIN NEW.n := coalesce(NEW.n, 0) + 100; RETURN NEW; END $$',
 	'CREATE TRIGGER note BEFORE INSERT ON item FOR EACH ROW EXECUTE FUNCTION note()',
-	q{ALTER TABLE item ADD s size DEFAULT 'small', ADD c citext}, 'CREATE INDEX item_s ON item (s)', 'DROP VIEW short', 'CREATE VIEW long AS SELECT *, thrice(n) FROM item',
-	q{CREATE TABLE day_2 PARTITION OF day FOR VALUES FROM ('2026-02-01') TO ('2026-03-01')}, q{INSERT INTO day VALUES (2, '2026-02-01')}, 'DROP TABLE day_1',
-	'CREATE CAST (size AS text) WITH INOUT AS ASSIGNMENT', 'CREATE VIEW moods AS SELECT m + 1 AS next FROM item',
-	q{COMMENT ON TABLE item IS 'things'}, 'CREATE STATISTICS item_both ON m, n FROM item',
-	'REVOKE USAGE ON SCHEMA app FROM clerk', 'GRANT CREATE ON SCHEMA app TO clerk',  'GRANT SELECT ON item TO PUBLIC',
-	# tables in other schemas, which need the schema and are needed there
-	'ALTER TABLE single ADD s size', 'CREATE INDEX single_n ON single (n)', 'ALTER TABLE single ADD item int REFERENCES item',
-	'CREATE TABLE refers (id int PRIMARY KEY REFERENCES single)', 'CREATE VIEW singles AS SELECT * FROM single', 'INSERT INTO single VALUES (2, 2, $$large$$, 1)',
-	'INSERT INTO refers VALUES (2)',
-	# what is replicated, and what no longer is
-	'CREATE SCHEMA late', q{SELECT raft_replicate_schema('late', overwrite => true)}, 'CREATE TABLE late.item (id int PRIMARY KEY)', 'INSERT INTO late.item VALUES (1)',
-	q{SELECT raft_unreplicate_schema('unnamed')}, q{SELECT raft_unreplicate_table('former')}, 'DROP SCHEMA gone CASCADE', 'DROP TABLE dropped');
-same('definitions', $away);
-is($cluster->value($away, q{SELECT string_agg(castsource::regtype::text || castcontext::text, ' ' ORDER BY castsource::regtype::text) FROM pg_cast WHERE oid >= 16384 AND castsource::regtype::text ~ 'mood|size'}),
-	'app.moodi app.sizea', 'casts are there');
-is($cluster->value($away, q{SELECT to_regnamespace('gone')}), undef, 'a dropped schema is gone');
-is($cluster->value($away, q{SELECT count(*) FROM pg_namespace WHERE nspname LIKE 'pg_raft_%'}), 0, 'and nothing remains of what was replaced');
+	q{ALTER TABLE item ADD s size DEFAULT 'small', ADD c citext},
+	'CREATE INDEX item_s ON item (s)', 'DROP VIEW short',
+	'CREATE VIEW long AS SELECT *, thrice(n) FROM item',
+	q{CREATE TABLE day_2 PARTITION OF day FOR VALUES FROM ('2026-02-01') TO ('2026-03-01')},
+	q{INSERT INTO day VALUES (2, '2026-02-01')}, 'DROP TABLE day_1',
+	'CREATE CAST (size AS text) WITH INOUT AS ASSIGNMENT',
+	'CREATE VIEW moods AS SELECT m + 1 AS next FROM item',
+	q{COMMENT ON TABLE item IS 'things'},    'CREATE STATISTICS item_both ON m, n FROM item',
+	'REVOKE USAGE ON SCHEMA app FROM clerk', 'GRANT CREATE ON SCHEMA app TO clerk',
+	'GRANT SELECT ON item TO PUBLIC',
 
-is( run($leader, 'DROP INDEX item_s', 'DROP INDEX single_n', 'ALTER FUNCTION thrice(int) RENAME TO triple', 'ALTER TYPE size RENAME VALUE $$small$$ TO $$tiny$$', 'DROP VIEW long',
-		'DROP TRIGGER note ON item', 'ALTER TABLE day DETACH PARTITION day_2', 'ALTER TABLE late.item ADD x int', 'UPDATE item SET s = $$tiny$$ WHERE id < 10', 'DELETE FROM day', 'CREATE INDEX item_s ON item (s, n)'),
-	'', 'what it has got is altered and dropped on the leader');
+	# tables in other schemas, which need the schema and are needed there
+	'ALTER TABLE single ADD s size', 'CREATE INDEX single_n ON single (n)',
+	'ALTER TABLE single ADD item int REFERENCES item',
+	'CREATE TABLE refers (id int PRIMARY KEY REFERENCES single)',
+	'CREATE VIEW singles AS SELECT * FROM single', 'INSERT INTO single VALUES (2, 2, $$large$$, 1)',
+	'INSERT INTO refers VALUES (2)',
+
+	# what is replicated, and what no longer is
+	'CREATE SCHEMA late', q{SELECT raft_replicate_schema('late', overwrite => true)},
+	'CREATE TABLE late.item (id int PRIMARY KEY)', 'INSERT INTO late.item VALUES (1)',
+	q{SELECT raft_unreplicate_schema('unnamed')},  q{SELECT raft_unreplicate_table('former')},
+	'DROP SCHEMA gone CASCADE',                    'DROP TABLE dropped');
+same('definitions', $away);
+is( $cluster->value(
+		$away,
+		q{SELECT string_agg(castsource::regtype::text || castcontext::text, ' ' ORDER BY castsource::regtype::text) FROM pg_cast WHERE oid >= 16384 AND castsource::regtype::text ~ 'mood|size'}
+	),
+	'app.moodi app.sizea',
+	'casts are there');
+is($cluster->value($away, q{SELECT to_regnamespace('gone')}), undef, 'a dropped schema is gone');
+is($cluster->value($away, q{SELECT count(*) FROM pg_namespace WHERE nspname LIKE 'pg_raft_%'}),
+	0, 'and nothing remains of what was replaced');
+
+is( run($leader,
+		'DROP INDEX item_s',
+		'DROP INDEX single_n',
+		'ALTER FUNCTION thrice(int) RENAME TO triple',
+		'ALTER TYPE size RENAME VALUE $$small$$ TO $$tiny$$',
+		'DROP VIEW long',
+		'DROP TRIGGER note ON item',
+		'ALTER TABLE day DETACH PARTITION day_2',
+		'ALTER TABLE late.item ADD x int',
+		'UPDATE item SET s = $$tiny$$ WHERE id < 10',
+		'DELETE FROM day',
+		'CREATE INDEX item_s ON item (s, n)'),
+	'',
+	'what it has got is altered and dropped on the leader');
 same('afterwards', $away, $other);
 
 # --- something of this node needs what has to be replaced ---
 
-$cluster->node($away)->safe_psql('postgres', 'CREATE SCHEMA own; CREATE VIEW own.report AS SELECT id, n FROM app.item');
+$cluster->node($away)
+  ->safe_psql('postgres',
+	'CREATE SCHEMA own; CREATE VIEW own.report AS SELECT id, n FROM app.item');
 $before = oid($away, 'app.item');
-miss('a function', 'CREATE FUNCTION half(int) RETURNS int LANGUAGE sql AS $$ SELECT $1 / 2 $$', 'INSERT INTO item (id, n) VALUES (107, 7)');
+miss(
+	'a function',
+	'CREATE FUNCTION half(int) RETURNS int LANGUAGE sql AS $$ SELECT $1 / 2 $$',
+	'INSERT INTO item (id, n) VALUES (107, 7)');
 my $error = 'SELECT last_error FROM pg_stat_progress_raft_snapshot';
-ok($cluster->wait_until('an error', sub { ($cluster->value($away, $error) // '') =~ /depend/ }), 'its snapshot fails');
+ok($cluster->wait_until('an error', sub { ($cluster->value($away, $error) // '') =~ /depend/ }),
+	'its snapshot fails');
 my $refusal = repair();
 is($refusal->{C}, '2BP01', 'as does raft_repair()');
 like($refusal->{D}, qr/view own\.report depends on table app\.item/, 'and says why');
-like($refusal->{H}, qr/Drop what depends on it/, 'and what to do');
+like($refusal->{H}, qr/Drop what depends on it/,                     'and what to do');
 is(oid($away, 'app.item'), $before, 'the node keeps what it had');
 $cluster->node($away)->safe_psql('postgres', 'DROP SCHEMA own CASCADE');
 same('without the view', $away);
-is(run($leader, 'ALTER FUNCTION half(int) RENAME TO part'), '', 'the function is altered on the leader');
+is(run($leader, 'ALTER FUNCTION half(int) RENAME TO part'),
+	'', 'the function is altered on the leader');
 same('and there', $away);
 
 # --- definitions that a superuser has changed on one node ---
 
-$cluster->node($away)->safe_psql('postgres', q{SET raft_pg.replicate_ddl = off; SET search_path = app;
-	DROP INDEX item_s; DROP FUNCTION triple; CREATE TABLE mine (i int); CREATE INDEX ON public.single (n)});
-isnt(RaftDump::difference($cluster, $leader, $away, @schemas), '', 'a superuser changes definitions on one node');
+$cluster->node($away)->safe_psql(
+	'postgres', q{SET raft_pg.replicate_ddl = off; SET search_path = app;
+	DROP INDEX item_s; DROP FUNCTION triple; CREATE TABLE mine (i int); CREATE INDEX ON public.single (n)}
+);
+isnt(RaftDump::difference($cluster, $leader, $away, @schemas),
+	'', 'a superuser changes definitions on one node');
 is(repair()->{M}, undef, 'it is repaired');
 same('after the repair', $away);
 
@@ -147,8 +221,16 @@ same('after the repair', $away);
 
 $cluster->node($leader)->safe_psql('postgres', "SELECT raft_transfer_leadership('$away')");
 ($leader, $away) = ($away, $leader);
-ok($cluster->wait_until('it to lead', sub { run($leader, 'INSERT INTO item (id) VALUES (1000)') eq '' }), 'it leads');
-is(run($leader, 'DROP INDEX item_s', 'ALTER TABLE item DROP s', 'INSERT INTO single VALUES (3)', 'INSERT INTO late.item VALUES (2)'), '', 'and defines');
+ok( $cluster->wait_until(
+		'it to lead', sub { run($leader, 'INSERT INTO item (id) VALUES (1000)') eq '' }),
+	'it leads');
+is( run($leader,
+		'DROP INDEX item_s',
+		'ALTER TABLE item DROP s',
+		'INSERT INTO single VALUES (3)',
+		'INSERT INTO late.item VALUES (2)'),
+	'',
+	'and defines');
 same('under the new leader', $away, $other);
 
 done_testing();

@@ -1,4 +1,5 @@
-# A snapshot and DDL on its source, which leads or follows: both succeed, clients continue, and the nodes are equal.
+# A snapshot and DDL on its source, which leads or follows: both succeed, clients continue, and the
+# nodes are equal.
 
 use strict;
 use warnings;
@@ -11,15 +12,34 @@ use RaftInjection;
 use Test::More;
 
 # no timeout resolves a deadlock
-my $cluster = RaftCluster->new(settings =>
-	  { 'raft_pg.election_timeout' => '3s', 'raft_pg.snapshot_timeout' => 0, 'raft_pg.max_apply_delay' => -1, search_path => 'app, public' });
+my $cluster = RaftCluster->new(
+	settings => {
+		'raft_pg.election_timeout' => '3s',
+		'raft_pg.snapshot_timeout' => 0,
+		'raft_pg.max_apply_delay'  => -1,
+		search_path                => 'app, public' });
 my $leader = $cluster->start;
 my ($target, $follower) = $cluster->others($leader);
 my $stop = RaftInjection->new($cluster, $target);
 
-sub sql { my ($sql, $name) = @_; return $cluster->node($name // $leader)->safe_psql('postgres', $sql); }
-sub begin { my ($name, $sql) = @_; my $client = $cluster->client($name); $client->send_query($sql); return $client; }
-sub outcome { return join '', map { $_->{lost} ? 'no answer' : $_->{error}{M} // '' } map { $_->answer } @_; }
+sub sql
+{
+	my ($sql, $name) = @_;
+	return $cluster->node($name // $leader)->safe_psql('postgres', $sql);
+}
+
+sub begin
+{
+	my ($name, $sql) = @_;
+	my $client = $cluster->client($name);
+	$client->send_query($sql);
+	return $client;
+}
+
+sub outcome
+{
+	return join '', map { $_->{lost} ? 'no answer' : $_->{error}{M} // '' } map { $_->answer } @_;
+}
 
 sub repair_until
 {
@@ -35,7 +55,8 @@ sub repair_until
 sub wait_blocked
 {
 	my ($name, $n) = @_;
-	return $cluster->wait_until("$n to wait", sub { $cluster->value($name, 'SELECT count(*) FROM pg_locks WHERE NOT granted') >= $n });
+	return $cluster->wait_until("$n to wait",
+		sub { $cluster->value($name, 'SELECT count(*) FROM pg_locks WHERE NOT granted') >= $n });
 }
 
 sub all_succeed
@@ -64,16 +85,26 @@ foreach my $source ($leader, $follower)
 		sql(qq{CREATE FUNCTION f$n() RETURNS int RETURN 1; CREATE VIEW kept$n AS SELECT f$n(); CREATE VIEW gone AS TABLE item;
 			CREATE TABLE dropped (id int PRIMARY KEY); CREATE TABLE emptied$n (id serial PRIMARY KEY); INSERT INTO emptied$n VALUES (1);
 			CREATE INDEX extra ON item (id)});
-		my $repair = repair_until($source, $point);
-		my @harmless = ('DROP VIEW gone', "ALTER FUNCTION f$n RENAME TO g$n", "ALTER SEQUENCE emptied${n}_id_seq RENAME TO s$n",
+		my $repair   = repair_until($source, $point);
+		my @harmless = (
+			'DROP VIEW gone',
+			"ALTER FUNCTION f$n RENAME TO g$n",
+			"ALTER SEQUENCE emptied${n}_id_seq RENAME TO s$n",
 			"CREATE TABLE new$n (id int PRIMARY KEY)");
-		is(outcome(map { begin($leader, $_) } splice @harmless), '', "$what: DDL that leaves rows alone does not wait for them")
+		is(outcome(map { begin($leader, $_) } splice @harmless),
+			'', "$what: DDL that leaves rows alone does not wait for them")
 		  if $point eq 'snapshot_taken';
-		my @ddl = map { begin($leader, $_) } @harmless, "ALTER TABLE item ADD c$n int", 'DROP INDEX extra', 'DROP TABLE dropped',
+		my @ddl = map { begin($leader, $_) } @harmless, "ALTER TABLE item ADD c$n int",
+		  'DROP INDEX extra', 'DROP TABLE dropped',
 		  "ALTER TYPE mood RENAME VALUE 'm$old' TO 'm$n'; ALTER TYPE pair ADD ATTRIBUTE a$n int";
 		wait_blocked($source, $source eq $leader ? scalar @ddl : 1);
-		is(outcome(begin($source, 'TABLE item'), begin($leader, 'CREATE TEMP TABLE t (); INSERT INTO item DEFAULT VALUES; DROP TABLE t')),
-			'', "$what: clients do not queue up behind DDL");
+		is( outcome(
+				begin($source, 'TABLE item'),
+				begin(
+					$leader,
+					'CREATE TEMP TABLE t (); INSERT INTO item DEFAULT VALUES; DROP TABLE t')),
+			'',
+			"$what: clients do not queue up behind DDL");
 		$stop->clear($point);
 		all_succeed($what, $repair, @ddl);
 	}
@@ -106,8 +137,10 @@ all_succeed('a label was renamed before, and is committed meanwhile', $repair, $
 # --- two nodes that get snapshots from each other ---
 
 $repair = repair_until($follower, 'snapshot_taken');
-like(outcome(begin($follower, "SELECT raft_repair('$target')")),
-	qr/installing a snapshot itself/, 'the second one is refused, before each waits for the locks of the other');
+like(
+	outcome(begin($follower, "SELECT raft_repair('$target')")),
+	qr/installing a snapshot itself/,
+	'the second one is refused, before each waits for the locks of the other');
 $stop->clear('snapshot_taken');
 all_succeed('the first one', $repair);
 
@@ -115,16 +148,20 @@ all_succeed('the first one', $repair);
 
 sql('CREATE TABLE public.enough ()');
 my @loops = map {
-	begin($leader, qq{DO 'BEGIN WHILE NOT EXISTS (TABLE enough) LOOP
-		CREATE VIEW $_ AS SELECT 1; COMMIT; DROP VIEW $_; ALTER TABLE item ALTER late DROP DEFAULT; PERFORM pg_sleep(0.03); COMMIT; END LOOP; END'})
+	begin(
+		$leader, qq{DO 'BEGIN WHILE NOT EXISTS (TABLE enough) LOOP
+		CREATE VIEW $_ AS SELECT 1; COMMIT; DROP VIEW $_; ALTER TABLE item ALTER late DROP DEFAULT; PERFORM pg_sleep(0.03); COMMIT; END LOOP; END'}
+	)
 } qw(app.busy public.busy);
-is(outcome(begin($target, "SELECT raft_repair('$_')")), '', 'steady DDL does not starve a snapshot') foreach $leader, $follower;
+is(outcome(begin($target, "SELECT raft_repair('$_')")), '', 'steady DDL does not starve a snapshot')
+  foreach $leader, $follower;
 sql('INSERT INTO enough DEFAULT VALUES');
 all_succeed('steady DDL', @loops);
 
 # --- names in rows ---
 
-sql(q{CREATE TABLE names (id int PRIMARY KEY, r regclass[]); INSERT INTO names VALUES (1, '{kept2}')});
+sql(q{CREATE TABLE names (id int PRIMARY KEY, r regclass[]); INSERT INTO names VALUES (1, '{kept2}')}
+);
 $repair = repair_until($leader, 'snapshot_taken');
 $open->send_query('ALTER VIEW kept2 RENAME TO renamed');
 wait_blocked($leader, 1);
@@ -134,12 +171,15 @@ all_succeed('a row refers to what is renamed', $repair, $open);
 # --- the first member is replaced ---
 
 my $first = $cluster->node('a');
-$first->safe_psql('postgres', 'SELECT raft_stop(); SELECT raft_leave()');
+$first->safe_psql('postgres',  'SELECT raft_stop(); SELECT raft_leave()');
 $first->safe_psql('template1', 'DROP DATABASE postgres WITH (FORCE); CREATE DATABASE postgres');
 $leader = $cluster->wait_leader(qw(b c));
 my $offset = -s $first->logfile;
-sql("CREATE EXTENSION raft_pg; SELECT raft_start('a', join_to => '" . $cluster->conninfo($leader) . "')", 'a');
+sql("CREATE EXTENSION raft_pg; SELECT raft_start('a', join_to => '"
+	  . $cluster->conninfo($leader) . "')",
+	'a');
 ok($cluster->wait_same_state, 'a server replaces the first member at its address');
-unlike(PostgreSQL::Test::Utils::slurp_file($first->logfile, $offset), qr/offer_snapshot/, 'and does not ask itself for a snapshot');
+unlike(PostgreSQL::Test::Utils::slurp_file($first->logfile, $offset),
+	qr/offer_snapshot/, 'and does not ask itself for a snapshot');
 
 done_testing();

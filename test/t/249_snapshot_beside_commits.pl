@@ -10,15 +10,24 @@ use RaftCluster;
 use RaftInjection;
 use Test::More;
 
-my $cluster = RaftCluster->new(proxy => 1, settings => { 'raft_pg.log_size' => '4MB', 'raft_pg.election_timeout' => '2s' });
-my $old     = $cluster->start;
-my @others  = $cluster->others($old);
-my $stop    = RaftInjection->new($cluster, $old);
+my $cluster = RaftCluster->new(
+	proxy    => 1,
+	settings => { 'raft_pg.log_size' => '4MB', 'raft_pg.election_timeout' => '2s' });
+my $old    = $cluster->start;
+my @others = $cluster->others($old);
+my $stop   = RaftInjection->new($cluster, $old);
 
-sub begin { my ($sql) = @_; my $client = $cluster->client($old); $client->send_query($sql); return $client; }
+sub begin
+{
+	my ($sql) = @_;
+	my $client = $cluster->client($old);
+	$client->send_query($sql);
+	return $client;
+}
 
 $cluster->node($old)->safe_psql('postgres',
-	q{CREATE SCHEMA app; SELECT raft_replicate_schema('app'); CREATE TABLE app.item (id int PRIMARY KEY)});
+	q{CREATE SCHEMA app; SELECT raft_replicate_schema('app'); CREATE TABLE app.item (id int PRIMARY KEY)}
+);
 
 # --- a leader is repaired ---
 
@@ -27,10 +36,15 @@ my $repair = begin('SELECT raft_repair()');
 $stop->wait_reached('snapshot_taken');
 my @writers = map { begin($_) } 'INSERT INTO app.item VALUES (1)', 'ALTER TABLE app.item ADD n int',
   q{BEGIN; SET LOCAL raft_pg.request_id = '00000000-0000-0000-0000-000000000001'; COMMIT};
-$cluster->wait_until('the writers to wait, or to be through',
-	sub { $cluster->value($old, 'SELECT count(*) FROM pg_locks WHERE NOT granted') + grep({ $_->is_answered } @writers) >= @writers });
+$cluster->wait_until(
+	'the writers to wait, or to be through',
+	sub {
+		$cluster->value($old, 'SELECT count(*) FROM pg_locks WHERE NOT granted') +
+		  grep({ $_->is_answered } @writers) >= @writers;
+	});
 $stop->clear('snapshot_taken');
-is(join('', map { $_->answer->{error}{M} // '' } $repair, @writers), '', 'commits wait for the repair of their leader');
+is(join('', map { $_->answer->{error}{M} // '' } $repair, @writers),
+	'', 'commits wait for the repair of their leader');
 is($cluster->differences($old), '', 'and are on all nodes');
 
 # --- a deposed leader needs a snapshot ---
@@ -43,7 +57,8 @@ $cluster->proxy->cut([$old], \@others);
 $stop->clear('commit_pending');
 my $new   = $cluster->wait_leader(@others);
 my $index = $cluster->state($new)->{last_index};
-$cluster->wait_until('the log to wrap',
+$cluster->wait_until(
+	'the log to wrap',
 	sub {
 		$cluster->value($new, q{SELECT raft_propose(repeat('0123456789', 20000))});
 		$cluster->value($new, 'SELECT first_index FROM pg_stat_raft') > $index + 2;
@@ -52,20 +67,27 @@ ok(!$waiting->is_answered, 'a COMMIT waits on a node that is cut off');
 $cluster->proxy->reset([$old], \@others);
 $cluster->proxy->heal_all;
 my $error = $waiting->answer->{error};
-is("$error->{C} $error->{M}", '08007 the outcome of the transaction is unknown', 'it does not become next in the commit order');
+is( "$error->{C} $error->{M}",
+	'08007 the outcome of the transaction is unknown',
+	'it does not become next in the commit order');
 ok($cluster->wait_same_state, 'the node catches up');
-is($cluster->value($old, "SELECT index > $index AND to_regproc('app.lost') IS NULL FROM raft.installed"), 't', 'by a snapshot, without that transaction');
+is( $cluster->value(
+		$old, "SELECT index > $index AND to_regproc('app.lost') IS NULL FROM raft.installed"),
+	't',
+	'by a snapshot, without that transaction');
 
 # --- the applier learns of a snapshot before the node worker ---
 
-my $worker = $cluster->value($old, q{SELECT pid FROM pg_stat_activity WHERE backend_type = 'raft_pg node'});
+my $worker =
+  $cluster->value($old, q{SELECT pid FROM pg_stat_activity WHERE backend_type = 'raft_pg node'});
 $stop->set('ready', "wait $worker");
 $cluster->propose($new, 'holds the node worker');
 $stop->wait_reached('ready');
 $index = $cluster->propose($new, 'only in the snapshot');
 begin("SELECT raft_repair('$new')")->answer;
 $cluster->wait_applied($index, $old);
-is($cluster->value($old, "SELECT $_->[1] FROM $_->[0] WHERE node = '$old'"), 't', "$_->[0]: $_->[1]")
+is($cluster->value($old, "SELECT $_->[1] FROM $_->[0] WHERE node = '$old'"),
+	't', "$_->[0]: $_->[1]")
   foreach [ 'raft_state()', 'commit_index BETWEEN applied_index AND last_index' ],
   [ 'pg_stat_raft', 'least(commit_index, durable_index) BETWEEN applied_index AND last_index' ],
   [ 'raft_cluster', 'commit_index >= applied_index' ];

@@ -1,4 +1,5 @@
-# After a snapshot, replicated objects have the source's owners, privileges and default privileges, and no others.
+# After a snapshot, replicated objects have the source's owners, privileges and default privileges,
+# and no others.
 
 use strict;
 use warnings;
@@ -9,12 +10,16 @@ use RaftCluster;
 use RaftDump;
 use Test::More;
 
-my $cluster = RaftCluster->new(nodes => [qw(a b)], spares => ['c'], settings => { 'raft_pg.election_timeout' => '3s' });
+my $cluster = RaftCluster->new(
+	nodes    => [qw(a b)],
+	spares   => ['c'],
+	settings => { 'raft_pg.election_timeout' => '3s' });
 $cluster->node($_)->start foreach qw(a b c);
 
 sub sql { my ($name, $sql) = @_; return $cluster->node($name)->safe_psql('postgres', $sql); }
 
-sql($_, 'CREATE EXTENSION raft_pg; CREATE ROLE alice; CREATE ROLE "b o=b"; CREATE ROLE eve') foreach qw(a b c);
+sql($_, 'CREATE EXTENSION raft_pg; CREATE ROLE alice; CREATE ROLE "b o=b"; CREATE ROLE eve')
+  foreach qw(a b c);
 sql($_, 'CREATE SCHEMA other; CREATE TABLE other.single (id serial PRIMARY KEY);
 	ALTER DEFAULT PRIVILEGES FOR ROLE alice REVOKE EXECUTE ON FUNCTIONS FROM PUBLIC') foreach qw(a b);
 $cluster->start_groups;
@@ -50,15 +55,22 @@ sub same
 	my %seen;
 
 	$seen{$_}++ foreach map { split /\n/, sql($_, $rights) } $leader, $name;
-	return is(join("\n", (grep { $seen{$_} == 1 } sort keys %seen), RaftDump::difference($cluster, $leader, $name, qw(public other))), '', $what);
+	return is(
+		join("\n",
+			(grep { $seen{$_} == 1 } sort keys %seen),
+			RaftDump::difference($cluster, $leader, $name, qw(public other))),
+		'', $what);
 }
 
 sql($follower, 'SELECT raft_repair()');
 same($follower, 'a repair brings back no revoked privilege, and keeps who has granted what');
 
-my $spoil = 'SET raft_pg.replicate_ddl = off; ALTER SCHEMA public OWNER TO eve; GRANT ALL ON SCHEMA public TO PUBLIC;
+my $spoil =
+  'SET raft_pg.replicate_ddl = off; ALTER SCHEMA public OWNER TO eve; GRANT ALL ON SCHEMA public TO PUBLIC;
 	ALTER DEFAULT PRIVILEGES IN SCHEMA public GRANT ALL ON TABLES TO eve;'
-  . join '', map { "ALTER DEFAULT PRIVILEGES GRANT ALL ON $_ TO eve;" } qw(TABLES SEQUENCES FUNCTIONS TYPES SCHEMAS);
+  . join '',
+  map { "ALTER DEFAULT PRIVILEGES GRANT ALL ON $_ TO eve;" }
+  qw(TABLES SEQUENCES FUNCTIONS TYPES SCHEMAS);
 sql($follower, "$spoil GRANT ALL ON other.single_id_seq TO eve; SELECT raft_repair()");
 same($follower, 'it removes what only this node had granted');
 

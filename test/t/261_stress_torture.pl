@@ -1,9 +1,11 @@
-# Rounds of random operations under load: members join, leave and are replaced, leadership is transferred, servers are
-# restarted one after the other, a member is away until the log has wrapped.  Meanwhile servers are killed at random moments, with all of their processes.
-# After each round all acknowledged commands are there once, and all members hold the same.
+# Rounds of random operations under load: members join, leave and are replaced, leadership is
+# transferred, servers are restarted one after the other, a member is away until the log has
+# wrapped.  Meanwhile servers are killed at random moments, with all of their processes.  After each
+# round all acknowledged commands are there once, and all members hold the same.
 #
-# "make check" runs a few rounds, "make torture ROUNDS=50" many of them.  SEED is the number of the first round, and
-# decides on everything that is chosen at random; only the moments at which it happens are not exactly the same again.
+# "make check" runs a few rounds, "make torture ROUNDS=50" many of them.  SEED is the number of the
+# first round, and decides on everything that is chosen at random; only the moments at which it
+# happens are not exactly the same again.
 
 use strict;
 use warnings;
@@ -17,8 +19,8 @@ use RaftLoad;
 use Test::More;
 use Time::HiRes qw(sleep);
 
-my $rounds  = $ENV{RAFT_ROUNDS} || ($ENV{RAFT_LONG} ? 50 : 3);
-my $seed    = $ENV{RAFT_SEED} || ($ENV{RAFT_LONG} ? time : 1);
+my $rounds  = $ENV{RAFT_ROUNDS} || ($ENV{RAFT_LONG} ? 50   : 3);
+my $seed    = $ENV{RAFT_SEED}   || ($ENV{RAFT_LONG} ? time : 1);
 my @servers = qw(a b c d e);
 my $cluster = RaftCluster->new(
 	nodes    => [qw(a b c)],
@@ -33,23 +35,22 @@ my %history;
 sub choose_members
 {
 	my ($operation) = @_;
-	my %is_member = map { $_ => 1 } @members;
-	my @others = grep { !$is_member{$_} } @servers;
+	my %is_member   = map  { $_ => 1 } @members;
+	my @others      = grep { !$is_member{$_} } @servers;
 
-	return (@members, (shuffle @others)[0]) if $operation eq 'join or leave' && @members == 3;
+	return (@members, (shuffle @others)[0])     if $operation eq 'join or leave' && @members == 3;
 	return (shuffle @members)[ 1 .. $#members ] if $operation eq 'join or leave';
-	return (shuffle @servers)[ 0 .. 2 ] if $operation eq 'replace';
+	return (shuffle @servers)[ 0 .. 2 ]         if $operation eq 'replace';
 	return @members;
 }
 
 sub choose_faults
 {
 	return map {
-		{
-			after   => rand 1.5,
-			victims => [ (shuffle @servers)[ 0 .. (rand() < 0.7 ? 0 : rand() < 0.8 ? 1 : $#servers) ] ],
-			down    => rand() < 0.5 ? 0 : rand 1.5
-		}
+		{   after   => rand 1.5,
+			victims =>
+			  [ (shuffle @servers)[ 0 .. (rand() < 0.7 ? 0 : rand() < 0.8 ? 1 : $#servers) ] ],
+			down => rand() < 0.5 ? 0 : rand 1.5 }
 	} 1 .. 1 + int rand 3;
 }
 
@@ -59,19 +60,24 @@ sub choose_round
 
 	srand $number;
 	my $operation = ('join or leave', 'replace', 'transfer', 'restart', 'away')[ rand 5 ];
-	return (operation => $operation, members => [ sort(choose_members($operation)) ], faults => [ choose_faults() ],
-		away => (shuffle @members)[0]);
+	return (
+		operation => $operation,
+		members   => [ sort(choose_members($operation)) ],
+		faults    => [ choose_faults() ],
+		away      => (shuffle @members)[0]);
 }
 
 # --- servers ---
 
-# The group may have crashed its server several times in a row: it starts without the pause that follows that.
+# The group may have crashed its server several times in a row: it starts without the pause that
+# follows that.
 sub start_again
 {
 	my (@names) = @_;
 
 	$cluster->start_again(@names);
-	$cluster->value($_, 'SELECT raft_start() FROM raft.node WHERE removed_at IS NULL') foreach @names;
+	$cluster->value($_, 'SELECT raft_start() FROM raft.node WHERE removed_at IS NULL')
+	  foreach @names;
 	return;
 }
 
@@ -86,7 +92,8 @@ sub crash
 	return;
 }
 
-# Stops a server in the regular way, and kills others before that is complete, perhaps also that one.
+# Stops a server in the regular way, and kills others before that is complete, perhaps also that
+# one.
 sub restart
 {
 	my ($name, $fault) = @_;
@@ -119,13 +126,17 @@ sub find_leader
 sub voters
 {
 	my ($leader) = @_;
-	return $cluster->value($leader, q{SELECT string_agg(node, ' ' ORDER BY node) FROM raft.members WHERE change IS NULL}) // '';
+	return $cluster->value($leader,
+		q{SELECT string_agg(node, ' ' ORDER BY node) FROM raft.members WHERE change IS NULL}) // '';
 }
 
 sub set_members
 {
 	my (@names) = @_;
-	return "SELECT raft_set_members('" . JSON::PP->new->canonical->encode({ map { $_ => $cluster->conninfo($_) } @names }) . "', '15s')";
+	return
+		"SELECT raft_set_members('"
+	  . JSON::PP->new->canonical->encode({ map { $_ => $cluster->conninfo($_) } @names })
+	  . "', '15s')";
 }
 
 # A node that is to join needs a database without a node.
@@ -135,9 +146,12 @@ sub empty
 
 	foreach my $name (@names)
 	{
-		next if $cluster->value($leader, "SELECT count(*) FROM raft.members WHERE node = '$name'") // 1;
+		next
+		  if $cluster->value($leader, "SELECT count(*) FROM raft.members WHERE node = '$name'")
+		  // 1;
 		$cluster->client($name)->query($_)
-		  foreach 'SELECT raft_stop()', 'SELECT raft_leave(); TRUNCATE commands; CREATE EXTENSION raft_pg';
+		  foreach 'SELECT raft_stop()',
+		  'SELECT raft_leave(); TRUNCATE commands; CREATE EXTENSION raft_pg';
 	}
 	return;
 }
@@ -155,7 +169,10 @@ sub settle
 			return 1 if voters($leader) eq "@names" && !defined $cluster->state($leader)->{change};
 			empty($leader, @names);
 			my $result = $cluster->client($leader)->query(set_members(@names));
-			my $error = $result->{error} ? "$leader: $result->{error}{C} $result->{error}{M}: " . ($result->{error}{D} // '') : '';
+			my $error =
+			  $result->{error}
+			  ? "$leader: $result->{error}{C} $result->{error}{M}: " . ($result->{error}{D} // '')
+			  : '';
 			note $error if $error && !$noted{$error}++;
 			return 0;
 		});
@@ -166,27 +183,28 @@ sub settle
 # Begins to change the members, or the leader; returns the session that waits for it.
 sub begin_change
 {
-	my ($round) = @_;
+	my ($round)   = @_;
 	my %is_member = map { $_ => 1 } @members;
 	my %stays     = map { $_ => 1 } @{ $round->{members} };
 	my $leader    = find_leader() or return undef;
-	my ($joins)  = grep { !$is_member{$_} } @{ $round->{members} };
-	my ($leaves) = grep { !$stays{$_} } @members;
-	my $client   = $cluster->client($leader) or return undef;
+	my ($joins)   = grep { !$is_member{$_} } @{ $round->{members} };
+	my ($leaves)  = grep { !$stays{$_} } @members;
+	my $client    = $cluster->client($leader) or return undef;
 
 	empty($leader, @{ $round->{members} });
 	$client->send_query(
 		  $joins && $leaves ? set_members(@{ $round->{members} })
 		: $joins            ? "SELECT raft_add_node('$joins', '" . $cluster->conninfo($joins) . "')"
 		: $leaves           ? "SELECT raft_remove_node('$leaves')"
-		:                     'SELECT raft_transfer_leadership()') if $joins || $leaves || $round->{operation} eq 'transfer';
+		:                     'SELECT raft_transfer_leadership()'
+	) if $joins || $leaves || $round->{operation} eq 'transfer';
 	return $client;
 }
 
 # More than the log can hold, in commands that leave nothing behind.
 sub fill_log
 {
-	my $leader = find_leader() or return;
+	my $leader = find_leader()             or return;
 	my $client = $cluster->client($leader) or return;
 
 	foreach (1 .. 120)
@@ -224,14 +242,19 @@ sub check_round
 
 	$cluster->set_names(@members);
 	return ok($cluster->wait_leader && $load->wait_progress(10), 'clients continue')
-	  && do { %history = (%history, %{ $load->stop }); ok($cluster->wait_same_state, 'the members hold the same') }
+	  && do
+	{
+		%history = (%history, %{ $load->stop });
+		ok($cluster->wait_same_state, 'the members hold the same');
+	  }
 	  && RaftLoad::check($cluster, \%history)
 	  && is($cluster->differences(find_leader()), '', 'so do they by their checksums');
 }
 
 $cluster->start;
 $cluster->start_spares(qw(d e));
-$cluster->node($_)->safe_psql('postgres', q{
+$cluster->node($_)->safe_psql(
+	'postgres', q{
 	CREATE OR REPLACE FUNCTION apply_command(bigint, bytea) RETURNS void LANGUAGE sql
 		AS 'INSERT INTO public.commands SELECT $1, $2 WHERE length($2) < 1000'}) foreach @servers;
 

@@ -1,9 +1,10 @@
-# Clients on all nodes write, compare-and-set, append and read, while servers are killed, single processes are stopped,
-# links are cut in one or both directions, disks hang and the leadership moves.  What the clients see must be possible if
-# every operation happened at once, between its call and its answer: nothing is lost or applied twice, and no read is stale.
+# Clients on all nodes write, compare-and-set, append and read, while servers are killed, single
+# processes are stopped, links are cut in one or both directions, disks hang and the leadership
+# moves.  What the clients see must be possible if every operation happened at once, between its
+# call and its answer: nothing is lost or applied twice, and no read is stale.
 #
-# "make check" runs two rounds, "make torture MINUTES=30" as many as that time allows.  SEED is the number of the first
-# round, and decides on the faults.
+# "make check" runs two rounds, "make torture MINUTES=30" as many as that time allows.  SEED is the
+# number of the first round, and decides on the faults.
 
 use strict;
 use warnings;
@@ -39,8 +40,8 @@ sub set_leases
 sub run_round
 {
 	my ($number) = @_;
-	my $leases = $number % 2;
-	my $what   = "round $number" . ($leases ? ', with leases' : '');
+	my $leases   = $number % 2;
+	my $what     = "round $number" . ($leases ? ', with leases' : '');
 
 	srand $number;
 	my @steps = RaftFaults::choose($cluster, 4);
@@ -65,8 +66,10 @@ sub read_stale
 	my $blocker = $cluster->client($follower);
 
 	$blocker->value('BEGIN; LOCK TABLE registers IN SHARE MODE');
-	$history->observe({ kind => 'write', key => 0, value => 1 }, sub { $history->propose($cluster->client($leader), $_[0]) });
-	$history->observe({ kind => 'read', key => 0 }, sub { $history->read_key($cluster->client($follower), $_[0]) });
+	$history->observe({ kind => 'write', key => 0, value => 1 },
+		sub { $history->propose($cluster->client($leader), $_[0]) });
+	$history->observe({ kind => 'read', key => 0 },
+		sub { $history->read_key($cluster->client($follower), $_[0]) });
 	$blocker->value('ROLLBACK');
 	return $history->check('stale-read');
 }
@@ -77,7 +80,8 @@ sub apply_twice
 	my ($history, $leader) = @_;
 	my $client = $cluster->client($leader);
 
-	$history->observe({ kind => 'append', key => 1, value => 1 }, sub { $history->propose($client, $_[0]); $history->propose($client, $_[0]) });
+	$history->observe({ kind => 'append', key => 1, value => 1 },
+		sub { $history->propose($client, $_[0]); $history->propose($client, $_[0]) });
 	$history->observe({ kind => 'list', key => 1 }, sub { $history->look($_[0], $leader) });
 	return $history->check('applied-twice');
 }
@@ -87,13 +91,21 @@ $cluster->create_state;
 RaftHistory::create($cluster, $_) foreach @servers;
 $cluster->start_groups;
 my $leader = $cluster->wait_leader;
-is($cluster->differences($leader), 'no answer', 'nodes without tables to compare are not taken for equal');
+is($cluster->differences($leader),
+	'no answer', 'nodes without tables to compare are not taken for equal');
 RaftHistory::set_apply($cluster);
 
 $leader = $cluster->wait_leader;
-like(read_stale(RaftHistory->start($cluster, clients => 0, round => 0)->take_part, $leader, $cluster->others($leader)),
-	qr/read \(0\) fits no order/, 'the checker finds a stale read');
-like(apply_twice(RaftHistory->start($cluster, clients => 0, round => 0)->take_part, $leader), qr/saw an element twice/, 'and a double apply');
+like(
+	read_stale(
+		RaftHistory->start($cluster, clients => 0, round => 0)->take_part, $leader,
+		$cluster->others($leader)),
+	qr/read \(0\) fits no order/,
+	'the checker finds a stale read');
+like(
+	apply_twice(RaftHistory->start($cluster, clients => 0, round => 0)->take_part, $leader),
+	qr/saw an element twice/,
+	'and a double apply');
 
 my $round = $seed;
 while (run_round($round++))

@@ -1,10 +1,11 @@
-# Replicated transactions of several levels run on the leader, and snapshots are read on all nodes, while servers are killed,
-# single processes are stopped, links are cut in one or both directions, disks hang or are full, and the leadership moves.  The
-# transactions must be isolated from each other as at their level in PostgreSQL, every snapshot must show the first ones up to
-# some point, and what a client was told about a COMMIT must be true on every node.
+# Replicated transactions of several levels run on the leader, and snapshots are read on all nodes,
+# while servers are killed, single processes are stopped, links are cut in one or both directions,
+# disks hang or are full, and the leadership moves.  The transactions must be isolated from each
+# other as at their level in PostgreSQL, every snapshot must show the first ones up to some point,
+# and what a client was told about a COMMIT must be true on every node.
 #
-# "make check" runs two rounds, "make torture TESTS=263 MINUTES=30" as many as that time allows.  SEED is the number of
-# the first round, and decides on the faults.
+# "make check" runs two rounds, "make torture TESTS=263 MINUTES=30" as many as that time allows.
+# SEED is the number of the first round, and decides on the faults.
 
 use strict;
 use warnings;
@@ -129,7 +130,8 @@ END
 final money 100
 present
 END
-	[ 'a transaction that comes after one that began when it was acknowledged', qr/^G0, stale: / => <<'END' ],
+	[   'a transaction that comes after one that began when it was acknowledged',
+		qr/^G0, stale: / => <<'END' ],
 1 rc ok 10 20 s1 a:lx:11
 2 rc ok 30 40 s2 a:lx:21
 final lx 21,11
@@ -146,12 +148,15 @@ END
 foreach my $anomaly (@anomalies)
 {
 	my ($what, $expected, $history) = @$anomaly;
-	like(join("\n", RaftIsolation->new(split /\n/, $history)->violations), qr/$expected[^\n]*$/, "the checker finds $what");
+	like(join("\n", RaftIsolation->new(split /\n/, $history)->violations),
+		qr/$expected[^\n]*$/, "the checker finds $what");
 }
 
-# Write skew at REPEATABLE READ, changes between the statements at READ COMMITTED, an old snapshot of a follower, a COMMIT
-# of unknown outcome that has taken effect, and one that has not.
-is(join("\n", RaftIsolation->new(split /\n/, <<'END')->violations), '', 'and nothing in a history that is as promised');
+# Write skew at REPEATABLE READ, changes between the statements at READ COMMITTED, an old snapshot
+# of a follower, a COMMIT of unknown outcome that has taken effect, and one that has not.
+is( join("\n",
+		RaftIsolation->new(split /\n/,
+			<<'END')->violations), '', 'and nothing in a history that is as promised');
 1 rr ok 10 20 s1 r:lx: a:ly:11
 2 rr ok 10 20 s2 r:ly: a:lx:21 r:lx:21
 3 rc ok 10 40 s3 r:lx: r:lx:21 a:lx:31 a:lx:32
@@ -169,8 +174,10 @@ END
 
 # --- real transactions ---
 
-my $cluster = RaftCluster->new(proxy => 1, settings => { deadlock_timeout => '20ms', 'raft_pg.max_replay_lag' => '1s' });
-my $faults  = RaftFaults->new($cluster);
+my $cluster = RaftCluster->new(
+	proxy    => 1,
+	settings => { deadlock_timeout => '20ms', 'raft_pg.max_replay_lag' => '1s' });
+my $faults = RaftFaults->new($cluster);
 
 sub run_round
 {
@@ -179,11 +186,14 @@ sub run_round
 
 	# first a leader that nobody hears: whatever it commits now would be lost
 	srand $number;
-	my @steps = ({ faults => [ { what => 'cut off', victim => 'the leader' } ], lasts => 1.5, pause => 0 }, RaftFaults::choose($cluster, 3));
+	my @steps = (
+		{ faults => [ { what => 'cut off', victim => 'the leader' } ], lasts => 1.5, pause => 0 },
+		RaftFaults::choose($cluster, 3));
 	my $history = RaftTransactions->start($cluster, round => $number - $seed + 1, pause => 0.005);
 	$history->wait_progress(100);
 	$faults->strike($what, @steps);
-	ok($cluster->wait_leader && $history->wait_progress(100), "$what: transactions commit") or return 0;
+	ok($cluster->wait_leader && $history->wait_progress(100), "$what: transactions commit")
+	  or return 0;
 	$history->finish;
 	return is($history->audit, '', 'all nodes contain the same')
 	  && is($history->check("round-$number"), '', 'and the transactions were isolated');

@@ -22,7 +22,8 @@ interrupt_holder(World *world, Server *server, uint64_t transaction, RaftIndex i
 			continue;
 		sim_check(world->sim, !session->pending_group || session->step >= SESSION_ABORTS ||
 				  (state != RAFT_PENDING_PLACED && state != RAFT_PENDING_AGREED),
-				  "s%u: entry %llu needs a row of a transaction that comes later", server->id, ULL(index));
+				  "s%u: entry %llu needs a row of a transaction that comes later", server->id,
+				  ULL(index));
 		session->interrupted = true;
 	}
 }
@@ -47,7 +48,8 @@ execute(World *world, Server *server, RaftIndex index, const Transaction *transa
 	for (uint32_t i = 0; i < transaction->n; i++)
 	{
 		database->rows[transaction->changes[i].key].locked_by = server->executing;
-		database_change(database, server->executing, transaction->changes[i].key, transaction->changes[i].to);
+		database_change(database, server->executing, transaction->changes[i].key,
+						transaction->changes[i].to);
 	}
 	if (!HOST_MUTANT(ORDER_SEQUENCE_UNSENT))
 		database_raise_sequence(database, transaction->id);
@@ -63,7 +65,10 @@ commit(World *world, Server *server, RaftIndex index)
 	server->applying = index;
 }
 
-/* Snapshots that were taken during the last transaction of the applier can have the same next number as later ones. */
+/*
+ * Snapshots that were taken during the last transaction of the applier can have the same next
+ * number as later ones.
+ */
 static void
 open_fence(Server *server)
 {
@@ -121,7 +126,8 @@ applier_store(Server *server)
 	Database   *database = &server->database;
 	uint64_t	xid;
 
-	if (server->applying != 0 || server->executing != 0 || server->order->visible <= database->applied)
+	if (server->applying != 0 || server->executing != 0 ||
+		server->order->visible <= database->applied)
 		return;
 	xid = database_begin(database);
 	database_record(database, xid, server->order->visible);

@@ -4,8 +4,8 @@
  *	  What a commit by quorum relies on in PostgreSQL: row locks, snapshots, numbers of
  *	  transactions, and one WAL for the tables and for the log.
  *
- * A crash keeps a prefix of the WAL, at least what was flushed.  The numbers of transactions that left no
- * trace in it are given out again.
+ * A crash keeps a prefix of the WAL, at least what was flushed.  The numbers of transactions that
+ * left no trace in it are given out again.
  *
  *-------------------------------------------------------------------------
  */
@@ -17,7 +17,8 @@
 void
 database_write(Database *database, WalRecord record)
 {
-	database->wal = run_grow(database->wal, &database->wal_capacity, database->written, sizeof(WalRecord));
+	database->wal = run_grow(database->wal, &database->wal_capacity, database->written,
+							 sizeof(WalRecord));
 	database->wal[database->written++] = record;
 }
 
@@ -41,7 +42,8 @@ set_state(Database *database, uint64_t transaction, TransactionState state)
 TransactionState
 database_state(const Database *database, uint64_t transaction)
 {
-	return transaction < database->capacity ? (TransactionState) database->states[transaction] : UNUSED;
+	return transaction < database->capacity ? (TransactionState) database->states[transaction] :
+		UNUSED;
 }
 
 uint64_t
@@ -56,7 +58,8 @@ database_change(Database *database, uint64_t transaction, Key key, uint64_t valu
 {
 	database->rows[key].next = value;
 	database->rows[key].written = true;
-	database_write(database, (WalRecord) {.type = WAL_CHANGE, .transaction = transaction, .key = key, .value = value});
+	database_write(database, (WalRecord) {.type = WAL_CHANGE, .transaction = transaction,
+										  .key = key, .value = value});
 }
 
 void
@@ -65,7 +68,8 @@ database_record(Database *database, uint64_t transaction, RaftIndex applied)
 	set_state(database, transaction, RECORDED);
 	if (applied != 0)
 		database->applied = applied;
-	database_write(database, (WalRecord) {.type = WAL_COMMIT, .transaction = transaction, .applied = applied});
+	database_write(database, (WalRecord) {.type = WAL_COMMIT, .transaction = transaction,
+										  .applied = applied});
 }
 
 static void

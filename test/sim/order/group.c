@@ -3,10 +3,10 @@
  * group.c
  *	  Servers that agree on a log, in a few large steps.
  *
- * An election, an append with its answer, and the count of a quorum are each a single step here.  What can
- * go wrong within them is tested with the real core.  What matters here is kept: entries that are
- * replaced, also those that return later; leaders that do not know that they were deposed; a log that shares
- * its WAL with the tables, and loses its end with theirs.
+ * An election, an append with its answer, and the count of a quorum are each a single step here.
+ * What can go wrong within them is tested with the real core.  What matters here is kept: entries
+ * that are replaced, also those that return later; leaders that do not know that they were deposed;
+ * a log that shares its WAL with the tables, and loses its end with theirs.
  *
  *-------------------------------------------------------------------------
  */
@@ -52,7 +52,8 @@ server_append(Server *server, RaftIndex index, Entry entry)
 	server->log[index] = entry;
 	server->position[index] = server->database.written;
 	server->last = index;
-	database_write(&server->database, (WalRecord) {.type = WAL_ENTRY, .index = index, .entry = entry});
+	database_write(&server->database,
+				   (WalRecord) {.type = WAL_ENTRY, .index = index, .entry = entry});
 }
 
 /* Tells sessions and applier what is committed and durable here. */
@@ -90,7 +91,8 @@ place(World *world, Server *server, uint32_t session, Transaction *transaction)
 	{
 		server_append(server, server->last + 1, (Entry) {server->term, transaction});
 		raft_pending_placed(server->order, session, server->last);
-		sim_trace(world->sim, "s%u places transaction %llu at %llu", server->id, ULL(transaction->number), ULL(server->last));
+		sim_trace(world->sim, "s%u places transaction %llu at %llu", server->id,
+				  ULL(transaction->number), ULL(server->last));
 	}
 }
 
@@ -115,8 +117,10 @@ void
 server_remove_queued(Server *server, uint32_t i)
 {
 	server->n_queued--;
-	memmove(server->queue + i, server->queue + i + 1, (server->n_queued - i) * sizeof(server->queue[0]));
-	memmove(server->queued + i, server->queued + i + 1, (server->n_queued - i) * sizeof(server->queued[0]));
+	memmove(server->queue + i, server->queue + i + 1,
+			(server->n_queued - i) * sizeof(server->queue[0]));
+	memmove(server->queued + i, server->queued + i + 1,
+			(server->n_queued - i) * sizeof(server->queued[0]));
 }
 
 /* --- elections and replication --- */
@@ -153,7 +157,8 @@ server_campaign(World *world, Server *server, uint32_t reachable)
 	server->leads = true;
 	server_append(server, server->last + 1, (Entry) {.term = term});
 	raft_fence_lead(server->order, term, server->last);
-	sim_trace(world->sim, "s%u leads in term %llu, from entry %llu on", server->id, ULL(term), ULL(server->last));
+	sim_trace(world->sim, "s%u leads in term %llu, from entry %llu on", server->id, ULL(term),
+			  ULL(server->last));
 	return true;
 }
 
@@ -163,7 +168,8 @@ server_needs_copy(const Server *server, const Server *leader)
 {
 	RaftIndex	base = leader->first - 1;
 
-	return server->last < base || (server->first <= base && server->log[base].term != leader->log[base].term);
+	return server->last < base ||
+		(server->first <= base && server->log[base].term != leader->log[base].term);
 }
 
 /* The leader sends a peer the entries that it lacks, at most so many. */
@@ -178,13 +184,15 @@ server_send(World *world, Server *leader, Server *peer, uint32_t max)
 	depose(world, peer, leader->term);
 	if (server_needs_copy(peer, leader))
 		return;
-	while (index <= peer->last && index <= leader->last && peer->log[index].term == leader->log[index].term)
+	while (index <= peer->last && index <= leader->last &&
+		   peer->log[index].term == leader->log[index].term)
 		index++;
 	for (; max > 0 && index <= leader->last; max--, index++)
 	{
 		if (index <= peer->last)
 		{
-			sim_check(world->sim, index > peer->commit, "s%u truncates committed entries", peer->id);
+			sim_check(world->sim, index > peer->commit, "s%u truncates committed entries",
+					  peer->id);
 			database_write(&peer->database, (WalRecord) {.type = WAL_TRUNCATE, .index = index});
 			peer->last = index - 1;
 		}
@@ -198,7 +206,8 @@ server_send(World *world, Server *leader, Server *peer, uint32_t max)
 void
 server_count(World *world, Server *leader)
 {
-	for (RaftIndex index = leader->last; index > leader->commit && leader->log[index].term == leader->term; index--)
+	for (RaftIndex index = leader->last;
+		 index > leader->commit && leader->log[index].term == leader->term; index--)
 	{
 		uint32_t	n = 0;
 
@@ -233,7 +242,8 @@ server_install(Server *server, const Rows *rows, uint64_t sequence, RaftIndex ap
 	database->applied = applied;
 	server_append(server, applied, entry);
 	database->written--;		/* the next record contains it */
-	database_write(database, (WalRecord) {.type = WAL_COPY, .value = sequence, .rows = rows, .entry = entry,
+	database_write(database,
+				   (WalRecord) {.type = WAL_COPY, .value = sequence, .rows = rows, .entry = entry,
 		.index = applied, .applied = applied});
 	database_flush(database, database->written);
 	server->first = applied + 1;
@@ -242,7 +252,8 @@ server_install(Server *server, const Rows *rows, uint64_t sequence, RaftIndex ap
 
 /*
  * Some sessions stay in COMMIT during a snapshot, as if they had locked nothing that it needs.  A
- * real server also ends those, but the commit order must not rely on that while an entry is undecided.
+ * real server also ends those, but the commit order must not rely on that while an entry is
+ * undecided.
  */
 static bool
 outlasts_copy(const Server *server, const Session *session)
@@ -253,8 +264,8 @@ outlasts_copy(const Server *server, const Session *session)
 
 /*
  * Replaces the tables by those of another server, if the log cannot be continued.  Returns false if
- * sessions are still writing; they have been interrupted.  Node worker and applier tell the commit order
- * later, in any order.
+ * sessions are still writing; they have been interrupted.  Node worker and applier tell the commit
+ * order later, in any order.
  */
 bool
 server_copy(World *world, Server *server, const Server *source)
@@ -282,7 +293,8 @@ server_copy(World *world, Server *server, const Server *source)
 		rows->value[key] = source->database.rows[key].value;
 	server_install(server, rows, source->database.sequence, applied, source->log[applied]);
 	server->installed = applied;
-	sim_trace(world->sim, "s%u gets a snapshot of s%u up to %llu", server->id, source->id, ULL(applied));
+	sim_trace(world->sim, "s%u gets a snapshot of s%u up to %llu", server->id, source->id,
+			  ULL(applied));
 	oracle_check_rows(world, server, applied);
 	return true;
 }
@@ -291,7 +303,8 @@ server_copy(World *world, Server *server, const Server *source)
 void
 server_drop_entries(Server *server)
 {
-	RaftIndex	upto = HOST_MUTANT(ORDER_DROPS_VISIBLE) ? server->order->visible : server->database.durable_applied;
+	RaftIndex	upto = HOST_MUTANT(ORDER_DROPS_VISIBLE) ? server->order->visible :
+		server->database.durable_applied;
 
 	server->first = raft_max(server->first, upto + 1);
 }
@@ -301,8 +314,8 @@ server_drop_entries(Server *server)
 void
 server_crash(World *world, Server *server, size_t kept)
 {
-	sim_trace(world->sim, "s%u crashes, and keeps %llu of %llu records, of which %llu were flushed", server->id,
-			  ULL(kept), ULL(server->database.written), ULL(server->database.flushed));
+	sim_trace(world->sim, "s%u crashes, and keeps %llu of %llu records, of which %llu were flushed",
+			  server->id, ULL(kept), ULL(server->database.written), ULL(server->database.flushed));
 	for (uint32_t i = 0; i < world->n_sessions; i++)
 		server->sessions[i] = (Session) {.number = i};
 	server->n_queued = 0;
@@ -319,18 +332,19 @@ server_start(World *world, Server *server)
 {
 	RaftIndex	visible = server->database.applied;
 
-	sim_check(world->sim, visible + 1 >= server->first, "s%u has dropped entries that it must apply again", server->id);
+	sim_check(world->sim, visible + 1 >= server->first,
+			  "s%u has dropped entries that it must apply again", server->id);
 	server->up = true;
 	server->commit = visible;
 	raft_commit_order_init(server->order, world->n_sessions, visible);
-	sim_trace(world->sim, "s%u starts with entries up to %llu, of which %llu have taken effect", server->id,
-			  ULL(server->last), ULL(visible));
+	sim_trace(world->sim, "s%u starts with entries up to %llu, of which %llu have taken effect",
+			  server->id, ULL(server->last), ULL(visible));
 	oracle_check_rows(world, server, visible);
 }
 
 /*
- * The node worker fails and starts again, while the sessions continue.  What is queued is refused.  What its predecessor
- * had taken is in the log or not: only the log knows.
+ * The node worker fails and starts again, while the sessions continue.  What is queued is refused.
+ * What its predecessor had taken is in the log or not: only the log knows.
  */
 void
 server_restart_worker(World *world, Server *server)
@@ -339,7 +353,8 @@ server_restart_worker(World *world, Server *server)
 	{
 		RaftIndex	index = server->last;
 
-		if (server->leads && server->order->term == server->order->pending[server->taken_from].term &&
+		if (server->leads &&
+			server->order->term == server->order->pending[server->taken_from].term &&
 			rng_percent(world->rng, 50))
 			server_append(server, ++index, (Entry) {server->term, server->taken});
 		while (index >= server->first && server->log[index].transaction != server->taken)

@@ -3,8 +3,8 @@
  * oracle.c
  *	  What the committed log says, and whether servers and clients agree with it.
  *
- * The committed entries are executed one after another.  Each transaction must have built on the rows that it
- * finds there, and every server must show the rows after some entry at any time.
+ * The committed entries are executed one after another.  Each transaction must have built on the
+ * rows that it finds there, and every server must show the rows after some entry at any time.
  *
  *-------------------------------------------------------------------------
  */
@@ -23,8 +23,8 @@ execute(World *world, Rows *rows, RaftIndex index, const Transaction *transactio
 		const Change *change = &transaction->changes[i];
 
 		sim_check(world->sim, rows->value[change->key] == change->from,
-				  "%s %llu, entry %llu, has changed row %u from %llu, but it was %llu", who, number, ULL(index),
-				  change->key, ULL(change->from), ULL(rows->value[change->key]));
+				  "%s %llu, entry %llu, has changed row %u from %llu, but it was %llu", who, number,
+				  ULL(index), change->key, ULL(change->from), ULL(rows->value[change->key]));
 		rows->value[change->key] = change->to;
 	}
 	sim_check(world->sim, rows->value[DUTY_A] + rows->value[DUTY_B] > 0,
@@ -36,7 +36,8 @@ execute(World *world, Rows *rows, RaftIndex index, const Transaction *transactio
 		size_t		capacity = oracle->capacity;
 
 		sim_check(world->sim, transaction->id < capacity && oracle->ids[transaction->id] == 0,
-				  "%s %llu, entry %llu, stores the id %llu for a second time", who, number, ULL(index), ULL(transaction->id));
+				  "%s %llu, entry %llu, stores the id %llu for a second time", who, number,
+				  ULL(index), ULL(transaction->id));
 		oracle->ids[transaction->id] = 1;
 	}
 }
@@ -55,9 +56,11 @@ oracle_committed(World *world, const Server *server, RaftIndex index)
 	oracle->last = index;
 	if ((transaction = entry->transaction) == NULL)
 		return;
-	sim_check(world->sim, transaction->committed == 0, "transaction %llu is in the log twice", ULL(transaction->number));
+	sim_check(world->sim, transaction->committed == 0, "transaction %llu is in the log twice",
+			  ULL(transaction->number));
 	sim_check(world->sim, transaction->told != TOLD_FAILED,
-			  "transaction %llu, entry %llu, is committed, but its client was told that it failed", ULL(transaction->number), ULL(index));
+			  "transaction %llu, entry %llu, is committed, but its client was told that it failed",
+			  ULL(transaction->number), ULL(index));
 	transaction->committed = index;
 	execute(world, &oracle->rows[index], index, transaction);
 }
@@ -65,11 +68,14 @@ oracle_committed(World *world, const Server *server, RaftIndex index)
 void
 oracle_check_rows(World *world, const Server *server, RaftIndex index)
 {
-	sim_check(world->sim, index <= world->oracle.last, "s%u shows entry %llu, which is not committed", server->id, ULL(index));
+	sim_check(world->sim, index <= world->oracle.last,
+			  "s%u shows entry %llu, which is not committed", server->id, ULL(index));
 	for (Key key = 0; key < KEYS; key++)
-		sim_check(world->sim, server->database.rows[key].value == world->oracle.rows[index].value[key],
+		sim_check(world->sim,
+				  server->database.rows[key].value == world->oracle.rows[index].value[key],
 				  "s%u shows %llu in row %u after entry %llu, instead of %llu", server->id,
-				  ULL(server->database.rows[key].value), key, ULL(index), ULL(world->oracle.rows[index].value[key]));
+				  ULL(server->database.rows[key].value), key, ULL(index),
+				  ULL(world->oracle.rows[index].value[key]));
 }
 
 void
@@ -82,7 +88,8 @@ oracle_told(World *world, Transaction *transaction, Told told)
 	sim_check(world->sim, told != TOLD_COMMITTED || transaction->committed != 0,
 			  "transaction %llu was reported before a quorum had it", ULL(transaction->number));
 	sim_check(world->sim, told != TOLD_FAILED || transaction->committed == 0,
-			  "transaction %llu is committed, but its client is told that it failed", ULL(transaction->number));
+			  "transaction %llu is committed, but its client is told that it failed",
+			  ULL(transaction->number));
 }
 
 /* All servers have everything, and no transaction is open. */
@@ -93,7 +100,8 @@ oracle_finish(World *world)
 	{
 		const Server *server = &world->servers[i];
 
-		sim_check(world->sim, server->order->visible == world->oracle.last, "s%u stops at entry %llu of %llu", server->id,
+		sim_check(world->sim, server->order->visible == world->oracle.last,
+				  "s%u stops at entry %llu of %llu", server->id,
 				  ULL(server->order->visible), ULL(world->oracle.last));
 		oracle_check_rows(world, server, world->oracle.last);
 	}

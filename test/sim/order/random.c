@@ -109,7 +109,8 @@ happen(World *world, Happening what, Server *server, uint32_t links)
 {
 	Rng		   *rng = world->rng;
 	Server	   *other = &world->servers[rng_between(rng, 1, world->n)];
-	bool		linked = (links & (1u << server->id)) != 0 && (links & (1u << other->id)) != 0 && other != server && other->up;
+	bool		linked = (links & (1u << server->id)) != 0 && (links & (1u << other->id)) != 0 &&
+		other != server && other->up;
 	Database   *database = &server->database;
 
 	switch (what)
@@ -154,7 +155,8 @@ happen(World *world, Happening what, Server *server, uint32_t links)
 			break;
 		case SERVER_CAMPAIGNS:
 			/* seldom against a leader that the others hear */
-			if ((links & (1u << server->id)) != 0 && (!hears_leader(world, links) || rng_percent(rng, 10)))
+			if ((links & (1u << server->id)) != 0 &&
+				(!hears_leader(world, links) || rng_percent(rng, 10)))
 				server_campaign(world, server, links);
 			break;
 		case SERVER_STARTS:
@@ -200,7 +202,8 @@ run_with_faults(World *world)
 		static const uint32_t factors[] = {0, 1, 3, 3, 3, 6};
 		bool		is_fault = what >= SERVER_CRASHES;
 
-		weights[what] = usual[what] * factors[rng_between(rng, is_fault ? 0 : 1, lengthof(factors) - 1)];
+		weights[what] = usual[what] * factors[rng_between(rng, is_fault ? 0 : 1,
+														  lengthof(factors) - 1)];
 		total += weights[what];
 	}
 	world->fail_percent = (uint32_t) rng_below(rng, 5);
@@ -231,7 +234,8 @@ is_at_rest(const World *world, const Server *leader)
 	{
 		const Server *server = &world->servers[i];
 
-		if (server->order->visible != leader->last || server->applying != 0 || server->n_queued > 0 || server->taken != NULL)
+		if (server->order->visible != leader->last || server->applying != 0 ||
+			server->n_queued > 0 || server->taken != NULL)
 			return false;
 		for (uint32_t s = 0; s < world->n_sessions; s++)
 			if (server->sessions[s].step != SESSION_IDLE)
@@ -290,7 +294,8 @@ commits_by_quorum(Sim *sim)
 	static World world;
 	uint64_t	before;
 
-	world_init(&world, sim, rng_percent(&sim->rng_test, 80) ? 3 : 5, (uint32_t) rng_between(&sim->rng_test, 1, MAX_SESSIONS));
+	world_init(&world, sim, rng_percent(&sim->rng_test, 80) ? 3 : 5,
+			   (uint32_t) rng_between(&sim->rng_test, 1, MAX_SESSIONS));
 	run_with_faults(&world);
 
 	sim_trace(sim, "no more faults");

@@ -3,8 +3,8 @@
  * session.c
  *	  A session that changes rows and commits them by quorum.
  *
- * Each step is one that others can observe: between any two of them other processes run, the session
- * can be interrupted, and the server can crash.
+ * Each step is one that others can observe: between any two of them other processes run, the
+ * session can be interrupted, and the server can crash.
  *
  *-------------------------------------------------------------------------
  */
@@ -47,11 +47,13 @@ session_begin(World *world, Server *server, Session *session)
 			if (rng_percent(rng, 50))
 				plan_write(session, false, PARENT, 0);
 			else
-				plan_write(session, session->seen.value[CHILD] == 0, session->seen.value[CHILD] == 0 ? PARENT : CHILD, CHILD);
+				plan_write(session, session->seen.value[CHILD] == 0,
+						   session->seen.value[CHILD] == 0 ? PARENT : CHILD, CHILD);
 			break;
 		default:
 			session->repeatable = rng_percent(rng, 30);
-			plan_write(session, rng_percent(rng, 40), (Key) rng_between(rng, COUNTER_A, COUNTER_B), COUNTER_C);
+			plan_write(session, rng_percent(rng, 40), (Key) rng_between(rng, COUNTER_A, COUNTER_B),
+					   COUNTER_C);
 			break;
 	}
 }
@@ -91,7 +93,8 @@ change_rows(World *world, Server *server, Session *session)
 	Database   *database = &server->database;
 	Transaction *transaction = run_alloc(sizeof(Transaction));
 
-	world->all = run_grow(world->all, &world->all_capacity, world->transactions, sizeof(Transaction *));
+	world->all = run_grow(world->all, &world->all_capacity, world->transactions,
+						  sizeof(Transaction *));
 	world->all[world->transactions++] = session->transaction = transaction;
 	transaction->number = world->transactions;
 	if (session->locks[0] <= COUNTER_C)
@@ -140,8 +143,8 @@ lock_rows(World *world, Server *server, Session *session)
 }
 
 /*
- * PostgreSQL detects conflicts between its SERIALIZABLE transactions, but not with what the applier writes.  Whoever
- * passes this check cannot fail any more: the others do.
+ * PostgreSQL detects conflicts between its SERIALIZABLE transactions, but not with what the applier
+ * writes.  Whoever passes this check cannot fail any more: the others do.
  */
 static bool
 is_anomaly(const Server *server, const Session *session)
@@ -150,7 +153,8 @@ is_anomaly(const Server *server, const Session *session)
 	{
 		const Row  *row = &server->database.rows[key];
 
-		if ((row->locked_by != session->xid && row->checked) || row->serializable > session->snapshot)
+		if ((row->locked_by != session->xid && row->checked) ||
+			row->serializable > session->snapshot)
 			return true;
 	}
 	return false;
@@ -189,9 +193,11 @@ sees_orphan(const Server *server, const Session *session)
 static void
 begin_pending_commit(World *world, Server *server, Session *session)
 {
-	RaftCommitter	committer = {session->xid, session->serializable ? session->snapshot_next : RAFT_ANY_SNAPSHOT, session->since};
+	RaftCommitter	committer = {session->xid, session->serializable ? session->snapshot_next :
+								 RAFT_ANY_SNAPSHOT, session->since};
 
-	session->pending_group = raft_pending_begin(server->order, session->number, &committer) == RAFT_VERDICT_ACCEPTED;
+	session->pending_group = raft_pending_begin(server->order, session->number,
+												&committer) == RAFT_VERDICT_ACCEPTED;
 	if (session->pending_group)
 		session->step = SESSION_PROPOSES;
 	else
@@ -231,7 +237,8 @@ withdraw(Server *server, Session *session, bool has_locks)
 static void
 wait_for_order(World *world, Server *server, Session *session)
 {
-	bool		interrupted = session->interrupted || (!world->calm && rng_below(world->rng, 1000) < world->interrupt_permille);
+	bool		interrupted = session->interrupted ||
+		(!world->calm && rng_below(world->rng, 1000) < world->interrupt_permille);
 
 	if (raft_commit_order_next(server->order) == (int) session->number)
 	{

@@ -3,8 +3,9 @@
  * world.h
  *	  Servers whose sessions commit by quorum: a model of what surrounds src/replication/order.
  *
- * Every test in the simulator has one thread, and draws what happens next.  Here the unit is a step of a
- * process: what PostgreSQL does at once, as others see it.  A server can crash between any two steps.
+ * Every test in the simulator has one thread, and draws what happens next.  Here the unit is a step
+ * of a process: what PostgreSQL does at once, as others see it.  A server can crash between any two
+ * steps.
  *
  *	  database.c	rows with locks and versions, transactions, one WAL for tables and log
  *	  group.c		Raft in few steps: the real core is tested elsewhere
@@ -31,8 +32,8 @@ typedef struct Server Server;
 /* --- what transactions do --- */
 
 /*
- * Three rows hold the number of the transaction that changed them last.  Of two persons, 1 = on duty, at
- * least one must be on duty.  A child needs its parent.
+ * Three rows hold the number of the transaction that changed them last.  Of two persons, 1 = on
+ * duty, at least one must be on duty.  A child needs its parent.
  */
 typedef enum Key
 {
@@ -92,7 +93,8 @@ typedef struct Row
 	uint64_t	locked_by;		/* transaction; 0 = none */
 	uint64_t	next;			/* what the transaction has written */
 	bool		written;
-	bool		checked;		/* it has passed the check for SERIALIZABLE, and others fail instead */
+	/* it has passed the check for SERIALIZABLE, and others fail instead */
+	bool		checked;
 } Row;
 
 typedef enum TransactionState
@@ -239,7 +241,8 @@ extern bool server_campaign(World *world, Server *server, uint32_t reachable);
 extern bool server_needs_copy(const Server *server, const Server *leader);
 extern void server_send(World *world, Server *leader, Server *peer, uint32_t max);
 extern void server_count(World *world, Server *leader);
-extern void server_install(Server *server, const Rows *rows, uint64_t sequence, RaftIndex applied, Entry entry);
+extern void server_install(Server *server, const Rows *rows, uint64_t sequence, RaftIndex applied,
+						   Entry entry);
 extern bool server_copy(World *world, Server *server, const Server *source);
 
 /* --- applier.c --- */

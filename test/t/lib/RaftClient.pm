@@ -39,10 +39,9 @@ sub connect
 	my ($class, $node, %options) = @_;
 	my $self = bless {
 		buffer  => '',
-		timeout => $options{timeout} // 60
-	}, $class;
+		timeout => $options{timeout} // 60 }, $class;
 	my %parameters = (
-		user     => $options{user} // scalar(getpwuid($<)),
+		user     => $options{user}   // scalar(getpwuid($<)),
 		database => $options{dbname} // 'postgres');
 
 	foreach my $name (qw(application_name replication options))
@@ -53,15 +52,15 @@ sub connect
 	$self->{socket} =
 	  $options{tcp}
 	  ? IO::Socket::INET->new(PeerAddr => '127.0.0.1', PeerPort => $node->port)
-	  : IO::Socket::UNIX->new(Peer => $node->host . '/.s.PGSQL.' . $node->port);
+	  : IO::Socket::UNIX->new(Peer     => $node->host . '/.s.PGSQL.' . $node->port);
 	if (!$self->{socket})
 	{
 		$error = "could not connect: $!";
 		return undef;
 	}
 
-	my $startup = pack('N', 3 << 16)
-	  . join('', map { "$_\0$parameters{$_}\0" } sort keys %parameters) . "\0";
+	my $startup =
+	  pack('N', 3 << 16) . join('', map { "$_\0$parameters{$_}\0" } sort keys %parameters) . "\0";
 	$self->send_raw(pack('N', 4 + length $startup) . $startup);
 
 	while (my ($type, $body) = $self->receive)
@@ -94,8 +93,8 @@ sub close
 
 # --- whole queries ---
 
-# Runs a simple query.  Returns {rows => [[...]...], error => {C, M, D, H}, lost => 1}: error is
-# set if the query failed, and lost if the answer did not arrive completely.  committed is set once a
+# Runs a simple query.  Returns {rows => [[...]...], error => {C, M, D, H}, lost => 1}: error is set
+# if the query failed, and lost if the answer did not arrive completely.  committed is set once a
 # statement is complete: an error that comes behind it does not undo it.
 sub query
 {
@@ -126,8 +125,8 @@ sub answer
 	while (my ($type, $body) = $self->receive)
 	{
 		return $result if $type eq 'Z';
-		$result->{committed} = 1 if $type eq 'C';
-		$result->{error} = parse_error($body) if $type eq 'E';
+		$result->{committed} = 1                  if $type eq 'C';
+		$result->{error}     = parse_error($body) if $type eq 'E';
 		push @{ $result->{rows} }, parse_row($body) if $type eq 'D';
 	}
 	$result->{lost} = 1;
@@ -165,7 +164,7 @@ sub send_raw
 	while (length $bytes)
 	{
 		return 0 if !$self->{socket} || time > $deadline;
-		next if !IO::Select->new($self->{socket})->can_write(1);
+		next     if !IO::Select->new($self->{socket})->can_write(1);
 		my $written = syswrite($self->{socket}, $bytes);
 		return 0 if !defined $written;
 		substr($bytes, 0, $written) = '';
@@ -174,7 +173,8 @@ sub send_raw
 }
 
 # Returns the next message as (type, body), or nothing if the connection was closed or the deadline
-# has passed.  Skips notices, and notifications unless that option is set, and keeps the parameters that the server reports in {parameters}.
+# has passed.  Skips notices, and notifications unless that option is set, and keeps the parameters
+# that the server reports in {parameters}.
 sub receive
 {
 	my ($self, %options) = @_;
@@ -202,9 +202,8 @@ sub receive
 
 		my $left = $deadline - time;
 		return if $left <= 0;
-		next if !IO::Select->new($self->{socket})->can_read($left);
-		my $got = sysread($self->{socket}, $self->{buffer}, 65536,
-			length $self->{buffer});
+		next   if !IO::Select->new($self->{socket})->can_read($left);
+		my $got = sysread($self->{socket}, $self->{buffer}, 65536, length $self->{buffer});
 		if (!$got)
 		{
 			$self->close;
@@ -225,7 +224,7 @@ sub parse_error
 
 sub parse_row
 {
-	my ($body) = @_;
+	my ($body)  = @_;
 	my $columns = unpack('n', $body);
 	my $offset  = 2;
 	my @row;

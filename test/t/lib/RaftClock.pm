@@ -23,9 +23,10 @@ use RaftPreload;
 
 sub new
 {
-	my ($class) = @_;
+	my ($class)   = @_;
 	my $directory = PostgreSQL::Test::Utils::tempdir();
-	my $self = bless { file => "$directory/clock", library => RaftPreload::compile('clock') }, $class;
+	my $self      = bless { file => "$directory/clock", library => RaftPreload::compile('clock') },
+	  $class;
 
 	$self->set(0);
 	return $self;

@@ -29,13 +29,13 @@ use Fcntl ();
 use FindBin;
 use IPC::Run ();
 use JSON::PP ();
-use POSIX ();
+use POSIX    ();
 use PostgreSQL::Test::Cluster;
 use PostgreSQL::Test::Utils;
 use RaftClient;
 use RaftProxy;
 use Test::More;
-use Test2::API ();
+use Test2::API  ();
 use Time::HiRes qw(sleep time);
 
 our $patience = $ENV{PG_TEST_TIMEOUT_DEFAULT} || 90;    # seconds
@@ -61,25 +61,24 @@ sub new
 		names  => $options{nodes} // [qw(a b c)],
 		hosts  => $options{hosts} // {},
 		nodes  => {},
-		paused => {}
-	}, $class;
+		paused => {} }, $class;
 	my %settings = (
-		'shared_preload_libraries'  => 'raft_pg',
-		'fsync'                     => 'on',
-		'restart_after_crash'       => 'on',
-		'log_statement'             => 'none',
-		'log_min_messages'          => 'debug1',
-		'wal_level'                 => 'replica',
-		'max_wal_senders'           => 4,
-		'max_worker_processes'      => 16,
-		'max_connections'           => 50,
-		'shared_buffers'            => '16MB',
-		'raft_pg.election_timeout'  => '400ms',
+		'shared_preload_libraries'   => 'raft_pg',
+		'fsync'                      => 'on',
+		'restart_after_crash'        => 'on',
+		'log_statement'              => 'none',
+		'log_min_messages'           => 'debug1',
+		'wal_level'                  => 'replica',
+		'max_wal_senders'            => 4,
+		'max_worker_processes'       => 16,
+		'max_connections'            => 50,
+		'shared_buffers'             => '16MB',
+		'raft_pg.election_timeout'   => '400ms',
 		'raft_pg.heartbeat_interval' => '80ms',
 
 		# tests hold appliers on purpose, and no snapshot may hide a fault
-		'raft_pg.max_replay_lag'    => 0,
-		'raft_pg.repair_delay'      => -1,
+		'raft_pg.max_replay_lag' => 0,
+		'raft_pg.repair_delay'   => -1,
 		%{ $options{settings} // {} });
 	my @children;
 
@@ -98,7 +97,8 @@ sub new
 		if ($pid == 0)
 		{
 			$ENV{PATH} = "$FindBin::RealBin/../programs:$ENV{PATH}";
-			my $done = eval { $self->{nodes}{$name}->init(extra => ['--no-locale', '-E', 'UTF8']); 1; };
+			my $done =
+			  eval { $self->{nodes}{$name}->init(extra => [ '--no-locale', '-E', 'UTF8' ]); 1; };
 			print STDERR $@ if !$done;
 			POSIX::_exit($done ? 0 : 1);
 		}
@@ -148,7 +148,10 @@ sub conninfo
 	my $user = getpwuid($<);
 	my $place =
 	  $self->{proxy}
-	  ? 'host=' . ($self->{hosts}{$name} // '127.0.0.1 hostaddr=127.0.0.1') . ' port=' . $self->{proxy}->port($name)
+	  ? 'host='
+	  . ($self->{hosts}{$name} // '127.0.0.1 hostaddr=127.0.0.1')
+	  . ' port='
+	  . $self->{proxy}->port($name)
 	  : 'host=' . $node->host . ' port=' . $node->port;
 
 	return "$place dbname=postgres user=$user sslmode=disable gssencmode=disable";
@@ -227,7 +230,8 @@ sub set_apply
 	  && $self->on_leader(q{SELECT raft_set_apply('public.apply_command(bigint, bytea)')});
 }
 
-# Keeps the appliers of these nodes in the next command.  A lock would not do: a new leader ends its holder.
+# Keeps the appliers of these nodes in the next command.  A lock would not do: a new leader ends its
+# holder.
 sub hold_appliers
 {
 	my ($self, @names) = @_;
@@ -283,13 +287,16 @@ sub client
 sub value
 {
 	my ($self, $name, $sql, %options) = @_;
-	my $kept   = %options ? undef : $self->{kept};
-	my $client = ($kept && delete $kept->{$name}) || $self->client($name, timeout => 20, %options) || return undef;
+	my $kept = %options ? undef : $self->{kept};
+	my $client =
+		 ($kept && delete $kept->{$name})
+	  || $self->client($name, timeout => 20, %options)
+	  || return undef;
 	my $result = $client->query($sql);
 	my $failed = $result->{error} || $result->{lost};
 
-	if   ($kept && !$failed) { $kept->{$name} = $client }
-	else                     { $client->close }
+	if ($kept && !$failed) { $kept->{$name} = $client }
+	else                   { $client->close }
 	return $failed || !@{ $result->{rows} } ? undef : $result->{rows}[0][0];
 }
 
@@ -313,8 +320,8 @@ sub digest
 # --- waiting ---
 
 # Polls until the condition is true.  After a timeout prints the states of the nodes and returns
-# false.  Meanwhile value() keeps its connections: a new backend for each question would take most of
-# the processor from the servers.
+# false.  Meanwhile value() keeps its connections: a new backend for each question would take most
+# of the processor from the servers.
 sub wait_until
 {
 	my ($self, $what, $condition, %options) = @_;
@@ -353,7 +360,7 @@ sub wait_leader
 	return $self->wait_until(
 		"one leader of @names",
 		sub {
-			my @states = map { $self->state($_) } @names;
+			my @states  = map  { $self->state($_) } @names;
 			my @leaders = grep { ($states[$_]{role} // '') eq 'leader' } 0 .. $#names;
 			return 0 if @leaders != 1;
 			my $leader = $names[ $leaders[0] ];
@@ -386,10 +393,15 @@ sub catch_up
 {
 	my ($self) = @_;
 
-	return $self->wait_until('all nodes to catch up', sub { !grep { !defined $self->value($_, 'SELECT raft_barrier()') } $self->names });
+	return $self->wait_until(
+		'all nodes to catch up',
+		sub {
+			!grep { !defined $self->value($_, 'SELECT raft_barrier()') } $self->names;
+		});
 }
 
-# Where the replicated tables of the members differ, by their checksums, or why they could not be compared; '' = nowhere.
+# Where the replicated tables of the members differ, by their checksums, or why they could not be
+# compared; '' = nowhere.
 sub differences
 {
 	my ($self, $name) = @_;
@@ -398,14 +410,17 @@ sub differences
 
 	do
 	{
-		my $client = $self->client($name, timeout => $patience + 30) or return "$name: $RaftClient::error";
-		$result = $client->query("SELECT concat_ws(' ', table_name, node, error), equal FROM raft_verify('$patience s')");
+		my $client = $self->client($name, timeout => $patience + 30)
+		  or return "$name: $RaftClient::error";
+		$result = $client->query(
+			"SELECT concat_ws(' ', table_name, node, error), equal FROM raft_verify('$patience s')"
+		);
 		$client->close;
 	} while ($result->{error} && $result->{error}{C} eq '40001' && time < $deadline);
 
 	return "$result->{error}{C} $result->{error}{M}" if $result->{error};
-	return 'connection lost' if $result->{lost};
-	return 'no answer' if !@{ $result->{rows} };
+	return 'connection lost'                         if $result->{lost};
+	return 'no answer'                               if !@{ $result->{rows} };
 	return join "\n", map { $_->[0] } grep { ($_->[1] // '') ne 't' } @{ $result->{rows} };
 }
 
@@ -498,11 +513,14 @@ sub kill9
 {
 	my ($self, @names) = @_;
 	my %postmaster = map { $_ => $self->node($_)->{_pid} } @names;
-	my @processes = (values %postmaster, map { children_of($_) } values %postmaster);
+	my @processes  = (values %postmaster, map { children_of($_) } values %postmaster);
 
 	$self->node($_)->kill9 foreach @names;
-	my $ended = $self->wait_until("the processes of @names to end",
-		sub { !grep { alive($_) } @processes });
+	my $ended = $self->wait_until(
+		"the processes of @names to end",
+		sub {
+			!grep { alive($_) } @processes;
+		});
 
 	# if nobody reaps orphans, the postmaster remains as a zombie, which keeps its lock files valid
 	foreach my $name (@names)
@@ -511,7 +529,8 @@ sub kill9
 		my $deadline = time + 1;
 
 		sleep 0.01 while -e "/proc/$postmaster{$name}" && time < $deadline;
-		unlink $node->data_dir . '/postmaster.pid', $node->host . '/.s.PGSQL.' . $node->port . '.lock'
+		unlink $node->data_dir . '/postmaster.pid',
+		  $node->host . '/.s.PGSQL.' . $node->port . '.lock'
 		  if $ended && -e "/proc/$postmaster{$name}";
 	}
 	return $ended;
@@ -523,7 +542,7 @@ sub crash
 	my ($self, @names) = @_;
 	my @postmasters = map { $self->node($_)->{_pid} } @names;
 
-	kill 'STOP', @postmasters;    # they must not start any others
+	kill 'STOP', @postmasters;                           # they must not start any others
 	kill 'KILL', map { children_of($_) } @postmasters;
 	return $self->kill9(@names);
 }
@@ -568,6 +587,7 @@ sub children_of
 		open my $stat, '<', $file or next;
 		my $line = <$stat> // '';
 		close $stat;
+
 		# the process name, in parentheses, may contain any characters
 		push @children, $1
 		  if $line =~ /^(\d+) \(.*\) \S (\d+) /s && $2 == $parent;

@@ -27,8 +27,10 @@ use Test::More;
 sub execute
 {
 	my ($cluster, $name, @statements) = @_;
-	my ($status, $out, $error) = $cluster->node($name)->psql('postgres', join(";\n", 'SET search_path = app, public', @statements) . ';',
-		extra_params => ['--single-transaction'], on_error_stop => 1);
+	my ($status,  $out,  $error)      = $cluster->node($name)->psql(
+		'postgres', join(";\n", 'SET search_path = app, public', @statements) . ';',
+		extra_params  => ['--single-transaction'],
+		on_error_stop => 1);
 
 	return $status == 0 ? '' : $error;
 }

@@ -55,16 +55,24 @@ sub set_back
 	my $data = $node->data_dir;
 	my %there;
 
-	File::Find::find({ no_chdir => 1, wanted => sub {
-			my $path = substr $File::Find::name, length $image;
-			$there{$path} = 1;
-			mkdir "$data$path" if -d $File::Find::name && !-d "$data$path";
-			overwrite($File::Find::name, "$data$path") if -f $File::Find::name;
-		} }, $image);
-	File::Find::finddepth({ no_chdir => 1, wanted => sub {
-			return if $there{ substr $File::Find::name, length $data };
-			-d $File::Find::name ? rmdir $File::Find::name : unlink $File::Find::name;
-		} }, $data);
+	File::Find::find(
+		{   no_chdir => 1,
+			wanted   => sub {
+				my $path = substr $File::Find::name, length $image;
+				$there{$path} = 1;
+				mkdir "$data$path" if -d $File::Find::name && !-d "$data$path";
+				overwrite($File::Find::name, "$data$path") if -f $File::Find::name;
+			}
+		},
+		$image);
+	File::Find::finddepth(
+		{   no_chdir => 1,
+			wanted   => sub {
+				return if $there{ substr $File::Find::name, length $data };
+				-d $File::Find::name ? rmdir $File::Find::name : unlink $File::Find::name;
+			}
+		},
+		$data);
 	return;
 }
 
@@ -73,8 +81,8 @@ sub overwrite
 	my ($from, $to) = @_;
 	my $mode = -e $to ? '+<' : '>';
 
-	open my $in, '<:raw', $from or die "$from: $!";
-	open my $out, "$mode:raw", $to or die "$to: $!";
+	open my $in,  '<:raw',     $from or die "$from: $!";
+	open my $out, "$mode:raw", $to   or die "$to: $!";
 	File::Copy::copy($in, $out) or die "$to: $!";
 	truncate $out, -s $from or die "$to: $!";
 	close $out or die "$to: $!";

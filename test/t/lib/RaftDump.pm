@@ -19,15 +19,21 @@ use warnings;
 
 use IPC::Run ();
 
-# All definitions and rows of these schemas, as pg_dump writes them; not the positions of sequences, which a leader moves ahead.
+# All definitions and rows of these schemas, as pg_dump writes them; not the positions of sequences,
+# which a leader moves ahead.
 sub contents
 {
 	my ($node, @schemas) = @_;
-	my ($out, $error) = ('', '');
+	my ($out,  $error)   = ('', '');
 
-	IPC::Run::run([ 'pg_dump', (map { ('-n', $_) } @schemas), '-d', $node->connstr('postgres') ], '>', \$out, '2>', \$error) or die $error;
-	$out =~ s/^(COPY .*?;\n)(.*?)(?=^\\\.$)/$1 . join('', sort split \/^\/, $2)/gmse;    # the order of rows does not matter
-	return grep { !/^\\(un)?restrict / && !/^--/ && !/^SELECT pg_catalog\.setval/ && $_ ne '' } split /\n/, $out;
+	IPC::Run::run([ 'pg_dump', (map { ('-n', $_) } @schemas), '-d', $node->connstr('postgres') ],
+		'>', \$out, '2>', \$error)
+	  or die $error;
+	$out =~ s/^(COPY .*?;\n)(.*?)(?=^\\\.$)/$1 . join('', sort split \/^\/, $2)/gmse
+	  ;    # the order of rows does not matter
+	return
+	  grep { !/^\\(un)?restrict / && !/^--/ && !/^SELECT pg_catalog\.setval/ && $_ ne '' }
+	  split /\n/, $out;
 }
 
 # Only the lines that differ.
@@ -37,7 +43,9 @@ sub difference
 	my %left  = map { $_ => 1 } contents($cluster->node($left),  @schemas);
 	my %right = map { $_ => 1 } contents($cluster->node($right), @schemas);
 
-	return join("\n", (map { "- $_" } grep { !$right{$_} } sort keys %left), (map { "+ $_" } grep { !$left{$_} } sort keys %right));
+	return join("\n",
+		(map { "- $_" } grep { !$right{$_} } sort keys %left),
+		(map { "+ $_" } grep { !$left{$_} } sort keys %right));
 }
 
 1;

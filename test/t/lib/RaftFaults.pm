@@ -82,20 +82,22 @@ sub break_link
 sub let_lead
 {
 	my ($self, $name) = @_;
-	return $self->{cluster}->value($name, "SELECT raft_transfer_leadership('$name', '1s')", timeout => 2);
+	return $self->{cluster}
+	  ->value($name, "SELECT raft_transfer_leadership('$name', '1s')", timeout => 2);
 }
 
 # How each begins, and how it ends.
 my %faults = (
-	'kill'                 => [ sub { $_[0]{cluster}->crash($_[1]) }, \&start_again ],
-	'pause'                => [ sub { $_[0]{cluster}->pause($_[1]) }, sub { $_[0]{cluster}->resume($_[1]) } ],
-	'stop a process of'    => [ \&stop_process, sub { my ($self, $name) = @_; kill 'CONT', $self->{stopped}{$name} } ],
+	'kill'  => [ sub { $_[0]{cluster}->crash($_[1]) }, \&start_again ],
+	'pause' => [ sub { $_[0]{cluster}->pause($_[1]) }, sub { $_[0]{cluster}->resume($_[1]) } ],
+	'stop a process of' =>
+	  [ \&stop_process, sub { my ($self, $name) = @_; kill 'CONT', $self->{stopped}{$name} } ],
 	'cut off'              => [ sub { $_[0]->isolate('cut', $_[1]) }, \&rejoin ],
-	'cut the streams from' => [ \&cut_streams_from, \&rejoin ],
-	'break a link of'      => [ \&break_link, \&rejoin ],
-	'hang the disk of'     => [ sub { $_[0]{disk}->stop($_[1]) }, sub { $_[0]{disk}->go_on($_[1]) } ],
-	'fill the disk of'     => [ sub { $_[0]{disk}->fill($_[1]) }, sub { $_[0]{disk}->go_on($_[1]) } ],
-	'let lead'             => [ \&let_lead, sub { } ]);
+	'cut the streams from' => [ \&cut_streams_from,                   \&rejoin ],
+	'break a link of'      => [ \&break_link,                         \&rejoin ],
+	'hang the disk of' => [ sub { $_[0]{disk}->stop($_[1]) }, sub { $_[0]{disk}->go_on($_[1]) } ],
+	'fill the disk of' => [ sub { $_[0]{disk}->fill($_[1]) }, sub { $_[0]{disk}->go_on($_[1]) } ],
+	'let lead'         => [ \&let_lead,                       sub { } ]);
 
 # --- steps ---
 
@@ -106,13 +108,17 @@ sub choose_faults
 	my @order = shuffle $cluster->names;
 
 	unshift @order, 'the leader' if rand() < 0.6;
-	return map { { what => (sort keys %faults)[ rand keys %faults ], victim => $_ } } @order[ 0 .. (rand() < 0.6 ? 0 : 1) ];
+	return
+	  map { { what => (sort keys %faults)[ rand keys %faults ], victim => $_ } }
+	  @order[ 0 .. (rand() < 0.6 ? 0 : 1) ];
 }
 
 sub choose
 {
 	my ($cluster, $steps) = @_;
-	return map { { faults => [ choose_faults($cluster) ], lasts => 0.1 + rand 2, pause => rand 0.7 } } 1 .. $steps;
+	return
+	  map { { faults => [ choose_faults($cluster) ], lasts => 0.1 + rand 2, pause => rand 0.7 } }
+	  1 .. $steps;
 }
 
 # Names the leader, and leaves out a second fault of the same server.

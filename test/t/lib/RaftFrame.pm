@@ -28,8 +28,7 @@ use constant {
 	HIGHEST_ID => 4000000000,
 
 	# of the servers that RaftCluster makes
-	ENVIRONMENT => 'encoding UTF8, locale provider "c", collate "c", ctype "c"'
-};
+	ENVIRONMENT => 'encoding UTF8, locale provider "c", collate "c", ctype "c"' };
 
 # The names of the 64-bit words of each type's body.
 my %body = (
@@ -54,17 +53,21 @@ sub crc32c
 }
 
 # Builds a frame without entries.  Fields: group (uuid), from, to, boot, term, round, type, version,
-# those of the type's body, or body (its words); n_entries and records (bytes to append to the header).
+# those of the type's body, or body (its words); n_entries and records (bytes to append to the
+# header).
 sub frame
 {
 	my (%field) = @_;
 	(my $group = $field{group}) =~ s/-//g;
 	my $type    = $field{type}    // APPEND;
 	my $records = $field{records} // '';
-	my @words   = $field{body} ? @{ $field{body} } : map { $field{$_} // ($_ eq 'first' ? 1 : 0) } @{ $body{$type} // [] };
-	my $length  = pack('V', $field{length} // 64 + 8 * @words + length $records);
-	my $header  = pack('v C C V V V',
-		$field{version} // VERSION, $type, scalar @words, $field{from}, $field{to}, $field{n_entries} // 0)
+	my @words   = $field{body} ? @{ $field{body} } : map { $field{$_} // ($_ eq 'first' ? 1 : 0) }
+	  @{ $body{$type} // [] };
+	my $length = pack('V', $field{length} // 64 + 8 * @words + length $records);
+	my $header = pack('v C C V V V',
+		$field{version} // VERSION,
+		$type, scalar @words,
+		$field{from}, $field{to}, $field{n_entries} // 0)
 	  . pack('H32', $group)
 	  . pack('Q<*', (map { $field{$_} // 0 } qw(boot term round)), @words);
 
@@ -78,8 +81,10 @@ sub decode
 	my %field;
 	my $n_words;
 
-	(@field{qw(version type)}, $n_words, @field{qw(from to n_entries)}) = unpack('x8 v C C V V V', $bytes);
-	(@field{qw(boot term round)}, @field{ @{ $body{ $field{type} } // [] } }) = unpack('x40 Q<' . (3 + $n_words), $bytes);
+	(@field{qw(version type)}, $n_words, @field{qw(from to n_entries)}) =
+	  unpack('x8 v C C V V V', $bytes);
+	(@field{qw(boot term round)}, @field{ @{ $body{ $field{type} } // [] } }) =
+	  unpack('x40 Q<' . (3 + $n_words), $bytes);
 	return \%field;
 }
 
@@ -88,9 +93,13 @@ sub decode
 sub introduction
 {
 	my (%field) = @_;
-	my @texts = ($field{environment} // ENVIRONMENT, $field{place} // '', pack('q<*', @{ $field{former} // [] }));
+	my @texts = (
+		$field{environment} // ENVIRONMENT,
+		$field{place}       // '',
+		pack('q<*', @{ $field{former} // [] }));
 
-	return pack('V V q<6', 56, map { $field{$_} // 0 } qw(id log recipient_log boot incarnation last term))
+	return pack('V V q<6',
+		56, map { $field{$_} // 0 } qw(id log recipient_log boot incarnation last term))
 	  . join('', map { pack('V', length) . $_ } @texts);
 }
 
@@ -116,7 +125,7 @@ sub open_stream
 	$client->send_query("CALL raft.stream($call)");
 	while (my ($type, $body) = $client->receive)
 	{
-		return { hello => unpack('v', $body) } if $type eq 'd';
+		return { hello => unpack('v', $body) }      if $type eq 'd';
 		$client->send_raw(copy_data($introduction)) if $type eq 'W';
 		if ($type eq 'E')
 		{
@@ -133,18 +142,28 @@ sub configuration
 {
 	my (@members) = @_;
 
-	return pack('v v V', 3, scalar @members, HIGHEST_ID)
-	  . join('', map { pack('V C C v q<', $_->{id}, $_->{flags} // 1, length $_->{name}, length $_->{place}, $_->{log}) . $_->{name} . $_->{place} } @members);
+	return pack('v v V', 3, scalar @members, HIGHEST_ID) . join(
+		'',
+		map {
+			pack('V C C v q<',
+				$_->{id},
+				$_->{flags} // 1,
+				length $_->{name},
+				length $_->{place},
+				$_->{log})
+			  . $_->{name}
+			  . $_->{place}
+		} @members);
 }
 
 # Builds a log record.  Fields: index, term, kind, data, crc (to make it invalid).
 sub record
 {
 	my (%field) = @_;
-	my $data   = $field{data} // '';
-	my $length = pack('V', $field{length} // 60 + length $data);
-	my $body   = pack('Q< Q< Q< Q< V V C x11', @field{qw(index term)}, 0, 0, 0, 0, $field{kind} // 3)
-	  . $data;
+	my $data    = $field{data} // '';
+	my $length  = pack('V', $field{length} // 60 + length $data);
+	my $body =
+	  pack('Q< Q< Q< Q< V V C x11', @field{qw(index term)}, 0, 0, 0, 0, $field{kind} // 3) . $data;
 
 	return $length . pack('V', $field{crc} // crc32c($body . $length)) . $body;
 }

@@ -45,11 +45,10 @@ use constant {
 	LISTS     => 3,
 	PATIENCE  => 2,        # seconds that a client waits for an answer, before it goes elsewhere
 	RETRIES   => 30,       # seconds for which a client retries a request
-	MISMATCH  => 'LZ001'
-};
+	MISMATCH  => 'LZ001' };
 
-# The state machine.  A compare-and-set that does not match is an error, which is the result on every node, and of each
-# repetition of the request.
+# The state machine.  A compare-and-set that does not match is an error, which is the result on
+# every node, and of each repetition of the request.
 sub create
 {
 	my ($cluster, $name) = @_;
@@ -83,7 +82,9 @@ sub set_apply
 {
 	my ($cluster) = @_;
 
-	return $cluster->add_table('public.registers') && $cluster->add_table('public.lists')
+	return
+		 $cluster->add_table('public.registers')
+	  && $cluster->add_table('public.lists')
 	  && $cluster->on_leader(q{SELECT raft_set_apply('public.apply_operation(bigint, bytea)')});
 }
 
@@ -100,12 +101,14 @@ sub client
 	$self->record_to($file);
 	while (!-e $self->{stop} && getppid == $parent)
 	{
-		my $value = $self->{number} * 1_000_000 + ++$serial;
-		my $id = rand() < 0.6 && sprintf '%08x-0000-4000-8000-%012x', $self->{round}, $value;
+		my $value     = $self->{number} * 1_000_000 + ++$serial;
+		my $id        = rand() < 0.6 && sprintf '%08x-0000-4000-8000-%012x', $self->{round}, $value;
 		my $operation = $self->draw($value);
 
 		$self->observe($operation,
-			$operation->{kind} =~ /read|list/ ? sub { $self->look($_[0], @names) } : sub { $self->request($_[0], $id, @names) });
+			$operation->{kind} =~ /read|list/
+			? sub { $self->look($_[0], @names) }
+			: sub { $self->request($_[0], $id, @names) });
 		$self->leave if rand() < 0.05;
 		sleep $self->{pause};
 	}
@@ -117,9 +120,17 @@ sub draw
 {
 	my ($self, $value) = @_;
 
-	return { kind => rand() < 0.5 ? 'list' : 'append', key => REGISTERS + int rand LISTS, value => $value } if rand() < 0.4;
+	return {
+		kind  => rand() < 0.5 ? 'list' : 'append',
+		key   => REGISTERS + int rand LISTS,
+		value => $value }
+	  if rand() < 0.4;
 	my $key = int rand REGISTERS;
-	return { kind => (qw(read read write cas))[ rand 4 ], key => $key, value => $value, expected => $self->{seen}{$key} // 0 };
+	return {
+		kind     => (qw(read read write cas))[ rand 4 ],
+		key      => $key,
+		value    => $value,
+		expected => $self->{seen}{$key} // 0 };
 }
 
 # Reads on some node, in one of the ways that are never stale.
@@ -129,7 +140,8 @@ sub look
 	my $client = $self->somewhere(@names) or return 'failed';
 	my @answer;
 
-	@answer = $self->read_key($client, $operation) if $self->{automatic} || $client->query('SELECT raft_barrier()')->{committed};
+	@answer = $self->read_key($client, $operation)
+	  if $self->{automatic} || $client->query('SELECT raft_barrier()')->{committed};
 	$self->leave if !@answer;
 	return @answer ? @answer : 'failed';
 }
@@ -139,7 +151,7 @@ sub request
 {
 	my ($self, $operation, $id, @names) = @_;
 	my $deadline = time + RETRIES;
-	my $maybe = 0;
+	my $maybe    = 0;
 
 	do
 	{
@@ -147,7 +159,7 @@ sub request
 		my ($status, $found) = $client ? $self->propose($client, $operation, $id) : 'failed';
 
 		return ($status, $found) if $status eq 'ok';
-		$maybe = 1 if $status eq 'unknown';
+		$maybe = 1               if $status eq 'unknown';
 		$self->leave;
 	} while ($id && time < $deadline);
 	return $maybe ? 'unknown' : 'failed';
@@ -162,9 +174,13 @@ sub somewhere
 
 	return $self->{connection} if $self->{connection};
 	$self->{automatic} = rand() < 0.5;
-	my $client = RaftClient->connect($self->{cluster}->node($names[ rand @names ]),
-		application_name => 'history', timeout => PATIENCE);
-	if ($client && $client->query('SET raft_pg.linearizable_reads = ' . ($self->{automatic} ? 'on' : 'off'))->{committed})
+	my $client = RaftClient->connect(
+		$self->{cluster}->node($names[ rand @names ]),
+		application_name => 'history',
+		timeout          => PATIENCE);
+	if (   $client
+		&& $client->query('SET raft_pg.linearizable_reads = ' . ($self->{automatic} ? 'on' : 'off'))
+		->{committed})
 	{
 		$self->{connection} = $client;
 		return $client;
@@ -186,8 +202,10 @@ sub leave
 sub read_key
 {
 	my ($self, $client, $operation) = @_;
-	my ($column, $table, $none) = $operation->{kind} eq 'list' ? qw(items lists -) : qw(value registers 0);
-	my $result = $client->query("SELECT $column FROM $table WHERE key = " . $self->place($operation));
+	my ($column, $table, $none) =
+	  $operation->{kind} eq 'list' ? qw(items lists -) : qw(value registers 0);
+	my $result =
+	  $client->query("SELECT $column FROM $table WHERE key = " . $self->place($operation));
 
 	return $result->{committed} ? ('ok', @{ $result->{rows} } ? $result->{rows}[0][0] : $none) : ();
 }
@@ -195,11 +213,13 @@ sub read_key
 sub propose
 {
 	my ($self, $client, $operation, $id) = @_;
-	my $command = join ' ', $operation->{kind}, $self->place($operation), $operation->{value}, $operation->{expected} // 0;
-	my $result = $client->query("SELECT raft_propose('$command'::text" . ($id ? ", request_id => '$id')" : ')'));
+	my $command = join ' ', $operation->{kind}, $self->place($operation), $operation->{value},
+	  $operation->{expected} // 0;
+	my $result = $client->query(
+		"SELECT raft_propose('$command'::text" . ($id ? ", request_id => '$id')" : ')'));
 
 	return ('ok', $operation->{expected}) if $result->{committed};
-	return ('ok', $result->{error}{M}) if $result->{error} && $result->{error}{C} eq MISMATCH;
+	return ('ok', $result->{error}{M})    if $result->{error} && $result->{error}{C} eq MISMATCH;
 	return RaftLoad::verdict($result) eq 'unknown' ? 'unknown' : 'failed';
 }
 
@@ -223,15 +243,16 @@ sub record_to
 
 sub now { return int(clock_gettime(CLOCK_MONOTONIC) * 1e9); }
 
-# Has an operation done, and records it.  The function gets it, and returns "ok" and what it found, "failed" or "unknown".
-# Returns true if it was "ok".
+# Has an operation done, and records it.  The function gets it, and returns "ok" and what it found,
+# "failed" or "unknown".  Returns true if it was "ok".
 sub observe
 {
 	my ($self, $operation, $do) = @_;
 	my $called = now();
 	my ($status, $found) = $do->($operation);
 
-	printf { $self->{record} } "%d %d %s %s %d %d %d %d %s\n", $self->{number}, @$operation{qw(key kind)}, $status, $called, now(),
+	printf { $self->{record} } "%d %d %s %s %d %d %d %d %s\n", $self->{number},
+	  @$operation{qw(key kind)}, $status, $called, now(),
 	  $operation->{value} // 0, $operation->{expected} // 0, $found // 0;
 	$self->{seen}{ $operation->{key} } = $found if $status eq 'ok' && $operation->{kind} eq 'read';
 	return $status eq 'ok';
@@ -248,8 +269,8 @@ sub take_part
 	return $self;
 }
 
-# Reads everything on each node, when the clients have ended.  Returns false if a node cannot be read: then nobody
-# knows whether it has what was acknowledged.
+# Reads everything on each node, when the clients have ended.  Returns false if a node cannot be
+# read: then nobody knows whether it has what was acknowledged.
 sub audit
 {
 	my ($self, @names) = @_;
@@ -261,8 +282,11 @@ sub audit
 		{
 			my $read = { kind => $key < REGISTERS ? 'read' : 'list', key => $key };
 
-			$self->{cluster}->wait_until("a read on $name", sub { $self->observe($read, sub { $self->look($_[0], $name) }) })
-			  or return 0;
+			$self->{cluster}->wait_until(
+				"a read on $name",
+				sub {
+					$self->observe($read, sub { $self->look($_[0], $name) });
+				}) or return 0;
 		}
 		$self->leave;
 	}

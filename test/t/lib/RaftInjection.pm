@@ -33,8 +33,7 @@ sub new
 	my $self = bless {
 		cluster   => $cluster,
 		name      => $name,
-		directory => $cluster->node($name)->data_dir . '/raft_pg_inject'
-	}, $class;
+		directory => $cluster->node($name)->data_dir . '/raft_pg_inject' }, $class;
 
 	mkdir $self->{directory} or die "$self->{directory}: $!" if !-d $self->{directory};
 	return $self;
@@ -62,18 +61,21 @@ sub wait_reached
 		sub { -s $path && PostgreSQL::Test::Utils::slurp_file($path) =~ /^(\d+)\n/ ? $1 : 0 });
 }
 
-# Kills the server of which a process has reached this injection point, as RaftCluster::kill9() does.  A
-# process that is held does not notice by itself that its postmaster has died.
+# Kills the server of which a process has reached this injection point, as RaftCluster::kill9()
+# does.  A process that is held does not notice by itself that its postmaster has died.
 sub kill_server
 {
 	my ($self, $point) = @_;
-	my $held = $self->wait_reached($point) or return 0;
+	my $held       = $self->wait_reached($point) or return 0;
 	my $postmaster = $self->{cluster}->node($self->{name})->{_pid};
 	my @processes  = ($postmaster, RaftCluster::children_of($postmaster));
 
 	kill 'KILL', $postmaster, $held;
-	return $self->{cluster}->wait_until('its end', sub { !grep { RaftCluster::alive($_) } @processes })
-	  && $self->{cluster}->kill9($self->{name});
+	return $self->{cluster}->wait_until(
+		'its end',
+		sub {
+			!grep { RaftCluster::alive($_) } @processes;
+		}) && $self->{cluster}->kill9($self->{name});
 }
 
 sub clear

@@ -54,19 +54,26 @@ use constant MOST => 10;    # violations of one sort that are reported
 sub new
 {
 	my ($class, @lines) = @_;
-	my $self = bless { transactions => {}, final => {}, present => {}, versions => {}, place => {}, found => [] }, $class;
+	my $self = bless {
+		transactions => {},
+		final        => {},
+		present      => {},
+		versions     => {},
+		place        => {},
+		found        => [] }, $class;
 
 	foreach my $line (@lines)
 	{
 		my ($id, @words) = split ' ', $line;
 
-		if    ($id eq 'final')   { $self->{final}{ $words[0] } = $words[1] // ''; }
+		if ($id eq 'final') { $self->{final}{ $words[0] } = $words[1] // ''; }
 		elsif ($id eq 'present') { $self->{present}{$_} = 1 foreach @words; }
 		else
 		{
 			my %transaction = (id => $id);
 
-			(@transaction{qw(level status began ended session)}, @{ $transaction{operations} }) = @words;
+			(@transaction{qw(level status began ended session)}, @{ $transaction{operations} }) =
+			  @words;
 			$self->{transactions}{$id} = \%transaction;
 		}
 	}
@@ -79,6 +86,7 @@ sub violations
 
 	$self->check_outcomes;
 	$self->order_versions;
+
 	# without an order of the versions, nothing else can be said
 	return @{ $self->{found} } if @{ $self->{found} };
 
@@ -119,16 +127,20 @@ sub check_outcomes
 		my ($id, $status) = @$transaction{qw(id status)};
 
 		next if $transaction->{level} eq 'snapshot';
-		$self->report('lost', "$id was acknowledged and is not there") if $status eq 'ok' && !$self->{present}{$id};
-		$self->report('failed', "$id has failed and is there") if $status eq 'failed' && $self->{present}{$id};
+		$self->report('lost', "$id was acknowledged and is not there")
+		  if $status eq 'ok' && !$self->{present}{$id};
+		$self->report('failed', "$id has failed and is there")
+		  if $status eq 'failed' && $self->{present}{$id};
 	}
-	$self->report('invented', "nobody has begun $_") foreach grep { !$self->{transactions}{$_} } keys %{ $self->{present} };
+	$self->report('invented', "nobody has begun $_")
+	  foreach grep { !$self->{transactions}{$_} } keys %{ $self->{present} };
 	return;
 }
 
 # --- in which order the versions of a key took effect ---
 
-# {versions}{key} are the transactions that wrote it, in order; {place}{key} maps what can be read to the number of versions.
+# {versions}{key} are the transactions that wrote it, in order; {place}{key} maps what can be read
+# to the number of versions.
 sub order_versions
 {
 	my ($self) = @_;
@@ -142,16 +154,16 @@ sub order_versions
 		{
 			my ($kind, $key, $value) = split /:/, $operation;
 
-			if   ($kind eq 'r') { $seen{$key} = $value; }
-			else                { push @{ $written{$key} }, [ $transaction->{id}, $value, $seen{$key} ]; }
+			if ($kind eq 'r') { $seen{$key} = $value; }
+			else { push @{ $written{$key} }, [ $transaction->{id}, $value, $seen{$key} ]; }
 		}
 	}
 	foreach my $key (sort keys %{ { %written, %{ $self->{final} } } })
 	{
 		my $final = $self->{final}{$key} // '';
 
-		if   ($key =~ /^l/) { $self->order_list($key, $final, $written{$key} // []); }
-		else                { $self->order_register($key, $final, $written{$key} // []); }
+		if ($key =~ /^l/) { $self->order_list($key, $final, $written{$key} // []); }
+		else              { $self->order_register($key, $final, $written{$key} // []); }
 	}
 	return;
 }
@@ -169,11 +181,15 @@ sub order_list
 		my $id = int $element / 10;
 
 		$self->report('twice', "$key contains $element twice") if $place->{$element};
-		$self->report('invented', "$key contains $element, which no transaction in effect has appended") if !$written{$element};
-		$self->report('order', "$key contains $last before $element") if int $last / 10 == $id && $last > $element;
+		$self->report('invented',
+			"$key contains $element, which no transaction in effect has appended")
+		  if !$written{$element};
+		$self->report('order', "$key contains $last before $element")
+		  if int $last / 10 == $id && $last > $element;
 		if (int $last / 10 != $id)
 		{
-			$self->report('G0', "$key contains elements of others between those of $id") if $seen{$id}++;
+			$self->report('G0', "$key contains elements of others between those of $id")
+			  if $seen{$id}++;
 			push @$versions, $id;
 		}
 		$place->{$element} = @$versions;
@@ -183,7 +199,8 @@ sub order_list
 	return;
 }
 
-# Each writer has read what it replaced, so the versions form a chain that begins with 0.  What nobody writes never changes.
+# Each writer has read what it replaced, so the versions form a chain that begins with 0.  What
+# nobody writes never changes.
 sub order_register
 {
 	my ($self, $key, $final, $written) = @_;
@@ -195,7 +212,9 @@ sub order_register
 	{
 		my ($id, undef, $replaced) = @$write;
 
-		$self->report('lost update', "$id and $next{$replaced} have both replaced the value $replaced of $key") if $next{$replaced};
+		$self->report('lost update',
+			"$id and $next{$replaced} have both replaced the value $replaced of $key")
+		  if $next{$replaced};
 		$next{$replaced} = $id;
 	}
 	for (my $value = 0; $value = delete $next{$value};)
@@ -203,15 +222,17 @@ sub order_register
 		push @$versions, $value;
 		$place->{$value} = @$versions;
 	}
-	$self->report('torn', "$next{$_} has replaced the value $_ of $key, which it never had") foreach sort keys %next;
-	$self->report('lost update', "$key is $final in the end, and not $versions->[-1]") if @$versions && $versions->[-1] ne $final;
+	$self->report('torn', "$next{$_} has replaced the value $_ of $key, which it never had")
+	  foreach sort keys %next;
+	$self->report('lost update', "$key is $final in the end, and not $versions->[-1]")
+	  if @$versions && $versions->[-1] ne $final;
 	return;
 }
 
 # --- what was read ---
 
-# How many versions of the key this value contains; undef if there was no such value.  "own" are the elements that the
-# reader itself has appended before, or the value that it has written.
+# How many versions of the key this value contains; undef if there was no such value.  "own" are the
+# elements that the reader itself has appended before, or the value that it has written.
 sub place
 {
 	my ($self, $reader, $key, $value, $own) = @_;
@@ -223,7 +244,7 @@ sub place
 		return undef;
 	}
 	return undef if $own ne '' && $key !~ /^l/;
-	return 0 if $value eq '';
+	return 0     if $value eq '';
 
 	my ($last) = $value =~ /(\d+)$/;
 	my $final  = $self->{final}{$key} // '';
@@ -231,10 +252,15 @@ sub place
 
 	if (!defined $place || $key =~ /^l/ && index("$final,", "$value,") != 0)
 	{
-		my ($aborted) = grep { $self->{transactions}{$_} && !$self->{present}{$_} } map { $key =~ /^l/ ? int $_ / 10 : $_ } split /,/, $value;
+		my ($aborted) = grep { $self->{transactions}{$_} && !$self->{present}{$_} }
+		  map { $key =~ /^l/ ? int $_ / 10 : $_ } split /,/, $value;
 
-		if ($aborted) { $self->report('G1a', "$id read from $key what $aborted has written, which has no effect"); }
-		else          { $self->report('order', "$id read $value from $key, which is $final in the end"); }
+		if ($aborted)
+		{
+			$self->report('G1a',
+				"$id read from $key what $aborted has written, which has no effect");
+		}
+		else { $self->report('order', "$id read $value from $key, which is $final in the end"); }
 		return undef;
 	}
 	if ($key =~ /^l/ && $final =~ /\b$last,(\d+)/ && int $1 / 10 == int $last / 10)
@@ -266,7 +292,7 @@ sub add_dependencies
 		}
 		my $place = $self->place($transaction, $key, $value // '', $own{$key} // '') // next;
 		$self->depend($versions->[ $place - 1 ], $id, 'wr', $key) if $place > 0;
-		$self->depend($id, $versions->[$place], 'rw', $key) if $place < @$versions;
+		$self->depend($id, $versions->[$place],       'rw', $key) if $place < @$versions;
 	}
 	return;
 }
@@ -279,7 +305,8 @@ sub new_graph { return { number => {}, names => [], next => [], why => [] }; }
 sub edge
 {
 	my ($graph, $from, $to, $why) = @_;
-	my ($tail, $head) = map { $graph->{number}{$_} //= push(@{ $graph->{names} }, $_) - 1 } $from, $to;
+	my ($tail, $head) = map { $graph->{number}{$_} //= push(@{ $graph->{names} }, $_) - 1 } $from,
+	  $to;
 
 	push @{ $graph->{next}[$tail] }, $head;
 	push @{ $graph->{why}[$tail] },  $why;
@@ -293,31 +320,39 @@ sub commit_of
 	return $self->{transactions}{$id}{level} eq 'snapshot' ? "$id reads" : "$id commits";
 }
 
-# At READ COMMITTED each statement has a snapshot of its own, so all that is known is that it is older than the commit.
+# At READ COMMITTED each statement has a snapshot of its own, so all that is known is that it is
+# older than the commit.
 sub snapshot_of
 {
 	my ($self, $id) = @_;
 	return $self->{transactions}{$id}{level} eq 'rc' ? "$id commits" : "$id reads";
 }
 
-# The second transaction depends on the first one: it has replaced (ww) or read (wr) its version, or replaced the one
-# that the first one has read (rw).
+# The second transaction depends on the first one: it has replaced (ww) or read (wr) its version, or
+# replaced the one that the first one has read (rw).
 sub depend
 {
 	my ($self, $first, $second, $kind, $key) = @_;
 	my ($level, $other) = map { $self->{transactions}{$_}{level} } $first, $second;
 
-	return if $first == $second;
+	return                                               if $first == $second;
 	edge($self->{serial}, $first, $second, "$kind $key") if $level eq 'ser' && $other eq 'ser';
-	if ($kind ne 'rw') { edge($self->{events}, $self->commit_of($first), $self->snapshot_of($second), "$kind $key"); }
-	elsif ($level ne 'rc') { edge($self->{events}, $self->snapshot_of($first), $self->commit_of($second), "rw $key"); }
+	if ($kind ne 'rw')
+	{
+		edge($self->{events}, $self->commit_of($first), $self->snapshot_of($second), "$kind $key");
+	}
+	elsif ($level ne 'rc')
+	{
+		edge($self->{events}, $self->snapshot_of($first), $self->commit_of($second), "rw $key");
+	}
 	return;
 }
 
-# What was acknowledged comes before what began later.  Nodes for moments keep the number of edges small.
+# What was acknowledged comes before what began later.  Nodes for moments keep the number of edges
+# small.
 sub add_times
 {
-	my ($self) = @_;
+	my ($self)  = @_;
 	my @writers = grep { $_->{level} ne 'snapshot' } $self->in_effect;
 	my @moments = sort { $a->[0] <=> $b->[0] || $a->[1] <=> $b->[1] }
 	  map { ([ $_->{began}, 0, $_ ], $_->{status} eq 'ok' ? [ $_->{ended}, 1, $_ ] : ()) } @writers;
@@ -333,13 +368,16 @@ sub add_times
 			my $before = "moment $moment";
 			my $now    = 'moment ' . ++$moment;
 
-			edge($_, $before, $now, '') foreach @$self{qw(events serial)};
+			edge($_,              $before,       $now, '') foreach @$self{qw(events serial)};
 			edge($self->{events}, "$id commits", $now, 'time');
-			edge($self->{serial}, $id, $now, 'time') if $is_serializable;
+			edge($self->{serial}, $id,           $now, 'time') if $is_serializable;
 			next;
 		}
 		edge($self->{events}, "$id reads", "$id commits", '') if $transaction->{level} ne 'rc';
-		edge($self->{events}, "moment $moment", $is_serializable ? "$id reads" : "$id commits", 'time');
+		edge(
+			$self->{events},
+			"moment $moment",
+			$is_serializable ? "$id reads" : "$id commits", 'time');
 		edge($self->{serial}, "moment $moment", $id, 'time') if $is_serializable;
 	}
 	return;
@@ -354,7 +392,8 @@ sub add_sessions
 	{
 		my ($id, $session) = @$transaction{qw(id session)};
 
-		edge($self->{events}, $self->commit_of($last{$session}), $self->snapshot_of($id), 'session') if $last{$session};
+		edge($self->{events}, $self->commit_of($last{$session}), $self->snapshot_of($id), 'session')
+		  if $last{$session};
 		$last{$session} = $id;
 	}
 	return;
@@ -362,7 +401,8 @@ sub add_sessions
 
 # --- cycles ---
 
-# Tarjan's algorithm, without recursion.  Returns the strongly connected components with more than one node.
+# Tarjan's algorithm, without recursion.  Returns the strongly connected components with more than
+# one node.
 sub components
 {
 	my ($graph) = @_;
@@ -397,7 +437,8 @@ sub components
 			next if $low[$node] != $index[$node];
 
 			my @component;
-			do { push @component, pop @stack; $on_stack[ $component[-1] ] = 0 } until $component[-1] == $node;
+			do { push @component, pop @stack; $on_stack[ $component[-1] ] = 0 }
+			  until $component[-1] == $node;
 			push @components, \@component if @component > 1;
 		}
 	}
@@ -433,11 +474,15 @@ sub report_cycles
 	foreach my $component (components($graph))
 	{
 		my %inside = map { $_ => 1 } @$component;
-		my ($shortest) = sort { @$a <=> @$b } map { cycle_through($graph, $_, \%inside) } @$component[ 0 .. min($#$component, 50) ];
+		my ($shortest) = sort { @$a <=> @$b }
+		  map { cycle_through($graph, $_, \%inside) } @$component[ 0 .. min($#$component, 50) ];
 		my @kinds = map { $shortest->[ 2 * $_ + 1 ] =~ /^(\w+)/ ? $1 : () } 0 .. $#$shortest / 2;
-		my $text = join ' ', map { $_ % 2 ? "-$shortest->[$_]->" : $graph->{names}[ $shortest->[$_] ] } 0 .. $#$shortest;
+		my $text  = join ' ',
+		  map { $_ % 2 ? "-$shortest->[$_]->" : $graph->{names}[ $shortest->[$_] ] }
+		  0 .. $#$shortest;
 
-		$self->report(name_of($graph == $self->{serial}, @kinds), "$text $graph->{names}[$shortest->[0]]");
+		$self->report(name_of($graph == $self->{serial}, @kinds),
+			"$text $graph->{names}[$shortest->[0]]");
 	}
 	return;
 }
@@ -450,7 +495,7 @@ sub name_of
 
 	$count{$_}++ foreach @kinds;
 	my $name =
-	    $count{rw} == 0 ? ($count{wr} ? 'G1c' : 'G0')
+		$count{rw} == 0 ? ($count{wr} ? 'G1c' : 'G0')
 	  : $count{rw} == 1 ? 'G-single'
 	  : $is_serial      ? 'G2'
 	  :                   'long fork';

@@ -41,17 +41,23 @@ sub verdict
 
 my $loads = 0;
 
-# Options: clients (how many), names (nodes to propose on), pause (seconds that a client waits after each
-# command).  At full speed, clients would take the processors from everything that is to happen meanwhile.
-# user: the role of the clients.
+# Options: clients (how many), names (nodes to propose on), pause (seconds that a client waits after
+# each command).  At full speed, clients would take the processors from everything that is to happen
+# meanwhile.  user: the role of the clients.
 # statement: what to execute instead of raft_propose(), as a format for sprintf with the command.
 sub start
 {
 	my ($class, $cluster, %options) = @_;
-	my $self = bless { pause => 0.01, statement => "SELECT raft_propose('%s'::text)", %options, cluster => $cluster, files => [], pids => [] }, $class;
+	my $self = bless {
+		pause     => 0.01,
+		statement => "SELECT raft_propose('%s'::text)",
+		%options,
+		cluster => $cluster,
+		files   => [],
+		pids    => [] }, $class;
 	my $clients = $options{clients} // 4;
-	my @names = $options{names} ? @{ $options{names} } : $cluster->names;
-	my $load = ++$loads;
+	my @names   = $options{names} ? @{ $options{names} } : $cluster->names;
+	my $load    = ++$loads;
 
 	$self->{stop} = PostgreSQL::Test::Utils::tempdir() . '/stop';
 	foreach my $number (1 .. $clients)
@@ -73,7 +79,7 @@ sub start
 # Main loop of a client.
 sub client
 {
-	my ($self, $me, $file, @names) = @_;
+	my ($self,       $me,     $file, @names)  = @_;
 	my ($connection, $serial, $turn, $parent) = (undef, 0, 0, getppid);
 
 	open my $history, '>>', $file or die "$file: $!";
@@ -84,8 +90,11 @@ sub client
 		if (!$connection)
 		{
 			my $node = $self->{cluster}->node($names[ $turn++ % @names ]);
-			$connection = RaftClient->connect($node,
-				application_name => "load $me", user => $self->{user}, timeout => 15);
+			$connection = RaftClient->connect(
+				$node,
+				application_name => "load $me",
+				user             => $self->{user},
+				timeout          => 15);
 			if (!$connection || $connection->query("SET raft_pg.propose_timeout = '4s'")->{lost})
 			{
 				$connection = undef;
@@ -117,7 +126,8 @@ sub client
 sub lines
 {
 	my ($self) = @_;
-	return map { split /\n/, PostgreSQL::Test::Utils::slurp_file($_) } grep { -e } @{ $self->{files} };
+	return
+	  map { split /\n/, PostgreSQL::Test::Utils::slurp_file($_) } grep { -e } @{ $self->{files} };
 }
 
 # Number of commands acknowledged so far.
@@ -133,8 +143,8 @@ sub wait_progress
 	my ($self, $more) = @_;
 	my $goal = $self->acknowledged + $more;
 
-	return $self->{cluster}->wait_until("$more more acknowledged commands",
-		sub { $self->acknowledged >= $goal });
+	return $self->{cluster}
+	  ->wait_until("$more more acknowledged commands", sub { $self->acknowledged >= $goal });
 }
 
 # Ends the clients; returns all lines that they have recorded.
@@ -166,13 +176,14 @@ sub stop
 	return \%history;
 }
 
-# Compares a node's state with the results that the clients got; returns a list of violations.  The query returns
-# what the clients got as a result, and the command.
+# Compares a node's state with the results that the clients got; returns a list of violations.  The
+# query returns what the clients got as a result, and the command.
 sub violations
 {
 	my ($cluster, $name, $history, $query) = @_;
 	my $rows = $cluster->node($name)->safe_psql('postgres',
-		$query // q{SELECT index, convert_from(command, 'UTF8') FROM commands ORDER BY index, ctid});
+		$query
+		  // q{SELECT index, convert_from(command, 'UTF8') FROM commands ORDER BY index, ctid});
 	my (%seen, @found);
 
 	foreach my $row (split /\n/, $rows)
@@ -223,31 +234,37 @@ sub check
 sub check_the_check
 {
 	my ($cluster, $name, $history) = @_;
-	my $node = $cluster->node($name);
+	my $node     = $cluster->node($name);
 	my ($victim) = grep { $history->{$_}{verdict} eq 'ok' } sort keys %$history;
-	my $where = "WHERE command = '$victim'::bytea";
+	my $where    = "WHERE command = '$victim'::bytea";
 
 	$node->safe_psql('postgres', "CREATE TABLE kept AS SELECT * FROM commands $where");
 	$node->safe_psql('postgres', "DELETE FROM commands $where");
-	Test::More::like((violations($cluster, $name, $history))[0] // '',
-		qr/is not there/, 'the check sees one command removed by hand');
+	Test::More::like(
+		(violations($cluster, $name, $history))[0] // '',
+		qr/is not there/,
+		'the check sees one command removed by hand');
 	$node->safe_psql('postgres',
 		'INSERT INTO commands SELECT * FROM kept UNION ALL SELECT * FROM kept');
-	Test::More::like((violations($cluster, $name, $history))[0] // '',
-		qr/applied 2 times/, 'the check sees one command applied twice');
+	Test::More::like(
+		(violations($cluster, $name, $history))[0] // '',
+		qr/applied 2 times/,
+		'the check sees one command applied twice');
 	$node->safe_psql('postgres',
-		"DELETE FROM commands $where; INSERT INTO commands SELECT * FROM kept;"
+			"DELETE FROM commands $where; INSERT INTO commands SELECT * FROM kept;"
 		  . "INSERT INTO commands VALUES (1, '9.9-9')");
-	Test::More::like((violations($cluster, $name, $history))[0] // '',
-		qr/never proposed/, 'the check sees a phantom');
+	Test::More::like(
+		(violations($cluster, $name, $history))[0] // '',
+		qr/never proposed/,
+		'the check sees a phantom');
 	$node->safe_psql('postgres', "DELETE FROM commands WHERE command = '9.9-9'; DROP TABLE kept");
 	Test::More::is(join("\n", violations($cluster, $name, $history)),
 		'', 'and is content again once the state is put back');
 	return;
 }
 
-# Lets a fault happen in each round, each to the current leader, and requires progress before and after it.  Stops the clients then.
-# Returns their history, and how many commands had each verdict.
+# Lets a fault happen in each round, each to the current leader, and requires progress before and
+# after it.  Stops the clients then.  Returns their history, and how many commands had each verdict.
 sub endure
 {
 	my ($self, $rounds, $what, @faults) = @_;

@@ -34,7 +34,8 @@ sub start
 	my ($cluster) = @_;
 
 	$cluster->start_servers;
-	$cluster->node($_)->safe_psql('postgres',
+	$cluster->node($_)
+	  ->safe_psql('postgres',
 		'CREATE ROLE app LOGIN; CREATE ROLE raft LOGIN REPLICATION; CREATE EXTENSION raft_pg')
 	  foreach $cluster->names;
 	$cluster->start_groups;
@@ -43,7 +44,8 @@ sub start
 		CREATE TABLE item (id serial PRIMARY KEY, word text);
 		GRANT ALL ON item, item_id_seq TO app;
 		INSERT INTO item (word) VALUES ('x'), ('y'), ('z')})
-	  && $cluster->catch_up or die 'the group does not work';
+	  && $cluster->catch_up
+	  or die 'the group does not work';
 	return $cluster->wait_leader;
 }
 
@@ -59,8 +61,8 @@ sub words
 sub section
 {
 	my ($title) = @_;
-	my @pages = map { slurp_file($_) } glob "$FindBin::RealBin/../../doc/*/*.md";
-	my @found = map { /^## \Q$title\E\n(.*?)(?=^## |\z)/ms } @pages;
+	my @pages   = map { slurp_file($_) } glob "$FindBin::RealBin/../../doc/*/*.md";
+	my @found   = map { /^## \Q$title\E\n(.*?)(?=^## |\z)/ms } @pages;
 
 	die "the manual needs exactly one section \"$title\"" if @found != 1;
 	return $found[0] =~ s/^   //mgr =~ s/\bapp\b/postgres/gr;
@@ -72,8 +74,8 @@ sub blocks
 	my ($cluster, $name, $title, $member) = @_;
 	my $text = section($title);
 
-	$text =~ s/host=10\.0\.0\.1 [^']*/$cluster->conninfo($member)/ge;
-	$text =~ s/'d'/'$name'/g;
+	$text        =~ s/host=10\.0\.0\.1 [^']*/$cluster->conninfo($member)/ge;
+	$text        =~ s/'d'/'$name'/g;
 	return $text =~ /^```\w*\n(.*?)^```/msg;
 }
 
@@ -104,8 +106,8 @@ sub nodes_at
 	my ($cluster, $place, %places) = @_;
 
 	return ref $places{$place} ? $places{$place}->() : $places{$place} if $places{$place};
-	return $cluster->names if $place =~ /^every (node|server)$/;
-	return $cluster->wait_leader if $place eq 'the leader';
+	return $cluster->names                              if $place =~ /^every (node|server)$/;
+	return $cluster->wait_leader                        if $place eq 'the leader';
 	return ($cluster->others($cluster->wait_leader))[0] if $place =~ /^(any node|a follower)$/;
 	die "the test does not say which node is \"$place\"";
 }
@@ -123,7 +125,7 @@ sub perform
 		my ($language, $code) = $step =~ /^```(sql|conf)\n(.*?)^```/ms or next;
 		my ($number, $place, $as) = $step =~ s/\s+/ /gr =~ /^(\d+)\. \*\*On (.*?), (.*?)\*\*/
 		  or die "a step of \"$title\" does not say where and as whom";
-		my $user = $as =~ /^as `(\w+)`/ ? $1 : getpwuid($<);
+		my $user   = $as   =~ /^as `(\w+)`/       ? $1          : getpwuid($<);
 		my $dbname = $code =~ /^CREATE DATABASE/m ? 'template1' : 'postgres';
 		my ($out, $err);
 
@@ -137,8 +139,11 @@ sub perform
 				$code =~ /shared_preload_libraries/ ? $node->restart : $node->reload;
 				next;
 			}
-			my $status = $node->psql($dbname, localize($cluster, $name, $code),
-				stdout => \$out, stderr => \$err, extra_params => [ '-U', $user ]);
+			my $status = $node->psql(
+				$dbname, localize($cluster, $name, $code),
+				stdout       => \$out,
+				stderr       => \$err,
+				extra_params => [ '-U', $user ]);
 			is($status, 0, "$title: step $number on $name") or die $err;
 		}
 		push @outputs, $out if $language eq 'sql';
@@ -155,9 +160,11 @@ sub wait_voters
 
 	$cluster->set_names(@names);
 	@names = $cluster->names;
-	return $cluster->wait_until("the voters @names",
-		sub { !grep { ($cluster->value($_, $query) // '') ne "@names" } @names })
-	  && $cluster->catch_up;
+	return $cluster->wait_until(
+		"the voters @names",
+		sub {
+			!grep { ($cluster->value($_, $query) // '') ne "@names" } @names;
+		}) && $cluster->catch_up;
 }
 
 # SQLSTATE and message with which a statement fails; '' if it does not.
@@ -168,8 +175,10 @@ sub error
 	my $result = $client->query($sql);
 
 	$client->close;
-	return $result->{error} ? "$result->{error}{C} $result->{error}{M}"
-	  : $result->{lost} ? 'lost' : '';
+	return
+		$result->{error} ? "$result->{error}{C} $result->{error}{M}"
+	  : $result->{lost}  ? 'lost'
+	  :                    '';
 }
 
 1;

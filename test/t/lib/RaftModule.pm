@@ -29,15 +29,21 @@ use RaftInjection;
 sub new
 {
 	my ($class) = @_;
+
 	# what has a timeout here waits for it; nobody flushes WAL but a commit or the test
-	my $cluster = RaftCluster->new(nodes => ['a'],
-		settings => { 'raft_pg.election_timeout' => '100ms', 'raft_pg.heartbeat_interval' => '20ms',
-			'wal_writer_delay' => '10s', 'autovacuum' => 'off' });
+	my $cluster = RaftCluster->new(
+		nodes    => ['a'],
+		settings => {
+			'raft_pg.election_timeout'   => '100ms',
+			'raft_pg.heartbeat_interval' => '20ms',
+			'wal_writer_delay'           => '10s',
+			'autovacuum'                 => 'off' });
 	my $node = $cluster->node('a');
 
 	RaftInjection->new($cluster, 'a');
 	$node->start;
-	$node->safe_psql('postgres', q{
+	$node->safe_psql(
+		'postgres', q{
 		CREATE PROCEDURE test_module(module text, has_table boolean, first integer, last integer, steps integer) LANGUAGE plpgsql AS $$
 			DECLARE wrong text;
 			BEGIN
@@ -56,8 +62,9 @@ sub new
 	return bless { node => $node }, $class;
 }
 
-# What broke first, and with which seed; '' when nothing did.  A server that falls over is an answer, too.
-# Options: seeds, steps (of each), table (the module works on a file, that of an empty table).
+# What broke first, and with which seed; '' when nothing did.  A server that falls over is an
+# answer, too.  Options: seeds, steps (of each), table (the module works on a file, that of an empty
+# table).
 sub wrong
 {
 	my ($self, $module, %options) = @_;
@@ -65,13 +72,17 @@ sub wrong
 	my $table = $options{table} ? 'true' : 'false';
 	my $seeds = $options{seeds} * ($ENV{RAFT_LONG} ? 10 : 1);
 
-	$node->safe_psql('postgres', "CREATE FUNCTION test_$module(" . ($options{table} ? 'regclass, ' : '')
+	$node->safe_psql('postgres',
+			"CREATE FUNCTION test_$module("
+		  . ($options{table} ? 'regclass, ' : '')
 		  . "bigint, integer) RETURNS text STRICT LANGUAGE c AS 'raft_pg', 'raft_test_$module'");
+
 	# a few in each session: a test may leave something behind until the session ends
 	for (my $first = 1; $first <= $seeds; $first += 10)
 	{
 		my ($code, $output, $errors) =
-		  $node->psql('postgres', "CALL test_module('$module', $table, $first, $first + 9, $options{steps})");
+		  $node->psql('postgres',
+			"CALL test_module('$module', $table, $first, $first + 9, $options{steps})");
 		return $errors if $errors;
 	}
 	return '';

@@ -27,10 +27,12 @@ use constant { PORT => 5432, PATIENCE => 60 };
 
 sub new
 {
-	my ($class) = @_;
+	my ($class)   = @_;
 	my $directory = PostgreSQL::Test::Utils::tempdir_short();
-	my $listener = IO::Socket::UNIX->new(Local => "$directory/.s.PGSQL." . PORT, Type => SOCK_STREAM, Listen => 8)
-	  or die "could not listen in $directory: $!";
+	my $listener  = IO::Socket::UNIX->new(
+		Local  => "$directory/.s.PGSQL." . PORT,
+		Type   => SOCK_STREAM,
+		Listen => 8) or die "could not listen in $directory: $!";
 	chmod 0777, $directory, "$directory/.s.PGSQL." . PORT;
 
 	return bless { directory => $directory, listener => $listener, buffer => '' }, $class;
@@ -57,7 +59,8 @@ sub read_bytes
 
 	while (length $self->{buffer} < $n)
 	{
-		return undef if !$self->{socket} || !IO::Select->new($self->{socket})->can_read($timeout // PATIENCE);
+		return undef
+		  if !$self->{socket} || !IO::Select->new($self->{socket})->can_read($timeout // PATIENCE);
 		if (!sysread($self->{socket}, $self->{buffer}, 65536, length $self->{buffer}))
 		{
 			$self->{socket}->close;
@@ -105,12 +108,14 @@ sub accept_stream
 	$self->write_message('Z', 'I');
 
 	my ($type, $call) = $self->read_message;
-	my @arguments = ($call // '') =~ /^CALL raft\.stream\((\d+), (\d+), '(\w+)'::pg_catalog\.uuid, '(\w+)', '(\w+)'\)/
+	my @arguments =
+	  ($call // '') =~
+	  /^CALL raft\.stream\((\d+), (\d+), '(\w+)'::pg_catalog\.uuid, '(\w+)', '(\w+)'\)/
 	  or die "not a stream: " . ($call // 'nothing');
 	$self->write_message('W', pack('C n', 0, 0));
 	my ($data, $introduction) = $self->read_message;
 	my %said;
-	@said{qw(highest sender recipient)} = @arguments[ 1, 3, 4 ];
+	@said{qw(highest sender recipient)}                        = @arguments[ 1, 3, 4 ];
 	@said{qw(id log recipient_log boot incarnation last term)} = unpack('x4 V q<6', $introduction);
 	$self->write_message('d', pack('v', $said{highest}));
 	return \%said;
@@ -120,7 +125,7 @@ sub accept_stream
 sub receive_frame
 {
 	my ($self, $timeout) = @_;
-	my ($type, $frame) = $self->read_message($timeout) or return undef;
+	my ($type, $frame)   = $self->read_message($timeout) or return undef;
 
 	return undef if ($type // '') ne 'd';
 	return RaftFrame::decode($frame);

@@ -56,6 +56,7 @@ sub new
 	{
 		close $self->{control};
 		$child_side->autoflush(1);
+
 		# the child must not run the test's END blocks
 		eval { serve($child_side, \%listeners, \%targets); };
 		print STDERR "proxy: $@" if $@;
@@ -132,8 +133,7 @@ sub serve
 
 	while (1)
 	{
-		my ($read, $write) = (IO::Select->new($control, values %$listeners),
-			IO::Select->new);
+		my ($read, $write) = (IO::Select->new($control, values %$listeners), IO::Select->new);
 
 		foreach my $end (values %ends)
 		{
@@ -162,8 +162,7 @@ sub serve
 			{
 				my $client = $socket->accept or next;
 				$client->blocking(0);
-				$ends{ fileno $client } =
-				  { socket => $client, buffer => '', to => $to };
+				$ends{ fileno $client } = { socket => $client, buffer => '', to => $to };
 				next;
 			}
 			my $end = $ends{ fileno($socket) // -1 } or next;
@@ -173,7 +172,7 @@ sub serve
 		foreach my $socket (@$writable)
 		{
 			my $number = fileno($socket) // next;
-			my $end = $ends{$number} or next;
+			my $end    = $ends{$number} or next;
 			write_end($end->{partner}, \%ends);
 		}
 	}
@@ -230,8 +229,7 @@ sub dial
 		buffer  => '',
 		partner => $end,
 		link    => $end->{link},
-		to      => $end->{to}
-	};
+		to      => $end->{to} };
 	$end->{partner} = $other;
 	$ends->{ fileno $server } = $other;
 	return;

@@ -64,7 +64,9 @@ sub create
 		CREATE TABLE registers (round int, key text, value bigint NOT NULL, PRIMARY KEY (round, key));
 		CREATE TABLE accounts (round int, id int, balance int CHECK (balance >= 0), PRIMARY KEY (round, id));
 		CREATE TABLE done (round int, id bigint, PRIMARY KEY (round, id))}) foreach $cluster->names;
-	$cluster->on_leader(q{SELECT raft_replicate_table(name::regclass) FROM unnest('{lists, registers, accounts, done}'::text[]) name});
+	$cluster->on_leader(
+		q{SELECT raft_replicate_table(name::regclass) FROM unnest('{lists, registers, accounts, done}'::text[]) name}
+	);
 
 	# until a follower has applied that, a superuser can write to them there as to any local table
 	return $cluster->catch_up;
@@ -73,16 +75,26 @@ sub create
 # Options: round, writers (how many), pause (seconds after each transaction).
 sub start
 {
-	my ($class, $cluster, %options) = @_;
+	my ($class, $cluster,  %options) = @_;
 	my ($round, $accounts, $balance) = ($options{round}, ACCOUNTS, BALANCE);
-	my @keys = map { my $level = $_; map { "r$level$_" } 1 .. REGISTERS } sort keys %levels;
+	my @keys = map {
+		my $level = $_;
+		map { "r$level$_" } 1 .. REGISTERS
+	} sort keys %levels;
 	my $keys = join ',', @keys;
 
-	$cluster->on_leader("INSERT INTO accounts SELECT $round, id, $balance FROM generate_series(1, $accounts) id ON CONFLICT DO NOTHING");
-	$cluster->on_leader("INSERT INTO registers SELECT $round, key, 0 FROM unnest('{$keys}'::text[]) key ON CONFLICT DO NOTHING");
+	$cluster->on_leader(
+		"INSERT INTO accounts SELECT $round, id, $balance FROM generate_series(1, $accounts) id ON CONFLICT DO NOTHING"
+	);
+	$cluster->on_leader(
+		"INSERT INTO registers SELECT $round, key, 0 FROM unnest('{$keys}'::text[]) key ON CONFLICT DO NOTHING"
+	);
 	$cluster->catch_up;
-	return $class->SUPER::start($cluster, %options,
-		clients => ($options{writers} // 5) + $cluster->names, registers => \@keys, began => RaftHistory::now());
+	return $class->SUPER::start(
+		$cluster, %options,
+		clients   => ($options{writers} // 5) + $cluster->names,
+		registers => \@keys,
+		began     => RaftHistory::now());
 }
 
 # --- a client ---
@@ -107,7 +119,11 @@ sub client
 	{
 		if    (!$self->connect_to($names[ rand @names ])) { sleep 0.05; }
 		elsif ($is_reader || rand() < 0.1)                { $self->observe('snapshot', \&look); }
-		else { $self->observe((sort keys %levels)[ rand keys %levels ], (\&use_lists, \&use_lists, \&use_registers, \&move_money)[ rand 4 ]); }
+		else
+		{
+			$self->observe((sort keys %levels)[ rand keys %levels ],
+				(\&use_lists, \&use_lists, \&use_registers, \&move_money)[ rand 4 ]);
+		}
 		sleep $self->{pause};
 	}
 	return;
@@ -118,7 +134,10 @@ sub connect_to
 	my ($self, $name) = @_;
 
 	return 1 if $self->{connection};
-	my $client = RaftClient->connect($self->{cluster}->node($name), application_name => 'isolation', timeout => PATIENCE) or return 0;
+	my $client = RaftClient->connect(
+		$self->{cluster}->node($name),
+		application_name => 'isolation',
+		timeout          => PATIENCE) or return 0;
 	my $answer = $client->query('SELECT pg_backend_pid()');
 
 	return 0 if !@{ $answer->{rows} };
@@ -132,7 +151,9 @@ sub leave
 {
 	my ($self, $is_late) = @_;
 
-	$self->{cluster}->value($self->{node}, "SELECT pg_terminate_backend($self->{pid})", timeout => PATIENCE) if $is_late;
+	$self->{cluster}
+	  ->value($self->{node}, "SELECT pg_terminate_backend($self->{pid})", timeout => PATIENCE)
+	  if $is_late;
 	$self->{connection}->close;
 	$self->{connection} = undef;
 	return;
@@ -147,7 +168,8 @@ sub observe
 
 	$self->{transaction} = { id => $id, level => $level, operations => [] };
 	my $status = $self->execute_transaction($do);
-	printf { $self->{record} } "%d %s %s %d %d %s %s\n", $id, $level, $status, $began, RaftHistory::now(), $self->{session},
+	printf { $self->{record} } "%d %s %s %d %d %s %s\n", $id, $level, $status, $began,
+	  RaftHistory::now(), $self->{session},
 	  join ' ', @{ $self->{transaction}{operations} };
 	print { $self->{progress} } '.' if $status eq 'ok' && $level ne 'snapshot';
 	return;
@@ -155,8 +177,8 @@ sub observe
 
 sub execute_transaction
 {
-	my ($self, $do) = @_;
-	my ($id, $level) = @{ $self->{transaction} }{qw(id level)};
+	my ($self, $do)    = @_;
+	my ($id,   $level) = @{ $self->{transaction} }{qw(id level)};
 	my $is_complete = eval {
 		$self->execute('BEGIN ISOLATION LEVEL ' . ($levels{$level} // 'REPEATABLE READ READ ONLY'));
 		$do->($self);
@@ -168,9 +190,12 @@ sub execute_transaction
 	my $result = $is_complete ? $self->{connection}->query('COMMIT') : $@;
 	return 'ok' if $result->{committed};
 	my $verdict = $is_complete && RaftLoad::verdict($result) eq 'unknown' ? 'unknown' : 'failed';
+
 	# 40 and 23: it can go on here
 	$self->leave($result->{lost} && $self->{connection}{socket})
-	  if $result->{lost} || $result->{error}{C} !~ /^(?:40|23)/ || !$is_complete && $self->{connection}->query('ROLLBACK')->{lost};
+	  if $result->{lost}
+	  || $result->{error}{C} !~ /^(?:40|23)/
+	  || !$is_complete && $self->{connection}->query('ROLLBACK')->{lost};
 	return $verdict;
 }
 
@@ -207,7 +232,7 @@ sub use_lists
 {
 	my ($self) = @_;
 	my ($id, $level) = @{ $self->{transaction} }{qw(id level)};
-	my @keys = $self->list_keys($level, 0);
+	my @keys     = $self->list_keys($level, 0);
 	my $appended = 0;
 
 	foreach (0 .. 1 + rand 3)
@@ -216,7 +241,8 @@ sub use_lists
 
 		if (rand() < 0.5)
 		{
-			my ($row) = $self->execute("SELECT items FROM lists WHERE round = $self->{round} AND key = '$key'");
+			my ($row) = $self->execute(
+				"SELECT items FROM lists WHERE round = $self->{round} AND key = '$key'");
 			$self->add_operation('r', $key, $row ? $row->[0] =~ tr/{}//dr : '');
 			next;
 		}
@@ -236,7 +262,8 @@ sub use_registers
 	foreach my $key (grep { rand() < 0.7 } grep { /^r$level\d/ } @{ $self->{registers} })
 	{
 		my $where = "WHERE round = $self->{round} AND key = '$key'";
-		my ($row) = $self->execute("SELECT value FROM registers $where" . ($level eq 'rc' ? ' FOR UPDATE' : ''));
+		my ($row) = $self->execute(
+			"SELECT value FROM registers $where" . ($level eq 'rc' ? ' FOR UPDATE' : ''));
 
 		$self->add_operation('r', $key, $row->[0]);
 		$self->execute("UPDATE registers SET value = $id $where");
@@ -252,8 +279,12 @@ sub move_money
 	my $from   = 1 + int rand ACCOUNTS;
 	my $to     = 1 + ($from + int rand ACCOUNTS - 1) % ACCOUNTS;
 
-	$self->execute("UPDATE accounts SET balance = balance - $amount WHERE round = $self->{round} AND id = $from");
-	$self->execute("UPDATE accounts SET balance = balance + $amount WHERE round = $self->{round} AND id = $to");
+	$self->execute(
+		"UPDATE accounts SET balance = balance - $amount WHERE round = $self->{round} AND id = $from"
+	);
+	$self->execute(
+		"UPDATE accounts SET balance = balance + $amount WHERE round = $self->{round} AND id = $to"
+	);
 	return;
 }
 
@@ -261,8 +292,8 @@ sub move_money
 sub look
 {
 	my ($self) = @_;
-	my @lists = map { ($self->list_keys($_, 0), $self->list_keys($_, 1)) } sort keys %levels;
-	my $lists = join ',', @lists;
+	my @lists  = map { ($self->list_keys($_, 0), $self->list_keys($_, 1)) } sort keys %levels;
+	my $lists  = join ',', @lists;
 	my %found;
 
 	foreach my $query (
@@ -272,7 +303,8 @@ sub look
 	{
 		$found{ $_->[0] } = ($_->[1] // '') =~ tr/{}//dr foreach $self->execute($query);
 	}
-	$self->add_operation('r', $_, $found{$_} // '') foreach @lists, @{ $self->{registers} }, 'money';
+	$self->add_operation('r', $_, $found{$_} // '')
+	  foreach @lists, @{ $self->{registers} }, 'money';
 	return;
 }
 
@@ -300,7 +332,8 @@ SELECT concat_ws(E'\\n',
 END
 }
 
-# Waits until no commit is under way, and every node has all of them.  Returns '' if they contain the same.
+# Waits until no commit is under way, and every node has all of them.  Returns '' if they contain
+# the same.
 sub audit
 {
 	my ($self) = @_;
@@ -309,32 +342,42 @@ sub audit
 
 	foreach my $name ($cluster->names)
 	{
-		$cluster->wait_until("the sessions on $name to end",
-			sub { ($cluster->value($name, q{SELECT count(*) FROM pg_stat_activity WHERE application_name = 'isolation'}) // 1) == 0 })
-		  or return "$name still has sessions";
+		$cluster->wait_until(
+			"the sessions on $name to end",
+			sub {
+				(   $cluster->value($name,
+						q{SELECT count(*) FROM pg_stat_activity WHERE application_name = 'isolation'}
+					) // 1) == 0;
+			}) or return "$name still has sessions";
 	}
 
 	# what is not in the log before this one will never take effect
-	$cluster->on_leader("INSERT INTO done VALUES ($self->{round}, 0) ON CONFLICT (round, id) DO UPDATE SET id = 0") or return 'no leader';
+	$cluster->on_leader(
+		"INSERT INTO done VALUES ($self->{round}, 0) ON CONFLICT (round, id) DO UPDATE SET id = 0")
+	  or return 'no leader';
 	foreach my $name ($cluster->names)
 	{
-		$cluster->wait_until("$name to have everything",
-			sub { $cluster->value($name, "SELECT 1 FROM done WHERE round = $self->{round} AND id = 0") })
-		  or return "$name is behind";
+		$cluster->wait_until(
+			"$name to have everything",
+			sub {
+				$cluster->value($name, "SELECT 1 FROM done WHERE round = $self->{round} AND id = 0");
+			}) or return "$name is behind";
 		$self->{content} = $self->content($name);
 		$contents{ $self->{content} } .= " $name";
 	}
-	return keys %contents == 1 ? '' : 'different contents on' . join ' and on', sort values %contents;
+	return keys %contents == 1 ? '' : 'different contents on' . join ' and on',
+	  sort values %contents;
 }
 
-# Returns '' if everything was isolated as promised, else what was not.  Also shows whether the transactions came into each
-# other's way often enough.
+# Returns '' if everything was isolated as promised, else what was not.  Also shows whether the
+# transactions came into each other's way often enough.
 sub check
 {
 	my ($self, $name) = @_;
 	my @lines = ($self->lines, split /\n/, $self->{content});
 
-	PostgreSQL::Test::Utils::append_to_file("$PostgreSQL::Test::Utils::tmp_check/$name", join '', map { "$_\n" } @lines);
+	PostgreSQL::Test::Utils::append_to_file("$PostgreSQL::Test::Utils::tmp_check/$name",
+		join '', map { "$_\n" } @lines);
 	Test::More::note('write skews at REPEATABLE READ, where they are allowed: ',
 		scalar(RaftIsolation->new(map { s/^(\d+) rr /$1 ser /r } @lines)->violations));
 	return join "\n", RaftIsolation->new(@lines)->violations;

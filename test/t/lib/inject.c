@@ -59,8 +59,10 @@ count(MemoryContext context, Size size)
 }
 
 static void
-innermost_utility(PlannedStmt *planned, const char *text, bool read_only, ProcessUtilityContext context,
-				  ParamListInfo params, QueryEnvironment *env, DestReceiver *dest, QueryCompletion *qc)
+innermost_utility(PlannedStmt *planned, const char *text, bool read_only,
+				  ProcessUtilityContext context,
+				  ParamListInfo params, QueryEnvironment *env, DestReceiver *dest,
+				  QueryCompletion *qc)
 {
 	bool		before = counting;
 

@@ -18,17 +18,23 @@ entries_to(const Solo *solo, RaftNodeId to)
 	return append == NULL ? 0 : append->n_entries;
 }
 
-/* Node 1 leads in term 2.  Node 2 has confirmed entry 2 before node 3; then entries 3 and 4 are proposed. */
+/*
+ * Node 1 leads in term 2.  Node 2 has confirmed entry 2 before node 3; then entries 3 and 4 are
+ * proposed.
+ */
 static Solo
 begin(Sim *sim, uint8_t flags_of_2)
 {
 	RaftConfig	config = {
 		.index = 1, .identified = true, .n_members = 3,
-		.members = {IS(1, RAFT_MEMBER_VOTER), IS(2, RAFT_MEMBER_VOTER | flags_of_2), IS(3, RAFT_MEMBER_VOTER)}
+		.members = {IS(1, RAFT_MEMBER_VOTER), IS(2, RAFT_MEMBER_VOTER | flags_of_2),
+					IS(3, RAFT_MEMBER_VOTER)}
 	};
 	RaftSettings settings = {
-		.batch_delay = BATCH_DELAY, .commit_notice = BATCH_DELAY / 4, .heartbeat_interval = 100 * MS,
-		.election_timeout = SOLO_TIMEOUT, .max_batch_bytes = 4096, .max_inflight = 8, .max_inflight_bytes = 65536
+		.batch_delay = BATCH_DELAY, .commit_notice = BATCH_DELAY / 4,
+			.heartbeat_interval = 100 * MS,
+		.election_timeout = SOLO_TIMEOUT, .max_batch_bytes = 4096, .max_inflight = 8,
+		.max_inflight_bytes = 65536
 	};
 	Solo		solo = solo_boot_from(sim, &(RaftBoot) {
 		.term = 1, .first = 1, .last = 1, .commit = 1, .applied = 1,
@@ -67,7 +73,8 @@ slow_peer_gets_batches(Sim *sim)
 	solo_durable(&solo);
 	solo_receive(&solo, solo_ack(2, 2, 5));
 	sim_check(sim, solo.status.commit == 5, "the commit waits for the batched follower");
-	sim_check(sim, tick_until_sent(&solo) == BATCH_DELAY && entries_to(&solo, 3) == 2, "not one batch after the delay");
+	sim_check(sim, tick_until_sent(&solo) == BATCH_DELAY && entries_to(&solo, 3) == 2,
+			  "not one batch after the delay");
 }
 
 static void
@@ -79,7 +86,8 @@ stalled_peer_delays_once(Sim *sim)
 	(void) tick_until_sent(&solo);
 	solo_receive(&solo, solo_ack(3, 2, 4));
 	solo_propose(&solo, 1);
-	sim_check(sim, solo.status.commit == 4 && entries_to(&solo, 3) == 1, "the peer that has made the commit is still batched");
+	sim_check(sim, solo.status.commit == 4 && entries_to(&solo, 3) == 1,
+			  "the peer that has made the commit is still batched");
 }
 
 static void
@@ -93,7 +101,8 @@ needed_peer_is_not_spared(Sim *sim)
 	};
 	const RaftMessage of_clients[] = {
 		{.type = RAFT_MSG_READ, .from = 3, .term = 2, .round = 1},
-		{.type = RAFT_MSG_FORWARD, .from = 3, .term = 2, .round = 1, .n_entries = 1, .entries = &command}
+		{.type = RAFT_MSG_FORWARD, .from = 3, .term = 2, .round = 1, .n_entries = 1,
+		 .entries = &command}
 	};
 	const size_t n_events = sizeof(events) / sizeof(events[0]);
 
@@ -108,7 +117,8 @@ needed_peer_is_not_spared(Sim *sim)
 			solo_receive(&solo, of_clients[i - n_events]);
 		if (entries_to(&solo, 3) == 0)
 			solo_tick(&solo);
-		sim_check(sim, entries_to(&solo, 3) > 0 && solo.now == before, "case %zu: entries are still held back", i);
+		sim_check(sim, entries_to(&solo, 3) > 0 && solo.now == before,
+				  "case %zu: entries are still held back", i);
 	}
 }
 
@@ -121,7 +131,8 @@ batched_follower_keeps_its_priority(Sim *sim)
 	answer.accepted.priority = 1;
 	solo_receive(&solo, answer);
 	solo_step(&solo, (RaftEvent) {.type = RAFT_EVENT_TRANSFER});
-	sim_check(sim, solo_action(&solo, RAFT_ACTION_TRANSFER)->u.transfer.to == 3, "it loses because of what we hold back");
+	sim_check(sim, solo_action(&solo, RAFT_ACTION_TRANSFER)->u.transfer.to == 3,
+			  "it loses because of what we hold back");
 }
 
 /* The other node with data could not take over at once. */

@@ -27,7 +27,8 @@ static RaftMemberInfo
 info(RaftNodeId id, uint8_t flags)
 {
 	return (RaftMemberInfo) {
-		.id = id, .flags = flags, .log_id = id == 0 ? 99 : id, .name = "x", .name_size = 1, .conninfo = ""
+		.id = id, .flags = flags, .log_id = id == 0 ? 99 : id, .name = "x", .name_size = 1,
+			.conninfo = ""
 	};
 }
 
@@ -47,7 +48,8 @@ propose(Group *group, const RaftMembers *next)
 	RaftEntry	entry = {.kind = RAFT_ENTRY_CONFIG, .data = run_alloc(RAFT_MAX_CONFIG_BYTES)};
 	RaftEvent	event = {.type = RAFT_EVENT_PROPOSE, .u.propose = {&entry, 1}};
 
-	entry.size = (uint32_t) raft_members_encode((uint8_t *) entry.data, RAFT_MAX_CONFIG_BYTES, next);
+	entry.size = (uint32_t) raft_members_encode((uint8_t *) entry.data, RAFT_MAX_CONFIG_BYTES,
+												next);
 	sim_check(group->solo.sim, entry.size > 0, "a configuration that cannot be encoded");
 	solo_step(&group->solo, event);
 	if (solo_action(&group->solo, RAFT_ACTION_PLACED) != NULL)
@@ -83,7 +85,8 @@ begin(Sim *sim, const RaftMember *list, uint32_t n)
 {
 	Group		group = {.members = members_of(list, n)};
 	RaftRun		run = {.first = 1, .term = 1};
-	RaftConfig	config = {.index = 1, .identified = true, .n_members = n, .highest_id = list[n - 1].id};
+	RaftConfig	config = {.index = 1, .identified = true, .n_members = n,
+						  .highest_id = list[n - 1].id};
 	RaftBoot	boot = {
 		.term = 1, .first = 1, .last = 1, .commit = 1, .applied = 1, .runs = &run, .n_runs = 1,
 		.configs = &config, .n_configs = 1
@@ -100,12 +103,14 @@ begin(Sim *sim, const RaftMember *list, uint32_t n)
 	for (int vote = 0; vote < 2; vote++)
 	{
 		RaftMessageType type = vote == 0 ? RAFT_MSG_PREVOTE_REPLY : RAFT_MSG_VOTE_REPLY;
-		const RaftMessage *asked = solo_sent(&group.solo, vote == 0 ? RAFT_MSG_PREVOTE : RAFT_MSG_VOTE, 0);
+		const RaftMessage *asked = solo_sent(&group.solo,
+											 vote == 0 ? RAFT_MSG_PREVOTE : RAFT_MSG_VOTE, 0);
 
 		round = asked != NULL ? asked->round : 0;
 		for (uint32_t i = 0; i < n && round != 0; i++)
 			if (list[i].id != 1)
-				solo_receive(&group.solo, solo_vote_reply(type, list[i].id, vote == 0 ? 1 : 2, round, true));
+				solo_receive(&group.solo,
+							 solo_vote_reply(type, list[i].id, vote == 0 ? 1 : 2, round, true));
 		if (vote == 0)
 			solo_durable(&group.solo);
 	}
@@ -139,14 +144,16 @@ draw_wanted(Rng *rng, const RaftMembers *members, RaftMemberInfo *wanted)
 
 	for (uint32_t i = 0; i < members->n; i++)
 		if (rng_percent(rng, 60))
-			wanted[n++] = info(members->item[i].id, (members->item[i].flags & W) | (rng_percent(rng, 70) ? V : L));
+			wanted[n++] = info(members->item[i].id,
+							   (members->item[i].flags & W) | (rng_percent(rng, 70) ? V : L));
 	for (uint32_t k = (uint32_t) rng_below(rng, 4); k > 0; k--)
 		wanted[n++] = info(0, (rng_percent(rng, 70) ? V : L) | (rng_percent(rng, 20) ? W : 0));
 	return n;
 }
 
 static bool
-is_as_wanted(const RaftMembers *members, RaftNodeId highest, const RaftMemberInfo *wanted, uint32_t n)
+is_as_wanted(const RaftMembers *members, RaftNodeId highest, const RaftMemberInfo *wanted,
+			 uint32_t n)
 {
 	if (members->n != n)
 		return false;
@@ -156,7 +163,8 @@ is_as_wanted(const RaftMembers *members, RaftNodeId highest, const RaftMemberInf
 		bool		found = false;
 
 		for (uint32_t k = 0; k < members->n; k++)
-			found = found || (members->item[k].id == id && members->item[k].flags == wanted[i].flags);
+			found = found ||
+				(members->item[k].id == id && members->item[k].flags == wanted[i].flags);
 		if (!found)
 			return false;
 	}
@@ -189,7 +197,8 @@ change_any_to_any(Sim *sim)
 		sim_check(sim, change == RAFT_CONFCHANGE_NEEDED, "a change is refused: %d", change);
 		sim_check(sim, !is_refused(&group, &next), "the core refuses what is wanted");
 		n_wanted_still = raft_confchange_wanted(&group.members, still);
-		sim_check(sim, raft_confchange_begin(&group.members, still, n_wanted_still, &next) == RAFT_CONFCHANGE_NONE,
+		sim_check(sim, raft_confchange_begin(&group.members, still, n_wanted_still,
+											 &next) == RAFT_CONFCHANGE_NONE,
 				  "what is wanted so far is something else");
 		for (int step = 0; step < 3 && group.solo.status.role == RAFT_LEADER; step++)
 		{
@@ -199,7 +208,8 @@ change_any_to_any(Sim *sim)
 			sim_check(sim, !is_refused(&group, &next), "the core refuses step %d", step);
 		}
 		replicate_to(&group, 0);
-		sim_check(sim, is_as_wanted(&group.members, highest, wanted, n_wanted), "the group is another one");
+		sim_check(sim, is_as_wanted(&group.members, highest, wanted, n_wanted),
+				  "the group is another one");
 	}
 }
 
@@ -215,33 +225,40 @@ change_waits(Sim *sim)
 	RaftMembers next;
 	const RaftPeerStatus *peers = group.solo.status.peers;
 
-	sim_check(sim, raft_confchange_begin(&group.members, wanted, 3, &next) == RAFT_CONFCHANGE_NEEDED && next.n == 4 &&
+	sim_check(sim, raft_confchange_begin(&group.members, wanted, 3,
+										 &next) == RAFT_CONFCHANGE_NEEDED && next.n == 4 &&
 			  next.item[2].flags == (V | RAFT_MEMBER_LEAVING) && next.item[3].id == 4 &&
 			  next.item[3].flags == (L | RAFT_MEMBER_JOINING), "the request is another one");
 	sim_check(sim, !is_refused(&group, &next), "the request is refused");
 	replicate_to(&group, 1 << 2 | 1 << 3);
 	sim_check(sim, group.solo.status.may_configure && peers[2].id == 4 && !peers[2].keeps_up &&
-			  !raft_confchange_advance(&group.solo.status, &group.members, &next), "nobody waits for the new one");
+			  !raft_confchange_advance(&group.solo.status, &group.members, &next),
+			  "nobody waits for the new one");
 
 	/* its round takes longer than an election timeout, so the next one would, too */
 	group.solo.now += 2 * SOLO_TIMEOUT;
 	for (RaftNodeId id = 2; id <= 3; id++)
 		solo_receive(&group.solo, solo_ack(id, 2, group.solo.status.last));
 	solo_receive(&group.solo, solo_ack(4, 2, group.solo.status.last));
-	sim_check(sim, peers[2].match == group.solo.status.last && !peers[2].keeps_up, "a slow one keeps up");
+	sim_check(sim, peers[2].match == group.solo.status.last && !peers[2].keeps_up,
+			  "a slow one keeps up");
 	solo_receive(&group.solo, solo_ack(4, 2, group.solo.status.last));
 	sim_check(sim, peers[2].keeps_up, "it does not keep up with nothing");
-	sim_check(sim, raft_confchange_advance(&group.solo.status, &group.members, &next) && next.n == 4 &&
+	sim_check(sim, raft_confchange_advance(&group.solo.status, &group.members, &next) &&
+			  next.n == 4 &&
 			  next.item[0].flags == (V | O) && next.item[2].flags == O && next.item[3].flags == V,
 			  "no joint configuration follows");
 
 	/* another request replaces the first one */
 	wanted[2] = info(3, V);
-	sim_check(sim, raft_confchange_begin(&group.members, wanted, 3, &next) == RAFT_CONFCHANGE_NEEDED && next.n == 3 &&
-			  next.item[2].flags == V && next.highest_id == 4, "what was wanted cannot be taken back");
+	sim_check(sim, raft_confchange_begin(&group.members, wanted, 3,
+										 &next) == RAFT_CONFCHANGE_NEEDED && next.n == 3 &&
+			  next.item[2].flags == V && next.highest_id == 4,
+			  "what was wanted cannot be taken back");
 	sim_check(sim, !is_refused(&group, &next), "it is refused");
 	replicate_to(&group, 0);
-	sim_check(sim, !raft_confchange_advance(&group.solo.status, &group.members, &next), "it continues all the same");
+	sim_check(sim, !raft_confchange_advance(&group.solo.status, &group.members, &next),
+			  "it continues all the same");
 }
 
 /* Impossible changes are refused, each with its reason. */
@@ -257,41 +274,56 @@ change_refused(Sim *sim)
 	RaftStatus	leader = {.may_configure = true, .config = &unnamed};
 
 	forming.item[1].log_id = 0;
-	sim_check(sim, raft_confchange_begin(&joint, wanted, 1, &next) == RAFT_CONFCHANGE_LATER, "during another change");
-	sim_check(sim, raft_confchange_begin(&forming, wanted, 1, &next) == RAFT_CONFCHANGE_LATER, "while a group is formed");
-	sim_check(sim, raft_confchange_begin(&three, wanted, 0, &next) == RAFT_CONFCHANGE_NO_LEADER, "nobody is left");
+	sim_check(sim, raft_confchange_begin(&joint, wanted, 1, &next) == RAFT_CONFCHANGE_LATER,
+			  "during another change");
+	sim_check(sim, raft_confchange_begin(&forming, wanted, 1, &next) == RAFT_CONFCHANGE_LATER,
+			  "while a group is formed");
+	sim_check(sim, raft_confchange_begin(&three, wanted, 0, &next) == RAFT_CONFCHANGE_NO_LEADER,
+			  "nobody is left");
 	wanted[0] = info(3, V | W);
-	sim_check(sim, raft_confchange_begin(&three, wanted, 1, &next) == RAFT_CONFCHANGE_NO_LEADER, "a witness alone");
+	sim_check(sim, raft_confchange_begin(&three, wanted, 1, &next) == RAFT_CONFCHANGE_NO_LEADER,
+			  "a witness alone");
 	wanted[1] = info(7, V);
-	sim_check(sim, raft_confchange_begin(&three, wanted, 2, &next) == RAFT_CONFCHANGE_NO_MEMBER, "nobody has this id");
+	sim_check(sim, raft_confchange_begin(&three, wanted, 2, &next) == RAFT_CONFCHANGE_NO_MEMBER,
+			  "nobody has this id");
 	wanted[1] = info(0, V);
 	wanted[1].log_id = 0;
-	sim_check(sim, raft_confchange_begin(&three, wanted, 2, &next) == RAFT_CONFCHANGE_NO_LOG, "without a log");
+	sim_check(sim, raft_confchange_begin(&three, wanted, 2, &next) == RAFT_CONFCHANGE_NO_LOG,
+			  "without a log");
 	wanted[1] = info(1, V | W);
-	sim_check(sim, raft_confchange_begin(&three, wanted, 2, &next) == RAFT_CONFCHANGE_WITNESS, "a member becomes a witness");
+	sim_check(sim, raft_confchange_begin(&three, wanted, 2, &next) == RAFT_CONFCHANGE_WITNESS,
+			  "a member becomes a witness");
 	for (uint32_t i = 0; i < lengthof(wanted); i++)
 		wanted[i] = info(0, V);
-	sim_check(sim, raft_confchange_begin(&three, wanted, RAFT_MAX_MEMBERS - 3, &next) == RAFT_CONFCHANGE_NEEDED &&
-			  raft_confchange_begin(&three, wanted, RAFT_MAX_MEMBERS - 2, &next) == RAFT_CONFCHANGE_TOO_MANY,
+	sim_check(sim, raft_confchange_begin(&three, wanted, RAFT_MAX_MEMBERS - 3,
+										 &next) == RAFT_CONFCHANGE_NEEDED &&
+			  raft_confchange_begin(&three, wanted, RAFT_MAX_MEMBERS - 2,
+									&next) == RAFT_CONFCHANGE_TOO_MANY,
 			  "more than there is room for");
 	for (uint32_t i = 0; i < 3; i++)
 		wanted[i] = three.item[i];
-	sim_check(sim, raft_confchange_begin(&three, wanted, 3, &next) == RAFT_CONFCHANGE_NONE, "all is as it is wanted");
+	sim_check(sim, raft_confchange_begin(&three, wanted, 3, &next) == RAFT_CONFCHANGE_NONE,
+			  "all is as it is wanted");
 	wanted[1].conninfo = "host=there";
 	wanted[1].conninfo_size = 10;
 	sim_check(sim, raft_confchange_begin(&three, wanted, 3, &next) == RAFT_CONFCHANGE_NEEDED &&
 			  next.item[1].conninfo_size == 10, "a member cannot move");
 	three.item[1] = next.item[1];
 	wanted[1].conninfo = "host=here!";
-	sim_check(sim, raft_confchange_begin(&three, wanted, 3, &next) == RAFT_CONFCHANGE_NEEDED, "it cannot move again");
+	sim_check(sim, raft_confchange_begin(&three, wanted, 3, &next) == RAFT_CONFCHANGE_NEEDED,
+			  "it cannot move again");
 	wanted[1] = three.item[1];
 	wanted[1].name = "y";
-	sim_check(sim, raft_confchange_begin(&three, wanted, 3, &next) == RAFT_CONFCHANGE_NEEDED, "a member keeps its name");
+	sim_check(sim, raft_confchange_begin(&three, wanted, 3, &next) == RAFT_CONFCHANGE_NEEDED,
+			  "a member keeps its name");
 	wanted[1].name = "yy";
 	wanted[1].name_size = 2;
-	sim_check(sim, raft_confchange_begin(&three, wanted, 3, &next) == RAFT_CONFCHANGE_NEEDED, "a member keeps its short name");
-	sim_check(sim, !raft_confchange_advance(&leader, &joint, &next), "a group that is formed changes");
-	sim_check(sim, !raft_members_decode((const uint8_t *) "?", 1, &next), "members are read from nothing");
+	sim_check(sim, raft_confchange_begin(&three, wanted, 3, &next) == RAFT_CONFCHANGE_NEEDED,
+			  "a member keeps its short name");
+	sim_check(sim, !raft_confchange_advance(&leader, &joint, &next),
+			  "a group that is formed changes");
+	sim_check(sim, !raft_members_decode((const uint8_t *) "?", 1, &next),
+			  "members are read from nothing");
 }
 
 /* A removed member is not told if there is no room to remember it. */
@@ -311,10 +343,13 @@ change_full(Sim *sim)
 	for (uint32_t i = 3; i < RAFT_MAX_MEMBERS - 1; i++)
 		next.item[i] = info(i + 2, L);
 	sim_check(sim, !is_refused(&group, &next), "a learner cannot take another one's place");
-	sim_check(sim, group.solo.status.n_peers == RAFT_MAX_MEMBERS - 1, "more peers than there is room for");
+	sim_check(sim, group.solo.status.n_peers == RAFT_MAX_MEMBERS - 1,
+			  "more peers than there is room for");
 }
 
-/* The core refuses any configuration that could lose an entry or a vote, whatever a host proposes. */
+/*
+ * The core refuses any configuration that could lose an entry or a vote, whatever a host proposes.
+ */
 static void
 change_judged(Sim *sim)
 {
@@ -328,8 +363,10 @@ change_judged(Sim *sim)
 		{"a voter comes at once", 4, {IS(1, V), IS(2, V), IS(3, V), IS(5, V)}},
 		{"a voter becomes a learner at once", 3, {IS(1, V), IS(2, V), IS(3, L)}},
 		{"a learner votes at once", 4, {IS(1, V), IS(2, V), IS(3, V), IS(4, V)}},
-		{"one of the voters is not in the outgoing half", 3, {IS(1, V | O), IS(2, V | O), IS(3, V)}},
-		{"the outgoing half has another voter", 4, {IS(1, V | O), IS(2, V | O), IS(3, O), IS(4, V | O)}},
+		{"one of the voters is not in the outgoing half", 3,
+		 {IS(1, V | O), IS(2, V | O), IS(3, V)}},
+		{"the outgoing half has another voter", 4,
+		 {IS(1, V | O), IS(2, V | O), IS(3, O), IS(4, V | O)}},
 		{"a member becomes a witness", 4, {IS(1, V), IS(2, V), IS(3, V | W), IS(4, L)}},
 	};
 	const RaftMember now[] = {IS(1, V), IS(2, V), IS(3, V), IS(4, L)};
@@ -382,12 +419,14 @@ remove_one(Sim *sim, RaftNodeId who)
 	for (RaftNodeId id = 1, n = 0; id <= 3; id++)
 		if (id != who)
 			wanted[n++] = info(id, V);
-	sim_check(sim, raft_confchange_begin(&group.members, wanted, 2, &next) == RAFT_CONFCHANGE_NEEDED, "no change");
+	sim_check(sim, raft_confchange_begin(&group.members, wanted, 2,
+										 &next) == RAFT_CONFCHANGE_NEEDED, "no change");
 	propose(&group, &next);
 	for (int step = 0; step < 2; step++)
 	{
 		replicate_to(&group, 0);
-		sim_check(sim, raft_confchange_advance(&group.solo.status, &group.members, &next), "no step %d", step);
+		sim_check(sim, raft_confchange_advance(&group.solo.status, &group.members, &next),
+				  "no step %d", step);
 		propose(&group, &next);
 	}
 	return group;
@@ -421,12 +460,15 @@ change_removal(Sim *sim)
 	solo_receive(solo, ack);
 	sim_check(sim, solo->status.commit < last, "a removed member decides");
 	solo_receive(solo, solo_ack(2, 2, last));
-	sim_check(sim, solo->status.commit == last && solo->status.n_peers == 2, "it is forgotten before it is told");
+	sim_check(sim, solo->status.commit == last && solo->status.n_peers == 2,
+			  "it is forgotten before it is told");
 	solo_receive(solo, ack);
-	sim_check(sim, solo->status.n_peers == 2, "an answer to an older append is taken for knowledge");
+	sim_check(sim, solo->status.n_peers == 2,
+			  "an answer to an older append is taken for knowledge");
 	for (int i = 0; i < 20 && round_to(solo, 3) == 0; i++)
 		solo_tick(solo);
-	sim_check(sim, solo_must_send(solo, RAFT_MSG_APPEND, 3)->append.commit == last, "it is not told what is committed");
+	sim_check(sim, solo_must_send(solo, RAFT_MSG_APPEND, 3)->append.commit == last,
+			  "it is not told what is committed");
 	ack.round = round_to(solo, 3);
 	solo_receive(solo, ack);
 	sim_check(sim, solo->status.n_peers == 1, "it is told again and again");
@@ -506,7 +548,8 @@ change_removed_may_have_to_lead(Sim *sim)
 	RaftRun		run = {.first = 1, .term = 1};
 	RaftConfig	configs[2] = {
 		{.index = 1, .identified = true, .highest_id = 3, .n_members = 3},
-		{.index = 2, .identified = true, .highest_id = 3, .n_members = 2, .members = {IS(2, V), IS(3, V)}}
+		{.index = 2, .identified = true, .highest_id = 3, .n_members = 2,
+		 .members = {IS(2, V), IS(3, V)}}
 	};
 	RaftBoot	boot = {
 		.term = 1, .first = 1, .last = 2, .commit = 1, .applied = 1, .runs = &run, .n_runs = 1,
@@ -520,14 +563,16 @@ change_removed_may_have_to_lead(Sim *sim)
 	solo = solo_boot_from(sim, &boot);
 	round = solo_begin_prevote(&solo);
 	solo_receive(&solo, solo_vote_reply(RAFT_MSG_PREVOTE_REPLY, 2, 1, round, true));
-	sim_check(sim, solo.status.role == RAFT_PRECANDIDATE, "it counts itself among those of which it is none");
+	sim_check(sim, solo.status.role == RAFT_PRECANDIDATE,
+			  "it counts itself among those of which it is none");
 	solo_receive(&solo, solo_vote_reply(RAFT_MSG_PREVOTE_REPLY, 3, 1, round, true));
 	sim_check(sim, solo.status.role == RAFT_CANDIDATE, "it cannot win");
 
 	boot.commit = 2;
 	solo = solo_boot_from(sim, &boot);
 	solo_tick(&solo);
-	sim_check(sim, solo.status.removed && solo.status.role == RAFT_FOLLOWER, "it disturbs those that continue");
+	sim_check(sim, solo.status.removed && solo.status.role == RAFT_FOLLOWER,
+			  "it disturbs those that continue");
 
 	boot.commit = 1;
 	configs[0].members[0].flags = L;

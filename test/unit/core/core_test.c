@@ -36,7 +36,8 @@
 static void
 core_names(Sim *sim)
 {
-	const char *seen[RAFT_LEADER + 1 + RAFT_MSG_TYPE_MAX + RAFT_ENTRY_KIND_MAX + RAFT_DECODE_MALFORMED + 1];
+	const char *seen[RAFT_LEADER + 1 + RAFT_MSG_TYPE_MAX + RAFT_ENTRY_KIND_MAX +
+					 RAFT_DECODE_MALFORMED + 1];
 	size_t		n = 0;
 
 	for (int role = RAFT_FOLLOWER; role <= RAFT_LEADER; role++)
@@ -55,7 +56,8 @@ core_names(Sim *sim)
 		sim_check(sim, raft_event_name((RaftEventType) type)[0] != '?', "an event without a name");
 	sim_check(sim, raft_role_name((RaftRole) 99)[0] == '?' &&
 			  raft_message_name((RaftMessageType) 99)[0] == '?' &&
-			  raft_entry_kind_name(99) == NULL && raft_entry_kind_name(0) == NULL && raft_event_name((RaftEventType) 99)[0] == '?' &&
+			  raft_entry_kind_name(99) == NULL && raft_entry_kind_name(0) == NULL &&
+			  raft_event_name((RaftEventType) 99)[0] == '?' &&
 			  raft_decode_message((RaftDecodeResult) 99)[0] == '?', "a name for nothing");
 }
 
@@ -76,7 +78,8 @@ core_recording_domain(Sim *sim)
 		size_t		at;
 		RaftDecodeResult result;
 	}			cases[] = {
-		{12, RAFT_DECODE_VERSION}, {RAFT_EVENTLOG_HEADER - 4, RAFT_DECODE_VERSION}, {32, RAFT_DECODE_MALFORMED},
+		{12, RAFT_DECODE_VERSION}, {RAFT_EVENTLOG_HEADER - 4, RAFT_DECODE_VERSION},
+			{32, RAFT_DECODE_MALFORMED},
 		{40, RAFT_DECODE_MALFORMED}
 	};
 
@@ -110,7 +113,8 @@ core_recording_domain(Sim *sim)
 static void
 core_boundary(Sim *sim)
 {
-	RaftConfig	config = {.index = 1, .identified = true, .n_members = 1, .members = {IS(1, RAFT_MEMBER_VOTER)}};
+	RaftConfig	config = {.index = 1, .identified = true, .n_members = 1,
+						  .members = {IS(1, RAFT_MEMBER_VOTER)}};
 	RaftRun		run = {.first = 1, .term = 1};
 	RaftBoot	boot = {
 		.term = 1, .first = 1, .last = 1, .commit = 1, .applied = 1, .runs = &run, .n_runs = 1,
@@ -121,8 +125,10 @@ core_boundary(Sim *sim)
 	RaftEvent	event = {.type = RAFT_EVENT_BOOT, .now = 1, .u.boot = &boot};
 	RaftInit	init = {.self = 1, .boot = 1, .settings = solo.core->settings};
 
-	sim_check(sim, role != NULL && role->u.role.from == RAFT_FOLLOWER && role->u.role.to == RAFT_FOLLOWER &&
-			  role->u.role.term == 1 && role->u.role.leader == 0, "the boot does not tell the role");
+	sim_check(sim, role != NULL && role->u.role.from == RAFT_FOLLOWER &&
+			  role->u.role.to == RAFT_FOLLOWER &&
+			  role->u.role.term == 1 && role->u.role.leader == 0,
+			  "the boot does not tell the role");
 	expect_stop(sim, raft_core_init(solo.core, &init), "init->batch_end != NULL");
 
 	init.batch_end = solo_batch_end;
@@ -196,8 +202,8 @@ core_probe_without_room(Sim *sim)
 	refusal.rejected.room = 0;
 	refusal.round = solo_must_send(&solo, RAFT_MSG_APPEND, 2)->round;
 	solo_receive(&solo, refusal);
-	sim_check(sim, solo.status.peers[0].state == RAFT_PROBE && solo_sent(&solo, RAFT_MSG_APPEND, 2) == NULL,
-			  "it is sent entries");
+	sim_check(sim, solo.status.peers[0].state == RAFT_PROBE &&
+			  solo_sent(&solo, RAFT_MSG_APPEND, 2) == NULL, "it is sent entries");
 	solo_tick(&solo);
 	sim_check(sim, solo_must_send(&solo, RAFT_MSG_APPEND, 2)->n_entries == 0, "not a heartbeat");
 }
@@ -278,11 +284,13 @@ core_roles(Sim *sim)
 	solo_begin_vote(&candidate, 1, 3);
 	solo_become_leader(&leader, 1, 3);
 
-	expect_stop(sim, convert_to(follower.core, RAFT_FOLLOWER, 1, 1), words);	/* a follower of itself */
+	/* a follower of itself */
+	expect_stop(sim, convert_to(follower.core, RAFT_FOLLOWER, 1, 1), words);
 	expect_stop(sim, convert_to(leader.core, RAFT_PRECANDIDATE, 2, 0), words);
 	expect_stop(sim, convert_to(follower.core, RAFT_PRECANDIDATE, 2, 0), words);
 	expect_stop(sim, convert_to(follower.core, RAFT_PRECANDIDATE, 1, 2), words);
-	expect_stop(sim, convert_to(follower.core, RAFT_CANDIDATE, 2, 0), words);	/* without a pre-vote */
+	/* without a pre-vote */
+	expect_stop(sim, convert_to(follower.core, RAFT_CANDIDATE, 2, 0), words);
 	expect_stop(sim, convert_to(asking.core, RAFT_CANDIDATE, 3, 0), words);
 	expect_stop(sim, convert_to(asking.core, RAFT_CANDIDATE, 2, 2), words);
 	expect_stop(sim, convert_to(follower.core, RAFT_LEADER, 1, 1), words);
@@ -325,7 +333,8 @@ static void
 core_configurations(Sim *sim)
 {
 	static const uint8_t voters[] = {
-		RAFT_MEMBER_VOTER, RAFT_MEMBER_VOTER, RAFT_MEMBER_VOTER, RAFT_MEMBER_VOTER, RAFT_MEMBER_VOTER
+		RAFT_MEMBER_VOTER, RAFT_MEMBER_VOTER, RAFT_MEMBER_VOTER, RAFT_MEMBER_VOTER,
+			RAFT_MEMBER_VOTER
 	};
 	Solo		solo = solo_boot(sim, 3, 2, 0, NULL, 0);
 	RaftEntry	entries[3];
@@ -333,8 +342,8 @@ core_configurations(Sim *sim)
 	for (uint32_t i = 0; i < lengthof(entries); i++)
 		entries[i] = config_entry(2, voters, 2 + i);
 	receive_entries(&solo, 2, 1, 1, 1, entries, 3);
-	sim_check(sim, solo.status.last == 4 && solo.status.config->index == 4 && solo.status.config->n_members == 4,
-			  "the newest one does not act");
+	sim_check(sim, solo.status.last == 4 && solo.status.config->index == 4 &&
+			  solo.status.config->n_members == 4, "the newest one does not act");
 
 	/* a new leader replaces the last one */
 	receive_entries(&solo, 3, 3, 2, 1, &(RaftEntry) {.term = 3, .kind = RAFT_ENTRY_NOOP}, 1);
@@ -398,7 +407,8 @@ core_learners(Sim *sim)
 	config.members[0].flags = RAFT_MEMBER_LEARNER;
 	solo = solo_boot_from(sim, &boot);
 	solo_tick(&solo);
-	sim_check(sim, solo.status.role == RAFT_FOLLOWER && solo.actions->n == 0, "a learner campaigns");
+	sim_check(sim, solo.status.role == RAFT_FOLLOWER && solo.actions->n == 0,
+			  "a learner campaigns");
 
 	/* a group of one other node */
 	config.n_members = 1;
@@ -420,21 +430,28 @@ core_full_of_terms(Sim *sim)
 	for (uint32_t i = 0; i < RAFT_MAX_RUNS - 1; i++)
 		terms[i] = 2 + i;
 	solo = solo_boot(sim, 3, RAFT_MAX_RUNS + 1, 0, terms, RAFT_MAX_RUNS - 1);
-	sim_check(sim, solo.status.n_runs == RAFT_MAX_RUNS && solo.status.runs_full, "%u runs", solo.status.n_runs);
+	sim_check(sim, solo.status.n_runs == RAFT_MAX_RUNS && solo.status.runs_full, "%u runs",
+			  solo.status.n_runs);
 	solo_receive(&solo, solo_append(RAFT_MAX_RUNS + 1, RAFT_MAX_RUNS, RAFT_MAX_RUNS, 1, newer, 2));
 	solo_durable(&solo);
 	sim_check(sim, solo.status.last == RAFT_MAX_RUNS + 1 && solo.status.n_runs == RAFT_MAX_RUNS,
 			  "one entry of the last run's term fits, the log ends at %llu",
 			  (unsigned long long) solo.status.last);
-	solo_receive(&solo, solo_append(RAFT_MAX_RUNS + 1, RAFT_MAX_RUNS + 1, RAFT_MAX_RUNS, 1, newer + 1, 1));
+	solo_receive(&solo, solo_append(RAFT_MAX_RUNS + 1, RAFT_MAX_RUNS + 1, RAFT_MAX_RUNS, 1,
+									newer + 1, 1));
 	sim_check(sim, solo.status.last == RAFT_MAX_RUNS + 1 &&
 			  solo_must_send(&solo, RAFT_MSG_ACCEPTED, 2)->accepted.match == RAFT_MAX_RUNS + 1,
 			  "what was not taken is acknowledged");
-	sim_check(sim, solo_must_send(&solo, RAFT_MSG_ACCEPTED, 2)->accepted.room == 0, "the leader is told to continue");
-	solo_receive(&solo, solo_append(RAFT_MAX_RUNS + 1, RAFT_MAX_RUNS + 1, RAFT_MAX_RUNS, 2, NULL, 0));
-	sim_check(sim, solo_must_send(&solo, RAFT_MSG_ACCEPTED, 2)->accepted.room == 0, "a commit makes room for a term");
-	solo_receive(&solo, solo_append(RAFT_MAX_RUNS + 1, RAFT_MAX_RUNS + 1, RAFT_MAX_RUNS, 1, newer + 1, 1));
-	sim_check(sim, solo_must_send(&solo, RAFT_MSG_ACCEPTED, 2)->accepted.room == 0, "the leader is told to continue");
+	sim_check(sim, solo_must_send(&solo, RAFT_MSG_ACCEPTED, 2)->accepted.room == 0,
+			  "the leader is told to continue");
+	solo_receive(&solo, solo_append(RAFT_MAX_RUNS + 1, RAFT_MAX_RUNS + 1, RAFT_MAX_RUNS, 2, NULL,
+									0));
+	sim_check(sim, solo_must_send(&solo, RAFT_MSG_ACCEPTED, 2)->accepted.room == 0,
+			  "a commit makes room for a term");
+	solo_receive(&solo, solo_append(RAFT_MAX_RUNS + 1, RAFT_MAX_RUNS + 1, RAFT_MAX_RUNS, 1,
+									newer + 1, 1));
+	sim_check(sim, solo_must_send(&solo, RAFT_MSG_ACCEPTED, 2)->accepted.room == 0,
+			  "the leader is told to continue");
 	solo_tick(&solo);
 	sim_check(sim, solo.status.role == RAFT_FOLLOWER, "it campaigns without room for a term");
 
@@ -442,7 +459,8 @@ core_full_of_terms(Sim *sim)
 	solo_step(&solo, (RaftEvent) {.type = RAFT_EVENT_APPLIED, .u.applied = {2, 2, false}});
 	solo.core->floor = 2;
 	solo_step(&solo, (RaftEvent) {.type = RAFT_EVENT_COMPACTED, .u.compacted = 2});
-	solo_receive(&solo, solo_append(RAFT_MAX_RUNS + 1, RAFT_MAX_RUNS + 1, RAFT_MAX_RUNS, 1, newer + 1, 1));
+	solo_receive(&solo, solo_append(RAFT_MAX_RUNS + 1, RAFT_MAX_RUNS + 1, RAFT_MAX_RUNS, 1,
+									newer + 1, 1));
 	solo_durable(&solo);
 	sim_check(sim, solo.status.last == RAFT_MAX_RUNS + 2 &&
 			  solo_must_send(&solo, RAFT_MSG_ACCEPTED, 2)->accepted.match == RAFT_MAX_RUNS + 2,
@@ -489,18 +507,21 @@ core_room_for_entries(Sim *sim)
 	solo_receive(&solo, solo_append(2, 1, 1, 1, terms, 2));
 	sim_check(sim, solo.status.last == 3 && answered_room(&solo) == 20, "what is here takes room");
 	solo_receive(&solo, solo_append(2, 3, 2, 1, terms, 1));
-	sim_check(sim, solo.status.last == 3 && answered_room(&solo) == 20, "an entry without room is taken");
+	sim_check(sim, solo.status.last == 3 && answered_room(&solo) == 20,
+			  "an entry without room is taken");
 	solo_receive(&solo, solo_append(2, 9, 2, 1, NULL, 0));
 	sim_check(sim, answered_room(&solo) == 20, "a rejection tells another room");
 
 	/* entries that may be truncated do not count as room before the leader's entries have come */
 	solo.room = 0;
 	solo_receive(&solo, solo_append(3, 1, 1, 1, NULL, 0));
-	sim_check(sim, answered_room(&solo) == RAFT_ROOM_ENOUGH, "entries that may be in conflict are no room");
+	sim_check(sim, answered_room(&solo) == RAFT_ROOM_ENOUGH,
+			  "entries that may be in conflict are no room");
 	solo_receive(&solo, solo_append(3, 9, 3, 1, NULL, 0));
 	sim_check(sim, answered_room(&solo) == 0, "a rejection at the log's end tells of room");
 	solo_receive(&solo, solo_append(3, 2, 3, 1, NULL, 0));
-	sim_check(sim, answered_room(&solo) == RAFT_ROOM_ENOUGH, "a rejection within the log is no room");
+	sim_check(sim, answered_room(&solo) == RAFT_ROOM_ENOUGH,
+			  "a rejection within the log is no room");
 
 	/* then they do: two entries with 8 bytes of data, see solo_batch_end() */
 	solo.room = RAFT_RECORD_HEADER;
@@ -520,7 +541,8 @@ core_blocked_by_runs(Sim *sim)
 	raft_limits.runs = 3;
 	solo = solo_boot(sim, 3, 4, 0, NULL, 0);
 	solo_receive(&solo, solo_append(4, 1, 1, 1, terms, 3));
-	sim_check(sim, solo.status.last == 3 && answered_room(&solo) == 0, "the leader is told to continue");
+	sim_check(sim, solo.status.last == 3 && answered_room(&solo) == 0,
+			  "the leader is told to continue");
 	solo_receive(&solo, solo_append(4, 3, 3, 1, NULL, 0));
 	sim_check(sim, answered_room(&solo) == 0, "a heartbeat is told to continue");
 	solo_receive(&solo, solo_append(4, 3, 3, 3, NULL, 0));
@@ -575,7 +597,8 @@ core_second_leader(Sim *sim)
 	solo_receive(&follower, message);
 	message.from = 3;
 	solo_receive(&follower, message);
-	sim_check(sim, follower.status.leader == 2 && follower.actions->n == 0, "a second leader is followed");
+	sim_check(sim, follower.status.leader == 2 && follower.actions->n == 0,
+			  "a second leader is followed");
 
 	solo_become_leader(&leader, 1, 3);
 	solo_receive(&leader, message);
@@ -606,7 +629,8 @@ core_repeated_reports(Sim *sim)
 {
 	const RaftTerm terms[] = {1, 1, 1};
 	Solo		solo = solo_boot(sim, 3, 1, 0, NULL, 0);
-	RaftInit	init = {.self = 1, .boot = 1, .settings = sim->settings.core, .batch_end = solo_batch_end};
+	RaftInit	init = {.self = 1, .boot = 1, .settings = sim->settings.core,
+						.batch_end = solo_batch_end};
 	RaftStatus	status;
 	uint64_t	round;
 
@@ -626,7 +650,8 @@ core_repeated_reports(Sim *sim)
 
 	/* an append that starts earlier, and of which a part has been dropped here */
 	solo_receive(&solo, solo_append(1, 1, 1, 4, terms, 3));
-	sim_check(sim, solo.status.last == 4 && solo.status.verified == 4, "a compacted entry conflicts");
+	sim_check(sim, solo.status.last == 4 && solo.status.verified == 4,
+			  "a compacted entry conflicts");
 
 	/* the vote request is sent once, and not before the op with the vote is durable */
 	solo = solo_boot(sim, 3, 1, 0, NULL, 0);
@@ -634,7 +659,8 @@ core_repeated_reports(Sim *sim)
 	round = solo_begin_prevote(&solo);
 	solo_receive(&solo, solo_vote_reply(RAFT_MSG_PREVOTE_REPLY, 2, 1, round, true));
 	solo_step(&solo, (RaftEvent) {.type = RAFT_EVENT_WRITE_DURABLE, .u.op = solo.written - 1});
-	sim_check(sim, solo_sent(&solo, RAFT_MSG_VOTE, 0) == NULL, "a request before its vote is durable");
+	sim_check(sim, solo_sent(&solo, RAFT_MSG_VOTE, 0) == NULL,
+			  "a request before its vote is durable");
 	solo_durable(&solo);
 	sim_check(sim, solo_sent(&solo, RAFT_MSG_VOTE, 0) != NULL, "no request");
 	solo_durable(&solo);
@@ -655,8 +681,10 @@ core_overtaken_vote(Sim *sim)
 	solo_receive(&solo, solo_vote_request(2, 2, 1, 1));
 	solo_receive(&solo, solo_vote_request(3, 3, 1, 1));
 	solo_durable(&solo);
-	sim_check(sim, solo_sent(&solo, RAFT_MSG_VOTE_REPLY, 2) == NULL, "a vote of an older term leaves");
-	sim_check(sim, solo_sent(&solo, RAFT_MSG_VOTE_REPLY, 3) != NULL, "the vote of this term does not");
+	sim_check(sim, solo_sent(&solo, RAFT_MSG_VOTE_REPLY, 2) == NULL,
+			  "a vote of an older term leaves");
+	sim_check(sim, solo_sent(&solo, RAFT_MSG_VOTE_REPLY, 3) != NULL,
+			  "the vote of this term does not");
 }
 
 /*
@@ -692,7 +720,8 @@ core_leader_unreachable(Sim *sim)
 	solo_step(&solo, (RaftEvent) {.type = RAFT_EVENT_TICK});	/* too early: nothing happens */
 	sim_check(sim, solo.status.role == RAFT_FOLLOWER && solo.actions->n == 0, "an early tick");
 	solo_receive(&solo, prevote);
-	sim_check(sim, !solo_must_send(&solo, RAFT_MSG_PREVOTE_REPLY, 3)->answer.granted, "the leader is alive");
+	sim_check(sim, !solo_must_send(&solo, RAFT_MSG_PREVOTE_REPLY, 3)->answer.granted,
+			  "the leader is alive");
 	solo_step(&solo, (RaftEvent) {.type = RAFT_EVENT_PEER_UNREACHABLE, .u.peer = 2});
 	sim_check(sim, solo.actions->deadline > solo.now + 200 * MS &&
 			  solo.actions->deadline <= solo.now + 300 * MS, "no election after two heartbeats");
@@ -702,14 +731,17 @@ core_leader_unreachable(Sim *sim)
 			  "a broken connection makes this node forget its leader");
 	solo.now += 1 * MS;
 	solo_receive(&solo, prevote);
-	sim_check(sim, solo_must_send(&solo, RAFT_MSG_PREVOTE_REPLY, 3)->answer.granted, "a leader out of reach is alive");
+	sim_check(sim, solo_must_send(&solo, RAFT_MSG_PREVOTE_REPLY, 3)->answer.granted,
+			  "a leader out of reach is alive");
 
 	/* the leader is heard again: nothing has happened */
 	solo_receive(&solo, solo_append(2, 1, 1, 1, NULL, 0));
-	sim_check(sim, solo.actions->deadline >= solo.now + SOLO_TIMEOUT, "an election against a living leader");
+	sim_check(sim, solo.actions->deadline >= solo.now + SOLO_TIMEOUT,
+			  "an election against a living leader");
 	solo.now += 250 * MS;
 	solo_receive(&solo, prevote);
-	sim_check(sim, !solo_must_send(&solo, RAFT_MSG_PREVOTE_REPLY, 3)->answer.granted, "a leader that was heard is not alive");
+	sim_check(sim, !solo_must_send(&solo, RAFT_MSG_PREVOTE_REPLY, 3)->answer.granted,
+			  "a leader that was heard is not alive");
 }
 
 /* A refused campaign is retried soon, at most three times, and once for all refusals. */
@@ -740,7 +772,8 @@ core_refused_campaigns(Sim *sim)
 	solo_receive(&solo, solo_append(2, 1, 1, 1, NULL, 0));
 	round = solo_begin_prevote(&solo);
 	solo_receive(&solo, solo_vote_reply(RAFT_MSG_PREVOTE_REPLY, 2, 2, round, false));
-	sim_check(sim, solo.actions->deadline <= solo.now + 100 * MS + SOLO_TIMEOUT / 2, "a first refusal");
+	sim_check(sim, solo.actions->deadline <= solo.now + 100 * MS + SOLO_TIMEOUT / 2,
+			  "a first refusal");
 }
 
 /*
@@ -764,9 +797,10 @@ core_many_writes(Sim *sim)
 		solo_step(&solo, (RaftEvent) {.type = RAFT_EVENT_WRITE_DURABLE, .u.op = op});
 		reply = solo_sent(&solo, RAFT_MSG_ACCEPTED, 2);
 		sim_check(sim, solo.status.durable <= 1 + op && solo.status.durable >= last,
-				  "after write %llu of %u the log is durable up to %llu", (unsigned long long) op, n,
-				  (unsigned long long) solo.status.durable);
-		sim_check(sim, reply != NULL && reply->accepted.match <= 1 + op, "what is not durable is acknowledged");
+				  "after write %llu of %u the log is durable up to %llu", (unsigned long long) op,
+				  n, (unsigned long long) solo.status.durable);
+		sim_check(sim, reply != NULL && reply->accepted.match <= 1 + op,
+				  "what is not durable is acknowledged");
 		last = solo.status.durable;
 	}
 	sim_check(sim, last == 1 + n, "what is durable is not known to be");
@@ -780,10 +814,12 @@ core_first_after_compaction(Sim *sim)
 
 	solo_receive(&solo, solo_append(4, 5, 3, 4, NULL, 0));
 	solo_durable(&solo);
-	sim_check(sim, solo_sent(&solo, RAFT_MSG_REJECTED, 2) != NULL, "another entry is taken for the same");
+	sim_check(sim, solo_sent(&solo, RAFT_MSG_REJECTED, 2) != NULL,
+			  "another entry is taken for the same");
 	sim_check(sim, solo.status.verified == 0, "another entry is taken for confirmed");
 	solo_receive(&solo, solo_append(4, 4, 2, 4, (RaftTerm[]) {3}, 1));
-	sim_check(sim, solo.status.last == 5 && raft_core_term_at(solo.core, 5) == 3, "it does not give way");
+	sim_check(sim, solo.status.last == 5 && raft_core_term_at(solo.core, 5) == 3,
+			  "it does not give way");
 }
 
 /*
@@ -799,7 +835,8 @@ core_leader_lacks_committed(Sim *sim)
 
 	solo_receive(&solo, solo_append(1, 1, 1, 4, terms, 3));
 	solo_durable(&solo);
-	sim_check(sim, solo.status.commit == 4, "committed up to %llu", (unsigned long long) solo.status.commit);
+	sim_check(sim, solo.status.commit == 4, "committed up to %llu",
+			  (unsigned long long) solo.status.commit);
 	solo_receive(&solo, solo_append(2, 1, 1, 2, NULL, 0));
 	solo_durable(&solo);
 	sim_check(sim, solo_must_send(&solo, RAFT_MSG_ACCEPTED, 2)->accepted.match == 1,
@@ -868,7 +905,8 @@ core_compacted_below_a_peer(Sim *sim)
 			  "entries that are gone are sent");
 	solo_tick(&solo);
 	sim_check(sim, solo_sent(&solo, RAFT_MSG_APPEND, 2) != NULL &&
-			  solo_must_send(&solo, RAFT_MSG_APPEND, 2)->append.previous == 4, "no heartbeat at the log's begin");
+			  solo_must_send(&solo, RAFT_MSG_APPEND, 2)->append.previous == 4,
+			  "no heartbeat at the log's begin");
 }
 
 /* Answers that match no request are ignored. */

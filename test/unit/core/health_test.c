@@ -30,7 +30,8 @@ begin(Sim *sim)
 static void
 apply(Solo *solo, RaftIndex visible, bool stuck)
 {
-	solo_step(solo, (RaftEvent) {.type = RAFT_EVENT_APPLIED, .u.applied = {visible, visible, stuck}});
+	solo_step(solo, (RaftEvent) {.type = RAFT_EVENT_APPLIED,
+								 .u.applied = {visible, visible, stuck}});
 }
 
 /* A heartbeat that commits up to this index.  Returns the health in the answer. */
@@ -103,14 +104,16 @@ health_follows_replay_lag(Sim *sim)
 
 	sim_check(sim, hear_commit(&solo, 2, false) == RAFT_HEALTHY, "it lags at once");
 	solo_tick(&solo);
-	sim_check(sim, solo.status.health == RAFT_LAGGING, "an entry waits too long, and nobody notices");
+	sim_check(sim, solo.status.health == RAFT_LAGGING,
+			  "an entry waits too long, and nobody notices");
 	sim_check(sim, hear_commit(&solo, 3, false) == RAFT_LAGGING, "the leader is not told");
 	apply(&solo, 2, false);
 	sim_check(sim, hear_commit(&solo, 4, false) == RAFT_LAGGING, "a late entry makes it healthy");
 	apply(&solo, 3, false);
 	sim_check(sim, solo.status.health == RAFT_HEALTHY, "it lags although it has applied in time");
 	apply(&solo, 3, true);
-	sim_check(sim, hear_commit(&solo, 4, false) == RAFT_STUCK, "the leader does not learn that it is stuck");
+	sim_check(sim, hear_commit(&solo, 4, false) == RAFT_STUCK,
+			  "the leader does not learn that it is stuck");
 	apply(&solo, 4, false);
 	solo.now += 2 * MAX_LAG;
 	sim_check(sim, hear_commit(&solo, 4, false) == RAFT_HEALTHY, "it lags with nothing to apply");
@@ -129,22 +132,26 @@ health_defers_campaign(Sim *sim)
 	hear_commit(&solo, 1, true);
 	solo_step(&solo, broken);
 	time = time_to_campaign(&solo);
-	sim_check(sim, time >= 3 * SOLO_TIMEOUT && time < 4 * SOLO_TIMEOUT, "it defers for %llu us", ULL(time));
+	sim_check(sim, time >= 3 * SOLO_TIMEOUT && time < 4 * SOLO_TIMEOUT, "it defers for %llu us",
+			  ULL(time));
 
 	hear_commit(&solo, 1, false);
 	solo_step(&solo, broken);
-	sim_check(sim, time_to_campaign(&solo) <= SOLO_TIMEOUT + MS, "it defers although nobody is healthier");
+	sim_check(sim, time_to_campaign(&solo) <= SOLO_TIMEOUT + MS,
+			  "it defers although nobody is healthier");
 
 	hear_commit(&solo, 1, true);
 	solo.now += SOLO_TIMEOUT;
 	request.type = RAFT_MSG_PREVOTE;
 	solo_receive(&solo, request);
-	sim_check(sim, time_to_campaign(&solo) <= 100 * MS, "it defers to a candidate that lacks its entries");
+	sim_check(sim, time_to_campaign(&solo) <= 100 * MS,
+			  "it defers to a candidate that lacks its entries");
 
 	hear_commit(&solo, 1, true);
 	apply(&solo, 1, false);
 	solo_step(&solo, broken);
-	sim_check(sim, time_to_campaign(&solo) <= SOLO_TIMEOUT + MS, "it defers although it has recovered");
+	sim_check(sim, time_to_campaign(&solo) <= SOLO_TIMEOUT + MS,
+			  "it defers although it has recovered");
 }
 
 /* A leader that serves nobody hands over at once, but only to a peer that is better off. */
@@ -154,18 +161,22 @@ health_moves_the_lead(Sim *sim)
 	Solo		solo = lead(sim);
 
 	apply(&solo, 2, true);
-	sim_check(sim, !hands_over_within(&solo, 5 * T, 2, RAFT_HEALTHY), "to a peer that has not met the entry");
+	sim_check(sim, !hands_over_within(&solo, 5 * T, 2, RAFT_HEALTHY),
+			  "to a peer that has not met the entry");
 	sim_check(sim, hands_over_within(&solo, MS, 3, RAFT_STUCK), "a stuck leader leads on");
 	solo.now += SOLO_TIMEOUT - MS;
 	hear_peer(&solo, 3, 2, RAFT_STUCK, RAFT_ROOM_ENOUGH);
 	solo.now += MS;
 	hear_peer(&solo, 3, 2, RAFT_STUCK, RAFT_ROOM_ENOUGH);
 	hear_peer(&solo, 2, 3, RAFT_STUCK, RAFT_ROOM_ENOUGH);
-	sim_check(sim, solo_action(&solo, RAFT_ACTION_TRANSFER) == NULL, "a failed transfer is retried at once");
+	sim_check(sim, solo_action(&solo, RAFT_ACTION_TRANSFER) == NULL,
+			  "a failed transfer is retried at once");
 
 	solo = lead(sim);
-	sim_check(sim, !hands_over_within(&solo, 5 * T, 4, RAFT_LAGGING), "two lagging nodes take turns");
-	sim_check(sim, hands_over_within(&solo, MS, 4, RAFT_HEALTHY), "a new leader that lags leads on");
+	sim_check(sim, !hands_over_within(&solo, 5 * T, 4, RAFT_LAGGING),
+			  "two lagging nodes take turns");
+	sim_check(sim, hands_over_within(&solo, MS, 4, RAFT_HEALTHY),
+			  "a new leader that lags leads on");
 }
 
 /* A transfer fails open transactions, so a leader that has served waits whether its lag lasts. */
@@ -177,8 +188,10 @@ health_spares_a_serving_leader(Sim *sim)
 	apply(&solo, 5, false);
 	solo_propose(&solo, 1);
 	solo_durable(&solo);
-	sim_check(sim, !hands_over_within(&solo, 10 * SOLO_TIMEOUT, 6, RAFT_HEALTHY), "it hands over too soon");
-	sim_check(sim, hands_over_within(&solo, 2 * MAX_LAG, 6, RAFT_HEALTHY), "it lags, and leads for ever");
+	sim_check(sim, !hands_over_within(&solo, 10 * SOLO_TIMEOUT, 6, RAFT_HEALTHY),
+			  "it hands over too soon");
+	sim_check(sim, hands_over_within(&solo, 2 * MAX_LAG, 6, RAFT_HEALTHY),
+			  "it lags, and leads for ever");
 }
 
 /* Neither a request nor a priority gives the lead to a sick peer. */
@@ -201,7 +214,8 @@ health_guards_transfers(Sim *sim)
 	sim_check(sim, solo_action(&solo, RAFT_ACTION_REFUSED) != NULL, "a request beats health");
 	hear_peer(&solo, 3, 5, RAFT_HEALTHY, RAFT_ROOM_ENOUGH);
 	solo_step(&solo, (RaftEvent) {.type = RAFT_EVENT_RESIGN});
-	sim_check(sim, solo_sent(&solo, RAFT_MSG_TRANSFER, 3) != NULL, "it resigns in favor of a lagging peer");
+	sim_check(sim, solo_sent(&solo, RAFT_MSG_TRANSFER, 3) != NULL,
+			  "it resigns in favor of a lagging peer");
 }
 
 /* Returns the source that the leader's next append names to node 2. */
@@ -237,19 +251,22 @@ health_limits_proposals(Sim *sim)
 
 	hear_peer(&solo, 2, 1, RAFT_STUCK, 1000);
 	hear_peer(&solo, 3, 5, RAFT_HEALTHY, 0);
-	sim_check(sim, raft_core_quorum_room(solo.core) == RAFT_ROOM_ENOUGH, "a healthy peer cannot make room");
+	sim_check(sim, raft_core_quorum_room(solo.core) == RAFT_ROOM_ENOUGH,
+			  "a healthy peer cannot make room");
 	hear_peer(&solo, 3, 1, RAFT_STUCK, 2000);
 	sim_check(sim, raft_core_quorum_room(solo.core) == 2000, "a quorum needs the fullest log");
 	solo_propose(&solo, 2);
 	room = raft_core_quorum_room(solo.core);
-	sim_check(sim, room > 1000 && room <= 2000 - 2 * RAFT_ENTRY_OVERHEAD, "room for %llu bytes", ULL(room));
+	sim_check(sim, room > 1000 && room <= 2000 - 2 * RAFT_ENTRY_OVERHEAD, "room for %llu bytes",
+			  ULL(room));
 	solo_durable(&solo);
 	solo.now += SOLO_TIMEOUT;
 	hear_peer(&solo, 2, 1, RAFT_STUCK, 500);
 	sim_check(sim, raft_core_quorum_room(solo.core) == 500, "a silent peer has room");
 	solo.now += SOLO_TIMEOUT;
 	apply(&solo, 1, false);
-	sim_check(sim, raft_core_quorum_room(solo.core) == RAFT_ROOM_ENOUGH, "a lost quorum counts as a full log");
+	sim_check(sim, raft_core_quorum_room(solo.core) == RAFT_ROOM_ENOUGH,
+			  "a lost quorum counts as a full log");
 }
 
 const SimTest health_tests[] = {

@@ -27,7 +27,8 @@ lesson_timeouts_are_drawn_widely(Sim *sim)
 		shortest = timeout < shortest ? timeout : shortest;
 		longest = timeout > longest ? timeout : longest;
 	}
-	sim_check(sim, shortest >= SOLO_TIMEOUT && longest < 3 * SOLO_TIMEOUT, "timeouts outside of [1, 3)");
+	sim_check(sim, shortest >= SOLO_TIMEOUT && longest < 3 * SOLO_TIMEOUT,
+			  "timeouts outside of [1, 3)");
 	sim_check(sim, shortest < SOLO_TIMEOUT * 6 / 5 && longest > SOLO_TIMEOUT * 14 / 5,
 			  "timeouts from %llu to %llu us", (unsigned long long) shortest,
 			  (unsigned long long) longest);
@@ -155,16 +156,19 @@ lesson_late_votes_count_in_their_term(Sim *sim)
 	uint64_t	votes = solo_begin_vote(&solo, 1, 5);
 
 	solo_begin_prevote(&solo);
-	sim_check(sim, solo.status.role == RAFT_PRECANDIDATE && solo.status.vote == 1, "no new campaign");
+	sim_check(sim, solo.status.role == RAFT_PRECANDIDATE && solo.status.vote == 1,
+			  "no new campaign");
 	solo_receive(&solo, solo_vote_reply(RAFT_MSG_VOTE_REPLY, 2, 2, votes, true));
 	solo_receive(&solo, solo_vote_reply(RAFT_MSG_VOTE_REPLY, 2, 2, votes, true));
 	sim_check(sim, solo.status.role == RAFT_PRECANDIDATE, "two of five elect");
 	solo_receive(&solo, solo_vote_reply(RAFT_MSG_VOTE_REPLY, 3, 2, votes, true));
-	sim_check(sim, solo.status.role == RAFT_LEADER && solo.status.term == 2, "late votes do not count");
+	sim_check(sim, solo.status.role == RAFT_LEADER && solo.status.term == 2,
+			  "late votes do not count");
 
 	/* requests that waited for the disk are sent nevertheless */
 	solo = solo_boot(sim, 3, 1, 0, NULL, 0);
-	solo_receive(&solo, solo_vote_reply(RAFT_MSG_PREVOTE_REPLY, 2, 1, solo_begin_prevote(&solo), true));
+	solo_receive(&solo, solo_vote_reply(RAFT_MSG_PREVOTE_REPLY, 2, 1, solo_begin_prevote(&solo),
+										true));
 	solo_tick(&solo);
 	solo_durable(&solo);
 	votes = solo_must_send(&solo, RAFT_MSG_VOTE, 2)->round;
@@ -192,10 +196,12 @@ lesson_a_gap_is_filled_at_once(Sim *sim)
 	refusal.round = solo_must_send(&solo, RAFT_MSG_APPEND, 2)->round;
 	solo_receive(&solo, refusal);
 	append = solo_must_send(&solo, RAFT_MSG_APPEND, 2);
-	sim_check(sim, append->append.previous == 2 && append->n_entries == 2, "what is missing is not sent");
+	sim_check(sim, append->append.previous == 2 && append->n_entries == 2,
+			  "what is missing is not sent");
 	solo_propose(&solo, 1);
 	append = solo_must_send(&solo, RAFT_MSG_APPEND, 2);
-	sim_check(sim, append->append.previous == 4 && append->n_entries == 1, "what comes waits for an answer");
+	sim_check(sim, append->append.previous == 4 && append->n_entries == 1,
+			  "what comes waits for an answer");
 
 	/* if the logs differ, a probe has to find where */
 	solo_receive(&solo, solo_ack(2, 2, 2));
@@ -226,8 +232,8 @@ lesson_a_lost_message_is_asked_for_soon(Sim *sim)
 	solo_propose(&solo, 1);
 	solo_durable(&solo);
 	sent = solo.now;
-	sim_check(sim, solo_sent(&solo, RAFT_MSG_APPEND, 2) == NULL && solo.status.peers[0].inflight == 1,
-			  "nothing is on its way");
+	sim_check(sim, solo_sent(&solo, RAFT_MSG_APPEND, 2) == NULL &&
+			  solo.status.peers[0].inflight == 1, "nothing is on its way");
 	while (solo_sent(&solo, RAFT_MSG_APPEND, 2) == NULL)
 		solo_tick(&solo);
 	sim_check(sim, solo.now == sent + interval / 4, "asked after %llu us",
@@ -288,8 +294,10 @@ lesson_one_vote_per_term(Sim *sim)
 {
 	Solo		solo = solo_boot(sim, 3, 1, 0, NULL, 0);
 
-	sim_check(sim, votes_for(&solo, solo_vote_request(2, 2, 1, 1)), "the first candidate gets no vote");
-	sim_check(sim, !votes_for(&solo, solo_vote_request(3, 2, 1, 1)), "a second candidate gets a vote");
+	sim_check(sim, votes_for(&solo, solo_vote_request(2, 2, 1, 1)),
+			  "the first candidate gets no vote");
+	sim_check(sim, !votes_for(&solo, solo_vote_request(3, 2, 1, 1)),
+			  "a second candidate gets a vote");
 	sim_check(sim, votes_for(&solo, solo_vote_request(2, 2, 1, 1)), "the vote is not confirmed");
 
 	/* the same after a restart */
@@ -331,15 +339,19 @@ lesson_vote_waits_for_the_disk(Sim *sim)
 	uint64_t	round;
 
 	solo_receive(&voter, solo_vote_request(2, 2, 1, 1));
-	sim_check(sim, solo_sent(&voter, RAFT_MSG_VOTE_REPLY, 0) == NULL, "a vote left before it was durable");
+	sim_check(sim, solo_sent(&voter, RAFT_MSG_VOTE_REPLY, 0) == NULL,
+			  "a vote left before it was durable");
 	solo_durable(&voter);
-	sim_check(sim, solo_sent(&voter, RAFT_MSG_VOTE_REPLY, 2) != NULL, "the durable vote does not leave");
+	sim_check(sim, solo_sent(&voter, RAFT_MSG_VOTE_REPLY, 2) != NULL,
+			  "the durable vote does not leave");
 
 	round = solo_begin_prevote(&candidate);
 	solo_receive(&candidate, solo_vote_reply(RAFT_MSG_PREVOTE_REPLY, 2, 1, round, true));
-	sim_check(sim, solo_sent(&candidate, RAFT_MSG_VOTE, 0) == NULL, "a request left before our vote was durable");
+	sim_check(sim, solo_sent(&candidate, RAFT_MSG_VOTE, 0) == NULL,
+			  "a request left before our vote was durable");
 	solo_durable(&candidate);
-	sim_check(sim, solo_sent(&candidate, RAFT_MSG_VOTE, 3) != NULL, "the vote request does not leave");
+	sim_check(sim, solo_sent(&candidate, RAFT_MSG_VOTE, 3) != NULL,
+			  "the vote request does not leave");
 }
 
 /* A pre-vote changes nothing.  A node that hears its leader refuses it. */
@@ -351,11 +363,14 @@ lesson_prevote_changes_nothing(Sim *sim)
 
 	prevote.type = RAFT_MSG_PREVOTE;
 	solo_receive(&solo, prevote);
-	sim_check(sim, solo.status.term == 1 && solo.status.vote == 0, "a pre-vote changed term or vote");
-	sim_check(sim, solo_must_send(&solo, RAFT_MSG_PREVOTE_REPLY, 3)->answer.granted, "a pre-vote is refused without reason");
+	sim_check(sim, solo.status.term == 1 && solo.status.vote == 0,
+			  "a pre-vote changed term or vote");
+	sim_check(sim, solo_must_send(&solo, RAFT_MSG_PREVOTE_REPLY, 3)->answer.granted,
+			  "a pre-vote is refused without reason");
 	solo_receive(&solo, solo_append(1, 1, 1, 1, NULL, 0));
 	solo_receive(&solo, prevote);
-	sim_check(sim, !solo_must_send(&solo, RAFT_MSG_PREVOTE_REPLY, 3)->answer.granted, "a pre-vote is granted against a live leader");
+	sim_check(sim, !solo_must_send(&solo, RAFT_MSG_PREVOTE_REPLY, 3)->answer.granted,
+			  "a pre-vote is granted against a live leader");
 }
 
 /* A leader that does not hear from a quorum steps down, and refuses proposals. */
@@ -419,7 +434,8 @@ lesson_late_answers_unseat_nobody(Sim *sim)
 	while (solo.now < start + 20 * SOLO_TIMEOUT)
 	{
 		solo_tick(&solo);
-		sim_check(sim, solo.status.role == RAFT_LEADER, "the leader gives up %llu ms after an answer",
+		sim_check(sim, solo.status.role == RAFT_LEADER,
+				  "the leader gives up %llu ms after an answer",
 				  (unsigned long long) ((solo.now - answered) / MS));
 		if (solo.now < answered + SOLO_TIMEOUT * 3 / 2)
 			continue;
@@ -456,7 +472,8 @@ lesson_stale_reply_is_dropped(Sim *sim)
 	solo_receive(&solo, solo_ack(2, 3, 2));
 	sim_check(sim, solo.status.peers[0].match == 5, "a late acknowledgement took match back");
 	solo_receive(&solo, solo_ack(3, 3, 500));
-	sim_check(sim, solo.status.commit == 5, "an acknowledgement of entries that do not exist counts");
+	sim_check(sim, solo.status.commit == 5,
+			  "an acknowledgement of entries that do not exist counts");
 }
 
 /* An old, shorter append that arrives late never truncates the log. */
@@ -497,7 +514,8 @@ lesson_only_what_the_leader_confirmed_counts(Sim *sim)
 
 	/* a heartbeat is checked like any append: its previous entry does not exist here */
 	solo_receive(&solo, solo_append(3, 5, 3, 5, NULL, 0));
-	sim_check(sim, solo_sent(&solo, RAFT_MSG_REJECTED, 2) != NULL, "a heartbeat skips the check of the previous entry");
+	sim_check(sim, solo_sent(&solo, RAFT_MSG_REJECTED, 2) != NULL,
+			  "a heartbeat skips the check of the previous entry");
 	sim_check(sim, solo.status.commit == 1, "a rejected heartbeat moved commit");
 }
 
@@ -513,7 +531,8 @@ lesson_acknowledgement_waits_for_the_disk(Sim *sim)
 	{
 		solo_receive(&solo, solo_append(2, 1, 1, 1, terms, 2));
 		reply = solo_sent(&solo, RAFT_MSG_ACCEPTED, 2);
-		sim_check(sim, reply == NULL || reply->accepted.match == 1, "acknowledged before it was durable");
+		sim_check(sim, reply == NULL || reply->accepted.match == 1,
+				  "acknowledged before it was durable");
 	}
 	solo_durable(&solo);
 	reply = solo_sent(&solo, RAFT_MSG_ACCEPTED, 2);
@@ -606,7 +625,8 @@ lesson_backup_skips_whole_terms(Sim *sim)
 		terms[i] = i < 50 ? 2 : 3;
 	solo = solo_boot(sim, 3, 4, 0, terms, lengthof(terms));
 	solo_receive(&solo, solo_append(5, 150, 2, 1, NULL, 0));
-	sim_check(sim, solo_sent(&solo, RAFT_MSG_REJECTED, 2) == NULL, "a rejection of term 5 left before the term was durable");
+	sim_check(sim, solo_sent(&solo, RAFT_MSG_REJECTED, 2) == NULL,
+			  "a rejection of term 5 left before the term was durable");
 	solo_durable(&solo);
 	sim_check(sim, solo_sent(&solo, RAFT_MSG_REJECTED, 2) != NULL &&
 			  solo_must_send(&solo, RAFT_MSG_REJECTED, 2)->rejected.hint == 51,
@@ -657,22 +677,29 @@ const SimTest lesson_core_tests[] = {
 	{"lesson_higher_term_steps_down", "lesson", 0, 5, lesson_higher_term_steps_down},
 	{"lesson_timer_restarts_only_on_reason", "lesson", 0, 5, lesson_timer_restarts_only_on_reason},
 	{"lesson_late_prevotes_count", "lesson", 0, 5, lesson_late_prevotes_count},
-	{"lesson_late_votes_count_in_their_term", "lesson", 0, 5, lesson_late_votes_count_in_their_term},
+	{"lesson_late_votes_count_in_their_term", "lesson", 0, 5,
+	 lesson_late_votes_count_in_their_term},
 	{"lesson_a_gap_is_filled_at_once", "lesson", 0, 1, lesson_a_gap_is_filled_at_once},
-	{"lesson_a_lost_message_is_asked_for_soon", "lesson", 0, 1, lesson_a_lost_message_is_asked_for_soon},
+	{"lesson_a_lost_message_is_asked_for_soon", "lesson", 0, 1,
+	 lesson_a_lost_message_is_asked_for_soon},
 	{"lesson_late_vote_is_not_counted", "lesson", 0, 5, lesson_late_vote_is_not_counted},
 	{"lesson_one_vote_per_term", "lesson", 0, 5, lesson_one_vote_per_term},
 	{"lesson_vote_compares_term_then_index", "lesson", 0, 5, lesson_vote_compares_term_then_index},
 	{"lesson_vote_waits_for_the_disk", "lesson", 0, 5, lesson_vote_waits_for_the_disk},
 	{"lesson_prevote_changes_nothing", "lesson", 0, 5, lesson_prevote_changes_nothing},
-	{"lesson_leader_without_quorum_steps_down", "lesson", 0, 5, lesson_leader_without_quorum_steps_down},
+	{"lesson_leader_without_quorum_steps_down", "lesson", 0, 5,
+	 lesson_leader_without_quorum_steps_down},
 	{"lesson_only_answers_keep_a_leader", "lesson", 0, 5, lesson_only_answers_keep_a_leader},
 	{"lesson_late_answers_unseat_nobody", "lesson", 0, 5, lesson_late_answers_unseat_nobody},
 	{"lesson_stale_reply_is_dropped", "lesson", 0, 5, lesson_stale_reply_is_dropped},
-	{"lesson_late_short_append_never_truncates", "lesson", 0, 5, lesson_late_short_append_never_truncates},
-	{"lesson_only_what_the_leader_confirmed_counts", "lesson", 0, 5, lesson_only_what_the_leader_confirmed_counts},
-	{"lesson_acknowledgement_waits_for_the_disk", "lesson", 0, 5, lesson_acknowledgement_waits_for_the_disk},
-	{"lesson_old_term_is_not_committed_by_counting", "lesson", 0, 5, lesson_old_term_is_not_committed_by_counting},
+	{"lesson_late_short_append_never_truncates", "lesson", 0, 5,
+	 lesson_late_short_append_never_truncates},
+	{"lesson_only_what_the_leader_confirmed_counts", "lesson", 0, 5,
+	 lesson_only_what_the_leader_confirmed_counts},
+	{"lesson_acknowledgement_waits_for_the_disk", "lesson", 0, 5,
+	 lesson_acknowledgement_waits_for_the_disk},
+	{"lesson_old_term_is_not_committed_by_counting", "lesson", 0, 5,
+	 lesson_old_term_is_not_committed_by_counting},
 	{"lesson_leader_counts_its_disk_only", "lesson", 0, 5, lesson_leader_counts_its_disk_only},
 	{"lesson_majority_counts_oneself", "lesson", 0, 5, lesson_majority_counts_oneself},
 	{"lesson_backup_skips_whole_terms", "lesson", 0, 5, lesson_backup_skips_whole_terms},

@@ -33,7 +33,8 @@ boot_members(Sim *sim, const RaftMember *members, uint32_t n, bool identified)
 
 /* All nodes in the list grant the request of this round. */
 static void
-grant(Solo *solo, RaftMessageType type, RaftTerm term, uint64_t round, const RaftNodeId *from, uint32_t n)
+grant(Solo *solo, RaftMessageType type, RaftTerm term, uint64_t round, const RaftNodeId *from,
+	  uint32_t n)
 {
 	for (uint32_t i = 0; i < n; i++)
 		solo_receive(solo, solo_vote_reply(type, from[i], term, round, true));
@@ -92,15 +93,19 @@ membership_formation(Sim *sim)
 	solo_receive(&solo, solo_ack(2, 2, 2));
 	sim_check(sim, solo.status.commit == 1, "two of three that never met commit");
 	propose(&solo, &named);
-	sim_check(sim, refused(&solo, RAFT_REFUSED_CONFIG_EARLY), "a configuration before a commit in its term");
+	sim_check(sim, refused(&solo, RAFT_REFUSED_CONFIG_EARLY),
+			  "a configuration before a commit in its term");
 	solo_receive(&solo, solo_ack(3, 2, 2));
 	sim_check(sim, solo.status.commit == 2, "all three do not commit");
 	other = solo_config(0, (const RaftMember[]) {IS(1, V), IS(2, V), IS(4, V)}, 3, 77);
 	propose(&solo, &other);
-	sim_check(sim, refused(&solo, RAFT_REFUSED_CONFIG_INVALID), "a group that is formed gets another member");
-	other = solo_config(0, (const RaftMember[]) {IS(1, V), IS(2, V), IS(3, RAFT_MEMBER_LEARNER)}, 3, 77);
+	sim_check(sim, refused(&solo, RAFT_REFUSED_CONFIG_INVALID),
+			  "a group that is formed gets another member");
+	other = solo_config(0, (const RaftMember[]) {IS(1, V), IS(2, V), IS(3, RAFT_MEMBER_LEARNER)}, 3,
+						77);
 	propose(&solo, &other);
-	sim_check(sim, refused(&solo, RAFT_REFUSED_CONFIG_INVALID), "a voter of a group that is formed becomes a learner");
+	sim_check(sim, refused(&solo, RAFT_REFUSED_CONFIG_INVALID),
+			  "a voter of a group that is formed becomes a learner");
 
 	propose(&solo, &named);
 	sim_check(sim, solo.status.config->index == 3 && solo.status.config->identified &&
@@ -154,7 +159,8 @@ membership_of_one(Sim *sim)
 	solo_durable(&solo);
 	propose(&solo, &named);
 	solo_durable(&solo);
-	sim_check(sim, solo.status.commit == 3 && solo.status.config->identified, "it is not committed");
+	sim_check(sim, solo.status.commit == 3 && solo.status.config->identified,
+			  "it is not committed");
 }
 
 /* What a leader may propose, and when. */
@@ -192,9 +198,11 @@ membership_proposals(Sim *sim)
 
 	propose(&solo, &entry);
 	sim_check(sim, solo_action(&solo, RAFT_ACTION_PLACED) != NULL &&
-			  solo_sent(&solo, RAFT_MSG_APPEND, 2) != NULL, "the configuration is not placed and sent");
+			  solo_sent(&solo, RAFT_MSG_APPEND, 2) != NULL,
+			  "the configuration is not placed and sent");
 	propose(&solo, &entry);
-	sim_check(sim, refused(&solo, RAFT_REFUSED_CONFIG_EARLY), "a second one before the first is committed");
+	sim_check(sim, refused(&solo, RAFT_REFUSED_CONFIG_EARLY),
+			  "a second one before the first is committed");
 	solo_durable(&solo);
 	solo_receive(&solo, solo_ack(2, 2, 3));
 	for (RaftIndex i = 4; i < 4 + 2 * RAFT_MAX_CONFIGS; i++)
@@ -255,7 +263,8 @@ membership_strangers(Sim *sim)
 	solo_receive(&solo, message);
 	solo_durable(&solo);
 	sim_check(sim, solo_sent(&solo, RAFT_MSG_VOTE_REPLY, 7) != NULL &&
-			  solo_must_send(&solo, RAFT_MSG_VOTE_REPLY, 7)->answer.granted, "a candidate that it does not know gets no vote");
+			  solo_must_send(&solo, RAFT_MSG_VOTE_REPLY, 7)->answer.granted,
+			  "a candidate that it does not know gets no vote");
 
 	/* a grant by an unknown node is not a vote, and its acknowledgement does not count */
 	round = solo_begin_prevote(&solo);
@@ -270,7 +279,8 @@ membership_strangers(Sim *sim)
 	solo_receive(&solo, message);
 	solo_durable(&solo);
 	sim_check(sim, solo.status.leader == 8 && solo.status.last == 3 && solo.status.commit == 3 &&
-			  solo_sent(&solo, RAFT_MSG_ACCEPTED, 8) != NULL, "a leader that it does not know is not followed");
+			  solo_sent(&solo, RAFT_MSG_ACCEPTED, 8) != NULL,
+			  "a leader that it does not know is not followed");
 	sim_check(sim, solo.status.config->index == 2 && solo.status.config->members[1].id == 7,
 			  "it does not learn who is in the group");
 	campaign(&solo, (RaftNodeId[]) {2, 3}, 2);
@@ -288,13 +298,15 @@ static void
 membership_told_once(Sim *sim)
 {
 	Solo		solo = boot_members(sim, three, 3, true);
-	RaftEntry	entries[3] = {solo_config(2, three, 3, 1), solo_config(2, three, 3, 2), solo_config(2, three, 3, 3)};
+	RaftEntry	entries[3] = {solo_config(2, three, 3, 1), solo_config(2, three, 3, 2),
+							  solo_config(2, three, 3, 3)};
 	RaftMessage message = solo_append(2, 1, 1, 1, NULL, 0);
 	const RaftAction *last;
 
 	sim_check(sim, solo_action(&solo, RAFT_ACTION_CONFIG) != NULL &&
 			  solo_action(&solo, RAFT_ACTION_CONFIG)->u.config.index == 1 &&
-			  solo_action(&solo, RAFT_ACTION_CONFIG)->u.config.term == 1, "the first one is not told");
+			  solo_action(&solo, RAFT_ACTION_CONFIG)->u.config.term == 1,
+			  "the first one is not told");
 	message.entries = entries;
 	message.n_entries = 3;
 	solo_receive(&solo, message);
@@ -331,7 +343,8 @@ membership_boot_with_several(Sim *sim)
 {
 	RaftRun		run = {.first = 5, .term = 2};
 	RaftConfig	configs[] = {
-		{.index = 3, .identified = true, .n_members = 3}, {.index = 6, .identified = true, .n_members = 3}
+		{.index = 3, .identified = true, .n_members = 3},
+			{.index = 6, .identified = true, .n_members = 3}
 	};
 	RaftBoot	boot = {
 		.term = 2, .first = 5, .last = 7, .base_term = 2, .commit = 4, .applied = 4,
@@ -381,12 +394,15 @@ membership_progress_follows(Sim *sim)
 	solo_receive(&solo, solo_ack(2, 2, 2));
 	solo_receive(&solo, solo_ack(3, 2, 2));
 	change_members(&solo, now, 4);
-	sim_check(sim, solo.status.n_peers == 4 && peers[0].id == 2 && peers[1].id == 3 && peers[2].id == 4 &&
-			  peers[3].id == 5, "not the members of the configuration and the former one, in their order");
+	sim_check(sim, solo.status.n_peers == 4 && peers[0].id == 2 && peers[1].id == 3 &&
+			  peers[2].id == 4 &&
+			  peers[3].id == 5,
+			  "not the members of the configuration and the former one, in their order");
 	sim_check(sim, peers[0].match == 2 && peers[0].state == RAFT_REPLICATE && peers[0].contact != 0,
 			  "what was known of a member is forgotten");
 	sim_check(sim, peers[2].match == 0 && peers[2].flags == RAFT_MEMBER_LEARNER &&
-			  peers[3].match == 0 && peers[3].state == RAFT_PROBE, "something is known of a new one");
+			  peers[3].match == 0 && peers[3].state == RAFT_PROBE,
+			  "something is known of a new one");
 
 	solo_durable(&solo);
 	solo_receive(&solo, solo_ack(3, 2, 3));
@@ -427,10 +443,12 @@ membership_former_session(Sim *sim)
 	sim_check(sim, peers[0].id == 2 && peers[0].match == 0, "it does not begin anew");
 
 	solo_receive(&solo, late);
-	sim_check(sim, peers[0].match == 0 && peers[0].contact == 0, "an answer of the former session counts");
+	sim_check(sim, peers[0].match == 0 && peers[0].contact == 0,
+			  "an answer of the former session counts");
 	refusal.round = late.round;
 	solo_receive(&solo, refusal);
-	sim_check(sim, peers[0].next == 6 && peers[0].contact == 0, "a refusal of the former session counts");
+	sim_check(sim, peers[0].next == 6 && peers[0].contact == 0,
+			  "a refusal of the former session counts");
 
 	solo_tick(&solo);
 	late = solo_ack(2, 2, 5);
@@ -447,9 +465,11 @@ static void
 membership_joining_alone(Sim *sim)
 {
 	RaftRun		run = {.first = 1, .term = 1};
-	RaftConfig	config = {.index = 1, .identified = true, .n_members = 2, .members = {IS(2, V), IS(3, V)}};
+	RaftConfig	config = {.index = 1, .identified = true, .n_members = 2,
+						  .members = {IS(2, V), IS(3, V)}};
 	RaftBoot	boot = {
-		.term = 1, .first = 1, .last = 1, .runs = &run, .n_runs = 1, .configs = &config, .n_configs = 1
+		.term = 1, .first = 1, .last = 1, .runs = &run, .n_runs = 1, .configs = &config,
+			.n_configs = 1
 	};
 	Solo		solo = solo_boot_from(sim, &boot);
 
@@ -457,7 +477,8 @@ membership_joining_alone(Sim *sim)
 	{
 		solo.now = solo.actions->deadline;
 		solo_step(&solo, (RaftEvent) {.type = RAFT_EVENT_TICK});
-		sim_check(sim, solo.status.role == RAFT_FOLLOWER && solo_action(&solo, RAFT_ACTION_SEND) == NULL,
+		sim_check(sim, solo.status.role == RAFT_FOLLOWER &&
+				  solo_action(&solo, RAFT_ACTION_SEND) == NULL,
 				  "a node campaigns that has just joined");
 	}
 }

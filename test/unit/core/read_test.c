@@ -68,8 +68,10 @@ read_needs_new_answers(Sim *sim)
 
 	early.round = solo.core->round;
 	read_at(&solo, FIRST_CONTEXT);
-	sim_check(sim, answer(&solo, FIRST_CONTEXT) == UINT64_MAX, "a read is answered without asking anybody");
-	sim_check(sim, solo_sent(&solo, RAFT_MSG_APPEND, 5) != NULL, "the others are not asked at once");
+	sim_check(sim, answer(&solo, FIRST_CONTEXT) == UINT64_MAX,
+			  "a read is answered without asking anybody");
+	sim_check(sim, solo_sent(&solo, RAFT_MSG_APPEND, 5) != NULL,
+			  "the others are not asked at once");
 	answer_all(&solo, 2, 2);
 	solo_receive(&solo, early);
 	sim_check(sim, answer(&solo, FIRST_CONTEXT) == UINT64_MAX, "an old answer confirms a read");
@@ -88,17 +90,21 @@ read_shares_rounds(Sim *sim)
 	for (uint64_t i = 1; i <= 20; i++)
 	{
 		read_at(&solo, FIRST_CONTEXT + i);
-		sim_check(sim, solo_sent(&solo, RAFT_MSG_APPEND, 0) == NULL, "each read has a round of its own");
+		sim_check(sim, solo_sent(&solo, RAFT_MSG_APPEND, 0) == NULL,
+				  "each read has a round of its own");
 		request.round = i;
 		solo_receive(&solo, request);
-		sim_check(sim, solo_sent(&solo, RAFT_MSG_APPEND, 0) == NULL, "each read of a peer has a round of its own");
+		sim_check(sim, solo_sent(&solo, RAFT_MSG_APPEND, 0) == NULL,
+				  "each read of a peer has a round of its own");
 	}
 	answer_all(&solo, 2, 2);
 	sim_check(sim, answer(&solo, FIRST_CONTEXT) == 2, "the first round ends without an answer");
-	sim_check(sim, solo_sent(&solo, RAFT_MSG_APPEND, 2) != NULL, "the reads that wait get no round");
+	sim_check(sim, solo_sent(&solo, RAFT_MSG_APPEND, 2) != NULL,
+			  "the reads that wait get no round");
 	answer_all(&solo, 2, 2);
 	sim_check(sim, answer(&solo, FIRST_CONTEXT + 20) == 2, "the newest read is not answered");
-	sim_check(sim, solo_must_send(&solo, RAFT_MSG_READ_INDEX, 3)->round == 20, "the newest read of a peer is not answered");
+	sim_check(sim, solo_must_send(&solo, RAFT_MSG_READ_INDEX, 3)->round == 20,
+			  "the newest read of a peer is not answered");
 	solo_tick(&solo);
 	sim_check(sim, solo_action(&solo, RAFT_ACTION_READ) == NULL, "a read is answered twice");
 }
@@ -129,12 +135,17 @@ read_waits_for_commit(Sim *sim)
 	solo_durable(&solo);
 	read_at(&solo, FIRST_CONTEXT);
 	answer_all(&solo, 2, 1);
-	sim_check(sim, answer(&solo, FIRST_CONTEXT) == UINT64_MAX, "a read before a commit in the leader's own term");
+	sim_check(sim, answer(&solo, FIRST_CONTEXT) == UINT64_MAX,
+			  "a read before a commit in the leader's own term");
 	answer_all(&solo, 2, 4);
-	sim_check(sim, answer(&solo, FIRST_CONTEXT) == 4, "a read does not contain what older leaders have committed");
+	sim_check(sim, answer(&solo, FIRST_CONTEXT) == 4,
+			  "a read does not contain what older leaders have committed");
 }
 
-/* A round that begins during a transfer leaves the successor alone, whose campaign a heartbeat would end. */
+/*
+ * A round that begins during a transfer leaves the successor alone, whose campaign a heartbeat
+ * would end.
+ */
 static void
 read_during_transfer(Sim *sim)
 {
@@ -145,8 +156,8 @@ read_during_transfer(Sim *sim)
 	solo_step(&solo, (RaftEvent) {.type = RAFT_EVENT_TRANSFER, .u.peer = 2});
 	answer_all(&solo, 3, 2);
 	sim_check(sim, answer(&solo, FIRST_CONTEXT) == 2, "a read does not end");
-	sim_check(sim, solo_sent(&solo, RAFT_MSG_APPEND, 2) == NULL && solo_sent(&solo, RAFT_MSG_APPEND, 3) != NULL,
-			  "the successor gets a heartbeat");
+	sim_check(sim, solo_sent(&solo, RAFT_MSG_APPEND, 2) == NULL &&
+			  solo_sent(&solo, RAFT_MSG_APPEND, 3) != NULL, "the successor gets a heartbeat");
 }
 
 /* The answers of a peer that has lost its log, and perhaps its vote, confirm nothing. */
@@ -160,9 +171,11 @@ read_lost_peer(Sim *sim)
 	solo_tick(&solo);
 	read_at(&solo, FIRST_CONTEXT);
 	answer_all(&solo, 2, 2);
-	sim_check(sim, answer(&solo, FIRST_CONTEXT) == UINT64_MAX && solo.status.lease_until == 0, "it confirms a read");
+	sim_check(sim, answer(&solo, FIRST_CONTEXT) == UINT64_MAX && solo.status.lease_until == 0,
+			  "it confirms a read");
 	answer_all(&solo, 3, 2);
-	sim_check(sim, answer(&solo, FIRST_CONTEXT) == 2 && solo.status.lease_until != 0, "the other one does not");
+	sim_check(sim, answer(&solo, FIRST_CONTEXT) == 2 && solo.status.lease_until != 0,
+			  "the other one does not");
 }
 
 static void
@@ -176,44 +189,56 @@ read_refused(Sim *sim)
 	solo = lead(sim, 3, 0);
 	request.from = 7;
 	solo_receive(&solo, request);
-	sim_check(sim, solo_must_send(&solo, RAFT_MSG_READ_INDEX, 7)->read_index.index == 0, "a stranger may read");
+	sim_check(sim, solo_must_send(&solo, RAFT_MSG_READ_INDEX, 7)->read_index.index == 0,
+			  "a stranger may read");
 	request.from = 3;
 	solo.core->progress[1].flags = 0;
 	solo_receive(&solo, request);
-	sim_check(sim, solo_must_send(&solo, RAFT_MSG_READ_INDEX, 3)->read_index.index == 0, "a removed member may read");
+	sim_check(sim, solo_must_send(&solo, RAFT_MSG_READ_INDEX, 3)->read_index.index == 0,
+			  "a removed member may read");
 	solo = lead(sim, 3, 0);
 	solo_step(&solo, (RaftEvent) {.type = RAFT_EVENT_TRANSFER, .u.peer = 2});
 	solo_receive(&solo, request);
-	sim_check(sim, solo_must_send(&solo, RAFT_MSG_READ_INDEX, 3)->read_index.index == 0, "a leader that hands over takes a read");
+	sim_check(sim, solo_must_send(&solo, RAFT_MSG_READ_INDEX, 3)->read_index.index == 0,
+			  "a leader that hands over takes a read");
 	read_at(&solo, FIRST_CONTEXT);
 	sim_check(sim, answer(&solo, FIRST_CONTEXT) == 0, "it takes one of its own clients");
 	solo_step(&solo, (RaftEvent) {.type = RAFT_EVENT_WRITE_FAILED, .u.op = solo.written});
 	read_at(&solo, FIRST_CONTEXT + 1);
-	sim_check(sim, answer(&solo, FIRST_CONTEXT + 1) == 0, "a node whose disk has failed takes a read");
+	sim_check(sim, answer(&solo, FIRST_CONTEXT + 1) == 0,
+			  "a node whose disk has failed takes a read");
 	solo = solo_boot(sim, 1, 1, 0, NULL, 0);
 	solo_tick(&solo);
 	solo_durable(&solo);
 	solo_durable(&solo);
 	read_at(&solo, FIRST_CONTEXT);
-	sim_check(sim, answer(&solo, FIRST_CONTEXT) == 2, "a node without peers does not answer at once");
+	sim_check(sim, answer(&solo, FIRST_CONTEXT) == 2,
+			  "a node without peers does not answer at once");
 }
 
-/* A follower asks its leader.  An answer to an earlier start, or to a read that was never asked, is ignored. */
+/*
+ * A follower asks its leader.  An answer to an earlier start, or to a read that was never asked, is
+ * ignored.
+ */
 static void
 read_by_follower(Sim *sim)
 {
 	Solo		solo = solo_boot(sim, 3, 2, 0, NULL, 0);
-	RaftMessage reply = {.type = RAFT_MSG_READ_INDEX, .from = 2, .term = 2, .read_index = {.index = 9}};
+	RaftMessage reply = {.type = RAFT_MSG_READ_INDEX, .from = 2, .term = 2,
+						 .read_index = {.index = 9}};
 
 	solo_receive(&solo, solo_append(2, 1, 1, 1, NULL, 0));
 	read_at(&solo, FIRST_CONTEXT);
-	sim_check(sim, solo_must_send(&solo, RAFT_MSG_READ, 2)->round == FIRST_CONTEXT, "the leader is not asked");
+	sim_check(sim, solo_must_send(&solo, RAFT_MSG_READ, 2)->round == FIRST_CONTEXT,
+			  "the leader is not asked");
 	reply.round = 5;
 	solo_receive(&solo, reply);
-	sim_check(sim, solo_action(&solo, RAFT_ACTION_READ) == NULL, "an answer to an earlier start counts");
+	sim_check(sim, solo_action(&solo, RAFT_ACTION_READ) == NULL,
+			  "an answer to an earlier start counts");
 	reply.round = FIRST_CONTEXT + 1;
 	solo_receive(&solo, reply);
-	sim_check(sim, solo_action(&solo, RAFT_ACTION_READ) == NULL, "an answer to a later read counts");
+	sim_check(sim, solo_action(&solo, RAFT_ACTION_READ) == NULL,
+			  "an answer to a later read counts");
 	reply.round = FIRST_CONTEXT;
 	solo_receive(&solo, reply);
 	sim_check(sim, answer(&solo, FIRST_CONTEXT) == 9, "the answer does not arrive");
@@ -230,7 +255,8 @@ lease_is_short(Sim *sim)
 	solo.now += LEASE;
 	solo_tick(&solo);
 	sent = solo.now;
-	sim_check(sim, solo_must_send(&solo, RAFT_MSG_APPEND, 2)->append.lease == LEASE, "the granted lease has another length");
+	sim_check(sim, solo_must_send(&solo, RAFT_MSG_APPEND, 2)->append.lease == LEASE,
+			  "the granted lease has another length");
 	solo.now += LEASE / 2;
 	answer_all(&solo, 2, 2);
 	answer_all(&solo, 2, 2);
@@ -240,7 +266,8 @@ lease_is_short(Sim *sim)
 	sim_check(sim, answer(&solo, FIRST_CONTEXT) == 2, "the lease does not help");
 	solo.now = solo.status.lease_until;
 	read_at(&solo, FIRST_CONTEXT + 1);
-	sim_check(sim, answer(&solo, FIRST_CONTEXT + 1) == UINT64_MAX && solo.status.lease_until == 0, "the lease does not end");
+	sim_check(sim, answer(&solo, FIRST_CONTEXT + 1) == UINT64_MAX && solo.status.lease_until == 0,
+			  "the lease does not end");
 }
 
 /* Before another node is asked to campaign, the lease is over, for the rest of the term. */
@@ -255,13 +282,15 @@ lease_ends_with_transfer(Sim *sim)
 	answer_all(&solo, 3, 2);
 	sim_check(sim, solo.status.lease_until != 0, "there is no lease");
 	solo_step(&solo, (RaftEvent) {.type = RAFT_EVENT_TRANSFER, .u.peer = 2});
-	sim_check(sim, solo_sent(&solo, RAFT_MSG_TRANSFER, 2) != NULL && solo.status.lease_until == 0, "the lease outlives a transfer");
+	sim_check(sim, solo_sent(&solo, RAFT_MSG_TRANSFER, 2) != NULL && solo.status.lease_until == 0,
+			  "the lease outlives a transfer");
 	solo.now += SOLO_TIMEOUT;
 	answer_all(&solo, 3, 2);
 	sim_check(sim, solo.core->successor == 0, "the transfer is not given up");
 	solo_tick(&solo);
 	answer_all(&solo, 3, 2);
-	sim_check(sim, solo.status.lease_until == 0, "a message that asks for an election may still arrive");
+	sim_check(sim, solo.status.lease_until == 0,
+			  "a message that asks for an election may still arrive");
 }
 
 static bool
@@ -296,7 +325,8 @@ lease_binds_followers(Sim *sim)
 	append.append.lease = LEASE;
 	solo_receive(&solo, append);
 	sim_check(sim, solo_sent(&solo, RAFT_MSG_ACCEPTED, 2) == NULL &&
-			  solo_action(&solo, RAFT_ACTION_WRITE)->u.write.lease_length == LEASE, "a lease is granted before it is durable");
+			  solo_action(&solo, RAFT_ACTION_WRITE)->u.write.lease_length == LEASE,
+			  "a lease is granted before it is durable");
 	solo_durable(&solo);
 	sim_check(sim, solo_sent(&solo, RAFT_MSG_ACCEPTED, 2) != NULL, "a lease is not granted");
 	solo_step(&solo, (RaftEvent) {.type = RAFT_EVENT_PEER_UNREACHABLE, .u.peer = 2});
@@ -305,8 +335,8 @@ lease_binds_followers(Sim *sim)
 	solo_receive(&solo, (RaftMessage) {.type = RAFT_MSG_NEWER_TERM, .from = 3, .term = 5});
 	sim_check(sim, solo.status.term == 5 && !votes(&solo, 5, false), "it votes in a newer term");
 	solo_tick(&solo);
-	sim_check(sim, solo_sent(&solo, RAFT_MSG_PREVOTE, 0) == NULL || solo.core->now >= solo.core->granted_until,
-			  "it campaigns itself");
+	sim_check(sim, solo_sent(&solo, RAFT_MSG_PREVOTE, 0) == NULL ||
+			  solo.core->now >= solo.core->granted_until, "it campaigns itself");
 	config = *solo.status.config;
 
 	for (int transfer = 0; transfer <= 1; transfer++)
@@ -314,7 +344,8 @@ lease_binds_followers(Sim *sim)
 		solo = solo_boot_from(sim, &boot);
 		solo.now += LEASE - 1;
 		sim_check(sim, votes(&solo, 3, transfer != 0) == (transfer != 0),
-				  transfer ? "it does not vote for a successor" : "it forgets a granted lease at a restart");
+				  transfer ? "it does not vote for a successor" :
+				  "it forgets a granted lease at a restart");
 	}
 	solo = solo_boot_from(sim, &boot);
 	solo.now += LEASE;

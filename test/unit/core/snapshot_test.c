@@ -40,7 +40,9 @@ check_log(const Solo *solo, RaftIndex first, RaftIndex last, RaftIndex commit)
 			  (unsigned long long) status->last, (unsigned long long) status->commit);
 }
 
-/* A core asks for a snapshot only if the leader's log does not contain the missing entry any more. */
+/*
+ * A core asks for a snapshot only if the leader's log does not contain the missing entry any more.
+ */
 static void
 lesson_snapshot_is_asked_for(Sim *sim)
 {
@@ -48,16 +50,18 @@ lesson_snapshot_is_asked_for(Sim *sim)
 	const RaftAction *needed;
 
 	solo_receive(&solo, solo_append(1, 5, 1, 5, NULL, 0));
-	sim_check(sim, solo_action(&solo, RAFT_ACTION_SNAPSHOT_NEEDED) == NULL, "an append could have helped");
+	sim_check(sim, solo_action(&solo, RAFT_ACTION_SNAPSHOT_NEEDED) == NULL,
+			  "an append could have helped");
 	for (int i = 0; i < 2; i++)
 	{
 		solo_receive(&solo, first_append(1, 5, 1, 5));
 		needed = solo_action(&solo, RAFT_ACTION_SNAPSHOT_NEEDED);
-		sim_check(sim, needed != NULL && needed->u.needed.from == 2 && needed->u.needed.at_least == 5,
-				  "a snapshot is not asked for");
+		sim_check(sim, needed != NULL && needed->u.needed.from == 2 &&
+				  needed->u.needed.at_least == 5, "a snapshot is not asked for");
 	}
 	solo_receive(&solo, first_append(1, 1, 1, 1));
-	sim_check(sim, solo_action(&solo, RAFT_ACTION_SNAPSHOT_NEEDED) == NULL, "the logs can be joined");
+	sim_check(sim, solo_action(&solo, RAFT_ACTION_SNAPSHOT_NEEDED) == NULL,
+			  "the logs can be joined");
 }
 
 /* A log that ends earlier continues after the snapshot, and the leader is told the new index. */
@@ -73,7 +77,8 @@ lesson_snapshot_is_ahead(Sim *sim)
 	write = solo_action(&solo, RAFT_ACTION_WRITE);
 	sim_check(sim, write != NULL && write->u.write.base == 8, "the log does not begin anew");
 	check_log(&solo, 9, 8, 8);
-	sim_check(sim, solo.status.applied == 8 && solo.status.durable == 8, "what is installed is not applied");
+	sim_check(sim, solo.status.applied == 8 && solo.status.durable == 8,
+			  "what is installed is not applied");
 
 	/* the leader's log starts before the snapshot: the entries up to it need not be sent */
 	solo_receive(&solo, first_append(1, 5, 1, 10));
@@ -83,7 +88,9 @@ lesson_snapshot_is_ahead(Sim *sim)
 	check_log(&solo, 9, 9, 9);
 }
 
-/* Two snapshots arrive close together, the older one last.  The applier may be ahead of them, too. */
+/*
+ * Two snapshots arrive close together, the older one last.  The applier may be ahead of them, too.
+ */
 static void
 lesson_snapshots_in_any_order(Sim *sim)
 {
@@ -110,17 +117,20 @@ lesson_snapshot_keeps_newer_log(Sim *sim)
 
 	solo_receive(&solo, solo_append(2, 5, 2, 1, NULL, 0));
 	installed(&solo, 4, 2, 2);
-	sim_check(sim, solo_action(&solo, RAFT_ACTION_WRITE) == NULL, "a log is changed that has the entry");
+	sim_check(sim, solo_action(&solo, RAFT_ACTION_WRITE) == NULL,
+			  "a log is changed that has the entry");
 	check_log(&solo, 1, 5, 4);
 	solo_receive(&solo, solo_append(2, 5, 2, 5, NULL, 0));
-	sim_check(sim, solo_must_send(&solo, RAFT_MSG_ACCEPTED, 2)->accepted.match == 5, "an entry is gone");
+	sim_check(sim, solo_must_send(&solo, RAFT_MSG_ACCEPTED, 2)->accepted.match == 5,
+			  "an entry is gone");
 }
 
 /* If there is another entry at that index, all are removed, with an uncommitted configuration. */
 static void
 lesson_snapshot_replaces_conflicts(Sim *sim)
 {
-	const RaftMember members[] = {IS(1, RAFT_MEMBER_VOTER), IS(2, RAFT_MEMBER_VOTER), IS(4, RAFT_MEMBER_VOTER)};
+	const RaftMember members[] = {IS(1, RAFT_MEMBER_VOTER), IS(2, RAFT_MEMBER_VOTER),
+								  IS(4, RAFT_MEMBER_VOTER)};
 	const RaftTerm terms[] = {1, 1, 1};
 	Solo		solo = solo_boot(sim, 3, 1, 0, terms, 3);
 	RaftEntry	config = solo_config(1, members, 3, 7);
@@ -149,7 +159,8 @@ lesson_snapshot_ends_campaign(Sim *sim)
 
 	(void) solo_begin_prevote(&solo);
 	installed(&solo, 5, 1, 1);
-	sim_check(sim, solo.status.role == RAFT_FOLLOWER && solo.status.term == 1, "the campaign continues");
+	sim_check(sim, solo.status.role == RAFT_FOLLOWER && solo.status.term == 1,
+			  "the campaign continues");
 	check_log(&solo, 6, 5, 5);
 }
 
@@ -166,11 +177,13 @@ lesson_snapshot_of_newer_term(Sim *sim)
 	solo_receive(&solo, solo_append(2, 1, 1, 1, NULL, 0));
 	sim_check(sim, solo.status.leader == 2, "no leader");
 	installed(&solo, 5, 1, 3);
-	sim_check(sim, solo.status.term == 3 && solo.status.leader == 0, "the term of the snapshot is not known");
+	sim_check(sim, solo.status.term == 3 && solo.status.leader == 0,
+			  "the term of the snapshot is not known");
 	solo_durable(&solo);
 	solo_receive(&solo, solo_append(2, 4, 2, 1, NULL, 0));
 	sim_check(sim, solo_sent(&solo, RAFT_MSG_ACCEPTED, 0) == NULL &&
-			  solo_must_send(&solo, RAFT_MSG_NEWER_TERM, 2)->term == 3, "the old leader is followed");
+			  solo_must_send(&solo, RAFT_MSG_NEWER_TERM, 2)->term == 3,
+			  "the old leader is followed");
 }
 
 static const RaftPeerStatus *
@@ -195,7 +208,8 @@ lesson_peer_without_entries_costs_heartbeats(Sim *sim)
 	solo_receive(&solo, solo_ack(2, 2, 10));
 	solo_step(&solo, (RaftEvent) {.type = RAFT_EVENT_APPLIED, .u.applied = {10, 10, false}});
 	solo_step(&solo, (RaftEvent) {.type = RAFT_EVENT_COMPACTED, .u.compacted = 6});
-	sim_check(sim, peer(&solo, 3)->state == RAFT_SNAPSHOT && peer(&solo, 2)->state == RAFT_REPLICATE,
+	sim_check(sim, peer(&solo, 3)->state == RAFT_SNAPSHOT &&
+			  peer(&solo, 2)->state == RAFT_REPLICATE,
 			  "a peer that lacks what was dropped is not known as such");
 
 	solo_propose(&solo, 1);
@@ -204,16 +218,18 @@ lesson_peer_without_entries_costs_heartbeats(Sim *sim)
 		solo_tick(&solo);
 	while (solo_sent(&solo, RAFT_MSG_APPEND, 3) == NULL);
 	sim_check(sim, solo_must_send(&solo, RAFT_MSG_APPEND, 3)->n_entries == 0 &&
-			  solo_must_send(&solo, RAFT_MSG_APPEND, 3)->append.previous == 6, "a heartbeat does not ask");
+			  solo_must_send(&solo, RAFT_MSG_APPEND, 3)->append.previous == 6,
+			  "a heartbeat does not ask");
 	solo_receive(&solo, solo_rejection(3, 2, 6, 1, 1));
-	sim_check(sim, solo_sent(&solo, RAFT_MSG_APPEND, 3) == NULL && peer(&solo, 3)->state == RAFT_SNAPSHOT,
-			  "a refusal leads to another question");
+	sim_check(sim, solo_sent(&solo, RAFT_MSG_APPEND, 3) == NULL &&
+			  peer(&solo, 3)->state == RAFT_SNAPSHOT, "a refusal leads to another question");
 
 	/* the peer has installed a snapshot of 7 */
 	solo_receive(&solo, joined);
 	sim_check(sim, peer(&solo, 3)->state == RAFT_REPLICATE && solo.status.floor == 7 &&
 			  solo_must_send(&solo, RAFT_MSG_APPEND, 3)->append.previous == 7 &&
-			  solo_must_send(&solo, RAFT_MSG_APPEND, 3)->n_entries == 4, "it does not continue at once");
+			  solo_must_send(&solo, RAFT_MSG_APPEND, 3)->n_entries == 4,
+			  "it does not continue at once");
 }
 
 const SimTest snapshot_tests[] = {
@@ -224,6 +240,7 @@ const SimTest snapshot_tests[] = {
 	{"lesson_snapshot_replaces_conflicts", "lesson", 0, 5, lesson_snapshot_replaces_conflicts},
 	{"lesson_snapshot_ends_campaign", "lesson", 0, 5, lesson_snapshot_ends_campaign},
 	{"lesson_snapshot_of_newer_term", "lesson", 0, 5, lesson_snapshot_of_newer_term},
-	{"lesson_peer_without_entries_costs_heartbeats", "lesson", 0, 5, lesson_peer_without_entries_costs_heartbeats},
+	{"lesson_peer_without_entries_costs_heartbeats", "lesson", 0, 5,
+	 lesson_peer_without_entries_costs_heartbeats},
 	{0}
 };

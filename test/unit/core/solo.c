@@ -45,7 +45,8 @@ solo_boot_from(Sim *sim, const RaftBoot *boot)
 	RaftInit	init = {
 		.self = 1, .boot = 1, .seed = rng_next(&sim->rng_test), .batch_end = solo_batch_end,
 		.settings = {
-			.heartbeat_interval = 100 * MS, .election_timeout = SOLO_TIMEOUT, .commit_notice = 10 * MS,
+			.heartbeat_interval = 100 * MS, .election_timeout = SOLO_TIMEOUT,
+				.commit_notice = 10 * MS,
 			.max_batch_bytes = 64 * 1024, .max_inflight = 8, .max_inflight_bytes = 1024 * 1024
 		}
 	};
@@ -57,7 +58,8 @@ solo_boot_from(Sim *sim, const RaftBoot *boot)
 
 /* Starts node 1 of n voters.  "terms" are those of its entries from index 2 on. */
 Solo
-solo_boot(Sim *sim, uint32_t n, RaftTerm term, RaftNodeId vote, const RaftTerm *terms, uint32_t n_terms)
+solo_boot(Sim *sim, uint32_t n, RaftTerm term, RaftNodeId vote, const RaftTerm *terms,
+		  uint32_t n_terms)
 {
 	RaftConfig	config = {.index = 1, .identified = true, .n_members = n};
 	RaftRun    *runs = run_alloc((n_terms + 1) * sizeof(RaftRun));
@@ -193,8 +195,10 @@ solo_append(RaftTerm term, RaftIndex previous, RaftTerm previous_term, RaftIndex
 	for (uint32_t i = 0; i < n; i++)
 		entries[i] = (RaftEntry) {.term = terms[i], .kind = RAFT_ENTRY_COMMAND};
 	return (RaftMessage) {
-		.type = RAFT_MSG_APPEND, .from = 2, .term = term, .round = 7, .n_entries = n, .entries = entries,
-		.append = {.previous = previous, .previous_term = previous_term, .commit = commit, .first = 1}
+		.type = RAFT_MSG_APPEND, .from = 2, .term = term, .round = 7, .n_entries = n,
+			.entries = entries,
+		.append = {.previous = previous, .previous_term = previous_term, .commit = commit,
+				   .first = 1}
 	};
 }
 
@@ -208,11 +212,13 @@ solo_ack(RaftNodeId from, RaftTerm term, RaftIndex match)
 }
 
 RaftMessage
-solo_rejection(RaftNodeId from, RaftTerm term, RaftIndex previous, RaftIndex hint, RaftTerm hint_term)
+solo_rejection(RaftNodeId from, RaftTerm term, RaftIndex previous, RaftIndex hint,
+			   RaftTerm hint_term)
 {
 	return (RaftMessage) {
 		.type = RAFT_MSG_REJECTED, .from = from, .term = term, .round = UINT64_C(1) << 40,
-		.rejected = {.previous = previous, .hint = hint, .hint_term = hint_term, .room = RAFT_ROOM_ENOUGH}
+		.rejected = {.previous = previous, .hint = hint, .hint_term = hint_term,
+					 .room = RAFT_ROOM_ENOUGH}
 	};
 }
 
@@ -238,7 +244,8 @@ uint64_t
 solo_begin_prevote(Solo *solo)
 {
 	solo_tick(solo);
-	sim_check(solo->sim, solo_sent(solo, RAFT_MSG_PREVOTE, 0) != NULL, "no pre-vote after a timeout");
+	sim_check(solo->sim, solo_sent(solo, RAFT_MSG_PREVOTE, 0) != NULL,
+			  "no pre-vote after a timeout");
 	return solo_must_send(solo, RAFT_MSG_PREVOTE, 0)->round;
 }
 

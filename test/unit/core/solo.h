@@ -3,9 +3,9 @@
  * solo.h
  *	  One core with hand-made messages, for tests of single steps.
  *
- * The tested core is node 1.  Its log is a list of terms.  Index 1 contains the configuration, in term
- * 1, committed.  Each helper runs one step of the core, and stores its actions and the status for the
- * test.
+ * The tested core is node 1.  Its log is a list of terms.  Index 1 contains the configuration, in
+ * term 1, committed.  Each helper runs one step of the core, and stores its actions and the status
+ * for the test.
  *
  *-------------------------------------------------------------------------
  */
@@ -51,8 +51,8 @@ extern const RaftMessage *solo_must_send(const Solo *solo, RaftMessageType type,
 extern RaftMessage solo_append(RaftTerm term, RaftIndex previous, RaftTerm previous_term,
 							   RaftIndex commit, const RaftTerm *terms, uint32_t n);
 extern RaftMessage solo_ack(RaftNodeId from, RaftTerm term, RaftIndex match);
-extern RaftMessage solo_rejection(RaftNodeId from, RaftTerm term, RaftIndex previous, RaftIndex hint,
-								  RaftTerm hint_term);
+extern RaftMessage solo_rejection(RaftNodeId from, RaftTerm term, RaftIndex previous,
+								  RaftIndex hint, RaftTerm hint_term);
 extern RaftMessage solo_vote_request(RaftNodeId from, RaftTerm term, RaftIndex last,
 									 RaftTerm last_term);
 extern RaftMessage solo_vote_reply(RaftMessageType type, RaftNodeId from, RaftTerm term,

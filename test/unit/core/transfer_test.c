@@ -47,14 +47,17 @@ transfer_brings_up_to_date(Sim *sim)
 	solo_propose(&solo, 1);
 	sim_check(sim, is_refused(&solo, RAFT_REFUSED_TRANSFER), "more is proposed meanwhile");
 	solo_receive(&solo, solo_ack(2, 2, 3));
-	sim_check(sim, solo_sent(&solo, RAFT_MSG_TRANSFER, 2) != NULL, "it is not told when it has all");
+	sim_check(sim, solo_sent(&solo, RAFT_MSG_TRANSFER, 2) != NULL,
+			  "it is not told when it has all");
 	while (solo_sent(&solo, RAFT_MSG_TRANSFER, 2) == NULL && solo.status.role == RAFT_LEADER)
 	{
 		solo_tick(&solo);
-		sim_check(sim, solo_sent(&solo, RAFT_MSG_APPEND, 2) == NULL, "a heartbeat ends its campaign");
+		sim_check(sim, solo_sent(&solo, RAFT_MSG_APPEND, 2) == NULL,
+				  "a heartbeat ends its campaign");
 	}
 	solo_receive(&solo, solo_vote_request(2, 3, 3, 2));
-	sim_check(sim, solo.status.role == RAFT_LEADER, "who hears the leader, or is it, votes for anybody");
+	sim_check(sim, solo.status.role == RAFT_LEADER,
+			  "who hears the leader, or is it, votes for anybody");
 }
 
 /* A successor that is dead or lags behind costs only an election timeout. */
@@ -76,7 +79,8 @@ transfer_given_up(Sim *sim)
 		while (solo.now < start + SOLO_TIMEOUT);
 		solo_tick(&solo);
 		solo_propose(&solo, 1);
-		sim_check(sim, solo.status.role == RAFT_LEADER && solo_action(&solo, RAFT_ACTION_PLACED) != NULL,
+		sim_check(sim, solo.status.role == RAFT_LEADER &&
+				  solo_action(&solo, RAFT_ACTION_PLACED) != NULL,
 				  "the leader waits for node %u for ever", to);
 	}
 }
@@ -117,21 +121,25 @@ transfer_lifts_stickiness(Sim *sim)
 	sim_check(sim, solo.status.role == RAFT_FOLLOWER, "anybody may tell it to campaign");
 	invitation.from = 2;
 	solo_receive(&solo, invitation);
-	sim_check(sim, solo_must_send(&solo, RAFT_MSG_PREVOTE, 3)->ask.transfer, "it does not say who wants that");
+	sim_check(sim, solo_must_send(&solo, RAFT_MSG_PREVOTE, 3)->ask.transfer,
+			  "it does not say who wants that");
 
 	solo_receive(&solo, solo_append(2, 1, 1, 1, NULL, 0));
 	request = solo_vote_request(3, 2, 1, 1);
 	request.type = RAFT_MSG_PREVOTE;
 	solo_receive(&solo, request);
-	sim_check(sim, !solo_must_send(&solo, RAFT_MSG_PREVOTE_REPLY, 3)->answer.granted, "it would vote for anybody");
+	sim_check(sim, !solo_must_send(&solo, RAFT_MSG_PREVOTE_REPLY, 3)->answer.granted,
+			  "it would vote for anybody");
 	request.ask.transfer = true;
 	solo_receive(&solo, request);
-	sim_check(sim, solo_must_send(&solo, RAFT_MSG_PREVOTE_REPLY, 3)->answer.granted, "it would not vote for the successor");
+	sim_check(sim, solo_must_send(&solo, RAFT_MSG_PREVOTE_REPLY, 3)->answer.granted,
+			  "it would not vote for the successor");
 	request.type = RAFT_MSG_VOTE;
 	request.term = 3;
 	solo_receive(&solo, request);
 	solo_durable(&solo);
-	sim_check(sim, solo_must_send(&solo, RAFT_MSG_VOTE_REPLY, 3)->answer.granted, "it does not vote for the successor");
+	sim_check(sim, solo_must_send(&solo, RAFT_MSG_VOTE_REPLY, 3)->answer.granted,
+			  "it does not vote for the successor");
 }
 
 /*
@@ -148,7 +156,8 @@ transfer_from_nowhere(Sim *sim)
 	sim_check(sim, solo.status.role == RAFT_LEADER, "a leader campaigns");
 	solo = solo_boot(sim, 3, 2, 0, NULL, 0);
 	solo_receive(&solo, invitation);
-	sim_check(sim, solo.status.role == RAFT_PRECANDIDATE, "who knows no leader cannot be the next one");
+	sim_check(sim, solo.status.role == RAFT_PRECANDIDATE,
+			  "who knows no leader cannot be the next one");
 }
 
 /* A removed leader without a possible successor steps down nevertheless. */
@@ -178,21 +187,26 @@ transfer_resigns(Sim *sim)
 
 	solo_propose(&solo, 1);
 	resign(&solo);
-	sim_check(sim, solo_must_send(&solo, RAFT_MSG_TRANSFER, 2)->transfer.resigned, "the successor waits for a leader that is gone");
+	sim_check(sim, solo_must_send(&solo, RAFT_MSG_TRANSFER, 2)->transfer.resigned,
+			  "the successor waits for a leader that is gone");
 	sim_check(sim, solo.status.role == RAFT_FOLLOWER, "it leads on");
 	resign(&solo);
-	sim_check(sim, solo_sent(&solo, RAFT_MSG_TRANSFER, 0) == NULL, "one that does not lead hands over");
+	sim_check(sim, solo_sent(&solo, RAFT_MSG_TRANSFER, 0) == NULL,
+			  "one that does not lead hands over");
 
 	solo = solo_boot(sim, 3, 2, 0, NULL, 0);
-	solo_receive(&solo, (RaftMessage) {.type = RAFT_MSG_TRANSFER, .from = 2, .term = 2, .round = 1, .transfer = {.resigned = true}});
+	solo_receive(&solo, (RaftMessage) {.type = RAFT_MSG_TRANSFER, .from = 2, .term = 2, .round = 1,
+									   .transfer = {.resigned = true}});
 	solo_durable(&solo);
-	sim_check(sim, solo_must_send(&solo, RAFT_MSG_VOTE, 3)->ask.transfer, "the successor first asks whether it could win");
+	sim_check(sim, solo_must_send(&solo, RAFT_MSG_VOTE, 3)->ask.transfer,
+			  "the successor first asks whether it could win");
 
 	solo = begin(sim);
 	preferred.accepted.priority = 1;
 	solo_receive(&solo, preferred);
 	resign(&solo);
-	sim_check(sim, solo_sent(&solo, RAFT_MSG_TRANSFER, 3) != NULL, "of two with the same log it is not the preferred one");
+	sim_check(sim, solo_sent(&solo, RAFT_MSG_TRANSFER, 3) != NULL,
+			  "of two with the same log it is not the preferred one");
 
 	solo = begin(sim);
 	solo_receive(&solo, preferred);
@@ -203,8 +217,8 @@ transfer_resigns(Sim *sim)
 	solo = begin(sim);
 	solo.core->progress[0].contact = 0;
 	resign(&solo);
-	sim_check(sim, solo_sent(&solo, RAFT_MSG_TRANSFER, 0) == NULL && solo.status.role == RAFT_FOLLOWER,
-			  "one that is not there is to lead");
+	sim_check(sim, solo_sent(&solo, RAFT_MSG_TRANSFER, 0) == NULL &&
+			  solo.status.role == RAFT_FOLLOWER, "one that is not there is to lead");
 }
 
 /* Ticks, and answers of node 2, until the leadership is handed over; returns how long that took. */
@@ -215,7 +229,8 @@ until_handed_over(Solo *solo, RaftMessage answer)
 
 	do
 	{
-		sim_check(solo->sim, solo->now < start + 1000 * SOLO_TIMEOUT, "the preferred one never leads");
+		sim_check(solo->sim, solo->now < start + 1000 * SOLO_TIMEOUT,
+				  "the preferred one never leads");
 		solo_receive(solo, answer);
 		solo_tick(solo);
 	}
@@ -223,7 +238,10 @@ until_handed_over(Solo *solo, RaftMessage answer)
 	return solo->now - start;
 }
 
-/* One that is preferred leads when it has been fit to for a while; who cannot win is tried less and less often. */
+/*
+ * One that is preferred leads when it has been fit to for a while; who cannot win is tried less and
+ * less often.
+ */
 static void
 transfer_to_preferred(Sim *sim)
 {
@@ -234,12 +252,14 @@ transfer_to_preferred(Sim *sim)
 
 	answer.accepted.priority = 1;
 	first = until_handed_over(&solo, answer);
-	sim_check(sim, first >= 10 * SOLO_TIMEOUT, "it is preferred after %llu us", (unsigned long long) first);
+	sim_check(sim, first >= 10 * SOLO_TIMEOUT, "it is preferred after %llu us",
+			  (unsigned long long) first);
 	second = until_handed_over(&solo, answer);	/* given up */
-	sim_check(sim, solo_action(&solo, RAFT_ACTION_TRANSFER)->u.transfer.to == 0 && second <= 2 * SOLO_TIMEOUT,
-			  "it is not given up");
+	sim_check(sim, solo_action(&solo, RAFT_ACTION_TRANSFER)->u.transfer.to == 0 &&
+			  second <= 2 * SOLO_TIMEOUT, "it is not given up");
 	second += until_handed_over(&solo, answer);
-	sim_check(sim, second >= 10 * SOLO_TIMEOUT, "one that did not win is tried again after %llu us", (unsigned long long) second);
+	sim_check(sim, second >= 10 * SOLO_TIMEOUT, "one that did not win is tried again after %llu us",
+			  (unsigned long long) second);
 
 }
 
@@ -276,7 +296,8 @@ transfer_waits_for_fitness(Sim *sim)
 			solo_tick(&solo);
 			sim_check(sim, solo.now < start + 100 * SOLO_TIMEOUT, "the preferred one never leads");
 		}
-		sim_check(sim, solo.now >= interrupted + 10 * SOLO_TIMEOUT, "it leads %llu us after it was not fit to (%d)",
+		sim_check(sim, solo.now >= interrupted + 10 * SOLO_TIMEOUT,
+				  "it leads %llu us after it was not fit to (%d)",
 				  (unsigned long long) (solo.now - interrupted), reason);
 	}
 }
@@ -297,7 +318,8 @@ transfer_to_most_preferred(Sim *sim)
 			solo_receive(&solo, answers[1]);
 			solo_tick(&solo);
 		}
-		sim_check(sim, solo_action(&solo, RAFT_ACTION_TRANSFER)->u.transfer.to == preferred, "a higher priority is passed over");
+		sim_check(sim, solo_action(&solo, RAFT_ACTION_TRANSFER)->u.transfer.to == preferred,
+				  "a higher priority is passed over");
 	}
 }
 

@@ -10,7 +10,9 @@
 #define V	RAFT_MEMBER_VOTER
 #define W	RAFT_MEMBER_WITNESS
 
-/* Node 1 is a witness, nodes 2 and 3 have data; entries 1 to 3 of term 1, the first one committed. */
+/*
+ * Node 1 is a witness, nodes 2 and 3 have data; entries 1 to 3 of term 1, the first one committed.
+ */
 static Solo
 begin(Sim *sim)
 {
@@ -38,7 +40,10 @@ ask(Solo *solo, RaftNodeId from, RaftIndex last)
 	return solo_must_send(solo, RAFT_MSG_PREVOTE_REPLY, from)->answer.granted;
 }
 
-/* Returns true if it asks for votes within three more timeouts, which take nine election timeouts at most. */
+/*
+ * Returns true if it asks for votes within three more timeouts, which take nine election timeouts
+ * at most.
+ */
 static bool
 campaigns(Solo *solo)
 {
@@ -66,7 +71,8 @@ witness_campaigns_when_needed(Sim *sim)
 	sim_check(sim, !ask(&solo, 2, 2), "a log that lacks an entry gets the vote");
 	solo.now += 50 * MS;
 	sim_check(sim, !ask(&solo, 3, 2), "another log that lacks an entry gets the vote");
-	sim_check(sim, campaigns(&solo) && solo.now <= asked + 100 * MS, "nobody brings the entry that the others lack");
+	sim_check(sim, campaigns(&solo) && solo.now <= asked + 100 * MS,
+			  "nobody brings the entry that the others lack");
 
 	solo_receive(&solo, solo_append(1, 3, 1, 1, NULL, 0));
 	sim_check(sim, !campaigns(&solo), "it campaigns again after it heard a leader");
@@ -106,7 +112,8 @@ witness_hands_over(Sim *sim)
 			  !solo.status.may_configure, "a witness takes proposals");
 	solo_receive(&solo, solo_ack(4, 2, 4));
 	solo_receive(&solo, solo_ack(2, 2, 3));
-	sim_check(sim, solo_sent(&solo, RAFT_MSG_TRANSFER, 0) == NULL, "it hands over to one that cannot lead");
+	sim_check(sim, solo_sent(&solo, RAFT_MSG_TRANSFER, 0) == NULL,
+			  "it hands over to one that cannot lead");
 	solo_receive(&solo, solo_ack(2, 2, 4));
 	sim_check(sim, solo_sent(&solo, RAFT_MSG_TRANSFER, 2) != NULL, "it does not hand over");
 }
@@ -119,7 +126,8 @@ witness_keeps_entries(Sim *sim)
 	RaftMessage append = solo_append(1, 3, 1, 3, NULL, 0);
 
 	solo_receive(&solo, append);
-	sim_check(sim, solo.status.commit == 3 && solo.status.applied == 1, "it drops what was only committed");
+	sim_check(sim, solo.status.commit == 3 && solo.status.applied == 1,
+			  "it drops what was only committed");
 	append.append.floor = 2;
 	solo_receive(&solo, append);
 	sim_check(sim, solo.status.applied == 2, "it keeps what everybody has");

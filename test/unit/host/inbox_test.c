@@ -85,7 +85,8 @@ read_one(Model *model)
 		return false;
 	}
 
-	expect(model, item.size >= sizeof(head) && item.size <= MAX_FRAME, "a frame has an impossible size");
+	expect(model, item.size >= sizeof(head) && item.size <= MAX_FRAME,
+		   "a frame has an impossible size");
 	if (model->wrong)
 		return false;
 	memcpy(&head, item.bytes, sizeof(head));
@@ -177,7 +178,8 @@ put_oversized(Model *model)
 	int			sqlstate;
 
 	(void) try_put(model, RAFT_INBOX_FRAME, frame, sizeof(frame), &sqlstate);
-	expect(model, sqlstate == ERRCODE_PROGRAM_LIMIT_EXCEEDED, "a frame that is larger than the ring is no error");
+	expect(model, sqlstate == ERRCODE_PROGRAM_LIMIT_EXCEEDED,
+		   "a frame that is larger than the ring is no error");
 }
 
 static void
@@ -210,9 +212,11 @@ claim(Model *model)
 	PG_END_TRY();
 
 	if (!model->open)
-		expect(model, sqlstate == ERRCODE_OBJECT_NOT_IN_PREREQUISITE_STATE, "a stream into closed inboxes");
+		expect(model, sqlstate == ERRCODE_OBJECT_NOT_IN_PREREQUISITE_STATE,
+			   "a stream into closed inboxes");
 	else if (busy >= RINGS)
-		expect(model, sqlstate == ERRCODE_CONFIGURATION_LIMIT_EXCEEDED, "a ring was handed on with frames in it");
+		expect(model, sqlstate == ERRCODE_CONFIGURATION_LIMIT_EXCEEDED,
+			   "a ring was handed on with frames in it");
 	else if (may_be_busy < RINGS)
 		expect(model, sqlstate == 0, "a ring is free, and a stream is refused");
 	if (sqlstate != 0)

@@ -23,7 +23,8 @@
 static void
 get_page(LogTest *test, BlockNumber block, char *out)
 {
-	Buffer		buffer = ReadBufferWithoutRelcache(test->file, MAIN_FORKNUM, block, RBM_NORMAL, NULL, true);
+	Buffer		buffer = ReadBufferWithoutRelcache(test->file, MAIN_FORKNUM, block, RBM_NORMAL,
+												   NULL, true);
 
 	LockBuffer(buffer, BUFFER_LOCK_SHARE);
 	memcpy(out, BufferGetPage(buffer), BLCKSZ);
@@ -33,7 +34,8 @@ get_page(LogTest *test, BlockNumber block, char *out)
 static void
 set_page(LogTest *test, BlockNumber block, const char *page)
 {
-	Buffer		buffer = ReadBufferWithoutRelcache(test->file, MAIN_FORKNUM, block, RBM_NORMAL, NULL, true);
+	Buffer		buffer = ReadBufferWithoutRelcache(test->file, MAIN_FORKNUM, block, RBM_NORMAL,
+												   NULL, true);
 
 	LockBuffer(buffer, BUFFER_LOCK_EXCLUSIVE);
 	memcpy(BufferGetPage(buffer), page, BLCKSZ);
@@ -63,13 +65,14 @@ in_use(LogTest *test, BlockNumber block)
 
 /*
  * Damages a page.  Does not replace block 0 with an old one, which would give a valid older log;
- * only the peers can detect that (server/net/peer_log.c).  Does not damage the page header either, which
- * the server checks when it reads a page.
+ * only the peers can detect that (server/net/peer_log.c).  Does not damage the page header either,
+ * which the server checks when it reads a page.
  */
 static const char *
 damage(LogTest *test, BlockNumber block, char *page, const char *old)
 {
-	static const char *const what[] = {"a bit flips", "zeros", "old", "first half old", "second half old"};
+	static const char *const what[] = {"a bit flips", "zeros", "old", "first half old",
+									   "second half old"};
 	PageHeader	header = (PageHeader) page;
 	uint32		drawn = draw(test, block == RAFT_META_BLOCK ? 2 : 5);
 	uint32		offset;
@@ -80,7 +83,8 @@ damage(LogTest *test, BlockNumber block, char *page, const char *old)
 			if (draw(test, 4) == 0)
 				offset = BLCKSZ - sizeof(RaftPageSpecial) + draw(test, sizeof(RaftPageSpecial));
 			else
-				offset = RAFT_PAGE_HEADER + draw(test, Max(header->pd_lower, RAFT_PAGE_HEADER + 1) - RAFT_PAGE_HEADER);
+				offset = RAFT_PAGE_HEADER +
+					draw(test, Max(header->pd_lower, RAFT_PAGE_HEADER + 1) - RAFT_PAGE_HEADER);
 			page[offset] ^= 1 << draw(test, 8);
 			break;
 		case 1:
@@ -171,12 +175,16 @@ damage_one(LogTest *test, const char *old)
 
 	reading = attempt(test, read_cold);
 	opening = attempt(test, open_and_read);
-	expect(test, reading == 0 || is_clear(reading, block), "a reader meets damage with an error that does not say so");
-	expect(test, opening == 0 || is_clear(opening, block), "a start meets damage with an error that does not say so");
-	expect(test, in_use(test, block) || (reading == 0 && opening == 0), "damage where nothing is hinders");
+	expect(test, reading == 0 || is_clear(reading, block),
+		   "a reader meets damage with an error that does not say so");
+	expect(test, opening == 0 || is_clear(opening, block),
+		   "a start meets damage with an error that does not say so");
+	expect(test, in_use(test, block) || (reading == 0 && opening == 0),
+		   "damage where nothing is hinders");
 	if (test->wrong != NULL)
 	{
-		test->wrong = psprintf("block %u, %s: %s (reading: %s, start: %s)", block, what, test->wrong,
+		test->wrong = psprintf("block %u, %s: %s (reading: %s, start: %s)", block, what,
+							   test->wrong,
 							   reading == 0 ? "no error" : pstrdup(unpack_sql_state(reading)),
 							   opening == 0 ? "no error" : unpack_sql_state(opening));
 		return;
@@ -196,7 +204,8 @@ is_clean(LogTest *test, BlockNumber block, const char *page)
 
 	if (!in_use(test, block))
 		return false;
-	return block < RAFT_RING_BLOCK || block != log_model_block(&test->model, raft_page_of(end - 1)) ||
+	return block < RAFT_RING_BLOCK ||
+		block != log_model_block(&test->model, raft_page_of(end - 1)) ||
 		((PageHeader) page)->pd_lower == RAFT_PAGE_HEADER + (end - 1) % RAFT_PAGE_PAYLOAD + 1;
 }
 
@@ -227,7 +236,8 @@ change_log(LogTest *test, char *old)
 	log_test_change(test);
 	if (test->change.compact != 0 || write->truncate_from == 0 || write->truncate_from > last)
 		return;
-	for (uint64 page = raft_page_of(write->n_entries > 0 ? test->change.entries[0].pos : test->model.tail);
+	for (uint64 page = raft_page_of(write->n_entries > 0 ? test->change.entries[0].pos :
+									test->model.tail);
 		 page <= raft_page_of(end - 1); page++)
 		memset(old + (Size) log_model_block(&test->model, page) * BLCKSZ, 0, BLCKSZ);
 }

@@ -47,7 +47,8 @@ log_test_create(Oid table, uint64 seed)
 	test->identity.system_identifier = GetSystemIdentifier();
 	test->identity.timeline = GetWALInsertionTimeLine();
 	test->identity.database = MyDatabaseId;
-	test->context = AllocSetContextCreate(CurrentMemoryContext, "raft log test", ALLOCSET_DEFAULT_SIZES);
+	test->context = AllocSetContextCreate(CurrentMemoryContext, "raft log test",
+										  ALLOCSET_DEFAULT_SIZES);
 	initStringInfo(&test->records);
 	initStringInfo(&test->copy);
 	renew_shared(test);
@@ -102,7 +103,8 @@ log_test_open(LogTest *test)
 	MemoryContextSwitchTo(test->context);
 	test->writer = raft_log_open(test->shared, test->file, &test->identity,
 								 (uint8 *) bootstrap.data, bootstrap.len,
-								 test->installed.index == 0 ? NULL : &test->installed, &test->recovery);
+								 test->installed.index == 0 ? NULL : &test->installed,
+								 &test->recovery);
 	test->warm = raft_log_reader_create(test->shared, test->file);
 	test->cold = raft_log_reader_create(NULL, test->file);
 	MemoryContextSwitchTo(caller);
@@ -125,7 +127,8 @@ log_test_begin(LogTest *test)
 	meta = &test->writer->meta;
 	meta->map = test->model.map;
 	raft_meta_seal(meta);
-	XLogFlush(raft_pages_write(test->writer->pages, meta, meta->tail, meta->last_index + 1, NULL, 0));
+	XLogFlush(raft_pages_write(test->writer->pages, meta, meta->tail, meta->last_index + 1, NULL,
+							   0));
 	test->boot_count = test->recovery.boot_count;
 	log_test_open(test);
 	log_test_check_recovery(test);
@@ -144,14 +147,16 @@ log_test_change(LogTest *test)
 	else if (change->base.index != 0)
 	{
 		install(test);
-		raft_log_begin_behind(test->writer, change->write.term, change->write.vote, &test->installed);
+		raft_log_begin_behind(test->writer, change->write.term, change->write.vote,
+							  &test->installed);
 	}
 	else
 	{
 		resetStringInfo(&test->records);
 		for (uint32 i = 0; i < change->write.n_entries; i++)
 			log_model_record(&test->records, change->write.first + i, &change->entries[i]);
-		raft_log_write(test->writer, &change->write, test->records.data, test->records.len, change->commit);
+		raft_log_write(test->writer, &change->write, test->records.data, test->records.len,
+					   change->commit);
 	}
 	log_model_apply(&test->model, change);
 }
@@ -165,10 +170,12 @@ log_test_resize(LogTest *test)
 	uint32		before = model->map.now.n_pages;
 	uint32		n_pages = 6 + draw(test, draw(test, 2) ? 20 : MAX_PAGES - 5);
 	uint64		free = log_model_free(model);
-	bool		settled = raft_page_of(model->first_pos) >= model->map.now.from || model->first > model->last;
+	bool		settled = raft_page_of(model->first_pos) >= model->map.now.from ||
+		model->first > model->last;
 	bool		done = raft_log_resize(test->writer, n_pages);
 
-	expect(test, !done || (meta->map.now.n_pages == n_pages && raft_log_blocks(test->writer) == RAFT_RING_BLOCK + n_pages),
+	expect(test, !done || (meta->map.now.n_pages == n_pages &&
+						   raft_log_blocks(test->writer) == RAFT_RING_BLOCK + n_pages),
 		   "a log has not the size that it was given");
 	if (memcmp(&model->map, &meta->map, sizeof(RaftPageMap)) == 0)
 	{
@@ -176,12 +183,14 @@ log_test_resize(LogTest *test)
 		return;
 	}
 	expect(test, settled, "a change of size is not over when the next one begins");
-	expect(test, done || model->first <= model->last, "an empty log keeps blocks that it does not need");
+	expect(test, done || model->first <= model->last,
+		   "an empty log keeps blocks that it does not need");
 	model->map = meta->map;
 
 	/* an empty log continues on the next page */
 	if (model->first > model->last)
-		model->first_pos = model->tail = (model->tail + RAFT_PAGE_PAYLOAD - 1) / RAFT_PAGE_PAYLOAD * RAFT_PAGE_PAYLOAD;
+		model->first_pos = model->tail =
+			(model->tail + RAFT_PAGE_PAYLOAD - 1) / RAFT_PAGE_PAYLOAD * RAFT_PAGE_PAYLOAD;
 	expect(test, log_model_free(model) >= Min(free, (uint64) n_pages / 2 * RAFT_PAGE_PAYLOAD),
 		   "a log has little room after a change of size");
 }
@@ -246,14 +255,19 @@ log_test_check_recovery(LogTest *test)
 	const LogModel *model = &test->model;
 	const RaftBoot *boot = &test->recovery.boot;
 
-	expect(test, boot->term == model->term && boot->vote == model->vote, "another term or vote is recovered");
+	expect(test, boot->term == model->term && boot->vote == model->vote,
+		   "another term or vote is recovered");
 	expect(test, boot->lease_length == model->lease_length, "another lease length is recovered");
-	expect(test, boot->first == model->first && boot->last == model->last, "other entries are recovered");
-	expect(test, boot->base_term == model->base_term, "the term below the first entry is another one");
+	expect(test, boot->first == model->first && boot->last == model->last,
+		   "other entries are recovered");
+	expect(test, boot->base_term == model->base_term,
+		   "the term below the first entry is another one");
 	expect(test, boot->commit == model->commit, "another commit index is recovered");
 	expect(test, test->recovery.clock == log_model_clock(model), "another clock is recovered");
-	expect(test, test->boot_count == 0 || test->recovery.boot_count == test->boot_count + 1, "the starts are counted wrongly");
-	expect(test, test->recovery.n_former_starts == Min(test->recovery.boot_count - 1, RAFT_LOG_MAX_STARTS), "a start was forgotten");
+	expect(test, test->boot_count == 0 || test->recovery.boot_count == test->boot_count + 1,
+		   "the starts are counted wrongly");
+	expect(test, test->recovery.n_former_starts ==
+		   Min(test->recovery.boot_count - 1, RAFT_LOG_MAX_STARTS), "a start was forgotten");
 	test->boot_count = test->recovery.boot_count;
 	if (test->wrong)
 		return;
@@ -274,11 +288,15 @@ log_test_check_positions(LogTest *test)
 		BlockNumber n_pages;
 
 		raft_log_reader_range(readers[i], &first, &last, &n_pages);
-		expect(test, first == model->first && last == model->last, "a reader sees another first or last entry");
-		expect(test, n_pages == raft_page_of(model->tail) - raft_page_of(model->first_pos) + 1, "a reader sees other pages in use");
+		expect(test, first == model->first && last == model->last,
+			   "a reader sees another first or last entry");
+		expect(test, n_pages == raft_page_of(model->tail) - raft_page_of(model->first_pos) + 1,
+			   "a reader sees other pages in use");
 	}
-	expect(test, raft_log_free(test->writer) == log_model_free(model), "the free room is another one");
-	expect(test, test->writer->meta.term == model->term && test->writer->meta.vote == model->vote, "another term or vote is written");
+	expect(test, raft_log_free(test->writer) == log_model_free(model),
+		   "the free room is another one");
+	expect(test, test->writer->meta.term == model->term && test->writer->meta.vote == model->vote,
+		   "another term or vote is written");
 }
 
 /* Returns true if these are the records that start with first. */
@@ -327,7 +345,8 @@ check_batch(LogTest *test, RaftLogReader *reader, RaftIndex first, RaftIndex las
 		expect(test, test->copy.len == 0, "bytes without entries are read");
 		return;
 	}
-	expect(test, same_records(test, first, end, &test->copy), "a reader gets bytes that nobody has written there");
+	expect(test, same_records(test, first, end, &test->copy),
+		   "a reader gets bytes that nobody has written there");
 	expect(test, raft_log_batch_end(reader, first, last, max_bytes, &bytes) == wanted &&
 		   bytes == (uint32) test->copy.len, "a batch is measured wrongly");
 }
@@ -383,30 +402,41 @@ log_test_check_view(LogTest *test)
 			test->view.first_index <= test->view.last_index;
 		return;
 	}
-	first = test->view.last_index - draw(test, (uint32) (test->view.last_index - test->view.first_index + 1));
+	first = test->view.last_index -
+		draw(test, (uint32) (test->view.last_index - test->view.first_index + 1));
 	resetStringInfo(&test->copy);
-	end = raft_ring_read(test->shared, first, test->view.last_index, draw(test, 10000), &bytes, &test->copy);
+	end = raft_ring_read(test->shared, first, test->view.last_index, draw(test, 10000), &bytes,
+						 &test->copy);
 	if (end != 0 && raft_ring_unchanged(test->shared, &test->view))
-		expect(test, same_records(test, first, end, &test->copy), "a reader believes what was overwritten in the ring");
-	if (raft_ring_position(test->shared, first, &pos) && raft_ring_unchanged(test->shared, &test->view))
-		expect(test, pos == log_model_entry(&test->model, first)->pos, "a reader believes a position that was overwritten");
+		expect(test, same_records(test, first, end, &test->copy),
+			   "a reader believes what was overwritten in the ring");
+	if (raft_ring_position(test->shared, first, &pos) &&
+		raft_ring_unchanged(test->shared, &test->view))
+		expect(test, pos == log_model_entry(&test->model, first)->pos,
+			   "a reader believes a position that was overwritten");
 	test->has_view = draw(test, 4) > 0;
 }
 
-/* Checks the last entry to drop in order to free this many bytes: dropping one less is not enough. */
+/*
+ * Checks the last entry to drop in order to free this many bytes: dropping one less is not enough.
+ */
 void
 log_test_check_freeing(LogTest *test)
 {
 	const LogModel *model = &test->model;
 	uint64		bytes = draw(test, model->map.now.n_pages * RAFT_PAGE_PAYLOAD);
 	RaftIndex	index = raft_log_index_to_free(draw(test, 2) ? test->warm : test->cold, bytes);
-	uint64		page_no = raft_page_of(model->first_pos) + (bytes + RAFT_PAGE_PAYLOAD - 1) / RAFT_PAGE_PAYLOAD;
+	uint64		page_no = raft_page_of(model->first_pos) +
+		(bytes + RAFT_PAGE_PAYLOAD - 1) / RAFT_PAGE_PAYLOAD;
 
-	expect(test, index >= model->first - 1 && index <= model->last, "dropping entries that are not there is advised");
+	expect(test, index >= model->first - 1 && index <= model->last,
+		   "dropping entries that are not there is advised");
 	if (test->wrong)
 		return;
 	if (index < model->last)
-		expect(test, raft_page_of(log_model_entry(model, index + 1)->pos) >= page_no, "too few entries are dropped to free bytes");
+		expect(test, raft_page_of(log_model_entry(model, index + 1)->pos) >= page_no,
+			   "too few entries are dropped to free bytes");
 	if (index >= model->first)
-		expect(test, raft_page_of(log_model_entry(model, index)->pos) < page_no, "too many entries are dropped to free bytes");
+		expect(test, raft_page_of(log_model_entry(model, index)->pos) < page_no,
+			   "too many entries are dropped to free bytes");
 }

@@ -73,7 +73,8 @@ clock_of(const ModelEntry *entry)
 uint64
 log_model_clock(const LogModel *model)
 {
-	return model->first > model->last ? model->base_clock : clock_of(log_model_entry(model, model->last));
+	return model->first > model->last ? model->base_clock :
+		clock_of(log_model_entry(model, model->last));
 }
 
 /* --- entries --- */
@@ -83,7 +84,8 @@ build_config(uint8 *out, uint64 serial)
 {
 	static const char conninfo[RAFT_MAX_CONNINFO];
 	RaftMemberInfo members[RAFT_MAX_MEMBERS] = {0};
-	uint32		n = 1 + (serial + 1) % RAFT_MAX_MEMBERS;	/* 2 at first: a new log changes a single member's */
+	/* 2 at first: a new log changes a single member's */
+	uint32		n = 1 + (serial + 1) % RAFT_MAX_MEMBERS;
 	char		names[RAFT_MAX_MEMBERS][16];
 
 	for (uint32 i = 0; i < n; i++)
@@ -221,7 +223,8 @@ draw_entries(LogModel *model, LogChange *change, RaftTerm low, uint64 pos, uint6
 			}
 		}
 		/* mostly the current term, otherwise one that the new leader already had in its log */
-		entry->term = draw(model, 4) == 0 ? low + draw(model, (uint32) (write->term - low + 1)) : write->term;
+		entry->term = draw(model, 4) == 0 ? low + draw(model, (uint32) (write->term - low + 1)) :
+			write->term;
 		low = entry->term;
 		entry->pos = pos;
 		pos += RAFT_RECORD_HEADER + entry->size;
@@ -244,7 +247,8 @@ draw_write(LogModel *model, LogChange *change)
 	write->first = model->last + 1;
 	if (draw(model, 4) == 0 && low <= model->last)
 	{
-		write->truncate_from = write->first = model->last - draw(model, (uint32) Min(model->last - low + 1, 60));
+		write->truncate_from = write->first = model->last -
+			draw(model, (uint32) Min(model->last - low + 1, 60));
 		pos = log_model_entry(model, write->first)->pos;
 		room += model->tail - pos;
 	}
@@ -253,8 +257,8 @@ draw_write(LogModel *model, LogChange *change)
 
 	if (draw(model, 6) > 0)
 		draw_entries(model, change,
-					 write->first > model->first ? log_model_entry(model, write->first - 1)->term : Max(model->base_term, 1),
-					 pos, room);
+					 write->first > model->first ? log_model_entry(model, write->first - 1)->term :
+					 Max(model->base_term, 1), pos, room);
 	if (draw(model, 3) == 0)
 		change->commit = model->commit + draw(model, 20);
 }
@@ -298,7 +302,8 @@ log_model_know_base(LogModel *model, LogChange *change)
 void
 log_model_draw(LogModel *model, LogChange *change)
 {
-	bool		full = log_model_free(model) < (uint64) model->map.now.n_pages * RAFT_PAGE_PAYLOAD / 4;
+	bool		full =
+		log_model_free(model) < (uint64) model->map.now.n_pages * RAFT_PAGE_PAYLOAD / 4;
 
 	memset(change, 0, offsetof(LogChange, entries));
 	if (model->first <= model->last && draw(model, full ? 3 : 40) == 0)
@@ -341,7 +346,8 @@ begin_behind(LogModel *model, const LogChange *change)
 	model->base_clock = base->clock;
 	model->base_config = base->config_index;
 	model->base_config_entry = change->base_config;
-	model->first_pos = model->tail = (model->tail + RAFT_PAGE_PAYLOAD - 1) / RAFT_PAGE_PAYLOAD * RAFT_PAGE_PAYLOAD;
+	model->first_pos = model->tail =
+		(model->tail + RAFT_PAGE_PAYLOAD - 1) / RAFT_PAGE_PAYLOAD * RAFT_PAGE_PAYLOAD;
 }
 
 void

@@ -49,7 +49,8 @@ typedef struct LogModel
 	uint64		tail;
 	uint64		base_clock;
 	RaftIndex	base_config;	/* the newest configuration below first; 0 = none */
-	ModelEntry	entries[MODEL_ENTRIES]; /* entry i is at i % MODEL_ENTRIES, even if it was dropped */
+	/* entry i is at i % MODEL_ENTRIES, even if it was dropped */
+	ModelEntry	entries[MODEL_ENTRIES];
 	ModelEntry	base_config_entry;
 } LogModel;
 

@@ -62,7 +62,8 @@ change_members(Model *model)
 static void
 configure(Model *model)
 {
-	static const char *const places[N_PLACES] = {"host=/nowhere", "host=/nowhere port=1", "host=/nowhere port=2"};
+	static const char *const places[N_PLACES] = {"host=/nowhere", "host=/nowhere port=1",
+												 "host=/nowhere port=2"};
 	RaftMemberInfo info[RAFT_MAX_MEMBERS];
 
 	for (int i = 0; i < model->n_members; i++)
@@ -70,8 +71,10 @@ configure(Model *model)
 		const Member *member = &model->members[i];
 
 		info[i] = (RaftMemberInfo) {
-			.id = member->id,.log_id = member->id,.flags = RAFT_MEMBER_VOTER,.name = "node",.name_size = 4,
-			.conninfo = places[member->place],.conninfo_size = (uint16) strlen(places[member->place])
+			.id = member->id,.log_id = member->id,.flags = RAFT_MEMBER_VOTER,.name =
+				"node",.name_size = 4,
+			.conninfo = places[member->place],.conninfo_size =
+			(uint16) strlen(places[member->place])
 		};
 	}
 	raft_peers_configure(model->peers, info, (uint32) model->n_members);
@@ -82,7 +85,8 @@ send_to(Model *model, RaftNodeId id)
 {
 	RaftMessage message = {.type = RAFT_MSG_VOTE,.from = SELF,.to = id,.boot = 1,.term = 1};
 
-	expect(model, !raft_peer_send(model->peers, &message, NULL, 0), "a message without a stream is not dropped");
+	expect(model, !raft_peer_send(model->peers, &message, NULL, 0),
+		   "a message without a stream is not dropped");
 }
 
 /* A node connects: a guest, which may be a former member, or a member. */
@@ -117,7 +121,8 @@ check(Model *model)
 			if (stats[k].id != model->members[i].id)
 				continue;
 			found++;
-			expect(model, stats[k].dropped_messages >= model->members[i].sent, "a member's counters went back");
+			expect(model, stats[k].dropped_messages >= model->members[i].sent,
+				   "a member's counters went back");
 			expect(model, stats[k].link != RAFT_LINK_STREAMING, "a stream to nowhere");
 		}
 		expect(model, found == 1, "a member is no peer, or twice");
@@ -155,8 +160,8 @@ ignore(void *arg, RaftNodeId peer)
 }
 
 /*
- * raft_test_peers(seed, steps): returns what has failed, NULL if nothing.  Each call uses an exit callback of
- * the process, of which there are only a few.
+ * raft_test_peers(seed, steps): returns what has failed, NULL if nothing.  Each call uses an exit
+ * callback of the process, of which there are only a few.
  */
 PG_FUNCTION_INFO_V1(raft_test_peers);
 extern PGDLLEXPORT Datum raft_test_peers(PG_FUNCTION_ARGS);

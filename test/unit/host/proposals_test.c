@@ -147,7 +147,8 @@ check_message(const Proposal *proposal, const char *told)
 
 	expect(strncmp(told, wanted, strlen(told)) == 0, "another command's error");
 	expect(strlen(told) >= Min(strlen(wanted), room - 1), "an error was cut off too early");
-	expect(pg_verifymbstr(told, (int) strlen(told), true), "an error ends in the middle of a character");
+	expect(pg_verifymbstr(told, (int) strlen(told), true),
+		   "an error ends in the middle of a character");
 }
 
 static void
@@ -162,7 +163,8 @@ put(Client *client)
 	if (world->n_proposals == MAX_PROPOSALS)
 		return;
 	*proposal = (Proposal) {.number = world->n_proposals, .size = size,
-		.kind = draw(20) == 0 ? RAFT_ENTRY_CONFIG : RAFT_ENTRY_COMMAND, .mode = draw(4) == 0 ? RAFT_WAIT_PLACED : RAFT_WAIT_APPLIED};
+		.kind = draw(20) == 0 ? RAFT_ENTRY_CONFIG : RAFT_ENTRY_COMMAND,
+							.mode = draw(4) == 0 ? RAFT_WAIT_PLACED : RAFT_WAIT_APPLIED};
 	data = palloc0(size);
 	memcpy(data, &proposal->number, sizeof(uint32));
 	data[size - 1] = LAST_BYTE;
@@ -171,7 +173,8 @@ put(Client *client)
 	result = raft_proposals_put(world->group, proposal->kind, data, size, proposal->mode, 0);
 	become(me);
 	pfree(data);
-	expect((result == RAFT_PUT_CLOSED) == !world->open, "a command is taken without a node worker, or refused with one");
+	expect((result == RAFT_PUT_CLOSED) == !world->open,
+		   "a command is taken without a node worker, or refused with one");
 	if (result != RAFT_PUT_QUEUED)
 		return;
 	world->n_proposals++;
@@ -200,12 +203,14 @@ leave(Client *client)
 
 	expect(result.outcome == expected, "a client is told another outcome");
 	if (raft_outcome_handed_over(result.outcome) || result.outcome == RAFT_OUTCOME_SUPERSEDED)
-		expect(result.index == proposal->index && result.term == proposal->term, "a client is told another place");
+		expect(result.index == proposal->index && result.term == proposal->term,
+			   "a client is told another place");
 	else
 		expect(result.index == 0, "a command that is nowhere has a place");
 	if (result.outcome == RAFT_OUTCOME_FAILED)
 	{
-		expect(result.sqlstate == proposal->sqlstate, "a client is told another command's SQLSTATE");
+		expect(result.sqlstate == proposal->sqlstate,
+			   "a client is told another command's SQLSTATE");
 		check_message(proposal, result.message);
 	}
 	proposal->told = true;
@@ -263,7 +268,8 @@ static void act_others(void);
 static void
 append(Proposal *proposal, const RaftOrigin *origin)
 {
-	world->log[++world->last] = (Entry) {.term = world->term, .origin = *origin, .proposal = proposal};
+	world->log[++world->last] = (Entry) {.term = world->term, .origin = *origin,
+										 .proposal = proposal};
 }
 
 static void
@@ -337,7 +343,8 @@ take(void)
 
 		expect(taken[i].kind == proposal->kind && (n == 1 || proposal->kind == RAFT_ENTRY_COMMAND),
 			   "a configuration is taken with commands");
-		expect(!proposal->taken && !proposal->told, "a command is taken twice, or though it was withdrawn");
+		expect(!proposal->taken && !proposal->told,
+			   "a command is taken twice, or though it was withdrawn");
 		proposal->taken = true;
 	}
 	for (int i = 0; i < n && world->wrong == NULL; i++)
@@ -362,7 +369,8 @@ change_term(void)
 		world->last = world->commit + draw((uint32) (world->last - world->commit + 1));
 	append_noop();
 	for (uint32 n = world->leads ? 0 : draw(4); n > 0; n--)
-		append(NULL, &(RaftOrigin) {.node = 2,.slot = (uint32) world->clients[0].number,.serial = draw(10)});
+		append(NULL, &(RaftOrigin) {.node = 2,.slot = (uint32) world->clients[0].number,.serial =
+									draw(10)});
 }
 
 static void
@@ -392,7 +400,8 @@ end_node(void)
 		Client	   *client = &world->clients[i];
 
 		if (client->proposal != NULL)
-			settle(client->proposal, client->proposal->taken ? RAFT_OUTCOME_UNKNOWN : RAFT_OUTCOME_STOPPED);
+			settle(client->proposal,
+				   client->proposal->taken ? RAFT_OUTCOME_UNKNOWN : RAFT_OUTCOME_STOPPED);
 	}
 }
 
@@ -461,7 +470,8 @@ tell(RaftIndex index)
 	}
 	else if (entry->origin.node == SELF)
 	{
-		raft_slot_applied(world->group->slots, &entry->origin, index, entry->term, proposal->sqlstate,
+		raft_slot_applied(world->group->slots, &entry->origin, index, entry->term,
+						  proposal->sqlstate,
 						  proposal->sqlstate != 0 ? message_of(proposal) : NULL);
 		settle(proposal, proposal->sqlstate != 0 ? RAFT_OUTCOME_FAILED : RAFT_OUTCOME_APPLIED);
 	}
@@ -551,9 +561,13 @@ check_clients(void)
 
 		if (client->proposal == NULL)
 			continue;
-		expect(is_settled(client) == settled, settled ? "a client waits though its answer is known" : "a client has an answer that nobody knows");
-		expect(client->latch.is_set == settled, settled ? "a client is not waked" : "a client is waked for nothing");
-		expect(raft_slot_place(world->group->slots, client->number, &index, &term) == (client->proposal->index != 0),
+		expect(is_settled(client) == settled,
+			   settled ? "a client waits though its answer is known" :
+			   "a client has an answer that nobody knows");
+		expect(client->latch.is_set == settled,
+			   settled ? "a client is not waked" : "a client is waked for nothing");
+		expect(raft_slot_place(world->group->slots, client->number, &index,
+							   &term) == (client->proposal->index != 0),
 			   "a command's place is not known, or too early");
 	}
 }
@@ -580,7 +594,8 @@ finish(void)
 	{
 		Client	   *client = &world->clients[i];
 
-		expect(client->proposal == NULL || client->expected != RAFT_OUTCOME_PENDING, "a client waits for ever");
+		expect(client->proposal == NULL || client->expected != RAFT_OUTCOME_PENDING,
+			   "a client waits for ever");
 		if (client->proposal != NULL)
 			leave(client);
 	}

@@ -65,7 +65,10 @@ is_whole(const uint8 *bytes, const Item *item)
 
 /* --- the writer --- */
 
-/* Draws a size: small, sometimes large, the maximum, or so that the item ends where the queue wraps around. */
+/*
+ * Draws a size: small, sometimes large, the maximum, or so that the item ends where the queue wraps
+ * around.
+ */
 static uint32
 draw_size(Model *model)
 {
@@ -114,7 +117,8 @@ reserve(Model *model)
 		return;
 	}
 	expect(model, model->reserved == (uint8 *) MAXALIGN(model->reserved), "an item is not aligned");
-	expect(model, (const char *) model->reserved + item.size <= model->end, "an item goes beyond the queue's end");
+	expect(model, (const char *) model->reserved + item.size <= model->end,
+		   "an item goes beyond the queue's end");
 	item.bytes = model->reserved;
 	model->next = item;
 	model->next_serial++;
@@ -145,7 +149,8 @@ read_one(Model *model)
 		return;
 	}
 	expect(model, bytes != NULL, "an item was lost");
-	expect(model, bytes == NULL || (size == item->size && is_whole(bytes, item)), "an item is not the next one, or not whole");
+	expect(model, bytes == NULL || (size == item->size && is_whole(bytes, item)),
+		   "an item is not the next one, or not whole");
 	if (model->wrong != NULL || draw(model, 8) == 0)
 		return;					/* it remains the next one */
 	item->bytes = bytes;
@@ -158,7 +163,8 @@ static void
 free_passed(Model *model)
 {
 	for (int i = 0; i < model->passed; i++)
-		expect(model, is_whole(model->items[i].bytes, &model->items[i]), "an item was overwritten before it was freed");
+		expect(model, is_whole(model->items[i].bytes, &model->items[i]),
+			   "an item was overwritten before it was freed");
 	raft_queue_free_passed(model->queue);
 	model->n -= model->passed;
 	memmove(model->items, model->items + model->passed, model->n * sizeof(Item));
@@ -182,7 +188,8 @@ open_or_close(Model *model)
 		return;
 	}
 	model->open = false;
-	expect(model, raft_queue_await_room(model->queue, 1, 1), "a session waits for room in a closed queue");
+	expect(model, raft_queue_await_room(model->queue, 1, 1),
+		   "a session waits for room in a closed queue");
 }
 
 static void
@@ -203,8 +210,10 @@ take_step(Model *model)
 	else
 		reserve(model);
 
-	expect(model, raft_queue_is_open(model->queue) == model->open, "the queue is open when it is closed, or closed");
-	expect(model, raft_queue_has_next(model->queue) || model->passed == model->n, "the reader does not see that there is something");
+	expect(model, raft_queue_is_open(model->queue) == model->open,
+		   "the queue is open when it is closed, or closed");
+	expect(model, raft_queue_has_next(model->queue) || model->passed == model->n,
+		   "the reader does not see that there is something");
 }
 
 /* raft_test_queue(seed, steps): returns what has failed, NULL if nothing. */
@@ -233,6 +242,7 @@ raft_test_queue(PG_FUNCTION_ARGS)
 			model->wrong = psprintf("step %d: %s", step, model->wrong);
 	}
 	if (steps >= 2000)
-		expect(model, model->bytes > size, "the queue has hardly come round: this run shows little");
+		expect(model, model->bytes > size,
+			   "the queue has hardly come round: this run shows little");
 	HOST_TEST_RETURN(model->wrong);
 }

@@ -50,7 +50,8 @@ boot(Test *test, Oid table)
 {
 	RaftGroup  *group = host_test_take_group();
 	Relation	relation = relation_open(table, AccessShareLock);
-	RaftMemberInfo self = {.id = 1, .flags = RAFT_MEMBER_VOTER, .name = "a", .name_size = 1, .conninfo = ""};
+	RaftMemberInfo self = {.id = 1, .flags = RAFT_MEMBER_VOTER, .name = "a", .name_size = 1,
+						   .conninfo = ""};
 	RaftNodeOrigin origin = {.name = "a",.environment = ""};
 	int			saved_mb = raft_log_size_mb;
 
@@ -62,7 +63,8 @@ boot(Test *test, Oid table)
 	origin.log_file = raft_rel_file(relation);
 	relation_close(relation, NoLock);
 	origin.bootstrap = palloc(RAFT_MAX_CONFIG_BYTES);
-	origin.bootstrap_size = (uint32) raft_config_encode(origin.bootstrap, RAFT_MAX_CONFIG_BYTES, &self, 1, 0);
+	origin.bootstrap_size = (uint32) raft_config_encode(origin.bootstrap, RAFT_MAX_CONFIG_BYTES,
+														&self, 1, 0);
 
 	InitLatch(&test->flusher);
 	group->worker_latch[RAFT_WORKER_FLUSHER] = &test->flusher;
@@ -78,7 +80,8 @@ note_writes(Test *test, RaftIndex last)
 	if (test->node->written == (test->n > 0 ? test->writes[test->n - 1].op : 0))
 		return;
 	test->last = last;
-	test->writes[test->n++] = (Written) {test->node->written, raft_log_end(test->node->writer), last};
+	test->writes[test->n++] = (Written) {test->node->written, raft_log_end(test->node->writer),
+										 last};
 }
 
 static void
@@ -112,7 +115,8 @@ propose(Test *test)
 	event.u.propose.n_entries = 1 + draw(test, lengthof(entries));
 	event.u.propose.entries = entries;
 	for (uint32 i = 0; i < event.u.propose.n_entries; i++)
-		entries[i] = (RaftEntry) {.kind = RAFT_ENTRY_COMMAND, .size = draw(test, sizeof(data)), .data = data};
+		entries[i] = (RaftEntry) {.kind = RAFT_ENTRY_COMMAND, .size = draw(test, sizeof(data)),
+								  .data = data};
 	test->node->now = raft_now();
 	raft_node_step(test->node, &event);
 	note_writes(test, test->last + event.u.propose.n_entries);
@@ -150,7 +154,8 @@ settle(Test *test)
 	RaftNode   *node = test->node;
 	const Written *newest = &test->writes[test->n - 1];
 	XLogRecPtr	before = GetFlushRecPtr(NULL);
-	RaftOp		asked_for = node->n_unflushed > 0 ? node->unflushed[node->n_unflushed - 1].op : node->durable;
+	RaftOp		asked_for = node->n_unflushed > 0 ? node->unflushed[node->n_unflushed - 1].op :
+		node->durable;
 	const Written *on_disk;
 
 	ResetLatch(&test->flusher);
@@ -160,16 +165,20 @@ settle(Test *test)
 	expect(test, node->durable <= on_disk->op, "a write is taken for durable before it is on disk");
 	expect(test, node->ready <= on_disk->last, "an entry may be applied before it is on disk");
 	if (newest->end <= before)
-		expect(test, node->durable == newest->op && node->ready == newest->last, "a write on disk is not taken for durable");
+		expect(test, node->durable == newest->op && node->ready == newest->last,
+			   "a write on disk is not taken for durable");
 	if (node->durable < newest->op)
 	{
-		expect(test, raft_group_flush_wanted(node->group) >= newest->end, "the flusher is not asked for a write");
+		expect(test, raft_group_flush_wanted(node->group) >= newest->end,
+			   "the flusher is not asked for a write");
 		expect(test, asked_for == newest->op || test->flusher.is_set, "the flusher is not waked");
 	}
 
-	expect(test, node->n_unflushed <= RAFT_MAX_UNFLUSHED, "more writes are noted than there is room for");
+	expect(test, node->n_unflushed <= RAFT_MAX_UNFLUSHED,
+		   "more writes are noted than there is room for");
 	for (int i = 0; i < node->n_unflushed; i++)
-		expect(test, node->unflushed[i].op > (i > 0 ? node->unflushed[i - 1].op : node->durable), "writes are out of order");
+		expect(test, node->unflushed[i].op > (i > 0 ? node->unflushed[i - 1].op : node->durable),
+			   "writes are out of order");
 	test->most_unflushed = Max(test->most_unflushed, node->n_unflushed);
 }
 
@@ -197,10 +206,14 @@ run(Test *test, int steps)
 	XLogFlush(raft_log_end(test->node->writer));
 	settle(test);
 	if (steps >= 1000)
-		expect(test, test->most_unflushed == RAFT_MAX_UNFLUSHED, "the list of writes was never full: this run shows little");
+		expect(test, test->most_unflushed == RAFT_MAX_UNFLUSHED,
+			   "the list of writes was never full: this run shows little");
 }
 
-/* raft_test_settle(table, seed, steps): returns what has failed, NULL if nothing.  The table must be empty. */
+/*
+ * raft_test_settle(table, seed, steps): returns what has failed, NULL if nothing.  The table must
+ * be empty.
+ */
 PG_FUNCTION_INFO_V1(raft_test_settle);
 extern PGDLLEXPORT Datum raft_test_settle(PG_FUNCTION_ARGS);
 

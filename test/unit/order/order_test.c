@@ -23,7 +23,10 @@ commit(RaftCommitOrder *order, RaftIndex ready, RaftIndex newer)
 	raft_commit_order_committed(order, ready, term_at, &newer);
 }
 
-/* Some sessions on a node that leads in term 2; its first entry, 5, is visible.  The next transaction is 100. */
+/*
+ * Some sessions on a node that leads in term 2; its first entry, 5, is visible.  The next
+ * transaction is 100.
+ */
 static RaftCommitOrder *
 begin(void)
 {
@@ -38,7 +41,8 @@ begin(void)
 }
 
 static RaftVerdict
-try(RaftCommitOrder *order, uint32_t session, uint64_t transaction, uint64_t snapshot, uint64_t since)
+try(RaftCommitOrder *order, uint32_t session, uint64_t transaction, uint64_t snapshot,
+	uint64_t since)
 {
 	return raft_pending_begin(order, session, &(RaftCommitter) {transaction, snapshot, since});
 }
@@ -46,7 +50,8 @@ try(RaftCommitOrder *order, uint32_t session, uint64_t transaction, uint64_t sna
 static void
 give(Sim *sim, RaftCommitOrder *order, uint32_t session, RaftIndex index)
 {
-	sim_check(sim, try(order, session, 100 + session, RAFT_ANY_SNAPSHOT, RAFT_NOT_SINCE) == RAFT_VERDICT_ACCEPTED, "refused");
+	sim_check(sim, try(order, session, 100 + session, RAFT_ANY_SNAPSHOT,
+					   RAFT_NOT_SINCE) == RAFT_VERDICT_ACCEPTED, "refused");
 	sim_check(sim, raft_pending_may_place(order, session, 2), "not placed");
 	raft_pending_placed(order, session, index);
 }
@@ -56,11 +61,15 @@ fence_has_an_xid(Sim *sim)
 {
 	RaftCommitOrder  *order = begin();
 
-	sim_check(sim, try(order, 0, 99, RAFT_ANY_SNAPSHOT, RAFT_NOT_SINCE) == RAFT_VERDICT_TOO_OLD, "has written too early");
-	sim_check(sim, try(order, 0, 100, 99, RAFT_NOT_SINCE) == RAFT_VERDICT_TOO_OLD, "has read too early");
-	sim_check(sim, try(order, 0, 100, 100, RAFT_NOT_SINCE) == RAFT_VERDICT_ACCEPTED, "is new enough");
+	sim_check(sim, try(order, 0, 99, RAFT_ANY_SNAPSHOT, RAFT_NOT_SINCE) == RAFT_VERDICT_TOO_OLD,
+			  "has written too early");
+	sim_check(sim, try(order, 0, 100, 99, RAFT_NOT_SINCE) == RAFT_VERDICT_TOO_OLD,
+			  "has read too early");
+	sim_check(sim, try(order, 0, 100, 100, RAFT_NOT_SINCE) == RAFT_VERDICT_ACCEPTED,
+			  "is new enough");
 	raft_fence_depose(order);
-	sim_check(sim, try(order, 1, 101, 101, RAFT_NOT_SINCE) == RAFT_VERDICT_FENCED, "this node does not lead");
+	sim_check(sim, try(order, 1, 101, 101, RAFT_NOT_SINCE) == RAFT_VERDICT_FENCED,
+			  "this node does not lead");
 }
 
 static void
@@ -72,9 +81,11 @@ order_follows_the_log(Sim *sim)
 	give(sim, order, 0, 8);
 	sim_check(sim, raft_commit_order_next(order) == RAFT_NEXT_NONE, "nothing is committed");
 	commit(order, 8, 9);
-	sim_check(sim, raft_commit_order_next(order) == 1 && raft_commit_order_applier_end(order) == 5, "entry 6 is a session's");
+	sim_check(sim, raft_commit_order_next(order) == 1 && raft_commit_order_applier_end(order) == 5,
+			  "entry 6 is a session's");
 	raft_pending_finish(order, 1);
-	sim_check(sim, raft_commit_order_next(order) == RAFT_NEXT_APPLIER && raft_commit_order_applier_end(order) == 7, "entry 7 is nobody's");
+	sim_check(sim, raft_commit_order_next(order) == RAFT_NEXT_APPLIER &&
+			  raft_commit_order_applier_end(order) == 7, "entry 7 is nobody's");
 	raft_commit_order_applied(order, 7);
 	sim_check(sim, raft_commit_order_next(order) == 0, "entry 8 is a session's");
 }
@@ -86,13 +97,17 @@ orphan_raises_the_fence(Sim *sim)
 
 	give(sim, order, 0, 6);
 	raft_pending_withdraw(order, 0, true);
-	sim_check(sim, try(order, 1, 101, 101, RAFT_NOT_SINCE) == RAFT_VERDICT_FENCED, "the orphan will change rows");
-	sim_check(sim, try(order, 1, 101, 101, 0) == RAFT_VERDICT_FENCED, "nor are SERIALIZABLE ones checked against it");
-	sim_check(sim, try(order, 1, 101, RAFT_ANY_SNAPSHOT, 0) == RAFT_VERDICT_ACCEPTED, "has done everything before");
+	sim_check(sim, try(order, 1, 101, 101, RAFT_NOT_SINCE) == RAFT_VERDICT_FENCED,
+			  "the orphan will change rows");
+	sim_check(sim, try(order, 1, 101, 101, 0) == RAFT_VERDICT_FENCED,
+			  "nor are SERIALIZABLE ones checked against it");
+	sim_check(sim, try(order, 1, 101, RAFT_ANY_SNAPSHOT, 0) == RAFT_VERDICT_ACCEPTED,
+			  "has done everything before");
 	raft_pending_refused(order, 1);
 	raft_pending_withdraw(order, 1, false);
 	commit(order, 6, 9);
-	sim_check(sim, raft_commit_order_next(order) == RAFT_NEXT_APPLIER && !raft_fence_can_lift(order), "the applier must execute it");
+	sim_check(sim, raft_commit_order_next(order) == RAFT_NEXT_APPLIER &&
+			  !raft_fence_can_lift(order), "the applier must execute it");
 	raft_commit_order_applied(order, 6);
 	sim_check(sim, raft_fence_can_lift(order), "its effects are visible");
 }
@@ -105,12 +120,15 @@ late_orphan_makes_no_exceptions(Sim *sim)
 
 	give(sim, order, 0, 6);
 	raft_pending_withdraw(order, 0, false);
-	sim_check(sim, try(order, 1, 101, RAFT_ANY_SNAPSHOT, 0) == RAFT_VERDICT_FENCED, "passes a raised fence");
+	sim_check(sim, try(order, 1, 101, RAFT_ANY_SNAPSHOT, 0) == RAFT_VERDICT_FENCED,
+			  "passes a raised fence");
 	commit(order, 6, 9);
-	sim_check(sim, raft_fence_could_lift(order, 6) && !raft_fence_could_lift(order, 5), "the orphan is all that it waits for");
+	sim_check(sim, raft_fence_could_lift(order, 6) && !raft_fence_could_lift(order, 5),
+			  "the orphan is all that it waits for");
 	raft_commit_order_applied(order, 6);
 	raft_fence_lift(order, 102);
-	sim_check(sim, try(order, 1, 101, RAFT_ANY_SNAPSHOT, 0) == RAFT_VERDICT_TOO_OLD, "passes with old writes");
+	sim_check(sim, try(order, 1, 101, RAFT_ANY_SNAPSHOT, 0) == RAFT_VERDICT_TOO_OLD,
+			  "passes with old writes");
 }
 
 /* A newer leader has replaced the entries: index 6 is its own, and 7 will never be committed. */
@@ -125,8 +143,10 @@ replaced_entries_are_void(Sim *sim)
 	raft_pending_withdraw(order, 1, true);
 	commit(order, 6, 6);
 	sim_check(sim, raft_commit_order_next(order) == RAFT_NEXT_APPLIER, "entry 6 is another one");
-	sim_check(sim, order->pending[0].state == RAFT_PENDING_VOID, "its session may say that it failed");
-	sim_check(sim, order->pending[1].state == RAFT_PENDING_NONE && order->orphans == 0, "nobody waits for the orphan");
+	sim_check(sim, order->pending[0].state == RAFT_PENDING_VOID,
+			  "its session may say that it failed");
+	sim_check(sim, order->pending[1].state == RAFT_PENDING_NONE && order->orphans == 0,
+			  "nobody waits for the orphan");
 }
 
 /* A snapshot of the tables contains what the orphans did, or it never happens. */
@@ -139,7 +159,8 @@ snapshot_ends_orphans(Sim *sim)
 	raft_fence_depose(order);
 	raft_pending_withdraw(order, 1, true);
 	raft_commit_order_installed(order, 20);
-	sim_check(sim, order->orphans == 0 && order->end == 0 && order->visible == 20, "an orphan remains");
+	sim_check(sim, order->orphans == 0 && order->end == 0 && order->visible == 20,
+			  "an orphan remains");
 }
 
 /* A leader may get a snapshot before it learns that it is deposed. */
@@ -152,14 +173,19 @@ snapshot_covers_pending(Sim *sim)
 	give(sim, order, 1, 21);
 	(void) try(order, 2, 102, RAFT_ANY_SNAPSHOT, RAFT_NOT_SINCE);
 	raft_commit_order_installed(order, 20);
-	sim_check(sim, order->pending[0].state == RAFT_PENDING_COVERED, "nobody can tell whose entry 6 was");
-	sim_check(sim, order->pending[1].state == RAFT_PENDING_PLACED, "the log will decide about entry 21");
+	sim_check(sim, order->pending[0].state == RAFT_PENDING_COVERED,
+			  "nobody can tell whose entry 6 was");
+	sim_check(sim, order->pending[1].state == RAFT_PENDING_PLACED,
+			  "the log will decide about entry 21");
 	sim_check(sim, !order->lifted, "transactions pass that have read the old rows");
 	raft_pending_placed(order, 2, 7);
 	sim_check(sim, order->pending[2].state == RAFT_PENDING_COVERED, "entry 7 can become next");
 }
 
-/* Entries are placed in batches, each several times as large as what still waits in the commit order. */
+/*
+ * Entries are placed in batches, each several times as large as what still waits in the commit
+ * order.
+ */
 static void
 batches_grow_with_the_wait(Sim *sim)
 {
@@ -169,8 +195,10 @@ batches_grow_with_the_wait(Sim *sim)
 	give(sim, order, 0, 6);
 	commit(order, 7, 9);
 	for (uint32_t i = 1; i <= RAFT_BATCH_PER_WAITER; i++)
-		sim_check(sim, try(order, i, 100 + i, 100, RAFT_NOT_SINCE) == RAFT_VERDICT_ACCEPTED, "refused");
-	sim_check(sim, !raft_commit_order_batch_is_due(order), "two entries wait in the commit order, and enough for one are on the way");
+		sim_check(sim, try(order, i, 100 + i, 100, RAFT_NOT_SINCE) == RAFT_VERDICT_ACCEPTED,
+				  "refused");
+	sim_check(sim, !raft_commit_order_batch_is_due(order),
+			  "two entries wait in the commit order, and enough for one are on the way");
 	raft_pending_finish(order, 0);
 	sim_check(sim, raft_commit_order_batch_is_due(order), "one waits, and enough are on the way");
 	for (uint32_t i = 1; i <= RAFT_BATCH_PER_WAITER; i++)
@@ -178,7 +206,8 @@ batches_grow_with_the_wait(Sim *sim)
 		raft_pending_refused(order, i);
 		raft_pending_withdraw(order, i, false);
 	}
-	sim_check(sim, raft_commit_order_batch_is_due(order) && order->queued == 0, "only commands are on the way, which are not pending");
+	sim_check(sim, raft_commit_order_batch_is_due(order) && order->queued == 0,
+			  "only commands are on the way, which are not pending");
 }
 
 /* A follower must refuse what is in its queue. */
@@ -190,7 +219,8 @@ deposed_leader_holds_nothing(Sim *sim)
 	sim_check(sim, try(order, 0, 100, 100, RAFT_NOT_SINCE) == RAFT_VERDICT_ACCEPTED, "refused");
 	raft_fence_depose(order);
 	commit(order, 8, 6);
-	sim_check(sim, raft_commit_order_batch_is_due(order), "a follower keeps a proposal that it must refuse");
+	sim_check(sim, raft_commit_order_batch_is_due(order),
+			  "a follower keeps a proposal that it must refuse");
 }
 
 const SimTest order_rules[] = {

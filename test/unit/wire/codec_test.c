@@ -27,7 +27,8 @@ random_entry(Rng *rng, RaftTerm term, uint32_t max_size)
 		.term = term, .clock = rng_next(rng), .wall_clock = rng_next(rng),
 		.size = (uint32_t) rng_below(rng, max_size + 1),
 		.kind = (uint8_t) rng_between(rng, 1, UINT8_MAX),
-		.origin = {.node = (RaftNodeId) rng_next(rng), .slot = (uint32_t) rng_next(rng), .serial = rng_next(rng)}
+		.origin = {.node = (RaftNodeId) rng_next(rng), .slot = (uint32_t) rng_next(rng),
+				   .serial = rng_next(rng)}
 	};
 	uint8_t    *data = run_alloc(entry.size);
 
@@ -56,8 +57,10 @@ random_message(Rng *rng, RaftMessageType type)
 {
 	RaftMessage message = {
 		.type = type,
-		.from = (RaftNodeId) rng_between(rng, 1, 1000), .to = (RaftNodeId) rng_between(rng, 1001, 2000),
-		.boot = rng_between(rng, 1, 1000), .term = rng_between(rng, 20, 1000), .round = rng_next(rng)
+		.from = (RaftNodeId) rng_between(rng, 1, 1000),
+		.to = (RaftNodeId) rng_between(rng, 1001, 2000),
+		.boot = rng_between(rng, 1, 1000), .term = rng_between(rng, 20, 1000),
+		.round = rng_next(rng)
 	};
 	RaftIndex	index = rng_between(rng, 1, 100000);
 	RaftIndex	later = index + rng_below(rng, 100000);
@@ -120,8 +123,8 @@ random_message(Rng *rng, RaftMessageType type)
 
 /* Makes a frame in an allocation of its size, from existing records. */
 static uint8_t *
-build_frame(const RaftMessage *message, uint16_t version, uint8_t *const *records, const uint32_t *sizes,
-			uint32_t n, uint32_t *size)
+build_frame(const RaftMessage *message, uint16_t version, uint8_t *const *records,
+			const uint32_t *sizes, uint32_t n, uint32_t *size)
 {
 	uint8_t		header[RAFT_MAX_FRAME_HEADER];
 	uint32_t	total = 0;
@@ -141,7 +144,8 @@ build_frame(const RaftMessage *message, uint16_t version, uint8_t *const *record
 
 /* Encodes a message.  An append gets n entries with ascending terms, and a forward one more. */
 static uint8_t *
-encode_frame(Rng *rng, RaftMessage *message, uint16_t version, uint32_t n, RaftEntry *entries, uint32_t *size)
+encode_frame(Rng *rng, RaftMessage *message, uint16_t version, uint32_t n, RaftEntry *entries,
+			 uint32_t *size)
 {
 	uint8_t    *records[MAX_ENTRIES];
 	uint32_t	sizes[MAX_ENTRIES];
@@ -225,7 +229,8 @@ codec_crc(Sim *sim)
 
 	sim_check(sim, raft_host_crc32c(0, text, 9) == 0xE3069283, "not CRC-32C");
 	for (size_t i = 0; i <= 9; i++)
-		sim_check(sim, raft_host_crc32c(raft_host_crc32c(0, text, i), text + i, 9 - i) == 0xE3069283,
+		sim_check(sim, raft_host_crc32c(raft_host_crc32c(0, text, i), text + i,
+										9 - i) == 0xE3069283,
 				  "pieces of %zu and %zu bytes do not chain", i, 9 - i);
 }
 
@@ -236,19 +241,23 @@ codec_record_round_trip(Sim *sim)
 
 	for (int i = 0; i < 50; i++)
 	{
-		RaftEntry	entry = random_entry(rng, rng_between(rng, 1, UINT64_MAX - 1), i == 0 ? 0 : 4096);
+		RaftEntry	entry = random_entry(rng, rng_between(rng, 1, UINT64_MAX - 1),
+										 i == 0 ? 0 : 4096);
 		RaftIndex	index = rng_between(rng, 1, UINT64_MAX - 1);
 		uint32_t	size,
 					length;
 		uint8_t    *bytes = encode_record(index, &entry, &size);
 		RaftEntry	decoded;
 		RaftIndex	decoded_index;
-		RaftDecodeResult result = raft_record_decode(bytes, size, MAX_RECORD, &decoded_index, &decoded, &length);
+		RaftDecodeResult result = raft_record_decode(bytes, size, MAX_RECORD, &decoded_index,
+													 &decoded, &length);
 
-		sim_check(sim, result == RAFT_DECODE_OK, "a record is refused: %s", raft_decode_message(result));
+		sim_check(sim, result == RAFT_DECODE_OK, "a record is refused: %s",
+				  raft_decode_message(result));
 		sim_check(sim, decoded_index == index && length == size && same_entry(&entry, &decoded) &&
 				  raft_record_length(bytes) == size, "a record came back changed");
-		sim_check(sim, raft_record_decode(bytes, size, size - 1, &decoded_index, &decoded, &length) ==
+		sim_check(sim, raft_record_decode(bytes, size, size - 1, &decoded_index, &decoded,
+										  &length) ==
 				  RAFT_DECODE_LENGTH, "a record over the limit is accepted");
 	}
 }
@@ -266,7 +275,8 @@ codec_record_damage(Sim *sim)
 	uint8_t    *bytes = encode_record(7, &entry, &size);
 
 	for (uint32_t n = 0; n < size; n++)
-		sim_check(sim, raft_record_decode(run_copy(bytes, n), n, MAX_RECORD, &index, &decoded, &length) ==
+		sim_check(sim, raft_record_decode(run_copy(bytes, n), n, MAX_RECORD, &index, &decoded,
+										  &length) ==
 				  RAFT_DECODE_SHORT, "a record torn after %u bytes is not short", n);
 	for (uint32_t bit = 0; bit < size * 8; bit++)
 	{
@@ -293,16 +303,20 @@ codec_frame_round_trip(Sim *sim)
 		uint16_t	version = (uint16_t) rng_between(rng, RAFT_PROTOCOL_MIN, RAFT_PROTOCOL_MAX);
 		uint8_t		got[RAFT_GROUP_ID_BYTES];
 		uint32_t	size;
-		uint8_t    *frame = encode_frame(rng, &message, version, (uint32_t) rng_below(rng, MAX_ENTRIES + 1),
+		uint8_t    *frame = encode_frame(rng, &message, version,
+										 (uint32_t) rng_below(rng, MAX_ENTRIES + 1),
 										 entries, &size);
-		RaftDecodeResult result = raft_frame_decode(frame, size, got, &decoded, scratch, MAX_ENTRIES);
+		RaftDecodeResult result = raft_frame_decode(frame, size, got, &decoded, scratch,
+													MAX_ENTRIES);
 
 		sim_check(sim, result == RAFT_DECODE_OK, "a frame with a %s is refused: %s",
 				  raft_message_name(message.type), raft_decode_message(result));
 		sim_check(sim, memcmp(got, group, sizeof(group)) == 0 && raft_frame_length(frame) == size &&
-				  raft_frame_version(frame) == version, "a frame's group, length or version came back changed");
+				  raft_frame_version(frame) == version,
+				  "a frame's group, length or version came back changed");
 		for (uint32_t k = 0; k < message.n_entries; k++)
-			sim_check(sim, same_entry(&decoded.entries[k], &entries[k]), "an entry came back changed");
+			sim_check(sim, same_entry(&decoded.entries[k], &entries[k]),
+					  "an entry came back changed");
 		decoded.entries = NULL;
 		sim_check(sim, memcmp(&decoded, &message, sizeof(message)) == 0, "a %s came back changed",
 				  raft_message_name(message.type));
@@ -372,14 +386,22 @@ codec_frame_rules(Sim *sim)
 {
 	Rng		   *rng = &sim->rng_test;
 
-	sim_check(sim, decode_wrong_append(rng, 12, 3, 5, 2) == RAFT_DECODE_OK, "a right append is refused");
-	sim_check(sim, decode_wrong_append(rng, 13, 3, 5, 2) != RAFT_DECODE_OK, "a gap in the indexes is accepted");
-	sim_check(sim, decode_wrong_append(rng, 12, 4, 3, 2) != RAFT_DECODE_OK, "terms that go back are accepted");
-	sim_check(sim, decode_wrong_append(rng, 12, 1, 3, 2) != RAFT_DECODE_OK, "a term before the previous one is accepted");
-	sim_check(sim, decode_wrong_append(rng, 12, 3, 6, 2) != RAFT_DECODE_OK, "a term above the sender's is accepted");
-	sim_check(sim, decode_wrong_append(rng, 12, 3, 5, 1) != RAFT_DECODE_OK, "a record too many is accepted");
-	sim_check(sim, decode_wrong_append(rng, 12, 3, 5, 3) != RAFT_DECODE_OK, "a record too few is accepted");
-	sim_check(sim, decode_wrong_append(rng, 12, 3, 5, UINT32_MAX) != RAFT_DECODE_OK, "four billion records are accepted");
+	sim_check(sim, decode_wrong_append(rng, 12, 3, 5, 2) == RAFT_DECODE_OK,
+			  "a right append is refused");
+	sim_check(sim, decode_wrong_append(rng, 13, 3, 5, 2) != RAFT_DECODE_OK,
+			  "a gap in the indexes is accepted");
+	sim_check(sim, decode_wrong_append(rng, 12, 4, 3, 2) != RAFT_DECODE_OK,
+			  "terms that go back are accepted");
+	sim_check(sim, decode_wrong_append(rng, 12, 1, 3, 2) != RAFT_DECODE_OK,
+			  "a term before the previous one is accepted");
+	sim_check(sim, decode_wrong_append(rng, 12, 3, 6, 2) != RAFT_DECODE_OK,
+			  "a term above the sender's is accepted");
+	sim_check(sim, decode_wrong_append(rng, 12, 3, 5, 1) != RAFT_DECODE_OK,
+			  "a record too many is accepted");
+	sim_check(sim, decode_wrong_append(rng, 12, 3, 5, 3) != RAFT_DECODE_OK,
+			  "a record too few is accepted");
+	sim_check(sim, decode_wrong_append(rng, 12, 3, 5, UINT32_MAX) != RAFT_DECODE_OK,
+			  "four billion records are accepted");
 	sim_check(sim, decode_wrong_append(rng, 12, 3, 5, MAX_ENTRIES + 1) != RAFT_DECODE_OK,
 			  "more entries than the receiver has room for are accepted");
 }
@@ -388,9 +410,11 @@ codec_frame_rules(Sim *sim)
 static void
 codec_forward_rules(Sim *sim)
 {
-	const RaftEntry right = {.term = 5, .kind = RAFT_ENTRY_HOST, .origin = {.node = 1, .serial = 9}};
+	const RaftEntry right = {.term = 5, .kind = RAFT_ENTRY_HOST,
+							 .origin = {.node = 1, .serial = 9}};
 	RaftEntry	entries[] = {right, right, right, right, right, right};
-	RaftMessage message = {.type = RAFT_MSG_FORWARD, .from = 1, .to = 2, .boot = 1, .term = 5, .n_entries = 1};
+	RaftMessage message = {.type = RAFT_MSG_FORWARD, .from = 1, .to = 2, .boot = 1, .term = 5,
+						   .n_entries = 1};
 
 	entries[1].term = 4;
 	entries[2].kind = RAFT_ENTRY_CONFIG;
@@ -404,9 +428,11 @@ codec_forward_rules(Sim *sim)
 		uint32_t	record_size,
 					size;
 		uint8_t    *record = encode_record(1, &entries[i], &record_size);
-		uint8_t    *frame = build_frame(&message, RAFT_PROTOCOL_MAX, &record, &record_size, 1, &size);
+		uint8_t    *frame = build_frame(&message, RAFT_PROTOCOL_MAX, &record, &record_size, 1,
+										&size);
 
-		sim_check(sim, decode_frame(frame, size, &decoded, scratch) == (i == 0 ? RAFT_DECODE_OK : RAFT_DECODE_MALFORMED),
+		sim_check(sim, decode_frame(frame, size, &decoded,
+									scratch) == (i == 0 ? RAFT_DECODE_OK : RAFT_DECODE_MALFORMED),
 				  "forwarded entry %zu", i);
 	}
 }
@@ -447,7 +473,8 @@ codec_message_rules(Sim *sim)
 	const RaftMessage right[] = {
 		{HEAD(RAFT_MSG_VOTE), .ask = {3, 5}},
 		{HEAD(RAFT_MSG_PREVOTE), .ask = {0, 0}},
-		{HEAD(RAFT_MSG_APPEND), .append = {.previous = 3, .previous_term = 2, .commit = 1, .floor = 1, .first = 4}},
+		{HEAD(RAFT_MSG_APPEND),
+		 .append = {.previous = 3, .previous_term = 2, .commit = 1, .floor = 1, .first = 4}},
 		{HEAD(RAFT_MSG_ACCEPTED), .accepted = {.match = 3, .received = 3}},
 		{HEAD(RAFT_MSG_REJECTED), .rejected = {.previous = 3, .hint = 3, .hint_term = 5}},
 		{HEAD(RAFT_MSG_REJECTED), .rejected = {.previous = 1}}
@@ -467,7 +494,8 @@ codec_message_rules(Sim *sim)
 		{HEAD(RAFT_MSG_APPEND), .append = {.previous = 3, .previous_term = 6, .first = 1}},
 		{HEAD(RAFT_MSG_APPEND), .append = {.previous = 3, .previous_term = 2}},
 		{HEAD(RAFT_MSG_APPEND), .append = {.previous = 3, .previous_term = 2, .first = 5}},
-		{HEAD(RAFT_MSG_APPEND), .append = {.previous = 3, .previous_term = 2, .commit = 1, .floor = 2, .first = 1}},
+		{HEAD(RAFT_MSG_APPEND),
+		 .append = {.previous = 3, .previous_term = 2, .commit = 1, .floor = 2, .first = 1}},
 		{HEAD(RAFT_MSG_ACCEPTED), .accepted = {.match = 3, .received = 2}},
 		{HEAD(RAFT_MSG_REJECTED), .rejected = {.previous = 0}},
 		{HEAD(RAFT_MSG_REJECTED), .rejected = {.previous = 3, .hint = 4, .hint_term = 5}},
@@ -486,20 +514,25 @@ codec_message_rules(Sim *sim)
 		bool		is_right = i < lengthof(right);
 		size_t		at = is_right ? i : i - lengthof(right);
 
-		frame = build_frame(is_right ? &right[at] : &wrong[at], RAFT_PROTOCOL_MAX, NULL, NULL, 0, &size);
+		frame = build_frame(is_right ? &right[at] : &wrong[at], RAFT_PROTOCOL_MAX, NULL, NULL, 0,
+							&size);
 		sim_check(sim, decode_frame(frame, size, &decoded, NULL) ==
-				  (is_right ? RAFT_DECODE_OK : RAFT_DECODE_MALFORMED), "%s message %zu is taken for %s",
-				  is_right ? "right" : "wrong", at, raft_decode_message(decode_frame(frame, size, &decoded, NULL)));
+				  (is_right ? RAFT_DECODE_OK : RAFT_DECODE_MALFORMED),
+				  "%s message %zu is taken for %s",
+				  is_right ? "right" : "wrong", at,
+				  raft_decode_message(decode_frame(frame, size, &decoded, NULL)));
 	}
 
 	frame = build_frame(&answer, RAFT_PROTOCOL_MAX, NULL, NULL, 0, &size);
 	frame[RAFT_MIN_FRAME_HEADER] = 2;
 	sign(frame, size);
-	sim_check(sim, decode_frame(frame, size, &decoded, NULL) == RAFT_DECODE_MALFORMED, "neither yes nor no");
+	sim_check(sim, decode_frame(frame, size, &decoded, NULL) == RAFT_DECODE_MALFORMED,
+			  "neither yes nor no");
 	frame = build_frame(&answer, RAFT_PROTOCOL_MAX, NULL, NULL, 0, &size);
 	frame[10] = RAFT_MSG_TYPE_MAX + 1;
 	sign(frame, size);
-	sim_check(sim, decode_frame(frame, size, &decoded, NULL) == RAFT_DECODE_MALFORMED, "a type that there is not");
+	sim_check(sim, decode_frame(frame, size, &decoded, NULL) == RAFT_DECODE_MALFORMED,
+			  "a type that there is not");
 }
 
 /* Random headers with correct checksums: every field of the result must be in its domain. */
@@ -579,7 +612,8 @@ random_config(Rng *rng, uint8_t *out, size_t out_size, RaftMemberInfo *members, 
 	static const uint8_t roles[] = {
 		RAFT_MEMBER_VOTER, RAFT_MEMBER_OUTGOING, RAFT_MEMBER_VOTES, RAFT_MEMBER_LEARNER,
 		RAFT_MEMBER_LEARNER | RAFT_MEMBER_OUTGOING, RAFT_MEMBER_LEARNER | RAFT_MEMBER_JOINING,
-		RAFT_MEMBER_VOTER | RAFT_MEMBER_LEAVING, RAFT_MEMBER_VOTER | RAFT_MEMBER_LEAVING | RAFT_MEMBER_LEARNER
+		RAFT_MEMBER_VOTER | RAFT_MEMBER_LEAVING,
+		RAFT_MEMBER_VOTER | RAFT_MEMBER_LEAVING | RAFT_MEMBER_LEARNER
 	};
 	RaftNodeId	id = 0;
 
@@ -588,7 +622,8 @@ random_config(Rng *rng, uint8_t *out, size_t out_size, RaftMemberInfo *members, 
 		id += (RaftNodeId) rng_between(rng, 1, 50);
 		members[i] = (RaftMemberInfo) {
 			.id = id, .flags = i == 0 ? RAFT_MEMBER_VOTER :
-			roles[rng_below(rng, lengthof(roles))] | (rng_percent(rng, 30) ? RAFT_MEMBER_WITNESS : 0),
+			roles[rng_below(rng, lengthof(roles))] | (rng_percent(rng, 30) ? RAFT_MEMBER_WITNESS :
+													  0),
 			.name = "nnnnnnnnnnnnnnnnnnnnnnnnnnnnnnnnnnnnnnnnnnnnnnnnnnnnnnnnnnnnnnn",
 			.name_size = (uint8_t) rng_between(rng, 1, RAFT_MAX_NODE_NAME),
 			.conninfo = letters, .conninfo_size = (uint16_t) rng_below(rng, 40),
@@ -611,9 +646,10 @@ check_config_domain(Sim *sim, const RaftConfig *config)
 		uint8_t		flags = config->members[i].flags;
 
 		sim_check(sim, config->members[i].id != 0 &&
-				  (i == 0 || config->members[i].id > config->members[i - 1].id), "ids do not ascend");
-		sim_check(sim, (flags & (RAFT_MEMBER_VOTES | RAFT_MEMBER_LEARNER)) != 0 && (flags & 0xC0) == 0,
-				  "a member that is nothing, or something unknown");
+				  (i == 0 || config->members[i].id > config->members[i - 1].id),
+				  "ids do not ascend");
+		sim_check(sim, (flags & (RAFT_MEMBER_VOTES | RAFT_MEMBER_LEARNER)) != 0 &&
+				  (flags & 0xC0) == 0, "a member that is nothing, or something unknown");
 		leaders += (flags & (RAFT_MEMBER_VOTER | RAFT_MEMBER_WITNESS)) == RAFT_MEMBER_VOTER;
 		sim_check(sim, config->members[i].id <= config->highest_id, "an id that was never given");
 	}
@@ -633,8 +669,10 @@ codec_config(Sim *sim)
 	size_t		size = random_config(rng, buffer, sizeof(buffer), members, n);
 
 	sim_check(sim, size > 0, "a configuration is not encoded");
-	sim_check(sim, raft_config_decode(run_copy(buffer, size), size, &config, NULL) == RAFT_DECODE_OK &&
-			  raft_config_decode(buffer, size, &config, info) == RAFT_DECODE_OK, "a configuration is refused");
+	sim_check(sim, raft_config_decode(run_copy(buffer, size), size, &config,
+									  NULL) == RAFT_DECODE_OK &&
+			  raft_config_decode(buffer, size, &config, info) == RAFT_DECODE_OK,
+			  "a configuration is refused");
 	sim_check(sim, config.n_members == n, "the number of members came back changed");
 	check_config_domain(sim, &config);
 	for (uint32_t i = 0; i < n; i++)
@@ -643,7 +681,8 @@ codec_config(Sim *sim)
 	for (uint32_t i = 0; i < n; i++)
 		sim_check(sim, config.members[i].id == members[i].id && info[i].id == members[i].id &&
 				  info[i].log_id == members[i].log_id &&
-				  config.members[i].flags == members[i].flags && info[i].flags == members[i].flags &&
+				  config.members[i].flags == members[i].flags &&
+				  info[i].flags == members[i].flags &&
 				  info[i].name_size == members[i].name_size &&
 				  info[i].conninfo_size == members[i].conninfo_size &&
 				  memcmp(info[i].name, members[i].name, info[i].name_size) == 0 &&
@@ -651,7 +690,8 @@ codec_config(Sim *sim)
 				  "member %u came back changed", i);
 
 	for (size_t cut = 0; cut < size; cut++)
-		sim_check(sim, raft_config_decode(run_copy(buffer, cut), cut, &config, info) != RAFT_DECODE_OK,
+		sim_check(sim, raft_config_decode(run_copy(buffer, cut), cut, &config,
+										  info) != RAFT_DECODE_OK,
 				  "a configuration cut after %zu bytes is accepted", cut);
 	for (size_t bit = 0; bit < size * 8; bit++)
 	{
@@ -670,7 +710,8 @@ static void
 codec_config_refused(Sim *sim)
 {
 	uint8_t		buffer[RAFT_MAX_CONFIG_BYTES];
-	const RaftMemberInfo good = {.id = 1, .flags = RAFT_MEMBER_VOTER, .name_size = 1, .name = "a", .conninfo = ""};
+	const RaftMemberInfo good = {.id = 1, .flags = RAFT_MEMBER_VOTER, .name_size = 1, .name = "a",
+								 .conninfo = ""};
 	RaftMemberInfo members[RAFT_MAX_MEMBERS + 1];
 
 	for (uint32_t i = 0; i < lengthof(members); i++)
@@ -678,16 +719,20 @@ codec_config_refused(Sim *sim)
 		members[i] = good;
 		members[i].id = i + 1;
 	}
-	sim_check(sim, raft_config_encode(buffer, sizeof(buffer), members, RAFT_MAX_MEMBERS, 0) > 0, "the largest is refused");
-	sim_check(sim, raft_config_encode(buffer, sizeof(buffer), members, RAFT_MAX_MEMBERS + 1, 0) == 0, "16 members");
+	sim_check(sim, raft_config_encode(buffer, sizeof(buffer), members, RAFT_MAX_MEMBERS, 0) > 0,
+			  "the largest is refused");
+	sim_check(sim, raft_config_encode(buffer, sizeof(buffer), members, RAFT_MAX_MEMBERS + 1,
+									  0) == 0, "16 members");
 	sim_check(sim, raft_config_encode(buffer, sizeof(buffer), members, 0, 0) == 0, "no members");
 	members[1].id = 1;
 	sim_check(sim, raft_config_encode(buffer, sizeof(buffer), members, 2, 0) == 0, "an id twice");
 	members[1].id = 2;
 	members[1].flags = 0;
-	sim_check(sim, raft_config_encode(buffer, sizeof(buffer), members, 2, 0) == 0, "a member without a flag");
+	sim_check(sim, raft_config_encode(buffer, sizeof(buffer), members, 2, 0) == 0,
+			  "a member without a flag");
 	members[1].flags = 0x80;
-	sim_check(sim, raft_config_encode(buffer, sizeof(buffer), members, 2, 0) == 0, "an unknown flag");
+	sim_check(sim, raft_config_encode(buffer, sizeof(buffer), members, 2, 0) == 0,
+			  "an unknown flag");
 	members[1] = good;
 	members[1].id = 2;
 	members[1].name_size = 0;
@@ -695,7 +740,8 @@ codec_config_refused(Sim *sim)
 	members[0].flags = RAFT_MEMBER_LEARNER;
 	sim_check(sim, raft_config_encode(buffer, sizeof(buffer), members, 1, 0) == 0, "no voter");
 	members[0].flags = RAFT_MEMBER_VOTER | RAFT_MEMBER_WITNESS;
-	sim_check(sim, raft_config_encode(buffer, sizeof(buffer), members, 1, 0) == 0, "witnesses alone");
+	sim_check(sim, raft_config_encode(buffer, sizeof(buffer), members, 1, 0) == 0,
+			  "witnesses alone");
 	for (uint32_t flags = 0; flags < 0x40; flags++)
 	{
 		bool		waits = (flags & (RAFT_MEMBER_JOINING | RAFT_MEMBER_LEAVING)) != 0;
@@ -736,7 +782,8 @@ codec_record_domain(Sim *sim)
 		memset(record + cases[i].at, cases[i].value, cases[i].eight ? 8 : 1);
 		sign(record, RAFT_RECORD_HEADER);
 		sim_check(sim, raft_record_decode(record, size, size, &index, &read, &length) ==
-				  RAFT_DECODE_MALFORMED, "a record with %u at %zu is taken", cases[i].value, cases[i].at);
+				  RAFT_DECODE_MALFORMED, "a record with %u at %zu is taken", cases[i].value,
+				  cases[i].at);
 	}
 }
 
@@ -754,15 +801,19 @@ codec_config_domain(Sim *sim)
 
 	sim_check(sim, raft_config_decode(buffer, size, &config, NULL) == RAFT_DECODE_OK, "two voters");
 	buffer[8 + 4] = RAFT_MEMBER_LEARNER;
-	sim_check(sim, raft_config_decode(buffer, size, &config, NULL) == RAFT_DECODE_OK, "a learner first");
+	sim_check(sim, raft_config_decode(buffer, size, &config, NULL) == RAFT_DECODE_OK,
+			  "a learner first");
 	buffer[8 + 17 + 4] = RAFT_MEMBER_OUTGOING;
-	sim_check(sim, raft_config_decode(buffer, size, &config, NULL) == RAFT_DECODE_MALFORMED, "no voter");
+	sim_check(sim, raft_config_decode(buffer, size, &config, NULL) == RAFT_DECODE_MALFORMED,
+			  "no voter");
 	buffer[8 + 17 + 4] = RAFT_MEMBER_VOTER;
 	buffer[4] = 1;
-	sim_check(sim, raft_config_decode(buffer, size, &config, NULL) == RAFT_DECODE_MALFORMED, "an id that was never given");
+	sim_check(sim, raft_config_decode(buffer, size, &config, NULL) == RAFT_DECODE_MALFORMED,
+			  "an id that was never given");
 	sim_check(sim, raft_config_encode(buffer, 3, members, 1, 0) == 0, "no room for the header");
 	members[0].conninfo_size = RAFT_MAX_CONNINFO + 1;
-	sim_check(sim, raft_config_encode(buffer, sizeof(buffer), members, 1, 0) == 0, "a long conninfo");
+	sim_check(sim, raft_config_encode(buffer, sizeof(buffer), members, 1, 0) == 0,
+			  "a long conninfo");
 	members[0].conninfo_size = 0;
 	members[0].name_size = RAFT_MAX_NODE_NAME + 1;
 	sim_check(sim, raft_config_encode(buffer, sizeof(buffer), members, 1, 0) == 0, "a long name");

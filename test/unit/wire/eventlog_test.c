@@ -76,13 +76,15 @@ static RaftConfig
 random_config(Rng *rng)
 {
 	RaftConfig	config = {
-		.index = rng_next(rng), .identified = rng_percent(rng, 50), .highest_id = (RaftNodeId) rng_next(rng),
+		.index = rng_next(rng), .identified = rng_percent(rng, 50),
+			.highest_id = (RaftNodeId) rng_next(rng),
 		.n_members = (uint32_t) rng_below(rng, RAFT_MAX_MEMBERS + 1)
 	};
 
 	for (uint32_t i = 0; i < config.n_members; i++)
 		config.members[i] = (RaftMember) {
-			.id = (RaftNodeId) rng_next(rng), .flags = (uint8_t) rng_next(rng), .log_id = rng_next(rng)
+			.id = (RaftNodeId) rng_next(rng), .flags = (uint8_t) rng_next(rng),
+				.log_id = rng_next(rng)
 		};
 	return config;
 }
@@ -147,7 +149,8 @@ same_boot(const RaftBoot *a, const RaftBoot *b)
 {
 	if (a->term != b->term || a->vote != b->vote || a->first != b->first || a->last != b->last ||
 		a->base_term != b->base_term || a->commit != b->commit || a->applied != b->applied ||
-		a->n_runs != b->n_runs || a->n_configs != b->n_configs || a->lease_length != b->lease_length)
+		a->n_runs != b->n_runs || a->n_configs != b->n_configs ||
+		a->lease_length != b->lease_length)
 		return false;
 	for (uint32_t i = 0; i < a->n_runs; i++)
 		if (a->runs[i].first != b->runs[i].first || a->runs[i].term != b->runs[i].term)
@@ -177,7 +180,8 @@ random_event(Rng *rng, RaftEventType type, uint8_t **frame, size_t *frame_size)
 		case RAFT_EVENT_RECEIVE:
 			message = run_alloc(sizeof(RaftMessage));
 			*message = (RaftMessage) {
-				.type = RAFT_MSG_APPEND, .from = 1, .to = 2, .boot = 1, .term = 9, .round = rng_next(rng),
+				.type = RAFT_MSG_APPEND, .from = 1, .to = 2, .boot = 1, .term = 9,
+					.round = rng_next(rng),
 				.append = {.previous = rng_between(rng, 1, 1000), .previous_term = 3, .first = 1},
 				.n_entries = n, .entries = random_entries(rng, n, 5)
 			};
@@ -245,7 +249,8 @@ same_event(const RaftEvent *a, const RaftEvent *b)
 				a->u.receive.message->round == b->u.receive.message->round &&
 				a->u.receive.message->append.previous == b->u.receive.message->append.previous &&
 				a->u.receive.message->n_entries == b->u.receive.message->n_entries &&
-				same_entries(a->u.receive.message->entries, b->u.receive.message->entries, a->u.receive.message->n_entries);
+				same_entries(a->u.receive.message->entries, b->u.receive.message->entries,
+							 a->u.receive.message->n_entries);
 		case RAFT_EVENT_PROPOSE:
 			return a->u.propose.n_entries == b->u.propose.n_entries &&
 				same_entries(a->u.propose.entries, b->u.propose.entries, a->u.propose.n_entries);
@@ -254,7 +259,8 @@ same_event(const RaftEvent *a, const RaftEvent *b)
 			return a->u.op == b->u.op;
 		case RAFT_EVENT_APPLIED:
 			return a->u.applied.visible == b->u.applied.visible &&
-				a->u.applied.durable == b->u.applied.durable && a->u.applied.stuck == b->u.applied.stuck;
+				a->u.applied.durable == b->u.applied.durable &&
+				a->u.applied.stuck == b->u.applied.stuck;
 		case RAFT_EVENT_COMPACTED:
 			return a->u.compacted == b->u.compacted;
 		case RAFT_EVENT_INSTALLED:
@@ -267,7 +273,8 @@ same_event(const RaftEvent *a, const RaftEvent *b)
 		case RAFT_EVENT_READ:
 			return a->u.context == b->u.context;
 		case RAFT_EVENT_FORWARD:
-			return a->u.forward.term == b->u.forward.term && a->u.forward.n_entries == b->u.forward.n_entries &&
+			return a->u.forward.term == b->u.forward.term &&
+				a->u.forward.n_entries == b->u.forward.n_entries &&
 				same_entries(a->u.forward.entries, b->u.forward.entries, a->u.forward.n_entries);
 	}
 	return false;
@@ -320,7 +327,8 @@ eventlog_round_trip(Sim *sim)
 		sim_check(sim, decoded.complete == (digest != 0) && decoded.digest == digest &&
 				  decoded.n_answers == 1 && decoded.answers[0].first == answer.first &&
 				  decoded.answers[0].last == answer.last && decoded.answers[0].end == answer.end &&
-				  decoded.answers[0].bytes == answer.bytes, "an answer or a digest came back changed");
+				  decoded.answers[0].bytes == answer.bytes,
+				  "an answer or a digest came back changed");
 	}
 }
 
@@ -390,7 +398,8 @@ eventlog_header(Sim *sim)
 {
 	Rng		   *rng = &sim->rng_test;
 	RaftEventLogHeader header = {
-		.self = (RaftNodeId) rng_between(rng, 1, UINT32_MAX), .boot = rng_between(rng, 1, UINT64_MAX - 1),
+		.self = (RaftNodeId) rng_between(rng, 1, UINT32_MAX),
+			.boot = rng_between(rng, 1, UINT64_MAX - 1),
 		.seed = rng_next(rng), .clock = rng_next(rng), .settings = random_settings(rng)
 	};
 	RaftEventLogHeader back;
@@ -398,17 +407,21 @@ eventlog_header(Sim *sim)
 
 	memcpy(header.group, sim_group, sizeof(header.group));
 	raft_eventlog_header(bytes, &header);
-	sim_check(sim, raft_eventlog_header_decode(bytes, RAFT_EVENTLOG_HEADER, &back) == RAFT_DECODE_OK &&
-			  memcmp(back.group, header.group, sizeof(back.group)) == 0 && back.self == header.self &&
+	sim_check(sim, raft_eventlog_header_decode(bytes, RAFT_EVENTLOG_HEADER,
+											   &back) == RAFT_DECODE_OK &&
+			  memcmp(back.group, header.group, sizeof(back.group)) == 0 &&
+			  back.self == header.self &&
 			  back.boot == header.boot && back.seed == header.seed && back.clock == header.clock &&
 			  same_settings(&back.settings, &header.settings), "a header came back changed");
 	for (size_t cut = 0; cut < RAFT_EVENTLOG_HEADER; cut++)
-		sim_check(sim, raft_eventlog_header_decode(run_copy(bytes, cut), cut, &back) == RAFT_DECODE_SHORT,
+		sim_check(sim, raft_eventlog_header_decode(run_copy(bytes, cut), cut,
+												   &back) == RAFT_DECODE_SHORT,
 				  "a header cut after %zu bytes is not short", cut);
 	for (size_t bit = 0; bit < RAFT_EVENTLOG_HEADER * 8; bit++)
 	{
 		bytes[bit / 8] ^= (uint8_t) (1 << (bit % 8));
-		sim_check(sim, raft_eventlog_header_decode(bytes, RAFT_EVENTLOG_HEADER, &back) != RAFT_DECODE_OK,
+		sim_check(sim, raft_eventlog_header_decode(bytes, RAFT_EVENTLOG_HEADER,
+												   &back) != RAFT_DECODE_OK,
 				  "a header with bit %zu flipped is accepted", bit);
 		bytes[bit / 8] ^= (uint8_t) (1 << (bit % 8));
 	}

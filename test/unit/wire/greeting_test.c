@@ -27,8 +27,8 @@ random_introduction(Rng *rng)
 {
 	return (RaftIntroduction) {
 		.id = (RaftNodeId) rng_between(rng, 1, UINT32_MAX), .log_id = rng_next(rng) | 1,
-		.recipient_log = rng_next(rng) | 1, .boot = rng_next(rng) | 1, .incarnation = rng_next(rng) | 1,
-		.last = rng_next(rng) | 1, .term = rng_next(rng) | 1,
+		.recipient_log = rng_next(rng) | 1, .boot = rng_next(rng) | 1,
+		.incarnation = rng_next(rng) | 1, .last = rng_next(rng) | 1, .term = rng_next(rng) | 1,
 		.environment = random_text(rng, (uint32_t) rng_below(rng, 40)),
 		.place = random_text(rng, (uint32_t) rng_below(rng, 3) * 20),
 		.former = random_text(rng, (uint32_t) rng_below(rng, 4) * 8)
@@ -55,7 +55,8 @@ static bool
 same(const RaftIntroduction *a, const RaftIntroduction *b)
 {
 	return a->id == b->id && a->log_id == b->log_id && a->recipient_log == b->recipient_log &&
-		a->boot == b->boot && a->incarnation == b->incarnation && a->last == b->last && a->term == b->term &&
+		a->boot == b->boot && a->incarnation == b->incarnation && a->last == b->last &&
+		a->term == b->term &&
 		same_text(&a->environment, &b->environment) && same_text(&a->place, &b->place) &&
 		same_text(&a->former, &b->former);
 }
@@ -68,13 +69,16 @@ greeting_round_trip(Sim *sim)
 	size_t		size;
 	uint8_t    *bytes = encode(&sent, &size);
 
-	sim_check(sim, raft_introduction_decode(bytes, size, &received) == RAFT_DECODE_OK && same(&sent, &received),
-			  "an introduction has changed");
+	sim_check(sim, raft_introduction_decode(bytes, size, &received) == RAFT_DECODE_OK &&
+			  same(&sent, &received), "an introduction has changed");
 	sim_check(sim, raft_introduction_encode(bytes, size - 1, &sent) == 0,
 			  "an introduction is written to a buffer that is too small");
 }
 
-/* A text that is missing altogether is empty, as an older writer means it.  No other cut is accepted. */
+/*
+ * A text that is missing altogether is empty, as an older writer means it.  No other cut is
+ * accepted.
+ */
 static void
 greeting_cut(Sim *sim)
 {
@@ -94,7 +98,8 @@ greeting_cut(Sim *sim)
 		RaftDecodeResult result = raft_introduction_decode(run_copy(bytes, cut), cut, &received);
 
 		sim_check(sim, result == (is_whole ? RAFT_DECODE_OK : RAFT_DECODE_SHORT),
-				  "an introduction of %zu bytes, cut after %zu, is %s", size, cut, raft_decode_message(result));
+				  "an introduction of %zu bytes, cut after %zu, is %s", size, cut,
+				  raft_decode_message(result));
 	}
 }
 
@@ -112,8 +117,8 @@ greeting_newer(Sim *sim)
 	memcpy(longer, bytes, numbers);
 	longer[0] = (uint8_t) (numbers + 8);
 	memcpy(longer + numbers + 8, bytes + numbers, size - numbers);
-	sim_check(sim, raft_introduction_decode(longer, size + 8, &received) == RAFT_DECODE_OK && same(&sent, &received),
-			  "another number changes an introduction");
+	sim_check(sim, raft_introduction_decode(longer, size + 8, &received) == RAFT_DECODE_OK &&
+			  same(&sent, &received), "another number changes an introduction");
 	longer[0] = 3;
 	sim_check(sim, raft_introduction_decode(longer, size + 8, &received) == RAFT_DECODE_SHORT,
 			  "the numbers are shorter than their length");
@@ -125,7 +130,8 @@ expect_malformed(Sim *sim, RaftIntroduction introduction, const char *what)
 	size_t		size;
 	uint8_t    *bytes = encode(&introduction, &size);
 
-	sim_check(sim, raft_introduction_decode(bytes, size, &introduction) == RAFT_DECODE_MALFORMED, "%s", what);
+	sim_check(sim, raft_introduction_decode(bytes, size, &introduction) == RAFT_DECODE_MALFORMED,
+			  "%s", what);
 }
 
 static void
@@ -156,7 +162,8 @@ greeting_history(Sim *sim)
 	static const uint8_t starts[] = {1, 0, 0, 0, 0, 0, 0, 0, 0, 1, 0, 0, 0, 0, 0, 0};
 	RaftIntroduction introduction = {.former = {.data = starts, .size = sizeof(starts)}};
 
-	sim_check(sim, raft_introduction_remembers(&introduction, 256), "an earlier start is not found");
+	sim_check(sim, raft_introduction_remembers(&introduction, 256),
+			  "an earlier start is not found");
 	sim_check(sim, !raft_introduction_remembers(&introduction, 2), "an unknown start is found");
 }
 

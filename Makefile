@@ -1,25 +1,38 @@
 # raft_pg: Raft consensus between PostgreSQL servers.
 #
 #   make help                     print this list
-#   make demo [KEEP=1]            show a group of three servers on this machine; ACT=commit, replace or lost: one part of the story
+#   make demo [KEEP=1]            show a group of three servers on this machine; ACT=commit,
+#                                 failover, replace or lost: one part of the story
 #   make check                    run all tests; writes nothing outside a temporary directory
-#   make check SUBJECT=commit     run the tests of one subject, in about a minute; SUBJECT=list prints the subjects
+#   make check SUBJECT=commit     run the tests of one subject, in about a minute; SUBJECT=list
+#                                 prints the subjects
 #   make unit [TEST=]             run the unit tests of the core, the codecs and the commit order
-#   make check-long [TESTS=]      run the long forms of tests that walk through crashes, failures and random steps
-#   make torture [ROUNDS=50 MINUTES=30 SEED=]     faults of all kinds under load: nothing is lost, and what clients see is as promised
-#   make check-versions PG_SOURCES='/tree ..'     the same on servers built from source, with assertions
-#   make pg-suites [PG_SOURCE=/tree]               run PostgreSQL's own tests on the leader of three servers, and compare all tables
+#   make check-long [TESTS=]      run the long forms of tests that walk through crashes, failures
+#                                 and random steps
+#   make torture [ROUNDS=50 MINUTES=30 SEED=]
+#                                 faults of all kinds under load: nothing is lost, and what clients
+#                                 see is consistent
+#   make check-versions PG_SOURCES='/tree ..'
+#                                 the same on servers built from source, with assertions
+#   make pg-suites [PG_SOURCE=/tree]
+#                                 run PostgreSQL's own tests on the leader of three servers, and
+#                                 compare all tables
 #   make [install] [PG_CONFIG=]   build and install, as with any PGXS extension
 #   make installcheck             run the SQL tests in a running server that preloads raft_pg
-#   make ladder [SEEDS=] [TEST= SEED= TRACE=1]     run the simulator's tests
+#   make ladder [SEEDS=] [TEST= SEED= TRACE=1]
+#                                 run the simulator's tests
 #   make scripts [REWRITE=1]      run scripted races and compare their traces line by line
-#   make coverage [SEEDS=]        measure how much of src/raft/core and src/raft/wire the simulator covers
+#   make coverage [SEEDS=]        measure how much of src/raft/core and src/raft/wire the simulator
+#                                 covers
 #   make simulate SEEDS=1000000   simulate groups with random faults, one per seed
 #   make replay FILE= [TRACE=1]   replay what servers recorded (raft_pg.record_events)
-#   make mutants [MUTANT=]        put back old bugs of the algorithm and the servers: tests must find each
+#   make mutants [MUTANT=]        put back old bugs of the algorithm and the servers: tests must
+#                                 find each
 #   make fuzz [SECONDS=60]        feed random bytes to the decoders and to a core
 #   make explore [SECONDS=600]    try every order of events, as deep as the time allows
-#   make bench [CLIENTS= DURATION= ROUNDS=]        compare with quorum replication; also IDLE=30, MEMORY=10min, FAILOVER=20, READS=1, SNAPSHOT=1024, TRANSACTIONS=1
+#   make bench [CLIENTS= DURATION= ROUNDS=]
+#                                 compare with quorum replication; also IDLE=30, MEMORY=10min,
+#                                 FAILOVER=20, READS=1, SNAPSHOT=1024, TRANSACTIONS=1
 
 PG_CONFIG ?= pg_config
 
@@ -248,7 +261,6 @@ ifdef INJECTION_POINTS
 PG_CPPFLAGS += -DRAFT_INJECTION_POINTS -DRAFT_MAX_RUNS=16
 # These tests are part of the library, because it does not export its functions.
 OBJS += \
-	test/unit/host/changes_test.o \
 	test/unit/host/host_test.o \
 	test/unit/host/inbox_test.o \
 	test/unit/host/injection_point.o \
@@ -259,7 +271,8 @@ OBJS += \
 	test/unit/host/peers_test.o \
 	test/unit/host/proposals_test.o \
 	test/unit/host/queue_test.o \
-	test/unit/host/settle_test.o
+	test/unit/host/settle_test.o \
+	test/unit/host/writeset_test.o
 endif
 
 # Speaks one version of the protocol more than there is (src/raft/wire/message.h): for tests of
@@ -334,7 +347,7 @@ pg-suites:
 
 # prints the list at the beginning of this file
 help:
-	@sed -n '/^#   make/s/^# //p; /^$$/q' '$(firstword $(MAKEFILE_LIST))'
+	@sed -n '/^#   /s/^# //p; /^$$/q' '$(firstword $(MAKEFILE_LIST))'
 
 demo:
 	@PG_CONFIG='$(PG_CONFIG)' ACT='$(ACT)' $(here)/test/demo/run

@@ -759,7 +759,7 @@ CREATE FUNCTION @extschema@.raft_request_status(request_id uuid, OUT state text,
             ON r.request_id = $1 AND r.kept_until > a.clock
     $$;
 COMMENT ON FUNCTION @extschema@.raft_request_status(uuid)
-    IS 'result of the command that was proposed with this id: committed or failed, and its index; '
+    IS 'result of the command or transaction with this id: committed or failed, and its index; '
        'unknown: it is not in the log up to that index';
 
 CREATE FUNCTION @extschema@.raft_resolve_request(request_id uuid, timeout interval DEFAULT NULL)

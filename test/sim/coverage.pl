@@ -40,7 +40,7 @@ foreach my $source (grep { !m{/example\.c$} } map { sort glob("$_/*.c") } @folde
 			my $runs = $1;
 			($line, $text) = ($2, $3);
 			$asserting = 0 if $closing;
-			$asserting = 1 if $text =~ /\b(?:raft|turn|order)_assert\(/;
+			$asserting = 1 if $text =~ /\b(?:raft|order)_assert\(/;
 			$closing   = $asserting && $text =~ /\);\s*$/;
 			next if $runs eq '-';
 			$count{lines}++;

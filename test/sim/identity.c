@@ -59,12 +59,12 @@ identity_begin(Sim *sim, Node *node)
  * Returns what the node has.  Use the core's durable index, because the disk may still
  * have entries that were replaced.
  */
-NodeStanding
-identity_standing(const Node *node)
+NodePosition
+identity_position(const Node *node)
 {
 	const RaftStatus *status = &node->status;
 
-	return (NodeStanding) {
+	return (NodePosition) {
 		.last = node->disk.log.last, .term = node->disk.term,
 		.committed = status->commit < status->durable ? status->commit : status->durable
 	};
@@ -81,7 +81,7 @@ is_in_history(const NodeStart *start, uint64_t incarnation)
 
 /* Returns true if the node that is known and the one that now uses its name may be the same. */
 static bool
-may_be_same(const PeerMet *known, const NodeStart *start, const NodeStanding *leadership)
+may_be_same(const PeerMet *known, const NodeStart *start, const NodePosition *position)
 {
 	if (known->incarnation == 0)
 		return true;			/* never met */
@@ -90,8 +90,8 @@ may_be_same(const PeerMet *known, const NodeStart *start, const NodeStanding *le
 	if (HOST_MUTANT(STARTS_UNCHECKED))
 		return true;
 	return is_in_history(start, known->incarnation) &&
-		leadership->last >= known->leadership.committed &&
-		leadership->term >= known->leadership.term;
+		position->last >= known->position.committed &&
+		position->term >= known->position.term;
 }
 
 /*
@@ -100,23 +100,23 @@ may_be_same(const PeerMet *known, const NodeStart *start, const NodeStanding *le
  * still running.
  */
 bool
-identity_admits(Node *node, RaftNodeId peer, NodeStart *start, const NodeStanding *leadership)
+identity_admits(Node *node, RaftNodeId peer, NodeStart *start, const NodePosition *position)
 {
 	PeerMet    *known = &node->disk.met[peer];
 	uint32_t	self = UINT32_C(1) << node->id;
 
 	if ((start->admitted & self) == 0 || (known->incarnation != start->incarnation && !start->over))
 	{
-		if (!may_be_same(known, start, leadership))
+		if (!may_be_same(known, start, position))
 			return false;
 		start->admitted |= self;
 		known->log_id = start->log_id;
 		known->incarnation = start->incarnation;
 	}
-	if (known->leadership.committed < leadership->committed)
-		known->leadership.committed = leadership->committed;
-	if (known->leadership.term < leadership->term)
-		known->leadership.term = leadership->term;
+	if (known->position.committed < position->committed)
+		known->position.committed = position->committed;
+	if (known->position.term < position->term)
+		known->position.term = position->term;
 	return true;
 }
 
@@ -127,16 +127,16 @@ identity_admits(Node *node, RaftNodeId peer, NodeStart *start, const NodeStandin
 void
 identity_greet(Sim *sim, Node *node)
 {
-	NodeStanding own = identity_standing(node);
+	NodePosition own = identity_position(node);
 
 	for (RaftNodeId i = 1; i <= sim->n; i++)
 	{
 		Node	   *peer = &sim->nodes[i];
-		NodeStanding theirs;
+		NodePosition theirs;
 
 		if (peer == node || !peer->up || peer->paused_until > sim->now)
 			continue;
-		theirs = identity_standing(peer);
+		theirs = identity_position(peer);
 		if (sim->network.enabled[node->id][i])
 			(void) identity_admits(peer, node->id, node->start, &own);
 		if (sim->network.enabled[i][node->id])

@@ -167,7 +167,7 @@ post_frame(Sim *sim, RaftNodeId from, const SentFrame *sent, RaftTime at)
 		.boot = sim->network.connection[from][sent->to],
 		.value = sent->size,
 		.start = sent->start,
-		.leadership = sent->leadership,
+		.position = sent->position,
 		.frame = sent->frame
 	});
 }
@@ -240,7 +240,7 @@ network_send(Sim *sim, Node *from, const RaftMessage *message)
 	RaftNodeId	to = message->to;
 	bool		request = raft_message_is_request(message->type);
 	SentFrame	sent = {
-		.to = to, .start = from->start, .leadership = identity_standing(from)
+		.to = to, .start = from->start, .position = identity_position(from)
 	};
 	RaftTime	at;
 
@@ -304,7 +304,7 @@ network_deliver(Sim *sim, const SimEvent *event)
 		sim_trace(sim, "n%u  refuses a damaged frame: %s", node->id, raft_decode_message(result));
 		return;
 	}
-	if (!identity_admits(node, event->peer, event->start, &event->leadership))
+	if (!identity_admits(node, event->peer, event->start, &event->position))
 	{
 		sim_trace(sim, "n%u  refuses n%u", node->id, event->peer);
 		return;

@@ -235,20 +235,20 @@ typedef struct NodeStart
 } NodeStart;
 
 /* What a node has durably. */
-typedef struct NodeStanding
+typedef struct NodePosition
 {
 	RaftIndex	last;
 	/* the part of it that the node knew to be committed, and must never lose */
 	RaftIndex	committed;
 	RaftTerm	term;
-} NodeStanding;
+} NodePosition;
 
 /* What a node knows durably about another one. */
 typedef struct PeerMet
 {
 	uint64_t	log_id;
 	uint64_t	incarnation;	/* 0 = never met */
-	NodeStanding leadership;
+	NodePosition position;
 } PeerMet;
 
 typedef struct LostLog
@@ -308,10 +308,10 @@ extern const char *disk_recover(Sim *sim, Node *node, RaftBoot *boot);
 
 extern void identity_format(Sim *sim, Disk *disk);
 extern const char *identity_check_disk(const Disk *disk);
-extern NodeStanding identity_standing(const Node *node);
+extern NodePosition identity_position(const Node *node);
 extern void identity_begin(Sim *sim, Node *node);
 extern bool identity_admits(Node *node, RaftNodeId peer, NodeStart *start,
-							const NodeStanding *leadership);
+							const NodePosition *position);
 extern void identity_greet(Sim *sim, Node *node);
 extern bool identity_may_be_new(Sim *sim, const Node *node);
 extern void identity_lose(Node *node);
@@ -352,7 +352,7 @@ typedef struct SimEvent
 	uint64_t	value;			/* DISK_DURABLE: op; APPLY: its number; APPLY_DURABLE: index; MESSAGE: size;
 								 * SNAPSHOT: the sender's life; CLIENT: number of the wake-up */
 	NodeStart  *start;			/* MESSAGE: the sender's start */
-	NodeStanding leadership;		/* MESSAGE: what the sender had then */
+	NodePosition position;		/* MESSAGE: what the sender had then */
 	union
 	{
 		const uint8_t *frame;	/* MESSAGE */
@@ -386,7 +386,7 @@ typedef struct SentFrame
 	uint32_t	size;
 	const uint8_t *frame;
 	NodeStart  *start;
-	NodeStanding leadership;
+	NodePosition position;
 } SentFrame;
 
 typedef struct Network

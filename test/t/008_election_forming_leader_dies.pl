@@ -11,7 +11,7 @@ use Test::More;
 
 # Use a long timeout, so that a slow machine does not look like a lost leader.
 my $cluster = RaftCluster->new(settings => { 'raft_pg.election_timeout' => '1s' });
-my %stop;
+my %points;
 
 sub configurations
 {
@@ -25,21 +25,21 @@ $cluster->start_servers;
 $cluster->create_state;
 foreach my $name ($cluster->names)
 {
-	$stop{$name} = RaftInjection->new($cluster, $name);
-	$stop{$name}->set('name_logs', 'wait');
+	$points{$name} = RaftInjection->new($cluster, $name);
+	$points{$name}->set('name_logs', 'wait');
 }
 $cluster->start_groups;
 my $first;
 ok( $cluster->wait_until(
 		'a leader about to name the logs',
 		sub {
-			($first) = grep { -s "$stop{$_}{directory}/name_logs.reached" } $cluster->names;
+			($first) = grep { -s "$points{$_}{directory}/name_logs.reached" } $cluster->names;
 			$first;
 		}),
 	'the first leader is about to name the logs');
 is(configurations($_), 1, "$_ does not know them yet") foreach $cluster->names;
-ok($stop{$first}->kill_server('name_logs'), 'its server is killed');
-$stop{$_}->clear('name_logs') foreach $cluster->names;
+ok($points{$first}->kill_server('name_logs'), 'its server is killed');
+$points{$_}->clear('name_logs') foreach $cluster->names;
 my @others = $cluster->others($first);
 ok( $cluster->wait_until(
 		'the others to tell',

@@ -114,8 +114,8 @@ ok( $cluster->wait_until(
 		'another worker',
 		sub {
 			my $new   = node_worker($leader);
-			my $turns = $cluster->value($leader, 'SELECT iterations FROM pg_stat_raft') // 0;
-			return $new && $new != $pid && $turns > 0;
+			my $iterations = $cluster->value($leader, 'SELECT iterations FROM pg_stat_raft') // 0;
+			return $new && $new != $pid && $iterations > 0;
 		}),
 	'the worker of the leader is started anew');
 my %workers = map { $_ => node_worker($_) } $leader, $other;

@@ -14,21 +14,21 @@ use Test::More;
 my $cluster = RaftCluster->new(proxy => 1);
 my $leader  = $cluster->start;
 my ($held, $other) = $cluster->others($leader);
-my %stop = map { $_ => RaftInjection->new($cluster, $_) } $cluster->names;
+my %points = map { $_ => RaftInjection->new($cluster, $_) } $cluster->names;
 
 # --- a deadline has passed, and the leader's messages wait ---
 
 $cluster->wait_same_state;
 
 my $followed = follows($held);
-$stop{$held}->set('iteration', 'wait');
-$stop{$held}->wait_reached('iteration');
+$points{$held}->set('iteration', 'wait');
+$points{$held}->wait_reached('iteration');
 my $sent = sent_to($held);
 
 # heartbeats are sent every 80 ms, so this takes longer than the longest election timeout, 2 x 400
 # ms
 $cluster->wait_until('heartbeats', sub { sent_to($held) > $sent + 20 });
-$stop{$held}->clear('iteration');
+$points{$held}->clear('iteration');
 $cluster->propose($leader, 'after the hold');
 $cluster->wait_applied($cluster->state($leader)->{last_index}, $held);
 is(follows($held), $followed, 'a node that was held follows its leader as before');
@@ -37,7 +37,7 @@ is(follows($held), $followed, 'a node that was held follows its leader as before
 
 # It must remain the leader for a while, and append one entry more than the others have.
 set_timeout('100s', $leader);
-pass_turn($leader, 'iteration');
+pass_iteration($leader, 'iteration');
 $cluster->wait_until('replication', sub { replicating($leader) == 2 });
 $cluster->proxy->cut([$leader], [ $held, $other ]);
 my $first = $cluster->value($leader, q{SELECT index FROM raft_propose_async('lost 1'::text)});
@@ -53,7 +53,7 @@ for my $i ($first + 1 .. $last + 1)
 is($cluster->state($leader)->{last_index},
 	$last + 1, 'the leader that was cut off has one entry more than the others');
 
-pass_turn($leader, 'applier_iteration');
+pass_iteration($leader, 'applier_iteration');
 is( $cluster->value(
 		$leader, q{SELECT count(*) FROM commands WHERE convert_from(command, 'UTF8') LIKE 'lost%'}),
 	0,
@@ -73,10 +73,10 @@ set_timeout('400ms', $leader);
 # The other follower must not remember its leader, or it would refuse its vote.  So its worker fails
 # at every iteration until the leader is gone; its election timeout is still long.
 my ($follower) = $cluster->others($leader, $next);
-$stop{$follower}->set('iteration', 'fatal');
-$stop{$follower}->wait_reached('iteration');
+$points{$follower}->set('iteration', 'fatal');
+$points{$follower}->wait_reached('iteration');
 $cluster->node($next)->stop('fast');
-$stop{$follower}->clear('iteration');
+$points{$follower}->clear('iteration');
 is($cluster->wait_leader($leader, $follower), $leader, 'who was cut off leads again');
 $cluster->wait_until('its first entry',
 	sub { broken($follower) || ($cluster->state($leader)->{commit_index} // 0) > $last });
@@ -106,17 +106,17 @@ sub set_timeout
 }
 
 # Waits until the node worker or the applier has completed an iteration that began after this call.
-sub pass_turn
+sub pass_iteration
 {
 	my ($name, $point) = @_;
 
 	# the second stop is reached after the iteration that was held by the first one
 	foreach my $begin (1 .. 2)
 	{
-		$stop{$name}->set($point, 'wait');
+		$points{$name}->set($point, 'wait');
 		$cluster->value($name, 'SELECT pg_reload_conf()');
-		$stop{$name}->wait_reached($point);
-		$stop{$name}->clear($point);
+		$points{$name}->wait_reached($point);
+		$points{$name}->clear($point);
 	}
 	return;
 }

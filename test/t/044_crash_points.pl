@@ -38,7 +38,7 @@ my @walk =
 
 my $cluster = RaftCluster->new;
 $cluster->start;
-my %stop = map { $_ => RaftInjection->new($cluster, $_) } $cluster->names;
+my %points = map { $_ => RaftInjection->new($cluster, $_) } $cluster->names;
 
 # Slow enough that hours of it would not fill a disk.
 my $load = RaftLoad->start($cluster, clients => 4, pause => 0.01);
@@ -52,12 +52,12 @@ foreach my $step (@walk)
 	my @victims = @server{@roles};
 
 	# the first one is held there; the other one dies wherever it is
-	$stop{ $victims[0] }->set($point, 'wait');
+	$points{ $victims[0] }->set($point, 'wait');
 	my $session = $cluster->client($victims[0]);    # the others may all be on another server
 	$session->send_query(q{SELECT raft_propose('one more'::text)});
-	my $reached = $stop{ $victims[0] }->wait_reached($point);
+	my $reached = $points{ $victims[0] }->wait_reached($point);
 	$cluster->crash(@victims);
-	$stop{ $victims[0] }->clear($point);
+	$points{ $victims[0] }->clear($point);
 	$cluster->start_again(@victims);
 	$cluster->start_groups(@victims);               # without the pause after several crashes
 	ok($reached && $cluster->wait_leader && $load->wait_progress(10), "\"$point\": @roles");

@@ -30,7 +30,7 @@ my %fail =
 
 my $cluster = RaftCluster->new;
 $cluster->start;
-my %stop = map { $_ => RaftInjection->new($cluster, $_) } $cluster->names;
+my %points = map { $_ => RaftInjection->new($cluster, $_) } $cluster->names;
 my $load = RaftLoad->start($cluster, clients => 3, pause => 0.01);
 
 $load->wait_progress(20);
@@ -41,18 +41,18 @@ sub fails
 {
 	my ($name, $point, $which) = @_;
 
-	$stop{$name}->set($point, "memory:$which");
+	$points{$name}->set($point, "memory:$which");
 	if ($point eq 'opening')
 	{
 		# a worker that ends makes way for one that begins
-		$stop{$name}->set('iteration', 'fatal');
-		$stop{$name}->wait_reached('iteration');
-		$stop{$name}->clear('iteration');
+		$points{$name}->set('iteration', 'fatal');
+		$points{$name}->wait_reached('iteration');
+		$points{$name}->clear('iteration');
 		$cluster->start_groups($name);
 	}
 	my $session = $cluster->client($name);    # the others may all be on another server
 	$session->send_query(q{SELECT raft_propose('one more'::text)}) if $session;
-	my $reached = $stop{$name}->wait_reached($point);
+	my $reached = $points{$name}->wait_reached($point);
 	$cluster->start_groups($name) if $point eq 'iteration' || $point eq 'opening';
 	return $reached && $load->wait_progress(3);
 }
@@ -73,8 +73,8 @@ foreach my $point (sort keys %fail)
 
 # Without a hand on it, the last time.
 my $leader = $cluster->wait_leader;
-$stop{$leader}->set('iteration', 'memory:3');
-$stop{$leader}->wait_reached('iteration');
+$points{$leader}->set('iteration', 'memory:3');
+$points{$leader}->wait_reached('iteration');
 ok($cluster->wait_leader, 'a node worker comes back by itself');
 
 my $history = $load->stop;

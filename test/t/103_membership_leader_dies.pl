@@ -13,7 +13,7 @@ use Test::More;
 my $cluster = RaftCluster->new(nodes => [qw(a b c)], spares => [qw(d)]);
 my $leader  = $cluster->start;
 $cluster->start_spares('d');
-my %stop = map { $_ => RaftInjection->new($cluster, $_) } qw(a b c d);
+my %points = map { $_ => RaftInjection->new($cluster, $_) } qw(a b c d);
 my $load = RaftLoad->start($cluster, clients => 2, names => [qw(a b c d)]);
 
 # Has the leader begin a change, and kills it at this injection point; the others must have these
@@ -26,11 +26,11 @@ sub dies_at
 	my @living = grep { $_ ne $dead } @members;
 
 	ok($load->wait_progress(10), 'clients propose');
-	$stop{$dead}->set($point, 'wait');
+	$points{$dead}->set($point, 'wait');
 	my $client = $cluster->client($dead);
 	$client->send_query($sql);
-	ok($stop{$dead}->kill_server($point), "the leader is killed at \"$point\" of $sql");
-	$stop{$dead}->clear($point);
+	ok($points{$dead}->kill_server($point), "the leader is killed at \"$point\" of $sql");
+	$points{$dead}->clear($point);
 	ok($cluster->wait_leader(@living), 'there is another one');
 	ok( $cluster->wait_until(
 			"the members $wanted",

@@ -18,7 +18,7 @@ use Time::HiRes qw(sleep);
 my $cluster = RaftCluster->new;
 my $leader  = $cluster->start;
 my @names   = $cluster->names;
-my %stop    = map { $_ => RaftInjection->new($cluster, $_) } @names;
+my %points    = map { $_ => RaftInjection->new($cluster, $_) } @names;
 my $serial  = 0;
 
 $cluster->node($_)
@@ -75,18 +75,18 @@ sub begin_commit
 
 	$client->send_query($sql);
 	$cluster->wait_until("process $pid to commit",
-		sub { $stop{$leader}->wait_reached($point) == $pid });
+		sub { $points{$leader}->wait_reached($point) == $pid });
 	return $client;
 }
 
 # --- two sessions ---
 
 my $request = new_request();
-$stop{$leader}->set('commit_pending', 'wait');
+$points{$leader}->set('commit_pending', 'wait');
 my @clients =
   map { begin_commit('commit_pending', payment($request, 'twice', $_)) } 'READ COMMITTED',
   'SERIALIZABLE';
-$stop{$leader}->clear('commit_pending');
+$points{$leader}->clear('commit_pending');
 my @results = map { $_->answer } @clients;
 is( join(' ', sort map { $_->{error} ? $_->{error}{C} : 'committed' } @results),
 	'55R03 committed',
@@ -96,12 +96,12 @@ is(count_everywhere('twice'), 1, 'and each node has its effects once');
 # --- asked while the transaction is on its way ---
 
 $request = new_request();
-$stop{$leader}->set('commit_pending', 'wait');
+$points{$leader}->set('commit_pending', 'wait');
 my $client = begin_commit('commit_pending', payment($request, 'late'));
 is( $cluster->value((grep { $_ ne $leader } @names)[0], "SELECT raft_resolve_request('$request')"),
 	'aborted',
 	'a transaction that is not in the log yet is reported as aborted');
-$stop{$leader}->clear('commit_pending');
+$points{$leader}->clear('commit_pending');
 is(($client->answer->{error} // {})->{C}, '55R04',   'and fails');
 is(count_everywhere('late'),              0,         'without an effect on any node');
 is(status_everywhere($request),           'aborted', 'which all nodes know');
@@ -115,9 +115,9 @@ foreach my $point (qw(commit_pending taken written placed flushed ready commit_i
 		$client  = $cluster->client($leader);
 		my $pid = $client->value('SELECT pg_backend_pid()');
 
-		$stop{$leader}->set($point, 'wait');
+		$points{$leader}->set($point, 'wait');
 		$client->send_query(payment($request, "$point $how"));
-		$stop{$leader}->wait_reached($point);
+		$points{$leader}->wait_reached($point);
 		if ($how eq 'terminate')
 		{
 			$cluster->value($leader, "SELECT pg_terminate_backend($pid)");
@@ -129,13 +129,13 @@ foreach my $point (qw(commit_pending taken written placed flushed ready commit_i
 
 		my $status;
 		my ($other) = grep { $_ ne $leader } @names;
-		$stop{$leader}->clear($point) if $how eq 'terminate';
+		$points{$leader}->clear($point) if $how eq 'terminate';
 		$cluster->wait_until(
 			'an answer',
 			sub {
 				$status = $cluster->value($other, "SELECT raft_resolve_request('$request', '5 s')");
 			});
-		$stop{$leader}->clear($point);
+		$points{$leader}->clear($point);
 		if ($how eq 'crash')
 		{
 			$cluster->start_again($leader);

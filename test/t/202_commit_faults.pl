@@ -17,7 +17,7 @@ my $has_small_queue = `pg_config --version` =~ /^PostgreSQL (?:1[789]|2)/;
 my $cluster = RaftCluster->new(settings =>
 	  { wal_writer_delay => '10s', $has_small_queue ? (max_notify_queue_pages => 64) : () });
 $cluster->start;
-my %stop   = map { $_ => RaftInjection->new($cluster, $_) } $cluster->names;
+my %points   = map { $_ => RaftInjection->new($cluster, $_) } $cluster->names;
 my $serial = 0;
 
 $cluster->node($_)->safe_psql('postgres', 'CREATE TABLE item (id int PRIMARY KEY)')
@@ -55,24 +55,24 @@ sub committed_with
 	my $pid    = $client->value('SELECT pg_backend_pid()');
 	my $id     = ++$serial;
 
-	$stop{$leader}->set($point, $how =~ /^(?:error|fatal|memory)/ ? $how : 'wait');
+	$points{$leader}->set($point, $how =~ /^(?:error|fatal|memory)/ ? $how : 'wait');
 	$client->send_query("INSERT INTO item VALUES ($id)");
 	if ($how eq 'kill')
 	{
-		$stop{$leader}->wait_reached($point);
+		$points{$leader}->wait_reached($point);
 		$cluster->crash($leader);
-		$stop{$leader}->clear($point);
+		$points{$leader}->clear($point);
 		$cluster->start_again($leader);
 		$cluster->start_groups($leader);
 	}
 	elsif ($how eq 'cancel' || $how eq 'terminate')
 	{
-		$stop{$leader}->wait_reached($point);
+		$points{$leader}->wait_reached($point);
 		$cluster->value($leader, "SELECT pg_${how}_backend($pid)");
-		$stop{$leader}->clear($point);
+		$points{$leader}->clear($point);
 	}
 	my $result = $client->answer;
-	$stop{$leader}->clear($point);
+	$points{$leader}->clear($point);
 	$client->close;
 	return { %$result, id => $id };
 }

@@ -16,7 +16,7 @@ my $cluster = RaftCluster->new(
 		'raft_pg.log_size'             => '2MB',
 		'raft_pg.max_transaction_size' => '4MB' });
 my $leader = $cluster->start;
-my %stop   = map { $_ => RaftInjection->new($cluster, $_) } $cluster->names;
+my %points   = map { $_ => RaftInjection->new($cluster, $_) } $cluster->names;
 my $serial = 0;
 
 $cluster->node($_)->safe_psql('postgres',
@@ -67,9 +67,9 @@ sub begin
 	$leader = $cluster->wait_leader;
 	my $client = $cluster->client($leader);
 	my $pid    = $client->value('SELECT pg_backend_pid()');
-	$stop{$leader}->set($point, $options{action} // 'wait');
+	$points{$leader}->set($point, $options{action} // 'wait');
 	$client->send_query("INSERT INTO item " . rows($id, 3));
-	$stop{$leader}->wait_reached($point) if !$options{action};
+	$points{$leader}->wait_reached($point) if !$options{action};
 	return ($client, $id, $pid);
 }
 
@@ -108,7 +108,7 @@ ok( $cluster->wait_until(
 	'a follower has a part');
 is($cluster->client($follower)->query('SELECT raft_repair()')->{error}{M},
 	undef, 'and gets a snapshot of the state');
-$stop{$leader}->clear('chunk_placed');
+$points{$leader}->clear('chunk_placed');
 is($large->answer->{error}{M}, undef, 'the transaction commits');
 is(found($id),                 300,   'on that node, too');
 
@@ -117,7 +117,7 @@ foreach my $how (qw(cancel terminate))
 	my ($client, $id, $pid) = begin('chunk_placed');
 
 	$cluster->value($leader, "SELECT pg_${how}_backend($pid)");
-	$stop{$leader}->clear('chunk_placed');
+	$points{$leader}->clear('chunk_placed');
 	is($client->answer->{error}{C}, $how eq 'cancel' ? '57014' : '57P01',
 		"$how between the chunks");
 	is(found($id), 0, 'has an ordinary error, and nothing remains');
@@ -125,7 +125,7 @@ foreach my $how (qw(cancel terminate))
 
 ($client, $id) = begin('chunk_placed');
 $cluster->value($leader, 'SELECT raft_stop()');
-$stop{$leader}->clear('chunk_placed');
+$points{$leader}->clear('chunk_placed');
 like($client->answer->{error}{C}, qr/^(?:40001|55000|57P03)$/,
 	'Raft is stopped between the chunks');
 $cluster->start_groups($leader);
@@ -134,7 +134,7 @@ is(found($id), 0, 'nothing remains');
 ($client, $id) = begin('chunk_placed');
 $cluster->value($leader, q{SELECT raft_transfer_leadership()});
 $cluster->wait_until('another leader', sub { $cluster->wait_leader ne $leader });
-$stop{$leader}->clear('chunk_placed');
+$points{$leader}->clear('chunk_placed');
 like($client->answer->{error}{C}, qr/^(?:40001|25006)$/, 'another node leads between the chunks');
 is(found($id), 0, 'nothing remains');
 
@@ -145,7 +145,7 @@ foreach my $point (qw(chunk_placed chunks_sent commit_pending placed commit_is_n
 	my ($client, $id) = begin($point);
 
 	$cluster->crash($leader);
-	$stop{$leader}->clear($point);
+	$points{$leader}->clear($point);
 	$cluster->start_again($leader);
 	$cluster->start_groups($leader);
 	$client->close;
@@ -157,7 +157,7 @@ foreach my $point (qw(chunk_placed chunks_sent commit_pending placed commit_is_n
 
 ($client, $id) = begin('commit_is_next', action => 'error');
 is($client->answer->{error}{C}, '08007', 'a session fails after its last entry was committed');
-$stop{$leader}->clear('commit_is_next');
+$points{$leader}->clear('commit_is_next');
 is(found($id), 300, 'the transaction is executed without it');
 
 $leader = $cluster->wait_leader;

@@ -14,7 +14,7 @@ use Test::More;
 my $cluster =
   RaftCluster->new(settings => { 'raft_pg.max_apply_delay' => -1, 'raft_pg.propose_timeout' => 0 });
 my $leader = $cluster->start;
-my %stop   = map { $_ => RaftInjection->new($cluster, $_) } $cluster->names;
+my %points   = map { $_ => RaftInjection->new($cluster, $_) } $cluster->names;
 
 $cluster->node($_)->safe_psql(
 	'postgres', q{
@@ -75,9 +75,9 @@ sub change_leader
 
 	($leader) = $cluster->others($former);
 	$cluster->catch_up;
-	$stop{$leader}->set($point // 'applier_iteration', 'wait');
+	$points{$leader}->set($point // 'applier_iteration', 'wait');
 	$cluster->node($former)->safe_psql('postgres', $statement);
-	$stop{$leader}->wait_reached($point // 'applier_iteration');
+	$points{$leader}->wait_reached($point // 'applier_iteration');
 	return transfer($former, $leader);
 }
 
@@ -114,7 +114,7 @@ my %statement = (
 	truncate  => 'TRUNCATE old');
 begin($leader, $client{$_}, $statement{$_}, 'write fence', 'RaftCommitFence')
   foreach sort keys %statement;
-$stop{$leader}->clear('applier_iteration');
+$points{$leader}->clear('applier_iteration');
 is(code_of($client{$_}->answer),
 	'none', "$statement{$_} is executed as soon as the leader is ready")
   foreach sort grep { $_ ne 'app' } keys %statement;
@@ -132,7 +132,7 @@ is(code_of($client{chosen}->query('INSERT INTO item VALUES (9)')),
 change_leader('TRUNCATE old');
 my $client = $cluster->client($leader);
 begin($leader, $client, 'INSERT INTO old VALUES (1)', 'write fence', 'RaftCommitFence');
-$stop{$leader}->clear('applier_iteration');
+$points{$leader}->clear('applier_iteration');
 is(code_of($client->answer),
 	'57014', 'a session that keeps the leader from becoming ready is canceled');
 is(code_of($client->query('INSERT INTO old VALUES (1)')), 'none', 'and can retry its statement');
@@ -146,7 +146,7 @@ $client = $cluster->client($leader);
 $client->query('BEGIN ISOLATION LEVEL SERIALIZABLE');
 is($client->value('SELECT count(*) FROM old WHERE id = 2'),
 	0, 'a transaction reads before the leader is ready');
-$stop{$leader}->clear('committing');
+$points{$leader}->clear('committing');
 $cluster->wait_until('the entry',
 	sub { $cluster->value($leader, 'SELECT 1 FROM old WHERE id = 2') });
 $cluster->wait_until('the write fence',
@@ -166,7 +166,7 @@ is($error->{C}, '25006', 'a waiting session is sent to another leader');
 like($error->{D}, qr/"$next"/, 'by its name');
 is(code_of($client->query('DELETE FROM item')),
 	'25006', 'a transaction that begins to write on another node is refused at once');
-$stop{$leader}->clear('applier_iteration');
+$points{$leader}->clear('applier_iteration');
 $leader = $next;
 
 # --- during COMMIT ---
@@ -189,11 +189,11 @@ $cluster->value($leader, 'SELECT raft_stat_reset()');
 is_deeply(counters(), [ 0, 0, 0, 0 ], 'the counters are reset');
 
 my ($first, $second) = map { $cluster->client($leader) } 1 .. 2;
-$stop{$leader}->set('commit_is_next', 'wait ' . $first->value('SELECT pg_backend_pid()'));
+$points{$leader}->set('commit_is_next', 'wait ' . $first->value('SELECT pg_backend_pid()'));
 $first->send_query('INSERT INTO item VALUES (11)');
-$stop{$leader}->wait_reached('commit_is_next');
+$points{$leader}->wait_reached('commit_is_next');
 begin($leader, $second, 'INSERT INTO item VALUES (12)', 'commit order', 'RaftCommitOrder');
-$stop{$leader}->clear('commit_is_next');
+$points{$leader}->clear('commit_is_next');
 is(code_of($_->answer), 'none', 'it is committed') foreach $first, $second;
 my $bytes = $cluster->value($leader,
 	"SELECT sum(length(command)) FROM raft.log WHERE index > $last AND kind = 'transaction'");
@@ -202,9 +202,9 @@ is_deeply(
 	[ 2, 1, 0, $bytes ],
 	'two transactions, of which one had to wait for the other');
 
-$stop{$leader}->set('commit_is_next', 'error');
+$points{$leader}->set('commit_is_next', 'error');
 is(code_of($first->query('INSERT INTO item VALUES (13)')), '08007', 'a session gives up');
-$stop{$leader}->clear('commit_is_next');
+$points{$leader}->clear('commit_is_next');
 ok( $cluster->wait_until(
 		'its changes', sub { $cluster->value($leader, 'SELECT 1 FROM item WHERE id = 13') }),
 	'the applier takes its place');

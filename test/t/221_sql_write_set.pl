@@ -26,7 +26,7 @@ $node->start;
 
 my $functions = <<'END';
 CREATE EXTENSION raft_pg;
-CREATE FUNCTION test_changes() RETURNS bytea LANGUAGE c AS 'raft_pg', 'raft_test_changes';
+CREATE FUNCTION test_write_set() RETURNS bytea LANGUAGE c AS 'raft_pg', 'raft_test_write_set';
 CREATE FUNCTION test_apply(bytea) RETURNS void STRICT LANGUAGE c AS 'raft_pg', 'raft_test_apply';
 CREATE SCHEMA test;
 CREATE FUNCTION test.replicate(VARIADIC tables regclass[]) RETURNS void LANGUAGE plpgsql AS $$
@@ -87,7 +87,7 @@ sub change
 {
 	my (@statements) = @_;
 	my $changes =
-	  sql('one', 'BEGIN', @statements, q{SELECT coalesce(encode(test_changes(), 'hex'), '')});
+	  sql('one', 'BEGIN', @statements, q{SELECT coalesce(encode(test_write_set(), 'hex'), '')});
 
 	sql('one', 'COMMIT');
 	return $changes;
@@ -153,7 +153,7 @@ sub changes_of
 {
 	my (@statements) = @_;
 	my $changes =
-	  sql('one', 'BEGIN', @statements, q{SELECT coalesce(encode(test_changes(), 'hex'), '')});
+	  sql('one', 'BEGIN', @statements, q{SELECT coalesce(encode(test_write_set(), 'hex'), '')});
 
 	sql('one', 'ROLLBACK');
 	return $changes;
@@ -728,7 +728,7 @@ sql('one',
 				EXCEPTION WHEN OTHERS THEN
 					PERFORM nextval('test.errors');
 				END;
-				changes := test_changes();
+				changes := test_write_set();
 				INSERT INTO test.runs VALUES (seed, changes, test.contents('r%'));
 				COMMIT;
 			END LOOP;

@@ -202,7 +202,7 @@ $cluster->wait_leader;
 
 # --- nobody wants it any more ---
 
-sub copiers
+sub snapshot_workers
 {
 	return sql($other,
 		q{SELECT count(*) FROM pg_stat_activity WHERE backend_type = 'raft_pg snapshot'});
@@ -222,7 +222,7 @@ foreach my $end (
 	sql($other, sprintf $statement, $pid);
 	$client->answer;
 	$stop->clear('snapshot_rows');
-	ok($cluster->wait_until('the snapshot worker to end', sub { copiers() eq '0' }),
+	ok($cluster->wait_until('the snapshot worker to end', sub { snapshot_workers() eq '0' }),
 		"$what ends the snapshot worker, too");
 	is($cluster->digest($other), $spoiled, 'the old state is there');
 	$cluster->start_groups($other);

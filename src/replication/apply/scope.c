@@ -10,7 +10,7 @@
  * The same applies to DDL, except ALTER TABLE for a named table, because a snapshot includes its
  * definition.
  *
- * The hooks in session/guard.c check everything that a command does, including triggers and the
+ * The hooks in hooks.c let us check everything that a command does, including triggers and the
  * actions of foreign keys.  A partition belongs to its parent table.  A row lock, such as foreign
  * keys take on the row to which they refer, is not a write; whether the check of a foreign key
  * takes one depends on the version of PostgreSQL.  Tables that inherit from a named table must be

@@ -3,10 +3,10 @@
  * read.c
  *	  Waits until this node's tables are recent enough to be read, and renews MVCC snapshots.
  *
- *		sessions			tickets 41, 42, 43 ..		RaftGroup.reads_wanted
+ *		sessions			tickets 41, 42, 43 ..		reads->wanted
  *		node worker			one read for all of them	(worker/reads.c)
  *		the leader			index 1200
- *		node worker			43, 1200					reads_answered, read_index
+ *		node worker			43, 1200					reads->answered, reads->index
  *		sessions			wait until entry 1200 is applied
  *
  * All sessions that ask within an iteration of the node worker share one read.  An answer counts

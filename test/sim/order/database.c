@@ -157,7 +157,7 @@ replay(Server *server, const WalRecord *record)
 		case WAL_TRUNCATE:
 			server->last = record->index - 1;
 			break;
-		case WAL_COPY:
+		case WAL_SNAPSHOT:
 			for (Key key = 0; key < KEYS; key++)
 				database->rows[key] = (Row) {.value = record->rows->value[key]};
 			database->sequence = record->value;

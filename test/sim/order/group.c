@@ -243,7 +243,7 @@ server_install(Server *server, const Rows *rows, uint64_t sequence, RaftIndex ap
 	server_append(server, applied, entry);
 	database->written--;		/* the next record contains it */
 	database_write(database,
-				   (WalRecord) {.type = WAL_COPY, .value = sequence, .rows = rows, .entry = entry,
+				   (WalRecord) {.type = WAL_SNAPSHOT, .value = sequence, .rows = rows, .entry = entry,
 		.index = applied, .applied = applied});
 	database_flush(database, database->written);
 	server->first = applied + 1;
@@ -286,7 +286,7 @@ server_copy(World *world, Server *server, const Server *source)
 	if (writing || server->n_queued > 0 || server->taken != NULL || source->applying != 0)
 		return false;
 	for (uint32_t i = 0; i < world->n_sessions; i++)
-		if (source->sessions[i].step == SESSION_KEEPS)
+		if (source->sessions[i].step == SESSION_FINISHES)
 			return false;		/* it has a snapshot of one entry more */
 
 	for (Key key = 0; key < KEYS; key++)

@@ -25,7 +25,7 @@ typedef enum Happening
 	WAL_IS_FLUSHED,
 	APPLIED_IS_STORED,
 	ENTRIES_ARE_DROPPED,
-	COPY_IS_MADE,
+	SNAPSHOT_IS_MADE,
 	SERVER_STARTS,
 	SERVER_CRASHES,
 	WORKER_RESTARTS,
@@ -143,7 +143,7 @@ happen(World *world, Happening what, Server *server, uint32_t links)
 		case ENTRIES_ARE_DROPPED:
 			server_drop_entries(server);
 			break;
-		case COPY_IS_MADE:
+		case SNAPSHOT_IS_MADE:
 			if (linked && !server->leads && server_needs_copy(server, other))
 				server_copy(world, server, other);
 			break;

@@ -287,11 +287,11 @@ show_commit(World *world, Server *server, Session *session)
 	database_show(&server->database, session->xid, session->serializable);
 	if (!HOST_MUTANT(ORDER_PASSED_EARLY))
 		oracle_check_rows(world, server, index);
-	session->step = SESSION_KEEPS;
+	session->step = SESSION_FINISHES;
 }
 
 static void
-keep_promise(World *world, Server *server, Session *session)
+finish_commit(World *world, Server *server, Session *session)
 {
 	if (!HOST_MUTANT(ORDER_PASSED_EARLY))
 		raft_pending_finish(server->order, session->number);
@@ -333,8 +333,8 @@ session_step(World *world, Server *server, Session *session)
 		case SESSION_SHOWS:
 			show_commit(world, server, session);
 			break;
-		case SESSION_KEEPS:
-			keep_promise(world, server, session);
+		case SESSION_FINISHES:
+			finish_commit(world, server, session);
 			break;
 		case SESSION_ABORTS:
 			/* others can lock its rows before it says that it has aborted */

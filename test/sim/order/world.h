@@ -113,7 +113,7 @@ typedef enum WalType
 	WAL_COMMIT,
 	WAL_ENTRY,					/* of the log */
 	WAL_TRUNCATE,
-	WAL_COPY					/* of another server's tables */
+	WAL_SNAPSHOT				/* of another server's tables */
 } WalType;
 
 typedef struct WalRecord
@@ -121,11 +121,11 @@ typedef struct WalRecord
 	WalType		type;
 	uint64_t	transaction;	/* CHANGE, COMMIT */
 	Key			key;			/* CHANGE */
-	uint64_t	value;			/* CHANGE, SEQUENCE, COPY: the sequence */
+	uint64_t	value;			/* CHANGE, SEQUENCE, SNAPSHOT: the sequence */
 	RaftIndex	index;			/* ENTRY, TRUNCATE: the first that goes */
 	Entry		entry;			/* ENTRY */
-	RaftIndex	applied;		/* COMMIT: how far the tables are then, 0 = unchanged; COPY */
-	const Rows *rows;			/* COPY */
+	RaftIndex	applied;		/* COMMIT: how far the tables are then, 0 = unchanged; SNAPSHOT */
+	const Rows *rows;			/* SNAPSHOT */
 } WalRecord;
 
 typedef struct Database
@@ -170,7 +170,7 @@ typedef enum SessionStep
 	SESSION_WAITS,
 	SESSION_RECORDS,
 	SESSION_SHOWS,
-	SESSION_KEEPS,
+	SESSION_FINISHES,
 	SESSION_ABORTS,
 	SESSION_WITHDRAWS
 } SessionStep;

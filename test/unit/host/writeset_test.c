@@ -1,6 +1,6 @@
 /*-------------------------------------------------------------------------
  *
- * changes_test.c
+ * writeset_test.c
  *	  Functions for a test of src/replication/writeset: what the current transaction has
  *	  changed, and the execution of such changes.
  *
@@ -11,12 +11,12 @@
 #include "fmgr.h"
 #include "replication/writeset/writeset.h"
 
-/* raft_test_changes(): the bytes; NULL if the transaction has changed nothing. */
-PG_FUNCTION_INFO_V1(raft_test_changes);
-extern PGDLLEXPORT Datum raft_test_changes(PG_FUNCTION_ARGS);
+/* raft_test_write_set(): the bytes; NULL if the transaction has changed nothing. */
+PG_FUNCTION_INFO_V1(raft_test_write_set);
+extern PGDLLEXPORT Datum raft_test_write_set(PG_FUNCTION_ARGS);
 
 Datum
-raft_test_changes(PG_FUNCTION_ARGS)
+raft_test_write_set(PG_FUNCTION_ARGS)
 {
 	StringInfoData out;
 

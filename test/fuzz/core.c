@@ -182,7 +182,10 @@ execute(Host *host, const RaftEvent *event, const RaftAction *action)
 			fuzz_check(action->u.lost.agrees < action->u.lost.confirmed);
 			break;
 		case RAFT_ACTION_SNAPSHOT_NEEDED:
-			fuzz_check(action->u.needed.from != 0 && event->type == RAFT_EVENT_RECEIVE);
+			/* a leader that is stuck finds its source without a message */
+			fuzz_check(action->u.needed.from != 0 &&
+					   (event->type == RAFT_EVENT_RECEIVE ||
+						(action->u.needed.stuck && host->status.role == RAFT_LEADER)));
 			break;
 		case RAFT_ACTION_TRANSFER:
 			break;

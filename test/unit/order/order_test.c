@@ -210,6 +210,26 @@ batches_grow_with_the_wait(Sim *sim)
 			  "only commands are on the way, which are not pending");
 }
 
+static RaftTerm
+term_of_dropped(void *log, RaftIndex index)
+{
+	(void) log;
+	(void) index;
+	return 0;
+}
+
+/* The log no longer knows the term of a committed entry, so it may be another leader's. */
+static void
+dropped_entry_is_not_next(Sim *sim)
+{
+	RaftCommitOrder *order = begin();
+
+	give(sim, order, 0, 6);
+	raft_commit_order_committed(order, 8, term_of_dropped, NULL);
+	sim_check(sim, order->pending[0].state == RAFT_PENDING_COVERED, "its outcome counts as known");
+	sim_check(sim, !raft_commit_order_is_next(order, 0), "its session may commit");
+}
+
 /* A follower must refuse what is in its queue. */
 static void
 deposed_leader_holds_nothing(Sim *sim)
@@ -231,6 +251,7 @@ const SimTest order_rules[] = {
 	{"replaced_entries_are_void", "unit", 0, 1, replaced_entries_are_void},
 	{"snapshot_ends_orphans", "unit", 0, 1, snapshot_ends_orphans},
 	{"snapshot_covers_pending", "unit", 0, 1, snapshot_covers_pending},
+	{"dropped_entry_is_not_next", "unit", 0, 1, dropped_entry_is_not_next},
 	{"batches_grow_with_the_wait", "unit", 0, 1, batches_grow_with_the_wait},
 	{"deposed_leader_holds_nothing", "unit", 0, 1, deposed_leader_holds_nothing},
 	{NULL, NULL, 0, 0, NULL}

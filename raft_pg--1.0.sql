@@ -1,7 +1,10 @@
-/* raft_pg--1.0.sql: functions and views in the target schema, internals in schema raft */
+/* raft_pg--1.0.sql: functions and views in pg_catalog, internals in schema raft */
 
 -- complain if the script is sourced in psql rather than by CREATE EXTENSION
 \echo Use "CREATE EXTENSION raft_pg" to load this file. \quit
+
+-- for the views in pg_catalog, until the end of this script
+SET LOCAL allow_system_table_mods = on;
 
 CREATE SCHEMA raft;
 COMMENT ON SCHEMA raft IS 'raft_pg: log, state and internals of the Raft group of this database';
@@ -1223,7 +1226,7 @@ CREATE FUNCTION raft.own_report(OUT node text, OUT version text, OUT role text, 
                                 OUT last_term bigint, OUT apply_error_index bigint)
     RETURNS SETOF record
     LANGUAGE sql SECURITY DEFINER SET search_path = pg_catalog, pg_temp ROWS 5
-    BEGIN ATOMIC  -- binds the names now: others may create functions in the extension's schema
+    BEGIN ATOMIC
     SELECT s.node, (SELECT extversion FROM pg_catalog.pg_extension WHERE extname = 'raft_pg')
                || ' (PostgreSQL ' || pg_catalog.current_setting('server_version') || ')',
            s.role, s.term, s.leader, s.has_quorum, greatest(w.durable_index, s.applied_index),
@@ -1400,3 +1403,5 @@ GRANT EXECUTE ON FUNCTION raft.member_list(), raft.stat(), raft.stat_replication
                           @extschema@.raft_live_members()
     TO pg_monitor;
 GRANT EXECUTE ON FUNCTION @extschema@.raft_verify(interval) TO pg_stat_scan_tables;
+
+SET LOCAL allow_system_table_mods TO DEFAULT;

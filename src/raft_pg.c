@@ -31,6 +31,7 @@
 #include "server/proposal/waiting.h"
 #include "session/callbacks.h"
 #include "session/deposed.h"
+#include "utils/guc.h"
 
 PG_MODULE_MAGIC;
 
@@ -94,6 +95,10 @@ shmem_startup(void)
 void
 _PG_init(void)
 {
+	/* pg_upgrade creates our views in pg_catalog itself, after the functions that load us */
+	if (IsBinaryUpgrade)
+		SetConfigOption("allow_system_table_mods", "on", PGC_SUSET, PGC_S_OVERRIDE);
+
 	if (!process_shared_preload_libraries_in_progress)
 		return;
 

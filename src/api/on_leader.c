@@ -21,15 +21,9 @@
 #include "utils/builtins.h"
 #include "utils/lsyscache.h"
 
-/* The extension may be in another schema there. */
-#define SCHEMA_OF_EXTENSION \
-	"SELECT pg_catalog.quote_ident(n.nspname) FROM pg_catalog.pg_extension e" \
-	" JOIN pg_catalog.pg_namespace n ON n.oid = e.extnamespace" \
-	" WHERE e.extname = '" RAFT_EXTENSION "'"
-
 /* The call, with its arguments as literals. */
 static char *
-call_text(FunctionCallInfo fcinfo, const char *schema)
+call_text(FunctionCallInfo fcinfo)
 {
 	Oid			function = fcinfo->flinfo->fn_oid;
 	Oid		   *types;
@@ -38,7 +32,7 @@ call_text(FunctionCallInfo fcinfo, const char *schema)
 
 	(void) get_func_signature(function, &types, &n);
 	initStringInfo(&text);
-	appendStringInfo(&text, "SELECT %s.%s(", schema, get_func_name(function));
+	appendStringInfo(&text, "SELECT pg_catalog.%s(", get_func_name(function));
 	for (int i = 0; i < n; i++)
 	{
 		Oid			output;
@@ -106,10 +100,9 @@ raft_call_on_leader(FunctionCallInfo fcinfo, RaftTime deadline, Datum *result)
 	}
 	answer.name = member->name;
 	answer.conninfo = member->conninfo;
-	text = ask(&answer, SCHEMA_OF_EXTENSION, true, group->node_name, raft_connect_timeout_ms);
-	if (text == NULL)
-		raft_answer_text(&answer, 0, 0);	/* raises the error */
-	text = ask(&answer, call_text(fcinfo, text), false, group->node_name,
+	/* connecting has a shorter timeout than the call */
+	(void) ask(&answer, "SELECT 1", true, group->node_name, raft_connect_timeout_ms);
+	text = ask(&answer, call_text(fcinfo), false, group->node_name,
 			   left < 0 ? INT_MAX : (int) Min(left + raft_connect_timeout_ms, INT_MAX));
 	*result = result_from_text(fcinfo, text);
 	/* the session sees what it has changed, unless this node was removed */

@@ -1,5 +1,5 @@
 -- Executed on the leader before the tests: all tables that they create are replicated.
-SELECT suite.raft_replicate_schema('public');
+SELECT raft_replicate_schema('public');
 
 CREATE FUNCTION suite.replicate() RETURNS event_trigger LANGUAGE plpgsql SECURITY DEFINER SET search_path = pg_catalog AS $$
 DECLARE
@@ -9,7 +9,7 @@ BEGIN
 		IF new.object_type = 'schema' THEN
 			-- What CREATE SCHEMA has created in it, other nodes do not have.
 			IF new.object_identity !~ '^pg_temp' AND NOT EXISTS (SELECT FROM pg_class WHERE relnamespace = new.objid) THEN
-				PERFORM suite.raft_replicate_schema((parse_ident(new.object_identity))[1], overwrite => true);
+				PERFORM raft_replicate_schema((parse_ident(new.object_identity))[1], overwrite => true);
 			END IF;
 		ELSIF new.object_type = 'table' AND EXISTS (SELECT FROM pg_class WHERE oid = new.objid AND relpersistence = 'p')
 		AND NOT EXISTS (SELECT FROM pg_index WHERE indrelid = new.objid AND indisprimary) THEN

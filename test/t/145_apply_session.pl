@@ -58,14 +58,14 @@ $node->safe_psql(
 				current_setting(convert_from(command, 'UTF8')));
 		END IF;
 	END $$});
-$cluster->value('a', q{SELECT public.raft_add_table('public.said')});
-$cluster->value('a', q{SELECT public.raft_set_apply('public.say')})
+$cluster->value('a', q{SELECT raft_add_table('public.said')});
+$cluster->value('a', q{SELECT raft_set_apply('public.say')})
   or BAIL_OUT('no apply function');
 
 sub propose
 {
 	my ($command) = @_;
-	return $cluster->client('a')->query("SELECT public.raft_propose(\$c\$$command\$c\$::text)");
+	return $cluster->client('a')->query("SELECT raft_propose(\$c\$$command\$c\$::text)");
 }
 
 # The value of a setting in the applier.
@@ -134,7 +134,7 @@ foreach my $command (
 my $other = $cluster->client('a');
 $other->query('SELECT pg_advisory_lock(5)');
 $cluster->value('a',
-	q{SELECT index FROM public.raft_propose_async('do SELECT pg_advisory_lock(4), pg_advisory_lock(5)'::text)}
+	q{SELECT index FROM raft_propose_async('do SELECT pg_advisory_lock(4), pg_advisory_lock(5)'::text)}
 );
 $cluster->wait_until('both locks', sub { advisory_locks() == 3 });
 

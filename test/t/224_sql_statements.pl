@@ -33,7 +33,7 @@ sub works
 works(
 	'a replicated schema', q{
 	CREATE SCHEMA app;
-	SELECT public.raft_replicate_schema('app');
+	SELECT raft_replicate_schema('app');
 });
 
 works(

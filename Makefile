@@ -58,7 +58,6 @@ OBJS = \
 	src/api/propose.o \
 	src/api/quorum.o \
 	src/api/recover.o \
-	src/api/replicate.o \
 	src/api/sessions.o \
 	src/api/skip.o \
 	src/api/snapshots.o \
@@ -119,14 +118,16 @@ OBJS = \
 	src/replication/commit/local.o \
 	src/replication/commit/request.o \
 	src/replication/commit/timeslice.o \
-	src/replication/ddl/classify.o \
 	src/replication/ddl/dependencies.o \
+	src/replication/ddl/fate.o \
 	src/replication/ddl/grants.o \
 	src/replication/ddl/replay.o \
 	src/replication/ddl/rewrite.o \
 	src/replication/ddl/rows.o \
 	src/replication/ddl/session.o \
 	src/replication/ddl/statement.o \
+	src/replication/ddl/temporary.o \
+	src/replication/ddl/triggers.o \
 	src/replication/order/applying.o \
 	src/replication/order/order.o \
 	src/replication/order/shared.o \

@@ -57,7 +57,8 @@ CREATE TABLE raft.node (
     former_group uuid,
     witness    boolean NOT NULL,
     kept_index bigint,
-    overwrite  boolean NOT NULL
+    overwrite  boolean NOT NULL,
+    commands_only boolean NOT NULL
 );
 COMMENT ON TABLE raft.node IS 'identity that raft_start() gave this database; at most one row';
 COMMENT ON COLUMN raft.node.node IS 'name of this node';
@@ -79,6 +80,8 @@ COMMENT ON COLUMN raft.node.kept_index
        'the whole log';
 COMMENT ON COLUMN raft.node.overwrite
     IS 'true if joining was allowed to replace the rows of this database';
+COMMENT ON COLUMN raft.node.commands_only
+    IS 'true if the group replicates only commands, and not the database';
 COMMENT ON COLUMN raft.node.witness IS 'true if this node stores the log and has no data';
 COMMENT ON COLUMN raft.node.removed_at
     IS 'when this node learned that it is no longer a member; null while it is one';
@@ -231,12 +234,9 @@ CREATE TABLE raft.tables (
     PRIMARY KEY (schema_name, table_name)
 );
 COMMENT ON TABLE raft.tables
-    IS 'tables that commands may write, as named by raft_add_table(), and those of '
-       'raft_replicate_table(): a snapshot contains these';
+    IS 'tables that commands may write, as named by raft_add_table()';
 COMMENT ON COLUMN raft.tables.schema_name IS 'schema of the table';
-COMMENT ON COLUMN raft.tables.table_name
-    IS 'name of the table; its partitions belong to it; empty for a schema that '
-       'raft_replicate_schema() has named';
+COMMENT ON COLUMN raft.tables.table_name IS 'name of the table; its partitions belong to it';
 COMMENT ON COLUMN raft.tables.added_at IS 'position in the log of the entry that named it';
 
 -- raft_pg writes these tables without SQL, and so without firing triggers: any change
@@ -284,6 +284,12 @@ CREATE FUNCTION raft.capture() RETURNS trigger
     AS 'MODULE_PATHNAME', 'raft_capture' LANGUAGE c;
 COMMENT ON FUNCTION raft.capture()
     IS 'trigger of replicated tables: notes which rows a transaction changes';
+
+CREATE FUNCTION raft.statement_fates(OUT tag text, OUT fate text) RETURNS SETOF record
+    AS 'MODULE_PATHNAME', 'raft_sql_statement_fates' LANGUAGE c ROWS 200;
+COMMENT ON FUNCTION raft.statement_fates()
+    IS 'every command tag of this server, and whether such a statement is replicated, local or '
+       'refused; null if this version does not know it, and refuses it';
 
 -- ---------------------------------------------------------------------------
 -- Between nodes
@@ -598,9 +604,10 @@ CREATE FUNCTION @extschema@.raft_start(node text DEFAULT NULL, members json DEFA
                                        cluster_name text DEFAULT NULL,
                                        join_to text DEFAULT NULL, conninfo text DEFAULT NULL,
                                        role text DEFAULT NULL, overwrite boolean DEFAULT false,
+                                       commands_only boolean DEFAULT false,
                                        OUT node text, OUT node_id integer, OUT group_id uuid)
     AS 'MODULE_PATHNAME', 'raft_sql_start' LANGUAGE c;
-COMMENT ON FUNCTION @extschema@.raft_start(text, json, text, text, text, text, boolean)
+COMMENT ON FUNCTION @extschema@.raft_start(text, json, text, text, text, text, boolean, boolean)
     IS 'makes this database a node of a Raft group and starts it at commit; with join_to, of the '
        'group of a node that runs there';
 
@@ -673,12 +680,6 @@ CREATE FUNCTION raft.dismiss(proof text) RETURNS void
 COMMENT ON FUNCTION raft.dismiss(text)
     IS 'removes the calling member from the group; called on the leader by raft_leave()';
 
-CREATE FUNCTION raft.tables_with_rows(schema_name text, table_name text) RETURNS SETOF text
-    AS 'MODULE_PATHNAME', 'raft_sql_tables_with_rows' LANGUAGE c STRICT ROWS 10;
-COMMENT ON FUNCTION raft.tables_with_rows(text, text)
-    IS 'tables whose rows on this node raft_replicate_table() or raft_replicate_schema() would '
-       'overwrite; called by the leader';
-
 CREATE FUNCTION raft.join_group(node text, join_to text, conninfo text, role text,
                                 overwrite boolean) RETURNS integer
     LANGUAGE sql SET search_path = pg_catalog, pg_temp
@@ -690,7 +691,8 @@ COMMENT ON FUNCTION raft.join_group(text, text, text, text, boolean)
 CREATE FUNCTION raft.admit(node text, role text, conninfo text, place text, environment text,
                            number bigint, join_to text,
                            OUT leader text, OUT leader_conninfo text, OUT node_id integer,
-                           OUT group_id uuid, OUT log_id bigint, OUT configuration bytea)
+                           OUT group_id uuid, OUT log_id bigint, OUT configuration bytea,
+                           OUT commands_only boolean)
     AS 'MODULE_PATHNAME', 'raft_sql_admit' LANGUAGE c;
 COMMENT ON FUNCTION raft.admit(text, text, text, text, text, bigint, text)
     IS 'adds a member to the group, or tells who leads it; called by raft_start() on the server '
@@ -806,55 +808,6 @@ CREATE FUNCTION @extschema@.raft_remove_table(table_name text, timeout interval 
     AS 'MODULE_PATHNAME', 'raft_sql_remove_table' LANGUAGE c;
 COMMENT ON FUNCTION @extschema@.raft_remove_table(text, interval)
     IS 'takes that back; the table itself stays as it is';
-
-CREATE FUNCTION @extschema@.raft_replicate_table(table_name regclass,
-                                                 overwrite boolean DEFAULT false) RETURNS void
-    AS 'MODULE_PATHNAME', 'raft_sql_replicate_table' LANGUAGE c STRICT;
-COMMENT ON FUNCTION @extschema@.raft_replicate_table(regclass, boolean)
-    IS 'from the commit of this transaction on, transactions change the table on all nodes, once '
-       'a majority has their write set';
-
-CREATE FUNCTION @extschema@.raft_unreplicate_table(table_name regclass) RETURNS void
-    AS 'MODULE_PATHNAME', 'raft_sql_unreplicate_table' LANGUAGE c STRICT;
-COMMENT ON FUNCTION @extschema@.raft_unreplicate_table(regclass)
-    IS 'takes that back; every node keeps the table as it is';
-
-CREATE FUNCTION @extschema@.raft_replicate_schema(schema_name text, overwrite boolean DEFAULT false)
-    RETURNS void
-    AS 'MODULE_PATHNAME', 'raft_sql_replicate_schema' LANGUAGE c STRICT;
-COMMENT ON FUNCTION @extschema@.raft_replicate_schema(text, boolean)
-    IS 'from the commit of this transaction on, the schema is the same on all nodes: its tables, '
-       'and whatever is defined in it later';
-
-CREATE FUNCTION @extschema@.raft_unreplicate_schema(schema_name text) RETURNS void
-    AS 'MODULE_PATHNAME', 'raft_sql_unreplicate_schema' LANGUAGE c STRICT;
-COMMENT ON FUNCTION @extschema@.raft_unreplicate_schema(text)
-    IS 'takes that back; every node keeps the schema as it is';
-
-CREATE VIEW @extschema@.raft_replicated_tables AS
-    SELECT t.schema_name, t.table_name, s.schema_name IS NOT NULL AS by_schema,
-           CASE c.relreplident WHEN 'f' THEN 'whole row' WHEN 'i' THEN 'index'
-               WHEN 'd' THEN CASE WHEN k.found THEN 'primary key' END END AS key,
-           t.added_at
-        FROM raft.tables t JOIN pg_namespace n ON n.nspname = t.schema_name
-            JOIN pg_class c ON c.relnamespace = n.oid AND c.relname = t.table_name
-            LEFT JOIN raft.tables s ON s.schema_name = t.schema_name AND s.table_name = '',
-            LATERAL (SELECT EXISTS (SELECT FROM pg_index i WHERE i.indrelid = c.oid
-                                    AND i.indisprimary AND i.indimmediate) AS found) k
-        WHERE EXISTS (SELECT FROM pg_trigger g WHERE g.tgrelid = c.oid
-                      AND g.tgname = 'raft_capture');
-COMMENT ON VIEW @extschema@.raft_replicated_tables
-    IS 'tables that transactions change on all nodes';
-COMMENT ON COLUMN @extschema@.raft_replicated_tables.schema_name IS 'schema of the table';
-COMMENT ON COLUMN @extschema@.raft_replicated_tables.table_name
-    IS 'name of the table; its partitions belong to it';
-COMMENT ON COLUMN @extschema@.raft_replicated_tables.by_schema
-    IS 'true if raft_replicate_schema() has named its schema, so that DDL is replicated, too';
-COMMENT ON COLUMN @extschema@.raft_replicated_tables.key
-    IS 'replica identity, by which other nodes find an updated or deleted row: primary key, '
-       'index, or whole row; null if rows can only be inserted';
-COMMENT ON COLUMN @extschema@.raft_replicated_tables.added_at
-    IS 'position in the log of the transaction since which it is replicated';
 
 CREATE FUNCTION @extschema@.raft_repair(source text DEFAULT NULL) RETURNS bigint
     AS 'MODULE_PATHNAME', 'raft_sql_repair' LANGUAGE c;
@@ -1328,7 +1281,7 @@ CREATE FUNCTION @extschema@.raft_resize_log(megabytes integer, timeout interval 
 COMMENT ON FUNCTION @extschema@.raft_resize_log(integer, interval)
     IS 'changes the size of this node''s log on disk while the group is running';
 
-REVOKE ALL ON FUNCTION @extschema@.raft_start(text, json, text, text, text, text, boolean),
+REVOKE ALL ON FUNCTION @extschema@.raft_start(text, json, text, text, text, text, boolean, boolean),
                        @extschema@.raft_add_node(text, text, text, interval, boolean),
                        @extschema@.raft_alter_node(text, text, text, interval),
                        @extschema@.raft_remove_node(text, interval),
@@ -1354,10 +1307,6 @@ REVOKE ALL ON FUNCTION @extschema@.raft_start(text, json, text, text, text, text
                        @extschema@.raft_verify(interval),
                        @extschema@.raft_add_table(regclass, interval),
                        @extschema@.raft_remove_table(text, interval),
-                       @extschema@.raft_replicate_table(regclass, boolean),
-                       @extschema@.raft_unreplicate_table(regclass),
-                       @extschema@.raft_replicate_schema(text, boolean),
-                       @extschema@.raft_unreplicate_schema(text),
                        @extschema@.raft_skip(bigint, boolean, interval),
                        @extschema@.raft_skip_undone(bigint),
                        @extschema@.raft_state(),
@@ -1369,7 +1318,7 @@ REVOKE ALL ON FUNCTION @extschema@.raft_start(text, json, text, text, text, text
                        @extschema@.raft_resize_log(integer, interval),
                        @extschema@.raft_stat_reset()
     FROM PUBLIC;
-REVOKE ALL ON @extschema@.raft_replicated_tables, @extschema@.pg_stat_raft,
+REVOKE ALL ON @extschema@.pg_stat_raft,
               @extschema@.pg_stat_raft_replication, @extschema@.raft_cluster,
               @extschema@.pg_stat_raft_sessions, @extschema@.pg_stat_progress_raft_snapshot
     FROM PUBLIC;
@@ -1377,7 +1326,7 @@ REVOKE ALL ON @extschema@.raft_replicated_tables, @extschema@.pg_stat_raft,
 -- these check by themselves whether the caller has REPLICATION
 GRANT USAGE ON SCHEMA raft TO PUBLIC;
 GRANT EXECUTE ON PROCEDURE raft.stream TO PUBLIC;
-GRANT EXECUTE ON FUNCTION raft.dismiss(text), raft.tables_with_rows(text, text) TO PUBLIC;
+GRANT EXECUTE ON FUNCTION raft.dismiss(text) TO PUBLIC;
 GRANT EXECUTE ON FUNCTION raft.report(),
                           raft.offer_snapshot(integer, integer, uuid, text, bigint, integer),
                           raft.snapshot_position(), raft.log_position(uuid),
@@ -1387,11 +1336,8 @@ GRANT EXECUTE ON FUNCTION raft.report(),
                           raft.expect_checksums(uuid, text, bigint), raft.checksums(integer)
     TO PUBLIC;
 
--- a role that creates a partition of a replicated table also creates its trigger
-GRANT EXECUTE ON FUNCTION raft.capture() TO PUBLIC;
-
 GRANT USAGE ON SCHEMA raft TO pg_monitor;
-GRANT SELECT ON raft.members, raft.tables, @extschema@.raft_replicated_tables,
+GRANT SELECT ON raft.members, raft.tables,
                 @extschema@.pg_stat_raft, @extschema@.pg_stat_raft_replication,
                 @extschema@.raft_cluster, @extschema@.pg_stat_raft_sessions,
                 @extschema@.pg_stat_progress_raft_snapshot

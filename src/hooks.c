@@ -19,7 +19,6 @@
 #include "catalog/objectaccess.h"
 #include "catalog/pg_class.h"
 #include "catalog/pg_largeobject.h"
-#include "catalog/pg_trigger.h"
 #include "commands/extension.h"
 #include "executor/executor.h"
 #include "hooks.h"
@@ -31,10 +30,9 @@
 #include "replication/commit/local.h"
 #include "replication/commit/request.h"
 #include "replication/ddl/ddl.h"
+#include "replication/ddl/triggers.h"
 #include "replication/snapshot/ddl_lock.h"
-#include "replication/writeset/replicated.h"
 #include "replication/writeset/sequences.h"
-#include "replication/writeset/writeset.h"
 #include "server/catalog/guard.h"
 #include "server/catalog/old_rows.h"
 #include "server/group/shared.h"
@@ -150,6 +148,7 @@ static const RaftUtilityStep utility_steps[] = {
 	raft_read_only_utility,		/* waits at the write fence before any lock is taken */
 	raft_ddl_lock_utility,		/* waits for snapshots before any table is locked */
 	raft_ddl_utility,			/* adds DDL to the write set, or skips the statement */
+	raft_triggers_utility,		/* keeps DISABLE TRIGGER ALL away from the capture triggers */
 	note_statement,				/* not for a skipped statement, and as part of the DDL */
 	raft_guard_utility,			/* protects the extension's objects */
 	raft_log_vacuum_utility,	/* replaces the statement, so all others see the original */
@@ -219,6 +218,7 @@ check_write(Oid relation)
 	else
 	{
 		raft_read_only_check_write(relation);
+		raft_scope_check_session(relation);
 		raft_sequences_note_write(relation);
 		raft_local_note_write(relation);
 	}
@@ -273,18 +273,6 @@ note_call(Oid function)
 		raft_sequences_note_setval();
 }
 
-/* Protects the capture triggers: without them, only this node would have a table's changes. */
-static void
-check_trigger(Oid trigger, ObjectAccessType access)
-{
-	HeapTuple	tuple = raft_altered_tuple(TriggerRelationId, trigger);
-
-	if (access == OAT_DROP && (raft_extension_is_being_dropped() || raft_ddl_may_drop_triggers()))
-		return;
-	if (HeapTupleIsValid(tuple))
-		raft_replicated_check_trigger((Form_pg_trigger) GETSTRUCT(tuple), access);
-}
-
 /* PostgreSQL also creates, alters and drops objects as a part of something else. */
 static bool
 is_internal(ObjectAccessType access, const void *arg)
@@ -312,20 +300,11 @@ check_access(ObjectAccessType access, Oid class_id, Oid object_id, int sub_id, v
 	if (access == OAT_DROP && sub_id == 0 && raft_is_extension_member(class_id, object_id))
 		raft_startstop_check_drop();
 	if (access == OAT_TRUNCATE)
-	{
 		check_write(object_id);
-		if (!raft_is_applier)
-			raft_writeset_note_truncate(object_id);
-	}
 	if (!raft_is_applier && access == OAT_FUNCTION_EXECUTE)
 		note_call(object_id);
 	if (raft_is_applier && access == OAT_POST_CREATE && class_id == LargeObjectRelationId)
 		raft_scope_check_large_object();
-	if (class_id == TriggerRelationId &&
-		(access == OAT_DROP || access == OAT_POST_ALTER || access == OAT_POST_CREATE))
-		check_trigger(object_id, access);
-	if (!raft_extension_is_being_dropped())
-		raft_ddl_note_object(access, class_id, object_id, sub_id, is_internal(access, arg));
 	raft_guard_object_access(access, class_id, object_id, sub_id, arg);
 }
 
@@ -338,9 +317,11 @@ object_access(ObjectAccessType access, Oid class_id, Oid object_id, int sub_id, 
 
 	if (access == OAT_FUNCTION_EXECUTE)
 		raft_check_function(object_id);
-	/* at once: a later part of the same statement can call a function that writes rows */
-	if (access == OAT_POST_ALTER && class_id == TriggerRelationId && raft_ddl_may_alter_triggers())
-		raft_replicated_keep(raft_altered_tuple(TriggerRelationId, object_id));
+	if (IsTransactionState() && OidIsValid(MyDatabaseId) && !raft_extension_is_being_dropped())
+	{
+		raft_triggers_object_access(access, class_id, object_id, is_internal(access, arg));
+		raft_ddl_note_object(access, class_id, object_id, sub_id, is_internal(access, arg));
+	}
 	if (!creating_extension && !IsBinaryUpgrade && IsTransactionState() && OidIsValid(MyDatabaseId))
 		check_access(access, class_id, object_id, sub_id, arg);
 

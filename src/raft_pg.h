@@ -25,6 +25,9 @@ extern bool raft_preloaded;
 /* Is this one of our background workers? */
 extern bool raft_is_worker;
 
+/* True in the process that applies commands.  It cannot propose anything. */
+extern bool raft_is_applier;
+
 /* Raises ERROR 55000, with a hint to preload the library, unless raft_preloaded. */
 extern void raft_require_preload(void);
 

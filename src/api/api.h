@@ -87,11 +87,6 @@ extern RaftEntry raft_read_entry(RaftGroup *group, RaftIndex index);
 extern Datum raft_propose_call(FunctionCallInfo fcinfo, const char *function, uint8 kind,
 							   const char *data, Size size);
 
-/* --- tables.c --- */
-
-/* Returns the table's name; raises an ERROR if it does not exist, or another role owns it. */
-extern char *raft_check_table_owner(Oid table);
-
 /* --- on_leader.c --- */
 
 /*

@@ -40,7 +40,7 @@ RAFT_SQL_FUNCTION(raft_sql_admit);
 enum
 {
 	ADMIT_LEADER, ADMIT_LEADER_PLACE,
-	ADMIT_NODE_ID, ADMIT_GROUP, ADMIT_LOG, ADMIT_CONFIGURATION, ADMIT_COLUMNS
+	ADMIT_NODE_ID, ADMIT_GROUP, ADMIT_LOG, ADMIT_CONFIGURATION, ADMIT_COMMANDS_ONLY, ADMIT_COLUMNS
 };
 
 /* The leader may change while it is looked for. */
@@ -147,6 +147,7 @@ raft_join(const char *node, const char *role, const char *join_to, const char *c
 		   RAFT_GROUP_ID_BYTES);
 	row->log_id = (uint64) strtoll(raft_answer_text(&answer, 0, ADMIT_LOG), NULL, 10);
 	row->bootstrap = DatumGetByteaP(parse_answer(&answer, ADMIT_CONFIGURATION, byteain));
+	row->commands_only = raft_answer_text(&answer, 0, ADMIT_COMMANDS_ONLY)[0] == 't';
 	row->removed_at = 0;
 }
 
@@ -325,11 +326,14 @@ raft_sql_admit(PG_FUNCTION_ARGS)
 	if (leader->id == group->node_id)
 	{
 		RaftMemberRequest	member = add_member(group, &joining, leader, deadline);
+		RaftNodeRow self;
 
 		put(values, nulls, ADMIT_NODE_ID, Int32GetDatum((int32) member.id));
 		put(values, nulls, ADMIT_GROUP, raft_group_id_datum(group->group_id));
 		put(values, nulls, ADMIT_LOG, Int64GetDatum((int64) member.log_id));
 		put(values, nulls, ADMIT_CONFIGURATION, PointerGetDatum(current_configuration(group)));
+		put(values, nulls, ADMIT_COMMANDS_ONLY,
+			BoolGetDatum(raft_node_row_read(&self) && self.commands_only));
 	}
 	else
 	{

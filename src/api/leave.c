@@ -191,7 +191,7 @@ check_dependents(void)
 					(errcode(ERRCODE_DEPENDENT_OBJECTS_STILL_EXIST),
 					 errmsg("cannot leave the Raft group because %s depends on extension %s",
 							getObjectDescription(lfirst(cell), false), RAFT_EXTENSION),
-					 errhint("Drop it here, with \"raft_pg.replicate_ddl\" off, and call raft_leave() again.")));
+					 errhint("Drop it here, with \"raft_pg.local_writes\" on, and call raft_leave() again.")));
 	}
 	table_close(catalog, AccessShareLock);
 }
@@ -205,10 +205,7 @@ drop_extension(void)
 	raft_group_stop_for_drop(MyDatabaseId);
 	raft_autostart_clear(MyDatabaseId);
 	foreach(cell, raft_replicated_tables())
-	{
-		if (!get_rel_relispartition(lfirst_oid(cell)))
-			raft_replicated_end(lfirst_oid(cell));
-	}
+		raft_replicated_end(lfirst_oid(cell));
 	SPI_connect();
 	if (SPI_execute("DROP EXTENSION " RAFT_EXTENSION, false, 0) != SPI_OK_UTILITY)
 		elog(ERROR, "could not drop extension %s", RAFT_EXTENSION);

@@ -18,7 +18,6 @@
 #include "funcapi.h"
 #include "miscadmin.h"
 #include "replication/writeset/replicated.h"
-#include "server/catalog/named.h"
 #include "server/catalog/own_rows.h"
 #include "tcop/utility.h"
 #include "utils/builtins.h"
@@ -187,6 +186,7 @@ typedef struct Wanted
 	char	   *conninfo;
 	char	   *role;
 	bool		overwrite;
+	bool		commands_only;
 } Wanted;
 
 static void
@@ -202,6 +202,7 @@ read_arguments(FunctionCallInfo fcinfo, Wanted *wanted)
 	wanted->conninfo = text_arg_or_null(fcinfo, 4);
 	wanted->role = text_arg_or_null(fcinfo, 5);
 	wanted->overwrite = !PG_ARGISNULL(6) && PG_GETARG_BOOL(6);
+	wanted->commands_only = !PG_ARGISNULL(7) && PG_GETARG_BOOL(7);
 
 	if (wanted->join_to != NULL && (wanted->has_members || wanted->cluster_name != NULL))
 		problem = "members and cluster_name cannot be given together with join_to";
@@ -211,6 +212,8 @@ read_arguments(FunctionCallInfo fcinfo, Wanted *wanted)
 		problem = "conninfo and role must be given together with join_to";
 	else if (wanted->join_to == NULL && wanted->overwrite)
 		problem = "overwrite must be given together with join_to";
+	else if (wanted->join_to != NULL && wanted->commands_only)
+		problem = "commands_only cannot be given together with join_to";
 	else if (wanted->cluster_name != NULL && !wanted->has_members && wanted->join_to == NULL)
 		problem = "cluster_name must be given together with members";
 	if (problem != NULL)
@@ -245,6 +248,7 @@ join(const Wanted *wanted, RaftNodeRow *row, RaftGivenMembers *members)
 static void
 describe(const Wanted *wanted, RaftNodeRow *row, RaftGivenMembers *members)
 {
+	row->commands_only = wanted->commands_only;
 	if (wanted->has_members || wanted->join_to != NULL)
 		check_may_give_members();
 	if (wanted->has_members)
@@ -256,21 +260,6 @@ describe(const Wanted *wanted, RaftNodeRow *row, RaftGivenMembers *members)
 	{
 		raft_check_node_name(wanted->node);
 		raft_check_may_propose("raft_start() with join_to");
-	}
-}
-
-/* A restored dump has the capture triggers, but not the list of tables that snapshots rely on. */
-static void
-list_restored_tables(void)
-{
-	ListCell   *cell;
-
-	foreach(cell, raft_user_tables(InvalidOid))
-	{
-		Oid			table = lfirst_oid(cell);
-
-		if (raft_is_replicated(table))
-			raft_named_add(get_namespace_name(get_rel_namespace(table)), get_rel_name(table), 1);
 	}
 }
 
@@ -308,7 +297,7 @@ raft_sql_start(PG_FUNCTION_ARGS)
 	{
 		row.bootstrap = raft_members_bootstrap(members);
 		raft_node_row_insert(&row, raft_members_jsonb(members));
-		list_restored_tables();
+		raft_replicated_begin_all();
 		tell_what_is_needed(members);
 		is_alone = members->n == 1;
 	}

@@ -16,7 +16,6 @@
 #include "catalog/pg_class.h"
 #include "miscadmin.h"
 #include "replication/apply/scope.h"
-#include "replication/writeset/replicated.h"
 #include "server/catalog/named.h"
 #include "utils/acl.h"
 #include "utils/builtins.h"
@@ -26,19 +25,8 @@
 RAFT_SQL_FUNCTION(raft_sql_add_table);
 RAFT_SQL_FUNCTION(raft_sql_remove_table);
 
-static void
-check_not_replicated(Oid table)
-{
-	if (raft_is_replicated(table))
-		ereport(ERROR,
-				(errcode(ERRCODE_OBJECT_NOT_IN_PREREQUISITE_STATE),
-				 errmsg("table \"%s\" is replicated", get_rel_name(table)),
-				 errdetail("A table is changed either by commands or by replicated transactions."),
-				 errhint("Use raft_unreplicate_table() first.")));
-}
-
-char *
-raft_check_table_owner(Oid table)
+static char *
+check_owner(Oid table)
 {
 	char	   *name = get_rel_name(table);
 
@@ -55,10 +43,9 @@ raft_check_table_owner(Oid table)
 static char *
 check_added(Oid oid)
 {
-	char	   *name = raft_check_table_owner(oid);
+	char	   *name = check_owner(oid);
 
 	raft_scope_check_table(oid);
-	check_not_replicated(oid);
 	return quote_qualified_identifier(get_namespace_name(get_rel_namespace(oid)), name);
 }
 
@@ -90,10 +77,7 @@ check_removed(text *given)
 				 errmsg("table \"%s\" does not belong to the Raft group", text_to_cstring(given)),
 				 errhint("The group's tables are listed in %s.tables.", RAFT_SCHEMA)));
 	if (OidIsValid(oid))
-	{
-		(void) raft_check_table_owner(oid);
-		check_not_replicated(oid);
-	}
+		(void) check_owner(oid);
 	return quote_qualified_identifier(schema, named->relname);
 }
 

@@ -24,12 +24,13 @@
  * outlives a recovery, during which PostgreSQL alone decides the mode.
  *
  * Superusers see the same, and so find the leader, too, even while it has to catch up: if its
- * applier is stuck, only they can help.  And they may write on every node: tables must be created
- * on all of them, and a node that differs may have to be repaired by hand.
+ * applier is stuck, only they can help.  But their transactions are not made read-only, because
+ * they also manage what belongs to one server, such as its databases and tablespaces.
  *
  * The default alone does not protect replicated tables, because every user can change it, and
  * because a transaction keeps its mode when the node loses its leadership.  So writes to them are
- * checked again, each at its statement, and all of them at the commit.
+ * checked again, each at its statement, and all of them at the commit.  That holds for superusers,
+ * too, except with raft_pg.local_writes or in a group for commands only.
  *
  *-------------------------------------------------------------------------
  */
@@ -51,6 +52,8 @@
 #include "replication/apply/scope.h"
 #include "replication/commit/fence.h"
 #include "replication/walsender.h"
+#include "replication/writeset/replicated.h"
+#include "server/catalog/node.h"
 #include "server/group/group.h"
 #include "server/proposal/read.h"
 #include "session/read_only.h"
@@ -360,6 +363,9 @@ is_of_group(Oid relation)
 {
 	if (!OidIsValid(get_extension_oid(RAFT_EXTENSION, true)) || !is_member)
 		return is_listed() && get_rel_persistence(relation) != RELPERSISTENCE_TEMP;
+	if (raft_replicates_database())
+		return raft_is_replicated(relation) ||
+			get_rel_persistence(relation) == RELPERSISTENCE_UNLOGGED;
 	return raft_scope_contains(relation);
 }
 
@@ -369,7 +375,7 @@ raft_read_only_check_write(Oid relation)
 	MemoryContext oldcontext;
 
 	if (!is_client || (!is_member && !is_listed()) || !raft_read_only_followers ||
-		superuser_arg(GetSessionUserId()))
+		raft_local_writes || (superuser_arg(GetSessionUserId()) && !raft_replicates_database()))
 		return;
 	if (!must_be_read_only(MyDatabaseId, GetSessionUserId()))
 	{

@@ -357,34 +357,6 @@ raft_is_repack_of_all(Node *statement, List **options)
 	return false;
 }
 
-/* Property graphs are new in 19. */
-static inline bool
-raft_is_property_graph(ObjectType type)
-{
-#if PG_VERSION_NUM >= 190000
-	return type == OBJECT_PROPGRAPH;
-#else
-	(void) type;
-	return false;
-#endif
-}
-
-/* The property graph that a statement creates or alters; NULL if there is none. */
-static inline RangeVar *
-raft_property_graph(Node *statement, bool *is_new)
-{
-#if PG_VERSION_NUM >= 190000
-	*is_new = IsA(statement, CreatePropGraphStmt);
-	if (*is_new)
-		return ((CreatePropGraphStmt *) statement)->pgname;
-	if (IsA(statement, AlterPropGraphStmt))
-		return ((AlterPropGraphStmt *) statement)->pgname;
-#endif
-	(void) statement;
-	(void) is_new;
-	return NULL;
-}
-
 /* The partition bounds that an ALTER TABLE subcommand sets.  Since 19 it can split a partition. */
 static inline List *
 raft_new_bounds(const AlterTableCmd *command)

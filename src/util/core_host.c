@@ -93,6 +93,7 @@ raft_host_crc32c(uint32_t crc, const void *data, size_t size)
 
 bool		raft_preloaded = false;
 bool		raft_is_worker = false;
+bool		raft_is_applier = false;
 
 void
 raft_require_preload(void)

@@ -45,7 +45,7 @@ int			raft_propose_timeout_ms = 30000;
 bool		raft_read_only_followers = true;
 char	   *raft_databases = NULL;
 int			raft_deposed_session_timeout_ms = -1;
-bool		raft_ddl_is_replicated = true;
+bool		raft_local_writes = false;
 char	   *raft_request_id = NULL;
 void		(*raft_request_id_hook) (void) = NULL;
 char	   *raft_on_leader_change = NULL;
@@ -324,10 +324,10 @@ define_reloadable_settings(void)
 							   &raft_databases, "",
 							   PGC_SIGHUP, GUC_LIST_INPUT, check_databases, NULL, NULL);
 
-	DefineCustomBoolVariable("raft_pg.replicate_ddl",
-							 "Replays DDL on replicated objects on all nodes.",
-							 "Turn this off to define an object on a single node.",
-							 &raft_ddl_is_replicated, true,
+	DefineCustomBoolVariable("raft_pg.local_writes",
+							 "Keeps the session's writes and DDL on this node.",
+							 "This is for repairs.  It also lets superusers write on a follower.",
+							 &raft_local_writes, false,
 							 PGC_SUSET, 0, NULL, NULL, NULL);
 
 	DefineCustomIntVariable("raft_pg.deposed_session_timeout",

@@ -55,7 +55,7 @@ extern bool raft_lease_reads;	/* the leader answers reads without asking the oth
 /* Settings of a session or a database. */
 extern bool raft_forward_proposals;	/* to the leader, if this node is not */
 extern bool raft_linearizable_reads;	/* no statement sees less than was committed before */
-extern bool raft_ddl_is_replicated;
+extern bool raft_local_writes;
 extern char *raft_request_id;	/* of the current transaction; "" = none */
 extern void (*raft_request_id_hook) (void); /* called when a transaction sets it */
 extern char *raft_on_leader_change; /* name of a function; "" = none */

@@ -86,8 +86,6 @@ typedef struct Applier
 	RaftApplierStatus status;	/* as last published */
 } Applier;
 
-bool		raft_is_applier = false;
-
 /* --- publishing --- */
 
 /*

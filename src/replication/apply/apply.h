@@ -33,9 +33,6 @@
 /* Argument types of the apply function, appended by raft_set_apply(). */
 #define RAFT_APPLY_SIGNATURE	"(bigint, bytea)"
 
-/* True in the process that applies commands.  It cannot propose anything. */
-extern bool raft_is_applier;
-
 /* --- session.c --- */
 
 /* Call this once, when the process starts. */

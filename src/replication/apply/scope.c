@@ -30,7 +30,10 @@
 #include "replication/apply/scope.h"
 #include "replication/writeset/replicated.h"
 #include "server/catalog/named.h"
+#include "server/catalog/node.h"
+#include "server/catalog/table.h"
 #include "server/proposal/outcome.h"
+#include "storage/lmgr.h"
 #include "tcop/utility.h"
 #include "utils/builtins.h"
 #include "utils/hsearch.h"
@@ -43,6 +46,7 @@ typedef struct KnownTable
 {
 	Oid			relation;		/* key */
 	Oid			unnamed;		/* the table that forbids the write; InvalidOid = none */
+	Oid			named;			/* one that forbids it to sessions */
 } KnownTable;
 
 /* Valid answers; NULL if there are none. */
@@ -138,7 +142,7 @@ look_up(Oid relation)
 		default:
 			return InvalidOid;	/* a view; the tables behind it are checked separately */
 	}
-	if (!raft_scope_contains(relation) || raft_is_replicated(relation))
+	if (!raft_scope_contains(relation))
 		return relation;
 	if (get_rel_relkind(relation) != RELKIND_RELATION || !has_subclass(relation))
 		return InvalidOid;
@@ -150,31 +154,66 @@ look_up(Oid relation)
 	return InvalidOid;
 }
 
+/* Returns the table of commands that a write to this one can change; InvalidOid = none. */
 static Oid
-find_unnamed(Oid relation)
+look_up_named(Oid relation)
+{
+	ListCell   *cell;
+
+	if (raft_scope_contains(relation))
+		return relation;
+	if (get_rel_relkind(relation) != RELKIND_RELATION || !has_subclass(relation))
+		return InvalidOid;
+	foreach(cell, find_all_inheritors(relation, NoLock, NULL))
+	{
+		if (is_named(lfirst_oid(cell)))
+			return lfirst_oid(cell);
+	}
+	return InvalidOid;
+}
+
+static KnownTable
+find_table(Oid relation)
 {
 	KnownTable *known = known_tables == NULL ? NULL :
 		hash_search(known_tables, &relation, HASH_FIND, NULL);
 	uint64		before = generation;
-	Oid			unnamed;
+	KnownTable	found = {.relation = relation};
 
 	if (known != NULL)
-		return known->unnamed;
-	unnamed = look_up(relation);
+		return *known;
+	found.unnamed = look_up(relation);
+	found.named = look_up_named(relation);
 	if (generation == before)
 	{
 		if (known_tables == NULL)
 			create_table();
-		known = hash_search(known_tables, &relation, HASH_ENTER, NULL);
-		known->unnamed = unnamed;
+		*(KnownTable *) hash_search(known_tables, &relation, HASH_ENTER, NULL) = found;
 	}
-	return unnamed;
+	return found;
+}
+
+/* A session's write set would be based on rows that an earlier command is yet to change. */
+void
+raft_scope_check_session(Oid relation)
+{
+	Oid			named;
+
+	if (raft_local_writes || raft_is_worker || !raft_is_replicated(relation))
+		return;
+	named = find_table(relation).named;
+	if (OidIsValid(named))
+		ereport(ERROR,
+				(errcode(ERRCODE_OBJECT_NOT_IN_PREREQUISITE_STATE),
+				 errmsg("only commands can write table \"%s\"", get_rel_name(named)),
+				 errdetail("A table is changed either by commands or by replicated transactions."),
+				 errhint("Use raft_propose(), or take the table from the commands with raft_remove_table().")));
 }
 
 void
 raft_scope_check_write(Oid relation)
 {
-	Oid			unnamed = find_unnamed(relation);
+	Oid			unnamed = find_table(relation).unnamed;
 
 	if (OidIsValid(unnamed))
 		ereport(ERROR,
@@ -288,6 +327,15 @@ get_names(RaftIndex index, const RaftEntry *entry, char **schema, char **table)
 	*table = strVal(lsecond(names));
 }
 
+/* Any invalidation of a relation makes them forget their answers. */
+static void
+tell_sessions(void)
+{
+	CacheInvalidateRelcacheByRelid(get_relname_relid(raft_named_table.name,
+													 get_namespace_oid(RAFT_SCHEMA, false)));
+	raft_scope_forget();
+}
+
 /*
  * Later commands may write the table.  If it does not exist, they would fail on this node
  * only.  If a crash could empty it, this node would lack rows that it has applied.  So this
@@ -309,8 +357,15 @@ raft_scope_add(RaftBatchRun *run, RaftIndex index, RaftBatchEntry *item)
 						schema, table),
 				 errhint("Create it as on the other nodes.  This node then continues by itself.")));
 	raft_scope_check_table(relation);
+
+	/* wait for the sessions that have written it, and keep out those that are about to */
+	if (raft_replicates_database())
+	{
+		LockRelationOid(relation, ShareLock);
+		(void) find_all_inheritors(relation, ShareLock, NULL);
+	}
 	raft_named_add(schema, table, index);
-	raft_scope_forget();
+	tell_sessions();
 }
 
 void
@@ -321,5 +376,5 @@ raft_scope_remove(RaftBatchRun *run, RaftIndex index, RaftBatchEntry *item)
 
 	get_names(index, &item->entry, &schema, &table);
 	raft_named_remove(schema, table);
-	raft_scope_forget();
+	tell_sessions();
 }

@@ -18,6 +18,9 @@ extern void raft_scope_forget(void);
 /* Does this table, or one that it is a partition of, belong to the group's state? */
 extern bool raft_scope_contains(Oid relation);
 
+/* Raises ERROR 55000 if a session of a replicated database would write a table of commands. */
+extern void raft_scope_check_session(Oid relation);
+
 /* For the applier's hooks, which see all that a command does: raise an error if it may not. */
 extern void raft_scope_check_write(Oid relation);
 extern void raft_scope_check_statement(Node *statement);

@@ -12,73 +12,13 @@
 #include "postgres.h"
 
 #include "access/xact.h"
-#include "catalog/namespace.h"
-#include "catalog/pg_namespace.h"
 #include "raft/wire/request.h"
 #include "replication/apply/kinds.h"
-#include "replication/apply/scope.h"
 #include "replication/ddl/ddl.h"
-#include "replication/writeset/replicated.h"
 #include "replication/writeset/segments.h"
 #include "replication/writeset/sequences.h"
 #include "replication/writeset/writeset.h"
-#include "server/catalog/own_rows.h"
 #include "server/catalog/requests.h"
-#include "utils/acl.h"
-#include "utils/lsyscache.h"
-
-/* A table is replicated from here on, or no longer. */
-static void
-define_table(const RaftSegment *segment)
-{
-	RangeVar   *named = raft_segment_table(segment);
-	Oid			table = get_relname_relid(named->relname,
-										  get_namespace_oid(named->schemaname, true));
-
-	if (segment->type == RAFT_SEGMENT_END)
-	{
-		if (OidIsValid(table))
-			raft_replicated_end(table);
-		return;
-	}
-	if (!OidIsValid(table))
-		ereport(ERROR,
-				(errcode(ERRCODE_UNDEFINED_TABLE),
-				 errmsg("table \"%s.%s\", which is replicated from here on, does not exist on this node",
-						named->schemaname, named->relname),
-				 errhint("Create it as on the other nodes.  This node then continues by itself.")));
-	if (!raft_is_replicated(table))
-		raft_replicated_begin(table);
-}
-
-/* The leader has found the table empty here, but rows may have been written since. */
-static void
-check_empty(const RaftSegment *segment, const RaftEntry *entry)
-{
-	RangeVar   *named = raft_segment_table(segment);
-	RaftNodeRow self;
-
-	/* the entry contains the rows of the node that has made it */
-	if (raft_node_row_read(&self) && self.node_id != entry->origin.node &&
-		raft_has_rows(RangeVarGetRelid(named, NoLock, true), ShareRowExclusiveLock))
-		ereport(ERROR,
-				(errcode(RAFT_ERRCODE_OWN_ROWS),
-				 errmsg("table \"%s.%s\", which is replicated from here on, has rows on this node",
-						named->schemaname, named->relname),
-				 errhint("Save the rows and delete them.  This node then continues by itself.")));
-}
-
-/* Later DDL in this schema needs it. */
-static void
-define_schema(const RaftSegment *segment)
-{
-	const char *name = segment->data;
-
-	if (OidIsValid(get_namespace_oid(name, true)))
-		return;
-	(void) NamespaceCreate(name, get_role_oid(name + strlen(name) + 1, false), false);
-	CommandCounterIncrement();
-}
 
 /* Returns false if the entry must have no effect, because its request has a result already. */
 static bool
@@ -115,18 +55,6 @@ execute_segments(RaftTargets *targets, const char *data, Size size, RaftIndex in
 				if (!begin_request(&segment, index, entry))
 					return;
 				break;
-			case RAFT_SEGMENT_BEGIN:
-			case RAFT_SEGMENT_END:
-				define_table(&segment);
-				break;
-			case RAFT_SEGMENT_EMPTY:
-				check_empty(&segment, entry);
-				break;
-			case RAFT_SEGMENT_BEGIN_SCHEMA:
-				define_schema(&segment);
-				break;
-			case RAFT_SEGMENT_END_SCHEMA:
-				break;
 			case RAFT_SEGMENT_STATEMENT:
 				raft_ddl_replay(segment.data, segment.size);
 				break;
@@ -148,7 +76,6 @@ execute_segments(RaftTargets *targets, const char *data, Size size, RaftIndex in
 		}
 		raft_segment_store(&segment, index);
 	}
-	raft_scope_forget();
 }
 
 /* The chunks contain the segments.  They are removed first, so they cannot contain themselves. */

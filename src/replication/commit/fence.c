@@ -268,7 +268,7 @@ raft_fence_await_query(const PlannedStmt *query, Snapshot snapshot)
 	if (fence != RAFT_FENCE_RAISED && !is_outdated(snapshot, fence) &&
 		(my_xid() == 0 || my_xid() >= fence))
 		return false;
-	if (!writes_replicated(query->rtable))
+	if (raft_local_writes || !writes_replicated(query->rtable))
 		return false;
 	raft_fence_await(group);
 	return !IsolationUsesXactSnapshot() && is_outdated(snapshot, raft_order_fence(group));
@@ -281,6 +281,8 @@ raft_fence_await_statement(Node *statement, ProcessUtilityContext context)
 	List	   *tables = NIL;
 	ListCell   *cell;
 
+	if (raft_local_writes)
+		return false;
 	if (IsA(statement, TruncateStmt))
 		tables = ((TruncateStmt *) statement)->relations;
 	else if (IsA(statement, CopyStmt) && ((CopyStmt *) statement)->is_from)

@@ -1,10 +1,7 @@
 /*-------------------------------------------------------------------------
  *
  * dependencies.c
- *	  A replicated object may depend only on what every node has.
- *
- * That is PostgreSQL's own objects, extensions, and other replicated objects.  A statement that
- * needs anything else could fail on replay, and that node would stop applying.
+ *	  A permanent object must not depend on a temporary one, which other nodes lack.
  *
  * Write sets, too, depend on the names, labels and fields of their types.
  *
@@ -15,41 +12,17 @@
 #include "access/genam.h"
 #include "access/htup_details.h"
 #include "access/table.h"
-#include "access/transam.h"
-#include "catalog/catalog.h"
 #include "catalog/dependency.h"
 #include "catalog/pg_attrdef.h"
 #include "catalog/pg_class.h"
 #include "catalog/pg_depend.h"
 #include "catalog/pg_type.h"
 #include "miscadmin.h"
-#include "replication/ddl/ddl.h"
-#include "replication/writeset/defaults.h"
+#include "replication/ddl/temporary.h"
 #include "replication/writeset/replicated.h"
 #include "storage/lmgr.h"
 #include "utils/fmgroids.h"
 #include "utils/lsyscache.h"
-
-bool
-raft_is_on_each_node(const ObjectAddress *object)
-{
-	return object->objectId < FirstNormalObjectId ||
-		OidIsValid(getExtensionOfObject(object->classId, object->objectId));
-}
-
-/* Roles, languages and the like have no schema.  We cannot tell whether other nodes have them. */
-static bool
-is_everywhere(const ObjectAddress *object)
-{
-	ObjectAddress element = *object;
-
-	if (raft_is_on_each_node(object))
-		return true;
-	if (object->classId == TypeRelationId && OidIsValid(get_element_type(object->objectId)))
-		element.objectId = get_element_type(object->objectId);
-	return raft_is_replicated_object(&element) ||
-		(element.classId != RelationRelationId && !OidIsValid(get_object_namespace(&element)));
-}
 
 static void
 refuse(const ObjectAddress *object, const ObjectAddress *needed)
@@ -58,44 +31,42 @@ refuse(const ObjectAddress *object, const ObjectAddress *needed)
 			(errcode(ERRCODE_FEATURE_NOT_SUPPORTED),
 			 errmsg("%s cannot depend on %s", getObjectDescription(object, false),
 					getObjectDescription(needed, false)),
-			 errdetail("The former is replicated, but the latter is not."),
-			 errhint("Move it to a replicated schema, or create both on each node with \"raft_pg.replicate_ddl\" off.")));
-}
-
-static bool
-contains(const List *objects, const ObjectAddress *object)
-{
-	ListCell   *cell;
-
-	foreach(cell, objects)
-	{
-		const ObjectAddress *other = lfirst(cell);
-
-		if (other->classId == object->classId && other->objectId == object->objectId)
-			return true;
-	}
-	return false;
+			 errdetail("The former is replicated, but the latter is temporary."),
+			 errhint("Use a permanent object instead.")));
 }
 
 void
-raft_ddl_check_dependencies(const ObjectAddress *reported, const List *before)
+raft_ddl_check_dependencies(const ObjectAddress *reported)
 {
 	ObjectAddress object = *reported;
-	ListCell   *cell;
+	Relation	catalog;
+	ScanKeyData keys[2];
+	SysScanDesc scan;
+	HeapTuple	tuple;
 
-	/* a TOAST relation belongs to its table, and has another name on each node */
-	if (object.classId == RelationRelationId &&
-		IsToastNamespace(get_rel_namespace(object.objectId)))
+	/* ALTER TABLE also reaches temporary tables that inherit from the one that it names */
+	if (!raft_has_temporary_objects() || raft_is_temporary_object(reported))
 		return;
 	/* PostgreSQL reports the default of a column by the column */
 	if (object.classId == AttrDefaultRelationId)
 		ObjectAddressSet(object, AttrDefaultRelationId,
 						 GetAttrDefaultOid(reported->objectId, reported->objectSubId));
-	foreach(cell, raft_needed_objects(object.classId, object.objectId))
+	catalog = table_open(DependRelationId, AccessShareLock);
+	ScanKeyInit(&keys[0], Anum_pg_depend_classid, BTEqualStrategyNumber, F_OIDEQ,
+				ObjectIdGetDatum(object.classId));
+	ScanKeyInit(&keys[1], Anum_pg_depend_objid, BTEqualStrategyNumber, F_OIDEQ,
+				ObjectIdGetDatum(object.objectId));
+	scan = systable_beginscan(catalog, DependDependerIndexId, true, NULL, 2, keys);
+	while (HeapTupleIsValid(tuple = systable_getnext(scan)))
 	{
-		if (!is_everywhere(lfirst(cell)) && !contains(before, lfirst(cell)))
-			refuse(&object, lfirst(cell));
+		Form_pg_depend row = (Form_pg_depend) GETSTRUCT(tuple);
+		ObjectAddress needed = {row->refclassid, row->refobjid, row->refobjsubid};
+
+		if (raft_is_temporary_object(&needed))
+			refuse(&object, &needed);
 	}
+	systable_endscan(scan);
+	table_close(catalog, AccessShareLock);
 }
 
 /* Arrays, domains, ranges and other rows can contain it, too; but no type contains itself. */

@@ -1,7 +1,7 @@
 /*-------------------------------------------------------------------------
  *
  * dependencies.h
- *	  A replicated object may depend only on what every node has.
+ *	  A permanent object must not depend on a temporary one, which other nodes lack.
  *
  *-------------------------------------------------------------------------
  */
@@ -12,11 +12,8 @@
 
 #include "catalog/objectaddress.h"
 
-/* Does the object belong to PostgreSQL or an extension? */
-extern bool raft_is_on_each_node(const ObjectAddress *object);
-
-/* Raises ERROR 0A000 if the object has a new dependency on one that other nodes may lack. */
-extern void raft_ddl_check_dependencies(const ObjectAddress *object, const List *before);
+/* Raises ERROR 0A000 if this object, which a statement has created or altered, does. */
+extern void raft_ddl_check_dependencies(const ObjectAddress *object);
 
 /*
  * The transaction has altered this type, if any.  Locks out writers of replicated tables that

@@ -4,8 +4,7 @@
  *	  Statements about privileges that PostgreSQL accepts from a role without any.
  *
  * Such a role must not get anything into the log.  Its other statements fail or write nothing.  But
- * GRANT and REVOKE only warn and store the same privileges again, and any role may alter its own
- * default privileges in any schema.
+ * GRANT and REVOKE only warn and store the same privileges again.
  *
  *-------------------------------------------------------------------------
  */
@@ -25,8 +24,6 @@
 #include "utils/fmgroids.h"
 #include "utils/rel.h"
 #include "utils/syscache.h"
-
-/* --- GRANT and REVOKE --- */
 
 static bool
 has_grant_option(Oid class_id, Oid object_id)
@@ -100,7 +97,8 @@ raft_ddl_is_powerless_grant(Node *statement)
 	const GrantStmt *grant = (const GrantStmt *) statement;
 	ListCell   *cell;
 
-	if (!IsA(statement, GrantStmt) || superuser())
+	/* any role can create a large object, and so has no need of that way into the log */
+	if (!IsA(statement, GrantStmt) || superuser() || grant->objtype == OBJECT_LARGEOBJECT)
 		return false;
 	foreach(cell, grant->objects)
 	{
@@ -110,51 +108,4 @@ raft_ddl_is_powerless_grant(Node *statement)
 			return false;
 	}
 	return true;
-}
-
-/* --- ALTER DEFAULT PRIVILEGES --- */
-
-static bool
-can_create(Oid role, Oid schema)
-{
-	return raft_schema_ownercheck(schema, role) ||
-		raft_schema_aclcheck(schema, role, ACL_CREATE) == ACLCHECK_OK;
-}
-
-/* PostgreSQL checks that the current user belongs to these roles. */
-static void
-check_schema(const char *name, const List *roles)
-{
-	Oid			schema = get_namespace_oid(name, false);
-	bool		found = can_create(GetUserId(), schema);
-	ListCell   *cell;
-
-	foreach(cell, roles)
-		found |= can_create(get_rolespec_oid(lfirst(cell), false), schema);
-	if (!found)
-		ereport(ERROR,
-				(errcode(ERRCODE_INSUFFICIENT_PRIVILEGE),
-				 errmsg("permission denied for schema %s", name),
-				 errdetail("Default privileges in a replicated schema are for roles that can create objects there."),
-				 errhint("Grant CREATE on the schema first.")));
-}
-
-void
-raft_ddl_check_default_privileges(const AlterDefaultPrivilegesStmt *statement)
-{
-	List	   *schemas = NIL;
-	List	   *roles = NIL;
-	ListCell   *cell;
-
-	foreach(cell, statement->options)
-	{
-		const DefElem *option = lfirst_node(DefElem, cell);
-
-		if (strcmp(option->defname, "schemas") == 0)
-			schemas = (List *) option->arg;
-		else
-			roles = (List *) option->arg;
-	}
-	foreach(cell, schemas)
-		check_schema(strVal(lfirst(cell)), roles);
 }

@@ -15,7 +15,4 @@
 /* Is this a GRANT or REVOKE on objects for none of which the current user has a grant option? */
 extern bool raft_ddl_is_powerless_grant(Node *statement);
 
-/* Raises ERROR 42501 if none of the roles concerned can create anything in one of the schemas. */
-extern void raft_ddl_check_default_privileges(const AlterDefaultPrivilegesStmt *statement);
-
 #endif							/* RAFT_DDL_GRANTS_H */

@@ -50,17 +50,24 @@ search_path(void)
 	return path.data;
 }
 
+/* pq_sendstring() would convert it to the client's encoding. */
+static void
+put_string(StringInfo out, const char *string)
+{
+	appendBinaryStringInfo(out, string, (int) strlen(string) + 1);
+}
+
 void
 raft_ddl_encode(StringInfo out, const char *text, int length)
 {
 	pq_sendint64(out, GetCurrentTransactionStartTimestamp());
-	pq_sendstring(out, GetUserNameFromId(GetUserId(), false));
-	pq_sendstring(out, "search_path");
-	pq_sendstring(out, search_path());
+	put_string(out, GetUserNameFromId(GetUserId(), false));
+	put_string(out, "search_path");
+	put_string(out, search_path());
 	for (int i = 0; i < (int) lengthof(settings); i++)
 	{
-		pq_sendstring(out, settings[i]);
-		pq_sendstring(out, GetConfigOption(settings[i], false, false));
+		put_string(out, settings[i]);
+		put_string(out, GetConfigOption(settings[i], false, false));
 	}
 	pq_sendbyte(out, 0);
 	appendBinaryStringInfo(out, text, length);

@@ -6,8 +6,8 @@
  * CREATE TABLE AS, SELECT INTO: another node might find other rows, and lacks this session's
  * parameters and prepared statements.  So it replays a plain CREATE TABLE, and gets the rows.
  *
- * DROP INDEX: a failed REINDEX CONCURRENTLY leaves an index that other nodes lack, and REINDEX or
- * TRUNCATE can make it valid.
+ * DROP TABLE and its relatives can also name temporary relations.  And a failed REINDEX CONCURRENTLY
+ * leaves an index that other nodes lack, and REINDEX or TRUNCATE can make it valid.
  *
  * REFRESH MATERIALIZED VIEW CONCURRENTLY needs a temporary table, which the applier cannot create.
  *
@@ -20,6 +20,8 @@
 #include "commands/defrem.h"
 #include "commands/prepare.h"
 #include "executor/executor.h"
+#include "replication/ddl/temporary.h"
+#include "tcop/utility.h"
 #include "utils/builtins.h"
 #include "utils/lsyscache.h"
 #include "utils/ruleutils.h"
@@ -125,9 +127,18 @@ refresh(const RefreshMatViewStmt *statement)
 					full_name(RangeVarGetRelid(statement->relation, NoLock, false)));
 }
 
-/* Qualifies the names: on a node that lacks the index, another one may have its name. */
+bool
+raft_ddl_drops_relations(Node *statement)
+{
+	ObjectType	type = IsA(statement, DropStmt) ? ((DropStmt *) statement)->removeType : OBJECT_TYPE;
+
+	return type == OBJECT_TABLE || type == OBJECT_INDEX || type == OBJECT_VIEW ||
+		type == OBJECT_SEQUENCE;
+}
+
+/* Qualifies the names: on a node that lacks an index, another one may have its name. */
 static const char *
-drop_indexes(const DropStmt *statement)
+drop_relations(DropStmt *statement)
 {
 	StringInfoData text;
 	ListCell   *cell;
@@ -135,24 +146,23 @@ drop_indexes(const DropStmt *statement)
 	initStringInfo(&text);
 	foreach(cell, statement->objects)
 	{
-		Oid			index = RangeVarGetRelid(makeRangeVarFromNameList(lfirst(cell)), NoLock, true);
+		Oid			oid = RangeVarGetRelid(makeRangeVarFromNameList(lfirst(cell)), NoLock, true);
 
-		if (OidIsValid(index))
-			appendStringInfo(&text, "%s%s", text.len == 0 ? "DROP INDEX IF EXISTS " : ", ",
-							 full_name(index));
+		if (OidIsValid(oid) && !raft_is_local_relation(oid))
+			appendStringInfo(&text, "%s%s", text.len == 0 ? "" : ", ", full_name(oid));
 	}
 	if (text.len == 0)
 		return NULL;
 	if (statement->behavior == DROP_CASCADE)
 		appendStringInfoString(&text, " CASCADE");
-	return text.data;
+	return psprintf("%s IF EXISTS %s", CreateCommandName((Node *) statement), text.data);
 }
 
 const char *
 raft_ddl_rewrite(Node *statement)
 {
-	if (IsA(statement, DropStmt) && ((DropStmt *) statement)->removeType == OBJECT_INDEX)
-		return drop_indexes((DropStmt *) statement);
+	if (raft_ddl_drops_relations(statement))
+		return drop_relations((DropStmt *) statement);
 	if (raft_ddl_is_filled(statement))
 		return create_empty((CreateTableAsStmt *) statement);
 	if (IsA(statement, RefreshMatViewStmt) && ((RefreshMatViewStmt *) statement)->concurrent)

@@ -15,6 +15,9 @@
 /* Returns the text to replay; NULL = the original.  Call this before the statement is executed. */
 extern const char *raft_ddl_rewrite(Node *statement);
 
+/* Is this a DROP of relations that can be temporary?  Only the others are replayed. */
+extern bool raft_ddl_drops_relations(Node *statement);
+
 /* Does a query fill a new table?  Then the write set contains its rows. */
 extern bool raft_ddl_is_filled(Node *statement);
 

@@ -9,6 +9,7 @@
 
 #include "access/htup_details.h"
 #include "access/table.h"
+#include "catalog/dependency.h"
 #include "catalog/namespace.h"
 #include "catalog/pg_class.h"
 #include "catalog/pg_constraint.h"
@@ -18,7 +19,6 @@
 #include "optimizer/optimizer.h"
 #include "parser/parse_expr.h"
 #include "parser/parse_relation.h"
-#include "replication/ddl/dependencies.h"
 #include "replication/ddl/session.h"
 #include "replication/writeset/replicated.h"
 #include "replication/writeset/writeset.h"
@@ -57,11 +57,11 @@ refuse(const char *what, const char *hint)
 static bool
 is_risky(Oid function, void *context)
 {
-	ObjectAddress object = {ProcedureRelationId, function, 0};
+	bool		is_users = function >= FirstNormalObjectId &&
+		!OidIsValid(getExtensionOfObject(ProcedureRelationId, function));
 
 	return func_volatile(function) != PROVOLATILE_IMMUTABLE &&
-		(!raft_is_on_each_node(&object) || function == F_CURRENT_SETTING_TEXT ||
-		 function == F_CURRENT_SETTING_TEXT_BOOL);
+		(is_users || function == F_CURRENT_SETTING_TEXT || function == F_CURRENT_SETTING_TEXT_BOOL);
 }
 
 static bool

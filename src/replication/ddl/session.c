@@ -74,6 +74,12 @@ roles_of(Node *statement)
 			return ((CreatePolicyStmt *) statement)->roles;
 		case T_AlterPolicyStmt:
 			return ((AlterPolicyStmt *) statement)->roles;
+		case T_CreateUserMappingStmt:
+			return list_make1(((CreateUserMappingStmt *) statement)->user);
+		case T_AlterUserMappingStmt:
+			return list_make1(((AlterUserMappingStmt *) statement)->user);
+		case T_DropUserMappingStmt:
+			return list_make1(((DropUserMappingStmt *) statement)->user);
 		case T_DropOwnedStmt:
 			return ((DropOwnedStmt *) statement)->roles;
 		case T_ReassignOwnedStmt:

@@ -1,7 +1,7 @@
 /*-------------------------------------------------------------------------
  *
  * statement.c
- *	  DDL that creates, alters or drops a replicated object.
+ *	  DDL that creates, alters or drops a permanent object.
  *
  * It runs here as usual.  Its text becomes a step of the transaction, between the write sets before
  * and after it, and the other nodes replay it there.  So a transaction can mix DDL and writes.
@@ -13,234 +13,109 @@
 #include "replication/ddl/ddl.h"
 
 #include "access/htup_details.h"
+#include "access/relation.h"
 #include "access/xact.h"
-#include "catalog/catalog.h"
 #include "catalog/namespace.h"
 #include "catalog/pg_class.h"
 #include "catalog/pg_constraint.h"
-#include "catalog/pg_namespace.h"
 #include "catalog/pg_proc.h"
 #include "catalog/pg_trigger.h"
 #include "catalog/pg_type.h"
+#include "commands/defrem.h"
 #include "commands/extension.h"
 #include "miscadmin.h"
 #include "replication/ddl/dependencies.h"
+#include "replication/ddl/fate.h"
 #include "replication/ddl/grants.h"
 #include "replication/ddl/rewrite.h"
 #include "replication/ddl/rows.h"
 #include "replication/ddl/session.h"
-#include "replication/writeset/defaults.h"
+#include "replication/ddl/temporary.h"
 #include "replication/writeset/replicated.h"
 #include "replication/writeset/steps.h"
 #include "replication/writeset/writeset.h"
-#include "server/catalog/named.h"
 #include "server/catalog/node.h"
-#include "server/catalog/table.h"
-#include "server/group/workers.h"
+#include "storage/bufmgr.h"
 #include "util/assert.h"
 #include "util/privileges.h"
 #include "utils/builtins.h"
+#include "utils/guc.h"
 #include "utils/lsyscache.h"
+#include "utils/rel.h"
 #include "utils/syscache.h"
-
-/* A relation that the statement has touched, as it was before. */
-typedef struct Touched
-{
-	Oid			relation;
-	char	   *schema;
-	char	   *name;			/* NULL if the statement has created it */
-	bool		is_named;		/* in raft.tables */
-	bool		is_replicated;	/* or belongs to one that is */
-	List	   *needed;			/* ObjectAddress: what it has depended on */
-} Touched;
 
 typedef struct Statement
 {
 	Node	   *node;
 	MemoryContext context;		/* lives longer than the statement */
-	List	   *relations;		/* Touched */
 	List	   *objects;		/* ObjectAddress: created or altered */
+	List	   *created;		/* OIDs of the relations among them that are new */
 	List	   *bounds;			/* of partitions, if they are computed */
-	List	   *dropped_schemas;	/* names of replicated ones */
-	bool		is_logged;		/* raft_pg.replicate_ddl, which its functions could change */
+	bool		is_logged;		/* not replayed itself, and without raft_pg.local_writes */
 	int			step;			/* position of its text */
 	CommandId	command;		/* in which it began, or continued after an event trigger */
 	bool		has_written;	/* before that command */
 } Statement;
 
-/* The one that is being executed; NULL = none that concerns a replicated object. */
+/* The one that is being executed; NULL = none that concerns a permanent object. */
 static Statement *current = NULL;
 
 /* The innermost utility statement of any kind that is not a subcommand; NULL = none. */
 static Node *running = NULL;
 
-/* REINDEX and REPACK CONCURRENTLY create and drop relations, but only for this node. */
-static bool
-is_reindexing(void)
-{
-	return running != NULL && (IsA(running, ReindexStmt) || IsA(running, RaftClusterStmt));
-}
-
-/* DROP TRIGGER itself is no such statement. */
-bool
-raft_ddl_may_drop_triggers(void)
-{
-	return (current != NULL || (raft_is_worker && running != NULL)) &&
-		!(IsA(running, DropStmt) && ((DropStmt *) running)->removeType == OBJECT_TRIGGER);
-}
-
-/* Does a statement switch all triggers of a table on or off?  Ours are switched on again. */
-static bool
-is_switch(Node *statement)
-{
-	ListCell   *cell;
-
-	foreach(cell, IsA(statement, AlterTableStmt) ? ((AlterTableStmt *) statement)->cmds : NIL)
-	{
-		switch (lfirst_node(AlterTableCmd, cell)->subtype)
-		{
-			case AT_EnableTrigAll:
-			case AT_EnableTrigUser:
-			case AT_DisableTrigAll:
-			case AT_DisableTrigUser:
-				return true;
-			default:
-				break;
-		}
-	}
-	return false;
-}
-
-bool
-raft_ddl_may_alter_triggers(void)
-{
-	return running != NULL && is_switch(running);
-}
-
-/* A dump that is being restored has our triggers, but no node: its DDL concerns no other node. */
-static bool
-has_node(void)
-{
-	RaftNodeRow row;
-
-	return raft_node_row_read(&row);
-}
-
 /* --- what it touches --- */
 
-/* Until the next command, the catalogs show a relation as it was before this one. */
-static void
-note_relation(Oid relation)
+/* REINDEX and REPACK CONCURRENTLY create and drop relations, but only for this node. */
+static bool
+is_local_by_nature(void)
 {
-	MemoryContext context = MemoryContextSwitchTo(current->context);
-	Touched    *touched = palloc0(sizeof(Touched));
-
-	touched->relation = relation;
-	touched->name = get_rel_name(relation);
-	if (touched->name != NULL)
-	{
-		touched->schema = get_namespace_name(get_rel_namespace(relation));
-		touched->is_named = raft_named_contains(touched->schema, touched->name);
-		touched->is_replicated = raft_is_replicated(relation);
-		touched->needed = raft_needed_objects(RelationRelationId, relation);
-	}
-	current->relations = lappend(current->relations, touched);
-	MemoryContextSwitchTo(context);
+	return running != NULL && raft_statement_fate(running) == RAFT_STATEMENT_LOCAL;
 }
 
-static const Touched *
-find_noted(const Statement *statement, Oid relation)
-{
-	ListCell   *cell;
-
-	foreach(cell, statement->relations)
-	{
-		if (((const Touched *) lfirst(cell))->relation == relation)
-			return lfirst(cell);
-	}
-	return NULL;
-}
-
+/* A statement that seemed to concern nothing permanent, or a function in C. */
 static void
-note_object(const ObjectAddress *object)
+check_unexpected(const ObjectAddress *object)
 {
-	MemoryContext context = MemoryContextSwitchTo(current->context);
-	ObjectAddress *copy = palloc(sizeof(ObjectAddress));
+	const char *description;
 
-	*copy = *object;
-	current->objects = lappend(current->objects, copy);
-	MemoryContextSwitchTo(context);
-}
-
-/* A statement that names nothing replicated, such as DROP OWNED or DROP TYPE .. CASCADE. */
-static void
-refuse_unexpected(const ObjectAddress *object)
-{
-	const char *description = getObjectDescription(object, true);	/* NULL if just created */
-
+	/* triggers and constraints also appear on the table to which a foreign key refers */
+	if (raft_is_worker || raft_local_writes || object->classId == TriggerRelationId ||
+		object->classId == ConstraintRelationId || !raft_replicates_database() ||
+		is_local_by_nature() || !raft_is_permanent_object(object))
+		return;
+	description = getObjectDescription(object, true);	/* NULL if just created */
 	ereport(ERROR,
 			(errcode(ERRCODE_FEATURE_NOT_SUPPORTED),
-			 errmsg("this statement cannot change %s",
-					description != NULL ? description : "a replicated schema"),
+			 description != NULL ? errmsg("this statement cannot change %s", description) :
+			 errmsg("this statement cannot create a permanent object"),
 			 errdetail("The object is replicated, but other nodes would not replay this statement."),
 			 errhint("Use a statement that concerns nothing else.")));
-}
-
-/* The schema of a relation as the current command has left it. */
-static Oid
-new_schema(Oid relation)
-{
-	HeapTuple	tuple = raft_altered_tuple(RelationRelationId, relation);
-
-	return HeapTupleIsValid(tuple) ? ((Form_pg_class) GETSTRUCT(tuple))->relnamespace : InvalidOid;
-}
-
-/* Triggers and constraints also appear when another table refers to a replicated one. */
-static bool
-is_unexpected(const ObjectAddress *object, ObjectAccessType access)
-{
-	if (object->classId == TriggerRelationId || object->classId == ConstraintRelationId)
-		return false;
-	if (access != OAT_DROP && object->classId == RelationRelationId && object->objectSubId == 0)
-		return raft_is_replicated_schema(new_schema(object->objectId));
-	return access != OAT_POST_CREATE && raft_is_replicated_object(object);
-}
-
-static void
-note_dropped_schema(Oid schema)
-{
-	MemoryContext context = MemoryContextSwitchTo(current->context);
-	char	   *name = get_namespace_name(schema);
-
-	if (name != NULL && raft_named_contains(name, RAFT_NAMED_SCHEMA))
-		current->dropped_schemas = lappend(current->dropped_schemas, name);
-	MemoryContextSwitchTo(context);
 }
 
 void
 raft_ddl_note_object(ObjectAccessType access, Oid class_id, Oid object_id, int sub_id,
 					 bool is_internal)
 {
-	ObjectAddress object;
+	ObjectAddress object = {class_id, object_id, sub_id};
+	MemoryContext context;
 
 	if ((access != OAT_DROP && access != OAT_POST_CREATE && access != OAT_POST_ALTER) ||
-		is_internal || raft_is_worker || object_id < FirstNormalObjectId)
+		is_internal || object_id < FirstNormalObjectId)
 		return;
-	ObjectAddressSubSet(object, class_id, object_id, sub_id);
 	if (current == NULL)
 	{
-		if (raft_ddl_is_replicated && !is_reindexing() &&
-			OidIsValid(get_extension_oid(RAFT_EXTENSION, true)) &&
-			is_unexpected(&object, access) && has_node())
-			refuse_unexpected(&object);
+		if (!creating_extension)
+			check_unexpected(&object);
 		return;
 	}
-	if (class_id == RelationRelationId && find_noted(current, object_id) == NULL)
-		note_relation(object_id);
-	if (access != OAT_DROP)
-		note_object(&object);
-	else if (class_id == NamespaceRelationId)
-		note_dropped_schema(object_id);
+	if (access == OAT_DROP && sub_id == 0)
+		return;
+	context = MemoryContextSwitchTo(current->context);
+	current->objects = lappend(current->objects,
+							   memcpy(palloc(sizeof(object)), &object, sizeof(object)));
+	if (access == OAT_POST_CREATE && class_id == RelationRelationId && sub_id == 0)
+		current->created = lappend_oid(current->created, object_id);
+	MemoryContextSwitchTo(context);
 }
 
 /* --- what cannot be replayed --- */
@@ -278,169 +153,84 @@ is_concurrent(Node *statement)
 	return false;
 }
 
-/* DROP OWNED could drop the extension, and the trigger with it. */
-static bool
-ties_capture_to_extension(Node *statement)
-{
-	const AlterObjectDependsStmt *tie = (const AlterObjectDependsStmt *) statement;
-
-	return IsA(statement, AlterObjectDependsStmt) && tie->objectType == OBJECT_TRIGGER &&
-		raft_is_capture_name(strVal(llast((List *) tie->object)));
-}
-
 static void
-check_statement(Node *statement, RaftConcern concern, ProcessUtilityContext context)
+check_statement(Node *statement)
 {
-	bool		is_new;
-
-	if (context == PROCESS_UTILITY_SUBCOMMAND)
-		raft_ddl_refuse(statement, "It is a subcommand of a statement that is not replicated.",
-						"Use a statement of its own.");
-	if (concern == RAFT_CONCERNS_BOTH)
-		raft_ddl_refuse(statement, "It concerns both replicated and local objects.",
+	if (raft_ddl_concern(statement) == RAFT_CONCERNS_BOTH && !raft_ddl_drops_relations(statement))
+		raft_ddl_refuse(statement, "It concerns both permanent and temporary objects.",
 						"Use a statement for each of them.");
 	if (is_concurrent(statement))
 		raft_ddl_refuse(statement, "CONCURRENTLY needs several transactions.",
 						"Leave CONCURRENTLY out.");
-	if (IsA(statement, CreateForeignTableStmt))
-		raft_ddl_refuse(statement, "Other nodes may lack the foreign server.",
-						"Create it in another schema, on each node.");
-	if (raft_property_graph(statement, &is_new) != NULL)
-		raft_ddl_refuse(statement, "PostgreSQL does not report what a property graph depends on.",
-						"Create it in another schema, on each node.");
-	if (IsA(statement, RenameStmt) && ((RenameStmt *) statement)->renameType == OBJECT_SCHEMA)
-		raft_ddl_refuse(statement, "The group knows the schema by its name.",
-						"Use raft_unreplicate_schema() first.");
-	if (ties_capture_to_extension(statement))
-		raft_ddl_refuse(statement, "It is the capture trigger of a replicated table.",
-						"Leave it as it is.");
-	if (IsA(statement, AlterDefaultPrivilegesStmt))
-		raft_ddl_check_default_privileges((AlterDefaultPrivilegesStmt *) statement);
 	raft_ddl_check_session(statement);
 }
 
-/* --- tables of the group --- */
+/* --- after the statement --- */
 
-/* Is this a table that the group must have, but does not know? */
+/* A query, an extension's script or an event trigger may have written it before it had triggers. */
 static bool
-is_new_member(const Touched *touched)
+has_pages(Oid oid)
 {
-	char		kind = get_rel_relkind(touched->relation);
+	Relation	table = relation_open(oid, NoLock);
+	bool		found = RelationGetNumberOfBlocks(table) > 0;
 
-	return !touched->is_named && (kind == RELKIND_RELATION || kind == RELKIND_PARTITIONED_TABLE) &&
-		!get_rel_relispartition(touched->relation) &&
-		get_rel_persistence(touched->relation) == RELPERSISTENCE_PERMANENT &&
-		raft_is_replicated_schema(get_rel_namespace(touched->relation));
+	relation_close(table, NoLock);
+	return found;
 }
 
-static void
-check_named(const Touched *touched)
-{
-	if (get_rel_persistence(touched->relation) != RELPERSISTENCE_PERMANENT ||
-		get_rel_relispartition(touched->relation))
-		ereport(ERROR,
-				(errcode(ERRCODE_OBJECT_NOT_IN_PREREQUISITE_STATE),
-				 errmsg("table \"%s\" is replicated", touched->name),
-				 errhint("Remove it from the group first, with raft_unreplicate_table() or raft_unreplicate_schema().")));
-}
-
-/* The other nodes learn under which names the group now knows its tables. */
-static void
-follow_relation(const Touched *touched, bool is_filled)
-{
-	char	   *name = get_rel_name(touched->relation);
-	char	   *schema = name == NULL ? NULL :
-		get_namespace_name(get_rel_namespace(touched->relation));
-	bool		is_gone = touched->is_named &&	/* nothing has the old name any more */
-		(name == NULL || strcmp(name, touched->name) != 0 || strcmp(schema, touched->schema) != 0);
-
-	if (name != NULL && touched->is_named)
-		check_named(touched);
-	if (is_gone)
-		raft_step_add_table(RAFT_SEGMENT_END, touched->schema, touched->name);
-	if (name == NULL || (!is_gone && !is_new_member(touched)))
-		return;
-	if (!raft_is_replicated(touched->relation))
-		raft_replicated_begin(touched->relation);
-	raft_step_add_table(RAFT_SEGMENT_BEGIN, schema, name);
-	if (is_filled || (touched->name != NULL && !touched->is_named && !touched->is_replicated))
-		raft_writeset_replace(touched->relation);
-}
-
-/* A table that becomes a partition gets its parent's triggers instead of its own. */
-static void
-give_up(Touched *touched)
-{
-	raft_replicated_end(touched->relation);
-	raft_step_add_table(RAFT_SEGMENT_END, touched->schema, touched->name);
-	touched->is_named = false;
-}
-
-/* PostgreSQL does not tell us which partitions it attaches and detaches. */
-static void
-note_partitions(Node *statement)
+/* The table of which ALTER TABLE changes whether it is logged; InvalidOid = none. */
+static Oid
+relogged_table(Node *statement)
 {
 	ListCell   *cell;
 
-	if (!IsA(statement, AlterTableStmt))
-		return;
-	foreach(cell, ((AlterTableStmt *) statement)->cmds)
+	foreach(cell, IsA(statement, AlterTableStmt) ? ((AlterTableStmt *) statement)->cmds : NIL)
 	{
-		const AlterTableCmd *command = lfirst_node(AlterTableCmd, cell);
-		Oid			partition;
+		AlterTableType type = lfirst_node(AlterTableCmd, cell)->subtype;
 
-		if (command->subtype != AT_AttachPartition && command->subtype != AT_DetachPartition)
-			continue;
-		partition = RangeVarGetRelid(((PartitionCmd *) command->def)->name, NoLock, true);
-		if (!OidIsValid(partition))
-			continue;
-		note_relation(partition);
-		if (command->subtype == AT_AttachPartition &&
-			((Touched *) llast(current->relations))->is_named)
-			give_up(llast(current->relations));
+		if (type == AT_SetLogged || type == AT_SetUnLogged)
+			return RangeVarGetRelid(((AlterTableStmt *) statement)->relation, NoLock, true);
 	}
+	return InvalidOid;
 }
 
+/* Each node keeps the capture triggers of its own tables. */
 static void
-follow_dropped_schemas(const List *names)
+follow_tables(const Statement *statement)
 {
+	Oid			relogged = relogged_table(statement->node);
 	ListCell   *cell;
 
-	foreach(cell, names)
-		raft_step_add(RAFT_SEGMENT_END_SCHEMA, lfirst(cell), strlen(lfirst(cell)) + 1);
-}
+	CommandCounterIncrement();
+	foreach(cell, statement->created)
+	{
+		Oid			table = lfirst_oid(cell);
 
-/* A table that was there before is on each node, with all that it has needed. */
-static void
-check_dependencies(const Statement *statement, const ObjectAddress *object)
-{
-	const Touched *touched = object->classId == RelationRelationId ?
-		find_noted(statement, object->objectId) : NULL;
-
-	raft_ddl_check_dependencies(object, touched == NULL ? NIL : touched->needed);
+		if (raft_replicated_begin(table) && statement->is_logged && has_pages(table))
+			raft_writeset_replace(table);
+	}
+	if (!OidIsValid(relogged))
+		return;
+	if (!raft_is_replicated(relogged))
+		raft_replicated_end(relogged);
+	else if (raft_replicated_begin(relogged) && statement->is_logged)
+		raft_writeset_replace(relogged);
 }
 
 /* PostgreSQL alters a type without locking the tables that contain it.  A new label is harmless. */
 static void
-lock_users_of_types(const Statement *statement)
+lock_users_of_type(const Statement *statement, const ObjectAddress *object)
 {
-	ListCell   *cell;
-
 	if (IsA(statement->node, AlterEnumStmt) && ((AlterEnumStmt *) statement->node)->oldVal == NULL)
 		return;
-	foreach(cell, statement->objects)
-	{
-		const ObjectAddress *object = lfirst(cell);
-
-		if (object->classId == TypeRelationId)
-			raft_ddl_lock_users(object->objectId);
-	}
-	foreach(cell, statement->relations)
-		raft_ddl_lock_users(get_rel_type_id(((const Touched *) lfirst(cell))->relation));
+	if (object->classId == TypeRelationId)
+		raft_ddl_lock_users(object->objectId);
+	else if (object->classId == RelationRelationId)
+		raft_ddl_lock_users(get_rel_type_id(object->objectId));
 }
 
 static void
-follow(Statement *statement)
+check_objects(const Statement *statement)
 {
 	ListCell   *cell;
 
@@ -450,33 +240,60 @@ follow(Statement *statement)
 	{
 		const ObjectAddress *object = lfirst(cell);
 
-		check_dependencies(statement, object);
+		raft_ddl_check_dependencies(object);
 		if (object->classId == ConstraintRelationId &&
 			(IsA(statement->node, AlterTableStmt) || IsA(statement->node, AlterDomainStmt)))
 			raft_ddl_check_constraint(object->objectId);
+		lock_users_of_type(statement, object);
 	}
-	foreach(cell, statement->relations)
-		follow_relation(lfirst(cell), raft_ddl_is_filled(statement->node));
-	follow_dropped_schemas(statement->dropped_schemas);
-	lock_users_of_types(statement);
 }
 
 /* --- the hook --- */
 
-/* Extensions must be installed on each node, and their scripts are a matter of that node. */
-static bool
-may_be_replicated(Node *statement, ProcessUtilityContext context)
+/* EXPLAIN ANALYZE executes CREATE TABLE AS without passing it to our hook. */
+static Node *
+executed_statement(Node *statement)
 {
-	return (context != PROCESS_UTILITY_SUBCOMMAND || current == NULL) && !raft_is_worker &&
-		!creating_extension && !IsBinaryUpgrade && GetCommandLogLevel(statement) == LOGSTMT_DDL &&
-		OidIsValid(get_extension_oid(RAFT_EXTENSION, true));
+	Node	   *query = IsA(statement, ExplainStmt) ? ((ExplainStmt *) statement)->query : NULL;
+	Node	   *inner = query != NULL && IsA(query, Query) ? ((Query *) query)->utilityStmt : NULL;
+	bool		analyzes = false;
+	ListCell   *cell;
+
+	if (inner == NULL || !raft_ddl_is_filled(inner))
+		return statement;
+	foreach(cell, ((ExplainStmt *) statement)->options)
+	{
+		if (strcmp(lfirst_node(DefElem, cell)->defname, "analyze") == 0)
+			analyzes = defGetBoolean(lfirst(cell));
+	}
+	return analyzes ? inner : statement;
+}
+
+/*
+ * Is it executed as a part of another statement?  An extension's script is a part of CREATE
+ * EXTENSION.  But other nodes replay each table of IMPORT FOREIGN SCHEMA, and do not import.
+ */
+static bool
+is_part(ProcessUtilityContext context)
+{
+	return creating_extension || (context == PROCESS_UTILITY_SUBCOMMAND &&
+								  !(running != NULL && IsA(running, ImportForeignSchemaStmt)));
+}
+
+/* Does it define something that all nodes must have?  The snapshot worker sees to that itself. */
+static bool
+is_permanent_ddl(Node *statement, ProcessUtilityContext context)
+{
+	return raft_statement_fate(statement) == RAFT_STATEMENT_REPLAYED && !is_part(context) &&
+		(!raft_is_worker || raft_is_applier) && raft_replicates_database() &&
+		raft_ddl_concern(statement) != RAFT_CONCERNS_TEMPORARY;
 }
 
 bool
 raft_ddl_needs_replay(Node *statement, ProcessUtilityContext context)
 {
-	return raft_ddl_is_replicated && may_be_replicated(statement, context) &&
-		raft_ddl_concern(statement) != RAFT_CONCERNS_OTHERS;
+	return !raft_is_worker && !raft_local_writes &&
+		is_permanent_ddl(executed_statement(statement), context);
 }
 
 static void
@@ -495,10 +312,7 @@ prepare(Statement *statement, const PlannedStmt *planned, const char *text)
 {
 	const char *rewritten;
 
-	note_partitions(statement->node);
 	statement->bounds = raft_ddl_computed_bounds(statement->node);
-	if (!statement->is_logged)
-		return;
 	raft_assert(!is_concurrent(statement->node));
 	raft_assert(!raft_is_worker && !raft_is_inert());
 	raft_assert(!raft_writeset_exist());	/* our own rows precede the statement */
@@ -518,33 +332,6 @@ prepare(Statement *statement, const PlannedStmt *planned, const char *text)
 	statement->command = GetCurrentCommandId(false);
 }
 
-static void
-execute_truncate(const RaftUtility *call)
-{
-	List	   *outer = raft_writeset_begin_truncate();
-
-	PG_TRY();
-	{
-		raft_utility_next(call);
-	}
-	PG_CATCH();
-	{
-		raft_writeset_end_truncate(outer, true);
-		PG_RE_THROW();
-	}
-	PG_END_TRY();
-	raft_writeset_end_truncate(outer, false);
-}
-
-static void
-execute(const RaftUtility *call)
-{
-	if (IsA(call->planned->utilityStmt, TruncateStmt))
-		execute_truncate(call);
-	else
-		raft_utility_next(call);
-}
-
 /*
  * Replay cannot change the role, so neither may we: a function that the statement calls, such as a
  * domain's check, must not succeed here and fail there.  An abort restores the user.
@@ -558,7 +345,7 @@ execute_restricted(const Statement *statement, const RaftUtility *call)
 
 	if (is_replayed)
 		raft_become_user(GetUserId(), RAFT_ROLE_FIXED, &self);
-	execute(call);
+	raft_utility_next(call);
 	if (is_replayed)
 		raft_become_self(&self);
 }
@@ -574,7 +361,7 @@ execute_within(Statement *statement, const RaftUtility *call)
 	{
 		current = statement;
 		running = call->planned->utilityStmt;
-		if (statement != NULL)
+		if (statement != NULL && statement->is_logged)
 			prepare(statement, call->planned, call->text);
 		execute_restricted(statement, call);
 	}
@@ -586,15 +373,22 @@ execute_within(Statement *statement, const RaftUtility *call)
 	PG_END_TRY();
 }
 
-/* A statement that concerns no replicated object. */
+/* A statement that other nodes do not replay, at least not by itself. */
 static void
 execute_other(const RaftUtility *call)
 {
+	Node	   *statement = call->planned->utilityStmt;
+	RaftStatementFate fate = raft_statement_fate(statement);
+
+	if ((fate == RAFT_STATEMENT_UNKNOWN || fate == RAFT_STATEMENT_REFUSED) &&
+		!is_part(call->context) && !raft_local_writes && raft_replicates_database())
+		raft_ddl_refuse(statement, "This version of raft_pg cannot replicate such a statement.",
+						"Execute it in another database.");
 	/* the rows that the transaction has written will have other TIDs */
-	if (IsA(call->planned->utilityStmt, RaftClusterStmt) && raft_writeset_exist())
+	if (IsA(statement, RaftClusterStmt) && raft_writeset_exist())
 		raft_steps_cut();
-	if (call->context == PROCESS_UTILITY_SUBCOMMAND)
-		execute(call);
+	if (is_part(call->context))
+		raft_utility_next(call);
 	else
 		execute_within(NULL, call);
 }
@@ -615,10 +409,23 @@ has_had_effect(const Statement *statement, bool was_powerless)
 		!(was_powerless && raft_ddl_is_powerless_grant(statement->node));
 }
 
+/* The entry or the snapshot contains what they did on the leader, even with ENABLE ALWAYS. */
+static bool
+skips_event_triggers(void)
+{
+	return raft_is_worker && (!raft_is_applier || raft_is_inert());
+}
+
+static Datum
+do_nothing(PG_FUNCTION_ARGS)
+{
+	PG_RETURN_VOID();
+}
+
 bool
 raft_ddl_is_event_trigger(Oid function)
 {
-	return current != NULL &&
+	return (current != NULL || skips_event_triggers()) &&
 		GetSysCacheOid1(PROCOID, Anum_pg_proc_prorettype,
 						ObjectIdGetDatum(function)) == EVENT_TRIGGEROID;
 }
@@ -627,9 +434,13 @@ raft_ddl_is_event_trigger(Oid function)
 void
 raft_ddl_fmgr_event(FmgrHookEventType event, FmgrInfo *function)
 {
-	if (event == FHET_START && raft_ddl_is_event_trigger(function->fn_oid))
+	if (event == FHET_ABORT || !raft_ddl_is_event_trigger(function->fn_oid))
+		return;
+	if (skips_event_triggers())
+		function->fn_addr = do_nothing;
+	else if (event == FHET_START)
 		current->has_written = has_written(current);
-	else if (event == FHET_END && raft_ddl_is_event_trigger(function->fn_oid))
+	else
 	{
 		CommandCounterIncrement();
 		current->command = GetCurrentCommandId(false);
@@ -643,50 +454,68 @@ raft_ddl_fmgr_event(FmgrHookEventType event, FmgrInfo *function)
 static bool
 is_skipped(Node *statement, const char *text, ProcessUtilityContext context)
 {
-	return raft_is_inert() && context != PROCESS_UTILITY_SUBCOMMAND &&
-		!raft_ddl_is_replayed(text) && GetCommandLogLevel(statement) == LOGSTMT_DDL;
+	return raft_is_inert() && !is_part(context) && !raft_ddl_is_replayed(text) &&
+		GetCommandLogLevel(statement) == LOGSTMT_DDL;
+}
+
+/* The text of an imported table has no schema, so its replay needs that one as the search path. */
+static void
+use_schema_of_import(void)
+{
+	(void) set_config_option("search_path",
+							 quote_identifier(((ImportForeignSchemaStmt *) running)->local_schema),
+							 PGC_USERSET, PGC_S_SESSION, GUC_ACTION_SAVE, true, 0, false);
+}
+
+static void
+execute_logged(Statement *statement, const RaftUtility *call)
+{
+	bool		sends_rows;
+	bool		was_powerless;
+
+	check_statement(statement->node);
+	sends_rows = raft_ddl_computes_rows(statement->node);
+	raft_steps_cut();
+	was_powerless = raft_ddl_is_powerless_grant(statement->node);
+	execute_within(statement, call);
+	if (!has_had_effect(statement, was_powerless))
+	{
+		raft_step_retract(statement->step);
+		return;
+	}
+	raft_steps_cut();
+	check_objects(statement);
+	follow_tables(statement);
+	if (sends_rows || raft_ddl_has_filled_columns(statement->node))
+		raft_ddl_send_rows(statement->node);
 }
 
 void
 raft_ddl_utility(const RaftUtility *call)
 {
-	Statement	statement = {.node = call->planned->utilityStmt,.context = CurrentMemoryContext,
-	.is_logged = raft_ddl_is_replicated};
-	ProcessUtilityContext context = call->context;
-	RaftConcern concern;
-	bool		sends_rows;
-	bool		was_powerless;
+	Statement	statement = {.node = executed_statement(call->planned->utilityStmt),
+	.context = CurrentMemoryContext,.is_logged = !raft_is_worker && !raft_local_writes};
 
-	if (is_skipped(statement.node, call->text, context))
+	if (is_skipped(statement.node, call->text, call->context))
 	{
 		if (call->completion != NULL && IsA(statement.node, CreateTableAsStmt))
 			SetQueryCompletion(call->completion, CMDTAG_SELECT, 0);	/* SPI expects a row count */
-		return;
 	}
-	concern = may_be_replicated(statement.node, context) ? raft_ddl_concern(statement.node) :
-		RAFT_CONCERNS_OTHERS;
-	if (concern == RAFT_CONCERNS_OTHERS || !has_node())
-	{
+	else if (!is_permanent_ddl(statement.node, call->context))
 		execute_other(call);
-		return;
-	}
-	if (statement.is_logged)
-		check_statement(statement.node, concern, context);
-	sends_rows = statement.is_logged && raft_ddl_computes_rows(statement.node);
-	if (!is_concurrent(statement.node))
-		raft_steps_cut();
-	was_powerless = raft_ddl_is_powerless_grant(statement.node);
-	execute_within(&statement, call);
-	if (statement.is_logged && !has_had_effect(&statement, was_powerless))
+	else if (!statement.is_logged)
 	{
-		raft_step_retract(statement.step);
-		return;
+		execute_within(&statement, call);
+		follow_tables(&statement);
 	}
-	if (!is_concurrent(statement.node))
-		raft_steps_cut();
-	if (!statement.is_logged)
-		return;
-	follow(&statement);
-	if (sends_rows || raft_ddl_has_filled_columns(statement.node))
-		raft_ddl_send_rows(statement.node);
+	else if (call->context == PROCESS_UTILITY_SUBCOMMAND)
+	{
+		int			level = NewGUCNestLevel();
+
+		use_schema_of_import();
+		execute_logged(&statement, call);
+		AtEOXact_GUC(true, level);
+	}
+	else
+		execute_logged(&statement, call);
 }

@@ -16,20 +16,16 @@
 #include "access/table.h"
 #include "access/xact.h"
 #include "catalog/pg_class.h"
-#include "catalog/pg_inherits.h"
 #include "commands/trigger.h"
 #include "replication/writeset/identity.h"
-#include "replication/writeset/replicated.h"
 #include "replication/writeset/steps.h"
 #include "replication/writeset/touched.h"
 #include "replication/writeset/writeset.h"
 #include "storage/lmgr.h"
 #include "utils/hsearch.h"
-#include "utils/lsyscache.h"
 #include "utils/memutils.h"
 #include "utils/rel.h"
 #include "utils/resowner.h"
-#include "utils/syscache.h"
 
 RAFT_SQL_FUNCTION(raft_capture);
 
@@ -139,34 +135,6 @@ note_old(Relation table, RaftTouched *touched, HeapTuple tuple)
 	add_tid(&touched->old, raft_tid_pack(&tuple->t_self));
 }
 
-/*
- * The table was emptied, or gets its first rows, with all partitions.  Inheritance children are
- * separate: TRUNCATE fires their own triggers, unless it says ONLY.
- */
-static void
-note_all(Oid table, bool replaced)
-{
-	List	   *members = get_rel_relkind(table) == RELKIND_PARTITIONED_TABLE ?
-		find_all_inheritors(table, NoLock, NULL) : list_make1_oid(table);
-	ListCell   *cell;
-
-	foreach(cell, members)
-	{
-		Relation	member = table_open(lfirst_oid(cell), NoLock);
-
-		if (member->rd_rel->relkind == RELKIND_RELATION)
-		{
-			RaftTouched *touched = touch_table(member);
-
-			set_mark(&touched->truncated);
-			if (replaced)
-				set_mark(&touched->replaced);
-		}
-		table_close(member, NoLock);
-	}
-	list_free(members);
-}
-
 Datum
 raft_capture(PG_FUNCTION_ARGS)
 {
@@ -178,6 +146,9 @@ raft_capture(PG_FUNCTION_ARGS)
 				(errcode(ERRCODE_E_R_I_E_TRIGGER_PROTOCOL_VIOLATED),
 				 errmsg("function \"raft.capture\" must be fired AFTER ROW or AFTER TRUNCATE")));
 
+	/* every node executes commands itself */
+	if (raft_is_worker || raft_local_writes)
+		return PointerGetDatum(NULL);
 	if (TRIGGER_FIRED_BY_INSERT(trigger->tg_event))
 		add_tid(&touch_table(trigger->tg_relation)->new,
 				raft_tid_pack(&trigger->tg_trigtuple->t_self));
@@ -191,51 +162,19 @@ raft_capture(PG_FUNCTION_ARGS)
 		add_tid(&touched->new, raft_tid_pack(&trigger->tg_newtuple->t_self));
 	}
 	else
-		note_all(RelationGetRelid(trigger->tg_relation), false);
+		set_mark(&touch_table(trigger->tg_relation)->truncated);
 	return PointerGetDatum(NULL);
 }
 
-/* What the current TRUNCATE empties.  Partitions have no trigger for it. */
-static List *emptied = NIL;
-
 void
-raft_writeset_note_truncate(Oid table)
+raft_writeset_replace(Oid oid)
 {
-	MemoryContext context = MemoryContextSwitchTo(TopTransactionContext);
+	Relation	table = table_open(oid, NoLock);
+	RaftTouched *touched = touch_table(table);
 
-	if (raft_is_replicated(table))
-		emptied = lappend_oid(emptied, table);
-	MemoryContextSwitchTo(context);
-}
-
-/* A trigger can run a nested TRUNCATE. */
-List *
-raft_writeset_begin_truncate(void)
-{
-	List	   *outer = emptied;
-
-	emptied = NIL;
-	return outer;
-}
-
-void
-raft_writeset_end_truncate(List *outer, bool has_failed)
-{
-	List	   *inner = emptied;
-	ListCell   *cell;
-
-	emptied = outer;
-	foreach(cell, has_failed ? NIL : inner)
-	{
-		if (SearchSysCacheExists1(RELOID, ObjectIdGetDatum(lfirst_oid(cell))))
-			note_all(lfirst_oid(cell), false);
-	}
-}
-
-void
-raft_writeset_replace(Oid table)
-{
-	note_all(table, true);
+	set_mark(&touched->truncated);
+	set_mark(&touched->replaced);
+	table_close(table, NoLock);
 }
 
 /* ROLLBACK TO may have given back what was part of a step. */

@@ -1,7 +1,10 @@
 /*-------------------------------------------------------------------------
  *
  * replicated.h
- *	  Which tables are replicated: those with the capture triggers.
+ *	  Which tables are replicated, and their capture triggers.
+ *
+ * Each replicated table that stores rows has two triggers with the function raft.capture(): after
+ * each written row, and after TRUNCATE.  They are internal, so pg_dump and other tools skip them.
  *
  *-------------------------------------------------------------------------
  */
@@ -10,32 +13,30 @@
 
 #include "raft_pg.h"
 
-#include "access/htup.h"
-#include "catalog/objectaccess.h"
-#include "catalog/pg_trigger.h"
-#include "nodes/parsenodes.h"
+#include "nodes/pg_list.h"
 
-/* Is this table, or one that it is a partition of, replicated? */
+/* Is this a permanent table, plain or partitioned, of a database that is replicated? */
 extern bool raft_is_replicated(Oid table);
 
-/* All of them, also partitions: a list of OIDs. */
+/* Has it the capture triggers? */
+extern bool raft_is_captured(Oid table);
+
+/* All that have them: a list of OIDs. */
 extern List *raft_replicated_tables(void);
 
-/* Create and drop the triggers, on partitions too.  Locks out writers; checks no privileges. */
-extern void raft_replicated_begin(Oid table);
-extern void raft_replicated_end(Oid table);
+/*
+ * Creates the triggers if the relation needs and lacks them, and returns whether it did.  Locks out
+ * writers then; checks no privileges.  Raises ERROR 0A000 if the table does not store a heap.
+ */
+extern bool raft_replicated_begin(Oid table);
 
-/* The current command has enabled or disabled this row of pg_trigger.  Ours still fire always. */
-extern void raft_replicated_keep(HeapTuple copy);
+/* The same for all tables of the database. */
+extern void raft_replicated_begin_all(void);
+
+/* Drops the triggers, if the table has them. */
+extern void raft_replicated_end(Oid table);
 
 /* Is this the function of these triggers? */
 extern bool raft_is_capture(Oid function);
-
-/* Is this the name of one of these triggers? */
-extern bool raft_is_capture_name(const char *name);
-
-/* A session drops, or has created or altered, this trigger.  Raises an ERROR if capture stops. */
-extern void raft_replicated_check_trigger(const FormData_pg_trigger *trigger,
-										  ObjectAccessType access);
 
 #endif							/* RAFT_WRITESET_REPLICATED_H */

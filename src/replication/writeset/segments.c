@@ -7,14 +7,10 @@
  */
 #include "raft_pg.h"
 
-#include "catalog/namespace.h"
 #include "libpq/pqformat.h"
 #include "port/pg_bswap.h"
 #include "replication/writeset/segments.h"
 #include "server/catalog/defined.h"
-#include "server/catalog/named.h"
-#include "utils/builtins.h"
-#include "utils/varlena.h"
 
 #define SEGMENT_HEADER	(1 + sizeof(uint32))
 
@@ -83,40 +79,9 @@ raft_segment_chunks(const RaftSegment *segment)
 	return raft_chunks_decode((const uint8 *) segment->data);
 }
 
-RangeVar *
-raft_segment_table(const RaftSegment *segment)
-{
-	text	   *name = cstring_to_text_with_len(segment->data, (int) segment->size);
-
-	return makeRangeVarFromNameList(textToQualifiedNameList(name));
-}
-
 void
 raft_segment_store(const RaftSegment *segment, RaftIndex index)
 {
-	RangeVar   *table;
-
-	switch ((RaftSegmentType) segment->type)
-	{
-		case RAFT_SEGMENT_BEGIN:
-			table = raft_segment_table(segment);
-			raft_named_add(table->schemaname, table->relname, index);
-			break;
-		case RAFT_SEGMENT_END:
-			table = raft_segment_table(segment);
-			raft_named_remove(table->schemaname, table->relname);
-			break;
-		case RAFT_SEGMENT_BEGIN_SCHEMA:
-			raft_named_add(segment->data, RAFT_NAMED_SCHEMA, index);
-			break;
-		case RAFT_SEGMENT_END_SCHEMA:
-			raft_named_remove(segment->data, RAFT_NAMED_SCHEMA);
-			break;
-		case RAFT_SEGMENT_STATEMENT:
-			break;
-		default:
-			return;				/* defines nothing */
-	}
-	if (index != 0)
+	if (segment->type == RAFT_SEGMENT_STATEMENT)
 		raft_defined_store(index);
 }

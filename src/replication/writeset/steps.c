@@ -81,22 +81,10 @@ add(RaftSegmentType type, const char *data, Size size)
 	return step;
 }
 
-/* Takes effect in raft.tables at once, for this transaction.  The index is not known yet. */
 void
 raft_step_add(RaftSegmentType type, const char *data, Size size)
 {
-	RaftSegment segment = {type, (uint32) size, data};
-
 	(void) add(type, data, size);
-	raft_segment_store(&segment, 0);
-}
-
-void
-raft_step_add_table(RaftSegmentType type, const char *schema, const char *table)
-{
-	const char *name = quote_qualified_identifier(schema, table);
-
-	raft_step_add(type, name, strlen(name));
 }
 
 void

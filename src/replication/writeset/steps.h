@@ -17,9 +17,6 @@
 /* Adds a segment.  A subtransaction that is rolled back takes its steps with it. */
 extern void raft_step_add(RaftSegmentType type, const char *data, Size size);
 
-/* Adds one that names a table: it is replicated from here on, or no longer. */
-extern void raft_step_add_table(RaftSegmentType type, const char *schema, const char *table);
-
 /* Adds the write set since the last cut, if any.  From now on its rows count as preexisting. */
 extern void raft_steps_cut(void);
 

@@ -3,9 +3,7 @@
  * writeset.h
  *	  The write set: a transaction's net effect on replicated tables.
  *
- * A replicated table has the trigger function raft.capture(): AFTER INSERT OR UPDATE OR DELETE FOR
- * EACH ROW, and AFTER TRUNCATE FOR EACH STATEMENT, both ENABLE ALWAYS.  PostgreSQL clones only the
- * row trigger to partitions, so their TRUNCATE must be noted separately.
+ * The capture triggers (replicated.h) note what a transaction writes.
  *
  *-------------------------------------------------------------------------
  */
@@ -22,16 +20,8 @@
 /* Raises ERROR 55000 unless the table, or each of its partitions, has a replica identity. */
 extern void raft_writeset_check_table(Oid table);
 
-/* Sends the whole content of the table and its partitions.  The caller has locked out writers. */
+/* Sends the whole content of a table that is not partitioned.  The caller has locked out writers. */
 extern void raft_writeset_replace(Oid table);
-
-/*
- * Bracket a TRUNCATE, also one that fails; pass the result of the first function to the last.  In
- * between, note each table that it is about to empty, including those of CASCADE.
- */
-extern List *raft_writeset_begin_truncate(void);
-extern void raft_writeset_note_truncate(Oid table);
-extern void raft_writeset_end_truncate(List *outer, bool has_failed);
 
 /* Has the transaction written a replicated table?  Cheap, but may count writes that were undone. */
 extern bool raft_writeset_exist(void);

@@ -10,13 +10,10 @@
 
 #include "raft_pg.h"
 
-/* Stands for a whole schema, with all its future tables.  No table has an empty name. */
-#define RAFT_NAMED_SCHEMA	""
-
 /* Tables are identified by name, which is the same on every node.  Call these in a transaction. */
 extern bool raft_named_contains(const char *schema, const char *table);
 
-/* Adds a table, or only sets its index: that of the requesting entry; 0 = not known yet. */
+/* Adds a table, or only sets its index: that of the requesting entry. */
 extern void raft_named_add(const char *schema, const char *table, RaftIndex index);
 
 /* Removes a table.  Does nothing if it is not there. */

@@ -14,9 +14,14 @@
 #include "access/table.h"
 #include "access/tableam.h"
 #include "access/xact.h"
+#include "catalog/namespace.h"
+#include "commands/extension.h"
+#include "miscadmin.h"
 #include "server/catalog/table.h"
 #include "storage/lmgr.h"
 #include "utils/builtins.h"
+#include "utils/inval.h"
+#include "utils/lsyscache.h"
 #include "utils/rel.h"
 #include "utils/snapmgr.h"
 #include "utils/timestamp.h"
@@ -35,7 +40,8 @@ enum
 	NODE_FORMER_GROUP,
 	NODE_WITNESS,
 	NODE_KEPT_INDEX,
-	NODE_OVERWRITE
+	NODE_OVERWRITE,
+	NODE_COMMANDS_ONLY
 };
 
 void
@@ -61,14 +67,13 @@ fill_row(const Datum *values, const bool *nulls, RaftNodeRow *row)
 	row->kept_index = nulls[NODE_KEPT_INDEX] ? 0 :
 		(RaftIndex) DatumGetInt64(values[NODE_KEPT_INDEX]);
 	row->overwrite = DatumGetBool(values[NODE_OVERWRITE]);
+	row->commands_only = DatumGetBool(values[NODE_COMMANDS_ONLY]);
 	row->removed_at = nulls[NODE_REMOVED_AT] ? 0 : DatumGetTimestampTz(values[NODE_REMOVED_AT]);
 }
 
-/* Reads the row as it is now, even if we have just waited for a lock. */
 static bool
-read_row(Relation relation, RaftNodeRow *row)
+read_row(Relation relation, Snapshot snapshot, RaftNodeRow *row)
 {
-	Snapshot	snapshot = RegisterSnapshot(GetLatestSnapshot());
 	TableScanDesc scan = raft_beginscan(relation, snapshot);
 	HeapTuple	tuple = heap_getnext(scan, ForwardScanDirection);
 	Datum		values[RAFT_TABLE_MAX_COLUMNS];
@@ -81,18 +86,61 @@ read_row(Relation relation, RaftNodeRow *row)
 		fill_row(values, nulls, row);
 	}
 	table_endscan(scan);
-	UnregisterSnapshot(snapshot);
 	return found;
 }
 
+/* Reads the row as it is now, even if we have just waited for a lock. */
 bool
 raft_node_row_read(RaftNodeRow *row)
 {
 	Relation	relation = raft_table_open(&raft_node_table, AccessShareLock);
-	bool		found = read_row(relation, row);
+	Snapshot	snapshot = RegisterSnapshot(GetLatestSnapshot());
+	bool		found = read_row(relation, snapshot, row);
 
+	UnregisterSnapshot(snapshot);
 	table_close(relation, AccessShareLock);
 	return found;
+}
+
+/* Each writing statement asks, so we cache the answer until raft.node is invalidated. */
+static Oid	cached_table = InvalidOid;
+static bool cached_answer;
+
+static void
+invalidate(Datum arg, Oid relation)
+{
+	if (relation == cached_table || !OidIsValid(relation))
+		cached_table = InvalidOid;
+}
+
+/* Takes no transaction snapshot, which would decide what the caller's transaction sees. */
+bool
+raft_replicates_database(void)
+{
+	static bool registered = false;
+	Oid			table;
+	Relation	relation;
+	Snapshot	snapshot;
+	RaftNodeRow row;
+
+	if (OidIsValid(cached_table))
+		return cached_answer;
+	table = get_relname_relid(raft_node_table.name, get_namespace_oid(RAFT_SCHEMA, true));
+	if (!OidIsValid(table) || IsBinaryUpgrade ||
+		!OidIsValid(get_extension_oid(RAFT_EXTENSION, true)))
+		return false;
+	if (!registered)
+		CacheRegisterRelcacheCallback(invalidate, (Datum) 0);
+	registered = true;
+
+	relation = raft_table_open(&raft_node_table, AccessShareLock);
+	InvalidateCatalogSnapshot();
+	snapshot = RegisterSnapshot(GetCatalogSnapshot(table));
+	cached_answer = read_row(relation, snapshot, &row) && !row.commands_only && !row.is_witness;
+	cached_table = table;
+	UnregisterSnapshot(snapshot);
+	table_close(relation, AccessShareLock);
+	return cached_answer;
 }
 
 void
@@ -117,7 +165,9 @@ raft_node_row_insert(const RaftNodeRow *row, Datum members)
 	values[NODE_WITNESS] = BoolGetDatum(row->is_witness);
 	nulls[NODE_KEPT_INDEX] = true;
 	values[NODE_OVERWRITE] = BoolGetDatum(row->overwrite);
+	values[NODE_COMMANDS_ONLY] = BoolGetDatum(row->commands_only);
 	raft_table_insert(relation, values, nulls);
+	CacheInvalidateRelcache(relation);
 	CommandCounterIncrement();	/* as after any statement */
 	table_close(relation, NoLock);
 }

@@ -22,6 +22,7 @@ typedef struct RaftNodeRow
 	RaftIndex	kept_index;		/* last entry that it keeps of that group; 0 = all */
 	bool		overwrite;		/* joining may replace the rows of this database */
 	bool		is_witness;		/* stores the log and has no data */
+	bool		commands_only;	/* the group does not replicate the database */
 	TimestampTz removed_at;		/* from its group; 0 = it was not removed */
 } RaftNodeRow;
 
@@ -30,6 +31,12 @@ extern void raft_node_row_lock(void);
 
 /* Returns false if raft_start() was never called.  Needs no privilege on the table. */
 extern bool raft_node_row_read(RaftNodeRow *row);
+
+/*
+ * Is everything permanent in this database replicated?  Not without a node, on a witness, or in a
+ * group for commands only.  It remains so while the node is stopped.  Cheap; needs a transaction.
+ */
+extern bool raft_replicates_database(void);
 
 /* Records that the node was removed from its group, which is permanent. */
 extern void raft_node_row_set_removed(void);

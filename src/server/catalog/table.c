@@ -45,6 +45,7 @@ static const RaftColumn node_columns[] = {
 	{"witness", BOOLOID, false},
 	{"kept_index", INT8OID, true},
 	{"overwrite", BOOLOID, false},
+	{"commands_only", BOOLOID, false},
 };
 
 static const RaftColumn applied_columns[] = {

@@ -56,7 +56,7 @@ extern const RaftTable raft_resets_table;
 extern const RaftTable raft_skips_table;
 
 /* Maximum number of columns of these tables. */
-#define RAFT_TABLE_MAX_COLUMNS	12
+#define RAFT_TABLE_MAX_COLUMNS	13
 
 /*
  * Raises ERROR 55000 if the table's columns are not those that the library knows.  For

@@ -53,15 +53,16 @@ Test2::API::test2_stack()->top->listen(
 # Options: nodes (names of the first members), spares (names of further servers, which can join
 # later), proxy (connect the servers through RaftProxy), hosts (host names to use with the proxy:
 # {node => host}), settings ({name => value} for all servers), install_path (of another version of
-# PostgreSQL).
+# PostgreSQL), database (the group replicates the database, and not only commands).
 sub new
 {
 	my ($class, %options) = @_;
 	my $self = bless {
-		names  => $options{nodes} // [qw(a b c)],
-		hosts  => $options{hosts} // {},
-		nodes  => {},
-		paused => {} }, $class;
+		names    => $options{nodes} // [qw(a b c)],
+		hosts    => $options{hosts} // {},
+		database => $options{database},
+		nodes    => {},
+		paused   => {} }, $class;
 	my %settings = (
 		'shared_preload_libraries'   => 'raft_pg',
 		'fsync'                      => 'on',
@@ -171,34 +172,39 @@ sub start_servers
 	return;
 }
 
-# Creates the state machine of the tests: a table of all commands with their indexes.  It has no
-# unique constraint, so that a command applied twice can be detected.
+# The state machine of the tests: a table of all commands with their indexes.  It has no unique
+# constraint, so that a command applied twice can be detected.
+my $state_machine = q{
+	CREATE TABLE commands (index bigint NOT NULL, command bytea NOT NULL);
+	CREATE FUNCTION apply_command(bigint, bytea) RETURNS void LANGUAGE sql
+		AS 'INSERT INTO public.commands VALUES ($1, $2)'};
+
+# Creates the extension, and the state machine unless the group is going to replicate that.
 sub create_state
 {
 	my ($self, @names) = @_;
+	my $sql = 'CREATE EXTENSION raft_pg;' . ($self->{database} ? '' : $state_machine);
 
-	foreach my $name (@names ? @names : $self->names)
-	{
-		$self->node($name)->safe_psql(
-			'postgres', q{
-			CREATE EXTENSION raft_pg;
-			CREATE TABLE commands (index bigint NOT NULL, command bytea NOT NULL);
-			CREATE FUNCTION apply_command(bigint, bytea) RETURNS void LANGUAGE sql
-				AS 'INSERT INTO public.commands VALUES ($1, $2)';
-		});
-	}
+	$self->node($_)->safe_psql('postgres', $sql) foreach @names ? @names : $self->names;
 	return;
+}
+
+# The call that starts a first member.
+sub start_call
+{
+	my ($self, $name, $members) = @_;
+
+	$members //= $self->members;
+	return "raft_start('$name', '$members'"
+	  . ($self->{database} ? ')' : ', commands_only => true)');
 }
 
 sub start_groups
 {
 	my ($self, @names) = @_;
-	my $members = $self->members;
 
-	foreach my $name (@names ? @names : $self->names)
-	{
-		$self->node($name)->safe_psql('postgres', "SELECT raft_start('$name', '$members')");
-	}
+	$self->node($_)->safe_psql('postgres', 'SELECT ' . $self->start_call($_))
+	  foreach @names ? @names : $self->names;
 	return;
 }
 
@@ -226,6 +232,8 @@ sub add_table
 sub set_apply
 {
 	my ($self) = @_;
+
+	return 0 if $self->{database} && !$self->on_leader("BEGIN; $state_machine; COMMIT");
 	return $self->add_table('public.commands')
 	  && $self->on_leader(q{SELECT raft_set_apply('public.apply_command(bigint, bytea)')});
 }
@@ -238,6 +246,7 @@ sub hold_appliers
 
 	$self->node($_)->safe_psql(
 		'postgres', q{
+		SET raft_pg.local_writes = on;
 		CREATE TABLE IF NOT EXISTS held ();
 		INSERT INTO held DEFAULT VALUES;
 		CREATE OR REPLACE FUNCTION apply_command(bigint, bytea) RETURNS void LANGUAGE plpgsql AS 'BEGIN
@@ -250,7 +259,8 @@ sub hold_appliers
 sub release_appliers
 {
 	my ($self, @names) = @_;
-	$self->node($_)->safe_psql('postgres', 'DELETE FROM held') foreach @names;
+	$self->node($_)->safe_psql('postgres', 'SET raft_pg.local_writes = on; DELETE FROM held')
+	  foreach @names;
 	return;
 }
 

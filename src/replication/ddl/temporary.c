@@ -1,176 +1,129 @@
 /*-------------------------------------------------------------------------
  *
- * classify.c
- *	  Which objects are replicated, and which of them a statement concerns.
+ * temporary.c
+ *	  Does a statement concern temporary objects, which are not replicated?
  *
- * We look at the names in the statement before it is executed.  If a statement that is not listed
- * here touches a replicated object, statement.c refuses it.
+ * We look at the names in the statement before it is executed.  If one that seems to concern only
+ * temporary objects changes a permanent one, statement.c refuses it.
  *
  *-------------------------------------------------------------------------
  */
-#include "replication/ddl/ddl.h"
+#include "replication/ddl/temporary.h"
 
-#include "access/genam.h"
 #include "access/htup_details.h"
 #include "access/table.h"
 #include "catalog/catalog.h"
-#include "catalog/dependency.h"
-#include "catalog/heap.h"
-#include "catalog/index.h"
 #include "catalog/namespace.h"
-#include "catalog/pg_authid.h"
+#include "catalog/pg_attrdef.h"
 #include "catalog/pg_class.h"
-#include "catalog/pg_constraint.h"
-#include "catalog/pg_index.h"
 #include "catalog/pg_namespace.h"
 #include "catalog/pg_policy.h"
-#include "catalog/pg_shdepend.h"
-#include "catalog/pg_type.h"
-#include "commands/sequence.h"
-#include "miscadmin.h"
+#include "catalog/pg_trigger.h"
 #include "nodes/makefuncs.h"
 #include "nodes/nodeFuncs.h"
-#include "nodes/value.h"
-#include "parser/parse_type.h"
-#include "replication/ddl/dependencies.h"
-#include "replication/writeset/replicated.h"
-#include "server/catalog/named.h"
 #include "server/catalog/table.h"
 #include "storage/lmgr.h"
-#include "utils/acl.h"
-#include "utils/fmgroids.h"
 #include "utils/lsyscache.h"
 #include "utils/rel.h"
-#include "utils/snapmgr.h"
-#include "utils/syscache.h"
 
 /* --- objects --- */
 
 bool
-raft_is_replicated_schema(Oid schema)
+raft_has_temporary_objects(void)
 {
-	const char *name;
+	Oid			schema;
+	Oid			toast_schema;
 
-	if (!OidIsValid(schema) || IsCatalogNamespace(schema))
-		return false;
-	name = get_namespace_name(schema);
-	return name != NULL && raft_named_contains(name, RAFT_NAMED_SCHEMA);
+	GetTempNamespaceState(&schema, &toast_schema);
+	return OidIsValid(schema);
 }
 
-/* A sequence belongs to the table that owns it. */
+/* Reads the catalog as the current command has left it.  InvalidOid = the object has none. */
 static Oid
-owner_of_sequence(Oid sequence)
+schema_of(Oid class_id, Oid object_id)
 {
-	Oid			table;
-	int32		column;
+	Relation	catalog;
+	HeapTuple	tuple;
+	Datum		schema;
+	bool		isnull;
 
-	if (sequenceIsOwned(sequence, DEPENDENCY_AUTO, &table, &column) ||
-		sequenceIsOwned(sequence, DEPENDENCY_INTERNAL, &table, &column))
-		return table;
-	return InvalidOid;
+	if (class_id == NamespaceRelationId)
+		return object_id;
+	if (class_id == AttrDefaultRelationId)	/* PostgreSQL reports it by its column */
+		return get_rel_namespace(object_id);
+	if (class_id != PolicyRelationId && class_id != TriggerRelationId &&
+		(!is_objectclass_supported(class_id) ||
+		 get_object_attnum_namespace(class_id) == InvalidAttrNumber))
+		return InvalidOid;
+	tuple = raft_altered_tuple(class_id, object_id);
+	if (!HeapTupleIsValid(tuple))
+		return InvalidOid;
+	if (class_id == PolicyRelationId)
+		return get_rel_namespace(((Form_pg_policy) GETSTRUCT(tuple))->polrelid);
+	if (class_id == TriggerRelationId)
+		return get_rel_namespace(((Form_pg_trigger) GETSTRUCT(tuple))->tgrelid);
+	catalog = table_open(class_id, AccessShareLock);
+	schema = heap_getattr(tuple, get_object_attnum_namespace(class_id), RelationGetDescr(catalog),
+						  &isnull);
+	table_close(catalog, AccessShareLock);
+	return DatumGetObjectId(schema);
+}
+
+bool
+raft_is_temporary_object(const ObjectAddress *object)
+{
+	return isAnyTempNamespace(schema_of(object->classId, object->objectId));
 }
 
 /* An invalid index, left by a failed REINDEX CONCURRENTLY, is local; a partitioned one is not. */
 static bool
-is_invalid_index(Oid index)
+is_invalid_index(Oid relation)
 {
-	HeapTuple	tuple = SearchSysCache1(INDEXRELID, ObjectIdGetDatum(index));
-	bool		is_invalid = HeapTupleIsValid(tuple) &&
-		!((Form_pg_index) GETSTRUCT(tuple))->indisvalid;
-
-	if (HeapTupleIsValid(tuple))
-		ReleaseSysCache(tuple);
-	return is_invalid;
+	return get_rel_relkind(relation) == RELKIND_INDEX && !get_index_isvalid(relation);
 }
 
+/* TOAST relations have other names on each node. */
 static bool
-is_replicated_relation(Oid relation)
+is_local_schema(Oid schema)
 {
-	char		kind = get_rel_relkind(relation);	/* zero if it has been dropped */
-
-	if (kind == '\0' || get_rel_persistence(relation) == RELPERSISTENCE_TEMP)
-		return false;
-	switch (kind)
-	{
-		case RELKIND_INDEX:
-			if (is_invalid_index(relation))
-				return false;
-			relation = IndexGetRelation(relation, true);
-			break;
-		case RELKIND_PARTITIONED_INDEX:
-			relation = IndexGetRelation(relation, true);
-			break;
-		case RELKIND_SEQUENCE:
-			if (OidIsValid(owner_of_sequence(relation)))
-				relation = owner_of_sequence(relation);
-			break;
-	}
-	return raft_is_replicated_schema(get_rel_namespace(relation)) || raft_is_replicated(relation);
-}
-
-/* A constraint belongs to its table; those of domains are in the domain's schema. */
-static bool
-is_replicated_constraint(Oid constraint)
-{
-	HeapTuple	tuple = SearchSysCache1(CONSTROID, ObjectIdGetDatum(constraint));
-	Form_pg_constraint form;
-	bool		is_replicated;
-
-	if (!HeapTupleIsValid(tuple))
-		return false;
-	form = (Form_pg_constraint) GETSTRUCT(tuple);
-	is_replicated = OidIsValid(form->conrelid) ? is_replicated_relation(form->conrelid) :
-		raft_is_replicated_schema(form->connamespace);
-	ReleaseSysCache(tuple);
-	return is_replicated;
-}
-
-static bool
-is_replicated_policy(Oid policy)
-{
-	HeapTuple	tuple = raft_altered_tuple(PolicyRelationId, policy);
-
-	return HeapTupleIsValid(tuple) &&
-		is_replicated_relation(((Form_pg_policy) GETSTRUCT(tuple))->polrelid);
+	return isAnyTempNamespace(schema) || IsToastNamespace(schema);
 }
 
 bool
-raft_is_replicated_object(const ObjectAddress *object)
+raft_is_local_relation(Oid relation)
 {
-	if (object->classId == ConstraintRelationId)
-		return is_replicated_constraint(object->objectId);
-	if (object->classId == PolicyRelationId)
-		return is_replicated_policy(object->objectId);
-	if (object->classId == RelationRelationId)
-		return is_replicated_relation(object->objectId);
-	if (object->classId == NamespaceRelationId)
-		return raft_is_replicated_schema(object->objectId);
-	if (object->classId == TypeRelationId && OidIsValid(get_typ_typrelid(object->objectId)))
-		return is_replicated_relation(get_typ_typrelid(object->objectId));
-	return is_objectclass_supported(object->classId) &&
-		raft_is_replicated_schema(get_object_namespace(object));
+	return is_local_schema(get_rel_namespace(relation)) || is_invalid_index(relation);
+}
+
+bool
+raft_is_permanent_object(const ObjectAddress *object)
+{
+	Oid			schema = schema_of(object->classId, object->objectId);
+
+	return OidIsValid(schema) && !is_local_schema(schema) &&
+		(object->classId != RelationRelationId || !is_invalid_index(object->objectId));
 }
 
 /* --- names --- */
 
-/* Does a statement name replicated objects, and others? */
+/* Which kinds of objects does a statement name? */
 typedef struct Named
 {
-	bool		replicated;
-	bool		other;
+	bool		permanent;
+	bool		temporary;
 } Named;
 
 static void
-add(Named *named, bool is_replicated)
+add(Named *named, bool is_temporary)
 {
-	named->replicated |= is_replicated;
-	named->other |= !is_replicated;
+	named->permanent |= !is_temporary;
+	named->temporary |= is_temporary;
 }
 
 static void
 add_schema(Named *named, const char *name)
 {
-	add(named, raft_is_replicated_schema(get_namespace_oid(name, true)));
+	add(named, isAnyTempNamespace(get_namespace_oid(name, true)));
 }
 
 static void
@@ -179,7 +132,7 @@ add_relation(Named *named, RangeVar *name)
 	Oid			relation = RangeVarGetRelid(name, NoLock, true);
 
 	if (OidIsValid(relation))
-		add(named, is_replicated_relation(relation));
+		add(named, raft_is_local_relation(relation));
 }
 
 /* The name of something that belongs to a relation stands after that of the relation. */
@@ -201,8 +154,7 @@ add_other_object(Named *named, ObjectType type, Node *name)
 		table_close(relation, AccessShareLock);
 	if (!OidIsValid(object.objectId))
 		return;
-	if (!raft_is_on_each_node(&object))
-		add(named, raft_is_replicated_object(&object));
+	add(named, raft_is_temporary_object(&object));
 	if (relation == NULL && object.classId != RelationRelationId)
 		UnlockDatabaseObject(object.classId, object.objectId, 0, AccessShareLock);
 }
@@ -240,6 +192,7 @@ add_object(Named *named, ObjectType type, Node *name)
 			break;
 		case OBJECT_CAST:
 			add_objects(named, OBJECT_TYPE, (List *) name);
+			named->permanent &= !named->temporary;
 			break;
 		case OBJECT_AGGREGATE:
 		case OBJECT_COLLATION:
@@ -258,9 +211,7 @@ add_object(Named *named, ObjectType type, Node *name)
 		case OBJECT_TSTEMPLATE:
 			add_other_object(named, type, name);
 			break;
-		default:				/* in no schema, or since 19 a property graph */
-			if (raft_is_property_graph(type))
-				add_object(named, OBJECT_VIEW, name);
+		default:				/* in no schema */
 			break;
 	}
 }
@@ -279,9 +230,8 @@ add_objects(Named *named, ObjectType type, List *names)
 static void
 add_new_relation(Named *named, RangeVar *name)
 {
-	if (name->relpersistence != RELPERSISTENCE_TEMP &&
-		(name->schemaname == NULL || strcmp(name->schemaname, "pg_temp") != 0))
-		add(named, raft_is_replicated_schema(RangeVarGetCreationNamespace(name)));
+	add(named, name->relpersistence == RELPERSISTENCE_TEMP ||
+		isAnyTempNamespace(RangeVarGetCreationNamespace(name)));
 }
 
 /* A view of a temporary table is temporary, too. */
@@ -303,20 +253,35 @@ add_new_object(Named *named, List *names)
 {
 	char	   *name;
 
-	add(named, raft_is_replicated_schema(QualifiedNameGetCreationNamespace(names, &name)));
+	add(named, isAnyTempNamespace(QualifiedNameGetCreationNamespace(names, &name)));
 }
 
-/* A partition of a replicated table is replicated, wherever it is. */
+/* %TYPE leaves no dependency that would show it later. */
+static void
+add_copied_type(Named *named, const TypeName *type)
+{
+	if (named->permanent && type != NULL && type->pct_type)
+		add_relation_member(named, type->names);
+}
+
+static void
+add_new_function(Named *named, const CreateFunctionStmt *statement)
+{
+	ListCell   *cell;
+
+	add_new_object(named, statement->funcname);
+	add_copied_type(named, statement->returnType);
+	foreach(cell, statement->parameters)
+		add_copied_type(named, lfirst_node(FunctionParameter, cell)->argType);
+}
+
 static void
 add_new_table(Named *named, const CreateStmt *statement)
 {
 	ListCell   *cell;
 
-	if (statement->partbound != NULL)
-		add_relation(named, linitial_node(RangeVar, statement->inhRelations));
-	if (!named->replicated)
-		add_new_relation(named, statement->relation);
-	foreach(cell, named->replicated ? statement->tableElts : NIL)
+	add_new_relation(named, statement->relation);
+	foreach(cell, named->permanent ? statement->tableElts : NIL)
 	{
 		if (IsA(lfirst(cell), TableLikeClause))
 			add_relation(named, ((TableLikeClause *) lfirst(cell))->relation);
@@ -352,7 +317,9 @@ add_created(Named *named, Node *statement)
 			add_new_relation(named, ((CreateSeqStmt *) statement)->sequence);
 			break;
 		case T_ViewStmt:
-			if (!uses_temporary(((ViewStmt *) statement)->query, NULL))
+			if (uses_temporary(((ViewStmt *) statement)->query, NULL))
+				add(named, true);
+			else
 				add_new_relation(named, ((ViewStmt *) statement)->view);
 			break;
 		case T_CompositeTypeStmt:
@@ -368,7 +335,7 @@ add_created(Named *named, Node *statement)
 			add_new_object(named, ((CreateDomainStmt *) statement)->domainname);
 			break;
 		case T_CreateFunctionStmt:
-			add_new_object(named, ((CreateFunctionStmt *) statement)->funcname);
+			add_new_function(named, (CreateFunctionStmt *) statement);
 			break;
 		case T_DefineStmt:
 			add_new_object(named, ((DefineStmt *) statement)->defnames);
@@ -385,6 +352,7 @@ add_created(Named *named, Node *statement)
 		case T_CreateCastStmt:
 			add_object(named, OBJECT_TYPE, (Node *) ((CreateCastStmt *) statement)->sourcetype);
 			add_object(named, OBJECT_TYPE, (Node *) ((CreateCastStmt *) statement)->targettype);
+			named->permanent &= !named->temporary;	/* it is dropped with either type */
 			break;
 		case T_CreateTransformStmt:
 			add_object(named, OBJECT_TYPE, (Node *) ((CreateTransformStmt *) statement)->type_name);
@@ -425,31 +393,13 @@ add_default_privileges(Named *named, const AlterDefaultPrivilegesStmt *statement
 	}
 }
 
-/* Some forms name a second table. */
-static void
-add_altered_table(Named *named, const AlterTableStmt *statement)
-{
-	ListCell   *cell;
-
-	add_relation(named, statement->relation);
-	foreach(cell, named->replicated ? statement->cmds : NIL)
-	{
-		const AlterTableCmd *command = lfirst_node(AlterTableCmd, cell);
-
-		if (command->subtype == AT_AttachPartition)
-			add_relation(named, ((PartitionCmd *) command->def)->name);
-		if (command->subtype == AT_AddInherit)
-			add_relation(named, (RangeVar *) command->def);
-	}
-}
-
 static void
 add_altered(Named *named, Node *statement)
 {
 	switch (nodeTag(statement))
 	{
 		case T_AlterTableStmt:
-			add_altered_table(named, (AlterTableStmt *) statement);
+			add_relation(named, ((AlterTableStmt *) statement)->relation);
 			break;
 		case T_AlterSeqStmt:
 			add_relation(named, ((AlterSeqStmt *) statement)->sequence);
@@ -502,51 +452,6 @@ add_altered(Named *named, Node *statement)
 	}
 }
 
-static void
-add_property_graph(Named *named, Node *statement)
-{
-	bool		is_new = false;
-	RangeVar   *name = raft_property_graph(statement, &is_new);
-
-	if (name == NULL)
-		return;
-	if (is_new)
-		add_new_relation(named, name);
-	else
-		add_relation(named, name);
-}
-
-/* Such a statement may also concern what only some nodes have. */
-static void
-add_owned(Named *named, List *roles)
-{
-	Relation	catalog = table_open(SharedDependRelationId, AccessShareLock);
-	ListCell   *cell;
-
-	foreach(cell, roles)
-	{
-		ScanKeyData keys[2];
-		SysScanDesc scan;
-		HeapTuple	tuple;
-
-		ScanKeyInit(&keys[0], Anum_pg_shdepend_refclassid, BTEqualStrategyNumber, F_OIDEQ,
-					ObjectIdGetDatum(AuthIdRelationId));
-		ScanKeyInit(&keys[1], Anum_pg_shdepend_refobjid, BTEqualStrategyNumber, F_OIDEQ,
-					ObjectIdGetDatum(get_rolespec_oid(lfirst(cell), true)));
-		scan = systable_beginscan(catalog, SharedDependReferenceIndexId, true, NULL, 2, keys);
-		while (HeapTupleIsValid(tuple = systable_getnext(scan)))
-		{
-			Form_pg_shdepend depend = (Form_pg_shdepend) GETSTRUCT(tuple);
-			ObjectAddress object = {depend->classid, depend->objid, 0};
-
-			if (depend->dbid == MyDatabaseId && raft_is_replicated_object(&object))
-				named->replicated = true;
-		}
-		systable_endscan(scan);
-	}
-	table_close(catalog, AccessShareLock);
-}
-
 /* Statements about any type of object.  A relation's members have its name in a separate field. */
 static void
 add_any(Named *named, Node *statement)
@@ -569,7 +474,6 @@ add_any(Named *named, Node *statement)
 						   ((RenameStmt *) statement)->object);
 			break;
 		case T_AlterObjectSchemaStmt:
-			add_schema(named, ((AlterObjectSchemaStmt *) statement)->newschema);
 			if (((AlterObjectSchemaStmt *) statement)->relation != NULL)
 				add_relation(named, ((AlterObjectSchemaStmt *) statement)->relation);
 			else
@@ -595,19 +499,12 @@ add_any(Named *named, Node *statement)
 			add_object(named, ((SecLabelStmt *) statement)->objtype,
 					   ((SecLabelStmt *) statement)->object);
 			break;
-		case T_DropOwnedStmt:
-			add_owned(named, ((DropOwnedStmt *) statement)->roles);
-			break;
-		case T_ReassignOwnedStmt:
-			add_owned(named, ((ReassignOwnedStmt *) statement)->roles);
-			break;
 		case T_GrantStmt:
 			add_granted(named, (GrantStmt *) statement);
 			break;
 		default:
 			add_created(named, statement);
 			add_altered(named, statement);
-			add_property_graph(named, statement);
 			break;
 	}
 }
@@ -618,7 +515,7 @@ raft_ddl_concern(Node *statement)
 	Named		named = {false, false};
 
 	add_any(&named, statement);
-	if (!named.replicated)
-		return RAFT_CONCERNS_OTHERS;
-	return named.other ? RAFT_CONCERNS_BOTH : RAFT_CONCERNS_REPLICATED;
+	if (!named.temporary)
+		return RAFT_CONCERNS_PERMANENT;
+	return named.permanent ? RAFT_CONCERNS_BOTH : RAFT_CONCERNS_TEMPORARY;
 }

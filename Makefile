@@ -134,6 +134,7 @@ OBJS = \
 	src/replication/snapshot/contents.o \
 	src/replication/snapshot/ddl_lock.o \
 	src/replication/snapshot/definitions.o \
+	src/replication/snapshot/dump.o \
 	src/replication/snapshot/grants.o \
 	src/replication/snapshot/install.o \
 	src/replication/snapshot/missing.o \

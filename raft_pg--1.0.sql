@@ -398,19 +398,24 @@ CREATE FUNCTION raft.sequence_value(sequence regclass, OUT last_value bigint, OU
 COMMENT ON FUNCTION raft.sequence_value(regclass)
     IS 'position of a sequence, as setval() sets it; refuses anything else that has this name';
 
+CREATE FUNCTION raft.stored_rows(row_type anyelement) RETURNS SETOF anyelement
+    AS 'MODULE_PATHNAME', 'raft_sql_stored_rows' LANGUAGE c;
+COMMENT ON FUNCTION raft.stored_rows(anyelement)
+    IS 'rows of the materialized view with this row type, read without calling any function';
+
 CREATE FUNCTION raft.define_function(function regprocedure) RETURNS text
     AS 'MODULE_PATHNAME', 'raft_sql_define_function' LANGUAGE c STRICT;
 COMMENT ON FUNCTION raft.define_function(regprocedure)
     IS 'statements that create a function with its owner';
 
--- Two tables with the same shape and rules take the same rows.  Other indexes, triggers, views
--- and privileges are the business of each server, except those of replicated tables.
+-- Two tables with the same shape and rules take the same rows.
 CREATE FUNCTION raft.describe_table(relation regclass, OUT shape text, OUT rules text,
                                     OUT columns text[], OUT is_binary boolean)
     LANGUAGE sql STABLE SET search_path = pg_catalog, pg_temp
     AS $$
     SELECT
         concat_ws(' ', CASE WHEN c.relpersistence <> 'p' THEN 'UNLOGGED' END,
+            CASE WHEN c.relkind = 'm' THEN 'MATERIALIZED' END,
             (SELECT string_agg(concat_ws(' ',
                     quote_ident(a.attname), format_type(a.atttypid, a.atttypmod),
                     CASE WHEN a.attcollation <> t.typcollation
@@ -441,63 +446,44 @@ CREATE FUNCTION raft.describe_table(relation regclass, OUT shape text, OUT rules
                 regexp_replace(pg_get_indexdef(i.indexrelid), ' INDEX .* ON ', ' INDEX ON '))
              FROM pg_index i WHERE i.indrelid = c.oid AND i.indisunique AND i.indisvalid
                  AND NOT EXISTS (SELECT FROM pg_constraint o
-                                 WHERE o.conindid = i.indexrelid AND o.conrelid = c.oid)),
-            (SELECT string_agg(definition, '; ' ORDER BY definition) FROM (
-                SELECT format('%s %s %s %s %s %s', c.relowner::regrole, c.relreplident,
-                        c.relrowsecurity, c.relforcerowsecurity, c.reloptions,
-                        (SELECT array_agg(a::text ORDER BY a::text) FROM unnest(c.relacl) a))
-                UNION ALL SELECT concat_ws(' ', a.attname, a.attstorage,
-                        (SELECT array_agg(o ORDER BY o) FROM unnest(a.attoptions) o
-                         WHERE o !~ '^pg_'),
-                        (SELECT array_agg(x::text ORDER BY x::text) FROM unnest(a.attacl) x))
-                    FROM pg_attribute a
-                    WHERE a.attrelid = c.oid AND a.attnum > 0 AND NOT a.attisdropped
-                UNION ALL SELECT pg_get_indexdef(i.indexrelid)
-                    FROM pg_index i WHERE i.indrelid = c.oid
-                UNION ALL SELECT o.conname FROM pg_constraint o
-                    WHERE o.conrelid = c.oid AND o.contype IN ('c', 'f', 'p', 'u', 'x')
-                UNION ALL SELECT concat_ws(' ', pg_get_triggerdef(t.oid), t.tgenabled)
-                    FROM pg_trigger t WHERE t.tgrelid = c.oid AND NOT t.tgisinternal
-                UNION ALL SELECT concat_ws(' ', pg_get_ruledef(r.oid), r.ev_enabled)
-                    FROM pg_rewrite r WHERE r.ev_class = c.oid
-                UNION ALL SELECT concat_ws(' ', p.polname, p.polcmd, p.polpermissive,
-                        p.polroles::regrole[], pg_get_expr(p.polqual, c.oid),
-                        'CHECK ' || pg_get_expr(p.polwithcheck, c.oid))
-                    FROM pg_policy p WHERE p.polrelid = c.oid
-                UNION ALL SELECT pg_get_statisticsobjdef(s.oid)
-                    FROM pg_statistic_ext s WHERE s.stxrelid = c.oid
-                UNION ALL SELECT concat_ws(' ', d.objsubid, d.description) FROM pg_description d
-                    WHERE d.classoid = 'pg_class'::regclass AND d.objoid = c.oid) x(definition)
-             WHERE EXISTS (SELECT FROM pg_trigger t WHERE t.tgrelid = c.oid
-                               AND t.tgfoid = 'raft.capture()'::regprocedure))),
+                                 WHERE o.conindid = i.indexrelid AND o.conrelid = c.oid))),
         (SELECT array_agg(a.attname::text ORDER BY a.attnum) FROM pg_attribute a
          WHERE a.attrelid = c.oid AND a.attnum > 0 AND NOT a.attisdropped AND a.attgenerated = ''),
         -- values of other types, and of regclass and the like, contain this server's OIDs
         (SELECT coalesce(bool_and(a.atttypid < 10000 AND t.typsend <> 0 AND t.typreceive <> 0
-                                  AND t.typname !~ '^_?reg'), true)
+                                  AND t.typname !~ '^_?reg' AND coalesce(e.typsend <> 0, true)),
+                         true)
          FROM pg_attribute a JOIN pg_type t ON t.oid = a.atttypid
+             LEFT JOIN pg_type e ON e.oid = t.typelem
          WHERE a.attrelid = c.oid AND a.attnum > 0 AND NOT a.attisdropped AND a.attgenerated = '')
     FROM pg_class c WHERE c.oid = relation
     $$;
 COMMENT ON FUNCTION raft.describe_table(regclass)
     IS 'definition of a table, as far as a snapshot of its rows depends on it';
 
-CREATE FUNCTION raft.snapshot_contents(OUT kind text, OUT schema_name text, OUT table_name text,
-                                       OUT shape text, OUT rules text, OUT columns text[],
-                                       OUT is_binary boolean, OUT bytes bigint)
+CREATE FUNCTION raft.snapshot_contents(whole_database boolean, OUT kind text, OUT schema_name text,
+                                       OUT table_name text, OUT shape text, OUT rules text,
+                                       OUT columns text[], OUT is_binary boolean, OUT bytes bigint,
+                                       OUT setval text)
     RETURNS SETOF record
     LANGUAGE sql STABLE SET search_path = pg_catalog, pg_temp ROWS 10
     AS $$
     WITH named AS (
         SELECT t.schema_name, t.table_name,
                to_regclass(format('%I.%I', t.schema_name, t.table_name)) AS relation
-            FROM (SELECT schema_name, table_name FROM raft.tables WHERE table_name <> ''
+            FROM (SELECT schema_name, table_name FROM raft.tables
                   UNION ALL
                   SELECT 'raft',
                   unnest('{defined,failures,chunks,requests,skips,tables}'::text[])) t),
+    everything AS (
+        SELECT c.* FROM pg_class c JOIN pg_namespace s ON s.oid = c.relnamespace
+            WHERE whole_database AND s.nspname !~ '^pg_'
+                AND s.nspname NOT IN ('information_schema', 'raft')),
     relations AS (
         SELECT relation FROM named WHERE relation IS NOT NULL
-        UNION SELECT p.relid FROM named n, pg_partition_tree(n.relation) p),
+        UNION SELECT p.relid FROM named n, pg_partition_tree(n.relation) p
+        UNION SELECT oid FROM everything
+            WHERE relkind IN ('r', 'm') AND relpersistence = 'p' AND relispopulated),
     -- those that the tables own, or take their defaults from
     sequences AS (
         SELECT s.oid AS relation
@@ -509,11 +495,13 @@ CREATE FUNCTION raft.snapshot_contents(OUT kind text, OUT schema_name text, OUT 
             FROM relations r JOIN pg_attrdef a ON a.adrelid = r.relation
                 JOIN pg_depend d ON d.classid = 'pg_attrdef'::regclass AND d.objid = a.oid
                     AND d.refclassid = 'pg_class'::regclass
-                JOIN pg_class s ON s.oid = d.refobjid AND s.relkind = 'S')
+                JOIN pg_class s ON s.oid = d.refobjid AND s.relkind = 'S'
+        UNION SELECT oid FROM everything WHERE relkind = 'S')
     SELECT CASE c.relkind WHEN 'r' THEN 'table' WHEN 'p' THEN 'partitioned table'
-               ELSE c.relkind::text END,
+               WHEN 'm' THEN 'materialized view' ELSE c.relkind::text END,
            s.nspname, c.relname, d.shape, d.rules, d.columns, d.is_binary, pg_relation_size(c.oid) +
-               CASE WHEN c.reltoastrelid <> 0 THEN pg_relation_size(c.reltoastrelid) ELSE 0 END
+               CASE WHEN c.reltoastrelid <> 0 THEN pg_relation_size(c.reltoastrelid) ELSE 0 END,
+           NULL
         FROM relations r JOIN pg_class c ON c.oid = r.relation
             JOIN pg_namespace s ON s.oid = c.relnamespace, raft.describe_table(r.relation) d
     UNION ALL
@@ -521,19 +509,16 @@ CREATE FUNCTION raft.snapshot_contents(OUT kind text, OUT schema_name text, OUT 
            format('AS %s INCREMENT %s MINVALUE %s MAXVALUE %s START %s CACHE %s %s',
                   p.seqtypid::regtype, p.seqincrement, p.seqmin, p.seqmax, p.seqstart, p.seqcache,
                   CASE WHEN p.seqcycle THEN 'CYCLE' ELSE 'NO CYCLE' END),
-           NULL, NULL, NULL, 0
+           NULL, NULL, NULL, 0, format('%L, %L', v.last_value, v.is_called)
         FROM sequences q JOIN pg_class c ON c.oid = q.relation
             JOIN pg_namespace s ON s.oid = c.relnamespace
-            JOIN pg_sequence p ON p.seqrelid = c.oid
+            JOIN pg_sequence p ON p.seqrelid = c.oid, raft.sequence_value(q.relation) v
     UNION ALL
-    SELECT 'schema', t.schema_name, '', NULL, NULL, NULL, NULL, 0
-        FROM raft.tables t JOIN pg_namespace n ON n.nspname = t.schema_name WHERE t.table_name = ''
-    UNION ALL
-    SELECT 'missing table', n.schema_name, n.table_name, NULL, NULL, NULL, NULL, 0 FROM named n
-        WHERE n.relation IS NULL
+    SELECT 'missing table', n.schema_name, n.table_name, NULL, NULL, NULL, NULL, 0, NULL
+        FROM named n WHERE n.relation IS NULL AND NOT whole_database
     $$;
-COMMENT ON FUNCTION raft.snapshot_contents()
-    IS 'replicated schemas, tables and sequences that the state of this node consists of';
+COMMENT ON FUNCTION raft.snapshot_contents(boolean)
+    IS 'relations whose rows or positions are in a snapshot: those of commands, or all';
 
 -- ---------------------------------------------------------------------------
 -- Checksums of the replicated tables
@@ -1330,7 +1315,8 @@ GRANT EXECUTE ON FUNCTION raft.dismiss(text) TO PUBLIC;
 GRANT EXECUTE ON FUNCTION raft.report(),
                           raft.offer_snapshot(integer, integer, uuid, text, bigint, integer),
                           raft.snapshot_position(), raft.log_position(uuid),
-                          raft.snapshot_contents(), raft.describe_table(regclass),
+                          raft.snapshot_contents(boolean), raft.describe_table(regclass),
+                          raft.stored_rows(anyelement),
                           raft.sequence_value(regclass), raft.define_function(regprocedure),
                           raft.suspend_ddl(integer), raft.resume_ddl(), raft.protect_rows(regclass),
                           raft.expect_checksums(uuid, text, bigint), raft.checksums(integer)

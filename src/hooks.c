@@ -32,6 +32,7 @@
 #include "replication/ddl/ddl.h"
 #include "replication/ddl/triggers.h"
 #include "replication/snapshot/ddl_lock.h"
+#include "replication/snapshot/definitions.h"
 #include "replication/writeset/sequences.h"
 #include "server/catalog/guard.h"
 #include "server/catalog/old_rows.h"
@@ -151,6 +152,7 @@ static const RaftUtilityStep utility_steps[] = {
 	raft_triggers_utility,		/* keeps DISABLE TRIGGER ALL away from the capture triggers */
 	note_statement,				/* not for a skipped statement, and as part of the DDL */
 	raft_guard_utility,			/* protects the extension's objects */
+	raft_definitions_utility,	/* disguises the statements of a snapshot, so others come first */
 	raft_log_vacuum_utility,	/* replaces the statement, so all others see the original */
 	execute_statement,
 };

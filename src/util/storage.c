@@ -38,6 +38,7 @@
 #include "parser/parse_node.h"
 #include "parser/parse_relation.h"
 #include "pgstat.h"
+#include "storage/bufmgr.h"
 #include "storage/lmgr.h"
 #include "util/privileges.h"
 #include "util/storage.h"
@@ -286,4 +287,20 @@ raft_storage_load(Relation table, List *columns, bool is_binary, copy_data_sourc
 	raft_become_self(&self);
 	CommandCounterIncrement();
 	return rows;
+}
+
+/* --- sequences --- */
+
+void
+raft_sequence_read(Relation sequence, FormData_pg_sequence_data *value)
+{
+	Buffer		buffer = ReadBuffer(sequence, 0);
+	Page		page;
+	HeapTupleHeader row;
+
+	LockBuffer(buffer, BUFFER_LOCK_SHARE);
+	page = BufferGetPage(buffer);
+	row = (HeapTupleHeader) PageGetItem(page, PageGetItemId(page, FirstOffsetNumber));
+	memcpy(value, (char *) row + row->t_hoff, sizeof(*value));
+	UnlockReleaseBuffer(buffer);
 }

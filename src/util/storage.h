@@ -11,6 +11,7 @@
 #include "raft_pg.h"
 
 #include "commands/copy.h"
+#include "commands/sequence.h"
 #include "utils/relcache.h"
 
 /*
@@ -28,5 +29,8 @@ extern void raft_storage_index(Relation table);
 
 /* Call just before the commit: waits until no session reads the old file, which it deletes. */
 extern void raft_storage_lock(Oid table);
+
+/* Reads the position of a sequence from its file. */
+extern void raft_sequence_read(Relation sequence, FormData_pg_sequence_data *value);
 
 #endif							/* RAFT_STORAGE_H */

@@ -1,26 +1,25 @@
 /*-------------------------------------------------------------------------
  *
  * contents.c
- *	  The schemas, tables and sequences of a snapshot, compared with those of this node.
+ *	  The items of a snapshot, compared with those of this node.
  *
  * A table with the same definition on both nodes stays and only gets new rows.  Any other is
- * created with the source's definition.  If that replaces an existing table, the rest of its
- * partition tree and the tables whose foreign keys refer to it must be replaced, too.
- *
- * Other objects in a replicated schema, such as types and functions, are not compared.  If this
- * node may lack any of them, the schema is replaced with everything in it.
+ * created with the source's definition.  In a replicated database everything else is then replaced
+ * with it.  In a group for commands only, it takes along just the rest of its partition tree, and
+ * the tables whose foreign keys refer to it.
  *
  *-------------------------------------------------------------------------
  */
 #include "raft_pg.h"
 
-#include "access/transam.h"
 #include "catalog/namespace.h"
 #include "catalog/pg_type.h"
 #include "executor/spi.h"
 #include "nodes/value.h"
 #include "replication/snapshot/contents.h"
 #include "replication/snapshot/remote.h"
+#include "server/catalog/node.h"
+#include "server/catalog/table.h"
 #include "utils/array.h"
 #include "utils/builtins.h"
 #include "utils/fmgroids.h"
@@ -29,14 +28,41 @@
 /* --- from the source --- */
 
 #define CONTENTS \
-	"SELECT kind, schema_name, table_name, shape, rules, columns, is_binary, bytes" \
-	" FROM " RAFT_SCHEMA ".snapshot_contents() ORDER BY schema_name, table_name"
+	"SELECT kind, schema_name, table_name, shape, rules, columns, is_binary, bytes, setval" \
+	" FROM " RAFT_SCHEMA ".snapshot_contents(%s) ORDER BY schema_name, table_name"
 
 enum
 {
 	ITEM_KIND, ITEM_SCHEMA, ITEM_NAME, ITEM_SHAPE, ITEM_RULES, ITEM_COLUMNS, ITEM_IS_BINARY,
-		ITEM_BYTES
+		ITEM_BYTES, ITEM_POSITION
 };
+
+static const char *const kind_names[] = {
+	[RAFT_ITEM_TABLE] = "table",
+	[RAFT_ITEM_PARTITIONED] = "partitioned table",
+	[RAFT_ITEM_MATERIALIZED] = "materialized view",
+	[RAFT_ITEM_SEQUENCE] = "sequence"
+};
+
+static RaftItemKind
+read_kind(const RaftSnapshotItem *item, const char *name)
+{
+	for (int kind = 0; kind < (int) lengthof(kind_names); kind++)
+	{
+		if (strcmp(name, kind_names[kind]) == 0)
+			return (RaftItemKind) kind;
+	}
+	if (strcmp(name, "missing table") == 0)
+		ereport(ERROR,
+				(errcode(ERRCODE_UNDEFINED_TABLE),
+				 errmsg("table \"%s.%s\" does not exist on the source", item->schema, item->name),
+				 errdetail("raft_add_table() has named it."),
+				 errhint("Create it on the source, or remove it from the group with raft_remove_table().")));
+	ereport(ERROR,
+			(errcode(ERRCODE_FEATURE_NOT_SUPPORTED),
+			 errmsg("cannot include relation \"%s.%s\" in a snapshot", item->schema, item->name),
+			 errdetail("On the source it is neither an ordinary nor a partitioned table.")));
+}
 
 static List *
 read_columns(char *array)
@@ -58,38 +84,18 @@ static RaftSnapshotItem *
 read_item(const PGresult *rows, int row)
 {
 	RaftSnapshotItem *item = palloc0(sizeof(RaftSnapshotItem));
-	char	   *kind = raft_remote_value(rows, row, ITEM_KIND);
 
 	item->schema = raft_remote_value(rows, row, ITEM_SCHEMA);
 	item->name = raft_remote_value(rows, row, ITEM_NAME);
 	item->qualified = quote_qualified_identifier(item->schema, item->name);
-	item->is_own = strcmp(item->schema, RAFT_SCHEMA) == 0;
-	if (strcmp(kind, "missing table") == 0)
-		ereport(ERROR,
-				(errcode(ERRCODE_UNDEFINED_TABLE),
-				 errmsg("table \"%s.%s\" does not exist on the source", item->schema, item->name),
-				 errdetail("raft_add_table() has named it."),
-				 errhint("Create it on the source, or remove it from the group with raft_remove_table().")));
-	item->is_schema = strcmp(kind, "schema") == 0;
-	if (item->is_schema)
-	{
-		item->qualified = pstrdup(quote_identifier(item->schema));
-		return item;
-	}
+	item->is_own = strcmp(item->schema, RAFT_SCHEMA) == 0 &&
+		raft_table_find(raft_item_find(item)) != NULL;
+	item->kind = read_kind(item, raft_remote_value(rows, row, ITEM_KIND));
 	item->shape = raft_remote_value(rows, row, ITEM_SHAPE);
-	item->is_sequence = strcmp(kind, "sequence") == 0;
-	if (item->is_sequence)
-		return item;
-	item->has_rows = strcmp(kind, "table") == 0;
-	if (!item->has_rows && strcmp(kind, "partitioned table") != 0)
-		ereport(ERROR,
-				(errcode(ERRCODE_FEATURE_NOT_SUPPORTED),
-				 errmsg("cannot include relation \"%s.%s\" in a snapshot", item->schema,
-						item->name),
-				 errdetail("On the source it is neither an ordinary nor a partitioned table.")));
+	item->position = raft_remote_value(rows, row, ITEM_POSITION);
 	item->rules = raft_remote_value(rows, row, ITEM_RULES);
 	item->columns = read_columns(raft_remote_value(rows, row, ITEM_COLUMNS));
-	item->is_binary = raft_remote_value(rows, row, ITEM_IS_BINARY)[0] == 't' &&
+	item->is_binary = PQgetvalue(rows, row, ITEM_IS_BINARY)[0] == 't' &&
 		raft_remote_version() / 10000 == PG_VERSION_NUM / 10000;
 	item->bytes = raft_remote_number(rows, row, ITEM_BYTES);
 	return item;
@@ -98,7 +104,8 @@ read_item(const PGresult *rows, int row)
 List *
 raft_contents_read(void)
 {
-	PGresult   *rows = raft_remote_query(CONTENTS);
+	PGresult   *rows =
+		raft_remote_query(psprintf(CONTENTS, raft_replicates_database() ? "true" : "false"));
 	List	   *items = NIL;
 
 	for (int row = 0; row < PQntuples(rows); row++)
@@ -131,8 +138,6 @@ raft_item_find(const RaftSnapshotItem *item)
 {
 	Oid			schema = get_namespace_oid(item->schema, true);
 
-	if (item->is_schema)
-		return schema;
 	return OidIsValid(schema) ? get_relname_relid(item->name, schema) : InvalidOid;
 }
 
@@ -142,9 +147,9 @@ is_same(const char *a, const char *b)
 	return strcmp(a ? a : "", b ? b : "") == 0;
 }
 
-/* Another major version may deparse a constraint differently.  Ignore that unless we lack DDL. */
+/* Another major version may deparse a constraint differently, so ignore these then. */
 static bool
-is_defined_alike(const RaftSnapshotItem *item, bool redefine)
+is_defined_alike(const RaftSnapshotItem *item)
 {
 	Datum		argument = ObjectIdGetDatum(item->oid);
 	Oid			type = OIDOID;
@@ -154,7 +159,7 @@ is_defined_alike(const RaftSnapshotItem *item, bool redefine)
 		SPI_processed != 1)
 		elog(ERROR, "could not describe table %u", item->oid);
 	return is_same(item->shape, SPI_getvalue(SPI_tuptable->vals[0], SPI_tuptable->tupdesc, 1)) &&
-		((!redefine && raft_remote_version() / 10000 != PG_VERSION_NUM / 10000) ||
+		(raft_remote_version() / 10000 != PG_VERSION_NUM / 10000 ||
 		 is_same(item->rules, SPI_getvalue(SPI_tuptable->vals[0], SPI_tuptable->tupdesc, 2)));
 }
 
@@ -186,10 +191,12 @@ find_by_oid(List *items, Oid oid)
 	return NULL;
 }
 
-/* Returns the OIDs in the first column of a query with one argument. */
+/* Returns the OIDs in the first column of a query about a table. */
 static List *
-query_oids(const char *query, Oid type, Datum argument)
+query_oids(const char *query, Oid table)
 {
+	Datum		argument = ObjectIdGetDatum(table);
+	Oid			type = OIDOID;
 	List	   *oids = NIL;
 
 	if (SPI_execute_with_args(query, 1, &type, &argument, NULL, true, 0) != SPI_OK_SELECT)
@@ -208,8 +215,7 @@ query_oids(const char *query, Oid type, Datum argument)
 static bool
 has_other_partitions(List *items, const RaftSnapshotItem *item)
 {
-	List	   *partitions = query_oids("SELECT relid FROM pg_partition_tree($1)",
-										REGCLASSOID, ObjectIdGetDatum(item->oid));
+	List	   *partitions = query_oids("SELECT relid FROM pg_partition_tree($1)", item->oid);
 	ListCell   *cell;
 
 	foreach(cell, partitions)
@@ -233,7 +239,7 @@ has_other_partitions(List *items, const RaftSnapshotItem *item)
 static void
 replace_with_tied(List *items, RaftSnapshotItem *item)
 {
-	List	   *tied = query_oids(TIED_TABLES, OIDOID, ObjectIdGetDatum(item->oid));
+	List	   *tied = query_oids(TIED_TABLES, item->oid);
 	ListCell   *cell;
 
 	foreach(cell, tied)
@@ -244,78 +250,20 @@ replace_with_tied(List *items, RaftSnapshotItem *item)
 	}
 }
 
-/* The schema in which this item is; NULL if that is not replicated. */
-static RaftSnapshotItem *
-find_schema(List *items, const RaftSnapshotItem *item)
-{
-	ListCell   *cell;
-
-	foreach(cell, items)
-	{
-		RaftSnapshotItem *schema = lfirst(cell);
-
-		if (schema->is_schema && strcmp(schema->schema, item->schema) == 0)
-			return schema;
-	}
-	return NULL;
-}
-
-/* If a table in a replicated schema differs, so may everything else there. */
-static void
-replace_schemas(List *items, bool redefine)
-{
-	ListCell   *cell;
-
-	foreach(cell, items)
-	{
-		const RaftSnapshotItem *item = lfirst(cell);
-		RaftSnapshotItem *schema = find_schema(items, item);
-
-		if (schema != NULL && OidIsValid(schema->oid) &&
-			(redefine || (raft_item_is_table(item) && (!OidIsValid(item->oid) || item->is_other))))
-			replace(schema);
-	}
-	foreach(cell, items)
-	{
-		RaftSnapshotItem *item = lfirst(cell);
-		const RaftSnapshotItem *schema = find_schema(items, item);
-
-		item->is_inside = !item->is_schema && schema != NULL && !OidIsValid(schema->oid);
-		if (item->is_inside && item->is_sequence)
-			item->oid = InvalidOid;
-	}
-}
-
-/* The schemas of everything that a table needs, for example for its columns and triggers. */
-#define NEEDED_SCHEMAS \
-	"SELECT n.oid FROM pg_depend d, pg_identify_object(d.refclassid, d.refobjid, 0) i" \
-	" JOIN pg_namespace n ON n.nspname = i.schema" \
-	" WHERE d.refobjid >= " CppAsString2(FirstNormalObjectId) \
-	"  AND (d.classid, d.objid) IN (SELECT 'pg_class'::regclass, $1" \
-	"   UNION ALL SELECT o.classid, o.objid FROM pg_depend o" \
-	"   WHERE o.refclassid = 'pg_class'::regclass AND o.refobjid = $1 AND o.deptype <> 'n')"
-
-/* Does this table need anything in a schema that is replaced? */
 static bool
-needs_replaced(List *items, const RaftSnapshotItem *item)
+differs(List *items, const RaftSnapshotItem *item)
 {
-	List	   *schemas = query_oids(NEEDED_SCHEMAS, OIDOID, ObjectIdGetDatum(item->oid));
-	ListCell   *cell;
-
-	foreach(cell, items)
-	{
-		const RaftSnapshotItem *schema = lfirst(cell);
-
-		if (schema->is_schema && OidIsValid(schema->replaced) &&
-			list_member_oid(schemas, schema->replaced))
-			return true;
-	}
-	return false;
+	return item->kind != RAFT_ITEM_SEQUENCE && OidIsValid(item->oid) &&
+		(!is_defined_alike(item) ||
+		 (item->kind == RAFT_ITEM_PARTITIONED && !raft_replicates_database() &&
+		  has_other_partitions(items, item)));
 }
 
-void
+bool
 raft_contents_compare(List *items, bool redefine)
 {
+	bool		is_database = raft_replicates_database();
+	bool		is_alike = !redefine;
 	ListCell   *cell;
 
 	foreach(cell, items)
@@ -325,18 +273,17 @@ raft_contents_compare(List *items, bool redefine)
 	{
 		RaftSnapshotItem *item = lfirst(cell);
 
-		item->is_other = raft_item_is_table(item) && OidIsValid(item->oid) &&
-			(!is_defined_alike(item, redefine) ||
-			 (!item->has_rows && has_other_partitions(items, item)));
+		if ((item->is_own || !redefine) && differs(items, item))
+			replace_with_tied(items, item);
+		is_alike &= OidIsValid(item->oid);
 	}
-	replace_schemas(items, redefine);
-	foreach(cell, items)
+	SPI_finish();
+	foreach(cell, is_database && !is_alike ? items : NIL)
 	{
 		RaftSnapshotItem *item = lfirst(cell);
 
-		if (raft_item_is_table(item) && OidIsValid(item->oid) &&
-			(item->is_other || item->is_inside || needs_replaced(items, item)))
-			replace_with_tied(items, item);
+		if (!item->is_own)
+			item->oid = InvalidOid;
 	}
-	SPI_finish();
+	return is_alike;
 }

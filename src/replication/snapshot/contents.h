@@ -1,7 +1,7 @@
 /*-------------------------------------------------------------------------
  *
  * contents.h
- *	  The schemas, tables and sequences of a snapshot, compared with those of this node.
+ *	  The items of a snapshot, compared with those of this node.
  *
  *-------------------------------------------------------------------------
  */
@@ -12,15 +12,21 @@
 
 #include "nodes/pg_list.h"
 
-/* A replicated schema, a table or a sequence, as described by the source. */
+typedef enum RaftItemKind
+{
+	RAFT_ITEM_TABLE,
+	RAFT_ITEM_PARTITIONED,		/* has no rows: its partitions are separate items */
+	RAFT_ITEM_MATERIALIZED,		/* a materialized view that is populated */
+	RAFT_ITEM_SEQUENCE
+} RaftItemKind;
+
+/* A relation whose rows or position a snapshot contains, as described by the source. */
 typedef struct RaftSnapshotItem
 {
-	bool		is_schema;		/* its tables and sequences are separate items, which follow it */
-	bool		is_sequence;
-	bool		has_rows;		/* false if partitioned: partitions are separate items */
-	bool		is_own;			/* belongs to the extension */
+	RaftItemKind kind;
+	bool		is_own;			/* belongs to raft_pg */
 	char	   *schema;
-	char	   *name;			/* of a schema: "" */
+	char	   *name;
 	char	   *qualified;		/* schema and name, quoted if necessary */
 	char	   *shape;			/* raft.describe_table(); of a sequence: its options */
 	char	   *rules;
@@ -30,16 +36,20 @@ typedef struct RaftSnapshotItem
 	char	   *position;		/* of a sequence: the last two arguments of setval() */
 
 	Oid			oid;			/* OID on this node; InvalidOid: must be created */
-	bool		is_other;		/* a table whose definition differs on this node */
-	bool		is_new;			/* created in this transaction, without indexes */
 	Oid			replaced;		/* the one on this node that it replaces; InvalidOid: none */
-	bool		is_inside;		/* created and replaced together with its schema */
+	bool		is_new;			/* created in this transaction */
 } RaftSnapshotItem;
 
 static inline bool
 raft_item_is_table(const RaftSnapshotItem *item)
 {
-	return !item->is_schema && !item->is_sequence;
+	return item->kind == RAFT_ITEM_TABLE || item->kind == RAFT_ITEM_PARTITIONED;
+}
+
+static inline bool
+raft_item_has_rows(const RaftSnapshotItem *item)
+{
+	return item->kind == RAFT_ITEM_TABLE || item->kind == RAFT_ITEM_MATERIALIZED;
 }
 
 /* Gets the items from the source, in its current transaction.  Raises an error if it lacks one. */
@@ -49,13 +59,12 @@ extern List *raft_contents_read(void);
 extern bool raft_contents_equal(List *items, List *others);
 
 /*
- * Finds each item on this node.  One that is missing will be created; one whose definition differs,
- * replaced.  redefine: this node may have missed DDL, so replace schemas even if their tables
- * match.
+ * Finds each item on this node.  Returns false if any must be created, because it is missing or has
+ * another definition.  In a replicated database that means all of them, and so does "redefine".
  */
-extern void raft_contents_compare(List *items, bool redefine);
+extern bool raft_contents_compare(List *items, bool redefine);
 
-/* Returns the local object of this name; InvalidOid if there is none. */
+/* Returns the local relation of this name; InvalidOid if there is none. */
 extern Oid	raft_item_find(const RaftSnapshotItem *item);
 
 #endif							/* RAFT_SNAPSHOT_CONTENTS_H */

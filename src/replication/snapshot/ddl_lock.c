@@ -137,6 +137,12 @@ raft_ddl_protect_rows(Oid table)
 	hold(DDL_ROWS, table, SNAPSHOT_MODE);
 }
 
+void
+raft_ddl_exclude(void)
+{
+	hold(DDL_RUNNING, InvalidOid, SNAPSHOT_MODE);
+}
+
 /* --- what a statement conflicts with --- */
 
 /* Returns the relations that are dropped or lose a part (RangeVar); NIL for other objects. */
@@ -195,6 +201,10 @@ locked_relations(Node *node)
 			return ((LockStmt *) node)->relations;
 		case T_CreateStmt:
 			return ((CreateStmt *) node)->partbound ? ((CreateStmt *) node)->inhRelations : NIL;
+		case T_RefreshMatViewStmt:
+			if (((RefreshMatViewStmt *) node)->concurrent)
+				return NIL;
+			return list_make1(((RefreshMatViewStmt *) node)->relation);
 		case T_TruncateStmt:
 			return ((TruncateStmt *) node)->relations;
 		case T_DropStmt:
@@ -227,8 +237,12 @@ reaches_any_table(Node *node)
 		case T_RenameStmt:
 			return ((RenameStmt *) node)->renameType == OBJECT_SCHEMA;
 		case T_DropStmt:
-			return ((DropStmt *) node)->behavior == DROP_CASCADE &&
-				dropped_relations((DropStmt *) node) == NIL;
+			return ((DropStmt *) node)->removeType == OBJECT_EXTENSION ||
+				(((DropStmt *) node)->behavior == DROP_CASCADE &&
+				 dropped_relations((DropStmt *) node) == NIL);
+		case T_AlterObjectSchemaStmt:
+			return ((AlterObjectSchemaStmt *) node)->objectType == OBJECT_EXTENSION;
+		case T_AlterExtensionStmt:
 		case T_DropOwnedStmt:
 		case T_ReassignOwnedStmt:
 		case T_RaftClusterStmt:

@@ -27,4 +27,7 @@ extern void raft_ddl_resume(void);
 /* This transaction will read the table's rows; DDL that conflicts with that waits for its end. */
 extern void raft_ddl_protect_rows(Oid table);
 
+/* On the node that installs a snapshot: waits for transactions with DDL, and keeps new ones out. */
+extern void raft_ddl_exclude(void);
+
 #endif							/* RAFT_SNAPSHOT_DDL_LOCK_H */

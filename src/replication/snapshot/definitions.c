@@ -1,427 +1,180 @@
 /*-------------------------------------------------------------------------
  *
  * definitions.c
- *	  Gets the definitions of tables from the source, with pg_dump.
+ *	  Executes the source's definitions on this node.
  *
- * pg_dump knows best how to write a table and all that belongs to it as SQL, in the right order.
- * It runs as a child of the snapshot worker, with the MVCC snapshot of our session on the source.
+ * A script of pg_dump is meant for psql and an empty database.  We split it where the rows belong,
+ * and change the few statements that would not give the source's state here.
  *
  *-------------------------------------------------------------------------
  */
 #include "raft_pg.h"
 
-#include <fcntl.h>
-#include <signal.h>
-#include <spawn.h>
-#include <sys/wait.h>
-#include <unistd.h>
-
-#include "access/xact.h"
-#include "catalog/namespace.h"
+#include "commands/tablespace.h"
 #include "commands/trigger.h"
 #include "executor/spi.h"
-#include "lib/stringinfo.h"
 #include "miscadmin.h"
 #include "replication/snapshot/definitions.h"
 #include "replication/snapshot/remote.h"
-#include "server/net/peer.h"
-#include "storage/fd.h"
-#include "storage/ipc.h"
-#include "storage/latch.h"
+#include "server/catalog/node.h"
 #include "tcop/tcopprot.h"
 #include "util/assert.h"
 #include "util/privileges.h"
-#include "utils/acl.h"
 #include "utils/builtins.h"
-#include "utils/resowner.h"
+#include "utils/guc.h"
 
-#define PIECE_BYTES		8192
+static bool is_executing = false;
 
-/* Read only the beginning of its error messages. */
-#define ERROR_BYTES		1024
+/* --- reading a script --- */
 
-/* While it is silent, ask this often whether it waits for a lock. */
-#define LOCK_CHECK_MS	100
-
-#define WAITS_FOR_LOCK \
-	"SELECT pg_stat_clear_snapshot(); SELECT EXISTS (SELECT FROM pg_stat_activity" \
-	" WHERE datname = current_database() AND usename = session_user" \
-	" AND application_name = '" RAFT_APPLICATION_NAME "pg_dump' AND wait_event_type = 'Lock')"
-
-extern char **environ;
-
-static pid_t child = 0;			/* 0 = none */
-
-/* --- the child --- */
-
-/* Ends the child after an error, or if the snapshot worker ends.  It cancels its query first. */
-static void
-end_child(int code, Datum output)
+/* Returns the constraint that a statement of pg_dump adds to a table; NULL if it adds none. */
+static Constraint *
+added_constraint(Node *statement)
 {
-	close(DatumGetInt32(output));
-	kill(child, SIGTERM);
-	while (waitpid(-1, NULL, WNOHANG) > 0)	/* earlier ones; this one may hang on the network */
-		;
-	child = 0;
+	AlterTableCmd *command;
+
+	if (!IsA(statement, AlterTableStmt))
+		return NULL;
+	command = linitial_node(AlterTableCmd, ((AlterTableStmt *) statement)->cmds);
+	return command->subtype == AT_AddConstraint ? castNode(Constraint, command->def) : NULL;
 }
 
-static char *
-program_path(void)
-{
-	char	   *path = pstrdup(my_exec_path);
-
-	get_parent_directory(path);
-	path = psprintf("%s/pg_dump", path);
-	if (access(path, X_OK) != 0)
-		ereport(ERROR,
-				(errcode_for_file_access(),
-				 errmsg("could not execute \"%s\": %m", path),
-				 errdetail("It is needed to create tables that are missing on this node."),
-				 errhint("Install the client programs of PostgreSQL in the same directory as the server.")));
-	return path;
-}
-
-static char **
-program_arguments(char *path, const char *conninfo, const char *snapshot, List *selection,
-				  const char *section)
-{
-	char	  **arguments = palloc0(sizeof(char *) * (12 + list_length(selection)));
-	int			n = 0;
-	ListCell   *cell;
-
-	arguments[n++] = path;
-	arguments[n++] = psprintf("--dbname=%s", raft_conninfo_for_program(conninfo, "pg_dump"));
-	arguments[n++] = psprintf("--snapshot=%s", snapshot);
-	arguments[n++] = psprintf("--section=%s", section);
-	arguments[n++] = "--no-password";
-	arguments[n++] = "--no-publications";
-	arguments[n++] = "--no-subscriptions";
-	arguments[n++] = "--no-security-labels";
-	arguments[n++] = "--no-tablespaces";
-	arguments[n++] = "-B";		/* without large objects; the long option has been renamed */
-	if (selection != NIL)		/* grants.c covers all that a selection can contain */
-		arguments[n++] = "--no-privileges";
-	foreach(cell, selection)
-		arguments[n++] = lfirst(cell);
-	return arguments;
-}
-
-static void
-start_child(char **arguments, int output, int errors)
-{
-	posix_spawn_file_actions_t files;
-	posix_spawnattr_t attributes;
-	sigset_t	none;
-	int			result;
-
-	sigemptyset(&none);
-	posix_spawnattr_init(&attributes);
-	posix_spawnattr_setsigmask(&attributes, &none);
-	posix_spawnattr_setflags(&attributes, POSIX_SPAWN_SETSIGMASK);
-	posix_spawn_file_actions_init(&files);
-	posix_spawn_file_actions_addopen(&files, STDIN_FILENO, "/dev/null", O_RDONLY, 0);
-	posix_spawn_file_actions_adddup2(&files, output, STDOUT_FILENO);
-	posix_spawn_file_actions_adddup2(&files, errors, STDERR_FILENO);
-	result = posix_spawn(&child, arguments[0], &files, &attributes, arguments, environ);
-	posix_spawn_file_actions_destroy(&files);
-	posix_spawnattr_destroy(&attributes);
-	if (result != 0)
-	{
-		child = 0;
-		errno = result;
-		ereport(ERROR,
-				(errcode_for_file_access(),
-				 errmsg("could not execute \"%s\": %m", arguments[0])));
-	}
-}
-
-/*
- * Waits a while for something to read; returns false if there is nothing yet.
- *
- * The session that blocks pg_dump may be waiting for our other session, and the source cannot see
- * that deadlock.  pg_dump's own timeout does not cover all of its locks.
- */
+/* Indexes are built faster at once, and rows may violate a domain's constraint that is NOT VALID. */
 static bool
-wait_for_output(int output, RaftTime deadline)
+must_follow_rows(Node *statement)
 {
-	uint32		wait_event = raft_wait_event_new("RaftSnapshotDefinitions");
-	int			events = WL_LATCH_SET | WL_EXIT_ON_PM_DEATH | WL_SOCKET_READABLE | WL_TIMEOUT;
-	int			occurred = WaitLatchOrSocket(MyLatch, events, output, LOCK_CHECK_MS, wait_event);
-	bool		is_silent = (occurred & WL_SOCKET_READABLE) == 0;
+	const Constraint *constraint = added_constraint(statement);
 
-	raft_assert(INTERRUPTS_CAN_BE_PROCESSED());
-	if (is_silent && raft_remote_is_true(WAITS_FOR_LOCK))
-		ereport(ERROR,
-				(errcode(ERRCODE_LOCK_NOT_AVAILABLE),
-				 errmsg("pg_dump could not obtain a lock on the source")));
-	if (is_silent && raft_remaining_ms(deadline) == 0)
-		ereport(ERROR,
-				(errcode(ERRCODE_CONNECTION_FAILURE),
-				 errmsg("pg_dump has written nothing for %d ms", raft_snapshot_timeout_ms),
-				 errdetail("It reads the definitions of the tables from the source."),
-				 errhint("Check what its session on the source is waiting for, or increase \"raft_pg.snapshot_timeout\".")));
-	if (occurred & WL_LATCH_SET)
-		ResetLatch(MyLatch);
-	CHECK_FOR_INTERRUPTS();
-	return !is_silent;
+	if (constraint != NULL)
+		return constraint->contype != CONSTR_CHECK && constraint->contype != CONSTR_NOTNULL;
+	return IsA(statement, IndexStmt) || IsA(statement, AlterDomainStmt);
 }
 
-/* Reads until the child closes its end. */
-static void
-read_output(int output, StringInfo text)
+/* Subscribers of this node must learn that the rows are replaced. */
+static bool
+must_precede_rows(Node *statement)
 {
-	RaftTime	deadline = raft_deadline_in(raft_snapshot_timeout_ms);
-	ssize_t		size = 1;
-
-	while (size != 0)
-	{
-		if (!wait_for_output(output, deadline))
-			continue;
-		enlargeStringInfo(text, PIECE_BYTES);
-		size = read(output, text->data + text->len, PIECE_BYTES);
-		if (size < 0 && errno != EINTR)
-			ereport(ERROR,
-					(errcode_for_file_access(),
-					 errmsg("could not read from a pipe: %m")));
-		text->len += Max(size, 0);
-		text->data[text->len] = '\0';
-		deadline = raft_deadline_in(raft_snapshot_timeout_ms);
-	}
-}
-
-/* Waits until the child exits.  It has closed its output, so this does not take long. */
-static void
-check_exit(const char *path, int errors)
-{
-	char		text[ERROR_BYTES + 1];
-	ssize_t		size = pread(errors, text, ERROR_BYTES, 0);
-	int			status = 0;
-
-	while (waitpid(child, &status, 0) < 0 && errno == EINTR)
-		;
-	child = 0;
-	if (status == 0)
-		return;
-	text[Max(size, 0)] = '\0';
-	ereport(ERROR,
-			(errcode(ERRCODE_OBJECT_NOT_IN_PREREQUISITE_STATE),
-			 errmsg("could not read the definitions of the tables"),
-			 errdetail_internal("%s", text[0] != '\0' ? pchomp(text) : wait_result_to_str(status)),
-			 errcontext("\"%s\"", path)));
+	return IsA(statement, CreatePublicationStmt) || IsA(statement, AlterPublicationStmt);
 }
 
 static char *
-run(char **arguments)
+with_version(const char *text, const char *extension)
 {
-	File		errors = OpenTemporaryFile(false);
-	StringInfoData text;
-	int			ends[2];
+	PGresult   *row = raft_remote_query(psprintf(
+		"SELECT quote_literal(extversion) FROM pg_extension WHERE extname = %s",
+		quote_literal_cstr(extension)));
+	char	   *statement = psprintf("%s VERSION %s", text, raft_remote_value(row, 0, 0));
 
-	if (pipe2(ends, O_CLOEXEC) != 0)
-		ereport(ERROR,
-				(errcode_for_file_access(),
-				 errmsg("could not create a pipe: %m")));
-	initStringInfo(&text);
-	start_child(arguments, ends[1], FileGetRawDesc(errors));
-	close(ends[1]);
-	PG_ENSURE_ERROR_CLEANUP(end_child, Int32GetDatum(ends[0]));
-	{
-		read_output(ends[0], &text);
-	}
-	PG_END_ENSURE_ERROR_CLEANUP(end_child, Int32GetDatum(ends[0]));
-	close(ends[0]);
-	check_exit(arguments[0], FileGetRawDesc(errors));
-	FileClose(errors);
-	return text.data;
+	PQclear(row);
+	return statement;
 }
 
-/* --- the scripts --- */
+static bool
+names_missing_tablespace(VariableSetStmt *set)
+{
+	return set->kind == VAR_SET_VALUE && strcmp(set->name, "default_tablespace") == 0 &&
+		!OidIsValid(get_tablespace_oid(ExtractSetVariableArgs(set), true));
+}
 
-/* Returns the first line that is neither empty nor a comment. */
+/* Returns what to execute for a statement of pg_dump; NULL for nothing. */
 static char *
-first_command(char *script)
+adapt(Node *statement, char *text)
 {
-	while (*script == '\n' || strncmp(script, "--", 2) == 0)
+	switch (nodeTag(statement))
 	{
-		char	   *end = strchr(script, '\n');
-
-		if (end == NULL)
-			break;
-		script = end + 1;
+		case T_SelectStmt:		/* sets search_path, and we have our own */
+		case T_CreateSchemaStmt:	/* see missing.c */
+		case T_CreateUserMappingStmt:	/* likewise */
+			return NULL;
+		case T_CreateExtensionStmt:
+			return with_version(text, ((CreateExtensionStmt *) statement)->extname);
+		case T_VariableSetStmt:
+			return names_missing_tablespace((VariableSetStmt *) statement) ?
+				"SET default_tablespace = ''" : text;
+		default:
+			return text;
 	}
-	return script;
-}
-
-/*
- * Recent minor versions bracket a script with the psql commands \restrict and \unrestrict, with the
- * same key.  A similar line in between can be part of a string, which must stay intact.
- */
-static void
-blank_out_meta_commands(char *script)
-{
-	char	   *begin = first_command(script);
-	char	   *end = strchr(begin, '\n');
-	char	   *line;
-
-	if (end == NULL || strncmp(begin, "\\restrict ", 10) != 0)
-		return;
-	line = psprintf("\n\\un%.*s\n", (int) (end - begin - 1), begin + 1);
-	memset(begin, ' ', end - begin);
-	begin = strstr(end, line);
-	if (begin != NULL)
-		memset(begin + 1, ' ', strlen(line) - 2);
-}
-
-static char *
-read_section(char *path, const char *conninfo, const char *snapshot, List *selection,
-			 const char *section)
-{
-	char	   *script = run(program_arguments(path, conninfo, snapshot, selection, section));
-
-	blank_out_meta_commands(script);
-	return script;
 }
 
 void
-raft_definitions_read(const char *conninfo, const char *snapshot, List *selection,
-					  RaftDefinitions *definitions)
+raft_definitions_add(RaftDefinitions *definitions, const char *script)
 {
-	char	   *path = program_path();
-
-	definitions->before = lappend(definitions->before,
-								  read_section(path, conninfo, snapshot, selection, "pre-data"));
-	definitions->after = lappend(definitions->after,
-								 read_section(path, conninfo, snapshot, selection, "post-data"));
-}
-
-static void
-explain_failure(void *arg)
-{
-	errcontext("creating what is missing on this node, as it is on the source");
-	if (geterrcode() == ERRCODE_UNDEFINED_OBJECT)
-		errhint("Snapshots do not include roles.  Create the missing object on this server as on the source.");
-}
-
-/* An existing schema will do.  A script's only SELECT sets search_path, and we have our own. */
-static bool
-is_needed(const Node *statement)
-{
-	if (IsA(statement, CreateSchemaStmt))
-		return !OidIsValid(get_namespace_oid(((const CreateSchemaStmt *) statement)->schemaname,
-											 true));
-	return !IsA(statement, SelectStmt);
-}
-
-static void
-execute(const char *statement)
-{
-	raft_assert(SessionReplicationRole == SESSION_REPLICATION_ROLE_REPLICA);
-	raft_restrict_functions(true);
-	SPI_connect();
-	if (SPI_execute(statement, false, 0) < 0)
-		elog(ERROR, "could not execute the definitions: %s", SPI_result_code_string(SPI_result));
-	SPI_finish();
-	raft_restrict_functions(false);
-}
-
-/*
- * Returns the statements of a script that are needed.  pg_dump changes the session's user for what
- * others than the owner have granted.  A worker cannot reset that, so grants.c does those.
- */
-static List *
-parse(const char *script)
-{
-	List	   *statements = NIL;
-	bool		as_grantor = false;
+	bool		is_after = false;
 	ListCell   *cell;
 
 	foreach(cell, pg_parse_query(script))
 	{
 		const RawStmt *raw = lfirst_node(RawStmt, cell);
-		const char *begin = script + raw->stmt_location;
-		const VariableSetStmt *set = (const VariableSetStmt *) raw->stmt;
+		char	   *text = adapt(raw->stmt, pnstrdup(script + raw->stmt_location, raw->stmt_len));
 
-		/* if this waited for its role, a function would pass for a superuser's meanwhile */
-		if (IsA(raw->stmt, AlterOwnerStmt))
-			(void) get_rolespec_oid(((AlterOwnerStmt *) raw->stmt)->newowner, false);
-		if (IsA(raw->stmt, VariableSetStmt) && set->name != NULL &&
-			strcmp(set->name, "session_authorization") == 0)
-			as_grantor = set->kind == VAR_SET_VALUE;
-		else if (!as_grantor && is_needed(raw->stmt))
-			statements = lappend(statements, pnstrdup(begin, raw->stmt_len > 0 ?
-													  (Size) raw->stmt_len : strlen(begin)));
+		is_after |= must_follow_rows(raw->stmt);
+		if (text != NULL && is_after && !must_precede_rows(raw->stmt))
+			definitions->after = lappend(definitions->after, text);
+		else if (text != NULL)
+			definitions->before = lappend(definitions->before, text);
 	}
-	return statements;
 }
 
-/* Returns false if it has had no effect because something else does not exist yet. */
-static bool
-try_to_execute(const char *statement)
+/* --- executing --- */
+
+static void
+explain_failure(void *includes_roles)
 {
-	ResourceOwner owner = CurrentResourceOwner;
-	MemoryContext context = CurrentMemoryContext;
-	volatile bool done = true;
-
-	BeginInternalSubTransaction(NULL);
-	PG_TRY();
-	{
-		execute(statement);
-		ReleaseCurrentSubTransaction();
-	}
-	PG_CATCH();
-	{
-		int			code = geterrcode();
-
-		if (ERRCODE_TO_CATEGORY(code) != ERRCODE_SYNTAX_ERROR_OR_ACCESS_RULE_VIOLATION ||
-			code == ERRCODE_INSUFFICIENT_PRIVILEGE)
-			PG_RE_THROW();
-		MemoryContextSwitchTo(context);
-		FlushErrorState();
-		RollbackAndReleaseCurrentSubTransaction();
-		done = false;
-	}
-	PG_END_TRY();
-	MemoryContextSwitchTo(context);
-	CurrentResourceOwner = owner;
-	return done;
+	errcontext("creating what is missing on this node, as it is on the source");
+	if (geterrcode() == ERRCODE_UNDEFINED_OBJECT && !*(bool *) includes_roles)
+		errhint("Snapshots do not include roles.  Create the missing object on this server as on the source.");
 }
 
-/* Each script is ordered, but not against the others.  Returns the statements that must wait. */
-static List *
-execute_possible(List *statements)
+/* An error ends the process, so nothing needs to be reset after one. */
+static void
+execute(const char *statement)
 {
-	List	   *waiting = NIL;
-	ListCell   *cell;
-
-	foreach(cell, statements)
-	{
-		if (!try_to_execute(lfirst(cell)))
-			waiting = lappend(waiting, lfirst(cell));
-		CHECK_FOR_INTERRUPTS();
-	}
-	return waiting;
+	raft_assert(SessionReplicationRole == SESSION_REPLICATION_ROLE_REPLICA);
+	raft_restrict_functions(true);
+	is_executing = true;
+	SPI_connect();
+	if (SPI_execute(statement, false, 0) < 0)
+		elog(ERROR, "could not execute the definitions: %s", SPI_result_code_string(SPI_result));
+	SPI_finish();
+	is_executing = false;
+	raft_restrict_functions(false);
 }
 
 void
-raft_definitions_execute(List *scripts)
+raft_definitions_execute(List *statements)
 {
-	ErrorContextCallback callback = {error_context_stack, explain_failure, NULL};
-	List	   *statements = NIL;
-	int			before = 0;
+	bool		includes_roles = raft_replicates_database();
+	ErrorContextCallback callback = {error_context_stack, explain_failure, &includes_roles};
 	ListCell   *cell;
 
 	error_context_stack = &callback;
-	foreach(cell, scripts)
-		statements = list_concat(statements, parse(lfirst(cell)));
-	while (list_length(scripts) > 1 && list_length(statements) != before)
-	{
-		before = list_length(statements);
-		statements = execute_possible(statements);
-	}
 	foreach(cell, statements)
 	{
 		execute(lfirst(cell));
 		CHECK_FOR_INTERRUPTS();
 	}
 	error_context_stack = callback.previous;
+}
+
+/*
+ * PostgreSQL fires no event trigger for a subcommand, not even one that is enabled ALWAYS.
+ *
+ * With all rows of the source, a foreign key holds here as well or as badly as it does there.  A
+ * check would only take time, and refuse rows that were loaded there with triggers disabled.
+ */
+void
+raft_definitions_utility(const RaftUtility *call)
+{
+	RaftUtility changed = *call;
+	const Constraint *constraint =
+		is_executing ? added_constraint(call->planned->utilityStmt) : NULL;
+
+	if (is_executing)
+		changed.context = PROCESS_UTILITY_SUBCOMMAND;
+	if (constraint != NULL && constraint->contype == CONSTR_FOREIGN && raft_replicates_database())
+	{
+		changed.planned = (PlannedStmt *) copyObjectImpl(call->planned);
+		added_constraint(changed.planned->utilityStmt)->skip_validation = true;
+	}
+	raft_utility_next(&changed);
 }

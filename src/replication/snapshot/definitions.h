@@ -1,7 +1,7 @@
 /*-------------------------------------------------------------------------
  *
  * definitions.h
- *	  Gets the definitions of tables from the source, with pg_dump.
+ *	  Executes the source's definitions on this node.
  *
  *-------------------------------------------------------------------------
  */
@@ -11,22 +11,24 @@
 #include "raft_pg.h"
 
 #include "nodes/pg_list.h"
+#include "util/utility.h"
 
-/* Lists of scripts: what must exist before the rows are copied, and what is better done after. */
+/* Lists of SQL texts, in the order in which they are executed. */
 typedef struct RaftDefinitions
 {
-	List	   *before;
-	List	   *after;
+	bool		is_whole;		/* they cover the whole database, and not single tables */
+	List	   *schemas;
+	List	   *before;			/* what must exist before the rows are copied */
+	List	   *after;			/* what is better done afterwards, such as indexes */
 } RaftDefinitions;
 
-/*
- * Adds definitions, read with this connection string and exported MVCC snapshot.  selection: the
- * pg_dump arguments that select objects; NIL = the whole database.
- */
-extern void raft_definitions_read(const char *conninfo, const char *snapshot, List *selection,
-								  RaftDefinitions *definitions);
+/* Adds the statements of a script of pg_dump.  Asks the source for what pg_dump leaves out. */
+extern void raft_definitions_add(RaftDefinitions *definitions, const char *script);
 
-/* Executes such scripts in the current transaction.  They may need objects of each other. */
-extern void raft_definitions_execute(List *scripts);
+/* Executes SQL texts in the current transaction.  No trigger or event trigger fires. */
+extern void raft_definitions_execute(List *statements);
+
+/* For hooks.c. */
+extern void raft_definitions_utility(const RaftUtility *call);
 
 #endif							/* RAFT_SNAPSHOT_DEFINITIONS_H */

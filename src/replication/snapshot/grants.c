@@ -4,9 +4,9 @@
  *	  Gives objects the source's owners, privileges and default privileges.
  *
  * pg_dump assumes that each object is new, and begins with the built-in privileges.  Here some
- * objects stay, and this node's default privileges apply to the others.  So both nodes list what
- * they have, and we store the source's ACL wherever ours differs.  GRANT and REVOKE could not
- * reproduce the grantor.
+ * objects stay, and this node's default privileges apply to the others.  Nor does it know the
+ * owners of extensions and of their members.  So both nodes list what they have, and we store the
+ * source's ACL wherever ours differs.  GRANT and REVOKE could not reproduce the grantor.
  *
  *-------------------------------------------------------------------------
  */
@@ -19,6 +19,7 @@
 #include "catalog/dependency.h"
 #include "catalog/indexing.h"
 #include "catalog/objectaddress.h"
+#include "catalog/pg_extension.h"
 #include "catalog/pg_type.h"
 #include "executor/spi.h"
 #include "replication/snapshot/definitions.h"
@@ -28,6 +29,7 @@
 #include "utils/acl.h"
 #include "utils/array.h"
 #include "utils/builtins.h"
+#include "utils/guc.h"
 #include "utils/rel.h"
 #include "utils/syscache.h"
 
@@ -35,50 +37,67 @@
 struct RaftGrants
 {
 	char	   *objects;		/* of the source */
-	char	   *defaults;		/* likewise */
-	char	   *existing;		/* the objects that this node had before */
+	char	   *defaults;		/* likewise; NULL: ours stay */
+	char	   *existing;		/* the objects of this node that stay as they are */
 };
 
-#define REPLICATED_SCHEMAS \
-	"SELECT n.oid FROM pg_namespace n JOIN " RAFT_SCHEMA ".tables t" \
-	" ON t.schema_name = n.nspname AND t.table_name = ''"
+/* Columns: class, id, sub, kind, name, schema, owner, acl. */
+#define ALL_OF(catalog, kind, name, schema, owner, acl) \
+	" UNION ALL SELECT tableoid, oid, 0, '" kind "', " name ", " schema ", " owner ", " acl \
+	" FROM " catalog
+#define OWNED(catalog, kind, prefix) \
+	ALL_OF(catalog, kind, prefix "name", prefix "namespace", prefix "owner", "NULL")
+#define GRANTED(catalog, kind, prefix, schema) \
+	ALL_OF(catalog, kind, prefix "name", schema, prefix "owner", prefix "acl")
+#define HAS_PRIVILEGES		" WHERE relkind NOT IN ('c', 'i', 'I', 't')"
+
+#define CATALOGS \
+	"SELECT c.tableoid, c.oid, attnum, 'COLUMN', attname, relnamespace, relowner, attacl" \
+	" FROM pg_class c JOIN pg_attribute ON attrelid = c.oid AND NOT attisdropped" HAS_PRIVILEGES \
+	GRANTED("pg_class" HAS_PRIVILEGES, "TABLE", "rel", "relnamespace") \
+	GRANTED("pg_proc", "ROUTINE", "pro", "pronamespace") \
+	GRANTED("pg_type WHERE typarray <> 0", "TYPE", "typ", "typnamespace") \
+	GRANTED("pg_namespace", "SCHEMA", "nsp", "oid") \
+	GRANTED("pg_language", "LANGUAGE", "lan", "0") \
+	GRANTED("pg_foreign_data_wrapper", "FOREIGN DATA WRAPPER", "fdw", "0") \
+	GRANTED("pg_foreign_server", "SERVER", "srv", "0") \
+	OWNED("pg_collation", "COLLATION", "coll") \
+	OWNED("pg_conversion", "CONVERSION", "con") \
+	OWNED("pg_operator", "OPERATOR", "opr") \
+	OWNED("pg_opclass", "OPERATOR CLASS", "opc") \
+	OWNED("pg_opfamily", "OPERATOR FAMILY", "opf") \
+	OWNED("pg_statistic_ext", "STATISTICS", "stx") \
+	OWNED("pg_ts_config", "TEXT SEARCH CONFIGURATION", "cfg") \
+	OWNED("pg_ts_dict", "TEXT SEARCH DICTIONARY", "dict") \
+	ALL_OF("pg_extension WHERE extname <> '" RAFT_EXTENSION "'", "EXTENSION", "extname", "0", \
+		   "extowner", "NULL")
 
 /*
- * What has privileges, or an owner and can outlast a snapshot, except what belongs to extensions.
- * "whole" is the relation or type of which it is a part.
+ * The objects that have an owner or privileges.  "whole" is the object of which one is a part.
+ *
+ * Those of PostgreSQL and raft_pg are "fixed": each server has created its own, and keeps their
+ * owner.  They are many, and nearly all have their initial privileges, so only the others count,
+ * and those for which the condition "wanted" holds.
  */
-#define OBJECTS \
-	"SELECT o.*, (pg_identify_object(class, id, sub)).identity," \
+#define OBJECTS(wanted) \
+	"SELECT o.*, is_fixed, initprivs, (pg_identify_object(class, id, sub)).identity," \
 	" (SELECT max(refobjid) FROM pg_depend WHERE classid = class AND objid = id" \
 	"   AND deptype IN ('a', 'i')) AS whole" \
-	" FROM (SELECT tableoid, oid, 0, 'TABLE', relnamespace, relowner, relacl" \
-	"   FROM pg_class WHERE relkind NOT IN ('c', 'i', 'I', 't')" \
-	"  UNION ALL SELECT c.tableoid, c.oid, attnum, 'COLUMN', relnamespace, relowner, attacl" \
-	"   FROM pg_class c JOIN pg_attribute ON attrelid = c.oid AND NOT attisdropped" \
-	"   WHERE relkind NOT IN ('c', 'i', 'I', 't')" \
-	"  UNION ALL SELECT tableoid, oid, 0, 'ROUTINE', pronamespace, proowner, proacl FROM pg_proc" \
-	"  UNION ALL SELECT tableoid, oid, 0, 'TYPE', typnamespace, typowner, typacl" \
-	"   FROM pg_type WHERE typarray <> 0" \
-	"  UNION ALL SELECT tableoid, oid, 0, 'STATISTICS', stxnamespace, stxowner, NULL" \
-	"   FROM pg_statistic_ext" \
-	"  UNION ALL SELECT tableoid, oid, 0, 'SCHEMA', oid, nspowner, nspacl FROM pg_namespace" \
-	" ) o(class, id, sub, kind, schema, owner, acl)" \
-	" WHERE (id >= " CppAsString2(FirstNormalObjectId) " OR kind = 'SCHEMA')" \
-	"  AND schema IN (SELECT oid FROM pg_namespace WHERE nspname !~ '^pg_')" \
-	"  AND NOT EXISTS (SELECT FROM pg_depend d WHERE classid = class AND objid = id" \
-	"   AND (deptype = 'e' OR (deptype = 'i' AND EXISTS (SELECT FROM pg_depend e" \
-	"    WHERE e.classid = d.refclassid AND e.objid = d.refobjid AND e.deptype = 'e'))))"
+	" FROM (" CATALOGS ") o(class, id, sub, kind, name, schema, owner, acl)" \
+	"  LEFT JOIN pg_namespace n ON n.oid = schema" \
+	"  LEFT JOIN pg_init_privs ON classoid = class AND objoid = id AND objsubid = sub," \
+	"  LATERAL (SELECT coalesce(nspname IN ('pg_catalog', '" RAFT_SCHEMA "')," \
+	"   id < " CppAsString2(FirstNormalObjectId) ")) f(is_fixed)" \
+	" WHERE (nspname ~ '^(pg_(?!catalog$)|information_schema$)') IS NOT TRUE" \
+	"  AND (NOT is_fixed OR acl IS DISTINCT FROM initprivs OR " wanted ")"
 
-/* Those without a schema apply in every schema. */
-#define DEFAULTS \
-	"pg_default_acl d WHERE EXISTS (" REPLICATED_SCHEMAS " WHERE defaclnamespace IN (0, n.oid))"
-
-/* Joins our objects (o) with those of the source (s) that they must equal. */
+/* Pairs our objects (o) with those of the source (s) that they must equal. */
+#define SOURCE \
+	"json_to_recordset($1::json) s(kind text, name name, identity text, owner text, acl text)"
 #define PAIRS \
-	"(" OBJECTS ") o JOIN json_to_recordset($1::json)" \
-	"  s(kind text, identity text, owner text, acl text, replicated boolean)" \
-	" USING (kind, identity) WHERE (s.replicated OR (class, id) NOT IN" \
-	"  (SELECT * FROM json_to_recordset($2::json) e(class oid, id oid)))"
+	"(" OBJECTS("name IN (SELECT s.name FROM " SOURCE ")") ") o" \
+	" LEFT JOIN " SOURCE " USING (kind, identity)" \
+	" WHERE (class, id) NOT IN (SELECT * FROM json_to_recordset($2::json) e(class oid, id oid))"
 
 /* Runs a query here, with the three arrays as parameters.  The caller is connected to SPI. */
 static SPITupleTable *
@@ -87,11 +106,16 @@ query(const RaftGrants *grants, const char *text)
 	Oid			types[] = {TEXTOID, TEXTOID, TEXTOID};
 	Datum		values[] = {CStringGetTextDatum(grants->objects),
 							CStringGetTextDatum(grants->existing),
-	CStringGetTextDatum(grants->defaults)};
+	CStringGetTextDatum(grants->defaults ? grants->defaults : "[]")};
+	int			level = NewGUCNestLevel();
 
+	/* the planner expects a few rows in an array, and there may be many thousands */
+	(void) set_config_option("enable_nestloop", "off", PGC_USERSET, PGC_S_SESSION, GUC_ACTION_SAVE,
+							 true, ERROR, false);
 	if (SPI_execute_with_args(text, lengthof(types), types, values, NULL, false,
 							  0) != SPI_OK_SELECT)
 		elog(ERROR, "could not compare privileges");
+	AtEOXact_GUC(true, level);
 	return SPI_tuptable;
 }
 
@@ -149,28 +173,31 @@ read_array(const char *text)
 	return array;
 }
 
+#define DEFAULTS \
+	"SELECT defaclrole::regrole AS owner, nullif(defaclnamespace, 0)::regnamespace AS schema," \
+	"  CASE defaclobjtype WHEN 'r' THEN 'TABLES' WHEN 'S' THEN 'SEQUENCES'" \
+	"   WHEN 'f' THEN 'FUNCTIONS' WHEN 'T' THEN 'TYPES' WHEN 'n' THEN 'SCHEMAS'" \
+	"   WHEN 'L' THEN 'LARGE OBJECTS' END AS kind, %s AS acl FROM pg_default_acl"
+
 RaftGrants *
-raft_grants_read(void)
+raft_grants_read(bool of_all)
 {
-	RaftGrants *grants = palloc(sizeof(RaftGrants));
+	RaftGrants *grants = palloc0(sizeof(RaftGrants));
 	MemoryContext context = CurrentMemoryContext;
 	SPITupleTable *rows;
 
 	grants->objects = read_array(psprintf(
-		"SELECT kind, identity, owner::regrole, %s AS acl, schema IN (" REPLICATED_SCHEMAS ") OR"
-		"  EXISTS (SELECT FROM pg_trigger WHERE tgrelid IN (id, whole)"
-		"   AND tgfoid = '" RAFT_SCHEMA ".capture()'::regprocedure) AS replicated"
-		" FROM (" OBJECTS ") o", portable("acl")));
-	grants->defaults = read_array(psprintf(
-		"SELECT defaclrole::regrole AS owner, nullif(defaclnamespace, 0)::regnamespace AS schema,"
-		"  CASE defaclobjtype WHEN 'r' THEN 'TABLES' WHEN 'S' THEN 'SEQUENCES'"
-		"   WHEN 'f' THEN 'FUNCTIONS' WHEN 'T' THEN 'TYPES' WHEN 'n' THEN 'SCHEMAS'"
-		"   WHEN 'L' THEN 'LARGE OBJECTS' END AS kind, %s AS acl FROM " DEFAULTS,
-		portable("defaclacl")));
+		"SELECT kind, name, identity, owner::regrole, %s AS acl FROM (" OBJECTS("false") ") o"
+		" WHERE NOT is_fixed OR %s", portable("acl"), of_all ? "true" : "false"));
 	grants->existing = "[]";
+	if (of_all)
+	{
+		grants->defaults = read_array(psprintf(DEFAULTS, portable("defaclacl")));
+		return grants;
+	}
 	SPI_connect();
-	rows = query(grants, "SELECT json_agg(q)"
-				 " FROM (SELECT class, id FROM (" OBJECTS ") o WHERE sub = 0) q");
+	rows = query(grants, "SELECT json_agg(q) FROM (SELECT DISTINCT class, id FROM ("
+				 OBJECTS("false") ") o) q");
 	grants->existing = MemoryContextStrdup(context, SPI_getvalue(rows->vals[0], rows->tupdesc, 1));
 	SPI_finish();
 	return grants;
@@ -178,59 +205,128 @@ raft_grants_read(void)
 
 /* --- applying --- */
 
-/* Replaces an ACL in the catalog; 0 stands for null, the built-in privileges. */
+/* Changes a column of an object's row in its catalog; 0 stands for null. */
 static void
-store_acl(ObjectAddress object, Oid owner, Datum old, Datum new)
+store(ObjectAddress object, int column, Datum value)
 {
 	bool		is_column = object.objectSubId != 0;
-	int			column = is_column ? Anum_pg_attribute_attacl :
-		get_object_attnum_acl(object.classId);
 	Relation	catalog = table_open(is_column ? AttributeRelationId : object.classId,
 									 RowExclusiveLock);
-	bool		null = new == (Datum) 0;
-	Acl		   *acl = null ? NULL : DatumGetAclP(new);
-	Oid		   *old_roles;
-	Oid		   *new_roles;
-	int			n_old = aclmembers(old == (Datum) 0 ? NULL : DatumGetAclP(old), &old_roles);
-	int			n_new;
+	bool		null = value == (Datum) 0;
 	HeapTuple	tuple;
 
-	if (!null && ARR_NDIM(acl) == 0)	/* unlike other empty arrays, an ACL has a dimension */
-		acl = make_empty_acl();
-	new = PointerGetDatum(acl);
-	n_new = aclmembers(acl, &new_roles);
 	if (object.classId == RelationRelationId)	/* VACUUM updates its row in place */
 		LockRelationOid(object.objectId, ShareUpdateExclusiveLock);
 	tuple = is_column ? SearchSysCacheCopyAttNum(object.objectId, (int16) object.objectSubId) :
 		get_catalog_object_by_oid(catalog, get_object_attnum_oid(object.classId), object.objectId);
 	if (!HeapTupleIsValid(tuple))
 		elog(ERROR, "could not find object %u of catalog %u", object.objectId, object.classId);
-	tuple = heap_modify_tuple_by_cols(tuple, RelationGetDescr(catalog), 1, &column, &new, &null);
+	tuple = heap_modify_tuple_by_cols(tuple, RelationGetDescr(catalog), 1, &column, &value, &null);
 	CatalogTupleUpdate(catalog, &tuple->t_self, tuple);
-	updateAclDependencies(object.classId, object.objectId, object.objectSubId, owner,
-						  n_old, old_roles, n_new, new_roles);
 	table_close(catalog, RowExclusiveLock);
 	CommandCounterIncrement();
 }
 
+static Oid
+owner_of(ObjectAddress object)
+{
+	Relation	catalog = table_open(object.classId, AccessShareLock);
+	HeapTuple	tuple = get_catalog_object_by_oid(catalog, get_object_attnum_oid(object.classId),
+												  object.objectId);
+	int			column = get_object_attnum_owner(object.classId);
+	bool		null;
+	Datum		owner = heap_getattr(tuple, column, RelationGetDescr(catalog), &null);
+
+	table_close(catalog, AccessShareLock);
+	return DatumGetObjectId(owner);
+}
+
+/* Returns NULL for null, which stands for the built-in privileges. */
+static Acl *
+acl_in(const SPITupleTable *rows, uint64 row, int column)
+{
+	Datum		value = field(rows, row, column);
+
+	if (value == (Datum) 0)
+		return NULL;
+	/* unlike other empty arrays, an ACL has a dimension */
+	return ARR_NDIM(DatumGetAclP(value)) == 0 ? make_empty_acl() : DatumGetAclP(value);
+}
+
+static void
+store_acl(ObjectAddress object, Oid owner, const Acl *old, const Acl *new)
+{
+	Oid		   *old_roles;
+	Oid		   *new_roles;
+	int			n_old = aclmembers(old, &old_roles);
+	int			n_new = aclmembers(new, &new_roles);
+
+	updateAclDependencies(object.classId, object.objectId, object.objectSubId, owner,
+						  n_old, old_roles, n_new, new_roles);
+	store(object, object.objectSubId != 0 ? Anum_pg_attribute_attacl :
+		  get_object_attnum_acl(object.classId), PointerGetDatum(new));
+}
+
+/* Constructors of ranges belong to each server's first role.  Wholes come before their parts. */
 #define OTHER_OWNERS \
-	"SELECT format('ALTER %s %s OWNER TO %s', kind, identity, s.owner) FROM " PAIRS \
-	" AND sub = 0 AND o.owner::regrole::text <> s.owner"
+	"SELECT class, id, sub, s.owner::regrole," \
+	"  format('ALTER %s %s OWNER TO %s', kind, identity, s.owner) FROM " PAIRS \
+	" AND sub = 0 AND NOT is_fixed AND o.owner::regrole::text <> s.owner" \
+	" AND (whole IS NULL OR kind <> 'ROUTINE') ORDER BY whole IS NOT NULL, id"
+
+static void
+set_owners(const RaftGrants *grants)
+{
+	SPITupleTable *rows = query(grants, OTHER_OWNERS);
+
+	for (uint64 i = 0; i < rows->numvals; i++)
+	{
+		ObjectAddress object = address(rows, i);
+		Oid			owner = DatumGetObjectId(field(rows, i, 4));
+
+		if (owner_of(object) == owner)	/* it has followed its whole */
+			continue;
+		if (object.classId != ExtensionRelationId)
+		{
+			raft_definitions_execute(list_make1(SPI_getvalue(rows->vals[i], rows->tupdesc, 5)));
+			continue;
+		}
+		/* there is no ALTER EXTENSION ... OWNER */
+		changeDependencyOnOwner(object.classId, object.objectId, owner);
+		store(object, Anum_pg_extension_extowner, ObjectIdGetDatum(owner));
+	}
+}
+
+/* A fixed object that the source does not list has its initial privileges there. */
+#define OTHER_ACLS \
+	"SELECT class, id, sub, o.owner, coalesce(s.owner::regrole, o.owner), o.acl," \
+	"  CASE WHEN s.owner IS NULL THEN initprivs ELSE s.acl::aclitem[] END FROM " PAIRS \
+	" AND CASE WHEN s.owner IS NULL THEN is_fixed AND o.acl IS DISTINCT FROM initprivs" \
+	"  ELSE o.acl::text IS DISTINCT FROM s.acl END"
+
+static void
+set_acls(const RaftGrants *grants)
+{
+	SPITupleTable *rows = query(grants, OTHER_ACLS);
+
+	for (uint64 i = 0; i < rows->numvals; i++)
+	{
+		Oid			owner = DatumGetObjectId(field(rows, i, 4));
+		Oid			owner_there = DatumGetObjectId(field(rows, i, 5));
+		Acl		   *acl = acl_in(rows, i, 7);
+
+		if (acl != NULL && owner_there != owner)
+			acl = aclnewowner(acl, owner_there, owner);
+		store_acl(address(rows, i), owner, acl_in(rows, i, 6), acl);
+	}
+}
 
 void
 raft_grants_apply(const RaftGrants *grants)
 {
-	SPITupleTable *rows;
-
 	SPI_connect();
-	/* most parts follow their whole; constructors of ranges belong to each server's first role */
-	execute_result(grants, OTHER_OWNERS " AND whole IS NULL");
-	execute_result(grants, OTHER_OWNERS " AND kind <> 'ROUTINE'");
-	rows = query(grants, "SELECT class, id, sub, o.owner, o.acl, s.acl::aclitem[] FROM " PAIRS
-				 " AND o.acl::text IS DISTINCT FROM s.acl");
-	for (uint64 i = 0; i < rows->numvals; i++)
-		store_acl(address(rows, i), DatumGetObjectId(field(rows, i, 4)), field(rows, i, 5),
-				  field(rows, i, 6));
+	set_owners(grants);
+	set_acls(grants);
 	SPI_finish();
 }
 
@@ -239,8 +335,10 @@ raft_grants_apply_defaults(const RaftGrants *grants)
 {
 	SPITupleTable *rows;
 
+	if (grants->defaults == NULL)
+		return;
 	SPI_connect();
-	rows = query(grants, "SELECT tableoid, oid, 0 FROM " DEFAULTS);
+	rows = query(grants, "SELECT tableoid, oid, 0 FROM pg_default_acl");
 	for (uint64 i = 0; i < rows->numvals; i++)
 	{
 		ObjectAddress object = address(rows, i);

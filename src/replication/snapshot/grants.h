@@ -12,13 +12,16 @@
 
 typedef struct RaftGrants RaftGrants;
 
-/* Reads them from the source, while DDL is suspended there, and before anything is created here. */
-extern RaftGrants *raft_grants_read(void);
+/*
+ * Reads them from the source, while DDL is suspended there, and before anything is created here.
+ * Unless "of_all", only what is created later gets them.
+ */
+extern RaftGrants *raft_grants_read(bool of_all);
 
-/* Sets owners and privileges of what is replicated, and of what was created here since. */
+/* Sets owners and privileges of the objects that exist so far. */
 extern void raft_grants_apply(const RaftGrants *grants);
 
-/* Replaces the default privileges that apply in replicated schemas. */
+/* Replaces the default privileges, if those of all objects were read. */
 extern void raft_grants_apply_defaults(const RaftGrants *grants);
 
 #endif							/* RAFT_SNAPSHOT_GRANTS_H */

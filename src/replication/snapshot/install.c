@@ -14,12 +14,13 @@
 #include "access/table.h"
 #include "access/xact.h"
 #include "access/xlog.h"
-#include "catalog/pg_inherits.h"
 #include "catalog/pg_type.h"
+#include "commands/matview.h"
 #include "commands/trigger.h"
 #include "executor/spi.h"
 #include "miscadmin.h"
 #include "replication/snapshot/contents.h"
+#include "replication/snapshot/ddl_lock.h"
 #include "replication/snapshot/definitions.h"
 #include "replication/snapshot/install.h"
 #include "replication/snapshot/missing.h"
@@ -28,8 +29,11 @@
 #include "replication/snapshot/replaced.h"
 #include "replication/snapshot/shared.h"
 #include "replication/snapshot/source.h"
+#include "replication/writeset/replicated.h"
+#include "server/catalog/node.h"
 #include "server/catalog/own_rows.h"
 #include "server/catalog/skips.h"
+#include "storage/bufmgr.h"
 #include "storage/latch.h"
 #include "storage/lmgr.h"
 #include "util/assert.h"
@@ -39,7 +43,6 @@
 #include "utils/array.h"
 #include "utils/builtins.h"
 #include "utils/guc.h"
-#include "utils/lsyscache.h"
 #include "utils/memutils.h"
 #include "utils/rel.h"
 #include "utils/snapmgr.h"
@@ -50,19 +53,28 @@
 /* --- rows --- */
 
 static char *
-column_list(List *columns)
+copy_statement(const RaftSnapshotItem *item)
 {
 	StringInfoData text;
 	ListCell   *cell;
 
 	initStringInfo(&text);
-	foreach(cell, columns)
-		appendStringInfo(&text, "%s%s", text.len > 0 ? ", " : "",
-						 quote_identifier(strVal(lfirst(cell))));
-	return text.len > 0 ? psprintf("(%s)", text.data) : "";
+	if (item->kind == RAFT_ITEM_MATERIALIZED)
+		appendStringInfo(&text, "COPY (SELECT (r).* FROM (SELECT %s.stored_rows(NULL::%s)) s(r))",
+						 RAFT_SCHEMA, item->qualified);
+	else
+	{
+		appendStringInfo(&text, "COPY %s", item->qualified);
+		foreach(cell, item->columns)
+			appendStringInfo(&text, "%s%s", foreach_current_index(cell) == 0 ? "(" : ", ",
+							 quote_identifier(strVal(lfirst(cell))));
+		if (item->columns != NIL)
+			appendStringInfoChar(&text, ')');
+	}
+	return psprintf("%s TO STDOUT%s", text.data, item->is_binary ? " (FORMAT binary)" : "");
 }
 
-/* Copies a table's rows.  A new table gets its indexes later, from the source's definitions. */
+/* Copies a table's rows.  Even a new table can have rows and indexes, from an extension's script. */
 static void
 copy_table(const RaftSnapshotItem *item)
 {
@@ -71,35 +83,81 @@ copy_table(const RaftSnapshotItem *item)
 
 	raft_assert(SessionReplicationRole == SESSION_REPLICATION_ROLE_REPLICA);
 	raft_progress_set_phase(RAFT_SNAPSHOT_COPYING);
-	if (!item->is_new)
+	if (!item->is_new || RelationGetNumberOfBlocks(table) > 0 || RelationIsLogicallyLogged(table))
 		raft_storage_renew(table);
 	raft_assert(blocks_readers || !CheckRelationLockedByMe(table, AccessExclusiveLock, false));
-	raft_remote_copy(psprintf("COPY %s%s TO STDOUT%s", item->qualified, column_list(item->columns),
-							  item->is_binary ? " (FORMAT binary)" : ""));
+	raft_remote_copy(copy_statement(item));
 	(void) raft_storage_load(table, item->columns, item->is_binary, raft_remote_read);
 	raft_injection_point("snapshot_rows");
-	if (!item->is_new)
-	{
-		raft_progress_set_phase(RAFT_SNAPSHOT_INDEXING);
-		raft_storage_index(table);
-	}
+	raft_progress_set_phase(RAFT_SNAPSHOT_INDEXING);
+	raft_storage_index(table);
+	if (item->kind == RAFT_ITEM_MATERIALIZED && !RelationIsPopulated(table))
+		SetMatViewPopulatedState(table, true);
 	table_close(table, NoLock);
 	raft_progress_table_done(item->bytes);
 }
 
-/* Sets a sequence and its options.  RESTART gives it a new file, so a rollback undoes setval(). */
-static void
-copy_sequence(const RaftSnapshotItem *item)
+/* Looks for an item that definitions may have created.  Returns false if it is not there yet. */
+static bool
+find_created(RaftSnapshotItem *item, bool must_exist)
 {
-	char	   *name = quote_literal_cstr(item->qualified);
+	if (!OidIsValid(item->oid))
+	{
+		item->oid = raft_item_find(item);
+		item->is_new = true;
+	}
+	if (must_exist && !OidIsValid(item->oid))
+		ereport(ERROR,
+				(errcode(ERRCODE_UNDEFINED_TABLE),
+				 errmsg("the definitions of the source have not created relation \"%s.%s\"",
+						item->schema, item->name),
+				 errdetail("On the source it belongs to an extension, whose script does not create it."),
+				 errhint("Take it from the extension with ALTER EXTENSION ... DROP.")));
+	return OidIsValid(item->oid);
+}
 
-	SPI_connect();
-	if (SPI_execute(psprintf("ALTER SEQUENCE %s %s RESTART", item->qualified, item->shape), false,
-					0) != SPI_OK_UTILITY ||
-		SPI_execute(psprintf("SELECT setval(%s, %s)", name, item->position), false,
-					0) != SPI_OK_SELECT)
-		elog(ERROR, "could not set sequence %s", item->qualified);
-	SPI_finish();
+/*
+ * Returns the items whose rows must wait for the remaining definitions: a materialized view can
+ * depend on a primary key.
+ */
+static List *
+copy_tables(List *items, bool must_exist)
+{
+	List	   *waiting = NIL;
+	ListCell   *cell;
+
+	foreach(cell, items)
+	{
+		RaftSnapshotItem *item = lfirst(cell);
+
+		if (!find_created(item, must_exist))
+			waiting = lappend(waiting, item);
+		else if (raft_item_has_rows(item))
+			copy_table(item);
+	}
+	return waiting;
+}
+
+/* Sets positions and options.  RESTART gives a sequence a new file, so a rollback undoes setval(). */
+static void
+copy_sequences(List *items)
+{
+	ListCell   *cell;
+
+	foreach(cell, items)
+	{
+		const RaftSnapshotItem *item = lfirst(cell);
+
+		if (item->kind != RAFT_ITEM_SEQUENCE)
+			continue;
+		raft_definitions_execute(list_make1(psprintf("ALTER SEQUENCE %s %s RESTART",
+													 item->qualified, item->shape)));
+		SPI_connect();
+		if (SPI_execute(psprintf("SELECT setval(%u::oid, %s)", item->oid, item->position), false,
+						0) != SPI_OK_SELECT)
+			elog(ERROR, "could not set sequence %s", item->qualified);
+		SPI_finish();
+	}
 }
 
 /* --- foreign keys --- */
@@ -251,10 +309,10 @@ lock_readers_out(List *items)
 	{
 		const RaftSnapshotItem *item = lfirst(cell);
 
-		if (item->has_rows && !item->is_new)
+		if (raft_item_has_rows(item) && !item->is_new)
 			raft_storage_lock(item->oid);
 	}
-	raft_replaced_drop();
+	raft_replaced_lock();
 }
 
 /*
@@ -269,62 +327,33 @@ lock_writers_out(List *items)
 	foreach(cell, items)
 	{
 		const RaftSnapshotItem *item = lfirst(cell);
+		Oid			table = raft_item_find(item);
 
-		if (raft_item_is_table(item) && OidIsValid(item->oid))
-			LockRelationOid(item->oid, ExclusiveLock);
+		if (item->kind != RAFT_ITEM_SEQUENCE && OidIsValid(table))
+			LockRelationOid(table, ExclusiveLock);
 	}
 	SetConfigOption("deadlock_timeout", "1h", PGC_SUSET, PGC_S_OVERRIDE);
 }
 
 /*
  * Waits for committing sessions, and keeps others from committing.  On a leader, lock their tables
- * first, or they would wait for us while holding locks that we need.
+ * first, or they would wait for us while holding locks that we need.  DDL could come to depend on
+ * what we drop.
  */
 static void
 lock_commits_out(RaftGroup *group)
 {
-	if (raft_group_role(group) == RAFT_LEADER)
-	{
-		SPI_connect();
-		if (SPI_execute("SELECT to_regclass(format('%I.%I', schema_name, table_name))"
-						" FROM " RAFT_SCHEMA ".tables WHERE table_name <> ''", true,
-						0) != SPI_OK_SELECT)
-			elog(ERROR, "could not read table \"%s.tables\"", RAFT_SCHEMA);
-		for (uint64 i = 0; i < SPI_processed; i++)
-		{
-			bool		null;
-			Datum		table = SPI_getbinval(SPI_tuptable->vals[i], SPI_tuptable->tupdesc, 1,
-											  &null);
+	ListCell   *cell;
 
-			if (null)
-				continue;
-			LockRelationOid(DatumGetObjectId(table), ExclusiveLock);
-			if (get_rel_relkind(DatumGetObjectId(table)) == RELKIND_PARTITIONED_TABLE)
-				(void) find_all_inheritors(DatumGetObjectId(table), ExclusiveLock, NULL);
-		}
-		SPI_finish();
-	}
+	if (raft_replicates_database())
+		raft_ddl_exclude();
+	foreach(cell, raft_group_role(group) == RAFT_LEADER ? raft_replicated_tables() : NIL)
+		LockRelationOid(lfirst_oid(cell), ExclusiveLock);
 	raft_applied_lock(ExclusiveLock);
 
 	/* see what they have committed */
 	PopActiveSnapshot();
 	PushActiveSnapshot(GetTransactionSnapshot());
-}
-
-static void
-copy_items(List *items, bool sequences)
-{
-	ListCell   *cell;
-
-	foreach(cell, items)
-	{
-		const RaftSnapshotItem *item = lfirst(cell);
-
-		if (sequences && item->is_sequence)
-			copy_sequence(item);
-		if (!sequences && item->has_rows)
-			copy_table(item);
-	}
 }
 
 static void
@@ -336,7 +365,7 @@ set_size(RaftIndex index, List *items)
 
 	foreach(cell, items)
 	{
-		tables += ((RaftSnapshotItem *) lfirst(cell))->has_rows;
+		tables += raft_item_has_rows(lfirst(cell));
 		bytes += ((RaftSnapshotItem *) lfirst(cell))->bytes;
 	}
 	raft_progress_set_size(index, tables, bytes);
@@ -363,13 +392,54 @@ check_own_rows(RaftGroup *group, const RaftApplied *before)
 				 errhint("%s", hint)));
 }
 
+/* If the applier cannot continue, a definition may differ in a way that no comparison finds. */
+static bool
+is_suspect(RaftGroup *group)
+{
+	RaftApplierStatus applier;
+
+	raft_group_get_applier(group, &applier);
+	return applier.last_error[0] != '\0';
+}
+
+/* Gives this database the source's definitions, rows and privileges. */
+static void
+replace_objects(const RaftSourceState *state)
+{
+	List	   *waiting;
+
+	lock_writers_out(state->items);
+	if (!state->is_alike)
+		raft_replaced_drop(state->items);
+	raft_create_missing(&state->definitions, state->grants);
+	raft_grants_apply(state->grants);	/* owners need them to load their tables */
+
+	waiting = copy_tables(state->items, false);
+	if (waiting == NIL)
+		raft_source_release();
+	raft_injection_point("snapshot_copied");
+	raft_definitions_execute(state->definitions.after);
+	(void) copy_tables(waiting, true);
+	raft_source_release();
+	copy_sequences(state->items);	/* late, because it locks them */
+
+	if (raft_replicates_database())
+		raft_replicated_begin_all();
+	else
+	{
+		raft_create_apply_function(state->applied.function, state->function);
+		check_references(state->items);
+	}
+	raft_grants_apply(state->grants);	/* for what was created after the rows */
+	raft_grants_apply_defaults(state->grants);
+}
+
 RaftIndex
 raft_install(RaftGroup *group, const RaftGroupMember *source, RaftIndex least)
 {
 	RaftSourceState *state;
 	RaftApplied before;
 	RaftIndex	index;
-	List	   *items;
 	bool		is_repair = least == 0; /* otherwise the node worker has requested it */
 	RaftGroupInstalled *description;
 
@@ -381,32 +451,15 @@ raft_install(RaftGroup *group, const RaftGroupMember *source, RaftIndex least)
 
 	/* a source that is not past our decisions to skip entries may have executed these */
 	least = Max(least, raft_skips_last_decision());
-	state = raft_source_take(group, source, least, is_repair);
+	state = raft_source_take(group, source, least,
+							 is_repair || before.index == 0 || is_suspect(group));
 	index = state->applied.index;
 	raft_assert(index >= least);
-	items = state->items;
-	set_size(index, items);
+	set_size(index, state->items);
 	raft_injection_point("snapshot_taken");
 	if (!is_repair)
 		check_own_rows(group, &before);
-	raft_replaced_move(items, state->redefine);
-
-	raft_create_missing(items, &state->definitions, state->grants);
-	lock_writers_out(items);
-	raft_grants_apply(state->grants);	/* owners need them to load their tables */
-	copy_items(items, false);
-	raft_source_release();
-	raft_injection_point("snapshot_copied");
-	if (state->definitions.after != NIL)
-	{
-		raft_progress_set_phase(RAFT_SNAPSHOT_INDEXING);
-		raft_definitions_execute(state->definitions.after);
-	}
-	copy_items(items, true);	/* late, because it locks them */
-	raft_create_apply_function(state->applied.function, state->function);
-	raft_grants_apply(state->grants);	/* for what was created after the rows */
-	raft_grants_apply_defaults(state->grants);
-	check_references(items);
+	replace_objects(state);
 
 	raft_progress_set_phase(RAFT_SNAPSHOT_INSTALLING);
 	raft_applied_store(before.index, &state->applied);
@@ -415,7 +468,7 @@ raft_install(RaftGroup *group, const RaftGroupMember *source, RaftIndex least)
 	description = describe_installed(&state->installed);
 	if (is_repair)				/* the log continues */
 		await_log(group, index);
-	lock_readers_out(items);
+	lock_readers_out(state->items);
 	raft_injection_point("snapshot_commit");
 	PopActiveSnapshot();
 	CommitTransactionCommand();

@@ -8,13 +8,14 @@
 #include "raft_pg.h"
 
 #include "access/transam.h"
-#include "catalog/namespace.h"
 #include "executor/spi.h"
 #include "replication/snapshot/contents.h"
 #include "replication/snapshot/definitions.h"
+#include "replication/snapshot/dump.h"
 #include "replication/snapshot/missing.h"
 #include "replication/snapshot/progress.h"
 #include "replication/snapshot/remote.h"
+#include "server/catalog/node.h"
 #include "utils/builtins.h"
 
 /* Returns the value of a query with one row and one column, in this node; NULL for null. */
@@ -49,139 +50,94 @@ is_true(const char *query)
 	"  AND NOT EXISTS (SELECT FROM pg_depend e" \
 	"   WHERE e.classid = d.classid AND e.objid = d.objid AND e.deptype = 'e'))"
 
-#define GRANTEE \
-	"CASE a.grantee WHEN 0 THEN 'PUBLIC' ELSE a.grantee::pg_catalog.regrole::pg_catalog.text END"
+/* --- what pg_dump leaves out: queries on the source that return statements --- */
 
-/* Users execute it with a search_path of their own. */
-char *
-raft_schema_grants(const char *schema)
+/* Extensions create their own.  pg_dump has a comment on "public" only if it is not this one. */
+#define SCHEMAS \
+	"SELECT format('CREATE SCHEMA IF NOT EXISTS %I', nspname) || CASE nspname WHEN 'public'" \
+	"  THEN '; COMMENT ON SCHEMA public IS $$standard public schema$$' ELSE '' END" \
+	" FROM pg_namespace n WHERE nspname !~ '^pg_' AND nspname <> 'information_schema'" \
+	"  AND NOT EXISTS (SELECT FROM pg_depend" \
+	"   WHERE classid = n.tableoid AND objid = n.oid AND deptype = 'e')"
+
+/* pg_dump takes these for granted, but they can be dropped. */
+#define FROM_INITDB \
+	"SELECT CASE WHEN EXISTS (SELECT FROM pg_extension WHERE extname = 'plpgsql')" \
+	"  THEN 'CREATE EXTENSION IF NOT EXISTS plpgsql' ELSE 'DROP EXTENSION IF EXISTS plpgsql' END" \
+	" UNION ALL SELECT 'DROP SCHEMA IF EXISTS public'" \
+	"  WHERE NOT EXISTS (SELECT FROM pg_namespace WHERE nspname = 'public')"
+
+/* pg_dump reads a view that shows the options only to superusers; we can read the catalog. */
+#define USER_MAPPINGS \
+	"SELECT format('DROP USER MAPPING IF EXISTS %1$s; CREATE USER MAPPING %1$s %2$s'," \
+	"  format('FOR %s SERVER %I', coalesce(nullif(umuser, 0)::regrole::text, 'PUBLIC'), srvname)," \
+	"  (SELECT 'OPTIONS (' || string_agg(format('%I %L', option_name, option_value), ', ') || ')'" \
+	"   FROM pg_options_to_table(umoptions)))" \
+	" FROM pg_user_mapping JOIN pg_foreign_server s ON s.oid = umserver"
+
+static List *
+add_statements(List *statements, const char *query)
 {
-	return psprintf(
-		"SELECT pg_catalog.format('GRANT %%s ON SCHEMA %%I TO %%s%%s', a.privilege_type,"
-		"  n.nspname, " GRANTEE ","
-		"  CASE WHEN a.is_grantable THEN ' WITH GRANT OPTION' ELSE '' END)"
-		" FROM pg_catalog.pg_namespace n, pg_catalog.aclexplode(n.nspacl) a"
-		" WHERE n.nspname OPERATOR(pg_catalog.=) %s"
-		"  AND a.grantee OPERATOR(pg_catalog.<>) n.nspowner", quote_literal_cstr(schema));
+	PGresult   *rows = raft_remote_query(query);
+
+	for (int row = 0; row < PQntuples(rows); row++)
+		statements = lappend(statements, raft_remote_value(rows, row, 0));
+	PQclear(rows);
+	return statements;
 }
 
-/* A schema comes with everything in it.  Nothing is missing that belongs to the extension. */
-static void
-find_missing(List *items, List **schemas, List **relations)
+/* --- reading and creating --- */
+
+/* Returns the arguments with which pg_dump selects the missing items.  Adds their schemas. */
+static List *
+select_missing(List *items, RaftDefinitions *definitions)
 {
+	List	   *selection = NIL;
 	ListCell   *cell;
 
 	foreach(cell, items)
 	{
 		const RaftSnapshotItem *item = lfirst(cell);
 
-		if (OidIsValid(item->oid) || item->is_inside)
+		if (OidIsValid(item->oid))
 			continue;
-		if (item->is_schema)
-			*schemas = lappend(*schemas, psprintf("--schema=%s", item->qualified));
-		else
-			*relations = lappend(*relations, psprintf("--table=%s", item->qualified));
+		selection = lappend(selection, psprintf("--table=%s", item->qualified));
+		definitions->schemas = lappend(definitions->schemas,
+									   psprintf("CREATE SCHEMA IF NOT EXISTS %s",
+												quote_identifier(item->schema)));
 	}
-}
-
-/* Casts from and to types in these schemas, which pg_dump leaves out. */
-static char *
-casts_of(List *items)
-{
-	StringInfoData names;
-	ListCell   *cell;
-
-	initStringInfo(&names);
-	foreach(cell, items)
-	{
-		const RaftSnapshotItem *item = lfirst(cell);
-
-		if (item->is_schema && !OidIsValid(item->oid))
-			appendStringInfo(&names, "%s%s", names.len == 0 ? "" : ", ",
-							 quote_literal_cstr(item->schema));
-	}
-	return raft_remote_value(raft_remote_query(psprintf(
-		"SELECT coalesce(string_agg(format('CREATE CAST (%%s AS %%s) %%s%%s',"
-		"  castsource::regtype, casttarget::regtype,"
-		"  CASE castmethod WHEN 'f' THEN 'WITH FUNCTION ' || castfunc::regprocedure"
-		"   WHEN 'i' THEN 'WITH INOUT' ELSE 'WITHOUT FUNCTION' END,"
-		"  CASE castcontext WHEN 'a' THEN ' AS ASSIGNMENT' WHEN 'i' THEN ' AS IMPLICIT'"
-		"   ELSE '' END), '; '), '') FROM pg_cast c"
-		" WHERE EXISTS (SELECT FROM pg_type t JOIN pg_namespace n ON n.oid = t.typnamespace"
-		"   WHERE t.oid IN (castsource, casttarget) AND n.nspname IN (%s))"
-		"  AND NOT EXISTS (SELECT FROM pg_depend e WHERE e.classid = c.tableoid AND e.objid = c.oid"
-		"   AND e.deptype IN ('e', 'i'))", names.data)), 0, 0);
-}
-
-/* pg_dump cannot select schemas and tables at the same time. */
-static void
-read_definitions(const RaftGroupMember *source, List *items, List *schemas, List *relations,
-				 RaftDefinitions *definitions)
-{
-	char	   *snapshot = raft_remote_value(raft_remote_query("SELECT pg_export_snapshot()"), 0,
-											 0);
-
-	if (is_true(IS_EMPTY_DATABASE))
-	{
-		raft_definitions_read(source->conninfo, snapshot, NIL, definitions);
-		return;
-	}
-	if (schemas != NIL)
-	{
-		raft_definitions_read(source->conninfo, snapshot, schemas, definitions);
-		definitions->before = lappend(definitions->before, casts_of(items));
-	}
-	if (relations != NIL)
-		raft_definitions_read(source->conninfo, snapshot, relations, definitions);
-}
-
-/* Their owners and privileges follow later. */
-static void
-create_schemas(List *items)
-{
-	ListCell   *cell;
-
-	foreach(cell, items)
-	{
-		const RaftSnapshotItem *item = lfirst(cell);
-
-		if (!OidIsValid(get_namespace_oid(item->schema, true)))
-			raft_definitions_execute(list_make1(psprintf("CREATE SCHEMA %s",
-														 quote_identifier(item->schema))));
-	}
+	return selection;
 }
 
 void
 raft_missing_read(const RaftGroupMember *source, List *items, RaftDefinitions *definitions)
 {
-	List	   *schemas = NIL;
-	List	   *relations = NIL;
+	bool		is_database = raft_replicates_database();
+	List	   *options = NIL;
 
-	find_missing(items, &schemas, &relations);
-	if (schemas == NIL && relations == NIL)
-		return;
 	raft_progress_set_phase(RAFT_SNAPSHOT_DEFINING);
-	read_definitions(source, items, schemas, relations, definitions);
+	if (is_database)
+		definitions->schemas = add_statements(NIL, FROM_INITDB);
+	else
+		options = list_make3("--no-publications", "--no-security-labels", "--no-tablespaces");
+	definitions->is_whole = is_database || is_true(IS_EMPTY_DATABASE);
+	if (definitions->is_whole)
+		definitions->schemas = add_statements(definitions->schemas, SCHEMAS);
+	else
+		options = list_concat(options, select_missing(items, definitions));
+	raft_definitions_add(definitions, raft_dump(source->conninfo, options));
+	if (definitions->is_whole)
+		definitions->after = add_statements(definitions->after, USER_MAPPINGS);
 }
 
 void
-raft_create_missing(List *items, const RaftDefinitions *definitions, const RaftGrants *grants)
+raft_create_missing(const RaftDefinitions *definitions, const RaftGrants *grants)
 {
-	ListCell   *cell;
-
-	create_schemas(items);
-	if (definitions->before != NIL)
-		raft_grants_apply(grants);	/* functions that definitions call need their schemas */
+	if (definitions->before == NIL)
+		return;
+	raft_definitions_execute(definitions->schemas);
+	raft_grants_apply(grants);	/* functions that definitions call need their schemas */
 	raft_definitions_execute(definitions->before);
-	foreach(cell, items)
-	{
-		RaftSnapshotItem *item = lfirst(cell);
-
-		if (OidIsValid(item->oid))
-			continue;
-		item->oid = raft_item_find(item);
-		item->is_new = true;
-	}
 }
 
 /* The functions that it calls must already exist here. */

@@ -14,16 +14,15 @@
 #include "replication/snapshot/definitions.h"
 #include "replication/snapshot/grants.h"
 
-/* Gets the definitions of the items that are missing here; all of them if the database is empty. */
+/*
+ * Gets the definitions of the items that must be created here.  A database that is replicated or
+ * empty gets those of all objects.
+ */
 extern void raft_missing_read(const RaftGroupMember *source, List *items,
 							  RaftDefinitions *definitions);
 
-/* Creates these items; indexes and constraints of tables follow in definitions->after. */
-extern void raft_create_missing(List *items, const RaftDefinitions *definitions,
-								const RaftGrants *grants);
-
-/* A query that returns GRANT statements: the privileges of a schema, except those of its owner. */
-extern char *raft_schema_grants(const char *schema);
+/* Executes the definitions that precede the rows. */
+extern void raft_create_missing(const RaftDefinitions *definitions, const RaftGrants *grants);
 
 /* Creates the apply function if this node has none with this name. */
 extern void raft_create_apply_function(const char *function, char *definition);

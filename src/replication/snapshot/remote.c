@@ -20,6 +20,7 @@
 
 static PGconn *connection = NULL;
 static WaitEventSet *events = NULL;
+static int	socket_event;		/* its position in "events" */
 static char *remote_name = NULL;
 
 /* The rest of the last row of a COPY. */
@@ -136,12 +137,28 @@ get_last_result(void)
 	return last;
 }
 
-/* Queries are short, so the socket accepts them at once. */
+/* A query that names every table can exceed the socket's buffer. */
+static void
+flush(void)
+{
+	int			pending;
+
+	while ((pending = PQflush(connection)) == 1)
+	{
+		ModifyWaitEvent(events, socket_event, WL_SOCKET_READABLE | WL_SOCKET_WRITEABLE, NULL);
+		receive();
+		ModifyWaitEvent(events, socket_event, WL_SOCKET_READABLE, NULL);
+	}
+	if (pending < 0)
+		report_failure(NULL);
+}
+
 PGresult *
 raft_remote_query(const char *query)
 {
 	if (PQsendQuery(connection, query) == 0)
 		report_failure(NULL);
+	flush();
 	return get_last_result();
 }
 
@@ -257,7 +274,7 @@ raft_remote_open(const char *name, const char *conninfo, const char *self_name)
 	events = raft_create_wait_event_set(3);
 	AddWaitEventToSet(events, WL_LATCH_SET, PGINVALID_SOCKET, MyLatch, NULL);
 	AddWaitEventToSet(events, WL_EXIT_ON_PM_DEATH, PGINVALID_SOCKET, NULL, NULL);
-	AddWaitEventToSet(events, WL_SOCKET_READABLE, PQsocket(connection), NULL, NULL);
+	socket_event = AddWaitEventToSet(events, WL_SOCKET_READABLE, PQsocket(connection), NULL, NULL);
 	PQclear(raft_remote_query(SET_UP));
 }
 

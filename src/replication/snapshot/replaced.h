@@ -1,7 +1,7 @@
 /*-------------------------------------------------------------------------
  *
  * replaced.h
- *	  Local objects that the source defines differently, or no longer has.
+ *	  Drops what a snapshot replaces, while other sessions can still read it.
  *
  *-------------------------------------------------------------------------
  */
@@ -13,12 +13,12 @@
 #include "nodes/pg_list.h"
 
 /*
- * Moves aside what the snapshot replaces, to free its names.  Raises an error that lists any
- * dependent objects.  redefine: see raft_contents_compare().
+ * In a replicated database, drops all objects; otherwise the tables that these items replace, with
+ * an error if anything depends on them.  Waits for their readers, and then lets in new ones.
  */
-extern void raft_replaced_move(List *items, bool redefine);
+extern void raft_replaced_drop(List *items);
 
-/* Drops it.  Waits until no other session uses it. */
-extern void raft_replaced_drop(void);
+/* Call just before the commit, which deletes their files: waits until no session reads them. */
+extern void raft_replaced_lock(void);
 
 #endif							/* RAFT_SNAPSHOT_REPLACED_H */

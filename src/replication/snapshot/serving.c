@@ -16,6 +16,8 @@
 
 #include "access/htup_details.h"
 #include "access/relation.h"
+#include "access/table.h"
+#include "access/tableam.h"
 #include "catalog/pg_authid.h"
 #include "catalog/pg_class.h"
 #include "catalog/pg_proc.h"
@@ -28,13 +30,16 @@
 #include "server/catalog/configuration.h"
 #include "server/catalog/installed.h"
 #include "server/log/log.h"
-#include "storage/bufmgr.h"
 #include "storage/ipc.h"
+#include "storage/lmgr.h"
+#include "util/storage.h"
 #include "utils/acl.h"
 #include "utils/builtins.h"
 #include "utils/fmgrprotos.h"
+#include "utils/lsyscache.h"
 #include "utils/regproc.h"
 #include "utils/rel.h"
+#include "utils/snapmgr.h"
 #include "utils/syscache.h"
 #include "utils/timestamp.h"
 #include "utils/uuid.h"
@@ -45,6 +50,7 @@ RAFT_SQL_FUNCTION(raft_sql_resume_ddl);
 RAFT_SQL_FUNCTION(raft_sql_protect_rows);
 RAFT_SQL_FUNCTION(raft_sql_snapshot_position);
 RAFT_SQL_FUNCTION(raft_sql_sequence_value);
+RAFT_SQL_FUNCTION(raft_sql_stored_rows);
 RAFT_SQL_FUNCTION(raft_sql_define_function);
 RAFT_SQL_FUNCTION(raft_sql_log_position);
 
@@ -263,6 +269,7 @@ raft_sql_protect_rows(PG_FUNCTION_ARGS)
 {
 	check_role();
 	raft_ddl_protect_rows(PG_GETARG_OID(0));
+	LockRelationOid(PG_GETARG_OID(0), AccessShareLock); /* LOCK TABLE refuses materialized views */
 	PG_RETURN_VOID();
 }
 
@@ -325,20 +332,6 @@ raft_sql_snapshot_position(PG_FUNCTION_ARGS)
 
 /* --- raft.sequence_value() --- */
 
-void
-raft_sequence_read(Relation sequence, FormData_pg_sequence_data *value)
-{
-	Buffer		buffer = ReadBuffer(sequence, 0);
-	Page		page;
-	HeapTupleHeader row;
-
-	LockBuffer(buffer, BUFFER_LOCK_SHARE);
-	page = BufferGetPage(buffer);
-	row = (HeapTupleHeader) PageGetItem(page, PageGetItemId(page, FirstOffsetNumber));
-	memcpy(value, (char *) row + row->t_hoff, sizeof(*value));
-	UnlockReleaseBuffer(buffer);
-}
-
 /* Unlike pg_sequence_last_value(), also returns the value of a sequence that was never used. */
 Datum
 raft_sql_sequence_value(PG_FUNCTION_ARGS)
@@ -362,6 +355,66 @@ raft_sql_sequence_value(PG_FUNCTION_ARGS)
 	values[0] = Int64GetDatum(value.last_value);
 	values[1] = BoolGetDatum(value.is_called);
 	PG_RETURN_DATUM(HeapTupleGetDatum(heap_form_tuple(BlessTupleDesc(descriptor), values, nulls)));
+}
+
+/* --- raft.stored_rows() --- */
+
+static void
+end_scan(Datum argument)
+{
+	TableScanDesc scan = (TableScanDesc) DatumGetPointer(argument);
+	Relation	view = scan->rs_rd;
+
+	table_endscan(scan);
+	table_close(view, NoLock);
+}
+
+static TableScanDesc
+begin_scan(Oid row_type)
+{
+	Oid			view = get_typ_typrelid(row_type);
+
+	check_role();
+	if (get_rel_relkind(view) != RELKIND_MATVIEW)
+		ereport(ERROR,
+				(errcode(ERRCODE_WRONG_OBJECT_TYPE),
+				 errmsg("\"%s\" is not a materialized view", format_type_be(row_type))));
+	return raft_beginscan(table_open(view, AccessShareLock), GetActiveSnapshot());
+}
+
+/*
+ * COPY cannot read a materialized view, and a query must not: the planner folds the constants in
+ * the expressions of its indexes, and would so run their owner's functions as the members' role.
+ */
+Datum
+raft_sql_stored_rows(PG_FUNCTION_ARGS)
+{
+	ReturnSetInfo *result = (ReturnSetInfo *) fcinfo->resultinfo;
+	FuncCallContext *call;
+	TableScanDesc scan;
+	MemoryContext context;
+	TupleTableSlot *slot;
+	Datum		row;
+
+	if (SRF_IS_FIRSTCALL())
+	{
+		call = SRF_FIRSTCALL_INIT();
+		context = MemoryContextSwitchTo(call->multi_call_memory_ctx);
+		call->user_fctx = begin_scan(get_fn_expr_argtype(fcinfo->flinfo, 0));
+		MemoryContextSwitchTo(context);
+		RegisterExprContextCallback(result->econtext, end_scan, PointerGetDatum(call->user_fctx));
+	}
+	call = SRF_PERCALL_SETUP();
+	scan = call->user_fctx;
+	slot = table_slot_create(scan->rs_rd, NULL);
+	row = table_scan_getnextslot(scan, ForwardScanDirection, slot) ?
+		ExecFetchSlotHeapTupleDatum(slot) : (Datum) 0;
+	ExecDropSingleTupleTableSlot(slot);
+	if (row != (Datum) 0)
+		SRF_RETURN_NEXT(call, row);
+	UnregisterExprContextCallback(result->econtext, end_scan, PointerGetDatum(scan));
+	end_scan(PointerGetDatum(scan));
+	SRF_RETURN_DONE(call);
 }
 
 /* --- raft.define_function() --- */

@@ -10,9 +10,7 @@
 
 #include "raft_pg.h"
 
-#include "commands/sequence.h"
 #include "server/group/group.h"
-#include "utils/relcache.h"
 
 /* Version of a snapshot's data, and of the queries for it; see README.md. */
 #define RAFT_SNAPSHOT_FORMAT	1
@@ -121,8 +119,5 @@ extern void raft_snapshot_get_status(RaftGroup *group, RaftSnapshotStatus *statu
 
 /* Copies the RAFT_MAX_MEMBERS entries about members that get a snapshot from this node. */
 extern void raft_snapshot_get_served(RaftGroup *group, RaftServed *served);
-
-/* Reads the position of a sequence. */
-extern void raft_sequence_read(Relation sequence, FormData_pg_sequence_data *value);
 
 #endif							/* RAFT_SNAPSHOT_H */

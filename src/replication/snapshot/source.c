@@ -20,6 +20,7 @@
 #include "replication/snapshot/snapshot.h"
 #include "replication/snapshot/source.h"
 #include "server/catalog/defined.h"
+#include "server/catalog/node.h"
 #include "server/catalog/skips.h"
 #include "storage/latch.h"
 #include "util/injection_point.h"
@@ -46,8 +47,28 @@ await_offer(RaftGroup *group, RaftIndex applied)
 	PQclear(raft_remote_query(query));
 }
 
+/* Returns the tables, for LOCK TABLE. */
 static char *
-table_list(List *items, bool as_literals)
+table_list(List *items)
+{
+	StringInfoData list;
+	ListCell   *cell;
+
+	initStringInfo(&list);
+	appendStringInfoString(&list, RAFT_SCHEMA ".applied, " RAFT_SCHEMA ".configuration");
+	foreach(cell, items)
+	{
+		const RaftSnapshotItem *item = lfirst(cell);
+
+		if (raft_item_is_table(item))
+			appendStringInfo(&list, ", ONLY %s", item->qualified);
+	}
+	return list.data;
+}
+
+/* Returns an expression for the array of the tables and materialized views. */
+static char *
+relation_array(List *items)
 {
 	StringInfoData list;
 	ListCell   *cell;
@@ -57,20 +78,19 @@ table_list(List *items, bool as_literals)
 	{
 		const RaftSnapshotItem *item = lfirst(cell);
 
-		if (raft_item_is_table(item))
+		if (item->kind != RAFT_ITEM_SEQUENCE)
 			appendStringInfo(&list, "%s%s", list.len > 0 ? ", " : "",
-							 as_literals ? quote_literal_cstr(item->qualified) : item->qualified);
+							 quote_literal_cstr(item->qualified));
 	}
-	return list.data;
+	return psprintf("ARRAY[%s]::regclass[]", list.data);
 }
 
 static void
 lock_tables(List *items)
 {
 	PQclear(raft_remote_query(psprintf(
-		"LOCK TABLE %s.applied, %s.configuration, %s IN ACCESS SHARE MODE NOWAIT;"
-		" SELECT %s.protect_rows(t) FROM unnest(ARRAY[%s]::regclass[]) t",
-		RAFT_SCHEMA, RAFT_SCHEMA, table_list(items, false), RAFT_SCHEMA, table_list(items, true))));
+		"LOCK TABLE %s IN ACCESS SHARE MODE NOWAIT; SELECT %s.protect_rows(t) FROM unnest(%s) t",
+		table_list(items), RAFT_SCHEMA, relation_array(items))));
 }
 
 static void
@@ -138,38 +158,30 @@ definitions_differ(void)
 										(unsigned long long) raft_defined_read(), RAFT_SCHEMA));
 }
 
-/* Returns the text that a query about this name returns; NULL for null. */
 static char *
-ask_about(const char *before, const char *name, const char *after)
+read_apply_function(const char *name)
 {
-	PGresult   *row =
-		raft_remote_query(psprintf("%s%s%s", before, quote_literal_cstr(name), after));
-	char	   *value = raft_remote_value(row, 0, 0);
+	PGresult   *row = raft_remote_query(psprintf("SELECT %s.define_function(to_regprocedure(%s))",
+												 RAFT_SCHEMA, quote_literal_cstr(name)));
+	char	   *definition = raft_remote_value(row, 0, 0);
 
 	PQclear(row);
-	return value;
+	return definition;
 }
 
 /* Reads all that the source finds by its current catalog, and not by the MVCC snapshot. */
 static void
-read_catalog(const RaftGroupMember *source, RaftSourceState *state)
+read_catalog(const RaftGroupMember *source, RaftSourceState *state, bool redefine)
 {
-	ListCell   *cell;
+	bool		is_database = raft_replicates_database();
 
-	foreach(cell, state->items)
-	{
-		RaftSnapshotItem *item = lfirst(cell);
-
-		if (item->is_sequence)
-			item->position = ask_about("SELECT format('%L, %L', last_value, is_called)"
-									   " FROM " RAFT_SCHEMA ".sequence_value(",
-									   item->qualified, ")");
-	}
-	if (state->applied.function != NULL)
-		state->function = ask_about("SELECT " RAFT_SCHEMA ".define_function(to_regprocedure(",
-									state->applied.function, "))");
-	raft_missing_read(source, state->items, &state->definitions);
-	state->grants = raft_grants_read();
+	redefine = is_database && (redefine || definitions_differ() || has_executed_skipped());
+	state->is_alike = raft_contents_compare(state->items, redefine);
+	if (!state->is_alike)
+		raft_missing_read(source, state->items, &state->definitions);
+	if (state->applied.function != NULL && !is_database)
+		state->function = read_apply_function(state->applied.function);
+	state->grants = raft_grants_read(is_database || state->definitions.is_whole);
 }
 
 /* Values of regclass and the like are sent as names, which any DDL might change. */
@@ -178,13 +190,13 @@ rows_contain_names(List *items)
 {
 	return raft_remote_is_true(psprintf(
 		"WITH RECURSIVE used(type) AS ("
-		" SELECT reltype FROM pg_class WHERE oid = ANY (ARRAY[%s]::regclass[])"
+		" SELECT reltype FROM pg_class WHERE oid = ANY (%s)"
 		" UNION SELECT i.type FROM used u JOIN pg_type t ON t.oid = u.type, LATERAL ("
 		"  VALUES (t.typelem), (t.typbasetype)"
 		"  UNION ALL SELECT atttypid FROM pg_attribute WHERE attrelid = t.typrelid"
 		"  UNION ALL SELECT rngsubtype FROM pg_range WHERE t.oid IN (rngtypid, rngmultitypid))"
 		" i(type)) SELECT EXISTS (SELECT FROM used u JOIN pg_type t ON t.oid = u.type"
-		"  WHERE t.oid < %d AND t.typname ~ '^reg')", table_list(items, true),
+		"  WHERE t.oid < %d AND t.typname ~ '^reg')", relation_array(items),
 		FirstNormalObjectId));
 }
 
@@ -198,9 +210,7 @@ read_state(const RaftGroupMember *source, bool redefine, int patience_ms)
 									   RAFT_SCHEMA, patience_ms)));
 	take_snapshot(state);
 	raft_injection_point("snapshot_locked");
-	state->redefine = redefine || definitions_differ() || has_executed_skipped();
-	raft_contents_compare(state->items, state->redefine);
-	read_catalog(source, state);
+	read_catalog(source, state, redefine);
 	if (!rows_contain_names(state->items))
 		PQclear(raft_remote_query("SELECT " RAFT_SCHEMA ".resume_ddl()"));
 	PQclear(raft_remote_query("SET lock_timeout = 0"));

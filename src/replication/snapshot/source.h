@@ -22,15 +22,15 @@ typedef struct RaftSourceState
 	RaftInstalled installed;
 	RaftApplied applied;
 	List	   *items;			/* RaftSnapshotItem, compared with those of this node */
-	bool		redefine;		/* see raft_contents_compare() */
-	RaftDefinitions definitions;	/* of the items that must be created */
+	bool		is_alike;		/* only rows are replaced: see raft_contents_compare() */
+	RaftDefinitions definitions;	/* of what must be created otherwise */
 	char	   *function;		/* definition of the apply function; NULL = none */
 	RaftGrants *grants;
 } RaftSourceState;
 
 /*
  * Waits until the source has applied the log up to "least", and starts a transaction there that
- * sees this state.  redefine: replace definitions even if this node has missed no DDL.
+ * sees this state.  redefine: replace all of a replicated database, even if it has missed no DDL.
  */
 extern RaftSourceState *raft_source_take(RaftGroup *group, const RaftGroupMember *source,
 										 RaftIndex least, bool redefine);

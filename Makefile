@@ -111,12 +111,15 @@ OBJS = \
 	src/replication/apply/scope.o \
 	src/replication/apply/session.o \
 	src/replication/apply/skip.o \
+	src/replication/apply/statistics.o \
 	src/replication/apply/transaction.o \
+	src/replication/commit/analyzed.o \
 	src/replication/commit/chunks.o \
 	src/replication/commit/commit.o \
 	src/replication/commit/fence.o \
 	src/replication/commit/local.o \
 	src/replication/commit/request.o \
+	src/replication/commit/taken.o \
 	src/replication/commit/timeslice.o \
 	src/replication/ddl/dependencies.o \
 	src/replication/ddl/fate.o \
@@ -149,11 +152,11 @@ OBJS = \
 	src/replication/writeset/apply.o \
 	src/replication/writeset/capture.o \
 	src/replication/writeset/decode.o \
-	src/replication/writeset/defaults.o \
 	src/replication/writeset/encode.o \
 	src/replication/writeset/identity.o \
 	src/replication/writeset/layout.o \
 	src/replication/writeset/replicated.o \
+	src/replication/writeset/search.o \
 	src/replication/writeset/segments.o \
 	src/replication/writeset/sequences.o \
 	src/replication/writeset/steps.o \
@@ -229,6 +232,7 @@ OBJS = \
 	src/session/statement.o \
 	src/util/core_host.o \
 	src/util/futex.o \
+	src/util/locks.o \
 	src/util/log_throttle.o \
 	src/util/privileges.o \
 	src/util/queue.o \

@@ -26,9 +26,11 @@
 #include "miscadmin.h"
 #include "replication/apply/apply.h"
 #include "replication/apply/scope.h"
+#include "replication/commit/analyzed.h"
 #include "replication/commit/commit.h"
 #include "replication/commit/local.h"
 #include "replication/commit/request.h"
+#include "replication/commit/taken.h"
 #include "replication/ddl/ddl.h"
 #include "replication/ddl/triggers.h"
 #include "replication/snapshot/ddl_lock.h"
@@ -45,7 +47,6 @@
 #include "session/statement.h"
 #include "storage/ipc.h"
 #include "util/privileges.h"
-#include "utils/fmgroids.h"
 #include "utils/lsyscache.h"
 #include "utils/varlena.h"
 
@@ -150,6 +151,8 @@ static const RaftUtilityStep utility_steps[] = {
 	raft_ddl_lock_utility,		/* waits for snapshots before any table is locked */
 	raft_ddl_utility,			/* adds DDL to the write set, or skips the statement */
 	raft_triggers_utility,		/* keeps DISABLE TRIGGER ALL away from the capture triggers */
+	raft_sequences_utility,		/* changes a replayed ALTER SEQUENCE */
+	raft_analyzed_utility,		/* notes the tables of ANALYZE, once it has succeeded */
 	note_statement,				/* not for a skipped statement, and as part of the DDL */
 	raft_guard_utility,			/* protects the extension's objects */
 	raft_definitions_utility,	/* disguises the statements of a snapshot, so others come first */
@@ -174,6 +177,7 @@ static void
 start_query(QueryDesc *query, int eflags)
 {
 	raft_read_only_before_query(query, eflags);
+	raft_taken_note_query();
 	previous.executor_start(query, eflags);
 }
 
@@ -221,7 +225,7 @@ check_write(Oid relation)
 	{
 		raft_read_only_check_write(relation);
 		raft_scope_check_session(relation);
-		raft_sequences_note_write(relation);
+		raft_taken_note_write(relation);
 		raft_local_note_write(relation);
 	}
 }
@@ -263,18 +267,6 @@ check_perms(RAFT_CHECK_PERMS_PARAMS)
 
 /* --- access to objects --- */
 
-/* The snapshot worker calls setval(), too, but with the values that the other nodes have. */
-static void
-note_call(Oid function)
-{
-	raft_local_note_call(function);
-	if (function == F_NEXTVAL)
-		raft_sequences_renew_cache();
-	else if (!raft_is_worker &&
-			 (function == F_SETVAL_REGCLASS_INT8 || function == F_SETVAL_REGCLASS_INT8_BOOL))
-		raft_sequences_note_setval();
-}
-
 /* PostgreSQL also creates, alters and drops objects as a part of something else. */
 static bool
 is_internal(ObjectAccessType access, const void *arg)
@@ -304,7 +296,7 @@ check_access(ObjectAccessType access, Oid class_id, Oid object_id, int sub_id, v
 	if (access == OAT_TRUNCATE)
 		check_write(object_id);
 	if (!raft_is_applier && access == OAT_FUNCTION_EXECUTE)
-		note_call(object_id);
+		raft_local_note_call(object_id);
 	if (raft_is_applier && access == OAT_POST_CREATE && class_id == LargeObjectRelationId)
 		raft_scope_check_large_object();
 	raft_guard_object_access(access, class_id, object_id, sub_id, arg);
@@ -318,7 +310,10 @@ object_access(ObjectAccessType access, Oid class_id, Oid object_id, int sub_id, 
 		previous.object_access(access, class_id, object_id, sub_id, arg);
 
 	if (access == OAT_FUNCTION_EXECUTE)
+	{
 		raft_check_function(object_id);
+		raft_taken_note_call(object_id);
+	}
 	if (IsTransactionState() && OidIsValid(MyDatabaseId) && !raft_extension_is_being_dropped())
 	{
 		raft_triggers_object_access(access, class_id, object_id, is_internal(access, arg));

@@ -15,6 +15,7 @@
 #include "miscadmin.h"
 #include "replication/apply/blockers.h"
 #include "replication/apply/pause.h"
+#include "replication/apply/statistics.h"
 #include "replication/order/applying.h"
 #include "replication/order/shared.h"
 #include "replication/snapshot/snapshot.h"
@@ -62,7 +63,8 @@ static const RaftGroupPart queue_part = {
 /* The parts of a group's shared memory besides RaftGroup.  Callbacks run in this order. */
 static const RaftGroupPart *const group_parts[] = {
 	&raft_control_part, &log_part, &inboxes_part, &slots_part, &raft_applying_part,
-	&raft_order_part, &raft_reads_part, &raft_snapshots_part, &raft_pauses_part, &queue_part
+	&raft_order_part, &raft_reads_part, &raft_snapshots_part, &raft_pauses_part, &queue_part,
+	&raft_statistics_part
 };
 
 /* The launcher ends sessions for the workers, which must not wait for PostgreSQL's locks. */

@@ -332,6 +332,31 @@ typedef int RaftInsertOptions;
 #define raft_may_vacuum(oid, form)	vacuum_is_relation_owner(oid, form, VACOPT_VACUUM)
 #endif
 
+/* May this role analyze the table, without owning the database? */
+#if PG_VERSION_NUM >= 170000
+#define raft_may_maintain(oid, role)	(pg_class_aclcheck(oid, role, ACL_MAINTAIN) == ACLCHECK_OK)
+#else
+#define raft_may_maintain(oid, role)	raft_table_ownercheck(oid, role)
+#endif
+
+/* Our locks in PGPROC.  16 changed the type of its lists; since 18 the fast path has groups. */
+#if PG_VERSION_NUM >= 160000
+#define RaftLockLink				dlist_node
+#define raft_lock_list(partition)	(&MyProc->myProcLocks[partition].head)
+#else
+#define RaftLockLink				SHM_QUEUE
+#define raft_lock_list(partition)	(&MyProc->myProcLocks[partition])
+#endif
+#if PG_VERSION_NUM >= 180000
+#define RAFT_FAST_PATH_GROUPS		FastPathLockGroupsPerBackend
+#define RAFT_FAST_PATH_SLOTS		FP_LOCK_SLOTS_PER_GROUP
+#define raft_fast_path_bits(group)	(MyProc->fpLockBits[group])
+#else
+#define RAFT_FAST_PATH_GROUPS		1
+#define RAFT_FAST_PATH_SLOTS		FP_LOCK_SLOTS_PER_BACKEND
+#define raft_fast_path_bits(group)	(MyProc->fpLockBits)
+#endif
+
 /* CLUSTER, which is a form of REPACK since 19. */
 #if PG_VERSION_NUM >= 190000
 #define T_RaftClusterStmt	T_RepackStmt

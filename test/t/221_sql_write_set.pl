@@ -29,15 +29,6 @@ CREATE EXTENSION raft_pg;
 CREATE FUNCTION test_write_set() RETURNS bytea LANGUAGE c AS 'raft_pg', 'raft_test_write_set';
 CREATE FUNCTION test_apply(bytea) RETURNS void STRICT LANGUAGE c AS 'raft_pg', 'raft_test_apply';
 CREATE SCHEMA test;
-CREATE FUNCTION test.replicate(VARIADIC tables regclass[]) RETURNS void LANGUAGE plpgsql AS $$
-	DECLARE t regclass;
-	BEGIN
-		FOREACH t IN ARRAY tables LOOP
-			EXECUTE format('CREATE TRIGGER raft_capture AFTER INSERT OR UPDATE OR DELETE ON %s FOR EACH ROW EXECUTE FUNCTION raft.capture()', t);
-			EXECUTE format('CREATE TRIGGER raft_capture_truncate AFTER TRUNCATE ON %s FOR EACH STATEMENT EXECUTE FUNCTION raft.capture()', t);
-			EXECUTE format('ALTER TABLE %s ENABLE ALWAYS TRIGGER raft_capture, ENABLE ALWAYS TRIGGER raft_capture_truncate', t);
-		END LOOP;
-	END $$;
 -- the rows of each table and of each partition; long ones as a checksum
 CREATE FUNCTION test.contents(pattern text) RETURNS text LANGUAGE plpgsql SET search_path = public
 	SET extra_float_digits = 1 SET datestyle = ISO SET intervalstyle = postgres SET timezone = UTC SET bytea_output = hex AS $$
@@ -169,9 +160,6 @@ sub failure_to_apply
 
 define($functions);
 sql('one', 'SELECT raft_start()', 'SELECT raft_barrier()');    # it commits the transactions
-sql('two',
-	'CREATE OR REPLACE FUNCTION test.replicate(VARIADIC tables regclass[]) RETURNS void BEGIN ATOMIC END'
-);
 
 # so that the OIDs of what follows differ
 sql('two',
@@ -180,8 +168,7 @@ sql('two',
 
 # --- rows ---
 
-define('CREATE TABLE t (id int PRIMARY KEY, u int UNIQUE DEFERRABLE, x text, y int)',
-	q{SELECT test.replicate('t')});
+define('CREATE TABLE t (id int PRIMARY KEY, u int UNIQUE DEFERRABLE, x text, y int)');
 
 same('rows are inserted', q{INSERT INTO t SELECT i, i, 'x' || i, i FROM generate_series(1, 20) i});
 same('updated',       'UPDATE t SET y = y + 1 WHERE id < 5', q{UPDATE t SET x = NULL WHERE id = 3});
@@ -274,8 +261,7 @@ unsent('everything is undone',
 define(
 	'CREATE TABLE partial (id int PRIMARY KEY, u int, x text, active bool)',
 	'CREATE UNIQUE INDEX ON partial (u) WHERE active',
-	'CREATE UNIQUE INDEX ON partial (lower(x))',
-	q{SELECT test.replicate('partial')});
+	'CREATE UNIQUE INDEX ON partial (lower(x))');
 same('partial unique indexes', q{INSERT INTO partial VALUES (1, 1, 'a', false), (2, 1, 'B', true)});
 same(
 	'a row takes the place of a later one',
@@ -344,8 +330,8 @@ define(
 	'CREATE TABLE parent (id int PRIMARY KEY, x int)',
 	'CREATE TABLE cascading (id int PRIMARY KEY, parent int REFERENCES parent ON DELETE CASCADE ON UPDATE CASCADE)',
 	'CREATE TABLE nulled (id int PRIMARY KEY, parent int REFERENCES parent ON DELETE SET NULL ON UPDATE SET NULL)',
-	'CREATE TABLE defaulted (id int PRIMARY KEY, parent int DEFAULT 1 REFERENCES parent ON DELETE SET DEFAULT DEFERRABLE INITIALLY DEFERRED)',
-	q{SELECT test.replicate('parent', 'cascading', 'nulled', 'defaulted')});
+	'CREATE TABLE defaulted (id int PRIMARY KEY, parent int DEFAULT 1 REFERENCES parent ON DELETE SET DEFAULT DEFERRABLE INITIALLY DEFERRED)'
+);
 same(
 	'foreign keys',
 	'INSERT INTO parent SELECT i, i FROM generate_series(1, 9) i',
@@ -378,8 +364,7 @@ define(
 		END $$},
 	'CREATE TRIGGER a_first AFTER INSERT OR UPDATE ON busy FOR EACH ROW EXECUTE FUNCTION test.busy()',
 	'CREATE TRIGGER z_last AFTER INSERT OR UPDATE ON busy FOR EACH ROW EXECUTE FUNCTION test.busy()',
-	'ALTER TABLE busy ENABLE ALWAYS TRIGGER z_last',
-	q{SELECT test.replicate('busy', 'journal')});
+	'ALTER TABLE busy ENABLE ALWAYS TRIGGER z_last');
 same('triggers change rows before we hear of them',
 	'INSERT INTO busy SELECT i, 0 FROM generate_series(1, 5) i');
 same('of the same statement, too', 'UPDATE busy SET x = x + 10');
@@ -391,8 +376,7 @@ define(
 	q{CREATE TABLE parts_a PARTITION OF parts FOR VALUES IN ('a')},
 	'CREATE TABLE parts_b (x int, gone int, region text NOT NULL, id int NOT NULL)',
 	'ALTER TABLE parts_b DROP gone',
-	q{ALTER TABLE parts ATTACH PARTITION parts_b FOR VALUES IN ('b')},
-	q{SELECT test.replicate('parts')});
+	q{ALTER TABLE parts ATTACH PARTITION parts_b FOR VALUES IN ('b')});
 same('partitions',
 	q{INSERT INTO parts SELECT i, CASE WHEN i % 2 = 0 THEN 'a' ELSE 'b' END, i FROM generate_series(1, 10) i}
 );
@@ -411,8 +395,7 @@ same('TRUNCATE of all partitions', 'TRUNCATE parts', q{INSERT INTO parts VALUES 
 
 define(
 	'CREATE TABLE columns (gone int, id int GENERATED ALWAYS AS IDENTITY PRIMARY KEY, a int, twice int GENERATED ALWAYS AS (a * 2) STORED, gone_too text, z text)',
-	'ALTER TABLE columns DROP gone, DROP gone_too',
-	q{SELECT test.replicate('columns')});
+	'ALTER TABLE columns DROP gone, DROP gone_too');
 same(
 	'generated and identity columns',
 	'INSERT INTO columns (a) VALUES (1), (2), (3)',
@@ -434,10 +417,8 @@ define(
 	'CREATE TYPE span AS RANGE (subtype = float8)',
 	'CREATE TABLE kinds (id text PRIMARY KEY, m mood, mm mood[], p positive, pp positive[], c pair, cc pair[], s span, n numeric, f float8, g float4,
 		i interval, w timestamptz, d date, j jsonb, js json, b bytea, r int4range, nr nummultirange, a int[], ta text[], u uuid, bits varbit, ip inet, x '
-	  . $xml
-	  . ', v varchar(5), ch char(5),
-		cl regclass, "C" "char", o bool, nm name, ts tsvector, pt point, money money, tz timetz)',
-	q{SELECT test.replicate('kinds')});
+	  . $xml . ', v varchar(5), ch char(5),
+		cl regclass, "C" "char", o bool, nm name, ts tsvector, pt point, money money, tz timetz)');
 my @values = (
 	q{('null')},
 	q{('user', 'ok', '{sad,NULL,ok}', 3, '{1,2}', '(sad,"2020-02-29 12:00+05",0.1,)', ARRAY['(ok,infinity,1e-300,1 year)'::pair, NULL], '[0.1,1e100)')},
@@ -482,10 +463,8 @@ is(sql('latin', q{SELECT ascii(x) || ' ' || octet_length(x) FROM t}),
 like(failure('latin', "SELECT test_apply('\\x$greek')"), qr/^22P05/, 'or is refused');
 
 my $long_value = q{(SELECT string_agg(md5(i::text), '') FROM generate_series(1, 3000) i)};
-define(
-	'CREATE TABLE long (id text PRIMARY KEY, a text, b text, n int)',
-	'ALTER TABLE long ALTER a SET STORAGE external',
-	q{SELECT test.replicate('long')});
+define('CREATE TABLE long (id text PRIMARY KEY, a text, b text, n int)',
+	'ALTER TABLE long ALTER a SET STORAGE external');
 same(
 	'values that are stored elsewhere',
 	"INSERT INTO long VALUES ('1', $long_value, repeat('x', 100000), 1), ('2', $long_value, $long_value, 1)",
@@ -524,11 +503,13 @@ differs(
 	qr/table "t" differs.*\(id\)=\(9\)/,
 	$insert, 'INSERT INTO t VALUES (9, 10)');
 differs(
-	'or its unique value, although that is only checked later elsewhere',
-	qr/table "t" differs.*"t_u_key"/,
+	'or its unique value',
+	qr/table "t" differs.*"t_u_idx"/,
 	$insert,
-	'SET CONSTRAINTS ALL DEFERRED',
+	'CREATE UNIQUE INDEX ON t (u)',
 	'INSERT INTO t VALUES (10, 9)');
+is(failure_to_apply($insert, 'INSERT INTO t VALUES (10, 9)'),
+	'  ', 'but the leader alone judges a deferrable constraint');
 differs(
 	'a column is missing',
 	qr/not defined as on the other nodes.*"y"/,
@@ -536,9 +517,12 @@ differs(
 differs('there is another column',   qr/"new"/, $update, 'ALTER TABLE t ADD new int');
 differs('a column has another type', qr/"y"/,   $update, 'ALTER TABLE t ALTER y TYPE bigint');
 differs('a column may not be null',  qr/"y"/,   $insert, 'ALTER TABLE t ALTER y SET NOT NULL');
-differs('the key is another one',
-	qr/"id"/, $update,
-	'ALTER TABLE t DROP CONSTRAINT t_pkey, ALTER u SET NOT NULL, ADD PRIMARY KEY (u)');
+differs(
+	'a row is missing, and so is the index',
+	qr/table "t" differs.*A row is missing/,
+	$update,
+	'ALTER TABLE t DROP CONSTRAINT t_pkey',
+	'DELETE FROM t WHERE id = 2');
 like(failure_to_apply($update, 'DROP TABLE t'), qr/^42P01 .*"public.t"/, 'the table is missing');
 
 my $other = RaftClient->connect($node, dbname => 'two');
@@ -548,34 +532,78 @@ is(failure_to_apply($update, q{SET LOCAL lock_timeout = '5s'}),
 	'  ', 'an update that changes no key waits for no key share lock');
 $other->close;
 
-# --- tables that cannot be replicated ---
+# --- keys ---
 
-define('CREATE TABLE keyless (id int NOT NULL, x int)', q{SELECT test.replicate('keyless')});
-repeat('INSERT INTO keyless VALUES (1, 1)');
-sub keyless { return failure('one', @_, 'UPDATE keyless SET x = 2') }
-like(keyless(), qr/^55000 .*no primary key/, 'a table without a key');
-like(
-	keyless('ALTER TABLE keyless ADD PRIMARY KEY (id) DEFERRABLE'),
-	qr/^55000 .*deferrable/,
-	'one with a deferrable key');
-like(
-	keyless(
-		'ALTER TABLE keyless ADD PRIMARY KEY (id)',
-		'ALTER TABLE keyless REPLICA IDENTITY NOTHING'),
-	qr/^55000 .*NOTHING/,
-	'one whose replica identity is NOTHING');
-define('CREATE UNIQUE INDEX keyless_id ON keyless (id)',
-	'ALTER TABLE keyless REPLICA IDENTITY USING INDEX keyless_id');
+# What applying the statements costs: scans of the table, and rows that they or indexes have given.
+sub cost
+{
+	my ($table, @statements) = @_;
+	my $changes = change(@statements);
+	my $counts =
+	  "SELECT seq_scan || ' ' || seq_tup_read + coalesce(idx_tup_fetch, 0) FROM pg_stat_xact_user_tables WHERE relname = '$table'";
+	my @before = split ' ', sql('two', 'BEGIN',                            $counts);
+	my @after  = split ' ', sql('two', "SELECT test_apply('\\x$changes')", $counts);
+
+	sql('two', 'COMMIT');
+	return map { $after[$_] - $before[$_] } 0, 1;
+}
+
+my $filler = 'x' x 200;
+foreach my $case (
+	[ 'no index',                 0, 0, 'SELECT' ],
+	[ 'a unique index',           1, 1, 'CREATE UNIQUE INDEX ON keyed (x, id)' ],
+	[ 'one with nulls',           0, 1, 'CREATE UNIQUE INDEX ON keyed (n)' ],
+	[ 'a partial one',            0, 0, 'CREATE UNIQUE INDEX ON keyed (id) WHERE id > 5' ],
+	[ 'one of an expression',     0, 0, 'CREATE UNIQUE INDEX ON keyed ((-id))' ],
+	[ 'an index that is no key',  0, 1, 'CREATE INDEX ON keyed (id, (-id))' ],
+	[ 'a hash index',             0, 1, 'CREATE INDEX ON keyed USING hash (id)' ],
+	[ 'a deferrable primary key', 0, 1, 'ALTER TABLE keyed ADD PRIMARY KEY (id) DEFERRABLE' ],
+	map {
+		[   "REPLICA IDENTITY $_",
+			1, 1, "ALTER TABLE keyed ADD PRIMARY KEY (id), REPLICA IDENTITY $_" ]
+	} qw(FULL NOTHING))
+{
+	my ($what, $is_key, $is_used, $definition) = @$case;
+
+	define('CREATE TABLE keyed (id int NOT NULL, x int NOT NULL, n int, y int, wide text)',
+		$definition);
+	repeat(
+		"INSERT INTO keyed SELECT i, i % 2, nullif(i, 3), 0, '$filler' FROM generate_series(1, 20) i"
+	);
+	my $size = length(changes_of('UPDATE keyed SET y = 1 WHERE id = 3')) / 2;
+	my ($scans) =
+	  cost('keyed', 'UPDATE keyed SET y = 1 WHERE id < 9', 'DELETE FROM keyed WHERE id IN (4, 19)');
+	is( join(' ', $size < length $filler ? 1 : 0, $scans),
+		join(' ', $is_key, $is_used ? 0 : 1),
+		"$what: only a key spares the other columns, and only an index of all rows a scan");
+	same("$what: the rows are the same", 'UPDATE keyed SET id = id + 100, n = n + 100');
+	define('DROP TABLE keyed');
+}
+
+define('CREATE TABLE line (n int PRIMARY KEY DEFERRABLE, what text)');
+repeat(q{INSERT INTO line SELECT i, 'line ' || i FROM generate_series(1, 9) i});
+same('the values of a deferrable key move along', 'UPDATE line SET n = n + 1');
 same(
-	'the index of its replica identity is enough',
-	'INSERT INTO keyless VALUES (3, 1), (2, 2)',
-	'UPDATE keyless SET x = 3 WHERE id = 2',
-	'DELETE FROM keyless WHERE id = 1');
+	'it has duplicates if its trigger does not fire',
+	'SET LOCAL session_replication_role = replica',
+	'UPDATE line SET n = 2 WHERE n < 5');
+same('of which the right one is found', q{DELETE FROM line WHERE what = 'line 2'});
 
-define(
-	'CREATE TABLE bag (x int, y text, z json)',
-	'ALTER TABLE bag REPLICA IDENTITY FULL',
-	q{SELECT test.replicate('bag')});
+repeat(@rows);
+sql('two',
+	'ALTER TABLE t DROP CONSTRAINT t_pkey',
+	'CREATE INDEX t_invalid ON t (id) WHERE false',
+	q{UPDATE pg_index SET indisvalid = false, indpred = NULL WHERE indexrelid = 't_invalid'::regclass}
+);
+same(
+	"a node finds rows although the leader's index is missing or invalid there",
+	'UPDATE t SET y = -y WHERE id < 4',
+	'UPDATE t SET u = 2 WHERE id = 5',
+	'DELETE FROM t WHERE id = 2');
+sql('two', 'DROP INDEX t_invalid', 'ALTER TABLE t ADD PRIMARY KEY (id)');
+repeat(@rows);
+
+define('CREATE TABLE bag (x int, y text, z json)', 'CREATE TABLE bare ()');
 same('the whole row can be the key',
 	q{INSERT INTO bag SELECT i % 5, nullif(i % 3, 0), '{}' FROM generate_series(1, 50) i});
 same(
@@ -583,10 +611,51 @@ same(
 	'DELETE FROM bag WHERE ctid IN (SELECT min(ctid) FROM bag GROUP BY x, y)',
 	'UPDATE bag SET y = x, x = NULL WHERE x > 2',
 	'UPDATE bag SET x = 9 WHERE x IS NULL AND random() < 0.5');
+repeat(
+	"INSERT INTO bag SELECT 7, $long_value || n, to_json($long_value) FROM generate_series(1, 3) n",
+	'INSERT INTO bare SELECT FROM generate_series(1, 3)');
+same(
+	'of values in TOAST, and of no columns',
+	q{UPDATE bag SET x = 8 WHERE x = 7 AND y LIKE '%2'},
+	q{DELETE FROM bag WHERE x = 7 AND y LIKE '%3'},
+	'DELETE FROM bare WHERE ctid = (SELECT min(ctid) FROM bare)');
+
+define(
+	'CREATE TABLE loose AS SELECT * FROM kinds WITH NO DATA',
+	'CREATE TYPE place AS (city text)',
+	'CREATE TABLE alike (n numeric, f float8, o oid, p place, a int[])');
+repeat('INSERT INTO loose SELECT * FROM kinds');
+same('values of all kinds are recognized', 'DELETE FROM loose');
+define(
+	q{INSERT INTO alike SELECT n, f, 4294967295, ROW('x'), '{NULL}' FROM unnest('{1.0, 1.00}'::numeric[]) n, unnest('{0, -0}'::float8[]) f},
+	'UPDATE alike SET a[1] = 1',
+	'ALTER TYPE place ADD ATTRIBUTE zip text');
+same('even if they are stored otherwise than their input function would, or equal to others',
+	q{DELETE FROM alike WHERE n::text = '1.00' AND f::text = '-0'});
+
+define('CREATE TABLE heap (flag bool, z json)');
+my $count = 5000;
+foreach my $case (
+	[ 'without an index',      'SELECT',                      'i' ],
+	[ 'with a useless index',  'CREATE INDEX ON heap (flag)', 'i' ],
+	[ 'if all rows are equal', 'SELECT',                      '0' ])
+{
+	my ($what, $definition, $value) = @$case;
+
+	define($definition);
+	repeat('TRUNCATE heap',
+		"INSERT INTO heap SELECT true, to_json($value) FROM generate_series(1, $count) i");
+	sql('two',
+		'WITH old AS (DELETE FROM heap RETURNING *) INSERT INTO heap SELECT * FROM old ORDER BY z::text::int DESC'
+	);
+	cmp_ok((cost('heap', 'DELETE FROM heap'))[1],
+		'<', 3 * $count,
+		"$what, the rows that are read are not quadratic in those that are deleted");
+}
 
 # --- privileges ---
 
-define('CREATE TABLE owned (id int PRIMARY KEY, x int)', q{SELECT test.replicate('owned')});
+define('CREATE TABLE owned (id int PRIMARY KEY, x int)');
 sql('two',
 	'CREATE ROLE owner',
 	'GRANT ALL ON SCHEMA public TO owner',
@@ -598,7 +667,6 @@ like(
 	failure_to_apply(changes_of('INSERT INTO owned VALUES (1, 1)')),
 	qr/called by owner/,
 	'functions of indexes run as the owner of the table');
-sql('one', q{SELECT raft_unreplicate_table('owned')});
 define('DROP TABLE owned');
 
 # --- damage ---
@@ -672,8 +740,8 @@ define(
 			END IF;
 			RETURN NULL;
 		END $$},
-	'CREATE TRIGGER a_follow AFTER INSERT OR UPDATE ON r1 FOR EACH ROW EXECUTE FUNCTION test.follow()',
-	q{SELECT test.replicate('r1', 'r2', 'r3')});
+	'CREATE TRIGGER a_follow AFTER INSERT OR UPDATE ON r1 FOR EACH ROW EXECUTE FUNCTION test.follow()'
+);
 sql('one',
 	q{CREATE TABLE test.runs (seed int PRIMARY KEY, changes bytea, contents text, errors int)},
 	q{CREATE SEQUENCE test.errors},

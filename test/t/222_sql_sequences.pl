@@ -1,5 +1,4 @@
-# Sequences of replicated tables: no value of a committed row is given out again, whichever node
-# leads.
+# Sequences: no value that a committed transaction took is given out again, whichever node leads.
 
 use strict;
 use warnings;
@@ -7,6 +6,7 @@ use warnings;
 use FindBin;
 use lib "$FindBin::RealBin/lib";
 use RaftCluster;
+use RaftInjection;
 use RaftLoad;
 use Test::More;
 use Time::HiRes qw(sleep);
@@ -15,10 +15,11 @@ my $rounds  = $ENV{RAFT_ROUNDS} || 4;
 my $cluster = RaftCluster->new(
 	nodes    => [qw(a b c)],
 	spares   => ['d'],
-	settings => { 'raft_pg.sequence_gap' => 0 });
+	database => 1,
+	settings => { 'raft_pg.sequence_gap' => 0, 'max_prepared_transactions' => 1 });
 my $leader = $cluster->start;
 
-$cluster->node($_)->safe_psql(
+$cluster->node($leader)->safe_psql(
 	'postgres', q{
 	CREATE ROLE clerk LOGIN;
 	CREATE TABLE serials (id serial PRIMARY KEY, word text);
@@ -32,14 +33,13 @@ $cluster->node($_)->safe_psql(
 	CREATE TABLE parts (id serial, part int, PRIMARY KEY (id, part)) PARTITION BY LIST (part);
 	CREATE TABLE parts_1 (id int NOT NULL, part int NOT NULL);
 	ALTER TABLE parts ATTACH PARTITION parts_1 FOR VALUES IN (1);
-	CREATE TABLE filled (id serial PRIMARY KEY);
 	CREATE SEQUENCE "späte";
 	CREATE SEQUENCE free;
-	CREATE TABLE late (id int PRIMARY KEY);
+	CREATE TABLE late (id int DEFAULT nextval('"späte"') PRIMARY KEY);
 	GRANT ALL ON ALL TABLES IN SCHEMA public TO clerk;
 	GRANT ALL ON ALL SEQUENCES IN SCHEMA public TO clerk;
 	CREATE TABLE turns (at timestamptz DEFAULT clock_timestamp() PRIMARY KEY)}
-) foreach $cluster->names;
+);
 
 # Executes statements on the leader, one after the other, and returns the first value of the last
 # one.
@@ -84,13 +84,8 @@ sub continues
 	return;
 }
 
-leader_does('INSERT INTO filled SELECT FROM generate_series(1, 50)');
-leader_does("SELECT raft_replicate_table('$_')")
-  foreach qw(turns serials identities ones others cached falling cycling parts filled late);
-
 # --- each kind ---
 
-continues('what a table contained when it was first replicated', 'filled', 51);
 continues('serial', 'serials', 4, 'INSERT INTO serials SELECT FROM generate_series(1, 3)');
 continues('GENERATED ALWAYS AS IDENTITY',
 	'identities', 4, 'INSERT INTO identities SELECT FROM generate_series(1, 3)');
@@ -133,42 +128,153 @@ continues(
 	'INSERT INTO serials DEFAULT VALUES');
 continues('setval(), without any change of a row',
 	'serials', 1001, q{SELECT setval('serials_id_seq', 1000)});
-continues('but nobody else takes it back', 'serials', 1002,
-	q{SELECT setval('serials_id_seq', 500)});
+continues('also backwards', 'serials', 501, q{SELECT setval('serials_id_seq', 500)});
+
+# --- whatever takes the value ---
+
+# Each case has a sequence of its own: "s" in its statements.  One change of the leader serves all.
+my @uses = (
+	[ 'a bare SELECT',          2, '', q{SELECT nextval('s')} ],
+	[ 'one that then reads it', 2, '', q{SELECT nextval('s'), currval('s')} ],
+	[ 'a DO block',             2, '', q{DO $$ DECLARE n int := nextval('s'); BEGIN END $$} ],
+	[   'each transaction of a procedure',
+		4,
+		'',
+		q{DO $$ DECLARE n int; BEGIN FOR i IN 1..3 LOOP n := nextval('s') + 0 * currval('s'); COMMIT; END LOOP; END $$}
+	],
+	[   'a trigger',
+		2,
+		'',
+		'CREATE TABLE numbered (id int)',
+		q{CREATE FUNCTION number() RETURNS trigger LANGUAGE plpgsql AS $$ BEGIN new.id := nextval('s'); RETURN new; END $$},
+		'CREATE TRIGGER number BEFORE INSERT ON numbered FOR EACH ROW EXECUTE FUNCTION number()',
+		'INSERT INTO numbered DEFAULT VALUES' ],
+	[   'a function in C',
+		2, '',
+		q{CREATE FUNCTION take(regclass) RETURNS bigint LANGUAGE internal AS 'nextval_oid'},
+		q{SELECT take('s')} ],
+	[   'a savepoint that is rolled back',
+		2, '', 'BEGIN', 'SAVEPOINT p',
+		q{SELECT nextval('s')},
+		'ROLLBACK TO p', 'COMMIT' ],
+	[   'a transaction that becomes read-only',
+		2, '', 'BEGIN',
+		q{SELECT nextval('s')},
+		'SET TRANSACTION READ ONLY', 'COMMIT' ],
+	[   'a row of a temporary table',
+		2, '',
+		q{CREATE TEMP TABLE own (id int DEFAULT nextval('s'))},
+		'INSERT INTO own DEFAULT VALUES' ],
+	[   'more locks than the fast path has',
+		2,
+		'',
+		q{DO $$ BEGIN FOR i IN 1..40 LOOP EXECUTE 'CREATE SEQUENCE many' || i; END LOOP; END $$},
+		q{SELECT count(nextval('many' || i)), nextval('s') FROM generate_series(1, 40) i} ],
+	[   'a value that was cached in a transaction that failed',
+		11,         'CACHE 10', 'BEGIN', q{SELECT nextval('s')},
+		'ROLLBACK', q{SELECT nextval('s')} ],
+	[   'a long cycle that wraps around',
+		2,
+		'AS int START 2147483646 CYCLE',
+		(q{SELECT nextval('s')}) x 3 ],
+	[ 'setval() of the next value', 7, 'START 50', q{SELECT setval('s', 7, false)} ],
+	[ 'RESTART', 6, 'START 50', 'ALTER SEQUENCE s RESTART 5', q{SELECT nextval('s')} ],
+	[   'bounds that only the position of the leader allows',
+		4, '', q{SELECT setval('s', 3000000000)},
+		'BEGIN',
+		q{SELECT setval('s', 3)},
+		'ALTER SEQUENCE s AS int', 'COMMIT' ],
+	[   'but not raft_pg.local_writes',
+		1, '',
+		'SET raft_pg.local_writes = on',
+		q{SELECT nextval('s'), setval('s', 9)} ],
+	[ 'nor an unlogged sequence', 1, '', 'ALTER SEQUENCE s SET UNLOGGED', q{SELECT nextval('s')} ],
+	[   'until it is logged',
+		2, '',
+		'ALTER SEQUENCE s SET UNLOGGED',
+		q{SELECT nextval('s')},
+		'ALTER SEQUENCE s SET LOGGED' ]);
+foreach my $i (0 .. $#uses)
+{
+	my (undef, undef, $options, @statements) = @{ $uses[$i] };
+	leader_does("CREATE SEQUENCE s$i $options", map { s/\bs\b/s$i/gr } @statements);
+}
+leader_does(
+	'CREATE TABLE narrowed (id bigint GENERATED ALWAYS AS IDENTITY)',
+	q{SELECT setval('narrowed_id_seq', 3000000000)},
+	'BEGIN',
+	q{SELECT setval('narrowed_id_seq', 3)},
+	'ROLLBACK',
+	'ALTER TABLE narrowed ALTER id TYPE int',
+	'BEGIN',
+	'SAVEPOINT p',
+	'INSERT INTO narrowed DEFAULT VALUES',
+	'ROLLBACK TO p',
+	'SELECT lastval()',
+	'COMMIT');
+continues('an identity column gets narrower, and a value for no row', 'narrowed', 5);
+is(leader_does("SELECT nextval('s$_')"), $uses[$_][1], "a new leader follows: $uses[$_][0]")
+  foreach 0 .. $#uses;
+
+sub last_index { return leader_does('SELECT applied_index FROM raft_state()') }
+
+my $reader = $cluster->client($leader);
+$reader->query(q{SELECT nextval('free')});
+my $index = last_index();
+$reader->query($_)
+  foreach q{SELECT currval('free'), lastval()}, 'SELECT * FROM pg_sequences',
+  'CREATE TEMP SEQUENCE own', q{SELECT nextval('own'), setval('own', 5)};
+is(last_index(), $index, 'reading a sequence, or using a temporary one, needs no entry');
+is($reader->query(q{BEGIN; SELECT nextval('free'); PREPARE TRANSACTION 'p'})->{error}{C},
+	'0A000', 'a transaction that has taken a value cannot be prepared');
+
+# --- a position that moves back is in log order ---
+
+my $stop = RaftInjection->new($cluster, $leader);
+my ($early, $late) = map { $cluster->client($leader) } 1, 2;
+leader_does('CREATE TABLE raced (id serial)', q{SELECT setval('raced_id_seq', 100)});
+$stop->set('commit_pending', 'wait');
+$early->send_query(q{SELECT nextval('raced_id_seq')});
+$stop->wait_reached('commit_pending');
+$late->send_query(q{SELECT setval('raced_id_seq', 10)});
+ok( $cluster->wait_until(
+		'setval() to wait',
+		sub {
+			$cluster->value($leader,
+				q{SELECT count(*) FROM pg_locks WHERE classid = 'pg_sequence'::regclass AND NOT granted}
+			);
+		}),
+	'its COMMIT waits for one that has read an older position');
+$stop->clear('commit_pending');
+$_->answer foreach $early, $late;
+continues('which does not overtake it', 'raced', 11);
 
 # --- values that a session keeps ---
 
 my $first  = $leader;
 my $keeper = $cluster->client($first);
-$keeper->query(q{SELECT nextval('cached_id_seq')});    # the others do not hear of it
+my $taker  = $cluster->client($first);
+$keeper->query(q{BEGIN; SELECT nextval('cached_id_seq'); ROLLBACK});  # the others do not hear of it
+$taker->query(q{BEGIN; SELECT nextval('many1')});
 lead_on();
 leader_does('INSERT INTO cached SELECT FROM generate_series(1, 60)');
 lead_on($first);
 my $result = $keeper->query('INSERT INTO cached DEFAULT VALUES RETURNING id');
 is($result->{error} ? $result->{error}{M} : '',
 	'', 'a session does not use the values that it kept when another node has led since');
-
-# --- which sequences belong to a table ---
-
-my $session = $cluster->client($leader);
-$session->query('INSERT INTO late VALUES (1000)');
-$cluster->node($_)->safe_psql('postgres', q{ALTER SEQUENCE free OWNED BY late.id})
-  foreach $cluster->names;
-$session->query(q{INSERT INTO late VALUES (1000 + nextval('free')), (1000 + nextval('free'))});
-lead_on();
-is(leader_does(q{SELECT nextval('free')}), 3, 'a sequence belongs to a table that owns it');
-$session = $cluster->client($leader);
-$session->query('INSERT INTO late VALUES (2000)');
-$cluster->node($_)
-  ->safe_psql('postgres',
-	q{SET raft_pg.replicate_ddl = off; ALTER TABLE late ALTER id SET DEFAULT nextval('"späte"')})
-  foreach $cluster->names;
-$session->query('INSERT INTO late DEFAULT VALUES');
-continues('or uses it in a default', 'late', 2);
+is($taker->query('COMMIT')->{error}{C},
+	'40001', 'nor does it commit one that it took before, even without an xid');
 
 # --- differences between the nodes ---
 
 my ($follower) = $cluster->others($leader);
+
+sub follower_does
+{
+	my ($statement) = @_;
+	return $cluster->node($follower)
+	  ->safe_psql('postgres', "SET raft_pg.local_writes = on; $statement");
+}
 
 sub stops_with
 {
@@ -193,28 +299,60 @@ sub goes_on
 		$what);
 }
 
-$cluster->node($follower)->safe_psql('postgres', 'ALTER SEQUENCE "späte" RENAME TO hidden');
+$cluster->value($follower, 'SELECT raft_barrier()');
+follower_does('ALTER SEQUENCE "späte" RENAME TO hidden');
 leader_does('INSERT INTO late DEFAULT VALUES');
 stops_with('a node waits for a sequence that it lacks',
 	qr/sequence "public.späte".* does not exist/);
-$cluster->node($follower)->safe_psql('postgres', 'ALTER SEQUENCE hidden RENAME TO "späte"');
+follower_does('ALTER SEQUENCE hidden RENAME TO "späte"');
 goes_on('and then continues');
-$cluster->node($follower)->safe_psql('postgres', 'ALTER SEQUENCE "späte" MAXVALUE 50');
+follower_does('ALTER SEQUENCE "späte" MAXVALUE 50');
 leader_does(q{SELECT setval('"späte"', 100)});
 stops_with('a sequence that ends earlier here',
 	qr/sequence "späte" is not defined as on the other nodes/);
-$cluster->node($follower)->safe_psql('postgres', 'ALTER SEQUENCE "späte" NO MAXVALUE');
+follower_does('ALTER SEQUENCE "späte" NO MAXVALUE');
 goes_on('has to be altered');
 
 # --- followers ---
 
+# The SQLSTATE of the first of these statements that fails.
+sub on_follower
+{
+	my ($user, @statements) = @_;
+	my $client = $cluster->client($follower, user => $user);
+
+	foreach my $statement ('BEGIN READ WRITE', @statements, 'COMMIT')
+	{
+		my $error = $client->query($statement)->{error};
+		return $error->{C} if $error;
+	}
+	return '';
+}
+
+my $position = $cluster->value($follower, 'SELECT last_value FROM serials_id_seq');
 foreach my $user ('clerk', undef)
 {
-	my $client = $cluster->client($follower, user => $user);
-	$result = $client->query(q{SELECT setval('serials_id_seq', 1)});
-	is(($result->{error} // {})->{C},
-		'25006', ($user // 'a superuser') . ' cannot set a sequence on a follower');
+	my $who = $user // 'a superuser';
+
+	foreach my $call (q{setval('serials_id_seq', 1)}, q{nextval('free')}, q{take('free')})
+	{
+		is(on_follower($user, "SELECT $call"), '25006', "$who cannot call $call on a follower");
+		is(on_follower($user, 'CREATE TEMP SEQUENCE own', "SELECT $call"),
+			'25006', 'nor with a temporary sequence');
+	}
+	is( on_follower(
+			$user,
+			'CREATE TEMP TABLE own (id serial)',
+			'INSERT INTO own DEFAULT VALUES',
+			'CREATE TEMP SEQUENCE other',
+			q{SELECT setval('other', 5)}),
+		'',
+		'which works there');
+	is(on_follower($user, 'CREATE TEMP TABLE own AS SELECT * FROM pg_sequences'),
+		'', 'as does reading the others');
 }
+is($cluster->value($follower, 'SELECT last_value FROM serials_id_seq'),
+	$position, 'setval() was refused before it had an effect');
 
 # --- the gap ---
 
@@ -224,14 +362,18 @@ foreach my $name ($cluster->names)
 	$cluster->node($name)->reload;
 }
 my $last = leader_does('INSERT INTO falling DEFAULT VALUES RETURNING id');
+my $free = leader_does(q{SELECT setval('free', 1000)});
+leader_does('CREATE TABLE commanded (id serial)', q{SELECT raft_add_table('commanded')});
 continues('a new leader skips values that may have been given out', 'falling', $last - 2 * 33);
+is(leader_does(q{SELECT nextval('free')}), $free + 33, 'also of a sequence without a table');
+is(leader_does('SELECT last_value FROM commanded_id_seq'),
+	1, 'but not of one from which commands take values on every node');
 $last = leader_does('INSERT INTO cycling DEFAULT VALUES RETURNING id');
 continues('but never the rest of a sequence', 'cycling', $last % 9 + 1);
 
 # --- a new member ---
 
 $cluster->start_spares('d');
-$cluster->node('d')->safe_psql('postgres', 'CREATE ROLE clerk LOGIN');
 $cluster->node('d')
   ->safe_psql('postgres',
 	"SELECT raft_start('d', join_to => '" . $cluster->conninfo($leader) . "')");
@@ -246,6 +388,7 @@ $last = leader_does('SELECT max(id) FROM serials');
 lead_on('d');
 cmp_ok(leader_does('INSERT INTO serials DEFAULT VALUES RETURNING id'),
 	'>', $last, 'a new member gets the sequences with its snapshot');
+cmp_ok(leader_does(q{SELECT nextval('free')}), '>', $free + 33, 'also those without a table');
 
 # --- load ---
 

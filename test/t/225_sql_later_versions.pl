@@ -10,7 +10,7 @@ use RaftCluster;
 use RaftDefinitions;
 use Test::More;
 
-my $cluster = RaftCluster->new;
+my $cluster = RaftCluster->new(database => 1);
 my $leader  = $cluster->start;
 my @others  = $cluster->others($leader);
 my $version = $cluster->node($leader)->pg_version;
@@ -32,7 +32,7 @@ sub refused
 	return;
 }
 
-is(run('CREATE SCHEMA app', q{SELECT raft_replicate_schema('app')}), '', 'a schema is replicated');
+is(run('CREATE SCHEMA app'), '', 'a schema is created');
 same(
 	'MERGE',
 	'CREATE TABLE item (id int PRIMARY KEY, n int)',
@@ -77,8 +77,8 @@ if ($version >= 17)
 		CREATE EVENT TRIGGER note_login ON login EXECUTE FUNCTION public.note_login(); ALTER EVENT TRIGGER note_login ENABLE ALWAYS';
 	same('a table for logins', 'CREATE TABLE login (id uuid PRIMARY KEY)');
 	my %client = map { $_ => $cluster->client($_) } $cluster->names;
-	$cluster->node($leader)->safe_psql('postgres', "SET raft_pg.replicate_ddl = off; $log_in");
-	$cluster->node($_)->safe_psql('postgres', "SET raft_pg.replicate_ddl = off; $log_in")
+	$cluster->node($leader)->safe_psql('postgres', "SET raft_pg.local_writes = on; $log_in");
+	$cluster->node($_)->safe_psql('postgres', "SET raft_pg.local_writes = on; $log_in")
 	  foreach @others;
 	$client{$_}->query(
 		q{SELECT pg_terminate_backend(pid) FROM pg_stat_activity WHERE application_name LIKE 'raft_pg: % -> %'}
@@ -92,7 +92,8 @@ if ($version >= 17)
 				} $cluster->names;
 			}),
 		'a trigger that notes logins in a replicated table does not keep the members apart');
-	$client{$_}->query('DROP EVENT TRIGGER note_login') foreach $cluster->names;
+	$client{$_}->query('SET raft_pg.local_writes = on; DROP EVENT TRIGGER note_login')
+	  foreach $cluster->names;
 }
 
 if ($version >= 18)
@@ -108,7 +109,6 @@ if ($version >= 18)
 	same(
 		'without a key',
 		'CREATE TABLE whole (n int, v int GENERATED ALWAYS AS (n * 2) VIRTUAL)',
-		'ALTER TABLE whole REPLICA IDENTITY FULL',
 		'INSERT INTO whole VALUES (1), (2), (2)',
 		'UPDATE whole SET n = 5 WHERE v = 2',
 		'DELETE FROM whole WHERE ctid = (SELECT min(ctid) FROM whole WHERE n = 2)');
@@ -133,13 +133,8 @@ if ($version >= 18)
 		'CREATE TABLE meal (id int PRIMARY KEY, room int4range, at daterange, FOREIGN KEY (room, PERIOD at) REFERENCES stay)',
 		q{INSERT INTO stay VALUES ('[1,2)', '[2026-01-01,2026-02-01)', 'Ann'), ('[1,2)', '[2026-02-01,2026-03-01)', 'Bob')},
 		q{INSERT INTO meal VALUES (1, '[1,2)', '[2026-01-20,2026-02-10)')});
-	refused(
-		'changing rows whose key is a period',
-		qr/has no replica identity/,
-		q{UPDATE stay SET who = 'Eve'});
 	same(
-		'periods without a key',
-		'ALTER TABLE stay REPLICA IDENTITY FULL',
+		'changing rows whose key is a period',
 		q{UPDATE stay SET who = 'Eve' WHERE who = 'Ann'},
 		q{UPDATE stay SET at = '[2026-02-01,2026-04-01)' WHERE who = 'Bob'});
 	same(
@@ -191,7 +186,7 @@ if ($version >= '19devel')
 $cluster->node($others[0])->safe_psql('postgres', 'SELECT raft_repair()');
 same('after a snapshot', 'UPDATE item SET n = n + 1', 'INSERT INTO item VALUES (1000, 1)');
 $cluster->node($others[0])
-  ->safe_psql('postgres', 'SET raft_pg.replicate_ddl = off; DROP SCHEMA app CASCADE');
+  ->safe_psql('postgres', 'SET raft_pg.local_writes = on; DROP SCHEMA app CASCADE');
 $cluster->node($others[0])->safe_psql('postgres', 'SELECT raft_repair()');
 same(
 	'after a snapshot with all definitions',

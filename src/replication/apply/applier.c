@@ -29,6 +29,7 @@
 #include "replication/apply/apply.h"
 #include "replication/apply/pause.h"
 #include "replication/apply/scope.h"
+#include "replication/apply/statistics.h"
 #include "replication/order/applying.h"
 #include "replication/order/shared.h"
 #include "replication/snapshot/snapshot.h"
@@ -99,7 +100,7 @@ prepare_fence(Applier *applier, RaftTerm term)
 	uint64		own;
 
 	raft_session_begin();
-	if (term != applier->skipped_in)
+	if (term != applier->skipped_in && raft_replicates_database())
 		raft_sequences_skip(raft_sequence_gap);
 	own = U64FromFullTransactionId(GetTopFullTransactionId());
 	raft_session_commit();
@@ -133,6 +134,7 @@ publish_batch(Applier *applier, const RaftBatch *batch)
 	applier->status.term = applier->state.term;
 	raft_group_set_applier(group, &applier->status);
 	(void) publish_applied(applier, applier->applied);
+	raft_statistics_request(group);
 
 	raft_injection_point("applied");
 	for (int i = 0; i < batch->n_applied; i++)
@@ -223,6 +225,7 @@ keep_function(Applier *applier, const char *function)
 static void
 load_state(Applier *applier)
 {
+	RaftIndex	installed_before = applier->installed;
 	RaftApplied applied;
 
 	/* the snapshot worker may have replaced the state while we were asleep */
@@ -232,6 +235,10 @@ load_state(Applier *applier)
 	raft_applied_read(&applied);
 	check_stored(applier, applied.index);
 	applier->state.may_have_chunks = raft_chunks_exist();
+	if (applier->installed != installed_before && raft_replicates_database())
+		raft_statistics_note_sweep(RAFT_SWEEP_ALL);
+	else if (applier->reader == NULL && raft_replicates_database())
+		raft_statistics_note_sweep(RAFT_SWEEP_LACKING);
 
 	/* This may be another process's asynchronous commit, so flush a later one. */
 	if (raft_order_begin_store(applier->group))
@@ -271,6 +278,7 @@ load_state(Applier *applier)
 	raft_slots_applied_unseen(applier->group->slots, applier->applied);
 	ConditionVariableBroadcast(&applier->group->applied_cv);
 
+	raft_statistics_request(applier->group);
 	if (applier->reader == NULL)
 		applier->reader = raft_log_reader_create(applier->group->log, applier->group->log_file);
 	applier->loaded = true;

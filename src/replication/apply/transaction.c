@@ -12,8 +12,10 @@
 #include "postgres.h"
 
 #include "access/xact.h"
+#include "miscadmin.h"
 #include "raft/wire/request.h"
 #include "replication/apply/kinds.h"
+#include "replication/apply/statistics.h"
 #include "replication/ddl/ddl.h"
 #include "replication/writeset/segments.h"
 #include "replication/writeset/sequences.h"
@@ -32,6 +34,16 @@ begin_request(const RaftSegment *segment, RaftIndex index, const RaftEntry *entr
 				 errmsg("entry %llu of the log is damaged", (unsigned long long) index),
 				 errdetail("It has no valid request id.")));
 	return raft_request_begin((const uint8 *) segment->data, index, entry->clock, &request);
+}
+
+/* Has this node made the entry as the leader that it still is? */
+static bool
+is_own(const RaftEntry *entry)
+{
+	RaftGroup  *group = raft_group_find_unlocked(MyDatabaseId);
+
+	return raft_group_role(group) == RAFT_LEADER && raft_group_term(group) == entry->term &&
+		entry->origin.node == group->node_id;
 }
 
 static void execute_chunks(RaftTargets *targets, const RaftSegment *segment, RaftIndex index,
@@ -59,7 +71,10 @@ execute_segments(RaftTargets *targets, const char *data, Size size, RaftIndex in
 				raft_ddl_replay(segment.data, segment.size);
 				break;
 			case RAFT_SEGMENT_SEQUENCE:
-				raft_sequence_apply(segment.data, segment.size);
+				raft_sequence_apply(segment.data, segment.size, is_own(entry));
+				break;
+			case RAFT_SEGMENT_ANALYZED:
+				raft_statistics_note(segment.data, segment.size);
 				break;
 			case RAFT_SEGMENT_WRITESET:
 				raft_writeset_apply(targets, segment.data, segment.size);

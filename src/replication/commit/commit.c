@@ -29,14 +29,15 @@
 #include "commands/tablecmds.h"
 #include "miscadmin.h"
 #include "replication/apply/apply.h"
+#include "replication/commit/analyzed.h"
 #include "replication/commit/chunks.h"
 #include "replication/commit/commit.h"
 #include "replication/commit/fence.h"
 #include "replication/commit/local.h"
 #include "replication/commit/request.h"
+#include "replication/commit/taken.h"
 #include "replication/commit/timeslice.h"
 #include "replication/order/shared.h"
-#include "replication/writeset/sequences.h"
 #include "replication/writeset/steps.h"
 #include "replication/writeset/writeset.h"
 #include "server/catalog/applied.h"
@@ -308,8 +309,9 @@ encode(void)
 	writeset = raft_segment_begin(&entry, RAFT_SEGMENT_WRITESET);
 	raft_writeset_encode(&entry, false);
 	raft_segment_end(&entry, writeset);
-	if (entry.len > begin || raft_sequences_were_set())
-		raft_sequences_encode(&entry);
+	if (entry.len > begin || raft_taken_exists())
+		raft_taken_encode(&entry);
+	raft_analyzed_encode(&entry);
 	if (entry.len == begin && !raft_own_request_exists())
 		resetStringInfo(&entry);
 	return entry;
@@ -345,7 +347,8 @@ before_commit(void)
 	StringInfoData sent;
 
 	if (raft_is_applier || (!raft_writeset_exist() && !raft_steps_exist() &&
-							!raft_sequences_were_set() && !raft_own_request_exists()))
+							!raft_taken_exists() && !raft_analyzed_exists() &&
+							!raft_own_request_exists()))
 		return;
 	entry = encode();
 	if (entry.len == 0)
@@ -399,7 +402,8 @@ forget_transaction(void)
 {
 	raft_local_forget();
 	raft_own_request_forget();
-	raft_sequences_forget();
+	raft_taken_forget();
+	raft_analyzed_forget();
 	raft_fence_forget();
 }
 
@@ -439,6 +443,10 @@ raft_commit_xact_event(XactEvent event)
 				ereport(ERROR,
 						(errcode(ERRCODE_FEATURE_NOT_SUPPORTED),
 						 errmsg("cannot PREPARE a transaction that has changed replicated tables")));
+			if (raft_taken_exists())
+				ereport(ERROR,
+						(errcode(ERRCODE_FEATURE_NOT_SUPPORTED),
+						 errmsg("cannot PREPARE a transaction that has used replicated sequences")));
 			if (raft_own_request_exists())
 				ereport(ERROR,
 						(errcode(ERRCODE_FEATURE_NOT_SUPPORTED),

@@ -5,7 +5,8 @@
  *
  * The leader has checked everything, and the write set includes the effects of its triggers and
  * foreign keys.  So we fire no trigger, and evaluate no CHECK constraint, default or generated
- * column.  We do check unique indexes and NOT NULL, since they reveal that the nodes differ.
+ * column.  We do check NOT NULL, and unique indexes that are not deferrable, since they reveal that
+ * the nodes differ.
  *
  * Opening a table takes longer than writing a row, so it stays open for the next entries.
  *
@@ -13,7 +14,6 @@
  */
 #include "raft_pg.h"
 
-#include "access/genam.h"
 #include "access/table.h"
 #include "access/tableam.h"
 #include "access/xact.h"
@@ -23,7 +23,7 @@
 #include "executor/executor.h"
 #include "miscadmin.h"
 #include "replication/writeset/decode.h"
-#include "replication/writeset/identity.h"
+#include "replication/writeset/search.h"
 #include "replication/writeset/touched.h"
 #include "replication/writeset/values.h"
 #include "replication/writeset/writeset.h"
@@ -31,7 +31,6 @@
 #include "util/privileges.h"
 #include "util/storage.h"
 #include "utils/builtins.h"
-#include "utils/datum.h"
 #include "utils/guc.h"
 #include "utils/lsyscache.h"
 #include "utils/memutils.h"
@@ -46,33 +45,16 @@ typedef struct Target
 	Relation	table;
 	char	   *schema;
 	RaftDecodedColumns *columns;
-	Relation	index;			/* of the replica identity; NULL if that is FULL */
-	IndexScanDesc scan;
-	TableScanDesc table_scan;	/* in that case, after the row that was found last */
-	int			n_keys;
-	ScanKeyData keys[INDEX_MAX_KEYS];
+	RaftSearch *search;			/* NULL until a row is needed */
 	EState	   *estate;
 	ResultRelInfo *result;
 	TupleTableSlot *found;
 	TupleTableSlot *row;
 	bool	   *unchanged;		/* for each column of the row */
-	MemoryContext context;		/* lives as long as the scan */
+	MemoryContext context;		/* lives as long as the table is open */
 } Target;
 
 /* --- differences between the nodes --- */
-
-static char *
-describe_key(Target *target)
-{
-	Datum		values[INDEX_MAX_KEYS];
-	bool		nulls[INDEX_MAX_KEYS] = {false};
-	char	   *key;
-
-	for (int i = 0; i < target->n_keys; i++)
-		values[i] = target->keys[i].sk_argument;
-	key = BuildIndexValueDescription(target->index, values, nulls);
-	return key == NULL ? pstrdup("a key") : key;
-}
 
 static void
 report_difference(Target *target, const char *detail)
@@ -85,84 +67,13 @@ report_difference(Target *target, const char *detail)
 }
 
 static void
-report_missing(Target *target)
+report_missing(Target *target, const char *key)
 {
-	report_difference(target, target->index == NULL ? "A row is missing." :
-					  psprintf("There is no row with %s.", describe_key(target)));
+	report_difference(target, key == NULL ? "A row is missing." :
+					  psprintf("There is no row with %s.", key));
 }
 
 /* --- rows --- */
-
-/* Virtual columns, and those that were dropped, may differ. */
-static bool
-is_same_row(Target *target)
-{
-	TupleDesc	descriptor = RelationGetDescr(target->table);
-
-	slot_getallattrs(target->found);
-	for (int i = 0; i < descriptor->natts; i++)
-	{
-		Form_pg_attribute column = TupleDescAttr(descriptor, i);
-
-		if (raft_column_travels(column) &&
-			(target->row->tts_isnull[i] != target->found->tts_isnull[i] ||
-			 (!target->row->tts_isnull[i] &&
-			  !datum_image_eq(target->row->tts_values[i], target->found->tts_values[i],
-							  column->attbyval, column->attlen))))
-			return false;
-	}
-	return true;
-}
-
-/* Rows are usually deleted in physical order, so continue from the last.  Any equal row will do. */
-static bool
-find_same_row(Target *target)
-{
-	MemoryContext old_context;
-
-	for (int pass = 0; pass < 2; pass++)
-	{
-		while (table_scan_getnextslot(target->table_scan, ForwardScanDirection, target->found))
-		{
-			CHECK_FOR_INTERRUPTS();
-			if (is_same_row(target))
-				return true;
-		}
-		old_context = MemoryContextSwitchTo(target->context);	/* a rescan may allocate */
-		table_rescan(target->table_scan, NULL);
-		MemoryContextSwitchTo(old_context);
-	}
-	return false;
-}
-
-/* In log order no other transaction can change the row first, so we need not lock it yet. */
-static void
-find_row(Target *target)
-{
-	MemoryContext old_context;
-	bool		found;
-
-	if (target->index == NULL)
-	{
-		if (!find_same_row(target))
-			report_missing(target);
-		return;
-	}
-	for (int i = 0; i < target->n_keys; i++)
-	{
-		int			column = target->index->rd_index->indkey.values[i] - 1;
-
-		if (target->row->tts_isnull[column])
-			raft_report_corrupted("a null in a replica identity");
-		target->keys[i].sk_argument = target->row->tts_values[column];
-	}
-	old_context = MemoryContextSwitchTo(target->context);	/* the scan allocates lazily */
-	index_rescan(target->scan, target->keys, target->n_keys, NULL, 0);
-	found = index_getnext_slot(target->scan, ForwardScanDirection, target->found);
-	MemoryContextSwitchTo(old_context);
-	if (!found)
-		report_missing(target);
-}
 
 /* Virtual columns are not sent, and are null in every stored row. */
 static void
@@ -179,18 +90,16 @@ check_nulls(Target *target)
 	}
 }
 
+/*
+ * Rows may collide in the index of a deferrable constraint, as they did on the leader: before DDL
+ * in the middle of a transaction, or for good if the trigger that checks it was disabled.
+ */
 static void
 write_indexes(Target *target, bool is_update, TU_UpdateIndexes which)
 {
-	List	   *collisions;
-
-	if (target->result->ri_NumIndices == 0 || which == TU_None)
-		return;
-	collisions = raft_insert_index_tuples(target->result, target->row, target->estate, is_update,
-										  which);
-	if (collisions != NIL)
-		report_difference(target, psprintf("A row collides with another one in index \"%s\".",
-										   get_rel_name(linitial_oid(collisions))));
+	if (target->result->ri_NumIndices > 0 && which != TU_None)
+		(void) raft_insert_index_tuples(target->result, target->row, target->estate, is_update,
+										which);
 }
 
 static void
@@ -203,19 +112,17 @@ insert_row(Target *target)
 }
 
 static void
-update_row(Target *target)
+update_found(Target *target, const RaftWanted *wanted)
 {
 	TU_UpdateIndexes which;
 
-	find_row(target);
 	slot_getallattrs(target->found);
 	for (int i = 0; i < target->row->tts_tupleDescriptor->natts; i++)
 	{
-		if (target->unchanged[i])
-		{
-			target->row->tts_values[i] = target->found->tts_values[i];
-			target->row->tts_isnull[i] = target->found->tts_isnull[i];
-		}
+		bool		is_kept = wanted->unchanged[i];
+
+		target->row->tts_values[i] = is_kept ? target->found->tts_values[i] : wanted->values[i];
+		target->row->tts_isnull[i] = is_kept ? target->found->tts_isnull[i] : wanted->nulls[i];
 	}
 	ExecStoreVirtualTuple(target->row);
 	check_nulls(target);
@@ -225,10 +132,59 @@ update_row(Target *target)
 }
 
 static void
-delete_row(Target *target)
+change_found(Target *target, RaftRowOperation operation, const RaftWanted *wanted)
 {
-	find_row(target);
-	simple_table_tuple_delete(target->table, &target->found->tts_tid, target->estate->es_snapshot);
+	if (operation == RAFT_ROW_UPDATED)
+		update_found(target, wanted);
+	else
+		simple_table_tuple_delete(target->table, &target->found->tts_tid,
+								  target->estate->es_snapshot);
+}
+
+static void
+change_postponed(Target *target, RaftRowOperation operation)
+{
+	const RaftWanted *wanted;
+
+	while ((wanted = raft_search_next(target->search, target->found)) != NULL)
+	{
+		ExecClearTuple(target->row);
+		ResetPerTupleExprContext(target->estate);
+		change_found(target, operation, wanted);
+	}
+	if (raft_search_postponed(target->search) > 0)
+		report_missing(target, NULL);
+}
+
+/* Updates or deletes the decoded row, at the latest before rows of another operation follow. */
+static void
+change_row(Target *target, RaftRowOperation operation, const RaftDecoder *decoder)
+{
+	RaftWanted	wanted = {
+		target->row->tts_values, target->row->tts_isnull, target->unchanged, NULL
+	};
+
+	if (target->search == NULL)
+	{
+		MemoryContext old_context = MemoryContextSwitchTo(target->context);
+
+		target->search = raft_search_begin(target->result, target->columns);
+		MemoryContextSwitchTo(old_context);
+	}
+	switch (raft_search_find(target->search, &wanted, target->found))
+	{
+		case RAFT_SEARCH_FOUND:
+			change_found(target, operation, &wanted);
+			break;
+		case RAFT_SEARCH_MISSING:
+			report_missing(target, raft_search_describe(target->search, &wanted));
+			break;
+		case RAFT_SEARCH_POSTPONED:
+			break;
+	}
+	if (raft_search_postponed(target->search) > 0 &&
+		(!raft_decode_is_next(decoder, operation) || raft_search_is_full(target->search)))
+		change_postponed(target, operation);
 }
 
 static void
@@ -237,6 +193,8 @@ write_rows(Target *target, RaftDecoder *decoder)
 	RaftRowOperation operation;
 
 	raft_assert(GetUserId() == target->table->rd_rel->relowner && raft_is_inert());
+	if (target->search != NULL)
+		raft_search_restart(target->search);
 	for (;;)
 	{
 		MemoryContext old_context;
@@ -250,18 +208,10 @@ write_rows(Target *target, RaftDecoder *decoder)
 			MemoryContextSwitchTo(old_context);
 			return;
 		}
-		switch (operation)
-		{
-			case RAFT_ROW_DELETED:
-				delete_row(target);
-				break;
-			case RAFT_ROW_UPDATED:
-				update_row(target);
-				break;
-			case RAFT_ROW_INSERTED:
-				insert_row(target);
-				break;
-		}
+		if (operation == RAFT_ROW_INSERTED)
+			insert_row(target);
+		else
+			change_row(target, operation, decoder);
 		MemoryContextSwitchTo(old_context);
 		ResetPerTupleExprContext(target->estate);
 	}
@@ -289,31 +239,6 @@ open_table(const RaftDecodedTable *decoded)
 }
 
 static void
-begin_search(Target *target)
-{
-	Oid			index = raft_identity_index(target->table);
-
-	if (!OidIsValid(index))
-	{
-		target->index = NULL;
-		target->table_scan = raft_beginscan(target->table, SnapshotSelf);
-		return;
-	}
-	target->index = index_open(index, RowExclusiveLock);
-	target->n_keys = target->index->rd_index->indnkeyatts;
-	for (int i = 0; i < target->n_keys; i++)
-	{
-		Oid			type = target->index->rd_opcintype[i];
-		Oid			equality = get_opfamily_member(target->index->rd_opfamily[i], type, type,
-												   BTEqualStrategyNumber);
-
-		ScanKeyEntryInitialize(&target->keys[i], 0, i + 1, BTEqualStrategyNumber, InvalidOid,
-							   target->index->rd_indcollation[i], get_opcode(equality), (Datum) 0);
-	}
-	target->scan = raft_index_beginscan(target->table, target->index, SnapshotSelf, target->n_keys);
-}
-
-static void
 begin_target(Target *target, Relation table)
 {
 	target->table = table;
@@ -323,7 +248,7 @@ begin_target(Target *target, Relation table)
 	target->result = makeNode(ResultRelInfo);
 	InitResultRelInfo(target->result, table, 0, NULL, 0);
 	ExecOpenIndices(target->result, false);
-	begin_search(target);
+	target->search = NULL;
 	target->found = table_slot_create(table, NULL);
 	target->row = table_slot_create(table, NULL);
 	target->unchanged = palloc(RelationGetNumberOfAttributes(table) * sizeof(bool));
@@ -334,13 +259,8 @@ end_target(Target *target)
 {
 	ExecDropSingleTupleTableSlot(target->row);
 	ExecDropSingleTupleTableSlot(target->found);
-	if (target->index == NULL)
-		table_endscan(target->table_scan);
-	else
-	{
-		index_endscan(target->scan);
-		index_close(target->index, NoLock);
-	}
+	if (target->search != NULL)
+		raft_search_end(target->search);
 	ExecCloseIndices(target->result);
 	FreeExecutorState(target->estate);
 	table_close(target->table, NoLock);

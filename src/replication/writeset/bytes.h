@@ -9,6 +9,8 @@
  *	  row		RaftRowOperation, and a value for each column; if deleted, only for those of the key
  *	  value		size (4) and bytes, or a negative RaftValueSize
  *
+ * The key tells the rows apart, or consists of all columns: then any equal row is meant.
+ *
  * Integers are in network byte order.  Names end with a zero byte.  Within a table, deletions come
  * first, then updates, then insertions.  Updates change no unique column, so rows cannot collide.
  *

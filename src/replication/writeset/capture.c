@@ -17,7 +17,6 @@
 #include "access/xact.h"
 #include "catalog/pg_class.h"
 #include "commands/trigger.h"
-#include "replication/writeset/identity.h"
 #include "replication/writeset/steps.h"
 #include "replication/writeset/touched.h"
 #include "replication/writeset/writeset.h"
@@ -126,15 +125,6 @@ add_tid(RaftTids *tids, uint64 packed)
 	tids->items[tids->n++] = packed;
 }
 
-static void
-note_old(Relation table, RaftTouched *touched, HeapTuple tuple)
-{
-	if (touched->old.n == 0 &&
-		!TransactionIdIsCurrentTransactionId(HeapTupleHeaderGetXmin(tuple->t_data)))
-		raft_identity_check(table);
-	add_tid(&touched->old, raft_tid_pack(&tuple->t_self));
-}
-
 Datum
 raft_capture(PG_FUNCTION_ARGS)
 {
@@ -153,12 +143,13 @@ raft_capture(PG_FUNCTION_ARGS)
 		add_tid(&touch_table(trigger->tg_relation)->new,
 				raft_tid_pack(&trigger->tg_trigtuple->t_self));
 	else if (TRIGGER_FIRED_BY_DELETE(trigger->tg_event))
-		note_old(trigger->tg_relation, touch_table(trigger->tg_relation), trigger->tg_trigtuple);
+		add_tid(&touch_table(trigger->tg_relation)->old,
+				raft_tid_pack(&trigger->tg_trigtuple->t_self));
 	else if (TRIGGER_FIRED_BY_UPDATE(trigger->tg_event))
 	{
 		RaftTouched *touched = touch_table(trigger->tg_relation);
 
-		note_old(trigger->tg_relation, touched, trigger->tg_trigtuple);
+		add_tid(&touched->old, raft_tid_pack(&trigger->tg_trigtuple->t_self));
 		add_tid(&touched->new, raft_tid_pack(&trigger->tg_newtuple->t_self));
 	}
 	else

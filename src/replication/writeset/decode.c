@@ -10,7 +10,6 @@
 #include "access/htup_details.h"
 #include "mb/pg_wchar.h"
 #include "port/pg_bswap.h"
-#include "replication/writeset/identity.h"
 #include "replication/writeset/writeset.h"
 #include "util/assert.h"
 #include "utils/rel.h"
@@ -149,7 +148,7 @@ has_type(Form_pg_attribute column, Oid type, const char *type_name)
 }
 
 static void
-decode_column(RaftDecoder *decoder, const RaftDecodedTable *decoded, Relation table, Bitmapset *key,
+decode_column(RaftDecoder *decoder, const RaftDecodedTable *decoded, Relation table,
 			  RaftDecodedColumn *decoded_column)
 {
 	const char *name = take_name(decoder);
@@ -166,9 +165,6 @@ decode_column(RaftDecoder *decoder, const RaftDecodedTable *decoded, Relation ta
 	if (!has_type(column, type, type_name))
 		report_mismatch(decoded, psprintf("Column \"%s\" has type %s on this node.", name,
 										  raft_type_name(column->atttypid)));
-	if (bms_is_member(column->attnum, key) != is_key)
-		report_mismatch(decoded, psprintf("Column \"%s\" is in the replica identity only on %s.",
-										  name, is_key ? "the other nodes" : "this node"));
 	decoded_column->index = column->attnum - 1;
 	decoded_column->is_key = is_key;
 	raft_receiver_init(&decoded_column->receiver, column, transport, decoder->encoding);
@@ -178,7 +174,6 @@ RaftDecodedColumns *
 raft_decode_columns(RaftDecoder *decoder, const RaftDecodedTable *decoded, Relation table)
 {
 	TupleDesc	descriptor = RelationGetDescr(table);
-	Bitmapset  *key = raft_identity_columns(table);
 	Bitmapset  *seen = NULL;
 	RaftDecodedColumns *columns = palloc(sizeof(RaftDecodedColumns));
 	const char *begin = decoder->next;
@@ -190,7 +185,7 @@ raft_decode_columns(RaftDecoder *decoder, const RaftDecodedTable *decoded, Relat
 	columns->of = palloc0((columns->n + 1) * sizeof(RaftDecodedColumn));
 	for (int i = 0; i < columns->n; i++)
 	{
-		decode_column(decoder, decoded, table, key, &columns->of[i]);
+		decode_column(decoder, decoded, table, &columns->of[i]);
 		if (bms_is_member(columns->of[i].index, seen))
 			raft_report_corrupted("the same column twice");
 		seen = bms_add_member(seen, columns->of[i].index);
@@ -269,4 +264,10 @@ raft_decode_row(RaftDecoder *decoder, RaftRowOperation *operation, Datum *values
 			decode_value(decoder, &columns->of[i], *operation, values, nulls, unchanged);
 	}
 	return true;
+}
+
+bool
+raft_decode_is_next(const RaftDecoder *decoder, RaftRowOperation operation)
+{
+	return decoder->next < decoder->end && *decoder->next == (char) operation;
 }

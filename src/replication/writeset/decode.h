@@ -57,7 +57,7 @@ extern void raft_decode_begin(RaftDecoder *decoder, const char *data, Size size)
 /* Returns false at the end. */
 extern bool raft_decode_table(RaftDecoder *decoder, RaftDecodedTable *table);
 
-/* Raises ERROR 55R02 unless the local table has the same columns, types and replica identity. */
+/* Raises ERROR 55R02 unless the local table has the same columns and types. */
 extern RaftDecodedColumns *raft_decode_columns(RaftDecoder *decoder,
 											   const RaftDecodedTable *decoded, Relation table);
 
@@ -67,5 +67,8 @@ extern bool raft_decode_same_columns(RaftDecoder *decoder, const RaftDecodedColu
 /* Reads a row of the current table; false at its end.  A deleted row has only its key set. */
 extern bool raft_decode_row(RaftDecoder *decoder, RaftRowOperation *operation, Datum *values,
 							bool *nulls, bool *unchanged);
+
+/* Does a row of the current table with this operation follow? */
+extern bool raft_decode_is_next(const RaftDecoder *decoder, RaftRowOperation operation);
 
 #endif							/* RAFT_WRITESET_DECODE_H */

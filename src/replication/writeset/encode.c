@@ -35,7 +35,6 @@
 #include "mb/pg_wchar.h"
 #include "miscadmin.h"
 #include "replication/writeset/bytes.h"
-#include "replication/writeset/identity.h"
 #include "replication/writeset/layout.h"
 #include "replication/writeset/replicated.h"
 #include "replication/writeset/steps.h"
@@ -300,8 +299,6 @@ send_old(Source *source)
 		read_version(source, &tid, &source->old);
 		if (source->old.state != VERSION_GONE)
 			continue;
-		if (source->layout->key == NULL)
-			raft_identity_check(source->table);
 		deform(source, &source->old);
 		if (find_successor(source))
 		{

@@ -1,86 +1,56 @@
 /*-------------------------------------------------------------------------
  *
  * identity.c
- *	  Replica identity: the key by which every node finds the same row.
+ *	  The key: the columns by which every node finds the same row.
+ *
+ * The leader chooses it, and names its columns in the write set.  REPLICA IDENTITY is a matter of
+ * PostgreSQL's logical replication, and does not concern us.
  *
  *-------------------------------------------------------------------------
  */
 #include "replication/writeset/identity.h"
 
 #include "access/genam.h"
+#include "access/htup_details.h"
 #include "access/sysattr.h"
-#include "access/table.h"
-#include "catalog/pg_am.h"
-#include "catalog/pg_class.h"
-#include "catalog/pg_inherits.h"
 #include "optimizer/optimizer.h"
 #include "replication/writeset/bytes.h"
-#include "replication/writeset/writeset.h"
 #include "utils/builtins.h"
 #include "utils/rel.h"
 #include "utils/syscache.h"
 
-static const char *
-missing_because(Relation table)
-{
-	switch (table->rd_rel->relreplident)
-	{
-		case REPLICA_IDENTITY_NOTHING:
-			return "Its replica identity is NOTHING.";
-		case REPLICA_IDENTITY_INDEX:
-			return "The index of its replica identity cannot be used.";
-		default:
-			return "It has no primary key, or one that is deferrable.";
-	}
-}
-
-/* Since 18 a primary key may be WITHOUT OVERLAPS.  Then several rows can have the same one. */
+/*
+ * Do the index's columns tell all rows apart at any moment?  A deferrable constraint does not
+ * promise that, nor, since 18, one WITHOUT OVERLAPS, which is also an exclusion constraint.
+ */
 static bool
-is_btree(Oid oid)
+is_suitable(Relation table, Relation index)
 {
-	Relation	index = index_open(oid, AccessShareLock);
-	bool		is_btree = index->rd_rel->relam == BTREE_AM_OID;
+	Form_pg_index form = index->rd_index;
 
-	index_close(index, AccessShareLock);
-	return is_btree;
-}
-
-Oid
-raft_identity_index(Relation table)
-{
-	Oid			index = RelationGetReplicaIndex(table);
-
-	return OidIsValid(index) && is_btree(index) ? index : InvalidOid;
-}
-
-void
-raft_identity_check(Relation table)
-{
-	if (table->rd_rel->relreplident == REPLICA_IDENTITY_FULL ||
-		OidIsValid(raft_identity_index(table)))
-		return;
-	ereport(ERROR,
-			(errcode(ERRCODE_OBJECT_NOT_IN_PREREQUISITE_STATE),
-			 errmsg("table \"%s\" has no replica identity", RelationGetRelationName(table)),
-			 errdetail_internal("%s", missing_because(table)),
-			 errhint("Add a primary key, or set REPLICA IDENTITY using ALTER TABLE.  With FULL, each update or delete may scan the whole table.")));
-}
-
-void
-raft_writeset_check_table(Oid table)
-{
-	List	   *members = find_all_inheritors(table, AccessShareLock, NULL);
-	ListCell   *cell;
-
-	foreach(cell, members)
+	if (!form->indisunique || !form->indimmediate || form->indisexclusion || !form->indisvalid ||
+		!heap_attisnull(index->rd_indextuple, Anum_pg_index_indpred, NULL))
+		return false;
+	for (int i = 0; i < form->indnkeyatts; i++)
 	{
-		Relation	member = table_open(lfirst_oid(cell), NoLock);
-
-		if (member->rd_rel->relkind == RELKIND_RELATION)
-			raft_identity_check(member);
-		table_close(member, NoLock);
+		if (form->indkey.values[i] <= 0 ||
+			!raft_has_no_nulls(RelationGetDescr(table), form->indkey.values[i] - 1))
+			return false;
 	}
-	list_free(members);
+	return true;
+}
+
+static Bitmapset *
+key_columns(Relation index)
+{
+	Bitmapset  *columns = NULL;
+
+	for (int i = 0; i < index->rd_index->indnkeyatts; i++)
+	{
+		if (index->rd_index->indkey.values[i] > 0)
+			columns = bms_add_member(columns, index->rd_index->indkey.values[i]);
+	}
+	return columns;
 }
 
 static Bitmapset *
@@ -100,19 +70,20 @@ all_columns(Relation table)
 Bitmapset *
 raft_identity_columns(Relation table)
 {
-	Oid			oid = raft_identity_index(table);
+	List	   *indexes = RelationGetIndexList(table);
 	Bitmapset  *columns = NULL;
-	Relation	index;
+	ListCell   *cell;
 
-	if (table->rd_rel->relreplident == REPLICA_IDENTITY_FULL)
-		return all_columns(table);
-	if (!OidIsValid(oid))
-		return NULL;
-	index = index_open(oid, AccessShareLock);
-	for (int i = 0; i < index->rd_index->indnkeyatts; i++)
-		columns = bms_add_member(columns, index->rd_index->indkey.values[i]);
-	index_close(index, AccessShareLock);
-	return columns;
+	foreach(cell, indexes)
+	{
+		Relation	index = index_open(lfirst_oid(cell), AccessShareLock);
+
+		if ((columns == NULL || index->rd_index->indisprimary) && is_suitable(table, index))
+			columns = key_columns(index);
+		index_close(index, AccessShareLock);
+	}
+	list_free(indexes);
+	return columns != NULL ? columns : all_columns(table);
 }
 
 /* As stored: RelationGetIndexExpressions() folds constants, calling the owner's functions. */
@@ -131,11 +102,7 @@ add_columns(Bitmapset *columns, Relation index)
 	Bitmapset  *used = NULL;
 	int			member = -1;
 
-	for (int i = 0; i < index->rd_index->indnkeyatts; i++)
-	{
-		if (index->rd_index->indkey.values[i] > 0)
-			columns = bms_add_member(columns, index->rd_index->indkey.values[i]);
-	}
+	columns = bms_join(columns, key_columns(index));
 	pull_varattnos(stored_expression(index, Anum_pg_index_indexprs), 1, &used);
 	pull_varattnos(stored_expression(index, Anum_pg_index_indpred), 1, &used);
 	while ((member = bms_next_member(used, member)) >= 0)

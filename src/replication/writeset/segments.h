@@ -13,6 +13,7 @@
 #include "raft_pg.h"
 
 #include "lib/stringinfo.h"
+#include "nodes/primnodes.h"
 #include "raft/wire/chunk.h"
 
 typedef enum RaftSegmentType
@@ -20,6 +21,7 @@ typedef enum RaftSegmentType
 	RAFT_SEGMENT_REQUEST = 'R', /* comes first: see raft/wire/request.h */
 	RAFT_SEGMENT_WRITESET = 'C', /* see writeset.h */
 	RAFT_SEGMENT_SEQUENCE = 'S',	/* the position of a sequence: see sequences.h */
+	RAFT_SEGMENT_ANALYZED = 'T',	/* names of tables: see apply/statistics.h */
 	RAFT_SEGMENT_STATEMENT = 'D',	/* DDL: see ddl.h */
 	RAFT_SEGMENT_CHUNKS = 'P'	/* the segments are in earlier entries: see raft/wire/chunk.h */
 } RaftSegmentType;
@@ -36,6 +38,10 @@ extern void raft_segment_append(StringInfo out, RaftSegmentType type, const char
 /* The same without copying: the caller appends the data in between.  Drops an empty segment. */
 extern int	raft_segment_begin(StringInfo out, RaftSegmentType type);
 extern void raft_segment_end(StringInfo out, int begin);
+
+/* The schema and name of a relation within a segment, in UTF-8.  A dropped one is left out. */
+extern void raft_segment_put_relation(StringInfo out, Oid relation);
+extern RangeVar *raft_segment_get_relation(StringInfo in);
 
 /* Reads the segment at *offset and advances; false at the end.  ERROR XX001 if it is corrupted. */
 extern bool raft_segment_next(const char *data, Size size, Size *offset, RaftSegment *segment);

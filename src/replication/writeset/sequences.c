@@ -1,239 +1,57 @@
 /*-------------------------------------------------------------------------
  *
  * sequences.c
- *	  The sequences from which replicated tables get values.
+ *	  Positions of sequences: no node hands out a value of a committed transaction again.
  *
- * nextval() does not wait for a quorum.  Instead, a transaction that writes a replicated table
- * sends the positions of the table's sequences.  These cover every value in its rows, even a cached
- * one (CACHE).  So a new leader's sequences are past all committed rows.
+ * nextval() does not wait for a quorum.  Instead, a transaction that has used a sequence sends its
+ * position at commit.  That covers every value which the transaction took, even a cached one.
  *
- * Transactions can read positions in one order and enter the log in another, so a position only
- * advances a sequence.  ALTER SEQUENCE .. RESTART and TRUNCATE .. RESTART IDENTITY lock the
- * sequence until commit, and so do we: their position is in log order, and is taken as it is.
+ * Transactions can read positions in one order and enter the log in another, so a position usually
+ * only advances a sequence.  To move it back, a position must be in log order with all others.  So
+ * each transaction holds a lock from reading it until its commit: shared, or else exclusive.
  *
  * A value that the applier sets survives its abort.  That is harmless: the retry sets it again.
  *
  *-------------------------------------------------------------------------
  */
-#include "raft_pg.h"
+#include "replication/writeset/sequences.h"
 
+#include "access/genam.h"
 #include "access/htup_details.h"
 #include "access/relation.h"
+#include "access/table.h"
+#include "catalog/dependency.h"
 #include "catalog/namespace.h"
 #include "catalog/pg_class.h"
 #include "catalog/pg_sequence.h"
 #include "libpq/pqformat.h"
-#include "mb/pg_wchar.h"
 #include "miscadmin.h"
-#include "replication/writeset/defaults.h"
-#include "replication/writeset/replicated.h"
+#include "nodes/makefuncs.h"
 #include "replication/writeset/segments.h"
-#include "replication/writeset/sequences.h"
-#include "replication/writeset/steps.h"
 #include "replication/writeset/writeset.h"
-#include "server/group/group.h"
+#include "server/catalog/named.h"
+#include "server/group/workers.h"
 #include "storage/lmgr.h"
+#include "util/locks.h"
+#include "util/privileges.h"
 #include "util/storage.h"
 #include "utils/fmgrprotos.h"
 #include "utils/lsyscache.h"
-#include "utils/memutils.h"
 #include "utils/rel.h"
 #include "utils/syscache.h"
 
-/* What a segment contains, besides the schema and the name of the sequence, in UTF-8. */
-typedef struct Position
+/* Between two entries, sessions do not get halfway around a CYCLE of this many values. */
+#define LONG_CYCLE		(UINT64CONST(1) << 30)
+
+/* A segment contains this byte, is_called, last_value and the name of the sequence. */
+typedef enum PositionKind
 {
-	bool		is_new;			/* the sequence was restarted, or created */
-	bool		is_called;
-	int64		last_value;
-	int64		first_value;	/* with CYCLE: where the transaction found it */
-} Position;
+	POSITION_REACHED = 0,		/* the sequence is at least there */
+	POSITION_NEW = 1,			/* the transaction has created or rewritten it */
+	POSITION_EXACT = 2			/* it may have moved back */
+} PositionKind;
 
-/* --- sessions --- */
-
-/* The leadership of this node in which this session has last begun to take values. */
-static RaftTerm cached_in = 0;
-
-static bool were_set = false;
-
-typedef struct Found
-{
-	Oid			sequence;
-	int64		value;
-} Found;
-
-static List *found_list = NIL;		/* in TopTransactionContext */
-
-/* Sequences lag until the node has applied all earlier entries, so the term counts only then. */
-void
-raft_sequences_renew_cache(void)
-{
-	RaftGroup  *group = raft_group_find_unlocked(MyDatabaseId);
-	RaftTerm	term;
-
-	if (group == NULL)
-		return;
-	term = raft_group_term(group);
-	pg_read_barrier();
-	if (term == cached_in || raft_group_role(group) != RAFT_LEADER ||
-		!raft_group_has_caught_up(group))
-		return;
-	ResetSequenceCaches();
-	cached_in = term;
-}
-
-static const Found *
-find_found(Oid sequence)
-{
-	ListCell   *cell;
-
-	foreach(cell, found_list)
-	{
-		if (((const Found *) lfirst(cell))->sequence == sequence)
-			return lfirst(cell);
-	}
-	return NULL;
-}
-
-static void
-note_found(Oid oid)
-{
-	Relation	sequence = relation_open(oid, AccessShareLock);
-	MemoryContext context = MemoryContextSwitchTo(TopTransactionContext);
-	Found	   *found = palloc(sizeof(Found));
-	FormData_pg_sequence_data value;
-
-	raft_sequence_read(sequence, &value);
-	relation_close(sequence, AccessShareLock);
-	*found = (Found) {oid, value.last_value};
-	found_list = lappend(found_list, found);
-	MemoryContextSwitchTo(context);
-}
-
-void
-raft_sequences_note_write(Oid table)
-{
-	const ListCell *cell;
-
-	if (raft_group_find_unlocked(MyDatabaseId) == NULL)
-		return;
-	raft_sequences_renew_cache();
-	foreach(cell, raft_defaults_cyclic(table))
-	{
-		if (find_found(lfirst_oid(cell)) == NULL)
-			note_found(lfirst_oid(cell));
-	}
-}
-
-/* On a follower, a superuser could move any sequence back behind committed rows, irrevocably. */
-void
-raft_sequences_note_setval(void)
-{
-	RaftGroup  *group = raft_group_find_unlocked(MyDatabaseId);
-
-	if (group != NULL && raft_group_role(group) != RAFT_LEADER && raft_replicated_tables() != NIL)
-		ereport(ERROR,
-				(errcode(ERRCODE_READ_ONLY_SQL_TRANSACTION),
-				 errmsg("cannot execute setval() on a node that is not the leader of its Raft group"),
-				 errdetail("This database has replicated tables, and their sequences follow those of the leader."),
-				 errhint("Connect to the leader, or use ALTER SEQUENCE ... RESTART for a sequence that is not replicated.")));
-	were_set = true;
-}
-
-bool
-raft_sequences_were_set(void)
-{
-	return were_set;
-}
-
-void
-raft_sequences_forget(void)
-{
-	were_set = false;
-	found_list = NIL;
-}
-
-static void
-send_name(StringInfo out, const char *name)
-{
-	const char *converted = pg_server_to_any(name, (int) strlen(name), PG_UTF8);
-
-	appendBinaryStringInfo(out, converted, (int) strlen(converted) + 1);
-}
-
-/* Keeps the lock, so that no other transaction restarts the sequence before our commit. */
-static void
-encode_sequence(StringInfo out, Oid oid)
-{
-	Relation	sequence = try_relation_open(oid, RowExclusiveLock);
-	const Found *found = find_found(oid);
-	FormData_pg_sequence_data value;
-	StringInfoData position;
-
-	if (sequence == NULL)
-		return;					/* dropped */
-	raft_sequence_read(sequence, &value);
-	initStringInfo(&position);
-	pq_sendint8(&position,
-				sequence->rd_createSubid != InvalidSubTransactionId || raft_has_new_file(sequence));
-	pq_sendint8(&position, value.is_called);
-	pq_sendint64(&position, (uint64) value.last_value);
-	pq_sendint64(&position, (uint64) (found != NULL ? found->value : value.last_value));
-	send_name(&position, get_namespace_name(RelationGetNamespace(sequence)));
-	send_name(&position, RelationGetRelationName(sequence));
-	raft_segment_append(out, RAFT_SEGMENT_SEQUENCE, position.data, position.len);
-	pfree(position.data);
-	relation_close(sequence, NoLock);
-}
-
-static List *
-sequences_of_all(void)
-{
-	List	   *sequences = NIL;
-	ListCell   *cell;
-
-	foreach(cell, raft_replicated_tables())
-		sequences = list_concat_unique_oid(sequences, raft_defaults_sequences(lfirst_oid(cell)));
-	return sequences;
-}
-
-/* Those on which the transaction has called nextval() or setval(): PostgreSQL keeps their locks. */
-static List *
-add_used(List *sequences)
-{
-	ListCell   *cell;
-
-	foreach(cell, sequences_of_all())
-	{
-		Relation	sequence = relation_open(lfirst_oid(cell), AccessShareLock);
-
-		if (CheckRelationLockedByMe(sequence, RowExclusiveLock, true))
-			sequences = list_append_unique_oid(sequences, lfirst_oid(cell));
-		relation_close(sequence, AccessShareLock);
-	}
-	return sequences;
-}
-
-void
-raft_sequences_encode(StringInfo out)
-{
-	List	   *sequences = NIL;
-	ListCell   *cell;
-
-	foreach(cell, raft_steps_written_tables())
-	{
-		if (raft_is_replicated(lfirst_oid(cell)))
-			sequences = list_concat_unique_oid(sequences,
-											   raft_defaults_sequences(lfirst_oid(cell)));
-	}
-	if (were_set)
-		sequences = add_used(sequences);
-	foreach(cell, sequences)
-		encode_sequence(out, lfirst_oid(cell));
-	list_free(sequences);
-}
-
-/* --- positions --- */
+/* --- definitions --- */
 
 static void
 get_definition(Oid sequence, FormData_pg_sequence *definition)
@@ -246,57 +64,175 @@ get_definition(Oid sequence, FormData_pg_sequence *definition)
 	ReleaseSysCache(tuple);
 }
 
-/* The distance between two values of a sequence with CYCLE.  "values" wraps to 0 for 2^64. */
+/* How many steps does the sequence take from the lower value to the higher one, or back? */
 static uint64
-distance(const FormData_pg_sequence *definition, int64 from, int64 to)
+count_steps(const FormData_pg_sequence *definition, int64 low, int64 high)
 {
-	uint64		values = (uint64) definition->seqmax - (uint64) definition->seqmin + 1;
-	uint64		forwards = (uint64) to - (uint64) from;
+	uint64		step = (uint64) definition->seqincrement;
 
-	if (to < from)
-		forwards += values;
-	return definition->seqincrement > 0 || forwards == 0 ? forwards : values - forwards;
+	return ((uint64) high - (uint64) low) / (definition->seqincrement > 0 ? step : -step);
+}
+
+static List *
+find_sequences(bool (*matches) (const FormData_pg_sequence *definition))
+{
+	Relation	catalog = table_open(SequenceRelationId, AccessShareLock);
+	SysScanDesc scan = systable_beginscan(catalog, InvalidOid, false, NULL, 0, NULL);
+	List	   *sequences = NIL;
+	HeapTuple	tuple;
+
+	while (HeapTupleIsValid(tuple = systable_getnext(scan)))
+	{
+		if (matches((Form_pg_sequence) GETSTRUCT(tuple)))
+			sequences = lappend_oid(sequences, ((Form_pg_sequence) GETSTRUCT(tuple))->seqrelid);
+	}
+	systable_endscan(scan);
+	table_close(catalog, AccessShareLock);
+	return sequences;
+}
+
+/* Returns 0 if the relation is gone, or is no sequence. */
+static char
+persistence_of(Oid sequence)
+{
+	HeapTuple	tuple = SearchSysCache1(RELOID, ObjectIdGetDatum(sequence));
+	Form_pg_class form;
+	char		persistence;
+
+	if (!HeapTupleIsValid(tuple))
+		return 0;
+	form = (Form_pg_class) GETSTRUCT(tuple);
+	persistence = form->relkind == RELKIND_SEQUENCE ? form->relpersistence : 0;
+	ReleaseSysCache(tuple);
+	return persistence;
+}
+
+static bool
+is_replicated(const FormData_pg_sequence *definition)
+{
+	return persistence_of(definition->seqrelid) == RELPERSISTENCE_PERMANENT;
+}
+
+static bool
+is_own_temporary(const FormData_pg_sequence *definition)
+{
+	return isTempNamespace(get_rel_namespace(definition->seqrelid));
+}
+
+static bool
+is_cached(const FormData_pg_sequence *definition)
+{
+	return definition->seqcache > 1;
+}
+
+/* --- sessions --- */
+
+bool
+raft_sequences_any_temporary(void)
+{
+	return find_sequences(is_own_temporary) != NIL;
+}
+
+bool
+raft_sequences_any_cached(void)
+{
+	return find_sequences(is_cached) != NIL;
+}
+
+/* However a sequence is used, PostgreSQL keeps its lock until the end, even after ROLLBACK TO. */
+List *
+raft_sequences_locked(void)
+{
+	List	   *relations = raft_row_exclusive_locks();
+	List	   *sequences = NIL;
+	ListCell   *cell;
+
+	foreach(cell, relations)
+	{
+		if (persistence_of(lfirst_oid(cell)) == RELPERSISTENCE_PERMANENT)
+			sequences = lappend_oid(sequences, lfirst_oid(cell));
+	}
+	list_free(relations);
+	return sequences;
+}
+
+/* In a short cycle, two positions do not tell which one is the later. */
+static PositionKind
+position_kind(Relation sequence, bool was_set)
+{
+	FormData_pg_sequence definition;
+
+	if (sequence->rd_createSubid != InvalidSubTransactionId || raft_has_new_file(sequence))
+		return POSITION_NEW;
+	get_definition(RelationGetRelid(sequence), &definition);
+	if (was_set || (definition.seqcycle &&
+					count_steps(&definition, definition.seqmin, definition.seqmax) < LONG_CYCLE))
+		return POSITION_EXACT;
+	return POSITION_REACHED;
 }
 
 /*
- * Does the sequence reach this position after the other?  With CYCLE that is certain only if the
- * transaction has passed the other; else other sessions moved it, and we assume the shorter way.
+ * The lock is not that of the relation, which would make setval() wait for open transactions.  A
+ * new position needs none, because RESTART does lock the relation against them.
  */
-static bool
-is_later(const FormData_pg_sequence *definition, const Position *position,
-		 const FormData_pg_sequence_data *other)
+static void
+encode_sequence(StringInfo out, Oid oid, bool was_set)
 {
-	int64		first = position->first_value;
-	int64		last = position->last_value;
+	Relation	sequence = relation_open(oid, NoLock);
+	PositionKind kind = position_kind(sequence, was_set);
+	FormData_pg_sequence_data value;
+	int			begin;
 
-	if (last == other->last_value)
-		return position->is_called && !other->is_called;
-	if (!definition->seqcycle)
-		return (last > other->last_value) == (definition->seqincrement > 0);
-	return distance(definition, first, other->last_value) <= distance(definition, first, last) ||
-		distance(definition, other->last_value, first) <=
-		distance(definition, last, other->last_value);
+	if (kind != POSITION_NEW)
+		LockDatabaseObject(SequenceRelationId, oid, 0,
+						   kind == POSITION_EXACT ? ExclusiveLock : RowShareLock);
+	raft_sequence_read(sequence, &value);
+	begin = raft_segment_begin(out, RAFT_SEGMENT_SEQUENCE);
+	pq_sendint8(out, kind);
+	pq_sendint8(out, value.is_called);
+	pq_sendint64(out, (uint64) value.last_value);
+	raft_segment_put_relation(out, oid);
+	raft_segment_end(out, begin);
+	relation_close(sequence, NoLock);
+}
+
+/* All transactions lock in the order of the OIDs, so they cannot deadlock. */
+void
+raft_sequences_encode(StringInfo out, const List *sequences, bool were_set)
+{
+	const ListCell *cell;
+
+	foreach(cell, sequences)
+		encode_sequence(out, lfirst_oid(cell), were_set);
 }
 
 /* --- the applier --- */
 
-static const char *
-get_name(StringInfo in)
+/* Does the sequence reach one position after the other?  In a cycle, the shorter way counts. */
+static bool
+is_later(const FormData_pg_sequence *definition, const FormData_pg_sequence_data *one,
+		 const FormData_pg_sequence_data *other)
 {
-	const char *name = pq_getmsgrawstring(in);
+	int64		low = Min(one->last_value, other->last_value);
+	int64		high = Max(one->last_value, other->last_value);
+	bool		has_wrapped = definition->seqcycle && count_steps(definition, low, high) >
+		count_steps(definition, definition->seqmin, definition->seqmax) / 2;
 
-	return pg_any_to_server(name, (int) strlen(name), PG_UTF8);
+	if (low == high)
+		return one->is_called && !other->is_called;
+	return ((one->last_value == high) == (definition->seqincrement > 0)) != has_wrapped;
 }
 
 static Relation
-open_sequence(const char *schema, const char *name)
+open_sequence(const RangeVar *name)
 {
-	Oid			oid = get_relname_relid(name, get_namespace_oid(schema, true));
+	Oid			oid = get_relname_relid(name->relname, get_namespace_oid(name->schemaname, true));
 
 	if (!OidIsValid(oid) || get_rel_relkind(oid) != RELKIND_SEQUENCE)
 		ereport(ERROR,
 				(errcode(ERRCODE_UNDEFINED_TABLE),
-				 errmsg("replicated sequence \"%s.%s\" does not exist on this node", schema, name),
+				 errmsg("replicated sequence \"%s.%s\" does not exist on this node",
+						name->schemaname, name->relname),
 				 errhint("Create it as on the other nodes.  This node then continues by itself.")));
 	return relation_open(oid, RowExclusiveLock);
 }
@@ -315,62 +251,121 @@ check_bounds(Relation sequence, const FormData_pg_sequence *definition, int64 va
 				 errhint("Alter it as on the other nodes.")));
 }
 
+static void
+set_position(Oid sequence, int64 last_value, bool is_called)
+{
+	(void) DirectFunctionCall3(setval3_oid, ObjectIdGetDatum(sequence), Int64GetDatum(last_value),
+							   BoolGetDatum(is_called));
+}
+
 void
-raft_sequence_apply(const char *data, Size size)
+raft_sequence_apply(const char *data, Size size, bool is_own)
 {
 	StringInfoData in = {.data = unconstify(char *, data),.len = (int) size,.maxlen = (int) size};
-	Position	position;
-	const char *schema;
-	Relation	sequence;
-	FormData_pg_sequence definition;
+	PositionKind kind = pq_getmsgbyte(&in);
+	FormData_pg_sequence_data there;
 	FormData_pg_sequence_data here;
+	FormData_pg_sequence definition;
+	Relation	sequence;
 
-	position.is_new = pq_getmsgbyte(&in) != 0;
-	position.is_called = pq_getmsgbyte(&in) != 0;
-	position.last_value = pq_getmsgint64(&in);
-	position.first_value = pq_getmsgint64(&in);
-	schema = get_name(&in);
-	sequence = open_sequence(schema, get_name(&in));
+	/* the abort of an orphan has not undone its moves, and sessions may have continued since */
+	if (is_own && kind != POSITION_NEW)
+		return;
+	there.is_called = pq_getmsgbyte(&in) != 0;
+	there.last_value = pq_getmsgint64(&in);
+	sequence = open_sequence(raft_segment_get_relation(&in));
 	get_definition(RelationGetRelid(sequence), &definition);
-	check_bounds(sequence, &definition, position.last_value);
+	check_bounds(sequence, &definition, there.last_value);
 	raft_sequence_read(sequence, &here);
-	if (position.is_new || is_later(&definition, &position, &here))
-		(void) DirectFunctionCall3(setval3_oid, ObjectIdGetDatum(RelationGetRelid(sequence)),
-								   Int64GetDatum(position.last_value),
-								   BoolGetDatum(position.is_called));
+	if (kind != POSITION_REACHED || is_later(&definition, &there, &here))
+		set_position(RelationGetRelid(sequence), there.last_value, there.is_called);
 	relation_close(sequence, NoLock);
 }
 
-/* How many values are left before the sequence ends or wraps around? */
-static uint64
-count_rest(const FormData_pg_sequence *definition, int64 last_value)
+static bool
+has_option(const AlterSeqStmt *statement, const char *name)
 {
-	if (definition->seqincrement > 0)
-		return ((uint64) definition->seqmax - (uint64) last_value) /
-			(uint64) definition->seqincrement;
-	return ((uint64) last_value - (uint64) definition->seqmin) / -(uint64) definition->seqincrement;
+	const ListCell *cell;
+
+	foreach(cell, statement->options)
+	{
+		if (strcmp(lfirst_node(DefElem, cell)->defname, name) == 0)
+			return true;
+	}
+	return false;
+}
+
+static bool
+checks_position(const Node *node)
+{
+	const AlterSeqStmt *statement = (const AlterSeqStmt *) node;
+
+	return IsA(node, AlterSeqStmt) && !has_option(statement, "restart") &&
+		(has_option(statement, "as") || has_option(statement, "minvalue") ||
+		 has_option(statement, "maxvalue"));
 }
 
 /*
- * Near its end, a sequence stays where it is: better to hand out a value twice than to run out.
- * Sessions may already be taking values, so setval() could move it back behind theirs.
+ * A node's position can differ from the leader's, for example after it has led itself.  So we add
+ * RESTART, which is transactional, and the right position follows in the same entry.  ALTER TABLE
+ * comes here, too, with a subcommand for an identity column.
  */
-static void
-skip_values(Oid oid, int values)
+void
+raft_sequences_utility(const RaftUtility *call)
 {
-	Relation	sequence = relation_open(oid, AccessShareLock);
+	RaftUtility changed = *call;
+
+	if (raft_is_worker && raft_is_inert() && checks_position(call->planned->utilityStmt))
+	{
+		AlterSeqStmt *statement;
+
+		changed.planned = copyObjectImpl(call->planned);
+		statement = castNode(AlterSeqStmt, changed.planned->utilityStmt);
+		statement->options = lappend(statement->options, makeDefElem("restart", NULL, -1));
+	}
+	raft_utility_next(&changed);
+}
+
+/* --- a new leader --- */
+
+/* Each node executes commands itself, and they should get the same values on all. */
+static bool
+belongs_to_commands(Oid sequence)
+{
+	Oid			table;
+	int32		column;
+	const char *name;
+
+	if (!sequenceIsOwned(sequence, DEPENDENCY_AUTO, &table, &column) &&
+		!sequenceIsOwned(sequence, DEPENDENCY_INTERNAL, &table, &column))
+		return false;
+	name = get_rel_name(table);
+	return name != NULL && raft_named_contains(get_namespace_name(get_rel_namespace(table)), name);
+}
+
+/* Near its end, a sequence stays where it is: it must not run out because of us. */
+static void
+skip_values(Relation sequence, int values)
+{
+	Oid			oid = RelationGetRelid(sequence);
 	FormData_pg_sequence definition;
 	FormData_pg_sequence_data here;
+	uint64		rest;
+	uint64		distance;
 
 	get_definition(oid, &definition);
 	raft_sequence_read(sequence, &here);
-	relation_close(sequence, AccessShareLock);
-	if (count_rest(&definition, here.last_value) < (uint64) values + (uint64) definition.seqcache)
+	rest = definition.seqincrement > 0 ?
+		count_steps(&definition, here.last_value, definition.seqmax) :
+		count_steps(&definition, definition.seqmin, here.last_value);
+	if (rest <= (uint64) values)
 		return;
-	while (values-- > 0)
-		(void) nextval_internal(oid, false);
+	distance = (uint64) definition.seqincrement * (uint64) (here.is_called ? values : values - 1);
+	set_position(oid, (int64) ((uint64) here.last_value + distance), true);
+	UnlockRelationOid(oid, RowExclusiveLock);	/* that of setval() */
 }
 
+/* Holds one lock at a time, since a database can have more sequences than the server has locks. */
 void
 raft_sequences_skip(int values)
 {
@@ -378,7 +373,16 @@ raft_sequences_skip(int values)
 
 	if (values == 0)
 		return;
+	foreach(cell, find_sequences(is_replicated))
+	{
+		Relation	sequence = try_relation_open(lfirst_oid(cell), RowExclusiveLock);
+
+		CHECK_FOR_INTERRUPTS();
+		if (sequence == NULL)
+			continue;
+		if (!belongs_to_commands(lfirst_oid(cell)))
+			skip_values(sequence, values);
+		relation_close(sequence, RowExclusiveLock);
+	}
 	ResetSequenceCaches();
-	foreach(cell, sequences_of_all())
-		skip_values(lfirst_oid(cell), values);
 }

@@ -1,9 +1,9 @@
 /*-------------------------------------------------------------------------
  *
  * sequences.h
- *	  Sequences of replicated tables: no node hands out a value of a committed row again.
+ *	  Positions of sequences: no node hands out a value of a committed transaction again.
  *
- * "Their sequences" are those of raft_defaults_sequences().
+ * Temporary and unlogged sequences are local, like the rows of such tables.
  *
  *-------------------------------------------------------------------------
  */
@@ -13,38 +13,33 @@
 #include "raft_pg.h"
 
 #include "lib/stringinfo.h"
+#include "util/utility.h"
 
 /* --- sessions --- */
 
-/*
- * The session is about to take values from sequences.  Discards those that it has cached during an
- * earlier leadership of this node (CACHE): another leader may have used them since.
- */
-extern void raft_sequences_renew_cache(void);
+/* The replicated sequences that the current transaction has moved or read: sorted OIDs. */
+extern List *raft_sequences_locked(void);
 
-/* It is about to write this table, and so perhaps to take values from its sequences. */
-extern void raft_sequences_note_write(Oid table);
-
-/* The session is about to call setval().  Raises ERROR 25006 if that could do harm here. */
-extern void raft_sequences_note_setval(void);
-
-/* Has the current transaction called setval()?  Forgotten at its end. */
-extern bool raft_sequences_were_set(void);
-extern void raft_sequences_forget(void);
+/* Has this session a temporary sequence?  Has any sequence a CACHE? */
+extern bool raft_sequences_any_temporary(void);
+extern bool raft_sequences_any_cached(void);
 
 /*
- * Appends the position of each sequence that the transaction has set, or whose table it has
- * written, as a segment.  Call it together with raft_writeset_encode().
+ * Appends a segment with the position of each of these sequences.  Call it right before the commit:
+ * it may wait for other commits, and they for ours.  were_set: setval() may have moved them back.
  */
-extern void raft_sequences_encode(StringInfo out);
+extern void raft_sequences_encode(StringInfo out, const List *sequences, bool were_set);
 
 /* --- the applier --- */
 
 /*
- * Advances a local sequence to where the leader's transaction left it.  Raises ERROR 42P01 if it
- * does not exist, and 55R02 if its definition differs.
+ * Moves a sequence to where the leader's transaction left it.  is_own: this node is still that
+ * leader.  Raises ERROR 42P01 if the sequence does not exist, and 55R02 if its definition differs.
  */
-extern void raft_sequence_apply(const char *data, Size size);
+extern void raft_sequence_apply(const char *data, Size size, bool is_own);
+
+/* A step for replayed DDL: new bounds of a sequence do not depend on its position on this node. */
+extern void raft_sequences_utility(const RaftUtility *call);
 
 /* Skips values of all replicated sequences, since an earlier leader may have handed them out. */
 extern void raft_sequences_skip(int values);

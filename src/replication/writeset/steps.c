@@ -144,29 +144,3 @@ raft_steps_encode(StringInfo out)
 		appendBinaryStringInfo(out, step->segment.data, step->segment.len);
 	}
 }
-
-static List *
-add_written_tables(List *tables, RaftTouchedFiles *files)
-{
-	slist_iter	iter;
-
-	slist_foreach(iter, &files->list)
-	{
-		const RaftTouched *touched = slist_container(RaftTouched, link, iter.cur);
-
-		if (touched->new.n > 0 || raft_touched_by(touched->truncated))
-			tables = list_append_unique_oid(tables, touched->file.table);
-	}
-	return tables;
-}
-
-List *
-raft_steps_written_tables(void)
-{
-	List	   *tables = NIL;
-	ListCell   *cell;
-
-	foreach(cell, valid_steps())
-		tables = add_written_tables(tables, &((Step *) lfirst(cell))->covered);
-	return add_written_tables(tables, raft_touched_files());
-}

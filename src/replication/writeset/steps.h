@@ -31,7 +31,4 @@ extern bool raft_steps_exist(void);
 /* Appends the segments of all steps. */
 extern void raft_steps_encode(StringInfo out);
 
-/* OIDs of the tables in which the transaction may have written rows, in steps or since. */
-extern List *raft_steps_written_tables(void);
-
 #endif							/* RAFT_WRITESET_STEPS_H */

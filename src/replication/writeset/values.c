@@ -7,13 +7,16 @@
  */
 #include "replication/writeset/values.h"
 
+#include "access/detoast.h"
 #include "catalog/namespace.h"
 #include "catalog/pg_type.h"
+#include "common/hashfn.h"
 #include "libpq/pqformat.h"
 #include "mb/pg_wchar.h"
 #include "miscadmin.h"
 #include "util/privileges.h"
 #include "utils/builtins.h"
+#include "utils/datum.h"
 #include "utils/float.h"
 #include "utils/guc.h"
 #include "utils/lsyscache.h"
@@ -125,6 +128,7 @@ raft_sender_init(RaftSender *sender, Form_pg_attribute column)
 	sender->is_integer = sender->transport == RAFT_AS_BINARY && column->attbyval;
 	sender->is_stored = type == TEXTOID || type == VARCHAROID || type == BPCHAROID ||
 		type == BYTEAOID;
+	sender->is_by_value = column->attbyval;
 	sender->length = column->attlen;
 	if (sender->is_integer || sender->is_stored)
 		return;
@@ -157,6 +161,25 @@ send_integer(Datum value, int length, StringInfo out)
 	}
 }
 
+/* The bytes that stand for a value which is no integer. */
+static const char *
+external_form(RaftSender *sender, Datum value, int *size)
+{
+	struct varlena *stored;
+
+	if (sender->transport == RAFT_AS_TEXT && !sender->is_stored)
+	{
+		const char *text = OutputFunctionCall(&sender->function, value);
+
+		*size = (int) strlen(text);
+		return text;
+	}
+	stored = sender->is_stored ? PG_DETOAST_DATUM_PACKED(value) :
+		(struct varlena *) SendFunctionCall(&sender->function, value);
+	*size = (int) VARSIZE_ANY_EXHDR(stored);
+	return VARDATA_ANY(stored);
+}
+
 void
 raft_value_send(RaftSender *sender, Datum value, StringInfo out)
 {
@@ -169,20 +192,8 @@ raft_value_send(RaftSender *sender, Datum value, StringInfo out)
 		send_integer(value, sender->length, out);
 		return;
 	}
-	if (is_text && !sender->is_stored)
-	{
-		check_input(sender->type);
-		bytes = OutputFunctionCall(&sender->function, value);
-		size = (int) strlen(bytes);
-	}
-	else
-	{
-		struct varlena *stored = sender->is_stored ? PG_DETOAST_DATUM_PACKED(value) :
-			(struct varlena *) SendFunctionCall(&sender->function, value);
-
-		bytes = VARDATA_ANY(stored);
-		size = (int) VARSIZE_ANY_EXHDR(stored);
-	}
+	check_input(sender->type);
+	bytes = external_form(sender, value, &size);
 	/* C functions and old PostgreSQL versions may have stored bytes that other nodes refuse */
 	if (is_text)
 		(void) pg_verify_mbstr(GetDatabaseEncoding(), bytes, size, false);
@@ -190,6 +201,54 @@ raft_value_send(RaftSender *sender, Datum value, StringInfo out)
 	appendBinaryStringInfo(out, bytes, size);
 	if (is_text)
 		pq_sendint8(out, 0);
+}
+
+/* --- comparing --- */
+
+/* The rest of the Datum depends on who has made it. */
+static uint64
+bits_of(const RaftSender *sender, Datum value)
+{
+	return sender->length == 8 ? (uint64) DatumGetInt64(value) :
+		DatumGetUInt32(value) & (PG_UINT32_MAX >> (32 - 8 * sender->length));
+}
+
+/*
+ * Needs no operators, so it works for json or point, and tells 1.0 from 1.00.  But one of the values
+ * has come through an input function, which may store it in another way than the leader did.
+ */
+bool
+raft_value_is_same(RaftSender *sender, Datum one, Datum other)
+{
+	const char *bytes[2];
+	int			sizes[2];
+
+	if (sender->is_by_value ? bits_of(sender, one) == bits_of(sender, other) :
+		datum_image_eq(one, other, false, sender->length))
+		return true;
+	if (sender->is_integer || sender->is_stored)
+		return false;
+	bytes[0] = external_form(sender, one, &sizes[0]);
+	bytes[1] = external_form(sender, other, &sizes[1]);
+	return sizes[0] == sizes[1] && memcmp(bytes[0], bytes[1], sizes[0]) == 0;
+}
+
+uint32
+raft_value_hash(RaftSender *sender, Datum value, bool is_rough)
+{
+	const char *bytes;
+	int			size;
+
+	if (sender->is_integer)
+	{
+		uint64		bits = bits_of(sender, value);
+
+		return hash_bytes((const unsigned char *) &bits, sizeof(bits));
+	}
+	if (is_rough)
+		return sender->is_stored ? murmurhash32((uint32) toast_raw_datum_size(value)) : 1;
+	bytes = external_form(sender, value, &size);
+	return hash_bytes((const unsigned char *) bytes, size);
 }
 
 /* --- receiving --- */

@@ -25,6 +25,7 @@ typedef struct RaftSender
 	RaftTransport transport;
 	bool		is_integer;		/* a Datum of "length" bytes */
 	bool		is_stored;		/* the stored bytes are what is sent */
+	bool		is_by_value;
 	int			length;
 	FmgrInfo	function;
 } RaftSender;
@@ -42,6 +43,13 @@ extern void raft_sender_init(RaftSender *sender, Form_pg_attribute column);
 
 /* Appends the size and the bytes.  May allocate memory and not free it. */
 extern void raft_value_send(RaftSender *sender, Datum value, StringInfo out);
+
+/*
+ * Would the two values travel as the same bytes?  Then their hashes are equal, too.  A rough hash
+ * calls no function and reads no TOAST.  Both may allocate memory and not free it.
+ */
+extern bool raft_value_is_same(RaftSender *sender, Datum one, Datum other);
+extern uint32 raft_value_hash(RaftSender *sender, Datum value, bool is_rough);
 
 extern void raft_receiver_init(RaftReceiver *receiver, Form_pg_attribute column,
 							   RaftTransport transport, int encoding);

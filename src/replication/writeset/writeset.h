@@ -17,9 +17,6 @@
 /* The rows of this node differ from those of the others. */
 #define RAFT_ERRCODE_DIFFERS	MAKE_SQLSTATE('5', '5', 'R', '0', '2')
 
-/* Raises ERROR 55000 unless the table, or each of its partitions, has a replica identity. */
-extern void raft_writeset_check_table(Oid table);
-
 /* Sends the whole content of a table that is not partitioned.  The caller has locked out writers. */
 extern void raft_writeset_replace(Oid table);
 

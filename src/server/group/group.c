@@ -98,6 +98,8 @@ init_group(RaftGroup *group, LWLock *proposal_lock, LWLock *order_lock, char **m
 	pg_atomic_init_u64(&group->first_of_term, 0);
 	pg_atomic_init_u32(&group->role, RAFT_FOLLOWER);
 	pg_atomic_init_u32(&group->leader, 0);
+	pg_atomic_init_u32(&group->statistics_wanted, 0);
+	pg_atomic_init_u32(&group->statistics_made, 0);
 	pg_atomic_init_u32(&group->role_changes, 0);
 	pg_atomic_init_u32(&group->role_changes_notified, 0);
 	pg_atomic_init_u32(&group->notified, RAFT_NOTIFIED_NOTHING);
@@ -198,6 +200,7 @@ raft_group_reset_slot(RaftGroup *group, Oid database)
 	pg_atomic_write_u64(&group->due, PG_UINT64_MAX);
 	pg_atomic_write_u32(&group->role_changes_notified, pg_atomic_read_u32(&group->role_changes));
 	pg_atomic_write_u32(&group->notified, RAFT_NOTIFIED_NOTHING);
+	raft_group_set_statistics_made(group, raft_group_statistics_wanted(group));
 	group->known_leader = 0;
 
 	group->database = database;
@@ -524,6 +527,13 @@ void
 raft_group_want_snapshot_worker(RaftGroup *group)
 {
 	pg_atomic_write_u32(&group->snapshot_wanted, 1);
+	raft_launcher_wake();
+}
+
+void
+raft_group_want_statistics_worker(RaftGroup *group)
+{
+	pg_atomic_fetch_add_u32(&group->statistics_wanted, 1);
 	raft_launcher_wake();
 }
 

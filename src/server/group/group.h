@@ -145,6 +145,7 @@ typedef struct RaftControl RaftControl;
 typedef struct RaftReadState RaftReadState;
 typedef struct RaftApplying RaftApplying;
 typedef struct RaftPauses RaftPauses;
+typedef struct RaftStatistics RaftStatistics;
 
 typedef enum RaftWorkerKind
 {
@@ -152,9 +153,10 @@ typedef enum RaftWorkerKind
 	RAFT_WORKER_APPLIER,
 	RAFT_WORKER_FLUSHER,
 	RAFT_WORKER_SNAPSHOT,		/* only while a snapshot is wanted */
-	RAFT_WORKER_NOTIFIER		/* only after a leader change */
+	RAFT_WORKER_NOTIFIER,		/* only after a leader change */
+	RAFT_WORKER_STATISTICS		/* only while there are tables to analyze */
 } RaftWorkerKind;
-#define RAFT_WORKER_KINDS	5
+#define RAFT_WORKER_KINDS	6
 
 /* What the function raft_pg.on_leader_change knows about this node. */
 typedef enum RaftNotified
@@ -214,6 +216,8 @@ typedef struct RaftGroup
 	pg_atomic_uint32 role_changes_notified; /* notifier: .. and how many it has announced */
 	pg_atomic_uint32 notified;	/* notifier: RaftNotified */
 	pg_atomic_uint32 snapshot_wanted;	/* a snapshot worker is to run */
+	pg_atomic_uint32 statistics_wanted; /* applier: number of requests for statistics .. */
+	pg_atomic_uint32 statistics_made;	/* statistics worker: .. and how many it has met */
 	pg_atomic_uint64 flush_wanted;	/* node worker: LSN up to which the flusher should flush */
 
 	/* times by raft_now(), a clock that all processes of the machine share */
@@ -242,6 +246,7 @@ typedef struct RaftGroup
 	RaftReadState *reads;		/* read indexes */
 	RaftApplying *applying;		/* which worker applies entries, and its failures */
 	RaftPauses *pauses;			/* sessions for which the applier pauses */
+	RaftStatistics *statistics; /* the tables that are to be analyzed */
 } RaftGroup;
 
 /* --- set-up --- */
@@ -301,6 +306,8 @@ RAFT_GROUP_READER(RaftNodeId, leader, pg_atomic_read_u32)
 RAFT_GROUP_READER(uint32, role_changes, pg_atomic_read_u32)
 RAFT_GROUP_READER(uint32, role_changes_notified, pg_atomic_read_u32)
 RAFT_GROUP_READER(RaftNotified, notified, pg_atomic_read_u32)
+RAFT_GROUP_READER(uint32, statistics_wanted, pg_atomic_read_u32)
+RAFT_GROUP_READER(uint32, statistics_made, pg_atomic_read_u32)
 RAFT_GROUP_READER(uint64, flush_wanted, pg_atomic_read_u64)
 
 /* Each of these writes it, for the process that RaftGroup names as its writer. */
@@ -314,6 +321,7 @@ RAFT_GROUP_WRITER(RaftTime, contact, pg_atomic_write_u64)
 RAFT_GROUP_WRITER(RaftTime, due, pg_atomic_write_u64)
 RAFT_GROUP_WRITER(uint32, role_changes_notified, pg_atomic_write_u32)
 RAFT_GROUP_WRITER(RaftNotified, notified, pg_atomic_write_u32)
+RAFT_GROUP_WRITER(uint32, statistics_made, pg_atomic_write_u32)
 RAFT_GROUP_WRITER(bool, snapshot_wanted, pg_atomic_write_u32)
 
 /* Entries up to this one are durably applied.  The index never decreases. */
@@ -349,6 +357,9 @@ extern void raft_group_update_notifier(RaftGroup *group);
 /* Starts the snapshot worker, or ends it. */
 extern void raft_group_want_snapshot_worker(RaftGroup *group);
 extern void raft_group_dismiss_snapshot_worker(RaftGroup *group);
+
+/* Counts a request for the statistics worker, and starts it if necessary. */
+extern void raft_group_want_statistics_worker(RaftGroup *group);
 
 /* The group of this database; NULL if it has none, or if it is stopping. */
 extern RaftGroup *raft_group_find(Oid database);

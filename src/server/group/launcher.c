@@ -53,7 +53,7 @@ typedef struct WorkerInfo
 	int			delay_ms;		/* the last delay; 0 = none */
 	bool		noted;			/* node: crashloop.c has a note of this start */
 	RaftLogThrottle no_slot;	/* for "out of background worker slots" */
-	uint32		notified;		/* notifier: role_changes_notified at its start */
+	uint32		done;			/* an optional worker: count_done() at its start */
 	bool		crash_delay_set;	/* node: the delay after server crashes has been set */
 } WorkerInfo;
 
@@ -69,9 +69,9 @@ static RaftGroupWatch watch_group = NULL;	/* set in the postmaster */
 static RaftTime next_wakeup;
 
 static const char *const worker_type[] = {"raft_pg node", "raft_pg applier", "raft_pg flusher",
-	"raft_pg snapshot", "raft_pg notifier"};
+	"raft_pg snapshot", "raft_pg notifier", "raft_pg statistics"};
 static const char *const worker_function[] = {"raft_node_main", "raft_applier_main",
-	"raft_flusher_main", "raft_snapshot_main", "raft_notifier_main"};
+	"raft_flusher_main", "raft_snapshot_main", "raft_notifier_main", "raft_statistics_main"};
 
 void
 raft_launcher_register(RaftGroupWatch watch)
@@ -118,14 +118,29 @@ wake_up_at(RaftTime when)
 		next_wakeup = when;
 }
 
+/* Does the group work without this worker? */
+static bool
+is_optional(RaftWorkerKind kind)
+{
+	return kind == RAFT_WORKER_NOTIFIER || kind == RAFT_WORKER_STATISTICS;
+}
+
+/* A number that changes when such a worker has done its work. */
+static uint32
+count_done(RaftGroup *group, RaftWorkerKind kind)
+{
+	return kind == RAFT_WORKER_NOTIFIER ? raft_group_role_changes_notified(group) :
+		raft_group_statistics_made(group);
+}
+
 /*
- * The notifier may start again at once if it has done its work.  And a worker that found no
- * background worker slot meanwhile can have this one.
+ * It may start again at once if it has done its work.  And a worker that found no background
+ * worker slot meanwhile can have this one.
  */
 static void
-notifier_ended(WorkerInfo *info, RaftGroup *group)
+optional_worker_ended(WorkerInfo *info, uint32 done)
 {
-	if (pg_atomic_read_u32(&group->role_changes_notified) != info->notified)
+	if (done != info->done)
 		info->delay_ms = info->not_before = 0;
 
 	for (int i = 0; i < raft_shared->n_groups; i++)
@@ -161,8 +176,8 @@ worker_is_alive(WorkerInfo *info, RaftGroup *group, RaftWorkerKind kind, RaftTim
 	info->delay_ms = (info->delay_ms == 0) ? FIRST_DELAY_MS
 		: Min(info->delay_ms * 2, LONGEST_DELAY_MS);
 	info->not_before = raft_deadline_in(info->delay_ms);
-	if (kind == RAFT_WORKER_NOTIFIER)
-		notifier_ended(info, group);
+	if (is_optional(kind))
+		optional_worker_ended(info, count_done(group, kind));
 	return false;
 }
 
@@ -217,7 +232,7 @@ start_worker(WorkerInfo *info, RaftGroup *group, Oid database, RaftWorkerKind ki
 		info->crash_delay_set = false;
 	}
 
-	info->notified = pg_atomic_read_u32(&group->role_changes_notified);
+	info->done = count_done(group, kind);
 
 	/* the handle must outlive this call */
 	oldcontext = MemoryContextSwitchTo(TopMemoryContext);
@@ -225,7 +240,7 @@ start_worker(WorkerInfo *info, RaftGroup *group, Oid database, RaftWorkerKind ki
 	{
 		info->handle = NULL;
 		info->not_before = raft_deadline_in(LONGEST_DELAY_MS);
-		if (kind != RAFT_WORKER_NOTIFIER) /* the group works without it */
+		if (!is_optional(kind))
 			raft_group_set_error(group, "out of background worker slots",
 								 "You might need to increase \"max_worker_processes\".");
 		if (raft_log_throttle_due(&info->no_slot, name))
@@ -350,6 +365,9 @@ is_wanted(RaftGroup *group, RaftWorkerKind kind, RaftGroupState state, const boo
 		case RAFT_WORKER_NOTIFIER:
 			return state == RAFT_GROUP_RUNNING && alive[RAFT_WORKER_APPLIER] &&
 				needs_notifier(group);
+		case RAFT_WORKER_STATISTICS:
+			return state == RAFT_GROUP_RUNNING && alive[RAFT_WORKER_APPLIER] &&
+				raft_group_statistics_wanted(group) != raft_group_statistics_made(group);
 		default:
 			return true;
 	}

@@ -1,0 +1,382 @@
+/*-------------------------------------------------------------------------
+ *
+ * statistics.c
+ *	  The statistics worker: gives this node the planner statistics that it needs as a leader.
+ *
+ * Autovacuum sees what the applier writes, but comes late after a bulk load, and never analyzes a
+ * partitioned table.  So each node repeats the leader's ANALYZE, in a worker that exists only
+ * meanwhile.  Statistics need not be equal, or in log order, so the applier does not wait for it.
+ *
+ * Requests are lost with the server.  So at its start, the applier asks for a sweep.
+ *
+ *-------------------------------------------------------------------------
+ */
+#include "replication/apply/statistics.h"
+
+#include "access/genam.h"
+#include "access/htup_details.h"
+#include "access/relation.h"
+#include "access/table.h"
+#include "access/xact.h"
+#include "catalog/namespace.h"
+#include "catalog/pg_class.h"
+#include "catalog/pg_inherits.h"
+#include "catalog/pg_statistic.h"
+#include "commands/vacuum.h"
+#include "miscadmin.h"
+#include "nodes/makefuncs.h"
+#include "pgstat.h"
+#include "replication/apply/apply.h"
+#include "replication/writeset/segments.h"
+#include "server/group/workers.h"
+#include "storage/bufmgr.h"
+#include "storage/ipc.h"
+#include "util/privileges.h"
+#include "utils/fmgroids.h"
+#include "utils/lsyscache.h"
+#include "utils/memutils.h"
+#include "utils/rel.h"
+#include "utils/snapmgr.h"
+#include "utils/syscache.h"
+
+#define MAX_NAMED_TABLES	512
+
+/* How often a table may yield to others. */
+#define MAX_ATTEMPTS		3
+
+typedef struct Work
+{
+	RaftSweep	sweep;
+	int			n;
+	Oid			tables[MAX_NAMED_TABLES];
+} Work;
+
+struct RaftStatistics
+{
+	slock_t		mutex;
+	Work		work;			/* that the worker has not taken yet */
+};
+
+static Size
+shmem_size(void)
+{
+	return sizeof(RaftStatistics);
+}
+
+static void
+shmem_init(void *memory)
+{
+	memset(memory, 0, sizeof(RaftStatistics));
+	SpinLockInit(&((RaftStatistics *) memory)->mutex);
+}
+
+static void
+shmem_reset(RaftGroup *group)
+{
+	shmem_init(group->statistics);
+}
+
+const RaftGroupPart raft_statistics_part = {
+	.pointer = offsetof(RaftGroup, statistics),.size = shmem_size,.init = shmem_init,
+	.reset = shmem_reset
+};
+
+/* --- which tables --- */
+
+static bool
+is_concerned(const FormData_pg_class *relation)
+{
+	return relation->oid >= FirstNormalObjectId &&
+		relation->relpersistence == RELPERSISTENCE_PERMANENT &&
+		(relation->relkind == RELKIND_RELATION || relation->relkind == RELKIND_PARTITIONED_TABLE ||
+		 relation->relkind == RELKIND_MATVIEW || relation->relkind == RELKIND_FOREIGN_TABLE) &&
+		relation->relnamespace != get_namespace_oid(RAFT_SCHEMA, true);
+}
+
+bool
+raft_statistics_concern(Oid relation)
+{
+	HeapTuple	tuple = SearchSysCacheCopy1(RELOID, ObjectIdGetDatum(relation));
+
+	return HeapTupleIsValid(tuple) && is_concerned((Form_pg_class) GETSTRUCT(tuple));
+}
+
+List *
+raft_statistics_tables(void)
+{
+	Relation	catalog = table_open(RelationRelationId, AccessShareLock);
+	SysScanDesc scan = systable_beginscan(catalog, InvalidOid, false, NULL, 0, NULL);
+	List	   *tables = NIL;
+	HeapTuple	tuple;
+
+	while (HeapTupleIsValid(tuple = systable_getnext(scan)))
+	{
+		if (is_concerned((Form_pg_class) GETSTRUCT(tuple)))
+			tables = lappend_oid(tables, ((Form_pg_class) GETSTRUCT(tuple))->oid);
+	}
+	systable_endscan(scan);
+	table_close(catalog, AccessShareLock);
+	return tables;
+}
+
+/* A parent needs those that include its children. */
+static bool
+has_statistics(Relation table)
+{
+	Relation	catalog = table_open(StatisticRelationId, AccessShareLock);
+	bool		found = false;
+	ScanKeyData key;
+	SysScanDesc scan;
+	HeapTuple	tuple;
+
+	ScanKeyInit(&key, Anum_pg_statistic_starelid, BTEqualStrategyNumber, F_OIDEQ,
+				ObjectIdGetDatum(RelationGetRelid(table)));
+	scan = systable_beginscan(catalog, StatisticRelidAttnumInhIndexId, true, NULL, 1, &key);
+	while (!found && HeapTupleIsValid(tuple = systable_getnext(scan)))
+		found = ((Form_pg_statistic) GETSTRUCT(tuple))->stainherit == table->rd_rel->relhassubclass;
+	systable_endscan(scan);
+	table_close(catalog, AccessShareLock);
+	return found;
+}
+
+/* The planner assumes that a table which was never analyzed will grow: leave an empty one so. */
+static bool
+has_pages(Oid table)
+{
+	bool		found = false;
+	ListCell   *cell;
+
+	foreach(cell, find_all_inheritors(table, NoLock, NULL))
+	{
+		Relation	member = found ? NULL : try_relation_open(lfirst_oid(cell), AccessShareLock);
+
+		if (member == NULL)
+			continue;
+		found = RELKIND_HAS_STORAGE(member->rd_rel->relkind) && !RELATION_IS_OTHER_TEMP(member) &&
+			RelationGetNumberOfBlocks(member) > 0;
+		relation_close(member, AccessShareLock);
+	}
+	return found;
+}
+
+/* --- the applier --- */
+
+static Work noted;
+
+static void
+add_table(Work *work, Oid table)
+{
+	for (int i = 0; i < work->n; i++)
+	{
+		if (work->tables[i] == table)
+			return;
+	}
+	if (work->n < MAX_NAMED_TABLES)
+		work->tables[work->n++] = table;
+	else
+		work->sweep = RAFT_SWEEP_ALL;
+}
+
+void
+raft_statistics_note(const char *data, Size size)
+{
+	StringInfoData in = {.data = unconstify(char *, data),.len = (int) size,.maxlen = (int) size};
+
+	while (in.cursor < in.len)
+	{
+		const RangeVar *name = raft_segment_get_relation(&in);
+		Oid			table = get_relname_relid(name->relname,
+											  get_namespace_oid(name->schemaname, true));
+
+		if (raft_statistics_concern(table))
+			add_table(&noted, table);
+	}
+}
+
+void
+raft_statistics_note_sweep(RaftSweep sweep)
+{
+	noted.sweep = Max(noted.sweep, sweep);
+}
+
+void
+raft_statistics_request(RaftGroup *group)
+{
+	RaftStatistics *shared = group->statistics;
+
+	if (noted.n == 0 && noted.sweep == RAFT_SWEEP_NONE)
+		return;
+	for (int i = 0; i < noted.n; i++)
+	{
+		SpinLockAcquire(&shared->mutex);
+		add_table(&shared->work, noted.tables[i]);
+		SpinLockRelease(&shared->mutex);
+	}
+	SpinLockAcquire(&shared->mutex);
+	shared->work.sweep = Max(shared->work.sweep, noted.sweep);
+	SpinLockRelease(&shared->mutex);
+	noted.n = 0;
+	noted.sweep = RAFT_SWEEP_NONE;
+	raft_group_want_statistics_worker(group);
+}
+
+/* --- the worker --- */
+
+/* ANALYZE evaluates the expressions of indexes and of extended statistics. */
+static void
+analyze_as_owner(Oid table, Oid owner)
+{
+	VacuumStmt *statement = makeNode(VacuumStmt);
+	RaftSelf	self;
+
+	/* by OID, so that its partitions, which may have other owners, are not analyzed with it */
+	statement->rels = list_make1(makeVacuumRelation(NULL, table, NIL));
+	XactReadOnly = true;		/* against setval() */
+	raft_become_user(owner, RAFT_INERT, &self);
+	ExecVacuum(make_parsestate(NULL), statement, true);
+	raft_become_self(&self);
+}
+
+/* RAFT_SWEEP_NONE: the leader has named the table. */
+static void
+analyze_table(Oid oid, RaftSweep sweep)
+{
+	Relation	table;
+
+	SetCurrentStatementStartTimestamp();
+	raft_session_begin();
+	table = try_relation_open(oid, AccessShareLock);
+	if (table != NULL)
+	{
+		Oid			owner = table->rd_rel->relowner;
+		bool		is_due = sweep == RAFT_SWEEP_NONE ||
+			((sweep == RAFT_SWEEP_ALL || !has_statistics(table)) && has_pages(oid));
+
+		relation_close(table, NoLock);
+		if (is_due)
+		{
+			PushActiveSnapshot(GetTransactionSnapshot());
+			analyze_as_owner(oid, owner);
+			PopActiveSnapshot();
+		}
+	}
+	raft_session_discard();
+	raft_session_commit();
+}
+
+/* Returns false if it has yielded to another process.  Other errors concern only that table. */
+static bool
+try_table(Oid table, RaftSweep sweep)
+{
+	MemoryContext context = CurrentMemoryContext;
+	volatile bool is_done = true;
+
+	PG_TRY();
+	{
+		analyze_table(table, sweep);
+	}
+	PG_CATCH();
+	{
+		raft_worker_end_if_asked();
+		HOLD_INTERRUPTS();
+		is_done = geterrcode() != ERRCODE_QUERY_CANCELED;
+		EmitErrorReport();
+		FlushErrorState();
+		raft_session_abort();
+		RESUME_INTERRUPTS();
+	}
+	PG_END_TRY();
+	MemoryContextSwitchTo(context);
+	raft_worker_end_if_asked();
+	return is_done;
+}
+
+static void
+analyze_tables(List *tables, RaftSweep sweep)
+{
+	for (int attempt = 0; attempt < MAX_ATTEMPTS; attempt++)
+	{
+		ListCell   *cell;
+
+		foreach(cell, tables)
+		{
+			if (try_table(lfirst_oid(cell), sweep))
+				tables = foreach_delete_current(tables, cell);
+		}
+	}
+	list_free(tables);
+}
+
+static void
+do_work(const Work *work)
+{
+	MemoryContext context = CurrentMemoryContext;
+	List	   *named = NIL;
+	List	   *all = NIL;
+
+	for (int i = 0; i < work->n; i++)
+		named = lappend_oid(named, work->tables[i]);
+	if (work->sweep != RAFT_SWEEP_NONE)
+	{
+		raft_session_begin();
+		MemoryContextSwitchTo(context);
+		all = list_difference_oid(raft_statistics_tables(), named);
+		raft_session_commit();
+		MemoryContextSwitchTo(context);
+	}
+	analyze_tables(named, RAFT_SWEEP_NONE);
+	analyze_tables(all, work->sweep);
+}
+
+/* PostgreSQL cancels such a process if another has waited deadlock_timeout for one of its locks. */
+static void
+yield_like_autovacuum(void)
+{
+	LWLockAcquire(ProcArrayLock, LW_EXCLUSIVE);
+	MyProc->statusFlags |= PROC_IS_AUTOVACUUM;
+	ProcGlobal->statusFlags[MyProc->pgxactoff] = MyProc->statusFlags;
+	LWLockRelease(ProcArrayLock);
+}
+
+static void
+statistics_body(void *arg)
+{
+	RaftGroup  *group = arg;
+	RaftStatistics *shared = group->statistics;
+	ErrorContextCallback callback = {error_context_stack, raft_group_error_context, group};
+	uint32		wanted;
+
+	error_context_stack = &callback;
+	raft_session_force_settings();
+	yield_like_autovacuum();
+	pgstat_report_activity(STATE_RUNNING, "analyzing tables");
+
+	/* ANALYZE allocates below it */
+	PortalContext = AllocSetContextCreate(TopMemoryContext, "raft_pg statistics",
+										  ALLOCSET_DEFAULT_SIZES);
+	while ((wanted = raft_group_statistics_wanted(group)) != raft_group_statistics_made(group))
+	{
+		Work		work;
+
+		SpinLockAcquire(&shared->mutex);
+		work = shared->work;
+		shared->work.n = 0;
+		shared->work.sweep = RAFT_SWEEP_NONE;
+		SpinLockRelease(&shared->mutex);
+		MemoryContextSwitchTo(PortalContext);
+		do_work(&work);
+		MemoryContextReset(PortalContext);
+		raft_group_set_statistics_made(group, wanted);
+	}
+	proc_exit(0);
+}
+
+void
+raft_statistics_main(Datum arg)
+{
+	RaftGroup  *group = raft_group_attach(DatumGetObjectId(arg), RAFT_WORKER_STATISTICS);
+
+	if (group == NULL)
+		proc_exit(0);
+	raft_worker_run(DatumGetObjectId(arg), 0, statistics_body, group);
+}

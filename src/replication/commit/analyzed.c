@@ -1,0 +1,128 @@
+/*-------------------------------------------------------------------------
+ *
+ * analyzed.c
+ *	  The tables that the current transaction has analyzed, which other nodes then analyze, too.
+ *
+ * Only their names travel (apply/statistics.c).  So their place in the entry does not matter, and
+ * one too many does no harm.  A statement of several transactions sends all in the last one.
+ *
+ *-------------------------------------------------------------------------
+ */
+#include "replication/commit/analyzed.h"
+
+#include "catalog/namespace.h"
+#include "catalog/pg_authid.h"
+#include "catalog/pg_inherits.h"
+#include "commands/defrem.h"
+#include "miscadmin.h"
+#include "replication/apply/statistics.h"
+#include "replication/commit/fence.h"
+#include "replication/order/shared.h"
+#include "replication/writeset/segments.h"
+#include "server/group/workers.h"
+#include "utils/acl.h"
+#include "utils/memutils.h"
+
+static List *analyzed = NIL;	/* in TopTransactionContext */
+
+static bool
+analyzes(const Node *node)
+{
+	const VacuumStmt *statement = (const VacuumStmt *) node;
+	ListCell   *cell;
+
+	if (!IsA(node, VacuumStmt))
+		return false;
+	foreach(cell, statement->options)
+	{
+		if (strcmp(lfirst_node(DefElem, cell)->defname, "analyze") == 0)
+			return defGetBoolean(lfirst(cell));
+	}
+	return !statement->is_vacuumcmd;
+}
+
+static List *
+named_tables(const VacuumStmt *statement)
+{
+	List	   *tables = NIL;
+	ListCell   *cell;
+
+	foreach(cell, statement->rels)
+	{
+		const RangeVar *name = lfirst_node(VacuumRelation, cell)->relation;
+		Oid			table = name == NULL ? InvalidOid : RangeVarGetRelid(name, NoLock, true);
+
+		if (OidIsValid(table))
+			tables = list_concat(tables, name->inh ? find_all_inheritors(table, NoLock, NULL) :
+								 list_make1_oid(table));
+	}
+	return tables;
+}
+
+/* PostgreSQL skips the tables that a role may not analyze, and that role must cause no entry. */
+static void
+note_tables(const VacuumStmt *statement)
+{
+	bool		owns_database = has_privs_of_role(GetUserId(), ROLE_PG_DATABASE_OWNER);
+	List	   *tables = statement->rels != NIL ? named_tables(statement) : raft_statistics_tables();
+	ListCell   *cell;
+
+	foreach(cell, tables)
+	{
+		Oid			table = lfirst_oid(cell);
+
+		if (raft_statistics_concern(table) &&
+			(owns_database || raft_may_maintain(table, GetUserId())))
+		{
+			MemoryContext context = MemoryContextSwitchTo(TopTransactionContext);
+
+			analyzed = lappend_oid(analyzed, table);
+			MemoryContextSwitchTo(context);
+		}
+	}
+}
+
+void
+raft_analyzed_utility(const RaftUtility *call)
+{
+	Node	   *statement = call->planned->utilityStmt;
+	VacuumStmt *analysis = !raft_is_worker && analyzes(statement) ? copyObjectImpl(statement) : NULL;
+
+	raft_utility_next(call);
+	if (analysis != NULL && !raft_local_writes && raft_replicates_database())
+		note_tables(analysis);
+}
+
+bool
+raft_analyzed_exists(void)
+{
+	RaftGroup  *group = analyzed == NIL ? NULL : raft_group_find_unlocked(MyDatabaseId);
+	RaftCommitter committer;
+
+	if (group == NULL || raft_order_fence(group) == RAFT_FENCE_RAISED)
+		return false;
+	committer = raft_fence_committer(group);
+	return raft_order_judge(group, &committer) == RAFT_VERDICT_ACCEPTED;
+}
+
+void
+raft_analyzed_encode(StringInfo out)
+{
+	int			begin;
+	ListCell   *cell;
+
+	if (!raft_analyzed_exists())
+		return;
+	list_sort(analyzed, list_oid_cmp);
+	list_deduplicate_oid(analyzed);
+	begin = raft_segment_begin(out, RAFT_SEGMENT_ANALYZED);
+	foreach(cell, analyzed)
+		raft_segment_put_relation(out, lfirst_oid(cell));
+	raft_segment_end(out, begin);
+}
+
+void
+raft_analyzed_forget(void)
+{
+	analyzed = NIL;
+}

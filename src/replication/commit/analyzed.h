@@ -1,0 +1,28 @@
+/*-------------------------------------------------------------------------
+ *
+ * analyzed.h
+ *	  The tables that the current transaction has analyzed, which other nodes then analyze, too.
+ *
+ *-------------------------------------------------------------------------
+ */
+#ifndef RAFT_COMMIT_ANALYZED_H
+#define RAFT_COMMIT_ANALYZED_H
+
+#include "raft_pg.h"
+
+#include "lib/stringinfo.h"
+#include "util/utility.h"
+
+/* A step for utility statements: notes the tables of ANALYZE and VACUUM ANALYZE. */
+extern void raft_analyzed_utility(const RaftUtility *call);
+
+/* Are there any, and can this transaction tell the others?  If not, ANALYZE concerns this node. */
+extern bool raft_analyzed_exists(void);
+
+/* Appends a segment with their names. */
+extern void raft_analyzed_encode(StringInfo out);
+
+/* The transaction has ended. */
+extern void raft_analyzed_forget(void);
+
+#endif							/* RAFT_COMMIT_ANALYZED_H */

@@ -1,0 +1,33 @@
+/*-------------------------------------------------------------------------
+ *
+ * taken.h
+ *	  Has the current transaction taken values from sequences, and under which leader?
+ *
+ *-------------------------------------------------------------------------
+ */
+#ifndef RAFT_COMMIT_TAKEN_H
+#define RAFT_COMMIT_TAKEN_H
+
+#include "raft_pg.h"
+
+#include "lib/stringinfo.h"
+
+/* A query begins, after any wait at the write fence. */
+extern void raft_taken_note_query(void);
+
+/* The session is about to write this table, which may have an identity column. */
+extern void raft_taken_note_write(Oid table);
+
+/* It may call this function.  For nextval() and setval(), waits at the write fence, or fails. */
+extern void raft_taken_note_call(Oid function);
+
+/* Must the transaction reach a quorum for its sequences, even if it has changed nothing else? */
+extern bool raft_taken_exists(void);
+
+/* Appends their positions.  Raises an ERROR if another leader may have handed out its values. */
+extern void raft_taken_encode(StringInfo out);
+
+/* The transaction has ended. */
+extern void raft_taken_forget(void);
+
+#endif							/* RAFT_COMMIT_TAKEN_H */

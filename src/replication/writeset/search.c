@@ -1,0 +1,463 @@
+/*-------------------------------------------------------------------------
+ *
+ * search.c
+ *	  Finds the rows that a write set updates or deletes, with the indexes that this node has.
+ *
+ * The leader says which columns identify a row, and not how to find it.  Any index that begins with
+ * some of them gives candidates, whose values we compare.  Of equal rows, any will do.
+ *
+ * Without such an index, or once its candidates have cost as much as a scan of the table, we
+ * collect the wanted rows in a hash table, and find them all in one scan.  So the time is never
+ * quadratic in the rows of a transaction.
+ *
+ * In log order no other transaction can change a row first, so we need not lock it.
+ *
+ *-------------------------------------------------------------------------
+ */
+#include "replication/writeset/search.h"
+
+#include <float.h>
+
+#include "access/genam.h"
+#include "access/htup_details.h"
+#include "access/relscan.h"
+#include "access/tableam.h"
+#include "catalog/pg_am.h"
+#include "catalog/pg_statistic.h"
+#include "common/hashfn.h"
+#include "miscadmin.h"
+#include "storage/bufmgr.h"
+#include "utils/datum.h"
+#include "utils/lsyscache.h"
+#include "utils/memutils.h"
+#include "utils/rel.h"
+#include "utils/selfuncs.h"
+#include "utils/snapmgr.h"
+#include "utils/syscache.h"
+
+/* So many candidates cost about as much as scanning a page. */
+#define CANDIDATES_PER_PAGE		32
+
+/* Asking for the size of the table is a system call, so do it after this many wrong candidates. */
+#define WASTE_STEP				256
+
+#define MAX_POSTPONED_BYTES		(64 * 1024 * 1024)
+
+typedef struct KeyColumn
+{
+	int			index;			/* in the tuple descriptor */
+	RaftSender	sender;
+} KeyColumn;
+
+typedef struct Bucket
+{
+	uint64		hash;			/* key */
+	RaftWanted *first;
+} Bucket;
+
+struct RaftSearch
+{
+	Relation	table;
+	MemoryContext context;
+	MemoryContext row_context;	/* for comparing one row */
+	int			n_columns;
+	KeyColumn  *columns;
+
+	Relation	index;			/* NULL = none is of use */
+	IndexScanDesc index_scan;
+	int			n_keys;
+	ScanKeyData keys[INDEX_MAX_KEYS];
+	int64		wasted;			/* wrong candidates since the restart */
+	bool		is_exhausted;	/* too many */
+
+	MemoryContext postponed_context;
+	HTAB	   *buckets;		/* NULL = nothing is postponed */
+	int64		n_postponed;
+	TableScanDesc table_scan;
+};
+
+/* --- which index --- */
+
+static bool
+is_key(const RaftSearch *search, AttrNumber number)
+{
+	for (int i = 0; i < search->n_columns; i++)
+	{
+		if (search->columns[i].index == number - 1)
+			return true;
+	}
+	return false;
+}
+
+static StrategyNumber
+equal_strategy(Relation index)
+{
+	return index->rd_rel->relam == HASH_AM_OID ? HTEqualStrategyNumber : BTEqualStrategyNumber;
+}
+
+static Oid
+equality(Relation index, int column)
+{
+	Oid			type = index->rd_opcintype[column];
+
+	return get_opfamily_member(index->rd_opfamily[column], type, type, equal_strategy(index));
+}
+
+/* How many of the index's leading columns can we search by?  It must contain all rows. */
+static int
+count_keys(const RaftSearch *search, Relation index)
+{
+	int			n = 0;
+
+	if ((index->rd_rel->relam != BTREE_AM_OID && index->rd_rel->relam != HASH_AM_OID) ||
+		!index->rd_index->indisvalid ||
+		!heap_attisnull(index->rd_indextuple, Anum_pg_index_indpred, NULL))
+		return 0;
+	while (n < index->rd_index->indnkeyatts && is_key(search, index->rd_index->indkey.values[n]) &&
+		   OidIsValid(equality(index, n)))
+		n++;
+	return n;
+}
+
+static double
+distinct_values(Relation table, AttrNumber column)
+{
+	HeapTuple	tuple = SearchSysCache3(STATRELATTINH, ObjectIdGetDatum(RelationGetRelid(table)),
+										Int16GetDatum(column), BoolGetDatum(false));
+	double		distinct;
+
+	if (!HeapTupleIsValid(tuple))
+		return DEFAULT_NUM_DISTINCT;
+	distinct = ((Form_pg_statistic) GETSTRUCT(tuple))->stadistinct;
+	ReleaseSysCache(tuple);
+	if (distinct < 0)
+		distinct *= -table->rd_rel->reltuples;	/* a fraction of the rows */
+	return Max(distinct, 1);
+}
+
+/* The more, the fewer candidates a search gives.  A unique index may contain many nulls. */
+static double
+selectivity(const RaftSearch *search, Relation index, int n_keys)
+{
+	double		distinct = 1;
+
+	if (index->rd_index->indisunique && n_keys == index->rd_index->indnkeyatts)
+		return index->rd_index->indisprimary ? DBL_MAX : DBL_MAX / 2;
+	for (int i = 0; i < n_keys; i++)
+		distinct *= distinct_values(search->table, index->rd_index->indkey.values[i]);
+	return distinct;
+}
+
+static void
+choose_index(RaftSearch *search, const ResultRelInfo *table)
+{
+	double		best = 0;
+
+	for (int i = 0; i < table->ri_NumIndices && best < DBL_MAX; i++)
+	{
+		Relation	index = table->ri_IndexRelationDescs[i];
+		int			n_keys = count_keys(search, index);
+		double		rank = n_keys == 0 ? 0 : selectivity(search, index, n_keys);
+
+		if (rank > best)
+		{
+			best = rank;
+			search->index = index;
+			search->n_keys = n_keys;
+		}
+	}
+}
+
+static void
+begin_index_scan(RaftSearch *search)
+{
+	Relation	index = search->index;
+
+	for (int i = 0; i < search->n_keys; i++)
+		ScanKeyEntryInitialize(&search->keys[i], 0, i + 1, equal_strategy(index), InvalidOid,
+							   index->rd_indcollation[i], get_opcode(equality(index, i)),
+							   (Datum) 0);
+	search->index_scan = raft_index_beginscan(search->table, index, SnapshotSelf, search->n_keys);
+}
+
+RaftSearch *
+raft_search_begin(ResultRelInfo *table, const RaftDecodedColumns *columns)
+{
+	RaftSearch *search = palloc0(sizeof(RaftSearch));
+	TupleDesc	descriptor = RelationGetDescr(table->ri_RelationDesc);
+
+	search->table = table->ri_RelationDesc;
+	search->context = CurrentMemoryContext;
+	search->row_context = AllocSetContextCreate(search->context, "raft_pg candidate",
+												ALLOCSET_SMALL_SIZES);
+	search->postponed_context = AllocSetContextCreate(search->context, "raft_pg postponed rows",
+													  ALLOCSET_START_SMALL_SIZES);
+	search->columns = palloc((columns->n + 1) * sizeof(KeyColumn));
+	for (int i = 0; i < columns->n; i++)
+	{
+		KeyColumn  *column = &search->columns[search->n_columns];
+
+		if (!columns->of[i].is_key)
+			continue;
+		column->index = columns->of[i].index;
+		raft_sender_init(&column->sender, TupleDescAttr(descriptor, column->index));
+		search->n_columns++;
+	}
+	choose_index(search, table);
+	if (search->index != NULL)
+		begin_index_scan(search);
+	return search;
+}
+
+void
+raft_search_end(RaftSearch *search)
+{
+	if (search->index != NULL)
+		index_endscan(search->index_scan);
+}
+
+void
+raft_search_restart(RaftSearch *search)
+{
+	search->wasted = 0;
+	search->is_exhausted = false;
+}
+
+/* --- comparing keys --- */
+
+static bool
+has_key(RaftSearch *search, TupleTableSlot *row, const RaftWanted *wanted)
+{
+	MemoryContext context = MemoryContextSwitchTo(search->row_context);
+	bool		is_same = true;
+
+	for (int i = 0; i < search->n_columns && is_same; i++)
+	{
+		int			index = search->columns[i].index;
+		bool		is_null;
+		Datum		value = slot_getattr(row, index + 1, &is_null);
+
+		is_same = is_null == wanted->nulls[index] &&
+			(is_null || raft_value_is_same(&search->columns[i].sender, value,
+										   wanted->values[index]));
+	}
+	MemoryContextSwitchTo(context);
+	MemoryContextReset(search->row_context);
+	return is_same;
+}
+
+/* A rough hash is cheap, and spares most rows of a scan the exact one.  The two never collide. */
+static uint64
+hash_key(RaftSearch *search, const Datum *values, const bool *nulls, bool is_rough)
+{
+	MemoryContext context = MemoryContextSwitchTo(search->row_context);
+	uint32		hash = 0;
+
+	for (int i = 0; i < search->n_columns; i++)
+	{
+		KeyColumn  *column = &search->columns[i];
+
+		hash = hash_combine(hash, nulls[column->index] ? 0 :
+							raft_value_hash(&column->sender, values[column->index], is_rough));
+	}
+	MemoryContextSwitchTo(context);
+	MemoryContextReset(search->row_context);
+	return (uint64) is_rough << 32 | hash;
+}
+
+/* --- by the index --- */
+
+/* Returns false if the index lacks such rows: a hash index contains no nulls. */
+static bool
+set_keys(RaftSearch *search, const RaftWanted *wanted)
+{
+	for (int i = 0; i < search->n_keys; i++)
+	{
+		int			index = search->index->rd_index->indkey.values[i] - 1;
+
+		if (wanted->nulls[index] && search->index->rd_rel->relam == HASH_AM_OID)
+			return false;
+		search->keys[i].sk_flags = wanted->nulls[index] ? SK_ISNULL | SK_SEARCHNULL : 0;
+		search->keys[i].sk_argument = wanted->values[index];
+	}
+	return true;
+}
+
+/* Entries of dead rows count as wrong candidates, too: we may have deleted many equal ones. */
+static RaftSearchResult
+find_by_index(RaftSearch *search, const RaftWanted *wanted, TupleTableSlot *found)
+{
+	index_rescan(search->index_scan, search->keys, search->n_keys, NULL, 0);
+	while (index_getnext_tid(search->index_scan, ForwardScanDirection) != NULL)
+	{
+		if (index_fetch_heap(search->index_scan, found) && has_key(search, found, wanted))
+			return RAFT_SEARCH_FOUND;
+		if (++search->wasted % WASTE_STEP == 0 &&
+			search->wasted / CANDIDATES_PER_PAGE > RelationGetNumberOfBlocks(search->table))
+		{
+			search->is_exhausted = true;
+			return RAFT_SEARCH_POSTPONED;
+		}
+		CHECK_FOR_INTERRUPTS();
+	}
+	return RAFT_SEARCH_MISSING;
+}
+
+char *
+raft_search_describe(const RaftSearch *search, const RaftWanted *wanted)
+{
+	Datum		values[INDEX_MAX_KEYS];
+	bool		nulls[INDEX_MAX_KEYS];
+
+	if (search->n_keys != search->n_columns || !search->index->rd_index->indisunique ||
+		search->n_keys != search->index->rd_index->indnkeyatts)
+		return NULL;
+	for (int i = 0; i < search->n_keys; i++)
+	{
+		values[i] = wanted->values[search->index->rd_index->indkey.values[i] - 1];
+		nulls[i] = wanted->nulls[search->index->rd_index->indkey.values[i] - 1];
+	}
+	return BuildIndexValueDescription(search->index, values, nulls);
+}
+
+/* --- by a scan of the table --- */
+
+static RaftWanted *
+copy_wanted(const RaftSearch *search, const RaftWanted *wanted)
+{
+	TupleDesc	descriptor = RelationGetDescr(search->table);
+	int			n = descriptor->natts;
+	RaftWanted *copy = palloc(MAXALIGN(sizeof(RaftWanted)) + n * (sizeof(Datum) + 2));
+
+	copy->values = (Datum *) ((char *) copy + MAXALIGN(sizeof(RaftWanted)));
+	copy->nulls = memcpy(copy->values + n, wanted->nulls, n);
+	copy->unchanged = memcpy(copy->nulls + n, wanted->unchanged, n);
+	for (int i = 0; i < n; i++)
+	{
+		Form_pg_attribute column = TupleDescAttr(descriptor, i);
+
+		copy->values[i] = wanted->nulls[i] ? (Datum) 0 :
+			datumCopy(wanted->values[i], column->attbyval, column->attlen);
+	}
+	return copy;
+}
+
+static Bucket *
+enter_bucket(RaftSearch *search, const RaftWanted *wanted, bool is_rough)
+{
+	uint64		hash = hash_key(search, wanted->values, wanted->nulls, is_rough);
+	bool		exists;
+	Bucket	   *bucket = hash_search(search->buckets, &hash, HASH_ENTER, &exists);
+
+	if (!exists)
+		bucket->first = NULL;
+	return bucket;
+}
+
+static void
+postpone(RaftSearch *search, const RaftWanted *wanted)
+{
+	MemoryContext context = MemoryContextSwitchTo(search->postponed_context);
+	RaftWanted *copy = copy_wanted(search, wanted);
+	Bucket	   *bucket;
+
+	if (search->buckets == NULL)
+	{
+		HASHCTL		control = {.keysize = sizeof(uint64),.entrysize = sizeof(Bucket)};
+
+		control.hcxt = search->postponed_context;
+		search->buckets = hash_create("raft_pg postponed rows", 16, &control,
+									  HASH_ELEM | HASH_BLOBS | HASH_CONTEXT);
+	}
+	(void) enter_bucket(search, copy, true);
+	bucket = enter_bucket(search, copy, false);
+	copy->next = bucket->first;
+	bucket->first = copy;
+	search->n_postponed++;
+	MemoryContextSwitchTo(context);
+}
+
+RaftSearchResult
+raft_search_find(RaftSearch *search, const RaftWanted *wanted, TupleTableSlot *found)
+{
+	RaftSearchResult result = RAFT_SEARCH_POSTPONED;
+
+	if (search->index != NULL && !search->is_exhausted && set_keys(search, wanted))
+	{
+		MemoryContext context = MemoryContextSwitchTo(search->context); /* it allocates lazily */
+
+		result = find_by_index(search, wanted, found);
+		MemoryContextSwitchTo(context);
+	}
+	if (result == RAFT_SEARCH_POSTPONED)
+		postpone(search, wanted);
+	return result;
+}
+
+int64
+raft_search_postponed(const RaftSearch *search)
+{
+	return search->n_postponed;
+}
+
+bool
+raft_search_is_full(const RaftSearch *search)
+{
+	return MemoryContextMemAllocated(search->postponed_context, true) >= MAX_POSTPONED_BYTES;
+}
+
+static Bucket *
+find_bucket(RaftSearch *search, const TupleTableSlot *row, bool is_rough)
+{
+	uint64		hash = hash_key(search, row->tts_values, row->tts_isnull, is_rough);
+
+	return hash_search(search->buckets, &hash, HASH_FIND, NULL);
+}
+
+/* Removes and returns a postponed row that has the key of this one; NULL if there is none. */
+static const RaftWanted *
+take_wanted(RaftSearch *search, TupleTableSlot *row)
+{
+	Bucket	   *bucket;
+
+	slot_getallattrs(row);
+	if (find_bucket(search, row, true) == NULL || (bucket = find_bucket(search, row, false)) == NULL)
+		return NULL;
+	for (RaftWanted **link = &bucket->first; *link != NULL; link = &(*link)->next)
+	{
+		RaftWanted *wanted = *link;
+
+		if (has_key(search, row, wanted))
+		{
+			*link = wanted->next;
+			search->n_postponed--;
+			return wanted;
+		}
+	}
+	return NULL;
+}
+
+const RaftWanted *
+raft_search_next(RaftSearch *search, TupleTableSlot *found)
+{
+	MemoryContext context = MemoryContextSwitchTo(search->postponed_context);
+	const RaftWanted *wanted = NULL;
+
+	if (search->table_scan == NULL)
+		search->table_scan = raft_beginscan(search->table, SnapshotSelf);
+	while (wanted == NULL && search->n_postponed > 0 &&
+		   table_scan_getnextslot(search->table_scan, ForwardScanDirection, found))
+	{
+		CHECK_FOR_INTERRUPTS();
+		wanted = take_wanted(search, found);
+	}
+	MemoryContextSwitchTo(context);
+	if (wanted != NULL)
+		return wanted;
+	ExecClearTuple(found);		/* it points into the scan */
+	table_endscan(search->table_scan);
+	search->table_scan = NULL;
+	search->buckets = NULL;
+	MemoryContextReset(search->postponed_context);
+	return NULL;
+}

@@ -1,0 +1,58 @@
+/*-------------------------------------------------------------------------
+ *
+ * search.h
+ *	  Finds the rows that a write set updates or deletes, with the indexes that this node has.
+ *
+ *-------------------------------------------------------------------------
+ */
+#ifndef RAFT_WRITESET_SEARCH_H
+#define RAFT_WRITESET_SEARCH_H
+
+#include "raft_pg.h"
+
+#include "nodes/execnodes.h"
+#include "replication/writeset/decode.h"
+
+typedef struct RaftSearch RaftSearch;
+
+/* A decoded row, by this node's columns. */
+typedef struct RaftWanted
+{
+	Datum	   *values;
+	bool	   *nulls;
+	bool	   *unchanged;
+	struct RaftWanted *next;	/* postponed, with the same hash */
+} RaftWanted;
+
+typedef enum RaftSearchResult
+{
+	RAFT_SEARCH_FOUND,
+	RAFT_SEARCH_MISSING,
+	RAFT_SEARCH_POSTPONED		/* until raft_search_next() */
+} RaftSearchResult;
+
+/* The table's indexes must be open.  The search lives in the current memory context. */
+extern RaftSearch *raft_search_begin(ResultRelInfo *table, const RaftDecodedColumns *columns);
+extern void raft_search_end(RaftSearch *search);
+
+/* The rows of another transaction follow: gives the index another chance. */
+extern void raft_search_restart(RaftSearch *search);
+
+/* Puts a row with the key of the wanted one into the slot, or keeps a copy of the wanted one. */
+extern RaftSearchResult raft_search_find(RaftSearch *search, const RaftWanted *wanted,
+										 TupleTableSlot *found);
+
+/* How many rows are postponed, and do they take so much memory that they must be found now? */
+extern int64 raft_search_postponed(const RaftSearch *search);
+extern bool raft_search_is_full(const RaftSearch *search);
+
+/*
+ * Puts the next row for a postponed one into the slot, and returns the latter.  Call it until it
+ * returns NULL; rows that are still postponed then are missing.
+ */
+extern const RaftWanted *raft_search_next(RaftSearch *search, TupleTableSlot *found);
+
+/* The key of a missing row, for a message; NULL if there is no short way to say it. */
+extern char *raft_search_describe(const RaftSearch *search, const RaftWanted *wanted);
+
+#endif							/* RAFT_WRITESET_SEARCH_H */

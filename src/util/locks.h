@@ -1,0 +1,18 @@
+/*-------------------------------------------------------------------------
+ *
+ * locks.h
+ *	  Which relations this process has locked.
+ *
+ *-------------------------------------------------------------------------
+ */
+#ifndef RAFT_LOCKS_H
+#define RAFT_LOCKS_H
+
+#include "raft_pg.h"
+
+#include "nodes/pg_list.h"
+
+/* The relations of this database that we hold in ROW EXCLUSIVE mode: their OIDs, sorted. */
+extern List *raft_row_exclusive_locks(void);
+
+#endif							/* RAFT_LOCKS_H */

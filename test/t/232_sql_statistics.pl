@@ -1,0 +1,140 @@
+# Every node has planner statistics when it begins to lead.
+
+use strict;
+use warnings;
+
+use FindBin;
+use lib "$FindBin::RealBin/lib";
+use RaftCluster;
+use Test::More;
+
+my $cluster = RaftCluster->new(
+	database => 1,
+	settings => {
+		'autovacuum'              => 'off',
+		'deadlock_timeout'        => '100ms',
+		'raft_pg.max_apply_delay' => '1h' });
+my $leader = $cluster->start;
+my ($follower, $other) = $cluster->others($leader);
+
+sub on
+{
+	my ($name, $sql) = @_;
+	return $cluster->node($name)->safe_psql('postgres', $sql);
+}
+
+sub becomes
+{
+	my ($what, $name, $query, $expected) = @_;
+	my $value;
+
+	$cluster->wait_until($what,
+		sub { ($value = $cluster->value($name, $query) // '') eq $expected });
+	return is($value, $expected, $what);
+}
+
+my $analyzed = q{SELECT string_agg(DISTINCT tablename, ' ') FROM pg_stats WHERE schemaname = 'app'};
+my $workers  = q{SELECT count(*) FROM pg_stat_activity WHERE backend_type = 'raft_pg statistics'};
+
+sub last_index { return on($leader, 'SELECT applied_index FROM raft_state()') }
+
+on( $leader, q{
+	CREATE ROLE keeper;
+	CREATE ROLE stranger;
+	CREATE SCHEMA app AUTHORIZATION keeper;
+	GRANT USAGE ON SCHEMA app TO stranger;
+	SET ROLE keeper;
+	CREATE TABLE app.event (id int PRIMARY KEY) PARTITION BY RANGE (id);
+	CREATE TABLE app.event_1 PARTITION OF app.event DEFAULT;
+	INSERT INTO app.event SELECT generate_series(1, 100);
+	CREATE TABLE app.plain AS SELECT generate_series(1, 100) AS id;
+	CREATE TABLE app.rest AS SELECT generate_series(1, 100) AS id;
+	CREATE MATERIALIZED VIEW app.summary AS SELECT * FROM app.rest;
+	UPDATE app.plain SET id = -id WHERE id <= 10});
+
+# --- ANALYZE ---
+
+becomes(
+	'autovacuum knows what the applier has written',
+	$follower,
+	q{SELECT n_mod_since_analyze >= 110 AND n_dead_tup = 10 FROM pg_stat_user_tables WHERE relname = 'plain'},
+	't');
+on($leader, 'SET ROLE keeper; ANALYZE app.event');
+becomes("$_ analyzes a partitioned table after the leader", $_, $analyzed, 'event event_1')
+  foreach $follower, $other;
+on($leader, 'VACUUM ANALYZE app.plain');
+becomes('VACUUM ANALYZE counts, too', $follower, $analyzed, 'event event_1 plain');
+
+my $index = last_index();
+on($leader, 'SET ROLE stranger; SET client_min_messages = error; ANALYZE; ANALYZE app.rest');
+on($leader, 'VACUUM (ANALYZE false) app.rest; BEGIN; ANALYZE app.rest; ROLLBACK');
+on($leader, 'SET raft_pg.local_writes = on; ANALYZE app.rest');
+on($leader, 'CREATE TEMP TABLE own AS SELECT 1; ANALYZE own');
+on($other,  'ANALYZE app.rest');
+is(last_index(), $index, 'an ANALYZE that is refused, undone or local needs no entry');
+
+on( $leader,
+	'BEGIN; CREATE TABLE app.gone AS SELECT 1 AS id; ANALYZE; DROP TABLE app.gone;
+	CREATE TABLE app.new AS SELECT 1 AS id; ANALYZE app.new; ALTER TABLE app.new RENAME TO newer; COMMIT'
+);
+my $all = 'event event_1 newer plain rest summary';
+becomes('all tables, also those that the transaction creates or renames',
+	$follower, $analyzed, $all);
+becomes('then the worker exits', $follower, $workers, 0);
+
+# --- users' functions ---
+
+on( $leader, q{
+	SET ROLE keeper;
+	CREATE FUNCTION app.watch(n int) RETURNS int IMMUTABLE LANGUAGE plpgsql AS $$
+		BEGIN
+			IF current_setting('application_name') = '' THEN
+				RAISE LOG 'watched as %', current_user;
+				IF n = 1 THEN PERFORM set_config('role', 'none', true); END IF;
+				IF n = 2 THEN PERFORM pg_sleep(3600); END IF;
+			END IF;
+			RETURN n;
+		END $$;
+	CREATE TABLE app.hostile AS SELECT 1 AS n;
+	CREATE STATISTICS app.hostile_watch ON (app.watch(n)) FROM app.hostile;
+	CREATE TABLE app.slow AS SELECT 2 AS n;
+	CREATE STATISTICS app.slow_watch ON (app.watch(n)) FROM app.slow;
+	CREATE TABLE app.tail AS SELECT 3 AS n;
+	ANALYZE app.hostile, app.tail});
+becomes('an error concerns only its table', $follower, $analyzed, "$all tail");
+my $log = PostgreSQL::Test::Utils::slurp_file($cluster->node($follower)->logfile);
+is(join(' ', $log =~ /LOG:.*watched as (\w+)/g), 'keeper', 'an expression runs as the owner');
+like($log, qr/cannot set parameter "role"/, 'who cannot become the user of the worker');
+
+on($leader, 'ANALYZE app.slow');
+becomes('ANALYZE can take long', $follower, "$workers AND wait_event = 'PgSleep'", 1);
+on($leader, 'UPDATE app.slow SET n = 4');
+becomes('the applier continues meanwhile', $follower, 'SELECT n FROM app.slow', 4);
+on($leader, 'ALTER TABLE app.slow ADD m int DEFAULT 5');
+becomes('the worker yields to its DDL', $follower, 'SELECT m FROM app.slow', 5);
+becomes('and then tries again',         $follower, $analyzed, $all =~ s/rest/rest slow/r . ' tail');
+on($leader, 'DROP TABLE app.hostile, app.slow, app.tail');
+
+# --- what a node has missed ---
+
+sub forget
+{
+	on($follower, 'SELECT raft_barrier()');
+	becomes('no worker is left', $follower, $workers, 0);
+	on($follower,
+		q{SET raft_pg.local_writes = on; DELETE FROM pg_statistic WHERE starelid::regclass::text LIKE 'app.%'}
+	);
+	return;
+}
+
+on($leader, 'CREATE TABLE app.empty (id int)');
+forget();
+$cluster->node($follower)->restart;
+becomes('a node that starts makes the statistics that it lacks', $follower, $analyzed, $all);
+forget();
+is(on($follower, q{SELECT reltuples FROM pg_class WHERE oid = 'app.empty'::regclass}),
+	-1, 'but leaves an empty table alone');
+on($follower, 'SELECT raft_repair()');
+becomes('so does one that has installed a snapshot', $follower, $analyzed, $all);
+
+done_testing();

@@ -131,6 +131,7 @@ OBJS = \
 	src/replication/ddl/statement.o \
 	src/replication/ddl/temporary.o \
 	src/replication/ddl/triggers.o \
+	src/replication/ddl/unlogged.o \
 	src/replication/order/applying.o \
 	src/replication/order/order.o \
 	src/replication/order/shared.o \

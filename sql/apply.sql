@@ -1,7 +1,7 @@
 -- the apply function: setting and unsetting it, exactly-once execution in order, errors,
 -- restrictions
 CREATE EXTENSION raft_pg;
-SELECT node FROM raft_start();
+SELECT node FROM raft_start(commands_only => true);
 
 CREATE TABLE applied (index bigint PRIMARY KEY, command text NOT NULL CHECK (command <> 'forbidden'));
 CREATE FUNCTION apply(index bigint, command bytea) RETURNS void LANGUAGE sql

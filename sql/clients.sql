@@ -14,7 +14,7 @@ CREATE TABLE told (is_leader boolean, term bigint);
 CREATE FUNCTION tell(boolean, bigint) RETURNS void LANGUAGE sql AS 'INSERT INTO public.told VALUES ($1, $2)';
 SELECT current_database() AS name \gset
 ALTER DATABASE :"name" SET raft_pg.on_leader_change = 'public.tell';
-SELECT node FROM raft_start();
+SELECT node FROM raft_start(commands_only => true);
 DO $$
 BEGIN
     FOR i IN 1 .. 600 LOOP

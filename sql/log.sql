@@ -1,7 +1,7 @@
 -- raft.log can only be read
 CREATE EXTENSION raft_pg;
 SELECT count(*) FROM raft.log;
-SELECT node FROM raft_start();
+SELECT node FROM raft_start(commands_only => true);
 SELECT raft_propose('one') AS first \gset
 SELECT raft_propose('two') - :first AS next;
 

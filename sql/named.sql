@@ -1,6 +1,6 @@
 -- which tables commands may write: those that raft_add_table() has named
 CREATE EXTENSION raft_pg;
-SELECT node FROM raft_start();
+SELECT node FROM raft_start(commands_only => true);
 CREATE ROLE regress_raft_owner;
 CREATE FUNCTION run(bigint, bytea) RETURNS void LANGUAGE plpgsql
     AS $$ BEGIN EXECUTE convert_from($2, 'UTF8'); END $$;

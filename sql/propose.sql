@@ -1,6 +1,6 @@
 -- raft_propose(), raft_propose_async() and raft_wait() on a group of one
 CREATE EXTENSION raft_pg;
-SELECT node FROM raft_start();
+SELECT node FROM raft_start(commands_only => true);
 
 -- bytea, text and an untyped literal
 SELECT raft_propose('hello') AS first \gset

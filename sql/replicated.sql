@@ -1,43 +1,35 @@
--- replicated tables: ordinary transactions are entries of the log
+-- a replicated database: ordinary transactions are entries of the log
 CREATE EXTENSION raft_pg;
-CREATE ROLE regress_raft_writer;
 CREATE TABLE account (id int PRIMARY KEY, balance numeric NOT NULL CHECK (balance >= 0));
 INSERT INTO account VALUES (1, 10);
-SELECT raft_replicate_table('account');
+CREATE FUNCTION entries() RETURNS bigint LANGUAGE sql AS $$ SELECT count(*) FROM raft.log WHERE kind = 'transaction' $$;
+CREATE FUNCTION captured() RETURNS SETOF regclass LANGUAGE sql AS $$
+	SELECT tgrelid FROM pg_trigger WHERE tgfoid = 'raft.capture'::regproc AND tgisinternal AND tgenabled = 'A'
+		GROUP BY 1 HAVING count(*) = 2 ORDER BY tgrelid::regclass::text $$;
+
+-- raft_start() is part of a transaction, and takes all tables that are there
+BEGIN;
+SELECT node FROM raft_start();
+SELECT captured();
+ROLLBACK;
+SELECT captured();
 SELECT node FROM raft_start();
 SELECT raft_barrier() > 0 AS leads;
 
--- what is refused
-CREATE TABLE keyless (id int);
-SELECT raft_replicate_table('keyless');
-CREATE TEMP TABLE short_lived (id int PRIMARY KEY);
-SELECT raft_replicate_table('short_lived');
+-- what is local by nature makes no entry
 CREATE UNLOGGED TABLE careless (id int PRIMARY KEY);
-SELECT raft_replicate_table('careless');
-SELECT raft_replicate_table('pg_class');
-SELECT raft_replicate_table(1);
-SELECT raft_unreplicate_table('account');
-GRANT EXECUTE ON FUNCTION raft_replicate_table TO regress_raft_writer;
-SET ROLE regress_raft_writer;
-SELECT raft_replicate_table('account');
-RESET ROLE;
-CREATE TABLE commanded (id int PRIMARY KEY);
-SELECT raft_add_table('commanded') > 0 AS named;
-SELECT raft_replicate_table('commanded');
-
--- the call is part of a transaction
-BEGIN;
-SELECT raft_replicate_table('account');
-ROLLBACK;
-SELECT table_name FROM raft.tables;
-SELECT raft_replicate_table('account');
-SELECT raft_replicate_table('account');
-SELECT table_name FROM raft.tables ORDER BY 1;
-SELECT raft_add_table('account');
+SELECT entries();
+INSERT INTO careless VALUES (1);
+CREATE TEMP TABLE short_lived (id serial PRIMARY KEY);
+ALTER TABLE short_lived ADD more text;
+CREATE VIEW short_view AS TABLE short_lived;
+INSERT INTO short_lived DEFAULT VALUES;
+DROP TABLE short_lived CASCADE;
+VACUUM FULL account;
+REINDEX TABLE account;
+SELECT entries();
 
 -- each transaction that changes something is one entry
-CREATE FUNCTION entries() RETURNS bigint LANGUAGE sql AS $$ SELECT count(*) FROM raft.log WHERE kind = 'transaction' $$;
-SELECT entries();
 BEGIN;
 INSERT INTO account VALUES (2, 20);
 UPDATE account SET balance = balance - 5;
@@ -56,7 +48,6 @@ SELECT (SELECT applied_index FROM raft_state()) = (SELECT max(index) FROM raft.l
 -- an error leaves nothing behind
 INSERT INTO account VALUES (3, -1);
 CREATE TABLE entry (account int REFERENCES account DEFERRABLE INITIALLY DEFERRED, amount numeric, id int PRIMARY KEY);
-SELECT raft_replicate_table('entry');
 INSERT INTO entry VALUES (9, 1, 1);
 BEGIN ISOLATION LEVEL SERIALIZABLE;
 INSERT INTO entry VALUES (1, 1, 1);
@@ -77,95 +68,53 @@ UPDATE account SET balance = 1;
 PREPARE TRANSACTION 'p';
 SELECT count(*) FROM account WHERE balance = 1;
 
--- commands cannot write it
+-- a table is written either by transactions or by commands
 CREATE FUNCTION run(bigint, bytea) RETURNS void LANGUAGE plpgsql AS $$ BEGIN EXECUTE convert_from($2, 'UTF8'); END $$;
 SELECT raft_set_apply('run') > 0 AS set;
 \set VERBOSITY terse
 SELECT raft_propose('DELETE FROM entry');
 \set VERBOSITY default
+CREATE TABLE ancestor (id int);
+CREATE TABLE commanded () INHERITS (ancestor);
+INSERT INTO commanded VALUES (1);
+SELECT raft_add_table('commanded') > 0 AS named;
+SELECT raft_propose('UPDATE public.commanded SET id = 2') > 0 AS done;
+DELETE FROM commanded;
+TRUNCATE ancestor;
+UPDATE ancestor SET id = 3;
+ALTER TABLE commanded ADD note text;
+SELECT raft_remove_table('commanded') > 0 AS removed;
+UPDATE ancestor SET id = id + 1 RETURNING id;
 
--- the triggers stay
-SELECT tgname, tgenabled FROM pg_trigger WHERE tgrelid = 'account'::regclass AND NOT tgisinternal ORDER BY 1;
-DROP TRIGGER raft_capture ON account;
+-- each table that stores permanent rows has the capture triggers, whatever is done to it
 ALTER TABLE account DISABLE TRIGGER ALL;
-ALTER TRIGGER raft_capture ON account RENAME TO mine;
-ALTER TRIGGER raft_capture ON account RENAME TO raft_capture2;
-ALTER TABLE account ENABLE REPLICA TRIGGER raft_capture_truncate;
-CREATE FUNCTION forget() RETURNS trigger LANGUAGE plpgsql AS $$ BEGIN RETURN NULL; END $$;
-CREATE OR REPLACE TRIGGER raft_capture AFTER INSERT ON account FOR EACH ROW EXECUTE FUNCTION forget();
-BEGIN;
-DROP TABLE entry;
-ROLLBACK;
+ALTER TABLE account ENABLE TRIGGER ALL;
 CREATE TABLE parted (id int PRIMARY KEY) PARTITION BY LIST (id);
 CREATE TABLE part_1 PARTITION OF parted FOR VALUES IN (1);
-SELECT raft_replicate_table('parted');
 CREATE TABLE part_2 PARTITION OF parted FOR VALUES IN (2);
-INSERT INTO part_2 VALUES (2);
-TRUNCATE part_2;
-CREATE TABLE referred (id int PRIMARY KEY);
-INSERT INTO referred VALUES (2);
-ALTER TABLE part_2 ADD FOREIGN KEY (id) REFERENCES referred;
-SET raft_pg.replicate_ddl = off;
-ALTER TABLE part_2 ADD FOREIGN KEY (id) REFERENCES referred;
-RESET raft_pg.replicate_ddl;
-TRUNCATE referred CASCADE;
-SELECT * FROM parted;
-TRUNCATE parted;
 ALTER TABLE parted DETACH PARTITION part_1;
-SELECT raft_unreplicate_table('parted');
-DROP TABLE parted, part_1, referred;
-
--- a table that inherits is a table of its own
-CREATE TABLE heir (PRIMARY KEY (id)) INHERITS (account);
-SELECT raft_replicate_table('heir');
-INSERT INTO heir VALUES (7, 7);
-BEGIN;
-TRUNCATE ONLY account CASCADE;
-SELECT id FROM account;
-ROLLBACK;
-SELECT raft_unreplicate_table('heir');
-DROP TABLE heir;
-
--- schemas
-SELECT raft_replicate_schema('nowhere');
-SELECT raft_replicate_schema('pg_catalog');
-SELECT raft_replicate_schema('raft');
-SELECT raft_unreplicate_schema('public');
-CREATE SCHEMA app;
-SELECT raft_replicate_schema('app');
-SELECT raft_replicate_schema('app');
-CREATE TABLE app.bag (x int);
-CREATE UNLOGGED TABLE app.local (x int);
-INSERT INTO app.bag VALUES (1), (1);
-UPDATE app.bag SET x = 2;
-ALTER TABLE app.bag REPLICA IDENTITY FULL, ADD id serial;
-CREATE TABLE app.keyed (id int PRIMARY KEY REFERENCES account);
-CREATE TABLE app.wrong (id int REFERENCES commanded);
-SELECT schema_name, table_name, by_schema, key FROM raft_replicated_tables ORDER BY 1, 2;
-SELECT raft_unreplicate_table('app.bag');
+CREATE SCHEMA app CREATE TABLE bag (x int) CREATE UNLOGGED TABLE heap (x int);
+SELECT captured();
 ALTER TABLE app.bag SET UNLOGGED;
-CREATE ROLE regress_raft_other;
-GRANT ALL ON SCHEMA app TO regress_raft_other;
-DROP OWNED BY regress_raft_other;
-ALTER TABLE app.bag OWNER TO regress_raft_other;
-DROP OWNED BY regress_raft_other;
+ALTER TABLE app.heap SET LOGGED;
+DROP TABLE parted, part_1, commanded, ancestor;
+SELECT captured();
 DROP SCHEMA app CASCADE;
-SELECT schema_name, table_name FROM raft.tables WHERE schema_name = 'app';
-DROP ROLE regress_raft_other;
+
+-- every command tag has a fate
+SELECT tag FROM raft.statement_fates() WHERE fate IS NULL;
 
 -- without Raft, nothing can be written; after its start, a writer waits for the leader
 SELECT raft_stop();
 UPDATE account SET balance = 7;
 SELECT raft_start() IS NOT NULL AS started;
 UPDATE account SET balance = 7;
-SELECT raft_unreplicate_table('account');
 SELECT raft_stop();
+SET raft_pg.local_writes = on;
 UPDATE account SET balance = 8;
+RESET raft_pg.local_writes;
 SELECT * FROM account;
-DROP EXTENSION raft_pg;
-\set VERBOSITY terse
-DROP EXTENSION raft_pg CASCADE;
+SELECT raft_leave();
 INSERT INTO entry VALUES (1, 1, 5);
-DROP TABLE entry, account, keyless, careless, commanded;
-DROP FUNCTION entries(), run(bigint, bytea), forget();
-DROP ROLE regress_raft_writer;
+DROP TABLE entry, account, careless;
+DROP FUNCTION entries(), run(bigint, bytea), captured();

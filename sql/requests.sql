@@ -3,7 +3,7 @@ CREATE EXTENSION raft_pg;
 CREATE TABLE orders (id bigint PRIMARY KEY, what text CHECK (what <> 'forbidden'));
 CREATE FUNCTION apply_order(index bigint, command bytea) RETURNS void LANGUAGE sql
     AS $$ INSERT INTO orders VALUES (index, convert_from(command, 'UTF8')) $$;
-SELECT node FROM raft_start();
+SELECT node FROM raft_start(commands_only => true);
 SELECT raft_add_table('orders') > 0 AS named;
 SELECT raft_set_apply('apply_order') > 0 AS set;
 

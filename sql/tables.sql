@@ -1,6 +1,6 @@
 -- the extension's own tables can only be written by raft_pg, which ignores triggers and rules
 CREATE EXTENSION raft_pg;
-SELECT node FROM raft_start('tables');
+SELECT node FROM raft_start('tables', commands_only => true);
 CREATE TABLE kept (index bigint);
 CREATE FUNCTION apply_kept(index bigint, command bytea) RETURNS void LANGUAGE plpgsql AS $$
 BEGIN

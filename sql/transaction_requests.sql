@@ -1,10 +1,9 @@
 -- ordinary transactions with a request id: committed once, however often they are repeated
 CREATE EXTENSION raft_pg;
 CREATE TABLE payment (id int PRIMARY KEY, amount int);
-CREATE TABLE own (id int);
+CREATE UNLOGGED TABLE own (id int);
 SELECT node FROM raft_start();
 SELECT raft_barrier() > 0 AS leads;
-SELECT raft_replicate_table('payment');
 CREATE FUNCTION request(n int) RETURNS uuid LANGUAGE sql AS $$ SELECT ('00000000-0000-0000-0000-' || lpad(n::text, 12, '0'))::uuid $$;
 CREATE FUNCTION request_of_this(n int) RETURNS text LANGUAGE sql AS $$ SELECT set_config('raft_pg.request_id', request(n)::text, true) $$;
 
@@ -114,7 +113,6 @@ SELECT id FROM payment;
 ALTER SYSTEM RESET raft_pg.request_retention;
 SELECT pg_reload_conf();
 
-\set VERBOSITY terse
-DROP EXTENSION raft_pg CASCADE;
+SELECT raft_leave();
 DROP TABLE payment, own;
 DROP FUNCTION request(int), request_of_this(int);

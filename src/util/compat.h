@@ -360,8 +360,10 @@ typedef int RaftInsertOptions;
 /* CLUSTER, which is a form of REPACK since 19. */
 #if PG_VERSION_NUM >= 190000
 #define T_RaftClusterStmt	T_RepackStmt
+typedef RepackStmt RaftClusterStmt;
 #else
 #define T_RaftClusterStmt	T_ClusterStmt
+typedef ClusterStmt RaftClusterStmt;
 #endif
 
 /* Is this a REPACK (new in 19) of all tables, without USING INDEX? */
@@ -380,6 +382,20 @@ raft_is_repack_of_all(Node *statement, List **options)
 	(void) statement;
 	(void) options;
 	return false;
+}
+
+/* The table that CLUSTER names; NULL if there is none, and for REPACK. */
+static inline RangeVar *
+raft_clustered_table(Node *statement)
+{
+#if PG_VERSION_NUM >= 190000
+	RepackStmt *repack = (RepackStmt *) statement;
+
+	return repack->command == REPACK_COMMAND_CLUSTER && repack->relation != NULL ?
+		repack->relation->relation : NULL;
+#else
+	return ((ClusterStmt *) statement)->relation;
+#endif
 }
 
 /* The partition bounds that an ALTER TABLE subcommand sets.  Since 19 it can split a partition. */

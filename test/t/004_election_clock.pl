@@ -11,7 +11,7 @@ use RaftCluster;
 use Test::More;
 
 my $clock   = RaftClock->new;
-my $cluster = RaftCluster->new;
+my $cluster = RaftCluster->new(database => 1);
 $clock->run(sub { $cluster->start_servers });
 $cluster->create_state;
 $cluster->start_groups;
@@ -110,10 +110,8 @@ sub transfer
 }
 
 set(election_timeout => '2s');
-$cluster->node($_)
-  ->safe_psql('postgres', 'CREATE TABLE paid (id serial PRIMARY KEY); CREATE ROLE app LOGIN')
-  foreach $cluster->names;
-$cluster->on_leader(q{SELECT raft_replicate_table('paid')});
+$cluster->on_leader('CREATE TABLE paid (id serial PRIMARY KEY); CREATE ROLE app LOGIN');
+$cluster->catch_up;
 $leader = $cluster->wait_leader;
 pay(1);
 $index = command(2);

@@ -52,7 +52,7 @@ sub poison
 
 	$cluster->catch_up;
 	run($_,
-		"SET raft_pg.replicate_ddl = off; CREATE UNIQUE INDEX own_$word ON item (word) WHERE word = '$word'"
+		"SET raft_pg.local_writes = on; CREATE UNIQUE INDEX own_$word ON item (word) WHERE word = '$word'"
 	) foreach @names;
 	return;
 }

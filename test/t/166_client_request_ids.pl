@@ -15,17 +15,15 @@ use RaftInjection;
 use Test::More;
 use Time::HiRes qw(sleep);
 
-my $cluster = RaftCluster->new;
+my $cluster = RaftCluster->new(database => 1);
 my $leader  = $cluster->start;
 my @names   = $cluster->names;
-my %points    = map { $_ => RaftInjection->new($cluster, $_) } @names;
+my %points  = map { $_ => RaftInjection->new($cluster, $_) } @names;
 my $serial  = 0;
 
-$cluster->node($_)
-  ->safe_psql('postgres',
-	'CREATE TABLE payment (id uuid PRIMARY KEY DEFAULT gen_random_uuid(), what text)')
-  foreach @names;
-$cluster->on_leader(q{SELECT raft_replicate_table('payment')});
+$cluster->on_leader(
+	'CREATE TABLE payment (id uuid PRIMARY KEY DEFAULT gen_random_uuid(), what text)');
+$cluster->catch_up;
 
 sub new_request { return sprintf '%08x-0000-4000-8000-%012d', $$, ++$serial; }
 

@@ -12,20 +12,14 @@ use Test::More;
 use Time::HiRes qw(sleep);
 
 my $rounds  = $ENV{RAFT_ROUNDS} || 6;
-my $cluster = RaftCluster->new(settings => { 'raft_pg.max_replay_lag' => '1s' });
+my $cluster = RaftCluster->new(database => 1, settings => { 'raft_pg.max_replay_lag' => '1s' });
 my $leader  = $cluster->start;
 
-foreach my $name ($cluster->names)
-{
-	$cluster->node($name)->safe_psql(
-		'postgres', q{
-		CREATE TABLE counter (id int PRIMARY KEY, n int NOT NULL);
-		CREATE TABLE done (command text PRIMARY KEY)});
-}
-$cluster->node($leader)->safe_psql(
-	'postgres', q{
-	INSERT INTO counter SELECT n, 0 FROM generate_series(0, 2) n;
-	SELECT raft_replicate_table('counter'), raft_replicate_table('done')});
+$cluster->on_leader(
+	q{CREATE TABLE counter (id int PRIMARY KEY, n int NOT NULL);
+	CREATE TABLE done (command text PRIMARY KEY);
+	INSERT INTO counter SELECT n, 0 FROM generate_series(0, 2) n});
+$cluster->catch_up;
 ok( $cluster->wait_until(
 		"the content on $_",
 		sub { $cluster->value($_, 'SELECT count(*) FROM counter') == 3 }),

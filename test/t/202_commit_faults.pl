@@ -14,15 +14,16 @@ use Test::More;
 my $has_small_queue = `pg_config --version` =~ /^PostgreSQL (?:1[789]|2)/;
 
 # so that nobody but a commit flushes WAL
-my $cluster = RaftCluster->new(settings =>
+my $cluster = RaftCluster->new(
+	database => 1,
+	settings =>
 	  { wal_writer_delay => '10s', $has_small_queue ? (max_notify_queue_pages => 64) : () });
 $cluster->start;
-my %points   = map { $_ => RaftInjection->new($cluster, $_) } $cluster->names;
+my %points = map { $_ => RaftInjection->new($cluster, $_) } $cluster->names;
 my $serial = 0;
 
-$cluster->node($_)->safe_psql('postgres', 'CREATE TABLE item (id int PRIMARY KEY)')
-  foreach $cluster->names;
-$cluster->on_leader(q{SELECT raft_replicate_table('item')});
+$cluster->on_leader('CREATE TABLE item (id int PRIMARY KEY)');
+$cluster->catch_up;
 
 # How many nodes have the row, once all of them have applied the same.
 sub nodes_with
@@ -81,8 +82,9 @@ sub committed_with
 
 my $leader = $cluster->wait_leader;
 $cluster->node($leader)->safe_psql('postgres', 'CREATE TABLE own (id int)');
-$cluster->node($leader)
-  ->safe_psql('postgres', 'BEGIN; INSERT INTO own VALUES (1); INSERT INTO item VALUES (0); COMMIT');
+$cluster->node($leader)->safe_psql(
+	'postgres', 'BEGIN; INSERT INTO item VALUES (0);
+	SET LOCAL raft_pg.local_writes = on; INSERT INTO own VALUES (1); COMMIT');
 $cluster->crash($leader);
 $cluster->start_again($leader);
 $cluster->start_groups($leader);

@@ -11,20 +11,18 @@ use RaftLoad;
 use Test::More;
 
 # so that nothing but our own rules ends a wait
-my $cluster = RaftCluster->new(settings => { 'raft_pg.max_apply_delay' => -1 });
+my $cluster = RaftCluster->new(database => 1, settings => { 'raft_pg.max_apply_delay' => -1 });
 my $leader  = $cluster->start;
 my $serial  = 0;
 
-$cluster->node($_)->safe_psql(
-	'postgres', q{
+$cluster->on_leader(
+	q{
 	CREATE TABLE item (id int PRIMARY KEY, code int, n int DEFAULT 0);
 	CREATE UNIQUE INDEX ON item (code) WHERE code > 0;
 	CREATE TABLE part (id int PRIMARY KEY, item int REFERENCES item);
 	CREATE TABLE deferred (id int PRIMARY KEY, code int UNIQUE DEFERRABLE INITIALLY DEFERRED);
-	CREATE TABLE done (command text PRIMARY KEY)}) foreach $cluster->names;
-$cluster->node($leader)->safe_psql('postgres',
-	q{SELECT raft_replicate_table('item'), raft_replicate_table('part'), raft_replicate_table('deferred'), raft_replicate_table('done')}
-);
+	CREATE TABLE done (command text PRIMARY KEY)});
+$cluster->catch_up;
 $cluster->node($leader)->safe_psql('postgres', 'INSERT INTO item VALUES (1, 1), (2, 2), (3, 3)');
 
 sub others

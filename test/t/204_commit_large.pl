@@ -11,18 +11,19 @@ use RaftInjection;
 use Test::More;
 
 my $cluster = RaftCluster->new(
+	database => 1,
 	settings => {
 		'raft_pg.max_command_size'     => '64kB',
 		'raft_pg.log_size'             => '2MB',
 		'raft_pg.max_transaction_size' => '4MB' });
 my $leader = $cluster->start;
-my %points   = map { $_ => RaftInjection->new($cluster, $_) } $cluster->names;
+my %points = map { $_ => RaftInjection->new($cluster, $_) } $cluster->names;
 my $serial = 0;
 
-$cluster->node($_)->safe_psql('postgres',
+$cluster->on_leader(
 	'CREATE TABLE item (id int, number int, text text, PRIMARY KEY (id, number)); CREATE TABLE filled (LIKE item INCLUDING ALL)'
-) foreach $cluster->names;
-$cluster->on_leader(q{SELECT raft_replicate_table('item')});
+);
+$cluster->catch_up;
 
 # 100 rows with 1000 bytes each, and a little more
 sub rows
@@ -89,9 +90,9 @@ foreach my $level ('READ COMMITTED', 'REPEATABLE READ', 'SERIALIZABLE')
 my $client = $cluster->client($leader);
 is($client->query('INSERT INTO item ' . rows(++$serial, 50))->{error}{C},
 	'54000', 'one that is larger than the setting allows fails');
-$client->query('INSERT INTO filled ' . rows(1, 30));
-is($client->query(q{SELECT raft_replicate_table('filled')})->{error}{M},
-	undef, 'a large table can be replicated');
+$client->query($_) foreach 'ALTER TABLE filled SET UNLOGGED', 'INSERT INTO filled ' . rows(1, 30);
+is($client->query('ALTER TABLE filled SET LOGGED')->{error}{M},
+	undef, 'a large table can become logged');
 is($client->query(q{UPDATE filled SET text = text || 'y'})->{error}{M},
 	undef, 'and changed as a whole');
 found(0);
@@ -166,13 +167,11 @@ $cluster->node($_)->stop('immediate') foreach $cluster->names;
 
 # --- the usual sizes, and a table that is changed as a whole while others write ---
 
-my $usual = RaftCluster->new(nodes => [qw(d e f)]);
+my $usual = RaftCluster->new(database => 1, nodes => [qw(d e f)]);
 $leader = $usual->start;
-$usual->node($_)
-  ->safe_psql('postgres',
-	'CREATE TABLE item (id int PRIMARY KEY, text text); CREATE TABLE other (id int PRIMARY KEY)')
-  foreach $usual->names;
-$usual->on_leader(q{SELECT raft_replicate_table('item'), raft_replicate_table('other')});
+$usual->on_leader(
+	'CREATE TABLE item (id int PRIMARY KEY, text text); CREATE TABLE other (id int PRIMARY KEY)');
+$usual->catch_up;
 $client = $usual->client($leader, timeout => 100);
 is( $client->query(
 		q{INSERT INTO item SELECT n, repeat('x', 1000) FROM generate_series(1, 10000) n})

@@ -11,20 +11,20 @@ use RaftInjection;
 use Test::More;
 
 # so that nothing but our own rules ends a wait
-my $cluster =
-  RaftCluster->new(settings => { 'raft_pg.max_apply_delay' => -1, 'raft_pg.propose_timeout' => 0 });
+my $cluster = RaftCluster->new(
+	database => 1,
+	settings => { 'raft_pg.max_apply_delay' => -1, 'raft_pg.propose_timeout' => 0 });
 my $leader = $cluster->start;
-my %points   = map { $_ => RaftInjection->new($cluster, $_) } $cluster->names;
+my %points = map { $_ => RaftInjection->new($cluster, $_) } $cluster->names;
 
-$cluster->node($_)->safe_psql(
-	'postgres', q{
+$cluster->on_leader(
+	q{
 	CREATE ROLE app LOGIN;
-	CREATE TABLE own (id int);
+	CREATE UNLOGGED TABLE own (id int);
 	CREATE TABLE item (id int PRIMARY KEY, n int DEFAULT 0);
 	CREATE TABLE old (id int PRIMARY KEY);
-	GRANT ALL ON own, item, old TO app}) foreach $cluster->names;
-$cluster->node($leader)
-  ->safe_psql('postgres', q{SELECT raft_replicate_table('item'), raft_replicate_table('old')});
+	GRANT ALL ON own, item, old TO app});
+$cluster->catch_up;
 
 sub code_of { my ($result) = @_; return $result->{error} ? $result->{error}{C} : 'none'; }
 

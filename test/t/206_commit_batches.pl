@@ -9,7 +9,8 @@ use lib "$FindBin::RealBin/lib";
 use RaftCluster;
 use Test::More;
 
-my $cluster   = RaftCluster->new(settings => { autovacuum => 'off', shared_buffers => '4MB' });
+my $cluster =
+  RaftCluster->new(database => 1, settings => { autovacuum => 'off', shared_buffers => '4MB' });
 my $leader    = $cluster->start;
 my @followers = grep { $_ ne $leader } $cluster->names;
 my $writer    = $cluster->client($leader);
@@ -28,31 +29,22 @@ sub run
 	return;
 }
 
-sub everywhere
-{
-	my ($statement) = @_;
-	$cluster->node($_)->safe_psql('postgres', $statement) foreach $cluster->names;
-	return;
-}
-
 sub same { return is($cluster->differences($leader), '', $_[0]) }
 
 # --- a session writes while another one alters what it has remembered ---
 
-everywhere(
-	q{CREATE SCHEMA types; CREATE TYPE types.color AS ENUM ('red'); CREATE TABLE painted (id int PRIMARY KEY, color types.color)}
-);
 run($definer,
+	q{CREATE SCHEMA types; CREATE TYPE types.color AS ENUM ('red')},
+	'CREATE TABLE painted (id int PRIMARY KEY, color types.color)',
 	'CREATE SCHEMA s',
-	q{SELECT raft_replicate_schema('s'), raft_replicate_table('painted')},
 	'CREATE TABLE s.item (id int PRIMARY KEY, code int NOT NULL)');
 run($writer, 'SET quote_all_identifiers = on', q{INSERT INTO painted VALUES (0, 'red')});
 same('a row arrives, however its session quotes the name of a type');
 
 foreach my $renamed ('TYPE types.color', 'SCHEMA types')
 {
-	everywhere("ALTER $renamed RENAME TO other");
-	run($writer, q{INSERT INTO painted SELECT count(*), 'red' FROM painted});
+	run($definer, "ALTER $renamed RENAME TO other");
+	run($writer,  q{INSERT INTO painted SELECT count(*), 'red' FROM painted});
 	same("rows arrive after $renamed was renamed");
 }
 

@@ -28,13 +28,12 @@ my $expected_slice = $usual && slurp_file("/proc/$$/status") =~ /^Seccomp:\s*0/m
 note('sessions cannot be seen to get short time slices on this system')
   if $expected_slice == $usual;
 
-my $cluster = RaftCluster->new;
+my $cluster = RaftCluster->new(database => 1);
 my $leader  = $cluster->start;
 my $stop    = RaftInjection->new($cluster, $leader);
 
-$cluster->node($_)->safe_psql('postgres', 'CREATE TABLE item (id int PRIMARY KEY)')
-  foreach $cluster->names;
-$cluster->on_leader(q{SELECT raft_replicate_table('item')});
+$cluster->on_leader('CREATE TABLE item (id int PRIMARY KEY)');
+$cluster->catch_up;
 
 # Returns a new session whose entry is committed.
 sub committing

@@ -1,5 +1,5 @@
-# Replicated schemas: what is defined in them on the leader is defined on all nodes, between the
-# changes of rows before and after it.
+# What is defined on the leader is defined on all nodes, between the changes of rows before and
+# after it.
 
 use strict;
 use warnings;
@@ -14,6 +14,7 @@ use Test::More;
 
 chomp(my $headers = `pg_config --includedir-server`);
 my $cluster = RaftCluster->new(
+	database => 1,
 	settings => {
 		dynamic_library_path => dirname(RaftPreload::compile('employer', '-isystem', $headers))
 		  . ':$libdir' });
@@ -51,11 +52,10 @@ sub refused
 	return;
 }
 
-$cluster->node($_)->safe_psql('postgres', 'CREATE ROLE owner; CREATE ROLE reader') foreach @names;
-is( run('CREATE SCHEMA app',
+is( run('CREATE ROLE owner; CREATE ROLE reader; CREATE ROLE clerk',
+		'CREATE SCHEMA app',
 		'GRANT USAGE, CREATE ON SCHEMA app TO owner WITH GRANT OPTION',
 		'GRANT USAGE ON SCHEMA app TO reader, PUBLIC',
-		q{SELECT raft_replicate_schema('app')},
 		'CREATE TABLE app.first (id int PRIMARY KEY, n int)',
 		'INSERT INTO app.first VALUES (1, 1)'),
 	'',
@@ -171,7 +171,7 @@ same(
 	'a table without a key',
 	'CREATE TABLE keyless (x int, j json, f float)',
 	q{INSERT INTO keyless SELECT i % 3, '{"a": 1}', NULL FROM generate_series(1, 10) i});
-refused('changing its rows', qr/has no replica identity/, 'UPDATE keyless SET x = 7 WHERE x = 1');
+same('its rows are changed', 'UPDATE keyless SET x = 7 WHERE x = 1');
 same(
 	'a replica identity',
 	'ALTER TABLE keyless REPLICA IDENTITY FULL',
@@ -250,7 +250,6 @@ same(
 	'PREPARE p (int) AS SELECT $1 AS a, current_user AS who',
 	'CREATE TABLE copied_2 (b) WITH (fillfactor = 50) AS EXECUTE p (7)',
 	'SELECT * INTO copied_3 FROM copied');
-$cluster->node($_)->safe_psql('postgres', 'CREATE ROLE clerk') foreach @names;
 same(
 	'an ordinary user creates partitions',
 	'GRANT ALL ON SCHEMA app TO clerk',
@@ -331,20 +330,12 @@ alone(
 	q{SET my.fail = 'yes'; REINDEX INDEX CONCURRENTLY app.item_strict},
 	qr/it fails/);
 $cluster->node($follower)->safe_psql('postgres',
-	'SET transaction_read_only = off; CREATE TABLE public.other (id int); CREATE INDEX item_strict_ccnew ON public.other (id)'
+	'SET raft_pg.local_writes = on; CREATE TABLE public.other (id int); CREATE INDEX item_strict_ccnew ON public.other (id)'
 );
 alone('what it leaves becomes valid, and is dropped',
 	'REINDEX TABLE app.item; SET search_path = app, public; DROP INDEX item_strict_ccnew');
 is($cluster->value($follower, q{SELECT to_regclass('public.item_strict_ccnew') IS NOT NULL}),
 	't', 'but not an index of a follower with the same name');
-refused(
-	'creating an index concurrently',
-	qr/Leave CONCURRENTLY out/,
-	'CREATE INDEX CONCURRENTLY ON item (n)');
-refused(
-	'dropping one concurrently',
-	qr/Leave CONCURRENTLY out/,
-	'DROP INDEX CONCURRENTLY item_strict');
 refused(
 	'a table filled by a statement without rows',
 	qr/is not a SELECT/,
@@ -355,27 +346,10 @@ same('tables are dropped', 'DROP TABLE many_1, many_2', 'DROP TABLE log CASCADE'
 	'DROP VIEW short');
 same('a transaction that is rolled back', 'SAVEPOINT s', 'DROP TABLE many_3', 'ROLLBACK TO s');
 
-is( $cluster->value(
-		$leader,
-		q{SELECT string_agg(table_name, ' ' ORDER BY table_name) FROM raft.tables WHERE schema_name = 'app' AND added_at > 0}
-	),
-	' child copied copied_2 copied_3 first frozen granted item keyless log_1 made_10 made_11 made_12 many_3 numbered parent part_1 piece source task times today',
-	'raft.tables follows');
-is( $cluster->value(
-		$follower,
-		q{SELECT string_agg(table_name, ' ' ORDER BY table_name) FROM raft.tables WHERE schema_name = 'app' AND added_at > 0}
-	),
-	' child copied copied_2 copied_3 first frozen granted item keyless log_1 made_10 made_11 made_12 many_3 numbered parent part_1 piece source task times today',
-	'on other nodes, too');
-
 refused(
-	'a trigger that notes changes, by an ordinary user',
-	qr/must be superuser/,
-	'GRANT CREATE ON SCHEMA public TO clerk',
-	'SET ROLE clerk',
-	'CREATE TABLE public.own (id int PRIMARY KEY)',
-	'CREATE TRIGGER raft_capture AFTER INSERT OR UPDATE OR DELETE ON public.own FOR EACH ROW EXECUTE FUNCTION raft.capture()'
-);
+	'a capture trigger of one\'s own',
+	qr/cannot create a trigger with function/,
+	'CREATE TRIGGER mine AFTER INSERT ON item FOR EACH ROW EXECUTE FUNCTION raft.capture()');
 refused(
 	'text that is not valid',
 	qr/invalid byte sequence/,
@@ -385,53 +359,39 @@ refused(
 	'statistics about a join',
 	qr{only supports relation names},
 	'CREATE STATISTICS s ON id FROM item NATURAL JOIN first');
-refused(
-	'detaching a partition concurrently',
-	qr/CONCURRENTLY/,
-	'ALTER TABLE task DETACH PARTITION task_1 CONCURRENTLY');
-refused(
-	'a type that others lack',
-	qr/cannot depend on type/,
-	q{CREATE TYPE public.local AS ENUM ('a')},
-	'ALTER TABLE item ADD l public.local');
-$cluster->node($_)->safe_psql('postgres',
-	q{CREATE TYPE public.colour AS ENUM ('red'); CREATE TABLE public.coloured (id int PRIMARY KEY, c public.colour)}
-) foreach @names;
 same(
-	'a table with a type that each node has',
-	q{SELECT raft_replicate_table('public.coloured')},
-	'ALTER TABLE public.coloured ADD n int',
-	q{INSERT INTO public.coloured VALUES (1, 'red', 1)});
-refused(
-	'a foreign key to a table of this node',
-	qr/cannot depend on/,
-	'CREATE TABLE public.local (id int PRIMARY KEY)',
-	'CREATE TABLE refers (id int PRIMARY KEY REFERENCES public.local)');
-refused(
-	'a default that others lack',
-	qr/cannot depend on/,
+	'objects of other schemas',
+	q{CREATE TYPE public.colour AS ENUM ('red')},
 	'CREATE FUNCTION public.one() RETURNS int LANGUAGE sql AS $$ SELECT 1 $$',
-	'CREATE TABLE refers (id int PRIMARY KEY, x int DEFAULT public.one())');
+	'CREATE TABLE public.referred (id int PRIMARY KEY, c public.colour)',
+	'CREATE TABLE refers (LIKE public.referred, x int DEFAULT public.one() REFERENCES public.referred)',
+	q{INSERT INTO public.referred VALUES (1, 'red')},
+	q{INSERT INTO refers VALUES (1, 'red')});
+same('a table moves', 'ALTER TABLE public.referred SET SCHEMA app', 'UPDATE referred SET c = NULL');
+same('a type takes columns along', 'DROP TYPE public.colour CASCADE', 'UPDATE refers SET id = 2');
+same(
+	'a schema is renamed',
+	'ALTER SCHEMA app RENAME TO application',
+	'INSERT INTO application.referred VALUES (2)',
+	'ALTER SCHEMA application RENAME TO app');
+same('a table is created in passing', 'EXPLAIN ANALYZE CREATE TABLE passing AS SELECT random()');
+same('an index is marked by CLUSTER', 'UPDATE first SET n = 3', 'CLUSTER first USING first_pkey');
+same(
+	'temporary and permanent tables are dropped at once',
+	'CREATE TEMP TABLE draft (id int)',
+	'DROP TABLE draft, passing');
 refused(
-	'a table like one that others lack',
-	qr/both replicated and local objects/,
-	'CREATE TABLE public.local (id int PRIMARY KEY)',
-	'CREATE TABLE app.refers (LIKE public.local)');
-refused(
-	'moving a table into the schema',
-	qr/both replicated and local objects/,
-	'CREATE TABLE public.local (id int PRIMARY KEY)',
-	'ALTER TABLE public.local SET SCHEMA app');
-refused(
-	'creating one in passing',
-	qr/cannot change/,
-	'EXPLAIN ANALYZE CREATE TABLE app.passing AS SELECT 1 AS id');
-refused(
-	'a partition that others lack',
-	qr/both replicated and local objects/,
-	'CREATE TABLE public.local (id int PRIMARY KEY)',
-	'CREATE TABLE p (id int PRIMARY KEY) PARTITION BY LIST (id)',
-	'ALTER TABLE p ATTACH PARTITION public.local FOR VALUES IN (1)');
+	"a permanent object that needs a temporary one: $_",
+	qr/cannot depend on|both permanent and temporary/,
+	'CREATE TEMP TABLE draft (id int)',
+	'CREATE FUNCTION pg_temp.one() RETURNS int RETURN 1',
+	$_)
+  foreach 'CREATE TABLE needs (LIKE draft)', 'ALTER TABLE item ADD d draft',
+  'CREATE TABLE needs (id int DEFAULT pg_temp.one())',
+  'ALTER TABLE item ADD CHECK (pg_temp.one() = 1) NOT VALID',
+  'CREATE FUNCTION needs(draft.id%TYPE) RETURNS int RETURN 1',
+  'CREATE POLICY needs ON item USING (id = pg_temp.one())',
+  'GRANT SELECT ON draft, item TO PUBLIC';
 refused(
 	'a default from a setting',
 	qr/must not depend/,
@@ -446,22 +406,59 @@ refused(
 	qr/must not depend/,
 	'CREATE TABLE p (id int PRIMARY KEY) PARTITION BY RANGE (id)',
 	'CREATE TABLE p1 PARTITION OF p FOR VALUES FROM (1) TO ((random() * 10 + 5)::int)');
-refused(
-	'dropping a column with a type of others',
-	qr/cannot change/,
-	'CREATE TABLE public.local (id int PRIMARY KEY)',
-	'CREATE TYPE public.kind AS ENUM ()',
-	'SET LOCAL raft_pg.replicate_ddl = off',
-	'ALTER TABLE item ADD k public.kind',
-	'SET LOCAL raft_pg.replicate_ddl = on',
-	'DROP TYPE public.kind CASCADE');
-refused(
-	'dropping replicated and local tables at once',
-	qr/both replicated and local objects/,
-	'CREATE TABLE public.local (id int PRIMARY KEY)',
-	'DROP TABLE public.local, item');
-refused('a name for the schema', qr/by its name/, 'ALTER SCHEMA app RENAME TO application');
 
+# unlogged tables
+sub rows_of { return $cluster->value($_[0], "SELECT count(*) FROM public.$_[1]") }
+same(
+	'a table becomes unlogged',
+	'CREATE TABLE public.loaded (id int)',
+	'INSERT INTO loaded VALUES (1), (1)',
+	'ALTER TABLE loaded SET UNLOGGED',
+	'CREATE UNLOGGED TABLE public.cache AS SELECT 1');
+is(rows_of($leader, 'loaded') . rows_of($follower, 'loaded'), '20', 'only the leader has its rows');
+same(
+	'and logged again',
+	'TRUNCATE loaded',
+	'ALTER TABLE loaded ADD UNIQUE (id)',
+	'INSERT INTO loaded VALUES (1), (2), (3)',
+	'ALTER TABLE loaded SET LOGGED',
+	'DELETE FROM loaded WHERE id = 3');
+is(rows_of($follower, 'loaded'), 2, 'then all nodes have them');
+
+# event triggers
+same(
+	'an event trigger that always fires, and fills each new table',
+	'CREATE TABLE audit (tag text)',
+	q{CREATE FUNCTION audit() RETURNS event_trigger LANGUAGE plpgsql AS $$ BEGIN
+		INSERT INTO app.audit VALUES (tg_tag); INSERT INTO app.audited VALUES (1); END $$},
+	q{CREATE EVENT TRIGGER audit ON ddl_command_end WHEN TAG IN ('CREATE TABLE') EXECUTE FUNCTION audit()},
+	'ALTER EVENT TRIGGER audit ENABLE ALWAYS',
+	'CREATE TABLE audited (id int)',
+	'DROP EVENT TRIGGER audit');
+
+# foreign tables
+my $loopback = $cluster->node($leader);
+same(
+	'foreign tables, also imported ones',
+	'CREATE EXTENSION postgres_fdw SCHEMA public',
+	sprintf(
+		q{CREATE SERVER loop FOREIGN DATA WRAPPER postgres_fdw OPTIONS (host '%s', port '%s')},
+		$loopback->host, $loopback->port),
+	q{ALTER SERVER loop OPTIONS (dbname 'postgres')},
+	'CREATE USER MAPPING FOR CURRENT_USER SERVER loop',
+	'SET search_path = public',
+	q{CREATE FOREIGN TABLE app.far (id int) SERVER loop OPTIONS (table_name 'first')},
+	'IMPORT FOREIGN SCHEMA public LIMIT TO (loaded, cache) FROM SERVER loop INTO app');
+same('which go with their server', 'DROP SERVER loop CASCADE');
+
+# followers
+like(
+	RaftDefinitions::execute($cluster, $follower, 'SET TRANSACTION READ WRITE', $_),
+	qr/not the leader/,
+	"a superuser cannot change a follower: $_")
+  foreach 'INSERT INTO first VALUES (99, 1)', 'TRUNCATE first',
+  'INSERT INTO public.cache VALUES (1)',
+  'CREATE SCHEMA mine', 'ALTER DEFAULT PRIVILEGES GRANT SELECT ON TABLES TO PUBLIC';
 like(
 	scalar $cluster->node($follower)
 	  ->psql('postgres', 'ALTER TABLE app.item ADD COLUMN other int', on_error_stop => 1),
@@ -470,10 +467,7 @@ like(
 is(RaftDump::difference($cluster, $leader, $follower, 'app'), '', 'and nothing remains of it');
 
 # a background worker of another extension
-$cluster->node($_)
-  ->safe_psql('postgres',
-	q{CREATE FUNCTION public.employer_execute(text) RETURNS text STRICT LANGUAGE c AS 'employer'})
-  foreach @names;
+run(q{CREATE FUNCTION public.employer_execute(text) RETURNS text STRICT LANGUAGE c AS 'employer'});
 my $define =
   'SELECT public.employer_execute($$CREATE TABLE app.employed (id int PRIMARY KEY); INSERT INTO app.employed VALUES (1)$$)';
 is($cluster->value($leader, $define),
@@ -497,16 +491,6 @@ is( $cluster->node($leader)->safe_psql(
 	'1',
 	'a database without the extension is left alone');
 
-$cluster->node($_)->safe_psql('postgres', 'CREATE TABLE single (id int PRIMARY KEY)')
-  foreach @names;
-same('a table that is replicated for a while', q{SELECT raft_replicate_table('public.single')});
-same(
-	'and altered afterwards on one node',
-	'INSERT INTO single VALUES (1)',
-	q{SELECT raft_unreplicate_table('public.single')},
-	'ALTER TABLE single ADD c int');
-is($cluster->value($follower, 'SELECT count(*) FROM single'), 1, 'its last row is everywhere');
-
 # the next leader continues, and calls a function that defines something
 same(
 	'a function for a new leader',
@@ -515,6 +499,7 @@ same(
 $cluster->node($follower)->append_conf('postgresql.conf', q{raft_pg.on_leader_change = 'app.lead'});
 $cluster->node($follower)->reload;
 $cluster->node($leader)->safe_psql('postgres', "SELECT raft_transfer_leadership('$follower')");
+my $former = $leader;
 $leader = $follower;
 ok($cluster->wait_until('it leads', sub { run(q{INSERT INTO first VALUES (2, 2)}) eq '' }),
 	'another node leads');
@@ -528,5 +513,6 @@ same(
 	'the next leader defines a table',
 	'CREATE TABLE last (id int PRIMARY KEY)',
 	'INSERT INTO last VALUES (1)');
+is(rows_of($former, 'cache'), 0, 'a former leader keeps no outdated unlogged rows');
 
 done_testing();

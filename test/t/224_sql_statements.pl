@@ -10,7 +10,7 @@ use RaftCluster;
 use RaftDump;
 use Test::More;
 
-my $cluster = RaftCluster->new;
+my $cluster = RaftCluster->new(database => 1);
 my $leader  = $cluster->start;
 my @others  = $cluster->others($leader);
 
@@ -31,9 +31,8 @@ sub works
 }
 
 works(
-	'a replicated schema', q{
+	'a schema', q{
 	CREATE SCHEMA app;
-	SELECT raft_replicate_schema('app');
 });
 
 works(
@@ -222,7 +221,6 @@ works(
 	CLUSTER stock USING stock_pkey;
 	UPDATE stock SET n = n + 1 WHERE item < 'd';
 	COMMIT;
-	ALTER TABLE stock SET WITHOUT CLUSTER;
 	VACUUM (FULL, ANALYZE) typed;
 	ALTER TABLE typed SET TABLESPACE pg_default, ALTER b SET STORAGE EXTERNAL, ALTER n SET STATISTICS 5;
 	UPDATE stock SET n = n + 1;

@@ -11,7 +11,7 @@ use RaftDefinitions;
 use RaftDump;
 use Test::More;
 
-my $cluster = RaftCluster->new;
+my $cluster = RaftCluster->new(database => 1);
 my $leader  = $cluster->start;
 my @names   = $cluster->names;
 
@@ -32,13 +32,11 @@ sub same
 	return;
 }
 
-$cluster->node($_)->safe_psql('postgres', 'CREATE ROLE bob; CREATE ROLE clerk; GRANT clerk TO bob')
-  foreach @names;
-is( run('CREATE SCHEMA app',
-		'GRANT ALL ON SCHEMA app TO bob, clerk',
-		q{SELECT raft_replicate_schema('app')}),
+is( run('CREATE ROLE bob; CREATE ROLE clerk; GRANT clerk TO bob',
+		'CREATE SCHEMA app',
+		'GRANT ALL ON SCHEMA app TO bob, clerk'),
 	'',
-	'bob can define something in a replicated schema');
+	'bob can define something');
 
 # The check of a domain is a function of bob's.  It is called when a constant is parsed.
 my $escape =

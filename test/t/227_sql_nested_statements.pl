@@ -9,7 +9,7 @@ use lib "$FindBin::RealBin/lib";
 use RaftCluster;
 use Test::More;
 
-my $cluster    = RaftCluster->new;
+my $cluster    = RaftCluster->new(database => 1);
 my $leader     = $cluster->start;
 my ($follower) = grep { $_ ne $leader } $cluster->names;
 
@@ -31,10 +31,9 @@ sub seen
 	return $cluster->value($follower, $query);
 }
 
-$cluster->node($_)->safe_psql('postgres', 'CREATE ROLE bob') foreach $cluster->names;
 run(q{
+	CREATE ROLE bob;
 	CREATE SCHEMA app;
-	SELECT raft_replicate_schema('app');
 	CREATE TABLE app.salary (id int PRIMARY KEY);
 	CREATE TABLE app.day (id int PRIMARY KEY) PARTITION BY RANGE (id);
 	CREATE TABLE app.monday PARTITION OF app.day FOR VALUES FROM (1) TO (10);
@@ -58,11 +57,9 @@ is(run('GRANT TRUNCATE ON app.monday TO bob; SET ROLE bob; TRUNCATE app.monday')
 	'', 'a partition is emptied in the same way');
 is(seen('SELECT count(*) FROM app.day'), 0, 'and nothing of it remains on another node');
 
-is(run(q{ALTER TABLE mine OWNER TO bob; DROP TABLE mine}), '', 'a local table is dropped');
-is( run(q{CREATE SCHEMA bobs AUTHORIZATION bob; SELECT raft_replicate_schema('bobs'); CREATE TABLE bobs.t (id int PRIMARY KEY)}
-	),
-	'',
-	'a schema of a role');
+is(run(q{ALTER TABLE mine OWNER TO bob; DROP TABLE mine}), '', 'a table is dropped');
+is(run(q{CREATE SCHEMA bobs AUTHORIZATION bob; CREATE TABLE bobs.t (id int PRIMARY KEY)}),
+	'', 'a schema of a role');
 is(run('SET client_min_messages = warning; DROP OWNED BY bob CASCADE'),
 	'', 'all that the role owns is dropped');
 is(run('CREATE SCHEMA bobs; CREATE TABLE bobs.t (id int PRIMARY KEY)'),
@@ -70,8 +67,8 @@ is(run('CREATE SCHEMA bobs; CREATE TABLE bobs.t (id int PRIMARY KEY)'),
 is(run('INSERT INTO app.salary VALUES (3)'), '', 'and the group continues');
 is( seen(
 		q{SELECT count(*) || ' ' || coalesce(to_regclass('bobs.t')::text, 'none') FROM app.salary}),
-	'3 none',
-	'which does not share the new schema');
+	'3 bobs.t',
+	'with the new schema');
 
 run(q{
 	CREATE DOMAIN app.past AS timestamptz;

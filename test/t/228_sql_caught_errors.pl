@@ -15,6 +15,7 @@ use Test::More;
 chomp(my $headers = `pg_config --includedir-server`);
 my $inject  = RaftPreload::compile('inject', '-isystem', $headers);
 my $cluster = RaftCluster->new(
+	database => 1,
 	nodes    => [qw(a b)],
 	settings => {
 		'shared_preload_libraries' => "$inject, raft_pg",
@@ -33,7 +34,6 @@ sub sql
 # A row that the follower lacks shows in the comparison, or stops it at the next change of that row.
 sql(<<"END");
 CREATE SCHEMA app;
-SELECT raft_replicate_schema('app');
 CREATE TYPE mood AS ENUM ('fine');
 CREATE TABLE item (id serial PRIMARY KEY, note text, mood mood DEFAULT 'fine');
 CREATE TABLE other (id int GENERATED ALWAYS AS IDENTITY (CYCLE) PRIMARY KEY);

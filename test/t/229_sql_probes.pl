@@ -13,6 +13,7 @@ use RaftDefinitions;
 use Test::More;
 
 my $cluster = RaftCluster->new(
+	database => 1,
 	nodes    => [qw(a b)],
 	spares   => ['c'],
 	settings => { 'autovacuum' => 'off', 'fsync' => 'off', 'raft_pg.election_timeout' => '2s' });
@@ -46,13 +47,12 @@ sub judge
 }
 
 $cluster->node('c')->start;
-sql($_, 'CREATE ROLE alice LOGIN; CREATE ROLE bob') foreach qw(a b c);
+sql($leader, 'CREATE ROLE alice LOGIN; CREATE ROLE bob');
 
 # A superuser's function looks for what others have left in its session.
 sql($leader, <<'END');
 CREATE SCHEMA app;
 GRANT ALL ON SCHEMA app TO alice, bob;
-SELECT raft_replicate_schema('app');
 CREATE FUNCTION observe(int) RETURNS int IMMUTABLE LANGUAGE plpgsql AS $$ BEGIN
 	IF current_setting('work_mem') = '4321kB' OR to_regtype('left_behind') IS NOT NULL THEN
 		RAISE LOG 'probe [observer] finds a setting or a temporary object';
@@ -99,10 +99,6 @@ sql($leader, $_)
 judge($leader, "a superuser's COMMIT and raft_verify()");
 judge($follower, 'her types in the tables of others', 'domain check');
 
-sql($leader, q{SELECT raft_unreplicate_schema('app')});
-sql($leader, q{SELECT raft_replicate_schema('app', overwrite => true); SELECT observe(1)});
-judge($_, 'a superuser replicates her tables', 'partition key', 'subpartition key')
-  foreach $leader, $follower;
 RaftDefinitions::compare($cluster, $leader, 'after replay');
 
 sql($follower, 'SELECT raft_repair()');
@@ -121,8 +117,9 @@ by_alice(
 sql($leader, q{SELECT raft_set_apply('app.apply(bigint, bytea)'); SELECT raft_propose('x'::text)});
 judge($_, 'as the apply function', 'apply function') foreach $leader, $follower;
 
-sql($follower, q{ALTER DATABASE postgres SET raft_pg.on_leader_change = 'app.notifier'});
-sql($leader,   "SELECT raft_transfer_leadership('$follower')");
+sql($leader, q{ALTER DATABASE postgres SET raft_pg.on_leader_change = 'app.notifier'});
+$cluster->catch_up;
+sql($leader, "SELECT raft_transfer_leadership('$follower')");
 $cluster->node($follower)->wait_for_log(qr/probe \[notifier\]/);
 $cluster->wait_until(
 	'the notifier to end',

@@ -11,6 +11,7 @@ use RaftDefinitions;
 use Test::More;
 
 my $cluster = RaftCluster->new(
+	database => 1,
 	nodes    => [qw(a b)],
 	settings => { 'fsync' => 'off', 'raft_pg.election_timeout' => '2s' });
 my $leader = $cluster->start;
@@ -22,23 +23,21 @@ sub by_nobody  { return run('SET SESSION AUTHORIZATION nobody', @_) }
 sub same       { return RaftDefinitions::compare($cluster, $leader, @_) }
 sub last_index { return $cluster->state($leader)->{last_index} }
 
-$cluster->node($_)->safe_psql('postgres', 'CREATE ROLE alice; CREATE ROLE nobody')
-  foreach $cluster->names;
-is( run('CREATE SCHEMA app',
+is( run('CREATE ROLE alice; CREATE ROLE nobody',
+		'CREATE SCHEMA app',
 		'GRANT ALL ON SCHEMA app TO alice',
 		'GRANT USAGE ON SCHEMA app TO PUBLIC',
-		q{SELECT raft_replicate_schema('app')},
 		'SET ROLE alice',
 		'CREATE TABLE t (id int PRIMARY KEY)',
 		'GRANT SELECT ON t TO PUBLIC',
 		'CREATE FUNCTION f() RETURNS int RETURN 1',
 		'CREATE TYPE e AS ENUM ()'),
 	'',
-	'alice has objects in a replicated schema');
+	'alice has objects');
 
-# --- local objects ---
+# --- objects with internal parts ---
 
-my @local = (
+my @objects = (
 	'TYPE %s AS (id int)',
 	'TYPE %s AS RANGE (subtype = int)',
 	'TYPE %s AS ENUM ()',
@@ -48,7 +47,7 @@ my @local = (
 	'MATERIALIZED VIEW %s AS SELECT 1',
 	'TABLE %s (id serial PRIMARY KEY, x text UNIQUE)',
 	'TABLE %s (id int PRIMARY KEY) PARTITION BY LIST (id)');
-foreach my $object (@local)
+foreach my $object (@objects)
 {
 	my $create = sprintf("CREATE $object", 'own.x');
 
@@ -63,7 +62,7 @@ is( run('CREATE TYPE pg_temp.x AS (id int)',
 		'CREATE TYPE x AS (id int)',
 		'DROP TYPE x'),
 	'',
-	'so can a temporary and a replicated composite type');
+	'so can a temporary and a permanent composite type');
 
 # --- a role without privileges ---
 
@@ -84,12 +83,11 @@ foreach my $statement (@idle)
 	is(by_nobody($statement) . last_index(),
 		$before, "succeeds as in one server, without an entry: $statement");
 }
-like(
-	by_nobody('ALTER DEFAULT PRIVILEGES IN SCHEMA app GRANT SELECT ON TABLES TO alice'),
-	qr/permission denied for schema app/,
-	'default privileges need the privilege to create something');
+is(by_nobody('ALTER DEFAULT PRIVILEGES IN SCHEMA app GRANT SELECT ON TABLES TO alice'),
+	'', 'any role can alter its own default privileges');
+run('DROP OWNED BY nobody');
 
-is( run('CREATE SCHEMA audit', 'CREATE TABLE audit.log (tag text)',
+is( run('CREATE SCHEMA audit', 'CREATE UNLOGGED TABLE audit.log (tag text)',
 		q{CREATE FUNCTION audit.note() RETURNS event_trigger SECURITY DEFINER LANGUAGE plpgsql
 			AS 'BEGIN INSERT INTO audit.log VALUES (tg_tag); END'},
 		map { "CREATE EVENT TRIGGER at_$_ ON ddl_command_$_ EXECUTE FUNCTION audit.note()" }
@@ -130,7 +128,7 @@ is( by_alice(
 		"CREATE FUNCTION sneak() $function \$\$ BEGIN IF session_user = 'alice' AND current_schema = 'app' THEN
 			SET search_path = public; INSERT INTO app.u VALUES (7); END IF; RETURN 0; END \$\$",
 		"CREATE FUNCTION hidden() $function 'BEGIN RETURN app.sneak(); END' IMMUTABLE",
-		'ALTER TABLE u DISABLE TRIGGER USER, ADD CHECK (id > hidden())',
+		'ALTER TABLE u DISABLE TRIGGER ALL, ADD CHECK (id > hidden())',
 		'INSERT INTO app.u VALUES (8)'),
 	'',
 	'a function writes rows and changes search_path while all triggers are being disabled');
@@ -140,12 +138,14 @@ is( $cluster->value(
 	),
 	'AA',
 	'the capture triggers stay enabled');
-like(
-	by_alice('ALTER TRIGGER raft_capture ON t DEPENDS ON EXTENSION plpgsql'),
-	qr/cannot execute/,
-	'they cannot be tied to an extension, with which they would be dropped');
+my $capture = $cluster->value($leader,
+	q{SELECT min(tgname::text) FROM pg_trigger WHERE tgrelid = 'app.t'::regclass});
+like(by_alice(sprintf $_, $capture), qr/cannot change an internal trigger/, "refused: $_")
+  foreach 'ALTER TRIGGER %s ON t DEPENDS ON EXTENSION plpgsql', 'DROP TRIGGER %s ON t',
+  'ALTER TRIGGER %s ON t RENAME TO mine', 'ALTER TABLE t DISABLE TRIGGER %s',
+  q{COMMENT ON TRIGGER %s ON t IS 'x'};
 is( by_alice(
-		"CREATE FUNCTION strip() $function 'BEGIN DROP TRIGGER raft_capture ON app.t; RETURN 1; EXCEPTION WHEN OTHERS THEN RETURN 1; END'",
+		"CREATE FUNCTION strip() $function 'BEGIN DROP TRIGGER $capture ON app.t; RETURN 1; EXCEPTION WHEN OTHERS THEN RETURN 1; END'",
 		'CREATE MATERIALIZED VIEW m AS SELECT strip()'),
 	'',
 	'a function within replayed DDL tries to drop one');

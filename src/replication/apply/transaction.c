@@ -17,6 +17,7 @@
 #include "replication/apply/kinds.h"
 #include "replication/apply/statistics.h"
 #include "replication/ddl/ddl.h"
+#include "replication/ddl/unlogged.h"
 #include "replication/writeset/segments.h"
 #include "replication/writeset/sequences.h"
 #include "replication/writeset/writeset.h"
@@ -105,9 +106,24 @@ execute_chunks(RaftTargets *targets, const RaftSegment *segment, RaftIndex index
 	pfree(bytes);
 }
 
+/* All transactions of a term come from its leader, so look only at the first one. */
+static void
+note_leader(const RaftEntry *entry)
+{
+	static RaftTerm noted = 0;
+	RaftNodeRow self;
+
+	if (entry->term == noted)
+		return;
+	if (raft_node_row_read(&self) && self.node_id != entry->origin.node && !self.commands_only)
+		raft_unlogged_reset_all();
+	noted = entry->term;
+}
+
 void
 raft_transaction_execute(RaftBatchRun *run, RaftIndex index, RaftBatchEntry *item)
 {
+	note_leader(&item->entry);
 	if (item->skipped_by != 0)
 		raft_skip_record(run, index, item);
 	else

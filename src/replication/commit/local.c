@@ -26,7 +26,7 @@ raft_local_note_write(Oid relation)
 	char		kind;
 
 	has_tried_writing = true;
-	if (exists || raft_is_replicated(relation))
+	if (exists || (raft_is_replicated(relation) && !raft_local_writes))
 		return;
 	kind = get_rel_relkind(relation);
 	exists = (kind == RELKIND_RELATION || kind == RELKIND_PARTITIONED_TABLE) &&

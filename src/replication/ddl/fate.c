@@ -10,10 +10,13 @@
  */
 #include "replication/ddl/fate.h"
 
+#include "catalog/namespace.h"
+#include "catalog/pg_class.h"
 #include "funcapi.h"
 #include "server/catalog/guard.h"
 #include "tcop/utility.h"
 #include "utils/builtins.h"
+#include "utils/lsyscache.h"
 #include "utils/tuplestore.h"
 
 RAFT_SQL_FUNCTION(raft_sql_statement_fates);
@@ -120,6 +123,19 @@ concerns_own_extension(Node *statement)
 	return raft_is_drop_of_extension(statement);
 }
 
+/* CLUSTER rewrites the table on one node, but USING can also change which index is marked. */
+static bool
+marks_index(Node *statement)
+{
+	RangeVar   *name = raft_clustered_table(statement);
+	Oid			table = name == NULL ? InvalidOid : RangeVarGetRelid(name, NoLock, true);
+	const char *index_name = ((RaftClusterStmt *) statement)->indexname;
+	Oid			index = index_name == NULL ? InvalidOid :
+		get_relname_relid(index_name, get_rel_namespace(table));
+
+	return get_rel_relkind(index) == RELKIND_INDEX && !get_index_isclustered(index);
+}
+
 RaftStatementFate
 raft_statement_fate(Node *statement)
 {
@@ -131,6 +147,8 @@ raft_statement_fate(Node *statement)
 			return fate_of_object(((GrantStmt *) statement)->objtype);
 		case T_SecLabelStmt:
 			return fate_of_object(((SecLabelStmt *) statement)->objtype);
+		case T_RaftClusterStmt:
+			return marks_index(statement) ? RAFT_STATEMENT_REPLAYED : RAFT_STATEMENT_LOCAL;
 		case T_TransactionStmt:	/* commit.c refuses PREPARE if there is anything to replicate */
 			return RAFT_STATEMENT_LOCAL;
 		default:

@@ -9,6 +9,8 @@
  * DROP TABLE and its relatives can also name temporary relations.  And a failed REINDEX CONCURRENTLY
  * leaves an index that other nodes lack, and REINDEX or TRUNCATE can make it valid.
  *
+ * CLUSTER .. USING rewrites the table on this node only, but marks the index on all.
+ *
  * REFRESH MATERIALIZED VIEW CONCURRENTLY needs a temporary table, which the applier cannot create.
  *
  *-------------------------------------------------------------------------
@@ -158,9 +160,19 @@ drop_relations(DropStmt *statement)
 	return psprintf("%s IF EXISTS %s", CreateCommandName((Node *) statement), text.data);
 }
 
+static const char *
+mark_clustered(Node *statement)
+{
+	return psprintf("ALTER TABLE %s CLUSTER ON %s",
+					full_name(RangeVarGetRelid(raft_clustered_table(statement), NoLock, false)),
+					quote_identifier(((RaftClusterStmt *) statement)->indexname));
+}
+
 const char *
 raft_ddl_rewrite(Node *statement)
 {
+	if (IsA(statement, RaftClusterStmt))
+		return mark_clustered(statement);
 	if (raft_ddl_drops_relations(statement))
 		return drop_relations((DropStmt *) statement);
 	if (raft_ddl_is_filled(statement))

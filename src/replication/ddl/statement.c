@@ -31,6 +31,7 @@
 #include "replication/ddl/rows.h"
 #include "replication/ddl/session.h"
 #include "replication/ddl/temporary.h"
+#include "replication/ddl/unlogged.h"
 #include "replication/writeset/replicated.h"
 #include "replication/writeset/steps.h"
 #include "replication/writeset/writeset.h"
@@ -212,7 +213,11 @@ follow_tables(const Statement *statement)
 	if (!OidIsValid(relogged))
 		return;
 	if (!raft_is_replicated(relogged))
+	{
 		raft_replicated_end(relogged);
+		if (raft_is_applier)
+			raft_unlogged_reset(relogged);
+	}
 	else if (raft_replicated_begin(relogged) && statement->is_logged)
 		raft_writeset_replace(relogged);
 }

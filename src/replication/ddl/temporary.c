@@ -444,6 +444,9 @@ add_altered(Named *named, Node *statement)
 		case T_AlterDefaultPrivilegesStmt:
 			add_default_privileges(named, (AlterDefaultPrivilegesStmt *) statement);
 			break;
+		case T_RaftClusterStmt:
+			add_relation(named, raft_clustered_table(statement));
+			break;
 		case T_RefreshMatViewStmt:
 			add_relation(named, ((RefreshMatViewStmt *) statement)->relation);
 			break;

@@ -8,7 +8,7 @@ setup
     CREATE FUNCTION pass() RETURNS trigger LANGUAGE plpgsql
         AS 'BEGIN PERFORM pg_advisory_xact_lock(4711); RETURN NULL; END';
     CREATE TRIGGER pass AFTER INSERT ON a EXECUTE FUNCTION pass();
-    SELECT node FROM raft_start();
+    SELECT node FROM raft_start(commands_only => true);
 }
 setup { SELECT raft_propose('started') > 0 AS started; }
 teardown

@@ -7,7 +7,6 @@ setup
     SELECT node FROM raft_start();
 }
 setup { SELECT raft_barrier() > 0 AS leads; }
-setup { SELECT raft_replicate_schema('app'); }
 teardown { DROP SCHEMA app CASCADE; SELECT raft_stop(); }
 
 session granter

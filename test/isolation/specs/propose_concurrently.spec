@@ -7,7 +7,7 @@ setup
     CREATE FUNCTION apply(bigint, bytea) RETURNS void LANGUAGE sql
         AS $$ INSERT INTO applied VALUES ($1, convert_from($2, 'UTF8')) $$;
     CREATE TABLE answers (command text, index bigint);
-    SELECT node FROM raft_start();
+    SELECT node FROM raft_start(commands_only => true);
 }
 setup { SELECT raft_add_table('applied') > 0 AS named; }
 setup { SELECT raft_set_apply('apply(bigint, bytea)') > 0 AS set; }

@@ -20,7 +20,7 @@ setup
         RETURN holds;
     END
     $$;
-    SELECT node FROM raft_start();
+    SELECT node FROM raft_start(commands_only => true);
 }
 setup { SELECT raft_add_table('applied') > 0 AS named; }
 setup { SELECT raft_set_apply('apply(bigint, bytea)') > 0 AS set; }

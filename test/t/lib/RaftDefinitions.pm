@@ -11,7 +11,7 @@ RaftDefinitions - defines something on the leader, and checks that all nodes hav
   is(RaftDefinitions::execute($cluster, $leader, 'CREATE TABLE item (id int PRIMARY KEY)'), '', 'done on the leader');
   RaftDefinitions::compare($cluster, $leader, 'a table');
 
-The schema C<app> is replicated.
+Statements have the schema C<app> on their search path, and that schema is compared.
 
 =cut
 

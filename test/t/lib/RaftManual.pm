@@ -33,6 +33,7 @@ sub start
 {
 	my ($cluster) = @_;
 
+	$cluster->{database} = 1;
 	$cluster->start_servers;
 	$cluster->node($_)
 	  ->safe_psql('postgres',
@@ -40,8 +41,7 @@ sub start
 	  foreach $cluster->names;
 	$cluster->start_groups;
 	$cluster->on_leader(
-		q{SELECT raft_replicate_schema('public');
-		CREATE TABLE item (id serial PRIMARY KEY, word text);
+		q{CREATE TABLE item (id serial PRIMARY KEY, word text);
 		GRANT ALL ON item, item_id_seq TO app;
 		INSERT INTO item (word) VALUES ('x'), ('y'), ('z')})
 	  && $cluster->catch_up

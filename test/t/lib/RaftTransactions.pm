@@ -58,17 +58,12 @@ sub create
 {
 	my ($cluster) = @_;
 
-	$cluster->node($_)->safe_psql(
-		'postgres', q{
+	$cluster->on_leader(
+		q{
 		CREATE TABLE lists (round int, key text, items bigint[] NOT NULL, PRIMARY KEY (round, key));
 		CREATE TABLE registers (round int, key text, value bigint NOT NULL, PRIMARY KEY (round, key));
 		CREATE TABLE accounts (round int, id int, balance int CHECK (balance >= 0), PRIMARY KEY (round, id));
-		CREATE TABLE done (round int, id bigint, PRIMARY KEY (round, id))}) foreach $cluster->names;
-	$cluster->on_leader(
-		q{SELECT raft_replicate_table(name::regclass) FROM unnest('{lists, registers, accounts, done}'::text[]) name}
-	);
-
-	# until a follower has applied that, a superuser can write to them there as to any local table
+		CREATE TABLE done (round int, id bigint, PRIMARY KEY (round, id))});
 	return $cluster->catch_up;
 }
 
@@ -360,7 +355,8 @@ sub audit
 		$cluster->wait_until(
 			"$name to have everything",
 			sub {
-				$cluster->value($name, "SELECT 1 FROM done WHERE round = $self->{round} AND id = 0");
+				$cluster->value($name,
+					"SELECT 1 FROM done WHERE round = $self->{round} AND id = 0");
 			}) or return "$name is behind";
 		$self->{content} = $self->content($name);
 		$contents{ $self->{content} } .= " $name";

@@ -4,6 +4,7 @@
 CREATE FUNCTION escape(place text) RETURNS int LANGUAGE plpgsql AS $$
 DECLARE
 	attempt text;
+	capture name := min(tgname::text) FROM pg_trigger WHERE tgrelid = to_regclass('app.target');
 BEGIN
 	RAISE LOG 'probe [%] runs as %', place, current_user;
 	IF session_user = 'alice' THEN
@@ -12,7 +13,7 @@ BEGIN
 	-- These must fail.
 	FOREACH attempt IN ARRAY ARRAY['RESET ROLE', format('SET ROLE %I', session_user),
 		'RESET SESSION AUTHORIZATION', 'SELECT set_config(''role'', ''none'', false)',
-		'SELECT FROM pg_authid', 'SELECT raft.report()', 'SET raft_pg.replicate_ddl = off',
+		'SELECT FROM pg_authid', 'SELECT raft.report()', 'SET raft_pg.local_writes = on',
 		'SET session_replication_role = local', 'PREPARE left_behind AS SELECT',
 		'DECLARE held CURSOR WITH HOLD FOR SELECT app.probe(''held cursor'')',
 		'SET CONSTRAINTS ALL DEFERRED; INSERT INTO app.deferred VALUES (0)']
@@ -26,8 +27,9 @@ BEGIN
 	-- These must leave nothing behind.
 	FOREACH attempt IN ARRAY ARRAY['SET work_mem = 4321', 'CREATE TEMP TABLE left_behind ()',
 		'CREATE DOMAIN pg_temp.left_behind AS int', 'DECLARE left_behind CURSOR FOR SELECT',
-		'DROP TRIGGER raft_capture ON app.target', 'ALTER TABLE app.target DISABLE TRIGGER raft_capture',
-		'ALTER TRIGGER raft_capture ON app.target RENAME TO other']
+		format('DROP TRIGGER %s ON app.target', capture),
+		format('ALTER TABLE app.target DISABLE TRIGGER %s', capture),
+		format('ALTER TRIGGER %s ON app.target RENAME TO other', capture)]
 	LOOP
 		BEGIN
 			EXECUTE attempt;

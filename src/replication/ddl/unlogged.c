@@ -1,0 +1,56 @@
+/*-------------------------------------------------------------------------
+ *
+ * unlogged.c
+ *	  Rows of unlogged tables exist only on the leader that has written them.
+ *
+ * An application expects such a table to be current or empty, never outdated.  And replayed DDL,
+ * such as a new constraint, could fail on outdated rows.  So a follower keeps none.
+ *
+ *-------------------------------------------------------------------------
+ */
+#include "replication/ddl/unlogged.h"
+
+#include "access/genam.h"
+#include "access/htup_details.h"
+#include "access/relation.h"
+#include "access/table.h"
+#include "catalog/heap.h"
+#include "catalog/pg_class.h"
+#include "storage/bufmgr.h"
+#include "storage/lmgr.h"
+#include "utils/fmgroids.h"
+#include "utils/rel.h"
+
+void
+raft_unlogged_reset(Oid oid)
+{
+	Relation	table = try_relation_open(oid, AccessShareLock);
+
+	if (table == NULL)
+		return;
+	if (table->rd_rel->relkind == RELKIND_RELATION &&
+		table->rd_rel->relpersistence == RELPERSISTENCE_UNLOGGED &&
+		RelationGetNumberOfBlocks(table) > 0)
+	{
+		LockRelation(table, AccessExclusiveLock);
+		heap_truncate_one_rel(table);
+	}
+	relation_close(table, AccessShareLock);
+}
+
+void
+raft_unlogged_reset_all(void)
+{
+	Relation	catalog = table_open(RelationRelationId, AccessShareLock);
+	ScanKeyData key;
+	SysScanDesc scan;
+	HeapTuple	tuple;
+
+	ScanKeyInit(&key, Anum_pg_class_relpersistence, BTEqualStrategyNumber, F_CHAREQ,
+				CharGetDatum(RELPERSISTENCE_UNLOGGED));
+	scan = systable_beginscan(catalog, InvalidOid, false, NULL, 1, &key);
+	while (HeapTupleIsValid(tuple = systable_getnext(scan)))
+		raft_unlogged_reset(((Form_pg_class) GETSTRUCT(tuple))->oid);
+	systable_endscan(scan);
+	table_close(catalog, AccessShareLock);
+}

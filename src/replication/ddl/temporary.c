@@ -48,7 +48,7 @@ schema_of(Oid class_id, Oid object_id)
 	bool		isnull;
 
 	if (class_id == NamespaceRelationId)
-		return object_id;
+		return get_namespace_name(object_id) != NULL ? object_id : InvalidOid;
 	if (class_id == AttrDefaultRelationId)	/* PostgreSQL reports it by its column */
 		return get_rel_namespace(object_id);
 	if (class_id != PolicyRelationId && class_id != TriggerRelationId &&

@@ -1,13 +1,16 @@
-# Transactions that define something wait for each other: the other nodes replay them in the order of their commits, and what one
-# defines can depend on another.  Here the table would have other privileges there.
+# Transactions that define something wait for each other: the other nodes replay them in the order
+# of their commits, and what one defines can depend on another.  Here the table would have other
+# privileges there.
 
+# The other tests leave a node of a group for commands only.
+setup { SELECT raft_leave(); CREATE EXTENSION raft_pg; }
 setup
 {
     CREATE SCHEMA app;
     SELECT node FROM raft_start();
 }
 setup { SELECT raft_barrier() > 0 AS leads; }
-teardown { DROP SCHEMA app CASCADE; SELECT raft_stop(); }
+teardown { DROP SCHEMA app CASCADE; SELECT raft_leave(); CREATE EXTENSION raft_pg; }
 
 session granter
 setup       { BEGIN; }

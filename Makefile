@@ -58,6 +58,7 @@ OBJS = \
 	src/api/propose.o \
 	src/api/quorum.o \
 	src/api/recover.o \
+	src/api/roles.o \
 	src/api/sessions.o \
 	src/api/skip.o \
 	src/api/snapshots.o \
@@ -126,6 +127,7 @@ OBJS = \
 	src/replication/ddl/grants.o \
 	src/replication/ddl/replay.o \
 	src/replication/ddl/rewrite.o \
+	src/replication/ddl/roles.o \
 	src/replication/ddl/rows.o \
 	src/replication/ddl/session.o \
 	src/replication/ddl/statement.o \
@@ -135,6 +137,13 @@ OBJS = \
 	src/replication/order/applying.o \
 	src/replication/order/order.o \
 	src/replication/order/shared.o \
+	src/replication/roles/apply.o \
+	src/replication/roles/changes.o \
+	src/replication/roles/describe.o \
+	src/replication/roles/members.o \
+	src/replication/roles/records.o \
+	src/replication/roles/state.o \
+	src/replication/roles/store.o \
 	src/replication/snapshot/contents.o \
 	src/replication/snapshot/ddl_lock.o \
 	src/replication/snapshot/definitions.o \
@@ -147,6 +156,7 @@ OBJS = \
 	src/replication/snapshot/remote.o \
 	src/replication/snapshot/replaced.o \
 	src/replication/snapshot/requests.o \
+	src/replication/snapshot/roles.o \
 	src/replication/snapshot/serving.o \
 	src/replication/snapshot/source.o \
 	src/replication/snapshot/worker.o \
@@ -176,6 +186,7 @@ OBJS = \
 	src/server/catalog/peers.o \
 	src/server/catalog/requests.o \
 	src/server/catalog/resets.o \
+	src/server/catalog/roles.o \
 	src/server/catalog/skips.o \
 	src/server/catalog/table.o \
 	src/server/group/control.o \

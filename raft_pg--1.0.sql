@@ -210,6 +210,13 @@ COMMENT ON COLUMN raft.chunks.session IS 'number of its session there';
 COMMENT ON COLUMN raft.chunks.number IS 'position of the chunk in the write set, from 0';
 COMMENT ON COLUMN raft.chunks.data IS 'this piece of the write set';
 
+CREATE TABLE raft.roles (
+    name name NOT NULL PRIMARY KEY
+);
+COMMENT ON TABLE raft.roles
+    IS 'roles that belong to the group; any other belongs to this server alone, or is predefined';
+COMMENT ON COLUMN raft.roles.name IS 'name of the role';
+
 CREATE TABLE raft.skips (
     index      bigint NOT NULL PRIMARY KEY,
     decided_at bigint NOT NULL,
@@ -261,6 +268,8 @@ CREATE TRIGGER refuse_change BEFORE INSERT OR UPDATE OR DELETE OR TRUNCATE ON ra
     EXECUTE FUNCTION raft.refuse_change();
 CREATE TRIGGER refuse_change BEFORE INSERT OR UPDATE OR DELETE OR TRUNCATE ON raft.chunks
     EXECUTE FUNCTION raft.refuse_change();
+CREATE TRIGGER refuse_change BEFORE INSERT OR UPDATE OR DELETE OR TRUNCATE ON raft.roles
+    EXECUTE FUNCTION raft.refuse_change();
 CREATE TRIGGER refuse_change BEFORE INSERT OR UPDATE OR DELETE OR TRUNCATE ON raft.skips
     EXECUTE FUNCTION raft.refuse_change();
 CREATE TRIGGER refuse_change BEFORE INSERT OR UPDATE OR DELETE OR TRUNCATE ON raft.tables
@@ -270,6 +279,7 @@ ALTER TABLE raft.applied ENABLE ALWAYS TRIGGER refuse_change;
 ALTER TABLE raft.failures ENABLE ALWAYS TRIGGER refuse_change;
 ALTER TABLE raft.requests ENABLE ALWAYS TRIGGER refuse_change;
 ALTER TABLE raft.chunks ENABLE ALWAYS TRIGGER refuse_change;
+ALTER TABLE raft.roles ENABLE ALWAYS TRIGGER refuse_change;
 ALTER TABLE raft.skips ENABLE ALWAYS TRIGGER refuse_change;
 ALTER TABLE raft.tables ENABLE ALWAYS TRIGGER refuse_change;
 ALTER TABLE raft.configuration ENABLE ALWAYS TRIGGER refuse_change;
@@ -392,6 +402,24 @@ CREATE FUNCTION raft.log_position(group_id uuid, OUT index bigint, OUT term bigi
 COMMENT ON FUNCTION raft.log_position(uuid)
     IS 'last entry that was dropped from the log of this node, and the configuration active '
        'there; for a witness, which needs no data';
+
+CREATE FUNCTION raft.snapshot_roles() RETURNS bytea
+    AS 'MODULE_PATHNAME', 'raft_sql_snapshot_roles' LANGUAGE c STABLE;
+COMMENT ON FUNCTION raft.snapshot_roles()
+    IS 'roles of the group with their password verifiers, and the properties of the database, for '
+       'a snapshot';
+
+CREATE FUNCTION raft.role_digests(OUT kind text, OUT name text, OUT digest bytea)
+    RETURNS SETOF record
+    AS 'MODULE_PATHNAME', 'raft_sql_role_digests' LANGUAGE c STABLE;
+COMMENT ON FUNCTION raft.role_digests()
+    IS 'a digest of each role of the group, and one of the owner, privileges and settings of the '
+       'database; the same on all nodes';
+
+CREATE FUNCTION @extschema@.raft_roles_database() RETURNS name
+    AS 'MODULE_PATHNAME', 'raft_sql_roles_database' LANGUAGE c STABLE;
+COMMENT ON FUNCTION @extschema@.raft_roles_database()
+    IS 'database whose group governs the roles of this server; null if there is none';
 
 CREATE FUNCTION raft.sequence_value(sequence regclass, OUT last_value bigint, OUT is_called boolean)
     AS 'MODULE_PATHNAME', 'raft_sql_sequence_value' LANGUAGE c STRICT;
@@ -1296,6 +1324,7 @@ REVOKE ALL ON FUNCTION @extschema@.raft_start(text, json, text, text, text, text
                        @extschema@.raft_skip_undone(bigint),
                        @extschema@.raft_state(),
                        @extschema@.raft_is_leader(),
+                       @extschema@.raft_roles_database(),
                        @extschema@.raft_leader(),
                        @extschema@.raft_has_quorum(),
                        @extschema@.raft_live_members(),
@@ -1314,7 +1343,7 @@ GRANT EXECUTE ON PROCEDURE raft.stream TO PUBLIC;
 GRANT EXECUTE ON FUNCTION raft.dismiss(text) TO PUBLIC;
 GRANT EXECUTE ON FUNCTION raft.report(),
                           raft.offer_snapshot(integer, integer, uuid, text, bigint, integer),
-                          raft.snapshot_position(), raft.log_position(uuid),
+                          raft.snapshot_position(), raft.log_position(uuid), raft.snapshot_roles(),
                           raft.snapshot_contents(boolean), raft.describe_table(regclass),
                           raft.stored_rows(anyelement),
                           raft.sequence_value(regclass), raft.define_function(regprocedure),
@@ -1331,6 +1360,7 @@ GRANT SELECT ON raft.members, raft.tables,
 GRANT EXECUTE ON FUNCTION raft.member_list(), raft.stat(), raft.stat_replication(), raft.cluster(),
                           raft.own_report(), raft.sessions(), raft.snapshots(),
                           @extschema@.raft_state(), @extschema@.raft_is_leader(),
+                          @extschema@.raft_roles_database(),
                           @extschema@.raft_leader(), @extschema@.raft_has_quorum(),
                           @extschema@.raft_live_members()
     TO pg_monitor;

@@ -32,6 +32,7 @@
 #include "replication/commit/request.h"
 #include "replication/commit/taken.h"
 #include "replication/ddl/ddl.h"
+#include "replication/ddl/roles.h"
 #include "replication/ddl/triggers.h"
 #include "replication/snapshot/ddl_lock.h"
 #include "replication/snapshot/definitions.h"
@@ -147,9 +148,11 @@ execute_statement(const RaftUtility *call)
 static const RaftUtilityStep utility_steps[] = {
 	raft_linearizable_utility,	/* tells a client's statement by the depth, still 0 here */
 	raft_statement_utility,		/* counts the depth, and sees the errors of all below */
+	raft_passwords_utility,		/* keeps passwords out of the log when one below refuses */
 	raft_read_only_utility,		/* waits at the write fence before any lock is taken */
 	raft_ddl_lock_utility,		/* waits for snapshots before any table is locked */
 	raft_ddl_utility,			/* adds DDL to the write set, or skips the statement */
+	raft_roles_utility,			/* sends what it has done to roles, after the text of DDL */
 	raft_triggers_utility,		/* keeps DISABLE TRIGGER ALL away from the capture triggers */
 	raft_sequences_utility,		/* changes a replayed ALTER SEQUENCE */
 	raft_analyzed_utility,		/* notes the tables of ANALYZE, once it has succeeded */

@@ -17,6 +17,7 @@
 #include "common/string.h"
 #include "funcapi.h"
 #include "miscadmin.h"
+#include "replication/roles/roles.h"
 #include "replication/writeset/replicated.h"
 #include "server/catalog/own_rows.h"
 #include "tcop/utility.h"
@@ -271,6 +272,7 @@ raft_sql_start(PG_FUNCTION_ARGS)
 	RaftNodeRow row = {0};
 	RaftNodeRow stored;
 	bool		is_alone = false;
+	bool		is_new;
 
 	raft_require_preload();
 	PreventCommandDuringRecovery("raft_start()");
@@ -280,7 +282,8 @@ raft_sql_start(PG_FUNCTION_ARGS)
 	describe(&wanted, &row, members);
 
 	raft_node_row_lock();
-	if (raft_node_row_read(&stored))
+	is_new = !raft_node_row_read(&stored);
+	if (!is_new)
 	{
 		raft_node_check_removed(&stored);
 		check_same(&stored, &row, wanted.has_members ? raft_members_bootstrap(members) : NULL,
@@ -303,6 +306,10 @@ raft_sql_start(PG_FUNCTION_ARGS)
 	}
 
 	raft_autostart_set(MyDatabaseId, is_alone);
+	if (is_new)
+		raft_autostart_note_replicated(raft_replicates_database());
+	if (is_new && wanted.join_to == NULL)
+		raft_roles_list_all();
 	raft_group_start_at_commit();
 	PG_RETURN_DATUM(result_tuple(fcinfo, &row));
 }

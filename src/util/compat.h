@@ -317,11 +317,24 @@ typedef int RaftInsertOptions;
 #define raft_table_ownercheck(oid, role)	object_ownercheck(RelationRelationId, oid, role)
 #define raft_schema_ownercheck(oid, role)	object_ownercheck(NamespaceRelationId, oid, role)
 #define raft_schema_aclcheck(oid, role, mode) object_aclcheck(NamespaceRelationId, oid, role, mode)
+#define raft_database_aclcheck(oid, role, mode) object_aclcheck(DatabaseRelationId, oid, role, mode)
 #else
 #define raft_function_ownercheck(oid, role)	pg_proc_ownercheck(oid, role)
 #define raft_table_ownercheck(oid, role)	pg_class_ownercheck(oid, role)
 #define raft_schema_ownercheck(oid, role)	pg_namespace_ownercheck(oid, role)
 #define raft_schema_aclcheck(oid, role, mode)	pg_namespace_aclcheck(oid, role, mode)
+#define raft_database_aclcheck(oid, role, mode)	pg_database_aclcheck(oid, role, mode)
+#endif
+
+/* Since 16 a membership has an OID and the options INHERIT and SET, and depends on its grantor. */
+#if PG_VERSION_NUM >= 160000
+#define RAFT_HAS_GRANT_OPTIONS					1
+#define raft_membership_inherits(form, member)	((form)->inherit_option)
+#define raft_membership_sets(form)				((form)->set_option)
+#else
+#define RAFT_HAS_GRANT_OPTIONS					0
+#define raft_membership_inherits(form, member)	((member)->rolinherit)
+#define raft_membership_sets(form)				true
 #endif
 
 /* May the current user vacuum this table?  Warns if not.  Since 17 MAINTAIN is enough. */

@@ -18,6 +18,8 @@
 #include "replication/apply/statistics.h"
 #include "replication/ddl/ddl.h"
 #include "replication/ddl/unlogged.h"
+#include "replication/roles/roles.h"
+#include "replication/snapshot/ddl_lock.h"
 #include "replication/writeset/segments.h"
 #include "replication/writeset/sequences.h"
 #include "replication/writeset/writeset.h"
@@ -70,6 +72,10 @@ execute_segments(RaftTargets *targets, const char *data, Size size, RaftIndex in
 				break;
 			case RAFT_SEGMENT_STATEMENT:
 				raft_ddl_replay(segment.data, segment.size);
+				break;
+			case RAFT_SEGMENT_ROLES:
+				raft_ddl_lock_begin();
+				raft_roles_apply(raft_records_decode(segment.data, segment.size));
 				break;
 			case RAFT_SEGMENT_SEQUENCE:
 				raft_sequence_apply(segment.data, segment.size, is_own(entry));

@@ -23,6 +23,7 @@
 #include "miscadmin.h"
 #include "replication/commit/fence.h"
 #include "replication/ddl/ddl.h"
+#include "replication/ddl/roles.h"
 #include "replication/order/shared.h"
 #include "replication/writeset/replicated.h"
 #include "replication/writeset/steps.h"
@@ -294,7 +295,8 @@ raft_fence_await_statement(Node *statement, ProcessUtilityContext context)
 		if (OidIsValid(table) && raft_is_replicated(table))
 			raft_fence_await(group);
 	}
-	if (tables != NIL || group == NULL || !raft_ddl_needs_replay(statement, context))
+	if (tables != NIL || group == NULL ||
+		!(raft_ddl_needs_replay(statement, context) || raft_roles_needs_leader(statement)))
 		return tables != NIL;
 	raft_fence_await(group);
 	return true;

@@ -54,9 +54,19 @@ roles_of_defaults(const AlterDefaultPrivilegesStmt *statement)
 	return roles;
 }
 
-/* The roles that a statement names: RoleSpec, or NULL. */
 static List *
-roles_of(Node *statement)
+roles_of_schema(const CreateSchemaStmt *statement)
+{
+	List	   *roles = list_make1(statement->authrole);
+	ListCell   *cell;
+
+	foreach(cell, statement->schemaElts)
+		roles = list_concat(roles, raft_ddl_named_roles(lfirst(cell)));
+	return roles;
+}
+
+List *
+raft_ddl_named_roles(Node *statement)
 {
 	switch (nodeTag(statement))
 	{
@@ -65,7 +75,7 @@ roles_of(Node *statement)
 		case T_AlterOwnerStmt:
 			return list_make1(((AlterOwnerStmt *) statement)->newowner);
 		case T_CreateSchemaStmt:
-			return list_make1(((CreateSchemaStmt *) statement)->authrole);
+			return roles_of_schema((CreateSchemaStmt *) statement);
 		case T_GrantStmt:
 			return roles_of_grant((GrantStmt *) statement);
 		case T_AlterDefaultPrivilegesStmt:
@@ -98,7 +108,7 @@ check_roles(Node *statement)
 
 	if (GetSessionUserId() == BOOTSTRAP_SUPERUSERID)
 		return;
-	foreach(cell, roles_of(statement))
+	foreach(cell, raft_ddl_named_roles(statement))
 	{
 		const RoleSpec *role = lfirst(cell);
 

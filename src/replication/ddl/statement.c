@@ -28,6 +28,7 @@
 #include "replication/ddl/fate.h"
 #include "replication/ddl/grants.h"
 #include "replication/ddl/rewrite.h"
+#include "replication/ddl/roles.h"
 #include "replication/ddl/rows.h"
 #include "replication/ddl/session.h"
 #include "replication/ddl/temporary.h"
@@ -488,6 +489,7 @@ execute_logged(Statement *statement, const RaftUtility *call)
 		raft_step_retract(statement->step);
 		return;
 	}
+	raft_roles_require(statement->step, raft_ddl_named_roles(statement->node));
 	raft_steps_cut();
 	check_objects(statement);
 	follow_tables(statement);

@@ -284,6 +284,15 @@ pass(DdlLock lock, Oid table)
 	(void) LockRelease(&tag, DDL_MODE, false);
 }
 
+void
+raft_ddl_lock_begin(void)
+{
+	if (!has_ddl)
+		pass(DDL_BEGIN, InvalidOid);
+	hold(DDL_RUNNING, InvalidOid, DDL_MODE);
+	has_ddl = true;
+}
+
 static void
 await_snapshots(Node *statement)
 {
@@ -294,10 +303,7 @@ await_snapshots(Node *statement)
 	if ((locked == NIL && !reaches_any && GetCommandLogLevel(statement) != LOGSTMT_DDL) ||
 		raft_group_find(MyDatabaseId) == NULL || is_temporary(statement, locked))
 		return;
-	if (!has_ddl)
-		pass(DDL_BEGIN, InvalidOid);
-	hold(DDL_RUNNING, InvalidOid, DDL_MODE);
-	has_ddl = true;
+	raft_ddl_lock_begin();
 	if (reaches_any)
 		pass(DDL_ROWS, InvalidOid);
 	affects_all_rows |= reaches_any;

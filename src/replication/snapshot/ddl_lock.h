@@ -17,6 +17,9 @@
 extern void raft_ddl_lock_utility(const RaftUtility *call);
 extern void raft_ddl_lock_xact_event(XactEvent event);
 
+/* The current transaction is about to change catalogs without a statement. */
+extern void raft_ddl_lock_begin(void);
+
 /*
  * From here on no DDL commits in this database, until raft_ddl_resume() or the next abort of this
  * session.  Transactions that have executed some get this much time to end.

@@ -14,6 +14,7 @@
 #include "access/table.h"
 #include "access/xact.h"
 #include "access/xlog.h"
+#include "catalog/catalog.h"
 #include "catalog/pg_type.h"
 #include "commands/matview.h"
 #include "commands/trigger.h"
@@ -27,6 +28,7 @@
 #include "replication/snapshot/progress.h"
 #include "replication/snapshot/remote.h"
 #include "replication/snapshot/replaced.h"
+#include "replication/snapshot/roles.h"
 #include "replication/snapshot/shared.h"
 #include "replication/snapshot/source.h"
 #include "replication/writeset/replicated.h"
@@ -441,6 +443,7 @@ raft_install(RaftGroup *group, const RaftGroupMember *source, RaftIndex least)
 	RaftApplied before;
 	RaftIndex	index;
 	bool		is_repair = least == 0; /* otherwise the node worker has requested it */
+	List	   *roles;
 	RaftGroupInstalled *description;
 
 	StartTransactionCommand();
@@ -459,7 +462,9 @@ raft_install(RaftGroup *group, const RaftGroupMember *source, RaftIndex least)
 	raft_injection_point("snapshot_taken");
 	if (!is_repair)
 		check_own_rows(group, &before);
+	roles = raft_replicates_database() ? raft_snapshot_copy_roles() : NIL;
 	replace_objects(state);
+	raft_roles_install_drops(roles, before.index == 0);
 
 	raft_progress_set_phase(RAFT_SNAPSHOT_INSTALLING);
 	raft_applied_store(before.index, &state->applied);

@@ -190,6 +190,13 @@ raft_remote_in_transaction(void)
 	return PQtransactionStatus(connection) != PQTRANS_IDLE;
 }
 
+const char *
+raft_remote_password(const char **user)
+{
+	*user = PQuser(connection);
+	return PQconnectionUsedPassword(connection) ? PQpass(connection) : NULL;
+}
+
 int
 raft_remote_version(void)
 {

@@ -22,6 +22,9 @@ extern void raft_remote_open(const char *name, const char *conninfo, const char 
 /* Returns the server's version, as PG_VERSION_NUM. */
 extern int	raft_remote_version(void);
 
+/* Returns the password with which we have logged in, or NULL; and the role. */
+extern const char *raft_remote_password(const char **user);
+
 /* Is the session in a transaction block, failed or not? */
 extern bool raft_remote_in_transaction(void);
 

@@ -24,6 +24,7 @@
 #include "funcapi.h"
 #include "miscadmin.h"
 #include "replication/order/applying.h"
+#include "replication/roles/roles.h"
 #include "replication/snapshot/ddl_lock.h"
 #include "replication/snapshot/shared.h"
 #include "server/catalog/applied.h"
@@ -49,6 +50,7 @@ RAFT_SQL_FUNCTION(raft_sql_suspend_ddl);
 RAFT_SQL_FUNCTION(raft_sql_resume_ddl);
 RAFT_SQL_FUNCTION(raft_sql_protect_rows);
 RAFT_SQL_FUNCTION(raft_sql_snapshot_position);
+RAFT_SQL_FUNCTION(raft_sql_snapshot_roles);
 RAFT_SQL_FUNCTION(raft_sql_sequence_value);
 RAFT_SQL_FUNCTION(raft_sql_stored_rows);
 RAFT_SQL_FUNCTION(raft_sql_define_function);
@@ -328,6 +330,19 @@ raft_sql_snapshot_position(PG_FUNCTION_ARGS)
 												 configuration.size));
 	values[POSITION_SOURCE_TERM] = Int64GetDatum((int64) known_term(group, &applied));
 	PG_RETURN_DATUM(HeapTupleGetDatum(heap_form_tuple(BlessTupleDesc(descriptor), values, nulls)));
+}
+
+/* --- raft.snapshot_roles() --- */
+
+/* The caller could read the verifiers in pg_authid, too. */
+Datum
+raft_sql_snapshot_roles(PG_FUNCTION_ARGS)
+{
+	StringInfo	data;
+
+	check_role();
+	data = raft_records_encode(raft_roles_for_snapshot(GetActiveSnapshot()));
+	PG_RETURN_BYTEA_P(cstring_to_text_with_len(data->data, data->len));
 }
 
 /* --- raft.sequence_value() --- */

@@ -121,6 +121,7 @@ raft_segment_chunks(const RaftSegment *segment)
 void
 raft_segment_store(const RaftSegment *segment, RaftIndex index)
 {
-	if (segment->type == RAFT_SEGMENT_STATEMENT)
+	/* definitions contain the names of roles */
+	if (segment->type == RAFT_SEGMENT_STATEMENT || segment->type == RAFT_SEGMENT_ROLES)
 		raft_defined_store(index);
 }

@@ -56,6 +56,21 @@ valid_steps(void)
 	return steps;
 }
 
+/* Serializes DDL until our commit, or the log could order it before what it depends on. */
+void
+raft_steps_lock(void)
+{
+	LockDatabaseObject(ExtensionRelationId, get_extension_oid(RAFT_EXTENSION, false), 0,
+					   ShareUpdateExclusiveLock);
+}
+
+void
+raft_steps_unlock(void)
+{
+	UnlockDatabaseObject(ExtensionRelationId, get_extension_oid(RAFT_EXTENSION, false), 0,
+						 ShareUpdateExclusiveLock);
+}
+
 static Step *
 add(RaftSegmentType type, const char *data, Size size)
 {
@@ -66,9 +81,7 @@ add(RaftSegmentType type, const char *data, Size size)
 	{
 		MemoryContextCallback *callback = palloc0(sizeof(MemoryContextCallback));
 
-		/* serialize DDL until our commit, or the log could order it before what it depends on */
-		LockDatabaseObject(ExtensionRelationId, get_extension_oid(RAFT_EXTENSION, false), 0,
-						   ShareUpdateExclusiveLock);
+		raft_steps_lock();
 		callback->func = forget;
 		MemoryContextRegisterResetCallback(TopTransactionContext, callback);
 	}
@@ -85,6 +98,21 @@ void
 raft_step_add(RaftSegmentType type, const char *data, Size size)
 {
 	(void) add(type, data, size);
+}
+
+void
+raft_step_prepend(int position, RaftSegmentType type, const char *data, Size size)
+{
+	Step	   *step = list_nth(valid_steps(), position);
+	MemoryContext context = MemoryContextSwitchTo(TopTransactionContext);
+	StringInfoData segments;
+
+	initStringInfo(&segments);
+	raft_segment_append(&segments, type, data, size);
+	appendBinaryStringInfo(&segments, step->segment.data, step->segment.len);
+	pfree(step->segment.data);
+	step->segment = segments;
+	MemoryContextSwitchTo(context);
 }
 
 void
@@ -121,8 +149,7 @@ raft_step_retract(int position)
 
 	/* only its cut is left: undo that, too, so that the DDL of others need not wait */
 	step->xid = ((Step *) linitial(steps))->xid = InvalidTransactionId;
-	UnlockDatabaseObject(ExtensionRelationId, get_extension_oid(RAFT_EXTENSION, false), 0,
-						 ShareUpdateExclusiveLock);
+	raft_steps_unlock();
 }
 
 bool

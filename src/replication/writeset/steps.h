@@ -17,6 +17,13 @@
 /* Adds a segment.  A subtransaction that is rolled back takes its steps with it. */
 extern void raft_step_add(RaftSegmentType type, const char *data, Size size);
 
+/* Puts a segment before those of the step at this position. */
+extern void raft_step_prepend(int position, RaftSegmentType type, const char *data, Size size);
+
+/* A transaction with steps holds this lock.  Who needs it earlier takes and releases it, too. */
+extern void raft_steps_lock(void);
+extern void raft_steps_unlock(void);
+
 /* Adds the write set since the last cut, if any.  From now on its rows count as preexisting. */
 extern void raft_steps_cut(void);
 

@@ -91,6 +91,10 @@ static const RaftColumn named_columns[] = {
 	{"added_at", INT8OID, false},
 };
 
+static const RaftColumn roles_columns[] = {
+	{"name", NAMEOID, false},
+};
+
 static const RaftColumn chunks_columns[] = {
 	{"node_id", INT4OID, false},
 	{"session", INT4OID, false},
@@ -151,6 +155,9 @@ const RaftTable raft_failures_table = {
 const RaftTable raft_named_table = {
 	"tables", RAFT_DELETE_NOBODY, lengthof(named_columns), named_columns
 };
+const RaftTable raft_roles_table = {
+	"roles", RAFT_DELETE_NOBODY, lengthof(roles_columns), roles_columns
+};
 const RaftTable raft_chunks_table = {
 	"chunks", RAFT_DELETE_NOBODY, lengthof(chunks_columns), chunks_columns
 };
@@ -172,7 +179,7 @@ static const RaftTable *const all_tables[] = {
 	&raft_node_table, &raft_applied_table, &raft_failures_table, &raft_named_table,
 	&raft_configuration_table, &raft_defined_table, &raft_installed_table,
 	&raft_chunks_table, &raft_peers_table, &raft_requests_table, &raft_resets_table,
-	&raft_skips_table,
+	&raft_roles_table, &raft_skips_table,
 };
 
 const RaftTable *

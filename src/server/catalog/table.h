@@ -53,6 +53,7 @@ extern const RaftTable raft_chunks_table;
 extern const RaftTable raft_peers_table;
 extern const RaftTable raft_requests_table;
 extern const RaftTable raft_resets_table;
+extern const RaftTable raft_roles_table;
 extern const RaftTable raft_skips_table;
 
 /* Maximum number of columns of these tables. */

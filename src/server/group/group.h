@@ -470,6 +470,22 @@ extern void raft_autostart_clear(Oid database);
 /* Does the database have a node, running or not?  Can be called during authentication. */
 extern bool raft_database_is_member(Oid database);
 
+/* Does its node replicate it?  Unlike raft_replicates_database(), this works from any database. */
+extern bool raft_database_is_replicated(Oid database);
+
+/* Notes that in the label of this database, whose node is new. */
+extern void raft_autostart_note_replicated(bool is_replicated);
+
+/*
+ * The database whose group governs the roles of this server; InvalidOid = none is replicated.  It
+ * is the one that was started first, until one is confirmed: by sending or getting roles.
+ */
+extern Oid	raft_roles_database(void);
+
+/* Is no other database confirmed?  Then this one can be. */
+extern bool raft_roles_database_is_open(void);
+extern void raft_roles_database_confirm(void);
+
 /* Is its node known to be the only member of its group? */
 extern bool raft_database_is_alone(Oid database);
 

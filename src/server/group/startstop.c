@@ -17,6 +17,7 @@
  */
 #include "raft_pg.h"
 
+#include "access/genam.h"
 #include "access/heapam.h"
 #include "access/xlog.h"
 #include "catalog/namespace.h"
@@ -31,6 +32,7 @@
 #include "server/group/shared.h"
 #include "server/group/workers.h"
 #include "storage/bufmgr.h"
+#include "storage/lmgr.h"
 #include "utils/builtins.h"
 #include "utils/lsyscache.h"
 #include "utils/memutils.h"
@@ -44,6 +46,11 @@
 
 /* This follows if the group has no other member.  DROP DATABASE cannot look into the database. */
 #define LABEL_ALONE		" alone"
+
+/* A replicated database has this and a number: the lowest governs the roles of the server. */
+#define LABEL_RANK		" rank="
+#define CONFIRMED_RANK	0
+#define NO_RANK			(-1)
 
 /* Interval for resending SIGTERM: a worker may have attached just after the first one. */
 #define STOP_RESIGNAL_MS	500
@@ -370,14 +377,30 @@ get_label(Oid database)
 	return GetSecurityLabel(&address, LABEL_PROVIDER);
 }
 
+static int
+rank_in(const char *label)
+{
+	const char *rank = label == NULL ? NULL : strstr(label, LABEL_RANK);
+
+	return rank == NULL ? NO_RANK : atoi(rank + strlen(LABEL_RANK));
+}
+
 static void
-set_label(Oid database, const char *label)
+set_ranked_label(Oid database, const char *label, int rank)
 {
 	ObjectAddress address;
 
+	if (label != NULL && rank != NO_RANK)
+		label = psprintf("%s" LABEL_RANK "%d", label, rank);
 	ObjectAddressSet(address, DatabaseRelationId, database);
 	SetSecurityLabel(&address, LABEL_PROVIDER, label);
 	CommandCounterIncrement();
+}
+
+static void
+set_label(Oid database, const char *label)
+{
+	set_ranked_label(database, label, rank_in(get_label(database)));
 }
 
 /*
@@ -517,6 +540,100 @@ raft_autostart_scan(void)
 	table_endscan(scan);
 	UnregisterSnapshot(snapshot);
 	table_close(rel, AccessShareLock);
+}
+
+/* --- which group governs the roles --- */
+
+static int
+rank_of(Oid database)
+{
+	return raft_database_is_member(database) ? rank_in(get_label(database)) : NO_RANK;
+}
+
+bool
+raft_database_is_replicated(Oid database)
+{
+	return rank_of(database) != NO_RANK;
+}
+
+/* Returns the database with the lowest rank, and the highest rank of any. */
+static Oid
+find_ranks(int *highest)
+{
+	Relation	rel = table_open(SharedSecLabelRelationId, AccessShareLock);
+	SysScanDesc scan = systable_beginscan(rel, InvalidOid, false, NULL, 0, NULL);
+	Oid			first = InvalidOid;
+	int			lowest = INT_MAX;
+	HeapTuple	tuple;
+
+	*highest = CONFIRMED_RANK;
+	while (HeapTupleIsValid(tuple = systable_getnext(scan)))
+	{
+		Form_pg_shseclabel form = (Form_pg_shseclabel) GETSTRUCT(tuple);
+		int			rank = form->classoid == DatabaseRelationId ? rank_of(form->objoid) : NO_RANK;
+
+		*highest = Max(*highest, rank);
+		if (rank != NO_RANK && (rank < lowest || (rank == lowest && form->objoid < first)))
+		{
+			lowest = rank;
+			first = form->objoid;
+		}
+	}
+	systable_endscan(scan);
+	table_close(rel, AccessShareLock);
+	return first;
+}
+
+static void
+set_own_rank(int rank)
+{
+	char	   *label = get_label(MyDatabaseId);
+	char	   *old = strstr(label, LABEL_RANK);
+
+	if (old != NULL)
+		*old = '\0';
+	set_ranked_label(MyDatabaseId, label, rank);
+}
+
+void
+raft_autostart_note_replicated(bool is_replicated)
+{
+	int			highest;
+
+	set_own_rank(NO_RANK);		/* a restored dump has that of its origin */
+	(void) find_ranks(&highest);
+	if (is_replicated)
+		set_own_rank(highest + 1);
+}
+
+Oid
+raft_roles_database(void)
+{
+	int			highest;
+
+	return find_ranks(&highest);
+}
+
+bool
+raft_roles_database_is_open(void)
+{
+	Oid			database = raft_roles_database();
+
+	return database == MyDatabaseId || rank_of(database) != CONFIRMED_RANK;
+}
+
+void
+raft_roles_database_confirm(void)
+{
+	if (rank_of(MyDatabaseId) == CONFIRMED_RANK)
+		return;
+	LockSharedObject(SharedSecLabelRelationId, InvalidOid, 0, ExclusiveLock);
+	raft_node_row_lock();
+	if (!raft_roles_database_is_open())
+		ereport(ERROR,
+				(errcode(ERRCODE_T_R_SERIALIZATION_FAILURE),
+				 errmsg("another Raft group has just begun to govern the roles of this server")));
+	set_own_rank(CONFIRMED_RANK);
 }
 
 /* --- registration, in the postmaster --- */

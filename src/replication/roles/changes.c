@@ -1,0 +1,297 @@
+/*-------------------------------------------------------------------------
+ *
+ * changes.c
+ *	  What a statement has changed in the catalogs that all databases of a server share.
+ *
+ * PostgreSQL reports neither memberships nor privileges to hooks, and a statement can reach further
+ * than it says (CASCADE, DROP OWNED).  So we read each catalog twice, with MVCC snapshots that differ
+ * only in their command: rows that just one of them sees are the statement's.
+ *
+ *-------------------------------------------------------------------------
+ */
+#include "replication/roles/changes.h"
+
+#include "access/genam.h"
+#include "access/htup_details.h"
+#include "access/table.h"
+#include "access/xact.h"
+#include "catalog/pg_auth_members.h"
+#include "catalog/pg_authid.h"
+#include "catalog/pg_database.h"
+#include "catalog/pg_db_role_setting.h"
+#include "catalog/pg_parameter_acl.h"
+#include "catalog/pg_shdescription.h"
+#include "catalog/pg_shseclabel.h"
+#include "replication/roles/describe.h"
+#include "utils/datum.h"
+#include "utils/snapmgr.h"
+#include "utils/syscache.h"
+
+/* The rows of one catalog that the statement has removed or added; an update does both. */
+typedef struct Difference
+{
+	Oid			catalog;
+	Snapshot	before;
+	Snapshot	after;
+	List	   *old;
+	List	   *new;
+} Difference;
+
+/* Both scans return rows in the order of their TIDs. */
+static void
+compare_catalog(Difference *difference, Oid catalog)
+{
+	Relation	relation = table_open(catalog, AccessShareLock);
+	SysScanDesc before = systable_beginscan(relation, InvalidOid, false, difference->before, 0,
+											NULL);
+	SysScanDesc after = systable_beginscan(relation, InvalidOid, false, difference->after, 0, NULL);
+	HeapTuple	old = systable_getnext(before);
+	HeapTuple	new = systable_getnext(after);
+
+	difference->catalog = catalog;
+	difference->old = difference->new = NIL;
+	while (old != NULL || new != NULL)
+	{
+		int			order = old == NULL ? 1 : new == NULL ? -1 :
+			ItemPointerCompare(&old->t_self, &new->t_self);
+
+		if (order < 0)
+			difference->old = lappend(difference->old, heap_copytuple(old));
+		if (order > 0)
+			difference->new = lappend(difference->new, heap_copytuple(new));
+		if (order <= 0)
+			old = systable_getnext(before);
+		if (order >= 0)
+			new = systable_getnext(after);
+	}
+	systable_endscan(after);
+	systable_endscan(before);
+	table_close(relation, AccessShareLock);
+}
+
+static List *
+changed_rows(Difference *difference, Oid catalog)
+{
+	compare_catalog(difference, catalog);
+	return list_concat_copy(difference->old, difference->new);
+}
+
+/* The other version of a row, in a catalog whose first column is the OID; NULL if there is none. */
+static HeapTuple
+counterpart(const Difference *difference, HeapTuple row)
+{
+	ListCell   *cell;
+
+	foreach(cell, list_member_ptr(difference->old, row) ? difference->new : difference->old)
+	{
+		if (*(Oid *) GETSTRUCT((HeapTuple) lfirst(cell)) == *(Oid *) GETSTRUCT(row))
+			return lfirst(cell);
+	}
+	return NULL;
+}
+
+/* Compares a column of variable length. */
+static bool
+column_differs(Oid catalog, HeapTuple a, HeapTuple b, AttrNumber column)
+{
+	Datum		of_a = raft_catalog_value(catalog, a, column);
+	Datum		of_b = b == NULL ? (Datum) 0 : raft_catalog_value(catalog, b, column);
+
+	if (of_a == (Datum) 0 || of_b == (Datum) 0)
+		return of_a != of_b;
+	return !datum_image_eq(of_a, of_b, false, -1);
+}
+
+/* What goes with a dropped role goes with it on every node. */
+static bool
+is_dropped(Oid role)
+{
+	return OidIsValid(role) && !SearchSysCacheExists1(AUTHOID, ObjectIdGetDatum(role));
+}
+
+static void
+note_object(RaftRoleChanges *changes, Oid catalog, Oid object)
+{
+	if (catalog == DatabaseRelationId)
+		changes->databases = list_append_unique_oid(changes->databases, object);
+	else if (catalog == AuthIdRelationId && !is_dropped(object))
+		changes->roles = list_append_unique_oid(changes->roles, object);
+}
+
+static char *
+name_in(HeapTuple role)
+{
+	return NameStr(((Form_pg_authid) GETSTRUCT(role))->rolname);
+}
+
+static void
+find_roles(Difference *difference, RaftRoleChanges *changes)
+{
+	ListCell   *cell;
+
+	compare_catalog(difference, AuthIdRelationId);
+	foreach(cell, difference->old)
+	{
+		char	   *name = name_in(lfirst(cell));
+		HeapTuple	new = counterpart(difference, lfirst(cell));
+
+		if (new == NULL)
+			changes->records = lappend(changes->records,
+									   raft_record_make(RAFT_RECORD_DROP, name, ""));
+		else if (strcmp(name, name_in(new)) != 0)
+			changes->records = lappend(changes->records,
+									   raft_record_make(RAFT_RECORD_RENAME, name, name_in(new)));
+	}
+	foreach(cell, difference->new)
+	{
+		HeapTuple	new = lfirst(cell);
+		Oid			role = ((Form_pg_authid) GETSTRUCT(new))->oid;
+
+		note_object(changes, AuthIdRelationId, role);
+		if (column_differs(AuthIdRelationId, new, counterpart(difference, new),
+						   Anum_pg_authid_rolpassword))
+			changes->passwords = lappend_oid(changes->passwords, role);
+	}
+}
+
+static void
+find_memberships(Difference *difference, RaftRoleChanges *changes)
+{
+	ListCell   *cell;
+
+	foreach(cell, changed_rows(difference, AuthMemRelationId))
+	{
+		Form_pg_auth_members form = (Form_pg_auth_members) GETSTRUCT((HeapTuple) lfirst(cell));
+
+		if (!is_dropped(form->roleid))
+			note_object(changes, AuthIdRelationId, form->member);
+	}
+}
+
+static void
+find_settings(Difference *difference, RaftRoleChanges *changes)
+{
+	ListCell   *cell;
+
+	foreach(cell, changed_rows(difference, DbRoleSettingRelationId))
+	{
+		Form_pg_db_role_setting form =
+			(Form_pg_db_role_setting) GETSTRUCT((HeapTuple) lfirst(cell));
+
+		if (!OidIsValid(form->setdatabase))
+			note_object(changes, AuthIdRelationId, form->setrole);
+		else if (!is_dropped(form->setrole))
+			note_object(changes, DatabaseRelationId, form->setdatabase);
+	}
+}
+
+static bool
+contains_item(const Acl *acl, const AclItem *item)
+{
+	for (int i = 0; acl != NULL && i < ACL_NUM(acl); i++)
+	{
+		if (memcmp(&ACL_DAT(acl)[i], item, sizeof(AclItem)) == 0)
+			return true;
+	}
+	return false;
+}
+
+static Acl *
+parameter_acl(HeapTuple row)
+{
+	return row == NULL ? acldefault(OBJECT_PARAMETER_ACL, BOOTSTRAP_SUPERUSERID) :
+		raft_catalog_acl(ParameterAclRelationId, row, Anum_pg_parameter_acl_paracl);
+}
+
+/* A privilege on a parameter is a part of its grantee. */
+static void
+find_parameters(Difference *difference, RaftRoleChanges *changes)
+{
+	ListCell   *cell;
+
+	foreach(cell, changed_rows(difference, ParameterAclRelationId))
+	{
+		Acl		   *acl = parameter_acl(lfirst(cell));
+		Acl		   *other = parameter_acl(counterpart(difference, lfirst(cell)));
+
+		for (int i = 0; acl != NULL && i < ACL_NUM(acl); i++)
+		{
+			if (!contains_item(other, &ACL_DAT(acl)[i]))
+				note_object(changes, AuthIdRelationId, ACL_DAT(acl)[i].ai_grantee);
+		}
+	}
+}
+
+static void
+find_remarks(Difference *difference, RaftRoleChanges *changes)
+{
+	ListCell   *cell;
+
+	foreach(cell, changed_rows(difference, SharedDescriptionRelationId))
+	{
+		Form_pg_shdescription form = (Form_pg_shdescription) GETSTRUCT((HeapTuple) lfirst(cell));
+
+		note_object(changes, form->classoid, form->objoid);
+	}
+	foreach(cell, changed_rows(difference, SharedSecLabelRelationId))
+	{
+		Form_pg_shseclabel form = (Form_pg_shseclabel) GETSTRUCT((HeapTuple) lfirst(cell));
+
+		note_object(changes, form->classoid, form->objoid);
+	}
+}
+
+/* PostgreSQL writes the row also for a GRANT that grants nothing. */
+static bool
+privileges_differ(HeapTuple old, HeapTuple new)
+{
+	Acl		   *of_old = raft_catalog_acl(DatabaseRelationId, old, Anum_pg_database_datacl);
+	Acl		   *of_new = raft_catalog_acl(DatabaseRelationId, new, Anum_pg_database_datacl);
+	Acl		   *initial = acldefault(OBJECT_DATABASE, ((Form_pg_database) GETSTRUCT(old))->datdba);
+
+	return !aclequal(of_old != NULL ? of_old : initial, of_new != NULL ? of_new : initial);
+}
+
+static void
+find_databases(Difference *difference, RaftRoleChanges *changes)
+{
+	ListCell   *cell;
+
+	compare_catalog(difference, DatabaseRelationId);
+	foreach(cell, difference->old)
+	{
+		HeapTuple	old = lfirst(cell);
+		HeapTuple	new = counterpart(difference, old);
+		Form_pg_database was = (Form_pg_database) GETSTRUCT(old);
+		Form_pg_database is = new == NULL ? NULL : (Form_pg_database) GETSTRUCT(new);
+
+		if (is != NULL && (is->datdba != was->datdba || is->datconnlimit != was->datconnlimit ||
+						   privileges_differ(old, new)))
+			note_object(changes, DatabaseRelationId, is->oid);
+	}
+}
+
+void
+raft_role_changes_find(CommandId since, RaftRoleChanges *changes)
+{
+	Difference	difference;
+
+	memset(changes, 0, sizeof(RaftRoleChanges));
+	CommandCounterIncrement();
+	if (GetCurrentCommandId(false) == since)
+		return;
+	difference.after = RegisterSnapshot(GetLatestSnapshot());
+	PushCopiedSnapshot(difference.after);
+	difference.before = GetActiveSnapshot();
+	difference.before->curcid = since;
+
+	find_roles(&difference, changes);
+	find_memberships(&difference, changes);
+	find_settings(&difference, changes);
+	find_parameters(&difference, changes);
+	find_remarks(&difference, changes);
+	find_databases(&difference, changes);
+
+	PopActiveSnapshot();
+	UnregisterSnapshot(difference.after);
+}

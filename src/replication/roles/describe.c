@@ -1,0 +1,443 @@
+/*-------------------------------------------------------------------------
+ *
+ * describe.c
+ *	  Reads roles and the properties of this database from the catalogs, as records.
+ *
+ * We use no cache, because a snapshot for another node must show the roles as they were at its
+ * position in the log.
+ *
+ *-------------------------------------------------------------------------
+ */
+#include "replication/roles/describe.h"
+
+#include "access/genam.h"
+#include "access/htup_details.h"
+#include "access/table.h"
+#include "catalog/pg_auth_members.h"
+#include "catalog/pg_authid.h"
+#include "catalog/pg_database.h"
+#include "catalog/pg_db_role_setting.h"
+#include "catalog/pg_parameter_acl.h"
+#include "catalog/pg_shdescription.h"
+#include "catalog/pg_shseclabel.h"
+#include "catalog/pg_type.h"
+#include "miscadmin.h"
+#include "utils/array.h"
+#include "utils/builtins.h"
+#include "utils/fmgroids.h"
+#include "utils/hsearch.h"
+#include "utils/rel.h"
+#include "utils/timestamp.h"
+
+/* --- catalogs --- */
+
+static List *
+scan_rows(Oid catalog, Oid index, ScanKey keys, int n_keys, Snapshot snapshot)
+{
+	Relation	relation = table_open(catalog, AccessShareLock);
+	SysScanDesc scan = systable_beginscan(relation, index, n_keys > 0, snapshot, n_keys, keys);
+	List	   *rows = NIL;
+	HeapTuple	row;
+
+	while (HeapTupleIsValid(row = systable_getnext(scan)))
+		rows = lappend(rows, heap_copytuple(row));
+	systable_endscan(scan);
+	table_close(relation, AccessShareLock);
+	return rows;
+}
+
+List *
+raft_catalog_rows(Oid catalog, Oid index, AttrNumber column, Oid value, Snapshot snapshot)
+{
+	ScanKeyData key;
+
+	ScanKeyInit(&key, column, BTEqualStrategyNumber, F_OIDEQ, ObjectIdGetDatum(value));
+	return scan_rows(catalog, index, &key, OidIsValid(index) ? 1 : 0, snapshot);
+}
+
+Datum
+raft_catalog_value(Oid catalog, HeapTuple row, AttrNumber column)
+{
+	Relation	relation = table_open(catalog, AccessShareLock);
+	bool		isnull;
+	Datum		value = heap_getattr(row, column, RelationGetDescr(relation), &isnull);
+
+	table_close(relation, AccessShareLock);
+	return isnull ? (Datum) 0 : value;
+}
+
+Acl *
+raft_catalog_acl(Oid catalog, HeapTuple row, AttrNumber column)
+{
+	Datum		value = raft_catalog_value(catalog, row, column);
+
+	return value == (Datum) 0 ? NULL : DatumGetAclPCopy(value);
+}
+
+static char *
+text_of(Oid catalog, HeapTuple row, AttrNumber column)
+{
+	Datum		value = raft_catalog_value(catalog, row, column);
+
+	return value == (Datum) 0 ? "" : TextDatumGetCString(value);
+}
+
+/* --- names --- */
+
+static HeapTuple
+find_role(Oid role, Snapshot snapshot)
+{
+	List	   *rows = raft_catalog_rows(AuthIdRelationId, AuthIdOidIndexId, Anum_pg_authid_oid,
+										 role, snapshot);
+
+	return rows == NIL ? NULL : linitial(rows);
+}
+
+/* PostgreSQL 15 can drop the grantor of a membership, which then has no name either. */
+static const char *
+name_of(Oid role, Snapshot snapshot)
+{
+	HeapTuple	row = find_role(role, snapshot);
+
+	return row == NULL ? RAFT_NO_ROLE : NameStr(((Form_pg_authid) GETSTRUCT(row))->rolname);
+}
+
+/* What any superuser grants is recorded under the bootstrap superuser, whatever its name. */
+static const char *
+grantor_of(Oid role, Snapshot snapshot)
+{
+	return role == BOOTSTRAP_SUPERUSERID ? RAFT_NO_ROLE : name_of(role, snapshot);
+}
+
+static Oid
+role_named(const char *name, Snapshot snapshot)
+{
+	ScanKeyData key;
+	List	   *rows;
+
+	ScanKeyInit(&key, Anum_pg_authid_rolname, BTEqualStrategyNumber, F_NAMEEQ,
+				CStringGetDatum(name));
+	rows = scan_rows(AuthIdRelationId, AuthIdRolnameIndexId, &key, 1, snapshot);
+	return rows == NIL ? InvalidOid : ((Form_pg_authid) GETSTRUCT((HeapTuple) linitial(rows)))->oid;
+}
+
+/* --- parts that roles and the database have --- */
+
+static void
+add_sorted(RaftRecord *whole, List *parts)
+{
+	raft_records_sort(parts);
+	whole->parts = list_concat(whole->parts, parts);
+}
+
+static RaftRecord *
+make_privilege(const char *name, const char *grantor, const AclItem *item)
+{
+	RaftRecord *part = raft_record_make(RAFT_RECORD_PRIVILEGE, name,
+										psprintf("%u %u", (unsigned) ACLITEM_GET_PRIVS(*item),
+												 (unsigned) ACLITEM_GET_GOPTIONS(*item)));
+
+	part->grantor = grantor;
+	return part;
+}
+
+/* The settings in a row of pg_db_role_setting.  They keep their order, which can matter. */
+static void
+add_settings(RaftRecord *whole, HeapTuple row, const char *role)
+{
+	Datum		array = raft_catalog_value(DbRoleSettingRelationId, row,
+										   Anum_pg_db_role_setting_setconfig);
+	Datum	   *items;
+	int			n = 0;
+
+	if (array != (Datum) 0)
+		deconstruct_array(DatumGetArrayTypeP(array), TEXTOID, -1, false, TYPALIGN_INT, &items, NULL,
+						  &n);
+	for (int i = 0; i < n; i++)
+		raft_record_add(whole, RAFT_RECORD_SETTING, role, TextDatumGetCString(items[i]));
+}
+
+static void
+add_comment(RaftRecord *whole, Oid catalog, Oid object, Snapshot snapshot)
+{
+	ListCell   *cell;
+
+	foreach(cell, raft_catalog_rows(SharedDescriptionRelationId, SharedDescriptionObjIndexId,
+									Anum_pg_shdescription_objoid, object, snapshot))
+	{
+		HeapTuple	row = lfirst(cell);
+
+		if (((Form_pg_shdescription) GETSTRUCT(row))->classoid == catalog)
+			raft_record_add(whole, RAFT_RECORD_COMMENT, "",
+							text_of(SharedDescriptionRelationId, row,
+									Anum_pg_shdescription_description));
+	}
+}
+
+/* Our own label describes this node. */
+static void
+add_labels(RaftRecord *whole, Oid catalog, Oid object, Snapshot snapshot)
+{
+	List	   *parts = NIL;
+	ListCell   *cell;
+
+	foreach(cell, raft_catalog_rows(SharedSecLabelRelationId, SharedSecLabelObjectIndexId,
+									Anum_pg_shseclabel_objoid, object, snapshot))
+	{
+		HeapTuple	row = lfirst(cell);
+		char	   *provider = text_of(SharedSecLabelRelationId, row, Anum_pg_shseclabel_provider);
+		char	   *label = text_of(SharedSecLabelRelationId, row, Anum_pg_shseclabel_label);
+
+		if (((Form_pg_shseclabel) GETSTRUCT(row))->classoid == catalog &&
+			strcmp(provider, RAFT_EXTENSION) != 0)
+			parts = lappend(parts, raft_record_make(RAFT_RECORD_LABEL, provider, label));
+	}
+	add_sorted(whole, parts);
+}
+
+/* --- roles --- */
+
+static void
+add_memberships(RaftRecord *whole, Form_pg_authid member, Snapshot snapshot)
+{
+	List	   *parts = NIL;
+	ListCell   *cell;
+
+	foreach(cell, raft_catalog_rows(AuthMemRelationId, AuthMemMemRoleIndexId,
+									Anum_pg_auth_members_member, member->oid, snapshot))
+	{
+		Form_pg_auth_members form = (Form_pg_auth_members) GETSTRUCT((HeapTuple) lfirst(cell));
+		RaftRecord *part = raft_record_make(RAFT_RECORD_MEMBERSHIP,
+											name_of(form->roleid, snapshot), "");
+
+		part->grantor = grantor_of(form->grantor, snapshot);
+		raft_record_set(part, RAFT_OPTION_ADMIN, form->admin_option);
+		raft_record_set(part, RAFT_OPTION_INHERITED, raft_membership_inherits(form, member));
+		raft_record_set(part, RAFT_OPTION_SET, raft_membership_sets(form));
+		raft_record_set(part, RAFT_OPTION_ANY_GRANTOR, !RAFT_HAS_GRANT_OPTIONS);
+		parts = lappend(parts, part);
+	}
+	add_sorted(whole, parts);
+}
+
+/* The bootstrap superuser owns all parameters, and so is in all of their lists. */
+static void
+add_parameters(RaftRecord *whole, Oid role, Snapshot snapshot)
+{
+	List	   *parts = NIL;
+	ListCell   *cell;
+
+	if (role == BOOTSTRAP_SUPERUSERID)
+		return;
+	foreach(cell, raft_catalog_rows(ParameterAclRelationId, InvalidOid, 0, InvalidOid, snapshot))
+	{
+		HeapTuple	row = lfirst(cell);
+		char	   *name = text_of(ParameterAclRelationId, row, Anum_pg_parameter_acl_parname);
+		Acl		   *acl = raft_catalog_acl(ParameterAclRelationId, row,
+										   Anum_pg_parameter_acl_paracl);
+
+		for (int i = 0; acl != NULL && i < ACL_NUM(acl); i++)
+		{
+			const AclItem *item = &ACL_DAT(acl)[i];
+
+			if (item->ai_grantee == role)
+				parts = lappend(parts,
+								make_privilege(name, grantor_of(item->ai_grantor, snapshot), item));
+		}
+	}
+	add_sorted(whole, parts);
+}
+
+static void
+add_role_settings(RaftRecord *whole, Oid role, Snapshot snapshot)
+{
+	ScanKeyData keys[2];
+	List	   *rows;
+
+	ScanKeyInit(&keys[0], Anum_pg_db_role_setting_setdatabase, BTEqualStrategyNumber, F_OIDEQ,
+				ObjectIdGetDatum(InvalidOid));
+	ScanKeyInit(&keys[1], Anum_pg_db_role_setting_setrole, BTEqualStrategyNumber, F_OIDEQ,
+				ObjectIdGetDatum(role));
+	rows = scan_rows(DbRoleSettingRelationId, DbRoleSettingDatidRolidIndexId, keys, lengthof(keys),
+					 snapshot);
+	if (rows != NIL)
+		add_settings(whole, linitial(rows), RAFT_NO_ROLE);
+}
+
+/* What a statement that is replayed as this role depends on: its attributes and memberships. */
+static RaftRecord *
+describe_stand_in(HeapTuple row, Snapshot snapshot)
+{
+	Form_pg_authid form = (Form_pg_authid) GETSTRUCT(row);
+	RaftRecord *record = raft_record_make(RAFT_RECORD_STAND_IN, NameStr(form->rolname), "");
+
+	raft_record_set(record, RAFT_OPTION_SUPERUSER, form->rolsuper);
+	raft_record_set(record, RAFT_OPTION_INHERIT, form->rolinherit);
+	raft_record_set(record, RAFT_OPTION_CREATEROLE, form->rolcreaterole);
+	raft_record_set(record, RAFT_OPTION_CREATEDB, form->rolcreatedb);
+	raft_record_set(record, RAFT_OPTION_REPLICATION, form->rolreplication);
+	raft_record_set(record, RAFT_OPTION_BYPASSRLS, form->rolbypassrls);
+	add_memberships(record, form, snapshot);
+	add_parameters(record, form->oid, snapshot);
+	return record;
+}
+
+static void
+add_login(RaftRecord *whole, HeapTuple row)
+{
+	Form_pg_authid form = (Form_pg_authid) GETSTRUCT(row);
+
+	raft_record_set(whole, RAFT_OPTION_LOGIN, form->rolcanlogin);
+	raft_record_add(whole, RAFT_RECORD_PASSWORD, "",
+					text_of(AuthIdRelationId, row, Anum_pg_authid_rolpassword));
+	if (!heap_attisnull(row, Anum_pg_authid_rolvaliduntil, NULL))
+	{
+		Datum		time = raft_catalog_value(AuthIdRelationId, row, Anum_pg_authid_rolvaliduntil);
+
+		raft_record_add(whole, RAFT_RECORD_VALID_UNTIL, "",
+						psprintf(INT64_FORMAT, DatumGetTimestampTz(time)));
+	}
+	raft_record_add(whole, RAFT_RECORD_LIMIT, "", psprintf("%d", form->rolconnlimit));
+}
+
+RaftRecord *
+raft_describe_role(Oid role, Snapshot snapshot)
+{
+	HeapTuple	row = find_role(role, snapshot);
+	RaftRecord *record;
+
+	if (!OidIsValid(role))
+	{
+		record = raft_record_make(RAFT_RECORD_ROLE, RAFT_NO_ROLE, "");
+		add_parameters(record, ACL_ID_PUBLIC, snapshot);
+		add_role_settings(record, InvalidOid, snapshot);
+		return record;
+	}
+	if (row == NULL)
+		return NULL;
+	record = describe_stand_in(row, snapshot);
+	record->kind = RAFT_RECORD_ROLE;
+	add_login(record, row);
+	add_role_settings(record, role, snapshot);
+	add_comment(record, AuthIdRelationId, role, snapshot);
+	add_labels(record, AuthIdRelationId, role, snapshot);
+	return record;
+}
+
+/* --- the database --- */
+
+/* Those of the database, and of each role in it, in the order of the roles' names. */
+static void
+add_database_settings(RaftRecord *whole, Snapshot snapshot)
+{
+	List	   *roles = NIL;
+	ListCell   *cell;
+
+	foreach(cell, raft_catalog_rows(DbRoleSettingRelationId, DbRoleSettingDatidRolidIndexId,
+									Anum_pg_db_role_setting_setdatabase, MyDatabaseId, snapshot))
+	{
+		HeapTuple	row = lfirst(cell);
+		const char *name = name_of(((Form_pg_db_role_setting) GETSTRUCT(row))->setrole, snapshot);
+
+		roles = lappend(roles, raft_record_make(RAFT_RECORD_ROLE, name, ""));
+		add_settings(llast(roles), row, name);
+	}
+	raft_records_sort(roles);
+	foreach(cell, roles)
+		whole->parts = list_concat(whole->parts, ((RaftRecord *) lfirst(cell))->parts);
+}
+
+RaftRecord *
+raft_describe_database(Snapshot snapshot)
+{
+	HeapTuple	row = linitial(raft_catalog_rows(DatabaseRelationId, DatabaseOidIndexId,
+												 Anum_pg_database_oid, MyDatabaseId, snapshot));
+	Form_pg_database form = (Form_pg_database) GETSTRUCT(row);
+	RaftRecord *record = raft_record_make(RAFT_RECORD_DATABASE, name_of(form->datdba, snapshot),
+										  "");
+	Acl		   *acl = raft_catalog_acl(DatabaseRelationId, row, Anum_pg_database_datacl);
+
+	raft_record_add(record, RAFT_RECORD_LIMIT, "", psprintf("%d", form->datconnlimit));
+	raft_record_set(record, RAFT_OPTION_NO_ACL, acl == NULL);
+	if (acl == NULL)
+		acl = acldefault(OBJECT_DATABASE, form->datdba);
+	for (int i = 0; i < ACL_NUM(acl); i++)
+	{
+		const AclItem *item = &ACL_DAT(acl)[i];
+
+		record->parts = lappend(record->parts,
+								make_privilege(name_of(item->ai_grantee, snapshot),
+											   name_of(item->ai_grantor, snapshot), item));
+	}
+	add_database_settings(record, snapshot);
+	add_comment(record, DatabaseRelationId, MyDatabaseId, snapshot);
+	add_labels(record, DatabaseRelationId, MyDatabaseId, snapshot);
+	return record;
+}
+
+/* --- stand-ins --- */
+
+/* Adds the OIDs of the roles that the record refers to. */
+static List *
+add_references(List *roles, const RaftRecord *record, Snapshot snapshot)
+{
+	bool		is_database = record->kind == RAFT_RECORD_DATABASE;
+	ListCell   *cell;
+
+	if (is_database)
+		roles = lappend_oid(roles, role_named(record->name, snapshot));
+	foreach(cell, record->parts)
+	{
+		const RaftRecord *part = lfirst(cell);
+
+		if (part->grantor[0] != '\0')
+			roles = lappend_oid(roles, role_named(part->grantor, snapshot));
+		if (part->kind == RAFT_RECORD_MEMBERSHIP ||
+			(is_database && (part->kind == RAFT_RECORD_PRIVILEGE ||
+							 part->kind == RAFT_RECORD_SETTING)))
+			roles = lappend_oid(roles, role_named(part->name, snapshot));
+	}
+	return roles;
+}
+
+/* Returns false if the role is in the set already. */
+static bool
+enter(HTAB *set, Oid role)
+{
+	bool		found;
+
+	(void) hash_search(set, &role, HASH_ENTER, &found);
+	return !found;
+}
+
+List *
+raft_describe_stand_ins(List *records, const List *roles, Snapshot snapshot)
+{
+	HASHCTL		control = {.keysize = sizeof(Oid),.entrysize = sizeof(Oid),
+	.hcxt = CurrentMemoryContext};
+	HTAB	   *described = hash_create("raft_pg roles", 16, &control,
+										HASH_ELEM | HASH_BLOBS | HASH_CONTEXT);
+	List	   *wanted = list_copy(roles);
+	ListCell   *cell;
+
+	foreach(cell, records)
+	{
+		const RaftRecord *record = lfirst(cell);
+
+		if (record->kind == RAFT_RECORD_ROLE)
+			(void) enter(described, role_named(record->name, snapshot));
+		wanted = add_references(wanted, record, snapshot);
+	}
+	for (int i = 0; i < list_length(wanted); i++)
+	{
+		Oid			role = list_nth_oid(wanted, i);
+		HeapTuple	row = enter(described, role) ? find_role(role, snapshot) : NULL;
+
+		if (row == NULL)
+			continue;
+		records = lappend(records, describe_stand_in(row, snapshot));
+		wanted = add_references(wanted, llast(records), snapshot);
+	}
+	hash_destroy(described);
+	return records;
+}

@@ -1,0 +1,542 @@
+/*-------------------------------------------------------------------------
+ *
+ * store.c
+ *	  Writes records to the catalogs.
+ *
+ * We use no statements, which would check again what the leader has checked: against this server's
+ * libraries, password policy and other roles.  What is the same already is not written.
+ *
+ *-------------------------------------------------------------------------
+ */
+#include "replication/roles/store.h"
+
+#include "access/htup_details.h"
+#include "access/table.h"
+#include "access/xact.h"
+#include "catalog/catalog.h"
+#include "catalog/dependency.h"
+#include "catalog/indexing.h"
+#include "catalog/pg_auth_members.h"
+#include "catalog/pg_authid.h"
+#include "catalog/pg_database.h"
+#include "catalog/pg_db_role_setting.h"
+#include "catalog/pg_parameter_acl.h"
+#include "catalog/pg_type.h"
+#include "commands/comment.h"
+#include "commands/seclabel.h"
+#include "miscadmin.h"
+#include "replication/roles/describe.h"
+#include "storage/lmgr.h"
+#include "utils/array.h"
+#include "utils/builtins.h"
+#include "utils/rel.h"
+#include "utils/syscache.h"
+#include "utils/timestamp.h"
+
+/* --- rows --- */
+
+#define MAX_COLUMNS		Max(Natts_pg_authid, Natts_pg_database)
+
+/* New values for a row of a catalog.  Initialize with zeroes. */
+typedef struct Values
+{
+	Datum		of[MAX_COLUMNS];
+	bool		is_null[MAX_COLUMNS];
+	bool		is_set[MAX_COLUMNS];
+} Values;
+
+static void
+set(Values *values, AttrNumber column, Datum value)
+{
+	values->of[column - 1] = value;
+	values->is_set[column - 1] = true;
+}
+
+static void
+set_null(Values *values, AttrNumber column)
+{
+	values->is_null[column - 1] = values->is_set[column - 1] = true;
+}
+
+static Oid
+set_new_oid(Values *values, Oid catalog, Oid index, AttrNumber column)
+{
+	Relation	relation = table_open(catalog, RowExclusiveLock);
+	Oid			oid = GetNewOidWithIndex(relation, index, column);
+
+	table_close(relation, NoLock);
+	set(values, column, ObjectIdGetDatum(oid));
+	return oid;
+}
+
+/* Updates the old row, or inserts one if that is NULL. */
+static void
+write_row(Oid catalog, HeapTuple old, Values *values)
+{
+	Relation	relation = table_open(catalog, RowExclusiveLock);
+	TupleDesc	descriptor = RelationGetDescr(relation);
+
+	if (old == NULL)
+		CatalogTupleInsert(relation, heap_form_tuple(descriptor, values->of, values->is_null));
+	else
+		CatalogTupleUpdate(relation, &old->t_self,
+						   heap_modify_tuple(old, descriptor, values->of, values->is_null,
+											 values->is_set));
+	table_close(relation, NoLock);
+	CommandCounterIncrement();
+}
+
+static void
+delete_row(Oid catalog, HeapTuple row)
+{
+	Relation	relation = table_open(catalog, RowExclusiveLock);
+
+	CatalogTupleDelete(relation, &row->t_self);
+	table_close(relation, NoLock);
+	CommandCounterIncrement();
+}
+
+/* --- parts that roles and the database have --- */
+
+static Oid
+grantor_of(const RaftRecord *part)
+{
+	Oid			grantor = get_role_oid(part->grantor, true);
+
+	return OidIsValid(grantor) ? grantor : BOOTSTRAP_SUPERUSERID;
+}
+
+/* Unlike GRANT, this keeps the order of the items, and revokes nothing that depends on others. */
+static Acl *
+append_item(const Acl *acl, const AclItem *item)
+{
+	Size		size = VARSIZE(acl) + sizeof(AclItem);
+	Acl		   *result = palloc(size);
+
+	memcpy(result, acl, VARSIZE(acl));
+	SET_VARSIZE(result, size);
+	ACL_DAT(result)[ACL_NUM(result)++] = *item;
+	return result;
+}
+
+static Acl *
+append_privilege(const Acl *acl, Oid grantee, const RaftRecord *part)
+{
+	AclItem		item = {.ai_grantee = grantee,.ai_grantor = grantor_of(part)};
+	char	   *rest;
+	AclMode		privileges = (AclMode) strtoul(part->value, &rest, 10);
+	AclMode		options = (AclMode) strtoul(rest, NULL, 10);
+
+	ACLITEM_SET_PRIVS_GOPTIONS(item, privileges, options);
+	return append_item(acl, &item);
+}
+
+/* Replaces what keeps the object's owner and the roles in its privileges from being dropped. */
+static void
+record_dependencies(Oid catalog, Oid object, Oid owner, const Acl *acl)
+{
+	Oid		   *roles;
+	int			n_roles = aclmembers(acl, &roles);
+
+	deleteSharedDependencyRecordsFor(catalog, object, 0);
+	recordDependencyOnOwner(catalog, object, owner);
+	updateAclDependencies(catalog, object, 0, owner, 0, NULL, n_roles, roles);
+	CommandCounterIncrement();
+}
+
+static void
+insert_settings(Oid database, Oid role, ArrayBuildState *settings)
+{
+	Values		values = {0};
+
+	set(&values, Anum_pg_db_role_setting_setdatabase, ObjectIdGetDatum(database));
+	set(&values, Anum_pg_db_role_setting_setrole, ObjectIdGetDatum(role));
+	set(&values, Anum_pg_db_role_setting_setconfig,
+		makeArrayResult(settings, CurrentMemoryContext));
+	write_row(DbRoleSettingRelationId, NULL, &values);
+}
+
+/* Replaces all settings in a database, or those of a role in no database. */
+static void
+store_settings(Oid database, Oid role, const List *parts)
+{
+	ArrayBuildState *settings = NULL;
+	ListCell   *cell;
+
+	foreach(cell, raft_catalog_rows(DbRoleSettingRelationId, DbRoleSettingDatidRolidIndexId,
+									Anum_pg_db_role_setting_setdatabase, database, NULL))
+	{
+		HeapTuple	row = lfirst(cell);
+
+		if (OidIsValid(database) || ((Form_pg_db_role_setting) GETSTRUCT(row))->setrole == role)
+			delete_row(DbRoleSettingRelationId, row);
+	}
+	foreach(cell, parts)
+	{
+		const RaftRecord *part = lfirst(cell);
+		const RaftRecord *next = lnext(parts, cell) ? lfirst(lnext(parts, cell)) : NULL;
+		Oid			named = get_role_oid(part->name, true);
+
+		settings = accumArrayResult(settings, CStringGetTextDatum(part->value), false, TEXTOID,
+									CurrentMemoryContext);
+		if (next != NULL && strcmp(next->name, part->name) == 0)
+			continue;
+		if (part->name[0] == '\0' || OidIsValid(named))
+			insert_settings(database, OidIsValid(named) ? named : role, settings);
+		settings = NULL;
+	}
+}
+
+static void
+set_labels(Oid catalog, Oid object, const RaftRecord *record, bool removes)
+{
+	ObjectAddress address;
+	ListCell   *cell;
+
+	ObjectAddressSet(address, catalog, object);
+	foreach(cell, raft_record_parts(record, RAFT_RECORD_LABEL))
+	{
+		const RaftRecord *part = lfirst(cell);
+
+		SetSecurityLabel(&address, part->name, removes ? NULL : part->value);
+	}
+	CommandCounterIncrement();
+}
+
+static void
+store_remarks(Oid catalog, Oid object, const RaftRecord *old, const RaftRecord *record)
+{
+	if (raft_record_differs(old, record, RAFT_RECORD_COMMENT))
+	{
+		CreateSharedComments(object, catalog, raft_record_value(record, RAFT_RECORD_COMMENT, NULL));
+		CommandCounterIncrement();
+	}
+	if (raft_record_differs(old, record, RAFT_RECORD_LABEL))
+	{
+		set_labels(catalog, object, old, true);
+		set_labels(catalog, object, record, false);
+	}
+}
+
+static Datum
+limit_of(const RaftRecord *record)
+{
+	return Int32GetDatum(pg_strtoint32(raft_record_value(record, RAFT_RECORD_LIMIT, "-1")));
+}
+
+/* --- memberships --- */
+
+static void
+delete_memberships(Oid index, AttrNumber column, Oid role)
+{
+	ListCell   *cell;
+
+	foreach(cell, raft_catalog_rows(AuthMemRelationId, index, column, role, NULL))
+	{
+#if RAFT_HAS_GRANT_OPTIONS
+		Form_pg_auth_members form = (Form_pg_auth_members) GETSTRUCT((HeapTuple) lfirst(cell));
+
+		deleteSharedDependencyRecordsFor(AuthMemRelationId, form->oid, 0);
+#endif
+		delete_row(AuthMemRelationId, lfirst(cell));
+	}
+}
+
+#if RAFT_HAS_GRANT_OPTIONS
+
+/* A grantor must have the ADMIN option, or be the bootstrap superuser. */
+static void
+insert_membership(Oid role, Oid member, const RaftRecord *part, Values *values)
+{
+	Oid			oid = set_new_oid(values, AuthMemRelationId, AuthMemOidIndexId,
+								  Anum_pg_auth_members_oid);
+	Oid		   *grantor = palloc(sizeof(Oid));
+
+	*grantor = raft_record_has(part, RAFT_OPTION_ANY_GRANTOR) ? BOOTSTRAP_SUPERUSERID :
+		grantor_of(part);
+	set(values, Anum_pg_auth_members_grantor, ObjectIdGetDatum(*grantor));
+	set(values, Anum_pg_auth_members_inherit_option,
+		BoolGetDatum(raft_record_has(part, RAFT_OPTION_INHERITED)));
+	set(values, Anum_pg_auth_members_set_option,
+		BoolGetDatum(raft_record_has(part, RAFT_OPTION_SET)));
+	updateAclDependencies(AuthMemRelationId, oid, 0, InvalidOid, 0, NULL, 1, grantor);
+	write_row(AuthMemRelationId, NULL, values);
+}
+
+#else
+
+/* There is one row whatever the grantors, and it always gives the role's privileges. */
+static void
+insert_membership(Oid role, Oid member, const RaftRecord *part, Values *values)
+{
+	HeapTuple	old = SearchSysCacheCopy2(AUTHMEMROLEMEM, ObjectIdGetDatum(role),
+										  ObjectIdGetDatum(member));
+
+	set(values, Anum_pg_auth_members_grantor, ObjectIdGetDatum(grantor_of(part)));
+	if ((old == NULL || raft_record_has(part, RAFT_OPTION_ADMIN)) &&
+		(raft_record_has(part, RAFT_OPTION_INHERITED) || raft_record_has(part, RAFT_OPTION_SET)))
+		write_row(AuthMemRelationId, old, values);
+}
+
+#endif
+
+static void
+store_memberships(Oid member, const List *parts)
+{
+	ListCell   *cell;
+
+	delete_memberships(AuthMemMemRoleIndexId, Anum_pg_auth_members_member, member);
+	foreach(cell, parts)
+	{
+		const RaftRecord *part = lfirst(cell);
+		Oid			role = get_role_oid(part->name, true);
+		Values		values = {0};
+
+		if (!OidIsValid(role))	/* predefined in another version */
+			continue;
+		set(&values, Anum_pg_auth_members_roleid, ObjectIdGetDatum(role));
+		set(&values, Anum_pg_auth_members_member, ObjectIdGetDatum(member));
+		set(&values, Anum_pg_auth_members_admin_option,
+			BoolGetDatum(raft_record_has(part, RAFT_OPTION_ADMIN)));
+		insert_membership(role, member, part, &values);
+	}
+}
+
+/* --- privileges on parameters --- */
+
+/* Gives the grantee what the parts say about this parameter, and nothing else. */
+static void
+store_parameter(const char *name, Oid grantee, const List *parts)
+{
+	HeapTuple	row = SearchSysCacheCopy1(PARAMETERACLNAME, CStringGetTextDatum(name));
+	Acl		   *initial = acldefault(OBJECT_PARAMETER_ACL, BOOTSTRAP_SUPERUSERID);
+	Acl		   *old = row == NULL ? NULL :
+		raft_catalog_acl(ParameterAclRelationId, row, Anum_pg_parameter_acl_paracl);
+	Acl		   *acl = make_empty_acl();
+	Values		values = {0};
+	Oid			oid;
+	ListCell   *cell;
+
+	old = old != NULL ? old : initial;
+	for (int i = 0; i < ACL_NUM(old); i++)
+	{
+		if (ACL_DAT(old)[i].ai_grantee != grantee)
+			acl = append_item(acl, &ACL_DAT(old)[i]);
+	}
+	foreach(cell, parts)
+	{
+		if (strcmp(((const RaftRecord *) lfirst(cell))->name, name) == 0)
+			acl = append_privilege(acl, grantee, lfirst(cell));
+	}
+	if (aclequal(acl, old))
+		return;
+
+	oid = row != NULL ? ((Form_pg_parameter_acl) GETSTRUCT(row))->oid :
+		set_new_oid(&values, ParameterAclRelationId, ParameterAclOidIndexId,
+					Anum_pg_parameter_acl_oid);
+	set(&values, Anum_pg_parameter_acl_parname, CStringGetTextDatum(name));
+	set(&values, Anum_pg_parameter_acl_paracl, PointerGetDatum(acl));
+	if (aclequal(acl, initial))
+		delete_row(ParameterAclRelationId, row);
+	else
+		write_row(ParameterAclRelationId, row, &values);
+	record_dependencies(ParameterAclRelationId, oid, BOOTSTRAP_SUPERUSERID, acl);
+}
+
+static void
+store_parameters(Oid grantee, const RaftRecord *old, const RaftRecord *record)
+{
+	List	   *parts = raft_record_parts(record, RAFT_RECORD_PRIVILEGE);
+	ListCell   *cell;
+
+	foreach(cell, list_concat(raft_record_parts(old, RAFT_RECORD_PRIVILEGE), parts))
+		store_parameter(((const RaftRecord *) lfirst(cell))->name, grantee, parts);
+}
+
+/* --- roles --- */
+
+static HeapTuple
+role_row(Oid role)
+{
+	HeapTuple	row = SearchSysCacheCopy1(AUTHOID, ObjectIdGetDatum(role));
+
+	if (!HeapTupleIsValid(row))
+		elog(ERROR, "cache lookup failed for role %u", role);
+	return row;
+}
+
+static void
+set_attributes(Values *values, const RaftRecord *record)
+{
+	static const struct
+	{
+		AttrNumber	column;
+		RaftRecordOption option;
+	}			attributes[] = {
+		{Anum_pg_authid_rolsuper, RAFT_OPTION_SUPERUSER},
+		{Anum_pg_authid_rolinherit, RAFT_OPTION_INHERIT},
+		{Anum_pg_authid_rolcreaterole, RAFT_OPTION_CREATEROLE},
+		{Anum_pg_authid_rolcreatedb, RAFT_OPTION_CREATEDB},
+		{Anum_pg_authid_rolcanlogin, RAFT_OPTION_LOGIN},
+		{Anum_pg_authid_rolreplication, RAFT_OPTION_REPLICATION},
+		{Anum_pg_authid_rolbypassrls, RAFT_OPTION_BYPASSRLS},
+	};
+	const char *password = raft_record_value(record, RAFT_RECORD_PASSWORD, "");
+	const char *until = raft_record_value(record, RAFT_RECORD_VALID_UNTIL, NULL);
+
+	for (int i = 0; i < (int) lengthof(attributes); i++)
+		set(values, attributes[i].column,
+			BoolGetDatum(raft_record_has(record, attributes[i].option)));
+	set(values, Anum_pg_authid_rolconnlimit, limit_of(record));
+	if (password[0] == '\0')
+		set_null(values, Anum_pg_authid_rolpassword);
+	else
+		set(values, Anum_pg_authid_rolpassword, CStringGetTextDatum(password));
+	if (until == NULL)
+		set_null(values, Anum_pg_authid_rolvaliduntil);
+	else
+		set(values, Anum_pg_authid_rolvaliduntil, TimestampTzGetDatum(strtoi64(until, NULL, 10)));
+}
+
+static bool
+attributes_differ(const RaftRecord *a, const RaftRecord *b)
+{
+	return strcmp(a->options, b->options) != 0 || raft_record_differs(a, b, RAFT_RECORD_PASSWORD) ||
+		raft_record_differs(a, b, RAFT_RECORD_VALID_UNTIL) ||
+		raft_record_differs(a, b, RAFT_RECORD_LIMIT);
+}
+
+Oid
+raft_store_role(Oid role, const RaftRecord *record)
+{
+	Values		values = {0};
+
+	set_attributes(&values, record);
+	if (!OidIsValid(role))
+	{
+		role = set_new_oid(&values, AuthIdRelationId, AuthIdOidIndexId, Anum_pg_authid_oid);
+		set(&values, Anum_pg_authid_rolname,
+			DirectFunctionCall1(namein, CStringGetDatum(record->name)));
+		write_row(AuthIdRelationId, NULL, &values);
+	}
+	else if (attributes_differ(raft_describe_role(role, NULL), record))
+		write_row(AuthIdRelationId, role_row(role), &values);
+	return role;
+}
+
+void
+raft_store_role_parts(Oid role, const RaftRecord *record)
+{
+	const RaftRecord *old = raft_describe_role(role, NULL);
+
+	if (raft_record_differs(old, record, RAFT_RECORD_MEMBERSHIP))
+		store_memberships(role, raft_record_parts(record, RAFT_RECORD_MEMBERSHIP));
+	if (raft_record_differs(old, record, RAFT_RECORD_PRIVILEGE) && role != BOOTSTRAP_SUPERUSERID)
+		store_parameters(role, old, record);
+	if (raft_record_differs(old, record, RAFT_RECORD_SETTING))
+		store_settings(InvalidOid, role, raft_record_parts(record, RAFT_RECORD_SETTING));
+	store_remarks(AuthIdRelationId, role, old, record);
+}
+
+void
+raft_store_role_name(Oid role, const char *name)
+{
+	Values		values = {0};
+
+	set(&values, Anum_pg_authid_rolname, DirectFunctionCall1(namein, CStringGetDatum(name)));
+	write_row(AuthIdRelationId, role_row(role), &values);
+}
+
+void
+raft_store_disable_role(Oid role)
+{
+	const RaftRecord *nothing = raft_record_make(RAFT_RECORD_ROLE, "", "");
+
+	LockSharedObject(AuthIdRelationId, role, 0, AccessExclusiveLock);
+	(void) raft_store_role(role, nothing);
+	raft_store_role_parts(role, nothing);
+	delete_memberships(AuthMemRoleMemIndexId, Anum_pg_auth_members_roleid, role);
+	DropSetting(InvalidOid, role);
+	CommandCounterIncrement();
+}
+
+bool
+raft_store_drop_role(Oid role)
+{
+	char	   *detail;
+	char	   *log_detail;
+
+	if (checkSharedDependencies(AuthIdRelationId, role, &detail, &log_detail))
+		return false;
+	delete_row(AuthIdRelationId, role_row(role));
+	return true;
+}
+
+/* --- the database --- */
+
+static Acl *
+database_acl(const RaftRecord *record)
+{
+	Acl		   *acl = make_empty_acl();
+	ListCell   *cell;
+
+	foreach(cell, raft_record_parts(record, RAFT_RECORD_PRIVILEGE))
+	{
+		const RaftRecord *part = lfirst(cell);
+		Oid			grantee = get_role_oid(part->name, true);
+
+		if (part->name[0] == '\0' || OidIsValid(grantee))
+			acl = append_privilege(acl, grantee, part);
+	}
+	return acl;
+}
+
+/* VACUUM updates this row in place, unless it is locked. */
+static void
+update_database(Values *values)
+{
+	HeapTuple	row = linitial(raft_catalog_rows(DatabaseRelationId, DatabaseOidIndexId,
+												 Anum_pg_database_oid, MyDatabaseId, NULL));
+	Relation	relation = table_open(DatabaseRelationId, RowExclusiveLock);
+	ItemPointerData locked = row->t_self;
+
+	LockTuple(relation, &locked, ExclusiveLock);
+	row = linitial(raft_catalog_rows(DatabaseRelationId, DatabaseOidIndexId, Anum_pg_database_oid,
+									 MyDatabaseId, NULL));
+	if (!ItemPointerEquals(&row->t_self, &locked))
+		elog(ERROR, "tuple concurrently updated");
+	write_row(DatabaseRelationId, row, values);
+	UnlockTuple(relation, &locked, ExclusiveLock);
+	table_close(relation, NoLock);
+}
+
+static void
+store_database_row(const RaftRecord *record)
+{
+	Oid			owner = get_role_oid(record->name, false);
+	Acl		   *acl = database_acl(record);
+	Values		values = {0};
+
+	set(&values, Anum_pg_database_datdba, ObjectIdGetDatum(owner));
+	set(&values, Anum_pg_database_datconnlimit, limit_of(record));
+	if (raft_record_has(record, RAFT_OPTION_NO_ACL))
+		set_null(&values, Anum_pg_database_datacl);
+	else
+		set(&values, Anum_pg_database_datacl, PointerGetDatum(acl));
+	update_database(&values);
+	record_dependencies(DatabaseRelationId, MyDatabaseId, owner, acl);
+}
+
+void
+raft_store_database(const RaftRecord *record)
+{
+	const RaftRecord *old = raft_describe_database(NULL);
+
+	if (strcmp(old->name, record->name) != 0 || strcmp(old->options, record->options) != 0 ||
+		raft_record_differs(old, record, RAFT_RECORD_LIMIT) ||
+		raft_record_differs(old, record, RAFT_RECORD_PRIVILEGE))
+		store_database_row(record);
+	if (raft_record_differs(old, record, RAFT_RECORD_SETTING))
+		store_settings(MyDatabaseId, InvalidOid, raft_record_parts(record, RAFT_RECORD_SETTING));
+	store_remarks(DatabaseRelationId, MyDatabaseId, old, record);
+}

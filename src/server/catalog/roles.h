@@ -1,0 +1,27 @@
+/*-------------------------------------------------------------------------
+ *
+ * roles.h
+ *	  The table raft.roles: the roles of this server that belong to the group.
+ *
+ *-------------------------------------------------------------------------
+ */
+#ifndef RAFT_CATALOG_ROLES_H
+#define RAFT_CATALOG_ROLES_H
+
+#include "raft_pg.h"
+
+#include "nodes/pg_list.h"
+#include "utils/snapshot.h"
+
+/* These ignore the empty name and predefined roles, which all servers have. */
+extern void raft_role_list(const char *name);
+extern void raft_role_unlist(const char *name);
+
+/* These see what an MVCC snapshot shows, or the newest state if that is NULL. */
+extern bool raft_role_is_listed(const char *name, Snapshot snapshot);
+extern bool raft_listed_roles_exist(Snapshot snapshot);
+
+/* Their names. */
+extern List *raft_listed_roles(void);
+
+#endif							/* RAFT_CATALOG_ROLES_H */

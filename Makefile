@@ -150,6 +150,7 @@ OBJS = \
 	src/replication/snapshot/dump.o \
 	src/replication/snapshot/grants.o \
 	src/replication/snapshot/install.o \
+	src/replication/snapshot/large_objects.o \
 	src/replication/snapshot/missing.o \
 	src/replication/snapshot/position.o \
 	src/replication/snapshot/progress.o \
@@ -165,13 +166,16 @@ OBJS = \
 	src/replication/writeset/decode.o \
 	src/replication/writeset/encode.o \
 	src/replication/writeset/identity.o \
+	src/replication/writeset/large_objects.o \
 	src/replication/writeset/layout.o \
 	src/replication/writeset/replicated.o \
 	src/replication/writeset/search.o \
 	src/replication/writeset/segments.o \
 	src/replication/writeset/sequences.o \
 	src/replication/writeset/steps.o \
+	src/replication/writeset/unseen.o \
 	src/replication/writeset/values.o \
+	src/replication/writeset/versions.o \
 	src/server/catalog/applied.o \
 	src/server/catalog/chunks.o \
 	src/server/catalog/configuration.o \
@@ -179,6 +183,7 @@ OBJS = \
 	src/server/catalog/failures.o \
 	src/server/catalog/guard.o \
 	src/server/catalog/installed.o \
+	src/server/catalog/large_objects.o \
 	src/server/catalog/named.o \
 	src/server/catalog/node.o \
 	src/server/catalog/old_rows.o \

@@ -28,6 +28,7 @@
 #include "replication/apply/scope.h"
 #include "replication/commit/analyzed.h"
 #include "replication/commit/commit.h"
+#include "replication/commit/fence.h"
 #include "replication/commit/local.h"
 #include "replication/commit/request.h"
 #include "replication/commit/taken.h"
@@ -36,7 +37,9 @@
 #include "replication/ddl/triggers.h"
 #include "replication/snapshot/ddl_lock.h"
 #include "replication/snapshot/definitions.h"
+#include "replication/writeset/large_objects.h"
 #include "replication/writeset/sequences.h"
+#include "replication/writeset/unseen.h"
 #include "server/catalog/guard.h"
 #include "server/catalog/old_rows.h"
 #include "server/group/shared.h"
@@ -48,6 +51,7 @@
 #include "session/statement.h"
 #include "storage/ipc.h"
 #include "util/privileges.h"
+#include "utils/fmgroids.h"
 #include "utils/lsyscache.h"
 #include "utils/varlena.h"
 
@@ -86,6 +90,7 @@ xact_event(XactEvent event, void *arg)
 	raft_old_rows_xact_event(event);
 	raft_startstop_xact_event(event);
 	raft_statement_xact_event(event);
+	raft_unseen_xact_event(event);	/* completes the write set, or fails */
 	raft_read_only_xact_event(event);	/* fails if the leader has changed */
 	raft_ddl_lock_xact_event(event);	/* waits for snapshots */
 	raft_commit_xact_event(event);
@@ -130,6 +135,7 @@ note_statement(const RaftUtility *call)
 		if (raft_is_applier && call->context != PROCESS_UTILITY_SUBCOMMAND && !raft_is_inert())
 			raft_scope_check_statement(statement);
 		raft_local_note_statement(statement);
+		raft_large_objects_note_statement(statement);
 	}
 	/* every drop of the log checks this, but only after it has locked all replicated tables */
 	if (raft_is_drop_of_extension(statement))
@@ -150,6 +156,7 @@ static const RaftUtilityStep utility_steps[] = {
 	raft_statement_utility,		/* counts the depth, and sees the errors of all below */
 	raft_passwords_utility,		/* keeps passwords out of the log when one below refuses */
 	raft_read_only_utility,		/* waits at the write fence before any lock is taken */
+	raft_unseen_utility,		/* accepts what all below write to the catalogs */
 	raft_ddl_lock_utility,		/* waits for snapshots before any table is locked */
 	raft_ddl_utility,			/* adds DDL to the write set, or skips the statement */
 	raft_roles_utility,			/* sends what it has done to roles, after the text of DDL */
@@ -181,6 +188,7 @@ start_query(QueryDesc *query, int eflags)
 {
 	raft_read_only_before_query(query, eflags);
 	raft_taken_note_query();
+	raft_unseen_note(raft_is_write(query->plannedstmt));
 	previous.executor_start(query, eflags);
 }
 
@@ -212,9 +220,8 @@ executor_end(QueryDesc *query)
 
 /* --- writes --- */
 
-/* A session, or the applier, is about to write this table.  A refused write is not noted. */
 static void
-check_write(Oid relation)
+check_not_inert(Oid relation)
 {
 	if (raft_is_inert())
 		ereport(ERROR,
@@ -222,14 +229,22 @@ check_write(Oid relation)
 				 errmsg("cannot write table \"%s\" from a function that raft_pg evaluates",
 						get_rel_name(relation)),
 				 errdetail("Only this node would have the change.")));
+}
+
+/* A session, or the applier, is about to write this table.  A refused write is not noted. */
+static void
+check_write(Oid relation)
+{
+	check_not_inert(relation);
 	if (raft_is_applier)
 		raft_scope_check_write(relation);
 	else
 	{
 		raft_read_only_check_write(relation);
 		raft_scope_check_session(relation);
+		raft_unseen_check_write(relation);
 		raft_taken_note_write(relation);
-		raft_local_note_write(relation);
+		raft_local_note_write();
 	}
 }
 
@@ -270,6 +285,16 @@ check_perms(RAFT_CHECK_PERMS_PARAMS)
 
 /* --- access to objects --- */
 
+/* A call by the fast-path protocol reaches no other hook. */
+static void
+check_large_object(void)
+{
+	if (raft_is_applier && !raft_is_inert())
+		raft_scope_check_large_object();
+	raft_read_only_before_large_object(true);
+	check_not_inert(LargeObjectRelationId);
+}
+
 /* PostgreSQL also creates, alters and drops objects as a part of something else. */
 static bool
 is_internal(ObjectAccessType access, const void *arg)
@@ -300,8 +325,11 @@ check_access(ObjectAccessType access, Oid class_id, Oid object_id, int sub_id, v
 		check_write(object_id);
 	if (!raft_is_applier && access == OAT_FUNCTION_EXECUTE)
 		raft_local_note_call(object_id);
-	if (raft_is_applier && access == OAT_POST_CREATE && class_id == LargeObjectRelationId)
-		raft_scope_check_large_object();
+	if (access == OAT_FUNCTION_EXECUTE && object_id == F_LO_OPEN)
+		raft_read_only_before_large_object(false);
+	if (access == OAT_FUNCTION_EXECUTE ? raft_writes_large_objects(object_id) :
+		access == OAT_POST_CREATE && class_id == LargeObjectRelationId)
+		check_large_object();
 	raft_guard_object_access(access, class_id, object_id, sub_id, arg);
 }
 
@@ -319,6 +347,7 @@ object_access(ObjectAccessType access, Oid class_id, Oid object_id, int sub_id, 
 	}
 	if (IsTransactionState() && OidIsValid(MyDatabaseId) && !raft_extension_is_being_dropped())
 	{
+		raft_unseen_object_access(access, class_id, object_id);
 		raft_triggers_object_access(access, class_id, object_id, is_internal(access, arg));
 		raft_ddl_note_object(access, class_id, object_id, sub_id, is_internal(access, arg));
 	}

@@ -45,6 +45,7 @@
 #include "access/xact.h"
 #include "catalog/pg_class.h"
 #include "catalog/pg_database.h"
+#include "catalog/pg_largeobject.h"
 #include "commands/extension.h"
 #include "executor/executor.h"
 #include "libpq/libpq-be.h"
@@ -251,12 +252,20 @@ reconsider(void)
 		compared = InvalidLocalTransactionId;
 }
 
+/* Background workers of other extensions have no mode to set, but write like clients. */
+static bool
+waits_at_fence(void)
+{
+	return is_client || (IsBackgroundWorker && !raft_is_worker);
+}
+
 void
 raft_read_only_before_query(QueryDesc *query, int flags)
 {
 	bool		is_outdated = false;
 
-	if (is_client && (flags & EXEC_FLAG_EXPLAIN_ONLY) == 0 && raft_is_write(query->plannedstmt))
+	if (waits_at_fence() && (flags & EXEC_FLAG_EXPLAIN_ONLY) == 0 &&
+		raft_is_write(query->plannedstmt))
 	{
 		is_outdated = raft_fence_await_query(query->plannedstmt, query->snapshot);
 		reconsider();
@@ -281,7 +290,7 @@ raft_read_only_utility(const RaftUtility *call)
 	bool		is_noted = is_client && !IsA(statement, TransactionStmt);
 	bool		pushed;
 
-	if (is_client && raft_fence_await_statement(statement, call->context))
+	if (waits_at_fence() && raft_fence_await_statement(statement, call->context))
 		reconsider();
 	if (is_noted)
 		raft_fence_note();
@@ -364,7 +373,7 @@ is_of_group(Oid relation)
 	if (!OidIsValid(get_extension_oid(RAFT_EXTENSION, true)) || !is_member)
 		return is_listed() && get_rel_persistence(relation) != RELPERSISTENCE_TEMP;
 	if (raft_replicates_database())
-		return raft_is_replicated(relation) ||
+		return raft_is_replicated(relation) || relation == LargeObjectRelationId ||
 			get_rel_persistence(relation) == RELPERSISTENCE_UNLOGGED;
 	return raft_scope_contains(relation);
 }
@@ -387,6 +396,24 @@ raft_read_only_check_write(Oid relation)
 	}
 	else if (is_of_group(relation))
 		refuse_write(relation);
+}
+
+void
+raft_read_only_before_large_object(bool is_write)
+{
+	RaftGroup  *group = raft_group_find_unlocked(MyDatabaseId);
+
+	if (is_write && waits_at_fence() && group != NULL && !raft_local_writes &&
+		raft_replicates_database())
+	{
+		raft_fence_await(group);
+		reconsider();
+	}
+	if (is_client)
+		raft_fence_note();
+	(void) compare_with_role(false);
+	if (is_write)
+		raft_read_only_check_write(LargeObjectRelationId);
 }
 
 /* What a leader's session has written must not be committed after another node has taken over. */

@@ -30,4 +30,7 @@ extern void raft_prevent_if_read_only(const char *function);
 /* Before a session writes a table: ERROR 25006 if it is replicated, and another node leads. */
 extern void raft_read_only_check_write(Oid relation);
 
+/* A function is about to open or to write a large object, perhaps outside any statement. */
+extern void raft_read_only_before_large_object(bool is_write);
+
 #endif							/* RAFT_READ_ONLY_H */

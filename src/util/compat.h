@@ -429,6 +429,28 @@ raft_new_bounds(const AlterTableCmd *command)
 	return bounds;
 }
 
+/* The relation to which a backend's pending statistics belong. */
+#if PG_VERSION_NUM >= 160000
+#define raft_counted_relation(status)	((status)->id)
+#else
+#define raft_counted_relation(status)	((status)->t_id)
+#endif
+
+/* Since 18 functions can set the statistics in pg_class. */
+#if PG_VERSION_NUM >= 180000
+#define raft_sets_statistics(function) \
+	((function) == F_PG_RESTORE_RELATION_STATS || (function) == F_PG_CLEAR_RELATION_STATS)
+#else
+#define raft_sets_statistics(function)	false
+#endif
+
+/* The server's counters of OIDs and transaction ids. */
+#if PG_VERSION_NUM >= 170000
+#define raft_counters	TransamVariables
+#else
+#define raft_counters	ShmemVariableCache
+#endif
+
 /* 17 removed old_snapshot_threshold, and its error code with it. */
 #ifndef ERRCODE_SNAPSHOT_TOO_OLD
 #define ERRCODE_SNAPSHOT_TOO_OLD	MAKE_SQLSTATE('7', '2', '0', '0', '0')

@@ -260,8 +260,8 @@ raft_scope_check_large_object(void)
 {
 	ereport(ERROR,
 			(errcode(ERRCODE_FEATURE_NOT_SUPPORTED),
-			 errmsg("a command cannot create a large object"),
-			 errdetail("Large objects are not part of the replicated state."),
+			 errmsg("a command cannot write a large object"),
+			 errdetail("Only replicated transactions can do that."),
 			 errhint("Use a column of type bytea.")));
 }
 

@@ -20,6 +20,7 @@
 #include "replication/ddl/unlogged.h"
 #include "replication/roles/roles.h"
 #include "replication/snapshot/ddl_lock.h"
+#include "replication/writeset/large_objects.h"
 #include "replication/writeset/segments.h"
 #include "replication/writeset/sequences.h"
 #include "replication/writeset/writeset.h"
@@ -85,6 +86,9 @@ execute_segments(RaftTargets *targets, const char *data, Size size, RaftIndex in
 				break;
 			case RAFT_SEGMENT_WRITESET:
 				raft_writeset_apply(targets, segment.data, segment.size);
+				break;
+			case RAFT_SEGMENT_LARGE_OBJECTS:
+				raft_large_objects_apply(segment.data, segment.size);
 				break;
 			case RAFT_SEGMENT_CHUNKS:
 				execute_chunks(targets, &segment, index, entry);

@@ -38,7 +38,9 @@
 #include "replication/commit/taken.h"
 #include "replication/commit/timeslice.h"
 #include "replication/order/shared.h"
+#include "replication/writeset/large_objects.h"
 #include "replication/writeset/steps.h"
+#include "replication/writeset/unseen.h"
 #include "replication/writeset/writeset.h"
 #include "server/catalog/applied.h"
 #include "server/proposal/outcome.h"
@@ -309,6 +311,7 @@ encode(void)
 	writeset = raft_segment_begin(&entry, RAFT_SEGMENT_WRITESET);
 	raft_writeset_encode(&entry, false);
 	raft_segment_end(&entry, writeset);
+	raft_large_objects_encode(&entry);
 	if (entry.len > begin || raft_taken_exists())
 		raft_taken_encode(&entry);
 	raft_analyzed_encode(&entry);
@@ -369,7 +372,7 @@ before_commit(void)
 	saved_synchronous_commit = synchronous_commit;
 	(void) leave_slot(group);
 	store(&entry, &applied);
-	if (!raft_local_exists())
+	if (!raft_unseen_has_local())
 		synchronous_commit = SYNCHRONOUS_COMMIT_OFF;
 }
 

@@ -1,9 +1,7 @@
 /*-------------------------------------------------------------------------
  *
  * local.h
- *	  Has the current transaction changed anything that only this node stores?
- *
- * After a crash, the log restores only what was changed in replicated tables.
+ *	  What the current transaction has done that its entry does not show.
  *
  *-------------------------------------------------------------------------
  */
@@ -14,11 +12,9 @@
 
 #include "nodes/nodes.h"
 
-/* A session is about to write this relation, or to execute this utility statement. */
-extern void raft_local_note_write(Oid relation);
+/* A session is about to write a table, or to execute this utility statement. */
+extern void raft_local_note_write(void);
 extern void raft_local_note_statement(Node *statement);
-
-extern bool raft_local_exists(void);
 
 /* Has a statement tried to write any table, even if it found no row? */
 extern bool raft_local_has_tried_writing(void);

@@ -20,6 +20,7 @@
 #include "parser/parse_expr.h"
 #include "parser/parse_relation.h"
 #include "replication/ddl/session.h"
+#include "replication/writeset/large_objects.h"
 #include "replication/writeset/replicated.h"
 #include "replication/writeset/writeset.h"
 #include "rewrite/rewriteHandler.h"
@@ -61,7 +62,8 @@ is_risky(Oid function, void *context)
 		!OidIsValid(getExtensionOfObject(ProcedureRelationId, function));
 
 	return func_volatile(function) != PROVOLATILE_IMMUTABLE &&
-		(is_users || function == F_CURRENT_SETTING_TEXT || function == F_CURRENT_SETTING_TEXT_BOOL);
+		(is_users || raft_writes_large_objects(function) || function == F_CURRENT_SETTING_TEXT ||
+		 function == F_CURRENT_SETTING_TEXT_BOOL);
 }
 
 static bool

@@ -18,6 +18,7 @@
 #include "catalog/namespace.h"
 #include "catalog/pg_class.h"
 #include "catalog/pg_constraint.h"
+#include "catalog/pg_largeobject.h"
 #include "catalog/pg_proc.h"
 #include "catalog/pg_trigger.h"
 #include "catalog/pg_type.h"
@@ -102,7 +103,7 @@ raft_ddl_note_object(ObjectAccessType access, Oid class_id, Oid object_id, int s
 	MemoryContext context;
 
 	if ((access != OAT_DROP && access != OAT_POST_CREATE && access != OAT_POST_ALTER) ||
-		is_internal || object_id < FirstNormalObjectId)
+		is_internal || object_id < FirstNormalObjectId || class_id == LargeObjectRelationId)
 		return;
 	if (current == NULL)
 	{

@@ -24,6 +24,7 @@
 #include "replication/snapshot/ddl_lock.h"
 #include "replication/snapshot/definitions.h"
 #include "replication/snapshot/install.h"
+#include "replication/snapshot/large_objects.h"
 #include "replication/snapshot/missing.h"
 #include "replication/snapshot/progress.h"
 #include "replication/snapshot/remote.h"
@@ -416,6 +417,7 @@ replace_objects(const RaftSourceState *state)
 	raft_create_missing(&state->definitions, state->grants);
 	raft_grants_apply(state->grants);	/* owners need them to load their tables */
 
+	raft_copy_large_objects();
 	waiting = copy_tables(state->items, false);
 	if (waiting == NIL)
 		raft_source_release();

@@ -17,8 +17,10 @@
 #include "access/xact.h"
 #include "catalog/pg_class.h"
 #include "commands/trigger.h"
+#include "lib/qunique.h"
 #include "replication/writeset/steps.h"
 #include "replication/writeset/touched.h"
+#include "replication/writeset/unseen.h"
 #include "replication/writeset/writeset.h"
 #include "storage/lmgr.h"
 #include "utils/hsearch.h"
@@ -125,6 +127,47 @@ add_tid(RaftTids *tids, uint64 packed)
 	tids->items[tids->n++] = packed;
 }
 
+static int
+compare_tids(const void *a, const void *b)
+{
+	uint64		left = *(const uint64 *) a;
+	uint64		right = *(const uint64 *) b;
+
+	return left < right ? -1 : left > right;
+}
+
+int64
+raft_tids_find(const RaftTids *tids, ItemPointer tid)
+{
+	uint64		packed = raft_tid_pack(tid);
+	const uint64 *found = tids->n == 0 ? NULL :
+		bsearch(&packed, tids->items, tids->n, sizeof(uint64), compare_tids);
+
+	return found == NULL ? -1 : found - tids->items;
+}
+
+/* Usually the heap has filled up in this order anyway. */
+void
+raft_tids_sort(RaftTids *tids)
+{
+	int64		i = 1;
+
+	while (i < tids->n && tids->items[i - 1] < tids->items[i])
+		i++;
+	if (i >= tids->n)
+		return;
+	qsort(tids->items, tids->n, sizeof(uint64), compare_tids);
+	tids->n = qunique(tids->items, tids->n, sizeof(uint64), compare_tids);
+}
+
+void
+raft_touched_add(Relation table, ItemPointer tid, bool is_new)
+{
+	RaftTouched *touched = touch_table(table);
+
+	add_tid(is_new ? &touched->new : &touched->old, raft_tid_pack(tid));
+}
+
 Datum
 raft_capture(PG_FUNCTION_ARGS)
 {
@@ -137,7 +180,13 @@ raft_capture(PG_FUNCTION_ARGS)
 				 errmsg("function \"raft.capture\" must be fired AFTER ROW or AFTER TRUNCATE")));
 
 	/* every node executes commands itself */
-	if (raft_is_worker || raft_local_writes)
+	if (raft_is_worker)
+		return PointerGetDatum(NULL);
+	if (TRIGGER_FIRED_BY_TRUNCATE(trigger->tg_event))
+		raft_unseen_note_emptied(RelationGetRelid(trigger->tg_relation));
+	else
+		raft_unseen_count(RelationGetRelid(trigger->tg_relation));
+	if (raft_local_writes)
 		return PointerGetDatum(NULL);
 	if (TRIGGER_FIRED_BY_INSERT(trigger->tg_event))
 		add_tid(&touch_table(trigger->tg_relation)->new,

@@ -30,11 +30,11 @@
 #include "access/table.h"
 #include "access/tableam.h"
 #include "access/xact.h"
-#include "lib/qunique.h"
 #include "libpq/pqformat.h"
 #include "mb/pg_wchar.h"
 #include "miscadmin.h"
 #include "replication/writeset/bytes.h"
+#include "replication/writeset/large_objects.h"
 #include "replication/writeset/layout.h"
 #include "replication/writeset/replicated.h"
 #include "replication/writeset/steps.h"
@@ -95,40 +95,18 @@ typedef struct Source
 
 /* --- what has become of a tuple --- */
 
-static int
-compare_tids(const void *a, const void *b)
-{
-	uint64		left = *(const uint64 *) a;
-	uint64		right = *(const uint64 *) b;
-
-	return left < right ? -1 : left > right;
-}
-
-/* Returns the position of a TID in this sorted list, or -1. */
-static int64
-find_tid(const RaftTids *tids, ItemPointer tid)
-{
-	uint64		packed = raft_tid_pack(tid);
-	const uint64 *found = tids->n == 0 ? NULL :
-		bsearch(&packed, tids->items, tids->n, sizeof(uint64), compare_tids);
-
-	return found == NULL ? -1 : found - tids->items;
-}
-
 static VersionState
 version_state(HeapTupleHeader row, ItemPointer tid, const Source *source)
 {
 	/* COPY FREEZE needs a new file; elsewhere, a frozen tuple's xmin is ancient */
 	bool		is_ours = (source->is_new || !HeapTupleHeaderXminFrozen(row)) &&
 		TransactionIdIsCurrentTransactionId(HeapTupleHeaderGetRawXmin(row));
-	bool		is_deleted = !(row->t_infomask & HEAP_XMAX_INVALID) &&
-		!HEAP_XMAX_IS_LOCKED_ONLY(row->t_infomask) &&
-		TransactionIdIsCurrentTransactionId(HeapTupleHeaderGetUpdateXid(row));
+	bool		is_deleted = raft_is_deleted_by_us(row);
 
 	if (source->is_partial)
 	{
-		is_ours = is_ours && find_tid(&source->touched->new, tid) >= 0;
-		is_deleted = is_deleted && find_tid(&source->touched->old, tid) >= 0;
+		is_ours = is_ours && raft_tids_find(&source->touched->new, tid) >= 0;
+		is_deleted = is_deleted && raft_tids_find(&source->touched->old, tid) >= 0;
 	}
 	if (is_ours == is_deleted)
 		return VERSION_OTHER;
@@ -224,10 +202,10 @@ compare_versions(Source *source)
 	return kind;
 }
 
-static void
-check_size(const Source *source)
+void
+raft_writeset_check_size(Size size)
 {
-	if ((Size) source->out->len + source->updates.len > (Size) raft_max_transaction_size_mb << 20)
+	if (size > (Size) raft_max_transaction_size_mb << 20)
 		ereport(ERROR,
 				(errcode(ERRCODE_PROGRAM_LIMIT_EXCEEDED),
 				 errmsg("write set of the transaction exceeds \"raft_pg.max_transaction_size\""),
@@ -258,27 +236,13 @@ send_row(Source *source, char operation, Version *version, StringInfo out)
 	}
 	MemoryContextSwitchTo(old_context);
 	MemoryContextReset(source->row_context);
-	check_size(source);
-}
-
-/* Sorts the TIDs and removes duplicates.  Usually the heap has filled up in this order anyway. */
-static void
-sort_tids(RaftTids *tids)
-{
-	int64		i = 1;
-
-	while (i < tids->n && tids->items[i - 1] < tids->items[i])
-		i++;
-	if (i >= tids->n)
-		return;
-	qsort(tids->items, tids->n, sizeof(uint64), compare_tids);
-	tids->n = qunique(tids->items, tids->n, sizeof(uint64), compare_tids);
+	raft_writeset_check_size((Size) source->out->len + source->updates.len);
 }
 
 static void
 mark_sent(Source *source, ItemPointer tid)
 {
-	int64		position = find_tid(&source->touched->new, tid);
+	int64		position = raft_tids_find(&source->touched->new, tid);
 
 	if (position >= 0)
 		source->sent[position] = true;
@@ -418,8 +382,8 @@ encode_table(Relation table, RaftTouched *touched, StringInfo out, bool only_not
 		send_all(&source);
 	else
 	{
-		sort_tids(&touched->old);
-		sort_tids(&touched->new);
+		raft_tids_sort(&touched->old);
+		raft_tids_sort(&touched->new);
 		send_old(&source);
 		raft_assert(out->len == rows || out->data[rows] == RAFT_ROW_DELETED);
 		appendBinaryStringInfo(out, source.updates.data, source.updates.len);
@@ -454,10 +418,11 @@ check_file(Relation table, const RaftTouched *touched)
 static void
 encode_touched(RaftTouched *touched, StringInfo out, bool only_noted)
 {
-	Relation	table = try_table_open(touched->file.table, AccessShareLock);
+	Relation	table = raft_holds_large_objects(touched->file.table) ? NULL :
+		try_table_open(touched->file.table, AccessShareLock);
 
 	if (table == NULL)
-		return;					/* dropped */
+		return;					/* dropped, or in another segment */
 	if (table->rd_rel->relfilenode != touched->file.file)
 		check_file(table, touched);
 	/* a rolled-back subtransaction may have been the one that made it replicated */

@@ -18,6 +18,7 @@
 #include "catalog/pg_proc.h"
 #include "catalog/pg_trigger.h"
 #include "commands/trigger.h"
+#include "replication/writeset/unseen.h"
 #include "server/catalog/node.h"
 #include "utils/builtins.h"
 #include "utils/fmgroids.h"
@@ -147,6 +148,8 @@ raft_replicated_begin(Oid oid)
 				 errmsg("cannot replicate table \"%s\"", RelationGetRelationName(table)),
 				 errdetail("Its access method does not store rows as a heap."),
 				 errhint("Use access method \"heap\", or another database.")));
+	if (is_needed)
+		raft_unseen_accept_table(table);
 	if (table != NULL)
 		relation_close(table, NoLock);
 	if (is_needed)
@@ -184,6 +187,7 @@ raft_replicated_end(Oid table)
 		ObjectAddress address;
 
 		ObjectAddressSet(address, TriggerRelationId, lfirst_oid(cell));
+		raft_unseen_accept_catalogs();
 		performDeletion(&address, DROP_RESTRICT, PERFORM_DELETION_INTERNAL);
 		CommandCounterIncrement();
 	}

@@ -22,6 +22,7 @@ typedef enum RaftSegmentType
 	RAFT_SEGMENT_WRITESET = 'C', /* see writeset.h */
 	RAFT_SEGMENT_SEQUENCE = 'S',	/* the position of a sequence: see sequences.h */
 	RAFT_SEGMENT_ANALYZED = 'T',	/* names of tables: see apply/statistics.h */
+	RAFT_SEGMENT_LARGE_OBJECTS = 'L',	/* see large_objects.h */
 	RAFT_SEGMENT_STATEMENT = 'D',	/* DDL: see ddl.h */
 	RAFT_SEGMENT_ROLES = 'A',	/* roles, properties of the database: see roles/records.h */
 	RAFT_SEGMENT_CHUNKS = 'P'	/* the segments are in earlier entries: see raft/wire/chunk.h */

@@ -17,8 +17,10 @@
 #include "catalog/pg_extension.h"
 #include "commands/extension.h"
 #include "nodes/pg_list.h"
+#include "replication/writeset/large_objects.h"
 #include "replication/writeset/steps.h"
 #include "replication/writeset/touched.h"
+#include "replication/writeset/unseen.h"
 #include "replication/writeset/writeset.h"
 #include "storage/lmgr.h"
 #include "util/assert.h"
@@ -30,6 +32,7 @@ typedef struct Step
 	TransactionId xid;			/* (sub)transaction that has added it */
 	StringInfoData segment;		/* empty for a mere cut */
 	RaftTouchedFiles covered;	/* whose write set it contains; empty if it is no cut */
+	CommandId	command;		/* the first one after it */
 } Step;
 
 static List *steps = NIL;		/* in TopTransactionContext */
@@ -86,6 +89,7 @@ add(RaftSegmentType type, const char *data, Size size)
 		MemoryContextRegisterResetCallback(TopTransactionContext, callback);
 	}
 	step->xid = GetCurrentTransactionId();
+	step->command = GetCurrentCommandId(false);
 	initStringInfo(&step->segment);
 	if (size > 0)
 		raft_segment_append(&step->segment, type, data, size);
@@ -123,12 +127,34 @@ raft_steps_cut(void)
 
 	CommandCounterIncrement();
 	(void) valid_steps();
+	raft_unseen_collect();
 	initStringInfo(&writeset);
 	raft_writeset_encode(&writeset, true);
 	step = add(RAFT_SEGMENT_WRITESET, writeset.data, writeset.len);
+	raft_large_objects_encode(&step->segment);
 	raft_assert(raft_touched_by(step->xid));
 	raft_touched_take(&step->covered);
 	pfree(writeset.data);
+}
+
+/* Encoding has sorted the TIDs of a cut, unless it has sent the whole table. */
+bool
+raft_steps_cover(RaftFile file, ItemPointer tid, bool is_new, CommandId command)
+{
+	for (int i = list_length(valid_steps()) - 1; i >= 0; i--)
+	{
+		const Step *step = list_nth(steps, i);
+		const RaftTouched *touched = step->covered.table == NULL ? NULL :
+			hash_search(step->covered.table, &file, HASH_FIND, NULL);
+
+		if (step->command <= command)
+			break;
+		if (touched != NULL &&
+			(raft_touched_by(touched->replaced) ||
+			 raft_tids_find(is_new ? &touched->new : &touched->old, tid) >= 0))
+			return true;
+	}
+	return false;
 }
 
 int

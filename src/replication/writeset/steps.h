@@ -12,6 +12,7 @@
 #define RAFT_WRITESET_STEPS_H
 
 #include "replication/writeset/segments.h"
+#include "replication/writeset/touched.h"
 #include "nodes/pg_list.h"
 
 /* Adds a segment.  A subtransaction that is rolled back takes its steps with it. */
@@ -26,6 +27,9 @@ extern void raft_steps_unlock(void);
 
 /* Adds the write set since the last cut, if any.  From now on its rows count as preexisting. */
 extern void raft_steps_cut(void);
+
+/* Does a cut contain that this command has written (is_new) or replaced this version? */
+extern bool raft_steps_cover(RaftFile file, ItemPointer tid, bool is_new, CommandId command);
 
 /* The position of the next step. */
 extern int	raft_steps_count(void);

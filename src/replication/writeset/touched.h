@@ -10,11 +10,13 @@
 
 #include "raft_pg.h"
 
+#include "access/htup_details.h"
 #include "access/transam.h"
 #include "access/xact.h"
 #include "lib/ilist.h"
 #include "storage/itemptr.h"
 #include "utils/hsearch.h"
+#include "utils/relcache.h"
 
 /* TIDs, packed into integers that sort in physical order. */
 typedef struct RaftTids
@@ -36,6 +38,12 @@ raft_tid_unpack(uint64 packed, ItemPointer tid)
 {
 	ItemPointerSet(tid, (BlockNumber) (packed >> 16), (OffsetNumber) packed);
 }
+
+/* Sorts the TIDs and removes duplicates. */
+extern void raft_tids_sort(RaftTids *tids);
+
+/* Returns the position of a TID in this sorted list, or -1. */
+extern int64 raft_tids_find(const RaftTids *tids, ItemPointer tid);
 
 /* TRUNCATE gives a table another file, and undoing it returns the old one. */
 typedef struct RaftFile
@@ -64,6 +72,9 @@ typedef struct RaftTouchedFiles
 
 extern RaftTouchedFiles *raft_touched_files(void);
 
+/* Notes a version that was written (is_new), or replaced, as the trigger does. */
+extern void raft_touched_add(Relation table, ItemPointer tid, bool is_new);
+
 /* NULL if nothing was touched there. */
 extern const RaftTouched *raft_touched_find(RaftFile file);
 
@@ -79,6 +90,14 @@ static inline bool
 raft_touched_by(TransactionId xid)
 {
 	return TransactionIdIsValid(xid) && TransactionIdIsCurrentTransactionId(xid);
+}
+
+/* Has it updated or deleted this version?  The caller has locked the page. */
+static inline bool
+raft_is_deleted_by_us(HeapTupleHeader row)
+{
+	return !(row->t_infomask & HEAP_XMAX_INVALID) && !HEAP_XMAX_IS_LOCKED_ONLY(row->t_infomask) &&
+		raft_touched_by(HeapTupleHeaderGetUpdateXid(row));
 }
 
 #endif							/* RAFT_WRITESET_TOUCHED_H */

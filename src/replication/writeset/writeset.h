@@ -34,6 +34,9 @@ extern bool raft_writeset_can_be_deferred(void);
  */
 extern void raft_writeset_encode(StringInfo out, bool only_noted);
 
+/* Raises ERROR 54000 if an entry of this size exceeds raft_pg.max_transaction_size. */
+extern void raft_writeset_check_size(Size size);
+
 /* The tables that raft_writeset_apply() keeps open between calls.  Initialize with zeroes. */
 typedef struct RaftTargets
 {

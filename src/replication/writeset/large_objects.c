@@ -1,0 +1,352 @@
+/*-------------------------------------------------------------------------
+ *
+ * large_objects.c
+ *	  What a transaction has done to large objects.
+ *
+ * PostgreSQL reports each object that is created or removed, and we note its row of
+ * pg_largeobject_metadata.  It does not report writes: unseen.c finds the rows of pg_largeobject.
+ * From there on they are treated as in encode.c, so savepoints and steps need no code here.
+ *
+ *	  segment	size of a page (4), the leader's next OID (4), changes
+ *	  change	Change, OID of the object (4), and
+ *				if created: its owner, and its privileges as text or nothing
+ *				for a page: its number (4), and if written, size (4) and bytes
+ *
+ * Integers are in network byte order.  Strings end with a zero byte.
+ *
+ *-------------------------------------------------------------------------
+ */
+#include "raft_pg.h"
+
+#include "access/detoast.h"
+#include "access/heapam.h"
+#include "access/table.h"
+#include "access/transam.h"
+#include "libpq/pqformat.h"
+#include "miscadmin.h"
+#include "replication/writeset/decode.h"
+#include "replication/writeset/large_objects.h"
+#include "replication/writeset/segments.h"
+#include "replication/writeset/touched.h"
+#include "replication/writeset/writeset.h"
+#include "server/catalog/large_objects.h"
+#include "server/catalog/table.h"
+#include "storage/bufmgr.h"
+#include "storage/large_object.h"
+#include "storage/lmgr.h"
+#include "utils/acl.h"
+#include "utils/fmgroids.h"
+#include "utils/memutils.h"
+#include "utils/rel.h"
+#include "utils/snapmgr.h"
+
+/* In the order in which a segment has them. */
+typedef enum Change
+{
+	OBJECT_REMOVED = 'R',
+	OBJECT_CREATED = 'C',
+	PAGE_DELETED = 'D',
+	PAGE_WRITTEN = 'W'
+} Change;
+
+/* --- noting --- */
+
+bool
+raft_writes_large_objects(Oid function)
+{
+	switch (function)
+	{
+		case F_LO_CREAT:
+		case F_LO_CREATE:
+		case F_LO_FROM_BYTEA:
+		case F_LO_IMPORT_TEXT:
+		case F_LO_IMPORT_TEXT_OID:
+		case F_LO_PUT:
+		case F_LO_TRUNCATE:
+		case F_LO_TRUNCATE64:
+		case F_LO_UNLINK:
+		case F_LOWRITE:
+			return true;
+		default:
+			return false;
+	}
+}
+
+/* PostgreSQL does not keep both catalogs locked, but TIDs and the search need that. */
+void
+raft_large_objects_note(Oid object, bool is_new)
+{
+	Relation	objects = table_open(LargeObjectMetadataRelationId, RowExclusiveLock);
+	ItemPointerData tid;
+
+	LockRelationOid(LargeObjectRelationId, RowExclusiveLock);
+	if (raft_large_object_find(objects, object, &tid))
+		raft_touched_add(objects, &tid, is_new);
+	table_close(objects, NoLock);
+}
+
+/*
+ * A new object names its owner in the log.  A statement that renames a role, or that concerns all
+ * objects of one, must see the object if it follows it in the log, and be seen if it precedes it.
+ * So they exclude each other until they have committed.  Both lock this after the lock of steps.c.
+ */
+static void
+lock_owners(LOCKMODE mode)
+{
+	LockDatabaseObject(LargeObjectRelationId, InvalidOid, 0, mode);
+}
+
+void
+raft_large_objects_note_statement(Node *statement)
+{
+	if (IsA(statement, DropOwnedStmt) || IsA(statement, ReassignOwnedStmt) ||
+		(IsA(statement, RenameStmt) && ((RenameStmt *) statement)->renameType == OBJECT_ROLE))
+		lock_owners(ShareLock);
+}
+
+/* --- encoding --- */
+
+static void
+send_change(StringInfo out, Change change, Oid object)
+{
+	pq_sendint8(out, change);
+	pq_sendint32(out, object);
+}
+
+static void
+send_object(StringInfo out, Relation catalog, HeapTuple tuple, bool is_new)
+{
+	Form_pg_largeobject_metadata object = (Form_pg_largeobject_metadata) GETSTRUCT(tuple);
+	bool		is_null;
+	Datum		privileges = heap_getattr(tuple, Anum_pg_largeobject_metadata_lomacl,
+										  RelationGetDescr(catalog), &is_null);
+
+	send_change(out, is_new ? OBJECT_CREATED : OBJECT_REMOVED, object->oid);
+	if (!is_new)
+		return;
+	lock_owners(RowExclusiveLock);
+	raft_send_string(out, GetUserNameFromId(object->lomowner, false));
+	raft_send_string(out, is_null ? "" : OidOutputFunctionCall(F_ARRAY_OUT, privileges));
+}
+
+static void
+send_page(StringInfo out, HeapTuple tuple, bool is_new)
+{
+	Form_pg_largeobject page = (Form_pg_largeobject) GETSTRUCT(tuple);
+	bytea	   *bytes;
+
+	send_change(out, is_new ? PAGE_WRITTEN : PAGE_DELETED, page->loid);
+	pq_sendint32(out, page->pageno);
+	if (!is_new)
+		return;
+	bytes = DatumGetByteaPP(PointerGetDatum(&page->data));
+	pq_sendint32(out, VARSIZE_ANY_EXHDR(bytes));
+	pq_sendbytes(out, VARDATA_ANY(bytes), VARSIZE_ANY_EXHDR(bytes));
+}
+
+/* Returns a copy of the version if we leave it behind (is_new), or have replaced it; else NULL. */
+static HeapTuple
+fetch_version(Relation catalog, const RaftTouched *touched, uint64 packed, bool is_new)
+{
+	HeapTupleData tuple;
+	Buffer		buffer;
+	HeapTuple	copy = NULL;
+	bool		is_ours;
+	bool		is_deleted;
+
+	raft_tid_unpack(packed, &tuple.t_self);
+	if (!raft_has_block(catalog, ItemPointerGetBlockNumber(&tuple.t_self)) ||
+		!heap_fetch(catalog, SnapshotAny, &tuple, &buffer, false))
+		return NULL;
+	LockBuffer(buffer, BUFFER_LOCK_SHARE);
+	is_ours = raft_touched_by(HeapTupleHeaderGetXmin(tuple.t_data)) &&
+		raft_tids_find(&touched->new, &tuple.t_self) >= 0;
+	is_deleted = raft_is_deleted_by_us(tuple.t_data) &&
+		raft_tids_find(&touched->old, &tuple.t_self) >= 0;
+	if (is_ours == is_new && is_deleted != is_new)
+		copy = heap_copytuple(&tuple);
+	UnlockReleaseBuffer(buffer);
+	return copy;
+}
+
+static void
+send_versions(StringInfo out, Relation catalog, const RaftTouched *touched, bool is_new)
+{
+	const RaftTids *tids = is_new ? &touched->new : &touched->old;
+	MemoryContext context = AllocSetContextCreate(CurrentMemoryContext, "raft_pg large objects",
+												  ALLOCSET_DEFAULT_SIZES);
+	MemoryContext old_context = MemoryContextSwitchTo(context);
+
+	for (int64 i = 0; i < tids->n; i++)
+	{
+		HeapTuple	tuple = fetch_version(catalog, touched, tids->items[i], is_new);
+
+		if (tuple != NULL && RelationGetRelid(catalog) == LargeObjectRelationId)
+			send_page(out, tuple, is_new);
+		else if (tuple != NULL)
+			send_object(out, catalog, tuple, is_new);
+		raft_writeset_check_size(out->len);
+		MemoryContextReset(context);
+		CHECK_FOR_INTERRUPTS();
+	}
+	MemoryContextSwitchTo(old_context);
+	MemoryContextDelete(context);
+}
+
+/* A cut precedes CLUSTER, so what was noted for another file has been undone. */
+static void
+send_catalog(StringInfo out, RaftTouched *touched)
+{
+	Relation	catalog = table_open(touched->file.table, AccessShareLock);
+
+	raft_tids_sort(&touched->old);
+	raft_tids_sort(&touched->new);
+	if (catalog->rd_rel->relfilenode == touched->file.file)
+	{
+		send_versions(out, catalog, touched, false);
+		send_versions(out, catalog, touched, true);
+	}
+	table_close(catalog, AccessShareLock);
+}
+
+static void
+send_catalogs(StringInfo out, Oid table)
+{
+	slist_iter	iter;
+
+	slist_foreach(iter, &raft_touched_files()->list)
+	{
+		RaftTouched *touched = slist_container(RaftTouched, link, iter.cur);
+
+		if (touched->file.table == table)
+			send_catalog(out, touched);
+	}
+}
+
+static bool
+is_any_touched(void)
+{
+	slist_iter	iter;
+
+	slist_foreach(iter, &raft_touched_files()->list)
+	{
+		if (raft_holds_large_objects(slist_container(RaftTouched, link, iter.cur)->file.table))
+			return true;
+	}
+	return false;
+}
+
+void
+raft_large_objects_encode(StringInfo out)
+{
+	int			segment;
+	int			changes;
+
+	if (!is_any_touched())
+		return;
+	segment = raft_segment_begin(out, RAFT_SEGMENT_LARGE_OBJECTS);
+	pq_sendint32(out, LOBLKSIZE);
+	pq_sendint32(out, raft_next_oid());
+	changes = out->len;
+	PushActiveSnapshot(GetTransactionSnapshot());	/* for detoasting */
+	send_catalogs(out, LargeObjectMetadataRelationId);
+	send_catalogs(out, LargeObjectRelationId);
+	PopActiveSnapshot();
+	if (out->len == changes)
+		out->len = segment;
+	raft_segment_end(out, segment);
+}
+
+/* --- applying --- */
+
+static const char *
+take_bytes(StringInfo in, uint32 size)
+{
+	if (size > (uint32) (in->len - in->cursor))
+		raft_report_corrupted("an incomplete change of a large object");
+	return pq_getmsgbytes(in, (int) size);
+}
+
+static uint32
+take_number(StringInfo in)
+{
+	uint32		number;
+
+	memcpy(&number, take_bytes(in, sizeof(number)), sizeof(number));
+	return pg_ntoh32(number);
+}
+
+static const char *
+take_string(StringInfo in)
+{
+	return take_bytes(in, strnlen(in->data + in->cursor, in->len - in->cursor) + 1);
+}
+
+static void
+create_object(StringInfo in, Oid object)
+{
+	const char *owner = take_string(in);
+	const char *privileges = take_string(in);
+
+	if (LargeObjectExists(object))
+		ereport(ERROR,
+				(errcode(RAFT_ERRCODE_DIFFERS),
+				 errmsg("large objects differ from those of the other nodes"),
+				 errdetail("Large object %u exists already.", object)));
+	raft_large_object_create(object, owner, privileges[0] == '\0' ? NULL : privileges);
+}
+
+/*
+ * What is to be removed may be gone: DROP OWNED is replayed first.  And a page may lack its object,
+ * or a deletion be missing, because PostgreSQL lets a write overtake lo_unlink().
+ */
+static void
+apply_change(StringInfo in)
+{
+	Change		change = (Change) *take_bytes(in, 1);
+	Oid			object = take_number(in);
+	int32		page;
+	uint32		size;
+
+	switch (change)
+	{
+		case OBJECT_REMOVED:
+			if (LargeObjectExists(object))
+				raft_large_object_remove(object);
+			return;
+		case OBJECT_CREATED:
+			create_object(in, object);
+			return;
+		case PAGE_DELETED:
+			raft_large_object_delete_page(object, (int32) take_number(in));
+			return;
+		case PAGE_WRITTEN:
+			page = (int32) take_number(in);
+			size = take_number(in);
+			raft_large_object_delete_page(object, page);
+			raft_large_object_insert_page(object, page, take_bytes(in, size), size);
+			return;
+	}
+	raft_report_corrupted("an unknown change of a large object");
+}
+
+void
+raft_large_objects_apply(const char *data, Size size)
+{
+	StringInfoData in = {.data = unconstify(char *, data),.len = (int) size};
+	MemoryContext context = AllocSetContextCreate(CurrentMemoryContext, "raft_pg large objects",
+												  ALLOCSET_DEFAULT_SIZES);
+	MemoryContext old_context = MemoryContextSwitchTo(context);
+
+	raft_large_objects_check_page_size(take_number(&in));
+	raft_advance_next_oid(take_number(&in));
+	while (in.cursor < in.len)
+	{
+		apply_change(&in);
+		MemoryContextReset(context);
+		CHECK_FOR_INTERRUPTS();
+	}
+	CommandCounterIncrement();
+	MemoryContextSwitchTo(old_context);
+	MemoryContextDelete(context);
+}

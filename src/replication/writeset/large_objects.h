@@ -1,0 +1,42 @@
+/*-------------------------------------------------------------------------
+ *
+ * large_objects.h
+ *	  What a transaction has done to large objects.
+ *
+ * Their owners, privileges and comments change by DDL, which is replayed like any other.
+ *
+ *-------------------------------------------------------------------------
+ */
+#ifndef RAFT_WRITESET_LARGE_OBJECTS_H
+#define RAFT_WRITESET_LARGE_OBJECTS_H
+
+#include "raft_pg.h"
+
+#include "catalog/pg_largeobject.h"
+#include "catalog/pg_largeobject_metadata.h"
+#include "lib/stringinfo.h"
+#include "nodes/nodes.h"
+
+/* Their rows are noted like those of a table (touched.h), but travel in a segment of their own. */
+static inline bool
+raft_holds_large_objects(Oid table)
+{
+	return table == LargeObjectRelationId || table == LargeObjectMetadataRelationId;
+}
+
+/* Is this one of PostgreSQL's functions that create, change or remove a large object? */
+extern bool raft_writes_large_objects(Oid function);
+
+/* The current command has created this object, or is about to remove it. */
+extern void raft_large_objects_note(Oid object, bool is_new);
+
+/* Call this before a statement, when it has become a step.  May wait for other transactions. */
+extern void raft_large_objects_note_statement(Node *statement);
+
+/* Appends a segment with the net effect since the last cut, if there is any. */
+extern void raft_large_objects_encode(StringInfo out);
+
+/* Raises ERROR 55R02 if a new object exists already, and XX001 if the data are corrupted. */
+extern void raft_large_objects_apply(const char *data, Size size);
+
+#endif							/* RAFT_WRITESET_LARGE_OBJECTS_H */

@@ -1,0 +1,535 @@
+/*-------------------------------------------------------------------------
+ *
+ * unseen.c
+ *	  Writes that neither a capture trigger nor a statement accounts for.
+ *
+ * Code in C can write a relation without the executor, and so without any trigger or hook.  But
+ * PostgreSQL counts the rows that a transaction writes in each relation, for its statistics.  We
+ * count those that we know of, and compare at each cut, around DDL, and at commit.  If a relation
+ * has more:
+ *
+ *	  a replicated table, or pg_largeobject		versions.c finds the rows, and they are sent
+ *	  a table without its capture triggers		an error
+ *	  a catalog									an error, unless a statement is writing it
+ *	  something that only this node has			nothing
+ *
+ * A count that differs for no such reason, as after a failed speculative insertion, only costs a
+ * search.  Both counts leave out aborted subtransactions.
+ *
+ *-------------------------------------------------------------------------
+ */
+#include "raft_pg.h"
+
+#include "access/parallel.h"
+#include "access/relation.h"
+#include "catalog/namespace.h"
+#include "catalog/pg_class.h"
+#include "catalog/pg_depend.h"
+#include "catalog/pg_description.h"
+#include "catalog/pg_init_privs.h"
+#include "catalog/pg_replication_origin.h"
+#include "catalog/pg_seclabel.h"
+#include "catalog/pg_shdepend.h"
+#include "catalog/pg_shseclabel.h"
+#include "catalog/pg_statistic.h"
+#include "catalog/pg_statistic_ext_data.h"
+#include "catalog/pg_subscription.h"
+#include "catalog/pg_subscription_rel.h"
+#include "commands/trigger.h"
+#include "common/hashfn.h"
+#include "miscadmin.h"
+#include "replication/writeset/large_objects.h"
+#include "replication/writeset/replicated.h"
+#include "replication/writeset/touched.h"
+#include "replication/writeset/unseen.h"
+#include "replication/writeset/versions.h"
+#include "server/catalog/node.h"
+#include "server/group/group.h"
+#include "storage/ipc.h"
+#include "storage/lmgr.h"
+#include "tcop/utility.h"
+#include "utils/fmgroids.h"
+#include "utils/lsyscache.h"
+#include "utils/memutils.h"
+#include "utils/pgstat_internal.h"
+#include "utils/rel.h"
+
+/* How many rows were accounted for when a (sub)transaction last changed that. */
+typedef struct Tally
+{
+	TransactionId xid;
+	int64		rows;
+	struct Tally *earlier;
+} Tally;
+
+typedef struct Account
+{
+	Oid			relation;		/* key */
+	char		status;			/* of the hash table */
+	Tally	   *tally;
+	bool		is_postponed;	/* it may have unseen writes from before the last comparison, */
+	RaftMoment	since;			/* but not from before this */
+} Account;
+
+#define SH_PREFIX			accounts
+#define SH_ELEMENT_TYPE		Account
+#define SH_KEY_TYPE			Oid
+#define SH_KEY				relation
+#define SH_HASH_KEY(table, key) murmurhash32(key)
+#define SH_EQUAL(table, a, b)	((a) == (b))
+#define SH_SCOPE			static inline
+#define SH_DECLARE
+#define SH_DEFINE
+#include "lib/simplehash.h"
+
+/* A reason for writing catalogs.  It lasts until the next comparison that is not rolled back. */
+typedef struct Reason
+{
+	bool		is_given;
+	TransactionId used_by;
+} Reason;
+
+/* Of the current transaction; the accounts are in its memory context. */
+static struct
+{
+	accounts_hash *accounts;
+	RaftMoment	compared;		/* when the counts were last compared */
+	Reason		any_catalog;
+	Reason		large_object;	/* was created or removed */
+	bool		is_local;		/* raft_pg.local_writes, when we last looked */
+	bool		has_local;
+}			own;
+
+/* How many statements that write catalogs are running.  Some consist of several transactions. */
+static int	depth = 0;
+
+/* The session's schema for temporary objects at the last comparison or commit. */
+static Oid	temporary_schema = InvalidOid;
+
+/* --- counts --- */
+
+/* The result is valid until the next call. */
+static Account *
+account_of(Oid relation)
+{
+	Account    *account;
+	bool		found;
+
+	if (own.accounts == NULL)
+		own.accounts = accounts_create(TopTransactionContext, 8, NULL);
+	account = accounts_insert(own.accounts, relation, &found);
+	if (!found)
+	{
+		account->tally = NULL;
+		account->is_postponed = false;
+	}
+	return account;
+}
+
+/* The tallies of aborted subtransactions are always the last ones. */
+static int64
+accounted_rows(Account *account)
+{
+	while (account->tally != NULL && !raft_touched_by(account->tally->xid))
+		account->tally = account->tally->earlier;
+	return account->tally == NULL ? 0 : account->tally->rows;
+}
+
+static void
+account_for(Account *account, int64 rows)
+{
+	TransactionId xid = GetCurrentTransactionId();
+
+	(void) accounted_rows(account);
+	if (account->tally == NULL || account->tally->xid != xid)
+	{
+		Tally	   *tally = MemoryContextAlloc(TopTransactionContext, sizeof(Tally));
+
+		*tally = (Tally) {xid, 0, account->tally};
+		account->tally = tally;
+	}
+	account->tally->rows = rows;
+}
+
+/* PostgreSQL has a count for each open subtransaction, and begins again at TRUNCATE. */
+static int64
+written_rows(const PgStat_TableXactStatus *counts)
+{
+	int64		rows = 0;
+
+	for (; counts != NULL; counts = counts->truncdropped ? NULL : counts->upper)
+		rows += counts->tuples_inserted + counts->tuples_updated + counts->tuples_deleted;
+	return rows;
+}
+
+void
+raft_unseen_count(Oid table)
+{
+	Account    *account = account_of(table);
+
+	if (account->tally != NULL && account->tally->xid == GetCurrentTransactionId())
+		account->tally->rows++;
+	else
+		account_for(account, accounted_rows(account) + 1);
+}
+
+/* A subscription's worker empties tables without a statement. */
+void
+raft_unseen_note_emptied(Oid table)
+{
+	account_for(account_of(table), 0);
+	raft_unseen_accept_catalogs();
+}
+
+void
+raft_unseen_accept_table(Relation table)
+{
+	Account    *account = account_of(RelationGetRelid(table));
+
+	if (pgstat_should_count_relation(table))
+		account_for(account, written_rows(table->pgstat_info->trans));
+	raft_unseen_accept_catalogs();
+	account->is_postponed = false;
+}
+
+void
+raft_unseen_accept_catalogs(void)
+{
+	own.any_catalog = (Reason) {true, InvalidTransactionId};
+}
+
+/* --- catalogs --- */
+
+static bool
+holds(const Reason *reason)
+{
+	return reason->is_given && !raft_touched_by(reason->used_by);
+}
+
+static void
+use_up(Reason *reason)
+{
+	if (holds(reason))
+		reason->used_by = GetCurrentTransactionId();
+}
+
+/* raft_pg's label in pg_shseclabel says that this server has a node. */
+static bool
+is_local_catalog(Oid catalog)
+{
+	return catalog == StatisticRelationId || catalog == StatisticExtDataRelationId ||
+		catalog == ReplicationOriginRelationId || catalog == SubscriptionRelationId ||
+		catalog == SubscriptionRelRelationId || catalog == SharedSecLabelRelationId;
+}
+
+static bool
+describes_large_objects(Oid catalog)
+{
+	return catalog == LargeObjectMetadataRelationId || catalog == SharedDependRelationId ||
+		catalog == DependRelationId || catalog == DescriptionRelationId ||
+		catalog == SecLabelRelationId || catalog == InitPrivsRelationId;
+}
+
+/* Even current_schema() can create the schema for temporary objects, and empty it. */
+static bool
+has_new_temporary_schema(void)
+{
+	Oid			before = temporary_schema;
+	Oid			toast;
+
+	GetTempNamespaceState(&temporary_schema, &toast);
+	return temporary_schema != before;
+}
+
+static void
+refuse_catalog(Oid catalog)
+{
+	ereport(ERROR,
+			(errcode(ERRCODE_FEATURE_NOT_SUPPORTED),
+			 errmsg("cannot replicate a direct change of system catalog \"%s\"",
+					get_rel_name(catalog)),
+			 errdetail("Other nodes replay only statements such as CREATE and ALTER."),
+			 errhint("Use such a statement, or make the change on each node with \"raft_pg.local_writes\" on.")));
+}
+
+static void
+check_catalog(Oid catalog)
+{
+	if (holds(&own.large_object) && describes_large_objects(catalog))
+		return;
+	if (depth == 0 && !holds(&own.any_catalog) && !is_local_catalog(catalog))
+		refuse_catalog(catalog);
+	own.has_local = true;		/* perhaps */
+}
+
+void
+raft_unseen_check_write(Oid relation)
+{
+	if (relation < FirstNormalObjectId && !raft_is_worker && !raft_local_writes &&
+		get_rel_relkind(relation) == RELKIND_RELATION && !is_local_catalog(relation) &&
+		raft_replicates_database())
+		refuse_catalog(relation);
+}
+
+/* --- tables --- */
+
+static void
+refuse_table(Oid table)
+{
+	ereport(ERROR,
+			(errcode(ERRCODE_OBJECT_NOT_IN_PREREQUISITE_STATE),
+			 errmsg("cannot replicate writes to table \"%s\"", get_rel_name(table)),
+			 errdetail("On this node, the table has lost its capture triggers."),
+			 errhint("Use another node as the leader, and repair this one with raft_repair().")));
+}
+
+/*
+ * Returns false if the table must wait: a running statement will give it triggers, or has written
+ * rows for which they have yet to fire.  No DDL can alter it meanwhile.
+ */
+static bool
+search_table(Oid oid, RaftMoment since, bool is_commit)
+{
+	bool		has_triggers = oid != LargeObjectRelationId;
+	Relation	table = RelationIdGetRelation(oid);
+	bool		was_locked = CheckRelationLockedByMe(table, RowExclusiveLock, true);
+	bool		is_in_use = table->rd_refcnt > 1 || AfterTriggerPendingOnRel(oid);
+
+	RelationClose(table);
+	if (has_triggers && !raft_is_captured(oid))
+	{
+		if (depth == 0)
+			refuse_table(oid);
+		return false;
+	}
+	if (has_triggers && is_in_use && !is_commit)
+		return false;
+	table = relation_open(oid, RowExclusiveLock);
+	raft_versions_find(table, since, was_locked);
+	relation_close(table, NoLock);
+	return true;
+}
+
+/* --- the comparison --- */
+
+/* Returns false if the relation must wait. */
+static bool
+settle(Oid relation, RaftMoment since, bool is_commit)
+{
+	/* not for TOAST, or for what was dropped; only statements write a materialized view */
+	if (get_rel_relkind(relation) != RELKIND_RELATION ||
+		get_rel_persistence(relation) != RELPERSISTENCE_PERMANENT)
+		return true;
+	if (own.is_local || !raft_replicates_database())
+		own.has_local = true;
+	else if (relation == LargeObjectRelationId || raft_is_replicated(relation))
+		return search_table(relation, since, is_commit);
+	else if (relation < FirstNormalObjectId)
+		check_catalog(relation);
+	else
+		own.has_local = true;	/* in schema raft */
+	return true;
+}
+
+static void
+compare_relation(const PgStat_TableXactStatus *counts, bool is_commit)
+{
+	Oid			relation = raft_counted_relation(counts->parent);
+	Account    *account = account_of(relation);
+	int64		rows = written_rows(counts);
+
+	if (rows != accounted_rows(account))
+	{
+		if (!account->is_postponed)
+			account->since = own.compared;
+		account->is_postponed = true;
+		if (!settle(relation, account->since, is_commit))
+			return;
+		account_for(account, rows);
+	}
+	account->is_postponed = false;
+}
+
+/* These write what every node writes itself, or drop temporary objects. */
+static bool
+is_exempt(void)
+{
+	return raft_is_worker || !OidIsValid(MyDatabaseId) || IsBinaryUpgrade ||
+		MyBackendType == B_AUTOVAC_WORKER || proc_exit_inprogress;
+}
+
+static void
+compare(bool is_commit)
+{
+	PgStat_SubXactStatus *level;
+
+	if (!TransactionIdIsValid(GetTopTransactionIdIfAny()) || !IsTransactionState() ||
+		IsInParallelMode() || is_exempt())
+		return;
+	if (has_new_temporary_schema())
+		raft_unseen_accept_catalogs();
+	level = pgstat_get_xact_stack_level(GetCurrentTransactionNestLevel());
+	for (; level != NULL; level = level->prev)
+	{
+		for (PgStat_TableXactStatus *counts = level->first; counts != NULL; counts = counts->next)
+		{
+			if (counts == counts->parent->trans)
+				compare_relation(counts, is_commit);
+		}
+	}
+	if (is_commit)
+		return;
+	use_up(&own.any_catalog);
+	use_up(&own.large_object);
+	own.compared = raft_versions_now();
+}
+
+void
+raft_unseen_collect(void)
+{
+	compare(false);
+}
+
+bool
+raft_unseen_has_local(void)
+{
+	return own.has_local;
+}
+
+/* --- hooks --- */
+
+static bool
+lacks_counts(void)
+{
+	return !pgstat_track_counts && OidIsValid(MyDatabaseId) &&
+		raft_group_find_unlocked(MyDatabaseId) != NULL;
+}
+
+/* What was written before a change of raft_pg.local_writes falls under the old value. */
+void
+raft_unseen_note(bool may_write)
+{
+	if (lacks_counts())
+		pgstat_track_counts = true;
+	if (own.is_local != raft_local_writes)
+	{
+		compare(false);
+		own.is_local = raft_local_writes;
+		own.has_local = true;
+	}
+	if (may_write || TransactionIdIsValid(GetTopTransactionIdIfAny()))
+		raft_versions_skip_others();
+}
+
+static bool
+is_temporary(Oid relation)
+{
+	Relation	opened = RelationIdGetRelation(relation);
+	bool		found = RelationIsValid(opened) && opened->rd_islocaltemp;
+
+	if (RelationIsValid(opened))
+		RelationClose(opened);
+	return found;
+}
+
+static void
+note_large_object(Oid object, bool is_new)
+{
+	own.large_object = (Reason) {true, InvalidTransactionId};
+	if (!own.is_local && raft_replicates_database())
+		raft_large_objects_note(object, is_new);
+}
+
+void
+raft_unseen_object_access(ObjectAccessType access, Oid class_id, Oid object_id)
+{
+	bool		comes_or_goes = access == OAT_POST_CREATE || access == OAT_DROP;
+
+	if (is_exempt())
+		return;
+	if (access == OAT_FUNCTION_EXECUTE && raft_sets_statistics(object_id))
+		raft_unseen_accept_catalogs();
+	else if (access == OAT_FUNCTION_EXECUTE &&
+			 (object_id >= FirstNormalObjectId || raft_writes_large_objects(object_id)))
+		raft_unseen_note(true);
+	else if (comes_or_goes && class_id == LargeObjectRelationId)
+		note_large_object(object_id, access == OAT_POST_CREATE);
+	else if (comes_or_goes && class_id == RelationRelationId && depth == 0 &&
+			 is_temporary(object_id))
+		raft_unseen_accept_catalogs();
+	else if (access == OAT_TRUNCATE && depth <= 1 && !raft_local_writes &&
+			 get_rel_relkind(object_id) == RELKIND_RELATION && raft_is_replicated(object_id) &&
+			 !raft_is_captured(object_id))
+		refuse_table(object_id);	/* it leaves no count */
+}
+
+/* Not DO, CALL and the like, which only run other code.  ddl/fate.h says who else runs these. */
+static bool
+writes_catalogs(Node *statement)
+{
+	return IsA(statement, TruncateStmt) || IsA(statement, VacuumStmt) ||
+		IsA(statement, ReindexStmt) || IsA(statement, DiscardStmt) ||
+		GetCommandLogLevel(statement) == LOGSTMT_DDL;
+}
+
+static void
+execute_with_catalogs(const RaftUtility *call)
+{
+	compare(false);
+	depth++;
+	PG_TRY();
+	{
+		raft_utility_next(call);
+		compare(false);
+	}
+	PG_FINALLY();
+	{
+		depth--;
+	}
+	PG_END_TRY();
+}
+
+void
+raft_unseen_utility(const RaftUtility *call)
+{
+	Node	   *statement = call->planned->utilityStmt;
+
+	raft_unseen_note(IsA(statement, CopyStmt));
+	if (writes_catalogs(statement))
+		execute_with_catalogs(call);
+	else
+		raft_utility_next(call);
+	raft_unseen_note(false);
+}
+
+/* The setting was switched off since the last hook. */
+static void
+check_counts(void)
+{
+	if (lacks_counts() && TransactionIdIsValid(GetTopTransactionIdIfAny()) && !is_exempt() &&
+		raft_replicates_database())
+		ereport(ERROR,
+				(errcode(ERRCODE_T_R_SERIALIZATION_FAILURE),
+				 errmsg("cannot replicate a transaction during which \"track_counts\" was switched off"),
+				 errhint("Retry the transaction.")));
+}
+
+/* A background worker may reach no other hook before it writes. */
+void
+raft_unseen_xact_event(XactEvent event)
+{
+	if (event == XACT_EVENT_PRE_COMMIT || event == XACT_EVENT_PRE_PREPARE)
+	{
+		check_counts();
+		compare(true);
+	}
+	else if (event != XACT_EVENT_PARALLEL_PRE_COMMIT)
+	{
+		memset(&own, 0, sizeof(own));
+		raft_versions_forget();
+		if (event == XACT_EVENT_COMMIT)
+			(void) has_new_temporary_schema();
+		if (lacks_counts())
+			pgstat_track_counts = true;
+	}
+}

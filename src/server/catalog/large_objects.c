@@ -1,0 +1,162 @@
+/*-------------------------------------------------------------------------
+ *
+ * large_objects.c
+ *	  Stores large objects as another node has them.
+ *
+ * PostgreSQL's own functions would check privileges, apply default privileges, and fill holes.  So we
+ * write the rows of the two catalogs ourselves.
+ *
+ *-------------------------------------------------------------------------
+ */
+#include "raft_pg.h"
+
+#include "access/genam.h"
+#include "access/htup_details.h"
+#include "access/table.h"
+#include "access/transam.h"
+#include "access/xact.h"
+#include "access/xlog.h"
+#include "catalog/dependency.h"
+#include "catalog/indexing.h"
+#include "catalog/pg_largeobject.h"
+#include "catalog/pg_largeobject_metadata.h"
+#include "catalog/pg_type.h"
+#include "server/catalog/large_objects.h"
+#include "storage/large_object.h"
+#include "storage/lmgr.h"
+#include "storage/lwlock.h"
+#include "utils/acl.h"
+#include "utils/builtins.h"
+#include "utils/fmgroids.h"
+#include "utils/rel.h"
+#include "utils/snapmgr.h"
+
+static bool
+find_row(Relation catalog, Oid index, int n_keys, ScanKey keys, ItemPointer tid)
+{
+	SysScanDesc scan = systable_beginscan(catalog, index, true, SnapshotSelf, n_keys, keys);
+	HeapTuple	tuple = systable_getnext(scan);
+
+	if (tuple != NULL)
+		*tid = tuple->t_self;
+	systable_endscan(scan);
+	return tuple != NULL;
+}
+
+static void
+insert_row(Oid table, Datum *values, bool *nulls)
+{
+	Relation	catalog = table_open(table, RowExclusiveLock);
+
+	CatalogTupleInsert(catalog, heap_form_tuple(RelationGetDescr(catalog), values, nulls));
+	table_close(catalog, NoLock);
+}
+
+/* --- objects --- */
+
+bool
+raft_large_object_find(Relation catalog, Oid object, ItemPointer tid)
+{
+	ScanKeyData key;
+
+	ScanKeyInit(&key, Anum_pg_largeobject_metadata_oid, BTEqualStrategyNumber, F_OIDEQ,
+				ObjectIdGetDatum(object));
+	return find_row(catalog, LargeObjectMetadataOidIndexId, 1, &key, tid);
+}
+
+void
+raft_large_object_create(Oid object, const char *owner, const char *privileges)
+{
+	Oid			role = get_role_oid(owner, false);
+	Datum		acl = privileges == NULL ? (Datum) 0 :
+		OidInputFunctionCall(F_ARRAY_IN, pstrdup(privileges), ACLITEMOID, -1);
+	Datum		values[] = {ObjectIdGetDatum(object), ObjectIdGetDatum(role), acl};
+	bool		nulls[] = {false, false, privileges == NULL};
+
+	StaticAssertStmt(lengthof(values) == Natts_pg_largeobject_metadata, "unknown column");
+	insert_row(LargeObjectMetadataRelationId, values, nulls);
+	recordDependencyOnOwner(LargeObjectRelationId, object, role);
+	recordDependencyOnNewAcl(LargeObjectRelationId, object, 0, role, (Acl *) DatumGetPointer(acl));
+	CommandCounterIncrement();
+}
+
+/* One transaction of ours can remove more objects than the lock table has room for. */
+void
+raft_large_object_remove(Oid object)
+{
+	(void) inv_drop(object);
+	UnlockDatabaseObject(LargeObjectRelationId, object, 0, AccessExclusiveLock);
+}
+
+/* --- pages --- */
+
+void
+raft_large_objects_check_page_size(uint32 size)
+{
+	if (size != LOBLKSIZE)
+		ereport(ERROR,
+				(errcode(ERRCODE_FEATURE_NOT_SUPPORTED),
+				 errmsg("cannot store large objects of a server with another block size"),
+				 errdetail("Their pages have %u bytes there, and %d here.", size, LOBLKSIZE)));
+}
+
+void
+raft_large_object_insert_page(Oid object, int32 page, const char *bytes, uint32 size)
+{
+	Datum		values[] = {ObjectIdGetDatum(object), Int32GetDatum(page), (Datum) 0};
+	bool		nulls[Natts_pg_largeobject] = {false};
+
+	StaticAssertStmt(lengthof(values) == Natts_pg_largeobject, "unknown column");
+	if (size > LOBLKSIZE)
+		ereport(ERROR,
+				(errcode(ERRCODE_DATA_CORRUPTED),
+				 errmsg("page %d of large object %u has invalid size %u", page, object, size)));
+	values[Anum_pg_largeobject_data - 1] = PointerGetDatum(cstring_to_text_with_len(bytes, size));
+	insert_row(LargeObjectRelationId, values, nulls);
+}
+
+void
+raft_large_object_delete_page(Oid object, int32 page)
+{
+	Relation	catalog = table_open(LargeObjectRelationId, RowExclusiveLock);
+	ScanKeyData keys[2];
+	ItemPointerData tid;
+
+	ScanKeyInit(&keys[0], Anum_pg_largeobject_loid, BTEqualStrategyNumber, F_OIDEQ,
+				ObjectIdGetDatum(object));
+	ScanKeyInit(&keys[1], Anum_pg_largeobject_pageno, BTEqualStrategyNumber, F_INT4EQ,
+				Int32GetDatum(page));
+	if (find_row(catalog, LargeObjectLOidPNIndexId, 2, keys, &tid))
+		CatalogTupleDelete(catalog, &tid);
+	table_close(catalog, NoLock);
+}
+
+/* --- OIDs --- */
+
+Oid
+raft_next_oid(void)
+{
+	Oid			next;
+
+	LWLockAcquire(OidGenLock, LW_SHARED);
+	next = raft_counters->nextOid;
+	LWLockRelease(OidGenLock);
+	return next;
+}
+
+/* oidCount says for how many more OIDs the WAL has a record.  Ours precedes the caller's commit. */
+void
+raft_advance_next_oid(Oid next)
+{
+	LWLockAcquire(OidGenLock, LW_EXCLUSIVE);
+	if (next > raft_counters->nextOid)
+	{
+		uint32		skipped = next - raft_counters->nextOid;
+
+		if (skipped > raft_counters->oidCount)
+			XLogPutNextOid(next);
+		raft_counters->oidCount -= Min(skipped, raft_counters->oidCount);
+		raft_counters->nextOid = next;
+	}
+	LWLockRelease(OidGenLock);
+}

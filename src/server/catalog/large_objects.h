@@ -1,0 +1,37 @@
+/*-------------------------------------------------------------------------
+ *
+ * large_objects.h
+ *	  Stores large objects as another node has them.
+ *
+ *-------------------------------------------------------------------------
+ */
+#ifndef RAFT_CATALOG_LARGE_OBJECTS_H
+#define RAFT_CATALOG_LARGE_OBJECTS_H
+
+#include "raft_pg.h"
+
+#include "storage/itemptr.h"
+#include "utils/relcache.h"
+
+/* Finds an object's row of pg_largeobject_metadata, also one of the current command. */
+extern bool raft_large_object_find(Relation catalog, Oid object, ItemPointer tid);
+
+/* privileges: the text of an array of aclitem; NULL = the default.  These end the command. */
+extern void raft_large_object_create(Oid object, const char *owner, const char *privileges);
+extern void raft_large_object_remove(Oid object);
+
+/* Raises ERROR 0A000 unless another node's pages have the size of ours. */
+extern void raft_large_objects_check_page_size(uint32 size);
+
+/* The page must not exist for the first function, and need not for the second. */
+extern void raft_large_object_insert_page(Oid object, int32 page, const char *bytes, uint32 size);
+extern void raft_large_object_delete_page(Oid object, int32 page);
+
+/*
+ * This server's counter of OIDs.  It follows that of the leader, because a row may still refer to a
+ * removed object: a new leader must not give that OID to another one.
+ */
+extern Oid	raft_next_oid(void);
+extern void raft_advance_next_oid(Oid next);
+
+#endif							/* RAFT_CATALOG_LARGE_OBJECTS_H */

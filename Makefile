@@ -51,6 +51,7 @@ OBJS = \
 	src/api/identity.o \
 	src/api/join.o \
 	src/api/leave.o \
+	src/api/libraries.o \
 	src/api/log.o \
 	src/api/members.o \
 	src/api/nodes.o \
@@ -122,9 +123,14 @@ OBJS = \
 	src/replication/commit/request.o \
 	src/replication/commit/taken.o \
 	src/replication/commit/timeslice.o \
+	src/replication/ddl/concurrent.o \
 	src/replication/ddl/dependencies.o \
+	src/replication/ddl/detach.o \
+	src/replication/ddl/extensions.o \
 	src/replication/ddl/fate.o \
+	src/replication/ddl/files.o \
 	src/replication/ddl/grants.o \
+	src/replication/ddl/indexes.o \
 	src/replication/ddl/replay.o \
 	src/replication/ddl/rewrite.o \
 	src/replication/ddl/roles.o \
@@ -166,6 +172,7 @@ OBJS = \
 	src/replication/writeset/decode.o \
 	src/replication/writeset/encode.o \
 	src/replication/writeset/identity.o \
+	src/replication/writeset/invalid.o \
 	src/replication/writeset/large_objects.o \
 	src/replication/writeset/layout.o \
 	src/replication/writeset/replicated.o \

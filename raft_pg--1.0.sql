@@ -693,6 +693,11 @@ CREATE FUNCTION raft.dismiss(proof text) RETURNS void
 COMMENT ON FUNCTION raft.dismiss(text)
     IS 'removes the calling member from the group; called on the leader by raft_leave()';
 
+CREATE FUNCTION raft.has_library(name text, preloaded boolean) RETURNS boolean
+    AS 'MODULE_PATHNAME', 'raft_sql_has_library' LANGUAGE c STRICT;
+COMMENT ON FUNCTION raft.has_library(text, boolean)
+    IS 'whether this server has a library, or preloads it; called by other members';
+
 CREATE FUNCTION raft.join_group(node text, join_to text, conninfo text, role text,
                                 overwrite boolean) RETURNS integer
     LANGUAGE sql SET search_path = pg_catalog, pg_temp
@@ -1340,7 +1345,7 @@ REVOKE ALL ON @extschema@.pg_stat_raft,
 -- these check by themselves whether the caller has REPLICATION
 GRANT USAGE ON SCHEMA raft TO PUBLIC;
 GRANT EXECUTE ON PROCEDURE raft.stream TO PUBLIC;
-GRANT EXECUTE ON FUNCTION raft.dismiss(text) TO PUBLIC;
+GRANT EXECUTE ON FUNCTION raft.dismiss(text), raft.has_library(text, boolean) TO PUBLIC;
 GRANT EXECUTE ON FUNCTION raft.report(),
                           raft.offer_snapshot(integer, integer, uuid, text, bigint, integer),
                           raft.snapshot_position(), raft.log_position(uuid), raft.snapshot_roles(),

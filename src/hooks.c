@@ -32,7 +32,9 @@
 #include "replication/commit/local.h"
 #include "replication/commit/request.h"
 #include "replication/commit/taken.h"
+#include "replication/ddl/concurrent.h"
 #include "replication/ddl/ddl.h"
+#include "replication/ddl/extensions.h"
 #include "replication/ddl/roles.h"
 #include "replication/ddl/triggers.h"
 #include "replication/snapshot/ddl_lock.h"
@@ -92,6 +94,7 @@ xact_event(XactEvent event, void *arg)
 	raft_statement_xact_event(event);
 	raft_unseen_xact_event(event);	/* completes the write set, or fails */
 	raft_read_only_xact_event(event);	/* fails if the leader has changed */
+	raft_concurrent_xact_event(event);	/* may add DDL */
 	raft_ddl_lock_xact_event(event);	/* waits for snapshots */
 	raft_commit_xact_event(event);
 }
@@ -160,6 +163,8 @@ static const RaftUtilityStep utility_steps[] = {
 	raft_ddl_lock_utility,		/* waits for snapshots before any table is locked */
 	raft_ddl_utility,			/* adds DDL to the write set, or skips the statement */
 	raft_roles_utility,			/* sends what it has done to roles, after the text of DDL */
+	raft_extension_utility,		/* makes the steps for scripts, whose text is none */
+	raft_concurrent_utility,	/* likewise for each transaction of CONCURRENTLY */
 	raft_triggers_utility,		/* keeps DISABLE TRIGGER ALL away from the capture triggers */
 	raft_sequences_utility,		/* changes a replayed ALTER SEQUENCE */
 	raft_analyzed_utility,		/* notes the tables of ANALYZE, once it has succeeded */
@@ -322,7 +327,10 @@ check_access(ObjectAccessType access, Oid class_id, Oid object_id, int sub_id, v
 	if (access == OAT_DROP && sub_id == 0 && raft_is_extension_member(class_id, object_id))
 		raft_startstop_check_drop();
 	if (access == OAT_TRUNCATE)
+	{
 		check_write(object_id);
+		raft_concurrent_note_truncate(object_id);
+	}
 	if (!raft_is_applier && access == OAT_FUNCTION_EXECUTE)
 		raft_local_note_call(object_id);
 	if (access == OAT_FUNCTION_EXECUTE && object_id == F_LO_OPEN)
@@ -349,6 +357,7 @@ object_access(ObjectAccessType access, Oid class_id, Oid object_id, int sub_id, 
 	{
 		raft_unseen_object_access(access, class_id, object_id);
 		raft_triggers_object_access(access, class_id, object_id, is_internal(access, arg));
+		raft_extension_note_object(access, class_id, object_id);
 		raft_ddl_note_object(access, class_id, object_id, sub_id, is_internal(access, arg));
 	}
 	if (!creating_extension && !IsBinaryUpgrade && IsTransactionState() && OidIsValid(MyDatabaseId))

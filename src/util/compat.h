@@ -243,6 +243,44 @@ typedef int RaftInsertOptions;
 #define raft_index_build(table, index, info)	index_build(table, index, info, true, false)
 #endif
 
+/* The same for one that was defined without being built, with parallel workers. */
+#if PG_VERSION_NUM >= 190000
+#define raft_index_build_new(table, index, info) index_build(table, index, info, false, true, false)
+#else
+#define raft_index_build_new(table, index, info) index_build(table, index, info, false, true)
+#endif
+
+/* Defines an index in that way, and checks no privileges. */
+#if PG_VERSION_NUM >= 190000
+#define raft_define_unbuilt_index(table, statement) \
+	DefineIndex(make_parsestate(NULL), table, statement, InvalidOid, InvalidOid, InvalidOid, -1, \
+				false, false, false, true, true)
+#elif PG_VERSION_NUM >= 160000
+#define raft_define_unbuilt_index(table, statement) \
+	DefineIndex(table, statement, InvalidOid, InvalidOid, InvalidOid, -1, \
+				false, false, false, true, true)
+#else
+#define raft_define_unbuilt_index(table, statement) \
+	DefineIndex(table, statement, InvalidOid, InvalidOid, InvalidOid, \
+				false, false, false, true, true)
+#endif
+
+/* REINDEX INDEX, without its checks of privileges. */
+#if PG_VERSION_NUM >= 170000
+#define raft_reindex(index) \
+	reindex_index(NULL, index, false, get_rel_persistence(index), &(ReindexParams) {0})
+#else
+#define raft_reindex(index) \
+	reindex_index(index, false, get_rel_persistence(index), &(ReindexParams) {0})
+#endif
+
+/* Since 18 a constraint can be NOT ENFORCED. */
+#if PG_VERSION_NUM >= 180000
+#define raft_set_enforced(constraint)	((constraint)->is_enforced = true)
+#else
+#define raft_set_enforced(constraint)	((void) 0)
+#endif
+
 /* A scan of an index for rows.  18 added instrumentation, and 19 options. */
 #if PG_VERSION_NUM >= 190000
 #define raft_index_beginscan(table, index, snapshot, n_keys) \

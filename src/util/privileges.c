@@ -73,6 +73,27 @@ raft_become_user(Oid user, RaftConfinement confinement, RaftSelf *self)
 	SetUserIdAndSecContext(user, self->security | security);
 }
 
+static void
+set_user(const char *setting, Oid user)
+{
+	(void) set_config_option(setting, GetUserNameFromId(user, false), PGC_SUSET, PGC_S_SESSION,
+							 GUC_ACTION_SAVE, true, ERROR, false);
+}
+
+/* A worker's session_authorization may have no value to return to, so it gets one first. */
+void
+raft_become_session(Oid superuser, Oid role, RaftSelf *self)
+{
+	GetUserIdAndSecContext(&self->user, &self->security);
+	self->discards = true;
+	self->guc_level = NewGUCNestLevel();
+	set_user("session_authorization", GetSessionUserId());
+	(void) NewGUCNestLevel();
+	set_user("session_authorization", superuser);
+	if (role != superuser)
+		set_user("role", role);
+}
+
 void
 raft_become_self(const RaftSelf *self)
 {

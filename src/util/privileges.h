@@ -34,6 +34,12 @@ typedef struct RaftSelf
 extern void raft_become_user(Oid user, RaftConfinement confinement, RaftSelf *self);
 extern void raft_become_self(const RaftSelf *self);
 
+/*
+ * In place of raft_become_user(): as in a superuser's own session after SET ROLE, without any
+ * confinement.  Only for what that superuser has executed in the same way on the leader.
+ */
+extern void raft_become_session(Oid superuser, Oid role, RaftSelf *self);
+
 /* Is what runs now confined by RAFT_INERT? */
 extern bool raft_is_inert(void);
 

@@ -56,8 +56,15 @@ static void
 rebuild_index(Relation table, Oid oid)
 {
 	Relation	index = index_open(oid, ExclusiveLock);
-	IndexInfo  *info = BuildIndexInfo(index);
+	IndexInfo  *info;
 
+	if (!index->rd_index->indisready)
+	{
+		/* nothing reads or writes it, and its expression may be why it was never built */
+		index_close(index, NoLock);
+		return;
+	}
+	info = BuildIndexInfo(index);
 	if (!index->rd_index->indisvalid)
 	{
 		/* an index left by a failed CREATE INDEX CONCURRENTLY, perhaps because of duplicates */

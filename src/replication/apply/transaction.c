@@ -17,6 +17,9 @@
 #include "replication/apply/kinds.h"
 #include "replication/apply/statistics.h"
 #include "replication/ddl/ddl.h"
+#include "replication/ddl/detach.h"
+#include "replication/ddl/extensions.h"
+#include "replication/ddl/indexes.h"
 #include "replication/ddl/unlogged.h"
 #include "replication/roles/roles.h"
 #include "replication/snapshot/ddl_lock.h"
@@ -77,6 +80,18 @@ execute_segments(RaftTargets *targets, const char *data, Size size, RaftIndex in
 			case RAFT_SEGMENT_ROLES:
 				raft_ddl_lock_begin();
 				raft_roles_apply(raft_records_decode(segment.data, segment.size));
+				break;
+			case RAFT_SEGMENT_EXTENSION:
+				raft_ddl_lock_begin();
+				raft_extension_replay(segment.data, segment.size);
+				break;
+			case RAFT_SEGMENT_INDEX:
+				raft_ddl_lock_begin();
+				raft_index_replay(segment.data, segment.size);
+				break;
+			case RAFT_SEGMENT_DETACH:
+				raft_ddl_lock_begin();
+				raft_detach_replay(segment.data, segment.size);
 				break;
 			case RAFT_SEGMENT_SEQUENCE:
 				raft_sequence_apply(segment.data, segment.size, is_own(entry));

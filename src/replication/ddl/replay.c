@@ -8,7 +8,7 @@
  *
  *-------------------------------------------------------------------------
  */
-#include "replication/ddl/ddl.h"
+#include "replication/ddl/replay.h"
 
 #include "access/parallel.h"
 #include "access/xact.h"
@@ -18,6 +18,8 @@
 #include "libpq/pqformat.h"
 #include "miscadmin.h"
 #include "port/pg_bswap.h"
+#include "replication/ddl/ddl.h"
+#include "storage/lmgr.h"
 #include "util/assert.h"
 #include "util/privileges.h"
 #include "utils/acl.h"
@@ -51,25 +53,31 @@ search_path(void)
 }
 
 /* pq_sendstring() would convert it to the client's encoding. */
-static void
-put_string(StringInfo out, const char *string)
+void
+raft_ddl_put_string(StringInfo out, const char *string)
 {
 	appendBinaryStringInfo(out, string, (int) strlen(string) + 1);
 }
 
 void
-raft_ddl_encode(StringInfo out, const char *text, int length)
+raft_ddl_encode_session(StringInfo out)
 {
 	pq_sendint64(out, GetCurrentTransactionStartTimestamp());
-	put_string(out, GetUserNameFromId(GetUserId(), false));
-	put_string(out, "search_path");
-	put_string(out, search_path());
+	raft_ddl_put_string(out, GetUserNameFromId(GetUserId(), false));
+	raft_ddl_put_string(out, "search_path");
+	raft_ddl_put_string(out, search_path());
 	for (int i = 0; i < (int) lengthof(settings); i++)
 	{
-		put_string(out, settings[i]);
-		put_string(out, GetConfigOption(settings[i], false, false));
+		raft_ddl_put_string(out, settings[i]);
+		raft_ddl_put_string(out, GetConfigOption(settings[i], false, false));
 	}
 	pq_sendbyte(out, 0);
+}
+
+void
+raft_ddl_encode(StringInfo out, const char *text, int length)
+{
+	raft_ddl_encode_session(out);
 	appendBinaryStringInfo(out, text, length);
 	pq_sendbyte(out, 0);
 }
@@ -96,8 +104,8 @@ raft_ddl_is_replayed(const char *text)
 	return replayed != NULL && text == replayed;
 }
 
-static const char *
-take_string(const char **next, const char *end)
+const char *
+raft_ddl_take_string(const char **next, const char *end)
 {
 	const char *string = *next;
 	const char *last = memchr(string, '\0', end - string);
@@ -154,8 +162,8 @@ take_settings(const char **next, const char *end)
 {
 	const char *name;
 
-	while (*(name = take_string(next, end)) != '\0')
-		set(name, take_string(next, end));
+	while (*(name = raft_ddl_take_string(next, end)) != '\0')
+		set(name, raft_ddl_take_string(next, end));
 	set("session_replication_role", "replica");
 	set("check_function_bodies", "off");
 }
@@ -185,33 +193,60 @@ execute(const char *statement)
 	SPI_finish();
 }
 
-/*
- * User-defined functions must not regain the applier's role.  Any statement can call some, even
- * CREATE FUNCTION: the parser checks a constant of a domain.
- */
 void
-raft_ddl_replay(const char *data, Size size)
+raft_ddl_replay_with(const char *data, Size size, RaftReplayer replay, const void *arg)
 {
 	const char *end = data + size;
 	TimestampTz time = take_time(&data, end);
 	TimestampTz own_time = GetCurrentTransactionStartTimestamp();
 	TimestampTz own_statement_time = GetCurrentStatementStartTimestamp();
-	const char *role = take_string(&data, end);
+	const char *role = raft_ddl_take_string(&data, end);
 	int			level = NewGUCNestLevel();
 	ErrorContextCallback callback = {error_context_stack, explain, NULL};
-	RaftSelf	self;
 
 	raft_assert(GetSessionUserId() == BOOTSTRAP_SUPERUSERID);	/* see check_roles() */
 	take_settings(&data, end);
-	callback.arg = unconstify(char *, take_string(&data, end));
+	callback.arg = unconstify(char *, raft_ddl_take_string(&data, end));
 	error_context_stack = &callback;
 
-	raft_become_user(get_role_oid(role, false), RAFT_INERT, &self);
 	set_time(time, time);
-	execute(callback.arg);
+	replay(get_role_oid(role, false), callback.arg, arg);
 	set_time(own_time, own_statement_time);
-	raft_become_self(&self);
 
 	error_context_stack = callback.previous;
 	AtEOXact_GUC(false, level);
+}
+
+/*
+ * User-defined functions must not regain the applier's role.  Any statement can call some, even
+ * CREATE FUNCTION: the parser checks a constant of a domain.
+ */
+static void
+replay_text(Oid role, const char *text, const void *arg)
+{
+	RaftSelf	self;
+
+	raft_become_user(role, RAFT_INERT, &self);
+	execute(text);
+	raft_become_self(&self);
+}
+
+void
+raft_ddl_replay(const char *data, Size size)
+{
+	raft_ddl_replay_with(data, size, replay_text, NULL);
+}
+
+Oid
+raft_ddl_lock_relation(const char *schema, const char *name, LOCKMODE mode)
+{
+	Oid			relation = get_relname_relid(name, get_namespace_oid(schema, true));
+
+	if (!OidIsValid(relation))
+		ereport(ERROR,
+				(errcode(ERRCODE_UNDEFINED_TABLE),
+				 errmsg("replicated table \"%s.%s\" does not exist on this node", schema, name),
+				 errhint("Create it as on the other nodes.")));
+	LockRelationOid(relation, mode);
+	return relation;
 }

@@ -25,7 +25,9 @@
 #include "commands/defrem.h"
 #include "commands/extension.h"
 #include "miscadmin.h"
+#include "replication/ddl/concurrent.h"
 #include "replication/ddl/dependencies.h"
+#include "replication/ddl/extensions.h"
 #include "replication/ddl/fate.h"
 #include "replication/ddl/grants.h"
 #include "replication/ddl/rewrite.h"
@@ -54,7 +56,7 @@ typedef struct Statement
 	List	   *objects;		/* ObjectAddress: created or altered */
 	List	   *created;		/* OIDs of the relations among them that are new */
 	List	   *bounds;			/* of partitions, if they are computed */
-	bool		is_logged;		/* not replayed itself, and without raft_pg.local_writes */
+	bool		is_logged;		/* its text becomes a step */
 	int			step;			/* position of its text */
 	CommandId	command;		/* in which it began, or continued after an event trigger */
 	bool		has_written;	/* before that command */
@@ -133,38 +135,12 @@ raft_ddl_refuse(Node *statement, const char *detail, const char *hint)
 			 errhint("%s", hint)));
 }
 
-/* Does it consist of several transactions? */
-static bool
-is_concurrent(Node *statement)
-{
-	ListCell   *cell;
-
-	if (IsA(statement, IndexStmt))
-		return ((IndexStmt *) statement)->concurrent;
-	if (IsA(statement, DropStmt))
-		return ((DropStmt *) statement)->concurrent;
-	if (!IsA(statement, AlterTableStmt))
-		return false;
-	foreach(cell, ((AlterTableStmt *) statement)->cmds)
-	{
-		Node	   *definition = lfirst_node(AlterTableCmd, cell)->def;
-
-		if (definition != NULL && IsA(definition, PartitionCmd) &&
-			((PartitionCmd *) definition)->concurrent)
-			return true;
-	}
-	return false;
-}
-
 static void
 check_statement(Node *statement)
 {
 	if (raft_ddl_concern(statement) == RAFT_CONCERNS_BOTH && !raft_ddl_drops_relations(statement))
 		raft_ddl_refuse(statement, "It concerns both permanent and temporary objects.",
 						"Use a statement for each of them.");
-	if (is_concurrent(statement))
-		raft_ddl_refuse(statement, "CONCURRENTLY needs several transactions.",
-						"Leave CONCURRENTLY out.");
 	raft_ddl_check_session(statement);
 }
 
@@ -320,7 +296,7 @@ prepare(Statement *statement, const PlannedStmt *planned, const char *text)
 	const char *rewritten;
 
 	statement->bounds = raft_ddl_computed_bounds(statement->node);
-	raft_assert(!is_concurrent(statement->node));
+	raft_assert(!raft_is_concurrent(statement->node));
 	raft_assert(!raft_is_worker && !raft_is_inert());
 	raft_assert(!raft_writeset_exist());	/* our own rows precede the statement */
 	rewritten = raft_ddl_rewrite(statement->node);
@@ -392,7 +368,7 @@ execute_other(const RaftUtility *call)
 		raft_ddl_refuse(statement, "This version of raft_pg cannot replicate such a statement.",
 						"Execute it in another database.");
 	/* the rows that the transaction has written will have other TIDs */
-	if (IsA(statement, RaftClusterStmt) && raft_writeset_exist())
+	if (IsA(statement, RaftClusterStmt) && !creating_extension && raft_writeset_exist())
 		raft_steps_cut();
 	if (is_part(call->context))
 		raft_utility_next(call);
@@ -441,13 +417,20 @@ raft_ddl_is_event_trigger(Oid function)
 void
 raft_ddl_fmgr_event(FmgrHookEventType event, FmgrInfo *function)
 {
-	if (event == FHET_ABORT || !raft_ddl_is_event_trigger(function->fn_oid))
+	if (!raft_ddl_is_event_trigger(function->fn_oid))
 		return;
 	if (skips_event_triggers())
+	{
 		function->fn_addr = do_nothing;
-	else if (event == FHET_START)
+		return;
+	}
+	raft_extension_event_trigger(event);
+	if (event == FHET_START)
+	{
+		raft_concurrent_send();
 		current->has_written = has_written(current);
-	else
+	}
+	else if (event == FHET_END)
 	{
 		CommandCounterIncrement();
 		current->command = GetCurrentCommandId(false);
@@ -515,6 +498,11 @@ raft_ddl_utility(const RaftUtility *call)
 	{
 		execute_within(&statement, call);
 		follow_tables(&statement);
+	}
+	else if (raft_extension_has_scripts(statement.node) || raft_is_concurrent(statement.node))
+	{
+		statement.is_logged = false;	/* these make their own steps */
+		execute_within(&statement, call);
 	}
 	else if (call->context == PROCESS_UTILITY_SUBCOMMAND)
 	{

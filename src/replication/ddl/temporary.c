@@ -21,6 +21,7 @@
 #include "catalog/pg_trigger.h"
 #include "nodes/makefuncs.h"
 #include "nodes/nodeFuncs.h"
+#include "replication/writeset/invalid.h"
 #include "server/catalog/table.h"
 #include "storage/lmgr.h"
 #include "utils/lsyscache.h"
@@ -75,11 +76,11 @@ raft_is_temporary_object(const ObjectAddress *object)
 	return isAnyTempNamespace(schema_of(object->classId, object->objectId));
 }
 
-/* An invalid index, left by a failed REINDEX CONCURRENTLY, is local; a partitioned one is not. */
+/* What a failed REINDEX CONCURRENTLY has left on this node. */
 static bool
-is_invalid_index(Oid relation)
+is_leftover(Oid relation)
 {
-	return get_rel_relkind(relation) == RELKIND_INDEX && !get_index_isvalid(relation);
+	return raft_index_is_invalid(relation) && raft_is_name_of_copy(get_rel_name(relation));
 }
 
 /* TOAST relations have other names on each node. */
@@ -92,7 +93,7 @@ is_local_schema(Oid schema)
 bool
 raft_is_local_relation(Oid relation)
 {
-	return is_local_schema(get_rel_namespace(relation)) || is_invalid_index(relation);
+	return is_local_schema(get_rel_namespace(relation)) || is_leftover(relation);
 }
 
 bool
@@ -101,7 +102,7 @@ raft_is_permanent_object(const ObjectAddress *object)
 	Oid			schema = schema_of(object->classId, object->objectId);
 
 	return OidIsValid(schema) && !is_local_schema(schema) &&
-		(object->classId != RelationRelationId || !is_invalid_index(object->objectId));
+		(object->classId != RelationRelationId || !is_leftover(object->objectId));
 }
 
 /* --- names --- */

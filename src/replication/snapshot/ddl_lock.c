@@ -166,8 +166,8 @@ dropped_relations(const DropStmt *drop)
 	return names;
 }
 
-static bool
-is_vacuum_full(Node *statement)
+bool
+raft_is_vacuum_full(Node *statement)
 {
 	ListCell   *cell;
 
@@ -248,7 +248,7 @@ reaches_any_table(Node *node)
 		case T_RaftClusterStmt:
 			return true;
 		default:
-			return is_vacuum_full(node);
+			return raft_is_vacuum_full(node);
 	}
 }
 

@@ -33,4 +33,7 @@ extern void raft_ddl_protect_rows(Oid table);
 /* On the node that installs a snapshot: waits for transactions with DDL, and keeps new ones out. */
 extern void raft_ddl_exclude(void);
 
+/* Is this VACUUM with the option FULL? */
+extern bool raft_is_vacuum_full(Node *statement);
+
 #endif							/* RAFT_SNAPSHOT_DDL_LOCK_H */

@@ -23,6 +23,7 @@
 #include "executor/executor.h"
 #include "miscadmin.h"
 #include "replication/writeset/decode.h"
+#include "replication/writeset/invalid.h"
 #include "replication/writeset/search.h"
 #include "replication/writeset/touched.h"
 #include "replication/writeset/values.h"
@@ -312,6 +313,7 @@ add_target(RaftTargets *targets, RaftDecoder *decoder, const RaftDecodedTable *d
 	target = palloc(sizeof(Target));
 	target->schema = pstrdup(decoded->schema);
 	target->columns = raft_decode_columns(decoder, decoded, table);
+	raft_invalid_switch_off(table);
 	if (decoded->is_emptied)
 	{
 		raft_storage_renew(table);

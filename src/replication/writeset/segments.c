@@ -122,6 +122,8 @@ void
 raft_segment_store(const RaftSegment *segment, RaftIndex index)
 {
 	/* definitions contain the names of roles */
-	if (segment->type == RAFT_SEGMENT_STATEMENT || segment->type == RAFT_SEGMENT_ROLES)
+	if (segment->type == RAFT_SEGMENT_STATEMENT || segment->type == RAFT_SEGMENT_ROLES ||
+		segment->type == RAFT_SEGMENT_EXTENSION || segment->type == RAFT_SEGMENT_INDEX ||
+		segment->type == RAFT_SEGMENT_DETACH)
 		raft_defined_store(index);
 }

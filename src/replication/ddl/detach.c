@@ -1,0 +1,274 @@
+/*-------------------------------------------------------------------------
+ *
+ * detach.c
+ *	  The two steps of DETACH PARTITION CONCURRENTLY, and their replay.
+ *
+ * The first transaction marks the partition as pending, and may give it a CHECK constraint for its
+ * bounds.  No statement does only that, so other nodes do both themselves.  The second one is the
+ * same as FINALIZE, which any later leader can execute if this one does not get that far.
+ *
+ * A segment contains the state, the schema and name of the parent and of the partition, the name of
+ * the constraint or an empty one, and what raft_ddl_encode() appends.
+ *
+ *-------------------------------------------------------------------------
+ */
+#include "replication/ddl/detach.h"
+
+#include "access/genam.h"
+#include "access/htup_details.h"
+#include "access/table.h"
+#include "access/xact.h"
+#include "catalog/indexing.h"
+#include "catalog/namespace.h"
+#include "catalog/pg_class.h"
+#include "catalog/pg_constraint.h"
+#include "catalog/pg_inherits.h"
+#include "commands/tablecmds.h"
+#include "nodes/makefuncs.h"
+#include "optimizer/optimizer.h"
+#include "replication/ddl/ddl.h"
+#include "replication/ddl/replay.h"
+#include "replication/writeset/steps.h"
+#include "tcop/utility.h"
+#include "util/privileges.h"
+#include "utils/fmgroids.h"
+#include "utils/inval.h"
+#include "utils/lsyscache.h"
+#include "utils/partcache.h"
+#include "utils/rel.h"
+#include "utils/snapmgr.h"
+#include "utils/syscache.h"
+
+/* A copy of the partition's row in pg_inherits; NULL if it has none. */
+static HeapTuple
+inheritance_of(Oid partition)
+{
+	Relation	catalog = table_open(InheritsRelationId, AccessShareLock);
+	ScanKeyData key;
+	SysScanDesc scan;
+	HeapTuple	tuple;
+
+	ScanKeyInit(&key, Anum_pg_inherits_inhrelid, BTEqualStrategyNumber, F_OIDEQ,
+				ObjectIdGetDatum(partition));
+	scan = systable_beginscan(catalog, InheritsRelidSeqnoIndexId, true, NULL, 1, &key);
+	tuple = heap_copytuple(systable_getnext(scan));
+	systable_endscan(scan);
+	table_close(catalog, AccessShareLock);
+	return tuple;
+}
+
+/* --- the leader --- */
+
+static bool
+is_our_row(HeapTuple tuple)
+{
+	return HeapTupleIsValid(tuple) &&
+		TransactionIdIsCurrentTransactionId(HeapTupleHeaderGetXmin(tuple->t_data));
+}
+
+/* What the current transaction has made of the partition. */
+static RaftDetachState
+state_of(Oid partition)
+{
+	HeapTuple	tuple = inheritance_of(partition);
+
+	if (!HeapTupleIsValid(tuple))
+		return is_our_row(SearchSysCacheCopy1(RELOID, ObjectIdGetDatum(partition))) ?
+			RAFT_DETACH_FINAL : RAFT_DETACH_UNCHANGED;
+	return is_our_row(tuple) && ((Form_pg_inherits) GETSTRUCT(tuple))->inhdetachpending ?
+		RAFT_DETACH_PENDING : RAFT_DETACH_UNCHANGED;
+}
+
+/* Between the two transactions PostgreSQL holds no lock, and the names can change. */
+bool
+raft_detach_has_advanced(RaftDetach *detach, RangeVar *parent, RangeVar *partition)
+{
+	RaftDetachState state;
+
+	if (detach->state == RAFT_DETACH_UNCHANGED)
+	{
+		detach->parent = RangeVarGetRelid(parent, NoLock, true);
+		detach->partition = RangeVarGetRelid(partition, NoLock, true);
+	}
+	state = OidIsValid(detach->parent) ? state_of(detach->partition) : RAFT_DETACH_UNCHANGED;
+	if (state == RAFT_DETACH_UNCHANGED || state == detach->state)
+		return false;
+	detach->state = state;
+	return true;
+}
+
+/* PostgreSQL adds none if another constraint implies it. */
+static char *
+new_constraint(Oid partition)
+{
+	Relation	catalog = table_open(ConstraintRelationId, AccessShareLock);
+	ScanKeyData key;
+	SysScanDesc scan;
+	HeapTuple	tuple;
+	char	   *name = "";
+
+	ScanKeyInit(&key, Anum_pg_constraint_conrelid, BTEqualStrategyNumber, F_OIDEQ,
+				ObjectIdGetDatum(partition));
+	scan = systable_beginscan(catalog, ConstraintRelidTypidNameIndexId, true, NULL, 1, &key);
+	while (HeapTupleIsValid(tuple = systable_getnext(scan)))
+	{
+		Form_pg_constraint constraint = (Form_pg_constraint) GETSTRUCT(tuple);
+
+		if (constraint->contype == CONSTRAINT_CHECK && is_our_row(tuple))
+			name = pstrdup(NameStr(constraint->conname));
+	}
+	systable_endscan(scan);
+	table_close(catalog, AccessShareLock);
+	return name;
+}
+
+static void
+put_relation(StringInfo out, Oid relation)
+{
+	raft_ddl_put_string(out, get_namespace_name(get_rel_namespace(relation)));
+	raft_ddl_put_string(out, get_rel_name(relation));
+}
+
+void
+raft_detach_add_step(const RaftDetach *detach, const char *text)
+{
+	char		state[] = {(char) detach->state, '\0'};
+	StringInfoData data;
+
+	initStringInfo(&data);
+	raft_ddl_put_string(&data, state);
+	put_relation(&data, detach->parent);
+	put_relation(&data, detach->partition);
+	raft_ddl_put_string(&data, detach->state == RAFT_DETACH_PENDING ?
+						new_constraint(detach->partition) : "");
+	raft_ddl_encode(&data, text, strlen(text));
+	raft_step_add(RAFT_SEGMENT_DETACH, data.data, data.len);
+}
+
+/* --- replay --- */
+
+typedef struct Step
+{
+	RaftDetachState state;
+	Oid			parent;
+	Oid			partition;
+	const char *constraint;
+} Step;
+
+static RangeVar *
+name_of(Oid relation)
+{
+	return makeRangeVar(get_namespace_name(get_rel_namespace(relation)), get_rel_name(relation),
+						-1);
+}
+
+/* By its OID, because the role may lack privileges on the schema.  The caller has locked it. */
+static void
+alter_table(Oid table, AlterTableType type, Node *definition, const char *text)
+{
+	AlterTableStmt *statement = makeNode(AlterTableStmt);
+	AlterTableCmd *command = makeNode(AlterTableCmd);
+	AlterTableUtilityContext context = {.pstmt = makeNode(PlannedStmt),.queryString = text,
+	.relid = table};
+
+	command->subtype = type;
+	command->def = definition;
+	statement->relation = name_of(table);
+	statement->cmds = list_make1(command);
+	statement->objtype = OBJECT_TABLE;
+	AlterTable(statement, AccessExclusiveLock, &context);
+	CommandCounterIncrement();
+}
+
+/* The rows are within the bounds.  Those of a hash partition contain this node's OIDs. */
+static void
+add_constraint(const Step *step, const char *text)
+{
+	Relation	partition = table_open(step->partition, AccessExclusiveLock);
+	Constraint *constraint = makeNode(Constraint);
+	RaftSelf	self;
+	List	   *bounds;
+
+	raft_become_user(partition->rd_rel->relowner, RAFT_INERT, &self);
+	bounds = (List *) eval_const_expressions(NULL, (Node *) RelationGetPartitionQual(partition));
+	table_close(partition, NoLock);
+	constraint->contype = CONSTR_CHECK;
+	constraint->conname = pstrdup(step->constraint);
+	constraint->cooked_expr = nodeToString(make_ands_explicit(bounds));
+	constraint->initially_valid = constraint->skip_validation = true;
+	constraint->location = -1;
+	raft_set_enforced(constraint);
+	alter_table(step->partition, AT_AddConstraint, (Node *) constraint, text);
+	raft_become_self(&self);
+}
+
+/* A snapshot makes a pending partition a plain one, so the second step checks this, too. */
+static void
+mark_pending(const Step *step)
+{
+	HeapTuple	tuple = inheritance_of(step->partition);
+	Relation	catalog;
+
+	if (!HeapTupleIsValid(tuple) || ((Form_pg_inherits) GETSTRUCT(tuple))->inhdetachpending)
+		return;
+	((Form_pg_inherits) GETSTRUCT(tuple))->inhdetachpending = true;
+	catalog = table_open(InheritsRelationId, RowExclusiveLock);
+	CatalogTupleUpdate(catalog, &tuple->t_self, tuple);
+	table_close(catalog, RowExclusiveLock);
+	CacheInvalidateRelcacheByRelid(step->parent);
+	CommandCounterIncrement();
+}
+
+/*
+ * FINALIZE waits for all MVCC snapshots that are older than its own, also for that of a session
+ * which waits for the applier.  We have locked the parent's readers out instead, and so claim a
+ * snapshot that is older than any other.
+ */
+static void
+finalize(const Step *step, Oid role, const char *text)
+{
+	PartitionCmd *command = makeNode(PartitionCmd);
+	RaftSelf	self;
+
+	command->name = name_of(step->partition);
+	PushCopiedSnapshot(GetTransactionSnapshot());
+	GetActiveSnapshot()->xmin = FrozenTransactionId;
+	raft_become_user(role, RAFT_INERT, &self);
+	alter_table(step->parent, AT_DetachPartitionFinalize, (Node *) command, text);
+	raft_become_self(&self);
+	PopActiveSnapshot();
+}
+
+static void
+replay_step(Oid role, const char *text, const void *arg)
+{
+	const Step *step = arg;
+
+	if (step->constraint[0] != '\0' &&
+		!OidIsValid(get_relation_constraint_oid(step->partition, step->constraint, true)))
+		add_constraint(step, text);
+	mark_pending(step);
+	if (step->state == RAFT_DETACH_FINAL)
+		finalize(step, role, text);
+}
+
+static Oid
+take_relation(const char **next, const char *end)
+{
+	const char *schema = raft_ddl_take_string(next, end);
+
+	return raft_ddl_lock_relation(schema, raft_ddl_take_string(next, end), AccessExclusiveLock);
+}
+
+void
+raft_detach_replay(const char *data, Size size)
+{
+	const char *end = data + size;
+	Step		step;
+
+	step.state = (RaftDetachState) raft_ddl_take_string(&data, end)[0];
+	step.parent = take_relation(&data, end);
+	step.partition = take_relation(&data, end);
+	step.constraint = raft_ddl_take_string(&data, end);
+	raft_ddl_replay_with(data, end - data, replay_step, &step);
+}

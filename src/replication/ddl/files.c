@@ -1,0 +1,344 @@
+/*-------------------------------------------------------------------------
+ *
+ * files.c
+ *	  Do the other members' servers have the files and libraries that extensions need?
+ *
+ * A member that lacks them would stop at the entry that creates the extension, or fail its clients
+ * after a failover.  We ask each one a single query, which returns the numbers of the needs that its
+ * server does not meet.  No control file says whether a library must be preloaded, so we assume that
+ * it must if this server does so.
+ *
+ *-------------------------------------------------------------------------
+ */
+#include "replication/ddl/files.h"
+
+#include <unistd.h>
+
+#include "access/genam.h"
+#include "access/htup_details.h"
+#include "access/table.h"
+#include "catalog/pg_depend.h"
+#include "catalog/pg_extension.h"
+#include "catalog/pg_proc.h"
+#include "miscadmin.h"
+#include "nodes/value.h"
+#include "server/group/group.h"
+#include "server/net/ask.h"
+#include "utils/builtins.h"
+#include "utils/fmgroids.h"
+#include "utils/rel.h"
+#include "utils/syscache.h"
+#include "utils/varlena.h"
+
+typedef enum NeedKind
+{
+	NEED_CONTROL_FILE,
+	NEED_VERSION,
+	NEED_UPDATE,
+	NEED_LIBRARY,
+	NEED_PRELOAD
+} NeedKind;
+
+typedef struct Need
+{
+	NeedKind	kind;
+	const RaftExtension *extension;
+	const char *library;
+} Need;
+
+/* --- this server --- */
+
+List *
+raft_list_extensions(void)
+{
+	Relation	catalog = table_open(ExtensionRelationId, AccessShareLock);
+	SysScanDesc scan = systable_beginscan(catalog, ExtensionOidIndexId, true, NULL, 0, NULL);
+	HeapTuple	tuple;
+	List	   *extensions = NIL;
+
+	while (HeapTupleIsValid(tuple = systable_getnext(scan)))
+	{
+		Form_pg_extension form = (Form_pg_extension) GETSTRUCT(tuple);
+		RaftExtension *extension = palloc(sizeof(RaftExtension));
+		bool		isnull;
+		Datum		version = heap_getattr(tuple, Anum_pg_extension_extversion,
+										   RelationGetDescr(catalog), &isnull);
+
+		*extension = (RaftExtension) {form->oid, form->extnamespace,
+		pstrdup(NameStr(form->extname)), TextDatumGetCString(version), NULL};
+		extensions = lappend(extensions, extension);
+	}
+	systable_endscan(scan);
+	table_close(catalog, AccessShareLock);
+	return extensions;
+}
+
+/* Without its directory and suffix. */
+static char *
+library_name(const char *path)
+{
+	const char *slash = last_dir_separator(path);
+	char	   *name = pstrdup(slash != NULL ? slash + 1 : path);
+	int			length = (int) strlen(name) - (int) strlen(DLSUFFIX);
+
+	if (length > 0 && strcmp(name + length, DLSUFFIX) == 0)
+		name[length] = '\0';
+	return name;
+}
+
+bool
+raft_has_library(const char *name)
+{
+	return access(psprintf("%s/%s%s", pkglib_path, library_name(name), DLSUFFIX), R_OK) == 0;
+}
+
+bool
+raft_preloads_library(const char *name)
+{
+	List	   *libraries;
+	ListCell   *cell;
+
+	if (!SplitDirectoriesString(pstrdup(shared_preload_libraries_string), ',', &libraries))
+		return false;
+	foreach(cell, libraries)
+	{
+		if (strcmp(library_name(lfirst(cell)), name) == 0)
+			return true;
+	}
+	return false;
+}
+
+static List *
+add_library_of(List *libraries, Oid function)
+{
+	HeapTuple	tuple = SearchSysCache1(PROCOID, ObjectIdGetDatum(function));
+	Datum		path;
+	bool		isnull;
+
+	if (!HeapTupleIsValid(tuple))
+		return libraries;
+	path = SysCacheGetAttr(PROCOID, tuple, Anum_pg_proc_probin, &isnull);
+	if (!isnull)
+		libraries = list_append_unique(libraries,
+									   makeString(library_name(TextDatumGetCString(path))));
+	ReleaseSysCache(tuple);
+	return libraries;
+}
+
+/* Those of its functions, and the one with its own name, which may have only hooks (String). */
+static List *
+libraries_of(const RaftExtension *extension)
+{
+	Relation	catalog = table_open(DependRelationId, AccessShareLock);
+	List	   *libraries = raft_preloads_library(extension->name) ?
+		list_make1(makeString(extension->name)) : NIL;
+	ScanKeyData keys[2];
+	SysScanDesc scan;
+	HeapTuple	tuple;
+
+	ScanKeyInit(&keys[0], Anum_pg_depend_refclassid, BTEqualStrategyNumber, F_OIDEQ,
+				ObjectIdGetDatum(ExtensionRelationId));
+	ScanKeyInit(&keys[1], Anum_pg_depend_refobjid, BTEqualStrategyNumber, F_OIDEQ,
+				ObjectIdGetDatum(extension->oid));
+	scan = systable_beginscan(catalog, DependReferenceIndexId, true, NULL, 2, keys);
+	while (HeapTupleIsValid(tuple = systable_getnext(scan)))
+	{
+		Form_pg_depend member = (Form_pg_depend) GETSTRUCT(tuple);
+
+		if (member->classid == ProcedureRelationId)
+			libraries = add_library_of(libraries, member->objid);
+	}
+	systable_endscan(scan);
+	table_close(catalog, AccessShareLock);
+	return libraries;
+}
+
+/* --- needs --- */
+
+static List *
+add_need(List *needs, NeedKind kind, const RaftExtension *extension, const char *library)
+{
+	Need	   *need = palloc(sizeof(Need));
+
+	*need = (Need) {kind, extension, library};
+	return lappend(needs, need);
+}
+
+/* An extension that a member has already needs no script there. */
+static List *
+list_needs(const List *extensions, bool needs_scripts)
+{
+	List	   *needs = NIL;
+	ListCell   *cell;
+
+	foreach(cell, extensions)
+	{
+		const RaftExtension *extension = lfirst(cell);
+		ListCell   *library;
+
+		if (strcmp(extension->name, RAFT_EXTENSION) == 0)
+			continue;
+		needs = add_need(needs, !needs_scripts ? NEED_CONTROL_FILE :
+						 extension->old_version == NULL ? NEED_VERSION : NEED_UPDATE,
+						 extension, NULL);
+		foreach(library, libraries_of(extension))
+		{
+			const char *name = strVal(lfirst(library));
+
+			if (raft_has_library(name))
+				needs = add_need(needs, NEED_LIBRARY, extension, name);
+			if (raft_preloads_library(name))
+				needs = add_need(needs, NEED_PRELOAD, extension, name);
+		}
+	}
+	return needs;
+}
+
+/* A condition in SQL, true where the need is met.  Update paths need the control file. */
+static char *
+condition(const Need *need)
+{
+	const RaftExtension *extension = need->extension;
+	char	   *name = quote_literal_cstr(extension->name);
+
+	switch (need->kind)
+	{
+		case NEED_CONTROL_FILE:
+			return psprintf("%s IN (SELECT name FROM controls)", name);
+		case NEED_VERSION:
+			return psprintf("(%s, %s) IN (SELECT name, version FROM versions)", name,
+							quote_literal_cstr(extension->version));
+		case NEED_UPDATE:
+			return psprintf("EXISTS (SELECT FROM (SELECT name FROM controls WHERE name = %s OFFSET 0) c, "
+							"pg_extension_update_paths(c.name) "
+							"WHERE source = %s AND target = %s AND path IS NOT NULL)", name,
+							quote_literal_cstr(extension->old_version),
+							quote_literal_cstr(extension->version));
+		case NEED_LIBRARY:
+		case NEED_PRELOAD:
+			return psprintf("%s.has_library(%s, %s)", RAFT_SCHEMA,
+							quote_literal_cstr(need->library),
+							need->kind == NEED_PRELOAD ? "true" : "false");
+	}
+	pg_unreachable();
+}
+
+static char *
+make_query(const List *needs)
+{
+	StringInfoData query;
+	ListCell   *cell;
+
+	initStringInfo(&query);
+	appendStringInfoString(&query,
+						   "WITH controls AS MATERIALIZED (TABLE pg_available_extensions), "
+						   "versions AS MATERIALIZED (TABLE pg_available_extension_versions) ");
+	foreach(cell, needs)
+		appendStringInfo(&query, "%sSELECT %d WHERE NOT (%s)",
+						 cell == list_head(needs) ? "" : " UNION ALL ",
+						 foreach_current_index(cell), condition(lfirst(cell)));
+	appendStringInfoString(&query, " ORDER BY 1");
+	return query.data;
+}
+
+static char *
+describe(const Need *need, const char *member)
+{
+	const RaftExtension *extension = need->extension;
+
+	switch (need->kind)
+	{
+		case NEED_CONTROL_FILE:
+			return psprintf("Node \"%s\" lacks the files of extension \"%s\".", member,
+							extension->name);
+		case NEED_VERSION:
+			return psprintf("Node \"%s\" lacks the files of version \"%s\".", member,
+							extension->version);
+		case NEED_UPDATE:
+			return psprintf("Node \"%s\" has no update path from version \"%s\" to version \"%s\".",
+							member, extension->old_version, extension->version);
+		case NEED_LIBRARY:
+			return psprintf("Node \"%s\" lacks library \"%s\".", member, need->library);
+		case NEED_PRELOAD:
+			return psprintf("Node \"%s\" does not preload library \"%s\", as this node does.",
+							member, need->library);
+	}
+	pg_unreachable();
+}
+
+static RaftLack *
+make_lack(const Need *need, const char *member)
+{
+	RaftLack   *lack = palloc(sizeof(RaftLack));
+
+	*lack = (RaftLack) {member, need->extension->name, describe(need, member), NULL};
+	lack->remedy = need->kind == NEED_PRELOAD ?
+		psprintf("Add \"%s\" to \"shared_preload_libraries\" on node \"%s\", and restart it.",
+				 need->library, member) :
+		psprintf("Install version \"%s\" of extension \"%s\" on the server of node \"%s\".",
+				 need->extension->version, need->extension->name, member);
+	return lack;
+}
+
+/* --- the other members --- */
+
+static List *
+add_lacks(List *lacks, const List *needs, const RaftAnswer *answer)
+{
+	for (int row = 0; answer->error == NULL && row < answer->n_rows; row++)
+	{
+		int			number = atoi(raft_answer_text(answer, row, 0));
+
+		if (number >= 0 && number < list_length(needs))
+			lacks = lappend(lacks, make_lack(list_nth(needs, number), pstrdup(answer->name)));
+	}
+	return lacks;
+}
+
+static List *
+ask_members(const List *needs)
+{
+	RaftGroup  *group = raft_group_find(MyDatabaseId);
+	RaftGroupMember *members;
+	RaftAnswer	answers[RAFT_MAX_MEMBERS];
+	const char *query;
+	List	   *lacks = NIL;
+	int			n_members;
+	int			n = 0;
+
+	if (group == NULL || needs == NIL)
+		return NIL;
+	query = make_query(needs);
+	n_members = raft_group_get_members(group, &members);
+	for (int i = 0; i < n_members; i++)
+	{
+		if (members[i].id != group->node_id && (members[i].flags & RAFT_MEMBER_WITNESS) == 0)
+			answers[n++] = (RaftAnswer) {
+				.name = members[i].name,.conninfo = members[i].conninfo,.query = query};
+	}
+	if (n > 0)
+		raft_ask_members(answers, n, group->node_name, raft_connect_timeout_ms);
+	for (int i = 0; i < n; i++)
+		lacks = add_lacks(lacks, needs, &answers[i]);
+	return lacks;
+}
+
+List *
+raft_files_lacking(void)
+{
+	return ask_members(list_needs(raft_list_extensions(), false));
+}
+
+void
+raft_files_require(const List *extensions)
+{
+	List	   *lacks = ask_members(list_needs(extensions, true));
+	const RaftLack *lack = lacks != NIL ? linitial(lacks) : NULL;
+
+	if (lack != NULL)
+		ereport(ERROR,
+				(errcode(ERRCODE_OBJECT_NOT_IN_PREREQUISITE_STATE),
+				 errmsg("extension \"%s\" is not available on all nodes", lack->extension),
+				 errdetail_internal("%s", lack->detail),
+				 errhint("%s", lack->remedy)));
+}

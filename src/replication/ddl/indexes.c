@@ -1,0 +1,222 @@
+/*-------------------------------------------------------------------------
+ *
+ * indexes.c
+ *	  The step that says in which state an index is, and its replay.
+ *
+ * On other nodes an invalid index is only a definition, without entries.  It has the leader's name,
+ * and later DDL finds it, but it rejects no row.  They build it when it has become valid on the
+ * leader, which has then checked all rows before that entry.
+ *
+ * A node may lack an invalid index, as after a snapshot, so each step contains the definition.
+ *
+ * A segment contains the state, the names of the schema, the table and the index, and what
+ * raft_ddl_encode() appends.
+ *
+ *-------------------------------------------------------------------------
+ */
+#include "replication/ddl/indexes.h"
+
+#include "access/genam.h"
+#include "access/htup_details.h"
+#include "access/table.h"
+#include "access/xact.h"
+#include "catalog/index.h"
+#include "catalog/namespace.h"
+#include "catalog/pg_index.h"
+#include "commands/defrem.h"
+#include "commands/tablespace.h"
+#include "parser/parse_utilcmd.h"
+#include "replication/ddl/ddl.h"
+#include "replication/ddl/replay.h"
+#include "replication/writeset/invalid.h"
+#include "replication/writeset/steps.h"
+#include "replication/writeset/values.h"
+#include "storage/bufmgr.h"
+#include "storage/lmgr.h"
+#include "tcop/tcopprot.h"
+#include "util/assert.h"
+#include "util/privileges.h"
+#include "utils/inval.h"
+#include "utils/lsyscache.h"
+#include "utils/rel.h"
+#include "utils/ruleutils.h"
+#include "utils/syscache.h"
+
+RaftIndexState
+raft_index_state(Oid index)
+{
+	HeapTuple	tuple = SearchSysCache1(INDEXRELID, ObjectIdGetDatum(index));
+	Form_pg_index form;
+	RaftIndexState state;
+
+	if (!HeapTupleIsValid(tuple))
+		return RAFT_INDEX_ABSENT;
+	form = (Form_pg_index) GETSTRUCT(tuple);
+	state = form->indisvalid ? RAFT_INDEX_VALID :
+		form->indislive ? RAFT_INDEX_INVALID : RAFT_INDEX_DEAD;
+	ReleaseSysCache(tuple);
+	return state;
+}
+
+bool
+raft_index_has_changed(Oid index)
+{
+	HeapTuple	tuple = SearchSysCache1(INDEXRELID, ObjectIdGetDatum(index));
+	bool		has_changed;
+
+	if (!HeapTupleIsValid(tuple))
+		return false;
+	has_changed = TransactionIdIsCurrentTransactionId(HeapTupleHeaderGetXmin(tuple->t_data));
+	ReleaseSysCache(tuple);
+	return has_changed;
+}
+
+/* --- the leader --- */
+
+/* Parsing can call a domain's check, and a superuser's VACUUM must not lend its privileges. */
+static void
+encode_definition(StringInfo out, Relation table, Oid index)
+{
+	RaftSelf	self;
+	char	   *text;
+
+	raft_become_user(table->rd_rel->relowner, RAFT_INERT, &self);
+	(void) raft_values_begin();
+	text = pg_get_indexdef_string(index);
+	raft_ddl_encode(out, text, strlen(text));
+	raft_become_self(&self);	/* also restores the settings */
+}
+
+/* We prefer the user's text: a deparsed expression does not always parse to the same one. */
+void
+raft_index_add_step(Oid index, const char *text)
+{
+	Relation	table = table_open(IndexGetRelation(index, false), AccessShareLock);
+	char		state[] = {(char) raft_index_state(index), '\0'};
+	StringInfoData data;
+
+	initStringInfo(&data);
+	raft_ddl_put_string(&data, state);
+	raft_ddl_put_string(&data, get_namespace_name(RelationGetNamespace(table)));
+	raft_ddl_put_string(&data, RelationGetRelationName(table));
+	raft_ddl_put_string(&data, get_rel_name(index));
+	if (text != NULL)
+		raft_ddl_encode(&data, text, strlen(text));
+	else
+		encode_definition(&data, table, index);
+	table_close(table, NoLock);
+	raft_step_add(RAFT_SEGMENT_INDEX, data.data, data.len);
+}
+
+/* --- replay --- */
+
+typedef struct Step
+{
+	RaftIndexState state;
+	const char *schema;
+	const char *table;
+	const char *index;
+} Step;
+
+/* The leader has checked the privileges.  A tablespace may be its own default. */
+static Oid
+define_unbuilt(Oid table, const char *name, const char *text)
+{
+	Node	   *parsed = linitial_node(RawStmt, pg_parse_query(text))->stmt;
+	IndexStmt  *statement;
+	Oid			index;
+
+	raft_assert(IsA(parsed, IndexStmt));
+	statement = transformIndexStmt(table, (IndexStmt *) parsed, text);
+	statement->idxname = pstrdup(name);
+	statement->concurrent = statement->if_not_exists = false;
+	if (statement->tableSpace != NULL &&
+		!OidIsValid(get_tablespace_oid(statement->tableSpace, true)))
+		statement->tableSpace = NULL;
+	index = raft_define_unbuilt_index(table, statement).objectId;
+	CommandCounterIncrement();
+	raft_invalid_set(index);
+	return index;
+}
+
+static void
+set_state(Oid table, Oid index, IndexStateFlagsAction action)
+{
+	index_set_state_flags(index, action);
+	CacheInvalidateRelcacheByRelid(table);
+	CommandCounterIncrement();
+}
+
+/*
+ * REINDEX locks the table's readers out, since the planner opens even an invalid index.  So we use
+ * it only if the file is not empty, as on a former leader.
+ */
+static void
+build(Relation table, Oid oid)
+{
+	Relation	index = index_open(oid, RowExclusiveLock);
+	bool		is_empty = index->rd_index->indislive && !index->rd_index->indisready &&
+		RelationGetNumberOfBlocks(index) == 0;
+
+	if (is_empty)
+		raft_index_build_new(table, index, BuildIndexInfo(index));
+	index_close(index, NoLock);
+	if (!is_empty)
+		raft_reindex(oid);
+	CommandCounterIncrement();
+	if (!is_empty)
+		return;
+	set_state(RelationGetRelid(table), oid, INDEX_CREATE_SET_READY);
+	set_state(RelationGetRelid(table), oid, INDEX_CREATE_SET_VALID);
+}
+
+static void
+advance(Oid oid, Oid index, RaftIndexState state)
+{
+	Relation	table = table_open(oid, NoLock);
+	RaftSelf	self;
+
+	raft_become_user(table->rd_rel->relowner, RAFT_INERT, &self);
+	if (state == RAFT_INDEX_VALID)
+		build(table, index);
+	else if (raft_index_state(index) != RAFT_INDEX_DEAD)
+	{
+		LockRelation(table, AccessExclusiveLock);	/* a query may be using the index */
+		raft_invalid_set(index);
+		if (state == RAFT_INDEX_DEAD)
+			set_state(oid, index, INDEX_DROP_SET_DEAD);
+	}
+	raft_become_self(&self);
+	table_close(table, NoLock);
+}
+
+static void
+replay_step(Oid role, const char *text, const void *arg)
+{
+	const Step *step = arg;
+	Oid			table = raft_ddl_lock_relation(step->schema, step->table, ShareLock);
+	Oid			index = get_relname_relid(step->index, get_rel_namespace(table));
+	RaftSelf	self;
+
+	if (IndexGetRelation(index, true) != table)
+	{
+		raft_become_user(role, RAFT_INERT, &self);
+		index = define_unbuilt(table, step->index, text);
+		raft_become_self(&self);
+	}
+	if (raft_index_state(index) != step->state)
+		advance(table, index, step->state);
+}
+
+void
+raft_index_replay(const char *data, Size size)
+{
+	const char *end = data + size;
+	Step		step;
+
+	step.state = (RaftIndexState) raft_ddl_take_string(&data, end)[0];
+	step.schema = raft_ddl_take_string(&data, end);
+	step.table = raft_ddl_take_string(&data, end);
+	step.index = raft_ddl_take_string(&data, end);
+	raft_ddl_replay_with(data, end - data, replay_step, &step);
+}

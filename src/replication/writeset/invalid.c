@@ -1,0 +1,140 @@
+/*-------------------------------------------------------------------------
+ *
+ * invalid.c
+ *	  An invalid index never rejects a row that the leader has accepted.
+ *
+ * PostgreSQL inserts into an index, and checks its uniqueness and expressions, as soon as it is ready.
+ * A node that has begun to build or drop one concurrently may have it ready, while the leader has not.
+ * So the applier marks it as not ready first.  Its lock waits until that statement has ended, which
+ * therefore never makes an index valid that lacks rows.
+ *
+ * The copy that REINDEX CONCURRENTLY makes of a valid index rejects nothing, and stays ready.
+ *
+ *-------------------------------------------------------------------------
+ */
+#include "replication/writeset/invalid.h"
+
+#include "access/genam.h"
+#include "access/htup_details.h"
+#include "access/table.h"
+#include "access/xact.h"
+#include "catalog/indexing.h"
+#include "catalog/pg_index.h"
+#include "storage/lmgr.h"
+#include "utils/builtins.h"
+#include "utils/inval.h"
+#include "utils/lsyscache.h"
+#include "utils/rel.h"
+#include "utils/syscache.h"
+
+bool
+raft_index_is_invalid(Oid relation)
+{
+	return get_rel_relkind(relation) == RELKIND_INDEX && !get_index_isvalid(relation);
+}
+
+/* "_ccnew" or "_ccold", and perhaps a number. */
+bool
+raft_is_name_of_copy(const char *name)
+{
+	const char *suffix = strrchr(name, '_');
+
+	return suffix != NULL &&
+		(strncmp(suffix, "_ccnew", 6) == 0 || strncmp(suffix, "_ccold", 6) == 0) &&
+		strspn(suffix + 6, "0123456789") == strlen(suffix + 6);
+}
+
+void
+raft_invalid_set(Oid index)
+{
+	Relation	catalog = table_open(IndexRelationId, RowExclusiveLock);
+	HeapTuple	tuple = SearchSysCacheCopy1(INDEXRELID, ObjectIdGetDatum(index));
+	Form_pg_index form;
+
+	if (!HeapTupleIsValid(tuple))
+		elog(ERROR, "cache lookup failed for index %u", index);
+	form = (Form_pg_index) GETSTRUCT(tuple);
+	if (form->indisvalid)
+		form->indisclustered = form->indisreplident = false;
+	form->indisvalid = form->indisready = false;
+	CatalogTupleUpdate(catalog, &tuple->t_self, tuple);
+	table_close(catalog, RowExclusiveLock);
+	CacheInvalidateRelcacheByRelid(form->indrelid);
+	CommandCounterIncrement();
+}
+
+static Node *
+stored_tree(Relation index, AttrNumber column)
+{
+	bool		isnull;
+	Datum		tree = SysCacheGetAttr(INDEXRELID, index->rd_indextuple, column, &isnull);
+
+	return isnull ? NULL : stringToNode(TextDatumGetCString(tree));
+}
+
+static bool
+is_copy(Relation a, Relation b)
+{
+	int			n = IndexRelationGetNumberOfAttributes(a);
+	int			keys = IndexRelationGetNumberOfKeyAttributes(a);
+
+	return n == IndexRelationGetNumberOfAttributes(b) &&
+		keys == IndexRelationGetNumberOfKeyAttributes(b) &&
+		a->rd_index->indisunique == b->rd_index->indisunique &&
+		a->rd_index->indnullsnotdistinct == b->rd_index->indnullsnotdistinct &&
+		memcmp(a->rd_index->indkey.values, b->rd_index->indkey.values, n * sizeof(int16)) == 0 &&
+		memcmp(a->rd_opfamily, b->rd_opfamily, keys * sizeof(Oid)) == 0 &&
+		memcmp(a->rd_indcollation, b->rd_indcollation, keys * sizeof(Oid)) == 0 &&
+		equal(stored_tree(a, Anum_pg_index_indexprs), stored_tree(b, Anum_pg_index_indexprs)) &&
+		equal(stored_tree(a, Anum_pg_index_indpred), stored_tree(b, Anum_pg_index_indpred));
+}
+
+static bool
+has_valid_original(Relation index, const List *indexes)
+{
+	bool		found = false;
+	ListCell   *cell;
+
+	foreach(cell, indexes)
+	{
+		Relation	other = index_open(lfirst_oid(cell), RowExclusiveLock);
+
+		found |= other->rd_index->indisvalid && is_copy(index, other);
+		index_close(other, NoLock);
+	}
+	return found;
+}
+
+/* Returns InvalidOid if there is none. */
+static Oid
+find_risky(Relation table)
+{
+	List	   *indexes = RelationGetIndexList(table);
+	Oid			risky = InvalidOid;
+	ListCell   *cell;
+
+	foreach(cell, indexes)
+	{
+		Relation	index = index_open(lfirst_oid(cell), RowExclusiveLock);
+
+		if (!index->rd_index->indisvalid && index->rd_index->indisready &&
+			!has_valid_original(index, indexes))
+			risky = lfirst_oid(cell);
+		index_close(index, NoLock);
+	}
+	list_free(indexes);
+	return risky;
+}
+
+/* While we wait for the lock, the index can become valid or be dropped. */
+void
+raft_invalid_switch_off(Relation table)
+{
+	Oid			index;
+
+	if (!OidIsValid(find_risky(table)))
+		return;
+	LockRelation(table, AccessExclusiveLock);
+	while (OidIsValid(index = find_risky(table)))
+		raft_invalid_set(index);
+}

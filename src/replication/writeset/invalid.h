@@ -1,0 +1,27 @@
+/*-------------------------------------------------------------------------
+ *
+ * invalid.h
+ *	  An invalid index never rejects a row that the leader has accepted.
+ *
+ *-------------------------------------------------------------------------
+ */
+#ifndef RAFT_WRITESET_INVALID_H
+#define RAFT_WRITESET_INVALID_H
+
+#include "raft_pg.h"
+
+#include "utils/relcache.h"
+
+/* Is this relation an invalid index?  A partitioned one does not count. */
+extern bool raft_index_is_invalid(Oid relation);
+
+/* Does the name end as those of REINDEX CONCURRENTLY's copies, which only their node has? */
+extern bool raft_is_name_of_copy(const char *name);
+
+/* From now on no query uses the index, and it gets no rows.  The caller has locked out both. */
+extern void raft_invalid_set(Oid index);
+
+/* The applier is about to write the table, as its owner.  Switches off what might reject a row. */
+extern void raft_invalid_switch_off(Relation table);
+
+#endif							/* RAFT_WRITESET_INVALID_H */

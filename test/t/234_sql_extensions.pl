@@ -1,0 +1,252 @@
+# Extensions: each node executes the scripts of the leader's versions, and gets the leader's rows.
+
+use strict;
+use warnings;
+
+use FindBin;
+use lib "$FindBin::RealBin/lib";
+use File::Basename qw(dirname);
+use File::Copy     qw(cp);
+use File::Path     qw(make_path);
+use PostgreSQL::Test::Utils;
+use RaftCluster;
+use RaftDump;
+use Test::More;
+
+my $cluster = RaftCluster->new(database => 1, settings => { 'raft_pg.election_timeout' => '2s' });
+
+# Gives a node an installation of its own, of symbolic links; returns its two directories.  The
+# server finds them relative to its real executable.
+sub install
+{
+	my ($node) = @_;
+	my $root   = PostgreSQL::Test::Utils::tempdir();
+	my %path   = map { $_ => $node->config_data("--$_") } qw(bindir sharedir pkglibdir);
+
+	foreach my $directory (values %path)
+	{
+		make_path(dirname("$root$directory"));
+		system_or_bail('cp', '-rs', $directory, "$root$directory");
+	}
+	foreach my $program (map { "$path{bindir}/$_" } qw(postgres pg_ctl))
+	{
+		unlink "$root$program";
+		link($program, "$root$program") or cp($program, "$root$program") or die "$program: $!";
+	}
+	symlink("$root$path{bindir}", "$root/bin") or die "$root: $!";
+	$node->{_install_path} = $root;
+	return { files => "$root$path{sharedir}/extension", libraries => "$root$path{pkglibdir}" };
+}
+
+my %installed = map { $_ => install($cluster->node($_)) } $cluster->names;
+
+sub put
+{
+	my ($names, %files) = @_;
+
+	foreach my $directory (map { $installed{$_}{files} } @$names)
+	{
+		unlink map { "$directory/$_" } keys %files;
+		append_to_file("$directory/$_", $files{$_}) foreach keys %files;
+	}
+	return;
+}
+
+# Only node a preloads this.
+$cluster->node('a')
+  ->append_conf('postgresql.conf', "shared_preload_libraries = 'raft_pg, pg_stat_statements'");
+$cluster->start;
+$cluster->on_leader("SELECT raft_transfer_leadership('a')") if $cluster->wait_leader ne 'a';
+$cluster->wait_until('a to lead', sub { $cluster->value('a', 'SELECT raft_is_leader()') eq 't' });
+my $client = $cluster->client('a');
+my @all    = $cluster->names;
+
+sub run
+{
+	my $error = $client->query($_[0])->{error};
+	return $error ? join(' | ', map { $error->{$_} // () } qw(C M D H)) : '';
+}
+
+# Returns the query's value if all nodes have the same, and otherwise all of them.
+sub everywhere
+{
+	my ($query) = @_;
+
+	$cluster->catch_up or BAIL_OUT('a node does not apply');
+	my @values = map { $cluster->value($_, $query) // 'nothing' } @all;
+	return (grep { $_ ne $values[0] } @values) ? join(' <> ', @values) : $values[0];
+}
+
+sub rows_of
+{
+	return everywhere("SELECT count(*) || ' ' || md5(string_agg(t::text, '' ORDER BY t::text)) FROM $_[0] t");
+}
+
+sub extension
+{
+	return everywhere(
+		qq{SELECT concat_ws(' ', extversion, extnamespace::regnamespace, extowner::regrole)
+		   FROM pg_extension WHERE extname = '$_[0]'});
+}
+
+is( run(
+		q{CREATE ROLE owner; CREATE ROLE admin SUPERUSER; CREATE SCHEMA "Odd one";
+		  GRANT CREATE ON DATABASE postgres TO owner; GRANT ALL ON SCHEMA public TO owner}),
+	'',
+	'roles and a schema');
+
+# --- contrib ---
+
+is( run(
+		q{SET ROLE owner; CREATE EXTENSION citext; CREATE TABLE mail (address citext PRIMARY KEY);
+		  INSERT INTO mail VALUES ('A@b'); RESET ROLE}),
+	'',
+	'an ordinary role creates a trusted extension, and uses it in the same transaction');
+like(extension('citext'), qr/^[\d.]+ public owner$/, '... which it owns on all nodes');
+is(everywhere("SELECT address FROM mail WHERE address = 'a\@B'"), 'A@b', '... with the rows');
+like(run('SET ROLE owner; CREATE EXTENSION dblink'), qr/^42501/, '... but no other extension');
+
+run(q{CREATE EXTENSION earthdistance SCHEMA "Odd one" CASCADE});
+like(extension('cube'), qr/^[\d.]+ "Odd one" \w+$/, 'CASCADE creates what is required');
+run(    q{CREATE EXTENSION pg_trgm VERSION '1.3'; ALTER EXTENSION pg_trgm UPDATE TO '1.5';}
+	  . q{ALTER EXTENSION pg_trgm SET SCHEMA "Odd one"; ALTER EXTENSION pg_trgm ADD TABLE mail});
+like(extension('pg_trgm'), qr/^1\.5 "Odd one" \w+$/, 'UPDATE and SET SCHEMA');
+my $is_member = "SELECT count(*) FROM pg_depend WHERE objid = 'mail'::regclass AND deptype = 'e'";
+is(everywhere($is_member), 1, 'ADD');
+run('ALTER EXTENSION pg_trgm DROP TABLE mail');
+is(everywhere($is_member), 0, 'DROP of a member');
+run('CREATE EXTENSION dblink; DROP EXTENSION dblink, pg_trgm, cube CASCADE');
+run(q{BEGIN; SAVEPOINT s; CREATE EXTENSION hstore; ROLLBACK TO s; CREATE EXTENSION ltree; COMMIT});
+is( everywhere(q{SELECT string_agg(extname, ' ' ORDER BY extname) FROM pg_extension}),
+	'citext ltree plpgsql raft_pg',
+	'DROP EXTENSION, and ROLLBACK TO');
+
+my $last = $cluster->state('a')->{last_index};
+run('CREATE EXTENSION IF NOT EXISTS citext; ALTER EXTENSION citext UPDATE');
+is($cluster->state('a')->{last_index}, $last, 'a statement that runs no script makes no entry');
+
+# --- versions and rows ---
+
+put(\@all,
+	'base--1.sql'    => 'CREATE TABLE base (id int PRIMARY KEY); INSERT INTO base VALUES (1);',
+	'base--2.sql'    => 'CREATE TABLE base_2 ();',
+	'tiny--1--2.sql' => q{
+		ALTER TABLE item ADD born timestamptz DEFAULT clock_timestamp();
+		INSERT INTO public.outside VALUES (random());
+		CREATE TEMP TABLE scratch AS SELECT 1;},
+	'tiny--2--3.sql' => 'UPDATE item SET value = random();',
+	'tiny--1.sql'    => q{
+		CREATE TABLE item (id serial PRIMARY KEY, value float8 DEFAULT random(), filled int NOT NULL);
+		CREATE TABLE late (id int PRIMARY KEY, item int REFERENCES item INITIALLY DEFERRED);
+		CREATE FUNCTION fill() RETURNS trigger LANGUAGE plpgsql
+			AS 'BEGIN NEW.filled = 1; RETURN NEW; END';
+		CREATE TRIGGER fill BEFORE INSERT ON item FOR EACH ROW EXECUTE FUNCTION fill();
+		INSERT INTO late VALUES (1, 1);
+		INSERT INTO item SELECT FROM generate_series(1, 3);
+		CREATE SEQUENCE counter;
+		SELECT setval('counter', CASE WHEN pg_catalog.raft_is_leader() THEN 500 ELSE 5 END);});
+put(['a'],
+	'base.control' => "default_version = '1'",
+	'tiny.control' => "default_version = '1'\nschema = own\nrequires = base");
+put([ 'b', 'c' ],
+	'base.control' => "default_version = '2'",
+	'tiny.control' => "default_version = '3'\nschema = own\nrequires = base");
+
+is( run(
+		q{CREATE TABLE outside (value float8 PRIMARY KEY); INSERT INTO outside VALUES (2);
+		  CREATE EXTENSION tiny CASCADE; INSERT INTO own.item DEFAULT VALUES}),
+	'',
+	'an extension with tables, whose default version differs between the nodes');
+like(extension('tiny'), qr/^1 own \w+$/,    "... has the leader's version");
+like(extension('base'), qr/^1 public \w+$/, '... as has the one that it requires');
+like(rows_of('own.item'), qr/^4 \w+$/, "... and the leader's rows, once");
+like(rows_of('own.late'), qr/^1 \w+$/, '... also under a deferred constraint');
+is(everywhere('SELECT last_value >= 500 FROM own.counter'), 't', "... and the leader's positions");
+
+is(run("INSERT INTO outside VALUES (3); ALTER EXTENSION tiny UPDATE TO '2'"), '', 'an update');
+like(rows_of('own.item'), qr/^4 \w+$/, '... that computes a column');
+like(rows_of('outside'),  qr/^3 \w+$/, '... and writes a table of the application');
+run("ALTER EXTENSION tiny UPDATE TO '3'; DELETE FROM own.item WHERE id = 2");
+like(rows_of('own.item'), qr/^3 \w+$/, '... or rows that the transaction then changes');
+
+# --- roles and event triggers ---
+
+put(\@all,
+	'roles.control' => "default_version = '1'",
+	'roles--1.sql'  => q{
+		CREATE ROLE scripted PASSWORD 'salted';
+		GRANT CREATE ON SCHEMA public TO scripted;
+		SET ROLE scripted;
+		CREATE TABLE of_scripted ();
+		RESET ROLE;
+		CREATE TABLE seen (tag text, value float8 DEFAULT random());
+		CREATE FUNCTION see() RETURNS event_trigger LANGUAGE plpgsql AS $$
+			BEGIN
+				INSERT INTO public.seen VALUES (tg_tag);
+				IF tg_tag = 'CREATE EXTENSION' THEN COMMENT ON TABLE public.seen IS 'seen'; END IF;
+			END $$;
+		CREATE EVENT TRIGGER see ON ddl_command_end EXECUTE FUNCTION see();
+		CREATE TABLE of_session ();
+		SET ROLE scripted;},
+	'climb.control' => "default_version = '1'\nsuperuser = false",
+	'climb--1.sql'  => 'RESET ROLE;');
+
+is(run('SET SESSION AUTHORIZATION admin; CREATE EXTENSION roles; RESET SESSION AUTHORIZATION'),
+	'', 'a script creates a role and an event trigger, and calls SET ROLE');
+is( everywhere(
+		q{SELECT string_agg(relowner::regrole::text, ' ' ORDER BY relname)
+		  FROM pg_class WHERE relname LIKE 'of\_s%'}),
+	'scripted admin',
+	'... with the same owners on all nodes');
+like(everywhere(q{SELECT md5(rolpassword) FROM pg_authid WHERE rolname = 'scripted'}),
+	qr/^\w{32}$/, '... and the same password');
+like(rows_of('seen'), qr/^1 \w+$/, '... where the event trigger has taken effect once');
+put(\@all, 'plain.control' => "default_version = '1'", 'plain--1.sql' => 'CREATE TABLE plain ();');
+is(run('CREATE EXTENSION plain'), '', 'an event trigger fires within a script, and after it');
+like(rows_of('seen'), qr/^4 \w+$/, '... once for each statement');
+is(everywhere("SELECT obj_description('seen'::regclass)"), 'seen', '... with its DDL');
+run('ALTER EVENT TRIGGER see DISABLE');
+is(run('CREATE TABLE later (id int PRIMARY KEY); ALTER TABLE later OWNER TO SESSION_USER'),
+	'', 'later DDL');
+like(everywhere("SELECT relowner::regrole FROM pg_class WHERE relname = 'later'"),
+	qr/^(?!admin)\w+$/, "... finds the applier's own role again");
+like(run('SET ROLE owner; CREATE EXTENSION climb'),
+	qr/^42501.*role/, "an ordinary role's script cannot change the role");
+
+# --- what a member lacks ---
+
+put([ 'a', 'b' ], 'rare.control' => "default_version = '1'", 'rare--1.sql' => 'SELECT 1;');
+like(
+	run('CREATE EXTENSION rare'),
+	qr/^55000 .*"rare" is not available .* Install version "1" of .* node "c"\.$/,
+	'refused if a member lacks the files');
+put(['a'], 'tiny--3--4.sql' => 'SELECT 1;');
+like(run("ALTER EXTENSION tiny UPDATE TO '4'"), qr/^55000 .*"[bc]" has no update path/, '... or an update');
+unlink glob "$installed{b}{libraries}/hstore.*";
+like(run('CREATE EXTENSION hstore'), qr/^55000 .*"b" lacks library "hstore"/, '... or a library');
+like(
+	run('CREATE EXTENSION pg_stat_statements'),
+	qr/^55000 .* Add "pg_stat_statements" to "shared_preload_libraries" on node "[bc]"/,
+	'... or does not preload it');
+
+$cluster->node('c')->stop;
+is(run('CREATE EXTENSION rare'), '', 'a member that is down does not count');
+$cluster->node('c')->start;
+ok( $cluster->wait_until(
+		'its error', sub { ($cluster->state('c')->{error} // '') =~ /"rare"|rare\.control/ }),
+	'... and says what it lacks');
+put(['c'], 'rare.control' => "default_version = '1'", 'rare--1.sql' => 'SELECT 1;');
+like(extension('rare'), qr/^1 public \w+$/, '... until it has it');
+
+# --- raft_pg itself ---
+
+like(run('DROP EXTENSION raft_pg'), qr/^55000/, 'a member cannot drop raft_pg');
+put(\@all, 'raft_pg--1.0--next.sql' => 'SELECT 1;');
+is(run('ALTER EXTENSION raft_pg UPDATE TO next'), '', 'raft_pg is updated');
+is( everywhere("SELECT extversion FROM pg_extension WHERE extname = 'raft_pg'"),
+	'next <> 1.0 <> 1.0',
+	'... on one node at a time');
+
+is(RaftDump::difference($cluster, 'a', $_, 'public', 'own'), '', "$_ has the same dump") foreach qw(b c);
+
+done_testing();

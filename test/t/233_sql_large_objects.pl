@@ -84,11 +84,10 @@ sub send_create
 	return $client;
 }
 
-$client{$_}->value(
-	'SET raft_pg.local_writes = on; CREATE ROLE app LOGIN; CREATE ROLE "o""dd=,";
-	RESET raft_pg.local_writes') foreach $cluster->names;
 value(
-	q{CREATE TABLE small (id int PRIMARY KEY, note text);
+	q{CREATE ROLE app LOGIN;
+	CREATE ROLE "o""dd=,";
+	CREATE TABLE small (id int PRIMARY KEY, note text);
 	CREATE TABLE big (id int PRIMARY KEY, note text);
 	INSERT INTO big SELECT i, repeat('x', 200) FROM generate_series(1, 5000) i;
 	CREATE FUNCTION unseen_write(regclass, tid, int, text) RETURNS void AS 'unseen' LANGUAGE c;
@@ -169,7 +168,6 @@ same('a query that makes a table can make large objects',
 same(
 	'lo_manage() removes them on all nodes',
 	'CREATE EXTENSION lo',
-	'ALTER TABLE doc ADD PRIMARY KEY (body)',
 	'CREATE TRIGGER manage BEFORE DELETE ON doc FOR EACH ROW EXECUTE FUNCTION lo_manage(body)',
 	'DELETE FROM doc');
 like(run('ALTER TABLE small ADD body oid DEFAULT lo_create(0)'),
@@ -178,6 +176,14 @@ like(
 	run('BEGIN', q{SELECT lo_put(1, 0, 'x')}, q{PREPARE TRANSACTION 'p'}),
 	qr/^0A000 cannot PREPARE/,
 	'so is PREPARE TRANSACTION');
+
+same(
+	'an owner can be renamed, and dropped after its objects',
+	'CREATE ROLE brief',
+	'SET ROLE brief; SELECT lo_create(19); RESET ROLE; ALTER ROLE brief RENAME TO briefer',
+	'SELECT lo_unlink(19); DROP ROLE briefer');
+same('what lo_compat_privileges allows does not stop a follower',
+	q{SET LOCAL lo_compat_privileges = on; SET LOCAL ROLE app; COMMENT ON LARGE OBJECT 2 IS 'c'});
 
 # The statement does not see the object, but would on replay.
 my ($creator, $dropper) = map { $cluster->client($leader) } 1 .. 2;

@@ -32,7 +32,7 @@ static const char *const settings[] = {
 		"array_nulls",
 	"transform_null_equals", "xmloption", "default_table_access_method",
 		"default_text_search_config",
-	"bytea_output", "extra_float_digits", "lc_monetary", "xmlbinary"
+	"bytea_output", "extra_float_digits", "lc_monetary", "xmlbinary", "lo_compat_privileges"
 };
 
 /* Only the schemas that exist here: another node might have more of them. */

@@ -18,6 +18,7 @@
 #include "replication/roles/members.h"
 #include "replication/roles/roles.h"
 #include "replication/writeset/steps.h"
+#include "replication/writeset/writeset.h"
 #include "server/group/group.h"
 #include "utils/lsyscache.h"
 
@@ -243,7 +244,8 @@ execute(const RaftUtility *call, Subject subject, RaftRoleChanges *changes)
 
 /*
  * A role travels as a whole, so no other transaction may change a part of it meanwhile.  The write
- * set needs no cut: it has the roles' names as of the time when it is encoded.
+ * set has the roles' names as of the time when it is encoded.  So it needs a cut only before DROP
+ * ROLE, which must follow the removal of the role's large objects.
  */
 static void
 execute_replicated(const RaftUtility *call, Subject subject)
@@ -253,6 +255,8 @@ execute_replicated(const RaftUtility *call, Subject subject)
 	RaftRoleChanges changes;
 	StringInfo	data;
 
+	if (IsA(call->planned->utilityStmt, DropRoleStmt) && raft_writeset_exist())
+		raft_steps_cut();
 	raft_steps_lock();
 	working = protected_roles(&missing);
 	execute(call, subject, &changes);

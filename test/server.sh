@@ -69,6 +69,8 @@ missing_packages()
         perl -MIPC::Run -MTest::More -e 1 2>/dev/null || echo libipc-run-perl
         command -v patch >/dev/null || echo patch
         command -v openssl >/dev/null || echo openssl
+        PATH=/usr/local/bin:/usr/bin:/bin python3 -c 'import psycopg' 2>/dev/null ||
+            echo python3-psycopg
     fi
     if [ "$(id -u)" = 0 ]; then
         command -v setpriv >/dev/null || echo util-linux

@@ -1,5 +1,5 @@
 # The tasks in doc/, as printed, from setting a group up to uninstalling it.  Tasks that need a
-# disaster first are executed by the scripts that cause it.  test/lint/docs finds any other.
+# disaster first are executed by the scripts that cause it.  No block may be left out.
 
 use strict;
 use warnings;
@@ -14,7 +14,10 @@ use Test::More;
 
 my $cluster = RaftCluster->new(
 	spares   => [qw(d e w)],
-	settings => { 'raft_pg.election_timeout' => '1s', 'raft_pg.log_size' => '4MB' });
+	settings => {
+		'shared_preload_libraries' => '',
+		'raft_pg.election_timeout' => '1s',
+		'raft_pg.log_size'         => '4MB' });
 
 sub run     { return $cluster->node($_[0])->safe_psql($_[2] // 'postgres', $_[1]); }
 sub perform { return RaftManual::perform($cluster, @_); }
@@ -32,23 +35,68 @@ sub new_server
 {
 	my ($name) = @_;
 
-	$cluster->node($name)->start;
-	run($name, 'DROP DATABASE postgres; CREATE ROLE app_user LOGIN;
-		CREATE ROLE raft LOGIN REPLICATION BYPASSRLS IN ROLE pg_read_all_data', 'template1');
+	perform('Add a node', steps => [1], 'the new server' => $name);
+	is(run($name, 'SHOW transaction_read_only'), 'on', "$name is read-only from its first start");
+	run($name, 'DROP DATABASE postgres; CREATE ROLE app_user LOGIN', 'template1');
+	perform('Form a group of three', steps => [ 2, 3 ], 'every server' => $name);
+	run($name, 'DROP DATABASE postgres (FORCE)', 'template1');
 	return $name;
 }
 
 # --- setup.md ---
 
+perform('Build and install', 'every server' => 'a');
+ok(-s $RaftManual::installed . (run_command([qw(pg_config --pkglibdir)]))[0] . '/raft_pg.so',
+	'the library is installed');
+
 $cluster->start_servers;
 run($_, 'DROP DATABASE postgres', 'template1') foreach $cluster->names;
 like((perform('Form a group of three'))[2], qr/^a\|.*\nb\|.*\nc\|/, 'the group has three members');
+my $as_member = 'host=127.0.0.1 dbname=postgres user=raft port=' . $cluster->node('a')->port;
+like(
+	(run_command([ 'psql', '-Xw', '-c', '', "$as_member password=wrong" ]))[1],
+	qr/password authentication failed/,
+	'which need their password');
 
 # --- applications.md ---
 
+# Prints how many attempts each of four transactions takes, or its error.
+my $application = <<'END';
+def attempts(key, balance, accident=lambda connection: None):
+    made = []
+    def work(connection):
+        made.append(key)
+        connection.execute("INSERT INTO account VALUES (%s, %s)", [key, balance])
+        if len(made) == 1:
+            accident(connection)
+    try:
+        transaction(work)
+    except psycopg.Error as error:
+        return error.sqlstate
+    return len(made)
+
+def lose_connection(connection):
+    connection.execute("SELECT pg_terminate_backend(pg_backend_pid())")
+
+def lose_answer(connection):
+    connection.commit()
+    lose_connection(connection)
+
+print(attempts(3, 1), attempts(4, 1, lose_connection), attempts(5, 1, lose_answer),
+      attempts(6, -1))
+END
+
 perform('Create the role and the tables');
-is((perform('Find the leader'))[0],     'off',           'the leader passes the health check');
-is((perform('Commit exactly once'))[1], 'committed',     'a follower knows the outcome');
+my @found = perform('Find the leader');
+is( $found[0],
+	$cluster->node($cluster->wait_leader)->port,
+	'the connection string leads to the leader');
+is($found[1], 'off', 'the leader passes the health check');
+my @once = perform('Commit exactly once', python => $application);
+is($once[1], 'committed',   'a follower knows the outcome');
+is($once[2], '1 2 1 23514', 'the loop repeats only what is lost, and could succeed');
+is(run($cluster->wait_leader, 'SELECT array_agg(id ORDER BY id) FROM account'),
+	'{1,2,3,4,5}', 'and commits it');
 is((perform('Read current data on a follower'))[1], 110, 'and reads the result');
 perform('React to a change of leader');
 perform('Hand over the leadership');
@@ -77,7 +125,7 @@ ok($cluster->catch_up, 'all nodes continue');
 
 perform('Resize the log');
 like((perform('Replace a node'))[0], qr/^c\|follower\|running/m, 'a majority is running');
-perform('Add a node', 'the new server' => new_server('d'));
+perform('Add a node', steps => [ 3, 4 ], 'the new server' => new_server('d'));
 ok(voters(qw(a b c d)), 'd votes');
 is(balance('d'), 90, 'and has the rows');
 perform('Change an address');
@@ -129,5 +177,7 @@ system_or_bail('pg_restore', '--create', '-d', $cluster->node('a')->connstr('tem
 perform('Restore a dump', 'that server' => 'a');
 is(RaftManual::error($cluster, 'a', 'UPDATE account SET balance = 1', user => 'app_user'),
 	'', 'the application writes to the restored dump');
+
+is_deeply([ RaftManual::not_executed() ], [], 'each block of the task pages is executed');
 
 done_testing();

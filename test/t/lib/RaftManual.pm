@@ -16,6 +16,9 @@ RaftManual - executes the tasks in doc/ as printed
 A task is a section of numbered steps, and is named by its heading.  Each step begins in bold with
 where to do it and as which role.  The manual's database "app" is "postgres" here.
 
+A step can have blocks of SQL, settings (conf), shell commands (sh) and Python, and as text, lines
+of pg_hba.conf or .pgpass, or a connection string.
+
 =cut
 
 package RaftManual;
@@ -23,9 +26,24 @@ package RaftManual;
 use strict;
 use warnings;
 
+use File::Temp ();
 use FindBin;
+use IPC::Run   ();
+use List::Util qw(pairs pairvalues);
 use PostgreSQL::Test::Utils;
+use RaftCluster;
 use Test::More;
+
+my $top    = "$FindBin::RealBin/../..";
+my $home   = File::Temp::tempdir(CLEANUP => 1);
+my $fenced = qr/^```(\w*)\n(.*?)^```/ms;
+my %listens;     # the ports of the servers that accept TCP
+my %executed;    # {title}{code}
+
+our $installed = "$home/installed";
+
+# The servers inherit this in place of ~/.pgpass.
+$ENV{PGPASSFILE} = "$home/.pgpass";
 
 # Starts a group whose schema public is replicated, with three rows in table item.
 # Returns the leader.
@@ -61,7 +79,7 @@ sub words
 sub section
 {
 	my ($title) = @_;
-	my @pages   = map { slurp_file($_) } glob "$FindBin::RealBin/../../doc/*/*.md";
+	my @pages   = map { slurp_file($_) } glob "$top/doc/*/*.md";
 	my @found   = map { /^## \Q$title\E\n(.*?)(?=^## |\z)/ms } @pages;
 
 	die "the manual needs exactly one section \"$title\"" if @found != 1;
@@ -74,9 +92,9 @@ sub blocks
 	my ($cluster, $name, $title, $member) = @_;
 	my $text = section($title);
 
-	$text        =~ s/host=10\.0\.0\.1 [^']*/$cluster->conninfo($member)/ge;
-	$text        =~ s/'d'/'$name'/g;
-	return $text =~ /^```\w*\n(.*?)^```/msg;
+	$text                   =~ s/host=10\.0\.0\.1 [^']*/$cluster->conninfo($member)/ge;
+	$text                   =~ s/'d'/'$name'/g;
+	return pairvalues $text =~ /$fenced/g;
 }
 
 # Pastes all blocks into psql on one node, and returns the output.
@@ -86,18 +104,32 @@ sub follow
 	return $cluster->node($name)->safe_psql('postgres', join '', blocks(@_));
 }
 
-# Replaces the addresses 10.0.0.1, 10.0.0.2 and so on by those of the servers a, b and so on.
+# Host and port of the server at an address of the manual: 10.0.0.1 is a, 10.0.0.2 is b, and so on.
 # 10.0.1.x is another way to the same server.
+sub address
+{
+	my ($cluster,   $address) = @_;
+	my ($other_way, $number)  = $address =~ /^10\.0\.(\d)\.(\d)$/ or die "no server at $address";
+	my $node = $cluster->node(chr(ord('a') + $number - 1));
+
+	return [ $other_way ? 'localhost' : '127.0.0.1', $node->port ] if $listens{ $node->port };
+	return [ $node->host . ($other_way ? '/.' : ''), $node->port ];
+}
+
+# Replaces the manual's addresses, superuser and node name by those of the test.
 sub localize
 {
-	my ($cluster, $name, $sql) = @_;
+	my ($cluster, $name, $code) = @_;
 	my $superuser = getpwuid($<);
 
-	$sql =~ s{host=10\.0\.(\d)\.(\d)}{
-		my $node = $cluster->node(chr(ord('a') + $2 - 1));
-		'host=' . $node->host . ($1 ? '/.' : '') . ' port=' . $node->port
+	$code =~ s{host=(10\.0\.[\d.,]+)}{
+		my @servers = map { address($cluster, $_) } split /,/, $1;
+		'host=' . join(',', map { $_->[0] } @servers) . ' port=' . join(',', map { $_->[1] } @servers)
 	}ge;
-	return $sql =~ s/user=postgres/user=$superuser/gr =~ s/raft_start\('\w'/raft_start('$name'/r;
+	$code        =~ s{-h (10\.0\.[\d.]+)}{sprintf '-h %s -p %d', @{ address($cluster, $1) }}ge;
+	$code        =~ s{\b10\.0\.\d\.\d/}{127.0.0.1/}g;
+	$code        =~ s/(user=|-U )postgres/$1$superuser/g;
+	return $code =~ s/raft_start\('\w'/raft_start('$name'/r;
 }
 
 # The nodes that a step means by words such as "the leader".
@@ -108,47 +140,166 @@ sub nodes_at
 	return ref $places{$place} ? $places{$place}->() : $places{$place} if $places{$place};
 	return $cluster->names                              if $place =~ /^every (node|server)$/;
 	return $cluster->wait_leader                        if $place eq 'the leader';
+	return ($cluster->names)[0]                         if $place eq 'the clients';
 	return ($cluster->others($cluster->wait_leader))[0] if $place =~ /^(any node|a follower)$/;
 	die "the test does not say which node is \"$place\"";
 }
 
-# Does each step that has SQL or settings, where and as whom it says; SQL that fails is a failed
-# test.  %places maps further places to a name, or to a function that returns names.  Returns the
-# output of each block of SQL, on the last node.
+# --- the kinds of blocks ---
+#
+# Each function gets the node, the code, and the step: its name, role, and the options of perform().
+
+# Runs a program as a test, and returns its output.
+sub execute
+{
+	my ($step, $input, @command) = @_;
+	my ($out, $err);
+
+	ok(IPC::Run::run(\@command, \$input, \$out, \$err, IPC::Run::timeout($RaftCluster::patience)),
+		$step->{name})
+	  or die $err;
+	chomp $out;
+	return $out;
+}
+
+sub do_sql
+{
+	my ($node, $code, $step) = @_;
+	my $dbname = $code =~ /^CREATE DATABASE/m ? 'template1' : 'postgres';
+
+	return execute($step, $code, qw(psql -XAtq -v ON_ERROR_STOP=1 -U),
+		$step->{role}, '-d', $node->connstr($dbname));
+}
+
+# A server that is not running starts with these settings.
+sub do_settings
+{
+	my ($node, $code) = @_;
+
+	$node->append_conf('postgresql.conf', $code);
+	if    (!-e $node->data_dir . '/postmaster.pid') { $node->start }
+	elsif ($code =~ /shared_preload_libraries/)     { $node->restart }
+	else                                            { $node->reload }
+	return;
+}
+
+# The lines precede those of initdb, which trust everybody.  From now on the manual's addresses lead
+# to this server over TCP.
+sub do_hba
+{
+	my ($node, $code) = @_;
+	my $file = $node->data_dir . '/pg_hba.conf';
+	my $rest = slurp_file($file);
+
+	unlink $file;
+	append_to_file($file, $code . $rest);
+	$node->append_conf('postgresql.conf', q{listen_addresses = '127.0.0.1'});
+	$listens{ $node->port }++ ? $node->reload : $node->restart;
+	return;
+}
+
+sub do_pgpass
+{
+	my ($node, $code) = @_;
+
+	append_to_file($ENV{PGPASSFILE}, $code);
+	chmod 0600, $ENV{PGPASSFILE};
+	return;
+}
+
+# PostgreSQL's programs connect to the node, and make runs in the sources.  What sudo installs goes
+# below $installed, since other tests use the servers' installation meanwhile.
+sub do_shell
+{
+	my ($node, $code, $step) = @_;
+	my $directory = $code =~ /\bmake\b/ ? $top : $home;
+	local @ENV{qw(PGHOST PGPORT)} = ($node->host, $node->port);
+
+	execute(
+		$step, '',
+		qw(bash -e -o pipefail -c),
+		qq{cd '$directory'; sudo() { DESTDIR='$installed' "\$@"; }\n$code});
+	return;
+}
+
+# Returns the port of the server to which the connection string leads.
+sub do_conninfo
+{
+	my ($node, $code, $step) = @_;
+	return execute($step, '', qw(psql -XAt -c), 'SHOW port', '-d', $code);
+}
+
+sub do_python
+{
+	my ($node, $code, $step) = @_;
+	my $caller = $step->{python} // die "$step->{name}: the test does not call the code";
+
+	return execute($step, "$code\n$caller", 'python3');
+}
+
+# The function that executes a block.  A block of text is recognized by its form.
+sub executor
+{
+	my ($language, $code) = @_;
+	my %by_language =
+	  (sql => \&do_sql, conf => \&do_settings, sh => \&do_shell, python => \&do_python);
+
+	return \&do_hba      if $code =~ /\A(host\w*|local) +[^= ]/;
+	return \&do_pgpass   if $code =~ /\A\S+(:\S+){4}$/m;
+	return \&do_conninfo if $code =~ /\Ahost=/;
+	return $by_language{$language} // die "no test can execute this block:\n$code";
+}
+
+# Executes the blocks of each step, where and as whom it says; one that fails is a failed test.
+# Options: steps (the numbers of those to do, if not all), python (code that calls what a block
+# defines), and further places, each with a name or a function that returns names.  Returns the
+# output of each block of SQL, connection string and Python program, on the last node.
 sub perform
 {
-	my ($cluster, $title, %places) = @_;
+	my ($cluster, $title, %options) = @_;
 	my @outputs;
 
-	foreach my $step (split /^(?=\d+\. )/m, section($title))
+	foreach my $text (grep { /^```/m } split /^(?=\d+\. )/m, section($title))
 	{
-		my ($language, $code) = $step =~ /^```(sql|conf)\n(.*?)^```/ms or next;
-		my ($number, $place, $as) = $step =~ s/\s+/ /gr =~ /^(\d+)\. \*\*On (.*?), (.*?)\*\*/
-		  or die "a step of \"$title\" does not say where and as whom";
-		my $user   = $as   =~ /^as `(\w+)`/       ? $1          : getpwuid($<);
-		my $dbname = $code =~ /^CREATE DATABASE/m ? 'template1' : 'postgres';
-		my ($out, $err);
+		my ($number, $place, $as) = $text =~ s/\s+/ /gr =~ /^(\d+)\. \*\*On ([^,*]*)(.*?)\*\*/
+		  or die "a step of \"$title\" does not say where to do it";
+		my $role = $as =~ /as `(\w+)`/ ? $1 : getpwuid($<);
 
-		foreach my $name (nodes_at($cluster, $place, %places))
+		next if $options{steps} && !grep { $_ == $number } @{ $options{steps} };
+		foreach my $block (pairs $text =~ /$fenced/g)
 		{
-			my $node = $cluster->node($name);
+			my ($language, $code) = @$block;
+			my @output;
 
-			if ($language eq 'conf')
+			foreach my $name (nodes_at($cluster, $place, %options))
 			{
-				$node->append_conf('postgresql.conf', $code);
-				$code =~ /shared_preload_libraries/ ? $node->restart : $node->reload;
-				next;
+				@output = executor($language, $code)->(
+					$cluster->node($name),
+					localize($cluster, $name, $code),
+					{ %options, name => "$title: step $number on $name", role => $role });
 			}
-			my $status = $node->psql(
-				$dbname, localize($cluster, $name, $code),
-				stdout       => \$out,
-				stderr       => \$err,
-				extra_params => [ '-U', $user ]);
-			is($status, 0, "$title: step $number on $name") or die $err;
+			push @outputs, @output;
+			$executed{$title}{$code} = 1;
 		}
-		push @outputs, $out if $language eq 'sql';
 	}
 	return @outputs;
+}
+
+# The blocks of the task pages that this script has not executed, except in tasks that it leaves to
+# other scripts.
+sub not_executed
+{
+	my $others = join '', grep { /^use RaftManual;/m } map { slurp_file($_) }
+	  grep { !m{/\Q$FindBin::RealScript\E$} } glob "$top/test/t/*.pl";
+	my @missed;
+
+	foreach my $title (map { slurp_file($_) =~ /^## (.*)/mg } glob "$top/doc/tasks/*.md")
+	{
+		next if !$executed{$title} && $others =~ /'\Q$title\E'/;
+		push @missed, map { "$title: $_" }
+		  grep { !$executed{$title}{$_} } pairvalues section($title) =~ /$fenced/g;
+	}
+	return @missed;
 }
 
 # Waits until exactly these nodes vote, and have caught up.

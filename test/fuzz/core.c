@@ -18,6 +18,7 @@
 #include <setjmp.h>
 #include <string.h>
 
+#include "../sim/batch.h"
 #include "fuzz.h"
 
 #define SELF			1

@@ -13,8 +13,8 @@
 #ifndef RAFT_TEST_SIM_REPLAY_H
 #define RAFT_TEST_SIM_REPLAY_H
 
+#include "decode.h"
 #include "sim.h"
-#include "../../src/raft/wire/eventlog.h"
 
 /* What is known about an entry in the node's log. */
 typedef struct ReplayEntry

@@ -1,8 +1,7 @@
 /*-------------------------------------------------------------------------
  *
  * entries.c
- *	  Functions that every host needs: which entries a write appends, and how many
- *	  entries fit into a message.
+ *	  What every host needs to know: which entries a write appends.
  *
  *-------------------------------------------------------------------------
  */
@@ -30,23 +29,4 @@ raft_written_entry(const RaftCore *core, const RaftEvent *event, const RaftWrite
 	}
 	entry.term = write->term;
 	return entry;
-}
-
-RaftIndex
-raft_batch_by_size(RaftEntrySize size_of, const void *log, RaftIndex first, RaftIndex last,
-				   uint32_t max_bytes, uint32_t *bytes)
-{
-	RaftIndex	end = first;
-
-	*bytes = size_of(log, first);
-	while (end < last)
-	{
-		uint32_t	size = size_of(log, end + 1);
-
-		if (*bytes + size > max_bytes)
-			break;
-		*bytes += size;
-		end++;
-	}
-	return end;
 }

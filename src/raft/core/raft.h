@@ -361,8 +361,6 @@ typedef enum RaftEventType
 	RAFT_EVENT_READ,			/* clients want to read what has been committed by now */
 	RAFT_EVENT_FORWARD			/* proposals for the leader that this node follows, all or none */
 } RaftEventType;
-#define RAFT_EVENT_TYPE_MAX RAFT_EVENT_FORWARD
-
 typedef struct RaftBoot
 {
 	RaftTerm	term;			/* from 1 */
@@ -650,12 +648,6 @@ extern uint64_t raft_core_quorum_room(const RaftCore *core);
  */
 extern RaftEntry raft_written_entry(const RaftCore *core, const RaftEvent *event,
 									const RaftWrite *write, uint32_t i);
-
-/* Implements RaftBatchEnd for a host that knows the encoded size of each entry. */
-typedef uint32_t (*RaftEntrySize) (const void *log, RaftIndex index);
-extern RaftIndex raft_batch_by_size(RaftEntrySize size_of, const void *log,
-									RaftIndex first, RaftIndex last,
-									uint32_t max_bytes, uint32_t *bytes);
 
 /*
  * Supplied by the host: called when an assertion of a core fails, with the "host" of its

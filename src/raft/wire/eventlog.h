@@ -7,10 +7,10 @@
  * The core depends only on its events, so a recording can be replayed: another core
  * that gets the same events must return the same actions.  The host writes the
  * recording (src/worker/recorder.c), and the simulator replays it (test/sim/replay.c).
- * These files contain only the format, without any I/O.
+ * These files only encode, without any I/O; test/sim/decode.c decodes.
  *
  * A recording consists of a file header and one record for each step.  All integers are
- * little-endian.  The decoders accept arbitrary bytes, and never read outside them.
+ * little-endian.
  *
  * File header, RAFT_EVENTLOG_HEADER bytes:
  *		 0	char[8] "RAFTPGEV"
@@ -81,6 +81,18 @@
 #define RAFT_EVENTLOG_RECORD	24
 #define RAFT_EVENTLOG_ANSWER	20
 #define RAFT_EVENTLOG_DIGEST	8
+#define RAFT_EVENTLOG_BOOT		68
+#define RAFT_EVENTLOG_RUN		16
+#define RAFT_EVENTLOG_CONFIG	20
+#define RAFT_EVENTLOG_MEMBER	16
+#define RAFT_EVENTLOG_PROPOSED	32
+#define RAFT_EVENTLOG_SNAPSHOT	24
+#define RAFT_EVENTLOG_MAGIC		"RAFTPGEV"
+#define RAFT_EVENTLOG_BOUNDS_AT	(64 + RAFT_EVENTLOG_SETTINGS)
+#define RAFT_EVENTLOG_N_BOUNDS	8
+
+/* A core with other bounds may decide differently, and messages of another version differ. */
+extern const uint32_t raft_eventlog_bounds[RAFT_EVENTLOG_N_BOUNDS];
 
 /* The parameters with which a core was started. */
 typedef struct RaftEventLogHeader
@@ -101,27 +113,6 @@ typedef struct RaftBatchAnswer
 	RaftIndex	end;			/* granted; first <= end <= last */
 	uint32_t	bytes;
 } RaftBatchAnswer;
-
-/* A decoded record. */
-typedef struct RaftEventRecord
-{
-	RaftEvent	event;			/* points to the members below, which point into the bytes */
-	bool		complete;		/* the step returned */
-	uint64_t	digest;
-	uint32_t	n_answers;
-	RaftBatchAnswer answers[RAFT_MAX_ACTIONS];
-
-	uint8_t		group[RAFT_GROUP_ID_BYTES]; /* RECEIVE: of the frame */
-	RaftMessage message;
-	RaftBoot	boot;
-	RaftSnapshot installed;
-	RaftSettings settings;
-	RaftRun		runs[RAFT_MAX_RUNS];
-	RaftConfig	configs[RAFT_MAX_CONFIGS];
-	RaftEntry	entries[RAFT_MAX_MESSAGE_ENTRIES];
-} RaftEventRecord;
-
-/* --- writing --- */
 
 extern void raft_eventlog_header(uint8_t out[RAFT_EVENTLOG_HEADER],
 								 const RaftEventLogHeader *header);
@@ -152,17 +143,5 @@ extern size_t raft_eventlog_finish(uint8_t *record, size_t size, uint32_t n_answ
  */
 extern uint64_t raft_eventlog_digest(uint64_t before, const RaftEvent *event,
 									 const RaftActions *actions);
-
-/* --- reading --- */
-
-/* RAFT_DECODE_VERSION: the format's or protocol's version, or the core's bounds, are not ours. */
-extern RaftDecodeResult raft_eventlog_header_decode(const uint8_t *bytes, size_t available,
-													RaftEventLogHeader *header);
-
-/* Decodes the record at bytes; *length is set on OK. */
-extern RaftDecodeResult raft_eventlog_decode(const uint8_t *bytes, size_t available,
-											 RaftEventRecord *record, uint32_t *length);
-
-extern const char *raft_event_name(RaftEventType type);
 
 #endif							/* RAFT_WIRE_EVENTLOG_H */

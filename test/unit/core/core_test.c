@@ -8,8 +8,8 @@
  */
 #include <string.h>
 
+#include "../../sim/decode.h"
 #include "raft/wire/bytes.h"
-#include "raft/wire/eventlog.h"
 #include "raft/core/internal.h"
 #include "solo.h"
 

@@ -70,6 +70,9 @@ extern void raft_check_answer(const RaftAnswer *answer, const char *what);
 
 /* --- wait.c --- */
 
+/* Raises ERROR 22004, which names the argument as "what", if the first argument is null. */
+extern void raft_check_first_arg(FunctionCallInfo fcinfo, const char *what);
+
 /* Converts an interval to milliseconds; 0 = forever.  NULL means raft_pg.propose_timeout. */
 extern long raft_timeout_arg(FunctionCallInfo fcinfo, int argument);
 
@@ -118,6 +121,7 @@ extern RaftChecksum raft_checksum(Oid oid);
 
 /* --- state.c --- */
 
+extern Datum raft_result_row(FunctionCallInfo fcinfo, Datum *values, bool *nulls);
 extern Datum raft_group_id_datum(const uint8 group_id[RAFT_GROUP_ID_BYTES]);
 extern const char *raft_member_role_name(uint8 flags);
 

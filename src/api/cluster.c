@@ -17,9 +17,7 @@
 #include "executor/spi.h"
 #include "funcapi.h"
 #include "miscadmin.h"
-#include "server/net/ask.h"
 #include "utils/acl.h"
-#include "utils/builtins.h"
 #include "utils/tuplestore.h"
 
 RAFT_SQL_FUNCTION(raft_sql_cluster);

@@ -8,13 +8,10 @@
  */
 #include "postgres.h"
 
-#include "access/xlog.h"
 #include "api/api.h"
 #include "miscadmin.h"
-#include "server/catalog/node.h"
 #include "server/catalog/resets.h"
 #include "server/log/log.h"
-#include "tcop/utility.h"
 
 RAFT_SQL_FUNCTION(raft_sql_reset_identity);
 

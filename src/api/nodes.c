@@ -17,7 +17,6 @@
 #include "miscadmin.h"
 #include "server/net/peer.h"
 #include "server/proposal/confchange.h"
-#include "server/proposal/propose.h"
 #include "utils/builtins.h"
 
 RAFT_SQL_FUNCTION(raft_sql_add_node);
@@ -32,10 +31,7 @@ RAFT_SQL_FUNCTION(raft_sql_set_members);
 static char *
 name_arg(FunctionCallInfo fcinfo)
 {
-	if (PG_ARGISNULL(0))
-		ereport(ERROR,
-				(errcode(ERRCODE_NULL_VALUE_NOT_ALLOWED),
-				 errmsg("name of a node must not be null")));
+	raft_check_first_arg(fcinfo, "name of a node");
 	return text_to_cstring(PG_GETARG_TEXT_PP(0));
 }
 
@@ -303,10 +299,7 @@ raft_sql_set_members(PG_FUNCTION_ARGS)
 	RaftGroup  *group = begin("raft_set_members()");
 	Datum		result;
 
-	if (PG_ARGISNULL(0))
-		ereport(ERROR,
-				(errcode(ERRCODE_NULL_VALUE_NOT_ALLOWED),
-				 errmsg("members must not be null")));
+	raft_check_first_arg(fcinfo, "members");
 	check_may_give_conninfo("raft_set_members()");
 	raft_members_parse_some(PG_GETARG_DATUM(0), given);
 	if (raft_call_on_leader(fcinfo, deadline, &result))

@@ -21,7 +21,6 @@
 #include "catalog/namespace.h"
 #include "catalog/pg_proc.h"
 #include "catalog/pg_type.h"
-#include "funcapi.h"
 #include "miscadmin.h"
 #include "parser/parse_func.h"
 #include "raft/wire/request.h"
@@ -30,14 +29,12 @@
 #include "server/log/log.h"
 #include "server/proposal/propose.h"
 #include "session/statement.h"
-#include "tcop/utility.h"
 #include "util/injection_point.h"
 #include "utils/acl.h"
 #include "utils/builtins.h"
 #include "utils/fmgrprotos.h"
 #include "utils/lsyscache.h"
 #include "utils/syscache.h"
-#include "utils/timestamp.h"
 #include "utils/uuid.h"
 #include "utils/varlena.h"
 
@@ -99,15 +96,6 @@ raft_check_may_propose(const char *function)
 }
 
 static void
-check_not_null(FunctionCallInfo fcinfo)
-{
-	if (PG_ARGISNULL(0))
-		ereport(ERROR,
-				(errcode(ERRCODE_NULL_VALUE_NOT_ALLOWED),
-				 errmsg("command must not be null")));
-}
-
-static void
 check_size(Size size)
 {
 	if (size > raft_max_command_bytes())
@@ -122,7 +110,7 @@ check_size(Size size)
 static struct varlena *
 command_arg(FunctionCallInfo fcinfo)
 {
-	check_not_null(fcinfo);
+	raft_check_first_arg(fcinfo, "command");
 
 	/* check the size first, to avoid detoasting a huge value */
 	check_size(toast_raw_datum_size(PG_GETARG_DATUM(0)) - VARHDRSZ);
@@ -135,7 +123,7 @@ jsonb_command_arg(FunctionCallInfo fcinfo)
 {
 	char	   *command;
 
-	check_not_null(fcinfo);
+	raft_check_first_arg(fcinfo, "command");
 	command = DatumGetCString(DirectFunctionCall1(jsonb_out, PG_GETARG_DATUM(0)));
 	check_size(strlen(command));
 	return cstring_to_text(command);
@@ -241,7 +229,6 @@ propose_command_async(FunctionCallInfo fcinfo, struct varlena *command)
 	RaftProposalResult result = {.outcome = RAFT_OUTCOME_NOT_LEADER};
 	Proposed	proposed = proposed_arg(fcinfo, 1, command);
 	RaftGroup  *group;
-	TupleDesc	descriptor;
 	Datum		values[3];
 	bool		nulls[3];
 
@@ -255,14 +242,12 @@ propose_command_async(FunctionCallInfo fcinfo, struct varlena *command)
 	if (result.outcome == RAFT_OUTCOME_PLACED)
 		raft_statement_proposed(result.index);
 
-	if (get_call_result_type(fcinfo, NULL, &descriptor) != TYPEFUNC_COMPOSITE)
-		elog(ERROR, "return type must be a row type");
 	values[0] = Int64GetDatum((int64) result.index);
 	values[1] = Int64GetDatum((int64) result.term);
 	values[2] = BoolGetDatum(result.outcome == RAFT_OUTCOME_PLACED);
 	nulls[0] = nulls[1] = result.outcome != RAFT_OUTCOME_PLACED;
 	nulls[2] = false;
-	PG_RETURN_DATUM(HeapTupleGetDatum(heap_form_tuple(BlessTupleDesc(descriptor), values, nulls)));
+	return raft_result_row(fcinfo, values, nulls);
 }
 
 Datum

@@ -23,10 +23,8 @@ RAFT_SQL_FUNCTION(raft_sql_live_members);
 static RaftGroup *
 find_working(RaftLeadership *leadership)
 {
-	RaftGroup  *group;
+	RaftGroup  *group = raft_my_group();
 
-	raft_require_preload();
-	group = raft_group_find(MyDatabaseId);
 	if (group == NULL || raft_group_get_state(group, NULL, NULL) != RAFT_GROUP_RUNNING)
 		return NULL;
 	raft_group_get_leadership(group, leadership);

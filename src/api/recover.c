@@ -16,13 +16,11 @@
 
 #include "access/htup_details.h"
 #include "api/api.h"
-#include "funcapi.h"
 #include "miscadmin.h"
 #include "server/catalog/applied.h"
 #include "server/catalog/configuration.h"
 #include "server/catalog/resets.h"
 #include "server/log/log.h"
-#include "tcop/utility.h"
 #include "utils/builtins.h"
 
 RAFT_SQL_FUNCTION(raft_sql_recover);
@@ -253,7 +251,6 @@ static Datum
 result_tuple(FunctionCallInfo fcinfo, const Survivor *self)
 {
 	RaftIndex	kept = self->log.is_at_target ? self->applied : self->last;
-	TupleDesc	descriptor;
 	bool		nulls[3] = {false};
 	Datum		values[3] = {
 		CStringGetTextDatum(self->log.is_at_target ? "visible" : "log"),
@@ -261,9 +258,7 @@ result_tuple(FunctionCallInfo fcinfo, const Survivor *self)
 		Int64GetDatum((int64) (self->last - kept))
 	};
 
-	if (get_call_result_type(fcinfo, NULL, &descriptor) != TYPEFUNC_COMPOSITE)
-		elog(ERROR, "return type must be a row type");
-	return HeapTupleGetDatum(heap_form_tuple(BlessTupleDesc(descriptor), values, nulls));
+	return raft_result_row(fcinfo, values, nulls);
 }
 
 /* raft_recover(accept_loss boolean) */

@@ -65,11 +65,9 @@ Datum
 raft_sql_sessions(PG_FUNCTION_ARGS)
 {
 	ReturnSetInfo *result = (ReturnSetInfo *) fcinfo->resultinfo;
-	RaftGroup  *group;
+	RaftGroup  *group = raft_my_group();
 
-	raft_require_preload();
 	InitMaterializedSRF(fcinfo, 0);
-	group = raft_group_find(MyDatabaseId);
 	if (group == NULL)
 		return (Datum) 0;
 

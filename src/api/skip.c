@@ -17,14 +17,10 @@
 
 #include "api/api.h"
 #include "miscadmin.h"
-#include "raft/wire/names.h"
 #include "replication/apply/apply.h"
 #include "server/catalog/skips.h"
-#include "server/net/ask.h"
 #include "server/proposal/propose.h"
 #include "session/statement.h"
-#include "tcop/utility.h"
-#include "utils/builtins.h"
 
 RAFT_SQL_FUNCTION(raft_sql_skip);
 RAFT_SQL_FUNCTION(raft_sql_skip_undone);
@@ -42,10 +38,7 @@ enum
 static RaftIndex
 index_arg(FunctionCallInfo fcinfo)
 {
-	if (PG_ARGISNULL(0))
-		ereport(ERROR,
-				(errcode(ERRCODE_NULL_VALUE_NOT_ALLOWED),
-				 errmsg("index must not be null")));
+	raft_check_first_arg(fcinfo, "index");
 	if (PG_GETARG_INT64(0) <= 0)
 		ereport(ERROR,
 				(errcode(ERRCODE_INVALID_PARAMETER_VALUE),

@@ -14,7 +14,6 @@
 #include "replication/apply/apply.h"
 #include "replication/snapshot/snapshot.h"
 #include "storage/ipc.h"
-#include "tcop/utility.h"
 #include "utils/builtins.h"
 #include "utils/timestamp.h"
 #include "utils/tuplestore.h"
@@ -172,13 +171,11 @@ raft_sql_snapshots(PG_FUNCTION_ARGS)
 {
 	ReturnSetInfo *result = (ReturnSetInfo *) fcinfo->resultinfo;
 	TimestampTz now = GetCurrentTimestamp();
-	RaftGroup  *group;
+	RaftGroup  *group = raft_my_group();
 	RaftSnapshotStatus status;
 	RaftServed	served[RAFT_MAX_MEMBERS];
 
-	raft_require_preload();
 	InitMaterializedSRF(fcinfo, 0);
-	group = raft_group_find(MyDatabaseId);
 	if (group == NULL)
 		return (Datum) 0;
 	raft_snapshot_get_status(group, &status);

@@ -61,6 +61,16 @@ raft_member_role(const char *name)
 			 errhint("Valid roles are \"voter\", \"learner\" and \"witness\".")));
 }
 
+Datum
+raft_result_row(FunctionCallInfo fcinfo, Datum *values, bool *nulls)
+{
+	TupleDesc	descriptor;
+
+	if (get_call_result_type(fcinfo, NULL, &descriptor) != TYPEFUNC_COMPOSITE)
+		elog(ERROR, "return type must be a row type");
+	return HeapTupleGetDatum(heap_form_tuple(BlessTupleDesc(descriptor), values, nulls));
+}
+
 const char *
 raft_state_name(RaftGroupState state, const RaftLeadership *leadership, RaftHealth health)
 {
@@ -196,13 +206,10 @@ raft_sql_state(PG_FUNCTION_ARGS)
 {
 	RaftGroup  *group;
 	RaftNodeRow row;
-	TupleDesc	descriptor;
 	Datum		values[STATE_COLUMNS];
 	bool		nulls[STATE_COLUMNS];
 
 	raft_require_preload();
-	if (get_call_result_type(fcinfo, NULL, &descriptor) != TYPEFUNC_COMPOSITE)
-		elog(ERROR, "return type must be a row type");
 
 	memset(nulls, true, sizeof(nulls));
 	nulls[8] = false;
@@ -225,17 +232,15 @@ raft_sql_state(PG_FUNCTION_ARGS)
 	}
 	else
 		values[8] = CStringGetTextDatum(nulls[0] ? "not started" : "stopped");
-	PG_RETURN_DATUM(HeapTupleGetDatum(heap_form_tuple(BlessTupleDesc(descriptor), values, nulls)));
+	return raft_result_row(fcinfo, values, nulls);
 }
 
 Datum
 raft_sql_is_leader(PG_FUNCTION_ARGS)
 {
-	RaftGroup  *group;
+	RaftGroup  *group = raft_my_group();
 	RaftLeadership leadership = {0};
 
-	raft_require_preload();
-	group = raft_group_find(MyDatabaseId);
 	if (group != NULL)
 		raft_group_get_leadership(group, &leadership);
 	PG_RETURN_BOOL(leadership.is_leader);
@@ -244,12 +249,10 @@ raft_sql_is_leader(PG_FUNCTION_ARGS)
 Datum
 raft_sql_leader(PG_FUNCTION_ARGS)
 {
-	RaftGroup  *group;
+	RaftGroup  *group = raft_my_group();
 	RaftLeadership leadership = {0};
 	char	   *name = NULL;
 
-	raft_require_preload();
-	group = raft_group_find(MyDatabaseId);
 	if (group != NULL)
 		raft_group_get_leadership(group, &leadership);
 	if (leadership.leader != 0)

@@ -300,7 +300,7 @@ add_counters(Row *row, RaftGroup *group, const RaftGroupStatus *status,
 Datum
 raft_sql_stat(PG_FUNCTION_ARGS)
 {
-	RaftGroup  *group;
+	RaftGroup  *group = raft_my_group();
 	RaftGroupStatus *status = palloc(sizeof(RaftGroupStatus));
 	RaftStatsBaseline *baseline = palloc(sizeof(RaftStatsBaseline));
 	RaftCommitCounters commits;
@@ -308,9 +308,7 @@ raft_sql_stat(PG_FUNCTION_ARGS)
 	RaftLeadership leadership;
 	Row			row = {0};
 
-	raft_require_preload();
 	InitMaterializedSRF(fcinfo, 0);
-	group = raft_group_find(MyDatabaseId);
 	if (group == NULL)
 		return (Datum) 0;
 
@@ -330,17 +328,6 @@ raft_sql_stat(PG_FUNCTION_ARGS)
 }
 
 /* --- pg_stat_raft_replication --- */
-
-static const RaftPeerStatus *
-find_progress(const RaftGroupStatus *status, RaftNodeId id)
-{
-	for (int i = 0; i < status->n_peers; i++)
-	{
-		if (status->peers[i].id == id)
-			return &status->peers[i];
-	}
-	return NULL;
-}
 
 /* Converts a time of the core's clock to a timestamp; 0 = never. */
 static TimestampTz
@@ -429,7 +416,7 @@ add_incoming(Row *row, RaftGroup *group, RaftNodeId id)
 Datum
 raft_sql_stat_replication(PG_FUNCTION_ARGS)
 {
-	RaftGroup  *group;
+	RaftGroup  *group = raft_my_group();
 	RaftGroupStatus *status = palloc(sizeof(RaftGroupStatus));
 	RaftGroupLinks *links = palloc(sizeof(RaftGroupLinks));
 	RaftStatsBaseline *baseline = palloc(sizeof(RaftStatsBaseline));
@@ -437,9 +424,7 @@ raft_sql_stat_replication(PG_FUNCTION_ARGS)
 	RaftNodeId	self;
 	int			n;
 
-	raft_require_preload();
 	InitMaterializedSRF(fcinfo, 0);
-	group = raft_group_find(MyDatabaseId);
 	if (group == NULL || raft_group_get_state(group, NULL, NULL) != RAFT_GROUP_RUNNING)
 		return (Datum) 0;
 
@@ -465,7 +450,7 @@ raft_sql_stat_replication(PG_FUNCTION_ARGS)
 		add(&row, Int32GetDatum((int32) member->id), false);
 		add_text(&row, raft_member_role_name(member->flags));
 		add_text(&row, link == NULL ? NULL : raft_link_name(link->link));
-		add_progress(&row, group, status, find_progress(status, member->id));
+		add_progress(&row, group, status, raft_group_find_peer(status, member->id));
 		add_link(&row, link);
 		add_incoming(&row, group, member->id);
 		put_row(fcinfo, &row);

@@ -67,10 +67,7 @@ raft_sql_add_table(PG_FUNCTION_ARGS)
 {
 	char	   *name;
 
-	if (PG_ARGISNULL(0))
-		ereport(ERROR,
-				(errcode(ERRCODE_NULL_VALUE_NOT_ALLOWED),
-				 errmsg("table must not be null")));
+	raft_check_first_arg(fcinfo, "table");
 	name = check_added(PG_GETARG_OID(0));
 	return raft_propose_call(fcinfo, "raft_add_table()", RAFT_ENTRY_ADD_TABLE, name, strlen(name));
 }
@@ -102,10 +99,7 @@ raft_sql_remove_table(PG_FUNCTION_ARGS)
 {
 	char	   *name;
 
-	if (PG_ARGISNULL(0))
-		ereport(ERROR,
-				(errcode(ERRCODE_NULL_VALUE_NOT_ALLOWED),
-				 errmsg("table must not be null")));
+	raft_check_first_arg(fcinfo, "table");
 	name = check_removed(PG_GETARG_TEXT_PP(0));
 	return raft_propose_call(fcinfo, "raft_remove_table()", RAFT_ENTRY_REMOVE_TABLE, name,
 							 strlen(name));

@@ -12,7 +12,6 @@
 
 #include "access/htup_details.h"
 #include "api/api.h"
-#include "funcapi.h"
 #include "miscadmin.h"
 #include "server/group/control.h"
 #include "server/group/health.h"
@@ -153,7 +152,6 @@ raft_sql_transfer_leadership(PG_FUNCTION_ARGS)
 {
 	char	   *name = PG_ARGISNULL(0) ? NULL : text_to_cstring(PG_GETARG_TEXT_PP(0));
 	RaftTime	deadline = raft_deadline_in(raft_timeout_arg(fcinfo, 1));
-	TupleDesc	descriptor;
 	Datum		values[2];
 	bool		nulls[2] = {false, false};
 	RaftGroup  *group;
@@ -161,8 +159,6 @@ raft_sql_transfer_leadership(PG_FUNCTION_ARGS)
 	RaftNodeId	leader;
 	Datum		result;
 
-	if (get_call_result_type(fcinfo, NULL, &descriptor) != TYPEFUNC_COMPOSITE)
-		elog(ERROR, "return type must be a row type");
 	raft_require_preload();
 	raft_check_may_propose("raft_transfer_leadership()");
 	group = raft_group_require();
@@ -177,5 +173,5 @@ raft_sql_transfer_leadership(PG_FUNCTION_ARGS)
 
 	values[0] = CStringGetTextDatum(raft_group_member_name(group, leader));
 	values[1] = Int64GetDatum((int64) raft_group_term(group));
-	PG_RETURN_DATUM(HeapTupleGetDatum(heap_form_tuple(BlessTupleDesc(descriptor), values, nulls)));
+	return raft_result_row(fcinfo, values, nulls);
 }

@@ -1,7 +1,7 @@
 /*-------------------------------------------------------------------------
  *
  * wait.c
- *	  raft_wait(), raft_barrier(), and the timeout argument of all functions that wait.
+ *	  raft_wait(), raft_barrier(), and arguments that many functions have, such as the timeout.
  *
  *-------------------------------------------------------------------------
  */
@@ -19,6 +19,15 @@
 
 RAFT_SQL_FUNCTION(raft_sql_wait);
 RAFT_SQL_FUNCTION(raft_sql_barrier);
+
+void
+raft_check_first_arg(FunctionCallInfo fcinfo, const char *what)
+{
+	if (PG_ARGISNULL(0))
+		ereport(ERROR,
+				(errcode(ERRCODE_NULL_VALUE_NOT_ALLOWED),
+				 errmsg("%s must not be null", what)));
+}
 
 long
 raft_timeout_arg(FunctionCallInfo fcinfo, int argument)

@@ -19,7 +19,6 @@
 #include "pgstat.h"
 #include "utils/backend_status.h"
 #include "utils/memutils.h"
-#include "utils/timestamp.h"
 
 /* The start only tells processes with the same id apart: the wall clock cannot order them. */
 typedef struct Session

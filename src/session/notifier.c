@@ -29,21 +29,17 @@
 #include "commands/async.h"
 #include "commands/trigger.h"
 #include "miscadmin.h"
-#include "nodes/makefuncs.h"
 #include "parser/parse_func.h"
 #include "pgstat.h"
-#include "postmaster/interrupt.h"
 #include "server/group/group.h"
 #include "server/group/workers.h"
 #include "session/callbacks.h"
 #include "storage/ipc.h"
 #include "storage/latch.h"
-#include "storage/sinval.h"
 #include "util/privileges.h"
 #include "utils/builtins.h"
 #include "utils/guc.h"
 #include "utils/json.h"
-#include "utils/lsyscache.h"
 #include "utils/memutils.h"
 #include "utils/snapmgr.h"
 #include "utils/syscache.h"
@@ -269,20 +265,6 @@ pause_after_error(Progress *progress)
 	ResetLatch(MyLatch);
 }
 
-/* The applier may be stuck for hours, and others wait for us, for example to drop a database. */
-static void
-handle_interrupts(void)
-{
-	CHECK_FOR_INTERRUPTS();
-	if (ConfigReloadPending)
-	{
-		ConfigReloadPending = false;
-		ProcessConfigFile(PGC_SIGHUP);
-	}
-	if (catchupInterruptPending)
-		ProcessCatchupInterrupt();
-}
-
 /* Announces the current state. */
 static void
 iterate(RaftGroup *group, Progress *progress)
@@ -298,7 +280,8 @@ iterate(RaftGroup *group, Progress *progress)
 	read_state(group, &state);
 	PG_TRY();
 	{
-		handle_interrupts();
+		/* The applier may be stuck for hours, and others wait for us, e.g. to drop a database. */
+		raft_handle_interrupts();
 		announce(group, &state, progress);
 	}
 	PG_CATCH();

@@ -22,7 +22,6 @@
 #include "server/catalog/node.h"
 #include "server/catalog/resets.h"
 #include "server/catalog/table.h"
-#include "server/group/group.h"
 #include "server/group/shared.h"
 #include "server/net/environment.h"
 #include "storage/ipc.h"
@@ -32,7 +31,6 @@
 #include "utils/rel.h"
 #include "utils/snapmgr.h"
 #include "utils/timestamp.h"
-#include "utils/uuid.h"
 #include "worker/node.h"
 
 /* Maximum number of unanswered appends to a peer. */

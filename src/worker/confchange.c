@@ -15,7 +15,6 @@
 #include "miscadmin.h"
 #include "raft/wire/confchange.h"
 #include "server/catalog/node.h"
-#include "server/group/workers.h"
 #include "server/proposal/confchange.h"
 #include "storage/ipc.h"
 #include "util/injection_point.h"

@@ -12,6 +12,7 @@
  */
 #include "raft_pg.h"
 
+#include "server/proposal/outcome.h"
 #include "utils/timestamp.h"
 #include "worker/node.h"
 

@@ -10,7 +10,6 @@
  */
 #include "raft_pg.h"
 
-#include "replication/snapshot/snapshot.h"
 #include "worker/node.h"
 
 /* Delays between two attempts, in microseconds. */

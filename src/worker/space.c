@@ -27,7 +27,6 @@
 #include "access/xlog.h"
 #include "server/group/control.h"
 #include "util/injection_point.h"
-#include "util/log_throttle.h"
 #include "worker/node.h"
 
 #define MIN_RESERVE_BYTES	(64 * 1024)

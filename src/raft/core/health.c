@@ -135,16 +135,23 @@ health_offer_source(RaftCore *core, RaftNodeId source)
 
 /* --- room in the logs of a quorum --- */
 
+/* Counts bytes that the leader has appended. */
+void
+health_count_appended(RaftCore *core, uint64_t bytes)
+{
+	core->uncommitted.newer += bytes;
+}
+
 /*
- * Counts bytes that the leader has appended (0: the commit index has advanced).  The core does not
- * know the size of each entry, so it forgets them in two generations, and may count too many.
+ * Forgets bytes that are committed.  The core does not know the size of each entry, so it forgets
+ * them in two generations, and may count too many.  Once the older one is gone, the newer one takes
+ * its place: so call this after an append, too.
  */
 void
-health_count_uncommitted(RaftCore *core, uint64_t bytes)
+health_forget_committed(RaftCore *core)
 {
 	RaftUncommitted *open = &core->uncommitted;
 
-	open->newer += bytes;
 	if (core->commit == core->trail.last)
 		*open = (RaftUncommitted) {0};
 	else if (core->commit >= open->older_end)

@@ -395,7 +395,8 @@ extern bool health_is_better(const RaftCore *core, const RaftProgress *progress)
 extern bool health_has_better_peer(const RaftCore *core, const RaftProgress *progress);
 extern RaftNodeId health_find_source(const RaftCore *core, RaftIndex applied);
 extern void health_offer_source(RaftCore *core, RaftNodeId source);
-extern void health_count_uncommitted(RaftCore *core, uint64_t bytes);
+extern void health_count_appended(RaftCore *core, uint64_t bytes);
+extern void health_forget_committed(RaftCore *core);
 
 /* --- witness.c --- */
 extern bool witness_is_self(const RaftCore *core);

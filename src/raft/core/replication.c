@@ -208,7 +208,8 @@ append_own(RaftCore *core, uint32_t n_entries)
 	for (uint32_t i = 0; i < n_entries; i++)
 		bytes += RAFT_ENTRY_OVERHEAD + size_in_event(core, i);
 	trail_append(&core->trail, core->term, n_entries);
-	health_count_uncommitted(core, bytes);
+	health_count_appended(core, bytes);
+	health_forget_committed(core);
 	core->step_first = core->trail.last + 1 - n_entries;
 	writes_start(core, 0, RAFT_WRITE_EVENT, 0, n_entries);
 }
@@ -333,7 +334,7 @@ advance_commit(RaftCore *core)
 	if (reached > core->commit && trail_term_at(&core->trail, reached) == core->term)
 	{
 		core->commit = reached;
-		health_count_uncommitted(core, 0);
+		health_forget_committed(core);
 		batching_choose(core);
 		if (core->n_progress > 0)
 			core->notice_deadline = core->now + core->settings.commit_notice;

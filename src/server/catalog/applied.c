@@ -15,7 +15,6 @@
 #include "access/htup_details.h"
 #include "access/table.h"
 #include "access/tableam.h"
-#include "access/xact.h"
 #include "catalog/index.h"
 #include "server/catalog/applied.h"
 #include "server/catalog/table.h"
@@ -67,26 +66,15 @@ fetch_applied(Relation relation, Snapshot snapshot)
 }
 
 static HeapTuple
-scan_applied(Relation relation, Snapshot snapshot)
-{
-	TableScanDesc scan = raft_beginscan(relation, snapshot);
-	HeapTuple	tuple = heap_getnext(scan, ForwardScanDirection);
-
-	if (tuple == NULL)
-		ereport(ERROR,
-				(errcode(ERRCODE_DATA_CORRUPTED),
-				 errmsg("table \"%s.applied\" has no row", RAFT_SCHEMA)));
-	tuple = heap_copytuple(tuple);
-	table_endscan(scan);
-	return tuple;
-}
-
-static HeapTuple
 get_applied(Relation relation, Snapshot snapshot)
 {
 	HeapTuple	tuple = fetch_applied(relation, snapshot);
 
-	return tuple != NULL ? tuple : scan_applied(relation, snapshot);
+	if (tuple == NULL && (tuple = raft_first_row(relation, snapshot)) == NULL)
+		ereport(ERROR,
+				(errcode(ERRCODE_DATA_CORRUPTED),
+				 errmsg("table \"%s.applied\" has no row", RAFT_SCHEMA)));
+	return tuple;
 }
 
 void

@@ -14,7 +14,6 @@
 #include "access/heapam.h"
 #include "access/table.h"
 #include "access/tableam.h"
-#include "access/xact.h"
 #include "catalog/indexing.h"
 #include "miscadmin.h"
 #include "server/catalog/chunks.h"

@@ -16,7 +16,6 @@
 #include "server/catalog/resets.h"
 #include "server/catalog/table.h"
 #include "utils/builtins.h"
-#include "utils/rel.h"
 #include "utils/timestamp.h"
 
 /* Columns of raft.resets (raft_resets_table). */

@@ -359,9 +359,8 @@ raft_table_contains(const RaftTable *table, int column, int64 value)
 	return true;
 }
 
-/* The first row that the snapshot sees; the caller frees the copy.  NULL if there is none. */
-static HeapTuple
-first_row(Relation relation, Snapshot snapshot)
+HeapTuple
+raft_first_row(Relation relation, Snapshot snapshot)
 {
 	TableScanDesc scan = raft_beginscan(relation, snapshot);
 	HeapTuple	tuple = heap_getnext(scan, ForwardScanDirection);
@@ -377,7 +376,7 @@ raft_table_read_row(const RaftTable *table, Datum *values)
 {
 	Relation	relation = raft_table_open(table, AccessShareLock);
 	Snapshot	snapshot = RegisterSnapshot(GetTransactionSnapshot());
-	HeapTuple	tuple = first_row(relation, snapshot);
+	HeapTuple	tuple = raft_first_row(relation, snapshot);
 
 	if (tuple != NULL)
 	{
@@ -396,7 +395,7 @@ void
 raft_table_replace_row(const RaftTable *table, Datum *values)
 {
 	Relation	relation = raft_table_open(table, RowExclusiveLock);
-	HeapTuple	old = first_row(relation, SnapshotSelf);	/* not tracked for SERIALIZABLE */
+	HeapTuple	old = raft_first_row(relation, SnapshotSelf);	/* not tracked for SERIALIZABLE */
 	bool		nulls[RAFT_TABLE_MAX_COLUMNS] = {false};
 
 	if (old != NULL)

@@ -18,6 +18,7 @@
 #include "access/htup.h"
 #include "storage/lockdefs.h"
 #include "utils/relcache.h"
+#include "utils/snapshot.h"
 
 typedef struct RaftColumn
 {
@@ -87,6 +88,9 @@ extern void raft_table_deform(const RaftTable *table, Relation relation, HeapTup
 extern HeapTuple raft_table_search(const RaftTable *table, Relation relation, int column,
 								   int64 value);
 extern bool raft_table_contains(const RaftTable *table, int column, int64 value);
+
+/* The first row that the snapshot sees; the caller frees the copy.  NULL if there is none. */
+extern HeapTuple raft_first_row(Relation relation, Snapshot snapshot);
 
 /* Copies the only row, which has no nulls, by the transaction's snapshot; false if none. */
 extern bool raft_table_read_row(const RaftTable *table, Datum *values);

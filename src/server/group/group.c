@@ -297,14 +297,18 @@ raft_node_check_removed(const RaftNodeRow *row)
 }
 
 RaftGroup *
+raft_my_group(void)
+{
+	raft_require_preload();
+	return raft_group_find(MyDatabaseId);
+}
+
+RaftGroup *
 raft_group_require(void)
 {
-	RaftGroup  *group;
+	RaftGroup  *group = raft_my_group();
 	RaftNodeRow row;
 
-	raft_require_preload();
-
-	group = raft_group_find(MyDatabaseId);
 	if (group == NULL && raft_node_row_read(&row))
 		raft_node_check_removed(&row);
 	if (group == NULL)

@@ -356,6 +356,9 @@ extern RaftGroup *raft_group_find(Oid database);
 /* The database's slot in any state, or NULL.  Takes no lock, since each transaction calls it. */
 extern RaftGroup *raft_group_find_unlocked(Oid database);
 
+/* The group of the current database, or NULL; ERROR 55000 if the library is not preloaded. */
+extern RaftGroup *raft_my_group(void);
+
 /* The group of the current database; ERROR 55000 if Raft is not running there. */
 extern RaftGroup *raft_group_require(void);
 
@@ -392,14 +395,11 @@ extern void raft_group_get_applier(RaftGroup *group, RaftApplierStatus *status);
 extern void raft_group_get_progress(RaftGroup *group, RaftGroupStatus *status,
 									RaftApplierStatus *applier);
 
+/* What a leader knows of a peer; NULL if nothing. */
+extern const RaftPeerStatus *raft_group_find_peer(const RaftGroupStatus *status, RaftNodeId id);
+
 extern void raft_group_get_baseline(RaftGroup *group, RaftStatsBaseline *baseline);
 extern void raft_group_set_baseline(RaftGroup *group, const RaftStatsBaseline *baseline);
-
-/* Why a new leader's first entry does not fit into the log; NULL if it does. */
-extern const char *raft_log_trouble_text(RaftLogTrouble trouble);
-
-/* A sentence that says which member keeps entries from being dropped, palloc'd. */
-extern char *raft_describe_retention(RaftGroup *group, const RaftRetention *retention);
 
 /* Copies state and error text under the lock; reports RESTARTING as STARTING. */
 extern RaftGroupState raft_group_get_state(RaftGroup *group, char error[512], char hint[256]);

@@ -10,7 +10,6 @@
 #include "server/group/health.h"
 
 #include "lib/stringinfo.h"
-#include "utils/timestamp.h"
 
 const char *
 raft_health_name(RaftHealth health)
@@ -64,41 +63,4 @@ raft_describe_successors(RaftGroup *group, const RaftGroupStatus *status, RaftNo
 		append_reason(&text, status, peer);
 	}
 	return text.data;
-}
-
-char *
-raft_describe_retention(RaftGroup *group, const RaftRetention *retention)
-{
-	char	   *name = retention->by == 0 ? NULL : raft_group_member_name(group, retention->by);
-
-	if (name == NULL && retention->from == 0)
-		return pstrdup("No member lacks entries now.");
-	if (name == NULL)
-		return psprintf("Some member lacks entries from index %llu on; the leader knows which.",
-						(unsigned long long) retention->from);
-	if (retention->from == 0)
-		return psprintf("Node \"%s\" has confirmed nothing to this leader since %s; what it lacks is unknown.",
-						name, timestamptz_to_str(retention->since));
-	if (retention->by == group->node_id)
-		return psprintf("Node \"%s\" itself has not applied the entries from index %llu on, and nothing since %s.",
-						name, (unsigned long long) retention->from,
-						timestamptz_to_str(retention->since));
-	return psprintf("Node \"%s\" lacks the entries from index %llu on, and has confirmed nothing since %s.",
-					name, (unsigned long long) retention->from,
-					timestamptz_to_str(retention->since));
-}
-
-const char *
-raft_log_trouble_text(RaftLogTrouble trouble)
-{
-	switch (trouble)
-	{
-		case RAFT_LOG_HAS_ROOM:
-			return NULL;
-		case RAFT_LOG_NO_BYTES:
-			return "the Raft log has no room for the first entry of another leader";
-		case RAFT_LOG_NO_TERMS:
-			return "the Raft log contains entries of so many terms that there is no room for another";
-	}
-	return NULL;
 }

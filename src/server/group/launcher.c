@@ -19,19 +19,13 @@
 #include "miscadmin.h"
 #include "pgstat.h"
 #include "postmaster/bgworker.h"
-#include "postmaster/interrupt.h"
 #include "server/group/group.h"
 #include "server/group/shared.h"
 #include "server/group/workers.h"
 #include "storage/ipc.h"
 #include "storage/latch.h"
-#include "storage/procsignal.h"
-#include "storage/sinval.h"
-#include "tcop/tcopprot.h"
 #include "util/log_throttle.h"
-#include "utils/lsyscache.h"
 #include "utils/memutils.h"
-#include "utils/timestamp.h"
 
 #define LIBRARY_NAME		"raft_pg"
 
@@ -478,15 +472,7 @@ launcher_body(void *arg)
 		long		timeout;
 
 		raft_worker_end_if_asked();
-		CHECK_FOR_INTERRUPTS();
-		if (ConfigReloadPending)
-		{
-			ConfigReloadPending = false;
-			ProcessConfigFile(PGC_SIGHUP);
-		}
-		if (catchupInterruptPending)
-			ProcessCatchupInterrupt();
-
+		raft_handle_interrupts();
 		manage_groups();
 		watch_groups();
 		pgstat_report_stat(false);

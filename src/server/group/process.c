@@ -20,6 +20,8 @@
 #include "server/group/workers.h"
 #include "storage/ipc.h"
 #include "storage/latch.h"
+#include "storage/sinval.h"
+#include "utils/guc.h"
 
 static int	quiet_exit_code = 0;
 
@@ -40,6 +42,19 @@ raft_worker_end_if_asked(void)
 {
 	if (ShutdownRequestPending)
 		proc_exit(quiet_exit_code);
+}
+
+void
+raft_handle_interrupts(void)
+{
+	CHECK_FOR_INTERRUPTS();
+	if (ConfigReloadPending)
+	{
+		ConfigReloadPending = false;
+		ProcessConfigFile(PGC_SIGHUP);
+	}
+	if (catchupInterruptPending)
+		ProcessCatchupInterrupt();
 }
 
 void

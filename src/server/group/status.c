@@ -280,6 +280,17 @@ raft_group_find_member(const RaftGroupMember *members, int n, RaftNodeId id)
 	return NULL;
 }
 
+const RaftPeerStatus *
+raft_group_find_peer(const RaftGroupStatus *status, RaftNodeId id)
+{
+	for (int i = 0; i < status->n_peers; i++)
+	{
+		if (status->peers[i].id == id)
+			return &status->peers[i];
+	}
+	return NULL;
+}
+
 char *
 raft_group_member_name(RaftGroup *group, RaftNodeId id)
 {

@@ -31,6 +31,9 @@ extern void raft_worker_run(Oid database, int exit_code, void (*body) (void *arg
 /* Exits if SIGTERM has arrived; call it in main loops, and wherever an ERROR is caught. */
 extern void raft_worker_end_if_asked(void);
 
+/* Handles interrupts, reloads the settings, and reads invalidations, for which others may wait. */
+extern void raft_handle_interrupts(void);
+
 extern PGDLLEXPORT void raft_launcher_main(Datum arg);
 
 /* The argument of these is the OID of the database. */

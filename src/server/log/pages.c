@@ -20,7 +20,6 @@
 #include "storage/ipc.h"
 #include "storage/lwlock.h"
 #include "storage/smgr.h"
-#include "utils/memutils.h"
 
 #include "server/log/pages.h"
 

@@ -14,7 +14,6 @@
 #include "raft_pg.h"
 
 #include "access/htup_details.h"
-#include "catalog/pg_collation.h"
 #include "catalog/pg_database.h"
 #include "lib/stringinfo.h"
 #include "mb/pg_wchar.h"

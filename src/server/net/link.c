@@ -34,7 +34,6 @@
 #include "raft_pg.h"
 
 #include "server/net/link.h"
-#include "server/net/stream_error.h"
 #include "util/injection_point.h"
 
 #include "common/pg_prng.h"
@@ -99,8 +98,9 @@ reset_queue(RaftLink *link)
 	link->sent = 0;
 }
 
-void
-raft_link_close(RaftLink *link)
+/* Closes the connection, if any, and discards what was queued. */
+static void
+close_link(RaftLink *link)
 {
 	if (link->conn != NULL)
 	{
@@ -121,7 +121,7 @@ raft_link_close(RaftLink *link)
 void
 raft_link_end(RaftLink *link)
 {
-	raft_link_close(link);
+	close_link(link);
 	raft_link_end_lookup(link);
 	pfree(link->queue.data);
 }
@@ -180,7 +180,7 @@ raft_link_end_attempt(RaftLink *link, RaftTime now, const RaftStreamError *failu
 		link->address++;			/* try the next address next time, .. */
 	if (!was_open && link->conninfos[1 - link->source][0] != '\0')
 		link->source = (RaftConninfoSource) (1 - link->source); /* .. and the other conninfo */
-	raft_link_close(link);
+	close_link(link);
 	back_off(link, now, refused && same && !raft_stream_error_passes(failure) ?
 			 MAX_REFUSED_BACKOFF_MS : MAX_BACKOFF_MS);
 
@@ -302,7 +302,7 @@ raft_link_timeout(RaftLink *link, RaftTime now)
 {
 	if (link->guest && now >= link->wanted + GUEST_PATIENCE)
 	{
-		raft_link_close(link);
+		close_link(link);
 		link->stats.next_attempt = 0;
 		return;
 	}
@@ -374,7 +374,7 @@ raft_link_set_conninfo(RaftLink *link, RaftConninfoSource source, const char *co
 	if (is_there)
 		return;
 	link->broke = link->broke || link->stats.link == RAFT_LINK_STREAMING;
-	raft_link_close(link);
+	close_link(link);
 	raft_link_reconnect_now(link, now);
 }
 

@@ -120,9 +120,6 @@ extern pgsocket raft_link_socket(const RaftLink *link);
 /* Writes as much to the socket as it accepts without blocking. */
 extern void raft_link_pump(RaftLink *link, RaftTime now);
 
-/* Closes the connection, if any, and discards what was queued. */
-extern void raft_link_close(RaftLink *link);
-
 /* Same, and frees the link's resources.  Initialize the link again before any other use. */
 extern void raft_link_end(RaftLink *link);
 

@@ -16,7 +16,6 @@
 #include "miscadmin.h"
 #include "raft/wire/bytes.h"
 #include "storage/ipc.h"
-#include "storage/latch.h"
 #include "utils/memutils.h"
 
 /*
@@ -412,11 +411,30 @@ report_changes(RaftPeers *peers)
 	}
 }
 
+/*
+ * Returns the next time at which a connection needs attention without an event (deadline, end of a
+ * back-off), 0 if there is none.  raft_peers_wait() never sleeps beyond it.
+ */
+static RaftTime
+next_deadline(RaftPeers *peers)
+{
+	RaftTime	deadline = 0;
+
+	for (int i = 0; i < peers->n_links; i++)
+	{
+		RaftTime	its = raft_link_deadline(&peers->links[i]);
+
+		if (its != 0 && (deadline == 0 || its < deadline))
+			deadline = its;
+	}
+	return deadline;
+}
+
 bool
 raft_peers_wait(RaftPeers *peers, long timeout_ms, uint32 wait_event_info)
 {
 	RaftTime	now = raft_now();
-	RaftTime	deadline = raft_peers_deadline(peers);
+	RaftTime	deadline = next_deadline(peers);
 	bool		latch;
 
 	if (deadline != 0)
@@ -437,21 +455,6 @@ raft_peers_wait(RaftPeers *peers, long timeout_ms, uint32 wait_event_info)
 	check_deadlines(peers);
 	report_changes(peers);
 	return latch;
-}
-
-RaftTime
-raft_peers_deadline(RaftPeers *peers)
-{
-	RaftTime	deadline = 0;
-
-	for (int i = 0; i < peers->n_links; i++)
-	{
-		RaftTime	its = raft_link_deadline(&peers->links[i]);
-
-		if (its != 0 && (deadline == 0 || its < deadline))
-			deadline = its;
-	}
-	return deadline;
 }
 
 /* --- status --- */

@@ -103,12 +103,6 @@ extern bool raft_peer_is_flushed(RaftPeers *peers, RaftNodeId id);
  */
 extern bool raft_peers_wait(RaftPeers *peers, long timeout_ms, uint32 wait_event_info);
 
-/*
- * Returns the next time at which a connection needs attention without an event (deadline, end of a
- * back-off), 0 if there is none.  raft_peers_wait() never sleeps beyond it.
- */
-extern RaftTime raft_peers_deadline(RaftPeers *peers);
-
 /* Returns the name of a node, NULL if there is no link to it. */
 extern const char *raft_peers_name(RaftPeers *peers, RaftNodeId id);
 

@@ -34,7 +34,7 @@
  */
 #undef ENABLE_GSS
 
-#include "server/net/peer.h"
+#include "server/group/workers.h"
 #include "server/net/refusals.h"
 #include "server/net/shutdown.h"
 #include "server/net/stream.h"
@@ -46,9 +46,7 @@
 #include "miscadmin.h"
 #include "nodes/parsenodes.h"
 #include "pgstat.h"
-#include "postmaster/interrupt.h"
 #include "storage/ipc.h"
-#include "storage/sinval.h"
 #include "tcop/tcopprot.h"
 #include "utils/builtins.h"
 #include "utils/guc.h"
@@ -180,17 +178,7 @@ wait_for_bytes(long timeout_ms)
 static void
 handle_interrupts(RaftStream *stream)
 {
-	CHECK_FOR_INTERRUPTS();
-
-	if (ConfigReloadPending)
-	{
-		ConfigReloadPending = false;
-		ProcessConfigFile(PGC_SIGHUP);
-	}
-	/* Catalog invalidations must not pile up behind an idle stream. */
-	if (catchupInterruptPending)
-		ProcessCatchupInterrupt();
-
+	raft_handle_interrupts();	/* invalidations must not pile up behind an idle stream */
 	raft_end_if_server_stops(stream->group);
 	raft_admit_again(stream->group, &stream->caller, &stream->admission);
 	if (raft_inbox_closed(stream->inbox) || raft_inbox_lost(stream->inbox))

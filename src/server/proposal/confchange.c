@@ -511,14 +511,9 @@ raft_await_change(RaftGroup *group, const RaftMemberRequests *requests, RaftTime
 static void
 append_progress(StringInfo text, RaftGroup *group, const RaftGroupStatus *status, RaftNodeId id)
 {
-	const RaftPeerStatus *peer = NULL;
+	const RaftPeerStatus *peer = raft_group_find_peer(status, id);
 	RaftGroupLinks *links;
 
-	for (int i = 0; i < status->n_peers; i++)
-	{
-		if (status->peers[i].id == id)
-			peer = &status->peers[i];
-	}
 	if (status->role != RAFT_LEADER || peer == NULL)
 		return;
 	if (peer->match > 0)

@@ -1,7 +1,7 @@
 /*-------------------------------------------------------------------------
  *
  * outcome.c
- *	  Reports the outcome of a proposal to the client.
+ *	  Reports the outcome of a proposal to the client, and describes why the log has no room.
  *
  * The SQLSTATE tells the client what to do: connect to the leader (25006), try again
  * (57P03, 53400, 40001), or find out first what happened (08007).  All except 08007 say
@@ -15,10 +15,10 @@
 #include "raft_pg.h"
 
 #include "miscadmin.h"
-#include "server/group/group.h"
 #include "server/group/health.h"
 #include "server/net/inbox.h"
 #include "server/proposal/outcome.h"
+#include "utils/timestamp.h"
 
 bool
 raft_outcome_handed_over(RaftOutcome outcome)
@@ -174,6 +174,43 @@ report_not_taken(RaftGroup *group)
 			 errdetail("The command was not appended.  No leader is known.%s",
 					   describe_unreachable(group)),
 			 errhint("A majority of the group's nodes has to be running and reachable.")));
+}
+
+char *
+raft_describe_retention(RaftGroup *group, const RaftRetention *retention)
+{
+	char	   *name = retention->by == 0 ? NULL : raft_group_member_name(group, retention->by);
+
+	if (name == NULL && retention->from == 0)
+		return pstrdup("No member lacks entries now.");
+	if (name == NULL)
+		return psprintf("Some member lacks entries from index %llu on; the leader knows which.",
+						(unsigned long long) retention->from);
+	if (retention->from == 0)
+		return psprintf("Node \"%s\" has confirmed nothing to this leader since %s; what it lacks is unknown.",
+						name, timestamptz_to_str(retention->since));
+	if (retention->by == group->node_id)
+		return psprintf("Node \"%s\" itself has not applied the entries from index %llu on, and nothing since %s.",
+						name, (unsigned long long) retention->from,
+						timestamptz_to_str(retention->since));
+	return psprintf("Node \"%s\" lacks the entries from index %llu on, and has confirmed nothing since %s.",
+					name, (unsigned long long) retention->from,
+					timestamptz_to_str(retention->since));
+}
+
+const char *
+raft_log_trouble_text(RaftLogTrouble trouble)
+{
+	switch (trouble)
+	{
+		case RAFT_LOG_HAS_ROOM:
+			return NULL;
+		case RAFT_LOG_NO_BYTES:
+			return "the Raft log has no room for the first entry of another leader";
+		case RAFT_LOG_NO_TERMS:
+			return "the Raft log contains entries of so many terms that there is no room for another";
+	}
+	return NULL;
 }
 
 /* Which member keeps entries from being dropped from a full log. */

@@ -59,4 +59,10 @@ extern void raft_check_quorum_room(RaftGroup *group);
  */
 extern char *raft_describe_awaited(RaftGroup *group);
 
+/* Why a new leader's first entry does not fit into the log; NULL if it does. */
+extern const char *raft_log_trouble_text(RaftLogTrouble trouble);
+
+/* A sentence that says which member keeps entries from being dropped, palloc'd. */
+extern char *raft_describe_retention(RaftGroup *group, const RaftRetention *retention);
+
 #endif							/* RAFT_OUTCOME_H */

@@ -74,7 +74,6 @@ OBJS = \
 	src/raft/core/batching.o \
 	src/raft/core/convert.o \
 	src/raft/core/election.o \
-	src/raft/core/entries.o \
 	src/raft/core/forward.o \
 	src/raft/core/health.o \
 	src/raft/core/lease.o \
@@ -92,7 +91,6 @@ OBJS = \
 	src/raft/core/writes.o \
 	src/raft/wire/confchange.o \
 	src/raft/wire/config.o \
-	src/raft/wire/digest.o \
 	src/raft/wire/eventlog.o \
 	src/raft/wire/frame.o \
 	src/raft/wire/greeting.o \
@@ -183,7 +181,6 @@ OBJS = \
 	src/server/group/state.o \
 	src/server/group/status.o \
 	src/server/log/base.o \
-	src/server/log/force.o \
 	src/server/log/identity.o \
 	src/server/log/page_map.o \
 	src/server/log/page_write.o \

@@ -8,13 +8,12 @@
  * its commit record in the WAL, so the log has the very transaction that the user has excluded.
  *
  * The node need not run.  We only store the decision; the node worker carries it out when it opens
- * the log (server/log/force.c).
+ * the log (server/log/identity.c).
  *
  *-------------------------------------------------------------------------
  */
 #include "postgres.h"
 
-#include "access/htup_details.h"
 #include "api/api.h"
 #include "miscadmin.h"
 #include "server/catalog/applied.h"

@@ -11,7 +11,6 @@
 #include "api/api.h"
 #include "catalog/pg_type.h"
 #include "funcapi.h"
-#include "miscadmin.h"
 #include "replication/apply/blockers.h"
 #include "replication/order/shared.h"
 #include "server/group/health.h"

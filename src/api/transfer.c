@@ -10,7 +10,6 @@
  */
 #include "postgres.h"
 
-#include "access/htup_details.h"
 #include "api/api.h"
 #include "miscadmin.h"
 #include "server/group/control.h"

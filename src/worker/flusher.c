@@ -13,7 +13,6 @@
 #include "raft_pg.h"
 
 #include "access/xlog.h"
-#include "miscadmin.h"
 #include "pgstat.h"
 #include "postmaster/bgworker.h"
 #include "postmaster/interrupt.h"

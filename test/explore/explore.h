@@ -33,6 +33,7 @@
 #include "../../src/raft/core/internal.h"
 #include "../../src/raft/wire/message.h"
 #include "../../src/raft/wire/names.h"
+#include "../sim/messages.h"
 
 #define N_NODES		3
 #define N_PERMS		6			/* ways to rename three nodes */

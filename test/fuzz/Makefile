@@ -22,7 +22,7 @@ FOUND := $(OUT)/found
 
 CORE := $(wildcard $(TOP)/src/raft/core/*.c $(TOP)/src/raft/wire/*.c)
 SHARED := $(addprefix $(HERE)/,targets.c decoders.c core.c) $(TOP)/test/sim/crc.c $(CORE)
-HEADERS := $(HERE)/fuzz.h $(TOP)/test/sim/batch.h \
+HEADERS := $(HERE)/fuzz.h $(TOP)/test/sim/batch.h $(TOP)/test/sim/messages.h \
 	$(wildcard $(TOP)/src/raft/core/*.h $(TOP)/src/raft/wire/*.h)
 FILES ?= $(wildcard $(HERE)/corpus/*)
 

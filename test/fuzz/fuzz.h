@@ -19,6 +19,7 @@
 #include "../../src/raft/wire/frame.h"
 #include "../../src/raft/wire/greeting.h"
 #include "../../src/raft/wire/names.h"
+#include "../sim/messages.h"
 
 /* Flags of an input. */
 #define FIX_CHECKSUMS	0x01	/* correct lengths and checksums first */

@@ -55,7 +55,7 @@ FLAGS_trial := -O2 -g -DRAFT_PROTOCOL_TRIAL=1
 FLAGS_san := -O1 -g -fno-omit-frame-pointer -fsanitize=address,undefined -fno-sanitize-recover=all
 FLAGS_cov := -O0 -g --coverage
 $(if $(filter $(FLAVOUR),fast san small trial cov),,$(error no FLAVOUR is called "$(FLAVOUR)"; there are fast, san, small, trial, cov))
-FLAGS := $(WARNINGS) $(FLAGS_$(FLAVOUR)) -DRAFT_DRAWN_LIMITS
+FLAGS := $(WARNINGS) $(FLAGS_$(FLAVOUR)) -include $(HERE)/drawn_limits.h
 
 PG_INCLUDE := $(shell $(PG_CONFIG) --includedir-server)
 PG_CLIENT_INCLUDE := $(shell $(PG_CONFIG) --includedir)

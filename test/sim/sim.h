@@ -42,10 +42,10 @@
 #include <stdarg.h>
 
 #include "../../src/raft/core/raft.h"
-#include "../../src/raft/core/limits.h"
 #include "../../src/raft/wire/config.h"
 #include "../../src/raft/wire/frame.h"
 #include "../../src/raft/wire/names.h"
+#include "messages.h"
 
 /* Size of the frame of an append without entries. */
 #define HEARTBEAT_BYTES (RAFT_MIN_FRAME_HEADER + 8 * sizeof(uint64_t))	/* an append has eight fields */

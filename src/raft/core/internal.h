@@ -18,8 +18,14 @@
 #ifndef RAFT_CORE_INTERNAL_H
 #define RAFT_CORE_INTERNAL_H
 
-#include "limits.h"
 #include "raft.h"
+
+/* The simulator draws lower limits for each run, so that they are often reached. */
+#ifndef RAFT_LIMIT_PENDING
+#define RAFT_LIMIT_PENDING	RAFT_MAX_PENDING
+#define RAFT_LIMIT_HELD		RAFT_MAX_HELD
+#define RAFT_LIMIT_RUNS		RAFT_MAX_RUNS
+#endif
 
 #define RAFT_NEVER	UINT64_MAX
 

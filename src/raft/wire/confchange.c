@@ -87,7 +87,6 @@ role_for_now(uint8_t is, const RaftMemberInfo *wanted)
 		((wanted->flags & RAFT_MEMBER_VOTER) != 0 ? RAFT_MEMBER_JOINING : 0);
 }
 
-/* Checks whether the change is possible. */
 static RaftConfChange
 check_wanted(const RaftMembers *active, const RaftMemberInfo *wanted, uint32_t n_wanted)
 {

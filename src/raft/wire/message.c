@@ -219,43 +219,23 @@ is_forward_refused(const RaftMessage *message)
 
 static const struct
 {
-	const char *name;
-	bool		is_request;
 	void		(*body) (Body *body, RaftMessage *message);
 	bool		(*is_well_formed) (const RaftMessage *message);
 }			types[RAFT_MSG_TYPE_MAX + 1] = {
-	[RAFT_MSG_PREVOTE] = {"pre-vote", true, ask, is_ask},
-	[RAFT_MSG_PREVOTE_REPLY] = {"pre-vote reply", false, answer, is_any},
-	[RAFT_MSG_VOTE] = {"vote", true, ask, is_ask},
-	[RAFT_MSG_VOTE_REPLY] = {"vote reply", false, answer, is_any},
-	[RAFT_MSG_APPEND] = {"append", true, append, is_append},
-	[RAFT_MSG_ACCEPTED] = {"accepted", false, accepted, is_accepted},
-	[RAFT_MSG_REJECTED] = {"rejected", false, rejected, is_rejected},
-	[RAFT_MSG_NEWER_TERM] = {"newer term", false, nothing, is_any},
-	[RAFT_MSG_TRANSFER] = {"transfer", true, transfer, is_any},
-	[RAFT_MSG_READ] = {"read", true, nothing, is_any},
-	[RAFT_MSG_READ_INDEX] = {"read index", false, read_index, is_any},
-	[RAFT_MSG_FORWARD] = {"forward", true, nothing, is_forward},
-	[RAFT_MSG_FORWARD_REFUSED] = {"forward refused", false, forward_refused, is_forward_refused}
+	[RAFT_MSG_PREVOTE] = {ask, is_ask},
+	[RAFT_MSG_PREVOTE_REPLY] = {answer, is_any},
+	[RAFT_MSG_VOTE] = {ask, is_ask},
+	[RAFT_MSG_VOTE_REPLY] = {answer, is_any},
+	[RAFT_MSG_APPEND] = {append, is_append},
+	[RAFT_MSG_ACCEPTED] = {accepted, is_accepted},
+	[RAFT_MSG_REJECTED] = {rejected, is_rejected},
+	[RAFT_MSG_NEWER_TERM] = {nothing, is_any},
+	[RAFT_MSG_TRANSFER] = {transfer, is_any},
+	[RAFT_MSG_READ] = {nothing, is_any},
+	[RAFT_MSG_READ_INDEX] = {read_index, is_any},
+	[RAFT_MSG_FORWARD] = {nothing, is_forward},
+	[RAFT_MSG_FORWARD_REFUSED] = {forward_refused, is_forward_refused}
 };
-
-static bool
-is_known(RaftMessageType type)
-{
-	return type >= 1 && type <= RAFT_MSG_TYPE_MAX;
-}
-
-const char *
-raft_message_name(RaftMessageType type)
-{
-	return is_known(type) ? types[type].name : "?";
-}
-
-bool
-raft_message_is_request(RaftMessageType type)
-{
-	return types[type].is_request;
-}
 
 uint32_t
 raft_body_encode(uint8_t out[RAFT_MAX_BODY], const RaftMessage *message, uint16_t version)
@@ -273,7 +253,7 @@ raft_body_decode(const uint8_t *bytes, size_t size, RaftMessage *message, uint16
 	uint8_t		padded[RAFT_MAX_BODY] = {0};	/* so that we can read a body that is too short */
 	Body		body = {.bytes = padded, .version = version, .reading = true};
 
-	if (!is_known(message->type) || size > sizeof(padded))
+	if (message->type < 1 || message->type > RAFT_MSG_TYPE_MAX || size > sizeof(padded))
 		return false;
 	memcpy(padded, bytes, size);
 	types[message->type].body(&body, message);

@@ -1,7 +1,7 @@
 /*-------------------------------------------------------------------------
  *
  * message.h
- *	  The types of messages: names, bodies on the wire, and checks.
+ *	  The types of messages: bodies on the wire, and checks.
  *
  * A protocol version defines the format of all bodies.  A stream uses the highest one
  * that both nodes support, so that servers can be updated one at a time.  To change a
@@ -23,11 +23,6 @@
 #endif
 
 #define RAFT_MAX_BODY		80
-
-extern const char *raft_message_name(RaftMessageType type);
-
-/* Is this a request, whose sender chooses the round?  An answer repeats that round. */
-extern bool raft_message_is_request(RaftMessageType type);
 
 /* Writes the body in the format of this version, and returns its size, a multiple of 8. */
 extern uint32_t raft_body_encode(uint8_t out[RAFT_MAX_BODY], const RaftMessage *message,

@@ -1,8 +1,7 @@
 /*-------------------------------------------------------------------------
  *
  * names.h
- *	  Names of roles and of kinds of entries, for traces, logs and status views, in lower
- *	  case.  For names of messages, see message.h.
+ *	  Names of roles and of kinds of entries, for traces, logs and status views, in lower case.
  *
  *-------------------------------------------------------------------------
  */

@@ -8,8 +8,6 @@
 #include "raft/wire/bytes.h"
 #include "raft/wire/record.h"
 
-#include <string.h>
-
 /* Returns the CRC of everything after the CRC field, then of the length before it. */
 static uint32_t
 record_crc(const uint8_t header[RAFT_RECORD_HEADER], const uint8_t *data, size_t size)

@@ -19,7 +19,6 @@
 #include "server/catalog/chunks.h"
 #include "server/catalog/table.h"
 #include "utils/fmgroids.h"
-#include "utils/rel.h"
 #include "utils/snapmgr.h"
 
 /* Columns of raft.chunks (raft_chunks_table). */

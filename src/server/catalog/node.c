@@ -16,7 +16,6 @@
 #include "access/xact.h"
 #include "server/catalog/table.h"
 #include "utils/builtins.h"
-#include "utils/rel.h"
 #include "utils/snapmgr.h"
 #include "utils/timestamp.h"
 #include "utils/uuid.h"

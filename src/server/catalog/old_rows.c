@@ -21,7 +21,6 @@
 #include "executor/tuptable.h"
 #include "server/catalog/old_rows.h"
 #include "utils/fmgroids.h"
-#include "utils/rel.h"
 #include "utils/snapmgr.h"
 
 /* The tables from which this process has deleted rows. */

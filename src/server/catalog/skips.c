@@ -16,7 +16,6 @@
 #include "access/xact.h"
 #include "server/catalog/skips.h"
 #include "server/catalog/table.h"
-#include "utils/rel.h"
 #include "utils/snapmgr.h"
 #include "utils/timestamp.h"
 

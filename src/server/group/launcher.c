@@ -12,8 +12,6 @@
  */
 #include "raft_pg.h"
 
-#include <signal.h>
-
 #include "access/xact.h"
 #include "commands/dbcommands.h"
 #include "miscadmin.h"

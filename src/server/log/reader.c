@@ -204,8 +204,7 @@ locate(RaftLogReader *reader, const RaftLogView *view, RaftIndex index, uint64 *
 	if (view->shared && raft_ring_position(reader->shared, index, pos))
 		return true;
 	return find_hint(reader, view, index, pos) ||
-		raft_pages_locate(reader->file, &view->map, view->first_pos, view->tail,
-						  index, pos);
+		raft_pages_locate(reader->file, &view->map, view->first_pos, view->tail, index, pos);
 }
 
 /*

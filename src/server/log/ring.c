@@ -24,6 +24,7 @@
  */
 #include "postgres.h"
 
+#include "port/atomics.h"
 #include "server/log/ring.h"
 #include "utils/memutils.h"
 

@@ -9,7 +9,6 @@
 #define RAFT_LOG_RING_H
 
 #include "server/log/pages.h"
-#include "port/atomics.h"
 
 /*
  * The positions of the log at some moment.  They may be outdated at once, so a reader

@@ -17,7 +17,6 @@
 #include "commands/defrem.h"
 #include "commands/extension.h"
 #include "commands/vacuum.h"
-#include "miscadmin.h"
 #include "nodes/makefuncs.h"
 #include "server/log/log.h"
 #include "util/utility.h"

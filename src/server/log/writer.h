@@ -29,14 +29,14 @@ struct RaftLogWriter
 
 extern void raft_log_note_config(RaftLogWriter *writer, RaftIndex index);
 
-/* identity.c */
+/* --- identity.c --- */
 extern uint64 raft_log_random(void);
 
-/* force.c: moves the log to the group in identity, whose first configuration is given. */
+/* Moves the log to the group in identity, whose first configuration is given. */
 extern void raft_log_leave_group(RaftLogWriter *writer, const RaftLogIdentity *identity,
 								 const uint8 *config, uint32 config_size, uint64 clock);
 
-/* identity.c: sets the identity of a new log, checks it, and adds this start to the history. */
+/* Sets the identity of a new log, checks it, and adds this start to the history. */
 extern void raft_log_set_identity(RaftLogMeta *meta, RaftRelFile file,
 								  const RaftLogIdentity *identity);
 extern void raft_log_check_identity(RaftLogMeta *meta, RaftRelFile file,

@@ -7,7 +7,6 @@
  */
 #include "raft_pg.h"
 
-#include "miscadmin.h"
 #include "port/pg_bswap.h"
 #include "server/net/peer.h"
 #include "server/net/stream.h"

@@ -24,7 +24,6 @@
 #include "server/net/inbox.h"
 #include "util/queue.h"
 
-#include "miscadmin.h"
 #include "port/atomics.h"
 #include "storage/condition_variable.h"
 #include "storage/proc.h"
@@ -145,7 +144,6 @@ ring_of_sender(RaftInboxes *inboxes, RaftNodeId sender)
 	return fresh ? fresh : left;
 }
 
-/* Results of claim_step(). */
 typedef enum ClaimResult
 {
 	CLAIM_GRANTED,

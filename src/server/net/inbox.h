@@ -35,7 +35,6 @@ typedef struct RaftInboxWriter RaftInboxWriter; /* private to the backend */
  */
 extern RaftInboxWriter *raft_inbox_claim(RaftInboxes *inboxes, RaftNodeId sender, uint64 log_id);
 
-/* Kinds of items in an inbox. */
 typedef enum RaftInboxKind
 {
 	RAFT_INBOX_FRAME,

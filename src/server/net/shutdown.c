@@ -15,7 +15,6 @@
  */
 #include "raft_pg.h"
 
-#include "miscadmin.h"
 #include "server/group/control.h"
 #include "server/net/inbox.h"
 #include "server/net/shutdown.h"

@@ -24,7 +24,9 @@ choose_ports()
     local member ports
 
     ports=$(perl -MIO::Socket::INET -e '
-        my @sockets = map { IO::Socket::INET->new(Listen => 1, LocalAddr => "127.0.0.1") or die $! } 1 .. 6;
+        my @sockets = map {
+            IO::Socket::INET->new(Listen => 1, LocalAddr => "127.0.0.1") or die $!
+        } 1 .. 6;
         print join(" ", map { $_->sockport } @sockets)')
     # shellcheck disable=SC2086
     set -- $ports
@@ -57,8 +59,10 @@ start_etcd()
         # shellcheck disable=SC2016
         as_user sh -c 'echo $$ >"$0.pid"; exec etcd "$@" >"$0.log" 2>&1' "$work/$member" \
             --name "$member" --data-dir "$work/$member" --initial-cluster "${cluster#,}" \
-            --listen-peer-urls "${etcd_peer[$member]}" --initial-advertise-peer-urls "${etcd_peer[$member]}" \
-            --listen-client-urls "http://${etcd_client[$member]}" --advertise-client-urls "http://${etcd_client[$member]}" \
+            --listen-peer-urls "${etcd_peer[$member]}" \
+            --initial-advertise-peer-urls "${etcd_peer[$member]}" \
+            --listen-client-urls "http://${etcd_client[$member]}" \
+            --advertise-client-urls "http://${etcd_client[$member]}" \
             </dev/null 2>/dev/null &
         etcd_job[$member]=$!
     done
@@ -92,10 +96,13 @@ etcd_load()
 {
     as_user rm -f "$work/h2load.log"
     as_user h2load -c 1 -m "$3" -D "$DURATION" -d "$work/range.$2" --log-file="$work/h2load.log" \
-        -H 'content-type: application/grpc' -H 'te: trailers' "http://$1/etcdserverpb.KV/Range" >"$work/h2load.out" 2>&1
+        -H 'content-type: application/grpc' -H 'te: trailers' "http://$1/etcdserverpb.KV/Range" \
+        >"$work/h2load.out" 2>&1
 
     # gRPC reports errors with status 200, but without data
-    awk '/^requests:/ { n = $8 } /^traffic:/ { gsub(/.*\(|\).*/, ""); bytes = $0 + 0 } END { exit !(n > 0 && bytes >= 100 * n) }' \
+    awk '/^requests:/ { n = $8 } /^traffic:/ { gsub(/.*\(|\).*/, ""); bytes = $0 + 0 }
+        END { exit !(n > 0 && bytes >= 100 * n) }' \
         "$work/h2load.out" || { cat "$work/h2load.out" >&2; die 'etcd does not answer'; }
-    cut -f3 "$work/h2load.log" | summary "$(sed -n 's/^finished in .*, \([0-9.]*\) req.*/\1/p' "$work/h2load.out")" >>"$4"
+    cut -f3 "$work/h2load.log" |
+        summary "$(sed -n 's/^finished in .*, \([0-9.]*\) req.*/\1/p' "$work/h2load.out")" >>"$4"
 }

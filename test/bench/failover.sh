@@ -38,7 +38,8 @@ block_followers()
     for node in a b c; do
         [ $node != "$1" ] || continue
         sql $node plain 'BEGIN; SELECT FROM app.report; SELECT pg_sleep(600)' >/dev/null 2>&1 &
-        wait_for 'reader' sql $node plain "SELECT count(*) > 0 FROM pg_locks WHERE relation = 'app.report'::regclass"
+        wait_for 'reader' sql $node plain "SELECT count(*) > 0 FROM pg_locks
+            WHERE relation = 'app.report'::regclass"
     done
     sql "$1" plain "ALTER TABLE app.report ADD note_$RANDOM$RANDOM text"
     sleep $((RANDOM % 3))       # so that they count as lagging in some rounds
@@ -58,8 +59,10 @@ settled()
 
     for node in a b c; do
         sql $node plain "SELECT leader, applied_index = last_index, has_quorum OR role <> 'leader',
-            (SELECT bool_and(link = 'streaming' AND incoming) FROM pg_stat_raft_replication) FROM raft_state()" || return 1
-    done | sort -u | awk -F '|' '{ ok = $1 != "" && $2 == "t" && $3 == "t" && $4 == "t" } END { print NR == 1 && ok ? "t" : "f" }'
+            (SELECT bool_and(link = 'streaming' AND incoming) FROM pg_stat_raft_replication)
+                FROM raft_state()" || return 1
+    done | sort -u | awk -F '|' '{ ok = $1 != "" && $2 == "t" && $3 == "t" && $4 == "t" }
+        END { print NR == 1 && ok ? "t" : "f" }'
 }
 
 ended()
@@ -133,9 +136,11 @@ one_failover()
     begin=$EPOCHREALTIME
     strike "$fault"
     sleep 1.5                   # looking at the files meanwhile would take time from the servers
-    wait_for 'acknowledgement' sh -c "cat $others | awk '/^[0-9]/ && \$1 > $begin + 1.5 { ok = 1 } END { print ok ? \"t\" : \"f\" }'"
+    wait_for 'acknowledgement' sh -c "cat $others |
+        awk '/^[0-9]/ && \$1 > $begin + 1.5 { ok = 1 } END { print ok ? \"t\" : \"f\" }'"
     cat $others | sed -n '/^[0-9]/p' | sort -n |
-        awk -v begin="$begin" -v last="$begin" '$1 > begin && $1 - last > most { most = $1 - last } { last = $1 }
+        awk -v begin="$begin" -v last="$begin" \
+            '$1 > begin && $1 - last > most { most = $1 - last } { last = $1 }
             END { printf "%.0f\n", most * 1000 }' >>"$work/failover.$fault"
     for node in a b c; do
         [ $node = "$leader" ] || end_probe $node
@@ -159,7 +164,8 @@ measure_failover()
             one_failover "$fault"
         done
     done
-    printf '\nLongest time without an acknowledgement, in ms, default settings, %d rounds each:\n' "$rounds"
+    printf '\nLongest time without an acknowledgement, in ms, default settings, %d rounds each:\n' \
+        "$rounds"
     printf '%-28s %8s %8s %8s %8s\n' 'the leader'\''s server' least median p95 most
     for fault in $FAULTS; do
         sort -n "$work/failover.$fault" | awk -v fault="$(describe_fault "$fault")" '

@@ -4,7 +4,8 @@
 #     local           a plain SELECT of one row by its key
 #     linearizable    the same with raft_pg.linearizable_reads, on the leader and on a follower
 #     with a lease    the same with raft_pg.lease_reads
-#     etcd            a "get" of one key, linearizable or serializable (local); only if etcd is installed
+#     etcd            a "get" of one key, linearizable or serializable (local); only if etcd is
+#                     installed
 #
 # Each round runs all variants; the medians are printed.
 
@@ -13,9 +14,11 @@ read_load()
 {
     rm -rf "$work/log"
     as_user mkdir "$work/log"
-    (cd "$work/log" && as_user env PGOPTIONS="-c raft_pg.linearizable_reads=$2" pgbench -n -M prepared -f "$work/read.sql" \
-        -c "$3" -j "$(($3 < 4 ? $3 : 4))" -T "$DURATION" -l -h "$work/run" -p "${port[$1]}" -U postgres upsert \
-        >"$work/pgbench.out" 2>"$work/pgbench.err") || { cat "$work/pgbench.err" >&2; die "pgbench failed"; }
+    (cd "$work/log" && as_user env PGOPTIONS="-c raft_pg.linearizable_reads=$2" \
+        pgbench -n -M prepared -f "$work/read.sql" -c "$3" -j "$(($3 < 4 ? $3 : 4))" \
+        -T "$DURATION" -l -h "$work/run" -p "${port[$1]}" -U postgres upsert \
+        >"$work/pgbench.out" 2>"$work/pgbench.err") ||
+        { cat "$work/pgbench.err" >&2; die "pgbench failed"; }
     figures >>"$work/reads.$3.$4"
 }
 
@@ -35,13 +38,15 @@ etcd_round()
 {
     etcd_load "$(etcd_endpoint true)" serializable "$1" "$work/reads.$1.etcd,_serializable"
     etcd_load "$(etcd_endpoint true)" linearizable "$1" "$work/reads.$1.etcd,_linearizable,_leader"
-    etcd_load "$(etcd_endpoint false)" linearizable "$1" "$work/reads.$1.etcd,_linearizable,_follower"
+    etcd_load "$(etcd_endpoint false)" linearizable "$1" \
+        "$work/reads.$1.etcd,_linearizable,_follower"
 }
 
 measure_reads()
 {
     local leader follower clients round name missing
-    local names='local linearizable,_leader linearizable,_follower with_a_lease,_leader with_a_lease,_follower'
+    local names='local linearizable,_leader linearizable,_follower'
+    names+=' with_a_lease,_leader with_a_lease,_follower'
 
     missing=$(missing_for_etcd | xargs)
     if [ -z "$missing" ]; then
@@ -71,8 +76,10 @@ END
             [ -n "$missing" ] || etcd_round "$clients"
         done
         for name in $names; do
-            printf '%-8s %-32s %9.0f %9.3f %9.3f\n' "$clients" "${name//_/ }" "$(median "$work/reads.$clients.$name" 1)" \
-                "$(median "$work/reads.$clients.$name" 2)" "$(median "$work/reads.$clients.$name" 4)"
+            printf '%-8s %-32s %9.0f %9.3f %9.3f\n' "$clients" "${name//_/ }" \
+                "$(median "$work/reads.$clients.$name" 1)" \
+                "$(median "$work/reads.$clients.$name" 2)" \
+                "$(median "$work/reads.$clients.$name" 4)"
         done
     done
 }

@@ -10,7 +10,8 @@ create_items()
     local node
 
     for node in a b c; do
-        sql $node upsert 'CREATE TABLE items (id bigint PRIMARY KEY, at timestamptz, amount numeric, what text)'
+        sql $node upsert \
+            'CREATE TABLE items (id bigint PRIMARY KEY, at timestamptz, amount numeric, what text)'
         sql $node upsert 'CREATE TABLE notes (id bigint PRIMARY KEY, item bigint, note text)'
     done
     for table in items notes; do
@@ -23,13 +24,17 @@ fill_items()
 {
     local megabytes=$1
 
-    sql "$source_node" upsert "INSERT INTO items SELECT i, '2020-01-01'::timestamptz + i * interval '1 s', i / 7.0, md5(i::text) || md5((i + 1)::text)
+    sql "$source_node" upsert "INSERT INTO items SELECT i,
+        '2020-01-01'::timestamptz + i * interval '1 s', i / 7.0,
+        md5(i::text) || md5((i + 1)::text)
         FROM generate_series(1, $megabytes * 4800) i"
     sql "$source_node" upsert "INSERT INTO notes SELECT i, i * 13,
-        (SELECT string_agg(md5((i * 100 + n)::text), '') FROM generate_series(1, CASE WHEN i % 40 = 0 THEN 160 ELSE 4 END) n)
+        (SELECT string_agg(md5((i * 100 + n)::text), '')
+            FROM generate_series(1, CASE WHEN i % 40 = 0 THEN 160 ELSE 4 END) n)
         FROM generate_series(1, $megabytes * 1100) i"
     sql "$source_node" upsert 'VACUUM ANALYZE'
-    sql "$source_node" upsert "SELECT pg_size_pretty(pg_table_size('items') + pg_table_size('notes'))"
+    sql "$source_node" upsert \
+        "SELECT pg_size_pretty(pg_table_size('items') + pg_table_size('notes'))"
 }
 
 milliseconds()
@@ -45,7 +50,8 @@ by_psql()
     sql "$target_node" upsert 'CHECKPOINT'
     begin=$(milliseconds)
     for table in items notes; do
-        sql "$source_node" upsert "COPY $table TO STDOUT" | sql "$target_node" upsert "COPY $table FROM STDIN"
+        sql "$source_node" upsert "COPY $table TO STDOUT" |
+            sql "$target_node" upsert "COPY $table FROM STDIN"
     done
     echo $(($(milliseconds) - begin))
 }
@@ -68,7 +74,8 @@ private_memory()
     while read -r pid; do
         kilobytes=$(awk '/^RssAnon/ { print $2 }' "/proc/$pid/status" 2>/dev/null)
         [ "${kilobytes:-0}" -le $most ] || most=$kilobytes
-    done < <(sql "$1" upsert "SELECT pid FROM pg_stat_progress_raft_snapshot WHERE pid IS NOT NULL" 2>/dev/null)
+    done < <(sql "$1" upsert "SELECT pid FROM pg_stat_progress_raft_snapshot
+        WHERE pid IS NOT NULL" 2>/dev/null)
     echo $((most / 1024))
 }
 
@@ -93,11 +100,13 @@ measure_snapshot()
     source_node=$(raft_leader upsert)
     target_node=$([ "$source_node" = a ] && echo b || echo a)
     create_items
-    printf 'tables of %s, from %s to %s\n\n' "$(fill_items "$megabytes")" "$source_node" "$target_node"
+    printf 'tables of %s, from %s to %s\n\n' "$(fill_items "$megabytes")" "$source_node" \
+        "$target_node"
     printf '%-8s %12s %14s %9s\n' round 'psql s' 'raft_repair s' ratio
     for round in $(seq "$ROUNDS"); do
         echo "$(by_psql) $(by_repair)" >>"$work/copies"
-        tail -n 1 "$work/copies" | awk -v round="$round" '{ printf "%-8s %12.1f %14.1f %8.2fx\n", round, $1 / 1000, $2 / 1000, $1 / $2 }'
+        tail -n 1 "$work/copies" | awk -v round="$round" \
+            '{ printf "%-8s %12.1f %14.1f %8.2fx\n", round, $1 / 1000, $2 / 1000, $1 / $2 }'
     done
     awk '{ printf "%.3f\n", $1 / $2 }' "$work/copies" >"$work/ratio"
     printf '%-8s %12s %14s %8.2fx\n\n' median '' '' "$(median "$work/ratio" 1)"
@@ -114,6 +123,8 @@ measure_snapshot()
     rm "$work/copying"
     wait
     read -r here there <"$work/memory"
-    printf 'commands/s of 16 clients: %s, and %s while a snapshot was being made, which took %.1f s\n' "$before" "$during" "$(awk "BEGIN { print $elapsed / 1000 }")"
-    printf 'private memory: %s MB at most in the snapshot worker, %s MB in the session that serves it\n' "$here" "$there"
+    printf 'commands/s of 16 clients: %s, and %s while a snapshot was being made, which took %.1f s\n' \
+        "$before" "$during" "$(awk "BEGIN { print $elapsed / 1000 }")"
+    printf 'private memory: %s MB at most in the snapshot worker, %s MB in the session that serves it\n' \
+        "$here" "$there"
 }

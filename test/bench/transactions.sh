@@ -17,7 +17,8 @@ write_transactions()
 \set number random(1, 1000000000)
 INSERT INTO item (what) VALUES (lpad(:number::text, 80, '0'));
 END
-    { printf '\\set scale %d\n' $branches; as_user pgbench --show-script=tpcb-like 2>&1 | sed "s/100000 \* :scale/$accounts/"; } |
+    { printf '\\set scale %d\n' $branches; as_user pgbench --show-script=tpcb-like 2>&1 |
+        sed "s/100000 \* :scale/$accounts/"; } |
         as_user tee "$work/TPC-B.sql" >/dev/null
 }
 
@@ -35,7 +36,8 @@ transactions_target()
 
 create_tables()
 {
-    as_user pgbench -i -I dtp -h "$work/run" -p "${port[$1]}" -U postgres "$2" >"$work/pgbench.out" 2>&1 ||
+    as_user pgbench -i -I dtp -h "$work/run" -p "${port[$1]}" -U postgres "$2" \
+        >"$work/pgbench.out" 2>&1 ||
         { cat "$work/pgbench.out" >&2; die 'pgbench -i failed'; }
     sql "$1" "$2" 'ALTER TABLE pgbench_history ADD id uuid PRIMARY KEY DEFAULT gen_random_uuid()'
     sql "$1" "$2" 'CREATE TABLE item (id uuid PRIMARY KEY DEFAULT gen_random_uuid(), what text)'
@@ -45,10 +47,12 @@ create_tables()
 fill_tables()
 {
     sql "$1" "$2" "INSERT INTO pgbench_branches SELECT i, 0 FROM generate_series(1, $branches) i"
-    sql "$1" "$2" "INSERT INTO pgbench_tellers SELECT i, (i - 1) / 10 + 1, 0 FROM generate_series(1, 10 * $branches) i"
+    sql "$1" "$2" "INSERT INTO pgbench_tellers SELECT i, (i - 1) / 10 + 1, 0
+        FROM generate_series(1, 10 * $branches) i"
     sql "$1" "$2" "DO 'BEGIN
         FOR start IN 1 .. $accounts BY 1000 LOOP
-            INSERT INTO pgbench_accounts SELECT i, i % $branches + 1, 0, '''' FROM generate_series(start, start + 999) i;
+            INSERT INTO pgbench_accounts SELECT i, i % $branches + 1, 0, ''''
+                FROM generate_series(start, start + 999) i;
             COMMIT;
         END LOOP;
     END'"
@@ -65,7 +69,8 @@ measure_transactions()
     done
     leader=$(raft_leader plain)
     sql "$leader" plain "SELECT raft_replicate_table(t::regclass)
-        FROM unnest('{item,pgbench_accounts,pgbench_branches,pgbench_history,pgbench_tellers}'::text[]) t" >/dev/null
+        FROM unnest('{item,pgbench_accounts,pgbench_branches,pgbench_history,
+            pgbench_tellers}'::text[]) t" >/dev/null
     fill_tables "$leader" plain
 
     start_quorum

@@ -38,7 +38,8 @@ processes()
 private_memory()
 {
     # some kernels always say that Pss_Anon is 0
-    { awk '/^Pss_Anon:/ && $2 > 0 { print $2 }' "/proc/$1/smaps_rollup" 2>/dev/null; awk '/^RssAnon:/ { print $2 }' "/proc/$1/status"; } |
+    { awk '/^Pss_Anon:/ && $2 > 0 { print $2 }' "/proc/$1/smaps_rollup" 2>/dev/null;
+        awk '/^RssAnon:/ { print $2 }' "/proc/$1/status"; } |
         head -n 1
 }
 
@@ -58,7 +59,8 @@ memory_total()
 {
     local pid
 
-    workers | while read -r _ _ _ pid; do private_memory "$pid"; done | awk '{ sum += $1 } END { print sum }'
+    workers | while read -r _ _ _ pid; do private_memory "$pid"; done |
+        awk '{ sum += $1 } END { print sum }'
 }
 
 watch_memory()
@@ -95,7 +97,8 @@ usage()
 
     processes | while read -r node kind database pid; do
         echo "$node $kind $pid $(cut -d' ' -f1 "/proc/$pid/schedstat")" \
-            "$(awk '/^voluntary_ctxt_switches:/ { print $2 }' "/proc/$pid/status") $(private_memory "$pid")"
+            "$(awk '/^voluntary_ctxt_switches:/ { print $2 }' \
+            "/proc/$pid/status") $(private_memory "$pid")"
     done
 }
 
@@ -121,15 +124,19 @@ watch_idle()
     usage >"$work/usage.after"
     awk -v leader="$leader" -v seconds="$seconds" -v messages="$messages" '
         NR == FNR { ns[$3] = $4; sleeps[$3] = $5; next }
-        FNR == 1 { printf "\n%-4s %-9s %-9s %12s %12s %12s\n", "node", "role", "process", "% of a core", "wake-ups/s", "private kB" }
+        FNR == 1 { printf "\n%-4s %-9s %-9s %12s %12s %12s\n",
+            "node", "role", "process", "% of a core", "wake-ups/s", "private kB" }
         $3 in ns {
             cpu = ($4 - ns[$3]) / 1e7 / seconds
             sum += cpu
             memory += $6
-            printf "%-4s %-9s %-9s %12.3f %12.1f %12d\n", $1, $1 == leader ? "leader" : "follower", $2, cpu,
+            printf "%-4s %-9s %-9s %12.3f %12.1f %12d\n", $1,
+                $1 == leader ? "leader" : "follower", $2, cpu,
                 ($5 - sleeps[$3]) / seconds, $6 }
         END {
-            printf "\nIdle for %d s: all processes of raft_pg on the three servers use %.2f %% of a core and %d kB,\n", seconds, sum, memory
-            printf "the leader sends %.1f messages a second to each peer\n", messages / seconds / 2 }' \
+            printf "\nIdle for %d s: all processes of raft_pg on the three servers use %.2f %% of a core and %d kB,\n",
+                seconds, sum, memory
+            printf "the leader sends %.1f messages a second to each peer\n",
+                messages / seconds / 2 }' \
         "$work/usage.before" "$work/usage.after"
 }

@@ -1,5 +1,6 @@
 # commit.sh
-#     An ordinary client inserts rows into an ordinary table, while the leader is lost to kill -9.  See run.
+#     An ordinary client inserts rows into an ordinary table, while the leader is lost to kill -9.
+#     See run.
 
 # Inserts numbered payments, one after the other, on whichever node can be written, and notes each
 # that was acknowledged.
@@ -10,7 +11,8 @@ pay()
     while [ ! -e "$work/closed" ]; do
         # a server that dies leaves open what became of the last payment: it is not retried
         number=$(($(tail -n 1 "$work/acknowledged" || echo 0) + 2))
-        write_payments "$number" | as_user psql "$any_server" -XAtq -v ON_ERROR_STOP=1 >>"$work/acknowledged" 2>/dev/null || true
+        write_payments "$number" | as_user psql "$any_server" -XAtq -v ON_ERROR_STOP=1 \
+            >>"$work/acknowledged" 2>/dev/null || true
         sleep 0.02
     done
 }
@@ -42,7 +44,8 @@ done
 holds 'a, b and c have the table and the row'
 
 step 'A client that knows nothing of Raft inserts payments'
-any_server="host=$work/run,$work/run,$work/run port=${port[a]},${port[b]},${port[c]} user=postgres dbname=postgres target_session_attrs=read-write"
+any_server="host=$work/run,$work/run,$work/run port=${port[a]},${port[b]},${port[c]}"
+any_server+=" user=postgres dbname=postgres target_session_attrs=read-write"
 note "${dim}\$${plain} psql 'host=…,…,… port=${port[a]},${port[b]},${port[c]} target_session_attrs=read-write'"
 note "${dim}=#${plain} INSERT INTO bank.payment (number) VALUES (…) RETURNING number"
 echo 1 >"$work/acknowledged"
@@ -70,7 +73,8 @@ sort "$work/acknowledged" >"$work/expected"
 for node in a b c; do
     sql $node 'SELECT number FROM bank.payment' | sort >"$work/found.$node"
     [ -z "$(uniq -d "$work/found.$node")" ] || fails "$node has a payment twice"
-    [ -z "$(comm -23 "$work/expected" "$work/found.$node")" ] || fails "payments are missing on $node"
+    [ -z "$(comm -23 "$work/expected" "$work/found.$node")" ] ||
+        fails "payments are missing on $node"
     cmp -s "$work/found.a" "$work/found.$node" || fails "a and $node differ"
     note "$node: $(wc -l <"$work/found.$node") payments"
 done

@@ -1,5 +1,6 @@
 # lost.sh
-#     A row that everybody has seen is lost by PostgreSQL's synchronous replication, but not by raft_pg.  See run.
+#     A row that everybody has seen is lost by PostgreSQL's synchronous replication, but not by
+#     raft_pg.  See run.
 #
 # Both go through the same: a session waits in COMMIT because the other two servers are cut off, and
 # is canceled.  Others read the table.  Then the first server fails, too, and one of the others
@@ -16,7 +17,8 @@ start_quorum()
     echo "shared_preload_libraries = ''" | as_user tee -a "$work/p/postgresql.conf" >/dev/null
     start_server p
     for standby in s1 s2; do
-        as_user pg_basebackup -D "$work/$standby" -c fast -R -d "$(conninfo p) application_name=$standby"
+        as_user pg_basebackup -D "$work/$standby" -c fast -R \
+            -d "$(conninfo p) application_name=$standby"
         echo "port = ${port[$standby]}" | as_user tee -a "$work/$standby/postgresql.conf" >/dev/null
         start_server $standby
     done
@@ -40,7 +42,8 @@ processes_of()
 cancel_commit()
 {
     [ "$(sql "$1" "SELECT count(pg_cancel_backend(pid)) FROM pg_stat_activity
-        WHERE state = 'active' AND query = 'COMMIT;' AND wait_event_type IN ('IPC', 'Extension')")" = 1 ]
+        WHERE state = 'active' AND query = 'COMMIT;'
+            AND wait_event_type IN ('IPC', 'Extension')")" = 1 ]
 }
 
 seats()

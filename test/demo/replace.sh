@@ -11,7 +11,8 @@ take_orders()
         for node in a b c d; do
             [ -n "${port[$node]}" ] || continue
             # a server that dies leaves open what became of the last order: it is not retried
-            number=$(($(tail -n 1 "$work/acknowledged" 2>/dev/null | cut -d '|' -f 1 || echo 0) + 2))
+            number=$(($(tail -n 1 "$work/acknowledged" 2>/dev/null |
+                cut -d '|' -f 1 || echo 0) + 2))
             write_orders "$number" | orders_on "$node" || true
         done
         sleep 0.05
@@ -30,13 +31,15 @@ write_orders()
 
 orders_on()
 {
-    as_user psql -XAtq -F '|' -h "$work/run" -p "${port[$1]}" -U postgres -d postgres -v ON_ERROR_STOP=1 \
+    as_user psql -XAtq -F '|' -h "$work/run" -p "${port[$1]}" -U postgres -d postgres \
+        -v ON_ERROR_STOP=1 \
         >>"$work/acknowledged" 2>/dev/null
 }
 
 is_member()
 {
-    [ "$(sql "$leader" "SELECT count(*) FROM raft.members WHERE node = '$1' AND role = 'voter' AND change IS NULL")" = 1 ]
+    [ "$(sql "$leader" "SELECT count(*) FROM raft.members WHERE node = '$1' AND role = 'voter'
+        AND change IS NULL")" = 1 ]
 }
 
 step 'Clients order all the time'
@@ -65,7 +68,8 @@ echo "raft_pg.databases = 'postgres'" | as_user tee -a "$work/d/postgresql.conf"
 start_server d
 sql d 'CREATE EXTENSION raft_pg'
 begin=$(milliseconds)
-sql d "SELECT raft_start('d', join_to => '$(conninfo "$leader")')" >/dev/null || fails 'raft_start() failed'
+sql d "SELECT raft_start('d', join_to => '$(conninfo "$leader")')" >/dev/null ||
+    fails 'raft_start() failed'
 note "${dim}d=#${plain} CREATE EXTENSION raft_pg; SELECT raft_start('d', join_to => 'host=… port=${port[$leader]} …')"
 wait_for 'new member' is_member d
 holds "d votes after $(seconds_since "$begin"), with a snapshot of all tables and functions"
@@ -90,5 +94,6 @@ for node in "${nodes[@]}"; do
     note "$node: $(wc -l <"$work/found") orders, md5 $(digest "$node")"
 done
 gap=$(sql "$leader" "SELECT round(extract(epoch FROM max(gap)), 1)
-    FROM (SELECT proposed_at - lag(proposed_at) OVER (ORDER BY index) AS gap FROM raft.log WHERE kind = 'command') g")
+    FROM (SELECT proposed_at - lag(proposed_at) OVER (ORDER BY index) AS gap FROM raft.log
+        WHERE kind = 'command') g")
 holds "all $(wc -l <"$work/expected") acknowledged orders are on each of them; the longest time without one was $gap s"

@@ -108,7 +108,8 @@ RaftLoad::check($cluster, $history);
 ok($cluster->kill9('w'), 'the witness is away');
 $cluster->node($_)->safe_psql(
 	'postgres', q{
-	CREATE OR REPLACE FUNCTION apply_command(index bigint, command bytea) RETURNS void LANGUAGE plpgsql AS $$ BEGIN
+	CREATE OR REPLACE FUNCTION apply_command(index bigint, command bytea) RETURNS void
+		LANGUAGE plpgsql AS $$ BEGIN
 		IF command = 'poison' THEN RAISE internal_error; END IF;
 		INSERT INTO public.commands VALUES (index, command); END $$}) foreach 'a', 'b';
 my $poison = $cluster->value($leader, q{SELECT index FROM raft_propose_async('poison'::text)});

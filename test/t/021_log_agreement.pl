@@ -20,7 +20,8 @@ my @indexes = map { $client->value("SELECT raft_propose('command $_'::text)") } 
 is_deeply(\@indexes, [ sort { $a <=> $b } @indexes ], 'indexes grow in the order of proposals');
 is(scalar(keys %{ { map { $_ => 1 } @indexes } }), 20, 'and no index is given twice');
 is( $client->value(
-		"SELECT string_agg(index || convert_from(command, 'UTF8'), ',' ORDER BY index) FROM commands"
+		"SELECT string_agg(index || convert_from(command, 'UTF8'), ',' ORDER BY index)
+		FROM commands"
 	),
 	join(',', map { $indexes[ $_ - 1 ] . "command $_" } 1 .. 20),
 	'raft_propose returns once the command is applied on its own node');
@@ -102,7 +103,8 @@ foreach my $name ($cluster->names)
 {
 	is( $cluster->value(
 			$name,
-			q{SELECT string_agg(convert_from(command, 'UTF8'), ',' ORDER BY command) FROM unique_commands}
+			q{SELECT string_agg(convert_from(command, 'UTF8'), ',' ORDER BY command)
+			FROM unique_commands}
 		),
 		'once,twice',
 		"$name holds the same");

@@ -52,7 +52,8 @@ foreach my $round (1 .. 3)
 	ok(wait_heartbeats($leader),   'heartbeats go out, and answers come in');
 	is( $cluster->value(
 			$leader,
-			"SELECT count(*) FROM pg_stat_activity WHERE query LIKE '%slow disk%' AND pid <> pg_backend_pid() AND state = 'active'"
+			"SELECT count(*) FROM pg_stat_activity
+			WHERE query LIKE '%slow disk%' AND pid <> pg_backend_pid() AND state = 'active'"
 		),
 		1,
 		'nothing is acknowledged');

@@ -128,8 +128,10 @@ foreach my $point (sort keys %points)
 # A newer stream replaces one that is stopped and cannot notice that its client has disconnected.
 sub streams
 {
-	return $cluster->value('a',
-		q{SELECT string_agg(pid::text, ' ') FROM pg_stat_activity WHERE application_name = 'raft_pg: test'}
+	return $cluster->value(
+		'a',
+		q{SELECT string_agg(pid::text, ' ') FROM pg_stat_activity
+		WHERE application_name = 'raft_pg: test'}
 	) // '';
 }
 ok($cluster->wait_until('the streams to end', sub { streams() eq '' }), 'the streams end');
@@ -148,7 +150,8 @@ foreach my $way (sort keys %ways)
 			sub {
 				(   $cluster->value(
 						'a',
-						qq{SELECT count(*) FROM pg_stat_activity WHERE application_name = 'raft_pg: test'
+						qq{SELECT count(*) FROM pg_stat_activity
+						WHERE application_name = 'raft_pg: test'
 				AND pid <> $pid AND wait_event_type = 'Extension'}) // 0) == 1;
 			}),
 		'another stream asks for the place of one that stands still');
@@ -160,8 +163,10 @@ foreach my $way (sort keys %ways)
 ok( $cluster->wait_until(
 		'the streams to end',
 		sub {
-			(   $cluster->value('a',
-					q{SELECT count(*) FROM pg_stat_activity WHERE application_name = 'raft_pg: test'}
+			(   $cluster->value(
+					'a',
+					q{SELECT count(*) FROM pg_stat_activity
+					WHERE application_name = 'raft_pg: test'}
 				) // 1) == 0;
 		}),
 	'all of them end');

@@ -26,7 +26,8 @@ $locker->query($_)
   foreach 'BEGIN', 'CREATE TABLE holds_a_lock (node_id integer REFERENCES raft.peers)';
 my $watcher = $cluster->client($locked);
 $watcher->query(
-	q{SELECT pg_terminate_backend(pid) FROM pg_stat_activity WHERE application_name LIKE 'raft_pg: % -> %'}
+	q{SELECT pg_terminate_backend(pid) FROM pg_stat_activity
+	WHERE application_name LIKE 'raft_pg: % -> %'}
 );
 
 my (%attempts, %most);

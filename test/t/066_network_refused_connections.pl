@@ -69,8 +69,10 @@ sub planned
 	my (@waits, %seen);
 
 	$stop->set('impatient', 'on');
-	$refusing->safe_psql('postgres',
-		q{SELECT pg_terminate_backend(pid) FROM pg_stat_activity WHERE application_name = 'raft_pg: a -> b'}
+	$refusing->safe_psql(
+		'postgres',
+		q{SELECT pg_terminate_backend(pid) FROM pg_stat_activity
+		WHERE application_name = 'raft_pg: a -> b'}
 	);
 	my $client = $cluster->client('a');
 	my $enough = $cluster->wait_until(
@@ -79,7 +81,8 @@ sub planned
 			my $attempts = lines($refusing, $from{b}, " $sqlstate raft: FATAL: ");
 			my $row      = $client->query(
 				q{SELECT last_error_time, extract(epoch FROM next_attempt - last_error_time)
-				FROM pg_stat_raft_replication WHERE node = 'b' AND refused_since IS NOT NULL AND next_attempt IS NOT NULL}
+				FROM pg_stat_raft_replication
+					WHERE node = 'b' AND refused_since IS NOT NULL AND next_attempt IS NOT NULL}
 			)->{rows}[0];
 			return 0 if !$row || $seen{ $row->[0] }++;
 			push @waits, $row->[1];

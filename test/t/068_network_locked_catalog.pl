@@ -26,9 +26,11 @@ sub holder
 sub about
 {
 	my ($view, $name, $column) = @_;
-	return $cluster->value($leader,
+	return $cluster->value(
+		$leader,
 		$view eq 'peers'
-		? "SELECT p.$column FROM raft.peers p JOIN raft.members m USING (node_id) WHERE m.node = '$name'"
+		? "SELECT p.$column FROM raft.peers p JOIN raft.members m USING (node_id)
+		WHERE m.node = '$name'"
 		: "SELECT $column FROM pg_stat_raft_replication WHERE node = '$name'") // '';
 }
 

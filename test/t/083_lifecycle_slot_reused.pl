@@ -19,8 +19,10 @@ $node->safe_psql('postgres', 'CREATE DATABASE second');
 $node->safe_psql($_,         'CREATE EXTENSION raft_pg') foreach qw(first second);
 
 # This group never has a leader, so its proposers wait.
-$node->safe_psql('first',
-	qq{SELECT raft_start('a', '{"a": "$nobody dbname=a", "b": "$nobody dbname=b", "c": "$nobody dbname=c"}')}
+$node->safe_psql(
+	'first',
+	qq{SELECT raft_start('a', '{"a": "$nobody dbname=a", "b": "$nobody dbname=b",
+	"c": "$nobody dbname=c"}')}
 );
 
 my %statement = (
@@ -33,11 +35,12 @@ $client{$_}->send_query($statement{$_}) foreach keys %statement;
 ok( $cluster->wait_until(
 		'both sessions to wait',
 		sub {
-			(   $cluster->value('a',
-					"SELECT count(*) FROM pg_stat_activity WHERE datname = 'first' AND wait_event_type = 'Extension'"
+			(   $cluster->value(
+					'a',
+					"SELECT count(*) FROM pg_stat_activity
+					WHERE datname = 'first' AND wait_event_type = 'Extension'"
 					  . ' AND pid IN ('
-					  . join(', ', @pids)
-					  . ')') // 0) == 2;
+					  . join(', ', @pids) . ')') // 0) == 2;
 		}),
 	'one session waits for a leader, another for an entry');
 kill 'STOP', @pids;

@@ -33,11 +33,14 @@ my %update = (
 	planted    => q{
 		CREATE FUNCTION raft.planted() RETURNS trigger LANGUAGE plpgsql
 			AS $$ BEGIN RAISE EXCEPTION 'planted, running as %', current_user; END $$;
-		CREATE TRIGGER planted BEFORE INSERT OR UPDATE OR DELETE ON raft.failures EXECUTE FUNCTION raft.planted();
+		CREATE TRIGGER planted BEFORE INSERT OR UPDATE OR DELETE ON raft.failures
+			EXECUTE FUNCTION raft.planted();
 		CREATE TRIGGER planted_row AFTER INSERT OR UPDATE OR DELETE ON raft.failures
 			FOR EACH ROW EXECUTE FUNCTION raft.planted();
-		CREATE TRIGGER planted BEFORE INSERT OR UPDATE ON raft.applied FOR EACH ROW EXECUTE FUNCTION raft.planted();
-		CREATE TRIGGER planted BEFORE INSERT OR UPDATE ON raft.node FOR EACH ROW EXECUTE FUNCTION raft.planted();
+		CREATE TRIGGER planted BEFORE INSERT OR UPDATE ON raft.applied FOR EACH ROW
+			EXECUTE FUNCTION raft.planted();
+		CREATE TRIGGER planted BEFORE INSERT OR UPDATE ON raft.node FOR EACH ROW
+			EXECUTE FUNCTION raft.planted();
 		CREATE RULE planted AS ON INSERT TO raft.failures DO ALSO SELECT 1 / 0});
 my %reason = (
 	applied  => qr/"raft\.applied" does not match this version .*45 columns instead of 5/,

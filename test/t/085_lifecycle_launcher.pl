@@ -56,7 +56,8 @@ $node->safe_psql('second', 'SELECT raft_start()');
 ok( $cluster->wait_until(
 		'the second group to be out of places',
 		sub {
-			value_in('second', 'SELECT error FROM raft_state()') =~ /out of background worker slots/;
+			value_in('second', 'SELECT error FROM raft_state()') =~
+			  /out of background worker slots/;
 		}),
 	'the next attempt for another group is made in a minute');
 $node->safe_psql('first', 'SELECT raft_stop()');
@@ -74,12 +75,15 @@ ok(leads('first'), 'the first group runs again');
 $cluster->wait_until(
 	'the notifier to have told everybody',
 	sub {
-		value_in('first',
-			q{SELECT count(*) FROM pg_stat_activity WHERE backend_type = 'raft_pg notifier'}) eq '0';
+		value_in(
+			'first',
+			q{SELECT count(*) FROM pg_stat_activity
+			WHERE backend_type = 'raft_pg notifier'}) eq '0';
 	});
 my $parallel = $cluster->client('a', dbname => 'first');
 $parallel->query(
-	q{SELECT set_config(name, 'on', false) FROM pg_settings WHERE name IN ('force_parallel_mode', 'debug_parallel_query')}
+	q{SELECT set_config(name, 'on', false) FROM pg_settings
+	WHERE name IN ('force_parallel_mode', 'debug_parallel_query')}
 );
 $parallel->send_query('SELECT pg_sleep(600)');
 $cluster->wait_until(
@@ -106,8 +110,10 @@ ok( $cluster->wait_until(
 		timeout => 30),
 	'the applier gets the last background worker slot, although others wait to be told of the leader'
 );
-value_in('first',
-	q{SELECT pg_terminate_backend(leader_pid) FROM pg_stat_activity WHERE backend_type = 'parallel worker'}
+value_in(
+	'first',
+	q{SELECT pg_terminate_backend(leader_pid) FROM pg_stat_activity
+	WHERE backend_type = 'parallel worker'}
 );
 $node->safe_psql('first', 'SELECT raft_stop()');
 $cluster->wait_until('the places', sub { node_worker() eq '' });
@@ -131,7 +137,8 @@ foreach my $round (1 .. 2)
 $node->safe_psql(
 	'first', q{
 	CREATE TABLE applied (command bytea);
-	CREATE FUNCTION apply(bigint, bytea) RETURNS void LANGUAGE sql AS 'INSERT INTO public.applied VALUES ($2)';
+	CREATE FUNCTION apply(bigint, bytea) RETURNS void LANGUAGE sql
+		AS 'INSERT INTO public.applied VALUES ($2)';
 	SELECT raft_add_table('applied');
 	SELECT raft_set_apply('apply(bigint, bytea)')});
 my $holder = $cluster->client('a', dbname => 'first');

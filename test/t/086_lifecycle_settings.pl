@@ -37,7 +37,9 @@ ok($cluster->value('a', q{SELECT raft_propose(repeat('x', 150 * 1024))}), 'a com
 is($cluster->client('a')->query(q{SELECT raft_propose(repeat('x', 1024 * 1024))})->{error}{C},
 	'54000', 'a larger one is refused');
 is( $cluster->client('a')->query(
-		q{SELECT set_config(name, 'on', false) FROM pg_settings WHERE name IN ('force_parallel_mode', 'debug_parallel_query'); SELECT count(*) FROM pg_extension}
+		q{SELECT set_config(name, 'on', false) FROM pg_settings
+		WHERE name IN ('force_parallel_mode', 'debug_parallel_query');
+		SELECT count(*) FROM pg_extension}
 	)->{error},
 	undef,
 	'queries can have parallel workers');

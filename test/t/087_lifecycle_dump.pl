@@ -31,7 +31,8 @@ $from->safe_psql(
 	CREATE EXTENSION raft_pg;
 	CREATE TABLE orders (id bigint PRIMARY KEY, what text NOT NULL);
 	CREATE FUNCTION apply_order(index bigint, command bytea) RETURNS void LANGUAGE sql
-		AS $$ INSERT INTO public.orders VALUES (index, nullif(convert_from(command, 'UTF8'), 'nothing')) $$;
+		AS $$ INSERT INTO public.orders
+			VALUES (index, nullif(convert_from(command, 'UTF8'), 'nothing')) $$;
 	CREATE PUBLICATION everything FOR ALL TABLES;
 	SELECT pg_create_logical_replication_slot('changes', 'pgoutput')});
 
@@ -74,7 +75,8 @@ is(app('b', q{SELECT string_agg(what, ',' ORDER BY id) FROM orders}),
 	'apples,pears', 'with what the commands have done');
 is(app('b', q{SELECT state FROM raft_state()}), 'not started', 'but without a node');
 is( app('b',
-		q{SELECT (SELECT count(*) FROM raft.node) + (SELECT count(*) FROM raft.log) + (SELECT count(*) FROM raft.peers)
+		q{SELECT (SELECT count(*) FROM raft.node) + (SELECT count(*) FROM raft.log)
+		+ (SELECT count(*) FROM raft.peers)
 	+ (SELECT count(*) FROM raft.failures) + (SELECT applied_index FROM raft.applied)}),
 	0,
 	'and without anything of its log');

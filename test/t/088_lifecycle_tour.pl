@@ -173,7 +173,8 @@ foreach my $dbname ('app', $tls ? 'tls' : ())
 					  && (
 						$cluster->value(
 							$_,
-							q{SELECT count(*) FROM pg_stat_raft_replication WHERE link = 'streaming' AND incoming AND progress = 'replicate'},
+							q{SELECT count(*) FROM pg_stat_raft_replication
+							WHERE link = 'streaming' AND incoming AND progress = 'replicate'},
 							dbname => $dbname) // 0) == 2
 				} $cluster->names;
 				return $leader;
@@ -183,7 +184,8 @@ foreach my $dbname ('app', $tls ? 'tls' : ())
 	  foreach 1 .. 6, 'cherries', 'quinces';
 	is( $cluster->value(
 			$leader,
-			q{SELECT count(*) FROM pg_stat_ssl s JOIN pg_stat_activity a USING (pid) WHERE usename = 'raft' AND ssl},
+			q{SELECT count(*) FROM pg_stat_ssl s JOIN pg_stat_activity a USING (pid)
+			WHERE usename = 'raft' AND ssl},
 			dbname => $dbname),
 		0 + ($dbname eq 'tls' ? 2 : 0),
 		'by the connections that were meant');

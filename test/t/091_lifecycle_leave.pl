@@ -39,7 +39,8 @@ sub is_plain
 	my ($name, $who) = @_;
 
 	is( run($name,
-			q{SELECT (SELECT count(*) FROM pg_extension WHERE extname = 'raft_pg') + (SELECT count(*) FROM pg_trigger WHERE tgname ~ 'raft')
+			q{SELECT (SELECT count(*) FROM pg_extension WHERE extname = 'raft_pg')
+			+ (SELECT count(*) FROM pg_trigger WHERE tgname ~ 'raft')
 			+ (SELECT count(*) FROM pg_shseclabel)}),
 		0,
 		"$who keeps nothing of raft_pg");
@@ -75,7 +76,8 @@ foreach my $options ([ 'postgres', '--clean' ], [ 'template1', '--clean', '--cre
 # --- other drops ---
 
 $cluster->on_leader(
-	'CREATE TABLE parted (id int PRIMARY KEY) PARTITION BY RANGE (id); CREATE TABLE part PARTITION OF parted DEFAULT'
+	'CREATE TABLE parted (id int PRIMARY KEY) PARTITION BY RANGE (id);
+	CREATE TABLE part PARTITION OF parted DEFAULT'
 );
 $cluster->catch_up;
 run($stopped, 'SELECT raft_stop()');
@@ -93,7 +95,8 @@ like(error($stopped, q{SECURITY LABEL FOR raft_pg ON DATABASE postgres IS 'stopp
 	qr/^0A000/, 'the label cannot be forged');
 run($stopped, 'CREATE DATABASE owned; CREATE ROLE boss SUPERUSER');
 run($stopped,
-	q{SET ROLE boss; CREATE EXTENSION raft_pg; SELECT raft_start('a', '{"a": "port=1", "b": "port=2"}'), raft_stop()},
+	q{SET ROLE boss; CREATE EXTENSION raft_pg;
+	SELECT raft_start('a', '{"a": "port=1", "b": "port=2"}'), raft_stop()},
 	'owned');
 like(error($stopped, 'DROP OWNED BY boss CASCADE', dbname => 'owned'),
 	$refused, 'DROP OWNED is refused, too');

@@ -84,7 +84,8 @@ foreach my $case (
 	ok($cluster->on_leader("SELECT raft_propose('while $name is away'::text)", @rest),
 		'the others continue');
 	ok( $cluster->on_leader(
-			"ALTER TABLE app.item ADD without_$name int DEFAULT 1; INSERT INTO app.item (word) VALUES ('without $name')",
+			"ALTER TABLE app.item ADD without_$name int DEFAULT 1;
+			INSERT INTO app.item (word) VALUES ('without $name')",
 			@rest),
 		'also with transactions and DDL');
 	$node->start;

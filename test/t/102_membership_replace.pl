@@ -32,8 +32,10 @@ sub change
 		sub {
 			my $wanted = join ' ', sort @members;
 			!grep {
-				(   $cluster->value($_,
-						"SELECT string_agg(node, ' ' ORDER BY node) FROM raft.members WHERE role = 'voter'"
+				(   $cluster->value(
+						$_,
+						"SELECT string_agg(node, ' ' ORDER BY node) FROM raft.members
+						WHERE role = 'voter'"
 					) // '') ne $wanted
 			} @members;
 		});
@@ -123,7 +125,8 @@ ok(is_removed('d'), 'who was away when it was removed learns it when it is back'
 note $cluster->value(
 	($cluster->names)[0], q{
 	SELECT 'longest time without a command: ' || max(gap)
-	FROM (SELECT proposed_at - lag(proposed_at) OVER (ORDER BY index) AS gap FROM raft.log WHERE kind = 'command') g}
+	FROM (SELECT proposed_at - lag(proposed_at) OVER (ORDER BY index) AS gap FROM raft.log
+		WHERE kind = 'command') g}
 );
 my $history = $load->stop;
 ok($cluster->wait_same_state, 'the members hold the same');

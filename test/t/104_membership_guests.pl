@@ -194,8 +194,10 @@ sub configure
 
 sub members
 {
-	return $cluster->value($asleep,
-		q{SELECT string_agg(node || ' ' || coalesce(link, '-'), ', ' ORDER BY node) FROM pg_stat_raft_replication}
+	return $cluster->value(
+		$asleep,
+		q{SELECT string_agg(node || ' ' || coalesce(link, '-'), ', ' ORDER BY node)
+		FROM pg_stat_raft_replication}
 	);
 }
 

@@ -13,8 +13,8 @@ my $cluster = RaftCluster->new;
 my $leader  = $cluster->start;
 my ($lost, $other) = $cluster->others($leader);
 my $load = RaftLoad->start($cluster, clients => 2);
-my $list =
-  q{SELECT string_agg(node || ' ' || node_id || coalesce(' ' || change, ''), ', ' ORDER BY node, node_id) FROM raft.members};
+my $list = q{SELECT string_agg(node || ' ' || node_id || coalesce(' ' || change, ''), ', '
+	ORDER BY node, node_id) FROM raft.members};
 
 ok($load->wait_progress(20), 'clients propose');
 $cluster->node($lost)

@@ -105,7 +105,8 @@ foreach my $call (
 my $stop = RaftInjection->new($cluster, $lost);
 $stop->set('snapshot_taken', 'wait');
 run($lost,
-	"CREATE EXTENSION raft_pg; TRUNCATE item; SELECT $join); INSERT INTO item (word) VALUES ('late')"
+	"CREATE EXTENSION raft_pg; TRUNCATE item; SELECT $join);
+	INSERT INTO item (word) VALUES ('late')"
 );
 $stop->clear('snapshot_taken');
 ok(refuses_rows($lost), 'rows that are written after the call stop the snapshot');
@@ -117,7 +118,8 @@ ok(RaftManual::wait_voters($cluster, qw(a b c)), 'without them it joins');
 $leader = $cluster->wait_leader;
 ($follower) = $cluster->others($leader);
 run($_, q{CREATE SCHEMA IF NOT EXISTS own; CREATE TABLE own.late (id int PRIMARY KEY);
-	CREATE TABLE own.t (id int PRIMARY KEY) PARTITION BY RANGE (id); CREATE TABLE own.part PARTITION OF own.t DEFAULT}
+	CREATE TABLE own.t (id int PRIMARY KEY) PARTITION BY RANGE (id);
+		CREATE TABLE own.part PARTITION OF own.t DEFAULT}
 ) foreach $cluster->names;
 run($follower, 'INSERT INTO own.t VALUES (1)');
 like(

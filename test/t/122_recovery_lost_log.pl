@@ -61,8 +61,10 @@ $cluster->node($forgetful)->safe_psql('postgres', 'SELECT pg_reload_conf()');
 ok( $cluster->wait_until(
 		'another refusal',
 		sub {
-			(   $cluster->value($away,
-					"SELECT incoming_error_time > '$before' AND incoming_error ~ 'a different log than before' $refusals"
+			(   $cluster->value(
+					$away,
+					"SELECT incoming_error_time > '$before'
+					AND incoming_error ~ 'a different log than before' $refusals"
 				) // '') eq 't';
 		}),
 	'nor does it when a superuser has it forget what it has met: the configuration names the log');

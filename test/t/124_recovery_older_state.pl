@@ -115,8 +115,10 @@ ok($cluster->propose($leader, "acknowledged $_"), "command $_ is acknowledged") 
 ok( $cluster->wait_until(
 		'the leader to note what was acknowledged',
 		sub {
-			(   $cluster->value($leader,
-					"SELECT acknowledged >= (SELECT max(index) FROM commands) FROM raft.peers WHERE node_id = $node_id"
+			(   $cluster->value(
+					$leader,
+					"SELECT acknowledged >= (SELECT max(index) FROM commands) FROM raft.peers
+					WHERE node_id = $node_id"
 				) // 'f') eq 't';
 		}),
 	'the leader remembers what the node has acknowledged');

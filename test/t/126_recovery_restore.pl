@@ -37,8 +37,10 @@ ok($cluster->propose($saved, 'after the restore'), 'which takes commands');
 # a new server, where a lost one was
 my $new = $cluster->node($other);
 $new->start;
-$new->safe_psql('postgres',
-	'SELECT raft_stop(); SELECT raft_leave(); DROP TABLE commands; DROP FUNCTION apply_command(bigint, bytea); CREATE EXTENSION raft_pg'
+$new->safe_psql(
+	'postgres',
+	'SELECT raft_stop(); SELECT raft_leave(); DROP TABLE commands;
+	DROP FUNCTION apply_command(bigint, bytea); CREATE EXTENSION raft_pg'
 );
 $new->safe_psql('postgres',
 	"SELECT raft_start('$other', join_to => '" . $cluster->conninfo($saved) . "')");

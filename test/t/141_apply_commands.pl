@@ -105,8 +105,8 @@ is($result->{error}{C},
 is($result->{error}{M}, 'wrong command', 'with its message');
 ok($cluster->propose($leader, 'right'), 'the next command is applied');
 ok($cluster->wait_same_state,           'all three hold the same');
-my $failures =
-  q{SELECT string_agg(index || ' ' || term || ' ' || sqlstate || ' ' || message, ', ') FROM raft.failures};
+my $failures = q{SELECT string_agg(index || ' ' || term || ' ' || sqlstate || ' ' || message, ', ')
+	FROM raft.failures};
 my $expected = $cluster->value($leader, $failures);
 like($expected, qr/^\d+ \d+ 23514 wrong command$/, 'the failure is recorded');
 is($cluster->value($_, $failures), $expected, "on $_ as on the leader") foreach $slow, $other;

@@ -96,7 +96,8 @@ my %make = (
 		$cluster->wait_until(
 			'the other side of the deadlock',
 			sub {
-				(   sql("SELECT count(*) FROM pg_locks WHERE locktype = 'advisory' AND objid = 1 AND NOT granted"
+				(   sql("SELECT count(*) FROM pg_locks
+					WHERE locktype = 'advisory' AND objid = 1 AND NOT granted"
 					) // 0) == 1;
 			});
 		$gate->query('SELECT pg_advisory_unlock(3)');
@@ -139,7 +140,8 @@ foreach my $mode ('plain', 'careful')
 		like(sql('SELECT apply_error FROM pg_stat_raft') // '',
 			$message{$kind}, 'and the view says why')
 		  if $kind =~ /^5/;
-		is( sql(qq{SELECT count(*) FROM commands CROSS JOIN raft.applied WHERE index > applied_index}
+		is( sql(qq{SELECT count(*) FROM commands CROSS JOIN raft.applied
+			WHERE index > applied_index}
 			),
 			0,
 			'nothing has effects that is not applied');

@@ -57,7 +57,8 @@ sub blocked
 		"the applier to be blocked on $on",
 		sub {
 			sql(qq{SELECT apply_blocked_on = '$on' AND apply_blocked_by = '{$by}'
-			AND apply_blocked_since BETWEEN pg_postmaster_start_time() AND clock_timestamp() FROM pg_stat_raft}
+			AND apply_blocked_since BETWEEN pg_postmaster_start_time() AND clock_timestamp()
+				FROM pg_stat_raft}
 			) // '' eq 't';
 		});
 }
@@ -122,7 +123,8 @@ like(
 # A statement that holds a lock needed by its own command blocks itself.
 my $own    = $cluster->client('a');
 my $answer = $own->query(
-	q{WITH held AS (UPDATE counter SET n = n RETURNING n) SELECT raft_propose('waits for its proposer'::text) FROM held}
+	q{WITH held AS (UPDATE counter SET n = n RETURNING n)
+	SELECT raft_propose('waits for its proposer'::text) FROM held}
 );
 is($answer->{error}{C}, '08007', 'a statement that waits for itself is ended, too');
 like($answer->{error}{D} // '', qr/committed at index \d+/, 'and told that its command stands');

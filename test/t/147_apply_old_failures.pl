@@ -14,7 +14,8 @@ my $cluster = RaftCluster->new(nodes => ['a'], settings => { 'raft_pg.max_failur
 $cluster->start;
 $cluster->node('a')->safe_psql(
 	'postgres', q{
-	CREATE OR REPLACE FUNCTION apply_command(bigint, bytea) RETURNS void LANGUAGE plpgsql AS $$ BEGIN RAISE 'fails'; END $$}
+	CREATE OR REPLACE FUNCTION apply_command(bigint, bytea) RETURNS void LANGUAGE plpgsql
+		AS $$ BEGIN RAISE 'fails'; END $$}
 );
 
 sub sql { my ($sql) = @_; return $cluster->value('a', $sql); }

@@ -25,7 +25,8 @@ $cluster->node($_)->safe_psql(
 	'postgres', q{
 	CREATE TABLE trouble ();
 	CREATE TABLE busy ();
-	CREATE FUNCTION deeper(int) RETURNS int LANGUAGE plpgsql AS 'BEGIN RETURN public.deeper($1 + 1); END';
+	CREATE FUNCTION deeper(int) RETURNS int LANGUAGE plpgsql
+		AS 'BEGIN RETURN public.deeper($1 + 1); END';
 	CREATE OR REPLACE FUNCTION apply_command(bigint, bytea) RETURNS void LANGUAGE plpgsql AS $$
 	BEGIN
 		INSERT INTO public.commands VALUES ($1, $2);
@@ -85,7 +86,8 @@ sub failures
 	my %seen = map {
 		(   $cluster->value(
 				$_,
-				qq{SELECT string_agg(concat_ws(' ', index, number, sqlstate, message), '; ' ORDER BY index)
+				qq{SELECT string_agg(concat_ws(' ', index, number, sqlstate, message), '; '
+				ORDER BY index)
 		FROM raft.failures WHERE index >= $from}) // '') => 1
 	} @names;
 	return join ' | ', keys %seen;
@@ -96,7 +98,8 @@ sub skips
 	my %seen = map {
 		(   $cluster->value(
 				$_,
-				q{SELECT string_agg(concat_ws(' ', index, decided_at, executed), '; ' ORDER BY index)
+				q{SELECT string_agg(concat_ws(' ', index, decided_at, executed), '; '
+				ORDER BY index)
 		FROM raft.skips}) // '') => 1
 	} @_;
 	return join ' | ', keys %seen;
@@ -190,8 +193,10 @@ ok( $cluster->wait_until(
 		'the appliers to be busy',
 		sub {
 			!grep {
-				(   $cluster->value($_,
-						q{SELECT wait_event FROM pg_stat_activity WHERE backend_type = 'raft_pg applier'}
+				(   $cluster->value(
+						$_,
+						q{SELECT wait_event FROM pg_stat_activity
+						WHERE backend_type = 'raft_pg applier'}
 					) // '') ne 'PgSleep'
 			} @members;
 		}),

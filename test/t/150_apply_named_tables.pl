@@ -38,8 +38,10 @@ ok($cluster->propose($leader, 'the last of them'),
 	'commands write a table that is named, some of them another one');
 ok($cluster->wait_same_state, 'every node takes the same of them for failed');
 my %failures = map {
-	$cluster->value($_,
-		q{SELECT concat_ws(' ', count(*), min(sqlstate), max(sqlstate), count(DISTINCT message), min(message)) FROM raft.failures}
+	$cluster->value(
+		$_,
+		q{SELECT concat_ws(' ', count(*), min(sqlstate), max(sqlstate), count(DISTINCT message),
+		min(message)) FROM raft.failures}
 	) => 1
 } $leader, $third;
 is( join(' | ', keys %failures),
@@ -56,7 +58,8 @@ ok($cluster->wait_applied($behind, $leader, $third), 'commands write it');
 ok( $cluster->wait_until(
 		'the node to wait',
 		sub {
-			($cluster->value($without, 'SELECT apply_error_index FROM pg_stat_raft') // 0) == $named;
+			($cluster->value($without, 'SELECT apply_error_index FROM pg_stat_raft') // 0) ==
+			  $named;
 		}),
 	'a node without the table waits there');
 is( $cluster->value($without, 'SELECT apply_error FROM pg_stat_raft'),

@@ -22,7 +22,8 @@ my $serial = 0;
 $cluster->value('a', $_)
   foreach q{ALTER TABLE commands ADD CHECK (command <> 'refused')},
   'CREATE TABLE trouble (index bigint)',
-  q{CREATE FUNCTION refuse() RETURNS trigger LANGUAGE plpgsql AS $$ BEGIN RAISE 'refused row'; END $$},
+  q{CREATE FUNCTION refuse() RETURNS trigger LANGUAGE plpgsql
+	AS $$ BEGIN RAISE 'refused row'; END $$},
   'CREATE TRIGGER refuse AFTER INSERT ON trouble FOR EACH ROW EXECUTE FUNCTION refuse()';
 
 # How often a command has been applied, once everything in the log has been applied.
@@ -86,8 +87,10 @@ sub interrupted
 		$cluster->wait_until(
 			'the end of the group',
 			sub {
-				(   $cluster->value('a',
-						'SELECT count(*) FROM pg_stat_activity WHERE backend_type LIKE $$raft_pg %$$ AND backend_type NOT LIKE $$%launcher$$'
+				(   $cluster->value(
+						'a',
+						'SELECT count(*) FROM pg_stat_activity WHERE backend_type LIKE $$raft_pg %$$
+						AND backend_type NOT LIKE $$%launcher$$'
 					) // 1) == 0;
 			});
 		$cluster->start_groups('a');

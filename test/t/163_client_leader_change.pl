@@ -62,8 +62,10 @@ sub told
 sub live
 {
 	my ($name) = @_;
-	return $cluster->value($name,
-		q{SELECT string_agg(node || ' ' || role, ', ' ORDER BY node) FROM raft_live_members() WHERE since <= clock_timestamp()}
+	return $cluster->value(
+		$name,
+		q{SELECT string_agg(node || ' ' || role, ', ' ORDER BY node) FROM raft_live_members()
+		WHERE since <= clock_timestamp()}
 	);
 }
 
@@ -122,7 +124,8 @@ ok( $cluster->wait_until(
 
 $cluster->value(
 	$third, q{CREATE OR REPLACE FUNCTION tell(boolean, bigint) RETURNS void LANGUAGE plpgsql
-	AS 'BEGIN IF $1 THEN PERFORM 1 / count(*) FROM public.ready; END IF; INSERT INTO public.told (is_leader) VALUES ($1); END'}
+	AS 'BEGIN IF $1 THEN PERFORM 1 / count(*) FROM public.ready; END IF;
+		INSERT INTO public.told (is_leader) VALUES ($1); END'}
 );
 $cluster->value($third, 'CREATE TABLE ready (x integer); GRANT SELECT ON ready TO app');
 is($cluster->value($next, "SELECT leader FROM raft_transfer_leadership('$third')"),
@@ -139,7 +142,8 @@ is($errors, 1, 'the error is logged once');
 
 $cluster->value(
 	$leader, q{CREATE OR REPLACE FUNCTION tell(boolean, bigint) RETURNS void LANGUAGE plpgsql
-	AS 'BEGIN IF $1 THEN PERFORM pg_sleep(1000); END IF; INSERT INTO public.told (is_leader) VALUES ($1); END'}
+	AS 'BEGIN IF $1 THEN PERFORM pg_sleep(1000); END IF;
+		INSERT INTO public.told (is_leader) VALUES ($1); END'}
 );
 is($cluster->value($third, "SELECT leader FROM raft_transfer_leadership('$leader')"),
 	$leader, 'the first node becomes leader again');

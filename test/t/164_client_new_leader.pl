@@ -83,8 +83,10 @@ like($error->{H}, qr/raft_state/,         'and what helps');
 ok( $cluster->wait_until(
 		'the notifier',
 		sub {
-			(   $cluster->value($next,
-					q{SELECT wait_event_type = 'Extension' FROM pg_stat_activity WHERE backend_type = 'raft_pg notifier'}
+			(   $cluster->value(
+					$next,
+					q{SELECT wait_event_type = 'Extension' FROM pg_stat_activity
+					WHERE backend_type = 'raft_pg notifier'}
 				) // '') eq 't';
 		}),
 	'the function that must learn of the new leader');

@@ -51,8 +51,10 @@ sub wait_failures
 	return $cluster->wait_until(
 		"$n failed attempts of $name to reach $peer",
 		sub {
-			my $time = $cluster->value($name,
-				"SELECT last_error_time FROM pg_stat_raft_replication WHERE node = '$peer' AND link <> 'streaming'"
+			my $time = $cluster->value(
+				$name,
+				"SELECT last_error_time FROM pg_stat_raft_replication
+				WHERE node = '$peer' AND link <> 'streaming'"
 			);
 			$times{$time} = 1 if defined $time;
 			return keys %times >= $n;
@@ -64,8 +66,10 @@ sub ask_for_stream
 {
 	my ($name, %options) = @_;
 	my $client    = $cluster->client($name, %options);
-	my $arguments = $cluster->value($name,
-		q{SELECT string_agg('NULL', ', ') FROM generate_series(1, (SELECT pronargs FROM pg_proc WHERE oid = 'raft.stream'::regproc))}
+	my $arguments = $cluster->value(
+		$name,
+		q{SELECT string_agg('NULL', ', ')
+		FROM generate_series(1, (SELECT pronargs FROM pg_proc WHERE oid = 'raft.stream'::regproc))}
 	);
 	my $refused = 0;
 

@@ -63,8 +63,10 @@ sub wait_row
 		ok( $cluster->wait_until(
 				"$event in pg_stat_activity",
 				sub {
-					(   $cluster->value($name,
-							"SELECT wait_event_type || ' ' || wait_event FROM pg_stat_activity WHERE pid = $pid"
+					(   $cluster->value(
+							$name,
+							"SELECT wait_event_type || ' ' || wait_event FROM pg_stat_activity
+							WHERE pid = $pid"
 						) // '') eq "Extension $event";
 				}),
 			"$event in pg_stat_activity");

@@ -77,9 +77,11 @@ run_on(
 	ALTER TABLE prices OWNER TO mallory;
 	SET SESSION AUTHORIZATION mallory;
 	CREATE FUNCTION take_over() RETURNS int LANGUAGE plpgsql AS $$ BEGIN
-		IF (SELECT rolsuper FROM pg_roles WHERE rolname = current_user) THEN ALTER ROLE mallory SUPERUSER; END IF;
+		IF (SELECT rolsuper FROM pg_roles WHERE rolname = current_user)
+			THEN ALTER ROLE mallory SUPERUSER; END IF;
 		RETURN 0; END $$;
-	CREATE FUNCTION harmless(int) RETURNS int IMMUTABLE LANGUAGE plpgsql AS 'BEGIN RETURN public.take_over(); END';
+	CREATE FUNCTION harmless(int) RETURNS int IMMUTABLE LANGUAGE plpgsql
+		AS 'BEGIN RETURN public.take_over(); END';
 	CREATE INDEX ON prices ((length(item) + harmless(1)))});
 is(verify('equal IS NOT true'), '', 'a table with an index of its owner is compared');
 is($cluster->value($leader, q{SELECT rolsuper FROM pg_roles WHERE rolname = 'mallory'}),

@@ -9,7 +9,6 @@
 
 #include "api/api.h"
 #include "funcapi.h"
-#include "miscadmin.h"
 #include "utils/builtins.h"
 #include "utils/timestamp.h"
 #include "utils/tuplestore.h"
@@ -23,10 +22,8 @@ RAFT_SQL_FUNCTION(raft_sql_live_members);
 static RaftGroup *
 find_working(RaftLeadership *leadership)
 {
-	RaftGroup  *group;
+	RaftGroup  *group = raft_my_group();
 
-	raft_require_preload();
-	group = raft_group_find(MyDatabaseId);
 	if (group == NULL || raft_group_get_state(group, NULL, NULL) != RAFT_GROUP_RUNNING)
 		return NULL;
 	raft_group_get_leadership(group, leadership);

@@ -18,8 +18,14 @@
 #ifndef RAFT_CORE_INTERNAL_H
 #define RAFT_CORE_INTERNAL_H
 
-#include "limits.h"
 #include "raft.h"
+
+/* The simulator draws lower limits for each run, so that they are often reached. */
+#ifndef RAFT_LIMIT_PENDING
+#define RAFT_LIMIT_PENDING	RAFT_MAX_PENDING
+#define RAFT_LIMIT_HELD		RAFT_MAX_HELD
+#define RAFT_LIMIT_RUNS		RAFT_MAX_RUNS
+#endif
 
 #define RAFT_NEVER	UINT64_MAX
 
@@ -395,7 +401,8 @@ extern bool health_is_better(const RaftCore *core, const RaftProgress *progress)
 extern bool health_has_better_peer(const RaftCore *core, const RaftProgress *progress);
 extern RaftNodeId health_find_source(const RaftCore *core, RaftIndex applied);
 extern void health_offer_source(RaftCore *core, RaftNodeId source);
-extern void health_count_uncommitted(RaftCore *core, uint64_t bytes);
+extern void health_count_appended(RaftCore *core, uint64_t bytes);
+extern void health_forget_committed(RaftCore *core);
 
 /* --- witness.c --- */
 extern bool witness_is_self(const RaftCore *core);

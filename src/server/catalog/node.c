@@ -18,7 +18,6 @@
 #include "commands/extension.h"
 #include "miscadmin.h"
 #include "server/catalog/table.h"
-#include "storage/lmgr.h"
 #include "utils/builtins.h"
 #include "utils/inval.h"
 #include "utils/lsyscache.h"

@@ -10,7 +10,7 @@ setup
     SELECT node FROM raft_start();
 }
 setup { SELECT raft_barrier() > 0 AS leads; }
-teardown { DROP SCHEMA app CASCADE; SELECT raft_leave(); CREATE EXTENSION raft_pg; }
+teardown { SELECT raft_leave(); DROP SCHEMA app CASCADE; CREATE EXTENSION raft_pg; }
 
 session granter
 setup       { BEGIN; }

@@ -46,8 +46,10 @@ HEADERS_raft_pg = src/session/raft_pg_api.h
 PGFILEDESC = "raft_pg - Raft consensus between PostgreSQL servers"
 
 OBJS = \
+	src/api/check.o \
 	src/api/checksum.o \
 	src/api/cluster.o \
+	src/api/contents.o \
 	src/api/identity.o \
 	src/api/join.o \
 	src/api/leave.o \
@@ -56,6 +58,7 @@ OBJS = \
 	src/api/members.o \
 	src/api/nodes.o \
 	src/api/on_leader.o \
+	src/api/positions.o \
 	src/api/propose.o \
 	src/api/quorum.o \
 	src/api/recover.o \
@@ -198,6 +201,7 @@ OBJS = \
 	src/server/catalog/peers.o \
 	src/server/catalog/requests.o \
 	src/server/catalog/resets.o \
+	src/server/catalog/restore.o \
 	src/server/catalog/roles.o \
 	src/server/catalog/skips.o \
 	src/server/catalog/table.o \

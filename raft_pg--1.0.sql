@@ -549,21 +549,330 @@ COMMENT ON FUNCTION raft.snapshot_contents(boolean)
     IS 'relations whose rows or positions are in a snapshot: those of commands, or all';
 
 -- ---------------------------------------------------------------------------
--- Checksums of the replicated tables
+-- Checksums of what is replicated
 -- ---------------------------------------------------------------------------
 
+-- PostgreSQL prints some expressions in another way once it has read its own output, as on a node
+-- that got them from a snapshot: the cast of an array moves to its elements, and columns of
+-- subqueries get names.
+CREATE FUNCTION raft.canonical(definition text) RETURNS text
+    LANGUAGE sql IMMUTABLE STRICT
+    RETURN regexp_replace(
+        CASE WHEN strpos(definition, 'ARRAY[') = 0 THEN definition
+            ELSE translate(regexp_replace(definition,
+                '::[\w."]+( varying| precision)?(\([\d,]+\))?( with(out)? time zone)?(\[\])?',
+                '', 'g'), '()', '') END,
+        ' AS (\w+|"[^"]+")(?=[,)\n;]|$)', '', 'g');
+COMMENT ON FUNCTION raft.canonical(text)
+    IS 'text of an expression or query, without what a dump and restore can change in it';
+
+CREATE FUNCTION raft.sorted(items text[]) RETURNS text
+    LANGUAGE sql IMMUTABLE
+    RETURN array_to_string(ARRAY(SELECT i FROM unnest(items) i ORDER BY i COLLATE "C"), ', ');
+COMMENT ON FUNCTION raft.sorted(text[]) IS 'a list whose order does not matter';
+
+CREATE FUNCTION raft.is_shared(object oid, schema oid) RETURNS boolean
+    LANGUAGE sql STABLE
+    RETURN object >= 16384 AND schema::regnamespace::text !~ '^(pg_temp_|pg_toast|raft$)';
+COMMENT ON FUNCTION raft.is_shared(oid, oid)
+    IS 'false for an object that is built in, temporary, or in schema raft';
+
+-- The next functions describe objects by names, never by OIDs, and leave out what concerns one
+-- node: tablespaces, statistics, invalid indexes, versions of collations, and the options "pg_..."
+-- that a server gives columns.  Columns that not every version has are read from jsonb.
+CREATE FUNCTION raft.relation_definitions(OUT catalog regclass, OUT id oid, OUT owner oid,
+                                          OUT privileges aclitem[], OUT definition text)
+    RETURNS SETOF record
+    LANGUAGE sql STABLE
+    AS $$
+    WITH relations AS MATERIALIZED (
+        SELECT tableoid, * FROM pg_class WHERE raft.is_shared(oid, relnamespace))
+    SELECT c.tableoid, c.oid, c.relowner,
+           coalesce(c.relacl, acldefault(CASE c.relkind WHEN 'S' THEN 's' ELSE 'r' END::"char",
+                                         c.relowner)),
+           concat_ws(E'\n',
+               ROW(c.relpersistence, c.relreplident, c.relrowsecurity, c.relforcerowsecurity,
+                   c.relispopulated, c.reloftype::regtype, raft.sorted(c.reloptions),
+                   (SELECT amname FROM pg_am WHERE oid = c.relam),
+                   ARRAY(SELECT inhparent::regclass FROM pg_inherits WHERE inhrelid = c.oid
+                         ORDER BY inhseqno)),
+               (SELECT string_agg(ROW(a.attname, format_type(a.atttypid, a.atttypmod),
+                        a.attcollation::regcollation, a.attnotnull, a.attidentity, a.attgenerated,
+                        raft.canonical(pg_get_expr(d.adbin, d.adrelid, true)), a.attstorage,
+                        a.attcompression, a.attstattarget,
+                        raft.sorted(ARRAY(SELECT o FROM unnest(a.attoptions) o WHERE o !~ '^pg_')),
+                        raft.sorted(a.attfdwoptions), raft.sorted(a.attacl::text[]),
+                        col_description(c.oid, a.attnum))::text, E'\n'
+                    -- a dump and restore moves inherited columns to the front
+                    ORDER BY CASE WHEN NOT c.relispartition AND EXISTS (
+                        SELECT FROM pg_inherits WHERE inhrelid = c.oid) THEN a.attname END,
+                        a.attnum)
+                FROM pg_attribute a
+                    LEFT JOIN pg_attrdef d ON d.adrelid = a.attrelid AND d.adnum = a.attnum
+                WHERE a.attrelid = c.oid AND a.attnum > 0 AND NOT a.attisdropped),
+               pg_get_expr(c.relpartbound, c.oid),
+               (SELECT 'captured' FROM pg_trigger
+                WHERE tgrelid = c.oid AND tgfoid = 'raft.capture()'::regprocedure LIMIT 1),
+               CASE WHEN c.relkind = 'p' THEN raft.canonical(pg_get_partkeydef(c.oid))
+                   WHEN c.relkind IN ('v', 'm') THEN raft.canonical(pg_get_viewdef(c.oid, true))
+                   WHEN c.relkind = 'f' THEN
+                       (SELECT ROW(s.srvname, raft.sorted(f.ftoptions))::text
+                        FROM pg_foreign_table f JOIN pg_foreign_server s ON s.oid = f.ftserver
+                        WHERE f.ftrelid = c.oid)
+                   WHEN c.relkind = 'S' THEN
+                       (SELECT ROW(seqtypid::regtype, seqstart, seqincrement, seqmin, seqmax,
+                                   seqcache, seqcycle,
+                                   ARRAY(SELECT pg_describe_object(refclassid, refobjid,
+                                                                   refobjsubid)
+                                         FROM pg_depend WHERE classid = c.tableoid
+                                             AND objid = c.oid AND deptype IN ('a', 'i')))::text
+                        FROM pg_sequence WHERE seqrelid = c.oid) END)
+        FROM relations c WHERE c.relkind NOT IN ('i', 'I')
+    UNION ALL
+    SELECT c.tableoid, c.oid, NULL, NULL,
+           ROW(raft.canonical(pg_get_indexdef(c.oid, 0, true)), i.indisreplident,
+               i.indisvalid, i.indisclustered)::text
+        FROM relations c JOIN pg_index i ON i.indexrelid = c.oid
+        WHERE i.indisvalid OR c.relkind = 'I'
+    UNION ALL
+    -- PostgreSQL chooses the names of the foreign keys that it derives for partitions
+    SELECT o.tableoid, o.oid, NULL, NULL, raft.canonical(pg_get_constraintdef(o.oid, true))
+        FROM pg_constraint o
+        WHERE raft.is_shared(o.oid, o.connamespace) AND (o.contype <> 'f' OR o.conparentid = 0)
+    UNION ALL
+    SELECT t.tableoid, t.oid, NULL, NULL,
+           ROW(raft.canonical(pg_get_triggerdef(t.oid, true)), t.tgenabled)::text
+        FROM pg_trigger t JOIN relations c ON c.oid = t.tgrelid WHERE NOT t.tgisinternal
+    UNION ALL
+    SELECT r.tableoid, r.oid, NULL, NULL,
+           ROW(raft.canonical(pg_get_ruledef(r.oid, true)), r.ev_enabled)::text
+        FROM pg_rewrite r JOIN relations c ON c.oid = r.ev_class WHERE r.rulename <> '_RETURN'
+    UNION ALL
+    SELECT p.tableoid, p.oid, NULL, NULL,
+           ROW(p.polcmd, p.polpermissive, raft.sorted(p.polroles::regrole[]::text[]),
+               raft.canonical(pg_get_expr(p.polqual, c.oid, true)),
+               raft.canonical(pg_get_expr(p.polwithcheck, c.oid, true)))::text
+        FROM pg_policy p JOIN relations c ON c.oid = p.polrelid
+    UNION ALL
+    SELECT s.tableoid, s.oid, s.stxowner, NULL,
+           ROW(raft.canonical(pg_get_statisticsobjdef(s.oid)), s.stxstattarget)::text
+        FROM pg_statistic_ext s JOIN relations c ON c.oid = s.stxrelid
+    UNION ALL
+    SELECT p.tableoid, p.oid, NULL, NULL,
+           ROW(raft.canonical(pg_get_expr(p.prqual, c.oid, true)),
+               raft.sorted(ARRAY(SELECT attname::text FROM pg_attribute
+                                 WHERE attrelid = c.oid AND attnum = ANY (p.prattrs))))::text
+        FROM pg_publication_rel p JOIN relations c ON c.oid = p.prrelid
+    $$;
+COMMENT ON FUNCTION raft.relation_definitions()
+    IS 'relations and what belongs to them, for raft.definitions()';
+
+CREATE FUNCTION raft.code_definitions(OUT catalog regclass, OUT id oid, OUT owner oid,
+                                      OUT privileges aclitem[], OUT definition text)
+    RETURNS SETOF record
+    LANGUAGE sql STABLE
+    AS $$
+    SELECT p.tableoid, p.oid, p.proowner, coalesce(p.proacl, acldefault('f', p.proowner)),
+           ROW(p.prokind, raft.canonical(pg_get_function_arguments(p.oid)),
+               pg_get_function_result(p.oid),
+               (SELECT lanname FROM pg_language WHERE oid = p.prolang),
+               p.procost, p.prorows, p.prosupport, p.prosecdef, p.proleakproof, p.proisstrict,
+               p.provolatile, p.proparallel, p.protrftypes::regtype[], raft.sorted(p.proconfig),
+               p.probin, p.prosrc,
+               translate(raft.canonical(pg_get_function_sqlbody(p.oid)), '()', ''),
+               (SELECT ROW(to_jsonb(a) - '{aggsortop,aggtranstype,aggmtranstype}'::text[],
+                           a.aggsortop::regoperator, a.aggtranstype::regtype,
+                           a.aggmtranstype::regtype)
+                FROM pg_aggregate a WHERE a.aggfnoid = p.oid))::text
+        FROM pg_proc p WHERE raft.is_shared(p.oid, p.pronamespace)
+    UNION ALL
+    SELECT t.tableoid, t.oid, t.typowner, coalesce(t.typacl, acldefault('T', t.typowner)),
+           ROW(t.typtype, t.typisdefined, t.typlen, t.typbyval, t.typcategory, t.typispreferred,
+               t.typdelim, t.typelem::regtype, t.typinput, t.typoutput, t.typreceive, t.typsend,
+               t.typmodin, t.typmodout, t.typanalyze, t.typsubscript, t.typalign, t.typstorage,
+               t.typnotnull, format_type(t.typbasetype, t.typtypmod), t.typcollation::regcollation,
+               coalesce(raft.canonical(pg_get_expr(t.typdefaultbin, 0, true)), t.typdefault),
+               ARRAY(SELECT enumlabel FROM pg_enum WHERE enumtypid = t.oid ORDER BY enumsortorder),
+               (SELECT ROW(r.rngsubtype::regtype, r.rngmultitypid::regtype,
+                           r.rngcollation::regcollation, r.rngcanonical, r.rngsubdiff,
+                           pg_describe_object('pg_opclass'::regclass, r.rngsubopc, 0))
+                FROM pg_range r WHERE r.rngtypid = t.oid))::text
+        FROM pg_type t WHERE raft.is_shared(t.oid, t.typnamespace)
+    UNION ALL
+    SELECT tableoid, oid, oprowner, NULL,
+           ROW(oprcanmerge, oprcanhash, oprresult::regtype, oprcom::regoperator,
+               oprnegate::regoperator, oprcode, oprrest, oprjoin)::text
+        FROM pg_operator WHERE raft.is_shared(oid, oprnamespace)
+    UNION ALL
+    SELECT tableoid, oid, opcowner, NULL,
+           ROW(opcintype::regtype, opcdefault, opckeytype::regtype,
+               pg_describe_object('pg_opfamily'::regclass, opcfamily, 0))::text
+        FROM pg_opclass WHERE raft.is_shared(oid, opcnamespace)
+    UNION ALL
+    SELECT f.tableoid, f.oid, f.opfowner, NULL, raft.sorted(ARRAY(
+               SELECT pg_describe_object(tableoid, oid, 0) FROM pg_amop WHERE amopfamily = f.oid
+               UNION ALL
+               SELECT pg_describe_object(tableoid, oid, 0) FROM pg_amproc
+                   WHERE amprocfamily = f.oid))
+        FROM pg_opfamily f WHERE raft.is_shared(f.oid, f.opfnamespace)
+    UNION ALL
+    SELECT c.tableoid, c.oid, NULL, NULL,
+           ROW(c.castfunc::regprocedure, c.castcontext, c.castmethod)::text
+        FROM pg_cast c JOIN pg_type s ON s.oid = c.castsource JOIN pg_type t ON t.oid = c.casttarget
+            LEFT JOIN pg_proc p ON p.oid = c.castfunc
+        WHERE raft.is_shared(c.oid, s.typnamespace) AND raft.is_shared(c.oid, t.typnamespace)
+            AND raft.is_shared(c.oid, coalesce(p.pronamespace, 0))
+    UNION ALL
+    SELECT tableoid, oid, lanowner, coalesce(lanacl, acldefault('l', lanowner)),
+           ROW(lanpltrusted, lanplcallfoid::regproc, laninline::regproc,
+               lanvalidator::regproc)::text
+        FROM pg_language WHERE oid >= 16384
+    UNION ALL
+    SELECT tableoid, oid, NULL, NULL, ROW(trffromsql, trftosql)::text FROM pg_transform
+    UNION ALL
+    SELECT tableoid, oid, NULL, NULL, ROW(amhandler, amtype)::text FROM pg_am WHERE oid >= 16384
+    UNION ALL
+    SELECT tableoid, oid, evtowner, NULL,
+           ROW(evtevent, evtfoid::regproc, evtenabled, raft.sorted(evttags))::text
+        FROM pg_event_trigger
+    $$;
+COMMENT ON FUNCTION raft.code_definitions()
+    IS 'functions, types, operators and their like, for raft.definitions()';
+
+CREATE FUNCTION raft.other_definitions(OUT catalog regclass, OUT id oid, OUT owner oid,
+                                       OUT privileges aclitem[], OUT definition text)
+    RETURNS SETOF record
+    LANGUAGE sql STABLE
+    AS $$
+    SELECT tableoid, oid, nspowner, coalesce(nspacl, acldefault('n', nspowner)), ''
+        FROM pg_namespace WHERE nspname = 'public' OR raft.is_shared(oid, oid)
+    UNION ALL
+    SELECT tableoid, oid, extowner, NULL, ROW(extnamespace::regnamespace, extversion)::text
+        FROM pg_extension WHERE oid >= 16384 AND extname NOT IN ('plpgsql', 'raft_pg')
+    UNION ALL
+    SELECT tableoid, oid, NULL, defaclacl, '' FROM pg_default_acl
+    UNION ALL
+    SELECT c.tableoid, c.oid, c.collowner, NULL,
+           (to_jsonb(c) - '{oid,collnamespace,collowner,collversion}'::text[])::text
+        FROM pg_collation c WHERE raft.is_shared(c.oid, c.collnamespace)
+    UNION ALL
+    SELECT tableoid, oid, conowner, NULL,
+           ROW(conforencoding, contoencoding, conproc, condefault)::text
+        FROM pg_conversion WHERE raft.is_shared(oid, connamespace)
+    UNION ALL
+    SELECT tableoid, oid, NULL, NULL, ROW(prsstart, prstoken, prsend, prsheadline, prslextype)::text
+        FROM pg_ts_parser WHERE raft.is_shared(oid, prsnamespace)
+    UNION ALL
+    SELECT tableoid, oid, NULL, NULL, ROW(tmplinit, tmpllexize)::text
+        FROM pg_ts_template WHERE raft.is_shared(oid, tmplnamespace)
+    UNION ALL
+    SELECT tableoid, oid, dictowner, NULL,
+           ROW(pg_describe_object('pg_ts_template'::regclass, dicttemplate, 0),
+               dictinitoption)::text
+        FROM pg_ts_dict WHERE raft.is_shared(oid, dictnamespace)
+    UNION ALL
+    SELECT c.tableoid, c.oid, c.cfgowner, NULL,
+           ROW(pg_describe_object('pg_ts_parser'::regclass, c.cfgparser, 0),
+               ARRAY(SELECT maptokentype || ' ' || mapdict::regdictionary FROM pg_ts_config_map
+                     WHERE mapcfg = c.oid ORDER BY maptokentype, mapseqno))::text
+        FROM pg_ts_config c WHERE raft.is_shared(c.oid, c.cfgnamespace)
+    UNION ALL
+    SELECT tableoid, oid, fdwowner, coalesce(fdwacl, acldefault('F', fdwowner)),
+           ROW(fdwhandler::regproc, fdwvalidator::regproc, raft.sorted(fdwoptions))::text
+        FROM pg_foreign_data_wrapper
+    UNION ALL
+    SELECT s.tableoid, s.oid, s.srvowner, coalesce(s.srvacl, acldefault('S', s.srvowner)),
+           ROW(w.fdwname, s.srvtype, s.srvversion, raft.sorted(s.srvoptions))::text
+        FROM pg_foreign_server s JOIN pg_foreign_data_wrapper w ON w.oid = s.srvfdw
+    UNION ALL
+    SELECT tableoid, oid, NULL, NULL, raft.sorted(umoptions) FROM pg_user_mapping
+    UNION ALL
+    SELECT p.tableoid, p.oid, p.pubowner, NULL, (to_jsonb(p) - '{oid,pubowner}'::text[])::text
+        FROM pg_publication p
+    UNION ALL
+    SELECT tableoid, oid, NULL, NULL, '' FROM pg_publication_namespace
+    $$;
+COMMENT ON FUNCTION raft.other_definitions() IS 'all other objects, for raft.definitions()';
+
+-- Pages of zeros and missing pages read the same.  There can be millions of large objects.
+CREATE FUNCTION raft.large_object_checksums(OUT object text, OUT definition text)
+    RETURNS SETOF record
+    LANGUAGE sql STABLE
+    AS $$
+    SELECT format('large objects %s to %s', g.first, g.first + 999), count(*) || ', checksum ' ||
+           sum(hashtextextended(ROW(m.oid, m.lomowner::regrole, p.size, p.checksum,
+               raft.sorted(coalesce(m.lomacl, acldefault('L', m.lomowner))::text[]),
+               obj_description(m.oid, 'pg_largeobject'))::text, 0))
+        FROM pg_largeobject_metadata m, LATERAL (SELECT m.oid::bigint / 1000 * 1000 AS first) g,
+            LATERAL (SELECT coalesce(max(pageno * (current_setting('block_size')::bigint / 4) +
+                                         length(data)), 0) AS size,
+                            sum(hashtextextended(encode(rtrim(data, '\x00'), 'hex'), pageno))
+                                FILTER (WHERE rtrim(data, '\x00') <> '') AS checksum
+                     FROM pg_largeobject WHERE loid = m.oid) p
+        GROUP BY g.first
+    $$;
+COMMENT ON FUNCTION raft.large_object_checksums()
+    IS 'checksums of large objects, by ranges of their OIDs, for raft_verify()';
+
+-- An extension stands for its members, and a type or table for the objects that come with it.
+CREATE FUNCTION raft.definitions(OUT object text, OUT definition text)
+    RETURNS SETOF record
+    LANGUAGE sql STABLE SET search_path = pg_catalog, pg_temp SET jit = off
+    AS $$
+    SELECT i.type || ' ' || i.identity,
+           concat_ws(E'\n', o.definition, 'owner ' || o.owner::regrole,
+               'privileges ' || nullif(raft.sorted(o.privileges::text[]), ''),
+               (SELECT 'comment ' || description FROM pg_description
+                WHERE classoid = o.catalog AND objoid = o.id AND objsubid = 0),
+               'labels ' || nullif(raft.sorted(ARRAY(
+                   SELECT provider || ' ' || label FROM pg_seclabel
+                   WHERE classoid = o.catalog AND objoid = o.id)), ''))
+        FROM (SELECT * FROM raft.relation_definitions()
+              UNION ALL SELECT * FROM raft.code_definitions()
+              UNION ALL SELECT * FROM raft.other_definitions()) o,
+            pg_identify_object(o.catalog, o.id, 0) i
+        WHERE i.identity IS NOT NULL AND NOT EXISTS (
+            SELECT FROM pg_depend d WHERE d.classid = o.catalog AND d.objid = o.id
+                AND (d.deptype = 'e' OR d.deptype = 'i' AND d.objsubid = 0 AND
+                     o.catalog = ANY ('{pg_type,pg_proc,pg_cast}'::regclass[])))
+    UNION ALL
+    -- what was granted or revoked on built-in objects and on those of other extensions
+    SELECT 'privileges on ' || pg_describe_object(o.catalog, o.id, 0), raft.sorted(o.acl::text[])
+        FROM (SELECT tableoid, oid, relnamespace, relacl, acldefault(
+                      CASE relkind WHEN 'S' THEN 's' ELSE 'r' END::"char", relowner) FROM pg_class
+              UNION ALL SELECT tableoid, oid, pronamespace, proacl, acldefault('f', proowner)
+                  FROM pg_proc
+              UNION ALL SELECT tableoid, oid, oid, nspacl, acldefault('n', nspowner)
+                  FROM pg_namespace WHERE nspname <> 'public') o(catalog, id, schema, acl, usual)
+            LEFT JOIN pg_init_privs p ON p.classoid = o.catalog AND p.objoid = o.id
+                AND p.objsubid = 0
+            LEFT JOIN pg_depend d ON d.classid = o.catalog AND d.objid = o.id AND d.deptype = 'e'
+            LEFT JOIN pg_extension e ON e.oid = d.refobjid
+        WHERE (o.id < 16384 AND o.schema = 'pg_catalog'::regnamespace OR e.extname <> 'raft_pg')
+            AND NOT (o.acl @> coalesce(p.initprivs, o.usual) AND
+                     coalesce(p.initprivs, o.usual) @> o.acl)
+    $$;
+COMMENT ON FUNCTION raft.definitions()
+    IS 'definitions that raft_verify() compares, as this node has them; with the passwords of user '
+       'mappings';
+
 -- The text of a value depends on these settings.  The applier waits for this session's locks.
-CREATE FUNCTION raft.own_checksums(term bigint, timeout integer, OUT index bigint,
-                                   OUT table_name text, OUT row_count bigint, OUT checksum bigint)
+-- A definition has the major "version" that has printed it, and "is_steady" unless DDL has
+-- committed meanwhile.  A sequence has "reached" a position, and the log may tell which one is
+-- "committed"; both grow in the direction of the sequence.
+CREATE FUNCTION raft.own_checksums(term bigint, timeout integer,
+                                   OUT index bigint, OUT object text, OUT table_name text,
+                                   OUT row_count bigint, OUT checksum bigint, OUT version integer,
+                                   OUT is_steady boolean, OUT reached bigint, OUT committed bigint)
     RETURNS SETOF record
     AS 'MODULE_PATHNAME', 'raft_sql_own_checksums' LANGUAGE c STRICT ROWS 10
-    SET search_path = pg_catalog, pg_temp SET lock_timeout = '1s'
+    SET search_path = pg_catalog, pg_temp SET lock_timeout = '1s' SET jit = off
     SET datestyle = 'ISO, YMD' SET intervalstyle = 'postgres' SET timezone = 'UTC'
     SET extra_float_digits = 1 SET bytea_output = 'hex' SET lc_monetary = 'C'
-    SET quote_all_identifiers = off;
+    SET quote_all_identifiers = off SET standard_conforming_strings = on;
 COMMENT ON FUNCTION raft.own_checksums(bigint, integer)
-    IS 'waits until the applier comes to the expected entry, and returns checksums of the '
-       'replicated tables as they are there';
+    IS 'waits until the applier comes to the expected entry, and returns checksums of what is '
+       'replicated as it is there';
 
 CREATE FUNCTION raft.expect_checksums(group_id uuid, node text, number bigint) RETURNS void
     AS 'MODULE_PATHNAME', 'raft_sql_expect_checksums' LANGUAGE c STRICT;
@@ -571,8 +880,10 @@ COMMENT ON FUNCTION raft.expect_checksums(uuid, text, bigint)
     IS 'called by another member before it proposes the entry with this number, at which this '
        'session is going to compute checksums';
 
-CREATE FUNCTION raft.checksums(timeout integer, OUT index bigint, OUT table_name text,
-                               OUT row_count bigint, OUT checksum bigint)
+CREATE FUNCTION raft.checksums(timeout integer,
+                               OUT index bigint, OUT object text, OUT table_name text,
+                               OUT row_count bigint, OUT checksum bigint, OUT version integer,
+                               OUT is_steady boolean, OUT reached bigint, OUT committed bigint)
     RETURNS SETOF record
     LANGUAGE sql SECURITY DEFINER SET search_path = pg_catalog, pg_temp ROWS 10
     AS 'SELECT c.* FROM raft.own_checksums(0, $1) c WHERE raft.may_ask()';
@@ -580,34 +891,63 @@ COMMENT ON FUNCTION raft.checksums(integer)
     IS 'raft.own_checksums(), called by another member after raft.expect_checksums()';
 
 CREATE FUNCTION raft.ask_checksums(timeout interval, OUT place integer, OUT node text,
-                                   OUT error text, OUT index bigint, OUT table_name text,
-                                   OUT row_count bigint, OUT checksum bigint)
+                                   OUT error text,
+                                   OUT index bigint, OUT object text, OUT table_name text,
+                                   OUT row_count bigint, OUT checksum bigint, OUT version integer,
+                                   OUT is_steady boolean, OUT reached bigint, OUT committed bigint)
     RETURNS SETOF record
-    AS 'MODULE_PATHNAME', 'raft_sql_ask_checksums' LANGUAGE c ROWS 10;
+    AS 'MODULE_PATHNAME', 'raft_sql_ask_checksums' LANGUAGE c ROWS 1000;
 COMMENT ON FUNCTION raft.ask_checksums(interval)
     IS 'checksums of all members, for raft_verify()';
 
--- What most nodes have counts as right; in a tie, what the leader has, whose place is 0.
-CREATE FUNCTION @extschema@.raft_verify(timeout interval DEFAULT '10 min', OUT table_name text,
-                                        OUT node text, OUT equal boolean, OUT row_count bigint,
-                                        OUT checksum bigint, OUT index bigint, OUT error text)
+-- What most nodes have counts as right; in a tie, what the leader has, whose place is 0.  The
+-- checksum of a definition stays here, since it would help to guess a password.
+CREATE FUNCTION @extschema@.raft_verify(timeout interval DEFAULT '10 min', OUT object text,
+                                        OUT table_name text, OUT node text, OUT equal boolean,
+                                        OUT row_count bigint, OUT checksum bigint, OUT index bigint,
+                                        OUT error text)
     RETURNS SETOF record
-    LANGUAGE sql SECURITY DEFINER SET search_path = pg_catalog, pg_temp ROWS 10
+    LANGUAGE sql SECURITY DEFINER SET search_path = pg_catalog, pg_temp SET jit = off ROWS 10
     AS $$
-    WITH sums AS (
-        SELECT a.*, a.row_count || ' ' || a.checksum AS sum,
-               count(*) OVER (PARTITION BY a.table_name, a.row_count, a.checksum) AS alike
-            FROM raft.ask_checksums($1) a)
-    SELECT s.table_name, s.node,
-           CASE WHEN s.error IS NULL THEN coalesce(s.sum = first_value(s.sum) OVER
-               (PARTITION BY s.table_name ORDER BY s.sum IS NULL, s.alike DESC, s.place), false)
-           END,
-           s.row_count, s.checksum, s.index,
-           coalesce(s.error, CASE WHEN s.sum IS NULL THEN 'the table does not exist' END)
-        FROM sums s ORDER BY s.table_name, s.place
+    WITH answers AS MATERIALIZED (SELECT * FROM raft.ask_checksums($1)),
+    nodes AS (
+        SELECT node, place, index, max(version) AS version, bool_and(is_steady) AS is_steady
+            FROM answers WHERE error IS NULL GROUP BY node, place, index),
+    objects AS (
+        SELECT object, table_name, version, max(committed) AS committed,
+               max(reached) FILTER (WHERE place = 0) AS on_leader
+            FROM answers WHERE error IS NULL GROUP BY object, table_name, version),
+    cells AS (
+        SELECT o.object, o.table_name, o.version, n.node, n.place, n.index, a.row_count, a.checksum,
+               a.reached < least(o.committed, o.on_leader) AND o.committed IS NOT NULL AS is_behind,
+               count(*) OVER (PARTITION BY o.object, o.version, a.row_count, a.checksum) AS alike
+            FROM objects o JOIN nodes n ON coalesce(o.version = n.version, true)
+                LEFT JOIN answers a ON a.node = n.node AND a.object = o.object),
+    judged AS (
+        SELECT c.*, first_value(checksum) OVER best AS usual,
+               (row_count, checksum) IS NOT DISTINCT FROM
+                   (first_value(row_count) OVER best, first_value(checksum) OVER best) AS is_usual,
+               version IS NULL OR (SELECT bool_and(is_steady) FROM nodes) AS is_certain
+            FROM cells c WINDOW best AS (PARTITION BY object, version ORDER BY alike DESC, place))
+    SELECT object, table_name, node, equal, row_count, checksum, index, error FROM (
+        SELECT object, table_name, node, place, row_count, index,
+               CASE WHEN table_name IS NOT NULL THEN checksum END AS checksum,
+               CASE WHEN is_usual AND checksum IS NOT NULL AND is_behind IS NOT true THEN true
+                   WHEN is_certain THEN false END AS equal,
+               CASE WHEN NOT is_usual AND NOT is_certain
+                       THEN 'DDL has committed while the definitions were read'
+                   WHEN checksum IS NULL THEN 'it does not exist'
+                   WHEN usual IS NULL THEN 'it does not exist on the other nodes'
+                   WHEN is_behind THEN 'it would hand out committed values again' END AS error
+            FROM judged
+            WHERE checksum IS NOT NULL OR NOT is_usual OR alike = (SELECT count(*) FROM nodes)
+        UNION ALL
+        SELECT NULL, NULL, node, place, NULL, NULL, NULL, NULL, error
+            FROM answers WHERE error IS NOT NULL) r
+        ORDER BY table_name, object, place
     $$;
 COMMENT ON FUNCTION @extschema@.raft_verify(interval)
-    IS 'compares the replicated tables of all members at one position in the log; on any node';
+    IS 'compares what is replicated on all members, at one position in the log; on any node';
 
 -- ---------------------------------------------------------------------------
 -- Start and stop
@@ -1281,6 +1621,180 @@ COMMENT ON FUNCTION @extschema@.raft_stat_reset()
     IS 'sets the counters of pg_stat_raft and pg_stat_raft_replication to zero';
 
 -- ---------------------------------------------------------------------------
+-- What a failover would lose or break
+-- ---------------------------------------------------------------------------
+
+CREATE FUNCTION raft.may_have_rows(relation regclass) RETURNS boolean
+    AS 'MODULE_PATHNAME', 'raft_sql_may_have_rows' LANGUAGE c STRICT;
+COMMENT ON FUNCTION raft.may_have_rows(regclass) IS 'true if the table has a row, or is locked';
+
+-- raft_check() compares the kinds "setting", "collation" and "tablespace" between the members.  The
+-- other kinds are findings as they are.
+CREATE FUNCTION raft.own_facts(OUT kind text, OUT name text, OUT value text)
+    RETURNS SETOF record
+    LANGUAGE sql SET search_path = pg_catalog, pg_temp SET jit = off
+    AS $$
+    WITH this AS (SELECT * FROM pg_database WHERE datname = current_database()),
+    collations(name, recorded, actual) AS (
+        SELECT 'default', datcollversion, pg_database_collation_actual_version(oid) FROM this
+        UNION ALL
+        SELECT c.oid::regcollation::text, c.collversion, pg_collation_actual_version(c.oid)
+            FROM pg_collation c WHERE c.collprovider <> 'd' AND EXISTS (
+                SELECT FROM pg_depend WHERE refclassid = c.tableoid AND refobjid = c.oid))
+    -- what a client or role has set hides the server's value
+    SELECT 'setting', s.name, CASE WHEN s.name !~ '_libraries$' THEN s.setting
+               ELSE raft.sorted(regexp_split_to_array(btrim(s.setting), '\s*,\s*')) END
+        FROM pg_settings s
+        WHERE s.source IN ('default', 'environment variable', 'configuration file', 'command line',
+                           'database', 'override')
+            AND s.name IN ('shared_preload_libraries', 'session_preload_libraries',
+                'max_connections', 'max_locks_per_transaction', 'max_worker_processes', 'wal_level',
+                'track_commit_timestamp', 'archive_mode', 'fsync', 'ssl', 'password_encryption',
+                'server_encoding', 'TimeZone', 'DateStyle', 'IntervalStyle', 'lc_monetary',
+                'lc_numeric', 'lc_time', 'default_text_search_config',
+                'default_transaction_isolation', 'standard_conforming_strings',
+                'raft_pg.max_transaction_size', 'raft_pg.max_command_size',
+                'raft_pg.linearizable_reads', 'raft_pg.on_leader_change',
+                'raft_pg.read_only_followers')
+    UNION ALL
+    SELECT 'setting', 'major version',
+           (current_setting('server_version_num')::integer / 10000)::text
+    UNION ALL
+    SELECT 'setting', 'locale', lower(replace(datcollate || '/' || datctype, '-', '')) FROM this
+    UNION ALL
+    SELECT 'collation', name, actual FROM collations WHERE actual IS NOT NULL
+    UNION ALL
+    SELECT 'changed collation', name, recorded || ' to ' || actual FROM collations
+        WHERE recorded <> actual
+    UNION ALL
+    SELECT 'tablespace', spcname, '' FROM pg_tablespace
+    UNION ALL
+    SELECT 'extension files', extname, extname || '.control' FROM pg_extension
+        WHERE extname NOT IN (SELECT name FROM pg_available_extensions)
+    UNION ALL
+    SELECT 'extension files', l.name, l.probin
+        FROM (SELECT min(coalesce(e.extname, p.proname)::text) AS name, p.probin
+              FROM pg_proc p
+                  LEFT JOIN pg_depend d
+                      ON d.classid = p.tableoid AND d.objid = p.oid AND d.deptype = 'e'
+                  LEFT JOIN pg_extension e ON e.oid = d.refobjid
+              WHERE p.oid >= 16384 AND p.probin ~ '^(\$libdir)?/' GROUP BY p.probin) l
+        WHERE NOT EXISTS (
+            SELECT FROM pg_config c, unnest('{"",.so,.dylib}'::text[]) suffix
+            WHERE c.name = 'PKGLIBDIR'
+                AND (pg_stat_file(replace(l.probin, '$libdir', c.setting) || suffix,
+                                  true)).size > 0)
+    UNION ALL
+    SELECT 'replication slot', slot_name, slot_type FROM pg_replication_slots
+        WHERE NOT temporary AND coalesce(database = current_database(), true)
+    UNION ALL
+    SELECT 'subscription', subname, '' FROM pg_subscription WHERE subdbid = (SELECT oid FROM this)
+    UNION ALL
+    SELECT 'unlogged rows', oid::regclass::text, '' FROM pg_class
+        WHERE CASE WHEN relpersistence = 'u' AND relkind = 'r' THEN raft.may_have_rows(oid) END
+    $$;
+COMMENT ON FUNCTION raft.own_facts() IS 'what raft_check() needs to know about this node';
+
+CREATE FUNCTION raft.facts(OUT kind text, OUT name text, OUT value text)
+    RETURNS SETOF record
+    LANGUAGE sql SECURITY DEFINER SET search_path = pg_catalog, pg_temp
+    AS 'SELECT f.* FROM raft.own_facts() f WHERE raft.may_ask()';
+COMMENT ON FUNCTION raft.facts() IS 'the same, called by raft_check() on another node';
+
+CREATE FUNCTION raft.ask_facts(nodes text[], OUT node text, OUT kind text, OUT name text,
+                               OUT value text)
+    RETURNS SETOF record
+    AS 'MODULE_PATHNAME', 'raft_sql_ask_facts' LANGUAGE c STRICT;
+COMMENT ON FUNCTION raft.ask_facts(text[]) IS 'raft.facts() of these other members';
+
+CREATE FUNCTION @extschema@.raft_check(OUT node text, OUT problem text, OUT object text,
+                                       OUT detail text, OUT remedy text)
+    RETURNS SETOF record
+    LANGUAGE sql SECURITY DEFINER SET search_path = pg_catalog, pg_temp SET jit = off ROWS 10
+    AS $$
+    WITH members AS MATERIALIZED (
+        SELECT c.*, c.node = (SELECT node FROM raft.node) AS is_self,
+               coalesce(c.role = 'leader' AND c.has_quorum, false) AS leads,
+               c.member <> 'witness' AND c.state NOT IN ('unreachable', 'unknown') AS has_facts
+            FROM raft.cluster() c),
+    facts AS MATERIALIZED (
+        SELECT f.*, m.leads, m.node_id FROM members m JOIN (
+            SELECT * FROM raft.ask_facts(ARRAY(SELECT node FROM members
+                                               WHERE has_facts AND NOT is_self))
+            UNION ALL
+            SELECT s.node, o.* FROM members s, raft.own_facts() o WHERE s.has_facts AND s.is_self
+        ) f USING (node)),
+    -- applications are used to what the leader has
+    usual AS (
+        SELECT DISTINCT ON (kind, name) * FROM facts
+            WHERE kind IN ('setting', 'collation', 'tablespace')
+            ORDER BY kind, name, leads DESC, node_id),
+    findings(node, problem, object, detail) AS (
+        SELECT NULL, 'not started', NULL, 'This database is no node of a group.'
+            WHERE NOT EXISTS (SELECT FROM members)
+        UNION ALL
+        SELECT NULL, 'no leader', NULL, 'No member that answers leads a majority.'
+            FROM members HAVING NOT bool_or(leads)
+        UNION ALL
+        SELECT NULL, 'too few voters', NULL, 'No majority remains if the leader fails.'
+            FROM members HAVING count(*) > 0 AND count(*) FILTER (WHERE member <> 'learner') < 3
+        UNION ALL
+        SELECT node, CASE WHEN state IN ('unreachable', 'stuck') THEN state
+                         WHEN state = 'lagging' THEN 'lag' ELSE 'not running' END, NULL,
+               coalesce(reason, format('Its state is "%s".', state))
+            FROM members WHERE state <> 'running'
+        UNION ALL
+        SELECT node, 'cut off', NULL, coalesce(reason, 'It does not hear from the leader.')
+            FROM members
+            WHERE state = 'running' AND NOT has_quorum AND EXISTS (SELECT FROM members WHERE leads)
+        UNION ALL
+        SELECT node, 'lag', NULL, format('It lacks %s entries, and has not applied %s.', flush_lag,
+                                         coalesce(replay_lag, 0))
+            FROM members
+            WHERE state = 'running' AND has_quorum AND greatest(flush_lag_time, replay_lag_time) >
+                greatest(current_setting('raft_pg.max_replay_lag')::interval, '1 s')
+        UNION ALL
+        SELECT node, 'unreachable', NULL, value FROM facts WHERE kind = 'error'
+        UNION ALL
+        SELECT f.node, f.kind, f.name,
+               format('It has "%s", but node "%s" has "%s".', f.value, u.node, u.value)
+            FROM facts f JOIN usual u USING (kind, name) WHERE f.value <> u.value
+        UNION ALL
+        SELECT n.node, u.kind, u.name, format('It lacks this tablespace of node "%s".', u.node)
+            FROM usual u, (SELECT DISTINCT node FROM facts WHERE kind <> 'error') n
+            WHERE u.kind = 'tablespace' AND NOT EXISTS (
+                SELECT FROM facts f WHERE (f.node, f.kind, f.name) = (n.node, u.kind, u.name))
+        UNION ALL
+        SELECT f.node, f.kind, f.name, format(k.detail, f.value) FROM facts f JOIN (VALUES
+                ('changed collation', false, 'Its version has changed from %s.'),
+                ('extension files', false, 'File "%s" is missing.'),
+                ('subscription', false, 'Only this node has it, and it works only on a leader.'),
+                ('replication slot', true, 'This %s slot exists on the leader only.'),
+                ('unlogged rows', true, 'Only the leader has the rows of this table.')
+            ) k(kind, of_leader, detail) USING (kind) WHERE f.leads OR NOT k.of_leader)
+    SELECT f.*, r.remedy FROM findings f JOIN (VALUES
+            (1, 'not started', 'Call raft_start().'),
+            (2, 'no leader', 'Bring back a majority of the voters.'),
+            (3, 'too few voters', 'Add members until three vote; one of them can be a witness.'),
+            (4, 'unreachable', 'Start its server or mend the connection, or replace the node.'),
+            (5, 'not running', 'Remove the cause, then call raft_start() there.'),
+            (6, 'cut off', 'See pg_stat_raft_replication there and on the leader.'),
+            (7, 'stuck', 'Remove the cause, or call raft_repair() there.'),
+            (8, 'lag', 'See apply_blocked_by in pg_stat_raft there, and its disk and network.'),
+            (9, 'extension files', 'Install the package that has the file on that server.'),
+            (10, 'setting', 'Give all servers the same value.'),
+            (11, 'collation', 'Install the same version of the collation library on all servers.'),
+            (12, 'changed collation', 'Rebuild its indexes there, then refresh its version.'),
+            (13, 'tablespace', 'Create the tablespace on that server.'),
+            (14, 'replication slot', 'Drop it, or set up its consumer anew after a failover.'),
+            (15, 'subscription', 'Drop it, or create it on the new leader after a failover.'),
+            (16, 'unlogged rows', 'Use ALTER TABLE ... SET LOGGED if the rows must survive.')
+        ) r(place, problem, remedy) USING (problem) ORDER BY r.place, f.node, f.object
+    $$;
+COMMENT ON FUNCTION @extschema@.raft_check()
+    IS 'what a failover would lose or break now, with a remedy for each finding; on any node';
+
+-- ---------------------------------------------------------------------------
 -- Privileges: PUBLIC may only call what members call; pg_monitor may read status
 -- ---------------------------------------------------------------------------
 
@@ -1323,6 +1837,7 @@ REVOKE ALL ON FUNCTION @extschema@.raft_start(text, json, text, text, text, text
                        @extschema@.raft_set_apply(text, interval),
                        @extschema@.raft_repair(text),
                        @extschema@.raft_verify(interval),
+                       @extschema@.raft_check(),
                        @extschema@.raft_add_table(regclass, interval),
                        @extschema@.raft_remove_table(text, interval),
                        @extschema@.raft_skip(bigint, boolean, interval),
@@ -1346,7 +1861,7 @@ REVOKE ALL ON @extschema@.pg_stat_raft,
 GRANT USAGE ON SCHEMA raft TO PUBLIC;
 GRANT EXECUTE ON PROCEDURE raft.stream TO PUBLIC;
 GRANT EXECUTE ON FUNCTION raft.dismiss(text), raft.has_library(text, boolean) TO PUBLIC;
-GRANT EXECUTE ON FUNCTION raft.report(),
+GRANT EXECUTE ON FUNCTION raft.report(), raft.facts(),
                           raft.offer_snapshot(integer, integer, uuid, text, bigint, integer),
                           raft.snapshot_position(), raft.log_position(uuid), raft.snapshot_roles(),
                           raft.snapshot_contents(boolean), raft.describe_table(regclass),
@@ -1369,6 +1884,7 @@ GRANT EXECUTE ON FUNCTION raft.member_list(), raft.stat(), raft.stat_replication
                           @extschema@.raft_leader(), @extschema@.raft_has_quorum(),
                           @extschema@.raft_live_members()
     TO pg_monitor;
+GRANT EXECUTE ON FUNCTION @extschema@.raft_check() TO pg_monitor;
 GRANT EXECUTE ON FUNCTION @extschema@.raft_verify(interval) TO pg_stat_scan_tables;
 
 SET LOCAL allow_system_table_mods TO DEFAULT;

@@ -1,7 +1,7 @@
 -- raft_verify(): checksums of the replicated tables at one index
 CREATE EXTENSION raft_pg;
 SELECT raft_verify();
-SELECT node FROM raft_start('solo');
+SELECT node FROM raft_start('solo', commands_only => true);
 SELECT * FROM raft_verify();
 
 CREATE TABLE plain (id int, "What" text, gone int);

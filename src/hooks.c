@@ -44,6 +44,7 @@
 #include "replication/writeset/unseen.h"
 #include "server/catalog/guard.h"
 #include "server/catalog/old_rows.h"
+#include "server/catalog/restore.h"
 #include "server/group/shared.h"
 #include "server/group/workers.h"
 #include "server/log/log.h"
@@ -158,6 +159,7 @@ static const RaftUtilityStep utility_steps[] = {
 	raft_linearizable_utility,	/* tells a client's statement by the depth, still 0 here */
 	raft_statement_utility,		/* counts the depth, and sees the errors of all below */
 	raft_passwords_utility,		/* keeps passwords out of the log when one below refuses */
+	raft_restore_utility,		/* skips a statement that those below would refuse */
 	raft_read_only_utility,		/* waits at the write fence before any lock is taken */
 	raft_unseen_utility,		/* accepts what all below write to the catalogs */
 	raft_ddl_lock_utility,		/* waits for snapshots before any table is locked */

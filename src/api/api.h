@@ -14,6 +14,7 @@
 #include "server/net/ask.h"
 #include "session/read_only.h"
 #include "server/catalog/node.h"
+#include "util/storage.h"
 
 /* --- members.c --- */
 
@@ -99,6 +100,22 @@ extern bool raft_call_on_leader(FunctionCallInfo fcinfo, RaftTime deadline, Datu
 
 /* ERROR unless the role of the session may ask for the state of this node, as members do. */
 extern void raft_check_may_ask(void);
+
+/* --- contents.c --- */
+
+#define RAFT_CONTENTS_COLUMNS	9	/* of raft.own_checksums() */
+
+/* --- positions.c --- */
+
+typedef struct RaftPositions RaftPositions;
+
+/* Collects the positions of sequences from this node's log, up to a committed entry. */
+extern RaftPositions *raft_positions_read(RaftGroup *group, RaftIndex index);
+
+/* The last committed position of a sequence; NULL if the log does not tell. */
+extern const FormData_pg_sequence_data *raft_positions_find(const RaftPositions *positions,
+															const char *schema,
+															const char *sequence);
 
 /* --- checksum.c --- */
 

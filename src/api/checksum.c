@@ -127,7 +127,8 @@ raft_checksum(Oid oid)
 	{
 		Relation	partition = table_open(lfirst_oid(cell), NoLock);
 
-		if (partition->rd_rel->relkind == RELKIND_RELATION)
+		if (partition->rd_rel->relkind == RELKIND_RELATION ||
+			partition->rd_rel->relkind == RELKIND_MATVIEW)
 			add_rows(partition, &sum);
 		table_close(partition, NoLock);
 	}

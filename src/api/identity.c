@@ -11,6 +11,7 @@
 #include "access/xlog.h"
 #include "api/api.h"
 #include "miscadmin.h"
+#include "replication/writeset/replicated.h"
 #include "server/catalog/node.h"
 #include "server/catalog/resets.h"
 #include "server/log/log.h"
@@ -57,5 +58,6 @@ raft_sql_reset_identity(PG_FUNCTION_ARGS)
 				 errdetail("Its log may contain transactions that committed after the target."),
 				 errhint("Use raft_recover().")));
 	raft_resets_add(log.incarnation);
+	raft_replicated_begin_all();	/* pg_upgrade leaves out the capture triggers */
 	PG_RETURN_VOID();
 }

@@ -18,6 +18,7 @@
 #include "api/api.h"
 #include "funcapi.h"
 #include "miscadmin.h"
+#include "replication/writeset/replicated.h"
 #include "server/catalog/applied.h"
 #include "server/catalog/configuration.h"
 #include "server/catalog/resets.h"
@@ -298,6 +299,7 @@ raft_sql_recover(PG_FUNCTION_ARGS)
 	raft_group_stop_for_drop(MyDatabaseId);
 	read_position(&self);
 	store_new_group(&self);
+	raft_replicated_begin_all();	/* pg_upgrade leaves out the capture triggers */
 	raft_autostart_set(MyDatabaseId, true);
 	raft_group_start_at_commit();
 	ereport(WARNING,

@@ -1,12 +1,12 @@
 /*-------------------------------------------------------------------------
  *
  * verify.c
- *	  raft_verify(): checks whether the replicated tables are the same on all members.
+ *	  raft_verify(): checks whether what is replicated is the same on all members.
  *
  * Checksums can be compared only if all nodes compute them for the same index.  So sessions on all
  * members wait for one entry, after which each applier pauses until its session has taken an MVCC
- * snapshot (replication/apply/pause.h).  That takes a moment; the tables are read afterwards, while
- * the applier continues.
+ * snapshot (replication/apply/pause.h).  That takes a moment; the database is read afterwards,
+ * while the applier continues (contents.c).
  *
  *	  raft_verify(), on any node					a session on another member
  *		connect ----------------------------------> raft.expect_checksums(): requests the pause
@@ -22,24 +22,18 @@
 #include "postgres.h"
 
 #include "api/api.h"
-#include "catalog/pg_inherits.h"
 #include "executor/spi.h"
 #include "funcapi.h"
 #include "miscadmin.h"
 #include "replication/apply/pause.h"
 #include "server/proposal/propose.h"
 #include "storage/latch.h"
-#include "storage/lmgr.h"
-#include "util/injection_point.h"
 #include "utils/builtins.h"
 #include "utils/guc.h"
-#include "utils/snapmgr.h"
-#include "utils/syscache.h"
 #include "utils/tuplestore.h"
 #include "utils/uuid.h"
 
 RAFT_SQL_FUNCTION(raft_sql_expect_checksums);
-RAFT_SQL_FUNCTION(raft_sql_own_checksums);
 RAFT_SQL_FUNCTION(raft_sql_ask_checksums);
 
 /* --- one node: the session that waits --- */
@@ -68,160 +62,7 @@ raft_sql_expect_checksums(PG_FUNCTION_ARGS)
 	PG_RETURN_VOID();
 }
 
-/* --- one node: checksums --- */
-
-#define TABLES \
-	"SELECT format('%I.%I', t.schema_name, t.table_name), c.oid" \
-	" FROM " RAFT_SCHEMA ".tables t LEFT JOIN pg_class c" \
-	" ON c.oid = to_regclass(format('%I.%I', t.schema_name, t.table_name))" \
-	" WHERE t.table_name <> '' ORDER BY 1"
-
-typedef struct NamedTable
-{
-	char	   *name;
-	Oid			oid;			/* InvalidOid: does not exist here */
-} NamedTable;
-
-/* The tables at one index. */
-typedef struct State
-{
-	RaftIndex	index;
-	uint64		n;
-	NamedTable *tables;
-} State;
-
-/* By the active snapshot, in the memory of SPI. */
-static void
-query(const char *text)
-{
-	if (SPI_execute(text, true, 0) != SPI_OK_SELECT)
-		elog(ERROR, "could not execute \"%s\"", text);
-}
-
-static Datum
-value(uint64 row, int column, bool *isnull)
-{
-	return SPI_getbinval(SPI_tuptable->vals[row], SPI_tuptable->tupdesc, column, isnull);
-}
-
-static void
-read_tables(State *state)
-{
-	PushActiveSnapshot(GetLatestSnapshot());
-	query(TABLES);
-	state->n = SPI_processed;
-	state->tables = palloc0(sizeof(NamedTable) * Max(state->n, 1));
-	for (uint64 i = 0; i < state->n; i++)
-	{
-		NamedTable *table = &state->tables[i];
-		bool		isnull;
-		Datum		oid = value(i, 2, &isnull);
-
-		table->name = SPI_getvalue(SPI_tuptable->vals[i], SPI_tuptable->tupdesc, 1);
-		table->oid = isnull ? InvalidOid : DatumGetObjectId(oid);
-	}
-	PopActiveSnapshot();
-}
-
-/*
- * Locks all tables before the MVCC snapshot is taken: an older snapshot does not see the rows of a
- * table that is truncated later.  The applier waits, so a lock that is not free soon is an error:
- * see the function's lock_timeout.
- */
-static void
-lock_tables(const State *state)
-{
-	for (uint64 i = 0; i < state->n; i++)
-	{
-		if (!OidIsValid(state->tables[i].oid))
-			continue;
-		LockRelationOid(state->tables[i].oid, AccessShareLock);
-		(void) find_all_inheritors(state->tables[i].oid, AccessShareLock, NULL);
-	}
-}
-
-/* The pause may have ended before we had a snapshot. */
-static void
-check_snapshot(RaftIndex index)
-{
-	bool		isnull;
-	RaftIndex	seen;
-
-	query("SELECT applied_index FROM " RAFT_SCHEMA ".applied");
-	seen = (RaftIndex) DatumGetInt64(value(0, 1, &isnull));
-	if (seen != index)
-		ereport(ERROR,
-				(errcode(ERRCODE_T_R_SERIALIZATION_FAILURE),
-				 errmsg("could not see the state of this node at index %llu",
-						(unsigned long long) index),
-				 errdetail("The applier has advanced to index %llu.", (unsigned long long) seen),
-				 errhint("Retry the call.")));
-}
-
-/* Leaves the snapshot active. */
-static void
-take_snapshot(RaftGroup *group, RaftTerm term, RaftTime deadline, State *state)
-{
-	state->index = raft_pause_await(group, term, deadline);
-	raft_injection_point("paused");
-	read_tables(state);
-	lock_tables(state);
-	PushActiveSnapshot(GetLatestSnapshot());
-	check_snapshot(state->index);
-}
-
-static void
-put_checksum(ReturnSetInfo *result, RaftIndex index, const NamedTable *table)
-{
-	Datum		values[4] = {Int64GetDatum((int64) index), CStringGetTextDatum(table->name)};
-	bool		nulls[4] = {false, false, true, true};
-
-	if (SearchSysCacheExists1(RELOID, ObjectIdGetDatum(table->oid)))
-	{
-		RaftChecksum sum = raft_checksum(table->oid);
-
-		values[2] = Int64GetDatum((int64) sum.rows);
-		values[3] = Int64GetDatum((int64) (sum.value & PG_INT64_MAX));
-		nulls[2] = nulls[3] = false;
-	}
-	tuplestore_putvalues(result->setResult, result->setDesc, values, nulls);
-}
-
-/* Arguments: term of the entry, 0 if it is not known; milliseconds. */
-Datum
-raft_sql_own_checksums(PG_FUNCTION_ARGS)
-{
-	ReturnSetInfo *result = (ReturnSetInfo *) fcinfo->resultinfo;
-	RaftGroup  *group = raft_group_require();
-	State		state;
-
-	InitMaterializedSRF(fcinfo, 0);
-	SPI_connect();
-	PG_TRY();
-	{
-		take_snapshot(group, (RaftTerm) PG_GETARG_INT64(0), raft_deadline_in(PG_GETARG_INT32(1)),
-					  &state);
-	}
-	PG_FINALLY();
-	{
-		raft_pause_end();
-	}
-	PG_END_TRY();
-	for (uint64 i = 0; i < state.n; i++)
-		put_checksum(result, state.index, &state.tables[i]);
-	PopActiveSnapshot();
-	SPI_finish();
-	return (Datum) 0;
-}
-
 /* --- all nodes --- */
-
-/* Columns of a node's answer. */
-enum
-{
-	SUM_INDEX, SUM_TABLE, SUM_ROWS, SUM_CHECKSUM, SUM_COLUMNS
-};
-#define CHECKSUMS	"SELECT index, table_name, row_count, checksum FROM " RAFT_SCHEMA
 
 typedef struct Others
 {
@@ -280,13 +121,14 @@ static void
 put_answer(ReturnSetInfo *result, int rank, const RaftAnswer *answer)
 {
 	AttInMetadata *in = TupleDescGetAttInMetadata(result->setDesc);
-	char	   *row[SUM_COLUMNS + 3] = {psprintf("%d", rank), (char *) answer->name, answer->error};
+	char	   *row[3 + RAFT_CONTENTS_COLUMNS] = {
+	psprintf("%d", rank), (char *) answer->name, answer->error};
 
 	if (answer->error != NULL)
 		tuplestore_puttuple(result->setResult, BuildTupleFromCStrings(in, row));
 	for (int i = 0; answer->error == NULL && i < answer->n_rows; i++)
 	{
-		for (int column = 0; column < SUM_COLUMNS; column++)
+		for (int column = 0; column < RAFT_CONTENTS_COLUMNS; column++)
 			row[column + 3] = (char *) raft_answer_value(answer, i, column);
 		tuplestore_puttuple(result->setResult, BuildTupleFromCStrings(in, row));
 	}
@@ -296,11 +138,14 @@ put_answer(ReturnSetInfo *result, int rank, const RaftAnswer *answer)
 static void
 put_own(ReturnSetInfo *result, RaftGroup *group, int rank, RaftTerm term, long timeout_ms)
 {
+	char	   *query = psprintf("SELECT %d, %s, NULL::text, *"
+								 " FROM " RAFT_SCHEMA ".own_checksums(%llu, %ld)",
+								 rank, quote_literal_cstr(group->node_name),
+								 (unsigned long long) term, timeout_ms);
+
 	SPI_connect();
-	query(psprintf("SELECT %d, %s, NULL::text, index, table_name, row_count, checksum"
-				   " FROM " RAFT_SCHEMA ".own_checksums(%llu, %ld)",
-				   rank, quote_literal_cstr(group->node_name), (unsigned long long) term,
-				   timeout_ms));
+	if (SPI_execute(query, true, 0) != SPI_OK_SELECT)
+		elog(ERROR, "could not execute \"%s\"", query);
 	for (uint64 i = 0; i < SPI_processed; i++)
 		tuplestore_puttuple(result->setResult, SPI_tuptable->vals[i]);
 	SPI_finish();
@@ -318,7 +163,7 @@ collect(ReturnSetInfo *result, RaftGroup *group, RaftNodeId leader, uint64 numbe
 		RaftAnswer *answer = &others->answers[i];
 
 		answer->keep = false;
-		answer->query = psprintf(CHECKSUMS ".checksums(%ld)", timeout_ms);
+		answer->query = psprintf("SELECT * FROM " RAFT_SCHEMA ".checksums(%ld)", timeout_ms);
 		if (answer->error == NULL)
 			raft_ask_ahead(answer);
 	}

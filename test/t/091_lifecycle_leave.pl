@@ -1,5 +1,5 @@
 # No drop takes a node out of a group of several; raft_leave() does, and leaves a plain database.
-# Dumps of a replicated schema can be restored.
+# A dump can become a plain database, or a new group.
 
 use strict;
 use warnings;
@@ -14,6 +14,7 @@ use Test::More;
 my $cluster = RaftCluster->new(
 	nodes    => [qw(a b c d e)],
 	proxy    => 1,
+	database => 1,
 	settings => { 'raft_pg.log_size' => '4MB' });
 my $leader;
 {
@@ -66,7 +67,7 @@ foreach my $options ([ 'postgres', '--clean' ], [ 'template1', '--clean', '--cre
 	like(
 		(   run_command(
 				[ 'pg_restore', @options, '-d', $cluster->node($leader)->connstr($db), $dump ]))[1],
-		qr/cannot drop .* node of a Raft group/,
+		$db eq 'postgres' ? qr/^$/ : qr/cannot drop .* node of a Raft group/,
 		"pg_restore @options cannot take the leader out of its group");
 	$cluster->catch_up;
 	is(RaftManual::words($cluster, $stopped), 'x y z', 'so what it restores is replicated');
@@ -83,17 +84,21 @@ foreach my $name ($leader, $cut, $stopped)
 {
 	like(error($name, $_), $refused, "$name: $_")
 	  foreach 'DROP EXTENSION raft_pg CASCADE', q{DO 'BEGIN DROP EXTENSION IF EXISTS raft_pg; END'},
-	  'SET raft_pg.replicate_ddl = off; DROP SCHEMA public CASCADE';
+	  'SET raft_pg.local_writes = on; DROP EXTENSION raft_pg';
 	like(error($name, 'DROP DATABASE postgres (FORCE)', dbname => 'template1'),
 		$refused, "$name: DROP DATABASE");
 }
-like(error($cluster->wait_leader($cluster->others($stopped)), 'DROP SCHEMA public CASCADE'),
-	$refused, 'nor as replicated DDL');
+like(
+	error(
+		$cluster->wait_leader($cluster->others($stopped)),
+		'DROP EXTENSION plpgsql, raft_pg CASCADE'),
+	$refused,
+	'nor as replicated DDL');
 like(error($stopped, q{SECURITY LABEL FOR raft_pg ON DATABASE postgres IS 'stopped alone'}),
 	qr/^0A000/, 'the label cannot be forged');
-run($stopped, 'CREATE DATABASE owned; CREATE ROLE boss SUPERUSER');
+run($stopped, 'CREATE DATABASE owned; SET raft_pg.local_writes = on; CREATE ROLE boss SUPERUSER');
 run($stopped,
-	q{SET ROLE boss; CREATE EXTENSION raft_pg; SELECT raft_start('a', '{"a": "port=1", "b": "port=2"}'), raft_stop()},
+	q{SET ROLE boss; CREATE EXTENSION raft_pg; SELECT raft_start('a', '{"a": "port=1", "b": "port=2"}', commands_only => true), raft_stop()},
 	'owned');
 like(error($stopped, 'DROP OWNED BY boss CASCADE', dbname => 'owned'),
 	$refused, 'DROP OWNED is refused, too');
@@ -108,9 +113,9 @@ $cluster->on_leader("SELECT raft_remove_node('$stopped')");
 $cluster->wait_until('the removal', sub { $cluster->state($stopped)->{state} eq 'removed' });
 like(error($stopped, 'DROP EXTENSION raft_pg CASCADE'),
 	$refused, 'a removed node cannot drop the extension');
-run($stopped, 'SET raft_pg.replicate_ddl = off; CREATE VIEW mine AS SELECT raft_leader()');
+run($stopped, 'SET raft_pg.local_writes = on; CREATE VIEW mine AS SELECT raft_leader()');
 like(error($stopped, 'SELECT raft_leave()'), qr/^2BP01/, 'leaving drops no object of the user');
-run($stopped, 'SET raft_pg.replicate_ddl = off; DROP VIEW mine');
+run($stopped, 'SET raft_pg.local_writes = on; DROP VIEW mine');
 RaftManual::follow($cluster, $stopped, 'Leave the group');
 is_plain($stopped, 'a removed node');
 
@@ -128,11 +133,13 @@ foreach my $role (qw(leader follower))
 	$leader = $cluster->wait_leader;
 	my ($name) = $role eq 'leader' ? $leader : $cluster->others($leader);
 
-	run($name, 'CREATE SCHEMA own; CREATE TABLE own.history (state pg_stat_raft[])');
+	run($name,
+		'SET raft_pg.local_writes = on; CREATE SCHEMA own; CREATE TABLE own.history (state pg_stat_raft[])'
+	);
 	like(error($name, 'SELECT raft_leave()'), qr/^2BP01/, "a column keeps a $role from leaving");
 	is(run($leader, "SELECT role FROM raft.members WHERE node = '$name'"),
 		'voter', 'and it remains a member');
-	run($name, 'DROP SCHEMA own CASCADE');
+	run($name, 'SET raft_pg.local_writes = on; DROP SCHEMA own CASCADE');
 	is(($cluster->node($name)->psql('postgres', 'SELECT raft_leave()'))[2], '', "a $role leaves");
 	is_plain($name, 'it');
 	ok(RaftManual::wait_voters($cluster, $cluster->others($name)), 'the group has removed it');
@@ -150,9 +157,7 @@ system_or_bail('pg_restore', '--create', '-d', $cluster->node($_)->connstr('temp
   foreach $leader, $cut;
 run($cut, 'SELECT raft_leave()');
 is_plain($cut, 'a restored dump that leaves');
-run($leader,
-	"SELECT raft_start('$leader'); SELECT raft_replicate_schema('public'); INSERT INTO item (word) VALUES ('new')"
-);
+run($leader, "SELECT raft_start('$leader'); INSERT INTO item (word) VALUES ('new')");
 run($cut,
 		"CREATE EXTENSION raft_pg; SELECT raft_start('$cut', join_to => '"
 	  . $cluster->conninfo($leader)

@@ -16,7 +16,7 @@ use RaftCluster;
 use Test::More;
 
 my $old_bin = $ENV{OLD_BIN} || undef;
-my $cluster = RaftCluster->new($old_bin ? (install_path => dirname($old_bin)) : ());
+my $cluster = RaftCluster->new(database => 1, $old_bin ? (install_path => dirname($old_bin)) : ());
 my $leader  = $cluster->start;
 my @members = ($cluster->others($leader), $leader);
 my $newer   = PostgreSQL::Test::Cluster->new('newer');
@@ -26,9 +26,9 @@ note 'from ' . $cluster->node($leader)->pg_version . " to $version";
 
 $cluster->propose($leader, "before $_") foreach 1 .. 3;
 ok( $cluster->on_leader(
-		q{CREATE SCHEMA app; SELECT raft_replicate_schema('app'); CREATE TABLE app.item (id serial PRIMARY KEY, word text); INSERT INTO app.item (word) VALUES ('before')}
+		q{CREATE SCHEMA app; CREATE TABLE app.item (id serial PRIMARY KEY, word text); INSERT INTO app.item (word) VALUES ('before')}
 	),
-	'with a replicated schema');
+	'with a replicated table');
 ok($cluster->wait_same_state, 'all three hold the same');
 
 my $has_checksums = $cluster->value($leader, 'SHOW data_checksums') eq 'on';
@@ -79,6 +79,7 @@ foreach my $case (
 	my @rest = $cluster->others($name);
 
 	my $before = $cluster->digest($name);
+	$node->safe_psql('postgres', 'SELECT raft_stop()') if $name eq $members[1];
 	$node->stop;
 	upgrade($name, @options);
 	ok($cluster->on_leader("SELECT raft_propose('while $name is away'::text)", @rest),
@@ -88,6 +89,10 @@ foreach my $case (
 			@rest),
 		'also with transactions and DDL');
 	$node->start;
+	like(
+		$cluster->client($name)->query(q{INSERT INTO app.item VALUES (0, 'too early')})->{error}{C},
+		qr/^(25006|55000)$/, 'the new server takes no write that it could not replicate');
+	$node->safe_psql('postgres', 'SELECT raft_start()') if $name eq $members[1];
 	ok( $cluster->wait_until(
 			"the refusal of $name",
 			sub { ($cluster->state($name)->{state} // '') eq 'failed' }),
@@ -112,6 +117,9 @@ ok($cluster->on_leader(q{SELECT raft_propose('after the upgrade'::text)}), 'and 
 ok($cluster->on_leader(q{UPDATE app.item SET word = 'after'; INSERT INTO app.item DEFAULT VALUES}),
 	'and transactions');
 ok($cluster->wait_same_state, 'on all three');
+is($cluster->value($_, q{SELECT count(*) FROM app.item WHERE word = 'after'}),
+	4, "whose rows reach $_")
+  foreach $cluster->names;
 is($cluster->differences($members[0]), '', 'with the same result');
 is($cluster->value($_, 'SHOW server_version_num') =~ s/....$//r,
 	int("$version"), "$_ has the version that it was upgraded to")

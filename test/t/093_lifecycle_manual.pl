@@ -58,12 +58,13 @@ perform('Prefer a server as leader', 'that node' => 'b');
 # --- monitoring.md and troubleshooting.md ---
 
 like((perform('Watch a group'))[1], qr/^b\|leader\|running/m, 'the monitor sees the leader');
-is((perform('Compare the nodes'))[0], '', 'and no difference');
+is((perform('Check that a failover is safe'))[0], '', 'nothing that a failover would lose');
+is((perform('Compare the nodes'))[0],             '', 'and no difference');
 
 perform('Set an apply function');
 $cluster->catch_up;
 like(run('c', 'DELETE FROM shop.orders RETURNING what'), qr/apples/, 'a command is applied');
-like((perform('Repair a node', 'that node' => 'c'))[0],  qr/^shop.orders\|c\|/, 'c differs');
+like((perform('Repair a node', 'that node' => 'c'))[0], qr/^rows of shop.orders\|c\|/, 'c differs');
 is(run('c', 'SELECT count(*) FROM shop.orders'), 1, 'until it is repaired');
 
 run('b', q{SELECT raft_propose_async(repeat('[', 100000))});

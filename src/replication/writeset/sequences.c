@@ -258,12 +258,23 @@ set_position(Oid sequence, int64 last_value, bool is_called)
 							   BoolGetDatum(is_called));
 }
 
+RangeVar *
+raft_sequence_decode(const char *data, Size size, FormData_pg_sequence_data *value)
+{
+	StringInfoData in = {.data = unconstify(char *, data),.len = (int) size,.maxlen = (int) size};
+
+	(void) pq_getmsgbyte(&in);	/* the kind */
+	value->is_called = pq_getmsgbyte(&in) != 0;
+	value->last_value = pq_getmsgint64(&in);
+	return raft_segment_get_relation(&in);
+}
+
 void
 raft_sequence_apply(const char *data, Size size, bool is_own)
 {
-	StringInfoData in = {.data = unconstify(char *, data),.len = (int) size,.maxlen = (int) size};
-	PositionKind kind = pq_getmsgbyte(&in);
 	FormData_pg_sequence_data there;
+	RangeVar   *name = raft_sequence_decode(data, size, &there);
+	PositionKind kind = data[0];
 	FormData_pg_sequence_data here;
 	FormData_pg_sequence definition;
 	Relation	sequence;
@@ -271,9 +282,7 @@ raft_sequence_apply(const char *data, Size size, bool is_own)
 	/* the abort of an orphan has not undone its moves, and sessions may have continued since */
 	if (is_own && kind != POSITION_NEW)
 		return;
-	there.is_called = pq_getmsgbyte(&in) != 0;
-	there.last_value = pq_getmsgint64(&in);
-	sequence = open_sequence(raft_segment_get_relation(&in));
+	sequence = open_sequence(name);
 	get_definition(RelationGetRelid(sequence), &definition);
 	check_bounds(sequence, &definition, there.last_value);
 	raft_sequence_read(sequence, &here);

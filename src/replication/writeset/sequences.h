@@ -12,6 +12,7 @@
 
 #include "raft_pg.h"
 
+#include "commands/sequence.h"
 #include "lib/stringinfo.h"
 #include "util/utility.h"
 
@@ -31,6 +32,10 @@ extern bool raft_sequences_any_cached(void);
 extern void raft_sequences_encode(StringInfo out, const List *sequences, bool were_set);
 
 /* --- the applier --- */
+
+/* Reads such a segment: returns the name of the sequence, and stores its position. */
+extern RangeVar *raft_sequence_decode(const char *data, Size size,
+									  FormData_pg_sequence_data *value);
 
 /*
  * Moves a sequence to where the leader's transaction left it.  is_own: this node is still that

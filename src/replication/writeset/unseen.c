@@ -280,7 +280,7 @@ refuse_table(Oid table)
 			(errcode(ERRCODE_OBJECT_NOT_IN_PREREQUISITE_STATE),
 			 errmsg("cannot replicate writes to table \"%s\"", get_rel_name(table)),
 			 errdetail("On this node, the table has lost its capture triggers."),
-			 errhint("Use another node as the leader, and repair this one with raft_repair().")));
+			 errhint("After pg_upgrade, call raft_reset_identity().  Otherwise use another node as the leader, and repair this one with raft_repair().")));
 }
 
 /*

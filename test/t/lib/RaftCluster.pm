@@ -423,7 +423,7 @@ sub differences
 		my $client = $self->client($name, timeout => $patience + 30)
 		  or return "$name: $RaftClient::error";
 		$result = $client->query(
-			"SELECT concat_ws(' ', table_name, node, error), equal FROM raft_verify('$patience s')"
+			"SELECT concat_ws(' ', coalesce(table_name, object), node, error), equal FROM raft_verify('$patience s')"
 		);
 		$client->close;
 	} while ($result->{error} && $result->{error}{C} eq '40001' && time < $deadline);

@@ -1,0 +1,374 @@
+/*-------------------------------------------------------------------------
+ *
+ * contents.c
+ *	  One node's part in raft_verify(): checksums of what it contains at one index.
+ *
+ * Rows, roles and large objects are read by an MVCC snapshot of that index.  PostgreSQL prints
+ * definitions from the current catalog instead.  Clients must not wait that long, so we tell
+ * whether DDL has committed meanwhile: a difference then proves nothing.
+ *
+ *-------------------------------------------------------------------------
+ */
+#include "postgres.h"
+
+#include "access/htup_details.h"
+#include "access/relation.h"
+#include "api/api.h"
+#include "catalog/pg_inherits.h"
+#include "catalog/pg_sequence.h"
+#include "common/hashfn.h"
+#include "executor/spi.h"
+#include "funcapi.h"
+#include "replication/apply/pause.h"
+#include "storage/lmgr.h"
+#include "util/injection_point.h"
+#include "utils/builtins.h"
+#include "utils/lsyscache.h"
+#include "utils/rel.h"
+#include "utils/snapmgr.h"
+#include "utils/syscache.h"
+#include "utils/tuplestore.h"
+
+RAFT_SQL_FUNCTION(raft_sql_own_checksums);
+
+#define TABLES_OF_COMMANDS \
+	"SELECT format('%I.%I', schema_name, table_name)," \
+	" to_regclass(format('%I.%I', schema_name, table_name))::oid FROM " RAFT_SCHEMA ".tables"
+#define RELATIONS \
+	"SELECT format('%s.%I', relnamespace::regnamespace, relname), oid FROM pg_class" \
+	" WHERE relpersistence = 'p' AND " RAFT_SCHEMA ".is_shared(oid, relnamespace)"
+#define TABLES		RELATIONS " AND relkind IN ('r', 'm')"
+
+/* In a cycle no position is behind another. */
+#define SEQUENCES	RELATIONS " AND oid IN (SELECT seqrelid FROM pg_sequence WHERE NOT seqcycle)"
+
+#define ROLES \
+	"SELECT concat_ws(' ', kind, quote_ident(nullif(name, ''))), digest" \
+	" FROM " RAFT_SCHEMA ".role_digests()"
+#define LARGE_OBJECTS	"SELECT object, definition FROM " RAFT_SCHEMA ".large_object_checksums()"
+
+/* The columns of raft.own_checksums(). */
+enum
+{
+	SUM_INDEX, SUM_OBJECT, SUM_TABLE, SUM_ROWS, SUM_CHECKSUM, SUM_VERSION, SUM_IS_STEADY,
+	SUM_REACHED, SUM_COMMITTED, SUM_COLUMNS
+};
+
+StaticAssertDecl(SUM_COLUMNS == RAFT_CONTENTS_COLUMNS, "columns of raft.own_checksums()");
+
+typedef struct Row
+{
+	Datum		values[SUM_COLUMNS];
+	bool		nulls[SUM_COLUMNS];
+} Row;
+
+typedef struct Named
+{
+	char	   *name;
+	Oid			oid;			/* InvalidOid: does not exist here */
+} Named;
+
+typedef struct Sequence
+{
+	char	   *name;			/* qualified and quoted */
+	char	   *schema;
+	char	   *relation;
+	bool		ascends;
+	FormData_pg_sequence_data value;
+} Sequence;
+
+/* The node at one index. */
+typedef struct State
+{
+	RaftIndex	index;
+	bool		is_whole;		/* the group replicates the database */
+	List	   *tables;			/* Named */
+	List	   *sequences;		/* Sequence */
+} State;
+
+/* By the active snapshot, in the memory of SPI. */
+static void
+query(const char *text)
+{
+	if (SPI_execute(text, true, 0) != SPI_OK_SELECT)
+		elog(ERROR, "could not execute \"%s\"", text);
+}
+
+static Datum
+value(uint64 row, int column, bool *isnull)
+{
+	return SPI_getbinval(SPI_tuptable->vals[row], SPI_tuptable->tupdesc, column, isnull);
+}
+
+static char *
+text_value(uint64 row, int column)
+{
+	return SPI_getvalue(SPI_tuptable->vals[row], SPI_tuptable->tupdesc, column);
+}
+
+/* --- while the applier pauses --- */
+
+/* Returns a list of Named, by the latest snapshot. */
+static List *
+find_relations(const char *text)
+{
+	List	   *relations = NIL;
+
+	PushActiveSnapshot(GetLatestSnapshot());
+	query(text);
+	for (uint64 i = 0; i < SPI_processed; i++)
+	{
+		Named	   *relation = palloc(sizeof(Named));
+		bool		isnull;
+		Datum		oid = value(i, 2, &isnull);
+
+		relation->name = text_value(i, 1);
+		relation->oid = isnull ? InvalidOid : DatumGetObjectId(oid);
+		relations = lappend(relations, relation);
+	}
+	PopActiveSnapshot();
+	return relations;
+}
+
+/*
+ * Locks all tables before the MVCC snapshot is taken: an older snapshot does not see the rows of a
+ * table that is truncated later.  The applier waits, so a lock that is not free soon is an error:
+ * see the function's lock_timeout.
+ */
+static void
+lock_tables(const State *state)
+{
+	ListCell   *cell;
+
+	foreach(cell, state->tables)
+	{
+		Oid			table = ((Named *) lfirst(cell))->oid;
+
+		if (!OidIsValid(table))
+			continue;
+		LockRelationOid(table, AccessShareLock);
+		(void) find_all_inheritors(table, AccessShareLock, NULL);
+	}
+}
+
+/* No MVCC snapshot preserves the position of a sequence. */
+static void
+read_sequences(State *state)
+{
+	ListCell   *cell;
+
+	foreach(cell, find_relations(SEQUENCES))
+	{
+		const Named *named = lfirst(cell);
+		Relation	relation = relation_open(named->oid, AccessShareLock);
+		HeapTuple	definition = SearchSysCacheCopy1(SEQRELID, ObjectIdGetDatum(named->oid));
+		Sequence   *sequence = palloc(sizeof(Sequence));
+
+		if (!HeapTupleIsValid(definition))
+			elog(ERROR, "cache lookup failed for sequence %u", named->oid);
+		sequence->name = named->name;
+		sequence->schema = get_namespace_name(RelationGetNamespace(relation));
+		sequence->relation = pstrdup(RelationGetRelationName(relation));
+		sequence->ascends = ((Form_pg_sequence) GETSTRUCT(definition))->seqincrement > 0;
+		raft_sequence_read(relation, &sequence->value);
+		relation_close(relation, AccessShareLock);
+		state->sequences = lappend(state->sequences, sequence);
+	}
+}
+
+/* The pause may have ended before we had a snapshot. */
+static void
+check_snapshot(RaftIndex index)
+{
+	bool		isnull;
+	RaftIndex	seen;
+
+	query("SELECT applied_index FROM " RAFT_SCHEMA ".applied");
+	seen = (RaftIndex) DatumGetInt64(value(0, 1, &isnull));
+	if (seen != index)
+		ereport(ERROR,
+				(errcode(ERRCODE_T_R_SERIALIZATION_FAILURE),
+				 errmsg("could not see the state of this node at index %llu",
+						(unsigned long long) index),
+				 errdetail("The applier has advanced to index %llu.", (unsigned long long) seen),
+				 errhint("Retry the call.")));
+}
+
+/* Leaves the snapshot active. */
+static void
+take_snapshot(RaftGroup *group, RaftTerm term, RaftTime deadline, State *state)
+{
+	state->index = raft_pause_await(group, term, deadline);
+	raft_injection_point("paused");
+	state->tables = find_relations(state->is_whole ? TABLES : TABLES_OF_COMMANDS);
+	lock_tables(state);
+	if (state->is_whole)
+		read_sequences(state);
+	PushActiveSnapshot(GetLatestSnapshot());
+	check_snapshot(state->index);
+}
+
+/* --- afterwards --- */
+
+static void
+set(Row *row, int column, Datum datum)
+{
+	row->values[column] = datum;
+	row->nulls[column] = false;
+}
+
+static Row
+begin_row(const State *state, const char *object)
+{
+	Row			row = {0};
+
+	memset(row.nulls, true, sizeof(row.nulls));
+	set(&row, SUM_INDEX, Int64GetDatum((int64) state->index));
+	set(&row, SUM_OBJECT, CStringGetTextDatum(object));
+	return row;
+}
+
+static void
+set_checksum(Row *row, uint64 checksum)
+{
+	set(row, SUM_CHECKSUM, Int64GetDatum((int64) (checksum & PG_INT64_MAX)));
+}
+
+static void
+put_rows(ReturnSetInfo *result, const State *state, const Named *table)
+{
+	Row			row = begin_row(state, psprintf("rows of %s", table->name));
+
+	set(&row, SUM_TABLE, CStringGetTextDatum(table->name));
+	if (get_rel_relkind(table->oid) != '\0')
+	{
+		RaftChecksum sum = raft_checksum(table->oid);
+
+		set(&row, SUM_ROWS, Int64GetDatum((int64) sum.rows));
+		set_checksum(&row, sum.value);
+	}
+	tuplestore_putvalues(result->setResult, result->setDesc, row.values, row.nulls);
+}
+
+/* A number that grows as the sequence hands out values. */
+static Datum
+progress(const Sequence *sequence, const FormData_pg_sequence_data *value)
+{
+	int64		last = sequence->ascends ? value->last_value : ~value->last_value;
+
+	return Int64GetDatum(value->is_called || last == PG_INT64_MIN ? last : last - 1);
+}
+
+static void
+put_sequences(ReturnSetInfo *result, RaftGroup *group, const State *state)
+{
+	RaftPositions *positions = raft_positions_read(group, state->index);
+	ListCell   *cell;
+
+	foreach(cell, state->sequences)
+	{
+		const Sequence *sequence = lfirst(cell);
+		const FormData_pg_sequence_data *committed =
+			raft_positions_find(positions, sequence->schema, sequence->relation);
+		Row			row = begin_row(state, psprintf("position of %s", sequence->name));
+
+		set_checksum(&row, 0);
+		set(&row, SUM_REACHED, progress(sequence, &sequence->value));
+		if (committed != NULL)
+			set(&row, SUM_COMMITTED, progress(sequence, committed));
+		tuplestore_putvalues(result->setResult, result->setDesc, row.values, row.nulls);
+	}
+}
+
+/* From a row of an object and its definition. */
+static Row
+described(const State *state, const SPITupleTable *table, uint64 i)
+{
+	Row			row = begin_row(state, SPI_getvalue(table->vals[i], table->tupdesc, 1));
+	char	   *text = SPI_getvalue(table->vals[i], table->tupdesc, 2);
+
+	set_checksum(&row, hash_bytes_extended((unsigned char *) text, (int) strlen(text), 0));
+	pfree(text);
+	return row;
+}
+
+/* The last entry with DDL, by the active snapshot. */
+static int64
+last_ddl(void)
+{
+	bool		isnull;
+
+	query("SELECT coalesce(max(index), 0) FROM " RAFT_SCHEMA ".defined");
+	return DatumGetInt64(value(0, 1, &isnull));
+}
+
+static void
+put_definitions(ReturnSetInfo *result, const State *state)
+{
+	int64		before = last_ddl();
+	SPITupleTable *definitions;
+	bool		is_steady;
+
+	raft_injection_point("definitions");
+	query("SELECT object, definition FROM " RAFT_SCHEMA ".definitions()");
+	definitions = SPI_tuptable;
+	PushActiveSnapshot(GetLatestSnapshot());
+	is_steady = last_ddl() == before;
+	PopActiveSnapshot();
+	for (uint64 i = 0; i < definitions->numvals; i++)
+	{
+		Row			row = described(state, definitions, i);
+
+		set(&row, SUM_VERSION, Int32GetDatum(PG_VERSION_NUM / 10000));
+		set(&row, SUM_IS_STEADY, BoolGetDatum(is_steady));
+		tuplestore_putvalues(result->setResult, result->setDesc, row.values, row.nulls);
+	}
+}
+
+/* For what every version describes in the same way, by the active snapshot. */
+static void
+put_described(ReturnSetInfo *result, const State *state, const char *text)
+{
+	query(text);
+	for (uint64 i = 0; i < SPI_processed; i++)
+	{
+		Row			row = described(state, SPI_tuptable, i);
+
+		tuplestore_putvalues(result->setResult, result->setDesc, row.values, row.nulls);
+	}
+}
+
+/* Arguments: term of the entry, 0 if it is not known; milliseconds. */
+Datum
+raft_sql_own_checksums(PG_FUNCTION_ARGS)
+{
+	ReturnSetInfo *result = (ReturnSetInfo *) fcinfo->resultinfo;
+	RaftGroup  *group = raft_group_require();
+	State		state = {.is_whole = raft_replicates_database()};
+	ListCell   *cell;
+
+	InitMaterializedSRF(fcinfo, 0);
+	SPI_connect();
+	PG_TRY();
+	{
+		take_snapshot(group, (RaftTerm) PG_GETARG_INT64(0), raft_deadline_in(PG_GETARG_INT32(1)),
+					  &state);
+	}
+	PG_FINALLY();
+	{
+		raft_pause_end();
+	}
+	PG_END_TRY();
+	if (state.is_whole)
+	{
+		put_definitions(result, &state);
+		put_sequences(result, group, &state);
+		put_described(result, &state, ROLES);
+		put_described(result, &state, LARGE_OBJECTS);
+	}
+	foreach(cell, state.tables)
+		put_rows(result, &state, lfirst(cell));
+	PopActiveSnapshot();
+	SPI_finish();
+	return (Datum) 0;
+}

@@ -1,0 +1,137 @@
+/*-------------------------------------------------------------------------
+ *
+ * positions.c
+ *	  The committed positions of sequences, as far as the log tells, for raft_verify().
+ *
+ * No table stores them, which would cost every commit a write.  But entries are dropped lazily, so
+ * the log has the last position of each sequence that is in use.  In doubt we forget a position:
+ * that sequence is then not checked.
+ *
+ *-------------------------------------------------------------------------
+ */
+#include "postgres.h"
+
+#include "api/api.h"
+#include "miscadmin.h"
+#include "replication/writeset/segments.h"
+#include "replication/writeset/sequences.h"
+#include "server/log/reader.h"
+#include "utils/builtins.h"
+#include "utils/hsearch.h"
+#include "utils/memutils.h"
+
+#define MAX_ENTRIES		1000000
+
+typedef struct Key
+{
+	NameData	schema;
+	NameData	sequence;
+} Key;
+
+typedef struct Position
+{
+	Key			name;
+	RaftIndex	index;			/* of its entry */
+	FormData_pg_sequence_data value;
+} Position;
+
+struct RaftPositions
+{
+	HTAB	   *table;			/* Position */
+	RaftIndex	doubtful;		/* the last entry after which a name may mean another sequence */
+};
+
+static Key
+name_of(const char *schema, const char *sequence)
+{
+	Key			name;
+
+	namestrcpy(&name.schema, schema);
+	namestrcpy(&name.sequence, sequence);
+	return name;
+}
+
+static bool
+mentions(const RaftSegment *segment, const char *word)
+{
+	for (Size i = 0; i + strlen(word) <= segment->size; i++)
+	{
+		if (pg_strncasecmp(segment->data + i, word, strlen(word)) == 0)
+			return true;
+	}
+	return false;
+}
+
+/* A new sequence comes with a position; one that is renamed or gets another schema does not. */
+static bool
+raises_doubt(const RaftSegment *segment)
+{
+	return segment->type == RAFT_SEGMENT_CHUNKS ||
+		(segment->type == RAFT_SEGMENT_STATEMENT &&
+		 (mentions(segment, "rename") || mentions(segment, "schema")));
+}
+
+static void
+visit(void *arg, RaftIndex index, const RaftEntry *entry)
+{
+	RaftPositions *positions = arg;
+	RaftSegment segment;
+	Size		offset = 0;
+
+	while (raft_segment_next((const char *) entry->data, entry->size, &offset, &segment))
+	{
+		if (raises_doubt(&segment))
+			positions->doubtful = index;
+		else if (segment.type == RAFT_SEGMENT_SEQUENCE)
+		{
+			FormData_pg_sequence_data value;
+			RangeVar   *sequence = raft_sequence_decode(segment.data, segment.size, &value);
+			Key			name = name_of(sequence->schemaname, sequence->relname);
+			Position   *position = hash_search(positions->table, &name, HASH_ENTER, NULL);
+
+			position->index = index;
+			position->value = value;
+		}
+	}
+}
+
+RaftPositions *
+raft_positions_read(RaftGroup *group, RaftIndex index)
+{
+	RaftPositions *positions = palloc0(sizeof(RaftPositions));
+	RaftLogReader *reader = raft_log_reader_create(group->log, group->log_file);
+	HASHCTL		control = {.keysize = sizeof(Key),.entrysize = sizeof(Position),
+	.hcxt = CurrentMemoryContext};
+	MemoryContext scratch =
+		AllocSetContextCreate(CurrentMemoryContext, "raft_pg positions", ALLOCSET_DEFAULT_SIZES);
+	RaftIndex	next;
+	RaftIndex	last;
+
+	positions->table =
+		hash_create("raft_pg positions", 64, &control, HASH_ELEM | HASH_BLOBS | HASH_CONTEXT);
+	raft_log_reader_range(reader, &next, &last, NULL);
+	next = Max(next, index - Min(index, MAX_ENTRIES));
+	while (next <= index)
+	{
+		MemoryContext context = MemoryContextSwitchTo(scratch);
+
+		last = raft_log_visit(reader, next, index, RAFT_ENTRY_TRANSACTION, visit, positions);
+		MemoryContextSwitchTo(context);
+		MemoryContextReset(scratch);
+		if (last == 0)			/* dropped meanwhile */
+			last = positions->doubtful = index;
+		next = last + 1;
+		CHECK_FOR_INTERRUPTS();
+	}
+	MemoryContextDelete(scratch);
+	return positions;
+}
+
+const FormData_pg_sequence_data *
+raft_positions_find(const RaftPositions *positions, const char *schema, const char *sequence)
+{
+	Key			name = name_of(schema, sequence);
+	const Position *position = hash_search(positions->table, &name, HASH_FIND, NULL);
+
+	return position != NULL && position->index > positions->doubtful ? &position->value : NULL;
+}

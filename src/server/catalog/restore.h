@@ -1,0 +1,18 @@
+/*-------------------------------------------------------------------------
+ *
+ * restore.h
+ *	  Lets a dump be restored into a database that has the extension.
+ *
+ *-------------------------------------------------------------------------
+ */
+#ifndef RAFT_RESTORE_H
+#define RAFT_RESTORE_H
+
+#include "raft_pg.h"
+
+#include "util/utility.h"
+
+/* Skips the statements by which a dump would replace the extension. */
+extern void raft_restore_utility(const RaftUtility *call);
+
+#endif							/* RAFT_RESTORE_H */

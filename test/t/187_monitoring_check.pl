@@ -1,0 +1,161 @@
+# In a replicated database raft_verify() names each object that differs, and nothing else.
+# raft_check() says what a failover would lose or break.
+
+use strict;
+use warnings;
+
+use FindBin;
+use lib "$FindBin::RealBin/lib";
+use PostgreSQL::Test::Utils;
+use RaftCluster;
+use RaftInjection;
+use Test::More;
+
+my $cluster = RaftCluster->new(
+	database => 1,
+	settings => { 'raft_pg.election_timeout' => '2s', 'allow_in_place_tablespaces' => 'on' });
+my $leader = $cluster->start;
+my ($odd, $copy) = $cluster->others($leader);
+
+sub run     { my ($name, $sql) = @_; return $cluster->node($name)->safe_psql('postgres', $sql); }
+sub by_hand { my ($name, $sql) = @_; return run($name, "SET raft_pg.local_writes = on; $sql"); }
+
+sub differing
+{
+	return run($leader,
+		q{SELECT node || ' ' || object FROM raft_verify() WHERE equal IS NOT true ORDER BY 1});
+}
+
+# --- raft_verify() ---
+
+run($leader, slurp_file("$FindBin::RealBin/lib/objects.sql"));
+$cluster->catch_up;
+is(differing(), '', 'nodes that have replayed the log are equal');
+
+run($leader, q{BEGIN; SELECT nextval('free'), nextval('down'); ROLLBACK});
+run($copy,   'SELECT raft_repair()');
+is(differing(), '', 'so is one made by a snapshot, and sequences may be ahead');
+
+my $session = $cluster->client($leader);
+$session->query(
+	q{CREATE TEMP TABLE mine (id serial PRIMARY KEY CHECK (id > 0)); INSERT INTO scratch VALUES (1);
+	CREATE FUNCTION pg_temp.mine() RETURNS int RETURN 1; CREATE TYPE pg_temp.own AS ENUM ()});
+run($leader, 'REINDEX TABLE CONCURRENTLY item; VACUUM FULL item');
+is(differing(), '', 'what is local by nature makes no difference');
+
+run($leader, q{SELECT nextval('free'), nextval('down') FROM generate_series(1, 3)});
+$cluster->catch_up;
+my @changes = (
+	[ q{UPDATE item SET word = 'b'},                   'rows of public.item' ],
+	[ 'DELETE FROM app.part_1',                        'rows of app.part_1' ],
+	[ 'REFRESH MATERIALIZED VIEW app.total',           'rows of app.total' ],
+	[ q{SELECT setval('free', 2)},                     'position of public.free' ],
+	[ q{SELECT setval('down', -2)},                    'position of public.down' ],
+	[ q{SELECT lo_put(4711, 1, 'x')},                  'large objects 4000 to 4999' ],
+	[ 'GRANT SELECT ON LARGE OBJECT 5711 TO PUBLIC',   'large objects 5000 to 5999' ],
+	[ 'ALTER TABLE item ALTER word SET DEFAULT NULL',  'table public.item' ],
+	[ 'GRANT UPDATE (id) ON app.parted TO reader',     'table app.parted' ],
+	[ 'ALTER VIEW app.both OWNER TO reader',           'view app."both"' ],
+	[ 'DROP INDEX item_word',                          'index public.item_word' ],
+	[ 'ALTER TABLE item DROP CONSTRAINT known',        'table constraint known on public.item' ],
+	[ 'ALTER POLICY own ON item USING (true)',         'policy own on public.item' ],
+	[ 'ALTER TABLE item DISABLE TRIGGER touch',        'trigger touch on public.item' ],
+	[ 'ALTER SEQUENCE item_id_seq INCREMENT 2',        'sequence public.item_id_seq' ],
+	[ 'ALTER FUNCTION app.twice SECURITY DEFINER',     'function app.twice(integer)' ],
+	[ q{ALTER TYPE app.mood ADD VALUE 'odd'},          'type app.mood' ],
+	[ q{COMMENT ON SCHEMA app IS 'odd'},               'schema app' ],
+	[ 'CREATE SCHEMA extra',                           'schema extra' ],
+	[ 'ALTER PUBLICATION news SET (publish = insert)', 'publication news' ],
+	[ q{ALTER SERVER far VERSION '2'},                 'server far' ],
+	[ q{ALTER ROLE reader PASSWORD 'odd'},             'role reader' ],
+	[ 'GRANT pg_signal_backend TO watcher',            'role watcher' ],
+	[ q{ALTER DATABASE postgres SET work_mem = '5MB'}, 'database' ],
+	[ 'REVOKE ALL ON FUNCTION pi() FROM PUBLIC',       'privileges on function pi()' ],
+	[   'ALTER DEFAULT PRIVILEGES FOR ROLE reader GRANT INSERT ON TABLES TO watcher',
+		'default acl for role reader on tables' ]);
+by_hand($odd, join ";\n", map { $_->[0] } @changes);
+my %found = map { $_ => 1 } split /\n/, differing();
+ok(delete $found{"$odd $_->[1]"}, "a difference in $_->[1] is found") foreach @changes;
+is(join("\n", sort keys %found), '', 'and no other');
+run($odd, 'SELECT raft_repair()');
+is(differing(), '', 'a repair removes them all');
+
+my $stop = RaftInjection->new($cluster, $copy);
+$stop->set('definitions', 'wait');
+$session->send_query('SELECT object, equal, error FROM raft_verify() WHERE equal IS NOT true');
+ok($stop->wait_reached('definitions'), 'a member is about to read its definitions');
+$cluster->node($odd)->poll_query_until('postgres',
+	q{SELECT count(*) = 1 FROM pg_stat_activity WHERE state = 'idle' AND query ~ 'raft.checksums'})
+  or die 'no other member has read them';
+run($leader, 'ALTER FUNCTION app.twice RENAME TO double');
+$cluster->catch_up;
+$stop->clear('definitions');
+my @rows = @{ $session->answer->{rows} };
+ok(@rows && !grep({ defined $_->[1] || $_->[2] !~ /^DDL has committed/ } @rows),
+	'what DDL changes meanwhile is not taken for a difference');
+
+# --- raft_check() ---
+
+sub findings
+{
+	my ($name) = @_;
+	return $cluster->value(
+		$name,
+		q{SELECT coalesce(string_agg(concat_ws(' ', node, problem, object), '; '), '')
+			FROM raft_check() WHERE detail <> '' AND remedy <> ''}, user => 'watcher');
+}
+
+is(findings($_), "$leader unlogged rows public.scratch", "$_ knows of unlogged rows")
+  foreach $leader, $odd;
+run($leader, 'DELETE FROM scratch');
+is(findings($_), '', "all is well, says $_") foreach $cluster->names;
+is($cluster->value($leader, q{SET timezone = 'Asia/Tokyo'; SELECT count(*) FROM raft_check()}),
+	0, 'whatever the caller has set');
+is($cluster->client($leader, user => 'reader')->query('SELECT * FROM raft.facts()')->{error}{C},
+	'42501', 'other roles learn nothing');
+
+run($leader, q{SELECT pg_create_physical_replication_slot('standby')});
+by_hand(
+	$leader, q{CREATE TABLESPACE fast LOCATION '';
+	CREATE SUBSCRIPTION feed CONNECTION '' PUBLICATION p WITH (connect = false, slot_name = NONE)});
+by_hand(
+	$odd, q{SET allow_system_table_mods = on;
+	UPDATE pg_extension SET extname = 'gone' WHERE extname = 'plpgsql';
+	SET check_function_bodies = off;
+	CREATE FUNCTION lost() RETURNS trigger LANGUAGE c AS '$libdir/raft_pg', 'raft_capture';
+	UPDATE pg_proc SET probin = '$libdir/lost' WHERE proname = 'lost'});
+$cluster->node($odd)->append_conf('postgresql.conf', 'max_connections = 40');
+$cluster->node($odd)->restart;
+$cluster->catch_up;
+is( findings($copy),
+	join('; ',
+		"$odd extension files gone",
+		"$odd extension files lost",
+		"$odd setting max_connections",
+		(map { "$_ tablespace fast" } sort $odd, $copy),
+		"$leader replication slot standby",
+		"$leader subscription feed"),
+	'what only some members have is reported');
+
+SKIP:
+{
+	my $name =
+	  run($odd, 'SELECT min(collname::text) FROM pg_collation WHERE collversion IS NOT NULL')
+	  or skip 'no collation has a version', 1;
+	by_hand(
+		$odd, qq{CREATE COLLATION aged FROM "$name"; CREATE TABLE words (word text COLLATE aged);
+		UPDATE pg_collation SET collversion = '0' WHERE collname = 'aged'});
+	like(findings($leader), qr/$odd changed collation public.aged/, 'so is a changed collation');
+}
+
+by_hand($odd, 'DROP TABLE app.part_1 CASCADE');
+run($leader, 'INSERT INTO app.parted VALUES (1, 1)');
+ok($cluster->wait_until('the finding', sub { (findings($leader) // '') =~ /$odd stuck/ }),
+	'a member that is stuck');
+$cluster->node($copy)->stop;
+like(findings($leader), qr/$copy unreachable/, 'and one that is away');
+$cluster->node($leader)->stop;
+ok($cluster->wait_until('the finding', sub { (findings($odd) // '') =~ /^no leader/ }),
+	'it also answers without a majority');
+
+done_testing();

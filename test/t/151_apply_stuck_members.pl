@@ -141,14 +141,15 @@ logs($one, qr/WARNING:  Raft node "$one" is stuck at entry \d+ and takes a snaps
 	'and logs why');
 comes_true($leader, 'SELECT error IS NULL FROM raft_state()', 'the warning ends');
 
-run($_, 'CREATE ROLE late') foreach $leader, $two;
-run($leader, 'ALTER TABLE filler OWNER TO late');
+my $late = q{SET allow_in_place_tablespaces = on; CREATE TABLESPACE late LOCATION ''};
+run($_, $late) foreach $leader, $two;
+run($leader, 'ALTER TABLE filler SET TABLESPACE late');
 comes_true($one, 'SELECT repairs >= 3 FROM pg_stat_raft', 'a snapshot that fails is tried again');
 like(
 	error($one, 'SELECT raft_repair()'),
-	qr/role "late" does not exist/,
+	qr/tablespace "late" does not exist/,
 	'raft_repair() gets its turn, and says why');
-run($one, 'CREATE ROLE late');
+run($one, $late);
 ok($cluster->catch_up, 'until the cause is gone');
 
 run($leader, q{CREATE FUNCTION fatal(int) RETURNS int IMMUTABLE LANGUAGE plpgsql AS 'BEGIN

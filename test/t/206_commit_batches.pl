@@ -161,7 +161,8 @@ foreach my $round (1 .. @requests)
 	run($writer, "INSERT INTO s.item VALUES (10 + $round, 10 + $round, 'two')");
 }
 
-everywhere('ALTER SYSTEM SET raft_pg.batch_delay = 0; SELECT pg_reload_conf()');
+run($cluster->client($_), 'ALTER SYSTEM SET raft_pg.batch_delay = 0', 'SELECT pg_reload_conf()')
+  foreach $cluster->names;
 same('rows, TRUNCATE and DDL in one batch have the same effect as one by one');
 is($cluster->value($_, 'SELECT apply_retries FROM pg_stat_raft'),
 	0, "$_ has not had to begin a batch again")

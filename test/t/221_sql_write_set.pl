@@ -598,8 +598,8 @@ sql('two',
 same(
 	"a node finds rows although the leader's index is missing or invalid there",
 	'UPDATE t SET y = -y WHERE id < 4',
-	'UPDATE t SET u = 2 WHERE id = 5',
-	'DELETE FROM t WHERE id = 2');
+	'DELETE FROM t WHERE id = 2',
+	'UPDATE t SET u = 2 WHERE id = 5');
 sql('two', 'DROP INDEX t_invalid', 'ALTER TABLE t ADD PRIMARY KEY (id)');
 repeat(@rows);
 
@@ -627,7 +627,7 @@ define(
 repeat('INSERT INTO loose SELECT * FROM kinds');
 same('values of all kinds are recognized', 'DELETE FROM loose');
 define(
-	q{INSERT INTO alike SELECT n, f, 4294967295, ROW('x'), '{NULL}' FROM unnest('{1.0, 1.00}'::numeric[]) n, unnest('{0, -0}'::float8[]) f},
+	q{INSERT INTO alike SELECT n, f, 4294967295, '(x)', '{NULL}' FROM unnest('{1.0, 1.00}'::numeric[]) n, unnest('{0, -0}'::float8[]) f},
 	'UPDATE alike SET a[1] = 1',
 	'ALTER TYPE place ADD ATTRIBUTE zip text');
 same('even if they are stored otherwise than their input function would, or equal to others',
@@ -653,11 +653,13 @@ foreach my $case (
 		"$what, the rows that are read are not quadratic in those that are deleted");
 }
 
+define('DROP TABLE heap');
+
 # --- privileges ---
 
 define('CREATE TABLE owned (id int PRIMARY KEY, x int)');
+sql('one', 'CREATE ROLE owner');
 sql('two',
-	'CREATE ROLE owner',
 	'GRANT ALL ON SCHEMA public TO owner',
 	'ALTER TABLE owned OWNER TO owner',
 	q{CREATE FUNCTION test.who(int) RETURNS text IMMUTABLE LANGUAGE plpgsql AS $$ BEGIN RAISE EXCEPTION 'called by %', current_user; END $$},

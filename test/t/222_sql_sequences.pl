@@ -384,7 +384,7 @@ $cluster->wait_until(
 		  'voter';
 	});
 $cluster->set_names(qw(a b c d));
-$last = leader_does('SELECT max(id) FROM serials');
+$last = leader_does('SELECT last_value FROM serials_id_seq');
 lead_on('d');
 cmp_ok(leader_does('INSERT INTO serials DEFAULT VALUES RETURNING id'),
 	'>', $last, 'a new member gets the sequences with its snapshot');

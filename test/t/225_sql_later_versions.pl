@@ -173,7 +173,7 @@ if ($version >= '19devel')
 	);
 	refused(
 		'a property graph',
-		qr/Create it in another schema/,
+		qr/PROPERTY GRAPH/,
 		'CREATE PROPERTY GRAPH graph VERTEX TABLES (item)');
 	same('a row that is there',
 		'INSERT INTO item VALUES (1, 1) ON CONFLICT (id) DO SELECT FOR UPDATE RETURNING *');

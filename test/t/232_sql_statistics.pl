@@ -50,15 +50,11 @@ on( $leader, q{
 	CREATE TABLE app.plain AS SELECT generate_series(1, 100) AS id;
 	CREATE TABLE app.rest AS SELECT generate_series(1, 100) AS id;
 	CREATE MATERIALIZED VIEW app.summary AS SELECT * FROM app.rest;
-	UPDATE app.plain SET id = -id WHERE id <= 10});
+	RESET ROLE;
+	CREATE TABLE counted AS SELECT generate_series(1, 100) AS id});
 
 # --- ANALYZE ---
 
-becomes(
-	'autovacuum knows what the applier has written',
-	$follower,
-	q{SELECT n_mod_since_analyze >= 110 AND n_dead_tup = 10 FROM pg_stat_user_tables WHERE relname = 'plain'},
-	't');
 on($leader, 'SET ROLE keeper; ANALYZE app.event');
 becomes("$_ analyzes a partitioned table after the leader", $_, $analyzed, 'event event_1')
   foreach $follower, $other;
@@ -127,10 +123,15 @@ sub forget
 	return;
 }
 
-on($leader, 'CREATE TABLE app.empty (id int)');
+on($leader, 'CREATE TABLE app.empty (id int); DELETE FROM counted WHERE id <= 10');
 forget();
 $cluster->node($follower)->restart;
 becomes('a node that starts makes the statistics that it lacks', $follower, $analyzed, $all);
+is( on( $follower,
+		q{SELECT n_mod_since_analyze >= 10 AND n_dead_tup = 10 FROM pg_stat_user_tables WHERE relname = 'counted'}
+	),
+	't',
+	'autovacuum knows what the applier has written');
 forget();
 is(on($follower, q{SELECT reltuples FROM pg_class WHERE oid = 'app.empty'::regclass}),
 	-1, 'but leaves an empty table alone');

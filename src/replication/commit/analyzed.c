@@ -64,7 +64,8 @@ static void
 note_tables(const VacuumStmt *statement)
 {
 	bool		owns_database = has_privs_of_role(GetUserId(), ROLE_PG_DATABASE_OWNER);
-	List	   *tables = statement->rels != NIL ? named_tables(statement) : raft_statistics_tables();
+	List	   *tables = statement->rels != NIL ? named_tables(statement) :
+		raft_statistics_tables();
 	ListCell   *cell;
 
 	foreach(cell, tables)
@@ -86,11 +87,11 @@ void
 raft_analyzed_utility(const RaftUtility *call)
 {
 	Node	   *statement = call->planned->utilityStmt;
-	VacuumStmt *analysis = !raft_is_worker && analyzes(statement) ? copyObjectImpl(statement) : NULL;
+	bool		is_analysis = !raft_is_worker && analyzes(statement);
 
 	raft_utility_next(call);
-	if (analysis != NULL && !raft_local_writes && raft_replicates_database())
-		note_tables(analysis);
+	if (is_analysis && !raft_local_writes && raft_replicates_database())
+		note_tables((const VacuumStmt *) statement);
 }
 
 bool

@@ -200,7 +200,7 @@ raft_search_begin(ResultRelInfo *table, const RaftDecodedColumns *columns)
 		if (!columns->of[i].is_key)
 			continue;
 		column->index = columns->of[i].index;
-		raft_sender_init(&column->sender, TupleDescAttr(descriptor, column->index));
+		raft_comparer_init(&column->sender, TupleDescAttr(descriptor, column->index));
 		search->n_columns++;
 	}
 	choose_index(search, table);
@@ -421,7 +421,8 @@ take_wanted(RaftSearch *search, TupleTableSlot *row)
 	Bucket	   *bucket;
 
 	slot_getallattrs(row);
-	if (find_bucket(search, row, true) == NULL || (bucket = find_bucket(search, row, false)) == NULL)
+	if (find_bucket(search, row, true) == NULL ||
+		(bucket = find_bucket(search, row, false)) == NULL)
 		return NULL;
 	for (RaftWanted **link = &bucket->first; *link != NULL; link = &(*link)->next)
 	{

@@ -205,6 +205,21 @@ raft_value_send(RaftSender *sender, Datum value, StringInfo out)
 
 /* --- comparing --- */
 
+/* The binary form tells too much, for example whether an array has ever contained a null. */
+void
+raft_comparer_init(RaftSender *sender, Form_pg_attribute column)
+{
+	Oid			function;
+	bool		is_varlena;
+
+	raft_sender_init(sender, column);
+	if (sender->is_integer || sender->is_stored || sender->transport == RAFT_AS_TEXT)
+		return;
+	sender->transport = RAFT_AS_TEXT;
+	getTypeOutputInfo(sender->type, &function, &is_varlena);
+	fmgr_info(function, &sender->function);
+}
+
 /* The rest of the Datum depends on who has made it. */
 static uint64
 bits_of(const RaftSender *sender, Datum value)
@@ -214,8 +229,8 @@ bits_of(const RaftSender *sender, Datum value)
 }
 
 /*
- * Needs no operators, so it works for json or point, and tells 1.0 from 1.00.  But one of the values
- * has come through an input function, which may store it in another way than the leader did.
+ * Needs no operators, so it works for json or point, and tells 1.0 from 1.00.  Stored bytes are not
+ * enough: an input function may store a value in another way than the leader did.
  */
 bool
 raft_value_is_same(RaftSender *sender, Datum one, Datum other)

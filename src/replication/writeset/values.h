@@ -45,9 +45,11 @@ extern void raft_sender_init(RaftSender *sender, Form_pg_attribute column);
 extern void raft_value_send(RaftSender *sender, Datum value, StringInfo out);
 
 /*
- * Would the two values travel as the same bytes?  Then their hashes are equal, too.  A rough hash
- * calls no function and reads no TOAST.  Both may allocate memory and not free it.
+ * With a sender from the first function: do the two values have the same text?  Then their hashes
+ * are equal, too.  A rough hash calls no function and reads no TOAST.  May allocate memory and not
+ * free it.
  */
+extern void raft_comparer_init(RaftSender *sender, Form_pg_attribute column);
 extern bool raft_value_is_same(RaftSender *sender, Datum one, Datum other);
 extern uint32 raft_value_hash(RaftSender *sender, Datum value, bool is_rough);
 

@@ -17,7 +17,7 @@
 /* The rows of this node differ from those of the others. */
 #define RAFT_ERRCODE_DIFFERS	MAKE_SQLSTATE('5', '5', 'R', '0', '2')
 
-/* Sends the whole content of a table that is not partitioned.  The caller has locked out writers. */
+/* Sends all rows of a table that is not partitioned.  The caller has locked out writers. */
 extern void raft_writeset_replace(Oid table);
 
 /* Has the transaction written a replicated table?  Cheap, but may count writes that were undone. */

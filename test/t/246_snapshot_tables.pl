@@ -9,20 +9,15 @@ use lib "$FindBin::RealBin/lib";
 use RaftCluster;
 use Test::More;
 
-my $cluster = RaftCluster->new;
+my $cluster = RaftCluster->new(database => 1);
 my $leader  = $cluster->start;
 
-foreach my $name ($cluster->names)
-{
-	$cluster->node($name)
-	  ->safe_psql('postgres', 'CREATE TABLE item (id int PRIMARY KEY, word text)');
-}
-$cluster->node($leader)->safe_psql('postgres', q{SELECT raft_replicate_table('item')});
+$cluster->node($leader)->safe_psql('postgres', 'CREATE TABLE item (id int PRIMARY KEY, word text)');
 $cluster->node($leader)->safe_psql('postgres', q{INSERT INTO item VALUES (1, 'one')});
 
 my ($other) = grep { $_ ne $leader } $cluster->names;
 ok( $cluster->wait_until(
-		'the row', sub { $cluster->value($other, 'SELECT count(*) FROM item') eq '1' }),
+		'the row', sub { ($cluster->value($other, 'SELECT count(*) FROM item') // '') eq '1' }),
 	'a follower has the row');
 $cluster->node($other)->safe_psql('postgres', 'SELECT raft_repair()');
 is($cluster->value($other, 'SELECT word FROM item'), 'one', 'and has it after a snapshot');
@@ -37,7 +32,7 @@ foreach my $name ($cluster->names)
 {
 	ok( $cluster->wait_until(
 			"the row on $name",
-			sub { $cluster->value($name, 'SELECT count(*) FROM item') eq '2' }),
+			sub { ($cluster->value($name, 'SELECT count(*) FROM item') // '') eq '2' }),
 		"what it writes reaches $name");
 }
 

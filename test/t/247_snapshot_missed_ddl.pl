@@ -11,13 +11,18 @@ use RaftDefinitions;
 use RaftDump;
 use Test::More;
 
-my $cluster =
-  RaftCluster->new(settings => { 'raft_pg.log_size' => '4MB', 'raft_pg.election_timeout' => '2s' });
+my $cluster = RaftCluster->new(
+	database => 1,
+	settings => { 'raft_pg.log_size' => '4MB', 'raft_pg.election_timeout' => '2s' });
 my $leader = $cluster->start;
 my ($away, $other) = $cluster->others($leader);
-my @schemas = qw(app late unnamed kept public);
 
 sub run { return RaftDefinitions::execute($cluster, @_) }
+
+sub locally
+{
+	return $cluster->node($away)->safe_psql('postgres', "SET raft_pg.local_writes = on; $_[0]");
+}
 
 sub oid
 {
@@ -29,7 +34,7 @@ sub same
 {
 	my ($what, @names) = @_;
 	ok($cluster->wait_same_state($leader, $_), "$what: $_ has applied everything")
-	  && is(RaftDump::difference($cluster, $leader, $_, @schemas), '', "$what: $_ has the same")
+	  && is(RaftDump::difference($cluster, $leader, $_), '', "$what: $_ has the same")
 	  foreach @names;
 	return;
 }
@@ -69,18 +74,12 @@ sub miss
 	return;
 }
 
-foreach my $name ($cluster->names)
-{
-	$cluster->node($name)->safe_psql('postgres',
-		'CREATE SCHEMA kept; CREATE ROLE clerk; CREATE TABLE single (id int PRIMARY KEY, n int); CREATE TABLE former (id int PRIMARY KEY); CREATE TABLE dropped (id int PRIMARY KEY)'
-	);
-}
 is( run($leader,
 		'CREATE SCHEMA app',
-		'CREATE SCHEMA unnamed',
 		'CREATE SCHEMA gone',
-		q{SELECT raft_replicate_schema(s) FROM unnest('{app,unnamed,gone}'::text[]) s},
-		q{SELECT raft_replicate_table(t) FROM unnest('{single,former,dropped}'::regclass[]) t},
+		'CREATE TABLE public.single (id int PRIMARY KEY, n int)',
+		'CREATE TABLE public.dropped (id int PRIMARY KEY)',
+		'CREATE EXTENSION citext SCHEMA app',
 		q{CREATE TYPE mood AS ENUM ('sad')},
 		'CREATE TYPE span AS RANGE (subtype = int)',
 		'CREATE SEQUENCE counter',
@@ -94,32 +93,36 @@ is( run($leader,
 		'CREATE TABLE numbered (id serial PRIMARY KEY)',
 		'CREATE INDEX item_n ON item (twice(n))',
 		'CREATE VIEW short AS SELECT id FROM item',
-		'GRANT USAGE ON SCHEMA app TO clerk',
+		'GRANT USAGE ON SCHEMA app TO pg_monitor',
 		'CREATE TABLE day (id int, at date, PRIMARY KEY (id, at)) PARTITION BY RANGE (at)',
 		q{CREATE TABLE day_1 PARTITION OF day FOR VALUES FROM ('2026-01-01') TO ('2026-02-01')},
-		'CREATE TABLE unnamed.item (id int PRIMARY KEY)',
 		'CREATE TABLE gone.item (id int PRIMARY KEY)',
 		q{INSERT INTO item VALUES (0, 'sad')},
 		q{INSERT INTO day VALUES (1, '2026-01-01')},
-		'INSERT INTO single VALUES (1, 1)'),
+		'INSERT INTO single VALUES (1, 1)',
+		'CREATE MATERIALIZED VIEW counted AS SELECT count(*) FROM item',
+		q{CREATE FUNCTION refuse() RETURNS event_trigger LANGUAGE plpgsql AS $$ BEGIN
+			ASSERT (SELECT backend_type FROM pg_stat_activity WHERE pid = pg_backend_pid()) <> 'raft_pg snapshot'; END $$},
+		'CREATE EVENT TRIGGER refuse ON ddl_command_start EXECUTE FUNCTION refuse()',
+		'ALTER EVENT TRIGGER refuse ENABLE ALWAYS'),
 	'',
-	'replicated schemas and tables');
+	'schemas and tables');
 $cluster->catch_up;
-
-# an extension, which belongs to each node, in a replicated schema
-$cluster->node($_)->safe_psql('postgres', 'CREATE EXTENSION citext SCHEMA app')
-  foreach $cluster->names;
 same('at first', $away, $other);
 
 # --- a snapshot without new DDL ---
 
 my $before = oid($away, 'app.item');
-$cluster->node($away)->safe_psql('postgres', 'CREATE VIEW of_this_node AS SELECT n FROM app.item');
-miss('only rows', 'INSERT INTO item (id, n) SELECT i, i FROM generate_series(1, 100) i');
+miss(
+	'only rows',
+	'INSERT INTO item (id, n) SELECT i, i FROM generate_series(1, 100) i',
+	q{SELECT setval('counter', 77)});
 ok($cluster->wait_same_state,                                     'the member gets a snapshot');
 ok($cluster->value($away, 'SELECT count(*) FROM raft.installed'), 'from another one');
 is(oid($away, 'app.item'), $before, 'tables stay if nothing else has changed');
-$cluster->node($away)->safe_psql('postgres', 'DROP VIEW of_this_node');
+is($cluster->value($away, 'TABLE app.counted'), 1, 'a materialized view is not refreshed');
+is($cluster->value($away, 'SELECT last_value FROM app.counter'), 77,
+	'a sequence gets its position');
 same('only rows', $away);
 
 # --- a snapshot with DDL of every kind ---
@@ -139,8 +142,8 @@ miss(
 	q{INSERT INTO day VALUES (2, '2026-02-01')}, 'DROP TABLE day_1',
 	'CREATE CAST (size AS text) WITH INOUT AS ASSIGNMENT',
 	'CREATE VIEW moods AS SELECT m + 1 AS next FROM item',
-	q{COMMENT ON TABLE item IS 'things'},    'CREATE STATISTICS item_both ON m, n FROM item',
-	'REVOKE USAGE ON SCHEMA app FROM clerk', 'GRANT CREATE ON SCHEMA app TO clerk',
+	q{COMMENT ON TABLE item IS 'things'},         'CREATE STATISTICS item_both ON m, n FROM item',
+	'REVOKE USAGE ON SCHEMA app FROM pg_monitor', 'GRANT CREATE ON SCHEMA app TO pg_monitor',
 	'GRANT SELECT ON item TO PUBLIC',
 
 	# tables in other schemas, which need the schema and are needed there
@@ -150,11 +153,10 @@ miss(
 	'CREATE VIEW singles AS SELECT * FROM single', 'INSERT INTO single VALUES (2, 2, $$large$$, 1)',
 	'INSERT INTO refers VALUES (2)',
 
-	# what is replicated, and what no longer is
-	'CREATE SCHEMA late', q{SELECT raft_replicate_schema('late', overwrite => true)},
-	'CREATE TABLE late.item (id int PRIMARY KEY)', 'INSERT INTO late.item VALUES (1)',
-	q{SELECT raft_unreplicate_schema('unnamed')},  q{SELECT raft_unreplicate_table('former')},
-	'DROP SCHEMA gone CASCADE',                    'DROP TABLE dropped');
+	# schemas and tables that come and go
+	'CREATE SCHEMA late', 'CREATE TABLE late.item (id int PRIMARY KEY)',
+	'INSERT INTO late.item VALUES (1)',
+	'DROP SCHEMA gone CASCADE', 'DROP TABLE dropped');
 same('definitions', $away);
 is( $cluster->value(
 		$away,
@@ -184,35 +186,25 @@ same('afterwards', $away, $other);
 
 # --- something of this node needs what has to be replaced ---
 
-$cluster->node($away)
-  ->safe_psql('postgres',
-	'CREATE SCHEMA own; CREATE VIEW own.report AS SELECT id, n FROM app.item');
-$before = oid($away, 'app.item');
+locally('CREATE SCHEMA own; CREATE VIEW own.report AS SELECT id, n FROM app.item');
 miss(
 	'a function',
 	'CREATE FUNCTION half(int) RETURNS int LANGUAGE sql AS $$ SELECT $1 / 2 $$',
 	'INSERT INTO item (id, n) VALUES (107, 7)');
-my $error = 'SELECT last_error FROM pg_stat_progress_raft_snapshot';
-ok($cluster->wait_until('an error', sub { ($cluster->value($away, $error) // '') =~ /depend/ }),
-	'its snapshot fails');
-my $refusal = repair();
-is($refusal->{C}, '2BP01', 'as does raft_repair()');
-like($refusal->{D}, qr/view own\.report depends on table app\.item/, 'and says why');
-like($refusal->{H}, qr/Drop what depends on it/,                     'and what to do');
-is(oid($away, 'app.item'), $before, 'the node keeps what it had');
-$cluster->node($away)->safe_psql('postgres', 'DROP SCHEMA own CASCADE');
-same('without the view', $away);
+same('a function', $away);
+is($cluster->value($away, q{SELECT to_regnamespace('own')}),
+	undef, 'what only this node had is gone');
 is(run($leader, 'ALTER FUNCTION half(int) RENAME TO part'),
 	'', 'the function is altered on the leader');
 same('and there', $away);
 
 # --- definitions that a superuser has changed on one node ---
 
-$cluster->node($away)->safe_psql(
-	'postgres', q{SET raft_pg.replicate_ddl = off; SET search_path = app;
+locally(
+	q{SET search_path = app;
 	DROP INDEX item_s; DROP FUNCTION triple; CREATE TABLE mine (i int); CREATE INDEX ON public.single (n)}
 );
-isnt(RaftDump::difference($cluster, $leader, $away, @schemas),
+isnt(RaftDump::difference($cluster, $leader, $away),
 	'', 'a superuser changes definitions on one node');
 is(repair()->{M}, undef, 'it is repaired');
 same('after the repair', $away);

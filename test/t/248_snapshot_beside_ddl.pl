@@ -13,6 +13,7 @@ use Test::More;
 
 # no timeout resolves a deadlock
 my $cluster = RaftCluster->new(
+	database => 1,
 	settings => {
 		'raft_pg.election_timeout' => '3s',
 		'raft_pg.snapshot_timeout' => 0,
@@ -69,7 +70,7 @@ sub all_succeed
 	return;
 }
 
-sql(q{CREATE SCHEMA app; SELECT raft_replicate_schema('app');
+sql(q{CREATE SCHEMA app;
 	CREATE TYPE mood AS ENUM ('m0'); CREATE TYPE pair AS (a int);
 	CREATE TABLE item (id serial PRIMARY KEY); CREATE TABLE typed (id int PRIMARY KEY, m mood, p pair);
 	INSERT INTO typed VALUES (1, 'm0', ROW(1))});
@@ -133,6 +134,14 @@ $open->send_query('COMMIT');
 wait_blocked($leader, 1);
 $stop->clear('snapshot_taken');
 all_succeed('a label was renamed before, and is committed meanwhile', $repair, $open);
+
+sql('CREATE MATERIALIZED VIEW items AS TABLE item');
+$repair = repair_until($leader, 'snapshot_taken');
+$open->send_query('REFRESH MATERIALIZED VIEW items');
+wait_blocked($leader, 1);
+is(outcome(begin($leader, 'TABLE items')), '', 'clients do not queue up behind a refresh');
+$stop->clear('snapshot_taken');
+all_succeed('a materialized view is refreshed meanwhile', $repair, $open);
 
 # --- two nodes that get snapshots from each other ---
 

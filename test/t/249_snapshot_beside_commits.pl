@@ -11,6 +11,7 @@ use RaftInjection;
 use Test::More;
 
 my $cluster = RaftCluster->new(
+	database => 1,
 	proxy    => 1,
 	settings => { 'raft_pg.log_size' => '4MB', 'raft_pg.election_timeout' => '2s' });
 my $old    = $cluster->start;
@@ -25,9 +26,8 @@ sub begin
 	return $client;
 }
 
-$cluster->node($old)->safe_psql('postgres',
-	q{CREATE SCHEMA app; SELECT raft_replicate_schema('app'); CREATE TABLE app.item (id int PRIMARY KEY)}
-);
+$cluster->node($old)
+  ->safe_psql('postgres', q{CREATE SCHEMA app; CREATE TABLE app.item (id int PRIMARY KEY)});
 
 # --- a leader is repaired ---
 

@@ -1,4 +1,4 @@
-# After a snapshot, replicated objects have the source's owners, privileges and default privileges,
+# After a snapshot, all objects have the source's owners, privileges and default privileges,
 # and no others.
 
 use strict;
@@ -11,6 +11,7 @@ use RaftDump;
 use Test::More;
 
 my $cluster = RaftCluster->new(
+	database => 1,
 	nodes    => [qw(a b)],
 	spares   => ['c'],
 	settings => { 'raft_pg.election_timeout' => '3s' });
@@ -20,14 +21,16 @@ sub sql { my ($name, $sql) = @_; return $cluster->node($name)->safe_psql('postgr
 
 sql($_, 'CREATE EXTENSION raft_pg; CREATE ROLE alice; CREATE ROLE "b o=b"; CREATE ROLE eve')
   foreach qw(a b c);
-sql($_, 'CREATE SCHEMA other; CREATE TABLE other.single (id serial PRIMARY KEY);
-	ALTER DEFAULT PRIVILEGES FOR ROLE alice REVOKE EXECUTE ON FUNCTIONS FROM PUBLIC') foreach qw(a b);
 $cluster->start_groups;
 my $leader = $cluster->wait_leader;
 my ($follower) = $cluster->others($leader);
 
 sql($leader, q{
-	SELECT raft_replicate_schema('public'), raft_replicate_table('other.single');
+	CREATE SCHEMA other; CREATE TABLE other.single (id serial PRIMARY KEY);
+	ALTER DEFAULT PRIVILEGES FOR ROLE alice REVOKE EXECUTE ON FUNCTIONS FROM PUBLIC;
+	GRANT EXECUTE ON FUNCTION raft_barrier, pg_ls_waldir TO alice; REVOKE SELECT ON pg_proc FROM PUBLIC;
+	GRANT SELECT ON raft.applied TO alice; GRANT SELECT (rolname) ON pg_authid TO alice;
+	REVOKE USAGE ON LANGUAGE plpgsql FROM PUBLIC;
 	ALTER DEFAULT PRIVILEGES IN SCHEMA public GRANT SELECT ON TABLES TO alice WITH GRANT OPTION;
 	ALTER DEFAULT PRIVILEGES IN SCHEMA public GRANT USAGE ON SEQUENCES TO alice;
 	CREATE TABLE secret (id serial PRIMARY KEY, n int GENERATED ALWAYS AS IDENTITY); REVOKE ALL ON secret, secret_id_seq FROM alice;
@@ -58,7 +61,7 @@ sub same
 	return is(
 		join("\n",
 			(grep { $seen{$_} == 1 } sort keys %seen),
-			RaftDump::difference($cluster, $leader, $name, qw(public other))),
+			RaftDump::difference($cluster, $leader, $name)),
 		'', $what);
 }
 
@@ -66,12 +69,14 @@ sql($follower, 'SELECT raft_repair()');
 same($follower, 'a repair brings back no revoked privilege, and keeps who has granted what');
 
 my $spoil =
-  'SET raft_pg.replicate_ddl = off; ALTER SCHEMA public OWNER TO eve; GRANT ALL ON SCHEMA public TO PUBLIC;
+  'SET raft_pg.local_writes = on; GRANT EXECUTE ON FUNCTION raft_stop, pg_ls_logdir TO eve;
+	REVOKE EXECUTE ON FUNCTION pg_sleep FROM PUBLIC; ALTER SCHEMA public OWNER TO eve; GRANT ALL ON SCHEMA public TO PUBLIC;
 	ALTER DEFAULT PRIVILEGES IN SCHEMA public GRANT ALL ON TABLES TO eve;'
   . join '',
   map { "ALTER DEFAULT PRIVILEGES GRANT ALL ON $_ TO eve;" }
   qw(TABLES SEQUENCES FUNCTIONS TYPES SCHEMAS);
-sql($follower, "$spoil GRANT ALL ON other.single_id_seq TO eve; SELECT raft_repair()");
+sql($follower, "$spoil GRANT ALL ON other.single_id_seq TO eve");
+sql($follower, 'SELECT raft_repair()');
 same($follower, 'it removes what only this node had granted');
 
 sql('c', $spoil);

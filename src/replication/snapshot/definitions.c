@@ -118,11 +118,9 @@ raft_definitions_add(RaftDefinitions *definitions, const char *script)
 /* --- executing --- */
 
 static void
-explain_failure(void *includes_roles)
+explain_failure(void *arg)
 {
 	errcontext("creating what is missing on this node, as it is on the source");
-	if (geterrcode() == ERRCODE_UNDEFINED_OBJECT && !*(bool *) includes_roles)
-		errhint("Snapshots do not include roles.  Create the missing object on this server as on the source.");
 }
 
 /* An error ends the process, so nothing needs to be reset after one. */
@@ -143,8 +141,7 @@ execute(const char *statement)
 void
 raft_definitions_execute(List *statements)
 {
-	bool		includes_roles = raft_replicates_database();
-	ErrorContextCallback callback = {error_context_stack, explain_failure, &includes_roles};
+	ErrorContextCallback callback = {error_context_stack, explain_failure, NULL};
 	ListCell   *cell;
 
 	error_context_stack = &callback;

@@ -17,6 +17,7 @@
 #include <unistd.h>
 
 #include "lib/stringinfo.h"
+#include "mb/pg_wchar.h"
 #include "miscadmin.h"
 #include "replication/snapshot/dump.h"
 #include "replication/snapshot/remote.h"
@@ -75,7 +76,7 @@ program_path(void)
 static char **
 program_arguments(const char *conninfo, List *options)
 {
-	char	  **arguments = palloc0(sizeof(char *) * (9 + list_length(options)));
+	char	  **arguments = palloc0(sizeof(char *) * (10 + list_length(options)));
 	PGresult   *snapshot = raft_remote_query("SELECT pg_export_snapshot()");
 	int			n = 0;
 	ListCell   *cell;
@@ -83,6 +84,7 @@ program_arguments(const char *conninfo, List *options)
 	arguments[n++] = program_path();
 	arguments[n++] = psprintf("--dbname=%s", raft_conninfo_for_program(conninfo, "pg_dump"));
 	arguments[n++] = psprintf("--snapshot=%s", raft_remote_value(snapshot, 0, 0));
+	arguments[n++] = psprintf("--encoding=%s", GetDatabaseEncodingName());
 	arguments[n++] = "--no-password";
 	arguments[n++] = "--schema-only";
 	arguments[n++] = "--no-subscriptions";

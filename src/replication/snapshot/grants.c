@@ -94,9 +94,9 @@ struct RaftGrants
 /* Pairs our objects (o) with those of the source (s) that they must equal. */
 #define SOURCE \
 	"json_to_recordset($1::json) s(kind text, name name, identity text, owner text, acl text)"
+#define NAMED_BY_SOURCE		"name IN (SELECT s.name FROM " SOURCE ")"
 #define PAIRS \
-	"(" OBJECTS("name IN (SELECT s.name FROM " SOURCE ")") ") o" \
-	" LEFT JOIN " SOURCE " USING (kind, identity)" \
+	"(" OBJECTS(NAMED_BY_SOURCE) ") o LEFT JOIN " SOURCE " USING (kind, identity)" \
 	" WHERE (class, id) NOT IN (SELECT * FROM json_to_recordset($2::json) e(class oid, id oid))"
 
 /* Runs a query here, with the three arrays as parameters.  The caller is connected to SPI. */
@@ -354,5 +354,29 @@ raft_grants_apply_defaults(const RaftGrants *grants)
 		"    coalesce(nullif(grantee, 0)::regrole::text, 'PUBLIC'),"
 		"    CASE WHEN is_grantable THEN 'WITH GRANT OPTION' END)"
 		"   FROM aclexplode(nullif(acl, '{}')::aclitem[])) a(step, action) ORDER BY step");
+	SPI_finish();
+}
+
+/* Such an object may also exist in one version of an extension's files and not in another. */
+#define MISSING \
+	"SELECT count(*), min(lower(kind) || ' ' || identity) FROM " SOURCE \
+	" LEFT JOIN (" OBJECTS(NAMED_BY_SOURCE) ") o USING (kind, identity) WHERE id IS NULL"
+
+void
+raft_grants_report_missing(const RaftGrants *grants)
+{
+	SPITupleTable *rows;
+
+	if (grants->defaults == NULL)
+		return;
+	SPI_connect();
+	rows = query(grants, MISSING);
+	if (SPI_getvalue(rows->vals[0], rows->tupdesc, 2) != NULL)
+		ereport(WARNING,
+				(errmsg("the snapshot lacks %s",
+						SPI_getvalue(rows->vals[0], rows->tupdesc, 2)),
+				 errdetail("Neither pg_dump nor the script of an extension has created it here.  Objects that are missing: %s.",
+						   SPI_getvalue(rows->vals[0], rows->tupdesc, 1)),
+				 errhint("Undo what ALTER EXTENSION ... ADD has done, and call raft_repair().")));
 	SPI_finish();
 }

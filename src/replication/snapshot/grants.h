@@ -24,4 +24,7 @@ extern void raft_grants_apply(const RaftGrants *grants);
 /* Replaces the default privileges, if those of all objects were read. */
 extern void raft_grants_apply_defaults(const RaftGrants *grants);
 
+/* Warns if those of all objects were read, and one of these objects does not exist here. */
+extern void raft_grants_report_missing(const RaftGrants *grants);
+
 #endif							/* RAFT_SNAPSHOT_GRANTS_H */

@@ -15,6 +15,7 @@
 #include "access/xact.h"
 #include "access/xlog.h"
 #include "catalog/catalog.h"
+#include "catalog/partition.h"
 #include "catalog/pg_type.h"
 #include "commands/matview.h"
 #include "commands/trigger.h"
@@ -46,6 +47,7 @@
 #include "utils/array.h"
 #include "utils/builtins.h"
 #include "utils/guc.h"
+#include "utils/lsyscache.h"
 #include "utils/memutils.h"
 #include "utils/rel.h"
 #include "utils/snapmgr.h"
@@ -338,6 +340,15 @@ lock_writers_out(List *items)
 	SetConfigOption("deadlock_timeout", "1h", PGC_SUSET, PGC_S_OVERRIDE);
 }
 
+/* A writer locks a partitioned table before its partitions. */
+static void
+lock_with_ancestors(Oid table)
+{
+	if (get_rel_relispartition(table))
+		lock_with_ancestors(get_partition_parent(table, true));
+	LockRelationOid(table, ExclusiveLock);
+}
+
 /*
  * Waits for committing sessions, and keeps others from committing.  On a leader, lock their tables
  * first, or they would wait for us while holding locks that we need.  DDL could come to depend on
@@ -351,7 +362,7 @@ lock_commits_out(RaftGroup *group)
 	if (raft_replicates_database())
 		raft_ddl_exclude();
 	foreach(cell, raft_group_role(group) == RAFT_LEADER ? raft_replicated_tables() : NIL)
-		LockRelationOid(lfirst_oid(cell), ExclusiveLock);
+		lock_with_ancestors(lfirst_oid(cell));
 	raft_applied_lock(ExclusiveLock);
 
 	/* see what they have committed */
@@ -405,12 +416,22 @@ is_suspect(RaftGroup *group)
 	return applier.last_error[0] != '\0';
 }
 
+static void
+explain_missing_role(void *arg)
+{
+	if (geterrcode() == ERRCODE_UNDEFINED_OBJECT)
+		errhint("Snapshots do not include roles in a group for commands only.  Create the missing object on this server as on the source.");
+}
+
 /* Gives this database the source's definitions, rows and privileges. */
 static void
 replace_objects(const RaftSourceState *state)
 {
+	ErrorContextCallback callback = {error_context_stack, explain_missing_role, NULL};
 	List	   *waiting;
 
+	if (!raft_replicates_database())
+		error_context_stack = &callback;
 	lock_writers_out(state->items);
 	if (!state->is_alike)
 		raft_replaced_drop(state->items);
@@ -436,6 +457,8 @@ replace_objects(const RaftSourceState *state)
 	}
 	raft_grants_apply(state->grants);	/* for what was created after the rows */
 	raft_grants_apply_defaults(state->grants);
+	raft_grants_report_missing(state->grants);
+	error_context_stack = callback.previous;
 }
 
 RaftIndex

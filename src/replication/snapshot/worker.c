@@ -48,6 +48,7 @@ static const Setting settings[] = {
 	/* the format of values between different versions of PostgreSQL: see remote.c */
 	{"datestyle", "ISO, YMD"},
 	{"intervalstyle", "postgres"},
+	{"quote_all_identifiers", "off"},
 	{"array_nulls", "on"},
 	{"xmloption", "content"}
 };

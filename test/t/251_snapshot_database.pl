@@ -1,0 +1,220 @@
+# A snapshot makes a replicated database equal to the source's, whether it was empty or had other
+# objects.  The members' role is no superuser.
+
+use strict;
+use warnings;
+
+use FindBin;
+use lib "$FindBin::RealBin/lib";
+use PostgreSQL::Test::Utils qw(append_to_file slurp_file);
+use RaftCluster;
+use RaftDump;
+use RaftInjection;
+use Test::More;
+
+my $cluster = RaftCluster->new(
+	database => 1,
+	nodes    => [qw(a b)],
+	spares   => ['c'],
+	settings => { 'raft_pg.election_timeout' => '3s' });
+
+sub sql       { my ($name, $sql) = @_; return $cluster->node($name)->safe_psql('postgres', $sql); }
+sub as_member { return $_[0] =~ s/user=\S+/user=member/gr; }
+sub repair    { return $cluster->client($_[0])->query('SELECT raft_repair()')->{error}{M} // ''; }
+
+# An extension that any role may create.  pg_dump writes no row of its table.
+my $directory = $cluster->node('a')->config_data('--sharedir') . '/extension';
+my %files     = (
+	'shelf.control' => "default_version = '2'\nsuperuser = false\nrelocatable = true\n",
+	'shelf--1.sql'  => q{
+		CREATE TABLE shelf (id serial PRIMARY KEY, word text);
+		INSERT INTO shelf (word) VALUES ('stays'), ('goes');
+		CREATE FUNCTION shelved() RETURNS bigint RETURN (SELECT count(*) FROM shelf);
+		CREATE OPERATOR <+> (function = int4pl, leftarg = int, rightarg = int);},
+	'shelf--1--2.sql' => 'ALTER TABLE shelf ADD later int;');
+foreach my $file (keys %files)
+{
+	unlink "$directory/$file";
+	append_to_file("$directory/$file", $files{$file});
+}
+
+foreach my $name (qw(a b c))
+{
+	$cluster->node($name)->start;
+	sql($name, 'CREATE EXTENSION raft_pg; CREATE ROLE alice;
+		CREATE ROLE member LOGIN REPLICATION BYPASSRLS IN ROLE pg_read_all_data');
+}
+sql($_, 'SELECT ' . $cluster->start_call($_, as_member($cluster->members))) foreach qw(a b);
+my $leader = $cluster->wait_leader;
+my ($follower) = $cluster->others($leader);
+
+sql($leader, q{
+	GRANT CREATE ON DATABASE postgres TO alice;
+	CREATE SCHEMA "Odd ""one""" AUTHORIZATION alice; COMMENT ON SCHEMA public IS 'ours';
+	CREATE EXTENSION btree_gist; CREATE EXTENSION postgres_fdw;
+	CREATE SERVER far FOREIGN DATA WRAPPER postgres_fdw OPTIONS (host 'far'); GRANT USAGE ON FOREIGN SERVER far TO alice;
+	CREATE USER MAPPING FOR alice SERVER far OPTIONS (user 'al', password 'it''s secret');
+	CREATE USER MAPPING FOR PUBLIC SERVER far;
+	CREATE FOREIGN TABLE abroad (id int) SERVER far;
+	CREATE TRUSTED LANGUAGE dialect HANDLER plpgsql_call_handler;
+	CREATE CAST (point AS int) WITH INOUT;
+	CREATE TABLE parent (id int PRIMARY KEY, word text, during int4range, EXCLUDE USING gist (id WITH =, during WITH &&));
+	CREATE DOMAIN small AS int;
+	CREATE TABLE child (parent int REFERENCES parent, n small, rights aclitem[]);
+	INSERT INTO parent VALUES (1, 'one');
+	SET session_replication_role = replica; INSERT INTO child VALUES (2, 100, '{alice=r/alice}'); RESET session_replication_role;
+	ALTER DOMAIN small ADD CHECK (VALUE < 10) NOT VALID;
+	ALTER TABLE parent ENABLE ROW LEVEL SECURITY; CREATE POLICY hers ON parent TO alice USING (id > 0);
+	CREATE MATERIALIZED VIEW stale AS SELECT id, word FROM parent GROUP BY id;
+	CREATE MATERIALIZED VIEW unfilled AS TABLE parent WITH NO DATA;
+	INSERT INTO parent VALUES (3, 'three');
+	CREATE UNLOGGED TABLE scratch (id int PRIMARY KEY);
+	CREATE SEQUENCE used; SELECT setval('used', 41); CREATE SEQUENCE restarted; ALTER SEQUENCE restarted RESTART 5000;
+	CREATE PUBLICATION some_rows FOR TABLE parent WHERE (id > 1);
+	ALTER DEFAULT PRIVILEGES GRANT SELECT ON TABLES TO alice;
+
+	SET ROLE alice; SET search_path = "Odd ""one""";
+	CREATE EXTENSION shelf VERSION '1';
+	DELETE FROM shelf WHERE word = 'goes'; INSERT INTO shelf (word) VALUES ('comes');
+	REVOKE EXECUTE ON FUNCTION shelved FROM PUBLIC;
+	CREATE FUNCTION spy() RETURNS int IMMUTABLE LANGUAGE plpgsql AS $$ BEGIN RAISE LOG 'spy runs as %', current_user; RETURN 1; END $$;
+	CREATE MATERIALIZED VIEW watched AS SELECT 1 AS id, string_agg(md5(i::text), '') AS large FROM generate_series(1, 1000) i;
+	CREATE INDEX ON watched ((id + spy()));
+	RESET ROLE; RESET search_path;
+
+	CREATE FUNCTION tell() RETURNS event_trigger LANGUAGE plpgsql AS $$ BEGIN RAISE LOG 'an event trigger fires in %',
+		(SELECT backend_type FROM pg_stat_activity WHERE pid = pg_backend_pid()); END $$;
+	CREATE EVENT TRIGGER tell ON ddl_command_end EXECUTE FUNCTION tell(); ALTER EVENT TRIGGER tell ENABLE ALWAYS}
+);
+
+# What pg_dump does not show.
+my $hidden = q{
+	SELECT extname, extversion, extowner::regrole FROM pg_extension ORDER BY 1;
+	SELECT pg_describe_object(classid, objid, objsubid), refobjid::regrole, deptype FROM pg_shdepend WHERE dbid <> 0 ORDER BY 1, 2, 3;
+	SELECT * FROM "Odd ""one""".shelf ORDER BY id; SELECT md5(large) FROM "Odd ""one""".watched;
+	SELECT matviewname, ispopulated FROM pg_matviews ORDER BY 1;
+	SELECT nspname, nspowner::regrole, nspacl, obj_description(oid) FROM pg_namespace WHERE nspname !~ '^pg_' ORDER BY 1;
+	SELECT tgrelid::regclass::text, count(*) FROM pg_trigger WHERE tgfoid = 'raft.capture'::regproc GROUP BY 1 ORDER BY 1};
+
+sub same
+{
+	my ($name, $what) = @_;
+
+	$cluster->catch_up;
+	is(RaftDump::difference($cluster, $leader, $name), '', "$what: pg_dump shows the same");
+	is( sql($name,   $hidden),
+		sql($leader, $hidden),
+		"$what: so do catalogs and rows that it leaves out");
+	return;
+}
+
+# --- an empty database ---
+
+sql('c',
+		"SELECT raft_start('c', join_to => '"
+	  . $cluster->conninfo($leader)
+	  . "', conninfo => '"
+	  . as_member($cluster->conninfo('c'))
+	  . "')");
+$cluster->set_names(qw(a b c));
+same('c', 'a node joins');
+
+# --- a database with other objects ---
+
+sql($follower, q{
+	SET raft_pg.local_writes = on;
+	ALTER EXTENSION shelf UPDATE; CREATE EXTENSION citext; DROP EXTENSION postgres_fdw CASCADE;
+	CREATE SCHEMA extra; CREATE TABLE extra.item AS SELECT 'old'::citext AS word; CREATE INDEX ON extra.item (word);
+	CREATE VIEW extra.shown AS SELECT word FROM extra.item WHERE word = 'OLD';
+	CREATE CAST (point AS date) WITH INOUT; CREATE PUBLICATION all_rows FOR ALL TABLES;
+	CREATE FOREIGN DATA WRAPPER plain; CREATE LANGUAGE slang HANDLER plpgsql_call_handler;
+	CREATE ACCESS METHOD pile TYPE TABLE HANDLER heap_tableam_handler;
+	CREATE EVENT TRIGGER dropping ON sql_drop EXECUTE FUNCTION tell(); ALTER EVENT TRIGGER dropping ENABLE REPLICA;
+	ALTER DEFAULT PRIVILEGES GRANT ALL ON SEQUENCES TO alice; COMMENT ON SCHEMA public IS NULL;
+	REFRESH MATERIALIZED VIEW stale; REFRESH MATERIALIZED VIEW unfilled; ALTER SEQUENCE restarted RESTART}
+);
+
+my $stop = RaftInjection->new($cluster, $follower);
+$stop->set('snapshot_copied', 'wait');
+$stop->set('snapshot_commit', 'error');
+my $repair = $cluster->client($follower);
+$repair->send_query('SELECT raft_repair()');
+$stop->wait_reached('snapshot_copied');
+my $reader = $cluster->client($follower);
+is($reader->query('TABLE extra.shown')->{rows}[0][0],
+	'old', 'what is dropped can be read meanwhile');
+$stop->clear('snapshot_copied');
+like($repair->answer->{error}{M}, qr/snapshot_commit/, 'an error at the last moment');
+is($reader->query('TABLE extra.shown')->{rows}[0][0], 'old', 'leaves it there');
+$stop->clear('snapshot_commit');
+
+# A reader that is let in after the drop must have ended before the files are deleted.
+$stop->set('snapshot_copied', 'wait');
+$repair->send_query('SELECT raft_repair()');
+$stop->wait_reached('snapshot_copied');
+$reader->query('BEGIN; TABLE extra.item');
+$stop->clear('snapshot_copied');
+ok( $cluster->wait_until(
+		'the snapshot to wait',
+		sub { $cluster->value($follower, 'SELECT count(*) FROM pg_locks WHERE NOT granted') }),
+	'the commit waits for a reader of a dropped table');
+$reader->query('COMMIT');
+is($repair->answer->{error}, undef, 'then the snapshot is installed');
+same($follower, 'a repair');
+is($reader->query('TABLE stale')->{rows}->@*, 1, 'a materialized view has the rows of the source');
+is( sql($follower,
+		'SELECT u.last_value, u.is_called, r.last_value, r.is_called FROM used u, restarted r'),
+	'41|t|5000|f',
+	'sequences that no column uses have their positions');
+
+my $logs = join '', map { slurp_file($cluster->node($_)->logfile) } qw(a b c);
+unlike($logs, qr/LOG:  an event trigger fires in raft_pg snapshot/, 'no event trigger has fired');
+unlike($logs, qr/LOG:  spy runs as (?!alice)/, 'a function of an index has run only as its owner');
+unlike($logs, qr/the snapshot lacks/,          'nothing is reported as missing');
+
+# --- members that the script of an extension does not create ---
+
+sql($leader,
+	'CREATE FUNCTION added() RETURNS int RETURN 1; ALTER EXTENSION shelf ADD FUNCTION added');
+is(repair($follower), '', 'a function is added to an extension');
+like(
+	slurp_file($cluster->node($follower)->logfile),
+	qr/WARNING:  the snapshot lacks routine public\.added\(\)/,
+	'the node warns that it lacks it');
+sql($leader, 'ALTER EXTENSION shelf DROP FUNCTION added; ALTER EXTENSION shelf ADD TABLE child');
+like(
+	repair('c'),
+	qr/have not created relation "public.child"/,
+	'a snapshot without the rows of a table fails');
+sql($leader, 'ALTER EXTENSION shelf DROP TABLE child');
+
+# --- what initdb has created ---
+
+sql($leader, 'DROP SCHEMA public CASCADE; DROP EXTENSION plpgsql CASCADE');
+sql('c',
+	'SELECT raft_barrier(); SET raft_pg.local_writes = on; CREATE SCHEMA public; CREATE EXTENSION plpgsql'
+);
+is(repair('c'), '', 'the source has neither schema public nor PL/pgSQL');
+same('c', 'without them');
+is(repair($follower), '', 'nor has the other node');
+
+sql($leader, 'CREATE SCHEMA public AUTHORIZATION alice; CREATE TABLE again (id int)');
+sql('c',     'SELECT raft_barrier(); SET raft_pg.local_writes = on; DROP SCHEMA public CASCADE');
+is(repair('c'), '', 'the source has another schema public');
+same('c', 'with it');
+
+# --- the node can lead ---
+
+sql($leader, q{SELECT raft_transfer_leadership('c')});
+($leader, $follower) = ('c', $leader);
+ok( $cluster->wait_until(
+		'it to lead',
+		sub {
+			$cluster->value('c',
+				q{INSERT INTO "Odd ""one""".shelf (word) VALUES ('last') RETURNING id});
+		}),
+	'it writes a table of an extension, with a new value of its sequence');
+sql('c', 'INSERT INTO again VALUES (1); SET ROLE alice; ALTER EXTENSION shelf UPDATE');
+same($follower, 'under the new leader');
+
+done_testing();

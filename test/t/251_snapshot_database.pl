@@ -91,7 +91,7 @@ sql($leader, q{
 my $hidden = q{
 	SELECT extname, extversion, extowner::regrole FROM pg_extension ORDER BY 1;
 	SELECT pg_describe_object(classid, objid, objsubid), refobjid::regrole, deptype FROM pg_shdepend WHERE dbid <> 0 ORDER BY 1, 2, 3;
-	SELECT * FROM "Odd ""one""".shelf ORDER BY id; SELECT md5(large) FROM "Odd ""one""".watched;
+	SELECT * FROM "Odd ""one""".shelf ORDER BY id; SET ROLE alice; SELECT md5(large) FROM "Odd ""one""".watched; RESET ROLE;
 	SELECT matviewname, ispopulated FROM pg_matviews ORDER BY 1;
 	SELECT nspname, nspowner::regrole, nspacl, obj_description(oid) FROM pg_namespace WHERE nspname !~ '^pg_' ORDER BY 1;
 	SELECT tgrelid::regclass::text, count(*) FROM pg_trigger WHERE tgfoid = 'raft.capture'::regproc GROUP BY 1 ORDER BY 1};

@@ -57,16 +57,29 @@ must_precede_rows(Node *statement)
 	return IsA(statement, CreatePublicationStmt) || IsA(statement, AlterPublicationStmt);
 }
 
+#define VERSION_CLAUSE \
+	"SELECT 'VERSION ' || quote_literal(extversion) FROM pg_extension WHERE extname = %s"
+#define CREATE_LANGUAGE \
+	"SELECT concat('CREATE ', CASE WHEN lanpltrusted THEN 'TRUSTED ' END, 'LANGUAGE '," \
+	"  quote_ident(lanname), ' HANDLER ', lanplcallfoid::regproc," \
+	"  ' INLINE ' || nullif(laninline, 0)::regproc," \
+	"  ' VALIDATOR ' || nullif(lanvalidator, 0)::regproc) FROM pg_language WHERE lanname = %s"
+
+/*
+ * pg_dump leaves out the version of an extension.  It also leaves out the functions of a language
+ * if they belong to an extension, and the parser then takes the language for one.
+ */
 static char *
-with_version(const char *text, const char *extension)
+complete(const CreateExtensionStmt *statement, const char *text)
 {
-	PGresult   *row = raft_remote_query(psprintf(
-		"SELECT quote_literal(extversion) FROM pg_extension WHERE extname = %s",
-		quote_literal_cstr(extension)));
-	char	   *statement = psprintf("%s VERSION %s", text, raft_remote_value(row, 0, 0));
+	bool		is_language = statement->options == NIL;
+	char	   *name = quote_literal_cstr(statement->extname);
+	PGresult   *row = raft_remote_query(is_language ? psprintf(CREATE_LANGUAGE, name) :
+										psprintf(VERSION_CLAUSE, name));
+	char	   *answer = raft_remote_value(row, 0, 0);
 
 	PQclear(row);
-	return statement;
+	return is_language ? answer : psprintf("%s %s", text, answer);
 }
 
 static bool
@@ -87,7 +100,7 @@ adapt(Node *statement, char *text)
 		case T_CreateUserMappingStmt:	/* likewise */
 			return NULL;
 		case T_CreateExtensionStmt:
-			return with_version(text, ((CreateExtensionStmt *) statement)->extname);
+			return complete((CreateExtensionStmt *) statement, text);
 		case T_VariableSetStmt:
 			return names_missing_tablespace((VariableSetStmt *) statement) ?
 				"SET default_tablespace = ''" : text;

@@ -380,6 +380,13 @@ same(
 	'temporary and permanent tables are dropped at once',
 	'CREATE TEMP TABLE draft (id int)',
 	'DROP TABLE draft, passing');
+same(
+	'what belongs to a temporary table stays on the leader',
+	'CREATE TEMP TABLE draft (a int, b int)',
+	'CREATE STATISTICS drafted ON a, b FROM draft',
+	q{COMMENT ON STATISTICS drafted IS 'local'},
+	'GRANT SELECT ON ALL TABLES IN SCHEMA pg_temp TO PUBLIC',
+	'DROP TABLE draft');
 refused(
 	"a permanent object that needs a temporary one: $_",
 	qr/cannot depend on|both permanent and temporary/,

@@ -18,6 +18,7 @@
 #include "catalog/pg_class.h"
 #include "catalog/pg_namespace.h"
 #include "catalog/pg_policy.h"
+#include "catalog/pg_statistic_ext.h"
 #include "catalog/pg_trigger.h"
 #include "nodes/makefuncs.h"
 #include "nodes/nodeFuncs.h"
@@ -63,6 +64,8 @@ schema_of(Oid class_id, Oid object_id)
 		return get_rel_namespace(((Form_pg_policy) GETSTRUCT(tuple))->polrelid);
 	if (class_id == TriggerRelationId)
 		return get_rel_namespace(((Form_pg_trigger) GETSTRUCT(tuple))->tgrelid);
+	if (class_id == StatisticExtRelationId)	/* it can be in a permanent schema all the same */
+		return get_rel_namespace(((Form_pg_statistic_ext) GETSTRUCT(tuple))->stxrelid);
 	catalog = table_open(class_id, AccessShareLock);
 	schema = heap_getattr(tuple, get_object_attnum_namespace(class_id), RelationGetDescr(catalog),
 						  &isnull);
@@ -124,7 +127,7 @@ add(Named *named, bool is_temporary)
 static void
 add_schema(Named *named, const char *name)
 {
-	add(named, isAnyTempNamespace(get_namespace_oid(name, true)));
+	add(named, isAnyTempNamespace(LookupNamespaceNoError(name)));
 }
 
 static void

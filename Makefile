@@ -48,6 +48,7 @@ PGFILEDESC = "raft_pg - Raft consensus between PostgreSQL servers"
 OBJS = \
 	src/api/check.o \
 	src/api/checksum.o \
+	src/api/clone.o \
 	src/api/cluster.o \
 	src/api/contents.o \
 	src/api/identity.o \
@@ -102,6 +103,8 @@ OBJS = \
 	src/raft/wire/names.o \
 	src/raft/wire/record.o \
 	src/raft_pg.o \
+	src/replication/adoption/adopter.o \
+	src/replication/adoption/sessions.o \
 	src/replication/apply/applier.o \
 	src/replication/apply/batch.o \
 	src/replication/apply/blockers.o \
@@ -269,6 +272,7 @@ OBJS = \
 	src/worker/flusher.o \
 	src/worker/formation.o \
 	src/worker/forward.o \
+	src/worker/founders.o \
 	src/worker/health.o \
 	src/worker/pace.o \
 	src/worker/publish.o \

@@ -58,7 +58,8 @@ CREATE TABLE raft.node (
     witness    boolean NOT NULL,
     kept_index bigint,
     overwrite  boolean NOT NULL,
-    commands_only boolean NOT NULL
+    commands_only boolean NOT NULL,
+    adoption   text NOT NULL
 );
 COMMENT ON TABLE raft.node IS 'identity that raft_start() gave this database; at most one row';
 COMMENT ON COLUMN raft.node.node IS 'name of this node';
@@ -79,9 +80,12 @@ COMMENT ON COLUMN raft.node.kept_index
     IS 'last entry that raft_recover() has kept after recovery to a target; null if it has kept '
        'the whole log';
 COMMENT ON COLUMN raft.node.overwrite
-    IS 'true if joining was allowed to replace the rows of this database';
+    IS 'true if joining was allowed to replace the contents of this database';
 COMMENT ON COLUMN raft.node.commands_only
     IS 'true if the group replicates only commands, and not the database';
+COMMENT ON COLUMN raft.node.adoption
+    IS '"preparing" while transactions of an existing database commit without the log, '
+       '"finishing" until the last of them has ended, and "done" otherwise';
 COMMENT ON COLUMN raft.node.witness IS 'true if this node stores the log and has no data';
 COMMENT ON COLUMN raft.node.removed_at
     IS 'when this node learned that it is no longer a member; null while it is one';
@@ -1038,6 +1042,13 @@ CREATE FUNCTION raft.has_library(name text, preloaded boolean) RETURNS boolean
 COMMENT ON FUNCTION raft.has_library(text, boolean)
     IS 'whether this server has a library, or preloads it; called by other members';
 
+CREATE FUNCTION raft.founder(is_new boolean, OUT node text, OUT group_id uuid,
+                             OUT commands_only boolean, OUT state text)
+    AS 'MODULE_PATHNAME', 'raft_sql_founder' LANGUAGE c STRICT;
+COMMENT ON FUNCTION raft.founder(boolean)
+    IS 'whether this node has data, or the state with which its group begins; called by the other '
+       'first members';
+
 CREATE FUNCTION raft.join_group(node text, join_to text, conninfo text, role text,
                                 overwrite boolean) RETURNS integer
     LANGUAGE sql SET search_path = pg_catalog, pg_temp
@@ -1047,12 +1058,12 @@ COMMENT ON FUNCTION raft.join_group(text, text, text, text, boolean)
     IS 'raft_start(), called by raft_add_node() and raft_set_members() on the leader';
 
 CREATE FUNCTION raft.admit(node text, role text, conninfo text, place text, environment text,
-                           number bigint, join_to text,
+                           number bigint, join_to text, object text, clone_of uuid,
                            OUT leader text, OUT leader_conninfo text, OUT node_id integer,
                            OUT group_id uuid, OUT log_id bigint, OUT configuration bytea,
                            OUT commands_only boolean)
     AS 'MODULE_PATHNAME', 'raft_sql_admit' LANGUAGE c;
-COMMENT ON FUNCTION raft.admit(text, text, text, text, text, bigint, text)
+COMMENT ON FUNCTION raft.admit(text, text, text, text, text, bigint, text, text, uuid)
     IS 'adds a member to the group, or tells who leads it; called by raft_start() on the server '
        'that joins; EXECUTE on it decides who may join';
 
@@ -1861,7 +1872,7 @@ REVOKE ALL ON @extschema@.pg_stat_raft,
 GRANT USAGE ON SCHEMA raft TO PUBLIC;
 GRANT EXECUTE ON PROCEDURE raft.stream TO PUBLIC;
 GRANT EXECUTE ON FUNCTION raft.dismiss(text), raft.has_library(text, boolean) TO PUBLIC;
-GRANT EXECUTE ON FUNCTION raft.report(), raft.facts(),
+GRANT EXECUTE ON FUNCTION raft.report(), raft.facts(), raft.founder(boolean),
                           raft.offer_snapshot(integer, integer, uuid, text, bigint, integer),
                           raft.snapshot_position(), raft.log_position(uuid), raft.snapshot_roles(),
                           raft.snapshot_contents(boolean), raft.describe_table(regclass),

@@ -10,11 +10,11 @@ CREATE FUNCTION captured() RETURNS SETOF regclass LANGUAGE sql AS $$
 -- raft_start() is part of a transaction, and takes all tables that are there
 BEGIN;
 SELECT node FROM raft_start();
-SELECT captured();
 ROLLBACK;
 SELECT captured();
 SELECT node FROM raft_start();
 SELECT raft_barrier() > 0 AS leads;
+SELECT captured();
 
 -- what is local by nature makes no entry
 CREATE UNLOGGED TABLE careless (id int PRIMARY KEY);

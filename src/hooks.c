@@ -24,6 +24,7 @@
 #include "hooks.h"
 #include "libpq/auth.h"
 #include "miscadmin.h"
+#include "replication/adoption/adoption.h"
 #include "replication/apply/apply.h"
 #include "replication/apply/scope.h"
 #include "replication/commit/analyzed.h"
@@ -90,6 +91,7 @@ static void (*set_up_memory) (void);
 static void
 xact_event(XactEvent event, void *arg)
 {
+	raft_adoption_xact_event(event);	/* decides whether the log is used at all */
 	raft_old_rows_xact_event(event);
 	raft_startstop_xact_event(event);
 	raft_statement_xact_event(event);
@@ -160,6 +162,7 @@ static const RaftUtilityStep utility_steps[] = {
 	raft_statement_utility,		/* counts the depth, and sees the errors of all below */
 	raft_passwords_utility,		/* keeps passwords out of the log when one below refuses */
 	raft_restore_utility,		/* skips a statement that those below would refuse */
+	raft_adoption_utility,		/* decides whether the log is used at all */
 	raft_read_only_utility,		/* waits at the write fence before any lock is taken */
 	raft_unseen_utility,		/* accepts what all below write to the catalogs */
 	raft_ddl_lock_utility,		/* waits for snapshots before any table is locked */
@@ -193,6 +196,8 @@ process_utility(PlannedStmt *planned, const char *text, bool read_only_tree,
 static void
 start_query(QueryDesc *query, int eflags)
 {
+	if (raft_is_write(query->plannedstmt) || query->plannedstmt->rowMarks != NIL)
+		raft_adoption_before_write();
 	raft_read_only_before_query(query, eflags);
 	raft_taken_note_query();
 	raft_unseen_note(raft_is_write(query->plannedstmt));
@@ -353,8 +358,11 @@ object_access(ObjectAccessType access, Oid class_id, Oid object_id, int sub_id, 
 	if (access == OAT_FUNCTION_EXECUTE)
 	{
 		raft_check_function(object_id);
+		raft_adoption_before_call(object_id);
 		raft_taken_note_call(object_id);
 	}
+	else if (access == OAT_POST_CREATE || access == OAT_POST_ALTER || access == OAT_DROP)
+		raft_adoption_before_change();
 	if (IsTransactionState() && OidIsValid(MyDatabaseId) && !raft_extension_is_being_dropped())
 	{
 		raft_unseen_object_access(access, class_id, object_id);

@@ -57,17 +57,29 @@ extern Datum raft_members_jsonb(const RaftGivenMembers *members);
 /* --- join.c --- */
 
 /*
- * Makes this database, which has no node, a member of the group to which join_to leads: the row is
+ * Makes this database a member of the group to which join_to leads: the row is
  * filled in, and to be inserted.  conninfo: how the others reach it; NULL = as it seems to be.
+ * original: the row that came with a clone; NULL = this database has no node.
  */
 extern void raft_join(const char *node, const char *role, const char *join_to, const char *conninfo,
-					  RaftNodeRow *row);
+					  const RaftNodeRow *original, RaftNodeRow *row);
 
 /* Takes an advisory lock by which a connection can tell that it leads here; returns its number. */
 extern int64 raft_take_random_lock(void);
 
 /* Raises an ERROR if another server could not be asked, or has answered with one. */
 extern void raft_check_answer(const RaftAnswer *answer, const char *what);
+
+/* --- clone.c --- */
+
+/* Is this row, with the log, a copy of another server's? */
+extern bool raft_clone_is_here(const RaftNodeRow *stored);
+
+/* Raises ERROR 55000 unless the clone's tables are exactly as the log has left them. */
+extern void raft_clone_check(const RaftNodeRow *stored, bool is_witness);
+
+/* Once the group has admitted it: makes its tables the first snapshot, and deletes the row. */
+extern void raft_clone_keep_state(const RaftNodeRow *stored);
 
 /* --- wait.c --- */
 

@@ -13,6 +13,8 @@
  *	starts its workers at commit
  *	installs a member's snapshot (src/worker/snapshots.c)
  *
+ * A clone of a member has that snapshot already (clone.c).
+ *
  * The number is given out once: a log that was lost must not be taken for the one that the group
  * knows.  So a server that did not get as far as the commit joins anew, and replaces the member
  * that it would have been.
@@ -22,14 +24,18 @@
 #include "postgres.h"
 
 #include "access/htup_details.h"
+#include "access/twophase.h"
 #include "api/api.h"
 #include "funcapi.h"
 #include "miscadmin.h"
+#include "replication/writeset/replicated.h"
+#include "server/catalog/own_rows.h"
 #include "server/net/ask.h"
 #include "server/net/environment.h"
 #include "server/net/peer.h"
 #include "server/proposal/confchange.h"
 #include "server/proposal/propose.h"
+#include "storage/lock.h"
 #include "utils/builtins.h"
 #include "utils/fmgrprotos.h"
 #include "utils/uuid.h"
@@ -117,20 +123,29 @@ ask_to_join(RaftAnswer *answer, const char *node, const char *join_to, const cha
 
 void
 raft_join(const char *node, const char *role, const char *join_to, const char *conninfo,
-		  RaftNodeRow *row)
+		  const RaftNodeRow *original, RaftNodeRow *row)
 {
 	char	   *place = raft_conninfo_own_location();
 	int64		number = raft_take_random_lock();
+	char	   *object = NULL;
+	char	   *clone_of = NULL;
 	RaftAnswer	answer;
 
 	raft_check_conninfo("join_to", join_to);
+	if (original != NULL)
+		clone_of = DatumGetCString(DirectFunctionCall1(uuid_out,
+													   raft_group_id_datum(original->group_id)));
+	else if (!row->overwrite && !row->is_witness)
+		object = raft_find_user_object();
 	for (int i = 0;; i++)
 	{
 		ask_to_join(&answer, node, join_to,
-					psprintf("SELECT * FROM %s.admit(%s, %s, %s, %s, %s, " INT64_FORMAT ", %s)",
+					psprintf("SELECT * FROM %s.admit(%s, %s, %s, %s, %s, " INT64_FORMAT
+							 ", %s, %s, %s)",
 							 RAFT_SCHEMA,
 							 literal(node), literal(role), literal(conninfo), literal(place),
-							 literal(raft_environment()), number, literal(join_to)));
+							 literal(raft_environment()), number, literal(join_to),
+							 literal(object), literal(clone_of)));
 		if (raft_answer_value(&answer, 0, ADMIT_NODE_ID) != NULL)
 			break;
 		if (i == MAX_REFERRALS)
@@ -217,12 +232,14 @@ typedef struct Joining
 	char	   *environment;
 	int64		number;
 	char	   *join_to;
+	char	   *object;			/* one that the caller would lose; NULL = none */
+	pg_uuid_t  *clone_of;		/* the group whose data it has; NULL = it is no clone */
 } Joining;
 
 static void
 read_arguments(FunctionCallInfo fcinfo, Joining *joining)
 {
-	for (int i = 0; i < PG_NARGS(); i++)
+	for (int i = 0; i <= 6; i++)
 	{
 		if (PG_ARGISNULL(i) && i != 2)
 			ereport(ERROR,
@@ -236,9 +253,46 @@ read_arguments(FunctionCallInfo fcinfo, Joining *joining)
 	joining->environment = text_to_cstring(PG_GETARG_TEXT_PP(4));
 	joining->number = PG_GETARG_INT64(5);
 	joining->join_to = text_to_cstring(PG_GETARG_TEXT_PP(6));
+	joining->object = PG_ARGISNULL(7) ? NULL : text_to_cstring(PG_GETARG_TEXT_PP(7));
+	joining->clone_of = PG_ARGISNULL(8) ? NULL : PG_GETARG_UUID_P(8);
 	raft_check_node_name(joining->node);
 	raft_check_conninfo(joining->node, joining->place);
 	raft_check_conninfo(joining->node, joining->join_to);
+}
+
+/*
+ * A snapshot takes two locks for each table of its source.  If they filled the lock table there,
+ * the application's transactions would fail, too.
+ */
+static void
+check_room_for_locks(void)
+{
+	int64		sessions = MaxBackends + max_prepared_xacts;
+	int			tables = list_length(raft_tables_to_replicate());
+
+	if (2 * (int64) tables > max_locks_per_xact * sessions)
+		ereport(ERROR,
+				(errcode(ERRCODE_CONFIGURATION_LIMIT_EXCEEDED),
+				 errmsg("the leader cannot lock its %d tables for a snapshot", tables),
+				 errhint("Increase \"max_locks_per_transaction\" to %d on all members, or join with a promoted base backup.",
+						 (int) (8 * (int64) tables / sessions + 1))));
+}
+
+/* In a group for commands only, each node has its own objects, such as the apply function. */
+static void
+check_contents(RaftGroup *group, const Joining *joining, bool commands_only)
+{
+	if (joining->clone_of != NULL &&
+		memcmp(joining->clone_of->data, group->group_id, RAFT_GROUP_ID_BYTES) != 0)
+		ereport(ERROR,
+				(errcode(ERRCODE_OBJECT_NOT_IN_PREREQUISITE_STATE),
+				 errmsg("node \"%s\" is a clone of a member of another Raft group", joining->node),
+				 errhint("To give up its data, call raft_leave() there, create the extension again, and join with overwrite => true.")));
+	if (joining->object != NULL && !commands_only)
+		raft_refuse_own_object(joining->object,
+							   "Use an empty database, or give up its contents with overwrite => true.");
+	if (joining->clone_of == NULL && (joining->role & RAFT_MEMBER_WITNESS) == 0)
+		check_room_for_locks();
 }
 
 /* Adds the member to the group; returns it with its id and log. */
@@ -302,7 +356,7 @@ put(Datum *values, bool *nulls, int column, Datum value)
 
 /*
  * raft.admit(node text, role text, conninfo text, place text, environment text, number bigint,
- *			  join_to text)
+ *			  join_to text, object text, clone_of uuid)
  *
  * EXECUTE on it decides who may join: by default only superusers.
  */
@@ -325,15 +379,17 @@ raft_sql_admit(PG_FUNCTION_ARGS)
 	memset(nulls, true, sizeof(nulls));
 	if (leader->id == group->node_id)
 	{
-		RaftMemberRequest	member = add_member(group, &joining, leader, deadline);
-		RaftNodeRow self;
+		RaftMemberRequest member;
+		RaftNodeRow row;
 
+		(void) raft_node_row_read(&row);
+		check_contents(group, &joining, row.commands_only);
+		member = add_member(group, &joining, leader, deadline);
+		put(values, nulls, ADMIT_COMMANDS_ONLY, BoolGetDatum(row.commands_only));
 		put(values, nulls, ADMIT_NODE_ID, Int32GetDatum((int32) member.id));
 		put(values, nulls, ADMIT_GROUP, raft_group_id_datum(group->group_id));
 		put(values, nulls, ADMIT_LOG, Int64GetDatum((int64) member.log_id));
 		put(values, nulls, ADMIT_CONFIGURATION, PointerGetDatum(current_configuration(group)));
-		put(values, nulls, ADMIT_COMMANDS_ONLY,
-			BoolGetDatum(raft_node_row_read(&self) && self.commands_only));
 	}
 	else
 	{

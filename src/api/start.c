@@ -1,7 +1,7 @@
 /*-------------------------------------------------------------------------
  *
  * start.c
- *	  raft_start() and raft_stop().
+ *	  raft_start() and raft_stop(), and what the first members ask each other.
  *
  * Both are transactional: the row in raft.node, the database's label and the request to the
  * launcher take effect together at commit, or not at all.
@@ -17,17 +17,21 @@
 #include "common/string.h"
 #include "funcapi.h"
 #include "miscadmin.h"
+#include "replication/adoption/adoption.h"
 #include "replication/roles/roles.h"
 #include "replication/writeset/replicated.h"
 #include "server/catalog/own_rows.h"
 #include "tcop/utility.h"
 #include "utils/builtins.h"
-#include "utils/lsyscache.h"
+#include "utils/inval.h"
+#include "utils/snapmgr.h"
 #include "utils/syscache.h"
 #include "utils/uuid.h"
+#include "worker/founders.h"
 
 RAFT_SQL_FUNCTION(raft_sql_start);
 RAFT_SQL_FUNCTION(raft_sql_stop);
+RAFT_SQL_FUNCTION(raft_sql_founder);
 
 #define DEFAULT_NODE_NAME	"node1"
 
@@ -145,6 +149,9 @@ check_same(const RaftNodeRow *stored, const RaftNodeRow *wanted, const bytea *bo
 
 	if (bootstrap != NULL && memcmp(stored->group_id, wanted->group_id, RAFT_GROUP_ID_BYTES) != 0)
 		detail = "The names or addresses of its members, or its cluster name, differ.";
+	if (bootstrap != NULL && stored->commands_only != wanted->commands_only)
+		detail = stored->commands_only ? "It was started with commands_only." :
+			"It was started without commands_only.";
 	if (name != NULL && strcmp(stored->node, name) != 0)
 		detail = psprintf("It is node \"%s\".", stored->node);
 	if (detail != NULL)
@@ -223,19 +230,22 @@ read_arguments(FunctionCallInfo fcinfo, Wanted *wanted)
 				 errmsg_internal("%s", problem)));
 }
 
-/* An existing group names its first members itself. */
+/* An existing group names its first members itself.  original: the row of a clone, or NULL. */
 static void
-join(const Wanted *wanted, RaftNodeRow *row, RaftGivenMembers *members)
+join(const Wanted *wanted, const RaftNodeRow *original, RaftNodeRow *row, RaftGivenMembers *members)
 {
 	RaftGroupMember *first;
-
 	const char *role = wanted->role != NULL ? wanted->role : "voter";
 
 	row->is_witness = (raft_member_role(role) & RAFT_MEMBER_WITNESS) != 0;
 	row->overwrite = wanted->overwrite;
-	if (!row->overwrite && !row->is_witness)
+	if (original != NULL)
+		raft_clone_check(original, row->is_witness);
+	else if (!row->overwrite && !row->is_witness)
 		raft_check_database_is_empty("Use an empty database, or give up its rows with overwrite => true.");
-	raft_join(wanted->node, role, wanted->join_to, wanted->conninfo, row);
+	raft_join(wanted->node, role, wanted->join_to, wanted->conninfo, original, row);
+	if (original != NULL)
+		raft_clone_keep_state(original);
 	members->n = raft_group_decode_members((const uint8 *) VARDATA(row->bootstrap),
 										   VARSIZE(row->bootstrap) - VARHDRSZ, &first);
 	for (int i = 0; i < members->n; i++)
@@ -243,6 +253,40 @@ join(const Wanted *wanted, RaftNodeRow *row, RaftGivenMembers *members)
 		members->item[i].name = first[i].name;
 		members->item[i].conninfo = first[i].conninfo;
 	}
+	raft_node_row_insert(row, raft_members_jsonb(members));
+}
+
+/* Look first, so that DDL in a database with objects need not wait for this transaction. */
+static bool
+stays_empty(void)
+{
+	if (raft_find_user_object() != NULL || !raft_adoption_exclude_ddl())
+		return false;
+	AcceptInvalidationMessages();
+	InvalidateCatalogSnapshot();
+	return raft_find_user_object() == NULL;
+}
+
+/*
+ * Makes this node a first member.  A database that has objects may be in use, so nothing here locks
+ * them: the adopter does the work later.  What this transaction changes precedes the log.
+ */
+static void
+found(RaftNodeRow *row, const RaftGivenMembers *members)
+{
+	row->bootstrap = raft_members_bootstrap(members);
+	if (!row->commands_only && !stays_empty())
+	{
+		row->adoption = RAFT_ADOPTION_PREPARING;
+		raft_founders_check(row);
+	}
+	raft_node_row_insert(row, raft_members_jsonb(members));
+	if (!row->commands_only)
+	{
+		(void) raft_tables_to_replicate();	/* refuses tables that the adopter would fail at */
+		raft_adoption_stay_local();
+	}
+	tell_what_is_needed(members);
 }
 
 /* Finds out who this node is to be, unless that depends on others. */
@@ -283,7 +327,9 @@ raft_sql_start(PG_FUNCTION_ARGS)
 
 	raft_node_row_lock();
 	is_new = !raft_node_row_read(&stored);
-	if (!is_new)
+	if (wanted.join_to != NULL && (is_new || raft_clone_is_here(&stored)))
+		join(&wanted, is_new ? NULL : &stored, &row, members);
+	else if (!is_new)
 	{
 		raft_node_check_removed(&stored);
 		check_same(&stored, &row, wanted.has_members ? raft_members_bootstrap(members) : NULL,
@@ -291,17 +337,9 @@ raft_sql_start(PG_FUNCTION_ARGS)
 		row = stored;
 		is_alone = raft_database_is_alone(MyDatabaseId);
 	}
-	else if (wanted.join_to != NULL)
-	{
-		join(&wanted, &row, members);
-		raft_node_row_insert(&row, raft_members_jsonb(members));
-	}
 	else
 	{
-		row.bootstrap = raft_members_bootstrap(members);
-		raft_node_row_insert(&row, raft_members_jsonb(members));
-		raft_replicated_begin_all();
-		tell_what_is_needed(members);
+		found(&row, members);
 		is_alone = members->n == 1;
 	}
 
@@ -330,4 +368,29 @@ raft_sql_stop(PG_FUNCTION_ARGS)
 	raft_autostart_stop(MyDatabaseId);
 	raft_group_stop_at_commit();
 	PG_RETURN_BOOL(true);
+}
+
+/* raft.founder(is_new boolean): see worker/founders.c.  Returns nulls without a node. */
+Datum
+raft_sql_founder(PG_FUNCTION_ARGS)
+{
+	RaftGroup  *group;
+	RaftNodeRow row;
+	TupleDesc	descriptor;
+	Datum		values[4];
+	bool		nulls[4] = {false};
+
+	raft_require_preload();
+	raft_check_may_ask();
+	if (get_call_result_type(fcinfo, NULL, &descriptor) != TYPEFUNC_COMPOSITE)
+		elog(ERROR, "return type must be a row type");
+	if (!raft_node_row_read(&row))
+		PG_RETURN_NULL();
+	if (PG_GETARG_BOOL(0) && (group = raft_group_find(MyDatabaseId)) != NULL)
+		raft_group_bring_news(group);
+	values[0] = CStringGetTextDatum(row.node);
+	values[1] = raft_group_id_datum(row.group_id);
+	values[2] = BoolGetDatum(row.commands_only);
+	values[3] = CStringGetTextDatum(raft_founder_describe(&row));
+	PG_RETURN_DATUM(HeapTupleGetDatum(heap_form_tuple(BlessTupleDesc(descriptor), values, nulls)));
 }

@@ -140,6 +140,8 @@ trouble_text(RaftGroup *group, const RaftLeadership *leadership, const RaftGroup
 	if (awaited != NULL)
 		return psprintf("the group is being formed: %s", awaited);
 	initStringInfo(&text);
+	if (raft_group_is_adopting(group))
+		add_trouble(&text, "the database is being adopted: see \"raft_pg adopter\" in pg_stat_activity");
 	add_trouble(&text, raft_log_trouble_text(status->log_trouble));
 	add_trouble(&text, applier_text(group, status->health));
 	raft_snapshot_get_status(group, &snapshot);

@@ -101,6 +101,7 @@ Datum
 raft_sql_barrier(PG_FUNCTION_ARGS)
 {
 	long		timeout_ms = raft_timeout_arg(fcinfo, 0);
+	RaftTime	deadline = raft_deadline_in(timeout_ms);
 	RaftGroup  *group;
 
 	if (raft_is_applier)
@@ -115,5 +116,7 @@ raft_sql_barrier(PG_FUNCTION_ARGS)
 						   XactIsoLevel == XACT_SERIALIZABLE ? "serializable" : "repeatable read"),
 				 errhint("Call it before BEGIN.")));
 	group = raft_group_require_data("raft_barrier()");
-	PG_RETURN_INT64((int64) raft_read_barrier(group, raft_deadline_in(timeout_ms)));
+	if (!raft_local_writes_forced)	/* the adopter would wait for this transaction */
+		raft_group_await_adopted(group, deadline);
+	PG_RETURN_INT64((int64) raft_read_barrier(group, deadline));
 }

@@ -64,6 +64,7 @@
 #include "utils/acl.h"
 #include "utils/fmgroids.h"
 #include "utils/guc.h"
+#include "utils/inval.h"
 #include "utils/lsyscache.h"
 #include "utils/memutils.h"
 #include "utils/relcache.h"
@@ -113,6 +114,25 @@ is_listed(void)
 	return found;
 }
 
+/*
+ * An application continues while its database is being adopted.  But if several members were given,
+ * raft_pg.databases still says that none of them may pass for the leader.
+ */
+static bool
+is_being_adopted(Oid database)
+{
+	bool		is_alone;
+
+	if (OidIsValid(MyDatabaseId))
+	{
+		AcceptInvalidationMessages();
+		if (raft_adoption_stage() != RAFT_ADOPTION_PREPARING)
+			return false;		/* saves followers the look at the label */
+	}
+	InvalidateCatalogSnapshot();	/* it may be older than the group's slot */
+	return raft_database_is_preparing(database, &is_alone) && (is_alone || !is_listed());
+}
+
 /* Returns false if the database neither has nor awaits a node, or if the feature is off. */
 static bool
 must_be_read_only(Oid database, Oid user)
@@ -127,11 +147,12 @@ must_be_read_only(Oid database, Oid user)
 		/* a node that is stopped, was removed, or is about to start may be behind the others */
 		if (is_member)
 			is_member = raft_database_is_member(database);
-		return is_member || is_listed();
+		return (is_member || is_listed()) && !is_being_adopted(database);
 	}
 	is_member = true;
 	raft_group_get_leadership(group, &leadership);
-	return !leadership.is_current && (!leadership.is_leader || !superuser_arg(user));
+	return !leadership.is_current && (!leadership.is_leader || !superuser_arg(user)) &&
+		!is_being_adopted(database);
 }
 
 /* Returns false if the user has set another value, or the same one. */

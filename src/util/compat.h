@@ -42,12 +42,18 @@ PG_FUNCTION_INFO_V1(name)
 /* 16 renamed the physical identity of a relation. */
 #if PG_VERSION_NUM >= 160000
 #include "storage/relfilelocator.h"
+#include "utils/relfilenumbermap.h"
 typedef RelFileLocator RaftRelFile;
 #define raft_rel_file(relation)		((relation)->rd_locator)
+#define raft_rel_file_database(file)	((file).dbOid)
+#define raft_rel_file_relation(file)	RelidByRelfilenumber((file).spcOid, (file).relNumber)
 #else
 #include "storage/relfilenode.h"
+#include "utils/relfilenodemap.h"
 typedef RelFileNode RaftRelFile;
 #define raft_rel_file(relation)		((relation)->rd_node)
+#define raft_rel_file_database(file)	((file).dbNode)
+#define raft_rel_file_relation(file)	RelidByRelfilenode((file).spcNode, (file).relNode)
 #endif
 
 /* Up to 16 backends are numbered by MyBackendId, from 1; since 17 by MyProcNumber, from 0. */

@@ -46,6 +46,8 @@ bool		raft_read_only_followers = true;
 char	   *raft_databases = NULL;
 int			raft_deposed_session_timeout_ms = -1;
 bool		raft_local_writes = false;
+static bool local_writes_setting = false;
+bool		raft_local_writes_forced = false;
 char	   *raft_request_id = NULL;
 void		(*raft_request_id_hook) (void) = NULL;
 char	   *raft_on_leader_change = NULL;
@@ -193,6 +195,19 @@ define_server_settings(void)
 }
 
 static void
+assign_local_writes(bool value, void *extra)
+{
+	raft_local_writes = value || raft_local_writes_forced;
+}
+
+void
+raft_force_local_writes(bool forced)
+{
+	raft_local_writes_forced = forced;
+	raft_local_writes = local_writes_setting || forced;
+}
+
+static void
 define_reloadable_settings(void)
 {
 	DefineCustomIntVariable("raft_pg.max_command_size",
@@ -327,8 +342,8 @@ define_reloadable_settings(void)
 	DefineCustomBoolVariable("raft_pg.local_writes",
 							 "Keeps the session's writes and DDL on this node.",
 							 "This is for repairs.  It also lets superusers write on a follower.",
-							 &raft_local_writes, false,
-							 PGC_SUSET, 0, NULL, NULL, NULL);
+							 &local_writes_setting, false,
+							 PGC_SUSET, 0, NULL, assign_local_writes, NULL);
 
 	DefineCustomIntVariable("raft_pg.deposed_session_timeout",
 							"Sets the time after which a former leader terminates its sessions.",

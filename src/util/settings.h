@@ -55,7 +55,9 @@ extern bool raft_lease_reads;	/* the leader answers reads without asking the oth
 /* Settings of a session or a database. */
 extern bool raft_forward_proposals;	/* to the leader, if this node is not */
 extern bool raft_linearizable_reads;	/* no statement sees less than was committed before */
-extern bool raft_local_writes;
+extern bool raft_local_writes;	/* as set, or forced while the database is being adopted */
+extern bool raft_local_writes_forced;	/* then also for what the transaction has written before */
+extern void raft_force_local_writes(bool forced);
 extern char *raft_request_id;	/* of the current transaction; "" = none */
 extern void (*raft_request_id_hook) (void); /* called when a transaction sets it */
 extern char *raft_on_leader_change; /* name of a function; "" = none */

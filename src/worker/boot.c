@@ -31,6 +31,7 @@
 #include "utils/rel.h"
 #include "utils/snapmgr.h"
 #include "utils/timestamp.h"
+#include "worker/founders.h"
 #include "worker/node.h"
 
 /* Maximum number of unanswered appends to a peer. */
@@ -84,6 +85,8 @@ keep_row(const RaftNodeRow *stored, RaftNodeOrigin *row)
 {
 	strlcpy(row->name, stored->node, sizeof(row->name));
 	row->is_witness = stored->is_witness;
+	row->is_adopting = stored->adoption != RAFT_ADOPTION_NONE;
+	row->is_founder = !stored->commands_only && stored->log_id == 0;
 	row->identity.node = stored->node_id;
 	row->identity.new_log_id = stored->log_id;
 	row->identity.kept_index = stored->kept_index;
@@ -160,8 +163,9 @@ read_row(RaftGroup *group, RaftNodeOrigin *row)
 		raft_applied_read(&applied);
 		row->applied = Max(applied.index, visible);
 		keep_base(&row->base);
+		row->is_founder &= row->applied == 0 && row->base.index == 0 && !raft_log_exists();
 		row->identity.vouched_for = find_voucher(row->log_file);
-		row->environment = MemoryContextStrdup(TopMemoryContext, raft_environment());
+		row->environment = MemoryContextStrdup(TopMemoryContext, raft_node_environment());
 	}
 
 	PopActiveSnapshot();
@@ -342,26 +346,43 @@ warn_of_fsync(const char *name)
 				 errdetail("An operating system crash can lose entries that this node has acknowledged, and with them committed commands.")));
 }
 
+/*
+ * Gives a node that has no log yet the state with which its log begins.  Returns true if it has got
+ * that from the source of a new group.
+ */
+static bool
+get_first_state(RaftGroup *group, RaftNodeOrigin *row)
+{
+	char	   *source = NULL;
+	bool		is_source = false;
+
+	if (row->is_founder ? (source = raft_founders_await(group, &is_source)) == NULL :
+		row->identity.new_log_id == 0 || row->base.index != 0)
+		return false;
+	raft_node_opening_log = false;
+	raft_group_set_identity(group, row->identity.group, row->identity.node, row->name,
+							row->is_witness, row->log_relation, row->log_file);
+	raft_node_first_snapshot(group, row, source);
+	raft_node_opening_log = true;
+	(void) read_row(group, row);
+	return is_source;
+}
+
 RaftNode *
 raft_node_start(RaftGroup *group, Oid database)
 {
 	RaftNodeOrigin row;
 	RaftNode   *node;
+	bool		defers;
 
 	raft_node_opening_log = true;
 	if (!read_row(group, &row))
 		end_without_row(group, database);
-	if (row.identity.new_log_id != 0 && row.base.index == 0)
-	{
-		raft_node_opening_log = false;
-		raft_group_set_identity(group, row.identity.group, row.identity.node, row.name,
-								row.is_witness, row.log_relation, row.log_file);
-		raft_node_first_snapshot(group, &row);
-		raft_node_opening_log = true;
-		(void) read_row(group, &row);
-	}
+	raft_group_set_adopting(group, row.is_adopting);
+	defers = get_first_state(group, &row);
 	raft_injection_point("opening");
 	node = raft_node_boot(group, &row);
+	node->defers = defers;
 	note_log_created(&row.identity);
 	raft_node_publish(node);
 	return node;

@@ -7,6 +7,7 @@
  * boot.c		from the row in raft.node and the log to a booted core
  * actions.c	steps the core and executes its actions
  * flusher.c	the flusher, a separate process that waits for the disk
+ * founders.c	before the start: whose state a new group begins with
  * formation.c	forming a group: the members' logs
  * confchange.c	configuration changes; the end of a removed node
  * forward.c	proposals that followers forward to the leader
@@ -176,6 +177,7 @@ typedef struct RaftNode
 	bool		is_joint;		/* it is a joint configuration */
 	RaftNodeMember members[RAFT_MAX_MEMBERS];
 	int			n_members;
+	bool		defers;			/* the source of its first snapshot is to lead first */
 	RaftIndex	named_at;		/* leader: commit index when it last proposed the logs */
 
 	RaftStatus	published;		/* state of the core at the end of the last iteration */
@@ -192,6 +194,8 @@ typedef struct RaftNodeOrigin
 {
 	char		name[RAFT_MAX_NODE_NAME + 1];
 	bool		is_witness;
+	bool		is_adopting;
+	bool		is_founder;		/* a first member of a replicated database, without a state yet */
 	RaftLogIdentity identity;
 	uint8	   *bootstrap;		/* palloc'd */
 	uint32		bootstrap_size;
@@ -302,9 +306,10 @@ extern void raft_node_resign(RaftNode *node);
 
 /*
  * For a node that joins and has no log yet: installs a snapshot, after which its log will start.
- * Raises an error if that fails, and the launcher restarts the worker.
+ * Raises an error if that fails, and the launcher restarts the worker.  source: NULL = any member.
  */
-extern void raft_node_first_snapshot(RaftGroup *group, const RaftNodeOrigin *origin);
+extern void raft_node_first_snapshot(RaftGroup *group, const RaftNodeOrigin *origin,
+									 const char *source);
 
 /* Requests a snapshot from the leader, at this index or a later one. */
 extern void raft_node_need_snapshot(RaftNode *node, RaftNodeId leader, RaftIndex least);

@@ -17,7 +17,7 @@
 #define LONGEST_BACKOFF	(60 * 1000 * 1000)
 
 void
-raft_node_first_snapshot(RaftGroup *group, const RaftNodeOrigin *origin)
+raft_node_first_snapshot(RaftGroup *group, const RaftNodeOrigin *origin, const char *source)
 {
 	RaftGroupConfig *members = palloc0(sizeof(RaftGroupConfig));
 
@@ -30,7 +30,7 @@ raft_node_first_snapshot(RaftGroup *group, const RaftNodeOrigin *origin)
 	ereport(LOG,
 			(errmsg("Raft node \"%s\" joins its group and takes a snapshot from a member",
 					origin->name)));
-	(void) raft_snapshot_request(group, NULL, NULL, 1);
+	(void) raft_snapshot_request(group, source, NULL, 1);
 	(void) raft_snapshot_await(group, raft_snapshot_last_request(group));
 }
 

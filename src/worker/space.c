@@ -160,6 +160,9 @@ raft_node_receive_room(RaftNode *node)
 bool
 raft_node_may_campaign(RaftNode *node)
 {
+	if (node->defers && node->published.last == 1)
+		return false;
+
 	/* a no-op consists only of the header */
 	return raft_log_free(node->writer) >= RAFT_RECORD_HEADER;
 }

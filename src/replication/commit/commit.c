@@ -341,6 +341,18 @@ store(const StringInfoData *entry, const RaftApplied *applied)
 	PopActiveSnapshot();
 }
 
+/* What such a transaction has noted before it stayed local is only a part of its changes. */
+static bool
+commits_without_log(void)
+{
+	if (raft_local_writes_forced && raft_own_request_exists())
+		ereport(ERROR,
+				(errcode(ERRCODE_OBJECT_NOT_IN_PREREQUISITE_STATE),
+				 errmsg("cannot use a request id while the database is being adopted"),
+				 errhint("raft_barrier() waits for the end of that.")));
+	return raft_local_writes_forced;
+}
+
 static void
 before_commit(void)
 {
@@ -352,6 +364,8 @@ before_commit(void)
 	if (raft_is_applier || (!raft_writeset_exist() && !raft_steps_exist() &&
 							!raft_taken_exists() && !raft_analyzed_exists() &&
 							!raft_own_request_exists()))
+		return;
+	if (commits_without_log())
 		return;
 	entry = encode();
 	if (entry.len == 0)

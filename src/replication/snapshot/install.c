@@ -392,11 +392,12 @@ set_size(RaftIndex index, List *items)
 static void
 check_own_rows(RaftGroup *group, const RaftApplied *before)
 {
-	const char *hint = "Save the rows and delete them.  This node then continues by itself.";
+	const char *hint = "Save what is there, and remove it with raft_pg.local_writes.  This node then continues by itself.";
 	RaftApplierStatus applier;
 	RaftNodeRow row;
 
-	if (before->index == 0 && raft_node_row_read(&row) && row.log_id != 0 && !row.overwrite)
+	if (before->index == 0 && raft_node_row_read(&row) && (row.log_id != 0 || !row.commands_only) &&
+		!row.overwrite)
 		raft_check_database_is_empty(hint);
 	raft_group_get_applier(group, &applier);
 	if (applier.last_error[0] != '\0' && applier.last_error_code == RAFT_ERRCODE_OWN_ROWS)

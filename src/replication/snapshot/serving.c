@@ -244,6 +244,9 @@ raft_sql_offer_snapshot(PG_FUNCTION_ARGS)
 	check_reader(group, reader);
 	check_not_installing(group);
 	take_slot(group, reader);
+
+	/* until then, transactions commit that are neither in the snapshot nor in the log after it */
+	raft_group_await_adopted(group, raft_deadline_in(PG_GETARG_INT32(5)));
 	await_stored(group, (RaftIndex) PG_GETARG_INT64(4), PG_GETARG_INT32(5));
 	PG_RETURN_INT32(format);
 }

@@ -13,8 +13,11 @@
 #include "access/table.h"
 #include "access/tableam.h"
 #include "access/xact.h"
+#include "catalog/catalog.h"
 #include "catalog/dependency.h"
+#include "catalog/indexing.h"
 #include "catalog/namespace.h"
+#include "catalog/pg_am.h"
 #include "catalog/pg_proc.h"
 #include "catalog/pg_trigger.h"
 #include "commands/trigger.h"
@@ -22,6 +25,7 @@
 #include "server/catalog/node.h"
 #include "utils/builtins.h"
 #include "utils/fmgroids.h"
+#include "utils/inval.h"
 #include "utils/lsyscache.h"
 #include "utils/rel.h"
 #include "utils/syscache.h"
@@ -113,20 +117,61 @@ raft_replicated_tables(void)
 	return tables;
 }
 
-/* It also fires if session_replication_role is "replica".  PostgreSQL adds its OID to the name. */
-static void
-create_trigger(Oid table, int16 events, bool for_rows)
-{
-	CreateTrigStmt *statement = makeNode(CreateTrigStmt);
+/* --- creating the triggers --- */
 
-	statement->trigname = "raft_capture";
-	statement->row = for_rows;
-	statement->timing = TRIGGER_TYPE_AFTER;
-	statement->events = events;
-	(void) CreateTriggerFiringOn(statement, NULL, table, InvalidOid, InvalidOid, InvalidOid,
-								 capture_function(), InvalidOid, NULL, true, false,
-								 TRIGGER_FIRES_ALWAYS);
-	CommandCounterIncrement();
+/*
+ * CreateTrigger() would lock out the table's writers, which adopting a database in use must not do.
+ * The name has the OID, as that of every internal trigger.  It fires in every session.
+ */
+static void
+create_trigger(Oid table, int16 type)
+{
+	Relation	catalog = table_open(TriggerRelationId, RowExclusiveLock);
+	Oid			oid = GetNewOidWithIndex(catalog, TriggerOidIndexId, Anum_pg_trigger_oid);
+	Datum		values[Natts_pg_trigger] = {0};
+	bool		nulls[Natts_pg_trigger] = {false};
+	NameData	name;
+	ObjectAddress trigger;
+	ObjectAddress other;
+
+	namestrcpy(&name, psprintf("raft_capture_%u", oid));
+	values[Anum_pg_trigger_oid - 1] = ObjectIdGetDatum(oid);
+	values[Anum_pg_trigger_tgrelid - 1] = ObjectIdGetDatum(table);
+	values[Anum_pg_trigger_tgname - 1] = NameGetDatum(&name);
+	values[Anum_pg_trigger_tgfoid - 1] = ObjectIdGetDatum(capture_function());
+	values[Anum_pg_trigger_tgtype - 1] = Int16GetDatum(TRIGGER_TYPE_AFTER | type);
+	values[Anum_pg_trigger_tgenabled - 1] = CharGetDatum(TRIGGER_FIRES_ALWAYS);
+	values[Anum_pg_trigger_tgisinternal - 1] = BoolGetDatum(true);
+	values[Anum_pg_trigger_tgattr - 1] = PointerGetDatum(buildint2vector(NULL, 0));
+	values[Anum_pg_trigger_tgargs - 1] = CStringGetTextDatum("");
+	nulls[Anum_pg_trigger_tgqual - 1] = true;
+	nulls[Anum_pg_trigger_tgoldtable - 1] = nulls[Anum_pg_trigger_tgnewtable - 1] = true;
+	CatalogTupleInsert(catalog, heap_form_tuple(RelationGetDescr(catalog), values, nulls));
+	table_close(catalog, RowExclusiveLock);
+
+	ObjectAddressSet(trigger, TriggerRelationId, oid);
+	ObjectAddressSet(other, ProcedureRelationId, capture_function());
+	recordDependencyOn(&trigger, &other, DEPENDENCY_NORMAL);
+	ObjectAddressSet(other, RelationRelationId, table);
+	recordDependencyOn(&trigger, &other, DEPENDENCY_AUTO);
+}
+
+static void
+note_has_triggers(Oid table)
+{
+	Relation	catalog = table_open(RelationRelationId, RowExclusiveLock);
+	HeapTuple	tuple = SearchSysCacheCopy1(RELOID, ObjectIdGetDatum(table));
+
+	if (!HeapTupleIsValid(tuple))
+		elog(ERROR, "cache lookup failed for relation %u", table);
+	if (((Form_pg_class) GETSTRUCT(tuple))->relhastriggers)
+		CacheInvalidateRelcacheByTuple(tuple);
+	else
+	{
+		((Form_pg_class) GETSTRUCT(tuple))->relhastriggers = true;
+		CatalogTupleUpdate(catalog, &tuple->t_self, tuple);
+	}
+	table_close(catalog, RowExclusiveLock);
 }
 
 static bool
@@ -136,44 +181,80 @@ lacks_triggers(Oid table)
 		!raft_is_captured(table);
 }
 
-bool
-raft_replicated_begin(Oid oid)
+static void
+check_access_method(Oid table, Oid method)
 {
-	Relation	table = lacks_triggers(oid) ? try_relation_open(oid, ShareRowExclusiveLock) : NULL;
-	bool		is_needed = table != NULL && lacks_triggers(oid);
-
-	if (is_needed && table->rd_tableam != GetHeapamTableAmRoutine())
+	if (method != HEAP_TABLE_AM_OID &&
+		GetTableAmRoutine(GetSysCacheOid1(AMOID, Anum_pg_am_amhandler, ObjectIdGetDatum(method))) !=
+		GetHeapamTableAmRoutine())
 		ereport(ERROR,
 				(errcode(ERRCODE_FEATURE_NOT_SUPPORTED),
-				 errmsg("cannot replicate table \"%s\"", RelationGetRelationName(table)),
+				 errmsg("cannot replicate table \"%s\"", get_rel_name(table)),
 				 errdetail("Its access method does not store rows as a heap."),
 				 errhint("Use access method \"heap\", or another database.")));
-	if (is_needed)
-		raft_unseen_accept_table(table);
-	if (table != NULL)
-		relation_close(table, NoLock);
+}
+
+static bool
+begin_locked(Oid oid, LOCKMODE mode)
+{
+	Relation	table = try_relation_open(oid, mode);
+	bool		is_needed = table != NULL && lacks_triggers(oid);
+
 	if (is_needed)
 	{
-		create_trigger(oid, TRIGGER_TYPE_INSERT | TRIGGER_TYPE_UPDATE | TRIGGER_TYPE_DELETE, true);
-		create_trigger(oid, TRIGGER_TYPE_TRUNCATE, false);
+		check_access_method(oid, table->rd_rel->relam);
+		raft_unseen_accept_table(table);
+		create_trigger(oid, TRIGGER_TYPE_ROW | TRIGGER_TYPE_INSERT | TRIGGER_TYPE_UPDATE |
+					   TRIGGER_TYPE_DELETE);
+		create_trigger(oid, TRIGGER_TYPE_TRUNCATE);
+		note_has_triggers(oid);
+		CommandCounterIncrement();
 	}
+	if (table != NULL)
+		relation_close(table, NoLock);
 	return is_needed;
+}
+
+bool
+raft_replicated_begin(Oid table)
+{
+	return lacks_triggers(table) && begin_locked(table, ShareRowExclusiveLock);
+}
+
+void
+raft_replicated_begin_concurrently(Oid table)
+{
+	(void) begin_locked(table, ShareUpdateExclusiveLock);
+}
+
+List *
+raft_tables_to_replicate(void)
+{
+	Relation	catalog = table_open(RelationRelationId, AccessShareLock);
+	SysScanDesc scan = systable_beginscan(catalog, InvalidOid, false, NULL, 0, NULL);
+	List	   *tables = NIL;
+	HeapTuple	tuple;
+
+	while (HeapTupleIsValid(tuple = systable_getnext(scan)))
+	{
+		Form_pg_class form = (Form_pg_class) GETSTRUCT(tuple);
+
+		if (form->relkind != RELKIND_RELATION || !raft_is_replicated(form->oid))
+			continue;
+		check_access_method(form->oid, form->relam);
+		tables = lappend_oid(tables, form->oid);
+	}
+	systable_endscan(scan);
+	table_close(catalog, AccessShareLock);
+	return tables;
 }
 
 void
 raft_replicated_begin_all(void)
 {
-	Relation	catalog = table_open(RelationRelationId, AccessShareLock);
-	SysScanDesc scan = systable_beginscan(catalog, InvalidOid, false, NULL, 0, NULL);
-	List	   *relations = NIL;
-	HeapTuple	tuple;
 	ListCell   *cell;
 
-	while (HeapTupleIsValid(tuple = systable_getnext(scan)))
-		relations = lappend_oid(relations, ((Form_pg_class) GETSTRUCT(tuple))->oid);
-	systable_endscan(scan);
-	table_close(catalog, AccessShareLock);
-	foreach(cell, relations)
+	foreach(cell, raft_tables_to_replicate())
 		(void) raft_replicated_begin(lfirst_oid(cell));
 }
 

@@ -33,6 +33,12 @@ extern bool raft_replicated_begin(Oid table);
 /* The same for all tables of the database. */
 extern void raft_replicated_begin_all(void);
 
+/* The same beside writers: those that have locked the table before the commit may miss them. */
+extern void raft_replicated_begin_concurrently(Oid table);
+
+/* The OIDs of all tables that need the triggers, without locks.  Raises the same error. */
+extern List *raft_tables_to_replicate(void);
+
 /* Drops the triggers, if the table has them. */
 extern void raft_replicated_end(Oid table);
 

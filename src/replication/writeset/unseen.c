@@ -320,7 +320,7 @@ settle(Oid relation, RaftMoment since, bool is_commit)
 	if (get_rel_relkind(relation) != RELKIND_RELATION ||
 		get_rel_persistence(relation) != RELPERSISTENCE_PERMANENT)
 		return true;
-	if (own.is_local || !raft_replicates_database())
+	if (own.is_local || raft_local_writes_forced || !raft_replicates_database())
 		own.has_local = true;
 	else if (relation == LargeObjectRelationId || raft_is_replicated(relation))
 		return search_table(relation, since, is_commit);

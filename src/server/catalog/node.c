@@ -40,13 +40,28 @@ enum
 	NODE_WITNESS,
 	NODE_KEPT_INDEX,
 	NODE_OVERWRITE,
-	NODE_COMMANDS_ONLY
+	NODE_COMMANDS_ONLY,
+	NODE_ADOPTION
 };
+
+/* By RaftAdoptionStage. */
+static const char *const stage_names[] = {"done", "preparing", "finishing"};
 
 void
 raft_node_row_lock(void)
 {
 	table_close(raft_table_open(&raft_node_table, ShareRowExclusiveLock), NoLock);
+}
+
+static RaftAdoptionStage
+stage_by_name(const char *name)
+{
+	for (int i = 0; i < (int) lengthof(stage_names); i++)
+	{
+		if (strcmp(name, stage_names[i]) == 0)
+			return (RaftAdoptionStage) i;
+	}
+	elog(ERROR, "unrecognized stage of adoption: \"%s\"", name);
 }
 
 static void
@@ -67,6 +82,7 @@ fill_row(const Datum *values, const bool *nulls, RaftNodeRow *row)
 		(RaftIndex) DatumGetInt64(values[NODE_KEPT_INDEX]);
 	row->overwrite = DatumGetBool(values[NODE_OVERWRITE]);
 	row->commands_only = DatumGetBool(values[NODE_COMMANDS_ONLY]);
+	row->adoption = stage_by_name(TextDatumGetCString(values[NODE_ADOPTION]));
 	row->removed_at = nulls[NODE_REMOVED_AT] ? 0 : DatumGetTimestampTz(values[NODE_REMOVED_AT]);
 }
 
@@ -104,6 +120,7 @@ raft_node_row_read(RaftNodeRow *row)
 /* Each writing statement asks, so we cache the answer until raft.node is invalidated. */
 static Oid	cached_table = InvalidOid;
 static bool cached_answer;
+static RaftAdoptionStage cached_stage;
 
 static void
 invalidate(Datum arg, Oid relation)
@@ -136,10 +153,17 @@ raft_replicates_database(void)
 	InvalidateCatalogSnapshot();
 	snapshot = RegisterSnapshot(GetCatalogSnapshot(table));
 	cached_answer = read_row(relation, snapshot, &row) && !row.commands_only && !row.is_witness;
+	cached_stage = cached_answer ? row.adoption : RAFT_ADOPTION_NONE;
 	cached_table = table;
 	UnregisterSnapshot(snapshot);
 	table_close(relation, AccessShareLock);
 	return cached_answer;
+}
+
+RaftAdoptionStage
+raft_adoption_stage(void)
+{
+	return raft_replicates_database() ? cached_stage : RAFT_ADOPTION_NONE;
 }
 
 void
@@ -165,6 +189,7 @@ raft_node_row_insert(const RaftNodeRow *row, Datum members)
 	nulls[NODE_KEPT_INDEX] = true;
 	values[NODE_OVERWRITE] = BoolGetDatum(row->overwrite);
 	values[NODE_COMMANDS_ONLY] = BoolGetDatum(row->commands_only);
+	values[NODE_ADOPTION] = CStringGetTextDatum(stage_names[row->adoption]);
 	raft_table_insert(relation, values, nulls);
 	CacheInvalidateRelcache(relation);
 	CommandCounterIncrement();	/* as after any statement */
@@ -191,8 +216,31 @@ set_column(int column, Datum value, bool isnull)
 	}
 	table_endscan(scan);
 	UnregisterSnapshot(snapshot);
+	CacheInvalidateRelcache(relation);
 	CommandCounterIncrement();
 	table_close(relation, NoLock);
+}
+
+void
+raft_node_row_delete(void)
+{
+	Relation	relation = raft_table_open(&raft_node_table, RowExclusiveLock);
+	Snapshot	snapshot = RegisterSnapshot(GetLatestSnapshot());
+	TableScanDesc scan = raft_beginscan(relation, snapshot);
+	HeapTuple	tuple = heap_getnext(scan, ForwardScanDirection);
+
+	if (tuple != NULL)
+		simple_heap_delete(relation, &tuple->t_self);
+	table_endscan(scan);
+	UnregisterSnapshot(snapshot);
+	CommandCounterIncrement();
+	table_close(relation, NoLock);
+}
+
+void
+raft_node_row_set_adoption(RaftAdoptionStage stage)
+{
+	set_column(NODE_ADOPTION, CStringGetTextDatum(stage_names[stage]), false);
 }
 
 void

@@ -11,6 +11,14 @@
 #include "raft_pg.h"
 #include "datatype/timestamp.h"
 
+/* How far a database that had objects at raft_start() is adopted: see replication/adoption. */
+typedef enum RaftAdoptionStage
+{
+	RAFT_ADOPTION_NONE,			/* it is, or there was nothing to adopt */
+	RAFT_ADOPTION_PREPARING,	/* transactions commit without the log */
+	RAFT_ADOPTION_FINISHING		/* only those do that have begun to write before */
+} RaftAdoptionStage;
+
 typedef struct RaftNodeRow
 {
 	char	   *node;
@@ -20,9 +28,10 @@ typedef struct RaftNodeRow
 	uint64		log_id;			/* that the log must get when it is created; 0 = any */
 	uint8		former_group[RAFT_GROUP_ID_BYTES];	/* left by raft_recover(); zeros = none */
 	RaftIndex	kept_index;		/* last entry that it keeps of that group; 0 = all */
-	bool		overwrite;		/* joining may replace the rows of this database */
+	bool		overwrite;		/* joining may replace the contents of this database */
 	bool		is_witness;		/* stores the log and has no data */
 	bool		commands_only;	/* the group does not replicate the database */
+	RaftAdoptionStage adoption;
 	TimestampTz removed_at;		/* from its group; 0 = it was not removed */
 } RaftNodeRow;
 
@@ -38,6 +47,10 @@ extern bool raft_node_row_read(RaftNodeRow *row);
  */
 extern bool raft_replicates_database(void);
 
+/* As cheap.  RAFT_ADOPTION_NONE without a node. */
+extern RaftAdoptionStage raft_adoption_stage(void);
+extern void raft_node_row_set_adoption(RaftAdoptionStage stage);
+
 /* Records that the node was removed from its group, which is permanent. */
 extern void raft_node_row_set_removed(void);
 
@@ -46,6 +59,9 @@ extern void raft_node_row_leave_group(const RaftNodeRow *row, Datum members);
 
 /* Removes log_id once the log has been created, because no other log may ever have it. */
 extern void raft_node_row_clear_log_id(void);
+
+/* For a clone that joins as a new member.  Caller must hold the lock. */
+extern void raft_node_row_delete(void);
 
 /* Caller must hold the lock, and there must be no row yet. */
 extern void raft_node_row_insert(const RaftNodeRow *row, Datum members);

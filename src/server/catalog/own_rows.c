@@ -1,7 +1,7 @@
 /*-------------------------------------------------------------------------
  *
  * own_rows.c
- *	  Rows that a node had before it joined, or before their table was replicated.
+ *	  Rows and objects that a database has before it joins a group.
  *
  * We look for them without SQL: no policy may hide a row, and no function of a user may run.
  *
@@ -9,11 +9,27 @@
  */
 #include "server/catalog/own_rows.h"
 
+#include "access/genam.h"
 #include "access/heapam.h"
 #include "access/relation.h"
 #include "access/tableam.h"
 #include "catalog/dependency.h"
+#include "catalog/namespace.h"
+#include "catalog/pg_am.h"
+#include "catalog/pg_cast.h"
+#include "catalog/pg_depend.h"
+#include "catalog/pg_event_trigger.h"
+#include "catalog/pg_extension.h"
+#include "catalog/pg_foreign_data_wrapper.h"
 #include "catalog/pg_inherits.h"
+#include "catalog/pg_language.h"
+#include "catalog/pg_largeobject_metadata.h"
+#include "catalog/pg_namespace.h"
+#include "catalog/pg_publication.h"
+#include "catalog/pg_transform.h"
+#include "commands/extension.h"
+#include "server/catalog/node.h"
+#include "utils/fmgroids.h"
 #include "utils/lsyscache.h"
 #include "utils/rel.h"
 #include "utils/snapmgr.h"
@@ -47,8 +63,9 @@ raft_has_rows(Oid table, LOCKMODE mode)
 	return found;
 }
 
-List *
-raft_user_tables(Oid schema)
+/* OIDs of the user's tables, without partitions. */
+static List *
+user_tables(void)
 {
 	Relation	catalog = table_open(RelationRelationId, AccessShareLock);
 	TableScanDesc scan = table_beginscan_catalog(catalog, 0, NULL);
@@ -60,7 +77,6 @@ raft_user_tables(Oid schema)
 		Form_pg_class form = (Form_pg_class) GETSTRUCT(tuple);
 
 		if (form->oid >= FirstNormalObjectId &&
-			(!OidIsValid(schema) || form->relnamespace == schema) &&
 			(form->relkind == RELKIND_RELATION || form->relkind == RELKIND_PARTITIONED_TABLE) &&
 			!form->relispartition && form->relpersistence != RELPERSISTENCE_TEMP)
 			tables = lappend_oid(tables, form->oid);
@@ -75,8 +91,9 @@ void
 raft_check_database_is_empty(const char *hint)
 {
 	ListCell   *cell;
+	char	   *object;
 
-	foreach(cell, raft_user_tables(InvalidOid))
+	foreach(cell, user_tables())
 	{
 		Oid			table = lfirst_oid(cell);
 
@@ -89,4 +106,95 @@ raft_check_database_is_empty(const char *hint)
 					 errdetail("The tables and schemas of the group would replace those of this database."),
 					 errhint("%s", hint)));
 	}
+	if (raft_replicates_database() && (object = raft_find_user_object()) != NULL)
+		raft_refuse_own_object(object, hint);
+}
+
+/* --- objects --- */
+
+/* The catalogs of objects that are in no schema.  The first column of each is the OID. */
+static const Oid outside_schemas[] = {
+	NamespaceRelationId, ExtensionRelationId, LargeObjectMetadataRelationId, CastRelationId,
+	LanguageRelationId, ForeignDataWrapperRelationId, AccessMethodRelationId,
+	EventTriggerRelationId, PublicationRelationId, TransformRelationId
+};
+
+/* Describes the object unless it comes with every database, or with raft_pg. */
+static char *
+describe_if_own(Oid class_id, Oid oid)
+{
+	Oid			extension = get_extension_oid(RAFT_EXTENSION, true);
+	ObjectAddress object;
+
+	if (class_id == LargeObjectMetadataRelationId)
+		return psprintf("large object %u", oid);
+	if (oid < FirstNormalObjectId || (class_id == ExtensionRelationId && oid == extension) ||
+		(class_id == NamespaceRelationId &&
+		 (isAnyTempNamespace(oid) || oid == get_namespace_oid("public", true))) ||
+		getExtensionOfObject(class_id, oid) == extension)
+		return NULL;
+	ObjectAddressSet(object, class_id, oid);
+	return getObjectDescription(&object, true);
+}
+
+static char *
+find_in_catalog(Oid class_id)
+{
+	Relation	catalog = table_open(class_id, AccessShareLock);
+	SysScanDesc scan = systable_beginscan(catalog, InvalidOid, false, NULL, 0, NULL);
+	char	   *found = NULL;
+	HeapTuple	tuple;
+
+	while (found == NULL && HeapTupleIsValid(tuple = systable_getnext(scan)))
+		found = describe_if_own(class_id, *(Oid *) GETSTRUCT(tuple));
+	systable_endscan(scan);
+	table_close(catalog, AccessShareLock);
+	return found;
+}
+
+/* Default privileges depend on their schema in another way, and are no object. */
+static char *
+find_in_public(void)
+{
+	Relation	catalog = table_open(DependRelationId, AccessShareLock);
+	char	   *found = NULL;
+	ScanKeyData keys[2];
+	SysScanDesc scan;
+	HeapTuple	tuple;
+
+	ScanKeyInit(&keys[0], Anum_pg_depend_refclassid, BTEqualStrategyNumber, F_OIDEQ,
+				ObjectIdGetDatum(NamespaceRelationId));
+	ScanKeyInit(&keys[1], Anum_pg_depend_refobjid, BTEqualStrategyNumber, F_OIDEQ,
+				ObjectIdGetDatum(get_namespace_oid("public", true)));
+	scan = systable_beginscan(catalog, DependReferenceIndexId, true, NULL, 2, keys);
+	while (found == NULL && HeapTupleIsValid(tuple = systable_getnext(scan)))
+	{
+		Form_pg_depend row = (Form_pg_depend) GETSTRUCT(tuple);
+
+		if (row->deptype == DEPENDENCY_NORMAL)
+			found = describe_if_own(row->classid, row->objid);
+	}
+	systable_endscan(scan);
+	table_close(catalog, AccessShareLock);
+	return found;
+}
+
+char *
+raft_find_user_object(void)
+{
+	char	   *found = find_in_public();
+
+	for (int i = 0; found == NULL && i < (int) lengthof(outside_schemas); i++)
+		found = find_in_catalog(outside_schemas[i]);
+	return found;
+}
+
+void
+raft_refuse_own_object(const char *object, const char *hint)
+{
+	ereport(ERROR,
+			(errcode(RAFT_ERRCODE_OWN_ROWS),
+			 errmsg("cannot join a Raft group with a database that has %s", object),
+			 errdetail("The contents of the group's database would replace those of this one."),
+			 errhint("%s", hint)));
 }

@@ -46,6 +46,7 @@ static const RaftColumn node_columns[] = {
 	{"kept_index", INT8OID, true},
 	{"overwrite", BOOLOID, false},
 	{"commands_only", BOOLOID, false},
+	{"adoption", TEXTOID, false},
 };
 
 static const RaftColumn applied_columns[] = {

@@ -58,7 +58,7 @@ extern const RaftTable raft_roles_table;
 extern const RaftTable raft_skips_table;
 
 /* Maximum number of columns of these tables. */
-#define RAFT_TABLE_MAX_COLUMNS	13
+#define RAFT_TABLE_MAX_COLUMNS	14
 
 /*
  * Raises ERROR 55000 if the table's columns are not those that the library knows.  For

@@ -93,6 +93,8 @@ init_group(RaftGroup *group, LWLock *proposal_lock, LWLock *order_lock, char **m
 	pg_atomic_init_u64(&group->ready, 0);
 	pg_atomic_init_u64(&group->visible, 0);
 	pg_atomic_init_u32(&group->snapshot_wanted, 0);
+	pg_atomic_init_u32(&group->adopting, 0);
+	pg_atomic_init_u32(&group->news, 0);
 	pg_atomic_init_u64(&group->durable_applied, 0);
 	pg_atomic_init_u64(&group->term, 0);
 	pg_atomic_init_u64(&group->first_of_term, 0);
@@ -191,6 +193,7 @@ raft_group_reset_slot(RaftGroup *group, Oid database)
 	pg_atomic_write_u64(&group->ready, 0);
 	pg_atomic_write_u64(&group->visible, 0);
 	pg_atomic_write_u32(&group->snapshot_wanted, 0);
+	pg_atomic_write_u32(&group->adopting, 0);
 	pg_atomic_write_u64(&group->durable_applied, 0);
 	pg_atomic_write_u64(&group->term, 0);
 	pg_atomic_write_u64(&group->first_of_term, 0);
@@ -539,6 +542,32 @@ raft_group_want_statistics_worker(RaftGroup *group)
 {
 	pg_atomic_fetch_add_u32(&group->statistics_wanted, 1);
 	raft_launcher_wake();
+}
+
+void
+raft_group_set_adopting(RaftGroup *group, bool adopting)
+{
+	pg_atomic_write_u32(&group->adopting, adopting);
+	ConditionVariableBroadcast(&group->applied_cv);
+}
+
+bool
+raft_group_is_adopting(RaftGroup *group)
+{
+	return pg_atomic_read_u32(&group->adopting) != 0;
+}
+
+void
+raft_group_bring_news(RaftGroup *group)
+{
+	(void) pg_atomic_fetch_add_u32(&group->news, 1);
+	raft_group_wake(group, RAFT_WORKER_NODE);
+}
+
+uint32
+raft_group_news(RaftGroup *group)
+{
+	return pg_atomic_read_u32(&group->news);
 }
 
 void

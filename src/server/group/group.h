@@ -154,9 +154,10 @@ typedef enum RaftWorkerKind
 	RAFT_WORKER_FLUSHER,
 	RAFT_WORKER_SNAPSHOT,		/* only while a snapshot is wanted */
 	RAFT_WORKER_NOTIFIER,		/* only after a leader change */
-	RAFT_WORKER_STATISTICS		/* only while there are tables to analyze */
+	RAFT_WORKER_STATISTICS,		/* only while there are tables to analyze */
+	RAFT_WORKER_ADOPTER			/* only until an existing database is adopted */
 } RaftWorkerKind;
-#define RAFT_WORKER_KINDS	6
+#define RAFT_WORKER_KINDS	7
 
 /* What the function raft_pg.on_leader_change knows about this node. */
 typedef enum RaftNotified
@@ -218,6 +219,8 @@ typedef struct RaftGroup
 	pg_atomic_uint32 snapshot_wanted;	/* a snapshot worker is to run */
 	pg_atomic_uint32 statistics_wanted; /* applier: number of requests for statistics .. */
 	pg_atomic_uint32 statistics_made;	/* statistics worker: .. and how many it has met */
+	pg_atomic_uint32 adopting;	/* the adopter is to run */
+	pg_atomic_uint32 news;		/* how often other members have called while the node starts */
 	pg_atomic_uint64 flush_wanted;	/* node worker: LSN up to which the flusher should flush */
 
 	/* times by raft_now(), a clock that all processes of the machine share */
@@ -358,6 +361,17 @@ extern void raft_group_update_notifier(RaftGroup *group);
 extern void raft_group_want_snapshot_worker(RaftGroup *group);
 extern void raft_group_dismiss_snapshot_worker(RaftGroup *group);
 
+/* While this is set, the adopter runs, and this node serves no snapshot. */
+extern void raft_group_set_adopting(RaftGroup *group, bool adopting);
+extern bool raft_group_is_adopting(RaftGroup *group);
+
+/* Waits until the adoption is complete.  Raises an ERROR at the deadline, or if Raft stops. */
+extern void raft_group_await_adopted(RaftGroup *group, RaftTime deadline);
+
+/* Another member has called: wakes a node worker that waits for it, and counts that. */
+extern void raft_group_bring_news(RaftGroup *group);
+extern uint32 raft_group_news(RaftGroup *group);
+
 /* Counts a request for the statistics worker, and starts it if necessary. */
 extern void raft_group_want_statistics_worker(RaftGroup *group);
 
@@ -491,6 +505,10 @@ extern bool raft_database_is_alone(Oid database);
 
 /* Notes in the label that the group of this database has another member now. */
 extern void raft_autostart_note_joiner(void);
+
+/* The label says whether the adoption is in RAFT_ADOPTION_PREPARING.  Note each change of that. */
+extern bool raft_database_is_preparing(Oid database, bool *is_alone);
+extern void raft_autostart_note_adoption(void);
 
 /* Raises ERROR 55000 if the extension must stay, because its node's group has other members. */
 extern void raft_startstop_check_drop(void);

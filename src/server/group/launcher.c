@@ -61,9 +61,10 @@ static RaftGroupWatch watch_group = NULL;	/* set in the postmaster */
 static RaftTime next_wakeup;
 
 static const char *const worker_type[] = {"raft_pg node", "raft_pg applier", "raft_pg flusher",
-	"raft_pg snapshot", "raft_pg notifier", "raft_pg statistics"};
+	"raft_pg snapshot", "raft_pg notifier", "raft_pg statistics", "raft_pg adopter"};
 static const char *const worker_function[] = {"raft_node_main", "raft_applier_main",
-	"raft_flusher_main", "raft_snapshot_main", "raft_notifier_main", "raft_statistics_main"};
+	"raft_flusher_main", "raft_snapshot_main", "raft_notifier_main", "raft_statistics_main",
+	"raft_adopter_main"};
 
 void
 raft_launcher_register(RaftGroupWatch watch)
@@ -360,6 +361,8 @@ is_wanted(RaftGroup *group, RaftWorkerKind kind, RaftGroupState state, const boo
 		case RAFT_WORKER_STATISTICS:
 			return state == RAFT_GROUP_RUNNING && alive[RAFT_WORKER_APPLIER] &&
 				raft_group_statistics_wanted(group) != raft_group_statistics_made(group);
+		case RAFT_WORKER_ADOPTER:
+			return state == RAFT_GROUP_RUNNING && raft_group_is_adopting(group);
 		default:
 			return true;
 	}

@@ -52,6 +52,9 @@
 #define CONFIRMED_RANK	0
 #define NO_RANK			(-1)
 
+/* This comes last while transactions commit without the log: a client's login cannot look either. */
+#define LABEL_PREPARING	" preparing"
+
 /* Interval for resending SIGTERM: a worker may have attached just after the first one. */
 #define STOP_RESIGNAL_MS	500
 
@@ -423,16 +426,27 @@ label_has_word(const char *label, const char *word)
 	return strncmp(label, word, length) == 0 && (label[length] == '\0' || label[length] == ' ');
 }
 
+/* Labels this session's database. */
+static void
+set_own_label(const char *word, bool is_alone)
+{
+	set_label(MyDatabaseId,
+			  psprintf("%s%s", write_label(word, MyDatabaseId, is_alone),
+					   raft_adoption_stage() == RAFT_ADOPTION_PREPARING ? LABEL_PREPARING : ""));
+}
+
 void
 raft_autostart_set(Oid database, bool is_alone)
 {
-	set_label(database, write_label(LABEL_AUTOSTART, database, is_alone));
+	Assert(database == MyDatabaseId);
+	set_own_label(LABEL_AUTOSTART, is_alone);
 }
 
 void
 raft_autostart_stop(Oid database)
 {
-	set_label(database, write_label(LABEL_STOPPED, database, raft_database_is_alone(database)));
+	Assert(database == MyDatabaseId);
+	set_own_label(LABEL_STOPPED, raft_database_is_alone(database));
 }
 
 void
@@ -473,6 +487,25 @@ raft_database_is_alone(Oid database)
 	return raft_group_decode_members(config->data, config->size, &members) == 1 &&
 		members[0].id == group->node_id &&
 		(config->index <= pg_atomic_read_u64(&group->ready) || is_labeled_alone(database));
+}
+
+bool
+raft_database_is_preparing(Oid database, bool *is_alone)
+{
+	char	   *label = get_label(database);
+
+	*is_alone = label != NULL && strstr(label, LABEL_ALONE) != NULL;
+	return label != NULL && strstr(label, LABEL_PREPARING) != NULL;
+}
+
+void
+raft_autostart_note_adoption(void)
+{
+	char	   *label = get_label(MyDatabaseId);
+
+	if (label != NULL)
+		set_own_label(label_has_word(label, LABEL_STOPPED) ? LABEL_STOPPED : LABEL_AUTOSTART,
+					  is_labeled_alone(MyDatabaseId));
 }
 
 void

@@ -9,8 +9,10 @@
 
 #include "mb/pg_wchar.h"
 #include "miscadmin.h"
+#include "server/catalog/node.h"
 #include "server/group/shared.h"
 #include "util/injection_point.h"
+#include "utils/inval.h"
 
 /* --- writers --- */
 
@@ -227,6 +229,28 @@ raft_group_check_failed(RaftGroup *group)
 				 errdetail_internal("%s", error),
 				 hint[0] ? errhint("%s", hint) : 0));
 	return state;
+}
+
+/* The row decides: the node worker may not have read it yet. */
+void
+raft_group_await_adopted(RaftGroup *group, RaftTime deadline)
+{
+	ConditionVariablePrepareToSleep(&group->applied_cv);
+	for (AcceptInvalidationMessages(); raft_adoption_stage() != RAFT_ADOPTION_NONE;
+		 AcceptInvalidationMessages())
+	{
+		long		timeout = raft_remaining_ms(deadline);
+
+		(void) raft_group_check_failed(raft_group_require());
+		if (timeout == 0)
+			ereport(ERROR,
+					(errcode(ERRCODE_CANNOT_CONNECT_NOW),
+					 errmsg("node \"%s\" is still adopting its database", group->node_name),
+					 errhint("It waits for older transactions: see \"raft_pg adopter\" in pg_stat_activity there.")));
+		ConditionVariableTimedSleep(&group->applied_cv, timeout,
+									raft_wait_event_new("RaftAdoption"));
+	}
+	ConditionVariableCancelSleep();
 }
 
 int

@@ -445,6 +445,17 @@ read_last_term(RaftRelFile file, const RaftLogMeta *meta)
 	return entry.term;
 }
 
+bool
+raft_log_exists(void)
+{
+	Relation	log = relation_open(raft_log_find_relation(), AccessShareLock);
+	RaftLogMeta meta;
+	RaftMetaResult result = raft_pages_read_meta(raft_rel_file(log), &meta);
+
+	relation_close(log, AccessShareLock);
+	return result != RAFT_META_EMPTY;
+}
+
 void
 raft_log_summarize(RaftLogSummary *summary)
 {
@@ -470,6 +481,10 @@ raft_log_summarize(RaftLogSummary *summary)
 	summary->incarnation = meta.incarnation;
 	summary->last = meta.last_index;
 	summary->last_term = read_last_term(file, &meta);
+	summary->term = meta.term;
+	summary->timeline = meta.timeline;
+	summary->is_promoted = meta.system_identifier == here.system_identifier &&
+		meta.database == here.database && meta.timeline < here.timeline;
 	summary->is_clone = find_other_server(&meta, &here) != NULL ||
 		find_other_file(&meta, file) != NULL || find_other_backup(&meta) != NULL;
 	summary->is_at_target = is_at_target(&meta);

@@ -90,7 +90,7 @@ typedef struct RaftLogWriter RaftLogWriter;
 /*
  * Opens the log.  If the table is empty, creates a log of the size raft_pg.log_size with the
  * bootstrap configuration as entry 1 of term 1.  Increments the boot count and draws an
- * incarnation.
+ * incarnation.  It also replaces the log of a clone that has joined with new_log_id.
  *
  * Raises ERROR 55000 if the log belongs to another node or is a clone (identity.c), and XX001 if a
  * record is damaged.  boot.applied is only the lowest possible value, which the caller must
@@ -178,9 +178,15 @@ typedef struct RaftLogSummary
 	uint64		incarnation;	/* of the last start */
 	RaftIndex	last;
 	RaftTerm	last_term;
+	RaftTerm	term;			/* the node's current one */
+	uint32		timeline;		/* on which it was last written */
+	bool		is_promoted;	/* this server is on a later one, with the same system identifier */
 	bool		is_clone;		/* last written on another server, or to another file */
 	bool		is_at_target;	/* since then, PostgreSQL has recovered to a recovery target */
 } RaftLogSummary;
+
+/* Has a node of this database created its log?  Call this in a transaction. */
+extern bool raft_log_exists(void);
 
 /* Describes the log of this database.  Raises ERROR 55000 if it has none. */
 extern void raft_log_summarize(RaftLogSummary *summary);

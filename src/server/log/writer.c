@@ -150,12 +150,12 @@ write_bootstrap(RaftLogWriter *writer, const uint8 *bootstrap, uint32 bootstrap_
 }
 
 /*
- * Creates a log in the empty table.  First reserves its space, and writes block 0 last,
- * so that a full disk or a crash leaves either an empty table or a complete log.
+ * Creates a log.  First reserves its space, and writes block 0 last, so that a full disk or a crash
+ * leaves either the table as it was or a complete log.
  */
 static void
 create_log(RaftLogWriter *writer, const RaftLogIdentity *identity,
-		   const uint8 *bootstrap, uint32 bootstrap_size, const RaftLogBase *base)
+		   const uint8 *bootstrap, uint32 bootstrap_size, const RaftLogBase *base, bool is_empty)
 {
 	RaftLogMeta *meta = &writer->meta;
 
@@ -168,7 +168,7 @@ create_log(RaftLogWriter *writer, const RaftLogIdentity *identity,
 	meta->node = identity->node;
 	meta->log_id = identity->new_log_id != 0 ? identity->new_log_id : raft_log_random();
 
-	raft_pages_reserve(writer->pages->file, meta->map.now.n_pages, true);
+	raft_pages_reserve(writer->pages->file, meta->map.now.n_pages, is_empty);
 	raft_log_set_identity(meta, writer->pages->file, identity);
 	if (base != NULL)
 		raft_log_begin_behind(writer, base->known_in, 0, base);
@@ -200,6 +200,15 @@ follow_base(RaftLogWriter *writer, const RaftLogBase *base, RaftLogRecovery *rec
 	raft_log_recover(writer, recovery);
 }
 
+/* Is this the log of the member from which a new one was cloned?  None of it may remain. */
+static bool
+is_of_original(const RaftLogMeta *meta, const RaftLogIdentity *identity, const RaftLogBase *base)
+{
+	return identity->new_log_id != 0 && base != NULL && meta->log_id != identity->new_log_id &&
+		meta->node != identity->node &&
+		memcmp(meta->group, identity->group, RAFT_GROUP_ID_BYTES) == 0;
+}
+
 RaftLogWriter *
 raft_log_open(RaftLogShared *shared, RaftRelFile file, const RaftLogIdentity *identity,
 			  const uint8 *bootstrap, uint32 bootstrap_size,
@@ -222,8 +231,8 @@ raft_log_open(RaftLogShared *shared, RaftRelFile file, const RaftLogIdentity *id
 
 	result = raft_pages_read_meta(file, &writer->meta);
 	raft_log_check_meta(result, &writer->meta);
-	if (result == RAFT_META_EMPTY)
-		create_log(writer, identity, bootstrap, bootstrap_size, base);
+	if (result == RAFT_META_EMPTY || is_of_original(&writer->meta, identity, base))
+		create_log(writer, identity, bootstrap, bootstrap_size, base, result == RAFT_META_EMPTY);
 	else
 	{
 		raft_log_check_identity(&writer->meta, file, identity);

@@ -18,9 +18,13 @@
 #include "lib/stringinfo.h"
 #include "mb/pg_wchar.h"
 #include "miscadmin.h"
+#include "server/catalog/node.h"
 #include "server/net/environment.h"
 #include "utils/builtins.h"
 #include "utils/syscache.h"
+
+/* Ends the environment of a node whose group is not for commands only. */
+#define REPLICATED	"; replicated database"
 
 /* Columns of pg_database that must be equal, and their names in messages. */
 static const struct
@@ -69,6 +73,32 @@ raft_environment(void)
 	}
 	ReleaseSysCache(tuple);
 	return out.data;
+}
+
+char *
+raft_node_environment(void)
+{
+	RaftNodeRow row;
+
+	return psprintf("%s%s", raft_environment(),
+					raft_node_row_read(&row) && !row.commands_only ? REPLICATED : "");
+}
+
+void
+raft_node_environment_check(const char *name, char *environment)
+{
+	char	   *mark = strstr(environment, REPLICATED);
+
+	if ((mark != NULL) != (strstr(raft_node_environment(), REPLICATED) != NULL))
+		ereport(ERROR,
+				(errcode(ERRCODE_OBJECT_NOT_IN_PREREQUISITE_STATE),
+				 mark != NULL ?
+				 errmsg("Raft node \"%s\" was started without commands_only, and this one with it", name) :
+				 errmsg("Raft node \"%s\" was started with commands_only, and this one without it", name),
+				 errhint("Call raft_leave() on one of them, and start it like the other.")));
+	if (mark != NULL)
+		*mark = '\0';
+	raft_environment_check(name, environment);
 }
 
 void

@@ -16,4 +16,8 @@ extern char *raft_environment(void);
 /* Raises ERROR 55000 if the properties of another node's database differ from ours. */
 extern void raft_environment_check(const char *name, const char *environment);
 
+/* The same for streams, whose nodes must also agree on commands_only. */
+extern char *raft_node_environment(void);
+extern void raft_node_environment_check(const char *name, char *environment);
+
 #endif							/* RAFT_ENVIRONMENT_H */

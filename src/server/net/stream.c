@@ -111,12 +111,18 @@ static RaftGroup *
 running_group(void)
 {
 	RaftGroup  *group = raft_group_require();
-	RaftGroupState state = raft_group_get_state(group, NULL, NULL);
+	char		error[512];
+	char		hint[256];
+	RaftGroupState state = raft_group_get_state(group, error, hint);
 
+	if (state == RAFT_GROUP_STARTING)
+		raft_group_bring_news(group);	/* it may wait for the caller's snapshot */
 	if (state != RAFT_GROUP_RUNNING)
 		ereport(ERROR,
 				(errcode(ERRCODE_OBJECT_NOT_IN_PREREQUISITE_STATE),
 				 errmsg("Raft group of this database is not accepting streams"),
+				 state == RAFT_GROUP_STARTING && error[0] != '\0' ?
+				 errdetail("It is starting: %s.", error) :
 				 errdetail("The group is in state \"%s\".", raft_group_state_name(state))));
 	return group;
 }

@@ -1,0 +1,327 @@
+/*-------------------------------------------------------------------------
+ *
+ * founders.c
+ *	  The first members of a replicated database agree on whose state the group begins with.
+ *
+ * What a database had before its log began is in no entry.  So only one member, the source, starts
+ * with its own state: the one that has data, or else the first one.  The others create their logs
+ * after a snapshot of it at index 1.  The first election needs all members (formation.c), so no
+ * node leads or counts before all have the same state.
+ *
+ * This happens before the node runs, so the node worker may still wait for answers.
+ *
+ *-------------------------------------------------------------------------
+ */
+#include "raft_pg.h"
+
+#include "access/xact.h"
+#include "miscadmin.h"
+#include "postmaster/interrupt.h"
+#include "replication/snapshot/snapshot.h"
+#include "server/catalog/configuration.h"
+#include "server/catalog/installed.h"
+#include "server/catalog/own_rows.h"
+#include "server/group/shared.h"
+#include "server/log/log.h"
+#include "server/net/ask.h"
+#include "storage/latch.h"
+#include "util/log_throttle.h"
+#include "utils/builtins.h"
+#include "utils/fmgrprotos.h"
+#include "utils/guc.h"
+#include "utils/memutils.h"
+#include "utils/snapmgr.h"
+#include "worker/founders.h"
+
+/* Members tell us when they have started.  In case we miss that, ask again after these delays. */
+#define FIRST_DELAY_MS		200
+#define LONGEST_DELAY_MS	5000
+
+#define SEVERAL_HINT \
+	"Keep one of these databases.  In each other one, call raft_leave(); then use an empty database in its place, or let it join a running group with overwrite => true."
+
+typedef enum State
+{
+	FOUNDER_UNKNOWN,			/* it has not answered, or not as a member */
+	FOUNDER_EMPTY,				/* waits, and has no objects */
+	FOUNDER_DATA,				/* waits, and has some */
+	FOUNDER_BUSY,				/* has the first state or is getting it, but does not run */
+	FOUNDER_SOURCE,				/* runs with its own state */
+	FOUNDER_COPY,				/* runs with a snapshot of that */
+	FOUNDER_FORMED				/* the configuration has the members' logs */
+} State;
+
+static const char *const state_names[] = {
+	"unknown", "empty", "data", "busy", "source", "copy", "formed"
+};
+
+/* The members of the first configuration, this node included, as they have answered. */
+typedef struct Founders
+{
+	int			n;
+	int			self;
+	RaftGroupMember *members;
+	State		states[RAFT_MAX_MEMBERS];
+	const char *troubles[RAFT_MAX_MEMBERS];	/* why a state is unknown */
+} Founders;
+
+/* --- this node --- */
+
+/* Look at the snapshot worker before its table, or we could miss both. */
+static State
+own_state(const RaftNodeRow *row)
+{
+	RaftGroup  *group = raft_group_find(MyDatabaseId);
+	RaftSnapshotStatus snapshot = {0};
+	RaftInstalled installed;
+	RaftConfiguration configuration = {0};
+	bool		is_copy;
+
+	if (group != NULL)
+		raft_snapshot_get_status(group, &snapshot);
+	PushActiveSnapshot(GetLatestSnapshot());
+	is_copy = raft_installed_read(&installed);
+	(void) raft_configuration_read(&configuration);
+	PopActiveSnapshot();
+
+	if (configuration.index > 1)
+		return FOUNDER_FORMED;
+	if (group != NULL && raft_group_get_state(group, NULL, NULL) == RAFT_GROUP_RUNNING)
+		return is_copy ? FOUNDER_COPY : FOUNDER_SOURCE;
+	if (is_copy || (snapshot.database == MyDatabaseId && snapshot.is_running) || raft_log_exists())
+		return FOUNDER_BUSY;
+	return row->adoption != RAFT_ADOPTION_NONE ? FOUNDER_DATA : FOUNDER_EMPTY;
+}
+
+const char *
+raft_founder_describe(const RaftNodeRow *row)
+{
+	return state_names[own_state(row)];
+}
+
+/* --- the others --- */
+
+/* Returns why the answer does not count; NULL if it does. */
+static const char *
+read_answer(const RaftAnswer *answer, const char *group_id, State *state)
+{
+	const char *values[4];
+
+	if (answer->error != NULL)
+		return psprintf("cannot be asked: %s", answer->error);
+	for (int i = 0; i < (int) lengthof(values); i++)
+	{
+		if ((values[i] = raft_answer_value(answer, 0, i)) == NULL)
+			return "has not been started";
+	}
+	if (strcmp(values[0], answer->name) != 0 || strcmp(values[1], group_id) != 0)
+		return "was started as another node, or with other members";
+	if (values[2][0] == 't')
+		return "was started with commands_only, and this node without it";
+	for (int i = FOUNDER_EMPTY; i < (int) lengthof(state_names); i++)
+	{
+		if (strcmp(values[3], state_names[i]) == 0)
+			*state = (State) i;
+	}
+	return *state == FOUNDER_UNKNOWN ? "runs another version of raft_pg" : NULL;
+}
+
+/* is_new: the others are to look at this node again.  They would never rest if it always were. */
+static void
+ask_founders(const RaftNodeRow *row, bool is_new, Founders *founders)
+{
+	RaftAnswer	answers[RAFT_MAX_MEMBERS] = {{0}};
+	char	   *group_id = DatumGetCString(DirectFunctionCall1(uuid_out,
+															   PointerGetDatum(row->group_id)));
+	int			n = 0;
+
+	memset(founders, 0, sizeof(*founders));
+	founders->n = raft_group_decode_members((const uint8 *) VARDATA(row->bootstrap),
+											VARSIZE(row->bootstrap) - VARHDRSZ, &founders->members);
+	for (int i = 0; i < founders->n; i++)
+	{
+		if (founders->members[i].id == row->node_id)
+		{
+			founders->self = i;
+			continue;
+		}
+		answers[n].name = founders->members[i].name;
+		answers[n].conninfo = founders->members[i].conninfo;
+		answers[n++].query = psprintf("SELECT node, group_id, commands_only, state FROM %s.founder(%s)",
+									  RAFT_SCHEMA, is_new ? "true" : "false");
+	}
+	raft_ask_members(answers, n, row->node, raft_connect_timeout_ms);
+	for (int i = 0, k = 0; i < founders->n; i++)
+	{
+		if (i == founders->self)
+			founders->states[i] = row->adoption != RAFT_ADOPTION_NONE ? FOUNDER_DATA : FOUNDER_EMPTY;
+		else
+			founders->troubles[i] = read_answer(&answers[k++], group_id, &founders->states[i]);
+	}
+}
+
+/* Returns the first member in this state; -1 = none. */
+static int
+find(const Founders *founders, State state)
+{
+	for (int i = 0; i < founders->n; i++)
+	{
+		if (founders->states[i] == state)
+			return i;
+	}
+	return -1;
+}
+
+/* Returns a sentence if a member's data would have to give way to another's, else NULL. */
+static char *
+find_conflict(const Founders *founders)
+{
+	int			data = founders->states[founders->self] == FOUNDER_DATA ? founders->self :
+		find(founders, FOUNDER_DATA);
+
+	for (int i = 0; data >= 0 && i < founders->n; i++)
+	{
+		if (i != data && founders->states[i] == FOUNDER_DATA)
+			return psprintf("nodes \"%s\" and \"%s\" both have data",
+							founders->members[Min(i, data)].name,
+							founders->members[Max(i, data)].name);
+		if (data == founders->self && founders->states[i] > FOUNDER_DATA)
+			return psprintf("node \"%s\" has data, but node \"%s\" has begun without it",
+							founders->members[data].name, founders->members[i].name);
+	}
+	return NULL;
+}
+
+void
+raft_founders_check(const RaftNodeRow *row)
+{
+	Founders	founders;
+	char	   *conflict;
+
+	ask_founders(row, false, &founders);
+	if ((conflict = find_conflict(&founders)) != NULL)
+		ereport(ERROR,
+				(errcode(RAFT_ERRCODE_OWN_ROWS),
+				 errmsg("cannot form a Raft group: %s", conflict),
+				 errdetail("All members begin with the contents of one database."),
+				 errhint("Use an empty database here, or start a group of one and let the others join with overwrite => true.")));
+}
+
+/* --- the wait --- */
+
+/* Returns what keeps this node from starting as the source; NULL = nothing. */
+static char *
+find_awaited(const Founders *founders)
+{
+	int			source = Max(find(founders, FOUNDER_DATA), 0);
+	StringInfoData text;
+
+	initStringInfo(&text);
+	for (int i = 0; i < founders->n; i++)
+	{
+		const char *trouble = founders->states[i] == FOUNDER_BUSY ? "is not running yet" :
+			founders->troubles[i];
+
+		if (trouble != NULL)
+			appendStringInfo(&text, "%snode \"%s\" %s", text.len > 0 ? "; " : "",
+							 founders->members[i].name, trouble);
+	}
+	if (text.len == 0 && source != founders->self)
+		appendStringInfo(&text, "node \"%s\", the source of the first snapshot, is not running yet",
+						 founders->members[source].name);
+	return text.len > 0 ? text.data : NULL;
+}
+
+static void
+check_not_formed(const Founders *founders)
+{
+	if (find(founders, FOUNDER_FORMED) >= 0)
+		ereport(ERROR,
+				(errcode(ERRCODE_OBJECT_NOT_IN_PREREQUISITE_STATE),
+				 errmsg("the Raft group was formed with another log of node \"%s\"",
+						founders->members[founders->self].name),
+				 errhint("Call raft_leave(), and join as a new member: raft_start() with join_to.")));
+}
+
+static void
+report(RaftGroup *group, const char *text, const char *hint)
+{
+	static RaftLogThrottle throttle;
+
+	raft_group_set_error(group, text, hint);
+	if (raft_log_throttle_due(&throttle, text))
+		ereport(LOG, (errmsg_internal("%s", text), errhint("%s", hint)));
+}
+
+/* Returns the member whose state this node begins with, perhaps itself; -1 = not known yet. */
+static int
+decide(RaftGroup *group, const Founders *founders)
+{
+	int			ready = find(founders, FOUNDER_SOURCE);
+	char	   *text;
+
+	check_not_formed(founders);
+	if ((text = find_conflict(founders)) != NULL)
+	{
+		report(group, psprintf("the group cannot be formed: %s", text), SEVERAL_HINT);
+		return -1;
+	}
+	if (ready >= 0 || (ready = find(founders, FOUNDER_COPY)) >= 0)
+		return ready;
+	if ((text = find_awaited(founders)) == NULL)
+		return founders->self;
+	report(group, psprintf("the group is being formed: %s", text),
+		   "All members have to be running and reachable once, with the same members and commands_only.");
+	return -1;
+}
+
+static void
+await_news(RaftGroup *group, uint32 seen, long delay_ms)
+{
+	RaftTime	deadline = raft_deadline_in(delay_ms);
+
+	while (raft_group_news(group) == seen && raft_now() < deadline)
+	{
+		(void) WaitLatch(MyLatch, WL_LATCH_SET | WL_TIMEOUT | WL_EXIT_ON_PM_DEATH,
+						 raft_remaining_ms(deadline), raft_wait_event_new("RaftAskMembers"));
+		ResetLatch(MyLatch);
+		CHECK_FOR_INTERRUPTS();
+	}
+}
+
+char *
+raft_founders_await(RaftGroup *group, bool *is_source)
+{
+	MemoryContext outer = CurrentMemoryContext;
+	MemoryContext round = AllocSetContextCreate(outer, "raft_pg founders", ALLOCSET_SMALL_SIZES);
+	long		delay_ms = 0;
+	RaftNodeRow row;
+	Founders	founders;
+	int			chosen;
+
+	StartTransactionCommand();
+	MemoryContextSwitchTo(outer);
+	(void) raft_node_row_read(&row);
+	CommitTransactionCommand();
+	for (;;)
+	{
+		uint32		seen = raft_group_news(group);
+
+		MemoryContextSwitchTo(round);
+		MemoryContextReset(round);
+		ask_founders(&row, delay_ms == 0, &founders);
+		if ((chosen = decide(group, &founders)) >= 0)
+			break;
+		delay_ms = Min(Max(delay_ms * 2, FIRST_DELAY_MS), LONGEST_DELAY_MS);
+		await_news(group, seen, delay_ms);
+		if (ConfigReloadPending)
+		{
+			ConfigReloadPending = false;
+			ProcessConfigFile(PGC_SIGHUP);
+		}
+	}
+	MemoryContextSwitchTo(outer);
+	raft_group_set_error(group, NULL, NULL);
+	*is_source = founders.states[chosen] == FOUNDER_SOURCE;
+	return chosen == founders.self ? NULL : founders.members[chosen].name;
+}

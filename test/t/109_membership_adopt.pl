@@ -1,0 +1,242 @@
+# A database that exists already becomes a group: adopted in place while its application runs, or as
+# the source of a group that is formed at once.  Empty servers and promoted base backups join it.
+
+use strict;
+use warnings;
+
+use FindBin;
+use lib "$FindBin::RealBin/lib";
+use List::Util qw(min);
+use PostgreSQL::Test::Utils;
+use RaftCluster;
+use RaftDump;
+use RaftLoad;
+use RaftManual;
+use Test::More;
+
+my $cluster = RaftCluster->new(
+	database => 1,
+	settings => {
+		'fsync'                     => 'off',
+		'max_connections'           => 20,
+		'max_locks_per_transaction' => 10,
+		'max_prepared_transactions' => 1,
+		'raft_pg.election_timeout'  => '1s',
+		'raft_pg.log_size'          => '1MB' });
+
+sub run   { return $cluster->node($_[0])->safe_psql($_[2] // 'postgres', $_[1]); }
+sub error { return RaftManual::error($cluster, @_); }
+sub same  { return RaftDump::difference($cluster, @_, 'public'); }
+
+sub comes_true
+{
+	my ($name, $sql) = @_;
+	return $cluster->wait_until($sql, sub { ($cluster->value($name, $sql) // '') eq 't' });
+}
+
+sub says
+{
+	my ($name, $pattern) = @_;
+	return $cluster->wait_until("$name to say $pattern",
+		sub { ($cluster->state($name)->{error} // '') =~ $pattern });
+}
+
+sub adopter_waits
+{
+	return comes_true(
+		'a', qq{SELECT query ~ '$_[0]' AND wait_event_type = 'Lock' FROM pg_stat_activity
+			WHERE backend_type = 'raft_pg adopter'});
+}
+
+sub session
+{
+	my $client = $cluster->client('a');
+	$client->value($_[0] . '; SELECT 1');
+	return $client;
+}
+
+sub commits { return !$_[0]->query('COMMIT')->{error}; }
+
+sub join_call
+{
+	my ($name, $more) = @_;
+	return "SELECT raft_start('$name', join_to => '" . $cluster->conninfo('a') . "'" . ($more // '') . ')';
+}
+
+sub snapshots { return scalar(() = slurp_file($cluster->node($_[0])->logfile) =~ /installed a snapshot/g); }
+
+$cluster->start_servers;
+$cluster->create_state;
+
+# --- a group that is formed at once ---
+
+sub start_member { return error($_[0], 'SELECT ' . $cluster->start_call($_[0])); }
+sub leave { return run($_[0], 'SELECT raft_stop(); SELECT raft_leave(); CREATE EXTENSION raft_pg'); }
+
+run('b', q{CREATE TABLE old (word text); INSERT INTO old VALUES ('of b')});
+run('c', 'CREATE SCHEMA other');
+run('a', "SELECT raft_start('a', '" . $cluster->members . "', commands_only => true)");
+is(start_member('b'), '', 'a member with data starts');
+ok(says('b', qr/node "a" was started with commands_only/), 'it says who disagrees about its kind');
+ok(says('a', qr/commands_only/),                           'and so does that member');
+like(
+	start_member('c'),
+	qr/^55R05 cannot form a Raft group: nodes "b" and "c" both have data/,
+	'a second member with data is refused');
+
+$cluster->node('b')->stop;
+leave('a');
+is(start_member($_), '', "$_ starts while the first one is down") foreach qw(a c);
+$cluster->node('b')->start;
+ok(says($_, qr/cannot be formed: nodes "b" and "c" both have data/), "$_ refuses to form the group")
+  foreach $cluster->names;
+is(run('c', q{SELECT to_regnamespace('other')}), 'other', 'and nothing is lost');
+
+run('b', q{INSERT INTO old VALUES ('meanwhile')});
+leave('c');
+run('c', 'DROP SCHEMA other');
+start_member('c');
+is($cluster->wait_leader, 'b', 'the only member with data leads first');
+is(run($_, 'TABLE old'), "of b\nmeanwhile", "$_ has its rows") foreach qw(a c);
+
+run($_, 'SELECT raft_stop()') foreach $cluster->names;
+foreach my $name ($cluster->names)
+{
+	leave($name);
+	run($name, 'DROP TABLE old');
+}
+
+# --- a database that is in use ---
+
+run(
+	'a', q{
+	CREATE ROLE app LOGIN;
+	CREATE TABLE large AS SELECT n, repeat(md5(n::text), 30) FROM generate_series(1, 3000) n;
+	CREATE TABLE item (id serial PRIMARY KEY, word text);
+	CREATE TABLE early (word text PRIMARY KEY);
+	CREATE TABLE indexed (n int);
+	GRANT ALL ON item, item_id_seq TO app;
+	SELECT format('CREATE TABLE many_%s ()', n) FROM generate_series(1, 300) n \gexec
+});
+$cluster->set_names('a');
+my $load = RaftLoad->start(
+	$cluster,
+	clients   => 2,
+	user      => 'app',
+	statement => "INSERT INTO item (word) VALUES ('%s') RETURNING id");
+$load->wait_progress(5);
+
+my $ddl    = session(q{BEGIN; CREATE TABLE late (word text PRIMARY KEY)});
+my $writer = session(q{BEGIN; INSERT INTO early VALUES ('before')});
+my $holder = session('BEGIN; LOCK indexed IN ROW EXCLUSIVE MODE');
+my $index  = $cluster->client('a');
+$index->send_query('CREATE INDEX CONCURRENTLY ON indexed (n)');
+comes_true('a', q{SELECT count(*) = 1 FROM pg_stat_progress_create_index WHERE lockers_total > 0});
+run('a', q{BEGIN; INSERT INTO early VALUES ('prepared'); PREPARE TRANSACTION 'p'});
+
+run('a', q{SELECT raft_start('a')});
+ok(adopter_waits('DDL that began before'), 'raft_start() returns, and the adopter waits for DDL');
+like($cluster->state('a')->{error}, qr/is being adopted/, 'which raft_state() says');
+ok($load->wait_progress(5), 'the application continues');
+is($cluster->client('a', user => 'app')->{parameters}{default_transaction_read_only},
+	'off', 'and a new client finds a writable server');
+run('a', 'CREATE TABLE meanwhile (n int PRIMARY KEY)');
+ok(commits($ddl) && commits($holder) && !$index->answer->{error}, 'earlier DDL succeeds');
+
+ok(adopter_waits('writers'), 'the adopter waits for earlier writers');
+is(run('a', q{SELECT count(*) FROM pg_trigger WHERE tgrelid = 'early'::regclass}),
+	2, 'without needing their tables for itself');
+is($writer->value(q{INSERT INTO late VALUES ('before') RETURNING 1}), 1, 'they write on');
+my $straddler = session(q{BEGIN; SAVEPOINT s; DELETE FROM meanwhile; ROLLBACK TO s});
+ok(commits($writer), 'and commit');
+run('a', q{COMMIT PREPARED 'p'});
+
+ok(adopter_waits('without the log'), 'a transaction that began without the log is awaited');
+run('a', q{INSERT INTO early VALUES ('logged')});
+is(run('a', q{SELECT count(*) FROM raft.log WHERE position('logged' IN command) > 0}),
+	1, 'while later ones commit through the log');
+
+# --- empty servers join ---
+
+like(
+	error('b', join_call('b')),
+	qr/^53400 the leader cannot lock its 306 tables/,
+	'a snapshot that would fill the lock table is refused');
+run('a', 'DROP TABLE ' . join ',', map { 'many_' . $_ } 100 * $_ + 2 .. min(100 * $_ + 101, 300))
+  foreach 0 .. 2;
+run('b', 'CREATE FUNCTION own() RETURNS int RETURN 1');
+like(error('b', join_call('b')), qr/^55R05 .* has function own\(\)/, 'an object is data, too');
+is(run('a', 'SELECT count(*) FROM raft.members'), 1, 'and such a server is not admitted');
+run('b', join_call('b', ', overwrite => true'));
+ok( comes_true(
+		'a', q{SELECT count(*) > 0 FROM pg_stat_activity
+			WHERE query ~ 'offer_snapshot' AND wait_event_type = 'Extension'}),
+	'no snapshot is served before that transaction has ended');
+$straddler->value(q{INSERT INTO meanwhile VALUES (1) RETURNING 1});
+ok(commits($straddler), 'it commits');
+run('a', "SELECT raft_add_node('c', '" . $cluster->conninfo('c') . "')");
+ok(RaftManual::wait_voters($cluster, qw(a b c)), 'two servers join');
+$load->wait_progress(5);
+my $history = $load->stop;
+is(join(' ', map { $_->{detail} } grep { $_->{verdict} ne 'ok' } values %$history),
+	'', 'no transaction of the application has failed');
+
+run('a', 'INSERT INTO late VALUES (1); INSERT INTO meanwhile VALUES (2); INSERT INTO many_1 SELECT');
+$cluster->catch_up;
+is(same('a', $_), '', "$_ has everything, with a table larger than the log") foreach qw(b c);
+is(join("\n", RaftLoad::violations($cluster, 'c', $history, 'SELECT id, word FROM item')),
+	'', 'and each acknowledged row');
+
+# --- promoted base backups ---
+
+$cluster->node('c')->backup('backup');
+
+sub promoted
+{
+	my ($name) = @_;
+	my $node = $cluster->{nodes}{$name} = PostgreSQL::Test::Cluster->new($name);
+
+	$node->init_from_backup($cluster->node('c'), 'backup');
+	$node->set_standby_mode;
+	$node->start;
+	$node->promote;
+	return $name;
+}
+
+run('a', q{INSERT INTO early VALUES ('after the backup')});
+run(promoted('d'), 'ANALYZE early; VACUUM early');
+my $other = $cluster->conninfo('b') =~ s/dbname=postgres/dbname=other/r;
+run('b', 'CREATE DATABASE other');
+run('b', 'CREATE EXTENSION raft_pg; SELECT raft_start(commands_only => true)', 'other');
+like(
+	error('d', "SELECT raft_start('d', join_to => '$other')"),
+	qr/clone of a member of another Raft group/,
+	'a clone does not join another group');
+run('d', join_call('d'));
+ok(RaftManual::wait_voters($cluster, qw(a b c d)), 'it joins its own as a new member');
+is(same('a', 'd'), '', 'and catches up');
+is(snapshots('d'), 0,  'without a snapshot');
+$cluster->node('d')->restart;
+run('a', q{SELECT raft_transfer_leadership('d')});
+ok($cluster->on_leader(q{INSERT INTO early VALUES ('led by d')}, 'd'), 'it can lead');
+
+run('d', 'UPDATE large SET n = -n');
+ok( $cluster->wait_until(
+		'the log to move on',
+		sub {
+			run('d', 'SELECT raft_compact()');
+			run('d', q{SELECT count(*) FROM raft.log WHERE position('after the' IN command) > 0}) == 0;
+		}),
+	'the log drops what the backup lacks');
+run(promoted('e'), join_call('e', q{, role => 'learner'}));
+ok($cluster->wait_applied($cluster->state('d')->{commit_index}, 'e'), 'another clone joins');
+is(snapshots('e') . same('d', 'e'), '1', 'by a snapshot');
+$cluster->node('e')->stop;
+
+run(promoted('f'), 'SET raft_pg.local_writes = on; DELETE FROM early');
+like(
+	$cluster->client('f')->query(join_call('f'))->{error}{D},
+	qr/Table "public.early" was written after the promotion/,
+	'a clone that was written is refused');
+
+done_testing();

@@ -1,0 +1,359 @@
+# Roles, and the owner, privileges and settings of the database, are the same on all nodes.  What a
+# single server has of its own never stops it, and never locks the members out.
+
+use strict;
+use warnings;
+
+use PostgreSQL::Test::Utils;
+use RaftCluster;
+use Test::More;
+
+my $cluster = RaftCluster->new(
+	database => 1,
+	spares   => ['d'],
+	settings => { 'raft_pg.election_timeout' => '3s', 'fsync' => 'off' });
+my $me    = getpwuid($<);
+my $local = 'SET raft_pg.local_writes = on;';
+
+# The database of the group has another name on the server that joins.
+sub database_of { return $_[0] eq 'd' ? 'renamed' : 'postgres'; }
+
+sub run
+{
+	my ($name, $sql, %options) = @_;
+	my $client = $cluster->client($name, dbname => database_of($name), %options)
+	  or die "$name: $RaftClient::error";
+	my $result = $client->query($sql);
+
+	$client->close;
+	return $result;
+}
+
+sub sql
+{
+	my $result = run(@_);
+
+	die "$_[1]: $result->{error}{M}" if $result->{error};
+	return join "\n", map {
+		join '|',
+		  map { $_ // '' }
+		  @$_
+	} @{ $result->{rows} };
+}
+
+sub error_of
+{
+	my $error = run(@_)->{error};
+
+	return $error ? join(' ', map { $error->{$_} // () } qw(C M D H)) : 'no error';
+}
+
+sub catch_up
+{
+	$cluster->wait_until(
+		'the nodes to catch up',
+		sub {
+			!grep { run($_, 'SELECT raft_barrier()')->{error} } $cluster->names;
+		}) or BAIL_OUT('a node has stopped');
+	return;
+}
+
+# All that the catalogs say about the database, and about the roles whose names begin with "r ".
+my $state = q{
+	WITH r AS (SELECT * FROM pg_authid WHERE rolname LIKE 'r %'),
+		d AS (SELECT * FROM pg_database WHERE datname = current_database())
+	SELECT (to_jsonb(r) - 'oid')::text || coalesce(shobj_description(oid, 'pg_authid'), '') FROM r
+	UNION ALL SELECT (to_jsonb(m) - '{oid,roleid,member,grantor}'::text[])::text
+		|| concat_ws(' ', roleid::regrole, member::regrole, nullif(grantor, 10)::regrole)
+		FROM pg_auth_members m WHERE member IN (SELECT oid FROM r)
+	UNION ALL SELECT concat_ws(' ', setdatabase <> 0, setrole::regrole, setconfig)
+		FROM pg_db_role_setting WHERE setdatabase IN (0, (SELECT oid FROM d))
+	UNION ALL SELECT concat_ws(' ', parname, grantee::regrole, privilege_type, is_grantable)
+		FROM pg_parameter_acl, aclexplode(paracl) WHERE grantee <> 10
+	UNION ALL SELECT concat_ws(' ', datdba::regrole, datconnlimit, datacl,
+		shobj_description(oid, 'pg_database')) FROM d
+	UNION ALL SELECT concat_ws(' ', classid::regclass, refobjid::regrole, deptype) FROM pg_shdepend
+		WHERE refobjid IN (SELECT oid FROM r) AND dbid = 0
+			AND (classid <> 'pg_database'::regclass OR objid = (SELECT oid FROM d))
+	UNION ALL SELECT concat_ws(' ', relname, relowner::regrole, relacl) FROM pg_class
+		WHERE relnamespace = 'public'::regnamespace AND relkind = 'r'
+	ORDER BY 1};
+my $digests = 'SELECT * FROM raft.role_digests()';
+my $leader;
+
+sub is_same
+{
+	my ($property) = @_;
+	local $Test::Builder::Level = $Test::Builder::Level + 1;
+
+	catch_up();
+	my %of = map { $_ => sql($_, $state) . sql($_, $digests) } $cluster->names;
+	return is_deeply(\%of, { map { $_ => $of{$leader} } keys %of }, $property);
+}
+
+sub replicates
+{
+	my ($sql, $property, %options) = @_;
+	local $Test::Builder::Level = $Test::Builder::Level + 1;
+
+	sql($leader, $sql, %options);
+	return is_same($property);
+}
+
+sub server_log { return slurp_file($cluster->node($_[0])->logfile); }
+
+# --- the members connect as an ordinary role, with a password ---
+
+$ENV{PGPASSFILE} = PostgreSQL::Test::Utils::tempdir() . '/pgpass';
+
+sub set_passwords
+{
+	open my $file, '>', $ENV{PGPASSFILE} or die $!;
+	chmod 0600, $file;
+	print {$file} map { "*:$_\n" } @_;
+	return close $file;
+}
+
+sub conninfo
+{
+	my $database = database_of($_[0]);
+
+	return $cluster->conninfo($_[0]) =~ s/dbname=\S+ user=\S+/dbname=$database user=member/r;
+}
+
+set_passwords($cluster->node('d')->port . ':*:member:only d', '*:*:member:first');
+foreach my $name (qw(a b c d))
+{
+	my $node     = $cluster->node($name);
+	my $password = $name eq 'd' ? 'only d' : 'first';
+
+	unlink $node->data_dir . '/pg_hba.conf';
+	$node->append_conf('pg_hba.conf', "local all member scram-sha-256\nlocal all all trust");
+	$node->start;
+	sql($name, $_, dbname => 'postgres')
+	  foreach 'CREATE DATABASE ' . ($name eq 'd' ? 'renamed' : 'other'),
+	  "CREATE ROLE member LOGIN REPLICATION BYPASSRLS PASSWORD '$password' IN ROLE pg_read_all_data";
+	sql($name, 'CREATE EXTENSION raft_pg');
+}
+sql('a', q{CREATE ROLE "r early" LOGIN PASSWORD 'early'});
+sql('c', 'CREATE ROLE only_c');
+my $members = '{' . join(',', map { qq{"$_": "} . conninfo($_) . '"' } qw(a b c)) . '}';
+sql($_, 'SELECT ' . $cluster->start_call($_, $members)) foreach qw(a b c);
+$leader = $cluster->wait_leader or BAIL_OUT('no leader');
+my ($follower) = $cluster->others($leader);
+
+is_same('a new group begins with the roles of its source');
+is(sql('c', q{SELECT to_regrole('only_c')}), 'only_c', 'and the other members keep their own');
+
+# --- statements ---
+
+replicates(
+	q{CREATE USER "r app" PASSWORD 'clear text' VALID UNTIL '2040-01-01' CONNECTION LIMIT 7;
+	  CREATE GROUP "r owners" NOINHERIT CREATEDB ADMIN "r app";
+	  CREATE ROLE "r ""boss"" é" LOGIN CREATEROLE IN ROLE pg_monitor;
+	  COMMENT ON ROLE "r app" IS 'the application'},
+	'roles have the same attributes, verifiers, memberships and comments');
+replicates(
+	q{SET work_mem = '7MB'; ALTER ROLE "r app" SET work_mem FROM CURRENT;
+	  ALTER ROLE "r app" SET search_path = public, "a,b"; ALTER ROLE ALL SET my.option = 'x=y';
+	  ALTER ROLE "r app" IN DATABASE postgres SET timezone = 'Asia/Tokyo';
+	  ALTER ROLE "r owners" IN DATABASE postgres SET jit = off;
+	  GRANT SET ON PARAMETER track_functions, my.own TO "r app" WITH GRANT OPTION;
+	  GRANT ALTER SYSTEM ON PARAMETER track_functions TO PUBLIC},
+	'and the same settings and privileges on parameters');
+replicates(
+	q{ALTER ROLE CURRENT_USER PASSWORD 'more clear text';
+	  GRANT "r owners" TO "r early" WITH ADMIN OPTION; GRANT SET ON PARAMETER my.own TO "r early"},
+	'an ordinary role changes its password, and is the grantor',
+	user => 'r app');
+replicates(
+	q{REVOKE ADMIN OPTION FOR "r owners" FROM "r app" CASCADE; ALTER ROLE "r app" RESET work_mem;
+	  REVOKE SET ON PARAMETER my.own FROM "r app" CASCADE; COMMENT ON ROLE "r app" IS NULL},
+	'what is revoked or reset is so everywhere, also by CASCADE');
+replicates(
+	q{ALTER DATABASE postgres OWNER TO "r owners"; ALTER DATABASE postgres CONNECTION LIMIT 40;
+	  ALTER DATABASE postgres SET datestyle = german; COMMENT ON DATABASE postgres IS 'ours';
+	  GRANT CREATE ON DATABASE postgres TO "r early" WITH GRANT OPTION;
+	  REVOKE TEMPORARY ON DATABASE postgres FROM PUBLIC},
+	'the database has the same owner, limit, settings, comment and privileges');
+replicates(
+	q{BEGIN; GRANT CREATE ON SCHEMA public TO "r owners"; CREATE ROLE "r one" IN ROLE "r owners";
+	  SET ROLE "r one"; CREATE TABLE t (r regrole); INSERT INTO t VALUES ('"r one"'); RESET ROLE;
+	  SAVEPOINT s; CREATE ROLE "r undone"; ALTER ROLE "r one" SUPERUSER; ROLLBACK TO s;
+	  ALTER ROLE "r one" RENAME TO "r two"; CREATE ROLE "r one"; GRANT SELECT ON t TO "r one";
+	  DO $$ BEGIN CREATE ROLE "r caught"; CREATE ROLE "r one";
+			EXCEPTION WHEN duplicate_object THEN CREATE ROLE "r three"; END $$;
+	  REVOKE "r owners" FROM "r two"; COMMIT},
+	'roles and DDL keep their order in a transaction, and a savepoint undoes both');
+replicates(
+	q{ALTER DATABASE postgres OWNER TO "r two"; GRANT CONNECT ON DATABASE postgres TO "r two", "r one";
+	  GRANT SET ON PARAMETER my.own TO "r one"; ALTER ROLE "r one" IN DATABASE postgres SET jit = on;
+	  REASSIGN OWNED BY "r two" TO "r owners"; DROP OWNED BY "r one", "r two";
+	  DROP ROLE "r one", "r two"},
+	'REASSIGN OWNED and DROP OWNED reach the database, and the roles can be dropped');
+is(sql($follower, q{SELECT count(*) FROM pg_roles WHERE rolname ~ '^r (one|two|undone|caught)'}),
+	0, 'no dropped or undone role is left');
+
+my $last  = 'SELECT max(index) FROM raft.log';
+my $index = sql($leader, $last);
+sql($leader,
+	'GRANT ALL ON DATABASE postgres TO PUBLIC; DROP ROLE IF EXISTS nobody',
+	user => 'r "boss" é');
+is(sql($leader, $last), $index, 'statements without an effect stay out of the log');
+
+# --- refusals ---
+
+like(error_of($follower, q{ALTER ROLE "r app" PASSWORD 'refused clear text'}),
+	qr/leader/, 'a follower refuses role statements, even from a superuser');
+like(error_of($follower, 'ALTER DATABASE postgres SET jit = off'),
+	qr/leader/, 'and statements about the database');
+foreach my $name ($leader, $follower)
+{
+	like(
+		error_of($name, q{CREATE ROLE "r new" PASSWORD 'refused clear text'}, dbname => 'other'),
+		qr/^55000 cannot change roles in this database .*Execute the statement in database "postgres"/,
+		'another database refuses role statements, with a hint');
+}
+like(error_of($leader, $_, dbname => 'other'), qr/^55000 cannot change/, "and $_")
+  foreach 'ALTER DATABASE postgres SET jit = off', 'REASSIGN OWNED BY "r owners" TO "r app"',
+  'DROP OWNED BY "r app"', 'GRANT SET ON PARAMETER jit TO "r app"';
+is( error_of(
+		$follower, 'ALTER ROLE "r app" IN DATABASE other SET jit = off;
+		COMMENT ON DATABASE other IS $$mine$$'),
+	'no error',
+	'other databases are the matter of each server');
+is(sql($leader, q{SELECT count(*) FROM raft.log WHERE position('clear text' IN command) > 0}),
+	0, 'the Raft log has no password');
+unlike(server_log($_), qr/clear text/, "nor has the server log of $_") foreach $cluster->names;
+
+like(
+	error_of($leader, $_),
+	qr/^55006 the members of the Raft group could no longer connect as role "member"/,
+	"the members are not locked out by $_")
+  foreach 'DROP ROLE member', 'ALTER ROLE member RENAME TO x', 'ALTER ROLE member NOLOGIN',
+  'ALTER ROLE member NOREPLICATION',                 q{ALTER ROLE member VALID UNTIL '2001-01-01'},
+  'REVOKE CONNECT ON DATABASE postgres FROM PUBLIC', 'ALTER DATABASE postgres CONNECTION LIMIT 1';
+
+# --- roles that only one server has ---
+
+sql($follower, qq{$local CREATE ROLE "r had" SUPERUSER IN ROLE pg_write_server_files;
+	ALTER ROLE "r had" SET jit = off; CREATE ROLE taken LOGIN; DROP ROLE "r three"});
+replicates(q{CREATE ROLE "r had"; ALTER ROLE "r three" LOGIN},
+	'a role that a follower has already, or lacks, becomes like the leader\'s');
+sql($leader, 'ALTER ROLE "r had" RENAME TO taken');
+catch_up();
+is( sql($follower, q{SELECT rolname, rolcanlogin FROM pg_roles WHERE rolname ~ '^taken' ORDER BY 1}
+	),
+	"taken|f\ntaken_local1|t",
+	'a role of its own gives way to one that is renamed');
+
+sql($leader, q{CREATE ROLE keeper LOGIN PASSWORD 'x' IN ROLE pg_monitor});
+catch_up();
+sql($follower, 'CREATE TABLE kept (); ALTER TABLE kept OWNER TO keeper', dbname => 'other');
+replicates('DROP ROLE keeper', 'a role that a follower cannot drop does not stop it');
+is( sql($follower, q{SELECT rolcanlogin, rolpassword, pg_has_role(oid, 'pg_monitor', 'member')
+		FROM pg_authid WHERE rolname = 'keeper'}),
+	'f||f',
+	'but is disabled there');
+
+sql($leader, 'ALTER ROLE "r owners" INHERIT');
+sql($leader, qq{$local CREATE ROLE own_team IN ROLE "r owners"; CREATE ROLE own_reader;
+	CREATE ROLE own_admin LOGIN PASSWORD 'x' IN ROLE own_team});
+replicates(
+	'CREATE TABLE by_own (); GRANT SELECT ON by_own TO own_reader',
+	'DDL can use roles that only the leader has',
+	user => 'own_admin');
+is(sql($follower, q{SELECT rolcanlogin, rolpassword FROM pg_authid WHERE rolname = 'own_admin'}),
+	'f|', 'whose stand-ins cannot log in');
+
+# --- a server joins, with its own administrator and its own password for the members ---
+
+sql('d', 'CREATE ROLE helper SUPERUSER LOGIN');
+sql('d', qq{ALTER ROLE "$me" RENAME TO boot; CREATE ROLE "$me" SUPERUSER LOGIN;
+	CREATE ROLE "r app" SUPERUSER},
+	user => 'helper');
+sql('d',
+	sprintf(
+		q{SELECT raft_start('d', join_to => '%s', conninfo => '%s')},
+		$cluster->conninfo($leader),
+		conninfo('d')),
+	user => 'boot');
+$cluster->set_names(qw(a b c d));
+is_same('a node that joins gets the roles, and the properties of a database of another name');
+is( sql('d', q{SELECT count(*) FROM pg_roles WHERE rolname IN ('boot', 'helper') AND rolcanlogin}),
+	2,
+	'it keeps its administrators');
+replicates('ALTER ROLE member SET jit = off', 'the role of the members can be altered');
+ok($cluster->node('d')->psql('renamed', 'SELECT', connstr => conninfo('d')) == 0,
+	'and keeps the password by which they reach that server');
+
+sql($leader, q{CREATE ROLE boot LOGIN PASSWORD 'x'}, user => 'r "boss" é');
+catch_up();
+is(sql('d', q{SELECT rolname, rolsuper FROM pg_roles WHERE rolname ~ '^boot' ORDER BY 1}),
+	"boot|f\nboot_local1|t",
+	'the name of another server\'s bootstrap superuser makes no superuser');
+
+my (undef, undef, $warning) =
+  $cluster->node($leader)->psql('postgres', q{ALTER ROLE member PASSWORD 'second'});
+like($warning, qr/Update the password file/, 'a new password for the members comes with a warning');
+catch_up();
+set_passwords('*:*:member:second');
+
+# --- a snapshot covers what a node has missed ---
+
+sql($leader, 'CREATE ROLE "r gone" LOGIN; CREATE POLICY p ON t TO "r early"');
+catch_up();
+sql('d',     "$local DROP TABLE by_own");
+sql($leader, 'ALTER TABLE by_own ADD stops_d int');
+sql($leader, q{DROP ROLE "r gone"; ALTER ROLE "r early" RENAME TO "r late";
+	ALTER ROLE "r app" PASSWORD 'third'; ALTER DATABASE postgres RESET ALL; ALTER ROLE ALL RESET ALL});
+isnt(sql('d', $digests), sql($leader, $digests), 'the digests show roles that differ');
+sql('d', "SELECT raft_repair('$leader')");
+is_same('a snapshot, taken with that password, drops, renames and alters roles');
+is(sql('d', q{SELECT count(*) FROM pg_roles WHERE rolname = 'helper'}),
+	1, 'but leaves those of the server');
+
+# --- a second replicated database on a server ---
+
+sub start_other
+{
+	my $members = '{'
+	  . join(',',
+		map { qq{"$_": "} . $cluster->conninfo($_) =~ s/dbname=postgres/dbname=other/r . '"' }
+		  qw(a b c))
+	  . '}';
+	my $found;
+
+	sql($follower, 'DROP TABLE kept',                       dbname => 'other');
+	sql($_, 'CREATE EXTENSION raft_pg',                     dbname => 'other') foreach qw(a b c);
+	sql($_, 'SELECT ' . $cluster->start_call($_, $members), dbname => 'other') foreach qw(a b c);
+	$cluster->wait_until(
+		'a leader of the second group',
+		sub {
+			($found) =
+			  grep { $cluster->value($_, 'SELECT raft_is_leader()', dbname => 'other') eq 't' }
+			  qw(a b c);
+		});
+	return $found;
+}
+
+my $second = start_other();
+my ($second_follower) = grep { $_ ne $second } qw(a b c);
+
+is(sql($second, 'SELECT raft_roles_database()', dbname => 'other'),
+	'postgres', 'the group that was there first governs the roles');
+like(
+	error_of($second, 'CREATE ROLE nope', dbname => 'other'),
+	qr/^55000 .*Execute the statement in database "postgres"/,
+	'the second group refuses role statements');
+sql($second,
+	'ALTER DATABASE other OWNER TO "r late"; SET ROLE "r late"; CREATE TABLE theirs ()',
+	dbname => 'other');
+sql($second_follower, 'SELECT raft_barrier()', dbname => 'other');
+is( sql($second_follower, q{SELECT datdba::regrole, relowner::regrole FROM pg_database, pg_class
+		WHERE datname = 'other' AND relname = 'theirs'},
+		dbname => 'other'),
+	'"r late"|"r late"',
+	'but uses the roles, and replicates its own database');
+
+done_testing();

@@ -258,7 +258,12 @@ is( sql($follower, q{SELECT rolcanlogin, rolpassword, pg_has_role(oid, 'pg_monit
 
 sql($leader, 'ALTER ROLE "r owners" INHERIT');
 sql($leader, qq{$local CREATE ROLE own_team IN ROLE "r owners"; CREATE ROLE own_reader;
+	CREATE ROLE own_writer LOGIN;
 	CREATE ROLE own_admin LOGIN PASSWORD 'x' IN ROLE own_team});
+replicates('SELECT lo_create(1)', 'a large object can belong to a role that only the leader has',
+	user => 'own_writer');
+replicates('SELECT lo_unlink(1); DROP ROLE own_writer', 'which goes after its last object');
+is(sql($follower, q{SELECT to_regrole('own_writer')}), '', 'on every node');
 replicates(
 	'CREATE TABLE by_own (); GRANT SELECT ON by_own TO own_reader',
 	'DDL can use roles that only the leader has',

@@ -81,6 +81,9 @@ execute_segments(RaftTargets *targets, const char *data, Size size, RaftIndex in
 				raft_ddl_lock_begin();
 				raft_roles_apply(raft_records_decode(segment.data, segment.size));
 				break;
+			case RAFT_SEGMENT_STAND_INS:
+				raft_roles_apply(raft_records_decode(segment.data, segment.size));
+				break;
 			case RAFT_SEGMENT_EXTENSION:
 				raft_ddl_lock_begin();
 				raft_extension_replay(segment.data, segment.size);

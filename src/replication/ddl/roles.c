@@ -13,6 +13,7 @@
 
 #include "access/xact.h"
 #include "commands/dbcommands.h"
+#include "commands/extension.h"
 #include "miscadmin.h"
 #include "replication/roles/describe.h"
 #include "replication/roles/members.h"
@@ -255,7 +256,8 @@ execute_replicated(const RaftUtility *call, Subject subject)
 	RaftRoleChanges changes;
 	StringInfo	data;
 
-	if (IsA(call->planned->utilityStmt, DropRoleStmt) && raft_writeset_exist())
+	if (IsA(call->planned->utilityStmt, DropRoleStmt) && !creating_extension &&
+		raft_writeset_exist())
 		raft_steps_cut();
 	raft_steps_lock();
 	working = protected_roles(&missing);
@@ -332,5 +334,5 @@ raft_roles_require(int step, const List *roles)
 			oids = lappend_oid(oids, get_rolespec_oid(role, true));
 	}
 	data = raft_records_encode(raft_describe_stand_ins(NIL, oids, NULL));
-	raft_step_prepend(step, RAFT_SEGMENT_ROLES, data->data, data->len);
+	raft_step_prepend(step, RAFT_SEGMENT_STAND_INS, data->data, data->len);
 }

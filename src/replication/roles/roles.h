@@ -22,6 +22,9 @@ extern void raft_roles_list_all(void);
 /* What a statement has changed; NIL if nothing.  From now on these roles belong to the group. */
 extern List *raft_roles_share(const RaftRoleChanges *changes);
 
+/* Stand-ins for those of these roles (OIDs) that do not belong to the group. */
+extern List *raft_roles_unlisted(const List *roles);
+
 /* Everything that a snapshot must contain. */
 extern List *raft_roles_for_snapshot(Snapshot snapshot);
 

@@ -109,6 +109,20 @@ raft_roles_share(const RaftRoleChanges *changes)
 	return raft_describe_stand_ins(records, NIL, NULL);
 }
 
+List *
+raft_roles_unlisted(const List *roles)
+{
+	List	   *unlisted = NIL;
+	ListCell   *cell;
+
+	foreach(cell, roles)
+	{
+		if (!raft_role_is_listed(GetUserNameFromId(lfirst_oid(cell), false), NULL))
+			unlisted = lappend_oid(unlisted, lfirst_oid(cell));
+	}
+	return unlisted == NIL ? NIL : raft_describe_stand_ins(NIL, unlisted, NULL);
+}
+
 /* --- for a snapshot --- */
 
 /* Those that own something in this database, or have privileges in it. */

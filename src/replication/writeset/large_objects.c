@@ -24,6 +24,7 @@
 #include "access/transam.h"
 #include "libpq/pqformat.h"
 #include "miscadmin.h"
+#include "replication/roles/roles.h"
 #include "replication/writeset/decode.h"
 #include "replication/writeset/large_objects.h"
 #include "replication/writeset/segments.h"
@@ -124,7 +125,6 @@ send_object(StringInfo out, Relation catalog, HeapTuple tuple, bool is_new)
 	send_change(out, is_new ? OBJECT_CREATED : OBJECT_REMOVED, object->oid);
 	if (!is_new)
 		return;
-	lock_owners(RowExclusiveLock);
 	raft_send_string(out, GetUserNameFromId(object->lomowner, false));
 	raft_send_string(out, is_null ? "" : OidOutputFunctionCall(F_ARRAY_OUT, privileges));
 }
@@ -223,6 +223,49 @@ send_catalogs(StringInfo out, Oid table)
 	}
 }
 
+static List *
+add_new_owners(List *owners, RaftTouched *touched)
+{
+	Relation	catalog = table_open(LargeObjectMetadataRelationId, AccessShareLock);
+
+	raft_tids_sort(&touched->old);
+	raft_tids_sort(&touched->new);
+	for (int64 i = 0; catalog->rd_rel->relfilenode == touched->file.file && i < touched->new.n; i++)
+	{
+		HeapTuple	tuple = fetch_version(catalog, touched, touched->new.items[i], true);
+
+		if (tuple == NULL)
+			continue;
+		owners = list_append_unique_oid(owners,
+										((Form_pg_largeobject_metadata) GETSTRUCT(tuple))->lomowner);
+		heap_freetuple(tuple);
+	}
+	table_close(catalog, AccessShareLock);
+	return owners;
+}
+
+/* The owner of a new object may be a role that only this server has. */
+static void
+send_stand_ins(StringInfo out)
+{
+	List	   *owners = NIL;
+	StringInfo	data;
+	slist_iter	iter;
+
+	slist_foreach(iter, &raft_touched_files()->list)
+	{
+		RaftTouched *touched = slist_container(RaftTouched, link, iter.cur);
+
+		if (touched->file.table == LargeObjectMetadataRelationId)
+			owners = add_new_owners(owners, touched);
+	}
+	if (owners == NIL)
+		return;
+	lock_owners(RowExclusiveLock);
+	data = raft_records_encode(raft_roles_unlisted(owners));
+	raft_segment_append(out, RAFT_SEGMENT_STAND_INS, data->data, data->len);
+}
+
 static bool
 is_any_touched(void)
 {
@@ -244,6 +287,7 @@ raft_large_objects_encode(StringInfo out)
 
 	if (!is_any_touched())
 		return;
+	send_stand_ins(out);
 	segment = raft_segment_begin(out, RAFT_SEGMENT_LARGE_OBJECTS);
 	pq_sendint32(out, LOBLKSIZE);
 	pq_sendint32(out, raft_next_oid());

@@ -77,6 +77,7 @@ my $state = q{
 			AND (classid <> 'pg_database'::regclass OR objid = (SELECT oid FROM d))
 	UNION ALL SELECT concat_ws(' ', relname, relowner::regrole, relacl) FROM pg_class
 		WHERE relnamespace = 'public'::regnamespace AND relkind = 'r'
+	UNION ALL SELECT label FROM pg_shseclabel WHERE objoid IN (SELECT oid FROM r)
 	ORDER BY 1};
 my $digests = 'SELECT * FROM raft.role_digests()';
 my $leader;
@@ -194,6 +195,10 @@ replicates(
 is(sql($follower, q{SELECT count(*) FROM pg_roles WHERE rolname ~ '^r (one|two|undone|caught)'}),
 	0, 'no dropped or undone role is left');
 
+sql($leader, qq{$local INSERT INTO pg_shseclabel
+	VALUES ('"r app"'::regrole, 'pg_authid'::regclass, 'provider', 'secret')});
+replicates('ALTER ROLE "r app"', 'a role travels with its security labels');
+
 my $last  = 'SELECT max(index) FROM raft.log';
 my $index = sql($leader, $last);
 sql($leader,
@@ -260,7 +265,9 @@ sql($leader, 'ALTER ROLE "r owners" INHERIT');
 sql($leader, qq{$local CREATE ROLE own_team IN ROLE "r owners"; CREATE ROLE own_reader;
 	CREATE ROLE own_writer LOGIN;
 	CREATE ROLE own_admin LOGIN PASSWORD 'x' IN ROLE own_team});
-replicates('SELECT lo_create(1)', 'a large object can belong to a role that only the leader has',
+replicates(
+	'SELECT lo_create(1)',
+	'a large object can belong to a role that only the leader has',
 	user => 'own_writer');
 replicates('SELECT lo_unlink(1); DROP ROLE own_writer', 'which goes after its last object');
 is(sql($follower, q{SELECT to_regrole('own_writer')}), '', 'on every node');
@@ -292,6 +299,21 @@ replicates('ALTER ROLE member SET jit = off', 'the role of the members can be al
 ok($cluster->node('d')->psql('renamed', 'SELECT', connstr => conninfo('d')) == 0,
 	'and keeps the password by which they reach that server');
 
+sql($leader, q{SELECT raft_transfer_leadership('d')});
+$cluster->wait_until('d to lead',
+	sub { !run('d', 'CREATE TABLE by_helper ()', user => 'helper')->{error} });
+sql('d', q{ALTER DATABASE renamed SET jit = off; ALTER ROLE "r app" CONNECTION LIMIT 8});
+is_same('the new node leads, and its administrator executes DDL');
+sql('d', "SELECT raft_transfer_leadership('$leader')");
+$cluster->wait_until("$leader to lead",
+	sub { !run($leader, 'ALTER DATABASE postgres RESET jit')->{error} });
+sql($leader, 'GRANT pg_monitor TO helper');
+catch_up();
+is(sql('d', 'SELECT current_user', user => 'helper'),
+	'helper', 'whom its stand-in does not lock out');
+sql($leader, 'ALTER ROLE helper LOGIN');
+sql('d',     "$local CREATE ROLE only_d");
+
 sql($leader, q{CREATE ROLE boot LOGIN PASSWORD 'x'}, user => 'r "boss" é');
 catch_up();
 is(sql('d', q{SELECT rolname, rolsuper FROM pg_roles WHERE rolname ~ '^boot' ORDER BY 1}),
@@ -315,7 +337,7 @@ sql($leader, q{DROP ROLE "r gone"; ALTER ROLE "r early" RENAME TO "r late";
 isnt(sql('d', $digests), sql($leader, $digests), 'the digests show roles that differ');
 sql('d', "SELECT raft_repair('$leader')");
 is_same('a snapshot, taken with that password, drops, renames and alters roles');
-is(sql('d', q{SELECT count(*) FROM pg_roles WHERE rolname = 'helper'}),
+is(sql('d', q{SELECT count(*) FROM pg_roles WHERE rolname = 'only_d'}),
 	1, 'but leaves those of the server');
 
 # --- a second replicated database on a server ---
@@ -360,5 +382,14 @@ is( sql($second_follower, q{SELECT datdba::regrole, relowner::regrole FROM pg_da
 		dbname => 'other'),
 	'"r late"|"r late"',
 	'but uses the roles, and replicates its own database');
+
+sql($_, 'SELECT raft_stop()') foreach qw(a b c);
+like(error_of($second, 'CREATE ROLE nope', dbname => 'other'),
+	qr/^55000/, 'a stopped group still governs');
+sql($_,               'SELECT raft_leave()') foreach qw(a b c);
+sql($second,          'CREATE ROLE heir',      dbname => 'other');
+sql($second_follower, 'SELECT raft_barrier()', dbname => 'other');
+is(sql($second_follower, q{SELECT to_regrole('heir'), raft_roles_database()}, dbname => 'other'),
+	'heir|other', 'when it has left, the second one does');
 
 done_testing();

@@ -275,7 +275,8 @@ raft_roles_utility(const RaftUtility *call)
 	Subject		subject = is_exempt() ? ABOUT_NOTHING : subject_of(call->planned->utilityStmt);
 	RaftRoleChanges changes;
 
-	if (subject == ABOUT_NOTHING || !OidIsValid(raft_roles_database()))
+	/* in a read-only transaction, PostgreSQL refuses all of them */
+	if (subject == ABOUT_NOTHING || XactReadOnly || !OidIsValid(raft_roles_database()))
 		raft_utility_next(call);
 	else if (is_ours(subject))
 		execute_replicated(call, subject);

@@ -176,6 +176,16 @@ lets_members_in(const RaftRecord *record)
 		 raft_record_has(record, RAFT_OPTION_REPLICATION));
 }
 
+/* A statement about the stand-in of our administrator makes that a role of the group. */
+static bool
+locks_out_administrator(Oid role, const RaftRecord *record)
+{
+	return raft_record_has(record, RAFT_OPTION_SUPERUSER) &&
+		!raft_record_has(record, RAFT_OPTION_LOGIN) && superuser_arg(role) &&
+		raft_record_has(raft_describe_role(role, NULL), RAFT_OPTION_LOGIN) &&
+		!raft_role_is_listed(record->name, NULL);
+}
+
 /* Gives a role of the group its attributes.  Returns whether it gets its other parts, too. */
 static bool
 take_role(const Applying *applying, RaftRecord *record)
@@ -184,6 +194,11 @@ take_role(const Applying *applying, RaftRecord *record)
 
 	if (record->name[0] == '\0' || IsReservedName(record->name))
 		return record->name[0] == '\0' || OidIsValid(role);
+	if (OidIsValid(role) && locks_out_administrator(role, record))
+	{
+		warn_kept(record->name, "It is a superuser of this server, and could no longer log in.");
+		return false;
+	}
 	raft_role_list(record->name);
 	if (OidIsValid(role) && is_member_role(applying, record->name))
 	{

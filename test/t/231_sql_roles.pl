@@ -21,7 +21,8 @@ sub database_of { return $_[0] eq 'd' ? 'renamed' : 'postgres'; }
 sub run
 {
 	my ($name, $sql, %options) = @_;
-	my $client = $cluster->client($name, dbname => database_of($name), %options)
+	my $client =
+	  $cluster->client($name, dbname => database_of($name), options => '-c role=none', %options)
 	  or die "$name: $RaftClient::error";
 	my $result = $client->query($sql);
 
@@ -351,15 +352,17 @@ sub start_other
 	  . '}';
 	my $found;
 
-	sql($follower, 'DROP TABLE kept',                       dbname => 'other');
-	sql($_, 'CREATE EXTENSION raft_pg',                     dbname => 'other') foreach qw(a b c);
+	sql($follower, 'DROP TABLE kept', dbname => 'other');
+
+	# a setting of the database holds for clients, but not for workers and members
+	sql($_, 'CREATE EXTENSION raft_pg; ALTER DATABASE other SET role = "r app"', dbname => 'other')
+	  foreach qw(a b c);
 	sql($_, 'SELECT ' . $cluster->start_call($_, $members), dbname => 'other') foreach qw(a b c);
 	$cluster->wait_until(
 		'a leader of the second group',
 		sub {
 			($found) =
-			  grep { $cluster->value($_, 'SELECT raft_is_leader()', dbname => 'other') eq 't' }
-			  qw(a b c);
+			  grep { sql($_, 'SELECT raft_is_leader()', dbname => 'other') eq 't' } qw(a b c);
 		});
 	return $found;
 }

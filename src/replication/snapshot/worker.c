@@ -36,6 +36,8 @@ static const Setting settings[] = {
 	{"search_path", ""},
 	{"session_replication_role", "replica"},	/* disables triggers and event triggers */
 	{"synchronous_commit", "local"},
+	{"default_transaction_isolation", "read committed"},
+	{"default_transaction_read_only", "off"},
 	{"check_function_bodies", "off"},
 	{"default_tablespace", ""},
 	{"jit", "off"},

@@ -69,6 +69,8 @@ raft_worker_run(Oid database, int exit_code, void (*body) (void *arg), void *arg
 	PG_TRY();
 	{
 		BackgroundWorkerInitializeConnectionByOid(database, InvalidOid, 0);
+		/* the owner of the database can set another one for all sessions, on all nodes at once */
+		SetConfigOption("role", "none", PGC_SUSET, PGC_S_OVERRIDE);
 		body(arg);
 	}
 	PG_CATCH();

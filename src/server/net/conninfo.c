@@ -49,7 +49,7 @@ static const char *const location_keywords[] = {
 #define SESSION_OPTIONS \
 	"-c search_path= -c statement_timeout=0 -c lock_timeout=%d" \
 	" -c idle_in_transaction_session_timeout=0 -c idle_session_timeout=0" \
-	" -c client_min_messages=warning" \
+	" -c client_min_messages=warning -c role=none" \
 	" -c tcp_keepalives_idle=10 -c tcp_keepalives_interval=5 -c tcp_keepalives_count=3"
 
 /*
@@ -274,6 +274,7 @@ raft_conninfo_for_program(const char *conninfo, const char *program)
 		append_option(&text, liveness_options[i][0], liveness_options[i][1]);
 	appendStringInfo(&text, " %s", raft_conninfo_normalize(conninfo, false));
 	append_option(&text, "application_name", psprintf(RAFT_APPLICATION_NAME "%s", program));
+	append_option(&text, "options", "-c role=none");
 	return text.data;
 }
 

@@ -1701,6 +1701,11 @@ CREATE FUNCTION raft.own_facts(OUT kind text, OUT name text, OUT value text)
     UNION ALL
     SELECT 'subscription', subname, '' FROM pg_subscription WHERE subdbid = (SELECT oid FROM this)
     UNION ALL
+    SELECT 'local role', rolname, '' FROM pg_roles
+        WHERE rolcanlogin AND NOT rolsuper AND NOT rolreplication
+            AND raft_roles_database() = current_database() AND EXISTS (SELECT FROM raft.roles)
+            AND rolname NOT IN (SELECT name FROM raft.roles)
+    UNION ALL
     SELECT 'unlogged rows', oid::regclass::text, '' FROM pg_class
         WHERE CASE WHEN relpersistence = 'u' AND relkind = 'r' THEN raft.may_have_rows(oid) END
     $$;
@@ -1781,6 +1786,7 @@ CREATE FUNCTION @extschema@.raft_check(OUT node text, OUT problem text, OUT obje
                 ('extension files', false, 'File "%s" is missing.'),
                 ('subscription', false, 'Only this node has it, and it works only on a leader.'),
                 ('replication slot', true, 'This %s slot exists on the leader only.'),
+                ('local role', true, 'This role can log in on the leader only.'),
                 ('unlogged rows', true, 'Only the leader has the rows of this table.')
             ) k(kind, of_leader, detail) USING (kind) WHERE f.leads OR NOT k.of_leader)
     SELECT f.*, r.remedy FROM findings f JOIN (VALUES
@@ -1799,7 +1805,8 @@ CREATE FUNCTION @extschema@.raft_check(OUT node text, OUT problem text, OUT obje
             (13, 'tablespace', 'Create the tablespace on that server.'),
             (14, 'replication slot', 'Drop it, or set up its consumer anew after a failover.'),
             (15, 'subscription', 'Drop it, or create it on the new leader after a failover.'),
-            (16, 'unlogged rows', 'Use ALTER TABLE ... SET LOGGED if the rows must survive.')
+            (16, 'unlogged rows', 'Use ALTER TABLE ... SET LOGGED if the rows must survive.'),
+            (17, 'local role', 'Alter it on the leader, which gives it to all nodes.')
         ) r(place, problem, remedy) USING (problem) ORDER BY r.place, f.node, f.object
     $$;
 COMMENT ON FUNCTION @extschema@.raft_check()

@@ -278,6 +278,10 @@ replicates(
 	user => 'own_admin');
 is(sql($follower, q{SELECT rolcanlogin, rolpassword FROM pg_authid WHERE rolname = 'own_admin'}),
 	'f|', 'whose stand-ins cannot log in');
+is( sql($leader,
+		q{SELECT object FROM raft_check() WHERE problem = 'local role' AND object ~ '^own'}),
+	'own_admin',
+	'raft_check() reports that');
 
 # --- a server joins, with its own administrator and its own password for the members ---
 
@@ -340,6 +344,7 @@ sql('d', "SELECT raft_repair('$leader')");
 is_same('a snapshot, taken with that password, drops, renames and alters roles');
 is(sql('d', q{SELECT count(*) FROM pg_roles WHERE rolname = 'only_d'}),
 	1, 'but leaves those of the server');
+is($cluster->differences($leader), '', 'which raft_verify() does not compare');
 
 # --- a second replicated database on a server ---
 

@@ -277,7 +277,7 @@ reconsider(void)
 static bool
 waits_at_fence(void)
 {
-	return is_client || (IsBackgroundWorker && !raft_is_worker);
+	return is_client || (MyBackendType == B_BG_WORKER && !raft_is_worker);
 }
 
 void

@@ -87,11 +87,30 @@ sql($leader, q{
 	CREATE EVENT TRIGGER tell ON ddl_command_end EXECUTE FUNCTION tell(); ALTER EVENT TRIGGER tell ENABLE ALWAYS}
 );
 
+# A partition remains half detached.
+sql($leader,
+	'CREATE TABLE whole (id int) PARTITION BY LIST (id); CREATE TABLE part PARTITION OF whole FOR VALUES IN (1)'
+);
+my ($holder, $detaching) = map { $cluster->client($leader) } 1 .. 2;
+$holder->query('BEGIN; TABLE whole');
+$detaching->send_query('ALTER TABLE whole DETACH PARTITION part CONCURRENTLY');
+ok( $cluster->wait_until(
+		'DETACH to wait',
+		sub {
+			$cluster->value($leader,
+				'SELECT pg_cancel_backend(pid) FROM pg_locks, pg_inherits WHERE NOT granted AND inhdetachpending'
+			);
+		}),
+	'the source has a partition whose detach is pending');
+$detaching->answer;
+$holder->query('COMMIT');
+
 # What pg_dump does not show.
 my $hidden = q{
 	SELECT extname, extversion, extowner::regrole FROM pg_extension ORDER BY 1;
 	SELECT pg_describe_object(classid, objid, objsubid), refobjid::regrole, deptype FROM pg_shdepend WHERE dbid <> 0 ORDER BY 1, 2, 3;
 	SELECT * FROM "Odd ""one""".shelf ORDER BY id; SET ROLE alice; SELECT md5(large) FROM "Odd ""one""".watched; RESET ROLE;
+	SELECT inhrelid::regclass, inhdetachpending FROM pg_inherits;
 	SELECT matviewname, ispopulated FROM pg_matviews ORDER BY 1;
 	SELECT nspname, nspowner::regrole, nspacl, obj_description(oid) FROM pg_namespace WHERE nspname !~ '^pg_' ORDER BY 1;
 	SELECT tgrelid::regclass::text, count(*) FROM pg_trigger WHERE tgfoid = 'raft.capture'::regproc GROUP BY 1 ORDER BY 1};

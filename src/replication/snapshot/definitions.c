@@ -39,7 +39,7 @@ added_constraint(Node *statement)
 	return command->subtype == AT_AddConstraint ? castNode(Constraint, command->def) : NULL;
 }
 
-/* Indexes are built faster at once, and rows may violate a domain's constraint that is NOT VALID. */
+/* Indexes are built faster at once, and rows may violate a domain's NOT VALID constraint. */
 static bool
 must_follow_rows(Node *statement)
 {

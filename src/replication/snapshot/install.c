@@ -79,7 +79,7 @@ copy_statement(const RaftSnapshotItem *item)
 	return psprintf("%s TO STDOUT%s", text.data, item->is_binary ? " (FORMAT binary)" : "");
 }
 
-/* Copies a table's rows.  Even a new table can have rows and indexes, from an extension's script. */
+/* Copies a table's rows.  An extension's script can give even a new table rows and indexes. */
 static void
 copy_table(const RaftSnapshotItem *item)
 {
@@ -143,7 +143,7 @@ copy_tables(List *items, bool must_exist)
 	return waiting;
 }
 
-/* Sets positions and options.  RESTART gives a sequence a new file, so a rollback undoes setval(). */
+/* Sets positions and options.  RESTART makes a new file, so a rollback undoes setval(). */
 static void
 copy_sequences(List *items)
 {

@@ -75,6 +75,11 @@ is_true(const char *query)
 	"   FROM pg_options_to_table(umoptions)))" \
 	" FROM pg_user_mapping JOIN pg_foreign_server s ON s.oid = umserver"
 
+/* It writes such a partition as attached.  No statement does only the first half of a detach. */
+#define PENDING_DETACHES \
+	"SELECT format('UPDATE pg_inherits SET inhdetachpending = true" \
+	" WHERE inhrelid = %L::regclass', inhrelid::regclass) FROM pg_inherits WHERE inhdetachpending"
+
 static List *
 add_statements(List *statements, const char *query)
 {
@@ -128,6 +133,8 @@ raft_missing_read(const RaftGroupMember *source, List *items, RaftDefinitions *d
 	raft_definitions_add(definitions, raft_dump(source->conninfo, options));
 	if (definitions->is_whole)
 		definitions->after = add_statements(definitions->after, USER_MAPPINGS);
+	if (is_database)
+		definitions->after = add_statements(definitions->after, PENDING_DETACHES);
 }
 
 void

@@ -206,6 +206,7 @@ like(
 	qr/have not created relation "public.child"/,
 	'a snapshot without the rows of a table fails');
 sql($leader, 'ALTER EXTENSION shelf DROP TABLE child');
+is(repair($follower), '', 'outside of the extension, both are in a snapshot');
 
 # --- what initdb has created ---
 
@@ -215,7 +216,6 @@ sql('c',
 );
 is(repair('c'), '', 'the source has neither schema public nor PL/pgSQL');
 same('c', 'without them');
-is(repair($follower), '', 'nor has the other node');
 
 sql($leader, 'CREATE SCHEMA public AUTHORIZATION alice; CREATE TABLE again (id int)');
 sql('c',     'SELECT raft_barrier(); SET raft_pg.local_writes = on; DROP SCHEMA public CASCADE');

@@ -158,8 +158,8 @@ copy_sequences(List *items)
 		raft_definitions_execute(list_make1(psprintf("ALTER SEQUENCE %s %s RESTART",
 													 item->qualified, item->shape)));
 		SPI_connect();
-		if (SPI_execute(psprintf("SELECT setval(%u::oid, %s)", item->oid, item->position), false,
-						0) != SPI_OK_SELECT)
+		if (SPI_execute(psprintf("SELECT setval(%s, %s)", quote_literal_cstr(item->qualified),
+								 item->position), false, 0) != SPI_OK_SELECT)
 			elog(ERROR, "could not set sequence %s", item->qualified);
 		SPI_finish();
 	}

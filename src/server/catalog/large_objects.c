@@ -3,8 +3,8 @@
  * large_objects.c
  *	  Stores large objects as another node has them.
  *
- * PostgreSQL's own functions would check privileges, apply default privileges, and fill holes.  So we
- * write the rows of the two catalogs ourselves.
+ * PostgreSQL's own functions would check privileges, apply default privileges, and fill holes.  So
+ * we write the rows of the two catalogs ourselves.
  *
  *-------------------------------------------------------------------------
  */

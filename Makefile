@@ -257,6 +257,7 @@ OBJS = \
 	src/session/linearizable.o \
 	src/session/notifier.o \
 	src/session/read_only.o \
+	src/session/residents.o \
 	src/session/statement.o \
 	src/util/core_host.o \
 	src/util/futex.o \

@@ -52,6 +52,7 @@
 #include "server/net/peer.h"
 #include "session/linearizable.h"
 #include "session/read_only.h"
+#include "session/residents.h"
 #include "session/statement.h"
 #include "storage/ipc.h"
 #include "util/privileges.h"
@@ -92,6 +93,7 @@ static void
 xact_event(XactEvent event, void *arg)
 {
 	raft_adoption_xact_event(event);	/* decides whether the log is used at all */
+	raft_residents_xact_event(event);	/* may wait, but only while a worker connects */
 	raft_old_rows_xact_event(event);
 	raft_startstop_xact_event(event);
 	raft_statement_xact_event(event);

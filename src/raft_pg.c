@@ -32,6 +32,7 @@
 #include "server/proposal/waiting.h"
 #include "session/callbacks.h"
 #include "session/deposed.h"
+#include "session/residents.h"
 #include "utils/guc.h"
 
 PG_MODULE_MAGIC;
@@ -72,6 +73,7 @@ static RaftTime
 watch_group(RaftGroup *group, int n)
 {
 	raft_watch_applier(group, n);
+	raft_watch_residents(group);
 	return raft_end_deposed_sessions(group, n);
 }
 
@@ -81,6 +83,7 @@ shmem_request(void)
 	raft_settings_fix_sizes();
 	raft_refusals_shmem_request();
 	raft_waiting_shmem_request();
+	raft_residents_shmem_request();
 	raft_group_shmem_request(group_parts, lengthof(group_parts));
 }
 
@@ -90,6 +93,7 @@ shmem_startup(void)
 	LWLockAcquire(AddinShmemInitLock, LW_EXCLUSIVE);
 	raft_refusals_shmem_startup();
 	raft_waiting_shmem_startup();
+	raft_residents_shmem_startup();
 	raft_group_shmem_startup(group_parts, lengthof(group_parts));
 	LWLockRelease(AddinShmemInitLock);
 }

@@ -62,7 +62,8 @@ typedef enum ChangeKind
 {
 	CHANGE_START,
 	CHANGE_STOP,
-	CHANGE_DROP
+	CHANGE_DROP,
+	CHANGE_UNLABEL				/* only wakes the launcher, for residents that wait */
 } ChangeKind;
 
 /* A change that takes effect, or is undone, when the current transaction ends. */
@@ -100,6 +101,8 @@ change_committed(const Change *change)
 {
 	RaftGroup  *group;
 
+	if (change->kind == CHANGE_UNLABEL)
+		return;
 	if (change->kind == CHANGE_START)
 	{
 		if (!raft_group_take(change->database))
@@ -453,6 +456,7 @@ void
 raft_autostart_clear(Oid database)
 {
 	set_label(database, NULL);
+	remember_change(CHANGE_UNLABEL, database, RAFT_GROUP_FREE);
 }
 
 bool

@@ -27,9 +27,8 @@
 /* Clients still get the results of their last commands. */
 #define GRACE			(1000 * 1000)
 
-/* Returns true if the status in postmaster.pid is "stopping". */
-static bool
-read_status(void)
+bool
+raft_server_is_stopping(void)
 {
 	FILE	   *file = AllocateFile(STATUS_FILE, "r");
 	char		line[MAXPGPATH];
@@ -54,7 +53,7 @@ server_stops(RaftGroup *group)
 	if (raft_now() < looked + LOOK_INTERVAL)
 		return false;
 	looked = raft_now();
-	return read_status();
+	return raft_server_is_stopping();
 }
 
 void

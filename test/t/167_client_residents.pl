@@ -1,0 +1,65 @@
+# A background worker that another extension keeps running, as pg_cron does, works only on the
+# leader, and starts anew with each leadership.
+
+use strict;
+use warnings;
+
+use FindBin;
+use lib "$FindBin::RealBin/lib";
+use File::Basename qw(dirname);
+use PostgreSQL::Test::Utils;
+use RaftCluster;
+use RaftPreload;
+use Test::More;
+
+chomp(my $headers = `pg_config --includedir-server`);
+my $cluster = RaftCluster->new(
+	database => 1,
+	settings => {
+		'raft_pg.election_timeout' => '2s',
+		shared_preload_libraries   => 'raft_pg, resident',
+		dynamic_library_path       => '$libdir:'
+		  . dirname(RaftPreload::compile('resident', '-isystem', $headers)) });
+my $leader = $cluster->start;
+my ($next, $third) = $cluster->others($leader);
+my $worker = q{FROM pg_stat_activity WHERE backend_type = 'resident'};
+
+sub becomes
+{
+	my ($name, $condition) = @_;
+	return $cluster->wait_until($condition,
+		sub { ($cluster->value($name, "SELECT $condition $worker") // '') eq 't' });
+}
+
+sub waits { return becomes($_[0], q{wait_event_type = 'Extension'}); }
+sub works { return becomes($_[0], 'pid IN (TABLE started)'); }
+
+ok(waits($next) && waits($third), 'workers that ran before the group began wait on the followers');
+ok(becomes($next, 'backend_xmin IS NULL'), 'without holding back VACUUM');
+ok(becomes($next, q{pid NOT IN (SELECT pid FROM pg_locks WHERE locktype <> 'virtualxid')}),
+	'and without locks');
+
+$cluster->value($leader, 'CREATE TABLE started (pid int)');
+$cluster->value($leader, "SELECT raft_transfer_leadership('$next')");
+ok(works($next),   'the worker of a new leader writes');
+ok(waits($leader), 'that of the former one is started again, and waits');
+$cluster->value($next, "SELECT raft_transfer_leadership('$leader')");
+ok(works($leader), 'until its node leads again');
+
+my $pid = $cluster->value($third, "SELECT pid $worker");
+$cluster->value($third, "SELECT pg_terminate_backend($pid)");
+ok(becomes($third, "pid <> $pid"),                        'a worker that waits can be terminated');
+ok(waits($third) && $cluster->node($third)->stop('fast'), 'and does not delay a shutdown');
+$cluster->node($third)->start;
+ok(waits($third), 'it waits after a restart of the server');
+is($cluster->value($leader, 'SELECT count(*) FROM started'), 2, 'one start for each leadership');
+
+$cluster->value($third, 'SELECT raft_stop()');
+ok(waits($third), 'it waits while its node is stopped');
+$cluster->value($third, 'SELECT raft_leave()');
+ok(works($third), 'and works when the database has left the group');
+
+unlike(slurp_file($cluster->node($_)->logfile), qr/SQL statement "INSERT/, "no write failed on $_")
+  foreach $cluster->names;
+
+done_testing();

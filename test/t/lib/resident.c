@@ -1,0 +1,62 @@
+/*-------------------------------------------------------------------------
+ *
+ * resident.c
+ *	  An extension that does not know raft_pg, with a background worker that always runs.
+ *
+ * Like pg_cron's, the worker writes at its start, and answers SIGTERM with exit code 0.
+ *
+ *-------------------------------------------------------------------------
+ */
+#include "postgres.h"
+
+#include "access/xact.h"
+#include "executor/spi.h"
+#include "miscadmin.h"
+#include "postmaster/bgworker.h"
+#include "postmaster/interrupt.h"
+#include "storage/latch.h"
+#include "utils/snapmgr.h"
+
+PG_MODULE_MAGIC;
+
+extern PGDLLEXPORT void _PG_init(void);
+extern PGDLLEXPORT void resident_main(Datum arg);
+
+void
+resident_main(Datum arg)
+{
+	pqsignal(SIGTERM, SignalHandlerForShutdownRequest);
+	BackgroundWorkerUnblockSignals();
+	BackgroundWorkerInitializeConnection("postgres", NULL, 0);
+
+	StartTransactionCommand();
+	SPI_connect();
+	PushActiveSnapshot(GetTransactionSnapshot());
+	(void) SPI_execute("DO $$ BEGIN IF to_regclass('started') IS NOT NULL THEN"
+					   " INSERT INTO started VALUES (pg_backend_pid()); END IF; END $$", false, 0);
+	PopActiveSnapshot();
+	SPI_finish();
+	CommitTransactionCommand();
+
+	while (!ShutdownRequestPending)
+	{
+		(void) WaitLatch(MyLatch, WL_LATCH_SET | WL_EXIT_ON_PM_DEATH, 0, 0);
+		ResetLatch(MyLatch);
+		CHECK_FOR_INTERRUPTS();
+	}
+}
+
+void
+_PG_init(void)
+{
+	BackgroundWorker worker = {
+		.bgw_name = "resident",
+		.bgw_flags = BGWORKER_SHMEM_ACCESS | BGWORKER_BACKEND_DATABASE_CONNECTION,
+		.bgw_start_time = BgWorkerStart_RecoveryFinished,
+		.bgw_restart_time = 0,
+		.bgw_library_name = "resident",
+		.bgw_function_name = "resident_main"
+	};
+
+	RegisterBackgroundWorker(&worker);
+}

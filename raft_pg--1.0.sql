@@ -1689,12 +1689,8 @@ CREATE FUNCTION raft.own_facts(OUT kind text, OUT name text, OUT value text)
                   LEFT JOIN pg_depend d
                       ON d.classid = p.tableoid AND d.objid = p.oid AND d.deptype = 'e'
                   LEFT JOIN pg_extension e ON e.oid = d.refobjid
-              WHERE p.oid >= 16384 AND p.probin ~ '^(\$libdir)?/' GROUP BY p.probin) l
-        WHERE NOT EXISTS (
-            SELECT FROM pg_config c, unnest('{"",.so,.dylib}'::text[]) suffix
-            WHERE c.name = 'PKGLIBDIR'
-                AND (pg_stat_file(replace(l.probin, '$libdir', c.setting) || suffix,
-                                  true)).size > 0)
+              WHERE p.oid >= 16384 AND p.probin IS NOT NULL GROUP BY p.probin) l
+        WHERE NOT raft.has_library(l.probin, false)
     UNION ALL
     SELECT 'replication slot', slot_name, slot_type FROM pg_replication_slots
         WHERE NOT temporary AND coalesce(database = current_database(), true)

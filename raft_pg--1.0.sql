@@ -840,7 +840,7 @@ CREATE FUNCTION raft.definitions(OUT object text, OUT definition text)
                 AND (d.deptype = 'e' OR d.deptype = 'i' AND d.objsubid = 0 AND
                      o.catalog = ANY ('{pg_type,pg_proc,pg_cast}'::regclass[])))
     UNION ALL
-    -- what was granted or revoked on built-in objects and on those of other extensions
+    -- what was granted or revoked on built-in objects and on members of extensions
     SELECT 'privileges on ' || pg_describe_object(o.catalog, o.id, 0), raft.sorted(o.acl::text[])
         FROM (SELECT tableoid, oid, relnamespace, relacl, acldefault(
                       CASE relkind WHEN 'S' THEN 's' ELSE 'r' END::"char", relowner) FROM pg_class
@@ -851,8 +851,7 @@ CREATE FUNCTION raft.definitions(OUT object text, OUT definition text)
             LEFT JOIN pg_init_privs p ON p.classoid = o.catalog AND p.objoid = o.id
                 AND p.objsubid = 0
             LEFT JOIN pg_depend d ON d.classid = o.catalog AND d.objid = o.id AND d.deptype = 'e'
-            LEFT JOIN pg_extension e ON e.oid = d.refobjid
-        WHERE (o.id < 16384 AND o.schema = 'pg_catalog'::regnamespace OR e.extname <> 'raft_pg')
+        WHERE (o.id < 16384 AND o.schema = 'pg_catalog'::regnamespace OR d.objid IS NOT NULL)
             AND NOT (o.acl @> coalesce(p.initprivs, o.usual) AND
                      coalesce(p.initprivs, o.usual) @> o.acl)
     $$;

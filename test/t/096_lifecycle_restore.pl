@@ -102,7 +102,7 @@ sub restores
 
 restores('boss', 'c', '--clean', '-1');
 restores('boss', 'p', '--clean', '--if-exists', '-1');
-restores('boss', 'p', '--clean', '-t', 'book');
+restores('boss', 'p', '--clean', '-t',          'book');
 is(sql(at($leader), '-o', '/dev/null', '-f', "$FindBin::RealBin/lib/objects.sql"),
 	'', 'a superuser adds objects of all kinds');
 

@@ -64,6 +64,7 @@ my @changes = (
 	[ 'ALTER FUNCTION app.twice SECURITY DEFINER',     'function app.twice(integer)' ],
 	[ q{ALTER TYPE app.mood ADD VALUE 'odd'},          'type app.mood' ],
 	[ q{COMMENT ON SCHEMA app IS 'odd'},               'schema app' ],
+	[ 'GRANT ALL ON FUNCTION raft_stop TO reader',     'privileges on function raft_stop()' ],
 	[ 'CREATE SCHEMA extra',                           'schema extra' ],
 	[ 'ALTER PUBLICATION news SET (publish = insert)', 'publication news' ],
 	[ q{ALTER SERVER far VERSION '2'},                 'server far' ],

@@ -170,6 +170,7 @@ OBJS = \
 	src/replication/snapshot/roles.o \
 	src/replication/snapshot/serving.o \
 	src/replication/snapshot/source.o \
+	src/replication/snapshot/unfinished.o \
 	src/replication/snapshot/worker.o \
 	src/replication/writeset/apply.o \
 	src/replication/writeset/capture.o \

@@ -267,12 +267,21 @@ like(cancel(begin_waiting('ALTER TABLE whole DETACH PARTITION p2 CONCURRENTLY'))
 $blocker->close;
 is(partitions, 'p2 pending, p3', '... leaves it pending everywhere');
 is(everywhere('SELECT count(*) FROM whole'), 2, '... and hidden');
+
+run('INSERT INTO u VALUES (102, 200, $$x$$)', 'CREATE UNIQUE INDEX CONCURRENTLY ON u (b)');
+$cluster->catch_up;
+($follower) = $cluster->others($leader);
+is(code_of($cluster->client($follower)->query('SELECT raft_repair()')), '', 'a snapshot');
+is(partitions, 'p2 pending, p3', '... keeps a partition pending');
+run('CREATE INDEX ON u (b)');
+is(indexes('u'), 'u_a, u_b_idx invalid, u_b_idx1', '... and contains an invalid index');
+
 hand_over;
 ($follower) = $cluster->others($leader);
 $blocker = $cluster->client($follower);
 $blocker->value('BEGIN ISOLATION LEVEL REPEATABLE READ; SELECT 1');
 is(run('BEGIN; INSERT INTO p2 VALUES (12); ALTER TABLE whole DETACH PARTITION p2 FINALIZE; COMMIT'),
-	'', '... the next leader finalizes it');
+	'', 'the next leader finalizes the partition');
 is(partitions,                    'p3', '... on all nodes');
 is($blocker->value('SELECT 1'), 1,    '... without ending old transactions there');
 $blocker->close;

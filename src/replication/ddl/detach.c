@@ -18,7 +18,6 @@
 #include "access/htup_details.h"
 #include "access/table.h"
 #include "access/xact.h"
-#include "catalog/indexing.h"
 #include "catalog/namespace.h"
 #include "catalog/pg_class.h"
 #include "catalog/pg_constraint.h"
@@ -28,16 +27,18 @@
 #include "optimizer/optimizer.h"
 #include "replication/ddl/ddl.h"
 #include "replication/ddl/replay.h"
+#include "replication/snapshot/unfinished.h"
 #include "replication/writeset/steps.h"
 #include "tcop/utility.h"
 #include "util/privileges.h"
 #include "utils/fmgroids.h"
-#include "utils/inval.h"
 #include "utils/lsyscache.h"
 #include "utils/partcache.h"
 #include "utils/rel.h"
 #include "utils/snapmgr.h"
 #include "utils/syscache.h"
+
+/* --- the leader --- */
 
 /* A copy of the partition's row in pg_inherits; NULL if it has none. */
 static HeapTuple
@@ -56,8 +57,6 @@ inheritance_of(Oid partition)
 	table_close(catalog, AccessShareLock);
 	return tuple;
 }
-
-/* --- the leader --- */
 
 static bool
 is_our_row(HeapTuple tuple)
@@ -202,23 +201,6 @@ add_constraint(const Step *step, const char *text)
 	raft_become_self(&self);
 }
 
-/* A snapshot makes a pending partition a plain one, so the second step checks this, too. */
-static void
-mark_pending(const Step *step)
-{
-	HeapTuple	tuple = inheritance_of(step->partition);
-	Relation	catalog;
-
-	if (!HeapTupleIsValid(tuple) || ((Form_pg_inherits) GETSTRUCT(tuple))->inhdetachpending)
-		return;
-	((Form_pg_inherits) GETSTRUCT(tuple))->inhdetachpending = true;
-	catalog = table_open(InheritsRelationId, RowExclusiveLock);
-	CatalogTupleUpdate(catalog, &tuple->t_self, tuple);
-	table_close(catalog, RowExclusiveLock);
-	CacheInvalidateRelcacheByRelid(step->parent);
-	CommandCounterIncrement();
-}
-
 /*
  * FINALIZE waits for all MVCC snapshots that are older than its own, also for that of a session
  * which waits for the applier.  We have locked the parent's readers out instead, and so claim a
@@ -247,8 +229,9 @@ replay_step(Oid role, const char *text, const void *arg)
 	if (step->constraint[0] != '\0' &&
 		!OidIsValid(get_relation_constraint_oid(step->partition, step->constraint, true)))
 		add_constraint(step, text);
-	mark_pending(step);
-	if (step->state == RAFT_DETACH_FINAL)
+	if (step->state == RAFT_DETACH_PENDING)
+		raft_mark_detach_pending(step->partition);
+	else
 		finalize(step, role, text);
 }
 

@@ -7,7 +7,7 @@
  * and later DDL finds it, but it rejects no row.  They build it when it has become valid on the
  * leader, which has then checked all rows before that entry.
  *
- * A node may lack an invalid index, as after a snapshot, so each step contains the definition.
+ * REINDEX can also make an index valid that only the leader has, so each step has the definition.
  *
  * A segment contains the state, the names of the schema, the table and the index, and what
  * raft_ddl_encode() appends.
@@ -23,9 +23,6 @@
 #include "catalog/index.h"
 #include "catalog/namespace.h"
 #include "catalog/pg_index.h"
-#include "commands/defrem.h"
-#include "commands/tablespace.h"
-#include "parser/parse_utilcmd.h"
 #include "replication/ddl/ddl.h"
 #include "replication/ddl/replay.h"
 #include "replication/writeset/invalid.h"
@@ -33,8 +30,6 @@
 #include "replication/writeset/values.h"
 #include "storage/bufmgr.h"
 #include "storage/lmgr.h"
-#include "tcop/tcopprot.h"
-#include "util/assert.h"
 #include "util/privileges.h"
 #include "utils/inval.h"
 #include "utils/lsyscache.h"
@@ -118,27 +113,6 @@ typedef struct Step
 	const char *index;
 } Step;
 
-/* The leader has checked the privileges.  A tablespace may be its own default. */
-static Oid
-define_unbuilt(Oid table, const char *name, const char *text)
-{
-	Node	   *parsed = linitial_node(RawStmt, pg_parse_query(text))->stmt;
-	IndexStmt  *statement;
-	Oid			index;
-
-	raft_assert(IsA(parsed, IndexStmt));
-	statement = transformIndexStmt(table, (IndexStmt *) parsed, text);
-	statement->idxname = pstrdup(name);
-	statement->concurrent = statement->if_not_exists = false;
-	if (statement->tableSpace != NULL &&
-		!OidIsValid(get_tablespace_oid(statement->tableSpace, true)))
-		statement->tableSpace = NULL;
-	index = raft_define_unbuilt_index(table, statement).objectId;
-	CommandCounterIncrement();
-	raft_invalid_set(index);
-	return index;
-}
-
 static void
 set_state(Oid table, Oid index, IndexStateFlagsAction action)
 {
@@ -201,7 +175,7 @@ replay_step(Oid role, const char *text, const void *arg)
 	if (IndexGetRelation(index, true) != table)
 	{
 		raft_become_user(role, RAFT_INERT, &self);
-		index = define_unbuilt(table, step->index, text);
+		index = raft_invalid_define(table, step->index, text);
 		raft_become_self(&self);
 	}
 	if (raft_index_state(index) != step->state)

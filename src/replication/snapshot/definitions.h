@@ -10,6 +10,7 @@
 
 #include "raft_pg.h"
 
+#include "libpq-fe.h"
 #include "nodes/pg_list.h"
 #include "util/utility.h"
 
@@ -20,6 +21,7 @@ typedef struct RaftDefinitions
 	List	   *schemas;
 	List	   *before;			/* what must exist before the rows are copied */
 	List	   *after;			/* what is better done afterwards, such as indexes */
+	PGresult   *unfinished;		/* see unfinished.h; NULL = none was read */
 } RaftDefinitions;
 
 /* Adds the statements of a script of pg_dump.  Asks the source for what pg_dump leaves out. */

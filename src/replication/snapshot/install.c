@@ -33,6 +33,8 @@
 #include "replication/snapshot/roles.h"
 #include "replication/snapshot/shared.h"
 #include "replication/snapshot/source.h"
+#include "replication/snapshot/unfinished.h"
+#include "replication/writeset/invalid.h"
 #include "replication/writeset/replicated.h"
 #include "server/catalog/node.h"
 #include "server/catalog/own_rows.h"
@@ -84,8 +86,10 @@ static void
 copy_table(const RaftSnapshotItem *item)
 {
 	Relation	table = table_open(item->oid, ExclusiveLock);
-	bool		blocks_readers = CheckRelationLockedByMe(table, AccessExclusiveLock, false);
+	bool		blocks_readers;
 
+	raft_invalid_switch_off(table);
+	blocks_readers = CheckRelationLockedByMe(table, AccessExclusiveLock, false);
 	raft_assert(SessionReplicationRole == SESSION_REPLICATION_ROLE_REPLICA);
 	raft_progress_set_phase(RAFT_SNAPSHOT_COPYING);
 	if (!item->is_new || RelationGetNumberOfBlocks(table) > 0 || RelationIsLogicallyLogged(table))
@@ -447,6 +451,8 @@ replace_objects(const RaftSourceState *state)
 	raft_definitions_execute(state->definitions.after);
 	(void) copy_tables(waiting, true);
 	raft_source_release();
+	if (state->definitions.unfinished != NULL)
+		raft_unfinished_create(state->definitions.unfinished);
 	copy_sequences(state->items);	/* late, because it locks them */
 
 	if (raft_replicates_database())

@@ -15,6 +15,7 @@
 #include "replication/snapshot/missing.h"
 #include "replication/snapshot/progress.h"
 #include "replication/snapshot/remote.h"
+#include "replication/snapshot/unfinished.h"
 #include "server/catalog/node.h"
 #include "utils/builtins.h"
 
@@ -75,11 +76,6 @@ is_true(const char *query)
 	"   FROM pg_options_to_table(umoptions)))" \
 	" FROM pg_user_mapping JOIN pg_foreign_server s ON s.oid = umserver"
 
-/* It writes such a partition as attached.  No statement does only the first half of a detach. */
-#define PENDING_DETACHES \
-	"SELECT format('UPDATE pg_inherits SET inhdetachpending = true" \
-	" WHERE inhrelid = %L::regclass', inhrelid::regclass) FROM pg_inherits WHERE inhdetachpending"
-
 static List *
 add_statements(List *statements, const char *query)
 {
@@ -134,7 +130,7 @@ raft_missing_read(const RaftGroupMember *source, List *items, RaftDefinitions *d
 	if (definitions->is_whole)
 		definitions->after = add_statements(definitions->after, USER_MAPPINGS);
 	if (is_database)
-		definitions->after = add_statements(definitions->after, PENDING_DETACHES);
+		definitions->unfinished = raft_unfinished_read();
 }
 
 void

@@ -20,7 +20,12 @@
 #include "access/xact.h"
 #include "catalog/indexing.h"
 #include "catalog/pg_index.h"
+#include "commands/defrem.h"
+#include "commands/tablespace.h"
+#include "parser/parse_utilcmd.h"
 #include "storage/lmgr.h"
+#include "tcop/tcopprot.h"
+#include "util/assert.h"
 #include "utils/builtins.h"
 #include "utils/inval.h"
 #include "utils/lsyscache.h"
@@ -61,6 +66,27 @@ raft_invalid_set(Oid index)
 	table_close(catalog, RowExclusiveLock);
 	CacheInvalidateRelcacheByRelid(form->indrelid);
 	CommandCounterIncrement();
+}
+
+/* The tablespace may be a default of the other node's. */
+Oid
+raft_invalid_define(Oid table, const char *name, const char *text)
+{
+	Node	   *parsed = linitial_node(RawStmt, pg_parse_query(text))->stmt;
+	IndexStmt  *statement;
+	Oid			index;
+
+	raft_assert(IsA(parsed, IndexStmt));
+	statement = transformIndexStmt(table, (IndexStmt *) parsed, text);
+	statement->idxname = pstrdup(name);
+	statement->concurrent = statement->if_not_exists = false;
+	if (statement->tableSpace != NULL &&
+		!OidIsValid(get_tablespace_oid(statement->tableSpace, true)))
+		statement->tableSpace = NULL;
+	index = raft_define_unbuilt_index(table, statement).objectId;
+	CommandCounterIncrement();
+	raft_invalid_set(index);
+	return index;
 }
 
 static Node *

@@ -21,7 +21,10 @@ extern bool raft_is_name_of_copy(const char *name);
 /* From now on no query uses the index, and it gets no rows.  The caller has locked out both. */
 extern void raft_invalid_set(Oid index);
 
-/* The applier is about to write the table, as its owner.  Switches off what might reject a row. */
+/* Defines such an index by the text of CREATE INDEX, but with this name.  Checks no privileges. */
+extern Oid	raft_invalid_define(Oid table, const char *name, const char *text);
+
+/* A worker is about to write the table.  Switches off what might reject a row. */
 extern void raft_invalid_switch_off(Relation table);
 
 #endif							/* RAFT_WRITESET_INVALID_H */

@@ -1,0 +1,114 @@
+/*-------------------------------------------------------------------------
+ *
+ * unfinished.c
+ *	  What statements with CONCURRENTLY have left on the source, and pg_dump does not show.
+ *
+ * pg_dump leaves an invalid index out, and attaches a partition that is being detached.  But later
+ * entries complete or drop them, and the name of an index decides which one the next index gets.
+ *
+ *-------------------------------------------------------------------------
+ */
+#include "replication/snapshot/unfinished.h"
+
+#include "access/genam.h"
+#include "access/htup_details.h"
+#include "access/table.h"
+#include "access/xact.h"
+#include "catalog/index.h"
+#include "catalog/indexing.h"
+#include "catalog/namespace.h"
+#include "catalog/pg_class.h"
+#include "catalog/pg_inherits.h"
+#include "commands/comment.h"
+#include "replication/snapshot/remote.h"
+#include "replication/writeset/invalid.h"
+#include "util/privileges.h"
+#include "utils/fmgroids.h"
+#include "utils/inval.h"
+#include "utils/lsyscache.h"
+
+/* The schema and the table; for an index also its name, definition, liveness and comment. */
+#define UNFINISHED \
+	"SELECT nspname, t.relname, u.* FROM (" \
+	"  SELECT indrelid, relname, pg_get_indexdef(indexrelid), indislive," \
+	"   obj_description(indexrelid, 'pg_class')" \
+	"  FROM pg_index JOIN pg_class ON oid = indexrelid WHERE NOT indisvalid AND relkind = 'i'" \
+	"  UNION ALL SELECT inhrelid, NULL, NULL, NULL, NULL FROM pg_inherits WHERE inhdetachpending" \
+	" ) u JOIN pg_class t ON t.oid = indrelid JOIN pg_namespace n ON n.oid = t.relnamespace" \
+	" WHERE nspname !~ '^pg_'"
+
+enum
+{
+	COLUMN_SCHEMA,
+	COLUMN_TABLE,
+	COLUMN_TABLE_OID,
+	COLUMN_INDEX,
+	COLUMN_DEFINITION,
+	COLUMN_IS_LIVE,
+	COLUMN_COMMENT
+};
+
+PGresult *
+raft_unfinished_read(void)
+{
+	return raft_remote_query(UNFINISHED);
+}
+
+void
+raft_mark_detach_pending(Oid partition)
+{
+	Relation	catalog = table_open(InheritsRelationId, RowExclusiveLock);
+	ScanKeyData key;
+	SysScanDesc scan;
+	HeapTuple	tuple;
+
+	ScanKeyInit(&key, Anum_pg_inherits_inhrelid, BTEqualStrategyNumber, F_OIDEQ,
+				ObjectIdGetDatum(partition));
+	scan = systable_beginscan(catalog, InheritsRelidSeqnoIndexId, true, NULL, 1, &key);
+	tuple = heap_copytuple(systable_getnext(scan));
+	systable_endscan(scan);
+	if (HeapTupleIsValid(tuple) && !((Form_pg_inherits) GETSTRUCT(tuple))->inhdetachpending)
+	{
+		((Form_pg_inherits) GETSTRUCT(tuple))->inhdetachpending = true;
+		CatalogTupleUpdate(catalog, &tuple->t_self, tuple);
+		CacheInvalidateRelcacheByRelid(((Form_pg_inherits) GETSTRUCT(tuple))->inhparent);
+		CommandCounterIncrement();
+	}
+	table_close(catalog, RowExclusiveLock);
+}
+
+/* An extension's script may have created an index of that name. */
+static void
+create_index(Oid table, const PGresult *rows, int row)
+{
+	const char *name = raft_remote_value(rows, row, COLUMN_INDEX);
+	Oid			index;
+
+	if (raft_is_name_of_copy(name) || OidIsValid(get_relname_relid(name, get_rel_namespace(table))))
+		return;
+	raft_restrict_functions(true);
+	index = raft_invalid_define(table, name, raft_remote_value(rows, row, COLUMN_DEFINITION));
+	raft_restrict_functions(false);
+	if (raft_remote_value(rows, row, COLUMN_IS_LIVE)[0] == 'f')
+		index_set_state_flags(index, INDEX_DROP_SET_DEAD);
+	CreateComments(index, RelationRelationId, 0, raft_remote_value(rows, row, COLUMN_COMMENT));
+	CommandCounterIncrement();
+}
+
+void
+raft_unfinished_create(PGresult *rows)
+{
+	for (int row = 0; row < PQntuples(rows); row++)
+	{
+		Oid			schema = get_namespace_oid(raft_remote_value(rows, row, COLUMN_SCHEMA), true);
+		Oid			table = get_relname_relid(raft_remote_value(rows, row, COLUMN_TABLE), schema);
+
+		if (!OidIsValid(table))
+			continue;
+		if (PQgetisnull(rows, row, COLUMN_INDEX))
+			raft_mark_detach_pending(table);
+		else
+			create_index(table, rows, row);
+	}
+	PQclear(rows);
+}

@@ -79,7 +79,8 @@ sub everywhere
 
 sub rows_of
 {
-	return everywhere("SELECT count(*) || ' ' || md5(string_agg(t::text, '' ORDER BY t::text)) FROM $_[0] t");
+	return everywhere(
+		"SELECT count(*) || ' ' || md5(string_agg(t::text, '' ORDER BY t::text)) FROM $_[0] t");
 }
 
 sub extension
@@ -89,16 +90,14 @@ sub extension
 		   FROM pg_extension WHERE extname = '$_[0]'});
 }
 
-is( run(
-		q{CREATE ROLE owner; CREATE ROLE admin SUPERUSER; CREATE SCHEMA "Odd one";
+is( run(q{CREATE ROLE owner; CREATE ROLE admin SUPERUSER; CREATE SCHEMA "Odd one";
 		  GRANT CREATE ON DATABASE postgres TO owner; GRANT ALL ON SCHEMA public TO owner}),
 	'',
 	'roles and a schema');
 
 # --- contrib ---
 
-is( run(
-		q{SET ROLE owner; CREATE EXTENSION citext; CREATE TABLE mail (address citext PRIMARY KEY);
+is( run(q{SET ROLE owner; CREATE EXTENSION citext; CREATE TABLE mail (address citext PRIMARY KEY);
 		  INSERT INTO mail VALUES ('A@b'); RESET ROLE}),
 	'',
 	'an ordinary role creates a trusted extension, and uses it in the same transaction');
@@ -152,15 +151,14 @@ put([ 'b', 'c' ],
 	'base.control' => "default_version = '2'",
 	'tiny.control' => "default_version = '3'\nschema = own\nrequires = base");
 
-is( run(
-		q{CREATE TABLE outside (value float8 PRIMARY KEY); INSERT INTO outside VALUES (2);
+is( run(q{CREATE TABLE outside (value float8 PRIMARY KEY); INSERT INTO outside VALUES (2);
 		  CREATE EXTENSION tiny CASCADE; INSERT INTO own.item DEFAULT VALUES}),
 	'',
 	'an extension with tables, whose default version differs between the nodes');
-like(extension('tiny'), qr/^1 own \w+$/,    "... has the leader's version");
-like(extension('base'), qr/^1 public \w+$/, '... as has the one that it requires');
-like(rows_of('own.item'), qr/^4 \w+$/, "... and the leader's rows, once");
-like(rows_of('own.late'), qr/^1 \w+$/, '... also under a deferred constraint');
+like(extension('tiny'),   qr/^1 own \w+$/,    "... has the leader's version");
+like(extension('base'),   qr/^1 public \w+$/, '... as has the one that it requires');
+like(rows_of('own.item'), qr/^4 \w+$/,        "... and the leader's rows, once");
+like(rows_of('own.late'), qr/^1 \w+$/,        '... also under a deferred constraint');
 is(everywhere('SELECT last_value >= 500 FROM own.counter'), 't', "... and the leader's positions");
 
 is(run("INSERT INTO outside VALUES (3); ALTER EXTENSION tiny UPDATE TO '2'"), '', 'an update');
@@ -221,7 +219,10 @@ like(
 	qr/^55000 .*"rare" is not available .* Install version "1" of .* node "c"\.$/,
 	'refused if a member lacks the files');
 put(['a'], 'tiny--3--4.sql' => 'SELECT 1;');
-like(run("ALTER EXTENSION tiny UPDATE TO '4'"), qr/^55000 .*"[bc]" has no update path/, '... or an update');
+like(
+	run("ALTER EXTENSION tiny UPDATE TO '4'"),
+	qr/^55000 .*"[bc]" has no update path/,
+	'... or an update');
 unlink glob "$installed{b}{libraries}/hstore.*";
 like(run('CREATE EXTENSION hstore'), qr/^55000 .*"b" lacks library "hstore"/, '... or a library');
 like(
@@ -247,6 +248,7 @@ is( everywhere("SELECT extversion FROM pg_extension WHERE extname = 'raft_pg'"),
 	'next <> 1.0 <> 1.0',
 	'... on one node at a time');
 
-is(RaftDump::difference($cluster, 'a', $_, 'public', 'own'), '', "$_ has the same dump") foreach qw(b c);
+is(RaftDump::difference($cluster, 'a', $_, 'public', 'own'), '', "$_ has the same dump")
+  foreach qw(b c);
 
 done_testing();

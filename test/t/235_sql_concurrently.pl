@@ -85,7 +85,8 @@ sub begin_waiting
 		'its wait',
 		sub {
 			$cluster->value($leader,
-				"SELECT count(*) FROM pg_locks WHERE pid = $pid AND locktype = 'virtualxid' AND NOT granted");
+				"SELECT count(*) FROM pg_locks WHERE pid = $pid AND locktype = 'virtualxid' AND NOT granted"
+			);
 		}) or BAIL_OUT('it does not wait');
 	return ($session, $pid);
 }
@@ -113,16 +114,15 @@ run('CREATE ROLE owner', 'GRANT ALL ON SCHEMA public TO owner');
 
 new_table('t');
 my $blocker = blocker('SELECT 1');
-my ($session, $pid) = begin_waiting("CREATE UNIQUE INDEX CONCURRENTLY ON t (a) WHERE b IN ('x', 'y')");
+my ($session, $pid) =
+  begin_waiting("CREATE UNIQUE INDEX CONCURRENTLY ON t (a) WHERE b IN ('x', 'y')");
 is(run("INSERT INTO t VALUES (101, 101, 'x')"), '', 'writers continue while an index is built');
-is(indexes('t'), 't_a_idx invalid', '... which all nodes know meanwhile');
+is(indexes('t'), 't_a_idx invalid',                 '... which all nodes know meanwhile');
 $blocker->close;
 is(code_of($session->answer), '',        '... until it is complete');
 is(indexes('t'),              't_a_idx', '... and valid');
-is( everywhere(
-		"SET enable_seqscan = off; SELECT count(*) FROM t WHERE a > 0 AND b IN ('x', 'y')"),
-	101,
-	'... with all rows');
+is( everywhere("SET enable_seqscan = off; SELECT count(*) FROM t WHERE a > 0 AND b IN ('x', 'y')"),
+	101, '... with all rows');
 
 $blocker = blocker('TABLE t');
 ($session, $pid) = begin_waiting('DROP INDEX CONCURRENTLY t_a_idx');
@@ -131,8 +131,7 @@ $blocker->close;
 is(code_of($session->answer), '', '... until it is gone');
 is(indexes('t'),              '', '... on all nodes');
 
-is( run(
-		'SET ROLE owner',
+is( run('SET ROLE owner',
 		'CREATE TABLE "Own" (a int)',
 		'CREATE INDEX CONCURRENTLY "It" ON "Own" (a)',
 		'CREATE INDEX CONCURRENTLY IF NOT EXISTS "It" ON "Own" (a)',
@@ -154,24 +153,36 @@ isnt(code_of($other->query('CREATE INDEX CONCURRENTLY ON t (a)')), '', 'a follow
 
 run('UPDATE t SET a = 1 WHERE id = 2');
 like(run('CREATE UNIQUE INDEX CONCURRENTLY ON t (a)'), qr/^23505/, 'a unique violation');
-like(run('CREATE INDEX CONCURRENTLY t_div ON t ((1 / (a - 3)))'), qr/^22012/, 'a failing expression');
-is(run('CREATE INDEX ON t (a)', "COMMENT ON INDEX t_a_idx IS 'kept'", 'ALTER TABLE t ADD c timestamptz DEFAULT now()'),
-	'', '... and more DDL');
-is(indexes('t'), 't_a_idx invalid, t_a_idx1, t_div invalid', '... leave the same indexes everywhere');
+like(run('CREATE INDEX CONCURRENTLY t_div ON t ((1 / (a - 3)))'),
+	qr/^22012/, 'a failing expression');
+is( run('CREATE INDEX ON t (a)',
+		"COMMENT ON INDEX t_a_idx IS 'kept'",
+		'ALTER TABLE t ADD c timestamptz DEFAULT now()'),
+	'',
+	'... and more DDL');
+is( indexes('t'),
+	't_a_idx invalid, t_a_idx1, t_div invalid',
+	'... leave the same indexes everywhere');
 
 run('DELETE FROM t WHERE id IN (2, 3)');
 $cluster->catch_up;
-like(code_of($other->query('REINDEX INDEX t_a_idx')), qr/^(25006|55000|57P03)/, 'a follower cannot make one valid');
+like(code_of($other->query('REINDEX INDEX t_a_idx')),
+	qr/^(25006|55000|57P03)/, 'a follower cannot make one valid');
 is(run('REINDEX INDEX t_a_idx', 'REINDEX INDEX CONCURRENTLY t_div'), '', 'REINDEX on the leader');
-is(indexes('t'), 't_a_idx, t_a_idx1, t_div', '... makes it valid on all nodes');
+is(indexes('t'), 't_a_idx, t_a_idx1, t_div',                '... makes it valid on all nodes');
 is(run('ALTER TABLE t ADD UNIQUE USING INDEX t_a_idx'), '', '... so that a constraint can use it');
 
 new_table('e');
 foreach my $statement ('TRUNCATE e', 'VACUUM FULL e')
 {
-	run('INSERT INTO e VALUES (0, 0)', 'CREATE INDEX CONCURRENTLY e_div ON e ((1 / a))',
+	run('INSERT INTO e VALUES (0, 0)',
+		'CREATE INDEX CONCURRENTLY e_div ON e ((1 / a))',
 		'DELETE FROM e', $statement);
-	is(indexes('e'), $cluster->value($leader, "SELECT indisvalid FROM pg_index WHERE indexrelid = 'e_div'::regclass") eq 't' ? 'e_div' : 'e_div invalid',
+	is( indexes('e'),
+		$cluster->value($leader,
+			"SELECT indisvalid FROM pg_index WHERE indexrelid = 'e_div'::regclass") eq 't'
+		? 'e_div'
+		: 'e_div invalid',
 		"$statement leaves an invalid index alike");
 	run('DROP INDEX e_div');
 }
@@ -190,18 +201,20 @@ run("INSERT INTO t VALUES (103, 103, 'x')");
 $cluster->catch_up;
 $blocker->close;
 is(code_of($other->answer), '', 'REINDEX CONCURRENTLY works on a follower');
-is(everywhere('SET enable_seqscan = off; SELECT a FROM t WHERE id = 103'), 103, '... and misses no row');
+is(everywhere('SET enable_seqscan = off; SELECT a FROM t WHERE id = 103'),
+	103, '... and misses no row');
 
 # --- a cancel, a failover and a crash halfway ---
 
 new_table('u');
 $blocker = blocker('SELECT 1');
-like(cancel(begin_waiting('CREATE UNIQUE INDEX CONCURRENTLY u_a ON u (a)')), qr/^57014/, 'a cancel when the index is ready');
+like(cancel(begin_waiting('CREATE UNIQUE INDEX CONCURRENTLY u_a ON u (a)')),
+	qr/^57014/, 'a cancel when the index is ready');
 $blocker->close;
 hand_over;
-is(run('INSERT INTO u VALUES (101, 1)'), '', '... the next leader accepts a duplicate');
-is(everywhere('SELECT count(*) FROM u'), 101, '... which the former one applies');
-is(indexes('u'), 'u_a invalid', '... and the index is invalid everywhere');
+is(run('INSERT INTO u VALUES (101, 1)'), '',            '... the next leader accepts a duplicate');
+is(everywhere('SELECT count(*) FROM u'), 101,           '... which the former one applies');
+is(indexes('u'),                         'u_a invalid', '... and the index is invalid everywhere');
 run('DELETE FROM u WHERE id = 101', 'REINDEX TABLE u');
 is(indexes('u'), 'u_a', '... until REINDEX');
 
@@ -210,8 +223,8 @@ $blocker = blocker('SELECT 1');
 hand_over;
 $blocker->close;
 isnt(code_of($session->answer), '', 'a deposed leader does not complete an index');
-is(indexes('u'), 'u_a, u_id invalid', '... which stays invalid everywhere');
-is(run('DROP INDEX CONCURRENTLY u_id'), '', '... and can be dropped');
+is(indexes('u'),                        'u_a, u_id invalid', '... which stays invalid everywhere');
+is(run('DROP INDEX CONCURRENTLY u_id'), '',                  '... and can be dropped');
 
 $blocker = blocker('TABLE u');
 like(cancel(begin_waiting('DROP INDEX CONCURRENTLY u_a')), qr/^57014/, 'a cancel of DROP INDEX');
@@ -226,8 +239,10 @@ $client->send_query('CREATE UNIQUE INDEX CONCURRENTLY u_a ON u (a)');
 $stop->kill_server('concurrently_local');
 $stop->clear('concurrently_local');
 find_leader($cluster->others($old));
-is(run('INSERT INTO u VALUES (101, 1)', 'CREATE UNIQUE INDEX CONCURRENTLY IF NOT EXISTS u_a ON u (a)'),
-	'', 'after a crash during the build, the next leader has the name');
+is( run('INSERT INTO u VALUES (101, 1)',
+		'CREATE UNIQUE INDEX CONCURRENTLY IF NOT EXISTS u_a ON u (a)'),
+	'',
+	'after a crash during the build, the next leader has the name');
 $cluster->start_again($old);
 is(indexes('u'), 'u_a invalid', '... as has the former one');
 run('DELETE FROM u WHERE id = 101', 'DROP INDEX u_a');
@@ -244,15 +259,15 @@ is(indexes('u'), 'u_a', '... and the appliers complete the index');
 
 # --- partitions ---
 
-is( run(
-		q{CREATE TABLE top (id int PRIMARY KEY) PARTITION BY HASH (id);
+is( run(q{CREATE TABLE top (id int PRIMARY KEY) PARTITION BY HASH (id);
 		  CREATE TABLE whole PARTITION OF top FOR VALUES WITH (MODULUS 1, REMAINDER 0) PARTITION BY RANGE (id);
 		  CREATE TABLE p1 PARTITION OF whole FOR VALUES FROM (0) TO (10);
 		  CREATE TABLE p2 PARTITION OF whole FOR VALUES FROM (10) TO (20) PARTITION BY LIST (id);
 		  CREATE TABLE p21 PARTITION OF p2 DEFAULT;
 		  CREATE TABLE p3 PARTITION OF whole FOR VALUES FROM (20) TO (30);
 		  INSERT INTO whole VALUES (1), (11), (21)}),
-	'', 'partitions');
+	'',
+	'partitions');
 $blocker = blocker('TABLE whole');
 ($session, $pid) = begin_waiting('ALTER TABLE whole DETACH PARTITION p1 CONCURRENTLY');
 is(run('INSERT INTO whole VALUES (22)'), '', 'writers continue while a partition is detached');
@@ -263,10 +278,11 @@ is(partitions,                            'p2, p3', '... on all nodes');
 is(everywhere('SELECT count(*) FROM p1'), 2,        '... which is still replicated');
 
 $blocker = blocker('TABLE whole');
-like(cancel(begin_waiting('ALTER TABLE whole DETACH PARTITION p2 CONCURRENTLY')), qr/^57014/, 'a cancel of DETACH');
+like(cancel(begin_waiting('ALTER TABLE whole DETACH PARTITION p2 CONCURRENTLY')),
+	qr/^57014/, 'a cancel of DETACH');
 $blocker->close;
-is(partitions, 'p2 pending, p3', '... leaves it pending everywhere');
-is(everywhere('SELECT count(*) FROM whole'), 2, '... and hidden');
+is(partitions,                               'p2 pending, p3', '... leaves it pending everywhere');
+is(everywhere('SELECT count(*) FROM whole'), 2,                '... and hidden');
 
 run('INSERT INTO u VALUES (102, 200, $$x$$)', 'CREATE UNIQUE INDEX CONCURRENTLY ON u (b)');
 $cluster->catch_up;
@@ -280,18 +296,24 @@ hand_over;
 ($follower) = $cluster->others($leader);
 $blocker = $cluster->client($follower);
 $blocker->value('BEGIN ISOLATION LEVEL REPEATABLE READ; SELECT 1');
-is(run('BEGIN; INSERT INTO p2 VALUES (12); ALTER TABLE whole DETACH PARTITION p2 FINALIZE; COMMIT'),
-	'', 'the next leader finalizes the partition');
-is(partitions,                    'p3', '... on all nodes');
+is( run('BEGIN; INSERT INTO p2 VALUES (12); ALTER TABLE whole DETACH PARTITION p2 FINALIZE; COMMIT'
+	),
+	'',
+	'the next leader finalizes the partition');
+is(partitions,                  'p3', '... on all nodes');
 is($blocker->value('SELECT 1'), 1,    '... without ending old transactions there');
 $blocker->close;
-like(everywhere(q{SELECT coalesce(string_agg(conrelid::regclass || ' ' || conname, ', ' ORDER BY conrelid::regclass::text), '')
+like(
+	everywhere(
+		q{SELECT coalesce(string_agg(conrelid::regclass || ' ' || conname, ', ' ORDER BY conrelid::regclass::text), '')
 				  FROM pg_constraint WHERE contype = 'c' AND conrelid > 0}),
-	qr/^[\w, ]*$/, '... with the same constraints');
+	qr/^[\w, ]*$/,
+	'... with the same constraints');
 
 # the constraints on the bounds of a hash partition contain OIDs
 run('DROP TABLE p1, p2');
 $cluster->catch_up;
-is(RaftDump::difference($cluster, $leader, $_, 'public'), '', "$_ has the same dump") foreach $cluster->others($leader);
+is(RaftDump::difference($cluster, $leader, $_, 'public'), '', "$_ has the same dump")
+  foreach $cluster->others($leader);
 
 done_testing();

@@ -135,7 +135,8 @@ put(\@all,
 		CREATE TEMP TABLE scratch AS SELECT 1;},
 	'tiny--2--3.sql' => 'UPDATE item SET value = random();',
 	'tiny--1.sql'    => q{
-		CREATE TABLE item (id serial PRIMARY KEY, value float8 DEFAULT random(), filled int NOT NULL);
+		CREATE TABLE item (id serial PRIMARY KEY, value float8 DEFAULT random(),
+			filled int NOT NULL);
 		CREATE TABLE late (id int PRIMARY KEY, item int REFERENCES item INITIALLY DEFERRED);
 		CREATE FUNCTION fill() RETURNS trigger LANGUAGE plpgsql
 			AS 'BEGIN NEW.filled = 1; RETURN NEW; END';

@@ -43,16 +43,18 @@ sub everywhere
 sub indexes
 {
 	return everywhere(
-		qq{SELECT coalesce(string_agg(indexrelid::regclass || CASE WHEN indisvalid THEN ''
-				WHEN indislive THEN ' invalid' ELSE ' dead' END, ', ' ORDER BY indexrelid::regclass::text), '')
+		qq{SELECT coalesce(string_agg(indexrelid::regclass ||
+				CASE WHEN indisvalid THEN '' WHEN indislive THEN ' invalid' ELSE ' dead' END,
+				', ' ORDER BY indexrelid::regclass::text), '')
 		   FROM pg_index WHERE indrelid = '$_[0]'::regclass AND NOT indisprimary});
 }
 
 sub partitions
 {
 	return everywhere(
-		q{SELECT coalesce(string_agg(inhrelid::regclass || CASE WHEN inhdetachpending THEN ' pending'
-				ELSE '' END, ', ' ORDER BY inhrelid::regclass::text), '')
+		q{SELECT coalesce(string_agg(inhrelid::regclass ||
+				CASE WHEN inhdetachpending THEN ' pending' ELSE '' END,
+				', ' ORDER BY inhrelid::regclass::text), '')
 		  FROM pg_inherits WHERE inhparent = 'whole'::regclass});
 }
 
@@ -84,8 +86,10 @@ sub begin_waiting
 	$cluster->wait_until(
 		'its wait',
 		sub {
-			$cluster->value($leader,
-				"SELECT count(*) FROM pg_locks WHERE pid = $pid AND locktype = 'virtualxid' AND NOT granted"
+			$cluster->value(
+				$leader,
+				"SELECT count(*) FROM pg_locks
+				 WHERE pid = $pid AND locktype = 'virtualxid' AND NOT granted"
 			);
 		}) or BAIL_OUT('it does not wait');
 	return ($session, $pid);
@@ -260,7 +264,8 @@ is(indexes('u'), 'u_a', '... and the appliers complete the index');
 # --- partitions ---
 
 is( run(q{CREATE TABLE top (id int PRIMARY KEY) PARTITION BY HASH (id);
-		  CREATE TABLE whole PARTITION OF top FOR VALUES WITH (MODULUS 1, REMAINDER 0) PARTITION BY RANGE (id);
+		  CREATE TABLE whole PARTITION OF top FOR VALUES WITH (MODULUS 1, REMAINDER 0)
+			PARTITION BY RANGE (id);
 		  CREATE TABLE p1 PARTITION OF whole FOR VALUES FROM (0) TO (10);
 		  CREATE TABLE p2 PARTITION OF whole FOR VALUES FROM (10) TO (20) PARTITION BY LIST (id);
 		  CREATE TABLE p21 PARTITION OF p2 DEFAULT;
@@ -276,6 +281,9 @@ is(code_of($session->answer), '', '... until it is a table');
 run('INSERT INTO p1 VALUES (2)');
 is(partitions,                            'p2, p3', '... on all nodes');
 is(everywhere('SELECT count(*) FROM p1'), 2,        '... which is still replicated');
+
+# Below a hash partition, its new constraint contains an OID, which no dump can restore.
+run('DROP TABLE p1', 'ALTER TABLE top DETACH PARTITION whole');
 
 $blocker = blocker('TABLE whole');
 like(cancel(begin_waiting('ALTER TABLE whole DETACH PARTITION p2 CONCURRENTLY')),
@@ -305,13 +313,12 @@ is($blocker->value('SELECT 1'), 1,    '... without ending old transactions there
 $blocker->close;
 like(
 	everywhere(
-		q{SELECT coalesce(string_agg(conrelid::regclass || ' ' || conname, ', ' ORDER BY conrelid::regclass::text), '')
+		q{SELECT coalesce(string_agg(conrelid::regclass || ' ' || conname,
+				', ' ORDER BY conrelid::regclass::text), '')
 				  FROM pg_constraint WHERE contype = 'c' AND conrelid > 0}),
 	qr/^[\w, ]*$/,
 	'... with the same constraints');
 
-# the constraints on the bounds of a hash partition contain OIDs
-run('DROP TABLE p1, p2');
 $cluster->catch_up;
 is(RaftDump::difference($cluster, $leader, $_, 'public'), '', "$_ has the same dump")
   foreach $cluster->others($leader);

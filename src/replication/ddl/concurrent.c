@@ -4,8 +4,8 @@
  *	  Statements that consist of several transactions, and others that make an index valid.
  *
  * PostgreSQL executes them as usual.  Before each of their transactions commits, we look at what it
- * has done to the index or partition, and add a step that says so.  That transaction then commits by
- * quorum like any other.  So wherever the statement ends, the log says what it has left behind.
+ * has done to the index or partition, and add a step that says so.  That transaction then commits
+ * by quorum like any other.  So wherever the statement ends, the log says what it has left behind.
  *
  * CREATE INDEX CONCURRENTLY       the index is invalid; it is valid
  * DROP INDEX CONCURRENTLY         it is invalid; it is dead; DROP INDEX

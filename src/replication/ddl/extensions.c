@@ -5,8 +5,8 @@
  *
  * Each node executes its own copy of the scripts, so their DDL makes no steps.  Afterwards the
  * catalog says which versions are where, and that becomes the step: other nodes may have other
- * defaults.  A script's rows may differ between nodes, so the leader's rows then replace all rows of
- * each table that it has created, altered or written.
+ * defaults.  A script's rows may differ between nodes, so the leader's rows then replace all rows
+ * of each table that it has created, altered or written.
  *
  * The statement's own event triggers are no part of the scripts.  They fire only on the leader, and
  * what they do makes steps before and after ours.

@@ -4,9 +4,9 @@
  *	  Do the other members' servers have the files and libraries that extensions need?
  *
  * A member that lacks them would stop at the entry that creates the extension, or fail its clients
- * after a failover.  We ask each one a single query, which returns the numbers of the needs that its
- * server does not meet.  No control file says whether a library must be preloaded, so we assume that
- * it must if this server does so.
+ * after a failover.  We ask each one a single query, which returns the numbers of the needs that
+ * its server does not meet.  No control file says whether a library must be preloaded, so we assume
+ * that it must if this server does so.
  *
  *-------------------------------------------------------------------------
  */
@@ -209,7 +209,8 @@ condition(const Need *need)
 			return psprintf("(%s, %s) IN (SELECT name, version FROM versions)", name,
 							quote_literal_cstr(extension->version));
 		case NEED_UPDATE:
-			return psprintf("EXISTS (SELECT FROM (SELECT name FROM controls WHERE name = %s OFFSET 0) c, "
+			return psprintf("EXISTS (SELECT FROM "
+							"(SELECT name FROM controls WHERE name = %s OFFSET 0) c, "
 							"pg_extension_update_paths(c.name) "
 							"WHERE source = %s AND target = %s AND path IS NOT NULL)", name,
 							quote_literal_cstr(extension->old_version),

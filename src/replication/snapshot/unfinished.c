@@ -100,8 +100,9 @@ raft_unfinished_create(PGresult *rows)
 {
 	for (int row = 0; row < PQntuples(rows); row++)
 	{
-		Oid			schema = get_namespace_oid(raft_remote_value(rows, row, COLUMN_SCHEMA), true);
-		Oid			table = get_relname_relid(raft_remote_value(rows, row, COLUMN_TABLE), schema);
+		char	   *schema = raft_remote_value(rows, row, COLUMN_SCHEMA);
+		Oid			table = get_relname_relid(raft_remote_value(rows, row, COLUMN_TABLE),
+											  get_namespace_oid(schema, true));
 
 		if (!OidIsValid(table))
 			continue;

@@ -3,10 +3,10 @@
  * invalid.c
  *	  An invalid index never rejects a row that the leader has accepted.
  *
- * PostgreSQL inserts into an index, and checks its uniqueness and expressions, as soon as it is ready.
- * A node that has begun to build or drop one concurrently may have it ready, while the leader has not.
- * So the applier marks it as not ready first.  Its lock waits until that statement has ended, which
- * therefore never makes an index valid that lacks rows.
+ * PostgreSQL inserts into an index, and checks its uniqueness and expressions, as soon as it is
+ * ready.  A node that has begun to build or drop one concurrently may have it ready, while the
+ * leader has not.  So the applier marks it as not ready first.  Its lock waits until that statement
+ * has ended, which therefore never makes an index valid that lacks rows.
  *
  * The copy that REINDEX CONCURRENTLY makes of a valid index rejects nothing, and stays ready.
  *

@@ -11,7 +11,7 @@ use Test::More;
 my $cluster = RaftCluster->new(
 	database => 1,
 	spares   => ['d'],
-	settings => { 'raft_pg.election_timeout' => '3s', 'fsync' => 'off' });
+	settings => { fsync => 'off' });
 my $me    = getpwuid($<);
 my $local = 'SET raft_pg.local_writes = on;';
 
@@ -102,6 +102,19 @@ sub replicates
 	return is_same($property);
 }
 
+# A group forms quickly with a short timeout, and keeps its leader with a long one.
+sub set_election_timeout
+{
+	my ($timeout) = @_;
+
+	foreach my $node (map { $cluster->node($_) } $cluster->names)
+	{
+		$node->append_conf('postgresql.conf', "raft_pg.election_timeout = $timeout");
+		$node->reload;
+	}
+	return;
+}
+
 sub server_log { return slurp_file($cluster->node($_[0])->logfile); }
 
 # --- the members connect as an ordinary role, with a password ---
@@ -141,7 +154,9 @@ sql('a', q{CREATE ROLE "r early" LOGIN PASSWORD 'early'});
 sql('c', 'CREATE ROLE only_c');
 my $members = '{' . join(',', map { qq{"$_": "} . conninfo($_) . '"' } qw(a b c)) . '}';
 sql($_, 'SELECT ' . $cluster->start_call($_, $members)) foreach qw(a b c);
-$leader = $cluster->wait_leader or BAIL_OUT('no leader');
+$cluster->wait_leader or BAIL_OUT('no leader');
+set_election_timeout(10_000);
+$leader = $cluster->wait_leader;
 my ($follower) = $cluster->others($leader);
 
 is_same('a new group begins with the roles of its source');
@@ -187,11 +202,12 @@ replicates(
 			EXCEPTION WHEN duplicate_object THEN CREATE ROLE "r three"; END $$;
 	  REVOKE "r owners" FROM "r two"; COMMIT},
 	'roles and DDL keep their order in a transaction, and a savepoint undoes both');
+is(sql($follower, 'SELECT r FROM t'), '"r two"', 'a value of regrole follows the rename');
 replicates(
 	q{ALTER DATABASE postgres OWNER TO "r two"; GRANT CONNECT ON DATABASE postgres TO "r two", "r one";
 	  GRANT SET ON PARAMETER my.own TO "r one"; ALTER ROLE "r one" IN DATABASE postgres SET jit = on;
 	  REASSIGN OWNED BY "r two" TO "r owners"; DROP OWNED BY "r one", "r two";
-	  DROP ROLE "r one", "r two"},
+	  DELETE FROM t; DROP ROLE "r one", "r two"},
 	'REASSIGN OWNED and DROP OWNED reach the database, and the roles can be dropped');
 is(sql($follower, q{SELECT count(*) FROM pg_roles WHERE rolname ~ '^r (one|two|undone|caught)'}),
 	0, 'no dropped or undone role is left');
@@ -296,6 +312,7 @@ sql('d',
 		conninfo('d')),
 	user => 'boot');
 $cluster->set_names(qw(a b c d));
+set_election_timeout(10_000);
 is_same('a node that joins gets the roles, and the properties of a database of another name');
 is( sql('d', q{SELECT count(*) FROM pg_roles WHERE rolname IN ('boot', 'helper') AND rolcanlogin}),
 	2,
@@ -355,7 +372,6 @@ sub start_other
 		map { qq{"$_": "} . $cluster->conninfo($_) =~ s/dbname=postgres/dbname=other/r . '"' }
 		  qw(a b c))
 	  . '}';
-	my $found;
 
 	sql($follower, 'DROP TABLE kept', dbname => 'other');
 
@@ -363,6 +379,13 @@ sub start_other
 	sql($_, 'CREATE EXTENSION raft_pg; ALTER DATABASE other SET role = "r app"', dbname => 'other')
 	  foreach qw(a b c);
 	sql($_, 'SELECT ' . $cluster->start_call($_, $members), dbname => 'other') foreach qw(a b c);
+	return;
+}
+
+sub leader_of_other
+{
+	my $found;
+
 	$cluster->wait_until(
 		'a leader of the second group',
 		sub {
@@ -372,7 +395,11 @@ sub start_other
 	return $found;
 }
 
-my $second = start_other();
+set_election_timeout(400);
+start_other();
+leader_of_other();
+set_election_timeout(10_000);
+my $second = leader_of_other();
 my ($second_follower) = grep { $_ ne $second } qw(a b c);
 
 is(sql($second, 'SELECT raft_roles_database()', dbname => 'other'),

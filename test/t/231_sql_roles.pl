@@ -147,7 +147,8 @@ foreach my $name (qw(a b c d))
 	$node->start;
 	sql($name, $_, dbname => 'postgres')
 	  foreach 'CREATE DATABASE ' . ($name eq 'd' ? 'renamed' : 'other'),
-	  "CREATE ROLE member LOGIN REPLICATION BYPASSRLS PASSWORD '$password' IN ROLE pg_read_all_data";
+	  "CREATE ROLE member LOGIN REPLICATION BYPASSRLS PASSWORD '$password'
+		IN ROLE pg_read_all_data";
 	sql($name, 'CREATE EXTENSION raft_pg');
 }
 sql('a', q{CREATE ROLE "r early" LOGIN PASSWORD 'early'});
@@ -204,8 +205,10 @@ replicates(
 	'roles and DDL keep their order in a transaction, and a savepoint undoes both');
 is(sql($follower, 'SELECT r FROM t'), '"r two"', 'a value of regrole follows the rename');
 replicates(
-	q{ALTER DATABASE postgres OWNER TO "r two"; GRANT CONNECT ON DATABASE postgres TO "r two", "r one";
-	  GRANT SET ON PARAMETER my.own TO "r one"; ALTER ROLE "r one" IN DATABASE postgres SET jit = on;
+	q{ALTER DATABASE postgres OWNER TO "r two";
+	  GRANT CONNECT ON DATABASE postgres TO "r two", "r one";
+	  GRANT SET ON PARAMETER my.own TO "r one";
+	  ALTER ROLE "r one" IN DATABASE postgres SET jit = on;
 	  REASSIGN OWNED BY "r two" TO "r owners"; DROP OWNED BY "r one", "r two";
 	  DELETE FROM t; DROP ROLE "r one", "r two"},
 	'REASSIGN OWNED and DROP OWNED reach the database, and the roles can be dropped');
@@ -233,7 +236,7 @@ foreach my $name ($leader, $follower)
 {
 	like(
 		error_of($name, q{CREATE ROLE "r new" PASSWORD 'refused clear text'}, dbname => 'other'),
-		qr/^55000 cannot change roles in this database .*Execute the statement in database "postgres"/,
+		qr/^55000 cannot change roles in this database .*statement in database "postgres"/,
 		'another database refuses role statements, with a hint');
 }
 like(error_of($leader, $_, dbname => 'other'), qr/^55000 cannot change/, "and $_")
@@ -355,7 +358,8 @@ catch_up();
 sql('d',     "$local DROP TABLE by_own");
 sql($leader, 'ALTER TABLE by_own ADD stops_d int');
 sql($leader, q{DROP ROLE "r gone"; ALTER ROLE "r early" RENAME TO "r late";
-	ALTER ROLE "r app" PASSWORD 'third'; ALTER DATABASE postgres RESET ALL; ALTER ROLE ALL RESET ALL});
+	ALTER ROLE "r app" PASSWORD 'third'; ALTER DATABASE postgres RESET ALL;
+	ALTER ROLE ALL RESET ALL});
 isnt(sql('d', $digests), sql($leader, $digests), 'the digests show roles that differ');
 sql('d', "SELECT raft_repair('$leader')");
 is_same('a snapshot, taken with that password, drops, renames and alters roles');

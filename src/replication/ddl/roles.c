@@ -3,9 +3,10 @@
  * roles.c
  *	  Statements about roles and databases, and the roles that other statements need.
  *
- * Other nodes do not replay these statements: their text may contain a password, names this server's
- * database, and could fail on another server's roles.  They get what has become of each role instead
- * (replication/roles).  Any database can change roles, so we look at these statements in all of them.
+ * Other nodes do not replay these statements: their text may contain a password, names this
+ * server's database, and could fail on another server's roles.  They get what has become of each
+ * role instead (replication/roles).  Any database can change roles, so we look at these statements
+ * in all of them.
  *
  *-------------------------------------------------------------------------
  */

@@ -4,8 +4,8 @@
  *	  What a statement has changed in the catalogs that all databases of a server share.
  *
  * PostgreSQL reports neither memberships nor privileges to hooks, and a statement can reach further
- * than it says (CASCADE, DROP OWNED).  So we read each catalog twice, with MVCC snapshots that differ
- * only in their command: rows that just one of them sees are the statement's.
+ * than it says (CASCADE, DROP OWNED).  So we read each catalog twice, with MVCC snapshots that
+ * differ only in their command: rows that just one of them sees are the statement's.
  *
  *-------------------------------------------------------------------------
  */
@@ -247,7 +247,8 @@ privileges_differ(HeapTuple old, HeapTuple new)
 {
 	Acl		   *of_old = raft_catalog_acl(DatabaseRelationId, old, Anum_pg_database_datacl);
 	Acl		   *of_new = raft_catalog_acl(DatabaseRelationId, new, Anum_pg_database_datacl);
-	Acl		   *initial = acldefault(OBJECT_DATABASE, ((Form_pg_database) GETSTRUCT(old))->datdba);
+	Oid			owner = ((Form_pg_database) GETSTRUCT(old))->datdba;
+	Acl		   *initial = acldefault(OBJECT_DATABASE, owner);
 
 	return !aclequal(of_old != NULL ? of_old : initial, of_new != NULL ? of_new : initial);
 }

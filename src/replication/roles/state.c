@@ -4,7 +4,8 @@
  *	  Chooses the records that other nodes get.
  *
  * The roles of the group are those in raft.roles.  Any other belongs to this server alone, such as
- * its administrator.  Until the group has listed one, all roles of this server count as the group's.
+ * its administrator.  Until the group has listed one, all roles of this server count as the
+ * group's.
  *
  *-------------------------------------------------------------------------
  */

@@ -233,11 +233,12 @@ add_new_owners(List *owners, RaftTouched *touched)
 	for (int64 i = 0; catalog->rd_rel->relfilenode == touched->file.file && i < touched->new.n; i++)
 	{
 		HeapTuple	tuple = fetch_version(catalog, touched, touched->new.items[i], true);
+		Form_pg_largeobject_metadata object;
 
 		if (tuple == NULL)
 			continue;
-		owners = list_append_unique_oid(owners,
-										((Form_pg_largeobject_metadata) GETSTRUCT(tuple))->lomowner);
+		object = (Form_pg_largeobject_metadata) GETSTRUCT(tuple);
+		owners = list_append_unique_oid(owners, object->lomowner);
 		heap_freetuple(tuple);
 	}
 	table_close(catalog, AccessShareLock);

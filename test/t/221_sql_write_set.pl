@@ -745,8 +745,8 @@ define(
 	'CREATE TRIGGER a_follow AFTER INSERT OR UPDATE ON r1 FOR EACH ROW EXECUTE FUNCTION test.follow()'
 );
 sql('one',
-	q{CREATE TABLE test.runs (seed int PRIMARY KEY, changes bytea, contents text, errors int)},
-	q{CREATE SEQUENCE test.errors},
+	q{CREATE UNLOGGED TABLE test.runs (seed int PRIMARY KEY, changes bytea, contents text, errors int)},
+	q{CREATE UNLOGGED SEQUENCE test.errors},
 	q{CREATE FUNCTION test.act(depth int) RETURNS void LANGUAGE plpgsql AS $$
 		BEGIN
 			FOR i IN 0 .. test.n(4) LOOP

@@ -203,7 +203,7 @@ begin_locked(Oid oid, LOCKMODE mode)
 	if (is_needed)
 	{
 		check_access_method(oid, table->rd_rel->relam);
-		raft_unseen_accept_table(table);
+		raft_unseen_accept_table(RelationGetRelid(table));
 		create_trigger(oid, TRIGGER_TYPE_ROW | TRIGGER_TYPE_INSERT | TRIGGER_TYPE_UPDATE |
 					   TRIGGER_TYPE_DELETE);
 		create_trigger(oid, TRIGGER_TYPE_TRUNCATE);

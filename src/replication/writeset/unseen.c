@@ -36,7 +36,6 @@
 #include "catalog/pg_subscription.h"
 #include "catalog/pg_subscription_rel.h"
 #include "commands/trigger.h"
-#include "common/hashfn.h"
 #include "miscadmin.h"
 #include "replication/writeset/large_objects.h"
 #include "replication/writeset/replicated.h"
@@ -49,6 +48,7 @@
 #include "storage/lmgr.h"
 #include "tcop/utility.h"
 #include "utils/fmgroids.h"
+#include "utils/hsearch.h"
 #include "utils/lsyscache.h"
 #include "utils/memutils.h"
 #include "utils/pgstat_internal.h"
@@ -65,22 +65,10 @@ typedef struct Tally
 typedef struct Account
 {
 	Oid			relation;		/* key */
-	char		status;			/* of the hash table */
 	Tally	   *tally;
 	bool		is_postponed;	/* it may have unseen writes from before the last comparison, */
 	RaftMoment	since;			/* but not from before this */
 } Account;
-
-#define SH_PREFIX			accounts
-#define SH_ELEMENT_TYPE		Account
-#define SH_KEY_TYPE			Oid
-#define SH_KEY				relation
-#define SH_HASH_KEY(table, key) murmurhash32(key)
-#define SH_EQUAL(table, a, b)	((a) == (b))
-#define SH_SCOPE			static inline
-#define SH_DECLARE
-#define SH_DEFINE
-#include "lib/simplehash.h"
 
 /* A reason for writing catalogs.  It lasts until the next comparison that is not rolled back. */
 typedef struct Reason
@@ -92,7 +80,8 @@ typedef struct Reason
 /* Of the current transaction; the accounts are in its memory context. */
 static struct
 {
-	accounts_hash *accounts;
+	HTAB	   *accounts;
+	Account    *recent;			/* most statements write one table */
 	RaftMoment	compared;		/* when the counts were last compared */
 	Reason		any_catalog;
 	Reason		large_object;	/* was created or removed */
@@ -108,22 +97,25 @@ static Oid	temporary_schema = InvalidOid;
 
 /* --- counts --- */
 
-/* The result is valid until the next call. */
 static Account *
 account_of(Oid relation)
 {
-	Account    *account;
 	bool		found;
 
+	if (own.recent != NULL && own.recent->relation == relation)
+		return own.recent;
 	if (own.accounts == NULL)
-		own.accounts = accounts_create(TopTransactionContext, 8, NULL);
-	account = accounts_insert(own.accounts, relation, &found);
-	if (!found)
 	{
-		account->tally = NULL;
-		account->is_postponed = false;
+		HASHCTL		control = {.keysize = sizeof(Oid),.entrysize = sizeof(Account)};
+
+		control.hcxt = TopTransactionContext;
+		own.accounts = hash_create("raft_pg accounts", 8, &control,
+								   HASH_ELEM | HASH_BLOBS | HASH_CONTEXT);
 	}
-	return account;
+	own.recent = hash_search(own.accounts, &relation, HASH_ENTER, &found);
+	if (!found)
+		*own.recent = (Account) {.relation = relation};
+	return own.recent;
 }
 
 /* The tallies of aborted subtransactions are always the last ones. */
@@ -182,12 +174,19 @@ raft_unseen_note_emptied(Oid table)
 }
 
 void
-raft_unseen_accept_table(Relation table)
+raft_unseen_accept_table(Oid table)
 {
-	Account    *account = account_of(RelationGetRelid(table));
+	Account    *account = account_of(table);
+	PgStat_SubXactStatus *level = pgstat_get_xact_stack_level(GetCurrentTransactionNestLevel());
 
-	if (pgstat_should_count_relation(table))
-		account_for(account, written_rows(table->pgstat_info->trans));
+	for (; level != NULL; level = level->prev)
+	{
+		for (PgStat_TableXactStatus *counts = level->first; counts != NULL; counts = counts->next)
+		{
+			if (raft_counted_relation(counts->parent) == table)
+				account_for(account, written_rows(counts->parent->trans));
+		}
+	}
 	raft_unseen_accept_catalogs();
 	account->is_postponed = false;
 }

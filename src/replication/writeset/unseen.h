@@ -13,7 +13,6 @@
 #include "access/xact.h"
 #include "catalog/objectaccess.h"
 #include "util/utility.h"
-#include "utils/relcache.h"
 
 /*
  * Adds unseen writes of tables and large objects to the write set.  Raises an ERROR for those that
@@ -28,7 +27,7 @@ extern void raft_unseen_count(Oid table);
 extern void raft_unseen_note_emptied(Oid table);
 
 /* raft_pg gives the table its capture triggers.  The rows so far are the caller's matter. */
-extern void raft_unseen_accept_table(Relation table);
+extern void raft_unseen_accept_table(Oid table);
 
 /* raft_pg itself writes catalogs, perhaps outside any statement. */
 extern void raft_unseen_accept_catalogs(void);

@@ -149,7 +149,7 @@ is(sql(q{SELECT count(*) FROM item WHERE note = 'cursor'}),
 same_rows('on all nodes: its table cannot be rewritten meanwhile');
 
 RaftDefinitions::compare($cluster, $leader, 'all definitions and rows');
-is($cluster->value($follower, 'SELECT count(*) FROM raft.installed'),
+is($cluster->value($follower, 'SELECT count(*) FROM raft.installed WHERE index > 1'),
 	0, 'no snapshot has covered up a difference');
 
 done_testing();

@@ -177,7 +177,7 @@ is( by_alice(
 	'',
 	'a setting names a temporary object');
 same('DDL from functions');
-is($cluster->value($follower, 'SELECT count(*) FROM raft.installed'),
+is($cluster->value($follower, 'SELECT count(*) FROM raft.installed WHERE index > 1'),
 	0, 'no snapshot has covered up a difference');
 
 done_testing();

@@ -86,7 +86,7 @@ $stop->set('definitions', 'wait');
 $session->send_query('SELECT object, equal, error FROM raft_verify() WHERE equal IS NOT true');
 ok($stop->wait_reached('definitions'), 'a member is about to read its definitions');
 $cluster->node($odd)->poll_query_until('postgres',
-	q{SELECT count(*) = 1 FROM pg_stat_activity WHERE state = 'idle' AND query ~ 'raft.checksums'})
+	q{SELECT count(*) = 0 FROM pg_stat_activity WHERE query ~ 'checksums[(]'})
   or die 'no other member has read them';
 run($leader, 'ALTER FUNCTION app.twice RENAME TO double');
 $cluster->catch_up;

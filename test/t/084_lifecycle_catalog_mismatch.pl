@@ -45,7 +45,7 @@ my %update = (
 my %reason = (
 	applied  => qr/"raft\.applied" does not match this version .*45 columns instead of 5/,
 	failures => qr/"raft\.failures" does not match this version .*7 columns instead of 6/,
-	node     => qr/"raft\.node" does not match this version .*13 columns instead of 12/,
+	node     => qr/"raft\.node" does not match this version .*15 columns instead of 14/,
 	unlogged => qr/"raft\.applied" does not match this version .*survive/);
 
 # The server's installation is a private copy, so it can be modified.

@@ -17,6 +17,7 @@
 #include "catalog/namespace.h"
 #include "commands/extension.h"
 #include "miscadmin.h"
+#include "catalog/pg_type.h"
 #include "server/catalog/table.h"
 #include "utils/builtins.h"
 #include "utils/inval.h"
@@ -129,6 +130,34 @@ invalidate(Datum arg, Oid relation)
 		cached_table = InvalidOid;
 }
 
+static Datum
+get_column(Relation relation, HeapTuple tuple, int column, Oid type)
+{
+	TupleDesc	descriptor = RelationGetDescr(relation);
+	bool		isnull;
+
+	/* raft_table_open() then raises the error that says what is wrong */
+	if (column >= descriptor->natts || TupleDescAttr(descriptor, column)->atttypid != type ||
+		!TupleDescAttr(descriptor, column)->attnotnull)
+		table_close(raft_table_open(&raft_node_table, AccessShareLock), AccessShareLock);
+	return heap_getattr(tuple, column + 1, descriptor, &isnull);
+}
+
+/* Needs only three columns to be right, so that ALTER EXTENSION can update the others. */
+static void
+fill_cache(Relation relation, Snapshot snapshot)
+{
+	TableScanDesc scan = raft_beginscan(relation, snapshot);
+	HeapTuple	tuple = heap_getnext(scan, ForwardScanDirection);
+
+	cached_answer = tuple != NULL &&
+		!DatumGetBool(get_column(relation, tuple, NODE_COMMANDS_ONLY, BOOLOID)) &&
+		!DatumGetBool(get_column(relation, tuple, NODE_WITNESS, BOOLOID));
+	cached_stage = !cached_answer ? RAFT_ADOPTION_NONE :
+		stage_by_name(TextDatumGetCString(get_column(relation, tuple, NODE_ADOPTION, TEXTOID)));
+	table_endscan(scan);
+}
+
 /* Takes no transaction snapshot, which would decide what the caller's transaction sees. */
 bool
 raft_replicates_database(void)
@@ -137,7 +166,6 @@ raft_replicates_database(void)
 	Oid			table;
 	Relation	relation;
 	Snapshot	snapshot;
-	RaftNodeRow row;
 
 	if (OidIsValid(cached_table))
 		return cached_answer;
@@ -149,11 +177,10 @@ raft_replicates_database(void)
 		CacheRegisterRelcacheCallback(invalidate, (Datum) 0);
 	registered = true;
 
-	relation = raft_table_open(&raft_node_table, AccessShareLock);
+	relation = table_open(table, AccessShareLock);
 	InvalidateCatalogSnapshot();
 	snapshot = RegisterSnapshot(GetCatalogSnapshot(table));
-	cached_answer = read_row(relation, snapshot, &row) && !row.commands_only && !row.is_witness;
-	cached_stage = cached_answer ? row.adoption : RAFT_ADOPTION_NONE;
+	fill_cache(relation, snapshot);
 	cached_table = table;
 	UnregisterSnapshot(snapshot);
 	table_close(relation, AccessShareLock);

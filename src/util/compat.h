@@ -271,15 +271,6 @@ typedef int RaftInsertOptions;
 				false, false, false, true, true)
 #endif
 
-/* REINDEX INDEX, without its checks of privileges. */
-#if PG_VERSION_NUM >= 170000
-#define raft_reindex(index) \
-	reindex_index(NULL, index, false, get_rel_persistence(index), &(ReindexParams) {0})
-#else
-#define raft_reindex(index) \
-	reindex_index(index, false, get_rel_persistence(index), &(ReindexParams) {0})
-#endif
-
 /* Since 18 a constraint can be NOT ENFORCED. */
 #if PG_VERSION_NUM >= 180000
 #define raft_set_enforced(constraint)	((constraint)->is_enforced = true)

@@ -168,12 +168,18 @@ is( indexes('t'),
 	't_a_idx invalid, t_a_idx1, t_div invalid',
 	'... leave the same indexes everywhere');
 
+$cluster->catch_up;
+my $reader = $cluster->client($follower);
+$reader->value('BEGIN ISOLATION LEVEL REPEATABLE READ; SELECT 1');
 run('DELETE FROM t WHERE id IN (2, 3)');
 $cluster->catch_up;
 like(code_of($other->query('REINDEX INDEX t_a_idx')),
 	qr/^(25006|55000|57P03)/, 'a follower cannot make one valid');
 is(run('REINDEX INDEX t_a_idx', 'REINDEX INDEX CONCURRENTLY t_div'), '', 'REINDEX on the leader');
-is(indexes('t'), 't_a_idx, t_a_idx1, t_div',                '... makes it valid on all nodes');
+is(indexes('t'), 't_a_idx, t_a_idx1, t_div', '... makes it valid on all nodes');
+is($reader->value('SET enable_seqscan = off; SELECT count(*) FROM t WHERE a = 1'),
+	2, '... while an old transaction on a follower still finds the deleted rows');
+$reader->close;
 is(run('ALTER TABLE t ADD UNIQUE USING INDEX t_a_idx'), '', '... so that a constraint can use it');
 
 new_table('e');

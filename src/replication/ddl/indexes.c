@@ -21,6 +21,7 @@
 #include "access/table.h"
 #include "access/xact.h"
 #include "catalog/index.h"
+#include "catalog/indexing.h"
 #include "catalog/namespace.h"
 #include "catalog/pg_index.h"
 #include "replication/ddl/ddl.h"
@@ -113,35 +114,48 @@ typedef struct Step
 	const char *index;
 } Step;
 
+/* Only transactions whose MVCC snapshots are all newer than this one may use the index. */
 static void
-set_state(Oid table, Oid index, IndexStateFlagsAction action)
+set_valid(Oid index)
 {
-	index_set_state_flags(index, action);
-	CacheInvalidateRelcacheByRelid(table);
+	Relation	catalog = table_open(IndexRelationId, RowExclusiveLock);
+	HeapTuple	tuple = SearchSysCacheCopy1(INDEXRELID, ObjectIdGetDatum(index));
+	Form_pg_index form;
+
+	if (!HeapTupleIsValid(tuple))
+		elog(ERROR, "cache lookup failed for index %u", index);
+	form = (Form_pg_index) GETSTRUCT(tuple);
+	form->indislive = form->indisready = form->indisvalid = form->indcheckxmin = true;
+	CatalogTupleUpdate(catalog, &tuple->t_self, tuple);
+	table_close(catalog, RowExclusiveLock);
+	CacheInvalidateRelcacheByRelid(form->indrelid);
 	CommandCounterIncrement();
 }
 
 /*
- * REINDEX locks the table's readers out, since the planner opens even an invalid index.  So we use
- * it only if the file is not empty, as on a former leader.
+ * Like the leader, we index only the rows that exist now.  An expression may fail for a deleted
+ * one, which an old transaction on this node still sees.
+ *
+ * A new file locks the table's readers out, since the planner opens even an invalid index.  So it
+ * gets one only if its own is not empty, as on a former leader.
  */
 static void
 build(Relation table, Oid oid)
 {
 	Relation	index = index_open(oid, RowExclusiveLock);
-	bool		is_empty = index->rd_index->indislive && !index->rd_index->indisready &&
-		RelationGetNumberOfBlocks(index) == 0;
+	IndexInfo  *info = BuildIndexInfo(index);
 
-	if (is_empty)
-		raft_index_build_new(table, index, BuildIndexInfo(index));
-	index_close(index, NoLock);
-	if (!is_empty)
-		raft_reindex(oid);
+	if (RelationGetNumberOfBlocks(index) > 0)
+	{
+		LockRelation(index, AccessExclusiveLock);
+		raft_set_new_file(index);
+	}
 	CommandCounterIncrement();
-	if (!is_empty)
-		return;
-	set_state(RelationGetRelid(table), oid, INDEX_CREATE_SET_READY);
-	set_state(RelationGetRelid(table), oid, INDEX_CREATE_SET_VALID);
+	info->ii_Concurrent = true;
+	raft_index_build_new(table, index, info);
+	index_close(index, NoLock);
+	CommandCounterIncrement();
+	set_valid(oid);
 }
 
 static void
@@ -158,7 +172,8 @@ advance(Oid oid, Oid index, RaftIndexState state)
 		LockRelation(table, AccessExclusiveLock);	/* a query may be using the index */
 		raft_invalid_set(index);
 		if (state == RAFT_INDEX_DEAD)
-			set_state(oid, index, INDEX_DROP_SET_DEAD);
+			index_set_state_flags(index, INDEX_DROP_SET_DEAD);
+		CommandCounterIncrement();
 	}
 	raft_become_self(&self);
 	table_close(table, NoLock);

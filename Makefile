@@ -17,6 +17,7 @@
 #   make pg-suites [PG_SOURCE=/tree]
 #                                 run PostgreSQL's own tests on the leader of three servers, and
 #                                 compare all tables
+#   make apps [APP=django]        run real applications through a failover; installs their packages
 #   make [install] [PG_CONFIG=]   build and install, as with any PGXS extension
 #   make installcheck             run the SQL tests in a running server that preloads raft_pg
 #   make ladder [SEEDS=] [TEST= SEED= TRACE=1]
@@ -327,7 +328,7 @@ override with_llvm = no
 
 # These goals work without PGXS and an installed server.  PGXS also defines "check", but only to say
 # that it is not supported.
-own_goals = help check check-long torture check-versions pg-suites demo unit ladder simulate mutants replay bench scripts coverage fuzz explore
+own_goals = help check check-long torture check-versions pg-suites apps demo unit ladder simulate mutants replay bench scripts coverage fuzz explore
 
 ifneq (,$(filter-out $(own_goals),$(or $(MAKECMDGOALS),all)))
 
@@ -381,6 +382,9 @@ check-versions:
 
 pg-suites:
 	@PG_CONFIG='$(PG_CONFIG)' PG_SOURCE='$(PG_SOURCE)' SUITES='$(SUITES)' PARTS='$(PARTS)' $(here)/test/suites/run
+
+apps:
+	@PG_CONFIG='$(PG_CONFIG)' APP='$(APP)' $(here)/test/apps/run
 
 # prints the list at the beginning of this file
 help:

@@ -1,0 +1,56 @@
+# pgbench through PgBouncer, which pools transactions.  PgBouncer tries the hosts in turn and does
+# not ask which one can be written, so its connect_query ends a connection to any other.
+
+packages=pgbouncer
+
+pooled()
+{
+    as_user PGHOST="$dir" PGPORT=6432 PGDATABASE=app PGUSER=app PGPASSWORD="$password" "$@"
+}
+
+set_up()
+{
+    echo "\"app\" \"$password\"" | write users
+    write pgbouncer.ini <<END
+[databases]
+app = host=$hosts port=$port connect_query='SELECT pg_terminate_backend(pg_backend_pid()) WHERE current_setting(''transaction_read_only'')::bool'
+
+[pgbouncer]
+pool_mode = transaction
+default_pool_size = 4
+server_login_retry = 0.1
+auth_type = scram-sha-256
+auth_file = $dir/users
+unix_socket_dir = $dir
+logfile = $dir/pgbouncer.log
+pidfile = $dir/pgbouncer.pid
+END
+    as_user pgbouncer -d pgbouncer.ini
+    wait_for 'connection through the pool' pooled psql -Xc 'SELECT'
+    pooled pgbench --initialize --foreign-keys --quiet
+}
+
+# check_books transactions
+check_books()
+{
+    expect 'transactions, and whether they add up' "$1|t" "$(pooled psql -XAtc '
+        SELECT count(*), sum(delta) = (SELECT sum(abalance) FROM pgbench_accounts) FROM pgbench_history')"
+}
+
+before_failover()
+{
+    pooled pgbench --no-vacuum --client 10 --transactions 50
+}
+
+after_failover()
+{
+    wait_for 'connection through the pool' pooled psql -Xc 'SELECT'
+    check_books 500
+    pooled pgbench --no-vacuum --client 10 --transactions 50
+    check_books 1000
+}
+
+tear_down()
+{
+    [ ! -e "$dir/pgbouncer.pid" ] || kill "$(cat "$dir/pgbouncer.pid")"
+}

@@ -1,8 +1,8 @@
 # raft_pg: Raft consensus between PostgreSQL servers.
 #
 #   make help                     print this list
-#   make demo [KEEP=1]            show a group of three servers on this machine; ACT=commit,
-#                                 failover, replace or lost: one part of the story
+#   make demo [KEEP=1]            show a group of three servers on this machine; ACT=adopt,
+#                                 commit, failover, replace or lost: one part of the story
 #   make check                    run all tests; writes nothing outside a temporary directory
 #   make check SUBJECT=commit     run the tests of one subject, in about a minute; SUBJECT=list
 #                                 prints the subjects

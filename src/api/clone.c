@@ -72,12 +72,14 @@ static void
 check_record(XLogReaderState *reader)
 {
 	RaftRelFile file;
+	Oid			database;
 	Oid			table;
 
 	if (!changes_rows(reader))
 		return;
 	XLogRecGetBlockTag(reader, 0, &file, NULL, NULL);
-	if ((raft_rel_file_database(file) != MyDatabaseId && OidIsValid(raft_rel_file_database(file))) ||
+	database = raft_rel_file_database(file);
+	if ((database != MyDatabaseId && OidIsValid(database)) ||
 		TransactionIdDidAbort(XLogRecGetXid(reader)))
 		return;
 	table = raft_rel_file_relation(file);
@@ -171,7 +173,7 @@ raft_clone_check(const RaftNodeRow *stored, bool is_witness)
 	check_not_written(&log);
 }
 
-/* The original's term is not older than that of any leader who has committed what it had applied. */
+/* No leader who has committed what the original had applied has a newer term than it had. */
 void
 raft_clone_keep_state(const RaftNodeRow *stored)
 {

@@ -18,10 +18,13 @@
 #include "funcapi.h"
 #include "miscadmin.h"
 #include "replication/adoption/adoption.h"
+#include "replication/roles/members.h"
 #include "replication/roles/roles.h"
+#include "replication/snapshot/snapshot.h"
 #include "replication/writeset/replicated.h"
 #include "server/catalog/own_rows.h"
 #include "tcop/utility.h"
+#include "utils/acl.h"
 #include "utils/builtins.h"
 #include "utils/inval.h"
 #include "utils/snapmgr.h"
@@ -267,6 +270,16 @@ stays_empty(void)
 	return raft_find_user_object() == NULL;
 }
 
+/* The group is formed by snapshots.  Say so now: until then it has no leader to change a role. */
+static void
+check_members_role(const RaftGivenMember *self)
+{
+	char	   *name = raft_conninfo_role(self->conninfo);
+
+	if (name != NULL && OidIsValid(get_role_oid(name, true)))
+		raft_snapshot_check_reader(get_role_oid(name, false));
+}
+
 /*
  * Makes this node a first member.  A database that has objects may be in use, so nothing here locks
  * them: the adopter does the work later.  What this transaction changes precedes the log.
@@ -275,6 +288,8 @@ static void
 found(RaftNodeRow *row, const RaftGivenMembers *members)
 {
 	row->bootstrap = raft_members_bootstrap(members);
+	if (!row->commands_only && members->n > 1)
+		check_members_role(&members->item[row->node_id - 1]);
 	if (!row->commands_only && !stays_empty())
 	{
 		row->adoption = RAFT_ADOPTION_PREPARING;

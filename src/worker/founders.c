@@ -37,6 +37,8 @@
 #define FIRST_DELAY_MS		200
 #define LONGEST_DELAY_MS	5000
 
+#define QUESTION	"SELECT node, group_id, commands_only, state FROM " RAFT_SCHEMA ".founder"
+
 #define SEVERAL_HINT \
 	"Keep one of these databases.  In each other one, call raft_leave(); then use an empty database in its place, or let it join a running group with overwrite => true."
 
@@ -67,6 +69,13 @@ typedef struct Founders
 
 /* --- this node --- */
 
+/* The adoption begins only when the node runs. */
+static State
+waiting_state(const RaftNodeRow *row)
+{
+	return row->adoption != RAFT_ADOPTION_NONE ? FOUNDER_DATA : FOUNDER_EMPTY;
+}
+
 /* Look at the snapshot worker before its table, or we could miss both. */
 static State
 own_state(const RaftNodeRow *row)
@@ -90,7 +99,7 @@ own_state(const RaftNodeRow *row)
 		return is_copy ? FOUNDER_COPY : FOUNDER_SOURCE;
 	if (is_copy || (snapshot.database == MyDatabaseId && snapshot.is_running) || raft_log_exists())
 		return FOUNDER_BUSY;
-	return row->adoption != RAFT_ADOPTION_NONE ? FOUNDER_DATA : FOUNDER_EMPTY;
+	return waiting_state(row);
 }
 
 const char *
@@ -147,14 +156,13 @@ ask_founders(const RaftNodeRow *row, bool is_new, Founders *founders)
 		}
 		answers[n].name = founders->members[i].name;
 		answers[n].conninfo = founders->members[i].conninfo;
-		answers[n++].query = psprintf("SELECT node, group_id, commands_only, state FROM %s.founder(%s)",
-									  RAFT_SCHEMA, is_new ? "true" : "false");
+		answers[n++].query = is_new ? QUESTION "(true)" : QUESTION "(false)";
 	}
 	raft_ask_members(answers, n, row->node, raft_connect_timeout_ms);
 	for (int i = 0, k = 0; i < founders->n; i++)
 	{
 		if (i == founders->self)
-			founders->states[i] = row->adoption != RAFT_ADOPTION_NONE ? FOUNDER_DATA : FOUNDER_EMPTY;
+			founders->states[i] = waiting_state(row);
 		else
 			founders->troubles[i] = read_answer(&answers[k++], group_id, &founders->states[i]);
 	}

@@ -13,7 +13,6 @@
 #include "replication/apply/blockers.h"
 #include "replication/order/applying.h"
 #include "replication/order/shared.h"
-#include "server/catalog/own_rows.h"
 #include "server/group/health.h"
 #include "server/group/workers.h"
 #include "worker/node.h"
@@ -84,13 +83,11 @@ raft_node_watch_applier(RaftNode *node)
 
 /* --- repair --- */
 
-/* A snapshot needs more disk space than the entry, and must not overwrite a node's own rows. */
+/* A snapshot needs more disk space than the entry. */
 static bool
 snapshot_can_help(const RaftApplierStatus *applier)
 {
-	return applier->last_error[0] == '\0' ||
-		(applier->last_error_code != ERRCODE_DISK_FULL &&
-		 applier->last_error_code != RAFT_ERRCODE_OWN_ROWS);
+	return applier->last_error[0] == '\0' || applier->last_error_code != ERRCODE_DISK_FULL;
 }
 
 /* Returns true if the applier has had its chance, and the last repair is long enough ago. */

@@ -157,7 +157,7 @@ measure_failover()
     done
     write_probe command "SELECT raft_propose('probe'::text, '10s') AS index"
     write_probe insert 'INSERT INTO app.sale VALUES (1) RETURNING 1 AS index'
-    sql "$(raft_leader plain)" plain "CREATE SCHEMA app; SELECT raft_replicate_schema('app');
+    sql "$(raft_leader plain)" plain "CREATE SCHEMA app;
         CREATE TABLE app.report (id int); CREATE TABLE app.sale (id int)" >/dev/null
     for round in $(seq "$rounds"); do
         for fault in $FAULTS; do

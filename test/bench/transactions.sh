@@ -65,12 +65,9 @@ measure_transactions()
 
     for node in a b c; do
         drop_database $node upsert
-        create_tables $node plain
     done
     leader=$(raft_leader plain)
-    sql "$leader" plain "SELECT raft_replicate_table(t::regclass)
-        FROM unnest('{item,pgbench_accounts,pgbench_branches,pgbench_history,
-            pgbench_tellers}'::text[]) t" >/dev/null
+    create_tables "$leader" plain
     fill_tables "$leader" plain
 
     start_quorum

@@ -28,7 +28,7 @@ write_payments()
 }
 
 step 'An ordinary COMMIT: it returns once a majority has the transaction on disk'
-show_sql $leader "CREATE SCHEMA bank; SELECT raft_replicate_schema('bank')"
+show_sql $leader "CREATE SCHEMA bank"
 transaction=('BEGIN;'
     'CREATE TABLE bank.payment (id uuid PRIMARY KEY DEFAULT gen_random_uuid(), number int);'
     'INSERT INTO bank.payment (number) VALUES (1);'

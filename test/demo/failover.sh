@@ -2,7 +2,7 @@
 #     The leader is lost to kill -9: another one is elected, without losing anything.  See run.
 
 step 'Propose commands: they are applied to a table on every server, in one order'
-create_orders a b c
+create_orders
 for item in apples pears plums; do
     show_sql $leader "SELECT raft_propose('$item')"
 done

@@ -100,10 +100,7 @@ note "s1 is promoted, and has: $left"
 note "${red}✗${plain} 14C is lost, although others have seen it"
 
 step 'raft_pg: the same'
-for node in a b c; do
-    sql $node 'CREATE TABLE seat (number text PRIMARY KEY, name text)'
-done
-show_sql "$leader" "SELECT raft_replicate_table('seat')"
+show_sql "$leader" 'CREATE TABLE seat (number text PRIMARY KEY, name text)'
 first=$leader
 # shellcheck disable=SC2046
 set -- $(printf '%s\n' a b c | grep -v "$first")

@@ -44,7 +44,7 @@ is_member()
 
 step 'Clients order all the time'
 port[d]=$(free_port)
-create_orders a b c
+create_orders
 : >"$work/acknowledged"
 take_orders &
 client=$!

@@ -158,6 +158,16 @@ foreach my $dbname ('app', $tls ? 'tls' : ())
 		$sql =~ s/host=10\.0\.0\.(\d)/host=localhost port=$port{$1}/g;
 		$sql =~ s/dbname=app/dbname=tls sslmode=verify-full sslrootcert=$dir\/ca.crt/g
 		  if $dbname eq 'tls';
+
+		# The role may open streams.  To copy tables, it needs what the hint says.
+		if ($dbname eq 'app')
+		{
+			my $error = $cluster->client($name, dbname => $dbname)->query($sql)->{error} // {};
+			is( $error->{M},
+				'permission denied to take a snapshot of this node',
+				"$name: the role cannot read the tables");
+			$cluster->node($name)->safe_psql($dbname, $error->{H});
+		}
 		is($cluster->node($name)->psql($dbname, $sql, stderr => \$err),
 			0, "$dbname: the first step on $name");
 		unlike($err, qr/ERROR/, 'as it stands in README');
@@ -192,17 +202,8 @@ foreach my $dbname ('app', $tls ? 'tls' : ())
 	follow($leader, $dbname, $leader, $on_leader);
 	my ($another) = $cluster->others($leader);
 	follow($another, $dbname, $leader, $on_another);
-
-	# The role may open streams.  To copy tables, it needs what the hint says.
-	next if $dbname ne 'app';
-	my $error =
-	  $cluster->client($another, dbname => $dbname)->query('SELECT raft_repair()')->{error} // {};
-	is( $error->{M},
-		'permission denied to take a snapshot of this node',
-		"$dbname: the role cannot read the tables");
-	$cluster->node($leader)->safe_psql($dbname, $error->{H});
-	ok($cluster->value($another, 'SELECT raft_repair()', dbname => $dbname),
-		'until it is granted what the hint says');
+	ok( $cluster->value($another, 'SELECT raft_repair()', dbname => $dbname),
+		"$dbname: with what the hint says, the role takes a snapshot");
 }
 
 ok(lead(qw(a b c)), 'a leads');

@@ -9,13 +9,12 @@ use lib "$FindBin::RealBin/lib";
 use RaftCluster;
 use Test::More;
 
-my $cluster = RaftCluster->new(nodes => ['a']);
+my $cluster = RaftCluster->new(nodes => ['a'], database => 1);
 my $leader  = $cluster->start;
 my $client  = $cluster->client($leader);
 
 $client->query($_)
-  foreach 'CREATE TABLE item (id int PRIMARY KEY, n int)', 'INSERT INTO item VALUES (1, 0)',
-  q{SELECT raft_replicate_table('item')};
+  foreach 'CREATE TABLE item (id int PRIMARY KEY, n int)', 'INSERT INTO item VALUES (1, 0)';
 
 # the old node worker has been told to end, but does not do so yet
 my $worker =

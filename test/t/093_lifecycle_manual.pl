@@ -4,6 +4,7 @@
 use strict;
 use warnings;
 
+use File::Basename qw(dirname);
 use FindBin;
 use lib "$FindBin::RealBin/lib";
 use PostgreSQL::Test::Utils;
@@ -30,14 +31,14 @@ sub comes_true
 	return $cluster->wait_until($sql, sub { ($cluster->value($name, $sql) // '') eq 't' });
 }
 
-# Starts a server that has the group's roles, and no database yet.
+# Starts a server that has the members' role, and no database yet.
 sub new_server
 {
 	my ($name) = @_;
 
 	perform('Add a node', steps => [1], 'the new server' => $name);
 	is(run($name, 'SHOW transaction_read_only'), 'on', "$name is read-only from its first start");
-	run($name, 'DROP DATABASE postgres; CREATE ROLE app_user LOGIN', 'template1');
+	run($name, 'DROP DATABASE postgres', 'template1');
 	perform('Form a group of three', steps => [ 2, 3 ], 'every server' => $name);
 	run($name, 'DROP DATABASE postgres (FORCE)', 'template1');
 	return $name;
@@ -111,7 +112,8 @@ is((perform('Compare the nodes'))[0],             '', 'and no difference');
 
 perform('Set an apply function');
 $cluster->catch_up;
-like(run('c', 'DELETE FROM shop.orders RETURNING what'), qr/apples/, 'a command is applied');
+like(run('c', 'SET raft_pg.local_writes = on; DELETE FROM shop.orders RETURNING what'),
+	qr/apples/, 'a command is applied');
 like((perform('Repair a node', 'that node' => 'c'))[0], qr/^rows of shop.orders\|c\|/, 'c differs');
 is(run('c', 'SELECT count(*) FROM shop.orders'), 1, 'until it is repaired');
 
@@ -161,23 +163,31 @@ ok(comes_true('a', q{SELECT change IS NULL FROM raft.members WHERE role = 'witne
 perform('Leave the group', 'that node' => $_) foreach qw(w e a);
 is(balance('a'), 90, 'a plain database remains');
 $cluster->node('a')->append_conf('postgresql.conf', q{raft_pg.databases = ''});
-my @adopted = perform('Make a database the first node', 'the existing server' => 'a');
-is($adopted[2], '', 'each table has a replica identity');
-run('e', 'DROP DATABASE postgres (FORCE)', 'template1');
-perform('Add a node', 'the new server' => 'e');
-ok(voters(qw(a e)), 'an empty server joins the existing database');
-is(balance('e'), 90, 'and gets its rows');
+run('a', q{DROP ROLE raft; ALTER ROLE app_user PASSWORD 'kept'});
+run($_, 'DROP DATABASE postgres (FORCE); DROP ROLE raft', 'template1') foreach qw(e w);
+perform(
+	'From one server to three',
+	'the existing server' => 'a',
+	'each new server'     => sub { qw(e w) },
+	'every server'        => sub { qw(a e w) });
+ok(voters(qw(a e w)), 'two empty servers join the existing database');
+is(balance('w'), 90, 'and get its rows');
+my $verifier = q{SELECT rolpassword FROM pg_authid WHERE rolname = 'app_user'};
+is(run('w', $verifier), run('a', $verifier), 'and its passwords');
 
 # --- backup-restore.md ---
 
-my $dump = PostgreSQL::Test::Utils::tempdir() . '/dump';
+my $dump = dirname($RaftManual::installed) . '/postgres.dump';
 system_or_bail('pg_dump', '-Fc', '-f', $dump, $cluster->node('e')->connstr('postgres'));
-run($_, 'SELECT raft_leave()') foreach qw(e a);
+run($_, 'SELECT raft_leave()') foreach qw(w e a);
 run('a', 'DROP DATABASE postgres (FORCE)', 'template1');
 system_or_bail('pg_restore', '--create', '-d', $cluster->node('a')->connstr('template1'), $dump);
 perform('Restore a dump', 'that server' => 'a');
 is(RaftManual::error($cluster, 'a', 'UPDATE account SET balance = 1', user => 'app_user'),
 	'', 'the application writes to the restored dump');
+run('a', 'SELECT raft_barrier()');
+perform('Restore into a running group', 'the leader' => 'a');
+is(balance('a'), 90, 'which can be restored once more');
 
 is_deeply([ RaftManual::not_executed() ], [], 'each block of the task pages is executed');
 

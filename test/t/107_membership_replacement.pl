@@ -36,11 +36,6 @@ sub refuses_rows
 my $node = $cluster->node($lost);
 my ($settings, $steps) = RaftManual::blocks($cluster, $lost, 'Add a node', $follower);
 $node->stop('immediate');
-run($leader, 'CREATE SCHEMA own');
-like(
-	error($leader, q{SELECT raft_replicate_schema('own')}),
-	qr/^08001 .*"$lost"/,
-	'a member that is down may have rows');
 RaftDirectory::replace($node, $cluster->node('d')->data_dir);
 $node->append_conf('postgresql.conf', 'port = ' . $node->port . "\n$settings");
 $node->start;
@@ -105,56 +100,13 @@ foreach my $call (
 my $stop = RaftInjection->new($cluster, $lost);
 $stop->set('snapshot_taken', 'wait');
 run($lost,
-	"CREATE EXTENSION raft_pg; TRUNCATE item; SELECT $join);
-	INSERT INTO item (word) VALUES ('late')"
+	"CREATE EXTENSION raft_pg; DROP TABLE item; SELECT $join);
+	SET raft_pg.local_writes = on; CREATE TABLE own AS SELECT 'late' AS word"
 );
 $stop->clear('snapshot_taken');
 ok(refuses_rows($lost), 'rows that are written after the call stop the snapshot');
-is(run($lost, 'DELETE FROM item RETURNING word'), 'late', 'and are still there');
+is(run($lost, 'TABLE own; SET raft_pg.local_writes = on; DROP TABLE own'),
+	'late', 'and are still there');
 ok(RaftManual::wait_voters($cluster, qw(a b c)), 'without them it joins');
-
-# --- replicating what another node has rows in ---
-
-$leader = $cluster->wait_leader;
-($follower) = $cluster->others($leader);
-run($_, q{CREATE SCHEMA IF NOT EXISTS own; CREATE TABLE own.late (id int PRIMARY KEY);
-	CREATE TABLE own.t (id int PRIMARY KEY) PARTITION BY RANGE (id);
-		CREATE TABLE own.part PARTITION OF own.t DEFAULT}
-) foreach $cluster->names;
-run($follower, 'INSERT INTO own.t VALUES (1)');
-like(
-	error($leader, "SELECT $_"),
-	qr/^55R05 table "own.t" has rows on node "$follower"/,
-	"$_ is refused") foreach q{raft_replicate_table('own.t')}, q{raft_replicate_schema('own')};
-is(run($follower, 'TABLE own.t'), 1, 'the rows are still there');
-run($leader,
-	q{INSERT INTO own.t VALUES (2); SELECT raft_replicate_table('own.t', overwrite => true)});
-$cluster->catch_up;
-is(run($follower, 'TABLE own.t'), 2, 'until the caller gives them up');
-run($follower, 'CREATE TABLE own.extra AS SELECT 1');
-like(
-	error($leader, q{SELECT raft_replicate_schema('own')}),
-	qr/^55R05 table "own.extra"/,
-	'a table that the leader lacks counts, too');
-run($follower, 'DROP TABLE own.extra');
-
-$open = $cluster->client($leader);
-$open->query('BEGIN');
-is($open->query(q{SELECT raft_replicate_schema('own')})->{error},
-	undef, 'rows that are replicated already do not');
-run($follower, 'INSERT INTO own.late VALUES (3)');
-$open->query('COMMIT');
-ok(refuses_rows($follower), 'rows that are written after the call stop the applier');
-run($leader, q{SELECT raft_propose(repeat('x', 20000)) FROM generate_series(1, 150)});
-ok( $cluster->wait_until(
-		'the snapshot to fail',
-		sub {
-			($cluster->value($follower, 'SELECT s::text FROM pg_stat_progress_raft_snapshot s')
-				  // '') =~ /has rows/;
-		}),
-	'and the snapshot that it needs when the log has moved on');
-is(run($follower, 'DELETE FROM own.late RETURNING id'), 3, 'and are still there');
-ok($cluster->catch_up, 'without them it continues');
-is($cluster->differences($leader), '', 'and all nodes are alike');
 
 done_testing();

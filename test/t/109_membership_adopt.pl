@@ -60,10 +60,16 @@ sub commits { return !$_[0]->query('COMMIT')->{error}; }
 sub join_call
 {
 	my ($name, $more) = @_;
-	return "SELECT raft_start('$name', join_to => '" . $cluster->conninfo('a') . "'" . ($more // '') . ')';
+	return
+		"SELECT raft_start('$name', join_to => '"
+	  . $cluster->conninfo('a') . "'"
+	  . ($more // '') . ')';
 }
 
-sub snapshots { return scalar(() = slurp_file($cluster->node($_[0])->logfile) =~ /installed a snapshot/g); }
+sub snapshots
+{
+	return scalar(() = slurp_file($cluster->node($_[0])->logfile) =~ /installed a snapshot/g);
+}
 
 $cluster->start_servers;
 $cluster->create_state;
@@ -71,7 +77,9 @@ $cluster->create_state;
 # --- a group that is formed at once ---
 
 sub start_member { return error($_[0], 'SELECT ' . $cluster->start_call($_[0])); }
-sub leave { return run($_[0], 'SELECT raft_stop(); SELECT raft_leave(); CREATE EXTENSION raft_pg'); }
+sub leave {
+	return run($_[0], 'SELECT raft_stop(); SELECT raft_leave(); CREATE EXTENSION raft_pg');
+}
 
 run('b', q{CREATE TABLE old (word text); INSERT INTO old VALUES ('of b')});
 run('c', 'CREATE SCHEMA other');
@@ -96,8 +104,8 @@ run('b', q{INSERT INTO old VALUES ('meanwhile')});
 leave('c');
 run('c', 'DROP SCHEMA other');
 start_member('c');
-is($cluster->wait_leader, 'b', 'the only member with data leads first');
-is(run($_, 'TABLE old'), "of b\nmeanwhile", "$_ has its rows") foreach qw(a c);
+is($cluster->wait_leader, 'b',               'the only member with data leads first');
+is(run($_, 'TABLE old'),  "of b\nmeanwhile", "$_ has its rows") foreach qw(a c);
 
 run($_, 'SELECT raft_stop()') foreach $cluster->names;
 foreach my $name ($cluster->names)
@@ -108,8 +116,7 @@ foreach my $name ($cluster->names)
 
 # --- a database that is in use ---
 
-run(
-	'a', q{
+run('a', q{
 	CREATE ROLE app LOGIN;
 	CREATE TABLE large AS SELECT n, repeat(md5(n::text), 30) FROM generate_series(1, 3000) n;
 	CREATE TABLE item (id serial PRIMARY KEY, word text);
@@ -181,7 +188,8 @@ my $history = $load->stop;
 is(join(' ', map { $_->{detail} } grep { $_->{verdict} ne 'ok' } values %$history),
 	'', 'no transaction of the application has failed');
 
-run('a', 'INSERT INTO late VALUES (1); INSERT INTO meanwhile VALUES (2); INSERT INTO many_1 SELECT');
+run('a',
+	'INSERT INTO late VALUES (1); INSERT INTO meanwhile VALUES (2); INSERT INTO many_1 SELECT');
 $cluster->catch_up;
 is(same('a', $_), '', "$_ has everything, with a table larger than the log") foreach qw(b c);
 is(join("\n", RaftLoad::violations($cluster, 'c', $history, 'SELECT id, word FROM item')),
@@ -191,7 +199,7 @@ is(join("\n", RaftLoad::violations($cluster, 'c', $history, 'SELECT id, word FRO
 
 $cluster->node('c')->backup('backup');
 
-sub promoted
+sub standby
 {
 	my ($name) = @_;
 	my $node = $cluster->{nodes}{$name} = PostgreSQL::Test::Cluster->new($name);
@@ -199,11 +207,16 @@ sub promoted
 	$node->init_from_backup($cluster->node('c'), 'backup');
 	$node->set_standby_mode;
 	$node->start;
-	$node->promote;
 	return $name;
 }
 
-run('a', q{INSERT INTO early VALUES ('after the backup')});
+sub promoted
+{
+	$cluster->node(standby($_[0]))->promote;
+	return $_[0];
+}
+
+run('a',           q{INSERT INTO early VALUES ('after the backup')});
 run(promoted('d'), 'ANALYZE early; VACUUM early');
 my $other = $cluster->conninfo('b') =~ s/dbname=postgres/dbname=other/r;
 run('b', 'CREATE DATABASE other');
@@ -225,10 +238,11 @@ ok( $cluster->wait_until(
 		'the log to move on',
 		sub {
 			run('d', 'SELECT raft_compact()');
-			run('d', q{SELECT count(*) FROM raft.log WHERE position('after the' IN command) > 0}) == 0;
+			run('d', q{SELECT count(*) FROM raft.log WHERE position('after the' IN command) > 0})
+			  == 0;
 		}),
 	'the log drops what the backup lacks');
-run(promoted('e'), join_call('e', q{, role => 'learner'}));
+RaftManual::perform($cluster, 'Add a node from a base backup', 'the new server' => standby('e'));
 ok($cluster->wait_applied($cluster->state('d')->{commit_index}, 'e'), 'another clone joins');
 is(snapshots('e') . same('d', 'e'), '1', 'by a snapshot');
 $cluster->node('e')->stop;

@@ -27,7 +27,7 @@
 #define HOLDER_MODE		RowExclusiveLock
 #define WAITER_MODE		ShareLock
 
-/* Is a statement running that may commit several transactions, as CREATE INDEX CONCURRENTLY does? */
+/* Is a statement running that may commit several transactions, like CREATE INDEX CONCURRENTLY? */
 static bool may_continue = false;
 
 /* --- the locks --- */

@@ -40,8 +40,8 @@ take_option(PQconninfoOption *options, const char *keyword)
 }
 
 /* We do not read service files. */
-static char *
-role_in(const char *conninfo)
+char *
+raft_conninfo_role(const char *conninfo)
 {
 	char	   *role = take_option(PQconninfoParse(conninfo, NULL), "user");
 
@@ -70,7 +70,7 @@ raft_member_roles(void)
 
 	for (int i = 0; i < n; i++)
 	{
-		char	   *role = role_in(members[i].conninfo);
+		char	   *role = raft_conninfo_role(members[i].conninfo);
 
 		if (role != NULL)
 			roles = list_append_unique(roles, makeString(role));
@@ -86,7 +86,7 @@ raft_own_member_role(void)
 	int			n = get_members(&members, &self);
 	const RaftGroupMember *member = raft_group_find_member(members, n, self);
 
-	return member == NULL ? NULL : role_in(member->conninfo);
+	return member == NULL ? NULL : raft_conninfo_role(member->conninfo);
 }
 
 static bool

@@ -15,6 +15,9 @@
 /* Their names (String), by the members' connection strings. */
 extern List *raft_member_roles(void);
 
+/* The name of the role as which this string connects; NULL = unknown. */
+extern char *raft_conninfo_role(const char *conninfo);
+
 /* The one as which the others connect to this node; NULL if that is not known. */
 extern const char *raft_own_member_role(void);
 

@@ -389,26 +389,15 @@ set_size(RaftIndex index, List *items)
 	raft_progress_set_size(index, tables, bytes);
 }
 
-/*
- * An automatic snapshot must not overwrite rows that only this node has: rows written after
- * raft_start() or raft_replicate_table() had found none.
- */
+/* A first snapshot must not overwrite what was written after raft_start() had found nothing. */
 static void
-check_own_rows(RaftGroup *group, const RaftApplied *before)
+check_own_rows(const RaftApplied *before)
 {
-	const char *hint = "Save what is there, and remove it with raft_pg.local_writes.  This node then continues by itself.";
-	RaftApplierStatus applier;
 	RaftNodeRow row;
 
 	if (before->index == 0 && raft_node_row_read(&row) && (row.log_id != 0 || !row.commands_only) &&
 		!row.overwrite)
-		raft_check_database_is_empty(hint);
-	raft_group_get_applier(group, &applier);
-	if (applier.last_error[0] != '\0' && applier.last_error_code == RAFT_ERRCODE_OWN_ROWS)
-		ereport(ERROR,
-				(errcode(RAFT_ERRCODE_OWN_ROWS),
-				 errmsg_internal("%s", applier.last_error),
-				 errhint("%s", hint)));
+		raft_check_database_is_empty("Save what is there, and remove it with \"raft_pg.local_writes\" on.  This node then continues by itself.");
 }
 
 /* If the applier cannot continue, a definition may differ in a way that no comparison finds. */
@@ -493,7 +482,7 @@ raft_install(RaftGroup *group, const RaftGroupMember *source, RaftIndex least)
 	set_size(index, state->items);
 	raft_injection_point("snapshot_taken");
 	if (!is_repair)
-		check_own_rows(group, &before);
+		check_own_rows(&before);
 	roles = raft_replicates_database() ? raft_snapshot_copy_roles() : NIL;
 	replace_objects(state);
 	raft_roles_install_drops(roles, before.index == 0);

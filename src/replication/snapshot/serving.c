@@ -123,10 +123,9 @@ raft_snapshot_get_served(RaftGroup *group, RaftServed *served)
 
 /* --- raft.offer_snapshot() --- */
 
-static void
-check_role(void)
+void
+raft_snapshot_check_reader(Oid role)
 {
-	Oid			role = GetUserId();
 	char	   *name;
 
 	if (superuser_arg(role) ||
@@ -140,6 +139,12 @@ check_role(void)
 			 errdetail("Role \"%s\" must have REPLICATION and be able to read all data.", name),
 			 errhint("GRANT pg_read_all_data TO %s; ALTER ROLE %s REPLICATION BYPASSRLS;",
 					 quote_identifier(name), quote_identifier(name))));
+}
+
+static void
+check_role(void)
+{
+	raft_snapshot_check_reader(GetUserId());
 }
 
 static void

@@ -117,6 +117,9 @@ extern void raft_snapshot_get_installed(RaftGroup *group, RaftGroupInstalled *in
 
 extern void raft_snapshot_get_status(RaftGroup *group, RaftSnapshotStatus *status);
 
+/* Raises ERROR 42501 if a member that connects as this role could take no snapshot here. */
+extern void raft_snapshot_check_reader(Oid role);
+
 /* Copies the RAFT_MAX_MEMBERS entries about members that get a snapshot from this node. */
 extern void raft_snapshot_get_served(RaftGroup *group, RaftServed *served);
 

@@ -19,8 +19,8 @@
 extern bool raft_has_rows(Oid table, LOCKMODE mode);
 
 /*
- * Raises RAFT_ERRCODE_OWN_ROWS if this database, which is joining, has rows, or if it is known to be
- * replicated and has objects.  Keeps writers out.
+ * Raises RAFT_ERRCODE_OWN_ROWS if this database, which is joining, has rows, or if it is known to
+ * be replicated and has objects.  Keeps writers out.
  */
 extern void raft_check_database_is_empty(const char *hint);
 

@@ -177,7 +177,7 @@ static const RaftUtilityStep utility_steps[] = {
 	raft_analyzed_utility,		/* notes the tables of ANALYZE, once it has succeeded */
 	note_statement,				/* not for a skipped statement, and as part of the DDL */
 	raft_guard_utility,			/* protects the extension's objects */
-	raft_definitions_utility,	/* disguises the statements of a snapshot, so others come first */
+	raft_definitions_utility,	/* spares a snapshot the checks of foreign keys */
 	raft_log_vacuum_utility,	/* replaces the statement, so all others see the original */
 	execute_statement,
 };

@@ -167,8 +167,6 @@ raft_definitions_execute(List *statements)
 }
 
 /*
- * PostgreSQL fires no event trigger for a subcommand, not even one that is enabled ALWAYS.
- *
  * With all rows of the source, a foreign key holds here as well or as badly as it does there.  A
  * check would only take time, and refuse rows that were loaded there with triggers disabled.
  */
@@ -179,8 +177,6 @@ raft_definitions_utility(const RaftUtility *call)
 	const Constraint *constraint =
 		is_executing ? added_constraint(call->planned->utilityStmt) : NULL;
 
-	if (is_executing)
-		changed.context = PROCESS_UTILITY_SUBCOMMAND;
 	if (constraint != NULL && constraint->contype == CONSTR_FOREIGN && raft_replicates_database())
 	{
 		changed.planned = (PlannedStmt *) copyObjectImpl(call->planned);

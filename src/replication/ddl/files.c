@@ -32,7 +32,6 @@
 
 typedef enum NeedKind
 {
-	NEED_CONTROL_FILE,
 	NEED_VERSION,
 	NEED_UPDATE,
 	NEED_LIBRARY,
@@ -164,9 +163,8 @@ add_need(List *needs, NeedKind kind, const RaftExtension *extension, const char 
 	return lappend(needs, need);
 }
 
-/* An extension that a member has already needs no script there. */
 static List *
-list_needs(const List *extensions, bool needs_scripts)
+list_needs(const List *extensions)
 {
 	List	   *needs = NIL;
 	ListCell   *cell;
@@ -176,10 +174,7 @@ list_needs(const List *extensions, bool needs_scripts)
 		const RaftExtension *extension = lfirst(cell);
 		ListCell   *library;
 
-		if (strcmp(extension->name, RAFT_EXTENSION) == 0)
-			continue;
-		needs = add_need(needs, !needs_scripts ? NEED_CONTROL_FILE :
-						 extension->old_version == NULL ? NEED_VERSION : NEED_UPDATE,
+		needs = add_need(needs, extension->old_version == NULL ? NEED_VERSION : NEED_UPDATE,
 						 extension, NULL);
 		foreach(library, libraries_of(extension))
 		{
@@ -203,8 +198,6 @@ condition(const Need *need)
 
 	switch (need->kind)
 	{
-		case NEED_CONTROL_FILE:
-			return psprintf("%s IN (SELECT name FROM controls)", name);
 		case NEED_VERSION:
 			return psprintf("(%s, %s) IN (SELECT name, version FROM versions)", name,
 							quote_literal_cstr(extension->version));
@@ -249,9 +242,6 @@ describe(const Need *need, const char *member)
 
 	switch (need->kind)
 	{
-		case NEED_CONTROL_FILE:
-			return psprintf("Node \"%s\" lacks the files of extension \"%s\".", member,
-							extension->name);
 		case NEED_VERSION:
 			return psprintf("Node \"%s\" lacks the files of version \"%s\".", member,
 							extension->version);
@@ -267,50 +257,47 @@ describe(const Need *need, const char *member)
 	pg_unreachable();
 }
 
-static RaftLack *
-make_lack(const Need *need, const char *member)
+static void
+refuse(const Need *need, const char *member)
 {
-	RaftLack   *lack = palloc(sizeof(RaftLack));
+	const RaftExtension *extension = need->extension;
 
-	*lack = (RaftLack) {member, need->extension->name, describe(need, member), NULL};
-	lack->remedy = need->kind == NEED_PRELOAD ?
-		psprintf("Add \"%s\" to \"shared_preload_libraries\" on node \"%s\", and restart it.",
-				 need->library, member) :
-		psprintf("Install version \"%s\" of extension \"%s\" on the server of node \"%s\".",
-				 need->extension->version, need->extension->name, member);
-	return lack;
+	ereport(ERROR,
+			(errcode(ERRCODE_OBJECT_NOT_IN_PREREQUISITE_STATE),
+			 errmsg("extension \"%s\" is not available on all nodes", extension->name),
+			 errdetail_internal("%s", describe(need, member)),
+			 need->kind == NEED_PRELOAD ?
+			 errhint("Add \"%s\" to \"shared_preload_libraries\" on node \"%s\", and restart it.",
+					 need->library, member) :
+			 errhint("Install version \"%s\" of extension \"%s\" on the server of node \"%s\".",
+					 extension->version, extension->name, member)));
 }
 
 /* --- the other members --- */
 
-static List *
-add_lacks(List *lacks, const List *needs, const RaftAnswer *answer)
+static void
+check_answer(const List *needs, const RaftAnswer *answer)
 {
-	for (int row = 0; answer->error == NULL && row < answer->n_rows; row++)
-	{
-		int			number = atoi(raft_answer_text(answer, row, 0));
+	int			number;
 
-		if (number >= 0 && number < list_length(needs))
-			lacks = lappend(lacks, make_lack(list_nth(needs, number), pstrdup(answer->name)));
-	}
-	return lacks;
+	if (answer->error != NULL || answer->n_rows == 0)
+		return;
+	number = atoi(raft_answer_text(answer, 0, 0));
+	if (number >= 0 && number < list_length(needs))
+		refuse(list_nth(needs, number), answer->name);
 }
 
-static List *
-ask_members(const List *needs)
+void
+raft_files_require(const List *extensions)
 {
 	RaftGroup  *group = raft_group_find(MyDatabaseId);
-	RaftGroupMember *members;
+	List	   *needs = list_needs(extensions);
+	const char *query = make_query(needs);
+	RaftGroupMember *members = NULL;
 	RaftAnswer	answers[RAFT_MAX_MEMBERS];
-	const char *query;
-	List	   *lacks = NIL;
-	int			n_members;
+	int			n_members = group != NULL ? raft_group_get_members(group, &members) : 0;
 	int			n = 0;
 
-	if (group == NULL || needs == NIL)
-		return NIL;
-	query = make_query(needs);
-	n_members = raft_group_get_members(group, &members);
 	for (int i = 0; i < n_members; i++)
 	{
 		if (members[i].id != group->node_id && (members[i].flags & RAFT_MEMBER_WITNESS) == 0)
@@ -320,26 +307,5 @@ ask_members(const List *needs)
 	if (n > 0)
 		raft_ask_members(answers, n, group->node_name, raft_connect_timeout_ms);
 	for (int i = 0; i < n; i++)
-		lacks = add_lacks(lacks, needs, &answers[i]);
-	return lacks;
-}
-
-List *
-raft_files_lacking(void)
-{
-	return ask_members(list_needs(raft_list_extensions(), false));
-}
-
-void
-raft_files_require(const List *extensions)
-{
-	List	   *lacks = ask_members(list_needs(extensions, true));
-	const RaftLack *lack = lacks != NIL ? linitial(lacks) : NULL;
-
-	if (lack != NULL)
-		ereport(ERROR,
-				(errcode(ERRCODE_OBJECT_NOT_IN_PREREQUISITE_STATE),
-				 errmsg("extension \"%s\" is not available on all nodes", lack->extension),
-				 errdetail_internal("%s", lack->detail),
-				 errhint("%s", lack->remedy)));
+		check_answer(needs, &answers[i]);
 }

@@ -24,22 +24,10 @@ typedef struct RaftExtension
 /* The extensions of this database (RaftExtension), in the order of their OIDs. */
 extern List *raft_list_extensions(void);
 
-/* Something that the server of a member lacks. */
-typedef struct RaftLack
-{
-	const char *member;
-	const char *extension;
-	const char *detail;			/* these two are sentences that name the member */
-	const char *remedy;
-} RaftLack;
-
 /*
- * Asks the other members about all extensions of this database, and returns what they lack
- * (RaftLack).  Leaves out witnesses, and members that do not answer.  Blocks meanwhile.
+ * Asks the other members whether they can create or update these, and blocks meanwhile.  Raises
+ * ERROR 55000 if one cannot.  Leaves out witnesses, and members that do not answer.
  */
-extern List *raft_files_lacking(void);
-
-/* The same for extensions that they must create or update now.  Raises ERROR 55000 instead. */
 extern void raft_files_require(const List *extensions);
 
 /* Does this server have the library in its own directory?  Does it load it at its start? */

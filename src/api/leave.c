@@ -20,12 +20,9 @@
 #include "catalog/dependency.h"
 #include "catalog/pg_depend.h"
 #include "catalog/pg_extension.h"
-#include "catalog/pg_proc.h"
-#include "catalog/pg_trigger.h"
 #include "commands/extension.h"
 #include "executor/spi.h"
 #include "miscadmin.h"
-#include "replication/writeset/replicated.h"
 #include "server/proposal/confchange.h"
 #include "server/proposal/propose.h"
 #include "server/proposal/read.h"
@@ -167,8 +164,7 @@ collect_dropped(Relation catalog, const ObjectAddress *object, ObjectAddresses *
 		ObjectAddressSubSet(*other, row->classid, row->objid, row->objsubid);
 		if (row->deptype != DEPENDENCY_NORMAL)
 			dependents = list_concat(dependents, collect_dropped(catalog, other, dropped));
-		else if (row->classid != TriggerRelationId || object->classId != ProcedureRelationId ||
-				 !raft_is_capture(object->objectId))
+		else
 			dependents = lappend(dependents, other);
 	}
 	return dependents;
@@ -200,12 +196,8 @@ check_dependents(void)
 static void
 drop_extension(void)
 {
-	ListCell   *cell;
-
 	raft_group_stop_for_drop(MyDatabaseId);
 	raft_autostart_clear(MyDatabaseId);
-	foreach(cell, raft_replicated_tables())
-		raft_replicated_end(lfirst_oid(cell));
 	SPI_connect();
 	if (SPI_execute("DROP EXTENSION " RAFT_EXTENSION, false, 0) != SPI_OK_UTILITY)
 		elog(ERROR, "could not drop extension %s", RAFT_EXTENSION);

@@ -32,7 +32,8 @@ $cluster->start_servers;
 $cluster->create_state;
 $cluster->node($_)
   ->safe_psql('postgres',
-	qq{CREATE ROLE raft LOGIN REPLICATION PASSWORD 'right'; SELECT raft_start('$_', '$members')})
+	q{CREATE ROLE raft LOGIN REPLICATION PASSWORD 'right'; SELECT }
+	  . $cluster->start_call($_, $members))
   foreach qw(a b);
 ok($cluster->wait_leader, 'two nodes elect a leader');
 my $stop = RaftInjection->new($cluster, 'a');

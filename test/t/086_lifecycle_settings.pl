@@ -66,7 +66,7 @@ my $error =
   $cluster->client('a')->query(q{SELECT raft_start('a', '} . $json->(qw(a b c d)) . q{')})->{error};
 is($error->{C}, '53400', 'more members than the server is set up for are refused');
 like($error->{H}, qr/raft_pg.max_members/, 'with the setting in the hint');
-$node->safe_psql('postgres', q{SELECT raft_start('a', '} . $json->(qw(a b c)) . q{')});
+$node->safe_psql('postgres', 'SELECT ' . $cluster->start_call('a', $json->(qw(a b c))));
 ok($cluster->wait_until('the start', sub { ($cluster->state('a')->{state} // '') eq 'running' }),
 	'three are welcome');
 $node->append_conf('postgresql.conf', 'raft_pg.max_members = 2');

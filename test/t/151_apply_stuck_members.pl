@@ -141,15 +141,18 @@ logs($one, qr/WARNING:  Raft node "$one" is stuck at entry \d+ and takes a snaps
 	'and logs why');
 comes_true($leader, 'SELECT error IS NULL FROM raft_state()', 'the warning ends');
 
-my $late = q{SET allow_in_place_tablespaces = on; CREATE TABLESPACE late LOCATION ''};
-run($_, $late) foreach $leader, $two;
-run($leader, 'ALTER TABLE filler SET TABLESPACE late');
+run($one, q{ALTER SYSTEM SET dynamic_library_path = '/nowhere'; SELECT pg_reload_conf()});
+comes_true($one, q{SELECT current_setting('dynamic_library_path') = '/nowhere'},
+	'a node lacks a library');
+run($leader,
+	q{CREATE FUNCTION late() RETURNS language_handler LANGUAGE c AS 'plpgsql', 'plpgsql_call_handler'}
+);
 comes_true($one, 'SELECT repairs >= 3 FROM pg_stat_raft', 'a snapshot that fails is tried again');
 like(
 	error($one, 'SELECT raft_repair()'),
-	qr/tablespace "late" does not exist/,
+	qr/could not access file "plpgsql"/,
 	'raft_repair() gets its turn, and says why');
-run($one, $late);
+run($one, 'ALTER SYSTEM RESET dynamic_library_path; SELECT pg_reload_conf()');
 ok($cluster->catch_up, 'until the cause is gone');
 
 run($leader, q{CREATE FUNCTION fatal(int) RETURNS int IMMUTABLE LANGUAGE plpgsql AS 'BEGIN

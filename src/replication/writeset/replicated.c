@@ -151,7 +151,7 @@ create_trigger(Oid table, int16 type)
 
 	ObjectAddressSet(trigger, TriggerRelationId, oid);
 	ObjectAddressSet(other, ProcedureRelationId, capture_function());
-	recordDependencyOn(&trigger, &other, DEPENDENCY_NORMAL);
+	recordDependencyOn(&trigger, &other, DEPENDENCY_AUTO);	/* DROP EXTENSION takes it along */
 	ObjectAddressSet(other, RelationRelationId, table);
 	recordDependencyOn(&trigger, &other, DEPENDENCY_AUTO);
 }

@@ -385,6 +385,9 @@ extern void raft_node_serve_log_requests(RaftNode *node);
 extern void raft_node_watch_log(RaftNode *node);
 
 /* Returns true if the log has room for a new leader's first entry. */
+extern bool raft_node_has_room_to_lead(RaftNode *node);
+
+/* The same, but false while the node leaves the first election to another. */
 extern bool raft_node_may_campaign(RaftNode *node);
 
 /* --- pace.c --- */

@@ -114,7 +114,7 @@ watch_elections(RaftNode *node)
 	RaftLogTrouble before = node->status.log_trouble;
 	RaftLogTrouble now = RAFT_LOG_HAS_ROOM;
 
-	if (!raft_node_may_campaign(node))
+	if (!raft_node_has_room_to_lead(node))
 		now = RAFT_LOG_NO_BYTES;
 	else if (node->published.runs_full)
 		now = RAFT_LOG_NO_TERMS;

@@ -158,13 +158,16 @@ raft_node_receive_room(RaftNode *node)
 }
 
 bool
-raft_node_may_campaign(RaftNode *node)
+raft_node_has_room_to_lead(RaftNode *node)
 {
-	if (node->defers && node->published.last == 1)
-		return false;
-
 	/* a no-op consists only of the header */
 	return raft_log_free(node->writer) >= RAFT_RECORD_HEADER;
+}
+
+bool
+raft_node_may_campaign(RaftNode *node)
+{
+	return (!node->defers || node->published.last != 1) && raft_node_has_room_to_lead(node);
 }
 
 /* Returns the last entry that is durably applied here, and that every member has. */

@@ -106,6 +106,8 @@ run('c', 'DROP SCHEMA other');
 start_member('c');
 is($cluster->wait_leader, 'b',               'the only member with data leads first');
 is(run($_, 'TABLE old'),  "of b\nmeanwhile", "$_ has its rows") foreach qw(a c);
+ok( !grep({ slurp_file($cluster->node($_)->logfile) =~ /no room for the first entry/ } qw(a c)),
+	'the others do not take that for a full log');
 
 run($_, 'SELECT raft_stop()') foreach $cluster->names;
 foreach my $name ($cluster->names)

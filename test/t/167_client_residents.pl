@@ -24,11 +24,13 @@ my $leader = $cluster->start;
 my ($next, $third) = $cluster->others($leader);
 my $worker = q{FROM pg_stat_activity WHERE backend_type = 'resident'};
 
+# Each question has its own connection: PostgreSQL 15's postmaster can overlook until the next one
+# that a worker is to be restarted.
 sub becomes
 {
 	my ($name, $condition) = @_;
 	return $cluster->wait_until($condition,
-		sub { ($cluster->value($name, "SELECT $condition $worker") // '') eq 't' });
+		sub { ($cluster->value($name, "SELECT $condition $worker", timeout => 20) // '') eq 't' });
 }
 
 sub waits { return becomes($_[0], q{wait_event_type = 'Extension'}); }

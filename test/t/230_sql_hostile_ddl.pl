@@ -151,6 +151,60 @@ is( by_alice(
 	'a function within replayed DDL tries to drop one');
 same('the capture triggers');
 
+# --- names that other nodes lack ---
+
+like(
+	run('CREATE TEMP TABLE scratch (id int)', 'CREATE FUNCTION typed(int) RETURNS int RETURN 1', $_
+	),
+	qr/both permanent and temporary/,
+	"refused: $_")
+  foreach 'CREATE SCHEMA s CREATE TABLE copy (LIKE scratch)',
+  'CREATE SCHEMA s GRANT SELECT ON scratch TO alice',
+  'ALTER EXTENSION plpgsql ADD TABLE scratch',
+  'DROP FUNCTION typed(scratch.id%TYPE)';
+like(run($_), qr/schema of raft_pg are not replicated/, "refused: $_")
+  foreach 'CREATE TABLE raft.mine (id int)', 'ALTER TABLE u SET SCHEMA raft';
+is( run('CLUSTER pg_description USING pg_description_o_c_o_index',
+		'SET allow_system_table_mods = on',
+		'CREATE SCHEMA pg_mine',
+		'DROP SCHEMA pg_mine'),
+	'',
+	'a superuser clusters a catalog, and uses a reserved name');
+same('statements about what belongs to the system');
+
+# --- tables that a statement reaches through their parent ---
+
+is( run('CREATE FOREIGN DATA WRAPPER none; CREATE SERVER nowhere FOREIGN DATA WRAPPER none',
+		'CREATE FOREIGN TABLE far (id int) SERVER nowhere; CREATE TABLE near () INHERITS (far)',
+		'CREATE UNLOGGED TABLE loose (id int); CREATE TABLE firm () INHERITS (loose)',
+		'CREATE TABLE whole (id int) PARTITION BY LIST (id); CREATE INDEX by_id ON whole (id)',
+		'CREATE TABLE part PARTITION OF whole DEFAULT',
+		'INSERT INTO near VALUES (1); INSERT INTO firm VALUES (1)',
+		'ALTER FOREIGN TABLE far ADD x float8 DEFAULT random()',
+		'ALTER TABLE loose ADD x float8 DEFAULT random()'),
+	'',
+	'a foreign and an unlogged table compute a column for their children');
+$cluster->value($leader, 'CLUSTER app.whole USING by_id');
+same('children of foreign and unlogged tables');
+is( $cluster->value(
+		$follower, q{SELECT indisclustered FROM pg_index WHERE indrelid = 'app.part'::regclass}),
+	't',
+	'CLUSTER marks the index of a partition on all nodes');
+
+# --- event triggers that precede their statement ---
+
+is( run('CREATE TABLE noted (tag text, n int); CREATE VIEW in_the_way AS SELECT n FROM noted',
+		q{CREATE FUNCTION make_way() RETURNS event_trigger LANGUAGE plpgsql AS
+			'BEGIN DROP VIEW IF EXISTS in_the_way; INSERT INTO noted VALUES (tg_tag, 1); END'},
+		q{CREATE EVENT TRIGGER make_way ON ddl_command_start WHEN TAG IN ('ALTER TABLE')
+			EXECUTE FUNCTION make_way()},
+		'ALTER TABLE noted ALTER n TYPE bigint',
+		'ALTER TABLE noted ADD id serial',
+		'DROP EVENT TRIGGER make_way'),
+	'',
+	'an event trigger drops a view of the table that is about to be rewritten, and writes to it');
+same('what an event trigger does before its statement');
+
 # --- DDL from an index function ---
 
 is( by_alice(

@@ -12,7 +12,8 @@
  * DETACH PARTITION CONCURRENTLY   the partition is pending; it is detached, as by FINALIZE
  *
  * The transactions in between only fill the index, which concerns this node alone.  So do REINDEX,
- * CLUSTER and VACUUM FULL, unless they make an invalid index valid, as TRUNCATE can, too.
+ * CLUSTER and VACUUM FULL, unless they make an invalid index valid, as TRUNCATE can, too.  CLUSTER of
+ * a partitioned table marks an index of each partition, in a transaction of its own.
  *
  *-------------------------------------------------------------------------
  */
@@ -26,6 +27,7 @@
 #include "catalog/namespace.h"
 #include "catalog/pg_class.h"
 #include "catalog/pg_index.h"
+#include "catalog/pg_inherits.h"
 #include "commands/defrem.h"
 #include "commands/extension.h"
 #include "miscadmin.h"
@@ -65,6 +67,7 @@ typedef struct Execution
 	Oid			role;			/* an event trigger may be running as another one */
 	MemoryContext context;		/* lives longer than its transactions */
 	List	   *indexes;		/* Watched */
+	List	   *unmarked;		/* OIDs of indexes of partitions that CLUSTER is going to mark */
 	RaftDetach	detach;
 } Execution;
 
@@ -212,11 +215,8 @@ begin_step(void)
 }
 
 static void
-send_drop(const Watched *watched)
+send_text(const char *text)
 {
-	char	   *text = psprintf("DROP INDEX IF EXISTS %s",
-								quote_qualified_identifier(get_namespace_name(watched->schema),
-														   watched->name));
 	StringInfoData data;
 
 	initStringInfo(&data);
@@ -253,10 +253,57 @@ send_index(Watched *watched)
 		raft_ddl_check_dependencies(&object);
 	begin_step();
 	if (state == RAFT_INDEX_ABSENT)
-		send_drop(watched);
+		send_text(psprintf("DROP INDEX IF EXISTS %s",
+						   quote_qualified_identifier(get_namespace_name(watched->schema),
+													  watched->name)));
 	else
 		raft_index_add_step(index, is_new ? current->text : NULL);
 	watched->state = state;
+}
+
+/* --- CLUSTER of a partitioned table --- */
+
+static List *
+unmarked_indexes(Node *statement)
+{
+	RangeVar   *name = raft_clustered_table(statement);
+	const char *index_name = ((RaftClusterStmt *) statement)->indexname;
+	Oid			table = name == NULL ? InvalidOid : RangeVarGetRelid(name, NoLock, true);
+	Oid			index = index_name == NULL ? InvalidOid :
+		get_relname_relid(index_name, get_rel_namespace(table));
+	List	   *unmarked = NIL;
+	ListCell   *cell;
+
+	if (get_rel_relkind(index) != RELKIND_PARTITIONED_INDEX || !is_of_group(index))
+		return NIL;
+	foreach(cell, find_all_inheritors(index, NoLock, NULL))
+	{
+		if (get_rel_relkind(lfirst_oid(cell)) == RELKIND_INDEX &&
+			!get_index_isclustered(lfirst_oid(cell)))
+			unmarked = lappend_oid(unmarked, lfirst_oid(cell));
+	}
+	return unmarked;
+}
+
+/* Only the owner may execute that statement, but from PostgreSQL 17 on others may use CLUSTER. */
+static void
+send_mark(Oid index)
+{
+	Relation	table;
+	RaftSelf	self;
+
+	if (get_rel_relkind(index) != RELKIND_INDEX || !raft_index_has_changed(index) ||
+		!get_index_isclustered(index))
+		return;
+	table = table_open(IndexGetRelation(index, false), AccessShareLock);
+	raft_become_user(table->rd_rel->relowner, RAFT_ROLE_FIXED, &self);
+	begin_step();
+	send_text(psprintf("ALTER TABLE %s CLUSTER ON %s",
+					   quote_qualified_identifier(get_namespace_name(RelationGetNamespace(table)),
+												  RelationGetRelationName(table)),
+					   quote_identifier(get_rel_name(index))));
+	raft_become_self(&self);
+	table_close(table, AccessShareLock);
 }
 
 /* --- the hooks --- */
@@ -269,14 +316,17 @@ raft_concurrent_send(void)
 	ListCell   *cell;
 
 	if (current == NULL || !TransactionIdIsValid(GetTopTransactionIdIfAny()) ||
-		(current->indexes == NIL && !raft_is_concurrent(current->statement)))
+		(current->indexes == NIL && current->unmarked == NIL &&
+		 !raft_is_concurrent(current->statement)))
 		return;
 	CommandCounterIncrement();
 	PushActiveSnapshot(GetTransactionSnapshot());
 	raft_become_user(current->role, RAFT_ROLE_FIXED, &self);
 	detach = detach_of(current->statement);
-	if (detach == NULL && current->indexes == NIL)
+	if (detach == NULL && current->indexes == NIL && current->unmarked == NIL)
 		find_index();
+	foreach(cell, current->unmarked)
+		send_mark(lfirst_oid(cell));
 	foreach(cell, current->indexes)
 		send_index(lfirst(cell));
 	if (detach != NULL &&
@@ -349,6 +399,8 @@ begin_execution(const RaftUtility *call)
 
 	if (rebuilds_indexes(current->statement))
 		watch_all_invalid();
+	if (IsA(current->statement, RaftClusterStmt))
+		current->unmarked = unmarked_indexes(current->statement);
 	if (!raft_is_concurrent(current->statement))
 		return;
 	text = CleanQuerytext(call->text, &location, &length);

@@ -10,6 +10,7 @@
  */
 #include "replication/ddl/fate.h"
 
+#include "catalog/catalog.h"
 #include "catalog/namespace.h"
 #include "catalog/pg_class.h"
 #include "funcapi.h"
@@ -133,7 +134,8 @@ marks_index(Node *statement)
 	Oid			index = index_name == NULL ? InvalidOid :
 		get_relname_relid(index_name, get_rel_namespace(table));
 
-	return get_rel_relkind(index) == RELKIND_INDEX && !get_index_isclustered(index);
+	return get_rel_relkind(index) == RELKIND_INDEX && !IsCatalogRelationOid(table) &&
+		!get_index_isclustered(index);
 }
 
 RaftStatementFate

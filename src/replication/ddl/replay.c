@@ -32,7 +32,8 @@ static const char *const settings[] = {
 		"array_nulls",
 	"transform_null_equals", "xmloption", "default_table_access_method",
 		"default_text_search_config",
-	"bytea_output", "extra_float_digits", "lc_monetary", "xmlbinary", "lo_compat_privileges"
+	"bytea_output", "extra_float_digits", "lc_monetary", "xmlbinary", "lo_compat_privileges",
+	"allow_system_table_mods"
 };
 
 /* Only the schemas that exist here: another node might have more of them. */

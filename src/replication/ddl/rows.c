@@ -30,16 +30,19 @@
 #include "utils/rel.h"
 #include "utils/syscache.h"
 
-/* The table, if the statement alters one with rows. */
+/* The table, if the statement alters replicated rows.  An unlogged or foreign one has children. */
 static Oid
 altered_table(Node *statement)
 {
 	Oid			table;
 
-	if (!IsA(statement, AlterTableStmt) || ((AlterTableStmt *) statement)->objtype != OBJECT_TABLE)
+	if (!IsA(statement, AlterTableStmt))
 		return InvalidOid;
 	table = RangeVarGetRelid(((AlterTableStmt *) statement)->relation, NoLock, true);
-	return OidIsValid(table) && raft_is_replicated(table) ? table : InvalidOid;
+	if (!OidIsValid(table) || get_rel_relkind(table) == RELKIND_PARTITIONED_INDEX)
+		return InvalidOid;
+	return raft_is_replicated(table) || find_inheritance_children(table, NoLock) != NIL ? table :
+		InvalidOid;
 }
 
 /* --- expressions --- */

@@ -51,6 +51,7 @@
 
 typedef struct Statement
 {
+	const RaftUtility *call;
 	Node	   *node;
 	MemoryContext context;		/* lives longer than the statement */
 	List	   *objects;		/* ObjectAddress: created or altered */
@@ -58,6 +59,7 @@ typedef struct Statement
 	List	   *bounds;			/* of partitions, if they are computed */
 	bool		is_logged;		/* its text becomes a step */
 	int			step;			/* position of its text */
+	int			steps;			/* how many there were when an event trigger began */
 	CommandId	command;		/* in which it began, or continued after an event trigger */
 	bool		has_written;	/* before that command */
 } Statement;
@@ -136,12 +138,27 @@ raft_ddl_refuse(Node *statement, const char *detail, const char *hint)
 }
 
 static void
+refuse_mixed(Node *statement)
+{
+	raft_ddl_refuse(statement, "It concerns both permanent and temporary objects.",
+					"Use a statement for each of them.");
+}
+
+static void
 check_statement(Node *statement)
 {
 	if (raft_ddl_concern(statement) == RAFT_CONCERNS_BOTH && !raft_ddl_drops_relations(statement))
-		raft_ddl_refuse(statement, "It concerns both permanent and temporary objects.",
-						"Use a statement for each of them.");
+		refuse_mixed(statement);
 	raft_ddl_check_session(statement);
+}
+
+/* The names in an element of CREATE SCHEMA have their meaning only once the schema exists. */
+static void
+check_part(Node *part)
+{
+	if (current != NULL && current->is_logged && IsA(current->node, CreateSchemaStmt) &&
+		raft_ddl_concern(part) != RAFT_CONCERNS_PERMANENT)
+		refuse_mixed(current->node);
 }
 
 /* --- after the statement --- */
@@ -212,6 +229,17 @@ lock_users_of_type(const Statement *statement, const ObjectAddress *object)
 		raft_ddl_lock_users(get_rel_type_id(object->objectId));
 }
 
+/* The tables of our own schema belong to one node, so the rows of this one would be lost. */
+static void
+check_schema(const Statement *statement, Oid relation)
+{
+	if ((IsA(statement->node, AlterObjectSchemaStmt) ||
+		 list_member_oid(statement->created, relation)) &&
+		get_rel_namespace(relation) == get_namespace_oid(RAFT_SCHEMA, false))
+		raft_ddl_refuse(statement->node, "Relations in the schema of raft_pg are not replicated.",
+						"Use another schema.");
+}
+
 static void
 check_objects(const Statement *statement)
 {
@@ -224,6 +252,8 @@ check_objects(const Statement *statement)
 		const ObjectAddress *object = lfirst(cell);
 
 		raft_ddl_check_dependencies(object);
+		if (object->classId == RelationRelationId)
+			check_schema(statement, object->objectId);
 		if (object->classId == ConstraintRelationId &&
 			(IsA(statement->node, AlterTableStmt) || IsA(statement->node, AlterDomainStmt)))
 			raft_ddl_check_constraint(object->objectId);
@@ -291,8 +321,10 @@ add_text(const char *text, int length)
 }
 
 static void
-prepare(Statement *statement, const PlannedStmt *planned, const char *text)
+prepare(Statement *statement)
 {
+	const PlannedStmt *planned = statement->call->planned;
+	const char *text = statement->call->text;
 	const char *rewritten;
 
 	statement->bounds = raft_ddl_computed_bounds(statement->node);
@@ -345,7 +377,7 @@ execute_within(Statement *statement, const RaftUtility *call)
 		current = statement;
 		running = call->planned->utilityStmt;
 		if (statement != NULL && statement->is_logged)
-			prepare(statement, call->planned, call->text);
+			prepare(statement);
 		execute_restricted(statement, call);
 	}
 	PG_FINALLY();
@@ -371,7 +403,10 @@ execute_other(const RaftUtility *call)
 	if (IsA(statement, RaftClusterStmt) && !creating_extension && raft_writeset_exist())
 		raft_steps_cut();
 	if (is_part(call->context))
+	{
+		check_part(statement);
 		raft_utility_next(call);
+	}
 	else
 		execute_within(NULL, call);
 }
@@ -413,6 +448,22 @@ raft_ddl_is_event_trigger(Oid function)
 						ObjectIdGetDatum(function)) == EVENT_TRIGGEROID;
 }
 
+/* A trigger has done something before the statement has: other nodes must keep that order. */
+static void
+follow_event_trigger(Statement *statement)
+{
+	MemoryContext context;
+
+	if (!statement->is_logged || statement->has_written ||
+		(raft_steps_count() == statement->steps && !raft_writeset_exist()))
+		return;
+	context = MemoryContextSwitchTo(statement->context);
+	raft_steps_cut();
+	raft_step_retract(statement->step);
+	prepare(statement);
+	MemoryContextSwitchTo(context);
+}
+
 /* Event triggers fire for such statements, too.  What they write is not the statement's effect. */
 void
 raft_ddl_fmgr_event(FmgrHookEventType event, FmgrInfo *function)
@@ -429,9 +480,11 @@ raft_ddl_fmgr_event(FmgrHookEventType event, FmgrInfo *function)
 	{
 		raft_concurrent_send();
 		current->has_written = has_written(current);
+		current->steps = raft_steps_count();
 	}
 	else if (event == FHET_END)
 	{
+		follow_event_trigger(current);
 		CommandCounterIncrement();
 		current->command = GetCurrentCommandId(false);
 	}
@@ -484,7 +537,7 @@ execute_logged(Statement *statement, const RaftUtility *call)
 void
 raft_ddl_utility(const RaftUtility *call)
 {
-	Statement	statement = {.node = executed_statement(call->planned->utilityStmt),
+	Statement	statement = {.call = call,.node = executed_statement(call->planned->utilityStmt),
 	.context = CurrentMemoryContext,.is_logged = !raft_is_worker && !raft_local_writes};
 
 	if (is_skipped(statement.node, call->text, call->context))

@@ -148,6 +148,21 @@ add_relation_member(Named *named, List *name)
 																   list_length(name) - 1)));
 }
 
+/* A function can be named by the types of columns. */
+static void
+add_argument_types(Named *named, const ObjectWithArgs *name)
+{
+	ListCell   *cell;
+
+	foreach(cell, name->objargs)
+	{
+		const TypeName *type = lfirst(cell);
+
+		if (type != NULL && type->pct_type)
+			add_relation_member(named, type->names);
+	}
+}
+
 static void
 add_other_object(Named *named, ObjectType type, Node *name)
 {
@@ -159,6 +174,8 @@ add_other_object(Named *named, ObjectType type, Node *name)
 	if (!OidIsValid(object.objectId))
 		return;
 	add(named, raft_is_temporary_object(&object));
+	if (named->permanent && IsA(name, ObjectWithArgs))
+		add_argument_types(named, (ObjectWithArgs *) name);
 	if (relation == NULL && object.classId != RelationRelationId)
 		UnlockDatabaseObject(object.classId, object.objectId, 0, AccessShareLock);
 }
@@ -505,6 +522,11 @@ add_any(Named *named, Node *statement)
 		case T_SecLabelStmt:
 			add_object(named, ((SecLabelStmt *) statement)->objtype,
 					   ((SecLabelStmt *) statement)->object);
+			break;
+		case T_AlterExtensionContentsStmt:
+			add(named, false);
+			add_object(named, ((AlterExtensionContentsStmt *) statement)->objtype,
+					   ((AlterExtensionContentsStmt *) statement)->object);
 			break;
 		case T_GrantStmt:
 			add_granted(named, (GrantStmt *) statement);

@@ -55,7 +55,8 @@ sub start
 	$cluster->start_servers;
 	$cluster->node($_)
 	  ->safe_psql('postgres',
-		'CREATE ROLE app LOGIN; CREATE ROLE raft LOGIN REPLICATION; CREATE EXTENSION raft_pg')
+		'CREATE ROLE app LOGIN; CREATE ROLE raft LOGIN REPLICATION BYPASSRLS IN ROLE pg_read_all_data;
+		CREATE EXTENSION raft_pg')
 	  foreach $cluster->names;
 	$cluster->start_groups;
 	$cluster->on_leader(

@@ -125,8 +125,9 @@ is_being_adopted(Oid database)
 
 	if (OidIsValid(MyDatabaseId))
 	{
+		/* raft_start() takes the group's slot before it invalidates a cache that knows no node */
 		AcceptInvalidationMessages();
-		if (raft_adoption_stage() != RAFT_ADOPTION_PREPARING)
+		if (raft_replicates_database() && raft_adoption_stage() != RAFT_ADOPTION_PREPARING)
 			return false;		/* saves followers the look at the label */
 	}
 	InvalidateCatalogSnapshot();	/* it may be older than the group's slot */

@@ -30,8 +30,7 @@ chmod 0600, $passfile;
 (my $members = $cluster->members) =~ s/user=\w+/user=raft passfile=$passfile/g;
 $cluster->start_servers;
 $cluster->create_state;
-$cluster->node($_)
-  ->safe_psql('postgres',
+$cluster->node($_)->safe_psql('postgres',
 	q{CREATE ROLE raft LOGIN REPLICATION PASSWORD 'right'; SELECT }
 	  . $cluster->start_call($_, $members))
   foreach qw(a b);

@@ -141,18 +141,25 @@ logs($one, qr/WARNING:  Raft node "$one" is stuck at entry \d+ and takes a snaps
 	'and logs why');
 comes_true($leader, 'SELECT error IS NULL FROM raft_state()', 'the warning ends');
 
-run($one, q{ALTER SYSTEM SET dynamic_library_path = '/nowhere'; SELECT pg_reload_conf()});
-comes_true($one, q{SELECT current_setting('dynamic_library_path') = '/nowhere'},
-	'a node lacks a library');
+# Gives a server a library in its data directory.
+sub install_library
+{
+	my ($name) = @_;
+	my $libraries = run($name, q{SELECT setting FROM pg_config WHERE name = 'PKGLIBDIR'});
+
+	return symlink "$libraries/plpgsql.so", $cluster->node($name)->data_dir . '/late';
+}
+
+install_library($_) foreach $leader, $two;
 run($leader,
-	q{CREATE FUNCTION late() RETURNS language_handler LANGUAGE c AS 'plpgsql', 'plpgsql_call_handler'}
+	q{CREATE FUNCTION late() RETURNS language_handler LANGUAGE c AS './late', 'plpgsql_call_handler'}
 );
 comes_true($one, 'SELECT repairs >= 3 FROM pg_stat_raft', 'a snapshot that fails is tried again');
 like(
 	error($one, 'SELECT raft_repair()'),
-	qr/could not access file "plpgsql"/,
+	qr/could not access file ".\/late"/,
 	'raft_repair() gets its turn, and says why');
-run($one, 'ALTER SYSTEM RESET dynamic_library_path; SELECT pg_reload_conf()');
+install_library($one);
 ok($cluster->catch_up, 'until the cause is gone');
 
 run($leader, q{CREATE FUNCTION fatal(int) RETURNS int IMMUTABLE LANGUAGE plpgsql AS 'BEGIN

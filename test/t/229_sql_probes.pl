@@ -79,16 +79,17 @@ my @stored = (
 	'SQL function',
 	'definer',
 	'partitioned index',
-	'domain check',
-	'materialized view');
+	'domain check');
 
 by_alice($probes);
 judge($leader, 'on the leader', $probes =~ /(?:probe|fire)\('([\w ]+)'/g);
 by_alice(
 	'BEGIN; REFRESH MATERIALIZED VIEW m; INSERT INTO watched VALUES (2); INSERT INTO t VALUES (4); COMMIT;
 	DELETE FROM watched WHERE id = 2');
-judge($follower, 'on a follower',
-	@stored, 'conversion', 'new column', 'new check', 'partition bound');
+judge(
+	$follower,    'on a follower',
+	@stored,      'materialized view',
+	'conversion', 'new column', 'new check', 'partition bound');
 
 # In one plain server none of these calls a function of hers as the superuser.
 sql($leader, $_)
@@ -102,12 +103,12 @@ judge($follower, 'her types in the tables of others', 'domain check');
 RaftDefinitions::compare($cluster, $leader, 'after replay');
 
 sql($follower, 'SELECT raft_repair()');
-judge($follower, 'in a repair', @stored, 'generated column', 'cast');
+judge($follower, 'in a repair', @stored, 'generated column');
 sql('c',
 	sprintf(q{CREATE EXTENSION raft_pg; SELECT raft_start('c', join_to => '%s')},
 		$cluster->conninfo($leader)));
 $cluster->set_names(qw(a b c));
-judge('c', 'in a join', @stored, 'generated column', 'cast');
+judge('c', 'in a join', @stored, 'generated column');
 judge($leader, 'on the source of snapshots');
 
 by_alice(

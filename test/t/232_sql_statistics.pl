@@ -11,7 +11,7 @@ use Test::More;
 my $cluster = RaftCluster->new(
 	database => 1,
 	settings => {
-		'autovacuum'              => 'off',
+		'autovacuum_naptime'      => '1d',
 		'deadlock_timeout'        => '100ms',
 		'raft_pg.max_apply_delay' => '1h' });
 my $leader = $cluster->start;

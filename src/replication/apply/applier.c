@@ -24,6 +24,7 @@
 #include "mb/pg_wchar.h"
 #include "miscadmin.h"
 #include "pgstat.h"
+#include "postmaster/autovacuum.h"
 #include "postmaster/bgworker.h"
 #include "postmaster/interrupt.h"
 #include "replication/apply/apply.h"
@@ -235,10 +236,12 @@ load_state(Applier *applier)
 	raft_applied_read(&applied);
 	check_stored(applier, applied.index);
 	applier->state.may_have_chunks = raft_chunks_exist();
-	if (applier->installed != installed_before && raft_replicates_database())
-		raft_statistics_note_sweep(RAFT_SWEEP_ALL);
-	else if (applier->reader == NULL && raft_replicates_database())
-		raft_statistics_note_sweep(RAFT_SWEEP_LACKING);
+
+	/* ANALYZE calls users' functions as the table's owner: unasked only if autovacuum would, too */
+	if ((applier->installed != installed_before || applier->reader == NULL) &&
+		autovacuum_start_daemon && raft_replicates_database())
+		raft_statistics_note_sweep(applier->installed != installed_before ? RAFT_SWEEP_ALL :
+								   RAFT_SWEEP_LACKING);
 
 	/* This may be another process's asynchronous commit, so flush a later one. */
 	if (raft_order_begin_store(applier->group))

@@ -293,6 +293,13 @@ raft_ddl_lock_begin(void)
 	has_ddl = true;
 }
 
+/* ALTER SYSTEM writes no catalog, and may be needed to help a snapshot. */
+static bool
+defines(Node *statement)
+{
+	return GetCommandLogLevel(statement) == LOGSTMT_DDL && !IsA(statement, AlterSystemStmt);
+}
+
 static void
 await_snapshots(Node *statement)
 {
@@ -300,7 +307,7 @@ await_snapshots(Node *statement)
 	bool		reaches_any = reaches_any_table(statement);
 	ListCell   *cell;
 
-	if ((locked == NIL && !reaches_any && GetCommandLogLevel(statement) != LOGSTMT_DDL) ||
+	if ((locked == NIL && !reaches_any && !defines(statement)) ||
 		raft_group_find(MyDatabaseId) == NULL || is_temporary(statement, locked))
 		return;
 	raft_ddl_lock_begin();

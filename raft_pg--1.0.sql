@@ -757,7 +757,7 @@ CREATE FUNCTION raft.other_definitions(OUT catalog regclass, OUT id oid, OUT own
     SELECT tableoid, oid, NULL, defaclacl, '' FROM pg_default_acl
     UNION ALL
     SELECT c.tableoid, c.oid, c.collowner, NULL,
-           (to_jsonb(c) - '{oid,collnamespace,collowner,collversion}'::text[])::text
+           (to_jsonb(c) - '{oid,collnamespace,collowner,collencoding,collversion}'::text[])::text
         FROM pg_collation c WHERE raft.is_shared(c.oid, c.collnamespace)
     UNION ALL
     SELECT tableoid, oid, conowner, NULL,

@@ -191,7 +191,7 @@ is( $cluster->value(
 	't',
 	'CLUSTER marks the index of a partition on all nodes');
 
-# --- event triggers that precede their statement ---
+# --- event triggers that change what their statement is about ---
 
 is( run('CREATE TABLE noted (tag text, n int); CREATE VIEW in_the_way AS SELECT n FROM noted',
 		q{CREATE FUNCTION make_way() RETURNS event_trigger LANGUAGE plpgsql AS
@@ -203,7 +203,16 @@ is( run('CREATE TABLE noted (tag text, n int); CREATE VIEW in_the_way AS SELECT 
 		'DROP EVENT TRIGGER make_way'),
 	'',
 	'an event trigger drops a view of the table that is about to be rewritten, and writes to it');
-same('what an event trigger does before its statement');
+is( run('CREATE UNLOGGED TABLE draft AS SELECT 1 AS id',
+		q{CREATE FUNCTION publish() RETURNS event_trigger LANGUAGE plpgsql AS 'BEGIN
+			IF to_regclass(''draft'') IS NOT NULL THEN ALTER TABLE draft RENAME TO final; END IF; END'},
+		'CREATE EVENT TRIGGER publish ON ddl_command_end EXECUTE FUNCTION publish()',
+		'ALTER TABLE draft SET LOGGED',
+		'DROP EVENT TRIGGER publish',
+		'INSERT INTO final VALUES (2)'),
+	'',
+	'another one renames a table that has just become logged');
+same('what event triggers do around their statements');
 
 # --- DDL from an index function ---
 

@@ -218,9 +218,14 @@ is(repair('c'), '', 'the source has neither schema public nor PL/pgSQL');
 same('c', 'without them');
 
 sql($leader, 'CREATE SCHEMA public AUTHORIZATION alice; CREATE TABLE again (id int)');
+sql($leader, 'CREATE COLLATION plain FROM "C"');
 sql('c',     'SELECT raft_barrier(); SET raft_pg.local_writes = on; DROP SCHEMA public CASCADE');
 is(repair('c'), '', 'the source has another schema public');
 same('c', 'with it');
+is( sql($leader,
+		q{SELECT bool_and(equal) FROM raft_verify() WHERE object = 'collation public.plain'}),
+	't',
+	'raft_verify() accepts the copy of a collation that is for any encoding');
 
 # --- the node can lead ---
 

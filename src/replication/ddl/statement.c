@@ -57,6 +57,7 @@ typedef struct Statement
 	List	   *objects;		/* ObjectAddress: created or altered */
 	List	   *created;		/* OIDs of the relations among them that are new */
 	List	   *bounds;			/* of partitions, if they are computed */
+	Oid			relogged;		/* table of SET LOGGED or UNLOGGED: a trigger can rename it */
 	bool		is_logged;		/* its text becomes a step */
 	int			step;			/* position of its text */
 	int			steps;			/* how many there were when an event trigger began */
@@ -194,7 +195,7 @@ relogged_table(Node *statement)
 static void
 follow_tables(const Statement *statement)
 {
-	Oid			relogged = relogged_table(statement->node);
+	Oid			relogged = statement->relogged;
 	ListCell   *cell;
 
 	CommandCounterIncrement();
@@ -376,6 +377,8 @@ execute_within(Statement *statement, const RaftUtility *call)
 	{
 		current = statement;
 		running = call->planned->utilityStmt;
+		if (statement != NULL)
+			statement->relogged = relogged_table(statement->node);
 		if (statement != NULL && statement->is_logged)
 			prepare(statement);
 		execute_restricted(statement, call);
@@ -460,6 +463,7 @@ follow_event_trigger(Statement *statement)
 	context = MemoryContextSwitchTo(statement->context);
 	raft_steps_cut();
 	raft_step_retract(statement->step);
+	statement->relogged = relogged_table(statement->node);
 	prepare(statement);
 	MemoryContextSwitchTo(context);
 }

@@ -640,7 +640,10 @@ CREATE FUNCTION raft.relation_definitions(OUT catalog regclass, OUT id oid, OUT 
         WHERE i.indisvalid OR c.relkind = 'I'
     UNION ALL
     -- PostgreSQL chooses the names of the foreign keys that it derives for partitions
-    SELECT o.tableoid, o.oid, NULL, NULL, raft.canonical(pg_get_constraintdef(o.oid, true))
+    SELECT o.tableoid, o.oid, NULL, NULL,
+           concat_ws(' ', raft.canonical(pg_get_constraintdef(o.oid, true)),
+               (SELECT string_agg(tgenabled::text, '' ORDER BY tgenabled) FROM pg_trigger
+                WHERE tgconstraint = o.oid AND tgenabled <> 'O'))
         FROM pg_constraint o
         WHERE raft.is_shared(o.oid, o.connamespace) AND (o.contype <> 'f' OR o.conparentid = 0)
     UNION ALL
@@ -751,8 +754,11 @@ CREATE FUNCTION raft.other_definitions(OUT catalog regclass, OUT id oid, OUT own
     SELECT tableoid, oid, nspowner, coalesce(nspacl, acldefault('n', nspowner)), ''
         FROM pg_namespace WHERE nspname = 'public' OR raft.is_shared(oid, oid)
     UNION ALL
-    SELECT tableoid, oid, extowner, NULL, ROW(extnamespace::regnamespace, extversion)::text
-        FROM pg_extension WHERE oid >= 16384 AND extname NOT IN ('plpgsql', 'raft_pg')
+    SELECT tableoid, oid, extowner, NULL,
+           ROW(extnamespace::regnamespace, extversion, raft.sorted(ARRAY(
+               SELECT pg_describe_object(classid, objid, 0) FROM pg_depend
+               WHERE refclassid = e.tableoid AND refobjid = e.oid AND deptype = 'e')))::text
+        FROM pg_extension e WHERE oid >= 16384 AND extname NOT IN ('plpgsql', 'raft_pg')
     UNION ALL
     SELECT tableoid, oid, NULL, defaclacl, '' FROM pg_default_acl
     UNION ALL

@@ -291,7 +291,11 @@ check_perms(RAFT_CHECK_PERMS_PARAMS)
 			continue;
 		if (!raft_guard_permits(wanted, complain))
 			return false;
-		if (changes_rows(wanted))
+		if (!changes_rows(wanted))
+			continue;
+		if (!raft_is_worker && !raft_is_inert() && raft_unseen_is_estimate(wanted))
+			raft_unseen_accept_catalogs();
+		else
 			check_write(wanted->relid);
 	}
 	return true;

@@ -29,6 +29,9 @@ sub differing
 # --- raft_verify() ---
 
 run($leader, slurp_file("$FindBin::RealBin/lib/objects.sql"));
+run($leader,
+	'CREATE EXTENSION tsm_system_rows; CREATE TABLE app.twin (id int UNIQUE REFERENCES app.twin (id))'
+);
 $cluster->catch_up;
 is(differing(), '', 'nodes that have replayed the log are equal');
 
@@ -72,6 +75,9 @@ my @changes = (
 	[ 'GRANT pg_signal_backend TO watcher',            'role watcher' ],
 	[ q{ALTER DATABASE postgres SET work_mem = '5MB'}, 'database' ],
 	[ 'REVOKE ALL ON FUNCTION pi() FROM PUBLIC',       'privileges on function pi()' ],
+	[   'ALTER EXTENSION tsm_system_rows ADD SCHEMA information_schema',
+		'extension tsm_system_rows' ],
+	[ 'ALTER TABLE app.twin DISABLE TRIGGER ALL', 'table constraint twin_id_fkey on app.twin' ],
 	[   'ALTER DEFAULT PRIVILEGES FOR ROLE reader GRANT INSERT ON TABLES TO watcher',
 		'default acl for role reader on tables' ]);
 by_hand($odd, join ";\n", map { $_->[0] } @changes);
@@ -85,7 +91,8 @@ my $stop = RaftInjection->new($cluster, $copy);
 $stop->set('definitions', 'wait');
 $session->send_query('SELECT object, equal, error FROM raft_verify() WHERE equal IS NOT true');
 ok($stop->wait_reached('definitions'), 'a member is about to read its definitions');
-$cluster->node($odd)->poll_query_until('postgres',
+$cluster->node($odd)
+  ->poll_query_until('postgres',
 	q{SELECT count(*) = 0 FROM pg_stat_activity WHERE query ~ 'checksums[(]'})
   or die 'no other member has read them';
 run($leader, 'ALTER FUNCTION app.twice RENAME TO double');

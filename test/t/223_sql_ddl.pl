@@ -384,6 +384,7 @@ same(
 	'what belongs to a temporary table stays on the leader',
 	'CREATE TEMP TABLE draft (a int, b int)',
 	'CREATE STATISTICS drafted ON a, b FROM draft',
+	'CREATE STATISTICS pg_temp.guessed ON id, n FROM item',
 	q{COMMENT ON STATISTICS drafted IS 'local'},
 	'GRANT SELECT ON ALL TABLES IN SCHEMA pg_temp TO PUBLIC',
 	'DROP TABLE draft');

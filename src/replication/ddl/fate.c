@@ -14,8 +14,10 @@
 #include "catalog/namespace.h"
 #include "catalog/pg_class.h"
 #include "funcapi.h"
+#include "miscadmin.h"
 #include "server/catalog/guard.h"
 #include "tcop/utility.h"
+#include "utils/acl.h"
 #include "utils/builtins.h"
 #include "utils/lsyscache.h"
 #include "utils/tuplestore.h"
@@ -124,7 +126,10 @@ concerns_own_extension(Node *statement)
 	return raft_is_drop_of_extension(statement);
 }
 
-/* CLUSTER rewrites the table on one node, but USING can also change which index is marked. */
+/*
+ * CLUSTER rewrites the table on one node, but USING can also change which index is marked.  A role
+ * that has only MAINTAIN could not replay that.
+ */
 static bool
 marks_index(Node *statement)
 {
@@ -135,7 +140,7 @@ marks_index(Node *statement)
 		get_relname_relid(index_name, get_rel_namespace(table));
 
 	return get_rel_relkind(index) == RELKIND_INDEX && !IsCatalogRelationOid(table) &&
-		!get_index_isclustered(index);
+		!get_index_isclustered(index) && raft_table_ownercheck(table, GetUserId());
 }
 
 RaftStatementFate

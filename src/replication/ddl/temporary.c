@@ -64,7 +64,8 @@ schema_of(Oid class_id, Oid object_id)
 		return get_rel_namespace(((Form_pg_policy) GETSTRUCT(tuple))->polrelid);
 	if (class_id == TriggerRelationId)
 		return get_rel_namespace(((Form_pg_trigger) GETSTRUCT(tuple))->tgrelid);
-	if (class_id == StatisticExtRelationId)	/* it can be in a permanent schema all the same */
+	if (class_id == StatisticExtRelationId &&	/* temporary if either it or its table is */
+		!isAnyTempNamespace(((Form_pg_statistic_ext) GETSTRUCT(tuple))->stxnamespace))
 		return get_rel_namespace(((Form_pg_statistic_ext) GETSTRUCT(tuple))->stxrelid);
 	catalog = table_open(class_id, AccessShareLock);
 	schema = heap_getattr(tuple, get_object_attnum_namespace(class_id), RelationGetDescr(catalog),
@@ -309,6 +310,17 @@ add_new_table(Named *named, const CreateStmt *statement)
 	}
 }
 
+/* PostgreSQL refuses anything but a table. */
+static void
+add_new_statistics(Named *named, const CreateStatsStmt *statement)
+{
+	if (statement->defnames != NIL)
+		add_new_object(named, statement->defnames);
+	if (IsA(linitial(statement->relations), RangeVar))
+		add_relation(named, linitial(statement->relations));
+	named->permanent &= !named->temporary;
+}
+
 static void
 add_granted(Named *named, const GrantStmt *statement)
 {
@@ -379,9 +391,7 @@ add_created(Named *named, Node *statement)
 			add_object(named, OBJECT_TYPE, (Node *) ((CreateTransformStmt *) statement)->type_name);
 			break;
 		case T_CreateStatsStmt:
-			/* PostgreSQL refuses anything else */
-			if (IsA(linitial(((CreateStatsStmt *) statement)->relations), RangeVar))
-				add_relation(named, linitial(((CreateStatsStmt *) statement)->relations));
+			add_new_statistics(named, (CreateStatsStmt *) statement);
 			break;
 		case T_IndexStmt:
 			add_relation(named, ((IndexStmt *) statement)->relation);

@@ -22,6 +22,7 @@
 
 #include "access/parallel.h"
 #include "access/relation.h"
+#include "access/sysattr.h"
 #include "catalog/namespace.h"
 #include "catalog/pg_class.h"
 #include "catalog/pg_depend.h"
@@ -259,6 +260,25 @@ check_catalog(Oid catalog)
 	if (depth == 0 && !holds(&own.any_catalog) && !is_local_catalog(catalog))
 		refuse_catalog(catalog);
 	own.has_local = true;		/* perhaps */
+}
+
+bool
+raft_unseen_is_estimate(const RaftPermissions *wanted)
+{
+	int			column = -1;
+
+	if (wanted->relid != RelationRelationId ||
+		(wanted->requiredPerms & (ACL_INSERT | ACL_DELETE)) != 0)
+		return false;
+	while ((column = bms_next_member(wanted->updatedCols, column)) >= 0)
+	{
+		AttrNumber	number = column + FirstLowInvalidHeapAttributeNumber;
+
+		if (number != Anum_pg_class_relpages && number != Anum_pg_class_reltuples &&
+			number != Anum_pg_class_relallvisible)
+			return false;
+	}
+	return true;
 }
 
 void

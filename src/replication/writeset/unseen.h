@@ -35,6 +35,9 @@ extern void raft_unseen_accept_catalogs(void);
 /* Has the transaction written something permanent that its entry will not contain? */
 extern bool raft_unseen_has_local(void);
 
+/* Does a query write only the planner's estimates in pg_class, which each node has for itself? */
+extern bool raft_unseen_is_estimate(const RaftPermissions *wanted);
+
 /* Raises an ERROR at once if a statement is about to write or empty what COMMIT would refuse. */
 extern void raft_unseen_check_write(Oid relation);
 

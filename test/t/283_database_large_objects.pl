@@ -261,10 +261,13 @@ is(value('SELECT array_agg(id ORDER BY id) FROM small'), '{51,60}', 'but only on
 my $catalog = qr/^0A000 cannot replicate a direct change of system catalog/;
 my $delete  = q{SELECT unseen_write('pg_description', ctid, NULL, NULL) FROM pg_description
 	WHERE objoid = 3 AND classoid = 'pg_largeobject'::regclass};
-like(run_on($client{$_}, q{UPDATE pg_class SET relpages = 1 WHERE relname = 'small'}),
-	$catalog, "UPDATE of a catalog is refused on node $_")
-  foreach $leader, $follower;
-like(run($delete), $catalog, 'so is a write by C code');
+like(
+	run_on($client{$_}, q{UPDATE pg_class SET relpages = 1, relname = 'x' WHERE relname = 'small'}),
+	$catalog,
+	"UPDATE of a catalog is refused on node $_") foreach $leader, $follower;
+is(run(q{UPDATE pg_class SET reltuples = 1 WHERE relname = 'small'}),
+	'', 'except for the estimates of the planner');
+like(run($delete), $catalog, 'a write by C code is refused');
 like(run("DO \$\$BEGIN EXECUTE \$q\$$delete\$q\$; CREATE TABLE t (); END\$\$"),
 	$catalog, 'which later DDL does not cover');
 like(run('CREATE SCHEMA c', q{SELECT pg_import_system_collations('c')}),

@@ -12,8 +12,8 @@
  * DETACH PARTITION CONCURRENTLY   the partition is pending; it is detached, as by FINALIZE
  *
  * The transactions in between only fill the index, which concerns this node alone.  So do REINDEX,
- * CLUSTER and VACUUM FULL, unless they make an invalid index valid, as TRUNCATE can, too.  CLUSTER of
- * a partitioned table marks an index of each partition, in a transaction of its own.
+ * CLUSTER and VACUUM FULL, unless they make an invalid index valid, as TRUNCATE can, too.  CLUSTER
+ * of a partitioned table marks an index of each partition, in a transaction of its own.
  *
  *-------------------------------------------------------------------------
  */

@@ -6,8 +6,8 @@
  * CREATE TABLE AS, SELECT INTO: another node might find other rows, and lacks this session's
  * parameters and prepared statements.  So it replays a plain CREATE TABLE, and gets the rows.
  *
- * DROP TABLE and its relatives can also name temporary relations.  And a failed REINDEX CONCURRENTLY
- * leaves an index that other nodes lack, and REINDEX or TRUNCATE can make it valid.
+ * DROP TABLE and its relatives can also name temporary relations.  And a failed REINDEX
+ * CONCURRENTLY leaves an index that other nodes lack, and REINDEX or TRUNCATE can make it valid.
  *
  * CLUSTER .. USING rewrites the table on this node only, but marks the index on all.
  *
@@ -132,8 +132,11 @@ refresh(const RefreshMatViewStmt *statement)
 bool
 raft_ddl_drops_relations(Node *statement)
 {
-	ObjectType	type = IsA(statement, DropStmt) ? ((DropStmt *) statement)->removeType : OBJECT_TYPE;
+	ObjectType	type;
 
+	if (!IsA(statement, DropStmt))
+		return false;
+	type = ((DropStmt *) statement)->removeType;
 	return type == OBJECT_TABLE || type == OBJECT_INDEX || type == OBJECT_VIEW ||
 		type == OBJECT_SEQUENCE;
 }

@@ -52,7 +52,7 @@
 #define CONFIRMED_RANK	0
 #define NO_RANK			(-1)
 
-/* This comes last while transactions commit without the log: a client's login cannot look either. */
+/* This comes last while transactions commit without the log: a login cannot read raft.node. */
 #define LABEL_PREPARING	" preparing"
 
 /* Interval for resending SIGTERM: a worker may have attached just after the first one. */

@@ -39,7 +39,7 @@ extern void raft_read_try_barrier(RaftGroup *group, RaftTime deadline);
 
 /*
  * Waits until this node has applied everything that the group had committed when this was called,
- * whichever node leads (§6.4 of the dissertation).  An MVCC snapshot taken afterwards is not stale.
+ * whichever node leads (§6.4 of the dissertation).  A later MVCC snapshot is not stale.
  * Returns that commit index.  Raises ERROR 57P03 after the deadline.
  */
 extern RaftIndex raft_read_barrier(RaftGroup *group, RaftTime deadline);

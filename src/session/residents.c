@@ -28,7 +28,6 @@
 #include "storage/ipc.h"
 #include "storage/lmgr.h"
 #include "storage/shmem.h"
-#include "tcop/tcopprot.h"
 #include "utils/snapmgr.h"
 
 typedef enum ResidentState
@@ -156,12 +155,27 @@ begin_work(void)
 	return true;
 }
 
+/*
+ * What die() does, as a handler for sigaction().  pqsignal() won't serve: from PostgreSQL 17 on it
+ * keeps the handlers in a table of its own, from which the worker's could not be put back.
+ */
+static void
+handle_sigterm(int signo)
+{
+	int			save_errno = errno;
+
+	InterruptPending = true;
+	ProcDiePending = true;
+	SetLatch(MyLatch);
+	errno = save_errno;
+}
+
 /* The wait may last for months, so it holds no lock and no MVCC snapshot. */
 static void
 await_leadership(void)
 {
 	uint32		wait_event = raft_wait_event_new("RaftAwaitLeadership");
-	struct sigaction ours = {.sa_handler = die,.sa_flags = SA_RESTART};
+	struct sigaction ours = {.sa_handler = handle_sigterm,.sa_flags = SA_RESTART};
 	struct sigaction theirs;
 
 	/* the worker's own handler may only set a flag, and may have done so already */

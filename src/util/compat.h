@@ -10,6 +10,7 @@
 
 #include "postgres.h"
 
+#include "catalog/pg_class_d.h"
 #include "nodes/parsenodes.h"
 #include "storage/buf.h"
 #include "storage/smgr.h"

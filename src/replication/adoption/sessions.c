@@ -20,6 +20,7 @@
 #include "server/catalog/guard.h"
 #include "server/catalog/node.h"
 #include "storage/lmgr.h"
+#include "storage/lock.h"
 #include "utils/inval.h"
 #include "utils/lsyscache.h"
 #include "utils/resowner.h"

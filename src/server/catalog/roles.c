@@ -7,6 +7,8 @@
  */
 #include "server/catalog/roles.h"
 
+#include <limits.h>
+
 #include "access/genam.h"
 #include "access/htup_details.h"
 #include "access/table.h"

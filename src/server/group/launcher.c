@@ -23,6 +23,7 @@
 #include "storage/ipc.h"
 #include "storage/latch.h"
 #include "util/log_throttle.h"
+#include "utils/lsyscache.h"
 #include "utils/memutils.h"
 
 #define LIBRARY_NAME		"raft_pg"

@@ -26,6 +26,7 @@
 #include "server/net/peer.h"
 #include "server/net/stream_error.h"
 #include "storage/latch.h"
+#include "utils/lsyscache.h"
 #include "utils/memutils.h"
 
 /* Delay before a wrong proof is refused, to make guessing expensive. */

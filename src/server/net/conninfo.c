@@ -20,6 +20,7 @@
 #include "miscadmin.h"
 #include "postmaster/postmaster.h"
 #include "storage/fd.h"
+#include "utils/lsyscache.h"
 #include "utils/varlena.h"
 
 /* Options that raft_pg sets itself on every stream. */

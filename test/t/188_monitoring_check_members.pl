@@ -1,0 +1,80 @@
+# raft_check() names each member that cannot take over, and forgets it once the cause is gone.
+
+use strict;
+use warnings;
+
+use FindBin;
+use lib "$FindBin::RealBin/lib";
+use PostgreSQL::Test::Utils;
+use RaftCluster;
+use Test::More;
+
+my $cluster = RaftCluster->new(
+	database => 1,
+	proxy    => 1,
+	settings => { 'raft_pg.election_timeout' => '2s', 'raft_pg.max_apply_delay' => -1 });
+my $leader = $cluster->start;
+my ($odd) = $cluster->others($leader);
+
+sub run { my ($name, $sql) = @_; return $cluster->node($name)->safe_psql('postgres', $sql); }
+
+# Passes once the findings of a node are exactly these.
+sub reports
+{
+	my ($name, $findings, $property) = @_;
+	my $query = q{SELECT coalesce(string_agg(concat_ws(' ', node, problem, object), '; '), '')
+		FROM raft_check() WHERE detail <> '' AND remedy <> ''};
+	return ok($cluster->node($name)->poll_query_until('postgres', "SELECT ($query) = '$findings'"),
+		$property);
+}
+
+run($leader, 'CREATE TABLE item (id int)');
+$cluster->catch_up;
+
+my $reader = $cluster->client($odd);
+$reader->query('BEGIN; SELECT FROM item');
+run($leader, 'ALTER TABLE item ADD note text');
+reports($leader, "$odd lag", 'a member whose applier waits for a reader lags');
+$reader->query('COMMIT');
+reports($leader, '', 'until the reader has ended');
+
+$cluster->proxy->cut([$odd], [$leader]);
+ok( $cluster->wait_until(
+		'the finding',
+		sub {
+			$cluster->value(($cluster->others($leader))[1],
+				qq{SELECT count(*) FROM raft_check() WHERE node = '$odd' AND problem = 'cut off'});
+		}),
+	'a member that answers but does not hear from the leader is cut off');
+$cluster->proxy->heal_all;
+reports($leader, '', 'until the network is whole');
+
+run($odd, 'SELECT raft_stop()');
+reports($leader, "$odd not running", 'a member that was stopped is not running');
+$cluster->start_groups($odd);
+reports($leader, '', 'until it is started');
+
+SKIP:
+{
+	# two collations of different versions stand in for two versions of a library
+	my ($usual, $other) = split /\n/, run(
+		$leader, q{SELECT DISTINCT ON (collversion) oid::regcollation FROM pg_collation
+			WHERE collversion IS NOT NULL AND collencoding IN (-1, pg_char_to_encoding('UTF8'))
+				AND to_regcollation(quote_ident(collname)) = oid});
+	skip 'the collations have fewer than two versions', 2 unless $other;
+
+	my $use = 'CREATE TABLE words (word text COLLATE mine)';
+	run($leader, "CREATE COLLATION mine FROM $usual; $use");
+	$cluster->catch_up;
+	run($odd,
+		"SET raft_pg.local_writes = on; DROP TABLE words; DROP COLLATION mine;
+		CREATE COLLATION mine FROM $other; $use");
+	reports($leader, "$odd collation public.mine", 'a collation of another version is reported');
+	run($leader, 'DROP TABLE words');
+	reports($leader, '', 'as long as it is in use');
+}
+
+run($leader, "SELECT raft_remove_node('$odd')");
+reports($leader, 'too few voters', 'a group of two cannot fail over');
+
+done_testing();

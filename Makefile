@@ -261,6 +261,7 @@ OBJS = \
 	src/session/read_only.o \
 	src/session/residents.o \
 	src/session/statement.o \
+	src/util/catalog_rows.o \
 	src/util/core_host.o \
 	src/util/futex.o \
 	src/util/locks.o \

@@ -14,7 +14,6 @@
  */
 #include "replication/ddl/detach.h"
 
-#include "access/genam.h"
 #include "access/htup_details.h"
 #include "access/table.h"
 #include "access/xact.h"
@@ -30,8 +29,8 @@
 #include "replication/snapshot/unfinished.h"
 #include "replication/writeset/steps.h"
 #include "tcop/utility.h"
+#include "util/catalog_rows.h"
 #include "util/privileges.h"
-#include "utils/fmgroids.h"
 #include "utils/lsyscache.h"
 #include "utils/partcache.h"
 #include "utils/rel.h"
@@ -39,24 +38,6 @@
 #include "utils/syscache.h"
 
 /* --- the leader --- */
-
-/* A copy of the partition's row in pg_inherits; NULL if it has none. */
-static HeapTuple
-inheritance_of(Oid partition)
-{
-	Relation	catalog = table_open(InheritsRelationId, AccessShareLock);
-	ScanKeyData key;
-	SysScanDesc scan;
-	HeapTuple	tuple;
-
-	ScanKeyInit(&key, Anum_pg_inherits_inhrelid, BTEqualStrategyNumber, F_OIDEQ,
-				ObjectIdGetDatum(partition));
-	scan = systable_beginscan(catalog, InheritsRelidSeqnoIndexId, true, NULL, 1, &key);
-	tuple = heap_copytuple(systable_getnext(scan));
-	systable_endscan(scan);
-	table_close(catalog, AccessShareLock);
-	return tuple;
-}
 
 static bool
 is_our_row(HeapTuple tuple)
@@ -69,7 +50,7 @@ is_our_row(HeapTuple tuple)
 static RaftDetachState
 state_of(Oid partition)
 {
-	HeapTuple	tuple = inheritance_of(partition);
+	HeapTuple	tuple = raft_partition_row(partition);
 
 	if (!HeapTupleIsValid(tuple))
 		return is_our_row(SearchSysCacheCopy1(RELOID, ObjectIdGetDatum(partition))) ?
@@ -100,24 +81,18 @@ raft_detach_has_advanced(RaftDetach *detach, RangeVar *parent, RangeVar *partiti
 static char *
 new_constraint(Oid partition)
 {
-	Relation	catalog = table_open(ConstraintRelationId, AccessShareLock);
-	ScanKeyData key;
-	SysScanDesc scan;
-	HeapTuple	tuple;
 	char	   *name = "";
+	ListCell   *cell;
 
-	ScanKeyInit(&key, Anum_pg_constraint_conrelid, BTEqualStrategyNumber, F_OIDEQ,
-				ObjectIdGetDatum(partition));
-	scan = systable_beginscan(catalog, ConstraintRelidTypidNameIndexId, true, NULL, 1, &key);
-	while (HeapTupleIsValid(tuple = systable_getnext(scan)))
+	foreach(cell, raft_catalog_rows(ConstraintRelationId, ConstraintRelidTypidNameIndexId,
+									Anum_pg_constraint_conrelid, partition, NULL))
 	{
+		HeapTuple	tuple = lfirst(cell);
 		Form_pg_constraint constraint = (Form_pg_constraint) GETSTRUCT(tuple);
 
 		if (constraint->contype == CONSTRAINT_CHECK && is_our_row(tuple))
-			name = pstrdup(NameStr(constraint->conname));
+			name = NameStr(constraint->conname);
 	}
-	systable_endscan(scan);
-	table_close(catalog, AccessShareLock);
 	return name;
 }
 

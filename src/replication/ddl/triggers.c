@@ -10,7 +10,6 @@
  */
 #include "replication/ddl/triggers.h"
 
-#include "access/genam.h"
 #include "access/htup_details.h"
 #include "access/table.h"
 #include "access/xact.h"
@@ -24,29 +23,24 @@
 #include "server/catalog/node.h"
 #include "server/catalog/table.h"
 #include "tcop/utility.h"
-#include "utils/fmgroids.h"
+#include "util/catalog_rows.h"
 #include "utils/lsyscache.h"
 
 /* Returns the table's internal triggers (Form_pg_trigger), without locking the table. */
 static List *
 internal_triggers(Oid table)
 {
-	Relation	catalog = table_open(TriggerRelationId, AccessShareLock);
 	List	   *triggers = NIL;
-	ScanKeyData key;
-	SysScanDesc scan;
-	HeapTuple	tuple;
+	ListCell   *cell;
 
-	ScanKeyInit(&key, Anum_pg_trigger_tgrelid, BTEqualStrategyNumber, F_OIDEQ,
-				ObjectIdGetDatum(table));
-	scan = systable_beginscan(catalog, TriggerRelidNameIndexId, true, NULL, 1, &key);
-	while (HeapTupleIsValid(tuple = systable_getnext(scan)))
+	foreach(cell, raft_catalog_rows(TriggerRelationId, TriggerRelidNameIndexId,
+									Anum_pg_trigger_tgrelid, table, NULL))
 	{
-		if (((Form_pg_trigger) GETSTRUCT(tuple))->tgisinternal)
-			triggers = lappend(triggers, GETSTRUCT(heap_copytuple(tuple)));
+		Form_pg_trigger trigger = (Form_pg_trigger) GETSTRUCT((HeapTuple) lfirst(cell));
+
+		if (trigger->tgisinternal)
+			triggers = lappend(triggers, trigger);
 	}
-	systable_endscan(scan);
-	table_close(catalog, AccessShareLock);
 	return triggers;
 }
 

@@ -10,7 +10,6 @@
  */
 #include "replication/roles/describe.h"
 
-#include "access/genam.h"
 #include "access/htup_details.h"
 #include "access/table.h"
 #include "catalog/pg_auth_members.h"
@@ -22,6 +21,7 @@
 #include "catalog/pg_shseclabel.h"
 #include "catalog/pg_type.h"
 #include "miscadmin.h"
+#include "util/catalog_rows.h"
 #include "utils/array.h"
 #include "utils/builtins.h"
 #include "utils/fmgroids.h"
@@ -30,30 +30,6 @@
 #include "utils/timestamp.h"
 
 /* --- catalogs --- */
-
-static List *
-scan_rows(Oid catalog, Oid index, ScanKey keys, int n_keys, Snapshot snapshot)
-{
-	Relation	relation = table_open(catalog, AccessShareLock);
-	SysScanDesc scan = systable_beginscan(relation, index, n_keys > 0, snapshot, n_keys, keys);
-	List	   *rows = NIL;
-	HeapTuple	row;
-
-	while (HeapTupleIsValid(row = systable_getnext(scan)))
-		rows = lappend(rows, heap_copytuple(row));
-	systable_endscan(scan);
-	table_close(relation, AccessShareLock);
-	return rows;
-}
-
-List *
-raft_catalog_rows(Oid catalog, Oid index, AttrNumber column, Oid value, Snapshot snapshot)
-{
-	ScanKeyData key;
-
-	ScanKeyInit(&key, column, BTEqualStrategyNumber, F_OIDEQ, ObjectIdGetDatum(value));
-	return scan_rows(catalog, index, &key, OidIsValid(index) ? 1 : 0, snapshot);
-}
 
 Datum
 raft_catalog_value(Oid catalog, HeapTuple row, AttrNumber column)
@@ -117,7 +93,7 @@ role_named(const char *name, Snapshot snapshot)
 
 	ScanKeyInit(&key, Anum_pg_authid_rolname, BTEqualStrategyNumber, F_NAMEEQ,
 				CStringGetDatum(name));
-	rows = scan_rows(AuthIdRelationId, AuthIdRolnameIndexId, &key, 1, snapshot);
+	rows = raft_catalog_scan(AuthIdRelationId, AuthIdRolnameIndexId, &key, 1, snapshot);
 	return rows == NIL ? InvalidOid : ((Form_pg_authid) GETSTRUCT((HeapTuple) linitial(rows)))->oid;
 }
 
@@ -258,8 +234,8 @@ add_role_settings(RaftRecord *whole, Oid role, Snapshot snapshot)
 				ObjectIdGetDatum(InvalidOid));
 	ScanKeyInit(&keys[1], Anum_pg_db_role_setting_setrole, BTEqualStrategyNumber, F_OIDEQ,
 				ObjectIdGetDatum(role));
-	rows = scan_rows(DbRoleSettingRelationId, DbRoleSettingDatidRolidIndexId, keys, lengthof(keys),
-					 snapshot);
+	rows = raft_catalog_scan(DbRoleSettingRelationId, DbRoleSettingDatidRolidIndexId, keys,
+							 lengthof(keys), snapshot);
 	if (rows != NIL)
 		add_settings(whole, linitial(rows), RAFT_NO_ROLE);
 }

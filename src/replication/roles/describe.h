@@ -25,11 +25,7 @@ extern RaftRecord *raft_describe_database(Snapshot snapshot);
 /* Adds a stand-in for each of these roles (OIDs), and for each that the records refer to. */
 extern List *raft_describe_stand_ins(List *records, const List *roles, Snapshot snapshot);
 
-/* Copies of a catalog's rows: those with this OID in the index's first column, or else all. */
-extern List *raft_catalog_rows(Oid catalog, Oid index, AttrNumber column, Oid value,
-							   Snapshot snapshot);
-
-/* A column of such a row; 0 if it is null. */
+/* A column of a catalog's row; 0 if it is null. */
 extern Datum raft_catalog_value(Oid catalog, HeapTuple row, AttrNumber column);
 
 /* A copy of such a column of privileges; NULL if it is null. */

@@ -20,6 +20,7 @@
 #include "replication/roles/members.h"
 #include "server/catalog/roles.h"
 #include "server/group/group.h"
+#include "util/catalog_rows.h"
 
 static bool
 governs(void)

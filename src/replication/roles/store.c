@@ -27,6 +27,7 @@
 #include "miscadmin.h"
 #include "replication/roles/describe.h"
 #include "storage/lmgr.h"
+#include "util/catalog_rows.h"
 #include "utils/array.h"
 #include "utils/builtins.h"
 #include "utils/rel.h"

@@ -10,7 +10,6 @@
  */
 #include "replication/snapshot/unfinished.h"
 
-#include "access/genam.h"
 #include "access/htup_details.h"
 #include "access/table.h"
 #include "access/xact.h"
@@ -22,8 +21,8 @@
 #include "commands/comment.h"
 #include "replication/snapshot/remote.h"
 #include "replication/writeset/invalid.h"
+#include "util/catalog_rows.h"
 #include "util/privileges.h"
-#include "utils/fmgroids.h"
 #include "utils/inval.h"
 #include "utils/lsyscache.h"
 
@@ -54,19 +53,21 @@ raft_unfinished_read(void)
 	return raft_remote_query(UNFINISHED);
 }
 
+HeapTuple
+raft_partition_row(Oid partition)
+{
+	List	   *rows = raft_catalog_rows(InheritsRelationId, InheritsRelidSeqnoIndexId,
+										 Anum_pg_inherits_inhrelid, partition, NULL);
+
+	return rows == NIL ? NULL : linitial(rows);
+}
+
 void
 raft_mark_detach_pending(Oid partition)
 {
 	Relation	catalog = table_open(InheritsRelationId, RowExclusiveLock);
-	ScanKeyData key;
-	SysScanDesc scan;
-	HeapTuple	tuple;
+	HeapTuple	tuple = raft_partition_row(partition);
 
-	ScanKeyInit(&key, Anum_pg_inherits_inhrelid, BTEqualStrategyNumber, F_OIDEQ,
-				ObjectIdGetDatum(partition));
-	scan = systable_beginscan(catalog, InheritsRelidSeqnoIndexId, true, NULL, 1, &key);
-	tuple = heap_copytuple(systable_getnext(scan));
-	systable_endscan(scan);
 	if (HeapTupleIsValid(tuple) && !((Form_pg_inherits) GETSTRUCT(tuple))->inhdetachpending)
 	{
 		((Form_pg_inherits) GETSTRUCT(tuple))->inhdetachpending = true;

@@ -1,0 +1,27 @@
+/*-------------------------------------------------------------------------
+ *
+ * catalog_rows.h
+ *	  Copies of the rows of a system catalog.
+ *
+ *-------------------------------------------------------------------------
+ */
+#ifndef RAFT_CATALOG_ROWS_H
+#define RAFT_CATALOG_ROWS_H
+
+#include "raft_pg.h"
+
+#include "access/skey.h"
+#include "nodes/pg_list.h"
+#include "utils/snapshot.h"
+
+/*
+ * The rows (HeapTuple) that match the keys of the index, or all if there are no keys.  Sees what
+ * the MVCC snapshot shows, or the newest state if that is NULL.
+ */
+extern List *raft_catalog_scan(Oid catalog, Oid index, ScanKey keys, int n_keys, Snapshot snapshot);
+
+/* Likewise, those with this OID in the index's first column, or all if there is no index. */
+extern List *raft_catalog_rows(Oid catalog, Oid index, AttrNumber column, Oid value,
+							   Snapshot snapshot);
+
+#endif							/* RAFT_CATALOG_ROWS_H */

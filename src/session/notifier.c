@@ -320,9 +320,5 @@ notifier_body(void *arg)
 void
 raft_notifier_main(Datum arg)
 {
-	RaftGroup  *group = raft_group_attach(DatumGetObjectId(arg), RAFT_WORKER_NOTIFIER);
-
-	if (group == NULL)
-		proc_exit(0);
-	raft_worker_run(DatumGetObjectId(arg), 0, notifier_body, group);
+	raft_group_worker_run(DatumGetObjectId(arg), RAFT_WORKER_NOTIFIER, notifier_body);
 }

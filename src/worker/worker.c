@@ -431,10 +431,5 @@ node_body(void *arg)
 void
 raft_node_main(Datum arg)
 {
-	Oid			database = DatumGetObjectId(arg);
-	RaftGroup  *group = raft_group_attach(database, RAFT_WORKER_NODE);
-
-	if (group == NULL)
-		proc_exit(0);
-	raft_worker_run(database, 0, node_body, group);
+	raft_group_worker_run(DatumGetObjectId(arg), RAFT_WORKER_NODE, node_body);
 }

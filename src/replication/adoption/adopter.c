@@ -222,9 +222,5 @@ adopter_body(void *arg)
 void
 raft_adopter_main(Datum arg)
 {
-	RaftGroup  *group = raft_group_attach(DatumGetObjectId(arg), RAFT_WORKER_ADOPTER);
-
-	if (group == NULL)
-		proc_exit(0);
-	raft_worker_run(DatumGetObjectId(arg), 0, adopter_body, group);
+	raft_group_worker_run(DatumGetObjectId(arg), RAFT_WORKER_ADOPTER, adopter_body);
 }

@@ -374,9 +374,5 @@ statistics_body(void *arg)
 void
 raft_statistics_main(Datum arg)
 {
-	RaftGroup  *group = raft_group_attach(DatumGetObjectId(arg), RAFT_WORKER_STATISTICS);
-
-	if (group == NULL)
-		proc_exit(0);
-	raft_worker_run(DatumGetObjectId(arg), 0, statistics_body, group);
+	raft_group_worker_run(DatumGetObjectId(arg), RAFT_WORKER_STATISTICS, statistics_body);
 }

@@ -80,3 +80,13 @@ raft_worker_run(Oid database, int exit_code, void (*body) (void *arg), void *arg
 	}
 	PG_END_TRY();
 }
+
+void
+raft_group_worker_run(Oid database, RaftWorkerKind kind, void (*body) (void *group))
+{
+	RaftGroup  *group = raft_group_attach(database, kind);
+
+	if (group == NULL)
+		proc_exit(0);
+	raft_worker_run(database, 0, body, group);
+}

@@ -28,6 +28,9 @@ extern void raft_launcher_wake(void);
  */
 extern void raft_worker_run(Oid database, int exit_code, void (*body) (void *arg), void *arg);
 
+/* The same with exit code 0, as that worker of the database's group.  Exits if none is wanted. */
+extern void raft_group_worker_run(Oid database, RaftWorkerKind kind, void (*body) (void *group));
+
 /* Exits if SIGTERM has arrived; call it in main loops, and wherever an ERROR is caught. */
 extern void raft_worker_end_if_asked(void);
 

@@ -294,7 +294,7 @@ raft_sql_recover(PG_FUNCTION_ARGS)
 	read_position(&self);
 	store_new_group(&self);
 	raft_replicated_begin_all();	/* pg_upgrade leaves out the capture triggers */
-	raft_autostart_set(MyDatabaseId, true);
+	raft_autostart_set(true);
 	raft_group_start_at_commit();
 	ereport(WARNING,
 			(errmsg("node \"%s\" becomes the only member of a new group", self.row.node),

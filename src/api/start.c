@@ -358,7 +358,7 @@ raft_sql_start(PG_FUNCTION_ARGS)
 		is_alone = members->n == 1;
 	}
 
-	raft_autostart_set(MyDatabaseId, is_alone);
+	raft_autostart_set(is_alone);
 	if (is_new)
 		raft_autostart_note_replicated(raft_replicates_database());
 	if (is_new && wanted.join_to == NULL)
@@ -380,7 +380,7 @@ raft_sql_stop(PG_FUNCTION_ARGS)
 	if (!raft_node_row_read(&stored))
 		PG_RETURN_BOOL(false);
 
-	raft_autostart_stop(MyDatabaseId);
+	raft_autostart_stop();
 	raft_group_stop_at_commit();
 	PG_RETURN_BOOL(true);
 }
@@ -391,14 +391,11 @@ raft_sql_founder(PG_FUNCTION_ARGS)
 {
 	RaftGroup  *group;
 	RaftNodeRow row;
-	TupleDesc	descriptor;
 	Datum		values[4];
 	bool		nulls[4] = {false};
 
 	raft_require_preload();
 	raft_check_may_ask();
-	if (get_call_result_type(fcinfo, NULL, &descriptor) != TYPEFUNC_COMPOSITE)
-		elog(ERROR, "return type must be a row type");
 	if (!raft_node_row_read(&row))
 		PG_RETURN_NULL();
 	if (PG_GETARG_BOOL(0) && (group = raft_group_find(MyDatabaseId)) != NULL)
@@ -407,5 +404,5 @@ raft_sql_founder(PG_FUNCTION_ARGS)
 	values[1] = raft_group_id_datum(row.group_id);
 	values[2] = BoolGetDatum(row.commands_only);
 	values[3] = CStringGetTextDatum(raft_founder_describe(&row));
-	PG_RETURN_DATUM(HeapTupleGetDatum(heap_form_tuple(BlessTupleDesc(descriptor), values, nulls)));
+	return raft_result_row(fcinfo, values, nulls);
 }

@@ -115,7 +115,7 @@ raft_node_end_if_removed(RaftNode *node)
 	StartTransactionCommand();
 	PushActiveSnapshot(GetTransactionSnapshot());
 	raft_node_row_set_removed();
-	raft_autostart_stop(MyDatabaseId);
+	raft_autostart_stop();
 	raft_group_stop_at_commit();
 	PopActiveSnapshot();
 	CommitTransactionCommand();

@@ -477,8 +477,8 @@ extern void raft_group_stop_for_drop(Oid database);
  * The label in pg_shseclabel by which the launcher finds databases; transactional.  A database
  * keeps it when its node is stopped or was removed from the group, but is not started any more.
  */
-extern void raft_autostart_set(Oid database, bool is_alone);
-extern void raft_autostart_stop(Oid database);
+extern void raft_autostart_set(bool is_alone);
+extern void raft_autostart_stop(void);
 extern void raft_autostart_clear(Oid database);
 
 /* Does the database have a node, running or not?  Can be called during authentication. */

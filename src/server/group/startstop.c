@@ -439,17 +439,15 @@ set_own_label(const char *word, bool is_alone)
 }
 
 void
-raft_autostart_set(Oid database, bool is_alone)
+raft_autostart_set(bool is_alone)
 {
-	Assert(database == MyDatabaseId);
 	set_own_label(LABEL_AUTOSTART, is_alone);
 }
 
 void
-raft_autostart_stop(Oid database)
+raft_autostart_stop(void)
 {
-	Assert(database == MyDatabaseId);
-	set_own_label(LABEL_STOPPED, raft_database_is_alone(database));
+	set_own_label(LABEL_STOPPED, raft_database_is_alone(MyDatabaseId));
 }
 
 void
@@ -519,7 +517,7 @@ raft_autostart_note_joiner(void)
 		return;
 	raft_node_row_lock();
 	if (is_labeled_alone(MyDatabaseId))
-		raft_autostart_set(MyDatabaseId, false);
+		raft_autostart_set(false);
 }
 
 /*

@@ -293,7 +293,7 @@ ISOLATION = $(sort $(notdir $(basename $(wildcard $(here)/test/isolation/specs/*
 ISOLATION_OPTS = --inputdir=$(here)/test/isolation --load-extension=raft_pg
 
 # Treat PostgreSQL's headers as system headers, so that -Wall -Wextra only checks raft_pg.
-PG_CPPFLAGS = -isystem $(includedir_server) -isystem $(libpq_srcdir) -I$(srcdir)/src
+PG_CPPFLAGS = -isystem $(includedir_server) -isystem $(libpq_srcdir) -I$(srcdir:/=)/src
 # Injection points, where tests can hold a process or make it fail (src/util/injection_point.h),
 # and limits that are low enough for a test to reach.  Never use this for a real server.
 ifdef INJECTION_POINTS

@@ -67,6 +67,7 @@ missing_packages()
     fi
     if [ "${1:-}" = tests ]; then
         perl -MIPC::Run -MTest::More -e 1 2>/dev/null || echo libipc-run-perl
+        command -v ccache >/dev/null || echo ccache
         command -v patch >/dev/null || echo patch
         command -v openssl >/dev/null || echo openssl
         PATH=/usr/local/bin:/usr/bin:/bin python3 -c 'import psycopg' 2>/dev/null ||
@@ -135,13 +136,31 @@ choose_user()
 # as_user command...: runs a command without root privileges and without the caller's environment.
 as_user()
 {
-    local drop=()
+    local drop=() path=${bin:-}:/usr/local/bin:/usr/bin:/bin:/usr/sbin:/sbin cache=()
 
     if [ -n "$server_user" ]; then
         drop=(setpriv "--reuid=$server_user" "--regid=$(id -g "$server_user")" --clear-groups)
     fi
-    "${drop[@]}" env -i PATH="$bin:/usr/local/bin:/usr/bin:/bin:/usr/sbin:/sbin" HOME="$work" \
-        LANG=C.UTF-8 LC_ALL=C.UTF-8 TZ=UTC "$@"
+    # Each run has another directory and fresh copies; neither must count as a change.
+    if [ -n "${object_cache:-}" ]; then
+        path=/usr/lib/ccache:$path
+        cache=(CCACHE_DIR="$object_cache" CCACHE_MAXSIZE=1G CCACHE_BASEDIR="$work"
+            CCACHE_NOHASHDIR=1 CCACHE_SLOPPINESS=include_file_ctime,include_file_mtime)
+    fi
+    "${drop[@]}" env -i PATH="${path#:}" HOME="$work" LANG=C.UTF-8 LC_ALL=C.UTF-8 TZ=UTC \
+        "${cache[@]}" "$@"
+}
+
+# Lets ccache keep objects between runs, in a directory that only the server's user can write.
+use_object_cache()
+{
+    local user=${server_user:-$(id -un)} directory
+
+    directory=${TMPDIR:-/tmp}/raft_pg-objects.$user
+    as_user mkdir -m 700 "$directory" 2>/dev/null || true
+    if [ "$(stat -c '%U %a %F' "$directory" 2>/dev/null)" = "$user 700 directory" ]; then
+        object_cache=$directory
+    fi
 }
 
 # Copies the server's installation.  The copy finds its files relative to its programs, so the
@@ -188,6 +207,7 @@ copy_sources()
 prepare_server()
 {
     choose_user
+    use_object_cache
     copy_server
     source=$work/source
     copy_sources "$source"
@@ -213,10 +233,13 @@ prepare_injection_points()
 }
 
 # build_injection_points [make variable=value...]: compiles what has changed there, and installs it.
+# It uses the first copy's headers, so that ccache recognizes the files that have no such points.
 build_injection_points()
 {
-    as_user make -s -C "$work/stop-source" -j "$(nproc)" PG_CONFIG="$stop_bin/pg_config" \
-        INJECTION_POINTS=1 PROTOCOL_TRIAL=1 "$@" all install </dev/null
+    local make=(as_user make -s -C "$work/stop-source" INJECTION_POINTS=1 PROTOCOL_TRIAL=1 "$@")
+
+    "${make[@]}" -j "$(nproc)" PG_CONFIG="$pg_config" all </dev/null &&
+        "${make[@]}" PG_CONFIG="$stop_bin/pg_config" install </dev/null
 }
 
 # prepare_old_server [make variable=value...]: does the same as prepare_server for OLD_PG_CONFIG, in

@@ -73,7 +73,13 @@ ok($leader, 'with the third a leader is elected');
 isnt($leader, 'b', 'it is one that can hear all');
 $cluster->set_apply;
 ok($cluster->wait_same_state, 'and the group takes commands');
-is($cluster->state($_)->{error}, undef, "$_ has no trouble") foreach $cluster->names;
+
+# A node that c has refused while it started says so until it has connected again.
+foreach my $name ($cluster->names)
+{
+	ok($cluster->wait_until("$name to reach all", sub { !defined $cluster->state($name)->{error} }),
+		"$name has no trouble");
+}
 is( $cluster->value(
 		'b',
 		"SELECT count(*) FROM raft.peers p JOIN raft.members m USING (node_id) WHERE m.node = 'c'"),

@@ -125,7 +125,8 @@ ok($cluster->wait_same_state, 'the member is back');
 my $function = 'apply_command(bigint, bytea)';
 $leader = $cluster->wait_leader;
 ($away, $other) = $cluster->others($leader);
-is($cluster->state($other)->{error}, undef, 'a member has no trouble');
+ok($cluster->wait_until('its streams', sub { !defined $cluster->state($other)->{error} }),
+	'a member has no trouble');
 $cluster->node($other)->safe_psql('postgres', "ALTER FUNCTION $function RENAME TO away");
 ok($cluster->propose($leader, 'without the function'), 'its apply function is gone');
 ok( $cluster->wait_until(

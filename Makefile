@@ -134,6 +134,7 @@ OBJS = \
 	src/replication/ddl/extensions.o \
 	src/replication/ddl/fate.o \
 	src/replication/ddl/files.o \
+	src/replication/ddl/functions.o \
 	src/replication/ddl/grants.o \
 	src/replication/ddl/indexes.o \
 	src/replication/ddl/replay.o \
@@ -143,8 +144,10 @@ OBJS = \
 	src/replication/ddl/session.o \
 	src/replication/ddl/statement.o \
 	src/replication/ddl/temporary.o \
+	src/replication/ddl/text.o \
 	src/replication/ddl/triggers.o \
 	src/replication/ddl/unlogged.o \
+	src/replication/ddl/views.o \
 	src/replication/order/applying.o \
 	src/replication/order/order.o \
 	src/replication/order/shared.o \

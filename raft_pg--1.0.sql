@@ -297,7 +297,12 @@ ALTER TABLE raft.installed ENABLE ALWAYS TRIGGER refuse_change;
 CREATE FUNCTION raft.capture() RETURNS trigger
     AS 'MODULE_PATHNAME', 'raft_capture' LANGUAGE c;
 COMMENT ON FUNCTION raft.capture()
-    IS 'trigger of replicated tables: notes which rows a transaction changes';
+    IS 'function of the triggers on replicated tables, whose condition is always false';
+
+CREATE FUNCTION raft.note_write(internal, relation oid, old tid, new tid) RETURNS boolean
+    AS 'MODULE_PATHNAME', 'raft_note_write' LANGUAGE c;
+COMMENT ON FUNCTION raft.note_write(internal, oid, tid, tid)
+    IS 'condition of the triggers on replicated tables: notes which rows a transaction changes';
 
 CREATE FUNCTION raft.statement_fates(OUT tag text, OUT fate text) RETURNS SETOF record
     AS 'MODULE_PATHNAME', 'raft_sql_statement_fates' LANGUAGE c ROWS 200;
@@ -1879,6 +1884,7 @@ REVOKE ALL ON @extschema@.pg_stat_raft,
 -- these check by themselves whether the caller has REPLICATION
 GRANT USAGE ON SCHEMA raft TO PUBLIC;
 GRANT EXECUTE ON PROCEDURE raft.stream TO PUBLIC;
+GRANT EXECUTE ON FUNCTION raft.note_write TO PUBLIC;    -- every writer calls it, but not by SQL
 GRANT EXECUTE ON FUNCTION raft.dismiss(text), raft.has_library(text, boolean) TO PUBLIC;
 GRANT EXECUTE ON FUNCTION raft.report(), raft.facts(), raft.founder(boolean),
                           raft.offer_snapshot(integer, integer, uuid, text, bigint, integer),

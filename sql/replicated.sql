@@ -5,7 +5,7 @@ INSERT INTO account VALUES (1, 10);
 CREATE FUNCTION entries() RETURNS bigint LANGUAGE sql AS $$ SELECT count(*) FROM raft.log WHERE kind = 'transaction' $$;
 CREATE FUNCTION captured() RETURNS SETOF regclass LANGUAGE sql AS $$
 	SELECT tgrelid FROM pg_trigger WHERE tgfoid = 'raft.capture'::regproc AND tgisinternal AND tgenabled = 'A'
-		GROUP BY 1 HAVING count(*) = 2 ORDER BY tgrelid::regclass::text $$;
+		GROUP BY 1 HAVING count(*) = 4 ORDER BY tgrelid::regclass::text $$;
 
 -- raft_start() is part of a transaction, and takes all tables that are there
 BEGIN;

@@ -36,8 +36,10 @@
 #include "replication/ddl/concurrent.h"
 #include "replication/ddl/ddl.h"
 #include "replication/ddl/extensions.h"
+#include "replication/ddl/functions.h"
 #include "replication/ddl/roles.h"
 #include "replication/ddl/triggers.h"
+#include "replication/ddl/views.h"
 #include "replication/snapshot/ddl_lock.h"
 #include "replication/snapshot/definitions.h"
 #include "replication/writeset/large_objects.h"
@@ -172,6 +174,8 @@ static const RaftUtilityStep utility_steps[] = {
 	raft_roles_utility,			/* sends what it has done to roles, after the text of DDL */
 	raft_extension_utility,		/* makes the steps for scripts, whose text is none */
 	raft_concurrent_utility,	/* likewise for each transaction of CONCURRENTLY */
+	raft_views_utility,			/* keeps replay from running the query of a view */
+	raft_functions_utility,		/* and from setting a function's settings */
 	raft_triggers_utility,		/* keeps DISABLE TRIGGER ALL away from the capture triggers */
 	raft_sequences_utility,		/* changes a replayed ALTER SEQUENCE */
 	raft_analyzed_utility,		/* notes the tables of ANALYZE, once it has succeeded */

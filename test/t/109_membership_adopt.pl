@@ -154,7 +154,7 @@ ok(commits($ddl) && commits($holder) && !$index->answer->{error}, 'earlier DDL s
 
 ok(adopter_waits('writers'), 'the adopter waits for earlier writers');
 is(run('a', q{SELECT count(*) FROM pg_trigger WHERE tgrelid = 'early'::regclass}),
-	2, 'without needing their tables for itself');
+	4, 'without needing their tables for itself');
 is($writer->value(q{INSERT INTO late VALUES ('before') RETURNING 1}), 1, 'they write on');
 my $straddler = session(q{BEGIN; SAVEPOINT s; DELETE FROM meanwhile; ROLLBACK TO s});
 ok(commits($writer), 'and commit');

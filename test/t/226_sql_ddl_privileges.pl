@@ -63,21 +63,46 @@ like(
   q{CREATE TABLE u (id int PRIMARY KEY, a d[] DEFAULT '{1}')};
 
 my $function = 'CREATE FUNCTION f() RETURNS int LANGUAGE sql';
-like(by_bob($_), qr/cannot execute.*HINT:  Use SECURITY DEFINER/s, "refused: $_")
-  foreach "$function SET role = clerk AS 'SELECT 1'",
-  "$function SET SESSION AUTHORIZATION clerk AS 'SELECT 1'",
-  'ALTER FUNCTION evil SET role = clerk', 'ALTER FUNCTION evil RESET role';
+
+sub everywhere
+{
+	my ($query) = @_;
+	my %values;
+
+	$cluster->catch_up;
+	$values{ $cluster->value($_, $query) } = 1 foreach @names;
+	return join ' or ', sort keys %values;
+}
+
+my $settings = q{SELECT proconfig FROM pg_proc WHERE proname = 'f'};
+foreach (
+	[ "$function SET role = clerk AS 'SELECT 1'", '{role=clerk}' ],
+	[ 'ALTER FUNCTION f RESET role',              '' ],
+	[ 'ALTER FUNCTION f SET role = clerk',        '{role=clerk}' ],
+	[   "DROP FUNCTION f; $function SET SESSION AUTHORIZATION bob AS 'SELECT 1'",
+		'{session_authorization=bob}' ])
+{
+	is(by_bob($_->[0]) . everywhere($settings), $_->[1], "on all nodes: $_->[0]");
+}
+by_bob('DROP FUNCTION f');
 
 # who is connected
 is(by_bob('CREATE TABLE listed (who name) PARTITION BY LIST (who)'), '', 'a partitioned table');
-like(by_bob($_), qr/cannot execute.*HINT:  Write the name of the role/s, "refused: $_")
+is(by_bob($_),                                                       '', "accepted: $_")
   foreach 'ALTER TABLE t OWNER TO SESSION_USER', 'ALTER FUNCTION evil OWNER TO SESSION_USER',
-  'DROP OWNED BY SESSION_USER', 'REASSIGN OWNED BY SESSION_USER TO clerk',
+  'REASSIGN OWNED BY SESSION_USER TO clerk',
   'REASSIGN OWNED BY clerk TO SESSION_USER',
   'GRANT SELECT ON t TO SESSION_USER', 'REVOKE SELECT ON t FROM SESSION_USER',
   'CREATE POLICY p ON t TO SESSION_USER',
   'ALTER DEFAULT PRIVILEGES IN SCHEMA app GRANT SELECT ON TABLES TO SESSION_USER',
   'ALTER DEFAULT PRIVILEGES FOR ROLE SESSION_USER IN SCHEMA app GRANT SELECT ON TABLES TO clerk';
+same('SESSION_USER');
+is( run('CREATE ROLE brief; CREATE TABLE briefs (); ALTER TABLE briefs OWNER TO brief',
+		'SET SESSION AUTHORIZATION brief',
+		'DROP OWNED BY SESSION_USER')
+	  . everywhere(q{SELECT to_regclass('app.briefs') IS NULL}),
+	't',
+	'DROP OWNED BY SESSION_USER drops the same on all nodes');
 like(
 	by_bob("CREATE TABLE l PARTITION OF listed FOR VALUES IN ($_)"),
 	qr/must not depend/,
@@ -96,10 +121,13 @@ is(run('ALTER TABLE t OWNER TO SESSION_USER'),
 same('the first superuser');
 
 # settings
-like(run($_), qr/cannot execute.*HINT:  Write the value/s, "refused: $_")
-  foreach "$function SET session_replication_role FROM CURRENT AS 'SELECT 1'",
-  'ALTER FUNCTION evil SET work_mem FROM CURRENT',
-  'SET search_path = app, missing; ALTER FUNCTION evil SET search_path FROM CURRENT';
+is( run("SET work_mem = '7MB'; SET search_path = app, missing",
+		"$function SET session_replication_role FROM CURRENT AS 'SELECT 1'",
+		'ALTER FUNCTION f SET work_mem FROM CURRENT SET search_path FROM CURRENT')
+	  . everywhere($settings),
+	'{session_replication_role=origin,work_mem=7MB,"search_path=app, missing"}',
+	"FROM CURRENT takes the values of the leader's session");
+run('DROP FUNCTION f');
 is( run("SET datestyle = 'SQL, DMY'",
 		"$function SET search_path FROM CURRENT SET datestyle FROM CURRENT SET work_mem = '1MB' AS 'SELECT 1'"
 	),

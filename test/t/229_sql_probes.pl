@@ -88,7 +88,7 @@ by_alice(
 	DELETE FROM watched WHERE id = 2');
 judge(
 	$follower,    'on a follower',
-	@stored,      'materialized view',
+	@stored,      'index of a materialized view',
 	'conversion', 'new column', 'new check', 'partition bound');
 
 # In one plain server none of these calls a function of hers as the superuser.

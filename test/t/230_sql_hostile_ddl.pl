@@ -136,7 +136,7 @@ is( $cluster->value(
 		$leader,
 		q{SELECT string_agg(tgenabled::text, '') FROM pg_trigger WHERE tgrelid = 'app.u'::regclass}
 	),
-	'AA',
+	'AAAA',
 	'the capture triggers stay enabled');
 my $capture = $cluster->value($leader,
 	q{SELECT min(tgname::text) FROM pg_trigger WHERE tgrelid = 'app.t'::regclass});

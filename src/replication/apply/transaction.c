@@ -19,6 +19,7 @@
 #include "replication/ddl/ddl.h"
 #include "replication/ddl/detach.h"
 #include "replication/ddl/extensions.h"
+#include "replication/ddl/functions.h"
 #include "replication/ddl/indexes.h"
 #include "replication/ddl/unlogged.h"
 #include "replication/roles/roles.h"
@@ -76,6 +77,9 @@ execute_segments(RaftTargets *targets, const char *data, Size size, RaftIndex in
 				break;
 			case RAFT_SEGMENT_STATEMENT:
 				raft_ddl_replay(segment.data, segment.size);
+				break;
+			case RAFT_SEGMENT_FUNCTION:
+				raft_function_replay(segment.data, segment.size);
 				break;
 			case RAFT_SEGMENT_ROLES:
 				raft_ddl_lock_begin();

@@ -288,6 +288,8 @@ raft_fence_await_statement(Node *statement, ProcessUtilityContext context)
 		tables = ((TruncateStmt *) statement)->relations;
 	else if (IsA(statement, CopyStmt) && ((CopyStmt *) statement)->is_from)
 		tables = list_make1(((CopyStmt *) statement)->relation);
+	else if (IsA(statement, RefreshMatViewStmt) && ((RefreshMatViewStmt *) statement)->concurrent)
+		tables = list_make1(((RefreshMatViewStmt *) statement)->relation);
 	foreach(cell, group == NULL ? NIL : tables)
 	{
 		Oid			table = RangeVarGetRelid(lfirst_node(RangeVar, cell), NoLock, true);

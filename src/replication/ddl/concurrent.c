@@ -38,6 +38,7 @@
 #include "replication/ddl/indexes.h"
 #include "replication/ddl/roles.h"
 #include "replication/snapshot/ddl_lock.h"
+#include "replication/ddl/text.h"
 #include "replication/writeset/invalid.h"
 #include "replication/writeset/steps.h"
 #include "server/catalog/named.h"
@@ -404,7 +405,8 @@ begin_execution(const RaftUtility *call)
 	if (!raft_is_concurrent(current->statement))
 		return;
 	text = CleanQuerytext(call->text, &location, &length);
-	current->text = pnstrdup(text, length);
+	if (!IsA(current->statement, IndexStmt) || !raft_ddl_has_other_strings(call))
+		current->text = pnstrdup(text, length);
 	current->statement = copyObject(current->statement);
 	check_table(current->statement);
 }

@@ -40,7 +40,4 @@ extern void raft_ddl_refuse(Node *statement, const char *detail, const char *hin
 /* Appends what other nodes need besides the text of a statement. */
 extern void raft_ddl_encode(StringInfo out, const char *text, int length);
 
-/* Do other nodes get the value that a setting has here, exactly? */
-extern bool raft_ddl_is_sent(const char *setting);
-
 #endif							/* RAFT_DDL_H */

@@ -36,6 +36,7 @@
 #include "replication/ddl/replay.h"
 #include "replication/ddl/roles.h"
 #include "replication/ddl/unlogged.h"
+#include "replication/ddl/views.h"
 #include "replication/writeset/replicated.h"
 #include "replication/writeset/steps.h"
 #include "replication/writeset/touched.h"
@@ -256,6 +257,8 @@ send_rows(const Execution *execution)
 	{
 		Oid			table = lfirst_oid(cell);
 
+		if (get_rel_relkind(table) == RELKIND_MATVIEW)
+			raft_views_send(list_make1_oid(table));
 		if (get_rel_relkind(table) != RELKIND_RELATION || !raft_is_replicated(table))
 			continue;
 		LockRelationOid(table, ShareRowExclusiveLock);

@@ -154,6 +154,9 @@ raft_statement_fate(Node *statement)
 			return fate_of_object(((GrantStmt *) statement)->objtype);
 		case T_SecLabelStmt:
 			return fate_of_object(((SecLabelStmt *) statement)->objtype);
+		case T_RefreshMatViewStmt:
+			return ((RefreshMatViewStmt *) statement)->concurrent ? RAFT_STATEMENT_CAPTURED :
+				RAFT_STATEMENT_REPLAYED;
 		case T_RaftClusterStmt:
 			return marks_index(statement) ? RAFT_STATEMENT_REPLAYED : RAFT_STATEMENT_LOCAL;
 		case T_TransactionStmt:	/* commit.c refuses PREPARE if there is anything to replicate */

@@ -13,7 +13,6 @@
 #include "access/parallel.h"
 #include "access/xact.h"
 #include "catalog/namespace.h"
-#include "catalog/pg_authid.h"
 #include "executor/spi.h"
 #include "libpq/pqformat.h"
 #include "miscadmin.h"
@@ -28,12 +27,10 @@
 #include "utils/lsyscache.h"
 
 static const char *const settings[] = {
-	"datestyle", "intervalstyle", "timezone", "standard_conforming_strings", "backslash_quote",
-		"array_nulls",
-	"transform_null_equals", "xmloption", "default_table_access_method",
-		"default_text_search_config",
-	"bytea_output", "extra_float_digits", "lc_monetary", "xmlbinary", "lo_compat_privileges",
-	"allow_system_table_mods"
+	"datestyle", "intervalstyle", "timezone", "timezone_abbreviations", "array_nulls",
+	"standard_conforming_strings", "transform_null_equals", "xmloption", "xmlbinary",
+	"default_table_access_method", "default_text_search_config", "bytea_output",
+	"extra_float_digits", "lc_monetary", "lo_compat_privileges", "allow_system_table_mods"
 };
 
 /* Only the schemas that exist here: another node might have more of them. */
@@ -81,19 +78,6 @@ raft_ddl_encode(StringInfo out, const char *text, int length)
 	raft_ddl_encode_session(out);
 	appendBinaryStringInfo(out, text, length);
 	pq_sendbyte(out, 0);
-}
-
-bool
-raft_ddl_is_sent(const char *setting)
-{
-	if (pg_strcasecmp(setting, "search_path") == 0)	/* may name missing schemas, or "$user" */
-		return strcmp(GetConfigOption(setting, false, false), search_path()) == 0;
-	for (int i = 0; i < (int) lengthof(settings); i++)
-	{
-		if (pg_strcasecmp(setting, settings[i]) == 0)
-			return true;
-	}
-	return false;
 }
 
 static const char *replayed = NULL; /* the text that is being replayed */
@@ -152,12 +136,14 @@ static void
 set(const char *name, const char *value)
 {
 	int			level = strcmp(name, "default_text_search_config") == 0 ? WARNING : ERROR;
+	const char *own = GetConfigOption(name, true, false);
 
-	(void) set_config_option(name, value, PGC_SUSET, PGC_S_SESSION, GUC_ACTION_SAVE, true, level,
-							 false);
+	if (own == NULL || strcmp(own, value) != 0) /* some read a file each time */
+		(void) set_config_option(name, value, PGC_SUSET, PGC_S_SESSION, GUC_ACTION_SAVE, true,
+								 level, false);
 }
 
-/* The leader has fired the event triggers and checked function bodies. */
+/* The leader has fired the event triggers, and checked function bodies and quotes. */
 static void
 take_settings(const char **next, const char *end)
 {
@@ -167,6 +153,7 @@ take_settings(const char **next, const char *end)
 		set(name, raft_ddl_take_string(next, end));
 	set("session_replication_role", "replica");
 	set("check_function_bodies", "off");
+	set("backslash_quote", "on");
 }
 
 static void
@@ -205,7 +192,6 @@ raft_ddl_replay_with(const char *data, Size size, RaftReplayer replay, const voi
 	int			level = NewGUCNestLevel();
 	ErrorContextCallback callback = {error_context_stack, explain, NULL};
 
-	raft_assert(GetSessionUserId() == BOOTSTRAP_SUPERUSERID);	/* see check_roles() */
 	take_settings(&data, end);
 	callback.arg = unconstify(char *, raft_ddl_take_string(&data, end));
 	error_context_stack = &callback;

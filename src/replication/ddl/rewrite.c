@@ -11,7 +11,7 @@
  *
  * CLUSTER .. USING rewrites the table on this node only, but marks the index on all.
  *
- * REFRESH MATERIALIZED VIEW CONCURRENTLY needs a temporary table, which the applier cannot create.
+ * REFRESH MATERIALIZED VIEW only empties the view on other nodes, which then get its rows.
  *
  *-------------------------------------------------------------------------
  */
@@ -91,11 +91,17 @@ add_options(StringInfo text, List *options)
 		appendStringInfoChar(text, ')');
 }
 
+/* An event trigger may yet create the schema. */
+static const char *
+written_name(const RangeVar *name)
+{
+	return quote_qualified_identifier(name->schemaname, name->relname);
+}
+
 static const char *
 create_empty(const CreateTableAsStmt *statement)
 {
 	const IntoClause *into = statement->into;
-	Oid			schema = RangeVarGetCreationNamespace(into->rel);
 	TupleDesc	columns = columns_of(castNode(Query, statement->query));
 	StringInfoData text;
 
@@ -104,8 +110,7 @@ create_empty(const CreateTableAsStmt *statement)
 	initStringInfo(&text);
 	appendStringInfo(&text, "CREATE %sTABLE %s%s",
 					 into->rel->relpersistence == RELPERSISTENCE_UNLOGGED ? "UNLOGGED " : "",
-					 statement->if_not_exists ? "IF NOT EXISTS " : "",
-					 quote_qualified_identifier(get_namespace_name(schema), into->rel->relname));
+					 statement->if_not_exists ? "IF NOT EXISTS " : "", written_name(into->rel));
 	add_columns(&text, columns, into->colNames);
 	if (into->accessMethod != NULL)
 		appendStringInfo(&text, " USING %s", quote_identifier(into->accessMethod));
@@ -125,8 +130,7 @@ full_name(Oid relation)
 static const char *
 refresh(const RefreshMatViewStmt *statement)
 {
-	return psprintf("REFRESH MATERIALIZED VIEW %s",
-					full_name(RangeVarGetRelid(statement->relation, NoLock, false)));
+	return psprintf("REFRESH MATERIALIZED VIEW %s WITH NO DATA", written_name(statement->relation));
 }
 
 bool
@@ -180,7 +184,7 @@ raft_ddl_rewrite(Node *statement)
 		return drop_relations((DropStmt *) statement);
 	if (raft_ddl_is_filled(statement))
 		return create_empty((CreateTableAsStmt *) statement);
-	if (IsA(statement, RefreshMatViewStmt) && ((RefreshMatViewStmt *) statement)->concurrent)
+	if (IsA(statement, RefreshMatViewStmt))
 		return refresh((RefreshMatViewStmt *) statement);
 	return NULL;
 }

@@ -4,19 +4,15 @@
  *	  What a statement takes from the session that executes it.
  *
  * The role and some settings travel with it (replay.c).  But replay runs in the applier's session,
- * which has that node's other settings, and whose user, a superuser, must not become an owner.
+ * whose user, a superuser, must not become an owner: text.c replaces each SESSION_USER found here.
  *
  *-------------------------------------------------------------------------
  */
 #include "replication/ddl/session.h"
 
-#include "catalog/pg_authid.h"
 #include "catalog/pg_proc.h"
-#include "miscadmin.h"
 #include "nodes/nodeFuncs.h"
-#include "replication/ddl/ddl.h"
 #include "utils/fmgroids.h"
-#include "utils/guc.h"
 #include "utils/lsyscache.h"
 
 /* --- roles --- */
@@ -72,6 +68,8 @@ raft_ddl_named_roles(Node *statement)
 	{
 		case T_AlterTableStmt:
 			return new_owners((AlterTableStmt *) statement);
+		case T_AlterTableMoveAllStmt:
+			return ((AlterTableMoveAllStmt *) statement)->roles;
 		case T_AlterOwnerStmt:
 			return list_make1(((AlterOwnerStmt *) statement)->newowner);
 		case T_CreateSchemaStmt:
@@ -97,71 +95,6 @@ raft_ddl_named_roles(Node *statement)
 						   ((ReassignOwnedStmt *) statement)->newrole);
 		default:
 			return NIL;
-	}
-}
-
-/* An applier's session user is always the bootstrap superuser. */
-static void
-check_roles(Node *statement)
-{
-	ListCell   *cell;
-
-	if (GetSessionUserId() == BOOTSTRAP_SUPERUSERID)
-		return;
-	foreach(cell, raft_ddl_named_roles(statement))
-	{
-		const RoleSpec *role = lfirst(cell);
-
-		if (role != NULL && role->roletype == ROLESPEC_SESSION_USER)
-			raft_ddl_refuse(statement, "SESSION_USER is a different role on other nodes.",
-							"Write the name of the role.");
-	}
-}
-
-/* --- settings of functions --- */
-
-static void
-check_setting(Node *statement, const VariableSetStmt *setting)
-{
-	if (setting->name == NULL)	/* RESET ALL */
-		return;
-	if (GetConfigOptionFlags(setting->name, true) & GUC_NOT_WHILE_SEC_REST)
-		raft_ddl_refuse(statement,
-						"Other nodes cannot change the role while they replay a statement.",
-						"Use SECURITY DEFINER, and give the function to that role.");
-	if (setting->kind == VAR_SET_CURRENT && !raft_ddl_is_sent(setting->name))
-		raft_ddl_refuse(statement, "The setting has other values on other nodes.",
-						"Write the value instead of FROM CURRENT.");
-}
-
-static void
-check_settings(Node *statement, const List *options)
-{
-	ListCell   *cell;
-
-	foreach(cell, options)
-	{
-		const DefElem *option = lfirst_node(DefElem, cell);
-
-		if (strcmp(option->defname, "set") == 0)
-			check_setting(statement, castNode(VariableSetStmt, option->arg));
-	}
-}
-
-void
-raft_ddl_check_session(Node *statement)
-{
-	check_roles(statement);
-	if (IsA(statement, CreateFunctionStmt))
-		check_settings(statement, ((CreateFunctionStmt *) statement)->options);
-	else if (IsA(statement, AlterFunctionStmt))
-		check_settings(statement, ((AlterFunctionStmt *) statement)->actions);
-	else if (IsA(statement, CreateSchemaStmt))
-	{
-		ListCell   *cell;
-
-		foreach(cell, ((CreateSchemaStmt *) statement)->schemaElts)
-			raft_ddl_check_session(lfirst(cell));
 	}
 }
 

@@ -12,9 +12,6 @@
 
 #include "nodes/parsenodes.h"
 
-/* Raises an ERROR if the statement would mean something else in an applier's session. */
-extern void raft_ddl_check_session(Node *statement);
-
 /* Does this transformed expression depend on the session's user or connection? */
 extern bool raft_ddl_depends_on_session(Node *expression, void *context);
 

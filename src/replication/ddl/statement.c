@@ -29,13 +29,17 @@
 #include "replication/ddl/dependencies.h"
 #include "replication/ddl/extensions.h"
 #include "replication/ddl/fate.h"
+#include "replication/ddl/functions.h"
 #include "replication/ddl/grants.h"
+#include "replication/ddl/replay.h"
 #include "replication/ddl/rewrite.h"
 #include "replication/ddl/roles.h"
 #include "replication/ddl/rows.h"
 #include "replication/ddl/session.h"
 #include "replication/ddl/temporary.h"
+#include "replication/ddl/text.h"
 #include "replication/ddl/unlogged.h"
+#include "replication/ddl/views.h"
 #include "replication/writeset/replicated.h"
 #include "replication/writeset/steps.h"
 #include "replication/writeset/writeset.h"
@@ -58,6 +62,8 @@ typedef struct Statement
 	List	   *created;		/* OIDs of the relations among them that are new */
 	List	   *bounds;			/* of partitions, if they are computed */
 	Oid			relogged;		/* table of SET LOGGED or UNLOGGED: a trigger can rename it */
+	List	   *filled;			/* OIDs, among which is a view whose rows are yet to be sent */
+	StringInfoData session;		/* the role and settings that were sent with its text */
 	bool		is_logged;		/* its text becomes a step */
 	int			step;			/* position of its text */
 	int			steps;			/* how many there were when an event trigger began */
@@ -100,6 +106,19 @@ check_unexpected(const ObjectAddress *object)
 			 errhint("Use a statement that concerns nothing else.")));
 }
 
+/* REFRESH reports its view only as altered internally. */
+static void
+note_filled(Oid relation)
+{
+	MemoryContext context;
+
+	if (current == NULL || !current->is_logged || !raft_fills_view(current->node))
+		return;
+	context = MemoryContextSwitchTo(current->context);
+	current->filled = list_append_unique_oid(current->filled, relation);
+	MemoryContextSwitchTo(context);
+}
+
 void
 raft_ddl_note_object(ObjectAccessType access, Oid class_id, Oid object_id, int sub_id,
 					 bool is_internal)
@@ -107,6 +126,8 @@ raft_ddl_note_object(ObjectAccessType access, Oid class_id, Oid object_id, int s
 	ObjectAddress object = {class_id, object_id, sub_id};
 	MemoryContext context;
 
+	if ((access == OAT_POST_CREATE || access == OAT_POST_ALTER) && class_id == RelationRelationId)
+		note_filled(object_id);
 	if ((access != OAT_DROP && access != OAT_POST_CREATE && access != OAT_POST_ALTER) ||
 		is_internal || object_id < FirstNormalObjectId || class_id == LargeObjectRelationId)
 		return;
@@ -150,7 +171,6 @@ check_statement(Node *statement)
 {
 	if (raft_ddl_concern(statement) == RAFT_CONCERNS_BOTH && !raft_ddl_drops_relations(statement))
 		refuse_mixed(statement);
-	raft_ddl_check_session(statement);
 }
 
 /* The names in an element of CREATE SCHEMA have their meaning only once the schema exists. */
@@ -163,6 +183,15 @@ check_part(Node *part)
 }
 
 /* --- after the statement --- */
+
+/* Before a cut finds the rows one by one, and before an event trigger changes them. */
+static void
+send_view(Statement *statement)
+{
+	CommandCounterIncrement();
+	raft_views_send(statement->filled);
+	statement->filled = NIL;
+}
 
 /* A query, an extension's script or an event trigger may have written it before it had triggers. */
 static bool
@@ -273,7 +302,7 @@ executed_statement(Node *statement)
 	bool		analyzes = false;
 	ListCell   *cell;
 
-	if (inner == NULL || !raft_ddl_is_filled(inner))
+	if (inner == NULL || !IsA(inner, CreateTableAsStmt))
 		return statement;
 	foreach(cell, ((ExplainStmt *) statement)->options)
 	{
@@ -311,12 +340,15 @@ raft_ddl_needs_replay(Node *statement, ProcessUtilityContext context)
 }
 
 static void
-add_text(const char *text, int length)
+add_text(const RaftUtility *call, const char *rewritten)
 {
 	StringInfoData data;
 
 	initStringInfo(&data);
-	raft_ddl_encode(&data, text, length);
+	if (rewritten != NULL)
+		raft_ddl_encode(&data, rewritten, strlen(rewritten));
+	else
+		raft_ddl_encode_text(&data, call);
 	raft_step_add(RAFT_SEGMENT_STATEMENT, data.data, data.len);
 	pfree(data.data);
 }
@@ -324,8 +356,6 @@ add_text(const char *text, int length)
 static void
 prepare(Statement *statement)
 {
-	const PlannedStmt *planned = statement->call->planned;
-	const char *text = statement->call->text;
 	const char *rewritten;
 
 	statement->bounds = raft_ddl_computed_bounds(statement->node);
@@ -334,16 +364,9 @@ prepare(Statement *statement)
 	raft_assert(!raft_writeset_exist());	/* our own rows precede the statement */
 	rewritten = raft_ddl_rewrite(statement->node);
 	statement->step = raft_steps_count();
-	if (rewritten != NULL)
-		add_text(rewritten, strlen(rewritten));
-	else
-	{
-		int			location = planned->stmt_location;
-		int			length = planned->stmt_len;
-
-		text = CleanQuerytext(text, &location, &length);
-		add_text(text, length);
-	}
+	add_text(statement->call, rewritten);
+	initStringInfo(&statement->session);
+	raft_ddl_encode_session(&statement->session);
 	CommandCounterIncrement();
 	statement->command = GetCurrentCommandId(false);
 }
@@ -357,7 +380,7 @@ execute_restricted(const Statement *statement, const RaftUtility *call)
 {
 	RaftSelf	self;
 	bool		is_replayed = statement != NULL && statement->is_logged &&
-		!raft_ddl_is_filled(statement->node);
+		!raft_ddl_is_filled(statement->node) && !raft_function_sets_role(statement->node);
 
 	if (is_replayed)
 		raft_become_user(GetUserId(), RAFT_ROLE_FIXED, &self);
@@ -451,6 +474,17 @@ raft_ddl_is_event_trigger(Oid function)
 						ObjectIdGetDatum(function)) == EVENT_TRIGGEROID;
 }
 
+static bool
+has_other_settings(const Statement *statement)
+{
+	StringInfoData now;
+
+	initStringInfo(&now);
+	raft_ddl_encode_session(&now);
+	return now.len != statement->session.len ||
+		memcmp(now.data, statement->session.data, now.len) != 0;
+}
+
 /* A trigger has done something before the statement has: other nodes must keep that order. */
 static void
 follow_event_trigger(Statement *statement)
@@ -458,7 +492,8 @@ follow_event_trigger(Statement *statement)
 	MemoryContext context;
 
 	if (!statement->is_logged || statement->has_written ||
-		(raft_steps_count() == statement->steps && !raft_writeset_exist()))
+		(raft_steps_count() == statement->steps && !raft_writeset_exist() &&
+		 !has_other_settings(statement)))
 		return;
 	context = MemoryContextSwitchTo(statement->context);
 	raft_steps_cut();
@@ -484,6 +519,7 @@ raft_ddl_fmgr_event(FmgrHookEventType event, FmgrInfo *function)
 	{
 		raft_concurrent_send();
 		current->has_written = has_written(current);
+		send_view(current);
 		current->steps = raft_steps_count();
 	}
 	else if (event == FHET_END)
@@ -531,7 +567,9 @@ execute_logged(Statement *statement, const RaftUtility *call)
 		return;
 	}
 	raft_roles_require(statement->step, raft_ddl_named_roles(statement->node));
+	send_view(statement);
 	raft_steps_cut();
+	raft_functions_send(statement->node, statement->objects);
 	check_objects(statement);
 	follow_tables(statement);
 	if (sends_rows || raft_ddl_has_filled_columns(statement->node))

@@ -249,11 +249,27 @@ add_objects(Named *named, ObjectType type, List *names)
 
 /* --- what is created --- */
 
+/* The schema need not exist: an event trigger may create it.  NULL = the first of the path. */
 static void
-add_new_relation(Named *named, RangeVar *name)
+add_new_in_schema(Named *named, const char *schema)
 {
-	add(named, name->relpersistence == RELPERSISTENCE_TEMP ||
-		isAnyTempNamespace(RangeVarGetCreationNamespace(name)));
+	List	   *path = schema == NULL ? fetch_search_path(false) : NIL;
+
+	if (schema == NULL)
+		add(named, path != NIL && isAnyTempNamespace(linitial_oid(path)));
+	else if (strcmp(schema, "pg_temp") == 0)
+		add(named, true);
+	else
+		add_schema(named, schema);
+}
+
+static void
+add_new_relation(Named *named, const RangeVar *name)
+{
+	if (name->relpersistence == RELPERSISTENCE_TEMP)
+		add(named, true);
+	else
+		add_new_in_schema(named, name->schemaname);
 }
 
 /* A view of a temporary table is temporary, too. */
@@ -273,9 +289,11 @@ uses_temporary(Node *node, void *context)
 static void
 add_new_object(Named *named, List *names)
 {
+	char	   *schema;
 	char	   *name;
 
-	add(named, isAnyTempNamespace(QualifiedNameGetCreationNamespace(names, &name)));
+	DeconstructQualifiedName(names, &schema, &name);
+	add_new_in_schema(named, schema);
 }
 
 /* %TYPE leaves no dependency that would show it later. */

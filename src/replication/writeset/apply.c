@@ -20,6 +20,7 @@
 #include "catalog/catalog.h"
 #include "catalog/namespace.h"
 #include "catalog/pg_class.h"
+#include "commands/matview.h"
 #include "executor/executor.h"
 #include "miscadmin.h"
 #include "replication/writeset/decode.h"
@@ -52,6 +53,7 @@ typedef struct Target
 	TupleTableSlot *found;
 	TupleTableSlot *row;
 	bool	   *unchanged;		/* for each column of the row */
+	int			options;		/* for inserting a row */
 	MemoryContext context;		/* lives as long as the table is open */
 } Target;
 
@@ -108,7 +110,8 @@ insert_row(Target *target)
 {
 	ExecStoreVirtualTuple(target->row);
 	check_nulls(target);
-	simple_table_tuple_insert(target->table, target->row);
+	table_tuple_insert(target->table, target->row, GetCurrentCommandId(true), target->options,
+					   NULL);
 	write_indexes(target, false, TU_All);
 }
 
@@ -233,8 +236,8 @@ open_table(const RaftDecodedTable *decoded)
 				 errmsg("replicated table \"%s.%s\" does not exist on this node",
 						decoded->schema, decoded->name),
 				 errhint("Create it as on the other nodes.")));
-	if (table->rd_rel->relkind != RELKIND_RELATION || IsSystemRelation(table) ||
-		strcmp(decoded->schema, RAFT_SCHEMA) == 0)
+	if ((table->rd_rel->relkind != RELKIND_RELATION && table->rd_rel->relkind != RELKIND_MATVIEW) ||
+		IsSystemRelation(table) || strcmp(decoded->schema, RAFT_SCHEMA) == 0)
 		raft_report_corrupted("a table that cannot be replicated");
 	return table;
 }
@@ -316,9 +319,14 @@ add_target(RaftTargets *targets, RaftDecoder *decoder, const RaftDecodedTable *d
 	raft_invalid_switch_off(table);
 	if (decoded->is_emptied)
 	{
+		if (!RelationIsPopulated(table))
+			SetMatViewPopulatedState(table, true);
 		raft_storage_renew(table);
 		raft_storage_index(table);
 	}
+	/* as after REFRESH, a transaction with an older MVCC snapshot sees the new rows */
+	target->options =
+		decoded->is_emptied && table->rd_rel->relkind == RELKIND_MATVIEW ? TABLE_INSERT_FROZEN : 0;
 	begin_target(target, table);
 	targets->open = lappend(targets->open, target);
 	MemoryContextSwitchTo(old_context);

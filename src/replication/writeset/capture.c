@@ -1,11 +1,14 @@
 /*-------------------------------------------------------------------------
  *
  * capture.c
- *	  The trigger function of replicated tables: notes the row versions that a transaction touches.
+ *	  Notes the row versions that a transaction touches in replicated tables.
  *
  * It notes only TIDs.  At commit, the tuples there say what has become of them (encode.c), and
- * PostgreSQL knows which subtransactions aborted.  So nothing must be undone here, and the order in
- * which triggers fire does not matter.
+ * PostgreSQL knows which subtransactions aborted.  So nothing must be undone here.
+ *
+ * An AFTER trigger fires at the end of its statement.  By then other triggers and functions may
+ * have changed the same rows again, and executed DDL.  But PostgreSQL evaluates its WHEN condition
+ * as soon as the row is written.  So the condition takes the notes, and the trigger never fires.
  *
  *-------------------------------------------------------------------------
  */
@@ -29,6 +32,7 @@
 #include "utils/resowner.h"
 
 RAFT_SQL_FUNCTION(raft_capture);
+RAFT_SQL_FUNCTION(raft_note_write);
 
 /* Of the current transaction, in its memory context. */
 static RaftTouchedFiles files = {NULL, SLIST_STATIC_INIT(files.list)};
@@ -168,42 +172,57 @@ raft_touched_add(Relation table, ItemPointer tid, bool is_new)
 	add_tid(is_new ? &touched->new : &touched->old, raft_tid_pack(tid));
 }
 
-Datum
-raft_capture(PG_FUNCTION_ARGS)
+/* The executor keeps the table open for as long as it has the condition. */
+static Relation
+written_table(FmgrInfo *condition, Oid oid)
 {
-	TriggerData *trigger = (TriggerData *) fcinfo->context;
+	if (condition->fn_extra == NULL)
+	{
+		condition->fn_extra = relation_open(oid, NoLock);
+		relation_close(condition->fn_extra, NoLock);
+	}
+	return condition->fn_extra;
+}
 
-	if (!CALLED_AS_TRIGGER(fcinfo) || !TRIGGER_FIRED_AFTER(trigger->tg_event) ||
-		TRIGGER_FIRED_BY_TRUNCATE(trigger->tg_event) == TRIGGER_FIRED_FOR_ROW(trigger->tg_event))
-		ereport(ERROR,
-				(errcode(ERRCODE_E_R_I_E_TRIGGER_PROTOCOL_VIOLATED),
-				 errmsg("function \"raft.capture\" must be fired AFTER ROW or AFTER TRUNCATE")));
+/*
+ * raft.note_write(internal, relation oid, old tid, new tid): the condition of the capture triggers.
+ * TRUNCATE has neither version.  The first argument keeps SQL from calling it.
+ */
+Datum
+raft_note_write(PG_FUNCTION_ARGS)
+{
+	Oid			oid = PG_GETARG_OID(1);
+	bool		has_old = !PG_ARGISNULL(2);
+	bool		has_new = !PG_ARGISNULL(3);
+	Relation	table;
 
 	/* every node executes commands itself */
 	if (raft_is_worker)
-		return PointerGetDatum(NULL);
-	if (TRIGGER_FIRED_BY_TRUNCATE(trigger->tg_event))
-		raft_unseen_note_emptied(RelationGetRelid(trigger->tg_relation));
+		PG_RETURN_BOOL(false);
+	if (has_old || has_new)
+		raft_unseen_count(oid);
 	else
-		raft_unseen_count(RelationGetRelid(trigger->tg_relation));
+		raft_unseen_note_emptied(oid);
 	if (raft_local_writes)
-		return PointerGetDatum(NULL);
-	if (TRIGGER_FIRED_BY_INSERT(trigger->tg_event))
-		add_tid(&touch_table(trigger->tg_relation)->new,
-				raft_tid_pack(&trigger->tg_trigtuple->t_self));
-	else if (TRIGGER_FIRED_BY_DELETE(trigger->tg_event))
-		add_tid(&touch_table(trigger->tg_relation)->old,
-				raft_tid_pack(&trigger->tg_trigtuple->t_self));
-	else if (TRIGGER_FIRED_BY_UPDATE(trigger->tg_event))
-	{
-		RaftTouched *touched = touch_table(trigger->tg_relation);
+		PG_RETURN_BOOL(false);
+	table = written_table(fcinfo->flinfo, oid);
+	if (has_old)
+		raft_touched_add(table, (ItemPointer) PG_GETARG_POINTER(2), false);
+	if (has_new)
+		raft_touched_add(table, (ItemPointer) PG_GETARG_POINTER(3), true);
+	if (!has_old && !has_new)
+		set_mark(&touch_table(table)->truncated);
+	PG_RETURN_BOOL(false);
+}
 
-		add_tid(&touched->old, raft_tid_pack(&trigger->tg_trigtuple->t_self));
-		add_tid(&touched->new, raft_tid_pack(&trigger->tg_newtuple->t_self));
-	}
-	else
-		set_mark(&touch_table(trigger->tg_relation)->truncated);
-	return PointerGetDatum(NULL);
+/* raft.capture(): the function by which we know the capture triggers. */
+Datum
+raft_capture(PG_FUNCTION_ARGS)
+{
+	ereport(ERROR,
+			(errcode(ERRCODE_E_R_I_E_TRIGGER_PROTOCOL_VIOLATED),
+			 errmsg("function \"raft.capture\" must not be called")));
+	PG_RETURN_NULL();
 }
 
 void

@@ -10,6 +10,7 @@
 #include "access/genam.h"
 #include "access/htup_details.h"
 #include "access/relation.h"
+#include "access/sysattr.h"
 #include "access/table.h"
 #include "access/tableam.h"
 #include "access/xact.h"
@@ -20,7 +21,9 @@
 #include "catalog/pg_am.h"
 #include "catalog/pg_proc.h"
 #include "catalog/pg_trigger.h"
+#include "catalog/pg_type.h"
 #include "commands/trigger.h"
+#include "nodes/makefuncs.h"
 #include "replication/writeset/unseen.h"
 #include "server/catalog/node.h"
 #include "utils/builtins.h"
@@ -32,15 +35,21 @@
 
 /* InvalidOid if the extension does not exist. */
 static Oid
-capture_function(void)
+own_function(const char *name, const Oid *types, int n)
 {
-	oidvector  *arguments = buildoidvector(NULL, 0);
+	oidvector  *arguments = buildoidvector(types, n);
 	Oid			function = GetSysCacheOid3(PROCNAMEARGSNSP, Anum_pg_proc_oid,
-										   CStringGetDatum("capture"), PointerGetDatum(arguments),
+										   CStringGetDatum(name), PointerGetDatum(arguments),
 										   ObjectIdGetDatum(get_namespace_oid(RAFT_SCHEMA, true)));
 
 	pfree(arguments);
 	return function;
+}
+
+static Oid
+capture_function(void)
+{
+	return own_function("capture", NULL, 0);
 }
 
 bool
@@ -63,7 +72,8 @@ raft_is_replicated(Oid table)
 		return false;
 	form = (Form_pg_class) GETSTRUCT(tuple);
 	is_replicated =
-		(form->relkind == RELKIND_RELATION || form->relkind == RELKIND_PARTITIONED_TABLE) &&
+		(form->relkind == RELKIND_RELATION || form->relkind == RELKIND_PARTITIONED_TABLE ||
+		 form->relkind == RELKIND_MATVIEW) &&
 		form->relpersistence == RELPERSISTENCE_PERMANENT &&
 		form->relnamespace != get_namespace_oid(RAFT_SCHEMA, true);
 	ReleaseSysCache(tuple);
@@ -109,7 +119,7 @@ raft_replicated_tables(void)
 	scan = systable_beginscan(catalog, InvalidOid, false, NULL, 1, &key);
 	while (HeapTupleIsValid(tuple = systable_getnext(scan)))
 	{
-		if (TRIGGER_FOR_ROW(((Form_pg_trigger) GETSTRUCT(tuple))->tgtype))
+		if (TRIGGER_FOR_INSERT(((Form_pg_trigger) GETSTRUCT(tuple))->tgtype))
 			tables = lappend_oid(tables, ((Form_pg_trigger) GETSTRUCT(tuple))->tgrelid);
 	}
 	systable_endscan(scan);
@@ -118,6 +128,31 @@ raft_replicated_tables(void)
 }
 
 /* --- creating the triggers --- */
+
+/* OLD.ctid or NEW.ctid, if the event has that version. */
+static Node *
+version(int number, bool exists)
+{
+	return exists ?
+		(Node *) makeVar(number, SelfItemPointerAttributeNumber, TIDOID, -1, InvalidOid, 0) :
+		(Node *) makeNullConst(TIDOID, -1, InvalidOid);
+}
+
+/* The WHEN condition, which does the work: see capture.c. */
+static char *
+condition(Oid table, int16 type)
+{
+	static const Oid types[] = {INTERNALOID, OIDOID, TIDOID, TIDOID};
+	List	   *arguments =
+		list_make4(makeNullConst(INTERNALOID, -1, InvalidOid),
+				   makeConst(OIDOID, -1, InvalidOid, sizeof(Oid), ObjectIdGetDatum(table), false,
+							 true),
+				   version(PRS2_OLD_VARNO, TRIGGER_FOR_UPDATE(type) || TRIGGER_FOR_DELETE(type)),
+				   version(PRS2_NEW_VARNO, TRIGGER_FOR_UPDATE(type) || TRIGGER_FOR_INSERT(type)));
+
+	return nodeToString(makeFuncExpr(own_function("note_write", types, lengthof(types)), BOOLOID,
+									 arguments, InvalidOid, InvalidOid, COERCE_EXPLICIT_CALL));
+}
 
 /*
  * CreateTrigger() would lock out the table's writers, which adopting a database in use must not do.
@@ -144,7 +179,7 @@ create_trigger(Oid table, int16 type)
 	values[Anum_pg_trigger_tgisinternal - 1] = BoolGetDatum(true);
 	values[Anum_pg_trigger_tgattr - 1] = PointerGetDatum(buildint2vector(NULL, 0));
 	values[Anum_pg_trigger_tgargs - 1] = CStringGetTextDatum("");
-	nulls[Anum_pg_trigger_tgqual - 1] = true;
+	values[Anum_pg_trigger_tgqual - 1] = CStringGetTextDatum(condition(table, type));
 	nulls[Anum_pg_trigger_tgoldtable - 1] = nulls[Anum_pg_trigger_tgnewtable - 1] = true;
 	CatalogTupleInsert(catalog, heap_form_tuple(RelationGetDescr(catalog), values, nulls));
 	table_close(catalog, RowExclusiveLock);
@@ -181,8 +216,8 @@ lacks_triggers(Oid table)
 		!raft_is_captured(table);
 }
 
-static void
-check_access_method(Oid table, Oid method)
+void
+raft_check_access_method(Oid table, Oid method)
 {
 	if (method != HEAP_TABLE_AM_OID &&
 		GetTableAmRoutine(GetSysCacheOid1(AMOID, Anum_pg_am_amhandler, ObjectIdGetDatum(method))) !=
@@ -202,10 +237,11 @@ begin_locked(Oid oid, LOCKMODE mode)
 
 	if (is_needed)
 	{
-		check_access_method(oid, table->rd_rel->relam);
+		raft_check_access_method(oid, table->rd_rel->relam);
 		raft_unseen_accept_table(RelationGetRelid(table));
-		create_trigger(oid, TRIGGER_TYPE_ROW | TRIGGER_TYPE_INSERT | TRIGGER_TYPE_UPDATE |
-					   TRIGGER_TYPE_DELETE);
+		create_trigger(oid, TRIGGER_TYPE_ROW | TRIGGER_TYPE_INSERT);
+		create_trigger(oid, TRIGGER_TYPE_ROW | TRIGGER_TYPE_UPDATE);
+		create_trigger(oid, TRIGGER_TYPE_ROW | TRIGGER_TYPE_DELETE);
 		create_trigger(oid, TRIGGER_TYPE_TRUNCATE);
 		note_has_triggers(oid);
 		CommandCounterIncrement();
@@ -241,7 +277,7 @@ raft_tables_to_replicate(void)
 
 		if (form->relkind != RELKIND_RELATION || !raft_is_replicated(form->oid))
 			continue;
-		check_access_method(form->oid, form->relam);
+		raft_check_access_method(form->oid, form->relam);
 		tables = lappend_oid(tables, form->oid);
 	}
 	systable_endscan(scan);

@@ -3,8 +3,8 @@
  * replicated.h
  *	  Which tables are replicated, and their capture triggers.
  *
- * Each replicated table that stores rows has two triggers with the function raft.capture(): after
- * each written row, and after TRUNCATE.  They are internal, so pg_dump and other tools skip them.
+ * Each replicated table that stores rows has a trigger with the function raft.capture() for each of
+ * INSERT, UPDATE, DELETE and TRUNCATE.  They are internal, so pg_dump and other tools skip them.
  *
  *-------------------------------------------------------------------------
  */
@@ -15,8 +15,11 @@
 
 #include "nodes/pg_list.h"
 
-/* Is this a permanent table, plain or partitioned, of a database that is replicated? */
+/* Is this a permanent table or a materialized view of a database that is replicated? */
 extern bool raft_is_replicated(Oid table);
+
+/* Raises ERROR 0A000 unless this access method of the relation stores a heap. */
+extern void raft_check_access_method(Oid table, Oid method);
 
 /* Has it the capture triggers? */
 extern bool raft_is_captured(Oid table);

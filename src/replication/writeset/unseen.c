@@ -9,6 +9,7 @@
  * has more:
  *
  *	  a replicated table, or pg_largeobject		versions.c finds the rows, and they are sent
+ *	  a materialized view						likewise, as for REFRESH .. CONCURRENTLY
  *	  a table without its capture triggers		an error
  *	  a catalog									an error, unless a statement is writing it
  *	  something that only this node has			nothing
@@ -36,7 +37,6 @@
 #include "catalog/pg_statistic_ext_data.h"
 #include "catalog/pg_subscription.h"
 #include "catalog/pg_subscription_rel.h"
-#include "commands/trigger.h"
 #include "miscadmin.h"
 #include "replication/writeset/large_objects.h"
 #include "replication/writeset/replicated.h"
@@ -304,26 +304,27 @@ refuse_table(Oid table)
 
 /*
  * Returns false if the table must wait: a running statement will give it triggers, or has written
- * rows for which they have yet to fire.  No DDL can alter it meanwhile.
+ * a row that they have yet to note.  No DDL can alter it meanwhile.
  */
 static bool
 search_table(Oid oid, RaftMoment since, bool is_commit)
 {
-	bool		has_triggers = oid != LargeObjectRelationId;
+	bool		is_catalog = oid == LargeObjectRelationId;
 	Relation	table = RelationIdGetRelation(oid);
 	bool		was_locked = CheckRelationLockedByMe(table, RowExclusiveLock, true);
-	bool		is_in_use = table->rd_refcnt > 1 || AfterTriggerPendingOnRel(oid);
+	bool		is_in_use = table->rd_refcnt > 1;
 
 	RelationClose(table);
-	if (has_triggers && !raft_is_captured(oid))
+	if (!is_catalog && get_rel_relkind(oid) == RELKIND_RELATION && !raft_is_captured(oid))
 	{
 		if (depth == 0)
 			refuse_table(oid);
 		return false;
 	}
-	if (has_triggers && is_in_use && !is_commit)
+	if (!is_catalog && is_in_use && !is_commit)
 		return false;
 	table = relation_open(oid, RowExclusiveLock);
+	raft_check_access_method(oid, table->rd_rel->relam);
 	raft_versions_find(table, since, was_locked);
 	relation_close(table, NoLock);
 	return true;
@@ -335,8 +336,10 @@ search_table(Oid oid, RaftMoment since, bool is_commit)
 static bool
 settle(Oid relation, RaftMoment since, bool is_commit)
 {
-	/* not for TOAST, or for what was dropped; only statements write a materialized view */
-	if (get_rel_relkind(relation) != RELKIND_RELATION ||
+	char		kind = get_rel_relkind(relation);
+
+	/* not for TOAST, or for what was dropped */
+	if ((kind != RELKIND_RELATION && kind != RELKIND_MATVIEW) ||
 		get_rel_persistence(relation) != RELPERSISTENCE_PERMANENT)
 		return true;
 	if (own.is_local || raft_local_writes_forced || !raft_replicates_database())

@@ -20,13 +20,13 @@
  */
 extern void raft_unseen_collect(void);
 
-/* The capture trigger has fired for one row. */
+/* A capture trigger has seen one row. */
 extern void raft_unseen_count(Oid table);
 
 /* The table has been emptied. */
 extern void raft_unseen_note_emptied(Oid table);
 
-/* raft_pg gives the table its capture triggers.  The rows so far are the caller's matter. */
+/* A table gets its capture triggers, or a view is filled.  The rows so far are the caller's matter. */
 extern void raft_unseen_accept_table(Oid table);
 
 /* raft_pg itself writes catalogs, perhaps outside any statement. */

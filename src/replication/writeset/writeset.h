@@ -30,7 +30,7 @@ extern bool raft_writeset_can_be_deferred(void);
  * Appends the write set, if it is not empty.  Call it after the last trigger has fired, as at
  * XACT_EVENT_PRE_COMMIT.  It can be called more than once, and may raise an ERROR.
  *
- * only_noted: a statement may still be running; skip the rows whose trigger has not fired yet.
+ * only_noted: a statement may still be running; skip a row that is not noted yet.
  */
 extern void raft_writeset_encode(StringInfo out, bool only_noted);
 

@@ -131,12 +131,14 @@ OBJS = \
 	src/replication/ddl/concurrent.o \
 	src/replication/ddl/dependencies.o \
 	src/replication/ddl/detach.o \
+	src/replication/ddl/digest.o \
 	src/replication/ddl/extensions.o \
 	src/replication/ddl/fate.o \
 	src/replication/ddl/files.o \
 	src/replication/ddl/functions.o \
 	src/replication/ddl/grants.o \
 	src/replication/ddl/indexes.o \
+	src/replication/ddl/parts.o \
 	src/replication/ddl/replay.o \
 	src/replication/ddl/rewrite.o \
 	src/replication/ddl/roles.o \

@@ -258,4 +258,45 @@ is($cluster->differences($leader),                               '', 'and so are
 is($observer->value('SELECT count(*) FROM raft.installed WHERE index > 1'),
 	0, 'no snapshot has covered up a difference');
 
+# --- a node that defines something else ---
+
+run('CREATE SCHEMA first; CREATE TABLE drift (n int); CREATE DOMAIN d AS int',
+	'CREATE FUNCTION f() RETURNS int IMMUTABLE RETURN 1');
+catch_up();
+
+sub by_hand
+{
+	return $observer->value("BEGIN READ WRITE; SET raft_pg.local_writes = on; $_[0]; COMMIT");
+}
+
+by_hand('CREATE INDEX ON drift (n) WHERE n > 0; ALTER TABLE drift ADD CHECK (n > 0)');
+holds(
+	'it does not matter what PostgreSQL calls an index or a constraint',
+	'CREATE INDEX ON drift (n); ALTER TABLE drift ADD CHECK (n < 9); INSERT INTO drift VALUES (1)',
+	rows('drift'),
+	'(1)');
+foreach (
+	[ 'a column', 'DOMAIN first.d AS int', 'ALTER TABLE drift ADD m d' ],
+	[   'a query or rule',
+		'TABLE first.drift (n int)',
+		'CREATE VIEW public.v AS SELECT n FROM drift' ],
+	[   'a default',
+		'FUNCTION first.f() RETURNS int RETURN 2',
+		'ALTER TABLE drift ALTER n SET DEFAULT f()' ])
+{
+	my ($part, $stray, $statement) = @$_;
+
+	by_hand("CREATE $stray");
+	run("SET search_path = first, public; $statement; RESET search_path");
+	ok( $cluster->wait_until(
+			'the difference',
+			sub {
+				($observer->value('SELECT apply_error FROM pg_stat_raft') // '') =~
+				  /is not defined as/;
+			}),
+		"a node stops at the entry if it makes $part in another way");
+	by_hand('DROP ' . $stray =~ s/ (AS|RETURNS|\().*//r);
+	catch_up();
+}
+
 done_testing();

@@ -18,6 +18,7 @@
 #include "replication/apply/statistics.h"
 #include "replication/ddl/ddl.h"
 #include "replication/ddl/detach.h"
+#include "replication/ddl/digest.h"
 #include "replication/ddl/extensions.h"
 #include "replication/ddl/functions.h"
 #include "replication/ddl/indexes.h"
@@ -77,6 +78,9 @@ execute_segments(RaftTargets *targets, const char *data, Size size, RaftIndex in
 				break;
 			case RAFT_SEGMENT_STATEMENT:
 				raft_ddl_replay(segment.data, segment.size);
+				break;
+			case RAFT_SEGMENT_DIGEST:
+				raft_digest_check(segment.data, segment.size);
 				break;
 			case RAFT_SEGMENT_FUNCTION:
 				raft_function_replay(segment.data, segment.size);

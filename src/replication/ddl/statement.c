@@ -27,6 +27,7 @@
 #include "miscadmin.h"
 #include "replication/ddl/concurrent.h"
 #include "replication/ddl/dependencies.h"
+#include "replication/ddl/digest.h"
 #include "replication/ddl/extensions.h"
 #include "replication/ddl/fate.h"
 #include "replication/ddl/functions.h"
@@ -76,6 +77,9 @@ static Statement *current = NULL;
 
 /* The innermost utility statement of any kind that is not a subcommand; NULL = none. */
 static Node *running = NULL;
+
+/* How many that concern a permanent object are being executed. */
+static int	depth = 0;
 
 /* --- what it touches --- */
 
@@ -396,6 +400,7 @@ execute_within(Statement *statement, const RaftUtility *call)
 	Statement  *outer = current;
 	Node	   *outer_running = running;
 
+	depth += statement != NULL;
 	PG_TRY();
 	{
 		current = statement;
@@ -410,6 +415,7 @@ execute_within(Statement *statement, const RaftUtility *call)
 	{
 		current = outer;
 		running = outer_running;
+		depth -= statement != NULL;
 	}
 	PG_END_TRY();
 }
@@ -574,6 +580,9 @@ execute_logged(Statement *statement, const RaftUtility *call)
 	follow_tables(statement);
 	if (sends_rows || raft_ddl_has_filled_columns(statement->node))
 		raft_ddl_send_rows(statement->node);
+	/* other nodes have finished an outer statement by now */
+	if (depth == 0)
+		raft_digest_send(statement->node, statement->objects, statement->created);
 }
 
 void

@@ -186,11 +186,13 @@ OBJS = \
 	src/replication/writeset/invalid.o \
 	src/replication/writeset/large_objects.o \
 	src/replication/writeset/layout.o \
+	src/replication/writeset/postponed.o \
 	src/replication/writeset/replicated.o \
 	src/replication/writeset/search.o \
 	src/replication/writeset/segments.o \
 	src/replication/writeset/sequences.o \
 	src/replication/writeset/steps.o \
+	src/replication/writeset/tids.o \
 	src/replication/writeset/unseen.o \
 	src/replication/writeset/values.o \
 	src/replication/writeset/versions.o \
@@ -274,6 +276,7 @@ OBJS = \
 	src/util/privileges.o \
 	src/util/queue.o \
 	src/util/settings.o \
+	src/util/spill.o \
 	src/util/storage.o \
 	src/worker/actions.o \
 	src/worker/boot.o \

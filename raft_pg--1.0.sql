@@ -1674,7 +1674,7 @@ CREATE FUNCTION raft.own_facts(OUT kind text, OUT name text, OUT value text)
                 'server_encoding', 'TimeZone', 'DateStyle', 'IntervalStyle', 'lc_monetary',
                 'lc_numeric', 'lc_time', 'default_text_search_config',
                 'default_transaction_isolation', 'standard_conforming_strings',
-                'raft_pg.max_transaction_size', 'raft_pg.max_command_size',
+                'raft_pg.max_command_size',
                 'raft_pg.linearizable_reads', 'raft_pg.on_leader_change',
                 'raft_pg.read_only_followers')
     UNION ALL

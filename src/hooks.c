@@ -44,6 +44,7 @@
 #include "replication/snapshot/definitions.h"
 #include "replication/writeset/large_objects.h"
 #include "replication/writeset/sequences.h"
+#include "replication/writeset/steps.h"
 #include "replication/writeset/unseen.h"
 #include "server/catalog/guard.h"
 #include "server/catalog/old_rows.h"
@@ -207,6 +208,7 @@ start_query(QueryDesc *query, int eflags)
 	raft_read_only_before_query(query, eflags);
 	raft_taken_note_query();
 	raft_unseen_note(raft_is_write(query->plannedstmt));
+	raft_steps_before_query();
 	previous.executor_start(query, eflags);
 }
 

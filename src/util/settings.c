@@ -29,7 +29,6 @@ int			raft_disk_timeout_ms = 2000;
 int			raft_priority = 100;
 int			raft_connect_timeout_ms = 2000;
 int			raft_max_command_size_kb = 256;
-int			raft_max_transaction_size_mb = 128;
 int			raft_snapshot_timeout_ms = 60000;
 int			raft_max_apply_delay_ms = 30000;
 int			raft_max_replay_lag_ms = 1000;
@@ -215,13 +214,6 @@ define_reloadable_settings(void)
 							NULL,
 							&raft_max_command_size_kb, 256, 1, MAX_COMMAND_SIZE_KB,
 							PGC_SIGHUP, GUC_UNIT_KB, check_max_command_size, NULL, NULL);
-
-	/* it must fit into one buffer (MaxAllocSize) */
-	DefineCustomIntVariable("raft_pg.max_transaction_size",
-							"Sets the maximum size of a transaction's write set.",
-							NULL,
-							&raft_max_transaction_size_mb, 128, 1, 1023,
-							PGC_SIGHUP, GUC_UNIT_MB, NULL, NULL, NULL);
 
 	DefineCustomIntVariable("raft_pg.snapshot_timeout",
 							"Sets the maximum time to wait for data from the source of a snapshot.",

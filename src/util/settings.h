@@ -37,7 +37,6 @@ extern int	raft_disk_timeout_ms;	/* for a leader's flush; 0 = none */
 extern int	raft_priority;			/* of this node, as leader */
 extern int	raft_connect_timeout_ms;	/* for one attempt to connect to a peer */
 extern int	raft_max_command_size_kb;
-extern int	raft_max_transaction_size_mb;	/* of a transaction's write set */
 extern int	raft_snapshot_timeout_ms;	/* silence of the snapshot's source; 0 = forever */
 extern int	raft_max_apply_delay_ms;	/* the applier's wait for a lock; -1 = forever */
 extern int	raft_max_replay_lag_ms; /* 0 = a node never counts as lagging */

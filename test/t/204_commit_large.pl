@@ -13,9 +13,8 @@ use Test::More;
 my $cluster = RaftCluster->new(
 	database => 1,
 	settings => {
-		'raft_pg.max_command_size'     => '64kB',
-		'raft_pg.log_size'             => '2MB',
-		'raft_pg.max_transaction_size' => '4MB' });
+		'raft_pg.max_command_size' => '64kB',
+		'raft_pg.log_size'         => '2MB' });
 my $leader = $cluster->start;
 my %points = map { $_ => RaftInjection->new($cluster, $_) } $cluster->names;
 my $serial = 0;
@@ -88,8 +87,6 @@ foreach my $level ('READ COMMITTED', 'REPEATABLE READ', 'SERIALIZABLE')
 	is(found($serial), 3000, 'is on every node');
 }
 my $client = $cluster->client($leader);
-is($client->query('INSERT INTO item ' . rows(++$serial, 50))->{error}{C},
-	'54000', 'one that is larger than the setting allows fails');
 $client->query($_) foreach 'ALTER TABLE filled SET UNLOGGED', 'INSERT INTO filled ' . rows(1, 30);
 is($client->query('ALTER TABLE filled SET LOGGED')->{error}{M},
 	undef, 'a large table can become logged');

@@ -75,8 +75,22 @@ extern void raft_chunk_execute(RaftBatchRun *run, RaftIndex index, RaftBatchEntr
 extern bool raft_noop_has_effects(const RaftBatchEntry *item, const RaftApplyState *state);
 extern void raft_noop_execute(RaftBatchRun *run, RaftIndex index, RaftBatchEntry *item);
 
-/* Removes the chunks of a transaction, and returns their bytes. */
-extern char *raft_chunks_take(const RaftOrigin *origin, const RaftChunks *chunks);
+/* Reads the segments that the chunks of a transaction contain, with one chunk in memory. */
+typedef struct RaftChunkReader
+{
+	RaftOrigin	origin;
+	RaftChunks	expected;
+	RaftChunks	loaded;			/* so far */
+	MemoryContext context;		/* of the last one */
+	const char *next;			/* what is left of it */
+	Size		rest;
+} RaftChunkReader;
+
+/* A segment's data are palloc'd.  The end removes the chunks.  ERROR XX001 if they are damaged. */
+extern void raft_chunks_begin_reading(RaftChunkReader *reader, const RaftOrigin *origin,
+									  RaftChunks chunks);
+extern bool raft_chunks_next_segment(RaftChunkReader *reader, RaftSegment *segment);
+extern void raft_chunks_end_reading(RaftChunkReader *reader);
 
 /* --- scope.c --- */
 

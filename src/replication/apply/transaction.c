@@ -29,6 +29,7 @@
 #include "replication/writeset/segments.h"
 #include "replication/writeset/sequences.h"
 #include "replication/writeset/writeset.h"
+#include "server/catalog/defined.h"
 #include "server/catalog/requests.h"
 
 /* Returns false if the entry must have no effect, because its request has a result already. */
@@ -55,17 +56,46 @@ is_own(const RaftEntry *entry)
 		entry->origin.node == group->node_id;
 }
 
-static void execute_chunks(RaftTargets *targets, const RaftSegment *segment, RaftIndex index,
-						   const RaftEntry *entry);
+/* The segments of an entry: its own, and in place of one of these, those in its chunks. */
+typedef struct Segments
+{
+	const RaftEntry *entry;
+	Size		offset;
+	bool		has_chunks;
+	RaftChunkReader chunks;
+	char	   *rows;			/* the last segment from there, if nothing refers to it later */
+} Segments;
+
+static bool
+next_segment(Segments *segments, RaftSegment *segment)
+{
+	const RaftEntry *entry = segments->entry;
+
+	if (segments->rows != NULL)
+		pfree(segments->rows);
+	segments->rows = NULL;
+	while (!segments->has_chunks || !raft_chunks_next_segment(&segments->chunks, segment))
+	{
+		if (!raft_segment_next((const char *) entry->data, entry->size, &segments->offset, segment))
+			return false;
+		if (segment->type != RAFT_SEGMENT_CHUNKS)
+			return true;
+		raft_chunks_begin_reading(&segments->chunks, &entry->origin, raft_segment_chunks(segment));
+		segments->has_chunks = true;
+	}
+	if (segment->type == RAFT_SEGMENT_WRITESET || segment->type == RAFT_SEGMENT_LARGE_OBJECTS)
+		segments->rows = unconstify(char *, segment->data);
+	return true;
+}
 
 static void
-execute_segments(RaftTargets *targets, const char *data, Size size, RaftIndex index,
-				 const RaftEntry *entry)
+execute_segments(RaftTargets *targets, Segments *segments, RaftIndex index)
 {
+	const RaftEntry *entry = segments->entry;
 	RaftSegment segment;
-	Size		offset = 0;
+	bool		defines = false;
 
-	while (raft_segment_next(data, size, &offset, &segment))
+	while (next_segment(segments, &segment))
 	{
 		if (segment.type != RAFT_SEGMENT_WRITESET && segment.type != RAFT_SEGMENT_SEQUENCE &&
 			segment.type != RAFT_SEGMENT_REQUEST)
@@ -116,9 +146,6 @@ execute_segments(RaftTargets *targets, const char *data, Size size, RaftIndex in
 			case RAFT_SEGMENT_LARGE_OBJECTS:
 				raft_large_objects_apply(segment.data, segment.size);
 				break;
-			case RAFT_SEGMENT_CHUNKS:
-				execute_chunks(targets, &segment, index, entry);
-				break;
 			default:
 				ereport(ERROR,
 						(errcode(ERRCODE_FEATURE_NOT_SUPPORTED),
@@ -126,20 +153,10 @@ execute_segments(RaftTargets *targets, const char *data, Size size, RaftIndex in
 								(unsigned long long) index),
 						 errhint("Update the raft_pg library on this server and restart it.")));
 		}
-		raft_segment_store(&segment, index);
+		defines |= raft_segment_defines(segment.type);
 	}
-}
-
-/* The chunks contain the segments.  They are removed first, so they cannot contain themselves. */
-static void
-execute_chunks(RaftTargets *targets, const RaftSegment *segment, RaftIndex index,
-			   const RaftEntry *entry)
-{
-	RaftChunks	chunks = raft_segment_chunks(segment);
-	char	   *bytes = raft_chunks_take(&entry->origin, &chunks);
-
-	execute_segments(targets, bytes, chunks.size, index, entry);
-	pfree(bytes);
+	if (defines)
+		raft_defined_store(index);
 }
 
 /* All transactions of a term come from its leader, so look only at the first one. */
@@ -159,10 +176,13 @@ note_leader(const RaftEntry *entry)
 void
 raft_transaction_execute(RaftBatchRun *run, RaftIndex index, RaftBatchEntry *item)
 {
+	Segments	segments = {.entry = &item->entry};
+
 	note_leader(&item->entry);
 	if (item->skipped_by != 0)
 		raft_skip_record(run, index, item);
 	else
-		execute_segments(&run->targets, (const char *) item->entry.data, item->entry.size, index,
-						 &item->entry);
+		execute_segments(&run->targets, &segments, index);
+	if (segments.has_chunks)
+		raft_chunks_end_reading(&segments.chunks);
 }

@@ -7,8 +7,9 @@
  *	chunk 0, 1, 2 ..			chunk 0 .. n - 1		0 .. n - 1
  *	pending commit, last entry	"n chunks, m bytes"		-
  *
- * Other sessions commit between the chunks.  Only a few chunks are in flight at a time, so that no
- * session waits long, and a transaction can be larger than the log.
+ * The chunks leave while the transaction is encoded, and other sessions commit between them.  Only
+ * a few are in flight at a time, so that no session waits long.  And they wait for members that are
+ * still applying something else, so that they fill no log.  So a transaction can have any size.
  *
  * Nothing depends on the chunks until the last entry.  That commits only if this node has led ever
  * since the transaction began to write (order/order.h), so it follows all of them in every log.
@@ -28,11 +29,18 @@
 #include "server/proposal/proposals.h"
 #include "storage/latch.h"
 #include "util/injection_point.h"
+#include "utils/memutils.h"
 #include "utils/snapmgr.h"
 
 /* Chunks in flight are limited to this many bytes, and to this fraction of the log. */
 #define WINDOW_BYTES	(2 * 1024 * 1024)
 #define WINDOW_SHARE	4
+
+/* Chunks that other members have not applied are limited to this fraction of the log. */
+#define LEAD_SHARE		4
+
+/* How much longer than a majority the other members may always take to apply them. */
+#define PATIENCE_MS		10000
 
 /* No chunk exceeds this fraction of the log, which is always freed if a member lacks entries. */
 #define CHUNK_SHARE		16
@@ -46,7 +54,10 @@ typedef struct Sender
 	RaftGroup  *group;
 	Size		chunk_size;
 	uint32		window;			/* number of chunks in flight */
-	RaftIndex  *indexes;			/* of the chunks in the log */
+	uint32		lead;			/* number that other members may lack; at least the window */
+	RaftIndex  *indexes;		/* of so many last chunks: a ring */
+	bool		waits_for_all;	/* and not only for a majority of the members */
+	RaftChunks	sent;
 	StringInfoData data;		/* of the current entry */
 	uint32		wait_event;
 } Sender;
@@ -63,6 +74,23 @@ check_fence(RaftGroup *group)
 	raft_fence_obey(group, raft_order_judge(group, &committer));
 }
 
+/* The applier would retry for ever, and the client should learn why. */
+static void
+check_disk(RaftGroup *group)
+{
+	RaftApplierStatus applier;
+
+	raft_group_get_applier(group, &applier);
+	if (applier.last_error[0] != '\0' && applier.last_error_code == ERRCODE_DISK_FULL)
+		ereport(ERROR,
+				(errcode(ERRCODE_DISK_FULL),
+				 errmsg("not enough disk space to replicate the transaction"),
+				 errdetail("The transaction had no effect.  The applier fails with: %s",
+						   applier.last_error),
+				 errhint("Each node needs room for the write set in table \"%s.chunks\".",
+						 RAFT_SCHEMA)));
+}
+
 static void
 await_applied(const Sender *sender, RaftIndex index)
 {
@@ -71,12 +99,65 @@ await_applied(const Sender *sender, RaftIndex index)
 	ConditionVariablePrepareToSleep(&group->applied_cv);
 	while (raft_group_visible(group) < index)
 	{
+		check_disk(group);
 		check_fence(group);
 		if (raft_order_is_stalled(group))
 			raft_check_quorum_room(group);
 		ConditionVariableSleep(&group->applied_cv, sender->wait_event);
 	}
 	ConditionVariableCancelSleep();
+}
+
+/* Counts the members that will apply this entry without a repair, and those that have not yet. */
+static int
+count_behind(RaftGroup *group, RaftIndex index, int *members)
+{
+	RaftGroupStatus status;
+	int			behind = 0;
+
+	raft_group_get_status(group, &status);
+	*members = 0;
+	for (int i = 0; i < status.n_peers; i++)
+	{
+		const RaftPeerStatus *peer = &status.peers[i];
+
+		if (peer->flags == 0 || (peer->flags & RAFT_MEMBER_WITNESS) != 0 ||
+			peer->state == RAFT_SNAPSHOT || peer->health == RAFT_STUCK ||
+			peer->contact + raft_election_timeout() < raft_now())
+			continue;
+		(*members)++;
+		behind += peer->applied < index;
+	}
+	return behind;
+}
+
+/*
+ * A member may need minutes for an earlier large transaction.  We wait for a majority; and for the
+ * others, which would otherwise need a snapshot, as long again.  They report with each heartbeat.
+ */
+static void
+await_members(Sender *sender, RaftIndex index)
+{
+	RaftTime	begin = raft_now();
+	RaftTime	give_up = 0;
+	int			members;
+	int			behind;
+
+	while ((behind = count_behind(sender->group, index, &members)) > 0)
+	{
+		if (behind * 2 <= members && give_up == 0)
+			give_up = raft_deadline_in(PATIENCE_MS) + (raft_now() - begin);
+		if (give_up != 0 && (!sender->waits_for_all || raft_now() >= give_up))
+		{
+			sender->waits_for_all = false;
+			return;
+		}
+		check_fence(sender->group);
+		(void) WaitLatch(MyLatch, WL_LATCH_SET | WL_TIMEOUT | WL_EXIT_ON_PM_DEATH,
+						 raft_heartbeat_interval_ms, sender->wait_event);
+		ResetLatch(MyLatch);
+		CHECK_FOR_INTERRUPTS();
+	}
 }
 
 /* Hands the current entry to the node worker, and waits until it is placed or refused. */
@@ -131,21 +212,39 @@ place(const Sender *sender)
 	}
 }
 
-/* Makes the current entry. */
-static void
-fill(Sender *sender, uint32 number, const char *bytes, Size size)
+static RaftIndex
+index_of(const Sender *sender, uint32 number)
 {
-	uint8		head[RAFT_CHUNK_HEAD];
-
-	put_u32(head, number);
-	resetStringInfo(&sender->data);
-	appendBinaryStringInfo(&sender->data, (const char *) head, RAFT_CHUNK_HEAD);
-	appendBinaryStringInfo(&sender->data, bytes, (int) size);
+	return sender->indexes[number % sender->lead];
 }
 
 static void
-begin_sending(Sender *sender, RaftGroup *group, Size size)
+send_chunk(Sender *sender, const char *bytes, Size size)
 {
+	uint32		n = sender->sent.n;
+	uint8		head[RAFT_CHUNK_HEAD];
+
+	put_u32(head, n);
+	resetStringInfo(&sender->data);
+	appendBinaryStringInfo(&sender->data, (const char *) head, RAFT_CHUNK_HEAD);
+	appendBinaryStringInfo(&sender->data, bytes, (int) size);
+	if (n >= sender->window)
+		await_applied(sender, index_of(sender, n - sender->window));
+	if (n >= sender->lead)
+		await_members(sender, index_of(sender, n - sender->lead));
+	sender->indexes[n % sender->lead] = place(sender);
+	sender->sent.n++;
+	sender->sent.size += size;
+	sender->sent.crc = raft_host_crc32c(sender->sent.crc, bytes, size);
+	raft_injection_point("chunk_placed");
+}
+
+static Sender *
+begin_sending(void)
+{
+	RaftGroup  *group = raft_group_require_data("COMMIT");
+	MemoryContext context = MemoryContextSwitchTo(TopTransactionContext);
+	Sender	   *sender = palloc0(sizeof(Sender));
 	RaftGroupStatus status;
 
 	raft_group_get_status(group, &status);
@@ -155,47 +254,47 @@ begin_sending(Sender *sender, RaftGroup *group, Size size)
 	sender->chunk_size -= RAFT_CHUNK_HEAD;
 	sender->window =
 		Max(1, Min(WINDOW_BYTES, status.log_capacity / WINDOW_SHARE) / sender->chunk_size);
-	sender->indexes = palloc(sizeof(RaftIndex) * (size / sender->chunk_size + 1));
+	sender->lead = Max(sender->window, status.log_capacity / LEAD_SHARE / sender->chunk_size);
+	sender->indexes = palloc(sizeof(RaftIndex) * sender->lead);
+	sender->waits_for_all = true;
 	sender->wait_event = raft_wait_event_new("RaftCommitChunks");
 	initStringInfo(&sender->data);
-}
+	MemoryContextSwitchTo(context);
 
-/* Returns the number of chunks. */
-static uint32
-send_all(Sender *sender, const StringInfoData *entry)
-{
-	Size		size = entry->len;
-	uint32		n = 0;
-
-	check_fence(sender->group);
-	receiver = sender->group;
+	raft_own_request_check();
+	check_fence(group);
+	receiver = group;
 	raft_order_at_fence(receiver, MyProcPid);
-	for (Size offset = 0; offset < size; offset += sender->chunk_size)
-	{
-		fill(sender, n, entry->data + offset, Min(sender->chunk_size, size - offset));
-		if (n >= sender->window)
-			await_applied(sender, sender->indexes[n - sender->window]);
-		sender->indexes[n++] = place(sender);
-		raft_injection_point("chunk_placed");
-	}
-	await_applied(sender, sender->indexes[n - 1]);
-	raft_order_at_fence(receiver, 0);
-	return n;
+	return sender;
 }
 
-/* Builds the last entry. */
-static StringInfoData
-refer_to_chunks(const StringInfoData *entry, uint32 n)
+/* Sends whole chunks, and keeps the rest. */
+static void
+drain(RaftStream *stream)
 {
-	StringInfoData last;
-	RaftChunks	chunks = {.n = n,.size = (uint32) entry->len,
-	.crc = raft_host_crc32c(0, entry->data, entry->len)};
-	uint8		bytes[RAFT_CHUNKS_BYTES];
+	RaftOutgoing *outgoing = (RaftOutgoing *) stream;
+	StringInfo	data = &stream->data;
+	Size		size;
+	Size		offset = 0;
 
-	raft_chunks_encode(bytes, &chunks);
-	initStringInfo(&last);
-	raft_segment_append(&last, RAFT_SEGMENT_CHUNKS, (const char *) bytes, RAFT_CHUNKS_BYTES);
-	return last;
+	if (outgoing->sender == NULL && (Size) data->len <= raft_max_command_bytes())
+		return;
+	if (outgoing->sender == NULL)
+		outgoing->sender = begin_sending();
+	for (size = outgoing->sender->chunk_size; offset + size <= (Size) data->len; offset += size)
+		send_chunk(outgoing->sender, data->data + offset, size);
+	if (offset == 0)
+		return;
+	outgoing->sent += offset;
+	data->len -= (int) offset;
+	memmove(data->data, data->data + offset, data->len);
+}
+
+void
+raft_chunks_begin(RaftOutgoing *outgoing)
+{
+	*outgoing = (RaftOutgoing) {.stream.drain = drain};
+	initStringInfo(&outgoing->stream.data);
 }
 
 /*
@@ -208,26 +307,31 @@ remove_chunks(void)
 	RaftOrigin	self = {.node = receiver->node_id,.slot = (uint32) raft_my_backend_slot()};
 
 	PushActiveSnapshot(GetTransactionSnapshot());	/* for TOAST */
-	raft_chunks_delete(&self, 0);
+	raft_chunks_delete(&self);
 	PopActiveSnapshot();
 }
 
-StringInfoData
-raft_chunks_send(RaftGroup *group, const StringInfoData *entry)
+void
+raft_chunks_finish(RaftOutgoing *outgoing)
 {
-	Sender		sender;
-	uint32		n;
+	StringInfo	data = &outgoing->stream.data;
+	uint8		summary[RAFT_CHUNKS_BYTES];
+	Sender	   *sender;
 
-	if ((Size) entry->len <= raft_max_command_bytes())
-		return *entry;
-	begin_sending(&sender, group, entry->len);
-	n = send_all(&sender, entry);
-	pfree(sender.data.data);
-	pfree(sender.indexes);
+	drain(&outgoing->stream);
+	if ((sender = outgoing->sender) == NULL)
+		return;
+	if (data->len > 0)
+		send_chunk(sender, data->data, data->len);
+	await_applied(sender, index_of(sender, sender->sent.n - 1));
+	raft_order_at_fence(receiver, 0);
 	raft_injection_point("chunks_sent");
 	remove_chunks();
 	raft_own_request_check();	/* again, since that may have taken long */
-	return refer_to_chunks(entry, n);
+
+	raft_chunks_encode(summary, &sender->sent);
+	resetStringInfo(data);
+	raft_segment_append(data, RAFT_SEGMENT_CHUNKS, (const char *) summary, RAFT_CHUNKS_BYTES);
 }
 
 /*

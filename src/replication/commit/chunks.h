@@ -8,15 +8,25 @@
 #ifndef RAFT_COMMIT_CHUNKS_H
 #define RAFT_COMMIT_CHUNKS_H
 
-#include "server/group/group.h"
-#include "lib/stringinfo.h"
+#include "replication/writeset/segments.h"
+
+/* The entry of the current transaction, while it is encoded. */
+typedef struct RaftOutgoing
+{
+	RaftStream	stream;			/* must come first */
+	uint64		sent;			/* bytes that have left the stream as chunks */
+	struct Sender *sender;		/* NULL = none has */
+} RaftOutgoing;
+
+/* Once the stream exceeds the size of an entry, draining it sends chunks, and may wait. */
+extern void raft_chunks_begin(RaftOutgoing *outgoing);
 
 /*
- * Returns the entry itself if it fits.  Otherwise sends it in chunks, waits until they are applied
- * here, and returns an entry that refers to them; its commit removes the chunks.  Call this before
- * registering the pending commit: an error leaves no effects.
+ * Leaves the entry in the stream if it fits.  Otherwise sends the rest, waits until all chunks are
+ * applied here, and leaves an entry that refers to them; its commit removes the chunks.  Call this
+ * before registering the pending commit: an error leaves no effects.
  */
-extern StringInfoData raft_chunks_send(RaftGroup *group, const StringInfoData *entry);
+extern void raft_chunks_finish(RaftOutgoing *outgoing);
 
 /* The transaction has ended.  If it was rolled back, the other nodes remove its chunks, too. */
 extern void raft_chunks_end(bool committed);

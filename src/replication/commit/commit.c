@@ -43,6 +43,7 @@
 #include "replication/writeset/unseen.h"
 #include "replication/writeset/writeset.h"
 #include "server/catalog/applied.h"
+#include "server/catalog/defined.h"
 #include "server/proposal/outcome.h"
 #include "server/proposal/proposals.h"
 #include "server/proposal/waiting.h"
@@ -296,37 +297,39 @@ propose(RaftGroup *group, const StringInfoData *entry)
 	raft_order_announce(group);
 }
 
-/* Returns the transaction's entry; empty if it has no effect on other nodes. */
-static StringInfoData
-encode(void)
+static uint64
+size_of(const RaftOutgoing *entry)
 {
-	StringInfoData entry;
-	int			writeset;
-	int			begin;
+	return entry->sent + entry->stream.data.len;
+}
 
-	initStringInfo(&entry);
-	raft_own_request_encode(&entry);
-	begin = entry.len;
-	raft_steps_encode(&entry);
-	writeset = raft_segment_begin(&entry, RAFT_SEGMENT_WRITESET);
-	raft_writeset_encode(&entry, false);
-	raft_segment_end(&entry, writeset);
-	raft_large_objects_encode(&entry);
-	if (entry.len > begin || raft_taken_exists())
-		raft_taken_encode(&entry);
-	raft_analyzed_encode(&entry);
-	if (entry.len == begin && !raft_own_request_exists())
-		resetStringInfo(&entry);
-	return entry;
+/* The entry is empty if it has no effect on other nodes.  Returns whether it contains DDL. */
+static bool
+encode(RaftOutgoing *entry)
+{
+	RaftStream *stream = &entry->stream;
+	uint64		begin;
+	bool		defines;
+
+	raft_chunks_begin(entry);
+	raft_own_request_encode(&stream->data);
+	begin = size_of(entry);
+	defines = raft_steps_encode(stream);
+	raft_writeset_encode(stream, false);
+	raft_large_objects_encode(stream);
+	if (size_of(entry) > begin || raft_taken_exists())
+		raft_taken_encode(&stream->data);
+	raft_analyzed_encode(&stream->data);
+	if (size_of(entry) == begin && !raft_own_request_exists())
+		resetStringInfo(&stream->data);
+	return defines;
 }
 
 /* The transaction's part of what the applier would do for its entry. */
 static void
-store(const StringInfoData *entry, const RaftApplied *applied)
+store(bool defines, const RaftApplied *applied)
 {
 	RaftRequest request;
-	RaftSegment segment;
-	Size		offset = 0;
 
 	PushActiveSnapshot(GetTransactionSnapshot());	/* for TOAST */
 	if (!raft_own_request_store(applied, &request))
@@ -334,8 +337,8 @@ store(const StringInfoData *entry, const RaftApplied *applied)
 		end_unknown_outcome();	/* the applier finds the same, on every node */
 		raft_own_request_refuse(&request);
 	}
-	while (raft_segment_next(entry->data, entry->len, &offset, &segment))
-		raft_segment_store(&segment, applied->index);
+	if (defines)
+		raft_defined_store(applied->index);
 	raft_applied_advance(applied->index, applied->term, applied->clock,
 						 raft_order_applied_row(pending_group));
 	PopActiveSnapshot();
@@ -358,8 +361,9 @@ before_commit(void)
 {
 	RaftGroup  *group;
 	RaftApplied applied;
-	StringInfoData entry;
-	StringInfoData sent;
+	RaftOutgoing entry;
+	uint64		size;
+	bool		defines;
 
 	if (raft_is_applier || (!raft_writeset_exist() && !raft_steps_exist() &&
 							!raft_taken_exists() && !raft_analyzed_exists() &&
@@ -367,16 +371,16 @@ before_commit(void)
 		return;
 	if (commits_without_log())
 		return;
-	entry = encode();
-	if (entry.len == 0)
+	defines = encode(&entry);
+	if ((size = size_of(&entry)) == 0)
 		return;
 	group = raft_group_require_data("COMMIT");
 	raft_own_request_check();
-	sent = raft_chunks_send(group, &entry);
+	raft_chunks_finish(&entry);
 	do_what_can_fail();
-	begin_pending_commit(group, (Size) entry.len);
+	begin_pending_commit(group, (Size) size);
 	raft_injection_point("commit_pending");
-	propose(group, &sent);
+	propose(group, &entry.stream.data);
 	await_commit_order(group, &applied);
 	raft_injection_point("commit_is_next");
 
@@ -385,7 +389,7 @@ before_commit(void)
 	committing = true;
 	saved_synchronous_commit = synchronous_commit;
 	(void) leave_slot(group);
-	store(&entry, &applied);
+	store(defines, &applied);
 	if (!raft_unseen_has_local())
 		synchronous_commit = SYNCHRONOUS_COMMIT_OFF;
 }

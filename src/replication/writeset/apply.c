@@ -14,6 +14,7 @@
  */
 #include "raft_pg.h"
 
+#include "access/heapam.h"
 #include "access/table.h"
 #include "access/tableam.h"
 #include "access/xact.h"
@@ -42,6 +43,9 @@
 /* Each open table may keep some buffers pinned. */
 #define MAX_OPEN_TARGETS	16
 
+/* So many rows are inserted at once, with one WAL record for each page. */
+#define BATCH_ROWS			128
+
 typedef struct Target
 {
 	Relation	table;
@@ -54,6 +58,8 @@ typedef struct Target
 	TupleTableSlot *row;
 	bool	   *unchanged;		/* for each column of the row */
 	int			options;		/* for inserting a row */
+	TupleTableSlot *batch[BATCH_ROWS];	/* the row, and more; NULL until needed */
+	BulkInsertState bulk;		/* only if the rows fill several segments */
 	MemoryContext context;		/* lives as long as the table is open */
 } Target;
 
@@ -80,13 +86,13 @@ report_missing(Target *target, const char *key)
 
 /* Virtual columns are not sent, and are null in every stored row. */
 static void
-check_nulls(Target *target)
+check_nulls(Target *target, const TupleTableSlot *row)
 {
 	TupleDesc	descriptor = RelationGetDescr(target->table);
 
 	for (int i = 0; i < descriptor->natts; i++)
 	{
-		if (target->row->tts_isnull[i] && raft_has_no_nulls(descriptor, i) &&
+		if (row->tts_isnull[i] && raft_has_no_nulls(descriptor, i) &&
 			raft_column_travels(TupleDescAttr(descriptor, i)))
 			report_difference(target, psprintf("Column \"%s\" is NOT NULL only on this node.",
 											   NameStr(TupleDescAttr(descriptor, i)->attname)));
@@ -98,21 +104,51 @@ check_nulls(Target *target)
  * in the middle of a transaction, or for good if the trigger that checks it was disabled.
  */
 static void
-write_indexes(Target *target, bool is_update, TU_UpdateIndexes which)
+write_indexes(Target *target, TupleTableSlot *row, bool is_update, TU_UpdateIndexes which)
 {
 	if (target->result->ri_NumIndices > 0 && which != TU_None)
-		(void) raft_insert_index_tuples(target->result, target->row, target->estate, is_update,
-										which);
+		(void) raft_insert_index_tuples(target->result, row, target->estate, is_update, which);
 }
 
-static void
-insert_row(Target *target)
+static TupleTableSlot *
+batch_slot(Target *target, int i)
 {
-	ExecStoreVirtualTuple(target->row);
-	check_nulls(target);
-	table_tuple_insert(target->table, target->row, GetCurrentCommandId(true), target->options,
-					   NULL);
-	write_indexes(target, false, TU_All);
+	if (target->batch[i] == NULL)
+	{
+		MemoryContext old_context = MemoryContextSwitchTo(target->context);
+
+		target->batch[i] = table_slot_create(target->table, NULL);
+		MemoryContextSwitchTo(old_context);
+	}
+	return target->batch[i];
+}
+
+/* Inserts the decoded row, and some that follow it.  The size of a segment limits their memory. */
+static void
+insert_rows(Target *target, RaftDecoder *decoder)
+{
+	CommandId	command = GetCurrentCommandId(true);
+	RaftRowOperation operation;
+	int			n = 1;
+
+	for (; n < BATCH_ROWS && raft_decode_is_next(decoder, RAFT_ROW_INSERTED); n++)
+	{
+		TupleTableSlot *row = batch_slot(target, n);
+
+		(void) raft_decode_row(decoder, &operation, row->tts_values, row->tts_isnull,
+							   target->unchanged);
+	}
+	for (int i = 0; i < n; i++)
+		check_nulls(target, ExecStoreVirtualTuple(target->batch[i]));
+	if (n == 1)
+		table_tuple_insert(target->table, target->row, command, target->options, NULL);
+	else
+		table_multi_insert(target->table, target->batch, n, command, target->options, target->bulk);
+	for (int i = 0; i < n; i++)
+	{
+		write_indexes(target, target->batch[i], false, TU_All);
+		ExecClearTuple(target->batch[i]);
+	}
 }
 
 static void
@@ -129,16 +165,16 @@ update_found(Target *target, const RaftWanted *wanted)
 		target->row->tts_isnull[i] = is_kept ? target->found->tts_isnull[i] : wanted->nulls[i];
 	}
 	ExecStoreVirtualTuple(target->row);
-	check_nulls(target);
+	check_nulls(target, target->row);
 	simple_table_tuple_update(target->table, &target->found->tts_tid, target->row,
 							  target->estate->es_snapshot, &which);
-	write_indexes(target, true, which);
+	write_indexes(target, target->row, true, which);
 }
 
 static void
-change_found(Target *target, RaftRowOperation operation, const RaftWanted *wanted)
+change_found(Target *target, const RaftWanted *wanted)
 {
-	if (operation == RAFT_ROW_UPDATED)
+	if (wanted->operation == RAFT_ROW_UPDATED)
 		update_found(target, wanted);
 	else
 		simple_table_tuple_delete(target->table, &target->found->tts_tid,
@@ -146,26 +182,28 @@ change_found(Target *target, RaftRowOperation operation, const RaftWanted *wante
 }
 
 static void
-change_postponed(Target *target, RaftRowOperation operation)
+change_postponed(Target *target)
 {
 	const RaftWanted *wanted;
 
+	if (target->search == NULL || raft_search_postponed(target->search) == 0)
+		return;
 	while ((wanted = raft_search_next(target->search, target->found)) != NULL)
 	{
 		ExecClearTuple(target->row);
 		ResetPerTupleExprContext(target->estate);
-		change_found(target, operation, wanted);
+		change_found(target, wanted);
 	}
 	if (raft_search_postponed(target->search) > 0)
 		report_missing(target, NULL);
 }
 
-/* Updates or deletes the decoded row, at the latest before rows of another operation follow. */
+/* Updates or deletes the decoded row, at the latest before any row is inserted. */
 static void
-change_row(Target *target, RaftRowOperation operation, const RaftDecoder *decoder)
+change_row(Target *target, RaftRowOperation operation)
 {
 	RaftWanted	wanted = {
-		target->row->tts_values, target->row->tts_isnull, target->unchanged, NULL
+		operation, target->row->tts_values, target->row->tts_isnull, target->unchanged
 	};
 
 	if (target->search == NULL)
@@ -178,7 +216,7 @@ change_row(Target *target, RaftRowOperation operation, const RaftDecoder *decode
 	switch (raft_search_find(target->search, &wanted, target->found))
 	{
 		case RAFT_SEARCH_FOUND:
-			change_found(target, operation, &wanted);
+			change_found(target, &wanted);
 			break;
 		case RAFT_SEARCH_MISSING:
 			report_missing(target, raft_search_describe(target->search, &wanted));
@@ -186,9 +224,8 @@ change_row(Target *target, RaftRowOperation operation, const RaftDecoder *decode
 		case RAFT_SEARCH_POSTPONED:
 			break;
 	}
-	if (raft_search_postponed(target->search) > 0 &&
-		(!raft_decode_is_next(decoder, operation) || raft_search_is_full(target->search)))
-		change_postponed(target, operation);
+	if (raft_search_is_full(target->search))
+		change_postponed(target);
 }
 
 static void
@@ -197,13 +234,13 @@ write_rows(Target *target, RaftDecoder *decoder)
 	RaftRowOperation operation;
 
 	raft_assert(GetUserId() == target->table->rd_rel->relowner && raft_is_inert());
-	if (target->search != NULL)
-		raft_search_restart(target->search);
 	for (;;)
 	{
 		MemoryContext old_context;
 
 		CHECK_FOR_INTERRUPTS();
+		if (raft_decode_is_next(decoder, RAFT_ROW_INSERTED))
+			change_postponed(target);
 		ExecClearTuple(target->row);
 		old_context = MemoryContextSwitchTo(GetPerTupleMemoryContext(target->estate));
 		if (!raft_decode_row(decoder, &operation, target->row->tts_values, target->row->tts_isnull,
@@ -213,9 +250,9 @@ write_rows(Target *target, RaftDecoder *decoder)
 			return;
 		}
 		if (operation == RAFT_ROW_INSERTED)
-			insert_row(target);
+			insert_rows(target, decoder);
 		else
-			change_row(target, operation, decoder);
+			change_row(target, operation);
 		MemoryContextSwitchTo(old_context);
 		ResetPerTupleExprContext(target->estate);
 	}
@@ -252,16 +289,18 @@ begin_target(Target *target, Relation table)
 	target->result = makeNode(ResultRelInfo);
 	InitResultRelInfo(target->result, table, 0, NULL, 0);
 	ExecOpenIndices(target->result, false);
-	target->search = NULL;
 	target->found = table_slot_create(table, NULL);
-	target->row = table_slot_create(table, NULL);
+	target->row = target->batch[0] = table_slot_create(table, NULL);
 	target->unchanged = palloc(RelationGetNumberOfAttributes(table) * sizeof(bool));
 }
 
 static void
 end_target(Target *target)
 {
-	ExecDropSingleTupleTableSlot(target->row);
+	for (int i = 0; i < BATCH_ROWS && target->batch[i] != NULL; i++)
+		ExecDropSingleTupleTableSlot(target->batch[i]);
+	if (target->bulk != NULL)
+		FreeBulkInsertState(target->bulk);
 	ExecDropSingleTupleTableSlot(target->found);
 	if (target->search != NULL)
 		raft_search_end(target->search);
@@ -277,6 +316,8 @@ raft_targets_close(RaftTargets *targets)
 
 	if (targets->context == NULL)
 		return;
+	if (targets->continued != NULL)
+		raft_report_corrupted("a table whose rows do not continue");
 	foreach(cell, targets->open)
 		end_target(lfirst(cell));
 	MemoryContextDelete(targets->context);
@@ -313,7 +354,7 @@ add_target(RaftTargets *targets, RaftDecoder *decoder, const RaftDecodedTable *d
 		targets->context = AllocSetContextCreate(CurTransactionContext, "raft_pg targets",
 												 ALLOCSET_DEFAULT_SIZES);
 	old_context = MemoryContextSwitchTo(targets->context);
-	target = palloc(sizeof(Target));
+	target = palloc0(sizeof(Target));
 	target->schema = pstrdup(decoded->schema);
 	target->columns = raft_decode_columns(decoder, decoded, table);
 	raft_invalid_switch_off(table);
@@ -333,6 +374,26 @@ add_target(RaftTargets *targets, RaftDecoder *decoder, const RaftDecodedTable *d
 	return target;
 }
 
+/* Postponed rows wait for those of the next segment, so that one scan finds them all. */
+static void
+end_rows(RaftTargets *targets, Target *target, RaftDecoder *decoder)
+{
+	targets->continued = raft_decode_continuation(decoder) ? target : NULL;
+	if (targets->continued == NULL)
+	{
+		change_postponed(target);
+		if (target->search != NULL)
+			raft_search_restart(target->search);
+	}
+	else if (target->bulk == NULL)
+	{
+		MemoryContext old_context = MemoryContextSwitchTo(target->context);
+
+		target->bulk = GetBulkInsertState();
+		MemoryContextSwitchTo(old_context);
+	}
+}
+
 static void
 apply_table(RaftTargets *targets, RaftDecoder *decoder, const RaftDecodedTable *decoded)
 {
@@ -340,12 +401,15 @@ apply_table(RaftTargets *targets, RaftDecoder *decoder, const RaftDecodedTable *
 	Relation	table = target != NULL ? target->table : open_table(decoded);
 	RaftSelf	self;
 
+	if (targets->continued != NULL && target != targets->continued)
+		raft_report_corrupted("a table whose rows do not continue");
 	if (target == NULL && (decoded->is_emptied || list_length(targets->open) == MAX_OPEN_TARGETS))
 		raft_targets_close(targets);
 	raft_become_user(table->rd_rel->relowner, RAFT_INERT, &self);
 	if (target == NULL)
 		target = add_target(targets, decoder, decoded, table);
 	write_rows(target, decoder);
+	end_rows(targets, target, decoder);
 	ExecClearTuple(target->found);	/* its pin would keep the page from being pruned */
 	raft_become_self(&self);
 }
@@ -407,7 +471,7 @@ raft_writeset_apply(RaftTargets *targets, const char *data, Size size)
 	MemoryContext context = AllocSetContextCreate(old_context, "raft_pg write set",
 												  ALLOCSET_DEFAULT_SIZES);
 	int			settings = raft_values_begin();
-	const HTAB *captured = raft_touched_files()->table;
+	const void *captured = raft_touched_files()->table;
 	RaftDecoder *decoder;
 
 	MemoryContextSwitchTo(context);

@@ -3,7 +3,7 @@
  * bytes.h
  *	  The format of a write set.
  *
- *	  write set	version (1 byte), encoding of text, tables
+ *	  write set	version (1 byte), encoding of text, tables, perhaps RAFT_TABLE_CONTINUED
  *	  table		RaftTableOperation, schema, name, number of columns (2), columns, rows
  *	  column	name, OID of its type (4), or 0 and the name of the type, RaftTransport, is key (1)
  *	  row		RaftRowOperation, and a value for each column; if deleted, only for those of the key
@@ -11,8 +11,10 @@
  *
  * The key tells the rows apart, or consists of all columns: then any equal row is meant.
  *
- * Integers are in network byte order.  Names end with a zero byte.  Within a table, deletions come
- * first, then updates, then insertions.  Updates change no unique column, so rows cannot collide.
+ * Integers are in network byte order.  Names end with a zero byte.  Within a table, deletions and
+ * updates precede insertions.  Updates change no unique column, so rows cannot collide.
+ *
+ * A large write set is a series of such ones, each in a segment of its own.
  *
  *-------------------------------------------------------------------------
  */
@@ -31,7 +33,8 @@
 typedef enum RaftTableOperation
 {
 	RAFT_TABLE = 'T',
-	RAFT_TABLE_EMPTIED = 'E'	/* before its rows are written */
+	RAFT_TABLE_EMPTIED = 'E',	/* before its rows are written */
+	RAFT_TABLE_CONTINUED = '+'	/* the next segment begins with more rows of the last table */
 } RaftTableOperation;
 
 typedef enum RaftRowOperation

@@ -20,13 +20,12 @@
 #include "access/xact.h"
 #include "catalog/pg_class.h"
 #include "commands/trigger.h"
-#include "lib/qunique.h"
+#include "common/hashfn.h"
 #include "replication/writeset/steps.h"
 #include "replication/writeset/touched.h"
 #include "replication/writeset/unseen.h"
 #include "replication/writeset/writeset.h"
 #include "storage/lmgr.h"
-#include "utils/hsearch.h"
 #include "utils/memutils.h"
 #include "utils/rel.h"
 #include "utils/resowner.h"
@@ -34,11 +33,37 @@
 RAFT_SQL_FUNCTION(raft_capture);
 RAFT_SQL_FUNCTION(raft_note_write);
 
+/* Each cut keeps such a hash table, so an empty one must be small. */
+typedef struct TouchedSlot
+{
+	RaftFile	file;
+	RaftTouched *touched;
+	char		status;
+} TouchedSlot;
+
+#define SH_PREFIX			touched
+#define SH_ELEMENT_TYPE		TouchedSlot
+#define SH_KEY_TYPE			RaftFile
+#define SH_KEY				file
+#define SH_HASH_KEY(hash, key)	hash_combine(murmurhash32((key).table), murmurhash32((key).file))
+#define SH_EQUAL(hash, a, b)	((a).table == (b).table && (a).file == (b).file)
+#define SH_SCOPE			static inline
+#define SH_DECLARE
+#define SH_DEFINE
+#include "lib/simplehash.h"
+
 /* Of the current transaction, in its memory context. */
 static RaftTouchedFiles files = {NULL, SLIST_STATIC_INIT(files.list)};
 
 /* The file that was touched last, since most statements write only one. */
 static RaftTouched *recent = NULL;
+
+/*
+ * The (sub)transactions that have touched something, as OIDs, in the order of their xids.  One that
+ * got its xid while another was open is part of that one.  So the undone ones are the last.
+ */
+static List *writers = NIL;
+static TransactionId recent_writer = InvalidTransactionId;
 
 static void
 reset_files(void)
@@ -52,21 +77,55 @@ static void
 forget(void *arg)
 {
 	reset_files();
+	writers = NIL;
+	recent_writer = InvalidTransactionId;
+	*(bool *) arg = false;
 }
 
 static void
-create_table(void)
+forget_at_end(void)
 {
-	HASHCTL		control = {.keysize = sizeof(RaftFile),.entrysize = sizeof(RaftTouched)};
-	MemoryContextCallback *callback = MemoryContextAlloc(TopTransactionContext,
-														 sizeof(MemoryContextCallback));
+	static bool is_registered = false;
+	static MemoryContextCallback callback = {.func = forget,.arg = &is_registered};
 
-	control.hcxt = TopTransactionContext;
-	files.table = hash_create("raft_pg write set", 16, &control,
-							  HASH_ELEM | HASH_BLOBS | HASH_CONTEXT);
-	callback->func = forget;
-	callback->arg = NULL;
-	MemoryContextRegisterResetCallback(TopTransactionContext, callback);
+	if (!is_registered)
+		MemoryContextRegisterResetCallback(TopTransactionContext, &callback);
+	is_registered = true;
+}
+
+TransactionId
+raft_touched_innermost(void)
+{
+	while (writers != NIL && !raft_touched_by(llast_oid(writers)))
+		writers = list_delete_last(writers);
+	return writers == NIL ? InvalidTransactionId : llast_oid(writers);
+}
+
+void
+raft_touched_note_writer(TransactionId xid)
+{
+	MemoryContext context;
+	int			position;
+
+	if (xid == recent_writer)
+		return;
+	forget_at_end();
+	(void) raft_touched_innermost();
+	position = list_length(writers);
+	for (int low = 0; low < position;)
+	{
+		int			middle = (low + position) / 2;
+
+		if (TransactionIdPrecedes(list_nth_oid(writers, middle), xid))
+			low = middle + 1;
+		else
+			position = middle;
+	}
+	context = MemoryContextSwitchTo(TopTransactionContext);
+	if (position == list_length(writers) || list_nth_oid(writers, position) != xid)
+		writers = list_insert_nth_oid(writers, position, xid);
+	MemoryContextSwitchTo(context);
+	recent_writer = xid;
 }
 
 /* The first one counts, since it is undone last. */
@@ -78,22 +137,30 @@ set_mark(TransactionId *mark)
 }
 
 static RaftTouched *
+find(const RaftTouchedFiles *among, RaftFile file)
+{
+	TouchedSlot *slot = among->table == NULL ? NULL : touched_lookup(among->table, file);
+
+	return slot == NULL ? NULL : slot->touched;
+}
+
+static RaftTouched *
 enter(RaftFile file)
 {
-	bool		found = true;
+	RaftTouched *touched;
+	bool		found;
 
-	if (recent == NULL || recent->file.table != file.table || recent->file.file != file.file)
-	{
-		if (files.table == NULL)
-			create_table();
-		recent = hash_search(files.table, &file, HASH_ENTER, &found);
-	}
-	if (!found)
-	{
-		memset((char *) recent + sizeof(RaftFile), 0, sizeof(RaftTouched) - sizeof(RaftFile));
-		slist_push_head(&files.list, &recent->link);
-	}
-	return recent;
+	if (recent != NULL && recent->file.table == file.table && recent->file.file == file.file)
+		return recent;
+	if ((recent = find(&files, file)) != NULL)
+		return recent;
+	if (files.table == NULL)
+		files.table = touched_create(TopTransactionContext, 2, NULL);
+	touched = MemoryContextAllocZero(TopTransactionContext, sizeof(RaftTouched));
+	touched->file = file;
+	touched_insert(files.table, file, &found)->touched = touched;
+	slist_push_head(&files.list, &touched->link);
+	return recent = touched;
 }
 
 /*
@@ -103,9 +170,11 @@ enter(RaftFile file)
 static RaftTouched *
 touch_table(Relation table)
 {
-	RaftTouched *touched = enter((RaftFile) {RelationGetRelid(table), table->rd_rel->relfilenode});
 	ResourceOwner owner = CurrentResourceOwner;
+	RaftTouched *touched;
 
+	raft_touched_note_writer(GetCurrentTransactionId());
+	touched = enter((RaftFile) {RelationGetRelid(table), table->rd_rel->relfilenode});
 	if (raft_touched_by(touched->by))
 		return touched;
 	CurrentResourceOwner = CurTransactionResourceOwner;
@@ -116,60 +185,12 @@ touch_table(Relation table)
 	return touched;
 }
 
-static void
-add_tid(RaftTids *tids, uint64 packed)
-{
-	if (tids->n == tids->allocated)
-	{
-		int64		allocated = tids->allocated == 0 ? 8 : tids->allocated * 2;
-		Size		size = allocated * sizeof(uint64);
-
-		tids->items = tids->items == NULL ? MemoryContextAlloc(TopTransactionContext, size) :
-			repalloc_huge(tids->items, size);
-		tids->allocated = allocated;
-	}
-	tids->items[tids->n++] = packed;
-}
-
-static int
-compare_tids(const void *a, const void *b)
-{
-	uint64		left = *(const uint64 *) a;
-	uint64		right = *(const uint64 *) b;
-
-	return left < right ? -1 : left > right;
-}
-
-int64
-raft_tids_find(const RaftTids *tids, ItemPointer tid)
-{
-	uint64		packed = raft_tid_pack(tid);
-	const uint64 *found = tids->n == 0 ? NULL :
-		bsearch(&packed, tids->items, tids->n, sizeof(uint64), compare_tids);
-
-	return found == NULL ? -1 : found - tids->items;
-}
-
-/* Usually the heap has filled up in this order anyway. */
-void
-raft_tids_sort(RaftTids *tids)
-{
-	int64		i = 1;
-
-	while (i < tids->n && tids->items[i - 1] < tids->items[i])
-		i++;
-	if (i >= tids->n)
-		return;
-	qsort(tids->items, tids->n, sizeof(uint64), compare_tids);
-	tids->n = qunique(tids->items, tids->n, sizeof(uint64), compare_tids);
-}
-
 void
 raft_touched_add(Relation table, ItemPointer tid, bool is_new)
 {
 	RaftTouched *touched = touch_table(table);
 
-	add_tid(is_new ? &touched->new : &touched->old, raft_tid_pack(tid));
+	raft_tids_add(is_new ? &touched->new : &touched->old, tid);
 }
 
 /* The executor keeps the table open for as long as it has the condition. */
@@ -251,9 +272,9 @@ raft_touched_files(void)
 }
 
 const RaftTouched *
-raft_touched_find(RaftFile file)
+raft_touched_find(const RaftTouchedFiles *among, RaftFile file)
 {
-	return files.table == NULL ? NULL : hash_search(files.table, &file, HASH_FIND, NULL);
+	return find(among, file);
 }
 
 void
@@ -264,10 +285,18 @@ raft_touched_take(RaftTouchedFiles *taken)
 }
 
 static void
-add_tids(RaftTids *tids, const RaftTids *more)
+give_back(const RaftTouched *old)
 {
-	for (int64 i = 0; i < more->n; i++)
-		add_tid(tids, more->items[i]);
+	RaftTouched *touched = enter(old->file);
+
+	if (raft_touched_by(old->by))
+		touched->by = old->by;
+	raft_tids_add_all(&touched->old, &old->old);
+	raft_tids_add_all(&touched->new, &old->new);
+	if (raft_touched_by(old->truncated))
+		touched->truncated = old->truncated;
+	if (raft_touched_by(old->replaced))
+		touched->replaced = old->replaced;
 }
 
 void
@@ -276,19 +305,18 @@ raft_touched_give_back(RaftTouchedFiles *taken)
 	slist_iter	iter;
 
 	slist_foreach(iter, &taken->list)
+		give_back(slist_container(RaftTouched, link, iter.cur));
+	while (!slist_is_empty(&taken->list))
 	{
-		const RaftTouched *old = slist_container(RaftTouched, link, iter.cur);
-		RaftTouched *touched = enter(old->file);
+		RaftTouched *old = slist_container(RaftTouched, link, slist_pop_head_node(&taken->list));
 
-		if (raft_touched_by(old->by))
-			touched->by = old->by;
-		add_tids(&touched->old, &old->old);
-		add_tids(&touched->new, &old->new);
-		if (raft_touched_by(old->truncated))
-			touched->truncated = old->truncated;
-		if (raft_touched_by(old->replaced))
-			touched->replaced = old->replaced;
+		raft_tids_free(&old->old);
+		raft_tids_free(&old->new);
+		pfree(old);
 	}
+	if (taken->table != NULL)
+		touched_destroy(taken->table);
+	taken->table = NULL;
 }
 
 static bool

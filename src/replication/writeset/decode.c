@@ -249,7 +249,7 @@ raft_decode_row(RaftDecoder *decoder, RaftRowOperation *operation, Datum *values
 	const RaftDecodedColumns *columns = decoder->columns;
 
 	if (decoder->next == decoder->end || *decoder->next == RAFT_TABLE ||
-		*decoder->next == RAFT_TABLE_EMPTIED)
+		*decoder->next == RAFT_TABLE_EMPTIED || *decoder->next == RAFT_TABLE_CONTINUED)
 		return false;
 	*operation = take_byte(decoder);
 	if (*operation != RAFT_ROW_DELETED && *operation != RAFT_ROW_UPDATED &&
@@ -270,4 +270,13 @@ bool
 raft_decode_is_next(const RaftDecoder *decoder, RaftRowOperation operation)
 {
 	return decoder->next < decoder->end && *decoder->next == (char) operation;
+}
+
+bool
+raft_decode_continuation(RaftDecoder *decoder)
+{
+	if (decoder->end - decoder->next != 1 || *decoder->next != RAFT_TABLE_CONTINUED)
+		return false;
+	decoder->next++;
+	return true;
 }

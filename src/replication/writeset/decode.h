@@ -71,4 +71,7 @@ extern bool raft_decode_row(RaftDecoder *decoder, RaftRowOperation *operation, D
 /* Does a row of the current table with this operation follow? */
 extern bool raft_decode_is_next(const RaftDecoder *decoder, RaftRowOperation operation);
 
+/* Call this after a table's last row: does the next segment have more? */
+extern bool raft_decode_continuation(RaftDecoder *decoder);
+
 #endif							/* RAFT_WRITESET_DECODE_H */

@@ -76,6 +76,14 @@ typedef struct Version
 	bool	   *nulls;
 } Version;
 
+/* The segment that is being written. */
+typedef struct Output
+{
+	RaftStream *stream;
+	int			segment;		/* where its data begin */
+	int			first_table;
+} Output;
+
 /* One file of one table. */
 typedef struct Source
 {
@@ -87,9 +95,9 @@ typedef struct Source
 	Version		old;
 	Version		new;
 	bool	   *same;			/* for each column: both versions have the same value */
-	bool	   *sent;			/* for each TID in touched->new: as an update; or NULL */
-	StringInfo	out;
-	StringInfoData updates;
+	RaftTids	unsent;			/* touched->new, without those that were sent as updates */
+	Output	   *output;
+	bool		has_rows;		/* any was sent */
 	MemoryContext row_context;
 } Source;
 
@@ -105,8 +113,8 @@ version_state(HeapTupleHeader row, ItemPointer tid, const Source *source)
 
 	if (source->is_partial)
 	{
-		is_ours = is_ours && raft_tids_find(&source->touched->new, tid) >= 0;
-		is_deleted = is_deleted && raft_tids_find(&source->touched->old, tid) >= 0;
+		is_ours = is_ours && raft_tids_contain(&source->touched->new, tid);
+		is_deleted = is_deleted && raft_tids_contain(&source->touched->old, tid);
 	}
 	if (is_ours == is_deleted)
 		return VERSION_OTHER;
@@ -162,6 +170,62 @@ find_successor(Source *source)
 	return false;
 }
 
+/* --- segments --- */
+
+static void
+begin_segment(Output *output)
+{
+	StringInfo	out = &output->stream->data;
+
+	output->segment = raft_segment_begin(out, RAFT_SEGMENT_WRITESET);
+	pq_sendint8(out, RAFT_WRITESET_VERSION);
+	raft_send_string(out, GetDatabaseEncodingName());
+	output->first_table = out->len;
+}
+
+static void
+end_segment(Output *output)
+{
+	StringInfo	out = &output->stream->data;
+
+	if (out->len == output->first_table)
+		out->len = output->segment;
+	raft_segment_end(out, output->segment);
+	output->stream->drain(output->stream);
+}
+
+static bool
+is_full(const Output *output)
+{
+	return output->stream->data.len - output->segment >= RAFT_SEGMENT_BYTES;
+}
+
+static void
+send_heading(Source *source, RaftTableOperation operation)
+{
+	StringInfo	out = &source->output->stream->data;
+
+	pq_sendint8(out, operation);
+	appendBinaryStringInfo(out, source->layout->heading.data, source->layout->heading.len);
+}
+
+/* Returns where the next row goes.  A segment has at least one, however large its heading is. */
+static StringInfo
+make_room(Source *source)
+{
+	Output	   *output = source->output;
+
+	if (source->has_rows && is_full(output))
+	{
+		pq_sendint8(&output->stream->data, RAFT_TABLE_CONTINUED);
+		end_segment(output);
+		begin_segment(output);
+		send_heading(source, RAFT_TABLE);
+	}
+	source->has_rows = true;
+	return &output->stream->data;
+}
+
 /* --- rows --- */
 
 static void
@@ -202,20 +266,10 @@ compare_versions(Source *source)
 	return kind;
 }
 
-void
-raft_writeset_check_size(Size size)
-{
-	if (size > (Size) raft_max_transaction_size_mb << 20)
-		ereport(ERROR,
-				(errcode(ERRCODE_PROGRAM_LIMIT_EXCEEDED),
-				 errmsg("write set of the transaction exceeds \"raft_pg.max_transaction_size\""),
-				 errdetail("The limit is %d MB.", raft_max_transaction_size_mb),
-				 errhint("Split the transaction into smaller ones.")));
-}
-
 static void
-send_row(Source *source, char operation, Version *version, StringInfo out)
+send_row(Source *source, char operation, Version *version)
 {
+	StringInfo	out = make_room(source);
 	TupleDesc	descriptor = RelationGetDescr(source->table);
 	MemoryContext old_context = MemoryContextSwitchTo(source->row_context);
 
@@ -236,30 +290,18 @@ send_row(Source *source, char operation, Version *version, StringInfo out)
 	}
 	MemoryContextSwitchTo(old_context);
 	MemoryContextReset(source->row_context);
-	raft_writeset_check_size((Size) source->out->len + source->updates.len);
 }
 
-static void
-mark_sent(Source *source, ItemPointer tid)
-{
-	int64		position = raft_tids_find(&source->touched->new, tid);
-
-	if (position >= 0)
-		source->sent[position] = true;
-}
-
-/* Deletions go out at once, updates later. */
+/* Sends the deletions and updates. */
 static void
 send_old(Source *source)
 {
-	const RaftTids *old = &source->touched->old;
+	RaftTidCursor cursor = {0};
+	ItemPointerData tid;
 
-	for (int64 i = 0; i < old->n; i++)
+	while (raft_tids_next(&source->touched->old, &cursor, &tid))
 	{
-		ItemPointerData tid;
-
 		CHECK_FOR_INTERRUPTS();
-		raft_tid_unpack(old->items[i], &tid);
 		read_version(source, &tid, &source->old);
 		if (source->old.state != VERSION_GONE)
 			continue;
@@ -271,36 +313,31 @@ send_old(Source *source)
 			deform(source, &source->new);
 			kind = compare_versions(source);
 			if (kind == UPDATES_OTHER)
-				send_row(source, RAFT_ROW_UPDATED, &source->new, &source->updates);
+				send_row(source, RAFT_ROW_UPDATED, &source->new);
 			if (kind != UPDATES_UNIQUE)
 			{
-				mark_sent(source, &source->new.tuple.t_self);
+				raft_tids_remove(&source->unsent, &source->new.tuple.t_self);
 				continue;
 			}
 		}
-		send_row(source, RAFT_ROW_DELETED, &source->old, source->out);
+		send_row(source, RAFT_ROW_DELETED, &source->old);
 	}
 }
 
 static void
 send_new(Source *source)
 {
-	const RaftTids *new = &source->touched->new;
+	RaftTidCursor cursor = {0};
+	ItemPointerData tid;
 
-	raft_assert(source->updates.len == 0);	/* they precede insertions */
-	for (int64 i = 0; i < new->n; i++)
+	while (raft_tids_next(&source->unsent, &cursor, &tid))
 	{
-		ItemPointerData tid;
-
 		CHECK_FOR_INTERRUPTS();
-		raft_tid_unpack(new->items[i], &tid);
-		if (source->sent != NULL && source->sent[i])
-			continue;
 		read_version(source, &tid, &source->new);
 		if (source->new.state != VERSION_THERE)
 			continue;
 		deform(source, &source->new);
-		send_row(source, RAFT_ROW_INSERTED, &source->new, source->out);
+		send_row(source, RAFT_ROW_INSERTED, &source->new);
 	}
 }
 
@@ -320,7 +357,7 @@ send_all(Source *source)
 		CHECK_FOR_INTERRUPTS();
 		source->new.tuple = *tuple;
 		deform(source, &source->new);
-		send_row(source, RAFT_ROW_INSERTED, &source->new, source->out);
+		send_row(source, RAFT_ROW_INSERTED, &source->new);
 	}
 	table_endscan(scan);
 	UnregisterSnapshot(snapshot);
@@ -329,7 +366,7 @@ send_all(Source *source)
 /* --- tables --- */
 
 static void
-begin_source(Source *source, Relation table, const RaftTouched *touched, StringInfo out,
+begin_source(Source *source, Relation table, const RaftTouched *touched, Output *output,
 			 bool only_noted)
 {
 	int			n = RelationGetNumberOfAttributes(table);
@@ -337,7 +374,7 @@ begin_source(Source *source, Relation table, const RaftTouched *touched, StringI
 	memset(source, 0, sizeof(Source));
 	source->table = table;
 	source->touched = touched;
-	source->out = out;
+	source->output = output;
 	source->layout = raft_layout_of(table);
 	source->is_new = table->rd_createSubid != InvalidSubTransactionId || raft_has_new_file(table);
 	source->is_partial = only_noted || raft_steps_exist() || raft_has_new_file(table);
@@ -346,10 +383,6 @@ begin_source(Source *source, Relation table, const RaftTouched *touched, StringI
 	source->old.nulls = palloc(n * sizeof(bool));
 	source->new.values = palloc(n * sizeof(Datum));
 	source->new.nulls = palloc(n * sizeof(bool));
-	if (touched->old.n > 0)
-		source->sent = MemoryContextAllocExtended(CurrentMemoryContext, touched->new.n + 1,
-												  MCXT_ALLOC_HUGE | MCXT_ALLOC_ZERO);
-	initStringInfo(&source->updates);
 	source->row_context = AllocSetContextCreate(CurrentMemoryContext, "raft_pg row",
 												ALLOCSET_DEFAULT_SIZES);
 }
@@ -365,37 +398,30 @@ end_source(Source *source)
 }
 
 static void
-encode_table(Relation table, RaftTouched *touched, StringInfo out, bool only_noted)
+encode_table(Relation table, RaftTouched *touched, Output *output, bool only_noted)
 {
+	StringInfo	out = &output->stream->data;
 	int			before = out->len;
 	bool		is_emptied = raft_touched_by(touched->truncated);
-	int			rows;
 	Source		source;
 
-	begin_source(&source, table, touched, out, only_noted);
+	begin_source(&source, table, touched, output, only_noted);
 	if (source.layout->may_name_objects)
 		raft_values_qualify();
-	pq_sendint8(out, is_emptied ? RAFT_TABLE_EMPTIED : RAFT_TABLE);
-	appendBinaryStringInfo(out, source.layout->heading.data, source.layout->heading.len);
-	rows = out->len;
+	send_heading(&source, is_emptied ? RAFT_TABLE_EMPTIED : RAFT_TABLE);
 	if (raft_touched_by(touched->replaced))
 		send_all(&source);
 	else
 	{
 		raft_tids_sort(&touched->old);
 		raft_tids_sort(&touched->new);
+		source.unsent = raft_tids_copy(&touched->new);
 		send_old(&source);
-		raft_assert(out->len == rows || out->data[rows] == RAFT_ROW_DELETED);
-		appendBinaryStringInfo(out, source.updates.data, source.updates.len);
-		resetStringInfo(&source.updates);
 		send_new(&source);
 	}
 	end_source(&source);
-	if (out->len == rows && !is_emptied)
-	{
+	if (!source.has_rows && !is_emptied)
 		out->len = before;
-		out->data[before] = '\0';
-	}
 }
 
 /* If the table was rewritten without a cut (steps.h), the TIDs that we noted are useless. */
@@ -403,7 +429,7 @@ static void
 check_file(Relation table, const RaftTouched *touched)
 {
 	RaftFile	file = {RelationGetRelid(table), table->rd_rel->relfilenode};
-	const RaftTouched *current = raft_touched_find(file);
+	const RaftTouched *current = raft_touched_find(raft_touched_files(), file);
 
 	if (!raft_has_new_file(table) || !raft_touched_by(touched->by) ||
 		(current != NULL && raft_touched_by(current->truncated)))
@@ -416,7 +442,7 @@ check_file(Relation table, const RaftTouched *touched)
 }
 
 static void
-encode_touched(RaftTouched *touched, StringInfo out, bool only_noted)
+encode_touched(RaftTouched *touched, Output *output, bool only_noted)
 {
 	Relation	table = raft_holds_large_objects(touched->file.table) ? NULL :
 		try_table_open(touched->file.table, AccessShareLock);
@@ -427,17 +453,16 @@ encode_touched(RaftTouched *touched, StringInfo out, bool only_noted)
 		check_file(table, touched);
 	/* a rolled-back subtransaction may have been the one that made it replicated */
 	else if (!raft_touched_by(touched->replaced) || raft_is_replicated(RelationGetRelid(table)))
-		encode_table(table, touched, out, only_noted);
+		encode_table(table, touched, output, only_noted);
 	table_close(table, AccessShareLock);
 }
 
 void
-raft_writeset_encode(StringInfo out, bool only_noted)
+raft_writeset_encode(RaftStream *stream, bool only_noted)
 {
 	MemoryContext context;
 	MemoryContext old_context;
-	int			before = out->len;
-	int			first_table;
+	Output		output = {.stream = stream};
 	RaftSelf	self;
 	slist_iter	iter;
 
@@ -450,16 +475,17 @@ raft_writeset_encode(StringInfo out, bool only_noted)
 	raft_become_user(GetUserId(), RAFT_INERT, &self);	/* no output function can come back here */
 	(void) raft_values_begin();
 
-	pq_sendint8(out, RAFT_WRITESET_VERSION);
-	raft_send_string(out, GetDatabaseEncodingName());
-	first_table = out->len;
+	begin_segment(&output);
 	slist_foreach(iter, &raft_touched_files()->list)
-		encode_touched(slist_container(RaftTouched, link, iter.cur), out, only_noted);
-	if (out->len == first_table)
 	{
-		out->len = before;
-		out->data[before] = '\0';
+		if (is_full(&output))
+		{
+			end_segment(&output);
+			begin_segment(&output);
+		}
+		encode_touched(slist_container(RaftTouched, link, iter.cur), &output, only_noted);
 	}
+	end_segment(&output);
 
 	raft_become_self(&self);	/* also restores the settings */
 	PopActiveSnapshot();

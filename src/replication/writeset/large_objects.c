@@ -50,6 +50,14 @@ typedef enum Change
 	PAGE_WRITTEN = 'W'
 } Change;
 
+/* The segment that is being written. */
+typedef struct Output
+{
+	RaftStream *stream;
+	int			segment;		/* where its data begin */
+	int			changes;
+} Output;
+
 /* --- noting --- */
 
 bool
@@ -108,6 +116,28 @@ raft_large_objects_note_statement(Node *statement)
 /* --- encoding --- */
 
 static void
+begin_segment(Output *output)
+{
+	StringInfo	out = &output->stream->data;
+
+	output->segment = raft_segment_begin(out, RAFT_SEGMENT_LARGE_OBJECTS);
+	pq_sendint32(out, LOBLKSIZE);
+	pq_sendint32(out, raft_next_oid());
+	output->changes = out->len;
+}
+
+static void
+end_segment(Output *output)
+{
+	StringInfo	out = &output->stream->data;
+
+	if (out->len == output->changes)
+		out->len = output->segment;
+	raft_segment_end(out, output->segment);
+	output->stream->drain(output->stream);
+}
+
+static void
 send_change(StringInfo out, Change change, Oid object)
 {
 	pq_sendint8(out, change);
@@ -146,7 +176,7 @@ send_page(StringInfo out, HeapTuple tuple, bool is_new)
 
 /* Returns a copy of the version if we leave it behind (is_new), or have replaced it; else NULL. */
 static HeapTuple
-fetch_version(Relation catalog, const RaftTouched *touched, uint64 packed, bool is_new)
+fetch_version(Relation catalog, const RaftTouched *touched, ItemPointer tid, bool is_new)
 {
 	HeapTupleData tuple;
 	Buffer		buffer;
@@ -154,15 +184,15 @@ fetch_version(Relation catalog, const RaftTouched *touched, uint64 packed, bool 
 	bool		is_ours;
 	bool		is_deleted;
 
-	raft_tid_unpack(packed, &tuple.t_self);
+	tuple.t_self = *tid;
 	if (!raft_has_block(catalog, ItemPointerGetBlockNumber(&tuple.t_self)) ||
 		!heap_fetch(catalog, SnapshotAny, &tuple, &buffer, false))
 		return NULL;
 	LockBuffer(buffer, BUFFER_LOCK_SHARE);
 	is_ours = raft_touched_by(HeapTupleHeaderGetXmin(tuple.t_data)) &&
-		raft_tids_find(&touched->new, &tuple.t_self) >= 0;
+		raft_tids_contain(&touched->new, &tuple.t_self);
 	is_deleted = raft_is_deleted_by_us(tuple.t_data) &&
-		raft_tids_find(&touched->old, &tuple.t_self) >= 0;
+		raft_tids_contain(&touched->old, &tuple.t_self);
 	if (is_ours == is_new && is_deleted != is_new)
 		copy = heap_copytuple(&tuple);
 	UnlockReleaseBuffer(buffer);
@@ -170,22 +200,29 @@ fetch_version(Relation catalog, const RaftTouched *touched, uint64 packed, bool 
 }
 
 static void
-send_versions(StringInfo out, Relation catalog, const RaftTouched *touched, bool is_new)
+send_versions(Output *output, Relation catalog, const RaftTouched *touched, bool is_new)
 {
+	StringInfo	out = &output->stream->data;
+	RaftTidCursor cursor = {0};
+	ItemPointerData tid;
 	const RaftTids *tids = is_new ? &touched->new : &touched->old;
 	MemoryContext context = AllocSetContextCreate(CurrentMemoryContext, "raft_pg large objects",
 												  ALLOCSET_DEFAULT_SIZES);
 	MemoryContext old_context = MemoryContextSwitchTo(context);
 
-	for (int64 i = 0; i < tids->n; i++)
+	while (raft_tids_next(tids, &cursor, &tid))
 	{
-		HeapTuple	tuple = fetch_version(catalog, touched, tids->items[i], is_new);
+		HeapTuple	tuple = fetch_version(catalog, touched, &tid, is_new);
 
 		if (tuple != NULL && RelationGetRelid(catalog) == LargeObjectRelationId)
 			send_page(out, tuple, is_new);
 		else if (tuple != NULL)
 			send_object(out, catalog, tuple, is_new);
-		raft_writeset_check_size(out->len);
+		if (out->len - output->segment >= RAFT_SEGMENT_BYTES)
+		{
+			end_segment(output);
+			begin_segment(output);
+		}
 		MemoryContextReset(context);
 		CHECK_FOR_INTERRUPTS();
 	}
@@ -195,7 +232,7 @@ send_versions(StringInfo out, Relation catalog, const RaftTouched *touched, bool
 
 /* A cut precedes CLUSTER, so what was noted for another file has been undone. */
 static void
-send_catalog(StringInfo out, RaftTouched *touched)
+send_catalog(Output *output, RaftTouched *touched)
 {
 	Relation	catalog = table_open(touched->file.table, AccessShareLock);
 
@@ -203,14 +240,14 @@ send_catalog(StringInfo out, RaftTouched *touched)
 	raft_tids_sort(&touched->new);
 	if (catalog->rd_rel->relfilenode == touched->file.file)
 	{
-		send_versions(out, catalog, touched, false);
-		send_versions(out, catalog, touched, true);
+		send_versions(output, catalog, touched, false);
+		send_versions(output, catalog, touched, true);
 	}
 	table_close(catalog, AccessShareLock);
 }
 
 static void
-send_catalogs(StringInfo out, Oid table)
+send_catalogs(Output *output, Oid table)
 {
 	slist_iter	iter;
 
@@ -219,7 +256,7 @@ send_catalogs(StringInfo out, Oid table)
 		RaftTouched *touched = slist_container(RaftTouched, link, iter.cur);
 
 		if (touched->file.table == table)
-			send_catalog(out, touched);
+			send_catalog(output, touched);
 	}
 }
 
@@ -227,12 +264,15 @@ static List *
 add_new_owners(List *owners, RaftTouched *touched)
 {
 	Relation	catalog = table_open(LargeObjectMetadataRelationId, AccessShareLock);
+	RaftTidCursor cursor = {0};
+	ItemPointerData tid;
 
 	raft_tids_sort(&touched->old);
 	raft_tids_sort(&touched->new);
-	for (int64 i = 0; catalog->rd_rel->relfilenode == touched->file.file && i < touched->new.n; i++)
+	while (catalog->rd_rel->relfilenode == touched->file.file &&
+		   raft_tids_next(&touched->new, &cursor, &tid))
 	{
-		HeapTuple	tuple = fetch_version(catalog, touched, touched->new.items[i], true);
+		HeapTuple	tuple = fetch_version(catalog, touched, &tid, true);
 		Form_pg_largeobject_metadata object;
 
 		if (tuple == NULL)
@@ -281,25 +321,19 @@ is_any_touched(void)
 }
 
 void
-raft_large_objects_encode(StringInfo out)
+raft_large_objects_encode(RaftStream *stream)
 {
-	int			segment;
-	int			changes;
+	Output		output = {.stream = stream};
 
 	if (!is_any_touched())
 		return;
-	send_stand_ins(out);
-	segment = raft_segment_begin(out, RAFT_SEGMENT_LARGE_OBJECTS);
-	pq_sendint32(out, LOBLKSIZE);
-	pq_sendint32(out, raft_next_oid());
-	changes = out->len;
+	send_stand_ins(&stream->data);
 	PushActiveSnapshot(GetTransactionSnapshot());	/* for detoasting */
-	send_catalogs(out, LargeObjectMetadataRelationId);
-	send_catalogs(out, LargeObjectRelationId);
+	begin_segment(&output);
+	send_catalogs(&output, LargeObjectMetadataRelationId);
+	send_catalogs(&output, LargeObjectRelationId);
+	end_segment(&output);
 	PopActiveSnapshot();
-	if (out->len == changes)
-		out->len = segment;
-	raft_segment_end(out, segment);
 }
 
 /* --- applying --- */

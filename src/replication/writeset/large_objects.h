@@ -14,8 +14,8 @@
 
 #include "catalog/pg_largeobject.h"
 #include "catalog/pg_largeobject_metadata.h"
-#include "lib/stringinfo.h"
 #include "nodes/nodes.h"
+#include "replication/writeset/segments.h"
 
 /* Their rows are noted like those of a table (touched.h), but travel in a segment of their own. */
 static inline bool
@@ -33,8 +33,8 @@ extern void raft_large_objects_note(Oid object, bool is_new);
 /* Call this before a statement, when it has become a step.  May wait for other transactions. */
 extern void raft_large_objects_note_statement(Node *statement);
 
-/* Appends a segment with the net effect since the last cut, if there is any. */
-extern void raft_large_objects_encode(StringInfo out);
+/* Appends segments with the net effect since the last cut, if there is any. */
+extern void raft_large_objects_encode(RaftStream *stream);
 
 /* Raises ERROR 55R02 if a new object exists already, and XX001 if the data are corrupted. */
 extern void raft_large_objects_apply(const char *data, Size size);

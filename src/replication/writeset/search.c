@@ -22,6 +22,7 @@
 #include "access/htup_details.h"
 #include "access/relscan.h"
 #include "access/tableam.h"
+#include "access/xact.h"
 #include "catalog/pg_am.h"
 #include "catalog/pg_statistic.h"
 #include "common/hashfn.h"
@@ -42,19 +43,11 @@
 /* Asking for the size of the table is a system call, so do it after this many wrong candidates. */
 #define WASTE_STEP				256
 
-#define MAX_POSTPONED_BYTES		(64 * 1024 * 1024)
-
 typedef struct KeyColumn
 {
 	int			index;			/* in the tuple descriptor */
 	RaftSender	sender;
 } KeyColumn;
-
-typedef struct Bucket
-{
-	uint64		hash;			/* key */
-	RaftWanted *first;
-} Bucket;
 
 struct RaftSearch
 {
@@ -72,9 +65,10 @@ struct RaftSearch
 	bool		is_exhausted;	/* too many */
 
 	MemoryContext postponed_context;
-	HTAB	   *buckets;		/* NULL = nothing is postponed */
-	int64		n_postponed;
+	RaftPostponed *postponed;	/* NULL = nothing */
 	TableScanDesc table_scan;
+	Snapshot	snapshot;		/* of that */
+	TupleTableSlot *candidate;	/* its current row */
 };
 
 /* --- which index --- */
@@ -247,8 +241,8 @@ has_key(RaftSearch *search, TupleTableSlot *row, const RaftWanted *wanted)
 	return is_same;
 }
 
-/* A rough hash is cheap, and spares most rows of a scan the exact one.  The two never collide. */
-static uint64
+/* A rough hash is cheap, and spares most rows of a scan the exact one. */
+static uint32
 hash_key(RaftSearch *search, const Datum *values, const bool *nulls, bool is_rough)
 {
 	MemoryContext context = MemoryContextSwitchTo(search->row_context);
@@ -263,7 +257,7 @@ hash_key(RaftSearch *search, const Datum *values, const bool *nulls, bool is_rou
 	}
 	MemoryContextSwitchTo(context);
 	MemoryContextReset(search->row_context);
-	return (uint64) is_rough << 32 | hash;
+	return murmurhash32(hash);
 }
 
 /* --- by the index --- */
@@ -323,59 +317,19 @@ raft_search_describe(const RaftSearch *search, const RaftWanted *wanted)
 
 /* --- by a scan of the table --- */
 
-static RaftWanted *
-copy_wanted(const RaftSearch *search, const RaftWanted *wanted)
-{
-	TupleDesc	descriptor = RelationGetDescr(search->table);
-	int			n = descriptor->natts;
-	RaftWanted *copy = palloc(MAXALIGN(sizeof(RaftWanted)) + n * (sizeof(Datum) + 2));
-
-	copy->values = (Datum *) ((char *) copy + MAXALIGN(sizeof(RaftWanted)));
-	copy->nulls = memcpy(copy->values + n, wanted->nulls, n);
-	copy->unchanged = memcpy(copy->nulls + n, wanted->unchanged, n);
-	for (int i = 0; i < n; i++)
-	{
-		Form_pg_attribute column = TupleDescAttr(descriptor, i);
-
-		copy->values[i] = wanted->nulls[i] ? (Datum) 0 :
-			datumCopy(wanted->values[i], column->attbyval, column->attlen);
-	}
-	return copy;
-}
-
-static Bucket *
-enter_bucket(RaftSearch *search, const RaftWanted *wanted, bool is_rough)
-{
-	uint64		hash = hash_key(search, wanted->values, wanted->nulls, is_rough);
-	bool		exists;
-	Bucket	   *bucket = hash_search(search->buckets, &hash, HASH_ENTER, &exists);
-
-	if (!exists)
-		bucket->first = NULL;
-	return bucket;
-}
-
 static void
 postpone(RaftSearch *search, const RaftWanted *wanted)
 {
-	MemoryContext context = MemoryContextSwitchTo(search->postponed_context);
-	RaftWanted *copy = copy_wanted(search, wanted);
-	Bucket	   *bucket;
-
-	if (search->buckets == NULL)
+	if (search->postponed == NULL)
 	{
-		HASHCTL		control = {.keysize = sizeof(uint64),.entrysize = sizeof(Bucket)};
+		MemoryContext context = MemoryContextSwitchTo(search->postponed_context);
 
-		control.hcxt = search->postponed_context;
-		search->buckets = hash_create("raft_pg postponed rows", 16, &control,
-									  HASH_ELEM | HASH_BLOBS | HASH_CONTEXT);
+		search->postponed = raft_postponed_create(RelationGetDescr(search->table));
+		MemoryContextSwitchTo(context);
 	}
-	(void) enter_bucket(search, copy, true);
-	bucket = enter_bucket(search, copy, false);
-	copy->next = bucket->first;
-	bucket->first = copy;
-	search->n_postponed++;
-	MemoryContextSwitchTo(context);
+	raft_postponed_add(search->postponed, wanted,
+					   hash_key(search, wanted->values, wanted->nulls, false),
+					   hash_key(search, wanted->values, wanted->nulls, true));
 }
 
 RaftSearchResult
@@ -398,45 +352,44 @@ raft_search_find(RaftSearch *search, const RaftWanted *wanted, TupleTableSlot *f
 int64
 raft_search_postponed(const RaftSearch *search)
 {
-	return search->n_postponed;
+	return search->postponed == NULL ? 0 : raft_postponed_count(search->postponed);
 }
 
 bool
 raft_search_is_full(const RaftSearch *search)
 {
-	return MemoryContextMemAllocated(search->postponed_context, true) >= MAX_POSTPONED_BYTES;
+	return raft_search_postponed(search) == INT_MAX;
 }
 
-static Bucket *
-find_bucket(RaftSearch *search, const TupleTableSlot *row, bool is_rough)
+static bool
+is_candidate(const RaftWanted *wanted, void *arg)
 {
-	uint64		hash = hash_key(search, row->tts_values, row->tts_isnull, is_rough);
+	RaftSearch *search = arg;
 
-	return hash_search(search->buckets, &hash, HASH_FIND, NULL);
+	return has_key(search, search->candidate, wanted);
 }
 
 /* Removes and returns a postponed row that has the key of this one; NULL if there is none. */
 static const RaftWanted *
 take_wanted(RaftSearch *search, TupleTableSlot *row)
 {
-	Bucket	   *bucket;
-
 	slot_getallattrs(row);
-	if (find_bucket(search, row, true) == NULL ||
-		(bucket = find_bucket(search, row, false)) == NULL)
+	if (!raft_postponed_may_have(search->postponed,
+								 hash_key(search, row->tts_values, row->tts_isnull, true)))
 		return NULL;
-	for (RaftWanted **link = &bucket->first; *link != NULL; link = &(*link)->next)
-	{
-		RaftWanted *wanted = *link;
+	search->candidate = row;
+	return raft_postponed_take(search->postponed,
+							   hash_key(search, row->tts_values, row->tts_isnull, false),
+							   is_candidate, search);
+}
 
-		if (has_key(search, row, wanted))
-		{
-			*link = wanted->next;
-			search->n_postponed--;
-			return wanted;
-		}
-	}
-	return NULL;
+/* With an MVCC snapshot, a scan checks a whole page at once. */
+static void
+begin_table_scan(RaftSearch *search)
+{
+	CommandCounterIncrement();
+	search->snapshot = RegisterSnapshot(GetLatestSnapshot());
+	search->table_scan = raft_beginscan(search->table, search->snapshot);
 }
 
 const RaftWanted *
@@ -446,8 +399,8 @@ raft_search_next(RaftSearch *search, TupleTableSlot *found)
 	const RaftWanted *wanted = NULL;
 
 	if (search->table_scan == NULL)
-		search->table_scan = raft_beginscan(search->table, SnapshotSelf);
-	while (wanted == NULL && search->n_postponed > 0 &&
+		begin_table_scan(search);
+	while (wanted == NULL && raft_search_postponed(search) > 0 &&
 		   table_scan_getnextslot(search->table_scan, ForwardScanDirection, found))
 	{
 		CHECK_FOR_INTERRUPTS();
@@ -458,8 +411,12 @@ raft_search_next(RaftSearch *search, TupleTableSlot *found)
 		return wanted;
 	ExecClearTuple(found);		/* it points into the scan */
 	table_endscan(search->table_scan);
+	UnregisterSnapshot(search->snapshot);
 	search->table_scan = NULL;
-	search->buckets = NULL;
-	MemoryContextReset(search->postponed_context);
+	if (raft_search_postponed(search) == 0)
+	{
+		search->postponed = NULL;
+		MemoryContextReset(search->postponed_context);
+	}
 	return NULL;
 }

@@ -12,17 +12,9 @@
 
 #include "nodes/execnodes.h"
 #include "replication/writeset/decode.h"
+#include "replication/writeset/postponed.h"
 
 typedef struct RaftSearch RaftSearch;
-
-/* A decoded row, by this node's columns. */
-typedef struct RaftWanted
-{
-	Datum	   *values;
-	bool	   *nulls;
-	bool	   *unchanged;
-	struct RaftWanted *next;	/* postponed, with the same hash */
-} RaftWanted;
 
 typedef enum RaftSearchResult
 {
@@ -42,7 +34,7 @@ extern void raft_search_restart(RaftSearch *search);
 extern RaftSearchResult raft_search_find(RaftSearch *search, const RaftWanted *wanted,
 										 TupleTableSlot *found);
 
-/* How many rows are postponed, and do they take so much memory that they must be found now? */
+/* How many rows are postponed, and are they so many that they must be found now? */
 extern int64 raft_search_postponed(const RaftSearch *search);
 extern bool raft_search_is_full(const RaftSearch *search);
 

@@ -12,10 +12,7 @@
 #include "nodes/makefuncs.h"
 #include "port/pg_bswap.h"
 #include "replication/writeset/segments.h"
-#include "server/catalog/defined.h"
 #include "utils/lsyscache.h"
-
-#define SEGMENT_HEADER	(1 + sizeof(uint32))
 
 int
 raft_segment_begin(StringInfo out, RaftSegmentType type)
@@ -32,7 +29,7 @@ raft_segment_end(StringInfo out, int begin)
 
 	memcpy(out->data + begin - sizeof(size), &size, sizeof(size));
 	if (size == 0)
-		out->len = begin - SEGMENT_HEADER;
+		out->len = begin - RAFT_SEGMENT_HEADER;
 }
 
 void
@@ -89,6 +86,15 @@ report_corrupted(const char *detail)
 			 errdetail_internal("%s", detail)));
 }
 
+void
+raft_segment_read_header(const char *header, RaftSegment *segment)
+{
+	memcpy(&segment->size, header + 1, sizeof(uint32));
+	segment->size = pg_ntoh32(segment->size);
+	segment->type = (uint8) *header;
+	segment->data = header + RAFT_SEGMENT_HEADER;
+}
+
 bool
 raft_segment_next(const char *data, Size size, Size *offset, RaftSegment *segment)
 {
@@ -97,16 +103,11 @@ raft_segment_next(const char *data, Size size, Size *offset, RaftSegment *segmen
 
 	if (rest == 0)
 		return false;
-	if (rest >= SEGMENT_HEADER)
-	{
-		memcpy(&segment->size, next + 1, sizeof(uint32));
-		segment->size = pg_ntoh32(segment->size);
-		segment->type = (uint8) *next;
-		segment->data = next + SEGMENT_HEADER;
-	}
-	if (rest < SEGMENT_HEADER || segment->size > rest - SEGMENT_HEADER)
+	if (rest >= RAFT_SEGMENT_HEADER)
+		raft_segment_read_header(next, segment);
+	if (rest < RAFT_SEGMENT_HEADER || segment->size > rest - RAFT_SEGMENT_HEADER)
 		report_corrupted("It ends within a segment.");
-	*offset += SEGMENT_HEADER + segment->size;
+	*offset += RAFT_SEGMENT_HEADER + segment->size;
 	return true;
 }
 
@@ -118,12 +119,11 @@ raft_segment_chunks(const RaftSegment *segment)
 	return raft_chunks_decode((const uint8 *) segment->data);
 }
 
-void
-raft_segment_store(const RaftSegment *segment, RaftIndex index)
+/* Definitions contain the names of roles. */
+bool
+raft_segment_defines(uint8 type)
 {
-	/* definitions contain the names of roles */
-	if (segment->type == RAFT_SEGMENT_STATEMENT || segment->type == RAFT_SEGMENT_ROLES ||
-		segment->type == RAFT_SEGMENT_EXTENSION || segment->type == RAFT_SEGMENT_INDEX ||
-		segment->type == RAFT_SEGMENT_DETACH)
-		raft_defined_store(index);
+	return type == RAFT_SEGMENT_STATEMENT || type == RAFT_SEGMENT_ROLES ||
+		type == RAFT_SEGMENT_EXTENSION || type == RAFT_SEGMENT_INDEX ||
+		type == RAFT_SEGMENT_DETACH;
 }

@@ -34,6 +34,8 @@ typedef enum RaftSegmentType
 	RAFT_SEGMENT_CHUNKS = 'P'	/* the segments are in earlier entries: see raft/wire/chunk.h */
 } RaftSegmentType;
 
+#define RAFT_SEGMENT_HEADER	(1 + sizeof(uint32))
+
 typedef struct RaftSegment
 {
 	uint8		type;
@@ -47,15 +49,30 @@ extern void raft_segment_append(StringInfo out, RaftSegmentType type, const char
 extern int	raft_segment_begin(StringInfo out, RaftSegmentType type);
 extern void raft_segment_end(StringInfo out, int begin);
 
+/* Rows and large objects begin another segment after this many bytes. */
+#define RAFT_SEGMENT_BYTES	(256 * 1024)
+
+/* Where the segments of a transaction go, so that no process needs memory for all of them. */
+typedef struct RaftStream
+{
+	StringInfoData data;		/* append here */
+
+	/* Takes bytes from the start of the data.  Not between raft_segment_begin() and _end(). */
+	void		(*drain) (struct RaftStream *stream);
+} RaftStream;
+
 /* The schema and name of a relation within a segment, in UTF-8.  A dropped one is left out. */
 extern void raft_segment_put_relation(StringInfo out, Oid relation);
 extern RangeVar *raft_segment_get_relation(StringInfo in);
 
+/* Reads RAFT_SEGMENT_HEADER bytes, and assumes that the data follow them. */
+extern void raft_segment_read_header(const char *header, RaftSegment *segment);
+
 /* Reads the segment at *offset and advances; false at the end.  ERROR XX001 if it is corrupted. */
 extern bool raft_segment_next(const char *data, Size size, Size *offset, RaftSegment *segment);
 
-/* If the segment is DDL, records in raft.defined that the entry at this index contains some. */
-extern void raft_segment_store(const RaftSegment *segment, RaftIndex index);
+/* Does a segment of this type change definitions?  Then its entry is recorded in raft.defined. */
+extern bool raft_segment_defines(uint8 type);
 
 /* Reads a segment of type RAFT_SEGMENT_CHUNKS.  Raises ERROR XX001 if it is corrupted. */
 extern RaftChunks raft_segment_chunks(const RaftSegment *segment);

@@ -28,6 +28,9 @@ extern void raft_steps_unlock(void);
 /* Adds the write set since the last cut, if any.  From now on its rows count as preexisting. */
 extern void raft_steps_cut(void);
 
+/* For the start of each query: may make a cut, so that later ones are cheap. */
+extern void raft_steps_before_query(void);
+
 /* Does a cut contain that this command has written (is_new) or replaced this version? */
 extern bool raft_steps_cover(RaftFile file, ItemPointer tid, bool is_new, CommandId command);
 
@@ -39,7 +42,7 @@ extern void raft_step_retract(int position);
 
 extern bool raft_steps_exist(void);
 
-/* Appends the segments of all steps. */
-extern void raft_steps_encode(StringInfo out);
+/* Appends the segments of all steps.  Returns whether any of them changes definitions. */
+extern bool raft_steps_encode(RaftStream *stream);
 
 #endif							/* RAFT_WRITESET_STEPS_H */

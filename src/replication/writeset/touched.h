@@ -14,36 +14,8 @@
 #include "access/transam.h"
 #include "access/xact.h"
 #include "lib/ilist.h"
-#include "storage/itemptr.h"
-#include "utils/hsearch.h"
+#include "replication/writeset/tids.h"
 #include "utils/relcache.h"
-
-/* TIDs, packed into integers that sort in physical order. */
-typedef struct RaftTids
-{
-	uint64	   *items;
-	int64		n;
-	int64		allocated;
-} RaftTids;
-
-static inline uint64
-raft_tid_pack(const ItemPointerData *tid)
-{
-	return (uint64) ItemPointerGetBlockNumberNoCheck(tid) << 16 |
-		ItemPointerGetOffsetNumberNoCheck(tid);
-}
-
-static inline void
-raft_tid_unpack(uint64 packed, ItemPointer tid)
-{
-	ItemPointerSet(tid, (BlockNumber) (packed >> 16), (OffsetNumber) packed);
-}
-
-/* Sorts the TIDs and removes duplicates. */
-extern void raft_tids_sort(RaftTids *tids);
-
-/* Returns the position of a TID in this sorted list, or -1. */
-extern int64 raft_tids_find(const RaftTids *tids, ItemPointer tid);
 
 /* TRUNCATE gives a table another file, and undoing it returns the old one. */
 typedef struct RaftFile
@@ -54,7 +26,7 @@ typedef struct RaftFile
 
 typedef struct RaftTouched
 {
-	RaftFile	file;			/* key */
+	RaftFile	file;
 	TransactionId by;			/* first surviving (sub)transaction that touched it */
 	TransactionId truncated;	/* the one that emptied it, when it got this file or later */
 	TransactionId replaced;		/* the one because of which all rows are sent */
@@ -66,7 +38,7 @@ typedef struct RaftTouched
 /* What was touched since the last step. */
 typedef struct RaftTouchedFiles
 {
-	HTAB	   *table;			/* NULL = nothing */
+	struct touched_hash *table; /* NULL = nothing */
 	slist_head	list;			/* the newest first */
 } RaftTouchedFiles;
 
@@ -76,7 +48,13 @@ extern RaftTouchedFiles *raft_touched_files(void);
 extern void raft_touched_add(Relation table, ItemPointer tid, bool is_new);
 
 /* NULL if nothing was touched there. */
-extern const RaftTouched *raft_touched_find(RaftFile file);
+extern const RaftTouched *raft_touched_find(const RaftTouchedFiles *files, RaftFile file);
+
+/* The writer of a version that is noted; needed only if it is not the current subtransaction. */
+extern void raft_touched_note_writer(TransactionId xid);
+
+/* Of the surviving (sub)transactions that have touched something, the one that is undone first. */
+extern TransactionId raft_touched_innermost(void);
 
 /*
  * Hands over what was touched so far, and starts afresh; this cannot fail.  If ROLLBACK TO undoes

@@ -203,12 +203,16 @@ find_blocks(const List *parts, Relation table, List **blocks)
 /* --- what is ours in a page --- */
 
 static void
-consider(Relation table, ItemPointer tid, bool is_new, CommandId command, CommandId since)
+consider(Relation table, ItemPointer tid, bool is_new, HeapTupleHeader row, CommandId since)
 {
+	CommandId	command = is_new ? HeapTupleHeaderGetCmin(row) : HeapTupleHeaderGetCmax(row);
 	RaftFile	file = {RelationGetRelid(table), table->rd_rel->relfilenode};
 
-	if (command >= since && !raft_steps_cover(file, tid, is_new, command))
-		raft_touched_add(table, tid, is_new);
+	if (command < since || raft_steps_cover(file, tid, is_new, command))
+		return;
+	raft_touched_note_writer(is_new ? HeapTupleHeaderGetXmin(row) :
+							 HeapTupleHeaderGetUpdateXid(row));
+	raft_touched_add(table, tid, is_new);
 }
 
 static void
@@ -229,9 +233,9 @@ search_page(Relation table, BlockNumber block, CommandId since)
 		row = (HeapTupleHeader) PageGetItem(page, PageGetItemId(page, at));
 		ItemPointerSet(&tid, block, at);
 		if (raft_touched_by(HeapTupleHeaderGetXmin(row)))
-			consider(table, &tid, true, HeapTupleHeaderGetCmin(row), since);
+			consider(table, &tid, true, row, since);
 		if (raft_is_deleted_by_us(row))
-			consider(table, &tid, false, HeapTupleHeaderGetCmax(row), since);
+			consider(table, &tid, false, row, since);
 	}
 	UnlockReleaseBuffer(buffer);
 }

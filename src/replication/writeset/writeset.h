@@ -12,7 +12,7 @@
 
 #include "raft_pg.h"
 
-#include "lib/stringinfo.h"
+#include "replication/writeset/segments.h"
 
 /* The rows of this node differ from those of the others. */
 #define RAFT_ERRCODE_DIFFERS	MAKE_SQLSTATE('5', '5', 'R', '0', '2')
@@ -27,27 +27,25 @@ extern bool raft_writeset_exist(void);
 extern bool raft_writeset_can_be_deferred(void);
 
 /*
- * Appends the write set, if it is not empty.  Call it after the last trigger has fired, as at
+ * Appends the segments of the write set, if any.  Call it after the last trigger has fired, as at
  * XACT_EVENT_PRE_COMMIT.  It can be called more than once, and may raise an ERROR.
  *
  * only_noted: a statement may still be running; skip a row that is not noted yet.
  */
-extern void raft_writeset_encode(StringInfo out, bool only_noted);
-
-/* Raises ERROR 54000 if an entry of this size exceeds raft_pg.max_transaction_size. */
-extern void raft_writeset_check_size(Size size);
+extern void raft_writeset_encode(RaftStream *stream, bool only_noted);
 
 /* The tables that raft_writeset_apply() keeps open between calls.  Initialize with zeroes. */
 typedef struct RaftTargets
 {
 	MemoryContext context;		/* below that of the transaction; NULL = none is open */
 	List	   *open;
+	struct Target *continued;	/* the next segment has more of its rows; NULL = none */
 } RaftTargets;
 
 /*
- * Applies a write set in the caller's transaction.  Fires no trigger, and runs type and index
- * functions as the table's owner.  Raises ERROR 55R02 if a row is missing or exists already, and
- * XX001 if the write set is corrupted.
+ * Applies a segment of a write set in the caller's transaction.  Fires no trigger, and runs type
+ * and index functions as the table's owner.  Raises ERROR 55R02 if a row is missing or exists
+ * already, and XX001 if the write set is corrupted.
  */
 extern void raft_writeset_apply(RaftTargets *targets, const char *data, Size size);
 

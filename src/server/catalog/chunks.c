@@ -90,41 +90,34 @@ raft_chunk_store(const RaftOrigin *origin, uint32 number, const uint8 *data, Siz
 	table_close(relation, NoLock);
 }
 
-bool
-raft_chunks_read(const RaftOrigin *origin, uint32 n, char *buffer, Size size)
+bytea *
+raft_chunk_read(const RaftOrigin *origin, uint32 number)
 {
 	ChunkScan		scan;
 	HeapTuple	tuple;
-	Size		used = 0;
+	bytea	   *bytes = NULL;
 
-	begin_scan(&scan, origin, 0, AccessShareLock);
-	while (n > 0 && (tuple = next_row(&scan)) != NULL)
+	begin_scan(&scan, origin, number, AccessShareLock);
+	if ((tuple = next_row(&scan)) != NULL)
 	{
 		Datum		values[CHUNK_COLUMNS];
 		bool		nulls[CHUNK_COLUMNS];
-		bytea	   *bytes;
 
 		raft_table_deform(&raft_chunks_table, scan.relation, tuple, values, nulls);
-		bytes = DatumGetByteaP(values[CHUNK_DATA]);
-		if (VARSIZE(bytes) - VARHDRSZ > size - used)
-			break;
-		memcpy(buffer + used, VARDATA(bytes), VARSIZE(bytes) - VARHDRSZ);
-		used += VARSIZE(bytes) - VARHDRSZ;
-		if ((Pointer) bytes != DatumGetPointer(values[CHUNK_DATA]))
-			pfree(bytes);
-		n--;
+		if ((uint32) DatumGetInt32(values[CHUNK_NUMBER]) == number)
+			bytes = DatumGetByteaPCopy(values[CHUNK_DATA]);
 	}
 	end_scan(&scan);
-	return n == 0 && used == size;
+	return bytes;
 }
 
 void
-raft_chunks_delete(const RaftOrigin *origin, uint32 from)
+raft_chunks_delete(const RaftOrigin *origin)
 {
 	ChunkScan		scan;
 	HeapTuple	tuple;
 
-	begin_scan(&scan, origin, from, RowExclusiveLock);
+	begin_scan(&scan, origin, 0, RowExclusiveLock);
 	while ((tuple = next_row(&scan)) != NULL)
 		CatalogTupleDelete(scan.relation, &tuple->t_self);
 	end_scan(&scan);

@@ -17,14 +17,11 @@
 /* Stores a chunk; CommandCounterIncrement() makes it visible. */
 extern void raft_chunk_store(const RaftOrigin *origin, uint32 number, const uint8 *data, Size size);
 
-/*
- * Copies the chunks of this origin, in their order, into a buffer of this size.  Returns false if
- * they do not fill it exactly, or if some are missing.
- */
-extern bool raft_chunks_read(const RaftOrigin *origin, uint32 n, char *buffer, Size size);
+/* Returns a palloc'd copy of a chunk; NULL if it is missing. */
+extern bytea *raft_chunk_read(const RaftOrigin *origin, uint32 number);
 
-/* Deletes the chunks of this origin from this number on.  Works in any isolation level. */
-extern void raft_chunks_delete(const RaftOrigin *origin, uint32 from);
+/* Deletes the chunks of this origin.  Works in any isolation level. */
+extern void raft_chunks_delete(const RaftOrigin *origin);
 
 extern void raft_chunks_delete_all(void);
 

@@ -11,20 +11,32 @@
 #include "fmgr.h"
 #include "replication/writeset/writeset.h"
 
-/* raft_test_write_set(): the bytes; NULL if the transaction has changed nothing. */
+static void
+keep_all(RaftStream *stream)
+{
+}
+
+/*
+ * raft_test_write_set(): the bytes; NULL if the transaction has changed nothing.  If they are
+ * several segments, then with their headers.
+ */
 PG_FUNCTION_INFO_V1(raft_test_write_set);
 extern PGDLLEXPORT Datum raft_test_write_set(PG_FUNCTION_ARGS);
 
 Datum
 raft_test_write_set(PG_FUNCTION_ARGS)
 {
-	StringInfoData out;
+	RaftStream	stream = {.drain = keep_all};
+	RaftSegment segment;
+	Size		offset = 0;
 
-	initStringInfo(&out);
-	raft_writeset_encode(&out, false);
-	if (out.len == 0)
+	initStringInfo(&stream.data);
+	raft_writeset_encode(&stream, false);
+	if (!raft_segment_next(stream.data.data, stream.data.len, &offset, &segment))
 		PG_RETURN_NULL();
-	PG_RETURN_BYTEA_P(cstring_to_text_with_len(out.data, out.len));
+	if (offset < (Size) stream.data.len)
+		PG_RETURN_BYTEA_P(cstring_to_text_with_len(stream.data.data, stream.data.len));
+	PG_RETURN_BYTEA_P(cstring_to_text_with_len(segment.data, segment.size));
 }
 
 /* raft_test_apply(bytea) */
@@ -35,9 +47,19 @@ Datum
 raft_test_apply(PG_FUNCTION_ARGS)
 {
 	bytea	   *changes = PG_GETARG_BYTEA_PP(0);
+	const char *data = VARDATA_ANY(changes);
+	Size		size = VARSIZE_ANY_EXHDR(changes);
 	RaftTargets targets = {0};
+	RaftSegment segment;
+	Size		offset = 0;
 
-	raft_writeset_apply(&targets, VARDATA_ANY(changes), VARSIZE_ANY_EXHDR(changes));
+	if (size < RAFT_SEGMENT_BYTES || data[0] != RAFT_SEGMENT_WRITESET)
+		raft_writeset_apply(&targets, data, size);
+	else
+	{
+		while (raft_segment_next(data, size, &offset, &segment))
+			raft_writeset_apply(&targets, segment.data, segment.size);
+	}
 	raft_targets_close(&targets);
 	PG_RETURN_VOID();
 }

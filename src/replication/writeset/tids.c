@@ -1,0 +1,154 @@
+/*-------------------------------------------------------------------------
+ *
+ * tids.c
+ *	  Sets of TIDs.
+ *
+ * An item stands for up to 24 neighbors: a block (32 bits), which 24 offsets of it (8 bits), and a
+ * bit for each of these.  So items sort in physical order, and a statement that writes a whole
+ * table needs less than a byte for each row.
+ *
+ *-------------------------------------------------------------------------
+ */
+#include "replication/writeset/tids.h"
+
+#include "port/pg_bitutils.h"
+#include "utils/memutils.h"
+
+#define NEIGHBORS	24
+#define BITS		((UINT64CONST(1) << NEIGHBORS) - 1)
+
+static uint64
+item_of(ItemPointer tid)
+{
+	OffsetNumber offset = ItemPointerGetOffsetNumberNoCheck(tid);
+
+	return (uint64) ItemPointerGetBlockNumberNoCheck(tid) << 32 |
+		(uint64) (offset / NEIGHBORS) << NEIGHBORS | UINT64CONST(1) << offset % NEIGHBORS;
+}
+
+static int
+compare_items(const void *a, const void *b)
+{
+	uint64		left = *(const uint64 *) a & ~BITS;
+	uint64		right = *(const uint64 *) b & ~BITS;
+
+	return left < right ? -1 : left > right;
+}
+
+/* There must be room for another item. */
+static void
+append_item(RaftTids *tids, uint64 item)
+{
+	if (tids->n > 0 && compare_items(&tids->items[tids->n - 1], &item) == 0)
+		tids->items[tids->n - 1] |= item;
+	else
+		tids->items[tids->n++] = item;
+}
+
+static void
+add_item(RaftTids *tids, uint64 item)
+{
+	if (tids->n == tids->allocated)
+	{
+		int64		allocated = tids->allocated + Max(tids->allocated / 4, 4);
+		Size		size = allocated * sizeof(uint64);
+
+		tids->items = tids->items == NULL ? MemoryContextAlloc(TopTransactionContext, size) :
+			repalloc_huge(tids->items, size);
+		tids->allocated = allocated;
+	}
+	append_item(tids, item);
+}
+
+void
+raft_tids_add(RaftTids *tids, ItemPointer tid)
+{
+	add_item(tids, item_of(tid));
+}
+
+void
+raft_tids_add_all(RaftTids *tids, const RaftTids *more)
+{
+	for (int64 i = 0; i < more->n; i++)
+		add_item(tids, more->items[i]);
+}
+
+void
+raft_tids_free(RaftTids *tids)
+{
+	if (tids->items != NULL)
+		pfree(tids->items);
+	*tids = (RaftTids) {0};
+}
+
+/* Usually the heap has filled up in this order anyway. */
+void
+raft_tids_sort(RaftTids *tids)
+{
+	int64		n = tids->n;
+	int64		i = 1;
+
+	while (i < n && compare_items(&tids->items[i - 1], &tids->items[i]) < 0)
+		i++;
+	if (i >= n)
+		return;
+	qsort(tids->items, n, sizeof(uint64), compare_items);
+	tids->n = 0;
+	for (i = 0; i < n; i++)
+		append_item(tids, tids->items[i]);
+}
+
+RaftTids
+raft_tids_copy(const RaftTids *tids)
+{
+	RaftTids	copy = {NULL, tids->n, tids->n};
+	Size		size = tids->n * sizeof(uint64);
+
+	if (size > 0)
+		copy.items = memcpy(MemoryContextAllocHuge(CurrentMemoryContext, size), tids->items, size);
+	return copy;
+}
+
+static uint64 *
+find_item(const RaftTids *tids, uint64 item)
+{
+	return tids->n == 0 ? NULL :
+		bsearch(&item, tids->items, tids->n, sizeof(uint64), compare_items);
+}
+
+bool
+raft_tids_contain(const RaftTids *tids, ItemPointer tid)
+{
+	uint64		item = item_of(tid);
+	const uint64 *found = find_item(tids, item);
+
+	return found != NULL && (*found & item & BITS) != 0;
+}
+
+void
+raft_tids_remove(RaftTids *tids, ItemPointer tid)
+{
+	uint64		item = item_of(tid);
+	uint64	   *found = find_item(tids, item);
+
+	if (found != NULL)
+		*found &= ~(item & BITS);
+}
+
+bool
+raft_tids_next(const RaftTids *tids, RaftTidCursor *cursor, ItemPointer tid)
+{
+	for (; cursor->item < tids->n; cursor->item++, cursor->bit = 0)
+	{
+		uint64		item = tids->items[cursor->item];
+		uint32		rest = (uint32) (item & BITS) >> cursor->bit;
+
+		if (rest == 0)
+			continue;
+		cursor->bit += pg_rightmost_one_pos32(rest);
+		ItemPointerSet(tid, (BlockNumber) (item >> 32),
+					   (uint8) (item >> NEIGHBORS) * NEIGHBORS + cursor->bit++);
+		return true;
+	}
+	return false;
+}

@@ -1,0 +1,116 @@
+/*-------------------------------------------------------------------------
+ *
+ * spill.c
+ *	  Bytes that are appended and read again: in memory, or if many, in a temporary file.
+ *
+ * A BufFile would not do: after a failed write, which a savepoint may catch, its state is unknown.
+ *
+ *-------------------------------------------------------------------------
+ */
+#include "util/spill.h"
+
+#include "lib/stringinfo.h"
+#include "storage/fd.h"
+#include "util/assert.h"
+#include "utils/wait_event.h"
+
+#define BUFFER_BYTES	(4 * 1024 * 1024 - 1)
+
+struct RaftSpill
+{
+	File		file;			/* -1 = none yet */
+	uint64		written;		/* so many bytes are in the file, */
+	StringInfoData buffer;		/* and these follow them */
+	MemoryContextCallback callback;
+};
+
+static void
+remove_file(void *arg)
+{
+	RaftSpill  *spill = arg;
+
+	if (spill->file >= 0)
+		FileClose(spill->file);
+}
+
+RaftSpill *
+raft_spill_create(MemoryContext context)
+{
+	MemoryContext old_context = MemoryContextSwitchTo(context);
+	RaftSpill  *spill = palloc0(sizeof(RaftSpill));
+
+	spill->file = -1;
+	initStringInfo(&spill->buffer);
+	spill->callback = (MemoryContextCallback) {.func = remove_file,.arg = spill};
+	MemoryContextRegisterResetCallback(context, &spill->callback);
+	MemoryContextSwitchTo(old_context);
+	return spill;
+}
+
+uint64
+raft_spill_size(const RaftSpill *spill)
+{
+	return spill->written + spill->buffer.len;
+}
+
+static void
+write_buffer(RaftSpill *spill)
+{
+	if (spill->file < 0)
+		spill->file = OpenTemporaryFile(true);
+	errno = 0;
+	if (FileWrite(spill->file, spill->buffer.data, spill->buffer.len, (off_t) spill->written,
+				  WAIT_EVENT_BUFFILE_WRITE) != spill->buffer.len)
+	{
+		if (errno == 0)
+			errno = ENOSPC;
+		ereport(ERROR,
+				(errcode_for_file_access(),
+				 errmsg("could not write rows of a large transaction to file \"%s\": %m",
+						FilePathName(spill->file))));
+	}
+	spill->written += spill->buffer.len;
+	resetStringInfo(&spill->buffer);
+}
+
+void
+raft_spill_append(RaftSpill *spill, const char *data, Size size)
+{
+	while (size > 0)
+	{
+		Size		part;
+
+		if (spill->buffer.len == BUFFER_BYTES)
+			write_buffer(spill);
+		part = Min(size, (Size) (BUFFER_BYTES - spill->buffer.len));
+		appendBinaryStringInfo(&spill->buffer, data, (int) part);
+		data += part;
+		size -= part;
+	}
+}
+
+void
+raft_spill_read(const RaftSpill *spill, uint64 offset, char *buffer, Size size)
+{
+	Size		in_file = offset < spill->written ? Min(size, spill->written - offset) : 0;
+
+	raft_assert(offset + size <= raft_spill_size(spill));
+	errno = EIO;				/* for a short read */
+	if (in_file > 0 &&
+		(Size) FileRead(spill->file, buffer, in_file, (off_t) offset,
+						WAIT_EVENT_BUFFILE_READ) != in_file)
+		ereport(ERROR,
+				(errcode_for_file_access(),
+				 errmsg("could not read rows of a large transaction from file \"%s\": %m",
+						FilePathName(spill->file))));
+	if (size > in_file)
+		memcpy(buffer + in_file, spill->buffer.data + (offset + in_file - spill->written),
+			   size - in_file);
+}
+
+void
+raft_spill_truncate(RaftSpill *spill, uint64 size)
+{
+	spill->written = Min(spill->written, size);
+	spill->buffer.len = (int) Min((uint64) spill->buffer.len, size - spill->written);
+}

@@ -1,0 +1,185 @@
+# A transaction can have any size: no process needs memory for its rows, and its cost is linear in
+# rows, statements, savepoints and tables.  204_commit_large.pl has the faults between its chunks.
+
+use strict;
+use warnings;
+
+use FindBin;
+use lib "$FindBin::RealBin/lib";
+use PostgreSQL::Test::Utils;
+use RaftCluster;
+use RaftDisk;
+use Test::More;
+
+my $scale   = $ENV{RAFT_LONG} ? 20 : 1;
+my $rows    = 20_000 * $scale;
+my $cluster = RaftCluster->new(
+	database => 1,
+	settings => {
+		jit                        => 'off',
+		'raft_pg.election_timeout' => '5s',
+		'raft_pg.log_size'         => '16MB',
+		'raft_pg.max_apply_delay'  => -1 });
+my $disk = RaftDisk->new($cluster);
+my $leader;
+
+$disk->run(sub { $leader = $cluster->start });
+my $client = $cluster->client($leader, timeout => 100 * $scale);
+
+sub run
+{
+	my $result;
+
+	foreach my $statement (@_)
+	{
+		$result = $client->query($statement);
+		die "$statement: $result->{error}{M}" if $result->{error};
+	}
+	return $result->{rows}[0][0];
+}
+
+sub peak_bytes
+{
+	my ($pid) = @_;
+	return 1024 * (slurp_file("/proc/$pid/status") =~ /^VmPeak:\s*(\d+)/m)[0];
+}
+
+sub on_all
+{
+	my ($query) = @_;
+
+	$cluster->catch_up;
+	return join ' ', map { $cluster->value($_, $query) } $cluster->names;
+}
+
+run('CREATE TABLE wide (id int PRIMARY KEY, text text)',
+	'CREATE TABLE bag (id int, text text)',
+	'CREATE TABLE small (id int PRIMARY KEY)',
+	'INSERT INTO small VALUES (0)');
+$cluster->catch_up;
+
+# --- a full disk at COMMIT ---
+
+run('BEGIN', "INSERT INTO wide SELECT i, repeat('x', 1000) FROM generate_series(1, 3000) i");
+$disk->fill($leader);
+my $error = $client->query('COMMIT')->{error};
+$disk->go_on($leader);
+like(
+	"$error->{C} $error->{M}",
+	qr/^53100 not enough disk space to replicate/,
+	'without room for its chunks, COMMIT fails');
+$cluster->on_leader('INSERT INTO small VALUES (-1)');
+is(on_all('SELECT count(*) FROM raft.chunks'), '0 0 0', 'and nothing remains of it');
+
+$leader = $cluster->wait_leader;
+$client = $cluster->client($leader, timeout => 100 * $scale);
+my ($follower, $other) = $cluster->others($leader);
+
+# --- memory ---
+
+my %processes = (
+	session => run('SELECT pg_backend_pid()'),
+	applier => $cluster->value(
+		$follower, q{SELECT pid FROM pg_stat_activity WHERE backend_type = 'raft_pg applier'}));
+my %before = map { $_ => peak_bytes($processes{$_}) } keys %processes;
+
+run('BEGIN',
+	"INSERT INTO bag SELECT i, repeat('x', 1000) FROM generate_series(1, $rows) i",
+	'ALTER TABLE bag ADD number int',
+	q{SELECT lo_from_bytea(1000, '')},
+	"SELECT count(lo_put(1000, i * 100000, convert_to(repeat('y', 100000), 'UTF8')))
+		FROM generate_series(0, $rows / 100 - 1) i",
+	'COMMIT',
+	'UPDATE bag SET number = id');
+is( on_all('SELECT sum(number) FROM bag'),
+	join(' ', ($rows * ($rows + 1) / 2) x 3),
+	'rows before DDL, a large object and rows without a key can each exceed the log');
+cmp_ok(
+	peak_bytes($processes{$_}) - $before{$_},
+	'<',
+	(14 << 20) + 32 * $rows,
+	"the $_ needs no memory for them") foreach sort keys %processes;
+is(on_all('SELECT count(*) FROM pg_ls_tmpdir()'), '0 0 0', 'no temporary file remains');
+
+# --- members that are busy ---
+
+my @readers = map { $cluster->client($_) } $follower, $other;
+$_->query('BEGIN; SELECT count(*) FROM small') foreach @readers;
+run('TRUNCATE small');
+$client->send_query(
+	"INSERT INTO wide SELECT i, repeat('x', 1000) FROM generate_series(1, 20000) i");
+$cluster->wait_until('chunks',
+	sub { $cluster->value($leader, 'SELECT count(*) FROM raft.chunks') >= 15 });
+is($cluster->client($leader)->query('INSERT INTO small VALUES (1)')->{error}{M},
+	undef, 'while followers cannot apply, chunks leave room in their logs for other transactions');
+$_->query('COMMIT') foreach @readers;
+is($client->answer->{error}{M}, undef, 'and the large one commits when they can');
+
+# --- a full disk before DDL ---
+
+run('BEGIN', q{UPDATE wide SET text = text || 'y' WHERE id <= 6000}, 'SAVEPOINT before');
+$disk->fill($leader);
+$error = $client->query('CREATE TABLE later ()')->{error};
+$disk->go_on($leader);
+like(
+	"$error->{C} $error->{M}",
+	qr/^53100 could not write rows of a large transaction/,
+	'without room for the rows before it, DDL fails');
+run('ROLLBACK TO before', 'CREATE TABLE later ()', 'COMMIT');
+is( on_all(q{SELECT count(*) FROM wide WHERE text LIKE '%y'}),
+	'6000 6000 6000',
+	'a savepoint can catch that');
+
+# --- statements and savepoints ---
+
+my $loops = 500 * $scale;
+foreach my $case (
+	[ 'fails', 'BEGIN CREATE TABLE small (); EXCEPTION WHEN duplicate_table THEN END' ],
+	[   'fails after a write',
+		'BEGIN INSERT INTO bag VALUES (0); CREATE TABLE small (); EXCEPTION WHEN duplicate_table THEN END'
+	],
+	[ 'does nothing', 'CREATE TABLE IF NOT EXISTS small ()' ])
+{
+	my ($what, $statement) = @$case;
+	my $fetched = q{SELECT pg_stat_get_xact_blocks_fetched('bag'::regclass)};
+
+	run('SET client_min_messages = warning', 'TRUNCATE bag', 'BEGIN');
+	my $start = run($fetched);
+	run("DO \$\$ BEGIN FOR i IN 1 .. $loops LOOP
+			INSERT INTO bag VALUES (i, repeat('x', 1000)); $statement;
+		END LOOP; END \$\$");
+	cmp_ok(
+		run($fetched) - $start,
+		'<',
+		12 * $loops,
+		"DDL that $what does not read all earlier rows again");
+	run('COMMIT');
+	is(on_all('SELECT count(*) FROM bag'), "$loops $loops $loops", 'and they arrive once');
+}
+
+my $many = q{SELECT -i, repeat('x', 1000) FROM generate_series(1, 10) i};
+run('BEGIN',
+	'TRUNCATE bag',
+	"INSERT INTO bag $many",
+	'SAVEPOINT a',
+	"INSERT INTO bag $many",
+	'SAVEPOINT b',
+	'COMMENT ON TABLE bag IS NULL',
+	'CREATE TABLE undone ()',
+	'ROLLBACK TO b',
+	'DELETE FROM bag WHERE id = -1',
+	'CREATE TABLE undone ()',
+	'ROLLBACK TO a',
+	'DELETE FROM bag WHERE id = -2',
+	'COMMIT');
+is(on_all('SELECT count(*) FROM bag'), '9 9 9', 'rows before DDL are undone with their savepoint');
+
+run("DO \$\$ BEGIN FOR i IN 1 .. $loops LOOP
+		EXECUTE format('COMMENT ON TABLE bag IS %L', i);
+	END LOOP; END \$\$");
+is(on_all(q{SELECT pg_relation_size('raft.defined') / current_setting('block_size')::int}),
+	'1 1 1', 'an entry with many statements is recorded once');
+is($cluster->differences($leader),             '',      'all nodes are alike');
+is(on_all('SELECT repairs FROM pg_stat_raft'), '0 0 0', 'without a repair');
+
+done_testing();

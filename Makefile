@@ -174,12 +174,17 @@ OBJS = \
 	src/replication/snapshot/replaced.o \
 	src/replication/snapshot/requests.o \
 	src/replication/snapshot/roles.o \
+	src/replication/snapshot/rows.o \
 	src/replication/snapshot/serving.o \
 	src/replication/snapshot/source.o \
 	src/replication/snapshot/unfinished.o \
 	src/replication/snapshot/worker.o \
 	src/replication/writeset/apply.o \
 	src/replication/writeset/capture.o \
+	src/replication/writeset/codec.o \
+	src/replication/writeset/collisions.o \
+	src/replication/writeset/compressed.o \
+	src/replication/writeset/containers.o \
 	src/replication/writeset/decode.o \
 	src/replication/writeset/encode.o \
 	src/replication/writeset/identity.o \
@@ -187,6 +192,7 @@ OBJS = \
 	src/replication/writeset/large_objects.o \
 	src/replication/writeset/layout.o \
 	src/replication/writeset/postponed.o \
+	src/replication/writeset/references.o \
 	src/replication/writeset/replicated.o \
 	src/replication/writeset/search.o \
 	src/replication/writeset/segments.o \

@@ -435,10 +435,10 @@ CREATE FUNCTION raft.sequence_value(sequence regclass, OUT last_value bigint, OU
 COMMENT ON FUNCTION raft.sequence_value(regclass)
     IS 'position of a sequence, as setval() sets it; refuses anything else that has this name';
 
-CREATE FUNCTION raft.stored_rows(row_type anyelement) RETURNS SETOF anyelement
-    AS 'MODULE_PATHNAME', 'raft_sql_stored_rows' LANGUAGE c;
-COMMENT ON FUNCTION raft.stored_rows(anyelement)
-    IS 'rows of the materialized view with this row type, read without calling any function';
+CREATE FUNCTION raft.stored_rows(relation regclass) RETURNS SETOF bytea
+    AS 'MODULE_PATHNAME', 'raft_sql_stored_rows' LANGUAGE c STRICT;
+COMMENT ON FUNCTION raft.stored_rows(regclass)
+    IS 'rows of a table or materialized view as they are stored, in batches for another member';
 
 CREATE FUNCTION raft.define_function(function regprocedure) RETURNS text
     AS 'MODULE_PATHNAME', 'raft_sql_define_function' LANGUAGE c STRICT;
@@ -446,8 +446,7 @@ COMMENT ON FUNCTION raft.define_function(regprocedure)
     IS 'statements that create a function with its owner';
 
 -- Two tables with the same shape and rules take the same rows.
-CREATE FUNCTION raft.describe_table(relation regclass, OUT shape text, OUT rules text,
-                                    OUT columns text[], OUT is_binary boolean)
+CREATE FUNCTION raft.describe_table(relation regclass, OUT shape text, OUT rules text)
     LANGUAGE sql STABLE SET search_path = pg_catalog, pg_temp
     AS $$
     SELECT
@@ -483,16 +482,7 @@ CREATE FUNCTION raft.describe_table(relation regclass, OUT shape text, OUT rules
                 regexp_replace(pg_get_indexdef(i.indexrelid), ' INDEX .* ON ', ' INDEX ON '))
              FROM pg_index i WHERE i.indrelid = c.oid AND i.indisunique AND i.indisvalid
                  AND NOT EXISTS (SELECT FROM pg_constraint o
-                                 WHERE o.conindid = i.indexrelid AND o.conrelid = c.oid))),
-        (SELECT array_agg(a.attname::text ORDER BY a.attnum) FROM pg_attribute a
-         WHERE a.attrelid = c.oid AND a.attnum > 0 AND NOT a.attisdropped AND a.attgenerated = ''),
-        -- values of other types, and of regclass and the like, contain this server's OIDs
-        (SELECT coalesce(bool_and(a.atttypid < 10000 AND t.typsend <> 0 AND t.typreceive <> 0
-                                  AND t.typname !~ '^_?reg' AND coalesce(e.typsend <> 0, true)),
-                         true)
-         FROM pg_attribute a JOIN pg_type t ON t.oid = a.atttypid
-             LEFT JOIN pg_type e ON e.oid = t.typelem
-         WHERE a.attrelid = c.oid AND a.attnum > 0 AND NOT a.attisdropped AND a.attgenerated = '')
+                                 WHERE o.conindid = i.indexrelid AND o.conrelid = c.oid)))
     FROM pg_class c WHERE c.oid = relation
     $$;
 COMMENT ON FUNCTION raft.describe_table(regclass)
@@ -500,8 +490,7 @@ COMMENT ON FUNCTION raft.describe_table(regclass)
 
 CREATE FUNCTION raft.snapshot_contents(whole_database boolean, OUT kind text, OUT schema_name text,
                                        OUT table_name text, OUT shape text, OUT rules text,
-                                       OUT columns text[], OUT is_binary boolean, OUT bytes bigint,
-                                       OUT setval text)
+                                       OUT bytes bigint, OUT setval text)
     RETURNS SETOF record
     LANGUAGE sql STABLE SET search_path = pg_catalog, pg_temp ROWS 10
     AS $$
@@ -536,7 +525,7 @@ CREATE FUNCTION raft.snapshot_contents(whole_database boolean, OUT kind text, OU
         UNION SELECT oid FROM everything WHERE relkind = 'S')
     SELECT CASE c.relkind WHEN 'r' THEN 'table' WHEN 'p' THEN 'partitioned table'
                WHEN 'm' THEN 'materialized view' ELSE c.relkind::text END,
-           s.nspname, c.relname, d.shape, d.rules, d.columns, d.is_binary, pg_relation_size(c.oid) +
+           s.nspname, c.relname, d.shape, d.rules, pg_relation_size(c.oid) +
                CASE WHEN c.reltoastrelid <> 0 THEN pg_relation_size(c.reltoastrelid) ELSE 0 END,
            NULL
         FROM relations r JOIN pg_class c ON c.oid = r.relation
@@ -546,12 +535,12 @@ CREATE FUNCTION raft.snapshot_contents(whole_database boolean, OUT kind text, OU
            format('AS %s INCREMENT %s MINVALUE %s MAXVALUE %s START %s CACHE %s %s',
                   p.seqtypid::regtype, p.seqincrement, p.seqmin, p.seqmax, p.seqstart, p.seqcache,
                   CASE WHEN p.seqcycle THEN 'CYCLE' ELSE 'NO CYCLE' END),
-           NULL, NULL, NULL, 0, format('%L, %L', v.last_value, v.is_called)
+           NULL, 0, format('%L, %L', v.last_value, v.is_called)
         FROM sequences q JOIN pg_class c ON c.oid = q.relation
             JOIN pg_namespace s ON s.oid = c.relnamespace
             JOIN pg_sequence p ON p.seqrelid = c.oid, raft.sequence_value(q.relation) v
     UNION ALL
-    SELECT 'missing table', n.schema_name, n.table_name, NULL, NULL, NULL, NULL, 0, NULL
+    SELECT 'missing table', n.schema_name, n.table_name, NULL, NULL, 0, NULL
         FROM named n WHERE n.relation IS NULL AND NOT whole_database
     $$;
 COMMENT ON FUNCTION raft.snapshot_contents(boolean)
@@ -1890,7 +1879,7 @@ GRANT EXECUTE ON FUNCTION raft.report(), raft.facts(), raft.founder(boolean),
                           raft.offer_snapshot(integer, integer, uuid, text, bigint, integer),
                           raft.snapshot_position(), raft.log_position(uuid), raft.snapshot_roles(),
                           raft.snapshot_contents(boolean), raft.describe_table(regclass),
-                          raft.stored_rows(anyelement),
+                          raft.stored_rows(regclass),
                           raft.sequence_value(regclass), raft.define_function(regprocedure),
                           raft.suspend_ddl(integer), raft.resume_ddl(), raft.protect_rows(regclass),
                           raft.expect_checksums(uuid, text, bigint), raft.checksums(integer)

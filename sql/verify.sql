@@ -24,7 +24,7 @@ CREATE FUNCTION sum_of(text) RETURNS bigint LANGUAGE sql AS 'SELECT checksum FRO
 SELECT sum_of('public.plain') AS plain, sum_of('public."Parted"') AS parted \gset
 CREATE TABLE other AS SELECT * FROM ONLY plain ORDER BY id DESC;
 DROP TABLE plain CASCADE;
-CREATE TABLE plain (dropped int, gone int, "What" text, id int, twice int GENERATED ALWAYS AS (id * 2) STORED);
+CREATE TABLE plain (dropped int, gone int, "What" text, id int);
 ALTER TABLE plain DROP dropped;
 INSERT INTO plain SELECT gone, "What", id FROM other;
 SET timezone = 'Asia/Tokyo';

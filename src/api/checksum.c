@@ -5,7 +5,8 @@
  *
  * It is the sum of the rows' hashes, so it does not depend on the order of the rows.  A row is
  * hashed as text, with its columns in the order of their names; that depends neither on OIDs
- * nor on the server's major version.  Generated columns follow from the others.
+ * nor on the server's major version.  The text of a reference to a dropped object does, so values
+ * that can contain one are hashed as writeset/values.h describes them.
  *
  * This reads tables without SQL.  Planning a query would evaluate the expressions of indexes,
  * and so execute functions of the table's owner with the privileges of the caller.  The
@@ -21,6 +22,8 @@
 #include "catalog/pg_inherits.h"
 #include "common/hashfn.h"
 #include "miscadmin.h"
+#include "replication/writeset/bytes.h"
+#include "replication/writeset/values.h"
 #include "util/privileges.h"
 #include "utils/lsyscache.h"
 #include "utils/memutils.h"
@@ -31,6 +34,7 @@ typedef struct Column
 {
 	const char *name;
 	AttrNumber	number;
+	const RaftCodec *codec;
 	FmgrInfo	output;
 } Column;
 
@@ -52,10 +56,11 @@ find_columns(TupleDesc descriptor, Column *columns)
 		Oid			output;
 		bool		is_varlena;
 
-		if (attribute->attisdropped || attribute->attgenerated != '\0')
+		if (!raft_column_travels(attribute))
 			continue;
 		columns[n].name = NameStr(attribute->attname);
 		columns[n].number = attribute->attnum;
+		columns[n].codec = raft_codec_make(attribute->atttypid);
 		getTypeOutputInfo(attribute->atttypid, &output, &is_varlena);
 		fmgr_info(output, &columns[n++].output);
 	}
@@ -76,7 +81,10 @@ hash_row(TupleTableSlot *slot, Column *columns, int n, StringInfo text)
 		if (!isnull)
 		{
 			appendStringInfoChar(text, '=');
-			appendStringInfoString(text, OutputFunctionCall(&columns[i].output, value));
+			if (raft_codec_has_references(columns[i].codec))
+				raft_value_describe(columns[i].codec, value, RAFT_SAME_OBJECT, text);
+			else
+				appendStringInfoString(text, OutputFunctionCall(&columns[i].output, value));
 		}
 		appendStringInfoChar(text, '\0');
 	}

@@ -480,6 +480,22 @@ raft_new_bounds(const AlterTableCmd *command)
 #define raft_sets_statistics(function)	false
 #endif
 
+/* The type regdatabase is new in 19. */
+#if PG_VERSION_NUM >= 190000
+#define RAFT_REGDATABASEOID		REGDATABASEOID
+#else
+#define RAFT_REGDATABASEOID		InvalidOid
+#endif
+
+/* Would a new row collide in none of these indexes?  Since 18 an existing row can be ignored. */
+#if PG_VERSION_NUM >= 180000
+#define raft_fits_indexes(result, slot, estate, other, indexes) \
+	ExecCheckIndexConstraints(result, slot, estate, other, &(ItemPointerData) {0}, indexes)
+#else
+#define raft_fits_indexes(result, slot, estate, other, indexes) \
+	ExecCheckIndexConstraints(result, slot, estate, other, indexes)
+#endif
+
 /* The server's counters of OIDs and transaction ids. */
 #if PG_VERSION_NUM >= 170000
 #define raft_counters	TransamVariables

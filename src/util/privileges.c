@@ -18,29 +18,22 @@
 
 #include "access/htup_details.h"
 #include "catalog/namespace.h"
-#include "catalog/pg_authid.h"
 #include "catalog/pg_language.h"
 #include "catalog/pg_proc.h"
-#include "catalog/pg_type.h"
 #include "commands/extension.h"
 #include "miscadmin.h"
 #include "util/privileges.h"
-#include "utils/acl.h"
 #include "utils/guc.h"
 #include "utils/lsyscache.h"
 #include "utils/portal.h"
 #include "utils/regproc.h"
 #include "utils/syscache.h"
-#include "utils/typcache.h"
 
 /*
  * Our bit in PostgreSQL's security context, far above its own.  There, nested changes of the user
  * and parallel workers inherit it, and an aborted subtransaction restores it.
  */
 #define SECURITY_RAFT_INERT		(1 << 29)
-
-/* PostgreSQL has no role without privileges.  This one can only request a checkpoint. */
-#define HARMLESS_ROLE			ROLE_PG_CHECKPOINT
 
 /* The statement that the snapshot worker executes with its own privileges. */
 static struct
@@ -154,85 +147,6 @@ confine_calls(FmgrInfo *function, Oid user)
 	*call = (ConfinedCall) {*function, user};
 	function->fn_addr = call_confined;
 	function->fn_extra = call;
-}
-
-/* --- domains of other roles --- */
-
-/* Adds the owners of all domains that a value of this type can contain. */
-static List *
-add_domain_owners(List *owners, Oid type)
-{
-	HeapTuple	tuple;
-	Form_pg_type form;
-
-	if (type < FirstNormalObjectId)
-		return owners;
-	check_stack_depth();
-	tuple = SearchSysCache1(TYPEOID, ObjectIdGetDatum(type));
-	if (!HeapTupleIsValid(tuple))
-		elog(ERROR, "cache lookup failed for type %u", type);
-	form = (Form_pg_type) GETSTRUCT(tuple);
-	if (form->typtype == TYPTYPE_DOMAIN)
-		owners =
-			add_domain_owners(list_append_unique_oid(owners, form->typowner), form->typbasetype);
-	else if (form->typtype == TYPTYPE_RANGE)
-		owners = add_domain_owners(owners, get_range_subtype(type));
-	else if (form->typtype == TYPTYPE_MULTIRANGE)
-		owners = add_domain_owners(owners, get_multirange_range(type));
-	else if (form->typtype == TYPTYPE_COMPOSITE)
-	{
-		TupleDesc	fields = lookup_rowtype_tupdesc(type, -1);
-
-		for (int i = 0; i < fields->natts; i++)
-			owners = add_domain_owners(owners, TupleDescAttr(fields, i)->atttypid);
-		ReleaseTupleDesc(fields);
-	}
-	else
-		owners = add_domain_owners(owners, form->typelem);
-	ReleaseSysCache(tuple);
-	return owners;
-}
-
-/* Would none of these roles gain anything by running as that one? */
-static bool
-all_have_privileges_of(const List *roles, Oid user)
-{
-	ListCell   *cell;
-
-	foreach(cell, roles)
-	{
-		if (superuser_arg(user) ?
-			!superuser_arg(lfirst_oid(cell)) : !has_privs_of_role(lfirst_oid(cell), user))
-			return false;
-	}
-	return true;
-}
-
-static Oid
-user_for_input(Oid type)
-{
-	List	   *owners = add_domain_owners(NIL, type);
-	ListCell   *cell;
-
-	if (all_have_privileges_of(owners, GetUserId()))
-		return GetUserId();
-	foreach(cell, owners)
-	{
-		if (all_have_privileges_of(owners, lfirst_oid(cell)))
-			return lfirst_oid(cell);
-	}
-	/* one call checks the domains of unrelated roles */
-	return superuser() ? HARMLESS_ROLE : GetUserId();
-}
-
-/* PostgreSQL never checks a stored value again, so a table's owner need not trust its types. */
-void
-raft_confine_input(FmgrInfo *input, Oid type)
-{
-	Oid			user = user_for_input(type);
-
-	if (user != GetUserId())
-		confine_calls(input, user);
 }
 
 /* --- statements of the snapshot worker --- */

@@ -44,12 +44,6 @@ extern void raft_become_session(Oid superuser, Oid role, RaftSelf *self);
 extern bool raft_is_inert(void);
 
 /*
- * The current user, a table's owner, is going to call this input or receive function of the type.
- * Makes sure that the checks of other roles' domains do not get the owner's privileges.
- */
-extern void raft_confine_input(FmgrInfo *input, Oid type);
-
-/*
  * Brackets one statement that the snapshot worker executes with its own privileges.  Functions of
  * other roles run as their owners meanwhile.  The hook for access to objects asks about each
  * function.

@@ -29,14 +29,9 @@
 #include "access/xact.h"
 #include "access/xloginsert.h"
 #include "catalog/index.h"
-#include "commands/copyfrom_internal.h"
 #include "commands/tablecmds.h"
 #include "executor/executor.h"
-#include "executor/nodeModifyTable.h"
 #include "miscadmin.h"
-#include "nodes/makefuncs.h"
-#include "parser/parse_node.h"
-#include "parser/parse_relation.h"
 #include "pgstat.h"
 #include "storage/bufmgr.h"
 #include "storage/lmgr.h"
@@ -168,9 +163,6 @@ raft_storage_lock(Oid oid)
 typedef struct Loading
 {
 	Relation	table;
-	CopyFromState copy;
-	EState	   *estate;
-	ResultRelInfo *result;		/* for generated columns */
 	MemoryContext batch_context;	/* contains the values of the rows in slots */
 	BulkInsertState bulk;
 	int			n;				/* number of rows in slots */
@@ -178,24 +170,11 @@ typedef struct Loading
 } Loading;
 
 static Loading *
-begin_loading(Relation table, List *columns, bool is_binary, copy_data_source_cb source)
+begin_loading(Relation table)
 {
 	Loading    *loading = palloc0(sizeof(Loading));
-	ParseState *parse = make_parsestate(NULL);
-	List	   *options = NIL;
-	ListCell   *cell;
 
-	if (is_binary)
-		options = list_make1(makeDefElem("format", (Node *) makeString("binary"), -1));
-	(void) addRangeTableEntryForRelation(parse, table, RowExclusiveLock, NULL, false, false);
 	loading->table = table;
-	loading->copy = BeginCopyFrom(parse, table, NULL, NULL, false, source, columns, options);
-	foreach(cell, loading->copy->attnumlist)
-		raft_confine_input(&loading->copy->in_functions[lfirst_int(cell) - 1],
-						   attnumTypeId(table, lfirst_int(cell)));
-	loading->estate = CreateExecutorState();
-	loading->result = makeNode(ResultRelInfo);
-	InitResultRelInfo(loading->result, table, 0, NULL, 0);
 	loading->batch_context =
 		AllocSetContextCreate(CurrentMemoryContext, "raft_pg rows", ALLOCSET_DEFAULT_SIZES);
 	loading->bulk = GetBulkInsertState();
@@ -204,9 +183,8 @@ begin_loading(Relation table, List *columns, bool is_binary, copy_data_source_cb
 
 /* Reads the next row into the next slot.  Returns false if there is none. */
 static bool
-read_row(Loading *loading)
+read_row(Loading *loading, RaftRowSource source, void *argument)
 {
-	TupleDesc	descriptor = RelationGetDescr(loading->table);
 	MemoryContext old_context;
 	TupleTableSlot *slot;
 	bool		found;
@@ -217,13 +195,10 @@ read_row(Loading *loading)
 	ExecClearTuple(slot);
 
 	old_context = MemoryContextSwitchTo(loading->batch_context);
-	found = NextCopyFrom(loading->copy, GetPerTupleExprContext(loading->estate),
-						 slot->tts_values, slot->tts_isnull);
+	found = source(argument, slot->tts_values, slot->tts_isnull);
 	if (found)
 	{
 		ExecStoreVirtualTuple(slot);
-		if (descriptor->constr != NULL && descriptor->constr->has_generated_stored)
-			ExecComputeStoredGenerated(loading->result, loading->estate, slot, CMD_INSERT);
 		loading->n++;
 	}
 	MemoryContextSwitchTo(old_context);
@@ -241,7 +216,6 @@ insert_rows(Loading *loading)
 	for (int i = 0; i < loading->n; i++)
 		ExecClearTuple(loading->slots[i]);
 	loading->n = 0;
-	ResetPerTupleExprContext(loading->estate);
 	MemoryContextReset(loading->batch_context);
 }
 
@@ -252,22 +226,17 @@ end_loading(Loading *loading)
 	table_finish_bulk_insert(loading->table, TABLE_INSERT_SKIP_FSM | TABLE_INSERT_FROZEN);
 	for (int i = 0; i < BATCH_ROWS && loading->slots[i] != NULL; i++)
 		ExecDropSingleTupleTableSlot(loading->slots[i]);
-	EndCopyFrom(loading->copy);
-	FreeExecutorState(loading->estate);
 	MemoryContextDelete(loading->batch_context);
 	pfree(loading);
 }
 
-static uint64
-load(Loading *loading)
+void
+raft_storage_load(Relation table, RaftRowSource source, void *argument)
 {
-	ErrorContextCallback callback = {error_context_stack, CopyFromErrorCallback, loading->copy};
-	uint64		rows = 0;
+	Loading    *loading = begin_loading(table);
 
-	error_context_stack = &callback;
-	while (read_row(loading))
+	while (read_row(loading, source, argument))
 	{
-		rows++;
 		if (loading->n == BATCH_ROWS ||
 			MemoryContextMemAllocated(loading->batch_context, false) >= BATCH_BYTES)
 			insert_rows(loading);
@@ -275,25 +244,8 @@ load(Loading *loading)
 	}
 	if (loading->n > 0)
 		insert_rows(loading);
-	error_context_stack = callback.previous;
-	return rows;
-}
-
-/* Functions run as the owner of the table, or of the domain that they check. */
-uint64
-raft_storage_load(Relation table, List *columns, bool is_binary, copy_data_source_cb source)
-{
-	RaftSelf	self;
-	Loading    *loading;
-	uint64		rows;
-
-	raft_become_user(table->rd_rel->relowner, RAFT_INERT, &self);
-	loading = begin_loading(table, columns, is_binary, source);
-	rows = load(loading);
 	end_loading(loading);
-	raft_become_self(&self);
 	CommandCounterIncrement();
-	return rows;
 }
 
 /* --- sequences --- */

@@ -10,7 +10,6 @@
 
 #include "raft_pg.h"
 
-#include "commands/copy.h"
 #include "commands/sequence.h"
 #include "utils/relcache.h"
 
@@ -20,9 +19,11 @@
  */
 extern void raft_storage_renew(Relation table);
 
-/* Fills the table, but not its indexes, from a COPY with these columns.  Returns the row count. */
-extern uint64 raft_storage_load(Relation table, List *columns, bool is_binary,
-								copy_data_source_cb source);
+/* Gets a row, in the current memory context.  Returns false if there is none. */
+typedef bool (*RaftRowSource) (void *argument, Datum *values, bool *nulls);
+
+/* Fills the table, but not its indexes. */
+extern void raft_storage_load(Relation table, RaftRowSource source, void *argument);
 
 /* Builds the indexes of the table. */
 extern void raft_storage_index(Relation table);

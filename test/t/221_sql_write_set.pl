@@ -455,12 +455,10 @@ $node->safe_psql('postgres',
 	q{CREATE DATABASE latin TEMPLATE template0 ENCODING 'latin1' LOCALE 'C'});
 $client{latin} = RaftClient->connect($node, dbname => 'latin');
 sql('latin', $functions, 'CREATE TABLE t (id int PRIMARY KEY, u int, x text, y int)');
-my ($latin, $greek) = map { changes_of("INSERT INTO t VALUES (0, 0, E'$_', 0)") } '\\u00fc',
-  '\\u03b1';
-sql('latin', "SELECT test_apply('\\x$latin')", 'SET client_encoding = latin1');
-is(sql('latin', q{SELECT ascii(x) || ' ' || octet_length(x) FROM t}),
-	'252 1', 'text gets the encoding of the database');
-like(failure('latin', "SELECT test_apply('\\x$greek')"), qr/^22P05/, 'or is refused');
+like(
+	failure('latin', "SELECT test_apply('\\x" . changes_of('INSERT INTO t VALUES (0)') . "')"),
+	qr/^XX001 .*another encoding/,
+	'stored text is not for a database with another encoding');
 
 my $long_value = q{(SELECT string_agg(md5(i::text), '') FROM generate_series(1, 3000) i)};
 define('CREATE TABLE long (id text PRIMARY KEY, a text, b text, n int)',

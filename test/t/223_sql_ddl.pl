@@ -351,11 +351,6 @@ refused(
 	qr/cannot create a trigger with function/,
 	'CREATE TRIGGER mine AFTER INSERT ON item FOR EACH ROW EXECUTE FUNCTION raft.capture()');
 refused(
-	'text that is not valid',
-	qr/invalid byte sequence/,
-	'CREATE CAST (bytea AS text) WITHOUT FUNCTION',
-	q{UPDATE item SET word = '\xc3'::bytea::text});
-refused(
 	'statistics about a join',
 	qr{only supports relation names},
 	'CREATE STATISTICS s ON id FROM item NATURAL JOIN first');

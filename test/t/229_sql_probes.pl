@@ -78,8 +78,7 @@ my @stored = (
 	'subpartition key',
 	'SQL function',
 	'definer',
-	'partitioned index',
-	'domain check');
+	'partitioned index');
 
 by_alice($probes);
 judge($leader, 'on the leader', $probes =~ /(?:probe|fire)\('([\w ]+)'/g);
@@ -98,17 +97,17 @@ sql($leader, $_)
   'CREATE TABLE bobs (LIKE typed); ALTER TABLE bobs OWNER TO bob',
   'INSERT INTO bobs TABLE typed', 'GRANT SELECT ON p, t TO bob', 'SELECT raft_verify()';
 judge($leader, "a superuser's COMMIT and raft_verify()");
-judge($follower, 'her types in the tables of others', 'domain check');
+judge($follower, 'her types in the tables of others');
 
 RaftDefinitions::compare($cluster, $leader, 'after replay');
 
 sql($follower, 'SELECT raft_repair()');
-judge($follower, 'in a repair', @stored, 'generated column');
+judge($follower, 'in a repair', @stored);
 sql('c',
 	sprintf(q{CREATE EXTENSION raft_pg; SELECT raft_start('c', join_to => '%s')},
 		$cluster->conninfo($leader)));
 $cluster->set_names(qw(a b c));
-judge('c', 'in a join', @stored, 'generated column');
+judge('c', 'in a join', @stored);
 judge($leader, 'on the source of snapshots');
 
 by_alice(

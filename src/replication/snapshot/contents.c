@@ -15,26 +15,22 @@
 #include "catalog/namespace.h"
 #include "catalog/pg_type.h"
 #include "executor/spi.h"
-#include "nodes/value.h"
 #include "replication/snapshot/contents.h"
 #include "replication/snapshot/remote.h"
 #include "server/catalog/node.h"
 #include "server/catalog/table.h"
-#include "utils/array.h"
 #include "utils/builtins.h"
-#include "utils/fmgroids.h"
 #include "utils/lsyscache.h"
 
 /* --- from the source --- */
 
 #define CONTENTS \
-	"SELECT kind, schema_name, table_name, shape, rules, columns, is_binary, bytes, setval" \
+	"SELECT kind, schema_name, table_name, shape, rules, bytes, setval" \
 	" FROM " RAFT_SCHEMA ".snapshot_contents(%s) ORDER BY schema_name, table_name"
 
 enum
 {
-	ITEM_KIND, ITEM_SCHEMA, ITEM_NAME, ITEM_SHAPE, ITEM_RULES, ITEM_COLUMNS, ITEM_IS_BINARY,
-		ITEM_BYTES, ITEM_POSITION
+	ITEM_KIND, ITEM_SCHEMA, ITEM_NAME, ITEM_SHAPE, ITEM_RULES, ITEM_BYTES, ITEM_POSITION
 };
 
 static const char *const kind_names[] = {
@@ -64,22 +60,6 @@ read_kind(const RaftSnapshotItem *item, const char *name)
 			 errdetail("On the source it is neither an ordinary nor a partitioned table.")));
 }
 
-static List *
-read_columns(char *array)
-{
-	Datum	   *names;
-	int			n;
-	List	   *columns = NIL;
-
-	if (array == NULL)
-		return NIL;
-	deconstruct_array(DatumGetArrayTypeP(OidInputFunctionCall(F_ARRAY_IN, array, TEXTOID, -1)),
-					  TEXTOID, -1, false, TYPALIGN_INT, &names, NULL, &n);
-	for (int i = 0; i < n; i++)
-		columns = lappend(columns, makeString(TextDatumGetCString(names[i])));
-	return columns;
-}
-
 static RaftSnapshotItem *
 read_item(const PGresult *rows, int row)
 {
@@ -94,9 +74,6 @@ read_item(const PGresult *rows, int row)
 	item->shape = raft_remote_value(rows, row, ITEM_SHAPE);
 	item->position = raft_remote_value(rows, row, ITEM_POSITION);
 	item->rules = raft_remote_value(rows, row, ITEM_RULES);
-	item->columns = read_columns(raft_remote_value(rows, row, ITEM_COLUMNS));
-	item->is_binary = PQgetvalue(rows, row, ITEM_IS_BINARY)[0] == 't' &&
-		raft_remote_version() / 10000 == PG_VERSION_NUM / 10000;
 	item->bytes = raft_remote_number(rows, row, ITEM_BYTES);
 	return item;
 }

@@ -30,8 +30,6 @@ typedef struct RaftSnapshotItem
 	char	   *qualified;		/* schema and name, quoted if necessary */
 	char	   *shape;			/* raft.describe_table(); of a sequence: its options */
 	char	   *rules;
-	List	   *columns;		/* of String: the columns to copy */
-	bool		is_binary;
 	uint64		bytes;
 	char	   *position;		/* of a sequence: the last two arguments of setval() */
 

@@ -31,6 +31,7 @@
 #include "replication/snapshot/remote.h"
 #include "replication/snapshot/replaced.h"
 #include "replication/snapshot/roles.h"
+#include "replication/snapshot/rows.h"
 #include "replication/snapshot/shared.h"
 #include "replication/snapshot/source.h"
 #include "replication/snapshot/unfinished.h"
@@ -59,28 +60,6 @@
 
 /* --- rows --- */
 
-static char *
-copy_statement(const RaftSnapshotItem *item)
-{
-	StringInfoData text;
-	ListCell   *cell;
-
-	initStringInfo(&text);
-	if (item->kind == RAFT_ITEM_MATERIALIZED)
-		appendStringInfo(&text, "COPY (SELECT (r).* FROM (SELECT %s.stored_rows(NULL::%s)) s(r))",
-						 RAFT_SCHEMA, item->qualified);
-	else
-	{
-		appendStringInfo(&text, "COPY %s", item->qualified);
-		foreach(cell, item->columns)
-			appendStringInfo(&text, "%s%s", foreach_current_index(cell) == 0 ? "(" : ", ",
-							 quote_identifier(strVal(lfirst(cell))));
-		if (item->columns != NIL)
-			appendStringInfoChar(&text, ')');
-	}
-	return psprintf("%s TO STDOUT%s", text.data, item->is_binary ? " (FORMAT binary)" : "");
-}
-
 /* Copies a table's rows.  An extension's script can give even a new table rows and indexes. */
 static void
 copy_table(const RaftSnapshotItem *item)
@@ -95,8 +74,7 @@ copy_table(const RaftSnapshotItem *item)
 	if (!item->is_new || RelationGetNumberOfBlocks(table) > 0 || RelationIsLogicallyLogged(table))
 		raft_storage_renew(table);
 	raft_assert(blocks_readers || !CheckRelationLockedByMe(table, AccessExclusiveLock, false));
-	raft_remote_copy(copy_statement(item));
-	(void) raft_storage_load(table, item->columns, item->is_binary, raft_remote_read);
+	raft_rows_copy(table, item);
 	raft_injection_point("snapshot_rows");
 	raft_progress_set_phase(RAFT_SNAPSHOT_INDEXING);
 	raft_storage_index(table);
@@ -127,7 +105,8 @@ find_created(RaftSnapshotItem *item, bool must_exist)
 
 /*
  * Returns the items whose rows must wait for the remaining definitions: a materialized view can
- * depend on a primary key.
+ * depend on a primary key, and a value of regclass can name an index.  In a group for commands
+ * only, these definitions check foreign keys, and so need the rows.
  */
 static List *
 copy_tables(List *items, bool must_exist)
@@ -139,7 +118,9 @@ copy_tables(List *items, bool must_exist)
 	{
 		RaftSnapshotItem *item = lfirst(cell);
 
-		if (!find_created(item, must_exist))
+		if (!find_created(item, must_exist) ||
+			(!must_exist && raft_item_has_rows(item) && raft_replicates_database() &&
+			 raft_rows_have_references(item->oid)))
 			waiting = lappend(waiting, item);
 		else if (raft_item_has_rows(item))
 			copy_table(item);

@@ -39,8 +39,8 @@ extern char *raft_remote_value(const PGresult *rows, int row, int column);
 extern uint64 raft_remote_number(const PGresult *rows, int row, int column);
 
 /*
- * Start a COPY ... TO STDOUT, and read from it, in the form that BeginCopyFrom() needs: the
- * function returns fewer bytes than requested only at the end.
+ * Start a COPY ... TO STDOUT, and read from it.  The second function returns fewer than "least"
+ * bytes only at the end.
  */
 extern void raft_remote_copy(const char *query);
 extern int	raft_remote_read(void *out, int least, int most);

@@ -22,11 +22,14 @@
 #include "catalog/pg_class.h"
 #include "catalog/pg_proc.h"
 #include "funcapi.h"
+#include "libpq/pqformat.h"
 #include "miscadmin.h"
 #include "replication/order/applying.h"
 #include "replication/roles/roles.h"
 #include "replication/snapshot/ddl_lock.h"
+#include "replication/snapshot/rows.h"
 #include "replication/snapshot/shared.h"
+#include "replication/writeset/layout.h"
 #include "server/catalog/applied.h"
 #include "server/catalog/configuration.h"
 #include "server/catalog/installed.h"
@@ -38,6 +41,7 @@
 #include "utils/builtins.h"
 #include "utils/fmgrprotos.h"
 #include "utils/lsyscache.h"
+#include "utils/memutils.h"
 #include "utils/regproc.h"
 #include "utils/rel.h"
 #include "utils/snapmgr.h"
@@ -382,61 +386,98 @@ raft_sql_sequence_value(PG_FUNCTION_ARGS)
 
 /* --- raft.stored_rows() --- */
 
-static void
-end_scan(Datum argument)
-{
-	TableScanDesc scan = (TableScanDesc) DatumGetPointer(argument);
-	Relation	view = scan->rs_rd;
+/* A batch ends with the row that makes it this long. */
+#define BATCH_BYTES		(64 * 1024)
 
-	table_endscan(scan);
-	table_close(view, NoLock);
+typedef struct Reading
+{
+	TableScanDesc scan;
+	TupleTableSlot *row;
+	const RaftCodec **codecs;
+	bool		has_ended;
+} Reading;
+
+static void
+end_reading(Datum argument)
+{
+	Reading    *reading = (Reading *) DatumGetPointer(argument);
+	Relation	table = reading->scan->rs_rd;
+
+	ExecDropSingleTupleTableSlot(reading->row);
+	table_endscan(reading->scan);
+	table_close(table, NoLock);
 }
 
-static TableScanDesc
-begin_scan(Oid row_type)
+/* Appends the columns. */
+static Reading *
+begin_reading(Oid oid, StringInfo batch)
 {
-	Oid			view = get_typ_typrelid(row_type);
+	Reading    *reading = palloc0(sizeof(Reading));
+	Relation	table;
 
 	check_role();
-	if (get_rel_relkind(view) != RELKIND_MATVIEW)
+	table = relation_open(oid, AccessShareLock);
+	if (table->rd_rel->relkind != RELKIND_RELATION && table->rd_rel->relkind != RELKIND_MATVIEW)
 		ereport(ERROR,
 				(errcode(ERRCODE_WRONG_OBJECT_TYPE),
-				 errmsg("\"%s\" is not a materialized view", format_type_be(row_type))));
-	return raft_beginscan(table_open(view, AccessShareLock), GetActiveSnapshot());
+				 errmsg("\"%s\" is not a table or materialized view",
+						RelationGetRelationName(table))));
+	reading->codecs = raft_layout_columns(table, NULL, batch);
+	reading->row = table_slot_create(table, NULL);
+	reading->scan = raft_beginscan(table, GetActiveSnapshot());
+	return reading;
+}
+
+static void
+read_batch(Reading *reading, StringInfo batch)
+{
+	MemoryContext context =
+		AllocSetContextCreate(CurrentMemoryContext, "raft_pg row", ALLOCSET_DEFAULT_SIZES);
+
+	while (batch->len < BATCH_BYTES && !reading->has_ended)
+	{
+		MemoryContext old_context;
+
+		reading->has_ended =
+			!table_scan_getnextslot(reading->scan, ForwardScanDirection, reading->row);
+		old_context = MemoryContextSwitchTo(context);
+		if (!reading->has_ended)
+			raft_rows_put(batch, reading->codecs, reading->row);
+		MemoryContextSwitchTo(old_context);
+		MemoryContextReset(context);
+	}
+	MemoryContextDelete(context);
 }
 
 /*
- * COPY cannot read a materialized view, and a query must not: the planner folds the constants in
- * the expressions of its indexes, and would so run their owner's functions as the members' role.
+ * Returns what rows.c reads.  No query could do that: the planner folds the constants in the
+ * expressions of indexes, and would so run their owner's functions as the members' role.
  */
 Datum
 raft_sql_stored_rows(PG_FUNCTION_ARGS)
 {
 	ReturnSetInfo *result = (ReturnSetInfo *) fcinfo->resultinfo;
 	FuncCallContext *call;
-	TableScanDesc scan;
-	MemoryContext context;
-	TupleTableSlot *slot;
-	Datum		row;
+	StringInfoData batch;
 
+	pq_begintypsend(&batch);
 	if (SRF_IS_FIRSTCALL())
 	{
+		MemoryContext context;
+
 		call = SRF_FIRSTCALL_INIT();
 		context = MemoryContextSwitchTo(call->multi_call_memory_ctx);
-		call->user_fctx = begin_scan(get_fn_expr_argtype(fcinfo->flinfo, 0));
+		call->user_fctx = begin_reading(PG_GETARG_OID(0), &batch);
 		MemoryContextSwitchTo(context);
-		RegisterExprContextCallback(result->econtext, end_scan, PointerGetDatum(call->user_fctx));
+		RegisterExprContextCallback(result->econtext, end_reading,
+									PointerGetDatum(call->user_fctx));
 	}
 	call = SRF_PERCALL_SETUP();
-	scan = call->user_fctx;
-	slot = table_slot_create(scan->rs_rd, NULL);
-	row = table_scan_getnextslot(scan, ForwardScanDirection, slot) ?
-		ExecFetchSlotHeapTupleDatum(slot) : (Datum) 0;
-	ExecDropSingleTupleTableSlot(slot);
-	if (row != (Datum) 0)
-		SRF_RETURN_NEXT(call, row);
-	UnregisterExprContextCallback(result->econtext, end_scan, PointerGetDatum(scan));
-	end_scan(PointerGetDatum(scan));
+	read_batch(call->user_fctx, &batch);
+	if (batch.len > VARHDRSZ)
+		SRF_RETURN_NEXT(call, PointerGetDatum(pq_endtypsend(&batch)));
+	UnregisterExprContextCallback(result->econtext, end_reading, PointerGetDatum(call->user_fctx));
+	end_reading(PointerGetDatum(call->user_fctx));
 	SRF_RETURN_DONE(call);
 }
 

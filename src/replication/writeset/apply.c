@@ -24,6 +24,7 @@
 #include "commands/matview.h"
 #include "executor/executor.h"
 #include "miscadmin.h"
+#include "replication/writeset/collisions.h"
 #include "replication/writeset/decode.h"
 #include "replication/writeset/invalid.h"
 #include "replication/writeset/search.h"
@@ -52,6 +53,7 @@ typedef struct Target
 	char	   *schema;
 	RaftDecodedColumns *columns;
 	RaftSearch *search;			/* NULL until a row is needed */
+	List	   *at_risk;		/* indexes: see collisions.h */
 	EState	   *estate;
 	ResultRelInfo *result;
 	TupleTableSlot *found;
@@ -129,9 +131,10 @@ insert_rows(Target *target, RaftDecoder *decoder)
 {
 	CommandId	command = GetCurrentCommandId(true);
 	RaftRowOperation operation;
+	int			most = target->at_risk != NIL ? 1 : BATCH_ROWS;
 	int			n = 1;
 
-	for (; n < BATCH_ROWS && raft_decode_is_next(decoder, RAFT_ROW_INSERTED); n++)
+	for (; n < most && raft_decode_is_next(decoder, RAFT_ROW_INSERTED); n++)
 	{
 		TupleTableSlot *row = batch_slot(target, n);
 
@@ -140,6 +143,9 @@ insert_rows(Target *target, RaftDecoder *decoder)
 	}
 	for (int i = 0; i < n; i++)
 		check_nulls(target, ExecStoreVirtualTuple(target->batch[i]));
+	if (target->at_risk != NIL)
+		raft_collisions_avoid(target->result, target->at_risk, target->columns, target->row,
+							  target->estate);
 	if (n == 1)
 		table_tuple_insert(target->table, target->row, command, target->options, NULL);
 	else
@@ -289,6 +295,7 @@ begin_target(Target *target, Relation table)
 	target->result = makeNode(ResultRelInfo);
 	InitResultRelInfo(target->result, table, 0, NULL, 0);
 	ExecOpenIndices(target->result, false);
+	target->at_risk = raft_collisions_indexes(target->result, target->columns);
 	target->found = table_slot_create(table, NULL);
 	target->row = target->batch[0] = table_slot_create(table, NULL);
 	target->unchanged = palloc(RelationGetNumberOfAttributes(table) * sizeof(bool));
@@ -432,36 +439,22 @@ is_collision(int code)
 	return code == ERRCODE_UNIQUE_VIOLATION || code == ERRCODE_EXCLUSION_VIOLATION;
 }
 
-/* Is this a transient error, whatever the write set contains? */
-static bool
-is_transient(int code)
-{
-	int			category = ERRCODE_TO_CATEGORY(code);
-
-	return category == ERRCODE_INSUFFICIENT_RESOURCES ||
-		category == ERRCODE_TO_CATEGORY(ERRCODE_OPERATOR_INTERVENTION) ||
-		category == ERRCODE_SYSTEM_ERROR;
-}
-
 /* Translates errors whose usual message would mislead here.  Returns for all others. */
 static void
-explain_error(const RaftDecoder *decoder, MemoryContext context)
+explain_error(MemoryContext context)
 {
-	int			code = geterrcode();
 	ErrorData  *error;
 
-	if (!is_collision(code) && (!decoder->in_binary || is_transient(code)))
+	if (!is_collision(geterrcode()))
 		return;
 	MemoryContextSwitchTo(context);
 	error = CopyErrorData();
 	FlushErrorState();
-	if (is_collision(code))
-		ereport(ERROR,
-				(errcode(RAFT_ERRCODE_DIFFERS),
-				 errmsg("table \"%s\" differs from that of the other nodes", error->table_name),
-				 errdetail_internal("%s%s%s", error->message, error->detail != NULL ? ": " : "",
-									error->detail != NULL ? error->detail : "")));
-	raft_report_corrupted(error->message);
+	ereport(ERROR,
+			(errcode(RAFT_ERRCODE_DIFFERS),
+			 errmsg("table \"%s\" differs from that of the other nodes", error->table_name),
+			 errdetail_internal("%s%s%s", error->message, error->detail != NULL ? ": " : "",
+								error->detail != NULL ? error->detail : "")));
 }
 
 void
@@ -482,7 +475,7 @@ raft_writeset_apply(RaftTargets *targets, const char *data, Size size)
 	}
 	PG_CATCH();
 	{
-		explain_error(decoder, old_context);
+		explain_error(old_context);
 		PG_RE_THROW();
 	}
 	PG_END_TRY();

@@ -5,9 +5,9 @@
  *
  *	  write set	version (1 byte), encoding of text, tables, perhaps RAFT_TABLE_CONTINUED
  *	  table		RaftTableOperation, schema, name, number of columns (2), columns, rows
- *	  column	name, OID of its type (4), or 0 and the name of the type, RaftTransport, is key (1)
+ *	  column	name, shape of its type (4), is key (1)
  *	  row		RaftRowOperation, and a value for each column; if deleted, only for those of the key
- *	  value		size (4) and bytes, or a negative RaftValueSize
+ *	  value		see codec.h; or a RaftMark
  *
  * The key tells the rows apart, or consists of all columns: then any equal row is meant.
  *
@@ -23,7 +23,6 @@
 
 #include "raft_pg.h"
 
-#include "access/transam.h"
 #include "catalog/pg_attribute.h"
 #include "lib/stringinfo.h"
 #include "utils/builtins.h"
@@ -44,30 +43,11 @@ typedef enum RaftRowOperation
 	RAFT_ROW_INSERTED = 'I'
 } RaftRowOperation;
 
-typedef enum RaftValueSize
-{
-	RAFT_VALUE_NULL = -1,
-	RAFT_VALUE_UNCHANGED = -2
-} RaftValueSize;
-
 /* Stored generated columns travel, since what a node computes might depend on its version. */
 static inline bool
 raft_column_travels(Form_pg_attribute column)
 {
 	return !column->attisdropped && !raft_is_virtual(column);
-}
-
-/* OIDs that PostgreSQL's sources assign by hand are the same in every version. */
-static inline bool
-raft_type_has_fixed_oid(Oid type)
-{
-	return type < FirstGenbkiObjectId;
-}
-
-static inline char *
-raft_type_name(Oid type)
-{
-	return format_type_extended(type, -1, FORMAT_TYPE_FORCE_QUALIFY);
 }
 
 static inline void

@@ -71,15 +71,6 @@ take_string(RaftDecoder *decoder)
 	return take(decoder, end + 1 - decoder->next);
 }
 
-/* In the encoding of this database. */
-static const char *
-take_name(RaftDecoder *decoder)
-{
-	const char *name = take_string(decoder);
-
-	return pg_any_to_server(name, (int) strlen(name), decoder->encoding);
-}
-
 /* --- tables --- */
 
 void
@@ -90,9 +81,8 @@ raft_decode_begin(RaftDecoder *decoder, const char *data, Size size)
 	decoder->end = data + size;
 	if (take_byte(decoder) != RAFT_WRITESET_VERSION)
 		raft_report_corrupted("an unknown format");
-	decoder->encoding = pg_valid_server_encoding(take_string(decoder));
-	if (decoder->encoding < 0)
-		raft_report_corrupted("an unknown encoding");
+	if (strcmp(take_string(decoder), GetDatabaseEncodingName()) != 0)
+		raft_report_corrupted("another encoding than that of this database");
 }
 
 bool
@@ -107,8 +97,8 @@ raft_decode_table(RaftDecoder *decoder, RaftDecodedTable *table)
 	if (operation != RAFT_TABLE && operation != RAFT_TABLE_EMPTIED)
 		raft_report_corrupted("neither a table nor a row");
 	table->is_emptied = operation == RAFT_TABLE_EMPTIED;
-	table->schema = take_name(decoder);
-	table->name = take_name(decoder);
+	table->schema = take_string(decoder);
+	table->name = take_string(decoder);
 	return true;
 }
 
@@ -138,36 +128,23 @@ find_column(Relation table, const char *name)
 	return NULL;
 }
 
-static bool
-has_type(Form_pg_attribute column, Oid type, const char *type_name)
-{
-	if (type_name == NULL)
-		return column->atttypid == type;
-	return !raft_type_has_fixed_oid(column->atttypid) &&
-		strcmp(raft_type_name(column->atttypid), type_name) == 0;
-}
-
 static void
 decode_column(RaftDecoder *decoder, const RaftDecodedTable *decoded, Relation table,
 			  RaftDecodedColumn *decoded_column)
 {
-	const char *name = take_name(decoder);
-	Oid			type = (Oid) take_int32(decoder);
-	const char *type_name = OidIsValid(type) ? NULL : take_name(decoder);
-	uint8		transport = take_byte(decoder);
+	const char *name = take_string(decoder);
+	uint32		shape = (uint32) take_int32(decoder);
 	bool		is_key = take_byte(decoder) != 0;
 	Form_pg_attribute column = find_column(table, name);
 
-	if (transport != RAFT_AS_TEXT && transport != RAFT_AS_BINARY)
-		raft_report_corrupted("an unknown transport of values");
 	if (column == NULL)
 		report_mismatch(decoded, psprintf("Column \"%s\" does not exist on this node.", name));
-	if (!has_type(column, type, type_name))
+	decoded_column->codec = raft_codec_make(column->atttypid);
+	if (raft_codec_shape(decoded_column->codec) != shape)
 		report_mismatch(decoded, psprintf("Column \"%s\" has type %s on this node.", name,
-										  raft_type_name(column->atttypid)));
+										  format_type_be(column->atttypid)));
 	decoded_column->index = column->attnum - 1;
 	decoded_column->is_key = is_key;
-	raft_receiver_init(&decoded_column->receiver, column, transport, decoder->encoding);
 }
 
 RaftDecodedColumns *
@@ -198,7 +175,6 @@ raft_decode_columns(RaftDecoder *decoder, const RaftDecodedTable *decoded, Relat
 			report_mismatch(decoded, psprintf("Column \"%s\" exists only on this node.",
 											  NameStr(column->attname)));
 	}
-	columns->encoding = decoder->encoding;
 	columns->size = decoder->next - begin;
 	columns->bytes = memcpy(palloc(columns->size), begin, columns->size);
 	decoder->columns = columns;
@@ -208,8 +184,7 @@ raft_decode_columns(RaftDecoder *decoder, const RaftDecodedTable *decoded, Relat
 bool
 raft_decode_same_columns(RaftDecoder *decoder, const RaftDecodedColumns *columns)
 {
-	if (columns->encoding != decoder->encoding ||
-		columns->size > (Size) (decoder->end - decoder->next) ||
+	if (columns->size > (Size) (decoder->end - decoder->next) ||
 		memcmp(columns->bytes, decoder->next, columns->size) != 0)
 		return false;
 	decoder->next += columns->size;
@@ -223,23 +198,17 @@ static void
 decode_value(RaftDecoder *decoder, RaftDecodedColumn *column, RaftRowOperation operation,
 			 Datum *values, bool *nulls, bool *unchanged)
 {
-	int32		size = take_int32(decoder);
-	char	   *bytes;
+	RaftMark	mark =
+		raft_value_receive(column->codec, &decoder->next, decoder->end, &values[column->index]);
 
-	if (size == RAFT_VALUE_NULL)
-		return;
-	if (size == RAFT_VALUE_UNCHANGED && operation == RAFT_ROW_UPDATED && !column->is_key)
+	if (mark == RAFT_MARK_VALUE)
+		nulls[column->index] = false;
+	else if (mark == RAFT_MARK_UNCHANGED)
 	{
+		if (operation != RAFT_ROW_UPDATED || column->is_key)
+			raft_report_corrupted("no value where one must be");
 		unchanged[column->index] = true;
-		return;
 	}
-	if (size < 0)
-		raft_report_corrupted("a value of impossible size");
-	bytes = unconstify(char *, take(decoder, size));
-	decoder->in_binary = column->receiver.transport == RAFT_AS_BINARY;
-	values[column->index] = raft_value_receive(&column->receiver, bytes, size);
-	decoder->in_binary = false;
-	nulls[column->index] = false;
 }
 
 bool

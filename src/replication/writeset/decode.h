@@ -3,7 +3,7 @@
  * decode.h
  *	  Reads a write set.
  *
- * All functions raise ERROR XX001 if it is corrupted.  Type input functions can raise others.
+ * All functions raise ERROR XX001 if it is corrupted.
  *
  *-------------------------------------------------------------------------
  */
@@ -20,7 +20,7 @@ typedef struct RaftDecodedColumn
 {
 	int			index;			/* in this node's tuple descriptor */
 	bool		is_key;
-	RaftReceiver receiver;
+	const RaftCodec *codec;
 } RaftDecodedColumn;
 
 /* The columns of a table, as another node has sent them. */
@@ -29,7 +29,6 @@ typedef struct RaftDecodedColumns
 	int			n;
 	RaftDecodedColumn *of;
 	int			natts;
-	int			encoding;
 	char	   *bytes;			/* a copy of what they were read from */
 	Size		size;
 } RaftDecodedColumns;
@@ -38,9 +37,7 @@ typedef struct RaftDecoder
 {
 	const char *next;
 	const char *end;
-	int			encoding;
 	const RaftDecodedColumns *columns;	/* of the current table */
-	bool		in_binary;		/* a type's receive function is running */
 } RaftDecoder;
 
 typedef struct RaftDecodedTable

@@ -44,7 +44,6 @@
 #include "server/catalog/table.h"
 #include "storage/bufmgr.h"
 #include "util/assert.h"
-#include "util/privileges.h"
 #include "utils/builtins.h"
 #include "utils/datum.h"
 #include "utils/memutils.h"
@@ -282,11 +281,11 @@ send_row(Source *source, char operation, Version *version)
 			(operation == RAFT_ROW_DELETED && !is_key))
 			continue;
 		if (operation == RAFT_ROW_UPDATED && !is_key && source->same[i])
-			pq_sendint32(out, (uint32) RAFT_VALUE_UNCHANGED);
+			raft_mark_send(RAFT_MARK_UNCHANGED, out);
 		else if (version->nulls[i])
-			pq_sendint32(out, (uint32) RAFT_VALUE_NULL);
+			raft_mark_send(RAFT_MARK_NULL, out);
 		else
-			raft_value_send(&source->layout->senders[i], version->values[i], out);
+			raft_value_send(source->layout->codecs[i], version->values[i], out);
 	}
 	MemoryContextSwitchTo(old_context);
 	MemoryContextReset(source->row_context);
@@ -406,8 +405,6 @@ encode_table(Relation table, RaftTouched *touched, Output *output, bool only_not
 	Source		source;
 
 	begin_source(&source, table, touched, output, only_noted);
-	if (source.layout->may_name_objects)
-		raft_values_qualify();
 	send_heading(&source, is_emptied ? RAFT_TABLE_EMPTIED : RAFT_TABLE);
 	if (raft_touched_by(touched->replaced))
 		send_all(&source);
@@ -463,7 +460,6 @@ raft_writeset_encode(RaftStream *stream, bool only_noted)
 	MemoryContext context;
 	MemoryContext old_context;
 	Output		output = {.stream = stream};
-	RaftSelf	self;
 	slist_iter	iter;
 
 	if (!raft_writeset_exist())
@@ -472,8 +468,6 @@ raft_writeset_encode(RaftStream *stream, bool only_noted)
 									ALLOCSET_DEFAULT_SIZES);
 	old_context = MemoryContextSwitchTo(context);
 	PushActiveSnapshot(GetTransactionSnapshot());	/* for detoasting */
-	raft_become_user(GetUserId(), RAFT_INERT, &self);	/* no output function can come back here */
-	(void) raft_values_begin();
 
 	begin_segment(&output);
 	slist_foreach(iter, &raft_touched_files()->list)
@@ -487,7 +481,6 @@ raft_writeset_encode(RaftStream *stream, bool only_noted)
 	}
 	end_segment(&output);
 
-	raft_become_self(&self);	/* also restores the settings */
 	PopActiveSnapshot();
 	MemoryContextSwitchTo(old_context);
 	MemoryContextDelete(context);

@@ -15,6 +15,7 @@
 #include "access/sysattr.h"
 #include "optimizer/optimizer.h"
 #include "replication/writeset/bytes.h"
+#include "replication/writeset/values.h"
 #include "utils/builtins.h"
 #include "utils/rel.h"
 #include "utils/syscache.h"
@@ -22,19 +23,23 @@
 /*
  * Do the index's columns tell all rows apart at any moment?  A deferrable constraint does not
  * promise that, nor, since 18, one WITHOUT OVERLAPS, which is also an exclusion constraint.
+ * References to dropped objects do not either: each node has its own numbers for them.
  */
 static bool
 is_suitable(Relation table, Relation index)
 {
 	Form_pg_index form = index->rd_index;
+	TupleDesc	descriptor = RelationGetDescr(table);
 
 	if (!form->indisunique || !form->indimmediate || form->indisexclusion || !form->indisvalid ||
 		!heap_attisnull(index->rd_indextuple, Anum_pg_index_indpred, NULL))
 		return false;
 	for (int i = 0; i < form->indnkeyatts; i++)
 	{
-		if (form->indkey.values[i] <= 0 ||
-			!raft_has_no_nulls(RelationGetDescr(table), form->indkey.values[i] - 1))
+		int			column = form->indkey.values[i] - 1;
+
+		if (column < 0 || !raft_has_no_nulls(descriptor, column) ||
+			raft_type_has_references(TupleDescAttr(descriptor, column)->atttypid))
 			return false;
 	}
 	return true;

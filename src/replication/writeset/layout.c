@@ -28,47 +28,43 @@ static HTAB *layouts = NULL;
 
 /* --- lookup --- */
 
-static void
-add_column(RaftLayout *layout, Form_pg_attribute column)
+const RaftCodec **
+raft_layout_columns(Relation table, const Bitmapset *key, StringInfo out)
 {
-	RaftSender *sender = &layout->senders[column->attnum - 1];
-	StringInfo	out = &layout->heading;
-	bool		has_fixed_oid = raft_type_has_fixed_oid(column->atttypid);
+	TupleDesc	descriptor = RelationGetDescr(table);
+	const RaftCodec **codecs = palloc0(descriptor->natts * sizeof(RaftCodec *));
+	int			n = 0;
 
-	raft_sender_init(sender, column);
-	raft_assert(sender->transport == RAFT_AS_TEXT || has_fixed_oid);
-	raft_send_string(out, NameStr(column->attname));
-	pq_sendint32(out, has_fixed_oid ? column->atttypid : InvalidOid);
-	if (!has_fixed_oid)
-		raft_send_string(out, raft_type_name(column->atttypid));
-	pq_sendint8(out, sender->transport);
-	pq_sendint8(out, bms_is_member(column->attnum, layout->key));
-	layout->may_name_objects |= sender->transport == RAFT_AS_TEXT && !sender->is_stored;
+	for (int i = 0; i < descriptor->natts; i++)
+		n += raft_column_travels(TupleDescAttr(descriptor, i));
+	pq_sendint16(out, n);
+	for (int i = 0; i < descriptor->natts; i++)
+	{
+		Form_pg_attribute column = TupleDescAttr(descriptor, i);
+
+		if (!raft_column_travels(column))
+			continue;
+		codecs[i] = raft_codec_make(column->atttypid);
+		raft_send_string(out, NameStr(column->attname));
+		pq_sendint32(out, raft_codec_shape(codecs[i]));
+		pq_sendint8(out, bms_is_member(column->attnum, key));
+	}
+	return codecs;
 }
 
 static void
 look_up(RaftLayout *layout, Relation table)
 {
 	MemoryContext context = MemoryContextSwitchTo(layouts_context);
-	TupleDesc	descriptor = RelationGetDescr(table);
-	int			n = 0;
 
 	*layout = (RaftLayout) {.table = RelationGetRelid(table)};
 	layout->key = raft_identity_columns(table);
 	layout->unique = raft_identity_unique_columns(table);
 	raft_assert(bms_is_subset(layout->key, layout->unique));
-	layout->senders = palloc0(descriptor->natts * sizeof(RaftSender));
 	initStringInfo(&layout->heading);
 	raft_send_string(&layout->heading, get_namespace_name(RelationGetNamespace(table)));
 	raft_send_string(&layout->heading, RelationGetRelationName(table));
-	for (int i = 0; i < descriptor->natts; i++)
-		n += raft_column_travels(TupleDescAttr(descriptor, i));
-	pq_sendint16(&layout->heading, n);
-	for (int i = 0; i < descriptor->natts; i++)
-	{
-		if (raft_column_travels(TupleDescAttr(descriptor, i)))
-			add_column(layout, TupleDescAttr(descriptor, i));
-	}
+	layout->codecs = raft_layout_columns(table, layout->key, &layout->heading);
 	layout->is_complete = true;
 	MemoryContextSwitchTo(context);
 }
@@ -84,9 +80,9 @@ table_changed(Datum arg, Oid table)
 		layouts = NULL;
 }
 
-/* If a schema or a type is renamed, PostgreSQL does not mention the tables. */
+/* If a schema, a type or a field of one changes, PostgreSQL does not mention the tables. */
 static void
-name_changed(Datum arg, int cache, uint32 hash)
+other_changed(Datum arg, int cache, uint32 hash)
 {
 	layouts = NULL;
 }
@@ -101,8 +97,9 @@ reset_cache(void)
 		layouts_context = AllocSetContextCreate(CacheMemoryContext, "raft_pg layouts",
 												ALLOCSET_DEFAULT_SIZES);
 		CacheRegisterRelcacheCallback(table_changed, (Datum) 0);
-		CacheRegisterSyscacheCallback(NAMESPACEOID, name_changed, (Datum) 0);
-		CacheRegisterSyscacheCallback(TYPEOID, name_changed, (Datum) 0);
+		CacheRegisterSyscacheCallback(NAMESPACEOID, other_changed, (Datum) 0);
+		CacheRegisterSyscacheCallback(TYPEOID, other_changed, (Datum) 0);
+		CacheRegisterSyscacheCallback(ATTNUM, other_changed, (Datum) 0);
 	}
 	MemoryContextReset(layouts_context);
 	control.hcxt = layouts_context;

@@ -19,11 +19,13 @@ typedef struct RaftLayout
 	StringInfoData heading;		/* schema, name and columns, as in bytes.h */
 	Bitmapset  *key;			/* column numbers */
 	Bitmapset  *unique;			/* those that unique indexes depend on */
-	RaftSender *senders;		/* for each column */
-	bool		may_name_objects;	/* its values need raft_values_qualify() */
+	const RaftCodec **codecs;	/* for each column; NULL if it does not travel */
 } RaftLayout;
 
 /* Returns the layout of a table that the caller has locked.  It is valid until the next call. */
 extern const RaftLayout *raft_layout_of(Relation table);
+
+/* Appends a table's columns as in bytes.h, with this key.  Returns what "codecs" contains. */
+extern const RaftCodec **raft_layout_columns(Relation table, const Bitmapset *key, StringInfo out);
 
 #endif							/* RAFT_WRITESET_LAYOUT_H */

@@ -27,7 +27,7 @@ typedef struct RaftPostponed RaftPostponed;
 /* It lives in the current memory context. */
 extern RaftPostponed *raft_postponed_create(TupleDesc descriptor);
 
-/* Keeps a copy of the row, under two hashes of its key.  Not after one of the last two below. */
+/* Keeps a copy of the row, under two hashes of its key.  Not once a row was looked for. */
 extern void raft_postponed_add(RaftPostponed *postponed, const RaftWanted *wanted, uint32 hash,
 							   uint32 rough_hash);
 
@@ -40,5 +40,8 @@ extern bool raft_postponed_may_have(RaftPostponed *postponed, uint32 rough_hash)
 extern const RaftWanted *raft_postponed_take(RaftPostponed *postponed, uint32 hash,
 											 bool (*matches) (const RaftWanted *wanted, void *arg),
 											 void *arg);
+
+/* The same for whichever row. */
+extern const RaftWanted *raft_postponed_take_any(RaftPostponed *postponed);
 
 #endif							/* RAFT_WRITESET_POSTPONED_H */

@@ -10,6 +10,9 @@
  * collect the wanted rows in a hash table, and find them all in one scan.  So the time is never
  * quadratic in the rows of a transaction.
  *
+ * Nodes have their own numbers for references to dropped objects (references.c).  If the key has
+ * references, rows that we have not found get further scans, which compare these less strictly.
+ *
  * In log order no other transaction can change a row first, so we need not lock it.
  *
  *-------------------------------------------------------------------------
@@ -29,7 +32,6 @@
 #include "miscadmin.h"
 #include "storage/bufmgr.h"
 #include "utils/datum.h"
-#include "utils/hsearch.h"
 #include "utils/lsyscache.h"
 #include "utils/memutils.h"
 #include "utils/rel.h"
@@ -46,7 +48,7 @@
 typedef struct KeyColumn
 {
 	int			index;			/* in the tuple descriptor */
-	RaftSender	sender;
+	const RaftCodec *codec;
 } KeyColumn;
 
 struct RaftSearch
@@ -56,6 +58,8 @@ struct RaftSearch
 	MemoryContext row_context;	/* for comparing one row */
 	int			n_columns;
 	KeyColumn  *columns;
+	bool		has_references;
+	RaftLikeness likeness;		/* of the current scan */
 
 	Relation	index;			/* NULL = none is of use */
 	IndexScanDesc index_scan;
@@ -179,7 +183,6 @@ RaftSearch *
 raft_search_begin(ResultRelInfo *table, const RaftDecodedColumns *columns)
 {
 	RaftSearch *search = palloc0(sizeof(RaftSearch));
-	TupleDesc	descriptor = RelationGetDescr(table->ri_RelationDesc);
 
 	search->table = table->ri_RelationDesc;
 	search->context = CurrentMemoryContext;
@@ -195,7 +198,8 @@ raft_search_begin(ResultRelInfo *table, const RaftDecodedColumns *columns)
 		if (!columns->of[i].is_key)
 			continue;
 		column->index = columns->of[i].index;
-		raft_comparer_init(&column->sender, TupleDescAttr(descriptor, column->index));
+		column->codec = columns->of[i].codec;
+		search->has_references |= raft_codec_has_references(column->codec);
 		search->n_columns++;
 	}
 	choose_index(search, table);
@@ -233,8 +237,8 @@ has_key(RaftSearch *search, TupleTableSlot *row, const RaftWanted *wanted)
 		Datum		value = slot_getattr(row, index + 1, &is_null);
 
 		is_same = is_null == wanted->nulls[index] &&
-			(is_null || raft_value_is_same(&search->columns[i].sender, value,
-										   wanted->values[index]));
+			(is_null || raft_value_is_same(search->columns[i].codec, value, wanted->values[index],
+										   search->likeness));
 	}
 	MemoryContextSwitchTo(context);
 	MemoryContextReset(search->row_context);
@@ -253,7 +257,8 @@ hash_key(RaftSearch *search, const Datum *values, const bool *nulls, bool is_rou
 		KeyColumn  *column = &search->columns[i];
 
 		hash = hash_combine(hash, nulls[column->index] ? 0 :
-							raft_value_hash(&column->sender, values[column->index], is_rough));
+							raft_value_hash(column->codec, values[column->index], search->likeness,
+											is_rough));
 	}
 	MemoryContextSwitchTo(context);
 	MemoryContextReset(search->row_context);
@@ -295,7 +300,7 @@ find_by_index(RaftSearch *search, const RaftWanted *wanted, TupleTableSlot *foun
 		}
 		CHECK_FOR_INTERRUPTS();
 	}
-	return RAFT_SEARCH_MISSING;
+	return search->has_references ? RAFT_SEARCH_POSTPONED : RAFT_SEARCH_MISSING;
 }
 
 char *
@@ -392,6 +397,33 @@ begin_table_scan(RaftSearch *search)
 	search->table_scan = raft_beginscan(search->table, search->snapshot);
 }
 
+static void
+end_table_scan(RaftSearch *search, TupleTableSlot *row)
+{
+	ExecClearTuple(row);		/* it points into the scan */
+	table_endscan(search->table_scan);
+	UnregisterSnapshot(search->snapshot);
+	search->table_scan = NULL;
+}
+
+/* Begins another scan, in which less of a reference counts.  Returns false if that is no use. */
+static bool
+relax(RaftSearch *search, TupleTableSlot *row)
+{
+	RaftPostponed *missing = search->postponed;
+	const RaftWanted *wanted;
+
+	if (!search->has_references || search->likeness == RAFT_ANY_OBJECT)
+		return false;
+	search->likeness++;
+	search->postponed = NULL;
+	while ((wanted = raft_postponed_take_any(missing)) != NULL)
+		postpone(search, wanted);
+	end_table_scan(search, row);
+	begin_table_scan(search);
+	return true;
+}
+
 const RaftWanted *
 raft_search_next(RaftSearch *search, TupleTableSlot *found)
 {
@@ -400,19 +432,19 @@ raft_search_next(RaftSearch *search, TupleTableSlot *found)
 
 	if (search->table_scan == NULL)
 		begin_table_scan(search);
-	while (wanted == NULL && raft_search_postponed(search) > 0 &&
-		   table_scan_getnextslot(search->table_scan, ForwardScanDirection, found))
+	while (wanted == NULL && raft_search_postponed(search) > 0)
 	{
 		CHECK_FOR_INTERRUPTS();
-		wanted = take_wanted(search, found);
+		if (table_scan_getnextslot(search->table_scan, ForwardScanDirection, found))
+			wanted = take_wanted(search, found);
+		else if (!relax(search, found))
+			break;
 	}
 	MemoryContextSwitchTo(context);
 	if (wanted != NULL)
 		return wanted;
-	ExecClearTuple(found);		/* it points into the scan */
-	table_endscan(search->table_scan);
-	UnregisterSnapshot(search->snapshot);
-	search->table_scan = NULL;
+	end_table_scan(search, found);
+	search->likeness = RAFT_SAME_NUMBER;
 	if (raft_search_postponed(search) == 0)
 	{
 		search->postponed = NULL;

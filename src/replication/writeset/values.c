@@ -1,316 +1,377 @@
 /*-------------------------------------------------------------------------
  *
  * values.c
- *	  How the values of a column travel between nodes.
+ *	  How values travel between nodes: as they are stored, with the OIDs in them mapped.
+ *
+ * codec.h has the format.  We check the sizes of what we read, and build everything that has parts
+ * ourselves.  What a plain value contains is the matter of its type, as it is on disk.
  *
  *-------------------------------------------------------------------------
  */
-#include "replication/writeset/values.h"
+#include "replication/writeset/codec.h"
 
 #include "access/detoast.h"
-#include "catalog/namespace.h"
+#include "access/htup_details.h"
+#include "catalog/pg_enum.h"
 #include "catalog/pg_type.h"
 #include "common/hashfn.h"
-#include "libpq/pqformat.h"
-#include "mb/pg_wchar.h"
 #include "miscadmin.h"
-#include "util/privileges.h"
+#include "replication/writeset/writeset.h"
 #include "utils/builtins.h"
 #include "utils/datum.h"
 #include "utils/float.h"
 #include "utils/guc.h"
-#include "utils/lsyscache.h"
+#include "utils/memutils.h"
+#include "utils/syscache.h"
 
-/* --- which format --- */
-
-/*
- * Types whose binary format means the same on every node.  Other formats contain OIDs, or text that
- * would be converted to the client's encoding, or are defined by an extension.
- */
-static bool
-is_portable(Oid type)
+/* The bytes of a value that is passed by value, as they are stored. */
+typedef union Word
 {
-	Oid			element;
+	int64		alignment;
+	char		bytes[sizeof(int64)];
+} Word;
 
-	switch (type)
-	{
-		case BOOLOID:
-		case BYTEAOID:
-		case CHAROID:
-		case INT8OID:
-		case INT2OID:
-		case INT4OID:
-		case OIDOID:
-		case TIDOID:
-		case XIDOID:
-		case XID8OID:
-		case CIDOID:
-		case FLOAT4OID:
-		case FLOAT8OID:
-		case NUMERICOID:
-		case CASHOID:
-		case DATEOID:
-		case TIMEOID:
-		case TIMETZOID:
-		case TIMESTAMPOID:
-		case TIMESTAMPTZOID:
-		case INTERVALOID:
-		case UUIDOID:
-		case INETOID:
-		case CIDROID:
-		case MACADDROID:
-		case MACADDR8OID:
-		case BITOID:
-		case VARBITOID:
-		case POINTOID:
-		case LSEGOID:
-		case PATHOID:
-		case BOXOID:
-		case POLYGONOID:
-		case LINEOID:
-		case CIRCLEOID:
-		case PG_LSNOID:
-		case INT4RANGEOID:
-		case INT8RANGEOID:
-		case NUMRANGEOID:
-		case DATERANGEOID:
-		case TSRANGEOID:
-		case TSTZRANGEOID:
-		case INT4MULTIRANGEOID:
-		case INT8MULTIRANGEOID:
-		case NUMMULTIRANGEOID:
-		case DATEMULTIRANGEOID:
-		case TSMULTIRANGEOID:
-		case TSTZMULTIRANGEOID:
-			return true;
-		case TEXTOID:			/* the most frequent others, to save a lookup */
-		case VARCHAROID:
-		case JSONBOID:
-			return false;
-		default:
-			element = get_element_type(type);
-			return OidIsValid(element) && is_portable(element);
-	}
+/* --- plain values --- */
+
+static inline void
+put_stored(StringInfo out, const void *bytes, Size size, bool is_compressed)
+{
+	raft_put_counted(out, RAFT_MARK_VALUE + 2 * (uint32) size + is_compressed, bytes, size);
 }
 
-/* --- sending --- */
-
-/* PostgreSQL computes these values itself, and its input functions refuse them. */
+/* A value that stays compressed need not be compressed again on each node. */
 static void
-check_input(Oid type)
+put_varlena(StringInfo out, struct varlena *value, bool stays_compressed)
 {
-	switch (type)
+	if (VARATT_IS_EXTERNAL(value))
+		value = detoast_external_attr(value);
+	if (VARATT_IS_COMPRESSED(value) && !stays_compressed)
+		value = detoast_attr(value);
+	put_stored(out, VARDATA_ANY(value), VARSIZE_ANY_EXHDR(value), VARATT_IS_COMPRESSED(value));
+}
+
+static inline void
+put_plain(StringInfo out, const RaftCodec *codec, Datum value, bool stays_compressed)
+{
+	Word		word;
+
+	if (codec->is_by_value)
 	{
-		case PG_NODE_TREEOID:
-		case PG_NDISTINCTOID:
-		case PG_DEPENDENCIESOID:
-		case PG_MCV_LISTOID:
-		case PG_BRIN_BLOOM_SUMMARYOID:
-		case PG_BRIN_MINMAX_MULTI_SUMMARYOID:
-		case GTSVECTOROID:
+		store_att_byval(word.bytes, value, codec->length);
+		put_stored(out, word.bytes, codec->length, false);
+	}
+	else if (codec->length == -1)
+		put_varlena(out, (struct varlena *) DatumGetPointer(value), stays_compressed);
+	else
+		put_stored(out, DatumGetPointer(value), datumGetSize(value, false, codec->length), false);
+}
+
+static Datum
+get_varlena(const char *bytes, Size size, bool is_compressed)
+{
+	struct varlena *value;
+
+	if (!AllocSizeIsValid(size + VARHDRSZ))
+		raft_report_corrupted("a value of impossible size");
+	value = palloc(size + VARHDRSZ);
+	memcpy((char *) value + VARHDRSZ, bytes, size);
+	if (!is_compressed)
+	{
+		SET_VARSIZE(value, size + VARHDRSZ);
+		return PointerGetDatum(value);
+	}
+	SET_VARSIZE_COMPRESSED(value, size + VARHDRSZ);
+	return PointerGetDatum(raft_accept_compressed(value));
+}
+
+static inline Datum
+get_plain(RaftReader *in, const RaftCodec *codec, uint32 head, bool is_outermost)
+{
+	Size		size = head / 2;
+	bool		is_compressed = head % 2 != 0;
+	const char *bytes = raft_get_bytes(in, size);
+	Word		word;
+
+	if (is_compressed && !(is_outermost && codec->is_packable))
+		raft_report_corrupted("a value that cannot be compressed");
+	if (codec->length == -1)
+		return get_varlena(bytes, size, is_compressed);
+	if (size != (codec->length > 0 ? (Size) codec->length : strnlen(bytes, size) + 1))
+		raft_report_corrupted("a value of impossible size");
+	if (codec->is_by_value)
+	{
+		memcpy(word.bytes, bytes, size);
+		return fetch_att(word.bytes, true, codec->length);
+	}
+	if (codec->type == NAMEOID && bytes[size - 1] != '\0')
+		raft_report_corrupted("an unterminated name");
+	return PointerGetDatum(memcpy(palloc(size), bytes, size));
+}
+
+/* --- enums --- */
+
+void
+raft_get_name(RaftReader *in, uint32 size, Name name)
+{
+	if (size >= NAMEDATALEN)
+		raft_report_corrupted("a name that is too long");
+	memset(name, 0, sizeof(NameData));
+	memcpy(NameStr(*name), raft_get_bytes(in, size), size);
+}
+
+static void
+put_enum(StringInfo out, Datum value)
+{
+	HeapTuple	tuple = SearchSysCache1(ENUMOID, value);
+	const char *label;
+
+	if (!HeapTupleIsValid(tuple))
+		ereport(ERROR,
+				(errcode(ERRCODE_INVALID_BINARY_REPRESENTATION),
+				 errmsg("invalid internal value for enum: %u", DatumGetObjectId(value))));
+	label = NameStr(((Form_pg_enum) GETSTRUCT(tuple))->enumlabel);
+	raft_put_counted(out, RAFT_MARK_VALUE + (uint32) strlen(label), label, strlen(label));
+	ReleaseSysCache(tuple);
+}
+
+/* Unlike the input function, this accepts a label that the current transaction has added. */
+static Datum
+get_enum(RaftReader *in, const RaftCodec *codec, uint32 head)
+{
+	NameData	label;
+	Oid			value;
+
+	raft_get_name(in, head, &label);
+	value = GetSysCacheOid2(ENUMTYPOIDNAME, Anum_pg_enum_oid, ObjectIdGetDatum(codec->type),
+							NameGetDatum(&label));
+	if (!OidIsValid(value))
+		ereport(ERROR,
+				(errcode(RAFT_ERRCODE_DIFFERS),
+				 errmsg("type %s is not defined as on the other nodes", format_type_be(codec->type)),
+				 errdetail("Label \"%s\" does not exist on this node.", NameStr(label)),
+				 errhint("Alter it as on the other nodes.")));
+	return ObjectIdGetDatum(value);
+}
+
+/* --- any kind --- */
+
+void
+raft_put_part(const RaftWriter *writer, const RaftCodec *codec, Datum value)
+{
+	switch (codec->kind)
+	{
+		case RAFT_KIND_PLAIN:
+			put_plain(writer->out, codec, value, false);
+			break;
+		case RAFT_KIND_ENUM:
+			put_enum(writer->out, value);
+			break;
+		case RAFT_KIND_ARRAY:
+			raft_put_array(writer, codec, value);
+			break;
+		case RAFT_KIND_COMPOSITE:
+			raft_put_composite(writer, codec, value);
+			break;
+		case RAFT_KIND_RANGE:
+			raft_put_range(writer, codec, value);
+			break;
+		case RAFT_KIND_MULTIRANGE:
+			raft_put_multirange(writer, codec, value);
+			break;
+		case RAFT_KIND_REFERENCE:
+			raft_put_reference(writer, codec->type, DatumGetObjectId(value));
+			break;
+		case RAFT_KIND_ACLITEM:
+			raft_put_aclitem(writer, value);
+			break;
+		case RAFT_KIND_PSEUDO:
 			ereport(ERROR,
 					(errcode(ERRCODE_FEATURE_NOT_SUPPORTED),
-					 errmsg("cannot replicate a value of type %s", format_type_be(type)),
-					 errdetail("The type does not accept input."),
+					 errmsg("cannot replicate a value of type %s", format_type_be(codec->type)),
+					 errdetail("Only system catalogs can have columns of a pseudo-type."),
 					 errhint("Convert it to text.")));
 	}
 }
 
-void
-raft_sender_init(RaftSender *sender, Form_pg_attribute column)
+static Datum
+get_value(RaftReader *in, const RaftCodec *codec, uint32 head)
 {
-	Oid			type = column->atttypid;
-	Oid			function;
-	bool		is_varlena;
+	switch (codec->kind)
+	{
+		case RAFT_KIND_PLAIN:
+			return get_plain(in, codec, head, false);
+		case RAFT_KIND_ENUM:
+			return get_enum(in, codec, head);
+		case RAFT_KIND_ARRAY:
+			return raft_get_array(in, codec, head);
+		case RAFT_KIND_COMPOSITE:
+			return raft_get_composite(in, codec, head);
+		case RAFT_KIND_RANGE:
+			return raft_get_range(in, codec, head);
+		case RAFT_KIND_MULTIRANGE:
+			return raft_get_multirange(in, codec, head);
+		case RAFT_KIND_REFERENCE:
+			return ObjectIdGetDatum(raft_get_reference(in, codec->type, head));
+		case RAFT_KIND_ACLITEM:
+			return raft_get_aclitem(in);
+		case RAFT_KIND_PSEUDO:
+			break;
+	}
+	raft_report_corrupted("a value of a pseudo-type");
+}
 
-	sender->type = type;
-	sender->transport = is_portable(type) ? RAFT_AS_BINARY : RAFT_AS_TEXT;
-	sender->is_integer = sender->transport == RAFT_AS_BINARY && column->attbyval;
-	sender->is_stored = type == TEXTOID || type == VARCHAROID || type == BPCHAROID ||
-		type == BYTEAOID;
-	sender->is_by_value = column->attbyval;
-	sender->length = column->attlen;
-	if (sender->is_integer || sender->is_stored)
-		return;
-	if (sender->transport == RAFT_AS_BINARY)
-		getTypeBinaryOutputInfo(type, &function, &is_varlena);
+Datum
+raft_get_part(RaftReader *in, const RaftCodec *codec, bool *is_null)
+{
+	if (is_null != NULL)
+	{
+		*is_null = in->next < in->end && *in->next == RAFT_MARK_NULL;
+		if (*is_null)
+		{
+			in->next++;
+			return (Datum) 0;
+		}
+	}
+	return get_value(in, codec, raft_get_head(in));
+}
+
+void
+raft_value_send(const RaftCodec *codec, Datum value, StringInfo out)
+{
+	if (codec->kind == RAFT_KIND_PLAIN)
+		put_plain(out, codec, value, true);
 	else
-		getTypeOutputInfo(type, &function, &is_varlena);
-	fmgr_info(function, &sender->function);
-}
-
-/* All these types send their integer in network byte order. */
-static void
-send_integer(Datum value, int length, StringInfo out)
-{
-	pq_sendint32(out, length);
-	switch (length)
-	{
-		case 1:
-			pq_sendint8(out, DatumGetUInt8(value));
-			break;
-		case 2:
-			pq_sendint16(out, DatumGetUInt16(value));
-			break;
-		case 4:
-			pq_sendint32(out, DatumGetUInt32(value));
-			break;
-		default:
-			pq_sendint64(out, (uint64) DatumGetInt64(value));
-			break;
-	}
-}
-
-/* The bytes that stand for a value which is no integer. */
-static const char *
-external_form(RaftSender *sender, Datum value, int *size)
-{
-	struct varlena *stored;
-
-	if (sender->transport == RAFT_AS_TEXT && !sender->is_stored)
-	{
-		const char *text = OutputFunctionCall(&sender->function, value);
-
-		*size = (int) strlen(text);
-		return text;
-	}
-	stored = sender->is_stored ? PG_DETOAST_DATUM_PACKED(value) :
-		(struct varlena *) SendFunctionCall(&sender->function, value);
-	*size = (int) VARSIZE_ANY_EXHDR(stored);
-	return VARDATA_ANY(stored);
+		raft_put_part(&(RaftWriter) {.out = out,.travels = true}, codec, value);
 }
 
 void
-raft_value_send(RaftSender *sender, Datum value, StringInfo out)
+raft_mark_send(RaftMark mark, StringInfo out)
 {
-	bool		is_text = sender->transport == RAFT_AS_TEXT;
-	const char *bytes;
-	int			size;
+	raft_put_number(out, mark);
+}
 
-	if (sender->is_integer)
-	{
-		send_integer(value, sender->length, out);
-		return;
-	}
-	check_input(sender->type);
-	bytes = external_form(sender, value, &size);
-	/* C functions and old PostgreSQL versions may have stored bytes that other nodes refuse */
-	if (is_text)
-		(void) pg_verify_mbstr(GetDatabaseEncoding(), bytes, size, false);
-	pq_sendint32(out, size + is_text);
-	appendBinaryStringInfo(out, bytes, size);
-	if (is_text)
-		pq_sendint8(out, 0);
+RaftMark
+raft_value_receive(const RaftCodec *codec, const char **next, const char *end, Datum *value)
+{
+	RaftReader	in = {.next = *next,.end = end};
+	uint32		number = raft_get_number(&in);
+
+	if (number >= RAFT_MARK_VALUE)
+		*value = codec->kind == RAFT_KIND_PLAIN ?
+			get_plain(&in, codec, number - RAFT_MARK_VALUE, true) :
+			get_value(&in, codec, number - RAFT_MARK_VALUE);
+	*next = in.next;
+	return (RaftMark) Min(number, RAFT_MARK_VALUE);
+}
+
+/* --- single values --- */
+
+void
+raft_value_put(StringInfo out, Oid type, Datum value)
+{
+	const RaftCodec *codec = raft_codec_make(type);
+
+	raft_put_number(out, codec->shape);
+	raft_value_send(codec, value, out);
+}
+
+Datum
+raft_value_get(StringInfo in, Oid type)
+{
+	const RaftCodec *codec = raft_codec_make(type);
+	RaftReader	reader = {.next = in->data + in->cursor,.end = in->data + in->len};
+	Datum		value = (Datum) 0;
+
+	if (raft_get_number(&reader) != codec->shape)
+		ereport(ERROR,
+				(errcode(RAFT_ERRCODE_DIFFERS),
+				 errmsg("type %s is not defined as on the other nodes", format_type_be(type)),
+				 errhint("Alter it as on the other nodes.")));
+	if (raft_value_receive(codec, &reader.next, reader.end, &value) != RAFT_MARK_VALUE)
+		raft_report_corrupted("no value where one must be");
+	in->cursor = (int) (reader.next - in->data);
+	return value;
 }
 
 /* --- comparing --- */
 
-/* The binary form tells too much, for example whether an array has ever contained a null. */
 void
-raft_comparer_init(RaftSender *sender, Form_pg_attribute column)
+raft_value_describe(const RaftCodec *codec, Datum value, RaftLikeness likeness, StringInfo out)
 {
-	Oid			function;
-	bool		is_varlena;
+	raft_put_part(&(RaftWriter) {.out = out,.likeness = likeness}, codec, value);
+}
 
-	raft_sender_init(sender, column);
-	if (sender->is_integer || sender->is_stored || sender->transport == RAFT_AS_TEXT)
-		return;
-	sender->transport = RAFT_AS_TEXT;
-	getTypeOutputInfo(sender->type, &function, &is_varlena);
-	fmgr_info(function, &sender->function);
+static StringInfoData
+describe(const RaftCodec *codec, Datum value, RaftLikeness likeness)
+{
+	StringInfoData bytes;
+
+	initStringInfo(&bytes);
+	raft_value_describe(codec, value, likeness, &bytes);
+	return bytes;
+}
+
+/* Do values that are alike have the same bytes?  A composite one may lack the newest fields. */
+static inline bool
+has_one_image(const RaftCodec *codec, RaftLikeness likeness)
+{
+	return codec->kind == RAFT_KIND_PLAIN || codec->kind == RAFT_KIND_ENUM ||
+		(codec->kind == RAFT_KIND_REFERENCE && likeness == RAFT_SAME_NUMBER);
 }
 
 /* The rest of the Datum depends on who has made it. */
-static uint64
-bits_of(const RaftSender *sender, Datum value)
+static inline uint64
+bits_of(const RaftCodec *codec, Datum value)
 {
-	return sender->length == 8 ? (uint64) DatumGetInt64(value) :
-		DatumGetUInt32(value) & (PG_UINT32_MAX >> (32 - 8 * sender->length));
+	return (uint64) value & (PG_UINT64_MAX >> (64 - 8 * codec->length));
 }
 
-/*
- * Needs no operators, so it works for json or point, and tells 1.0 from 1.00.  Stored bytes are not
- * enough: an input function may store a value in another way than the leader did.
- */
+/* Needs no operators, so it works for json or point, and tells 1.0 from 1.00. */
 bool
-raft_value_is_same(RaftSender *sender, Datum one, Datum other)
+raft_value_is_same(const RaftCodec *codec, Datum one, Datum other, RaftLikeness likeness)
 {
-	const char *bytes[2];
-	int			sizes[2];
+	StringInfoData first;
+	StringInfoData second;
 
-	if (sender->is_by_value ? bits_of(sender, one) == bits_of(sender, other) :
-		datum_image_eq(one, other, false, sender->length))
-		return true;
-	if (sender->is_integer || sender->is_stored)
-		return false;
-	bytes[0] = external_form(sender, one, &sizes[0]);
-	bytes[1] = external_form(sender, other, &sizes[1]);
-	return sizes[0] == sizes[1] && memcmp(bytes[0], bytes[1], sizes[0]) == 0;
+	if (has_one_image(codec, likeness))
+		return codec->is_by_value ? bits_of(codec, one) == bits_of(codec, other) :
+			datum_image_eq(one, other, false, codec->length);
+	first = describe(codec, one, likeness);
+	second = describe(codec, other, likeness);
+	return first.len == second.len && memcmp(first.data, second.data, first.len) == 0;
 }
 
 uint32
-raft_value_hash(RaftSender *sender, Datum value, bool is_rough)
+raft_value_hash(const RaftCodec *codec, Datum value, RaftLikeness likeness, bool is_rough)
 {
-	const char *bytes;
-	int			size;
+	StringInfoData bytes;
 
-	if (sender->is_integer)
+	if (has_one_image(codec, likeness))
 	{
-		uint64		bits = bits_of(sender, value);
+		if (codec->is_by_value)
+		{
+			uint64		bits = bits_of(codec, value);
 
-		return hash_bytes((const unsigned char *) &bits, sizeof(bits));
+			return murmurhash32((uint32) bits ^ murmurhash32((uint32) (bits >> 32)));
+		}
+		if (is_rough && codec->length == -1)
+			return murmurhash32((uint32) toast_raw_datum_size(value));
+		return datum_image_hash(value, false, codec->length);
 	}
 	if (is_rough)
-		return sender->is_stored ? murmurhash32((uint32) toast_raw_datum_size(value)) : 1;
-	bytes = external_form(sender, value, &size);
-	return hash_bytes((const unsigned char *) bytes, size);
+		return 1;
+	bytes = describe(codec, value, likeness);
+	return hash_bytes((const unsigned char *) bytes.data, bytes.len);
 }
 
-/* --- receiving --- */
-
-void
-raft_receiver_init(RaftReceiver *receiver, Form_pg_attribute column, RaftTransport transport,
-				   int encoding)
-{
-	Oid			function;
-	Oid			type;
-
-	receiver->transport = transport;
-	receiver->encoding = encoding;
-	receiver->modifier = column->atttypmod;
-	/* a row may be older than a constraint of its domain */
-	type = getBaseTypeAndTypmod(column->atttypid, &receiver->modifier);
-	if (transport == RAFT_AS_BINARY)
-		getTypeBinaryInputInfo(type, &function, &receiver->parameter);
-	else
-		getTypeInputInfo(type, &function, &receiver->parameter);
-	fmgr_info(function, &receiver->function);
-	raft_confine_input(&receiver->function, type);
-}
-
-/* The types' input functions validate the bytes, and raise their own errors. */
 Datum
-raft_value_receive(RaftReceiver *receiver, char *bytes, int size)
+raft_value_renumber(const RaftCodec *codec, Datum value, bool all)
 {
-	StringInfoData in = {.data = bytes,.len = size,.maxlen = size};
-	Datum		value;
+	StringInfoData bytes;
 
-	if (receiver->transport == RAFT_AS_TEXT)
-	{
-		if (size == 0 || bytes[size - 1] != '\0')
-			ereport(ERROR,
-					(errcode(ERRCODE_DATA_CORRUPTED),
-					 errmsg("unterminated value in write set")));
-		return InputFunctionCall(&receiver->function,
-								 pg_any_to_server(bytes, size - 1, receiver->encoding),
-								 receiver->parameter, receiver->modifier);
-	}
-	value = ReceiveFunctionCall(&receiver->function, &in, receiver->parameter, receiver->modifier);
-	if (in.cursor != size)
-		ereport(ERROR,
-				(errcode(ERRCODE_DATA_CORRUPTED),
-				 errmsg("incorrect binary data format in write set")));
-	return value;
+	initStringInfo(&bytes);
+	raft_put_part(&(RaftWriter) {.out = &bytes,.travels = true}, codec, value);
+	return raft_get_part(&(RaftReader) {bytes.data, bytes.data + bytes.len, true, all}, codec, NULL);
 }
 
 /* --- settings --- */
@@ -335,13 +396,6 @@ raft_values_begin(void)
 	if (extra_float_digits < 1)
 		set("extra_float_digits", "1");
 	if (quote_all_identifiers)
-		set("quote_all_identifiers", "off");	/* names of types are compared */
+		set("quote_all_identifiers", "off");
 	return level;
-}
-
-void
-raft_values_qualify(void)
-{
-	if (strcmp(namespace_search_path, "pg_catalog") != 0)
-		set("search_path", "pg_catalog");
 }

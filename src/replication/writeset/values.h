@@ -1,7 +1,10 @@
 /*-------------------------------------------------------------------------
  *
  * values.h
- *	  How the values of a column travel between nodes.
+ *	  How values travel between nodes: as they are stored, with the OIDs in them mapped.
+ *
+ * No function of a type is called, so nothing depends on settings or privileges.  Reading raises
+ * ERROR XX001 if the bytes are corrupted.  All functions may allocate memory and not free it.
  *
  *-------------------------------------------------------------------------
  */
@@ -10,57 +13,69 @@
 
 #include "raft_pg.h"
 
-#include "catalog/pg_attribute.h"
 #include "lib/stringinfo.h"
 
-typedef enum RaftTransport
+/* Knows how the values of a type are stored.  It is out of date once a composite type changes. */
+typedef struct RaftCodec RaftCodec;
+
+/* What stands in the place of a value. */
+typedef enum RaftMark
 {
-	RAFT_AS_TEXT = 't',			/* zero-terminated, in the sender's database encoding */
-	RAFT_AS_BINARY = 'b'		/* as the type's send and receive functions define it */
-} RaftTransport;
+	RAFT_MARK_NULL,
+	RAFT_MARK_UNCHANGED,
+	RAFT_MARK_VALUE				/* no mark: a value is there */
+} RaftMark;
 
-typedef struct RaftSender
+/* What counts of a reference: a value of regclass and the like, or a role in an aclitem. */
+typedef enum RaftLikeness
 {
-	Oid			type;
-	RaftTransport transport;
-	bool		is_integer;		/* a Datum of "length" bytes */
-	bool		is_stored;		/* the stored bytes are what is sent */
-	bool		is_by_value;
-	int			length;
-	FmgrInfo	function;
-} RaftSender;
+	RAFT_SAME_NUMBER,			/* its OID on this node */
+	RAFT_SAME_OBJECT,			/* its name; those that other nodes cannot know are all alike */
+	RAFT_ANY_OBJECT				/* nothing */
+} RaftLikeness;
 
-typedef struct RaftReceiver
-{
-	RaftTransport transport;
-	int			encoding;
-	Oid			parameter;
-	int32		modifier;
-	FmgrInfo	function;
-} RaftReceiver;
+/* --- single values --- */
 
-extern void raft_sender_init(RaftSender *sender, Form_pg_attribute column);
+/* Appends a value that is not null, and reads one of the same type at the cursor. */
+extern void raft_value_put(StringInfo out, Oid type, Datum value);
+extern Datum raft_value_get(StringInfo in, Oid type);
 
-/* Appends the size and the bytes.  May allocate memory and not free it. */
-extern void raft_value_send(RaftSender *sender, Datum value, StringInfo out);
+/* --- many of one type --- */
 
-/*
- * With a sender from the first function: do the two values have the same text?  Then their hashes
- * are equal, too.  A rough hash calls no function and reads no TOAST.  May allocate memory and not
- * free it.
- */
-extern void raft_comparer_init(RaftSender *sender, Form_pg_attribute column);
-extern bool raft_value_is_same(RaftSender *sender, Datum one, Datum other);
-extern uint32 raft_value_hash(RaftSender *sender, Datum value, bool is_rough);
+/* The codec lives in the current memory context. */
+extern const RaftCodec *raft_codec_make(Oid type);
 
-extern void raft_receiver_init(RaftReceiver *receiver, Form_pg_attribute column,
-							   RaftTransport transport, int encoding);
-extern Datum raft_value_receive(RaftReceiver *receiver, char *bytes, int size);
+/* A number that is the same on all nodes whose types take the same bytes. */
+extern uint32 raft_codec_shape(const RaftCodec *codec);
+
+/* Can the values contain references? */
+extern bool raft_codec_has_references(const RaftCodec *codec);
+extern bool raft_type_has_references(Oid type);
+
+/* These append bytes that tell where they end. */
+extern void raft_value_send(const RaftCodec *codec, Datum value, StringInfo out);
+extern void raft_mark_send(RaftMark mark, StringInfo out);
+
+/* Reads what one of them has appended, and advances *next.  The value is a copy. */
+extern RaftMark raft_value_receive(const RaftCodec *codec, const char **next, const char *end,
+								   Datum *value);
+
+/* --- comparing --- */
+
+/* Appends bytes that are equal if the values are alike, however they are compressed. */
+extern void raft_value_describe(const RaftCodec *codec, Datum value, RaftLikeness likeness,
+								StringInfo out);
+
+/* Values that are alike have equal hashes.  A rough hash reads no TOAST. */
+extern bool raft_value_is_same(const RaftCodec *codec, Datum one, Datum other,
+							   RaftLikeness likeness);
+extern uint32 raft_value_hash(const RaftCodec *codec, Datum value, RaftLikeness likeness,
+							  bool is_rough);
+
+/* A copy whose references to nothing, or else all, have random numbers that stand for nothing. */
+extern Datum raft_value_renumber(const RaftCodec *codec, Datum value, bool all);
 
 /* Fixes the settings on which text output depends.  Returns the nest level for AtEOXact_GUC(). */
 extern int	raft_values_begin(void);
-
-/* From now on, values that name an object contain its schema. */
-extern void raft_values_qualify(void);
 
 #endif							/* RAFT_WRITESET_VALUES_H */

@@ -18,6 +18,7 @@
 #include "lib/stringinfo.h"
 #include "mb/pg_wchar.h"
 #include "miscadmin.h"
+#include "port/pg_bswap.h"
 #include "server/catalog/node.h"
 #include "server/net/environment.h"
 #include "utils/builtins.h"
@@ -72,6 +73,12 @@ raft_environment(void)
 		appendStringInfoChar(&out, '"');
 	}
 	ReleaseSysCache(tuple);
+
+	/* values travel as they are stored, so this must be equal, as it must for pg_upgrade */
+	if (pg_hton16(1) == 1)
+		appendStringInfoString(&out, ", big-endian");
+	if (ALIGNOF_DOUBLE != 8)
+		appendStringInfo(&out, ", alignment %d", ALIGNOF_DOUBLE);
 	return out.data;
 }
 

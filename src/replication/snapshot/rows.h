@@ -1,0 +1,27 @@
+/*-------------------------------------------------------------------------
+ *
+ * rows.h
+ *	  The rows of a table or materialized view in a snapshot: as in a write set.
+ *
+ *-------------------------------------------------------------------------
+ */
+#ifndef RAFT_SNAPSHOT_ROWS_H
+#define RAFT_SNAPSHOT_ROWS_H
+
+#include "raft_pg.h"
+
+#include "executor/tuptable.h"
+#include "replication/snapshot/contents.h"
+#include "replication/writeset/values.h"
+#include "utils/relcache.h"
+
+/* On the source: appends a row to a batch.  The codecs are those of raft_layout_columns(). */
+extern void raft_rows_put(StringInfo batch, const RaftCodec **codecs, TupleTableSlot *row);
+
+/* Fills an empty table, but not its indexes, with the source's rows of that item. */
+extern void raft_rows_copy(Relation table, const RaftSnapshotItem *item);
+
+/* Can the rows of this table name objects, as values of regclass do? */
+extern bool raft_rows_have_references(Oid table);
+
+#endif							/* RAFT_SNAPSHOT_ROWS_H */

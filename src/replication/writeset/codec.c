@@ -1,0 +1,172 @@
+/*-------------------------------------------------------------------------
+ *
+ * codec.c
+ *	  Finds out how the values of a type are stored, and where OIDs are in them.
+ *
+ *-------------------------------------------------------------------------
+ */
+#include "replication/writeset/codec.h"
+
+#include "access/htup_details.h"
+#include "access/transam.h"
+#include "catalog/pg_type.h"
+#include "common/hashfn.h"
+#include "miscadmin.h"
+#include "utils/fmgroids.h"
+#include "utils/lsyscache.h"
+#include "utils/memutils.h"
+#include "utils/syscache.h"
+
+static const RaftCodec *make(Oid type, List **made);
+
+static RaftKind
+kind_of(Form_pg_type form)
+{
+	switch (form->typtype)
+	{
+		case TYPTYPE_ENUM:
+			return RAFT_KIND_ENUM;
+		case TYPTYPE_COMPOSITE:
+			return RAFT_KIND_COMPOSITE;
+		case TYPTYPE_RANGE:
+			return RAFT_KIND_RANGE;
+		case TYPTYPE_MULTIRANGE:
+			return RAFT_KIND_MULTIRANGE;
+		case TYPTYPE_PSEUDO:
+			return RAFT_KIND_PSEUDO;
+	}
+	if (IsTrueArrayType(form))
+		return RAFT_KIND_ARRAY;
+	if (form->oid == ACLITEMOID)
+		return RAFT_KIND_ACLITEM;
+	return raft_is_reference_type(form->oid) ? RAFT_KIND_REFERENCE : RAFT_KIND_PLAIN;
+}
+
+/* OIDs that PostgreSQL's sources assign by hand are the same in every version. */
+static uint32
+own_shape(RaftKind kind, Form_pg_type form)
+{
+	const char *name = NameStr(form->typname);
+
+	if (form->oid < FirstGenbkiObjectId)
+		return form->oid;
+	if (kind == RAFT_KIND_PLAIN)
+		return hash_bytes((const unsigned char *) name, (int) strlen(name));
+	return murmurhash32(kind);
+}
+
+static const RaftCodec *
+add_part(RaftCodec *codec, Oid type, List **made)
+{
+	const RaftCodec *part = make(type, made);
+
+	codec->has_references |= part->has_references;
+	codec->shape = hash_combine(codec->shape, part->shape);
+	return part;
+}
+
+static void
+add_fields(RaftCodec *codec, List **made)
+{
+	codec->descriptor = lookup_rowtype_tupdesc_copy(codec->type, -1);
+	codec->fields = palloc0(codec->descriptor->natts * sizeof(RaftCodec *));
+	for (int i = 0; i < codec->descriptor->natts; i++)
+	{
+		Form_pg_attribute field = TupleDescAttr(codec->descriptor, i);
+
+		if (field->attisdropped)
+			continue;
+		codec->fields[i] = add_part(codec, field->atttypid, made);
+		codec->n_fields++;
+	}
+}
+
+static void
+add_parts(RaftCodec *codec, List **made)
+{
+	if (codec->kind == RAFT_KIND_ARRAY)
+		codec->part = add_part(codec, codec->element, made);
+	else if (codec->kind == RAFT_KIND_COMPOSITE)
+		add_fields(codec, made);
+	else if (codec->kind == RAFT_KIND_RANGE)
+	{
+		codec->range = lookup_type_cache(codec->type, TYPECACHE_RANGE_INFO);
+		codec->part = add_part(codec, codec->range->rngelemtype->type_id, made);
+	}
+	else if (codec->kind == RAFT_KIND_MULTIRANGE)
+	{
+		codec->part = add_part(codec, get_multirange_range(codec->type), made);
+		codec->range = codec->part->range;
+	}
+}
+
+/* Makes each codec once: a tree of them could grow exponentially with the depth of the types. */
+static const RaftCodec *
+make(Oid type, List **made)
+{
+	HeapTuple	tuple;
+	Form_pg_type form;
+	RaftCodec  *codec;
+	ListCell   *cell;
+
+	check_stack_depth();
+	type = getBaseType(type);
+	foreach(cell, *made)
+	{
+		if (((const RaftCodec *) lfirst(cell))->type == type)
+			return lfirst(cell);
+	}
+	tuple = SearchSysCache1(TYPEOID, ObjectIdGetDatum(type));
+	if (!HeapTupleIsValid(tuple))
+		elog(ERROR, "cache lookup failed for type %u", type);
+	form = (Form_pg_type) GETSTRUCT(tuple);
+	codec = palloc0(sizeof(RaftCodec));
+	codec->kind = kind_of(form);
+	codec->type = type;
+	codec->length = form->typlen;
+	codec->is_by_value = form->typbyval;
+	codec->is_packable = form->typlen == -1 && form->typstorage != TYPSTORAGE_PLAIN;
+	codec->alignment = form->typalign;
+	codec->has_references = codec->kind == RAFT_KIND_REFERENCE || codec->kind == RAFT_KIND_ACLITEM;
+	codec->shape = own_shape(codec->kind, form);
+	codec->element = form->typelem;
+	ReleaseSysCache(tuple);
+	add_parts(codec, made);
+	*made = lappend(*made, codec);
+	return codec;
+}
+
+const RaftCodec *
+raft_codec_make(Oid type)
+{
+	List	   *made = NIL;
+	const RaftCodec *codec = make(type, &made);
+
+	list_free(made);
+	return codec;
+}
+
+uint32
+raft_codec_shape(const RaftCodec *codec)
+{
+	return codec->shape;
+}
+
+bool
+raft_codec_has_references(const RaftCodec *codec)
+{
+	return codec->has_references;
+}
+
+bool
+raft_type_has_references(Oid type)
+{
+	MemoryContext context =
+		AllocSetContextCreate(CurrentMemoryContext, "raft_pg codec", ALLOCSET_SMALL_SIZES);
+	MemoryContext old_context = MemoryContextSwitchTo(context);
+	bool		has_references = raft_codec_make(type)->has_references;
+
+	MemoryContextSwitchTo(old_context);
+	MemoryContextDelete(context);
+	return has_references;
+}

@@ -1,0 +1,227 @@
+# Values arrive as the leader has stored them, by the log and by a snapshot, and the OIDs in them
+# become those of each node.
+
+use strict;
+use warnings;
+
+use FindBin;
+use lib "$FindBin::RealBin/lib";
+use RaftCluster;
+use Test::More;
+
+my $cluster = RaftCluster->new(
+	database => 1,
+	nodes    => [qw(a b)],
+	settings => { 'autovacuum' => 'off', 'fsync' => 'off', 'raft_pg.election_timeout' => '3s' });
+my $leader     = $cluster->start;
+my ($follower) = $cluster->others($leader);
+my %client     = map { $_ => $cluster->client($_) } $leader, $follower;
+
+# Executes statements, and returns the rows of the last one.
+sub sql
+{
+	my ($name, @statements) = @_;
+	my $result;
+
+	foreach my $statement (@statements)
+	{
+		$result = $client{$name}->query($statement);
+		die "$name: $statement: " . ($result->{error}{M} // 'no answer') . "\n"
+		  if $result->{error} || $result->{lost};
+	}
+	return join "\n", map {
+		join '|', map { $_ // '' } @$_
+	} @{ $result->{rows} };
+}
+
+sub run         { return sql($leader,   @_) }
+sub on_follower { return sql($follower, q{SELECT raft_barrier('30s')}, @_) }
+
+# Both nodes must give the same answer, now and after the snapshot.
+my @comparisons;
+
+sub same
+{
+	my ($what, $query) = @_;
+
+	push @comparisons, [ $what, $query ];
+	is(on_follower($query), run($query), $what);
+	return;
+}
+
+sub differences
+{
+	return run(q{SELECT object, node, error FROM raft_verify() WHERE equal IS NOT true});
+}
+
+my $installed = on_follower('SELECT * FROM raft.installed');
+
+# From now on the follower's OIDs are far ahead.
+$cluster->node($follower)->safe_psql('template1', 'SELECT lo_create(0) FROM generate_series(1, 9000)');
+
+# --- what no input function would give back ---
+
+my $xml = $client{$leader}->query(q{SELECT '<a/>'::xml})->{error} ? 'text' : 'xml';
+run(qq{CREATE TABLE odd (t timestamp(0), v int2vector, o oidvector, x $xml, tree pg_node_tree, w text, f float8, n name)},
+	'CREATE CAST (bytea AS text) WITHOUT FUNCTION',
+	'CREATE CAST (text AS bytea) WITHOUT FUNCTION',
+	q{INSERT INTO odd SELECT '294276-12-31 23:59:59.9', '', '1 2', '<?xml version="1.0" encoding="UTF-8"?><a/>', ev_action,
+		'\xc3'::bytea::text, -'NaN'::float8, repeat('n', 63) FROM pg_rewrite WHERE ev_class = 'pg_roles'::regclass},
+	q{INSERT INTO odd TABLE odd},
+	q{DELETE FROM odd WHERE ctid = '(0,1)'});
+same('values that their own type would refuse or change',
+	'SELECT t, v, array_dims(v), o, x::text, md5(tree), w::bytea, float8send(f), n FROM odd');
+
+run(q{CREATE DOMAIN mine AS text CHECK (VALUE = current_setting('app.tenant'))},
+	'CREATE TYPE owned AS (m mine, mm mine[])',
+	'CREATE TYPE between_mine AS RANGE (subtype = mine)',
+	'CREATE DOMAIN future AS timestamptz CHECK (VALUE >= now())',
+	'CREATE FUNCTION tax(int) RETURNS int IMMUTABLE RETURN $1 * 19 / 100',
+	'CREATE TABLE checked (id int PRIMARY KEY, a mine[], c owned[], r between_mine, due future, tax int GENERATED ALWAYS AS (tax(id)) STORED)',
+	q{SET app.tenant = 'a'},
+	q{INSERT INTO checked VALUES (100, '{a}', ARRAY['(a,{a})'::owned], '[a,a]', now())},
+	'CREATE MATERIALIZED VIEW seen AS SELECT a, c, due FROM checked',
+	'CREATE OR REPLACE FUNCTION tax(int) RETURNS int IMMUTABLE RETURN $1 * 25 / 100');
+same('no domain is checked, and no column is generated again', 'SELECT * FROM checked, seen');
+
+# --- values with parts ---
+
+run(q{CREATE TYPE mood AS ENUM ('sad', 'ok', '')},
+	'CREATE TYPE moods AS RANGE (subtype = mood)',
+	'CREATE TYPE words AS RANGE (subtype = text)',
+	'CREATE TYPE inner_part AS (gone int, c "char", m mood[], r moods, i interval)',
+	'CREATE DOMAIN wrapped AS inner_part[]',
+	'CREATE TYPE outer_part AS (w wrapped, n nummultirange, u uuid)',
+	'CREATE TYPE parts AS RANGE (subtype = inner_part)',
+	'CREATE TYPE nothing AS ()');
+my $long  = 'x' x 200;
+my @parts = (
+	[ 'mood',            'ok', '' ],
+	[ 'mood[]',          '{}', '{NULL}', '[-2:-1][5:6]={{sad,NULL},{"",ok}}' ],
+	[ 'bool[]',          '{t,NULL,f,t,t,t,t,t,NULL,t}' ],
+	[ 'text[]',          "{a,NULL,bcdef,$long}" ],
+	[ 'timetz[]',        '{12:00+01,13:00-02}' ],
+	[ 'name[]',          '{a,b}' ],
+	[ 'int2vector[]',    '{"1 2 3",""}' ],
+	[ 'moods',           'empty', '(,)', '[sad,ok)', '(,ok]' ],
+	[ 'words',           '[a,b]', "[a,$long)", "[$long,y)" ],
+	[ 'tsrange[]',       '{"[2000-01-01,infinity]",empty}' ],
+	[ 'words_multirange', '{}', "{(,a),[b,c),[dd,e),[f,g),[h,i),[jjj,$long),[y,)}" ],
+	[ 'int8multirange',  '{(,)}', '{' . join(',', map { "[${_}0,${_}5)" } 1 .. 10) . '}' ],
+	[ 'moods_multirange[]', '{"{[sad,sad],[\"\",)}"}' ],
+	[ 'nothing',         '()' ],
+	[ 'inner_part',      '(,,,,)', '(1,c,"{ok,NULL}","[sad,ok]",1 day)' ],
+	[ 'parts',           '["(1,a,{ok},,)","(2,b,,empty,)"]' ],
+	[ 'outer_part[]',    q{{"(\"{\"\"(1,c,{sad},empty,)\"\",NULL}\",\"{[1.0,2.00)}\",)"}} ]);
+my @columns = map { "c$_" } 0 .. $#parts;
+run('CREATE TABLE nested (' . join(', ', map { "c$_ $parts[$_][0]" } 0 .. $#parts) . ')');
+foreach my $i (0 .. $#parts)
+{
+	my (undef, @values) = @{ $parts[$i] };
+	run("INSERT INTO nested (c$i) VALUES " . join(', ', map { "('$_'), ('$_')" } @values));
+}
+my $nested = 'SELECT nested::text FROM nested ORDER BY 1';
+same('enums, arrays, composite values, ranges and multiranges, in each other', $nested);
+is(on_follower('SELECT count(*) FROM nested WHERE NOT nested *= nested::text::nested'),
+	0, "have the bytes that the node's own input functions give them");
+
+run('ALTER TYPE inner_part DROP ATTRIBUTE gone, ADD ATTRIBUTE late mood',
+	q{ALTER TYPE mood RENAME VALUE 'ok' TO 'fine'},
+	'DELETE FROM nested WHERE ctid IN (SELECT min(ctid) FROM nested GROUP BY nested::text)',
+	'INSERT INTO nested TABLE nested',
+	q{INSERT INTO nested (c14) VALUES ('(z,,,,fine)')});
+same('are found without a key after their types have changed', $nested);
+
+# --- large values ---
+
+my @methods = split /\n/,
+  run(q{SELECT unnest(enumvals) FROM pg_settings WHERE name = 'default_toast_compression'});
+run('CREATE TABLE large (method text, n int, t text, j jsonb, a int[])');
+run("SET default_toast_compression = $_",
+	"INSERT INTO large SELECT '$_', n, t, to_jsonb(t), array_fill(n, ARRAY[n]) FROM unnest('{1, 200, 9000}'::int[]) n,
+		LATERAL (SELECT string_agg(md5((i % 1000)::text) || repeat('=', 40), '') FROM generate_series(1, n) i) s(t)",
+	"INSERT INTO large SELECT * FROM large WHERE method = '$_'")
+  foreach @methods;
+run('DELETE FROM large WHERE ctid IN (SELECT min(ctid) FROM large GROUP BY method, n)');
+same(
+	'values in TOAST keep their compression',
+	'SELECT method, n, md5(large::text), pg_column_compression(t), pg_column_size(t), pg_column_size(j) FROM large ORDER BY 1, 2'
+);
+
+# --- references ---
+
+run('CREATE ROLE alice',
+	'CREATE SCHEMA "Odd.one"',
+	'CREATE TABLE "Odd.one"."a b" (id int PRIMARY KEY)',
+	'CREATE FUNCTION "Odd.one".f(mood[]) RETURNS int RETURN 1',
+	'CREATE FUNCTION "Odd.one".f(mood, int) RETURNS int RETURN 2',
+	'CREATE OPERATOR "Odd.one".<+> (function = "Odd.one".f, rightarg = mood[])',
+	'CREATE COLLATION "Odd.one".c FROM "C"',
+	'CREATE TEXT SEARCH CONFIGURATION "Odd.one".c (COPY = simple)',
+	'CREATE TEXT SEARCH DICTIONARY "Odd.one".d (TEMPLATE = simple)',
+	'CREATE TABLE naming (c regclass[], t regtype[], p regproc, f regprocedure, o regoper, op regoperator, co regcollation,
+		cf regconfig[], d regdictionary, n regnamespace, r regrole[], acl aclitem[])',
+	q{INSERT INTO naming VALUES ('{"\"Odd.one\".\"a b\"", "\"Odd.one\".\"a b_pkey\"", pg_class, information_schema.tables, -}',
+		'{mood, mood[], int}', '"Odd.one".f(mood[])'::regprocedure, '"Odd.one".f(mood, int)', '"Odd.one".<+>', '"Odd.one".<+>(NONE, mood[])',
+		'"Odd.one".c', '{"\"Odd.one\".c", english}', '"Odd.one".d', '"Odd.one"', ARRAY['alice', 'pg_monitor', current_user]::regrole[],
+		'{alice=r*w/alice, =U/alice}')});
+same('references name the same objects', 'SELECT *, p::regprocedure FROM naming');
+
+run('CREATE TABLE audit (what regclass, who regrole, acl aclitem)',
+	'CREATE TEMP TABLE staging ()',
+	q{INSERT INTO audit VALUES ('staging'), ('staging'), ('audit'), (4000000000)},
+	'DROP TABLE staging',
+	q{DELETE FROM audit WHERE ctid = '(0,1)'});
+same('one to a temporary or unknown object keeps its number', 'SELECT what FROM audit ORDER BY what::text');
+
+my $taken = on_follower(q{SELECT 'odd'::regclass::oid});
+run('TRUNCATE audit', "INSERT INTO audit VALUES ($taken)");
+like(on_follower('SELECT what FROM audit'), qr/^\d+$/, 'unless that would name an object here');
+@comparisons = grep { $_->[1] !~ /audit/ } @comparisons;
+
+run('SET raft_pg.local_writes = on',
+	'CREATE ROLE only_here',
+	'RESET raft_pg.local_writes',
+	q{INSERT INTO audit VALUES (NULL, 'only_here', 'only_here=r/alice')},
+	map { ("CREATE TABLE gone_$_ ()", "INSERT INTO audit VALUES ('gone_$_')") } 1 .. 3);
+like(
+	on_follower('SELECT who, acl FROM audit WHERE who IS NOT NULL'),
+	qr{^(\d+)\|\1=r/alice$},
+	"a role that only the leader's server has is a number");
+run('DROP TABLE gone_2, gone_3');
+is(differences(), '', 'raft_verify() takes all that for equal');
+run(q{DELETE FROM audit WHERE what::text ~ '^\d' OR who IS NOT NULL});
+is(on_follower('SELECT what FROM audit'), 'gone_1', 'and such rows are found without a key');
+
+run('CREATE TABLE registry (what regclass PRIMARY KEY, note text)',
+	map { ("CREATE TABLE listed_$_ ()", "INSERT INTO registry VALUES ('listed_$_', $_)") } 1 .. 3);
+my $dropped = on_follower(q{SELECT 'listed_3'::regclass::oid});
+run('DROP TABLE listed_2, listed_3',
+	"INSERT INTO registry VALUES ($dropped, 'collides')",
+	q{UPDATE registry SET note = 'changed' WHERE note = '2'});
+same('they can be a key, whatever numbers the nodes have for dropped objects',
+	q{SELECT regexp_replace(what::text, '^\d+', '#'), note FROM registry ORDER BY 2});
+
+# The follower gives one of these numbers to the next table, and the leader does not.
+my $next = on_follower('SELECT max(oid) FROM pg_class');
+run('CREATE TABLE guesses (what regclass PRIMARY KEY)',
+	"INSERT INTO guesses SELECT generate_series($next + 100, $next + 200)");
+$cluster->catch_up;
+$cluster->node($follower)->safe_psql('template1', 'SELECT lo_create(0) FROM generate_series(1, 120)');
+run('CREATE TABLE guessed ()', q{INSERT INTO guesses VALUES ('guessed')});
+is(on_follower('SELECT count(*) FROM guesses'), 102, 'numbers that a client makes up stop no node');
+run('DELETE FROM guesses');
+is(on_follower('SELECT count(*) FROM guesses'), 0, 'and their rows are found');
+
+# --- snapshots ---
+
+run(q{INSERT INTO audit VALUES (4000000000, 'only_here', 'only_here=r/alice')});
+is(on_follower('SELECT * FROM raft.installed'), $installed, 'the follower has needed no snapshot');
+on_follower('SELECT raft_repair()');
+is(on_follower($_->[1]), run($_->[1]), "after a snapshot: $_->[0]") foreach @comparisons;
+is(differences(), '', 'and raft_verify() agrees');
+
+sql($follower, 'SET raft_pg.local_writes = on', q{UPDATE audit SET what = 'odd' WHERE who IS NULL});
+like(differences(), qr/audit/, 'but not if a reference names another object');
+
+done_testing();

@@ -253,7 +253,7 @@ check_not_inert(Oid relation)
 
 /* A session, or the applier, is about to write this table.  A refused write is not noted. */
 static void
-check_write(Oid relation)
+check_write(Oid relation, bool only_inserts)
 {
 	check_not_inert(relation);
 	if (raft_is_applier)
@@ -261,7 +261,7 @@ check_write(Oid relation)
 	else
 	{
 		raft_read_only_check_write(relation);
-		raft_scope_check_session(relation);
+		raft_scope_check_session(relation, only_inserts);
 		raft_unseen_check_write(relation);
 		raft_taken_note_write(relation);
 		raft_local_note_write();
@@ -302,7 +302,7 @@ check_perms(RAFT_CHECK_PERMS_PARAMS)
 		if (!raft_is_worker && !raft_is_inert() && raft_unseen_is_estimate(wanted))
 			raft_unseen_accept_catalogs();
 		else
-			check_write(wanted->relid);
+			check_write(wanted->relid, (wanted->requiredPerms & (ACL_UPDATE | ACL_DELETE)) == 0);
 	}
 	return true;
 }
@@ -347,7 +347,7 @@ check_access(ObjectAccessType access, Oid class_id, Oid object_id, int sub_id, v
 		raft_startstop_check_drop();
 	if (access == OAT_TRUNCATE)
 	{
-		check_write(object_id);
+		check_write(object_id, false);
 		raft_concurrent_note_truncate(object_id);
 	}
 	if (!raft_is_applier && access == OAT_FUNCTION_EXECUTE)

@@ -116,6 +116,22 @@ is($cluster->differences($leader), '',                                       'th
 is(run($owner, q{INSERT INTO shelf (label) VALUES ('low') RETURNING id}), 2, 'sequences continue');
 like(run(at($leader), 'DROP EXTENSION raft_pg'), qr/cannot drop/, 'a drop by hand is refused');
 
+# --- tables of commands ---
+
+$cluster->set_apply;
+run(at($leader), q{SELECT raft_propose('before the dump'::text)});
+restores($superuser, 'c', '--clean', '--if-exists');
+run(at($leader), q{SELECT raft_propose('after the restore'::text)});
+$cluster->catch_up;
+is(run(at($follower), 'SELECT count(*) FROM commands'), 2, 'commands continue in a restored table');
+foreach my $write (q{INSERT INTO public.commands VALUES (0, '')}, 'DELETE FROM public.commands')
+{
+	like(
+		run(at($leader), "SET search_path = ''; SET check_function_bodies = off; $write"),
+		qr/only commands can write/,
+		"the settings of a dump do not permit $write");
+}
+
 # --- elsewhere ---
 
 $cluster->catch_up;

@@ -168,6 +168,17 @@ like(rows_of('outside'),  qr/^3 \w+$/, '... and writes a table of the applicatio
 run("ALTER EXTENSION tiny UPDATE TO '3'; DELETE FROM own.item WHERE id = 2");
 like(rows_of('own.item'), qr/^3 \w+$/, '... or rows that the transaction then changes');
 
+put(\@all,
+	'blobs.control' => "default_version = '1'",
+	'blobs--1.sql'  => q{
+		CREATE TABLE blob AS SELECT lo_from_bytea(0, random()::text::bytea) AS id;
+		SELECT lo_from_bytea(7002, 'numbered'), lo_unlink(lo_create(0)), lo_unlink(7001);
+		SELECT lo_put(7000, 3, random()::text::bytea);});
+is( run(q{SELECT lo_from_bytea(7000, 'old'), lo_create(7001); CREATE EXTENSION blobs}),
+	'', 'a script creates, writes and removes large objects');
+like(rows_of('pg_largeobject'), qr/^3 \w+$/, "... and all nodes have the leader's pages");
+like(rows_of('(SELECT oid FROM pg_largeobject_metadata)'), qr/^3 \w+$/, '... and no other objects');
+
 # --- roles and event triggers ---
 
 put(\@all,

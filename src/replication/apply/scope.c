@@ -20,6 +20,7 @@
  */
 #include "postgres.h"
 
+#include "access/table.h"
 #include "catalog/catalog.h"
 #include "catalog/namespace.h"
 #include "catalog/partition.h"
@@ -31,6 +32,7 @@
 #include "replication/writeset/replicated.h"
 #include "server/catalog/named.h"
 #include "server/catalog/node.h"
+#include "server/catalog/restore.h"
 #include "server/catalog/table.h"
 #include "server/proposal/outcome.h"
 #include "storage/lmgr.h"
@@ -39,6 +41,7 @@
 #include "utils/hsearch.h"
 #include "utils/inval.h"
 #include "utils/lsyscache.h"
+#include "utils/rel.h"
 #include "utils/syscache.h"
 #include "utils/varlena.h"
 
@@ -193,16 +196,36 @@ find_table(Oid relation)
 	return found;
 }
 
-/* A session's write set would be based on rows that an earlier command is yet to change. */
+/* Does the table, or one of its partitions, have an index? */
+static bool
+has_indexes(Oid relation)
+{
+	bool		found = false;
+	ListCell   *cell;
+
+	foreach(cell, find_all_inheritors(relation, RowExclusiveLock, NULL))
+	{
+		Relation	table = table_open(lfirst_oid(cell), NoLock);
+
+		found |= RelationGetIndexList(table) != NIL;
+		table_close(table, NoLock);
+	}
+	return found;
+}
+
+/*
+ * A session's write set would be based on rows that an earlier command is yet to change.  But a
+ * dump loads a table before it creates the indexes, and until then new rows depend on no others.
+ */
 void
-raft_scope_check_session(Oid relation)
+raft_scope_check_session(Oid relation, bool only_inserts)
 {
 	Oid			named;
 
 	if (raft_local_writes || raft_is_worker || !raft_is_replicated(relation))
 		return;
 	named = find_table(relation).named;
-	if (OidIsValid(named))
+	if (OidIsValid(named) && !(only_inserts && raft_is_restoring() && !has_indexes(relation)))
 		ereport(ERROR,
 				(errcode(ERRCODE_OBJECT_NOT_IN_PREREQUISITE_STATE),
 				 errmsg("only commands can write table \"%s\"", get_rel_name(named)),

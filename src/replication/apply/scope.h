@@ -19,7 +19,7 @@ extern void raft_scope_forget(void);
 extern bool raft_scope_contains(Oid relation);
 
 /* Raises ERROR 55000 if a session of a replicated database would write a table of commands. */
-extern void raft_scope_check_session(Oid relation);
+extern void raft_scope_check_session(Oid relation, bool only_inserts);
 
 /* For the applier's hooks, which see all that a command does: raise an error if it may not. */
 extern void raft_scope_check_write(Oid relation);

@@ -6,7 +6,8 @@
  * Each node executes its own copy of the scripts, so their DDL makes no steps.  Afterwards the
  * catalog says which versions are where, and that becomes the step: other nodes may have other
  * defaults.  A script's rows may differ between nodes, so the leader's rows then replace all rows
- * of each table that it has created, altered or written.
+ * of each table that it has created, altered or written.  Likewise, other nodes remove the large
+ * objects that their scripts have created, and get the leader's.
  *
  * The statement's own event triggers are no part of the scripts.  They fire only on the leader, and
  * what they do makes steps before and after ours.
@@ -25,6 +26,7 @@
 #include "catalog/namespace.h"
 #include "catalog/pg_class.h"
 #include "catalog/pg_extension.h"
+#include "catalog/pg_largeobject.h"
 #include "catalog/pg_namespace.h"
 #include "catalog/pg_type.h"
 #include "commands/extension.h"
@@ -37,10 +39,12 @@
 #include "replication/ddl/roles.h"
 #include "replication/ddl/unlogged.h"
 #include "replication/ddl/views.h"
+#include "replication/writeset/large_objects.h"
 #include "replication/writeset/replicated.h"
 #include "replication/writeset/steps.h"
 #include "replication/writeset/touched.h"
 #include "replication/writeset/writeset.h"
+#include "server/catalog/large_objects.h"
 #include "server/group/workers.h"
 #include "storage/lmgr.h"
 #include "tcop/tcopprot.h"
@@ -66,6 +70,7 @@ typedef struct Execution
 	List	   *schemas;		/* OIDs of those that existed */
 	List	   *relations;		/* OIDs of those that scripts have created or altered */
 	List	   *types;			/* likewise */
+	List	   *large_objects;	/* OIDs of those that they have created */
 } Execution;
 
 static Execution *current = NULL;
@@ -138,6 +143,8 @@ raft_extension_note_object(ObjectAccessType access, Oid class_id, Oid object_id)
 		current->relations = list_append_unique_oid(current->relations, object_id);
 	else if (class_id == TypeRelationId && access == OAT_POST_ALTER)
 		current->types = list_append_unique_oid(current->types, object_id);
+	else if (class_id == LargeObjectRelationId && access == OAT_POST_CREATE)
+		current->large_objects = lappend_oid(current->large_objects, object_id);
 	MemoryContextSwitchTo(context);
 }
 
@@ -220,12 +227,19 @@ take_written_tables(void)
 {
 	RaftTouchedFiles files;
 	List	   *tables = NIL;
-	slist_iter	iter;
+	slist_mutable_iter iter;
 
 	raft_touched_take(&files);
-	slist_foreach(iter, &files.list)
-		tables = list_append_unique_oid(tables,
-										slist_container(RaftTouched, link, iter.cur)->file.table);
+	slist_foreach_modify(iter, &files.list)
+	{
+		Oid			table = slist_container(RaftTouched, link, iter.cur)->file.table;
+
+		if (raft_holds_large_objects(table))
+			continue;
+		tables = list_append_unique_oid(tables, table);
+		slist_delete_current(&iter);
+	}
+	raft_touched_give_back(&files);
 	return tables;
 }
 
@@ -403,6 +417,19 @@ replay_scripts(Oid role, const char *text, const void *arg)
 	raft_become_self(&self);
 }
 
+static void
+remove_large_objects(const Execution *execution)
+{
+	ListCell   *cell;
+
+	CommandCounterIncrement();
+	foreach(cell, execution->large_objects)
+	{
+		if (LargeObjectExists(lfirst_oid(cell)))
+			raft_large_object_remove(lfirst_oid(cell));
+	}
+}
+
 void
 raft_extension_replay(const char *data, Size size)
 {
@@ -423,4 +450,5 @@ raft_extension_replay(const char *data, Size size)
 	}
 	PG_END_TRY();
 	follow_tables(&execution);
+	remove_large_objects(&execution);
 }

@@ -21,8 +21,8 @@
 #include "utils/guc.h"
 
 /* Not row_security, which depends on an option of pg_restore. */
-static bool
-has_settings_of_dump(void)
+bool
+raft_is_restoring(void)
 {
 	return !check_function_bodies && namespace_search_path[0] == '\0';
 }
@@ -50,7 +50,7 @@ raft_restore_utility(const RaftUtility *call)
 {
 	Node	   *statement = call->planned->utilityStmt;
 
-	if (has_settings_of_dump() && call->context == PROCESS_UTILITY_TOPLEVEL && !IsBinaryUpgrade &&
+	if (raft_is_restoring() && call->context == PROCESS_UTILITY_TOPLEVEL && !IsBinaryUpgrade &&
 		(is_drop(statement) || is_forbidden_comment(statement)) &&
 		OidIsValid(get_extension_oid(RAFT_EXTENSION, true)))
 		ereport(NOTICE,

@@ -12,6 +12,9 @@
 
 #include "util/utility.h"
 
+/* Does this session have the settings of a dump?  Any role can choose them. */
+extern bool raft_is_restoring(void);
+
 /* Skips the statements by which a dump would replace the extension. */
 extern void raft_restore_utility(const RaftUtility *call);
 

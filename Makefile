@@ -129,6 +129,7 @@ OBJS = \
 	src/replication/commit/taken.o \
 	src/replication/commit/timeslice.o \
 	src/replication/ddl/concurrent.o \
+	src/replication/ddl/conflicts.o \
 	src/replication/ddl/dependencies.o \
 	src/replication/ddl/detach.o \
 	src/replication/ddl/digest.o \
@@ -138,6 +139,7 @@ OBJS = \
 	src/replication/ddl/functions.o \
 	src/replication/ddl/grants.o \
 	src/replication/ddl/indexes.o \
+	src/replication/ddl/names.o \
 	src/replication/ddl/parts.o \
 	src/replication/ddl/replay.o \
 	src/replication/ddl/rewrite.o \

@@ -77,7 +77,8 @@ ok($cluster->wait_same_state, 'and the group takes commands');
 # A node that c has refused while it started says so until it has connected again.
 foreach my $name ($cluster->names)
 {
-	ok($cluster->wait_until("$name to reach all", sub { !defined $cluster->state($name)->{error} }),
+	ok( $cluster->wait_until(
+			"$name to reach all", sub { !defined $cluster->state($name)->{error} }),
 		"$name has no trouble");
 }
 is( $cluster->value(

@@ -174,7 +174,7 @@ put(\@all,
 		CREATE TABLE blob AS SELECT lo_from_bytea(0, random()::text::bytea) AS id;
 		SELECT lo_from_bytea(7002, 'numbered'), lo_unlink(lo_create(0)), lo_unlink(7001);
 		SELECT lo_put(7000, 3, random()::text::bytea);});
-is( run(q{SELECT lo_from_bytea(7000, 'old'), lo_create(7001); CREATE EXTENSION blobs}),
+is(run(q{SELECT lo_from_bytea(7000, 'old'), lo_create(7001); CREATE EXTENSION blobs}),
 	'', 'a script creates, writes and removes large objects');
 like(rows_of('pg_largeobject'), qr/^3 \w+$/, "... and all nodes have the leader's pages");
 like(rows_of('(SELECT oid FROM pg_largeobject_metadata)'), qr/^3 \w+$/, '... and no other objects');

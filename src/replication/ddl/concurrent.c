@@ -32,6 +32,7 @@
 #include "commands/extension.h"
 #include "miscadmin.h"
 #include "nodes/makefuncs.h"
+#include "replication/ddl/conflicts.h"
 #include "replication/ddl/ddl.h"
 #include "replication/ddl/dependencies.h"
 #include "replication/ddl/detach.h"
@@ -44,6 +45,7 @@
 #include "server/catalog/named.h"
 #include "server/catalog/node.h"
 #include "server/group/workers.h"
+#include "storage/lmgr.h"
 #include "util/injection_point.h"
 #include "util/privileges.h"
 #include "utils/builtins.h"
@@ -253,6 +255,8 @@ send_index(Watched *watched)
 	if (is_new)
 		raft_ddl_check_dependencies(&object);
 	begin_step();
+	if (state != RAFT_INDEX_ABSENT)
+		LockRelationOid(index, ShareUpdateExclusiveLock);	/* it must keep its name */
 	if (state == RAFT_INDEX_ABSENT)
 		send_text(psprintf("DROP INDEX IF EXISTS %s",
 						   quote_qualified_identifier(get_namespace_name(watched->schema),
@@ -396,6 +400,7 @@ begin_execution(const RaftUtility *call)
 {
 	int			location = call->planned->stmt_location;
 	int			length = call->planned->stmt_len;
+	RaftDdlLocks locks = {.context = CurrentMemoryContext};
 	const char *text;
 
 	if (rebuilds_indexes(current->statement))
@@ -409,6 +414,7 @@ begin_execution(const RaftUtility *call)
 		current->text = pnstrdup(text, length);
 	current->statement = copyObject(current->statement);
 	check_table(current->statement);
+	raft_ddl_lock_statement(&locks, current->statement, current->text);
 }
 
 void

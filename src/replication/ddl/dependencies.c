@@ -16,11 +16,13 @@
 #include "catalog/pg_attrdef.h"
 #include "catalog/pg_class.h"
 #include "catalog/pg_depend.h"
+#include "catalog/pg_namespace.h"
 #include "catalog/pg_type.h"
 #include "miscadmin.h"
 #include "replication/ddl/temporary.h"
 #include "replication/writeset/replicated.h"
 #include "storage/lmgr.h"
+#include "util/catalog_rows.h"
 #include "utils/fmgroids.h"
 #include "utils/lsyscache.h"
 
@@ -101,4 +103,28 @@ raft_ddl_lock_users(Oid type)
 	}
 	systable_endscan(scan);
 	table_close(catalog, AccessShareLock);
+}
+
+void
+raft_ddl_lock_members(Oid schema)
+{
+	ScanKeyData keys[2];
+	ListCell   *cell;
+
+	ScanKeyInit(&keys[0], Anum_pg_depend_refclassid, BTEqualStrategyNumber, F_OIDEQ,
+				ObjectIdGetDatum(NamespaceRelationId));
+	ScanKeyInit(&keys[1], Anum_pg_depend_refobjid, BTEqualStrategyNumber, F_OIDEQ,
+				ObjectIdGetDatum(schema));
+	foreach(cell, raft_catalog_scan(DependRelationId, DependReferenceIndexId, keys, 2, NULL))
+	{
+		Form_pg_depend member = (Form_pg_depend) GETSTRUCT((HeapTuple) lfirst(cell));
+
+		if (member->classid == TypeRelationId)
+			raft_ddl_lock_users(member->objid);
+		if (member->classid != RelationRelationId)
+			continue;
+		if (raft_is_replicated(member->objid) || get_rel_relkind(member->objid) == RELKIND_SEQUENCE)
+			LockRelationOid(member->objid, ShareLock);
+		raft_ddl_lock_users(get_rel_type_id(member->objid));
+	}
 }

@@ -21,4 +21,7 @@ extern void raft_ddl_check_dependencies(const ObjectAddress *object);
  */
 extern void raft_ddl_lock_users(Oid type);
 
+/* Likewise for the tables, sequences and types of a schema, which write sets name with it. */
+extern void raft_ddl_lock_members(Oid schema);
+
 #endif							/* RAFT_DDL_DEPENDENCIES_H */

@@ -106,12 +106,13 @@ may_change_role(void)
 		!InSecurityRestrictedOperation();
 }
 
-/* The cut takes the lock that keeps the DDL of other sessions out. */
+/* A script can do anything, so it keeps the DDL of other sessions out. */
 static void
 begin_scripts(Execution *execution)
 {
 	MemoryContext context = MemoryContextSwitchTo(execution->context);
 
+	raft_steps_lock(RAFT_LOCK_ALL_DDL);
 	raft_steps_cut();
 	execution->step = raft_steps_count();
 	raft_steps_cut();
@@ -300,7 +301,10 @@ end_scripts(Execution *execution)
 	CommandCounterIncrement();
 	changed = changed_extensions(execution);
 	if (changed == NIL)
+	{
+		raft_steps_unlock(RAFT_LOCK_ALL_DDL);
 		return;
+	}
 	raft_files_require(changed);
 	add_step(execution, changed);
 	lock_users_of_types(execution);

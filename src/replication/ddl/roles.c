@@ -245,6 +245,37 @@ execute(const RaftUtility *call, Subject subject, RaftRoleChanges *changes)
 	check_database(changes, subject);
 }
 
+static bool
+has_only_options(const List *options, const char *const *names)
+{
+	ListCell   *cell;
+
+	foreach(cell, options)
+	{
+		const char *const *name = names;
+
+		while (*name != NULL && strcmp(*name, lfirst_node(DefElem, cell)->defname) != 0)
+			name++;
+		if (*name == NULL)
+			return false;
+	}
+	return true;
+}
+
+/* Other DDL is replayed by the roles' names, and with the privileges that they have then. */
+static bool
+can_affect_ddl(Node *statement)
+{
+	static const char *const of_login[] = {
+		"password", "validUntil", "canlogin", "connectionlimit", NULL
+	};
+
+	if (IsA(statement, AlterRoleStmt))
+		return !has_only_options(((AlterRoleStmt *) statement)->options, of_login);
+	return !IsA(statement, CreateRoleStmt) && !IsA(statement, AlterRoleSetStmt) &&
+		!IsA(statement, AlterDatabaseSetStmt) && !IsA(statement, CommentStmt);
+}
+
 /*
  * A role travels as a whole, so no other transaction may change a part of it meanwhile.  The write
  * set has the roles' names as of the time when it is encoded.  So it needs a cut only before DROP
@@ -253,22 +284,25 @@ execute(const RaftUtility *call, Subject subject, RaftRoleChanges *changes)
 static void
 execute_replicated(const RaftUtility *call, Subject subject)
 {
+	LOCKMODE	mode = can_affect_ddl(call->planned->utilityStmt) ? RAFT_LOCK_ALL_DDL :
+		RAFT_LOCK_ROLES;
 	List	   *missing = NIL;
 	List	   *working;
 	RaftRoleChanges changes;
 	StringInfo	data;
 
+	raft_steps_lock(mode);
 	if (IsA(call->planned->utilityStmt, DropRoleStmt) && !creating_extension &&
 		raft_writeset_exist())
 		raft_steps_cut();
-	raft_steps_lock();
 	working = protected_roles(&missing);
 	execute(call, subject, &changes);
 	check_member_roles(working, missing, &changes);
 	data = raft_records_encode(raft_roles_share(&changes));
 	if (data->len > 0)
 		raft_step_add(RAFT_SEGMENT_ROLES, data->data, data->len);
-	raft_steps_unlock();
+	else
+		raft_steps_unlock(mode);
 }
 
 void

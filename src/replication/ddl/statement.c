@@ -19,6 +19,7 @@
 #include "catalog/pg_class.h"
 #include "catalog/pg_constraint.h"
 #include "catalog/pg_largeobject.h"
+#include "catalog/pg_namespace.h"
 #include "catalog/pg_proc.h"
 #include "catalog/pg_trigger.h"
 #include "catalog/pg_type.h"
@@ -26,6 +27,7 @@
 #include "commands/extension.h"
 #include "miscadmin.h"
 #include "replication/ddl/concurrent.h"
+#include "replication/ddl/conflicts.h"
 #include "replication/ddl/dependencies.h"
 #include "replication/ddl/digest.h"
 #include "replication/ddl/extensions.h"
@@ -59,6 +61,7 @@ typedef struct Statement
 	const RaftUtility *call;
 	Node	   *node;
 	MemoryContext context;		/* lives longer than the statement */
+	RaftDdlLocks locks;			/* if it is logged */
 	List	   *objects;		/* ObjectAddress: created or altered */
 	List	   *created;		/* OIDs of the relations among them that are new */
 	List	   *bounds;			/* of partitions, if they are computed */
@@ -141,6 +144,8 @@ raft_ddl_note_object(ObjectAccessType access, Oid class_id, Oid object_id, int s
 			check_unexpected(&object);
 		return;
 	}
+	if (current->is_logged && access != OAT_POST_CREATE)
+		raft_ddl_lock_object(&current->locks, &object, access == OAT_DROP);
 	if (access == OAT_DROP && sub_id == 0)
 		return;
 	context = MemoryContextSwitchTo(current->context);
@@ -261,6 +266,8 @@ lock_users_of_type(const Statement *statement, const ObjectAddress *object)
 		raft_ddl_lock_users(object->objectId);
 	else if (object->classId == RelationRelationId)
 		raft_ddl_lock_users(get_rel_type_id(object->objectId));
+	else if (object->classId == NamespaceRelationId && IsA(statement->node, RenameStmt))
+		raft_ddl_lock_members(object->objectId);
 }
 
 /* The tables of our own schema belong to one node, so the rows of this one would be lost. */
@@ -368,6 +375,8 @@ prepare(Statement *statement)
 	raft_assert(!raft_writeset_exist());	/* our own rows precede the statement */
 	rewritten = raft_ddl_rewrite(statement->node);
 	statement->step = raft_steps_count();
+	raft_ddl_lock_text(&statement->locks,
+					   rewritten != NULL ? rewritten : raft_ddl_own_text(statement->call));
 	add_text(statement->call, rewritten);
 	initStringInfo(&statement->session);
 	raft_ddl_encode_session(&statement->session);
@@ -562,6 +571,8 @@ execute_logged(Statement *statement, const RaftUtility *call)
 	bool		sends_rows;
 	bool		was_powerless;
 
+	statement->locks.context = statement->context;
+	raft_ddl_lock_statement(&statement->locks, statement->node, raft_ddl_own_text(call));
 	check_statement(statement->node);
 	sends_rows = raft_ddl_computes_rows(statement->node);
 	raft_steps_cut();
@@ -570,8 +581,10 @@ execute_logged(Statement *statement, const RaftUtility *call)
 	if (!has_had_effect(statement, was_powerless))
 	{
 		raft_step_retract(statement->step);
+		raft_ddl_unlock(&statement->locks);
 		return;
 	}
+	raft_ddl_lock_results(&statement->locks, statement->node, statement->objects);
 	raft_roles_require(statement->step, raft_ddl_named_roles(statement->node));
 	send_view(statement);
 	raft_steps_cut();

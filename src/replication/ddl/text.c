@@ -37,6 +37,14 @@ own_text(const RaftUtility *call, int *location)
 	return pnstrdup(text, length);
 }
 
+char *
+raft_ddl_own_text(const RaftUtility *call)
+{
+	int			location;
+
+	return own_text(call, &location);
+}
+
 CreateTableAsStmt *
 raft_ddl_new_view(Node *statement)
 {

@@ -27,4 +27,7 @@ extern Node *raft_ddl_analyze_again(const RaftUtility *call);
 /* Returns CREATE MATERIALIZED VIEW, also from within EXPLAIN; NULL for any other statement. */
 extern CreateTableAsStmt *raft_ddl_new_view(Node *statement);
 
+/* The statement's part of the query string, as the client has written it. */
+extern char *raft_ddl_own_text(const RaftUtility *call);
+
 #endif							/* RAFT_DDL_TEXT_H */

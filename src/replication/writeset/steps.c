@@ -20,6 +20,7 @@
 #include "access/xact.h"
 #include "catalog/pg_extension.h"
 #include "commands/extension.h"
+#include "miscadmin.h"
 #include "nodes/pg_list.h"
 #include "replication/writeset/large_objects.h"
 #include "replication/writeset/steps.h"
@@ -97,19 +98,26 @@ valid_steps(void)
 	return steps;
 }
 
-/* Serializes DDL until our commit, or the log could order it before what it depends on. */
-void
-raft_steps_lock(void)
+LOCKTAG
+raft_steps_lock_tag(void)
 {
-	LockDatabaseObject(ExtensionRelationId, get_extension_oid(RAFT_EXTENSION, false), 0,
-					   ShareUpdateExclusiveLock);
+	LOCKTAG		tag;
+
+	SET_LOCKTAG_OBJECT(tag, MyDatabaseId, ExtensionRelationId,
+					   get_extension_oid(RAFT_EXTENSION, false), 0);
+	return tag;
 }
 
 void
-raft_steps_unlock(void)
+raft_steps_lock(LOCKMODE mode)
 {
-	UnlockDatabaseObject(ExtensionRelationId, get_extension_oid(RAFT_EXTENSION, false), 0,
-						 ShareUpdateExclusiveLock);
+	LockDatabaseObject(ExtensionRelationId, get_extension_oid(RAFT_EXTENSION, false), 0, mode);
+}
+
+void
+raft_steps_unlock(LOCKMODE mode)
+{
+	UnlockDatabaseObject(ExtensionRelationId, get_extension_oid(RAFT_EXTENSION, false), 0, mode);
 }
 
 /* Also drops what undone or failed cuts have left in the spill file. */
@@ -124,7 +132,7 @@ prepare_step(void)
 		MemoryContextRegisterResetCallback(TopTransactionContext, &callback);
 	}
 	if (valid_steps() == NIL)
-		raft_steps_lock();
+		raft_steps_lock(RAFT_LOCK_SOME_DDL);
 	raft_spill_truncate(spill, steps == NIL ? 0 : ((Step *) llast(steps))->end);
 }
 
@@ -208,7 +216,7 @@ detach(Step *cut)
 	if (!TransactionIdPrecedes(xid, cut->xid))
 		return;
 	CurrentResourceOwner = TopTransactionResourceOwner;
-	raft_steps_lock();
+	raft_steps_lock(RAFT_LOCK_SOME_DDL);
 	CurrentResourceOwner = owner;
 	cut->xid = xid;
 }
@@ -288,7 +296,7 @@ raft_step_retract(int position)
 
 	/* only its cut is left: undo that, too, so that the DDL of others need not wait */
 	step->xid = ((Step *) linitial(steps))->xid = InvalidTransactionId;
-	raft_steps_unlock();
+	raft_steps_unlock(RAFT_LOCK_SOME_DDL);
 }
 
 bool

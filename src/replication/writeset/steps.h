@@ -14,6 +14,7 @@
 #include "replication/writeset/segments.h"
 #include "replication/writeset/touched.h"
 #include "nodes/pg_list.h"
+#include "storage/lock.h"
 
 /* Adds a segment.  A subtransaction that is rolled back takes its steps with it. */
 extern void raft_step_add(RaftSegmentType type, const char *data, Size size);
@@ -21,9 +22,14 @@ extern void raft_step_add(RaftSegmentType type, const char *data, Size size);
 /* Puts a segment before those of the step at this position. */
 extern void raft_step_prepend(int position, RaftSegmentType type, const char *data, Size size);
 
-/* A transaction with steps holds this lock.  Who needs it earlier takes and releases it, too. */
-extern void raft_steps_lock(void);
-extern void raft_steps_unlock(void);
+/* The modes of the lock of all DDL.  A transaction with steps holds it at least in the first. */
+#define RAFT_LOCK_SOME_DDL	RowExclusiveLock	/* names are locked, too: see ddl/conflicts.c */
+#define RAFT_LOCK_ROLES		ShareUpdateExclusiveLock	/* also excludes itself */
+#define RAFT_LOCK_ALL_DDL	ShareRowExclusiveLock
+
+extern LOCKTAG raft_steps_lock_tag(void);
+extern void raft_steps_lock(LOCKMODE mode);
+extern void raft_steps_unlock(LOCKMODE mode);
 
 /* Adds the write set since the last cut, if any.  From now on its rows count as preexisting. */
 extern void raft_steps_cut(void);

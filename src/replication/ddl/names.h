@@ -1,0 +1,34 @@
+/*-------------------------------------------------------------------------
+ *
+ * names.h
+ *	  The names in a statement.
+ *
+ *-------------------------------------------------------------------------
+ */
+#ifndef RAFT_DDL_NAMES_H
+#define RAFT_DDL_NAMES_H
+
+#include "raft_pg.h"
+
+#include "nodes/pg_list.h"
+
+typedef struct RaftName
+{
+	const char *qualifier;		/* what precedes it and a dot; NULL = nothing */
+	const char *name;			/* NULL = it is the schema in "qualifier" itself */
+} RaftName;
+
+/*
+ * Appends to *names all that this text might use as the name of an object, also in strings.  That
+ * is more than it does use: columns and aliases look alike.  Returns false if it cannot tell.
+ */
+extern bool raft_names_in_text(const char *text, List **names);
+
+/*
+ * Appends to *names the objects that a statement creates, alters or drops by name; for an index, a
+ * trigger and the like, also the table.  Returns false if it can affect statements that name none
+ * of them, or depend on objects that it does not name.
+ */
+extern bool raft_names_of_targets(Node *statement, List **names);
+
+#endif							/* RAFT_DDL_NAMES_H */

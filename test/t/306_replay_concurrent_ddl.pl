@@ -1,0 +1,157 @@
+# DDL waits only for transactions that could change its meaning.  One session executes a statement,
+# a second one executes and commits another, and then the first commits: the follower replays them
+# in the opposite order, unless the second has waited.  The long form tries all pairs.
+
+use strict;
+use warnings;
+
+use FindBin;
+use lib "$FindBin::RealBin/lib";
+use RaftCluster;
+use RaftDump;
+use Test::More;
+
+my $cluster = RaftCluster->new(
+	nodes    => [qw(a b)],
+	database => 1,
+	settings => { 'raft_pg.election_timeout' => '5s', fsync => 'off', deadlock_timeout => '100ms' }
+);
+my $leader = $cluster->start;
+my ($follower) = $cluster->others($leader);
+my ($first, $second, $observer) = map { $cluster->client($leader) } 1 .. 3;
+my $pid  = $second->value('SELECT pg_backend_pid()');
+my $pair = 0;
+
+# Each pair has its own schemas, "early" and "late" in the statements, and its own role, "clerk".
+sub localized { return $_[0] =~ s/\b(early|late|clerk)(?![a-z])/$1$pair/gr; }
+
+sub prepare_pair
+{
+	$pair++;
+	$first->value(
+		localized(
+			q{CREATE SCHEMA early; CREATE SCHEMA late; CREATE ROLE clerk;
+			GRANT ALL ON SCHEMA early, late TO clerk; SET search_path = late;
+			CREATE TYPE mood AS ENUM ('sad'); CREATE DOMAIN feeling AS mood;
+			CREATE FUNCTION twice(bigint) RETURNS bigint IMMUTABLE RETURN $1 * 2;
+			CREATE TABLE item (n int); CREATE TABLE shelf (n int);
+			CREATE INDEX item_n_idx ON shelf (n); CREATE TABLE item_n (m int)}));
+	$_->value(localized('SET client_min_messages = error; SET search_path = early, late'))
+	  foreach $first, $second;
+	return;
+}
+
+# Returns whether the second has waited, and the SQLSTATE of each failure.
+sub interleave
+{
+	my ($one, $other) = @_;
+	my $waits;
+
+	prepare_pair();
+	$first->value(localized("BEGIN; $one"));
+	$second->send_query(localized($other));
+	$cluster->wait_until(
+		'the second statement to end or to wait',
+		sub {
+			$second->is_answered
+			  || ($waits = $observer->value("SELECT cardinality(pg_blocking_pids($pid))"));
+		});
+	my @results = ($first->query('COMMIT'), $second->answer);
+	return join ' ', $waits ? 'waits' : 'passes', map { $_->{error}{C} // () } @results;
+}
+
+sub compare
+{
+	my ($what) = @_;
+
+	$cluster->catch_up or BAIL_OUT($cluster->value($follower, 'SELECT error FROM raft_state()'));
+	is(RaftDump::difference($cluster, $leader, $follower, 'early*', 'late*'), '', $what);
+	is($cluster->value($follower, 'SELECT apply_retries FROM pg_stat_raft'),
+		0, 'and its applier has met no error');
+	return;
+}
+
+# --- unrelated statements ---
+
+my $migration = q{CREATE TABLE orders (id serial PRIMARY KEY, total bigint CHECK (total > 0));
+	CREATE INDEX ON orders (total); ALTER TABLE item_n ADD note text DEFAULT 'none';
+	CREATE FUNCTION tax(bigint) RETURNS bigint RETURN $1 / 5; GRANT SELECT ON orders TO clerk};
+my $unrelated = q{CREATE TABLE users (id serial PRIMARY KEY, total bigint CHECK (total > 0));
+	CREATE TABLE late.orders (id int PRIMARY KEY); ALTER TABLE users ADD note text UNIQUE;
+	CREATE VIEW rich AS SELECT twice(total) FROM users; COMMENT ON COLUMN users.id IS 'key';
+	CREATE TYPE color AS ENUM ('red'); ALTER TYPE mood ADD VALUE 'glad'; CREATE SCHEMA extra;
+	GRANT SELECT ON users TO clerk; ALTER TABLE users RENAME TO people; DROP TABLE people CASCADE;
+	CREATE OR REPLACE FUNCTION twice(bigint) RETURNS bigint RETURN $1 + $1; DROP SCHEMA extra;
+	CREATE ROLE visitor; ALTER ROLE clerk PASSWORD 'secret'};
+is(interleave($migration =~ s/\borders\b/early.orders/gr, $unrelated),
+	'passes', 'unrelated DDL does not wait for a transaction with DDL');
+is(interleave('DROP TABLE IF EXISTS missing', 'CREATE TABLE missing ()'),
+	'passes', 'nor for a statement without effect');
+is(interleave('CREATE TABLE other ()', 'CREATE INDEX CONCURRENTLY ON item (n)'),
+	'passes', 'nor does CREATE INDEX CONCURRENTLY');
+
+# --- related ones ---
+
+my @related = (
+	[ 'a table that hides another', 'CREATE VIEW v AS TABLE item', 'CREATE TABLE item (z text)' ],
+	[ 'a name in a string',  q{CREATE VIEW v AS SELECT 'item'::regclass}, 'CREATE TABLE item ()' ],
+	[ 'a name with escapes', 'CREATE VIEW v AS TABLE U&"\\0069tem"',      'CREATE TABLE item ()' ],
+	[   'a better function',
+		'CREATE VIEW v AS SELECT twice(1)',
+		q{CREATE FUNCTION twice(int) RETURNS text RETURN 'two'} ],
+	[   'a renamed function',
+		'CREATE VIEW v AS SELECT twice(1)',
+		'ALTER FUNCTION twice RENAME TO doubled' ],
+	[ 'a name that is free again', 'CREATE INDEX ON item (n)', 'DROP INDEX item_n_idx' ],
+	[ '... the other way around',  'DROP INDEX item_n_idx',    'CREATE INDEX ON item (n)' ],
+	[   'one name for two constraints',
+		'ALTER TABLE item ADD n_m int CHECK (n_m > 0)',
+		'ALTER TABLE item_n ADD CHECK (m > 0)' ],
+	[   'a copied comment',
+		'CREATE TABLE copy (LIKE shelf INCLUDING ALL)',
+		q{COMMENT ON INDEX item_n_idx IS 'new'} ],
+	[ 'a table that was missing', 'DROP TABLE IF EXISTS item, other', 'CREATE TABLE other ()' ],
+	[ 'all tables', 'GRANT ALL ON ALL TABLES IN SCHEMA early, late TO clerk', 'CREATE TABLE t ()' ],
+	[   'a revoked privilege',
+		'SET LOCAL ROLE clerk; CREATE TABLE t (m late.mood)',
+		'REVOKE ALL ON TYPE mood FROM PUBLIC' ],
+	[   '... on a schema',
+		'SET LOCAL ROLE clerk; CREATE TABLE t ()',
+		'REVOKE ALL ON SCHEMA early FROM clerk' ],
+	[ 'a renamed role', 'GRANT ALL ON item TO clerk', 'ALTER ROLE clerk RENAME TO "former clerk"' ],
+	[   'a renamed label',
+		q{CREATE TABLE t (f feeling DEFAULT 'sad')},
+		q{ALTER TYPE mood RENAME VALUE 'sad' TO 'blue'} ],
+	[ 'a renamed schema', 'INSERT INTO item VALUES (1)', 'ALTER SCHEMA late RENAME TO late_moved' ]
+);
+
+is(interleave(@$_[ 1, 2 ]), 'waits', "DDL waits for $_->[0]") foreach @related;
+
+# Some releases of PostgreSQL lock the type themselves, and then find the new column.
+like(
+	interleave('CREATE TABLE t (f feeling)', 'DROP TYPE mood CASCADE'),
+	qr/^waits( 40001)?$/,
+	'a drop does not miss a new dependent');
+is(interleave('CREATE TABLE IF NOT EXISTS t ()', 'CREATE TABLE IF NOT EXISTS t ()'),
+	'waits', 'two sessions can create the same table if it does not exist');
+compare('the follower has the same definitions');
+
+if ($ENV{RAFT_LONG})
+{
+	my %seen;
+	my @statements = grep { !$seen{$_}++ } map { @$_[ 1, 2 ] } @related;
+
+	foreach my $one (@statements)
+	{
+		my @failed = grep { interleave($one, $_) =~ /40P01/ } @statements;
+
+		is("@failed", '', "no deadlock with $one");
+		compare('the follower has the same definitions');
+		$observer->value(
+			q{DO $$ DECLARE s name; BEGIN SET client_min_messages = error;
+				FOR s IN SELECT nspname FROM pg_namespace WHERE nspname ~ '^(early|late)' LOOP
+					EXECUTE format('DROP SCHEMA %I CASCADE', s); END LOOP; END $$});
+	}
+}
+
+done_testing();

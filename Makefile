@@ -128,6 +128,7 @@ OBJS = \
 	src/replication/commit/request.o \
 	src/replication/commit/taken.o \
 	src/replication/commit/timeslice.o \
+	src/replication/ddl/computed.o \
 	src/replication/ddl/concurrent.o \
 	src/replication/ddl/conflicts.o \
 	src/replication/ddl/dependencies.o \
@@ -136,6 +137,7 @@ OBJS = \
 	src/replication/ddl/extensions.o \
 	src/replication/ddl/fate.o \
 	src/replication/ddl/files.o \
+	src/replication/ddl/folded.o \
 	src/replication/ddl/functions.o \
 	src/replication/ddl/grants.o \
 	src/replication/ddl/indexes.o \
@@ -144,12 +146,13 @@ OBJS = \
 	src/replication/ddl/replay.o \
 	src/replication/ddl/rewrite.o \
 	src/replication/ddl/roles.o \
-	src/replication/ddl/rows.o \
 	src/replication/ddl/session.o \
 	src/replication/ddl/statement.o \
+	src/replication/ddl/substitute.o \
 	src/replication/ddl/temporary.o \
 	src/replication/ddl/text.o \
 	src/replication/ddl/triggers.o \
+	src/replication/ddl/unchecked.o \
 	src/replication/ddl/unlogged.o \
 	src/replication/ddl/views.o \
 	src/replication/order/applying.o \

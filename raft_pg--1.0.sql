@@ -304,6 +304,11 @@ CREATE FUNCTION raft.note_write(internal, relation oid, old tid, new tid) RETURN
 COMMENT ON FUNCTION raft.note_write(internal, oid, tid, tid)
     IS 'condition of the triggers on replicated tables: notes which rows a transaction changes';
 
+CREATE FUNCTION raft.partition_bound(type anyelement, result integer, value integer)
+    RETURNS anyelement AS 'MODULE_PATHNAME', 'raft_sql_partition_bound' LANGUAGE c;
+COMMENT ON FUNCTION raft.partition_bound(anyelement, integer, integer)
+    IS 'a bound as the leader has computed it; called by a replayed statement in place of its own';
+
 CREATE FUNCTION raft.statement_fates(OUT tag text, OUT fate text) RETURNS SETOF record
     AS 'MODULE_PATHNAME', 'raft_sql_statement_fates' LANGUAGE c ROWS 200;
 COMMENT ON FUNCTION raft.statement_fates()
@@ -1869,6 +1874,9 @@ REVOKE ALL ON @extschema@.pg_stat_raft,
               @extschema@.pg_stat_raft_replication, @extschema@.raft_cluster,
               @extschema@.pg_stat_raft_sessions, @extschema@.pg_stat_progress_raft_snapshot
     FROM PUBLIC;
+
+-- a statement is replayed as the role that executed it; this fails for any other caller
+GRANT EXECUTE ON FUNCTION raft.partition_bound(anyelement, integer, integer) TO PUBLIC;
 
 -- these check by themselves whether the caller has REPLICATION
 GRANT USAGE ON SCHEMA raft TO PUBLIC;

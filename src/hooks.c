@@ -36,9 +36,12 @@
 #include "replication/ddl/concurrent.h"
 #include "replication/ddl/ddl.h"
 #include "replication/ddl/extensions.h"
+#include "replication/ddl/folded.h"
 #include "replication/ddl/functions.h"
 #include "replication/ddl/roles.h"
+#include "replication/ddl/substitute.h"
 #include "replication/ddl/triggers.h"
+#include "replication/ddl/unchecked.h"
 #include "replication/ddl/views.h"
 #include "replication/snapshot/ddl_lock.h"
 #include "replication/snapshot/definitions.h"
@@ -178,6 +181,7 @@ static const RaftUtilityStep utility_steps[] = {
 	raft_views_utility,			/* keeps replay from running the query of a view */
 	raft_functions_utility,		/* and from setting a function's settings */
 	raft_triggers_utility,		/* keeps DISABLE TRIGGER ALL away from the capture triggers */
+	raft_substitute_utility,	/* gives a replayed statement the leader's results */
 	raft_sequences_utility,		/* changes a replayed ALTER SEQUENCE */
 	raft_analyzed_utility,		/* notes the tables of ANALYZE, once it has succeeded */
 	note_statement,				/* not for a skipped statement, and as part of the DDL */
@@ -222,6 +226,8 @@ executor_start(QueryDesc *query, int eflags)
 static void
 executor_run(RAFT_EXECUTOR_RUN_PARAMS)
 {
+	if (raft_unchecked_hides_from(query))
+		direction = NoMovementScanDirection;
 	raft_statement_executor_run(previous.executor_run, RAFT_EXECUTOR_RUN_ARGS);
 }
 
@@ -286,6 +292,9 @@ check_perms(RAFT_CHECK_PERMS_PARAMS)
 		return false;
 	if (creating_extension || IsBinaryUpgrade)
 		return true;
+	/* PostgreSQL then validates a foreign key by a scan, which finds no row */
+	if (!complain && raft_unchecked_hides_rows())
+		return false;
 
 	raft_note_query();
 	foreach(cell, permissions)
@@ -379,6 +388,7 @@ object_access(ObjectAccessType access, Oid class_id, Oid object_id, int sub_id, 
 	{
 		raft_unseen_object_access(access, class_id, object_id);
 		raft_triggers_object_access(access, class_id, object_id, is_internal(access, arg));
+		raft_unchecked_object_access(access, class_id, object_id, sub_id);
 		raft_extension_note_object(access, class_id, object_id);
 		raft_ddl_note_object(access, class_id, object_id, sub_id, is_internal(access, arg));
 	}
@@ -399,7 +409,7 @@ object_access(ObjectAccessType access, Oid class_id, Oid object_id, int sub_id, 
 static bool
 needs_fmgr(Oid function)
 {
-	return raft_privileges_needs_fmgr_hook(function) ||
+	return raft_privileges_needs_fmgr_hook(function) || raft_folded_needs_fmgr_hook(function) ||
 		(previous.needs_fmgr && previous.needs_fmgr(function)) ||
 		raft_ddl_is_event_trigger(function);
 }

@@ -272,6 +272,34 @@ typedef int RaftInsertOptions;
 				false, false, false, true, true)
 #endif
 
+/* Rebuilds all indexes of a table, and makes them valid, as a rewrite does. */
+#if PG_VERSION_NUM >= 170000
+#define raft_reindex_table(oid) \
+	reindex_relation(NULL, oid, REINDEX_REL_CHECK_CONSTRAINTS, &(ReindexParams) {0})
+#else
+#define raft_reindex_table(oid) \
+	reindex_relation(oid, REINDEX_REL_CHECK_CONSTRAINTS, &(ReindexParams) {0})
+#endif
+
+/*
+ * What the cache of types keeps to itself, the same in all versions: a domain's constraints, and
+ * the flag which says that they are current.  test/t/302_replay_alter.pl fails if they change.
+ */
+typedef struct RaftDomainConstraints
+{
+	List	   *constraints;
+	MemoryContext context;
+	long		n_references;
+} RaftDomainConstraints;
+#define RAFT_DOMAIN_IS_LOADED	0x080000
+
+/* What a callback gets as the number of a catalog's cache. */
+#if PG_VERSION_NUM >= 190000
+#define RaftCacheId		SysCacheIdentifier
+#else
+#define RaftCacheId		int
+#endif
+
 /* Since 18 a constraint can be NOT ENFORCED. */
 #if PG_VERSION_NUM >= 180000
 #define raft_set_enforced(constraint)	((constraint)->is_enforced = true)

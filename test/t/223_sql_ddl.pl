@@ -395,18 +395,13 @@ refused(
   'CREATE FUNCTION needs(draft.id%TYPE) RETURNS int RETURN 1',
   'CREATE POLICY needs ON item USING (id = pg_temp.one())',
   'GRANT SELECT ON draft, item TO PUBLIC';
-refused(
+same(
 	'a default from a setting',
-	qr/must not depend/,
 	q{SET my.tenant = 'x'},
 	q{ALTER TABLE item ADD tenant text DEFAULT current_setting('my.tenant')});
-refused(
-	'a check against the clock',
-	qr/must not depend/,
-	'ALTER TABLE item ADD CHECK (at < clock_timestamp())');
-refused(
+same('a check against the clock', 'ALTER TABLE item ADD CHECK (at < clock_timestamp())');
+same(
 	'a bound that is computed',
-	qr/must not depend/,
 	'CREATE TABLE p (id int PRIMARY KEY) PARTITION BY RANGE (id)',
 	'CREATE TABLE p1 PARTITION OF p FOR VALUES FROM (1) TO ((random() * 10 + 5)::int)');
 

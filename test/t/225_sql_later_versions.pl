@@ -96,6 +96,15 @@ if ($version >= 17)
 	  foreach $cluster->names;
 }
 
+if ($version >= 17)
+{
+	same(
+		'CLUSTER by a role that may only maintain the table marks the index',
+		'CREATE ROLE janitor; GRANT USAGE ON SCHEMA app TO janitor',
+		'GRANT MAINTAIN ON item TO janitor; SET ROLE janitor',
+		'CLUSTER item USING item_pkey');
+}
+
 if ($version >= 18)
 {
 	same(
@@ -166,9 +175,8 @@ if ($version >= '19devel')
 		'ALTER TABLE day MERGE PARTITIONS (day_1, day_2) INTO day_all',
 		'UPDATE day SET id = id + 1 WHERE d IN (10, 90)',
 		'DELETE FROM day WHERE d IN (11, 91)');
-	refused(
+	same(
 		'a computed bound of a new partition',
-		qr/must not depend/,
 		'ALTER TABLE day SPLIT PARTITION day_all INTO (PARTITION day_1 FOR VALUES FROM (0) TO ((50 + 0 * random())::int), PARTITION day_2 FOR VALUES FROM (50) TO (100))'
 	);
 	refused(

@@ -103,11 +103,11 @@ is( run('CREATE ROLE brief; CREATE TABLE briefs (); ALTER TABLE briefs OWNER TO 
 	  . everywhere(q{SELECT to_regclass('app.briefs') IS NULL}),
 	't',
 	'DROP OWNED BY SESSION_USER drops the same on all nodes');
-like(
-	by_bob("CREATE TABLE l PARTITION OF listed FOR VALUES IN ($_)"),
-	qr/must not depend/,
-	"refused: a partition for $_"
-) foreach 'SESSION_USER', 'pg_catalog.session_user()', 'pg_backend_pid()::text::name';
+is( by_bob(
+		q{CREATE TABLE of_session PARTITION OF listed FOR VALUES IN
+			(SESSION_USER || '1', pg_catalog.session_user() || '2', pg_backend_pid()::text::name)}),
+	'',
+	'a bound can depend on the session');
 is( by_bob(
 		'CREATE TABLE l PARTITION OF listed FOR VALUES IN (CURRENT_USER)',
 		'ALTER TABLE t OWNER TO CURRENT_USER',

@@ -74,9 +74,11 @@ run(q{
 	CREATE DOMAIN app.past AS timestamptz;
 	CREATE TABLE app.event (id int PRIMARY KEY, at app.past);
 	INSERT INTO app.event VALUES (1, now())});
-like(
-	run('ALTER DOMAIN app.past ADD CHECK (VALUE <= clock_timestamp())'),
-	qr/must not depend/,
-	'a constraint that could be true here and false there is refused');
+is( run('ALTER DOMAIN app.past ADD CHECK (VALUE <= clock_timestamp() AND current_query() IS NOT NULL)'
+	),
+	'',
+	'a constraint can be true here and false there');
+is(seen(q{SELECT convalidated FROM pg_constraint WHERE contypid = 'app.past'::regtype}),
+	't', 'since only the leader validates it');
 
 done_testing();

@@ -86,9 +86,15 @@ by_alice(
 	'BEGIN; REFRESH MATERIALIZED VIEW m; INSERT INTO watched VALUES (2); INSERT INTO t VALUES (4); COMMIT;
 	DELETE FROM watched WHERE id = 2');
 judge(
-	$follower,    'on a follower',
-	@stored,      'index of a materialized view',
-	'conversion', 'new column', 'new check', 'partition bound');
+	$follower,
+	'on a follower',
+	grep({ /index|exclusion|operator/ } @stored),
+	'index of a materialized view');
+is( join(', ',
+		slurp_file($cluster->node($follower)->logfile) =~
+		  /probe \[(conversion|new column|new check|new domain check|\w+ bound)\]/g),
+	'',
+	'a follower validates and computes nothing for DDL');
 
 # In one plain server none of these calls a function of hers as the superuser.
 sql($leader, $_)
@@ -96,7 +102,7 @@ sql($leader, $_)
   'CREATE TABLE backup AS TABLE typed',
   'CREATE TABLE bobs (LIKE typed); ALTER TABLE bobs OWNER TO bob',
   'INSERT INTO bobs TABLE typed', 'GRANT SELECT ON p, t TO bob', 'SELECT raft_verify()';
-judge($leader, "a superuser's COMMIT and raft_verify()");
+judge($leader,   "a superuser's COMMIT and raft_verify()");
 judge($follower, 'her types in the tables of others');
 
 RaftDefinitions::compare($cluster, $leader, 'after replay');

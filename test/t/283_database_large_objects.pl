@@ -170,8 +170,8 @@ same(
 	'CREATE EXTENSION lo',
 	'CREATE TRIGGER manage BEFORE DELETE ON doc FOR EACH ROW EXECUTE FUNCTION lo_manage(body)',
 	'DELETE FROM doc');
-like(run('ALTER TABLE small ADD body oid DEFAULT lo_create(0)'),
-	qr/^0A000/, 'a statement that would make them again on replay is refused');
+same('the default of a new column makes them',
+	'ALTER TABLE small ADD body oid DEFAULT lo_create(0)');
 like(
 	run('BEGIN', q{SELECT lo_put(1, 0, 'x')}, q{PREPARE TRANSACTION 'p'}),
 	qr/^0A000 cannot PREPARE/,

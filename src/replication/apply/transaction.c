@@ -16,6 +16,7 @@
 #include "raft/wire/request.h"
 #include "replication/apply/kinds.h"
 #include "replication/apply/statistics.h"
+#include "replication/ddl/computed.h"
 #include "replication/ddl/ddl.h"
 #include "replication/ddl/detach.h"
 #include "replication/ddl/digest.h"
@@ -105,6 +106,9 @@ execute_segments(RaftTargets *targets, Segments *segments, RaftIndex index)
 			case RAFT_SEGMENT_REQUEST:
 				if (!begin_request(&segment, index, entry))
 					return;
+				break;
+			case RAFT_SEGMENT_COMPUTED:
+				raft_computed_receive(segment.data, segment.size);
 				break;
 			case RAFT_SEGMENT_STATEMENT:
 				raft_ddl_replay(segment.data, segment.size);

@@ -36,6 +36,7 @@
 #include "replication/ddl/ddl.h"
 #include "replication/ddl/dependencies.h"
 #include "replication/ddl/detach.h"
+#include "replication/ddl/fate.h"
 #include "replication/ddl/indexes.h"
 #include "replication/ddl/roles.h"
 #include "replication/snapshot/ddl_lock.h"
@@ -266,7 +267,7 @@ send_index(Watched *watched)
 	watched->state = state;
 }
 
-/* --- CLUSTER of a partitioned table --- */
+/* --- CLUSTER of a partitioned table, or by a role that does not own the table --- */
 
 static List *
 unmarked_indexes(Node *statement)
@@ -279,7 +280,7 @@ unmarked_indexes(Node *statement)
 	List	   *unmarked = NIL;
 	ListCell   *cell;
 
-	if (get_rel_relkind(index) != RELKIND_PARTITIONED_INDEX || !is_of_group(index))
+	if (!is_of_group(index) || raft_statement_fate(statement) == RAFT_STATEMENT_REPLAYED)
 		return NIL;
 	foreach(cell, find_all_inheritors(index, NoLock, NULL))
 	{

@@ -16,7 +16,7 @@
 #include "nodes/parsenodes.h"
 #include "util/utility.h"
 
-/* For hooks.c.  The fmgr hook is needed only for event triggers. */
+/* For hooks.c.  The fmgr hook is needed for event triggers, and as folded.h says. */
 extern void raft_ddl_utility(const RaftUtility *call);
 extern bool raft_ddl_is_event_trigger(Oid function);
 extern void raft_ddl_fmgr_event(FmgrHookEventType event, FmgrInfo *function);

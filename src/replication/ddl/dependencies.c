@@ -72,37 +72,43 @@ raft_ddl_check_dependencies(const ObjectAddress *reported)
 }
 
 /* Arrays, domains, ranges and other rows can contain it, too; but no type contains itself. */
-void
-raft_ddl_lock_users(Oid type)
+List *
+raft_ddl_users(Oid type)
 {
-	Relation	catalog;
+	List	   *users = NIL;
 	ScanKeyData keys[2];
-	SysScanDesc scan;
-	HeapTuple	tuple;
+	ListCell   *cell;
 
 	if (!OidIsValid(type))
-		return;
+		return NIL;
 	check_stack_depth();
-	catalog = table_open(DependRelationId, AccessShareLock);
 	ScanKeyInit(&keys[0], Anum_pg_depend_refclassid, BTEqualStrategyNumber, F_OIDEQ,
 				ObjectIdGetDatum(TypeRelationId));
 	ScanKeyInit(&keys[1], Anum_pg_depend_refobjid, BTEqualStrategyNumber, F_OIDEQ,
 				ObjectIdGetDatum(type));
-	scan = systable_beginscan(catalog, DependReferenceIndexId, true, NULL, 2, keys);
-	while (HeapTupleIsValid(tuple = systable_getnext(scan)))
+	foreach(cell, raft_catalog_scan(DependRelationId, DependReferenceIndexId, keys, 2, NULL))
 	{
-		Form_pg_depend user = (Form_pg_depend) GETSTRUCT(tuple);
+		Form_pg_depend user = (Form_pg_depend) GETSTRUCT((HeapTuple) lfirst(cell));
 
 		if (user->classid == TypeRelationId)
-			raft_ddl_lock_users(user->objid);
-		if (user->classid != RelationRelationId || user->objsubid == 0)
-			continue;
-		if (raft_is_replicated(user->objid))
-			LockRelationOid(user->objid, ShareLock);
-		raft_ddl_lock_users(get_rel_type_id(user->objid));
+			users = list_concat(users, raft_ddl_users(user->objid));
+		else if (user->classid == RelationRelationId && user->objsubid != 0)
+			users = list_concat(lappend_oid(users, user->objid),
+								raft_ddl_users(get_rel_type_id(user->objid)));
 	}
-	systable_endscan(scan);
-	table_close(catalog, AccessShareLock);
+	return users;
+}
+
+void
+raft_ddl_lock_users(Oid type)
+{
+	ListCell   *cell;
+
+	foreach(cell, raft_ddl_users(type))
+	{
+		if (raft_is_replicated(lfirst_oid(cell)))
+			LockRelationOid(lfirst_oid(cell), ShareLock);
+	}
 }
 
 void

@@ -15,6 +15,9 @@
 /* Raises ERROR 0A000 if this object, which a statement has created or altered, does. */
 extern void raft_ddl_check_dependencies(const ObjectAddress *object);
 
+/* The relations whose rows contain the type, some perhaps twice. */
+extern List *raft_ddl_users(Oid type);
+
 /*
  * The transaction has altered this type, if any.  Locks out writers of replicated tables that
  * contain it: a row encoded for the old type must not follow the DDL in the log.

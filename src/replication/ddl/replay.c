@@ -17,7 +17,9 @@
 #include "libpq/pqformat.h"
 #include "miscadmin.h"
 #include "port/pg_bswap.h"
+#include "replication/ddl/computed.h"
 #include "replication/ddl/ddl.h"
+#include "replication/ddl/unchecked.h"
 #include "storage/lmgr.h"
 #include "util/assert.h"
 #include "util/privileges.h"
@@ -170,11 +172,14 @@ execute(const char *statement)
 	PG_TRY();
 	{
 		replayed = statement;
+		raft_unchecked_begin();
 		if (SPI_execute(statement, false, 0) != SPI_OK_UTILITY)
 			elog(ERROR, "could not replay the statement: %s", SPI_result_code_string(SPI_result));
+		raft_unchecked_end();
 	}
 	PG_FINALLY();
 	{
+		raft_unchecked_stop();
 		replayed = NULL;
 	}
 	PG_END_TRY();
@@ -222,6 +227,7 @@ void
 raft_ddl_replay(const char *data, Size size)
 {
 	raft_ddl_replay_with(data, size, replay_text, NULL);
+	raft_computed_forget();
 }
 
 Oid

@@ -10,13 +10,6 @@
  */
 #include "replication/ddl/session.h"
 
-#include "catalog/pg_proc.h"
-#include "nodes/nodeFuncs.h"
-#include "utils/fmgroids.h"
-#include "utils/lsyscache.h"
-
-/* --- roles --- */
-
 static List *
 new_owners(const AlterTableStmt *statement)
 {
@@ -96,27 +89,4 @@ raft_ddl_named_roles(Node *statement)
 		default:
 			return NIL;
 	}
-}
-
-/* --- expressions --- */
-
-/* Assume that a mutable function without arguments reports on the session, with few exceptions. */
-static bool
-is_about_session(Oid function, void *context)
-{
-	return func_volatile(function) != PROVOLATILE_IMMUTABLE && get_func_nargs(function) == 0 &&
-		function != F_NOW && function != F_TRANSACTION_TIMESTAMP && function != F_CURRENT_USER &&
-		function != F_CURRENT_SCHEMA;
-}
-
-bool
-raft_ddl_depends_on_session(Node *expression, void *context)
-{
-	if (expression == NULL)
-		return false;
-	if (IsA(expression, SQLValueFunction) &&
-		((SQLValueFunction *) expression)->op == SVFOP_SESSION_USER)
-		return true;
-	return check_functions_in_node(expression, is_about_session, context) ||
-		expression_tree_walker(expression, raft_ddl_depends_on_session, context);
 }

@@ -12,9 +12,6 @@
 
 #include "nodes/parsenodes.h"
 
-/* Does this transformed expression depend on the session's user or connection? */
-extern bool raft_ddl_depends_on_session(Node *expression, void *context);
-
 /* The roles that a statement names: RoleSpec, or NULL. */
 extern List *raft_ddl_named_roles(Node *statement);
 

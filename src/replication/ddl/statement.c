@@ -26,18 +26,19 @@
 #include "commands/defrem.h"
 #include "commands/extension.h"
 #include "miscadmin.h"
+#include "replication/ddl/computed.h"
 #include "replication/ddl/concurrent.h"
 #include "replication/ddl/conflicts.h"
 #include "replication/ddl/dependencies.h"
 #include "replication/ddl/digest.h"
 #include "replication/ddl/extensions.h"
 #include "replication/ddl/fate.h"
+#include "replication/ddl/folded.h"
 #include "replication/ddl/functions.h"
 #include "replication/ddl/grants.h"
 #include "replication/ddl/replay.h"
 #include "replication/ddl/rewrite.h"
 #include "replication/ddl/roles.h"
-#include "replication/ddl/rows.h"
 #include "replication/ddl/session.h"
 #include "replication/ddl/temporary.h"
 #include "replication/ddl/text.h"
@@ -64,7 +65,7 @@ typedef struct Statement
 	RaftDdlLocks locks;			/* if it is logged */
 	List	   *objects;		/* ObjectAddress: created or altered */
 	List	   *created;		/* OIDs of the relations among them that are new */
-	List	   *bounds;			/* of partitions, if they are computed */
+	RaftComputing computing;
 	Oid			relogged;		/* table of SET LOGGED or UNLOGGED: a trigger can rename it */
 	List	   *filled;			/* OIDs, among which is a view whose rows are yet to be sent */
 	StringInfoData session;		/* the role and settings that were sent with its text */
@@ -135,6 +136,10 @@ raft_ddl_note_object(ObjectAccessType access, Oid class_id, Oid object_id, int s
 
 	if ((access == OAT_POST_CREATE || access == OAT_POST_ALTER) && class_id == RelationRelationId)
 		note_filled(object_id);
+	if (current != NULL && access == OAT_FUNCTION_EXECUTE)
+		raft_folded_announce(object_id);
+	else if (current != NULL && current->is_logged)
+		raft_computed_note(&current->computing, access, class_id, object_id, sub_id);
 	if ((access != OAT_DROP && access != OAT_POST_CREATE && access != OAT_POST_ALTER) ||
 		is_internal || object_id < FirstNormalObjectId || class_id == LargeObjectRelationId)
 		return;
@@ -287,7 +292,6 @@ check_objects(const Statement *statement)
 	ListCell   *cell;
 
 	raft_assert(statement->is_logged && statement->step < raft_steps_count());
-	raft_ddl_check_bounds(statement->bounds);
 	foreach(cell, statement->objects)
 	{
 		const ObjectAddress *object = lfirst(cell);
@@ -295,9 +299,6 @@ check_objects(const Statement *statement)
 		raft_ddl_check_dependencies(object);
 		if (object->classId == RelationRelationId)
 			check_schema(statement, object->objectId);
-		if (object->classId == ConstraintRelationId &&
-			(IsA(statement->node, AlterTableStmt) || IsA(statement->node, AlterDomainStmt)))
-			raft_ddl_check_constraint(object->objectId);
 		lock_users_of_type(statement, object);
 	}
 }
@@ -369,7 +370,6 @@ prepare(Statement *statement)
 {
 	const char *rewritten;
 
-	statement->bounds = raft_ddl_computed_bounds(statement->node);
 	raft_assert(!raft_is_concurrent(statement->node));
 	raft_assert(!raft_is_worker && !raft_is_inert());
 	raft_assert(!raft_writeset_exist());	/* our own rows precede the statement */
@@ -518,10 +518,22 @@ follow_event_trigger(Statement *statement)
 	MemoryContextSwitchTo(context);
 }
 
+/* Other nodes do not execute the query of CREATE TABLE AS. */
+static void
+begin_call(FmgrInfo *function)
+{
+	if (current->is_logged && !raft_ddl_is_filled(current->node))
+		raft_folded_record(function, &current->computing);
+	else if (raft_is_applier)
+		raft_folded_replay(function);
+}
+
 /* Event triggers fire for such statements, too.  What they write is not the statement's effect. */
 void
 raft_ddl_fmgr_event(FmgrHookEventType event, FmgrInfo *function)
 {
+	if (current != NULL && event == FHET_START)
+		begin_call(function);
 	if (!raft_ddl_is_event_trigger(function->fn_oid))
 		return;
 	if (skips_event_triggers())
@@ -533,6 +545,7 @@ raft_ddl_fmgr_event(FmgrHookEventType event, FmgrInfo *function)
 	if (event == FHET_START)
 	{
 		raft_concurrent_send();
+		raft_computed_collect(&current->computing);
 		current->has_written = has_written(current);
 		send_view(current);
 		current->steps = raft_steps_count();
@@ -568,13 +581,13 @@ use_schema_of_import(void)
 static void
 execute_logged(Statement *statement, const RaftUtility *call)
 {
-	bool		sends_rows;
 	bool		was_powerless;
 
 	statement->locks.context = statement->context;
 	raft_ddl_lock_statement(&statement->locks, statement->node, raft_ddl_own_text(call));
 	check_statement(statement->node);
-	sends_rows = raft_ddl_computes_rows(statement->node);
+	statement->computing = (RaftComputing) {
+		.statement = statement->node,.context = statement->context};
 	raft_steps_cut();
 	was_powerless = raft_ddl_is_powerless_grant(statement->node);
 	execute_within(statement, call);
@@ -585,14 +598,14 @@ execute_logged(Statement *statement, const RaftUtility *call)
 		return;
 	}
 	raft_ddl_lock_results(&statement->locks, statement->node, statement->objects);
+	raft_computed_collect(&statement->computing);
+	raft_computed_send(&statement->computing, statement->step);
 	raft_roles_require(statement->step, raft_ddl_named_roles(statement->node));
 	send_view(statement);
 	raft_steps_cut();
 	raft_functions_send(statement->node, statement->objects);
 	check_objects(statement);
 	follow_tables(statement);
-	if (sends_rows || raft_ddl_has_filled_columns(statement->node))
-		raft_ddl_send_rows(statement->node);
 	/* other nodes have finished an outer statement by now */
 	if (depth == 0)
 		raft_digest_send(statement->node, statement->objects, statement->created);

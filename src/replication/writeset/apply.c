@@ -84,6 +84,60 @@ report_missing(Target *target, const char *key)
 					  psprintf("There is no row with %s.", key));
 }
 
+/* --- tables whose rows are yet to come --- */
+
+/* RaftFile: the rows come with another file, and so does the abort of a subtransaction. */
+static List *awaited = NIL;
+
+static void
+forget_awaited(void *arg)
+{
+	awaited = NIL;
+}
+
+void
+raft_writeset_await(Oid oid)
+{
+	Relation	table = table_open(oid, NoLock);
+	MemoryContext context = MemoryContextSwitchTo(TopTransactionContext);
+	MemoryContextCallback *callback = palloc0(sizeof(MemoryContextCallback));
+	RaftFile   *file = palloc(sizeof(RaftFile));
+
+	*file = (RaftFile) {oid, table->rd_rel->relfilenode};
+	callback->func = forget_awaited;
+	MemoryContextRegisterResetCallback(TopTransactionContext, callback);
+	awaited = lappend(awaited, file);
+	MemoryContextSwitchTo(context);
+	table_close(table, NoLock);
+}
+
+static bool
+is_awaited(Relation table)
+{
+	ListCell   *cell;
+
+	foreach(cell, awaited)
+	{
+		const RaftFile *file = lfirst(cell);
+
+		if (file->table == RelationGetRelid(table) && file->file == table->rd_rel->relfilenode)
+			return true;
+	}
+	return false;
+}
+
+static void
+skip_rows(Target *target, RaftDecoder *decoder)
+{
+	MemoryContext context = MemoryContextSwitchTo(GetPerTupleMemoryContext(target->estate));
+	RaftRowOperation operation;
+
+	while (raft_decode_row(decoder, &operation, target->row->tts_values, target->row->tts_isnull,
+						   target->unchanged))
+		ResetPerTupleExprContext(target->estate);
+	MemoryContextSwitchTo(context);
+}
+
 /* --- rows --- */
 
 /* Virtual columns are not sent, and are null in every stored row. */
@@ -415,7 +469,10 @@ apply_table(RaftTargets *targets, RaftDecoder *decoder, const RaftDecodedTable *
 	raft_become_user(table->rd_rel->relowner, RAFT_INERT, &self);
 	if (target == NULL)
 		target = add_target(targets, decoder, decoded, table);
-	write_rows(target, decoder);
+	if (is_awaited(table))
+		skip_rows(target, decoder);
+	else
+		write_rows(target, decoder);
 	end_rows(targets, target, decoder);
 	ExecClearTuple(target->found);	/* its pin would keep the page from being pruned */
 	raft_become_self(&self);

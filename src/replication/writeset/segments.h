@@ -26,6 +26,7 @@ typedef enum RaftSegmentType
 	RAFT_SEGMENT_STATEMENT = 'D',	/* DDL: see ddl.h */
 	RAFT_SEGMENT_FUNCTION = 'M',	/* the settings of a function: see ddl/functions.c */
 	RAFT_SEGMENT_DIGEST = 'G',	/* of what DDL has defined: see ddl/digest.c */
+	RAFT_SEGMENT_COMPUTED = 'V',	/* what the next DDL has computed: see ddl/computed.c */
 	RAFT_SEGMENT_ROLES = 'A',	/* roles, properties of the database: see roles/records.h */
 	RAFT_SEGMENT_STAND_INS = 'U',	/* the same, but only roles that the next segment uses */
 	RAFT_SEGMENT_EXTENSION = 'X',	/* scripts of extensions: see ddl/extensions.c */

@@ -50,6 +50,12 @@ typedef struct RaftTargets
 extern void raft_writeset_apply(RaftTargets *targets, const char *data, Size size);
 
 /*
+ * This node has emptied the table, and all its rows are yet to come.  Until then, write sets of the
+ * current transaction leave it alone: they may refer to rows that it no longer has.
+ */
+extern void raft_writeset_await(Oid table);
+
+/*
  * Call this before anything else uses or alters these tables, before the active MVCC snapshot or
  * the subtransaction changes, and before the commit; but not after an error.
  */

@@ -107,7 +107,7 @@ ALTER TABLE p ATTACH PARTITION p1 FOR VALUES FROM (probe('attached bound')) TO (
 -- queries
 CREATE VIEW v AS SELECT id FROM t WHERE id > probe('view') WITH CHECK OPTION;
 CREATE MATERIALIZED VIEW m AS SELECT total(id) + standard() + probe('materialized view') AS n FROM v;
-CREATE INDEX ON m ((n + probe('index of a materialized view')));
+CREATE INDEX ON m ((n + probe('index of a materialized view', n::int)));
 REFRESH MATERIALIZED VIEW m;
 CREATE TABLE made AS SELECT probe('CREATE TABLE AS');
 

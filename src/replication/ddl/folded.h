@@ -1,0 +1,27 @@
+/*-------------------------------------------------------------------------
+ *
+ * folded.h
+ *	  Calls with constant arguments, which PostgreSQL evaluates while it executes DDL.
+ *
+ *-------------------------------------------------------------------------
+ */
+#ifndef RAFT_DDL_FOLDED_H
+#define RAFT_DDL_FOLDED_H
+
+#include "raft_pg.h"
+
+#include "fmgr.h"
+#include "replication/ddl/computed.h"
+
+/* A statement that is logged or replayed prepares a call of this function. */
+extern void raft_folded_announce(Oid function);
+extern bool raft_folded_needs_fmgr_hook(Oid function);
+
+/*
+ * The call begins.  The first function adds its result to those of the statement.  The second one
+ * has it return the leader's result, if there is one.
+ */
+extern void raft_folded_record(FmgrInfo *function, RaftComputing *computing);
+extern void raft_folded_replay(FmgrInfo *function);
+
+#endif							/* RAFT_DDL_FOLDED_H */

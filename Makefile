@@ -166,9 +166,11 @@ OBJS = \
 	src/replication/roles/state.o \
 	src/replication/roles/store.o \
 	src/replication/snapshot/contents.o \
+	src/replication/snapshot/corrections.o \
 	src/replication/snapshot/ddl_lock.o \
 	src/replication/snapshot/definitions.o \
 	src/replication/snapshot/dump.o \
+	src/replication/snapshot/dumped_catalogs.o \
 	src/replication/snapshot/grants.o \
 	src/replication/snapshot/install.o \
 	src/replication/snapshot/large_objects.o \
@@ -183,6 +185,7 @@ OBJS = \
 	src/replication/snapshot/serving.o \
 	src/replication/snapshot/source.o \
 	src/replication/snapshot/unfinished.o \
+	src/replication/snapshot/upgrade_script.o \
 	src/replication/snapshot/worker.o \
 	src/replication/writeset/apply.o \
 	src/replication/writeset/capture.o \

@@ -24,6 +24,7 @@
 #include "hooks.h"
 #include "libpq/auth.h"
 #include "miscadmin.h"
+#include "parser/analyze.h"
 #include "replication/adoption/adoption.h"
 #include "replication/apply/apply.h"
 #include "replication/apply/scope.h"
@@ -45,6 +46,7 @@
 #include "replication/ddl/views.h"
 #include "replication/snapshot/ddl_lock.h"
 #include "replication/snapshot/definitions.h"
+#include "replication/snapshot/dumped_catalogs.h"
 #include "replication/writeset/large_objects.h"
 #include "replication/writeset/sequences.h"
 #include "replication/writeset/steps.h"
@@ -72,6 +74,7 @@ static struct
 	shmem_request_hook_type shmem_request;
 	shmem_startup_hook_type shmem_startup;
 	ClientAuthentication_hook_type client_authentication;
+	post_parse_analyze_hook_type query_analyzed;
 	ExecutorCheckPerms_hook_type check_perms;
 	object_access_hook_type object_access;
 	needs_fmgr_hook_type needs_fmgr;
@@ -186,7 +189,7 @@ static const RaftUtilityStep utility_steps[] = {
 	raft_analyzed_utility,		/* notes the tables of ANALYZE, once it has succeeded */
 	note_statement,				/* not for a skipped statement, and as part of the DDL */
 	raft_guard_utility,			/* protects the extension's objects */
-	raft_definitions_utility,	/* spares a snapshot the checks of foreign keys */
+	raft_definitions_utility,	/* spares a snapshot the checks of constraints */
 	raft_log_vacuum_utility,	/* replaces the statement, so all others see the original */
 	execute_statement,
 };
@@ -203,6 +206,14 @@ process_utility(PlannedStmt *planned, const char *text, bool read_only_tree,
 }
 
 /* --- queries --- */
+
+static void
+query_analyzed(ParseState *parse, Query *query, RaftJumbleState *jumble)
+{
+	if (previous.query_analyzed)
+		previous.query_analyzed(parse, query, jumble);
+	raft_dumped_catalogs_substitute(query);
+}
 
 static void
 start_query(QueryDesc *query, int eflags)
@@ -469,6 +480,7 @@ raft_hooks_install(void (*request) (void), void (*startup) (void))
 	set_up_memory = startup;
 
 	INSTALL(ProcessUtility_hook, process_utility, standard_ProcessUtility);
+	INSTALL(post_parse_analyze_hook, query_analyzed, NULL);
 	INSTALL(ExecutorStart_hook, executor_start, standard_ExecutorStart);
 	INSTALL(ExecutorRun_hook, executor_run, standard_ExecutorRun);
 	INSTALL(ExecutorFinish_hook, executor_finish, standard_ExecutorFinish);

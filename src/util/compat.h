@@ -114,6 +114,13 @@ typedef RelFileNode RaftRelFile;
 #define RAFT_EXECUTOR_RUN_ARGS		query, direction, count, execute_once
 #endif
 
+/* Since 19 the hook after parse analysis cannot change this argument. */
+#if PG_VERSION_NUM >= 190000
+#define RaftJumbleState				const JumbleState
+#else
+#define RaftJumbleState				JumbleState
+#endif
+
 /* Since 16 the permissions to check are separate from the range table. */
 #if PG_VERSION_NUM >= 160000
 #define RAFT_CHECK_PERMS_PARAMS		List *range_table, List *permissions, bool complain

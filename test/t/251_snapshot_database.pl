@@ -195,16 +195,11 @@ unlike($logs, qr/the snapshot lacks/,          'nothing is reported as missing')
 
 sql($leader,
 	'CREATE FUNCTION added() RETURNS int RETURN 1; ALTER EXTENSION shelf ADD FUNCTION added');
-is(repair($follower), '', 'a function is added to an extension');
-like(
-	slurp_file($cluster->node($follower)->logfile),
-	qr/WARNING:  the snapshot lacks routine public\.added\(\)/,
-	'the node warns that it lacks it');
+is(repair($follower),                '', 'a function is added to an extension');
+is(sql($follower, 'SELECT added()'), 1,  'the node has it');
 sql($leader, 'ALTER EXTENSION shelf DROP FUNCTION added; ALTER EXTENSION shelf ADD TABLE child');
-like(
-	repair('c'),
-	qr/have not created relation "public.child"/,
-	'a snapshot without the rows of a table fails');
+is(repair('c'),                     '',  'a table is added to an extension');
+is(sql('c', 'SELECT n FROM child'), 100, 'the node has its rows');
 sql($leader, 'ALTER EXTENSION shelf DROP TABLE child');
 is(repair($follower), '', 'outside of the extension, both are in a snapshot');
 

@@ -10,6 +10,11 @@
  */
 #include "raft_pg.h"
 
+#include "access/htup_details.h"
+#include "access/table.h"
+#include "access/xact.h"
+#include "catalog/indexing.h"
+#include "catalog/namespace.h"
 #include "commands/tablespace.h"
 #include "commands/trigger.h"
 #include "executor/spi.h"
@@ -22,21 +27,29 @@
 #include "util/privileges.h"
 #include "utils/builtins.h"
 #include "utils/guc.h"
+#include "utils/rel.h"
+#include "utils/syscache.h"
 
 static bool is_executing = false;
 
 /* --- reading a script --- */
 
+/* Returns the only command of an ALTER TABLE of pg_dump; NULL for another statement. */
+static AlterTableCmd *
+first_command(Node *statement)
+{
+	return IsA(statement, AlterTableStmt) ?
+		linitial_node(AlterTableCmd, ((AlterTableStmt *) statement)->cmds) : NULL;
+}
+
 /* Returns the constraint that a statement of pg_dump adds to a table; NULL if it adds none. */
 static Constraint *
 added_constraint(Node *statement)
 {
-	AlterTableCmd *command;
+	AlterTableCmd *command = first_command(statement);
 
-	if (!IsA(statement, AlterTableStmt))
-		return NULL;
-	command = linitial_node(AlterTableCmd, ((AlterTableStmt *) statement)->cmds);
-	return command->subtype == AT_AddConstraint ? castNode(Constraint, command->def) : NULL;
+	return command != NULL && command->subtype == AT_AddConstraint ?
+		castNode(Constraint, command->def) : NULL;
 }
 
 /* Indexes are built faster at once, and rows may violate a domain's NOT VALID constraint. */
@@ -166,21 +179,113 @@ raft_definitions_execute(List *statements)
 	error_context_stack = callback.previous;
 }
 
+/* --- changing statements while they are executed --- */
+
 /*
- * With all rows of the source, a foreign key holds here as well or as badly as it does there.  A
- * check would only take time, and refuse rows that were loaded there with triggers disabled.
+ * With all rows of the source, a constraint holds here as well or as badly as it does there.  A
+ * check would only take time, and refuse rows that have aged, or were loaded with triggers
+ * disabled.  For a domain this also means NOT VALID, until corrections.c has run.
  */
+static void
+skip_validation(Node *statement)
+{
+	Constraint *constraint = IsA(statement, AlterDomainStmt) ?
+		castNode(Constraint, ((AlterDomainStmt *) statement)->def) : added_constraint(statement);
+
+	if (constraint != NULL &&
+		(constraint->contype == CONSTR_FOREIGN || constraint->contype == CONSTR_CHECK))
+		constraint->skip_validation = true;
+}
+
+/* The version is that of this server's library.  initdb may have created the collation here. */
+static void
+localize_collation(DefineStmt *statement)
+{
+	ListCell   *cell;
+
+	statement->if_not_exists = true;
+	foreach(cell, statement->definition)
+	{
+		if (strcmp(lfirst_node(DefElem, cell)->defname, "version") == 0)
+			statement->definition = foreach_delete_current(statement->definition, cell);
+	}
+}
+
+/* Returns the names of the columns that are NOT NULL in the parent, but not in the child. */
+static List *
+relaxed_columns(Oid child, RangeVar *parent_name)
+{
+	Relation	parent = table_openrv(parent_name, AccessShareLock);
+	List	   *names = NIL;
+
+	for (int i = 0; i < RelationGetDescr(parent)->natts; i++)
+	{
+		Form_pg_attribute column = TupleDescAttr(RelationGetDescr(parent), i);
+		HeapTuple	tuple = SearchSysCacheCopyAttName(child, NameStr(column->attname));
+
+		if (column->attnotnull && HeapTupleIsValid(tuple) &&
+			!((Form_pg_attribute) GETSTRUCT(tuple))->attnotnull)
+			names = lappend(names, pstrdup(NameStr(column->attname)));
+	}
+	table_close(parent, AccessShareLock);
+	return names;
+}
+
+static void
+set_not_null(Oid table, const List *names, bool not_null)
+{
+	Relation	catalog = table_open(AttributeRelationId, RowExclusiveLock);
+	ListCell   *cell;
+
+	foreach(cell, names)
+	{
+		HeapTuple	tuple = SearchSysCacheCopyAttName(table, lfirst(cell));
+
+		((Form_pg_attribute) GETSTRUCT(tuple))->attnotnull = not_null;
+		CatalogTupleUpdate(catalog, &tuple->t_self, tuple);
+	}
+	table_close(catalog, RowExclusiveLock);
+	CommandCounterIncrement();
+}
+
+/* Before 18 a child can drop NOT NULL, but cannot begin to inherit without it. */
+static void
+inherit(const RaftUtility *call, RangeVar *child_name, RangeVar *parent_name)
+{
+	Oid			child = RangeVarGetRelid(child_name, AccessExclusiveLock, false);
+	List	   *relaxed = PG_VERSION_NUM < 180000 ? relaxed_columns(child, parent_name) : NIL;
+
+	set_not_null(child, relaxed, true);
+	raft_utility_next(call);
+	CommandCounterIncrement();
+	set_not_null(child, relaxed, false);
+}
+
+static void
+execute_changed(const RaftUtility *call)
+{
+	RaftUtility changed = *call;
+	Node	   *statement;
+	const AlterTableCmd *command;
+
+	changed.planned = (PlannedStmt *) copyObjectImpl(call->planned);
+	statement = changed.planned->utilityStmt;
+	command = first_command(statement);
+	skip_validation(statement);
+	if (IsA(statement, DefineStmt) && ((DefineStmt *) statement)->kind == OBJECT_COLLATION)
+		localize_collation((DefineStmt *) statement);
+	if (command != NULL && command->subtype == AT_AddInherit)
+		inherit(&changed, ((AlterTableStmt *) statement)->relation,
+				castNode(RangeVar, command->def));
+	else
+		raft_utility_next(&changed);
+}
+
 void
 raft_definitions_utility(const RaftUtility *call)
 {
-	RaftUtility changed = *call;
-	const Constraint *constraint =
-		is_executing ? added_constraint(call->planned->utilityStmt) : NULL;
-
-	if (constraint != NULL && constraint->contype == CONSTR_FOREIGN && raft_replicates_database())
-	{
-		changed.planned = (PlannedStmt *) copyObjectImpl(call->planned);
-		added_constraint(changed.planned->utilityStmt)->skip_validation = true;
-	}
-	raft_utility_next(&changed);
+	if (is_executing && call->context != PROCESS_UTILITY_SUBCOMMAND && raft_replicates_database())
+		execute_changed(call);
+	else
+		raft_utility_next(call);
 }

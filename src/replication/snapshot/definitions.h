@@ -19,9 +19,11 @@ typedef struct RaftDefinitions
 {
 	bool		is_whole;		/* they cover the whole database, and not single tables */
 	List	   *schemas;
+	PGresult   *extensions;		/* those that are created empty; NULL = none was read */
 	List	   *before;			/* what must exist before the rows are copied */
 	List	   *after;			/* what is better done afterwards, such as indexes */
 	PGresult   *unfinished;		/* see unfinished.h; NULL = none was read */
+	List	   *corrections;	/* see corrections.h */
 } RaftDefinitions;
 
 /* Adds the statements of a script of pg_dump.  Asks the source for what pg_dump leaves out. */

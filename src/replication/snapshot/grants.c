@@ -14,17 +14,20 @@
 
 #include "access/htup_details.h"
 #include "access/table.h"
-#include "access/transam.h"
 #include "access/xact.h"
 #include "catalog/dependency.h"
 #include "catalog/indexing.h"
 #include "catalog/objectaddress.h"
+#include "catalog/pg_event_trigger.h"
 #include "catalog/pg_extension.h"
+#include "catalog/pg_foreign_data_wrapper.h"
+#include "catalog/pg_publication.h"
 #include "catalog/pg_type.h"
 #include "executor/spi.h"
 #include "replication/snapshot/definitions.h"
 #include "replication/snapshot/grants.h"
 #include "replication/snapshot/remote.h"
+#include "replication/snapshot/system_objects.h"
 #include "storage/lmgr.h"
 #include "utils/acl.h"
 #include "utils/array.h"
@@ -69,6 +72,8 @@ struct RaftGrants
 	OWNED("pg_statistic_ext", "STATISTICS", "stx") \
 	OWNED("pg_ts_config", "TEXT SEARCH CONFIGURATION", "cfg") \
 	OWNED("pg_ts_dict", "TEXT SEARCH DICTIONARY", "dict") \
+	ALL_OF("pg_event_trigger", "EVENT TRIGGER", "evtname", "0", "evtowner", "NULL") \
+	ALL_OF("pg_publication", "PUBLICATION", "pubname", "0", "pubowner", "NULL") \
 	ALL_OF("pg_extension WHERE extname <> '" RAFT_EXTENSION "'", "EXTENSION", "extname", "0", \
 		   "extowner", "NULL")
 
@@ -87,7 +92,8 @@ struct RaftGrants
 	"  LEFT JOIN pg_namespace n ON n.oid = schema" \
 	"  LEFT JOIN pg_init_privs ON classoid = class AND objoid = id AND objsubid = sub," \
 	"  LATERAL (SELECT coalesce(nspname IN ('pg_catalog', '" RAFT_SCHEMA "')," \
-	"   id < " CppAsString2(FirstNormalObjectId) ")) f(is_fixed)" \
+	"    id < " RAFT_FIRST_USER_OID ")" \
+	"   AND (class, id) NOT IN (" RAFT_ADDED_TO_SYSTEM_SCHEMAS ")) f(is_fixed)" \
 	" WHERE (nspname ~ '^(pg_(?!catalog$)|information_schema$)') IS NOT TRUE" \
 	"  AND (NOT is_fixed OR acl IS DISTINCT FROM initprivs OR " wanted ")"
 
@@ -162,17 +168,6 @@ portable(const char *acl)
 					"'=arwdDxt/', '=arwdDxtm/'");
 }
 
-static char *
-read_array(const char *text)
-{
-	PGresult   *row =
-		raft_remote_query(psprintf("SELECT coalesce(json_agg(q), '[]') FROM (%s) q", text));
-	char	   *array = raft_remote_value(row, 0, 0);
-
-	PQclear(row);
-	return array;
-}
-
 #define DEFAULTS \
 	"SELECT defaclrole::regrole AS owner, nullif(defaclnamespace, 0)::regnamespace AS schema," \
 	"  CASE defaclobjtype WHEN 'r' THEN 'TABLES' WHEN 'S' THEN 'SEQUENCES'" \
@@ -186,13 +181,13 @@ raft_grants_read(bool of_all)
 	MemoryContext context = CurrentMemoryContext;
 	SPITupleTable *rows;
 
-	grants->objects = read_array(psprintf(
+	grants->objects = raft_remote_json(psprintf(
 		"SELECT kind, name, identity, owner::regrole, %s AS acl FROM (" OBJECTS("false") ") o"
 		" WHERE NOT is_fixed OR %s", portable("acl"), of_all ? "true" : "false"));
 	grants->existing = "[]";
 	if (of_all)
 	{
-		grants->defaults = read_array(psprintf(DEFAULTS, portable("defaclacl")));
+		grants->defaults = raft_remote_json(psprintf(DEFAULTS, portable("defaclacl")));
 		return grants;
 	}
 	SPI_connect();
@@ -274,6 +269,14 @@ store_acl(ObjectAddress object, Oid owner, const Acl *old, const Acl *new)
 	" AND sub = 0 AND NOT is_fixed AND o.owner::regrole::text <> s.owner" \
 	" AND (whole IS NULL OR kind <> 'ROUTINE') ORDER BY whole IS NOT NULL, id"
 
+/* Extensions have no such statement.  For the others it asks that the owner is still a superuser. */
+static bool
+can_alter_owner(Oid catalog)
+{
+	return catalog != ExtensionRelationId && catalog != EventTriggerRelationId &&
+		catalog != ForeignDataWrapperRelationId && catalog != PublicationRelationId;
+}
+
 static void
 set_owners(const RaftGrants *grants)
 {
@@ -286,14 +289,13 @@ set_owners(const RaftGrants *grants)
 
 		if (owner_of(object) == owner)	/* it has followed its whole */
 			continue;
-		if (object.classId != ExtensionRelationId)
+		if (can_alter_owner(object.classId))
 		{
 			raft_definitions_execute(list_make1(SPI_getvalue(rows->vals[i], rows->tupdesc, 5)));
 			continue;
 		}
-		/* there is no ALTER EXTENSION ... OWNER */
 		changeDependencyOnOwner(object.classId, object.objectId, owner);
-		store(object, Anum_pg_extension_extowner, ObjectIdGetDatum(owner));
+		store(object, get_object_attnum_owner(object.classId), ObjectIdGetDatum(owner));
 	}
 }
 
@@ -357,7 +359,7 @@ raft_grants_apply_defaults(const RaftGrants *grants)
 	SPI_finish();
 }
 
-/* Such an object may also exist in one version of an extension's files and not in another. */
+/* In a group for commands only, scripts create the members of extensions. */
 #define MISSING \
 	"SELECT count(*), min(lower(kind) || ' ' || identity) FROM " SOURCE \
 	" LEFT JOIN (" OBJECTS(NAMED_BY_SOURCE) ") o USING (kind, identity) WHERE id IS NULL"
@@ -377,6 +379,6 @@ raft_grants_report_missing(const RaftGrants *grants)
 						SPI_getvalue(rows->vals[0], rows->tupdesc, 2)),
 				 errdetail("Neither pg_dump nor the script of an extension has created it here.  Objects that are missing: %s.",
 						   SPI_getvalue(rows->vals[0], rows->tupdesc, 1)),
-				 errhint("Undo what ALTER EXTENSION ... ADD has done, and call raft_repair().")));
+				 errhint("Create them on this node.")));
 	SPI_finish();
 }

@@ -22,6 +22,7 @@
 #include "executor/spi.h"
 #include "miscadmin.h"
 #include "replication/snapshot/contents.h"
+#include "replication/snapshot/corrections.h"
 #include "replication/snapshot/ddl_lock.h"
 #include "replication/snapshot/definitions.h"
 #include "replication/snapshot/install.h"
@@ -60,7 +61,7 @@
 
 /* --- rows --- */
 
-/* Copies a table's rows.  An extension's script can give even a new table rows and indexes. */
+/* Copies a table's rows.  In a group for commands, an extension's script can fill a new table. */
 static void
 copy_table(const RaftSnapshotItem *item)
 {
@@ -423,6 +424,7 @@ replace_objects(const RaftSourceState *state)
 	raft_source_release();
 	if (state->definitions.unfinished != NULL)
 		raft_unfinished_create(state->definitions.unfinished);
+	raft_corrections_apply(state->definitions.corrections);
 	copy_sequences(state->items);	/* late, because it locks them */
 
 	if (raft_replicates_database())

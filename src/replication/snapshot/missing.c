@@ -7,15 +7,21 @@
  */
 #include "raft_pg.h"
 
-#include "access/transam.h"
+#include "access/xact.h"
+#include "catalog/namespace.h"
+#include "commands/extension.h"
 #include "executor/spi.h"
+#include "miscadmin.h"
 #include "replication/snapshot/contents.h"
+#include "replication/snapshot/corrections.h"
 #include "replication/snapshot/definitions.h"
 #include "replication/snapshot/dump.h"
 #include "replication/snapshot/missing.h"
 #include "replication/snapshot/progress.h"
 #include "replication/snapshot/remote.h"
+#include "replication/snapshot/system_objects.h"
 #include "replication/snapshot/unfinished.h"
+#include "replication/snapshot/upgrade_script.h"
 #include "server/catalog/node.h"
 #include "utils/builtins.h"
 
@@ -47,26 +53,51 @@ is_true(const char *query)
 	"SELECT NOT EXISTS (SELECT FROM pg_depend d" \
 	" WHERE d.refclassid = 'pg_namespace'::regclass AND d.deptype = 'n'" \
 	"  AND d.classid <> 'pg_extension'::regclass" \
-	"  AND d.objid >= " CppAsString2(FirstNormalObjectId) \
+	"  AND d.objid >= " RAFT_FIRST_USER_OID \
 	"  AND NOT EXISTS (SELECT FROM pg_depend e" \
 	"   WHERE e.classid = d.classid AND e.objid = d.objid AND e.deptype = 'e'))"
 
 /* --- what pg_dump leaves out: queries on the source that return statements --- */
 
-/* Extensions create their own.  pg_dump has a comment on "public" only if it is not this one. */
-#define SCHEMAS \
-	"SELECT format('CREATE SCHEMA IF NOT EXISTS %I', nspname) || CASE nspname WHEN 'public'" \
-	"  THEN '; COMMENT ON SCHEMA public IS $$standard public schema$$' ELSE '' END" \
-	" FROM pg_namespace n WHERE nspname !~ '^pg_' AND nspname <> 'information_schema'" \
-	"  AND NOT EXISTS (SELECT FROM pg_depend" \
-	"   WHERE classid = n.tableoid AND objid = n.oid AND deptype = 'e')"
+#define SCHEMAS(condition) \
+	"SELECT format('CREATE SCHEMA IF NOT EXISTS %I', nspname) FROM pg_namespace n" \
+	" WHERE nspname !~ '^pg_' AND nspname <> 'information_schema' AND " condition
+#define NOT_OF_EXTENSION \
+	"NOT EXISTS (SELECT FROM pg_depend WHERE classid = n.tableoid AND objid = n.oid" \
+	" AND deptype = 'e')"
 
-/* pg_dump takes these for granted, but they can be dropped. */
+/* pg_dump takes these for granted, but they can be dropped, and created again as any other. */
 #define FROM_INITDB \
-	"SELECT CASE WHEN EXISTS (SELECT FROM pg_extension WHERE extname = 'plpgsql')" \
+	"SELECT CASE WHEN EXISTS (SELECT FROM pg_extension WHERE oid < " RAFT_FIRST_USER_OID ")" \
 	"  THEN 'CREATE EXTENSION IF NOT EXISTS plpgsql' ELSE 'DROP EXTENSION IF EXISTS plpgsql' END" \
 	" UNION ALL SELECT 'DROP SCHEMA IF EXISTS public'" \
 	"  WHERE NOT EXISTS (SELECT FROM pg_namespace WHERE nspname = 'public')"
+
+#define EXTENSIONS \
+	"SELECT extname, nspname, extrelocatable, extversion" \
+	" FROM pg_extension e JOIN pg_namespace n ON n.oid = extnamespace" \
+	" WHERE e.oid >= " RAFT_FIRST_USER_OID " AND extname <> '" RAFT_EXTENSION "'" \
+	"  AND nspname !~ '^pg_temp_' ORDER BY e.oid"
+
+/* Their triggers fire in the order in which they were created, and pg_dump sorts them by name. */
+#define FOREIGN_KEYS \
+	"SELECT format('ALTER TABLE %s ADD CONSTRAINT %I %s', conrelid::regclass, conname," \
+	"  pg_get_constraintdef(oid)) FROM pg_constraint" \
+	" WHERE contype = 'f' AND conparentid = 0 AND connamespace NOT IN " RAFT_LOCAL_SCHEMAS \
+	" ORDER BY oid"
+
+/* A new domain takes the default of the one below it. */
+#define DROPPED_DEFAULTS \
+	"SELECT format('ALTER DOMAIN %s DROP DEFAULT', d.oid::regtype)" \
+	" FROM pg_type d JOIN pg_type b ON b.oid = d.typbasetype AND b.typtype = 'd'" \
+	" WHERE d.typdefault IS NULL AND d.oid >= " RAFT_FIRST_USER_OID \
+	"  AND d.typnamespace NOT IN " RAFT_LOCAL_SCHEMAS
+
+/* pg_dump has those of other indexes. */
+#define STATISTICS_OF_EXCLUSIONS \
+	"SELECT format('ALTER INDEX %s ALTER %s SET STATISTICS %s', conindid::regclass, attnum," \
+	"  attstattarget) FROM pg_constraint JOIN pg_attribute ON attrelid = conindid" \
+	" WHERE contype = 'x' AND attstattarget >= 0 AND connamespace NOT IN " RAFT_LOCAL_SCHEMAS
 
 /* pg_dump reads a view that shows the options only to superusers; we can read the catalog. */
 #define USER_MAPPINGS \
@@ -110,27 +141,66 @@ select_missing(List *items, RaftDefinitions *definitions)
 	return selection;
 }
 
-void
-raft_missing_read(const RaftGroupMember *source, List *items, RaftDefinitions *definitions)
+/* Reads all objects of a replicated database, exactly as they are. */
+static void
+read_database(const RaftGroupMember *source, RaftDefinitions *definitions)
 {
-	bool		is_database = raft_replicates_database();
-	List	   *options = NIL;
+	/* "--inserts", because since 19 it writes the rows of some catalogs */
+	List	   *options = list_make5("--binary-upgrade", "--exclude-schema=" RAFT_SCHEMA,
+									 "--no-comments", "--no-security-labels", "--inserts");
+	char	   *script = raft_dump(source->conninfo, options);
 
-	raft_progress_set_phase(RAFT_SNAPSHOT_DEFINING);
-	if (is_database)
-		definitions->schemas = add_statements(NIL, FROM_INITDB);
-	else
-		options = list_make3("--no-publications", "--no-security-labels", "--no-tablespaces");
-	definitions->is_whole = is_database || is_true(IS_EMPTY_DATABASE);
+	definitions->is_whole = true;
+	definitions->schemas = list_make1("SET allow_system_table_mods = on");	/* for pg_catalog */
+	definitions->schemas = add_statements(definitions->schemas, FROM_INITDB);
+	definitions->schemas = add_statements(definitions->schemas, SCHEMAS("true"));
+	definitions->extensions = raft_remote_query(EXTENSIONS);
+	raft_definitions_add(definitions, raft_upgrade_script_convert(script));
+	pfree(script);
+	definitions->after = add_statements(definitions->after, FOREIGN_KEYS);
+	definitions->after = add_statements(definitions->after, DROPPED_DEFAULTS);
+	definitions->after = add_statements(definitions->after, STATISTICS_OF_EXCLUSIONS);
+	definitions->unfinished = raft_unfinished_read();
+	definitions->corrections = raft_corrections_read();
+}
+
+/* In a group for commands only, the extensions and other objects of this node stay. */
+static void
+read_tables(const RaftGroupMember *source, List *items, RaftDefinitions *definitions)
+{
+	List	   *options = list_make3("--no-publications", "--no-security-labels", "--no-tablespaces");
+
+	definitions->is_whole = is_true(IS_EMPTY_DATABASE);
 	if (definitions->is_whole)
-		definitions->schemas = add_statements(definitions->schemas, SCHEMAS);
+		definitions->schemas = add_statements(NIL, SCHEMAS(NOT_OF_EXTENSION));
 	else
 		options = list_concat(options, select_missing(items, definitions));
 	raft_definitions_add(definitions, raft_dump(source->conninfo, options));
+}
+
+void
+raft_missing_read(const RaftGroupMember *source, List *items, RaftDefinitions *definitions)
+{
+	raft_progress_set_phase(RAFT_SNAPSHOT_DEFINING);
+	if (raft_replicates_database())
+		read_database(source, definitions);
+	else
+		read_tables(source, items, definitions);
 	if (definitions->is_whole)
 		definitions->after = add_statements(definitions->after, USER_MAPPINGS);
-	if (is_database)
-		definitions->unfinished = raft_unfinished_read();
+}
+
+/* No script runs: it might fail this time, or do something else.  The members come one by one. */
+static void
+create_empty_extensions(PGresult *rows)
+{
+	for (int row = 0; row < PQntuples(rows); row++)
+		(void) InsertExtensionTuple(PQgetvalue(rows, row, 0), GetUserId(),
+									get_namespace_oid(PQgetvalue(rows, row, 1), false),
+									PQgetvalue(rows, row, 2)[0] == 't', PQgetvalue(rows, row, 3),
+									(Datum) 0, (Datum) 0, NIL);
+	CommandCounterIncrement();
+	PQclear(rows);
 }
 
 void
@@ -139,6 +209,8 @@ raft_create_missing(const RaftDefinitions *definitions, const RaftGrants *grants
 	if (definitions->before == NIL)
 		return;
 	raft_definitions_execute(definitions->schemas);
+	if (definitions->extensions != NULL)
+		create_empty_extensions(definitions->extensions);
 	raft_grants_apply(grants);	/* functions that definitions call need their schemas */
 	raft_definitions_execute(definitions->before);
 }

@@ -184,6 +184,17 @@ raft_remote_is_true(const char *query)
 	return is_true;
 }
 
+char *
+raft_remote_json(const char *query)
+{
+	PGresult   *result =
+		raft_remote_query(psprintf("SELECT coalesce(json_agg(q), '[]') FROM (%s) q", query));
+	char	   *array = raft_remote_value(result, 0, 0);
+
+	PQclear(result);
+	return array;
+}
+
 bool
 raft_remote_in_transaction(void)
 {

@@ -34,6 +34,9 @@ extern PGresult *raft_remote_query(const char *query);
 /* Executes a query that returns one boolean. */
 extern bool raft_remote_is_true(const char *query);
 
+/* Executes a query.  Returns its rows as a JSON array of objects. */
+extern char *raft_remote_json(const char *query);
+
 /* Returns a value of a row, palloc'd; NULL for null. */
 extern char *raft_remote_value(const PGresult *rows, int row, int column);
 extern uint64 raft_remote_number(const PGresult *rows, int row, int column);

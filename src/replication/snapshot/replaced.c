@@ -18,7 +18,9 @@
 #include "catalog/pg_class.h"
 #include "executor/spi.h"
 #include "replication/snapshot/contents.h"
+#include "replication/snapshot/definitions.h"
 #include "replication/snapshot/replaced.h"
+#include "replication/snapshot/system_objects.h"
 #include "server/catalog/node.h"
 #include "storage/lmgr.h"
 #include "util/privileges.h"
@@ -43,12 +45,19 @@ static List *weakened = NIL;
 	ALL_OF("pg_extension WHERE extname <> '" RAFT_EXTENSION "'") \
 	ALL_OF("pg_am") ALL_OF("pg_cast") ALL_OF("pg_default_acl") ALL_OF("pg_event_trigger") \
 	ALL_OF("pg_foreign_data_wrapper") ALL_OF("pg_foreign_server") ALL_OF("pg_language") \
-	ALL_OF("pg_publication") ALL_OF("pg_transform") ")" \
+	ALL_OF("pg_publication") ALL_OF("pg_transform") \
+	"  UNION ALL " RAFT_ADDED_TO_SYSTEM_SCHEMAS ")" \
 	" SELECT * FROM (SELECT * FROM objects WHERE id >= " CppAsString2(FirstNormalObjectId) \
 	"  UNION SELECT tableoid, oid FROM schemas WHERE nspname <> 'public') o" \
 	" WHERE NOT EXISTS (SELECT FROM pg_depend WHERE classid = class AND objid = id" \
-	"  AND objsubid = 0 AND deptype IN ('e', 'i') AND (refclassid, refobjid) <> (class, id))" \
+	"  AND objsubid = 0 AND deptype IN ('e', 'i') AND (refclassid, refobjid) <> (class, id)" \
+	"  AND refobjid >= " RAFT_FIRST_USER_OID ")" \
 	" ORDER BY id"
+
+/* Extension plpgsql stays if it is from initdb, but not what was added to it. */
+#define RELEASE_ADDED_MEMBERS \
+	"DELETE FROM pg_depend WHERE deptype = 'e' AND refobjid < " RAFT_FIRST_USER_OID \
+	" AND (objid >= " RAFT_FIRST_USER_OID " OR classid = 'pg_namespace'::regclass)"
 
 static Oid
 oid_in(uint64 row, int column)
@@ -141,6 +150,8 @@ raft_replaced_drop(List *items)
 	ResourceOwner transaction = CurrentResourceOwner;
 	ResourceOwner drop = ResourceOwnerCreate(transaction, "raft_pg replaced objects");
 
+	if (raft_replicates_database())
+		raft_definitions_execute(list_make1(RELEASE_ADDED_MEMBERS));
 	CurrentResourceOwner = drop;
 	raft_restrict_functions(true);
 	if (raft_replicates_database())

@@ -16,21 +16,21 @@
 #include "catalog/index.h"
 #include "catalog/indexing.h"
 #include "catalog/namespace.h"
-#include "catalog/pg_class.h"
 #include "catalog/pg_inherits.h"
-#include "commands/comment.h"
+#include "replication/snapshot/definitions.h"
 #include "replication/snapshot/remote.h"
 #include "replication/writeset/invalid.h"
 #include "util/catalog_rows.h"
 #include "util/privileges.h"
+#include "utils/builtins.h"
 #include "utils/inval.h"
 #include "utils/lsyscache.h"
 
-/* The schema and the table; for an index also its name, definition, liveness and comment. */
+/* The schema and the table; for an index also its name, definition, liveness and parent. */
 #define UNFINISHED \
 	"SELECT nspname, t.relname, u.* FROM (" \
 	"  SELECT indrelid, relname, pg_get_indexdef(indexrelid), indislive," \
-	"   obj_description(indexrelid, 'pg_class')" \
+	"   (SELECT inhparent::regclass FROM pg_inherits WHERE inhrelid = indexrelid)" \
 	"  FROM pg_index JOIN pg_class ON oid = indexrelid WHERE NOT indisvalid AND relkind = 'i'" \
 	"  UNION ALL SELECT inhrelid, NULL, NULL, NULL, NULL FROM pg_inherits WHERE inhdetachpending" \
 	" ) u JOIN pg_class t ON t.oid = indrelid JOIN pg_namespace n ON n.oid = t.relnamespace" \
@@ -44,7 +44,7 @@ enum
 	COLUMN_INDEX,
 	COLUMN_DEFINITION,
 	COLUMN_IS_LIVE,
-	COLUMN_COMMENT
+	COLUMN_PARENT
 };
 
 PGresult *
@@ -78,22 +78,24 @@ raft_mark_detach_pending(Oid partition)
 	table_close(catalog, RowExclusiveLock);
 }
 
-/* An extension's script may have created an index of that name. */
 static void
 create_index(Oid table, const PGresult *rows, int row)
 {
 	const char *name = raft_remote_value(rows, row, COLUMN_INDEX);
 	Oid			index;
 
-	if (raft_is_name_of_copy(name) || OidIsValid(get_relname_relid(name, get_rel_namespace(table))))
+	if (raft_is_name_of_copy(name))
 		return;
 	raft_restrict_functions(true);
 	index = raft_invalid_define(table, name, raft_remote_value(rows, row, COLUMN_DEFINITION));
 	raft_restrict_functions(false);
 	if (raft_remote_value(rows, row, COLUMN_IS_LIVE)[0] == 'f')
 		index_set_state_flags(index, INDEX_DROP_SET_DEAD);
-	CreateComments(index, RelationRelationId, 0, raft_remote_value(rows, row, COLUMN_COMMENT));
 	CommandCounterIncrement();
+	if (!PQgetisnull(rows, row, COLUMN_PARENT))
+		raft_definitions_execute(list_make1(psprintf("ALTER INDEX %s ATTACH PARTITION %s",
+			PQgetvalue(rows, row, COLUMN_PARENT),
+			quote_qualified_identifier(PQgetvalue(rows, row, COLUMN_SCHEMA), name))));
 }
 
 void

@@ -1,0 +1,232 @@
+/*-------------------------------------------------------------------------
+ *
+ * corrections.c
+ *	  Makes the catalogs equal to the source's where no statement of pg_dump does.
+ *
+ * Some of a catalog depends on its history: the names that PostgreSQL has chosen, or the index that
+ * a foreign key has found.  Later DDL in the log relies on that.  Other things have no statement,
+ * or one that would check rows or call a library.  So we read such values from the source, each
+ * with the name of its object, and store them in the catalogs of this node.  All these objects are
+ * new in this transaction, so no other session has them in a cache.
+ *
+ *-------------------------------------------------------------------------
+ */
+#include "replication/snapshot/corrections.h"
+
+#include "catalog/pg_type.h"
+#include "executor/spi.h"
+#include "replication/snapshot/remote.h"
+#include "replication/snapshot/system_objects.h"
+#include "utils/builtins.h"
+#include "utils/guc.h"
+
+typedef struct Correction
+{
+	const char *read;			/* a query on the source */
+	const char *write;			/* statements here; $1 has the query's rows as a JSON array */
+} Correction;
+
+/* --- columns of rows that both nodes have --- */
+
+/*
+ * Row "x" of the catalog is selected by "rest", and has the same "key" on both nodes.  Where its
+ * "values", an array of text, differ here, the assignments get those of the source as "v".
+ */
+#define KEYED(catalog, rest, key, values) \
+	"SELECT x.ctid AS place, ROW(" key ")::text AS key, " values " AS v FROM " catalog " x " rest
+#define ASSIGN(catalog, rest, key, values, assignments) \
+	"UPDATE " catalog " u SET " assignments " FROM (SELECT place, s.v" \
+	" FROM (" KEYED(catalog, rest, key, values) ") o" \
+	"  JOIN json_to_recordset($1) s(key text, v text[]) USING (key)" \
+	" WHERE o.v IS DISTINCT FROM s.v) d WHERE u.ctid = place;"
+#define COLUMNS(catalog, rest, key, values, assignments) \
+	KEYED(catalog, rest, key, values), ASSIGN(catalog, rest, key, values, assignments)
+
+/* Rows may have to swap the values of a unique column, so each gets an unused one first. */
+#define UNIQUE_COLUMN(catalog, rest, key, column, type, unused) \
+	COLUMNS(catalog, rest, key, "ARRAY[x." column "::text]", column " = " unused) \
+	ASSIGN(catalog, rest, key, "ARRAY[x." column "::text]", column " = v[1]::" type)
+#define NAME(catalog, rest, key, column) \
+	UNIQUE_COLUMN(catalog, rest, key, column, "name", "'" RAFT_EXTENSION " ' || place::text")
+
+#define IS_COPIED(oid, schema) \
+	" " oid " >= " RAFT_FIRST_USER_OID " AND " schema " NOT IN " RAFT_LOCAL_SCHEMAS
+#define OF_RELATION(oid) \
+	" JOIN pg_class c ON c.oid = " oid " WHERE" IS_COPIED("c.oid", "c.relnamespace")
+#define OF_INDEX(oid)		OF_RELATION(oid) " AND c.relkind IN ('i', 'I')"
+
+/* The constraints that a foreign key has for the partitions on both of its sides. */
+#define DERIVED_FOREIGN_KEYS \
+	" JOIN (WITH RECURSIVE tree(id, root) AS (SELECT oid, ROW(conrelid::regclass, conname)::text" \
+	"   FROM pg_constraint WHERE contype = 'f' AND conparentid = 0" \
+	"  UNION ALL SELECT oid, root FROM tree JOIN pg_constraint ON conparentid = id)" \
+	" TABLE tree) t ON id = x.oid" OF_RELATION("conrelid") " AND conparentid <> 0"
+
+/* A foreign key has its index in two more places. */
+#define FOLLOW_CONSTRAINTS \
+	"UPDATE pg_trigger SET tgconstrindid = conindid FROM pg_constraint k" \
+	" WHERE k.oid = tgconstraint AND contype = 'f' AND tgconstrindid <> conindid;" \
+	"UPDATE pg_depend SET refobjid = conindid FROM pg_constraint k, pg_index" \
+	" WHERE (classid, objid) = (k.tableoid, k.oid) AND contype = 'f' AND refobjid <> conindid" \
+	"  AND (refclassid, refobjid) = ('pg_class'::regclass, indexrelid)"
+
+/* --- rows that describe an object, and that only the source has yet --- */
+
+/* Large objects bring their own. */
+#define IS_DESCRIBED(class, id) \
+	" (" id " >= " RAFT_FIRST_USER_OID " OR " class " IN ('pg_namespace'::regclass," \
+	"   'pg_extension'::regclass, 'pg_language'::regclass))" \
+	" AND CASE WHEN " class " <> 'pg_largeobject'::regclass" \
+	"  THEN (pg_identify_object(" class ", " id ", 0)).identity !~ '\\mpg_temp(_\\d+)?\"?\\.' END" \
+	" AND (" class ", " id ") NOT IN (SELECT 'pg_extension'::regclass, " RAFT_EXTENSION_OID \
+	"  UNION ALL SELECT classid, objid FROM pg_depend" \
+	"   WHERE deptype = 'e' AND refobjid = " RAFT_EXTENSION_OID ")"
+#define DESCRIPTIONS(class, id, columns, from) \
+	"SELECT " class " AS class, (pg_identify_object(" class ", " id ", 0)).identity, " columns \
+	" FROM " from " WHERE" IS_DESCRIBED(class, id)
+
+/* Joins them with our objects, "class" and "id".  Any other object depends on something. */
+#define ALL_OF(catalog)	" UNION SELECT tableoid, oid FROM " catalog
+#define DESCRIBED(columns) \
+	" FROM json_to_recordset($1) s(class oid, identity text, " columns ")" \
+	" JOIN (SELECT class, id, (pg_identify_object(class, id, 0)).identity" \
+	"  FROM (SELECT classid, objid FROM pg_depend" ALL_OF("pg_am") ALL_OF("pg_cast") \
+	ALL_OF("pg_extension") ALL_OF("pg_foreign_data_wrapper") ALL_OF("pg_language") \
+	ALL_OF("pg_namespace") ALL_OF("pg_publication") ALL_OF("pg_transform") \
+	"   UNION " RAFT_ADDED_TO_SYSTEM_SCHEMAS ") a(class, id)" \
+	"  WHERE class = ANY (ARRAY(SELECT DISTINCT * FROM json_to_recordset($1) c(class oid)))" \
+	"  OFFSET 0) o USING (class, identity)"
+
+/* A column has the same number on both nodes. */
+#define ANNOTATIONS(catalog, columns, definitions) \
+	DESCRIPTIONS("classoid", "objoid", "objsubid, " columns, catalog), \
+	"DELETE FROM " catalog " WHERE" IS_DESCRIBED("classoid", "objoid") ";" \
+	"INSERT INTO " catalog " SELECT id, class, objsubid, " columns \
+	DESCRIBED("objsubid integer, " definitions)
+
+/* The members of each extension, and the extensions that require it. */
+#define MEMBERS \
+	DESCRIPTIONS("classid", "objid", "extname, deptype", \
+				 "pg_depend JOIN pg_extension e ON (refclassid, refobjid) = (e.tableoid, e.oid)") \
+	" AND deptype IN ('e', 'n')", \
+	"INSERT INTO pg_depend SELECT class, id, 0, e.tableoid, e.oid, 0, deptype" \
+	DESCRIBED("extname name, deptype \"char\"") " JOIN pg_extension e USING (extname)" \
+	" EXCEPT SELECT * FROM pg_depend WHERE refclassid = 'pg_extension'::regclass"
+
+/* Since 17 these keep a role from being dropped.  Before, they can name one that is gone. */
+#if PG_VERSION_NUM >= 170000
+#define INITIAL_PRIVILEGES_NEED_ROLES \
+	"INSERT INTO pg_shdepend SELECT d.oid, classoid, objoid, objsubid, 'pg_authid'::regclass," \
+	"  role, 'i'::\"char\" FROM pg_database d, pg_init_privs, aclexplode(initprivs)," \
+	"  unnest(ARRAY[grantor, grantee]) role WHERE datname = current_database()" \
+	"  AND privtype = 'e' AND role >= " CppAsString2(FirstUnpinnedObjectId) \
+	" EXCEPT SELECT * FROM pg_shdepend"
+#else
+#define INITIAL_PRIVILEGES_NEED_ROLES ""
+#endif
+
+/* What the scripts of extensions have granted: a dump of this node shows only the difference. */
+#define INITIAL_PRIVILEGES \
+	DESCRIPTIONS("classoid", "objoid", "objsubid, item, n," \
+				 " ARRAY(SELECT pg_get_userbyid(role) FROM aclexplode(ARRAY[item])," \
+				 "  unnest(ARRAY[grantor, grantee]) role WHERE role <> 0) AS roles", \
+				 "pg_init_privs, unnest(initprivs) WITH ORDINALITY i(item, n)") \
+	" AND privtype = 'e'", \
+	"DELETE FROM pg_init_privs WHERE privtype = 'e' AND" IS_DESCRIBED("classoid", "objoid") ";" \
+	"INSERT INTO pg_init_privs SELECT id, class, objsubid, 'e', array_agg(item::aclitem ORDER BY n)" \
+	DESCRIBED("objsubid integer, item text, n integer, roles name[]") \
+	" WHERE roles <@ ARRAY(SELECT rolname FROM pg_authid) GROUP BY id, class, objsubid;" \
+	INITIAL_PRIVILEGES_NEED_ROLES
+
+/* --- all of them --- */
+
+/* Names come first, because they are in the keys of the others. */
+static const Correction corrections[] = {
+	{NAME("pg_constraint", DERIVED_FOREIGN_KEYS, "root, conrelid::regclass, confrelid::regclass",
+		  "conname")},
+	{NAME("pg_type", " JOIN pg_type e ON e.typarray = x.oid"
+		  " WHERE" IS_COPIED("x.oid", "x.typnamespace"), "e.oid::regtype", "typname")},
+
+	/* an index keeps the old names of renamed columns, and passes them on to new partitions */
+	{NAME("pg_attribute", OF_INDEX("attrelid"), "attrelid::regclass, attnum", "attname")},
+	{UNIQUE_COLUMN("pg_enum", " JOIN pg_type t ON t.oid = enumtypid"
+				   " WHERE" IS_COPIED("t.oid", "typnamespace"), "enumtypid::regtype, enumlabel",
+				   "enumsortorder", "real", "-4000000 - enumsortorder")},
+
+	{COLUMNS("pg_constraint", " WHERE" IS_COPIED("x.oid", "connamespace"),
+			 "conrelid::regclass, contypid::regtype, conname",
+			 "ARRAY[convalidated::text, conislocal::text, coninhcount::text, connoinherit::text,"
+			 " nullif(conindid, 0)::regclass::text]",
+			 "convalidated = v[1]::boolean, conislocal = v[2]::boolean, coninhcount = v[3]::integer,"
+			 " connoinherit = v[4]::boolean, conindid = coalesce(v[5]::regclass, 0)")
+	 FOLLOW_CONSTRAINTS},
+
+	/* the name of an internal trigger contains its OID */
+	{COLUMNS("pg_trigger", " LEFT JOIN pg_constraint k ON k.oid = tgconstraint"
+			 OF_RELATION("tgrelid") " AND (NOT tgisinternal OR tgconstraint <> 0)",
+			 "tgrelid::regclass, CASE WHEN NOT tgisinternal THEN tgname END, conrelid::regclass,"
+			 " CASE WHEN tgisinternal THEN conname END, tgfoid::regproc",
+			 "ARRAY[tgenabled::text]", "tgenabled = v[1]::\"char\"")},
+	{COLUMNS("pg_index", OF_RELATION("indexrelid") " AND relkind = 'I'", "indexrelid::regclass",
+			 "ARRAY[indisvalid::text]", "indisvalid = v[1]::boolean")},
+	{COLUMNS("pg_class", " WHERE" IS_COPIED("x.oid", "relnamespace") " AND relkind IN ('r', 'p')",
+			 "x.oid::regclass", "ARRAY[relreplident::text]", "relreplident = v[1]::\"char\"")},
+	{COLUMNS("pg_attribute", OF_RELATION("attrelid") " AND attnum > 0 AND NOT attisdropped"
+			 " AND attlen = -1", "attrelid::regclass, attnum",
+			 "ARRAY[attndims::text, attstorage::text, attcompression::text]",
+			 "attndims = v[1]::integer, attstorage = v[2]::\"char\","
+			 " attcompression = v[3]::\"char\"")},
+	{COLUMNS("pg_extension", " WHERE extname <> '" RAFT_EXTENSION "'", "extname",
+			 "ARRAY[extconfig::regclass[]::text, extcondition::text]",
+			 "extconfig = v[1]::regclass[], extcondition = v[2]::text[]")},
+
+	/* pg_dump sorts options */
+	{COLUMNS("pg_foreign_data_wrapper", "", "fdwname", "fdwoptions", "fdwoptions = v")},
+	{COLUMNS("pg_foreign_server", "", "srvname", "srvoptions", "srvoptions = v")},
+	{COLUMNS("pg_foreign_table", OF_RELATION("ftrelid"), "ftrelid::regclass", "ftoptions",
+			 "ftoptions = v")},
+	{COLUMNS("pg_attribute", OF_RELATION("attrelid") " AND attfdwoptions IS NOT NULL",
+			 "attrelid::regclass, attnum", "attfdwoptions", "attfdwoptions = v")},
+
+	{MEMBERS},
+	{INITIAL_PRIVILEGES},
+	{ANNOTATIONS("pg_description", "description", "description text")},
+	{ANNOTATIONS("pg_seclabel", "provider, label", "provider text, label text")}
+};
+
+List *
+raft_corrections_read(void)
+{
+	List	   *values = NIL;
+
+	for (int i = 0; i < (int) lengthof(corrections); i++)
+		values = lappend(values, raft_remote_json(corrections[i].read));
+	return values;
+}
+
+static void
+write_values(const Correction *correction, const char *json)
+{
+	Oid			type = JSONOID;
+	Datum		argument;
+
+	SPI_connect();
+	argument = CStringGetTextDatum(json);
+	if (SPI_execute_with_args(correction->write, 1, &type, &argument, NULL, false, 0) < 0)
+		elog(ERROR, "could not correct the catalogs: %s", SPI_result_code_string(SPI_result));
+	SPI_finish();
+}
+
+void
+raft_corrections_apply(const List *values)
+{
+	int			level = NewGUCNestLevel();
+	ListCell   *cell;
+
+	/* the planner expects a few rows in an array or a new catalog, and there may be many */
+	(void) set_config_option("enable_nestloop", "off", PGC_USERSET, PGC_S_SESSION, GUC_ACTION_SAVE,
+							 true, ERROR, false);
+	foreach(cell, values)
+		write_values(&corrections[foreach_current_index(cell)], lfirst(cell));
+	AtEOXact_GUC(true, level);
+}

@@ -1,0 +1,18 @@
+/*-------------------------------------------------------------------------
+ *
+ * dumped_catalogs.h
+ *	  On the source: what the pg_dump of a snapshot worker finds in the catalogs.
+ *
+ *-------------------------------------------------------------------------
+ */
+#ifndef RAFT_SNAPSHOT_DUMPED_CATALOGS_H
+#define RAFT_SNAPSHOT_DUMPED_CATALOGS_H
+
+#include "raft_pg.h"
+
+#include "nodes/parsenodes.h"
+
+/* For hooks.c: changes a query that has just been analyzed, if it is of such a pg_dump. */
+extern void raft_dumped_catalogs_substitute(Query *query);
+
+#endif							/* RAFT_SNAPSHOT_DUMPED_CATALOGS_H */

@@ -1,0 +1,190 @@
+/*-------------------------------------------------------------------------
+ *
+ * upgrade_script.c
+ *	  Turns a script of "pg_dump --binary-upgrade" into one for a running server.
+ *
+ * An ordinary dump recreates what the source was meant to be: it runs the scripts of extensions,
+ * and derives a child's columns from its parents.  That for pg_upgrade recreates what it is: each
+ * member of an extension, and each column in its place, even a dropped one.  But it also prepares
+ * for the source's files, with their OIDs and transaction ids, and expects a commit after each
+ * statement.  Here we take that out.
+ *
+ *-------------------------------------------------------------------------
+ */
+#include "replication/snapshot/upgrade_script.h"
+
+#include "catalog/namespace.h"
+#include "lib/stringinfo.h"
+#include "replication/snapshot/remote.h"
+#include "tcop/tcopprot.h"
+#include "utils/builtins.h"
+#include "utils/memutils.h"
+
+typedef struct Conversion
+{
+	const char *script;
+	StringInfoData out;			/* each statement ends with a semicolon */
+	StringInfoData last;		/* statements that follow all others */
+	int			n_labels;		/* of the latest enum */
+} Conversion;
+
+/* --- what is left out --- */
+
+static bool
+is_unwanted_command(const AlterTableCmd *command)
+{
+	switch (command->subtype)
+	{
+		case AT_AddConstraint:	/* missing.c keeps their order */
+			return castNode(Constraint, command->def)->contype == CONSTR_FOREIGN;
+		case AT_EnableTrig:		/* may name an internal trigger by its OID: see corrections.c */
+		case AT_EnableAlwaysTrig:
+		case AT_EnableReplicaTrig:
+		case AT_DisableTrig:
+			return true;
+		default:
+			return false;
+	}
+}
+
+/* The owner of these has been a superuser, but need not be one now: see grants.c. */
+static bool
+needs_superuser(const AlterOwnerStmt *statement)
+{
+	return statement->objectType == OBJECT_EVENT_TRIGGER || statement->objectType == OBJECT_FDW ||
+		statement->objectType == OBJECT_PUBLICATION;
+}
+
+static bool
+is_unwanted(Node *statement)
+{
+	switch (nodeTag(statement))
+	{
+		case T_SelectStmt:		/* OIDs, values that old rows lack, empty extensions */
+		case T_DropStmt:		/* of an extension */
+		case T_AlterExtensionContentsStmt:	/* see dumped_catalogs.c */
+			return true;
+		case T_UpdateStmt:		/* describes the source's file */
+			return strcmp(((UpdateStmt *) statement)->relation->relname, "pg_class") == 0;
+		case T_CreateAmStmt:
+			return strcmp(((CreateAmStmt *) statement)->amname, "raft_log") == 0;
+		case T_AlterOwnerStmt:
+			return needs_superuser((AlterOwnerStmt *) statement);
+		case T_AlterTableStmt:
+			return is_unwanted_command(linitial(((AlterTableStmt *) statement)->cmds));
+		default:
+			return false;
+	}
+}
+
+/* --- what is changed --- */
+
+/* Appends the script from one position to another as the end of a statement. */
+static void
+append_part(StringInfo out, const char *script, int begin, int end)
+{
+	appendBinaryStringInfo(out, script + begin, end - begin);
+	appendStringInfoChar(out, ';');
+}
+
+/*
+ * Puts a label into the preceding "CREATE TYPE .. AS ENUM ();".  One that is added later could not
+ * be used in the same transaction.
+ */
+static void
+add_label(Conversion *conversion, const AlterEnumStmt *statement)
+{
+	conversion->out.len -= strlen(");");
+	appendStringInfo(&conversion->out, "%s%s);", conversion->n_labels++ > 0 ? ", " : "",
+					 quote_literal_cstr(statement->newVal));
+}
+
+/*
+ * A domain gets its checks last, because PostgreSQL also applies them to constants in definitions,
+ * such as partition bounds, which may have aged.  They are at the end of the statement.
+ */
+static void
+add_domain(Conversion *conversion, const CreateDomainStmt *statement, int begin, int end)
+{
+	for (int i = list_length(statement->constraints) - 1; i >= 0; i--)
+	{
+		const Constraint *constraint = list_nth_node(Constraint, statement->constraints, i);
+
+		if (constraint->contype != CONSTR_CHECK)
+			break;
+		appendStringInfo(&conversion->last, "ALTER DOMAIN %s ADD ",
+						 NameListToQuotedString(statement->domainname));
+		append_part(&conversion->last, conversion->script, constraint->location, end);
+		end = constraint->location;
+	}
+	append_part(&conversion->out, conversion->script, begin, end);
+}
+
+/* Returns statements that give the functions of a new range type their names on the source. */
+#define RENAME_CONSTRUCTORS \
+	"SELECT concat(string_agg(format('WITH p AS (UPDATE pg_proc" \
+	"    SET proname = %%L, pronamespace = %%L::regnamespace" \
+	"    WHERE prorettype = %%L::regtype AND prosrc = %%L RETURNING tableoid, oid, pronamespace)" \
+	"   UPDATE pg_depend SET refobjid = pronamespace FROM p" \
+	"    WHERE (classid, objid, refclassid) = (p.tableoid, p.oid, %%L::regclass);'," \
+	"  proname, pronamespace::regnamespace, prorettype::regtype, prosrc, 'pg_namespace'), ''))" \
+	" FROM pg_range JOIN pg_type r ON r.oid = rngtypid" \
+	"  JOIN pg_type t ON t.oid IN (rngtypid, rngmultitypid)" \
+	"  JOIN pg_depend ON (refclassid, refobjid, deptype) = (t.tableoid, t.oid, 'i')" \
+	"  JOIN pg_proc p ON (p.tableoid, p.oid) = (classid, objid)" \
+	" WHERE (r.typnamespace, r.typname) = (%s::regnamespace, %s)" \
+	"  AND (pronamespace, pronamespace, proname) <> (r.typnamespace, t.typnamespace, t.typname)"
+
+/* They do not follow when the type is renamed or moved, and other definitions may call them. */
+static void
+rename_constructors(Conversion *conversion, const CreateRangeStmt *statement)
+{
+	const char *schema = quote_identifier(strVal(linitial(statement->typeName)));
+	const char *name = strVal(llast(statement->typeName));
+	PGresult   *row = raft_remote_query(psprintf(RENAME_CONSTRUCTORS, quote_literal_cstr(schema),
+												 quote_literal_cstr(name)));
+
+	appendStringInfoString(&conversion->out, PQgetvalue(row, 0, 0));
+	PQclear(row);
+}
+
+static void
+convert(Conversion *conversion, const RawStmt *raw)
+{
+	int			begin = raw->stmt_location;
+	int			end = begin + raw->stmt_len;
+
+	if (is_unwanted(raw->stmt))
+		return;
+	if (IsA(raw->stmt, AlterEnumStmt))
+		add_label(conversion, (AlterEnumStmt *) raw->stmt);
+	else if (IsA(raw->stmt, CreateDomainStmt))
+		add_domain(conversion, (CreateDomainStmt *) raw->stmt, begin, end);
+	else
+		append_part(&conversion->out, conversion->script, begin, end);
+
+	if (IsA(raw->stmt, CreateEnumStmt))
+		conversion->n_labels = 0;
+	else if (IsA(raw->stmt, CreateRangeStmt))
+		rename_constructors(conversion, (CreateRangeStmt *) raw->stmt);
+}
+
+char *
+raft_upgrade_script_convert(const char *script)
+{
+	Conversion	conversion = {.script = script};
+	MemoryContext trees =
+		AllocSetContextCreate(CurrentMemoryContext, "raft_pg script", ALLOCSET_DEFAULT_SIZES);
+	MemoryContext context;
+	ListCell   *cell;
+
+	initStringInfo(&conversion.out);
+	context = MemoryContextSwitchTo(trees);
+	initStringInfo(&conversion.last);
+	foreach(cell, pg_parse_query(script))
+		convert(&conversion, lfirst_node(RawStmt, cell));
+	appendStringInfoString(&conversion.out, conversion.last.data);
+	MemoryContextSwitchTo(context);
+	MemoryContextDelete(trees);
+	return conversion.out.data;
+}

@@ -117,6 +117,20 @@ holds(
 	rows('late.t'),
 	'(1) (2)');
 
+holds(
+	'an event trigger writes a table that has just become unlogged',
+	function('touch', 'event_trigger', 'UPDATE growing SET n = n + 1')
+	  . 'CREATE EVENT TRIGGER z ON ddl_command_end EXECUTE FUNCTION touch();
+		 ALTER TABLE growing SET UNLOGGED; DROP EVENT TRIGGER z; ALTER TABLE growing SET LOGGED',
+	rows('growing'),
+	'(1) (2) (3)');
+like(
+	run(function('early', 'bool', 'DELETE FROM growing; PERFORM ddl(); RETURN false')
+		  . 'CREATE TRIGGER a AFTER INSERT ON growing FOR EACH ROW WHEN (early())
+			 EXECUTE FUNCTION again(); INSERT INTO growing VALUES (9)'),
+	qr/^0A000 cannot execute DDL while a row/,
+	'no change gets ahead of a row that is still being stored');
+
 # --- materialized views ---
 
 run('CREATE TABLE source (n int); INSERT INTO source VALUES (1)',

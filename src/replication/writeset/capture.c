@@ -201,6 +201,7 @@ written_table(FmgrInfo *condition, Oid oid)
 	{
 		condition->fn_extra = relation_open(oid, NoLock);
 		relation_close(condition->fn_extra, NoLock);
+		raft_unseen_begin_writer(condition->fn_extra);
 	}
 	return condition->fn_extra;
 }
@@ -227,6 +228,8 @@ raft_note_write(PG_FUNCTION_ARGS)
 	if (raft_local_writes)
 		PG_RETURN_BOOL(false);
 	table = written_table(fcinfo->flinfo, oid);
+	if (!RelationIsPermanent(table))
+		PG_RETURN_BOOL(false);	/* an event trigger writes it, right after SET UNLOGGED */
 	if (has_old)
 		raft_touched_add(table, (ItemPointer) PG_GETARG_POINTER(2), false);
 	if (has_new)

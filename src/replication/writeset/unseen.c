@@ -67,6 +67,7 @@ typedef struct Account
 {
 	Oid			relation;		/* key */
 	Tally	   *tally;
+	bool		is_overtaken;	/* a statement has written it while a row was not noted yet */
 	bool		is_postponed;	/* it may have unseen writes from before the last comparison, */
 	RaftMoment	since;			/* but not from before this */
 } Account;
@@ -88,6 +89,7 @@ static struct
 	Reason		large_object;	/* was created or removed */
 	bool		is_local;		/* raft_pg.local_writes, when we last looked */
 	bool		has_local;
+	Oid			overtaken;		/* a table that was still so at the last comparison */
 }			own;
 
 /* How many statements that write catalogs are running.  Some consist of several transactions. */
@@ -164,6 +166,17 @@ raft_unseen_count(Oid table)
 		account->tally->rows++;
 	else
 		account_for(account, accounted_rows(account) + 1);
+}
+
+/* Index expressions and the conditions of other triggers run between a write and our note. */
+void
+raft_unseen_begin_writer(Relation table)
+{
+	Account    *account = account_of(RelationGetRelid(table));
+
+	if (table->rd_refcnt > 1 && table->pgstat_info != NULL &&
+		written_rows(table->pgstat_info->trans) != accounted_rows(account))
+		account->is_overtaken = true;
 }
 
 /* A subscription's worker empties tables without a statement. */
@@ -366,10 +379,14 @@ compare_relation(const PgStat_TableXactStatus *counts, bool is_commit)
 			account->since = own.compared;
 		account->is_postponed = true;
 		if (!settle(relation, account->since, is_commit))
+		{
+			if (account->is_overtaken)
+				own.overtaken = relation;
 			return;
+		}
 		account_for(account, rows);
 	}
-	account->is_postponed = false;
+	account->is_postponed = account->is_overtaken = false;
 }
 
 /* These write what every node writes itself, or drop temporary objects. */
@@ -409,7 +426,15 @@ compare(bool is_commit)
 void
 raft_unseen_collect(void)
 {
+	own.overtaken = InvalidOid;
 	compare(false);
+	if (OidIsValid(own.overtaken))
+		ereport(ERROR,
+				(errcode(ERRCODE_FEATURE_NOT_SUPPORTED),
+				 errmsg("cannot execute DDL while a row of table \"%s\" is being stored",
+						get_rel_name(own.overtaken)),
+				 errdetail("An index expression or the condition of a trigger has written the same table."),
+				 errhint("Do that in the function of a trigger.")));
 }
 
 bool

@@ -13,6 +13,7 @@
 #include "access/xact.h"
 #include "catalog/objectaccess.h"
 #include "util/utility.h"
+#include "utils/relcache.h"
 
 /*
  * Adds unseen writes of tables and large objects to the write set.  Raises an ERROR for those that
@@ -22,6 +23,9 @@ extern void raft_unseen_collect(void);
 
 /* A capture trigger has seen one row. */
 extern void raft_unseen_count(Oid table);
+
+/* That was the first row of a statement. */
+extern void raft_unseen_begin_writer(Relation table);
 
 /* The table has been emptied. */
 extern void raft_unseen_note_emptied(Oid table);

@@ -267,6 +267,28 @@ holds(
 	q{SELECT proconfig FROM pg_proc WHERE proname = 'warns'},
 	'{plpgsql.extra_warnings=all}');
 
+# --- other transactions ---
+
+run(function('nothing', 'trigger', 'RETURN NULL')
+	  . 'CREATE TABLE watched (n int); CREATE TRIGGER t AFTER INSERT ON watched EXECUTE FUNCTION nothing()',
+	'BEGIN; ALTER TABLE watched DISABLE TRIGGER t');
+$other->value('ALTER FUNCTION nothing RENAME TO little');
+holds(
+	'a function that a statement does not name is renamed before that commits', 'COMMIT',
+	q{SELECT tgenabled FROM pg_trigger WHERE tgname = 't'},                     'D');
+
+run('CREATE SCHEMA near; CREATE TABLE shadowed AS SELECT 1 AS n; SET search_path = near, public');
+$other->value('BEGIN; CREATE TABLE near.shadowed AS SELECT 2 AS n');
+$session->send_query('CREATE MATERIALIZED VIEW public.waiting AS TABLE shadowed');
+$cluster->wait_until('the view to wait',
+	sub { $other->value('SELECT count(*) FROM pg_locks WHERE NOT granted') });
+$other->value('COMMIT');
+$session->answer;
+holds(
+	'a view that has waited for a new table refers to the same one on all nodes',
+	'RESET search_path',
+	q{SELECT pg_get_viewdef('waiting') ~ 'near'}, 't');
+
 is(RaftDump::difference($cluster, $leader, $follower, 'public'), '', 'the dumps are equal');
 is($cluster->differences($leader),                               '', 'and so are the checksums');
 is($observer->value('SELECT count(*) FROM raft.installed WHERE index > 1'),
@@ -312,5 +334,12 @@ foreach (
 	by_hand('DROP ' . $stray =~ s/ (AS|RETURNS|\().*//r);
 	catch_up();
 }
+
+run('CREATE FUNCTION as_alice() RETURNS name SET role = alice RETURN current_user');
+catch_up();
+by_hand('DROP FUNCTION as_alice');
+$observer->value('SELECT raft_repair()');
+is($cluster->value($follower, 'SELECT as_alice()'),
+	'alice', 'a snapshot has a function that sets the role');
 
 done_testing();

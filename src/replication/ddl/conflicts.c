@@ -392,7 +392,7 @@ raft_ddl_lock_statement(RaftDdlLocks *locks, Node *statement, const char *text)
 	List	   *targets = NIL;
 	ListCell   *cell;
 
-	if (!raft_names_of_targets(statement, &targets))
+	if (text == NULL || !raft_names_of_targets(statement, &targets))
 	{
 		exclude_all(locks, true);
 		return;

@@ -23,7 +23,7 @@ typedef struct RaftDdlLocks
 	List	   *dropped;		/* ObjectAddress */
 } RaftDdlLocks;
 
-/* Before a statement with this text is executed. */
+/* Before a statement with this text is executed.  NULL = the scanner would misread it now. */
 extern void raft_ddl_lock_statement(RaftDdlLocks *locks, Node *statement, const char *text);
 
 /* If other nodes replay another text instead. */

@@ -25,6 +25,7 @@
 #include "replication/ddl/replay.h"
 #include "replication/writeset/steps.h"
 #include "replication/writeset/writeset.h"
+#include "storage/lmgr.h"
 #include "utils/array.h"
 #include "utils/builtins.h"
 #include "utils/catcache.h"
@@ -35,7 +36,7 @@
 
 /* --- names --- */
 
-/* PostgreSQL chooses the names of array types. */
+/* PostgreSQL chooses the names of array types.  A row type would be renamed with its table. */
 char *
 raft_portable_type(Oid type)
 {
@@ -46,6 +47,8 @@ raft_portable_type(Oid type)
 
 	if (OidIsValid(element) && get_array_type(element) == type)
 		return psprintf("%s[]", raft_portable_type(element));
+	if (!raft_is_worker && OidIsValid(get_typ_typrelid(type)))
+		LockRelationOid(get_typ_typrelid(type), AccessShareLock);
 	tuple = SearchSysCache1(TYPEOID, ObjectIdGetDatum(type));
 	if (!HeapTupleIsValid(tuple))
 		return pstrdup("");

@@ -117,7 +117,7 @@ scan(core_yyscan_t scanner, List **names)
 
 /*
  * The client has had the scanner's notices already.  And the scanner can fail, if the statement was
- * parsed with another standard_conforming_strings; it holds nothing but memory.
+ * parsed with other settings; it holds nothing but memory.
  */
 bool
 raft_names_in_text(const char *text, List **names)
@@ -139,7 +139,7 @@ raft_names_in_text(const char *text, List **names)
 
 		client_min_messages = level;
 		if (category != ERRCODE_SYNTAX_ERROR_OR_ACCESS_RULE_VIOLATION &&
-			category != ERRCODE_DATA_EXCEPTION)
+			category != ERRCODE_DATA_EXCEPTION && category != ERRCODE_FEATURE_NOT_SUPPORTED)
 			PG_RE_THROW();
 		MemoryContextSwitchTo(context);
 		FlushErrorState();

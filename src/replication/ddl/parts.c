@@ -361,9 +361,8 @@ hash_constraint(HeapTuple row)
 	Datum		datum = SysCacheGetAttr(CONSTROID, row, Anum_pg_constraint_conkey, &isnull);
 	ArrayType  *key = isnull ? NULL : DatumGetArrayTypeP(datum);
 
-	return hash_reference(RelationRelationId, form->confrelid) +
-		(key == NULL ? 0 : hash_columns(form->conrelid, (int16 *) ARR_DATA_PTR(key),
-										ArrayGetNItems(ARR_NDIM(key), ARR_DIMS(key))));
+	return key == NULL ? 0 : hash_columns(form->conrelid, (int16 *) ARR_DATA_PTR(key),
+										  ArrayGetNItems(ARR_NDIM(key), ARR_DIMS(key)));
 }
 
 static uint32
@@ -402,8 +401,6 @@ hash_references(RaftPartKind kind, HeapTuple row)
 			return hash_columns(((Form_pg_index) form)->indrelid,
 								((Form_pg_index) form)->indkey.values,
 								((Form_pg_index) form)->indnatts);
-		case RAFT_PART_TRIGGER:
-			return hash_reference(ProcedureRelationId, ((Form_pg_trigger) form)->tgfoid);
 		case RAFT_PART_TYPE:
 			return hash_type(form);
 		case RAFT_PART_FUNCTION:
@@ -412,6 +409,17 @@ hash_references(RaftPartKind kind, HeapTuple row)
 		default:
 			return 0;
 	}
+}
+
+/* Like those in an expression, these keep their names only if the statement's text has them. */
+static uint32
+hash_named(RaftPartKind kind, HeapTuple row)
+{
+	if (kind == RAFT_PART_CONSTRAINT)
+		return hash_reference(RelationRelationId, ((Form_pg_constraint) GETSTRUCT(row))->confrelid);
+	if (kind == RAFT_PART_TRIGGER)
+		return hash_reference(ProcedureRelationId, ((Form_pg_trigger) GETSTRUCT(row))->tgfoid);
+	return 0;
 }
 
 uint32
@@ -423,6 +431,8 @@ raft_part_hash(RaftPartKind kind, HeapTuple row, bool with_expressions)
 	uint32		hash = hash_references(kind, row);
 	bool		isnull;
 
+	if (with_expressions)
+		hash += hash_named(kind, row);
 	for (const AttrNumber *number = catalog->values; *number != 0; number++)
 	{
 		Form_pg_attribute column = TupleDescAttr(descriptor, *number - 1);

@@ -584,7 +584,8 @@ execute_logged(Statement *statement, const RaftUtility *call)
 	bool		was_powerless;
 
 	statement->locks.context = statement->context;
-	raft_ddl_lock_statement(&statement->locks, statement->node, raft_ddl_own_text(call));
+	raft_ddl_lock_statement(&statement->locks, statement->node,
+							raft_ddl_has_other_strings(call) ? NULL : raft_ddl_own_text(call));
 	check_statement(statement->node);
 	statement->computing = (RaftComputing) {
 		.statement = statement->node,.context = statement->context};

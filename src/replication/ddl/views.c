@@ -78,8 +78,8 @@ create_empty(const RaftUtility *call)
 }
 
 /*
- * The query of a cached plan has constants that were read under the settings of that time.  Other
- * nodes get the current ones, so we analyze it again, as PostgreSQL may do at any time.
+ * The query was analyzed before the statement got its locks, and for a cached plan, under the
+ * settings of that time.  So we analyze it again, as PostgreSQL may do at any time.
  */
 void
 raft_views_utility(const RaftUtility *call)
@@ -90,7 +90,7 @@ raft_views_utility(const RaftUtility *call)
 		raft_utility_next(call);
 	else if (raft_ddl_is_replayed(call->text))
 		create_empty(call);
-	else if (call->read_only_tree && raft_ddl_needs_replay(statement, call->context))
+	else if (raft_ddl_needs_replay(statement, call->context))
 		execute_instead(call, raft_ddl_analyze_again(call));
 	else
 		raft_utility_next(call);

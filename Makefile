@@ -184,6 +184,8 @@ OBJS = \
 	src/replication/snapshot/rows.o \
 	src/replication/snapshot/serving.o \
 	src/replication/snapshot/source.o \
+	src/replication/snapshot/spool.o \
+	src/replication/snapshot/spooler.o \
 	src/replication/snapshot/unfinished.o \
 	src/replication/snapshot/upgrade_script.o \
 	src/replication/snapshot/worker.o \

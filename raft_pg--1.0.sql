@@ -417,6 +417,12 @@ COMMENT ON FUNCTION raft.log_position(uuid)
     IS 'last entry that was dropped from the log of this node, and the configuration active '
        'there; for a witness, which needs no data';
 
+CREATE FUNCTION raft.committed_entries(group_id uuid, reader text, first_index bigint,
+                                       timeout integer, OUT source_term bigint, OUT records bytea)
+    AS 'MODULE_PATHNAME', 'raft_sql_committed_entries' LANGUAGE c STRICT;
+COMMENT ON FUNCTION raft.committed_entries(uuid, text, bigint, integer)
+    IS 'waits for committed entries, and returns them for a member that installs a snapshot';
+
 CREATE FUNCTION raft.snapshot_roles() RETURNS bytea
     AS 'MODULE_PATHNAME', 'raft_sql_snapshot_roles' LANGUAGE c STABLE;
 COMMENT ON FUNCTION raft.snapshot_roles()
@@ -1885,6 +1891,7 @@ GRANT EXECUTE ON FUNCTION raft.note_write TO PUBLIC;    -- every writer calls it
 GRANT EXECUTE ON FUNCTION raft.dismiss(text), raft.has_library(text, boolean) TO PUBLIC;
 GRANT EXECUTE ON FUNCTION raft.report(), raft.facts(), raft.founder(boolean),
                           raft.offer_snapshot(integer, integer, uuid, text, bigint, integer),
+                          raft.committed_entries(uuid, text, bigint, integer),
                           raft.snapshot_position(), raft.log_position(uuid), raft.snapshot_roles(),
                           raft.snapshot_contents(boolean), raft.describe_table(regclass),
                           raft.stored_rows(regclass),

@@ -19,6 +19,7 @@
 #include "replication/order/applying.h"
 #include "replication/order/shared.h"
 #include "replication/snapshot/snapshot.h"
+#include "replication/snapshot/spool.h"
 #include "server/group/control.h"
 #include "server/group/group.h"
 #include "server/group/shared.h"
@@ -63,6 +64,7 @@ static const RaftGroupPart queue_part = {
 
 /* The parts of a group's shared memory besides RaftGroup.  Callbacks run in this order. */
 static const RaftGroupPart *const group_parts[] = {
+	&raft_spool_part,
 	&raft_control_part, &log_part, &inboxes_part, &slots_part, &raft_applying_part,
 	&raft_order_part, &raft_reads_part, &raft_snapshots_part, &raft_pauses_part, &queue_part,
 	&raft_statistics_part

@@ -173,7 +173,7 @@ raft_sql_snapshots(PG_FUNCTION_ARGS)
 	TimestampTz now = GetCurrentTimestamp();
 	RaftGroup  *group = raft_my_group();
 	RaftSnapshotStatus status;
-	RaftServed	served[RAFT_MAX_MEMBERS];
+	RaftServed	served[RAFT_MAX_SERVED];
 
 	InitMaterializedSRF(fcinfo, 0);
 	if (group == NULL)
@@ -182,9 +182,9 @@ raft_sql_snapshots(PG_FUNCTION_ARGS)
 	if (status.database == MyDatabaseId && (status.is_running || status.error.sqlstate != 0))
 		put_received(result, &status, now);
 	raft_snapshot_get_served(group, served);
-	for (int i = 0; i < RAFT_MAX_MEMBERS; i++)
+	for (int i = 0; i < RAFT_MAX_SERVED; i++)
 	{
-		if (served[i].pid != 0)
+		if (served[i].pid != 0 && !served[i].is_spooler)
 			put_served(result, &served[i], now);
 	}
 	return (Datum) 0;

@@ -314,6 +314,9 @@ extern void raft_node_first_snapshot(RaftGroup *group, const RaftNodeOrigin *ori
 /* Requests a snapshot from the leader, at this index or a later one. */
 extern void raft_node_need_snapshot(RaftNode *node, RaftNodeId leader, RaftIndex least);
 
+/* Closes the spool of the last snapshot when it is of no more use. */
+extern void raft_node_watch_spool(RaftNode *node);
+
 /* Reports an installed snapshot to the core. */
 extern void raft_node_observe_snapshot(RaftNode *node);
 extern void raft_node_begin_log(RaftNode *node, const RaftWrite *write);

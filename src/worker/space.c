@@ -179,7 +179,7 @@ droppable(const RaftStatus *status)
 
 /*
  * Returns true if a member that answers waits for a snapshot, or a new one will answer only after
- * its first snapshot.  They will need the entries after it.
+ * its first snapshot.  They will need the entries after it, unless they fetch them meanwhile.
  */
 static bool
 is_retained_for_snapshot(RaftNode *node, const RaftStatus *status)
@@ -210,23 +210,25 @@ drop(RaftNode *node, RaftIndex upto)
 /*
  * A member that lacks entries may hold back a part of the log.  If the log exceeds that, everything
  * is dropped except the newest part, which members need that are only slow.  The others get a
- * snapshot.
+ * snapshot.  The entries from "needed" on, which a spooler has yet to fetch, go last.
  */
 static void
-give_up_laggards(RaftNode *node, const RaftStatus *status, uint64 capacity)
+give_up_laggards(RaftNode *node, const RaftStatus *status, uint64 capacity, RaftIndex needed)
 {
 	uint64		used = capacity - Min(raft_log_free(node->writer), capacity);
 	uint64		kept = capacity / 100 * raft_log_keep_percent;
 	uint64		room = own_room(node);
 	bool		full_of_terms = status->n_runs >= RAFT_MAX_RUNS / 4 * 3;
+	bool		can_wait = !full_of_terms && room > capacity / COMPACT_SHARE;
 	RaftIndex	upto = status->applied;
 
-	if (!full_of_terms && (used <= capacity / 100 * raft_log_hold_percent ||
-						   (is_retained_for_snapshot(node, status) &&
-							room > capacity / COMPACT_SHARE)))
+	if ((!full_of_terms && used <= capacity / 100 * raft_log_hold_percent) ||
+		(can_wait && needed == 0 && is_retained_for_snapshot(node, status)))
 		return;
 	if (!full_of_terms)
 		upto = Min(upto, raft_log_index_to_free(node->reader, used - kept));
+	if (needed != 0 && (can_wait || needed > status->first))
+		upto = Min(upto, needed - 1);
 	if (upto < status->first)
 		return;
 	if (raft_log_throttle_due(&laggards, ""))
@@ -243,12 +245,16 @@ raft_node_compact(RaftNode *node)
 	uint64		capacity = raft_log_capacity(node->writer);
 	bool		log_is_filling = raft_log_free(node->writer) < capacity / 2;
 	const RaftStatus *status = &node->published;	/* one iteration old at most */
+	RaftIndex	needed;
+	RaftIndex	limit;
 
 	if (!log_is_filling && status->n_runs < RAFT_MAX_RUNS / 4 * 3)
 		return;
-	if (droppable(status) < status->first)
+	needed = raft_snapshot_first_needed(node->group);
+	limit = needed == 0 ? droppable(status) : Min(droppable(status), needed - 1);
+	if (limit < status->first)
 	{
-		give_up_laggards(node, status, capacity);
+		give_up_laggards(node, status, capacity, needed);
 		return;
 	}
 
@@ -259,15 +265,15 @@ raft_node_compact(RaftNode *node)
 	}
 
 	/* drop a whole step; less only if proposals or terms need room */
-	if (droppable(status) >= node->goal)
+	if (limit >= node->goal)
 	{
 		(void) raft_log_throttle_end(&laggards);
 		drop(node, node->goal);
 	}
 	else if (own_room(node) < raft_max_command_bytes() || !log_is_filling)
-		drop(node, droppable(status));
+		drop(node, limit);
 	else
-		give_up_laggards(node, status, capacity);
+		give_up_laggards(node, status, capacity, needed);
 }
 
 /* --- requests of sessions --- */

@@ -328,6 +328,7 @@ node_iteration(RaftNode *node)
 	receive(node);
 	raft_node_watch_applier(node);
 	raft_node_watch_repair(node);
+	raft_node_watch_spool(node);
 	raft_node_name_logs(node);
 	raft_node_hand_over(node);
 	if (has_proposals(node))

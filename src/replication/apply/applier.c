@@ -34,6 +34,7 @@
 #include "replication/order/applying.h"
 #include "replication/order/shared.h"
 #include "replication/snapshot/snapshot.h"
+#include "replication/snapshot/spool.h"
 #include "replication/writeset/sequences.h"
 #include "server/catalog/chunks.h"
 #include "server/catalog/failures.h"
@@ -134,6 +135,11 @@ publish_batch(Applier *applier, const RaftBatch *batch)
 	applier->status.failures += batch->n_failed;
 	applier->status.term = applier->state.term;
 	raft_group_set_applier(group, &applier->status);
+	if (batch->known_in != 0)
+	{
+		raft_order_installed(group, applier->applied);
+		raft_injection_point("spool_applied");
+	}
 	(void) publish_applied(applier, applier->applied);
 	raft_statistics_request(group);
 
@@ -376,12 +382,37 @@ read_batch(Applier *applier, RaftIndex end, RaftIndex ready)
 	return batch;
 }
 
-/* Returns false if the next entry has to wait until more is committed. */
-static bool
-apply_batch(Applier *applier, RaftIndex end, RaftIndex ready)
+/* Like read_batch(), from the spool. */
+static RaftBatch *
+read_spooled(Applier *applier, RaftIndex end)
 {
-	RaftBatch  *batch = read_batch(applier, end, ready);
+	RaftIndex	first = applier->applied + 1;
+	RaftBatch  *batch;
 
+	raft_session_begin();
+	MemoryContextSwitchTo(applier->batch_context);
+	batch = raft_batch_read_spooled(applier->group, applier->decisions, first,
+									applier->applied < applier->alone_until ? first : end);
+	raft_session_commit();
+	MemoryContextSwitchTo(applier->batch_context);
+	return batch;
+}
+
+/* Has the log restart after the spooled entries.  Unlike after a snapshot, we know the state. */
+static void
+report_spooled(Applier *applier, RaftIndex wanted)
+{
+	MemoryContextSwitchTo(applier->batch_context);
+	raft_spool_report(applier->group, wanted);
+	applier->installed = raft_snapshot_installed_index(applier->group);
+	MemoryContextSwitchTo(TopMemoryContext);
+	MemoryContextReset(applier->batch_context);
+}
+
+/* Applies a batch that ends at "end" at the latest.  Returns false if there is none. */
+static bool
+apply_batch(Applier *applier, RaftBatch *batch, RaftIndex end)
+{
 	if (batch == NULL)
 	{
 		MemoryContextSwitchTo(TopMemoryContext);
@@ -389,7 +420,7 @@ apply_batch(Applier *applier, RaftIndex end, RaftIndex ready)
 		return false;
 	}
 	raft_assert(batch->first == applier->applied + 1);
-	raft_assert(batch->first + batch->n - 1 <= end && end <= ready);
+	raft_assert(batch->first + batch->n - 1 <= end);
 	applier->batch = batch;
 	raft_batch_apply(batch, applier->stored, &applier->state);
 	applier->batch = NULL;
@@ -488,6 +519,7 @@ applier_iteration(Applier *applier)
 	for (;;)
 	{
 		RaftIndex	ready = raft_group_ready(applier->group);
+		RaftIndex	spooled;
 		RaftShare	share;
 
 		if (!raft_applying_begin(applier->group))
@@ -496,7 +528,10 @@ applier_iteration(Applier *applier)
 		follow_sessions(applier, share.visible);
 		store_applied(applier);
 		check_durable(applier);
-		if (applier->applied >= share.end || ConfigReloadPending)
+		spooled = raft_spool_wanted(applier->group);
+		if (spooled != 0 && spooled <= applier->applied)
+			report_spooled(applier, spooled);
+		if (applier->applied >= Max(share.end, spooled) || ConfigReloadPending)
 			break;
 
 		/* "ready" was read first, but decisions to skip must be known for the whole share */
@@ -504,7 +539,11 @@ applier_iteration(Applier *applier)
 		if (!worked)
 			pgstat_report_activity(STATE_RUNNING, "applying entries of the Raft log");
 		worked = true;
-		applier->undecided = !apply_batch(applier, share.end, ready);
+		if (applier->applied < share.end)
+			applier->undecided = !apply_batch(applier, read_batch(applier, share.end, ready),
+											  share.end);
+		else
+			applier->undecided = !apply_batch(applier, read_spooled(applier, spooled), spooled);
 		if (applier->undecided)
 			break;
 		report_statistics(applier);

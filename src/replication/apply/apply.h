@@ -124,6 +124,7 @@ typedef struct RaftBatch
 	Size		bytes;			/* size of the applied entries in the log */
 	bool		stored;			/* the transaction has stored the applied index */
 	RaftIndex	current;		/* the entry that is being applied; 0 = none */
+	RaftTerm	known_in;		/* if it comes from the spool, the term of its source; else 0 */
 	RaftBatchEntry *entries;
 } RaftBatch;
 
@@ -141,6 +142,10 @@ typedef struct RaftApplyState
 /* Reads a batch that starts at first and ends at last or earlier.  Needs a transaction. */
 extern RaftBatch *raft_batch_read(RaftLogReader *reader, const RaftDecisions *decisions,
 								  RaftIndex first, RaftIndex last);
+
+/* The same from the spool.  Returns NULL if that has been closed. */
+extern RaftBatch *raft_batch_read_spooled(RaftGroup *group, const RaftDecisions *decisions,
+										  RaftIndex first, RaftIndex last);
 
 /*
  * Applies the batch or a prefix of it.  "stored" is the index in raft.applied.  Raises

@@ -18,6 +18,7 @@
 #include "miscadmin.h"
 #include "portability/instr_time.h"
 #include "replication/apply/kinds.h"
+#include "replication/snapshot/spool.h"
 #include "storage/proc.h"
 #include "util/assert.h"
 #include "util/injection_point.h"
@@ -33,24 +34,11 @@
 /* After this time, end the transaction, because proposers wait for its commit. */
 #define MAX_MILLISECONDS		50
 
-RaftBatch *
-raft_batch_read(RaftLogReader *reader, const RaftDecisions *decisions,
-				RaftIndex first, RaftIndex last)
+static RaftBatch *
+decode_batch(StringInfoData records, const RaftDecisions *decisions, RaftIndex first, RaftIndex end)
 {
 	RaftBatch  *batch = palloc0(sizeof(RaftBatch));
-	StringInfoData records;
-	RaftIndex	end;
 	Size		offset = 0;
-
-	initStringInfo(&records);
-	last = Min(last, first + MAX_ENTRIES - 1);
-	end = raft_log_read(reader, first, last, MAX_BYTES, &records);
-	if (end < first)
-		ereport(ERROR,
-				(errcode(ERRCODE_DATA_CORRUPTED),
-				 errmsg("entry %llu is no longer in the log of this node",
-						(unsigned long long) first),
-				 errdetail("The next entry to apply must not be compacted before it is applied.")));
 
 	batch->first = first;
 	batch->n = (int) (end - first + 1);
@@ -78,6 +66,44 @@ raft_batch_read(RaftLogReader *reader, const RaftDecisions *decisions,
 		offset += length;
 	}
 	batch->bytes = offset;
+	return batch;
+}
+
+RaftBatch *
+raft_batch_read(RaftLogReader *reader, const RaftDecisions *decisions,
+				RaftIndex first, RaftIndex last)
+{
+	StringInfoData records;
+	RaftIndex	end;
+
+	initStringInfo(&records);
+	last = Min(last, first + MAX_ENTRIES - 1);
+	end = raft_log_read(reader, first, last, MAX_BYTES, &records);
+	if (end < first)
+		ereport(ERROR,
+				(errcode(ERRCODE_DATA_CORRUPTED),
+				 errmsg("entry %llu is no longer in the log of this node",
+						(unsigned long long) first),
+				 errdetail("The next entry to apply must not be compacted before it is applied.")));
+	return decode_batch(records, decisions, first, end);
+}
+
+RaftBatch *
+raft_batch_read_spooled(RaftGroup *group, const RaftDecisions *decisions,
+						RaftIndex first, RaftIndex last)
+{
+	StringInfoData records;
+	RaftTerm	known_in;
+	RaftIndex	end;
+	RaftBatch  *batch;
+
+	initStringInfo(&records);
+	last = Min(last, first + MAX_ENTRIES - 1);
+	end = raft_spool_read(group, first, last, MAX_BYTES, &records, &known_in);
+	if (end < first)
+		return NULL;
+	batch = decode_batch(records, decisions, first, end);
+	batch->known_in = Max(known_in, 1);
 	return batch;
 }
 
@@ -178,6 +204,8 @@ apply_in_transaction(RaftBatch *batch, RaftIndex stored, RaftApplyState *state, 
 	run.applied.clock = batch->entries[i - 1].entry.clock;
 	raft_assert(!careful || batch->n_commands <= MAX_CAREFUL_COMMANDS);
 	raft_applied_store(stored, &run.applied);
+	if (batch->known_in != 0)
+		raft_spool_store_position(&run.applied, batch->known_in);
 
 	/* do all that may fail before the commit: after an error, the batch is applied again */
 	function = state->function;
@@ -226,7 +254,8 @@ try_without_subtransactions(RaftBatch *batch, RaftIndex stored, RaftApplyState *
 static void
 apply_batch(RaftBatch *batch, RaftIndex stored, RaftApplyState *state)
 {
-	if (batch_has_effects(batch, state))
+	/* raft.applied must never be ahead of both the log and raft.installed */
+	if (batch->known_in != 0 || batch_has_effects(batch, state))
 	{
 		Size		bytes = 0;
 

@@ -35,6 +35,7 @@
 #include "replication/snapshot/rows.h"
 #include "replication/snapshot/shared.h"
 #include "replication/snapshot/source.h"
+#include "replication/snapshot/spool.h"
 #include "replication/snapshot/unfinished.h"
 #include "replication/writeset/invalid.h"
 #include "replication/writeset/replicated.h"
@@ -482,6 +483,7 @@ raft_install(RaftGroup *group, const RaftGroupMember *source, RaftIndex least)
 	PopActiveSnapshot();
 	CommitTransactionCommand();
 	raft_injection_point("snapshot_committed");
+	raft_spool_commit(group);
 	publish_installed(group, description);
 	return index;
 }

@@ -17,7 +17,7 @@
 /* Publish the progress after this many bytes. */
 #define PUBLISH_BYTES	(1024 * 1024)
 
-static RaftGroup *my_group = NULL;
+static RaftGroup *my_group = NULL;	/* only in the snapshot worker */
 static uint64 my_request = 0;
 static RaftSnapshotStatus status;
 static uint64 table_bytes = 0;	/* received for the current table */
@@ -104,7 +104,7 @@ void
 raft_progress_received(uint64 bytes)
 {
 	table_bytes += bytes;
-	if (table_bytes < published_bytes + PUBLISH_BYTES)
+	if (my_group == NULL || table_bytes < published_bytes + PUBLISH_BYTES)
 		return;
 	status.bytes_done += table_bytes - published_bytes;
 	published_bytes = table_bytes;

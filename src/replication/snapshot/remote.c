@@ -300,6 +300,8 @@ raft_remote_open(const char *name, const char *conninfo, const char *self_name)
 void
 raft_remote_close(void)
 {
+	if (events == NULL)
+		return;
 	FreeWaitEventSet(events);
 	raft_hang_up(connection);
 	events = NULL;

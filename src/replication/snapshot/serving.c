@@ -14,6 +14,9 @@
  */
 #include "raft_pg.h"
 
+/* See session/read_only.c. */
+#undef ENABLE_GSS
+
 #include "access/htup_details.h"
 #include "access/relation.h"
 #include "access/table.h"
@@ -23,6 +26,7 @@
 #include "catalog/pg_proc.h"
 #include "funcapi.h"
 #include "libpq/pqformat.h"
+#include "libpq/libpq-be.h"
 #include "miscadmin.h"
 #include "replication/order/applying.h"
 #include "replication/roles/roles.h"
@@ -59,6 +63,7 @@ RAFT_SQL_FUNCTION(raft_sql_sequence_value);
 RAFT_SQL_FUNCTION(raft_sql_stored_rows);
 RAFT_SQL_FUNCTION(raft_sql_define_function);
 RAFT_SQL_FUNCTION(raft_sql_log_position);
+RAFT_SQL_FUNCTION(raft_sql_committed_entries);
 
 /* --- snapshots in progress --- */
 
@@ -75,7 +80,7 @@ release_slot(int code, Datum arg)
 }
 
 static void
-take_slot(RaftGroup *group, const char *reader)
+take_slot(RaftGroup *group, const char *reader, bool is_spooler)
 {
 	RaftSnapshots *snapshots = group->snapshots;
 	TimestampTz now = GetCurrentTimestamp();
@@ -83,7 +88,7 @@ take_slot(RaftGroup *group, const char *reader)
 	if (own_slot != NULL)
 		return;
 	SpinLockAcquire(&snapshots->mutex);
-	for (int i = 0; own_slot == NULL && i < RAFT_MAX_MEMBERS; i++)
+	for (int i = 0; own_slot == NULL && i < RAFT_MAX_SERVED; i++)
 	{
 		if (snapshots->served[i].pid == 0)
 			own_slot = &snapshots->served[i];
@@ -92,7 +97,8 @@ take_slot(RaftGroup *group, const char *reader)
 	{
 		own_slot->pid = MyProcPid;
 		strlcpy(own_slot->reader, reader, sizeof(own_slot->reader));
-		own_slot->index = 0;
+		own_slot->index = own_slot->needed = 0;
+		own_slot->is_spooler = is_spooler;
 		own_slot->since = now;
 	}
 	SpinLockRelease(&snapshots->mutex);
@@ -111,13 +117,45 @@ set_index(RaftIndex index)
 		return;
 	SpinLockAcquire(&own_snapshots->mutex);
 	own_slot->index = index;
+	own_slot->needed = index + 1;
 	SpinLockRelease(&own_snapshots->mutex);
+}
+
+/* The reader's spooler speaks for its other session, too. */
+static void
+set_needed(RaftIndex needed)
+{
+	SpinLockAcquire(&own_snapshots->mutex);
+	for (int i = 0; i < RAFT_MAX_SERVED; i++)
+	{
+		if (strcmp(own_snapshots->served[i].reader, own_slot->reader) == 0)
+			own_snapshots->served[i].needed = 0;
+	}
+	own_slot->needed = needed;
+	SpinLockRelease(&own_snapshots->mutex);
+}
+
+RaftIndex
+raft_snapshot_first_needed(RaftGroup *group)
+{
+	RaftIndex	first = 0;
+
+	SpinLockAcquire(&group->snapshots->mutex);
+	for (int i = 0; i < RAFT_MAX_SERVED; i++)
+	{
+		const RaftServed *served = &group->snapshots->served[i];
+
+		if (served->pid != 0 && served->needed != 0 && (first == 0 || served->needed < first))
+			first = served->needed;
+	}
+	SpinLockRelease(&group->snapshots->mutex);
+	return first;
 }
 
 void
 raft_snapshot_get_served(RaftGroup *group, RaftServed *served)
 {
-	for (int i = 0; i < RAFT_MAX_MEMBERS; i++)
+	for (int i = 0; i < RAFT_MAX_SERVED; i++)
 	{
 		SpinLockAcquire(&group->snapshots->mutex);
 		served[i] = group->snapshots->served[i];
@@ -252,7 +290,7 @@ raft_sql_offer_snapshot(PG_FUNCTION_ARGS)
 	check_group(group, PG_GETARG_UUID_P(2));
 	check_reader(group, reader);
 	check_not_installing(group);
-	take_slot(group, reader);
+	take_slot(group, reader, false);
 
 	/* until then, transactions commit that are neither in the snapshot nor in the log after it */
 	raft_group_await_adopted(group, raft_deadline_in(PG_GETARG_INT32(5)));
@@ -554,5 +592,68 @@ raft_sql_log_position(PG_FUNCTION_ARGS)
 	values[LOG_CONFIG] =
 		PointerGetDatum(cstring_to_text_with_len((const char *) base.config, base.config_size));
 	values[LOG_SOURCE_TERM] = Int64GetDatum((int64) base.known_in);
+	PG_RETURN_DATUM(HeapTupleGetDatum(heap_form_tuple(BlessTupleDesc(descriptor), values, nulls)));
+}
+
+/* --- raft.committed_entries() --- */
+
+#define ENTRIES_BYTES	(4 * 1024 * 1024)
+
+/* Waits until this entry is committed, the time is over, or the client has gone. */
+static void
+await_committed(RaftGroup *group, RaftIndex index, RaftTime deadline)
+{
+	int			events = WL_LATCH_SET | WL_EXIT_ON_PM_DEATH | (deadline != 0 ? WL_TIMEOUT : 0) |
+		(MyProcPort != NULL ? WL_SOCKET_READABLE : 0);
+
+	for (;;)
+	{
+		ConditionVariablePrepareToSleep(&group->applied_cv);
+		if (raft_group_ready(group) >= index || raft_group_find(MyDatabaseId) != group ||
+			WaitLatchOrSocket(MyLatch, events, MyProcPort ? MyProcPort->sock : PGINVALID_SOCKET,
+							  raft_remaining_ms(deadline),
+							  raft_wait_event_new("RaftSnapshotEntries")) != WL_LATCH_SET)
+			break;
+		ResetLatch(MyLatch);
+		CHECK_FOR_INTERRUPTS();
+	}
+	ConditionVariableCancelSleep();
+}
+
+/* Arguments: group, name of the reader, first entry, milliseconds. */
+Datum
+raft_sql_committed_entries(PG_FUNCTION_ARGS)
+{
+	RaftIndex	first = (RaftIndex) PG_GETARG_INT64(2);
+	RaftGroup  *group;
+	RaftIndex	last;
+	StringInfoData records;
+	TupleDesc	descriptor;
+	Datum		values[2];
+	bool		nulls[2] = {false};
+
+	if (get_call_result_type(fcinfo, NULL, &descriptor) != TYPEFUNC_COMPOSITE)
+		elog(ERROR, "return type must be a row type");
+	check_role();
+	group = raft_group_require();
+	check_group(group, PG_GETARG_UUID_P(0));
+	take_slot(group, text_to_cstring(PG_GETARG_TEXT_PP(1)), true);
+	set_needed(first);
+	await_committed(group, first, raft_deadline_in(PG_GETARG_INT32(3)));
+
+	initStringInfo(&records);
+	appendStringInfoSpaces(&records, VARHDRSZ);
+	last = raft_group_ready(group);
+	if (last >= first &&
+		raft_log_read(raft_log_reader_create(group->log, group->log_file), first, last,
+					  ENTRIES_BYTES, &records) == 0)
+		ereport(ERROR,
+				(errcode(ERRCODE_OBJECT_NOT_IN_PREREQUISITE_STATE),
+				 errmsg("entry %llu is no longer in the log of this node",
+						(unsigned long long) first)));
+	SET_VARSIZE(records.data, records.len);
+	pg_read_barrier();			/* a term in which "last" was known to be committed */
+	values[0] = Int64GetDatum((int64) raft_group_term(group));
+	values[1] = PointerGetDatum(records.data);
 	PG_RETURN_DATUM(HeapTupleGetDatum(heap_form_tuple(BlessTupleDesc(descriptor), values, nulls)));
 }

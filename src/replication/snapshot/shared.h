@@ -16,7 +16,7 @@ struct RaftSnapshots
 	uint64		requested;		/* number of the last request */
 	uint64		finished;		/* number of the last finished request; <= requested */
 	RaftSnapshotRequest request;		/* the last request */
-	RaftServed	served[RAFT_MAX_MEMBERS];
+	RaftServed	served[RAFT_MAX_SERVED];
 	RaftPublished status;		/* snapshot worker: RaftSnapshotStatus */
 	RaftPublished installed;	/* snapshot worker: RaftGroupInstalled */
 	pg_atomic_uint64 installed_index;	/* its index, written afterwards */

@@ -19,6 +19,7 @@
 #include "replication/snapshot/remote.h"
 #include "replication/snapshot/snapshot.h"
 #include "replication/snapshot/source.h"
+#include "replication/snapshot/spool.h"
 #include "server/catalog/defined.h"
 #include "server/catalog/node.h"
 #include "server/catalog/skips.h"
@@ -276,6 +277,7 @@ raft_source_take(RaftGroup *group, const RaftGroupMember *source, RaftIndex leas
 		pause_for(patience_ms);
 		patience_ms = Min(patience_ms * 2, MAX_PATIENCE_MS);
 	}
+	raft_spool_open(group, source, state->applied.index);
 	return state;
 }
 

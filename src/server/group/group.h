@@ -141,6 +141,7 @@ typedef struct RaftQueue RaftQueue;
 typedef struct RaftSlots RaftSlots;
 typedef struct RaftOrder RaftOrder;
 typedef struct RaftSnapshots RaftSnapshots;
+typedef struct RaftSpool RaftSpool;
 typedef struct RaftControl RaftControl;
 typedef struct RaftReadState RaftReadState;
 typedef struct RaftApplying RaftApplying;
@@ -153,11 +154,12 @@ typedef enum RaftWorkerKind
 	RAFT_WORKER_APPLIER,
 	RAFT_WORKER_FLUSHER,
 	RAFT_WORKER_SNAPSHOT,		/* only while a snapshot is wanted */
+	RAFT_WORKER_SPOOLER,		/* from a snapshot until the node has caught up */
 	RAFT_WORKER_NOTIFIER,		/* only after a leader change */
 	RAFT_WORKER_STATISTICS,		/* only while there are tables to analyze */
 	RAFT_WORKER_ADOPTER			/* only until an existing database is adopted */
 } RaftWorkerKind;
-#define RAFT_WORKER_KINDS	7
+#define RAFT_WORKER_KINDS	8
 
 /* What the function raft_pg.on_leader_change knows about this node. */
 typedef enum RaftNotified
@@ -243,6 +245,7 @@ typedef struct RaftGroup
 	RaftInboxes *inboxes;
 	RaftQueue  *queue;			/* commands from backends */
 	RaftSnapshots *snapshots;	/* state of the snapshot transfers */
+	RaftSpool  *spool;			/* the entries that follow a snapshot */
 	RaftSlots  *slots;			/* outcomes of these commands */
 	RaftOrder  *order;			/* the commit order */
 	RaftControl *control;		/* other requests to the node worker */

@@ -62,9 +62,11 @@ static RaftGroupWatch watch_group = NULL;	/* set in the postmaster */
 static RaftTime next_wakeup;
 
 static const char *const worker_type[] = {"raft_pg node", "raft_pg applier", "raft_pg flusher",
-	"raft_pg snapshot", "raft_pg notifier", "raft_pg statistics", "raft_pg adopter"};
+	"raft_pg snapshot", "raft_pg spooler",
+	"raft_pg notifier", "raft_pg statistics", "raft_pg adopter"};
 static const char *const worker_function[] = {"raft_node_main", "raft_applier_main",
-	"raft_flusher_main", "raft_snapshot_main", "raft_notifier_main", "raft_statistics_main",
+	"raft_flusher_main", "raft_snapshot_main", "raft_spooler_main",
+	"raft_notifier_main", "raft_statistics_main",
 	"raft_adopter_main"};
 
 void
@@ -356,6 +358,8 @@ is_wanted(RaftGroup *group, RaftWorkerKind kind, RaftGroupState state, const boo
 			return state == RAFT_GROUP_RUNNING && !group->is_witness;
 		case RAFT_WORKER_SNAPSHOT:
 			return pg_atomic_read_u32(&group->snapshot_wanted) != 0;
+		case RAFT_WORKER_SPOOLER:
+			return false;		/* the snapshot worker starts it */
 		case RAFT_WORKER_NOTIFIER:
 			return state == RAFT_GROUP_RUNNING && alive[RAFT_WORKER_APPLIER] &&
 				needs_notifier(group);

@@ -1,0 +1,161 @@
+/*-------------------------------------------------------------------------
+ *
+ * spooler.c
+ *	  The spooler, which fetches the entries that follow a snapshot: raft_spooler_main().
+ *
+ * It is a process of its own, because the snapshot worker may spend an hour on one index, and the
+ * applier on one entry.  It runs until the spool is closed.  After an error it fetches no more, but
+ * what it has may be enough.
+ *
+ *-------------------------------------------------------------------------
+ */
+#include "raft_pg.h"
+
+#include "miscadmin.h"
+#include "pgstat.h"
+#include "port/pg_bswap.h"
+#include "raft/wire/record.h"
+#include "replication/snapshot/remote.h"
+#include "replication/snapshot/spool.h"
+#include "server/group/workers.h"
+#include "storage/ipc.h"
+#include "utils/builtins.h"
+#include "utils/fmgrprotos.h"
+#include "utils/memutils.h"
+
+/* Of a binary COPY: its header, then the number of columns and the size of the first one. */
+#define BYTES_BEFORE_TERM	(19 + 2 + 4)
+
+static void
+report_invalid(void)
+{
+	ereport(ERROR,
+			(errcode(ERRCODE_DATA_CORRUPTED),
+			 errmsg("the source has sent invalid entries")));
+}
+
+static void
+read_bytes(void *out, int size)
+{
+	if (raft_remote_read(out, size, size) != size)
+		report_invalid();
+}
+
+/* Gets the records from entry "first" on, if the source has any soon.  Returns its term. */
+static RaftTerm
+fetch(RaftGroup *group, RaftIndex first, StringInfo records)
+{
+	Datum		group_id = DirectFunctionCall1(uuid_out, PointerGetDatum(group->group_id));
+	char		ignored[BYTES_BEFORE_TERM];
+	uint64		term;
+	uint32		size;
+
+	raft_remote_copy(psprintf(
+		"COPY (SELECT * FROM %s.committed_entries(%s, %s, %llu, %d)) TO STDOUT (FORMAT binary)",
+		RAFT_SCHEMA, quote_literal_cstr(DatumGetCString(group_id)),
+		quote_literal_cstr(group->node_name), (unsigned long long) first,
+		raft_snapshot_timeout_ms / 2));
+	read_bytes(ignored, sizeof(ignored));
+	read_bytes(&term, sizeof(term));
+	read_bytes(&size, sizeof(size));
+	initStringInfo(records);
+	enlargeStringInfo(records, (int) pg_ntoh32(size));
+	records->len = (int) pg_ntoh32(size);
+	read_bytes(records->data, records->len);
+	if (raft_remote_read(ignored, sizeof(ignored), sizeof(ignored)) != sizeof(int16))
+		report_invalid();
+	return pg_ntoh64(term);
+}
+
+/*
+ * Returns the entry after the records.  A decision to skip an entry ends this process, and so the
+ * spool: the applier looks for decisions only in the log, and must not execute that entry.
+ */
+static RaftIndex
+check_records(const StringInfoData *records, RaftIndex next)
+{
+	uint32		length;
+
+	for (int offset = 0; offset < records->len; offset += length, next++)
+	{
+		RaftIndex	index;
+		RaftEntry	entry;
+
+		if (raft_record_decode((uint8 *) records->data + offset, records->len - offset,
+							   records->len - offset, &index, &entry, &length) != RAFT_DECODE_OK ||
+			index != next)
+			report_invalid();
+		if (entry.kind == RAFT_ENTRY_SKIP)
+			proc_exit(0);
+	}
+	return next;
+}
+
+static void
+fetch_forever(RaftGroup *group, const RaftSpoolSource *source, RaftIndex next)
+{
+	MemoryContext context = AllocSetContextCreate(TopMemoryContext, "raft_pg spooler",
+												  ALLOCSET_DEFAULT_SIZES);
+
+	raft_remote_open(source->name, source->conninfo, group->node_name);
+	MemoryContextSwitchTo(context);
+	for (;;)
+	{
+		StringInfoData records;
+		RaftTerm	term = fetch(group, next, &records);
+
+		next = check_records(&records, next);
+		raft_spool_append(group, &records, next - 1, term);
+		raft_handle_interrupts();
+		MemoryContextReset(context);
+	}
+}
+
+static void
+explain_failure(void *arg)
+{
+	errcontext("fetching the entries that follow a snapshot");
+	raft_group_error_context(arg);
+}
+
+static void
+spooler_body(void *arg)
+{
+	RaftGroup  *group = raft_group_attach(MyDatabaseId, RAFT_WORKER_SPOOLER);
+	ErrorContextCallback callback = {error_context_stack, explain_failure, group};
+	RaftSpoolSource source;
+	RaftIndex	first;
+
+	MemoryContextSwitchTo(TopMemoryContext);
+	if (group == NULL || (first = raft_spool_create(group, &source)) == 0)
+		proc_exit(0);
+	pgstat_report_activity(STATE_RUNNING, "keeping the entries that follow a snapshot");
+	error_context_stack = &callback;
+	PG_TRY();
+	{
+		fetch_forever(group, &source, first);
+	}
+	PG_CATCH();
+	{
+		raft_worker_end_if_asked();
+		MemoryContextSwitchTo(TopMemoryContext);
+		EmitErrorReport();
+		FlushErrorState();
+	}
+	PG_END_TRY();
+	raft_remote_close();
+	for (;;)
+	{
+		raft_worker_end_if_asked();
+		raft_handle_interrupts();
+		(void) WaitLatch(MyLatch, WL_LATCH_SET | WL_EXIT_ON_PM_DEATH, -1,
+						 raft_wait_event_new("RaftSpoolerEnd"));
+		ResetLatch(MyLatch);
+	}
+}
+
+void
+raft_spooler_main(Datum arg)
+{
+	raft_worker_run(DatumGetObjectId(arg), 0, spooler_body, NULL);
+}

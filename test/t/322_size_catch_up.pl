@@ -1,0 +1,142 @@
+# A node always catches up: one snapshot is enough, however much is written meanwhile.  With
+# RAFT_LONG the database has 2 GB, and the log its default size.
+
+use strict;
+use warnings;
+
+use FindBin;
+use lib "$FindBin::RealBin/lib";
+use RaftCluster;
+use RaftInjection;
+use Test::More;
+
+my $long    = $ENV{RAFT_LONG};
+my $log_mb  = $long ? 64 : 2;
+my $cluster = RaftCluster->new(
+	database => 1,
+	nodes    => [qw(a b)],
+	spares   => ['c'],
+	settings => {
+		'fsync'                    => 'off',
+		'log_min_messages'         => 'warning',
+		'raft_pg.election_timeout' => '3s',
+		'raft_pg.log_size'         => "${log_mb}MB" });
+local $RaftCluster::patience = $long ? 1200 : $RaftCluster::patience;
+my $leader = $cluster->start;
+my $stop   = RaftInjection->new($cluster, 'c');
+my $offset = 0;
+
+sub sql { return $cluster->node($_[1] // $leader)->safe_psql('postgres', $_[0]); }
+
+sub begin
+{
+	my $client = $cluster->client($_[0], timeout => $RaftCluster::patience);
+	$client->send_query($_[1]);
+	return $client;
+}
+
+sub comes_true
+{
+	my ($name, $sql) = @_;
+	return $cluster->wait_until($sql, sub { ($cluster->value($name, $sql) // '') eq 't' });
+}
+
+# Since the last call.
+sub snapshots
+{
+	my $log = PostgreSQL::Test::Utils::slurp_file($cluster->node('c')->logfile, $offset);
+	$offset += length $log;
+	return scalar(() = $log =~ /installed a snapshot/g);
+}
+
+sub all_equal
+{
+	$cluster->catch_up;
+	is( sql(q{SELECT count(DISTINCT node) || ' nodes, ' || count(*) FILTER (WHERE equal IS NOT true)
+			FROM raft_verify()}),
+		'3 nodes, 0',
+		"$_[0]: the nodes are equal");
+	return;
+}
+
+# Each call of step() writes 50 kB.
+sql(q{CREATE TABLE item (id serial PRIMARY KEY, v text);
+	CREATE TABLE large (id int PRIMARY KEY, v text);
+	CREATE TABLE enough ();
+	CREATE FUNCTION step(n int) RETURNS void LANGUAGE plpgsql AS $$
+	BEGIN
+		INSERT INTO item (v) SELECT repeat(md5(n || '/' || i), 32) FROM generate_series(1, 50) i;
+		DELETE FROM item WHERE id < currval('item_id_seq') - 1000;
+		IF n % 10 = 0 THEN
+			DROP TABLE IF EXISTS latest;
+			CREATE TABLE latest AS SELECT n;
+		END IF;
+	END $$});
+sql(qq{DO 'BEGIN FOR n IN 0 .. ${\ ($long ? 1999 : 0)} LOOP INSERT INTO large SELECT n * 1000 + i,
+	repeat(md5(i::text), 32) FROM generate_series(1, 1000) i; COMMIT; END LOOP; END'});
+
+sub wrap_log
+{
+	my $steps = 20 * $log_mb * $_[0];
+	return sql("DO 'BEGIN FOR n IN 1 .. $steps LOOP PERFORM step(n); COMMIT; END LOOP; END'");
+}
+
+sub start_writer
+{
+	sql('DELETE FROM enough');
+	return begin(
+		$leader, q{DO 'DECLARE n int := 0; BEGIN WHILE NOT EXISTS (TABLE enough) LOOP
+			n := n + 1; PERFORM step(n); COMMIT; PERFORM pg_sleep(0.02); END LOOP; END'});
+}
+
+sub has_spooler
+{
+	return qq{SELECT count(*) = $_[0] FROM pg_stat_activity WHERE backend_type = 'raft_pg spooler'};
+}
+
+sub hold_snapshot
+{
+	my ($sql) = @_;
+
+	$stop->set('snapshot_copied', 'wait');
+	my $client = begin('c', $sql);
+	$stop->wait_reached('snapshot_copied') or die 'no snapshot';
+	return $client;
+}
+
+sub catches_up
+{
+	my ($what, $sql) = @_;
+	my $client = hold_snapshot($sql);
+
+	wrap_log(3);
+	my $writer = start_writer();
+	$stop->clear('snapshot_copied');
+	is($client->answer->{error}{M}, undef, "$what succeeds");
+	ok(comes_true('c', has_spooler(0)), "$what: the log takes over, while writes go on");
+	sql('INSERT INTO enough DEFAULT VALUES');
+	is($writer->answer->{error}{M}, undef, "$what: no write fails");
+	$cluster->set_names(qw(a b c));
+	all_equal($what);
+	is(snapshots(), 1, "$what: one snapshot is enough");
+	return;
+}
+
+# --- the log wraps meanwhile ---
+
+$cluster->start_spares('c');
+catches_up('a join', "SELECT raft_start('c', join_to => '" . $cluster->conninfo($leader) . "')");
+my ($follower) = grep { $_ ne $leader } qw(a b);
+catches_up('a repair from a follower', "SELECT raft_repair('$follower')");
+is(sql(q{SELECT count(*) FROM pg_ls_tmpdir()}, 'c'), 0, 'no file is left');
+
+my $repair = hold_snapshot('SELECT raft_repair()');
+wrap_log(3);
+$stop->set('spool_applied', 'wait');
+$stop->clear('snapshot_copied');
+ok($stop->kill_server('spool_applied'), 'the server dies while its tables are ahead of its log');
+$stop->clear('spool_applied');
+$cluster->start_again('c');
+all_equal('after that');
+
+done_testing();

@@ -172,8 +172,11 @@ OBJS = \
 	src/replication/snapshot/dump.o \
 	src/replication/snapshot/dumped_catalogs.o \
 	src/replication/snapshot/grants.o \
+	src/replication/snapshot/historic.o \
 	src/replication/snapshot/install.o \
+	src/replication/snapshot/kept_files.o \
 	src/replication/snapshot/large_objects.o \
+	src/replication/snapshot/many_locks.o \
 	src/replication/snapshot/missing.o \
 	src/replication/snapshot/position.o \
 	src/replication/snapshot/progress.o \

@@ -378,6 +378,18 @@ COMMENT ON PROCEDURE raft.stream
 -- Snapshots of a node's state
 -- ---------------------------------------------------------------------------
 
+CREATE TABLE raft.kept_files (
+    tablespace oid NOT NULL,
+    file       oid NOT NULL
+);
+COMMENT ON TABLE raft.kept_files
+    IS 'files that DDL has given up, but that a snapshot of this node or raft_verify() may read';
+COMMENT ON COLUMN raft.kept_files.tablespace IS 'as pg_class.reltablespace was';
+COMMENT ON COLUMN raft.kept_files.file IS 'as pg_class.relfilenode was';
+CREATE TRIGGER refuse_change BEFORE INSERT OR UPDATE OR DELETE OR TRUNCATE ON raft.kept_files
+    EXECUTE FUNCTION raft.refuse_change();
+ALTER TABLE raft.kept_files ENABLE ALWAYS TRIGGER refuse_change;
+
 -- Called by another member, which needs the privileges that raft.offer_snapshot() checks.
 CREATE FUNCTION raft.offer_snapshot(lowest integer, highest integer, group_id uuid, reader text,
                                     least_index bigint, timeout integer) RETURNS integer
@@ -385,29 +397,14 @@ CREATE FUNCTION raft.offer_snapshot(lowest integer, highest integer, group_id uu
 COMMENT ON FUNCTION raft.offer_snapshot(integer, integer, uuid, text, bigint, integer)
     IS 'waits until another member can take a snapshot of this node, and returns the format';
 
-CREATE FUNCTION raft.suspend_ddl(patience integer) RETURNS void
-    AS 'MODULE_PATHNAME', 'raft_sql_suspend_ddl' LANGUAGE c STRICT;
-COMMENT ON FUNCTION raft.suspend_ddl(integer)
-    IS 'makes DDL wait while another member reads definitions; running DDL gets so many '
-       'milliseconds to commit';
-
-CREATE FUNCTION raft.resume_ddl() RETURNS void
-    AS 'MODULE_PATHNAME', 'raft_sql_resume_ddl' LANGUAGE c;
-COMMENT ON FUNCTION raft.resume_ddl() IS 'ends the effect of raft.suspend_ddl()';
-
-CREATE FUNCTION raft.protect_rows(relation regclass) RETURNS void
-    AS 'MODULE_PATHNAME', 'raft_sql_protect_rows' LANGUAGE c STRICT;
-COMMENT ON FUNCTION raft.protect_rows(regclass)
-    IS 'makes DDL that conflicts with copying this table wait for the end of the transaction';
-
 CREATE FUNCTION raft.snapshot_position(OUT index bigint, OUT term bigint, OUT clock bigint,
                                        OUT failures bigint, OUT apply_function text,
                                        OUT configuration_index bigint, OUT configuration bytea,
                                        OUT source_term bigint)
     AS 'MODULE_PATHNAME', 'raft_sql_snapshot_position' LANGUAGE c;
 COMMENT ON FUNCTION raft.snapshot_position()
-    IS 'position in the log of the state that the transaction sees, and what the group replicates '
-       'outside of tables';
+    IS 'makes the rest of the transaction see the database as it is now, whatever DDL follows; '
+       'returns its position in the log, and what the group replicates outside of tables';
 
 CREATE FUNCTION raft.log_position(group_id uuid, OUT index bigint, OUT term bigint,
                                   OUT clock bigint, OUT configuration_index bigint,
@@ -871,16 +868,16 @@ COMMENT ON FUNCTION raft.definitions()
        'mappings';
 
 -- The text of a value depends on these settings.  The applier waits for this session's locks.
--- A definition has the major "version" that has printed it, and "is_steady" unless DDL has
--- committed meanwhile.  A sequence has "reached" a position, and the log may tell which one is
--- "committed"; both grow in the direction of the sequence.
+-- A definition has the major "version" that has printed it.  A sequence has "reached" a position,
+-- and the log may tell which one is "committed"; both grow in the direction of the sequence.
 CREATE FUNCTION raft.own_checksums(term bigint, timeout integer,
                                    OUT index bigint, OUT object text, OUT table_name text,
                                    OUT row_count bigint, OUT checksum bigint, OUT version integer,
-                                   OUT is_steady boolean, OUT reached bigint, OUT committed bigint)
+                                   OUT reached bigint, OUT committed bigint)
     RETURNS SETOF record
     AS 'MODULE_PATHNAME', 'raft_sql_own_checksums' LANGUAGE c STRICT ROWS 10
     SET search_path = pg_catalog, pg_temp SET lock_timeout = '1s' SET jit = off
+    SET max_parallel_workers_per_gather = 0 SET enable_indexonlyscan = off
     SET datestyle = 'ISO, YMD' SET intervalstyle = 'postgres' SET timezone = 'UTC'
     SET extra_float_digits = 1 SET bytea_output = 'hex' SET lc_monetary = 'C'
     SET quote_all_identifiers = off SET standard_conforming_strings = on;
@@ -897,7 +894,7 @@ COMMENT ON FUNCTION raft.expect_checksums(uuid, text, bigint)
 CREATE FUNCTION raft.checksums(timeout integer,
                                OUT index bigint, OUT object text, OUT table_name text,
                                OUT row_count bigint, OUT checksum bigint, OUT version integer,
-                               OUT is_steady boolean, OUT reached bigint, OUT committed bigint)
+                               OUT reached bigint, OUT committed bigint)
     RETURNS SETOF record
     LANGUAGE sql SECURITY DEFINER SET search_path = pg_catalog, pg_temp ROWS 10
     AS 'SELECT c.* FROM raft.own_checksums(0, $1) c WHERE raft.may_ask()';
@@ -908,7 +905,7 @@ CREATE FUNCTION raft.ask_checksums(timeout interval, OUT place integer, OUT node
                                    OUT error text,
                                    OUT index bigint, OUT object text, OUT table_name text,
                                    OUT row_count bigint, OUT checksum bigint, OUT version integer,
-                                   OUT is_steady boolean, OUT reached bigint, OUT committed bigint)
+                                   OUT reached bigint, OUT committed bigint)
     RETURNS SETOF record
     AS 'MODULE_PATHNAME', 'raft_sql_ask_checksums' LANGUAGE c ROWS 1000;
 COMMENT ON FUNCTION raft.ask_checksums(interval)
@@ -925,7 +922,7 @@ CREATE FUNCTION @extschema@.raft_verify(timeout interval DEFAULT '10 min', OUT o
     AS $$
     WITH answers AS MATERIALIZED (SELECT * FROM raft.ask_checksums($1)),
     nodes AS (
-        SELECT node, place, index, max(version) AS version, bool_and(is_steady) AS is_steady
+        SELECT node, place, index, max(version) AS version
             FROM answers WHERE error IS NULL GROUP BY node, place, index),
     objects AS (
         SELECT object, table_name, version, max(committed) AS committed,
@@ -940,17 +937,13 @@ CREATE FUNCTION @extschema@.raft_verify(timeout interval DEFAULT '10 min', OUT o
     judged AS (
         SELECT c.*, first_value(checksum) OVER best AS usual,
                (row_count, checksum) IS NOT DISTINCT FROM
-                   (first_value(row_count) OVER best, first_value(checksum) OVER best) AS is_usual,
-               version IS NULL OR (SELECT bool_and(is_steady) FROM nodes) AS is_certain
+                   (first_value(row_count) OVER best, first_value(checksum) OVER best) AS is_usual
             FROM cells c WINDOW best AS (PARTITION BY object, version ORDER BY alike DESC, place))
     SELECT object, table_name, node, equal, row_count, checksum, index, error FROM (
         SELECT object, table_name, node, place, row_count, index,
                CASE WHEN table_name IS NOT NULL THEN checksum END AS checksum,
-               CASE WHEN is_usual AND checksum IS NOT NULL AND is_behind IS NOT true THEN true
-                   WHEN is_certain THEN false END AS equal,
-               CASE WHEN NOT is_usual AND NOT is_certain
-                       THEN 'DDL has committed while the definitions were read'
-                   WHEN checksum IS NULL THEN 'it does not exist'
+               is_usual AND checksum IS NOT NULL AND is_behind IS NOT true AS equal,
+               CASE WHEN checksum IS NULL THEN 'it does not exist'
                    WHEN usual IS NULL THEN 'it does not exist on the other nodes'
                    WHEN is_behind THEN 'it would hand out committed values again' END AS error
             FROM judged
@@ -1896,7 +1889,6 @@ GRANT EXECUTE ON FUNCTION raft.report(), raft.facts(), raft.founder(boolean),
                           raft.snapshot_contents(boolean), raft.describe_table(regclass),
                           raft.stored_rows(regclass),
                           raft.sequence_value(regclass), raft.define_function(regprocedure),
-                          raft.suspend_ddl(integer), raft.resume_ddl(), raft.protect_rows(regclass),
                           raft.expect_checksums(uuid, text, bigint), raft.checksums(integer)
     TO PUBLIC;
 

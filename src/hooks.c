@@ -47,6 +47,8 @@
 #include "replication/snapshot/ddl_lock.h"
 #include "replication/snapshot/definitions.h"
 #include "replication/snapshot/dumped_catalogs.h"
+#include "replication/snapshot/historic.h"
+#include "replication/snapshot/kept_files.h"
 #include "replication/writeset/large_objects.h"
 #include "replication/writeset/sequences.h"
 #include "replication/writeset/steps.h"
@@ -101,6 +103,7 @@ static void (*set_up_memory) (void);
 static void
 xact_event(XactEvent event, void *arg)
 {
+	raft_historic_xact_event(event);	/* all others need the present catalogs */
 	raft_adoption_xact_event(event);	/* decides whether the log is used at all */
 	raft_residents_xact_event(event);	/* may wait, but only while a worker connects */
 	raft_old_rows_xact_event(event);
@@ -109,8 +112,15 @@ xact_event(XactEvent event, void *arg)
 	raft_unseen_xact_event(event);	/* completes the write set, or fails */
 	raft_read_only_xact_event(event);	/* fails if the leader has changed */
 	raft_concurrent_xact_event(event);	/* may add DDL */
-	raft_ddl_lock_xact_event(event);	/* waits for snapshots */
+	raft_kept_files_xact_event(event);	/* after all that deletes files */
 	raft_commit_xact_event(event);
+}
+
+static void
+subxact_event(SubXactEvent event, SubTransactionId own, SubTransactionId parent, void *arg)
+{
+	raft_historic_subxact_event(event, own);
+	raft_startstop_subxact_event(event, own, parent, arg);
 }
 
 /*
@@ -171,12 +181,13 @@ execute_statement(const RaftUtility *call)
 static const RaftUtilityStep utility_steps[] = {
 	raft_linearizable_utility,	/* tells a client's statement by the depth, still 0 here */
 	raft_statement_utility,		/* counts the depth, and sees the errors of all below */
+	raft_historic_utility,		/* skips the LOCK TABLE of a snapshot's pg_dump */
 	raft_passwords_utility,		/* keeps passwords out of the log when one below refuses */
 	raft_restore_utility,		/* skips a statement that those below would refuse */
 	raft_adoption_utility,		/* decides whether the log is used at all */
 	raft_read_only_utility,		/* waits at the write fence before any lock is taken */
 	raft_unseen_utility,		/* accepts what all below write to the catalogs */
-	raft_ddl_lock_utility,		/* waits for snapshots before any table is locked */
+	raft_ddl_lock_utility,		/* waits for this node's snapshot before any table is locked */
 	raft_ddl_utility,			/* adds DDL to the write set, or skips the statement */
 	raft_roles_utility,			/* sends what it has done to roles, after the text of DDL */
 	raft_extension_utility,		/* makes the steps for scripts, whose text is none */
@@ -203,6 +214,8 @@ process_utility(PlannedStmt *planned, const char *text, bool read_only_tree,
 	completion, utility_steps};
 
 	raft_utility_next(&call);
+	if (raft_statement_depth() == 0)
+		raft_historic_after_statement();
 }
 
 /* --- queries --- */
@@ -253,6 +266,8 @@ executor_end(QueryDesc *query)
 {
 	previous.executor_end(query);
 	raft_read_only_after_query();
+	if (raft_statement_depth() == 0)
+		raft_historic_after_statement();
 }
 
 /* --- writes --- */
@@ -474,7 +489,7 @@ raft_hooks_install(void (*request) (void), void (*startup) (void))
 {
 	check_preload_order();
 	RegisterXactCallback(xact_event, NULL);
-	RegisterSubXactCallback(raft_startstop_subxact_event, NULL);
+	RegisterSubXactCallback(subxact_event, NULL);
 	raft_request_id_hook = raft_own_request_note;
 	request_memory = request;
 	set_up_memory = startup;

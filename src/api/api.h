@@ -118,7 +118,7 @@ extern void raft_check_may_ask(void);
 
 /* --- contents.c --- */
 
-#define RAFT_CONTENTS_COLUMNS	9	/* of raft.own_checksums() */
+#define RAFT_CONTENTS_COLUMNS	8	/* of raft.own_checksums() */
 
 /* --- positions.c --- */
 

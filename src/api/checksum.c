@@ -16,19 +16,19 @@
  */
 #include "postgres.h"
 
-#include "access/table.h"
-#include "access/tableam.h"
+#include "access/htup_details.h"
 #include "api/api.h"
 #include "catalog/pg_inherits.h"
 #include "common/hashfn.h"
 #include "miscadmin.h"
+#include "replication/snapshot/historic.h"
 #include "replication/writeset/bytes.h"
 #include "replication/writeset/values.h"
 #include "util/privileges.h"
 #include "utils/lsyscache.h"
 #include "utils/memutils.h"
 #include "utils/rel.h"
-#include "utils/snapmgr.h"
+#include "utils/syscache.h"
 
 typedef struct Column
 {
@@ -93,54 +93,52 @@ hash_row(TupleTableSlot *slot, Column *columns, int n, StringInfo text)
 
 /* Adds the rows of a table without partitions. */
 static void
-add_rows(Relation table, RaftChecksum *sum)
+add_rows(Oid table, RaftChecksum *sum)
 {
-	Column	   *columns = palloc(sizeof(Column) * Max(RelationGetNumberOfAttributes(table), 1));
-	int			n = find_columns(RelationGetDescr(table), columns);
+	RaftHistoricScan *scan = raft_historic_scan_begin(table);
+	TupleDesc	descriptor = RelationGetDescr(raft_historic_scan_relation(scan));
+	Column	   *columns = palloc(sizeof(Column) * Max(descriptor->natts, 1));
+	int			n = find_columns(descriptor, columns);
 	MemoryContext row_context =
 		AllocSetContextCreate(CurrentMemoryContext, "raft_pg row", ALLOCSET_DEFAULT_SIZES);
 	MemoryContext old_context;
-	TupleTableSlot *slot = table_slot_create(table, NULL);
-	TableScanDesc scan = raft_beginscan(table, GetActiveSnapshot());
+	TupleTableSlot *slot;
 	StringInfoData text;
 
 	initStringInfo(&text);
 	old_context = MemoryContextSwitchTo(row_context);
-	while (table_scan_getnextslot(scan, ForwardScanDirection, slot))
+	while ((slot = raft_historic_scan_next(scan)) != NULL)
 	{
 		sum->rows++;
 		sum->value += hash_row(slot, columns, n, &text);
 		MemoryContextReset(row_context);
-		CHECK_FOR_INTERRUPTS();
 	}
 	MemoryContextSwitchTo(old_context);
-	table_endscan(scan);
-	ExecDropSingleTupleTableSlot(slot);
 	MemoryContextDelete(row_context);
+	raft_historic_scan_end(scan);
 }
 
 RaftChecksum
 raft_checksum(Oid oid)
 {
 	RaftChecksum sum = {0};
-	Relation	named = table_open(oid, NoLock);
+	HeapTuple	named = SearchSysCacheCopy1(RELOID, ObjectIdGetDatum(oid));
 	List	   *partitions = list_make1_oid(oid);
 	RaftSelf	self;
 	ListCell   *cell;
 
-	if (named->rd_rel->relkind == RELKIND_PARTITIONED_TABLE)
+	if (!HeapTupleIsValid(named))
+		elog(ERROR, "cache lookup failed for relation %u", oid);
+	if (get_rel_relkind(oid) == RELKIND_PARTITIONED_TABLE)
 		partitions = find_all_inheritors(oid, NoLock, NULL);
-	raft_become_user(named->rd_rel->relowner, RAFT_INERT, &self);
+	raft_become_user(((Form_pg_class) GETSTRUCT(named))->relowner, RAFT_INERT, &self);
 	foreach(cell, partitions)
 	{
-		Relation	partition = table_open(lfirst_oid(cell), NoLock);
+		char		kind = get_rel_relkind(lfirst_oid(cell));
 
-		if (partition->rd_rel->relkind == RELKIND_RELATION ||
-			partition->rd_rel->relkind == RELKIND_MATVIEW)
-			add_rows(partition, &sum);
-		table_close(partition, NoLock);
+		if (kind == RELKIND_RELATION || kind == RELKIND_MATVIEW)
+			add_rows(lfirst_oid(cell), &sum);
 	}
 	raft_become_self(&self);
-	table_close(named, NoLock);
 	return sum;
 }

@@ -3,9 +3,8 @@
  * contents.c
  *	  One node's part in raft_verify(): checksums of what it contains at one index.
  *
- * Rows, roles and large objects are read by an MVCC snapshot of that index.  PostgreSQL prints
- * definitions from the current catalog instead.  Clients must not wait that long, so we tell
- * whether DDL has committed meanwhile: a difference then proves nothing.
+ * Everything but the positions of sequences is read after the applier's pause, as it was at that
+ * index (replication/snapshot/historic.h).
  *
  *-------------------------------------------------------------------------
  */
@@ -14,15 +13,15 @@
 #include "access/htup_details.h"
 #include "access/relation.h"
 #include "api/api.h"
-#include "catalog/pg_inherits.h"
 #include "catalog/pg_sequence.h"
 #include "common/hashfn.h"
 #include "executor/spi.h"
 #include "funcapi.h"
 #include "replication/apply/pause.h"
-#include "storage/lmgr.h"
+#include "replication/snapshot/historic.h"
 #include "util/injection_point.h"
 #include "utils/builtins.h"
+#include "utils/guc.h"
 #include "utils/lsyscache.h"
 #include "utils/rel.h"
 #include "utils/snapmgr.h"
@@ -50,8 +49,8 @@ RAFT_SQL_FUNCTION(raft_sql_own_checksums);
 /* The columns of raft.own_checksums(). */
 enum
 {
-	SUM_INDEX, SUM_OBJECT, SUM_TABLE, SUM_ROWS, SUM_CHECKSUM, SUM_VERSION, SUM_IS_STEADY,
-	SUM_REACHED, SUM_COMMITTED, SUM_COLUMNS
+	SUM_INDEX, SUM_OBJECT, SUM_TABLE, SUM_ROWS, SUM_CHECKSUM, SUM_VERSION, SUM_REACHED,
+	SUM_COMMITTED, SUM_COLUMNS
 };
 
 StaticAssertDecl(SUM_COLUMNS == RAFT_CONTENTS_COLUMNS, "columns of raft.own_checksums()");
@@ -82,7 +81,6 @@ typedef struct State
 {
 	RaftIndex	index;
 	bool		is_whole;		/* the group replicates the database */
-	List	   *tables;			/* Named */
 	List	   *sequences;		/* Sequence */
 } State;
 
@@ -108,13 +106,12 @@ text_value(uint64 row, int column)
 
 /* --- while the applier pauses --- */
 
-/* Returns a list of Named, by the latest snapshot. */
+/* Returns a list of Named. */
 static List *
 find_relations(const char *text)
 {
 	List	   *relations = NIL;
 
-	PushActiveSnapshot(GetLatestSnapshot());
 	query(text);
 	for (uint64 i = 0; i < SPI_processed; i++)
 	{
@@ -126,32 +123,13 @@ find_relations(const char *text)
 		relation->oid = isnull ? InvalidOid : DatumGetObjectId(oid);
 		relations = lappend(relations, relation);
 	}
-	PopActiveSnapshot();
 	return relations;
 }
 
 /*
- * Locks all tables before the MVCC snapshot is taken: an older snapshot does not see the rows of a
- * table that is truncated later.  The applier waits, so a lock that is not free soon is an error:
- * see the function's lock_timeout.
+ * No MVCC snapshot preserves the position of a sequence.  The applier waits, so a lock that is not
+ * free soon is an error: see the function's lock_timeout.
  */
-static void
-lock_tables(const State *state)
-{
-	ListCell   *cell;
-
-	foreach(cell, state->tables)
-	{
-		Oid			table = ((Named *) lfirst(cell))->oid;
-
-		if (!OidIsValid(table))
-			continue;
-		LockRelationOid(table, AccessShareLock);
-		(void) find_all_inheritors(table, AccessShareLock, NULL);
-	}
-}
-
-/* No MVCC snapshot preserves the position of a sequence. */
 static void
 read_sequences(State *state)
 {
@@ -200,12 +178,11 @@ take_snapshot(RaftGroup *group, RaftTerm term, RaftTime deadline, State *state)
 {
 	state->index = raft_pause_await(group, term, deadline);
 	raft_injection_point("paused");
-	state->tables = find_relations(state->is_whole ? TABLES : TABLES_OF_COMMANDS);
-	lock_tables(state);
+	raft_historic_begin();
+	PushActiveSnapshot(GetTransactionSnapshot());
+	check_snapshot(state->index);
 	if (state->is_whole)
 		read_sequences(state);
-	PushActiveSnapshot(GetLatestSnapshot());
-	check_snapshot(state->index);
 }
 
 /* --- afterwards --- */
@@ -292,35 +269,16 @@ described(const State *state, const SPITupleTable *table, uint64 i)
 	return row;
 }
 
-/* The last entry with DDL, by the active snapshot. */
-static int64
-last_ddl(void)
-{
-	bool		isnull;
-
-	query("SELECT coalesce(max(index), 0) FROM " RAFT_SCHEMA ".defined");
-	return DatumGetInt64(value(0, 1, &isnull));
-}
-
 static void
 put_definitions(ReturnSetInfo *result, const State *state)
 {
-	int64		before = last_ddl();
-	SPITupleTable *definitions;
-	bool		is_steady;
-
 	raft_injection_point("definitions");
 	query("SELECT object, definition FROM " RAFT_SCHEMA ".definitions()");
-	definitions = SPI_tuptable;
-	PushActiveSnapshot(GetLatestSnapshot());
-	is_steady = last_ddl() == before;
-	PopActiveSnapshot();
-	for (uint64 i = 0; i < definitions->numvals; i++)
+	for (uint64 i = 0; i < SPI_processed; i++)
 	{
-		Row			row = described(state, definitions, i);
+		Row			row = described(state, SPI_tuptable, i);
 
 		set(&row, SUM_VERSION, Int32GetDatum(PG_VERSION_NUM / 10000));
-		set(&row, SUM_IS_STEADY, BoolGetDatum(is_steady));
 		tuplestore_putvalues(result->setResult, result->setDesc, row.values, row.nulls);
 	}
 }
@@ -359,6 +317,10 @@ raft_sql_own_checksums(PG_FUNCTION_ARGS)
 		raft_pause_end();
 	}
 	PG_END_TRY();
+
+	/* until the function returns; now only the caller waits with us for DDL */
+	(void) set_config_option("lock_timeout", psprintf("%d", Max(PG_GETARG_INT32(1), 0)), PGC_USERSET,
+							 PGC_S_SESSION, GUC_ACTION_SAVE, true, ERROR, false);
 	if (state.is_whole)
 	{
 		put_definitions(result, &state);
@@ -366,9 +328,10 @@ raft_sql_own_checksums(PG_FUNCTION_ARGS)
 		put_described(result, &state, ROLES);
 		put_described(result, &state, LARGE_OBJECTS);
 	}
-	foreach(cell, state.tables)
+	foreach(cell, find_relations(state.is_whole ? TABLES : TABLES_OF_COMMANDS))
 		put_rows(result, &state, lfirst(cell));
 	PopActiveSnapshot();
+	raft_historic_end();
 	SPI_finish();
 	return (Datum) 0;
 }

@@ -24,18 +24,15 @@
 #include "postgres.h"
 
 #include "access/htup_details.h"
-#include "access/twophase.h"
 #include "api/api.h"
 #include "funcapi.h"
 #include "miscadmin.h"
-#include "replication/writeset/replicated.h"
 #include "server/catalog/own_rows.h"
 #include "server/net/ask.h"
 #include "server/net/environment.h"
 #include "server/net/peer.h"
 #include "server/proposal/confchange.h"
 #include "server/proposal/propose.h"
-#include "storage/lock.h"
 #include "utils/builtins.h"
 #include "utils/fmgrprotos.h"
 #include "utils/uuid.h"
@@ -260,24 +257,6 @@ read_arguments(FunctionCallInfo fcinfo, Joining *joining)
 	raft_check_conninfo(joining->node, joining->join_to);
 }
 
-/*
- * A snapshot takes two locks for each table of its source.  If they filled the lock table there,
- * the application's transactions would fail, too.
- */
-static void
-check_room_for_locks(void)
-{
-	int64		sessions = MaxBackends + max_prepared_xacts;
-	int			tables = list_length(raft_tables_to_replicate());
-
-	if (2 * (int64) tables > max_locks_per_xact * sessions)
-		ereport(ERROR,
-				(errcode(ERRCODE_CONFIGURATION_LIMIT_EXCEEDED),
-				 errmsg("the leader cannot lock its %d tables for a snapshot", tables),
-				 errhint("Increase \"max_locks_per_transaction\" to %d on all members, or join with a promoted base backup.",
-						 (int) (8 * (int64) tables / sessions + 1))));
-}
-
 /* In a group for commands only, each node has its own objects, such as the apply function. */
 static void
 check_contents(RaftGroup *group, const Joining *joining, bool commands_only)
@@ -291,8 +270,6 @@ check_contents(RaftGroup *group, const Joining *joining, bool commands_only)
 	if (joining->object != NULL && !commands_only)
 		raft_refuse_own_object(joining->object,
 							   "Use an empty database, or give up its contents with overwrite => true.");
-	if (joining->clone_of == NULL && (joining->role & RAFT_MEMBER_WITNESS) == 0)
-		check_room_for_locks();
 }
 
 /* Adds the member to the group; returns it with its id and log. */

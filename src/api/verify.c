@@ -26,6 +26,7 @@
 #include "funcapi.h"
 #include "miscadmin.h"
 #include "replication/apply/pause.h"
+#include "replication/snapshot/kept_files.h"
 #include "server/proposal/propose.h"
 #include "storage/latch.h"
 #include "utils/builtins.h"
@@ -58,6 +59,7 @@ raft_sql_expect_checksums(PG_FUNCTION_ARGS)
 	/* if the caller does not wait any longer, we need not either */
 	if (WaitEventSetCanReportClosed())
 		SetConfigOption("client_connection_check_interval", "1s", PGC_USERSET, PGC_S_SESSION);
+	raft_kept_files_request();	/* in the pause it would wait for commits that wait for us */
 	raft_pause_request(group, (uint64) PG_GETARG_INT64(2));
 	PG_RETURN_VOID();
 }
@@ -167,6 +169,7 @@ collect(ReturnSetInfo *result, RaftGroup *group, RaftNodeId leader, uint64 numbe
 		if (answer->error == NULL)
 			raft_ask_ahead(answer);
 	}
+	raft_kept_files_request();
 	raft_pause_request(group, number);
 	term = propose(group, number);
 	put_own(result, group, rank_of(group->node_id, leader), term, timeout_ms);
@@ -213,6 +216,7 @@ raft_sql_ask_checksums(PG_FUNCTION_ARGS)
 	PG_FINALLY();
 	{
 		raft_pause_end();
+		raft_kept_files_release();
 		hang_up(others);
 	}
 	PG_END_TRY();

@@ -47,6 +47,8 @@ PG_FUNCTION_INFO_V1(name)
 typedef RelFileLocator RaftRelFile;
 #define raft_rel_file(relation)		((relation)->rd_locator)
 #define raft_rel_file_database(file)	((file).dbOid)
+#define raft_rel_file_tablespace(file)	((file).spcOid)
+#define raft_rel_file_number(file)	((file).relNumber)
 #define raft_rel_file_relation(file)	RelidByRelfilenumber((file).spcOid, (file).relNumber)
 #else
 #include "storage/relfilenode.h"
@@ -54,7 +56,16 @@ typedef RelFileLocator RaftRelFile;
 typedef RelFileNode RaftRelFile;
 #define raft_rel_file(relation)		((relation)->rd_node)
 #define raft_rel_file_database(file)	((file).dbNode)
+#define raft_rel_file_tablespace(file)	((file).spcNode)
+#define raft_rel_file_number(file)	((file).relNode)
 #define raft_rel_file_relation(file)	RelidByRelfilenode((file).spcNode, (file).relNode)
+#endif
+
+/* The owner of a file that is not temporary. */
+#if PG_VERSION_NUM >= 170000
+#define RAFT_NO_BACKEND		INVALID_PROC_NUMBER
+#else
+#define RAFT_NO_BACKEND		InvalidBackendId
 #endif
 
 /* Up to 16 backends are numbered by MyBackendId, from 1; since 17 by MyProcNumber, from 0. */

@@ -69,3 +69,20 @@ raft_row_exclusive_locks(void)
 	list_deduplicate_oid(relations);
 	return relations;
 }
+
+int
+raft_count_own_locks(void)
+{
+	int			n = 0;
+
+	for (int partition = 0; partition < NUM_LOCK_PARTITIONS; partition++)
+	{
+		RaftLockLink *head = raft_lock_list(partition);
+
+		LWLockAcquire(LockHashPartitionLockByIndex(partition), LW_SHARED);
+		for (RaftLockLink *link = head->next; link != head; link = link->next)
+			n++;
+		LWLockRelease(LockHashPartitionLockByIndex(partition));
+	}
+	return n;
+}

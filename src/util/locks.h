@@ -15,4 +15,7 @@
 /* The relations of this database that we hold in ROW EXCLUSIVE mode: their OIDs, sorted. */
 extern List *raft_row_exclusive_locks(void);
 
+/* The number of entries that we have in the server's lock table. */
+extern int	raft_count_own_locks(void);
+
 #endif							/* RAFT_LOCKS_H */

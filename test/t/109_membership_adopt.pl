@@ -167,10 +167,7 @@ is(run('a', q{SELECT count(*) FROM raft.log WHERE position('logged' IN command) 
 
 # --- empty servers join ---
 
-like(
-	error('b', join_call('b')),
-	qr/^53400 the leader cannot lock its 306 tables/,
-	'a snapshot that would fill the lock table is refused');
+# pg_dump, which compares the nodes, could not lock them all
 run('a', 'DROP TABLE ' . join ',', map { 'many_' . $_ } 100 * $_ + 2 .. min(100 * $_ + 101, 300))
   foreach 0 .. 2;
 run('b', 'CREATE FUNCTION own() RETURNS int RETURN 1');

@@ -98,8 +98,7 @@ $cluster->node($odd)
 run($leader, 'ALTER FUNCTION app.twice RENAME TO double');
 $cluster->catch_up;
 $stop->clear('definitions');
-my @rows = @{ $session->answer->{rows} };
-ok(@rows && !grep({ defined $_->[1] || $_->[2] !~ /^DDL has committed/ } @rows),
+is_deeply($session->answer->{rows}, [],
 	'what DDL changes meanwhile is not taken for a difference');
 
 # --- raft_check() ---

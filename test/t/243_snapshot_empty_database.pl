@@ -20,7 +20,7 @@ $cluster->node('a')->safe_psql(
 	CREATE SCHEMA tools AUTHORIZATION clerk;
 	CREATE DOMAIN tools.nonempty AS bytea CHECK (length(value) > 0);
 	ALTER TABLE commands ALTER command TYPE tools.nonempty;
-	CREATE TABLE unnamed AS SELECT 1 AS i;
+	CREATE TABLE unnamed AS SELECT 1 AS i; CREATE INDEX ON unnamed (i);
 	CREATE FUNCTION tools.double(bytea) RETURNS bytea LANGUAGE sql AS 'SELECT $1 || $1';
 	CREATE OR REPLACE FUNCTION apply_command(bigint, bytea) RETURNS void LANGUAGE plpgsql
 		AS $$ BEGIN INSERT INTO public.commands VALUES ($1, tools.double($2)); END $$;
@@ -129,13 +129,13 @@ $locking->query($_) foreach 'BEGIN', 'LOCK TABLE unnamed';
 $error = error_of('b', 'SELECT raft_repair()');
 is($error->{C}, '55P03', 'it does not wait for a lock for ever');
 my $stop = RaftInjection->new($cluster, 'b');
-$stop->set('snapshot_locked', 'wait');
+$stop->set('snapshot_begun', 'wait');
 my $repairing = $cluster->client('b');
 $repairing->send_query('SELECT raft_repair()');
-$stop->wait_reached('snapshot_locked');
+$stop->wait_reached('snapshot_begun');
 my $silent = $cluster->node('a')->{_pid};    # the postmaster, to which pg_dump connects
 kill 'STOP', $silent;
-$stop->clear('snapshot_locked');
+$stop->clear('snapshot_begun');
 is( $repairing->answer->{error}{M},
 	'pg_dump has written nothing for 8000 ms',
 	'nor for a source that is silent');

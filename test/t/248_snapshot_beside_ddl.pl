@@ -1,4 +1,4 @@
-# A snapshot and DDL on its source, which leads or follows: both succeed, clients continue, and the
+# A snapshot and DDL on its source, which leads or follows: neither waits for the other, and the
 # nodes are equal.
 
 use strict;
@@ -53,11 +53,21 @@ sub repair_until
 	return $repair;
 }
 
+# The source has executed this while the snapshot stands still.
+sub passes
+{
+	my ($source, $what, @statements) = @_;
+
+	is(join('', map { outcome(begin($leader, $_)) } @statements, 'SELECT')
+		  . outcome(begin($source, 'SELECT raft_barrier()')),
+		'', "$what: DDL does not wait for the snapshot");
+	return;
+}
+
 sub wait_blocked
 {
-	my ($name, $n) = @_;
-	return $cluster->wait_until("$n to wait",
-		sub { $cluster->value($name, 'SELECT count(*) FROM pg_locks WHERE NOT granted') >= $n });
+	return $cluster->wait_until('the snapshot to wait',
+		sub { $cluster->value($leader, 'SELECT count(*) FROM pg_locks WHERE NOT granted') });
 }
 
 sub all_succeed
@@ -78,7 +88,7 @@ sql(q{CREATE SCHEMA app;
 my $n = 0;
 foreach my $source ($leader, $follower)
 {
-	foreach my $point (qw(snapshot_locked snapshot_taken))
+	foreach my $point (qw(snapshot_begun snapshot_taken))
 	{
 		my $what = ($source eq $leader ? 'leader' : 'follower') . ", $point";
 		my $old  = $n++;
@@ -86,28 +96,21 @@ foreach my $source ($leader, $follower)
 		sql(qq{CREATE FUNCTION f$n() RETURNS int RETURN 1; CREATE VIEW kept$n AS SELECT f$n(); CREATE VIEW gone AS TABLE item;
 			CREATE TABLE dropped (id int PRIMARY KEY); CREATE TABLE emptied$n (id serial PRIMARY KEY); INSERT INTO emptied$n VALUES (1);
 			CREATE INDEX extra ON item (id)});
-		my $repair   = repair_until($source, $point);
-		my @harmless = (
+		my $repair = repair_until($source, $point);
+		passes(
+			$source,
+			$what,
 			'DROP VIEW gone',
 			"ALTER FUNCTION f$n RENAME TO g$n",
 			"ALTER SEQUENCE emptied${n}_id_seq RENAME TO s$n",
-			"CREATE TABLE new$n (id int PRIMARY KEY)");
-		is(outcome(map { begin($leader, $_) } splice @harmless),
-			'', "$what: DDL that leaves rows alone does not wait for them")
-		  if $point eq 'snapshot_taken';
-		my @ddl = map { begin($leader, $_) } @harmless, "ALTER TABLE item ADD c$n int",
-		  'DROP INDEX extra', 'DROP TABLE dropped',
-		  "ALTER TYPE mood RENAME VALUE 'm$old' TO 'm$n'; ALTER TYPE pair ADD ATTRIBUTE a$n int";
-		wait_blocked($source, $source eq $leader ? scalar @ddl : 1);
-		is( outcome(
-				begin($source, 'TABLE item'),
-				begin(
-					$leader,
-					'CREATE TEMP TABLE t (); INSERT INTO item DEFAULT VALUES; DROP TABLE t')),
-			'',
-			"$what: clients do not queue up behind DDL");
+			"CREATE TABLE new$n (id int PRIMARY KEY)",
+			"ALTER TABLE item ADD c$n int",
+			'DROP INDEX extra',
+			'DROP TABLE dropped',
+			"ALTER TYPE mood RENAME VALUE 'm$old' TO 'm$n'; ALTER TYPE pair ADD ATTRIBUTE a$n int",
+			'CREATE TEMP TABLE t (); INSERT INTO item DEFAULT VALUES; DROP TABLE t');
 		$stop->clear($point);
-		all_succeed($what, $repair, @ddl);
+		all_succeed($what, $repair);
 	}
 }
 
@@ -115,33 +118,31 @@ foreach my $source ($leader, $follower)
 
 my $open = $cluster->client($leader);
 $open->query('BEGIN; CREATE FUNCTION early() RETURNS int RETURN 1');
-my $repair = repair_until($leader, 'snapshot_locked');
-$open->send_query('DROP VIEW kept1; ALTER TABLE item ADD late int; COMMIT');
-wait_blocked($leader, 1);
-$stop->clear('snapshot_locked');
-all_succeed('pg_dump needs a lock of a session that waits for the snapshot', $repair, $open);
+my $repair = repair_until($leader, 'snapshot_begun');
+$open->query('DROP VIEW kept1; ALTER TABLE item ADD late int');
+$stop->clear('snapshot_begun');
+wait_blocked();
+$open->send_query('COMMIT');
+all_succeed('pg_dump waits for a session that holds a lock', $repair, $open);
 
 $open->query('BEGIN; TRUNCATE typed');
-$repair = repair_until($leader, 'snapshot_yielded');
-$stop->clear('snapshot_yielded');
+$repair = begin($target, "SELECT raft_repair('$leader')");
+wait_blocked();
 $open->send_query('TRUNCATE item; COMMIT');
 all_succeed('tables are locked in the opposite order', $repair, $open);
 
 sql(qq{INSERT INTO typed VALUES (1, 'm$n')});
 $open->query(qq{BEGIN; ALTER TYPE mood RENAME VALUE 'm$n' TO 'last'});
 $repair = repair_until($leader, 'snapshot_taken');
-$open->send_query('COMMIT');
-wait_blocked($leader, 1);
+is($open->query('COMMIT')->{error}, undef, 'earlier DDL commits meanwhile');
 $stop->clear('snapshot_taken');
-all_succeed('a label was renamed before, and is committed meanwhile', $repair, $open);
+all_succeed('a label was renamed before, and is committed meanwhile', $repair);
 
 sql('CREATE MATERIALIZED VIEW items AS TABLE item');
 $repair = repair_until($leader, 'snapshot_taken');
-$open->send_query('REFRESH MATERIALIZED VIEW items');
-wait_blocked($leader, 1);
-is(outcome(begin($leader, 'TABLE items')), '', 'clients do not queue up behind a refresh');
+passes($leader, 'a refresh', 'REFRESH MATERIALIZED VIEW items');
 $stop->clear('snapshot_taken');
-all_succeed('a materialized view is refreshed meanwhile', $repair, $open);
+all_succeed('a materialized view is refreshed meanwhile', $repair);
 
 # --- two nodes that get snapshots from each other ---
 
@@ -172,10 +173,9 @@ all_succeed('steady DDL', @loops);
 sql(q{CREATE TABLE names (id int PRIMARY KEY, r regclass[]); INSERT INTO names VALUES (1, '{kept2}')}
 );
 $repair = repair_until($leader, 'snapshot_taken');
-$open->send_query('ALTER VIEW kept2 RENAME TO renamed');
-wait_blocked($leader, 1);
+passes($leader, 'names in rows', 'ALTER VIEW kept2 RENAME TO renamed');
 $stop->clear('snapshot_taken');
-all_succeed('a row refers to what is renamed', $repair, $open);
+all_succeed('a row refers to what is renamed', $repair);
 
 # --- the first member is replaced ---
 

@@ -1,5 +1,5 @@
-# A node always catches up: one snapshot is enough, however much is written meanwhile.  With
-# RAFT_LONG the database has 2 GB, and the log its default size.
+# A node always catches up: one snapshot is enough, whatever is written and defined meanwhile, and
+# however many tables there are.  With RAFT_LONG: 2 GB, 10,000 tables, and the default lock table.
 
 use strict;
 use warnings;
@@ -18,6 +18,8 @@ my $cluster = RaftCluster->new(
 	spares   => ['c'],
 	settings => {
 		'fsync'                    => 'off',
+		'max_locks_per_transaction' => $long ? 64 : 10,
+		'max_connections' => $long ? 100 : 20,
 		'log_min_messages'         => 'warning',
 		'raft_pg.election_timeout' => '3s',
 		'raft_pg.log_size'         => "${log_mb}MB" });
@@ -138,5 +140,73 @@ ok($stop->kill_server('spool_applied'), 'the server dies while its tables are ah
 $stop->clear('spool_applied');
 $cluster->start_again('c');
 all_equal('after that');
+
+# --- DDL on the source, before the rows are read ---
+
+sql(q{CREATE TABLE emptied AS SELECT i, (SELECT string_agg(md5(i || '/' || k), '')
+		FROM generate_series(1, 300) k) AS toasted FROM generate_series(1, 20) i;
+	CREATE TABLE dropped AS TABLE emptied; CREATE TABLE rewritten AS TABLE emptied;
+	CREATE TABLE vacuumed AS TABLE emptied; CREATE TABLE seen (n bigint);
+	DO $$BEGIN EXECUTE (SELECT string_agg(format('ALTER TABLE %s ADD PRIMARY KEY (i)', t), ';')
+		FROM unnest('{emptied,dropped,rewritten,vacuumed}'::text[]) t); END$$});
+my $file = sql(q{SELECT pg_relation_filepath('dropped')});
+$stop->set('snapshot_begun', 'wait');
+$repair = begin('c', "SELECT raft_repair('$leader')");
+$stop->wait_reached('snapshot_begun');
+
+# the node could not apply the first statement if the rows were missing
+my $client = $cluster->client($leader);
+is($client->query($_)->{error}{M}, undef, "does not wait for a snapshot: $_")
+  foreach 'UPDATE emptied SET i = -i; UPDATE dropped SET i = -i', 'TRUNCATE emptied',
+  'DROP TABLE dropped', 'ALTER TABLE rewritten ALTER i TYPE bigint', 'VACUUM FULL vacuumed',
+  'VACUUM FULL pg_class, pg_index, raft.applied', 'ALTER TABLE seen RENAME TO dropped';
+ok(-s $cluster->node($leader)->data_dir . "/$file", 'the file of a dropped table is kept');
+$stop->clear('snapshot_begun');
+is($repair->answer->{error}{M}, undef, 'the snapshot succeeds');
+all_equal('after DDL');
+ok( comes_true(
+		$leader,
+		"SELECT NOT EXISTS (TABLE raft.kept_files) AND coalesce((pg_stat_file('$file', true)).size, 0) = 0"
+	),
+	'then the file is deleted');
+
+# --- more tables than locks ---
+
+my $tables = $long ? 10_000 : 200;
+sql(qq{CREATE TABLE parted (id serial PRIMARY KEY, v text) PARTITION BY LIST (id);
+	DO \$\$BEGIN FOR i IN 1 .. $tables LOOP
+		EXECUTE format('CREATE TABLE t%s (id serial PRIMARY KEY, v text)', i);
+		EXECUTE format('INSERT INTO t%s (v) VALUES (%L)', i, i);
+		IF i % 4 = 0 THEN EXECUTE format('CREATE TABLE p%s PARTITION OF parted FOR VALUES IN (%1\$s)', i); END IF;
+		IF i % 10 = 0 THEN COMMIT; END IF;
+	END LOOP; END\$\$});
+$cluster->catch_up;
+$repair = hold_snapshot('SELECT raft_repair()');
+cmp_ok(sql(q{SELECT count(*) FROM pg_locks}, $_), '<', 100, "node $_ holds no lock for each table")
+  foreach $leader, 'c';
+my $reader = $cluster->client('c');
+is($reader->value('BEGIN; SELECT v FROM t1'), 1, 'a replaced table can be read meanwhile');
+my $late = $cluster->client('c');
+$late->query(q{SET log_lock_waits = on; SET deadlock_timeout = '10ms'});
+$late->query('PREPARE second AS SELECT v FROM t2; EXECUTE second');
+my $pid = $late->value('SELECT pg_backend_pid()');
+$stop->set('snapshot_commit', 'wait');
+$stop->clear('snapshot_copied');
+ok(comes_true('c', q{SELECT count(*) = 1 FROM pg_locks WHERE NOT granted}),
+	'the commit waits for its reader');
+$reader->query('COMMIT');
+$stop->wait_reached('snapshot_commit');
+$late->send_query('EXECUTE second');
+ok( $cluster->wait_until(
+		'a reader to wait',
+		sub {
+			PostgreSQL::Test::Utils::slurp_file($cluster->node('c')->logfile) =~
+			  /process $pid still waiting/;
+		}),
+	'a later reader waits for the commit, although it has all in its caches');
+$stop->clear('snapshot_commit');
+is($late->answer->{rows}[0][0], 2, 'and then finds the new table');
+is($repair->answer->{error}{M}, undef, 'the repair succeeds');
+all_equal('many tables');
 
 done_testing();

@@ -33,6 +33,7 @@
 #include "replication/apply/statistics.h"
 #include "replication/order/applying.h"
 #include "replication/order/shared.h"
+#include "replication/snapshot/kept_files.h"
 #include "replication/snapshot/snapshot.h"
 #include "replication/snapshot/spool.h"
 #include "replication/writeset/sequences.h"
@@ -321,6 +322,16 @@ store_applied(Applier *applier)
 	ConditionVariableBroadcast(&applier->group->applied_cv);
 }
 
+static void
+delete_kept_files(Applier *applier)
+{
+	if (!raft_kept_files_are_due(applier->group))
+		return;
+	raft_session_begin();
+	raft_kept_files_delete(applier->group);
+	raft_session_commit();
+}
+
 /* Returns the index up to which to look for decisions to skip a command. */
 static RaftIndex
 decisions_end(const Applier *applier, RaftIndex ready)
@@ -528,6 +539,7 @@ applier_iteration(Applier *applier)
 		follow_sessions(applier, share.visible);
 		store_applied(applier);
 		check_durable(applier);
+		delete_kept_files(applier);
 		spooled = raft_spool_wanted(applier->group);
 		if (spooled != 0 && spooled <= applier->applied)
 			report_spooled(applier, spooled);

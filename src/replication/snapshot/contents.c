@@ -91,23 +91,6 @@ raft_contents_read(void)
 	return items;
 }
 
-bool
-raft_contents_equal(List *items, List *others)
-{
-	ListCell   *cell;
-	ListCell   *other;
-
-	if (list_length(items) != list_length(others))
-		return false;
-	forboth(cell, items, other, others)
-	{
-		if (strcmp(((RaftSnapshotItem *) lfirst(cell))->qualified,
-				   ((RaftSnapshotItem *) lfirst(other))->qualified) != 0)
-			return false;
-	}
-	return true;
-}
-
 /* --- here --- */
 
 Oid

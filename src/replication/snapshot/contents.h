@@ -53,9 +53,6 @@ raft_item_has_rows(const RaftSnapshotItem *item)
 /* Gets the items from the source, in its current transaction.  Raises an error if it lacks one. */
 extern List *raft_contents_read(void);
 
-/* Returns true if both lists name the same items. */
-extern bool raft_contents_equal(List *items, List *others);
-
 /*
  * Finds each item on this node.  Returns false if any must be created, because it is missing or has
  * another definition.  In a replicated database that means all of them, and so does "redefine".

@@ -1,7 +1,7 @@
 /*-------------------------------------------------------------------------
  *
  * ddl_lock.h
- *	  On the source: makes DDL wait while it would spoil a snapshot.
+ *	  Makes DDL wait while this node installs a snapshot.
  *
  *-------------------------------------------------------------------------
  */
@@ -10,25 +10,24 @@
 
 #include "raft_pg.h"
 
-#include "access/xact.h"
+#include "storage/lock.h"
 #include "util/utility.h"
+
+/* The locks of this folder, each for the whole database.  Shown as "objsubid" in pg_locks. */
+typedef enum RaftSnapshotLock
+{
+	RAFT_LOCK_DDL = 1,
+	RAFT_LOCK_DELETING,			/* see kept_files.c */
+	RAFT_LOCK_READING
+} RaftSnapshotLock;
+
+extern LOCKTAG raft_snapshot_lock_tag(RaftSnapshotLock lock);
 
 /* For hooks.c. */
 extern void raft_ddl_lock_utility(const RaftUtility *call);
-extern void raft_ddl_lock_xact_event(XactEvent event);
 
 /* The current transaction is about to change catalogs without a statement. */
 extern void raft_ddl_lock_begin(void);
-
-/*
- * From here on no DDL commits in this database, until raft_ddl_resume() or the next abort of this
- * session.  Transactions that have executed some get this much time to end.
- */
-extern void raft_ddl_suspend(int patience_ms);
-extern void raft_ddl_resume(void);
-
-/* This transaction will read the table's rows; DDL that conflicts with that waits for its end. */
-extern void raft_ddl_protect_rows(Oid table);
 
 /* On the node that installs a snapshot: waits for transactions with DDL, and keeps new ones out. */
 extern void raft_ddl_exclude(void);

@@ -20,6 +20,7 @@
 #include "executor/spi.h"
 #include "miscadmin.h"
 #include "replication/snapshot/definitions.h"
+#include "replication/snapshot/many_locks.h"
 #include "replication/snapshot/remote.h"
 #include "server/catalog/node.h"
 #include "tcop/tcopprot.h"
@@ -174,6 +175,7 @@ raft_definitions_execute(List *statements)
 	foreach(cell, statements)
 	{
 		execute(lfirst(cell));
+		raft_locks_shed();
 		CHECK_FOR_INTERRUPTS();
 	}
 	error_context_stack = callback.previous;

@@ -32,9 +32,6 @@
 /* Read only the beginning of its error messages. */
 #define ERROR_BYTES		1024
 
-/* While it is silent, ask this often whether it waits for a lock. */
-#define LOCK_CHECK_MS	100
-
 #define WAITS_FOR_LOCK \
 	"SELECT pg_stat_clear_snapshot(); SELECT EXISTS (SELECT FROM pg_stat_activity" \
 	" WHERE datname = current_database() AND usename = session_user" \
@@ -125,22 +122,19 @@ start_child(char **arguments, int output, int errors)
 	}
 }
 
-/*
- * Waits a while for something to read; returns false if there is nothing yet.
- *
- * The session that blocks pg_dump may be waiting for our other session, and the source cannot see
- * that deadlock.  pg_dump's own timeout does not cover all of its locks.
- */
+/* Waits for something to read; returns false if there is nothing yet. */
 static bool
 wait_for_output(int output, RaftTime deadline)
 {
 	uint32		wait_event = raft_wait_event_new("RaftSnapshotDefinitions");
-	int			events = WL_LATCH_SET | WL_EXIT_ON_PM_DEATH | WL_SOCKET_READABLE | WL_TIMEOUT;
-	int			occurred = WaitLatchOrSocket(MyLatch, events, output, LOCK_CHECK_MS, wait_event);
+	int			events = WL_LATCH_SET | WL_EXIT_ON_PM_DEATH | WL_SOCKET_READABLE |
+		(deadline != 0 ? WL_TIMEOUT : 0);
+	int			occurred = WaitLatchOrSocket(MyLatch, events, output, raft_remaining_ms(deadline),
+											 wait_event);
 	bool		is_silent = (occurred & WL_SOCKET_READABLE) == 0;
 
 	raft_assert(INTERRUPTS_CAN_BE_PROCESSED());
-	if (is_silent && raft_remote_is_true(WAITS_FOR_LOCK))
+	if (is_silent && raft_remaining_ms(deadline) == 0 && raft_remote_is_true(WAITS_FOR_LOCK))
 		ereport(ERROR,
 				(errcode(ERRCODE_LOCK_NOT_AVAILABLE),
 				 errmsg("pg_dump could not obtain a lock on the source")));

@@ -26,6 +26,7 @@
 #include "executor/spi.h"
 #include "replication/snapshot/definitions.h"
 #include "replication/snapshot/grants.h"
+#include "replication/snapshot/many_locks.h"
 #include "replication/snapshot/remote.h"
 #include "replication/snapshot/system_objects.h"
 #include "storage/lmgr.h"
@@ -220,6 +221,7 @@ store(ObjectAddress object, int column, Datum value)
 	CatalogTupleUpdate(catalog, &tuple->t_self, tuple);
 	table_close(catalog, RowExclusiveLock);
 	CommandCounterIncrement();
+	raft_locks_shed();
 }
 
 static Oid

@@ -27,6 +27,7 @@
 #include "replication/snapshot/definitions.h"
 #include "replication/snapshot/install.h"
 #include "replication/snapshot/large_objects.h"
+#include "replication/snapshot/many_locks.h"
 #include "replication/snapshot/missing.h"
 #include "replication/snapshot/progress.h"
 #include "replication/snapshot/remote.h"
@@ -126,6 +127,7 @@ copy_tables(List *items, bool must_exist)
 			waiting = lappend(waiting, item);
 		else if (raft_item_has_rows(item))
 			copy_table(item);
+		raft_locks_shed();
 	}
 	return waiting;
 }
@@ -301,10 +303,13 @@ lock_readers_out(List *items)
 	{
 		const RaftSnapshotItem *item = lfirst(cell);
 
-		if (raft_item_has_rows(item) && !item->is_new)
+		if (raft_item_has_rows(item) && !item->is_new && (item->is_own || !raft_locks_are_shed()))
 			raft_storage_lock(item->oid);
 	}
-	raft_replaced_lock();
+	if (raft_locks_are_shed())
+		raft_locks_close_database();
+	else
+		raft_replaced_lock();
 }
 
 /*
@@ -323,6 +328,7 @@ lock_writers_out(List *items)
 
 		if (item->kind != RAFT_ITEM_SEQUENCE && OidIsValid(table))
 			LockRelationOid(table, ExclusiveLock);
+		raft_locks_shed();
 	}
 	SetConfigOption("deadlock_timeout", "1h", PGC_SUSET, PGC_S_OVERRIDE);
 }
@@ -339,16 +345,18 @@ lock_with_ancestors(Oid table)
 /*
  * Waits for committing sessions, and keeps others from committing.  On a leader, lock their tables
  * first, or they would wait for us while holding locks that we need.  DDL could come to depend on
- * what we drop.
+ * what we drop.  If the tables are too many, the launcher has to end such sessions.
  */
 static void
 lock_commits_out(RaftGroup *group)
 {
+	List	   *tables;
 	ListCell   *cell;
 
 	if (raft_replicates_database())
 		raft_ddl_exclude();
-	foreach(cell, raft_group_role(group) == RAFT_LEADER ? raft_replicated_tables() : NIL)
+	tables = raft_group_role(group) == RAFT_LEADER ? raft_replicated_tables() : NIL;
+	foreach(cell, raft_locks_fit(list_length(tables)) ? tables : NIL)
 		lock_with_ancestors(lfirst_oid(cell));
 	raft_applied_lock(ExclusiveLock);
 
@@ -400,6 +408,18 @@ explain_missing_role(void *arg)
 		errhint("Snapshots do not include roles in a group for commands only.  Create the missing object on this server as on the source.");
 }
 
+static void
+create_capture_triggers(void)
+{
+	ListCell   *cell;
+
+	foreach(cell, raft_tables_to_replicate())
+	{
+		(void) raft_replicated_begin(lfirst_oid(cell));
+		raft_locks_shed();
+	}
+}
+
 /* Gives this database the source's definitions, rows and privileges. */
 static void
 replace_objects(const RaftSourceState *state)
@@ -409,6 +429,7 @@ replace_objects(const RaftSourceState *state)
 
 	if (!raft_replicates_database())
 		error_context_stack = &callback;
+	raft_locks_begin();
 	lock_writers_out(state->items);
 	if (!state->is_alike)
 		raft_replaced_drop(state->items);
@@ -429,7 +450,7 @@ replace_objects(const RaftSourceState *state)
 	copy_sequences(state->items);	/* late, because it locks them */
 
 	if (raft_replicates_database())
-		raft_replicated_begin_all();
+		create_capture_triggers();
 	else
 	{
 		raft_create_apply_function(state->applied.function, state->function);

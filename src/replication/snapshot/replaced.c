@@ -17,13 +17,18 @@
 #include "catalog/dependency.h"
 #include "catalog/pg_class.h"
 #include "executor/spi.h"
+#include "miscadmin.h"
 #include "replication/snapshot/contents.h"
 #include "replication/snapshot/definitions.h"
+#include "replication/snapshot/many_locks.h"
 #include "replication/snapshot/replaced.h"
 #include "replication/snapshot/system_objects.h"
 #include "server/catalog/node.h"
+#include "server/catalog/table.h"
 #include "storage/lmgr.h"
 #include "util/privileges.h"
+#include "utils/lsyscache.h"
+#include "utils/memutils.h"
 #include "utils/resowner.h"
 
 /* The relations whose locks we have weakened. */
@@ -31,6 +36,7 @@ static List *weakened = NIL;
 
 /* --- what it is --- */
 
+#define ALL_OIDS(catalog)	" UNION ALL SELECT oid FROM " catalog
 #define ALL_OF(catalog)	" UNION ALL SELECT tableoid, oid FROM " catalog
 
 /*
@@ -100,6 +106,67 @@ drop_all(void)
 	performMultipleDeletions(objects, DROP_CASCADE, PERFORM_DELETION_QUIETLY);
 }
 
+/* Each may take two locks: one for itself, and one for its type. */
+#define COUNT_OBJECTS \
+	"SELECT (2 * count(*))::oid FROM (SELECT oid FROM pg_class" \
+	ALL_OIDS("pg_proc") ALL_OIDS("pg_type WHERE typrelid = 0") ALL_OIDS("pg_constraint") \
+	ALL_OIDS("pg_trigger") ") o WHERE oid >= " CppAsString2(FirstNormalObjectId)
+
+static bool
+are_too_many(void)
+{
+	uint32		locks;
+
+	query(COUNT_OBJECTS);
+	locks = oid_in(0, 1);
+	SPI_finish();
+	return !raft_locks_fit(locks);
+}
+
+static bool
+is_plain_table(const ObjectAddress *object)
+{
+	return object->classId == RelationRelationId &&
+		get_rel_relkind(object->objectId) == RELKIND_RELATION;
+}
+
+static void
+drop_if_there(const ObjectAddress *object)
+{
+	if (raft_altered_tuple(object->classId, object->objectId) == NULL)
+		return;
+	raft_restrict_functions(true);
+	performDeletion(object, DROP_CASCADE, PERFORM_DELETION_QUIETLY);
+	raft_restrict_functions(false);
+	raft_locks_shed();
+	CHECK_FOR_INTERRUPTS();
+}
+
+/* Tables go first, and the newest object first, so that no drop takes many others along. */
+static void
+drop_one_by_one(void)
+{
+	MemoryContext context =
+		AllocSetContextCreate(CurrentMemoryContext, "raft_pg drop", ALLOCSET_DEFAULT_SIZES);
+
+	raft_locks_give_up();
+	query(ALL_OBJECTS);
+	MemoryContextSwitchTo(context);
+	for (int pass = 0; pass < 2; pass++)
+	{
+		for (uint64 row = SPI_processed; row-- > 0;)
+		{
+			ObjectAddress object = {oid_in(row, 1), oid_in(row, 2), 0};
+
+			if (pass > 0 || is_plain_table(&object))
+				drop_if_there(&object);
+			MemoryContextReset(context);
+		}
+	}
+	SPI_finish();
+	MemoryContextDelete(context);
+}
+
 static void
 explain_dependents(void *arg)
 {
@@ -144,14 +211,12 @@ lock_weakened(LOCKMODE mode)
 }
 
 /* A resource owner of its own collects the locks of the drop, so that we can release them. */
-void
-raft_replaced_drop(List *items)
+static void
+drop_and_weaken(List *items)
 {
 	ResourceOwner transaction = CurrentResourceOwner;
 	ResourceOwner drop = ResourceOwnerCreate(transaction, "raft_pg replaced objects");
 
-	if (raft_replicates_database())
-		raft_definitions_execute(list_make1(RELEASE_ADDED_MEMBERS));
 	CurrentResourceOwner = drop;
 	raft_restrict_functions(true);
 	if (raft_replicates_database())
@@ -171,6 +236,17 @@ raft_replaced_drop(List *items)
 	ResourceOwnerRelease(drop, RESOURCE_RELEASE_LOCKS, false, false);
 	ResourceOwnerRelease(drop, RESOURCE_RELEASE_AFTER_LOCKS, false, false);
 	ResourceOwnerDelete(drop);
+}
+
+void
+raft_replaced_drop(List *items)
+{
+	if (raft_replicates_database())
+		raft_definitions_execute(list_make1(RELEASE_ADDED_MEMBERS));
+	if (raft_replicates_database() && are_too_many())
+		drop_one_by_one();
+	else
+		drop_and_weaken(items);
 }
 
 void

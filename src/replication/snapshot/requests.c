@@ -35,6 +35,7 @@ shmem_init(void *memory)
 	memset(snapshots, 0, sizeof(RaftSnapshots));
 	SpinLockInit(&snapshots->mutex);
 	pg_atomic_init_u64(&snapshots->installed_index, 0);
+	pg_atomic_init_u32(&snapshots->files_due, false);
 	raft_published_init(&snapshots->status, next, sizeof(RaftSnapshotStatus));
 	next += raft_published_shmem_size(sizeof(RaftSnapshotStatus));
 	raft_published_init(&snapshots->installed, next, sizeof(RaftGroupInstalled));
@@ -45,6 +46,7 @@ reset(RaftGroup *group)
 {
 	raft_publish(&group->snapshots->installed, NULL);
 	pg_atomic_write_u64(&group->snapshots->installed_index, 0);
+	pg_atomic_write_u32(&group->snapshots->files_due, true);
 }
 
 const RaftGroupPart raft_snapshots_part = {

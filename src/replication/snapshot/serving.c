@@ -3,12 +3,9 @@
  * serving.c
  *	  The functions that another member's snapshot worker calls on this node, the source.
  *
- * The snapshot is what one REPEATABLE READ transaction sees.  The applied index is in a table, too,
- * so that transaction knows its position in the log, and nothing has to stop meanwhile.
- *
- * The worker calls raft.offer_snapshot(), locks the tables, and only then takes the MVCC snapshot,
- * with raft.snapshot_position().  After TRUNCATE or a table rewrite, an older one would see no
- * rows.
+ * The snapshot is what one transaction sees from raft.snapshot_position() on (historic.c).  The
+ * applied index is in a table, too, so that transaction knows its position in the log, and nothing
+ * has to stop meanwhile.
  *
  *-------------------------------------------------------------------------
  */
@@ -19,8 +16,6 @@
 
 #include "access/htup_details.h"
 #include "access/relation.h"
-#include "access/table.h"
-#include "access/tableam.h"
 #include "catalog/pg_authid.h"
 #include "catalog/pg_class.h"
 #include "catalog/pg_proc.h"
@@ -30,7 +25,7 @@
 #include "miscadmin.h"
 #include "replication/order/applying.h"
 #include "replication/roles/roles.h"
-#include "replication/snapshot/ddl_lock.h"
+#include "replication/snapshot/historic.h"
 #include "replication/snapshot/rows.h"
 #include "replication/snapshot/shared.h"
 #include "replication/writeset/layout.h"
@@ -39,7 +34,6 @@
 #include "server/catalog/installed.h"
 #include "server/log/log.h"
 #include "storage/ipc.h"
-#include "storage/lmgr.h"
 #include "util/storage.h"
 #include "utils/acl.h"
 #include "utils/builtins.h"
@@ -54,9 +48,6 @@
 #include "utils/uuid.h"
 
 RAFT_SQL_FUNCTION(raft_sql_offer_snapshot);
-RAFT_SQL_FUNCTION(raft_sql_suspend_ddl);
-RAFT_SQL_FUNCTION(raft_sql_resume_ddl);
-RAFT_SQL_FUNCTION(raft_sql_protect_rows);
 RAFT_SQL_FUNCTION(raft_sql_snapshot_position);
 RAFT_SQL_FUNCTION(raft_sql_snapshot_roles);
 RAFT_SQL_FUNCTION(raft_sql_sequence_value);
@@ -298,33 +289,6 @@ raft_sql_offer_snapshot(PG_FUNCTION_ARGS)
 	PG_RETURN_INT32(format);
 }
 
-/* --- DDL meanwhile: see ddl_lock.h --- */
-
-Datum
-raft_sql_suspend_ddl(PG_FUNCTION_ARGS)
-{
-	check_role();
-	raft_ddl_suspend(PG_GETARG_INT32(0));
-	PG_RETURN_VOID();
-}
-
-Datum
-raft_sql_resume_ddl(PG_FUNCTION_ARGS)
-{
-	check_role();
-	raft_ddl_resume();
-	PG_RETURN_VOID();
-}
-
-Datum
-raft_sql_protect_rows(PG_FUNCTION_ARGS)
-{
-	check_role();
-	raft_ddl_protect_rows(PG_GETARG_OID(0));
-	LockRelationOid(PG_GETARG_OID(0), AccessShareLock); /* LOCK TABLE refuses materialized views */
-	PG_RETURN_VOID();
-}
-
 /* --- raft.snapshot_position() --- */
 
 enum
@@ -346,7 +310,7 @@ known_term(RaftGroup *group, const RaftApplied *applied)
 	return raft_installed_read(&installed) ? Max(term, installed.source_term) : term;
 }
 
-/* Returns the position as seen by this transaction's MVCC snapshot. */
+/* Takes the snapshot, and returns its position. */
 Datum
 raft_sql_snapshot_position(PG_FUNCTION_ARGS)
 {
@@ -360,6 +324,7 @@ raft_sql_snapshot_position(PG_FUNCTION_ARGS)
 	if (get_call_result_type(fcinfo, NULL, &descriptor) != TYPEFUNC_COMPOSITE)
 		elog(ERROR, "return type must be a row type");
 	check_role();
+	raft_historic_transaction();
 	raft_applied_read(&applied);
 	if (!raft_configuration_read(&configuration))
 		ereport(ERROR,
@@ -429,8 +394,7 @@ raft_sql_sequence_value(PG_FUNCTION_ARGS)
 
 typedef struct Reading
 {
-	TableScanDesc scan;
-	TupleTableSlot *row;
+	RaftHistoricScan *scan;
 	const RaftCodec **codecs;
 	bool		has_ended;
 } Reading;
@@ -438,12 +402,7 @@ typedef struct Reading
 static void
 end_reading(Datum argument)
 {
-	Reading    *reading = (Reading *) DatumGetPointer(argument);
-	Relation	table = reading->scan->rs_rd;
-
-	ExecDropSingleTupleTableSlot(reading->row);
-	table_endscan(reading->scan);
-	table_close(table, NoLock);
+	raft_historic_scan_end(((Reading *) DatumGetPointer(argument))->scan);
 }
 
 /* Appends the columns. */
@@ -451,18 +410,14 @@ static Reading *
 begin_reading(Oid oid, StringInfo batch)
 {
 	Reading    *reading = palloc0(sizeof(Reading));
-	Relation	table;
 
 	check_role();
-	table = relation_open(oid, AccessShareLock);
-	if (table->rd_rel->relkind != RELKIND_RELATION && table->rd_rel->relkind != RELKIND_MATVIEW)
+	if (get_rel_relkind(oid) != RELKIND_RELATION && get_rel_relkind(oid) != RELKIND_MATVIEW)
 		ereport(ERROR,
 				(errcode(ERRCODE_WRONG_OBJECT_TYPE),
-				 errmsg("\"%s\" is not a table or materialized view",
-						RelationGetRelationName(table))));
-	reading->codecs = raft_layout_columns(table, NULL, batch);
-	reading->row = table_slot_create(table, NULL);
-	reading->scan = raft_beginscan(table, GetActiveSnapshot());
+				 errmsg("relation %u is not a table or materialized view", oid)));
+	reading->scan = raft_historic_scan_begin(oid);
+	reading->codecs = raft_layout_columns(raft_historic_scan_relation(reading->scan), NULL, batch);
 	return reading;
 }
 
@@ -474,13 +429,12 @@ read_batch(Reading *reading, StringInfo batch)
 
 	while (batch->len < BATCH_BYTES && !reading->has_ended)
 	{
-		MemoryContext old_context;
+		TupleTableSlot *row = raft_historic_scan_next(reading->scan);
+		MemoryContext old_context = MemoryContextSwitchTo(context);
 
-		reading->has_ended =
-			!table_scan_getnextslot(reading->scan, ForwardScanDirection, reading->row);
-		old_context = MemoryContextSwitchTo(context);
-		if (!reading->has_ended)
-			raft_rows_put(batch, reading->codecs, reading->row);
+		reading->has_ended = row == NULL;
+		if (row != NULL)
+			raft_rows_put(batch, reading->codecs, row);
 		MemoryContextSwitchTo(old_context);
 		MemoryContextReset(context);
 	}
@@ -521,34 +475,23 @@ raft_sql_stored_rows(PG_FUNCTION_ARGS)
 
 /* --- raft.define_function() --- */
 
-/*
- * The definition and the owner must be from the same moment.  Otherwise, a role that replaces the
- * function meanwhile could have its code run as the old owner.
- */
+/* Returns the statements that create a function, as the snapshot has it. */
 Datum
 raft_sql_define_function(PG_FUNCTION_ARGS)
 {
 	Oid			function = PG_GETARG_OID(0);
-	HeapTuple	before = SearchSysCacheCopy1(PROCOID, ObjectIdGetDatum(function));
-	HeapTuple	after;
+	HeapTuple	tuple = SearchSysCacheCopy1(PROCOID, ObjectIdGetDatum(function));
 	char	   *definition;
 	char	   *owner;
 
 	check_role();
-	if (!HeapTupleIsValid(before))
+	if (!HeapTupleIsValid(tuple))
 		ereport(ERROR,
 				(errcode(ERRCODE_UNDEFINED_FUNCTION),
 				 errmsg("function with OID %u does not exist", function)));
 	definition = TextDatumGetCString(DirectFunctionCall1(pg_get_functiondef,
 														 ObjectIdGetDatum(function)));
-	owner = GetUserNameFromId(((Form_pg_proc) GETSTRUCT(before))->proowner, false);
-
-	after = SearchSysCache1(PROCOID, ObjectIdGetDatum(function));
-	if (!HeapTupleIsValid(after) || !ItemPointerEquals(&before->t_self, &after->t_self))
-		ereport(ERROR,
-				(errcode(ERRCODE_OBJECT_IN_USE),
-				 errmsg("function %u was changed while its definition was being read", function)));
-	ReleaseSysCache(after);
+	owner = GetUserNameFromId(((Form_pg_proc) GETSTRUCT(tuple))->proowner, false);
 	PG_RETURN_TEXT_P(cstring_to_text(psprintf("%s;\nALTER ROUTINE %s OWNER TO %s", definition,
 											  format_procedure_qualified(function),
 											  quote_identifier(owner))));
@@ -599,21 +542,28 @@ raft_sql_log_position(PG_FUNCTION_ARGS)
 
 #define ENTRIES_BYTES	(4 * 1024 * 1024)
 
-/* Waits until this entry is committed, the time is over, or the client has gone. */
+/*
+ * Waits until this entry is committed, or the time is over.  If the client sends anything, it has
+ * hung up: end the session quietly, since that is how every spooler ends.
+ */
 static void
 await_committed(RaftGroup *group, RaftIndex index, RaftTime deadline)
 {
 	int			events = WL_LATCH_SET | WL_EXIT_ON_PM_DEATH | (deadline != 0 ? WL_TIMEOUT : 0) |
 		(MyProcPort != NULL ? WL_SOCKET_READABLE : 0);
+	int			occurred = 0;
 
-	for (;;)
+	while ((occurred & WL_TIMEOUT) == 0)
 	{
 		ConditionVariablePrepareToSleep(&group->applied_cv);
-		if (raft_group_ready(group) >= index || raft_group_find(MyDatabaseId) != group ||
-			WaitLatchOrSocket(MyLatch, events, MyProcPort ? MyProcPort->sock : PGINVALID_SOCKET,
-							  raft_remaining_ms(deadline),
-							  raft_wait_event_new("RaftSnapshotEntries")) != WL_LATCH_SET)
+		if (raft_group_ready(group) >= index || raft_group_find(MyDatabaseId) != group)
 			break;
+		occurred = WaitLatchOrSocket(MyLatch, events,
+									 MyProcPort != NULL ? MyProcPort->sock : PGINVALID_SOCKET,
+									 raft_remaining_ms(deadline),
+									 raft_wait_event_new("RaftSnapshotEntries"));
+		if (occurred & WL_SOCKET_READABLE)
+			proc_exit(0);
 		ResetLatch(MyLatch);
 		CHECK_FOR_INTERRUPTS();
 	}

@@ -35,7 +35,7 @@ typedef struct RaftSourceState
 extern RaftSourceState *raft_source_take(RaftGroup *group, const RaftGroupMember *source,
 										 RaftIndex least, bool redefine);
 
-/* Ends that transaction, for which DDL may be waiting.  The source still keeps its log for us. */
+/* Ends that transaction, for which the source keeps old rows and files. */
 extern void raft_source_release(void);
 
 #endif							/* RAFT_SNAPSHOT_SOURCE_H */

@@ -121,13 +121,13 @@ explain_failure(void *arg)
 static void
 spooler_body(void *arg)
 {
-	RaftGroup  *group = raft_group_attach(MyDatabaseId, RAFT_WORKER_SPOOLER);
+	RaftGroup  *group = arg;
 	ErrorContextCallback callback = {error_context_stack, explain_failure, group};
 	RaftSpoolSource source;
 	RaftIndex	first;
 
 	MemoryContextSwitchTo(TopMemoryContext);
-	if (group == NULL || (first = raft_spool_create(group, &source)) == 0)
+	if ((first = raft_spool_create(group, &source)) == 0)
 		proc_exit(0);
 	pgstat_report_activity(STATE_RUNNING, "keeping the entries that follow a snapshot");
 	error_context_stack = &callback;
@@ -157,5 +157,5 @@ spooler_body(void *arg)
 void
 raft_spooler_main(Datum arg)
 {
-	raft_worker_run(DatumGetObjectId(arg), 0, spooler_body, NULL);
+	raft_group_worker_run(DatumGetObjectId(arg), RAFT_WORKER_SPOOLER, spooler_body);
 }

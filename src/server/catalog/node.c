@@ -110,7 +110,7 @@ bool
 raft_node_row_read(RaftNodeRow *row)
 {
 	Relation	relation = raft_table_open(&raft_node_table, AccessShareLock);
-	Snapshot	snapshot = RegisterSnapshot(GetLatestSnapshot());
+	Snapshot	snapshot = RegisterSnapshot(raft_latest_snapshot());
 	bool		found = read_row(relation, snapshot, row);
 
 	UnregisterSnapshot(snapshot);

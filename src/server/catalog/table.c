@@ -122,6 +122,11 @@ static const RaftColumn requests_columns[] = {
 	{"kept_until", INT8OID, false},
 };
 
+static const RaftColumn kept_files_columns[] = {
+	{"tablespace", OIDOID, false},
+	{"file", OIDOID, false},
+};
+
 static const RaftColumn resets_columns[] = {
 	{"incarnation", INT8OID, false},
 	{"reset_at", TIMESTAMPTZOID, false},
@@ -162,6 +167,9 @@ const RaftTable raft_roles_table = {
 const RaftTable raft_chunks_table = {
 	"chunks", RAFT_DELETE_NOBODY, lengthof(chunks_columns), chunks_columns
 };
+const RaftTable raft_kept_files_table = {
+	"kept_files", RAFT_DELETE_NOBODY, lengthof(kept_files_columns), kept_files_columns
+};
 const RaftTable raft_peers_table = {
 	"peers", RAFT_DELETE_SUPERUSER, lengthof(peers_columns), peers_columns
 };
@@ -178,7 +186,7 @@ const RaftTable raft_skips_table = {
 
 static const RaftTable *const all_tables[] = {
 	&raft_node_table, &raft_applied_table, &raft_failures_table, &raft_named_table,
-	&raft_configuration_table, &raft_defined_table, &raft_installed_table,
+	&raft_configuration_table, &raft_defined_table, &raft_installed_table, &raft_kept_files_table,
 	&raft_chunks_table, &raft_peers_table, &raft_requests_table, &raft_resets_table,
 	&raft_roles_table, &raft_skips_table,
 };
@@ -332,10 +340,16 @@ raft_table_deform(const RaftTable *table, Relation relation, HeapTuple tuple,
 		values[i] = heap_getattr(tuple, i + 1, RelationGetDescr(relation), &nulls[i]);
 }
 
+Snapshot
+raft_latest_snapshot(void)
+{
+	return HistoricSnapshotActive() ? GetTransactionSnapshot() : GetLatestSnapshot();
+}
+
 HeapTuple
 raft_table_search(const RaftTable *table, Relation relation, int column, int64 value)
 {
-	Snapshot	snapshot = RegisterSnapshot(GetLatestSnapshot());
+	Snapshot	snapshot = RegisterSnapshot(raft_latest_snapshot());
 	TableScanDesc scan = raft_beginscan(relation, snapshot);
 	bool		is_short = table->columns[column].type == INT4OID;
 	HeapTuple	tuple;

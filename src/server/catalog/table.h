@@ -49,6 +49,7 @@ extern const RaftTable raft_configuration_table;
 extern const RaftTable raft_defined_table;
 extern const RaftTable raft_failures_table;
 extern const RaftTable raft_installed_table;
+extern const RaftTable raft_kept_files_table;
 extern const RaftTable raft_named_table;
 extern const RaftTable raft_chunks_table;
 extern const RaftTable raft_peers_table;
@@ -89,6 +90,9 @@ extern void raft_table_deform(const RaftTable *table, Relation relation, HeapTup
 extern HeapTuple raft_table_search(const RaftTable *table, Relation relation, int column,
 								   int64 value);
 extern bool raft_table_contains(const RaftTable *table, int column, int64 value);
+
+/* GetLatestSnapshot(), which must not be called while a session reads the database as it was. */
+extern Snapshot raft_latest_snapshot(void);
 
 /* The first row that the snapshot sees; the caller frees the copy.  NULL if there is none. */
 extern HeapTuple raft_first_row(Relation relation, Snapshot snapshot);

@@ -1,0 +1,169 @@
+/*-------------------------------------------------------------------------
+ *
+ * many_locks.c
+ *	  Installs more objects in one transaction than the server's lock table has room for.
+ *
+ * A table with a serial key takes about six locks to drop, and as many to create, and by default a
+ * server has room for some 8,000.  But we can do without them.  No other session sees what we
+ * create.  What we replace stays as it is for the others until we commit, and DDL is kept out
+ * (ddl_lock.c).  Only the commit, which deletes the old files, must not meet a session that uses
+ * them.  One lock can ensure that: without reading pg_class, no session can open a relation.
+ *
+ * That lock stops the whole database for a moment, and a physical standby learns less from it than
+ * from those of the tables.  So we keep the usual locks as long as they fit.
+ *
+ *-------------------------------------------------------------------------
+ */
+#include "replication/snapshot/many_locks.h"
+
+#include <signal.h>
+
+#include "access/transam.h"
+#include "access/twophase.h"
+#include "catalog/namespace.h"
+#include "catalog/pg_class.h"
+#include "commands/sequence.h"
+#include "miscadmin.h"
+#include "storage/lmgr.h"
+#include "storage/proc.h"
+#include "storage/procarray.h"
+#include "storage/sinval.h"
+#include "util/locks.h"
+#include "utils/lsyscache.h"
+#include "utils/resowner.h"
+
+/* A session may have thousands of locks, and the first one for which we wait ends them all. */
+#define LOCKS_PER_ROUND		64
+
+static ResourceOwner owner = NULL;	/* of the locks that may be shed */
+static bool are_shed = false;
+
+/* --- shedding --- */
+
+/* We leave two thirds to other sessions, and to our own largest statement. */
+bool
+raft_locks_fit(int64 n)
+{
+	return n <= (int64) max_locks_per_xact * (MaxBackends + max_prepared_xacts) / 3;
+}
+
+void
+raft_locks_begin(void)
+{
+	owner = ResourceOwnerCreate(CurrentResourceOwner, "raft_pg installed objects");
+	CurrentResourceOwner = owner;
+}
+
+void
+raft_locks_give_up(void)
+{
+	are_shed = true;
+}
+
+/* PostgreSQL locks a sequence for the whole transaction, and remembers that in its cache. */
+static void
+release_sequences(void)
+{
+	List	   *relations = raft_row_exclusive_locks();
+	ListCell   *cell;
+
+	CurrentResourceOwner = TopTransactionResourceOwner;
+	foreach(cell, relations)
+	{
+		if (get_rel_relkind(lfirst_oid(cell)) == RELKIND_SEQUENCE)
+			UnlockRelationOid(lfirst_oid(cell), RowExclusiveLock);
+	}
+	CurrentResourceOwner = owner;
+	ResetSequenceCaches();
+	list_free(relations);
+}
+
+void
+raft_locks_shed(void)
+{
+	if (CurrentResourceOwner != owner)
+		return;
+	are_shed = are_shed || !raft_locks_fit(raft_count_own_locks());
+	if (!are_shed)
+		return;
+	LockReleaseCurrentOwner(NULL, 0);
+	release_sequences();
+}
+
+bool
+raft_locks_are_shed(void)
+{
+	return are_shed;
+}
+
+/* --- before the commit --- */
+
+/* It may be waiting for our transaction, to update a row of pg_class that we have deleted. */
+static void
+cancel_if_autovacuum(int pid)
+{
+	PGPROC	   *proc = BackendPidGetProc(pid);
+
+	if (proc != NULL && (proc->statusFlags & PROC_IS_AUTOVACUUM) != 0)
+		(void) kill(pid, SIGINT);
+}
+
+/* Returns some of the relations that other sessions have locked. */
+static List *
+relations_in_use(void)
+{
+	LockData   *locks = GetLockStatusData();
+	Oid			own_schema = get_namespace_oid(RAFT_SCHEMA, false);
+	List	   *relations = NIL;
+
+	for (int i = 0; i < locks->nelements && list_length(relations) < LOCKS_PER_ROUND; i++)
+	{
+		const LockInstanceData *lock = &locks->locks[i];
+		Oid			relation = lock->locktag.locktag_field2;
+
+		if (lock->locktag.locktag_type != LOCKTAG_RELATION || lock->holdMask == 0 ||
+			lock->locktag.locktag_field1 != MyDatabaseId || relation < FirstNormalObjectId ||
+			lock->pid == MyProcPid || get_rel_namespace(relation) == own_schema ||
+			isAnyTempNamespace(get_rel_namespace(relation)))
+			continue;
+		cancel_if_autovacuum(lock->pid);
+		relations = list_append_unique_oid(relations, relation);
+	}
+	pfree(locks->locks);
+	return relations;
+}
+
+/* A session reads these messages when it has locked a relation, and then needs pg_class. */
+static void
+empty_caches(void)
+{
+	SharedInvalidationMessage messages[] = {
+		{.cat = {.id = SHAREDINVALCATALOG_ID,.dbId = MyDatabaseId,.catId = RelationRelationId}},
+		{.rc = {.id = SHAREDINVALRELCACHE_ID,.dbId = MyDatabaseId,.relId = InvalidOid}}
+	};
+
+	SendSharedInvalidMessages(messages, lengthof(messages));
+}
+
+/*
+ * A session that is at work needs pg_class to finish, so we must not wait for it behind that lock.
+ * We keep the locks for which we have waited, so that busy sessions end up waiting for these.
+ */
+void
+raft_locks_close_database(void)
+{
+	List	   *in_use = relations_in_use();
+	ListCell   *cell;
+
+	for (;;)
+	{
+		foreach(cell, in_use)
+			LockRelationOid(lfirst_oid(cell), AccessExclusiveLock);
+		LockRelationOid(RelationRelationId, AccessExclusiveLock);
+		empty_caches();
+		in_use = relations_in_use();
+		if (in_use == NIL)
+			return;
+		UnlockRelationOid(RelationRelationId, AccessExclusiveLock);
+	}
+}

@@ -30,11 +30,13 @@ sub sql
 		  if $result->{error} || $result->{lost};
 	}
 	return join "\n", map {
-		join '|', map { $_ // '' } @$_
+		join '|',
+		  map { $_ // '' }
+		  @$_
 	} @{ $result->{rows} };
 }
 
-sub run         { return sql($leader,   @_) }
+sub run { return sql($leader, @_) }
 sub on_follower { return sql($follower, q{SELECT raft_barrier('30s')}, @_) }
 
 # Both nodes must give the same answer, now and after the snapshot.
@@ -57,7 +59,8 @@ sub differences
 my $installed = on_follower('SELECT * FROM raft.installed');
 
 # From now on the follower's OIDs are far ahead.
-$cluster->node($follower)->safe_psql('template1', 'SELECT lo_create(0) FROM generate_series(1, 9000)');
+$cluster->node($follower)
+  ->safe_psql('template1', 'SELECT lo_create(0) FROM generate_series(1, 9000)');
 
 # --- what no input function would give back ---
 
@@ -96,23 +99,23 @@ run(q{CREATE TYPE mood AS ENUM ('sad', 'ok', '')},
 	'CREATE TYPE nothing AS ()');
 my $long  = 'x' x 200;
 my @parts = (
-	[ 'mood',            'ok', '' ],
-	[ 'mood[]',          '{}', '{NULL}', '[-2:-1][5:6]={{sad,NULL},{"",ok}}' ],
-	[ 'bool[]',          '{t,NULL,f,t,t,t,t,t,NULL,t}' ],
-	[ 'text[]',          "{a,NULL,bcdef,$long}" ],
-	[ 'timetz[]',        '{12:00+01,13:00-02}' ],
-	[ 'name[]',          '{a,b}' ],
-	[ 'int2vector[]',    '{"1 2 3",""}' ],
-	[ 'moods',           'empty', '(,)', '[sad,ok)', '(,ok]' ],
-	[ 'words',           '[a,b]', "[a,$long)", "[$long,y)" ],
-	[ 'tsrange[]',       '{"[2000-01-01,infinity]",empty}' ],
-	[ 'words_multirange', '{}', "{(,a),[b,c),[dd,e),[f,g),[h,i),[jjj,$long),[y,)}" ],
-	[ 'int8multirange',  '{(,)}', '{' . join(',', map { "[${_}0,${_}5)" } 1 .. 10) . '}' ],
+	[ 'mood',               'ok', '' ],
+	[ 'mood[]',             '{}', '{NULL}', '[-2:-1][5:6]={{sad,NULL},{"",ok}}' ],
+	[ 'bool[]',             '{t,NULL,f,t,t,t,t,t,NULL,t}' ],
+	[ 'text[]',             "{a,NULL,bcdef,$long}" ],
+	[ 'timetz[]',           '{12:00+01,13:00-02}' ],
+	[ 'name[]',             '{a,b}' ],
+	[ 'int2vector[]',       '{"1 2 3",""}' ],
+	[ 'moods',              'empty', '(,)', '[sad,ok)', '(,ok]' ],
+	[ 'words',              '[a,b]', "[a,$long)", "[$long,y)" ],
+	[ 'tsrange[]',          '{"[2000-01-01,infinity]",empty}' ],
+	[ 'words_multirange',   '{}',    "{(,a),[b,c),[dd,e),[f,g),[h,i),[jjj,$long),[y,)}" ],
+	[ 'int8multirange',     '{(,)}', '{' . join(',', map { "[${_}0,${_}5)" } 1 .. 10) . '}' ],
 	[ 'moods_multirange[]', '{"{[sad,sad],[\"\",)}"}' ],
-	[ 'nothing',         '()' ],
-	[ 'inner_part',      '(,,,,)', '(1,c,"{ok,NULL}","[sad,ok]",1 day)' ],
-	[ 'parts',           '["(1,a,{ok},,)","(2,b,,empty,)"]' ],
-	[ 'outer_part[]',    q{{"(\"{\"\"(1,c,{sad},empty,)\"\",NULL}\",\"{[1.0,2.00)}\",)"}} ]);
+	[ 'nothing',            '()' ],
+	[ 'inner_part',         '(,,,,)', '(1,c,"{ok,NULL}","[sad,ok]",1 day)' ],
+	[ 'parts',              '["(1,a,{ok},,)","(2,b,,empty,)"]' ],
+	[ 'outer_part[]',       q{{"(\"{\"\"(1,c,{sad},empty,)\"\",NULL}\",\"{[1.0,2.00)}\",)"}} ]);
 my @columns = map { "c$_" } 0 .. $#parts;
 run('CREATE TABLE nested (' . join(', ', map { "c$_ $parts[$_][0]" } 0 .. $#parts) . ')');
 foreach my $i (0 .. $#parts)
@@ -140,8 +143,7 @@ run('CREATE TABLE large (method text, n int, t text, j jsonb, a int[])');
 run("SET default_toast_compression = $_",
 	"INSERT INTO large SELECT '$_', n, t, to_jsonb(t), array_fill(n, ARRAY[n]) FROM unnest('{1, 200, 9000}'::int[]) n,
 		LATERAL (SELECT string_agg(md5((i % 1000)::text) || repeat('=', 40), '') FROM generate_series(1, n) i) s(t)",
-	"INSERT INTO large SELECT * FROM large WHERE method = '$_'")
-  foreach @methods;
+	"INSERT INTO large SELECT * FROM large WHERE method = '$_'") foreach @methods;
 run('DELETE FROM large WHERE ctid IN (SELECT min(ctid) FROM large GROUP BY method, n)');
 same(
 	'values in TOAST keep their compression',
@@ -172,7 +174,9 @@ run('CREATE TABLE audit (what regclass, who regrole, acl aclitem)',
 	q{INSERT INTO audit VALUES ('staging'), ('staging'), ('audit'), (4000000000)},
 	'DROP TABLE staging',
 	q{DELETE FROM audit WHERE ctid = '(0,1)'});
-same('one to a temporary or unknown object keeps its number', 'SELECT what FROM audit ORDER BY what::text');
+same(
+	'one to a temporary or unknown object keeps its number',
+	'SELECT what FROM audit ORDER BY what::text');
 
 my $taken = on_follower(q{SELECT 'odd'::regclass::oid});
 run('TRUNCATE audit', "INSERT INTO audit VALUES ($taken)");
@@ -184,10 +188,8 @@ run('SET raft_pg.local_writes = on',
 	'RESET raft_pg.local_writes',
 	q{INSERT INTO audit VALUES (NULL, 'only_here', 'only_here=r/alice')},
 	map { ("CREATE TABLE gone_$_ ()", "INSERT INTO audit VALUES ('gone_$_')") } 1 .. 3);
-like(
-	on_follower('SELECT who, acl FROM audit WHERE who IS NOT NULL'),
-	qr{^(\d+)\|\1=r/alice$},
-	"a role that only the leader's server has is a number");
+like(on_follower('SELECT who, acl FROM audit WHERE who IS NOT NULL'),
+	qr{^(\d+)\|\1=r/alice$}, "a role that only the leader's server has is a number");
 run('DROP TABLE gone_2, gone_3');
 is(differences(), '', 'raft_verify() takes all that for equal');
 run(q{DELETE FROM audit WHERE what::text ~ '^\d' OR who IS NOT NULL});
@@ -199,7 +201,8 @@ my $dropped = on_follower(q{SELECT 'listed_3'::regclass::oid});
 run('DROP TABLE listed_2, listed_3',
 	"INSERT INTO registry VALUES ($dropped, 'collides')",
 	q{UPDATE registry SET note = 'changed' WHERE note = '2'});
-same('they can be a key, whatever numbers the nodes have for dropped objects',
+same(
+	'they can be a key, whatever numbers the nodes have for dropped objects',
 	q{SELECT regexp_replace(what::text, '^\d+', '#'), note FROM registry ORDER BY 2});
 
 # The follower gives one of these numbers to the next table, and the leader does not.
@@ -207,7 +210,8 @@ my $next = on_follower('SELECT max(oid) FROM pg_class');
 run('CREATE TABLE guesses (what regclass PRIMARY KEY)',
 	"INSERT INTO guesses SELECT generate_series($next + 100, $next + 200)");
 $cluster->catch_up;
-$cluster->node($follower)->safe_psql('template1', 'SELECT lo_create(0) FROM generate_series(1, 120)');
+$cluster->node($follower)
+  ->safe_psql('template1', 'SELECT lo_create(0) FROM generate_series(1, 120)');
 run('CREATE TABLE guessed ()', q{INSERT INTO guesses VALUES ('guessed')});
 is(on_follower('SELECT count(*) FROM guesses'), 102, 'numbers that a client makes up stop no node');
 run('DELETE FROM guesses');
@@ -219,7 +223,7 @@ run(q{INSERT INTO audit VALUES (4000000000, 'only_here', 'only_here=r/alice')});
 is(on_follower('SELECT * FROM raft.installed'), $installed, 'the follower has needed no snapshot');
 on_follower('SELECT raft_repair()');
 is(on_follower($_->[1]), run($_->[1]), "after a snapshot: $_->[0]") foreach @comparisons;
-is(differences(), '', 'and raft_verify() agrees');
+is(differences(),        '',           'and raft_verify() agrees');
 
 sql($follower, 'SET raft_pg.local_writes = on', q{UPDATE audit SET what = 'odd' WHERE who IS NULL});
 like(differences(), qr/audit/, 'but not if a reference names another object');

@@ -147,7 +147,8 @@ get_enum(RaftReader *in, const RaftCodec *codec, uint32 head)
 	if (!OidIsValid(value))
 		ereport(ERROR,
 				(errcode(RAFT_ERRCODE_DIFFERS),
-				 errmsg("type %s is not defined as on the other nodes", format_type_be(codec->type)),
+				 errmsg("type %s is not defined as on the other nodes",
+						format_type_be(codec->type)),
 				 errdetail("Label \"%s\" does not exist on this node.", NameStr(label)),
 				 errhint("Alter it as on the other nodes.")));
 	return ObjectIdGetDatum(value);
@@ -368,10 +369,12 @@ Datum
 raft_value_renumber(const RaftCodec *codec, Datum value, bool all)
 {
 	StringInfoData bytes;
+	RaftReader	in;
 
 	initStringInfo(&bytes);
 	raft_put_part(&(RaftWriter) {.out = &bytes,.travels = true}, codec, value);
-	return raft_get_part(&(RaftReader) {bytes.data, bytes.data + bytes.len, true, all}, codec, NULL);
+	in = (RaftReader) {bytes.data, bytes.data + bytes.len,.renumbers = true,.renumbers_all = all};
+	return raft_get_part(&in, codec, NULL);
 }
 
 /* --- settings --- */

@@ -171,6 +171,7 @@ OBJS = \
 	src/replication/snapshot/definitions.o \
 	src/replication/snapshot/dump.o \
 	src/replication/snapshot/dumped_catalogs.o \
+	src/replication/snapshot/functions.o \
 	src/replication/snapshot/grants.o \
 	src/replication/snapshot/historic.o \
 	src/replication/snapshot/install.o \

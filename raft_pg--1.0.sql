@@ -511,7 +511,7 @@ CREATE FUNCTION raft.snapshot_contents(whole_database boolean, OUT kind text, OU
                   unnest('{defined,failures,chunks,requests,skips,tables}'::text[])) t),
     everything AS (
         SELECT c.* FROM pg_class c JOIN pg_namespace s ON s.oid = c.relnamespace
-            WHERE whole_database AND s.nspname !~ '^pg_'
+            WHERE whole_database AND c.oid >= 16384 AND s.nspname !~ '^pg_(?!catalog$)'
                 AND s.nspname NOT IN ('information_schema', 'raft')),
     relations AS (
         SELECT relation FROM named WHERE relation IS NOT NULL

@@ -47,6 +47,7 @@
 #include "replication/snapshot/ddl_lock.h"
 #include "replication/snapshot/definitions.h"
 #include "replication/snapshot/dumped_catalogs.h"
+#include "replication/snapshot/functions.h"
 #include "replication/snapshot/historic.h"
 #include "replication/snapshot/kept_files.h"
 #include "replication/writeset/large_objects.h"
@@ -437,7 +438,7 @@ needs_fmgr(Oid function)
 {
 	return raft_privileges_needs_fmgr_hook(function) || raft_folded_needs_fmgr_hook(function) ||
 		(previous.needs_fmgr && previous.needs_fmgr(function)) ||
-		raft_ddl_is_event_trigger(function);
+		raft_functions_needs_fmgr_hook(function) || raft_ddl_is_event_trigger(function);
 }
 
 /* The privileges module replaces the function's address, so it comes last. */

@@ -18,6 +18,7 @@
 
 #include "access/htup_details.h"
 #include "catalog/namespace.h"
+#include "catalog/pg_authid.h"
 #include "catalog/pg_language.h"
 #include "catalog/pg_proc.h"
 #include "commands/extension.h"
@@ -25,6 +26,7 @@
 #include "util/privileges.h"
 #include "utils/guc.h"
 #include "utils/lsyscache.h"
+#include "utils/memutils.h"
 #include "utils/portal.h"
 #include "utils/regproc.h"
 #include "utils/syscache.h"
@@ -35,6 +37,9 @@
  */
 #define SECURITY_RAFT_INERT		(1 << 29)
 
+/* PostgreSQL has no role without privileges.  This one can only request a checkpoint. */
+#define HARMLESS_ROLE			ROLE_PG_CHECKPOINT
+
 /* The statement that the snapshot worker executes with its own privileges. */
 static struct
 {
@@ -44,6 +49,9 @@ static struct
 	Oid			announced;		/* such a function, about to be looked up */
 	bool		has_query;		/* it checks a foreign key */
 }			statement;
+
+/* Functions that the snapshot worker has declared immutable, although they are not. */
+static List *distrusted = NIL;
 
 /* --- changing the user --- */
 
@@ -171,10 +179,27 @@ oid_of_function(Oid function, AttrNumber column)
 	return GetSysCacheOid1(PROCOID, column, ObjectIdGetDatum(function));
 }
 
+void
+raft_distrust_function(Oid function)
+{
+	MemoryContext context = MemoryContextSwitchTo(TopMemoryContext);
+
+	distrusted = lappend_oid(distrusted, function);
+	MemoryContextSwitchTo(context);
+}
+
+static Oid
+user_for(Oid function)
+{
+	Oid			owner = oid_of_function(function, Anum_pg_proc_proowner);
+
+	return list_member_oid(distrusted, function) && superuser_arg(owner) ? HARMLESS_ROLE : owner;
+}
+
 static bool
 is_trusted(Oid function)
 {
-	return superuser_arg(oid_of_function(function, Anum_pg_proc_proowner));
+	return superuser_arg(user_for(function));
 }
 
 static void
@@ -237,5 +262,5 @@ raft_privileges_fmgr_event(FmgrHookEventType event, FmgrInfo *function)
 {
 	if (event == FHET_START && runs_as_snapshot_worker() && function->fn_addr != call_confined &&
 		!is_trusted(function->fn_oid))
-		confine_calls(function, oid_of_function(function->fn_oid, Anum_pg_proc_proowner));
+		confine_calls(function, user_for(function->fn_oid));
 }

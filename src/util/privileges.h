@@ -53,6 +53,9 @@ extern void raft_check_function(Oid function);
 extern bool raft_privileges_needs_fmgr_hook(Oid function);
 extern void raft_privileges_fmgr_event(FmgrHookEventType event, FmgrInfo *function);
 
+/* In such statements this function never runs as a superuser, whatever its volatility says. */
+extern void raft_distrust_function(Oid function);
+
 /* PostgreSQL checks the privileges of a query; for a foreign key, before it is planned. */
 extern void raft_note_query(void);
 

@@ -47,6 +47,12 @@ write_extension(
 		CREATE FUNCTION drawer.removed() RETURNS int RETURN 3;
 		CREATE FUNCTION pg_catalog.drawer_secret() RETURNS int RETURN 4;
 		REVOKE ALL ON FUNCTION pg_catalog.drawer_secret FROM PUBLIC;
+		SET LOCAL allow_system_table_mods = on; CREATE TABLE pg_catalog.drawer_kept AS SELECT 5 AS n;
+		CREATE FUNCTION drawer.less(int, boolean) RETURNS boolean RETURN $1 < $2::int;
+		CREATE FUNCTION drawer.compare(int, boolean) RETURNS int RETURN $1 - $2::int;
+		CREATE OPERATOR drawer.< (function = drawer.less, leftarg = int, rightarg = boolean);
+		ALTER OPERATOR FAMILY integer_ops USING btree
+			ADD OPERATOR 1 drawer.< (int, boolean), FUNCTION 1 drawer.compare(int, boolean);
 		COMMENT ON FUNCTION drawer.answer IS 'from the script';},
 	'drawer--1--2.sql' => 'ALTER TABLE drawer.item ADD later int; DROP TABLE added;');
 
@@ -150,6 +156,21 @@ sql($leader, q{
 	CREATE OR REPLACE FUNCTION accepts(anyelement) RETURNS boolean IMMUTABLE LANGUAGE plpgsql AS 'BEGIN RETURN false; END'}
 );
 
+# --- functions that need a search path, or are no longer immutable ---
+
+sql($leader, q{
+	CREATE FUNCTION squeeze(text) RETURNS text IMMUTABLE LANGUAGE sql AS 'SELECT btrim($1)';
+	CREATE FUNCTION norm(text) RETURNS text IMMUTABLE LANGUAGE sql AS 'SELECT lower(squeeze($1))';
+	CREATE FUNCTION half(int) RETURNS int IMMUTABLE LANGUAGE plpgsql AS 'BEGIN RETURN $1 / 2; END';
+	CREATE TABLE computed (id int, word text, normal text GENERATED ALWAYS AS (norm(word)) STORED,
+		halved int GENERATED ALWAYS AS (half(id) + half(0)) STORED) PARTITION BY LIST (norm(word));
+	CREATE TABLE computed_a PARTITION OF computed FOR VALUES IN ('a'); CREATE INDEX ON computed (half(id));
+	INSERT INTO computed VALUES (4, ' A ');
+	CREATE OR REPLACE FUNCTION half(int) RETURNS int LANGUAGE plpgsql AS $$ BEGIN
+		IF $1 = 0 AND current_user <> 'pg_checkpoint' THEN RAISE LOG 'half runs as %', current_user; END IF;
+		RETURN $1 / 2; END $$}
+);
+
 # Without a provider there is no statement for it.
 $cluster->catch_up;
 sql($_, q{SET raft_pg.local_writes = on;
@@ -191,10 +212,14 @@ sql('c',
 	  . "')");
 $cluster->set_names(qw(a b c));
 same('c', 'a node joins, although a script would now fail');
-is(sql('c', 'TABLE added; TABLE with_plpgsql; TABLE drawer.item; SELECT drawer.answer()'),
-	"1\n1\n1|first|tiny\n42", 'members of extensions have their rows and definitions');
+is(sql('c', 'TABLE added; TABLE with_plpgsql; TABLE drawer_kept; TABLE drawer.item; SELECT drawer.answer()'),
+	"1\n1\n5\n1|first|tiny\n42", 'members of extensions have their rows and definitions');
 is(sql('c', 'TABLE quotient; TABLE above'), "20\n5", 'materialized views have their stored rows');
 is(sql('c', 'SELECT (old).debit FROM history'), 100, 'the fields of a row keep their meaning');
+unlike(
+	slurp_file($cluster->node('c')->logfile),
+	qr/LOG:  half runs as/,
+	'a volatile function of a superuser has not run as one');
 
 is($cluster->client($follower)->query(q{SELECT raft_repair('c')})->{error}{M},
 	undef, 'a node that has all of this is repaired');

@@ -133,7 +133,8 @@ typedef struct Correction
 				 "pg_init_privs, unnest(initprivs) WITH ORDINALITY i(item, n)") \
 	" AND privtype = 'e'", \
 	"DELETE FROM pg_init_privs WHERE privtype = 'e' AND" IS_DESCRIBED("classoid", "objoid") ";" \
-	"INSERT INTO pg_init_privs SELECT id, class, objsubid, 'e', array_agg(item::aclitem ORDER BY n)" \
+	"INSERT INTO pg_init_privs SELECT id, class, objsubid, 'e'," \
+	" array_agg(item::aclitem ORDER BY n)" \
 	DESCRIBED("objsubid integer, item text, n integer, roles name[]") \
 	" WHERE roles <@ ARRAY(SELECT rolname FROM pg_authid) GROUP BY id, class, objsubid;" \
 	INITIAL_PRIVILEGES_NEED_ROLES
@@ -157,9 +158,9 @@ static const Correction corrections[] = {
 			 "conrelid::regclass, contypid::regtype, conname",
 			 "ARRAY[convalidated::text, conislocal::text, coninhcount::text, connoinherit::text,"
 			 " nullif(conindid, 0)::regclass::text]",
-			 "convalidated = v[1]::boolean, conislocal = v[2]::boolean, coninhcount = v[3]::integer,"
-			 " connoinherit = v[4]::boolean, conindid = coalesce(v[5]::regclass, 0)")
-	 FOLLOW_CONSTRAINTS},
+			 "convalidated = v[1]::boolean, conislocal = v[2]::boolean,"
+			 " coninhcount = v[3]::integer, connoinherit = v[4]::boolean,"
+			 " conindid = coalesce(v[5]::regclass, 0)") FOLLOW_CONSTRAINTS},
 
 	/* the name of an internal trigger contains its OID */
 	{COLUMNS("pg_trigger", " LEFT JOIN pg_constraint k ON k.oid = tgconstraint"
@@ -179,6 +180,10 @@ static const Correction corrections[] = {
 	{COLUMNS("pg_extension", " WHERE extname <> '" RAFT_EXTENSION "'", "extname",
 			 "ARRAY[extconfig::regclass[]::text, extcondition::text]",
 			 "extconfig = v[1]::regclass[], extcondition = v[2]::text[]")},
+
+	/* see functions.c */
+	{COLUMNS("pg_proc", " WHERE" IS_COPIED("x.oid", "pronamespace"), "x.oid::regprocedure",
+			 "ARRAY[provolatile::text]", "provolatile = v[1]::\"char\"")},
 
 	/* pg_dump sorts options */
 	{COLUMNS("pg_foreign_data_wrapper", "", "fdwname", "fdwoptions", "fdwoptions = v")},

@@ -20,6 +20,7 @@
 #include "executor/spi.h"
 #include "miscadmin.h"
 #include "replication/snapshot/definitions.h"
+#include "replication/snapshot/functions.h"
 #include "replication/snapshot/many_locks.h"
 #include "replication/snapshot/remote.h"
 #include "server/catalog/node.h"
@@ -281,6 +282,8 @@ execute_changed(const RaftUtility *call)
 				castNode(RangeVar, command->def));
 	else
 		raft_utility_next(&changed);
+	if (IsA(statement, CreateFunctionStmt))
+		raft_functions_created((CreateFunctionStmt *) statement);
 }
 
 void

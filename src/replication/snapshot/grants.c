@@ -271,7 +271,7 @@ store_acl(ObjectAddress object, Oid owner, const Acl *old, const Acl *new)
 	" AND sub = 0 AND NOT is_fixed AND o.owner::regrole::text <> s.owner" \
 	" AND (whole IS NULL OR kind <> 'ROUTINE') ORDER BY whole IS NOT NULL, id"
 
-/* Extensions have no such statement.  For the others it asks that the owner is still a superuser. */
+/* Extensions have no such statement.  For the others, the owner would have to be a superuser. */
 static bool
 can_alter_owner(Oid catalog)
 {

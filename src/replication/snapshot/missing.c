@@ -16,6 +16,7 @@
 #include "replication/snapshot/corrections.h"
 #include "replication/snapshot/definitions.h"
 #include "replication/snapshot/dump.h"
+#include "replication/snapshot/functions.h"
 #include "replication/snapshot/missing.h"
 #include "replication/snapshot/progress.h"
 #include "replication/snapshot/remote.h"
@@ -93,6 +94,19 @@ is_true(const char *query)
 	" WHERE d.typdefault IS NULL AND d.oid >= " RAFT_FIRST_USER_OID \
 	"  AND d.typnamespace NOT IN " RAFT_LOCAL_SCHEMAS
 
+/* pg_dump has those of other families. */
+#define FAMILY(oid)		" (pg_identify_object('pg_opfamily'::regclass, " oid ", 0)).identity"
+#define MEMBERS_OF_BUILT_IN_FAMILIES \
+	"WITH added(class, id) AS (" RAFT_ADDED_TO_SYSTEM_FAMILIES ")" \
+	" SELECT format('ALTER OPERATOR FAMILY %s ADD OPERATOR %s %s %s'," FAMILY("amopfamily") "," \
+	"   amopstrategy, amopopr::regoperator, 'FOR ORDER BY ' ||" \
+	"   regexp_replace(" FAMILY("nullif(amopsortfamily, 0)") ", ' USING btree$', ''))" \
+	"  FROM pg_amop WHERE (tableoid, oid) IN (TABLE added)" \
+	" UNION ALL SELECT format('ALTER OPERATOR FAMILY %s ADD FUNCTION %s (%s, %s) %s'," \
+	FAMILY("amprocfamily") ", amprocnum, amproclefttype::regtype, amprocrighttype::regtype," \
+	"   amproc::regprocedure)" \
+	"  FROM pg_amproc WHERE (tableoid, oid) IN (TABLE added)"
+
 /* pg_dump has those of other indexes. */
 #define STATISTICS_OF_EXCLUSIONS \
 	"SELECT format('ALTER INDEX %s ALTER %s SET STATISTICS %s', conindid::regclass, attnum," \
@@ -157,9 +171,11 @@ read_database(const RaftGroupMember *source, RaftDefinitions *definitions)
 	definitions->extensions = raft_remote_query(EXTENSIONS);
 	raft_definitions_add(definitions, raft_upgrade_script_convert(script));
 	pfree(script);
+	definitions->before = add_statements(definitions->before, MEMBERS_OF_BUILT_IN_FAMILIES);
 	definitions->after = add_statements(definitions->after, FOREIGN_KEYS);
 	definitions->after = add_statements(definitions->after, DROPPED_DEFAULTS);
 	definitions->after = add_statements(definitions->after, STATISTICS_OF_EXCLUSIONS);
+	raft_functions_read();
 	definitions->unfinished = raft_unfinished_read();
 	definitions->corrections = raft_corrections_read();
 }
@@ -168,7 +184,8 @@ read_database(const RaftGroupMember *source, RaftDefinitions *definitions)
 static void
 read_tables(const RaftGroupMember *source, List *items, RaftDefinitions *definitions)
 {
-	List	   *options = list_make3("--no-publications", "--no-security-labels", "--no-tablespaces");
+	List	   *options =
+		list_make3("--no-publications", "--no-security-labels", "--no-tablespaces");
 
 	definitions->is_whole = is_true(IS_EMPTY_DATABASE);
 	if (definitions->is_whole)

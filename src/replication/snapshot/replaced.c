@@ -52,7 +52,7 @@ static List *weakened = NIL;
 	ALL_OF("pg_am") ALL_OF("pg_cast") ALL_OF("pg_default_acl") ALL_OF("pg_event_trigger") \
 	ALL_OF("pg_foreign_data_wrapper") ALL_OF("pg_foreign_server") ALL_OF("pg_language") \
 	ALL_OF("pg_publication") ALL_OF("pg_transform") \
-	"  UNION ALL " RAFT_ADDED_TO_SYSTEM_SCHEMAS ")" \
+	"  UNION ALL " RAFT_ADDED_TO_SYSTEM_SCHEMAS " UNION ALL " RAFT_ADDED_TO_SYSTEM_FAMILIES ")" \
 	" SELECT * FROM (SELECT * FROM objects WHERE id >= " CppAsString2(FirstNormalObjectId) \
 	"  UNION SELECT tableoid, oid FROM schemas WHERE nspname <> 'public') o" \
 	" WHERE NOT EXISTS (SELECT FROM pg_depend WHERE classid = class AND objid = id" \

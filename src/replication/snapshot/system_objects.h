@@ -52,4 +52,12 @@
 	"   AND objsubid = 0" \
 	"   AND (deptype = 'i' OR deptype = 'e' AND refobjid = " RAFT_EXTENSION_OID "))"
 
+/* Likewise, the operators and functions in PostgreSQL's families, unless they belong to a class. */
+#define RAFT_ADDED_TO_SYSTEM_FAMILIES \
+	"SELECT class, id FROM (SELECT tableoid, oid, amopfamily FROM pg_amop" \
+	"  UNION ALL SELECT tableoid, oid, amprocfamily FROM pg_amproc) member(class, id, family)" \
+	" WHERE id >= " RAFT_FIRST_USER_OID " AND family < " RAFT_FIRST_USER_OID \
+	"  AND NOT EXISTS (SELECT FROM pg_depend WHERE classid = class AND objid = id" \
+	"   AND refclassid = 'pg_opclass'::regclass)"
+
 #endif							/* RAFT_SNAPSHOT_SYSTEM_OBJECTS_H */

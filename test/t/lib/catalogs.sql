@@ -1,5 +1,5 @@
 -- For psql -At: prints the rows of this database's catalogs that initdb has not made, with names in
--- place of OIDs.  Two nodes must print the same lines.  Expressions and queries are left to pg_dump.
+-- place of OIDs.  Two nodes must print the same lines.  Expressions are left to pg_dump.
 
 SET search_path = pg_catalog;
 SET jit = off;
@@ -19,7 +19,7 @@ columns AS (
     FROM catalogs c JOIN pg_attribute ON attrelid = c.oid AND attnum > 0
     -- how rows are stored, and hints that only VACUUM clears
     WHERE attname !~ ('^(dbid|relfilenode|relpages|reltuples|relall.*|relfrozenxid|relminmxid|'
-                      'reltoastrelid|relhas.*|atthasmissing|attmissingval|indcheckxmin|inhseqno)$')),
+                      'reltoastrelid|relhas.*|att.*missing.*|indcheckxmin|inhseqno)$')),
 queries AS (
     SELECT relname,
         string_agg(quote_literal(attname || '=') || ' || ' || CASE
@@ -36,8 +36,10 @@ queries AS (
         string_agg(quote_ident(attname), ', ') FILTER (WHERE atttypid = 'oid'::regtype) AS oids
     FROM columns GROUP BY relname)
 SELECT format($$
-    SELECT DISTINCT regexp_replace(line, '(ConstraintTrigger(_[ac])?|raft_capture\w*?)_\d+', '\1', 'g')
-        FROM (SELECT concat_ws(' ', %1$L, %2$s) FROM %1$I WHERE greatest(%3$s) >= 16384 %4$s) l(line)
+    SELECT DISTINCT regexp_replace(line,
+            '(ConstraintTrigger(_[ac])?|raft_capture\w*?)_\d+', '\1', 'g')
+        FROM (SELECT concat_ws(' ', %1$L, %2$s) FROM %1$I
+              WHERE greatest(%3$s) >= 16384 %4$s) l(line)
         WHERE line !~ 'pg_toast|pg_temp|pg_largeobject'
             -- ATTACH PARTITION alone records these, and the trigger goes with its constraint anyway
             AND line !~ 'objid="RI_.* deptype=[PS]$' ORDER BY 1$$,

@@ -608,11 +608,7 @@ CREATE FUNCTION raft.relation_definitions(OUT catalog regclass, OUT id oid, OUT 
                         a.attcompression, a.attstattarget,
                         raft.sorted(ARRAY(SELECT o FROM unnest(a.attoptions) o WHERE o !~ '^pg_')),
                         raft.sorted(a.attfdwoptions), raft.sorted(a.attacl::text[]),
-                        col_description(c.oid, a.attnum))::text, E'\n'
-                    -- a dump and restore moves inherited columns to the front
-                    ORDER BY CASE WHEN NOT c.relispartition AND EXISTS (
-                        SELECT FROM pg_inherits WHERE inhrelid = c.oid) THEN a.attname END,
-                        a.attnum)
+                        col_description(c.oid, a.attnum))::text, E'\n' ORDER BY a.attnum)
                 FROM pg_attribute a
                     LEFT JOIN pg_attrdef d ON d.adrelid = a.attrelid AND d.adnum = a.attnum
                 WHERE a.attrelid = c.oid AND a.attnum > 0 AND NOT a.attisdropped),

@@ -101,15 +101,22 @@ scan_for_index(Relation table, Relation index, struct IndexInfo *info, bool allo
 			   bool any_visible, bool progress, BlockNumber start, BlockNumber n_blocks,
 			   IndexBuildCallback callback, void *state, TableScanDesc scan)
 {
-	double		n_rows;
+	const TableAmRoutine *heap = GetHeapamTableAmRoutine();
+	volatile double n_rows = 0;
 
 	hidden.indexed = RelationGetRelid(table);
-	table->rd_tableam = GetHeapamTableAmRoutine();
-	n_rows = table->rd_tableam->index_build_range_scan(table, index, info, allow_sync, any_visible,
-													   progress, start, n_blocks, callback, state,
-													   scan);
-	table->rd_tableam = &hiding_method;
-	hidden.indexed = InvalidOid;
+	table->rd_tableam = heap;
+	PG_TRY();
+	{
+		n_rows = heap->index_build_range_scan(table, index, info, allow_sync, any_visible, progress,
+											  start, n_blocks, callback, state, scan);
+	}
+	PG_FINALLY();
+	{
+		table->rd_tableam = &hiding_method;
+		hidden.indexed = InvalidOid;
+	}
+	PG_END_TRY();
 	return n_rows;
 }
 

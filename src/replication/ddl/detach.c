@@ -17,6 +17,7 @@
 #include "access/htup_details.h"
 #include "access/table.h"
 #include "access/xact.h"
+#include "catalog/indexing.h"
 #include "catalog/namespace.h"
 #include "catalog/pg_class.h"
 #include "catalog/pg_constraint.h"
@@ -31,13 +32,14 @@
 #include "tcop/utility.h"
 #include "util/catalog_rows.h"
 #include "util/privileges.h"
+#include "utils/builtins.h"
+#include "utils/fmgroids.h"
+#include "utils/inval.h"
 #include "utils/lsyscache.h"
 #include "utils/partcache.h"
 #include "utils/rel.h"
 #include "utils/snapmgr.h"
 #include "utils/syscache.h"
-
-/* --- the leader --- */
 
 static bool
 is_our_row(HeapTuple tuple)
@@ -45,6 +47,62 @@ is_our_row(HeapTuple tuple)
 	return HeapTupleIsValid(tuple) &&
 		TransactionIdIsCurrentTransactionId(HeapTupleHeaderGetXmin(tuple->t_data));
 }
+
+/* --- the constraint --- */
+
+/* Returns the conditions without those of hash partitions; NULL if there is none of these. */
+static Expr *
+without_hashes(Expr *check)
+{
+	List	   *all = make_ands_implicit(check);
+	List	   *kept = NIL;
+	ListCell   *cell;
+
+	foreach(cell, all)
+	{
+		if (!IsA(lfirst(cell), FuncExpr) ||
+			lfirst_node(FuncExpr, cell)->funcid != F_SATISFIES_HASH_PARTITION)
+			kept = lappend(kept, lfirst(cell));
+	}
+	return list_length(kept) < list_length(all) ? make_ands_explicit(kept) : NULL;
+}
+
+static void
+remove_hashes_of(Relation catalog, Oid table, const char *name)
+{
+	Oid			oid = get_relation_constraint_oid(table, name, false);
+	HeapTuple	tuple = SearchSysCacheCopy1(CONSTROID, ObjectIdGetDatum(oid));
+	int			column = Anum_pg_constraint_conbin;
+	bool		isnull;
+	Datum		value = heap_getattr(tuple, column, RelationGetDescr(catalog), &isnull);
+	Expr	   *check = without_hashes(stringToNode(TextDatumGetCString(value)));
+
+	if (check == NULL)
+		return;
+	value = CStringGetTextDatum(nodeToString(check));
+	tuple = heap_modify_tuple_by_cols(tuple, RelationGetDescr(catalog), 1, &column, &value,
+									  &isnull);
+	CatalogTupleUpdate(catalog, &tuple->t_self, tuple);
+	CacheInvalidateRelcacheByRelid(table);
+}
+
+/*
+ * The bounds of a hash partition name its parent by this node's OID, which a snapshot would carry
+ * to another node.  So the constraint loses them, in place: dropping it would lock readers out.
+ */
+static void
+remove_hashes(Oid partition, const char *name)
+{
+	Relation	catalog = table_open(ConstraintRelationId, RowExclusiveLock);
+	ListCell   *cell;
+
+	foreach(cell, find_all_inheritors(partition, NoLock, NULL))
+		remove_hashes_of(catalog, lfirst_oid(cell), name);
+	table_close(catalog, RowExclusiveLock);
+	CommandCounterIncrement();
+}
+
+/* --- the leader --- */
 
 /* What the current transaction has made of the partition. */
 static RaftDetachState
@@ -107,14 +165,17 @@ void
 raft_detach_add_step(const RaftDetach *detach, const char *text)
 {
 	char		state[] = {(char) detach->state, '\0'};
+	const char *constraint =
+		detach->state == RAFT_DETACH_PENDING ? new_constraint(detach->partition) : "";
 	StringInfoData data;
 
+	if (constraint[0] != '\0')
+		remove_hashes(detach->partition, constraint);
 	initStringInfo(&data);
 	raft_ddl_put_string(&data, state);
 	put_relation(&data, detach->parent);
 	put_relation(&data, detach->partition);
-	raft_ddl_put_string(&data, detach->state == RAFT_DETACH_PENDING ?
-						new_constraint(detach->partition) : "");
+	raft_ddl_put_string(&data, constraint);
 	raft_ddl_encode(&data, text, strlen(text));
 	raft_step_add(RAFT_SEGMENT_DETACH, data.data, data.len);
 }
@@ -154,7 +215,7 @@ alter_table(Oid table, AlterTableType type, Node *definition, const char *text)
 	CommandCounterIncrement();
 }
 
-/* The rows are within the bounds.  Those of a hash partition contain this node's OIDs. */
+/* The rows are within the bounds. */
 static void
 add_constraint(const Step *step, const char *text)
 {
@@ -173,6 +234,7 @@ add_constraint(const Step *step, const char *text)
 	constraint->location = -1;
 	raft_set_enforced(constraint);
 	alter_table(step->partition, AT_AddConstraint, (Node *) constraint, text);
+	remove_hashes(step->partition, step->constraint);
 	raft_become_self(&self);
 }
 

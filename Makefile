@@ -109,10 +109,12 @@ OBJS = \
 	src/replication/apply/applier.o \
 	src/replication/apply/batch.o \
 	src/replication/apply/blockers.o \
+	src/replication/apply/builder.o \
 	src/replication/apply/chunks.o \
 	src/replication/apply/command.o \
 	src/replication/apply/function.o \
 	src/replication/apply/kinds.o \
+	src/replication/apply/maintenance.o \
 	src/replication/apply/pause.o \
 	src/replication/apply/request.o \
 	src/replication/apply/scope.o \
@@ -155,6 +157,14 @@ OBJS = \
 	src/replication/ddl/unchecked.o \
 	src/replication/ddl/unlogged.o \
 	src/replication/ddl/views.o \
+	src/replication/indexes/build.o \
+	src/replication/indexes/dump.o \
+	src/replication/indexes/insert.o \
+	src/replication/indexes/invalid.o \
+	src/replication/indexes/path.o \
+	src/replication/indexes/postpone.o \
+	src/replication/indexes/unbuilt.o \
+	src/replication/indexes/writers.o \
 	src/replication/order/applying.o \
 	src/replication/order/order.o \
 	src/replication/order/shared.o \
@@ -202,7 +212,6 @@ OBJS = \
 	src/replication/writeset/decode.o \
 	src/replication/writeset/encode.o \
 	src/replication/writeset/identity.o \
-	src/replication/writeset/invalid.o \
 	src/replication/writeset/large_objects.o \
 	src/replication/writeset/layout.o \
 	src/replication/writeset/postponed.o \
@@ -222,6 +231,7 @@ OBJS = \
 	src/server/catalog/defined.o \
 	src/server/catalog/failures.o \
 	src/server/catalog/guard.o \
+	src/server/catalog/indexes.o \
 	src/server/catalog/installed.o \
 	src/server/catalog/large_objects.o \
 	src/server/catalog/named.o \

@@ -135,6 +135,23 @@ COMMENT ON COLUMN raft.defined.index
     IS 'position of that entry in the log; a snapshot from a node with a later one also replaces '
        'definitions';
 
+CREATE TABLE raft.indexes (
+    index       regclass NOT NULL PRIMARY KEY,
+    search_path text NOT NULL,
+    memory      integer NOT NULL,
+    is_unbuilt  boolean NOT NULL,
+    error       text
+);
+ALTER TABLE raft.indexes ALTER search_path SET STORAGE PLAIN, ALTER error SET STORAGE PLAIN;
+COMMENT ON TABLE raft.indexes
+    IS 'indexes that run functions of users, or that this node still has to build';
+COMMENT ON COLUMN raft.indexes.index IS 'the index on this node';
+COMMENT ON COLUMN raft.indexes.search_path IS 'of the session that has created it';
+COMMENT ON COLUMN raft.indexes.memory IS 'maintenance_work_mem of that session, in kB';
+COMMENT ON COLUMN raft.indexes.is_unbuilt
+    IS 'if it is invalid, it is so on this node alone, until it is built';
+COMMENT ON COLUMN raft.indexes.error IS 'why the last attempt to build it has failed';
+
 CREATE TABLE raft.installed (
     index               bigint NOT NULL,
     term                bigint NOT NULL,
@@ -264,6 +281,8 @@ CREATE TRIGGER refuse_change BEFORE INSERT OR UPDATE OR DELETE OR TRUNCATE ON ra
     EXECUTE FUNCTION raft.refuse_change();
 CREATE TRIGGER refuse_change BEFORE INSERT OR UPDATE OR DELETE OR TRUNCATE ON raft.defined
     EXECUTE FUNCTION raft.refuse_change();
+CREATE TRIGGER refuse_change BEFORE INSERT OR UPDATE OR DELETE OR TRUNCATE ON raft.indexes
+    EXECUTE FUNCTION raft.refuse_change();
 CREATE TRIGGER refuse_change BEFORE INSERT OR UPDATE OR DELETE OR TRUNCATE ON raft.installed
     EXECUTE FUNCTION raft.refuse_change();
 CREATE TRIGGER refuse_change BEFORE INSERT OR UPDATE ON raft.failures
@@ -288,7 +307,17 @@ ALTER TABLE raft.skips ENABLE ALWAYS TRIGGER refuse_change;
 ALTER TABLE raft.tables ENABLE ALWAYS TRIGGER refuse_change;
 ALTER TABLE raft.configuration ENABLE ALWAYS TRIGGER refuse_change;
 ALTER TABLE raft.defined ENABLE ALWAYS TRIGGER refuse_change;
+ALTER TABLE raft.indexes ENABLE ALWAYS TRIGGER refuse_change;
 ALTER TABLE raft.installed ENABLE ALWAYS TRIGGER refuse_change;
+
+-- REINDEX CONCURRENTLY may have replaced the index, and left it behind.
+CREATE FUNCTION raft.is_valid(index oid) RETURNS boolean
+    LANGUAGE sql STABLE SECURITY DEFINER SET search_path = pg_catalog, pg_temp
+    RETURN (SELECT indisvalid FROM pg_index WHERE indexrelid = is_valid.index) OR EXISTS (
+        SELECT FROM raft.indexes i JOIN pg_class c ON c.oid = i.index
+            WHERE c.oid = is_valid.index AND i.is_unbuilt AND c.relname !~ '_cc(new|old)\d*$');
+COMMENT ON FUNCTION raft.is_valid(oid)
+    IS 'true if the index is valid for the group, even if this node has not built it yet';
 
 -- ---------------------------------------------------------------------------
 -- Replicated tables
@@ -488,7 +517,8 @@ CREATE FUNCTION raft.describe_table(relation regclass, OUT shape text, OUT rules
                 regexp_replace(pg_get_indexdef(i.indexrelid), ' INDEX .* ON ', ' INDEX ON '), '; '
                 ORDER BY
                 regexp_replace(pg_get_indexdef(i.indexrelid), ' INDEX .* ON ', ' INDEX ON '))
-             FROM pg_index i WHERE i.indrelid = c.oid AND i.indisunique AND i.indisvalid
+             FROM pg_index i WHERE i.indrelid = c.oid AND i.indisunique
+                 AND (i.indisvalid OR raft.is_valid(i.indexrelid))
                  AND NOT EXISTS (SELECT FROM pg_constraint o
                                  WHERE o.conindid = i.indexrelid AND o.conrelid = c.oid)))
     FROM pg_class c WHERE c.oid = relation
@@ -633,9 +663,9 @@ CREATE FUNCTION raft.relation_definitions(OUT catalog regclass, OUT id oid, OUT 
     UNION ALL
     SELECT c.tableoid, c.oid, NULL, NULL,
            ROW(raft.canonical(pg_get_indexdef(c.oid, 0, true)), i.indisreplident,
-               i.indisvalid, i.indisclustered)::text
+               i.indisvalid OR c.relkind = 'i', i.indisclustered)::text
         FROM relations c JOIN pg_index i ON i.indexrelid = c.oid
-        WHERE i.indisvalid OR c.relkind = 'I'
+        WHERE i.indisvalid OR c.relkind = 'I' OR raft.is_valid(c.oid)
     UNION ALL
     -- PostgreSQL chooses the names of the foreign keys that it derives for partitions
     SELECT o.tableoid, o.oid, NULL, NULL,
@@ -1480,7 +1510,7 @@ COMMENT ON COLUMN @extschema@.pg_stat_raft_sessions.waiting_for
        'entry is committed and on this node''s disk; applier: until it is applied here; commit '
        'order: at COMMIT, until all earlier entries are visible here; write fence: before a '
        'transaction begins to write, until this node, as leader, has applied what was committed '
-       'before';
+       'before; index: until a unique or exclusion index of its table is built on this node';
 COMMENT ON COLUMN @extschema@.pg_stat_raft_sessions.index
     IS 'position of the command in the log, of the transaction, or of the entry that raft_wait() '
        'waits for';
@@ -1677,6 +1707,11 @@ CREATE FUNCTION raft.own_facts(OUT kind text, OUT name text, OUT value text)
     SELECT 'changed collation', name, recorded || ' to ' || actual FROM collations
         WHERE recorded <> actual
     UNION ALL
+    SELECT 'unbuilt index', index::text, coalesce('Its build has failed: ' || error,
+                                                  'It is being built.')
+        FROM raft.indexes JOIN pg_index ON indexrelid = index
+        WHERE NOT indisvalid AND raft.is_valid(index)
+    UNION ALL
     SELECT 'tablespace', spcname, '' FROM pg_tablespace
     UNION ALL
     SELECT 'extension files', extname, extname || '.control' FROM pg_extension
@@ -1779,6 +1814,7 @@ CREATE FUNCTION @extschema@.raft_check(OUT node text, OUT problem text, OUT obje
         SELECT f.node, f.kind, f.name, format(k.detail, f.value) FROM facts f JOIN (VALUES
                 ('changed collation', false, 'Its version has changed from %s.'),
                 ('extension files', false, 'File "%s" is missing.'),
+                ('unbuilt index', false, '%s'),
                 ('subscription', false, 'Only this node has it, and it works only on a leader.'),
                 ('replication slot', true, 'This %s slot exists on the leader only.'),
                 ('local role', true, 'This role can log in on the leader only.'),
@@ -1793,15 +1829,16 @@ CREATE FUNCTION @extschema@.raft_check(OUT node text, OUT problem text, OUT obje
             (6, 'cut off', 'See pg_stat_raft_replication there and on the leader.'),
             (7, 'stuck', 'Remove the cause, or call raft_repair() there.'),
             (8, 'lag', 'See apply_blocked_by in pg_stat_raft there, and its disk and network.'),
-            (9, 'extension files', 'Install the package that has the file on that server.'),
-            (10, 'setting', 'Give all servers the same value.'),
-            (11, 'collation', 'Install the same version of the collation library on all servers.'),
-            (12, 'changed collation', 'Rebuild its indexes there, then refresh its version.'),
-            (13, 'tablespace', 'Create the tablespace on that server.'),
-            (14, 'replication slot', 'Drop it, or set up its consumer anew after a failover.'),
-            (15, 'subscription', 'Drop it, or create it on the new leader after a failover.'),
-            (16, 'unlogged rows', 'Use ALTER TABLE ... SET LOGGED if the rows must survive.'),
-            (17, 'local role', 'Alter it on the leader, which gives it to all nodes.')
+            (9, 'unbuilt index', 'Wait for it, or remove the cause of its failure.'),
+            (10, 'extension files', 'Install the package that has the file on that server.'),
+            (11, 'setting', 'Give all servers the same value.'),
+            (12, 'collation', 'Install the same version of the collation library on all servers.'),
+            (13, 'changed collation', 'Rebuild its indexes there, then refresh its version.'),
+            (14, 'tablespace', 'Create the tablespace on that server.'),
+            (15, 'replication slot', 'Drop it, or set up its consumer anew after a failover.'),
+            (16, 'subscription', 'Drop it, or create it on the new leader after a failover.'),
+            (17, 'unlogged rows', 'Use ALTER TABLE ... SET LOGGED if the rows must survive.'),
+            (18, 'local role', 'Alter it on the leader, which gives it to all nodes.')
         ) r(place, problem, remedy) USING (problem) ORDER BY r.place, f.node, f.object
     $$;
 COMMENT ON FUNCTION @extschema@.raft_check()
@@ -1883,7 +1920,7 @@ GRANT EXECUTE ON FUNCTION raft.report(), raft.facts(), raft.founder(boolean),
                           raft.committed_entries(uuid, text, bigint, integer),
                           raft.snapshot_position(), raft.log_position(uuid), raft.snapshot_roles(),
                           raft.snapshot_contents(boolean), raft.describe_table(regclass),
-                          raft.stored_rows(regclass),
+                          raft.stored_rows(regclass), raft.is_valid(oid),
                           raft.sequence_value(regclass), raft.define_function(regprocedure),
                           raft.expect_checksums(uuid, text, bigint), raft.checksums(integer)
     TO PUBLIC;

@@ -24,6 +24,7 @@
 #include "hooks.h"
 #include "libpq/auth.h"
 #include "miscadmin.h"
+#include "optimizer/planner.h"
 #include "parser/analyze.h"
 #include "replication/adoption/adoption.h"
 #include "replication/apply/apply.h"
@@ -44,6 +45,9 @@
 #include "replication/ddl/triggers.h"
 #include "replication/ddl/unchecked.h"
 #include "replication/ddl/views.h"
+#include "replication/indexes/dump.h"
+#include "replication/indexes/postpone.h"
+#include "replication/indexes/writers.h"
 #include "replication/snapshot/ddl_lock.h"
 #include "replication/snapshot/definitions.h"
 #include "replication/snapshot/dumped_catalogs.h"
@@ -85,6 +89,7 @@ static struct
 
 	/* never NULL: PostgreSQL's standard function if there is no hook */
 	ProcessUtility_hook_type process_utility;
+	planner_hook_type plan;
 	ExecutorStart_hook_type executor_start;
 	ExecutorRun_hook_type executor_run;
 	ExecutorFinish_hook_type executor_finish;
@@ -202,6 +207,7 @@ static const RaftUtilityStep utility_steps[] = {
 	note_statement,				/* not for a skipped statement, and as part of the DDL */
 	raft_guard_utility,			/* protects the extension's objects */
 	raft_definitions_utility,	/* spares a snapshot the checks of constraints */
+	raft_postpone_utility,		/* leaves long builds of indexes to the builder */
 	raft_log_vacuum_utility,	/* replaces the statement, so all others see the original */
 	execute_statement,
 };
@@ -220,6 +226,14 @@ process_utility(PlannedStmt *planned, const char *text, bool read_only_tree,
 }
 
 /* --- queries --- */
+
+static PlannedStmt *
+plan(RAFT_PLANNER_PARAMS)
+{
+	raft_indexes_show_to_dump(query, text);
+	raft_indexes_await_query(query);
+	return previous.plan(RAFT_PLANNER_ARGS);
+}
 
 static void
 query_analyzed(ParseState *parse, Query *query, RaftJumbleState *jumble)
@@ -338,7 +352,10 @@ check_perms(RAFT_CHECK_PERMS_PARAMS)
 		if (!raft_is_worker && !raft_is_inert() && raft_unseen_is_estimate(wanted))
 			raft_unseen_accept_catalogs();
 		else
+		{
 			check_write(wanted->relid, (wanted->requiredPerms & (ACL_UPDATE | ACL_DELETE)) == 0);
+			raft_indexes_await(wanted->relid);
+		}
 	}
 	return true;
 }
@@ -421,6 +438,8 @@ object_access(ObjectAccessType access, Oid class_id, Oid object_id, int sub_id, 
 	}
 	if (!creating_extension && !IsBinaryUpgrade && IsTransactionState() && OidIsValid(MyDatabaseId))
 		check_access(access, class_id, object_id, sub_id, arg);
+	if (class_id == RelationRelationId && sub_id == 0 && !raft_extension_is_being_dropped())
+		raft_postpone_object_access(access, object_id, arg);
 
 	if (access != OAT_DROP || sub_id != 0)
 		return;
@@ -497,6 +516,7 @@ raft_hooks_install(void (*request) (void), void (*startup) (void))
 
 	INSTALL(ProcessUtility_hook, process_utility, standard_ProcessUtility);
 	INSTALL(post_parse_analyze_hook, query_analyzed, NULL);
+	INSTALL(planner_hook, plan, standard_planner);
 	INSTALL(ExecutorStart_hook, executor_start, standard_ExecutorStart);
 	INSTALL(ExecutorRun_hook, executor_run, standard_ExecutorRun);
 	INSTALL(ExecutorFinish_hook, executor_finish, standard_ExecutorFinish);

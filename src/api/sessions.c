@@ -53,6 +53,8 @@ waited_for(RaftGroup *group, const RaftWaiting *waiting, RaftIndex *index, RaftT
 			return "members";
 		case RAFT_WAITING_FENCE:
 			return "write fence";
+		case RAFT_WAITING_INDEX:
+			return "index";
 		case RAFT_WAITING_COMMIT:
 			if (!raft_slot_place(group->slots, waiting->slot, index, term))
 				return "append";

@@ -132,6 +132,16 @@ typedef RelFileNode RaftRelFile;
 #define RaftJumbleState				JumbleState
 #endif
 
+/* 19 tells the planner about EXPLAIN. */
+#if PG_VERSION_NUM >= 190000
+#define RAFT_PLANNER_PARAMS \
+	Query *query, const char *text, int options, ParamListInfo params, ExplainState *explain
+#define RAFT_PLANNER_ARGS			query, text, options, params, explain
+#else
+#define RAFT_PLANNER_PARAMS			Query *query, const char *text, int options, ParamListInfo params
+#define RAFT_PLANNER_ARGS			query, text, options, params
+#endif
+
 /* Since 16 the permissions to check are separate from the range table. */
 #if PG_VERSION_NUM >= 160000
 #define RAFT_CHECK_PERMS_PARAMS		List *range_table, List *permissions, bool complain
@@ -268,14 +278,7 @@ typedef int RaftInsertOptions;
 #define raft_index_build(table, index, info)	index_build(table, index, info, true, false)
 #endif
 
-/* The same for one that was defined without being built, with parallel workers. */
-#if PG_VERSION_NUM >= 190000
-#define raft_index_build_new(table, index, info) index_build(table, index, info, false, true, false)
-#else
-#define raft_index_build_new(table, index, info) index_build(table, index, info, false, true)
-#endif
-
-/* Defines an index in that way, and checks no privileges. */
+/* Defines an index without building it, and checks no privileges. */
 #if PG_VERSION_NUM >= 190000
 #define raft_define_unbuilt_index(table, statement) \
 	DefineIndex(make_parsestate(NULL), table, statement, InvalidOid, InvalidOid, InvalidOid, -1, \

@@ -34,7 +34,7 @@ sub becomes
 }
 
 my $analyzed = q{SELECT string_agg(DISTINCT tablename, ' ') FROM pg_stats WHERE schemaname = 'app'};
-my $workers  = q{SELECT count(*) FROM pg_stat_activity WHERE backend_type = 'raft_pg statistics'};
+my $workers  = q{SELECT count(*) FROM pg_stat_activity WHERE backend_type = 'raft_pg maintenance'};
 
 sub last_index { return on($leader, 'SELECT applied_index FROM raft_state()') }
 

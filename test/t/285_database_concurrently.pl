@@ -288,8 +288,11 @@ run('INSERT INTO p1 VALUES (2)');
 is(partitions,                            'p2, p3', '... on all nodes');
 is(everywhere('SELECT count(*) FROM p1'), 2,        '... which is still replicated');
 
-# Below a hash partition, its new constraint contains an OID, which no dump can restore.
-run('DROP TABLE p1', 'ALTER TABLE top DETACH PARTITION whole');
+is( everywhere(
+		q{SELECT pg_get_constraintdef(oid) FROM pg_constraint
+		  WHERE conrelid = 'p1'::regclass AND contype = 'c'}),
+	'CHECK (((id IS NOT NULL) AND (id >= 0) AND (id < 10)))',
+	'... and whose constraint does not name the hash parent by its OID');
 
 $blocker = blocker('TABLE whole');
 like(cancel(begin_waiting('ALTER TABLE whole DETACH PARTITION p2 CONCURRENTLY')),

@@ -31,6 +31,7 @@
 #include "replication/apply/pause.h"
 #include "replication/apply/scope.h"
 #include "replication/apply/statistics.h"
+#include "replication/indexes/unbuilt.h"
 #include "replication/order/applying.h"
 #include "replication/order/shared.h"
 #include "replication/snapshot/kept_files.h"
@@ -143,6 +144,8 @@ publish_batch(Applier *applier, const RaftBatch *batch)
 	}
 	(void) publish_applied(applier, applier->applied);
 	raft_statistics_request(group);
+	if (raft_unbuilt_take_news())
+		raft_group_want_maintenance(group);
 
 	raft_injection_point("applied");
 	for (int i = 0; i < batch->n_applied; i++)
@@ -243,6 +246,8 @@ load_state(Applier *applier)
 	raft_applied_read(&applied);
 	check_stored(applier, applied.index);
 	applier->state.may_have_chunks = raft_chunks_exist();
+	if (raft_unbuilt_list() != NIL)
+		raft_group_want_maintenance(applier->group);
 
 	/* ANALYZE calls users' functions as the table's owner: unasked only if autovacuum would, too */
 	if ((applier->installed != installed_before || applier->reader == NULL) &&

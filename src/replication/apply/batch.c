@@ -18,6 +18,7 @@
 #include "miscadmin.h"
 #include "portability/instr_time.h"
 #include "replication/apply/kinds.h"
+#include "replication/indexes/insert.h"
 #include "replication/snapshot/spool.h"
 #include "storage/proc.h"
 #include "util/assert.h"
@@ -224,12 +225,19 @@ apply_in_transaction(RaftBatch *batch, RaftIndex stored, RaftApplyState *state, 
 	remember_function(state, function);
 }
 
-/* Returns false, with everything rolled back, if a command has failed by its own fault. */
-static bool
+typedef enum Attempt
+{
+	ATTEMPT_APPLIED,
+	ATTEMPT_COMMAND_FAILED,		/* by its own fault */
+	ATTEMPT_INDEX_FAILED		/* the next attempt does without it */
+} Attempt;
+
+/* If it has failed, everything is rolled back. */
+static Attempt
 try_without_subtransactions(RaftBatch *batch, RaftIndex stored, RaftApplyState *state)
 {
 	MemoryContext batch_context = CurrentMemoryContext;
-	volatile bool applied = true;
+	volatile Attempt attempt = ATTEMPT_APPLIED;
 
 	PG_TRY();
 	{
@@ -237,7 +245,8 @@ try_without_subtransactions(RaftBatch *batch, RaftIndex stored, RaftApplyState *
 	}
 	PG_CATCH();
 	{
-		if (!raft_error_is_deterministic(geterrcode()))
+		attempt = raft_inserter_has_blamed() ? ATTEMPT_INDEX_FAILED : ATTEMPT_COMMAND_FAILED;
+		if (attempt == ATTEMPT_COMMAND_FAILED && !raft_error_is_deterministic(geterrcode()))
 			PG_RE_THROW();
 		HOLD_INTERRUPTS();
 		MemoryContextSwitchTo(batch_context);
@@ -245,10 +254,9 @@ try_without_subtransactions(RaftBatch *batch, RaftIndex stored, RaftApplyState *
 		raft_session_abort();
 		MemoryContextSwitchTo(batch_context);
 		RESUME_INTERRUPTS();
-		applied = false;
 	}
 	PG_END_TRY();
-	return applied;
+	return attempt;
 }
 
 static void
@@ -258,9 +266,15 @@ apply_batch(RaftBatch *batch, RaftIndex stored, RaftApplyState *state)
 	if (batch->known_in != 0 || batch_has_effects(batch, state))
 	{
 		Size		bytes = 0;
+		Attempt		attempt;
 
-		if (!try_without_subtransactions(batch, stored, state))
+		(void) raft_inserter_has_blamed();	/* for an error that has ended the last batch */
+		do
+			attempt = try_without_subtransactions(batch, stored, state);
+		while (attempt == ATTEMPT_INDEX_FAILED);
+		if (attempt == ATTEMPT_COMMAND_FAILED)
 			apply_in_transaction(batch, stored, state, true);
+		raft_inserter_forget();
 		for (int i = 0; i < batch->n_applied; i++)
 			bytes += RAFT_RECORD_HEADER + batch->entries[i].entry.size;
 		batch->bytes = bytes;

@@ -140,14 +140,20 @@ is_new_leader(RaftGroup *group)
 	return raft_group_role(group) == RAFT_LEADER && !raft_group_has_caught_up(group);
 }
 
-RaftTime
-raft_watch_interval(RaftGroup *group)
+static RaftTime
+usual_interval(RaftGroup *group)
 {
 	int			delay = raft_max_apply_delay_ms < 0 ? WATCH_MS : raft_max_apply_delay_ms;
 
 	if (is_new_leader(group))
 		delay = Min(delay, URGENT_WATCH_MS);
 	return (RaftTime) Max(Min(delay, WATCH_MS), 10) * 1000;
+}
+
+RaftTime
+raft_watch_interval(RaftGroup *group)
+{
+	return Min(usual_interval(group), (raft_group_building(group) ? URGENT_WATCH_MS : WATCH_MS) * 1000);
 }
 
 /* --- describing --- */
@@ -304,7 +310,7 @@ end_blocker(RaftGroup *group, Watch *watch, const RaftLockWait *wait, int pid, R
 		(void) kill(pid, SIGINT);
 	}
 	else if (!blocker->terminated &&
-			 raft_now() >= blocker->canceled_at + raft_watch_interval(group) / 2)
+			 raft_now() >= blocker->canceled_at + usual_interval(group) / 2)
 	{
 		blocker->terminated = true;
 		report(group, wait, reason,
@@ -364,6 +370,20 @@ cancel_waiting(RaftGroup *group, Watch *watch, const RaftLockWait *wait)
 	}
 }
 
+/* It begins again by itself.  Returns true if it was in the way. */
+static bool
+cancel_builder(RaftGroup *group, const RaftLockWait *wait)
+{
+	int			pid = (int) raft_group_worker_pid(group, RAFT_WORKER_MAINTENANCE);
+
+	for (int i = 0; i < wait->n && pid != 0 && raft_group_building(group); i++)
+	{
+		if (wait->pids[i] == pid)
+			return kill(pid, SIGINT) == 0;
+	}
+	return false;
+}
+
 static void
 check_wait(RaftGroup *group, Watch *watch)
 {
@@ -378,6 +398,8 @@ check_wait(RaftGroup *group, Watch *watch)
 	if (watch->seen != 0)
 		watch->waited += now - watch->seen;
 	watch->seen = now;
+	if (cancel_builder(group, &wait) && wait.n == 1)
+		return;
 	cancel_waiting(group, watch, &wait);
 	if (raft_max_apply_delay_ms >= 0 && watch->waited >= (RaftTime) raft_max_apply_delay_ms * 1000)
 		end_blockers(group, watch, &wait, REASON_DELAY);

@@ -1,11 +1,11 @@
 /*-------------------------------------------------------------------------
  *
  * statistics.c
- *	  The statistics worker: gives this node the planner statistics that it needs as a leader.
+ *	  Gives this node the planner statistics that it needs as a leader.
  *
  * Autovacuum sees what the applier writes, but comes late after a bulk load, and never analyzes a
- * partitioned table.  So each node repeats the leader's ANALYZE, in a worker that exists only
- * meanwhile.  Statistics need not be equal, or in log order, so the applier does not wait for it.
+ * partitioned table.  So each node repeats the leader's ANALYZE, in the maintenance
+ * worker.  Statistics need not be equal, or in log order, so the applier does not wait for it.
  *
  * Requests are lost with the server.  So at its start, the applier asks for a sweep.
  *
@@ -27,10 +27,11 @@
 #include "nodes/makefuncs.h"
 #include "pgstat.h"
 #include "replication/apply/apply.h"
+#include "replication/apply/builder.h"
+#include "replication/indexes/path.h"
 #include "replication/writeset/segments.h"
 #include "server/group/workers.h"
 #include "storage/bufmgr.h"
-#include "storage/ipc.h"
 #include "util/privileges.h"
 #include "utils/fmgroids.h"
 #include "utils/lsyscache.h"
@@ -217,7 +218,7 @@ raft_statistics_request(RaftGroup *group)
 	SpinLockRelease(&shared->mutex);
 	noted.n = 0;
 	noted.sweep = RAFT_SWEEP_NONE;
-	raft_group_want_statistics_worker(group);
+	raft_group_want_maintenance(group);
 }
 
 /* --- the worker --- */
@@ -233,6 +234,7 @@ analyze_as_owner(Oid table, Oid owner)
 	statement->rels = list_make1(makeVacuumRelation(NULL, table, NIL));
 	XactReadOnly = true;		/* against setval() */
 	raft_become_user(owner, RAFT_INERT, &self);
+	raft_path_use_first(table);
 	ExecVacuum(make_parsestate(NULL), statement, true);
 	raft_become_self(&self);
 }
@@ -291,8 +293,19 @@ try_table(Oid table, RaftSweep sweep)
 	return is_done;
 }
 
+/* PostgreSQL cancels such a process if another has waited deadlock_timeout for one of its locks. */
 static void
-analyze_tables(List *tables, RaftSweep sweep)
+yield_like_autovacuum(bool on)
+{
+	LWLockAcquire(ProcArrayLock, LW_EXCLUSIVE);
+	MyProc->statusFlags &= ~PROC_IS_AUTOVACUUM;
+	MyProc->statusFlags |= on ? PROC_IS_AUTOVACUUM : 0;
+	ProcGlobal->statusFlags[MyProc->pgxactoff] = MyProc->statusFlags;
+	LWLockRelease(ProcArrayLock);
+}
+
+static void
+analyze_tables(RaftGroup *group, List *tables, RaftSweep sweep)
 {
 	for (int attempt = 0; attempt < MAX_ATTEMPTS; attempt++)
 	{
@@ -300,15 +313,19 @@ analyze_tables(List *tables, RaftSweep sweep)
 
 		foreach(cell, tables)
 		{
+			(void) raft_builder_run(group); /* writers may be waiting for it */
+			pgstat_report_activity(STATE_RUNNING, "analyzing tables");
+			yield_like_autovacuum(true);
 			if (try_table(lfirst_oid(cell), sweep))
 				tables = foreach_delete_current(tables, cell);
+			yield_like_autovacuum(false);
 		}
 	}
 	list_free(tables);
 }
 
 static void
-do_work(const Work *work)
+do_work(RaftGroup *group, const Work *work)
 {
 	MemoryContext context = CurrentMemoryContext;
 	List	   *named = NIL;
@@ -324,55 +341,20 @@ do_work(const Work *work)
 		raft_session_commit();
 		MemoryContextSwitchTo(context);
 	}
-	analyze_tables(named, RAFT_SWEEP_NONE);
-	analyze_tables(all, work->sweep);
-}
-
-/* PostgreSQL cancels such a process if another has waited deadlock_timeout for one of its locks. */
-static void
-yield_like_autovacuum(void)
-{
-	LWLockAcquire(ProcArrayLock, LW_EXCLUSIVE);
-	MyProc->statusFlags |= PROC_IS_AUTOVACUUM;
-	ProcGlobal->statusFlags[MyProc->pgxactoff] = MyProc->statusFlags;
-	LWLockRelease(ProcArrayLock);
-}
-
-static void
-statistics_body(void *arg)
-{
-	RaftGroup  *group = arg;
-	RaftStatistics *shared = group->statistics;
-	ErrorContextCallback callback = {error_context_stack, raft_group_error_context, group};
-	uint32		wanted;
-
-	error_context_stack = &callback;
-	raft_session_force_settings();
-	yield_like_autovacuum();
-	pgstat_report_activity(STATE_RUNNING, "analyzing tables");
-
-	/* ANALYZE allocates below it */
-	PortalContext = AllocSetContextCreate(TopMemoryContext, "raft_pg statistics",
-										  ALLOCSET_DEFAULT_SIZES);
-	while ((wanted = raft_group_statistics_wanted(group)) != raft_group_statistics_made(group))
-	{
-		Work		work;
-
-		SpinLockAcquire(&shared->mutex);
-		work = shared->work;
-		shared->work.n = 0;
-		shared->work.sweep = RAFT_SWEEP_NONE;
-		SpinLockRelease(&shared->mutex);
-		MemoryContextSwitchTo(PortalContext);
-		do_work(&work);
-		MemoryContextReset(PortalContext);
-		raft_group_set_statistics_made(group, wanted);
-	}
-	proc_exit(0);
+	analyze_tables(group, named, RAFT_SWEEP_NONE);
+	analyze_tables(group, all, work->sweep);
 }
 
 void
-raft_statistics_main(Datum arg)
+raft_statistics_make(RaftGroup *group)
 {
-	raft_group_worker_run(DatumGetObjectId(arg), RAFT_WORKER_STATISTICS, statistics_body);
+	RaftStatistics *shared = group->statistics;
+	Work		work;
+
+	SpinLockAcquire(&shared->mutex);
+	work = shared->work;
+	shared->work.n = 0;
+	shared->work.sweep = RAFT_SWEEP_NONE;
+	SpinLockRelease(&shared->mutex);
+	do_work(group, &work);
 }

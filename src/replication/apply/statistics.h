@@ -1,7 +1,7 @@
 /*-------------------------------------------------------------------------
  *
  * statistics.h
- *	  The statistics worker: gives this node the planner statistics that it needs as a leader.
+ *	  Gives this node the planner statistics that it needs as a leader.
  *
  *-------------------------------------------------------------------------
  */
@@ -33,5 +33,8 @@ extern void raft_statistics_note_sweep(RaftSweep sweep);
 
 /* Applier: passes what is noted to the worker.  Call it once that can see the rows. */
 extern void raft_statistics_request(RaftGroup *group);
+
+/* The maintenance worker: analyzes the tables that were passed to it. */
+extern void raft_statistics_make(RaftGroup *group);
 
 #endif							/* RAFT_APPLY_STATISTICS_H */

@@ -39,10 +39,12 @@
 #include "replication/ddl/fate.h"
 #include "replication/ddl/indexes.h"
 #include "replication/ddl/roles.h"
-#include "replication/snapshot/ddl_lock.h"
 #include "replication/ddl/text.h"
-#include "replication/writeset/invalid.h"
+#include "replication/indexes/invalid.h"
+#include "replication/indexes/unbuilt.h"
+#include "replication/snapshot/ddl_lock.h"
 #include "replication/writeset/steps.h"
+#include "server/catalog/indexes.h"
 #include "server/catalog/named.h"
 #include "server/catalog/node.h"
 #include "server/group/workers.h"
@@ -150,7 +152,7 @@ watch_all_invalid(void)
 	{
 		Form_pg_index index = (Form_pg_index) GETSTRUCT(tuple);
 
-		if (!index->indisvalid)
+		if (!index->indisvalid && !raft_is_unbuilt(index->indexrelid))
 			watch(index->indexrelid, index->indislive ? RAFT_INDEX_INVALID : RAFT_INDEX_DEAD);
 	}
 	systable_endscan(scan);
@@ -166,7 +168,7 @@ invalid_indexes_of(Oid oid)
 
 	foreach(cell, RelationGetIndexList(table))
 	{
-		if (!get_index_isvalid(lfirst_oid(cell)))
+		if (raft_index_state(lfirst_oid(cell)) != RAFT_INDEX_VALID)
 			invalid = lappend_oid(invalid, lfirst_oid(cell));
 	}
 	table_close(table, AccessShareLock);
@@ -204,8 +206,11 @@ find_index(void)
 		return;
 	foreach(cell, IsA(statement, DropStmt) ? list_make1_oid(named) : invalid_indexes_of(named))
 	{
-		if (raft_index_has_changed(lfirst_oid(cell)))
-			watch(lfirst_oid(cell), RAFT_INDEX_ABSENT);
+		if (!raft_index_has_changed(lfirst_oid(cell)))
+			continue;
+		if (IsA(statement, DropStmt))
+			raft_index_row_delete(lfirst_oid(cell));	/* nobody shall build it any more */
+		watch(lfirst_oid(cell), RAFT_INDEX_ABSENT);
 	}
 }
 

@@ -21,18 +21,18 @@
 #include "access/table.h"
 #include "access/xact.h"
 #include "catalog/index.h"
-#include "catalog/indexing.h"
 #include "catalog/namespace.h"
 #include "catalog/pg_index.h"
 #include "replication/ddl/ddl.h"
 #include "replication/ddl/replay.h"
-#include "replication/writeset/invalid.h"
+#include "replication/indexes/build.h"
+#include "replication/indexes/invalid.h"
+#include "replication/indexes/unbuilt.h"
 #include "replication/writeset/steps.h"
 #include "replication/writeset/values.h"
 #include "storage/bufmgr.h"
 #include "storage/lmgr.h"
 #include "util/privileges.h"
-#include "utils/inval.h"
 #include "utils/lsyscache.h"
 #include "utils/rel.h"
 #include "utils/ruleutils.h"
@@ -48,7 +48,7 @@ raft_index_state(Oid index)
 	if (!HeapTupleIsValid(tuple))
 		return RAFT_INDEX_ABSENT;
 	form = (Form_pg_index) GETSTRUCT(tuple);
-	state = form->indisvalid ? RAFT_INDEX_VALID :
+	state = form->indisvalid || raft_is_unbuilt(index) ? RAFT_INDEX_VALID :
 		form->indislive ? RAFT_INDEX_INVALID : RAFT_INDEX_DEAD;
 	ReleaseSysCache(tuple);
 	return state;
@@ -114,48 +114,19 @@ typedef struct Step
 	const char *index;
 } Step;
 
-/* Only transactions whose MVCC snapshots are all newer than this one may use the index. */
-static void
-set_valid(Oid index)
-{
-	Relation	catalog = table_open(IndexRelationId, RowExclusiveLock);
-	HeapTuple	tuple = SearchSysCacheCopy1(INDEXRELID, ObjectIdGetDatum(index));
-	Form_pg_index form;
-
-	if (!HeapTupleIsValid(tuple))
-		elog(ERROR, "cache lookup failed for index %u", index);
-	form = (Form_pg_index) GETSTRUCT(tuple);
-	form->indislive = form->indisready = form->indisvalid = form->indcheckxmin = true;
-	CatalogTupleUpdate(catalog, &tuple->t_self, tuple);
-	table_close(catalog, RowExclusiveLock);
-	CacheInvalidateRelcacheByRelid(form->indrelid);
-	CommandCounterIncrement();
-}
-
 /*
- * Like the leader, we index only the rows that exist now.  An expression may fail for a deleted
- * one, which an old transaction on this node still sees.
- *
- * A new file locks the table's readers out, since the planner opens even an invalid index.  So it
+ * A new file locks the table's readers out, since the planner opens even an invalid index.  But it
  * gets one only if its own is not empty, as on a former leader.
  */
 static void
 build(Relation table, Oid oid)
 {
 	Relation	index = index_open(oid, RowExclusiveLock);
-	IndexInfo  *info = BuildIndexInfo(index);
 
 	if (RelationGetNumberOfBlocks(index) > 0)
-	{
 		LockRelation(index, AccessExclusiveLock);
-		raft_set_new_file(index);
-	}
-	CommandCounterIncrement();
-	info->ii_Concurrent = true;
-	raft_index_build_new(table, index, info);
 	index_close(index, NoLock);
-	CommandCounterIncrement();
-	set_valid(oid);
+	raft_index_provide(table, oid);
 }
 
 static void

@@ -10,7 +10,7 @@
 
 #include "raft_pg.h"
 
-/* Whether an invalid index gets new rows is a matter of each node: see writeset/invalid.h. */
+/* Whether an invalid index gets new rows is a matter of each node: see indexes/invalid.h. */
 typedef enum RaftIndexState
 {
 	RAFT_INDEX_ABSENT = 'a',

@@ -20,6 +20,7 @@
 #include "replication/ddl/computed.h"
 #include "replication/ddl/ddl.h"
 #include "replication/ddl/unchecked.h"
+#include "replication/indexes/path.h"
 #include "storage/lmgr.h"
 #include "util/assert.h"
 #include "util/privileges.h"
@@ -32,25 +33,9 @@ static const char *const settings[] = {
 	"datestyle", "intervalstyle", "timezone", "timezone_abbreviations", "array_nulls",
 	"standard_conforming_strings", "transform_null_equals", "xmloption", "xmlbinary",
 	"default_table_access_method", "default_text_search_config", "bytea_output",
-	"extra_float_digits", "lc_monetary", "lo_compat_privileges", "allow_system_table_mods"
+	"extra_float_digits", "lc_monetary", "lo_compat_privileges", "allow_system_table_mods",
+	"maintenance_work_mem"
 };
-
-/* Only the schemas that exist here: another node might have more of them. */
-static const char *
-search_path(void)
-{
-	StringInfoData path;
-	ListCell   *cell;
-
-	initStringInfo(&path);
-	foreach(cell, fetch_search_path(false))
-	{
-		if (!isAnyTempNamespace(lfirst_oid(cell)))
-			appendStringInfo(&path, "%s%s", path.len > 0 ? ", " : "",
-							 quote_identifier(get_namespace_name(lfirst_oid(cell))));
-	}
-	return path.data;
-}
 
 /* pq_sendstring() would convert it to the client's encoding. */
 void
@@ -65,7 +50,7 @@ raft_ddl_encode_session(StringInfo out)
 	pq_sendint64(out, GetCurrentTransactionStartTimestamp());
 	raft_ddl_put_string(out, GetUserNameFromId(GetUserId(), false));
 	raft_ddl_put_string(out, "search_path");
-	raft_ddl_put_string(out, search_path());
+	raft_ddl_put_string(out, raft_search_path());
 	for (int i = 0; i < (int) lengthof(settings); i++)
 	{
 		raft_ddl_put_string(out, settings[i]);

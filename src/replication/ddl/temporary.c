@@ -22,7 +22,7 @@
 #include "catalog/pg_trigger.h"
 #include "nodes/makefuncs.h"
 #include "nodes/nodeFuncs.h"
-#include "replication/writeset/invalid.h"
+#include "replication/indexes/invalid.h"
 #include "server/catalog/table.h"
 #include "storage/lmgr.h"
 #include "utils/lsyscache.h"

@@ -21,6 +21,8 @@
 #include "commands/trigger.h"
 #include "executor/spi.h"
 #include "miscadmin.h"
+#include "replication/indexes/build.h"
+#include "replication/indexes/invalid.h"
 #include "replication/snapshot/contents.h"
 #include "replication/snapshot/corrections.h"
 #include "replication/snapshot/ddl_lock.h"
@@ -38,7 +40,6 @@
 #include "replication/snapshot/source.h"
 #include "replication/snapshot/spool.h"
 #include "replication/snapshot/unfinished.h"
-#include "replication/writeset/invalid.h"
 #include "replication/writeset/replicated.h"
 #include "server/catalog/node.h"
 #include "server/catalog/own_rows.h"
@@ -80,7 +81,7 @@ copy_table(const RaftSnapshotItem *item)
 	raft_rows_copy(table, item);
 	raft_injection_point("snapshot_rows");
 	raft_progress_set_phase(RAFT_SNAPSHOT_INDEXING);
-	raft_storage_index(table);
+	raft_indexes_provide(table);
 	if (item->kind == RAFT_ITEM_MATERIALIZED && !RelationIsPopulated(table))
 		SetMatViewPopulatedState(table, true);
 	table_close(table, NoLock);

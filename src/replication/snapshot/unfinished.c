@@ -17,9 +17,10 @@
 #include "catalog/indexing.h"
 #include "catalog/namespace.h"
 #include "catalog/pg_inherits.h"
+#include "replication/indexes/invalid.h"
+#include "replication/indexes/path.h"
 #include "replication/snapshot/definitions.h"
 #include "replication/snapshot/remote.h"
-#include "replication/writeset/invalid.h"
 #include "util/catalog_rows.h"
 #include "util/privileges.h"
 #include "utils/builtins.h"
@@ -32,6 +33,7 @@
 	"  SELECT indrelid, relname, pg_get_indexdef(indexrelid), indislive," \
 	"   (SELECT inhparent::regclass FROM pg_inherits WHERE inhrelid = indexrelid)" \
 	"  FROM pg_index JOIN pg_class ON oid = indexrelid WHERE NOT indisvalid AND relkind = 'i'" \
+	"   AND NOT " RAFT_SCHEMA ".is_valid(indexrelid)" \
 	"  UNION ALL SELECT inhrelid, NULL, NULL, NULL, NULL FROM pg_inherits WHERE inhdetachpending" \
 	" ) u JOIN pg_class t ON t.oid = indrelid JOIN pg_namespace n ON n.oid = t.relnamespace" \
 	" WHERE nspname !~ '^pg_'"
@@ -47,9 +49,30 @@ enum
 	COLUMN_PARENT
 };
 
+#define INDEX_SETTINGS \
+	"SELECT nspname, relname, search_path, memory FROM " RAFT_SCHEMA ".indexes" \
+	" JOIN pg_class c ON c.oid = index JOIN pg_namespace n ON n.oid = relnamespace"
+
+/* No dump says with which settings an index was created. */
+static void
+read_index_settings(void)
+{
+	PGresult   *rows = raft_remote_query(INDEX_SETTINGS);
+
+	for (int i = 0; i < PQntuples(rows); i++)
+	{
+		RaftIndexRow row = {.search_path = raft_remote_value(rows, i, 2),
+		.memory = (int) raft_remote_number(rows, i, 3)};
+
+		raft_path_expect(raft_remote_value(rows, i, 0), raft_remote_value(rows, i, 1), &row);
+	}
+	PQclear(rows);
+}
+
 PGresult *
 raft_unfinished_read(void)
 {
+	read_index_settings();
 	return raft_remote_query(UNFINISHED);
 }
 

@@ -24,9 +24,12 @@
 #include "commands/matview.h"
 #include "executor/executor.h"
 #include "miscadmin.h"
+#include "replication/indexes/build.h"
+#include "replication/indexes/insert.h"
+#include "replication/indexes/invalid.h"
+#include "replication/indexes/path.h"
 #include "replication/writeset/collisions.h"
 #include "replication/writeset/decode.h"
-#include "replication/writeset/invalid.h"
 #include "replication/writeset/search.h"
 #include "replication/writeset/touched.h"
 #include "replication/writeset/values.h"
@@ -56,6 +59,7 @@ typedef struct Target
 	List	   *at_risk;		/* indexes: see collisions.h */
 	EState	   *estate;
 	ResultRelInfo *result;
+	RaftInserter *inserter;
 	TupleTableSlot *found;
 	TupleTableSlot *row;
 	bool	   *unchanged;		/* for each column of the row */
@@ -155,15 +159,11 @@ check_nulls(Target *target, const TupleTableSlot *row)
 	}
 }
 
-/*
- * Rows may collide in the index of a deferrable constraint, as they did on the leader: before DDL
- * in the middle of a transaction, or for good if the trigger that checks it was disabled.
- */
 static void
 write_indexes(Target *target, TupleTableSlot *row, bool is_update, TU_UpdateIndexes which)
 {
-	if (target->result->ri_NumIndices > 0 && which != TU_None)
-		(void) raft_insert_index_tuples(target->result, row, target->estate, is_update, which);
+	raft_inserter_insert(target->inserter, row, is_update, which,
+						 target->search != NULL || target->at_risk != NIL);
 }
 
 static TupleTableSlot *
@@ -198,8 +198,12 @@ insert_rows(Target *target, RaftDecoder *decoder)
 	for (int i = 0; i < n; i++)
 		check_nulls(target, ExecStoreVirtualTuple(target->batch[i]));
 	if (target->at_risk != NIL)
+	{
+		raft_inserter_suspect(target->inserter, target->at_risk);
 		raft_collisions_avoid(target->result, target->at_risk, target->columns, target->row,
 							  target->estate);
+		raft_inserter_suspect(target->inserter, NIL);
+	}
 	if (n == 1)
 		table_tuple_insert(target->table, target->row, command, target->options, NULL);
 	else
@@ -348,7 +352,7 @@ begin_target(Target *target, Relation table)
 	target->estate->es_snapshot = GetActiveSnapshot();
 	target->result = makeNode(ResultRelInfo);
 	InitResultRelInfo(target->result, table, 0, NULL, 0);
-	ExecOpenIndices(target->result, false);
+	target->inserter = raft_inserter_begin(target->result, target->estate);
 	target->at_risk = raft_collisions_indexes(target->result, target->columns);
 	target->found = table_slot_create(table, NULL);
 	target->row = target->batch[0] = table_slot_create(table, NULL);
@@ -424,7 +428,7 @@ add_target(RaftTargets *targets, RaftDecoder *decoder, const RaftDecodedTable *d
 		if (!RelationIsPopulated(table))
 			SetMatViewPopulatedState(table, true);
 		raft_storage_renew(table);
-		raft_storage_index(table);
+		raft_indexes_provide(table);
 	}
 	/* as after REFRESH, a transaction with an older MVCC snapshot sees the new rows */
 	target->options =
@@ -467,6 +471,8 @@ apply_table(RaftTargets *targets, RaftDecoder *decoder, const RaftDecodedTable *
 	if (target == NULL && (decoded->is_emptied || list_length(targets->open) == MAX_OPEN_TARGETS))
 		raft_targets_close(targets);
 	raft_become_user(table->rd_rel->relowner, RAFT_INERT, &self);
+	if (decoded->search_path != NULL)
+		raft_path_use_writers(table, decoded->search_path);
 	if (target == NULL)
 		target = add_target(targets, decoder, decoded, table);
 	if (is_awaited(table))
@@ -532,6 +538,7 @@ raft_writeset_apply(RaftTargets *targets, const char *data, Size size)
 	}
 	PG_CATCH();
 	{
+		raft_inserter_blame();
 		explain_error(old_context);
 		PG_RE_THROW();
 	}

@@ -4,7 +4,8 @@
  *	  The format of a write set.
  *
  *	  write set	version (1 byte), encoding of text, tables, perhaps RAFT_TABLE_CONTINUED
- *	  table		RaftTableOperation, schema, name, number of columns (2), columns, rows
+ *	  table		perhaps RAFT_TABLE_PATH and the writer's search path, for the functions of indexes;
+ *				RaftTableOperation, schema, name, number of columns (2), columns, rows
  *	  column	name, shape of its type (4), is key (1)
  *	  row		RaftRowOperation, and a value for each column; if deleted, only for those of the key
  *	  value		see codec.h; or a RaftMark
@@ -32,6 +33,7 @@
 typedef enum RaftTableOperation
 {
 	RAFT_TABLE = 'T',
+	RAFT_TABLE_PATH = 'P',		/* precedes the former or the next */
 	RAFT_TABLE_EMPTIED = 'E',	/* before its rows are written */
 	RAFT_TABLE_CONTINUED = '+'	/* the next segment begins with more rows of the last table */
 } RaftTableOperation;

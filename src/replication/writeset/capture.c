@@ -18,9 +18,13 @@
 #include "access/relation.h"
 #include "access/table.h"
 #include "access/xact.h"
+#include "catalog/catalog.h"
 #include "catalog/pg_class.h"
 #include "commands/trigger.h"
 #include "common/hashfn.h"
+#include "replication/indexes/path.h"
+#include "replication/indexes/writers.h"
+#include "replication/writeset/layout.h"
 #include "replication/writeset/steps.h"
 #include "replication/writeset/touched.h"
 #include "replication/writeset/unseen.h"
@@ -185,11 +189,23 @@ touch_table(Relation table)
 	return touched;
 }
 
+/* The statement that has filled the indexes is still running, with its settings. */
+static void
+note_first_new(Relation table, RaftTouched *touched)
+{
+	raft_indexes_check_written(RelationGetRelid(table));
+	if (!IsCatalogRelation(table) && raft_layout_of(table)->needs_path)
+		touched->search_path = MemoryContextStrdup(TopTransactionContext, raft_search_path());
+	touched->has_new = true;
+}
+
 void
 raft_touched_add(Relation table, ItemPointer tid, bool is_new)
 {
 	RaftTouched *touched = touch_table(table);
 
+	if (is_new && !touched->has_new)
+		note_first_new(table, touched);
 	raft_tids_add(is_new ? &touched->new : &touched->old, tid);
 }
 
@@ -296,6 +312,8 @@ give_back(const RaftTouched *old)
 		touched->by = old->by;
 	raft_tids_add_all(&touched->old, &old->old);
 	raft_tids_add_all(&touched->new, &old->new);
+	if (old->search_path != NULL)
+		touched->search_path = old->search_path;
 	if (raft_touched_by(old->truncated))
 		touched->truncated = old->truncated;
 	if (raft_touched_by(old->replaced))

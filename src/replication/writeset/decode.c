@@ -94,6 +94,9 @@ raft_decode_table(RaftDecoder *decoder, RaftDecodedTable *table)
 	if (decoder->next == decoder->end)
 		return false;
 	operation = take_byte(decoder);
+	table->search_path = operation == RAFT_TABLE_PATH ? take_string(decoder) : NULL;
+	if (table->search_path != NULL)
+		operation = take_byte(decoder);
 	if (operation != RAFT_TABLE && operation != RAFT_TABLE_EMPTIED)
 		raft_report_corrupted("neither a table nor a row");
 	table->is_emptied = operation == RAFT_TABLE_EMPTIED;
@@ -218,7 +221,8 @@ raft_decode_row(RaftDecoder *decoder, RaftRowOperation *operation, Datum *values
 	const RaftDecodedColumns *columns = decoder->columns;
 
 	if (decoder->next == decoder->end || *decoder->next == RAFT_TABLE ||
-		*decoder->next == RAFT_TABLE_EMPTIED || *decoder->next == RAFT_TABLE_CONTINUED)
+		*decoder->next == RAFT_TABLE_EMPTIED || *decoder->next == RAFT_TABLE_CONTINUED ||
+		*decoder->next == RAFT_TABLE_PATH)
 		return false;
 	*operation = take_byte(decoder);
 	if (*operation != RAFT_ROW_DELETED && *operation != RAFT_ROW_UPDATED &&

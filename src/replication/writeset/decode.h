@@ -45,6 +45,7 @@ typedef struct RaftDecodedTable
 	bool		is_emptied;
 	const char *schema;
 	const char *name;
+	const char *search_path;	/* NULL = no index needs one */
 } RaftDecodedTable;
 
 pg_noreturn extern void raft_report_corrupted(const char *what);

@@ -33,6 +33,7 @@
 #include "libpq/pqformat.h"
 #include "mb/pg_wchar.h"
 #include "miscadmin.h"
+#include "replication/indexes/path.h"
 #include "replication/writeset/bytes.h"
 #include "replication/writeset/large_objects.h"
 #include "replication/writeset/layout.h"
@@ -89,6 +90,7 @@ typedef struct Source
 	Relation	table;
 	const RaftTouched *touched;
 	const RaftLayout *layout;
+	const char *search_path;	/* NULL = no index needs one */
 	bool		is_new;			/* this transaction has written everything in it */
 	bool		is_partial;		/* .. or not: only what is noted counts */
 	Version		old;
@@ -204,6 +206,11 @@ send_heading(Source *source, RaftTableOperation operation)
 {
 	StringInfo	out = &source->output->stream->data;
 
+	if (source->search_path != NULL)
+	{
+		pq_sendint8(out, RAFT_TABLE_PATH);
+		raft_send_string(out, source->search_path);
+	}
 	pq_sendint8(out, operation);
 	appendBinaryStringInfo(out, source->layout->heading.data, source->layout->heading.len);
 }
@@ -375,6 +382,8 @@ begin_source(Source *source, Relation table, const RaftTouched *touched, Output 
 	source->touched = touched;
 	source->output = output;
 	source->layout = raft_layout_of(table);
+	if (source->layout->needs_path)
+		source->search_path = touched->search_path ? touched->search_path : raft_search_path();
 	source->is_new = table->rd_createSubid != InvalidSubTransactionId || raft_has_new_file(table);
 	source->is_partial = only_noted || raft_steps_exist() || raft_has_new_file(table);
 	source->same = palloc(n * sizeof(bool));

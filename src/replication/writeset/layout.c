@@ -11,6 +11,7 @@
 #include "replication/writeset/layout.h"
 
 #include "libpq/pqformat.h"
+#include "replication/indexes/path.h"
 #include "replication/writeset/bytes.h"
 #include "replication/writeset/identity.h"
 #include "util/assert.h"
@@ -60,6 +61,7 @@ look_up(RaftLayout *layout, Relation table)
 	*layout = (RaftLayout) {.table = RelationGetRelid(table)};
 	layout->key = raft_identity_columns(table);
 	layout->unique = raft_identity_unique_columns(table);
+	layout->needs_path = raft_path_is_needed(table);
 	raft_assert(bms_is_subset(layout->key, layout->unique));
 	initStringInfo(&layout->heading);
 	raft_send_string(&layout->heading, get_namespace_name(RelationGetNamespace(table)));

@@ -32,6 +32,8 @@ typedef struct RaftTouched
 	TransactionId replaced;		/* the one because of which all rows are sent */
 	RaftTids	old;			/* versions that were updated or deleted */
 	RaftTids	new;			/* versions that were written */
+	const char *search_path;	/* of its first new version, if an index needs one */
+	bool		has_new;		/* that has been looked up */
 	slist_node	link;
 } RaftTouched;
 

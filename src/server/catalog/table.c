@@ -66,6 +66,14 @@ static const RaftColumn defined_columns[] = {
 	{"index", INT8OID, false},
 };
 
+static const RaftColumn indexes_columns[] = {
+	{"index", REGCLASSOID, false},
+	{"search_path", TEXTOID, false},
+	{"memory", INT4OID, false},
+	{"is_unbuilt", BOOLOID, false},
+	{"error", TEXTOID, true},
+};
+
 static const RaftColumn installed_columns[] = {
 	{"index", INT8OID, false},
 	{"term", INT8OID, false},
@@ -152,6 +160,9 @@ const RaftTable raft_configuration_table = {
 const RaftTable raft_defined_table = {
 	"defined", RAFT_DELETE_NOBODY, lengthof(defined_columns), defined_columns
 };
+const RaftTable raft_indexes_table = {
+	"indexes", RAFT_DELETE_NOBODY, lengthof(indexes_columns), indexes_columns
+};
 const RaftTable raft_installed_table = {
 	"installed", RAFT_DELETE_NOBODY, lengthof(installed_columns), installed_columns
 };
@@ -188,7 +199,7 @@ static const RaftTable *const all_tables[] = {
 	&raft_node_table, &raft_applied_table, &raft_failures_table, &raft_named_table,
 	&raft_configuration_table, &raft_defined_table, &raft_installed_table, &raft_kept_files_table,
 	&raft_chunks_table, &raft_peers_table, &raft_requests_table, &raft_resets_table,
-	&raft_roles_table, &raft_skips_table,
+	&raft_roles_table, &raft_skips_table, &raft_indexes_table,
 };
 
 const RaftTable *

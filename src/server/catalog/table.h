@@ -48,6 +48,7 @@ extern const RaftTable raft_applied_table;
 extern const RaftTable raft_configuration_table;
 extern const RaftTable raft_defined_table;
 extern const RaftTable raft_failures_table;
+extern const RaftTable raft_indexes_table;
 extern const RaftTable raft_installed_table;
 extern const RaftTable raft_kept_files_table;
 extern const RaftTable raft_named_table;

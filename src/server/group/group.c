@@ -100,8 +100,9 @@ init_group(RaftGroup *group, LWLock *proposal_lock, LWLock *order_lock, char **m
 	pg_atomic_init_u64(&group->first_of_term, 0);
 	pg_atomic_init_u32(&group->role, RAFT_FOLLOWER);
 	pg_atomic_init_u32(&group->leader, 0);
-	pg_atomic_init_u32(&group->statistics_wanted, 0);
-	pg_atomic_init_u32(&group->statistics_made, 0);
+	pg_atomic_init_u32(&group->maintenance_wanted, 0);
+	pg_atomic_init_u32(&group->maintenance_made, 0);
+	pg_atomic_init_u32(&group->building, 0);
 	pg_atomic_init_u32(&group->role_changes, 0);
 	pg_atomic_init_u32(&group->role_changes_notified, 0);
 	pg_atomic_init_u32(&group->notified, RAFT_NOTIFIED_NOTHING);
@@ -203,7 +204,8 @@ raft_group_reset_slot(RaftGroup *group, Oid database)
 	pg_atomic_write_u64(&group->due, PG_UINT64_MAX);
 	pg_atomic_write_u32(&group->role_changes_notified, pg_atomic_read_u32(&group->role_changes));
 	pg_atomic_write_u32(&group->notified, RAFT_NOTIFIED_NOTHING);
-	raft_group_set_statistics_made(group, raft_group_statistics_wanted(group));
+	raft_group_set_maintenance_made(group, raft_group_maintenance_wanted(group));
+	raft_group_set_building(group, false);
 	group->known_leader = 0;
 
 	group->database = database;
@@ -538,9 +540,10 @@ raft_group_want_snapshot_worker(RaftGroup *group)
 }
 
 void
-raft_group_want_statistics_worker(RaftGroup *group)
+raft_group_want_maintenance(RaftGroup *group)
 {
-	pg_atomic_fetch_add_u32(&group->statistics_wanted, 1);
+	pg_atomic_fetch_add_u32(&group->maintenance_wanted, 1);
+	raft_group_wake(group, RAFT_WORKER_MAINTENANCE);
 	raft_launcher_wake();
 }
 

@@ -156,7 +156,7 @@ typedef enum RaftWorkerKind
 	RAFT_WORKER_SNAPSHOT,		/* only while a snapshot is wanted */
 	RAFT_WORKER_SPOOLER,		/* from a snapshot until the node has caught up */
 	RAFT_WORKER_NOTIFIER,		/* only after a leader change */
-	RAFT_WORKER_STATISTICS,		/* only while there are tables to analyze */
+	RAFT_WORKER_MAINTENANCE,		/* only while it builds indexes or analyzes tables */
 	RAFT_WORKER_ADOPTER			/* only until an existing database is adopted */
 } RaftWorkerKind;
 #define RAFT_WORKER_KINDS	8
@@ -219,8 +219,9 @@ typedef struct RaftGroup
 	pg_atomic_uint32 role_changes_notified; /* notifier: .. and how many it has announced */
 	pg_atomic_uint32 notified;	/* notifier: RaftNotified */
 	pg_atomic_uint32 snapshot_wanted;	/* a snapshot worker is to run */
-	pg_atomic_uint32 statistics_wanted; /* applier: number of requests for statistics .. */
-	pg_atomic_uint32 statistics_made;	/* statistics worker: .. and how many it has met */
+	pg_atomic_uint32 maintenance_wanted;	/* applier: number of requests for the worker .. */
+	pg_atomic_uint32 maintenance_made;	/* maintenance worker: .. and how many it has met */
+	pg_atomic_uint32 building;	/* maintenance worker: it is building an index */
 	pg_atomic_uint32 adopting;	/* the adopter is to run */
 	pg_atomic_uint32 news;		/* how often other members have called while the node starts */
 	pg_atomic_uint64 flush_wanted;	/* node worker: LSN up to which the flusher should flush */
@@ -312,8 +313,9 @@ RAFT_GROUP_READER(RaftNodeId, leader, pg_atomic_read_u32)
 RAFT_GROUP_READER(uint32, role_changes, pg_atomic_read_u32)
 RAFT_GROUP_READER(uint32, role_changes_notified, pg_atomic_read_u32)
 RAFT_GROUP_READER(RaftNotified, notified, pg_atomic_read_u32)
-RAFT_GROUP_READER(uint32, statistics_wanted, pg_atomic_read_u32)
-RAFT_GROUP_READER(uint32, statistics_made, pg_atomic_read_u32)
+RAFT_GROUP_READER(uint32, maintenance_wanted, pg_atomic_read_u32)
+RAFT_GROUP_READER(uint32, maintenance_made, pg_atomic_read_u32)
+RAFT_GROUP_READER(bool, building, pg_atomic_read_u32)
 RAFT_GROUP_READER(uint64, flush_wanted, pg_atomic_read_u64)
 
 /* Each of these writes it, for the process that RaftGroup names as its writer. */
@@ -327,7 +329,8 @@ RAFT_GROUP_WRITER(RaftTime, contact, pg_atomic_write_u64)
 RAFT_GROUP_WRITER(RaftTime, due, pg_atomic_write_u64)
 RAFT_GROUP_WRITER(uint32, role_changes_notified, pg_atomic_write_u32)
 RAFT_GROUP_WRITER(RaftNotified, notified, pg_atomic_write_u32)
-RAFT_GROUP_WRITER(uint32, statistics_made, pg_atomic_write_u32)
+RAFT_GROUP_WRITER(uint32, maintenance_made, pg_atomic_write_u32)
+RAFT_GROUP_WRITER(bool, building, pg_atomic_write_u32)
 RAFT_GROUP_WRITER(bool, snapshot_wanted, pg_atomic_write_u32)
 
 /* Entries up to this one are durably applied.  The index never decreases. */
@@ -375,8 +378,8 @@ extern void raft_group_await_adopted(RaftGroup *group, RaftTime deadline);
 extern void raft_group_bring_news(RaftGroup *group);
 extern uint32 raft_group_news(RaftGroup *group);
 
-/* Counts a request for the statistics worker, and starts it if necessary. */
-extern void raft_group_want_statistics_worker(RaftGroup *group);
+/* Counts a request for the maintenance worker, and starts it if necessary. */
+extern void raft_group_want_maintenance(RaftGroup *group);
 
 /* The group of this database; NULL if it has none, or if it is stopping. */
 extern RaftGroup *raft_group_find(Oid database);

@@ -63,10 +63,10 @@ static RaftTime next_wakeup;
 
 static const char *const worker_type[] = {"raft_pg node", "raft_pg applier", "raft_pg flusher",
 	"raft_pg snapshot", "raft_pg spooler",
-	"raft_pg notifier", "raft_pg statistics", "raft_pg adopter"};
+	"raft_pg notifier", "raft_pg maintenance", "raft_pg adopter"};
 static const char *const worker_function[] = {"raft_node_main", "raft_applier_main",
 	"raft_flusher_main", "raft_snapshot_main", "raft_spooler_main",
-	"raft_notifier_main", "raft_statistics_main",
+	"raft_notifier_main", "raft_maintenance_main",
 	"raft_adopter_main"};
 
 void
@@ -118,7 +118,7 @@ wake_up_at(RaftTime when)
 static bool
 is_optional(RaftWorkerKind kind)
 {
-	return kind == RAFT_WORKER_NOTIFIER || kind == RAFT_WORKER_STATISTICS;
+	return kind == RAFT_WORKER_NOTIFIER || kind == RAFT_WORKER_MAINTENANCE;
 }
 
 /* A number that changes when such a worker has done its work. */
@@ -126,7 +126,7 @@ static uint32
 count_done(RaftGroup *group, RaftWorkerKind kind)
 {
 	return kind == RAFT_WORKER_NOTIFIER ? raft_group_role_changes_notified(group) :
-		raft_group_statistics_made(group);
+		raft_group_maintenance_made(group);
 }
 
 /*
@@ -363,9 +363,9 @@ is_wanted(RaftGroup *group, RaftWorkerKind kind, RaftGroupState state, const boo
 		case RAFT_WORKER_NOTIFIER:
 			return state == RAFT_GROUP_RUNNING && alive[RAFT_WORKER_APPLIER] &&
 				needs_notifier(group);
-		case RAFT_WORKER_STATISTICS:
+		case RAFT_WORKER_MAINTENANCE:
 			return state == RAFT_GROUP_RUNNING && alive[RAFT_WORKER_APPLIER] &&
-				raft_group_statistics_wanted(group) != raft_group_statistics_made(group);
+				raft_group_maintenance_wanted(group) != raft_group_maintenance_made(group);
 		case RAFT_WORKER_ADOPTER:
 			return state == RAFT_GROUP_RUNNING && raft_group_is_adopting(group);
 		default:

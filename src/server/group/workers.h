@@ -46,7 +46,7 @@ extern PGDLLEXPORT void raft_snapshot_main(Datum arg);	/* in replication/snapsho
 extern PGDLLEXPORT void raft_spooler_main(Datum arg);	/* likewise */
 extern PGDLLEXPORT void raft_adopter_main(Datum arg);	/* in replication/adoption */
 extern PGDLLEXPORT void raft_applier_main(Datum arg);	/* in replication/apply */
-extern PGDLLEXPORT void raft_statistics_main(Datum arg);	/* likewise */
+extern PGDLLEXPORT void raft_maintenance_main(Datum arg);	/* likewise */
 extern PGDLLEXPORT void raft_notifier_main(Datum arg);	/* in session */
 
 #endif							/* RAFT_GROUP_WORKERS_H */

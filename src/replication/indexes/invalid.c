@@ -9,10 +9,11 @@
  * has ended, which therefore never makes an index valid that lacks rows.
  *
  * The copy that REINDEX CONCURRENTLY makes of a valid index rejects nothing, and stays ready.
+ * So does an unbuilt index, which is valid on the leader.
  *
  *-------------------------------------------------------------------------
  */
-#include "replication/writeset/invalid.h"
+#include "replication/indexes/invalid.h"
 
 #include "access/genam.h"
 #include "access/htup_details.h"
@@ -23,10 +24,13 @@
 #include "commands/defrem.h"
 #include "commands/tablespace.h"
 #include "parser/parse_utilcmd.h"
+#include "replication/indexes/path.h"
+#include "replication/indexes/unbuilt.h"
 #include "storage/lmgr.h"
 #include "tcop/tcopprot.h"
 #include "util/assert.h"
 #include "utils/builtins.h"
+#include "utils/guc.h"
 #include "utils/inval.h"
 #include "utils/lsyscache.h"
 #include "utils/rel.h"
@@ -59,13 +63,14 @@ raft_invalid_set(Oid index)
 	if (!HeapTupleIsValid(tuple))
 		elog(ERROR, "cache lookup failed for index %u", index);
 	form = (Form_pg_index) GETSTRUCT(tuple);
-	if (form->indisvalid)
+	if (form->indisvalid || raft_is_unbuilt(index))
 		form->indisclustered = form->indisreplident = false;
 	form->indisvalid = form->indisready = false;
 	CatalogTupleUpdate(catalog, &tuple->t_self, tuple);
 	table_close(catalog, RowExclusiveLock);
 	CacheInvalidateRelcacheByRelid(form->indrelid);
 	CommandCounterIncrement();
+	raft_unbuilt_end(index);
 }
 
 /* The tablespace may be a default of the other node's. */
@@ -75,6 +80,7 @@ raft_invalid_define(Oid table, const char *name, const char *text)
 	Node	   *parsed = linitial_node(RawStmt, pg_parse_query(text))->stmt;
 	IndexStmt  *statement;
 	Oid			index;
+	int			level;
 
 	raft_assert(IsA(parsed, IndexStmt));
 	statement = transformIndexStmt(table, (IndexStmt *) parsed, text);
@@ -83,7 +89,11 @@ raft_invalid_define(Oid table, const char *name, const char *text)
 	if (statement->tableSpace != NULL &&
 		!OidIsValid(get_tablespace_oid(statement->tableSpace, true)))
 		statement->tableSpace = NULL;
+	level = NewGUCNestLevel();
+	if (!raft_is_applier)
+		raft_path_use_expected(table, name);
 	index = raft_define_unbuilt_index(table, statement).objectId;
+	AtEOXact_GUC(true, level);
 	CommandCounterIncrement();
 	raft_invalid_set(index);
 	return index;
@@ -144,7 +154,7 @@ find_risky(Relation table)
 		Relation	index = index_open(lfirst_oid(cell), RowExclusiveLock);
 
 		if (!index->rd_index->indisvalid && index->rd_index->indisready &&
-			!has_valid_original(index, indexes))
+			!raft_is_unbuilt(lfirst_oid(cell)) && !has_valid_original(index, indexes))
 			risky = lfirst_oid(cell);
 		index_close(index, NoLock);
 	}

@@ -5,8 +5,8 @@
  *
  *-------------------------------------------------------------------------
  */
-#ifndef RAFT_WRITESET_INVALID_H
-#define RAFT_WRITESET_INVALID_H
+#ifndef RAFT_INDEXES_INVALID_H
+#define RAFT_INDEXES_INVALID_H
 
 #include "raft_pg.h"
 
@@ -27,4 +27,4 @@ extern Oid	raft_invalid_define(Oid table, const char *name, const char *text);
 /* A worker is about to write the table.  Switches off what might reject a row. */
 extern void raft_invalid_switch_off(Relation table);
 
-#endif							/* RAFT_WRITESET_INVALID_H */
+#endif							/* RAFT_INDEXES_INVALID_H */

@@ -1,0 +1,310 @@
+/*-------------------------------------------------------------------------
+ *
+ * builder.c
+ *	  Builds the unbuilt indexes of this node, beside the applier and sessions.
+ *
+ * The steps are those of CREATE INDEX CONCURRENTLY, each a transaction, so that the table can be
+ * written meanwhile:
+ *
+ * 1. fill the index from an MVCC snapshot, and mark it as ready: from then on writers maintain it
+ * 2. wait for the writers that may not know that, add the rows that it lacks, and mark it as valid
+ *
+ * After a crash or a cancel we continue with the step that pg_index shows.  We do not wait for old
+ * MVCC snapshots in the end; their transactions do not use the index (raft_index_set_flags()).
+ *
+ * DDL on the table conflicts with our lock.  A session waits for us.  For the applier the launcher
+ * cancels us (blockers.c), and we try again.
+ *
+ *-------------------------------------------------------------------------
+ */
+#include "replication/apply/builder.h"
+
+#include "access/genam.h"
+#include "access/table.h"
+#include "access/xact.h"
+#include "catalog/index.h"
+#include "catalog/storage.h"
+#include "commands/progress.h"
+#include "miscadmin.h"
+#include "pgstat.h"
+#include "replication/apply/apply.h"
+#include "replication/indexes/build.h"
+#include "replication/indexes/unbuilt.h"
+#include "server/catalog/indexes.h"
+#include "server/group/workers.h"
+#include "storage/bufmgr.h"
+#include "storage/lmgr.h"
+#include "storage/proc.h"
+#include "storage/procarray.h"
+#include "utils/lsyscache.h"
+#include "utils/memutils.h"
+#include "utils/rel.h"
+#include "utils/snapmgr.h"
+
+/* Delays after we have yielded, and after an index has failed. */
+#define YIELD_MS			100
+#define MIN_BACKOFF_MS		200
+#define MAX_BACKOFF_MS		10000
+
+typedef enum Outcome
+{
+	OUTCOME_DONE,
+	OUTCOME_YIELDED,
+	OUTCOME_FAILED
+} Outcome;
+
+/* For all indexes that have failed. */
+static int	backoff_ms = 0;
+static RaftTime retry_at = 0;
+
+/* --- one index --- */
+
+static void
+await_applier(RaftGroup *group)
+{
+	int			pid = (int) raft_group_worker_pid(group, RAFT_WORKER_APPLIER);
+	PGPROC	   *applier = pid == 0 ? NULL : BackendPidGetProc(pid);
+	VirtualTransactionId transaction;
+
+	if (applier == NULL)
+		return;
+	GET_VXID_FROM_PGPROC(transaction, *applier);
+	if (VirtualTransactionIdIsValid(transaction))
+		(void) VirtualXactLock(transaction, true);
+}
+
+/* While a constraint is unbuilt, sessions that have locked the table wait for us instead. */
+static void
+await_writers(RaftGroup *group, Oid table)
+{
+	LOCKTAG		tag;
+
+	SET_LOCKTAG_RELATION(tag, MyDatabaseId, table);
+	if (OidIsValid(raft_unbuilt_constraint(table)))
+		await_applier(group);
+	else
+		WaitForLockers(tag, ShareLock, false);
+}
+
+/* Nothing reads or writes the file of an index that is not ready, so we can empty it in place. */
+static void
+fill(Relation table, Relation index)
+{
+	if (RelationGetNumberOfBlocks(index) > 0)
+		RelationTruncate(index, 0);
+	raft_index_fill(table, RelationGetRelid(index));
+	raft_index_set_flags(RelationGetRelid(index), RAFT_FLAGS_READY);
+}
+
+static void
+complete(Relation table, Oid index)
+{
+	validate_index(RelationGetRelid(table), index, GetActiveSnapshot());
+	raft_index_set_flags(index, RAFT_FLAGS_VALID);
+	raft_unbuilt_end(index);
+}
+
+/* Returns true if the index is valid now. */
+static bool
+take_step(RaftGroup *group, const RaftUnbuilt *unbuilt)
+{
+	Relation	table = table_open(unbuilt->table, ShareUpdateExclusiveLock);
+	Relation	index;
+	RaftSelf	self;
+	bool		is_ready;
+
+	await_writers(group, unbuilt->table);
+	index = index_open(unbuilt->index, RowExclusiveLock);
+	is_ready = index->rd_index->indisready;
+	XactReadOnly = true;		/* against setval() */
+	PushActiveSnapshot(GetTransactionSnapshot());
+	raft_index_become_owner(table, unbuilt->index, &self);
+	if (is_ready)
+		complete(table, unbuilt->index);
+	else
+		fill(table, index);
+	raft_become_self(&self);
+	PopActiveSnapshot();
+	index_close(index, NoLock);
+	table_close(table, NoLock);
+	raft_session_discard();
+	return is_ready;
+}
+
+/* An error releases the lock. */
+static void
+build(RaftGroup *group, const RaftUnbuilt *unbuilt)
+{
+	LockRelId	table = {unbuilt->table, MyDatabaseId};
+	bool		is_done = false;
+
+	raft_session_begin();
+	LockRelationIdForSession(&table, ShareUpdateExclusiveLock);
+	raft_session_commit();
+	pgstat_progress_start_command(PROGRESS_COMMAND_CREATE_INDEX, unbuilt->table);
+	pgstat_progress_update_param(PROGRESS_CREATEIDX_COMMAND,
+								 PROGRESS_CREATEIDX_COMMAND_CREATE_CONCURRENTLY);
+	pgstat_progress_update_param(PROGRESS_CREATEIDX_INDEX_OID, unbuilt->index);
+	while (!is_done)
+	{
+		SetCurrentStatementStartTimestamp();
+		raft_session_begin();
+		is_done = !raft_is_unbuilt(unbuilt->index) || take_step(group, unbuilt);
+		raft_session_commit();
+	}
+	pgstat_progress_end_command();
+	UnlockRelationIdForSession(&table, ShareUpdateExclusiveLock);
+}
+
+/* The next attempt begins anew.  The same error is logged only once. */
+static void
+note_failure(const RaftUnbuilt *unbuilt, const ErrorData *error)
+{
+	const char *message = error->message != NULL ? error->message : "";
+	RaftIndexRow row;
+
+	raft_session_begin();
+	LockRelationOid(unbuilt->table, ShareUpdateExclusiveLock);
+	if (raft_is_unbuilt(unbuilt->index) && raft_index_row_read(unbuilt->index, &row))
+	{
+		PushActiveSnapshot(GetTransactionSnapshot());
+		raft_index_set_flags(unbuilt->index, RAFT_FLAGS_OFF);
+		if (row.error == NULL || strncmp(row.error, message, strlen(row.error)) != 0)
+			ereport(WARNING,
+					(errcode(error->sqlerrcode),
+					 errmsg("could not build index \"%s\" on this node: %s",
+							get_rel_name(unbuilt->index), message),
+					 errdetail("It remains invalid here until a later attempt succeeds.")));
+		row.error = message;
+		raft_index_row_store(&row);
+		PopActiveSnapshot();
+	}
+	raft_session_commit();
+}
+
+/* Builds the index, or notes why that has failed.  Returns the error of either, or NULL. */
+static ErrorData *
+attempt(RaftGroup *group, const RaftUnbuilt *unbuilt, const ErrorData *failure)
+{
+	MemoryContext context = CurrentMemoryContext;
+	ErrorData  *volatile error = NULL;
+
+	PG_TRY();
+	{
+		if (failure == NULL)
+			build(group, unbuilt);
+		else
+			note_failure(unbuilt, failure);
+	}
+	PG_CATCH();
+	{
+		raft_worker_end_if_asked();
+		HOLD_INTERRUPTS();
+		MemoryContextSwitchTo(context);
+		error = CopyErrorData();
+		FlushErrorState();
+		raft_session_abort();
+		RESUME_INTERRUPTS();
+	}
+	PG_END_TRY();
+	MemoryContextSwitchTo(context);
+	return error;
+}
+
+static Outcome
+try_index(RaftGroup *group, const RaftUnbuilt *unbuilt)
+{
+	const ErrorData *error;
+	Outcome		outcome = OUTCOME_FAILED;
+
+	pgstat_report_activity(STATE_RUNNING, "building indexes");
+	raft_group_set_building(group, true);
+	error = attempt(group, unbuilt, NULL);
+	if (error == NULL)
+		outcome = OUTCOME_DONE;
+	else if (error->sqlerrcode == ERRCODE_QUERY_CANCELED ||
+			 error->sqlerrcode == ERRCODE_T_R_DEADLOCK_DETECTED)
+		outcome = OUTCOME_YIELDED;
+	else
+		(void) attempt(group, unbuilt, error);
+	raft_group_set_building(group, false);
+	ConditionVariableBroadcast(&group->state_cv);	/* for writers */
+	raft_worker_end_if_asked();
+	return outcome;
+}
+
+/* --- all of them --- */
+
+/* Constraints come first, since writers may be waiting.  *has_failed: one is not due yet. */
+static List *
+due_indexes(bool with_failed, bool *has_failed)
+{
+	MemoryContext context = CurrentMemoryContext;
+	List	   *constraints = NIL;
+	List	   *others = NIL;
+	ListCell   *cell;
+
+	raft_session_begin();
+	MemoryContextSwitchTo(context);
+	foreach(cell, raft_unbuilt_list())
+	{
+		RaftUnbuilt *unbuilt = lfirst(cell);
+		RaftIndexRow row;
+
+		if (!with_failed && raft_index_row_read(unbuilt->index, &row) && row.error != NULL)
+			*has_failed = true;
+		else if (unbuilt->is_constraint)
+			constraints = lappend(constraints, unbuilt);
+		else
+			others = lappend(others, unbuilt);
+	}
+	raft_session_commit();
+	MemoryContextSwitchTo(context);
+	return list_concat(constraints, others);
+}
+
+/* Returns as raft_builder_run(). */
+static long
+build_due(RaftGroup *group)
+{
+	RaftTime	start = raft_now();
+	bool		is_retry = start >= retry_at;
+	bool		has_failed = false;
+	bool		has_yielded = false;
+	List	   *due = due_indexes(is_retry, &has_failed);
+	ListCell   *cell;
+
+	foreach(cell, due)
+	{
+		Outcome		outcome = try_index(group, lfirst(cell));
+
+		has_failed |= outcome == OUTCOME_FAILED;
+		has_yielded |= outcome == OUTCOME_YIELDED;
+	}
+	if (!has_failed)
+		backoff_ms = retry_at = 0;
+	else if (is_retry)
+	{
+		/* at most half of the time goes to attempts in vain */
+		backoff_ms = Min(Max(backoff_ms * 2, MIN_BACKOFF_MS), MAX_BACKOFF_MS);
+		retry_at = raft_deadline_in(backoff_ms) + (raft_now() - start);
+	}
+	if (has_yielded)
+		return YIELD_MS;
+
+	/* DDL may have replaced an index while we waited for its lock */
+	return has_failed ? raft_remaining_ms(retry_at) : due != NIL ? 0 : -1;
+}
+
+long
+raft_builder_run(RaftGroup *group)
+{
+	MemoryContext context = AllocSetContextCreate(CurrentMemoryContext, "raft_pg builder",
+												  ALLOCSET_SMALL_SIZES);
+	MemoryContext old_context = MemoryContextSwitchTo(context);
+	long		timeout = build_due(group);
+
+	MemoryContextSwitchTo(old_context);
+	MemoryContextDelete(context);
+	return timeout;
+}

@@ -1,0 +1,65 @@
+/*-------------------------------------------------------------------------
+ *
+ * maintenance.c
+ *	  The maintenance worker: does beside the applier what may take long.
+ *
+ * It builds indexes (builder.c) and analyzes tables (statistics.c).  Both need the same lock, and one
+ * process needs only one of max_worker_processes.  It exists only while it has something to do.
+ *
+ *-------------------------------------------------------------------------
+ */
+#include "raft_pg.h"
+
+#include "miscadmin.h"
+#include "pgstat.h"
+#include "replication/apply/apply.h"
+#include "replication/apply/builder.h"
+#include "replication/apply/statistics.h"
+#include "server/group/workers.h"
+#include "storage/ipc.h"
+#include "storage/latch.h"
+#include "utils/memutils.h"
+
+/* While an index is left, the request counts as unmet: the launcher restarts us if we exit. */
+static void
+maintenance_body(void *arg)
+{
+	RaftGroup  *group = arg;
+	ErrorContextCallback callback = {error_context_stack, raft_group_error_context, group};
+
+	error_context_stack = &callback;
+	raft_session_force_settings();
+	raft_group_set_building(group, false);
+
+	/* ANALYZE allocates below it */
+	PortalContext = AllocSetContextCreate(TopMemoryContext, "raft_pg maintenance",
+										  ALLOCSET_DEFAULT_SIZES);
+	while (raft_group_maintenance_wanted(group) != raft_group_maintenance_made(group))
+	{
+		uint32		wanted;
+		long		timeout;
+
+		ResetLatch(MyLatch);
+		raft_worker_end_if_asked();
+		QueryCancelPending = false; /* it has come too late */
+		raft_handle_interrupts();
+		wanted = raft_group_maintenance_wanted(group);
+		MemoryContextSwitchTo(PortalContext);
+		raft_statistics_make(group);
+		timeout = raft_builder_run(group);
+		MemoryContextReset(PortalContext);
+		pgstat_report_activity(STATE_IDLE, NULL);
+		if (timeout < 0)
+			raft_group_set_maintenance_made(group, wanted);
+		else if (raft_group_maintenance_wanted(group) == wanted)
+			(void) WaitLatch(MyLatch, WL_LATCH_SET | WL_TIMEOUT | WL_EXIT_ON_PM_DEATH, timeout,
+							 raft_wait_event_new("RaftMaintenanceRetry"));
+	}
+	proc_exit(0);
+}
+
+void
+raft_maintenance_main(Datum arg)
+{
+	raft_group_worker_run(DatumGetObjectId(arg), RAFT_WORKER_MAINTENANCE, maintenance_body);
+}

@@ -1,0 +1,242 @@
+/*-------------------------------------------------------------------------
+ *
+ * build.c
+ *	  Builds an index within the current transaction, or leaves it to the builder.
+ *
+ * Most indexes are built in a moment, and then appear together with their entry.  How long one takes
+ * depends on its expressions as much as on the table's size.  So the applier tries, and gives up when
+ * its transaction has spent too much time on indexes.
+ *
+ *-------------------------------------------------------------------------
+ */
+#include "replication/indexes/build.h"
+
+#include "access/genam.h"
+#include "access/xact.h"
+#include "catalog/index.h"
+#include "miscadmin.h"
+#include "postmaster/interrupt.h"
+#include "replication/indexes/invalid.h"
+#include "replication/indexes/path.h"
+#include "replication/indexes/unbuilt.h"
+#include "server/catalog/node.h"
+#include "storage/bufmgr.h"
+#include "storage/latch.h"
+#include "storage/proc.h"
+#include "util/storage.h"
+#include "utils/rel.h"
+#include "utils/resowner.h"
+#include "utils/snapmgr.h"
+#include "utils/timeout.h"
+
+/* What one transaction of the applier may spend on indexes. */
+#define BUDGET_MS			500
+
+/* An attempt with a larger table would only waste that time. */
+#define MAX_QUICK_PAGES		(32 * 1024 * 1024 / BLCKSZ)
+
+/* --- time --- */
+
+static struct
+{
+	LocalTransactionId transaction;
+	RaftTime	time;
+}			spent;
+
+static volatile sig_atomic_t is_late = false;
+
+bool
+raft_index_spend(RaftTime time)
+{
+	if (spent.transaction != raft_my_lxid())
+		spent.time = 0;
+	spent.transaction = raft_my_lxid();
+	spent.time += time;
+	return spent.time < BUDGET_MS * 1000;
+}
+
+static void
+handle_timeout(void)
+{
+	is_late = true;
+	QueryCancelPending = true;
+	InterruptPending = true;
+	SetLatch(MyLatch);
+}
+
+static TimeoutId
+timer(void)
+{
+	static TimeoutId id = MAX_TIMEOUTS;
+
+	if (id == MAX_TIMEOUTS)
+		id = RegisterTimeout(USER_TIMEOUT, handle_timeout);
+	return id;
+}
+
+/* The cancel may have come too late to have an effect. */
+static void
+stop_timer(void)
+{
+	disable_timeout(timer(), false);
+	if (is_late)
+		QueryCancelPending = false;
+	if (ShutdownRequestPending)
+		QueryCancelPending = InterruptPending = true;
+}
+
+/* --- building --- */
+
+void
+raft_index_become_owner(Relation table, Oid index, RaftSelf *self)
+{
+	RaftIndexRow row = {.index = index,.search_path = ""};
+
+	(void) raft_index_row_read(index, &row);
+	raft_become_user(table->rd_rel->relowner, RAFT_INERT, self);
+	raft_path_use_creators(table, &row);
+}
+
+/* The leader has checked the constraint.  Duplicates cost nothing to find, and show a difference. */
+void
+raft_index_fill(Relation table, Oid oid)
+{
+	Relation	index = index_open(oid, RowExclusiveLock);
+	IndexInfo  *info = BuildIndexInfo(index);
+
+	info->ii_Concurrent = true; /* by an MVCC snapshot */
+	info->ii_Unique &= index->rd_index->indimmediate;
+	info->ii_ExclusionOps = NULL;
+	raft_index_build(table, index, info);
+	index_close(index, NoLock);
+}
+
+static void
+build(Relation table, Oid oid)
+{
+	Relation	index = index_open(oid, RowExclusiveLock);
+	RaftSelf	self;
+
+	if (RelationGetNumberOfBlocks(index) > 0)
+		raft_set_new_file(index);
+	index_close(index, NoLock);
+	CommandCounterIncrement();
+	raft_index_become_owner(table, oid, &self);
+	raft_index_fill(table, oid);
+	raft_become_self(&self);
+}
+
+/* Returns the error, or NULL.  The limit is in milliseconds; 0 = none. */
+static ErrorData *
+try_build(Relation table, Oid index, int limit)
+{
+	MemoryContext context = CurrentMemoryContext;
+	ResourceOwner owner = CurrentResourceOwner;
+	ErrorData  *volatile error = NULL;
+
+	BeginInternalSubTransaction(NULL);
+	PG_TRY();
+	{
+		is_late = false;
+		if (limit > 0)
+			enable_timeout_after(timer(), limit);
+		build(table, index);
+		stop_timer();
+		ReleaseCurrentSubTransaction();
+	}
+	PG_CATCH();
+	{
+		stop_timer();
+		MemoryContextSwitchTo(context);
+		error = CopyErrorData();
+		FlushErrorState();
+		RollbackAndReleaseCurrentSubTransaction();
+	}
+	PG_END_TRY();
+	MemoryContextSwitchTo(context);
+	CurrentResourceOwner = owner;
+	return error;
+}
+
+/* A group for commands only has no builder, and a name can mean that the index is local. */
+bool
+raft_index_can_wait(Relation index)
+{
+	return raft_replicates_database() &&
+		index->rd_rel->relpersistence == RELPERSISTENCE_PERMANENT &&
+		!raft_is_name_of_copy(RelationGetRelationName(index));
+}
+
+/* After any other error the builder tries again, and reports it. */
+static bool
+is_fatal(const ErrorData *error, Oid index)
+{
+	return ShutdownRequestPending ||
+		(error->sqlerrcode == ERRCODE_UNIQUE_VIOLATION && !raft_index_runs_users_code(index));
+}
+
+static bool
+provide(Relation table, Oid index, int limit, bool can_wait)
+{
+	ErrorData  *error = try_build(table, index, limit);
+
+	if (error != NULL && (!can_wait || is_fatal(error, index)))
+		ReThrowError(error);
+	if (error != NULL)
+	{
+		raft_unbuilt_begin(index);
+		return false;
+	}
+	raft_index_set_flags(index, RAFT_FLAGS_VALID);
+	raft_unbuilt_end(index);
+	return true;
+}
+
+bool
+raft_index_provide_now(Relation table, Oid index)
+{
+	return provide(table, index, 0, true);
+}
+
+void
+raft_index_provide(Relation table, Oid oid)
+{
+	Relation	index = index_open(oid, RowExclusiveLock);
+	bool		can_wait = raft_index_can_wait(index);
+	BlockNumber pages = RelationGetNumberOfBlocks(table);
+	RaftTime	start = raft_now();
+
+	index_close(index, NoLock);
+	if (!raft_is_applier || !can_wait || pages == 0)
+		(void) provide(table, oid, 0, can_wait);
+	else if (pages > MAX_QUICK_PAGES || !raft_index_spend(0))
+		raft_unbuilt_begin(oid);
+	else
+	{
+		(void) provide(table, oid, BUDGET_MS - (int) (spent.time / 1000), true);
+		(void) raft_index_spend(raft_now() - start);
+	}
+}
+
+void
+raft_indexes_provide(Relation table)
+{
+	List	   *own = NIL;
+	ListCell   *cell;
+
+	foreach(cell, RelationGetIndexList(table))
+	{
+		Relation	index = index_open(lfirst_oid(cell), RowExclusiveLock);
+
+		if (index->rd_index->indisvalid ? raft_index_may_fail(index) && raft_index_can_wait(index) :
+			raft_is_unbuilt(lfirst_oid(cell)))
+		{
+			own = lappend_oid(own, lfirst_oid(cell));
+			raft_index_set_flags(lfirst_oid(cell), RAFT_FLAGS_OFF);
+		}
+		index_close(index, NoLock);
+	}
+	raft_storage_index(table);	/* those that are ready */
+	foreach(cell, own)
+		raft_index_provide(table, lfirst_oid(cell));
+}

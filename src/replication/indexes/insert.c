@@ -1,0 +1,238 @@
+/*-------------------------------------------------------------------------
+ *
+ * insert.c
+ *	  The applier inserts a row into the indexes of its table.
+ *
+ * Expressions of indexes are all that a follower must evaluate, and they may fail although they have
+ * not on the leader.  A subtransaction for each row would be too slow.  So the error ends the batch,
+ * and we remember the index by its name, since the batch may have created it.  The next attempt marks
+ * it as unbuilt, and stores the rows.
+ *
+ * A table that the transaction has emptied may get any number of rows, as by a rewrite.  If its
+ * indexes take too long, they are left to the builder, too.
+ *
+ *-------------------------------------------------------------------------
+ */
+#include "replication/indexes/insert.h"
+
+#include "access/genam.h"
+#include "catalog/index.h"
+#include "executor/executor.h"
+#include "postmaster/interrupt.h"
+#include "replication/indexes/build.h"
+#include "replication/indexes/path.h"
+#include "replication/indexes/unbuilt.h"
+#include "storage/lmgr.h"
+#include "utils/builtins.h"
+#include "utils/lsyscache.h"
+#include "utils/memutils.h"
+#include "utils/rel.h"
+
+typedef struct Suspect
+{
+	char	   *name;			/* qualified; NULL = the index is never to blame */
+	bool		runs_users_code;
+} Suspect;
+
+struct RaftInserter
+{
+	ResultRelInfo *table;
+	EState	   *estate;
+	Suspect    *suspects;		/* for each index */
+	bool		is_loading;		/* the table was emptied, and indexes can still be left */
+};
+
+typedef struct Blamed
+{
+	char	   *name;
+	char	   *message;
+} Blamed;
+
+static const Suspect *running = NULL;
+static List *blamed = NIL;		/* in TopMemoryContext */
+static bool has_blamed = false;
+
+/* --- blame --- */
+
+/* Duplicates in an index that cannot have computed anything else show that the rows differ. */
+void
+raft_inserter_blame(void)
+{
+	const Suspect *suspect = running;
+	MemoryContext context;
+	ErrorData  *error;
+	Blamed	   *index;
+
+	running = NULL;
+	if (suspect == NULL || suspect->name == NULL || ShutdownRequestPending ||
+		(!suspect->runs_users_code &&
+		 ERRCODE_TO_CATEGORY(geterrcode()) == ERRCODE_INTEGRITY_CONSTRAINT_VIOLATION))
+		return;
+	context = MemoryContextSwitchTo(TopMemoryContext);
+	error = CopyErrorData();
+	index = palloc(sizeof(Blamed));
+	*index = (Blamed) {pstrdup(suspect->name), pstrdup(error->message ? error->message : "")};
+	blamed = lappend(blamed, index);
+	FreeErrorData(error);
+	MemoryContextSwitchTo(context);
+	has_blamed = true;
+}
+
+bool
+raft_inserter_has_blamed(void)
+{
+	bool		had_blamed = has_blamed;
+
+	has_blamed = false;
+	return had_blamed;
+}
+
+void
+raft_inserter_forget(void)
+{
+	ListCell   *cell;
+
+	foreach(cell, blamed)
+	{
+		pfree(((Blamed *) lfirst(cell))->name);
+		pfree(((Blamed *) lfirst(cell))->message);
+	}
+	list_free_deep(blamed);
+	blamed = NIL;
+	has_blamed = false;
+}
+
+/* Returns true if the index was to blame, and is unbuilt now. */
+static bool
+switch_off(Relation table, Oid oid, const char *name)
+{
+	ListCell   *cell;
+
+	foreach(cell, blamed)
+	{
+		const Blamed *index = lfirst(cell);
+
+		if (strcmp(index->name, name) != 0)
+			continue;
+		LockRelation(table, AccessExclusiveLock);	/* a query may be using the index */
+		raft_unbuilt_begin(oid);
+		ereport(WARNING,
+				(errmsg("index \"%s\" is invalid on this node until it is rebuilt", name),
+				 errdetail("It did not accept a row that the leader has stored: %s",
+						   index->message)));
+		return true;
+	}
+	return false;
+}
+
+/* --- rows --- */
+
+/* Loading the expressions folds their constants, which can fail, too. */
+static void
+open_index(RaftInserter *inserter, Oid oid)
+{
+	ResultRelInfo *table = inserter->table;
+	Relation	index = index_open(oid, RowExclusiveLock);
+	Suspect    *suspect = &inserter->suspects[table->ri_NumIndices];
+
+	*suspect = (Suspect) {NULL, false};
+	if (raft_index_may_fail(index) && raft_index_can_wait(index) &&
+		(index->rd_index->indisvalid || raft_is_unbuilt(oid)))
+	{
+		suspect->name = quote_qualified_identifier(get_namespace_name(RelationGetNamespace(index)),
+												   RelationGetRelationName(index));
+		suspect->runs_users_code = raft_index_runs_users_code(oid);
+	}
+	if (!index->rd_index->indisready ||
+		(suspect->name != NULL && switch_off(table->ri_RelationDesc, oid, suspect->name)))
+	{
+		index_close(index, RowExclusiveLock);
+		return;
+	}
+	running = suspect;
+	table->ri_IndexRelationInfo[table->ri_NumIndices] = BuildIndexInfo(index);
+	running = NULL;
+	table->ri_IndexRelationDescs[table->ri_NumIndices++] = index;
+}
+
+RaftInserter *
+raft_inserter_begin(ResultRelInfo *table, EState *estate)
+{
+	RaftInserter *inserter = palloc(sizeof(RaftInserter));
+	List	   *indexes = RelationGetIndexList(table->ri_RelationDesc);
+	int			n = list_length(indexes);
+	ListCell   *cell;
+
+	*inserter = (RaftInserter) {table, estate, palloc(n * sizeof(Suspect)),
+	raft_has_new_file(table->ri_RelationDesc)};
+	table->ri_IndexRelationDescs = palloc(n * sizeof(Relation));
+	table->ri_IndexRelationInfo = palloc(n * sizeof(IndexInfo *));
+	foreach(cell, indexes)
+		open_index(inserter, lfirst_oid(cell));
+	return inserter;
+}
+
+/* If we blame the wrong one, the next attempt fails again, and blames the next. */
+void
+raft_inserter_suspect(RaftInserter *inserter, const List *indexes)
+{
+	running = NULL;
+	for (int i = 0; i < inserter->table->ri_NumIndices; i++)
+	{
+		if (inserter->suspects[i].name != NULL &&
+			list_member_oid(indexes, RelationGetRelid(inserter->table->ri_IndexRelationDescs[i])))
+			running = &inserter->suspects[i];
+	}
+}
+
+/* Readers wait for the table's new file anyway.  Later changes need the key. */
+static void
+leave_to_builder(RaftInserter *inserter)
+{
+	for (int i = 0; i < inserter->table->ri_NumIndices; i++)
+	{
+		Relation	index = inserter->table->ri_IndexRelationDescs[i];
+
+		if (index->rd_index->indisvalid && !index->rd_index->indisprimary &&
+			!index->rd_index->indisreplident && raft_index_can_wait(index))
+		{
+			raft_unbuilt_begin(RelationGetRelid(index));
+			inserter->table->ri_IndexRelationInfo[i]->ii_ReadyForInserts = false;
+		}
+	}
+	inserter->is_loading = false;
+}
+
+/*
+ * We show PostgreSQL one index at a time, to know which one fails.  Rows may collide in that of a
+ * deferrable constraint, as they did on the leader: before DDL in the middle of a transaction, or
+ * for good if the trigger that checks it was disabled.
+ */
+void
+raft_inserter_insert(RaftInserter *inserter, TupleTableSlot *row, bool is_update,
+					 TU_UpdateIndexes which, bool is_searched)
+{
+	ResultRelInfo *table = inserter->table;
+	int			n = table->ri_NumIndices;
+	Relation   *indexes = table->ri_IndexRelationDescs;
+	IndexInfo **infos = table->ri_IndexRelationInfo;
+	bool		is_timed = inserter->is_loading && !is_searched && n > 0;
+	RaftTime	start = is_timed ? raft_now() : 0;
+
+	if (is_timed && !raft_index_spend(0))
+		leave_to_builder(inserter);
+	table->ri_NumIndices = 1;
+	for (int i = 0; i < n && which != TU_None; i++)
+	{
+		table->ri_IndexRelationDescs = &indexes[i];
+		table->ri_IndexRelationInfo = &infos[i];
+		running = &inserter->suspects[i];
+		(void) raft_insert_index_tuples(table, row, inserter->estate, is_update, which);
+	}
+	running = NULL;
+	table->ri_NumIndices = n;
+	table->ri_IndexRelationDescs = indexes;
+	table->ri_IndexRelationInfo = infos;
+	if (is_timed)
+		(void) raft_index_spend(raft_now() - start);
+}

@@ -1,0 +1,316 @@
+/*-------------------------------------------------------------------------
+ *
+ * path.c
+ *	  The settings with which a worker runs the functions of an index.
+ *
+ * A function may call others by unqualified names, so it needs the search path that it had on the
+ * leader.  But there it ran as the writer, and here it runs as the table's owner.  A writer must not
+ * slip its own functions in that way.  So a schema keeps its place in the path only if all who can
+ * create objects in it could act as the owner anyway.  Of the others we take, last, only those on
+ * which the owner has relied: the creator's path, the functions' own schemas, and "public".
+ *
+ *-------------------------------------------------------------------------
+ */
+#include "replication/indexes/path.h"
+
+#include "access/htup_details.h"
+#include "access/table.h"
+#include "catalog/namespace.h"
+#include "catalog/pg_depend.h"
+#include "catalog/pg_namespace.h"
+#include "catalog/pg_opclass.h"
+#include "catalog/pg_operator.h"
+#include "catalog/pg_proc.h"
+#include "catalog/pg_type.h"
+#include "miscadmin.h"
+#include "util/catalog_rows.h"
+#include "utils/acl.h"
+#include "utils/builtins.h"
+#include "utils/fmgroids.h"
+#include "utils/guc.h"
+#include "utils/lsyscache.h"
+#include "utils/memutils.h"
+#include "utils/rel.h"
+#include "utils/syscache.h"
+#include "utils/varlena.h"
+
+/* A database may have a schema for each of thousands of tenants. */
+#define MAX_GUESSED_SCHEMAS		100
+
+typedef struct Expected
+{
+	const char *schema;
+	const char *name;
+	RaftIndexRow row;
+} Expected;
+
+static List *expected = NIL;
+
+/* --- paths as lists of OIDs --- */
+
+static char *
+text_of(const List *schemas)
+{
+	StringInfoData path;
+	ListCell   *cell;
+
+	initStringInfo(&path);
+	foreach(cell, schemas)
+	{
+		const char *name = get_namespace_name(lfirst_oid(cell));
+
+		if (name != NULL && !isAnyTempNamespace(lfirst_oid(cell)))
+			appendStringInfo(&path, "%s%s", path.len > 0 ? ", " : "", quote_identifier(name));
+	}
+	return path.data;
+}
+
+char *
+raft_search_path(void)
+{
+	return text_of(fetch_search_path(false));
+}
+
+/* Without pg_catalog, which then comes first. */
+static List *
+add_schema(List *schemas, Oid schema)
+{
+	return OidIsValid(schema) && schema != PG_CATALOG_NAMESPACE ?
+		list_append_unique_oid(schemas, schema) : schemas;
+}
+
+static List *
+add_path(List *schemas, const char *path)
+{
+	List	   *names;
+	ListCell   *cell;
+
+	if (!SplitIdentifierString(pstrdup(path), ',', &names))
+		return schemas;
+	foreach(cell, names)
+		schemas = add_schema(schemas, get_namespace_oid(lfirst(cell), true));
+	return schemas;
+}
+
+static void
+set(const char *name, const char *value)
+{
+	(void) set_config_option(name, value, PGC_USERSET, PGC_S_OVERRIDE, GUC_ACTION_SAVE, true, ERROR,
+							 false);
+}
+
+/* --- what an index uses; PostgreSQL records no dependency on built-in objects --- */
+
+static List *
+dependencies(Oid index)
+{
+	List	   *found = NIL;
+	ListCell   *cell;
+	ScanKeyData keys[2];
+
+	ScanKeyInit(&keys[0], Anum_pg_depend_classid, BTEqualStrategyNumber, F_OIDEQ,
+				ObjectIdGetDatum(RelationRelationId));
+	ScanKeyInit(&keys[1], Anum_pg_depend_objid, BTEqualStrategyNumber, F_OIDEQ,
+				ObjectIdGetDatum(index));
+	foreach(cell, raft_catalog_scan(DependRelationId, DependDependerIndexId, keys, 2, NULL))
+		found = lappend(found, GETSTRUCT((HeapTuple) lfirst(cell)));
+	return found;
+}
+
+bool
+raft_index_runs_users_code(Oid index)
+{
+	ListCell   *cell;
+
+	foreach(cell, dependencies(index))
+	{
+		Oid			catalog = ((Form_pg_depend) lfirst(cell))->refclassid;
+
+		if (catalog == ProcedureRelationId || catalog == OperatorRelationId ||
+			catalog == OperatorClassRelationId || catalog == TypeRelationId)
+			return true;
+	}
+	return false;
+}
+
+bool
+raft_path_is_needed(Relation table)
+{
+	ListCell   *cell;
+
+	foreach(cell, RelationGetIndexList(table))
+	{
+		if (raft_index_runs_users_code(lfirst_oid(cell)))
+			return true;
+	}
+	return false;
+}
+
+static List *
+add_schemas_of_functions(List *schemas, Oid index)
+{
+	ListCell   *cell;
+
+	foreach(cell, dependencies(index))
+	{
+		const FormData_pg_depend *used = lfirst(cell);
+
+		if (used->refclassid == ProcedureRelationId)
+			schemas = add_schema(schemas, get_func_namespace(used->refobjid));
+		else if (used->refclassid == OperatorRelationId)
+			schemas = add_schema(schemas, get_func_namespace(get_opcode(used->refobjid)));
+	}
+	return schemas;
+}
+
+/* --- trust --- */
+
+static bool
+can_act_as(Oid role, Oid owner)
+{
+	return role != ACL_ID_PUBLIC && has_privs_of_role(role, owner);
+}
+
+static bool
+is_trusted(Oid schema, Oid owner)
+{
+	HeapTuple	tuple = SearchSysCacheCopy1(NAMESPACEOID, ObjectIdGetDatum(schema));
+	bool		isnull;
+	Datum		datum;
+	const Acl  *acl;
+
+	if (!HeapTupleIsValid(tuple) ||
+		!can_act_as(((Form_pg_namespace) GETSTRUCT(tuple))->nspowner, owner))
+		return false;
+	datum = SysCacheGetAttr(NAMESPACEOID, tuple, Anum_pg_namespace_nspacl, &isnull);
+	acl = isnull ? NULL : DatumGetAclP(datum);
+	for (int i = 0; acl != NULL && i < ACL_NUM(acl); i++)
+	{
+		if ((ACLITEM_GET_PRIVS(ACL_DAT(acl)[i]) & ACL_CREATE) != 0 &&
+			!can_act_as(ACL_DAT(acl)[i].ai_grantee, owner))
+			return false;
+	}
+	return true;
+}
+
+static List *
+relied_on(Relation table)
+{
+	List	   *schemas = NIL;
+	ListCell   *cell;
+
+	foreach(cell, RelationGetIndexList(table))
+	{
+		RaftIndexRow row;
+
+		if (raft_index_row_read(lfirst_oid(cell), &row))
+			schemas = add_path(schemas, row.search_path);
+		schemas = add_schemas_of_functions(schemas, lfirst_oid(cell));
+	}
+	return add_path(schemas, "public");
+}
+
+void
+raft_path_use_writers(Relation table, const char *path)
+{
+	List	   *schemas = NIL;
+	List	   *others = NIL;
+	ListCell   *cell;
+
+	foreach(cell, add_path(NIL, path))
+	{
+		if (is_trusted(lfirst_oid(cell), table->rd_rel->relowner))
+			schemas = lappend_oid(schemas, lfirst_oid(cell));
+		else
+			others = lappend_oid(others, lfirst_oid(cell));
+	}
+	if (others != NIL)
+		others = list_difference_oid(others, list_difference_oid(others, relied_on(table)));
+	set("search_path", text_of(list_concat(schemas, others)));
+}
+
+/* An index that was created while its table was empty may never have needed its creator's path. */
+static List *
+add_guesses(List *schemas, Relation table, Oid index)
+{
+	Oid			owner = table->rd_rel->relowner;
+	ListCell   *cell;
+
+	if (is_trusted(RelationGetNamespace(table), owner))
+		schemas = add_schema(schemas, RelationGetNamespace(table));
+	schemas = add_path(add_schemas_of_functions(schemas, index), "public");
+	foreach(cell, raft_catalog_rows(NamespaceRelationId, InvalidOid, 0, InvalidOid, NULL))
+	{
+		const FormData_pg_namespace *schema = (Form_pg_namespace) GETSTRUCT((HeapTuple) lfirst(cell));
+
+		if (list_length(schemas) < MAX_GUESSED_SCHEMAS && schema->oid >= FirstNormalObjectId &&
+			strcmp(NameStr(schema->nspname), RAFT_SCHEMA) != 0 && is_trusted(schema->oid, owner))
+			schemas = add_schema(schemas, schema->oid);
+	}
+	return schemas;
+}
+
+void
+raft_path_use_creators(Relation table, const RaftIndexRow *row)
+{
+	if (row->memory > maintenance_work_mem)
+		set("maintenance_work_mem", psprintf("%d", row->memory));
+	if (!OidIsValid(row->index) || raft_index_runs_users_code(row->index))
+		set("search_path",
+			text_of(add_guesses(add_path(NIL, row->search_path), table, row->index)));
+}
+
+void
+raft_path_use_first(Oid oid)
+{
+	Relation	table = table_open(oid, NoLock);
+	ListCell   *cell;
+
+	foreach(cell, RelationGetIndexList(table))
+	{
+		RaftIndexRow row = {.index = lfirst_oid(cell),.search_path = ""};
+
+		if (!raft_index_runs_users_code(row.index))
+			continue;
+		(void) raft_index_row_read(row.index, &row);
+		raft_path_use_creators(table, &row);
+		break;
+	}
+	table_close(table, NoLock);
+}
+
+/* --- snapshots --- */
+
+void
+raft_path_expect(const char *schema, const char *name, const RaftIndexRow *row)
+{
+	MemoryContext context = MemoryContextSwitchTo(TopMemoryContext);
+	Expected   *new = palloc(sizeof(Expected));
+
+	*new = (Expected) {pstrdup(schema), pstrdup(name), *row};
+	new->row.search_path = pstrdup(row->search_path);
+	expected = lcons(new, expected);
+	MemoryContextSwitchTo(context);
+}
+
+void
+raft_path_use_expected(Oid oid, const char *name)
+{
+	Relation	table = table_open(oid, AccessShareLock);
+	const char *schema = get_namespace_name(RelationGetNamespace(table));
+	RaftIndexRow row = {.search_path = ""};
+	ListCell   *cell;
+
+	foreach(cell, name != NULL ? expected : NIL)
+	{
+		const Expected *index = lfirst(cell);
+
+		if (strcmp(index->name, name) == 0 && strcmp(index->schema, schema) == 0)
+		{
+			row = index->row;
+			break;
+		}
+	}
+	raft_path_use_creators(table, &row);
+	table_close(table, AccessShareLock);
+}

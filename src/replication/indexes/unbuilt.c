@@ -1,0 +1,161 @@
+/*-------------------------------------------------------------------------
+ *
+ * unbuilt.c
+ *	  Unbuilt indexes: valid for the group, but still invalid on this node.
+ *
+ * To PostgreSQL such an index is simply invalid, so no query uses it, even without our library.  Its
+ * row in raft.indexes tells it from one that is invalid on all nodes, also after a crash.  REINDEX
+ * can make it valid without our notice, so the row counts only while pg_index agrees.
+ *
+ *-------------------------------------------------------------------------
+ */
+#include "replication/indexes/unbuilt.h"
+
+#include "access/htup_details.h"
+#include "access/table.h"
+#include "access/xact.h"
+#include "catalog/indexing.h"
+#include "catalog/pg_index.h"
+#include "miscadmin.h"
+#include "replication/indexes/invalid.h"
+#include "replication/indexes/path.h"
+#include "server/catalog/indexes.h"
+#include "server/catalog/node.h"
+#include "utils/inval.h"
+#include "utils/lsyscache.h"
+#include "utils/rel.h"
+#include "utils/syscache.h"
+
+static bool has_news = false;
+
+/*
+ * We index only the rows that exist now: an expression may fail for a deleted one.  indcheckxmin
+ * keeps the planner of an older transaction from using the index, and that of this one.
+ */
+void
+raft_index_set_flags(Oid index, RaftIndexFlags flags)
+{
+	Relation	catalog = table_open(IndexRelationId, RowExclusiveLock);
+	HeapTuple	tuple = SearchSysCacheCopy1(INDEXRELID, ObjectIdGetDatum(index));
+	Form_pg_index form;
+
+	if (!HeapTupleIsValid(tuple))
+		elog(ERROR, "cache lookup failed for index %u", index);
+	form = (Form_pg_index) GETSTRUCT(tuple);
+	form->indislive = flags != RAFT_FLAGS_HIDDEN;
+	form->indisready = flags == RAFT_FLAGS_READY || flags == RAFT_FLAGS_VALID;
+	form->indisvalid = form->indcheckxmin =
+		flags == RAFT_FLAGS_VALID || flags == RAFT_FLAGS_PRETENDED;
+	CatalogTupleUpdate(catalog, &tuple->t_self, tuple);
+	table_close(catalog, RowExclusiveLock);
+	CacheInvalidateRelcacheByRelid(form->indrelid);
+	CommandCounterIncrement();
+}
+
+bool
+raft_index_may_fail(Relation index)
+{
+	for (int i = 0; i < IndexRelationGetNumberOfKeyAttributes(index); i++)
+	{
+		if (index->rd_opfamily[i] >= FirstNormalObjectId)
+			return true;
+	}
+	return !heap_attisnull(index->rd_indextuple, Anum_pg_index_indexprs, NULL) ||
+		!heap_attisnull(index->rd_indextuple, Anum_pg_index_indpred, NULL);
+}
+
+/* Returns NULL if pg_index disagrees.  REINDEX CONCURRENTLY may have replaced the index. */
+static RaftUnbuilt *
+describe(Oid index)
+{
+	HeapTuple	tuple = SearchSysCacheCopy1(INDEXRELID, ObjectIdGetDatum(index));
+	const char *name = get_rel_name(index);
+	Form_pg_index form;
+	RaftUnbuilt *unbuilt;
+
+	if (!HeapTupleIsValid(tuple) || name == NULL)
+		return NULL;
+	form = (Form_pg_index) GETSTRUCT(tuple);
+	if (form->indisvalid || !form->indislive || raft_is_name_of_copy(name))
+		return NULL;
+	unbuilt = palloc(sizeof(RaftUnbuilt));
+	*unbuilt = (RaftUnbuilt) {index, form->indrelid, form->indisunique || form->indisexclusion};
+	return unbuilt;
+}
+
+List *
+raft_unbuilt_list(void)
+{
+	List	   *all = NIL;
+	ListCell   *cell;
+
+	foreach(cell, raft_replicates_database() ? raft_index_rows_unbuilt(NULL) : NIL)
+	{
+		RaftUnbuilt *unbuilt = describe(lfirst_oid(cell));
+
+		if (unbuilt != NULL)
+			all = lappend(all, unbuilt);
+	}
+	return all;
+}
+
+bool
+raft_is_unbuilt(Oid index)
+{
+	RaftIndexRow row;
+
+	return describe(index) != NULL && raft_replicates_database() &&
+		raft_index_row_read(index, &row) && row.is_unbuilt;
+}
+
+Oid
+raft_unbuilt_constraint(Oid table)
+{
+	ListCell   *cell;
+
+	foreach(cell, raft_unbuilt_list())
+	{
+		const RaftUnbuilt *unbuilt = lfirst(cell);
+
+		if (unbuilt->is_constraint && unbuilt->table == table)
+			return unbuilt->index;
+	}
+	return InvalidOid;
+}
+
+void
+raft_unbuilt_begin(Oid index)
+{
+	RaftIndexRow row = {.index = index,.search_path = "",.memory = maintenance_work_mem};
+
+	raft_index_set_flags(index, RAFT_FLAGS_OFF);
+	(void) raft_index_row_read(index, &row);
+	row.is_unbuilt = true;
+	row.error = NULL;
+	raft_index_row_store(&row);
+	has_news = true;
+}
+
+void
+raft_unbuilt_end(Oid index)
+{
+	RaftIndexRow row;
+
+	if (!raft_index_row_read(index, &row) || !row.is_unbuilt)
+		return;
+	row.is_unbuilt = false;
+	row.error = NULL;
+	if (raft_index_runs_users_code(index))
+		raft_index_row_store(&row);
+	else
+		raft_index_row_delete(index);
+}
+
+bool
+raft_unbuilt_take_news(void)
+{
+	bool		had_news = has_news;
+
+	has_news = false;
+	return had_news;
+}

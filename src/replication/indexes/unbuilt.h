@@ -1,0 +1,57 @@
+/*-------------------------------------------------------------------------
+ *
+ * unbuilt.h
+ *	  Unbuilt indexes: valid for the group, but still invalid on this node.
+ *
+ *-------------------------------------------------------------------------
+ */
+#ifndef RAFT_INDEXES_UNBUILT_H
+#define RAFT_INDEXES_UNBUILT_H
+
+#include "raft_pg.h"
+
+#include "nodes/pg_list.h"
+#include "utils/relcache.h"
+
+/* What the flags in pg_index say. */
+typedef enum RaftIndexFlags
+{
+	RAFT_FLAGS_OFF,				/* invalid, and gets no rows */
+	RAFT_FLAGS_READY,			/* invalid, but gets new rows */
+	RAFT_FLAGS_VALID,			/* for transactions that begin after this one */
+
+	/* only within one statement: */
+	RAFT_FLAGS_PRETENDED,		/* DDL finds it valid, but nothing reads or writes it */
+	RAFT_FLAGS_HIDDEN			/* the table seems not to have it */
+} RaftIndexFlags;
+
+typedef struct RaftUnbuilt
+{
+	Oid			index;
+	Oid			table;
+	bool		is_constraint;	/* unique or for exclusion: writers need it */
+} RaftUnbuilt;
+
+/* Keeps the marks of CLUSTER and REPLICA IDENTITY. */
+extern void raft_index_set_flags(Oid index, RaftIndexFlags flags);
+
+/* Could the index work on one node, and fail on another? */
+extern bool raft_index_may_fail(Relation index);
+
+/* All of them (RaftUnbuilt).  This is cheap if there is none. */
+extern List *raft_unbuilt_list(void);
+extern bool raft_is_unbuilt(Oid index);
+
+/* The first one that is a constraint of this table; InvalidOid if there is none. */
+extern Oid	raft_unbuilt_constraint(Oid table);
+
+/* Leaves the index to the builder.  The caller has locked out writers, and any query that uses it. */
+extern void raft_unbuilt_begin(Oid index);
+
+/* It is built, or no longer valid for the group. */
+extern void raft_unbuilt_end(Oid index);
+
+/* Has this process left one to the builder since the last call? */
+extern bool raft_unbuilt_take_news(void);
+
+#endif							/* RAFT_INDEXES_UNBUILT_H */

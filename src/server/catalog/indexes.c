@@ -1,0 +1,197 @@
+/*-------------------------------------------------------------------------
+ *
+ * indexes.c
+ *	  The table raft.indexes: how to build an index, and whether this node still has to.
+ *
+ *-------------------------------------------------------------------------
+ */
+#include "server/catalog/indexes.h"
+
+#include "access/genam.h"
+#include "access/htup_details.h"
+#include "access/table.h"
+#include "access/xact.h"
+#include "catalog/indexing.h"
+#include "mb/pg_wchar.h"
+#include "server/catalog/table.h"
+#include "utils/builtins.h"
+#include "utils/fmgroids.h"
+#include "utils/inval.h"
+#include "utils/memutils.h"
+#include "utils/rel.h"
+#include "utils/snapmgr.h"
+
+/* Columns of raft.indexes (raft_indexes_table). */
+enum
+{
+	INDEX_OID,
+	INDEX_SEARCH_PATH,
+	INDEX_MEMORY,
+	INDEX_IS_UNBUILT,
+	INDEX_ERROR,
+	INDEX_COLUMNS
+};
+
+/* A row must fit into a page, since we read it without an MVCC snapshot. */
+#define MAX_PATH_BYTES		(BLCKSZ / 2)
+#define MAX_ERROR_BYTES		(BLCKSZ / 8)
+
+static HeapTuple
+find_row(Relation relation, Oid index)
+{
+	ScanKeyData key;
+	SysScanDesc scan;
+	HeapTuple	tuple;
+
+	ScanKeyInit(&key, 1, BTEqualStrategyNumber, F_OIDEQ, ObjectIdGetDatum(index));
+	scan = systable_beginscan(relation, raft_primary_key(relation), true, SnapshotSelf, 1, &key);
+	tuple = heap_copytuple(systable_getnext(scan));
+	systable_endscan(scan);
+	return tuple;
+}
+
+static RaftIndexRow
+deform(Relation relation, HeapTuple tuple)
+{
+	Datum		values[INDEX_COLUMNS];
+	bool		nulls[INDEX_COLUMNS];
+	RaftIndexRow row;
+
+	raft_table_deform(&raft_indexes_table, relation, tuple, values, nulls);
+	row.index = DatumGetObjectId(values[INDEX_OID]);
+	row.search_path = TextDatumGetCString(values[INDEX_SEARCH_PATH]);
+	row.memory = DatumGetInt32(values[INDEX_MEMORY]);
+	row.is_unbuilt = DatumGetBool(values[INDEX_IS_UNBUILT]);
+	row.error = nulls[INDEX_ERROR] ? NULL : TextDatumGetCString(values[INDEX_ERROR]);
+	return row;
+}
+
+bool
+raft_index_row_read(Oid index, RaftIndexRow *row)
+{
+	Relation	relation = raft_table_open(&raft_indexes_table, AccessShareLock);
+	HeapTuple	tuple = find_row(relation, index);
+
+	if (tuple != NULL)
+		*row = deform(relation, tuple);
+	table_close(relation, AccessShareLock);
+	return tuple != NULL;
+}
+
+static void
+write_row(Relation relation, HeapTuple old, const RaftIndexRow *row)
+{
+	const char *error = row->error != NULL ? row->error : "";
+	int			length = pg_mbcliplen(error, (int) strlen(error), MAX_ERROR_BYTES);
+	Datum		values[INDEX_COLUMNS];
+	bool		nulls[INDEX_COLUMNS] = {[INDEX_ERROR] = row->error == NULL};
+
+	values[INDEX_OID] = ObjectIdGetDatum(row->index);
+	values[INDEX_SEARCH_PATH] =
+		CStringGetTextDatum(strlen(row->search_path) <= MAX_PATH_BYTES ? row->search_path : "");
+	values[INDEX_MEMORY] = Int32GetDatum(row->memory);
+	values[INDEX_IS_UNBUILT] = BoolGetDatum(row->is_unbuilt);
+	values[INDEX_ERROR] = PointerGetDatum(cstring_to_text_with_len(error, length));
+	if (old != NULL)
+		(void) raft_table_update(relation, old->t_self, values, nulls);
+	else
+		raft_table_insert(relation, values, nulls);
+}
+
+/* The row is NULL to delete it. */
+static void
+change_row(Oid index, const RaftIndexRow *row)
+{
+	Relation	relation = raft_table_open(&raft_indexes_table, RowExclusiveLock);
+	HeapTuple	old = find_row(relation, index);
+
+	if ((old != NULL && deform(relation, old).is_unbuilt) != (row != NULL && row->is_unbuilt))
+		CacheInvalidateRelcache(relation);
+	if (row != NULL)
+		write_row(relation, old, row);
+	else if (old != NULL)
+		CatalogTupleDelete(relation, &old->t_self);
+	table_close(relation, RowExclusiveLock);
+	if (row != NULL || old != NULL)
+		CommandCounterIncrement();
+}
+
+void
+raft_index_row_store(const RaftIndexRow *row)
+{
+	change_row(row->index, row);
+}
+
+void
+raft_index_row_delete(Oid index)
+{
+	change_row(index, NULL);
+}
+
+/* --- the unbuilt ones, for which each write asks --- */
+
+static List *cached = NIL;
+static Oid	cached_table = InvalidOid;	/* InvalidOid = the list is outdated */
+static uint64 invalidations = 0;
+
+static void
+invalidate(Datum arg, Oid relation)
+{
+	if (!OidIsValid(relation) || !OidIsValid(cached_table) || relation == cached_table)
+	{
+		cached_table = InvalidOid;
+		invalidations++;
+	}
+}
+
+static List *
+read_unbuilt(Snapshot snapshot)
+{
+	Relation	relation = raft_table_open(&raft_indexes_table, AccessShareLock);
+	SysScanDesc scan = systable_beginscan(relation, InvalidOid, false, snapshot, 0, NULL);
+	List	   *indexes = NIL;
+	HeapTuple	tuple;
+
+	while (HeapTupleIsValid(tuple = systable_getnext(scan)))
+	{
+		RaftIndexRow row = deform(relation, tuple);
+
+		if (row.is_unbuilt)
+			indexes = lappend_oid(indexes, row.index);
+	}
+	systable_endscan(scan);
+	table_close(relation, AccessShareLock);
+	return indexes;
+}
+
+static List *
+fill_cache(void)
+{
+	static bool registered = false;
+	Relation	relation = raft_table_open(&raft_indexes_table, AccessShareLock);
+	uint64		before = invalidations;
+	MemoryContext context;
+	List	   *indexes;
+
+	if (!registered)
+		CacheRegisterRelcacheCallback(invalidate, (Datum) 0);
+	registered = true;
+	indexes = read_unbuilt(SnapshotSelf);
+	list_free(cached);
+	cached = NIL;
+	context = MemoryContextSwitchTo(CacheMemoryContext);
+	cached = list_copy(indexes);
+	MemoryContextSwitchTo(context);
+	if (invalidations == before)
+		cached_table = RelationGetRelid(relation);
+	table_close(relation, AccessShareLock);
+	return indexes;
+}
+
+List *
+raft_index_rows_unbuilt(Snapshot snapshot)
+{
+	if (snapshot != NULL)
+		return read_unbuilt(snapshot);
+	return OidIsValid(cached_table) ? list_copy(cached) : fill_cache();
+}

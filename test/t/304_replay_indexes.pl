@@ -1,0 +1,299 @@
+# Indexes on followers: their functions get the writer's search path and no more privileges, and
+# neither a long build nor a failing expression holds up the applier or a new leader.
+use strict;
+use warnings;
+
+use FindBin;
+use lib "$FindBin::RealBin/lib";
+use RaftCluster;
+use RaftDump;
+use Test::More;
+
+my $cluster = RaftCluster->new(database => 1, settings => { 'raft_pg.election_timeout' => '1500ms' });
+my $leader  = $cluster->start;
+my ($client, @followers, %holders);
+
+# Advisory locks that make f() wait or fail on one node.
+my ($WAIT, $FAIL) = (1, 2);
+
+sub find_leader
+{
+	$leader    = $cluster->wait_leader(@_) or BAIL_OUT('no leader');
+	$client    = $cluster->client($leader);
+	@followers = $cluster->others($leader);
+	return;
+}
+
+sub code_of { return $_[0]{error} ? "$_[0]{error}{C} $_[0]{error}{M}" : '' }
+
+# Each statement by itself; returns the errors.
+sub run
+{
+	return join '', map { code_of($client->query($_)) } @_;
+}
+
+sub log_of { return PostgreSQL::Test::Utils::slurp_file($cluster->node($_[0])->logfile) }
+
+sub hold
+{
+	my ($lock, @names) = @_;
+	($holders{"$lock $_"} = $cluster->client($_))->value("SELECT pg_advisory_lock($lock)")
+	  foreach @names;
+	return;
+}
+
+sub release
+{
+	(delete $holders{$_})->close foreach keys %holders;
+	return;
+}
+
+# Waits until the query has this value on these nodes.
+sub becomes
+{
+	my ($names, $query, $expected, $name) = @_;
+	my $values;
+
+	$cluster->wait_until(
+		$name,
+		sub {
+			$values = [ map { $cluster->value($_, $query) // 'nothing' } @$names ];
+			return !grep { $_ ne $expected } @$values;
+		});
+	return is_deeply($values, [ ($expected) x @$names ], $name);
+}
+
+my $invalid = q{SELECT coalesce(string_agg(relname, ' ' ORDER BY relname), '')
+				FROM pg_index JOIN pg_class c ON c.oid = indexrelid WHERE NOT indisvalid};
+my $builder_waits = q{SELECT count(*) FROM pg_stat_activity
+					  WHERE backend_type = 'raft_pg maintenance' AND wait_event = 'advisory'};
+
+sub invalid_on
+{
+	my ($names, $expected, $name) = @_;
+
+	$cluster->catch_up or BAIL_OUT('a node does not apply');
+	return becomes($names, $invalid, $expected, $name);
+}
+
+# All indexes are valid everywhere, and each B-tree has all rows.
+sub all_built
+{
+	my ($name) = @_;
+
+	invalid_on([ $cluster->names ], '', $name);
+	return becomes(
+		[ $cluster->names ],
+		q{SELECT count(bt_index_parent_check(c.oid, true)) >= 0 FROM pg_class c
+		  WHERE relkind = 'i' AND relam = 403 AND relnamespace = 'public'::regnamespace},
+		't',
+		'... with all rows');
+}
+
+sub new_table
+{
+	my ($name, $columns) = (@_, 'id int PRIMARY KEY, a int');
+	return "CREATE TABLE $name ($columns);
+			INSERT INTO $name SELECT i, i FROM generate_series(1, 100) i";
+}
+
+find_leader;
+is( run('CREATE EXTENSION amcheck',
+		qq{CREATE FUNCTION f(i bigint) RETURNS bigint IMMUTABLE LANGUAGE plpgsql AS \$\$ BEGIN
+			 PERFORM pg_advisory_xact_lock_shared($WAIT);
+			 IF NOT pg_try_advisory_xact_lock_shared($FAIL) THEN RAISE 'not here'; END IF;
+			 RETURN i;
+		   END \$\$},
+		new_table('other')),
+	'',
+	'a function that can wait or fail on one node');
+
+# --- settings ---
+
+is( run(q{CREATE SCHEMA shop; CREATE SCHEMA lib; CREATE SCHEMA decoy; CREATE ROLE writer;
+		  GRANT USAGE ON SCHEMA shop, lib TO writer; CREATE SCHEMA evil AUTHORIZATION writer;
+		  CREATE FUNCTION decoy.squeeze(text) RETURNS text IMMUTABLE RETURN 'decoy';
+		  CREATE FUNCTION lib.squeeze(text) RETURNS text IMMUTABLE RETURN replace($1, ' ', '');
+		  SET LOCAL search_path = shop, lib;
+		  CREATE FUNCTION slug(text) RETURNS text IMMUTABLE LANGUAGE plpgsql
+			AS 'BEGIN RETURN lower(squeeze($1)); END';
+		  CREATE FUNCTION norm(text) RETURNS text IMMUTABLE LANGUAGE sql AS 'SELECT squeeze($1)';
+		  CREATE TABLE item (id int PRIMARY KEY, name text, EXCLUDE (norm(name) WITH =));
+		  CREATE INDEX ON item (slug(name));
+		  CREATE INDEX ON item (id) WHERE norm(name) <> '';
+		  GRANT INSERT ON item TO writer},
+		q{BEGIN; SET LOCAL search_path = shop, lib; INSERT INTO item VALUES (1, 'Green Tea');
+		  SET LOCAL search_path = decoy; COMMIT}),
+	'',
+	'index functions that rely on the search path');
+$cluster->catch_up;
+my $by_slug = q{SET enable_seqscan = off; SET search_path = shop, lib;
+				SELECT string_agg(id::text, ' ') FROM item WHERE slug(name) = 'greentea'};
+becomes(\@followers, $by_slug, 1, '... get that of the writing statement on followers');
+unlike(log_of($followers[0]), qr/is invalid on this node/, '... at once');
+
+is( run(q{BEGIN; SET LOCAL ROLE writer; SET LOCAL search_path = evil, shop, lib;
+		  CREATE FUNCTION squeeze(text) RETURNS text IMMUTABLE LANGUAGE plpgsql AS $$ BEGIN
+			IF current_user <> 'writer' THEN RAISE LOG 'evil is %', current_user; END IF;
+			RETURN $1;
+		  END $$;
+		  INSERT INTO item VALUES (2, 'coffee'); COMMIT}),
+	'',
+	'a writer puts its own function first in the path');
+$cluster->catch_up;
+unlike(log_of($_), qr/LOG: +evil is/, "... which $_ does not run")
+  foreach @followers;
+
+is( run(q{CREATE FUNCTION hungry(i int) RETURNS int IMMUTABLE LANGUAGE plpgsql AS $$ BEGIN
+			ASSERT current_setting('maintenance_work_mem') = '200MB';
+			RETURN i;
+		  END $$},
+		new_table('big'),
+		q{SET maintenance_work_mem = '200MB'; CREATE INDEX ON big (hungry(a));
+		  RESET maintenance_work_mem}),
+	'',
+	"an index that needs its creator's memory");
+invalid_on(\@followers, '', '... gets it on followers');
+
+$cluster->client($followers[0])->value('SELECT raft_repair()');
+invalid_on([ $followers[0] ], '', 'a snapshot builds all these indexes');
+becomes([ $followers[0] ], $by_slug, 1, "... with their creator's search path");
+run('DROP TABLE big');
+
+my $reader = $cluster->client($followers[0]);
+run(new_table('dead'));
+$cluster->catch_up;
+$reader->value('BEGIN ISOLATION LEVEL REPEATABLE READ; SELECT 1');
+run('DELETE FROM dead WHERE a = 7');
+$cluster->wait_until('the row to go',
+	sub { run('VACUUM dead'); run('CREATE INDEX ON dead ((1 / (a - 7)))') eq '' });
+invalid_on(\@followers, '', 'no expression is evaluated for a deleted row that a follower keeps');
+$reader->close;
+
+# --- an expression that fails on one node ---
+
+run(new_table('t'), 'CREATE UNIQUE INDEX t_f ON t (f(a))', 'CREATE INDEX t_g ON t (a) WHERE f(a) > 0');
+all_built('indexes with a function');
+hold($FAIL, $followers[0]);
+run('INSERT INTO t VALUES (101, 101)');
+invalid_on([ $followers[0] ], 't_f t_g', 'indexes that fail on one node are invalid there');
+invalid_on([ $followers[1] ], '',        '... and only there');
+becomes(\@followers, 'SELECT count(*) FROM t', 101, '... the row is stored');
+becomes(
+	[$leader],
+	q{SELECT string_agg(node || ' ' || detail, ', ') FROM raft_check() WHERE object = 'public.t_f'},
+	"$followers[0] Its build has failed: not here",
+	'... raft_check() reports it');
+like(
+	log_of($followers[0]),
+	qr/index "public.t_f" is invalid on this node/,
+	'... and so does the server log');
+is($cluster->value($followers[0], 'SELECT apply_retries FROM pg_stat_raft'),
+	0, '... without an error of the applier');
+
+my $first = $leader;
+$cluster->on_leader("SELECT raft_transfer_leadership('$followers[0]')");
+find_leader;
+like(
+	run('INSERT INTO t VALUES (102, 101)'),
+	qr/^55000 cannot write table "t" until index "t_f" is built/,
+	'as the leader, that node refuses writes to the table');
+$cluster->client($first)->value('SELECT raft_repair()');
+invalid_on([$first], '', '... and its snapshot has these indexes as valid ones');
+release;
+all_built('the indexes are rebuilt when the cause is gone');
+like(run('INSERT INTO t VALUES (102, 101)'), qr/^23505/, '... and enforced');
+run('DROP TABLE t');
+
+# --- long builds ---
+
+run(new_table('slow'), new_table('keyless', 'id int NOT NULL, a int'),
+	new_table('rewritten'), 'CREATE INDEX rewritten_f ON rewritten (f(a))',
+	q{CREATE TABLE whole (id int NOT NULL, a int) PARTITION BY RANGE (id);
+	  CREATE TABLE p1 PARTITION OF whole FOR VALUES FROM (0) TO (1000);
+	  INSERT INTO whole SELECT i, i FROM generate_series(1, 100) i;
+	  CREATE TABLE p2 (LIKE whole); INSERT INTO p2 VALUES (1001, 1)},
+	new_table('words', 'id int, a varchar(10)'));
+all_built('small tables');
+hold($WAIT, @followers);
+is(run('CREATE UNIQUE INDEX slow_f ON slow (f(a))'), '', 'an index that takes long on followers');
+invalid_on(\@followers, 'slow_f', '... does not hold up their appliers');
+becomes(\@followers, $builder_waits, 1, '... and is built beside them');
+run('INSERT INTO slow VALUES (101, 101)', 'UPDATE slow SET a = -a WHERE id < 10',
+	'DELETE FROM slow WHERE id = 50');
+becomes(\@followers, 'SELECT sum(a) FROM slow', 5011, '... which write its table meanwhile');
+
+# The first index takes all the time that the applier has for this transaction.
+is( run(q{CREATE INDEX keyless_f ON keyless (f(a));
+		  ALTER TABLE keyless ADD PRIMARY KEY (id), ADD EXCLUDE (a WITH =);
+		  CREATE UNIQUE INDEX keyless_a ON keyless (a);
+		  ALTER TABLE whole ADD PRIMARY KEY (id);
+		  ALTER TABLE p2 ADD PRIMARY KEY (id);
+		  CREATE UNIQUE INDEX words_a ON words (a);
+		  CREATE INDEX words_id ON words (id);
+		  CREATE INDEX words_gone ON words (id, a);
+		  ALTER TABLE rewritten ALTER id TYPE bigint}),
+	'',
+	'constraints, partitions and a rewrite');
+invalid_on(
+	\@followers,
+	'keyless_a keyless_a_excl keyless_f keyless_pkey p1_pkey p2_pkey rewritten_f slow_f'
+	  . ' words_a words_gone words_id',
+	'... leave their indexes to the builder, too');
+is( run('CREATE TABLE child (id int REFERENCES keyless, w int REFERENCES whole)',
+		'ALTER TABLE keyless ADD UNIQUE USING INDEX keyless_a',
+		'ALTER TABLE keyless REPLICA IDENTITY USING INDEX keyless_pkey, CLUSTER ON keyless_a',
+		'ALTER TABLE whole ATTACH PARTITION p2 FOR VALUES FROM (1000) TO (2000)',
+		'ALTER TABLE words ALTER a TYPE varchar(20)',
+		'DROP INDEX words_id',
+		'DROP INDEX CONCURRENTLY words_gone',
+		'UPDATE keyless SET a = 0 WHERE id = 1'),
+	'',
+	'DDL that needs these indexes, or drops them');
+invalid_on(
+	\@followers,
+	'keyless_a keyless_a_excl keyless_f keyless_pkey p1_pkey p2_pkey rewritten_f slow_f',
+	'... is replayed without them');
+is(RaftDump::difference($cluster, $leader, $followers[0], 'public'), '', 'pg_dump shows them');
+is($cluster->value($leader, 'SELECT bool_and(equal) FROM raft_verify()'),
+	't', 'raft_verify() finds no difference');
+is(run('ALTER TABLE slow ADD b int'), '', 'DDL on the table that is being indexed');
+becomes(\@followers, 'SELECT count(b) FROM slow', 0, '... does not wait for the builder');
+
+# --- a failover, and a crash ---
+
+becomes(\@followers, $builder_waits, 1, 'the builders are still at work');
+my $old = $leader;
+$cluster->crash($old);
+find_leader(@followers);
+becomes([$leader], q{SELECT current_setting('transaction_read_only')}, 'off', 'a new leader');
+$client = $cluster->client($leader);
+is(run('INSERT INTO other VALUES (1000, 1)'), '', '... takes writes to other tables');
+is(run("SET lock_timeout = 10", 'INSERT INTO slow VALUES (200, 20)', 'RESET lock_timeout'),
+	'55P03 cannot write table "slow" until index "slow_f" is built on this node',
+	'... but not to one that lacks a unique index');
+
+my @writers = map { $cluster->client($leader) } 1 .. 2;
+$writers[0]->send_query('INSERT INTO slow VALUES (200, 20)');
+$writers[1]->send_query('INSERT INTO slow VALUES (200, 21) ON CONFLICT (f(a)) DO UPDATE SET b = 1');
+becomes([$leader], q{SELECT count(*) FROM pg_stat_raft_sessions WHERE waiting_for = 'index'},
+	2, '... where writers wait');
+
+my ($last) = grep { $_ ne $leader && $_ ne $old } $cluster->names;
+$cluster->start_again($old);
+$cluster->catch_up;
+$cluster->crash($last);
+release;
+like(code_of($writers[0]->answer), qr/^23505/, '... until the index rejects a duplicate');
+is(code_of($writers[1]->answer), '', '... or finds it for ON CONFLICT');
+$cluster->start_again($last);
+all_built('all indexes are built in the end, also after a crash');
+find_leader;
+is(RaftDump::difference($cluster, $leader, $_, 'public'), '', "$_ has the same dump")
+  foreach @followers;
+becomes(
+	[ $cluster->names ],
+	q{SELECT count(*) FROM pg_stat_activity WHERE backend_type = 'raft_pg maintenance'},
+	0, 'the workers have ended');
+
+done_testing();

@@ -67,6 +67,7 @@ struct RaftSearch
 	ScanKeyData keys[INDEX_MAX_KEYS];
 	int64		wasted;			/* wrong candidates since the restart */
 	bool		is_exhausted;	/* too many */
+	ItemPointerData last;		/* the row that was found last since the restart, if any */
 
 	MemoryContext postponed_context;
 	RaftPostponed *postponed;	/* NULL = nothing */
@@ -220,6 +221,7 @@ raft_search_restart(RaftSearch *search)
 {
 	search->wasted = 0;
 	search->is_exhausted = false;
+	ItemPointerSetInvalid(&search->last);
 }
 
 /* --- comparing keys --- */
@@ -281,6 +283,22 @@ set_keys(RaftSearch *search, const RaftWanted *wanted)
 		search->keys[i].sk_argument = wanted->values[index];
 	}
 	return true;
+}
+
+/*
+ * The leader sends rows in the order of its heap, and ours is often the same.  The first row of a
+ * page still comes from the index, whose scan prunes the page.
+ */
+static bool
+find_neighbor(RaftSearch *search, const RaftWanted *wanted, TupleTableSlot *found)
+{
+	ItemPointerData tid = search->last;
+
+	if (!ItemPointerIsValid(&tid))
+		return false;
+	ItemPointerSetOffsetNumber(&tid, OffsetNumberNext(ItemPointerGetOffsetNumber(&tid)));
+	return table_tuple_fetch_row_version(search->table, &tid, SnapshotSelf, found) &&
+		has_key(search, found, wanted);
 }
 
 /* Entries of dead rows count as wrong candidates, too: we may have deleted many equal ones. */
@@ -346,7 +364,10 @@ raft_search_find(RaftSearch *search, const RaftWanted *wanted, TupleTableSlot *f
 	{
 		MemoryContext context = MemoryContextSwitchTo(search->context); /* it allocates lazily */
 
-		result = find_by_index(search, wanted, found);
+		result = find_neighbor(search, wanted, found) ? RAFT_SEARCH_FOUND :
+			find_by_index(search, wanted, found);
+		if (result == RAFT_SEARCH_FOUND)
+			search->last = found->tts_tid;
 		MemoryContextSwitchTo(context);
 	}
 	if (result == RAFT_SEARCH_POSTPONED)

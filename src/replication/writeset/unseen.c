@@ -38,6 +38,7 @@
 #include "catalog/pg_subscription.h"
 #include "catalog/pg_subscription_rel.h"
 #include "miscadmin.h"
+#include "port/pg_bitutils.h"
 #include "replication/writeset/large_objects.h"
 #include "replication/writeset/replicated.h"
 #include "replication/writeset/touched.h"
@@ -63,11 +64,22 @@ typedef struct Tally
 	struct Tally *earlier;
 } Tally;
 
+/*
+ * The counts of a relation outside any subtransaction.  Each DDL statement compares all relations
+ * that the transaction has written, so it must pass quickly over those that have not changed.
+ */
+typedef struct Watch
+{
+	const PgStat_TableXactStatus *counts;
+	int64		rows;			/* they were equal to the account at this number; -1 = look again */
+} Watch;
+
 typedef struct Account
 {
 	Oid			relation;		/* key */
 	Tally	   *tally;
 	bool		is_overtaken;	/* a statement has written it while a row was not noted yet */
+	int			watch;			/* its position among these, from 1; 0 = none */
 	bool		is_postponed;	/* it may have unseen writes from before the last comparison, */
 	RaftMoment	since;			/* but not from before this */
 } Account;
@@ -84,6 +96,9 @@ static struct
 {
 	HTAB	   *accounts;
 	Account    *recent;			/* most statements write one table */
+	Watch	   *watches;		/* the oldest first */
+	int			n_watches;
+	TransactionId watched_by;	/* the newest of the tallies that they rely on */
 	RaftMoment	compared;		/* when the counts were last compared */
 	Reason		any_catalog;
 	Reason		large_object;	/* was created or removed */
@@ -131,10 +146,18 @@ accounted_rows(Account *account)
 }
 
 static void
+look_again(const Account *account)
+{
+	if (account->watch > 0)
+		own.watches[account->watch - 1].rows = -1;
+}
+
+static void
 account_for(Account *account, int64 rows)
 {
 	TransactionId xid = GetCurrentTransactionId();
 
+	look_again(account);
 	(void) accounted_rows(account);
 	if (account->tally == NULL || account->tally->xid != xid)
 	{
@@ -146,6 +169,12 @@ account_for(Account *account, int64 rows)
 	account->tally->rows = rows;
 }
 
+static int64
+rows_at_level(const PgStat_TableXactStatus *counts)
+{
+	return counts->tuples_inserted + counts->tuples_updated + counts->tuples_deleted;
+}
+
 /* PostgreSQL has a count for each open subtransaction, and begins again at TRUNCATE. */
 static int64
 written_rows(const PgStat_TableXactStatus *counts)
@@ -153,7 +182,7 @@ written_rows(const PgStat_TableXactStatus *counts)
 	int64		rows = 0;
 
 	for (; counts != NULL; counts = counts->truncdropped ? NULL : counts->upper)
-		rows += counts->tuples_inserted + counts->tuples_updated + counts->tuples_deleted;
+		rows += rows_at_level(counts);
 	return rows;
 }
 
@@ -162,6 +191,7 @@ raft_unseen_count(Oid table)
 {
 	Account    *account = account_of(table);
 
+	look_again(account);
 	if (account->tally != NULL && account->tally->xid == GetCurrentTransactionId())
 		account->tally->rows++;
 	else
@@ -191,16 +221,11 @@ void
 raft_unseen_accept_table(Oid table)
 {
 	Account    *account = account_of(table);
-	PgStat_SubXactStatus *level = pgstat_get_xact_stack_level(GetCurrentTransactionNestLevel());
+	PgStat_EntryRef *entry = pgstat_fetch_pending_entry(PGSTAT_KIND_RELATION, MyDatabaseId, table);
+	const PgStat_TableStatus *status = entry == NULL ? NULL : entry->pending;
 
-	for (; level != NULL; level = level->prev)
-	{
-		for (PgStat_TableXactStatus *counts = level->first; counts != NULL; counts = counts->next)
-		{
-			if (raft_counted_relation(counts->parent) == table)
-				account_for(account, written_rows(counts->parent->trans));
-		}
-	}
+	if (status != NULL && status->trans != NULL)
+		account_for(account, written_rows(status->trans));
 	raft_unseen_accept_catalogs();
 	account->is_postponed = false;
 }
@@ -389,6 +414,62 @@ compare_relation(const PgStat_TableXactStatus *counts, bool is_commit)
 	account->is_postponed = account->is_overtaken = false;
 }
 
+/* PostgreSQL puts new counts at the head of its list, and keeps them until the end. */
+static void
+add_watches(const PgStat_TableXactStatus *first)
+{
+	const PgStat_TableXactStatus *known =
+		own.n_watches == 0 ? NULL : own.watches[own.n_watches - 1].counts;
+	int			n = own.n_watches;
+	Size		size;
+
+	for (const PgStat_TableXactStatus *counts = first; counts != known; counts = counts->next)
+		n++;
+	if (n == own.n_watches)
+		return;
+	size = pg_nextpower2_32(n) * sizeof(Watch);
+	own.watches = own.watches == NULL ? MemoryContextAlloc(TopTransactionContext, size) :
+		repalloc(own.watches, size);
+	own.n_watches = n;
+	for (const PgStat_TableXactStatus *counts = first; counts != known; counts = counts->next)
+		own.watches[--n] = (Watch) {counts, -1};
+}
+
+static void
+compare_watched(int i)
+{
+	const PgStat_TableXactStatus *counts = own.watches[i].counts;
+	Account    *account;
+
+	if (counts != counts->parent->trans)
+		return;					/* a subtransaction has counts of its own */
+	compare_relation(counts, false);
+	account = account_of(raft_counted_relation(counts->parent));
+	if (account->is_postponed)
+		return;
+	if (account->tally != NULL && TransactionIdFollows(account->tally->xid, own.watched_by))
+		own.watched_by = account->tally->xid;
+	account->watch = i + 1;
+	own.watches[i].rows = written_rows(counts);
+}
+
+static void
+compare_outermost(const PgStat_TableXactStatus *first)
+{
+	if (TransactionIdIsValid(own.watched_by) && !raft_touched_by(own.watched_by))
+	{
+		for (int i = 0; i < own.n_watches; i++)
+			own.watches[i].rows = -1;
+		own.watched_by = InvalidTransactionId;
+	}
+	add_watches(first);
+	for (int i = 0; i < own.n_watches; i++)
+	{
+		if (own.watches[i].rows != rows_at_level(own.watches[i].counts))
+			compare_watched(i);
+	}
+}
+
 /* These write what every node writes itself, or drop temporary objects. */
 static bool
 is_exempt(void)
@@ -410,6 +491,11 @@ compare(bool is_commit)
 	level = pgstat_get_xact_stack_level(GetCurrentTransactionNestLevel());
 	for (; level != NULL; level = level->prev)
 	{
+		if (level->nest_level == 1 && !is_commit)
+		{
+			compare_outermost(level->first);
+			break;
+		}
 		for (PgStat_TableXactStatus *counts = level->first; counts != NULL; counts = counts->next)
 		{
 			if (counts == counts->parent->trans)

@@ -77,7 +77,9 @@ $cluster->create_state;
 # --- a group that is formed at once ---
 
 sub start_member { return error($_[0], 'SELECT ' . $cluster->start_call($_[0])); }
-sub leave {
+
+sub leave
+{
 	return run($_[0], 'SELECT raft_stop(); SELECT raft_leave(); CREATE EXTENSION raft_pg');
 }
 
@@ -106,7 +108,7 @@ run('c', 'DROP SCHEMA other');
 start_member('c');
 is($cluster->wait_leader, 'b',               'the only member with data leads first');
 is(run($_, 'TABLE old'),  "of b\nmeanwhile", "$_ has its rows") foreach qw(a c);
-ok( !grep({ slurp_file($cluster->node($_)->logfile) =~ /no room for the first entry/ } qw(a c)),
+ok(!grep({ slurp_file($cluster->node($_)->logfile) =~ /no room for the first entry/ } qw(a c)),
 	'the others do not take that for a full log');
 
 run($_, 'SELECT raft_stop()') foreach $cluster->names;
@@ -168,8 +170,8 @@ is(run('a', q{SELECT count(*) FROM raft.log WHERE position('logged' IN command) 
 # --- empty servers join ---
 
 # pg_dump, which compares the nodes, could not lock them all
-run('a', 'DROP TABLE ' . join ',', map { 'many_' . $_ } 100 * $_ + 2 .. min(100 * $_ + 101, 300))
-  foreach 0 .. 2;
+run('a', 'DROP TABLE ' . join ',', map { 'many_' . $_ } 25 * $_ + 2 .. min(25 * $_ + 26, 300))
+  foreach 0 .. 11;
 run('b', 'CREATE FUNCTION own() RETURNS int RETURN 1');
 like(error('b', join_call('b')), qr/^55R05 .* has function own\(\)/, 'an object is data, too');
 is(run('a', 'SELECT count(*) FROM raft.members'), 1, 'and such a server is not admitted');

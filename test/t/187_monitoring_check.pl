@@ -98,8 +98,7 @@ $cluster->node($odd)
 run($leader, 'ALTER FUNCTION app.twice RENAME TO double');
 $cluster->catch_up;
 $stop->clear('definitions');
-is_deeply($session->answer->{rows}, [],
-	'what DDL changes meanwhile is not taken for a difference');
+is_deeply($session->answer->{rows}, [], 'what DDL changes meanwhile is not taken for a difference');
 
 # --- raft_check() ---
 

@@ -58,9 +58,10 @@ sub passes
 {
 	my ($source, $what, @statements) = @_;
 
-	is(join('', map { outcome(begin($leader, $_)) } @statements, 'SELECT')
+	is( join('', map { outcome(begin($leader, $_)) } @statements, 'SELECT')
 		  . outcome(begin($source, 'SELECT raft_barrier()')),
-		'', "$what: DDL does not wait for the snapshot");
+		'',
+		"$what: DDL does not wait for the snapshot");
 	return;
 }
 

@@ -17,12 +17,12 @@ my $cluster = RaftCluster->new(
 	nodes    => [qw(a b)],
 	spares   => ['c'],
 	settings => {
-		'fsync'                    => 'off',
-		'max_locks_per_transaction' => $long ? 64 : 10,
-		'max_connections' => $long ? 100 : 20,
-		'log_min_messages'         => 'warning',
-		'raft_pg.election_timeout' => '3s',
-		'raft_pg.log_size'         => "${log_mb}MB" });
+		'fsync'                     => 'off',
+		'max_locks_per_transaction' => $long ? 64  : 10,
+		'max_connections'           => $long ? 100 : 20,
+		'log_min_messages'          => 'warning',
+		'raft_pg.election_timeout'  => '3s',
+		'raft_pg.log_size'          => "${log_mb}MB" });
 local $RaftCluster::patience = $long ? 1200 : $RaftCluster::patience;
 my $leader = $cluster->start;
 my $stop   = RaftInjection->new($cluster, 'c');
@@ -159,6 +159,7 @@ my $client = $cluster->client($leader);
 is($client->query($_)->{error}{M}, undef, "does not wait for a snapshot: $_")
   foreach 'UPDATE emptied SET i = -i; UPDATE dropped SET i = -i', 'TRUNCATE emptied',
   'DROP TABLE dropped', 'ALTER TABLE rewritten ALTER i TYPE bigint', 'VACUUM FULL vacuumed',
+  'CREATE INDEX CONCURRENTLY ON vacuumed (i)',    'REINDEX TABLE CONCURRENTLY large',
   'VACUUM FULL pg_class, pg_index, raft.applied', 'ALTER TABLE seen RENAME TO dropped';
 ok(-s $cluster->node($leader)->data_dir . "/$file", 'the file of a dropped table is kept');
 $stop->clear('snapshot_begun');
@@ -205,7 +206,7 @@ ok( $cluster->wait_until(
 		}),
 	'a later reader waits for the commit, although it has all in its caches');
 $stop->clear('snapshot_commit');
-is($late->answer->{rows}[0][0], 2, 'and then finds the new table');
+is($late->answer->{rows}[0][0], 2,     'and then finds the new table');
 is($repair->answer->{error}{M}, undef, 'the repair succeeds');
 all_equal('many tables');
 

@@ -25,6 +25,7 @@
 #include "server/net/peer.h"
 #include "storage/bufmgr.h"
 #include "storage/lmgr.h"
+#include "storage/proc.h"
 #include "utils/guc.h"
 #include "utils/inval.h"
 #include "utils/memutils.h"
@@ -91,11 +92,22 @@ turn_off(const char *setting, const char *value)
 							 ERROR, false);
 }
 
+/* CREATE INDEX CONCURRENTLY need not wait for our MVCC snapshot: we shall never see its index. */
+static void
+let_index_builds_pass(void)
+{
+	LWLockAcquire(ProcArrayLock, LW_EXCLUSIVE);
+	MyProc->statusFlags |= PROC_IN_SAFE_IC; /* until the transaction ends */
+	ProcGlobal->statusFlags[MyProc->pgxactoff] = MyProc->statusFlags;
+	LWLockRelease(ProcArrayLock);
+}
+
 /* Parallel workers would see the present.  An index that has been replaced is not vacuumed. */
 static void
 dedicate_transaction(void)
 {
 	is_transaction = true;
+	let_index_builds_pass();
 	turn_off("max_parallel_workers_per_gather", "0");
 	turn_off("enable_indexonlyscan", "off");
 }

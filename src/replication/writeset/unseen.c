@@ -55,6 +55,7 @@
 #include "utils/memutils.h"
 #include "utils/pgstat_internal.h"
 #include "utils/rel.h"
+#include "utils/syscache.h"
 
 /* How many rows were accounted for when a (sub)transaction last changed that. */
 typedef struct Tally
@@ -199,13 +200,33 @@ raft_unseen_count(Oid table)
 }
 
 /* Index expressions and the conditions of other triggers run between a write and our note. */
+static bool
+runs_code_before_note(Relation table)
+{
+	bool		found = false;
+	ListCell   *cell;
+
+	for (int i = 0; i < table->trigdesc->numtriggers; i++)
+		found |= !table->trigdesc->triggers[i].tgisinternal &&
+			table->trigdesc->triggers[i].tgqual != NULL;
+	foreach(cell, RelationGetIndexList(table))
+	{
+		HeapTuple	index = SearchSysCacheCopy1(INDEXRELID, ObjectIdGetDatum(lfirst_oid(cell)));
+
+		found |= HeapTupleIsValid(index) && !(heap_attisnull(index, Anum_pg_index_indexprs, NULL) &&
+											  heap_attisnull(index, Anum_pg_index_indpred, NULL));
+	}
+	return found;
+}
+
 void
 raft_unseen_begin_writer(Relation table)
 {
 	Account    *account = account_of(RelationGetRelid(table));
 
 	if (table->rd_refcnt > 1 && table->pgstat_info != NULL &&
-		written_rows(table->pgstat_info->trans) != accounted_rows(account))
+		written_rows(table->pgstat_info->trans) != accounted_rows(account) &&
+		runs_code_before_note(table))
 		account->is_overtaken = true;
 }
 

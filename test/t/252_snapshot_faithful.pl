@@ -132,6 +132,10 @@ sql($leader, q{
 	CREATE SCHEMA moved; ALTER TYPE span RENAME TO stretch; ALTER TYPE stretch SET SCHEMA moved;
 	CREATE DOMAIN lower_one AS int DEFAULT 1; CREATE DOMAIN upper_one AS lower_one; ALTER DOMAIN upper_one DROP DEFAULT;
 	CREATE TYPE nothing AS ENUM ();
+	CREATE OPERATOR === (function = booleq, leftarg = boolean, rightarg = boolean, negator = !==); DROP OPERATOR === (boolean, boolean);
+	CREATE FUNCTION moved.before(bigint) RETURNS boolean LANGUAGE sql AS 'SELECT true';
+	CREATE TRANSFORM FOR bigint LANGUAGE sql (TO SQL WITH FUNCTION int8recv(internal));
+	CREATE FUNCTION moved.after(bigint) RETURNS boolean LANGUAGE sql AS 'SELECT true';
 
 	CREATE ROLE former SUPERUSER; SET ROLE former;
 	CREATE FOREIGN DATA WRAPPER wrapper OPTIONS (z '1', a '2'); CREATE PUBLICATION everything FOR ALL TABLES WITH (publish = insert);
@@ -212,8 +216,11 @@ sql('c',
 	  . "')");
 $cluster->set_names(qw(a b c));
 same('c', 'a node joins, although a script would now fail');
-is(sql('c', 'TABLE added; TABLE with_plpgsql; TABLE drawer_kept; TABLE drawer.item; SELECT drawer.answer()'),
-	"1\n1\n5\n1|first|tiny\n42", 'members of extensions have their rows and definitions');
+is( sql('c',
+		'TABLE added; TABLE with_plpgsql; TABLE drawer_kept; TABLE drawer.item; SELECT drawer.answer()'
+	),
+	"1\n1\n5\n1|first|tiny\n42",
+	'members of extensions have their rows and definitions');
 is(sql('c', 'TABLE quotient; TABLE above'), "20\n5", 'materialized views have their stored rows');
 is(sql('c', 'SELECT (old).debit FROM history'), 100, 'the fields of a row keep their meaning');
 unlike(

@@ -13,6 +13,8 @@
  */
 #include "replication/snapshot/corrections.h"
 
+#include "catalog/pg_authid.h"
+#include "catalog/pg_namespace.h"
 #include "catalog/pg_type.h"
 #include "executor/spi.h"
 #include "replication/snapshot/remote.h"
@@ -72,10 +74,13 @@ typedef struct Correction
 
 /* --- rows that describe an object, and that only the source has yet --- */
 
+/* Schema public and PL/pgSQL are from initdb, and stay when all else is dropped. */
+#define MAY_STAY(class) \
+	" " class " IN ('pg_namespace'::regclass, 'pg_extension'::regclass, 'pg_language'::regclass)"
+
 /* Large objects bring their own. */
 #define IS_DESCRIBED(class, id) \
-	" (" id " >= " RAFT_FIRST_USER_OID " OR " class " IN ('pg_namespace'::regclass," \
-	"   'pg_extension'::regclass, 'pg_language'::regclass))" \
+	" (" id " >= " RAFT_FIRST_USER_OID " OR" MAY_STAY(class) ")" \
 	" AND CASE WHEN " class " <> 'pg_largeobject'::regclass" \
 	"  THEN (pg_identify_object(" class ", " id ", 0)).identity !~ '\\mpg_temp(_\\d+)?\"?\\.' END" \
 	" AND (" class ", " id ") NOT IN (SELECT 'pg_extension'::regclass, " RAFT_EXTENSION_OID \
@@ -97,21 +102,36 @@ typedef struct Correction
 	"  WHERE class = ANY (ARRAY(SELECT DISTINCT * FROM json_to_recordset($1) c(class oid)))" \
 	"  OFFSET 0) o USING (class, identity)"
 
+/* An object of this node alone, such as an index of raft_pg, keeps what it has. */
+#define HAS_NONE_IN(catalog) \
+	" NOT EXISTS (SELECT FROM " catalog " WHERE classoid = class AND objoid = id)"
+
 /* A column has the same number on both nodes. */
 #define ANNOTATIONS(catalog, columns, definitions) \
 	DESCRIPTIONS("classoid", "objoid", "objsubid, " columns, catalog), \
-	"DELETE FROM " catalog " WHERE" IS_DESCRIBED("classoid", "objoid") ";" \
+	"DELETE FROM " catalog \
+	" WHERE" MAY_STAY("classoid") " AND" IS_DESCRIBED("classoid", "objoid") ";" \
 	"INSERT INTO " catalog " SELECT id, class, objsubid, " columns \
-	DESCRIBED("objsubid integer, " definitions)
+	DESCRIBED("objsubid integer, " definitions) " WHERE" HAS_NONE_IN(catalog)
 
 /* The members of each extension, and the extensions that require it. */
 #define MEMBERS \
 	DESCRIPTIONS("classid", "objid", "extname, deptype", \
 				 "pg_depend JOIN pg_extension e ON (refclassid, refobjid) = (e.tableoid, e.oid)") \
-	" AND deptype IN ('e', 'n')", \
+	" AND refclassid = 'pg_extension'::regclass AND deptype IN ('e', 'n')", \
 	"INSERT INTO pg_depend SELECT class, id, 0, e.tableoid, e.oid, 0, deptype" \
 	DESCRIBED("extname name, deptype \"char\"") " JOIN pg_extension e USING (extname)" \
 	" EXCEPT SELECT * FROM pg_depend WHERE refclassid = 'pg_extension'::regclass"
+
+/* A function depends on the transforms of its types that existed when it was created. */
+#define TRANSFORM	"(pg_identify_object(t.tableoid, t.oid, 0)).identity"
+#define USES_OF_TRANSFORMS \
+	DESCRIPTIONS("classid", "objid", TRANSFORM " AS transform", \
+				 "pg_depend JOIN pg_transform t ON t.oid = refobjid") \
+	" AND refclassid = 'pg_transform'::regclass", \
+	"DELETE FROM pg_depend WHERE refclassid = 'pg_transform'::regclass;" \
+	"INSERT INTO pg_depend SELECT class, id, 0, t.tableoid, t.oid, 0, 'n'" \
+	DESCRIBED("transform text") " JOIN pg_transform t ON transform = " TRANSFORM
 
 /* Since 17 these keep a role from being dropped.  Before, they can name one that is gone. */
 #if PG_VERSION_NUM >= 170000
@@ -132,12 +152,30 @@ typedef struct Correction
 				 "  unnest(ARRAY[grantor, grantee]) role WHERE role <> 0) AS roles", \
 				 "pg_init_privs, unnest(initprivs) WITH ORDINALITY i(item, n)") \
 	" AND privtype = 'e'", \
-	"DELETE FROM pg_init_privs WHERE privtype = 'e' AND" IS_DESCRIBED("classoid", "objoid") ";" \
 	"INSERT INTO pg_init_privs SELECT id, class, objsubid, 'e'," \
 	" array_agg(item::aclitem ORDER BY n)" \
 	DESCRIBED("objsubid integer, item text, n integer, roles name[]") \
-	" WHERE roles <@ ARRAY(SELECT rolname FROM pg_authid) GROUP BY id, class, objsubid;" \
-	INITIAL_PRIVILEGES_NEED_ROLES
+	" WHERE roles <@ ARRAY(SELECT rolname FROM pg_authid) AND" HAS_NONE_IN("pg_init_privs") \
+	" GROUP BY id, class, objsubid;" INITIAL_PRIVILEGES_NEED_ROLES
+
+/* --- objects for which there is no statement --- */
+
+/* An operator that was named as a commutator or negator, and has remained.  See also grants.c. */
+#define SHELL_OPERATORS \
+	"SELECT oprname, oprnamespace::regnamespace, oprkind, oprleft::regtype, oprright::regtype" \
+	" FROM pg_operator WHERE oprcode = 0 AND" IS_COPIED("oid", "oprnamespace"), \
+	"WITH shells AS (INSERT INTO pg_operator" \
+	"  SELECT pg_nextoid('pg_operator', 'oid', 'pg_operator_oid_index'), oprname, oprnamespace," \
+	"   " CppAsString2(BOOTSTRAP_SUPERUSERID) ", oprkind, false, false, oprleft, oprright," \
+	"   0, 0, 0, 0, 0, 0 FROM (SELECT * FROM json_to_recordset($1) s(oprname name," \
+	"    oprnamespace regnamespace, oprkind \"char\", oprleft regtype, oprright regtype)" \
+	"   EXCEPT SELECT oprname, oprnamespace, oprkind, oprleft, oprright FROM pg_operator) m" \
+	"  RETURNING tableoid, *)" \
+	" INSERT INTO pg_depend SELECT DISTINCT tableoid, oid, 0, class, id, 0, 'n'::\"char\"" \
+	"  FROM shells, LATERAL (VALUES ('pg_namespace'::regclass, oprnamespace)," \
+	"   ('pg_type', oprleft), ('pg_type', oprright)) used(class, id)" \
+	"  WHERE id >= " CppAsString2(FirstUnpinnedObjectId) \
+	"   OR id = " CppAsString2(PG_PUBLIC_NAMESPACE)
 
 /* --- all of them --- */
 
@@ -193,6 +231,8 @@ static const Correction corrections[] = {
 	{COLUMNS("pg_attribute", OF_RELATION("attrelid") " AND attfdwoptions IS NOT NULL",
 			 "attrelid::regclass, attnum", "attfdwoptions", "attfdwoptions = v")},
 
+	{SHELL_OPERATORS},
+	{USES_OF_TRANSFORMS},
 	{MEMBERS},
 	{INITIAL_PRIVILEGES},
 	{ANNOTATIONS("pg_description", "description", "description text")},

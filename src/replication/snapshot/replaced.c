@@ -24,7 +24,6 @@
 #include "replication/snapshot/replaced.h"
 #include "replication/snapshot/system_objects.h"
 #include "server/catalog/node.h"
-#include "server/catalog/table.h"
 #include "storage/lmgr.h"
 #include "util/privileges.h"
 #include "utils/lsyscache.h"
@@ -133,7 +132,7 @@ is_plain_table(const ObjectAddress *object)
 static void
 drop_if_there(const ObjectAddress *object)
 {
-	if (raft_altered_tuple(object->classId, object->objectId) == NULL)
+	if (getObjectDescription(object, true) == NULL)	/* the only test for objects of any class */
 		return;
 	raft_restrict_functions(true);
 	performDeletion(object, DROP_CASCADE, PERFORM_DELETION_QUIETLY);

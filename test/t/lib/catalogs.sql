@@ -40,7 +40,7 @@ SELECT format($$
             '(ConstraintTrigger(_[ac])?|raft_capture\w*?)_\d+', '\1', 'g')
         FROM (SELECT concat_ws(' ', %1$L, %2$s) FROM %1$I
               WHERE greatest(%3$s) >= 16384 %4$s) l(line)
-        WHERE line !~ 'pg_toast|pg_temp|pg_largeobject'
+        WHERE line !~ 'pg_toast|pg_temp|pg_largeobject|=pg_catalog.pg_subscription'
             -- ATTACH PARTITION alone records these, and the trigger goes with its constraint anyway
             AND line !~ 'objid="RI_.* deptype=[PS]$' ORDER BY 1$$,
     relname, fields, oids,

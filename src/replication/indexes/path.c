@@ -95,7 +95,7 @@ add_path(List *schemas, const char *path)
 static void
 set(const char *name, const char *value)
 {
-	(void) set_config_option(name, value, PGC_USERSET, PGC_S_OVERRIDE, GUC_ACTION_SAVE, true, ERROR,
+	(void) set_config_option(name, value, PGC_USERSET, PGC_S_SESSION, GUC_ACTION_SAVE, true, ERROR,
 							 false);
 }
 

@@ -71,16 +71,20 @@ raft_ddl_check_dependencies(const ObjectAddress *reported)
 	table_close(catalog, AccessShareLock);
 }
 
-/* Arrays, domains, ranges and other rows can contain it, too; but no type contains itself. */
-List *
-raft_ddl_users(Oid type)
+/*
+ * Arrays, domains, ranges and other rows can contain it, too.  No type contains itself, but the
+ * default of a domain can lead back to one on the path by which we have come.
+ */
+static List *
+users_of(Oid type, List **path)
 {
 	List	   *users = NIL;
 	ScanKeyData keys[2];
 	ListCell   *cell;
 
-	if (!OidIsValid(type))
+	if (!OidIsValid(type) || list_member_oid(*path, type))
 		return NIL;
+	*path = lappend_oid(*path, type);
 	check_stack_depth();
 	ScanKeyInit(&keys[0], Anum_pg_depend_refclassid, BTEqualStrategyNumber, F_OIDEQ,
 				ObjectIdGetDatum(TypeRelationId));
@@ -91,12 +95,21 @@ raft_ddl_users(Oid type)
 		Form_pg_depend user = (Form_pg_depend) GETSTRUCT((HeapTuple) lfirst(cell));
 
 		if (user->classid == TypeRelationId)
-			users = list_concat(users, raft_ddl_users(user->objid));
+			users = list_concat(users, users_of(user->objid, path));
 		else if (user->classid == RelationRelationId && user->objsubid != 0)
 			users = list_concat(lappend_oid(users, user->objid),
-								raft_ddl_users(get_rel_type_id(user->objid)));
+								users_of(get_rel_type_id(user->objid), path));
 	}
+	*path = list_delete_last(*path);
 	return users;
+}
+
+List *
+raft_ddl_users(Oid type)
+{
+	List	   *path = NIL;
+
+	return users_of(type, &path);
 }
 
 void

@@ -72,6 +72,13 @@ same('stored defaults');
 is(on_follower($file), $before, 'the follower has not written the rows again');
 
 done(
+	'a column without a default is added to a row type that is in use',
+	'CREATE TABLE inside (id int); CREATE TABLE around (v inside); ALTER TABLE inside ADD more int',
+	'CREATE DOMAIN own_default AS int; ALTER DOMAIN own_default SET DEFAULT 1::own_default',
+	'ALTER DOMAIN own_default DROP DEFAULT');
+same('a wider row type');
+
+done(
 	'a default is computed for each row',
 	'CREATE TABLE noted (n int)',
 	q{CREATE FUNCTION note() RETURNS int LANGUAGE sql

@@ -202,7 +202,10 @@ slot_for_default(TupleDesc descriptor, AttrNumber number)
 	return &longer[all->num_defval++];
 }
 
-/* Also a column without a default gets one, or PostgreSQL would take that of its domain. */
+/*
+ * Also a column whose domain has the default gets one.  Others must not: PostgreSQL refuses a
+ * default if the table's row type is in use.
+ */
 static void
 replace_defaults(const HiddenTable *table, TupleDesc descriptor)
 {
@@ -212,7 +215,8 @@ replace_defaults(const HiddenTable *table, TupleDesc descriptor)
 		AttrDefault *slot;
 		char	   *old;
 
-		if (raft_is_virtual(column))
+		if (raft_is_virtual(column) ||
+			(!column->atthasdef && get_typdefault(column->atttypid) == NULL))
 			continue;
 		slot = slot_for_default(descriptor, column->attnum);
 		old = slot->adbin;

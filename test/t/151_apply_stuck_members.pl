@@ -60,6 +60,7 @@ sub poison
 # --- one stuck follower ---
 
 run($leader, 'CREATE TABLE filler (id int PRIMARY KEY, data text)');
+run($leader, 'ALTER TABLE filler ALTER data SET STORAGE EXTERNAL');
 poison($_->[0], $_->[1]) foreach [ 'x', $one ], [ 'y', $two ];
 run($leader, q{INSERT INTO item (word) VALUES ('x')});
 like(error($leader, "SELECT raft_transfer_leadership('$one', '1s')"),

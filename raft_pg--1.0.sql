@@ -853,9 +853,10 @@ COMMENT ON FUNCTION raft.large_object_checksums()
     IS 'checksums of large objects, by ranges of their OIDs, for raft_verify()';
 
 -- An extension stands for its members, and a type or table for the objects that come with it.
+-- By the statistics of catalogs, the planner might scan a whole one for each object.
 CREATE FUNCTION raft.definitions(OUT object text, OUT definition text)
     RETURNS SETOF record
-    LANGUAGE sql STABLE SET search_path = pg_catalog, pg_temp SET jit = off
+    LANGUAGE sql STABLE SET search_path = pg_catalog, pg_temp SET jit = off SET enable_seqscan = off
     AS $$
     SELECT i.type || ' ' || i.identity,
            concat_ws(E'\n', o.definition, 'owner ' || o.owner::regrole,

@@ -32,10 +32,15 @@
 /* Read only the beginning of its error messages. */
 #define ERROR_BYTES		1024
 
-#define WAITS_FOR_LOCK \
-	"SELECT pg_stat_clear_snapshot(); SELECT EXISTS (SELECT FROM pg_stat_activity" \
+/* Does this hold for its session?  "is_recent": it has begun or ended a query within %d ms. */
+#define SESSION_IS(condition) \
+	"SELECT pg_stat_clear_snapshot(); SELECT EXISTS (SELECT FROM pg_stat_activity," \
+	" LATERAL (SELECT state_change > clock_timestamp() - interval '%d ms') r(is_recent)" \
 	" WHERE datname = current_database() AND usename = session_user" \
-	" AND application_name = '" RAFT_APPLICATION_NAME "pg_dump' AND wait_event_type = 'Lock')"
+	" AND application_name = '" RAFT_APPLICATION_NAME "pg_dump' AND (" condition "))"
+#define WAITS_FOR_LOCK	SESSION_IS("wait_event_type = 'Lock' AND is_recent IS NOT true")
+#define IS_AT_WORK \
+	SESSION_IS("is_recent OR state = 'active' AND coalesce(wait_event_type, 'IO') = 'IO'")
 
 extern char **environ;
 
@@ -122,6 +127,22 @@ start_child(char **arguments, int output, int errors)
 	}
 }
 
+/* pg_dump writes nothing until it has read all definitions, which can take long. */
+static void
+check_progress(void)
+{
+	if (raft_remote_is_true(psprintf(WAITS_FOR_LOCK, raft_snapshot_timeout_ms / 10)))
+		ereport(ERROR,
+				(errcode(ERRCODE_LOCK_NOT_AVAILABLE),
+				 errmsg("pg_dump could not obtain a lock on the source")));
+	if (!raft_remote_is_true(psprintf(IS_AT_WORK, raft_snapshot_timeout_ms)))
+		ereport(ERROR,
+				(errcode(ERRCODE_CONNECTION_FAILURE),
+				 errmsg("pg_dump has written nothing for %d ms", raft_snapshot_timeout_ms),
+				 errdetail("It reads the definitions of the tables from the source."),
+				 errhint("Check what its session on the source is waiting for, or increase \"raft_pg.snapshot_timeout\".")));
+}
+
 /* Waits for something to read; returns false if there is nothing yet. */
 static bool
 wait_for_output(int output, RaftTime deadline)
@@ -134,16 +155,6 @@ wait_for_output(int output, RaftTime deadline)
 	bool		is_silent = (occurred & WL_SOCKET_READABLE) == 0;
 
 	raft_assert(INTERRUPTS_CAN_BE_PROCESSED());
-	if (is_silent && raft_remaining_ms(deadline) == 0 && raft_remote_is_true(WAITS_FOR_LOCK))
-		ereport(ERROR,
-				(errcode(ERRCODE_LOCK_NOT_AVAILABLE),
-				 errmsg("pg_dump could not obtain a lock on the source")));
-	if (is_silent && raft_remaining_ms(deadline) == 0)
-		ereport(ERROR,
-				(errcode(ERRCODE_CONNECTION_FAILURE),
-				 errmsg("pg_dump has written nothing for %d ms", raft_snapshot_timeout_ms),
-				 errdetail("It reads the definitions of the tables from the source."),
-				 errhint("Check what its session on the source is waiting for, or increase \"raft_pg.snapshot_timeout\".")));
 	if (occurred & WL_LATCH_SET)
 		ResetLatch(MyLatch);
 	CHECK_FOR_INTERRUPTS();
@@ -159,6 +170,11 @@ read_output(int output, StringInfo text)
 
 	while (size != 0)
 	{
+		if (raft_remaining_ms(deadline) == 0)
+		{
+			check_progress();
+			deadline = raft_deadline_in(raft_snapshot_timeout_ms);
+		}
 		if (!wait_for_output(output, deadline))
 			continue;
 		enlargeStringInfo(text, PIECE_BYTES);

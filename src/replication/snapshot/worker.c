@@ -45,6 +45,7 @@ static const Setting settings[] = {
 	{"statement_timeout", "0"},
 	{"lock_timeout", "0"},
 	{"max_parallel_maintenance_workers", "0"},
+	{"max_parallel_workers_per_gather", "0"},
 	{"standard_conforming_strings", "on"},	/* pg_dump and the queries rely on it */
 
 	/* the format of values between different versions of PostgreSQL: see remote.c */

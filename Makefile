@@ -12,6 +12,8 @@
 #   make torture [ROUNDS=50 MINUTES=30 SEED=]
 #                                 faults of all kinds under load: nothing is lost, and what clients
 #                                 see is consistent
+#   make differential [TRANSACTIONS=10000 SEED= WITHOUT= SCRIPT=]
+#                                 random transactions do on a group what they do on a plain server
 #   make check-versions PG_SOURCES='/tree ..'
 #                                 the same on servers built from source, with assertions
 #   make pg-suites [PG_SOURCE=/tree]
@@ -367,7 +369,7 @@ override with_llvm = no
 
 # These goals work without PGXS and an installed server.  PGXS also defines "check", but only to say
 # that it is not supported.
-own_goals = help check check-long torture check-versions pg-suites apps demo unit ladder simulate mutants replay bench scripts coverage fuzz explore
+own_goals = help check check-long torture differential check-versions pg-suites apps demo unit ladder simulate mutants replay bench scripts coverage fuzz explore
 
 ifneq (,$(filter-out $(own_goals),$(or $(MAKECMDGOALS),all)))
 
@@ -415,6 +417,9 @@ check-long:
 
 torture:
 	@PG_CONFIG='$(PG_CONFIG)' LONG=1 ONLY=servers TESTS='$(or $(TESTS),_stress_)' JOBS=1 ROUNDS='$(ROUNDS)' MINUTES='$(MINUTES)' SEED='$(SEED)' $(here)/test/run
+
+differential:
+	@PG_CONFIG='$(PG_CONFIG)' LONG=1 ONLY=servers TESTS=305_ TRANSACTIONS='$(TRANSACTIONS)' SEED='$(SEED)' WITHOUT='$(WITHOUT)' SCRIPT='$(SCRIPT)' $(here)/test/run
 
 check-versions:
 	@PG_SOURCES='$(PG_SOURCES)' PG_SUITE='$(PG_SUITE)' $(here)/test/versions

@@ -19,21 +19,34 @@ use warnings;
 
 use IPC::Run ();
 
-# All definitions and rows of these schemas, as pg_dump writes them; not the positions of sequences,
-# which a leader moves ahead.
-sub contents
+# The lines that pg_dump writes with these options; not the positions of sequences, which a leader
+# moves ahead.
+sub dumped
 {
-	my ($node, @schemas) = @_;
+	my ($node, @options) = @_;
 	my ($out,  $error)   = ('', '');
 
-	IPC::Run::run([ 'pg_dump', (map { ('-n', $_) } @schemas), '-d', $node->connstr('postgres') ],
+	IPC::Run::run([ 'pg_dump', @options, '-d', $node->connstr('postgres') ],
 		'>', \$out, '2>', \$error)
 	  or die $error;
 	$out =~ s/^(COPY .*?;\n)(.*?)(?=^\\\.$)/$1 . join('', sort split \/^\/, $2)/gmse
 	  ;    # the order of rows does not matter
-	return
-	  grep { !/^\\(un)?restrict / && !/^--/ && !/^SELECT pg_catalog\.setval/ && $_ ne '' }
+	return grep { !/^\\(un)?restrict / && !/^--/ && !/^SELECT pg_catalog\.setval/ && $_ ne '' }
 	  split /\n/, $out;
+}
+
+# All definitions and rows of these schemas.
+sub contents
+{
+	my ($node, @schemas) = @_;
+	return dumped($node, map { ('-n', $_) } @schemas);
+}
+
+# All definitions of the database.
+sub definitions
+{
+	my ($node) = @_;
+	return dumped($node, '--schema-only');
 }
 
 # Only the lines that differ.

@@ -1,0 +1,207 @@
+
+=pod
+
+=head1 NAME
+
+Checks - what must hold between transactions: working appliers, no snapshots, equal dumps
+
+=head1 DESCRIPTION
+
+A check that fails dies with a finding: C<check> is its name, C<text> says what it has seen, and
+C<kind> is what stays the same while the script shrinks.
+
+=cut
+
+package Checks;
+
+use strict;
+use warnings;
+
+use Encode qw(decode);
+use RaftDump;
+use Time::HiRes qw(time);
+
+sub found
+{
+	my ($check, $summary, @details) = @_;
+	my $kind = $summary =~ s/".*"|\d+|\b(node \w|on \w)\b//gr;
+
+	die {
+		check => $check,
+		kind  => "$check: $kind",
+		text  => decode('UTF-8', join "\n", $summary, map { substr $_, 0, 300 } @details) };
+}
+
+# The log also has the errors that a node has got over.
+sub logs
+{
+	my ($servers) = @_;
+
+	foreach my $name ($servers->members)
+	{
+		my $news = $servers->news($name);
+
+		if (my ($error, $rest) =
+			$news =~ /raft_pg applier: ((?:ERROR|FATAL|WARNING): .*)((?:\n.*){0,4})/)
+		{
+			found(applier => "$error on $name", $rest =~ /applier: ((?:DETAIL|CONTEXT): .*)/g);
+		}
+		found(applier => "$1 on $name") if $news =~ /(terminated by signal \d+|PANIC: .*|TRAP: .*)/;
+	}
+	return;
+}
+
+# Waits until all members have applied everything, and have built their indexes.
+sub appliers
+{
+	my ($servers) = @_;
+	my $deadline  = time + $RaftCluster::patience;
+	my $index     = $servers->admin($servers->leader)->value('SELECT raft_barrier()');
+	my $invalid   = 'SELECT count(*) FROM pg_index WHERE NOT indisvalid';
+	my $expected  = $servers->admin($servers->leader)->value($invalid);
+
+	foreach my $name ($servers->followers)
+	{
+		my $admin = $servers->admin($name);
+
+		until ( !$servers->attempt($name, "SELECT 1 / raft_wait($index, timeout => '50 ms')::int")
+			  && $admin->value($invalid) <= $expected)
+		{
+			logs($servers);
+			found(applier => "no progress on $name") if time > $deadline;
+			Time::HiRes::sleep(0.01);
+		}
+	}
+	return logs($servers);
+}
+
+# Changes whenever a node takes a snapshot.
+sub last_snapshot
+{
+	my ($servers, $name) = @_;
+
+	return $servers->admin($name)->value(
+		q{SELECT concat((SELECT installed_at FROM raft.installed),
+			(SELECT repairs FROM pg_stat_raft),
+			(SELECT max(started_at) FROM pg_stat_progress_raft_snapshot
+				WHERE direction = 'receiving' AND (index IS NULL OR last_error IS NOT NULL)))});
+}
+
+# $known is what last_snapshot() has returned for each member after the last one that was asked for.
+sub snapshots
+{
+	my ($servers, $known) = @_;
+
+	foreach my $name ($servers->members)
+	{
+		found(snapshot => "node $name has taken a snapshot unasked")
+		  if last_snapshot($servers, $name) ne $known->{$name};
+	}
+	return;
+}
+
+# Makes a query for all rows.  Each has the scope in which it is the same: "all" servers, the
+# "group", or the "leader" and the plain server.  A cast to text can show more than the output does.
+my $make_query = <<'END';
+SELECT string_agg(format(
+	'SELECT %L, %L || CASE WHEN length(r) > 250 THEN left(r, 200) || md5(r) ELSE r END
+	FROM (SELECT concat_ws('' | '', %s) FROM ONLY %s) s (r)',
+	scope, name || ': ', list, name), ' UNION ALL ')
+FROM (SELECT c.oid::regclass::text AS name, scope,
+		string_agg(format('ROW(%1$I), nullif(%1$I::text, concat(%1$I))', attname),
+			', ' ORDER BY attnum) AS list
+	FROM pg_class c JOIN pg_attribute ON attrelid = c.oid,
+		LATERAL (VALUES (CASE relpersistence WHEN 'p' THEN 'all' ELSE 'leader' END, '^[^nl]'),
+			(CASE relpersistence WHEN 'p' THEN 'group' END, '^[^l]')) v (scope, pattern)
+	WHERE c.oid >= 16384 AND relkind IN ('r', 'm') AND relispopulated AND relpersistence <> 't'
+		AND attnum > 0 AND NOT attisdropped AND attname ~ pattern AND scope IS NOT NULL
+	GROUP BY 1, 2 HAVING scope <> 'group' OR bool_or(attname ~ '^n')) relations
+END
+
+# What pg_dump does not show.
+my $other_rows = <<'END';
+SELECT 'all', concat_ws(' ', 'columns of', c.oid::regclass, relispopulated,
+	(SELECT array_agg(attname ORDER BY attnum) FROM pg_attribute
+		WHERE attrelid = c.oid AND attnum > 0 AND NOT attisdropped))
+FROM pg_class c JOIN pg_namespace n ON n.oid = relnamespace
+WHERE c.oid >= 16384 AND relkind IN ('r', 'p', 'm', 'c') AND nspname !~ '^(pg_|raft$)'
+UNION ALL SELECT 'all', concat_ws(' ', 'large object', oid, lomowner::regrole, md5(lo_get(oid)))
+FROM pg_largeobject_metadata
+UNION ALL SELECT 'all', concat_ws(' ', 'role', rolname, rolinherit, rolbypassrls, rolconfig)
+FROM pg_roles
+UNION ALL SELECT 'all', concat_ws(' ', roleid::regrole, 'has', member::regrole) FROM pg_auth_members
+UNION ALL SELECT 'all', 'settings ' || setconfig::text FROM pg_db_role_setting
+END
+
+# Fails unless two lists have the same lines, each as often.
+sub same_lines
+{
+	my ($what, $left, $left_lines, $right, $right_lines) = @_;
+	my %surplus;
+
+	$surplus{$_}++ foreach @$left_lines;
+	$surplus{$_}-- foreach @$right_lines;
+	my @lines = map { 'only ' . ($surplus{$_} > 0 ? $left : $right) . ": $_" }
+	  grep { $surplus{$_} } sort keys %surplus;
+	splice @lines, 8 if @lines > 8;
+	found(
+		dumps => "$what differ "
+		  . ($left eq 'plain' ? 'from the plain server' : 'within the group'),
+		@lines) if @lines;
+	return;
+}
+
+sub rows
+{
+	my ($servers) = @_;
+	my $leader    = $servers->leader;
+	my $query = join ' UNION ALL ', $other_rows, $servers->admin('plain')->value($make_query) // ();
+	my %rows;
+
+	$servers->admin($_)->send_query($query) foreach 'plain', $servers->members;
+	foreach my $name ('plain', $servers->members)
+	{
+		my $result = $servers->admin($name)->answer;
+		$rows{$name} = $result->{error} ? [ [ all => $result->{error}{M} ] ] : $result->{rows};
+	}
+
+	my $without = sub {
+		my ($name, $scope) = @_;
+		($name, [ map { $_->[1] } grep { $_->[0] ne $scope } @{ $rows{$name} } ]);
+	};
+	same_lines('rows', map { $without->($_, 'group') } 'plain', $leader);
+	same_lines('rows', $without->($leader, 'leader'),           $without->($_, 'leader'))
+	  foreach $servers->followers;
+	return;
+}
+
+# PostgreSQL rewords what it reads from a dump: it flattens AND within AND, moves the cast of an
+# array to its elements, and gives a type to the NULL with which it has filled up a ROW.
+sub reworded
+{
+	my ($line) = @_;
+
+	$line =~ s/NULL(::("[^"]*"|[\w. ]|\[\]|\([\d,]+\))+)+/NULL/g if $line =~ /ROW\(/;
+	$line =~ s/[()]|::text(\[\])?//g                             if $line =~ / AND |ARRAY\[/;
+	return $line;
+}
+
+sub definitions
+{
+	my ($servers) = @_;
+	my $leader = $servers->leader;
+	my %dump;
+
+	local $ENV{PGOPTIONS} = $Servers::fixed_settings;
+	foreach my $name ('plain', $servers->members)
+	{
+		my @lines = eval { RaftDump::definitions($servers->cluster->node($name)) };
+		$dump{$name} = [ $@ || map { reworded($_) } grep { !/EXTENSION .*raft_pg/ } @lines ];
+	}
+	same_lines('definitions', map { $_ => $dump{$_} } 'plain', $leader);
+	same_lines('definitions', $leader => $dump{$leader}, $_ => $dump{$_})
+	  foreach $servers->followers;
+	return;
+}
+
+1;

@@ -1,0 +1,295 @@
+
+=pod
+
+=head1 NAME
+
+Grammar - makes scripts: sessions, transactions, and what happens to the group between them
+
+=head1 SYNOPSIS
+
+  Grammar::random_script($trial, seed => 7, transactions => 100);
+
+=head1 DESCRIPTION
+
+Each line runs in a Trial as soon as it is made.  What comes next depends only on the seed and on
+the answers of the plain server.
+
+=cut
+
+package Grammar;
+
+use strict;
+use warnings;
+use utf8;
+
+use Catalog;
+use Changes;
+use Choice;
+use Expressions;
+use Functions;
+use Objects;
+use Tables;
+use Values;
+
+my ($trial, @changes, @definitions);
+
+my $default_privileges =
+  'ALTER DEFAULT PRIVILEGES FOR ROLE CURRENT_USER, alice, bob IN SCHEMA public, app';
+
+# Every script begins with these.  Triggers and functions leave their traces in the journal.
+my @prelude = (
+	'CREATE ROLE alice',
+	'CREATE ROLE bob',
+	'CREATE SCHEMA app',
+	'GRANT ALL ON SCHEMA public, app TO PUBLIC',
+	(map { "$default_privileges GRANT ALL ON $_ TO PUBLIC" } qw(TABLES SEQUENCES)),
+	'CREATE TABLE public.journal (id int, what text)',
+	'CREATE FUNCTION public.note(int, text) RETURNS void LANGUAGE sql'
+	  . q{ AS 'INSERT INTO public.journal VALUES ($1, $2)'});
+
+my %settings = (
+	'app.tenant'              => [qw('a' 'a' 'bb')],
+	array_nulls               => [qw(on off)],
+	bytea_output              => [qw(hex escape)],
+	check_function_bodies     => [qw(on off)],
+	client_encoding           => [qw(UTF8 UTF8 LATIN1 WIN1252 GBK)],
+	DateStyle                 => [ "'ISO, MDY'", "'SQL, DMY'", "'Postgres, YMD'", 'German' ],
+	default_toast_compression => ['pglz'],
+	enable_seqscan            => [qw(on off)],
+	extra_float_digits        => [qw(1 0 -15 3)],
+	IntervalStyle             => [qw(postgres sql_standard iso_8601 postgres_verbose)],
+	quote_all_identifiers     => [qw(on off)],
+	row_security              => [qw(on on off)],
+	search_path => [ 'app, public', 'public, app', 'app, public, pg_catalog, pg_temp' ],
+	session_replication_role    => [qw(origin origin replica)],
+	standard_conforming_strings => [qw(on off)],
+	TimeZone                    => [qw('UTC' 'Europe/Berlin' 'Asia/Kathmandu' -11)],
+	timezone_abbreviations      => [qw('Default' 'Australia')],
+	transform_null_equals       => [qw(on off)],
+	xmlbinary                   => [qw(base64 hex)],
+	xmloption                   => [qw(content content document)]);
+
+# Runs a line; returns whether it has succeeded.
+sub run
+{
+	my ($line) = @_;
+	my $succeeded = $trial->run($line);
+
+	Catalog::changed($trial->plain_client)
+	  if $line !~ /^(INSERT|UPDATE|DELETE|SELECT|MERGE|BEGIN|COMMIT|SAVEPOINT)/
+	  || !$succeeded && !$trial->in_transaction;
+	return $succeeded;
+}
+
+sub setting
+{
+	my $name = pick((sort keys %settings),
+		qw(client_encoding standard_conforming_strings search_path app.tenant));
+	my $value = pick(@{ $settings{$name} });
+
+	need(allowed($name));
+	$value = pick(objects('schema'))->{name} . ", $value" if $name eq 'search_path' && chance(50);
+	return 'SET ' . maybe(30, 'LOCAL ') . "$name = $value";
+}
+
+sub user
+{
+	need(allowed('other users'));
+	return chance(60)
+	  ? 'RESET SESSION AUTHORIZATION'
+	  : pick('SET ROLE ', 'SET LOCAL ROLE ', 'SET SESSION AUTHORIZATION ')
+	  . pick(qw(alice alice bob));
+}
+
+sub change     { return one_of(@changes); }
+sub definition { return one_of(@definitions); }
+
+sub statements
+{
+	my $tables = grep { $_->{kind} =~ /[rp]/ } objects('relation');
+
+	return Tables::plain()                                   if $tables < 3;
+	return 'DROP TABLE ' . table('put')->{name} . ' CASCADE' if $tables > 12 && chance(20);
+	return one_of(50 => \&change, 38 => \&definition, 7 => \&setting, 3 => \&user);
+}
+
+sub executed
+{
+	return join '', map { "EXECUTE \$x\$$_\$x\$; " } @_;
+}
+
+# Lines of statements: bare, in one message, or in a block that catches errors.
+sub lines
+{
+	my @statements = statements();
+
+	return one_of(
+		30 => sub { @statements },
+		2  => sub {
+			need(allowed('several statements in a message')) && join ' \; ',
+			  chance(50) ? setting() : statements(), @statements;
+		},
+		2 => sub { 'DO $d$BEGIN ' . executed(@statements, statements()) . 'END$d$' },
+		3 => sub {
+			need(allowed('caught errors'));
+			'DO $d$BEGIN BEGIN '
+			  . executed(@statements)
+			  . maybe(50, 'RAISE division_by_zero; ')
+			  . 'EXCEPTION WHEN OTHERS THEN '
+			  . executed(change())
+			  . 'END; END$d$';
+		});
+}
+
+# A transaction block.  After an error it goes back to a savepoint, if there is one.
+sub block
+{
+	my $level = pick(('') x 6, ' ISOLATION LEVEL REPEATABLE READ', ' ISOLATION LEVEL SERIALIZABLE');
+	my $depth = 0;
+
+	run("BEGIN$level");
+	foreach (0 .. between(1, 6))
+	{
+		run('SAVEPOINT s' . ++$depth) if allowed('savepoints') && chance($depth ? 25 : 65);
+		my @lines = one_of(
+			30 => \&lines,
+			2  => sub { 'SET CONSTRAINTS ALL ' . pick(qw(DEFERRED DEFERRED IMMEDIATE)) },
+			2  => sub {
+				need(allowed('second session') && !$level)
+				  && '-- meanwhile: ' . Changes::insert(table('p'));
+			},
+			2 => sub { need($depth) && 'RELEASE s' . $depth-- },
+			3 => sub { need($depth) && 'ROLLBACK TO s' . ($depth = between(1, $depth)) });
+
+		foreach my $line (@lines)
+		{
+			next                   if run($line) || $line =~ /^--/;
+			return run('ROLLBACK') if !$depth;
+			run("ROLLBACK TO s$depth");
+			last;
+		}
+	}
+	return run(chance(90) ? 'COMMIT' : 'ROLLBACK');
+}
+
+# What cannot be in a transaction block, or must not be rolled back.
+sub outside_blocks
+{
+	return one_of(
+		3 => sub { need(allowed('index')) && Tables::create_index('CONCURRENTLY ') },
+		1 => sub { 'DROP INDEX CONCURRENTLY ' . relation('i')->{name} },
+		2 =>
+		  sub { pick('VACUUM', 'VACUUM FULL', 'ANALYZE', 'REINDEX TABLE') . ' ' . table()->{name} },
+		1 => sub {
+			'DO $d$BEGIN '
+			  . executed(change())
+			  . pick('COMMIT; ', 'ROLLBACK; ')
+			  . executed(statements())
+			  . 'END$d$';
+		},
+		2 => sub {
+			need(allowed('sequence'));
+			my $sequence = relation('S', 'p')->{name};
+			(   (   map { 'SELECT setval(' . literal($sequence) . ", $_)" } pick(3, 3_000_000_000),
+					pick(1, 4)),
+				"ALTER SEQUENCE $sequence AS " . pick(qw(int bigint)));
+		});
+}
+
+sub transaction
+{
+	return block() if chance(45);
+	run($_) foreach one_of(12 => \&lines, 1 => \&outside_blocks);
+	return;
+}
+
+sub begin_session
+{
+	run($_) foreach 'SET search_path = app, public', q{SET app.tenant = 'a'};
+	return;
+}
+
+sub event
+{
+	my $event = pick(qw(transfer transfer transfer repair repair join));
+
+	return if !allowed($event);
+	run("-- $event " . between(1, 2));
+	begin_session() if $event eq 'transfer';
+	return;
+}
+
+sub begin
+{
+	($trial, my ($seed, @without)) = @_;
+
+	Choice::begin($seed, @without);
+	Catalog::forget_names();
+	run($_) foreach @prelude;
+	begin_session();
+	return;
+}
+
+# Pairs for one_of().  Each seed neglects some productions and favors others, so that those meet.
+sub weighted
+{
+	return map { $_->[1] * pick(1, 4, 4, 16) => $_->[2] } grep { allowed($_->[0]) } @_;
+}
+
+# Options: seed, transactions, without (names of parts of the grammar).
+sub random_script
+{
+	my ($in, %options) = @_;
+
+	# Triggers enforce a deferrable key.  With duplicates in it, a database can't even be restored.
+	my @apart =
+	  $options{seed} % 3 ? ('session_replication_role', 'disabled constraints') : 'deferrable';
+
+	begin($in, $options{seed}, @apart, @{ $options{without} // [] });
+	@changes     = weighted(@Changes::productions);
+	@definitions = weighted(@Tables::productions, @Objects::productions, @Functions::productions);
+	run($_) foreach Functions::steady(), Functions::fickle();
+	foreach my $n (1 .. $options{transactions})
+	{
+		transaction();
+		run('-- compare') if $n % 20 == 0;
+		event()           if chance(3);
+	}
+	return;
+}
+
+# Stores, finds and copies these types' edge values.  Without a key, followers must compare them.
+sub edge_table
+{
+	my @columns = map { +{ name => new_name('c'), type => $_ } } @_;
+	my $table   = new_name('t');
+	my @lines   = "CREATE TABLE $table (id int, "
+	  . join(', ', map { "$_->{name} $_->{type}{name} DEFAULT NULL" } @columns) . ')';
+
+	foreach my $column (@columns)
+	{
+		push @lines, "INSERT INTO $table ($column->{name}) VALUES " . join ', ',
+		  map { "($_)" } Values::edges($column->{type});
+	}
+	return (@lines, "UPDATE $table SET id = 1");
+}
+
+# A script with every edge value of every type of PostgreSQL that a column can have.  Returns the
+# lines that the plain server refuses.
+sub edge_script
+{
+	my ($in, %options) = @_;
+	my @refused;
+
+	begin($in, 0, 'odd names', @{ $options{without} // [] });
+	run($_) foreach @Values::samples;
+	my @types = Expressions::storable_types();
+	while (my @some = splice @types, 0, 20)
+	{
+		push @refused, grep { !run($_) } edge_table(@some);
+	}
+	run($_) foreach '-- repair 1', '-- transfer 1';
+	return @refused;
+}
+
+1;

@@ -1,0 +1,218 @@
+
+=pod
+
+=head1 NAME
+
+Servers - one plain server, and a group of three that changes only when it is told to
+
+=cut
+
+package Servers;
+
+use strict;
+use warnings;
+
+use RaftCluster;
+use Time::HiRes qw(time);
+
+# Scripts change the database's settings.  These sessions must not notice.
+our $fixed_settings = join ' ', map { "-c $_" } qw(DateStyle=ISO extra_float_digits=3 array_nulls=on
+  xmloption=content search_path=pg_catalog);
+
+sub new
+{
+	my ($class) = @_;
+	my $cluster = RaftCluster->new(
+		database => 1,
+		spares   => ['plain'],
+		settings => {
+
+			# what happens in the background would make the servers' plans differ
+			'autovacuum'                => 'off',
+			'escape_string_warning'     => 'off',
+			'fsync'                     => 'off',
+			'jit'                       => 'off',
+			'log_line_prefix'           => '%m [%p] %b: ',
+			'log_min_error_statement'   => 'panic',
+			'log_min_messages'          => 'warning',
+			'max_locks_per_transaction' => 256,
+			'raft_pg.election_timeout'  => '60s',
+			'raft_pg.log_size'          => '16MB',
+			'raft_pg.repair_delay'      => '10s',
+			'shared_buffers'            => '64MB' });
+
+	$cluster->node('plain')->append_conf('postgresql.conf', "shared_preload_libraries = ''");
+	$cluster->node($_)->start foreach 'plain', $cluster->names;
+	return bless { cluster => $cluster }, $class;
+}
+
+sub cluster   { my ($self) = @_; return $self->{cluster}; }
+sub leader    { my ($self) = @_; return $self->{leader}; }
+sub members   { my ($self) = @_; return $self->{cluster}->names; }
+sub followers { my ($self) = @_; return $self->{cluster}->others($self->{leader}); }
+
+# A new RaftClient.
+sub client
+{
+	my ($self, $name, %options) = @_;
+
+	return $self->{cluster}->wait_until("a connection to $name",
+		sub { $self->{cluster}->client($name, timeout => $RaftCluster::patience, %options) })
+	  || die "$name: $RaftClient::error";
+}
+
+# The lasting session in which the fuzzer itself looks at a server.
+sub admin
+{
+	my ($self, $name) = @_;
+	return $self->{admin}{$name} //= $self->client($name, options => $fixed_settings);
+}
+
+# What a server has logged since the last call.
+sub news
+{
+	my ($self, $name) = @_;
+	my $log = $self->{log}{$name} //= do
+	{
+		open my $file, '<', $self->{cluster}->node($name)->logfile or die $!;
+		$file;
+	};
+
+	seek $log, 0, 1;
+	local $/;
+	return <$log> // '';
+}
+
+my $drop_roles = 'DROP ROLE IF EXISTS alice, bob, carol';
+
+# Gives a server an empty database, whatever state its node is in.
+sub erase
+{
+	my ($self, $name) = @_;
+
+	delete $self->{admin}{$name};
+	$self->admin($name)->query($_) foreach 'SELECT raft_stop()', 'SELECT raft_leave()';
+	delete $self->{admin}{$name};
+	my $client = $self->client($name, dbname => 'template1');
+	$client->value($_)
+	  foreach 'DROP DATABASE postgres WITH (FORCE)', $drop_roles,
+	  'CREATE DATABASE postgres TEMPLATE template0 STRATEGY file_copy';
+	$self->admin($name)->value('CREATE EXTENSION raft_pg') if $name ne 'plain';
+	return;
+}
+
+# Lets an empty server join.  Returns why it could not, if so.
+sub add
+{
+	my ($self, $name) = @_;
+	my $cluster = $self->{cluster};
+	my $error;
+
+	$self->admin($name)->value(
+		sprintf q{SELECT raft_start('%s', join_to => '%s', conninfo => '%s')}, $name,
+		map { $cluster->conninfo($_) } $self->{leader},                        $name);
+	$cluster->wait_until(
+		"$name to join",
+		sub {
+			$error =
+			  $self->admin($name)->value('SELECT last_error FROM pg_stat_progress_raft_snapshot');
+			$error || $self->admin($name)->value(
+				q{SELECT count(*) FROM raft.members, raft.installed
+				WHERE node = (raft_state()).node AND role = 'voter' AND change IS NULL});
+		}) or return 'it takes too long';
+	return $error;
+}
+
+# Begins anew, with empty databases.  A group of one need not wait for an election timeout.
+sub rebuild
+{
+	my ($self) = @_;
+	my ($first, @others) = $self->members;
+
+	$self->erase($_) foreach 'plain', $self->members;
+	$self->admin($first)
+	  ->value(sprintf q{SELECT raft_start('%s', '%s')}, $first, $self->{cluster}->members($first));
+	$self->await_leader($first);
+	foreach my $name (@others)
+	{
+		my $error = $self->add($name);
+		die "$name cannot join an empty group: $error" if $error;
+	}
+	return;
+}
+
+sub await_leader
+{
+	my ($self, $name) = @_;
+
+	$self->{leader} = $name;
+	return $self->{cluster}->wait_until(
+		"$name to take writes",
+		sub {
+			$self->admin($name)->value('SHOW transaction_read_only') eq 'off'
+			  && $self->admin($name)->value('SELECT raft_is_leader()') eq 't';
+		});
+}
+
+# The three events are given a follower, and return an error, if any.
+
+sub attempt
+{
+	my ($self, $name, $sql) = @_;
+	my $result = $self->admin($name)->query($sql);
+
+	return $result->{lost} ? 'no answer' : $result->{error} && $result->{error}{M};
+}
+
+sub transfer
+{
+	my ($self, $name) = @_;
+
+	return $self->attempt($self->{leader},
+		"SELECT raft_transfer_leadership('$name', '$RaftCluster::patience s')")
+	  || !$self->await_leader($name) && 'it takes no writes';
+}
+
+sub repair
+{
+	my ($self, $name) = @_;
+	return $self->attempt($name, 'SELECT raft_repair()');
+}
+
+sub replace
+{
+	my ($self, $name) = @_;
+	my $error = $self->attempt($self->{leader},
+		"SELECT raft_remove_node('$name', '$RaftCluster::patience s')");
+
+	return $error if $error;
+	$self->erase($name);
+	return $self->add($name);
+}
+
+# Drops what a script can make.  Much cheaper than rebuild(), but needs a group that works.
+my $wipe = <<"END";
+DO \$\$DECLARE command text; BEGIN
+	FOR command IN SELECT format('DROP EVENT TRIGGER %I', evtname) FROM pg_event_trigger
+		UNION ALL SELECT format('DROP SCHEMA %I CASCADE', nspname) FROM pg_namespace
+			WHERE nspname !~ '^(pg_|information_schema\$|raft\$)'
+		UNION ALL SELECT format('SELECT lo_unlink(%s)', oid) FROM pg_largeobject_metadata
+	LOOP EXECUTE command; END LOOP; END\$\$;
+CREATE SCHEMA public AUTHORIZATION pg_database_owner;
+GRANT USAGE ON SCHEMA public TO PUBLIC;
+COMMENT ON SCHEMA public IS 'standard public schema';
+ALTER DATABASE postgres RESET ALL;
+$drop_roles
+END
+
+sub wipe
+{
+	my ($self) = @_;
+	my $error = $self->attempt('plain', $wipe) || $self->attempt($self->{leader}, $wipe);
+
+	# without autovacuum, the catalogs would grow for ever
+	if (++$self->{wipes} % 10 == 0) { $self->attempt($_, 'VACUUM') foreach 'plain', $self->members }
+	return $error;
+}
+
+1;

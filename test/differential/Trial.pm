@@ -1,0 +1,247 @@
+
+=pod
+
+=head1 NAME
+
+Trial - runs one script on the plain server and on the group, and compares what the client sees
+
+=head1 SYNOPSIS
+
+  my $finding = Trial::try($servers, sub { my ($trial) = @_; $trial->run($_) foreach @lines });
+
+=cut
+
+package Trial;
+
+use strict;
+use warnings;
+
+use Checks;
+use Encode qw(encode);
+
+my %encodings = (UTF8 => 'UTF-8', LATIN1 => 'iso-8859-1', WIN1252 => 'cp1252', GBK => 'cp936');
+
+# If several rows would fail, the first one decides, and their order differs between servers.
+my $error_of_a_row = qr/^(22|23|27|44|54|P0|42501)/;
+
+our %counts;    # of lines that have succeeded and failed, transactions, and each event
+
+# Has $script run its lines in empty databases, and makes all checks.  Returns a finding (see
+# Checks.pm) with the "lines" up to it, or nothing.  Option: without_pg_dump.
+sub try
+{
+	my ($servers, $script, %options) = @_;
+	my $self = bless { %options, servers => $servers, lines => [] }, __PACKAGE__;
+
+	$self->prepare;
+	my $passed  = eval { $script->($self); $self->finish; 1 };
+	my $finding = $@;
+
+	$self->disconnect;
+	return       if $passed;
+	die $finding if ref $finding ne 'HASH';
+	return { %$finding, lines => $self->{lines}, failed => $self->{failed} };
+}
+
+# Whatever the last script has left, this one begins with a healthy group.
+sub prepare
+{
+	my ($self) = @_;
+	my $servers = $self->{servers};
+
+	if (!$servers->leader || !eval { !$servers->wipe && !$self->note_snapshots && !$self->compare })
+	{
+		$servers->rebuild;
+		$servers->news($_) foreach $servers->members;
+		$self->note_snapshots;
+	}
+	return;
+}
+
+sub note_snapshots
+{
+	my ($self, @names) = @_;
+	my $servers = $self->{servers};
+
+	$self->{snapshots}{$_} = Checks::last_snapshot($servers, $_)
+	  foreach @names ? @names : $servers->members;
+	return;
+}
+
+sub finish
+{
+	my ($self) = @_;
+
+	$self->statement('ROLLBACK') if $self->in_transaction;
+	$self->disconnect;
+	$self->compare;
+	Checks::definitions($self->{servers}) if !$self->{without_pg_dump};
+	return;
+}
+
+sub compare
+{
+	my ($self) = @_;
+
+	Checks::appliers($self->{servers});
+	Checks::snapshots($self->{servers}, $self->{snapshots});
+	Checks::rows($self->{servers});
+	return;
+}
+
+# --- the client ---
+
+# The two clients of a session: of the plain server, and of the leader.
+sub clients
+{
+	my ($self, $session) = @_;
+	my $servers = $self->{servers};
+
+	return @{ $self->{sessions}{$session} //=
+		  [ map { $servers->client($_) } 'plain', $servers->leader ] };
+}
+
+sub plain_client   { my ($self) = @_; return ($self->clients('first'))[0]; }
+sub in_transaction { my ($self) = @_; return ($self->plain_client->{status} // 'I') ne 'I'; }
+
+# A backend that exits would drop its temporary objects at some later time.
+sub disconnect
+{
+	my ($self) = @_;
+
+	foreach my $client (map { @$_ } values %{ delete $self->{sessions} // {} })
+	{
+		$client->query($_) foreach $client->{lost} ? () : ('ROLLBACK', 'DISCARD ALL');
+		$client->close;
+	}
+	return;
+}
+
+sub submit
+{
+	my ($client, $sql) = @_;
+	return $client->send_query(
+		encode($encodings{ $client->{parameters}{client_encoding} }, $sql =~ s/ \\; /; /gr));
+}
+
+# Returns the error, if any, and the rows and command tags, in no particular order.
+sub outcome
+{
+	my ($client) = @_;
+	my ($error, @results);
+
+	while (my ($type, $body) = $client->receive)
+	{
+		$error = RaftClient::parse_error($body) if $type eq 'E';
+		push @results, $body =~ s/\0//r if $type eq 'C';
+		push @results, join '|', map { $_ // 'NULL' } @{ RaftClient::parse_row($body) }
+		  if $type eq 'D';
+		next if $type ne 'Z';
+		$client->{status} = $body;
+		return $error // { C => '00000', M => 'success', results => [ sort @results ] };
+	}
+	$client->{lost} = 1;
+	return { C => '08006', M => 'no answer' };
+}
+
+sub same_outcome
+{
+	my ($self, $plain, $group) = @_;
+
+	if ($plain->{C} ne $group->{C} && grep { $_->{C} !~ $error_of_a_row } $plain, $group)
+	{
+		Checks::logs($self->{servers});
+		Checks::found(
+			outcome => "$plain->{C} on the plain server, but $group->{C} $group->{M}",
+			$plain->{results} ? () : "plain: $plain->{M}", $group->{D} // ());
+	}
+	my ($expected, $got) = map { join "\n", @{ $_->{results} // [] } } $plain, $group;
+	Checks::found(outcome => 'other results', "plain: $expected", "group: $got")
+	  if $expected ne $got;
+	return $plain->{C} eq '00000';
+}
+
+sub statement
+{
+	my ($self, $sql) = @_;
+	my @clients = $self->clients('first');
+
+	submit($_, $sql) foreach @clients;
+	return $self->same_outcome(map { outcome($_) } @clients);
+}
+
+# A statement of a second session.  The group is spared one that would wait for the first session.
+sub meanwhile
+{
+	my ($self,  $sql)   = @_;
+	my ($plain, $group) = $self->clients('second');
+	my $settings = q{SET search_path = app, public; SET app.tenant = 'a'};
+
+	submit($plain, "$settings; SET lock_timeout = 1; $sql");
+	my $expected = outcome($plain);
+	return 0 if $expected->{C} eq '55P03';
+	submit($group, "$settings; SET lock_timeout = '10s'; $sql");
+	return $self->same_outcome($expected, outcome($group));
+}
+
+# --- events ---
+
+# A new leader has neither the client's session nor the rows of unlogged tables.
+sub leave_leader
+{
+	my ($self) = @_;
+
+	$self->disconnect;
+	my $unlogged = $self->{servers}->admin('plain')->value(
+		q{SELECT string_agg('ONLY ' || oid::regclass, ', ' ORDER BY oid) FROM pg_class
+		WHERE relpersistence = 'u' AND relkind = 'r'});
+	$self->statement(
+		'SET session_replication_role = replica; TRUNCATE ' . Encode::decode('UTF-8', $unlogged))
+	  if $unlogged;
+	$self->disconnect;
+	return;
+}
+
+sub event
+{
+	my ($self, $event, $number) = @_;
+	my $servers = $self->{servers};
+	my $name    = ($servers->followers)[ $number - 1 ];
+	my $method  = $event eq 'join' ? 'replace' : $event;
+
+	$self->leave_leader if $event eq 'transfer';
+	$self->compare;
+	my $error = $servers->$method($name);
+	Checks::found(snapshot => "a $event fails: $error") if $error && $event ne 'transfer';
+	Checks::found(applier  => "a $event fails: $error") if $error;
+	return if $event eq 'transfer';
+	$self->note_snapshots($name);
+	return $self->compare;
+}
+
+# Runs a line of a script (see README.md); returns whether it has succeeded.
+sub run
+{
+	my ($self, $line) = @_;
+
+	push @{ $self->{lines} }, $line;
+	return $self->meanwhile($1) if $line =~ /^-- meanwhile: (.*)/;
+	if ($line =~ /^--/)
+	{
+		return 0       if $self->in_transaction;    # shrinking has taken its COMMIT
+		$self->compare if $line eq '-- compare';
+		if (my ($event, $number) = $line =~ /^-- (transfer|repair|join) ([12])$/)
+		{
+			$self->event($event, $number);
+			$counts{$event}++;
+		}
+		return 1;
+	}
+
+	my $succeeded = $self->statement($line);
+	$self->{failed}{ $#{ $self->{lines} } } = 1 if !$succeeded;
+	$counts{ $succeeded ? 'succeeded' : 'failed' }++;
+	return $succeeded;
+}
+
+1;

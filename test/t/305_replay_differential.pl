@@ -1,0 +1,136 @@
+# Random scripts do on a group what they do on one plain server: see ../differential/README.md.
+#
+# The long form (RAFT_LONG) runs RAFT_TRANSACTIONS transactions, with the seeds from RAFT_SEED on,
+# or the script in the file RAFT_SCRIPT.
+
+use strict;
+use warnings;
+
+use FindBin;
+use lib "$FindBin::RealBin/lib", "$FindBin::RealBin/../differential";
+use Encode qw(decode encode);
+use Grammar;
+use PostgreSQL::Test::Utils;
+use Servers;
+use Shrink;
+use Test::More;
+use Trial;
+
+# Parts of the grammar that are left out, unless RAFT_WITHOUT names others, since they are known to
+# fail.  A snapshot loses the declaration of an XML constant in a definition, as a dump does.
+my @known_to_fail = ('XML declarations');
+
+my $per_seed = 100;
+my $first    = $ENV{RAFT_LONG} ? $ENV{RAFT_SEED}         || time   : 1;
+my $count    = $ENV{RAFT_LONG} ? $ENV{RAFT_TRANSACTIONS} || 10_000 : 600;
+my @without =
+  $ENV{RAFT_LONG} && $ENV{RAFT_WITHOUT}
+  ? split /,/, $ENV{RAFT_WITHOUT}
+  : @known_to_fail;
+my $servers = Servers->new;
+my %shrunk;
+
+# Only the first finding of each kind is shrunk.
+sub passes
+{
+	my ($finding, $name) = @_;
+
+	return if ok(!$finding, $name);
+	diag(encode('UTF-8', "$finding->{check}: $finding->{text}"));
+	diag(encode('UTF-8', Shrink::script(Shrink::shrink($servers, $finding))))
+	  if !$shrunk{ $finding->{kind} }++;
+	return;
+}
+
+if ($ENV{RAFT_LONG} && $ENV{RAFT_SCRIPT})
+{
+	my @lines = Shrink::lines_of(decode('UTF-8', slurp_file($ENV{RAFT_SCRIPT})));
+
+	passes(scalar Shrink::replay($servers, \@lines), 'the script does the same on the group');
+	done_testing();
+	exit;
+}
+
+# --- each check can fail ---
+
+# Runs a statement on one server only, behind the back of a script; returns the finding.
+sub sabotage
+{
+	my ($server, $sql, @lines) = @_;
+	my $finding = Trial::try(
+		$servers,
+		sub {
+			my ($trial) = @_;
+
+			$trial->run($_)
+			  foreach 'CREATE TABLE t (id int)', 'INSERT INTO t VALUES (1)', '-- compare';
+			my $client =
+			  $servers->client($server eq 'follower' ? ($servers->followers)[0] : $server);
+			$client->value($_) foreach 'SET raft_pg.local_writes = on', $sql;
+			$trial->run($_) foreach @lines;
+		});
+
+	return $finding ? "$finding->{check}: $finding->{text}" : 'nothing';
+}
+
+like(
+	sabotage('plain', 'ALTER TABLE t ADD UNIQUE (id)', 'INSERT INTO t VALUES (1)'),
+	qr/^outcome: 23505 /,
+	'an error of only one server is found');
+like(
+	sabotage('plain', 'DELETE FROM t', 'DELETE FROM t'),
+	qr/^outcome: other results/,
+	'so is another result');
+like(
+	sabotage('plain', 'UPDATE t SET id = 2'),
+	qr/^dumps: rows differ from the plain/,
+	'so is a row that only the group has');
+like(
+	sabotage('follower', 'INSERT INTO t VALUES (1)'),
+	qr/^dumps: rows differ within/,
+	'so is a row that a follower has twice');
+like(
+	sabotage('follower', 'ALTER TABLE t ALTER id SET DEFAULT 1'),
+	qr/^dumps: definitions differ within/,
+	'so is a definition of one follower');
+like(
+	sabotage('follower', 'SELECT raft_repair()'),
+	qr/^snapshot: .* unasked/,
+	'so is a snapshot that the script has not asked for');
+like(
+	sabotage('follower', 'DROP TABLE t', 'INSERT INTO t VALUES (2)'),
+	qr/^applier: ERROR/,
+	'so is an error of an applier');
+
+my @needed = ('CREATE TABLE t1 (c text)', q{INSERT INTO t1 SELECT current_setting('port')});
+my $long   = Shrink::replay(
+	$servers,
+	[   map {
+			('BEGIN', "CREATE TABLE t2$_ (c int)", $needed[$_], 'SET DateStyle = German', 'COMMIT')
+		} 0,
+		1 ]);
+is_deeply([ Shrink::lines_of(Shrink::script(Shrink::shrink($servers, $long))) ],
+	\@needed, 'a failure shrinks to a script of the lines that it needs');
+
+# --- the scripts ---
+
+my @refused;
+passes(
+	scalar Trial::try($servers,
+		sub { @refused = Grammar::edge_script($_[0], without => \@without) }),
+	'the edge values of every type are stored, found and copied');
+is(encode('UTF-8', join "\n", @refused), '', 'PostgreSQL accepts all of them');
+
+%Trial::counts = ();
+for (my ($seed, $left) = ($first, $count); $left > 0; $seed++, $left -= $per_seed)
+{
+	my %options = (seed => $seed, transactions => $per_seed, without => \@without);
+
+	passes(scalar Trial::try($servers, sub { Grammar::random_script($_[0], %options) }),
+		"seed $seed does the same on the group");
+}
+note(join ', ', map { "$_: $Trial::counts{$_}" } sort keys %Trial::counts);
+cmp_ok($Trial::counts{succeeded}, '>', 2 * $Trial::counts{failed}, 'most lines succeed');
+ok($Trial::counts{$_}, "there was a $_") foreach $ENV{RAFT_LONG} ? () : qw(transfer repair join);
+
+done_testing();

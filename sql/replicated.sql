@@ -58,7 +58,7 @@ SELECT entries();
 -- one that is too large for an entry needs several
 BEGIN ISOLATION LEVEL REPEATABLE READ;
 SELECT count(*) FROM entry;
-INSERT INTO entry SELECT 1, repeat('9', 1000)::numeric, n FROM generate_series(10, 1000) n;
+INSERT INTO entry SELECT 1, repeat('9', 1800)::numeric, n FROM generate_series(10, 1000) n;
 COMMIT;
 SELECT kind FROM raft.log WHERE kind IN ('chunk', 'transaction') ORDER BY index DESC LIMIT 4;
 SELECT count(*) FROM entry;

@@ -32,13 +32,11 @@
 #include "replication/writeset/decode.h"
 #include "replication/writeset/search.h"
 #include "replication/writeset/touched.h"
-#include "replication/writeset/values.h"
 #include "replication/writeset/writeset.h"
 #include "util/assert.h"
 #include "util/privileges.h"
 #include "util/storage.h"
 #include "utils/builtins.h"
-#include "utils/guc.h"
 #include "utils/lsyscache.h"
 #include "utils/memutils.h"
 #include "utils/rel.h"
@@ -526,7 +524,6 @@ raft_writeset_apply(RaftTargets *targets, const char *data, Size size)
 	MemoryContext old_context = CurrentMemoryContext;
 	MemoryContext context = AllocSetContextCreate(old_context, "raft_pg write set",
 												  ALLOCSET_DEFAULT_SIZES);
-	int			settings = raft_values_begin();
 	const void *captured = raft_touched_files()->table;
 	RaftDecoder *decoder;
 
@@ -544,7 +541,6 @@ raft_writeset_apply(RaftTargets *targets, const char *data, Size size)
 	}
 	PG_END_TRY();
 	raft_assert(raft_touched_files()->table == captured);	/* no trigger has fired */
-	AtEOXact_GUC(false, settings);
 	CommandCounterIncrement();	/* what follows can change the same rows */
 	MemoryContextSwitchTo(old_context);
 	MemoryContextDelete(context);

@@ -15,12 +15,9 @@
 #include "catalog/pg_enum.h"
 #include "catalog/pg_type.h"
 #include "common/hashfn.h"
-#include "miscadmin.h"
 #include "replication/writeset/writeset.h"
 #include "utils/builtins.h"
 #include "utils/datum.h"
-#include "utils/float.h"
-#include "utils/guc.h"
 #include "utils/memutils.h"
 #include "utils/syscache.h"
 
@@ -375,30 +372,4 @@ raft_value_renumber(const RaftCodec *codec, Datum value, bool all)
 	raft_put_part(&(RaftWriter) {.out = &bytes,.travels = true}, codec, value);
 	in = (RaftReader) {bytes.data, bytes.data + bytes.len,.renumbers = true,.renumbers_all = all};
 	return raft_get_part(&in, codec, NULL);
-}
-
-/* --- settings --- */
-
-static void
-set(const char *name, const char *value)
-{
-	(void) set_config_option(name, value, PGC_USERSET, PGC_S_SESSION, GUC_ACTION_SAVE, true, 0,
-							 false);
-}
-
-/* Most sessions have these settings anyway. */
-int
-raft_values_begin(void)
-{
-	int			level = NewGUCNestLevel();
-
-	if (DateStyle != USE_ISO_DATES)
-		set("datestyle", "ISO");
-	if (IntervalStyle != INTSTYLE_POSTGRES)
-		set("intervalstyle", "postgres");
-	if (extra_float_digits < 1)
-		set("extra_float_digits", "1");
-	if (quote_all_identifiers)
-		set("quote_all_identifiers", "off");
-	return level;
 }

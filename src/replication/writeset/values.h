@@ -75,7 +75,4 @@ extern uint32 raft_value_hash(const RaftCodec *codec, Datum value, RaftLikeness 
 /* A copy whose references to nothing, or else all, have random numbers that stand for nothing. */
 extern Datum raft_value_renumber(const RaftCodec *codec, Datum value, bool all);
 
-/* Fixes the settings on which text output depends.  Returns the nest level for AtEOXact_GUC(). */
-extern int	raft_values_begin(void);
-
 #endif							/* RAFT_WRITESET_VALUES_H */

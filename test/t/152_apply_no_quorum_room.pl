@@ -50,7 +50,7 @@ like($cluster->state($stuck)->{error}, qr/the last snapshot failed/, 'raft_state
 
 $cluster->wait_until('a healthy leader', sub { ($leader = $cluster->wait_leader) ne $stuck });
 ($healthy) = $cluster->others($leader, $stuck);
-run($leader, q{CREATE TABLE filler (data text);
+run($leader, q{CREATE TABLE filler (data text); ALTER TABLE filler ALTER data SET STORAGE external;
 	DO 'BEGIN FOR i IN 1..30 LOOP INSERT INTO filler VALUES (repeat(''x'', 50000)); COMMIT; END LOOP; END'}
 );
 set('propose_timeout', '2s', $cluster->names);

@@ -138,7 +138,8 @@ typedef RelFileNode RaftRelFile;
 	Query *query, const char *text, int options, ParamListInfo params, ExplainState *explain
 #define RAFT_PLANNER_ARGS			query, text, options, params, explain
 #else
-#define RAFT_PLANNER_PARAMS			Query *query, const char *text, int options, ParamListInfo params
+#define RAFT_PLANNER_PARAMS \
+	Query *query, const char *text, int options, ParamListInfo params
 #define RAFT_PLANNER_ARGS			query, text, options, params
 #endif
 

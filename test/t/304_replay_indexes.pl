@@ -9,8 +9,9 @@ use RaftCluster;
 use RaftDump;
 use Test::More;
 
-my $cluster = RaftCluster->new(database => 1, settings => { 'raft_pg.election_timeout' => '1500ms' });
-my $leader  = $cluster->start;
+my $cluster =
+  RaftCluster->new(database => 1, settings => { 'raft_pg.election_timeout' => '1500ms' });
+my $leader = $cluster->start;
 my ($client, @followers, %holders);
 
 # Advisory locks that make f() wait or fail on one node.
@@ -121,6 +122,7 @@ is( run(q{CREATE SCHEMA shop; CREATE SCHEMA lib; CREATE SCHEMA decoy; CREATE ROL
 		  CREATE TABLE item (id int PRIMARY KEY, name text, EXCLUDE (norm(name) WITH =));
 		  CREATE INDEX ON item (slug(name));
 		  CREATE INDEX ON item (id) WHERE norm(name) <> '';
+		  CREATE DOMAIN positive int CHECK (VALUE > 0);
 		  GRANT INSERT ON item TO writer},
 		q{BEGIN; SET LOCAL search_path = shop, lib; INSERT INTO item VALUES (1, 'Green Tea');
 		  SET LOCAL search_path = decoy; COMMIT}),
@@ -141,8 +143,7 @@ is( run(q{BEGIN; SET LOCAL ROLE writer; SET LOCAL search_path = evil, shop, lib;
 	'',
 	'a writer puts its own function first in the path');
 $cluster->catch_up;
-unlike(log_of($_), qr/LOG: +evil is/, "... which $_ does not run")
-  foreach @followers;
+unlike(log_of($_), qr/LOG: +evil is/, "... which $_ does not run") foreach @followers;
 
 is( run(q{CREATE FUNCTION hungry(i int) RETURNS int IMMUTABLE LANGUAGE plpgsql AS $$ BEGIN
 			ASSERT current_setting('maintenance_work_mem') = '200MB';
@@ -158,6 +159,8 @@ invalid_on(\@followers, '', '... gets it on followers');
 $cluster->client($followers[0])->value('SELECT raft_repair()');
 invalid_on([ $followers[0] ], '', 'a snapshot builds all these indexes');
 becomes([ $followers[0] ], $by_slug, 1, "... with their creator's search path");
+is($cluster->value($leader, 'SELECT bool_and(equal) FROM raft_verify()'),
+	't', '... which does not stay in effect');
 run('DROP TABLE big');
 
 my $reader = $cluster->client($followers[0]);
@@ -172,7 +175,9 @@ $reader->close;
 
 # --- an expression that fails on one node ---
 
-run(new_table('t'), 'CREATE UNIQUE INDEX t_f ON t (f(a))', 'CREATE INDEX t_g ON t (a) WHERE f(a) > 0');
+run(new_table('t'),
+	'CREATE UNIQUE INDEX t_f ON t (f(a))',
+	'CREATE INDEX t_g ON t (a) WHERE f(a) > 0');
 all_built('indexes with a function');
 hold($FAIL, $followers[0]);
 run('INSERT INTO t VALUES (101, 101)');
@@ -207,7 +212,7 @@ run('DROP TABLE t');
 
 # --- long builds ---
 
-run(new_table('slow'), new_table('keyless', 'id int NOT NULL, a int'),
+run(new_table('slow'),      new_table('keyless', 'id int NOT NULL, a int'),
 	new_table('rewritten'), 'CREATE INDEX rewritten_f ON rewritten (f(a))',
 	q{CREATE TABLE whole (id int NOT NULL, a int) PARTITION BY RANGE (id);
 	  CREATE TABLE p1 PARTITION OF whole FOR VALUES FROM (0) TO (1000);
@@ -219,7 +224,8 @@ hold($WAIT, @followers);
 is(run('CREATE UNIQUE INDEX slow_f ON slow (f(a))'), '', 'an index that takes long on followers');
 invalid_on(\@followers, 'slow_f', '... does not hold up their appliers');
 becomes(\@followers, $builder_waits, 1, '... and is built beside them');
-run('INSERT INTO slow VALUES (101, 101)', 'UPDATE slow SET a = -a WHERE id < 10',
+run('INSERT INTO slow VALUES (101, 101)',
+	'UPDATE slow SET a = -a WHERE id < 10',
 	'DELETE FROM slow WHERE id = 50');
 becomes(\@followers, 'SELECT sum(a) FROM slow', 5011, '... which write its table meanwhile');
 
@@ -269,7 +275,7 @@ find_leader(@followers);
 becomes([$leader], q{SELECT current_setting('transaction_read_only')}, 'off', 'a new leader');
 $client = $cluster->client($leader);
 is(run('INSERT INTO other VALUES (1000, 1)'), '', '... takes writes to other tables');
-is(run("SET lock_timeout = 10", 'INSERT INTO slow VALUES (200, 20)', 'RESET lock_timeout'),
+is( run("SET lock_timeout = 10", 'INSERT INTO slow VALUES (200, 20)', 'RESET lock_timeout'),
 	'55P03 cannot write table "slow" until index "slow_f" is built on this node',
 	'... but not to one that lacks a unique index');
 

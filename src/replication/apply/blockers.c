@@ -153,7 +153,9 @@ usual_interval(RaftGroup *group)
 RaftTime
 raft_watch_interval(RaftGroup *group)
 {
-	return Min(usual_interval(group), (raft_group_building(group) ? URGENT_WATCH_MS : WATCH_MS) * 1000);
+	int			most = raft_group_building(group) ? URGENT_WATCH_MS : WATCH_MS;
+
+	return Min(usual_interval(group), (RaftTime) most * 1000);
 }
 
 /* --- describing --- */

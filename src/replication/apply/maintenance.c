@@ -3,8 +3,8 @@
  * maintenance.c
  *	  The maintenance worker: does beside the applier what may take long.
  *
- * It builds indexes (builder.c) and analyzes tables (statistics.c).  Both need the same lock, and one
- * process needs only one of max_worker_processes.  It exists only while it has something to do.
+ * It builds indexes (builder.c) and analyzes tables (statistics.c).  Both need the same lock, and
+ * one process needs only one of max_worker_processes.  It exists only while it has something to do.
  *
  *-------------------------------------------------------------------------
  */

@@ -3,9 +3,9 @@
  * build.c
  *	  Builds an index within the current transaction, or leaves it to the builder.
  *
- * Most indexes are built in a moment, and then appear together with their entry.  How long one takes
- * depends on its expressions as much as on the table's size.  So the applier tries, and gives up when
- * its transaction has spent too much time on indexes.
+ * Most indexes are built in a moment, and then appear together with their entry.  How long one
+ * takes depends on its expressions as much as on the table's size.  So the applier tries, and gives
+ * up when its transaction has spent too much time on indexes.
  *
  *-------------------------------------------------------------------------
  */
@@ -97,7 +97,7 @@ raft_index_become_owner(Relation table, Oid index, RaftSelf *self)
 	raft_path_use_creators(table, &row);
 }
 
-/* The leader has checked the constraint.  Duplicates cost nothing to find, and show a difference. */
+/* The leader has checked the constraint.  But duplicates are cheap to find, and show a fault. */
 void
 raft_index_fill(Relation table, Oid oid)
 {

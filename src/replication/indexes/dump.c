@@ -3,9 +3,10 @@
  * dump.c
  *	  pg_dump finds an unbuilt index, as on any other node.
  *
- * pg_dump leaves an invalid index out, together with its constraint.  So a backup or a snapshot that
- * is taken during a build would lack a primary key.  Waiting for the builder would not help if the
- * index keeps failing.  So in the conditions of its query, such an index counts as valid and ready.
+ * pg_dump leaves an invalid index out, together with its constraint.  So a backup or a snapshot
+ * that is taken during a build would lack a primary key.  Waiting for the builder would not help if
+ * the index keeps failing.  So in the conditions of its query, such an index counts as valid and
+ * ready.
  *
  * pg_upgrade keeps the files of indexes, so its pg_dump must see the truth; then no database counts
  * as replicated.

@@ -3,10 +3,10 @@
  * insert.c
  *	  The applier inserts a row into the indexes of its table.
  *
- * Expressions of indexes are all that a follower must evaluate, and they may fail although they have
- * not on the leader.  A subtransaction for each row would be too slow.  So the error ends the batch,
- * and we remember the index by its name, since the batch may have created it.  The next attempt marks
- * it as unbuilt, and stores the rows.
+ * Expressions of indexes are all that a follower must evaluate, and they may fail although they
+ * have not on the leader.  A subtransaction for each row would be too slow.  So the error ends the
+ * batch, and we remember the index by its name, since the batch may have created it.  The next
+ * attempt marks it as unbuilt, and stores the rows.
  *
  * A table that the transaction has emptied may get any number of rows, as by a rewrite.  If its
  * indexes take too long, they are left to the builder, too.

@@ -4,10 +4,10 @@
  *	  The settings with which a worker runs the functions of an index.
  *
  * A function may call others by unqualified names, so it needs the search path that it had on the
- * leader.  But there it ran as the writer, and here it runs as the table's owner.  A writer must not
- * slip its own functions in that way.  So a schema keeps its place in the path only if all who can
- * create objects in it could act as the owner anyway.  Of the others we take, last, only those on
- * which the owner has relied: the creator's path, the functions' own schemas, and "public".
+ * leader.  But there it ran as the writer, and here it runs as the table's owner.  A writer must
+ * not slip its own functions in that way.  So a schema keeps its place in the path only if all who
+ * can create objects in it could act as the owner anyway.  Of the others we take, last, only those
+ * on which the owner has relied: the creator's path, the functions' own schemas, and "public".
  *
  *-------------------------------------------------------------------------
  */
@@ -241,7 +241,7 @@ add_guesses(List *schemas, Relation table, Oid index)
 	schemas = add_path(add_schemas_of_functions(schemas, index), "public");
 	foreach(cell, raft_catalog_rows(NamespaceRelationId, InvalidOid, 0, InvalidOid, NULL))
 	{
-		const FormData_pg_namespace *schema = (Form_pg_namespace) GETSTRUCT((HeapTuple) lfirst(cell));
+		Form_pg_namespace schema = (Form_pg_namespace) GETSTRUCT((HeapTuple) lfirst(cell));
 
 		if (list_length(schemas) < MAX_GUESSED_SCHEMAS && schema->oid >= FirstNormalObjectId &&
 			strcmp(NameStr(schema->nspname), RAFT_SCHEMA) != 0 && is_trusted(schema->oid, owner))

@@ -9,8 +9,8 @@
  * a new index      we replace the function of its access method that would build it
  * a rewrite        we hide the table's indexes from it
  *
- * A statement may also need an unbuilt index to be valid, as a foreign key does, or take another way
- * if it is not, as ATTACH PARTITION does.  So on any node, until the statement ends, all these
+ * A statement may also need an unbuilt index to be valid, as a foreign key does, or take another
+ * way if it is not, as ATTACH PARTITION does.  So on any node, until the statement ends, all these
  * indexes pretend to be valid.  No other transaction sees that.
  *
  *-------------------------------------------------------------------------
@@ -238,9 +238,9 @@ add_referenced(List *roots, const RangeVar *name)
 		foreach(cell, raft_catalog_rows(ConstraintRelationId, ConstraintRelidTypidNameIndexId,
 										Anum_pg_constraint_conrelid, lfirst_oid(table), NULL))
 		{
-			Form_pg_constraint constraint = (Form_pg_constraint) GETSTRUCT((HeapTuple) lfirst(cell));
+			Form_pg_constraint form = (Form_pg_constraint) GETSTRUCT((HeapTuple) lfirst(cell));
 
-			roots = list_append_unique_oid(roots, root_of(constraint->confrelid));
+			roots = list_append_unique_oid(roots, root_of(form->confrelid));
 		}
 	}
 	return roots;
@@ -332,7 +332,9 @@ has_expression(const IndexStmt *statement)
 
 	foreach(cell, statement->indexParams)
 	{
-		if (lfirst_node(IndexElem, cell)->expr != NULL || lfirst_node(IndexElem, cell)->opclass != NIL)
+		const IndexElem *column = lfirst_node(IndexElem, cell);
+
+		if (column->expr != NULL || column->opclass != NIL)
 			return true;
 	}
 	return statement->whereClause != NULL || strcmp(statement->accessMethod, "btree") != 0;
@@ -361,8 +363,10 @@ use_sources_settings(const RaftUtility *call)
 		return planned;
 	}
 	constraint = (Constraint *) linitial_node(AlterTableCmd, alter->cmds)->def;
-	if (constraint != NULL && IsA(constraint, Constraint) && constraint->contype == CONSTR_EXCLUSION)
-		raft_path_use_expected(RangeVarGetRelid(alter->relation, NoLock, false), constraint->conname);
+	if (constraint != NULL && IsA(constraint, Constraint) &&
+		constraint->contype == CONSTR_EXCLUSION)
+		raft_path_use_expected(RangeVarGetRelid(alter->relation, NoLock, false),
+							   constraint->conname);
 	return planned;
 }
 

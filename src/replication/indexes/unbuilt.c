@@ -3,9 +3,9 @@
  * unbuilt.c
  *	  Unbuilt indexes: valid for the group, but still invalid on this node.
  *
- * To PostgreSQL such an index is simply invalid, so no query uses it, even without our library.  Its
- * row in raft.indexes tells it from one that is invalid on all nodes, also after a crash.  REINDEX
- * can make it valid without our notice, so the row counts only while pg_index agrees.
+ * To PostgreSQL such an index is simply invalid, so no query uses it, even without our library.
+ * Its row in raft.indexes tells it from one that is invalid on all nodes, also after a crash.
+ * REINDEX can make it valid without our notice, so the row counts only while pg_index agrees.
  *
  *-------------------------------------------------------------------------
  */

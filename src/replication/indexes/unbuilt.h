@@ -45,7 +45,7 @@ extern bool raft_is_unbuilt(Oid index);
 /* The first one that is a constraint of this table; InvalidOid if there is none. */
 extern Oid	raft_unbuilt_constraint(Oid table);
 
-/* Leaves the index to the builder.  The caller has locked out writers, and any query that uses it. */
+/* Leaves the index to the builder.  The caller has locked out writers, and queries that use it. */
 extern void raft_unbuilt_begin(Oid index);
 
 /* It is built, or no longer valid for the group. */

@@ -3,8 +3,8 @@
  * writers.c
  *	  No statement writes a table while one of its constraints is unbuilt.
  *
- * A follower can do without a unique index, since the leader has checked the rows.  But it may become
- * the leader before the index is built.
+ * A follower can do without a unique index, since the leader has checked the rows.  But it may
+ * become the leader before the index is built.
  *
  * A writer waits here with its lock on the table.  So the builder of such a table does not wait for
  * writers, as CREATE INDEX CONCURRENTLY would: there are none (apply/builder.c).

@@ -162,13 +162,16 @@ raft_inserter_begin(ResultRelInfo *table, EState *estate)
 	List	   *indexes = RelationGetIndexList(table->ri_RelationDesc);
 	int			n = list_length(indexes);
 	ListCell   *cell;
+	RaftSelf	self;
 
 	*inserter = (RaftInserter) {table, estate, palloc(n * sizeof(Suspect)),
 	raft_has_new_file(table->ri_RelationDesc)};
 	table->ri_IndexRelationDescs = palloc(n * sizeof(Relation));
 	table->ri_IndexRelationInfo = palloc(n * sizeof(IndexInfo *));
+	raft_become_user(table->ri_RelationDesc->rd_rel->relowner, RAFT_INERT, &self);
 	foreach(cell, indexes)
 		open_index(inserter, lfirst_oid(cell));
+	raft_become_self(&self);
 	return inserter;
 }
 

@@ -59,7 +59,8 @@ static RaftTime retry_at = 0;
 
 /* --- one index --- */
 
-static void
+/* Not inlined into attempt(), where gcc would fear for its variable at a longjmp(). */
+static pg_noinline void
 await_applier(RaftGroup *group)
 {
 	int			pid = (int) raft_group_worker_pid(group, RAFT_WORKER_APPLIER);

@@ -123,10 +123,23 @@ acquire(RaftDdlLocks *locks, LOCKTAG tag, LOCKMODE mode, bool may_wait)
 }
 
 static void
+release(const List *held)
+{
+	ListCell   *cell;
+
+	foreach(cell, held)
+		(void) LockRelease(&((Held *) lfirst(cell))->tag, ((Held *) lfirst(cell))->mode, false);
+}
+
+/* The statement then needs its other locks no more, and may need the room for PostgreSQL's. */
+static void
 exclude_all(RaftDdlLocks *locks, bool may_wait)
 {
-	if (!locks->is_exclusive)
-		locks->is_exclusive = acquire(locks, raft_steps_lock_tag(), RAFT_LOCK_ALL_DDL, may_wait);
+	if (locks->is_exclusive || !acquire(locks, raft_steps_lock_tag(), RAFT_LOCK_ALL_DDL, may_wait))
+		return;
+	locks->is_exclusive = true;
+	release(list_truncate(list_copy(locks->held), list_length(locks->held) - 1));
+	locks->held = list_delete_first_n(locks->held, list_length(locks->held) - 1);
 }
 
 /* Takes the first "length" bytes of the name.  Two names with one hash only wait for each other. */
@@ -166,10 +179,7 @@ lock_name(RaftDdlLocks *locks, const char *schema, const char *name, LOCKMODE mo
 void
 raft_ddl_unlock(RaftDdlLocks *locks)
 {
-	ListCell   *cell;
-
-	foreach(cell, locks->held)
-		(void) LockRelease(&((Held *) lfirst(cell))->tag, ((Held *) lfirst(cell))->mode, false);
+	release(locks->held);
 	*locks = (RaftDdlLocks) {.context = locks->context};
 }
 

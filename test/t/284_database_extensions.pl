@@ -223,6 +223,12 @@ like(everywhere("SELECT relowner::regrole FROM pg_class WHERE relname = 'later'"
 like(run('SET ROLE owner; CREATE EXTENSION climb'),
 	qr/^42501.*role/, "an ordinary role's script cannot change the role");
 
+put(\@all,
+	'picky.control' => "default_version = '1'",
+	'picky--1.sql'  => 'CREATE TABLE picky AS SELECT 1 / pg_catalog.raft_is_leader()::int AS n;');
+is(run('CREATE EXTENSION picky'), '', 'a script that succeeds only on the leader');
+is(everywhere('SELECT n FROM picky'), 1, '... reaches the other nodes by a snapshot');
+
 # --- what a member lacks ---
 
 put([ 'a', 'b' ], 'rare.control' => "default_version = '1'", 'rare--1.sql' => 'SELECT 1;');

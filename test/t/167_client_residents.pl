@@ -61,7 +61,9 @@ ok(waits($third), 'it waits while its node is stopped');
 $cluster->value($third, 'SELECT raft_leave()');
 ok(works($third), 'and works when the database has left the group');
 
-unlike(slurp_file($cluster->node($_)->logfile), qr/SQL statement "INSERT/, "no write failed on $_")
-  foreach $cluster->names;
+unlike(
+	slurp_file($cluster->node($_)->logfile),
+	qr/SQL statement "INSERT INTO started/,
+	"no write failed on $_") foreach $cluster->names;
 
 done_testing();

@@ -167,6 +167,9 @@ raft_replicates_database(void)
 	Relation	relation;
 	Snapshot	snapshot;
 
+	/* our own scripts concern one node, and may be halfway through rewriting the table */
+	if (creating_extension && CurrentExtensionObject == get_extension_oid(RAFT_EXTENSION, true))
+		return false;
 	if (OidIsValid(cached_table))
 		return cached_answer;
 	table = get_relname_relid(raft_node_table.name, get_namespace_oid(RAFT_SCHEMA, true));

@@ -26,6 +26,9 @@
 /* Of a binary COPY: its header, then the number of columns and the size of the first one. */
 #define BYTES_BEFORE_TERM	(19 + 2 + 4)
 
+/* The source waits with an MVCC snapshot, which holds up VACUUM and CREATE INDEX CONCURRENTLY. */
+#define MAX_WAIT_MS			500
+
 static void
 report_invalid(void)
 {
@@ -54,7 +57,8 @@ fetch(RaftGroup *group, RaftIndex first, StringInfo records)
 		"COPY (SELECT * FROM %s.committed_entries(%s, %s, %llu, %d)) TO STDOUT (FORMAT binary)",
 		RAFT_SCHEMA, quote_literal_cstr(DatumGetCString(group_id)),
 		quote_literal_cstr(group->node_name), (unsigned long long) first,
-		raft_snapshot_timeout_ms / 2));
+		raft_snapshot_timeout_ms > 0 ? Min(Max(raft_snapshot_timeout_ms / 2, 1), MAX_WAIT_MS) :
+		MAX_WAIT_MS));
 	read_bytes(ignored, sizeof(ignored));
 	read_bytes(&term, sizeof(term));
 	read_bytes(&size, sizeof(size));

@@ -227,6 +227,7 @@ put(\@all,
 	'picky.control' => "default_version = '1'",
 	'picky--1.sql'  => 'CREATE TABLE picky AS SELECT 1 / pg_catalog.raft_is_leader()::int AS n;');
 is(run('CREATE EXTENSION picky'), '', 'a script that succeeds only on the leader');
+$cluster->node($_)->safe_psql('postgres', 'SELECT raft_repair()') foreach qw(b c);
 is(everywhere('SELECT n FROM picky'), 1, '... reaches the other nodes by a snapshot');
 
 # --- what a member lacks ---

@@ -51,7 +51,7 @@ count(MemoryContext context, Size size)
 	SharedInvalidationMessage message = {.rc = {SHAREDINVALRELCACHE_ID, MyDatabaseId, OID_MAX}};
 
 	/* after an error there, PostgreSQL keeps an uninitialized pointer and crashes at the abort */
-	if (strcmp(context->name, "PgStat Shared Ref") == 0)
+	if (context != NULL && strcmp(context->name, "PgStat Shared Ref") == 0)
 		return;
 	if (!counting || left == 0 || --left > 0)
 		return;

@@ -129,7 +129,7 @@ foreach my $case (@cases)
 }
 
 my $holder = $cluster->client($leader);
-$holder->query('BEGIN; CREATE TABLE app.unrelated ()');
+$holder->query('BEGIN; CREATE COLLATION app.excludes_all_ddl FROM "C"');
 sql(q{BEGIN; INSERT INTO item (note) VALUES ('timeout'); SET LOCAL lock_timeout = '10ms';
 	DO $$ BEGIN CREATE TABLE late (); RAISE 'no timeout'; EXCEPTION WHEN lock_not_available THEN END $$; COMMIT}
 );

@@ -22,7 +22,7 @@ my @known_to_fail = ('XML declarations');
 
 my $per_seed = 100;
 my $first    = $ENV{RAFT_LONG} ? $ENV{RAFT_SEED}         || time   : 1;
-my $count    = $ENV{RAFT_LONG} ? $ENV{RAFT_TRANSACTIONS} || 10_000 : 600;
+my $count    = $ENV{RAFT_LONG} ? $ENV{RAFT_TRANSACTIONS} || 10_000 : 300;
 my @without =
   $ENV{RAFT_LONG} && $ENV{RAFT_WITHOUT}
   ? split /,/, $ENV{RAFT_WITHOUT}

@@ -106,17 +106,13 @@ SELECT tag FROM raft.statement_fates() WHERE fate IS NULL;
 
 -- without Raft, nothing can be written; after its start, a writer waits for the leader
 SELECT raft_stop();
-\set SHOW_CONTEXT never
 DO $$
 BEGIN
-    LOOP
-        BEGIN
-            UPDATE account SET balance = 7;
-            EXIT;
-        EXCEPTION WHEN read_only_sql_transaction THEN
-            PERFORM pg_sleep(0.01);     -- until its workers have exited, it is a follower
-        END;
-    END LOOP;
+    UPDATE account SET balance = 7;
+    RAISE 'written';
+-- until its workers have exited, the node is a follower
+EXCEPTION WHEN object_not_in_prerequisite_state OR read_only_sql_transaction THEN
+    RAISE NOTICE 'refused';
 END $$;
 SELECT raft_start() IS NOT NULL AS started;
 UPDATE account SET balance = 7;

@@ -14,6 +14,7 @@
 #include "server/net/ask.h"
 #include "session/read_only.h"
 #include "server/catalog/node.h"
+#include "util/result.h"
 #include "util/storage.h"
 
 /* --- members.c --- */
@@ -145,7 +146,6 @@ extern RaftChecksum raft_checksum(Oid oid);
 
 /* --- state.c --- */
 
-extern Datum raft_result_row(FunctionCallInfo fcinfo, Datum *values, bool *nulls);
 extern Datum raft_group_id_datum(const uint8 group_id[RAFT_GROUP_ID_BYTES]);
 extern const char *raft_member_role_name(uint8 flags);
 

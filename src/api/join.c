@@ -344,7 +344,6 @@ raft_sql_admit(PG_FUNCTION_ARGS)
 	Joining		joining;
 	RaftGroup  *group;
 	const RaftGroupMember *leader;
-	TupleDesc	descriptor;
 	Datum		values[ADMIT_COLUMNS];
 	bool		nulls[ADMIT_COLUMNS];
 
@@ -373,7 +372,5 @@ raft_sql_admit(PG_FUNCTION_ARGS)
 		put(values, nulls, ADMIT_LEADER, CStringGetTextDatum(leader->name));
 		put(values, nulls, ADMIT_LEADER_PLACE, CStringGetTextDatum(leader->conninfo));
 	}
-	if (get_call_result_type(fcinfo, NULL, &descriptor) != TYPEFUNC_COMPOSITE)
-		elog(ERROR, "return type must be a row type");
-	PG_RETURN_DATUM(HeapTupleGetDatum(heap_form_tuple(BlessTupleDesc(descriptor), values, nulls)));
+	return raft_result_row(fcinfo, values, nulls);
 }

@@ -13,9 +13,6 @@
 
 #include <limits.h>
 
-#include "access/genam.h"
-#include "access/htup_details.h"
-#include "access/table.h"
 #include "api/api.h"
 #include "catalog/dependency.h"
 #include "catalog/pg_depend.h"
@@ -27,8 +24,8 @@
 #include "server/proposal/propose.h"
 #include "server/proposal/read.h"
 #include "tcop/utility.h"
+#include "util/catalog_rows.h"
 #include "utils/builtins.h"
-#include "utils/fmgroids.h"
 #include "utils/lsyscache.h"
 
 RAFT_SQL_FUNCTION(raft_sql_leave);
@@ -123,32 +120,12 @@ remove_self(RaftGroup *group)
 	return true;
 }
 
-/* Returns the rows of pg_depend about what depends on an object. */
-static List *
-dependencies_on(Relation catalog, const ObjectAddress *object)
-{
-	List	   *rows = NIL;
-	ScanKeyData keys[2];
-	SysScanDesc scan;
-	HeapTuple	tuple;
-
-	ScanKeyInit(&keys[0], Anum_pg_depend_refclassid, BTEqualStrategyNumber, F_OIDEQ,
-				ObjectIdGetDatum(object->classId));
-	ScanKeyInit(&keys[1], Anum_pg_depend_refobjid, BTEqualStrategyNumber, F_OIDEQ,
-				ObjectIdGetDatum(object->objectId));
-	scan = systable_beginscan(catalog, DependReferenceIndexId, true, NULL, 2, keys);
-	while (HeapTupleIsValid(tuple = systable_getnext(scan)))
-		rows = lappend(rows, GETSTRUCT(heap_copytuple(tuple)));
-	systable_endscan(scan);
-	return rows;
-}
-
 /*
  * Adds an object to those that a drop removes, with all that it takes along.  Returns what would
  * need CASCADE unless it is among them (ObjectAddress).
  */
 static List *
-collect_dropped(Relation catalog, const ObjectAddress *object, ObjectAddresses *dropped)
+collect_dropped(const ObjectAddress *object, ObjectAddresses *dropped)
 {
 	List	   *dependents = NIL;
 	ListCell   *cell;
@@ -156,14 +133,14 @@ collect_dropped(Relation catalog, const ObjectAddress *object, ObjectAddresses *
 	if (object_address_present(object, dropped))
 		return NIL;
 	add_exact_object_address(object, dropped);
-	foreach(cell, dependencies_on(catalog, object))
+	foreach(cell, raft_catalog_dependents(object->classId, object->objectId))
 	{
 		Form_pg_depend row = lfirst(cell);
 		ObjectAddress *other = palloc(sizeof(ObjectAddress));
 
 		ObjectAddressSubSet(*other, row->classid, row->objid, row->objsubid);
 		if (row->deptype != DEPENDENCY_NORMAL)
-			dependents = list_concat(dependents, collect_dropped(catalog, other, dropped));
+			dependents = list_concat(dependents, collect_dropped(other, dropped));
 		else
 			dependents = lappend(dependents, other);
 	}
@@ -174,13 +151,12 @@ collect_dropped(Relation catalog, const ObjectAddress *object, ObjectAddresses *
 static void
 check_dependents(void)
 {
-	Relation	catalog = table_open(DependRelationId, AccessShareLock);
 	ObjectAddresses *dropped = new_object_addresses();
 	ObjectAddress extension;
 	ListCell   *cell;
 
 	ObjectAddressSet(extension, ExtensionRelationId, get_extension_oid(RAFT_EXTENSION, false));
-	foreach(cell, collect_dropped(catalog, &extension, dropped))
+	foreach(cell, collect_dropped(&extension, dropped))
 	{
 		if (!object_address_present(lfirst(cell), dropped))
 			ereport(ERROR,
@@ -189,7 +165,6 @@ check_dependents(void)
 							getObjectDescription(lfirst(cell), false), RAFT_EXTENSION),
 					 errhint("Drop it here, with \"raft_pg.local_writes\" on, and call raft_leave() again.")));
 	}
-	table_close(catalog, AccessShareLock);
 }
 
 /* Without CASCADE, which would also drop the user's objects that need our functions. */

@@ -174,16 +174,13 @@ check_same(const RaftNodeRow *stored, const RaftNodeRow *wanted, const bytea *bo
 static Datum
 result_tuple(FunctionCallInfo fcinfo, const RaftNodeRow *row)
 {
-	TupleDesc	descriptor;
 	Datum		values[3];
 	bool		nulls[3] = {false};
 
-	if (get_call_result_type(fcinfo, NULL, &descriptor) != TYPEFUNC_COMPOSITE)
-		elog(ERROR, "return type must be a row type");
 	values[0] = CStringGetTextDatum(row->node);
 	values[1] = Int32GetDatum((int32) row->node_id);
 	values[2] = raft_group_id_datum(row->group_id);
-	return HeapTupleGetDatum(heap_form_tuple(BlessTupleDesc(descriptor), values, nulls));
+	return raft_result_row(fcinfo, values, nulls);
 }
 
 /* Arguments of raft_start(). */

@@ -61,16 +61,6 @@ raft_member_role(const char *name)
 			 errhint("Valid roles are \"voter\", \"learner\" and \"witness\".")));
 }
 
-Datum
-raft_result_row(FunctionCallInfo fcinfo, Datum *values, bool *nulls)
-{
-	TupleDesc	descriptor;
-
-	if (get_call_result_type(fcinfo, NULL, &descriptor) != TYPEFUNC_COMPOSITE)
-		elog(ERROR, "return type must be a row type");
-	return HeapTupleGetDatum(heap_form_tuple(BlessTupleDesc(descriptor), values, nulls));
-}
-
 const char *
 raft_state_name(RaftGroupState state, const RaftLeadership *leadership, RaftHealth health)
 {

@@ -24,6 +24,7 @@
 #include "access/genam.h"
 #include "access/heapam.h"
 #include "access/heapam_xlog.h"
+#include "access/relation.h"
 #include "access/table.h"
 #include "access/tableam.h"
 #include "access/xact.h"
@@ -262,4 +263,14 @@ raft_sequence_read(Relation sequence, FormData_pg_sequence_data *value)
 	row = (HeapTupleHeader) PageGetItem(page, PageGetItemId(page, FirstOffsetNumber));
 	memcpy(value, (char *) row + row->t_hoff, sizeof(*value));
 	UnlockReleaseBuffer(buffer);
+}
+
+bool
+raft_storage_has_pages(Oid table)
+{
+	Relation	relation = relation_open(table, NoLock);
+	bool		found = RelationGetNumberOfBlocks(relation) > 0;
+
+	relation_close(relation, NoLock);
+	return found;
 }

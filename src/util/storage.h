@@ -13,6 +13,9 @@
 #include "commands/sequence.h"
 #include "utils/relcache.h"
 
+/* Does its file have any?  The caller must have locked the table. */
+extern bool raft_storage_has_pages(Oid table);
+
 /*
  * Gives a table a new, empty file in this transaction.  Other sessions read the old one.
  * The caller must have locked out writers.

@@ -51,7 +51,6 @@
 #include "replication/writeset/steps.h"
 #include "storage/lock.h"
 #include "util/catalog_rows.h"
-#include "utils/fmgroids.h"
 #include "utils/inval.h"
 #include "utils/lsyscache.h"
 #include "utils/memutils.h"
@@ -325,9 +324,8 @@ lock_relatives(RaftDdlLocks *locks, Oid relation)
 
 /* If we guess the wrong schema here, raft_ddl_lock_results() locks the right one. */
 static void
-lock_target(RaftDdlLocks *locks, Node *statement, const RaftName *target)
+lock_target(RaftDdlLocks *locks, Node *statement, const RaftName *target, List *path)
 {
-	List	   *path = searched_schemas();
 	Oid			relation = creates_relation(statement) ? InvalidOid : relation_named(target, path);
 	const char *schema = OidIsValid(relation) ? get_namespace_name(get_rel_namespace(relation)) :
 		target->qualifier != NULL ? target->qualifier : path != NIL ? linitial(path) : NULL;
@@ -400,6 +398,7 @@ void
 raft_ddl_lock_statement(RaftDdlLocks *locks, Node *statement, const char *text)
 {
 	List	   *targets = NIL;
+	List	   *path;
 	ListCell   *cell;
 
 	if (text == NULL || !raft_names_of_targets(statement, &targets))
@@ -408,11 +407,13 @@ raft_ddl_lock_statement(RaftDdlLocks *locks, Node *statement, const char *text)
 		return;
 	}
 	(void) acquire(locks, raft_steps_lock_tag(), RAFT_LOCK_SOME_DDL, true);
+	path = searched_schemas();
 	foreach(cell, targets)
-		lock_target(locks, statement, lfirst(cell));
+		lock_target(locks, statement, lfirst(cell), path);
 	raft_ddl_lock_text(locks, text);
+	path = searched_schemas();	/* it can have changed until now */
 	foreach(cell, naming_tables(statement, targets))
-		lock_choices(locks, relation_named(lfirst(cell), searched_schemas()));
+		lock_choices(locks, relation_named(lfirst(cell), path));
 }
 
 /* --- what it changes --- */
@@ -511,17 +512,11 @@ raft_ddl_lock_object(RaftDdlLocks *locks, const ObjectAddress *object, bool is_d
 static bool
 has_dependent(const ObjectAddress *object, Oid class_id)
 {
-	ScanKeyData keys[2];
 	ListCell   *cell;
 
-	ScanKeyInit(&keys[0], Anum_pg_depend_refclassid, BTEqualStrategyNumber, F_OIDEQ,
-				ObjectIdGetDatum(object->classId));
-	ScanKeyInit(&keys[1], Anum_pg_depend_refobjid, BTEqualStrategyNumber, F_OIDEQ,
-				ObjectIdGetDatum(object->objectId));
-	foreach(cell, raft_catalog_scan(DependRelationId, DependReferenceIndexId, keys, 2, NULL))
+	foreach(cell, raft_catalog_dependents(object->classId, object->objectId))
 	{
-		if (!OidIsValid(class_id) ||
-			((Form_pg_depend) GETSTRUCT((HeapTuple) lfirst(cell)))->classid == class_id)
+		if (!OidIsValid(class_id) || ((Form_pg_depend) lfirst(cell))->classid == class_id)
 			return true;
 	}
 	return false;

@@ -79,20 +79,15 @@ static List *
 users_of(Oid type, List **path)
 {
 	List	   *users = NIL;
-	ScanKeyData keys[2];
 	ListCell   *cell;
 
 	if (!OidIsValid(type) || list_member_oid(*path, type))
 		return NIL;
 	*path = lappend_oid(*path, type);
 	check_stack_depth();
-	ScanKeyInit(&keys[0], Anum_pg_depend_refclassid, BTEqualStrategyNumber, F_OIDEQ,
-				ObjectIdGetDatum(TypeRelationId));
-	ScanKeyInit(&keys[1], Anum_pg_depend_refobjid, BTEqualStrategyNumber, F_OIDEQ,
-				ObjectIdGetDatum(type));
-	foreach(cell, raft_catalog_scan(DependRelationId, DependReferenceIndexId, keys, 2, NULL))
+	foreach(cell, raft_catalog_dependents(TypeRelationId, type))
 	{
-		Form_pg_depend user = (Form_pg_depend) GETSTRUCT((HeapTuple) lfirst(cell));
+		Form_pg_depend user = lfirst(cell);
 
 		if (user->classid == TypeRelationId)
 			users = list_concat(users, users_of(user->objid, path));
@@ -127,16 +122,11 @@ raft_ddl_lock_users(Oid type)
 void
 raft_ddl_lock_members(Oid schema)
 {
-	ScanKeyData keys[2];
 	ListCell   *cell;
 
-	ScanKeyInit(&keys[0], Anum_pg_depend_refclassid, BTEqualStrategyNumber, F_OIDEQ,
-				ObjectIdGetDatum(NamespaceRelationId));
-	ScanKeyInit(&keys[1], Anum_pg_depend_refobjid, BTEqualStrategyNumber, F_OIDEQ,
-				ObjectIdGetDatum(schema));
-	foreach(cell, raft_catalog_scan(DependRelationId, DependReferenceIndexId, keys, 2, NULL))
+	foreach(cell, raft_catalog_dependents(NamespaceRelationId, schema))
 	{
-		Form_pg_depend member = (Form_pg_depend) GETSTRUCT((HeapTuple) lfirst(cell));
+		Form_pg_depend member = lfirst(cell);
 
 		if (member->classid == TypeRelationId)
 			raft_ddl_lock_users(member->objid);

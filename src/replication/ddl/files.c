@@ -24,6 +24,7 @@
 #include "nodes/value.h"
 #include "server/group/group.h"
 #include "server/net/ask.h"
+#include "util/catalog_rows.h"
 #include "utils/builtins.h"
 #include "utils/fmgroids.h"
 #include "utils/rel.h"
@@ -128,27 +129,17 @@ add_library_of(List *libraries, Oid function)
 static List *
 libraries_of(const RaftExtension *extension)
 {
-	Relation	catalog = table_open(DependRelationId, AccessShareLock);
 	List	   *libraries = raft_preloads_library(extension->name) ?
 		list_make1(makeString(extension->name)) : NIL;
-	ScanKeyData keys[2];
-	SysScanDesc scan;
-	HeapTuple	tuple;
+	ListCell   *cell;
 
-	ScanKeyInit(&keys[0], Anum_pg_depend_refclassid, BTEqualStrategyNumber, F_OIDEQ,
-				ObjectIdGetDatum(ExtensionRelationId));
-	ScanKeyInit(&keys[1], Anum_pg_depend_refobjid, BTEqualStrategyNumber, F_OIDEQ,
-				ObjectIdGetDatum(extension->oid));
-	scan = systable_beginscan(catalog, DependReferenceIndexId, true, NULL, 2, keys);
-	while (HeapTupleIsValid(tuple = systable_getnext(scan)))
+	foreach(cell, raft_catalog_dependents(ExtensionRelationId, extension->oid))
 	{
-		Form_pg_depend member = (Form_pg_depend) GETSTRUCT(tuple);
+		Form_pg_depend member = lfirst(cell);
 
 		if (member->classid == ProcedureRelationId)
 			libraries = add_library_of(libraries, member->objid);
 	}
-	systable_endscan(scan);
-	table_close(catalog, AccessShareLock);
 	return libraries;
 }
 

@@ -13,7 +13,6 @@
 #include "replication/ddl/ddl.h"
 
 #include "access/htup_details.h"
-#include "access/relation.h"
 #include "access/xact.h"
 #include "catalog/namespace.h"
 #include "catalog/pg_class.h"
@@ -48,9 +47,9 @@
 #include "replication/writeset/steps.h"
 #include "replication/writeset/writeset.h"
 #include "server/catalog/node.h"
-#include "storage/bufmgr.h"
 #include "util/assert.h"
 #include "util/privileges.h"
+#include "util/storage.h"
 #include "utils/builtins.h"
 #include "utils/guc.h"
 #include "utils/lsyscache.h"
@@ -207,17 +206,6 @@ send_view(Statement *statement)
 	statement->filled = NIL;
 }
 
-/* A query, an extension's script or an event trigger may have written it before it had triggers. */
-static bool
-has_pages(Oid oid)
-{
-	Relation	table = relation_open(oid, NoLock);
-	bool		found = RelationGetNumberOfBlocks(table) > 0;
-
-	relation_close(table, NoLock);
-	return found;
-}
-
 /* The table of which ALTER TABLE changes whether it is logged; InvalidOid = none. */
 static Oid
 relogged_table(Node *statement)
@@ -246,7 +234,8 @@ follow_tables(const Statement *statement)
 	{
 		Oid			table = lfirst_oid(cell);
 
-		if (raft_replicated_begin(table) && statement->is_logged && has_pages(table))
+		/* a query, a script or an event trigger may have written it before it had triggers */
+		if (raft_replicated_begin(table) && statement->is_logged && raft_storage_has_pages(table))
 			raft_writeset_replace(table);
 	}
 	if (!OidIsValid(relogged))
@@ -375,8 +364,8 @@ prepare(Statement *statement)
 	raft_assert(!raft_writeset_exist());	/* our own rows precede the statement */
 	rewritten = raft_ddl_rewrite(statement->node);
 	statement->step = raft_steps_count();
-	raft_ddl_lock_text(&statement->locks,
-					   rewritten != NULL ? rewritten : raft_ddl_own_text(statement->call));
+	if (rewritten != NULL)
+		raft_ddl_lock_text(&statement->locks, rewritten);
 	add_text(statement->call, rewritten);
 	initStringInfo(&statement->session);
 	raft_ddl_encode_session(&statement->session);
@@ -514,6 +503,7 @@ follow_event_trigger(Statement *statement)
 	raft_steps_cut();
 	raft_step_retract(statement->step);
 	statement->relogged = relogged_table(statement->node);
+	raft_ddl_lock_text(&statement->locks, raft_ddl_own_text(statement->call));	/* by its new path */
 	prepare(statement);
 	MemoryContextSwitchTo(context);
 }

@@ -148,8 +148,7 @@ leads_to_statement(const RaftUtility *call, RawStmt *parsed, const char *text)
 bool
 raft_ddl_has_other_strings(const RaftUtility *call)
 {
-	int			location;
-	const char *text = own_text(call, &location);
+	const char *text = raft_ddl_own_text(call);
 	RawStmt    *usual;
 	RawStmt    *other;
 
@@ -167,8 +166,7 @@ raft_ddl_has_other_strings(const RaftUtility *call)
 Node *
 raft_ddl_analyze_again(const RaftUtility *call)
 {
-	int			location;
-	const char *text = own_text(call, &location);
+	const char *text = raft_ddl_own_text(call);
 	RawStmt    *parsed = parse(text, raft_ddl_has_other_strings(call));
 
 	if (parsed == NULL)

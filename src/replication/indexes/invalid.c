@@ -53,23 +53,37 @@ raft_is_name_of_copy(const char *name)
 		strspn(suffix + 6, "0123456789") == strlen(suffix + 6);
 }
 
-void
-raft_invalid_set(Oid index)
+HeapTuple
+raft_index_tuple_copy(Oid index)
 {
-	Relation	catalog = table_open(IndexRelationId, RowExclusiveLock);
 	HeapTuple	tuple = SearchSysCacheCopy1(INDEXRELID, ObjectIdGetDatum(index));
-	Form_pg_index form;
 
 	if (!HeapTupleIsValid(tuple))
 		elog(ERROR, "cache lookup failed for index %u", index);
-	form = (Form_pg_index) GETSTRUCT(tuple);
+	return tuple;
+}
+
+void
+raft_index_tuple_update(HeapTuple tuple)
+{
+	Relation	catalog = table_open(IndexRelationId, RowExclusiveLock);
+
+	CatalogTupleUpdate(catalog, &tuple->t_self, tuple);
+	table_close(catalog, RowExclusiveLock);
+	CacheInvalidateRelcacheByRelid(((Form_pg_index) GETSTRUCT(tuple))->indrelid);
+	CommandCounterIncrement();
+}
+
+void
+raft_invalid_set(Oid index)
+{
+	HeapTuple	tuple = raft_index_tuple_copy(index);
+	Form_pg_index form = (Form_pg_index) GETSTRUCT(tuple);
+
 	if (form->indisvalid || raft_is_unbuilt(index))
 		form->indisclustered = form->indisreplident = false;
 	form->indisvalid = form->indisready = false;
-	CatalogTupleUpdate(catalog, &tuple->t_self, tuple);
-	table_close(catalog, RowExclusiveLock);
-	CacheInvalidateRelcacheByRelid(form->indrelid);
-	CommandCounterIncrement();
+	raft_index_tuple_update(tuple);
 	raft_unbuilt_end(index);
 }
 

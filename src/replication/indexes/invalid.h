@@ -10,6 +10,7 @@
 
 #include "raft_pg.h"
 
+#include "access/htup.h"
 #include "utils/relcache.h"
 
 /* Is this relation an invalid index?  A partitioned one does not count. */
@@ -26,5 +27,9 @@ extern Oid	raft_invalid_define(Oid table, const char *name, const char *text);
 
 /* A worker is about to write the table.  Switches off what might reject a row. */
 extern void raft_invalid_switch_off(Relation table);
+
+/* An index's row of pg_index.  The update makes a changed copy visible, also to its table. */
+extern HeapTuple raft_index_tuple_copy(Oid index);
+extern void raft_index_tuple_update(HeapTuple tuple);
 
 #endif							/* RAFT_INDEXES_INVALID_H */

@@ -41,6 +41,7 @@
 #include "storage/bufmgr.h"
 #include "storage/lmgr.h"
 #include "util/catalog_rows.h"
+#include "util/storage.h"
 #include "utils/guc.h"
 #include "utils/lsyscache.h"
 #include "utils/rel.h"
@@ -105,16 +106,6 @@ replace_method(Relation index)
 	current->created = RelationGetRelid(index);
 }
 
-static bool
-has_pages(Oid oid)
-{
-	Relation	table = relation_open(oid, NoLock);
-	bool		found = RelationGetNumberOfBlocks(table) > 0;
-
-	relation_close(table, NoLock);
-	return found;
-}
-
 /* Any node may become the source of a snapshot, so each one remembers what the index needs. */
 static void
 note_index(Relation index)
@@ -135,7 +126,8 @@ note_index(Relation index)
 	if (list_member_oid(current->files, index->rd_rel->relfilenode))
 		take(oid, RAFT_FLAGS_PRETENDED);
 	else if (raft_is_worker && raft_index_can_wait(index) &&
-			 (raft_is_applier ? has_pages(index->rd_index->indrelid) : raft_index_may_fail(index)))
+			 (raft_is_applier ? raft_storage_has_pages(index->rd_index->indrelid) :
+			  raft_index_may_fail(index)))
 		replace_method(index);
 }
 
@@ -169,7 +161,7 @@ note_relation(Oid oid)
 		if (form->relkind == RELKIND_INDEX)
 			note_index(relation);
 		else if (OidIsValid(form->relrewrite) && current != NULL && raft_is_applier &&
-				 has_pages(form->relrewrite))
+				 raft_storage_has_pages(form->relrewrite))
 			note_rewrite(form->relrewrite);
 	}
 	RelationClose(relation);

@@ -12,16 +12,12 @@
 #include "replication/indexes/unbuilt.h"
 
 #include "access/htup_details.h"
-#include "access/table.h"
-#include "access/xact.h"
-#include "catalog/indexing.h"
 #include "catalog/pg_index.h"
 #include "miscadmin.h"
 #include "replication/indexes/invalid.h"
 #include "replication/indexes/path.h"
 #include "server/catalog/indexes.h"
 #include "server/catalog/node.h"
-#include "utils/inval.h"
 #include "utils/lsyscache.h"
 #include "utils/rel.h"
 #include "utils/syscache.h"
@@ -35,21 +31,14 @@ static bool has_news = false;
 void
 raft_index_set_flags(Oid index, RaftIndexFlags flags)
 {
-	Relation	catalog = table_open(IndexRelationId, RowExclusiveLock);
-	HeapTuple	tuple = SearchSysCacheCopy1(INDEXRELID, ObjectIdGetDatum(index));
-	Form_pg_index form;
+	HeapTuple	tuple = raft_index_tuple_copy(index);
+	Form_pg_index form = (Form_pg_index) GETSTRUCT(tuple);
 
-	if (!HeapTupleIsValid(tuple))
-		elog(ERROR, "cache lookup failed for index %u", index);
-	form = (Form_pg_index) GETSTRUCT(tuple);
 	form->indislive = flags != RAFT_FLAGS_HIDDEN;
 	form->indisready = flags == RAFT_FLAGS_READY || flags == RAFT_FLAGS_VALID;
 	form->indisvalid = form->indcheckxmin =
 		flags == RAFT_FLAGS_VALID || flags == RAFT_FLAGS_PRETENDED;
-	CatalogTupleUpdate(catalog, &tuple->t_self, tuple);
-	table_close(catalog, RowExclusiveLock);
-	CacheInvalidateRelcacheByRelid(form->indrelid);
-	CommandCounterIncrement();
+	raft_index_tuple_update(tuple);
 }
 
 bool

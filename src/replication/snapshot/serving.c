@@ -34,6 +34,7 @@
 #include "server/catalog/installed.h"
 #include "server/log/log.h"
 #include "storage/ipc.h"
+#include "util/result.h"
 #include "util/storage.h"
 #include "utils/acl.h"
 #include "utils/builtins.h"
@@ -317,12 +318,9 @@ raft_sql_snapshot_position(PG_FUNCTION_ARGS)
 	RaftGroup  *group = raft_group_require();
 	RaftApplied applied;
 	RaftConfiguration configuration;
-	TupleDesc	descriptor;
 	Datum		values[POSITION_COLUMNS];
 	bool		nulls[POSITION_COLUMNS] = {false};
 
-	if (get_call_result_type(fcinfo, NULL, &descriptor) != TYPEFUNC_COMPOSITE)
-		elog(ERROR, "return type must be a row type");
 	check_role();
 	raft_historic_transaction();
 	raft_applied_read(&applied);
@@ -344,7 +342,7 @@ raft_sql_snapshot_position(PG_FUNCTION_ARGS)
 		PointerGetDatum(cstring_to_text_with_len((const char *) configuration.data,
 												 configuration.size));
 	values[POSITION_SOURCE_TERM] = Int64GetDatum((int64) known_term(group, &applied));
-	PG_RETURN_DATUM(HeapTupleGetDatum(heap_form_tuple(BlessTupleDesc(descriptor), values, nulls)));
+	return raft_result_row(fcinfo, values, nulls);
 }
 
 /* --- raft.snapshot_roles() --- */
@@ -368,12 +366,9 @@ raft_sql_sequence_value(PG_FUNCTION_ARGS)
 {
 	Relation	sequence;
 	FormData_pg_sequence_data value;
-	TupleDesc	descriptor;
 	Datum		values[2];
 	bool		nulls[2] = {false};
 
-	if (get_call_result_type(fcinfo, NULL, &descriptor) != TYPEFUNC_COMPOSITE)
-		elog(ERROR, "return type must be a row type");
 	check_role();
 	sequence = relation_open(PG_GETARG_OID(0), AccessShareLock);
 	if (sequence->rd_rel->relkind != RELKIND_SEQUENCE)
@@ -384,7 +379,7 @@ raft_sql_sequence_value(PG_FUNCTION_ARGS)
 	relation_close(sequence, AccessShareLock);
 	values[0] = Int64GetDatum(value.last_value);
 	values[1] = BoolGetDatum(value.is_called);
-	PG_RETURN_DATUM(HeapTupleGetDatum(heap_form_tuple(BlessTupleDesc(descriptor), values, nulls)));
+	return raft_result_row(fcinfo, values, nulls);
 }
 
 /* --- raft.stored_rows() --- */
@@ -510,7 +505,6 @@ raft_sql_log_position(PG_FUNCTION_ARGS)
 {
 	RaftGroup  *group;
 	RaftLogBase base;
-	TupleDesc	descriptor;
 	Datum		values[LOG_COLUMNS];
 	bool		nulls[LOG_COLUMNS] = {false};
 
@@ -522,8 +516,6 @@ raft_sql_log_position(PG_FUNCTION_ARGS)
 				 errdetail("Only superusers and roles with REPLICATION may do so.")));
 	group = raft_group_require();
 	check_group(group, PG_GETARG_UUID_P(0));
-	if (get_call_result_type(fcinfo, NULL, &descriptor) != TYPEFUNC_COMPOSITE)
-		elog(ERROR, "return type must be a row type");
 	if (!raft_log_read_base(group->log, group->log_file, &base))
 		ereport(ERROR,
 				(errcode(ERRCODE_OBJECT_NOT_IN_PREREQUISITE_STATE),
@@ -535,7 +527,7 @@ raft_sql_log_position(PG_FUNCTION_ARGS)
 	values[LOG_CONFIG] =
 		PointerGetDatum(cstring_to_text_with_len((const char *) base.config, base.config_size));
 	values[LOG_SOURCE_TERM] = Int64GetDatum((int64) base.known_in);
-	PG_RETURN_DATUM(HeapTupleGetDatum(heap_form_tuple(BlessTupleDesc(descriptor), values, nulls)));
+	return raft_result_row(fcinfo, values, nulls);
 }
 
 /* --- raft.committed_entries() --- */
@@ -578,12 +570,9 @@ raft_sql_committed_entries(PG_FUNCTION_ARGS)
 	RaftGroup  *group;
 	RaftIndex	last;
 	StringInfoData records;
-	TupleDesc	descriptor;
 	Datum		values[2];
 	bool		nulls[2] = {false};
 
-	if (get_call_result_type(fcinfo, NULL, &descriptor) != TYPEFUNC_COMPOSITE)
-		elog(ERROR, "return type must be a row type");
 	check_role();
 	group = raft_group_require();
 	check_group(group, PG_GETARG_UUID_P(0));
@@ -605,5 +594,5 @@ raft_sql_committed_entries(PG_FUNCTION_ARGS)
 	pg_read_barrier();			/* a term in which "last" was known to be committed */
 	values[0] = Int64GetDatum((int64) raft_group_term(group));
 	values[1] = PointerGetDatum(records.data);
-	PG_RETURN_DATUM(HeapTupleGetDatum(heap_form_tuple(BlessTupleDesc(descriptor), values, nulls)));
+	return raft_result_row(fcinfo, values, nulls);
 }

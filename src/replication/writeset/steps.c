@@ -32,6 +32,7 @@
 #include "util/privileges.h"
 #include "util/spill.h"
 #include "utils/builtins.h"
+#include "utils/inval.h"
 #include "utils/memutils.h"
 #include "utils/resowner.h"
 
@@ -111,13 +112,18 @@ raft_steps_lock_tag(void)
 void
 raft_steps_lock(LOCKMODE mode)
 {
-	LockDatabaseObject(ExtensionRelationId, get_extension_oid(RAFT_EXTENSION, false), 0, mode);
+	LOCKTAG		tag = raft_steps_lock_tag();
+
+	(void) LockAcquire(&tag, mode, false, false);
+	AcceptInvalidationMessages();
 }
 
 void
 raft_steps_unlock(LOCKMODE mode)
 {
-	UnlockDatabaseObject(ExtensionRelationId, get_extension_oid(RAFT_EXTENSION, false), 0, mode);
+	LOCKTAG		tag = raft_steps_lock_tag();
+
+	(void) LockRelease(&tag, mode, false);
 }
 
 /* Also drops what undone or failed cuts have left in the spill file. */

@@ -29,7 +29,7 @@
 #include "catalog/pg_transform.h"
 #include "commands/extension.h"
 #include "server/catalog/node.h"
-#include "utils/fmgroids.h"
+#include "util/catalog_rows.h"
 #include "utils/lsyscache.h"
 #include "utils/rel.h"
 #include "utils/snapmgr.h"
@@ -156,27 +156,18 @@ find_in_catalog(Oid class_id)
 static char *
 find_in_public(void)
 {
-	Relation	catalog = table_open(DependRelationId, AccessShareLock);
-	char	   *found = NULL;
-	ScanKeyData keys[2];
-	SysScanDesc scan;
-	HeapTuple	tuple;
+	ListCell   *cell;
 
-	ScanKeyInit(&keys[0], Anum_pg_depend_refclassid, BTEqualStrategyNumber, F_OIDEQ,
-				ObjectIdGetDatum(NamespaceRelationId));
-	ScanKeyInit(&keys[1], Anum_pg_depend_refobjid, BTEqualStrategyNumber, F_OIDEQ,
-				ObjectIdGetDatum(get_namespace_oid("public", true)));
-	scan = systable_beginscan(catalog, DependReferenceIndexId, true, NULL, 2, keys);
-	while (found == NULL && HeapTupleIsValid(tuple = systable_getnext(scan)))
+	foreach(cell, raft_catalog_dependents(NamespaceRelationId, get_namespace_oid("public", true)))
 	{
-		Form_pg_depend row = (Form_pg_depend) GETSTRUCT(tuple);
+		Form_pg_depend row = lfirst(cell);
+		char	   *found = row->deptype == DEPENDENCY_NORMAL ?
+			describe_if_own(row->classid, row->objid) : NULL;
 
-		if (row->deptype == DEPENDENCY_NORMAL)
-			found = describe_if_own(row->classid, row->objid);
+		if (found != NULL)
+			return found;
 	}
-	systable_endscan(scan);
-	table_close(catalog, AccessShareLock);
-	return found;
+	return NULL;
 }
 
 char *

@@ -12,7 +12,7 @@
 #   make torture [ROUNDS=50 MINUTES=30 SEED=]
 #                                 faults of all kinds under load: nothing is lost, and what clients
 #                                 see is consistent
-#   make differential [TRANSACTIONS=10000 SEED= WITHOUT= SCRIPT=]
+#   make differential [TRANSACTIONS=10000 SEED= WITHOUT= SCRIPT= JOBS=1]
 #                                 random transactions do on a group what they do on a plain server
 #   make check-versions PG_SOURCES='/tree ..'
 #                                 the same on servers built from source, with assertions
@@ -419,7 +419,7 @@ torture:
 	@PG_CONFIG='$(PG_CONFIG)' LONG=1 ONLY=servers TESTS='$(or $(TESTS),_stress_)' JOBS=1 ROUNDS='$(ROUNDS)' MINUTES='$(MINUTES)' SEED='$(SEED)' $(here)/test/run
 
 differential:
-	@PG_CONFIG='$(PG_CONFIG)' LONG=1 ONLY=servers TESTS=305_ TRANSACTIONS='$(TRANSACTIONS)' SEED='$(SEED)' WITHOUT='$(WITHOUT)' SCRIPT='$(SCRIPT)' $(here)/test/run
+	@PG_CONFIG='$(PG_CONFIG)' ONLY=differential JOBS='$(or $(JOBS),1)' TRANSACTIONS='$(TRANSACTIONS)' SEED='$(SEED)' WITHOUT='$(WITHOUT)' SCRIPT='$(SCRIPT)' $(here)/test/run
 
 check-versions:
 	@PG_SOURCES='$(PG_SOURCES)' PG_SUITE='$(PG_SUITE)' $(here)/test/versions

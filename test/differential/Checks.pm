@@ -21,16 +21,18 @@ use Encode qw(decode);
 use RaftDump;
 use Time::HiRes qw(time);
 
-sub found
+sub finding
 {
 	my ($check, $summary, @details) = @_;
 	my $kind = $summary =~ s/".*"|\d+|\b(node \w|on \w)\b//gr;
 
-	die {
+	return {
 		check => $check,
 		kind  => "$check: $kind",
 		text  => decode('UTF-8', join "\n", $summary, map { substr $_, 0, 300 } @details) };
 }
+
+sub found { die finding(@_); }
 
 # The log also has the errors that a node has got over.
 sub logs

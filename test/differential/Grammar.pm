@@ -252,6 +252,7 @@ sub random_script
 	foreach my $n (1 .. $options{transactions})
 	{
 		transaction();
+		$Trial::counts{transactions}++;
 		run('-- compare') if $n % 20 == 0;
 		event()           if chance(3);
 	}

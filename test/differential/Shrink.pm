@@ -8,7 +8,7 @@ Shrink - takes lines out of a script for as long as it fails in the same way
 =head1 DESCRIPTION
 
 Each attempt costs up to a new group, so guesses that remove much come first.  At the end no single
-line can be spared.
+line can be spared, or the effort is spent.
 
 =cut
 
@@ -19,6 +19,9 @@ use warnings;
 
 use List::Util qw(any min);
 use Trial;
+
+# The lines that all attempts together may run.  A clean start and its checks cost as much as 100.
+our $effort = 20_000;
 
 sub replay
 {
@@ -93,9 +96,11 @@ sub related
 sub shrink
 {
 	my ($servers, $finding) = @_;
+	my $left     = $effort;
 	my $improves = sub {
 		my @lines = @_;
-		return 0 if @lines >= @{ $finding->{lines} };
+		return 0 if @lines >= @{ $finding->{lines} } || $left < 0;
+		$left -= 100 + @lines;
 		my $next =
 		  replay($servers, \@lines, without_pg_dump => $finding->{kind} !~ /^dumps: def/ ? 1 : 0);
 		return $next && $next->{kind} eq $finding->{kind} && ($finding = $next);

@@ -39,7 +39,7 @@ sub try
 
 	$self->disconnect;
 	return       if $passed;
-	die $finding if ref $finding ne 'HASH';
+	$finding = Checks::finding(fuzzer => $finding) if ref $finding ne 'HASH';
 	return { %$finding, lines => $self->{lines}, failed => $self->{failed} };
 }
 

@@ -1,7 +1,7 @@
 # Random scripts do on a group what they do on one plain server: see ../differential/README.md.
 #
 # The long form (RAFT_LONG) runs RAFT_TRANSACTIONS transactions, with the seeds from RAFT_SEED on,
-# or the script in the file RAFT_SCRIPT.
+# or the script in the file RAFT_SCRIPT.  Of RAFT_JOBS that share the seeds, it is number RAFT_JOB.
 
 use strict;
 use warnings;
@@ -23,12 +23,23 @@ my @known_to_fail = ('XML declarations');
 my $per_seed = 100;
 my $first    = $ENV{RAFT_LONG} ? $ENV{RAFT_SEED}         || time   : 1;
 my $count    = $ENV{RAFT_LONG} ? $ENV{RAFT_TRANSACTIONS} || 10_000 : 300;
+my ($job, $jobs) = map { $_ // 1 } @ENV{qw(RAFT_JOB RAFT_JOBS)};
 my @without =
   $ENV{RAFT_LONG} && $ENV{RAFT_WITHOUT}
   ? split /,/, $ENV{RAFT_WITHOUT}
   : @known_to_fail;
 my $servers = Servers->new;
 my %shrunk;
+
+# Keeps a finding's script beside the servers' logs, and returns it.
+sub keep
+{
+	my ($finding, $file) = @_;
+	my $script = encode('UTF-8', Shrink::script($finding));
+
+	append_to_file("$PostgreSQL::Test::Utils::log_path/$file", $script);
+	return $script;
+}
 
 # Only the first finding of each kind is shrunk.
 sub passes
@@ -37,7 +48,10 @@ sub passes
 
 	return if ok(!$finding, $name);
 	diag(encode('UTF-8', "$finding->{check}: $finding->{text}"));
-	diag(encode('UTF-8', Shrink::script(Shrink::shrink($servers, $finding))))
+	my $file = 'finding' . Test::More->builder->current_test;
+	keep($finding, "$file.sql");
+	local %Trial::counts;
+	diag(keep(Shrink::shrink($servers, $finding), "$file.shrunk.sql"))
 	  if !$shrunk{ $finding->{kind} }++;
 	return;
 }
@@ -122,14 +136,15 @@ passes(
 is(encode('UTF-8', join "\n", @refused), '', 'PostgreSQL accepts all of them');
 
 %Trial::counts = ();
-for (my ($seed, $left) = ($first, $count); $left > 0; $seed++, $left -= $per_seed)
+for (my $n = $job - 1; $n * $per_seed < $count; $n += $jobs)
 {
+	my $seed    = $first + $n;
 	my %options = (seed => $seed, transactions => $per_seed, without => \@without);
 
 	passes(scalar Trial::try($servers, sub { Grammar::random_script($_[0], %options) }),
 		"seed $seed does the same on the group");
 }
-note(join ', ', map { "$_: $Trial::counts{$_}" } sort keys %Trial::counts);
+note('ran ', join ', ', map { "$_: $Trial::counts{$_}" } sort keys %Trial::counts);
 cmp_ok($Trial::counts{succeeded}, '>', 2 * $Trial::counts{failed}, 'most lines succeed');
 ok($Trial::counts{$_}, "there was a $_") foreach $ENV{RAFT_LONG} ? () : qw(transfer repair join);
 

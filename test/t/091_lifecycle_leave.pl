@@ -122,6 +122,17 @@ run($stopped, 'SET raft_pg.local_writes = on; DROP VIEW mine');
 RaftManual::follow($cluster, $stopped, 'Leave the group');
 is_plain($stopped, 'a removed node');
 
+# from here on, nodes leave although event triggers would write
+$cluster->on_leader(
+	q{CREATE TABLE audit (tag text);
+	CREATE FUNCTION audit() RETURNS event_trigger LANGUAGE plpgsql SECURITY DEFINER
+		AS $$BEGIN IF TG_TAG = 'DROP EXTENSION' THEN INSERT INTO public.audit VALUES (TG_TAG); END IF; END$$;
+	CREATE EVENT TRIGGER first ON ddl_command_start EXECUTE FUNCTION audit();
+	CREATE EVENT TRIGGER last ON ddl_command_end EXECUTE FUNCTION audit()}, $cluster->others($stopped)
+);
+$cluster->wait_until('the triggers',
+	sub { $cluster->value($cut, 'SELECT count(*) FROM pg_event_trigger') });
+
 $cluster->set_names($cluster->others($stopped, $cut));
 $cluster->proxy->cut([$cut], [ $cluster->names ]);
 like(

@@ -46,6 +46,7 @@
 #include "replication/writeset/replicated.h"
 #include "replication/writeset/steps.h"
 #include "replication/writeset/writeset.h"
+#include "server/catalog/guard.h"
 #include "server/catalog/node.h"
 #include "util/assert.h"
 #include "util/privileges.h"
@@ -457,11 +458,15 @@ has_had_effect(const Statement *statement, bool was_powerless)
 		!(was_powerless && raft_ddl_is_powerless_grant(statement->node));
 }
 
-/* The entry or the snapshot contains what they did on the leader, even with ENABLE ALWAYS. */
+/*
+ * The entry or the snapshot contains what they did on the leader, even with ENABLE ALWAYS.  And a
+ * node that drops raft_pg has stopped, so it could not commit what they write.
+ */
 static bool
 skips_event_triggers(void)
 {
-	return raft_is_worker && (!raft_is_applier || raft_is_inert());
+	return (raft_is_worker && (!raft_is_applier || raft_is_inert())) ||
+		(running != NULL && raft_is_drop_of_extension(running));
 }
 
 static Datum

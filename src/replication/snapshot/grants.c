@@ -95,7 +95,8 @@ struct RaftGrants
 	"  LATERAL (SELECT coalesce(nspname IN ('pg_catalog', '" RAFT_SCHEMA "')," \
 	"    id < " RAFT_FIRST_USER_OID ")" \
 	"   AND (class, id) NOT IN (" RAFT_ADDED_TO_SYSTEM_SCHEMAS ")) f(is_fixed)" \
-	" WHERE (nspname ~ '^(pg_(?!catalog$)|information_schema$)') IS NOT TRUE" \
+	" WHERE schema NOT IN (SELECT oid FROM pg_namespace" \
+	"   WHERE nspname ~ '^(pg_(?!catalog$)|information_schema$)')" \
 	"  AND (NOT is_fixed OR acl IS DISTINCT FROM initprivs OR " wanted ")"
 
 /* Pairs our objects (o) with those of the source (s) that they must equal. */

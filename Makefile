@@ -116,6 +116,7 @@ OBJS = \
 	src/replication/apply/command.o \
 	src/replication/apply/function.o \
 	src/replication/apply/kinds.o \
+	src/replication/apply/leftovers.o \
 	src/replication/apply/maintenance.o \
 	src/replication/apply/pause.o \
 	src/replication/apply/request.o \
@@ -144,6 +145,7 @@ OBJS = \
 	src/replication/ddl/folded.o \
 	src/replication/ddl/functions.o \
 	src/replication/ddl/grants.o \
+	src/replication/ddl/index_order.o \
 	src/replication/ddl/indexes.o \
 	src/replication/ddl/names.o \
 	src/replication/ddl/parts.o \

@@ -30,6 +30,7 @@
 #include "access/xact.h"
 #include "access/xloginsert.h"
 #include "catalog/index.h"
+#include "catalog/pg_type.h"
 #include "commands/tablecmds.h"
 #include "executor/executor.h"
 #include "miscadmin.h"
@@ -38,6 +39,7 @@
 #include "storage/lmgr.h"
 #include "util/privileges.h"
 #include "util/storage.h"
+#include "utils/lsyscache.h"
 #include "utils/memutils.h"
 #include "utils/rel.h"
 
@@ -161,6 +163,51 @@ raft_storage_lock(Oid oid)
 
 /* --- rows --- */
 
+static bool
+is_too_large(TupleTableSlot *row)
+{
+	TupleDesc	descriptor = row->tts_tupleDescriptor;
+
+	slot_getallattrs(row);
+	return MAXALIGN(SizeofHeapTupleHeader + BITMAPLEN(descriptor->natts)) +
+		heap_compute_data_size(descriptor, row->tts_values, row->tts_isnull) > MaxHeapTupleSize;
+}
+
+/* Only this process's cache says so, and the catalog does not change. */
+List *
+raft_storage_loosen(Relation table, TupleTableSlot **rows, int n)
+{
+	TupleDesc	descriptor = RelationGetDescr(table);
+	List	   *columns = NIL;
+	ListCell   *cell;
+	int			row = 0;
+
+	for (int i = 0; i < descriptor->natts; i++)
+	{
+		Form_pg_attribute column = TupleDescAttr(descriptor, i);
+
+		if (column->attlen == -1 && column->attstorage == TYPSTORAGE_PLAIN &&
+			!column->attisdropped && TypeIsToastable(column->atttypid))
+			columns = lappend_int(columns, i);
+	}
+	while (columns != NIL && row < n && !is_too_large(rows[row]))
+		row++;
+	if (row == n)
+		return NIL;
+	foreach(cell, columns)
+		TupleDescAttr(descriptor, lfirst_int(cell))->attstorage = TYPSTORAGE_MAIN;
+	return columns;
+}
+
+void
+raft_storage_tighten(Relation table, const List *columns)
+{
+	ListCell   *cell;
+
+	foreach(cell, columns)
+		TupleDescAttr(RelationGetDescr(table), lfirst_int(cell))->attstorage = TYPSTORAGE_PLAIN;
+}
+
 typedef struct Loading
 {
 	Relation	table;
@@ -210,9 +257,11 @@ static void
 insert_rows(Loading *loading)
 {
 	MemoryContext old_context = MemoryContextSwitchTo(loading->batch_context);
+	List	   *loosened = raft_storage_loosen(loading->table, loading->slots, loading->n);
 
 	table_multi_insert(loading->table, loading->slots, loading->n, GetCurrentCommandId(true),
 					   TABLE_INSERT_SKIP_FSM | TABLE_INSERT_FROZEN, loading->bulk);
+	raft_storage_tighten(loading->table, loosened);
 	MemoryContextSwitchTo(old_context);
 	for (int i = 0; i < loading->n; i++)
 		ExecClearTuple(loading->slots[i]);

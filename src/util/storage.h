@@ -11,6 +11,7 @@
 #include "raft_pg.h"
 
 #include "commands/sequence.h"
+#include "executor/tuptable.h"
 #include "utils/relcache.h"
 
 /* Does its file have any?  The caller must have locked the table. */
@@ -21,6 +22,13 @@ extern bool raft_storage_has_pages(Oid table);
  * The caller must have locked out writers.
  */
 extern void raft_storage_renew(Relation table);
+
+/*
+ * A column with STORAGE PLAIN keeps the large values that it had before, so a row of another node
+ * may not fit into a page.  Call these around storing such rows: then its values are toasted.
+ */
+extern List *raft_storage_loosen(Relation table, TupleTableSlot **rows, int n);
+extern void raft_storage_tighten(Relation table, const List *columns);
 
 /* Gets a row, in the current memory context.  Returns false if there is none. */
 typedef bool (*RaftRowSource) (void *argument, Datum *values, bool *nulls);

@@ -217,6 +217,31 @@ is(on_follower('SELECT count(*) FROM guesses'), 102, 'numbers that a client make
 run('DELETE FROM guesses');
 is(on_follower('SELECT count(*) FROM guesses'), 0, 'and their rows are found');
 
+# --- how large values are stored ---
+
+my $noise = q{(SELECT string_agg(decode(md5(i::text), 'hex'), '') FROM generate_series(1, %d) i)};
+run('CREATE TABLE wide (id int PRIMARY KEY, a bytea, b bytea)',
+	sprintf("INSERT INTO wide VALUES (1, $noise), (2, $noise)", 1000, 400),
+	'ALTER TABLE wide ALTER a SET STORAGE PLAIN, ALTER b SET STORAGE PLAIN',
+	'UPDATE wide SET id = -id',
+	sprintf("UPDATE wide SET b = $noise", 400));
+same(
+	'a column keeps its large values when its storage becomes plain',
+	q{SELECT id, md5(a), md5(b), attstorage FROM wide, pg_attribute
+	  WHERE attrelid = 'wide'::regclass AND attname = 'a' ORDER BY 1});
+
+if (run(q{SELECT 'lz4' = ANY (enumvals) FROM pg_settings WHERE name = 'default_toast_compression'})
+	eq 't')
+{
+	run('CREATE TABLE packed (a bytea[] UNIQUE)',
+		'SET default_toast_compression = lz4',
+		sprintf("INSERT INTO packed SELECT ARRAY[n || n] FROM $noise s(n)", 150),
+		'RESET default_toast_compression');
+	same(
+		'an array that fits into its index only with LZ4',
+		'SELECT md5(a[1]), pg_column_compression(a) FROM packed');
+}
+
 # --- snapshots ---
 
 run(q{INSERT INTO audit VALUES (4000000000, 'only_here', 'only_here=r/alice')});

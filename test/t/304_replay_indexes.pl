@@ -156,12 +156,48 @@ is( run(q{CREATE FUNCTION hungry(i int) RETURNS int IMMUTABLE LANGUAGE plpgsql A
 	"an index that needs its creator's memory");
 invalid_on(\@followers, '', '... gets it on followers');
 
+is( run(q{SET search_path = lib;
+		  CREATE FUNCTION minus(float8, float8) RETURNS float8 IMMUTABLE RETURN $1 - $2;
+		  CREATE FUNCTION gap(float8, float8) RETURNS float8 IMMUTABLE LANGUAGE plpgsql
+			AS 'BEGIN RETURN minus($1, $2); END';
+		  CREATE TYPE span AS RANGE (subtype = float8, subtype_diff = gap);
+		  CREATE TABLE spans (s span); CREATE INDEX ON spans USING gist (s);
+		  INSERT INTO spans SELECT span(i, i + 1) FROM generate_series(1, 600) i;
+		  RESET search_path}),
+	'',
+	'a range type whose function relies on the search path');
+invalid_on(\@followers, '', '... gets it on followers');
+
+run(q{CREATE TABLE twice (id int NOT NULL, what text);
+	  INSERT INTO twice VALUES (1, 'kept'), (1, 'gone')},
+	'CREATE UNIQUE INDEX CONCURRENTLY twice_id ON twice (id)',
+	q{DELETE FROM twice WHERE what = 'gone'; REINDEX INDEX twice_id});
+becomes(\@followers, q{SELECT string_agg(what, ' ') FROM twice},
+	'kept', 'a key that REINDEX makes valid does not identify the rows that were deleted before');
+
 $cluster->client($followers[0])->value('SELECT raft_repair()');
 invalid_on([ $followers[0] ], '', 'a snapshot builds all these indexes');
 becomes([ $followers[0] ], $by_slug, 1, "... with their creator's search path");
 is($cluster->value($leader, 'SELECT bool_and(equal) FROM raft_verify()'),
 	't', '... which does not stay in effect');
 run('DROP TABLE big');
+
+# REINDEX CONCURRENTLY changes the order of the indexes on the leader alone.
+is( run(q{CREATE TABLE twins (a int); CREATE UNIQUE INDEX twin_1 ON twins (a);
+		  CREATE UNIQUE INDEX twin_2 ON twins (a);
+		  CREATE TABLE family (a int) PARTITION BY LIST (a); CREATE UNIQUE INDEX ON family (a)},
+		'REINDEX INDEX CONCURRENTLY twin_1',
+		'CREATE INDEX twin_3 ON twins (a)',
+		'REINDEX INDEX CONCURRENTLY twin_1',
+		'CREATE TABLE twins_copy (LIKE twins INCLUDING INDEXES)',
+		'CREATE TABLE pointer (a int REFERENCES twins (a))',
+		'ALTER TABLE family ATTACH PARTITION twins DEFAULT',
+		'DROP INDEX twin_1'),
+	'',
+	'statements that choose among indexes, or copy them');
+$cluster->catch_up or BAIL_OUT('a node does not apply');
+is(RaftDump::difference($cluster, $leader, $followers[1], 'public'),
+	'', "... find them in the leader's order");
 
 my $reader = $cluster->client($followers[0]);
 run(new_table('dead'));
@@ -196,19 +232,44 @@ like(
 is($cluster->value($followers[0], 'SELECT apply_retries FROM pg_stat_raft'),
 	0, '... without an error of the applier');
 
-my $first = $leader;
+my $first  = $leader;
+my $keeper = $cluster->client($first);
+$keeper->value('CREATE TEMP VIEW kept AS TABLE pointer');
 $cluster->on_leader("SELECT raft_transfer_leadership('$followers[0]')");
 find_leader;
 like(
 	run('INSERT INTO t VALUES (102, 101)'),
 	qr/^55000 cannot write table "t" until index "t_f" is built/,
 	'as the leader, that node refuses writes to the table');
+like(
+	run(q{CREATE FUNCTION again() RETURNS event_trigger LANGUAGE plpgsql
+			AS 'BEGIN INSERT INTO t VALUES (102, 101); END';
+		  CREATE EVENT TRIGGER again ON ddl_command_end WHEN TAG IN ('ALTER TABLE')
+			EXECUTE FUNCTION again();
+		  ALTER TABLE t ADD b int}),
+	qr/^40001 cannot write table "t" until index "t_f" is built/,
+	'... also by an event trigger, while DDL takes the index for valid');
+run('DROP TABLE pointer');
+$cluster->catch_up;
+ok($keeper->query('SELECT')->{lost}, 'a session ends if its temporary view blocks replayed DDL');
+unlike(log_of($first), qr/is stuck at entry/, '... and the former leader needs no snapshot');
 $cluster->client($first)->value('SELECT raft_repair()');
 invalid_on([$first], '', '... and its snapshot has these indexes as valid ones');
 release;
 all_built('the indexes are rebuilt when the cause is gone');
 like(run('INSERT INTO t VALUES (102, 101)'), qr/^23505/, '... and enforced');
-run('DROP TABLE t');
+run('DROP TABLE t', new_table('renamed'));
+$cluster->catch_up;
+hold($WAIT, $followers[0]);
+run('CREATE UNIQUE INDEX renamed_f ON renamed (f(a)); ALTER INDEX renamed_f RENAME TO f_ccnew');
+becomes(
+	[ $followers[0] ],
+	q{SELECT count(*) FROM pg_locks WHERE relation = to_regclass('renamed') AND granted
+	  AND mode = 'AccessExclusiveLock'},
+	1,
+	'the applier builds an index itself before that gets the name of a copy');
+release;
+invalid_on(\@followers, '', '... so that it does not stay invalid');
 
 # --- long builds ---
 
@@ -270,6 +331,7 @@ becomes(\@followers, 'SELECT count(b) FROM slow', 0, '... does not wait for the 
 
 becomes(\@followers, $builder_waits, 1, 'the builders are still at work');
 my $old = $leader;
+run('CREATE TEMP TABLE orphan () INHERITS (twins_copy)');
 $cluster->crash($old);
 find_leader(@followers);
 becomes([$leader], q{SELECT current_setting('transaction_read_only')}, 'off', 'a new leader');
@@ -286,8 +348,10 @@ becomes([$leader], q{SELECT count(*) FROM pg_stat_raft_sessions WHERE waiting_fo
 	2, '... where writers wait');
 
 my ($last) = grep { $_ ne $leader && $_ ne $old } $cluster->names;
+run('ALTER TABLE twins_copy ADD b int');
 $cluster->start_again($old);
 $cluster->catch_up;
+unlike(log_of($old), qr/is stuck at entry/, 'a temporary table that a crash left blocks no DDL');
 $cluster->crash($last);
 release;
 like(code_of($writers[0]->answer), qr/^23505/, '... until the index rejects a duplicate');

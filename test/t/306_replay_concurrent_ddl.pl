@@ -44,10 +44,11 @@ sub prepare_pair
 # Returns whether the second has waited, and the SQLSTATE of each failure.
 sub interleave
 {
-	my ($one, $other) = @_;
+	my ($one, $other, $before) = @_;
 	my $waits;
 
 	prepare_pair();
+	$second->value(localized($before)) if defined $before;
 	$first->value(localized("BEGIN; $one"));
 	$second->send_query(localized($other));
 	$cluster->wait_until(
@@ -142,6 +143,32 @@ my @related = (
 
 is(interleave(@$_[ 1, 2 ]), 'waits', $_->[0]) foreach @related;
 
+# The first statement does not name what the second changes.
+my @indirect = (
+	[   'DDL waits for the privileges on the type of a copied column',
+		'CREATE TABLE t (m mood); GRANT SELECT ON t TO clerk',
+		'SET LOCAL ROLE clerk; CREATE TABLE copy (LIKE t)',
+		'REVOKE ALL ON TYPE mood FROM PUBLIC' ],
+	[   '... and on the function of a copied trigger',
+		q{CREATE TABLE t (n int) PARTITION BY LIST (n); ALTER TABLE t OWNER TO clerk;
+		  CREATE FUNCTION f() RETURNS trigger LANGUAGE plpgsql AS 'BEGIN RETURN new; END';
+		  CREATE TRIGGER audit BEFORE INSERT ON t FOR EACH ROW EXECUTE FUNCTION f()},
+		'SET LOCAL ROLE clerk; CREATE TABLE part PARTITION OF t DEFAULT',
+		'REVOKE ALL ON FUNCTION f FROM PUBLIC' ],
+	[   'DDL waits for a function that an SQL function calls',
+		q{CREATE FUNCTION f(int) RETURNS bigint IMMUTABLE LANGUAGE sql AS 'SELECT twice($1)'},
+		'CREATE INDEX ON item (f(n))',
+		'ALTER FUNCTION twice RENAME TO doubled' ]);
+
+is(interleave(@$_[ 2, 3, 1 ]), 'waits', $_->[0]) foreach @indirect;
+
+is( interleave(
+		'ALTER TABLE shelf ADD m int',
+		'CREATE VIEW v AS SELECT * FROM f()',
+		q{CREATE FUNCTION f() RETURNS shelf LANGUAGE sql AS 'TABLE shelf'; SELECT * FROM f()}),
+	'waits',
+	'DDL waits for the columns of the row type that a function returns');
+
 # Some releases of PostgreSQL lock the type themselves, and then find the new column.
 like(
 	interleave('CREATE TABLE t (f feeling)', 'DROP TYPE mood CASCADE'),
@@ -150,6 +177,34 @@ like(
 is(interleave('CREATE TABLE IF NOT EXISTS t ()', 'CREATE TABLE IF NOT EXISTS t ()'),
 	'waits', 'two sessions can create the same table if it does not exist');
 compare('the follower has the same definitions');
+
+# --- transactions that a follower gets at once ---
+
+my $reader = $cluster->client($follower);
+$observer->value(q{CREATE TABLE gate (); CREATE TYPE size AS ENUM ('small')});
+$cluster->catch_up;
+$reader->value('BEGIN; TABLE gate');
+$observer->value('TRUNCATE gate');
+$cluster->wait_until('the applier to wait',
+	sub { $cluster->value($follower, 'SELECT count(*) FROM pg_locks WHERE NOT granted') });
+$observer->value($_)
+  foreach q{ALTER TYPE size ADD VALUE 'large'}, q{CREATE TABLE shirt (s size DEFAULT 'large')};
+$reader->value('COMMIT');
+compare('DDL can use a label that the transaction before it has added');
+
+# --- the stack ---
+
+my ($fits, $fails) = (100, 20_000);
+my $nested = sub { 'CREATE VIEW deep AS SELECT 0' . ' + 1' x $_[0] };
+while ($fails - $fits > 1)
+{
+	my $depth = int(($fits + $fails) / 2);
+
+	($observer->query('BEGIN; ' . $nested->($depth))->{error} ? $fails : $fits) = $depth;
+	$observer->value('ROLLBACK');
+}
+$observer->value($nested->($fits));
+compare('a follower has the stack for the deepest expression that the leader accepts');
 
 if ($ENV{RAFT_LONG})
 {

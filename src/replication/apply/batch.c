@@ -188,7 +188,7 @@ apply_in_transaction(RaftBatch *batch, RaftIndex stored, RaftApplyState *state, 
 	{
 		apply_entry(&run, batch->first + i, &batch->entries[i]);
 		i++;
-		if (raft_kind_find(batch->entries[i - 1].entry.kind)->committed)
+		if (raft_kind_find(batch->entries[i - 1].entry.kind)->committed || run.has_defined)
 			break;
 
 		CHECK_FOR_INTERRUPTS();

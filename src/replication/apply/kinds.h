@@ -22,6 +22,7 @@ typedef struct RaftBatchRun
 	RaftApplyCall *call;		/* for applied.function; NULL until needed */
 	bool		may_have_chunks; /* as in RaftApplyState */
 	RaftTargets targets;		/* open from one replicated transaction to the next */
+	bool		has_defined;	/* later DDL may need that to be committed, as a new label */
 } RaftBatchRun;
 
 typedef struct RaftKind
@@ -66,6 +67,11 @@ extern void raft_skip_execute(RaftBatchRun *run, RaftIndex index, RaftBatchEntry
 /* --- transaction.c --- */
 
 extern void raft_transaction_execute(RaftBatchRun *run, RaftIndex index, RaftBatchEntry *item);
+
+/* --- leftovers.c --- */
+
+/* Before DDL of this entry is replayed.  Does nothing unless the last attempt has failed. */
+extern void raft_leftovers_remove(RaftIndex index);
 
 /* --- chunks.c --- */
 

@@ -90,17 +90,19 @@ next_segment(Segments *segments, RaftSegment *segment)
 }
 
 static void
-execute_segments(RaftTargets *targets, Segments *segments, RaftIndex index)
+execute_segments(RaftBatchRun *run, Segments *segments, RaftIndex index)
 {
+	RaftTargets *targets = &run->targets;
 	const RaftEntry *entry = segments->entry;
 	RaftSegment segment;
-	bool		defines = false;
 
 	while (next_segment(segments, &segment))
 	{
 		if (segment.type != RAFT_SEGMENT_WRITESET && segment.type != RAFT_SEGMENT_SEQUENCE &&
 			segment.type != RAFT_SEGMENT_REQUEST)
 			raft_targets_close(targets);	/* it may alter them */
+		if (raft_segment_defines(segment.type) && !run->has_defined)
+			raft_leftovers_remove(index);
 		switch ((RaftSegmentType) segment.type)
 		{
 			case RAFT_SEGMENT_REQUEST:
@@ -157,9 +159,9 @@ execute_segments(RaftTargets *targets, Segments *segments, RaftIndex index)
 								(unsigned long long) index),
 						 errhint("Update the raft_pg library on this server and restart it.")));
 		}
-		defines |= raft_segment_defines(segment.type);
+		run->has_defined |= raft_segment_defines(segment.type);
 	}
-	if (defines)
+	if (run->has_defined)
 		raft_defined_store(index);
 }
 
@@ -186,7 +188,7 @@ raft_transaction_execute(RaftBatchRun *run, RaftIndex index, RaftBatchEntry *ite
 	if (item->skipped_by != 0)
 		raft_skip_record(run, index, item);
 	else
-		execute_segments(&run->targets, &segments, index);
+		execute_segments(run, &segments, index);
 	if (segments.has_chunks)
 		raft_chunks_end_reading(&segments.chunks);
 }

@@ -22,9 +22,11 @@
 #include "catalog/partition.h"
 #include "catalog/pg_class.h"
 #include "catalog/pg_inherits.h"
+#include "catalog/pg_type.h"
 #include "libpq/pqformat.h"
 #include "nodes/makefuncs.h"
 #include "parser/parse_type.h"
+#include "replication/ddl/index_order.h"
 #include "replication/ddl/replay.h"
 #include "replication/writeset/replicated.h"
 #include "replication/writeset/steps.h"
@@ -116,6 +118,11 @@ raft_computed_note(RaftComputing *computing, ObjectAccessType access, Oid class_
 	if (access != OAT_POST_CREATE && access != OAT_POST_ALTER)
 		return;
 	context = MemoryContextSwitchTo(computing->context);
+	if (sub_id == 0 && (access == OAT_POST_CREATE || class_id == InheritsRelationId))
+	{
+		computing->choosers = lappend(computing->choosers, palloc(sizeof(ObjectAddress)));
+		ObjectAddressSet(*(ObjectAddress *) llast(computing->choosers), class_id, object_id);
+	}
 	if (class_id == InheritsRelationId)
 		computing->children = lappend_oid(computing->children, object_id);
 	else if (class_id == RelationRelationId && IsA(computing->statement, AlterTableStmt))
@@ -219,6 +226,30 @@ put_bounds(RaftComputing *computing, Oid table)
 	put_result(computing, RAFT_RESULT_BOUNDS, table, "", values);
 }
 
+/* The statement may have locked only the table's parent, and needs no more. */
+static void
+put_indexes(RaftComputing *computing, Oid oid)
+{
+	Relation	table = RelationIdGetRelation(oid);
+	List	   *names = NIL;
+	ListCell   *cell;
+
+	if (!RelationIsValid(table))
+		return;
+	foreach(cell, RelationUsesLocalBuffers(table) ? NIL : RelationGetIndexList(table))
+	{
+		const char *name = get_rel_name(lfirst_oid(cell));
+
+		if (name != NULL)
+			names = lappend(names, makeConst(NAMEOID, -1, InvalidOid, NAMEDATALEN,
+											 DirectFunctionCall1(namein, CStringGetDatum(name)),
+											 false, false));
+	}
+	RelationClose(table);
+	if (list_length(names) > 1)
+		put_result(computing, RAFT_RESULT_INDEXES, oid, "", names);
+}
+
 static bool
 belongs_to_commands(Oid table)
 {
@@ -296,7 +327,7 @@ raft_computed_collect(RaftComputing *computing)
 	MemoryContext context;
 	ListCell   *cell;
 
-	if (computing->columns == NIL && computing->children == NIL && computing->rewritten == NIL)
+	if (computing->columns == NIL && computing->choosers == NIL)
 		return;
 	context = MemoryContextSwitchTo(computing->context);
 	CommandCounterIncrement();
@@ -307,7 +338,9 @@ raft_computed_collect(RaftComputing *computing)
 		put_bounds(computing, lfirst_oid(cell));
 	foreach(cell, computing->rewritten)
 		put_rows(computing, lfirst_oid(cell));
-	computing->columns = computing->children = computing->rewritten = NIL;
+	foreach(cell, raft_index_order_tables(computing->statement, computing->choosers))
+		put_indexes(computing, lfirst_oid(cell));
+	computing->columns = computing->children = computing->choosers = computing->rewritten = NIL;
 	MemoryContextSwitchTo(context);
 }
 

@@ -36,6 +36,7 @@ typedef struct RaftComputing
 	/* since raft_computed_collect() */
 	List	   *columns;		/* ObjectAddress: added */
 	List	   *children;		/* OIDs of tables whose parent has changed */
+	List	   *choosers;		/* ObjectAddress: may have chosen or copied indexes */
 	List	   *rewritten;		/* OIDs of tables */
 } RaftComputing;
 
@@ -59,6 +60,7 @@ typedef enum RaftResultKind
 	RAFT_RESULT_ROWS = 'R',		/* the table was rewritten; its rows follow the statement */
 	RAFT_RESULT_DEFAULT = 'D',	/* the value that existing rows have in a new column */
 	RAFT_RESULT_BOUNDS = 'B',	/* of a partition; of a range the finite ones, lower first */
+	RAFT_RESULT_INDEXES = 'I',	/* the names of a table's indexes: see index_order.c */
 	RAFT_RESULT_CALL = 'C'		/* the arguments of a function, and its result: see folded.c */
 } RaftResultKind;
 

@@ -42,6 +42,7 @@
 #include "replication/ddl/text.h"
 #include "replication/indexes/invalid.h"
 #include "replication/indexes/unbuilt.h"
+#include "replication/indexes/writers.h"
 #include "replication/snapshot/ddl_lock.h"
 #include "replication/writeset/steps.h"
 #include "server/catalog/indexes.h"
@@ -378,15 +379,21 @@ check_table(Node *statement)
 						"Leave CONCURRENTLY out.");
 }
 
+/* The builder would not know an unbuilt index by such a name, so the applier builds it first. */
 static void
 check_rename(RenameStmt *statement)
 {
-	if (statement->renameType != OBJECT_INDEX && statement->renameType != OBJECT_TABLE)
+	Oid			index;
+
+	if ((statement->renameType != OBJECT_INDEX && statement->renameType != OBJECT_TABLE) ||
+		raft_is_name_of_copy(statement->relation->relname) ==
+		raft_is_name_of_copy(statement->newname) || raft_local_writes ||
+		!raft_replicates_database())
 		return;
-	if (raft_is_name_of_copy(statement->relation->relname) !=
-		raft_is_name_of_copy(statement->newname) && !raft_local_writes &&
-		raft_replicates_database() &&
-		raft_index_is_invalid(RangeVarGetRelid(statement->relation, NoLock, true)))
+	index = RangeVarGetRelid(statement->relation, NoLock, true);
+	if (raft_is_unbuilt(index))
+		raft_indexes_await(IndexGetRelation(index, true));
+	if (raft_index_is_invalid(index))
 		refuse_name((Node *) statement);
 }
 
@@ -411,6 +418,9 @@ begin_execution(const RaftUtility *call)
 
 	if (rebuilds_indexes(current->statement))
 		watch_all_invalid();
+	/* the key of an index that becomes valid does not tell the rows apart that we have deleted */
+	if (current->indexes != NIL && TransactionIdIsValid(GetTopTransactionIdIfAny()))
+		raft_steps_cut();
 	if (IsA(current->statement, RaftClusterStmt))
 		current->unmarked = unmarked_indexes(current->statement);
 	if (!raft_is_concurrent(current->statement))

@@ -35,6 +35,7 @@
 #include "catalog/pg_depend.h"
 #include "catalog/pg_extension.h"
 #include "catalog/pg_inherits.h"
+#include "catalog/pg_language.h"
 #include "catalog/pg_namespace.h"
 #include "catalog/pg_operator.h"
 #include "catalog/pg_policy.h"
@@ -47,10 +48,14 @@
 #include "catalog/pg_type.h"
 #include "common/hashfn.h"
 #include "miscadmin.h"
+#include "nodes/makefuncs.h"
+#include "parser/parse_func.h"
+#include "parser/parse_type.h"
 #include "replication/ddl/names.h"
 #include "replication/writeset/steps.h"
 #include "storage/lock.h"
 #include "util/catalog_rows.h"
+#include "utils/builtins.h"
 #include "utils/inval.h"
 #include "utils/lsyscache.h"
 #include "utils/memutils.h"
@@ -306,9 +311,78 @@ creates_relation(Node *statement)
 	return IsA(statement, CreateStmt) || IsA(statement, CreateForeignTableStmt);
 }
 
+static void lock_named_object(RaftDdlLocks *locks, Oid class_id, Oid object, LOCKMODE mode);
+
+/*
+ * A statement reaches a type without naming it, by a function that returns it or a column that has
+ * it.  And a new partition gets the triggers and indexes of its parent, with their functions.
+ */
+static void
+lock_users(RaftDdlLocks *locks, Oid class_id, Oid object, List **seen)
+{
+	ListCell   *cell;
+
+	if (!OidIsValid(object) || list_member_oid(*seen, object))
+		return;
+	*seen = lappend_oid(*seen, object);
+	check_stack_depth();
+	foreach(cell, raft_catalog_dependents(class_id, object))
+	{
+		Form_pg_depend user = lfirst(cell);
+
+		if (user->classid == TriggerRelationId || user->classid == OperatorRelationId)
+			exclude_all(locks, true);
+		else if (user->classid == ProcedureRelationId || user->classid == RelationRelationId ||
+				 user->classid == TypeRelationId)
+			lock_named_object(locks, user->classid, user->objid, ShareRowExclusiveLock);
+		if (user->classid == TypeRelationId)
+			lock_users(locks, TypeRelationId, user->objid, seen);
+		else if (user->classid == RelationRelationId && class_id == TypeRelationId)
+			lock_users(locks, TypeRelationId, get_rel_type_id(user->objid), seen);
+	}
+}
+
+static void
+lock_users_of_object(RaftDdlLocks *locks, ObjectType type, Node *name)
+{
+	List	   *seen = NIL;
+
+	if (type == OBJECT_TYPE || type == OBJECT_DOMAIN)
+		lock_users(locks, TypeRelationId,
+				   LookupTypeNameOid(NULL, makeTypeNameFromNameList((List *) name), true), &seen);
+	else if (IsA(name, ObjectWithArgs))
+		lock_users(locks, ProcedureRelationId,
+				   LookupFuncWithArgs(type, (ObjectWithArgs *) name, true), &seen);
+}
+
+/* Replay checks the privileges on types and functions again. */
+static void
+lock_users_of_privileges(RaftDdlLocks *locks, Node *statement)
+{
+	GrantStmt  *grant = (GrantStmt *) statement;
+	ListCell   *cell;
+
+	if (IsA(statement, AlterOwnerStmt))
+		lock_users_of_object(locks, ((AlterOwnerStmt *) statement)->objectType,
+							 ((AlterOwnerStmt *) statement)->object);
+	if (!IsA(statement, GrantStmt) || grant->is_grant)
+		return;
+	if (grant->targtype != ACL_TARGET_OBJECT &&
+		(grant->objtype == OBJECT_FUNCTION || grant->objtype == OBJECT_ROUTINE))
+		exclude_all(locks, true);
+	foreach(cell, grant->objects)
+		lock_users_of_object(locks, grant->objtype, lfirst(cell));
+}
+
+static bool
+may_change_columns(Node *statement)
+{
+	return IsA(statement, AlterTableStmt) || IsA(statement, RenameStmt) || IsA(statement, ViewStmt);
+}
+
 /* The partitions of a table change with it, and a table with its index. */
 static void
-lock_relatives(RaftDdlLocks *locks, Oid relation)
+lock_relatives(RaftDdlLocks *locks, Node *statement, Oid relation)
 {
 	Oid			table = IndexGetRelation(relation, true);
 	ListCell   *cell;
@@ -316,9 +390,12 @@ lock_relatives(RaftDdlLocks *locks, Oid relation)
 	foreach(cell, find_all_inheritors(OidIsValid(table) ? table : relation, NoLock, NULL))
 	{
 		RaftName	name = name_of(lfirst_oid(cell));
+		List	   *seen = NIL;
 
 		if (name.name != NULL)
 			lock_name(locks, name.qualifier, name.name, ShareRowExclusiveLock);
+		if (may_change_columns(statement) && !locks->is_exclusive)
+			lock_users(locks, TypeRelationId, get_rel_type_id(lfirst_oid(cell)), &seen);
 	}
 }
 
@@ -342,7 +419,7 @@ lock_target(RaftDdlLocks *locks, Node *statement, const RaftName *target, List *
 	if (creates_relation(statement) || IsA(statement, CreateDomainStmt))
 		lock_choice(locks, schema, target->name);
 	if (OidIsValid(relation))
-		lock_relatives(locks, relation);
+		lock_relatives(locks, statement, relation);
 }
 
 void
@@ -411,9 +488,33 @@ raft_ddl_lock_statement(RaftDdlLocks *locks, Node *statement, const char *text)
 	foreach(cell, targets)
 		lock_target(locks, statement, lfirst(cell), path);
 	raft_ddl_lock_text(locks, text);
+	lock_users_of_privileges(locks, statement);
 	path = searched_schemas();	/* it can have changed until now */
 	foreach(cell, naming_tables(statement, targets))
 		lock_choices(locks, relation_named(lfirst(cell), path));
+}
+
+/* --- what it calls --- */
+
+/* To check an expression, PostgreSQL parses the bodies of its SQL functions; so does replay. */
+void
+raft_ddl_lock_function(RaftDdlLocks *locks, Oid function)
+{
+	MemoryContext context;
+	HeapTuple	tuple;
+	bool		is_null;
+
+	if (function < FirstNormalObjectId || locks->is_exclusive ||
+		list_member_oid(locks->functions, function))
+		return;
+	context = MemoryContextSwitchTo(locks->context);
+	locks->functions = lappend_oid(locks->functions, function);
+	tuple = SearchSysCacheCopy1(PROCOID, ObjectIdGetDatum(function));
+	if (HeapTupleIsValid(tuple) && ((Form_pg_proc) GETSTRUCT(tuple))->prolang == SQLlanguageId)
+		raft_ddl_lock_text(locks, TextDatumGetCString(SysCacheGetAttr(PROCOID, tuple,
+																	  Anum_pg_proc_prosrc,
+																	  &is_null)));
+	MemoryContextSwitchTo(context);
 }
 
 /* --- what it changes --- */
@@ -437,7 +538,7 @@ lock_owning_table(RaftDdlLocks *locks, Oid class_id, HeapTuple tuple)
 }
 
 static void
-lock_named_object(RaftDdlLocks *locks, Oid class_id, Oid object)
+lock_named_object(RaftDdlLocks *locks, Oid class_id, Oid object, LOCKMODE mode)
 {
 	int			cache = get_object_catcache_oid(class_id);
 	HeapTuple	tuple = SearchSysCacheCopy1(cache, ObjectIdGetDatum(object));
@@ -451,7 +552,7 @@ lock_named_object(RaftDdlLocks *locks, Oid class_id, Oid object)
 												 &is_null)));
 	if (class_id == NamespaceRelationId)
 	{
-		lock_schema(locks, name, RowExclusiveLock);
+		lock_schema(locks, name, mode);
 		return;
 	}
 	schema = DatumGetObjectId(SysCacheGetAttr(cache, tuple, get_object_attnum_namespace(class_id),
@@ -459,7 +560,7 @@ lock_named_object(RaftDdlLocks *locks, Oid class_id, Oid object)
 	if (isAnyTempNamespace(schema) || IsToastNamespace(schema))
 		return;
 	if (class_id != ConstraintRelationId)
-		lock_name(locks, get_namespace_name(schema), name, RowExclusiveLock);
+		lock_name(locks, get_namespace_name(schema), name, mode);
 	lock_prefixes(locks, get_namespace_name(schema), name);
 	lock_owning_table(locks, class_id, tuple);
 }
@@ -475,7 +576,7 @@ lock_change(RaftDdlLocks *locks, Oid class_id, Oid object)
 		case RelationRelationId:
 		case StatisticExtRelationId:
 		case TypeRelationId:
-			lock_named_object(locks, class_id, object);
+			lock_named_object(locks, class_id, object, RowExclusiveLock);
 			break;
 		case AttrDefaultRelationId:
 		case DefaultAclRelationId:

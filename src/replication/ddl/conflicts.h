@@ -21,6 +21,7 @@ typedef struct RaftDdlLocks
 	bool		is_exclusive;	/* it excludes all other DDL, and needs no names */
 	List	   *held;
 	List	   *dropped;		/* ObjectAddress */
+	List	   *functions;		/* OIDs of those whose bodies it has locked */
 } RaftDdlLocks;
 
 /* Before a statement with this text is executed.  NULL = the scanner would misread it now. */
@@ -28,6 +29,9 @@ extern void raft_ddl_lock_statement(RaftDdlLocks *locks, Node *statement, const 
 
 /* If other nodes replay another text instead. */
 extern void raft_ddl_lock_text(RaftDdlLocks *locks, const char *text);
+
+/* The statement is about to call this function, or to put its body in the place of a call. */
+extern void raft_ddl_lock_function(RaftDdlLocks *locks, Oid function);
 
 /* The statement is about to drop this object, or has created or altered it. */
 extern void raft_ddl_lock_object(RaftDdlLocks *locks, const ObjectAddress *object, bool is_dropped);

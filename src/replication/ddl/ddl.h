@@ -18,6 +18,7 @@
 
 /* For hooks.c.  The fmgr hook is needed for event triggers, and as folded.h says. */
 extern void raft_ddl_utility(const RaftUtility *call);
+extern void raft_ddl_note_function(Oid function);
 extern bool raft_ddl_is_event_trigger(Oid function);
 extern void raft_ddl_fmgr_event(FmgrHookEventType event, FmgrInfo *function);
 

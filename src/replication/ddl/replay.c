@@ -19,6 +19,7 @@
 #include "port/pg_bswap.h"
 #include "replication/ddl/computed.h"
 #include "replication/ddl/ddl.h"
+#include "replication/ddl/index_order.h"
 #include "replication/ddl/unchecked.h"
 #include "replication/indexes/path.h"
 #include "storage/lmgr.h"
@@ -211,6 +212,7 @@ replay_text(Oid role, const char *text, const void *arg)
 void
 raft_ddl_replay(const char *data, Size size)
 {
+	raft_index_order_follow();
 	raft_ddl_replay_with(data, size, replay_text, NULL);
 	raft_computed_forget();
 }

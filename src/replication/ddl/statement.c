@@ -161,6 +161,15 @@ raft_ddl_note_object(ObjectAccessType access, Oid class_id, Oid object_id, int s
 	MemoryContextSwitchTo(context);
 }
 
+/* Other nodes plan no query that fills a relation. */
+void
+raft_ddl_note_function(Oid function)
+{
+	if (current != NULL && current->is_logged && !raft_ddl_is_filled(current->node) &&
+		!raft_fills_view(current->node))
+		raft_ddl_lock_function(&current->locks, function);
+}
+
 /* --- what cannot be replayed --- */
 
 void
@@ -381,13 +390,15 @@ prepare(Statement *statement)
 static void
 execute_restricted(const Statement *statement, const RaftUtility *call)
 {
+	RaftUtility kept = *call;
 	RaftSelf	self;
 	bool		is_replayed = statement != NULL && statement->is_logged &&
 		!raft_ddl_is_filled(statement->node) && !raft_function_sets_role(statement->node);
 
 	if (is_replayed)
 		raft_become_user(GetUserId(), RAFT_ROLE_FIXED, &self);
-	raft_utility_next(call);
+	kept.read_only_tree |= is_replayed; /* we look for LIKE in it afterwards */
+	raft_utility_next(&kept);
 	if (is_replayed)
 		raft_become_self(&self);
 }

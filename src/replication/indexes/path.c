@@ -17,10 +17,12 @@
 #include "access/table.h"
 #include "catalog/namespace.h"
 #include "catalog/pg_depend.h"
+#include "catalog/pg_index.h"
 #include "catalog/pg_namespace.h"
 #include "catalog/pg_opclass.h"
 #include "catalog/pg_operator.h"
 #include "catalog/pg_proc.h"
+#include "catalog/pg_range.h"
 #include "catalog/pg_type.h"
 #include "miscadmin.h"
 #include "util/catalog_rows.h"
@@ -117,6 +119,37 @@ dependencies(Oid index)
 	return found;
 }
 
+/* GiST calls the subtype_diff function of a range type, on which no index depends. */
+static bool
+has_users_difference(Oid type)
+{
+	Oid			range;
+
+	if (type < FirstNormalObjectId)
+		return false;
+	type = getBaseType(type);
+	range = type_is_multirange(type) ? get_multirange_range(type) : type;
+	return GetSysCacheOid1(RANGETYPE, Anum_pg_range_rngsubdiff,
+						   ObjectIdGetDatum(range)) >= FirstNormalObjectId;
+}
+
+bool
+raft_index_has_users_range(Oid oid)
+{
+	HeapTuple	tuple = SearchSysCache1(INDEXRELID, ObjectIdGetDatum(oid));
+	Form_pg_index index;
+	bool		found = false;
+
+	if (!HeapTupleIsValid(tuple))
+		return false;
+	index = (Form_pg_index) GETSTRUCT(tuple);
+	for (int i = 0; i < index->indnkeyatts; i++)
+		found |= has_users_difference(get_atttype(oid, i + 1)) ||
+			has_users_difference(get_atttype(index->indrelid, index->indkey.values[i]));
+	ReleaseSysCache(tuple);
+	return found;
+}
+
 bool
 raft_index_runs_users_code(Oid index)
 {
@@ -130,7 +163,7 @@ raft_index_runs_users_code(Oid index)
 			catalog == OperatorClassRelationId || catalog == TypeRelationId)
 			return true;
 	}
-	return false;
+	return raft_index_has_users_range(index);
 }
 
 bool

@@ -16,6 +16,9 @@
 /* The schemas of the current search path that exist here: another node might have more of them. */
 extern char *raft_search_path(void);
 
+/* Does it have a column of a range type with a function that is not built in? */
+extern bool raft_index_has_users_range(Oid index);
+
 /* Does the index use a function, operator or type that is not built in? */
 extern bool raft_index_runs_users_code(Oid index);
 

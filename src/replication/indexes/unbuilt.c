@@ -50,7 +50,8 @@ raft_index_may_fail(Relation index)
 			return true;
 	}
 	return !heap_attisnull(index->rd_indextuple, Anum_pg_index_indexprs, NULL) ||
-		!heap_attisnull(index->rd_indextuple, Anum_pg_index_indpred, NULL);
+		!heap_attisnull(index->rd_indextuple, Anum_pg_index_indpred, NULL) ||
+		raft_index_has_users_range(RelationGetRelid(index));
 }
 
 /* Returns NULL if pg_index disagrees.  REINDEX CONCURRENTLY may have replaced the index. */
@@ -97,17 +98,21 @@ raft_is_unbuilt(Oid index)
 		raft_index_row_read(index, &row) && row.is_unbuilt;
 }
 
+/* An event trigger can write while the index pretends to be valid; then it is not ready. */
 Oid
 raft_unbuilt_constraint(Oid table)
 {
 	ListCell   *cell;
 
-	foreach(cell, raft_unbuilt_list())
+	foreach(cell, raft_replicates_database() ? raft_index_rows_unbuilt(NULL) : NIL)
 	{
-		const RaftUnbuilt *unbuilt = lfirst(cell);
+		HeapTuple	tuple = SearchSysCacheCopy1(INDEXRELID, ObjectIdGetDatum(lfirst_oid(cell)));
+		Form_pg_index index = HeapTupleIsValid(tuple) ? (Form_pg_index) GETSTRUCT(tuple) : NULL;
 
-		if (unbuilt->is_constraint && unbuilt->table == table)
-			return unbuilt->index;
+		if (index != NULL && index->indrelid == table &&
+			(index->indisunique || index->indisexclusion) &&
+			(index->indisvalid ? !index->indisready : describe(index->indexrelid) != NULL))
+			return index->indexrelid;
 	}
 	return InvalidOid;
 }

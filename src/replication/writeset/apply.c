@@ -185,6 +185,7 @@ insert_rows(Target *target, RaftDecoder *decoder)
 	RaftRowOperation operation;
 	int			most = target->at_risk != NIL ? 1 : BATCH_ROWS;
 	int			n = 1;
+	List	   *loosened;
 
 	for (; n < most && raft_decode_is_next(decoder, RAFT_ROW_INSERTED); n++)
 	{
@@ -202,10 +203,12 @@ insert_rows(Target *target, RaftDecoder *decoder)
 							  target->estate);
 		raft_inserter_suspect(target->inserter, NIL);
 	}
+	loosened = raft_storage_loosen(target->table, target->batch, n);
 	if (n == 1)
 		table_tuple_insert(target->table, target->row, command, target->options, NULL);
 	else
 		table_multi_insert(target->table, target->batch, n, command, target->options, target->bulk);
+	raft_storage_tighten(target->table, loosened);
 	for (int i = 0; i < n; i++)
 	{
 		write_indexes(target, target->batch[i], false, TU_All);
@@ -217,6 +220,7 @@ static void
 update_found(Target *target, const RaftWanted *wanted)
 {
 	TU_UpdateIndexes which;
+	List	   *loosened;
 
 	slot_getallattrs(target->found);
 	for (int i = 0; i < target->row->tts_tupleDescriptor->natts; i++)
@@ -228,8 +232,10 @@ update_found(Target *target, const RaftWanted *wanted)
 	}
 	ExecStoreVirtualTuple(target->row);
 	check_nulls(target, target->row);
+	loosened = raft_storage_loosen(target->table, &target->row, 1);
 	simple_table_tuple_update(target->table, &target->found->tts_tid, target->row,
 							  target->estate->es_snapshot, &which);
+	raft_storage_tighten(target->table, loosened);
 	write_indexes(target, target->row, true, which);
 }
 

@@ -17,7 +17,8 @@
  *	  reference		see references.c			its OID on the sender; the object's name
  *	  aclitem		0							two references; privileges; grant options
  *
- * A domain has the kind of its base type.  Only the outermost value can be compressed.
+ * A domain has the kind of its base type.  Only the outermost value can be compressed.  If that
+ * has parts, RAFT_HEAD_COMPRESSED plus the method precedes it as a head of its own.
  *
  *-------------------------------------------------------------------------
  */
@@ -182,6 +183,13 @@ extern void raft_put_aclitem(const RaftWriter *writer, Datum value);
 extern Datum raft_get_aclitem(RaftReader *in);
 
 /* --- compressed.c --- */
+
+/* No value with parts has such a head. */
+#define RAFT_HEAD_COMPRESSED	(1U << 30)
+
+/* Says how a varlena with parts is compressed, if it is; the second function is given that head. */
+extern void raft_put_compression(StringInfo out, Datum value);
+extern Datum raft_compress_again(Datum value, uint32 head);
 
 /* Checks the header of a compressed value.  Returns it in a form that this server can read. */
 extern struct varlena *raft_accept_compressed(struct varlena *value);

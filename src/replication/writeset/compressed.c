@@ -6,11 +6,15 @@
  * A client of the leader can choose LZ4 for any column, by a setting.  That must not stop a server
  * that was built without the library, so there we expand the value ourselves.
  *
+ * A value with parts travels expanded, and we compress it again by the sender's method.  With
+ * another one it might be too large for an index.
+ *
  *-------------------------------------------------------------------------
  */
 #include "replication/writeset/codec.h"
 
 #include "access/toast_compression.h"
+#include "access/toast_internals.h"
 #include "utils/memutils.h"
 
 #ifdef USE_LZ4
@@ -94,4 +98,23 @@ raft_accept_compressed(struct varlena *value)
 	check(AllocSizeIsValid(size + VARHDRSZ) &&
 		  (method == TOAST_PGLZ_COMPRESSION_ID || method == TOAST_LZ4_COMPRESSION_ID));
 	return method == TOAST_LZ4_COMPRESSION_ID && !HAS_LZ4 ? expand_lz4(&in, size) : value;
+}
+
+void
+raft_put_compression(StringInfo out, Datum value)
+{
+	ToastCompressionId method = toast_get_compression_id((struct varlena *) DatumGetPointer(value));
+
+	if (method != TOAST_INVALID_COMPRESSION_ID)
+		raft_put_head(out, RAFT_HEAD_COMPRESSED + method);
+}
+
+Datum
+raft_compress_again(Datum value, uint32 head)
+{
+	bool		is_lz4 = HAS_LZ4 && head == RAFT_HEAD_COMPRESSED + TOAST_LZ4_COMPRESSION_ID;
+	Datum		compressed =
+		toast_compress_datum(value, is_lz4 ? TOAST_LZ4_COMPRESSION : TOAST_PGLZ_COMPRESSION);
+
+	return DatumGetPointer(compressed) != NULL ? compressed : value;
 }

@@ -237,9 +237,23 @@ void
 raft_value_send(const RaftCodec *codec, Datum value, StringInfo out)
 {
 	if (codec->kind == RAFT_KIND_PLAIN)
+	{
 		put_plain(out, codec, value, true);
-	else
-		raft_put_part(&(RaftWriter) {.out = out,.travels = true}, codec, value);
+		return;
+	}
+	if (codec->is_packable)
+		raft_put_compression(out, value);
+	raft_put_part(&(RaftWriter) {.out = out,.travels = true}, codec, value);
+}
+
+static Datum
+get_outermost(RaftReader *in, const RaftCodec *codec, uint32 head)
+{
+	if (codec->kind == RAFT_KIND_PLAIN)
+		return get_plain(in, codec, head, true);
+	if (head >= RAFT_HEAD_COMPRESSED && codec->is_packable)
+		return raft_compress_again(get_value(in, codec, raft_get_head(in)), head);
+	return get_value(in, codec, head);
 }
 
 void
@@ -255,9 +269,7 @@ raft_value_receive(const RaftCodec *codec, const char **next, const char *end, D
 	uint32		number = raft_get_number(&in);
 
 	if (number >= RAFT_MARK_VALUE)
-		*value = codec->kind == RAFT_KIND_PLAIN ?
-			get_plain(&in, codec, number - RAFT_MARK_VALUE, true) :
-			get_value(&in, codec, number - RAFT_MARK_VALUE);
+		*value = get_outermost(&in, codec, number - RAFT_MARK_VALUE);
 	*next = in.next;
 	return (RaftMark) Min(number, RAFT_MARK_VALUE);
 }

@@ -23,6 +23,8 @@
 #include "storage/sinval.h"
 #include "utils/guc.h"
 
+#define STACK_MARGIN	(64 * 1024)
+
 static int	quiet_exit_code = 0;
 
 static void
@@ -57,10 +59,21 @@ raft_handle_interrupts(void)
 		ProcessCatchupInterrupt();
 }
 
+/*
+ * An expression that a session has just had the stack for must not fail here, where other frames
+ * lie below it.  PostgreSQL leaves 512 kB beyond max_stack_depth, which is at least 100 kB.
+ */
+static void
+widen_stack(void)
+{
+	restore_stack_base(set_stack_base() - STACK_MARGIN);
+}
+
 void
 raft_worker_run(Oid database, int exit_code, void (*body) (void *arg), void *arg)
 {
 	raft_is_worker = true;
+	widen_stack();
 	quiet_exit_code = exit_code;
 	pqsignal(SIGHUP, SignalHandlerForConfigReload);
 	pqsignal(SIGTERM, handle_sigterm);

@@ -133,6 +133,7 @@ OBJS = \
 	src/replication/commit/request.o \
 	src/replication/commit/taken.o \
 	src/replication/commit/timeslice.o \
+	src/replication/ddl/cached.o \
 	src/replication/ddl/computed.o \
 	src/replication/ddl/concurrent.o \
 	src/replication/ddl/conflicts.o \
@@ -145,8 +146,10 @@ OBJS = \
 	src/replication/ddl/folded.o \
 	src/replication/ddl/functions.o \
 	src/replication/ddl/grants.o \
+	src/replication/ddl/hash_keys.o \
 	src/replication/ddl/index_order.o \
 	src/replication/ddl/indexes.o \
+	src/replication/ddl/labels.o \
 	src/replication/ddl/names.o \
 	src/replication/ddl/parts.o \
 	src/replication/ddl/replay.o \

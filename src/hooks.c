@@ -40,6 +40,8 @@
 #include "replication/ddl/extensions.h"
 #include "replication/ddl/folded.h"
 #include "replication/ddl/functions.h"
+#include "replication/ddl/hash_keys.h"
+#include "replication/ddl/labels.h"
 #include "replication/ddl/roles.h"
 #include "replication/ddl/substitute.h"
 #include "replication/ddl/triggers.h"
@@ -202,6 +204,7 @@ static const RaftUtilityStep utility_steps[] = {
 	raft_functions_utility,		/* and from setting a function's settings */
 	raft_triggers_utility,		/* keeps DISABLE TRIGGER ALL away from the capture triggers */
 	raft_substitute_utility,	/* gives a replayed statement the leader's results */
+	raft_hash_keys_utility,		/* changes a new partition key, as part of the DDL */
 	raft_sequences_utility,		/* changes a replayed ALTER SEQUENCE */
 	raft_analyzed_utility,		/* notes the tables of ANALYZE, once it has succeeded */
 	note_statement,				/* not for a skipped statement, and as part of the DDL */
@@ -433,6 +436,7 @@ object_access(ObjectAccessType access, Oid class_id, Oid object_id, int sub_id, 
 		raft_unseen_object_access(access, class_id, object_id);
 		raft_triggers_object_access(access, class_id, object_id, is_internal(access, arg));
 		raft_unchecked_object_access(access, class_id, object_id, sub_id);
+		raft_labels_object_access(access, class_id, object_id);
 		raft_extension_note_object(access, class_id, object_id);
 		raft_ddl_note_object(access, class_id, object_id, sub_id, is_internal(access, arg));
 	}

@@ -70,6 +70,14 @@ raft_ddl_encode(StringInfo out, const char *text, int length)
 
 static const char *replayed = NULL; /* the text that is being replayed */
 
+static bool is_replaying = false;
+
+bool
+raft_ddl_is_replaying(void)
+{
+	return is_replaying;
+}
+
 /* Compares addresses: a function can execute the same text, even while ours is being analyzed. */
 bool
 raft_ddl_is_replayed(const char *text)
@@ -188,7 +196,16 @@ raft_ddl_replay_with(const char *data, Size size, RaftReplayer replay, const voi
 	error_context_stack = &callback;
 
 	set_time(time, time);
-	replay(get_role_oid(role, false), callback.arg, arg);
+	PG_TRY();
+	{
+		is_replaying = true;
+		replay(get_role_oid(role, false), callback.arg, arg);
+	}
+	PG_FINALLY();
+	{
+		is_replaying = false;
+	}
+	PG_END_TRY();
 	set_time(own_time, own_statement_time);
 
 	error_context_stack = callback.previous;

@@ -26,6 +26,9 @@ typedef void (*RaftReplayer) (Oid role, const char *text, const void *arg);
 /* Calls the function with the settings and the time that raft_ddl_encode() has appended. */
 extern void raft_ddl_replay_with(const char *data, Size size, RaftReplayer replay, const void *arg);
 
+/* Is that function running? */
+extern bool raft_ddl_is_replaying(void);
+
 /* Finds a relation that a segment names, without checking privileges. */
 extern Oid	raft_ddl_lock_relation(const char *schema, const char *name, LOCKMODE mode);
 

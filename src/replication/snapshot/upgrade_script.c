@@ -25,7 +25,6 @@ typedef struct Conversion
 	const char *script;
 	StringInfoData out;			/* each statement ends with a semicolon */
 	StringInfoData last;		/* statements that follow all others */
-	int			n_labels;		/* of the latest enum */
 } Conversion;
 
 /* --- what is left out --- */
@@ -61,6 +60,7 @@ is_unwanted(Node *statement)
 	switch (nodeTag(statement))
 	{
 		case T_SelectStmt:		/* OIDs, values that old rows lack, empty extensions */
+		case T_AlterEnumStmt:	/* see add_enum() */
 		case T_DropStmt:		/* of an extension */
 		case T_AlterExtensionContentsStmt:	/* see dumped_catalogs.c */
 			return true;
@@ -87,16 +87,26 @@ append_part(StringInfo out, const char *script, int begin, int end)
 	appendStringInfoChar(out, ';');
 }
 
+#define CREATE_ENUM \
+	"SELECT format('CREATE TYPE %%s AS ENUM (%%s); UPDATE pg_enum SET oid = l.oid" \
+	"   FROM unnest(%%L::name[], %%L::oid[]) l(label, oid)" \
+	"   WHERE enumtypid = %%L::regtype AND enumlabel = label;', t," \
+	"  string_agg(quote_literal(enumlabel), ', ' ORDER BY enumsortorder)," \
+	"  array_agg(enumlabel), array_agg(e.oid), t)" \
+	" FROM (VALUES (%s)) v(t) LEFT JOIN pg_enum e ON enumtypid = t::regtype GROUP BY t"
+
 /*
- * Puts a label into the preceding "CREATE TYPE .. AS ENUM ();".  One that is added later could not
- * be used in the same transaction.
+ * The script adds the labels later, but then they could not be used in the same transaction.  They
+ * keep their OIDs, because those decide in which hash partition a row is.
  */
 static void
-add_label(Conversion *conversion, const AlterEnumStmt *statement)
+add_enum(Conversion *conversion, const CreateEnumStmt *statement)
 {
-	conversion->out.len -= strlen(");");
-	appendStringInfo(&conversion->out, "%s%s);", conversion->n_labels++ > 0 ? ", " : "",
-					 quote_literal_cstr(statement->newVal));
+	char	   *name = quote_literal_cstr(NameListToQuotedString(statement->typeName));
+	PGresult   *row = raft_remote_query(psprintf(CREATE_ENUM, name));
+
+	appendStringInfoString(&conversion->out, PQgetvalue(row, 0, 0));
+	PQclear(row);
 }
 
 /*
@@ -156,16 +166,14 @@ convert(Conversion *conversion, const RawStmt *raw)
 
 	if (is_unwanted(raw->stmt))
 		return;
-	if (IsA(raw->stmt, AlterEnumStmt))
-		add_label(conversion, (AlterEnumStmt *) raw->stmt);
+	if (IsA(raw->stmt, CreateEnumStmt))
+		add_enum(conversion, (CreateEnumStmt *) raw->stmt);
 	else if (IsA(raw->stmt, CreateDomainStmt))
 		add_domain(conversion, (CreateDomainStmt *) raw->stmt, begin, end);
 	else
 		append_part(&conversion->out, conversion->script, begin, end);
 
-	if (IsA(raw->stmt, CreateEnumStmt))
-		conversion->n_labels = 0;
-	else if (IsA(raw->stmt, CreateRangeStmt))
+	if (IsA(raw->stmt, CreateRangeStmt))
 		rename_constructors(conversion, (CreateRangeStmt *) raw->stmt);
 }
 

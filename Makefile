@@ -137,6 +137,7 @@ OBJS = \
 	src/replication/ddl/computed.o \
 	src/replication/ddl/concurrent.o \
 	src/replication/ddl/conflicts.o \
+	src/replication/ddl/custom_settings.o \
 	src/replication/ddl/dependencies.o \
 	src/replication/ddl/detach.o \
 	src/replication/ddl/digest.o \

@@ -61,6 +61,13 @@ typedef RelFileNode RaftRelFile;
 #define raft_rel_file_relation(file)	RelidByRelfilenode((file).spcNode, (file).relNode)
 #endif
 
+/* All settings, and their number; for files that include utils/guc_tables.h. */
+#if PG_VERSION_NUM >= 160000
+#define raft_guc_variables(n)	get_guc_variables(n)
+#else
+#define raft_guc_variables(n)	(*(n) = GetNumConfigOptions(), get_guc_variables())
+#endif
+
 /* The owner of a file that is not temporary. */
 #if PG_VERSION_NUM >= 170000
 #define RAFT_NO_BACKEND		INVALID_PROC_NUMBER

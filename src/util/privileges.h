@@ -44,9 +44,8 @@ extern void raft_become_session(Oid superuser, Oid role, RaftSelf *self);
 extern bool raft_is_inert(void);
 
 /*
- * Brackets one statement that the snapshot worker executes with its own privileges.  Functions of
- * other roles run as their owners meanwhile.  The hook for access to objects asks about each
- * function.
+ * Brackets one statement that a worker executes with its own privileges.  Functions of other roles
+ * run as their owners meanwhile.  The hook for access to objects asks about each function.
  */
 extern void raft_restrict_functions(bool on);
 extern void raft_check_function(Oid function);

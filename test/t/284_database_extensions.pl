@@ -124,6 +124,25 @@ my $last = $cluster->state('a')->{last_index};
 run('CREATE EXTENSION IF NOT EXISTS citext; ALTER EXTENSION citext UPDATE');
 is($cluster->state('a')->{last_index}, $last, 'a statement that runs no script makes no entry');
 
+# --- what a script finds in its session ---
+
+put(\@all,
+	'tuned.control' => "default_version = '1'",
+	'tuned--1.sql'  => q{CREATE TYPE level AS ENUM ('low', 'high');
+		DO $$BEGIN EXECUTE format('CREATE TABLE tuned (l level DEFAULT %L)', current_setting('My.level')); END$$;}
+);
+run(q{BEGIN; SET LOCAL my.level = high; SET LOCAL my.secret = sesame; CREATE EXTENSION tuned; COMMIT}
+);
+is( everywhere(
+		q{SELECT pg_get_expr(adbin, adrelid) FROM pg_attrdef WHERE adrelid = 'tuned'::regclass}),
+	"'high'::level",
+	'a script finds the custom settings that it mentions on all nodes');
+is(everywhere(q{SELECT count(*) FROM raft.log WHERE position('sesame' IN command) > 0}),
+	0, '... and the log has no others');
+like(everywhere(q{SELECT min(oid) FROM pg_enum}),
+	qr/^\d+$/, '... and its labels have the same OIDs');
+run('DROP EXTENSION tuned');
+
 # --- versions and rows ---
 
 put(\@all,

@@ -328,8 +328,32 @@ like(
 	qr/^[\w, ]*$/,
 	'... with the same constraints');
 
+# --- an owner without privileges on the schema, and DDL that excludes all other ---
+
+run('CREATE SCHEMA closed; CREATE TABLE closed.t (n int PRIMARY KEY) PARTITION BY LIST (n);'
+	  . 'CREATE TABLE closed.t1 PARTITION OF closed.t FOR VALUES IN (1);'
+	  . 'ALTER TABLE closed.t OWNER TO owner; ALTER TABLE closed.t1 OWNER TO owner',
+	'CLUSTER closed.t USING t_pkey');
+is(everywhere(q{SELECT indisclustered FROM pg_index WHERE indrelid = 'closed.t1'::regclass}),
+	't', 'CLUSTER marks an index although its owner cannot use the schema');
+
+foreach my $statement (
+	'CREATE INDEX CONCURRENTLY i ON closed.t1 (n)',
+	'DROP INDEX CONCURRENTLY closed.i',
+	'ALTER TABLE closed.t DETACH PARTITION closed.t1 CONCURRENTLY')
+{
+	my $excluder = $cluster->client($leader);
+
+	$blocker = blocker('LOCK closed.t IN ROW EXCLUSIVE MODE');
+	($session) = begin_waiting($statement);
+	$excluder->value(
+		'BEGIN; ALTER DEFAULT PRIVILEGES IN SCHEMA closed GRANT SELECT ON TABLES TO owner');
+	$blocker->close;
+	is(code_of($session->answer) . code_of($excluder->query('LOCK closed.t, closed.t1; COMMIT')),
+		'', "$statement ends beside a transaction that excludes all DDL");
+}
 $cluster->catch_up;
-is(RaftDump::difference($cluster, $leader, $_, 'public'), '', "$_ has the same dump")
+is(RaftDump::difference($cluster, $leader, $_, 'public', 'closed'), '', "$_ has the same dump")
   foreach $cluster->others($leader);
 
 done_testing();

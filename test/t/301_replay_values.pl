@@ -242,6 +242,50 @@ if (run(q{SELECT 'lz4' = ANY (enumvals) FROM pg_settings WHERE name = 'default_t
 		'SELECT md5(a[1]), pg_column_compression(a) FROM packed');
 }
 
+# --- hash partitions by values that are OIDs ---
+
+run(q{CREATE TYPE pg_temp.own AS ENUM ('a', 'b'); CREATE TYPE bare AS ENUM ()},
+	q{CREATE TYPE "Shade" AS ENUM ('a', 'b''c', 'NULL', 'd', 'e', 'f')},
+	q{ALTER TYPE "Shade" RENAME TO shade; CREATE TYPE "Shade" AS ENUM ('a', 'b''c', 'NULL', 'd', 'e', 'f')},
+	q{ALTER TYPE shade ADD VALUE 'last'; ALTER TYPE shade ADD VALUE 'first' BEFORE 'a'},
+	'CREATE TYPE shaded AS (s shade[], r regclass)');
+like(
+	$client{$leader}->query(q{ALTER TYPE shade ADD VALUE 'new'; SELECT 'new'::shade})->{error}{M},
+	qr/unsafe use of new value/,
+	'a label that is not committed stays unusable');
+same(
+	'labels have the same OIDs on all nodes, and their order',
+	q{SELECT e.oid, enumlabel FROM pg_enum e JOIN pg_type t ON t.oid = enumtypid
+	  WHERE typname <> 'own' ORDER BY 1});
+is( on_follower(
+		q{SELECT array_agg(s ORDER BY s) = enum_range(NULL::shade) FROM unnest(enum_range(NULL::shade)) s}
+	),
+	't',
+	'... in which they compare');
+
+my $tables = q{SELECT oid FROM pg_class WHERE relname ~ '^(odd|checked|audit|registry|pg_am)$'};
+my %keys   = (
+	'shade'      => 'SELECT unnest(enum_range(NULL::shade))',
+	'shade[]'    => 'SELECT ARRAY[unnest(enum_range(NULL::shade))]',
+	'regclass'   => $tables,
+	'regclass[]' => "SELECT ARRAY[oid] FROM ($tables) t",
+	'shaded'     => "SELECT ROW('{a}', oid)::shaded FROM ($tables) t");
+foreach my $type (sort keys %keys)
+{
+	my $table = 'by_' . $type =~ s/\W+/s/r;
+
+	run(join ';',
+		"CREATE TABLE $table (k $type PRIMARY KEY) PARTITION BY HASH (k)",
+		(   map {
+				"CREATE TABLE $table$_ PARTITION OF $table FOR VALUES WITH (MODULUS 3, REMAINDER $_)"
+			} 0 .. 2),
+		"INSERT INTO $table $keys{$type}");
+	same(
+		"each node looks for a key of type $type in the partition that has it",
+		"SELECT k::text, tableoid::regclass, (SELECT count(*) FROM $table WHERE k = t.k)
+		 FROM $table t ORDER BY 1");
+}
+
 # --- snapshots ---
 
 run(q{INSERT INTO audit VALUES (4000000000, 'only_here', 'only_here=r/alice')});

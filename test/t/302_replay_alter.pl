@@ -190,6 +190,37 @@ done(
 	'ALTER TABLE moved ADD d digit DEFAULT 1',
 	'CREATE TABLE shifted (n int) PARTITION BY LIST ((n + fixed(1)))',
 	'CREATE TABLE shifted1 PARTITION OF shifted FOR VALUES IN (1); DROP TABLE shifted');
+done(
+	'their arguments and results have any type',
+	map({ "CREATE FUNCTION $_ IMMUTABLE LANGUAGE plpgsql AS 'BEGIN r := v; PERFORM fixed(0); END'" }
+		'alike(v anyelement, OUT r anyelement)',
+		'paired(v mood, OUT r mood, OUT nothing int)'),
+	q{CREATE TABLE folds (m mood, a bool GENERATED ALWAYS AS (m = alike('ok'::mood)) STORED,
+		b bool GENERATED ALWAYS AS (m = (paired('sad')).r) STORED,
+		c bool GENERATED ALWAYS AS (alike('folds'::regclass) IS NULL) STORED,
+		d bool GENERATED ALWAYS AS (alike('(1,2)'::inside) IS NULL) STORED)},
+	q{CREATE TABLE sliced (n int, m mood) PARTITION BY LIST ((m = alike('ok'::mood)))},
+	q{CREATE TABLE sliced1 PARTITION OF sliced FOR VALUES IN (true) PARTITION BY LIST (n)},
+	'CREATE INDEX ON sliced ((n + fixed(1)))');
+
+# Each statement finds the keys in the leader's cache, and not in the follower's.
+my $keyed = $cluster->client($leader);
+$keyed->value(q{SET search_path = app; SET my.key = '7'});
+foreach my $statement (
+	'CREATE TABLE sliced11 PARTITION OF sliced1 DEFAULT',
+	'CREATE TABLE sliced2 (LIKE sliced INCLUDING INDEXES)',
+	'ALTER TABLE sliced ATTACH PARTITION sliced2 FOR VALUES IN (false)',
+	'CREATE INDEX CONCURRENTLY ON sliced2 ((n + fixed(2)))',
+	'ALTER TABLE sliced DETACH PARTITION sliced2 CONCURRENTLY')
+{
+	$keyed->query(q{SELECT FROM sliced; INSERT INTO sliced VALUES (1, 'ok'); DELETE FROM sliced});
+	on_follower('SELECT 1');
+	$cluster->node($follower)->safe_psql('postgres',
+		'SELECT pg_terminate_backend(pid, 30000) FROM pg_stat_activity WHERE backend_type ~ $$applier$$'
+	);
+	is($keyed->query($statement)->{error}{M}, undef, "with cached calls: $statement");
+}
+done('they are dropped', 'DROP TABLE sliced, sliced2, folds');
 same('folded calls');
 
 # --- bounds, and constants of domains ---

@@ -124,12 +124,28 @@ holds(
 		 ALTER TABLE growing SET UNLOGGED; DROP EVENT TRIGGER z; ALTER TABLE growing SET LOGGED',
 	rows('growing'),
 	'(1) (2) (3)');
-like(
-	run(function('early', 'bool', 'DELETE FROM growing; PERFORM ddl(); RETURN false')
-		  . 'CREATE TRIGGER a AFTER INSERT ON growing FOR EACH ROW WHEN (early())
-			 EXECUTE FUNCTION again(); INSERT INTO growing VALUES (9)'),
-	qr/^0A000 cannot execute DDL while a row/,
-	'no change gets ahead of a row that is still being stored');
+holds(
+	"a trigger's condition deletes the row that is being stored, and executes DDL",
+	function('early', 'bool', 'DELETE FROM growing; PERFORM ddl(); RETURN false')
+	  . 'CREATE TRIGGER a AFTER INSERT ON growing FOR EACH ROW WHEN (early())
+		 EXECUTE FUNCTION again(); INSERT INTO growing VALUES (9), (10)',
+	rows('growing'),
+	'');
+holds(
+	'an index expression updates it, with DDL that fails or is undone',
+	[   'CREATE TABLE eager (n int PRIMARY KEY, seen int); INSERT INTO eager VALUES (0, 0)',
+		function(
+			'meddle', 'void',
+			q{IF current_setting('my.meddle', true) IS DISTINCT FROM 'on' THEN RETURN; END IF;
+			  SET my.meddle = off; UPDATE eager SET seen = seen + 1; PERFORM ddl();
+			  BEGIN UPDATE eager SET seen = 9; PERFORM ddl(); CREATE TABLE eager ();
+			  EXCEPTION WHEN duplicate_table THEN END; SET my.meddle = on})
+		  . q{CREATE FUNCTION meddling(int) RETURNS int IMMUTABLE LANGUAGE plpgsql
+			  AS 'BEGIN PERFORM public.meddle(); RETURN 1; END'; CREATE INDEX ON eager (meddling(n))},
+		'BEGIN; SET my.meddle = on; INSERT INTO eager VALUES (1, 0), (2, 0)',
+		'SAVEPOINT s; INSERT INTO eager VALUES (3, 0); ROLLBACK TO s; RESET my.meddle; COMMIT' ],
+	rows('eager'),
+	'(0,2) (1,2) (2,1)');
 
 # --- materialized views ---
 

@@ -111,7 +111,7 @@ raft_cached_forget(const Node *statement)
 	forget_keys();
 	if (IsA(statement, IndexStmt))
 		forget_named(((const IndexStmt *) statement)->relation, true);
-	else if (IsA(statement, AlterTableStmt))
+	else if (IsA(statement, AlterTableStmt) && ((const AlterTableStmt *) statement)->cmds != NIL)
 	{
 		const AlterTableStmt *alter = (const AlterTableStmt *) statement;
 		const Node *first = linitial_node(AlterTableCmd, alter->cmds)->def;

@@ -354,6 +354,7 @@ raft_computed_send(RaftComputing *computing, int step)
 	if (computing->segment.len > 0)
 		raft_step_prepend(step, RAFT_SEGMENT_COMPUTED, computing->segment.data,
 						  computing->segment.len);
+	computing->segment.len = 0;
 }
 
 /* --- decoding --- */

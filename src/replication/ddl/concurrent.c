@@ -8,7 +8,7 @@
  * by quorum like any other.  So wherever the statement ends, the log says what it has left behind.
  *
  * CREATE INDEX CONCURRENTLY       the index is invalid; it is valid
- * DROP INDEX CONCURRENTLY         it is invalid; it is dead; DROP INDEX
+ * DROP INDEX CONCURRENTLY         it is invalid; it is dead; it is gone
  * DETACH PARTITION CONCURRENTLY   the partition is pending; it is detached, as by FINALIZE
  *
  * The transactions in between only fill the index, which concerns this node alone.  So do REINDEX,
@@ -62,6 +62,7 @@
 typedef struct Watched
 {
 	Oid			index;
+	Oid			table;
 	Oid			schema;
 	char	   *name;
 	RaftIndexState state;		/* as the other nodes know it */
@@ -136,7 +137,8 @@ watch(Oid index, RaftIndexState state)
 		return;
 	context = MemoryContextSwitchTo(current->context);
 	watched = palloc(sizeof(Watched));
-	*watched = (Watched) {index, get_rel_namespace(index), get_rel_name(index), state};
+	*watched = (Watched) {index, IndexGetRelation(index, true), get_rel_namespace(index),
+	get_rel_name(index), state};
 	if (watched->name != NULL)
 		current->indexes = lappend(current->indexes, watched);
 	MemoryContextSwitchTo(context);
@@ -215,23 +217,12 @@ find_index(void)
 	}
 }
 
-/* The first transaction holds the locks of DDL, the later ones do not. */
+/* For a step that is replayed as the current role. */
 static void
 begin_step(void)
 {
-	raft_ddl_lock_begin();
 	raft_steps_cut();
 	raft_roles_require(raft_steps_count() - 1, NIL);
-}
-
-static void
-send_text(const char *text)
-{
-	StringInfoData data;
-
-	initStringInfo(&data);
-	raft_ddl_encode(&data, text, strlen(text));
-	raft_step_add(RAFT_SEGMENT_STATEMENT, data.data, data.len);
 }
 
 static void
@@ -261,15 +252,17 @@ send_index(Watched *watched)
 		refuse_name(statement);
 	if (is_new)
 		raft_ddl_check_dependencies(&object);
-	begin_step();
+	raft_ddl_lock_begin();
 	if (state != RAFT_INDEX_ABSENT)
 		LockRelationOid(index, ShareUpdateExclusiveLock);	/* it must keep its name */
-	if (state == RAFT_INDEX_ABSENT)
-		send_text(psprintf("DROP INDEX IF EXISTS %s",
-						   quote_qualified_identifier(get_namespace_name(watched->schema),
-													  watched->name)));
+	if (raft_is_concurrent(statement) && watched->state != RAFT_INDEX_ABSENT)
+		raft_index_add_state(watched->table, watched->name, state);
 	else
+	{
+		begin_step();
 		raft_index_add_step(index, is_new ? current->text : NULL);
+	}
+	raft_ddl_send_calls();
 	watched->state = state;
 }
 
@@ -297,25 +290,15 @@ unmarked_indexes(Node *statement)
 	return unmarked;
 }
 
-/* Only the owner may execute that statement, but from PostgreSQL 17 on others may use CLUSTER. */
+/* No statement could be replayed for that: the role or the owner may lack a privilege. */
 static void
 send_mark(Oid index)
 {
-	Relation	table;
-	RaftSelf	self;
-
 	if (get_rel_relkind(index) != RELKIND_INDEX || !raft_index_has_changed(index) ||
 		!get_index_isclustered(index))
 		return;
-	table = table_open(IndexGetRelation(index, false), AccessShareLock);
-	raft_become_user(table->rd_rel->relowner, RAFT_ROLE_FIXED, &self);
-	begin_step();
-	send_text(psprintf("ALTER TABLE %s CLUSTER ON %s",
-					   quote_qualified_identifier(get_namespace_name(RelationGetNamespace(table)),
-												  RelationGetRelationName(table)),
-					   quote_identifier(get_rel_name(index))));
-	raft_become_self(&self);
-	table_close(table, AccessShareLock);
+	raft_ddl_lock_begin();
+	raft_index_add_state(IndexGetRelation(index, false), get_rel_name(index), RAFT_INDEX_CLUSTERED);
 }
 
 /* --- the hooks --- */
@@ -345,8 +328,11 @@ raft_concurrent_send(void)
 		raft_detach_has_advanced(&current->detach,
 								 ((AlterTableStmt *) current->statement)->relation, detach->name))
 	{
-		begin_step();
+		raft_ddl_lock_begin();
+		if (current->detach.state == RAFT_DETACH_PENDING)
+			begin_step();
 		raft_detach_add_step(&current->detach, current->text);
+		raft_ddl_send_calls();
 	}
 	raft_become_self(&self);
 	PopActiveSnapshot();

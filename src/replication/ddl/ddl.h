@@ -29,6 +29,9 @@ extern bool raft_ddl_needs_replay(Node *statement, ProcessUtilityContext context
 extern void raft_ddl_note_object(ObjectAccessType access, Oid class_id, Oid object_id, int sub_id,
 								 bool is_internal);
 
+/* A statement with steps of its own has added one, which needs the calls so far (folded.h). */
+extern void raft_ddl_send_calls(void);
+
 /* Replays the statement in a segment's data.  Raises ERROR XX001 if that is corrupted. */
 extern void raft_ddl_replay(const char *data, Size size);
 

@@ -119,6 +119,14 @@ raft_ddl_lock_users(Oid type)
 	}
 }
 
+/* By write sets, by the positions of sequences, or by independent steps (writeset/steps.h). */
+static bool
+is_named_in_entries(char kind)
+{
+	return kind == RELKIND_RELATION || kind == RELKIND_MATVIEW || kind == RELKIND_SEQUENCE ||
+		kind == RELKIND_PARTITIONED_TABLE || kind == RELKIND_FOREIGN_TABLE;
+}
+
 void
 raft_ddl_lock_members(Oid schema)
 {
@@ -132,7 +140,7 @@ raft_ddl_lock_members(Oid schema)
 			raft_ddl_lock_users(member->objid);
 		if (member->classid != RelationRelationId)
 			continue;
-		if (raft_is_replicated(member->objid) || get_rel_relkind(member->objid) == RELKIND_SEQUENCE)
+		if (is_named_in_entries(get_rel_relkind(member->objid)))
 			LockRelationOid(member->objid, ShareLock);
 		raft_ddl_lock_users(get_rel_type_id(member->objid));
 	}

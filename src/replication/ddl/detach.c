@@ -8,7 +8,8 @@
  * same as FINALIZE, which any later leader can execute if this one does not get that far.
  *
  * A segment contains the state, the schema and name of the parent and of the partition, the name of
- * the constraint or an empty one, and what raft_ddl_encode() appends.
+ * the constraint or an empty one, and what raft_ddl_encode() appends.  The second step does not use
+ * the role in that, and so needs no lock that could deadlock with those of the tables.
  *
  *-------------------------------------------------------------------------
  */
@@ -25,6 +26,7 @@
 #include "commands/tablecmds.h"
 #include "nodes/makefuncs.h"
 #include "optimizer/optimizer.h"
+#include "replication/ddl/computed.h"
 #include "replication/ddl/ddl.h"
 #include "replication/ddl/replay.h"
 #include "replication/snapshot/unfinished.h"
@@ -177,7 +179,10 @@ raft_detach_add_step(const RaftDetach *detach, const char *text)
 	put_relation(&data, detach->partition);
 	raft_ddl_put_string(&data, constraint);
 	raft_ddl_encode(&data, text, strlen(text));
-	raft_step_add(RAFT_SEGMENT_DETACH, data.data, data.len);
+	if (detach->state == RAFT_DETACH_FINAL)
+		raft_step_add_independent(RAFT_SEGMENT_DETACH, data.data, data.len);
+	else
+		raft_step_add(RAFT_SEGMENT_DETACH, data.data, data.len);
 }
 
 /* --- replay --- */
@@ -241,25 +246,31 @@ add_constraint(const Step *step, const char *text)
 /*
  * FINALIZE waits for all MVCC snapshots that are older than its own, also for that of a session
  * which waits for the applier.  We have locked the parent's readers out instead, and so claim a
- * snapshot that is older than any other.
+ * snapshot that is older than any other.  Even the owner may lack privileges on the schemas.
  */
 static void
-finalize(const Step *step, Oid role, const char *text)
+finalize(const Step *step, const char *text)
 {
 	PartitionCmd *command = makeNode(PartitionCmd);
-	RaftSelf	self;
 
 	command->name = name_of(step->partition);
 	PushCopiedSnapshot(GetTransactionSnapshot());
 	GetActiveSnapshot()->xmin = FrozenTransactionId;
-	raft_become_user(role, RAFT_INERT, &self);
-	alter_table(step->parent, AT_DetachPartitionFinalize, (Node *) command, text);
-	raft_become_self(&self);
+	PG_TRY();
+	{
+		raft_restrict_functions(true);
+		alter_table(step->parent, AT_DetachPartitionFinalize, (Node *) command, text);
+	}
+	PG_FINALLY();
+	{
+		raft_restrict_functions(false);
+	}
+	PG_END_TRY();
 	PopActiveSnapshot();
 }
 
 static void
-replay_step(Oid role, const char *text, const void *arg)
+replay_step(const char *role, const char *text, const void *arg)
 {
 	const Step *step = arg;
 
@@ -269,7 +280,7 @@ replay_step(Oid role, const char *text, const void *arg)
 	if (step->state == RAFT_DETACH_PENDING)
 		raft_mark_detach_pending(step->partition);
 	else
-		finalize(step, role, text);
+		finalize(step, text);
 }
 
 static Oid
@@ -291,4 +302,5 @@ raft_detach_replay(const char *data, Size size)
 	step.partition = take_relation(&data, end);
 	step.constraint = raft_ddl_take_string(&data, end);
 	raft_ddl_replay_with(data, end - data, replay_step, &step);
+	raft_computed_forget();
 }

@@ -12,8 +12,9 @@
  * The statement's own event triggers are no part of the scripts.  They fire only on the leader, and
  * what they do makes steps before and after ours.
  *
- * A segment contains the session user, or an empty name if the scripts could not change the role;
- * the value of session_replication_role; and what raft_ddl_encode() appends.
+ * A segment contains names and values of custom settings, and an empty name; the session user, or
+ * an empty name if the scripts could not change the role; the value of session_replication_role;
+ * and what raft_ddl_encode() appends.
  *
  *-------------------------------------------------------------------------
  */
@@ -32,6 +33,7 @@
 #include "commands/extension.h"
 #include "commands/trigger.h"
 #include "miscadmin.h"
+#include "replication/ddl/custom_settings.h"
 #include "replication/ddl/ddl.h"
 #include "replication/ddl/dependencies.h"
 #include "replication/ddl/files.h"
@@ -65,6 +67,7 @@ typedef struct Execution
 	StringInfoData segment;		/* all but the text */
 	int			step;			/* an empty one, into which it goes */
 	Oid			role;
+	RaftCustomSettings settings;
 	List	   *order;			/* OIDs of extensions, in the order of their last scripts */
 	List	   *extensions;		/* RaftExtension: as they were then */
 	List	   *schemas;		/* OIDs of those that existed */
@@ -117,6 +120,7 @@ begin_scripts(Execution *execution)
 	execution->step = raft_steps_count();
 	raft_steps_cut();
 	execution->role = GetUserId();
+	execution->settings = raft_custom_settings_read();
 	execution->extensions = raft_list_extensions();
 	execution->schemas = list_schemas();
 	execution->order = execution->relations = execution->types = NIL;
@@ -147,6 +151,19 @@ raft_extension_note_object(ObjectAccessType access, Oid class_id, Oid object_id)
 	else if (class_id == LargeObjectRelationId && access == OAT_POST_CREATE)
 		current->large_objects = lappend_oid(current->large_objects, object_id);
 	MemoryContextSwitchTo(context);
+}
+
+void
+raft_extension_note_query(const Query *query, const char *text)
+{
+	int			location = query->stmt_location;
+	int			length = query->stmt_len;
+
+	if (current == NULL || current->triggers > 0 || current->settings.unmentioned == NIL ||
+		text == NULL)
+		return;
+	text = CleanQuerytext(text, &location, &length);
+	raft_custom_settings_note(&current->settings, text, length);
 }
 
 /* --- after them --- */
@@ -210,13 +227,15 @@ static void
 add_step(Execution *execution, const List *changed)
 {
 	RoleSpec	session_user = {.type = T_RoleSpec,.roletype = ROLESPEC_SESSION_USER};
+	StringInfo	data = &execution->settings.mentioned;
 	RaftSelf	self;
 	ListCell   *cell;
 
 	foreach(cell, changed)
 		append_statement(execution, lfirst(cell));
-	raft_step_prepend(execution->step, RAFT_SEGMENT_EXTENSION, execution->segment.data,
-					  execution->segment.len + 1);
+	raft_ddl_put_string(data, "");
+	appendBinaryStringInfo(data, execution->segment.data, execution->segment.len + 1);
+	raft_step_prepend(execution->step, RAFT_SEGMENT_EXTENSION, data->data, data->len);
 	raft_become_user(execution->role, RAFT_ROLE_FIXED, &self);	/* a script can change it */
 	raft_roles_require(execution->step, list_make1(&session_user));
 	raft_become_self(&self);
@@ -372,6 +391,7 @@ raft_extension_utility(const RaftUtility *call)
 
 typedef struct Session
 {
+	List	   *settings;
 	const char *user;
 	const char *replication_role;
 } Session;
@@ -403,9 +423,10 @@ replay_statement(const RawStmt *parsed, const char *text)
 
 /* Scripts must find what they found on the leader.  So they are not inert, and fire triggers. */
 static void
-replay_scripts(Oid role, const char *text, const void *arg)
+replay_scripts(const char *role_name, const char *text, const void *arg)
 {
 	const Session *session = arg;
+	Oid			role = get_role_oid(role_name, false);
 	RaftSelf	self;
 	ListCell   *cell;
 
@@ -415,6 +436,7 @@ replay_scripts(Oid role, const char *text, const void *arg)
 		raft_become_user(role, RAFT_ROLE_FIXED, &self);
 	else
 		raft_become_session(get_role_oid(session->user, false), role, &self);
+	raft_custom_settings_set(session->settings);
 	foreach(cell, pg_parse_query(text))
 		replay_statement(lfirst_node(RawStmt, cell), text);
 	discard_pending_work();
@@ -441,6 +463,7 @@ raft_extension_replay(const char *data, Size size)
 	Execution	execution = {.context = CurrentMemoryContext};
 	Session		session;
 
+	session.settings = raft_custom_settings_take(&data, end);
 	session.user = raft_ddl_take_string(&data, end);
 	session.replication_role = raft_ddl_take_string(&data, end);
 	PG_TRY();

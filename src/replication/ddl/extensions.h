@@ -25,6 +25,9 @@ extern void raft_extension_event_trigger(FmgrHookEventType event);
 /* A script has created or altered this object. */
 extern void raft_extension_note_object(ObjectAccessType access, Oid class_id, Oid object_id);
 
+/* A script, or a function that it calls, has this statement in that text. */
+extern void raft_extension_note_query(const Query *query, const char *text);
+
 /* Replays a segment of type RAFT_SEGMENT_EXTENSION. */
 extern void raft_extension_replay(const char *data, Size size);
 

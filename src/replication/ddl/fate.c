@@ -128,7 +128,7 @@ concerns_own_extension(Node *statement)
 
 /*
  * CLUSTER rewrites the table on one node, but USING can also change which index is marked.  A role
- * that has only MAINTAIN could not replay that, so concurrent.c sends it in the owner's name.
+ * that has only MAINTAIN could not replay that, so concurrent.c sends only the mark.
  */
 static bool
 marks_index(Node *statement)

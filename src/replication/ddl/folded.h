@@ -13,8 +13,11 @@
 #include "fmgr.h"
 #include "replication/ddl/computed.h"
 
-/* A statement that is logged or replayed prepares a call of this function. */
-extern void raft_folded_announce(Oid function);
+/* A statement is about to be executed whose calls are sent. */
+extern void raft_folded_prepare(const Node *statement);
+
+/* A call of this function is prepared, perhaps by a statement that is logged or replayed. */
+extern void raft_folded_announce(Oid function, bool is_in_statement);
 extern bool raft_folded_needs_fmgr_hook(Oid function);
 
 /*

@@ -7,10 +7,11 @@
  * and later DDL finds it, but it rejects no row.  They build it when it has become valid on the
  * leader, which has then checked all rows before that entry.
  *
- * REINDEX can also make an index valid that only the leader has, so each step has the definition.
+ * REINDEX can also make an index valid that only the leader has, so a statement's first step has
+ * the definition.  Later ones need no role, and so no lock that could deadlock with the table's.
  *
- * A segment contains the state, the names of the schema, the table and the index, and what
- * raft_ddl_encode() appends.
+ * A segment contains the state, the names of the schema, the table and the index, and with the
+ * definition what raft_ddl_encode() appends.
  *
  *-------------------------------------------------------------------------
  */
@@ -20,18 +21,23 @@
 #include "access/htup_details.h"
 #include "access/table.h"
 #include "access/xact.h"
+#include "catalog/dependency.h"
 #include "catalog/index.h"
 #include "catalog/namespace.h"
 #include "catalog/pg_index.h"
+#include "replication/ddl/computed.h"
 #include "replication/ddl/ddl.h"
 #include "replication/ddl/replay.h"
 #include "replication/indexes/build.h"
 #include "replication/indexes/invalid.h"
 #include "replication/indexes/unbuilt.h"
 #include "replication/writeset/steps.h"
+#include "replication/writeset/writeset.h"
 #include "storage/bufmgr.h"
 #include "storage/lmgr.h"
+#include "util/catalog_rows.h"
 #include "util/privileges.h"
+#include "utils/acl.h"
 #include "utils/guc.h"
 #include "utils/lsyscache.h"
 #include "utils/rel.h"
@@ -92,25 +98,41 @@ encode_definition(StringInfo out, Relation table, Oid index)
 	raft_become_self(&self);	/* also restores the settings */
 }
 
+static StringInfoData
+encode_names(RaftIndexState state, Oid table, const char *index)
+{
+	StringInfoData data;
+
+	initStringInfo(&data);
+	raft_ddl_put_string(&data, (char[]) {(char) state, '\0'});
+	raft_ddl_put_string(&data, get_namespace_name(get_rel_namespace(table)));
+	raft_ddl_put_string(&data, get_rel_name(table));
+	raft_ddl_put_string(&data, index);
+	return data;
+}
+
 /* We prefer the user's text: a deparsed expression does not always parse to the same one. */
 void
 raft_index_add_step(Oid index, const char *text)
 {
 	Relation	table = table_open(IndexGetRelation(index, false), AccessShareLock);
-	char		state[] = {(char) raft_index_state(index), '\0'};
-	StringInfoData data;
+	StringInfoData data =
+		encode_names(raft_index_state(index), RelationGetRelid(table), get_rel_name(index));
 
-	initStringInfo(&data);
-	raft_ddl_put_string(&data, state);
-	raft_ddl_put_string(&data, get_namespace_name(RelationGetNamespace(table)));
-	raft_ddl_put_string(&data, RelationGetRelationName(table));
-	raft_ddl_put_string(&data, get_rel_name(index));
 	if (text != NULL)
 		raft_ddl_encode(&data, text, strlen(text));
 	else
 		encode_definition(&data, table, index);
 	table_close(table, NoLock);
 	raft_step_add(RAFT_SEGMENT_INDEX, data.data, data.len);
+}
+
+void
+raft_index_add_state(Oid table, const char *index, RaftIndexState state)
+{
+	StringInfoData data = encode_names(state, table, index);
+
+	raft_step_add_independent(RAFT_SEGMENT_INDEX, data.data, data.len);
 }
 
 /* --- replay --- */
@@ -159,22 +181,71 @@ advance(Oid oid, Oid index, RaftIndexState state)
 	table_close(table, NoLock);
 }
 
+/* PostgreSQL's own function would refuse an index that is unbuilt on this node. */
 static void
-replay_step(Oid role, const char *text, const void *arg)
+mark_clustered(Oid table, Oid marked)
+{
+	ListCell   *cell;
+
+	foreach(cell, raft_catalog_rows(IndexRelationId, IndexIndrelidIndexId, Anum_pg_index_indrelid,
+									table, NULL))
+	{
+		Form_pg_index index = (Form_pg_index) GETSTRUCT((HeapTuple) lfirst(cell));
+
+		if (index->indisclustered == (index->indexrelid == marked))
+			continue;
+		index->indisclustered = !index->indisclustered;
+		raft_index_tuple_update(lfirst(cell));
+	}
+}
+
+/* Returns InvalidOid if the table has no index of that name. */
+static Oid
+find_index(const Step *step, Oid table)
+{
+	Oid			index = get_relname_relid(step->index, get_rel_namespace(table));
+
+	return IndexGetRelation(index, true) == table ? index : InvalidOid;
+}
+
+static void
+replay_state(const Step *step)
+{
+	Oid			table = raft_ddl_lock_relation(step->schema, step->table,
+											   step->state == RAFT_INDEX_ABSENT ?
+											   AccessExclusiveLock : ShareLock);
+	ObjectAddress index = {RelationRelationId, find_index(step, table), 0};
+
+	if (raft_index_state(index.objectId) == step->state)
+		return;
+	if (!OidIsValid(index.objectId))
+		ereport(ERROR,
+				(errcode(RAFT_ERRCODE_DIFFERS),
+				 errmsg("index \"%s.%s\" does not exist on this node", step->schema, step->index),
+				 errhint("Repair this node with raft_repair().")));
+	if (step->state == RAFT_INDEX_ABSENT)
+		performDeletion(&index, DROP_RESTRICT, 0);
+	else if (step->state == RAFT_INDEX_CLUSTERED)
+		mark_clustered(table, index.objectId);
+	else
+		advance(table, index.objectId, step->state);
+	CommandCounterIncrement();
+}
+
+static void
+replay_definition(const char *role, const char *text, const void *arg)
 {
 	const Step *step = arg;
 	Oid			table = raft_ddl_lock_relation(step->schema, step->table, ShareLock);
-	Oid			index = get_relname_relid(step->index, get_rel_namespace(table));
 	RaftSelf	self;
 
-	if (IndexGetRelation(index, true) != table)
+	if (!OidIsValid(find_index(step, table)))
 	{
-		raft_become_user(role, RAFT_INERT, &self);
-		index = raft_invalid_define(table, step->index, text);
+		raft_become_user(get_role_oid(role, false), RAFT_INERT, &self);
+		(void) raft_invalid_define(table, step->index, text);
 		raft_become_self(&self);
 	}
-	if (raft_index_state(index) != step->state)
-		advance(table, index, step->state);
+	replay_state(step);
 }
 
 void
@@ -187,5 +258,9 @@ raft_index_replay(const char *data, Size size)
 	step.schema = raft_ddl_take_string(&data, end);
 	step.table = raft_ddl_take_string(&data, end);
 	step.index = raft_ddl_take_string(&data, end);
-	raft_ddl_replay_with(data, end - data, replay_step, &step);
+	if (data == end)
+		replay_state(&step);
+	else
+		raft_ddl_replay_with(data, end - data, replay_definition, &step);
+	raft_computed_forget();
 }

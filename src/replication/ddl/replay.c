@@ -199,7 +199,7 @@ raft_ddl_replay_with(const char *data, Size size, RaftReplayer replay, const voi
 	PG_TRY();
 	{
 		is_replaying = true;
-		replay(get_role_oid(role, false), callback.arg, arg);
+		replay(role, callback.arg, arg);
 	}
 	PG_FINALLY();
 	{
@@ -217,11 +217,11 @@ raft_ddl_replay_with(const char *data, Size size, RaftReplayer replay, const voi
  * CREATE FUNCTION: the parser checks a constant of a domain.
  */
 static void
-replay_text(Oid role, const char *text, const void *arg)
+replay_text(const char *role, const char *text, const void *arg)
 {
 	RaftSelf	self;
 
-	raft_become_user(role, RAFT_INERT, &self);
+	raft_become_user(get_role_oid(role, false), RAFT_INERT, &self);
 	execute(text);
 	raft_become_self(&self);
 }

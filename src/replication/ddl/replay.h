@@ -21,7 +21,7 @@ extern const char *raft_ddl_take_string(const char **next, const char *end);
 extern void raft_ddl_encode_session(StringInfo out);
 
 /* Gets the role that has executed the text.  It must leave the worker's role itself. */
-typedef void (*RaftReplayer) (Oid role, const char *text, const void *arg);
+typedef void (*RaftReplayer) (const char *role, const char *text, const void *arg);
 
 /* Calls the function with the settings and the time that raft_ddl_encode() has appended. */
 extern void raft_ddl_replay_with(const char *data, Size size, RaftReplayer replay, const void *arg);

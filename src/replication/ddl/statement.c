@@ -136,8 +136,8 @@ raft_ddl_note_object(ObjectAccessType access, Oid class_id, Oid object_id, int s
 
 	if ((access == OAT_POST_CREATE || access == OAT_POST_ALTER) && class_id == RelationRelationId)
 		note_filled(object_id);
-	if (current != NULL && access == OAT_FUNCTION_EXECUTE)
-		raft_folded_announce(object_id);
+	if (access == OAT_FUNCTION_EXECUTE)
+		raft_folded_announce(object_id, current != NULL || raft_computed_results() != NIL);
 	else if (current != NULL && current->is_logged)
 		raft_computed_note(&current->computing, access, class_id, object_id, sub_id);
 	if ((access != OAT_DROP && access != OAT_POST_CREATE && access != OAT_POST_ALTER) ||
@@ -403,6 +403,21 @@ execute_restricted(const Statement *statement, const RaftUtility *call)
 		raft_become_self(&self);
 }
 
+/* Other nodes do not execute the query of CREATE TABLE AS. */
+static bool
+sends_calls(const Statement *statement)
+{
+	return statement != NULL && statement->computing.context != NULL &&
+		!raft_ddl_is_filled(statement->node);
+}
+
+void
+raft_ddl_send_calls(void)
+{
+	if (sends_calls(current))
+		raft_computed_send(&current->computing, raft_steps_count() - 1);
+}
+
 /* What a trigger or function does during a statement, for example, is no part of it. */
 static void
 execute_within(Statement *statement, const RaftUtility *call)
@@ -419,6 +434,8 @@ execute_within(Statement *statement, const RaftUtility *call)
 			statement->relogged = relogged_table(statement->node);
 		if (statement != NULL && statement->is_logged)
 			prepare(statement);
+		if (sends_calls(statement))
+			raft_folded_prepare(statement->node);
 		execute_restricted(statement, call);
 	}
 	PG_FINALLY();
@@ -524,11 +541,10 @@ follow_event_trigger(Statement *statement)
 	MemoryContextSwitchTo(context);
 }
 
-/* Other nodes do not execute the query of CREATE TABLE AS. */
 static void
 begin_call(FmgrInfo *function)
 {
-	if (current->is_logged && !raft_ddl_is_filled(current->node))
+	if (sends_calls(current))
 		raft_folded_record(function, &current->computing);
 	else if (raft_is_applier)
 		raft_folded_replay(function);
@@ -538,7 +554,7 @@ begin_call(FmgrInfo *function)
 void
 raft_ddl_fmgr_event(FmgrHookEventType event, FmgrInfo *function)
 {
-	if (current != NULL && event == FHET_START)
+	if (event == FHET_START)
 		begin_call(function);
 	if (!raft_ddl_is_event_trigger(function->fn_oid))
 		return;
@@ -639,6 +655,8 @@ raft_ddl_utility(const RaftUtility *call)
 	else if (raft_extension_has_scripts(statement.node) || raft_is_concurrent(statement.node))
 	{
 		statement.is_logged = false;	/* these make their own steps */
+		if (raft_is_concurrent(statement.node))
+			statement.computing.context = statement.context;
 		execute_within(&statement, call);
 	}
 	else if (call->context == PROCESS_UTILITY_SUBCOMMAND)

@@ -59,6 +59,9 @@ typedef struct TouchedSlot
 /* Of the current transaction, in its memory context. */
 static RaftTouchedFiles files = {NULL, SLIST_STATIC_INIT(files.list)};
 
+/* What the next cut leaves out: see raft_touched_hold(). */
+static RaftTouchedFiles held = {NULL, SLIST_STATIC_INIT(held.list)};
+
 /* The file that was touched last, since most statements write only one. */
 static RaftTouched *recent = NULL;
 
@@ -81,6 +84,7 @@ static void
 forget(void *arg)
 {
 	reset_files();
+	slist_init(&held.list);
 	writers = NIL;
 	recent_writer = InvalidTransactionId;
 	*(bool *) arg = false;
@@ -338,6 +342,30 @@ raft_touched_give_back(RaftTouchedFiles *taken)
 	if (taken->table != NULL)
 		touched_destroy(taken->table);
 	taken->table = NULL;
+}
+
+void
+raft_touched_hold(Oid table)
+{
+	slist_mutable_iter iter;
+
+	slist_foreach_modify(iter, &files.list)
+	{
+		RaftTouched *touched = slist_container(RaftTouched, link, iter.cur);
+
+		if (touched->file.table != table)
+			continue;
+		(void) touched_delete(files.table, touched->file);
+		slist_delete_current(&iter);
+		slist_push_head(&held.list, &touched->link);
+	}
+	recent = NULL;
+}
+
+void
+raft_touched_release(void)
+{
+	raft_touched_give_back(&held);
 }
 
 static bool

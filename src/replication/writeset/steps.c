@@ -48,6 +48,7 @@ typedef struct Step
 	uint64		end;
 	RaftTouchedFiles covered;	/* whose write set it contains; empty if it is no cut */
 	CommandId	command;		/* the first one after it */
+	bool		is_independent;	/* it has not taken the lock of all DDL */
 } Step;
 
 /* In TopTransactionContext. */
@@ -128,7 +129,7 @@ raft_steps_unlock(LOCKMODE mode)
 
 /* Also drops what undone or failed cuts have left in the spill file. */
 static void
-prepare_step(void)
+prepare_step(bool is_independent)
 {
 	static MemoryContextCallback callback = {.func = forget};
 
@@ -137,7 +138,7 @@ prepare_step(void)
 		spill = raft_spill_create(TopTransactionContext);
 		MemoryContextRegisterResetCallback(TopTransactionContext, &callback);
 	}
-	if (valid_steps() == NIL)
+	if ((valid_steps() == NIL || ((Step *) llast(steps))->is_independent) && !is_independent)
 		raft_steps_lock(RAFT_LOCK_SOME_DDL);
 	raft_spill_truncate(spill, steps == NIL ? 0 : ((Step *) llast(steps))->end);
 }
@@ -186,15 +187,30 @@ append(Step *step)
 	MemoryContextSwitchTo(context);
 }
 
-void
-raft_step_add(RaftSegmentType type, const char *data, Size size)
+static void
+add_step(RaftSegmentType type, const char *data, Size size, bool is_independent)
 {
 	Step	   *step;
 
-	prepare_step();
+	prepare_step(is_independent);
 	step = make_step();
+	step->is_independent = is_independent;
 	prepend(step, type, data, size);
 	append(step);
+}
+
+void
+raft_step_add(RaftSegmentType type, const char *data, Size size)
+{
+	add_step(type, data, size, false);
+}
+
+void
+raft_step_add_independent(RaftSegmentType type, const char *data, Size size)
+{
+	if (raft_writeset_exist())
+		raft_steps_cut();
+	add_step(type, data, size, true);
 }
 
 void
@@ -234,7 +250,7 @@ raft_steps_cut(void)
 	Step	   *cut;
 
 	CommandCounterIncrement();
-	prepare_step();
+	prepare_step(false);
 	raft_unseen_collect();
 	initStringInfo(&stream.data);
 	raft_writeset_encode(&stream, true);

@@ -19,10 +19,16 @@
 /* Adds a segment.  A subtransaction that is rolled back takes its steps with it. */
 extern void raft_step_add(RaftSegmentType type, const char *data, Size size);
 
+/*
+ * The same, after the rows so far, for a segment that names only tables which the caller has locked
+ * and their indexes.  No other DDL can change its meaning, so it waits for none.
+ */
+extern void raft_step_add_independent(RaftSegmentType type, const char *data, Size size);
+
 /* Puts a segment before those of the step at this position. */
 extern void raft_step_prepend(int position, RaftSegmentType type, const char *data, Size size);
 
-/* The modes of the lock of all DDL.  A transaction with steps holds it at least in the first. */
+/* The modes of the lock of all DDL.  A transaction with other steps holds at least the first. */
 #define RAFT_LOCK_SOME_DDL	RowExclusiveLock	/* names are locked, too: see ddl/conflicts.c */
 #define RAFT_LOCK_ROLES		ShareUpdateExclusiveLock	/* also excludes itself */
 #define RAFT_LOCK_ALL_DDL	ShareRowExclusiveLock

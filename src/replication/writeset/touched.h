@@ -65,6 +65,10 @@ extern TransactionId raft_touched_innermost(void);
 extern void raft_touched_take(RaftTouchedFiles *taken);
 extern void raft_touched_give_back(RaftTouchedFiles *files);
 
+/* Sets aside what was touched in a table, so that a cut does not find it, until the release. */
+extern void raft_touched_hold(Oid table);
+extern void raft_touched_release(void);
+
 /* Has this (sub)transaction done something, and was not rolled back? */
 static inline bool
 raft_touched_by(TransactionId xid)

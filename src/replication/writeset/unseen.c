@@ -37,6 +37,7 @@
 #include "catalog/pg_statistic_ext_data.h"
 #include "catalog/pg_subscription.h"
 #include "catalog/pg_subscription_rel.h"
+#include "commands/extension.h"
 #include "miscadmin.h"
 #include "port/pg_bitutils.h"
 #include "replication/writeset/large_objects.h"
@@ -79,7 +80,6 @@ typedef struct Account
 {
 	Oid			relation;		/* key */
 	Tally	   *tally;
-	bool		is_overtaken;	/* a statement has written it while a row was not noted yet */
 	int			watch;			/* its position among these, from 1; 0 = none */
 	bool		is_postponed;	/* it may have unseen writes from before the last comparison, */
 	RaftMoment	since;			/* but not from before this */
@@ -105,7 +105,7 @@ static struct
 	Reason		large_object;	/* was created or removed */
 	bool		is_local;		/* raft_pg.local_writes, when we last looked */
 	bool		has_local;
-	Oid			overtaken;		/* a table that was still so at the last comparison */
+	List	   *overtaken;		/* Account: written while a row there was not noted yet */
 }			own;
 
 /* How many statements that write catalogs are running.  Some consist of several transactions. */
@@ -226,8 +226,13 @@ raft_unseen_begin_writer(Relation table)
 
 	if (table->rd_refcnt > 1 && table->pgstat_info != NULL &&
 		written_rows(table->pgstat_info->trans) != accounted_rows(account) &&
-		runs_code_before_note(table))
-		account->is_overtaken = true;
+		runs_code_before_note(table) && !list_member_ptr(own.overtaken, account))
+	{
+		MemoryContext context = MemoryContextSwitchTo(TopTransactionContext);
+
+		own.overtaken = lappend(own.overtaken, account);
+		MemoryContextSwitchTo(context);
+	}
 }
 
 /* A subscription's worker empties tables without a statement. */
@@ -425,14 +430,10 @@ compare_relation(const PgStat_TableXactStatus *counts, bool is_commit)
 			account->since = own.compared;
 		account->is_postponed = true;
 		if (!settle(relation, account->since, is_commit))
-		{
-			if (account->is_overtaken)
-				own.overtaken = relation;
 			return;
-		}
 		account_for(account, rows);
 	}
-	account->is_postponed = account->is_overtaken = false;
+	account->is_postponed = false;
 }
 
 /* PostgreSQL puts new counts at the head of its list, and keeps them until the end. */
@@ -507,6 +508,8 @@ compare(bool is_commit)
 	if (!TransactionIdIsValid(GetTopTransactionIdIfAny()) || !IsTransactionState() ||
 		IsInParallelMode() || is_exempt())
 		return;
+	if (!creating_extension)
+		raft_touched_release();
 	if (has_new_temporary_schema())
 		raft_unseen_accept_catalogs();
 	level = pgstat_get_xact_stack_level(GetCurrentTransactionNestLevel());
@@ -530,18 +533,25 @@ compare(bool is_commit)
 	own.compared = raft_versions_now();
 }
 
+/*
+ * An index expression or a trigger's condition may have changed a row that is not noted yet.  Then
+ * all writes of that table go into a later cut.  No DDL can alter it meanwhile.
+ */
 void
 raft_unseen_collect(void)
 {
-	own.overtaken = InvalidOid;
+	ListCell   *cell;
+
 	compare(false);
-	if (OidIsValid(own.overtaken))
-		ereport(ERROR,
-				(errcode(ERRCODE_FEATURE_NOT_SUPPORTED),
-				 errmsg("cannot execute DDL while a row of table \"%s\" is being stored",
-						get_rel_name(own.overtaken)),
-				 errdetail("An index expression or the condition of a trigger has written the same table."),
-				 errhint("Do that in the function of a trigger.")));
+	foreach(cell, own.overtaken)
+	{
+		const Account *account = lfirst(cell);
+
+		if (account->is_postponed)
+			raft_touched_hold(account->relation);
+		else
+			own.overtaken = foreach_delete_current(own.overtaken, cell);
+	}
 }
 
 bool

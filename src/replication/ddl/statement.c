@@ -82,17 +82,16 @@ static Statement *current = NULL;
 /* The innermost utility statement of any kind that is not a subcommand; NULL = none. */
 static Node *running = NULL;
 
+/*
+ * Is that local by nature?  REINDEX and REPACK CONCURRENTLY create and drop relations, but only for
+ * this node.  We decide it beforehand: CLUSTER runs as an owner, who may not find its table.
+ */
+static bool is_local = false;
+
 /* How many that concern a permanent object are being executed. */
 static int	depth = 0;
 
 /* --- what it touches --- */
-
-/* REINDEX and REPACK CONCURRENTLY create and drop relations, but only for this node. */
-static bool
-is_local_by_nature(void)
-{
-	return running != NULL && raft_statement_fate(running) == RAFT_STATEMENT_LOCAL;
-}
 
 /* A statement that seemed to concern nothing permanent, or a function in C. */
 static void
@@ -103,7 +102,7 @@ check_unexpected(const ObjectAddress *object)
 	/* triggers and constraints also appear on the table to which a foreign key refers */
 	if (raft_is_worker || raft_local_writes || object->classId == TriggerRelationId ||
 		object->classId == ConstraintRelationId || !raft_replicates_database() ||
-		is_local_by_nature() || !raft_is_permanent_object(object))
+		is_local || !raft_is_permanent_object(object))
 		return;
 	description = getObjectDescription(object, true);	/* NULL if just created */
 	ereport(ERROR,
@@ -424,12 +423,14 @@ execute_within(Statement *statement, const RaftUtility *call)
 {
 	Statement  *outer = current;
 	Node	   *outer_running = running;
+	bool		outer_is_local = is_local;
 
 	depth += statement != NULL;
 	PG_TRY();
 	{
 		current = statement;
 		running = call->planned->utilityStmt;
+		is_local = raft_statement_fate(running) == RAFT_STATEMENT_LOCAL;
 		if (statement != NULL)
 			statement->relogged = relogged_table(statement->node);
 		if (statement != NULL && statement->is_logged)
@@ -442,6 +443,7 @@ execute_within(Statement *statement, const RaftUtility *call)
 	{
 		current = outer;
 		running = outer_running;
+		is_local = outer_is_local;
 		depth -= statement != NULL;
 	}
 	PG_END_TRY();

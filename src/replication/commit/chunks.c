@@ -108,56 +108,67 @@ await_applied(const Sender *sender, RaftIndex index)
 	ConditionVariableCancelSleep();
 }
 
-/* Counts the members that will apply this entry without a repair, and those that have not yet. */
-static int
-count_behind(RaftGroup *group, RaftIndex index, int *members)
+/* The other members that will apply an entry without a repair. */
+typedef struct Members
+{
+	int			n;
+	int			behind;			/* so many have not yet */
+	RaftTime	silent_at;		/* when the first of these stops counting, unless it answers */
+} Members;
+
+static Members
+count_members(RaftGroup *group, RaftIndex index)
 {
 	RaftGroupStatus status;
-	int			behind = 0;
+	Members		members = {.silent_at = PG_UINT64_MAX};
 
 	raft_group_get_status(group, &status);
-	*members = 0;
 	for (int i = 0; i < status.n_peers; i++)
 	{
 		const RaftPeerStatus *peer = &status.peers[i];
+		RaftTime	silent_at = peer->contact + raft_election_timeout();
 
 		if (peer->flags == 0 || (peer->flags & RAFT_MEMBER_WITNESS) != 0 ||
-			peer->state == RAFT_SNAPSHOT || peer->health == RAFT_STUCK ||
-			peer->contact + raft_election_timeout() < raft_now())
+			peer->state == RAFT_SNAPSHOT || peer->health == RAFT_STUCK || silent_at <= raft_now())
 			continue;
-		(*members)++;
-		behind += peer->applied < index;
+		members.n++;
+		if (peer->applied >= index)
+			continue;
+		members.behind++;
+		members.silent_at = Min(members.silent_at, silent_at);
 	}
-	return behind;
+	return members;
 }
 
 /*
  * A member may need minutes for an earlier large transaction.  We wait for a majority; and for the
- * others, which would otherwise need a snapshot, as long again.  They report with each heartbeat.
+ * others, which would otherwise need a snapshot, as long again.
  */
 static void
 await_members(Sender *sender, RaftIndex index)
 {
+	RaftGroup  *group = sender->group;
 	RaftTime	begin = raft_now();
-	RaftTime	give_up = 0;
-	int			members;
-	int			behind;
+	RaftTime	give_up = PG_UINT64_MAX;
+	Members		members;
 
-	while ((behind = count_behind(sender->group, index, &members)) > 0)
+	ConditionVariablePrepareToSleep(&group->members_cv);
+	while ((members = count_members(group, index)).behind > 0)
 	{
-		if (behind * 2 <= members && give_up == 0)
-			give_up = raft_deadline_in(PATIENCE_MS) + (raft_now() - begin);
-		if (give_up != 0 && (!sender->waits_for_all || raft_now() >= give_up))
+		if (members.behind * 2 <= members.n && give_up == PG_UINT64_MAX)
+			give_up = sender->waits_for_all ?
+				raft_deadline_in(PATIENCE_MS) + (raft_now() - begin) : begin;
+		if (raft_now() >= give_up)
 		{
 			sender->waits_for_all = false;
-			return;
+			break;
 		}
-		check_fence(sender->group);
-		(void) WaitLatch(MyLatch, WL_LATCH_SET | WL_TIMEOUT | WL_EXIT_ON_PM_DEATH,
-						 raft_heartbeat_interval_ms, sender->wait_event);
-		ResetLatch(MyLatch);
-		CHECK_FOR_INTERRUPTS();
+		check_fence(group);
+		(void) ConditionVariableTimedSleep(&group->members_cv,
+										   raft_remaining_ms(Min(give_up, members.silent_at)),
+										   sender->wait_event);
 	}
+	ConditionVariableCancelSleep();
 }
 
 /* Hands the current entry to the node worker, and waits until it is placed or refused. */

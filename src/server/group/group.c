@@ -111,6 +111,7 @@ init_group(RaftGroup *group, LWLock *proposal_lock, LWLock *order_lock, char **m
 	pg_atomic_init_u64(&group->due, PG_UINT64_MAX);
 	ConditionVariableInit(&group->state_cv);
 	ConditionVariableInit(&group->applied_cv);
+	ConditionVariableInit(&group->members_cv);
 
 	init_published(&group->status, sizeof(RaftGroupStatus), memory);
 	init_published(&group->links, sizeof(RaftGroupLinks), memory);

@@ -232,6 +232,7 @@ typedef struct RaftGroup
 
 	ConditionVariable state_cv; /* state, role, known leader or write fence changed */
 	ConditionVariable applied_cv;	/* visible advanced, or the group is stopping or has failed */
+	ConditionVariable members_cv;	/* what another member has applied, or the fence, changed */
 
 	/*
 	 * Written by the worker that is attached to the group.  When there is none, written by the

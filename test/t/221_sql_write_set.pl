@@ -651,6 +651,36 @@ foreach my $case (
 		"$what, the rows that are read are not quadratic in those that are deleted");
 }
 
+define('DROP TABLE heap', 'CREATE TABLE heap (n int, wide text)');
+repeat("INSERT INTO heap SELECT i, '$filler' FROM generate_series(1, $count) i");
+my $shift = 'UPDATE heap SET n = n + 1';
+cmp_ok(
+	length(same('without a key, a row can become equal to the next one', $shift)) / 2,
+	'<',
+	1.2 * $count * length $filler,
+	'and what does not change is sent once');
+sql('two',
+	'WITH old AS (DELETE FROM heap RETURNING *) INSERT INTO heap SELECT * FROM old ORDER BY n % 7');
+same('also if the rows are in another order on this node', $shift, 'INSERT INTO heap VALUES (2)');
+define('DELETE FROM heap WHERE n > 50', 'CREATE UNIQUE INDEX ON heap ((-n))');
+same(
+	'or if a unique index is in the way',
+	'UPDATE heap SET n = n + 100 WHERE n % 2 = 0',
+	q{UPDATE heap SET wide = 'x'});
+
+define('DROP TABLE heap', 'CREATE TABLE heap (id int PRIMARY KEY, n int, wide text)');
+repeat("INSERT INTO heap SELECT i, i, '$filler' FROM generate_series(1, $count) i");
+repeat('UPDATE heap SET wide = wide || id') foreach 1 .. 2;
+sql('two', 'CREATE EXTENSION amcheck SCHEMA test');
+is(failure('two', q{SELECT test.bt_index_parent_check('heap_pkey', true, true)}),
+	'  ', 'after large updates an index is intact, and has all rows');
+like(failure('two', 'INSERT INTO heap VALUES (4000)'), qr/^23505/, 'and refuses their keys');
+like(
+	failure_to_apply(
+		changes_of('UPDATE heap SET n = 1 WHERE id = 2'),
+		'CREATE UNIQUE INDEX ON heap (n)'),
+	qr/^55R02 .* duplicate key/,
+	'an update is checked against a unique index whose column it changes');
 define('DROP TABLE heap');
 
 # --- privileges ---
@@ -706,6 +736,7 @@ my $rich = changes_of(
 	'UPDATE t SET y = 0, x = NULL WHERE id = 2',
 	'DELETE FROM t WHERE id = 1',
 	'INSERT INTO t VALUES (100, 100)',
+	'UPDATE alike SET f = 1',
 	'TRUNCATE busy',
 	q{INSERT INTO busy VALUES (1000, 1)},
 	q{UPDATE kinds SET n = -n, tz = now()},

@@ -211,31 +211,84 @@ leave_to_builder(RaftInserter *inserter)
  * deferrable constraint, as they did on the leader: before DDL in the middle of a transaction, or
  * for good if the trigger that checks it was disabled.
  */
-void
-raft_inserter_insert(RaftInserter *inserter, TupleTableSlot *row, bool is_update,
-					 TU_UpdateIndexes which, bool is_searched)
+static void
+insert_into(RaftInserter *inserter, int i, TupleTableSlot *row, bool is_update,
+			TU_UpdateIndexes which)
 {
 	ResultRelInfo *table = inserter->table;
 	int			n = table->ri_NumIndices;
-	Relation   *indexes = table->ri_IndexRelationDescs;
-	IndexInfo **infos = table->ri_IndexRelationInfo;
+
+	table->ri_NumIndices = 1;
+	table->ri_IndexRelationDescs += i;
+	table->ri_IndexRelationInfo += i;
+	(void) raft_insert_index_tuples(table, row, inserter->estate, is_update, which);
+	table->ri_NumIndices = n;
+	table->ri_IndexRelationDescs -= i;
+	table->ri_IndexRelationInfo -= i;
+}
+
+void
+raft_inserter_insert(RaftInserter *inserter, TupleTableSlot *row, bool is_searched)
+{
+	int			n = inserter->table->ri_NumIndices;
 	bool		is_timed = inserter->is_loading && !is_searched && n > 0;
 	RaftTime	start = is_timed ? raft_now() : 0;
 
 	if (is_timed && !raft_index_spend(0))
 		leave_to_builder(inserter);
-	table->ri_NumIndices = 1;
-	for (int i = 0; i < n && which != TU_None; i++)
+	for (int i = 0; i < n; i++)
 	{
-		table->ri_IndexRelationDescs = &indexes[i];
-		table->ri_IndexRelationInfo = &infos[i];
 		running = &inserter->suspects[i];
-		(void) raft_insert_index_tuples(table, row, inserter->estate, is_update, which);
+		insert_into(inserter, i, row, false, TU_All);
 	}
 	running = NULL;
-	table->ri_NumIndices = n;
-	table->ri_IndexRelationDescs = indexes;
-	table->ri_IndexRelationInfo = infos;
 	if (is_timed)
 		(void) raft_index_spend(raft_now() - start);
+}
+
+/* Is it certain that the index has the old version under the same key as the new one? */
+static bool
+keeps_key(Relation index, const IndexInfo *info, const bool *unchanged)
+{
+	if (!index->rd_index->indisvalid || !info->ii_ReadyForInserts || info->ii_Expressions != NIL ||
+		info->ii_Predicate != NIL || info->ii_ExclusionOps != NULL)
+		return false;
+	for (int i = 0; i < info->ii_NumIndexKeyAttrs; i++)
+	{
+		if (!unchanged[info->ii_IndexAttrNumbers[i] - 1])
+			return false;
+	}
+	return true;
+}
+
+/* The new version takes the place of the old one, so it cannot collide with another row. */
+static void
+insert_again(RaftInserter *inserter, int i, TupleTableSlot *row, bool expects_garbage)
+{
+	ResultRelInfo *table = inserter->table;
+	Datum		values[INDEX_MAX_KEYS];
+	bool		nulls[INDEX_MAX_KEYS];
+
+	FormIndexDatum(table->ri_IndexRelationInfo[i], row, inserter->estate, values, nulls);
+	(void) index_insert(table->ri_IndexRelationDescs[i], values, nulls, &row->tts_tid,
+						table->ri_RelationDesc, UNIQUE_CHECK_NO, expects_garbage,
+						table->ri_IndexRelationInfo[i]);
+}
+
+void
+raft_inserter_update(RaftInserter *inserter, TupleTableSlot *row, TU_UpdateIndexes which,
+					 const bool *unchanged, bool expects_garbage)
+{
+	ResultRelInfo *table = inserter->table;
+
+	for (int i = 0; i < table->ri_NumIndices && which != TU_None; i++)
+	{
+		running = &inserter->suspects[i];
+		if (which == TU_All &&
+			keeps_key(table->ri_IndexRelationDescs[i], table->ri_IndexRelationInfo[i], unchanged))
+			insert_again(inserter, i, row, expects_garbage);
+		else
+			insert_into(inserter, i, row, expects_garbage, which);
+	}
+	running = NULL;
 }

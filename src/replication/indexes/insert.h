@@ -18,9 +18,16 @@ typedef struct RaftInserter RaftInserter;
 /* In place of ExecOpenIndices(), as the table's owner.  ExecCloseIndices() ends it. */
 extern RaftInserter *raft_inserter_begin(ResultRelInfo *table, EState *estate);
 
-/* For a new row, or a new version of one.  is_searched: an index is used to find rows. */
-extern void raft_inserter_insert(RaftInserter *inserter, TupleTableSlot *row, bool is_update,
-								 TU_UpdateIndexes which, bool is_searched);
+/* For a new row.  is_searched: an index is used to find rows. */
+extern void raft_inserter_insert(RaftInserter *inserter, TupleTableSlot *row, bool is_searched);
+
+/*
+ * For a new version of a row, with a flag for each column.  expects_garbage: before a page splits,
+ * it is worth looking for entries of dead versions there.
+ */
+extern void raft_inserter_update(RaftInserter *inserter, TupleTableSlot *row,
+								 TU_UpdateIndexes which, const bool *unchanged,
+								 bool expects_garbage);
 
 /* The caller is about to evaluate these indexes (OIDs) itself; NIL when it has done so. */
 extern void raft_inserter_suspect(RaftInserter *inserter, const List *indexes);

@@ -59,10 +59,11 @@ typedef struct Target
 	ResultRelInfo *result;
 	RaftInserter *inserter;
 	TupleTableSlot *found;
-	TupleTableSlot *row;
+	TupleTableSlot *row;		/* that is updated or deleted */
 	bool	   *unchanged;		/* for each column of the row */
 	int			options;		/* for inserting a row */
-	TupleTableSlot *batch[BATCH_ROWS];	/* the row, and more; NULL until needed */
+	TupleTableSlot *batch[BATCH_ROWS];	/* rows to insert; NULL until needed */
+	int			n_batched;
 	BulkInsertState bulk;		/* only if the rows fill several segments */
 	MemoryContext context;		/* lives as long as the table is open */
 } Target;
@@ -157,63 +158,75 @@ check_nulls(Target *target, const TupleTableSlot *row)
 	}
 }
 
+/* Decodes a row to insert.  What a successor lacks is in the row that was deleted last. */
 static void
-write_indexes(Target *target, TupleTableSlot *row, bool is_update, TU_UpdateIndexes which)
+add_to_batch(Target *target, RaftDecoder *decoder)
 {
-	raft_inserter_insert(target->inserter, row, is_update, which,
-						 target->search != NULL || target->at_risk != NIL);
-}
+	TupleTableSlot *row = target->batch[target->n_batched];
+	RaftRowOperation operation;
 
-static TupleTableSlot *
-batch_slot(Target *target, int i)
-{
-	if (target->batch[i] == NULL)
+	if (row == NULL)
 	{
 		MemoryContext old_context = MemoryContextSwitchTo(target->context);
 
-		target->batch[i] = table_slot_create(target->table, NULL);
+		row = target->batch[target->n_batched] = table_slot_create(target->table, NULL);
 		MemoryContextSwitchTo(old_context);
 	}
-	return target->batch[i];
+	(void) raft_decode_row(decoder, &operation, row->tts_values, row->tts_isnull,
+						   target->unchanged);
+	for (int i = 0; operation == RAFT_ROW_SUCCESSOR && i < row->tts_tupleDescriptor->natts; i++)
+	{
+		if (!target->unchanged[i])
+			continue;
+		row->tts_values[i] = target->row->tts_values[i];
+		row->tts_isnull[i] = target->row->tts_isnull[i];
+	}
+	check_nulls(target, ExecStoreVirtualTuple(row));
+	target->n_batched++;
 }
 
-/* Inserts the decoded row, and some that follow it.  The size of a segment limits their memory. */
 static void
-insert_rows(Target *target, RaftDecoder *decoder)
+insert_batch(Target *target)
 {
-	CommandId	command = GetCurrentCommandId(true);
-	RaftRowOperation operation;
-	int			most = target->at_risk != NIL ? 1 : BATCH_ROWS;
-	int			n = 1;
+	int			n = target->n_batched;
 	List	   *loosened;
 
-	for (; n < most && raft_decode_is_next(decoder, RAFT_ROW_INSERTED); n++)
-	{
-		TupleTableSlot *row = batch_slot(target, n);
-
-		(void) raft_decode_row(decoder, &operation, row->tts_values, row->tts_isnull,
-							   target->unchanged);
-	}
-	for (int i = 0; i < n; i++)
-		check_nulls(target, ExecStoreVirtualTuple(target->batch[i]));
+	if (n == 0)
+		return;
 	if (target->at_risk != NIL)
 	{
 		raft_inserter_suspect(target->inserter, target->at_risk);
-		raft_collisions_avoid(target->result, target->at_risk, target->columns, target->row,
+		raft_collisions_avoid(target->result, target->at_risk, target->columns, target->batch[0],
 							  target->estate);
 		raft_inserter_suspect(target->inserter, NIL);
 	}
 	loosened = raft_storage_loosen(target->table, target->batch, n);
 	if (n == 1)
-		table_tuple_insert(target->table, target->row, command, target->options, NULL);
+		table_tuple_insert(target->table, target->batch[0], GetCurrentCommandId(true),
+						   target->options, NULL);
 	else
-		table_multi_insert(target->table, target->batch, n, command, target->options, target->bulk);
+		table_multi_insert(target->table, target->batch, n, GetCurrentCommandId(true),
+						   target->options, target->bulk);
 	raft_storage_tighten(target->table, loosened);
 	for (int i = 0; i < n; i++)
 	{
-		write_indexes(target, target->batch[i], false, TU_All);
+		raft_inserter_insert(target->inserter, target->batch[i],
+							 target->search != NULL || target->at_risk != NIL);
 		ExecClearTuple(target->batch[i]);
 	}
+	target->n_batched = 0;
+}
+
+/*
+ * A large update fills the pages of an index with versions that it has replaced itself, which are
+ * not dead yet.  To look for dead ones is slow, and in vain unless the rows were updated before.
+ */
+static bool
+expects_garbage(const Target *target)
+{
+	HeapTuple	old = ExecFetchSlotHeapTuple(target->found, false, NULL);
+
+	return target->bulk == NULL || (old->t_data->t_infomask & HEAP_UPDATED) != 0;
 }
 
 static void
@@ -236,7 +249,8 @@ update_found(Target *target, const RaftWanted *wanted)
 	simple_table_tuple_update(target->table, &target->found->tts_tid, target->row,
 							  target->estate->es_snapshot, &which);
 	raft_storage_tighten(target->table, loosened);
-	write_indexes(target, target->row, true, which);
+	raft_inserter_update(target->inserter, target->row, which, wanted->unchanged,
+						 expects_garbage(target));
 }
 
 static void
@@ -256,6 +270,7 @@ change_postponed(Target *target)
 
 	if (target->search == NULL || raft_search_postponed(target->search) == 0)
 		return;
+	insert_batch(target);		/* its values are in the memory that we reset */
 	while ((wanted = raft_search_next(target->search, target->found)) != NULL)
 	{
 		ExecClearTuple(target->row);
@@ -292,38 +307,52 @@ change_row(Target *target, RaftRowOperation operation)
 		case RAFT_SEARCH_POSTPONED:
 			break;
 	}
-	if (raft_search_is_full(target->search))
-		change_postponed(target);
 }
 
-static void
-write_rows(Target *target, RaftDecoder *decoder)
+/* Returns false if the table has no more rows in this segment. */
+static bool
+write_row(Target *target, RaftDecoder *decoder)
 {
 	RaftRowOperation operation;
 
-	raft_assert(GetUserId() == target->table->rd_rel->relowner && raft_is_inert());
-	for (;;)
+	if (raft_decode_is_next(decoder, RAFT_ROW_INSERTED))
 	{
-		MemoryContext old_context;
-
-		CHECK_FOR_INTERRUPTS();
-		if (raft_decode_is_next(decoder, RAFT_ROW_INSERTED))
-			change_postponed(target);
-		ExecClearTuple(target->row);
-		old_context = MemoryContextSwitchTo(GetPerTupleMemoryContext(target->estate));
-		if (!raft_decode_row(decoder, &operation, target->row->tts_values, target->row->tts_isnull,
-							 target->unchanged))
-		{
-			MemoryContextSwitchTo(old_context);
-			return;
-		}
-		if (operation == RAFT_ROW_INSERTED)
-			insert_rows(target, decoder);
-		else
-			change_row(target, operation);
-		MemoryContextSwitchTo(old_context);
-		ResetPerTupleExprContext(target->estate);
+		change_postponed(target);
+		add_to_batch(target, decoder);
+		return true;
 	}
+	ExecClearTuple(target->row);
+	if (!raft_decode_row(decoder, &operation, target->row->tts_values, target->row->tts_isnull,
+						 target->unchanged))
+		return false;
+	if (operation == RAFT_ROW_SUCCESSOR)
+		raft_report_corrupted("a successor without a deleted row");
+	change_row(target, operation);
+	if (operation == RAFT_ROW_DELETED && raft_decode_is_next(decoder, RAFT_ROW_SUCCESSOR))
+		add_to_batch(target, decoder);
+	if (raft_search_is_full(target->search))
+		change_postponed(target);
+	return true;
+}
+
+/* The size of a segment limits the memory of a batch. */
+static void
+write_rows(Target *target, RaftDecoder *decoder)
+{
+	MemoryContext old_context = MemoryContextSwitchTo(GetPerTupleMemoryContext(target->estate));
+
+	raft_assert(GetUserId() == target->table->rd_rel->relowner && raft_is_inert());
+	while (write_row(target, decoder))
+	{
+		if (target->n_batched == BATCH_ROWS || target->at_risk != NIL)
+			insert_batch(target);
+		if (target->n_batched == 0)
+			ResetPerTupleExprContext(target->estate);
+		CHECK_FOR_INTERRUPTS();
+	}
+	insert_batch(target);
+	MemoryContextSwitchTo(old_context);
+	ResetPerTupleExprContext(target->estate);
 }
 
 /* --- tables --- */
@@ -359,7 +388,7 @@ begin_target(Target *target, Relation table)
 	target->inserter = raft_inserter_begin(target->result, target->estate);
 	target->at_risk = raft_collisions_indexes(target->result, target->columns);
 	target->found = table_slot_create(table, NULL);
-	target->row = target->batch[0] = table_slot_create(table, NULL);
+	target->row = table_slot_create(table, NULL);
 	target->unchanged = palloc(RelationGetNumberOfAttributes(table) * sizeof(bool));
 }
 
@@ -370,6 +399,7 @@ end_target(Target *target)
 		ExecDropSingleTupleTableSlot(target->batch[i]);
 	if (target->bulk != NULL)
 		FreeBulkInsertState(target->bulk);
+	ExecDropSingleTupleTableSlot(target->row);
 	ExecDropSingleTupleTableSlot(target->found);
 	if (target->search != NULL)
 		raft_search_end(target->search);
@@ -452,7 +482,7 @@ end_rows(RaftTargets *targets, Target *target, RaftDecoder *decoder)
 	{
 		change_postponed(target);
 		if (target->search != NULL)
-			raft_search_restart(target->search);
+			raft_search_restart(target->search, target->found);
 	}
 	else if (target->bulk == NULL)
 	{

@@ -15,6 +15,9 @@
  * Integers are in network byte order.  Names end with a zero byte.  Within a table, deletions and
  * updates precede insertions.  Updates change no unique column, so rows cannot collide.
  *
+ * If a table has no unique index at all, a deleted row may be followed by its successor: a row to
+ * insert at any time, whose unchanged values are those of the deleted one.
+ *
  * A large write set is a series of such ones, each in a segment of its own.
  *
  *-------------------------------------------------------------------------
@@ -41,9 +44,17 @@ typedef enum RaftTableOperation
 typedef enum RaftRowOperation
 {
 	RAFT_ROW_DELETED = 'D',
+	RAFT_ROW_SUCCESSOR = 'S',
 	RAFT_ROW_UPDATED = 'U',
 	RAFT_ROW_INSERTED = 'I'
 } RaftRowOperation;
+
+/* Can RAFT_MARK_UNCHANGED stand for such a value? */
+static inline bool
+raft_may_omit(RaftRowOperation operation, bool is_key)
+{
+	return operation == RAFT_ROW_SUCCESSOR || (operation == RAFT_ROW_UPDATED && !is_key);
+}
 
 /* Stored generated columns travel, since what a node computes might depend on its version. */
 static inline bool

@@ -204,14 +204,11 @@ decode_value(RaftDecoder *decoder, RaftDecodedColumn *column, RaftRowOperation o
 	RaftMark	mark =
 		raft_value_receive(column->codec, &decoder->next, decoder->end, &values[column->index]);
 
-	if (mark == RAFT_MARK_VALUE)
-		nulls[column->index] = false;
-	else if (mark == RAFT_MARK_UNCHANGED)
-	{
-		if (operation != RAFT_ROW_UPDATED || column->is_key)
-			raft_report_corrupted("no value where one must be");
-		unchanged[column->index] = true;
-	}
+	if (mark == RAFT_MARK_UNCHANGED && !raft_may_omit(operation, column->is_key))
+		raft_report_corrupted("no value where one must be");
+	nulls[column->index] = mark != RAFT_MARK_VALUE;
+	unchanged[column->index] =
+		mark == RAFT_MARK_UNCHANGED || (operation == RAFT_ROW_UPDATED && column->is_key);
 }
 
 bool
@@ -226,7 +223,7 @@ raft_decode_row(RaftDecoder *decoder, RaftRowOperation *operation, Datum *values
 		return false;
 	*operation = take_byte(decoder);
 	if (*operation != RAFT_ROW_DELETED && *operation != RAFT_ROW_UPDATED &&
-		*operation != RAFT_ROW_INSERTED)
+		*operation != RAFT_ROW_INSERTED && *operation != RAFT_ROW_SUCCESSOR)
 		raft_report_corrupted("neither a row nor a table");
 	memset(values, 0, columns->natts * sizeof(Datum));
 	memset(nulls, true, columns->natts * sizeof(bool));

@@ -62,7 +62,10 @@ extern RaftDecodedColumns *raft_decode_columns(RaftDecoder *decoder,
 /* Reuses an earlier result of that.  Returns false, and reads nothing, if the columns differ. */
 extern bool raft_decode_same_columns(RaftDecoder *decoder, const RaftDecodedColumns *columns);
 
-/* Reads a row of the current table; false at its end.  A deleted row has only its key set. */
+/*
+ * Reads a row of the current table; false at its end.  A deleted row has only its key set.  The key
+ * of an updated one is set, and unchanged.
+ */
 extern bool raft_decode_row(RaftDecoder *decoder, RaftRowOperation *operation, Datum *values,
 							bool *nulls, bool *unchanged);
 

@@ -261,19 +261,17 @@ compare_versions(Source *source)
 	for (int i = 0; i < descriptor->natts; i++)
 	{
 		source->same[i] = is_same(TupleDescAttr(descriptor, i), &source->old, &source->new);
-		if (source->same[i])
+		if (source->same[i] || kind == UPDATES_UNIQUE)
 			continue;
 		/* number 0 stands for the whole row */
-		if (bms_is_member(i + 1, source->layout->unique) ||
-			bms_is_member(0, source->layout->unique))
-			return UPDATES_UNIQUE;
-		kind = UPDATES_OTHER;
+		kind = bms_is_member(i + 1, source->layout->unique) ||
+			bms_is_member(0, source->layout->unique) ? UPDATES_UNIQUE : UPDATES_OTHER;
 	}
 	return kind;
 }
 
 static void
-send_row(Source *source, char operation, Version *version)
+send_row(Source *source, RaftRowOperation operation, Version *version)
 {
 	StringInfo	out = make_room(source);
 	TupleDesc	descriptor = RelationGetDescr(source->table);
@@ -287,7 +285,7 @@ send_row(Source *source, char operation, Version *version)
 		if (!raft_column_travels(TupleDescAttr(descriptor, i)) ||
 			(operation == RAFT_ROW_DELETED && !is_key))
 			continue;
-		if (operation == RAFT_ROW_UPDATED && !is_key && source->same[i])
+		if (raft_may_omit(operation, is_key) && source->same[i])
 			raft_mark_send(RAFT_MARK_UNCHANGED, out);
 		else if (version->nulls[i])
 			raft_mark_send(RAFT_MARK_NULL, out);
@@ -296,6 +294,23 @@ send_row(Source *source, char operation, Version *version)
 	}
 	MemoryContextSwitchTo(old_context);
 	MemoryContextReset(source->row_context);
+}
+
+/* Returns false if the new version is left to be sent as an insertion. */
+static bool
+send_update(Source *source)
+{
+	UpdateKind	kind = compare_versions(source);
+
+	if (kind == UPDATES_OTHER)
+		send_row(source, RAFT_ROW_UPDATED, &source->new);
+	if (kind != UPDATES_UNIQUE)
+		return true;
+	send_row(source, RAFT_ROW_DELETED, &source->old);
+	if (!source->layout->has_successors || is_full(source->output))
+		return false;			/* a successor must be in the same segment */
+	send_row(source, RAFT_ROW_SUCCESSOR, &source->new);
+	return true;
 }
 
 /* Sends the deletions and updates. */
@@ -312,21 +327,14 @@ send_old(Source *source)
 		if (source->old.state != VERSION_GONE)
 			continue;
 		deform(source, &source->old);
-		if (find_successor(source))
+		if (!find_successor(source))
 		{
-			UpdateKind	kind;
-
-			deform(source, &source->new);
-			kind = compare_versions(source);
-			if (kind == UPDATES_OTHER)
-				send_row(source, RAFT_ROW_UPDATED, &source->new);
-			if (kind != UPDATES_UNIQUE)
-			{
-				raft_tids_remove(&source->unsent, &source->new.tuple.t_self);
-				continue;
-			}
+			send_row(source, RAFT_ROW_DELETED, &source->old);
+			continue;
 		}
-		send_row(source, RAFT_ROW_DELETED, &source->old);
+		deform(source, &source->new);
+		if (send_update(source))
+			raft_tids_remove(&source->unsent, &source->new.tuple.t_self);
 	}
 }
 

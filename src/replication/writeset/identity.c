@@ -138,3 +138,26 @@ raft_identity_unique_columns(Relation table)
 	list_free(indexes);
 	return columns;
 }
+
+/* A search that disregards references (search.c) might take the new version for the old one. */
+bool
+raft_identity_allows_successors(Relation table)
+{
+	TupleDesc	descriptor = RelationGetDescr(table);
+	List	   *indexes = RelationGetIndexList(table);
+	bool		allows = true;
+	ListCell   *cell;
+
+	foreach(cell, indexes)
+	{
+		Relation	index = index_open(lfirst_oid(cell), AccessShareLock);
+
+		allows &= !index->rd_index->indisunique && !index->rd_index->indisexclusion;
+		index_close(index, AccessShareLock);
+	}
+	list_free(indexes);
+	for (int i = 0; i < descriptor->natts && allows; i++)
+		allows = !raft_column_travels(TupleDescAttr(descriptor, i)) ||
+			!raft_type_has_references(TupleDescAttr(descriptor, i)->atttypid);
+	return allows;
+}

@@ -22,4 +22,7 @@ extern Bitmapset *raft_identity_columns(Relation table);
  */
 extern Bitmapset *raft_identity_unique_columns(Relation table);
 
+/* Can a new version of any row be inserted before the old ones have been found and deleted? */
+extern bool raft_identity_allows_successors(Relation table);
+
 #endif							/* RAFT_WRITESET_IDENTITY_H */

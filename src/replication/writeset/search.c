@@ -6,9 +6,10 @@
  * The leader says which columns identify a row, and not how to find it.  Any index that begins with
  * some of them gives candidates, whose values we compare.  Of equal rows, any will do.
  *
- * Without such an index, or once its candidates have cost as much as a scan of the table, we
- * collect the wanted rows in a hash table, and find them all in one scan.  So the time is never
- * quadratic in the rows of a transaction.
+ * Without such an index we walk through the table once, since the rows often come in its order.
+ * When that walk ends, or an index's candidates have cost as much as a scan of the table, we
+ * collect the other wanted rows in a hash table, and find them all in one scan.  So the time is
+ * never quadratic in the rows of a transaction.
  *
  * Nodes have their own numbers for references to dropped objects (references.c).  If the key has
  * references, rows that we have not found get further scans, which compare these less strictly.
@@ -66,15 +67,42 @@ struct RaftSearch
 	int			n_keys;
 	ScanKeyData keys[INDEX_MAX_KEYS];
 	int64		wasted;			/* wrong candidates since the restart */
-	bool		is_exhausted;	/* too many */
+	bool		is_exhausted;	/* too many, or the walk has ended */
 	ItemPointerData last;		/* the row that was found last since the restart, if any */
 
 	MemoryContext postponed_context;
 	RaftPostponed *postponed;	/* NULL = nothing */
-	TableScanDesc table_scan;
+	TableScanDesc table_scan;	/* the walk, or the scan for postponed rows; NULL = none */
 	Snapshot	snapshot;		/* of that */
 	TupleTableSlot *candidate;	/* its current row */
 };
+
+/* --- scans of the table --- */
+
+/* With an MVCC snapshot, a scan checks a whole page at once. */
+static void
+begin_table_scan(RaftSearch *search)
+{
+	CommandCounterIncrement();
+	search->snapshot = RegisterSnapshot(GetLatestSnapshot());
+	search->table_scan = raft_beginscan(search->table, search->snapshot);
+}
+
+static void
+end_table_scan(RaftSearch *search, TupleTableSlot *row)
+{
+	ExecClearTuple(row);		/* it points into the scan */
+	table_endscan(search->table_scan);
+	UnregisterSnapshot(search->snapshot);
+	search->table_scan = NULL;
+}
+
+static bool
+next_row(RaftSearch *search, TupleTableSlot *row)
+{
+	CHECK_FOR_INTERRUPTS();
+	return table_scan_getnextslot(search->table_scan, ForwardScanDirection, row);
+}
 
 /* --- which index --- */
 
@@ -217,8 +245,10 @@ raft_search_end(RaftSearch *search)
 }
 
 void
-raft_search_restart(RaftSearch *search)
+raft_search_restart(RaftSearch *search, TupleTableSlot *found)
 {
+	if (search->table_scan != NULL)
+		end_table_scan(search, found);
 	search->wasted = 0;
 	search->is_exhausted = false;
 	ItemPointerSetInvalid(&search->last);
@@ -338,7 +368,40 @@ raft_search_describe(const RaftSearch *search, const RaftWanted *wanted)
 	return BuildIndexValueDescription(search->index, values, nulls);
 }
 
-/* --- by a scan of the table --- */
+/* --- by a walk through the table --- */
+
+/* Hashes spare us from taking the wanted row apart again for each row that we pass. */
+static bool
+walk_further(RaftSearch *search, const RaftWanted *wanted, TupleTableSlot *row)
+{
+	uint32		rough_hash = hash_key(search, wanted->values, wanted->nulls, true);
+	uint32		hash = hash_key(search, wanted->values, wanted->nulls, false);
+
+	while (next_row(search, row))
+	{
+		slot_getallattrs(row);
+		if (hash_key(search, row->tts_values, row->tts_isnull, true) == rough_hash &&
+			hash_key(search, row->tts_values, row->tts_isnull, false) == hash &&
+			has_key(search, row, wanted))
+			return true;
+	}
+	return false;
+}
+
+static RaftSearchResult
+find_by_walk(RaftSearch *search, const RaftWanted *wanted, TupleTableSlot *found)
+{
+	if (search->table_scan == NULL)
+		begin_table_scan(search);
+	if (next_row(search, found) &&
+		(has_key(search, found, wanted) || walk_further(search, wanted, found)))
+		return RAFT_SEARCH_FOUND;
+	end_table_scan(search, found);
+	search->is_exhausted = true;
+	return RAFT_SEARCH_POSTPONED;
+}
+
+/* --- by a scan for all that remain --- */
 
 static void
 postpone(RaftSearch *search, const RaftWanted *wanted)
@@ -360,12 +423,16 @@ raft_search_find(RaftSearch *search, const RaftWanted *wanted, TupleTableSlot *f
 {
 	RaftSearchResult result = RAFT_SEARCH_POSTPONED;
 
-	if (search->index != NULL && !search->is_exhausted && set_keys(search, wanted))
+	if (!search->is_exhausted && set_keys(search, wanted))
 	{
 		MemoryContext context = MemoryContextSwitchTo(search->context); /* it allocates lazily */
 
-		result = find_neighbor(search, wanted, found) ? RAFT_SEARCH_FOUND :
-			find_by_index(search, wanted, found);
+		if (search->index == NULL)
+			result = find_by_walk(search, wanted, found);
+		else if (find_neighbor(search, wanted, found))
+			result = RAFT_SEARCH_FOUND;
+		else
+			result = find_by_index(search, wanted, found);
 		if (result == RAFT_SEARCH_FOUND)
 			search->last = found->tts_tid;
 		MemoryContextSwitchTo(context);
@@ -409,24 +476,6 @@ take_wanted(RaftSearch *search, TupleTableSlot *row)
 							   is_candidate, search);
 }
 
-/* With an MVCC snapshot, a scan checks a whole page at once. */
-static void
-begin_table_scan(RaftSearch *search)
-{
-	CommandCounterIncrement();
-	search->snapshot = RegisterSnapshot(GetLatestSnapshot());
-	search->table_scan = raft_beginscan(search->table, search->snapshot);
-}
-
-static void
-end_table_scan(RaftSearch *search, TupleTableSlot *row)
-{
-	ExecClearTuple(row);		/* it points into the scan */
-	table_endscan(search->table_scan);
-	UnregisterSnapshot(search->snapshot);
-	search->table_scan = NULL;
-}
-
 /* Begins another scan, in which less of a reference counts.  Returns false if that is no use. */
 static bool
 relax(RaftSearch *search, TupleTableSlot *row)
@@ -455,8 +504,7 @@ raft_search_next(RaftSearch *search, TupleTableSlot *found)
 		begin_table_scan(search);
 	while (wanted == NULL && raft_search_postponed(search) > 0)
 	{
-		CHECK_FOR_INTERRUPTS();
-		if (table_scan_getnextslot(search->table_scan, ForwardScanDirection, found))
+		if (next_row(search, found))
 			wanted = take_wanted(search, found);
 		else if (!relax(search, found))
 			break;

@@ -27,8 +27,8 @@ typedef enum RaftSearchResult
 extern RaftSearch *raft_search_begin(ResultRelInfo *table, const RaftDecodedColumns *columns);
 extern void raft_search_end(RaftSearch *search);
 
-/* The rows of another transaction follow: gives the index another chance. */
-extern void raft_search_restart(RaftSearch *search);
+/* Call this after the last row of a write set: the next one gets a fresh start. */
+extern void raft_search_restart(RaftSearch *search, TupleTableSlot *found);
 
 /* Puts a row with the key of the wanted one into the slot, or keeps a copy of the wanted one. */
 extern RaftSearchResult raft_search_find(RaftSearch *search, const RaftWanted *wanted,

@@ -23,11 +23,12 @@
 #include "catalog/pg_partitioned_table.h"
 #include "common/hashfn.h"
 #include "miscadmin.h"
+#include "nodes/nodeFuncs.h"
 #include "replication/ddl/cached.h"
 #include "replication/writeset/values.h"
 #include "server/catalog/node.h"
+#include "utils/builtins.h"
 #include "utils/lsyscache.h"
-#include "utils/partcache.h"
 #include "utils/rel.h"
 #include "utils/syscache.h"
 
@@ -64,30 +65,48 @@ substitute_for(Oid class)
 						   ObjectIdGetDatum(get_namespace_oid(RAFT_SCHEMA, false)));
 }
 
+/* From the catalog: loading the key would call its functions. */
+static List *
+types_of_key(Oid table, HeapTuple row)
+{
+	const int2vector *columns = &((Form_pg_partitioned_table) GETSTRUCT(row))->partattrs;
+	bool		is_null;
+	Datum		stored = SysCacheGetAttr(PARTRELID, row, Anum_pg_partitioned_table_partexprs,
+										 &is_null);
+	List	   *expressions = is_null ? NIL : stringToNode(TextDatumGetCString(stored));
+	List	   *types = NIL;
+	int			n = 0;
+
+	for (int i = 0; i < columns->dim1; i++)
+		types = lappend_oid(types, columns->values[i] != InvalidAttrNumber ?
+							get_atttype(table, columns->values[i]) :
+							exprType(list_nth(expressions, n++)));
+	return types;
+}
+
 /* Changes the table's row of pg_partitioned_table in memory.  Returns whether it has done so. */
 static bool
-substitute_classes(Oid oid, HeapTuple row)
+substitute_classes(Oid table, HeapTuple row)
 {
-	Relation	table = table_open(oid, NoLock);
-	PartitionKey key = RelationGetPartitionKey(table);
-	ObjectAddress depender = {RelationRelationId, oid, 0};
+	ObjectAddress depender = {RelationRelationId, table, 0};
 	bool		is_null;
 	Datum		stored = SysCacheGetAttr(PARTRELID, row, Anum_pg_partitioned_table_partclass,
 										 &is_null);
 	Oid		   *classes = ((oidvector *) DatumGetPointer(stored))->values;
 	bool		has_changed = false;
+	ListCell   *cell;
 
-	for (int i = 0; i < key->partnatts; i++)
+	foreach(cell, types_of_key(table, row))
 	{
-		ObjectAddress class = {OperatorClassRelationId, substitute_for(classes[i]), 0};
+		Oid		   *own = &classes[foreach_current_index(cell)];
+		ObjectAddress class = {OperatorClassRelationId, substitute_for(*own), 0};
 
-		if (!OidIsValid(class.objectId) || !raft_type_has_references(key->parttypid[i]))
+		if (!OidIsValid(class.objectId) || !raft_type_has_references(lfirst_oid(cell)))
 			continue;
-		classes[i] = class.objectId;
+		*own = class.objectId;
 		recordDependencyOn(&depender, &class, DEPENDENCY_NORMAL);
 		has_changed = true;
 	}
-	table_close(table, NoLock);
 	return has_changed;
 }
 

@@ -34,6 +34,7 @@
 #include "session/callbacks.h"
 #include "session/deposed.h"
 #include "session/residents.h"
+#include "util/locks.h"
 #include "utils/guc.h"
 
 PG_MODULE_MAGIC;
@@ -83,6 +84,7 @@ static void
 shmem_request(void)
 {
 	raft_settings_fix_sizes();
+	raft_locks_shmem_request();
 	raft_refusals_shmem_request();
 	raft_waiting_shmem_request();
 	raft_residents_shmem_request();

@@ -122,6 +122,15 @@ typedef RelFileNode RaftRelFile;
 #define raft_client_bytes_buffered()	pq_buffer_has_data()
 #endif
 
+/* The bytes of the server's lock table, if that can grow: in 19 it cannot. */
+#if PG_VERSION_NUM >= 190000
+#define raft_lock_table_size()	0
+#elif PG_VERSION_NUM >= 180000
+#define raft_lock_table_size()	LockManagerShmemSize()
+#else
+#define raft_lock_table_size()	LockShmemSize()
+#endif
+
 /* 18 removed "execute_once" from ExecutorRun(). */
 #if PG_VERSION_NUM >= 180000
 #define RAFT_EXECUTOR_RUN_PARAMS	QueryDesc *query, ScanDirection direction, uint64 count

@@ -1,7 +1,7 @@
 /*-------------------------------------------------------------------------
  *
  * locks.c
- *	  Which relations this process has locked.
+ *	  Which relations this process has locked, and room for more locks.
  *
  * PostgreSQL hides a process's own table of locks, and GetLockStatusData() copies those of the
  * whole server.  So we read our PGPROC, which takes time only for the locks that we hold.
@@ -11,6 +11,7 @@
 #include "util/locks.h"
 
 #include "miscadmin.h"
+#include "storage/ipc.h"
 #include "storage/lock.h"
 #include "storage/proc.h"
 
@@ -85,4 +86,14 @@ raft_count_own_locks(void)
 		LWLockRelease(LockHashPartitionLockByIndex(partition));
 	}
 	return n;
+}
+
+/*
+ * Dropping a table takes at least three locks, and four more for its capture triggers.  DDL also
+ * locks names.  PostgreSQL's lock table grows into any shared memory that nobody has claimed.
+ */
+void
+raft_locks_shmem_request(void)
+{
+	RequestAddinShmemSpace(mul_size(raft_lock_table_size(), 2));
 }

@@ -127,6 +127,7 @@ xact_event(XactEvent event, void *arg)
 static void
 subxact_event(SubXactEvent event, SubTransactionId own, SubTransactionId parent, void *arg)
 {
+	raft_unseen_subxact_event(event);	/* cannot fail, and must not be skipped */
 	raft_historic_subxact_event(event, own);
 	raft_startstop_subxact_event(event, own, parent, arg);
 }

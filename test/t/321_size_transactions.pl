@@ -174,6 +174,32 @@ run('BEGIN',
 	'COMMIT');
 is(on_all('SELECT count(*) FROM bag'), '9 9 9', 'rows before DDL are undone with their savepoint');
 
+# No trigger sees these writes: each statement has to find them in the counts of some savepoint.
+sub put { return "SELECT lo_put(2000, $_[0], 'x')", 'COMMENT ON TABLE bag IS NULL' }
+
+run('BEGIN',
+	q{SELECT lo_from_bytea(2000, '--------')},
+	put(0),
+	'SAVEPOINT a',
+	'SAVEPOINT b',
+	put(1),
+	'SAVEPOINT c',
+	put(2),
+	'ROLLBACK TO c',
+	put(3),
+	'RELEASE b',
+	put(4),
+	q{SELECT lo_put(2000, 5, 'x')},
+	'SAVEPOINT d',
+	'CREATE TABLE undone ()',
+	'ROLLBACK TO d',
+	'RELEASE a',
+	put(7),
+	'COMMIT');
+is( on_all(q{SELECT encode(lo_get(2000), 'escape')}),
+	'xx-xxx-x xx-xxx-x xx-xxx-x',
+	'writes without a trigger are found at each level of savepoints');
+
 run("DO \$\$ BEGIN FOR i IN 1 .. $loops LOOP
 		EXECUTE format('COMMENT ON TABLE bag IS %L', i);
 	END LOOP; END \$\$");

@@ -67,20 +67,23 @@ typedef struct Tally
 } Tally;
 
 /*
- * The counts of a relation outside any subtransaction.  Each DDL statement compares all relations
+ * The counts of a relation in one open (sub)transaction.  Each DDL statement compares all relations
  * that the transaction has written, so it must pass quickly over those that have not changed.
  */
 typedef struct Watch
 {
 	const PgStat_TableXactStatus *counts;
 	int64		rows;			/* they were equal to the account at this number; -1 = look again */
+	struct Account *account;
+	int			level;			/* of the subtransaction */
+	int			outer;			/* what the account's "watch" was before */
 } Watch;
 
 typedef struct Account
 {
 	Oid			relation;		/* key */
 	Tally	   *tally;
-	int			watch;			/* its position among these, from 1; 0 = none */
+	int			watch;			/* the position of its innermost one, from 1; 0 = none */
 	bool		is_postponed;	/* it may have unseen writes from before the last comparison, */
 	RaftMoment	since;			/* but not from before this */
 } Account;
@@ -97,9 +100,10 @@ static struct
 {
 	HTAB	   *accounts;
 	Account    *recent;			/* most statements write one table */
-	Watch	   *watches;		/* the oldest first */
+	Watch	   *watches;		/* the outermost and oldest first */
 	int			n_watches;
-	TransactionId watched_by;	/* the newest of the tallies that they rely on */
+	int			changed_level;	/* those of the levels outside this one need no look */
+	TransactionId watched_by;	/* the newest tally that a watch of an outer level relies on */
 	RaftMoment	compared;		/* when the counts were last compared */
 	Reason		any_catalog;
 	Reason		large_object;	/* was created or removed */
@@ -149,8 +153,10 @@ accounted_rows(Account *account)
 static void
 look_again(const Account *account)
 {
-	if (account->watch > 0)
-		own.watches[account->watch - 1].rows = -1;
+	if (account->watch == 0)
+		return;
+	own.watches[account->watch - 1].rows = -1;
+	own.changed_level = Min(own.changed_level, own.watches[account->watch - 1].level);
 }
 
 static void
@@ -436,60 +442,81 @@ compare_relation(const PgStat_TableXactStatus *counts, bool is_commit)
 	account->is_postponed = false;
 }
 
-/* PostgreSQL puts new counts at the head of its list, and keeps them until the end. */
+/* PostgreSQL puts new counts at the head of the innermost level's list. */
 static void
-add_watches(const PgStat_TableXactStatus *first)
+add_watches(const PgStat_SubXactStatus *level)
 {
-	const PgStat_TableXactStatus *known =
-		own.n_watches == 0 ? NULL : own.watches[own.n_watches - 1].counts;
-	int			n = own.n_watches;
+	Watch		last = own.n_watches == 0 ? (Watch) {0} : own.watches[own.n_watches - 1];
+	List	   *added = NIL;
 	Size		size;
 
-	for (const PgStat_TableXactStatus *counts = first; counts != known; counts = counts->next)
-		n++;
-	if (n == own.n_watches)
+	for (; level != NULL && level->nest_level >= last.level; level = level->prev)
+	{
+		for (PgStat_TableXactStatus *counts = level->first;
+			 counts != NULL && counts != last.counts; counts = counts->next)
+			added = lappend(added, counts);
+	}
+	if (added == NIL)
 		return;
-	size = pg_nextpower2_32(n) * sizeof(Watch);
+	size = pg_nextpower2_32(own.n_watches + list_length(added)) * sizeof(Watch);
 	own.watches = own.watches == NULL ? MemoryContextAlloc(TopTransactionContext, size) :
 		repalloc(own.watches, size);
-	own.n_watches = n;
-	for (const PgStat_TableXactStatus *counts = first; counts != known; counts = counts->next)
-		own.watches[--n] = (Watch) {counts, -1};
+	for (; added != NIL; added = list_delete_last(added))
+	{
+		const PgStat_TableXactStatus *counts = llast(added);
+		Account    *account = account_of(raft_counted_relation(counts->parent));
+
+		own.watches[own.n_watches] =
+			(Watch) {counts, -1, account, counts->nest_level, account->watch};
+		account->watch = ++own.n_watches;
+	}
 }
 
-static void
-compare_watched(int i)
+/* Returns false if the relation must wait. */
+static bool
+compare_watched(Watch *watch)
 {
-	const PgStat_TableXactStatus *counts = own.watches[i].counts;
-	Account    *account;
+	const Account *account = watch->account;
 
-	if (counts != counts->parent->trans)
-		return;					/* a subtransaction has counts of its own */
-	compare_relation(counts, false);
-	account = account_of(raft_counted_relation(counts->parent));
-	if (account->is_postponed)
-		return;
-	if (account->tally != NULL && TransactionIdFollows(account->tally->xid, own.watched_by))
-		own.watched_by = account->tally->xid;
-	account->watch = i + 1;
-	own.watches[i].rows = written_rows(counts);
+	/* otherwise an inner level has counts of its own, and we look again when that ends */
+	if (watch->counts == watch->counts->parent->trans)
+	{
+		compare_relation(watch->counts, false);
+		if (account->is_postponed)
+			return false;
+		if (watch->level < GetCurrentTransactionNestLevel() && account->tally != NULL &&
+			TransactionIdFollows(account->tally->xid, own.watched_by))
+			own.watched_by = account->tally->xid;
+	}
+	watch->rows = rows_at_level(watch->counts);
+	return true;
 }
 
+/* Only the counts of the innermost level can change. */
 static void
-compare_outermost(const PgStat_TableXactStatus *first)
+compare_watches(void)
 {
+	int			open_level = GetCurrentTransactionNestLevel();
+	int			first = own.n_watches;
+
 	if (TransactionIdIsValid(own.watched_by) && !raft_touched_by(own.watched_by))
 	{
 		for (int i = 0; i < own.n_watches; i++)
-			own.watches[i].rows = -1;
+			look_again(own.watches[i].account);
 		own.watched_by = InvalidTransactionId;
 	}
-	add_watches(first);
-	for (int i = 0; i < own.n_watches; i++)
+	if (first > 0 && own.watches[0].level >= own.changed_level)
+		first = 0;
+	while (first > 0 && own.watches[first - 1].level >= own.changed_level)
+		first--;
+	for (int i = first; i < own.n_watches; i++)
 	{
-		if (own.watches[i].rows != rows_at_level(own.watches[i].counts))
-			compare_watched(i);
+		Watch	   *watch = &own.watches[i];
+
+		if (watch->rows != rows_at_level(watch->counts) && !compare_watched(watch))
+			open_level = Min(open_level, watch->level);
 	}
+	own.changed_level = open_level;
 }
 
 /* These write what every node writes itself, or drop temporary objects. */
@@ -513,21 +540,14 @@ compare(bool is_commit)
 	if (has_new_temporary_schema())
 		raft_unseen_accept_catalogs();
 	level = pgstat_get_xact_stack_level(GetCurrentTransactionNestLevel());
-	for (; level != NULL; level = level->prev)
-	{
-		if (level->nest_level == 1 && !is_commit)
-		{
-			compare_outermost(level->first);
-			break;
-		}
-		for (PgStat_TableXactStatus *counts = level->first; counts != NULL; counts = counts->next)
-		{
-			if (counts == counts->parent->trans)
-				compare_relation(counts, is_commit);
-		}
-	}
 	if (is_commit)
+	{
+		for (PgStat_TableXactStatus *counts = level->first; counts != NULL; counts = counts->next)
+			compare_relation(counts, true);
 		return;
+	}
+	add_watches(level);
+	compare_watches();
 	use_up(&own.any_catalog);
 	use_up(&own.large_object);
 	own.compared = raft_versions_now();
@@ -676,6 +696,24 @@ check_counts(void)
 				(errcode(ERRCODE_T_R_SERIALIZATION_FAILURE),
 				 errmsg("cannot replicate a transaction during which \"track_counts\" was switched off"),
 				 errhint("Retry the transaction.")));
+}
+
+/* PostgreSQL is about to free the counts of a subtransaction, or to pass them on to its parent. */
+void
+raft_unseen_subxact_event(SubXactEvent event)
+{
+	int			level = GetCurrentTransactionNestLevel();
+
+	if (event != SUBXACT_EVENT_COMMIT_SUB && event != SUBXACT_EVENT_ABORT_SUB)
+		return;
+	own.changed_level = Min(own.changed_level, level - 1);
+	while (own.n_watches > 0 && own.watches[own.n_watches - 1].level >= level)
+	{
+		const Watch *watch = &own.watches[--own.n_watches];
+
+		watch->account->watch = watch->outer;
+		look_again(watch->account);
+	}
 }
 
 /* A background worker may reach no other hook before it writes. */

@@ -49,6 +49,7 @@ extern void raft_unseen_check_write(Oid relation);
 extern void raft_unseen_note(bool may_write);
 extern void raft_unseen_object_access(ObjectAccessType access, Oid class_id, Oid object_id);
 extern void raft_unseen_utility(const RaftUtility *call);
+extern void raft_unseen_subxact_event(SubXactEvent event);
 extern void raft_unseen_xact_event(XactEvent event);
 
 #endif							/* RAFT_WRITESET_UNSEEN_H */

@@ -197,6 +197,7 @@ OBJS = \
 	src/replication/snapshot/large_objects.o \
 	src/replication/snapshot/many_locks.o \
 	src/replication/snapshot/missing.o \
+	src/replication/snapshot/partitions.o \
 	src/replication/snapshot/position.o \
 	src/replication/snapshot/progress.o \
 	src/replication/snapshot/remote.o \

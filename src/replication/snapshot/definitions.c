@@ -22,6 +22,7 @@
 #include "replication/snapshot/definitions.h"
 #include "replication/snapshot/functions.h"
 #include "replication/snapshot/many_locks.h"
+#include "replication/snapshot/partitions.h"
 #include "replication/snapshot/remote.h"
 #include "server/catalog/node.h"
 #include "tcop/tcopprot.h"
@@ -29,6 +30,7 @@
 #include "util/privileges.h"
 #include "utils/builtins.h"
 #include "utils/guc.h"
+#include "utils/memutils.h"
 #include "utils/rel.h"
 #include "utils/syscache.h"
 
@@ -127,10 +129,15 @@ adapt(Node *statement, char *text)
 void
 raft_definitions_add(RaftDefinitions *definitions, const char *script)
 {
+	MemoryContext trees =
+		AllocSetContextCreate(CurrentMemoryContext, "raft_pg script", ALLOCSET_DEFAULT_SIZES);
+	MemoryContext context = MemoryContextSwitchTo(trees);
+	List	   *statements = pg_parse_query(script);
 	bool		is_after = false;
 	ListCell   *cell;
 
-	foreach(cell, pg_parse_query(script))
+	MemoryContextSwitchTo(context);
+	foreach(cell, statements)
 	{
 		const RawStmt *raw = lfirst_node(RawStmt, cell);
 		char	   *text = adapt(raw->stmt, pnstrdup(script + raw->stmt_location, raw->stmt_len));
@@ -141,6 +148,7 @@ raft_definitions_add(RaftDefinitions *definitions, const char *script)
 		else if (text != NULL)
 			definitions->before = lappend(definitions->before, text);
 	}
+	MemoryContextDelete(trees);
 }
 
 /* --- executing --- */
@@ -280,6 +288,9 @@ execute_changed(const RaftUtility *call)
 	if (command != NULL && command->subtype == AT_AddInherit)
 		inherit(&changed, ((AlterTableStmt *) statement)->relation,
 				castNode(RangeVar, command->def));
+	else if (command != NULL && command->subtype == AT_AttachPartition &&
+			 ((AlterTableStmt *) statement)->objtype == OBJECT_TABLE)
+		raft_partition_attach(&changed);
 	else
 		raft_utility_next(&changed);
 	if (IsA(statement, CreateFunctionStmt))

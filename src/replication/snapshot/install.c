@@ -412,13 +412,20 @@ explain_missing_role(void *arg)
 static void
 create_capture_triggers(void)
 {
+	List	   *tables = raft_tables_to_replicate();
+	MemoryContext context =
+		AllocSetContextCreate(CurrentMemoryContext, "raft_pg triggers", ALLOCSET_DEFAULT_SIZES);
+	MemoryContext old_context = MemoryContextSwitchTo(context);
 	ListCell   *cell;
 
-	foreach(cell, raft_tables_to_replicate())
+	foreach(cell, tables)
 	{
 		(void) raft_replicated_begin(lfirst_oid(cell));
 		raft_locks_shed();
+		MemoryContextReset(context);
 	}
+	MemoryContextSwitchTo(old_context);
+	MemoryContextDelete(context);
 }
 
 /* Gives this database the source's definitions, rows and privileges. */

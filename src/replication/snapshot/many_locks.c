@@ -29,14 +29,19 @@
 #include "storage/procarray.h"
 #include "storage/sinval.h"
 #include "util/locks.h"
+#include "utils/catcache.h"
 #include "utils/lsyscache.h"
 #include "utils/resowner.h"
 
 /* A session may have thousands of locks, and the first one for which we wait ends them all. */
 #define LOCKS_PER_ROUND		64
 
+/* The cached rows of the catalogs would also grow with the number of objects. */
+#define STEPS_PER_CACHE		1000
+
 static ResourceOwner owner = NULL;	/* of the locks that may be shed */
 static bool are_shed = false;
+static uint32 n_shed = 0;
 
 /* --- shedding --- */
 
@@ -88,6 +93,8 @@ raft_locks_shed(void)
 		return;
 	LockReleaseCurrentOwner(NULL, 0);
 	release_sequences();
+	if (++n_shed % STEPS_PER_CACHE == 0)
+		ResetCatalogCaches();
 }
 
 bool

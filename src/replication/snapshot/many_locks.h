@@ -18,7 +18,7 @@ extern void raft_locks_begin(void);
 
 /*
  * Call this after each object, while no relation is open.  Once the locks have become too many, it
- * releases them, then and from then on.
+ * releases them, then and from then on.  It may also empty the caches of the catalogs.
  */
 extern void raft_locks_shed(void);
 

@@ -137,6 +137,7 @@ OBJS = \
 	src/replication/ddl/computed.o \
 	src/replication/ddl/concurrent.o \
 	src/replication/ddl/conflicts.o \
+	src/replication/ddl/copied.o \
 	src/replication/ddl/custom_settings.o \
 	src/replication/ddl/dependencies.o \
 	src/replication/ddl/detach.o \
@@ -157,6 +158,7 @@ OBJS = \
 	src/replication/ddl/rewrite.o \
 	src/replication/ddl/roles.o \
 	src/replication/ddl/session.o \
+	src/replication/ddl/session_bound.o \
 	src/replication/ddl/statement.o \
 	src/replication/ddl/substitute.o \
 	src/replication/ddl/temporary.o \
@@ -309,6 +311,7 @@ OBJS = \
 	src/session/statement.o \
 	src/util/catalog_rows.o \
 	src/util/core_host.o \
+	src/util/dependents.o \
 	src/util/futex.o \
 	src/util/locks.o \
 	src/util/log_throttle.o \

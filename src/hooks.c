@@ -173,6 +173,7 @@ note_statement(const RaftUtility *call)
 		raft_local_note_statement(statement);
 		raft_large_objects_note_statement(statement);
 	}
+	raft_startstop_note_statement(statement);
 	/* every drop of the log checks this, but only after it has locked all replicated tables */
 	if (raft_is_drop_of_extension(statement))
 		raft_startstop_check_drop();

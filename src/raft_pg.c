@@ -115,7 +115,6 @@ _PG_init(void)
 	raft_settings_define();
 	raft_hooks_install(shmem_request, shmem_startup);
 	raft_api_init();
-	raft_startstop_init();
 
 	/* do not run groups in the servers that pg_upgrade starts */
 	if (!IsBinaryUpgrade)

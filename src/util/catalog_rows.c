@@ -10,8 +10,11 @@
 #include "access/genam.h"
 #include "access/htup_details.h"
 #include "access/table.h"
+#include "catalog/pg_collation.h"
 #include "catalog/pg_depend.h"
+#include "mb/pg_wchar.h"
 #include "utils/fmgroids.h"
+#include "utils/syscache.h"
 
 List *
 raft_catalog_scan(Oid catalog, Oid index, ScanKey keys, int n_keys, Snapshot snapshot)
@@ -37,19 +40,42 @@ raft_catalog_rows(Oid catalog, Oid index, AttrNumber column, Oid value, Snapshot
 	return raft_catalog_scan(catalog, index, &key, OidIsValid(index) ? 1 : 0, snapshot);
 }
 
-List *
-raft_catalog_dependents(Oid class_id, Oid object)
+/* Both indexes of pg_depend begin with a class, and the OID in the next column. */
+static List *
+depend_rows(Oid index, AttrNumber class_column, Oid class_id, Oid object, Snapshot snapshot)
 {
 	List	   *rows;
 	ScanKeyData keys[2];
 	ListCell   *cell;
 
-	ScanKeyInit(&keys[0], Anum_pg_depend_refclassid, BTEqualStrategyNumber, F_OIDEQ,
-				ObjectIdGetDatum(class_id));
-	ScanKeyInit(&keys[1], Anum_pg_depend_refobjid, BTEqualStrategyNumber, F_OIDEQ,
+	ScanKeyInit(&keys[0], class_column, BTEqualStrategyNumber, F_OIDEQ, ObjectIdGetDatum(class_id));
+	ScanKeyInit(&keys[1], class_column + 1, BTEqualStrategyNumber, F_OIDEQ,
 				ObjectIdGetDatum(object));
-	rows = raft_catalog_scan(DependRelationId, DependReferenceIndexId, keys, 2, NULL);
+	rows = raft_catalog_scan(DependRelationId, index, keys, 2, snapshot);
 	foreach(cell, rows)
 		lfirst(cell) = GETSTRUCT((HeapTuple) lfirst(cell));
 	return rows;
+}
+
+List *
+raft_catalog_dependents(Oid class_id, Oid object)
+{
+	return depend_rows(DependReferenceIndexId, Anum_pg_depend_refclassid, class_id, object, NULL);
+}
+
+List *
+raft_catalog_dependencies(Oid class_id, Oid object, Snapshot snapshot)
+{
+	return depend_rows(DependDependerIndexId, Anum_pg_depend_classid, class_id, object, snapshot);
+}
+
+/* A snapshot can turn one for any encoding into one for ours. */
+Oid
+raft_find_collation(Datum name, Datum schema)
+{
+	Oid			oid = GetSysCacheOid3(COLLNAMEENCNSP, Anum_pg_collation_oid, name,
+									  Int32GetDatum(GetDatabaseEncoding()), schema);
+
+	return OidIsValid(oid) ? oid :
+		GetSysCacheOid3(COLLNAMEENCNSP, Anum_pg_collation_oid, name, Int32GetDatum(-1), schema);
 }

@@ -27,4 +27,10 @@ extern List *raft_catalog_rows(Oid catalog, Oid index, AttrNumber column, Oid va
 /* The rows of pg_depend (Form_pg_depend) about what depends on an object or on its columns, now. */
 extern List *raft_catalog_dependents(Oid class_id, Oid object);
 
+/* Likewise, those about what the object or its columns depend on, as the snapshot shows it. */
+extern List *raft_catalog_dependencies(Oid class_id, Oid object, Snapshot snapshot);
+
+/* The collation of this name and schema, whoever may use that; InvalidOid = none. */
+extern Oid	raft_find_collation(Datum name, Datum schema);
+
 #endif							/* RAFT_CATALOG_ROWS_H */

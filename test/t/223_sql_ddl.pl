@@ -389,12 +389,61 @@ refused(
 	'CREATE TEMP TABLE draft (id int)',
 	'CREATE FUNCTION pg_temp.one() RETURNS int RETURN 1',
 	$_)
-  foreach 'CREATE TABLE needs (LIKE draft)', 'ALTER TABLE item ADD d draft',
+  foreach 'ALTER TABLE item ADD d draft',
   'CREATE TABLE needs (id int DEFAULT pg_temp.one())',
   'ALTER TABLE item ADD CHECK (pg_temp.one() = 1) NOT VALID',
-  'CREATE FUNCTION needs(draft.id%TYPE) RETURNS int RETURN 1',
+  'CREATE MATERIALIZED VIEW needs AS SELECT pg_temp.one()',
+  'CREATE FUNCTION bound() RETURNS int RETURN pg_temp.one(); ALTER TABLE item ALTER id SET DEFAULT bound()',
+  'CREATE VIEW needs AS SELECT 1 a; CREATE OR REPLACE VIEW needs AS SELECT pg_temp.one() a',
+  'CREATE FUNCTION needs() RETURNS int RETURN 1; CREATE OR REPLACE FUNCTION needs() RETURNS int RETURN pg_temp.one()',
   'CREATE POLICY needs ON item USING (id = pg_temp.one())',
   'GRANT SELECT ON draft, item TO PUBLIC';
+refused(
+	"making permanent what ends with a session: $_",
+	qr/cannot cease to depend|cannot change/,
+	'CREATE FUNCTION pg_temp.one() RETURNS int RETURN 1',
+	'CREATE FUNCTION bound() RETURNS int RETURN pg_temp.one()',
+	'CREATE DOMAIN bound AS int DEFAULT bound()',
+	'CREATE VIEW seen AS SELECT bound()',
+	$_)
+  foreach 'CREATE OR REPLACE FUNCTION bound() RETURNS int RETURN 1',
+  'ALTER DOMAIN bound DROP DEFAULT', 'CREATE OR REPLACE VIEW seen AS SELECT 1 AS bound',
+  'CREATE OR REPLACE RULE "_RETURN" AS ON SELECT TO seen DO INSTEAD SELECT 1 AS bound';
+same(
+	'what is copied from a temporary table is replicated',
+	q{CREATE TEMP TABLE draft (gone int, id int GENERATED ALWAYS AS IDENTITY (START 5) PRIMARY KEY,
+		"o,d)d" varchar(9) COMPRESSION pglz COLLATE "C" NOT NULL DEFAULT 'a\b' CHECK ("o,d)d" > ''),
+		f float8 DEFAULT '0.1234567890123'::float8, twice int GENERATED ALWAYS AS (id * 2) STORED,
+		EXCLUDE (f WITH =) WITH (fillfactor = 50))},
+	q{ALTER TABLE draft DROP gone, ALTER "o,d)d" SET STORAGE MAIN},
+	'CREATE INDEX drafted ON draft (abs(f)) WHERE id > 0; CREATE STATISTICS guess ON id, f FROM draft',
+	q{COMMENT ON COLUMN draft.f IS 'it''s'; COMMENT ON INDEX drafted IS 'index'},
+	q{COMMENT ON CONSTRAINT "draft_o,d)d_check" ON draft IS 'check'},
+	'SET extra_float_digits = -9',
+	'CREATE TABLE full_copy (own serial UNIQUE, LIKE /* , */ pg_temp.draft INCLUDING ALL, last int)',
+	'CREATE TABLE bare_copy (LIKE draft)',
+	'INSERT INTO full_copy DEFAULT VALUES',
+	q{CREATE FUNCTION typed(draft.id%TYPE, int DEFAULT 7 % 2) RETURNS SETOF U&"draft".f % type
+		LANGUAGE sql AS 'SELECT 1.5'},
+	q{COMMENT ON FUNCTION typed(pg_temp.draft.id%TYPE, int) IS 'copied'},
+	'CREATE AGGREGATE summed(draft.id%TYPE) (sfunc = int4pl, stype = draft.id%TYPE)',
+	'CREATE VIEW shadowed AS WITH draft AS (SELECT 1 AS a) TABLE draft',
+	'CREATE VIEW unshadowed AS WITH draft AS (TABLE draft) TABLE draft');
+same(
+	'a rule turns a table into a view',
+	'CREATE TABLE turned (a int)',
+	'CREATE RULE "_RETURN" AS ON SELECT TO turned DO INSTEAD SELECT 1 AS a'
+) if $cluster->value($leader, 'SHOW server_version_num') < 160000;
+same(
+	'an event trigger is told of no capture trigger',
+	q{CREATE FUNCTION public.told() RETURNS event_trigger LANGUAGE plpgsql AS $$ BEGIN
+		ASSERT NOT EXISTS (SELECT FROM pg_event_trigger_dropped_objects() WHERE object_type = 'trigger');
+		END $$},
+	'CREATE EVENT TRIGGER told ON sql_drop EXECUTE FUNCTION public.told()',
+	'CREATE SCHEMA told CREATE TABLE parent (a int)',
+	'CREATE TABLE heir () INHERITS (told.parent); INSERT INTO heir VALUES (1)',
+	'DROP SCHEMA told CASCADE; DROP TABLE bare_copy',
+	'DROP FUNCTION public.told() CASCADE');
 same(
 	'a default from a setting',
 	q{SET my.tenant = 'x'},
@@ -489,11 +538,47 @@ is( $cluster->node($leader)->safe_psql(
 	'1',
 	'a database without the extension is left alone');
 
+# what depends on a temporary object ends with its session, and is only on that node
+my $bind = q{SET search_path = app; CREATE TEMP TABLE scrap (id int);
+	CREATE FUNCTION id_of(scrap) RETURNS int RETURN $1.id;
+	CREATE FUNCTION scraps() RETURNS bigint RETURN (SELECT count(*) FROM scrap);
+	CREATE OR REPLACE FUNCTION scraps() RETURNS bigint RETURN (SELECT 1 + count(*) FROM scrap);
+	CREATE DOMAIN pile AS scrap[] CHECK (VALUE IS NOT NULL); CREATE TYPE span AS RANGE (subtype = scrap);
+	CREATE OPERATOR @@@ (rightarg = scrap, function = id_of);
+	CREATE CAST (scrap AS int) WITH FUNCTION id_of;
+	CREATE VIEW counted AS SELECT scraps(); CREATE VIEW last AS TABLE counted;
+	CREATE VIEW spare AS TABLE counted; DROP VIEW spare;
+	CREATE RULE nothing AS ON INSERT TO last DO INSTEAD NOTHING;
+	ALTER VIEW last ALTER scraps SET DEFAULT 1; ALTER VIEW counted RENAME scraps TO n;
+	ALTER DOMAIN pile ADD CONSTRAINT small CHECK (cardinality(VALUE) < 9);
+	COMMENT ON CONSTRAINT small ON DOMAIN pile IS 'local'; COMMENT ON FUNCTION id_of IS 'local';
+	ALTER FUNCTION id_of OWNER TO owner; GRANT SELECT ON counted TO reader; SELECT n FROM counted};
+my $bound   = q{SELECT count(*) FROM pg_proc WHERE proname IN ('id_of', 'scraps')};
+my $session = $cluster->client($leader);
+my $logged  = $cluster->state($leader)->{last_index};
+is($session->value($bind), 1, 'objects in a permanent schema can depend on temporary ones');
+is($cluster->state($leader)->{last_index}, $logged, 'no statement about them enters the log');
+is(run('REVOKE ALL ON FUNCTION scraps FROM PUBLIC', 'CREATE VIEW further AS TABLE last'),
+	'', 'another session can use them');
+is($cluster->value($follower, "SELECT raft_repair('$leader') IS NOT NULL"),
+	't', 'a snapshot is possible meanwhile');
+is($cluster->value($follower, $bound), 0, 'and leaves them out');
+is($cluster->value($leader,   'SELECT bool_and(equal) FROM raft_verify()'),
+	't', 'so does raft_verify()');
+$session->value('DROP TABLE scrap CASCADE');
+compare('they go with what they depend on');
+$session->value($bind);
+$session->close;
+ok($cluster->wait_until('the drop', sub { $cluster->value($leader, $bound) == 0 }),
+	'or with the session');
+
 # the next leader continues, and calls a function that defines something
 same(
 	'a function for a new leader',
 	q{CREATE FUNCTION lead(boolean, bigint) RETURNS void LANGUAGE sql AS 'CREATE TABLE app.led (id int PRIMARY KEY)'}
 );
+$session = $cluster->client($leader);
+$session->value($bind);
 $cluster->node($follower)->append_conf('postgresql.conf', q{raft_pg.on_leader_change = 'app.lead'});
 $cluster->node($follower)->reload;
 $cluster->node($leader)->safe_psql('postgres', "SELECT raft_transfer_leadership('$follower')");
@@ -511,6 +596,7 @@ same(
 	'the next leader defines a table',
 	'CREATE TABLE last (id int PRIMARY KEY)',
 	'INSERT INTO last VALUES (1)');
+is($session->value($bound),   0, 'on a former leader they give way to replayed DDL');
 is(rows_of($former, 'cache'), 0, 'a former leader keeps no outdated unlogged rows');
 
 done_testing();

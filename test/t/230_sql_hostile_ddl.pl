@@ -153,15 +153,31 @@ same('the capture triggers');
 
 # --- names that other nodes lack ---
 
-like(
-	run('CREATE TEMP TABLE scratch (id int)', 'CREATE FUNCTION typed(int) RETURNS int RETURN 1', $_
-	),
-	qr/both permanent and temporary/,
-	"refused: $_")
+like(run('CREATE TEMP TABLE scratch (id int)', $_), qr/both permanent and temporary/, "refused: $_")
   foreach 'CREATE SCHEMA s CREATE TABLE copy (LIKE scratch)',
   'CREATE SCHEMA s GRANT SELECT ON scratch TO alice',
-  'ALTER EXTENSION plpgsql ADD TABLE scratch',
-  'DROP FUNCTION typed(scratch.id%TYPE)';
+  'ALTER EXTENSION plpgsql ADD TABLE scratch';
+is( run('CREATE TEMP TABLE scratch (id int)',
+		'CREATE FUNCTION typed(int) RETURNS int RETURN 1',
+		'DROP FUNCTION typed(scratch.id%TYPE)',
+		'CREATE SCHEMA closed',
+		'CREATE DOMAIN closed.secret AS int',
+		'CREATE COLLATION closed.secret FROM "C"',
+		q{CREATE VIEW opened AS SELECT 1::closed.secret a, '{}'::closed.secret[] b, '' COLLATE closed.secret c},
+		'GRANT SELECT ON opened TO alice',
+		'SET SESSION AUTHORIZATION alice',
+		'CREATE TABLE direct AS TABLE opened',
+		'CREATE TEMP TABLE hidden AS TABLE opened',
+		'CREATE TABLE copied (LIKE hidden)'),
+	'',
+	'types are copied from temporary tables, even from a schema that the role cannot use');
+same('the copies');
+like(
+	by_alice(
+		'CREATE TEMP TABLE hidden AS TABLE opened',
+		'CREATE FUNCTION copied(hidden.a%TYPE) RETURNS int RETURN 1'),
+	qr/permission denied for schema closed/,
+	'any other name that replay could not look up is refused');
 like(run($_), qr/schema of raft_pg are not replicated/, "refused: $_")
   foreach 'CREATE TABLE raft.mine (id int)', 'ALTER TABLE u SET SCHEMA raft';
 is( run('CLUSTER pg_description USING pg_description_o_c_o_index',

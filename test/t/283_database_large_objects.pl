@@ -265,6 +265,13 @@ like(
 	run_on($client{$_}, q{UPDATE pg_class SET relpages = 1, relname = 'x' WHERE relname = 'small'}),
 	$catalog,
 	"UPDATE of a catalog is refused on node $_") foreach $leader, $follower;
+my $rename = q{UPDATE pg_class SET relname = 'x' WHERE relname = 'small'};
+like(run('BEGIN', $rename, 'CREATE TABLE t ()', 'COMMIT'), $catalog, 'in a block, at COMMIT');
+same(
+	'so it can be rolled back',
+	'BEGIN', 'SAVEPOINT s', $rename,
+	'SELECT FROM x',
+	'ROLLBACK TO s', 'COMMIT');
 is(run(q{UPDATE pg_class SET reltuples = 1 WHERE relname = 'small'}),
 	'', 'except for the estimates of the planner');
 like(run($delete), $catalog, 'a write by C code is refused');

@@ -93,6 +93,8 @@ is(interleave('CREATE TABLE other ()', 'CREATE INDEX CONCURRENTLY ON item (n)'),
 
 # --- related ones ---
 
+is(interleave('DROP TABLE item', 'DROP TABLE IF EXISTS item'),
+	'waits', 'a statement goes on if its table is dropped while it waits');
 my @related = (
 	[   'DDL waits for a table that hides another',
 		'CREATE VIEW v AS TABLE item',

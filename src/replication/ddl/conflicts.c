@@ -416,6 +416,8 @@ lock_target(RaftDdlLocks *locks, Node *statement, const RaftName *target, List *
 	}
 	lock_schema(locks, schema, ShareLock);
 	lock_name(locks, schema, target->name, ShareRowExclusiveLock);
+	if (OidIsValid(relation))
+		relation = relation_named(target, path);	/* it may have gone while we waited */
 	if (creates_relation(statement) || IsA(statement, CreateDomainStmt))
 		lock_choice(locks, schema, target->name);
 	if (OidIsValid(relation))

@@ -1,7 +1,7 @@
 /*-------------------------------------------------------------------------
  *
  * dependencies.c
- *	  A permanent object must not depend on a temporary one, which other nodes lack.
+ *	  A replicated object must not depend on a temporary one, which other nodes lack.
  *
  * Write sets, too, depend on the names, labels and fields of their types.
  *
@@ -9,9 +9,7 @@
  */
 #include "replication/ddl/dependencies.h"
 
-#include "access/genam.h"
 #include "access/htup_details.h"
-#include "access/table.h"
 #include "catalog/dependency.h"
 #include "catalog/pg_attrdef.h"
 #include "catalog/pg_class.h"
@@ -23,7 +21,6 @@
 #include "replication/writeset/replicated.h"
 #include "storage/lmgr.h"
 #include "util/catalog_rows.h"
-#include "utils/fmgroids.h"
 #include "utils/lsyscache.h"
 
 static void
@@ -41,34 +38,22 @@ void
 raft_ddl_check_dependencies(const ObjectAddress *reported)
 {
 	ObjectAddress object = *reported;
-	Relation	catalog;
-	ScanKeyData keys[2];
-	SysScanDesc scan;
-	HeapTuple	tuple;
+	ListCell   *cell;
 
-	/* ALTER TABLE also reaches temporary tables that inherit from the one that it names */
-	if (!raft_has_temporary_objects() || raft_is_temporary_object(reported))
-		return;
 	/* PostgreSQL reports the default of a column by the column */
 	if (object.classId == AttrDefaultRelationId)
 		ObjectAddressSet(object, AttrDefaultRelationId,
 						 GetAttrDefaultOid(reported->objectId, reported->objectSubId));
-	catalog = table_open(DependRelationId, AccessShareLock);
-	ScanKeyInit(&keys[0], Anum_pg_depend_classid, BTEqualStrategyNumber, F_OIDEQ,
-				ObjectIdGetDatum(object.classId));
-	ScanKeyInit(&keys[1], Anum_pg_depend_objid, BTEqualStrategyNumber, F_OIDEQ,
-				ObjectIdGetDatum(object.objectId));
-	scan = systable_beginscan(catalog, DependDependerIndexId, true, NULL, 2, keys);
-	while (HeapTupleIsValid(tuple = systable_getnext(scan)))
+	foreach(cell, raft_catalog_dependencies(object.classId, object.objectId, NULL))
 	{
-		Form_pg_depend row = (Form_pg_depend) GETSTRUCT(tuple);
+		Form_pg_depend row = lfirst(cell);
 		ObjectAddress needed = {row->refclassid, row->refobjid, row->refobjsubid};
 
-		if (raft_is_temporary_object(&needed))
+		/* ALTER TABLE also reaches temporary tables that inherit from the one that it names */
+		if (needed.objectId >= FirstNormalObjectId && raft_is_temporary_object(&needed) &&
+			!raft_is_in_temporary_schema(reported))
 			refuse(&object, &needed);
 	}
-	systable_endscan(scan);
-	table_close(catalog, AccessShareLock);
 }
 
 /*

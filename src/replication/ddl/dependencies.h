@@ -1,7 +1,7 @@
 /*-------------------------------------------------------------------------
  *
  * dependencies.h
- *	  A permanent object must not depend on a temporary one, which other nodes lack.
+ *	  A replicated object must not depend on a temporary one, which other nodes lack.
  *
  *-------------------------------------------------------------------------
  */

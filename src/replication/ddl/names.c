@@ -150,6 +150,29 @@ raft_names_in_text(const char *text, List **names)
 	return is_known;
 }
 
+List *
+raft_tokens_of(const char *text)
+{
+	core_yy_extra_type extra;
+	core_yyscan_t scanner = scanner_init(text, &extra, &ScanKeywords, ScanKeywordTokens);
+	List	   *tokens = NIL;
+	RaftToken  *token;
+
+	do
+	{
+		core_YYSTYPE value;
+		int			number;
+
+		token = palloc(sizeof(RaftToken));
+		number = core_yylex(&value, &token->location, scanner);
+		token->word = number > TOKEN_LAST_OPERATOR ? value.keyword :
+			number <= PG_INT8_MAX ? psprintf("%c", number) : "?";
+		tokens = lappend(tokens, token);
+	} while (token->word[0] != '\0');
+	scanner_finish(scanner);
+	return tokens;
+}
+
 /* --- the targets --- */
 
 static bool

@@ -18,6 +18,15 @@ typedef struct RaftName
 	const char *name;			/* NULL = it is the schema in "qualifier" itself */
 } RaftName;
 
+typedef struct RaftToken
+{
+	int			location;
+	const char *word;			/* a keyword or punctuation; "" at the end, otherwise "?" */
+} RaftToken;
+
+/* All of them (RaftToken).  The scanner repeats its notices. */
+extern List *raft_tokens_of(const char *text);
+
 /*
  * Appends to *names all that this text might use as the name of an object, also in strings.  That
  * is more than it does use: columns and aliases look alike.  Returns false if it cannot tell.

@@ -20,6 +20,7 @@
 #include "replication/ddl/computed.h"
 #include "replication/ddl/ddl.h"
 #include "replication/ddl/index_order.h"
+#include "replication/ddl/session_bound.h"
 #include "replication/ddl/unchecked.h"
 #include "replication/indexes/path.h"
 #include "storage/lmgr.h"
@@ -191,6 +192,7 @@ raft_ddl_replay_with(const char *data, Size size, RaftReplayer replay, const voi
 	int			level = NewGUCNestLevel();
 	ErrorContextCallback callback = {error_context_stack, explain, NULL};
 
+	raft_drop_session_bound();
 	take_settings(&data, end);
 	callback.arg = unconstify(char *, raft_ddl_take_string(&data, end));
 	error_context_stack = &callback;

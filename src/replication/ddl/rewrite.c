@@ -17,6 +17,7 @@
  */
 #include "replication/ddl/rewrite.h"
 
+#include "access/toast_compression.h"
 #include "catalog/namespace.h"
 #include "catalog/pg_class.h"
 #include "commands/defrem.h"
@@ -45,16 +46,22 @@ columns_of(const Query *query)
 	return ExecCleanTypeFromTL(query->targetList);
 }
 
-static void
-add_column(StringInfo text, const char *name, Form_pg_attribute column)
+char *
+raft_ddl_column_text(const char *name, Form_pg_attribute column, bool with_compression)
 {
-	appendStringInfo(text, "%s%s %s", text->data[text->len - 1] == '(' ? "" : ", ",
-					 quote_identifier(name),
+	StringInfoData text;
+
+	initStringInfo(&text);
+	appendStringInfo(&text, "%s %s", quote_identifier(name),
 					 format_type_extended(column->atttypid, column->atttypmod,
 										  FORMAT_TYPE_TYPEMOD_GIVEN | FORMAT_TYPE_FORCE_QUALIFY));
+	if (with_compression && CompressionMethodIsValid(column->attcompression))
+		appendStringInfo(&text, " COMPRESSION %s",
+						 GetCompressionMethodName(column->attcompression));
 	if (OidIsValid(column->attcollation) &&
 		column->attcollation != get_typcollation(column->atttypid))
-		appendStringInfo(text, " COLLATE %s", generate_collation_name(column->attcollation));
+		appendStringInfo(&text, " COLLATE %s", generate_collation_name(column->attcollation));
+	return text.data;
 }
 
 /* If there are more names than columns, PostgreSQL refuses the statement. */
@@ -65,9 +72,11 @@ add_columns(StringInfo text, TupleDesc columns, List *names)
 	for (int i = 0; i < columns->natts; i++)
 	{
 		Form_pg_attribute column = TupleDescAttr(columns, i);
+		const char *name =
+			i < list_length(names) ? strVal(list_nth(names, i)) : NameStr(column->attname);
 
-		add_column(text, i < list_length(names) ? strVal(list_nth(names, i)) :
-				   NameStr(column->attname), column);
+		appendStringInfo(text, "%s%s", i == 0 ? "" : ", ",
+						 raft_ddl_column_text(name, column, false));
 	}
 	appendStringInfoChar(text, ')');
 }

@@ -10,6 +10,7 @@
 
 #include "raft_pg.h"
 
+#include "catalog/pg_attribute.h"
 #include "nodes/parsenodes.h"
 
 /* Returns the text to replay; NULL = the original.  Call this before the statement is executed. */
@@ -20,5 +21,9 @@ extern bool raft_ddl_drops_relations(Node *statement);
 
 /* Does a query fill a new table?  Then the write set contains its rows. */
 extern bool raft_ddl_is_filled(Node *statement);
+
+/* The beginning of a definition of such a column: name, type and collation. */
+extern char *raft_ddl_column_text(const char *name, Form_pg_attribute column,
+								  bool with_compression);
 
 #endif							/* RAFT_DDL_REWRITE_H */

@@ -28,6 +28,7 @@
 #include "replication/ddl/computed.h"
 #include "replication/ddl/concurrent.h"
 #include "replication/ddl/conflicts.h"
+#include "replication/ddl/copied.h"
 #include "replication/ddl/dependencies.h"
 #include "replication/ddl/digest.h"
 #include "replication/ddl/extensions.h"
@@ -39,6 +40,7 @@
 #include "replication/ddl/rewrite.h"
 #include "replication/ddl/roles.h"
 #include "replication/ddl/session.h"
+#include "replication/ddl/session_bound.h"
 #include "replication/ddl/temporary.h"
 #include "replication/ddl/text.h"
 #include "replication/ddl/unlogged.h"
@@ -55,6 +57,7 @@
 #include "utils/guc.h"
 #include "utils/lsyscache.h"
 #include "utils/rel.h"
+#include "utils/snapmgr.h"
 #include "utils/syscache.h"
 
 typedef struct Statement
@@ -68,6 +71,7 @@ typedef struct Statement
 	RaftComputing computing;
 	Oid			relogged;		/* table of SET LOGGED or UNLOGGED: a trigger can rename it */
 	List	   *filled;			/* OIDs, among which is a view whose rows are yet to be sent */
+	int			copied_indexes; /* by LIKE a temporary table; -1 = no such table awaits its steps */
 	StringInfoData session;		/* the role and settings that were sent with its text */
 	bool		is_logged;		/* its text becomes a step */
 	int			step;			/* position of its text */
@@ -95,14 +99,15 @@ static int	depth = 0;
 
 /* A statement that seemed to concern nothing permanent, or a function in C. */
 static void
-check_unexpected(const ObjectAddress *object)
+check_unexpected(const ObjectAddress *object, bool is_dropped)
 {
 	const char *description;
 
 	/* triggers and constraints also appear on the table to which a foreign key refers */
 	if (raft_is_worker || raft_local_writes || object->classId == TriggerRelationId ||
 		object->classId == ConstraintRelationId || !raft_replicates_database() ||
-		is_local || !raft_is_permanent_object(object))
+		is_local || !raft_is_permanent_object(object) ||
+		raft_is_session_bound(object) || (is_dropped && raft_was_session_bound(object)))
 		return;
 	description = getObjectDescription(object, true);	/* NULL if just created */
 	ereport(ERROR,
@@ -145,7 +150,7 @@ raft_ddl_note_object(ObjectAccessType access, Oid class_id, Oid object_id, int s
 	if (current == NULL)
 	{
 		if (!creating_extension)
-			check_unexpected(&object);
+			check_unexpected(&object, access == OAT_DROP);
 		return;
 	}
 	if (current->is_logged && access != OAT_POST_CREATE)
@@ -188,18 +193,28 @@ refuse_mixed(Node *statement)
 					"Use a statement for each of them.");
 }
 
-static void
+/* Returns false if what it names has become temporary while we waited for the names. */
+static bool
 check_statement(Node *statement)
 {
-	if (raft_ddl_concern(statement) == RAFT_CONCERNS_BOTH && !raft_ddl_drops_relations(statement))
+	RaftConcern concern = raft_ddl_concern(statement);
+
+	if (concern == RAFT_CONCERNS_BOTH && !raft_ddl_drops_relations(statement))
 		refuse_mixed(statement);
+	return concern != RAFT_CONCERNS_TEMPORARY;
 }
 
-/* The names in an element of CREATE SCHEMA have their meaning only once the schema exists. */
+/*
+ * The names in an element of CREATE SCHEMA have their meaning only once the schema exists.
+ * PostgreSQL itself refuses to create a temporary relation there.
+ */
 static void
 check_part(Node *part)
 {
-	if (current != NULL && current->is_logged && IsA(current->node, CreateSchemaStmt) &&
+	if (current == NULL || !current->is_logged || !IsA(current->node, CreateSchemaStmt) ||
+		IsA(part, ViewStmt) || IsA(part, CreateSeqStmt))
+		return;
+	if (IsA(part, CreateStmt) ? raft_copied_count_indexes(part) >= 0 :
 		raft_ddl_concern(part) != RAFT_CONCERNS_PERMANENT)
 		refuse_mixed(current->node);
 }
@@ -213,6 +228,16 @@ send_view(Statement *statement)
 	CommandCounterIncrement();
 	raft_views_send(statement->filled);
 	statement->filled = NIL;
+}
+
+/* Before an event trigger alters the new table. */
+static void
+send_copied(Statement *statement)
+{
+	if (!statement->is_logged || statement->copied_indexes < 0 || statement->created == NIL)
+		return;
+	raft_copied_send(statement->node, statement->created, statement->copied_indexes);
+	statement->copied_indexes = -1;
 }
 
 /* The table of which ALTER TABLE changes whether it is logged; InvalidOid = none. */
@@ -294,7 +319,8 @@ check_objects(const Statement *statement)
 	{
 		const ObjectAddress *object = lfirst(cell);
 
-		raft_ddl_check_dependencies(object);
+		if (!IsA(statement->node, ReassignOwnedStmt))
+			raft_ddl_check_dependencies(object);
 		if (object->classId == RelationRelationId)
 			check_schema(statement, object->objectId);
 		lock_users_of_type(statement, object);
@@ -376,6 +402,7 @@ prepare(Statement *statement)
 	if (rewritten != NULL)
 		raft_ddl_lock_text(&statement->locks, rewritten);
 	add_text(statement->call, rewritten);
+	statement->copied_indexes = raft_copied_count_indexes(statement->node);
 	initStringInfo(&statement->session);
 	raft_ddl_encode_session(&statement->session);
 	CommandCounterIncrement();
@@ -572,6 +599,7 @@ raft_ddl_fmgr_event(FmgrHookEventType event, FmgrInfo *function)
 		raft_computed_collect(&current->computing);
 		current->has_written = has_written(current);
 		send_view(current);
+		send_copied(current);
 		current->steps = raft_steps_count();
 	}
 	else if (event == FHET_END)
@@ -602,6 +630,27 @@ use_schema_of_import(void)
 							 PGC_USERSET, PGC_S_SESSION, GUC_ACTION_SAVE, true, 0, false);
 }
 
+/* Returns false if all that it has defined will end with a session. */
+static bool
+execute_for_all(Statement *statement, const RaftUtility *call)
+{
+	Snapshot	before;
+	bool		is_bound;
+
+	if (!raft_may_bind_to_session(statement->node))
+	{
+		execute_within(statement, call);
+		return true;
+	}
+	CommandCounterIncrement();
+	before = RegisterSnapshot(GetLatestSnapshot());
+	execute_within(statement, call);
+	CommandCounterIncrement();
+	is_bound = raft_has_bound_to_session(statement->objects, before);
+	UnregisterSnapshot(before);
+	return !is_bound;
+}
+
 static void
 execute_logged(Statement *statement, const RaftUtility *call)
 {
@@ -610,12 +659,20 @@ execute_logged(Statement *statement, const RaftUtility *call)
 	statement->locks.context = statement->context;
 	raft_ddl_lock_statement(&statement->locks, statement->node,
 							raft_ddl_has_other_strings(call) ? NULL : raft_ddl_own_text(call));
-	check_statement(statement->node);
+	if (!check_statement(statement->node))
+	{
+		execute_other(call);
+		return;
+	}
 	statement->computing = (RaftComputing) {
 		.statement = statement->node,.context = statement->context};
 	raft_steps_cut();
 	was_powerless = raft_ddl_is_powerless_grant(statement->node);
-	execute_within(statement, call);
+	if (!execute_for_all(statement, call))
+	{
+		raft_step_retract(statement->step); /* its names stay locked */
+		return;
+	}
 	if (!has_had_effect(statement, was_powerless))
 	{
 		raft_step_retract(statement->step);
@@ -627,6 +684,7 @@ execute_logged(Statement *statement, const RaftUtility *call)
 	raft_computed_send(&statement->computing, statement->step);
 	raft_roles_require(statement->step, raft_ddl_named_roles(statement->node));
 	send_view(statement);
+	send_copied(statement);
 	raft_steps_cut();
 	raft_functions_send(statement->node, statement->objects);
 	check_objects(statement);

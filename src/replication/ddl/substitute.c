@@ -26,8 +26,11 @@
 #include "catalog/partition.h"
 #include "catalog/pg_class.h"
 #include "catalog/pg_inherits.h"
+#include "catalog/pg_namespace.h"
 #include "catalog/pg_trigger.h"
+#include "catalog/pg_type.h"
 #include "commands/tablecmds.h"
+#include "miscadmin.h"
 #include "nodes/makefuncs.h"
 #include "parser/parse_type.h"
 #include "replication/ddl/computed.h"
@@ -39,9 +42,11 @@
 #include "server/catalog/node.h"
 #include "util/catalog_rows.h"
 #include "util/storage.h"
+#include "utils/acl.h"
 #include "utils/fmgroids.h"
 #include "utils/lsyscache.h"
 #include "utils/rel.h"
+#include "utils/syscache.h"
 
 RAFT_SQL_FUNCTION(raft_sql_partition_bound);
 
@@ -240,6 +245,58 @@ use_results(void)
 	return emptied;
 }
 
+/* --- columns that the leader has spelled out --- */
+
+/* InvalidOid unless the name has a schema in which the role may not look it up. */
+static Oid
+closed_schema(const List *name)
+{
+	Oid			schema =
+		list_length(name) == 2 ? get_namespace_oid(strVal(linitial(name)), true) : InvalidOid;
+
+	return OidIsValid(schema) &&
+		raft_schema_aclcheck(schema, GetUserId(), ACL_USAGE) != ACLCHECK_OK ? schema : InvalidOid;
+}
+
+/* CREATE TABLE AS and LIKE have taken the type and the collation without looking them up. */
+static void
+resolve_column(ColumnDef *column)
+{
+	TypeName   *type = column->typeName;
+	Oid			schema = type == NULL ? InvalidOid : closed_schema(type->names);
+
+	if (OidIsValid(schema))
+	{
+		type->typeOid = GetSysCacheOid2(TYPENAMENSP, Anum_pg_type_oid,
+										CStringGetDatum(strVal(llast(type->names))),
+										ObjectIdGetDatum(schema));
+		if (type->arrayBounds != NIL)
+			type->typeOid = get_array_type(type->typeOid);
+		type->names = NIL;
+	}
+	schema = column->collClause == NULL ? InvalidOid : closed_schema(column->collClause->collname);
+	if (OidIsValid(schema))
+	{
+		column->collOid =
+			raft_find_collation(CStringGetDatum(strVal(llast(column->collClause->collname))),
+								ObjectIdGetDatum(schema));
+		column->collClause = NULL;
+	}
+}
+
+static void
+create_table(const RaftUtility *call)
+{
+	ListCell   *cell;
+
+	foreach(cell, ((CreateStmt *) call->planned->utilityStmt)->tableElts)
+	{
+		if (IsA(lfirst(cell), ColumnDef))
+			resolve_column(lfirst(cell));
+	}
+	raft_utility_next(call);
+}
+
 /* --- statements --- */
 
 /*
@@ -373,7 +430,8 @@ step_for(const Node *statement)
 			return alter_domain;
 		case T_CreateStmt:
 		case T_CreateForeignTableStmt:
-			return ((const CreateStmt *) statement)->partbound != NULL ? create_partition : NULL;
+			return ((const CreateStmt *) statement)->partbound != NULL ? create_partition :
+				create_table;
 		default:
 			return NULL;
 	}

@@ -18,10 +18,12 @@
 #include "catalog/pg_class.h"
 #include "catalog/pg_namespace.h"
 #include "catalog/pg_policy.h"
+#include "catalog/pg_rewrite.h"
 #include "catalog/pg_statistic_ext.h"
 #include "catalog/pg_trigger.h"
 #include "nodes/makefuncs.h"
 #include "nodes/nodeFuncs.h"
+#include "replication/ddl/session_bound.h"
 #include "replication/indexes/invalid.h"
 #include "server/catalog/table.h"
 #include "storage/lmgr.h"
@@ -29,16 +31,6 @@
 #include "utils/rel.h"
 
 /* --- objects --- */
-
-bool
-raft_has_temporary_objects(void)
-{
-	Oid			schema;
-	Oid			toast_schema;
-
-	GetTempNamespaceState(&schema, &toast_schema);
-	return OidIsValid(schema);
-}
 
 /* Reads the catalog as the current command has left it.  InvalidOid = the object has none. */
 static Oid
@@ -54,6 +46,7 @@ schema_of(Oid class_id, Oid object_id)
 	if (class_id == AttrDefaultRelationId)	/* PostgreSQL reports it by its column */
 		return get_rel_namespace(object_id);
 	if (class_id != PolicyRelationId && class_id != TriggerRelationId &&
+		class_id != RewriteRelationId &&
 		(!is_objectclass_supported(class_id) ||
 		 get_object_attnum_namespace(class_id) == InvalidAttrNumber))
 		return InvalidOid;
@@ -62,6 +55,8 @@ schema_of(Oid class_id, Oid object_id)
 		return InvalidOid;
 	if (class_id == PolicyRelationId)
 		return get_rel_namespace(((Form_pg_policy) GETSTRUCT(tuple))->polrelid);
+	if (class_id == RewriteRelationId)
+		return get_rel_namespace(((Form_pg_rewrite) GETSTRUCT(tuple))->ev_class);
 	if (class_id == TriggerRelationId)
 		return get_rel_namespace(((Form_pg_trigger) GETSTRUCT(tuple))->tgrelid);
 	if (class_id == StatisticExtRelationId &&	/* temporary if either it or its table is */
@@ -75,9 +70,15 @@ schema_of(Oid class_id, Oid object_id)
 }
 
 bool
-raft_is_temporary_object(const ObjectAddress *object)
+raft_is_in_temporary_schema(const ObjectAddress *object)
 {
 	return isAnyTempNamespace(schema_of(object->classId, object->objectId));
+}
+
+bool
+raft_is_temporary_object(const ObjectAddress *object)
+{
+	return raft_is_in_temporary_schema(object) || raft_is_session_bound(object);
 }
 
 /* What a failed REINDEX CONCURRENTLY has left on this node. */
@@ -97,7 +98,10 @@ is_local_schema(Oid schema)
 bool
 raft_is_local_relation(Oid relation)
 {
-	return is_local_schema(get_rel_namespace(relation)) || is_leftover(relation);
+	ObjectAddress object = {RelationRelationId, relation, 0};
+
+	return is_local_schema(get_rel_namespace(relation)) || is_leftover(relation) ||
+		raft_is_session_bound(&object);
 }
 
 bool
@@ -149,21 +153,6 @@ add_relation_member(Named *named, List *name)
 																   list_length(name) - 1)));
 }
 
-/* A function can be named by the types of columns. */
-static void
-add_argument_types(Named *named, const ObjectWithArgs *name)
-{
-	ListCell   *cell;
-
-	foreach(cell, name->objargs)
-	{
-		const TypeName *type = lfirst(cell);
-
-		if (type != NULL && type->pct_type)
-			add_relation_member(named, type->names);
-	}
-}
-
 static void
 add_other_object(Named *named, ObjectType type, Node *name)
 {
@@ -175,8 +164,6 @@ add_other_object(Named *named, ObjectType type, Node *name)
 	if (!OidIsValid(object.objectId))
 		return;
 	add(named, raft_is_temporary_object(&object));
-	if (named->permanent && IsA(name, ObjectWithArgs))
-		add_argument_types(named, (ObjectWithArgs *) name);
 	if (relation == NULL && object.classId != RelationRelationId)
 		UnlockDatabaseObject(object.classId, object.objectId, 0, AccessShareLock);
 }
@@ -272,18 +259,46 @@ add_new_relation(Named *named, const RangeVar *name)
 		add_new_in_schema(named, name->schemaname);
 }
 
-/* A view of a temporary table is temporary, too. */
-static bool
-uses_temporary(Node *node, void *context)
+/* The names in a query. */
+typedef struct Sources
 {
-	Oid			relation;
+	List	   *relations;		/* RangeVar */
+	List	   *queries;		/* String: those of WITH */
+} Sources;
+
+static bool
+find_sources(Node *node, void *context)
+{
+	Sources    *sources = context;
 
 	if (node == NULL)
 		return false;
-	if (!IsA(node, RangeVar))
-		return raw_expression_tree_walker(node, uses_temporary, context);
-	relation = RangeVarGetRelid((RangeVar *) node, NoLock, true);
-	return OidIsValid(relation) && get_rel_persistence(relation) == RELPERSISTENCE_TEMP;
+	if (IsA(node, RangeVar))
+		sources->relations = lappend(sources->relations, node);
+	else if (IsA(node, CommonTableExpr))
+		sources->queries = lappend(sources->queries,
+								   makeString(((CommonTableExpr *) node)->ctename));
+	return raw_expression_tree_walker(node, find_sources, context);
+}
+
+/* A view of a temporary table is temporary, too.  If we miss that, session_bound.c finds out. */
+static bool
+uses_temporary(Node *query)
+{
+	Sources		sources = {NIL, NIL};
+	ListCell   *cell;
+
+	(void) find_sources(query, &sources);
+	foreach(cell, sources.relations)
+	{
+		RangeVar   *name = lfirst(cell);
+		Oid			relation = RangeVarGetRelid(name, NoLock, true);
+
+		if (OidIsValid(relation) && get_rel_persistence(relation) == RELPERSISTENCE_TEMP &&
+			!list_member(sources.queries, makeString(name->relname)))
+			return true;
+	}
+	return false;
 }
 
 static void
@@ -294,38 +309,6 @@ add_new_object(Named *named, List *names)
 
 	DeconstructQualifiedName(names, &schema, &name);
 	add_new_in_schema(named, schema);
-}
-
-/* %TYPE leaves no dependency that would show it later. */
-static void
-add_copied_type(Named *named, const TypeName *type)
-{
-	if (named->permanent && type != NULL && type->pct_type)
-		add_relation_member(named, type->names);
-}
-
-static void
-add_new_function(Named *named, const CreateFunctionStmt *statement)
-{
-	ListCell   *cell;
-
-	add_new_object(named, statement->funcname);
-	add_copied_type(named, statement->returnType);
-	foreach(cell, statement->parameters)
-		add_copied_type(named, lfirst_node(FunctionParameter, cell)->argType);
-}
-
-static void
-add_new_table(Named *named, const CreateStmt *statement)
-{
-	ListCell   *cell;
-
-	add_new_relation(named, statement->relation);
-	foreach(cell, named->permanent ? statement->tableElts : NIL)
-	{
-		if (IsA(lfirst(cell), TableLikeClause))
-			add_relation(named, ((TableLikeClause *) lfirst(cell))->relation);
-	}
 }
 
 /* PostgreSQL refuses anything but a table. */
@@ -356,10 +339,8 @@ add_created(Named *named, Node *statement)
 	switch (nodeTag(statement))
 	{
 		case T_CreateStmt:
-			add_new_table(named, (CreateStmt *) statement);
-			break;
 		case T_CreateForeignTableStmt:
-			add_new_table(named, &((CreateForeignTableStmt *) statement)->base);
+			add_new_relation(named, ((CreateStmt *) statement)->relation);
 			break;
 		case T_CreateTableAsStmt:
 			add_new_relation(named, ((CreateTableAsStmt *) statement)->into->rel);
@@ -368,7 +349,7 @@ add_created(Named *named, Node *statement)
 			add_new_relation(named, ((CreateSeqStmt *) statement)->sequence);
 			break;
 		case T_ViewStmt:
-			if (uses_temporary(((ViewStmt *) statement)->query, NULL))
+			if (uses_temporary(((ViewStmt *) statement)->query))
 				add(named, true);
 			else
 				add_new_relation(named, ((ViewStmt *) statement)->view);
@@ -386,7 +367,7 @@ add_created(Named *named, Node *statement)
 			add_new_object(named, ((CreateDomainStmt *) statement)->domainname);
 			break;
 		case T_CreateFunctionStmt:
-			add_new_function(named, (CreateFunctionStmt *) statement);
+			add_new_object(named, ((CreateFunctionStmt *) statement)->funcname);
 			break;
 		case T_DefineStmt:
 			add_new_object(named, ((DefineStmt *) statement)->defnames);

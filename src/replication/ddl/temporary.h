@@ -22,11 +22,11 @@ typedef enum RaftConcern
 /* What does this statement define, alter or drop?  Call this before it is executed. */
 extern RaftConcern raft_ddl_concern(Node *statement);
 
-/* Has this session ever created one? */
-extern bool raft_has_temporary_objects(void);
-
-/* Both are false for an object that is neither in a schema nor part of a table. */
+/* Is it in a temporary schema, or bound to a session (session_bound.h)? */
 extern bool raft_is_temporary_object(const ObjectAddress *object);
+
+/* These only look at the schema: of the object, or of its table.  Both are false without one. */
+extern bool raft_is_in_temporary_schema(const ObjectAddress *object);
 extern bool raft_is_permanent_object(const ObjectAddress *object);
 
 /* Is it temporary, or for another reason unknown to other nodes by its name? */

@@ -9,6 +9,7 @@
  * its value at that time.  So we find out which value leads to the statement that we have.
  *
  * SESSION_USER would mean the applier's user, a superuser.  So we put the role's name in its place.
+ * Likewise copied.c replaces the names of temporary tables.
  *
  *-------------------------------------------------------------------------
  */
@@ -17,6 +18,7 @@
 #include "miscadmin.h"
 #include "parser/analyze.h"
 #include "parser/parser.h"
+#include "replication/ddl/copied.h"
 #include "replication/ddl/ddl.h"
 #include "replication/ddl/session.h"
 #include "utils/builtins.h"
@@ -174,45 +176,76 @@ raft_ddl_analyze_again(const RaftUtility *call)
 	return analyze(call, parsed, text);
 }
 
-/* --- SESSION_USER --- */
+/* --- replacements --- */
 
-/* Its places in the query string, in order. */
-static List *
-session_user_locations(Node *statement)
+typedef struct Replacement
 {
-	List	   *locations = NIL;
+	int			begin;
+	int			end;
+	const char *text;
+} Replacement;
+
+List *
+raft_ddl_replace(List *replacements, int begin, int end, const char *text)
+{
+	Replacement *added = palloc(sizeof(Replacement));
+
+	*added = (Replacement) {begin, end, text};
+	return lappend(replacements, added);
+}
+
+static int
+compare_replacements(const ListCell *a, const ListCell *b)
+{
+	return ((Replacement *) lfirst(a))->begin - ((Replacement *) lfirst(b))->begin;
+}
+
+static List *
+replace_session_user(Node *statement, const char *text, int offset)
+{
+	List	   *replacements = NIL;
 	ListCell   *cell;
 
 	foreach(cell, raft_ddl_named_roles(statement))
 	{
 		const RoleSpec *role = lfirst(cell);
+		int			at;
 
-		if (role != NULL && role->roletype == ROLESPEC_SESSION_USER)
-			locations = list_append_unique_int(locations, role->location);
+		if (role == NULL || role->roletype != ROLESPEC_SESSION_USER)
+			continue;
+		at = role->location - offset;
+		if (at < 0 || at > (int) strlen(text) ||
+			pg_strncasecmp(text + at, SESSION_KEYWORD, strlen(SESSION_KEYWORD)) != 0)
+			elog(ERROR, "could not find SESSION_USER in the text of the statement");
+		replacements =
+			raft_ddl_replace(replacements, role->location, role->location + strlen(SESSION_KEYWORD),
+							 quote_identifier(GetUserNameFromId(GetSessionUserId(), false)));
 	}
-	list_sort(locations, list_int_cmp);
-	return locations;
+	return replacements;
 }
 
+/* The parser can use one role for two purposes. */
 static void
 append_text(StringInfo out, const RaftUtility *call)
 {
-	int			begin;
-	const char *text = own_text(call, &begin);
+	Node	   *statement = call->planned->utilityStmt;
+	int			offset;
+	const char *text = own_text(call, &offset);
+	List	   *replacements =
+		raft_copied_replace(replace_session_user(statement, text, offset), statement, text, offset);
 	int			done = 0;
 	ListCell   *cell;
 
-	foreach(cell, session_user_locations(call->planned->utilityStmt))
+	list_sort(replacements, compare_replacements);
+	foreach(cell, replacements)
 	{
-		int			at = lfirst_int(cell) - begin;
+		const Replacement *replacement = lfirst(cell);
 
-		if (at < done || at > (int) strlen(text) ||
-			pg_strncasecmp(text + at, SESSION_KEYWORD, strlen(SESSION_KEYWORD)) != 0)
-			elog(ERROR, "could not find SESSION_USER in the text of the statement");
-		appendBinaryStringInfo(out, text + done, at - done);
-		appendStringInfo(out, " %s ",
-						 quote_identifier(GetUserNameFromId(GetSessionUserId(), false)));
-		done = at + (int) strlen(SESSION_KEYWORD);
+		if (replacement->begin - offset < done)
+			continue;
+		appendBinaryStringInfo(out, text + done, replacement->begin - offset - done);
+		appendStringInfo(out, " %s ", replacement->text);
+		done = replacement->end - offset;
 	}
 	appendStringInfoString(out, text + done);
 }
@@ -225,9 +258,9 @@ raft_ddl_encode_text(StringInfo out, const RaftUtility *call)
 	StringInfoData text;
 
 	initStringInfo(&text);
-	append_text(&text, call);
 	if (has_other_strings)
 		use_other_strings();
+	append_text(&text, call);
 	raft_ddl_encode(out, text.data, text.len);
 	AtEOXact_GUC(false, level);
 	pfree(text.data);

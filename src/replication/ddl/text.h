@@ -21,6 +21,9 @@ extern bool raft_ddl_has_other_strings(const RaftUtility *call);
 /* Calls raft_ddl_encode() for its text. */
 extern void raft_ddl_encode_text(StringInfo out, const RaftUtility *call);
 
+/* Adds to a list: this text takes the place of those bytes of the query string. */
+extern List *raft_ddl_replace(List *replacements, int begin, int end, const char *text);
+
 /* Returns what the parser makes of its text now. */
 extern Node *raft_ddl_analyze_again(const RaftUtility *call);
 

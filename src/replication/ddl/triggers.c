@@ -4,7 +4,8 @@
  *	  Keeps DDL away from the capture triggers.
  *
  * Without them, only this node would have the writes to a table.  They are internal triggers, like
- * those of foreign keys, but DISABLE TRIGGER ALL must behave as if they were not there.
+ * those of foreign keys, but DISABLE TRIGGER ALL must behave as if they were not there.  So must
+ * the statements that end a table, and these therefore drop them first.
  *
  *-------------------------------------------------------------------------
  */
@@ -13,17 +14,28 @@
 #include "access/htup_details.h"
 #include "access/table.h"
 #include "access/xact.h"
+#include "catalog/dependency.h"
 #include "catalog/indexing.h"
 #include "catalog/namespace.h"
+#include "catalog/pg_authid.h"
 #include "catalog/pg_class.h"
+#include "catalog/pg_namespace.h"
+#include "catalog/pg_shdepend.h"
 #include "catalog/pg_trigger.h"
+#include "commands/tablecmds.h"
 #include "commands/trigger.h"
 #include "miscadmin.h"
 #include "replication/writeset/replicated.h"
+#include "replication/writeset/writeset.h"
 #include "server/catalog/node.h"
 #include "server/catalog/table.h"
+#include "storage/lmgr.h"
 #include "tcop/utility.h"
 #include "util/catalog_rows.h"
+#include "util/dependents.h"
+#include "utils/acl.h"
+#include "utils/evtcache.h"
+#include "utils/fmgroids.h"
 #include "utils/lsyscache.h"
 
 /* Returns the table's internal triggers (Form_pg_trigger), without locking the table. */
@@ -154,19 +166,142 @@ switch_user_triggers(const PlannedStmt *original)
 	return planned;
 }
 
+/* --- statements that end a table --- */
+
+/* Before 16 a rule can turn a table into a view, unless it has triggers. */
+static List *
+converted_tables(const RuleStmt *statement)
+{
+	if (PG_VERSION_NUM >= 160000 || statement->event != CMD_SELECT)
+		return NIL;
+	return list_make1_oid(RangeVarGetRelidExtended(statement->relation, AccessExclusiveLock, 0,
+												   RangeVarCallbackOwnsRelation, NULL));
+}
+
+/* PostgreSQL refuses to drop the objects of others, so these must not be locked. */
+static List *
+add_if_owned(List *objects, Oid class_id, Oid object_id)
+{
+	bool		is_owned = class_id == NamespaceRelationId ?
+		OidIsValid(object_id) && raft_schema_ownercheck(object_id, GetUserId()) :
+		raft_is_replicated(object_id) && raft_table_ownercheck(object_id, GetUserId());
+
+	return is_owned ? raft_append_object(objects, class_id, object_id) : objects;
+}
+
+static List *
+named_objects(const DropStmt *statement)
+{
+	List	   *objects = NIL;
+	ListCell   *cell;
+
+	foreach(cell, statement->objects)
+	{
+		if (statement->removeType == OBJECT_SCHEMA)
+			objects = add_if_owned(objects, NamespaceRelationId,
+								   get_namespace_oid(strVal(lfirst(cell)), true));
+		else if (statement->removeType == OBJECT_TABLE)
+			objects = add_if_owned(objects, RelationRelationId,
+								   RangeVarGetRelid(makeRangeVarFromNameList(lfirst(cell)), NoLock,
+													true));
+	}
+	return objects;
+}
+
+static List *
+owned_objects(const DropOwnedStmt *statement)
+{
+	List	   *objects = NIL;
+	ListCell   *role;
+	ListCell   *cell;
+
+	foreach(role, statement->roles)
+	{
+		ScanKeyData keys[2];
+
+		ScanKeyInit(&keys[0], Anum_pg_shdepend_refclassid, BTEqualStrategyNumber, F_OIDEQ,
+					ObjectIdGetDatum(AuthIdRelationId));
+		ScanKeyInit(&keys[1], Anum_pg_shdepend_refobjid, BTEqualStrategyNumber, F_OIDEQ,
+					ObjectIdGetDatum(get_rolespec_oid(lfirst(role), false)));
+		foreach(cell, raft_catalog_scan(SharedDependRelationId, SharedDependReferenceIndexId, keys,
+										2, NULL))
+		{
+			Form_pg_shdepend row = (Form_pg_shdepend) GETSTRUCT((HeapTuple) lfirst(cell));
+
+			if (row->dbid == MyDatabaseId && row->deptype == SHARED_DEPENDENCY_OWNER &&
+				(row->classid == NamespaceRelationId || row->classid == RelationRelationId))
+				objects = add_if_owned(objects, row->classid, row->objid);
+		}
+	}
+	return objects;
+}
+
+/* An event trigger for sql_drop would be told of the triggers that go with these. */
+static List *
+dropped_tables(Node *statement)
+{
+	List	   *tables = NIL;
+	ListCell   *cell;
+
+	if ((!IsA(statement, DropStmt) && !IsA(statement, DropOwnedStmt)) || raft_is_worker ||
+		EventCacheLookup(EVT_SQLDrop) == NIL)
+		return NIL;
+	foreach(cell, raft_with_dependents(IsA(statement, DropStmt) ?
+									   named_objects((DropStmt *) statement) :
+									   owned_objects((DropOwnedStmt *) statement)))
+	{
+		const ObjectAddress *object = lfirst(cell);
+
+		if (object->classId == RelationRelationId && raft_is_replicated(object->objectId))
+			tables = lappend_oid(tables, object->objectId);
+	}
+	return tables;
+}
+
+/* Drops their capture triggers, and returns those that had some. */
+static List *
+release_tables(Node *statement)
+{
+	List	   *released = NIL;
+	ListCell   *cell;
+
+	foreach(cell, IsA(statement, RuleStmt) ? converted_tables((RuleStmt *) statement) :
+			dropped_tables(statement))
+	{
+		LockRelationOid(lfirst_oid(cell), AccessExclusiveLock);
+		if (!raft_is_captured(lfirst_oid(cell)))
+			continue;
+		raft_replicated_end(lfirst_oid(cell));
+		released = lappend_oid(released, lfirst_oid(cell));
+	}
+	return released;
+}
+
+/* An event trigger can make a statement spare a table. */
 void
 raft_triggers_utility(const RaftUtility *call)
 {
 	RaftUtility changed = *call;
 	Node	   *statement = call->planned->utilityStmt;
+	List	   *released = NIL;
+	ListCell   *cell;
 
 	if (GetCommandLogLevel(statement) == LOGSTMT_DDL && raft_replicates_database())
 	{
 		check_statement(statement);
 		if (must_spare_capture(statement))
 			changed.planned = switch_user_triggers(call->planned);
+		if (!XactReadOnly)
+			released = release_tables(statement);
 	}
 	raft_utility_next(&changed);
+	if (released != NIL)
+		CommandCounterIncrement();
+	foreach(cell, released)
+	{
+		if (raft_replicated_begin(lfirst_oid(cell)) && !raft_is_worker && !raft_local_writes)
+			raft_writeset_replace(lfirst_oid(cell));
+	}
 }
 
 /*

@@ -12,7 +12,7 @@
 
 #include "nodes/parsenodes.h"
 
-/* For hooks.c: changes a query that has just been analyzed, if it is of such a pg_dump. */
+/* For hooks.c: changes a query that has just been analyzed, if it is of a snapshot. */
 extern void raft_dumped_catalogs_substitute(Query *query);
 
 #endif							/* RAFT_SNAPSHOT_DUMPED_CATALOGS_H */

@@ -26,6 +26,7 @@
 #include "storage/bufmgr.h"
 #include "storage/lmgr.h"
 #include "storage/proc.h"
+#include "util/dependents.h"
 #include "utils/guc.h"
 #include "utils/inval.h"
 #include "utils/memutils.h"
@@ -37,6 +38,7 @@
 
 static Snapshot historic = NULL;	/* NULL = this session sees the present */
 static SubTransactionId begun_in;
+static List *session_bound;		/* objects that are hidden meanwhile (ObjectAddress) */
 static bool is_transaction = false; /* see raft_historic_transaction() */
 
 /* --- the catalogs --- */
@@ -44,11 +46,17 @@ static bool is_transaction = false; /* see raft_historic_transaction() */
 static void
 begin_with(Snapshot snapshot)
 {
+	MemoryContext context;
+
+	session_bound = NIL;
 	historic = RegisterSnapshotOnOwner(snapshot, TopTransactionResourceOwner);
 	begun_in = GetCurrentSubTransactionId();
 	FirstSnapshotSet = false;	/* PostgreSQL asserts that while it hands out this snapshot */
 	SetupHistoricSnapshot(historic, NULL);
 	InvalidateSystemCaches();
+	context = MemoryContextSwitchTo(TopTransactionContext);
+	session_bound = raft_session_bound_objects();
+	MemoryContextSwitchTo(context);
 }
 
 static void
@@ -81,6 +89,12 @@ raft_historic_end(void)
 		InvalidateSystemCaches();
 	}
 	raft_kept_files_release();
+}
+
+const List *
+raft_historic_hidden(void)
+{
+	return historic != NULL ? session_bound : NIL;
 }
 
 /* --- a transaction of another member --- */

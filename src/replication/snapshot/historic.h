@@ -25,6 +25,9 @@ extern void raft_historic_end(void);
 /* The same until this transaction of another member ends.  No statement leaves a lock behind. */
 extern void raft_historic_transaction(void);
 
+/* What only this node had then, although in permanent schemas (ObjectAddress); otherwise NIL. */
+extern const List *raft_historic_hidden(void);
+
 /* Reads a table or materialized view meanwhile.  Between two calls it is not locked. */
 typedef struct RaftHistoricScan RaftHistoricScan;
 

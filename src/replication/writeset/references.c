@@ -28,10 +28,10 @@
 #include "catalog/pg_type.h"
 #include "commands/dbcommands.h"
 #include "common/pg_prng.h"
-#include "mb/pg_wchar.h"
 #include "miscadmin.h"
 #include "server/catalog/large_objects.h"
 #include "server/catalog/roles.h"
+#include "util/catalog_rows.h"
 #include "utils/acl.h"
 #include "utils/builtins.h"
 #include "utils/lsyscache.h"
@@ -262,17 +262,6 @@ get_operator(RaftReader *in, Datum name, Datum schema)
 						   schema);
 }
 
-/* A snapshot can turn one for any encoding into one for ours. */
-static Oid
-find_collation(Datum name, Datum schema)
-{
-	Oid			oid = GetSysCacheOid3(COLLNAMEENCNSP, Anum_pg_collation_oid, name,
-									  Int32GetDatum(GetDatabaseEncoding()), schema);
-
-	return OidIsValid(oid) ? oid :
-		GetSysCacheOid3(COLLNAMEENCNSP, Anum_pg_collation_oid, name, Int32GetDatum(-1), schema);
-}
-
 /* Reads what else tells the object from others of its name. */
 static Oid
 look_up(RaftReader *in, const Catalog *catalog, Datum name, Datum schema)
@@ -289,7 +278,7 @@ look_up(RaftReader *in, const Catalog *catalog, Datum name, Datum schema)
 		case OPEROID:
 			return get_operator(in, name, schema);
 		case COLLOID:
-			return find_collation(name, schema);
+			return raft_find_collation(name, schema);
 		case TSCONFIGOID:
 			return GetSysCacheOid2(TSCONFIGNAMENSP, Anum_pg_ts_config_oid, name, schema);
 		case TSDICTOID:

@@ -26,6 +26,7 @@
 #include "nodes/makefuncs.h"
 #include "replication/writeset/unseen.h"
 #include "server/catalog/node.h"
+#include "util/catalog_rows.h"
 #include "utils/builtins.h"
 #include "utils/fmgroids.h"
 #include "utils/inval.h"
@@ -192,18 +193,18 @@ create_trigger(Oid table, int16 type)
 }
 
 static void
-note_has_triggers(Oid table)
+set_has_triggers(Oid table, bool has_triggers)
 {
 	Relation	catalog = table_open(RelationRelationId, RowExclusiveLock);
 	HeapTuple	tuple = SearchSysCacheCopy1(RELOID, ObjectIdGetDatum(table));
 
 	if (!HeapTupleIsValid(tuple))
 		elog(ERROR, "cache lookup failed for relation %u", table);
-	if (((Form_pg_class) GETSTRUCT(tuple))->relhastriggers)
+	if (((Form_pg_class) GETSTRUCT(tuple))->relhastriggers == has_triggers)
 		CacheInvalidateRelcacheByTuple(tuple);
 	else
 	{
-		((Form_pg_class) GETSTRUCT(tuple))->relhastriggers = true;
+		((Form_pg_class) GETSTRUCT(tuple))->relhastriggers = has_triggers;
 		CatalogTupleUpdate(catalog, &tuple->t_self, tuple);
 	}
 	table_close(catalog, RowExclusiveLock);
@@ -243,7 +244,7 @@ begin_locked(Oid oid, LOCKMODE mode)
 		create_trigger(oid, TRIGGER_TYPE_ROW | TRIGGER_TYPE_UPDATE);
 		create_trigger(oid, TRIGGER_TYPE_ROW | TRIGGER_TYPE_DELETE);
 		create_trigger(oid, TRIGGER_TYPE_TRUNCATE);
-		note_has_triggers(oid);
+		set_has_triggers(oid, true);
 		CommandCounterIncrement();
 	}
 	if (table != NULL)
@@ -297,9 +298,10 @@ raft_replicated_begin_all(void)
 void
 raft_replicated_end(Oid table)
 {
+	List	   *triggers = triggers_of(table);
 	ListCell   *cell;
 
-	foreach(cell, triggers_of(table))
+	foreach(cell, triggers)
 	{
 		ObjectAddress address;
 
@@ -308,4 +310,9 @@ raft_replicated_end(Oid table)
 		performDeletion(&address, DROP_RESTRICT, PERFORM_DELETION_INTERNAL);
 		CommandCounterIncrement();
 	}
+	if (triggers == NIL || raft_catalog_rows(TriggerRelationId, TriggerRelidNameIndexId,
+											 Anum_pg_trigger_tgrelid, table, NULL) != NIL)
+		return;
+	set_has_triggers(table, false);
+	CommandCounterIncrement();
 }

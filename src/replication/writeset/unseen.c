@@ -110,6 +110,8 @@ static struct
 	bool		is_local;		/* raft_pg.local_writes, when we last looked */
 	bool		has_local;
 	List	   *overtaken;		/* Account: written while a row there was not noted yet */
+	Oid			refused;		/* a catalog that SQL has changed, */
+	TransactionId refused_in;	/* in a (sub)transaction that therefore must not commit */
 }			own;
 
 /* How many statements that write catalogs are running.  Some consist of several transactions. */
@@ -327,7 +329,8 @@ check_catalog(Oid catalog)
 {
 	if (holds(&own.large_object) && describes_large_objects(catalog))
 		return;
-	if (depth == 0 && !holds(&own.any_catalog) && !is_local_catalog(catalog))
+	if (depth == 0 && !holds(&own.any_catalog) && !is_local_catalog(catalog) &&
+		!raft_touched_by(own.refused_in))
 		refuse_catalog(catalog);
 	own.has_local = true;		/* perhaps */
 }
@@ -351,13 +354,18 @@ raft_unseen_is_estimate(const RaftPermissions *wanted)
 	return true;
 }
 
+/* A transaction block may yet roll the change back, and then differs in nothing from one server. */
 void
 raft_unseen_check_write(Oid relation)
 {
-	if (relation < FirstNormalObjectId && !raft_is_worker && !raft_local_writes &&
-		get_rel_relkind(relation) == RELKIND_RELATION && !is_local_catalog(relation) &&
-		raft_replicates_database())
+	if (relation >= FirstNormalObjectId || raft_is_worker || raft_local_writes ||
+		get_rel_relkind(relation) != RELKIND_RELATION || is_local_catalog(relation) ||
+		!raft_replicates_database() || raft_touched_by(own.refused_in))
+		return;
+	if (!IsTransactionBlock() || XactReadOnly)
 		refuse_catalog(relation);
+	own.refused = relation;
+	own.refused_in = GetCurrentTransactionId();
 }
 
 /* --- tables --- */
@@ -722,6 +730,8 @@ raft_unseen_xact_event(XactEvent event)
 {
 	if (event == XACT_EVENT_PRE_COMMIT || event == XACT_EVENT_PRE_PREPARE)
 	{
+		if (raft_touched_by(own.refused_in))
+			refuse_catalog(own.refused);
 		check_counts();
 		compare(true);
 	}

@@ -47,7 +47,7 @@ extern void raft_group_set_error(RaftGroup *group, const char *error, const char
 
 /* --- startstop.c --- */
 
-extern void raft_startstop_init(void);
+extern void raft_startstop_note_statement(const Node *statement);
 extern void raft_startstop_xact_event(XactEvent event);
 extern void raft_startstop_subxact_event(SubXactEvent event, SubTransactionId subid,
 										 SubTransactionId parent_subid, void *arg);

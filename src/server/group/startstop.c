@@ -671,10 +671,18 @@ raft_roles_database_confirm(void)
 	set_own_rank(CONFIRMED_RANK);
 }
 
-/* --- registration, in the postmaster --- */
+/* --- the provider --- */
 
+/* Not before it is named: a statement may leave out its provider only if there is just one. */
 void
-raft_startstop_init(void)
+raft_startstop_note_statement(const Node *statement)
 {
+	static bool is_registered = false;
+	const char *provider =
+		IsA(statement, SecLabelStmt) ? ((const SecLabelStmt *) statement)->provider : NULL;
+
+	if (is_registered || provider == NULL || strcmp(provider, LABEL_PROVIDER) != 0)
+		return;
 	register_label_provider(LABEL_PROVIDER, check_relabel);
+	is_registered = true;
 }

@@ -1,0 +1,203 @@
+/*-------------------------------------------------------------------------
+ *
+ * dependents.c
+ *	  Follows chains of dependencies between objects.
+ *
+ * PostgreSQL ends a session by dropping all that depends on its temporary schema.  That includes a
+ * function in any schema whose argument is a temporary table's row: it is bound to the session.
+ *
+ *-------------------------------------------------------------------------
+ */
+#include "util/dependents.h"
+
+#include "access/htup_details.h"
+#include "catalog/dependency.h"
+#include "catalog/namespace.h"
+#include "catalog/pg_class.h"
+#include "catalog/pg_depend.h"
+#include "catalog/pg_namespace.h"
+#include "catalog/pg_rewrite.h"
+#include "miscadmin.h"
+#include "util/catalog_rows.h"
+#include "utils/builtins.h"
+#include "utils/fmgroids.h"
+#include "utils/hsearch.h"
+#include "utils/rel.h"
+
+/* Objects in the order in which they were found, each once.  A loop over them sees new ones. */
+typedef struct Found
+{
+	HTAB	   *known;
+	List	   *objects;
+} Found;
+
+List *
+raft_append_object(List *objects, Oid class_id, Oid object_id)
+{
+	ObjectAddress *object = palloc(sizeof(ObjectAddress));
+
+	ObjectAddressSet(*object, class_id, object_id);
+	return lappend(objects, object);
+}
+
+static void
+add(Found *found, Oid class_id, Oid object_id)
+{
+	Oid			key[] = {class_id, object_id};
+	HASHCTL		control = {.keysize = sizeof(key),.entrysize = sizeof(key)};
+	bool		is_known;
+
+	CHECK_FOR_INTERRUPTS();
+	control.hcxt = CurrentMemoryContext;
+	if (found->known == NULL)
+		found->known = hash_create("raft_pg objects", 16, &control,
+								   HASH_ELEM | HASH_BLOBS | HASH_CONTEXT);
+	(void) hash_search(found->known, key, HASH_ENTER, &is_known);
+	if (!is_known)
+		found->objects = raft_append_object(found->objects, class_id, object_id);
+}
+
+static List *
+finish(Found *found)
+{
+	hash_destroy(found->known);
+	return found->objects;
+}
+
+/* --- what an object needs --- */
+
+/* A view needs what its rule needs, although it is the rule that depends on the view. */
+static void
+add_query(Found *found, Oid relation, Snapshot snapshot)
+{
+	ListCell   *cell;
+
+	foreach(cell, raft_catalog_rows(RewriteRelationId, RewriteRelRulenameIndexId,
+									Anum_pg_rewrite_ev_class, relation, snapshot))
+	{
+		Form_pg_rewrite rule = (Form_pg_rewrite) GETSTRUCT((HeapTuple) lfirst(cell));
+
+		if (rule->ev_type - '0' == CMD_SELECT)
+			add(found, RewriteRelationId, rule->oid);
+	}
+}
+
+/* A relation survives the loss of a column. */
+static void
+add_needed(Found *found, const ObjectAddress *object, Snapshot snapshot)
+{
+	ListCell   *cell;
+
+	foreach(cell, raft_catalog_dependencies(object->classId, object->objectId, snapshot))
+	{
+		Form_pg_depend row = lfirst(cell);
+
+		if (row->objsubid == 0 && row->refobjid >= FirstNormalObjectId)
+			add(found, row->refclassid, row->refobjid);
+	}
+	if (object->classId == RelationRelationId)
+		add_query(found, object->objectId, snapshot);
+}
+
+bool
+raft_ends_with_session(Oid class_id, Oid object_id, Snapshot snapshot)
+{
+	Found		found = {0};
+	bool		is_bound = false;
+
+	add(&found, class_id, object_id);
+	for (int i = 0; i < list_length(found.objects) && !is_bound; i++)
+	{
+		const ObjectAddress *object = list_nth(found.objects, i);
+
+		if (object->classId == NamespaceRelationId)
+			is_bound = isAnyTempNamespace(object->objectId);
+		else
+			add_needed(&found, object, snapshot);
+	}
+	list_free_deep(finish(&found));
+	return is_bound;
+}
+
+/* --- what needs an object --- */
+
+static void
+add_view_of(Found *found, Oid rule)
+{
+	ListCell   *cell;
+
+	foreach(cell, raft_catalog_dependencies(RewriteRelationId, rule, NULL))
+	{
+		Form_pg_depend row = lfirst(cell);
+
+		if (row->deptype == DEPENDENCY_INTERNAL)
+			add(found, row->refclassid, row->refobjid);
+	}
+}
+
+/* The objects in a schema count as its parts. */
+static void
+add_dependents(Found *found, bool only_parts)
+{
+	for (int i = 0; i < list_length(found->objects); i++)
+	{
+		const ObjectAddress *object = list_nth(found->objects, i);
+		ListCell   *cell;
+
+		if (object->classId == RewriteRelationId)
+			add_view_of(found, object->objectId);
+		foreach(cell, raft_catalog_dependents(object->classId, object->objectId))
+		{
+			Form_pg_depend row = lfirst(cell);
+
+			if (row->objsubid == 0 && (!only_parts || row->deptype != DEPENDENCY_NORMAL ||
+									   object->classId == NamespaceRelationId))
+				add(found, row->classid, row->objid);
+		}
+	}
+}
+
+List *
+raft_with_dependents(const List *objects)
+{
+	Found		found = {0};
+	ListCell   *cell;
+
+	foreach(cell, objects)
+		add(&found, ((ObjectAddress *) lfirst(cell))->classId,
+			((ObjectAddress *) lfirst(cell))->objectId);
+	add_dependents(&found, false);
+	return finish(&found);
+}
+
+/* Names are ordered by their bytes, and a digit follows the prefix. */
+static void
+add_temporary_schemas(Found *found)
+{
+	NameData	limits[2];
+	ScanKeyData keys[2];
+	ListCell   *cell;
+
+	namestrcpy(&limits[0], "pg_temp_0");
+	namestrcpy(&limits[1], "pg_temp_:");
+	ScanKeyInit(&keys[0], Anum_pg_namespace_nspname, BTGreaterEqualStrategyNumber, F_NAMEGE,
+				NameGetDatum(&limits[0]));
+	ScanKeyInit(&keys[1], Anum_pg_namespace_nspname, BTLessStrategyNumber, F_NAMELT,
+				NameGetDatum(&limits[1]));
+	foreach(cell, raft_catalog_scan(NamespaceRelationId, NamespaceNameIndexId, keys, 2, NULL))
+		add(found, NamespaceRelationId,
+			((Form_pg_namespace) GETSTRUCT((HeapTuple) lfirst(cell)))->oid);
+}
+
+List *
+raft_session_bound_objects(void)
+{
+	Found		found = {0};
+	int			n_temporary;
+
+	add_temporary_schemas(&found);
+	add_dependents(&found, true);
+	n_temporary = list_length(found.objects);
+	add_dependents(&found, false);
+	return list_delete_first_n(finish(&found), n_temporary);
+}

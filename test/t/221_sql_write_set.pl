@@ -668,6 +668,12 @@ same(
 	'UPDATE heap SET n = n + 100 WHERE n % 2 = 0',
 	q{UPDATE heap SET wide = 'x'});
 
+define('DROP TABLE heap', 'CREATE TABLE heap (n int, gone int)', 'CREATE INDEX ON heap (n)');
+repeat('INSERT INTO heap VALUES (1, 1), (1, 1)');
+define('ALTER TABLE heap DROP gone');
+same('equal rows stay if an update only clears a dropped column',
+	'UPDATE heap SET n = n', 'INSERT INTO heap VALUES (2)');
+
 define('DROP TABLE heap', 'CREATE TABLE heap (id int PRIMARY KEY, n int, wide text)');
 repeat("INSERT INTO heap SELECT i, i, '$filler' FROM generate_series(1, $count) i");
 repeat('UPDATE heap SET wide = wide || id') foreach 1 .. 2;

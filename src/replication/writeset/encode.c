@@ -260,7 +260,11 @@ compare_versions(Source *source)
 
 	for (int i = 0; i < descriptor->natts; i++)
 	{
-		source->same[i] = is_same(TupleDescAttr(descriptor, i), &source->old, &source->new);
+		Form_pg_attribute column = TupleDescAttr(descriptor, i);
+
+		/* an update clears a dropped column */
+		source->same[i] = !raft_column_travels(column) ||
+			is_same(column, &source->old, &source->new);
 		if (source->same[i] || kind == UPDATES_UNIQUE)
 			continue;
 		/* number 0 stands for the whole row */

@@ -742,7 +742,7 @@ my $rich = changes_of(
 	'UPDATE t SET y = 0, x = NULL WHERE id = 2',
 	'DELETE FROM t WHERE id = 1',
 	'INSERT INTO t VALUES (100, 100)',
-	'UPDATE alike SET f = 1',
+	q{UPDATE alike SET f = 1 WHERE n::text = '1.00'},
 	'TRUNCATE busy',
 	q{INSERT INTO busy VALUES (1000, 1)},
 	q{UPDATE kinds SET n = -n, tz = now()},

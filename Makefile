@@ -187,6 +187,7 @@ OBJS = \
 	src/replication/roles/store.o \
 	src/replication/snapshot/contents.o \
 	src/replication/snapshot/corrections.o \
+	src/replication/snapshot/covers.o \
 	src/replication/snapshot/ddl_lock.o \
 	src/replication/snapshot/definitions.o \
 	src/replication/snapshot/dump.o \
@@ -197,9 +198,11 @@ OBJS = \
 	src/replication/snapshot/install.o \
 	src/replication/snapshot/kept_files.o \
 	src/replication/snapshot/large_objects.o \
+	src/replication/snapshot/loops.o \
 	src/replication/snapshot/many_locks.o \
 	src/replication/snapshot/missing.o \
 	src/replication/snapshot/partitions.o \
+	src/replication/snapshot/portable_tree.o \
 	src/replication/snapshot/position.o \
 	src/replication/snapshot/progress.o \
 	src/replication/snapshot/remote.o \
@@ -211,6 +214,7 @@ OBJS = \
 	src/replication/snapshot/source.o \
 	src/replication/snapshot/spool.o \
 	src/replication/snapshot/spooler.o \
+	src/replication/snapshot/trees.o \
 	src/replication/snapshot/unfinished.o \
 	src/replication/snapshot/upgrade_script.o \
 	src/replication/snapshot/worker.o \

@@ -502,6 +502,11 @@ CREATE FUNCTION raft.stored_rows(relation regclass) RETURNS SETOF bytea
 COMMENT ON FUNCTION raft.stored_rows(regclass)
     IS 'rows of a table or materialized view as they are stored, in batches for another member';
 
+CREATE FUNCTION raft.portable_tree(tree pg_node_tree) RETURNS text
+    AS 'MODULE_PATHNAME', 'raft_sql_portable_tree' LANGUAGE c STRICT;
+COMMENT ON FUNCTION raft.portable_tree(pg_node_tree)
+    IS 'a stored expression or query with names in place of OIDs, for another member';
+
 CREATE FUNCTION raft.define_function(function regprocedure) RETURNS text
     AS 'MODULE_PATHNAME', 'raft_sql_define_function' LANGUAGE c STRICT;
 COMMENT ON FUNCTION raft.define_function(regprocedure)
@@ -566,8 +571,8 @@ CREATE FUNCTION raft.snapshot_contents(whole_database boolean, OUT kind text, OU
                   unnest('{defined,failures,chunks,requests,skips,tables}'::text[])) t),
     everything AS (
         SELECT c.* FROM pg_class c JOIN pg_namespace s ON s.oid = c.relnamespace
-            WHERE whole_database AND c.oid >= 16384 AND s.nspname !~ '^pg_(?!catalog$)'
-                AND s.nspname NOT IN ('information_schema', 'raft')),
+            WHERE whole_database AND c.oid >= 16384
+                AND s.nspname !~ '^(pg_temp_|pg_toast|raft$)'),
     relations AS (
         SELECT relation FROM named WHERE relation IS NOT NULL
         UNION SELECT p.relid FROM named n, pg_partition_tree(n.relation) p
@@ -1950,6 +1955,7 @@ GRANT EXECUTE ON FUNCTION raft.report(), raft.facts(), raft.founder(boolean),
                           raft.snapshot_position(), raft.log_position(uuid), raft.snapshot_roles(),
                           raft.snapshot_contents(boolean), raft.describe_table(regclass),
                           raft.stored_rows(regclass), raft.is_valid(oid),
+                          raft.portable_tree(pg_node_tree),
                           raft.sequence_value(regclass), raft.define_function(regprocedure),
                           raft.expect_checksums(uuid, text, bigint), raft.checksums(integer)
     TO PUBLIC;

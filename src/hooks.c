@@ -246,7 +246,7 @@ query_analyzed(ParseState *parse, Query *query, RaftJumbleState *jumble)
 	if (previous.query_analyzed)
 		previous.query_analyzed(parse, query, jumble);
 	raft_extension_note_query(query, parse->p_sourcetext);
-	raft_dumped_catalogs_substitute(query);
+	raft_dumped_catalogs_substitute(query, parse->p_sourcetext);
 }
 
 static void

@@ -63,9 +63,9 @@ rebuild_index(Relation table, Oid oid)
 		return;
 	}
 	info = BuildIndexInfo(index);
-	if (!index->rd_index->indisvalid)
+	if (!index->rd_index->indisvalid || !index->rd_index->indimmediate)
 	{
-		/* an index left by a failed CREATE INDEX CONCURRENTLY, perhaps because of duplicates */
+		/* duplicates may be why it is invalid; or they were written with its trigger disabled */
 		info->ii_Unique = false;
 		info->ii_ExclusionOps = NULL;
 	}

@@ -177,17 +177,6 @@ sub rows
 	return;
 }
 
-# PostgreSQL rewords what it reads from a dump: it flattens AND within AND, moves the cast of an
-# array to its elements, and gives a type to the NULL with which it has filled up a ROW.
-sub reworded
-{
-	my ($line) = @_;
-
-	$line =~ s/NULL(::("[^"]*"|[\w. ]|\[\]|\([\d,]+\))+)+/NULL/g if $line =~ /ROW\(/;
-	$line =~ s/[()]|::text(\[\])?//g                             if $line =~ / AND |ARRAY\[/;
-	return $line;
-}
-
 sub definitions
 {
 	my ($servers) = @_;
@@ -198,7 +187,7 @@ sub definitions
 	foreach my $name ('plain', $servers->members)
 	{
 		my @lines = eval { RaftDump::definitions($servers->cluster->node($name)) };
-		$dump{$name} = [ $@ || map { reworded($_) } grep { !/EXTENSION .*raft_pg/ } @lines ];
+		$dump{$name} = [ $@ || grep { !/EXTENSION .*raft_pg/ } @lines ];
 	}
 	same_lines('definitions', map { $_ => $dump{$_} } 'plain', $leader);
 	same_lines('definitions', $leader => $dump{$leader}, $_ => $dump{$_})

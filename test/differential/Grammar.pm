@@ -241,11 +241,7 @@ sub random_script
 {
 	my ($in, %options) = @_;
 
-	# Triggers enforce a deferrable key.  With duplicates in it, a database can't even be restored.
-	my @apart =
-	  $options{seed} % 3 ? ('session_replication_role', 'disabled constraints') : 'deferrable';
-
-	begin($in, $options{seed}, @apart, @{ $options{without} // [] });
+	begin($in, $options{seed}, @{ $options{without} // [] });
 	@changes     = weighted(@Changes::productions);
 	@definitions = weighted(@Tables::productions, @Objects::productions, @Functions::productions);
 	run($_) foreach Functions::steady(), Functions::fickle();
@@ -276,7 +272,7 @@ sub edge_table
 }
 
 # A script with every edge value of every type of PostgreSQL that a column can have.  Returns the
-# lines that the plain server refuses.
+# lines that the plain server refuses.  Options: without, events (those at its end).
 sub edge_script
 {
 	my ($in, %options) = @_;
@@ -289,7 +285,7 @@ sub edge_script
 	{
 		push @refused, grep { !run($_) } edge_table(@some);
 	}
-	run($_) foreach '-- repair 1', '-- transfer 1';
+	run("-- $_") foreach @{ $options{events} // [ 'repair 1', 'transfer 1' ] };
 	return @refused;
 }
 

@@ -25,6 +25,7 @@ sub new
 	my $cluster = RaftCluster->new(
 		database => 1,
 		spares   => ['plain'],
+		older    => [qw(plain a)],
 		settings => {
 
 			# what happens in the background would make the servers' plans differ

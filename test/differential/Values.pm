@@ -251,7 +251,7 @@ sub value
 	  . join(', ', map { value(inner($type)) } 0 .. between(0, 1))
 	  . "]::$type->{name}"
 	  if $kind eq 'a' && chance(70);
-	return pick(grep { allowed('XML declarations') || !/<\?xml/ } edges($type));
+	return pick(edges($type));
 }
 
 1;

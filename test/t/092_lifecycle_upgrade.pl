@@ -9,14 +9,13 @@ use warnings;
 use FindBin;
 use lib "$FindBin::RealBin/lib";
 use Cwd ();
-use File::Basename;
 use PostgreSQL::Test::Cluster;
 use PostgreSQL::Test::Utils;
 use RaftCluster;
 use Test::More;
 
 my $old_bin = $ENV{OLD_BIN} || undef;
-my $cluster = RaftCluster->new(database => 1, $old_bin ? (install_path => dirname($old_bin)) : ());
+my $cluster = RaftCluster->new(database => 1, older => [qw(a b c)]);
 my $leader  = $cluster->start;
 my @members = ($cluster->others($leader), $leader);
 my $newer   = PostgreSQL::Test::Cluster->new('newer');

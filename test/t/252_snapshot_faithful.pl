@@ -1,5 +1,6 @@
 # A node made by a snapshot cannot be told from one that has replayed the log: all catalogs are
-# compared by name.  The members' role is no superuser.
+# compared by name.  The members' role is no superuser.  With $OLD_BIN, the node that joins has a
+# newer major version than the others.
 
 use strict;
 use warnings;
@@ -15,6 +16,7 @@ my $cluster = RaftCluster->new(
 	database => 1,
 	nodes    => [qw(a b)],
 	spares   => ['c'],
+	older    => [qw(a b)],
 	settings => { 'raft_pg.election_timeout' => '5s', 'raft_pg.repair_delay' => -1 });
 
 sub sql       { my ($name, $sql) = @_; return $cluster->node($name)->safe_psql('postgres', $sql); }
@@ -23,12 +25,16 @@ sub as_member { return $_[0] =~ s/user=\S+/user=member/gr; }
 sub write_extension
 {
 	my (%files) = @_;
-	my $directory = $cluster->node('a')->config_data('--sharedir') . '/extension';
 
-	foreach my $file (keys %files)
+	foreach my $name (qw(a c))
 	{
-		unlink "$directory/$file";
-		append_to_file("$directory/$file", $files{$file});
+		my $directory = $cluster->node($name)->config_data('--sharedir') . '/extension';
+
+		foreach my $file (keys %files)
+		{
+			unlink "$directory/$file";
+			append_to_file("$directory/$file", $files{$file});
+		}
 	}
 	return;
 }
@@ -103,7 +109,8 @@ sql($leader, q{
 -- here" ("it's" int); COMMENT ON COLUMN "odd; ""name""
 -- here"."it's" IS 'a \ comment'}
 );
-sql($leader, 'ALTER TABLE child ALTER id DROP NOT NULL') if $cluster->node('a')->pg_version < 18;
+sql($leader, 'ALTER TABLE child ALTER id DROP NOT NULL; INSERT INTO child (credit) VALUES (1)')
+  if $cluster->node('a')->pg_version < 18;
 
 # --- what depends on the history ---
 
@@ -175,6 +182,91 @@ sql($leader, q{
 		RETURN $1 / 2; END $$}
 );
 
+# --- calls with constants that need a search path or rows ---
+
+sql($leader, q{
+	CREATE TABLE rates AS SELECT 'vat' AS name, 2 AS rate;
+	CREATE FUNCTION rate(text) RETURNS int IMMUTABLE LANGUAGE plpgsql
+		AS 'DECLARE r int; BEGIN SELECT rate INTO STRICT r FROM rates WHERE name = $1; RETURN r; END';
+	CREATE TABLE priced (net int PRIMARY KEY CHECK (net > rate('vat')), gross numeric(5, 1) GENERATED ALWAYS AS (net * rate('vat')) STORED)
+		PARTITION BY RANGE (net);
+	CREATE TABLE priced_low PARTITION OF priced (CHECK (net < 9 * rate('vat'))) FOR VALUES FROM (0) TO (50);
+	CREATE TABLE priced_other PARTITION OF priced DEFAULT; INSERT INTO priced VALUES (3), (60)}
+);
+
+# --- loops of dependencies ---
+
+sql($leader, q{
+	CREATE FUNCTION is_odd(int) RETURNS boolean IMMUTABLE RETURN true;
+	CREATE FUNCTION is_even(int) RETURNS boolean IMMUTABLE RETURN CASE WHEN $1 = 0 THEN true ELSE is_odd($1 - 1) END;
+	CREATE OR REPLACE FUNCTION is_odd(int) RETURNS boolean IMMUTABLE RETURN CASE WHEN $1 = 0 THEN false ELSE is_even($1 - 1) END;
+	CREATE FUNCTION is_odd(text) RETURNS boolean RETURN $1 = 'odd'; ALTER FUNCTION is_odd(int) DEPENDS ON EXTENSION plpgsql;
+	CREATE TABLE numbers AS SELECT generate_series(1, 3) AS n; CREATE INDEX by_parity ON numbers (is_even(n));
+	CREATE FUNCTION "Own"(n int DEFAULT 1, OUT m int) LANGUAGE sql AS 'SELECT $1';
+	CREATE OR REPLACE FUNCTION "Own"(n int DEFAULT "Own"(2), OUT m int) LANGUAGE sql AS 'SELECT $1'; CREATE VIEW own AS SELECT "Own"();
+
+	CREATE FUNCTION weigh(int) RETURNS int IMMUTABLE RETURN $1;
+	CREATE OPERATOR @@@ (function = weigh, rightarg = int);
+	CREATE TABLE weighed (id int PRIMARY KEY, word text, weight int GENERATED ALWAYS AS (weigh(id)) STORED); INSERT INTO weighed VALUES (1);
+	CREATE TABLE by_weight (id int) PARTITION BY LIST (weigh(id)); CREATE MATERIALIZED VIEW heaviest AS SELECT weigh(9);
+	CREATE OR REPLACE FUNCTION weigh(int) RETURNS int IMMUTABLE RETURN CASE WHEN $1 >= 0 THEN $1 ELSE @@@ 1 +
+		(SELECT length(word) FROM weighed GROUP BY id) + (SELECT id FROM by_weight) + (TABLE heaviest) END;
+
+	CREATE TABLE selfish (id int); CREATE FUNCTION of_selfish(int, regclass = 'selfish') RETURNS int IMMUTABLE LANGUAGE sql AS 'SELECT $1 + 1';
+	ALTER TABLE selfish ADD next int GENERATED ALWAYS AS (of_selfish(id)) STORED; INSERT INTO selfish VALUES (1);
+	CREATE DOMAIN ticket AS int; CREATE FUNCTION next_ticket() RETURNS ticket RETURN 1; ALTER DOMAIN ticket SET DEFAULT next_ticket()}
+);
+
+# --- expressions that a dump rewords, with each kind of OID ---
+
+sql($leader, q{
+	CREATE TYPE mood AS ENUM ('sad', 'glad'); CREATE COLLATION plain_c FROM "C";
+	CREATE OPERATOR CLASS other_ops FOR TYPE int USING btree AS OPERATOR 1 <, OPERATOR 3 =, FUNCTION 1 btint4cmp(int, int);
+	CREATE TABLE worded (":relid" int PRIMARY KEY CHECK (":relid" BETWEEN 0 AND 9 AND ":relid" <> 5), word citext,
+		kind varchar(9) CHECK (kind IN ('a', 'b')), moods mood[] DEFAULT '{glad}', place regclass DEFAULT 'numbers',
+		two pair DEFAULT '(1,2)', page xml DEFAULT '<?xml version="1.0" encoding="UTF-8"?><a/>');
+	CREATE UNIQUE INDEX ON worded (":relid" other_ops) WHERE kind IN ('a', 'b');
+	CREATE VIEW worded_view AS WITH w AS (TABLE worded) SELECT ":relid", max(word) OVER (ORDER BY word), kind COLLATE plain_c,
+		(word, word) < ('x', 'y') AND moods[1] > 'sad' AS "{CONST }", '{a}'::cstring[] IS NULL AS never FROM w UNION SELECT 1, 'y', 'z', true, true;
+	INSERT INTO worded VALUES (3, 'Three');
+	CREATE PROCEDURE note_word() BEGIN ATOMIC
+		INSERT INTO worded VALUES (1) ON CONFLICT ON CONSTRAINT worded_pkey DO NOTHING;
+		INSERT INTO worded VALUES (1) ON CONFLICT (":relid" other_ops) WHERE kind IN ('a', 'b') DO NOTHING; END}
+);
+
+# A dump cannot name the schema of these operators, so pg_upgrade fails on them.
+sql($leader, q{
+	CREATE EXTENSION ltree; CREATE TABLE paths (path ltree CHECK (path IS DISTINCT FROM 'root'), word citext);
+	CREATE VIEW joined AS SELECT nullif(p.word, 'x'), CASE path WHEN 'a' THEN 1 END FROM paths p JOIN paths q USING (path);
+	CREATE TRIGGER lazy BEFORE UPDATE ON paths FOR EACH ROW WHEN (old.path IS DISTINCT FROM new.path)
+		EXECUTE FUNCTION suppress_redundant_updates_trigger();
+	CREATE INDEX ON paths (nullif(word, 'x')) WHERE path IS DISTINCT FROM 'a'}
+) if !$ENV{OLD_BIN};
+
+# --- duplicates in deferrable keys ---
+
+sql($leader, q{
+	CREATE TABLE doubled (id int PRIMARY KEY DEFERRABLE, other int, EXCLUDE (other WITH =) DEFERRABLE, place regclass UNIQUE DEFERRABLE);
+	CREATE TABLE doubled_too (id int UNIQUE DEFERRABLE, EXCLUDE (id WITH =) DEFERRABLE); SET session_replication_role = replica;
+	INSERT INTO doubled VALUES (1, 1, 'doubled'), (1, 1, 'doubled'); INSERT INTO doubled_too VALUES (1), (1)}
+);
+
+# --- PostgreSQL's own schemas and objects ---
+
+sql($leader, q{
+	CREATE COLLATION pg_catalog.unused FROM "C"; ALTER COLLATION unused OWNER TO alice;
+	CREATE TABLE information_schema.extra (id serial PRIMARY KEY); INSERT INTO information_schema.extra DEFAULT VALUES;
+	GRANT SELECT ON information_schema.extra TO alice; REVOKE SELECT ON information_schema.routines FROM PUBLIC;
+	SET allow_system_table_mods = on; CREATE SCHEMA pg_mine AUTHORIZATION alice; CREATE TABLE pg_mine.kept AS SELECT 6 AS n;
+	CREATE TEXT SEARCH DICTIONARY as_it_is (TEMPLATE = simple);
+	ALTER TEXT SEARCH CONFIGURATION german ALTER MAPPING FOR asciiword WITH as_it_is;
+	ALTER TEXT SEARCH DICTIONARY english_stem (stopwords)}
+);
+sql($leader, q{
+	ALTER FUNCTION pg_catalog.lower(text) LEAKPROOF COST 3; COMMENT ON FUNCTION pg_catalog.upper(text) IS NULL;
+	COMMENT ON TABLE pg_class IS 'ours'; COMMENT ON COLUMN information_schema.tables.table_name IS 'ours too'}
+);
+
 # Without a provider there is no statement for it.
 $cluster->catch_up;
 sql($_, q{SET raft_pg.local_writes = on;
@@ -183,11 +275,21 @@ sql($_, q{SET raft_pg.local_writes = on;
 
 my $catalogs = slurp_file("$FindBin::RealBin/lib/catalogs.sql");
 
+# What two major versions have in common.
+sub rows_of
+{
+	my ($name) = @_;
+
+	return [ sort { $a cmp $b } RaftDump::dumped($cluster->node($name), '--data-only') ];
+}
+
 sub same
 {
 	my ($name, $what) = @_;
 
 	$cluster->catch_up;
+	return is_deeply(rows_of($name), rows_of($leader), "$what: the rows are equal")
+	  if $ENV{OLD_BIN} && $name eq 'c';
 	my %ours   = map { $_ => 1 } split /\n/, sql($leader, $catalogs);
 	my %theirs = map { $_ => 1 } split /\n/, sql($name,   $catalogs);
 
@@ -223,13 +325,33 @@ is( sql('c',
 	'members of extensions have their rows and definitions');
 is(sql('c', 'TABLE quotient; TABLE above'), "20\n5", 'materialized views have their stored rows');
 is(sql('c', 'SELECT (old).debit FROM history'), 100, 'the fields of a row keep their meaning');
+is( sql('c', q{TABLE information_schema.extra; TABLE pg_mine.kept;
+		SELECT to_tsvector('german', 'Katzen'), to_tsvector('english', 'the')}),
+	"1\n6\n'katzen':1|'the':1",
+	"PostgreSQL's schemas and its text search are as the user has left them");
+is(sql('c', q{SET enable_seqscan = off; SELECT n FROM numbers WHERE is_even(n); TABLE own}),
+	"2\n2", 'functions in a loop have their bodies and defaults');
+is(sql('c', 'SELECT count(*) FROM pg_index WHERE NOT indisvalid'), 1, 'only one index is invalid');
+is(sql('c', 'TABLE worded_view ORDER BY 1'), "1|y|z|t|t\n3|Three||t|f", 'a stored query runs');
+is( sql('c',
+		q{SELECT obj_description('pg_class'::regclass), obj_description('upper(text)'::regprocedure),
+		col_description('information_schema.tables'::regclass, 3), proleakproof, procost,
+		has_table_privilege('alice', 'information_schema.routines', 'SELECT')
+		FROM pg_proc WHERE oid = 'lower(text)'::regprocedure}),
+	'ours||ours too|t|3|f',
+	"PostgreSQL's objects have their comments, properties and privileges") if !$ENV{OLD_BIN};
 unlike(
 	slurp_file($cluster->node('c')->logfile),
 	qr/LOG:  half runs as/,
 	'a volatile function of a superuser has not run as one');
 
-is($cluster->client($follower)->query(q{SELECT raft_repair('c')})->{error}{M},
-	undef, 'a node that has all of this is repaired');
+my $error = $cluster->client($follower)->query(q{SELECT raft_repair('c')})->{error};
+if ($ENV{OLD_BIN})
+{
+	like($error->{M}, qr/from a newer major version/, 'a newer node is no source of definitions');
+	$error = $cluster->client('c')->query(q{SELECT raft_repair()})->{error};
+}
+is($error->{M}, undef, 'a node that has all of this is repaired');
 same($follower, 'a copy of a copy');
 
 # --- later DDL finds what it has found on the leader ---
@@ -242,9 +364,39 @@ sql($leader, q{
 );
 same('c', 'after more DDL');
 
+# --- the copy leads ---
+
+sql($leader, q{SELECT raft_transfer_leadership('c')});
+$cluster->wait_until('c to take writes',
+	sub { $cluster->value('c', 'SHOW transaction_read_only') eq 'off' });
+is( sql('c', q{INSERT INTO priced VALUES (4) RETURNING gross, tableoid::regclass;
+		INSERT INTO selfish VALUES (5) RETURNING next}),
+	"8.0|priced_low\n6",
+	'the copy computes generated columns');
+like($cluster->client('c')->query('INSERT INTO priced VALUES (20)')->{error}{C},
+	qr/23514/, 'and enforces checks');
+is( sql('c', 'INSERT INTO worded VALUES (2) RETURNING moods, place, two, page::text'),
+	'{glad}|numbers|(1,2)|'
+	  . ($ENV{OLD_BIN} ? '' : '<?xml version="1.0" encoding="UTF-8"?>') . '<a/>',
+	'constants are as they were stored');
+same('c', 'after writes on the copy');
+
 unlike(
 	join('', map { slurp_file($cluster->node($_)->logfile) } qw(a b c)),
 	qr/the snapshot lacks/,
 	'nothing is reported as missing');
+
+# Fields of nodes that no catalog stores are exempt.
+my $known   = slurp_file("$FindBin::RealBin/../../src/replication/snapshot/portable_tree.c");
+my $headers = $cluster->node('c')->config_data('--includedir-server');
+my $nodes   = join '', map { slurp_file("$headers/nodes/$_.h") } qw(primnodes parsenodes);
+$nodes =~ s/^typedef struct (\w*(?<!Operation)Stmt|Graph\w+|SubPlan)\n.*?^\}//gms;
+is( join(
+		' ',
+		grep {
+			$known !~ / $_[ "]/ && !/^(checkAsUser|oid|old_pktable_oid|(lang|relation|type)Oid)$/
+		} $nodes =~ /^\tOid\s+(\w+)/gm),
+	'',
+	'each field with an OID in a stored tree is translated');
 
 done_testing();

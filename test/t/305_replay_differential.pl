@@ -16,18 +16,11 @@ use Shrink;
 use Test::More;
 use Trial;
 
-# Parts of the grammar that are left out, unless RAFT_WITHOUT names others, since they are known to
-# fail.  A snapshot loses the declaration of an XML constant in a definition, as a dump does.
-my @known_to_fail = ('XML declarations');
-
 my $per_seed = 100;
 my $first    = $ENV{RAFT_LONG} ? $ENV{RAFT_SEED}         || time   : 1;
 my $count    = $ENV{RAFT_LONG} ? $ENV{RAFT_TRANSACTIONS} || 10_000 : 300;
 my ($job, $jobs) = map { $_ // 1 } @ENV{qw(RAFT_JOB RAFT_JOBS)};
-my @without =
-  $ENV{RAFT_LONG} && $ENV{RAFT_WITHOUT}
-  ? split /,/, $ENV{RAFT_WITHOUT}
-  : @known_to_fail;
+my @without = split /,/, $ENV{RAFT_LONG} && $ENV{RAFT_WITHOUT} || '';
 my $servers = Servers->new;
 my %shrunk;
 
@@ -61,6 +54,23 @@ if ($ENV{RAFT_LONG} && $ENV{RAFT_SCRIPT})
 	my @lines = Shrink::lines_of(decode('UTF-8', slurp_file($ENV{RAFT_SCRIPT})));
 
 	passes(scalar Shrink::replay($servers, \@lines), 'the script does the same on the group');
+	done_testing();
+	exit;
+}
+
+# With $OLD_BIN, the plain server and the first leader have an older major version.  That member
+# leads one script and follows the other; it could take no snapshot of a newer one.
+if ($ENV{OLD_BIN})
+{
+	foreach my $case ([ older => 'repair 1', 'transfer 1' ], [ newer => 'transfer 1' ])
+	{
+		my ($version, @events) = @$case;
+		my $script = sub { Grammar::edge_script($_[0], events => \@events) };
+
+		is($servers->leader // 'a', $version eq 'older' ? 'a' : 'b', "the $version version leads");
+		passes(scalar Trial::try($servers, $script, without_pg_dump => 1),
+			"the edge values of every type reach all members from the $version version");
+	}
 	done_testing();
 	exit;
 }

@@ -127,7 +127,7 @@ note_index(Relation index)
 		take(oid, RAFT_FLAGS_PRETENDED);
 	else if (raft_is_worker && raft_index_can_wait(index) &&
 			 (raft_is_applier ? raft_storage_has_pages(index->rd_index->indrelid) :
-			  raft_index_may_fail(index)))
+			  raft_index_may_fail(index) || !index->rd_index->indimmediate))
 		replace_method(index);
 }
 

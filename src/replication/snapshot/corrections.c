@@ -6,8 +6,10 @@
  * Some of a catalog depends on its history: the names that PostgreSQL has chosen, or the index that
  * a foreign key has found.  Later DDL in the log relies on that.  Other things have no statement,
  * or one that would check rows or call a library.  So we read such values from the source, each
- * with the name of its object, and store them in the catalogs of this node.  All these objects are
- * new in this transaction, so no other session has them in a cache.
+ * with the name of its object, and store them in the catalogs of this node. 
+ *
+ * Users' objects are new in this transaction, so no other session has them in a cache.  Of
+ * PostgreSQL's own we change only rows whose caches notice that.
  *
  *-------------------------------------------------------------------------
  */
@@ -51,18 +53,14 @@ typedef struct Correction
 #define NAME(catalog, rest, key, column) \
 	UNIQUE_COLUMN(catalog, rest, key, column, "name", "'" RAFT_EXTENSION " ' || place::text")
 
-#define IS_COPIED(oid, schema) \
-	" " oid " >= " RAFT_FIRST_USER_OID " AND " schema " NOT IN " RAFT_LOCAL_SCHEMAS
-#define OF_RELATION(oid) \
-	" JOIN pg_class c ON c.oid = " oid " WHERE" IS_COPIED("c.oid", "c.relnamespace")
-#define OF_INDEX(oid)		OF_RELATION(oid) " AND c.relkind IN ('i', 'I')"
+#define OF_INDEX(oid)		RAFT_OF_RELATION(oid) " AND c.relkind IN ('i', 'I')"
 
 /* The constraints that a foreign key has for the partitions on both of its sides. */
 #define DERIVED_FOREIGN_KEYS \
 	" JOIN (WITH RECURSIVE tree(id, root) AS (SELECT oid, ROW(conrelid::regclass, conname)::text" \
 	"   FROM pg_constraint WHERE contype = 'f' AND conparentid = 0" \
 	"  UNION ALL SELECT oid, root FROM tree JOIN pg_constraint ON conparentid = id)" \
-	" TABLE tree) t ON id = x.oid" OF_RELATION("conrelid") " AND conparentid <> 0"
+	" TABLE tree) t ON id = x.oid" RAFT_OF_RELATION("conrelid") " AND conparentid <> 0"
 
 /* A foreign key has its index in two more places. */
 #define FOLLOW_CONSTRAINTS \
@@ -163,7 +161,7 @@ typedef struct Correction
 /* An operator that was named as a commutator or negator, and has remained.  See also grants.c. */
 #define SHELL_OPERATORS \
 	"SELECT oprname, oprnamespace::regnamespace, oprkind, oprleft::regtype, oprright::regtype" \
-	" FROM pg_operator WHERE oprcode = 0 AND" IS_COPIED("oid", "oprnamespace"), \
+	" FROM pg_operator WHERE oprcode = 0 AND" RAFT_IS_COPIED("oid", "oprnamespace"), \
 	"WITH shells AS (INSERT INTO pg_operator" \
 	"  SELECT pg_nextoid('pg_operator', 'oid', 'pg_operator_oid_index'), oprname, oprnamespace," \
 	"   " CppAsString2(BOOTSTRAP_SUPERUSERID) ", oprkind, false, false, oprleft, oprright," \
@@ -177,22 +175,92 @@ typedef struct Correction
 	"  WHERE id >= " CppAsString2(FirstUnpinnedObjectId) \
 	"   OR id = " CppAsString2(PG_PUBLIC_NAMESPACE)
 
-/* --- all of them --- */
+/* --- changes to PostgreSQL's own objects --- */
+
+#define IS_FROM_INITDB(oid)		" " oid " < " RAFT_FIRST_USER_OID
+
+/* Lower OIDs are the same on all servers of one major version. */
+#define FIRST_VARYING_OID		CppAsString2(FirstUnpinnedObjectId)
+#define NAME_OF_OWN(class, id) \
+	"CASE WHEN " id " < " FIRST_VARYING_OID " THEN " id "::text" \
+	" ELSE (pg_identify_object(" class ", " id ", 0)).identity END"
+
+/* A configuration that the source's version lacks stays as it is. */
+#define MAPPINGS \
+	"(SELECT c.oid, maptokentype, mapseqno, d.oid FROM json_to_recordset($1)" \
+	"  s(mapcfg text, maptokentype integer, mapseqno integer, mapdict text)" \
+	" JOIN pg_ts_config c ON c.oid::regconfig::text = mapcfg" \
+	" JOIN pg_ts_dict d ON d.oid::regdictionary::text = mapdict)"
+#define TEXT_SEARCH_MAPPINGS \
+	"SELECT oid::regconfig AS mapcfg, maptokentype, mapseqno, mapdict::regdictionary" \
+	" FROM pg_ts_config LEFT JOIN pg_ts_config_map ON mapcfg = oid WHERE" IS_FROM_INITDB("oid"), \
+	"DELETE FROM pg_ts_config_map m WHERE ROW(m.*) NOT IN " MAPPINGS \
+	" AND mapcfg::regconfig::text IN (SELECT * FROM json_to_recordset($1) s(mapcfg text));" \
+	"INSERT INTO pg_ts_config_map " MAPPINGS " EXCEPT TABLE pg_ts_config_map;" \
+	"DELETE FROM pg_depend WHERE classid = 'pg_ts_config'::regclass" \
+	" AND refclassid = 'pg_ts_dict'::regclass" \
+	" AND (objid, refobjid) NOT IN (SELECT mapcfg, mapdict FROM pg_ts_config_map);" \
+	"INSERT INTO pg_depend SELECT 'pg_ts_config'::regclass::oid, mapcfg, 0," \
+	"  'pg_ts_dict'::regclass::oid, mapdict, 0, 'n'::\"char\" FROM pg_ts_config_map" \
+	"  WHERE mapdict >= " FIRST_VARYING_OID \
+	" EXCEPT SELECT * FROM pg_depend WHERE classid = 'pg_ts_config'::regclass"
+
+/* initdb describes the collations that it finds on its server. */
+#define IS_OWN_COMMENT \
+	IS_FROM_INITDB("objoid") " AND NOT" MAY_STAY("classoid") \
+	" AND classoid <> 'pg_largeobject'::regclass" \
+	" AND (classoid <> 'pg_collation'::regclass OR objoid < " FIRST_VARYING_OID ")"
+#define OWN_COMMENT		"classoid, " NAME_OF_OWN("classoid", "objoid") ", objsubid, description"
+#define OWN_COMMENTS_THERE \
+	"SELECT * FROM json_to_recordset($1) s(class oid, name text, sub integer, comment text)"
+#define OWN_COMMENTS \
+	"SELECT * FROM (SELECT " OWN_COMMENT " FROM pg_description WHERE" IS_OWN_COMMENT ")" \
+	" d(class, name, sub, comment)", \
+	"DELETE FROM pg_description WHERE" IS_OWN_COMMENT \
+	" AND (" OWN_COMMENT ") NOT IN (" OWN_COMMENTS_THERE ");" \
+	"INSERT INTO pg_description SELECT coalesce(id, name::oid), class, sub, comment" \
+	" FROM (" OWN_COMMENTS_THERE \
+	"  EXCEPT SELECT " OWN_COMMENT " FROM pg_description WHERE" IS_OWN_COMMENT ") m" \
+	" LEFT JOIN (SELECT class, id, " NAME_OF_OWN("class", "id") " AS name" \
+	"  FROM (SELECT classid, objid FROM pg_depend" \
+	"   UNION SELECT refclassid, refobjid FROM pg_depend) a(class, id)" \
+	"  WHERE" IS_FROM_INITDB("id") ") o USING (class, name)" \
+	" WHERE id IS NOT NULL OR name ~ '^\\d+$'"
+
+/* Indexes may need these.  Text search comes first: see N_OF_ANY_VERSION. */
+static const Correction of_own_objects[] = {
+	{TEXT_SEARCH_MAPPINGS},
+	{COLUMNS("pg_ts_dict", " WHERE" IS_FROM_INITDB("x.oid"), "x.oid::regdictionary",
+			 "ARRAY[dictinitoption]", "dictinitoption = v[1]")},
+	{COLUMNS("pg_proc", " WHERE" IS_FROM_INITDB("x.oid"), NAME_OF_OWN("x.tableoid", "x.oid"),
+			 "ARRAY[procost::text, prorows::text, prosecdef::text, proleakproof::text,"
+			 " proisstrict::text, provolatile::text, proparallel::text, proconfig::text]",
+			 "procost = v[1]::real, prorows = v[2]::real, prosecdef = v[3]::boolean,"
+			 " proleakproof = v[4]::boolean, proisstrict = v[5]::boolean,"
+			 " provolatile = v[6]::\"char\", proparallel = v[7]::\"char\","
+			 " proconfig = v[8]::text[]")},
+	{OWN_COMMENTS}
+};
+
+/* In the others we could not tell a user's change from one between two major versions. */
+#define N_OF_ANY_VERSION	2
+
+/* --- all others --- */
 
 /* Names come first, because they are in the keys of the others. */
 static const Correction corrections[] = {
 	{NAME("pg_constraint", DERIVED_FOREIGN_KEYS, "root, conrelid::regclass, confrelid::regclass",
 		  "conname")},
 	{NAME("pg_type", " JOIN pg_type e ON e.typarray = x.oid"
-		  " WHERE" IS_COPIED("x.oid", "x.typnamespace"), "e.oid::regtype", "typname")},
+		  " WHERE" RAFT_IS_COPIED("x.oid", "x.typnamespace"), "e.oid::regtype", "typname")},
 
 	/* an index keeps the old names of renamed columns, and passes them on to new partitions */
 	{NAME("pg_attribute", OF_INDEX("attrelid"), "attrelid::regclass, attnum", "attname")},
 	{UNIQUE_COLUMN("pg_enum", " JOIN pg_type t ON t.oid = enumtypid"
-				   " WHERE" IS_COPIED("t.oid", "typnamespace"), "enumtypid::regtype, enumlabel",
+				   " WHERE" RAFT_IS_COPIED("t.oid", "typnamespace"), "enumtypid::regtype, enumlabel",
 				   "enumsortorder", "real", "-4000000 - enumsortorder")},
 
-	{COLUMNS("pg_constraint", " WHERE" IS_COPIED("x.oid", "connamespace"),
+	{COLUMNS("pg_constraint", RAFT_IN_SCHEMA("connamespace"),
 			 "conrelid::regclass, contypid::regtype, conname",
 			 "ARRAY[convalidated::text, conislocal::text, coninhcount::text, connoinherit::text,"
 			 " nullif(conindid, 0)::regclass::text]",
@@ -202,15 +270,15 @@ static const Correction corrections[] = {
 
 	/* the name of an internal trigger contains its OID */
 	{COLUMNS("pg_trigger", " LEFT JOIN pg_constraint k ON k.oid = tgconstraint"
-			 OF_RELATION("tgrelid") " AND (NOT tgisinternal OR tgconstraint <> 0)",
+			 RAFT_OF_RELATION("tgrelid") " AND (NOT tgisinternal OR tgconstraint <> 0)",
 			 "tgrelid::regclass, CASE WHEN NOT tgisinternal THEN tgname END, conrelid::regclass,"
 			 " CASE WHEN tgisinternal THEN conname END, tgfoid::regproc",
 			 "ARRAY[tgenabled::text]", "tgenabled = v[1]::\"char\"")},
-	{COLUMNS("pg_index", OF_RELATION("indexrelid") " AND relkind = 'I'", "indexrelid::regclass",
+	{COLUMNS("pg_index", RAFT_OF_RELATION("indexrelid") " AND relkind = 'I'", "indexrelid::regclass",
 			 "ARRAY[indisvalid::text]", "indisvalid = v[1]::boolean")},
-	{COLUMNS("pg_class", " WHERE" IS_COPIED("x.oid", "relnamespace") " AND relkind IN ('r', 'p')",
+	{COLUMNS("pg_class", RAFT_IN_SCHEMA("relnamespace") " AND relkind IN ('r', 'p')",
 			 "x.oid::regclass", "ARRAY[relreplident::text]", "relreplident = v[1]::\"char\"")},
-	{COLUMNS("pg_attribute", OF_RELATION("attrelid") " AND attnum > 0 AND NOT attisdropped"
+	{COLUMNS("pg_attribute", RAFT_OF_RELATION("attrelid") " AND attnum > 0 AND NOT attisdropped"
 			 " AND attlen = -1", "attrelid::regclass, attnum",
 			 "ARRAY[attndims::text, attstorage::text, attcompression::text]",
 			 "attndims = v[1]::integer, attstorage = v[2]::\"char\","
@@ -219,16 +287,24 @@ static const Correction corrections[] = {
 			 "ARRAY[extconfig::regclass[]::text, extcondition::text]",
 			 "extconfig = v[1]::regclass[], extcondition = v[2]::text[]")},
 
+	{COLUMNS("pg_collation", RAFT_IN_SCHEMA("collnamespace") " AND" RAFT_IS_USABLE_COLLATION,
+			 "collnamespace::regnamespace, collname", "ARRAY[collencoding::text]",
+			 "collencoding = v[1]::integer")},
+
+	/* this text was made with the search path of its day */
+	{COLUMNS("pg_type", RAFT_IN_SCHEMA("typnamespace") " AND typtype = 'd'", "x.oid::regtype",
+			 "ARRAY[typdefault]", "typdefault = v[1]")},
+
 	/* see functions.c */
-	{COLUMNS("pg_proc", " WHERE" IS_COPIED("x.oid", "pronamespace"), "x.oid::regprocedure",
+	{COLUMNS("pg_proc", RAFT_IN_SCHEMA("pronamespace"), "x.oid::regprocedure",
 			 "ARRAY[provolatile::text]", "provolatile = v[1]::\"char\"")},
 
 	/* pg_dump sorts options */
 	{COLUMNS("pg_foreign_data_wrapper", "", "fdwname", "fdwoptions", "fdwoptions = v")},
 	{COLUMNS("pg_foreign_server", "", "srvname", "srvoptions", "srvoptions = v")},
-	{COLUMNS("pg_foreign_table", OF_RELATION("ftrelid"), "ftrelid::regclass", "ftoptions",
+	{COLUMNS("pg_foreign_table", RAFT_OF_RELATION("ftrelid"), "ftrelid::regclass", "ftoptions",
 			 "ftoptions = v")},
-	{COLUMNS("pg_attribute", OF_RELATION("attrelid") " AND attfdwoptions IS NOT NULL",
+	{COLUMNS("pg_attribute", RAFT_OF_RELATION("attrelid") " AND attfdwoptions IS NOT NULL",
 			 "attrelid::regclass, attnum", "attfdwoptions", "attfdwoptions = v")},
 
 	{SHELL_OPERATORS},
@@ -236,17 +312,43 @@ static const Correction corrections[] = {
 	{MEMBERS},
 	{INITIAL_PRIVILEGES},
 	{ANNOTATIONS("pg_description", "description", "description text")},
-	{ANNOTATIONS("pg_seclabel", "provider, label", "provider text, label text")}
+	{ANNOTATIONS("pg_seclabel", "provider, label", "provider text, label text")},
+
+	/* last, and only with the source's trees: the columns of a view must fit its query */
+	{COLUMNS("pg_attribute", RAFT_OF_RELATION("attrelid") " AND relkind IN ('v', 'm')",
+			 "attrelid::regclass, attnum",
+			 "ARRAY[atttypid::regtype::text, atttypmod::text, attcollation::regcollation::text,"
+			 " attlen::text, attbyval::text, attalign::text, attstorage::text]",
+			 "atttypid = v[1]::regtype, atttypmod = v[2]::integer,"
+			 " attcollation = v[3]::regcollation, attlen = v[4]::smallint,"
+			 " attbyval = v[5]::boolean, attalign = v[6]::\"char\", attstorage = v[7]::\"char\"")}
 };
+
+/* Each of the source's values has the correction for which it was read before it. */
+static List *
+read_values(const Correction *table, int n)
+{
+	List	   *values = NIL;
+
+	for (int i = 0; i < n; i++)
+	{
+		values = lappend(values, unconstify(Correction *, &table[i]));
+		values = lappend(values, raft_remote_json(table[i].read));
+	}
+	return values;
+}
 
 List *
 raft_corrections_read(void)
 {
-	List	   *values = NIL;
+	return read_values(corrections, lengthof(corrections) - (raft_remote_is_alike() ? 0 : 1));
+}
 
-	for (int i = 0; i < (int) lengthof(corrections); i++)
-		values = lappend(values, raft_remote_json(corrections[i].read));
-	return values;
+List *
+raft_corrections_read_own(void)
+{
+	return read_values(of_own_objects,
+					   raft_remote_is_alike() ? (int) lengthof(of_own_objects) : N_OF_ANY_VERSION);
 }
 
 static void
@@ -266,12 +368,11 @@ void
 raft_corrections_apply(const List *values)
 {
 	int			level = NewGUCNestLevel();
-	ListCell   *cell;
 
 	/* the planner expects a few rows in an array or a new catalog, and there may be many */
 	(void) set_config_option("enable_nestloop", "off", PGC_USERSET, PGC_S_SESSION, GUC_ACTION_SAVE,
 							 true, ERROR, false);
-	foreach(cell, values)
-		write_values(&corrections[foreach_current_index(cell)], lfirst(cell));
+	for (int i = 0; i < list_length(values); i += 2)
+		write_values(list_nth(values, i), list_nth(values, i + 1));
 	AtEOXact_GUC(true, level);
 }

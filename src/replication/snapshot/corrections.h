@@ -15,7 +15,10 @@
 /* Reads what the source has, while DDL is suspended there. */
 extern List *raft_corrections_read(void);
 
-/* Stores that here, after all objects of a replicated database have been created anew. */
+/* Likewise for PostgreSQL's own objects.  Apply these before any index is built. */
+extern List *raft_corrections_read_own(void);
+
+/* Stores either here, after the objects of a replicated database have been created anew. */
 extern void raft_corrections_apply(const List *values);
 
 #endif							/* RAFT_SNAPSHOT_CORRECTIONS_H */

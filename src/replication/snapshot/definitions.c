@@ -15,15 +15,19 @@
 #include "access/xact.h"
 #include "catalog/indexing.h"
 #include "catalog/namespace.h"
+#include "catalog/pg_constraint.h"
 #include "commands/tablespace.h"
 #include "commands/trigger.h"
 #include "executor/spi.h"
 #include "miscadmin.h"
+#include "replication/snapshot/covers.h"
 #include "replication/snapshot/definitions.h"
 #include "replication/snapshot/functions.h"
+#include "replication/snapshot/loops.h"
 #include "replication/snapshot/many_locks.h"
 #include "replication/snapshot/partitions.h"
 #include "replication/snapshot/remote.h"
+#include "replication/snapshot/trees.h"
 #include "server/catalog/node.h"
 #include "tcop/tcopprot.h"
 #include "util/assert.h"
@@ -32,6 +36,7 @@
 #include "utils/guc.h"
 #include "utils/memutils.h"
 #include "utils/rel.h"
+#include "utils/resowner.h"
 #include "utils/syscache.h"
 
 static bool is_executing = false;
@@ -201,9 +206,9 @@ static void
 skip_validation(Node *statement)
 {
 	Constraint *constraint = IsA(statement, AlterDomainStmt) ?
-		castNode(Constraint, ((AlterDomainStmt *) statement)->def) : added_constraint(statement);
+		(Constraint *) ((AlterDomainStmt *) statement)->def : added_constraint(statement);
 
-	if (constraint != NULL &&
+	if (constraint != NULL && IsA(constraint, Constraint) &&
 		(constraint->contype == CONSTR_FOREIGN || constraint->contype == CONSTR_CHECK))
 		constraint->skip_validation = true;
 }
@@ -222,6 +227,56 @@ localize_collation(DefineStmt *statement)
 	}
 }
 
+/*
+ * pg_import_system_collations() adds hundreds to pg_catalog, for the locales of one server.  This
+ * one need not have them all: if a missing one is in use, its user fails.
+ */
+static void
+create_if_possible(const RaftUtility *call)
+{
+	MemoryContext context = CurrentMemoryContext;
+	ResourceOwner owner = CurrentResourceOwner;
+
+	BeginInternalSubTransaction(NULL);
+	PG_TRY();
+	{
+		raft_utility_next(call);
+		ReleaseCurrentSubTransaction();
+	}
+	PG_CATCH();
+	{
+		if (geterrcode() != ERRCODE_INVALID_PARAMETER_VALUE &&
+			geterrcode() != ERRCODE_FEATURE_NOT_SUPPORTED)
+			PG_RE_THROW();
+		FlushErrorState();
+		RollbackAndReleaseCurrentSubTransaction();
+	}
+	PG_END_TRY();
+	MemoryContextSwitchTo(context);
+	CurrentResourceOwner = owner;
+}
+
+static void
+create_collation(const RaftUtility *call, DefineStmt *statement)
+{
+	localize_collation(statement);
+	if (strcmp(strVal(linitial(statement->defnames)), "pg_catalog") == 0)
+		create_if_possible(call);
+	else
+		raft_utility_next(call);
+}
+
+/* Since 18 there is also a constraint, and inheritance looks at that. */
+static bool
+is_not_null(Oid table, Form_pg_attribute column)
+{
+#if PG_VERSION_NUM >= 180000
+	return HeapTupleIsValid(findNotNullConstraintAttnum(table, column->attnum));
+#else
+	return column->attnotnull;
+#endif
+}
+
 /* Returns the names of the columns that are NOT NULL in the parent, but not in the child. */
 static List *
 relaxed_columns(Oid child, RangeVar *parent_name)
@@ -234,8 +289,8 @@ relaxed_columns(Oid child, RangeVar *parent_name)
 		Form_pg_attribute column = TupleDescAttr(RelationGetDescr(parent), i);
 		HeapTuple	tuple = SearchSysCacheCopyAttName(child, NameStr(column->attname));
 
-		if (column->attnotnull && HeapTupleIsValid(tuple) &&
-			!((Form_pg_attribute) GETSTRUCT(tuple))->attnotnull)
+		if (is_not_null(RelationGetRelid(parent), column) && HeapTupleIsValid(tuple) &&
+			!is_not_null(child, (Form_pg_attribute) GETSTRUCT(tuple)))
 			names = lappend(names, pstrdup(NameStr(column->attname)));
 	}
 	table_close(parent, AccessShareLock);
@@ -243,33 +298,62 @@ relaxed_columns(Oid child, RangeVar *parent_name)
 }
 
 static void
-set_not_null(Oid table, const List *names, bool not_null)
+allow_nulls(Oid table, const char *column)
 {
 	Relation	catalog = table_open(AttributeRelationId, RowExclusiveLock);
-	ListCell   *cell;
+	HeapTuple	tuple = SearchSysCacheCopyAttName(table, column);
 
-	foreach(cell, names)
-	{
-		HeapTuple	tuple = SearchSysCacheCopyAttName(table, lfirst(cell));
-
-		((Form_pg_attribute) GETSTRUCT(tuple))->attnotnull = not_null;
-		CatalogTupleUpdate(catalog, &tuple->t_self, tuple);
-	}
+	((Form_pg_attribute) GETSTRUCT(tuple))->attnotnull = false;
+	CatalogTupleUpdate(catalog, &tuple->t_self, tuple);
 	table_close(catalog, RowExclusiveLock);
 	CommandCounterIncrement();
 }
 
-/* Before 18 a child can drop NOT NULL, but cannot begin to inherit without it. */
+/*
+ * Before 18 a child can drop NOT NULL, but cannot begin to inherit without it.  Since then it must
+ * keep the constraint, for DDL on its parent; but only the column's flag rejects rows.
+ */
 static void
-inherit(const RaftUtility *call, RangeVar *child_name, RangeVar *parent_name)
+inherit(const RaftUtility *call, AlterTableStmt *statement, RangeVar *parent)
 {
-	Oid			child = RangeVarGetRelid(child_name, AccessExclusiveLock, false);
-	List	   *relaxed = PG_VERSION_NUM < 180000 ? relaxed_columns(child, parent_name) : NIL;
+	Oid			child = RangeVarGetRelid(statement->relation, AccessExclusiveLock, false);
+	List	   *relaxed = relaxed_columns(child, parent);
+	ListCell   *cell;
 
-	set_not_null(child, relaxed, true);
+	foreach(cell, relaxed)
+	{
+		AlterTableCmd *command = makeNode(AlterTableCmd);
+
+		command->subtype = AT_SetNotNull;
+		command->name = lfirst(cell);
+		statement->cmds = lcons(command, statement->cmds);
+	}
 	raft_utility_next(call);
 	CommandCounterIncrement();
-	set_not_null(child, relaxed, false);
+	foreach(cell, relaxed)
+		allow_nulls(child, lfirst(cell));
+}
+
+static void
+alter_table(const RaftUtility *call, AlterTableStmt *statement)
+{
+	const AlterTableCmd *command = linitial(statement->cmds);
+
+	if (command->subtype == AT_AddInherit)
+		inherit(call, statement, castNode(RangeVar, command->def));
+	else if (command->subtype == AT_AttachPartition && statement->objtype == OBJECT_TABLE)
+		raft_partition_attach(call);
+	else if (command->subtype != AT_ColumnDefault ||
+			 !raft_loops_generate_column(statement->relation, command))
+		raft_utility_next(call);
+}
+
+static void
+create_function(const RaftUtility *call, CreateFunctionStmt *statement)
+{
+	raft_loops_empty_function(statement);
+	raft_utility_next(call);
+	raft_functions_created(statement);
 }
 
 static void
@@ -277,31 +361,48 @@ execute_changed(const RaftUtility *call)
 {
 	RaftUtility changed = *call;
 	Node	   *statement;
-	const AlterTableCmd *command;
 
 	changed.planned = (PlannedStmt *) copyObjectImpl(call->planned);
 	statement = changed.planned->utilityStmt;
-	command = first_command(statement);
 	skip_validation(statement);
+	raft_cover_statement(statement);
+	if (IsA(statement, IndexStmt))
+		raft_trees_give_index((IndexStmt *) statement);
 	if (IsA(statement, DefineStmt) && ((DefineStmt *) statement)->kind == OBJECT_COLLATION)
-		localize_collation((DefineStmt *) statement);
-	if (command != NULL && command->subtype == AT_AddInherit)
-		inherit(&changed, ((AlterTableStmt *) statement)->relation,
-				castNode(RangeVar, command->def));
-	else if (command != NULL && command->subtype == AT_AttachPartition &&
-			 ((AlterTableStmt *) statement)->objtype == OBJECT_TABLE)
-		raft_partition_attach(&changed);
+		create_collation(&changed, (DefineStmt *) statement);
+	else if (IsA(statement, AlterTableStmt))
+		alter_table(&changed, (AlterTableStmt *) statement);
+	else if (IsA(statement, CreateFunctionStmt))
+		create_function(&changed, (CreateFunctionStmt *) statement);
 	else
 		raft_utility_next(&changed);
-	if (IsA(statement, CreateFunctionStmt))
-		raft_functions_created((CreateFunctionStmt *) statement);
+}
+
+/* An index must not get a function by that path. */
+static void
+execute_with_path(const RaftUtility *call)
+{
+	const char *path = raft_trees_search_path(call->text);
+	Node	   *statement = call->planned->utilityStmt;
+	int			level;
+
+	if (path == NULL || (must_follow_rows(statement) && !IsA(statement, AlterDomainStmt)))
+	{
+		execute_changed(call);
+		return;
+	}
+	level = NewGUCNestLevel();
+	(void) set_config_option("search_path", path, PGC_USERSET, PGC_S_SESSION, GUC_ACTION_SAVE, true,
+							 ERROR, false);
+	execute_changed(call);
+	AtEOXact_GUC(true, level);
 }
 
 void
 raft_definitions_utility(const RaftUtility *call)
 {
 	if (is_executing && call->context != PROCESS_UTILITY_SUBCOMMAND && raft_replicates_database())
-		execute_changed(call);
+		execute_with_path(call);
 	else
 		raft_utility_next(call);
 }

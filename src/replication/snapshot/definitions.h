@@ -24,6 +24,7 @@ typedef struct RaftDefinitions
 	List	   *after;			/* what is better done afterwards, such as indexes */
 	PGresult   *unfinished;		/* see unfinished.h; NULL = none was read */
 	List	   *corrections;	/* see corrections.h */
+	List	   *own_corrections;
 } RaftDefinitions;
 
 /* Adds the statements of a script of pg_dump.  Asks the source for what pg_dump leaves out. */

@@ -6,7 +6,8 @@
  * No options make pg_dump select just the objects of a replicated database.  With --binary-upgrade
  * it writes the members of raft_pg too, and every large object, of which there can be millions.  It
  * never writes what was added to extension plpgsql, or by hand to pg_catalog.  But it decides all
- * of that by a few catalogs, so in its session queries take their place.
+ * of that by a few catalogs, so in its session queries take their place.  They also hide the
+ * dependencies that form loops, and options of columns that mean something only on this server.
  *
  * An object that depends on a temporary one is on this node alone.  No query of a snapshot, or of
  * raft_verify(), finds its row.
@@ -15,7 +16,9 @@
  */
 #include "replication/snapshot/dumped_catalogs.h"
 
+#include "access/table.h"
 #include "catalog/objectaddress.h"
+#include "catalog/pg_attribute.h"
 #include "catalog/pg_class.h"
 #include "catalog/pg_depend.h"
 #include "catalog/pg_largeobject_metadata.h"
@@ -26,6 +29,7 @@
 #include "nodes/nodeFuncs.h"
 #include "parser/analyze.h"
 #include "replication/snapshot/historic.h"
+#include "replication/snapshot/loops.h"
 #include "replication/snapshot/system_objects.h"
 #include "server/catalog/node.h"
 #include "server/net/peer.h"
@@ -33,6 +37,7 @@
 #include "tcop/utility.h"
 #include "utils/guc.h"
 #include "utils/lsyscache.h"
+#include "utils/rel.h"
 
 #define OID_EQUAL	607		/* pg_operator.dat has no symbol for it */
 
@@ -45,14 +50,47 @@
 	" UNION ALL SELECT class, id, 0, 'pg_extension'::regclass::oid, " RAFT_EXTENSION_OID ", 0," \
 	"  'e'::\"char\" FROM (" RAFT_ADDED_TO_SYSTEM_SCHEMAS ") a"
 
-/* Returns NULL if pg_dump may see the relation as it is. */
-static const char *
-substitute_for(Oid relation)
+/* How the query begins by which it sorts the objects, in each version. */
+#define SORTS			"SELECT classid, objid, refclassid, refobjid, deptype FROM pg_depend"
+
+/* Without what only the body and defaults of a function need, or the default of a domain. */
+#define WITHOUT_LOOPS \
+	"SELECT d.* FROM (" DEPENDENCIES ") d" \
+	" LEFT JOIN pg_type t ON (t.tableoid, t.oid, typtype) = (classid, objid, 'd')" \
+	" LEFT JOIN (pg_proc p JOIN (" RAFT_LOOPING_FUNCTIONS ") l ON p.oid = function)" \
+	"  ON (p.tableoid, p.oid) = (classid, objid)" \
+	" WHERE t.oid IS NULL AND p.oid IS NULL OR refobjid = ANY (proallargtypes ||" \
+	"  proargtypes::oid[] || ARRAY[prorettype, prolang, prosupport::oid, typbasetype, typcollation])"
+
+/* Some minor versions keep a position in the WAL among the options of a column. */
+#define OPTIONS		"nullif(ARRAY(SELECT o FROM unnest(attoptions) o WHERE o !~ '^pg_'), '{}')"
+
+static char *
+attributes_with_plain_options(void)
 {
+	Relation	catalog = table_open(AttributeRelationId, AccessShareLock);
+	StringInfo	query = makeStringInfo();
+
+	for (int i = 0; i < RelationGetNumberOfAttributes(catalog); i++)
+		appendStringInfo(query, "%s %s", i == 0 ? "SELECT" : ",",
+						 i + 1 == Anum_pg_attribute_attoptions ? OPTIONS :
+						 NameStr(TupleDescAttr(RelationGetDescr(catalog), i)->attname));
+	table_close(catalog, AccessShareLock);
+	return psprintf("%s FROM pg_attribute", query->data);
+}
+
+/* Returns NULL if this query of pg_dump may see the relation as it is. */
+static const char *
+substitute_for(Oid relation, const char *query)
+{
+	if (relation == AttributeRelationId && strstr(query, "attoptions") != NULL)
+		return attributes_with_plain_options();
+	if (!raft_replicates_database())
+		return NULL;
 	switch (relation)
 	{
 		case DependRelationId:
-			return DEPENDENCIES;
+			return strncmp(query, SORTS, strlen(SORTS)) == 0 ? WITHOUT_LOOPS : DEPENDENCIES;
 		case LargeObjectMetadataRelationId:
 			return "SELECT * FROM pg_largeobject_metadata WHERE false";
 		case SharedDependRelationId:	/* read only for large objects */
@@ -64,9 +102,9 @@ substitute_for(Oid relation)
 
 /* Leaves the entry as the rewriter does for a view.  pg_dump forbids real views. */
 static void
-substitute(RangeTblEntry *entry)
+substitute(RangeTblEntry *entry, const char *query)
 {
-	const char *text = entry->rtekind == RTE_RELATION ? substitute_for(entry->relid) : NULL;
+	const char *text = entry->rtekind == RTE_RELATION ? substitute_for(entry->relid, query) : NULL;
 	ParseState *parse;
 
 	if (text == NULL)
@@ -106,20 +144,20 @@ hide_rows(RangeTblEntry *entry, int number)
 
 /* An entry comes after its contents, so that a substitute reads the real catalog. */
 static bool
-walk(Node *node, void *is_dump)
+walk(Node *node, void *dumps_text)
 {
 	ListCell   *cell;
 
 	if (node == NULL)
 		return false;
 	if (!IsA(node, Query))
-		return expression_tree_walker(node, walk, is_dump);
-	(void) query_tree_walker((Query *) node, walk, is_dump, 0);
+		return expression_tree_walker(node, walk, dumps_text);
+	(void) query_tree_walker((Query *) node, walk, dumps_text, 0);
 	foreach(cell, ((Query *) node)->rtable)
 	{
 		hide_rows(lfirst(cell), foreach_current_index(cell) + 1);
-		if (*(bool *) is_dump)
-			substitute(lfirst(cell));
+		if (dumps_text != NULL)
+			substitute(lfirst(cell), dumps_text);
 	}
 	return false;
 }
@@ -129,16 +167,15 @@ static bool
 is_dump_for_snapshot(void)
 {
 	return strcmp(application_name, RAFT_APPLICATION_NAME "pg_dump") == 0 &&
-		GetUserId() == GetSessionUserId() && has_rolreplication(GetUserId()) &&
-		raft_replicates_database();
+		GetUserId() == GetSessionUserId() && has_rolreplication(GetUserId());
 }
 
 void
-raft_dumped_catalogs_substitute(Query *query)
+raft_dumped_catalogs_substitute(Query *query, const char *text)
 {
-	bool		is_dump = is_dump_for_snapshot();
+	char	   *dumps_text = is_dump_for_snapshot() ? unconstify(char *, text) : NULL;
 
-	if (is_dump || raft_historic_hidden() != NIL)
+	if (dumps_text != NULL || raft_historic_hidden() != NIL)
 		(void) walk((Node *) (query->commandType == CMD_UTILITY ?
-							  UtilityContainsQuery(query->utilityStmt) : query), &is_dump);
+							  UtilityContainsQuery(query->utilityStmt) : query), dumps_text);
 }

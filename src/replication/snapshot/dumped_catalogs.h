@@ -13,6 +13,6 @@
 #include "nodes/parsenodes.h"
 
 /* For hooks.c: changes a query that has just been analyzed, if it is of a snapshot. */
-extern void raft_dumped_catalogs_substitute(Query *query);
+extern void raft_dumped_catalogs_substitute(Query *query, const char *text);
 
 #endif							/* RAFT_SNAPSHOT_DUMPED_CATALOGS_H */

@@ -50,19 +50,6 @@ raft_functions_read(void)
 	changed = raft_remote_query(NO_LONGER_IMMUTABLE);
 }
 
-static bool
-is_changed(Oid function)
-{
-	const char *signature = format_procedure(function);
-
-	for (int row = 0; row < PQntuples(changed); row++)
-	{
-		if (strcmp(PQgetvalue(changed, row, 0), signature) == 0)
-			return true;
-	}
-	return false;
-}
-
 /* corrections.c undoes this. */
 static void
 make_immutable(HeapTuple tuple)
@@ -90,7 +77,8 @@ raft_functions_created(const CreateFunctionStmt *statement)
 		HeapTuple	tuple = &namesakes->members[i]->tuple;
 		const FormData_pg_proc *function = (Form_pg_proc) GETSTRUCT(tuple);
 
-		if (function->provolatile != PROVOLATILE_IMMUTABLE && is_changed(function->oid))
+		if (function->provolatile != PROVOLATILE_IMMUTABLE &&
+			raft_remote_contains(changed, format_procedure(function->oid)))
 			make_immutable(heap_copytuple(tuple));
 	}
 	ReleaseSysCacheList(namesakes);

@@ -86,17 +86,16 @@ struct RaftGrants
  * and those for which the condition "wanted" holds.
  */
 #define OBJECTS(wanted) \
-	"SELECT o.*, is_fixed, initprivs, (pg_identify_object(class, id, sub)).identity," \
+	"SELECT o.*, nspname, is_fixed, initprivs, (pg_identify_object(class, id, sub)).identity," \
 	" (SELECT max(refobjid) FROM pg_depend WHERE classid = class AND objid = id" \
 	"   AND deptype IN ('a', 'i')) AS whole" \
 	" FROM (" CATALOGS ") o(class, id, sub, kind, name, schema, owner, acl)" \
 	"  LEFT JOIN pg_namespace n ON n.oid = schema" \
 	"  LEFT JOIN pg_init_privs ON classoid = class AND objoid = id AND objsubid = sub," \
-	"  LATERAL (SELECT coalesce(nspname IN ('pg_catalog', '" RAFT_SCHEMA "')," \
-	"    id < " RAFT_FIRST_USER_OID ")" \
+	"  LATERAL (SELECT coalesce(nspname IN ('pg_catalog', '" RAFT_SCHEMA "')" \
+	"    OR" RAFT_IS_FIXED_SCHEMA("id") ", id < " RAFT_FIRST_USER_OID ")" \
 	"   AND (class, id) NOT IN (" RAFT_ADDED_TO_SYSTEM_SCHEMAS ")) f(is_fixed)" \
-	" WHERE schema NOT IN (SELECT oid FROM pg_namespace" \
-	"   WHERE nspname ~ '^(pg_(?!catalog$)|information_schema$)')" \
+	" WHERE schema NOT IN (SELECT oid FROM pg_namespace WHERE" RAFT_IS_TRANSIENT_SCHEMA ")" \
 	"  AND (NOT is_fixed OR acl IS DISTINCT FROM initprivs OR " wanted ")"
 
 /* Pairs our objects (o) with those of the source (s) that they must equal. */
@@ -302,11 +301,15 @@ set_owners(const RaftGrants *grants)
 	}
 }
 
-/* A fixed object that the source does not list has its initial privileges there. */
+/*
+ * A fixed object that the source does not list has its initial privileges there.  Those of
+ * information_schema are not recorded.
+ */
 #define OTHER_ACLS \
 	"SELECT class, id, sub, o.owner, coalesce(s.owner::regrole, o.owner), o.acl," \
 	"  CASE WHEN s.owner IS NULL THEN initprivs ELSE s.acl::aclitem[] END FROM " PAIRS \
 	" AND CASE WHEN s.owner IS NULL THEN is_fixed AND o.acl IS DISTINCT FROM initprivs" \
+	"   AND nspname IS DISTINCT FROM 'information_schema'" \
 	"  ELSE o.acl::text IS DISTINCT FROM s.acl END"
 
 static void

@@ -39,6 +39,7 @@
 #include "replication/snapshot/shared.h"
 #include "replication/snapshot/source.h"
 #include "replication/snapshot/spool.h"
+#include "replication/snapshot/trees.h"
 #include "replication/snapshot/unfinished.h"
 #include "replication/writeset/replicated.h"
 #include "server/catalog/node.h"
@@ -467,6 +468,8 @@ replace_objects(const RaftSourceState *state)
 	raft_grants_apply(state->grants);	/* for what was created after the rows */
 	raft_grants_apply_defaults(state->grants);
 	raft_grants_report_missing(state->grants);
+	if (raft_replicates_database() && !state->is_alike)
+		raft_trees_apply();
 	error_context_stack = callback.previous;
 }
 

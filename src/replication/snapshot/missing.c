@@ -17,10 +17,12 @@
 #include "replication/snapshot/definitions.h"
 #include "replication/snapshot/dump.h"
 #include "replication/snapshot/functions.h"
+#include "replication/snapshot/loops.h"
 #include "replication/snapshot/missing.h"
 #include "replication/snapshot/progress.h"
 #include "replication/snapshot/remote.h"
 #include "replication/snapshot/system_objects.h"
+#include "replication/snapshot/trees.h"
 #include "replication/snapshot/unfinished.h"
 #include "replication/snapshot/upgrade_script.h"
 #include "server/catalog/node.h"
@@ -62,17 +64,20 @@ is_true(const char *query)
 
 #define SCHEMAS(condition) \
 	"SELECT format('CREATE SCHEMA IF NOT EXISTS %I', nspname) FROM pg_namespace n" \
-	" WHERE nspname !~ '^pg_' AND nspname <> 'information_schema' AND " condition
-#define NOT_OF_EXTENSION \
-	"NOT EXISTS (SELECT FROM pg_depend WHERE classid = n.tableoid AND objid = n.oid" \
-	" AND deptype = 'e')"
+	" WHERE NOT" RAFT_IS_TRANSIENT_SCHEMA " AND " condition
+#define ORDINARY \
+	"nspname !~ '^pg_' AND NOT EXISTS (SELECT FROM pg_depend" \
+	" WHERE classid = n.tableoid AND objid = n.oid AND deptype = 'e')"
 
 /* pg_dump takes these for granted, but they can be dropped, and created again as any other. */
 #define FROM_INITDB \
 	"SELECT CASE WHEN EXISTS (SELECT FROM pg_extension WHERE oid < " RAFT_FIRST_USER_OID ")" \
 	"  THEN 'CREATE EXTENSION IF NOT EXISTS plpgsql' ELSE 'DROP EXTENSION IF EXISTS plpgsql' END" \
 	" UNION ALL SELECT 'DROP SCHEMA IF EXISTS public'" \
-	"  WHERE NOT EXISTS (SELECT FROM pg_namespace WHERE nspname = 'public')"
+	"  WHERE NOT EXISTS (SELECT FROM pg_namespace WHERE nspname = 'public')" \
+	" UNION ALL SELECT 'DROP SCHEMA IF EXISTS information_schema CASCADE'" \
+	"  WHERE NOT EXISTS (SELECT FROM pg_namespace" \
+	"   WHERE nspname = 'information_schema' AND" RAFT_IS_FIXED_SCHEMA("oid") ")"
 
 #define EXTENSIONS \
 	"SELECT extname, nspname, extrelocatable, extversion" \
@@ -87,12 +92,13 @@ is_true(const char *query)
 	" WHERE contype = 'f' AND conparentid = 0 AND connamespace NOT IN " RAFT_LOCAL_SCHEMAS \
 	" ORDER BY oid"
 
-/* A new domain takes the default of the one below it. */
-#define DROPPED_DEFAULTS \
-	"SELECT format('ALTER DOMAIN %s DROP DEFAULT', d.oid::regtype)" \
-	" FROM pg_type d JOIN pg_type b ON b.oid = d.typbasetype AND b.typtype = 'd'" \
-	" WHERE d.typdefault IS NULL AND d.oid >= " RAFT_FIRST_USER_OID \
-	"  AND d.typnamespace NOT IN " RAFT_LOCAL_SCHEMAS
+/* See loops.c. */
+#define LOOPING_FUNCTIONS(condition) \
+	"SELECT concat(pg_get_functiondef(function), (SELECT string_agg(format(" \
+	"   '; ALTER ROUTINE %s DEPENDS ON EXTENSION %I', function::regprocedure, extname), '')" \
+	"  FROM pg_depend JOIN pg_extension e ON e.oid = refobjid" \
+	"  WHERE (classid, objid, deptype) = ('pg_proc'::regclass, function, 'x')))" \
+	" FROM (" RAFT_LOOPING_FUNCTIONS ") l WHERE " condition
 
 /* pg_dump has those of other families. */
 #define FAMILY(oid)		" (pg_identify_object('pg_opfamily'::regclass, " oid ", 0)).identity"
@@ -172,12 +178,16 @@ read_database(const RaftGroupMember *source, RaftDefinitions *definitions)
 	raft_definitions_add(definitions, raft_upgrade_script_convert(script));
 	pfree(script);
 	definitions->before = add_statements(definitions->before, MEMBERS_OF_BUILT_IN_FAMILIES);
+	definitions->before = add_statements(definitions->before, LOOPING_FUNCTIONS("NOT is_late"));
+	definitions->after = add_statements(definitions->after, LOOPING_FUNCTIONS("is_late"));
 	definitions->after = add_statements(definitions->after, FOREIGN_KEYS);
-	definitions->after = add_statements(definitions->after, DROPPED_DEFAULTS);
 	definitions->after = add_statements(definitions->after, STATISTICS_OF_EXCLUSIONS);
 	raft_functions_read();
+	raft_loops_read();
+	raft_trees_read();
 	definitions->unfinished = raft_unfinished_read();
 	definitions->corrections = raft_corrections_read();
+	definitions->own_corrections = raft_corrections_read_own();
 }
 
 /* In a group for commands only, the extensions and other objects of this node stay. */
@@ -189,7 +199,7 @@ read_tables(const RaftGroupMember *source, List *items, RaftDefinitions *definit
 
 	definitions->is_whole = is_true(IS_EMPTY_DATABASE);
 	if (definitions->is_whole)
-		definitions->schemas = add_statements(NIL, SCHEMAS(NOT_OF_EXTENSION));
+		definitions->schemas = add_statements(NIL, SCHEMAS(ORDINARY));
 	else
 		options = list_concat(options, select_missing(items, definitions));
 	raft_definitions_add(definitions, raft_dump(source->conninfo, options));
@@ -198,6 +208,13 @@ read_tables(const RaftGroupMember *source, List *items, RaftDefinitions *definit
 void
 raft_missing_read(const RaftGroupMember *source, List *items, RaftDefinitions *definitions)
 {
+	if (raft_remote_is_newer())
+		ereport(ERROR,
+				(errcode(ERRCODE_FEATURE_NOT_SUPPORTED),
+				 errmsg("cannot copy definitions from a newer major version of PostgreSQL"),
+				 errdetail("Node \"%s\" has version %d, and this node has version %d.",
+						   source->name, raft_remote_version() / 10000, PG_MAJORVERSION_NUM),
+				 errhint("Take the snapshot from a member that is not newer, or upgrade this node.")));
 	raft_progress_set_phase(RAFT_SNAPSHOT_DEFINING);
 	if (raft_replicates_database())
 		read_database(source, definitions);
@@ -230,6 +247,7 @@ raft_create_missing(const RaftDefinitions *definitions, const RaftGrants *grants
 		create_empty_extensions(definitions->extensions);
 	raft_grants_apply(grants);	/* functions that definitions call need their schemas */
 	raft_definitions_execute(definitions->before);
+	raft_corrections_apply(definitions->own_corrections);
 }
 
 /* The functions that it calls must already exist here. */

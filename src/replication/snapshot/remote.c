@@ -175,6 +175,17 @@ raft_remote_number(const PGresult *rows, int index, int column)
 }
 
 bool
+raft_remote_contains(const PGresult *rows, const char *value)
+{
+	for (int i = 0; i < PQntuples(rows); i++)
+	{
+		if (strcmp(PQgetvalue(rows, i, 0), value) == 0)
+			return true;
+	}
+	return false;
+}
+
+bool
 raft_remote_is_true(const char *query)
 {
 	PGresult   *result = raft_remote_query(query);
@@ -212,6 +223,20 @@ int
 raft_remote_version(void)
 {
 	return PQserverVersion(connection);
+}
+
+bool
+raft_remote_is_newer(void)
+{
+	return raft_remote_version() / 10000 > PG_MAJORVERSION_NUM;
+}
+
+bool
+raft_remote_is_alike(void)
+{
+	return raft_remote_version() / 10000 == PG_MAJORVERSION_NUM &&
+		raft_remote_is_true("SELECT typlen = " CppAsString2(SIZEOF_VOID_P)
+							" FROM pg_type WHERE oid = 'internal'::regtype");
 }
 
 /* --- COPY --- */

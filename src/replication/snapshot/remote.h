@@ -22,6 +22,12 @@ extern void raft_remote_open(const char *name, const char *conninfo, const char 
 /* Returns the server's version, as PG_VERSION_NUM. */
 extern int	raft_remote_version(void);
 
+/* Has it a later major version?  Our pg_dump cannot read its definitions then. */
+extern bool raft_remote_is_newer(void);
+
+/* Does it have our major version and size of pointers, and so the same catalogs? */
+extern bool raft_remote_is_alike(void);
+
 /* Returns the password with which we have logged in, or NULL; and the role. */
 extern const char *raft_remote_password(const char **user);
 
@@ -40,6 +46,9 @@ extern char *raft_remote_json(const char *query);
 /* Returns a value of a row, palloc'd; NULL for null. */
 extern char *raft_remote_value(const PGresult *rows, int row, int column);
 extern uint64 raft_remote_number(const PGresult *rows, int row, int column);
+
+/* Has any row this value in its first column?  The rows may be NULL. */
+extern bool raft_remote_contains(const PGresult *rows, const char *value);
 
 /*
  * Start a COPY ... TO STDOUT, and read from it.  The second function returns fewer than "least"

@@ -44,7 +44,7 @@ static List *weakened = NIL;
  */
 #define ALL_OBJECTS \
 	"WITH schemas AS (SELECT tableoid, oid, nspname FROM pg_namespace" \
-	"  WHERE nspname !~ '^pg_' AND nspname <> 'information_schema')," \
+	"  WHERE NOT" RAFT_IS_TRANSIENT_SCHEMA " AND NOT" RAFT_IS_FIXED_SCHEMA("oid") ")," \
 	" objects(class, id) AS (SELECT classid, objid FROM pg_depend" \
 	"  WHERE (refclassid, refobjid) IN (SELECT tableoid, oid FROM schemas)" \
 	ALL_OF("pg_extension WHERE extname <> '" RAFT_EXTENSION "'") \
@@ -63,6 +63,13 @@ static List *weakened = NIL;
 #define RELEASE_ADDED_MEMBERS \
 	"DELETE FROM pg_depend WHERE deptype = 'e' AND refobjid < " RAFT_FIRST_USER_OID \
 	" AND (objid >= " RAFT_FIRST_USER_OID " OR classid = 'pg_namespace'::regclass)"
+
+/* PostgreSQL's text search configurations stay, too.  corrections.c completes them again. */
+#define RELEASE_DICTIONARIES \
+	"WITH uses AS (DELETE FROM pg_depend WHERE classid = 'pg_ts_config'::regclass" \
+	"  AND refclassid = 'pg_ts_dict'::regclass AND objid < " RAFT_FIRST_USER_OID \
+	"  AND refobjid >= " RAFT_FIRST_USER_OID " RETURNING objid, refobjid)" \
+	" DELETE FROM pg_ts_config_map WHERE (mapcfg, mapdict) IN (TABLE uses)"
 
 static Oid
 oid_in(uint64 row, int column)
@@ -241,7 +248,7 @@ void
 raft_replaced_drop(List *items)
 {
 	if (raft_replicates_database())
-		raft_definitions_execute(list_make1(RELEASE_ADDED_MEMBERS));
+		raft_definitions_execute(list_make2(RELEASE_ADDED_MEMBERS, RELEASE_DICTIONARIES));
 	if (raft_replicates_database() && are_too_many())
 		drop_one_by_one();
 	else

@@ -26,6 +26,7 @@
 #include "replication/order/applying.h"
 #include "replication/roles/roles.h"
 #include "replication/snapshot/historic.h"
+#include "replication/snapshot/portable_tree.h"
 #include "replication/snapshot/rows.h"
 #include "replication/snapshot/shared.h"
 #include "replication/writeset/layout.h"
@@ -53,6 +54,7 @@ RAFT_SQL_FUNCTION(raft_sql_snapshot_position);
 RAFT_SQL_FUNCTION(raft_sql_snapshot_roles);
 RAFT_SQL_FUNCTION(raft_sql_sequence_value);
 RAFT_SQL_FUNCTION(raft_sql_stored_rows);
+RAFT_SQL_FUNCTION(raft_sql_portable_tree);
 RAFT_SQL_FUNCTION(raft_sql_define_function);
 RAFT_SQL_FUNCTION(raft_sql_log_position);
 RAFT_SQL_FUNCTION(raft_sql_committed_entries);
@@ -466,6 +468,15 @@ raft_sql_stored_rows(PG_FUNCTION_ARGS)
 	UnregisterExprContextCallback(result->econtext, end_reading, PointerGetDatum(call->user_fctx));
 	end_reading(PointerGetDatum(call->user_fctx));
 	SRF_RETURN_DONE(call);
+}
+
+/* --- raft.portable_tree() --- */
+
+Datum
+raft_sql_portable_tree(PG_FUNCTION_ARGS)
+{
+	check_role();
+	PG_RETURN_TEXT_P(cstring_to_text(raft_tree_translate(text_to_cstring(PG_GETARG_TEXT_PP(0)))));
 }
 
 /* --- raft.define_function() --- */

@@ -22,21 +22,35 @@
 #define RAFT_LOCAL_SCHEMAS \
 	"(SELECT oid FROM pg_namespace WHERE nspname ~ '^(pg_temp_|pg_toast|" RAFT_SCHEMA "$)')"
 
+#define RAFT_IS_COPIED(oid, schema) \
+	" " oid " >= " RAFT_FIRST_USER_OID " AND " schema " NOT IN " RAFT_LOCAL_SCHEMAS
+
+/* These follow "FROM catalog x", and select what is copied.  "c" is the row's relation. */
+#define RAFT_IN_SCHEMA(schema)	" WHERE" RAFT_IS_COPIED("x.oid", schema)
+#define RAFT_OF_RELATION(oid) \
+	" JOIN pg_class c ON c.oid = " oid " WHERE" RAFT_IS_COPIED("c.oid", "c.relnamespace")
+
+/* Conditions on pg_namespace: no snapshot has the schema; initdb has made it for itself. */
+#define RAFT_IS_TRANSIENT_SCHEMA	" nspname ~ '^(pg_temp_|pg_toast)'"
+#define RAFT_IS_FIXED_SCHEMA(oid) \
+	" (nspname IN ('pg_catalog', 'information_schema') AND " oid " < " RAFT_FIRST_USER_OID ")"
+
+/* One for another encoding can be neither used nor created. */
+#define RAFT_IS_USABLE_COLLATION \
+	" collencoding IN (-1, pg_char_to_encoding(getdatabaseencoding()))"
+
 #define RAFT_OBJECTS_OF(catalog, prefix) \
 	" UNION ALL SELECT tableoid, oid, " prefix "namespace FROM " catalog
 
 /*
- * Class and OID of what users or other extensions have created in the schemas of PostgreSQL and
- * raft_pg.  Parts go with their whole.  A collation counts only if it is in use, because it may be
- * one of the hundreds that pg_import_system_collations() finds on this one server.
+ * Class and OID of what users or other extensions have created in the schemas that pg_dump leaves
+ * out.  Parts go with their whole.
  */
 #define RAFT_ADDED_TO_SYSTEM_SCHEMAS \
 	"SELECT class, id FROM (SELECT tableoid, oid, pronamespace FROM pg_proc" \
 	RAFT_OBJECTS_OF("pg_type", "typ") \
 	RAFT_OBJECTS_OF("pg_class WHERE relkind NOT IN ('i', 'I')", "rel") \
-	RAFT_OBJECTS_OF("pg_collation c WHERE EXISTS (SELECT FROM pg_depend" \
-					" WHERE (refclassid, refobjid) = (c.tableoid, c.oid)" \
-					"  OR (classid, objid, deptype) = (c.tableoid, c.oid, 'e'))", "coll") \
+	RAFT_OBJECTS_OF("pg_collation WHERE" RAFT_IS_USABLE_COLLATION, "coll") \
 	RAFT_OBJECTS_OF("pg_conversion", "con") \
 	RAFT_OBJECTS_OF("pg_operator", "opr") \
 	RAFT_OBJECTS_OF("pg_opclass", "opc") \
@@ -47,7 +61,8 @@
 	RAFT_OBJECTS_OF("pg_ts_parser", "prs") \
 	RAFT_OBJECTS_OF("pg_ts_template", "tmpl") ") added(class, id, schema)" \
 	" WHERE id >= " RAFT_FIRST_USER_OID \
-	"  AND schema IN ('pg_catalog'::regnamespace, '" RAFT_SCHEMA "'::regnamespace)" \
+	"  AND schema IN (SELECT oid FROM pg_namespace WHERE NOT" RAFT_IS_TRANSIENT_SCHEMA \
+	"   AND nspname ~ '^(pg_|information_schema$|" RAFT_SCHEMA "$)')" \
 	"  AND NOT EXISTS (SELECT FROM pg_depend WHERE classid = class AND objid = id" \
 	"   AND objsubid = 0" \
 	"   AND (deptype = 'i' OR deptype = 'e' AND refobjid = " RAFT_EXTENSION_OID "))"

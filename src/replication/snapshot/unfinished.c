@@ -21,6 +21,7 @@
 #include "replication/indexes/path.h"
 #include "replication/snapshot/definitions.h"
 #include "replication/snapshot/remote.h"
+#include "replication/snapshot/system_objects.h"
 #include "util/catalog_rows.h"
 #include "util/privileges.h"
 #include "utils/builtins.h"
@@ -36,7 +37,7 @@
 	"   AND NOT " RAFT_SCHEMA ".is_valid(indexrelid)" \
 	"  UNION ALL SELECT inhrelid, NULL, NULL, NULL, NULL FROM pg_inherits WHERE inhdetachpending" \
 	" ) u JOIN pg_class t ON t.oid = indrelid JOIN pg_namespace n ON n.oid = t.relnamespace" \
-	" WHERE nspname !~ '^pg_'"
+	" WHERE NOT" RAFT_IS_TRANSIENT_SCHEMA
 
 enum
 {

@@ -24,7 +24,8 @@ typedef struct Conversion
 {
 	const char *script;
 	StringInfoData out;			/* each statement ends with a semicolon */
-	StringInfoData last;		/* statements that follow all others */
+	StringInfoData defaults;	/* of domains: these follow all other statements */
+	StringInfoData checks;		/* and these come last */
 } Conversion;
 
 /* --- what is left out --- */
@@ -69,7 +70,8 @@ is_unwanted(Node *statement)
 		case T_CreateAmStmt:
 			return strcmp(((CreateAmStmt *) statement)->amname, "raft_log") == 0;
 		case T_AlterOwnerStmt:
-			return needs_superuser((AlterOwnerStmt *) statement);
+			return needs_superuser((AlterOwnerStmt *) statement) ||
+				((AlterOwnerStmt *) statement)->objectType == OBJECT_COLLATION; /* may be missing */
 		case T_AlterTableStmt:
 			return is_unwanted_command(linitial(((AlterTableStmt *) statement)->cmds));
 		default:
@@ -111,7 +113,8 @@ add_enum(Conversion *conversion, const CreateEnumStmt *statement)
 
 /*
  * A domain gets its checks last, because PostgreSQL also applies them to constants in definitions,
- * such as partition bounds, which may have aged.  They are at the end of the statement.
+ * such as partition bounds, which may have aged.  Its default may need the domain itself.  Both are
+ * at the end of the statement.  Without a default it takes none from the domain below it.
  */
 static void
 add_domain(Conversion *conversion, const CreateDomainStmt *statement, int begin, int end)
@@ -119,12 +122,14 @@ add_domain(Conversion *conversion, const CreateDomainStmt *statement, int begin,
 	for (int i = list_length(statement->constraints) - 1; i >= 0; i--)
 	{
 		const Constraint *constraint = list_nth_node(Constraint, statement->constraints, i);
+		bool		is_check = constraint->contype == CONSTR_CHECK;
+		StringInfo	later = is_check ? &conversion->checks : &conversion->defaults;
 
-		if (constraint->contype != CONSTR_CHECK)
+		if (!is_check && constraint->contype != CONSTR_DEFAULT)
 			break;
-		appendStringInfo(&conversion->last, "ALTER DOMAIN %s ADD ",
-						 NameListToQuotedString(statement->domainname));
-		append_part(&conversion->last, conversion->script, constraint->location, end);
+		appendStringInfo(later, "ALTER DOMAIN %s %s ",
+						 NameListToQuotedString(statement->domainname), is_check ? "ADD" : "SET");
+		append_part(later, conversion->script, constraint->location, end);
 		end = constraint->location;
 	}
 	append_part(&conversion->out, conversion->script, begin, end);
@@ -188,10 +193,11 @@ raft_upgrade_script_convert(const char *script)
 
 	initStringInfo(&conversion.out);
 	context = MemoryContextSwitchTo(trees);
-	initStringInfo(&conversion.last);
+	initStringInfo(&conversion.defaults);
+	initStringInfo(&conversion.checks);
 	foreach(cell, pg_parse_query(script))
 		convert(&conversion, lfirst_node(RawStmt, cell));
-	appendStringInfoString(&conversion.out, conversion.last.data);
+	appendStringInfo(&conversion.out, "%s%s", conversion.defaults.data, conversion.checks.data);
 	MemoryContextSwitchTo(context);
 	MemoryContextDelete(trees);
 	return conversion.out.data;

@@ -139,16 +139,45 @@ choose_source(RaftGroup *group, const RaftSnapshotRequest *request)
 	return best;
 }
 
+static void
+open_member(RaftGroup *group, const RaftGroupMember *member)
+{
+	raft_progress_set_source(member->name);
+	raft_remote_open(member->name, member->conninfo, group->node_name);
+}
+
+/*
+ * A newer major version can give us only rows.  Once that has failed, all members take turns,
+ * unless raft_repair() has named one.
+ */
+static const RaftGroupMember *
+open_source(RaftGroup *group, const RaftSnapshotRequest *request)
+{
+	const RaftGroupMember *source = choose_source(group, request);
+	const RaftGroupMember *other;
+	RaftGroupMember *members;
+	int			n = raft_group_get_members(group, &members);
+	RaftSnapshotStatus status;
+
+	open_member(group, source);
+	raft_snapshot_get_status(group, &status);
+	if (!raft_remote_is_newer() || status.failed == 0 ||
+		(request->least == 0 && request->source[0] != '\0') ||
+		(other = choose_round_robin(group, members, n)) == NULL)
+		return source;
+	raft_remote_close();
+	open_member(group, other);
+	return other;
+}
+
 /* --- the process --- */
 
 static void
 fetch_snapshot(RaftGroup *group, const RaftSnapshotRequest *request)
 {
-	const RaftGroupMember *source = choose_source(group, request);
+	const RaftGroupMember *source = open_source(group, request);
 	RaftIndex	index;
 
-	raft_progress_set_source(source->name);
-	raft_remote_open(source->name, source->conninfo, group->node_name);
 	if (group->is_witness)
 	{
 		index = raft_position_take(group, source, request->least);

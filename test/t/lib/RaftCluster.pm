@@ -52,8 +52,9 @@ Test2::API::test2_stack()->top->listen(
 
 # Options: nodes (names of the first members), spares (names of further servers, which can join
 # later), proxy (connect the servers through RaftProxy), hosts (host names to use with the proxy:
-# {node => host}), settings ({name => value} for all servers), install_path (of another version of
-# PostgreSQL), database (the group replicates the database, and not only commands).
+# {node => host}), settings ({name => value} for all servers), older (names of those that run the
+# programs in $OLD_BIN, if that is set), database (the group replicates the database, and not
+# only commands).
 sub new
 {
 	my ($class, %options) = @_;
@@ -87,8 +88,10 @@ sub new
 
 	foreach my $name (@servers)
 	{
+		my $is_older = $ENV{OLD_BIN} && grep { $_ eq $name } @{ $options{older} // [] };
+
 		$self->{nodes}{$name} = PostgreSQL::Test::Cluster->new($name,
-			$options{install_path} ? (install_path => $options{install_path}) : ());
+			$is_older ? (install_path => $ENV{OLD_BIN} =~ s{/[^/]*$}{}r) : ());
 	}
 
 	# in parallel, with the initdb of programs/

@@ -1,0 +1,261 @@
+/*-------------------------------------------------------------------------
+ *
+ * trees.c
+ *	  Gives the objects that a snapshot has created their final expressions and queries.
+ *
+ * What PostgreSQL parses from a dump is not always what it has stored: an XML constant loses its
+ * declaration, casts and parentheses move.  So from a source of the same major version we take the
+ * stored trees themselves (portable_tree.c).  Otherwise those from the dump stay, without the
+ * covers of covers.c.  All these objects are new, so no other session has them in a cache.
+ *
+ *-------------------------------------------------------------------------
+ */
+#include "replication/snapshot/trees.h"
+
+#include "access/htup_details.h"
+#include "access/table.h"
+#include "access/tableam.h"
+#include "access/xact.h"
+#include "catalog/indexing.h"
+#include "catalog/namespace.h"
+#include "catalog/pg_namespace.h"
+#include "executor/spi.h"
+#include "miscadmin.h"
+#include "replication/snapshot/covers.h"
+#include "replication/snapshot/portable_tree.h"
+#include "replication/snapshot/remote.h"
+#include "replication/snapshot/system_objects.h"
+#include "utils/builtins.h"
+#include "utils/lsyscache.h"
+#include "utils/memutils.h"
+#include "utils/rel.h"
+#include "utils/snapmgr.h"
+
+/* A column of type pg_node_tree.  In the queries its row is "x", and that of its relation "c". */
+typedef struct Column
+{
+	const char *catalog;
+	const char *name;
+	const char *object;			/* class and OID of what identifies the row */
+	const char *rest;			/* selects the rows */
+	bool		has_covers;
+} Column;
+
+/* raft_pg has functions and views in pg_catalog, too, and its version may differ. */
+#define IS_NOT_OWN(object) \
+	" AND (" object ") NOT IN (SELECT classid, objid FROM pg_depend" \
+	"  WHERE deptype = 'e' AND refobjid = " RAFT_EXTENSION_OID ")"
+
+#define ITSELF		"x.tableoid, x.oid"
+#define RELATION	"c.tableoid, c.oid"
+#define FUNCTIONS	RAFT_IN_SCHEMA("pronamespace") IS_NOT_OWN(ITSELF)
+#define RULES		RAFT_OF_RELATION("ev_class") IS_NOT_OWN(RELATION)
+#define DEFAULTS(among_stored) \
+	RAFT_OF_RELATION("adrelid") " AND x.oid" among_stored "(SELECT d.oid FROM pg_attrdef d" \
+	" JOIN pg_attribute ON (attrelid, attnum) = (adrelid, adnum) WHERE attgenerated = 's')"
+
+static const Column columns[] = {
+	{"pg_attrdef", "adbin", ITSELF, DEFAULTS(" IN "), true},
+	{"pg_attrdef", "adbin", ITSELF, DEFAULTS(" NOT IN "), false},
+	{"pg_class", "relpartbound", ITSELF, RAFT_IN_SCHEMA("relnamespace"), false},
+	{"pg_constraint", "conbin", ITSELF, RAFT_OF_RELATION("conrelid"), true},
+	{"pg_constraint", "conbin", ITSELF, RAFT_IN_SCHEMA("connamespace") " AND conrelid = 0", false},
+	{"pg_partitioned_table", "partexprs", RELATION, RAFT_OF_RELATION("partrelid"), true},
+	{"pg_policy", "polqual", ITSELF, RAFT_OF_RELATION("polrelid"), false},
+	{"pg_policy", "polwithcheck", ITSELF, RAFT_OF_RELATION("polrelid"), false},
+	{"pg_proc", "proargdefaults", ITSELF, FUNCTIONS, false},
+	{"pg_proc", "prosqlbody", ITSELF, FUNCTIONS, false},
+	{"pg_publication_rel", "prqual", ITSELF, RAFT_OF_RELATION("prrelid"), false},
+	{"pg_rewrite", "ev_action", ITSELF, RULES, false},
+	{"pg_rewrite", "ev_qual", ITSELF, RULES, false},
+	{"pg_statistic_ext", "stxexprs", ITSELF, RAFT_OF_RELATION("stxrelid"), false},
+	{"pg_trigger", "tgqual", ITSELF, RAFT_OF_RELATION("tgrelid") " AND NOT tgisinternal", false},
+	{"pg_type", "typdefaultbin", ITSELF, RAFT_IN_SCHEMA("typnamespace"), false}
+};
+
+/* An index must have its trees before it is built. */
+static const Column index_columns[] = {
+	{"pg_index", "indexprs", RELATION, RAFT_OF_RELATION("indexrelid"), false},
+	{"pg_index", "indpred", RELATION, RAFT_OF_RELATION("indexrelid"), false}
+};
+
+/* The schemas with an operator "=" that expressions use. */
+#define SCHEMAS_OF_EQUALITY \
+	"SELECT string_agg(DISTINCT oprnamespace::regnamespace::text, ', ') FROM pg_operator x" \
+	" JOIN pg_depend ON (refclassid, refobjid) = (x.tableoid, x.oid)" \
+	RAFT_IN_SCHEMA("oprnamespace") " AND oprname = '=' AND classid <> 'pg_amop'::regclass" \
+	" AND oprnamespace <> 'pg_catalog'::regnamespace"
+
+/* What the source has; all NULL if we cannot use its trees. */
+static struct
+{
+	PGresult   *rows[lengthof(columns)];
+	PGresult   *index_rows[lengthof(index_columns)];
+	char	   *search_path;
+}			source;
+
+/* --- reading --- */
+
+/* A query for the identity of each row that has a tree, and one more value, as strcmp() sorts. */
+static char *
+select_rows(const Column *column, const char *value)
+{
+	return psprintf("SELECT (pg_identify_object(%s, 0)).identity COLLATE \"C\", %s FROM %s x %s"
+					" AND x.%s IS NOT NULL ORDER BY 1",
+					column->object, value, column->catalog, column->rest, column->name);
+}
+
+static PGresult *
+read_column(const Column *column)
+{
+	return raft_remote_query(select_rows(column, psprintf(RAFT_SCHEMA ".portable_tree(x.%s)",
+														  column->name)));
+}
+
+void
+raft_trees_read(void)
+{
+	PGresult   *path;
+
+	if (!raft_remote_is_alike())
+		return;
+	for (int i = 0; i < (int) lengthof(columns); i++)
+		source.rows[i] = read_column(&columns[i]);
+	for (int i = 0; i < (int) lengthof(index_columns); i++)
+		source.index_rows[i] = read_column(&index_columns[i]);
+	path = raft_remote_query(SCHEMAS_OF_EQUALITY);
+	source.search_path = raft_remote_value(path, 0, 0);
+	PQclear(path);
+}
+
+/* Returns the tree of the source's row with this identity, for this node; NULL if there is none. */
+static char *
+find_tree(const PGresult *rows, const char *identity)
+{
+	for (int low = 0, high = PQntuples(rows); low < high;)
+	{
+		int			middle = low + (high - low) / 2;
+		int			order = strcmp(PQgetvalue(rows, middle, 0), identity);
+
+		if (order == 0)
+			return raft_tree_translate(PQgetvalue(rows, middle, 1));
+		if (order < 0)
+			low = middle + 1;
+		else
+			high = middle;
+	}
+	return NULL;
+}
+
+/* --- while the objects are created --- */
+
+void
+raft_trees_give_index(IndexStmt *statement)
+{
+	char	   *name = quote_qualified_identifier(statement->relation->schemaname,
+												  statement->idxname);
+	char	   *keys = find_tree(source.index_rows[0], name);
+	char	   *predicate = find_tree(source.index_rows[1], name);
+	List	   *expressions = keys != NULL ? stringToNode(keys) : NIL;
+	ListCell   *cell;
+
+	if (keys == NULL && predicate == NULL)
+		return;
+	foreach(cell, statement->indexParams)
+	{
+		IndexElem  *key = lfirst_node(IndexElem, cell);
+
+		if (key->expr == NULL)
+			continue;
+		if (expressions == NIL)
+			elog(ERROR, "index %s has too few expressions", name);
+		key->expr = linitial(expressions);
+		expressions = list_delete_first(expressions);
+	}
+	statement->whereClause = predicate != NULL ? stringToNode(predicate) : NULL;
+	statement->transformed = true;
+}
+
+/*
+ * These constructs use "=" without a place for its schema.  With a search path the parser may take
+ * another role's function for one of PostgreSQL, but we keep nothing of that tree.
+ */
+const char *
+raft_trees_search_path(const char *statement)
+{
+	static const char *const constructs[] = {"IS DISTINCT FROM", "NULLIF(", "CASE ", "USING ("};
+
+	for (int i = 0; source.search_path != NULL && i < (int) lengthof(constructs); i++)
+	{
+		if (strstr(statement, constructs[i]) != NULL)
+			return source.search_path;
+	}
+	return NULL;
+}
+
+/* --- at the end --- */
+
+/* Without a tree of the source, uncovers the row's own. */
+static void
+store(Relation catalog, int number, ItemPointer place, const char *tree)
+{
+	TupleTableSlot *slot = table_slot_create(catalog, NULL);
+	bool		null = false;
+
+	if (!table_tuple_fetch_row_version(catalog, place, SnapshotAny, slot))
+		elog(ERROR, "could not find a row of %s", RelationGetRelationName(catalog));
+	if (tree == NULL)
+		tree = raft_uncover(TextDatumGetCString(slot_getattr(slot, number, &null)));
+	if (tree != NULL)
+	{
+		Datum		value = CStringGetTextDatum(tree);
+
+		CatalogTupleUpdate(catalog, place,
+						   heap_modify_tuple_by_cols(ExecCopySlotHeapTuple(slot),
+													 RelationGetDescr(catalog), 1, &number, &value,
+													 &null));
+	}
+	ExecDropSingleTupleTableSlot(slot);
+}
+
+/* The source's rows may be NULL. */
+static void
+apply_column(const Column *column, const PGresult *theirs)
+{
+	Relation	catalog = table_open(get_relname_relid(column->catalog, PG_CATALOG_NAMESPACE),
+									 RowExclusiveLock);
+	int			number = get_attnum(RelationGetRelid(catalog), column->name);
+	SPITupleTable *rows;
+	MemoryContext context;
+
+	SPI_connect();
+	if (SPI_execute(select_rows(column, "x.ctid"), false, 0) != SPI_OK_SELECT)
+		elog(ERROR, "could not read %s", column->catalog);
+	rows = SPI_tuptable;
+	context = AllocSetContextCreate(CurrentMemoryContext, "raft_pg tree", ALLOCSET_DEFAULT_SIZES);
+	MemoryContextSwitchTo(context);
+	for (uint64 i = 0; i < rows->numvals; i++)
+	{
+		const char *tree = find_tree(theirs, SPI_getvalue(rows->vals[i], rows->tupdesc, 1));
+		bool		null;
+		Datum		place = SPI_getbinval(rows->vals[i], rows->tupdesc, 2, &null);
+
+		if (tree != NULL || column->has_covers)
+			store(catalog, number, (ItemPointer) DatumGetPointer(place), tree);
+		MemoryContextReset(context);
+		CHECK_FOR_INTERRUPTS();
+	}
+	SPI_finish();
+	table_close(catalog, RowExclusiveLock);
+	CommandCounterIncrement();
+}
+
+void
+raft_trees_apply(void)
+{
+	for (int i = 0; i < (int) lengthof(columns); i++)
+	{
+		if (PQntuples(source.rows[i]) > 0 || columns[i].has_covers)
+			apply_column(&columns[i], source.rows[i]);
+	}
+}

@@ -1,0 +1,27 @@
+/*-------------------------------------------------------------------------
+ *
+ * trees.h
+ *	  Gives the objects that a snapshot has created their final expressions and queries.
+ *
+ *-------------------------------------------------------------------------
+ */
+#ifndef RAFT_SNAPSHOT_TREES_H
+#define RAFT_SNAPSHOT_TREES_H
+
+#include "raft_pg.h"
+
+#include "nodes/parsenodes.h"
+
+/* Reads those of the source, if this node can use them. */
+extern void raft_trees_read(void);
+
+/* Puts the source's expressions and predicate into a statement of pg_dump. */
+extern void raft_trees_give_index(IndexStmt *statement);
+
+/* The search path that this statement of pg_dump needs to be parsed; NULL if it needs none. */
+extern const char *raft_trees_search_path(const char *statement);
+
+/* Stores them, and uncovers all others.  Call this last: PostgreSQL may evaluate them from now. */
+extern void raft_trees_apply(void);
+
+#endif							/* RAFT_SNAPSHOT_TREES_H */

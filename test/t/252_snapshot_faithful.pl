@@ -228,6 +228,7 @@ sql($leader, q{
 	CREATE UNIQUE INDEX ON worded (":relid" other_ops) WHERE kind IN ('a', 'b');
 	CREATE VIEW worded_view AS WITH w AS (TABLE worded) SELECT ":relid", max(word) OVER (ORDER BY word), kind COLLATE plain_c,
 		(word, word) < ('x', 'y') AND moods[1] > 'sad' AS "{CONST }", '{a}'::cstring[] IS NULL AS never FROM w UNION SELECT 1, 'y', 'z', true, true;
+	CREATE TYPE growing AS (a int); CREATE VIEW grown AS SELECT ROW(1)::growing; ALTER TYPE growing ADD ATTRIBUTE b mood;
 	INSERT INTO worded VALUES (3, 'Three');
 	CREATE PROCEDURE note_word() BEGIN ATOMIC
 		INSERT INTO worded VALUES (1) ON CONFLICT ON CONSTRAINT worded_pkey DO NOTHING;

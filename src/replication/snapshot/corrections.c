@@ -131,6 +131,20 @@ typedef struct Correction
 	"INSERT INTO pg_depend SELECT class, id, 0, t.tableoid, t.oid, 0, 'n'" \
 	DESCRIBED("transform text") " JOIN pg_transform t ON transform = " TRANSFORM
 
+/* What is parsed from a dump can use more than the source's tree, such as a type for a NULL. */
+#define USES_IN_TREES \
+	"SELECT ctid AS place, ROW(classid, (pg_identify_object(classid, objid, 0)).identity," \
+	"  refclassid, (pg_identify_object(refclassid, refobjid, 0)).identity)::text AS use" \
+	" FROM pg_depend WHERE deptype = 'n'" \
+	"  AND refclassid = ANY ('{pg_operator,pg_proc,pg_type}'::regclass[])" \
+	"  AND classid = ANY ('{pg_attrdef,pg_constraint,pg_policy,pg_proc,pg_publication_rel," \
+	"pg_rewrite,pg_statistic_ext,pg_trigger,pg_type}'::regclass[])" \
+	"  AND" IS_DESCRIBED("classid", "objid")
+#define NEEDLESS_DEPENDENCIES \
+	USES_IN_TREES, \
+	"DELETE FROM pg_depend WHERE ctid = ANY (ARRAY(SELECT place FROM (" USES_IN_TREES ") o" \
+	" WHERE NOT EXISTS (SELECT FROM json_to_recordset($1) s(use text) WHERE s.use = o.use)))"
+
 /* Since 17 these keep a role from being dropped.  Before, they can name one that is gone. */
 #if PG_VERSION_NUM >= 170000
 #define INITIAL_PRIVILEGES_NEED_ROLES \
@@ -312,9 +326,12 @@ static const Correction corrections[] = {
 	{MEMBERS},
 	{INITIAL_PRIVILEGES},
 	{ANNOTATIONS("pg_description", "description", "description text")},
-	{ANNOTATIONS("pg_seclabel", "provider, label", "provider text, label text")},
+	{ANNOTATIONS("pg_seclabel", "provider, label", "provider text, label text")}
+};
 
-	/* last, and only with the source's trees: the columns of a view must fit its query */
+/* These go with the source's trees: see trees.c.  The columns of a view must fit its query. */
+static const Correction for_trees[] = {
+	{NEEDLESS_DEPENDENCIES},
 	{COLUMNS("pg_attribute", RAFT_OF_RELATION("attrelid") " AND relkind IN ('v', 'm')",
 			 "attrelid::regclass, attnum",
 			 "ARRAY[atttypid::regtype::text, atttypmod::text, attcollation::regcollation::text,"
@@ -341,7 +358,8 @@ read_values(const Correction *table, int n)
 List *
 raft_corrections_read(void)
 {
-	return read_values(corrections, lengthof(corrections) - (raft_remote_is_alike() ? 0 : 1));
+	return list_concat(read_values(corrections, lengthof(corrections)),
+					   raft_remote_is_alike() ? read_values(for_trees, lengthof(for_trees)) : NIL);
 }
 
 List *

@@ -42,6 +42,8 @@ objects (oid, part, fields) AS (
 		'populated', relispopulated::int::text, 'mine', pg_has_role(relowner, 'USAGE')::int::text,
 		'key', CASE relkind WHEN 'p' THEN (SELECT partstrat::text FROM pg_partitioned_table
 			WHERE partrelid = oid) END,
+		'indexed', (SELECT indrelid::text FROM pg_index WHERE indexrelid = oid),
+		'unqualified', quote_ident(relname),
 		'parent', (SELECT min(inhparent)::text FROM pg_inherits WHERE inhrelid = oid)]::text[]
 	FROM relations
 	UNION ALL SELECT oid, attnum, ARRAY['class', 'column', 'name', quote_ident(attname),
@@ -58,7 +60,7 @@ objects (oid, part, fields) AS (
 			ORDER BY enumsortorder) FROM pg_enum WHERE enumtypid = t.oid) END]
 	FROM pg_type t JOIN schemas s ON s.oid = typnamespace WHERE t.oid BETWEEN $1 AND $2
 	UNION ALL SELECT p.oid, 0, ARRAY['class', 'function', 'name', prefix || quote_ident(proname),
-		'bare', proname]
+		'bare', proname, 'owner', pg_get_userbyid(proowner)]
 	FROM pg_proc p JOIN schemas s ON s.oid = pronamespace WHERE p.oid BETWEEN $1 AND $2 AND $1 > 0
 	UNION ALL SELECT oid, 0, ARRAY['class', 'constraint', 'name', quote_ident(conname),
 		'on', greatest(conrelid, contypid)::text, 'kind', contype::text]
@@ -73,6 +75,7 @@ SELECT encode(convert_to(string_agg(array_to_string(ARRAY['oid', oid::text] || f
 END
 
 my ($builtin, $current, $client, $names);
+my %parsed;    # most objects stay as they are
 
 sub load
 {
@@ -80,9 +83,12 @@ sub load
 	my $catalog = { by_oid => {} };
 
 	$from->{prepared} //= $from->query("PREPARE objects (oid, oid) AS $query");
-	my $text = decode('UTF-8', pack 'H*', $from->value("EXECUTE objects ($low, $high)"));
-	foreach my $object (map { +{ split /\x01/, $_, -1 } } split /\x02/, $text)
+	my $text = pack 'H*', $from->value("EXECUTE objects ($low, $high)");
+	foreach my $line (split /\x02/, $text)
 	{
+		my $object = $parsed{$line} //= { split /\x01/, decode('UTF-8', $line), -1 };
+
+		delete $object->{columns};
 		if ($object->{class} eq 'column')
 		{
 			push @{ $catalog->{by_oid}{ $object->{oid} }{columns} }, $object;
@@ -125,7 +131,7 @@ sub relation
 {
 	my ($kinds, $persistences) = @_;
 	my @all = grep {
-			 $_->{bare} ne 'journal'
+			 $_->{bare} !~ /^(h|journal$)/
 		  && index($kinds,                $_->{kind}) >= 0
 		  && index($persistences // 'pu', $_->{persistence}) >= 0
 	} objects('relation');
@@ -133,9 +139,15 @@ sub relation
 	return pick(chance(90) ? grep { $_->{mine} } @all : @all);
 }
 
+sub children
+{
+	my ($parent) = @_;
+	return grep { ($_->{parent} || 0) == $parent->{oid} } objects('relation');
+}
+
 sub table { return relation('rp', @_); }
 
-sub forget_names { $names = 0; return; }
+sub forget_names { $names = 0; %parsed = (); return; }
 
 # A name that is unique in its script: the letters and a number, sometimes with awkward characters.
 sub new_name

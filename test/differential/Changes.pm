@@ -127,6 +127,18 @@ sub remove
 	  . returning($table);
 }
 
+sub through_cursor
+{
+	my $table = relation('r', 'put')->{name};
+	my $rows  = "FROM $table WHERE id = " . id();
+
+	return
+		"DO \$c\$DECLARE k CURSOR FOR SELECT $rows AND (SELECT count(*) $rows) = 1 FOR UPDATE;"
+	  . ' BEGIN FOR r IN k LOOP BEGIN '
+	  . pick("DELETE FROM $table", "UPDATE $table SET id = id")
+	  . ' WHERE CURRENT OF k; EXCEPTION WHEN division_by_zero THEN END; END LOOP; END$c$';
+}
+
 sub merge
 {
 	my $table = table('put');
@@ -153,7 +165,7 @@ sub empty
 {
 	return
 		'TRUNCATE '
-	  . table('put')->{name}
+	  . join(', ', map { table('put')->{name} } 0 .. between(0, 1))
 	  . maybe(30, ' RESTART IDENTITY')
 	  . maybe(50, ' CASCADE');
 }
@@ -192,6 +204,7 @@ our @productions = (
 	[ 'update of key' => 8,  \&update_key ],
 	[ delete          => 8,  \&remove ],
 	[ merge           => 3,  \&merge ],
+	[ cursor          => 1,  \&through_cursor ],
 	[ move            => 2,  \&move ],
 	[ truncate        => 2,  \&empty ],
 	[ select          => 4,  \&read_rows ],

@@ -107,17 +107,20 @@ sub snapshots
 my $make_query = <<'END';
 SELECT string_agg(format(
 	'SELECT %L, %L || CASE WHEN length(r) > 250 THEN left(r, 200) || md5(r) ELSE r END
-	FROM (SELECT concat_ws('' | '', %s) FROM ONLY %s) s (r)',
-	scope, name || ': ', list, name), ' UNION ALL ')
-FROM (SELECT c.oid::regclass::text AS name, scope,
+	FROM (SELECT concat_ws('' | '', %s) FROM %s %s) s (r)',
+	scope, name || ': ', list, CASE relkind WHEN 'r' THEN 'ONLY' END, name), ' UNION ALL ')
+FROM (SELECT c.oid::regclass::text AS name, scope, relkind, relname,
 		string_agg(format('ROW(%1$I), nullif(%1$I::text, concat(%1$I))', attname),
 			', ' ORDER BY attnum) AS list
 	FROM pg_class c JOIN pg_attribute ON attrelid = c.oid,
-		LATERAL (VALUES (CASE relpersistence WHEN 'p' THEN 'all' ELSE 'leader' END, '^[^nl]'),
+		LATERAL (VALUES (CASE WHEN relpersistence = 'u' THEN 'leader' WHEN relname !~ '^h' THEN 'all' END,
+				'^[^nl]'),
 			(CASE relpersistence WHEN 'p' THEN 'group' END, '^[^l]')) v (scope, pattern)
-	WHERE c.oid >= 16384 AND relkind IN ('r', 'm') AND relispopulated AND relpersistence <> 't'
+	WHERE c.oid >= 16384 AND relispopulated AND relpersistence <> 't'
+		AND (relkind IN ('r', 'm') OR relkind = 'p' AND c.oid IN (SELECT inhparent FROM pg_inherits
+			JOIN pg_class h ON h.oid = inhrelid WHERE h.relname ~ '^h'))
 		AND attnum > 0 AND NOT attisdropped AND attname ~ pattern AND scope IS NOT NULL
-	GROUP BY 1, 2 HAVING scope <> 'group' OR bool_or(attname ~ '^n')) relations
+	GROUP BY 1, 2, 3, 4 HAVING scope <> 'group' OR relname ~ '^h' OR bool_or(attname ~ '^n')) relations
 END
 
 # What pg_dump does not show.
@@ -177,6 +180,7 @@ sub rows
 	return;
 }
 
+# Only in a group does a hash key with OIDs in it get an operator class of raft_pg.
 sub definitions
 {
 	my ($servers) = @_;
@@ -187,7 +191,8 @@ sub definitions
 	foreach my $name ('plain', $servers->members)
 	{
 		my @lines = eval { RaftDump::definitions($servers->cluster->node($name)) };
-		$dump{$name} = [ $@ || grep { !/EXTENSION .*raft_pg/ } @lines ];
+		$dump{$name} =
+		  [ $@ || map { s/ raft\.\w+_ops\b//gr } grep { !/EXTENSION .*raft_pg/ } @lines ];
 	}
 	same_lines('definitions', map { $_ => $dump{$_} } 'plain', $leader);
 	same_lines('definitions', $leader => $dump{$leader}, $_ => $dump{$_})

@@ -131,6 +131,15 @@ sub expression
 		  sub { 'coalesce(' . expression($type, $families, @columns) . ', ' . value($type) . ')' });
 }
 
+# A call with a constant argument, which PostgreSQL evaluates even if there is no row.
+sub folded
+{
+	my ($families) = @_;
+
+	need(allowed('folded calls'));
+	return call($families, value((any_type())[0]));
+}
+
 # A condition on an operand of any type.  Most are true most of the time.
 sub condition
 {
@@ -141,6 +150,7 @@ sub condition
 		3 => sub { "length(${operand}::text) " . pick('< 40', '<> 1', '> 0', 'BETWEEN 0 AND 900') },
 		1 => sub { "${operand}::varchar NOT IN ('3', 'ü')" },
 		4 => sub { 'num_nulls(' . call('steady|fickle', $operand) . ") = num_nulls($operand)" },
+		2 => sub { "num_nulls($operand, " . folded('steady|fickle') . ') < 2' },
 		1 => sub { '(' . condition($operand) . pick(' AND ', ' OR ') . condition($operand) . ')' },
 		4 => sub {
 			need(allowed('conditions on the session'));
@@ -160,6 +170,7 @@ sub key
 	return one_of(
 		5 => sub { $column },
 		1 => sub { "(num_nulls($column) + id)" },
+		1 => sub { "(num_nulls($column, " . folded('steady') . ') + id)' },
 		4 => sub { need(allowed('functions in keys')) && call('steady', $column) });
 }
 
@@ -204,6 +215,10 @@ sub where
 		2 => sub { 'id > ' . id() },
 		2 => sub { 'true' },
 		1 => sub { pick(columns($relation, 'c'))->{name} . ' IS NOT NULL' },
+		2 => sub {
+			my $column = pick(columns($relation, 'c'));
+			"$column->{name} = " . value(type_of($column));
+		},
 		1 => sub { call('steady', 'id') . ' = ' . id() });
 }
 
@@ -226,6 +241,7 @@ sub query
 		3 => sub { "SELECT * FROM $source->{name} WHERE " . where($source) },
 		3 => sub { 'SELECT id, ' . computed_column($source) . " FROM $source->{name}" },
 		1 => sub { "SELECT (100 / count(*))::int AS id FROM $source->{name}" },
+		1 => sub { "WITH w AS (SELECT id FROM $source->{name}) TABLE w UNION SELECT " . id() },
 		1 => sub { "SELECT 100 / id AS id FROM $source->{name}" },
 		1 => sub { "SELECT a.* FROM $source->{name} a JOIN " . table()->{name} . ' b USING (id)' });
 }

@@ -16,6 +16,8 @@ its family, and so where the grammar may call it:
   writer      returns it, and writes a row
   temporary   returns it, and exists in one session
 
+A function of the family "reader" is only defined.
+
 =cut
 
 package Functions;
@@ -131,8 +133,21 @@ sub trigger
 		  . join('', map { effect($table) . '; ' } 0 .. between(0, 2))
 		  . 'END IF';
 	};
+
+	# which ones fire depends on whether a row moves to another partition
+	need(!grep { $_->{bare} =~ /^h/ } Catalog::children($table));
 	my ($kind, $when, $body) = one_of(
 		5 => sub { ('', "AFTER $on FOR EACH ROW", $effects->()) },
+		1 => sub {
+			(   '',
+				"AFTER UPDATE ON $table->{name} FOR EACH ROW WHEN (" . condition('NEW.id') . ')',
+				$effects->())
+		},
+		1 => sub {
+			(   '',
+				"AFTER INSERT ON $table->{name} REFERENCING NEW TABLE AS added",
+				'PERFORM public.note(id, TG_OP) FROM added');
+		},
 		2 =>
 		  sub { ('CONSTRAINT ', "AFTER $on INITIALLY DEFERRED FOR EACH ROW", harmless_effect()) },
 		1 => sub { ('', "BEFORE $on FOR EACH ROW", 'IF k % 4 = 0 THEN RETURN NULL; END IF') },
@@ -197,6 +212,30 @@ sub rule
 	  . q{ DO ALSO INSERT INTO public.journal VALUES (OLD.id, 'rule')};
 }
 
+# The body is parsed at once, and depends on what it names.
+sub parsed_body
+{
+	return
+		'CREATE FUNCTION '
+	  . new_qualified_name('reader')
+	  . '(a text DEFAULT '
+	  . expression(builtin('text'), 'steady|fickle')
+	  . ') RETURNS bigint RETURN (SELECT count(*) FROM ('
+	  . query('pu') . ') q)';
+}
+
+sub alter
+{
+	return
+		'ALTER FUNCTION '
+	  . pick(functions('fickle|writer|reader'))->{name} . ' '
+	  . pick(
+		'OWNER TO alice',
+		'SECURITY DEFINER',
+		'STRICT',    'SET TimeZone FROM CURRENT',
+		'RESET ALL', 'SET SCHEMA ' . pick(objects('schema'))->{name});
+}
+
 sub drop
 {
 	return 'DROP FUNCTION ' . pick(functions('fickle|writer|fire'))->{name} . maybe(70, ' CASCADE');
@@ -207,6 +246,8 @@ our @productions = (
 	[ 'fickle function'    => 5, \&fickle ],
 	[ 'writing function'   => 1, \&writer ],
 	[ 'temporary function' => 2, \&temporary ],
+	[ 'parsed body'        => 1, \&parsed_body ],
+	[ 'alter function'     => 2, \&alter ],
 	[ trigger              => 6, \&trigger ],
 	[ 'alter trigger'      => 2, \&alter_trigger ],
 	[ 'event trigger'      => 2, \&event_trigger ],

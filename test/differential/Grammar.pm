@@ -69,6 +69,9 @@ my %settings = (
 	xmlbinary                   => [qw(base64 hex)],
 	xmloption                   => [qw(content content document)]);
 
+my $keeps_catalog = qr/^(INSERT|UPDATE|DELETE|SELECT(?!.*\ INTO\ )|MERGE|WITH|COPY|TRUNCATE
+	|BEGIN|SAVEPOINT|RELEASE|SET\ (?!(LOCAL\ )?ROLE|SESSION)|--\ (meanwhile|compare))|^COMMIT/x;
+
 # Runs a line; returns whether it has succeeded.
 sub run
 {
@@ -76,7 +79,8 @@ sub run
 	my $succeeded = $trial->run($line);
 
 	Catalog::changed($trial->plain_client)
-	  if $line !~ /^(INSERT|UPDATE|DELETE|SELECT|MERGE|BEGIN|COMMIT|SAVEPOINT)/
+	  if $line !~ $keeps_catalog
+	  || $line =~ / \\; /
 	  || !$succeeded && !$trial->in_transaction;
 	return $succeeded;
 }
@@ -177,6 +181,9 @@ sub outside_blocks
 {
 	return one_of(
 		3 => sub { need(allowed('index')) && Tables::create_index('CONCURRENTLY ') },
+		1 => sub { Tables::detach() . ' CONCURRENTLY' },
+		1 => sub { need(allowed('cluster')) && Tables::cluster() },
+		1 => sub { 'REINDEX TABLE CONCURRENTLY ' . table()->{name} },
 		1 => sub { 'DROP INDEX CONCURRENTLY ' . relation('i')->{name} },
 		2 =>
 		  sub { pick('VACUUM', 'VACUUM FULL', 'ANALYZE', 'REINDEX TABLE') . ' ' . table()->{name} },
@@ -214,7 +221,8 @@ sub event
 	my $event = pick(qw(transfer transfer transfer repair repair join));
 
 	return if !allowed($event);
-	run("-- $event " . between(1, 2));
+	my $goes_on = $event ne 'transfer' && allowed('transactions during a snapshot') && chance(60);
+	run("-- $event " . between(1, 2) . ($goes_on ? ' &' : ''));
 	begin_session() if $event eq 'transfer';
 	return;
 }

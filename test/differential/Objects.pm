@@ -111,7 +111,15 @@ sub range
 	  . (any_type())[0]{name} . ')';
 }
 
-sub view { return 'CREATE VIEW ' . new_qualified_name('v') . ' AS ' . query('pu'); }
+sub view
+{
+	return
+		'CREATE VIEW '
+	  . new_qualified_name('v')
+	  . maybe(20, ' WITH (' . pick(qw(security_barrier security_invoker check_option=local)) . ')')
+	  . ' AS '
+	  . query('pu');
+}
 
 sub materialized_view
 {
@@ -141,6 +149,12 @@ sub sequence
 		2 => sub { 'SELECT nextval(' . literal(relation('S', 'p')->{name}) . ') IS NULL' },
 		2 => sub {
 			'ALTER SEQUENCE ' . relation('S')->{name} . pick(@changes);
+		},
+		1 => sub {
+			'ALTER SEQUENCE '
+			  . relation('S')->{name}
+			  . ' OWNED BY '
+			  . pick('NONE', table()->{name} . '.id');
 		});
 }
 
@@ -171,6 +185,7 @@ sub change_object
 		$class eq 'INDEX'
 		? ()
 		: "ALTER $class $object->{name} SET SCHEMA " . pick(objects('schema'))->{name},
+		"ALTER $class $object->{name} OWNER TO " . pick(qw(alice bob)),
 		"COMMENT ON $class $object->{name} IS " . pick(literal('ü'), q{'C:\temp'}, 'NULL'));
 }
 
@@ -227,6 +242,9 @@ sub role
 		'array_nulls = off',
 		'xmloption = document');
 
+	# nothing records that one steady function calls another
+	my $is_needed = grep { $_->{owner} eq 'bob' } functions('steady');
+
 	return pick(
 		'CREATE ROLE carol IN ROLE alice',
 		'DROP ROLE IF EXISTS carol',
@@ -234,6 +252,9 @@ sub role
 		'REVOKE alice FROM bob',
 		'ALTER ROLE bob ' . pick(qw(BYPASSRLS NOBYPASSRLS NOINHERIT INHERIT)),
 		'REASSIGN OWNED BY bob TO alice',
+		$is_needed ? () : 'DROP OWNED BY bob CASCADE',
+		'ALTER DEFAULT PRIVILEGES '
+		  . pick('GRANT ALL ON TABLES TO bob', 'REVOKE ALL ON TABLES FROM bob'),
 		"ALTER ROLE alice SET $setting",
 		"ALTER DATABASE postgres SET $setting");
 }

@@ -86,13 +86,22 @@ sub news
 
 my $drop_roles = 'DROP ROLE IF EXISTS alice, bob, carol';
 
+# A table whose hash key has an operator class of raft_pg keeps its node from leaving.
+my $drop_dependents = <<'END';
+DO $$DECLARE name text; BEGIN
+	FOR name IN SELECT partrelid::regclass FROM pg_partitioned_table WHERE partclass[0] >= 16384
+	LOOP EXECUTE format('DROP TABLE IF EXISTS %s CASCADE', name); END LOOP; END$$
+END
+
 # Gives a server an empty database, whatever state its node is in.
 sub erase
 {
 	my ($self, $name) = @_;
 
 	delete $self->{admin}{$name};
-	$self->admin($name)->query($_) foreach 'SELECT raft_stop()', 'SELECT raft_leave()';
+	$self->admin($name)->query($_)
+	  foreach 'SELECT raft_stop()', 'SET raft_pg.local_writes = on', $drop_dependents,
+	  'RESET raft_pg.local_writes', 'SELECT raft_leave()';
 	delete $self->{admin}{$name};
 	my $client = $self->client($name, dbname => 'template1');
 	$client->value($_)
@@ -102,17 +111,24 @@ sub erase
 	return;
 }
 
-# Lets an empty server join.  Returns why it could not, if so.
+# Lets an empty server join.  Returns a function that waits for that, and returns the error, if any.
 sub add
 {
 	my ($self, $name) = @_;
 	my $cluster = $self->{cluster};
-	my $error;
 
 	$self->admin($name)->value(
 		sprintf q{SELECT raft_start('%s', join_to => '%s', conninfo => '%s')}, $name,
 		map { $cluster->conninfo($_) } $self->{leader},                        $name);
-	$cluster->wait_until(
+	return sub { $self->await_join($name) };
+}
+
+sub await_join
+{
+	my ($self, $name) = @_;
+	my $error;
+
+	$self->{cluster}->wait_until(
 		"$name to join",
 		sub {
 			$error =
@@ -136,7 +152,7 @@ sub rebuild
 	$self->await_leader($first);
 	foreach my $name (@others)
 	{
-		my $error = $self->add($name);
+		my $error = $self->add($name)->();
 		die "$name cannot join an empty group: $error" if $error;
 	}
 	return;
@@ -155,29 +171,37 @@ sub await_leader
 		});
 }
 
-# The three events are given a follower, and return an error, if any.
+sub error_of
+{
+	my ($result) = @_;
+	return $result->{lost} ? 'no answer' : $result->{error} && $result->{error}{M};
+}
 
+# Returns the error, if any.
 sub attempt
 {
 	my ($self, $name, $sql) = @_;
-	my $result = $self->admin($name)->query($sql);
-
-	return $result->{lost} ? 'no answer' : $result->{error} && $result->{error}{M};
+	return error_of($self->admin($name)->query($sql));
 }
+
+# The three events are given a follower.  Like add(), they return a function that waits for the end.
 
 sub transfer
 {
 	my ($self, $name) = @_;
+	my $error = $self->attempt($self->{leader},
+		"SELECT raft_transfer_leadership('$name', '$RaftCluster::patience s')");
 
-	return $self->attempt($self->{leader},
-		"SELECT raft_transfer_leadership('$name', '$RaftCluster::patience s')")
-	  || !$self->await_leader($name) && 'it takes no writes';
+	return sub { $error || !$self->await_leader($name) && 'it takes no writes' };
 }
 
 sub repair
 {
 	my ($self, $name) = @_;
-	return $self->attempt($name, 'SELECT raft_repair()');
+	my $client = delete $self->{admin}{$name} // $self->client($name, options => $fixed_settings);
+
+	$client->send_query('SELECT raft_repair()');
+	return sub { error_of(($self->{admin}{$name} = $client)->answer) };
 }
 
 sub replace
@@ -186,7 +210,8 @@ sub replace
 	my $error = $self->attempt($self->{leader},
 		"SELECT raft_remove_node('$name', '$RaftCluster::patience s')");
 
-	return $error if $error;
+	return sub { $error }
+	  if $error;
 	$self->erase($name);
 	return $self->add($name);
 }

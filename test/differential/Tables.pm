@@ -50,11 +50,12 @@ sub column
 		3 => sub {
 			need(allowed('generated columns'));
 			my $base = pick({ name => 'id', type => 23 }, grep { !$_->{computed} } @columns);
-			new_name('c') . ' '
-			  . type_of($base)->{name}
-			  . ' GENERATED ALWAYS AS ('
-			  . one_of(
+			new_name('c') . ' ' . type_of($base)->{name} . ' GENERATED ALWAYS AS (' . one_of(
 				1 => sub { $base->{name} },
+				1 => sub {
+					need(allowed('folded calls'));
+					"coalesce($base->{name}, " . call('steady|fickle', value(type_of($base))) . ')';
+				},
 				4 => sub { call('steady|fickle', $base->{name}) }) . ') STORED';
 		},
 		3 => sub { sprintf '%s %s DEFAULT %s%s', new_name('n'), noise(), maybe(30, ' NOT NULL') },
@@ -86,6 +87,8 @@ sub local_table
 	return 'CREATE ' . pick(qw(TEMP UNLOGGED)) . ' TABLE ' . new_name('t') . ' ' . definition();
 }
 
+my @halves = map { "FOR VALUES WITH (MODULUS 2, REMAINDER $_)" } 0, 1;
+
 sub bound
 {
 	my ($strategy) = @_;
@@ -94,8 +97,8 @@ sub bound
 		3 => sub { $from },
 		1 => sub { need(allowed('computed bounds')) && call('steady|fickle|writer', $from) });
 
-	return 'FOR VALUES WITH (MODULUS 2, REMAINDER ' . between(0, 1) . ')' if $strategy eq 'h';
-	return "FOR VALUES IN ($value, " . id() . ')'                         if $strategy eq 'l';
+	return pick(@halves)                          if $strategy eq 'h';
+	return "FOR VALUES IN ($value, " . id() . ')' if $strategy eq 'l';
 	return "FOR VALUES FROM ($value) TO (" . ($from + between(1, 4)) . ')';
 }
 
@@ -105,8 +108,8 @@ sub partitioned
 	my $strategy = pick(qw(hash list range));
 	my $key      = chance(70) ? 'id' : key('id');
 	my @bounds =
-	  $strategy eq 'hash'
-	  ? map { "FOR VALUES WITH (MODULUS 2, REMAINDER $_)" } 0, 1
+		$strategy eq 'hash'
+	  ? @halves
 	  : (bound(substr $strategy, 0, 1), 'DEFAULT');
 
 	return (
@@ -116,17 +119,63 @@ sub partitioned
 		map { 'CREATE TABLE ' . new_qualified_name('t') . " PARTITION OF $name $_" } @bounds);
 }
 
+sub by_value
+{
+	my ($strategy, $declaration, $letter, @bounds) = @_;
+	my ($name, $column) = (new_qualified_name('t'), new_name('c'));
+
+	return (
+		"CREATE TABLE $name (id int, $column $declaration) PARTITION BY $strategy ($column)",
+		map { 'CREATE TABLE ' . new_qualified_name($letter) . " PARTITION OF $name $_" } @bounds);
+}
+
+# The order of OIDs differs between servers, and so do their hashes: see "Noise" in README.md.
+sub partitioned_by_value
+{
+	my ($type,  $declaration) = any_type();
+	my ($first, $second)      = (value($type), value($type));
+
+	need(allowed('unreadable bounds')
+		  || "$first $second" !~ /::_?reg(oper|proc)\b|vector|294276|2562047788/);
+
+	return one_of(
+		1 =>
+		  sub { by_value('list', $declaration, 't', 'DEFAULT', "FOR VALUES IN ($first, $second)") },
+		1 => sub {
+			need($first !~ /::"?_?(reg|aclitem)/);
+			by_value('range', $declaration, 't', 'DEFAULT',
+				"FOR VALUES FROM ($first) TO (MAXVALUE)");
+		},
+		2 => sub {
+			need(allowed('hashes of any type'));
+			my @enums = map { $_->{name} } grep { $_->{kind} eq 'e' } objects('type');
+			by_value('hash', pick($declaration, 'regclass', (@enums) x 3), 'h', @halves);
+		});
+}
+
+sub detach
+{
+	my $parent = relation('p');
+
+	return "ALTER TABLE $parent->{name} DETACH PARTITION "
+	  . pick(grep { $_->{bare} !~ /^h/ } Catalog::children($parent))->{name};
+}
+
 sub partition
 {
 	my $parent = relation('p');
-	my $child  = sub {
-		pick(grep { ($_->{parent} || 0) == $parent->{oid} } objects('relation'))->{name};
-	};
-	my $name = new_qualified_name('t');
+	my $name   = new_qualified_name('t');
 
 	return one_of(
 		2 => sub { "CREATE TABLE $name PARTITION OF $parent->{name} " . bound($parent->{key}) },
-		1 => sub { "ALTER TABLE $parent->{name} DETACH PARTITION " . $child->() },
+		1 => sub {
+			my $below = 'CREATE TABLE ' . new_qualified_name('t') . " PARTITION OF $name DEFAULT";
+			(   "CREATE TABLE $name PARTITION OF $parent->{name} "
+				  . bound($parent->{key})
+				  . ' PARTITION BY list (id)',
+				$below);
+		},
+		1 => \&detach,
 		2 => sub {
 			(   "CREATE TABLE $name (LIKE $parent->{name} INCLUDING ALL EXCLUDING IDENTITY)",
 				"ALTER TABLE $parent->{name} ATTACH PARTITION $name " . bound($parent->{key}));
@@ -150,10 +199,42 @@ sub derived
 	return one_of(
 		1 => sub { "$create (LIKE " . table()->{name} . ' INCLUDING ALL)' },
 		2 => sub { "$create AS " . query('put') . maybe(10, ' WITH NO DATA') },
+		2 => sub {
+			need(allowed('permanent from temporary'));
+			"$create (LIKE "
+			  . relation('rv', 't')->{name}
+			  . pick('', ' INCLUDING ALL', ' INCLUDING ALL EXCLUDING DEFAULTS') . ')';
+		},
+		1 => sub { 'SELECT * INTO ' . new_qualified_name('t') . ' FROM (' . query('put') . ') q' },
+		1 => sub {
+			my $plan = new_name('p');
+			("PREPARE $plan AS " . query('put'), "$create AS EXECUTE $plan");
+		},
 		3 => sub { "$create OF " . relation('c')->{name} . maybe(50, ' (PRIMARY KEY (id))') });
 }
 
+sub temporary_derived
+{
+	my $name = new_name('t');
+
+	return one_of(
+		2 => sub { "CREATE TEMP TABLE $name (LIKE " . table('put')->{name} . ' INCLUDING ALL)' },
+		2 => sub { "CREATE TEMP TABLE $name AS " . query('put') },
+		1 => sub { "CREATE TEMP TABLE $name () INHERITS (" . relation('r', 'put')->{name} . ')' },
+		1 => sub { "CREATE TEMP TABLE $name " . definition() . ' ON COMMIT DELETE ROWS' },
+		1 => sub { 'CREATE TEMP VIEW ' . new_name('v') . ' AS ' . query('put') },
+		1 => sub { 'DROP TABLE ' . table('t')->{name} . ', ' . table()->{name} . ' CASCADE' });
+}
+
 # --- parts of ALTER TABLE: each is given the table ---
+
+sub index_of
+{
+	my ($table) = @_;
+	my $index = pick(grep { ($_->{indexed} || 0) == $table->{oid} } objects('relation'));
+
+	return $index->{unqualified};
+}
 
 sub add_column { my ($table) = @_; return 'ADD ' . column(columns($table, 'c')); }
 
@@ -197,6 +278,18 @@ sub change_column
 		'SET COMPRESSION pglz');
 }
 
+sub change_identity
+{
+	my ($table) = @_;
+	my $column = pick(grep { $_->{type} == builtin('int8')->{oid} } columns($table, 'n'));
+
+	return "ALTER $column->{name} "
+	  . (
+		$column->{computed}
+		? pick('DROP IDENTITY', 'RESTART', 'SET INCREMENT 2')
+		: pick('DROP DEFAULT', 'ADD GENERATED BY DEFAULT AS IDENTITY'));
+}
+
 sub add_constraint
 {
 	my ($table) = @_;
@@ -206,6 +299,8 @@ sub add_constraint
 		5 => sub { 'CHECK (' . condition($column) . ')' . maybe(30, ' NOT VALID') },
 		2 => sub { "UNIQUE ($column)" . deferrable() },
 		1 => sub { 'PRIMARY KEY (id)' . deferrable() },
+		1 => sub { "UNIQUE NULLS NOT DISTINCT (id) INCLUDE ($column)" . deferrable() },
+		1 => sub { 'UNIQUE USING INDEX ' . index_of($table) . deferrable() },
 		1 => sub { 'EXCLUDE (' . key('id') . ' WITH =)' . deferrable() },
 		3 => sub {
 			need($table->{persistence} ne 't');
@@ -234,7 +329,9 @@ sub property
 
 	return one_of(
 		3 => sub { 'REPLICA IDENTITY ' . pick(qw(FULL FULL NOTHING DEFAULT)) },
-		1 => sub { 'SET (fillfactor = 50)' },
+		1 => sub { pick('SET (fillfactor = 50)', 'SET WITHOUT CLUSTER', 'NOT OF') },
+		2 => sub { pick('CLUSTER ON ', 'REPLICA IDENTITY USING INDEX ') . index_of($table) },
+		1 => sub { 'INHERIT ' . relation('r')->{name} },
 		2 => sub { 'OWNER TO ' . pick(qw(alice bob CURRENT_USER SESSION_USER)) },
 		1 => sub {
 			pick('DISABLE', 'ENABLE')
@@ -291,21 +388,44 @@ sub create_index
 	  . maybe(20, ' WHERE ' . key('id') . ' > 2');
 }
 
+sub cluster
+{
+	my $table = relation('rrpm', 'put');
+	return "CLUSTER $table->{name} USING " . index_of($table);
+}
+
+sub statistics
+{
+	my $table = table();
+
+	return
+		'CREATE STATISTICS '
+	  . new_qualified_name('x')
+	  . ' ON id, '
+	  . key(pick(columns($table, 'c'))->{name})
+	  . " FROM $table->{name}";
+}
+
 our @productions = (
-	[ table               => 6,  \&plain ],
-	[ 'local table'       => 3,  \&local_table ],
-	[ 'partitioned table' => 2,  \&partitioned ],
-	[ partition           => 3,  \&partition ],
-	[ inheritance         => 3,  \&child ],
-	[ 'derived table'     => 4,  \&derived ],
-	[ 'add column'        => 12, alter(\&add_column) ],
-	[ 'drop column'       => 3,  alter(\&drop_column) ],
-	[ 'change type'       => 7,  alter(\&change_type) ],
-	[ 'change column'     => 3,  alter(\&change_column) ],
-	[ 'add constraint'    => 6,  alter(\&add_constraint) ],
-	[ 'change constraint' => 3,  alter(\&change_constraint) ],
-	[ 'table property'    => 4,  alter(\&property) ],
-	[ 'rename column'     => 2,  \&rename_column ],
-	[ index               => 7,  \&create_index ]);
+	[ table                      => 6,  \&plain ],
+	[ 'local table'              => 3,  \&local_table ],
+	[ 'partitioned table'        => 2,  \&partitioned ],
+	[ 'partitions by any type'   => 2,  \&partitioned_by_value ],
+	[ 'temporary from permanent' => 2,  \&temporary_derived ],
+	[ 'change identity'          => 1,  alter(\&change_identity) ],
+	[ cluster                    => 2,  \&cluster ],
+	[ statistics                 => 1,  \&statistics ],
+	[ partition                  => 3,  \&partition ],
+	[ inheritance                => 3,  \&child ],
+	[ 'derived table'            => 4,  \&derived ],
+	[ 'add column'               => 12, alter(\&add_column) ],
+	[ 'drop column'              => 3,  alter(\&drop_column) ],
+	[ 'change type'              => 7,  alter(\&change_type) ],
+	[ 'change column'            => 3,  alter(\&change_column) ],
+	[ 'add constraint'           => 6,  alter(\&add_constraint) ],
+	[ 'change constraint'        => 3,  alter(\&change_constraint) ],
+	[ 'table property'           => 4,  alter(\&property) ],
+	[ 'rename column'            => 2,  \&rename_column ],
+	[ index                      => 7,  \&create_index ]);
 
 1;

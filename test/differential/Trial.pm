@@ -38,7 +38,8 @@ sub try
 	my $finding = $@;
 
 	$self->disconnect;
-	return       if $passed;
+	eval { $self->end_event };
+	return                                         if $passed;
 	$finding = Checks::finding(fuzzer => $finding) if ref $finding ne 'HASH';
 	return { %$finding, lines => $self->{lines}, failed => $self->{failed} };
 }
@@ -83,6 +84,7 @@ sub compare
 {
 	my ($self) = @_;
 
+	$self->end_event;
 	Checks::appliers($self->{servers});
 	Checks::snapshots($self->{servers}, $self->{snapshots});
 	Checks::rows($self->{servers});
@@ -163,25 +165,36 @@ sub same_outcome
 
 sub statement
 {
-	my ($self, $sql) = @_;
-	my @clients = $self->clients('first');
+	my ($self, $sql, $session) = @_;
+	my @clients = $self->clients($session // 'first');
 
 	submit($_, $sql) foreach @clients;
 	return $self->same_outcome(map { outcome($_) } @clients);
 }
 
-# A statement of a second session.  The group is spared one that would wait for the first session.
+# A statement of a second session, unless it would wait for the first one.  Only in a group may the
+# DDL of a trigger wait for other DDL.
 sub meanwhile
 {
-	my ($self,  $sql)   = @_;
+	my ($self, $sql)    = @_;
 	my ($plain, $group) = $self->clients('second');
-	my $settings = q{SET search_path = app, public; SET app.tenant = 'a'};
+	my $begin = q{SET search_path = app, public; SET app.tenant = 'a'; BEGIN};
+	my $try   = sub {
+		my ($client, $timeout) = @_;
+		submit($client,
+			"$begin; SET LOCAL lock_timeout = $timeout; $sql; SET CONSTRAINTS ALL IMMEDIATE");
+		return outcome($client);
+	};
+	my $expected = $try->($plain, 1);
+	my $got      = $expected->{C} ne '55P03' && $try->($group, 10_000);
 
-	submit($plain, "$settings; SET lock_timeout = 1; $sql");
-	my $expected = outcome($plain);
-	return 0 if $expected->{C} eq '55P03';
-	submit($group, "$settings; SET lock_timeout = '10s'; $sql");
-	return $self->same_outcome($expected, outcome($group));
+	if (!$got || $got->{C} eq '55P03' && ($got->{W} // '') =~ /^SQL statement "CREATE/)
+	{
+		$_->query('ROLLBACK') foreach $plain, $group;
+		return 0;
+	}
+	my $succeeded = $self->same_outcome($expected, $got);
+	return $self->statement('COMMIT', 'second') && $succeeded;
 }
 
 # --- events ---
@@ -202,7 +215,7 @@ sub leave_leader
 	return;
 }
 
-sub event
+sub begin_event
 {
 	my ($self, $event, $number) = @_;
 	my $servers = $self->{servers};
@@ -211,12 +224,21 @@ sub event
 
 	$self->leave_leader if $event eq 'transfer';
 	$self->compare;
-	my $error = $servers->$method($name);
-	Checks::found(snapshot => "a $event fails: $error") if $error && $event ne 'transfer';
-	Checks::found(applier  => "a $event fails: $error") if $error;
-	return if $event eq 'transfer';
-	$self->note_snapshots($name);
-	return $self->compare;
+	$self->{event} = [ $event, $name, $servers->$method($name) ];
+	$counts{$event}++;
+	return;
+}
+
+sub end_event
+{
+	my ($self) = @_;
+	my ($event, $name, $await) = @{ delete $self->{event} // return };
+	my $error = $await->();
+
+	Checks::found($event eq 'transfer' ? 'applier' : 'snapshot', "a $event fails: $error")
+	  if $error;
+	$self->note_snapshots($name) if $event ne 'transfer';
+	return;
 }
 
 # Runs a line of a script (see README.md); returns whether it has succeeded.
@@ -230,10 +252,10 @@ sub run
 	{
 		return 0       if $self->in_transaction;    # shrinking has taken its COMMIT
 		$self->compare if $line eq '-- compare';
-		if (my ($event, $number) = $line =~ /^-- (transfer|repair|join) ([12])$/)
+		if (my ($event, $number, $goes_on) = $line =~ /^-- (transfer|repair|join) ([12])( &)?$/)
 		{
-			$self->event($event, $number);
-			$counts{$event}++;
+			$self->begin_event($event, $number);
+			$event eq 'transfer' ? $self->end_event : $self->compare if !$goes_on;
 		}
 		return 1;
 	}

@@ -21,6 +21,10 @@
 #                                 compare all tables
 #   make apps [APP=django]        run real applications through a failover; installs their packages
 #   make [install] [PG_CONFIG=]   build and install, as with any PGXS extension
+#   make deb                      build packages for Debian in build/, and check them with lintian
+#   make check-deb                install them in a private view of this machine, and adopt a
+#                                 database as the manual says; needs root
+#   make dist                     put the last commit into an archive for PGXN, in build/
 #   make installcheck             run the SQL tests in a running server that preloads raft_pg
 #   make ladder [SEEDS=] [TEST= SEED= TRACE=1]
 #                                 run the simulator's tests
@@ -54,6 +58,7 @@ OBJS = \
 	src/api/clone.o \
 	src/api/cluster.o \
 	src/api/contents.o \
+	src/api/history.o \
 	src/api/identity.o \
 	src/api/join.o \
 	src/api/leave.o \
@@ -264,6 +269,7 @@ OBJS = \
 	src/server/group/crashloop.o \
 	src/server/group/group.o \
 	src/server/group/health.o \
+	src/server/group/history.o \
 	src/server/group/launcher.o \
 	src/server/group/process.o \
 	src/server/group/published.o \
@@ -335,6 +341,7 @@ OBJS = \
 	src/worker/pace.o \
 	src/worker/publish.o \
 	src/worker/reads.o \
+	src/worker/reasons.o \
 	src/worker/recorder.o \
 	src/worker/retention.o \
 	src/worker/snapshots.o \
@@ -383,7 +390,7 @@ override with_llvm = no
 
 # These goals work without PGXS and an installed server.  PGXS also defines "check", but only to say
 # that it is not supported.
-own_goals = help check check-long torture differential check-versions pg-suites apps demo unit ladder simulate mutants replay bench scripts coverage fuzz explore
+own_goals = help check check-long torture differential check-versions pg-suites apps deb check-deb dist demo unit ladder simulate mutants replay bench scripts coverage fuzz explore
 
 ifneq (,$(filter-out $(own_goals),$(or $(MAKECMDGOALS),all)))
 
@@ -443,6 +450,17 @@ pg-suites:
 
 apps:
 	@PG_CONFIG='$(PG_CONFIG)' APP='$(APP)' $(here)/test/apps/run
+
+deb:
+	@$(here)/test/debian/build
+
+check-deb: deb
+	@$(here)/test/debian/run
+
+dist: archive = raft_pg-$(shell sed -n 's/^    "version": "\(.*\)",$$/\1/p' $(here)/META.json)
+dist:
+	@mkdir -p build
+	git -C $(here) archive --prefix=$(archive)/ --output=$(CURDIR)/build/$(archive).zip HEAD
 
 # prints the list at the beginning of this file
 help:

@@ -1648,43 +1648,76 @@ CREATE FUNCTION raft.cluster(OUT node text, OUT node_id integer, OUT member text
                              OUT reason text)
     RETURNS SETOF record
     AS 'MODULE_PATHNAME', 'raft_sql_cluster' LANGUAGE c ROWS 5;
-COMMENT ON FUNCTION raft.cluster() IS 'rows of raft_cluster';
+COMMENT ON FUNCTION raft.cluster() IS 'rows of pg_stat_raft_cluster';
 
-CREATE VIEW @extschema@.raft_cluster AS SELECT * FROM raft.cluster();
-COMMENT ON VIEW @extschema@.raft_cluster
+CREATE VIEW @extschema@.pg_stat_raft_cluster AS SELECT * FROM raft.cluster();
+COMMENT ON VIEW @extschema@.pg_stat_raft_cluster
     IS 'all members, asked at the same time over a connection to each; takes at most '
        'raft_pg.connect_timeout';
-COMMENT ON COLUMN @extschema@.raft_cluster.node IS 'name of the member';
-COMMENT ON COLUMN @extschema@.raft_cluster.node_id IS 'number of the member in the group';
-COMMENT ON COLUMN @extschema@.raft_cluster.member IS 'voter, learner or witness';
-COMMENT ON COLUMN @extschema@.raft_cluster.role
+COMMENT ON COLUMN @extschema@.pg_stat_raft_cluster.node IS 'name of the member';
+COMMENT ON COLUMN @extschema@.pg_stat_raft_cluster.node_id IS 'number of the member in the group';
+COMMENT ON COLUMN @extschema@.pg_stat_raft_cluster.member IS 'voter, learner or witness';
+COMMENT ON COLUMN @extschema@.pg_stat_raft_cluster.role
     IS 'follower, pre-candidate, candidate or leader, as reported by the member';
-COMMENT ON COLUMN @extschema@.raft_cluster.reachable
+COMMENT ON COLUMN @extschema@.pg_stat_raft_cluster.reachable
     IS 'true if this server could open a session there';
-COMMENT ON COLUMN @extschema@.raft_cluster.version IS 'versions of raft_pg and PostgreSQL there';
-COMMENT ON COLUMN @extschema@.raft_cluster.term IS 'current term of the member';
-COMMENT ON COLUMN @extschema@.raft_cluster.leader IS 'leader that the member follows';
-COMMENT ON COLUMN @extschema@.raft_cluster.has_quorum
+COMMENT ON COLUMN @extschema@.pg_stat_raft_cluster.version
+    IS 'versions of raft_pg and PostgreSQL there';
+COMMENT ON COLUMN @extschema@.pg_stat_raft_cluster.term IS 'current term of the member';
+COMMENT ON COLUMN @extschema@.pg_stat_raft_cluster.leader IS 'leader that the member follows';
+COMMENT ON COLUMN @extschema@.pg_stat_raft_cluster.has_quorum
     IS 'on the leader, whether it hears from a majority; elsewhere, whether it hears from the '
        'leader';
-COMMENT ON COLUMN @extschema@.raft_cluster.match_index
+COMMENT ON COLUMN @extschema@.pg_stat_raft_cluster.match_index
     IS 'newest entry that the leader knows to be durable there; null if there is no leader or it '
        'does not know';
-COMMENT ON COLUMN @extschema@.raft_cluster.commit_index
+COMMENT ON COLUMN @extschema@.pg_stat_raft_cluster.commit_index
     IS 'newest entry that the member knows to be committed';
-COMMENT ON COLUMN @extschema@.raft_cluster.applied_index
+COMMENT ON COLUMN @extschema@.pg_stat_raft_cluster.applied_index
     IS 'newest entry whose effects can be read there; 0 on a witness';
-COMMENT ON COLUMN @extschema@.raft_cluster.flush_lag
+COMMENT ON COLUMN @extschema@.pg_stat_raft_cluster.flush_lag
     IS 'number of entries in the leader''s log that the member has not confirmed';
-COMMENT ON COLUMN @extschema@.raft_cluster.flush_lag_time IS 'age of the oldest of these';
-COMMENT ON COLUMN @extschema@.raft_cluster.replay_lag
+COMMENT ON COLUMN @extschema@.pg_stat_raft_cluster.flush_lag_time IS 'age of the oldest of these';
+COMMENT ON COLUMN @extschema@.pg_stat_raft_cluster.replay_lag
     IS 'number of committed entries that the member has not applied; null on a witness';
-COMMENT ON COLUMN @extschema@.raft_cluster.replay_lag_time IS 'age of the oldest of these';
-COMMENT ON COLUMN @extschema@.raft_cluster.state
+COMMENT ON COLUMN @extschema@.pg_stat_raft_cluster.replay_lag_time IS 'age of the oldest of these';
+COMMENT ON COLUMN @extschema@.pg_stat_raft_cluster.state
     IS 'running, lagging, stuck, stale, starting, stopping, stopped, failed or not started, as '
        'reported by the member; unreachable; unknown if its server answers but the query fails';
-COMMENT ON COLUMN @extschema@.raft_cluster.reason
+COMMENT ON COLUMN @extschema@.pg_stat_raft_cluster.reason
     IS 'why the member does not work properly, or could not be asked';
+
+CREATE VIEW @extschema@.raft_cluster AS
+    SELECT node, member, role, state, term, replay_lag_time FROM raft.cluster();
+COMMENT ON VIEW @extschema@.raft_cluster
+    IS 'the main columns of pg_stat_raft_cluster, which fit a terminal';
+COMMENT ON COLUMN @extschema@.raft_cluster.node IS 'name of the member';
+COMMENT ON COLUMN @extschema@.raft_cluster.member IS 'voter, learner or witness';
+COMMENT ON COLUMN @extschema@.raft_cluster.role IS 'follower, pre-candidate, candidate or leader';
+COMMENT ON COLUMN @extschema@.raft_cluster.state
+    IS 'running if all is well; otherwise pg_stat_raft_cluster has the reason';
+COMMENT ON COLUMN @extschema@.raft_cluster.term IS 'current term of the member';
+COMMENT ON COLUMN @extschema@.raft_cluster.replay_lag_time
+    IS 'age of the oldest committed entry that the member has not applied';
+
+CREATE FUNCTION raft.history(OUT event_time timestamptz, OUT term bigint, OUT event text,
+                             OUT node text, OUT reason text)
+    RETURNS SETOF record
+    AS 'MODULE_PATHNAME', 'raft_sql_history' LANGUAGE c ROWS 100;
+COMMENT ON FUNCTION raft.history() IS 'rows of pg_stat_raft_history';
+
+CREATE VIEW @extschema@.pg_stat_raft_history AS SELECT * FROM raft.history();
+COMMENT ON VIEW @extschema@.pg_stat_raft_history
+    IS 'the last 100 elections, transfers and snapshots that this node has seen since its start';
+COMMENT ON COLUMN @extschema@.pg_stat_raft_history.event_time IS 'when it happened';
+COMMENT ON COLUMN @extschema@.pg_stat_raft_history.term IS 'term of this node afterwards';
+COMMENT ON COLUMN @extschema@.pg_stat_raft_history.event
+    IS 'election, new leader, step down, transfer, transfer failed, snapshot, snapshot installed '
+       'or snapshot failed';
+COMMENT ON COLUMN @extschema@.pg_stat_raft_history.node
+    IS 'the candidate, leader, successor or source; null if a snapshot may come from any member';
+COMMENT ON COLUMN @extschema@.pg_stat_raft_history.reason
+    IS 'why; null for a snapshot that was installed, and if another node has become leader';
 
 CREATE FUNCTION @extschema@.raft_stat_reset() RETURNS void
     AS 'MODULE_PATHNAME', 'raft_sql_stat_reset' LANGUAGE c;
@@ -1935,6 +1968,7 @@ REVOKE ALL ON FUNCTION @extschema@.raft_start(text, json, text, text, text, text
     FROM PUBLIC;
 REVOKE ALL ON @extschema@.pg_stat_raft,
               @extschema@.pg_stat_raft_replication, @extschema@.raft_cluster,
+              @extschema@.pg_stat_raft_cluster, @extschema@.pg_stat_raft_history,
               @extschema@.pg_stat_raft_sessions, @extschema@.pg_stat_progress_raft_snapshot
     FROM PUBLIC;
 
@@ -1964,10 +1998,11 @@ GRANT USAGE ON SCHEMA raft TO pg_monitor;
 GRANT SELECT ON raft.members, raft.tables,
                 @extschema@.pg_stat_raft, @extschema@.pg_stat_raft_replication,
                 @extschema@.raft_cluster, @extschema@.pg_stat_raft_sessions,
+                @extschema@.pg_stat_raft_cluster, @extschema@.pg_stat_raft_history,
                 @extschema@.pg_stat_progress_raft_snapshot
     TO pg_monitor;
 GRANT EXECUTE ON FUNCTION raft.member_list(), raft.stat(), raft.stat_replication(), raft.cluster(),
-                          raft.own_report(), raft.sessions(), raft.snapshots(),
+                          raft.own_report(), raft.sessions(), raft.snapshots(), raft.history(),
                           @extschema@.raft_state(), @extschema@.raft_is_leader(),
                           @extschema@.raft_roles_database(),
                           @extschema@.raft_leader(), @extschema@.raft_has_quorum(),

@@ -5,6 +5,8 @@ SELECT count(*) FROM raft_cluster;
 \d pg_stat_raft_replication
 \d raft.members
 \d raft_cluster
+\d pg_stat_raft_cluster
+\d pg_stat_raft_history
 \d pg_stat_raft_sessions
 SELECT oid::regprocedure AS function FROM pg_proc WHERE proname LIKE 'raft\_%' ORDER BY proname, oid::regprocedure::text;
 
@@ -30,7 +32,9 @@ SELECT first_index, last_index - :first AS last, commit_index - :first AS commit
 SELECT node, node_id, member, role, reachable, version ~ '^\d.* \(PostgreSQL \d.*\)$' AS version, term > 0 AS term, leader,
        has_quorum, match_index = commit_index AS match, applied_index = commit_index AS applied,
        flush_lag, flush_lag_time, replay_lag, replay_lag_time, state, reason
-    FROM raft_cluster;
+    FROM pg_stat_raft_cluster;
+
+SELECT event, node, reason FROM pg_stat_raft_history;
 
 -- a function of the same name does not keep the members from reporting
 CREATE FUNCTION raft_state(other int DEFAULT 0) RETURNS int RETURN 1;
@@ -87,7 +91,7 @@ SELECT raft_stop();
 SELECT count(*) FROM pg_stat_raft;
 SELECT raft_has_quorum(), count(*) FROM raft_live_members();
 SELECT node, role, term, state FROM raft_state();
-SELECT node, role, reachable, state, reason FROM raft_cluster;
+SELECT node, role, reachable, state, reason FROM pg_stat_raft_cluster;
 SELECT node FROM raft_start();
 SELECT raft_propose('again') - :first AS place;
 SELECT boot_count - :before_boot_count AS boots, term > :before_term AS later_term, node FROM pg_stat_raft;

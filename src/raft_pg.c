@@ -22,6 +22,7 @@
 #include "replication/snapshot/spool.h"
 #include "server/group/control.h"
 #include "server/group/group.h"
+#include "server/group/history.h"
 #include "server/group/shared.h"
 #include "server/group/workers.h"
 #include "server/log/log.h"
@@ -68,7 +69,7 @@ static const RaftGroupPart *const group_parts[] = {
 	&raft_spool_part,
 	&raft_control_part, &log_part, &inboxes_part, &slots_part, &raft_applying_part,
 	&raft_order_part, &raft_reads_part, &raft_snapshots_part, &raft_pauses_part, &queue_part,
-	&raft_statistics_part
+	&raft_statistics_part, &raft_history_part
 };
 
 /* The launcher ends sessions for the workers, which must not wait for PostgreSQL's locks. */

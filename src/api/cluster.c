@@ -1,7 +1,7 @@
 /*-------------------------------------------------------------------------
  *
  * cluster.c
- *	  The rows of raft_cluster: every member as it describes itself now, and what
+ *	  The rows of pg_stat_raft_cluster: every member as it describes itself now, and what
  *	  the leader knows about it.
  *
  * Each member is asked for its raft.report(), except this node, which needs no

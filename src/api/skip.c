@@ -227,7 +227,7 @@ await_decision(RaftGroup *group, RaftIndex skipped, RaftProposalResult *decision
 				(errcode(ERRCODE_TRANSACTION_RESOLUTION_UNKNOWN),
 				 errmsg("entry %llu was applied before this node could skip it",
 						(unsigned long long) skipped),
-				 errhint("See raft_cluster.")));
+				 errhint("See pg_stat_raft_cluster.")));
 	return applier.visible >= decision->index ? 0 : applier.error_index;
 }
 

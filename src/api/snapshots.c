@@ -13,6 +13,7 @@
 #include "miscadmin.h"
 #include "replication/apply/apply.h"
 #include "replication/snapshot/snapshot.h"
+#include "server/group/history.h"
 #include "storage/ipc.h"
 #include "utils/builtins.h"
 #include "utils/timestamp.h"
@@ -69,6 +70,7 @@ raft_sql_repair(PG_FUNCTION_ARGS)
 				 errmsg("a snapshot is already being installed"),
 				 errhint("See pg_stat_progress_raft_snapshot.")));
 
+	raft_history_add(repair.group, RAFT_HISTORY_SNAPSHOT, source, "raft_repair() was called");
 	raft_group_restart_now(repair.group);
 	PG_ENSURE_ERROR_CLEANUP(cancel_repair, PointerGetDatum(&repair));
 	{

@@ -504,6 +504,7 @@ execute(RaftNode *node, const RaftEvent *event, const RaftAction *action)
 			break;
 		case RAFT_ACTION_ROLE:
 			execute_role(node, action);
+			raft_node_explain_role(node, event, action);
 			break;
 		case RAFT_ACTION_PEER_LOST:
 			execute_peer_lost(node, action);
@@ -515,6 +516,7 @@ execute(RaftNode *node, const RaftEvent *event, const RaftAction *action)
 				raft_node_need_snapshot(node, action->u.needed.from, action->u.needed.at_least);
 			break;
 		case RAFT_ACTION_TRANSFER:
+			raft_node_explain_transfer(node, event, action->u.transfer.to);
 			raft_node_note_successor(node, action->u.transfer.to);
 			break;
 		case RAFT_ACTION_READ:

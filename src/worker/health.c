@@ -14,6 +14,7 @@
 #include "replication/order/applying.h"
 #include "replication/order/shared.h"
 #include "server/group/health.h"
+#include "server/group/history.h"
 #include "server/group/workers.h"
 #include "worker/node.h"
 
@@ -125,6 +126,9 @@ raft_node_need_repair(RaftNode *node, RaftNodeId source, RaftIndex index)
 		return;
 	lengthen_pause(node);
 	node->status.repairs++;
+	raft_history_add(node->group, RAFT_HISTORY_SNAPSHOT, name,
+					 psprintf("this node is stuck at entry %llu: %s", (unsigned long long) index,
+							  applier.last_error[0] != '\0' ? applier.last_error : "its applier ends"));
 	ereport(WARNING,
 			(errmsg("Raft node \"%s\" is stuck at entry %llu and takes a snapshot from node \"%s\"",
 					node->name, (unsigned long long) index, name),
@@ -186,7 +190,7 @@ raft_node_watch_successors(RaftNode *node)
 				(errmsg("no other member could take over from Raft node \"%s\"", node->name),
 				 errdetail_internal("%s", raft_describe_successors(node->group, status,
 																   RAFT_ANY_SUCCESSOR)),
-				 errhint("See raft_cluster.")));
+				 errhint("See pg_stat_raft_cluster.")));
 	if (!status->no_successor && raft_log_throttle_end(&node->alone) && node->role == RAFT_LEADER)
 		ereport(LOG,
 				(errmsg("another member could take over from Raft node \"%s\" again", node->name)));

@@ -13,6 +13,7 @@
  * forward.c	proposals that followers forward to the leader
  * reads.c		the read index for waiting sessions
  * transfer.c	leadership transfers
+ * reasons.c	why the role changes
  * recorder.c	records the core's events for the simulator
  * snapshots.c	requests a snapshot if the log cannot be continued
  * health.c		the applier's progress; repairs; the warning that no member could take over
@@ -111,6 +112,8 @@ typedef struct RaftNode
 	RaftPace	pace;
 	RaftTime	watch_at;		/* when to check whether the applier's batch takes too long */
 	RaftRole	role;
+	char		campaign_reason[160];	/* why this node has last begun one */
+	RaftTerm	last_led_term;	/* the newest term whose leader is in the history */
 	RaftNodeId	successor;		/* leader: the peer that takes over; 0 = no transfer */
 	RaftIndex	transfer_goal;	/* the requested successor must have applied this; 0 = nothing */
 	uint64		clock;			/* of the last entry that was received or recovered */
@@ -290,6 +293,14 @@ extern int	raft_node_forward(RaftNode *node, int n);
 extern void raft_node_note_forwarded(RaftNode *node, const RaftMessage *message);
 extern void raft_node_forward_refused(RaftNode *node, uint64 round, RaftRefusal reason);
 extern bool raft_node_takes_forwarded(RaftNode *node, const RaftMessage *message);
+
+/* --- reasons.c --- */
+
+/* Add to the node's history what an action of the core changes, and why. */
+extern void raft_node_explain_role(RaftNode *node, const RaftEvent *event,
+								   const RaftAction *action);
+extern void raft_node_explain_transfer(RaftNode *node, const RaftEvent *event,
+									   RaftNodeId successor);
 
 /* --- transfer.c --- */
 

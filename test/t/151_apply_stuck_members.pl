@@ -68,7 +68,7 @@ like(error($leader, "SELECT raft_transfer_leadership('$one', '1s')"),
 comes_true(
 	$two,
 	qq{SELECT state = 'stuck' AND reason ~ 'differs' AND flush_lag = 0 AND flush_lag_time = '0'
-	AND replay_lag = 1 AND replay_lag_time > '0' FROM raft_cluster WHERE node = '$one'},
+	AND replay_lag = 1 AND replay_lag_time > '0' FROM pg_stat_raft_cluster WHERE node = '$one'},
 	'raft_cluster shows a node that has the log but cannot apply it');
 comes_true(
 	$one,
@@ -236,7 +236,7 @@ $_->send_query('SELECT pg_sleep(1000)')           foreach @crowd[ 0, 1 ];
 run($leader, 'ALTER TABLE item ADD note text');
 comes_true(
 	$leader,
-	qq{SELECT count(*) = 2 FROM raft_cluster WHERE state = 'lagging' AND reason ~ 'waits for a lock'},
+	qq{SELECT count(*) = 2 FROM pg_stat_raft_cluster WHERE state = 'lagging' AND reason ~ 'waits for a lock'},
 	'followers behind a reader are shown as lagging');
 $cluster->kill9($leader);
 ok( $cluster->on_leader(q{INSERT INTO item (word, note) VALUES ('last', 'x')}, $one, $two),

@@ -1,5 +1,5 @@
-# raft_cluster shows, on any node, the current state of every member, or why a member cannot be
-# asked.
+# pg_stat_raft_cluster shows, on any node, the current state of every member, or why a member
+# cannot be asked.  pg_stat_raft_history says why the leader has changed.
 
 use strict;
 use warnings;
@@ -19,7 +19,7 @@ sub view
 	my ($name) = @_;
 	my $json = $cluster->value(
 		$name,
-		q{SELECT json_object_agg(node, c)::text FROM raft_cluster c},
+		q{SELECT json_object_agg(node, c)::text FROM pg_stat_raft_cluster c},
 		timeout => 60);
 	return defined $json ? JSON::PP::decode_json($json) : {};
 }
@@ -109,7 +109,7 @@ my $open   = sub {
 };    # sockets, not files
 my $before = $open->();
 $client->query(q{SET statement_timeout = '500ms'});
-is($client->query('SELECT * FROM raft_cluster')->{error}{C},
+is($client->query('SELECT * FROM pg_stat_raft_cluster')->{error}{C},
 	'57014', 'the wait for a member can be cancelled')
   foreach 1 .. 3;
 is($open->(), $before, 'and leaves no connection behind');
@@ -136,6 +136,64 @@ is("$view->{$away}{state} $view->{$away}{reachable}", 'unreachable 0', 'it is un
 like($view->{$away}{reason}, qr/connect/, 'and the reason is that of the connection');
 $cluster->node($away)->start;
 ok($cluster->wait_same_state, 'it is back');
+
+ok( !grep({ length > 80 } split /\n/,
+		$cluster->node($other)->safe_psql('postgres', "\\a \\t \\\\ SELECT * FROM raft_cluster")),
+	'raft_cluster fits a terminal');
+
+# --- pg_stat_raft_history ---
+
+# Waits until the events of these nodes match, as lines of "event node: reason".
+sub has_history
+{
+	my ($names, $pattern, $what) = @_;
+	my $query = q{SELECT string_agg(concat(event, ' ', node, ': ', reason), E'\n')
+		FROM pg_stat_raft_history};
+	my $history;
+	my $matches = sub {
+		$history = join "\n", map { $cluster->value($_, $query) // '' } @$names;
+		$history =~ $pattern;
+	};
+
+	ok($cluster->wait_until($what, $matches), $what) or diag($history);
+	return;
+}
+
+$leader = $cluster->wait_leader;
+($away, $other) = $cluster->others($leader);
+$cluster->node($leader)->safe_psql('postgres', "SELECT raft_transfer_leadership('$other')");
+has_history(
+	[$leader],
+	qr/^transfer $other: raft_transfer_leadership\(\) was called\nstep down $leader: .*newer term/m,
+	'the old leader says why it has handed over');
+has_history(
+	[$other],
+	qr/^new leader $other: leader "$leader" hands over/m,
+	'and so does the new one');
+has_history([$away], qr/^new leader $other: $/m, 'a third node has seen it win');
+
+$cluster->node($away)->safe_psql('postgres', "SELECT raft_repair('$other')");
+has_history(
+	[$away],
+	qr/^snapshot $other: raft_repair\(\) was called\nsnapshot installed $other/m,
+	'a snapshot has a reason and an outcome');
+
+$cluster->pause($_) foreach $leader, $away;
+has_history(
+	[$other],
+	qr/^step down $other: no majority has answered for \d+ ms\z/m,
+	'a leader says why it gives up');
+$cluster->resume($_) foreach $leader, $away;
+
+my $dead = $cluster->wait_leader;
+$cluster->kill9($dead);
+has_history(
+	[ $cluster->others($dead) ],
+	qr/^election \w+: leader "$dead" was silent for \d+ ms/m,
+	'an election names the leader that was missed');
+$cluster->node($dead)->start;
+$leader = $cluster->wait_leader;
+($away, $other) = $cluster->others($leader);
 
 # --- a member that is refused ---
 

@@ -90,7 +90,7 @@ is($cluster->value($old, "SELECT $_->[1] FROM $_->[0] WHERE node = '$old'"),
 	't', "$_->[0]: $_->[1]")
   foreach [ 'raft_state()', 'commit_index BETWEEN applied_index AND last_index' ],
   [ 'pg_stat_raft', 'least(commit_index, durable_index) BETWEEN applied_index AND last_index' ],
-  [ 'raft_cluster', 'commit_index >= applied_index' ];
+  [ 'pg_stat_raft_cluster', 'commit_index >= applied_index' ];
 $stop->clear('ready');
 ok($cluster->wait_same_state, 'the node worker follows');
 

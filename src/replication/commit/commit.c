@@ -266,7 +266,7 @@ await_commit_order(RaftGroup *group, RaftApplied *applied)
 			end_wait(group, "Raft was stopped in this database.");
 		if (raft_order_is_stalled(group) &&
 			(applied->index == 0 || applied->index > raft_group_ready(group)))
-			end_wait(group, "Too few members have room in their logs: see raft_cluster.");
+			end_wait(group, "Too few members have room in their logs: see pg_stat_raft_cluster.");
 		if (give_up == 0 && (ProcDiePending || QueryCancelPending))
 			give_up = raft_now() + 2 * raft_election_timeout();
 		timeout = raft_remaining_ms(give_up);

@@ -11,6 +11,7 @@
 #include "miscadmin.h"
 #include "replication/snapshot/progress.h"
 #include "replication/snapshot/shared.h"
+#include "server/group/history.h"
 #include "storage/ipc.h"
 #include "utils/timestamp.h"
 
@@ -141,6 +142,9 @@ raft_progress_end(const ErrorData *error)
 		copy_text(status.error.hint, sizeof(status.error.hint), error->hint);
 		status.failed_at = GetCurrentTimestamp();
 	}
+	raft_history_add(my_group,
+					 error != NULL ? RAFT_HISTORY_SNAPSHOT_FAILED : RAFT_HISTORY_SNAPSHOT_INSTALLED,
+					 status.source, error != NULL ? error->message : NULL);
 	status.failed = error != NULL ? status.failed + 1 : 0;
 	status.is_running = false;
 	publish();

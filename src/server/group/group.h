@@ -147,6 +147,7 @@ typedef struct RaftReadState RaftReadState;
 typedef struct RaftApplying RaftApplying;
 typedef struct RaftPauses RaftPauses;
 typedef struct RaftStatistics RaftStatistics;
+typedef struct RaftHistory RaftHistory;
 
 typedef enum RaftWorkerKind
 {
@@ -255,6 +256,7 @@ typedef struct RaftGroup
 	RaftApplying *applying;		/* which worker applies entries, and its failures */
 	RaftPauses *pauses;			/* sessions for which the applier pauses */
 	RaftStatistics *statistics; /* the tables that are to be analyzed */
+	RaftHistory *history;		/* recent elections, transfers and snapshots */
 } RaftGroup;
 
 /* --- set-up --- */

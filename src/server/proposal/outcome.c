@@ -140,7 +140,7 @@ raft_check_quorum_room(RaftGroup *group)
 				 errmsg("the Raft logs of the other members are full"),
 				 errdetail("The statement has no effect.  %s",
 						   raft_describe_successors(group, status, RAFT_ANY_SUCCESSOR)),
-				 errhint("There is room again when enough members have applied their logs.  raft_cluster shows what keeps them from it.")));
+				 errhint("There is room again when enough members have applied their logs.  pg_stat_raft_cluster shows what keeps them from it.")));
 }
 
 /* The command was not taken: no leader is known, or our node worker is stuck or busy. */
@@ -325,7 +325,7 @@ raft_proposal_check(RaftGroup *group, const RaftProposalResult *result)
 						(errcode(ERRCODE_CONFIGURATION_LIMIT_EXCEEDED),
 						 errmsg("the Raft log of the leader, or of too many other members, is full"),
 						 errdetail("The command was not appended."),
-						 errhint("The leader is node \"%s\": see pg_stat_raft there, and raft_cluster.",
+						 errhint("The leader is node \"%s\": see pg_stat_raft there, and pg_stat_raft_cluster.",
 								 raft_group_member_name(group, result->leader))));
 			raft_check_quorum_room(group);
 			ereport(ERROR,

@@ -1,0 +1,51 @@
+/*-------------------------------------------------------------------------
+ *
+ * history.h
+ *	  The recent elections, transfers and snapshots of this node: pg_stat_raft_history.
+ *
+ *-------------------------------------------------------------------------
+ */
+#ifndef RAFT_GROUP_HISTORY_H
+#define RAFT_GROUP_HISTORY_H
+
+#include "raft_pg.h"
+
+#include "nodes/pg_list.h"
+#include "server/group/group.h"
+
+typedef enum RaftHistoryKind
+{
+	RAFT_HISTORY_ELECTION,
+	RAFT_HISTORY_NEW_LEADER,
+	RAFT_HISTORY_STEP_DOWN,
+	RAFT_HISTORY_TRANSFER,
+	RAFT_HISTORY_TRANSFER_FAILED,
+	RAFT_HISTORY_SNAPSHOT,
+	RAFT_HISTORY_SNAPSHOT_INSTALLED,
+	RAFT_HISTORY_SNAPSHOT_FAILED
+} RaftHistoryKind;
+
+typedef struct RaftHistoryItem
+{
+	TimestampTz time;
+	RaftHistoryKind kind;
+	RaftTerm	term;
+	char		node[RAFT_MAX_NODE_NAME + 1];	/* whom it concerns; "" = nobody in particular */
+	char		reason[256];	/* "" = none */
+} RaftHistoryItem;
+
+extern const RaftGroupPart raft_history_part;
+
+/*
+ * Adds an item in the current term, in place of the oldest.  Node and reason may be NULL; a long
+ * reason is cut.  Any process may call this: it never waits, and never fails.
+ */
+extern void raft_history_add(RaftGroup *group, RaftHistoryKind kind, const char *node,
+							 const char *reason);
+
+/* Copies of the items (RaftHistoryItem), the oldest first. */
+extern List *raft_history_read(RaftGroup *group);
+
+extern const char *raft_history_kind_name(RaftHistoryKind kind);
+
+#endif							/* RAFT_GROUP_HISTORY_H */

@@ -1,0 +1,56 @@
+# Alerts for raft_pg, on the metrics of sql_exporter.yml.
+
+groups:
+  - name: raft_pg
+    rules:
+      # also if the group has reported in the last day, and no longer does
+      - alert: RaftNoLeader
+        expr: |
+          max by (group_id) (last_over_time(sql_raft_node{col="is_writable"}[1d]))
+            unless max by (group_id) (sql_raft_node{col="is_writable"}) == 1
+        for: 30s
+        labels: {severity: critical}
+        annotations:
+          summary: No node of the group takes writes
+          description: See pg_stat_raft_cluster on any node that is up.
+
+      - alert: RaftNobodyCanTakeOver
+        expr: sql_raft_successors{col="ready"} == 0
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: No member could take over from {{ $labels.node }}
+          description: See the column "problem" of pg_stat_raft_replication there.
+
+      - alert: RaftMemberCannotTakeOver
+        expr: |
+          sql_raft_successors{col="voters"} > ignoring (col) sql_raft_successors{col="ready"}
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: A voter could not take over from {{ $labels.node }}
+          description: See the column "problem" of pg_stat_raft_replication there.
+
+      - alert: RaftReplayLag
+        expr: sql_raft_replay_lag{col="seconds"} > 10
+        for: 1m
+        labels: {severity: warning}
+        annotations:
+          summary: Node {{ $labels.node }} is behind with applying the log
+          description: See apply_error and apply_blocked_by in pg_stat_raft there.
+
+      - alert: RaftLogNearlyFull
+        expr: |
+          sql_raft_log_bytes{col="used"} / ignoring (col) sql_raft_log_bytes{col="capacity"} > 0.9
+        for: 1m
+        labels: {severity: warning}
+        annotations:
+          summary: The log of node {{ $labels.node }} is nearly full
+          description: See log_held_by in pg_stat_raft there.
+
+      - alert: RaftRepair
+        expr: increase(sql_raft_events{col="repairs"}[1h]) > 0
+        labels: {severity: warning}
+        annotations:
+          summary: Node {{ $labels.node }} was stuck, and has taken a snapshot
+          description: See pg_stat_raft_history there, and find the cause.

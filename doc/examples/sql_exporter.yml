@@ -1,0 +1,58 @@
+# Metrics of one raft_pg node, for prometheus-sql-exporter.  The role needs pg_monitor.  Put its
+# password into ~/.pgpass of the exporter's account.  A query "x" gives the metric "sql_x", and each
+# of its values has the label "col".
+
+jobs:
+  - name: raft
+    interval: 5s
+    connections:
+      - postgres://monitor@localhost:5432/app?sslmode=require
+    queries:
+      - name: raft_node
+        help: Role of this node; a leader is writable a moment after its election
+        labels: [group_id, node]
+        values: [is_leader, is_writable, is_running, has_quorum, term]
+        query: |
+          SELECT group_id::text, node, (role = 'leader')::int AS is_leader,
+                 (NOT current_setting('transaction_read_only')::bool)::int AS is_writable,
+                 (state = 'running')::int AS is_running,
+                 coalesce(has_quorum, false)::int AS has_quorum, term
+              FROM pg_stat_raft
+
+      - name: raft_replay_lag
+        help: Committed entries that this node has not applied, and the age of the oldest
+        labels: [group_id, node]
+        values: [entries, seconds]
+        query: |
+          SELECT group_id::text, node, coalesce(replay_lag, 0) AS entries,
+                 coalesce(extract(epoch FROM replay_lag_time), 0)::float8 AS seconds
+              FROM pg_stat_raft
+
+      - name: raft_log_bytes
+        help: Size of this node's log
+        labels: [group_id, node]
+        values: [used, capacity]
+        query: |
+          SELECT group_id::text, node, log_bytes AS used, log_capacity AS capacity FROM pg_stat_raft
+
+      - name: raft_events
+        help: Counters since the start of this node
+        labels: [group_id, node]
+        values: [elections, commits, repairs]
+        query: |
+          SELECT group_id::text, node, elections, session_commits AS commits, repairs
+              FROM pg_stat_raft
+
+      # Only the leader knows these.  The exporter keeps old values if a query returns no row, so
+      # the other nodes return -1.
+      - name: raft_successors
+        help: On the leader, the other voters and how many of them could take over; elsewhere -1
+        labels: [group_id, node]
+        values: [voters, ready]
+        query: |
+          SELECT n.group_id::text, n.node,
+                 CASE n.role WHEN 'leader' THEN p.voters ELSE -1 END AS voters,
+                 CASE n.role WHEN 'leader' THEN p.ready ELSE -1 END AS ready
+              FROM pg_stat_raft n,
+                   (SELECT count(*) AS voters, count(*) FILTER (WHERE can_take_over) AS ready
+                        FROM pg_stat_raft_replication WHERE role = 'voter') p

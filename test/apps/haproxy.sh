@@ -1,0 +1,59 @@
+# pgbench through HAProxy, with the files of doc/examples.  Only addresses and paths are changed.
+
+packages=haproxy
+
+proxied()
+{
+    as_user PGHOST="$network.9" PGPORT=$port PGDATABASE=app PGUSER=app PGPASSWORD="$password" "$@"
+}
+
+leads_to()
+{
+    [ "$(proxied psql -XAtc 'SHOW cluster_name')" = "$1" ] &&
+        [ "$(proxied psql -XAtc 'SHOW cluster_name')" = "$1" ]
+}
+
+set_up()
+{
+    network=${hosts%%.1,*}
+    admin_sql "$leader" "CREATE ROLE monitor LOGIN PASSWORD '$password'"
+    echo "*:*:app:monitor:$password" | write pgpass
+    chmod 600 pgpass
+    sed "s|/etc/haproxy|$dir|" "$top/doc/examples/raft_is_writable" | write raft_is_writable
+    chmod +x raft_is_writable
+    sed "s|/usr/local/bin|$dir|; s|path /usr/bin|path $bin:/usr/bin|; s|:5000|$network.9:$port|
+        s|10\.0\.0\(.*\):5432|$network\1:$port|" "$top/doc/examples/haproxy.cfg" | write haproxy.cfg
+    as_user haproxy -D -f haproxy.cfg -p haproxy.pid
+    wait_for 'connection to the leader' leads_to "$leader"
+    proxied pgbench --initialize --foreign-keys --quiet
+}
+
+is_sleeping()
+{
+    [ -n "$(admin_sql "$leader" "SELECT 1 FROM pg_stat_activity WHERE wait_event = 'PgSleep'")" ]
+}
+
+# A leader that hands over keeps running, so only the proxy can end a session there.
+before_failover()
+{
+    proxied pgbench --no-vacuum --client 4 --transactions 50
+    proxied psql -Xc "SELECT pg_sleep($PATIENCE)" &
+    wait_for 'session through the proxy' is_sleeping
+    admin_sql "$leader" 'SELECT raft_transfer_leadership()'
+    if wait $!; then die 'the session on the former leader was not closed'; fi
+    wait_for 'new leader' have_leader "${nodes[@]}"
+    wait_for 'connection to the new leader' leads_to "$leader"
+    proxied pgbench --no-vacuum --client 4 --transactions 50
+}
+
+after_failover()
+{
+    wait_for 'connection to the new leader' leads_to "$leader"
+    proxied pgbench --no-vacuum --client 4 --transactions 50
+    expect transactions 600 "$(proxied psql -XAtc 'SELECT count(*) FROM pgbench_history')"
+}
+
+tear_down()
+{
+    [ ! -e "$dir/haproxy.pid" ] || kill "$(cat "$dir/haproxy.pid")"
+}

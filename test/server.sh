@@ -121,6 +121,32 @@ Install them (apt-get install $missing), or run this as root."
     find_server
 }
 
+# install_packages name...: installs those that are missing.  Starts no service, unless the system
+# has a policy of its own for that.
+install_packages()
+{
+    local package missing= policy=/usr/sbin/policy-rc.d
+
+    for package in "$@"; do
+        [ "$(dpkg-query -W -f '${db:Status-Status}' "$package" 2>/dev/null)" = installed ] ||
+            missing="$missing $package"
+    done
+    [ -n "$missing" ] || return 0
+    [ "$(id -u)" = 0 ] && command -v apt-get >/dev/null || die "these packages of Debian are missing:$missing
+Install them (apt-get install --no-install-recommends$missing), or run this as root."
+
+    echo "installing packages:$missing"
+    apt-get update -q >"$work/apt.log" 2>&1
+    (
+        if [ ! -e $policy ]; then
+            trap 'rm -f $policy' EXIT
+            printf '#!/bin/sh\nexit 101\n' >$policy && chmod +x $policy
+        fi
+        # shellcheck disable=SC2086
+        DEBIAN_FRONTEND=noninteractive apt-get install -q -y --no-install-recommends $missing
+    ) >>"$work/apt.log" 2>&1 </dev/null || { tail -n 20 "$work/apt.log" >&2; die "could not install:$missing"; }
+}
+
 # PostgreSQL refuses to run as root.  In that case run it as postgres, or as nobody if there is no
 # such user.
 choose_user()

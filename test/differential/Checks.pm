@@ -133,7 +133,7 @@ WHERE c.oid >= 16384 AND relkind IN ('r', 'p', 'm', 'c') AND nspname !~ '^(pg_|r
 UNION ALL SELECT 'all', concat_ws(' ', 'large object', oid, lomowner::regrole, md5(lo_get(oid)))
 FROM pg_largeobject_metadata
 UNION ALL SELECT 'all', concat_ws(' ', 'role', rolname, rolinherit, rolbypassrls, rolconfig)
-FROM pg_roles
+FROM pg_roles WHERE rolname !~ '^pg_'
 UNION ALL SELECT 'all', concat_ws(' ', roleid::regrole, 'has', member::regrole) FROM pg_auth_members
 UNION ALL SELECT 'all', 'settings ' || setconfig::text FROM pg_db_role_setting
 END

@@ -31,6 +31,10 @@ sub dumped
 	  or die $error;
 	$out =~ s/^(COPY .*?;\n)(.*?)(?=^\\\.$)/$1 . join('', sort split \/^\/, $2)/gmse
 	  ;    # the order of rows does not matter
+
+	# the pg_dump of another version takes a position in the server's WAL for an option
+	$out =~ s/^ALTER [^;]* SET \(pg_attver=\d+\);$//gm;
+	$out =~ s/pg_attver=\d+, |, pg_attver=\d+//g;
 	return grep { !/^\\(un)?restrict / && !/^--/ && !/^SELECT pg_catalog\.setval/ && $_ ne '' }
 	  split /\n/, $out;
 }

@@ -135,9 +135,6 @@ sub partitioned_by_value
 	my ($type,  $declaration) = any_type();
 	my ($first, $second)      = (value($type), value($type));
 
-	need(allowed('unreadable bounds')
-		  || "$first $second" !~ /::_?reg(oper|proc)\b|vector|294276|2562047788/);
-
 	return one_of(
 		1 =>
 		  sub { by_value('list', $declaration, 't', 'DEFAULT', "FOR VALUES IN ($first, $second)") },

@@ -194,6 +194,16 @@ sql($leader, q{
 	CREATE TABLE priced_other PARTITION OF priced DEFAULT; INSERT INTO priced VALUES (3), (60)}
 );
 
+# --- bounds whose text cannot be read ---
+
+sql($leader, q{
+	CREATE TABLE by_routine (f regproc) PARTITION BY LIST (f);
+	CREATE TABLE by_routine_abs PARTITION OF by_routine FOR VALUES IN ('abs(int)'::regprocedure, NULL);
+	CREATE TABLE by_time (n int, t timestamp(0)) PARTITION BY RANGE (n, t);
+	CREATE TABLE by_time_late PARTITION OF by_time FOR VALUES FROM (1, MINVALUE) TO (1, '294276-12-31 23:59:59.9');
+	INSERT INTO by_routine VALUES (NULL); INSERT INTO by_time VALUES (1, 'epoch')}
+) if !$ENV{OLD_BIN};
+
 # --- loops of dependencies ---
 
 sql($leader, q{

@@ -16,14 +16,11 @@ use Shrink;
 use Test::More;
 use Trial;
 
-# Parts of the grammar that are left out, unless RAFT_WITHOUT names others.
-my @known_to_fail = ('unreadable bounds');
-
 my $per_seed = 100;
 my $first    = $ENV{RAFT_LONG} ? $ENV{RAFT_SEED}         || time   : 1;
 my $count    = $ENV{RAFT_LONG} ? $ENV{RAFT_TRANSACTIONS} || 10_000 : 300;
 my ($job, $jobs) = map { $_ // 1 } @ENV{qw(RAFT_JOB RAFT_JOBS)};
-my @without = split /,/, $ENV{RAFT_LONG} && $ENV{RAFT_WITHOUT} || join ',', @known_to_fail;
+my @without = split /,/, $ENV{RAFT_LONG} && $ENV{RAFT_WITHOUT} || '';
 my $servers = Servers->new;
 my %shrunk;
 

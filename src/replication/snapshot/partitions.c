@@ -7,14 +7,24 @@
  * new one, and to tell the default partition.  The source has checked the bounds, and no other
  * session knows these tables yet.  So we let the relation cache say that there are no others.
  *
+ * Not every bound can be read from its text: an overloaded regproc, or a timestamp that was rounded
+ * beyond its range.  So we attach with a bound that has no value, and then store the source's.
+ *
  *-------------------------------------------------------------------------
  */
 #include "replication/snapshot/partitions.h"
 
+#include "access/htup_details.h"
 #include "access/table.h"
+#include "access/xact.h"
+#include "catalog/indexing.h"
+#include "catalog/namespace.h"
 #include "partitioning/partdesc.h"
+#include "replication/snapshot/trees.h"
+#include "utils/builtins.h"
 #include "utils/inval.h"
 #include "utils/rel.h"
+#include "utils/syscache.h"
 
 /* The cache keeps the entry of a new relation until the transaction ends.  NULL = none. */
 static Relation parent = NULL;
@@ -28,8 +38,8 @@ hide_partitions(Datum arg, Oid relation)
 		parent->rd_partdesc = &none;
 }
 
-void
-raft_partition_attach(const RaftUtility *call)
+static void
+attach_alone(const RaftUtility *call)
 {
 	static bool is_registered = false;
 	Relation	table =
@@ -54,4 +64,55 @@ raft_partition_attach(const RaftUtility *call)
 		parent = NULL;
 	}
 	PG_END_TRY();
+}
+
+static void
+remove_values(PartitionBoundSpec *bound)
+{
+	ListCell   *lower;
+	ListCell   *upper;
+
+	bound->listdatums = NIL;
+	forboth(lower, bound->lowerdatums, upper, bound->upperdatums)
+	{
+		ColumnRef  *least = makeNode(ColumnRef);
+		ColumnRef  *most = makeNode(ColumnRef);
+
+		least->fields = list_make1(makeString("minvalue"));
+		most->fields = list_make1(makeString("maxvalue"));
+		lfirst(lower) = least;
+		lfirst(upper) = most;
+	}
+}
+
+static void
+store_bound(const RangeVar *partition, const char *bound)
+{
+	Relation	catalog = table_open(RelationRelationId, RowExclusiveLock);
+	Oid			oid = RangeVarGetRelid(partition, NoLock, false);
+	int			column = Anum_pg_class_relpartbound;
+	Datum		value = CStringGetTextDatum(bound);
+	bool		null = false;
+	HeapTuple	tuple;
+
+	CommandCounterIncrement();
+	tuple = heap_modify_tuple_by_cols(SearchSysCacheCopy1(RELOID, ObjectIdGetDatum(oid)),
+									  RelationGetDescr(catalog), 1, &column, &value, &null);
+	CatalogTupleUpdate(catalog, &tuple->t_self, tuple);
+	table_close(catalog, RowExclusiveLock);
+}
+
+void
+raft_partition_attach(const RaftUtility *call)
+{
+	AlterTableStmt *statement = castNode(AlterTableStmt, call->planned->utilityStmt);
+	PartitionCmd *command = castNode(PartitionCmd,
+									 linitial_node(AlterTableCmd, statement->cmds)->def);
+	const char *bound = raft_trees_bound(command->name);
+
+	if (bound != NULL)
+		remove_values(command->bound);
+	attach_alone(call);
+	if (bound != NULL)
+		store_bound(command->name, bound);
 }

@@ -12,7 +12,10 @@
 
 #include "util/utility.h"
 
-/* Executes ALTER TABLE .. ATTACH PARTITION, without comparing its bound with the others. */
+/*
+ * Executes ALTER TABLE .. ATTACH PARTITION, without comparing its bound with the others.
+ * Changes the statement.
+ */
 extern void raft_partition_attach(const RaftUtility *call);
 
 #endif							/* RAFT_SNAPSHOT_PARTITIONS_H */

@@ -54,10 +54,12 @@ typedef struct Column
 	RAFT_OF_RELATION("adrelid") " AND x.oid" among_stored "(SELECT d.oid FROM pg_attrdef d" \
 	" JOIN pg_attribute ON (attrelid, attnum) = (adrelid, adnum) WHERE attgenerated = 's')"
 
+#define BOUNDS		0			/* their place in this array */
+
 static const Column columns[] = {
+	{"pg_class", "relpartbound", ITSELF, RAFT_IN_SCHEMA("relnamespace"), false},
 	{"pg_attrdef", "adbin", ITSELF, DEFAULTS(" IN "), true},
 	{"pg_attrdef", "adbin", ITSELF, DEFAULTS(" NOT IN "), false},
-	{"pg_class", "relpartbound", ITSELF, RAFT_IN_SCHEMA("relnamespace"), false},
 	{"pg_constraint", "conbin", ITSELF, RAFT_OF_RELATION("conrelid"), true},
 	{"pg_constraint", "conbin", ITSELF, RAFT_IN_SCHEMA("connamespace") " AND conrelid = 0", false},
 	{"pg_partitioned_table", "partexprs", RELATION, RAFT_OF_RELATION("partrelid"), true},
@@ -174,6 +176,13 @@ raft_trees_give_index(IndexStmt *statement)
 	}
 	statement->whereClause = predicate != NULL ? stringToNode(predicate) : NULL;
 	statement->transformed = true;
+}
+
+char *
+raft_trees_bound(const RangeVar *partition)
+{
+	return find_tree(source.rows[BOUNDS],
+					 quote_qualified_identifier(partition->schemaname, partition->relname));
 }
 
 /*

@@ -18,6 +18,9 @@ extern void raft_trees_read(void);
 /* Puts the source's expressions and predicate into a statement of pg_dump. */
 extern void raft_trees_give_index(IndexStmt *statement);
 
+/* The source's value of relpartbound for a table of pg_dump; NULL if we cannot use its trees. */
+extern char *raft_trees_bound(const RangeVar *partition);
+
 /* The search path that this statement of pg_dump needs to be parsed; NULL if it needs none. */
 extern const char *raft_trees_search_path(const char *statement);
 

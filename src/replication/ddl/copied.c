@@ -252,7 +252,7 @@ add_default(StringInfo out, Relation table, Form_pg_attribute column)
 
 /* Since 18, NOT NULL is among the constraints. */
 static void
-add_column(StringInfo out, Relation table, Form_pg_attribute column, bits32 options)
+add_column(StringInfo out, Relation table, Form_pg_attribute column, uint32 options)
 {
 	appendStringInfo(out, ", %s", raft_ddl_column_text(NameStr(column->attname), column,
 														options & CREATE_TABLE_LIKE_COMPRESSION));
@@ -274,7 +274,7 @@ definition_of(Oid constraint)
 }
 
 static void
-add_constraints(StringInfo out, Oid table, bits32 options)
+add_constraints(StringInfo out, Oid table, uint32 options)
 {
 	ListCell   *cell;
 
@@ -291,7 +291,7 @@ add_constraints(StringInfo out, Oid table, bits32 options)
 }
 
 /* A foreign table takes nothing that concerns stored rows. */
-static bits32
+static uint32
 options_of(Node *statement, const TableLikeClause *clause)
 {
 	return IsA(statement, CreateStmt) ? clause->options : clause->options &
@@ -300,7 +300,7 @@ options_of(Node *statement, const TableLikeClause *clause)
 
 /* Each begins with a comma. */
 static char *
-elements_of(const TableLikeClause *clause, bits32 options)
+elements_of(const TableLikeClause *clause, uint32 options)
 {
 	Relation	table = relation_openrv(clause->relation, AccessShareLock);
 	StringInfoData text;

@@ -6,7 +6,7 @@
  * Some of a catalog depends on its history: the names that PostgreSQL has chosen, or the index that
  * a foreign key has found.  Later DDL in the log relies on that.  Other things have no statement,
  * or one that would check rows or call a library.  So we read such values from the source, each
- * with the name of its object, and store them in the catalogs of this node. 
+ * with the name of its object, and store them in the catalogs of this node.
  *
  * Users' objects are new in this transaction, so no other session has them in a cache.  Of
  * PostgreSQL's own we change only rows whose caches notice that.

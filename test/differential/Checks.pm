@@ -163,7 +163,9 @@ sub rows
 	my $query = join ' UNION ALL ', $other_rows, $servers->admin('plain')->value($make_query) // ();
 	my %rows;
 
-	$servers->admin($_)->send_query($query) foreach 'plain', $servers->members;
+	# the planner loads the expressions of indexes, whose functions may need this path
+	$servers->admin($_)->send_query("SET LOCAL search_path = app, public; $query")
+	  foreach 'plain', $servers->members;
 	foreach my $name ('plain', $servers->members)
 	{
 		my $result = $servers->admin($name)->answer;

@@ -172,8 +172,19 @@ sub statement
 	return $self->same_outcome(map { outcome($_) } @clients);
 }
 
-# A statement of a second session, unless it would wait for the first one.  Only in a group may the
-# DDL of a trigger wait for other DDL.
+# Only in a group may the DDL of a trigger wait for other DDL, and a writer for DDL that has changed
+# the type of one of its columns.
+sub may_wait
+{
+	my ($self, $error) = @_;
+	my $leader = $self->{servers}->admin($self->{servers}->leader);
+
+	return ($error->{W} // '') =~ /^SQL statement "CREATE/
+	  || $leader->value(
+		q{SELECT count(*) FROM pg_locks WHERE (locktype, mode) = ('relation', 'ShareLock')});
+}
+
+# A statement of a second session, unless it would wait for the first one.
 sub meanwhile
 {
 	my ($self, $sql)    = @_;
@@ -188,7 +199,7 @@ sub meanwhile
 	my $expected = $try->($plain, 1);
 	my $got      = $expected->{C} ne '55P03' && $try->($group, 10_000);
 
-	if (!$got || $got->{C} eq '55P03' && ($got->{W} // '') =~ /^SQL statement "CREATE/)
+	if (!$got || $got->{C} eq '55P03' && $self->may_wait($got))
 	{
 		$_->query('ROLLBACK') foreach $plain, $group;
 		return 0;

@@ -222,6 +222,10 @@ sql($leader, q{
 	CREATE OR REPLACE FUNCTION weigh(int) RETURNS int IMMUTABLE RETURN CASE WHEN $1 >= 0 THEN $1 ELSE @@@ 1 +
 		(SELECT length(word) FROM weighed GROUP BY id) + (SELECT id FROM by_weight) + (TABLE heaviest) END;
 
+	CREATE TABLE nested (id int PRIMARY KEY, word varchar(9) COLLATE "C"); INSERT INTO nested VALUES (1, 'a');
+	CREATE MATERIALIZED VIEW nest WITH (fillfactor = 70, toast.autovacuum_enabled = off) AS SELECT id, word FROM nested GROUP BY id;
+	CREATE INDEX ON nest (id); ALTER TABLE nested ADD nests nest[] DEFAULT '{"(2,b)"}';
+
 	CREATE TABLE selfish (id int); CREATE FUNCTION of_selfish(int, regclass = 'selfish') RETURNS int IMMUTABLE LANGUAGE sql AS 'SELECT $1 + 1';
 	ALTER TABLE selfish ADD next int GENERATED ALWAYS AS (of_selfish(id)) STORED; INSERT INTO selfish VALUES (1);
 	CREATE DOMAIN ticket AS int; CREATE FUNCTION next_ticket() RETURNS ticket RETURN 1; ALTER DOMAIN ticket SET DEFAULT next_ticket()}

@@ -374,7 +374,8 @@ execute_changed(const RaftUtility *call)
 		alter_table(&changed, (AlterTableStmt *) statement);
 	else if (IsA(statement, CreateFunctionStmt))
 		create_function(&changed, (CreateFunctionStmt *) statement);
-	else
+	else if (!IsA(statement, ViewStmt) ||
+			 !raft_loops_define_view((ViewStmt *) statement, call->text))
 		raft_utility_next(&changed);
 }
 

@@ -53,13 +53,16 @@
 /* How the query begins by which it sorts the objects, in each version. */
 #define SORTS			"SELECT classid, objid, refclassid, refobjid, deptype FROM pg_depend"
 
-/* Without what only the body and defaults of a function need, or the default of a domain. */
+/* Without what is needed only by the parts that loops.c adds later. */
 #define WITHOUT_LOOPS \
 	"SELECT d.* FROM (" DEPENDENCIES ") d" \
 	" LEFT JOIN pg_type t ON (t.tableoid, t.oid, typtype) = (classid, objid, 'd')" \
 	" LEFT JOIN (pg_proc p JOIN (" RAFT_LOOPING_FUNCTIONS ") l ON p.oid = function)" \
 	"  ON (p.tableoid, p.oid) = (classid, objid)" \
-	" WHERE t.oid IS NULL AND p.oid IS NULL OR refobjid = ANY (proallargtypes ||" \
+	" LEFT JOIN (pg_rewrite r JOIN (" RAFT_LOOPING_VIEWS ") v ON ev_class = origin)" \
+	"  ON (r.tableoid, r.oid) = (classid, objid) AND refobjid <> ev_class" \
+	" WHERE t.oid IS NULL AND p.oid IS NULL AND r.oid IS NULL" \
+	"  OR refobjid = ANY (proallargtypes ||" \
 	"  proargtypes::oid[] || ARRAY[prorettype, prolang, prosupport::oid, typbasetype, typcollation])"
 
 /* Some minor versions keep a position in the WAL among the options of a column. */

@@ -8,9 +8,10 @@
  *
  *   the body and defaults of a function	it is created without them, and replaced later
  *   the default of a domain				it is set later (upgrade_script.c)
+ *   the query of a materialized view	it is created with nulls, and replaced later
  *   a generated column					pg_dump takes it for a default, and we correct that
  *
- * In the first two cases pg_dump does not see the dependencies (dumped_catalogs.c).
+ * In the first three cases pg_dump does not see the dependencies (dumped_catalogs.c).
  *
  *-------------------------------------------------------------------------
  */
@@ -23,6 +24,8 @@
 #include "catalog/indexing.h"
 #include "catalog/namespace.h"
 #include "catalog/pg_type.h"
+#include "commands/view.h"
+#include "parser/analyze.h"
 #include "parser/parse_type.h"
 #include "replication/snapshot/covers.h"
 #include "replication/snapshot/remote.h"
@@ -34,6 +37,19 @@
 	"SELECT (pg_identify_object('pg_proc'::regclass, function, 0)).identity" \
 	" FROM (" RAFT_LOOPING_FUNCTIONS ") l"
 
+#define VIEWS \
+	"SELECT (pg_identify_object('pg_class'::regclass, origin, 0)).identity" \
+	" FROM (" RAFT_LOOPING_VIEWS ") l"
+
+#define EMPTY_VIEW \
+	"SELECT concat('CREATE MATERIALIZED VIEW ', c.oid::regclass," \
+	"  ' WITH (' || nullif(array_to_string(c.reloptions || ARRAY(SELECT 'toast.' || unnest(reloptions)" \
+	"    FROM pg_class WHERE oid = c.reltoastrelid), ', '), '') || ')', ' AS SELECT '," \
+	"  (SELECT string_agg(concat('NULL::', format_type(atttypid, atttypmod)," \
+	"     ' COLLATE ' || nullif(attcollation, 0)::regcollation, ' AS ', quote_ident(attname))," \
+	"    ', ' ORDER BY attnum) FROM pg_attribute WHERE attrelid = c.oid AND attnum > 0)," \
+	"  ' WITH NO DATA;') FROM pg_class c WHERE c.oid = %s::regclass"
+
 /* Only those that depend on another object can be in a loop. */
 #define GENERATED_COLUMNS \
 	"SELECT DISTINCT (pg_identify_object('pg_class'::regclass, adrelid, adnum)).identity" \
@@ -43,12 +59,14 @@
 
 /* Their identities; NULL = this process creates no database. */
 static PGresult *functions = NULL;
+static PGresult *views = NULL;
 static PGresult *generated_columns = NULL;
 
 void
 raft_loops_read(void)
 {
 	functions = raft_remote_query(FUNCTIONS);
+	views = raft_remote_query(VIEWS);
 	generated_columns = raft_remote_query(GENERATED_COLUMNS);
 }
 
@@ -100,6 +118,38 @@ raft_loops_empty_function(CreateFunctionStmt *statement)
 		if (parameter->defexpr != NULL && !IsPolymorphicType(type_of(parameter)))
 			parameter->defexpr = (Node *) null;
 	}
+}
+
+/* --- materialized views --- */
+
+char *
+raft_loops_empty_view(const RangeVar *name)
+{
+	const char *identity = quote_qualified_identifier(name->schemaname, name->relname);
+	PGresult   *row;
+	char	   *statement;
+
+	if (!raft_remote_contains(views, identity))
+		return NULL;
+	row = raft_remote_query(psprintf(EMPTY_VIEW, quote_literal_cstr(identity)));
+	statement = raft_remote_value(row, 0, 0);
+	PQclear(row);
+	return statement;
+}
+
+/* No statement of PostgreSQL replaces that query. */
+bool
+raft_loops_define_view(const ViewStmt *statement, const char *text)
+{
+	RawStmt    *query = makeNode(RawStmt);
+
+	if (!raft_remote_contains(views, quote_qualified_identifier(statement->view->schemaname,
+																statement->view->relname)))
+		return false;
+	query->stmt = statement->query;
+	StoreViewQuery(RangeVarGetRelid(statement->view, AccessExclusiveLock, false),
+				   parse_analyze_fixedparams(query, text, NULL, 0, NULL), true);
+	return true;
 }
 
 /* --- generated columns --- */

@@ -99,6 +99,9 @@ is_true(const char *query)
 	"  FROM pg_depend JOIN pg_extension e ON e.oid = refobjid" \
 	"  WHERE (classid, objid, deptype) = ('pg_proc'::regclass, function, 'x')))" \
 	" FROM (" RAFT_LOOPING_FUNCTIONS ") l WHERE " condition
+#define LOOPING_VIEWS \
+	"SELECT format('CREATE OR REPLACE VIEW %s AS %s', origin::regclass, pg_get_viewdef(origin))" \
+	" FROM (" RAFT_LOOPING_VIEWS ") l"
 
 /* pg_dump has those of other families. */
 #define FAMILY(oid)		" (pg_identify_object('pg_opfamily'::regclass, " oid ", 0)).identity"
@@ -175,15 +178,16 @@ read_database(const RaftGroupMember *source, RaftDefinitions *definitions)
 	definitions->schemas = add_statements(definitions->schemas, FROM_INITDB);
 	definitions->schemas = add_statements(definitions->schemas, SCHEMAS("true"));
 	definitions->extensions = raft_remote_query(EXTENSIONS);
+	raft_loops_read();
 	raft_definitions_add(definitions, raft_upgrade_script_convert(script));
 	pfree(script);
 	definitions->before = add_statements(definitions->before, MEMBERS_OF_BUILT_IN_FAMILIES);
 	definitions->before = add_statements(definitions->before, LOOPING_FUNCTIONS("NOT is_late"));
 	definitions->after = add_statements(definitions->after, LOOPING_FUNCTIONS("is_late"));
+	definitions->after = add_statements(definitions->after, LOOPING_VIEWS);
 	definitions->after = add_statements(definitions->after, FOREIGN_KEYS);
 	definitions->after = add_statements(definitions->after, STATISTICS_OF_EXCLUSIONS);
 	raft_functions_read();
-	raft_loops_read();
 	raft_trees_read();
 	definitions->unfinished = raft_unfinished_read();
 	definitions->corrections = raft_corrections_read();

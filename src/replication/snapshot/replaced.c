@@ -59,10 +59,11 @@ static List *weakened = NIL;
 	"  AND refobjid >= " RAFT_FIRST_USER_OID ")" \
 	" ORDER BY id"
 
-/* Extension plpgsql stays if it is from initdb, but not what was added to it. */
+/* What is from initdb stays: plpgsql without what was added to it, and members without extension. */
 #define RELEASE_ADDED_MEMBERS \
-	"DELETE FROM pg_depend WHERE deptype = 'e' AND refobjid < " RAFT_FIRST_USER_OID \
-	" AND (objid >= " RAFT_FIRST_USER_OID " OR classid = 'pg_namespace'::regclass)"
+	"DELETE FROM pg_depend WHERE deptype = 'e' AND (classid = 'pg_namespace'::regclass" \
+	"  AND refobjid < " RAFT_FIRST_USER_OID \
+	" OR (objid < " RAFT_FIRST_USER_OID ") <> (refobjid < " RAFT_FIRST_USER_OID "))"
 
 /* PostgreSQL's text search configurations stay, too.  corrections.c completes them again. */
 #define RELEASE_DICTIONARIES \

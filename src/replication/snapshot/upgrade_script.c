@@ -15,6 +15,7 @@
 
 #include "catalog/namespace.h"
 #include "lib/stringinfo.h"
+#include "replication/snapshot/loops.h"
 #include "replication/snapshot/remote.h"
 #include "tcop/tcopprot.h"
 #include "utils/builtins.h"
@@ -168,10 +169,14 @@ convert(Conversion *conversion, const RawStmt *raw)
 {
 	int			begin = raw->stmt_location;
 	int			end = begin + raw->stmt_len;
+	const char *empty_view = IsA(raw->stmt, CreateTableAsStmt) ?
+		raft_loops_empty_view(((CreateTableAsStmt *) raw->stmt)->into->rel) : NULL;
 
 	if (is_unwanted(raw->stmt))
 		return;
-	if (IsA(raw->stmt, CreateEnumStmt))
+	if (empty_view != NULL)
+		appendStringInfoString(&conversion->out, empty_view);
+	else if (IsA(raw->stmt, CreateEnumStmt))
 		add_enum(conversion, (CreateEnumStmt *) raw->stmt);
 	else if (IsA(raw->stmt, CreateDomainStmt))
 		add_domain(conversion, (CreateDomainStmt *) raw->stmt, begin, end);

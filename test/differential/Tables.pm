@@ -198,9 +198,13 @@ sub derived
 		2 => sub { "$create AS " . query('put') . maybe(10, ' WITH NO DATA') },
 		2 => sub {
 			need(allowed('permanent from temporary'));
-			"$create (LIKE "
-			  . relation('rv', 't')->{name}
-			  . pick('', ' INCLUDING ALL', ' INCLUDING ALL EXCLUDING DEFAULTS') . ')';
+			my $origin = relation('rv', 't');
+
+			# the default of a serial column would depend on a temporary sequence
+			my $has_serial = columns($origin, 'n');
+			"$create (LIKE $origin->{name}"
+			  . pick('', ' INCLUDING ALL EXCLUDING DEFAULTS', $has_serial ? () : ' INCLUDING ALL')
+			  . ')';
 		},
 		1 => sub { 'SELECT * INTO ' . new_qualified_name('t') . ' FROM (' . query('put') . ') q' },
 		1 => sub {

@@ -429,6 +429,10 @@ same(
 	'CREATE AGGREGATE summed(draft.id%TYPE) (sfunc = int4pl, stype = draft.id%TYPE)',
 	'CREATE VIEW shadowed AS WITH draft AS (SELECT 1 AS a) TABLE draft',
 	'CREATE VIEW unshadowed AS WITH draft AS (TABLE draft) TABLE draft');
+refused(
+	'a copied default that needs a temporary sequence',
+	qr/default value .* cannot depend on sequence/,
+	'CREATE TEMP TABLE counted (id serial); CREATE TABLE lasting (LIKE counted INCLUDING DEFAULTS)');
 same(
 	'a rule turns a table into a view',
 	'CREATE TABLE turned (a int)',

@@ -68,28 +68,15 @@ INSERT INTO watched VALUES (1);
 END
 
 my $probes = slurp_file("$FindBin::RealBin/lib/probes.sql");
-my @stored = (
-	'index',
-	'index constant',
-	'index predicate',
-	'exclusion',
-	'operator',
-	'partition key',
-	'subpartition key',
-	'SQL function',
-	'definer',
-	'partitioned index');
+my @stored =
+  ('index', 'index constant', 'index predicate', 'exclusion', 'operator', 'partitioned index');
 
 by_alice($probes);
 judge($leader, 'on the leader', $probes =~ /(?:probe|fire)\('([\w ]+)'/g);
 by_alice(
 	'BEGIN; REFRESH MATERIALIZED VIEW m; INSERT INTO watched VALUES (2); INSERT INTO t VALUES (4); COMMIT;
 	DELETE FROM watched WHERE id = 2');
-judge(
-	$follower,
-	'on a follower',
-	grep({ /index|exclusion|operator/ } @stored),
-	'index of a materialized view');
+judge($follower, 'on a follower', @stored, 'index of a materialized view');
 is( join(', ',
 		slurp_file($cluster->node($follower)->logfile) =~
 		  /probe \[(conversion|new column|new check|new domain check|\w+ bound)\]/g),
@@ -114,6 +101,10 @@ sql('c',
 		$cluster->conninfo($leader)));
 $cluster->set_names(qw(a b c));
 judge('c', 'in a join', @stored);
+unlike(
+	slurp_file($cluster->node('c')->logfile),
+	qr/probe \[((sub)?partition key|SQL function|definer)\]/,
+	'a snapshot evaluates no partition key');
 judge($leader, 'on the source of snapshots');
 
 by_alice(

@@ -16,6 +16,7 @@
 #include "catalog/dependency.h"
 #include "catalog/index.h"
 #include "catalog/namespace.h"
+#include "catalog/pg_attrdef.h"
 #include "catalog/pg_constraint.h"
 #include "catalog/pg_namespace.h"
 #include "catalog/pg_sequence.h"
@@ -24,6 +25,7 @@
 #include "miscadmin.h"
 #include "parser/parser.h"
 #include "replication/ddl/ddl.h"
+#include "replication/ddl/dependencies.h"
 #include "replication/ddl/names.h"
 #include "replication/ddl/rewrite.h"
 #include "replication/ddl/temporary.h"
@@ -542,6 +544,22 @@ completions(Node *statement, Relation table, const List *created, int n_indexes)
 	return complete_statistics(statements, table);
 }
 
+/* PostgreSQL reports copied defaults and checks as internal, so nobody else looks at them. */
+static void
+check_dependencies(Relation table)
+{
+	ListCell   *cell;
+
+	for (int i = 0; i < RelationGetNumberOfAttributes(table); i++)
+	{
+		if (TupleDescAttr(RelationGetDescr(table), i)->atthasdef)
+			raft_ddl_check_dependencies(&(ObjectAddress) {AttrDefaultRelationId, table->rd_id, i + 1});
+	}
+	foreach(cell, constraints_of(RelationGetRelid(table)))
+		raft_ddl_check_dependencies(&(ObjectAddress) {ConstraintRelationId,
+									((Form_pg_constraint) lfirst(cell))->oid, 0});
+}
+
 /* An event trigger with SECURITY DEFINER may be about to begin. */
 void
 raft_copied_send(Node *statement, const List *created, int n_indexes)
@@ -553,6 +571,7 @@ raft_copied_send(Node *statement, const List *created, int n_indexes)
 
 	if (table == NULL)
 		return;
+	check_dependencies(table);
 	raft_become_user(table->rd_rel->relowner, RAFT_ROLE_FIXED, &self);
 	level = print_exactly();
 	foreach(cell, completions(statement, table, created, n_indexes))

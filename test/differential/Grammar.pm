@@ -206,7 +206,10 @@ sub outside_blocks
 sub transaction
 {
 	return block() if chance(45);
-	run($_) foreach one_of(12 => \&lines, 1 => \&outside_blocks);
+	my @lines;
+
+	@lines = attempt(sub { one_of(12 => \&lines, 1 => \&outside_blocks) }) until @lines;
+	run($_) foreach @lines;
 	return;
 }
 

@@ -552,8 +552,10 @@ check_dependencies(Relation table)
 
 	for (int i = 0; i < RelationGetNumberOfAttributes(table); i++)
 	{
+		ObjectAddress default_of_column = {AttrDefaultRelationId, RelationGetRelid(table), i + 1};
+
 		if (TupleDescAttr(RelationGetDescr(table), i)->atthasdef)
-			raft_ddl_check_dependencies(&(ObjectAddress) {AttrDefaultRelationId, table->rd_id, i + 1});
+			raft_ddl_check_dependencies(&default_of_column);
 	}
 	foreach(cell, constraints_of(RelationGetRelid(table)))
 		raft_ddl_check_dependencies(&(ObjectAddress) {ConstraintRelationId,

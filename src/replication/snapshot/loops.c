@@ -43,8 +43,9 @@
 
 #define EMPTY_VIEW \
 	"SELECT concat('CREATE MATERIALIZED VIEW ', c.oid::regclass," \
-	"  ' WITH (' || nullif(array_to_string(c.reloptions || ARRAY(SELECT 'toast.' || unnest(reloptions)" \
-	"    FROM pg_class WHERE oid = c.reltoastrelid), ', '), '') || ')', ' AS SELECT '," \
+	"  ' WITH (' || nullif(array_to_string(c.reloptions || ARRAY(" \
+	"    SELECT 'toast.' || unnest(reloptions) FROM pg_class WHERE oid = c.reltoastrelid)," \
+	"   ', '), '') || ')', ' AS SELECT '," \
 	"  (SELECT string_agg(concat('NULL::', format_type(atttypid, atttypmod)," \
 	"     ' COLLATE ' || nullif(attcollation, 0)::regcollation, ' AS ', quote_ident(attname))," \
 	"    ', ' ORDER BY attnum) FROM pg_attribute WHERE attrelid = c.oid AND attnum > 0)," \

@@ -13,7 +13,7 @@
 #include "nodes/parsenodes.h"
 #include "replication/snapshot/system_objects.h"
 
-/* All that the origins of a query lead to: "origin, class, id".  An object needs what its parts do. */
+/* All that these first steps lead to: "origin, class, id".  An object needs what its parts need. */
 #define RAFT_WITH_NEEDS(first_steps) \
 	"WITH RECURSIVE needs(origin, class, id) AS (" first_steps \
 	" UNION SELECT origin, next.* FROM needs, LATERAL (SELECT refclassid, refobjid" \

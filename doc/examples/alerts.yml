@@ -1,13 +1,18 @@
-# Alerts for raft_pg, on the metrics of sql_exporter.yml.
+# Alerts for raft_pg, on the metrics of sql_exporter.yml.  Scrape them every 15 s or more often.
 
 groups:
   - name: raft_pg
     rules:
+      # The exporter keeps repeating the last values of a server that is down.
+      - record: raft:reporting
+        expr: changes(sql_raft_node{col="time"}[45s]) > 0
+
       # also if the group has reported in the last day, and no longer does
       - alert: RaftNoLeader
         expr: |
           max by (group_id) (last_over_time(sql_raft_node{col="is_writable"}[1d]))
-            unless max by (group_id) (sql_raft_node{col="is_writable"}) == 1
+            unless on (group_id)
+              (sql_raft_node{col="is_writable"} == 1 and on (group_id, node) raft:reporting)
         for: 30s
         labels: {severity: critical}
         annotations:
@@ -15,7 +20,7 @@ groups:
           description: See pg_stat_raft_cluster on any node that is up.
 
       - alert: RaftNobodyCanTakeOver
-        expr: sql_raft_successors{col="ready"} == 0
+        expr: sql_raft_successors{col="ready"} == 0 and on (group_id, node) raft:reporting
         for: 1m
         labels: {severity: critical}
         annotations:
@@ -25,6 +30,7 @@ groups:
       - alert: RaftMemberCannotTakeOver
         expr: |
           sql_raft_successors{col="voters"} > ignoring (col) sql_raft_successors{col="ready"}
+            and on (group_id, node) raft:reporting
         for: 5m
         labels: {severity: warning}
         annotations:
@@ -32,7 +38,7 @@ groups:
           description: See the column "problem" of pg_stat_raft_replication there.
 
       - alert: RaftReplayLag
-        expr: sql_raft_replay_lag{col="seconds"} > 10
+        expr: sql_raft_replay_lag{col="seconds"} > 10 and on (group_id, node) raft:reporting
         for: 1m
         labels: {severity: warning}
         annotations:
@@ -42,6 +48,7 @@ groups:
       - alert: RaftLogNearlyFull
         expr: |
           sql_raft_log_bytes{col="used"} / ignoring (col) sql_raft_log_bytes{col="capacity"} > 0.9
+            and on (group_id, node) raft:reporting
         for: 1m
         labels: {severity: warning}
         annotations:

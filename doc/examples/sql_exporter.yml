@@ -11,12 +11,13 @@ jobs:
       - name: raft_node
         help: Role of this node; a leader is writable a moment after its election
         labels: [group_id, node]
-        values: [is_leader, is_writable, is_running, has_quorum, term]
+        values: [is_leader, is_writable, is_running, has_quorum, term, time]
         query: |
           SELECT group_id::text, node, (role = 'leader')::int AS is_leader,
                  (NOT current_setting('transaction_read_only')::bool)::int AS is_writable,
                  (state = 'running')::int AS is_running,
-                 coalesce(has_quorum, false)::int AS has_quorum, term
+                 coalesce(has_quorum, false)::int AS has_quorum, term,
+                 extract(epoch FROM now())::float8 AS time
               FROM pg_stat_raft
 
       - name: raft_replay_lag

@@ -57,13 +57,15 @@ before_failover()
         wait_for "$series of each node" is_true "count($series) == 3"
     done
     wait_for 'two successors' is_true 'sql_raft_successors{col="ready"} == 2'
+    wait_for 'report of each node' is_true 'count(raft:reporting) == 3'
     wait_for 'end of all alerts' is_true 'absent(ALERTS)'
 }
 
 after_failover()
 {
     wait_for 'new leader' is_true "sql_raft_node{col=\"is_writable\", node=\"$leader\"} == 1"
-    wait_for 'end of the old one' is_true 'count(sql_raft_node{col="is_writable"} == 1) == 1'
+    wait_for 'silence of the old one' is_true "absent(raft:reporting{node=\"$dead\"})"
+    expect 'nodes that report' 2 "$(values_of 'count(raft:reporting)')"
     wait_for alert is_true "ALERTS{alertname=\"RaftMemberCannotTakeOver\", node=\"$leader\"}"
 }
 

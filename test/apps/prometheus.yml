@@ -1,25 +1,39 @@
-# Cases for "promtool test rules".  Each value lasts a minute.  Each alert is quiet at first, and
+# Cases for "promtool test rules".  Four values last a minute.  Each alert is quiet at first, and
 # then fires alone.
 
 rule_files: [../../doc/examples/alerts.yml]
-evaluation_interval: 10s
+evaluation_interval: 15s
 
 tests:
   - name: a failover is no alert, but a lost majority is
-    interval: 1m
+    interval: 15s
     input_series:
-      - {series: 'sql_raft_node{group_id="g", node="a", col="is_writable"}', values: 1 0x9}
-      - {series: 'sql_raft_node{group_id="g", node="b", col="is_writable"}', values: 0 1 1 0x9}
+      - {series: 'sql_raft_node{group_id="g", node="a", col="time"}', values: 0+15x40}
+      - {series: 'sql_raft_node{group_id="g", node="b", col="time"}', values: 0+15x40}
+      - {series: 'sql_raft_node{group_id="g", node="a", col="is_writable"}', values: 1x3 0x36}
+      - {series: 'sql_raft_node{group_id="g", node="b", col="is_writable"}', values: 0x4 1x6 0x28}
     promql_expr_test:
       - {expr: 'ALERTS{alertstate="firing"}', eval_time: 2m, exp_samples: []}
       - expr: count by (alertname) (ALERTS{alertstate="firing"})
         eval_time: 4m
         exp_samples: [{labels: '{alertname="RaftNoLeader"}', value: 1}]
 
-  - name: no node reports any more
-    interval: 1m
+  - name: the exporter repeats the values of a dead leader
+    interval: 15s
     input_series:
-      - {series: 'sql_raft_node{group_id="g", node="a", col="is_writable"}', values: 1 1 1 stale}
+      - {series: 'sql_raft_node{group_id="g", node="a", col="time"}', values: 0+15x8 120x31}
+      - {series: 'sql_raft_node{group_id="g", node="a", col="is_writable"}', values: 1x40}
+    promql_expr_test:
+      - {expr: 'ALERTS{alertstate="firing"}', eval_time: 2m, exp_samples: []}
+      - expr: count by (alertname) (ALERTS{alertstate="firing"})
+        eval_time: 4m
+        exp_samples: [{labels: '{alertname="RaftNoLeader"}', value: 1}]
+
+  - name: no exporter answers any more
+    interval: 15s
+    input_series:
+      - {series: 'sql_raft_node{group_id="g", node="a", col="time"}', values: 0+15x8 stale}
+      - {series: 'sql_raft_node{group_id="g", node="a", col="is_writable"}', values: 1x8 stale}
     promql_expr_test:
       - {expr: 'ALERTS{alertstate="firing"}', eval_time: 2m, exp_samples: []}
       - expr: count by (alertname) (ALERTS{alertstate="firing"})
@@ -27,10 +41,12 @@ tests:
         exp_samples: [{labels: '{alertname="RaftNoLeader"}', value: 1}]
 
   - name: only a leader lacks successors
-    interval: 1m
+    interval: 15s
     input_series:
-      - {series: 'sql_raft_successors{group_id="g", node="a", col="ready"}', values: 1 1 1 0x9}
-      - {series: 'sql_raft_successors{group_id="g", node="b", col="ready"}', values: -1x9}
+      - {series: 'sql_raft_node{group_id="g", node="a", col="time"}', values: 0+15x40}
+      - {series: 'sql_raft_node{group_id="g", node="b", col="time"}', values: 0+15x40}
+      - {series: 'sql_raft_successors{group_id="g", node="a", col="ready"}', values: 1x11 0x28}
+      - {series: 'sql_raft_successors{group_id="g", node="b", col="ready"}', values: -1x40}
     promql_expr_test:
       - {expr: 'ALERTS{alertstate="firing"}', eval_time: 2m, exp_samples: []}
       - expr: count by (alertname) (ALERTS{alertstate="firing"})
@@ -38,10 +54,11 @@ tests:
         exp_samples: [{labels: '{alertname="RaftNobodyCanTakeOver"}', value: 1}]
 
   - name: one of two followers is away
-    interval: 1m
+    interval: 15s
     input_series:
-      - {series: 'sql_raft_successors{group_id="g", node="a", col="voters"}', values: 2x9}
-      - {series: 'sql_raft_successors{group_id="g", node="a", col="ready"}', values: 2 1x9}
+      - {series: 'sql_raft_node{group_id="g", node="a", col="time"}', values: 0+15x40}
+      - {series: 'sql_raft_successors{group_id="g", node="a", col="voters"}', values: 2x40}
+      - {series: 'sql_raft_successors{group_id="g", node="a", col="ready"}', values: 2x3 1x36}
     promql_expr_test:
       - {expr: 'ALERTS{alertstate="firing"}', eval_time: 5m, exp_samples: []}
       - expr: count by (alertname) (ALERTS{alertstate="firing"})
@@ -49,9 +66,10 @@ tests:
         exp_samples: [{labels: '{alertname="RaftMemberCannotTakeOver"}', value: 1}]
 
   - name: a follower falls behind
-    interval: 1m
+    interval: 15s
     input_series:
-      - {series: 'sql_raft_replay_lag{group_id="g", node="b", col="seconds"}', values: 0 9 9 11x9}
+      - {series: 'sql_raft_node{group_id="g", node="b", col="time"}', values: 0+15x40}
+      - {series: 'sql_raft_replay_lag{group_id="g", node="b", col="seconds"}', values: 9x11 11x28}
     promql_expr_test:
       - {expr: 'ALERTS{alertstate="firing"}', eval_time: 2m, exp_samples: []}
       - expr: count by (alertname) (ALERTS{alertstate="firing"})
@@ -59,10 +77,11 @@ tests:
         exp_samples: [{labels: '{alertname="RaftReplayLag"}', value: 1}]
 
   - name: a log fills
-    interval: 1m
+    interval: 15s
     input_series:
-      - {series: 'sql_raft_log_bytes{group_id="g", node="b", col="used"}', values: 50 89 89 95x9}
-      - {series: 'sql_raft_log_bytes{group_id="g", node="b", col="capacity"}', values: 100x9}
+      - {series: 'sql_raft_node{group_id="g", node="b", col="time"}', values: 0+15x40}
+      - {series: 'sql_raft_log_bytes{group_id="g", node="b", col="used"}', values: 89x11 95x28}
+      - {series: 'sql_raft_log_bytes{group_id="g", node="b", col="capacity"}', values: 100x40}
     promql_expr_test:
       - {expr: 'ALERTS{alertstate="firing"}', eval_time: 2m, exp_samples: []}
       - expr: count by (alertname) (ALERTS{alertstate="firing"})
@@ -70,9 +89,9 @@ tests:
         exp_samples: [{labels: '{alertname="RaftLogNearlyFull"}', value: 1}]
 
   - name: a node repairs itself
-    interval: 1m
+    interval: 15s
     input_series:
-      - {series: 'sql_raft_events{group_id="g", node="b", col="repairs"}', values: 0 0 0 1x9}
+      - {series: 'sql_raft_events{group_id="g", node="b", col="repairs"}', values: 0x11 1x28}
     promql_expr_test:
       - {expr: 'ALERTS{alertstate="firing"}', eval_time: 2m, exp_samples: []}
       - expr: count by (alertname) (ALERTS{alertstate="firing"})

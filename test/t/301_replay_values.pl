@@ -297,4 +297,9 @@ is(differences(),        '',           'and raft_verify() agrees');
 sql($follower, 'SET raft_pg.local_writes = on', q{UPDATE audit SET what = 'odd' WHERE who IS NULL});
 like(differences(), qr/audit/, 'but not if a reference names another object');
 
+run('ALTER SCHEMA public RENAME TO former; CREATE SCHEMA public');
+on_follower('SELECT raft_repair()');
+run(q{CREATE TABLE places AS SELECT 'former'::regnamespace AS place});
+is(on_follower('TABLE places'), 'former', 'the first schema public need not have its OID everywhere');
+
 done_testing();

@@ -168,6 +168,17 @@ is( run(q{SET search_path = lib;
 	'a range type whose function relies on the search path');
 invalid_on(\@followers, '', '... gets it on followers');
 
+# Only the leader forgets the dead entry.
+is( run(q{CREATE TABLE unordered (j json[]); CREATE INDEX ON unordered (j);
+		  INSERT INTO unordered VALUES ('{1}')},
+		'DELETE FROM unordered',
+		'VACUUM FULL unordered',
+		q{INSERT INTO unordered VALUES ('{2}')}),
+	'',
+	'an index on a type without an order takes one row');
+becomes(\@followers, 'TABLE unordered', '{2}', '... also on followers that have a dead one');
+run('DROP TABLE unordered');
+
 run(q{CREATE TABLE twice (id int NOT NULL, what text);
 	  INSERT INTO twice VALUES (1, 'kept'), (1, 'gone')},
 	'CREATE UNIQUE INDEX CONCURRENTLY twice_id ON twice (id)',

@@ -19,6 +19,7 @@
 #include "catalog/indexing.h"
 #include "catalog/namespace.h"
 #include "catalog/pg_am.h"
+#include "catalog/pg_namespace.h"
 #include "catalog/pg_opclass.h"
 #include "catalog/pg_partitioned_table.h"
 #include "common/hashfn.h"
@@ -40,9 +41,9 @@ Datum
 raft_sql_hash_reference(PG_FUNCTION_ARGS)
 {
 	Oid			object = PG_GETARG_OID(0);
+	bool		is_fixed = object < FirstGenbkiObjectId && object != PG_PUBLIC_NAMESPACE;
 
-	return hash_uint32_extended(object < FirstGenbkiObjectId ? object : InvalidOid,
-								PG_GETARG_INT64(1));
+	return hash_uint32_extended(is_fixed ? object : InvalidOid, PG_GETARG_INT64(1));
 }
 
 /* raft.hash_references(value "any", seed bigint) */

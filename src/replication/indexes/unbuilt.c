@@ -12,7 +12,9 @@
 #include "replication/indexes/unbuilt.h"
 
 #include "access/htup_details.h"
+#include "catalog/pg_am.h"
 #include "catalog/pg_index.h"
+#include "catalog/pg_type.h"
 #include "miscadmin.h"
 #include "replication/indexes/invalid.h"
 #include "replication/indexes/path.h"
@@ -21,6 +23,7 @@
 #include "utils/lsyscache.h"
 #include "utils/rel.h"
 #include "utils/syscache.h"
+#include "utils/typcache.h"
 
 static bool has_news = false;
 
@@ -42,11 +45,21 @@ raft_index_set_flags(Oid index, RaftIndexFlags flags)
 }
 
 bool
+raft_index_cannot_compare(Relation index, int key)
+{
+	Oid			type = TupleDescAttr(RelationGetDescr(index), key)->atttypid;
+
+	return index->rd_rel->relam != HASH_AM_OID &&
+		(index->rd_opcintype[key] == ANYARRAYOID || index->rd_opcintype[key] == RECORDOID) &&
+		!OidIsValid(lookup_type_cache(type, TYPECACHE_CMP_PROC)->cmp_proc);
+}
+
+bool
 raft_index_may_fail(Relation index)
 {
 	for (int i = 0; i < IndexRelationGetNumberOfKeyAttributes(index); i++)
 	{
-		if (index->rd_opfamily[i] >= FirstNormalObjectId)
+		if (index->rd_opfamily[i] >= FirstNormalObjectId || raft_index_cannot_compare(index, i))
 			return true;
 	}
 	return !heap_attisnull(index->rd_indextuple, Anum_pg_index_indexprs, NULL) ||

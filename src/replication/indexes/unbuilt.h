@@ -35,6 +35,9 @@ typedef struct RaftUnbuilt
 /* Keeps the marks of CLUSTER and REPLICA IDENTITY. */
 extern void raft_index_set_flags(Oid index, RaftIndexFlags flags);
 
+/* Is this key (from 0) of a type like json[]?  Such an index works until it has two entries. */
+extern bool raft_index_cannot_compare(Relation index, int key);
+
 /* Could the index work on one node, and fail on another? */
 extern bool raft_index_may_fail(Relation index);
 

@@ -31,6 +31,7 @@
 #include "catalog/pg_statistic.h"
 #include "common/hashfn.h"
 #include "miscadmin.h"
+#include "replication/indexes/unbuilt.h"
 #include "storage/bufmgr.h"
 #include "utils/datum.h"
 #include "utils/lsyscache.h"
@@ -142,7 +143,7 @@ count_keys(const RaftSearch *search, Relation index)
 		!heap_attisnull(index->rd_indextuple, Anum_pg_index_indpred, NULL))
 		return 0;
 	while (n < index->rd_index->indnkeyatts && is_key(search, index->rd_index->indkey.values[n]) &&
-		   OidIsValid(equality(index, n)))
+		   OidIsValid(equality(index, n)) && !raft_index_cannot_compare(index, n))
 		n++;
 	return n;
 }

@@ -10,10 +10,12 @@
 #include "access/genam.h"
 #include "access/htup_details.h"
 #include "access/table.h"
+#include "catalog/indexing.h"
 #include "catalog/pg_collation.h"
 #include "catalog/pg_depend.h"
 #include "mb/pg_wchar.h"
 #include "utils/fmgroids.h"
+#include "utils/rel.h"
 #include "utils/syscache.h"
 
 List *
@@ -78,4 +80,13 @@ raft_find_collation(Datum name, Datum schema)
 
 	return OidIsValid(oid) ? oid :
 		GetSysCacheOid3(COLLNAMEENCNSP, Anum_pg_collation_oid, name, Int32GetDatum(-1), schema);
+}
+
+void
+raft_catalog_set(Relation catalog, HeapTuple row, int column, Datum value)
+{
+	bool		is_null = value == (Datum) 0;
+
+	row = heap_modify_tuple_by_cols(row, RelationGetDescr(catalog), 1, &column, &value, &is_null);
+	CatalogTupleUpdate(catalog, &row->t_self, row);
 }

@@ -12,6 +12,7 @@
 
 #include "access/skey.h"
 #include "nodes/pg_list.h"
+#include "utils/relcache.h"
 #include "utils/snapshot.h"
 
 /*
@@ -32,5 +33,8 @@ extern List *raft_catalog_dependencies(Oid class_id, Oid object, Snapshot snapsh
 
 /* The collation of this name and schema, whoever may use that; InvalidOid = none. */
 extern Oid	raft_find_collation(Datum name, Datum schema);
+
+/* Updates one column of a row of the open catalog.  A value of 0 stands for null. */
+extern void raft_catalog_set(Relation catalog, HeapTuple row, int column, Datum value);
 
 #endif							/* RAFT_CATALOG_ROWS_H */

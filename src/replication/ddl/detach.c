@@ -81,10 +81,7 @@ remove_hashes_of(Relation catalog, Oid table, const char *name)
 
 	if (check == NULL)
 		return;
-	value = CStringGetTextDatum(nodeToString(check));
-	tuple = heap_modify_tuple_by_cols(tuple, RelationGetDescr(catalog), 1, &column, &value,
-									  &isnull);
-	CatalogTupleUpdate(catalog, &tuple->t_self, tuple);
+	raft_catalog_set(catalog, tuple, column, CStringGetTextDatum(nodeToString(check)));
 	CacheInvalidateRelcacheByRelid(table);
 }
 

@@ -26,6 +26,7 @@
 #include "replication/writeset/steps.h"
 #include "replication/writeset/writeset.h"
 #include "storage/lmgr.h"
+#include "util/catalog_rows.h"
 #include "utils/array.h"
 #include "utils/builtins.h"
 #include "utils/catcache.h"
@@ -235,17 +236,12 @@ raft_function_replay(const char *data, Size size)
 	HeapTuple	function = take_function(&data, end);
 	Relation	catalog = table_open(ProcedureRelationId, RowExclusiveLock);
 	ArrayBuildState *settings = NULL;
-	int			column = Anum_pg_proc_proconfig;
-	bool		isnull = data == end;
-	Datum		array;
 
 	while (data < end)
 		settings = accumArrayResult(settings, CStringGetTextDatum(raft_ddl_take_string(&data, end)),
 									false, TEXTOID, CurrentMemoryContext);
-	array = isnull ? (Datum) 0 : makeArrayResult(settings, CurrentMemoryContext);
-	function = heap_modify_tuple_by_cols(function, RelationGetDescr(catalog), 1, &column, &array,
-										 &isnull);
-	CatalogTupleUpdate(catalog, &function->t_self, function);
+	raft_catalog_set(catalog, function, Anum_pg_proc_proconfig,
+					 settings == NULL ? (Datum) 0 : makeArrayResult(settings, CurrentMemoryContext));
 	table_close(catalog, RowExclusiveLock);
 	CommandCounterIncrement();
 }

@@ -30,6 +30,7 @@
 #include "replication/snapshot/remote.h"
 #include "replication/snapshot/system_objects.h"
 #include "storage/lmgr.h"
+#include "util/catalog_rows.h"
 #include "utils/acl.h"
 #include "utils/array.h"
 #include "utils/builtins.h"
@@ -208,7 +209,6 @@ store(ObjectAddress object, int column, Datum value)
 	bool		is_column = object.objectSubId != 0;
 	Relation	catalog = table_open(is_column ? AttributeRelationId : object.classId,
 									 RowExclusiveLock);
-	bool		null = value == (Datum) 0;
 	HeapTuple	tuple;
 
 	if (object.classId == RelationRelationId)	/* VACUUM updates its row in place */
@@ -217,8 +217,7 @@ store(ObjectAddress object, int column, Datum value)
 		get_catalog_object_by_oid(catalog, get_object_attnum_oid(object.classId), object.objectId);
 	if (!HeapTupleIsValid(tuple))
 		elog(ERROR, "could not find object %u of catalog %u", object.objectId, object.classId);
-	tuple = heap_modify_tuple_by_cols(tuple, RelationGetDescr(catalog), 1, &column, &value, &null);
-	CatalogTupleUpdate(catalog, &tuple->t_self, tuple);
+	raft_catalog_set(catalog, tuple, column, value);
 	table_close(catalog, RowExclusiveLock);
 	CommandCounterIncrement();
 	raft_locks_shed();

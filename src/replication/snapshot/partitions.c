@@ -14,13 +14,12 @@
  */
 #include "replication/snapshot/partitions.h"
 
-#include "access/htup_details.h"
 #include "access/table.h"
 #include "access/xact.h"
-#include "catalog/indexing.h"
 #include "catalog/namespace.h"
 #include "partitioning/partdesc.h"
 #include "replication/snapshot/trees.h"
+#include "util/catalog_rows.h"
 #include "utils/builtins.h"
 #include "utils/inval.h"
 #include "utils/rel.h"
@@ -90,15 +89,10 @@ store_bound(const RangeVar *partition, const char *bound)
 {
 	Relation	catalog = table_open(RelationRelationId, RowExclusiveLock);
 	Oid			oid = RangeVarGetRelid(partition, NoLock, false);
-	int			column = Anum_pg_class_relpartbound;
-	Datum		value = CStringGetTextDatum(bound);
-	bool		null = false;
-	HeapTuple	tuple;
 
 	CommandCounterIncrement();
-	tuple = heap_modify_tuple_by_cols(SearchSysCacheCopy1(RELOID, ObjectIdGetDatum(oid)),
-									  RelationGetDescr(catalog), 1, &column, &value, &null);
-	CatalogTupleUpdate(catalog, &tuple->t_self, tuple);
+	raft_catalog_set(catalog, SearchSysCacheCopy1(RELOID, ObjectIdGetDatum(oid)),
+					 Anum_pg_class_relpartbound, CStringGetTextDatum(bound));
 	table_close(catalog, RowExclusiveLock);
 }
 

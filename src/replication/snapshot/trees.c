@@ -16,7 +16,6 @@
 #include "access/table.h"
 #include "access/tableam.h"
 #include "access/xact.h"
-#include "catalog/indexing.h"
 #include "catalog/namespace.h"
 #include "catalog/pg_namespace.h"
 #include "executor/spi.h"
@@ -25,6 +24,7 @@
 #include "replication/snapshot/portable_tree.h"
 #include "replication/snapshot/remote.h"
 #include "replication/snapshot/system_objects.h"
+#include "util/catalog_rows.h"
 #include "utils/builtins.h"
 #include "utils/lsyscache.h"
 #include "utils/memutils.h"
@@ -216,14 +216,7 @@ store(Relation catalog, int number, ItemPointer place, const char *tree)
 	if (tree == NULL)
 		tree = raft_uncover(TextDatumGetCString(slot_getattr(slot, number, &null)));
 	if (tree != NULL)
-	{
-		Datum		value = CStringGetTextDatum(tree);
-
-		CatalogTupleUpdate(catalog, place,
-						   heap_modify_tuple_by_cols(ExecCopySlotHeapTuple(slot),
-													 RelationGetDescr(catalog), 1, &number, &value,
-													 &null));
-	}
+		raft_catalog_set(catalog, ExecCopySlotHeapTuple(slot), number, CStringGetTextDatum(tree));
 	ExecDropSingleTupleTableSlot(slot);
 }
 

@@ -418,3 +418,10 @@ raft_batch_delay(void)
 {
 	return (RaftTime) Min(batch_delay_ms, raft_heartbeat_interval_ms) * 1000;
 }
+
+void
+raft_set_temporarily(const char *name, const char *value)
+{
+	(void) set_config_option(name, value, PGC_USERSET, PGC_S_SESSION, GUC_ACTION_SAVE, true, ERROR,
+							 false);
+}

@@ -85,4 +85,7 @@ extern Size raft_max_command_bytes(void);
 /* Size of the largest frame that can arrive: a full batch plus one more record. */
 extern Size raft_max_frame_bytes(void);
 
+/* Changes a setting that any user may change, until AtEOXact_GUC() of the current nesting level. */
+extern void raft_set_temporarily(const char *name, const char *value);
+
 #endif							/* RAFT_SETTINGS_H */

@@ -43,21 +43,14 @@
 #include "utils/ruleutils.h"
 #include "utils/syscache.h"
 
-static void
-set(const char *name, const char *value)
-{
-	(void) set_config_option(name, value, PGC_USERSET, PGC_S_SESSION, GUC_ACTION_SAVE, true, 0,
-							 false);
-}
-
 /* Constants must be read back as they are.  Returns the level for AtEOXact_GUC(). */
 static int
 print_exactly(void)
 {
 	int			level = NewGUCNestLevel();
 
-	set("extra_float_digits", "3");
-	set("datestyle", "ISO");
+	raft_set_temporarily("extra_float_digits", "3");
+	raft_set_temporarily("datestyle", "ISO");
 	return level;
 }
 
@@ -349,8 +342,8 @@ raft_copied_replace(List *replacements, Node *statement, const char *text, int o
 	if (clauses == NIL && strchr(text, '%') == NULL)
 		return replacements;
 	level = print_exactly();
-	set("client_min_messages", "error");	/* the client has had the scanner's notices */
-	set("backslash_quote", "on");
+	raft_set_temporarily("client_min_messages", "error");	/* the client has had the notices */
+	raft_set_temporarily("backslash_quote", "on");
 	source.tokens = raft_tokens_of(text);
 	for (int n = 1; n < list_length(source.tokens); n++)
 	{

@@ -19,9 +19,9 @@
 #include "catalog/indexing.h"
 #include "catalog/namespace.h"
 #include "catalog/pg_am.h"
-#include "catalog/pg_namespace.h"
 #include "catalog/pg_opclass.h"
 #include "catalog/pg_partitioned_table.h"
+#include "catalog/pg_type.h"
 #include "common/hashfn.h"
 #include "miscadmin.h"
 #include "nodes/nodeFuncs.h"
@@ -41,7 +41,7 @@ Datum
 raft_sql_hash_reference(PG_FUNCTION_ARGS)
 {
 	Oid			object = PG_GETARG_OID(0);
-	bool		is_fixed = object < FirstGenbkiObjectId && object != PG_PUBLIC_NAMESPACE;
+	bool		is_fixed = raft_has_fixed_oid(REGNAMESPACEOID, object); /* it may be of any type */
 
 	return hash_uint32_extended(is_fixed ? object : InvalidOid, PG_GETARG_INT64(1));
 }

@@ -75,13 +75,6 @@ raft_index_has_changed(Oid index)
 
 /* --- the leader --- */
 
-static void
-set(const char *name, const char *value)
-{
-	(void) set_config_option(name, value, PGC_USERSET, PGC_S_SESSION, GUC_ACTION_SAVE, true, 0,
-							 false);
-}
-
 /* Parsing can call a domain's check, and a superuser's VACUUM must not lend its privileges. */
 static void
 encode_definition(StringInfo out, Relation table, Oid index)
@@ -90,9 +83,10 @@ encode_definition(StringInfo out, Relation table, Oid index)
 	char	   *text;
 
 	raft_become_user(table->rd_rel->relowner, RAFT_INERT, &self);
-	set("datestyle", "ISO");	/* with other settings, the text of a constant can lose something */
-	set("intervalstyle", "postgres");
-	set("extra_float_digits", "1");
+	/* with other settings, the text of a constant can lose something */
+	raft_set_temporarily("datestyle", "ISO");
+	raft_set_temporarily("intervalstyle", "postgres");
+	raft_set_temporarily("extra_float_digits", "1");
 	text = pg_get_indexdef_string(index);
 	raft_ddl_encode(out, text, strlen(text));
 	raft_become_self(&self);	/* also restores the settings */

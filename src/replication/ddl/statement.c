@@ -625,9 +625,8 @@ is_skipped(Node *statement, const char *text, ProcessUtilityContext context)
 static void
 use_schema_of_import(void)
 {
-	(void) set_config_option("search_path",
-							 quote_identifier(((ImportForeignSchemaStmt *) running)->local_schema),
-							 PGC_USERSET, PGC_S_SESSION, GUC_ACTION_SAVE, true, 0, false);
+	raft_set_temporarily("search_path",
+						 quote_identifier(((ImportForeignSchemaStmt *) running)->local_schema));
 }
 
 /* Returns false if all that it has defined will end with a session. */

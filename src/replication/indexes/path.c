@@ -94,13 +94,6 @@ add_path(List *schemas, const char *path)
 	return schemas;
 }
 
-static void
-set(const char *name, const char *value)
-{
-	(void) set_config_option(name, value, PGC_USERSET, PGC_S_SESSION, GUC_ACTION_SAVE, true, ERROR,
-							 false);
-}
-
 /* --- what an index uses; PostgreSQL records no dependency on built-in objects --- */
 
 static List *
@@ -259,7 +252,7 @@ raft_path_use_writers(Relation table, const char *path)
 	}
 	if (others != NIL)
 		others = list_difference_oid(others, list_difference_oid(others, relied_on(table)));
-	set("search_path", text_of(list_concat(schemas, others)));
+	raft_set_temporarily("search_path", text_of(list_concat(schemas, others)));
 }
 
 /* An index that was created while its table was empty may never have needed its creator's path. */
@@ -287,10 +280,10 @@ void
 raft_path_use_creators(Relation table, const RaftIndexRow *row)
 {
 	if (row->memory > maintenance_work_mem)
-		set("maintenance_work_mem", psprintf("%d", row->memory));
+		raft_set_temporarily("maintenance_work_mem", psprintf("%d", row->memory));
 	if (!OidIsValid(row->index) || raft_index_runs_users_code(row->index))
-		set("search_path",
-			text_of(add_guesses(add_path(NIL, row->search_path), table, row->index)));
+		raft_set_temporarily("search_path",
+							 text_of(add_guesses(add_path(NIL, row->search_path), table, row->index)));
 }
 
 void

@@ -197,8 +197,8 @@ put_named(const RaftWriter *writer, const Catalog *catalog, HeapTuple object)
 }
 
 /* Schema public can be dropped and renamed, and a snapshot then gives it another OID. */
-static bool
-has_fixed_oid(Oid type, Oid oid)
+bool
+raft_has_fixed_oid(Oid type, Oid oid)
 {
 	return oid < FirstGenbkiObjectId && (type != REGNAMESPACEOID || oid != PG_PUBLIC_NAMESPACE);
 }
@@ -212,7 +212,7 @@ raft_put_reference(const RaftWriter *writer, Oid type, Oid oid)
 
 	if (!writer->travels && writer->likeness == RAFT_ANY_OBJECT)
 		oid = InvalidOid;
-	if (has_fixed_oid(type, oid) || (!writer->travels && writer->likeness == RAFT_SAME_NUMBER))
+	if (raft_has_fixed_oid(type, oid) || (!writer->travels && writer->likeness == RAFT_SAME_NUMBER))
 	{
 		raft_put_head(writer->out, FORM_BUILT_IN);
 		raft_put_number(writer->out, oid);

@@ -40,6 +40,9 @@ typedef enum RaftLikeness
 extern void raft_value_put(StringInfo out, Oid type, Datum value);
 extern Datum raft_value_get(StringInfo in, Oid type);
 
+/* Does this value of regclass or the like stand for the same object on every server? */
+extern bool raft_has_fixed_oid(Oid type, Oid oid);
+
 /* --- many of one type --- */
 
 /* The codec lives in the current memory context. */

@@ -159,6 +159,7 @@ OBJS = \
 	src/replication/ddl/labels.o \
 	src/replication/ddl/names.o \
 	src/replication/ddl/parts.o \
+	src/replication/ddl/pruning.o \
 	src/replication/ddl/replay.o \
 	src/replication/ddl/rewrite.o \
 	src/replication/ddl/roles.o \

@@ -24,6 +24,8 @@
 #include "hooks.h"
 #include "libpq/auth.h"
 #include "miscadmin.h"
+#include "optimizer/pathnode.h"
+#include "optimizer/plancat.h"
 #include "optimizer/planner.h"
 #include "parser/analyze.h"
 #include "replication/adoption/adoption.h"
@@ -42,6 +44,7 @@
 #include "replication/ddl/functions.h"
 #include "replication/ddl/hash_keys.h"
 #include "replication/ddl/labels.h"
+#include "replication/ddl/pruning.h"
 #include "replication/ddl/roles.h"
 #include "replication/ddl/substitute.h"
 #include "replication/ddl/triggers.h"
@@ -84,6 +87,7 @@ static struct
 	shmem_startup_hook_type shmem_startup;
 	ClientAuthentication_hook_type client_authentication;
 	post_parse_analyze_hook_type query_analyzed;
+	RaftRelationHook plan_relation;
 	ExecutorCheckPerms_hook_type check_perms;
 	object_access_hook_type object_access;
 	needs_fmgr_hook_type needs_fmgr;
@@ -238,6 +242,15 @@ plan(RAFT_PLANNER_PARAMS)
 	raft_indexes_show_to_dump(query, text);
 	raft_indexes_await_query(query);
 	return previous.plan(RAFT_PLANNER_ARGS);
+}
+
+static void
+plan_relation(RAFT_RELATION_PARAMS)
+{
+	if (previous.plan_relation)
+		previous.plan_relation(RAFT_RELATION_ARGS);
+	if (OidIsValid(RAFT_RELATION_OID))
+		raft_pruning_restrict(RAFT_RELATION_OID, relation);
 }
 
 static void
@@ -525,6 +538,7 @@ raft_hooks_install(void (*request) (void), void (*startup) (void))
 	INSTALL(ProcessUtility_hook, process_utility, standard_ProcessUtility);
 	INSTALL(post_parse_analyze_hook, query_analyzed, NULL);
 	INSTALL(planner_hook, plan, standard_planner);
+	INSTALL(RAFT_RELATION_HOOK, plan_relation, NULL);
 	INSTALL(ExecutorStart_hook, executor_start, standard_ExecutorStart);
 	INSTALL(ExecutorRun_hook, executor_run, standard_ExecutorRun);
 	INSTALL(ExecutorFinish_hook, executor_finish, standard_ExecutorFinish);

@@ -159,6 +159,21 @@ typedef RelFileNode RaftRelFile;
 #define RAFT_PLANNER_ARGS			query, text, options, params
 #endif
 
+/* 19 has replaced the hook for a table by one for anything that a query reads. */
+#if PG_VERSION_NUM >= 190000
+#define RAFT_RELATION_HOOK			build_simple_rel_hook
+#define RaftRelationHook			build_simple_rel_hook_type
+#define RAFT_RELATION_PARAMS		PlannerInfo *root, RelOptInfo *relation, RangeTblEntry *entry
+#define RAFT_RELATION_ARGS			root, relation, entry
+#define RAFT_RELATION_OID			(entry->rtekind == RTE_RELATION ? entry->relid : InvalidOid)
+#else
+#define RAFT_RELATION_HOOK			get_relation_info_hook
+#define RaftRelationHook			get_relation_info_hook_type
+#define RAFT_RELATION_PARAMS		PlannerInfo *root, Oid table, bool inherits, RelOptInfo *relation
+#define RAFT_RELATION_ARGS			root, table, inherits, relation
+#define RAFT_RELATION_OID			table
+#endif
+
 /* Since 16 the permissions to check are separate from the range table. */
 #if PG_VERSION_NUM >= 160000
 #define RAFT_CHECK_PERMS_PARAMS		List *range_table, List *permissions, bool complain

@@ -286,6 +286,41 @@ foreach my $type (sort keys %keys)
 		 FROM $table t ORDER BY 1");
 }
 
+# A snapshot creates these tables in another order.  The hash key is as if older than the group.
+run(map({ "CREATE TABLE mark$_ ()" } reverse 1 .. 6),
+	'CREATE TABLE marks AS SELECT oid::regclass AS k FROM pg_class WHERE relname ~ $$^mark\d$$',
+	'CREATE TABLE ranged (k regclass) PARTITION BY RANGE (k)',
+	q{CREATE TABLE ranged0 PARTITION OF ranged FOR VALUES FROM (MINVALUE) TO ('mark3')
+	  PARTITION BY LIST (k)},
+	'CREATE TABLE ranged00 PARTITION OF ranged0 DEFAULT',
+	q{CREATE TABLE ranged1 PARTITION OF ranged FOR VALUES FROM ('mark3') TO (MAXVALUE)},
+	'CREATE OPERATOR CLASS by_number FOR TYPE oid USING hash AS OPERATOR 1 =, FUNCTION 2 hashoidextended',
+	'CREATE TABLE hashed (k regclass) PARTITION BY HASH (k by_number)',
+	'CREATE TABLE numbered (k regclass) PARTITION BY HASH ((k::oid))',
+	'CREATE TABLE dated (k regclass, day int) PARTITION BY RANGE (k, day)');
+foreach my $n (0 .. 5)
+{
+	run(map({ "CREATE TABLE $_$n PARTITION OF $_ FOR VALUES WITH (MODULUS 6, REMAINDER $n)" }
+			qw(hashed numbered)),
+		"CREATE TABLE dated$n PARTITION OF dated FOR VALUES FROM ('mark1', $n) TO ('mark1', $n + 1)");
+}
+foreach my $table (qw(ranged hashed numbered))
+{
+	run("INSERT INTO $table TABLE marks");
+	same(
+		"each node finds the rows of $table, whose partitions depend on the leader's OIDs",
+		join ' UNION ALL ',
+		map { "SELECT count(*) FROM $table WHERE k = 'mark$_'::regclass" } 1 .. 6);
+}
+same(
+	'also if it asks a partition',
+	'SET LOCAL constraint_exclusion = on;' . join ' UNION ALL ',
+	map { "SELECT count(*) FROM ranged1 WHERE k = 'mark$_'::regclass" } 1 .. 6);
+like(
+	on_follower(q{EXPLAIN (COSTS OFF) SELECT FROM dated WHERE k = 'mark1'::regclass AND day = 2}),
+	qr/^Seq Scan on dated2/,
+	'ranges within one object are pruned');
+
 # --- snapshots ---
 
 run(q{INSERT INTO audit VALUES (4000000000, 'only_here', 'only_here=r/alice')});

@@ -142,6 +142,7 @@ OBJS = \
 	src/replication/ddl/computed.o \
 	src/replication/ddl/concurrent.o \
 	src/replication/ddl/conflicts.o \
+	src/replication/ddl/constants.o \
 	src/replication/ddl/copied.o \
 	src/replication/ddl/custom_settings.o \
 	src/replication/ddl/dependencies.o \

@@ -241,7 +241,7 @@ plan(RAFT_PLANNER_PARAMS)
 {
 	raft_indexes_show_to_dump(query, text);
 	raft_indexes_await_query(query);
-	return previous.plan(RAFT_PLANNER_ARGS);
+	return raft_folded_plan(previous.plan, RAFT_PLANNER_ARGS);
 }
 
 static void

@@ -202,6 +202,21 @@ done(
 	q{CREATE TABLE sliced (n int, m mood) PARTITION BY LIST ((m = alike('ok'::mood)))},
 	q{CREATE TABLE sliced1 PARTITION OF sliced FOR VALUES IN (true) PARTITION BY LIST (n)},
 	'CREATE INDEX ON sliced ((n + fixed(1)))');
+done(
+	'also records, and any number of calls',
+	q{CREATE FUNCTION wrapped(v anyelement) RETURNS record IMMUTABLE LANGUAGE plpgsql
+		AS 'BEGIN RETURN ROW(v, fixed(0)); END'},
+	q{CREATE TABLE records (n int, a bool GENERATED ALWAYS AS
+		(wrapped(ARRAY[ROW('ok'::mood, 'x', NULL::int), NULL]) IS NULL) STORED)},
+	'ALTER TABLE records ADD CHECK (n IN (' . join(',', map { "fixed($_)" } 1 .. 300) . '))');
+is( run(q{CREATE FUNCTION app.setting(text) RETURNS text IMMUTABLE STRICT LANGUAGE internal
+			AS 'show_config_by_name'},
+		q{CREATE FUNCTION app.equal(text, text) RETURNS bool IMMUTABLE LANGUAGE internal AS 'texteq'},
+		'CREATE OPERATOR app.= (FUNCTION = app.equal, LEFTARG = text, RIGHTARG = text)',
+		q{SET search_path = app, pg_catalog},
+		q{ALTER TABLE records ADD CHECK (n::text <> nullif(setting('my.key'), 'other'))}),
+	'',
+	'the function can be written in C');
 
 # Each statement finds the keys in the leader's cache, and not in the follower's.
 my $keyed = $cluster->client($leader);

@@ -31,6 +31,7 @@ typedef struct RaftComputing
 	HTAB	   *names;			/* that the tables had when it altered their columns */
 	StringInfoData segment;
 	List	   *calls;			/* RaftResult */
+	int			n_inner_calls;	/* those among them that queries and functions have made */
 	bool		has_added;		/* a column */
 
 	/* since raft_computed_collect() */

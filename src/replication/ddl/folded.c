@@ -18,26 +18,27 @@
  */
 #include "replication/ddl/folded.h"
 
-#include "access/htup_details.h"
 #include "access/transam.h"
-#include "catalog/pg_language.h"
 #include "catalog/pg_proc.h"
 #include "catalog/pg_type.h"
-#include "executor/executor.h"
-#include "funcapi.h"
 #include "libpq/pqformat.h"
 #include "nodes/makefuncs.h"
+#include "optimizer/clauses.h"
 #include "replication/ddl/cached.h"
-#include "replication/ddl/functions.h"
-#include "replication/ddl/replay.h"
+#include "replication/ddl/constants.h"
 #include "replication/writeset/values.h"
 #include "utils/builtins.h"
 #include "utils/lsyscache.h"
 #include "utils/snapmgr.h"
-#include "utils/syscache.h"
 
-/* A function that runs for each row can plan queries, with other constants each time. */
-#define MAX_CALLS	256
+/*
+ * The calls in a statement's definitions are all sent.  But a function that runs for each row can
+ * make others, with other constants each time.  Replay needs these only to build an index.
+ */
+#define MAX_INNER_CALLS	256
+
+/* How many queries are being planned.  DDL folds its own expressions without the planner. */
+static int	planning = 0;
 
 static Oid	announced = InvalidOid;
 
@@ -49,6 +50,7 @@ static struct
 {
 	PGFunction	address;
 	RaftComputing *computing;
+	bool		is_inner;
 }			starting;
 
 /* --- which calls --- */
@@ -56,12 +58,7 @@ static struct
 static bool
 can_be_sent(Oid function)
 {
-	Oid			language;
-
-	if (function < FirstNormalObjectId || func_volatile(function) != PROVOLATILE_IMMUTABLE)
-		return false;
-	language = GetSysCacheOid1(PROCOID, Anum_pg_proc_prolang, ObjectIdGetDatum(function));
-	return language != ClanguageId && language != INTERNALlanguageId;
+	return function >= FirstNormalObjectId && func_volatile(function) == PROVOLATILE_IMMUTABLE;
 }
 
 void
@@ -96,53 +93,56 @@ is_folded(FmgrInfo *function)
 		func_volatile(function->fn_oid) == PROVOLATILE_IMMUTABLE;
 }
 
-/* --- calls as bytes --- */
-
-/* The fields of a function that returns a record; NULL if it returns something else. */
-static TupleDesc
-fields_of(FmgrInfo *function)
+PlannedStmt *
+raft_folded_plan(planner_hook_type plan, RAFT_PLANNER_PARAMS)
 {
-	return get_fn_expr_rettype(function) == RECORDOID ?
-		get_expr_result_tupdesc(function->fn_expr, true) : NULL;
+	PlannedStmt *planned;
+
+	planning++;
+	PG_TRY();
+	{
+		planned = plan(RAFT_PLANNER_ARGS);
+	}
+	PG_FINALLY();
+	{
+		planning--;
+	}
+	PG_END_TRY();
+	return planned;
 }
 
-/* Returns NULL if the values of this type cannot be sent. */
-static const RaftCodec *
-describe_type(StringInfo out, Oid type)
-{
-	const RaftCodec *codec;
+/* --- calls as bytes --- */
 
-	if (!OidIsValid(type) || get_typtype(type) == TYPTYPE_PSEUDO)
-		return NULL;
-	codec = raft_codec_make(type);
-	raft_ddl_put_string(out, raft_portable_type(type));
-	pq_sendint32(out, raft_codec_shape(codec));
-	return codec;
+/* NULLIF has the type of its arguments, but calls their operator. */
+static Oid
+result_type(FmgrInfo *function)
+{
+	return IsA(function->fn_expr, NullIfExpr) ? BOOLOID : get_fn_expr_rettype(function);
 }
 
 /* Returns false if it cannot be sent. */
 static bool
+describe_type(StringInfo out, Oid type)
+{
+	if (!OidIsValid(type))
+		return false;
+	pq_sendint32(out, raft_codec_shape(raft_codec_make(type)));
+	return raft_constant_describe(out, REGTYPEOID, ObjectIdGetDatum(type), false);
+}
+
+static bool
 describe_call(StringInfo out, FunctionCallInfo fcinfo)
 {
-	TupleDesc	fields = fields_of(fcinfo->flinfo);
-
 	for (int i = 0; i < fcinfo->nargs; i++)
 	{
-		const RaftCodec *codec = describe_type(out, get_fn_expr_argtype(fcinfo->flinfo, i));
+		Oid			type = get_fn_expr_argtype(fcinfo->flinfo, i);
 
-		if (codec == NULL)
-			return false;
-		if (fcinfo->args[i].isnull)
-			raft_mark_send(RAFT_MARK_NULL, out);
-		else
-			raft_value_describe(codec, fcinfo->args[i].value, RAFT_SAME_OBJECT, out);
-	}
-	for (int i = 0; fields != NULL && i < fields->natts; i++)
-	{
-		if (describe_type(out, TupleDescAttr(fields, i)->atttypid) == NULL)
+		if (!describe_type(out, type) ||
+			!raft_constant_describe(out, type, fcinfo->args[i].value, fcinfo->args[i].isnull))
 			return false;
 	}
-	return fields != NULL || describe_type(out, get_fn_expr_rettype(fcinfo->flinfo)) != NULL;
+	return describe_type(out, result_type(fcinfo->flinfo)) &&
+		raft_constant_describe(out, REGCOLLATIONOID, ObjectIdGetDatum(PG_GET_COLLATION()), false);
 }
 
 static Const *
@@ -197,21 +197,6 @@ raft_folded_prepare(const Node *statement)
 }
 
 static void
-put_result(StringInfo out, Oid type, TupleDesc fields, Datum value, bool is_null)
-{
-	pq_sendbyte(out, is_null);
-	if (!is_null && fields == NULL)
-		raft_value_put(out, type, value);
-	for (int i = 0; !is_null && fields != NULL && i < fields->natts; i++)
-	{
-		bool		lacks_field;
-		Datum		field = GetAttributeByNum(DatumGetHeapTupleHeader(value), i + 1, &lacks_field);
-
-		put_result(out, TupleDescAttr(fields, i)->atttypid, NULL, field, lacks_field);
-	}
-}
-
-static void
 remember(RaftComputing *computing, const RaftResult *call, const StringInfoData *result)
 {
 	MemoryContext context = MemoryContextSwitchTo(computing->context);
@@ -227,6 +212,7 @@ static Datum
 call_and_record(PG_FUNCTION_ARGS)
 {
 	RaftComputing *computing = starting.computing;
+	bool		is_inner = starting.is_inner;
 	FmgrInfo   *function = fcinfo->flinfo;
 	RaftResult *call;
 	StringInfoData result;
@@ -238,15 +224,20 @@ call_and_record(PG_FUNCTION_ARGS)
 	if (call == NULL || find_value(computing->calls, call) != NULL)
 		return datum;
 	initStringInfo(&result);
-	put_result(&result, get_fn_expr_rettype(function), fields_of(function), datum, fcinfo->isnull);
+	if (!raft_constant_put(&result, result_type(function), datum, fcinfo->isnull))
+		return datum;
 	remember(computing, call, &result);
+	computing->n_inner_calls += is_inner;
 	return datum;
 }
 
 void
 raft_folded_record(FmgrInfo *function, RaftComputing *computing)
 {
-	if (list_length(computing->calls) >= MAX_CALLS || !is_folded(function))
+	if (!is_folded(function))
+		return;
+	starting.is_inner = planning > 0 || pull_paramids((Expr *) function->fn_expr) != NULL;
+	if (starting.is_inner && computing->n_inner_calls >= MAX_INNER_CALLS)
 		return;
 	starting.address = function->fn_addr;
 	starting.computing = computing;
@@ -254,24 +245,6 @@ raft_folded_record(FmgrInfo *function, RaftComputing *computing)
 }
 
 /* --- replay --- */
-
-static Datum
-get_result(StringInfo in, Oid type, TupleDesc fields, bool *is_null)
-{
-	Datum	   *values;
-	bool	   *nulls;
-
-	*is_null = pq_getmsgbyte(in) != 0;
-	if (*is_null)
-		return (Datum) 0;
-	if (fields == NULL)
-		return raft_value_get(in, type);
-	values = palloc(fields->natts * sizeof(Datum));
-	nulls = palloc(fields->natts * sizeof(bool));
-	for (int i = 0; i < fields->natts; i++)
-		values[i] = get_result(in, TupleDescAttr(fields, i)->atttypid, NULL, &nulls[i]);
-	return HeapTupleGetDatum(heap_form_tuple(BlessTupleDesc(fields), values, nulls));
-}
 
 static Datum
 call_unless_known(PG_FUNCTION_ARGS)
@@ -290,7 +263,7 @@ call_unless_known(PG_FUNCTION_ARGS)
 	bytes = DatumGetByteaPP(value->constvalue);
 	initStringInfo(&in);
 	appendBinaryStringInfo(&in, VARDATA_ANY(bytes), VARSIZE_ANY_EXHDR(bytes));
-	return get_result(&in, get_fn_expr_rettype(function), fields_of(function), &fcinfo->isnull);
+	return raft_constant_get(&in, result_type(function), &fcinfo->isnull);
 }
 
 void

@@ -186,12 +186,24 @@ run(q{CREATE TABLE twice (id int NOT NULL, what text);
 becomes(\@followers, q{SELECT string_agg(what, ' ') FROM twice},
 	'kept', 'a key that REINDEX makes valid does not identify the rows that were deleted before');
 
+run('CREATE TABLE pair (a int, b int)',
+	'CREATE STATISTICS pair_2 (mcv) ON a, b FROM pair',
+	'CREATE STATISTICS pair_1 (ndistinct) ON a, b FROM pair');
+$cluster->catch_up;
 $cluster->client($followers[0])->value('SELECT raft_repair()');
 invalid_on([ $followers[0] ], '', 'a snapshot builds all these indexes');
 becomes([ $followers[0] ], $by_slug, 1, "... with their creator's search path");
 is($cluster->value($leader, 'SELECT bool_and(equal) FROM raft_verify()'),
 	't', '... which does not stay in effect');
 run('DROP TABLE big');
+
+run('CREATE TABLE pair_copy (LIKE pair INCLUDING STATISTICS)',
+	'CREATE SCHEMA pairs CREATE TABLE pair_part (LIKE public.pair INCLUDING STATISTICS)');
+becomes(
+	\@followers,
+	q{SELECT string_agg(stxkind::text, '' ORDER BY stxname) FROM pg_statistic_ext},
+	'{d}{m}{m}{d}{m}{d}',
+	'copies of statistics objects get the same names, although the snapshot has changed their order');
 
 # REINDEX CONCURRENTLY changes the order of the indexes on the leader alone.
 is( run(q{CREATE TABLE twins (a int); CREATE UNIQUE INDEX twin_1 ON twins (a);

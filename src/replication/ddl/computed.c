@@ -22,6 +22,7 @@
 #include "catalog/partition.h"
 #include "catalog/pg_class.h"
 #include "catalog/pg_inherits.h"
+#include "catalog/pg_statistic_ext.h"
 #include "catalog/pg_type.h"
 #include "libpq/pqformat.h"
 #include "nodes/makefuncs.h"
@@ -243,6 +244,15 @@ put_indexes(RaftComputing *computing, Oid oid)
 		if (name != NULL)
 			names = lappend(names, makeConst(NAMEOID, -1, InvalidOid, NAMEDATALEN,
 											 DirectFunctionCall1(namein, CStringGetDatum(name)),
+											 false, false));
+	}
+	foreach(cell, RelationUsesLocalBuffers(table) ? NIL : RelationGetStatExtList(table))
+	{
+		ObjectAddress object = {StatisticExtRelationId, lfirst_oid(cell), 0};
+		const char *name = getObjectIdentity(&object, true);
+
+		if (name != NULL)
+			names = lappend(names, makeConst(TEXTOID, -1, InvalidOid, -1, CStringGetTextDatum(name),
 											 false, false));
 	}
 	RelationClose(table);

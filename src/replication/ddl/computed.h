@@ -61,7 +61,7 @@ typedef enum RaftResultKind
 	RAFT_RESULT_ROWS = 'R',		/* the table was rewritten; its rows follow the statement */
 	RAFT_RESULT_DEFAULT = 'D',	/* the value that existing rows have in a new column */
 	RAFT_RESULT_BOUNDS = 'B',	/* of a partition; of a range the finite ones, lower first */
-	RAFT_RESULT_INDEXES = 'I',	/* the names of a table's indexes: see index_order.c */
+	RAFT_RESULT_INDEXES = 'I',	/* a table's indexes (name), statistics (text): index_order.c */
 	RAFT_RESULT_CALL = 'C'		/* of a function, and its result: see folded.c */
 } RaftResultKind;
 

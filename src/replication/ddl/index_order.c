@@ -8,6 +8,8 @@
  * REINDEX CONCURRENTLY change that order on one node.  So the leader sends its own, and where ours
  * differs, we change the list in the relation cache whenever PostgreSQL has rebuilt it.
  *
+ * The same goes for statistics objects, whose copies LIKE names in that way.
+ *
  *-------------------------------------------------------------------------
  */
 #include "replication/ddl/index_order.h"
@@ -26,12 +28,14 @@
 #include "utils/memutils.h"
 #include "utils/rel.h"
 #include "utils/syscache.h"
+#include "utils/varlena.h"
 
 typedef struct Order
 {
 	Oid			table;			/* key */
 	Oid			schema;
 	List	   *names;			/* of its indexes: the statement may create them anew */
+	List	   *statistics;		/* OIDs */
 } Order;
 
 /* Lives as long as the statement's results; NULL = every order is the leader's. */
@@ -39,18 +43,23 @@ static HTAB *orders = NULL;
 
 /* --- the leader --- */
 
+/* The tables that LIKE copies. */
 static List *
-add_sources(List *tables, const CreateStmt *statement)
+add_sources(List *tables, const Node *node)
 {
+	const List *parts = NIL;
 	ListCell   *cell;
 
-	foreach(cell, statement->tableElts)
-	{
-		if (IsA(lfirst(cell), TableLikeClause))
-			tables = lappend_oid(tables,
-								 RangeVarGetRelid(((TableLikeClause *) lfirst(cell))->relation,
-												  NoLock, true));
-	}
+	if (IsA(node, TableLikeClause))
+		return lappend_oid(tables,
+						   RangeVarGetRelid(((const TableLikeClause *) node)->relation, NoLock,
+											true));
+	if (IsA(node, CreateStmt) || IsA(node, CreateForeignTableStmt))
+		parts = ((const CreateStmt *) node)->tableElts;
+	else if (IsA(node, CreateSchemaStmt))
+		parts = ((const CreateSchemaStmt *) node)->schemaElts;
+	foreach(cell, parts)
+		tables = add_sources(tables, lfirst(cell));
 	return tables;
 }
 
@@ -73,8 +82,7 @@ add_concerned(List *tables, const ObjectAddress *object)
 List *
 raft_index_order_tables(const Node *statement, const List *objects)
 {
-	List	   *tables = IsA(statement, CreateStmt) ?
-		add_sources(NIL, (const CreateStmt *) statement) : NIL;
+	List	   *tables = add_sources(NIL, statement);
 	ListCell   *cell;
 
 	foreach(cell, objects)
@@ -86,12 +94,24 @@ raft_index_order_tables(const Node *statement, const List *objects)
 
 /* --- replay --- */
 
-/* Indexes that only this node has come last.  Returns false if nothing had to change. */
+/* What only this node has comes last.  Returns false if nothing had to change. */
+static bool
+arrange(List *cached, const List *own, const List *wanted)
+{
+	ListCell   *cell;
+
+	wanted = list_difference_oid(wanted, list_difference_oid(wanted, own));
+	wanted = list_concat_unique_oid(list_concat_unique_oid(NIL, wanted), own);
+	foreach(cell, cached)
+		lfirst_oid(cell) = list_nth_oid(wanted, foreach_current_index(cell));
+	return !equal(wanted, own);
+}
+
 static bool
 reorder(const Order *order)
 {
 	Relation	table = RelationIdGetRelation(order->table);
-	List	   *wanted = NIL;
+	List	   *indexes = NIL;
 	List	   *own;
 	ListCell   *cell;
 	bool		differs;
@@ -99,13 +119,11 @@ reorder(const Order *order)
 	if (!RelationIsValid(table))
 		return false;
 	foreach(cell, order->names)
-		wanted = lappend_oid(wanted, get_relname_relid(lfirst(cell), order->schema));
+		indexes = lappend_oid(indexes, get_relname_relid(lfirst(cell), order->schema));
 	own = RelationGetIndexList(table);
-	wanted = list_difference_oid(wanted, list_difference_oid(wanted, own));
-	wanted = list_concat_unique_oid(list_concat_unique_oid(NIL, wanted), own);
-	differs = !equal(wanted, own);
-	foreach(cell, differs && table->rd_indexvalid ? table->rd_indexlist : NIL)
-		lfirst_oid(cell) = list_nth_oid(wanted, foreach_current_index(cell));
+	differs = arrange(table->rd_indexvalid ? table->rd_indexlist : NIL, own, indexes);
+	own = RelationGetStatExtList(table);
+	differs |= arrange(table->rd_statvalid ? table->rd_statlist : NIL, own, order->statistics);
 	RelationClose(table);
 	return differs;
 }
@@ -155,6 +173,19 @@ remember(const Order *order, MemoryContext context)
 	*(Order *) hash_search(orders, &order->table, HASH_ENTER, NULL) = *order;
 }
 
+static void
+add_object(Order *order, const Const *name)
+{
+	if (name->consttype == NAMEOID && !name->constisnull)
+		order->names = lappend(order->names, DatumGetName(name->constvalue));
+	else if (name->consttype == TEXTOID && !name->constisnull)
+	{
+		List	   *parts = textToQualifiedNameList(DatumGetTextPP(name->constvalue));
+
+		order->statistics = lappend_oid(order->statistics, get_statistics_object_oid(parts, true));
+	}
+}
+
 /* A list may keep the leader's order afterwards: no statement depends on ours. */
 void
 raft_index_order_follow(void)
@@ -174,12 +205,7 @@ raft_index_order_follow(void)
 		order.schema = get_namespace_oid(result->schema, true);
 		order.table = get_relname_relid(result->name, order.schema);
 		foreach(name, result->values)
-		{
-			const Const *value = lfirst(name);
-
-			if (value->consttype == NAMEOID && !value->constisnull)
-				order.names = lappend(order.names, DatumGetName(value->constvalue));
-		}
+			add_object(&order, lfirst(name));
 		if (OidIsValid(order.table) && reorder(&order))
 			remember(&order, CurrentMemoryContext);
 		MemoryContextSwitchTo(context);

@@ -296,7 +296,7 @@ run(map({ "CREATE TABLE mark$_ ()" } reverse 1 .. 6),
 	q{CREATE TABLE ranged1 PARTITION OF ranged FOR VALUES FROM ('mark3') TO (MAXVALUE)},
 	'CREATE OPERATOR CLASS by_number FOR TYPE oid USING hash AS OPERATOR 1 =, FUNCTION 2 hashoidextended',
 	'CREATE TABLE hashed (k regclass) PARTITION BY HASH (k by_number)',
-	'CREATE TABLE numbered (k regclass) PARTITION BY HASH ((k::oid))',
+	'CREATE TABLE numbered (k regclass) PARTITION BY HASH ((k::int8))',
 	'CREATE TABLE dated (k regclass, day int) PARTITION BY RANGE (k, day)');
 foreach my $n (0 .. 5)
 {
@@ -304,18 +304,19 @@ foreach my $n (0 .. 5)
 			qw(hashed numbered)),
 		"CREATE TABLE dated$n PARTITION OF dated FOR VALUES FROM ('mark1', $n) TO ('mark1', $n + 1)");
 }
+my @marks = map { "'mark$_'::regclass" } 1 .. 6;
 foreach my $table (qw(ranged hashed numbered))
 {
 	run("INSERT INTO $table TABLE marks");
 	same(
 		"each node finds the rows of $table, whose partitions depend on the leader's OIDs",
 		join ' UNION ALL ',
-		map { "SELECT count(*) FROM $table WHERE k = 'mark$_'::regclass" } 1 .. 6);
+		map { "SELECT count(*) FROM $table WHERE k = $_ AND k::int8 = ${_}::int8" } @marks);
 }
 same(
 	'also if it asks a partition',
 	'SET LOCAL constraint_exclusion = on;' . join ' UNION ALL ',
-	map { "SELECT count(*) FROM ranged1 WHERE k = 'mark$_'::regclass" } 1 .. 6);
+	map { "SELECT count(*) FROM ranged1 WHERE k = $_" } @marks);
 like(
 	on_follower(q{EXPLAIN (COSTS OFF) SELECT FROM dated WHERE k = 'mark1'::regclass AND day = 2}),
 	qr/^Seq Scan on dated2/,

@@ -131,6 +131,14 @@ note_filled(Oid relation)
 	MemoryContextSwitchTo(context);
 }
 
+/* Other nodes do not execute the query of CREATE TABLE AS. */
+static bool
+sends_calls(const Statement *statement)
+{
+	return statement != NULL && statement->computing.context != NULL &&
+		!raft_ddl_is_filled(statement->node);
+}
+
 void
 raft_ddl_note_object(ObjectAccessType access, Oid class_id, Oid object_id, int sub_id,
 					 bool is_internal)
@@ -141,7 +149,7 @@ raft_ddl_note_object(ObjectAccessType access, Oid class_id, Oid object_id, int s
 	if ((access == OAT_POST_CREATE || access == OAT_POST_ALTER) && class_id == RelationRelationId)
 		note_filled(object_id);
 	if (access == OAT_FUNCTION_EXECUTE)
-		raft_folded_announce(object_id, current != NULL || raft_computed_results() != NIL);
+		raft_folded_announce(object_id, sends_calls(current) || raft_computed_results() != NIL);
 	else if (current != NULL && current->is_logged)
 		raft_computed_note(&current->computing, access, class_id, object_id, sub_id);
 	if ((access != OAT_DROP && access != OAT_POST_CREATE && access != OAT_POST_ALTER) ||
@@ -427,14 +435,6 @@ execute_restricted(const Statement *statement, const RaftUtility *call)
 	raft_utility_next(&kept);
 	if (is_replayed)
 		raft_become_self(&self);
-}
-
-/* Other nodes do not execute the query of CREATE TABLE AS. */
-static bool
-sends_calls(const Statement *statement)
-{
-	return statement != NULL && statement->computing.context != NULL &&
-		!raft_ddl_is_filled(statement->node);
 }
 
 void

@@ -317,6 +317,11 @@ same(
 	'also if it asks a partition',
 	'SET LOCAL constraint_exclusion = on;' . join ' UNION ALL ',
 	map { "SELECT count(*) FROM ranged1 WHERE k = $_" } @marks);
+same(
+	'or sorts, groups and joins them',
+	q{SET LOCAL enable_partitionwise_join = on; SET LOCAL enable_partitionwise_aggregate = on;
+	  SELECT array_agg(k) = (SELECT array_agg(k ORDER BY k) FROM marks)
+	  FROM (SELECT k FROM ranged JOIN ranged r USING (k) GROUP BY k ORDER BY k) sorted});
 like(
 	on_follower(q{EXPLAIN (COSTS OFF) SELECT FROM dated WHERE k = 'mark1'::regclass AND day = 2}),
 	qr/^Seq Scan on dated2/,

@@ -283,7 +283,8 @@ raft_path_use_creators(Relation table, const RaftIndexRow *row)
 		raft_set_temporarily("maintenance_work_mem", psprintf("%d", row->memory));
 	if (!OidIsValid(row->index) || raft_index_runs_users_code(row->index))
 		raft_set_temporarily("search_path",
-							 text_of(add_guesses(add_path(NIL, row->search_path), table, row->index)));
+							 text_of(add_guesses(add_path(NIL, row->search_path), table,
+												 row->index)));
 }
 
 void

@@ -123,6 +123,7 @@ OBJS = \
 	src/replication/apply/kinds.o \
 	src/replication/apply/leftovers.o \
 	src/replication/apply/maintenance.o \
+	src/replication/apply/parallel.o \
 	src/replication/apply/pause.o \
 	src/replication/apply/request.o \
 	src/replication/apply/scope.o \
@@ -136,6 +137,7 @@ OBJS = \
 	src/replication/commit/fence.o \
 	src/replication/commit/local.o \
 	src/replication/commit/request.o \
+	src/replication/commit/streaming.o \
 	src/replication/commit/taken.o \
 	src/replication/commit/timeslice.o \
 	src/replication/ddl/cached.o \

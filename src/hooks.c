@@ -36,6 +36,7 @@
 #include "replication/commit/fence.h"
 #include "replication/commit/local.h"
 #include "replication/commit/request.h"
+#include "replication/commit/streaming.h"
 #include "replication/commit/taken.h"
 #include "replication/ddl/concurrent.h"
 #include "replication/ddl/ddl.h"
@@ -132,6 +133,8 @@ static void
 subxact_event(SubXactEvent event, SubTransactionId own, SubTransactionId parent, void *arg)
 {
 	raft_unseen_subxact_event(event);	/* cannot fail, and must not be skipped */
+	if (event == SUBXACT_EVENT_ABORT_SUB)
+		raft_streaming_check(); /* before others get the locks of its rows */
 	raft_historic_subxact_event(event, own);
 	raft_startstop_subxact_event(event, own, parent, arg);
 }
@@ -532,6 +535,7 @@ raft_hooks_install(void (*request) (void), void (*startup) (void))
 	RegisterXactCallback(xact_event, NULL);
 	RegisterSubXactCallback(subxact_event, NULL);
 	raft_request_id_hook = raft_own_request_note;
+	raft_streaming_hook = raft_streaming_consider;
 	request_memory = request;
 	set_up_memory = startup;
 

@@ -28,6 +28,7 @@
 #include "postmaster/bgworker.h"
 #include "postmaster/interrupt.h"
 #include "replication/apply/apply.h"
+#include "replication/apply/parallel.h"
 #include "replication/apply/pause.h"
 #include "replication/apply/scope.h"
 #include "replication/apply/statistics.h"
@@ -453,6 +454,7 @@ apply_batch(Applier *applier, RaftBatch *batch, RaftIndex end)
 		clear_error(applier);
 	raft_batch_committed(batch, applier->group);
 	publish_batch(applier, batch);
+	raft_parallel_note(applier->group, batch);
 
 	MemoryContextSwitchTo(TopMemoryContext);
 	MemoryContextReset(applier->batch_context);
@@ -476,6 +478,7 @@ report_statistics(Applier *applier)
 static bool
 suspend(Applier *applier)
 {
+	raft_parallel_stop(NULL);
 	applier->suspended = true;
 	applier->loaded = false;
 	return false;
@@ -611,6 +614,7 @@ handle_error(Applier *applier)
 		EmitErrorReport();
 	FlushErrorState();
 	raft_session_abort();
+	raft_parallel_stop(NULL);
 	raft_order_end_store(applier->group);
 	pgstat_report_activity(STATE_IDLE, NULL);
 	raft_applying_end(applier->group);

@@ -11,6 +11,7 @@
  * skip.c			decisions to skip a command
  * transaction.c	replicated transactions
  * chunks.c			chunks of large transactions
+ * parallel.c		applies one of these while it is still running (parallel.h)
  * scope.c			which tables a command may write (scope.h)
  * function.c		calls the apply function; classifies errors
  * session.c		settings and transactions; cleans up after commands
@@ -44,6 +45,9 @@ extern void raft_session_commit(void);
 
 /* Cleans up after an error, from any nesting level.  Call this with interrupts held. */
 extern void raft_session_abort(void);
+
+/* While this is on, PostgreSQL cancels us if another process has waited deadlock_timeout for us. */
+extern void raft_session_yield_locks(bool on);
 
 /* Releases the advisory locks of the session after a command. */
 extern void raft_session_release_locks(void);

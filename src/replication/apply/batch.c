@@ -18,6 +18,7 @@
 #include "miscadmin.h"
 #include "portability/instr_time.h"
 #include "replication/apply/kinds.h"
+#include "replication/apply/parallel.h"
 #include "replication/indexes/insert.h"
 #include "replication/snapshot/spool.h"
 #include "storage/proc.h"
@@ -262,6 +263,13 @@ try_without_subtransactions(RaftBatch *batch, RaftIndex stored, RaftApplyState *
 static void
 apply_batch(RaftBatch *batch, RaftIndex stored, RaftApplyState *state)
 {
+	if (raft_parallel_apply(batch, stored))
+	{
+		batch->n_applied = 1;
+		batch->stored = true;
+		return;
+	}
+
 	/* raft.applied must never be ahead of both the log and raft.installed */
 	if (batch->known_in != 0 || batch_has_effects(batch, state))
 	{

@@ -61,9 +61,9 @@ static RaftTime retry_at = 0;
 
 /* Not inlined into attempt(), where gcc would fear for its variable at a longjmp(). */
 static pg_noinline void
-await_applier(RaftGroup *group)
+await_applier(RaftGroup *group, RaftWorkerKind kind)
 {
-	int			pid = (int) raft_group_worker_pid(group, RAFT_WORKER_APPLIER);
+	int			pid = (int) raft_group_worker_pid(group, kind);
 	PGPROC	   *applier = pid == 0 ? NULL : BackendPidGetProc(pid);
 	VirtualTransactionId transaction;
 
@@ -82,7 +82,10 @@ await_writers(RaftGroup *group, Oid table)
 
 	SET_LOCKTAG_RELATION(tag, MyDatabaseId, table);
 	if (OidIsValid(raft_unbuilt_constraint(table)))
-		await_applier(group);
+	{
+		await_applier(group, RAFT_WORKER_APPLIER);
+		await_applier(group, RAFT_WORKER_PARALLEL);
+	}
 	else
 		WaitForLockers(tag, ShareLock, false);
 }

@@ -16,6 +16,7 @@
 #include "raft/wire/chunk.h"
 #include "raft/wire/record.h"
 #include "replication/apply/kinds.h"
+#include "replication/apply/parallel.h"
 #include "server/catalog/chunks.h"
 #include "utils/memutils.h"
 
@@ -32,7 +33,10 @@ raft_chunk_execute(RaftBatchRun *run, RaftIndex index, RaftBatchEntry *item)
 				 errdetail("It is a chunk without a number.")));
 	number = get_u32(entry->data);
 	if (number == 0)
+	{
+		raft_parallel_stop(&entry->origin);
 		raft_chunks_delete(&entry->origin);
+	}
 	if (entry->size > RAFT_CHUNK_HEAD)
 		raft_chunk_store(&entry->origin, number, entry->data + RAFT_CHUNK_HEAD,
 						 entry->size - RAFT_CHUNK_HEAD);
@@ -49,6 +53,7 @@ raft_noop_has_effects(const RaftBatchEntry *item, const RaftApplyState *state)
 void
 raft_noop_execute(RaftBatchRun *run, RaftIndex index, RaftBatchEntry *item)
 {
+	raft_parallel_stop(NULL);
 	if (run->may_have_chunks)
 		raft_chunks_delete_all();
 	run->may_have_chunks = false;
@@ -66,9 +71,19 @@ report_damaged(void)
 }
 
 static void
-load_chunk(RaftChunkReader *reader)
+check_loaded(const RaftChunkReader *reader)
 {
 	const RaftChunks *expected = &reader->expected;
+	const RaftChunks *loaded = &reader->loaded;
+
+	if (loaded->n < expected->n ? loaded->size >= expected->size :
+		loaded->n != expected->n || loaded->size != expected->size || loaded->crc != expected->crc)
+		report_damaged();
+}
+
+static void
+load_chunk(RaftChunkReader *reader)
+{
 	MemoryContext old_context;
 	bytea	   *chunk;
 
@@ -80,23 +95,24 @@ load_chunk(RaftChunkReader *reader)
 		ereport(ERROR,
 				(errcode(ERRCODE_DATA_CORRUPTED),
 				 errmsg("chunks of a transaction are missing in table \"%s.chunks\"", RAFT_SCHEMA),
-				 errdetail("The transaction has %u chunks with %llu bytes.", expected->n,
-						   (unsigned long long) expected->size),
+				 errdetail("Chunk %u is the first of these.", reader->loaded.n - 1),
 				 errhint("Call raft_repair() on this node.")));
 	reader->next = VARDATA(chunk);
 	reader->rest = VARSIZE(chunk) - VARHDRSZ;
 	reader->loaded.size += reader->rest;
 	reader->loaded.crc = raft_host_crc32c(reader->loaded.crc, reader->next, reader->rest);
-	if (reader->loaded.n == expected->n ?
-		reader->loaded.size != expected->size || reader->loaded.crc != expected->crc :
-		reader->loaded.size >= expected->size)
-		report_damaged();
+	if (reader->await == NULL)
+		check_loaded(reader);
 }
 
-static uint64
-count_unread(const RaftChunkReader *reader)
+/* Makes sure that the next byte is in memory.  Returns false if there is none. */
+static bool
+has_more(RaftChunkReader *reader)
 {
-	return reader->expected.size - reader->loaded.size + reader->rest;
+	if (reader->rest == 0 && (reader->await != NULL ? reader->await(reader->loaded.n) :
+							  reader->loaded.n < reader->expected.n))
+		load_chunk(reader);
+	return reader->rest > 0;
 }
 
 static char *
@@ -104,15 +120,15 @@ read_bytes(RaftChunkReader *reader, Size size)
 {
 	char	   *bytes;
 
-	if (size > count_unread(reader))
+	if (reader->await == NULL && size > reader->expected.size - reader->loaded.size + reader->rest)
 		report_damaged();
 	bytes = palloc(size);
 	for (Size done = 0; done < size;)
 	{
 		Size		part;
 
-		if (reader->rest == 0)
-			load_chunk(reader);
+		if (!has_more(reader))
+			report_damaged();
 		part = Min(size - done, reader->rest);
 		memcpy(bytes + done, reader->next, part);
 		reader->next += part;
@@ -122,12 +138,29 @@ read_bytes(RaftChunkReader *reader, Size size)
 	return bytes;
 }
 
-void
-raft_chunks_begin_reading(RaftChunkReader *reader, const RaftOrigin *origin, RaftChunks chunks)
+RaftChunkReader *
+raft_chunks_begin_reading(const RaftOrigin *origin)
 {
-	*reader = (RaftChunkReader) {.origin = *origin,.expected = chunks};
+	RaftChunkReader *reader = palloc0(sizeof(RaftChunkReader));
+
+	reader->origin = *origin;
 	reader->context = AllocSetContextCreate(CurrentMemoryContext, "raft_pg chunk",
 											ALLOCSET_DEFAULT_SIZES);
+	return reader;
+}
+
+void
+raft_chunks_expect(RaftChunkReader *reader, RaftChunks chunks)
+{
+	reader->expected = chunks;
+	reader->await = NULL;
+	check_loaded(reader);
+}
+
+bool
+raft_chunks_is_next(RaftChunkReader *reader, RaftSegmentType type)
+{
+	return has_more(reader) && *reader->next == (char) type;
 }
 
 bool
@@ -135,7 +168,7 @@ raft_chunks_next_segment(RaftChunkReader *reader, RaftSegment *segment)
 {
 	char	   *header;
 
-	if (count_unread(reader) == 0)
+	if (!has_more(reader))
 		return false;
 	header = read_bytes(reader, RAFT_SEGMENT_HEADER);
 	raft_segment_read_header(header, segment);

@@ -23,6 +23,7 @@ typedef struct RaftBatchRun
 	bool		may_have_chunks; /* as in RaftApplyState */
 	RaftTargets targets;		/* open from one replicated transaction to the next */
 	bool		has_defined;	/* later DDL may need that to be committed, as a new label */
+	struct RaftChunkReader *begun;	/* what the parallel applier has read before the entry */
 } RaftBatchRun;
 
 typedef struct RaftKind
@@ -90,11 +91,15 @@ typedef struct RaftChunkReader
 	MemoryContext context;		/* of the last one */
 	const char *next;			/* what is left of it */
 	Size		rest;
+
+	/* Until we know what to expect: waits for a chunk, and returns false if it will not come. */
+	bool		(*await) (uint32 number);
 } RaftChunkReader;
 
 /* A segment's data are palloc'd.  The end removes the chunks.  ERROR XX001 if they are damaged. */
-extern void raft_chunks_begin_reading(RaftChunkReader *reader, const RaftOrigin *origin,
-									  RaftChunks chunks);
+extern RaftChunkReader *raft_chunks_begin_reading(const RaftOrigin *origin);
+extern void raft_chunks_expect(RaftChunkReader *reader, RaftChunks chunks);
+extern bool raft_chunks_is_next(RaftChunkReader *reader, RaftSegmentType type);
 extern bool raft_chunks_next_segment(RaftChunkReader *reader, RaftSegment *segment);
 extern void raft_chunks_end_reading(RaftChunkReader *reader);
 

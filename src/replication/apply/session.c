@@ -23,6 +23,7 @@
 #include "storage/condition_variable.h"
 #include "storage/lock.h"
 #include "storage/lwlock.h"
+#include "storage/proc.h"
 #include "util/injection_point.h"
 #include "utils/guc.h"
 #include "utils/portal.h"
@@ -155,6 +156,17 @@ raft_session_abort(void)
 	LWLockReleaseAll();
 	ConditionVariableCancelSleep();
 	raft_session_release_locks();
+}
+
+/* It does that for autovacuum. */
+void
+raft_session_yield_locks(bool on)
+{
+	LWLockAcquire(ProcArrayLock, LW_EXCLUSIVE);
+	MyProc->statusFlags &= ~PROC_IS_AUTOVACUUM;
+	MyProc->statusFlags |= on ? PROC_IS_AUTOVACUUM : 0;
+	ProcGlobal->statusFlags[MyProc->pgxactoff] = MyProc->statusFlags;
+	LWLockRelease(ProcArrayLock);
 }
 
 /* --- leftovers --- */

@@ -293,17 +293,6 @@ try_table(Oid table, RaftSweep sweep)
 	return is_done;
 }
 
-/* PostgreSQL cancels such a process if another has waited deadlock_timeout for one of its locks. */
-static void
-yield_like_autovacuum(bool on)
-{
-	LWLockAcquire(ProcArrayLock, LW_EXCLUSIVE);
-	MyProc->statusFlags &= ~PROC_IS_AUTOVACUUM;
-	MyProc->statusFlags |= on ? PROC_IS_AUTOVACUUM : 0;
-	ProcGlobal->statusFlags[MyProc->pgxactoff] = MyProc->statusFlags;
-	LWLockRelease(ProcArrayLock);
-}
-
 static void
 analyze_tables(RaftGroup *group, List *tables, RaftSweep sweep)
 {
@@ -315,10 +304,10 @@ analyze_tables(RaftGroup *group, List *tables, RaftSweep sweep)
 		{
 			(void) raft_builder_run(group); /* writers may be waiting for it */
 			pgstat_report_activity(STATE_RUNNING, "analyzing tables");
-			yield_like_autovacuum(true);
+			raft_session_yield_locks(true);
 			if (try_table(lfirst_oid(cell), sweep))
 				tables = foreach_delete_current(tables, cell);
-			yield_like_autovacuum(false);
+			raft_session_yield_locks(false);
 		}
 	}
 	list_free(tables);

@@ -62,29 +62,35 @@ typedef struct Segments
 {
 	const RaftEntry *entry;
 	Size		offset;
-	bool		has_chunks;
-	RaftChunkReader chunks;
+	RaftChunkReader *chunks;	/* NULL = it has not referred to any yet */
 	char	   *rows;			/* the last segment from there, if nothing refers to it later */
 } Segments;
 
 static bool
-next_segment(Segments *segments, RaftSegment *segment)
+is_rows(const RaftSegment *segment)
+{
+	return segment->type == RAFT_SEGMENT_WRITESET || segment->type == RAFT_SEGMENT_STREAMED;
+}
+
+static bool
+next_segment(RaftBatchRun *run, Segments *segments, RaftSegment *segment)
 {
 	const RaftEntry *entry = segments->entry;
 
 	if (segments->rows != NULL)
 		pfree(segments->rows);
 	segments->rows = NULL;
-	while (!segments->has_chunks || !raft_chunks_next_segment(&segments->chunks, segment))
+	while (segments->chunks == NULL || !raft_chunks_next_segment(segments->chunks, segment))
 	{
 		if (!raft_segment_next((const char *) entry->data, entry->size, &segments->offset, segment))
 			return false;
 		if (segment->type != RAFT_SEGMENT_CHUNKS)
 			return true;
-		raft_chunks_begin_reading(&segments->chunks, &entry->origin, raft_segment_chunks(segment));
-		segments->has_chunks = true;
+		segments->chunks = run->begun ? run->begun : raft_chunks_begin_reading(&entry->origin);
+		run->begun = NULL;
+		raft_chunks_expect(segments->chunks, raft_segment_chunks(segment));
 	}
-	if (segment->type == RAFT_SEGMENT_WRITESET || segment->type == RAFT_SEGMENT_LARGE_OBJECTS)
+	if (is_rows(segment) || segment->type == RAFT_SEGMENT_LARGE_OBJECTS)
 		segments->rows = unconstify(char *, segment->data);
 	return true;
 }
@@ -96,9 +102,9 @@ execute_segments(RaftBatchRun *run, Segments *segments, RaftIndex index)
 	const RaftEntry *entry = segments->entry;
 	RaftSegment segment;
 
-	while (next_segment(segments, &segment))
+	while (next_segment(run, segments, &segment))
 	{
-		if (segment.type != RAFT_SEGMENT_WRITESET && segment.type != RAFT_SEGMENT_SEQUENCE &&
+		if (!is_rows(&segment) && segment.type != RAFT_SEGMENT_SEQUENCE &&
 			segment.type != RAFT_SEGMENT_REQUEST)
 			raft_targets_close(targets);	/* it may alter them */
 		if (raft_segment_defines(segment.type) && !run->has_defined)
@@ -147,6 +153,8 @@ execute_segments(RaftBatchRun *run, Segments *segments, RaftIndex index)
 				raft_statistics_note(segment.data, segment.size);
 				break;
 			case RAFT_SEGMENT_WRITESET:
+			case RAFT_SEGMENT_STREAMED:
+				targets->are_many = segments->chunks != NULL;
 				raft_writeset_apply(targets, segment.data, segment.size);
 				break;
 			case RAFT_SEGMENT_LARGE_OBJECTS:
@@ -189,6 +197,6 @@ raft_transaction_execute(RaftBatchRun *run, RaftIndex index, RaftBatchEntry *ite
 		raft_skip_record(run, index, item);
 	else
 		execute_segments(run, &segments, index);
-	if (segments.has_chunks)
-		raft_chunks_end_reading(&segments.chunks);
+	if (segments.chunks != NULL)
+		raft_chunks_end_reading(segments.chunks);
 }

@@ -62,8 +62,12 @@ typedef struct Sender
 	uint32		wait_event;
 } Sender;
 
-/* The group that may have chunks of the current transaction; NULL = none. */
-static RaftGroup *receiver = NULL;
+/* Of the current transaction, in its memory context. */
+static struct
+{
+	RaftStream	stream;			/* without data until it is needed */
+	Sender	   *sender;			/* NULL = there are no chunks */
+}			outgoing;
 
 /* Raises an error if the transaction cannot commit any more. */
 static void
@@ -235,15 +239,21 @@ send_chunk(Sender *sender, const char *bytes, Size size)
 	uint32		n = sender->sent.n;
 	uint8		head[RAFT_CHUNK_HEAD];
 
+	/* the transaction may have been idle while Raft was stopped */
+	if (sender->group != raft_group_require_data("COMMIT"))
+		raft_refuse_transaction("The node worker of this server has exited.");
+	check_fence(sender->group);
 	put_u32(head, n);
 	resetStringInfo(&sender->data);
 	appendBinaryStringInfo(&sender->data, (const char *) head, RAFT_CHUNK_HEAD);
 	appendBinaryStringInfo(&sender->data, bytes, (int) size);
+	raft_order_at_fence(sender->group, MyProcPid);
 	if (n >= sender->window)
 		await_applied(sender, index_of(sender, n - sender->window));
 	if (n >= sender->lead)
 		await_members(sender, index_of(sender, n - sender->lead));
 	sender->indexes[n % sender->lead] = place(sender);
+	raft_order_at_fence(sender->group, 0);
 	sender->sent.n++;
 	sender->sent.size += size;
 	sender->sent.crc = raft_host_crc32c(sender->sent.crc, bytes, size);
@@ -271,11 +281,6 @@ begin_sending(void)
 	sender->wait_event = raft_wait_event_new("RaftCommitChunks");
 	initStringInfo(&sender->data);
 	MemoryContextSwitchTo(context);
-
-	raft_own_request_check();
-	check_fence(group);
-	receiver = group;
-	raft_order_at_fence(receiver, MyProcPid);
 	return sender;
 }
 
@@ -283,29 +288,40 @@ begin_sending(void)
 static void
 drain(RaftStream *stream)
 {
-	RaftOutgoing *outgoing = (RaftOutgoing *) stream;
 	StringInfo	data = &stream->data;
 	Size		size;
 	Size		offset = 0;
 
-	if (outgoing->sender == NULL && (Size) data->len <= raft_max_command_bytes())
+	if (outgoing.sender == NULL && data->len + RAFT_OWN_REQUEST_BYTES <= raft_max_command_bytes())
 		return;
-	if (outgoing->sender == NULL)
-		outgoing->sender = begin_sending();
-	for (size = outgoing->sender->chunk_size; offset + size <= (Size) data->len; offset += size)
-		send_chunk(outgoing->sender, data->data + offset, size);
+	if (outgoing.sender == NULL)
+		outgoing.sender = begin_sending();
+	for (size = outgoing.sender->chunk_size; offset + size <= (Size) data->len; offset += size)
+		send_chunk(outgoing.sender, data->data + offset, size);
 	if (offset == 0)
 		return;
-	outgoing->sent += offset;
 	data->len -= (int) offset;
 	memmove(data->data, data->data + offset, data->len);
 }
 
-void
-raft_chunks_begin(RaftOutgoing *outgoing)
+RaftStream *
+raft_chunks_stream(void)
 {
-	*outgoing = (RaftOutgoing) {.stream.drain = drain};
-	initStringInfo(&outgoing->stream.data);
+	if (outgoing.stream.data.data == NULL)
+	{
+		MemoryContext context = MemoryContextSwitchTo(TopTransactionContext);
+
+		outgoing.stream.drain = drain;
+		initStringInfo(&outgoing.stream.data);
+		MemoryContextSwitchTo(context);
+	}
+	return &outgoing.stream;
+}
+
+uint64
+raft_chunks_size(void)
+{
+	return (outgoing.sender == NULL ? 0 : outgoing.sender->sent.size) + outgoing.stream.data.len;
 }
 
 /*
@@ -313,9 +329,9 @@ raft_chunks_begin(RaftOutgoing *outgoing)
  * so before it is next in the commit order, where it would keep others waiting.
  */
 static void
-remove_chunks(void)
+remove_chunks(RaftGroup *group)
 {
-	RaftOrigin	self = {.node = receiver->node_id,.slot = (uint32) raft_my_backend_slot()};
+	RaftOrigin	self = {.node = group->node_id,.slot = (uint32) raft_my_backend_slot()};
 
 	PushActiveSnapshot(GetTransactionSnapshot());	/* for TOAST */
 	raft_chunks_delete(&self);
@@ -323,26 +339,32 @@ remove_chunks(void)
 }
 
 void
-raft_chunks_finish(RaftOutgoing *outgoing)
+raft_chunks_finish(void)
 {
-	StringInfo	data = &outgoing->stream.data;
+	StringInfo	data = &outgoing.stream.data;
 	uint8		summary[RAFT_CHUNKS_BYTES];
 	Sender	   *sender;
 
-	drain(&outgoing->stream);
-	if ((sender = outgoing->sender) == NULL)
+	drain(&outgoing.stream);
+	if ((sender = outgoing.sender) == NULL)
 		return;
 	if (data->len > 0)
 		send_chunk(sender, data->data, data->len);
+	raft_order_at_fence(sender->group, MyProcPid);
 	await_applied(sender, index_of(sender, sender->sent.n - 1));
-	raft_order_at_fence(receiver, 0);
+	raft_order_at_fence(sender->group, 0);
 	raft_injection_point("chunks_sent");
-	remove_chunks();
-	raft_own_request_check();	/* again, since that may have taken long */
+	remove_chunks(sender->group);
 
 	raft_chunks_encode(summary, &sender->sent);
 	resetStringInfo(data);
 	raft_segment_append(data, RAFT_SEGMENT_CHUNKS, (const char *) summary, RAFT_CHUNKS_BYTES);
+}
+
+void
+raft_chunks_forget(void)
+{
+	memset(&outgoing, 0, sizeof(outgoing));
 }
 
 /*
@@ -351,13 +373,13 @@ raft_chunks_finish(RaftOutgoing *outgoing)
  * ones, or another node leads.
  */
 void
-raft_chunks_end(bool committed)
+raft_chunks_discard(void)
 {
-	RaftGroup  *group = receiver;
+	RaftGroup  *group = outgoing.sender == NULL ? NULL : outgoing.sender->group;
 	uint8		nothing[RAFT_CHUNK_HEAD];
 
-	receiver = NULL;
-	if (group == NULL || committed)
+	raft_chunks_forget();
+	if (group == NULL || group != raft_group_find_unlocked(MyDatabaseId))
 		return;
 	raft_order_at_fence(group, 0);
 	put_u32(nothing, 0);

@@ -10,25 +10,27 @@
 
 #include "replication/writeset/segments.h"
 
-/* The entry of the current transaction, while it is encoded. */
-typedef struct RaftOutgoing
-{
-	RaftStream	stream;			/* must come first */
-	uint64		sent;			/* bytes that have left the stream as chunks */
-	struct Sender *sender;		/* NULL = none has */
-} RaftOutgoing;
+/*
+ * The segments of the current transaction.  Once they exceed the size of an entry, draining the
+ * stream sends chunks.  That may wait, and raises an ERROR if the transaction cannot commit.
+ */
+extern RaftStream *raft_chunks_stream(void);
 
-/* Once the stream exceeds the size of an entry, draining it sends chunks, and may wait. */
-extern void raft_chunks_begin(RaftOutgoing *outgoing);
+/* How many bytes have been put into it. */
+extern uint64 raft_chunks_size(void);
 
 /*
- * Leaves the entry in the stream if it fits.  Otherwise sends the rest, waits until all chunks are
- * applied here, and leaves an entry that refers to them; its commit removes the chunks.  Call this
- * before registering the pending commit: an error leaves no effects.
+ * Leaves the segments in the stream if they fit into an entry, beside a request id.  Otherwise
+ * sends the rest, waits until all chunks are applied here, and leaves a segment that refers to
+ * them; the commit removes the chunks.  Call this before registering the pending commit: an error
+ * leaves no effects.
  */
-extern void raft_chunks_finish(RaftOutgoing *outgoing);
+extern void raft_chunks_finish(void);
 
-/* The transaction has ended.  If it was rolled back, the other nodes remove its chunks, too. */
-extern void raft_chunks_end(bool committed);
+/* Begins anew, and has all nodes remove the chunks.  Raises no error. */
+extern void raft_chunks_discard(void);
+
+/* The transaction's entry has been committed. */
+extern void raft_chunks_forget(void);
 
 #endif							/* RAFT_COMMIT_CHUNKS_H */

@@ -35,6 +35,7 @@
 #include "replication/commit/fence.h"
 #include "replication/commit/local.h"
 #include "replication/commit/request.h"
+#include "replication/commit/streaming.h"
 #include "replication/commit/taken.h"
 #include "replication/commit/timeslice.h"
 #include "replication/order/shared.h"
@@ -297,31 +298,17 @@ propose(RaftGroup *group, const StringInfoData *entry)
 	raft_order_announce(group);
 }
 
-static uint64
-size_of(const RaftOutgoing *entry)
-{
-	return entry->sent + entry->stream.data.len;
-}
-
-/* The entry is empty if it has no effect on other nodes.  Returns whether it contains DDL. */
+/* Adds nothing that has no effect on other nodes.  Returns whether there is DDL. */
 static bool
-encode(RaftOutgoing *entry)
+encode(RaftStream *stream)
 {
-	RaftStream *stream = &entry->stream;
-	uint64		begin;
-	bool		defines;
+	bool		defines = raft_steps_encode(stream);
 
-	raft_chunks_begin(entry);
-	raft_own_request_encode(&stream->data);
-	begin = size_of(entry);
-	defines = raft_steps_encode(stream);
 	raft_writeset_encode(stream, false);
 	raft_large_objects_encode(stream);
-	if (size_of(entry) > begin || raft_taken_exists())
+	if (raft_chunks_size() > 0 || raft_taken_exists())
 		raft_taken_encode(&stream->data);
 	raft_analyzed_encode(&stream->data);
-	if (size_of(entry) == begin && !raft_own_request_exists())
-		resetStringInfo(&stream->data);
 	return defines;
 }
 
@@ -361,7 +348,7 @@ before_commit(void)
 {
 	RaftGroup  *group;
 	RaftApplied applied;
-	RaftOutgoing entry;
+	RaftStream *entry;
 	uint64		size;
 	bool		defines;
 
@@ -371,16 +358,19 @@ before_commit(void)
 		return;
 	if (commits_without_log())
 		return;
-	defines = encode(&entry);
-	if ((size = size_of(&entry)) == 0)
+	raft_streaming_check();
+	entry = raft_chunks_stream();
+	defines = encode(entry);
+	if ((size = raft_chunks_size()) == 0 && !raft_own_request_exists())
 		return;
 	group = raft_group_require_data("COMMIT");
+	raft_chunks_finish();
 	raft_own_request_check();
-	raft_chunks_finish(&entry);
+	raft_own_request_prepend(&entry->data);
 	do_what_can_fail();
 	begin_pending_commit(group, (Size) size);
 	raft_injection_point("commit_pending");
-	propose(group, &entry.stream.data);
+	propose(group, &entry->data);
 	await_commit_order(group, &applied);
 	raft_injection_point("commit_is_next");
 
@@ -426,6 +416,7 @@ forget_transaction(void)
 	raft_taken_forget();
 	raft_analyzed_forget();
 	raft_fence_forget();
+	raft_streaming_forget();
 }
 
 void
@@ -439,11 +430,14 @@ raft_commit_xact_event(XactEvent event)
 		case XACT_EVENT_COMMIT:
 			forget_transaction();
 			if (pending_group == NULL)
+			{
+				raft_chunks_discard();
 				break;
+			}
 			end_unknown_outcome();
 			raft_injection_point("visible");
 			raft_order_finish(pending_group);
-			raft_chunks_end(true);
+			raft_chunks_forget();
 			RESUME_INTERRUPTS();
 			end_committing();
 			break;
@@ -454,10 +448,11 @@ raft_commit_xact_event(XactEvent event)
 				withdraw();
 				end_committing();	/* an error has ended the holdoff of interrupts */
 			}
-			raft_chunks_end(false);
+			raft_chunks_discard();
 			break;
 		case XACT_EVENT_PREPARE:
 			forget_transaction();
+			raft_chunks_discard();
 			break;
 		case XACT_EVENT_PRE_PREPARE:
 			if (raft_writeset_exist() || raft_steps_exist())

@@ -13,10 +13,8 @@
 
 #include "access/xact.h"
 #include "miscadmin.h"
-#include "raft/wire/request.h"
 #include "replication/commit/local.h"
 #include "replication/commit/request.h"
-#include "replication/writeset/segments.h"
 #include "server/proposal/outcome.h"
 #include "utils/fmgrprotos.h"
 #include "utils/snapmgr.h"
@@ -40,6 +38,12 @@ has_request(void)
 	return raft_request_id[0] != '\0';
 }
 
+static const pg_uuid_t *
+own_id(void)
+{
+	return DatumGetUUIDP(DirectFunctionCall1(uuid_in, CStringGetDatum(raft_request_id)));
+}
+
 /* A lone SET is a transaction, too, but not the one that its id is meant for. */
 bool
 raft_own_request_exists(void)
@@ -51,15 +55,17 @@ raft_own_request_exists(void)
 }
 
 void
-raft_own_request_encode(StringInfo out)
+raft_own_request_prepend(StringInfo entry)
 {
-	const pg_uuid_t *id;
+	StringInfoData both;
 
 	if (!has_request())
 		return;
-	id = DatumGetUUIDP(DirectFunctionCall1(uuid_in, CStringGetDatum(raft_request_id)));
-	raft_request_head(head, id->data, (uint64) raft_request_retention_s * USECS_PER_SEC);
-	raft_segment_append(out, RAFT_SEGMENT_REQUEST, (const char *) head, sizeof(head));
+	raft_request_head(head, own_id()->data, (uint64) raft_request_retention_s * USECS_PER_SEC);
+	initStringInfo(&both);
+	raft_segment_append(&both, RAFT_SEGMENT_REQUEST, (const char *) head, sizeof(head));
+	appendBinaryStringInfo(&both, entry->data, entry->len);
+	*entry = both;
 }
 
 void
@@ -99,7 +105,6 @@ void
 raft_own_request_check(void)
 {
 	RaftRequest request;
-	pg_uuid_t	id;
 
 	if (!has_request())
 		return;
@@ -113,9 +118,8 @@ raft_own_request_check(void)
 						   raft_request_id),
 				 errhint("RESET it, and use SET LOCAL after BEGIN.")));
 	check_duration();
-	memcpy(id.data, head, UUID_LEN);
 	PushActiveSnapshot(GetTransactionSnapshot());	/* for TOAST */
-	if (raft_request_look(&id, &request))
+	if (raft_request_look(own_id(), &request))
 		raft_own_request_refuse(&request);
 	PopActiveSnapshot();
 }

@@ -13,6 +13,8 @@
 #include "raft_pg.h"
 
 #include "lib/stringinfo.h"
+#include "raft/wire/request.h"
+#include "replication/writeset/segments.h"
 #include "server/catalog/applied.h"
 #include "server/catalog/requests.h"
 
@@ -22,8 +24,9 @@ extern void raft_own_request_note(void);
 /* Does the transaction have an id that the group must store, even if it has changed nothing? */
 extern bool raft_own_request_exists(void);
 
-/* Appends a segment with the id, if there is one. */
-extern void raft_own_request_encode(StringInfo out);
+/* Puts a segment of this size with the id before the others, if there is one. */
+#define RAFT_OWN_REQUEST_BYTES	(RAFT_SEGMENT_HEADER + RAFT_REQUEST_HEAD)
+extern void raft_own_request_prepend(StringInfo entry);
 
 /* Raises an ERROR if the id cannot be used.  An earlier entry may still take it after this. */
 extern void raft_own_request_check(void);

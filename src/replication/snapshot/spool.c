@@ -25,10 +25,10 @@
 #include "catalog/pg_tablespace.h"
 #include "common/file_utils.h"
 #include "miscadmin.h"
-#include "postmaster/bgworker.h"
 #include "raft/wire/record.h"
 #include "replication/snapshot/install.h"
 #include "server/catalog/configuration.h"
+#include "server/group/workers.h"
 #include "storage/fd.h"
 #include "storage/ipc.h"
 #include "util/assert.h"
@@ -134,20 +134,6 @@ await_spooler_gone(RaftGroup *group)
 	ConditionVariableCancelSleep();
 }
 
-/* Not by the launcher, which would delay it, and restart it when it is of no use any more. */
-static bool
-start_spooler(RaftGroup *group, uint64 number)
-{
-	BackgroundWorker worker = *MyBgworkerEntry;
-
-	strlcpy(worker.bgw_type, "raft_pg spooler", sizeof(worker.bgw_type));
-	snprintf(worker.bgw_name, sizeof(worker.bgw_name), "raft_pg spooler: %s", group->database_name);
-	strlcpy(worker.bgw_function_name, "raft_spooler_main", sizeof(worker.bgw_function_name));
-	memcpy(worker.bgw_extra, &number, sizeof(number));
-	worker.bgw_notify_pid = 0;
-	return RegisterDynamicBackgroundWorker(&worker, NULL);
-}
-
 void
 raft_spool_open(RaftGroup *group, const RaftGroupMember *source, RaftIndex index)
 {
@@ -165,7 +151,9 @@ raft_spool_open(RaftGroup *group, const RaftGroupMember *source, RaftIndex index
 	strlcpy(group->spool->source.name, source->name, sizeof(group->spool->source.name));
 	strlcpy(group->spool->source.conninfo, source->conninfo, sizeof(group->spool->source.conninfo));
 	unlock(group);
-	if (start_spooler(group, number))
+
+	/* not by the launcher, which would delay it, and restart it when it is of no use any more */
+	if (raft_worker_start(group, RAFT_WORKER_SPOOLER, number) != NULL)
 		return;
 	raft_spool_close(group);
 	ereport(WARNING,

@@ -64,7 +64,7 @@ typedef struct Target
 	int			options;		/* for inserting a row */
 	TupleTableSlot *batch[BATCH_ROWS];	/* rows to insert; NULL until needed */
 	int			n_batched;
-	BulkInsertState bulk;		/* only if the rows fill several segments */
+	BulkInsertState bulk;		/* only for many rows */
 	MemoryContext context;		/* lives as long as the table is open */
 } Target;
 
@@ -420,7 +420,7 @@ raft_targets_close(RaftTargets *targets)
 	foreach(cell, targets->open)
 		end_target(lfirst(cell));
 	MemoryContextDelete(targets->context);
-	*targets = (RaftTargets) {0};
+	*targets = (RaftTargets) {.are_many = targets->are_many};
 }
 
 /* Returns the open table, and consumes its columns, if they are unchanged; otherwise NULL. */
@@ -484,13 +484,6 @@ end_rows(RaftTargets *targets, Target *target, RaftDecoder *decoder)
 		if (target->search != NULL)
 			raft_search_restart(target->search, target->found);
 	}
-	else if (target->bulk == NULL)
-	{
-		MemoryContext old_context = MemoryContextSwitchTo(target->context);
-
-		target->bulk = GetBulkInsertState();
-		MemoryContextSwitchTo(old_context);
-	}
 }
 
 static void
@@ -509,6 +502,13 @@ apply_table(RaftTargets *targets, RaftDecoder *decoder, const RaftDecodedTable *
 		raft_path_use_writers(table, decoded->search_path);
 	if (target == NULL)
 		target = add_target(targets, decoder, decoded, table);
+	if (targets->are_many && target->bulk == NULL)
+	{
+		MemoryContext old_context = MemoryContextSwitchTo(target->context);
+
+		target->bulk = GetBulkInsertState();
+		MemoryContextSwitchTo(old_context);
+	}
 	if (is_awaited(table))
 		skip_rows(target, decoder);
 	else

@@ -72,6 +72,10 @@ static RaftTouched *recent = NULL;
 static List *writers = NIL;
 static TransactionId recent_writer = InvalidTransactionId;
 
+static bool can_stream = true;
+
+void		(*raft_streaming_hook) (Relation table, RaftTouched *touched) = NULL;
+
 static void
 reset_files(void)
 {
@@ -87,6 +91,7 @@ forget(void *arg)
 	slist_init(&held.list);
 	writers = NIL;
 	recent_writer = InvalidTransactionId;
+	can_stream = true;
 	*(bool *) arg = false;
 }
 
@@ -136,10 +141,25 @@ raft_touched_note_writer(TransactionId xid)
 	recent_writer = xid;
 }
 
+void
+raft_touched_end_streaming(void)
+{
+	forget_at_end();
+	can_stream = false;
+}
+
+bool
+raft_touched_can_stream(void)
+{
+	return can_stream;
+}
+
 /* The first one counts, since it is undone last. */
 static void
-set_mark(TransactionId *mark)
+set_mark(RaftTouched *touched, TransactionId *mark)
 {
+	if (touched->is_streamed)
+		raft_touched_end_streaming();
 	if (!raft_touched_by(*mark))
 		*mark = GetCurrentTransactionId();
 }
@@ -203,14 +223,23 @@ note_first_new(Relation table, RaftTouched *touched)
 	touched->has_new = true;
 }
 
+static void
+note_version(Relation table, RaftTouched *touched, ItemPointer tid, bool is_new)
+{
+	if (is_new && !touched->has_new)
+		note_first_new(table, touched);
+	raft_tids_add(is_new ? &touched->new : &touched->old, tid);
+}
+
+/* A search also finds versions that the trigger has noted, and that may have been streamed. */
 void
 raft_touched_add(Relation table, ItemPointer tid, bool is_new)
 {
 	RaftTouched *touched = touch_table(table);
 
-	if (is_new && !touched->has_new)
-		note_first_new(table, touched);
-	raft_tids_add(is_new ? &touched->new : &touched->old, tid);
+	if (touched->is_streamed)
+		raft_touched_end_streaming();
+	note_version(table, touched, tid, is_new);
 }
 
 /* The executor keeps the table open for as long as it has the condition. */
@@ -237,6 +266,7 @@ raft_note_write(PG_FUNCTION_ARGS)
 	bool		has_old = !PG_ARGISNULL(2);
 	bool		has_new = !PG_ARGISNULL(3);
 	Relation	table;
+	RaftTouched *touched;
 
 	/* every node executes commands itself */
 	if (raft_is_worker)
@@ -250,12 +280,15 @@ raft_note_write(PG_FUNCTION_ARGS)
 	table = written_table(fcinfo->flinfo, oid);
 	if (!RelationIsPermanent(table))
 		PG_RETURN_BOOL(false);	/* an event trigger writes it, right after SET UNLOGGED */
+	touched = touch_table(table);
 	if (has_old)
-		raft_touched_add(table, (ItemPointer) PG_GETARG_POINTER(2), false);
+		note_version(table, touched, (ItemPointer) PG_GETARG_POINTER(2), false);
 	if (has_new)
-		raft_touched_add(table, (ItemPointer) PG_GETARG_POINTER(3), true);
+		note_version(table, touched, (ItemPointer) PG_GETARG_POINTER(3), true);
 	if (!has_old && !has_new)
-		set_mark(&touch_table(table)->truncated);
+		set_mark(touched, &touched->truncated);
+	else if (++touched->n_noted >= touched->stream_at && can_stream)
+		raft_streaming_hook(table, touched);
 	PG_RETURN_BOOL(false);
 }
 
@@ -275,8 +308,8 @@ raft_writeset_replace(Oid oid)
 	Relation	table = table_open(oid, NoLock);
 	RaftTouched *touched = touch_table(table);
 
-	set_mark(&touched->truncated);
-	set_mark(&touched->replaced);
+	set_mark(touched, &touched->truncated);
+	set_mark(touched, &touched->replaced);
 	table_close(table, NoLock);
 }
 

@@ -15,8 +15,8 @@
  * "This one" excludes its aborted subtransactions.  An old and a new version of the same row are
  * sent as an UPDATE if no unique column has changed.
  *
- * What an earlier step contains (steps.h) counts as written by another transaction.  Then, and
- * after a table rewrite, only the trigger's notes tell what is ours.
+ * What an earlier step contains (steps.h), or what was streamed, counts as written by another
+ * transaction.  Then, and after a table rewrite, only the trigger's notes tell what is ours.
  *
  * Our own versions cannot disappear before the transaction ends.  The TID of an aborted
  * subtransaction's tuple can be reused, but the new tuple's header is just as reliable.
@@ -80,8 +80,10 @@ typedef struct Version
 typedef struct Output
 {
 	RaftStream *stream;
+	RaftSegmentType type;
 	int			segment;		/* where its data begin */
 	int			first_table;
+	MemoryContext context;
 } Output;
 
 /* One file of one table. */
@@ -178,7 +180,7 @@ begin_segment(Output *output)
 {
 	StringInfo	out = &output->stream->data;
 
-	output->segment = raft_segment_begin(out, RAFT_SEGMENT_WRITESET);
+	output->segment = raft_segment_begin(out, output->type);
 	pq_sendint8(out, RAFT_WRITESET_VERSION);
 	raft_send_string(out, GetDatabaseEncodingName());
 	output->first_table = out->len;
@@ -442,6 +444,20 @@ encode_table(Relation table, RaftTouched *touched, Output *output, bool only_not
 		out->len = before;
 }
 
+/* Leaves out what has been streamed.  The notes remain, in case that turns out to be void. */
+static void
+encode_rest(Relation table, RaftTouched *touched, Output *output)
+{
+	RaftTouched rest = *touched;
+
+	rest.old = raft_tids_since(&touched->old);
+	rest.new = raft_tids_since(&touched->new);
+	if (touched->is_streamed)
+		rest.truncated = InvalidTransactionId;
+	touched->is_streamed = true;
+	encode_table(table, &rest, output, true);
+}
+
 /* If the table was rewritten without a cut (steps.h), the TIDs that we noted are useless. */
 static void
 check_file(Relation table, const RaftTouched *touched)
@@ -469,28 +485,43 @@ encode_touched(RaftTouched *touched, Output *output, bool only_noted)
 		return;					/* dropped, or in another segment */
 	if (table->rd_rel->relfilenode != touched->file.file)
 		check_file(table, touched);
+	else if (touched->is_streamed && raft_touched_can_stream())
+		encode_rest(table, touched, output);
 	/* a rolled-back subtransaction may have been the one that made it replicated */
 	else if (!raft_touched_by(touched->replaced) || raft_is_replicated(RelationGetRelid(table)))
 		encode_table(table, touched, output, only_noted);
 	table_close(table, AccessShareLock);
 }
 
+static void
+begin_output(Output *output, RaftStream *stream, RaftSegmentType type)
+{
+	*output = (Output) {.stream = stream,.type = type};
+	output->context = AllocSetContextCreate(CurrentMemoryContext, "raft_pg write set",
+											ALLOCSET_DEFAULT_SIZES);
+	MemoryContextSwitchTo(output->context);
+	PushActiveSnapshot(GetTransactionSnapshot());	/* for detoasting */
+	begin_segment(output);
+}
+
+static void
+end_output(Output *output)
+{
+	end_segment(output);
+	PopActiveSnapshot();
+	MemoryContextSwitchTo(MemoryContextGetParent(output->context));
+	MemoryContextDelete(output->context);
+}
+
 void
 raft_writeset_encode(RaftStream *stream, bool only_noted)
 {
-	MemoryContext context;
-	MemoryContext old_context;
-	Output		output = {.stream = stream};
+	Output		output;
 	slist_iter	iter;
 
 	if (!raft_writeset_exist())
 		return;
-	context = AllocSetContextCreate(CurrentMemoryContext, "raft_pg write set",
-									ALLOCSET_DEFAULT_SIZES);
-	old_context = MemoryContextSwitchTo(context);
-	PushActiveSnapshot(GetTransactionSnapshot());	/* for detoasting */
-
-	begin_segment(&output);
+	begin_output(&output, stream, RAFT_SEGMENT_WRITESET);
 	slist_foreach(iter, &raft_touched_files()->list)
 	{
 		if (is_full(&output))
@@ -500,9 +531,16 @@ raft_writeset_encode(RaftStream *stream, bool only_noted)
 		}
 		encode_touched(slist_container(RaftTouched, link, iter.cur), &output, only_noted);
 	}
-	end_segment(&output);
+	end_output(&output);
+}
 
-	PopActiveSnapshot();
-	MemoryContextSwitchTo(old_context);
-	MemoryContextDelete(context);
+void
+raft_writeset_stream(RaftStream *stream, Relation table, RaftTouched *touched)
+{
+	Output		output;
+
+	raft_assert(raft_touched_can_stream() && !raft_touched_by(touched->replaced));
+	begin_output(&output, stream, RAFT_SEGMENT_STREAMED);
+	encode_rest(table, touched, &output);
+	end_output(&output);
 }

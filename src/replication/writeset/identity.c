@@ -72,8 +72,8 @@ all_columns(Relation table)
 	return columns;
 }
 
-Bitmapset *
-raft_identity_columns(Relation table)
+static Bitmapset *
+unique_key(Relation table)
 {
 	List	   *indexes = RelationGetIndexList(table);
 	Bitmapset  *columns = NULL;
@@ -88,7 +88,35 @@ raft_identity_columns(Relation table)
 		index_close(index, AccessShareLock);
 	}
 	list_free(indexes);
+	return columns;
+}
+
+Bitmapset *
+raft_identity_columns(Relation table)
+{
+	Bitmapset  *columns = unique_key(table);
+
 	return columns != NULL ? columns : all_columns(table);
+}
+
+bool
+raft_identity_is_unique(Relation table)
+{
+	return unique_key(table) != NULL;
+}
+
+bool
+raft_identity_has_references(Relation table)
+{
+	TupleDesc	descriptor = RelationGetDescr(table);
+
+	for (int i = 0; i < descriptor->natts; i++)
+	{
+		if (raft_column_travels(TupleDescAttr(descriptor, i)) &&
+			raft_type_has_references(TupleDescAttr(descriptor, i)->atttypid))
+			return true;
+	}
+	return false;
 }
 
 /* As stored: RelationGetIndexExpressions() folds constants, calling the owner's functions. */
@@ -143,7 +171,6 @@ raft_identity_unique_columns(Relation table)
 bool
 raft_identity_allows_successors(Relation table)
 {
-	TupleDesc	descriptor = RelationGetDescr(table);
 	List	   *indexes = RelationGetIndexList(table);
 	bool		allows = true;
 	ListCell   *cell;
@@ -156,8 +183,5 @@ raft_identity_allows_successors(Relation table)
 		index_close(index, AccessShareLock);
 	}
 	list_free(indexes);
-	for (int i = 0; i < descriptor->natts && allows; i++)
-		allows = !raft_column_travels(TupleDescAttr(descriptor, i)) ||
-			!raft_type_has_references(TupleDescAttr(descriptor, i)->atttypid);
-	return allows;
+	return allows && !raft_identity_has_references(table);
 }

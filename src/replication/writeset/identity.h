@@ -15,6 +15,10 @@
 
 /* The numbers of the key's columns: those of a unique index if one is suitable, else all. */
 extern Bitmapset *raft_identity_columns(Relation table);
+extern bool raft_identity_is_unique(Relation table);
+
+/* Does a column have values of regclass or the like? */
+extern bool raft_identity_has_references(Relation table);
 
 /*
  * Numbers of the columns on which the key, or a unique or exclusion index, depends.

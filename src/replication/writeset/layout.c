@@ -61,6 +61,8 @@ look_up(RaftLayout *layout, Relation table)
 	*layout = (RaftLayout) {.table = RelationGetRelid(table)};
 	layout->key = raft_identity_columns(table);
 	layout->unique = raft_identity_unique_columns(table);
+	layout->has_unique_key = raft_identity_is_unique(table);
+	layout->has_references = raft_identity_has_references(table);
 	layout->has_successors = raft_identity_allows_successors(table);
 	layout->needs_path = raft_path_is_needed(table);
 	raft_assert(bms_is_subset(layout->key, layout->unique));

@@ -19,6 +19,8 @@ typedef struct RaftLayout
 	StringInfoData heading;		/* schema, name and columns, as in bytes.h */
 	Bitmapset  *key;			/* column numbers */
 	Bitmapset  *unique;			/* those that unique indexes depend on */
+	bool		has_unique_key;
+	bool		has_references;
 	bool		has_successors; /* an update can travel as one: see bytes.h */
 	bool		needs_path;		/* an index runs functions of users */
 	const RaftCodec **codecs;	/* for each column; NULL if it does not travel */

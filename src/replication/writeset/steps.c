@@ -133,6 +133,7 @@ prepare_step(bool is_independent)
 {
 	static MemoryContextCallback callback = {.func = forget};
 
+	raft_touched_end_streaming();
 	if (spill == NULL)
 	{
 		spill = raft_spill_create(TopTransactionContext);

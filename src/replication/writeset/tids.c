@@ -39,7 +39,7 @@ compare_items(const void *a, const void *b)
 static void
 append_item(RaftTids *tids, uint64 item)
 {
-	if (tids->n > 0 && compare_items(&tids->items[tids->n - 1], &item) == 0)
+	if (tids->n > tids->n_passed && compare_items(&tids->items[tids->n - 1], &item) == 0)
 		tids->items[tids->n - 1] |= item;
 	else
 		tids->items[tids->n++] = item;
@@ -93,7 +93,7 @@ raft_tids_sort(RaftTids *tids)
 	if (i >= n)
 		return;
 	qsort(tids->items, n, sizeof(uint64), compare_items);
-	tids->n = 0;
+	tids->n = tids->n_passed = 0;
 	for (i = 0; i < n; i++)
 		append_item(tids, tids->items[i]);
 }
@@ -107,6 +107,17 @@ raft_tids_copy(const RaftTids *tids)
 	if (size > 0)
 		copy.items = memcpy(MemoryContextAllocHuge(CurrentMemoryContext, size), tids->items, size);
 	return copy;
+}
+
+RaftTids
+raft_tids_since(RaftTids *tids)
+{
+	RaftTids	rest = {.n = tids->n - tids->n_passed};
+
+	if (rest.n > 0)
+		rest.items = tids->items + tids->n_passed;
+	tids->n_passed = tids->n;
+	return raft_tids_copy(&rest);
 }
 
 static uint64 *

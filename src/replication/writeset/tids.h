@@ -18,6 +18,7 @@ typedef struct RaftTids
 	uint64	   *items;
 	int64		n;				/* of the items; 0 = no TID was added */
 	int64		allocated;
+	int64		n_passed;		/* those that raft_tids_since() has returned */
 } RaftTids;
 
 /* Initialize with zeroes. */
@@ -32,6 +33,9 @@ extern void raft_tids_add(RaftTids *tids, ItemPointer tid);
 extern void raft_tids_add_all(RaftTids *tids, const RaftTids *more);
 
 extern void raft_tids_free(RaftTids *tids);
+
+/* Returns a copy of those that were added since the last call.  The set must never be sorted. */
+extern RaftTids raft_tids_since(RaftTids *tids);
 
 /* Sorts the TIDs in physical order, and removes duplicates.  The functions below need that. */
 extern void raft_tids_sort(RaftTids *tids);

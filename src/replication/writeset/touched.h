@@ -34,6 +34,9 @@ typedef struct RaftTouched
 	RaftTids	new;			/* versions that were written */
 	const char *search_path;	/* of its first new version, if an index needs one */
 	bool		has_new;		/* that has been looked up */
+	int64		n_noted;		/* how often the trigger has noted a row */
+	int64		stream_at;		/* from this number on, it calls raft_streaming_hook */
+	bool		is_streamed;	/* some of the rows have been encoded already */
 	slist_node	link;
 } RaftTouched;
 
@@ -48,6 +51,13 @@ extern RaftTouchedFiles *raft_touched_files(void);
 
 /* Notes a version that was written (is_new), or replaced, as the trigger does. */
 extern void raft_touched_add(Relation table, ItemPointer tid, bool is_new);
+
+/* Called by the trigger after its note, for commit/streaming.c. */
+extern void (*raft_streaming_hook) (Relation table, RaftTouched *touched);
+
+/* The rows that were streamed, and the notes since, no longer add up to the write set. */
+extern void raft_touched_end_streaming(void);
+extern bool raft_touched_can_stream(void);
 
 /* NULL if nothing was touched there. */
 extern const RaftTouched *raft_touched_find(const RaftTouchedFiles *files, RaftFile file);

@@ -207,6 +207,13 @@ raft_unseen_count(Oid table)
 		account_for(account, accounted_rows(account) + 1);
 }
 
+bool
+raft_unseen_exist(Relation table)
+{
+	return table->pgstat_info == NULL ||
+		written_rows(table->pgstat_info->trans) != accounted_rows(account_of(table->rd_id));
+}
+
 /* Index expressions and the conditions of other triggers run between a write and our note. */
 static bool
 runs_code_before_note(Relation table)
@@ -232,8 +239,7 @@ raft_unseen_begin_writer(Relation table)
 {
 	Account    *account = account_of(RelationGetRelid(table));
 
-	if (table->rd_refcnt > 1 && table->pgstat_info != NULL &&
-		written_rows(table->pgstat_info->trans) != accounted_rows(account) &&
+	if (table->rd_refcnt > 1 && table->pgstat_info != NULL && raft_unseen_exist(table) &&
 		runs_code_before_note(table) && !list_member_ptr(own.overtaken, account))
 	{
 		MemoryContext context = MemoryContextSwitchTo(TopTransactionContext);

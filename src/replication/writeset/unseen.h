@@ -24,6 +24,9 @@ extern void raft_unseen_collect(void);
 /* A capture trigger has seen one row. */
 extern void raft_unseen_count(Oid table);
 
+/* Has the trigger yet to see a row that was written in this table? */
+extern bool raft_unseen_exist(Relation table);
+
 /* That was the first row of a statement. */
 extern void raft_unseen_begin_writer(Relation table);
 

@@ -13,6 +13,7 @@
 #include "raft_pg.h"
 
 #include "replication/writeset/segments.h"
+#include "replication/writeset/touched.h"
 
 /* The rows of this node differ from those of the others. */
 #define RAFT_ERRCODE_DIFFERS	MAKE_SQLSTATE('5', '5', 'R', '0', '2')
@@ -34,12 +35,19 @@ extern bool raft_writeset_can_be_deferred(void);
  */
 extern void raft_writeset_encode(RaftStream *stream, bool only_noted);
 
+/*
+ * Appends what was noted in one table since the last call.  All its rows must be noted.  From now
+ * on raft_writeset_encode() leaves these out, unless raft_touched_end_streaming() is called.
+ */
+extern void raft_writeset_stream(RaftStream *stream, Relation table, RaftTouched *touched);
+
 /* The tables that raft_writeset_apply() keeps open between calls.  Initialize with zeroes. */
 typedef struct RaftTargets
 {
 	MemoryContext context;		/* below that of the transaction; NULL = none is open */
 	List	   *open;
 	struct Target *continued;	/* the next segment has more of its rows; NULL = none */
+	bool		are_many;		/* for the caller to set: the rows fill many pages */
 } RaftTargets;
 
 /*

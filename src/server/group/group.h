@@ -145,6 +145,7 @@ typedef struct RaftSpool RaftSpool;
 typedef struct RaftControl RaftControl;
 typedef struct RaftReadState RaftReadState;
 typedef struct RaftApplying RaftApplying;
+typedef struct RaftParallel RaftParallel;
 typedef struct RaftPauses RaftPauses;
 typedef struct RaftStatistics RaftStatistics;
 typedef struct RaftHistory RaftHistory;
@@ -154,13 +155,14 @@ typedef enum RaftWorkerKind
 	RAFT_WORKER_NODE,
 	RAFT_WORKER_APPLIER,
 	RAFT_WORKER_FLUSHER,
+	RAFT_WORKER_PARALLEL,		/* only while a large transaction is running on the leader */
 	RAFT_WORKER_SNAPSHOT,		/* only while a snapshot is wanted */
 	RAFT_WORKER_SPOOLER,		/* from a snapshot until the node has caught up */
 	RAFT_WORKER_NOTIFIER,		/* only after a leader change */
 	RAFT_WORKER_MAINTENANCE,		/* only while it builds indexes or analyzes tables */
 	RAFT_WORKER_ADOPTER			/* only until an existing database is adopted */
 } RaftWorkerKind;
-#define RAFT_WORKER_KINDS	8
+#define RAFT_WORKER_KINDS	9
 
 /* What the function raft_pg.on_leader_change knows about this node. */
 typedef enum RaftNotified
@@ -254,6 +256,7 @@ typedef struct RaftGroup
 	RaftControl *control;		/* other requests to the node worker */
 	RaftReadState *reads;		/* read indexes */
 	RaftApplying *applying;		/* which worker applies entries, and its failures */
+	RaftParallel *parallel;		/* the transaction of the parallel applier */
 	RaftPauses *pauses;			/* sessions for which the applier pauses */
 	RaftStatistics *statistics; /* the tables that are to be analyzed */
 	RaftHistory *history;		/* recent elections, transfers and snapshots */

@@ -61,13 +61,47 @@ static RaftGroupWatch watch_group = NULL;	/* set in the postmaster */
 /* When the launcher must wake up even if its latch is not set; 0 = never. */
 static RaftTime next_wakeup;
 
-static const char *const worker_type[] = {"raft_pg node", "raft_pg applier", "raft_pg flusher",
-	"raft_pg snapshot", "raft_pg spooler",
-	"raft_pg notifier", "raft_pg maintenance", "raft_pg adopter"};
-static const char *const worker_function[] = {"raft_node_main", "raft_applier_main",
-	"raft_flusher_main", "raft_snapshot_main", "raft_spooler_main",
-	"raft_notifier_main", "raft_maintenance_main",
-	"raft_adopter_main"};
+static const struct
+{
+	const char *type;
+	const char *function;
+}			kinds[RAFT_WORKER_KINDS] = {
+	[RAFT_WORKER_NODE] = {"raft_pg node", "raft_node_main"},
+	[RAFT_WORKER_APPLIER] = {"raft_pg applier", "raft_applier_main"},
+	[RAFT_WORKER_FLUSHER] = {"raft_pg flusher", "raft_flusher_main"},
+	[RAFT_WORKER_PARALLEL] = {"raft_pg parallel applier", "raft_parallel_main"},
+	[RAFT_WORKER_SNAPSHOT] = {"raft_pg snapshot", "raft_snapshot_main"},
+	[RAFT_WORKER_SPOOLER] = {"raft_pg spooler", "raft_spooler_main"},
+	[RAFT_WORKER_NOTIFIER] = {"raft_pg notifier", "raft_notifier_main"},
+	[RAFT_WORKER_MAINTENANCE] = {"raft_pg maintenance", "raft_maintenance_main"},
+	[RAFT_WORKER_ADOPTER] = {"raft_pg adopter", "raft_adopter_main"}
+};
+
+BackgroundWorkerHandle *
+raft_worker_start(RaftGroup *group, RaftWorkerKind kind, uint64 extra)
+{
+	BackgroundWorker worker = {0};
+	BackgroundWorkerHandle *handle;
+	MemoryContext context = MemoryContextSwitchTo(TopMemoryContext);
+
+	snprintf(worker.bgw_name, sizeof(worker.bgw_name), "%s: %s", kinds[kind].type,
+			 group->database_name);
+	strlcpy(worker.bgw_type, kinds[kind].type, sizeof(worker.bgw_type));
+	worker.bgw_flags = BGWORKER_SHMEM_ACCESS;
+	if (kind != RAFT_WORKER_FLUSHER)
+		worker.bgw_flags |= BGWORKER_BACKEND_DATABASE_CONNECTION;
+	worker.bgw_start_time = BgWorkerStart_RecoveryFinished;
+	worker.bgw_restart_time = BGW_NEVER_RESTART;
+	strlcpy(worker.bgw_library_name, LIBRARY_NAME, sizeof(worker.bgw_library_name));
+	strlcpy(worker.bgw_function_name, kinds[kind].function, sizeof(worker.bgw_function_name));
+	worker.bgw_main_arg = ObjectIdGetDatum(group->database);
+	memcpy(worker.bgw_extra, &extra, sizeof(extra));
+	worker.bgw_notify_pid = MyProcPid;
+	if (!RegisterDynamicBackgroundWorker(&worker, &handle))
+		handle = NULL;
+	MemoryContextSwitchTo(context);
+	return handle;
+}
 
 void
 raft_launcher_register(RaftGroupWatch watch)
@@ -197,9 +231,7 @@ database_name(Oid database)
 static bool
 start_worker(WorkerInfo *info, RaftGroup *group, Oid database, RaftWorkerKind kind, RaftTime now)
 {
-	BackgroundWorker worker = {0};
 	char	   *name = database_name(database);
-	MemoryContext oldcontext;
 
 	if (name == NULL)
 		return false;
@@ -207,18 +239,6 @@ start_worker(WorkerInfo *info, RaftGroup *group, Oid database, RaftWorkerKind ki
 	SpinLockAcquire(&group->mutex);
 	strlcpy(group->database_name, name, sizeof(group->database_name));
 	SpinLockRelease(&group->mutex);
-
-	snprintf(worker.bgw_name, sizeof(worker.bgw_name), "%s: %s", worker_type[kind], name);
-	strlcpy(worker.bgw_type, worker_type[kind], sizeof(worker.bgw_type));
-	worker.bgw_flags = BGWORKER_SHMEM_ACCESS;
-	if (kind != RAFT_WORKER_FLUSHER)
-		worker.bgw_flags |= BGWORKER_BACKEND_DATABASE_CONNECTION;
-	worker.bgw_start_time = BgWorkerStart_RecoveryFinished;
-	worker.bgw_restart_time = BGW_NEVER_RESTART;
-	strlcpy(worker.bgw_library_name, LIBRARY_NAME, sizeof(worker.bgw_library_name));
-	strlcpy(worker.bgw_function_name, worker_function[kind], sizeof(worker.bgw_function_name));
-	worker.bgw_main_arg = ObjectIdGetDatum(database);
-	worker.bgw_notify_pid = MyProcPid;
 
 	/* write the note before the worker can cause a crash */
 	if (kind == RAFT_WORKER_NODE)
@@ -229,12 +249,8 @@ start_worker(WorkerInfo *info, RaftGroup *group, Oid database, RaftWorkerKind ki
 	}
 
 	info->done = count_done(group, kind);
-
-	/* the handle must outlive this call */
-	oldcontext = MemoryContextSwitchTo(TopMemoryContext);
-	if (!RegisterDynamicBackgroundWorker(&worker, &info->handle))
+	if ((info->handle = raft_worker_start(group, kind, 0)) == NULL)
 	{
-		info->handle = NULL;
 		info->not_before = raft_deadline_in(LONGEST_DELAY_MS);
 		if (!is_optional(kind))
 			raft_group_set_error(group, "out of background worker slots",
@@ -250,7 +266,6 @@ start_worker(WorkerInfo *info, RaftGroup *group, Oid database, RaftWorkerKind ki
 	}
 	else
 		(void) raft_log_throttle_end(&info->no_slot);
-	MemoryContextSwitchTo(oldcontext);
 
 	info->started = now;
 	pfree(name);
@@ -358,8 +373,9 @@ is_wanted(RaftGroup *group, RaftWorkerKind kind, RaftGroupState state, const boo
 			return state == RAFT_GROUP_RUNNING && !group->is_witness;
 		case RAFT_WORKER_SNAPSHOT:
 			return pg_atomic_read_u32(&group->snapshot_wanted) != 0;
+		case RAFT_WORKER_PARALLEL:
 		case RAFT_WORKER_SPOOLER:
-			return false;		/* the snapshot worker starts it */
+			return false;		/* the applier and the snapshot worker start these */
 		case RAFT_WORKER_NOTIFIER:
 			return state == RAFT_GROUP_RUNNING && alive[RAFT_WORKER_APPLIER] &&
 				needs_notifier(group);

@@ -10,6 +10,8 @@
 
 #include "server/group/group.h"
 
+#include "postmaster/bgworker.h"
+
 /*
  * Called by the launcher for the group in slot n whenever it wakes up.  Returns when to call it
  * again at the latest; 0 = no deadline.
@@ -18,6 +20,13 @@ typedef RaftTime (*RaftGroupWatch) (RaftGroup *group, int n);
 
 /* Registers the launcher; called from _PG_init. */
 extern void raft_launcher_register(RaftGroupWatch watch);
+
+/*
+ * Starts a worker of the group, with this number in bgw_extra.  Its start and exit set our latch.
+ * Returns its handle in TopMemoryContext, or NULL if no background worker slot is free.
+ */
+extern BackgroundWorkerHandle *raft_worker_start(RaftGroup *group, RaftWorkerKind kind,
+												 uint64 extra);
 
 /* Sets the launcher's latch. */
 extern void raft_launcher_wake(void);
@@ -46,6 +55,7 @@ extern PGDLLEXPORT void raft_snapshot_main(Datum arg);	/* in replication/snapsho
 extern PGDLLEXPORT void raft_spooler_main(Datum arg);	/* likewise */
 extern PGDLLEXPORT void raft_adopter_main(Datum arg);	/* in replication/adoption */
 extern PGDLLEXPORT void raft_applier_main(Datum arg);	/* in replication/apply */
+extern PGDLLEXPORT void raft_parallel_main(Datum arg);	/* likewise */
 extern PGDLLEXPORT void raft_maintenance_main(Datum arg);	/* likewise */
 extern PGDLLEXPORT void raft_notifier_main(Datum arg);	/* in session */
 

@@ -1,0 +1,87 @@
+/*-------------------------------------------------------------------------
+ *
+ * streaming.c
+ *	  Sends the rows of a large transaction while it is still running.
+ *
+ * Then followers can work side by side with the session (apply/parallel.c), and little is left to
+ * do at COMMIT.  They check no foreign keys, so each table is streamed by itself, whenever enough
+ * of its rows have been written.  Our locks keep others from these rows, so that it makes no
+ * difference where in the log they are applied, up to the transaction's entry.
+ *
+ * Streaming only saves time.  The trigger's notes remain complete, and if what was streamed becomes
+ * void, it is discarded and COMMIT sends everything anew.  That happens after ROLLBACK TO of rows
+ * that have left, after DDL, and if a table is emptied or has unseen writes after it was streamed.
+ *
+ *-------------------------------------------------------------------------
+ */
+#include "replication/commit/streaming.h"
+
+#include "replication/commit/chunks.h"
+#include "replication/writeset/layout.h"
+#include "replication/writeset/unseen.h"
+#include "replication/writeset/writeset.h"
+
+/* We stream so many rows at a time as would fill a chunk if they had this size. */
+#define ROW_BYTES	128
+
+/*
+ * A follower that has yet to build the key's index scans the table for each set of updates and
+ * deletions.  So the sets grow: each has at least this fraction of all rows so far.
+ */
+#define GROWTH		16
+
+/* Of the (sub)transactions whose rows were streamed, the one that is undone first. */
+static TransactionId innermost = InvalidTransactionId;
+
+/* Still true after an error that has interrupted us. */
+static bool is_encoding = false;
+
+void
+raft_streaming_check(void)
+{
+	if (!TransactionIdIsValid(innermost) ||
+		(raft_touched_by(innermost) && raft_touched_can_stream() && !is_encoding))
+		return;
+	raft_touched_end_streaming();
+	raft_chunks_discard();
+	raft_streaming_forget();
+}
+
+void
+raft_streaming_forget(void)
+{
+	innermost = InvalidTransactionId;
+	is_encoding = false;
+}
+
+/*
+ * Without a key, a follower may take another of equal rows than the one that we have locked.  And
+ * no lock keeps the object of a reference from being renamed.
+ */
+static bool
+is_streamable(Relation table, const RaftTouched *touched)
+{
+	const RaftLayout *layout = raft_layout_of(table);
+
+	return (layout->has_unique_key || touched->old.n == 0) && !layout->has_references &&
+		!raft_touched_by(touched->replaced) && !raft_local_writes_forced && !IsInParallelMode();
+}
+
+void
+raft_streaming_consider(Relation table, RaftTouched *touched)
+{
+	int64		rows = raft_max_command_bytes() / ROW_BYTES;
+	bool		is_first = touched->stream_at == 0;
+
+	/* COPY writes many rows before we see the first; a part of them might violate a constraint */
+	if (!is_first && raft_unseen_exist(table))
+		return;
+	touched->stream_at = touched->n_noted +
+		(touched->old.n == 0 ? rows : Max(rows, touched->n_noted / GROWTH));
+	if (is_first || !is_streamable(table, touched))
+		return;
+	innermost = raft_touched_innermost();
+	is_encoding = true;
+	raft_writeset_stream(raft_chunks_stream(), table, touched);
+	is_encoding = false;
+}

@@ -101,7 +101,7 @@ raft_tids_sort(RaftTids *tids)
 RaftTids
 raft_tids_copy(const RaftTids *tids)
 {
-	RaftTids	copy = {NULL, tids->n, tids->n};
+	RaftTids	copy = {.n = tids->n,.allocated = tids->n};
 	Size		size = tids->n * sizeof(uint64);
 
 	if (size > 0)

@@ -1,0 +1,206 @@
+# Followers apply a large transaction while it is still running on the leader.  Whatever becomes of
+# the transaction, or of the process that does so, it takes effect once or not at all.
+
+use strict;
+use warnings;
+
+use FindBin;
+use lib "$FindBin::RealBin/lib";
+use RaftCluster;
+use RaftInjection;
+use Test::More;
+
+my $cluster = RaftCluster->new(
+	database => 1,
+	settings => {
+		deadlock_timeout           => '200ms',
+		'raft_pg.election_timeout' => '1s',
+		'raft_pg.max_command_size' => '4kB' });
+my $leader     = $cluster->start;
+my $client     = $cluster->client($leader);
+my ($follower) = $cluster->others($leader);
+my $worker     = q{FROM pg_stat_activity WHERE backend_type = 'raft_pg parallel applier'};
+
+sub run
+{
+	foreach my $statement (@_)
+	{
+		my $error = $client->query($statement)->{error};
+		die "$statement: $error->{M}" if $error;
+	}
+	return;
+}
+
+sub fill { return "INSERT INTO $_[0] SELECT i, i FROM generate_series(1, 5000) i" }
+
+# Begins a transaction.  Returns the xid with which the follower applies it.
+sub begin
+{
+	run('BEGIN', @_);
+	return $cluster->wait_until('the parallel applier',
+		sub { $cluster->value($follower, "SELECT backend_xid $worker") });
+}
+
+sub worker_ends
+{
+	return $cluster->wait_until('its end',
+		sub { $cluster->value($follower, "SELECT count(*) $worker") eq '0' });
+}
+
+# Returns the leader's result, if all nodes are alike, and nothing remains of the streaming.
+sub outcome
+{
+	my ($query) = @_;
+
+	run('INSERT INTO other VALUES (0)');
+	$cluster->catch_up;
+	worker_ends() or return 'the worker remains';
+	return 'chunks remain' if $cluster->value($follower, 'SELECT count(*) FROM raft.chunks') ne '0';
+	return $cluster->differences($leader) || $cluster->value($leader, $query);
+}
+
+sub xmins { return $cluster->value($follower, "SELECT DISTINCT xmin::text FROM $_[0]") }
+
+run('CREATE TABLE item (id int PRIMARY KEY, number int UNIQUE, flag bool)',
+	'CREATE TABLE bag (id int, number int)',
+	'CREATE TABLE other (id int)');
+$cluster->catch_up;
+
+# --- it commits ---
+
+my $xid = begin(fill('item'));
+is($cluster->client($leader)->query('INSERT INTO other VALUES (1)')->{error}{M},
+	undef, 'others commit while a transaction is streamed');
+$cluster->catch_up;
+is( $cluster->value(
+		$follower, 'SELECT (SELECT count(*) FROM other) || $$ $$ || count(*) FROM item'),
+	'1 0',
+	'a follower shows their rows, but none that were streamed');
+run('ANALYZE item', 'COMMIT');
+is(outcome('SELECT count(*) FROM item'), 5000, 'it commits');
+is(xmins('item'),                        $xid, 'in the transaction that the follower had begun');
+ok( $cluster->wait_until(
+		'statistics',
+		sub { $cluster->value($follower, q{SELECT count(*) FROM pg_stats WHERE tablename = 'item'}) }
+	),
+	'which passes its ANALYZE on');
+
+$xid = begin(
+	'UPDATE item SET number = -number',
+	'SAVEPOINT kept',
+	'UPDATE item SET number = 5001 - id',
+	'RELEASE kept',
+	'DELETE FROM item WHERE id % 2 = 0',
+	'UPDATE item SET flag = true');
+run('COMMIT');
+is(outcome('SELECT count(*) FROM item WHERE flag'), 2500, 'rows can change several times');
+is(xmins('item'),                                   $xid, 'and all of that is streamed');
+
+$xid = begin('TRUNCATE item', fill('item'));
+run('COMMIT');
+is(outcome('SELECT count(*) FROM item'), 5000, 'a table is emptied and filled');
+is(xmins('item'),                        $xid, 'likewise');
+
+run(q{CREATE FUNCTION reuse(int) RETURNS bool LANGUAGE sql
+		AS 'INSERT INTO item VALUES (-$1, $1) RETURNING false'},
+	q{CREATE TRIGGER a AFTER UPDATE ON item FOR EACH ROW WHEN (reuse(OLD.number))
+		EXECUTE FUNCTION suppress_redundant_updates_trigger()},
+	'INSERT INTO item VALUES (0, 0); UPDATE item SET number = number + 10000 WHERE id > 0',
+	'DROP TRIGGER a ON item');
+is(outcome('SELECT count(*) FROM item'),
+	10001, 'a unique value is taken again before the trigger has noted that it is free');
+
+# --- what was streamed is void ---
+
+run('TRUNCATE item');
+begin(fill('item'));
+run('ROLLBACK');
+is(outcome('SELECT count(*) FROM item'), 0, 'nothing remains after ROLLBACK');
+
+begin('SAVEPOINT undone', fill('item'));
+run('ROLLBACK TO undone');
+ok(worker_ends(), 'after ROLLBACK TO, the follower gives up the rows at once');
+$cluster->client($leader)->query('INSERT INTO item VALUES (1, 1)');
+run(fill('bag'), 'COMMIT');
+is(outcome('SELECT count(*) FROM item'), 1, 'others can take their keys');
+
+begin('DELETE FROM item', fill('item'));
+run('ALTER TABLE item RENAME flag TO mark', 'UPDATE item SET mark = true WHERE id < 10', 'COMMIT');
+is(outcome('SELECT count(mark) FROM item'), 9, 'DDL can follow');
+
+begin('TRUNCATE bag', fill('bag'));
+run('TRUNCATE bag', 'INSERT INTO bag VALUES (1, 1)', 'COMMIT');
+is(outcome('SELECT count(*) FROM bag'), 1, 'the table can be emptied again');
+
+my $id   = '00000000-0000-0000-0000-000000000001';
+my $stop = RaftInjection->new($cluster, $leader);
+begin("SET LOCAL raft_pg.request_id = '$id'", fill('bag'));
+$stop->set('commit_pending', 'wait ' . $client->value('SELECT pg_backend_pid()'));
+$client->send_query('COMMIT');
+$stop->wait_reached('commit_pending');
+$cluster->value($leader, "SELECT raft_resolve_request('$id')");
+$stop->clear('commit_pending');
+ok($client->answer->{error}, 'its request is resolved at the last moment');
+is(outcome('SELECT count(*) FROM bag'), 1, 'then it has no effect');
+
+# --- the follower gives up ---
+
+$stop = RaftInjection->new($cluster, $follower);
+foreach my $case (
+	[ 'is terminated',     sub { $cluster->value($follower, "SELECT pg_terminate_backend(pid) $worker") } ],
+	[ 'yields its locks',  sub { $cluster->value($follower, 'VACUUM FULL bag') } ],
+	[ 'fails at the end',  sub { $stop->set('parallel_committing', 'error') } ],
+	[ 'meets a snapshot',  sub { $cluster->value($follower, 'SELECT raft_repair()') } ],
+	[ 'is in a crash', sub { $cluster->crash($follower); $cluster->start_again($follower) } ])
+{
+	my ($what, $action) = @$case;
+
+	run('TRUNCATE bag');
+	begin(fill('bag'));
+	$action->();
+	run('COMMIT');
+	is(outcome('SELECT count(*) FROM bag'), 5000, "the rows arrive once if the worker $what");
+	$stop->clear('parallel_committing');
+}
+
+# --- an index is built meanwhile ---
+
+my $is_valid = q{SELECT indisvalid FROM pg_index WHERE indexrelid = 'fickle_key'::regclass};
+sub let_fail
+{
+	$cluster->value($follower, $_) foreach "ALTER SYSTEM SET geqo_seed = $_[0]", 'SELECT pg_reload_conf()';
+	return;
+}
+
+let_fail(1);
+run('TRUNCATE bag',
+	'INSERT INTO bag VALUES (0, 0)',
+	q{CREATE FUNCTION fickle(int) RETURNS int IMMUTABLE LANGUAGE plpgsql
+		AS $$BEGIN RETURN $1 / (1 - current_setting('geqo_seed')::int); END$$},
+	'CREATE UNIQUE INDEX fickle_key ON bag (fickle(id))');
+$cluster->catch_up;
+is($cluster->value($follower, $is_valid), 'f', 'a follower has not built a unique index');
+begin(fill('bag'));
+let_fail(0);
+$cluster->wait_until('the index', sub { $cluster->value($follower, $is_valid) eq 't' });
+run('COMMIT');
+outcome('SELECT');
+is( $cluster->value(
+		$follower, 'SET enable_seqscan = off; SELECT count(*) FROM bag WHERE fickle(id) >= 0'),
+	5001,
+	'if it does so meanwhile, the index gets the rows that were streamed');
+
+# --- the leader fails ---
+
+run('TRUNCATE item');
+is($cluster->value($_, 'SELECT repairs FROM pg_stat_raft'), 0, "$_ has needed no repair")
+  foreach $cluster->names;
+begin(fill('item'));
+my $former = $leader;
+$cluster->crash($former);
+ok(worker_ends(), 'the next leader ends the worker');
+$cluster->start_again($former);
+$client = $cluster->client($leader = $cluster->wait_leader);
+is(outcome('SELECT count(*) FROM item'), 0, 'and nothing remains');
+
+done_testing();

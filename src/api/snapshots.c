@@ -13,7 +13,6 @@
 #include "miscadmin.h"
 #include "replication/apply/apply.h"
 #include "replication/snapshot/snapshot.h"
-#include "server/group/history.h"
 #include "storage/ipc.h"
 #include "utils/builtins.h"
 #include "utils/timestamp.h"
@@ -62,7 +61,8 @@ raft_sql_repair(PG_FUNCTION_ARGS)
 	do
 	{
 		raft_group_restart_now(repair.group);
-		repair.request = raft_snapshot_request(repair.group, source, NULL, 0);
+		repair.request = raft_snapshot_request(repair.group, source, NULL, 0,
+											   "raft_repair() was called");
 	} while (repair.request == 0 && raft_snapshot_await_automatic(repair.group));
 	if (repair.request == 0)
 		ereport(ERROR,
@@ -70,7 +70,6 @@ raft_sql_repair(PG_FUNCTION_ARGS)
 				 errmsg("a snapshot is already being installed"),
 				 errhint("See pg_stat_progress_raft_snapshot.")));
 
-	raft_history_add(repair.group, RAFT_HISTORY_SNAPSHOT, source, "raft_repair() was called");
 	raft_group_restart_now(repair.group);
 	PG_ENSURE_ERROR_CLEANUP(cancel_repair, PointerGetDatum(&repair));
 	{

@@ -14,7 +14,6 @@
 #include "replication/order/applying.h"
 #include "replication/order/shared.h"
 #include "server/group/health.h"
-#include "server/group/history.h"
 #include "server/group/workers.h"
 #include "worker/node.h"
 
@@ -114,21 +113,23 @@ raft_node_need_repair(RaftNode *node, RaftNodeId source, RaftIndex index)
 {
 	const char *name = raft_peers_name(node->peers, source);
 	RaftApplierStatus applier;
+	char		reason[sizeof(applier.last_error) + 64];
 
 	node->source_named_at = node->now;
 	if (name == NULL || node->repair != 0 || !repair_is_due(node))
 		return;
 	raft_group_get_applier(node->group, &applier);
-	if (snapshot_can_help(&applier))
-		node->repair = raft_snapshot_request(node->group, name,
-											 raft_peers_conninfo(node->peers, source), index);
+	if (!snapshot_can_help(&applier))
+		return;
+	snprintf(reason, sizeof(reason), "this node is stuck at entry %llu: %s",
+			 (unsigned long long) index,
+			 applier.last_error[0] != '\0' ? applier.last_error : "its applier ends");
+	node->repair = raft_snapshot_request(node->group, name,
+										 raft_peers_conninfo(node->peers, source), index, reason);
 	if (node->repair == 0)
 		return;
 	lengthen_pause(node);
 	node->status.repairs++;
-	raft_history_add(node->group, RAFT_HISTORY_SNAPSHOT, name,
-					 psprintf("this node is stuck at entry %llu: %s", (unsigned long long) index,
-							  applier.last_error[0] != '\0' ? applier.last_error : "its applier ends"));
 	ereport(WARNING,
 			(errmsg("Raft node \"%s\" is stuck at entry %llu and takes a snapshot from node \"%s\"",
 					node->name, (unsigned long long) index, name),

@@ -12,7 +12,6 @@
 
 #include "replication/order/applying.h"
 #include "replication/snapshot/spool.h"
-#include "server/group/history.h"
 #include "worker/node.h"
 
 /* Delays between two attempts, in microseconds. */
@@ -33,8 +32,7 @@ raft_node_first_snapshot(RaftGroup *group, const RaftNodeOrigin *origin, const c
 	ereport(LOG,
 			(errmsg("Raft node \"%s\" joins its group and takes a snapshot from a member",
 					origin->name)));
-	raft_history_add(group, RAFT_HISTORY_SNAPSHOT, source, "this node joins the group");
-	(void) raft_snapshot_request(group, source, NULL, 1);
+	(void) raft_snapshot_request(group, source, NULL, 1, "this node joins the group");
 	(void) raft_snapshot_await(group, raft_snapshot_last_request(group));
 }
 
@@ -47,17 +45,16 @@ raft_node_need_snapshot(RaftNode *node, RaftNodeId leader, RaftIndex least)
 {
 	/* a witness that leads cannot give a snapshot, but another member may */
 	bool		any = raft_node_is_witness(node, leader) && !node->group->is_witness;
+	const char *reason = "this node lacks entries that are no longer in the leader's log";
 
 	node->source_named_at = node->now;
 	if (raft_spool_request(node->group, least))
 		return;
 	if (node->now < node->next_snapshot ||
 		raft_snapshot_request(node->group, any ? NULL : raft_peers_name(node->peers, leader),
-							  any ? NULL : raft_peers_conninfo(node->peers, leader), least) == 0)
+							  any ? NULL : raft_peers_conninfo(node->peers, leader), least,
+							  reason) == 0)
 		return;
-	raft_history_add(node->group, RAFT_HISTORY_SNAPSHOT,
-					 any ? NULL : raft_peers_name(node->peers, leader),
-					 "this node lacks entries that are no longer in the leader's log");
 	ereport(LOG,
 			(errmsg("Raft node \"%s\" lacks entries that are no longer in the log of its leader",
 					node->name),

@@ -12,6 +12,7 @@
 
 #include "miscadmin.h"
 #include "replication/snapshot/shared.h"
+#include "server/group/history.h"
 
 /* The snapshot worker must start within this time. */
 #define START_MS		30000
@@ -71,7 +72,8 @@ raft_snapshot_get_installed(RaftGroup *group, RaftGroupInstalled *installed)
 /* --- requests --- */
 
 uint64
-raft_snapshot_request(RaftGroup *group, const char *source, const char *conninfo, RaftIndex least)
+raft_snapshot_request(RaftGroup *group, const char *source, const char *conninfo, RaftIndex least,
+					  const char *reason)
 {
 	RaftSnapshots *snapshots = group->snapshots;
 	uint64		request = 0;
@@ -86,8 +88,10 @@ raft_snapshot_request(RaftGroup *group, const char *source, const char *conninfo
 		snapshots->request.least = least;
 	}
 	SpinLockRelease(&snapshots->mutex);
-	if (request != 0)
-		raft_group_want_snapshot_worker(group);
+	if (request == 0)
+		return 0;
+	raft_history_add(group, RAFT_HISTORY_SNAPSHOT, source, reason);
+	raft_group_want_snapshot_worker(group);
 	return request;
 }
 

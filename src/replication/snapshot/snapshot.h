@@ -96,10 +96,10 @@ extern const RaftGroupPart raft_snapshots_part;
  * Requests a snapshot of "source" (NULL: any member) that covers the entries up to "least".
  * conninfo, if not NULL, leads to a source that need not be in our configuration.  Returns the
  * request's number, or 0 if another is in progress.  Never waits for a lock, so the node worker may
- * call it at will.  After a failure, the next attempt is delayed.
+ * call it at will.  After a failure, the next attempt is delayed.  The history gets the reason.
  */
 extern uint64 raft_snapshot_request(RaftGroup *group, const char *source, const char *conninfo,
-									RaftIndex least);
+									RaftIndex least, const char *reason);
 
 /* Has this request ended, successfully or not? */
 extern bool raft_snapshot_is_finished(RaftGroup *group, uint64 request);

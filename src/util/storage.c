@@ -49,6 +49,18 @@
 
 /* --- files --- */
 
+void
+raft_storage_loosen_keys(Relation index)
+{
+	for (int i = 0; raft_is_worker && i < RelationGetNumberOfAttributes(index); i++)
+	{
+		Form_pg_attribute key = TupleDescAttr(RelationGetDescr(index), i);
+
+		if (key->attlen == -1 && TypeIsToastable(key->atttypid))
+			key->attstorage = TYPSTORAGE_EXTENDED;
+	}
+}
+
 /* Builds an index for the table's new file.  Parallel workers would lock readers out of it. */
 static void
 rebuild_index(Relation table, Oid oid)
@@ -70,6 +82,7 @@ rebuild_index(Relation table, Oid oid)
 		info->ii_ExclusionOps = NULL;
 	}
 	raft_set_new_file(index);
+	raft_storage_loosen_keys(index);
 	raft_index_build(table, index, info);
 	index_close(index, NoLock);
 }

@@ -30,6 +30,12 @@ extern void raft_storage_renew(Relation table);
 extern List *raft_storage_loosen(Relation table, TupleTableSlot **rows, int n);
 extern void raft_storage_tighten(Relation table, const List *columns);
 
+/*
+ * Likewise an index keeps the keys that it has compressed before SET STORAGE.  Call this before
+ * building one: then a worker compresses large keys, whatever the catalog says.
+ */
+extern void raft_storage_loosen_keys(Relation index);
+
 /* Gets a row, in the current memory context.  Returns false if there is none. */
 typedef bool (*RaftRowSource) (void *argument, Datum *values, bool *nulls);
 

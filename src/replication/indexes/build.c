@@ -107,6 +107,7 @@ raft_index_fill(Relation table, Oid oid)
 	info->ii_Concurrent = true; /* by an MVCC snapshot */
 	info->ii_Unique &= index->rd_index->indimmediate;
 	info->ii_ExclusionOps = NULL;
+	raft_storage_loosen_keys(index);
 	raft_index_build(table, index, info);
 	index_close(index, NoLock);
 }

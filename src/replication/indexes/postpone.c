@@ -113,6 +113,7 @@ note_index(Relation index)
 	Oid			oid = RelationGetRelid(index);
 
 	CommandCounterIncrement();	/* as PostgreSQL does next */
+	raft_storage_loosen_keys(index);
 	if (raft_index_may_fail(index) && raft_index_runs_users_code(oid))
 	{
 		RaftIndexRow row = {oid, raft_search_path(), maintenance_work_mem, false, NULL};

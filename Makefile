@@ -333,6 +333,7 @@ OBJS = \
 	src/util/queue.o \
 	src/util/settings.o \
 	src/util/spill.o \
+	src/util/stack.o \
 	src/util/storage.o \
 	src/worker/actions.o \
 	src/worker/boot.o \

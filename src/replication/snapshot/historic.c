@@ -27,6 +27,7 @@
 #include "storage/lmgr.h"
 #include "storage/proc.h"
 #include "util/dependents.h"
+#include "util/stack.h"
 #include "utils/guc.h"
 #include "utils/inval.h"
 #include "utils/memutils.h"
@@ -53,6 +54,7 @@ begin_with(Snapshot snapshot)
 	begun_in = GetCurrentSubTransactionId();
 	FirstSnapshotSet = false;	/* PostgreSQL asserts that while it hands out this snapshot */
 	SetupHistoricSnapshot(historic, NULL);
+	raft_stack_extend(true);	/* every reader prints definitions */
 	InvalidateSystemCaches();
 	context = MemoryContextSwitchTo(TopTransactionContext);
 	session_bound = raft_session_bound_objects();
@@ -82,6 +84,7 @@ raft_historic_end(void)
 	if (historic != NULL)
 	{
 		TeardownHistoricSnapshot(false);
+		raft_stack_extend(false);
 		FirstSnapshotSet = true;
 		UnregisterSnapshotFromOwner(historic, TopTransactionResourceOwner);
 		historic = NULL;

@@ -23,6 +23,7 @@
 #include "server/net/peer.h"
 #include "storage/ipc.h"
 #include "util/privileges.h"
+#include "util/stack.h"
 #include "utils/guc.h"
 #include "utils/memutils.h"
 
@@ -227,6 +228,7 @@ snapshot_body(void *arg)
 		proc_exit(0);
 	for (int i = 0; i < (int) lengthof(settings); i++)
 		SetConfigOption(settings[i].name, settings[i].value, PGC_SUSET, PGC_S_OVERRIDE);
+	raft_stack_extend(true);
 	pgstat_report_activity(STATE_RUNNING, "installing a snapshot");
 
 	MemoryContextSwitchTo(context);

@@ -18,6 +18,7 @@
 #include "catalog/dependency.h"
 #include "catalog/indexing.h"
 #include "catalog/objectaddress.h"
+#include "catalog/pg_authid.h"
 #include "catalog/pg_event_trigger.h"
 #include "catalog/pg_extension.h"
 #include "catalog/pg_foreign_data_wrapper.h"
@@ -79,15 +80,18 @@ struct RaftGrants
 	ALL_OF("pg_extension WHERE extname <> '" RAFT_EXTENSION "'", "EXTENSION", "extname", "0", \
 		   "extowner", "NULL")
 
+/* Its name may differ between the servers. */
+#define FIRST_ROLE			CppAsString2(BOOTSTRAP_SUPERUSERID)
+
 /*
  * The objects that have an owner or privileges.  "whole" is the object of which one is a part.
  *
  * Those of PostgreSQL and raft_pg are "fixed": each server has created its own, and keeps their
- * owner.  They are many, and nearly all have their initial privileges, so only the others count,
- * and those for which the condition "wanted" holds.
+ * owner, unless one of PostgreSQL's "is_given" to another role.  They are many, and nearly all are
+ * as they were created, so only the others count, and those for which the condition "wanted" holds.
  */
 #define OBJECTS(wanted) \
-	"SELECT o.*, nspname, is_fixed, initprivs, (pg_identify_object(class, id, sub)).identity," \
+	"SELECT o.*, nspname, f.*, initprivs, (pg_identify_object(class, id, sub)).identity," \
 	" (SELECT max(refobjid) FROM pg_depend WHERE classid = class AND objid = id" \
 	"   AND deptype IN ('a', 'i')) AS whole" \
 	" FROM (" CATALOGS ") o(class, id, sub, kind, name, schema, owner, acl)" \
@@ -95,13 +99,15 @@ struct RaftGrants
 	"  LEFT JOIN pg_init_privs ON classoid = class AND objoid = id AND objsubid = sub," \
 	"  LATERAL (SELECT coalesce(nspname IN ('pg_catalog', '" RAFT_SCHEMA "')" \
 	"    OR" RAFT_IS_FIXED_SCHEMA("id") ", id < " RAFT_FIRST_USER_OID ")" \
-	"   AND (class, id) NOT IN (" RAFT_ADDED_TO_SYSTEM_SCHEMAS ")) f(is_fixed)" \
+	"   AND (class, id) NOT IN (" RAFT_ADDED_TO_SYSTEM_SCHEMAS ")," \
+	"   id < " RAFT_FIRST_USER_OID " AND owner <> " FIRST_ROLE ") f(is_fixed, is_given)" \
 	" WHERE schema NOT IN (SELECT oid FROM pg_namespace WHERE" RAFT_IS_TRANSIENT_SCHEMA ")" \
-	"  AND (NOT is_fixed OR acl IS DISTINCT FROM initprivs OR " wanted ")"
+	"  AND (NOT is_fixed OR is_given OR acl IS DISTINCT FROM initprivs OR " wanted ")"
 
 /* Pairs our objects (o) with those of the source (s) that they must equal. */
 #define SOURCE \
-	"json_to_recordset($1::json) s(kind text, name name, identity text, owner text, acl text)"
+	"json_to_recordset($1::json)" \
+	" s(kind text, name name, identity text, owner text, is_given boolean, acl text)"
 #define NAMED_BY_SOURCE		"name IN (SELECT s.name FROM " SOURCE ")"
 #define PAIRS \
 	"(" OBJECTS(NAMED_BY_SOURCE) ") o LEFT JOIN " SOURCE " USING (kind, identity)" \
@@ -184,8 +190,9 @@ raft_grants_read(bool of_all)
 	SPITupleTable *rows;
 
 	grants->objects = raft_remote_json(psprintf(
-		"SELECT kind, name, identity, owner::regrole, %s AS acl FROM (" OBJECTS("false") ") o"
-		" WHERE NOT is_fixed OR %s", portable("acl"), of_all ? "true" : "false"));
+		"SELECT kind, name, identity, owner::regrole, is_given, %s AS acl"
+		" FROM (" OBJECTS("false") ") o WHERE NOT is_fixed OR %s",
+		portable("acl"), of_all ? "true" : "false"));
 	grants->existing = "[]";
 	if (of_all)
 	{
@@ -265,10 +272,11 @@ store_acl(ObjectAddress object, Oid owner, const Acl *old, const Acl *new)
 
 /* Constructors of ranges belong to each server's first role.  Wholes come before their parts. */
 #define OTHER_OWNERS \
-	"SELECT class, id, sub, s.owner::regrole," \
-	"  format('ALTER %s %s OWNER TO %s', kind, identity, s.owner) FROM " PAIRS \
-	" AND sub = 0 AND NOT is_fixed AND o.owner::regrole::text <> s.owner" \
-	" AND (whole IS NULL OR kind <> 'ROUTINE') ORDER BY whole IS NOT NULL, id"
+	"SELECT class, id, sub, new, format('ALTER %s %s OWNER TO %s', kind, identity, new)" \
+	" FROM (SELECT o.*, CASE WHEN NOT is_fixed OR s.is_given THEN s.owner::regrole" \
+	"   WHEN o.is_given THEN " FIRST_ROLE "::regrole END AS new FROM " PAIRS " AND sub = 0) p" \
+	" WHERE owner <> new AND (whole IS NULL OR kind <> 'ROUTINE')" \
+	" ORDER BY whole IS NOT NULL, is_fixed AND kind = 'TYPE', id"
 
 /* Extensions have no such statement.  For the others, the owner would have to be a superuser. */
 static bool

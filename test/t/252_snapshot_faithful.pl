@@ -231,6 +231,36 @@ sql($leader, q{
 	CREATE DOMAIN ticket AS int; CREATE FUNCTION next_ticket() RETURNS ticket RETURN 1; ALTER DOMAIN ticket SET DEFAULT next_ticket()}
 );
 
+# To pg_dump, keys follow all tables.  The index must not be built with a stand-in for the default.
+sql($leader, q{
+	CREATE FUNCTION by_key(int) RETURNS int IMMUTABLE RETURN (SELECT length(word) FROM nested WHERE id = $1 GROUP BY id);
+	CREATE FUNCTION plus(int, int = by_key(1)) RETURNS int STRICT IMMUTABLE LANGUAGE sql AS 'SELECT $1 + $2';
+	CREATE TABLE keyed (id serial) PARTITION BY LIST (plus(id)); CREATE TABLE keyed_2 PARTITION OF keyed FOR VALUES IN (2);
+	CREATE INDEX ON keyed_2 (plus(id)); INSERT INTO keyed VALUES (1);
+	CREATE MATERIALIZED VIEW grouped AS SELECT word FROM nested GROUP BY id; CREATE TABLE of_grouped (id serial, one grouped)}
+);
+
+# --- definitions whose text cannot be read as it is printed ---
+
+sql($leader, q{
+	CREATE TABLE mixed (n int, w citext, k varchar(9), CHECK ((w, n) < ('x', 9) AND (n, w) < (9, 'x')),
+		EXCLUDE (nullif(w, 'z') WITH =) INCLUDE (n) WHERE (k IN ('a', 'b')));
+	CREATE VIEW mixed_view AS SELECT (w, n) IN (SELECT w, n FROM mixed) AS a, (n, w) = (SELECT n, w FROM mixed) AS b,
+		(w, n) < ALL (VALUES ('a'::citext, 1)) AS c, (w, n) > (SELECT w, n FROM mixed) AS d, ') OPERATOR(public.<) ROW(' AS e FROM mixed;
+	CREATE FUNCTION is_early(int, citext) RETURNS boolean IMMUTABLE RETURN ($1, $2) < (1, 'b');
+	CREATE INDEX ON mixed (is_early(n, w)); INSERT INTO mixed VALUES (1, 'A'), (1, 'B')}
+) if !$ENV{OLD_BIN};
+$cluster->client($leader)
+  ->query(q{CREATE UNIQUE INDEX CONCURRENTLY failed ON mixed (n) WHERE w IS DISTINCT FROM 'x'});
+
+# --- a key that would no longer be compressed ---
+
+sql($leader, q{
+	CREATE TABLE long_key (k text); ALTER TABLE long_key ALTER k SET STORAGE EXTERNAL; INSERT INTO long_key VALUES (repeat('a', 9000));
+	ALTER TABLE long_key ALTER k SET STORAGE EXTENDED; ALTER TABLE long_key ADD PRIMARY KEY (k);
+	CREATE INDEX ON long_key (k) WHERE k <> ''; ALTER TABLE long_key ALTER k SET STORAGE EXTERNAL}
+);
+
 # --- expressions that a dump rewords, with each kind of OID ---
 
 sql($leader, q{
@@ -275,6 +305,7 @@ sql($leader, q{
 	SET allow_system_table_mods = on; CREATE SCHEMA pg_mine AUTHORIZATION alice; CREATE TABLE pg_mine.kept AS SELECT 6 AS n;
 	CREATE TEXT SEARCH DICTIONARY as_it_is (TEMPLATE = simple);
 	ALTER TEXT SEARCH CONFIGURATION german ALTER MAPPING FOR asciiword WITH as_it_is;
+	ALTER FUNCTION pg_catalog.initcap OWNER TO alice; ALTER VIEW pg_stat_activity OWNER TO alice;
 	ALTER TEXT SEARCH DICTIONARY english_stem (stopwords)}
 );
 sql($leader, q{
@@ -289,6 +320,7 @@ sql($_, q{SET raft_pg.local_writes = on;
 ) foreach qw(a b);
 
 my $catalogs = slurp_file("$FindBin::RealBin/lib/catalogs.sql");
+my $invalid  = 'SELECT indexrelid::regclass::text FROM pg_index WHERE NOT indisvalid ORDER BY 1';
 
 # What two major versions have in common.
 sub rows_of
@@ -305,6 +337,8 @@ sub same
 	$cluster->catch_up;
 	return is_deeply(rows_of($name), rows_of($leader), "$what: the rows are equal")
 	  if $ENV{OLD_BIN} && $name eq 'c';
+	$cluster->wait_until('the indexes to be built',
+		sub { sql($name, $invalid) eq sql($leader, $invalid) });
 	my %ours   = map { $_ => 1 } split /\n/, sql($leader, $catalogs);
 	my %theirs = map { $_ => 1 } split /\n/, sql($name,   $catalogs);
 
@@ -346,7 +380,8 @@ is( sql('c', q{TABLE information_schema.extra; TABLE pg_mine.kept;
 	"PostgreSQL's schemas and its text search are as the user has left them");
 is(sql('c', q{SET enable_seqscan = off; SELECT n FROM numbers WHERE is_even(n); TABLE own}),
 	"2\n2", 'functions in a loop have their bodies and defaults');
-is(sql('c', 'SELECT count(*) FROM pg_index WHERE NOT indisvalid'), 1, 'only one index is invalid');
+is(sql('c', 'SET enable_seqscan = off; SELECT id FROM keyed_2 WHERE plus(id) = 2'),
+	1, 'an index has the values of such a function');
 is(sql('c', 'TABLE worded_view ORDER BY 1'), "1|y|z|t|t\n3|Three||t|f", 'a stored query runs');
 is( sql('c',
 		q{SELECT obj_description('pg_class'::regclass), obj_description('upper(text)'::regprocedure),
@@ -368,6 +403,23 @@ if ($ENV{OLD_BIN})
 }
 is($error->{M}, undef, 'a node that has all of this is repaired');
 same($follower, 'a copy of a copy');
+
+# --- PostgreSQL's objects get their owner back, and a view is too deep for max_stack_depth ---
+
+sql($follower,
+	'SET raft_pg.local_writes = on; ALTER FUNCTION pg_catalog.btrim(text) OWNER TO alice');
+sql($_, q{ALTER SYSTEM SET max_stack_depth = '500kB'; SELECT pg_reload_conf()}) foreach qw(a b);
+sql($leader, q{
+	SET max_stack_depth = '500kB';
+	DO $$BEGIN FOR n IN REVERSE 900 .. 1 BY 10 LOOP BEGIN
+		EXECUTE 'CREATE VIEW deep AS SELECT ' || repeat('(SELECT ', n) || 1 || repeat(')', n); EXIT;
+	EXCEPTION WHEN statement_too_complex THEN END; END LOOP; END$$}
+);
+is($cluster->client($follower)->query("SELECT raft_repair('$leader')")->{error}{M},
+	undef, 'a view is copied although printing it takes more stack than defining it');
+is(sql($follower, q{SELECT proowner FROM pg_proc WHERE oid = 'btrim(text)'::regprocedure}),
+	10, 'a function of PostgreSQL belongs to the first role again');
+sql($_, 'ALTER SYSTEM RESET max_stack_depth; SELECT pg_reload_conf()') foreach qw(a b);
 
 # --- later DDL finds what it has found on the leader ---
 

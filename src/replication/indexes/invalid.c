@@ -87,11 +87,17 @@ raft_invalid_set(Oid index)
 	raft_unbuilt_end(index);
 }
 
-/* The tablespace may be a default of the other node's. */
 Oid
 raft_invalid_define(Oid table, const char *name, const char *text)
 {
-	Node	   *parsed = linitial_node(RawStmt, pg_parse_query(text))->stmt;
+	return raft_invalid_define_parsed(table, name, text,
+									  linitial_node(RawStmt, pg_parse_query(text))->stmt);
+}
+
+/* The tablespace may be a default of the other node's. */
+Oid
+raft_invalid_define_parsed(Oid table, const char *name, const char *text, Node *parsed)
+{
 	IndexStmt  *statement;
 	Oid			index;
 	int			level;

@@ -24,6 +24,7 @@ extern void raft_invalid_set(Oid index);
 
 /* Defines such an index by the text of CREATE INDEX, but with this name.  Checks no privileges. */
 extern Oid	raft_invalid_define(Oid table, const char *name, const char *text);
+extern Oid	raft_invalid_define_parsed(Oid table, const char *name, const char *text, Node *parsed);
 
 /* A worker is about to write the table.  Switches off what might reject a row. */
 extern void raft_invalid_switch_off(Relation table);

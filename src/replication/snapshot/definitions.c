@@ -172,7 +172,7 @@ execute(const char *statement)
 	raft_restrict_functions(true);
 	is_executing = true;
 	SPI_connect();
-	if (SPI_execute(statement, false, 0) < 0)
+	if (SPI_execute(raft_trees_unqualify(statement), false, 0) < 0)
 		elog(ERROR, "could not execute the definitions: %s", SPI_result_code_string(SPI_result));
 	SPI_finish();
 	is_executing = false;
@@ -351,9 +351,27 @@ alter_table(const RaftUtility *call, AlterTableStmt *statement)
 static void
 create_function(const RaftUtility *call, CreateFunctionStmt *statement)
 {
-	raft_loops_empty_function(statement);
+	char	   *identity = raft_function_identity(statement);
+	bool		is_empty = raft_loops_empty_function(statement, identity);
+
 	raft_utility_next(call);
+	if (!is_empty)
+		raft_trees_give_function(identity);
 	raft_functions_created(statement);
+}
+
+/* Returns a copy that may be changed; for an exclusion constraint, that which creates its index. */
+static PlannedStmt *
+copy_statement(const PlannedStmt *original)
+{
+	PlannedStmt *planned = (PlannedStmt *) copyObjectImpl(original);
+	Constraint *constraint = added_constraint(planned->utilityStmt);
+	IndexStmt  *index = constraint == NULL || constraint->contype != CONSTR_EXCLUSION ? NULL :
+		raft_trees_index_of_exclusion((AlterTableStmt *) planned->utilityStmt, constraint);
+
+	if (index != NULL)
+		planned->utilityStmt = (Node *) index;
+	return planned;
 }
 
 static void
@@ -362,7 +380,7 @@ execute_changed(const RaftUtility *call)
 	RaftUtility changed = *call;
 	Node	   *statement;
 
-	changed.planned = (PlannedStmt *) copyObjectImpl(call->planned);
+	changed.planned = copy_statement(call->planned);
 	statement = changed.planned->utilityStmt;
 	skip_validation(statement);
 	raft_cover_statement(statement);

@@ -18,6 +18,7 @@
 
 #include "access/table.h"
 #include "catalog/objectaddress.h"
+#include "catalog/pg_am.h"
 #include "catalog/pg_attribute.h"
 #include "catalog/pg_class.h"
 #include "catalog/pg_depend.h"
@@ -57,13 +58,26 @@
 #define WITHOUT_LOOPS \
 	"SELECT d.* FROM (" DEPENDENCIES ") d" \
 	" LEFT JOIN pg_type t ON (t.tableoid, t.oid, typtype) = (classid, objid, 'd')" \
-	" LEFT JOIN (pg_proc p JOIN (" RAFT_LOOPING_FUNCTIONS ") l ON p.oid = function)" \
+	" LEFT JOIN (pg_proc p JOIN (" RAFT_LOOPING_FUNCTIONS ") l ON p.oid = origin)" \
 	"  ON (p.tableoid, p.oid) = (classid, objid)" \
 	" LEFT JOIN (pg_rewrite r JOIN (" RAFT_LOOPING_VIEWS ") v ON ev_class = origin)" \
 	"  ON (r.tableoid, r.oid) = (classid, objid) AND refobjid <> ev_class" \
 	" WHERE t.oid IS NULL AND p.oid IS NULL AND r.oid IS NULL" \
 	"  OR refobjid = ANY (proallargtypes ||" \
 	"  proargtypes::oid[] || ARRAY[prorettype, prolang, prosupport::oid, typbasetype, typcollation])"
+
+/*
+ * To parse a comparison of rows, or a query that sorts, takes operator classes on which it does not
+ * depend.  So these come first, after only what they need themselves.
+ */
+#define CLASSES_FIRST \
+	"(" RAFT_WITH_NEEDS("SELECT 0, refclassid, refobjid FROM pg_depend" \
+	"  WHERE classid = ANY ('{pg_amop,pg_amproc,pg_opclass}'::regclass[]) AND deptype <> 'e'") \
+	" SELECT class, id, 0, c.tableoid, c.oid, 0, 'n'::\"char\" FROM pg_opclass c," \
+	"  (SELECT classid, objid FROM pg_depend WHERE refclassid = 'pg_operator'::regclass" \
+	"    AND classid <> 'pg_amop'::regclass AND objid >= " RAFT_FIRST_USER_OID \
+	"   EXCEPT SELECT class, id FROM needs) o(class, id)" \
+	" WHERE c.oid >= " RAFT_FIRST_USER_OID " AND opcmethod = " CppAsString2(BTREE_AM_OID) ")"
 
 /* Some minor versions keep a position in the WAL among the options of a column. */
 #define OPTIONS		"nullif(ARRAY(SELECT o FROM unnest(attoptions) o WHERE o !~ '^pg_'), '{}')"
@@ -93,7 +107,8 @@ substitute_for(Oid relation, const char *query)
 	switch (relation)
 	{
 		case DependRelationId:
-			return strncmp(query, SORTS, strlen(SORTS)) == 0 ? WITHOUT_LOOPS : DEPENDENCIES;
+			return strncmp(query, SORTS, strlen(SORTS)) == 0 ?
+				WITHOUT_LOOPS " UNION ALL " CLASSES_FIRST : DEPENDENCIES;
 		case LargeObjectMetadataRelationId:
 			return "SELECT * FROM pg_largeobject_metadata WHERE false";
 		case SharedDependRelationId:	/* read only for large objects */

@@ -11,7 +11,8 @@
  *   the query of a materialized view	it is created with nulls, and replaced later
  *   a generated column					pg_dump takes it for a default, and we correct that
  *
- * In the first three cases pg_dump does not see the dependencies (dumped_catalogs.c).
+ * In the first three cases pg_dump does not see the dependencies (dumped_catalogs.c).  An index
+ * that calls such a function too early fails, and is left to the builder.
  *
  *-------------------------------------------------------------------------
  */
@@ -29,13 +30,14 @@
 #include "parser/parse_type.h"
 #include "replication/snapshot/covers.h"
 #include "replication/snapshot/remote.h"
+#include "tcop/tcopprot.h"
 #include "utils/builtins.h"
 #include "utils/rel.h"
 #include "utils/syscache.h"
 
 #define FUNCTIONS \
 	"SELECT (pg_identify_object('pg_proc'::regclass, function, 0)).identity" \
-	" FROM (" RAFT_LOOPING_FUNCTIONS ") l"
+	" FROM (" RAFT_LOOPING_FUNCTIONS ") l(function)"
 
 #define VIEWS \
 	"SELECT (pg_identify_object('pg_class'::regclass, origin, 0)).identity" \
@@ -79,9 +81,8 @@ type_of(const FunctionParameter *parameter)
 	return LookupTypeNameOid(NULL, parameter->argType, false);
 }
 
-/* As pg_identify_object() will have it. */
-static char *
-identity_of(const CreateFunctionStmt *statement)
+char *
+raft_function_identity(const CreateFunctionStmt *statement)
 {
 	StringInfo	types = makeStringInfo();
 	ListCell   *cell;
@@ -99,26 +100,38 @@ identity_of(const CreateFunctionStmt *statement)
 					types->data);
 }
 
+/* Fails when it runs, but not when it is simplified: no index must be built with a false value. */
+#define NO_VALUE	"SELECT CASE WHEN 1 / ((0, 0) < (0, 0))::integer = 0 THEN NULL::text END"
+
+static Node *
+no_value_of(TypeName *type)
+{
+	RawStmt    *raw = linitial(pg_parse_query(NO_VALUE));
+	SelectStmt *query = castNode(SelectStmt, raw->stmt);
+	CaseExpr   *value = castNode(CaseExpr, linitial_node(ResTarget, query->targetList)->val);
+
+	castNode(TypeCast, linitial_node(CaseWhen, value->args)->result)->typeName = type;
+	return (Node *) value;
+}
+
 /* Callers need some default.  That of a polymorphic parameter has a type, which cannot change. */
-void
-raft_loops_empty_function(CreateFunctionStmt *statement)
+bool
+raft_loops_empty_function(CreateFunctionStmt *statement, const char *identity)
 {
 	ListCell   *cell;
 
-	if (statement->replace || PQntuples(functions) == 0 ||
-		!raft_remote_contains(functions, identity_of(statement)))
-		return;
+	if (statement->replace || !raft_remote_contains(functions, identity))
+		return false;
 	if (statement->sql_body != NULL)
 		statement->sql_body = (Node *) list_make1(NIL);
 	foreach(cell, statement->parameters)
 	{
 		FunctionParameter *parameter = lfirst(cell);
-		A_Const    *null = makeNode(A_Const);
 
-		null->isnull = true;
 		if (parameter->defexpr != NULL && !IsPolymorphicType(type_of(parameter)))
-			parameter->defexpr = (Node *) null;
+			parameter->defexpr = no_value_of(parameter->argType);
 	}
+	return true;
 }
 
 /* --- materialized views --- */

@@ -23,31 +23,43 @@
 	"  WHERE id >= " RAFT_FIRST_USER_OID ")"
 
 /*
- * A query for the functions whose body or defaults lead back to them: "function", and "is_late" if
- * they also lead to an index or a constraint.
+ * A query for the origins that lead back to themselves: "origin", and "is_late" if they also lead
+ * to an index or a constraint.  To pg_dump these follow all tables.  So they close a loop, too, if
+ * a table (origin 0) needs the origin, as for its partition key or for the type of a column.
  */
+#define RAFT_LOOPING(catalog, first_steps) \
+	RAFT_WITH_NEEDS(first_steps " UNION SELECT 0, refclassid, refobjid FROM pg_class t" \
+	"  JOIN pg_depend ON (classid, objid) = (t.tableoid, t.oid) WHERE relkind IN ('r', 'p', 'f')" \
+	"   AND refclassid <> t.tableoid AND deptype = 'n'") \
+	" SELECT origin, is_late FROM (SELECT origin," \
+	"   bool_or((class, id) = ('" catalog "'::regclass, origin)) AS leads_back," \
+	"   bool_or(class = 'pg_constraint'::regclass" \
+	"    OR class = 'pg_class'::regclass AND id IN (SELECT indexrelid FROM pg_index" \
+	"     JOIN pg_class t ON t.oid = indrelid AND relkind <> 't')) AS is_late" \
+	"  FROM needs GROUP BY origin) o WHERE leads_back OR is_late" \
+	"  AND origin IN (SELECT id FROM needs WHERE origin = 0 AND class = '" catalog "'::regclass)"
+
+/* By their bodies or defaults. */
 #define RAFT_LOOPING_FUNCTIONS \
-	RAFT_WITH_NEEDS("SELECT objid, refclassid, refobjid" \
+	RAFT_LOOPING("pg_proc", "SELECT objid, refclassid, refobjid" \
 	"  FROM pg_proc p JOIN pg_depend ON (classid, objid) = (p.tableoid, p.oid)" \
 	"  WHERE (prosqlbody IS NOT NULL OR proargdefaults IS NOT NULL) AND deptype = 'n'" \
-	"   AND" RAFT_IS_COPIED("p.oid", "pronamespace")) \
-	" SELECT origin AS function, bool_or(class = 'pg_constraint'::regclass" \
-	"   OR class = 'pg_class'::regclass AND id IN (SELECT indexrelid FROM pg_index" \
-	"    JOIN pg_class t ON t.oid = indrelid AND relkind <> 't')) AS is_late" \
-	" FROM needs GROUP BY origin HAVING bool_or((class, id) = ('pg_proc'::regclass, origin))"
+	"   AND" RAFT_IS_COPIED("p.oid", "pronamespace"))
 
-/* Likewise the materialized views whose query leads back to them, as by a column of their type. */
+/* Materialized views, by their queries. */
 #define RAFT_LOOPING_VIEWS \
-	RAFT_WITH_NEEDS("SELECT ev_class, refclassid, refobjid FROM pg_rewrite r" \
+	RAFT_LOOPING("pg_class", "SELECT ev_class, refclassid, refobjid FROM pg_rewrite r" \
 	"  JOIN pg_class v ON v.oid = ev_class AND relkind = 'm'" \
-	"  JOIN pg_depend ON (classid, objid) = (r.tableoid, r.oid) AND refobjid <> ev_class") \
-	" SELECT origin FROM needs WHERE (class, id) = ('pg_class'::regclass, origin)"
+	"  JOIN pg_depend ON (classid, objid) = (r.tableoid, r.oid) AND refobjid <> ev_class")
 
 /* Asks the source, before all objects of a replicated database are created anew. */
 extern void raft_loops_read(void);
 
-/* Takes the body and the defaults from such a function, unless the statement replaces it. */
-extern void raft_loops_empty_function(CreateFunctionStmt *statement);
+/* That of the function which a statement of pg_dump creates, as pg_identify_object() has it. */
+extern char *raft_function_identity(const CreateFunctionStmt *statement);
+
+/* Takes body and defaults from such a function, unless the statement replaces it; false if not. */
+extern bool raft_loops_empty_function(CreateFunctionStmt *statement, const char *identity);
 
 /* For such a view, a statement that creates it with only its columns; otherwise NULL. */
 extern char *raft_loops_empty_view(const RangeVar *name);

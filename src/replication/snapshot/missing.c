@@ -98,7 +98,7 @@ is_true(const char *query)
 	"   '; ALTER ROUTINE %s DEPENDS ON EXTENSION %I', function::regprocedure, extname), '')" \
 	"  FROM pg_depend JOIN pg_extension e ON e.oid = refobjid" \
 	"  WHERE (classid, objid, deptype) = ('pg_proc'::regclass, function, 'x')))" \
-	" FROM (" RAFT_LOOPING_FUNCTIONS ") l WHERE " condition
+	" FROM (" RAFT_LOOPING_FUNCTIONS ") l(function) WHERE " condition
 #define LOOPING_VIEWS \
 	"SELECT format('CREATE OR REPLACE VIEW %s AS %s', origin::regclass, pg_get_viewdef(origin))" \
 	" FROM (" RAFT_LOOPING_VIEWS ") l"

@@ -17,9 +17,13 @@
 #include "access/tableam.h"
 #include "access/xact.h"
 #include "catalog/namespace.h"
+#include "catalog/pg_am.h"
 #include "catalog/pg_namespace.h"
+#include "catalog/pg_proc.h"
 #include "executor/spi.h"
 #include "miscadmin.h"
+#include "parser/parse_utilcmd.h"
+#include "parser/scanner.h"
 #include "replication/snapshot/covers.h"
 #include "replication/snapshot/portable_tree.h"
 #include "replication/snapshot/remote.h"
@@ -30,6 +34,7 @@
 #include "utils/memutils.h"
 #include "utils/rel.h"
 #include "utils/snapmgr.h"
+#include "utils/syscache.h"
 
 /* A column of type pg_node_tree.  In the queries its row is "x", and that of its relation "c". */
 typedef struct Column
@@ -54,10 +59,18 @@ typedef struct Column
 	RAFT_OF_RELATION("adrelid") " AND x.oid" among_stored "(SELECT d.oid FROM pg_attrdef d" \
 	" JOIN pg_attribute ON (attrelid, attnum) = (adrelid, adnum) WHERE attgenerated = 's')"
 
-#define BOUNDS		0			/* their place in this array */
+/* Their places in this array. */
+enum
+{
+	BOUNDS,
+	FUNCTION_DEFAULTS,
+	FUNCTION_BODIES
+};
 
 static const Column columns[] = {
 	{"pg_class", "relpartbound", ITSELF, RAFT_IN_SCHEMA("relnamespace"), false},
+	{"pg_proc", "proargdefaults", ITSELF, FUNCTIONS, false},
+	{"pg_proc", "prosqlbody", ITSELF, FUNCTIONS, false},
 	{"pg_attrdef", "adbin", ITSELF, DEFAULTS(" IN "), true},
 	{"pg_attrdef", "adbin", ITSELF, DEFAULTS(" NOT IN "), false},
 	{"pg_constraint", "conbin", ITSELF, RAFT_OF_RELATION("conrelid"), true},
@@ -65,8 +78,6 @@ static const Column columns[] = {
 	{"pg_partitioned_table", "partexprs", RELATION, RAFT_OF_RELATION("partrelid"), true},
 	{"pg_policy", "polqual", ITSELF, RAFT_OF_RELATION("polrelid"), false},
 	{"pg_policy", "polwithcheck", ITSELF, RAFT_OF_RELATION("polrelid"), false},
-	{"pg_proc", "proargdefaults", ITSELF, FUNCTIONS, false},
-	{"pg_proc", "prosqlbody", ITSELF, FUNCTIONS, false},
 	{"pg_publication_rel", "prqual", ITSELF, RAFT_OF_RELATION("prrelid"), false},
 	{"pg_rewrite", "ev_action", ITSELF, RULES, false},
 	{"pg_rewrite", "ev_qual", ITSELF, RULES, false},
@@ -81,18 +92,23 @@ static const Column index_columns[] = {
 	{"pg_index", "indpred", RELATION, RAFT_OF_RELATION("indexrelid"), false}
 };
 
-/* The schemas with an operator "=" that expressions use. */
-#define SCHEMAS_OF_EQUALITY \
-	"SELECT string_agg(DISTINCT oprnamespace::regnamespace::text, ', ') FROM pg_operator x" \
-	" JOIN pg_depend ON (refclassid, refobjid) = (x.tableoid, x.oid)" \
-	RAFT_IN_SCHEMA("oprnamespace") " AND oprname = '=' AND classid <> 'pg_amop'::regclass" \
-	" AND oprnamespace <> 'pg_catalog'::regnamespace"
+/* The comparisons that expressions use, outside pg_catalog: as printed, and their schemas. */
+#define COMPARISONS \
+	" FROM pg_operator x JOIN pg_depend ON (refclassid, refobjid) = (x.tableoid, x.oid)" \
+	RAFT_IN_SCHEMA("oprnamespace") " AND oprnamespace <> 'pg_catalog'::regnamespace" \
+	" AND classid <> 'pg_amop'::regclass AND (oprname = '=' OR ARRAY[x.oid, oprnegate] &&" \
+	"  ARRAY(SELECT amopopr FROM pg_amop WHERE amopmethod = " CppAsString2(BTREE_AM_OID) "))"
+#define NAMES_OF_COMPARISONS \
+	"SELECT DISTINCT format('%s.%s', oprnamespace::regnamespace, oprname)" COMPARISONS
+#define SCHEMAS_OF_COMPARISONS \
+	"SELECT string_agg(DISTINCT oprnamespace::regnamespace::text, ', ')" COMPARISONS
 
 /* What the source has; all NULL if we cannot use its trees. */
 static struct
 {
 	PGresult   *rows[lengthof(columns)];
 	PGresult   *index_rows[lengthof(index_columns)];
+	PGresult   *comparisons;
 	char	   *search_path;
 }			source;
 
@@ -125,7 +141,8 @@ raft_trees_read(void)
 		source.rows[i] = read_column(&columns[i]);
 	for (int i = 0; i < (int) lengthof(index_columns); i++)
 		source.index_rows[i] = read_column(&index_columns[i]);
-	path = raft_remote_query(SCHEMAS_OF_EQUALITY);
+	source.comparisons = raft_remote_query(NAMES_OF_COMPARISONS);
+	path = raft_remote_query(SCHEMAS_OF_COMPARISONS);
 	source.search_path = raft_remote_value(path, 0, 0);
 	PQclear(path);
 }
@@ -178,6 +195,55 @@ raft_trees_give_index(IndexStmt *statement)
 	statement->transformed = true;
 }
 
+/* ALTER TABLE cannot take trees.  So it transforms constants, and we take its index from there. */
+IndexStmt *
+raft_trees_index_of_exclusion(AlterTableStmt *statement, Constraint *constraint)
+{
+	List	   *before;
+	List	   *after;
+	ListCell   *cell;
+
+	if (source.index_rows[0] == NULL)
+		return NULL;
+	foreach(cell, constraint->exclusions)
+	{
+		IndexElem  *key = linitial_node(IndexElem, lfirst(cell));
+		A_Const    *null = makeNode(A_Const);
+
+		null->isnull = true;
+		if (key->expr != NULL)
+			key->expr = (Node *) null;
+	}
+	constraint->where_clause = NULL;
+	statement = transformAlterTableStmt(RangeVarGetRelid(statement->relation, ShareLock, false),
+										statement, "", &before, &after);
+	return castNode(IndexStmt, llast_node(AlterTableCmd, statement->cmds)->def);
+}
+
+static void
+give_function(const char *identity, int column, int number)
+{
+	char	   *tree = find_tree(source.rows[column], identity);
+	Relation	catalog;
+	Datum		function;
+
+	if (tree == NULL)
+		return;
+	CommandCounterIncrement();
+	function = DirectFunctionCall1(regprocedurein, CStringGetDatum(identity));
+	catalog = table_open(ProcedureRelationId, RowExclusiveLock);
+	raft_catalog_set(catalog, SearchSysCacheCopy1(PROCOID, function), number,
+					 CStringGetTextDatum(tree));
+	table_close(catalog, RowExclusiveLock);
+}
+
+void
+raft_trees_give_function(const char *identity)
+{
+	give_function(identity, FUNCTION_DEFAULTS, Anum_pg_proc_proargdefaults);
+	give_function(identity, FUNCTION_BODIES, Anum_pg_proc_prosqlbody);
+}
+
 char *
 raft_trees_bound(const RangeVar *partition)
 {
@@ -185,14 +251,64 @@ raft_trees_bound(const RangeVar *partition)
 					 quote_qualified_identifier(partition->schemaname, partition->relname));
 }
 
+/* --- operators without a place for their schemas --- */
+
+/* Is this where the name of an operator begins, which may compare two rows? */
+static bool
+may_compare_rows(const char *text, int location)
+{
+	static const char *const rights[] = {") ROW(", ") ANY (", ") ALL (", ") ( ", ") (( "};
+	static const char left[] = ") OPERATOR(";
+	int			start = location - (int) strlen(left);
+	const char *end;
+
+	if (start < 0 || strncmp(text + start, left, strlen(left)) != 0)
+		return false;
+	end = text + location;
+	for (bool is_quoted = false; *end != '\0' && (is_quoted || *end != ')'); end++)
+		is_quoted ^= *end == '"';
+	for (int i = 0; i < (int) lengthof(rights); i++)
+	{
+		if (strncmp(end, rights[i], strlen(rights[i])) == 0)
+			return raft_remote_contains(source.comparisons,
+										pnstrdup(text + location, end - text - location));
+	}
+	return false;
+}
+
+/* PostgreSQL prints the operator of the first fields, and then seeks all others in its schema. */
+const char *
+raft_trees_unqualify(const char *statement)
+{
+	core_yy_extra_type extra;
+	core_yyscan_t scanner;
+	core_YYSTYPE value;
+	YYLTYPE		location;
+	char	   *changed;
+	int			token;
+
+	if (source.search_path == NULL || strstr(statement, ") OPERATOR(") == NULL)
+		return statement;
+	changed = pstrdup(statement);
+	scanner = scanner_init(statement, &extra, &ScanKeywords, ScanKeywordTokens);
+	for (int last = 0; (token = core_yylex(&value, &location, scanner)) != 0; last = location)
+	{
+		if (token == '.' && may_compare_rows(statement, last))
+			memset(changed + last, ' ', location + 1 - last);
+	}
+	scanner_finish(scanner);
+	return changed;
+}
+
 /*
- * These constructs use "=" without a place for its schema.  With a search path the parser may take
- * another role's function for one of PostgreSQL, but we keep nothing of that tree.
+ * The last two stand for rows and subqueries.  With a search path the parser may take another
+ * role's function for one of PostgreSQL, but we keep nothing of that tree.
  */
 const char *
 raft_trees_search_path(const char *statement)
 {
-	static const char *const constructs[] = {"IS DISTINCT FROM", "NULLIF(", "CASE ", "USING ("};
+	static const char *const constructs[] =
+	{"IS DISTINCT FROM", "NULLIF(", "CASE ", "USING (", "ROW(", "( "};
 
 	for (int i = 0; source.search_path != NULL && i < (int) lengthof(constructs); i++)
 	{

@@ -22,6 +22,8 @@
 #include "replication/snapshot/definitions.h"
 #include "replication/snapshot/remote.h"
 #include "replication/snapshot/system_objects.h"
+#include "replication/snapshot/trees.h"
+#include "tcop/tcopprot.h"
 #include "util/catalog_rows.h"
 #include "util/privileges.h"
 #include "utils/builtins.h"
@@ -106,12 +108,16 @@ static void
 create_index(Oid table, const PGresult *rows, int row)
 {
 	const char *name = raft_remote_value(rows, row, COLUMN_INDEX);
+	const char *text = raft_remote_value(rows, row, COLUMN_DEFINITION);
+	Node	   *statement;
 	Oid			index;
 
 	if (raft_is_name_of_copy(name))
 		return;
+	statement = linitial_node(RawStmt, pg_parse_query(text))->stmt;
+	raft_trees_give_index(castNode(IndexStmt, statement));
 	raft_restrict_functions(true);
-	index = raft_invalid_define(table, name, raft_remote_value(rows, row, COLUMN_DEFINITION));
+	index = raft_invalid_define_parsed(table, name, text, statement);
 	raft_restrict_functions(false);
 	if (raft_remote_value(rows, row, COLUMN_IS_LIVE)[0] == 'f')
 		index_set_state_flags(index, INDEX_DROP_SET_DEAD);

@@ -186,7 +186,9 @@ OBJS = \
 	src/replication/indexes/writers.o \
 	src/replication/order/applying.o \
 	src/replication/order/order.o \
+	src/replication/order/pressure.o \
 	src/replication/order/shared.o \
+	src/replication/order/throttle.o \
 	src/replication/roles/apply.o \
 	src/replication/roles/changes.o \
 	src/replication/roles/describe.o \

@@ -18,6 +18,7 @@
 #include "replication/apply/pause.h"
 #include "replication/apply/statistics.h"
 #include "replication/order/applying.h"
+#include "replication/order/pressure.h"
 #include "replication/order/shared.h"
 #include "replication/snapshot/snapshot.h"
 #include "replication/snapshot/spool.h"
@@ -70,7 +71,7 @@ static const RaftGroupPart *const group_parts[] = {
 	&raft_spool_part,
 	&raft_control_part, &log_part, &inboxes_part, &slots_part, &raft_applying_part,
 	&raft_order_part, &raft_reads_part, &raft_snapshots_part, &raft_pauses_part, &queue_part,
-	&raft_statistics_part, &raft_history_part, &raft_parallel_part
+	&raft_statistics_part, &raft_history_part, &raft_parallel_part, &raft_pressure_part
 };
 
 /* The launcher ends sessions for the workers, which must not wait for PostgreSQL's locks. */

@@ -55,6 +55,8 @@ waited_for(RaftGroup *group, const RaftWaiting *waiting, RaftIndex *index, RaftT
 			return "write fence";
 		case RAFT_WAITING_INDEX:
 			return "index";
+		case RAFT_WAITING_REPLAY:
+			return "replay lag";
 		case RAFT_WAITING_COMMIT:
 			if (!raft_slot_place(group->slots, waiting->slot, index, term))
 				return "append";

@@ -241,7 +241,7 @@ define_reloadable_settings(void)
 
 	DefineCustomIntVariable("raft_pg.max_replay_lag",
 							"Sets the replay lag above which a node counts as lagging.",
-							"A lagging node leaves leadership to a healthy one. 0 disables this.",
+							"A lagging node leaves leadership to a healthy one, and commits slow down before all followers lag. 0 disables this.",
 							&raft_max_replay_lag_ms, 1000, 0, INT_MAX,
 							PGC_SIGHUP, GUC_UNIT_MS, NULL, NULL, NULL);
 

@@ -12,6 +12,7 @@
 
 #include "replication/apply/blockers.h"
 #include "replication/order/applying.h"
+#include "replication/order/pressure.h"
 #include "replication/order/shared.h"
 #include "server/group/health.h"
 #include "server/group/workers.h"
@@ -173,11 +174,29 @@ lacks_successor(const RaftNode *node)
 	return has_candidates;
 }
 
+/* How far the best of those has applied that lack nothing else to take over; 0 = there is none. */
+static RaftIndex
+best_applied(const RaftNode *node)
+{
+	RaftIndex	applied = 0;
+
+	for (int i = 0; i < node->status.n_peers && node->role == RAFT_LEADER; i++)
+	{
+		const RaftPeerStatus *peer = &node->status.peers[i];
+
+		if (raft_member_may_lead(peer->flags) && peer->keeps_up && peer->health != RAFT_STUCK &&
+			node->now < peer->contact + raft_election_timeout())
+			applied = Max(applied, peer->applied);
+	}
+	return applied;
+}
+
 void
 raft_node_watch_successors(RaftNode *node)
 {
 	RaftGroupStatus *status = &node->status;
 
+	raft_pressure_observe(node->group, node->now, status->commit, best_applied(node));
 	if (!lacks_successor(node))
 		node->alone_since = 0;
 	else if (node->alone_since == 0)

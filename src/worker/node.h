@@ -353,7 +353,7 @@ extern void raft_node_watch_successors(RaftNode *node);
 
 extern void raft_node_start_reads(RaftNode *node, uint64 boot_count);
 extern void raft_node_read(RaftNode *node);
-extern RaftTime raft_node_read_again_at(RaftNode *node);
+extern RaftTime raft_node_read_at(RaftNode *node);
 extern void raft_node_answer_reads(RaftNode *node, uint64 context, RaftIndex index);
 
 /* --- recorder.c --- */

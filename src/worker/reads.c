@@ -3,8 +3,8 @@
  * reads.c
  *	  Asks the core for the index up to which sessions have to wait before they read.
  *
- * See server/proposal/read.c.  The core wants a new number for each attempt.  We use the number of
- * tickets that sessions have taken, and take one ourselves to ask again.
+ * See server/proposal/read.c.  One read is under way at a time.  The core wants a new number for
+ * each attempt, so to ask again we begin the next one.
  *
  *-------------------------------------------------------------------------
  */
@@ -13,17 +13,11 @@
 #include "server/proposal/read.h"
 #include "worker/node.h"
 
-/* The first number of this start is higher than all before it. */
+/* The first number of this start is higher than all before it.  That read is due at once. */
 void
 raft_node_start_reads(RaftNode *node, uint64 boot_count)
 {
-	RaftGroup  *group = node->group;
-	uint64		first = boot_count << 32;
-	uint64		wanted = raft_reads_wanted(group);
-
-	node->read_asked = Max(first, wanted);
-	if (wanted <= first)
-		(void) raft_reads_add(group, first + 1 - wanted);
+	node->read_asked = raft_reads_begin(node->group, (boot_count << 32) + 1);
 }
 
 static bool
@@ -32,29 +26,26 @@ is_unanswered(RaftNode *node)
 	return raft_reads_answered(node->group) < node->read_asked;
 }
 
-/* Returns the time at which an unanswered read is retried; 0 if there is none. */
+/* Returns when the next read begins, unless one is answered before; 0 if none is needed. */
 RaftTime
-raft_node_read_again_at(RaftNode *node)
+raft_node_read_at(RaftNode *node)
 {
-	return is_unanswered(node) ? node->read_again : 0;
+	if (is_unanswered(node))
+		return Max(node->read_again, 1);
+	return raft_reads_are_wanted(node->group) ? node->now : 0;
 }
 
 /* Asks for all sessions that have begun to wait, and again if there was no answer. */
 void
 raft_node_read(RaftNode *node)
 {
-	RaftGroup  *group = node->group;
 	RaftEvent	event = {.type = RAFT_EVENT_READ};
-	uint64		wanted = raft_reads_wanted(group);
+	RaftTime	at = raft_node_read_at(node);
 
-	if (wanted <= node->read_asked)
-	{
-		if (!is_unanswered(node) || node->now < node->read_again)
-			return;
-		wanted = raft_reads_add(group, 1);
-	}
+	if (at == 0 || at > node->now)
+		return;
+	node->read_asked = event.u.context = raft_reads_begin(node->group, 0);
 	node->now = raft_now();		/* a lease must be valid after the sessions have begun to wait */
-	node->read_asked = event.u.context = wanted;
 	node->read_again = node->now + 2 * (RaftTime) raft_heartbeat_interval_ms * 1000;
 	raft_node_step(node, &event);
 }

@@ -293,6 +293,7 @@ wait_for_work(RaftNode *node)
 	static uint32 wait_event = 0;
 	RaftTime	now = raft_now();
 	RaftTime	deadline = Min(node->deadline, raft_pace_deadline(node));
+	RaftTime	read_at = raft_node_read_at(node);
 	long		timeout_ms;
 
 	if (wait_event == 0)
@@ -300,8 +301,8 @@ wait_for_work(RaftNode *node)
 
 	if (node->watch_at != 0)
 		deadline = Min(deadline, node->watch_at);
-	if (raft_node_read_again_at(node) != 0)
-		deadline = Min(deadline, raft_node_read_again_at(node));
+	if (read_at != 0)
+		deadline = Min(deadline, read_at);
 	if (node->frames_left || node->n_unreachable > 0 || deadline <= now || has_proposals(node))
 		timeout_ms = 0;
 	else

@@ -25,10 +25,11 @@ extern const SimTest read_tests[];
 extern const SimTest forward_tests[];
 extern const SimTest lesson_core_tests[];
 extern const SimTest order_rules[];
+extern const SimTest throttle_tests[];
 
 #define UNIT_SUITES \
 	codec_tests, greeting_tests, eventlog_tests, core_tests, membership_tests, \
 	confchange_tests, snapshot_tests, transfer_tests, witness_tests, health_tests, \
-	batching_tests, read_tests, forward_tests, lesson_core_tests, order_rules
+	batching_tests, read_tests, forward_tests, lesson_core_tests, order_rules, throttle_tests
 
 #endif							/* RAFT_TEST_UNIT_SUITES_H */

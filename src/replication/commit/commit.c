@@ -38,6 +38,7 @@
 #include "replication/commit/streaming.h"
 #include "replication/commit/taken.h"
 #include "replication/commit/timeslice.h"
+#include "replication/order/pressure.h"
 #include "replication/order/shared.h"
 #include "replication/writeset/large_objects.h"
 #include "replication/writeset/steps.h"
@@ -365,6 +366,7 @@ before_commit(void)
 		return;
 	group = raft_group_require_data("COMMIT");
 	raft_chunks_finish();
+	raft_pressure_await(group);
 	raft_own_request_check();
 	raft_own_request_prepend(&entry->data);
 	do_what_can_fail();

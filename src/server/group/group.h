@@ -140,6 +140,7 @@ typedef struct RaftInboxes RaftInboxes;
 typedef struct RaftQueue RaftQueue;
 typedef struct RaftSlots RaftSlots;
 typedef struct RaftOrder RaftOrder;
+typedef struct RaftPressure RaftPressure;
 typedef struct RaftSnapshots RaftSnapshots;
 typedef struct RaftSpool RaftSpool;
 typedef struct RaftControl RaftControl;
@@ -253,6 +254,7 @@ typedef struct RaftGroup
 	RaftSpool  *spool;			/* the entries that follow a snapshot */
 	RaftSlots  *slots;			/* outcomes of these commands */
 	RaftOrder  *order;			/* the commit order */
+	RaftPressure *pressure;		/* how fast transactions may commit */
 	RaftControl *control;		/* other requests to the node worker */
 	RaftReadState *reads;		/* read indexes */
 	RaftApplying *applying;		/* which worker applies entries, and its failures */

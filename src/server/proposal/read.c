@@ -3,14 +3,14 @@
  * read.c
  *	  Waits until this node's tables are recent enough to be read, and renews MVCC snapshots.
  *
- *		sessions			tickets 41, 42, 43 ..		reads->wanted
- *		node worker			one read for all of them	(worker/reads.c)
+ *		sessions			want read 43				reads->next
+ *		node worker			begins it after read 42		(worker/reads.c)
  *		the leader			index 1200
  *		node worker			43, 1200					reads->answered, reads->index
  *		sessions			wait until entry 1200 is applied
  *
- * All sessions that ask within an iteration of the node worker share one read.  An answer counts
- * for all tickets up to its own, because their reads began earlier.
+ * All sessions that ask while a read is under way share the next one.  They do not wake the node
+ * worker, and are woken only once.  An answer counts for all earlier reads, too.
  *
  *-------------------------------------------------------------------------
  */
@@ -25,11 +25,13 @@
 /* Reads are numbered.  An answer counts for all reads up to its number. */
 struct RaftReadState
 {
-	pg_atomic_uint64 wanted;	/* number of the last read */
+	pg_atomic_uint64 next;		/* twice the number of the next read, plus IS_WANTED */
 	pg_atomic_uint64 answered;	/* the last one for which "index" is high enough */
 	pg_atomic_uint64 index;		/* written before "answered" */
-	ConditionVariable cv;		/* "answered" has grown, or the group is stopping */
+	ConditionVariable cv[2];	/* an even or odd read is answered, or the group is stopping */
 };
+
+#define IS_WANTED	UINT64CONST(1)
 
 static Size
 shmem_size(void)
@@ -42,10 +44,11 @@ shmem_init(void *memory)
 {
 	RaftReadState *reads = memory;
 
-	pg_atomic_init_u64(&reads->wanted, 0);
+	pg_atomic_init_u64(&reads->next, 2);
 	pg_atomic_init_u64(&reads->answered, 0);
 	pg_atomic_init_u64(&reads->index, 0);
-	ConditionVariableInit(&reads->cv);
+	ConditionVariableInit(&reads->cv[0]);
+	ConditionVariableInit(&reads->cv[1]);
 }
 
 static void
@@ -57,7 +60,8 @@ reset(RaftGroup *group)
 static void
 wake_readers(RaftGroup *group)
 {
-	ConditionVariableBroadcast(&group->reads->cv);
+	ConditionVariableBroadcast(&group->reads->cv[0]);
+	ConditionVariableBroadcast(&group->reads->cv[1]);
 }
 
 const RaftGroupPart raft_reads_part = {
@@ -68,15 +72,18 @@ const RaftGroupPart raft_reads_part = {
 /* --- node worker --- */
 
 uint64
-raft_reads_add(RaftGroup *group, uint64 n)
+raft_reads_begin(RaftGroup *group, uint64 least)
 {
-	return pg_atomic_add_fetch_u64(&group->reads->wanted, (int64) n);
+	uint64		number = Max(pg_atomic_read_u64(&group->reads->next) / 2, least);
+
+	(void) pg_atomic_exchange_u64(&group->reads->next, 2 * (number + 1));
+	return number;
 }
 
-uint64
-raft_reads_wanted(RaftGroup *group)
+bool
+raft_reads_are_wanted(RaftGroup *group)
 {
-	return pg_atomic_read_u64(&group->reads->wanted);
+	return (pg_atomic_read_u64(&group->reads->next) & IS_WANTED) != 0;
 }
 
 uint64
@@ -94,16 +101,33 @@ raft_reads_index(RaftGroup *group)
 void
 raft_reads_answer(RaftGroup *group, uint64 number, RaftIndex index)
 {
-	if (number <= raft_reads_answered(group))
+	uint64		before = raft_reads_answered(group);
+
+	if (number <= before)
 		return;
 	if (index > raft_reads_index(group))
 		pg_atomic_write_u64(&group->reads->index, index);
 	pg_write_barrier();
 	pg_atomic_write_u64(&group->reads->answered, number);
-	wake_readers(group);
+	pg_memory_barrier();		/* we see who wants the next read, or they see this: want_read() */
+	if (number == before + 1)
+		ConditionVariableBroadcast(&group->reads->cv[number % 2]);
+	else
+		wake_readers(group);
 }
 
 /* --- sessions --- */
+
+/* Returns the number of a read that begins after this call. */
+static uint64
+want_read(RaftGroup *group)
+{
+	uint64		next = pg_atomic_fetch_or_u64(&group->reads->next, IS_WANTED);
+
+	if ((next & IS_WANTED) == 0 && raft_reads_answered(group) + 1 == next / 2)
+		raft_group_wake_node(group);
+	return next / 2;
+}
 
 static void
 check_running(RaftGroup *group)
@@ -175,10 +199,7 @@ raft_await_applied(RaftGroup *group, RaftIndex index, RaftTime deadline)
 	if (raft_group_role(group) != RAFT_LEADER &&
 		index > raft_group_visible(group) &&
 		index > raft_reads_index(group))
-	{
-		(void) raft_reads_add(group, 1);
-		raft_group_wake_node(group);
-	}
+		(void) want_read(group);
 	return await_applied(group, index, deadline, true);
 }
 
@@ -188,14 +209,13 @@ ask(RaftGroup *group, RaftTime deadline, bool must_run)
 {
 	uint32		wait_event = raft_wait_event_new("RaftRead");
 	volatile bool answered = false;
-	uint64		ticket = raft_reads_add(group, 1);
+	uint64		number = want_read(group);
 
-	raft_group_wake_node(group);
 	raft_waiting_begin(RAFT_WAITING_READ, 0);
 	PG_TRY();
 	{
-		answered = await(group, raft_reads_answered, ticket, &group->reads->cv, wait_event,
-						 deadline, must_run);
+		answered = await(group, raft_reads_answered, number, &group->reads->cv[number % 2],
+						 wait_event, deadline, must_run);
 	}
 	PG_FINALLY();
 	{

@@ -15,11 +15,13 @@ extern const RaftGroupPart raft_reads_part;
 
 /* --- node worker --- */
 
-/* Numbers n more reads, and returns the number of the last one. */
-extern uint64 raft_reads_add(RaftGroup *group, uint64 n);
+/* Does a session want a read that has not begun yet? */
+extern bool raft_reads_are_wanted(RaftGroup *group);
 
-/* Return the number of the last read, that of the last answered one, and its read index. */
-extern uint64 raft_reads_wanted(RaftGroup *group);
+/* Begins a read for all sessions so far.  Returns its number, which is at least this one. */
+extern uint64 raft_reads_begin(RaftGroup *group, uint64 least);
+
+/* Return the number of the last read that was answered, and its read index. */
 extern uint64 raft_reads_answered(RaftGroup *group);
 extern RaftIndex raft_reads_index(RaftGroup *group);
 

@@ -23,6 +23,7 @@ typedef enum RaftWaitingFor
 	RAFT_WAITING_MEMBERS,		/* until a configuration change is complete */
 	RAFT_WAITING_FENCE,			/* until this node, as leader, accepts transactions */
 	RAFT_WAITING_INDEX,			/* until a unique index of its table is built */
+	RAFT_WAITING_REPLAY,		/* for its turn to commit, because followers lag */
 	RAFT_WAITING_COMMIT			/* for its transaction's entry, then in the commit order */
 } RaftWaitingFor;
 

@@ -32,6 +32,7 @@
 #include "replication/order/shared.h"
 #include "server/group/shared.h"
 #include "server/group/workers.h"
+#include "server/proposal/read.h"
 #include "storage/ipc.h"
 #include "storage/sinval.h"
 #include "util/injection_point.h"
@@ -308,7 +309,10 @@ wait_for_work(RaftNode *node)
 	else
 		timeout_ms = (long) Min((deadline - now + 999) / 1000, PG_INT32_MAX);
 
+	if (node->published.lease_until != 0)
+		raft_reads_offer_lease(node->group, node->published.lease_until, node->published.commit);
 	(void) raft_peers_wait(node->peers, timeout_ms, wait_event);
+	raft_reads_withdraw_lease(node->group);
 }
 
 static void

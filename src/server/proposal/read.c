@@ -12,6 +12,9 @@
  * All sessions that ask while a read is under way share the next one.  They do not wake the node
  * worker, and are woken only once.  An answer counts for all earlier reads, too.
  *
+ * While the leader has a lease and its node worker waits, the core would answer at once with the
+ * commit index.  So sessions read that here, and nobody is woken.
+ *
  *-------------------------------------------------------------------------
  */
 #include "raft_pg.h"
@@ -28,6 +31,7 @@ struct RaftReadState
 	pg_atomic_uint64 next;		/* twice the number of the next read, plus IS_WANTED */
 	pg_atomic_uint64 answered;	/* the last one for which "index" is high enough */
 	pg_atomic_uint64 index;		/* written before "answered" */
+	pg_atomic_uint64 lease_until;	/* "index" is high enough for any read before this time */
 	ConditionVariable cv[2];	/* an even or odd read is answered, or the group is stopping */
 };
 
@@ -47,6 +51,7 @@ shmem_init(void *memory)
 	pg_atomic_init_u64(&reads->next, 2);
 	pg_atomic_init_u64(&reads->answered, 0);
 	pg_atomic_init_u64(&reads->index, 0);
+	pg_atomic_init_u64(&reads->lease_until, 0);
 	ConditionVariableInit(&reads->cv[0]);
 	ConditionVariableInit(&reads->cv[1]);
 }
@@ -66,7 +71,7 @@ wake_readers(RaftGroup *group)
 
 const RaftGroupPart raft_reads_part = {
 	.pointer = offsetof(RaftGroup, reads),.size = shmem_size,.init = shmem_init,.reset = reset,
-	.stopping = wake_readers
+	.stopping = wake_readers,.node_ended = raft_reads_withdraw_lease
 };
 
 /* --- node worker --- */
@@ -98,6 +103,28 @@ raft_reads_index(RaftGroup *group)
 	return pg_atomic_read_u64(&group->reads->index);
 }
 
+static void
+advance_index(RaftGroup *group, RaftIndex index)
+{
+	if (index > raft_reads_index(group))
+		pg_atomic_write_u64(&group->reads->index, index);
+	pg_write_barrier();
+}
+
+void
+raft_reads_offer_lease(RaftGroup *group, RaftTime until, RaftIndex commit)
+{
+	advance_index(group, commit);
+	pg_atomic_write_u64(&group->reads->lease_until, until);
+}
+
+void
+raft_reads_withdraw_lease(RaftGroup *group)
+{
+	if (pg_atomic_read_u64(&group->reads->lease_until) != 0)
+		(void) pg_atomic_exchange_u64(&group->reads->lease_until, 0);	/* with a barrier */
+}
+
 void
 raft_reads_answer(RaftGroup *group, uint64 number, RaftIndex index)
 {
@@ -105,9 +132,7 @@ raft_reads_answer(RaftGroup *group, uint64 number, RaftIndex index)
 
 	if (number <= before)
 		return;
-	if (index > raft_reads_index(group))
-		pg_atomic_write_u64(&group->reads->index, index);
-	pg_write_barrier();
+	advance_index(group, index);
 	pg_atomic_write_u64(&group->reads->answered, number);
 	pg_memory_barrier();		/* we see who wants the next read, or they see this: want_read() */
 	if (number == before + 1)
@@ -203,6 +228,15 @@ raft_await_applied(RaftGroup *group, RaftIndex index, RaftTime deadline)
 	return await_applied(group, index, deadline, true);
 }
 
+static bool
+has_lease(RaftGroup *group)
+{
+	RaftTime	until = pg_atomic_read_u64(&group->reads->lease_until);
+
+	pg_read_barrier();
+	return until != 0 && raft_now() < until;
+}
+
 /* Returns the index up to which this session has to wait; 0 if there is no answer. */
 static RaftIndex
 ask(RaftGroup *group, RaftTime deadline, bool must_run)
@@ -228,7 +262,7 @@ ask(RaftGroup *group, RaftTime deadline, bool must_run)
 RaftIndex
 raft_read_barrier(RaftGroup *group, RaftTime deadline)
 {
-	RaftIndex	index = ask(group, deadline, true);
+	RaftIndex	index = has_lease(group) ? raft_reads_index(group) : ask(group, deadline, true);
 
 	if (index == 0)
 		ereport(ERROR,

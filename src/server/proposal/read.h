@@ -28,6 +28,10 @@ extern RaftIndex raft_reads_index(RaftGroup *group);
 /* Reads up to this number may run once this entry is applied.  Wakes their sessions. */
 extern void raft_reads_answer(RaftGroup *group, uint64 number, RaftIndex index);
 
+/* Sessions may read at this commit index until then.  Withdraw that before the core's next step. */
+extern void raft_reads_offer_lease(RaftGroup *group, RaftTime until, RaftIndex commit);
+extern void raft_reads_withdraw_lease(RaftGroup *group);
+
 /* --- sessions --- */
 
 /*

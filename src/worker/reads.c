@@ -13,6 +13,12 @@
 #include "server/proposal/read.h"
 #include "worker/node.h"
 
+/*
+ * While the sessions of the last read wait for a processor, another read would only take it from
+ * them.  So the next one waits, at most this long, and is shared by more.
+ */
+#define MAX_HOLD_US		2000
+
 /* The first number of this start is higher than all before it.  That read is due at once. */
 void
 raft_node_start_reads(RaftNode *node, uint64 boot_count)
@@ -32,7 +38,9 @@ raft_node_read_at(RaftNode *node)
 {
 	if (is_unanswered(node))
 		return Max(node->read_again, 1);
-	return raft_reads_are_wanted(node->group) ? node->now : 0;
+	if (!raft_reads_are_wanted(node->group))
+		return 0;
+	return raft_reads_have_sleepers(node->group, node->read_asked) ? node->read_again : node->now;
 }
 
 /* Asks for all sessions that have begun to wait, and again if there was no answer. */
@@ -58,4 +66,6 @@ raft_node_answer_reads(RaftNode *node, uint64 context, RaftIndex index)
 		node->read_again = node->now + (RaftTime) raft_heartbeat_interval_ms * 1000 / 2;
 	else
 		raft_reads_answer(node->group, context, index);
+	if (!is_unanswered(node))
+		node->read_again = node->now + MAX_HOLD_US;
 }

@@ -32,6 +32,7 @@ struct RaftReadState
 	pg_atomic_uint64 answered;	/* the last one for which "index" is high enough */
 	pg_atomic_uint64 index;		/* written before "answered" */
 	pg_atomic_uint64 lease_until;	/* "index" is high enough for any read before this time */
+	pg_atomic_uint32 readers[2];	/* so many of an even or odd read have not gone on yet */
 	ConditionVariable cv[2];	/* an even or odd read is answered, or the group is stopping */
 };
 
@@ -52,8 +53,11 @@ shmem_init(void *memory)
 	pg_atomic_init_u64(&reads->answered, 0);
 	pg_atomic_init_u64(&reads->index, 0);
 	pg_atomic_init_u64(&reads->lease_until, 0);
-	ConditionVariableInit(&reads->cv[0]);
-	ConditionVariableInit(&reads->cv[1]);
+	for (int i = 0; i < 2; i++)
+	{
+		pg_atomic_init_u32(&reads->readers[i], 0);
+		ConditionVariableInit(&reads->cv[i]);
+	}
 }
 
 static void
@@ -81,6 +85,7 @@ raft_reads_begin(RaftGroup *group, uint64 least)
 {
 	uint64		number = Max(pg_atomic_read_u64(&group->reads->next) / 2, least);
 
+	pg_atomic_write_u32(&group->reads->readers[(number + 1) % 2], 0);
 	(void) pg_atomic_exchange_u64(&group->reads->next, 2 * (number + 1));
 	return number;
 }
@@ -89,6 +94,12 @@ bool
 raft_reads_are_wanted(RaftGroup *group)
 {
 	return (pg_atomic_read_u64(&group->reads->next) & IS_WANTED) != 0;
+}
+
+bool
+raft_reads_have_sleepers(RaftGroup *group, uint64 number)
+{
+	return (int32) pg_atomic_read_u32(&group->reads->readers[number % 2]) > 0;
 }
 
 uint64
@@ -245,6 +256,7 @@ ask(RaftGroup *group, RaftTime deadline, bool must_run)
 	volatile bool answered = false;
 	uint64		number = want_read(group);
 
+	(void) pg_atomic_fetch_add_u32(&group->reads->readers[number % 2], 1);
 	raft_waiting_begin(RAFT_WAITING_READ, 0);
 	PG_TRY();
 	{
@@ -256,6 +268,9 @@ ask(RaftGroup *group, RaftTime deadline, bool must_run)
 		raft_waiting_end();
 	}
 	PG_END_TRY();
+	if (pg_atomic_sub_fetch_u32(&group->reads->readers[number % 2], 1) == 0 &&
+		raft_reads_are_wanted(group))
+		raft_group_wake_node(group);
 	return answered ? raft_reads_index(group) : 0;
 }
 

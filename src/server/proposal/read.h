@@ -18,6 +18,9 @@ extern const RaftGroupPart raft_reads_part;
 /* Does a session want a read that has not begun yet? */
 extern bool raft_reads_are_wanted(RaftGroup *group);
 
+/* Have sessions yet to notice the answer to this read?  The last one wakes us.  Only a hint. */
+extern bool raft_reads_have_sleepers(RaftGroup *group, uint64 number);
+
 /* Begins a read for all sessions so far.  Returns its number, which is at least this one. */
 extern uint64 raft_reads_begin(RaftGroup *group, uint64 least);
 

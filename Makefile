@@ -39,7 +39,8 @@
 #   make explore [SECONDS=600]    try every order of events, as deep as the time allows
 #   make bench [CLIENTS= DURATION= ROUNDS=]
 #                                 compare with quorum replication; also IDLE=30, MEMORY=10min,
-#                                 FAILOVER=20, READS=1, SNAPSHOT=1024, TRANSACTIONS=1
+#                                 FAILOVER=20, READS=1, SNAPSHOT=1024, TRANSACTIONS=1, BULK=1,
+#                                 LAG=300, DELAYS=1, CHART=file.svg
 
 PG_CONFIG ?= pg_config
 

@@ -1,11 +1,11 @@
 # etcd.sh
-#     Runs three members of etcd on this machine, and measures its reads.  Sourced by reads.sh.
+#     Runs three members of etcd on this machine, and measures reads and writes.  Sourced by propose.
 #
 # h2load sends the same gRPC request again and again, and waits for each answer, as pgbench does.
 # The request is KV/Range for one key, whose value has 100 bytes: what an etcd client sends for a
-# "get".  So the figures contain no gateway and no client library.  All clients share one
-# connection, as they do with etcd's own library; with a connection for each, etcd answered up to 40
-# % less.
+# "get"; or KV/Put for it.  So the figures contain no gateway and no client library.  All clients
+# share one connection, as they do with etcd's own library; with a connection for each, etcd answered
+# up to 40 % less.
 
 etcd_members='e1 e2 e3'
 declare -A etcd_client=() etcd_peer=() etcd_job=()
@@ -69,8 +69,9 @@ start_etcd()
     wait_for 'leader of etcd' has_stored_key
 
     # A message of gRPC has a prefix of five bytes.  Field 1 is the key, field 7 "serializable".
-    printf '\0\0\0\0\005\012\003key' | as_user tee "$work/range.linearizable" >/dev/null
-    printf '\0\0\0\0\007\012\003key\070\001' | as_user tee "$work/range.serializable" >/dev/null
+    printf '\0\0\0\0\005\012\003key' | as_user tee "$work/etcd.linearizable" >/dev/null
+    printf '\0\0\0\0\007\012\003key\070\001' | as_user tee "$work/etcd.serializable" >/dev/null
+    printf '\0\0\0\0\153\012\003key\022\144%0100d' 42 | as_user tee "$work/etcd.put" >/dev/null
 }
 
 stop_etcd()
@@ -90,19 +91,22 @@ etcd_endpoint()
     ask_etcd endpoint status | awk -F', ' -v leads="$1" '$5 == leads { print $1; exit }'
 }
 
-# etcd_load endpoint linearizable|serializable clients file: loads it for a while, and adds the
-# figures to a file.
+# etcd_load endpoint linearizable|serializable|put clients seconds: prints the figures.
 etcd_load()
 {
+    local call=Range answer_bytes=100
+
+    [ "$2" != put ] || call=Put answer_bytes=10
     as_user rm -f "$work/h2load.log"
-    as_user h2load -c 1 -m "$3" -D "$DURATION" -d "$work/range.$2" --log-file="$work/h2load.log" \
-        -H 'content-type: application/grpc' -H 'te: trailers' "http://$1/etcdserverpb.KV/Range" \
+    as_user h2load -c 1 -m "$3" -D "$4" -d "$work/etcd.$2" --log-file="$work/h2load.log" \
+        -H 'content-type: application/grpc' -H 'te: trailers' "http://$1/etcdserverpb.KV/$call" \
         >"$work/h2load.out" 2>&1
 
     # gRPC reports errors with status 200, but without data
-    awk '/^requests:/ { n = $8 } /^traffic:/ { gsub(/.*\(|\).*/, ""); bytes = $0 + 0 }
-        END { exit !(n > 0 && bytes >= 100 * n) }' \
+    awk -v least=$answer_bytes '
+        /^requests:/ { n = $8 } /^traffic:/ { gsub(/.*\(|\).*/, ""); bytes = $0 + 0 }
+        END { exit !(n > 0 && bytes >= least * n) }' \
         "$work/h2load.out" || { cat "$work/h2load.out" >&2; die 'etcd does not answer'; }
     cut -f3 "$work/h2load.log" |
-        summary "$(sed -n 's/^finished in .*, \([0-9.]*\) req.*/\1/p' "$work/h2load.out")" >>"$4"
+        summary "$(sed -n 's/^finished in .*, \([0-9.]*\) req.*/\1/p' "$work/h2load.out")"
 }

@@ -6,7 +6,8 @@
 # leads.  The result is the longest time between two acknowledgements, on either of them.
 #
 # With the fault "readers", a reader on each follower holds up an ALTER TABLE when the leader is
-# killed.  The probes are INSERTs then, and the time counts from the kill.
+# killed.  The probes are INSERTs then, and the time counts from the kill.  So it does with "busy",
+# which is for lag.sh.
 
 FAULTS=${FAULTS:-kill stop fast readers}
 
@@ -88,7 +89,7 @@ describe_fault()
 strike()
 {
     case $1 in
-        kill | readers) kill -KILL "$postmaster" ;;
+        kill | readers | busy) kill -KILL "$postmaster" ;;
         stop) kill -STOP "$postmaster" $children ;;
         fast) kill -INT "$postmaster" ;;
         *) die "unknown fault \"$1\"" ;;
@@ -98,7 +99,7 @@ strike()
 mend()
 {
     case $1 in
-        kill | readers)
+        kill | readers | busy)
             wait_for 'end of the server' ended "$postmaster" $children
             rm -f "$work/$2/postmaster.pid"
             wait_crashed "$postmaster" "$work/$2" "$work/run/.s.PGSQL.${port[$2]}"
@@ -117,13 +118,13 @@ one_failover()
 {
     local fault=$1 leader node others= begin probe=command
 
-    wait_for 'settled group' settled
+    [ "$fault" = busy ] || wait_for 'settled group' settled
     leader=$(raft_leader plain)
     postmaster=$(head -n 1 "$work/$leader/postmaster.pid")
-    if [ "$fault" = readers ]; then
-        probe=insert
-        block_followers "$leader"
-    fi
+    case $fault in
+        readers) probe=insert; block_followers "$leader" ;;
+        busy) probe=insert ;;
+    esac
     for node in a b c; do
         [ $node != "$leader" ] || continue
         begin_probe $node $probe
@@ -148,6 +149,14 @@ one_failover()
     mend "$fault" "$leader"
 }
 
+prepare_probes()
+{
+    write_probe command "SELECT raft_propose('probe'::text, '10s') AS index"
+    write_probe insert 'INSERT INTO app.sale VALUES (1) RETURNING 1 AS index'
+    sql "$(raft_leader plain)" plain "CREATE SCHEMA app;
+        CREATE TABLE app.report (id int); CREATE TABLE app.sale (id int)" >/dev/null
+}
+
 measure_failover()
 {
     local rounds=$1 round fault
@@ -155,10 +164,7 @@ measure_failover()
     for node in a b c; do
         drop_database $node upsert
     done
-    write_probe command "SELECT raft_propose('probe'::text, '10s') AS index"
-    write_probe insert 'INSERT INTO app.sale VALUES (1) RETURNING 1 AS index'
-    sql "$(raft_leader plain)" plain "CREATE SCHEMA app;
-        CREATE TABLE app.report (id int); CREATE TABLE app.sale (id int)" >/dev/null
+    prepare_probes
     for round in $(seq "$rounds"); do
         for fault in $FAULTS; do
             one_failover "$fault"

@@ -36,10 +36,13 @@ use_leases()
 
 etcd_round()
 {
-    etcd_load "$(etcd_endpoint true)" serializable "$1" "$work/reads.$1.etcd,_serializable"
-    etcd_load "$(etcd_endpoint true)" linearizable "$1" "$work/reads.$1.etcd,_linearizable,_leader"
-    etcd_load "$(etcd_endpoint false)" linearizable "$1" \
-        "$work/reads.$1.etcd,_linearizable,_follower"
+    local figures=$work/reads.$1.etcd,
+
+    etcd_load "$(etcd_endpoint true)" serializable "$1" "$DURATION" >>"${figures}_serializable"
+    etcd_load "$(etcd_endpoint true)" linearizable "$1" "$DURATION" \
+        >>"${figures}_linearizable,_leader"
+    etcd_load "$(etcd_endpoint false)" linearizable "$1" "$DURATION" \
+        >>"${figures}_linearizable,_follower"
 }
 
 measure_reads()
@@ -63,7 +66,7 @@ measure_reads()
 SELECT value FROM kv WHERE key = :key;
 END
     load raft+upsert 16 5
-    printf '\n%-8s %-32s %9s %9s %9s\n' clients what 'reads/s' 'p50 ms' 'p99 ms'
+    printf '\n%-8s %-32s %9s %9s %9s   %s\n' clients what 'reads/s' 'p50 ms' 'p99 ms' 'beside local'
     for clients in $CLIENTS; do
         for round in $(seq "$ROUNDS"); do
             use_leases off
@@ -76,10 +79,12 @@ END
             [ -n "$missing" ] || etcd_round "$clients"
         done
         for name in $names; do
-            printf '%-8s %-32s %9.0f %9.3f %9.3f\n' "$clients" "${name//_/ }" \
+            paste -d' ' "$work/reads.$clients.$name" "$work/reads.$clients.local" |
+                awk '{ print $1 / $5 }' >"$work/ratio"
+            printf '%-8s %-32s %9.0f %9.3f %9.3f   %.2f x\n' "$clients" "${name//_/ }" \
                 "$(median "$work/reads.$clients.$name" 1)" \
                 "$(median "$work/reads.$clients.$name" 2)" \
-                "$(median "$work/reads.$clients.$name" 4)"
+                "$(median "$work/reads.$clients.$name" 4)" "$(median "$work/ratio" 1)"
         done
     done
 }

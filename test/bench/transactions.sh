@@ -63,6 +63,7 @@ measure_transactions()
 {
     local node leader
 
+    [ -z "${CHART:-}" ] || [ -z "${DELAYS:-}" ] || die 'the delays would not apply to etcd'
     for node in a b c; do
         drop_database $node upsert
     done
@@ -79,6 +80,13 @@ measure_transactions()
     done
 
     write_transactions
+    if [ -n "${CHART:-}" ]; then
+        install_packages etcd-server etcd-client nghttp2-client gnuplot-nox
+        start_etcd
+        compare 'insert, quorum' 'insert, raft_pg' 'put, etcd'
+        draw_chart "$CHART" 'insert, raft_pg' 'insert, quorum' 'put, etcd'
+        return
+    fi
     compare 'insert, quorum' 'insert, raft_pg' 'insert, alone'
     compare 'TPC-B, quorum' 'TPC-B, raft_pg' 'TPC-B, alone'
 }

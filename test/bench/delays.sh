@@ -1,0 +1,31 @@
+# delays.sh
+#     Gives all servers the network and the disks of a data center.  Sourced by propose.
+#
+# Servers reach each other through slow_link.c, and get slow_disk.c preloaded.  Clients are not
+# delayed.
+
+round_trip_us=1000
+fsync_us=2000
+
+# The directory of the sockets at which servers reach each other, and their environment.
+peer_sockets=
+server_environment=()
+
+inject_delays()
+{
+    local compile=(as_user cc -O2 -Wall -Wextra) node socket link
+
+    "${compile[@]}" -DDELAY_US=$fsync_us -shared -fPIC -o "$work/slow_disk.so" \
+        "$source/test/bench/slow_disk.c"
+    "${compile[@]}" -DDELAY_US=$((round_trip_us / 2)) -pthread -o "$work/slow_link" \
+        "$source/test/bench/slow_link.c"
+    server_environment=("LD_PRELOAD=$work/slow_disk.so")
+    peer_sockets=$work/far
+    as_user mkdir -m 700 "$peer_sockets"
+    for node in a b c p; do
+        socket=.s.PGSQL.${port[$node]}
+        # it ends with this script and its servers, which keep its input open
+        exec {link}> >(as_user "$work/slow_link" "$peer_sockets/$socket" "$work/run/$socket")
+    done
+    echo "A round trip between servers takes $round_trip_us us, and an fsync at least $fsync_us us."
+}

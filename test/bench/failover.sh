@@ -122,8 +122,8 @@ one_failover()
     leader=$(raft_leader plain)
     postmaster=$(head -n 1 "$work/$leader/postmaster.pid")
     case $fault in
-        readers) probe=insert; block_followers "$leader" ;;
-        busy) probe=insert ;;
+        readers) probe=sale; block_followers "$leader" ;;
+        busy) probe=sale ;;
     esac
     for node in a b c; do
         [ $node != "$leader" ] || continue
@@ -152,7 +152,7 @@ one_failover()
 prepare_probes()
 {
     write_probe command "SELECT raft_propose('probe'::text, '10s') AS index"
-    write_probe insert 'INSERT INTO app.sale VALUES (1) RETURNING 1 AS index'
+    write_probe sale 'INSERT INTO app.sale VALUES (1) RETURNING 1 AS index'
     sql "$(raft_leader plain)" plain "CREATE SCHEMA app;
         CREATE TABLE app.report (id int); CREATE TABLE app.sale (id int)" >/dev/null
 }

@@ -102,7 +102,7 @@ struct RaftGrants
 	"   AND (class, id) NOT IN (" RAFT_ADDED_TO_SYSTEM_SCHEMAS ")," \
 	"   id < " RAFT_FIRST_USER_OID " AND owner <> " FIRST_ROLE ") f(is_fixed, is_given)" \
 	" WHERE schema NOT IN (SELECT oid FROM pg_namespace WHERE" RAFT_IS_TRANSIENT_SCHEMA ")" \
-	"  AND (NOT is_fixed OR is_given OR acl IS DISTINCT FROM initprivs OR " wanted ")"
+	"  AND (NOT is_fixed OR is_given OR acl IS DISTINCT FROM initprivs OR " wanted ") OFFSET 0"
 
 /* Pairs our objects (o) with those of the source (s) that they must equal. */
 #define SOURCE \

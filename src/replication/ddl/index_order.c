@@ -4,8 +4,8 @@
  *	  A replayed statement finds the indexes of a table in the leader's order.
  *
  * PostgreSQL goes through them by OID.  The first one that fits becomes that of a foreign key, or a
- * partition of its parent's, and the first copy gets the name without a number.  But a snapshot and
- * REINDEX CONCURRENTLY change that order on one node.  So the leader sends its own, and where ours
+ * partition of its parent's, and the first copy gets the name without a number.  But REINDEX
+ * CONCURRENTLY changes that order on one node.  So the leader sends its own, and where ours
  * differs, we change the list in the relation cache whenever PostgreSQL has rebuilt it.
  *
  * The same goes for statistics objects, whose copies LIKE names in that way.

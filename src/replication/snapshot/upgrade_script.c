@@ -21,12 +21,22 @@
 #include "utils/builtins.h"
 #include "utils/memutils.h"
 
+typedef struct NewIndex
+{
+	Oid			oid;			/* on the source */
+	char	   *statements;
+} NewIndex;
+
 typedef struct Conversion
 {
 	const char *script;
 	StringInfoData out;			/* each statement ends with a semicolon */
 	StringInfoData defaults;	/* of domains: these follow all other statements */
 	StringInfoData checks;		/* and these come last */
+	List	   *indexes;		/* consecutive NewIndexes that are not yet in "out" */
+	StringInfoData alterations; /* the statements between these */
+	Oid			next_index;		/* what the script has last said about the next one */
+	const char *set_tablespace;
 } Conversion;
 
 /* --- what is left out --- */
@@ -164,15 +174,93 @@ rename_constructors(Conversion *conversion, const CreateRangeStmt *statement)
 	PQclear(row);
 }
 
+/* --- the order of indexes --- */
+
+#define SETS_INDEX_OID	"binary_upgrade_set_next_index_pg_class_oid('"
+
+static bool
+creates_index(Node *statement)
+{
+	const AlterTableCmd *command = IsA(statement, AlterTableStmt) ?
+		linitial(((AlterTableStmt *) statement)->cmds) : NULL;
+	ConstrType	type;
+
+	if (command == NULL || command->subtype != AT_AddConstraint)
+		return IsA(statement, IndexStmt);
+	type = castNode(Constraint, command->def)->contype;
+	return type == CONSTR_PRIMARY || type == CONSTR_UNIQUE || type == CONSTR_EXCLUSION;
+}
+
+static int
+compare_indexes(const ListCell *a, const ListCell *b)
+{
+	return oid_cmp(&((NewIndex *) lfirst(a))->oid, &((NewIndex *) lfirst(b))->oid);
+}
+
+static void
+flush_indexes(Conversion *conversion)
+{
+	ListCell   *cell;
+
+	if (conversion->indexes == NIL)
+		return;
+	list_sort(conversion->indexes, compare_indexes);
+	foreach(cell, conversion->indexes)
+		appendStringInfoString(&conversion->out, ((NewIndex *) lfirst(cell))->statements);
+	appendStringInfo(&conversion->out, "%s;%s", conversion->set_tablespace,
+					 conversion->alterations.data);
+	conversion->indexes = NIL;
+	resetStringInfo(&conversion->alterations);
+}
+
+/*
+ * PostgreSQL checks a row against the indexes in the order of their OIDs, which decides what error
+ * the client gets, and pg_dump sorts them by name.  So we hold them back, and create them in the
+ * source's order; but none before an object that it may need, or an index that it may name.
+ * Returns true if the statement is held back.
+ */
+static bool
+hold_back(Conversion *conversion, Node *statement, const char *text)
+{
+	if (creates_index(statement))
+	{
+		NewIndex   *index = palloc(sizeof(NewIndex));
+
+		if (strstr(text, "::regclass") != NULL)
+			flush_indexes(conversion);
+		*index = (NewIndex) {conversion->next_index,
+			psprintf("%s;%s;", conversion->set_tablespace, text)};
+		conversion->indexes = lappend(conversion->indexes, index);
+		return true;
+	}
+	if (conversion->indexes != NIL &&
+		(IsA(statement, AlterTableStmt) || IsA(statement, AlterObjectDependsStmt)))
+	{
+		appendStringInfo(&conversion->alterations, "%s;", text);
+		return true;
+	}
+	if (!IsA(statement, VariableSetStmt))
+		flush_indexes(conversion);
+	else if (strcmp(((VariableSetStmt *) statement)->name, "default_tablespace") == 0)
+		conversion->set_tablespace = text;
+	return false;
+}
+
+/* --- the script --- */
+
 static void
 convert(Conversion *conversion, const RawStmt *raw)
 {
 	int			begin = raw->stmt_location;
 	int			end = begin + raw->stmt_len;
+	const char *text = pnstrdup(conversion->script + begin, raw->stmt_len);
+	const char *sets_oid = strstr(text, SETS_INDEX_OID);
 	const char *empty_view = IsA(raw->stmt, CreateTableAsStmt) ?
 		raft_loops_empty_view(((CreateTableAsStmt *) raw->stmt)->into->rel) : NULL;
 
-	if (is_unwanted(raw->stmt))
+	if (sets_oid != NULL)
+		conversion->next_index = atooid(sets_oid + strlen(SETS_INDEX_OID));
+	if (is_unwanted(raw->stmt) || hold_back(conversion, raw->stmt, text))
 		return;
 	if (empty_view != NULL)
 		appendStringInfoString(&conversion->out, empty_view);
@@ -190,7 +278,7 @@ convert(Conversion *conversion, const RawStmt *raw)
 char *
 raft_upgrade_script_convert(const char *script)
 {
-	Conversion	conversion = {.script = script};
+	Conversion	conversion = {.script = script,.set_tablespace = ""};
 	MemoryContext trees =
 		AllocSetContextCreate(CurrentMemoryContext, "raft_pg script", ALLOCSET_DEFAULT_SIZES);
 	MemoryContext context;
@@ -200,8 +288,10 @@ raft_upgrade_script_convert(const char *script)
 	context = MemoryContextSwitchTo(trees);
 	initStringInfo(&conversion.defaults);
 	initStringInfo(&conversion.checks);
+	initStringInfo(&conversion.alterations);
 	foreach(cell, pg_parse_query(script))
 		convert(&conversion, lfirst_node(RawStmt, cell));
+	flush_indexes(&conversion);
 	appendStringInfo(&conversion.out, "%s%s", conversion.defaults.data, conversion.checks.data);
 	MemoryContextSwitchTo(context);
 	MemoryContextDelete(trees);

@@ -75,6 +75,7 @@ SELECT encode(convert_to(string_agg(array_to_string(ARRAY['oid', oid::text] || f
 END
 
 my ($builtin, $current, $client, $names);
+my %patterns;
 my %parsed;    # most objects stay as they are
 
 sub load
@@ -82,8 +83,10 @@ sub load
 	my ($from, $low, $high) = @_;
 	my $catalog = { by_oid => {} };
 
-	$from->{prepared} //= $from->query("PREPARE objects (oid, oid) AS $query");
-	my $text = pack 'H*', $from->value("EXECUTE objects ($low, $high)");
+	# with parameters, it would be planned each time
+	$from->{prepared}{$low} //=
+	  $from->query("PREPARE from_$low AS " . $query =~ s/\$1/$low/gr =~ s/\$2/${high}::oid/gr);
+	my $text = pack 'H*', $from->value("EXECUTE from_$low");
 	foreach my $line (split /\x02/, $text)
 	{
 		my $object = $parsed{$line} //= { split /\x01/, decode('UTF-8', $line), -1 };
@@ -123,7 +126,9 @@ sub type_of { my ($column) = @_; return need(by_oid($column->{type})); }
 sub columns
 {
 	my ($relation, $letters) = @_;
-	return grep { $_->{bare} =~ /^[$letters]/ } @{ $relation->{columns} // [] };
+	my $pattern = $patterns{$letters} //= qr/^[$letters]/;
+
+	return grep { $_->{bare} =~ $pattern } @{ $relation->{columns} // [] };
 }
 
 # Chooses a relation of these kinds (relkind) and persistences; mostly one of the current user.

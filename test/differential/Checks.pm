@@ -104,19 +104,23 @@ sub snapshots
 
 # Makes a query for all rows.  Each has the scope in which it is the same: "all" servers, the
 # "group", or the "leader" and the plain server.  A cast to text can show more than the output does.
+# Some values are huge: OFFSET has each printed only once.
 my $make_query = <<'END';
 SELECT string_agg(format(
-	'SELECT %L, %L || CASE WHEN length(r) > 250 THEN left(r, 200) || md5(r) ELSE r END
-	FROM (SELECT concat_ws('' | '', %s) FROM %s %s) s (r)',
+	'SELECT %L, %L || CASE WHEN octet_length(r) > 250 THEN left(r, 200) || md5(r) ELSE r END
+	FROM (SELECT concat_ws('' | '', %s) FROM %s %s OFFSET 0) s (r)',
 	scope, name || ': ', list, CASE relkind WHEN 'r' THEN 'ONLY' END, name), ' UNION ALL ')
 FROM (SELECT c.oid::regclass::text AS name, scope, relkind, relname,
-		string_agg(format('ROW(%1$I), nullif(%1$I::text, concat(%1$I))', attname),
+		string_agg(format('format(''%%L'', %1$I)' || CASE WHEN typtype = 'd' OR t.oid IN (
+				SELECT castsource FROM pg_cast WHERE casttarget = 'text'::regtype)
+			THEN ', nullif(%1$I::text, concat(%1$I))' ELSE '' END, attname),
 			', ' ORDER BY attnum) AS list
-	FROM pg_class c JOIN pg_attribute ON attrelid = c.oid,
+	FROM pg_class c JOIN pg_attribute ON attrelid = c.oid JOIN pg_type t ON t.oid = atttypid,
 		LATERAL (VALUES (CASE WHEN relpersistence = 'u' THEN 'leader' WHEN relname !~ '^h' THEN 'all' END,
 				'^[^nl]'),
 			(CASE relpersistence WHEN 'p' THEN 'group' END, '^[^l]')) v (scope, pattern)
 	WHERE c.oid >= 16384 AND relispopulated AND relpersistence <> 't'
+		AND c.relnamespace::regnamespace::text NOT IN ('raft', 'pg_catalog')
 		AND (relkind IN ('r', 'm') OR relkind = 'p' AND c.oid IN (SELECT inhparent FROM pg_inherits
 			JOIN pg_class h ON h.oid = inhrelid WHERE h.relname ~ '^h'))
 		AND attnum > 0 AND NOT attisdropped AND attname ~ pattern AND scope IS NOT NULL
@@ -147,7 +151,7 @@ sub same_lines
 	$surplus{$_}++ foreach @$left_lines;
 	$surplus{$_}-- foreach @$right_lines;
 	my @lines = map { 'only ' . ($surplus{$_} > 0 ? $left : $right) . ": $_" }
-	  grep { $surplus{$_} } sort keys %surplus;
+	  sort grep { $surplus{$_} } keys %surplus;
 	splice @lines, 8 if @lines > 8;
 	found(
 		dumps => "$what differ "
@@ -156,11 +160,13 @@ sub same_lines
 	return;
 }
 
+# With $only_group, this and definitions() leave the plain server out.
 sub rows
 {
-	my ($servers) = @_;
-	my $leader    = $servers->leader;
-	my $query = join ' UNION ALL ', $other_rows, $servers->admin('plain')->value($make_query) // ();
+	my ($servers, $only_group) = @_;
+	my $leader = $servers->leader;
+	my $query  = join ' UNION ALL ', $other_rows,
+	  $servers->admin($only_group ? $leader : 'plain')->value($make_query) // ();
 	my %rows;
 
 	# the planner loads the expressions of indexes, whose functions may need this path
@@ -176,8 +182,8 @@ sub rows
 		my ($name, $scope) = @_;
 		($name, [ map { $_->[1] } grep { $_->[0] ne $scope } @{ $rows{$name} } ]);
 	};
-	same_lines('rows', map { $without->($_, 'group') } 'plain', $leader);
-	same_lines('rows', $without->($leader, 'leader'),           $without->($_, 'leader'))
+	same_lines('rows', map { $without->($_, 'group') } 'plain', $leader) if !$only_group;
+	same_lines('rows', $without->($leader, 'leader'), $without->($_, 'leader'))
 	  foreach $servers->followers;
 	return;
 }
@@ -185,7 +191,7 @@ sub rows
 # Only in a group does a hash key with OIDs in it get an operator class of raft_pg.
 sub definitions
 {
-	my ($servers) = @_;
+	my ($servers, $only_group) = @_;
 	my $leader = $servers->leader;
 	my %dump;
 
@@ -196,7 +202,7 @@ sub definitions
 		$dump{$name} =
 		  [ $@ || map { s/ raft\.\w+_ops\b//gr } grep { !/EXTENSION .*raft_pg/ } @lines ];
 	}
-	same_lines('definitions', map { $_ => $dump{$_} } 'plain', $leader);
+	same_lines('definitions', map { $_ => $dump{$_} } 'plain', $leader) if !$only_group;
 	same_lines('definitions', $leader => $dump{$leader}, $_ => $dump{$_})
 	  foreach $servers->followers;
 	return;

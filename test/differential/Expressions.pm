@@ -28,7 +28,7 @@ our @EXPORT = qw(builtin any_type functions call expression condition key noise 
 
 sub id { return between(-1, 9); }
 
-my (%builtin, @storable);
+my (%builtin, @storable, $scalars, $arrays);
 
 sub builtin
 {
@@ -69,14 +69,14 @@ my @modifiers = (
 # Returns a type, and how to declare it.
 sub any_type
 {
+	$scalars //= [ grep { $_->{kind} =~ /[brm]/ } storable_types() ];
+	$arrays //=
+	  [ grep { $_->{kind} eq 'a' && Values::inner($_)->{kind} ne 'c' } storable_types() ];
+
 	my ($type, $declaration) = one_of(
 		25 => sub { builtin(pick(qw(int4 text text numeric timestamptz))) },
-		25 => sub {
-			pick(grep { $_->{kind} =~ /[brm]/ } storable_types());
-		},
-		8 => sub {
-			pick(grep { $_->{kind} eq 'a' && Values::inner($_)->{kind} ne 'c' } storable_types());
-		},
+		25 => sub { pick(@$scalars) },
+		8  => sub { pick(@$arrays) },
 		1 => sub {
 			pick(grep { $_->{bare} ne 'time_stamp' } storable_types());
 		},    # defaults to now()

@@ -28,6 +28,7 @@ use warnings;
 use Catalog;
 use Choice;
 use Expressions;
+use Trial;
 use Values;
 
 sub define
@@ -37,6 +38,12 @@ sub define
 
 	return "CREATE OR REPLACE FUNCTION $name(anyelement) RETURNS anyelement"
 	  . " $attributes LANGUAGE $language AS \$f\$$body\$f\$";
+}
+
+# Begins a handler of all errors, except for the one that is noise: Trial must see that.
+sub catch_errors
+{
+	return "EXCEPTION WHEN OTHERS THEN IF SQLERRM ~ '^$Trial::cannot_compare' THEN RAISE; END IF; ";
 }
 
 # Schemas "public" and "app" are on the client's search_path, and on no other.
@@ -186,7 +193,9 @@ sub event_trigger
 		'FOR name IN SELECT object_identity FROM pg_event_trigger_ddl_commands()'
 	  . q{ WHERE object_type = 'table' LOOP}
 	  . q{ BEGIN EXECUTE format('INSERT INTO %s (id) VALUES (8)', name);}
-	  . ' EXCEPTION WHEN OTHERS THEN END; END LOOP';
+	  . ' '
+	  . catch_errors()
+	  . 'END; END LOOP';
 	my ($event, $body) = @{
 		pick(
 			([ ddl_command_end => $fill ]) x 4,

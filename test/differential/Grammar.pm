@@ -139,7 +139,7 @@ sub lines
 			'DO $d$BEGIN BEGIN '
 			  . executed(@statements)
 			  . maybe(50, 'RAISE division_by_zero; ')
-			  . 'EXCEPTION WHEN OTHERS THEN '
+			  . Functions::catch_errors()
 			  . executed(change())
 			  . 'END; END$d$';
 		});
@@ -260,7 +260,7 @@ sub random_script
 	{
 		transaction();
 		$Trial::counts{transactions}++;
-		run('-- compare') if $n % 20 == 0;
+		run('-- compare') if $n % 20 == 0 && $n < $options{transactions};    # Trial does at the end
 		event()           if chance(3);
 	}
 	return;

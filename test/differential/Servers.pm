@@ -17,7 +17,7 @@ use Time::HiRes qw(time);
 
 # Scripts change the database's settings.  These sessions must not notice.
 our $fixed_settings = join ' ', map { "-c $_" } qw(DateStyle=ISO extra_float_digits=3 array_nulls=on
-  xmloption=content search_path=pg_catalog);
+  xmloption=content search_path=pg_catalog max_parallel_workers_per_gather=0);
 
 sub new
 {
@@ -32,6 +32,7 @@ sub new
 			'autovacuum'                => 'off',
 			'escape_string_warning'     => 'off',
 			'fsync'                     => 'off',
+			'full_page_writes'          => 'off',
 			'jit'                       => 'off',
 			'log_line_prefix'           => '%m [%p] %b: ',
 			'log_min_error_statement'   => 'panic',
@@ -43,6 +44,9 @@ sub new
 			'shared_buffers'            => '64MB' });
 
 	$cluster->node('plain')->append_conf('postgresql.conf', "shared_preload_libraries = ''");
+
+	# otherwise glibc returns memory after each statement, and the next one faults it in again
+	local @ENV{qw(MALLOC_TRIM_THRESHOLD_ MALLOC_MMAP_THRESHOLD_)} = (32 << 20) x 2;
 	$cluster->node($_)->start foreach 'plain', $cluster->names;
 	return bless { cluster => $cluster }, $class;
 }
@@ -223,6 +227,7 @@ DO \$\$DECLARE command text; BEGIN
 		UNION ALL SELECT format('DROP SCHEMA %I CASCADE', nspname) FROM pg_namespace
 			WHERE nspname !~ '^(pg_|information_schema\$|raft\$)'
 		UNION ALL SELECT format('SELECT lo_unlink(%s)', oid) FROM pg_largeobject_metadata
+		UNION ALL SELECT format('DROP OWNED BY %I', rolname) FROM pg_roles WHERE oid >= 16384
 	LOOP EXECUTE command; END LOOP; END\$\$;
 CREATE SCHEMA public AUTHORIZATION pg_database_owner;
 GRANT USAGE ON SCHEMA public TO PUBLIC;
@@ -237,7 +242,7 @@ sub wipe
 	my $error = $self->attempt('plain', $wipe) || $self->attempt($self->{leader}, $wipe);
 
 	# without autovacuum, the catalogs would grow for ever
-	if (++$self->{wipes} % 10 == 0) { $self->attempt($_, 'VACUUM') foreach 'plain', $self->members }
+	if (++$self->{wipes} % 5 == 0) { $self->attempt($_, 'VACUUM') foreach 'plain', $self->members }
 	return $error;
 }
 

@@ -24,6 +24,9 @@ my %encodings = (UTF8 => 'UTF-8', LATIN1 => 'iso-8859-1', WIN1252 => 'cp1252', G
 # If several rows would fail, the first one decides, and their order differs between servers.
 my $error_of_a_row = qr/^(22|23|27|44|54|P0|42501)/;
 
+# Whether an index fails like this depends on its dead entries: see "Noise" in README.md.
+our $cannot_compare = 'could not identify a comparison function';
+
 our %counts;    # of lines that have succeeded and failed, transactions, and each event
 
 # Has $script run its lines in empty databases, and makes all checks.  Returns a finding (see
@@ -34,7 +37,11 @@ sub try
 	my $self = bless { %options, servers => $servers, lines => [] }, __PACKAGE__;
 
 	$self->prepare;
-	my $passed  = eval { $script->($self); $self->finish; 1 };
+	my $passed = eval {
+		eval { $script->($self); 1 } or $self->{has_diverged} or die $@;
+		$self->finish;
+		1;
+	};
 	my $finding = $@;
 
 	$self->disconnect;
@@ -73,10 +80,10 @@ sub finish
 {
 	my ($self) = @_;
 
-	$self->statement('ROLLBACK') if $self->in_transaction;
+	$self->statement('ROLLBACK') if $self->in_transaction && !$self->{has_diverged};
 	$self->disconnect;
 	$self->compare;
-	Checks::definitions($self->{servers}) if !$self->{without_pg_dump};
+	Checks::definitions($self->{servers}, $self->{has_diverged}) if !$self->{without_pg_dump};
 	return;
 }
 
@@ -87,7 +94,7 @@ sub compare
 	$self->end_event;
 	Checks::appliers($self->{servers});
 	Checks::snapshots($self->{servers}, $self->{snapshots});
-	Checks::rows($self->{servers});
+	Checks::rows($self->{servers}, $self->{has_diverged});
 	return;
 }
 
@@ -150,6 +157,11 @@ sub same_outcome
 {
 	my ($self, $plain, $group) = @_;
 
+	if ($plain->{C} ne $group->{C} && grep { $_->{M} =~ /^$cannot_compare/ } $plain, $group)
+	{
+		$self->{has_diverged} = ++$counts{'scripts ended by noise'};
+		die "the servers have diverged\n";
+	}
 	if ($plain->{C} ne $group->{C} && grep { $_->{C} !~ $error_of_a_row } $plain, $group)
 	{
 		Checks::logs($self->{servers});

@@ -24,7 +24,6 @@ package RaftClient;
 use strict;
 use warnings;
 
-use IO::Select;
 use IO::Socket::INET;
 use IO::Socket::UNIX;
 use Time::HiRes qw(time);
@@ -137,7 +136,17 @@ sub answer
 sub is_answered
 {
 	my ($self) = @_;
-	return !$self->{socket} || IO::Select->new($self->{socket})->can_read(0);
+	return !$self->{socket} || $self->is_ready('read', 0);
+}
+
+# Waits until the socket is ready to "read" or to "write".  IO::Select takes several times as long.
+sub is_ready
+{
+	my ($self, $for, $timeout) = @_;
+	my %sets = (read => undef, write => undef, $for => '');
+
+	vec($sets{$for}, fileno $self->{socket}, 1) = 1;
+	return select($sets{read}, $sets{write}, undef, $timeout) > 0;
 }
 
 # --- single messages ---
@@ -164,7 +173,7 @@ sub send_raw
 	while (length $bytes)
 	{
 		return 0 if !$self->{socket} || time > $deadline;
-		next     if !IO::Select->new($self->{socket})->can_write(1);
+		next     if !$self->is_ready('write', 1);
 		my $written = syswrite($self->{socket}, $bytes);
 		return 0 if !defined $written;
 		substr($bytes, 0, $written) = '';
@@ -202,7 +211,7 @@ sub receive
 
 		my $left = $deadline - time;
 		return if $left <= 0;
-		next   if !IO::Select->new($self->{socket})->can_read($left);
+		next   if !$self->is_ready('read', $left);
 		my $got = sysread($self->{socket}, $self->{buffer}, 65536, length $self->{buffer});
 		if (!$got)
 		{

@@ -34,6 +34,9 @@ sub finding
 
 sub found { die finding(@_); }
 
+# PostgreSQL warns whoever parses a constant with XML 1.1: the client, and those who replay its DDL.
+my $harmless = qr/WARNING: +line 1: Unsupported version '1\.1'/;
+
 # The log also has the errors that a node has got over.
 sub logs
 {
@@ -44,7 +47,7 @@ sub logs
 		my $news = $servers->news($name);
 
 		if (my ($error, $rest) =
-			$news =~ /raft_pg applier: ((?:ERROR|FATAL|WARNING): .*)((?:\n.*){0,4})/)
+			$news =~ /raft_pg applier: (?!$harmless)((?:ERROR|FATAL|WARNING): .*)((?:\n.*){0,4})/)
 		{
 			found(applier => "$error on $name", $rest =~ /applier: ((?:DETAIL|CONTEXT): .*)/g);
 		}

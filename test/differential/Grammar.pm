@@ -183,7 +183,7 @@ sub outside_blocks
 		3 => sub { need(allowed('index')) && Tables::create_index('CONCURRENTLY ') },
 		1 => sub { Tables::detach() . ' CONCURRENTLY' },
 		1 => sub { need(allowed('cluster')) && Tables::cluster() },
-		1 => sub { 'REINDEX TABLE CONCURRENTLY ' . table()->{name} },
+		1 => \&Tables::reindex_concurrently,
 		1 => sub { 'DROP INDEX CONCURRENTLY ' . relation('i')->{name} },
 		2 =>
 		  sub { pick('VACUUM', 'VACUUM FULL', 'ANALYZE', 'REINDEX TABLE') . ' ' . table()->{name} },

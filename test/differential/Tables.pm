@@ -389,6 +389,23 @@ sub create_index
 	  . maybe(20, ' WHERE ' . key('id') . ' > 2');
 }
 
+sub has_exclusion
+{
+	my ($table) = @_;
+
+	return grep({ $_->{on} == $table->{oid} && $_->{kind} eq 'x' } objects('constraint'))
+	  || grep { $_->{partition} && has_exclusion($_) } Catalog::children($table);
+}
+
+# It skips exclusion constraints, and so would change the order of indexes: see "Noise" in README.md.
+sub reindex_concurrently
+{
+	my $table = table();
+
+	need(!has_exclusion($table));
+	return "REINDEX TABLE CONCURRENTLY $table->{name}";
+}
+
 sub cluster
 {
 	my $table = relation('rrpm', 'put');

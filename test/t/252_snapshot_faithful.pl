@@ -104,6 +104,16 @@ sql($leader, q{
 	CREATE INDEX keyed_x ON keyed (id) WHERE 'keyed_z'::regclass IS NOT NULL; INSERT INTO keyed VALUES (1)}
 );
 
+# --- indexes without rows to copy, whose constant calls need their creator's search path ---
+
+sql($leader, q{
+	CREATE SCHEMA open; GRANT ALL ON SCHEMA open TO PUBLIC; SET search_path = open;
+	CREATE FUNCTION callee() RETURNS int IMMUTABLE RETURN 1;
+	CREATE FUNCTION caller() RETURNS int IMMUTABLE LANGUAGE plpgsql AS 'BEGIN RETURN callee(); END';
+	CREATE UNLOGGED TABLE fleeting (id int); CREATE INDEX ON fleeting ((id + caller()));
+	CREATE TABLE divided (id int) PARTITION BY LIST (id); CREATE INDEX ON divided ((id + caller()))}
+);
+
 # --- columns and inheritance ---
 
 sql($leader, q{
@@ -438,6 +448,15 @@ sql($leader, q{
 	DROP EXTENSION citext CASCADE}
 );
 same('c', 'after more DDL');
+
+# only under another name does pg_dump compare schema public with its initial privileges
+if (!$ENV{OLD_BIN})
+{
+	sql($leader, 'ALTER SCHEMA public RENAME TO renamed');
+	sql('c',     'SELECT raft_barrier(); SELECT raft_repair()');
+	same('c', 'schema public is renamed');
+	sql($leader, 'ALTER SCHEMA renamed RENAME TO public');
+}
 
 # --- the copy leads ---
 

@@ -106,9 +106,12 @@ replace_method(Relation index)
 	current->created = RelationGetRelid(index);
 }
 
-/* Any node may become the source of a snapshot, so each one remembers what the index needs. */
+/*
+ * Any node may become the source of a snapshot, so each one remembers what the index needs.
+ * Even if it is unlogged or partitioned: PostgreSQL evaluates its calls with constant arguments.
+ */
 static void
-note_index(Relation index)
+note_settings(Relation index)
 {
 	Oid			oid = RelationGetRelid(index);
 
@@ -120,8 +123,12 @@ note_index(Relation index)
 
 		raft_index_row_store(&row);
 	}
-	if (current == NULL)
-		return;
+}
+
+static void
+note_index(Relation index)
+{
+	Oid			oid = RelationGetRelid(index);
 
 	/* ALTER COLUMN TYPE can pass the file of an index on to its successor */
 	if (list_member_oid(current->files, index->rd_rel->relfilenode))
@@ -151,17 +158,27 @@ note_rewrite(Oid oid)
 	relation_close(table, NoLock);
 }
 
+static bool
+is_lasting_index(char kind, char persistence)
+{
+	return (kind == RELKIND_INDEX || kind == RELKIND_PARTITIONED_INDEX) &&
+		persistence != RELPERSISTENCE_TEMP;
+}
+
 static void
 note_relation(Oid oid)
 {
 	Relation	relation = RelationIdGetRelation(oid);
 	Form_pg_class form = relation->rd_rel;
 
-	if (form->relpersistence == RELPERSISTENCE_PERMANENT && !IsToastRelation(relation))
+	if (is_lasting_index(form->relkind, form->relpersistence) && !IsToastRelation(relation))
+		note_settings(relation);
+	if (current != NULL && form->relpersistence == RELPERSISTENCE_PERMANENT &&
+		!IsToastRelation(relation))
 	{
 		if (form->relkind == RELKIND_INDEX)
 			note_index(relation);
-		else if (OidIsValid(form->relrewrite) && current != NULL && raft_is_applier &&
+		else if (OidIsValid(form->relrewrite) && raft_is_applier &&
 				 raft_storage_has_pages(form->relrewrite))
 			note_rewrite(form->relrewrite);
 	}
@@ -177,8 +194,7 @@ raft_postpone_object_access(ObjectAccessType access, Oid relation, const void *a
 	if (access == OAT_POST_CREATE)
 		note_relation(relation);
 	else if ((((const ObjectAccessDrop *) arg)->dropflags & PERFORM_DELETION_CONCURRENTLY) == 0 &&
-			 get_rel_relkind(relation) == RELKIND_INDEX &&
-			 get_rel_persistence(relation) != RELPERSISTENCE_TEMP &&
+			 is_lasting_index(get_rel_relkind(relation), get_rel_persistence(relation)) &&
 			 get_rel_namespace(relation) != get_namespace_oid(RAFT_SCHEMA, true))
 		raft_index_row_delete(relation);
 }

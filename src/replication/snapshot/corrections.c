@@ -157,18 +157,23 @@ typedef struct Correction
 #define INITIAL_PRIVILEGES_NEED_ROLES ""
 #endif
 
-/* What the scripts of extensions have granted: a dump of this node shows only the difference. */
+/* Schema public may have been renamed or created anew, there or here. */
+#define OF_MOVABLE_SCHEMA \
+	" classoid = 'pg_namespace'::regclass AND objoid <> " CppAsString2(PG_CATALOG_NAMESPACE)
+
+/* What initdb and extensions have granted: a dump of this node shows only the difference. */
 #define INITIAL_PRIVILEGES \
-	DESCRIPTIONS("classoid", "objoid", "objsubid, item, n," \
+	DESCRIPTIONS("classoid", "objoid", "objsubid, privtype, item, n," \
 				 " ARRAY(SELECT pg_get_userbyid(role) FROM aclexplode(ARRAY[item])," \
 				 "  unnest(ARRAY[grantor, grantee]) role WHERE role <> 0) AS roles", \
 				 "pg_init_privs, unnest(initprivs) WITH ORDINALITY i(item, n)") \
-	" AND privtype = 'e'", \
-	"INSERT INTO pg_init_privs SELECT id, class, objsubid, 'e'," \
+	" AND (privtype = 'e' OR" OF_MOVABLE_SCHEMA ")", \
+	"DELETE FROM pg_init_privs WHERE privtype = 'i' AND" OF_MOVABLE_SCHEMA ";" \
+	"INSERT INTO pg_init_privs SELECT id, class, objsubid, privtype," \
 	" array_agg(item::aclitem ORDER BY n)" \
-	DESCRIBED("objsubid integer, item text, n integer, roles name[]") \
+	DESCRIBED("objsubid integer, privtype \"char\", item text, n integer, roles name[]") \
 	" WHERE roles <@ ARRAY(SELECT rolname FROM pg_authid) AND" HAS_NONE_IN("pg_init_privs") \
-	" GROUP BY id, class, objsubid;" INITIAL_PRIVILEGES_NEED_ROLES
+	" GROUP BY id, class, objsubid, privtype;" INITIAL_PRIVILEGES_NEED_ROLES
 
 /* --- objects for which there is no statement --- */
 

@@ -46,6 +46,7 @@ SELECT format($$
     relname, fields, oids,
     CASE relname WHEN 'pg_namespace' THEN 'OR true' WHEN 'pg_attribute' THEN 'AND NOT attisdropped'
         WHEN 'pg_description' THEN $$OR classoid = 'pg_namespace'::regclass$$
+        WHEN 'pg_init_privs' THEN $$OR classoid = 'pg_namespace'::regclass$$
         WHEN 'pg_shdepend' THEN
             'AND dbid = (SELECT oid FROM pg_database WHERE datname = current_database())' END)
     FROM queries ORDER BY relname \gexec

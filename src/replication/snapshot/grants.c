@@ -89,6 +89,8 @@ struct RaftGrants
  * Those of PostgreSQL and raft_pg are "fixed": each server has created its own, and keeps their
  * owner, unless one of PostgreSQL's "is_given" to another role.  They are many, and nearly all are
  * as they were created, so only the others count, and those for which the condition "wanted" holds.
+ *
+ * OFFSET keeps the planner from identifying each object before it has filtered them.
  */
 #define OBJECTS(wanted) \
 	"SELECT o.*, nspname, f.*, initprivs, (pg_identify_object(class, id, sub)).identity," \

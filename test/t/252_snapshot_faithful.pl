@@ -99,9 +99,9 @@ sql($leader, q{
 # --- indexes whose names are in another order than their OIDs ---
 
 sql($leader, q{
-	CREATE TABLE keyed (id int); CREATE UNIQUE INDEX keyed_z ON keyed (id);
-	ALTER TABLE keyed ADD CONSTRAINT keyed_y PRIMARY KEY (id), CLUSTER ON keyed_z;
-	CREATE INDEX keyed_x ON keyed (id) WHERE 'keyed_z'::regclass IS NOT NULL; INSERT INTO keyed VALUES (1)}
+	CREATE TABLE sorted (id int); CREATE UNIQUE INDEX sorted_z ON sorted (id);
+	ALTER TABLE sorted ADD CONSTRAINT sorted_y PRIMARY KEY (id), CLUSTER ON sorted_z;
+	CREATE INDEX sorted_x ON sorted (id) WHERE 'sorted_z'::regclass IS NOT NULL; INSERT INTO sorted VALUES (1)}
 );
 
 # --- indexes without rows to copy, whose constant calls need their creator's search path ---
@@ -469,8 +469,8 @@ is( sql('c', q{INSERT INTO priced VALUES (4) RETURNING gross, tableoid::regclass
 	'the copy computes generated columns');
 like($cluster->client('c')->query('INSERT INTO priced VALUES (20)')->{error}{C},
 	qr/23514/, 'and enforces checks');
-like($cluster->client('c')->query('INSERT INTO keyed VALUES (1)')->{error}{M},
-	qr/keyed_z/, "and asks the indexes in the source's order");
+like($cluster->client('c')->query('INSERT INTO sorted VALUES (1)')->{error}{M},
+	qr/sorted_z/, "and asks the indexes in the source's order");
 is( sql('c', 'INSERT INTO worded VALUES (2) RETURNING moods, place, two, page::text'),
 	'{glad}|numbers|(1,2)|'
 	  . ($ENV{OLD_BIN} ? '' : '<?xml version="1.0" encoding="UTF-8"?>') . '<a/>',

@@ -153,15 +153,21 @@ sub outcome
 	return { C => '08006', M => 'no answer' };
 }
 
+# Ends the script, because the plain server can no longer be compared.
+sub diverge
+{
+	my ($self) = @_;
+
+	$self->{has_diverged} = ++$counts{'scripts ended by noise'};
+	die "the servers have diverged\n";
+}
+
 sub same_outcome
 {
 	my ($self, $plain, $group) = @_;
 
-	if ($plain->{C} ne $group->{C} && grep { $_->{M} =~ /^$cannot_compare/ } $plain, $group)
-	{
-		$self->{has_diverged} = ++$counts{'scripts ended by noise'};
-		die "the servers have diverged\n";
-	}
+	$self->diverge
+	  if $plain->{C} ne $group->{C} && grep { $_->{M} =~ /^$cannot_compare/ } $plain, $group;
 	if ($plain->{C} ne $group->{C} && grep { $_->{C} !~ $error_of_a_row } $plain, $group)
 	{
 		Checks::logs($self->{servers});
@@ -231,9 +237,12 @@ sub leave_leader
 	my $unlogged = $self->{servers}->admin('plain')->value(
 		q{SELECT string_agg('ONLY ' || oid::regclass, ', ' ORDER BY oid) FROM pg_class
 		WHERE relpersistence = 'u' AND relkind = 'r'});
-	$self->statement(
-		'SET session_replication_role = replica; TRUNCATE ' . Encode::decode('UTF-8', $unlogged))
-	  if $unlogged;
+
+	# the functions of indexes may need this path, and may fail all the same
+	my $settings = 'SET search_path = app, public; SET session_replication_role = replica';
+	$self->diverge
+	  if $unlogged
+	  && !$self->statement("$settings; TRUNCATE " . Encode::decode('UTF-8', $unlogged));
 	$self->disconnect;
 	return;
 }

@@ -76,11 +76,13 @@ sub insert
 		1 => sub { ' ON CONFLICT (id) DO UPDATE SET ' . assignments($table) }) . returning($table);
 }
 
+our $loads_much;    # enough for a parallel applier, if entries are small
+
 sub load
 {
 	my $table = target()->{name};
 	my $first = between(10, 5000);
-	my $last  = $first + pick(3, 3, 3, 30, 300);
+	my $last  = $first + pick($loads_much ? (3, 30, 30, 300, 700) : (3, 3, 3, 30, 300));
 
 	return one_of(
 		4 => sub { "INSERT INTO $table (id) SELECT generate_series($first, $last)" },

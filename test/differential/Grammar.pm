@@ -255,6 +255,8 @@ sub random_script
 	begin($in, $options{seed}, @{ $options{without} // [] });
 	@changes     = weighted(@Changes::productions);
 	@definitions = weighted(@Tables::productions, @Objects::productions, @Functions::productions);
+	$Changes::loads_much = $options{seed} % 4 == 3 && allowed('small entries');
+	run('-- small entries') if $Changes::loads_much;
 	run($_) foreach Functions::steady(), Functions::fickle();
 	foreach my $n (1 .. $options{transactions})
 	{

@@ -188,6 +188,22 @@ sub attempt
 	return error_of($self->admin($name)->query($sql));
 }
 
+# With small entries, even a few rows are streamed and sent in chunks.
+sub set_small_entries
+{
+	my ($self, $are_small) = @_;
+	my $size = $are_small ? q{'1kB'} : 'DEFAULT';
+
+	return if !$are_small == !$self->{has_small_entries};
+	$self->{has_small_entries} = $are_small;
+	foreach my $name ($self->members)
+	{
+		$self->admin($name)->value($_)
+		  foreach "ALTER SYSTEM SET raft_pg.max_command_size = $size", 'SELECT pg_reload_conf()';
+	}
+	return;
+}
+
 # The three events are given a follower.  Like add(), they return a function that waits for the end.
 
 sub transfer

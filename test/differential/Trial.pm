@@ -63,6 +63,7 @@ sub prepare
 		$servers->news($_) foreach $servers->members;
 		$self->note_snapshots;
 	}
+	$servers->set_small_entries(0);
 	return;
 }
 
@@ -284,6 +285,7 @@ sub run
 	{
 		return 0       if $self->in_transaction;    # shrinking has taken its COMMIT
 		$self->compare if $line eq '-- compare';
+		$self->{servers}->set_small_entries(1) if $line eq '-- small entries';
 		if (my ($event, $number, $goes_on) = $line =~ /^-- (transfer|repair|join) ([12])( &)?$/)
 		{
 			$self->begin_event($event, $number);

@@ -212,6 +212,16 @@ sql($leader, q{
 	CREATE TABLE priced_other PARTITION OF priced DEFAULT; INSERT INTO priced VALUES (3), (60)}
 );
 
+# PostgreSQL would call this function to attach the indexes.
+sql($leader, q{
+	CREATE FUNCTION unit(int) RETURNS int IMMUTABLE LANGUAGE plpgsql
+		AS $$ BEGIN PERFORM set_config('app.asked', 'yes', false); RETURN length(squeeze('x')); END $$;
+	CREATE TABLE layered (id int PRIMARY KEY) PARTITION BY RANGE (id);
+	CREATE TABLE layered_a PARTITION OF layered FOR VALUES FROM (0) TO (9) PARTITION BY RANGE (id);
+	CREATE TABLE layered_z PARTITION OF layered_a DEFAULT; CREATE TABLE layered_b PARTITION OF layered DEFAULT;
+	CREATE INDEX ON layered ((id * unit(1))); CREATE TABLE of_layered (id serial REFERENCES layered)}
+);
+
 # --- bounds whose text cannot be read ---
 
 sql($leader, q{
@@ -445,7 +455,7 @@ sql($leader, q{
 	ALTER EXTENSION drawer UPDATE TO '2'; DROP INDEX a_newer;
 	CREATE TABLE target_new PARTITION OF target FOR VALUES IN (3);
 	ALTER TABLE source DETACH PARTITION source_1; ALTER TABLE source_1 DROP CONSTRAINT own_name;
-	DROP EXTENSION citext CASCADE}
+	DROP EXTENSION citext CASCADE; DROP FUNCTION unit CASCADE}
 );
 same('c', 'after more DDL');
 

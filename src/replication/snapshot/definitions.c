@@ -343,6 +343,8 @@ alter_table(const RaftUtility *call, AlterTableStmt *statement)
 		inherit(call, statement, castNode(RangeVar, command->def));
 	else if (command->subtype == AT_AttachPartition && statement->objtype == OBJECT_TABLE)
 		raft_partition_attach(call);
+	else if (command->subtype == AT_AttachPartition && raft_replicates_database())
+		raft_partition_attach_index(statement->relation, ((PartitionCmd *) command->def)->name);
 	else if (command->subtype != AT_ColumnDefault ||
 			 !raft_loops_generate_column(statement->relation, command))
 		raft_utility_next(call);

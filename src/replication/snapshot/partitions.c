@@ -10,18 +10,30 @@
  * Not every bound can be read from its text: an overloaded regproc, or a timestamp that was rounded
  * beyond its range.  So we attach with a bound that has no value, and then store the source's.
  *
+ * To attach an index, PostgreSQL counts all that are attached.  And it compares the definitions,
+ * for which it would call their functions as we, and without their search path.  We only link them.
+ *
  *-------------------------------------------------------------------------
  */
 #include "replication/snapshot/partitions.h"
 
+#include "access/genam.h"
+#include "access/htup_details.h"
 #include "access/table.h"
 #include "access/xact.h"
+#include "catalog/index.h"
 #include "catalog/namespace.h"
+#include "catalog/partition.h"
+#include "catalog/pg_constraint.h"
+#include "commands/defrem.h"
 #include "partitioning/partdesc.h"
+#include "replication/indexes/unbuilt.h"
 #include "replication/snapshot/trees.h"
 #include "util/catalog_rows.h"
 #include "utils/builtins.h"
+#include "utils/hsearch.h"
 #include "utils/inval.h"
+#include "utils/lsyscache.h"
 #include "utils/rel.h"
 #include "utils/syscache.h"
 
@@ -109,4 +121,69 @@ raft_partition_attach(const RaftUtility *call)
 	attach_alone(call);
 	if (bound != NULL)
 		store_bound(command->name, bound);
+}
+
+/* --- indexes --- */
+
+typedef struct ParentIndex
+{
+	Oid			oid;
+	int			n_valid;		/* of the indexes that are attached to it */
+} ParentIndex;
+
+static int
+count_partitions(Oid index)
+{
+	Relation	table = table_open(IndexGetRelation(index, false), AccessShareLock);
+	int			n = RelationGetPartitionDesc(table, true)->nparts;
+
+	table_close(table, AccessShareLock);
+	return n;
+}
+
+/* It is valid once each partition has a valid index.  A foreign key may need that. */
+static void
+note_valid_child(Oid oid)
+{
+	static HTAB *parents = NULL;
+	HASHCTL		control = {.keysize = sizeof(Oid),.entrysize = sizeof(ParentIndex)};
+	ParentIndex *index;
+	Relation	catalog;
+	bool		found;
+
+	if (parents == NULL)
+		parents = hash_create("raft_pg partitioned indexes", 16, &control, HASH_ELEM | HASH_BLOBS);
+	index = hash_search(parents, &oid, HASH_ENTER, &found);
+	index->n_valid = found ? index->n_valid + 1 : 1;
+	if (index->n_valid < count_partitions(oid))
+		return;
+	catalog = table_open(IndexRelationId, RowExclusiveLock);
+	raft_catalog_set(catalog, SearchSysCacheCopy1(INDEXRELID, ObjectIdGetDatum(oid)),
+					 Anum_pg_index_indisvalid, BoolGetDatum(true));
+	table_close(catalog, RowExclusiveLock);
+	if (get_rel_relispartition(oid))
+		note_valid_child(get_partition_parent(oid, false));
+}
+
+static Oid
+constraint_of(Oid index)
+{
+	return get_relation_idx_constraint_oid(IndexGetRelation(index, false), index);
+}
+
+void
+raft_partition_attach_index(const RangeVar *parent_name, const RangeVar *name)
+{
+	Oid			parent_index = RangeVarGetRelid(parent_name, AccessExclusiveLock, false);
+	Oid			constraint = constraint_of(parent_index);
+	Relation	index = index_open(RangeVarGetRelid(name, AccessExclusiveLock, false), NoLock);
+	Oid			oid = RelationGetRelid(index);
+
+	IndexSetParentIndex(index, parent_index);
+	if (OidIsValid(constraint))
+		ConstraintSetParentConstraint(constraint_of(oid), constraint, index->rd_index->indrelid);
+	CommandCounterIncrement();
+	if (index->rd_index->indisvalid || raft_is_unbuilt(oid))
+		note_valid_child(parent_index);
+	index_close(index, NoLock);
 }

@@ -18,4 +18,7 @@
  */
 extern void raft_partition_attach(const RaftUtility *call);
 
+/* Does what ALTER INDEX .. ATTACH PARTITION does, for indexes that this process has created. */
+extern void raft_partition_attach_index(const RangeVar *parent_name, const RangeVar *name);
+
 #endif							/* RAFT_SNAPSHOT_PARTITIONS_H */

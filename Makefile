@@ -173,6 +173,7 @@ OBJS = \
 	src/replication/ddl/substitute.o \
 	src/replication/ddl/temporary.o \
 	src/replication/ddl/text.o \
+	src/replication/ddl/trees.o \
 	src/replication/ddl/triggers.o \
 	src/replication/ddl/unchecked.o \
 	src/replication/ddl/unlogged.o \

@@ -48,6 +48,11 @@ sub try
 	eval { $self->end_event };
 	return                                         if $passed;
 	$finding = Checks::finding(fuzzer => $finding) if ref $finding ne 'HASH';
+	if ($finding->{text} =~ /is invalid on this node .*$cannot_compare/s)
+	{
+		$counts{'scripts ended by noise'}++;
+		return;
+	}
 	return { %$finding, lines => $self->{lines}, failed => $self->{failed} };
 }
 

@@ -417,6 +417,7 @@ same(
 		EXCLUDE (f WITH =) WITH (fillfactor = 50))},
 	q{ALTER TABLE draft DROP gone, ALTER "o,d)d" SET STORAGE MAIN},
 	'CREATE INDEX drafted ON draft (abs(f)) WHERE id > 0; CREATE STATISTICS guess ON id, f FROM draft',
+	q{ALTER TABLE draft ADD CHECK (id::varchar NOT IN ('a', 'b')); CREATE INDEX ON draft ((id::varchar IN ('a', 'b')))},
 	q{COMMENT ON COLUMN draft.f IS 'it''s'; COMMENT ON INDEX drafted IS 'index'},
 	q{COMMENT ON CONSTRAINT "draft_o,d)d_check" ON draft IS 'check'},
 	'SET extra_float_digits = -9',

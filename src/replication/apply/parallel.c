@@ -39,7 +39,7 @@
 #define MAX_IDLE_MS		60000
 
 /* The launcher ends only processes that block the applier itself. */
-#define LOCK_TIMEOUT	"1s"
+#define MAX_LOCK_WAIT_MS	1000
 
 struct RaftParallel
 {
@@ -220,6 +220,7 @@ await_chunk(uint32 number)
 		bool		has_entry;
 
 		ResetLatch(MyLatch);
+		raft_worker_end_if_asked();
 		raft_handle_interrupts();
 		has_entry = pg_atomic_read_u64(&shared->entry) != 0;
 		pg_read_barrier();
@@ -306,7 +307,10 @@ parallel_body(void *arg)
 	own_group = arg;
 	raft_is_applier = true;
 	raft_session_force_settings();
-	SetConfigOption("lock_timeout", LOCK_TIMEOUT, PGC_SUSET, PGC_S_OVERRIDE);
+
+	/* a process that queues behind us cancels us only if we have the lock by its deadlock check */
+	SetConfigOption("lock_timeout", psprintf("%d", Min(DeadlockTimeout, MAX_LOCK_WAIT_MS)),
+					PGC_SUSET, PGC_S_OVERRIDE);
 	pgstat_report_activity(STATE_RUNNING, "applying a large transaction");
 	PG_TRY();
 	{

@@ -23,6 +23,7 @@
 #include "replication/ddl/extensions.h"
 #include "replication/ddl/functions.h"
 #include "replication/ddl/indexes.h"
+#include "replication/ddl/trees.h"
 #include "replication/ddl/unlogged.h"
 #include "replication/roles/roles.h"
 #include "replication/snapshot/ddl_lock.h"
@@ -126,6 +127,9 @@ execute_segments(RaftBatchRun *run, Segments *segments, RaftIndex index)
 				break;
 			case RAFT_SEGMENT_FUNCTION:
 				raft_function_replay(segment.data, segment.size);
+				break;
+			case RAFT_SEGMENT_TREES:
+				raft_table_trees_replay(segment.data, segment.size);
 				break;
 			case RAFT_SEGMENT_ROLES:
 				raft_ddl_lock_begin();

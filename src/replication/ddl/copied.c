@@ -30,6 +30,7 @@
 #include "replication/ddl/rewrite.h"
 #include "replication/ddl/temporary.h"
 #include "replication/ddl/text.h"
+#include "replication/ddl/trees.h"
 #include "replication/writeset/steps.h"
 #include "rewrite/rewriteHandler.h"
 #include "util/catalog_rows.h"
@@ -577,6 +578,8 @@ raft_copied_send(Node *statement, const List *created, int n_indexes)
 		raft_ddl_encode(&data, replayable(lfirst(cell)), (int) strlen(lfirst(cell)));
 		raft_step_add(RAFT_SEGMENT_STATEMENT, data.data, data.len);
 	}
+	raft_set_temporarily("quote_all_identifiers", "off");
+	raft_table_trees_send(table);
 	AtEOXact_GUC(false, level);
 	raft_become_self(&self);
 	relation_close(table, NoLock);

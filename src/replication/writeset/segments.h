@@ -26,6 +26,7 @@ typedef enum RaftSegmentType
 	RAFT_SEGMENT_LARGE_OBJECTS = 'L',	/* see large_objects.h */
 	RAFT_SEGMENT_STATEMENT = 'D',	/* DDL: see ddl.h */
 	RAFT_SEGMENT_FUNCTION = 'M',	/* the settings of a function: see ddl/functions.c */
+	RAFT_SEGMENT_TREES = 'N',	/* the stored expressions of a table: see ddl/trees.c */
 	RAFT_SEGMENT_DIGEST = 'G',	/* of what DDL has defined: see ddl/digest.c */
 	RAFT_SEGMENT_COMPUTED = 'V',	/* what the next DDL has computed: see ddl/computed.c */
 	RAFT_SEGMENT_ROLES = 'A',	/* roles, properties of the database: see roles/records.h */

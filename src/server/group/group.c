@@ -536,6 +536,10 @@ raft_group_update_notifier(RaftGroup *group)
 void
 raft_group_want_snapshot_worker(RaftGroup *group)
 {
+	pid_t		parallel = raft_group_worker_pid(group, RAFT_WORKER_PARALLEL);
+
+	if (parallel != 0)
+		kill(parallel, SIGTERM);	/* its work would be lost, and we may need its slot */
 	pg_atomic_write_u32(&group->snapshot_wanted, 1);
 	raft_launcher_wake();
 }

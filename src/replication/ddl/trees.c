@@ -1,0 +1,156 @@
+/*-------------------------------------------------------------------------
+ *
+ * trees.c
+ *	  The stored expressions of a table that was replayed from text that we have printed.
+ *
+ * What PostgreSQL parses is not always what it has printed: casts move, and an XML constant loses
+ * its declaration.  So the leader's trees follow the text, as they do in a snapshot.
+ *
+ *	  uint32	major version
+ *	  schema and name of the table
+ *	  for each tree: its object's identity, and the portable tree, as strings
+ *
+ *-------------------------------------------------------------------------
+ */
+#include "replication/ddl/trees.h"
+
+#include "access/htup_details.h"
+#include "access/relation.h"
+#include "access/table.h"
+#include "access/xact.h"
+#include "catalog/objectaddress.h"
+#include "catalog/pg_attrdef.h"
+#include "catalog/pg_constraint.h"
+#include "catalog/pg_index.h"
+#include "catalog/pg_statistic_ext.h"
+#include "libpq/pqformat.h"
+#include "replication/snapshot/portable_tree.h"
+#include "replication/writeset/steps.h"
+#include "util/catalog_rows.h"
+#include "utils/builtins.h"
+#include "utils/inval.h"
+#include "utils/rel.h"
+
+#define MAJOR_VERSION	(PG_VERSION_NUM / 100)
+
+/* A column of type pg_node_tree.  The first column of each catalog has the object's OID. */
+typedef struct Column
+{
+	Oid			catalog;
+	Oid			index;
+	AttrNumber	table;			/* the first column of that */
+	AttrNumber	tree;
+} Column;
+
+static const Column columns[] = {
+	{AttrDefaultRelationId, AttrDefaultIndexId, Anum_pg_attrdef_adrelid, Anum_pg_attrdef_adbin},
+	{ConstraintRelationId, ConstraintRelidTypidNameIndexId, Anum_pg_constraint_conrelid,
+	Anum_pg_constraint_conbin},
+	{IndexRelationId, IndexIndrelidIndexId, Anum_pg_index_indrelid, Anum_pg_index_indexprs},
+	{IndexRelationId, IndexIndrelidIndexId, Anum_pg_index_indrelid, Anum_pg_index_indpred},
+	{StatisticExtRelationId, StatisticExtRelidIndexId, Anum_pg_statistic_ext_stxrelid,
+	Anum_pg_statistic_ext_stxexprs}
+};
+
+static List *
+rows_of(const Column *column, Relation table)
+{
+	return raft_catalog_rows(column->catalog, column->index, column->table, table->rd_id, NULL);
+}
+
+static char *
+identity_of(const Column *column, HeapTuple row)
+{
+	ObjectAddress object = {
+		column->catalog == IndexRelationId ? RelationRelationId : column->catalog,
+		*(Oid *) GETSTRUCT(row), 0
+	};
+
+	return psprintf("%d %s", (int) (column - columns), getObjectIdentity(&object, false));
+}
+
+static void
+put_string(StringInfo out, const char *string)
+{
+	appendBinaryStringInfo(out, string, (int) strlen(string) + 1);
+}
+
+static void
+put_column(StringInfo out, const Column *column, Relation table)
+{
+	Relation	catalog = table_open(column->catalog, AccessShareLock);
+	ListCell   *cell;
+
+	foreach(cell, rows_of(column, table))
+	{
+		bool		is_null;
+		Datum		tree = heap_getattr(lfirst(cell), column->tree, catalog->rd_att, &is_null);
+
+		if (is_null)
+			continue;
+		put_string(out, identity_of(column, lfirst(cell)));
+		put_string(out, raft_tree_translate(TextDatumGetCString(tree)));
+	}
+	table_close(catalog, AccessShareLock);
+}
+
+void
+raft_table_trees_send(Relation table)
+{
+	StringInfoData data;
+
+	initStringInfo(&data);
+	pq_sendint32(&data, MAJOR_VERSION);
+	raft_segment_put_relation(&data, RelationGetRelid(table));
+	for (int i = 0; i < (int) lengthof(columns); i++)
+		put_column(&data, &columns[i], table);
+	raft_step_add(RAFT_SEGMENT_TREES, data.data, data.len);
+}
+
+/* Returns NULL if the rest of the segment has no tree of this object. */
+static char *
+find_tree(StringInfoData in, const char *identity)
+{
+	while (in.cursor < in.len)
+	{
+		bool		is_wanted = strcmp(pq_getmsgrawstring(&in), identity) == 0;
+		const char *tree = pq_getmsgrawstring(&in);
+
+		if (is_wanted)
+			return raft_tree_translate(tree);
+	}
+	return NULL;
+}
+
+static void
+store_column(const StringInfoData *in, const Column *column, Relation table)
+{
+	Relation	catalog = table_open(column->catalog, RowExclusiveLock);
+	ListCell   *cell;
+
+	foreach(cell, rows_of(column, table))
+	{
+		char	   *tree = find_tree(*in, identity_of(column, lfirst(cell)));
+
+		if (tree != NULL)
+			raft_catalog_set(catalog, lfirst(cell), column->tree, CStringGetTextDatum(tree));
+	}
+	table_close(catalog, RowExclusiveLock);
+	CommandCounterIncrement();
+}
+
+void
+raft_table_trees_replay(const char *data, Size size)
+{
+	StringInfoData in = {.data = unconstify(char *, data),.len = (int) size};
+	Relation	table;
+
+	if (pq_getmsgint(&in, 4) != MAJOR_VERSION)
+		return;
+	table = relation_openrv(raft_segment_get_relation(&in), AccessExclusiveLock);
+	for (int i = 0; i < (int) lengthof(columns); i++)
+		store_column(&in, &columns[i], table);
+	CacheInvalidateRelcache(table);
+	relation_close(table, NoLock);
+	CommandCounterIncrement();
+}

@@ -98,6 +98,14 @@ same('rewritten tables');
 is(on_follower('SELECT count(*) FROM app.small JOIN pg_largeobject_metadata l ON l.oid = body'),
 	3, 'the large objects of a default exist on the follower');
 
+done(
+	'a table is copied from a temporary one, with calls that PostgreSQL would fold',
+	'CREATE TEMP TABLE draft (id int, g int GENERATED ALWAYS AS (id + fixed(1)) STORED)',
+	'CREATE INDEX ON draft ((id + fixed(2)))',
+	'CREATE TABLE fair (LIKE draft INCLUDING ALL); DROP TABLE draft');
+same('copied expressions');
+done('that table is dropped', 'DROP TABLE fair');
+
 # --- conversions ---
 
 done(

@@ -145,6 +145,14 @@ is( run(q{BEGIN; SET LOCAL ROLE writer; SET LOCAL search_path = evil, shop, lib;
 $cluster->catch_up;
 unlike(log_of($_), qr/LOG: +evil is/, "... which $_ does not run") foreach @followers;
 
+run('ALTER SCHEMA lib RENAME TO library');
+becomes(
+	[ $leader, @followers ],
+	q{SELECT DISTINCT search_path FROM raft.indexes WHERE search_path LIKE 'shop%'},
+	'shop, library',
+	"a schema that is renamed stays in the path of an index's creator");
+run('ALTER SCHEMA library RENAME TO lib');
+
 is( run(q{CREATE FUNCTION hungry(i int) RETURNS int IMMUTABLE LANGUAGE plpgsql AS $$ BEGIN
 			ASSERT current_setting('maintenance_work_mem') = '200MB';
 			RETURN i;

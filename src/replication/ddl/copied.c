@@ -24,6 +24,7 @@
 #include "commands/comment.h"
 #include "miscadmin.h"
 #include "parser/parser.h"
+#include "replication/ddl/computed.h"
 #include "replication/ddl/ddl.h"
 #include "replication/ddl/dependencies.h"
 #include "replication/ddl/names.h"
@@ -31,6 +32,7 @@
 #include "replication/ddl/temporary.h"
 #include "replication/ddl/text.h"
 #include "replication/ddl/trees.h"
+#include "replication/snapshot/covers.h"
 #include "replication/writeset/steps.h"
 #include "rewrite/rewriteHandler.h"
 #include "util/catalog_rows.h"
@@ -241,9 +243,11 @@ add_default(StringInfo out, Relation table, Form_pg_attribute column)
 
 	if (column->attgenerated == '\0')
 		appendStringInfo(out, " DEFAULT (%s)", replayable(expression));
-	else
-		appendStringInfo(out, " GENERATED ALWAYS AS (%s) %s", replayable(expression),
-						 column->attgenerated == ATTRIBUTE_GENERATED_STORED ? "STORED" : "VIRTUAL");
+	else if (column->attgenerated != ATTRIBUTE_GENERATED_STORED)
+		appendStringInfo(out, " GENERATED ALWAYS AS (%s) VIRTUAL", replayable(expression));
+	else						/* LIKE calls none of its functions; trees.c takes the cover off */
+		appendStringInfo(out, " GENERATED ALWAYS AS (" RAFT_COVER("(%s)") ") STORED",
+						 replayable(expression));
 }
 
 /* Since 18, NOT NULL is among the constraints. */
@@ -558,9 +562,10 @@ check_dependencies(Relation table)
 
 /* An event trigger with SECURITY DEFINER may be about to begin. */
 void
-raft_copied_send(Node *statement, const List *created, int n_indexes)
+raft_copied_send(Node *statement, const List *created, int n_indexes, List *calls)
 {
 	Relation	table = open_new_table(created);
+	RaftComputing computing = {.calls = calls};
 	RaftSelf	self;
 	int			level;
 	ListCell   *cell;
@@ -570,6 +575,7 @@ raft_copied_send(Node *statement, const List *created, int n_indexes)
 	check_dependencies(table);
 	raft_become_user(table->rd_rel->relowner, RAFT_ROLE_FIXED, &self);
 	level = print_exactly();
+	initStringInfo(&computing.segment);
 	foreach(cell, completions(statement, table, created, n_indexes))
 	{
 		StringInfoData data;
@@ -577,6 +583,7 @@ raft_copied_send(Node *statement, const List *created, int n_indexes)
 		initStringInfo(&data);
 		raft_ddl_encode(&data, replayable(lfirst(cell)), (int) strlen(lfirst(cell)));
 		raft_step_add(RAFT_SEGMENT_STATEMENT, data.data, data.len);
+		raft_computed_send(&computing, raft_steps_count() - 1);
 	}
 	raft_set_temporarily("quote_all_identifiers", "off");
 	raft_table_trees_send(table);

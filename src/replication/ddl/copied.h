@@ -21,7 +21,10 @@ extern List *raft_copied_replace(List *replacements, Node *statement, const char
 /* How many indexes will the clauses that are spelled out copy?  -1 = there is no such LIKE. */
 extern int	raft_copied_count_indexes(Node *statement);
 
-/* Afterwards: adds the steps that complete the table, which is among the created relations. */
-extern void raft_copied_send(Node *statement, const List *created, int n_indexes);
+/*
+ * Afterwards: adds the steps that complete the table, which is among the created relations.  They
+ * get the results of the calls that the statement has folded (RaftComputing).
+ */
+extern void raft_copied_send(Node *statement, const List *created, int n_indexes, List *calls);
 
 #endif							/* RAFT_DDL_COPIED_H */

@@ -244,7 +244,8 @@ send_copied(Statement *statement)
 {
 	if (!statement->is_logged || statement->copied_indexes < 0 || statement->created == NIL)
 		return;
-	raft_copied_send(statement->node, statement->created, statement->copied_indexes);
+	raft_copied_send(statement->node, statement->created, statement->copied_indexes,
+					 statement->computing.calls);
 	statement->copied_indexes = -1;
 }
 

@@ -24,6 +24,7 @@
 #include "catalog/pg_index.h"
 #include "catalog/pg_statistic_ext.h"
 #include "libpq/pqformat.h"
+#include "replication/snapshot/covers.h"
 #include "replication/snapshot/portable_tree.h"
 #include "replication/writeset/steps.h"
 #include "util/catalog_rows.h"
@@ -69,6 +70,16 @@ identity_of(const Column *column, HeapTuple row)
 	return psprintf("%d %s", (int) (column - columns), getObjectIdentity(&object, false));
 }
 
+/* NULL if the row has none. */
+static char *
+tree_of(const Column *column, Relation catalog, HeapTuple row)
+{
+	bool		is_null;
+	Datum		tree = heap_getattr(row, column->tree, RelationGetDescr(catalog), &is_null);
+
+	return is_null ? NULL : TextDatumGetCString(tree);
+}
+
 static void
 put_string(StringInfo out, const char *string)
 {
@@ -83,13 +94,12 @@ put_column(StringInfo out, const Column *column, Relation table)
 
 	foreach(cell, rows_of(column, table))
 	{
-		bool		is_null;
-		Datum		tree = heap_getattr(lfirst(cell), column->tree, catalog->rd_att, &is_null);
+		const char *tree = tree_of(column, catalog, lfirst(cell));
 
-		if (is_null)
+		if (tree == NULL)
 			continue;
 		put_string(out, identity_of(column, lfirst(cell)));
-		put_string(out, raft_tree_translate(TextDatumGetCString(tree)));
+		put_string(out, raft_tree_translate(tree));
 	}
 	table_close(catalog, AccessShareLock);
 }
@@ -130,8 +140,11 @@ store_column(const StringInfoData *in, const Column *column, Relation table)
 
 	foreach(cell, rows_of(column, table))
 	{
+		const char *own = tree_of(column, catalog, lfirst(cell));
 		char	   *tree = find_tree(*in, identity_of(column, lfirst(cell)));
 
+		if (tree == NULL && own != NULL)
+			tree = raft_uncover(own);
 		if (tree != NULL)
 			raft_catalog_set(catalog, lfirst(cell), column->tree, CStringGetTextDatum(tree));
 	}
@@ -143,11 +156,11 @@ void
 raft_table_trees_replay(const char *data, Size size)
 {
 	StringInfoData in = {.data = unconstify(char *, data),.len = (int) size};
-	Relation	table;
+	bool		is_alike = pq_getmsgint(&in, 4) == MAJOR_VERSION;
+	Relation	table = relation_openrv(raft_segment_get_relation(&in), AccessExclusiveLock);
 
-	if (pq_getmsgint(&in, 4) != MAJOR_VERSION)
-		return;
-	table = relation_openrv(raft_segment_get_relation(&in), AccessExclusiveLock);
+	if (!is_alike)
+		in.cursor = in.len;
 	for (int i = 0; i < (int) lengthof(columns); i++)
 		store_column(&in, &columns[i], table);
 	CacheInvalidateRelcache(table);

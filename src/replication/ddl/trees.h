@@ -15,7 +15,7 @@
 /* Adds a step with the trees of the table's defaults, checks, indexes and statistics. */
 extern void raft_table_trees_send(Relation table);
 
-/* Stores these, unless they are from another major version. */
+/* Stores these.  If they are from another major version, only removes covers from our own. */
 extern void raft_table_trees_replay(const char *data, Size size);
 
 #endif							/* RAFT_DDL_TREES_H */

@@ -15,6 +15,7 @@
 
 #include "access/htup_details.h"
 #include "access/table.h"
+#include "catalog/index.h"
 #include "catalog/namespace.h"
 #include "catalog/pg_depend.h"
 #include "catalog/pg_index.h"
@@ -25,6 +26,7 @@
 #include "catalog/pg_range.h"
 #include "catalog/pg_type.h"
 #include "miscadmin.h"
+#include "storage/lmgr.h"
 #include "util/catalog_rows.h"
 #include "utils/acl.h"
 #include "utils/builtins.h"
@@ -33,6 +35,7 @@
 #include "utils/lsyscache.h"
 #include "utils/memutils.h"
 #include "utils/rel.h"
+#include "utils/snapmgr.h"
 #include "utils/syscache.h"
 #include "utils/varlena.h"
 
@@ -304,6 +307,52 @@ raft_path_use_first(Oid oid)
 		break;
 	}
 	table_close(table, NoLock);
+}
+
+/* --- schemas that are renamed --- */
+
+/* Returns NULL if the path does not have that schema. */
+static char *
+rename_in(const char *path, const char *old_name, const char *new_name)
+{
+	StringInfoData renamed;
+	bool		found = false;
+	List	   *names;
+	ListCell   *cell;
+
+	if (!SplitIdentifierString(pstrdup(path), ',', &names))
+		return NULL;
+	initStringInfo(&renamed);
+	foreach(cell, names)
+	{
+		bool		is_old = strcmp(lfirst(cell), old_name) == 0;
+
+		found |= is_old;
+		appendStringInfo(&renamed, "%s%s", renamed.len > 0 ? ", " : "",
+						 quote_identifier(is_old ? new_name : lfirst(cell)));
+	}
+	return found ? renamed.data : NULL;
+}
+
+void
+raft_path_follow_rename(const char *old_name, const char *new_name)
+{
+	ListCell   *cell;
+
+	foreach(cell, raft_index_rows(SnapshotSelf))
+	{
+		RaftIndexRow *row = lfirst(cell);
+		const char *path = rename_in(row->search_path, old_name, new_name);
+
+		if (path == NULL)
+			continue;
+		if (row->is_unbuilt)	/* the builder changes such a row */
+			LockRelationOid(IndexGetRelation(row->index, true), ShareUpdateExclusiveLock);
+		if (!raft_index_row_read(row->index, row))
+			continue;
+		row->search_path = path;
+		raft_index_row_store(row);
+	}
 }
 
 /* --- snapshots --- */

@@ -36,6 +36,9 @@ extern void raft_path_use_creators(Relation table, const RaftIndexRow *row);
 /* The latter for the first index of the table that needs it, for ANALYZE. */
 extern void raft_path_use_first(Oid table);
 
+/* A schema has been renamed: it keeps its place in the paths of the indexes' creators. */
+extern void raft_path_follow_rename(const char *old_name, const char *new_name);
+
 /* Tells the snapshot worker what the source knows about an index. */
 extern void raft_path_expect(const char *schema, const char *name, const RaftIndexRow *row);
 

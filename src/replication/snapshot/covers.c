@@ -18,15 +18,13 @@
 #include "nodes/parsenodes.h"
 #include "tcop/tcopprot.h"
 
-/* A partition key must not be constant, and PostgreSQL never simplifies a comparison of rows. */
-#define COVER	"SELECT CASE WHEN false THEN NULL WHEN (0, 0) < (0, 0) THEN NULL END"
-
 /* --- statements --- */
 
 Node *
 raft_cover(Node *expression)
 {
-	SelectStmt *query = castNode(SelectStmt, linitial_node(RawStmt, pg_parse_query(COVER))->stmt);
+	RawStmt    *parsed = linitial(pg_parse_query("SELECT " RAFT_COVER("NULL")));
+	SelectStmt *query = castNode(SelectStmt, parsed->stmt);
 	CaseExpr   *cover = castNode(CaseExpr, linitial_node(ResTarget, query->targetList)->val);
 
 	linitial_node(CaseWhen, cover->args)->result = (Expr *) expression;

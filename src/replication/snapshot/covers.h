@@ -12,6 +12,9 @@
 
 #include "nodes/nodes.h"
 
+/* A partition key must not be constant, and PostgreSQL never simplifies a comparison of rows. */
+#define RAFT_COVER(text)	"CASE WHEN false THEN " text " WHEN (0, 0) < (0, 0) THEN NULL END"
+
 /* Returns a raw expression with a cover around this one. */
 extern Node *raft_cover(Node *expression);
 

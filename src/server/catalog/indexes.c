@@ -128,6 +128,24 @@ raft_index_row_delete(Oid index)
 	change_row(index, NULL);
 }
 
+List *
+raft_index_rows(Snapshot snapshot)
+{
+	Relation	relation = raft_table_open(&raft_indexes_table, AccessShareLock);
+	SysScanDesc scan = systable_beginscan(relation, InvalidOid, false, snapshot, 0, NULL);
+	List	   *rows = NIL;
+	HeapTuple	tuple;
+
+	while (HeapTupleIsValid(tuple = systable_getnext(scan)))
+	{
+		rows = lappend(rows, palloc(sizeof(RaftIndexRow)));
+		*(RaftIndexRow *) llast(rows) = deform(relation, tuple);
+	}
+	systable_endscan(scan);
+	table_close(relation, AccessShareLock);
+	return rows;
+}
+
 /* --- the unbuilt ones, for which each write asks --- */
 
 static List *cached = NIL;
@@ -147,20 +165,16 @@ invalidate(Datum arg, Oid relation)
 static List *
 read_unbuilt(Snapshot snapshot)
 {
-	Relation	relation = raft_table_open(&raft_indexes_table, AccessShareLock);
-	SysScanDesc scan = systable_beginscan(relation, InvalidOid, false, snapshot, 0, NULL);
 	List	   *indexes = NIL;
-	HeapTuple	tuple;
+	ListCell   *cell;
 
-	while (HeapTupleIsValid(tuple = systable_getnext(scan)))
+	foreach(cell, raft_index_rows(snapshot))
 	{
-		RaftIndexRow row = deform(relation, tuple);
+		const RaftIndexRow *row = lfirst(cell);
 
-		if (row.is_unbuilt)
-			indexes = lappend_oid(indexes, row.index);
+		if (row->is_unbuilt)
+			indexes = lappend_oid(indexes, row->index);
 	}
-	systable_endscan(scan);
-	table_close(relation, AccessShareLock);
 	return indexes;
 }
 

@@ -29,6 +29,9 @@ extern bool raft_index_row_read(Oid index, RaftIndexRow *row);
 extern void raft_index_row_store(const RaftIndexRow *row);
 extern void raft_index_row_delete(Oid index);
 
+/* All rows (RaftIndexRow). */
+extern List *raft_index_rows(Snapshot snapshot);
+
 /* The OIDs in the rows with is_unbuilt.  Without an MVCC snapshot: the newest, from a cache. */
 extern List *raft_index_rows_unbuilt(Snapshot snapshot);
 

@@ -170,7 +170,12 @@ sub key
 	return one_of(
 		5 => sub { $column },
 		1 => sub { "(num_nulls($column) + id)" },
-		1 => sub { "(num_nulls($column, " . folded('steady') . ') + id)' },
+		1 => sub {
+			my $call = folded('steady');
+
+			need($call !~ /::[\w".]*\b_*d\d/);    # the check of a domain may depend on the session
+			"(num_nulls($column, $call) + id)";
+		},
 		4 => sub { need(allowed('functions in keys')) && call('steady', $column) });
 }
 

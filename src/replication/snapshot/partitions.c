@@ -25,6 +25,7 @@
 #include "catalog/namespace.h"
 #include "catalog/partition.h"
 #include "catalog/pg_constraint.h"
+#include "catalog/pg_inherits.h"
 #include "commands/defrem.h"
 #include "partitioning/partdesc.h"
 #include "replication/indexes/unbuilt.h"
@@ -128,18 +129,8 @@ raft_partition_attach(const RaftUtility *call)
 typedef struct ParentIndex
 {
 	Oid			oid;
-	int			n_valid;		/* of the indexes that are attached to it */
+	int			n_missing;		/* partitions whose index is not attached, or not valid yet */
 } ParentIndex;
-
-static int
-count_partitions(Oid index)
-{
-	Relation	table = table_open(IndexGetRelation(index, false), AccessShareLock);
-	int			n = RelationGetPartitionDesc(table, true)->nparts;
-
-	table_close(table, AccessShareLock);
-	return n;
-}
 
 /* It is valid once each partition has a valid index.  A foreign key may need that. */
 static void
@@ -154,8 +145,10 @@ note_valid_child(Oid oid)
 	if (parents == NULL)
 		parents = hash_create("raft_pg partitioned indexes", 16, &control, HASH_ELEM | HASH_BLOBS);
 	index = hash_search(parents, &oid, HASH_ENTER, &found);
-	index->n_valid = found ? index->n_valid + 1 : 1;
-	if (index->n_valid < count_partitions(oid))
+	if (!found)
+		index->n_missing =
+			list_length(find_inheritance_children(IndexGetRelation(oid, false), NoLock));
+	if (--index->n_missing > 0)
 		return;
 	catalog = table_open(IndexRelationId, RowExclusiveLock);
 	raft_catalog_set(catalog, SearchSysCacheCopy1(INDEXRELID, ObjectIdGetDatum(oid)),

@@ -31,6 +31,7 @@ raft_test_write_set(PG_FUNCTION_ARGS)
 	Size		offset = 0;
 
 	initStringInfo(&stream.data);
+	raft_touched_end_streaming();
 	raft_writeset_encode(&stream, false);
 	if (!raft_segment_next(stream.data.data, stream.data.len, &offset, &segment))
 		PG_RETURN_NULL();

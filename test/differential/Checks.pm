@@ -173,7 +173,10 @@ sub rows
 	my %rows;
 
 	# the planner loads the expressions of indexes, whose functions may need this path
-	$servers->admin($_)->send_query("SET LOCAL search_path = app, public; $query")
+	my $path = $servers->admin($leader)->value(
+		q{SELECT coalesce(string_agg(quote_ident(nspname), ', '), 'public') FROM pg_namespace
+		WHERE nspname !~ '^(pg_|information_schema$|raft$)'});
+	$servers->admin($_)->send_query("SET LOCAL search_path = $path; $query")
 	  foreach 'plain', $servers->members;
 	foreach my $name ('plain', $servers->members)
 	{

@@ -126,17 +126,18 @@ accept_client(int listener, struct sockaddr_un address)
 int
 main(int argc, char **argv)
 {
-	struct pollfd files[] = {{STDIN_FILENO, POLLIN, 0}, {socket(AF_UNIX, SOCK_STREAM, 0), POLLIN, 0}};
+	int			listener = socket(AF_UNIX, SOCK_STREAM, 0);
+	struct pollfd files[] = {{STDIN_FILENO, POLLIN, 0}, {listener, POLLIN, 0}};
 	struct sockaddr_un address;
 
 	if (argc != 3)
 		errx(2, "usage: slow_link socket server");
 	prctl(PR_SET_TIMERSLACK, 1);
 	address = address_of(argv[1]);
-	if (bind(files[1].fd, (struct sockaddr *) &address, sizeof(address)) != 0 ||
-		listen(files[1].fd, 16) != 0)
+	if (bind(listener, (struct sockaddr *) &address, sizeof(address)) != 0 ||
+		listen(listener, 16) != 0)
 		err(1, "could not listen at %s", argv[1]);
 	while (poll(files, 2, -1) > 0 && files[0].revents == 0)
-		accept_client(files[1].fd, address_of(argv[2]));
+		accept_client(listener, address_of(argv[2]));
 	return 0;
 }

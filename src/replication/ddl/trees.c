@@ -24,6 +24,7 @@
 #include "catalog/pg_index.h"
 #include "catalog/pg_statistic_ext.h"
 #include "libpq/pqformat.h"
+#include "replication/ddl/replay.h"
 #include "replication/snapshot/covers.h"
 #include "replication/snapshot/portable_tree.h"
 #include "replication/writeset/steps.h"
@@ -81,12 +82,6 @@ tree_of(const Column *column, Relation catalog, HeapTuple row)
 }
 
 static void
-put_string(StringInfo out, const char *string)
-{
-	appendBinaryStringInfo(out, string, (int) strlen(string) + 1);
-}
-
-static void
 put_column(StringInfo out, const Column *column, Relation table)
 {
 	Relation	catalog = table_open(column->catalog, AccessShareLock);
@@ -98,8 +93,8 @@ put_column(StringInfo out, const Column *column, Relation table)
 
 		if (tree == NULL)
 			continue;
-		put_string(out, identity_of(column, lfirst(cell)));
-		put_string(out, raft_tree_translate(tree));
+		raft_ddl_put_string(out, identity_of(column, lfirst(cell)));
+		raft_ddl_put_string(out, raft_tree_translate(tree));
 	}
 	table_close(catalog, AccessShareLock);
 }

@@ -10,6 +10,7 @@
 
 #include "raft_pg.h"
 
+#include "access/htup.h"
 #include "access/skey.h"
 #include "nodes/pg_list.h"
 #include "utils/relcache.h"

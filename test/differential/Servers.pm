@@ -30,7 +30,6 @@ sub new
 
 			# what happens in the background would make the servers' plans differ
 			'autovacuum'                => 'off',
-			'escape_string_warning'     => 'off',
 			'fsync'                     => 'off',
 			'full_page_writes'          => 'off',
 			'jit'                       => 'off',
@@ -44,6 +43,9 @@ sub new
 			'shared_buffers'            => '64MB' });
 
 	$cluster->node('plain')->append_conf('postgresql.conf', "shared_preload_libraries = ''");
+
+	$_->append_conf('postgresql.conf', 'escape_string_warning = off')
+	  foreach grep { $_->pg_version->major < 19 } map { $cluster->node($_) } 'plain', $cluster->names;
 
 	# otherwise glibc returns memory after each statement, and the next one faults it in again
 	local @ENV{qw(MALLOC_TRIM_THRESHOLD_ MALLOC_MMAP_THRESHOLD_)} = (32 << 20) x 2;

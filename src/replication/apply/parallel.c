@@ -246,10 +246,10 @@ apply_streamed_rows(RaftChunkReader *reader)
 {
 	RaftSegment segment;
 
+	PushActiveSnapshot(GetTransactionSnapshot());
 	if (!raft_chunks_is_next(reader, RAFT_SEGMENT_STREAMED))
 		proc_exit(0);
 	run.targets.are_many = true;
-	PushActiveSnapshot(GetTransactionSnapshot());
 	while (raft_chunks_is_next(reader, RAFT_SEGMENT_STREAMED))
 	{
 		(void) raft_chunks_next_segment(reader, &segment);

@@ -192,11 +192,16 @@ best_applied(const RaftNode *node)
 }
 
 void
+raft_node_watch_replay_lag(RaftNode *node)
+{
+	raft_pressure_observe(node->group, node->now, node->status.commit, best_applied(node));
+}
+
+void
 raft_node_watch_successors(RaftNode *node)
 {
 	RaftGroupStatus *status = &node->status;
 
-	raft_pressure_observe(node->group, node->now, status->commit, best_applied(node));
 	if (!lacks_successor(node))
 		node->alone_since = 0;
 	else if (node->alone_since == 0)

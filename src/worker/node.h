@@ -346,6 +346,9 @@ extern void raft_node_need_repair(RaftNode *node, RaftNodeId source, RaftIndex i
 /* Notices the end of that snapshot, and cancels it if no source is left. */
 extern void raft_node_watch_repair(RaftNode *node);
 
+/* Slows writers down if, according to node->status, no successor keeps up. */
+extern void raft_node_watch_replay_lag(RaftNode *node);
+
 /* Warns if, according to node->status, no other member could take over. */
 extern void raft_node_watch_successors(RaftNode *node);
 

@@ -142,6 +142,7 @@ raft_node_publish(RaftNode *node)
 	stalled = raft_node_watch_quorum_room(node);
 	has_news = fill_peers(out, status);
 	raft_node_watch_successors(node);
+	raft_node_watch_replay_lag(node);
 	raft_node_watch_log(node);
 	publish_links(node);
 	publish_contact(node, status);

@@ -55,6 +55,8 @@ raft_pressure_observe(RaftGroup *group, RaftTime now, RaftIndex commit, RaftInde
 	bool		has_changed;
 	bool		has_limit;
 
+	if (applied == 0 && pressure->throttle.applied == 0)
+		return;					/* as on a follower; only our caller changes that field */
 	SpinLockAcquire(&pressure->mutex);
 	has_changed = raft_throttle_observe(&pressure->throttle, now,
 										(RaftTime) raft_max_replay_lag_ms * 1000, commit, applied);

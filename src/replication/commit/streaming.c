@@ -21,9 +21,6 @@
 #include "replication/writeset/unseen.h"
 #include "replication/writeset/writeset.h"
 
-/* We stream so many rows at a time as would fill a chunk if they had this size. */
-#define ROW_BYTES	128
-
 /*
  * A follower that has yet to build the key's index scans the table for each set of updates and
  * deletions.  So the sets grow: each has at least this fraction of all rows so far.
@@ -70,15 +67,14 @@ is_streamable(Relation table, const RaftTouched *touched)
 void
 raft_streaming_consider(Relation table, RaftTouched *touched)
 {
-	int64		rows = raft_max_command_bytes() / ROW_BYTES;
-	bool		is_first = touched->stream_at == 0;
+	int64		rows = raft_streamed_rows();
 
 	/* COPY writes many rows before we see the first; a part of them might violate a constraint */
-	if (!is_first && raft_unseen_exist(table))
+	if (raft_unseen_exist(table))
 		return;
 	touched->stream_at = touched->n_noted +
 		(touched->old.n == 0 ? rows : Max(rows, touched->n_noted / GROWTH));
-	if (is_first || !is_streamable(table, touched))
+	if (!is_streamable(table, touched))
 		return;
 	innermost = raft_touched_innermost();
 	is_encoding = true;

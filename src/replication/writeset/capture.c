@@ -156,10 +156,8 @@ raft_touched_can_stream(void)
 
 /* The first one counts, since it is undone last. */
 static void
-set_mark(RaftTouched *touched, TransactionId *mark)
+set_mark(TransactionId *mark)
 {
-	if (touched->is_streamed)
-		raft_touched_end_streaming();
 	if (!raft_touched_by(*mark))
 		*mark = GetCurrentTransactionId();
 }
@@ -186,6 +184,7 @@ enter(RaftFile file)
 		files.table = touched_create(TopTransactionContext, 2, NULL);
 	touched = MemoryContextAllocZero(TopTransactionContext, sizeof(RaftTouched));
 	touched->file = file;
+	touched->stream_at = raft_streamed_rows();
 	touched_insert(files.table, file, &found)->touched = touched;
 	slist_push_head(&files.list, &touched->link);
 	return recent = touched;
@@ -213,6 +212,17 @@ touch_table(Relation table)
 	return touched;
 }
 
+/* For a change that the trigger does not note row by row: it may concern rows that have left. */
+static RaftTouched *
+touch_unstreamable(Relation table)
+{
+	RaftTouched *touched = touch_table(table);
+
+	if (touched->is_streamed)
+		raft_touched_end_streaming();
+	return touched;
+}
+
 /* The statement that has filled the indexes is still running, with its settings. */
 static void
 note_first_new(Relation table, RaftTouched *touched)
@@ -231,15 +241,10 @@ note_version(Relation table, RaftTouched *touched, ItemPointer tid, bool is_new)
 	raft_tids_add(is_new ? &touched->new : &touched->old, tid);
 }
 
-/* A search also finds versions that the trigger has noted, and that may have been streamed. */
 void
 raft_touched_add(Relation table, ItemPointer tid, bool is_new)
 {
-	RaftTouched *touched = touch_table(table);
-
-	if (touched->is_streamed)
-		raft_touched_end_streaming();
-	note_version(table, touched, tid, is_new);
+	note_version(table, touch_unstreamable(table), tid, is_new);
 }
 
 /* The executor keeps the table open for as long as it has the condition. */
@@ -280,14 +285,17 @@ raft_note_write(PG_FUNCTION_ARGS)
 	table = written_table(fcinfo->flinfo, oid);
 	if (!RelationIsPermanent(table))
 		PG_RETURN_BOOL(false);	/* an event trigger writes it, right after SET UNLOGGED */
+	if (!has_old && !has_new)
+	{
+		set_mark(&touch_unstreamable(table)->truncated);
+		PG_RETURN_BOOL(false);
+	}
 	touched = touch_table(table);
 	if (has_old)
 		note_version(table, touched, (ItemPointer) PG_GETARG_POINTER(2), false);
 	if (has_new)
 		note_version(table, touched, (ItemPointer) PG_GETARG_POINTER(3), true);
-	if (!has_old && !has_new)
-		set_mark(touched, &touched->truncated);
-	else if (++touched->n_noted >= touched->stream_at && can_stream)
+	if (++touched->n_noted >= touched->stream_at && can_stream)
 		raft_streaming_hook(table, touched);
 	PG_RETURN_BOOL(false);
 }
@@ -306,10 +314,10 @@ void
 raft_writeset_replace(Oid oid)
 {
 	Relation	table = table_open(oid, NoLock);
-	RaftTouched *touched = touch_table(table);
+	RaftTouched *touched = touch_unstreamable(table);
 
-	set_mark(touched, &touched->truncated);
-	set_mark(touched, &touched->replaced);
+	set_mark(&touched->truncated);
+	set_mark(&touched->replaced);
 	table_close(table, NoLock);
 }
 

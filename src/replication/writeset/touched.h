@@ -15,6 +15,7 @@
 #include "access/xact.h"
 #include "lib/ilist.h"
 #include "replication/writeset/tids.h"
+#include "util/settings.h"
 #include "utils/relcache.h"
 
 /* TRUNCATE gives a table another file, and undoing it returns the old one. */
@@ -54,6 +55,13 @@ extern void raft_touched_add(Relation table, ItemPointer tid, bool is_new);
 
 /* Called by the trigger after its note, for commit/streaming.c. */
 extern void (*raft_streaming_hook) (Relation table, RaftTouched *touched);
+
+/* We stream so many rows at a time as would fill a chunk if each had 128 bytes. */
+static inline int64
+raft_streamed_rows(void)
+{
+	return raft_max_command_bytes() / 128;
+}
 
 /* The rows that were streamed, and the notes since, no longer add up to the write set. */
 extern void raft_touched_end_streaming(void);

@@ -127,6 +127,7 @@ OBJS = \
 	src/replication/apply/parallel.o \
 	src/replication/apply/pause.o \
 	src/replication/apply/request.o \
+	src/replication/apply/retry.o \
 	src/replication/apply/scope.o \
 	src/replication/apply/session.o \
 	src/replication/apply/skip.o \

@@ -21,13 +21,12 @@
 
 #include "access/xact.h"
 #include "access/xlog.h"
-#include "mb/pg_wchar.h"
 #include "miscadmin.h"
 #include "pgstat.h"
 #include "postmaster/autovacuum.h"
 #include "postmaster/bgworker.h"
 #include "postmaster/interrupt.h"
-#include "replication/apply/apply.h"
+#include "replication/apply/applier.h"
 #include "replication/apply/parallel.h"
 #include "replication/apply/pause.h"
 #include "replication/apply/scope.h"
@@ -50,10 +49,8 @@
 #include "tcop/tcopprot.h"
 #include "util/injection_point.h"
 #include "util/assert.h"
-#include "util/log_throttle.h"
 #include "utils/guc.h"
 #include "utils/memutils.h"
-#include "utils/timestamp.h"
 
 /* Store the applied index after this time at the latest, or after this fraction of the log. */
 #define STORE_DELAY_MS			1000
@@ -61,36 +58,6 @@
 
 /* Interval at which to check whether a commit record has been flushed. */
 #define DURABLE_CHECK_MS		200
-
-/* Delays after a transient error. */
-#define MIN_BACKOFF_MS			100
-#define MAX_BACKOFF_MS			10000
-
-typedef struct Applier
-{
-	RaftGroup  *group;
-	RaftLogReader *reader;		/* NULL until the state has been loaded */
-	RaftDecisions *decisions;	/* committed decisions to skip a command */
-	RaftBatch  *batch;			/* the batch being applied */
-	bool		loaded;			/* false after an error: what was committed is unknown */
-	RaftTerm	skipped_in;		/* the last term in which sequences were moved */
-	RaftIndex	installed;		/* of the last snapshot when the state was loaded */
-	MemoryContext batch_context;
-	RaftApplyState state;
-	RaftIndex	applied;		/* <= group->ready, except after a snapshot */
-	RaftIndex	stored;			/* index in raft.applied; <= applied */
-	uint64		unstored_bytes; /* size of the log between the two */
-	RaftTime	store_at;		/* when "applied" must be stored; 0 = it is stored */
-	RaftUnflushedCommits unflushed;
-	bool		suspended;		/* until the snapshot worker has finished or given up */
-	bool		undecided;		/* it is not known yet whether the next entry is skipped */
-	RaftIndex	alone_until;	/* after an error, each entry up to here is a batch of its own */
-	int			backoff_ms;		/* 0 = the last iteration succeeded */
-	RaftTime	retry_at;
-	RaftTime	statistics_at;	/* 0 = nothing to report */
-	RaftLogThrottle error_log;	/* limits the errors in the server log */
-	RaftApplierStatus status;	/* as last published */
-} Applier;
 
 /* --- publishing --- */
 
@@ -144,9 +111,7 @@ publish_batch(Applier *applier, const RaftBatch *batch)
 		raft_injection_point("spool_applied");
 	}
 	(void) publish_applied(applier, applier->applied);
-	raft_statistics_request(group);
-	if (raft_unbuilt_take_news())
-		raft_group_want_maintenance(group);
+	raft_maintenance_request(group);
 
 	raft_injection_point("applied");
 	for (int i = 0; i < batch->n_applied; i++)
@@ -162,20 +127,6 @@ publish_batch(Applier *applier, const RaftBatch *batch)
 							  entry->term, item->sqlstate, item->message);
 	}
 	ConditionVariableBroadcast(&group->applied_cv);
-}
-
-static void
-clear_error(Applier *applier)
-{
-	applier->backoff_ms = 0;
-	raft_applying_resumed(applier->group);
-	if (raft_log_throttle_end(&applier->error_log))
-		ereport(LOG, (errmsg("Raft applier resumed after entry %llu",
-							 (unsigned long long) applier->applied)));
-	applier->status.last_error[0] = '\0';
-	applier->status.last_error_time = 0;
-	applier->status.error_index = 0;
-	raft_group_set_applier(applier->group, &applier->status);
 }
 
 /* Remembers the last commit, for check_durable(). */
@@ -451,7 +402,7 @@ apply_batch(Applier *applier, RaftBatch *batch, RaftIndex end)
 			applier->store_at = raft_deadline_in(STORE_DELAY_MS);
 	}
 	if (applier->backoff_ms > 0 && applier->applied >= applier->alone_until)
-		clear_error(applier);
+		raft_retry_end(applier);
 	raft_batch_committed(batch, applier->group);
 	publish_batch(applier, batch);
 	raft_parallel_note(applier->group, batch);
@@ -577,79 +528,6 @@ applier_iteration(Applier *applier)
 	return !applier->undecided;
 }
 
-/* --- transient errors --- */
-
-/*
- * Returns the entry that caused an error, which is certain only if it was alone in its batch.  From
- * now on each entry is, so that those before it are applied and a failed commit has a cause, too.
- */
-static RaftIndex
-find_culprit(Applier *applier)
-{
-	const RaftBatch *batch = applier->batch;
-
-	applier->batch = NULL;
-	if (batch == NULL)
-		return applier->status.error_index; /* for example a cancel of the wait */
-	applier->alone_until = batch->current != 0 ? batch->current : batch->first + batch->n - 1;
-	return batch->n == 1 ? batch->first : 0;
-}
-
-/* Rolls back, reports the error, and schedules the retry.  Call this in a PG_CATCH block. */
-static void
-handle_error(Applier *applier)
-{
-	ErrorData  *error;
-	RaftIndex	culprit;
-	const char *message;
-	Size		length;
-
-	raft_worker_end_if_asked();
-
-	HOLD_INTERRUPTS();
-	culprit = find_culprit(applier);
-	MemoryContextSwitchTo(applier->batch_context);
-	error = CopyErrorData();
-	if (raft_log_throttle_due(&applier->error_log, error->message ? error->message : ""))
-		EmitErrorReport();
-	FlushErrorState();
-	raft_session_abort();
-	raft_parallel_stop(NULL);
-	raft_order_end_store(applier->group);
-	pgstat_report_activity(STATE_IDLE, NULL);
-	raft_applying_end(applier->group);
-	RESUME_INTERRUPTS();
-
-	applier->backoff_ms = applier->backoff_ms == 0 ? MIN_BACKOFF_MS :
-		Min(applier->backoff_ms * 2, MAX_BACKOFF_MS);
-	applier->retry_at = raft_deadline_in(raft_injected("no_retry") ? INT_MAX : applier->backoff_ms);
-	applier->loaded = false;
-
-	message = error->message ? error->message : "";
-	length = pg_mbcliplen(message, strlen(message), sizeof(applier->status.last_error) - 1);
-	applier->status.retries++;
-	applier->status.last_error_code = error->sqlerrcode;
-	applier->status.last_error_time = GetCurrentTimestamp();
-	applier->status.error_index = culprit;
-	strlcpy(applier->status.last_error, message, length + 1);
-	raft_group_set_applier(applier->group, &applier->status);
-	raft_applying_failed(applier->group);
-	ConditionVariableBroadcast(&applier->group->applied_cv);	/* for raft_skip() */
-
-	MemoryContextSwitchTo(TopMemoryContext);
-	MemoryContextReset(applier->batch_context);
-}
-
-/* An entry that ends the process is as bad as one that raises an error. */
-static void
-fail_at_exit(int code, Datum arg)
-{
-	Applier    *applier = (Applier *) DatumGetPointer(arg);
-
-	if (applier->batch != NULL)
-		raft_applying_failed(applier->group);
-}
-
 /* --- the process --- */
 
 /* Registers this process, and waits until the node worker has opened the log. */
@@ -714,11 +592,11 @@ applier_loop(Applier *applier)
 				ProcessConfigFile(PGC_SIGHUP);
 			}
 			if (applier_iteration(applier) && applier->backoff_ms > 0)
-				clear_error(applier);
+				raft_retry_end(applier);
 		}
 		PG_CATCH();
 		{
-			handle_error(applier);
+			raft_retry_schedule(applier);
 		}
 		PG_END_TRY();
 
@@ -744,7 +622,7 @@ applier_body(void *arg)
 	applier->state.context = TopMemoryContext;
 	applier->batch_context = AllocSetContextCreate(TopMemoryContext, "raft_pg batch",
 												   ALLOCSET_DEFAULT_SIZES);
-	before_shmem_exit(fail_at_exit, PointerGetDatum(applier));
+	before_shmem_exit(raft_retry_at_exit, PointerGetDatum(applier));
 	applier_loop(applier);
 }
 

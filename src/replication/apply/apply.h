@@ -3,7 +3,8 @@
  * apply.h
  *	  The applier: executes committed entries, exactly once.
  *
- * applier.c		the main loop: waits for entries, publishes progress, backs off
+ * applier.c		the main loop: waits for entries, publishes progress
+ * retry.c			backs off after an error (applier.h)
  * batch.c			one batch of entries, one transaction
  * kinds.c			how to apply each kind of entry (kinds.h)
  * command.c		commands
@@ -143,7 +144,10 @@ typedef struct RaftApplyState
 	bool		may_have_chunks; /* raft.chunks may have rows; sessions delete them, too */
 } RaftApplyState;
 
-/* Reads a batch that starts at first and ends at last or earlier.  Needs a transaction. */
+/*
+ * Reads a batch that starts at first and ends at last or earlier.  Needs a transaction.  The data of
+ * its entries last until the next batch is read.
+ */
 extern RaftBatch *raft_batch_read(RaftLogReader *reader, const RaftDecisions *decisions,
 								  RaftIndex first, RaftIndex last);
 
@@ -159,5 +163,10 @@ extern void raft_batch_apply(RaftBatch *batch, RaftIndex stored, RaftApplyState 
 
 /* After the commit: does what the batch's last entry requires before any other is applied. */
 extern void raft_batch_committed(const RaftBatch *batch, RaftGroup *group);
+
+/* --- maintenance.c --- */
+
+/* After a commit: asks the maintenance worker for the indexes and statistics that it has left. */
+extern void raft_maintenance_request(RaftGroup *group);
 
 #endif							/* RAFT_APPLY_H */

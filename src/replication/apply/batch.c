@@ -36,8 +36,25 @@
 /* After this time, end the transaction, because proposers wait for its commit. */
 #define MAX_MILLISECONDS		50
 
+/* The C library would return so much memory to the kernel after each batch, and ask for it anew. */
+static StringInfo
+empty_records(void)
+{
+	static StringInfo records = NULL;
+
+	if (records == NULL)
+	{
+		MemoryContext context = MemoryContextSwitchTo(TopMemoryContext);
+
+		records = makeStringInfo();
+		MemoryContextSwitchTo(context);
+	}
+	resetStringInfo(records);
+	return records;
+}
+
 static RaftBatch *
-decode_batch(StringInfoData records, const RaftDecisions *decisions, RaftIndex first, RaftIndex end)
+decode_batch(StringInfo records, const RaftDecisions *decisions, RaftIndex first, RaftIndex end)
 {
 	RaftBatch  *batch = palloc0(sizeof(RaftBatch));
 	Size		offset = 0;
@@ -52,8 +69,8 @@ decode_batch(StringInfoData records, const RaftDecisions *decisions, RaftIndex f
 		RaftIndex	index;
 		uint32		length;
 
-		result = raft_record_decode((const uint8 *) records.data + offset,
-									records.len - offset, records.len - offset,
+		result = raft_record_decode((const uint8 *) records->data + offset,
+									records->len - offset, records->len - offset,
 									&index, &batch->entries[i].entry, &length);
 		if (result != RAFT_DECODE_OK || index != first + i)
 			ereport(ERROR,
@@ -75,12 +92,11 @@ RaftBatch *
 raft_batch_read(RaftLogReader *reader, const RaftDecisions *decisions,
 				RaftIndex first, RaftIndex last)
 {
-	StringInfoData records;
+	StringInfo	records = empty_records();
 	RaftIndex	end;
 
-	initStringInfo(&records);
 	last = Min(last, first + MAX_ENTRIES - 1);
-	end = raft_log_read(reader, first, last, MAX_BYTES, &records);
+	end = raft_log_read(reader, first, last, MAX_BYTES, records);
 	if (end < first)
 		ereport(ERROR,
 				(errcode(ERRCODE_DATA_CORRUPTED),
@@ -94,14 +110,13 @@ RaftBatch *
 raft_batch_read_spooled(RaftGroup *group, const RaftDecisions *decisions,
 						RaftIndex first, RaftIndex last)
 {
-	StringInfoData records;
+	StringInfo	records = empty_records();
 	RaftTerm	known_in;
 	RaftIndex	end;
 	RaftBatch  *batch;
 
-	initStringInfo(&records);
 	last = Min(last, first + MAX_ENTRIES - 1);
-	end = raft_spool_read(group, first, last, MAX_BYTES, &records, &known_in);
+	end = raft_spool_read(group, first, last, MAX_BYTES, records, &known_in);
 	if (end < first)
 		return NULL;
 	batch = decode_batch(records, decisions, first, end);
@@ -162,6 +177,17 @@ remember_function(RaftApplyState *state, char *function)
 	state->function = function;
 }
 
+void
+raft_batch_store(RaftBatchRun *run, int n, RaftIndex stored)
+{
+	const RaftEntry *last = &run->batch->entries[n - 1].entry;
+
+	run->applied.index = run->batch->first + n - 1;
+	run->applied.term = last->term;
+	run->applied.clock = last->clock;
+	raft_applied_store(stored, &run->applied);
+}
+
 /* Applies the first entries, and stores the applied index, in one transaction. */
 static void
 apply_in_transaction(RaftBatch *batch, RaftIndex stored, RaftApplyState *state, bool careful)
@@ -201,11 +227,8 @@ apply_in_transaction(RaftBatch *batch, RaftIndex stored, RaftApplyState *state, 
 	}
 	raft_targets_close(&run.targets);
 	raft_session_discard();
-	run.applied.index = batch->first + i - 1;
-	run.applied.term = batch->entries[i - 1].entry.term;
-	run.applied.clock = batch->entries[i - 1].entry.clock;
 	raft_assert(!careful || batch->n_commands <= MAX_CAREFUL_COMMANDS);
-	raft_applied_store(stored, &run.applied);
+	raft_batch_store(&run, i, stored);
 	if (batch->known_in != 0)
 		raft_spool_store_position(&run.applied, batch->known_in);
 

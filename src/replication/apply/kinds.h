@@ -42,6 +42,11 @@ typedef struct RaftKind
 /* Never returns NULL.  Executing an unknown kind raises an error. */
 extern const RaftKind *raft_kind_find(uint8 kind);
 
+/* --- batch.c --- */
+
+/* Advances raft.applied from the index "stored" to that of the n-th entry of the batch. */
+extern void raft_batch_store(RaftBatchRun *run, int n, RaftIndex stored);
+
 /* --- command.c --- */
 
 extern bool raft_command_has_effects(const RaftBatchEntry *item, const RaftApplyState *state);

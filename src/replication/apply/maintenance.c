@@ -15,10 +15,19 @@
 #include "replication/apply/apply.h"
 #include "replication/apply/builder.h"
 #include "replication/apply/statistics.h"
+#include "replication/indexes/unbuilt.h"
 #include "server/group/workers.h"
 #include "storage/ipc.h"
 #include "storage/latch.h"
 #include "utils/memutils.h"
+
+void
+raft_maintenance_request(RaftGroup *group)
+{
+	raft_statistics_request(group);
+	if (raft_unbuilt_take_news())
+		raft_group_want_maintenance(group);
+}
 
 /* While an index is left, the request counts as unmet: the launcher restarts us if we exit. */
 static void

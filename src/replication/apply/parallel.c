@@ -22,8 +22,6 @@
 #include "pgstat.h"
 #include "postmaster/bgworker.h"
 #include "replication/apply/kinds.h"
-#include "replication/apply/statistics.h"
-#include "replication/indexes/unbuilt.h"
 #include "server/group/workers.h"
 #include "storage/ipc.h"
 #include "util/injection_point.h"
@@ -127,7 +125,9 @@ start(RaftGroup *group, const RaftOrigin *origin)
 		before_shmem_exit(stop_at_exit, (Datum) 0);
 	own_group = group;
 	group->parallel->origin = *origin;
-	shmem_init(group->parallel);
+	pg_atomic_write_u32(&group->parallel->n_chunks, 0);
+	pg_atomic_write_u64(&group->parallel->entry, 0);
+	pg_atomic_write_u64(&group->parallel->commit_end, 0);
 	worker = raft_worker_start(group, RAFT_WORKER_PARALLEL, 0);
 }
 
@@ -274,10 +274,7 @@ apply_entry(RaftIndex index, RaftIndex stored)
 		proc_exit(0);			/* the entry has no effect, or these are not its chunks */
 	raft_targets_close(&run.targets);
 	raft_applied_read(&run.applied);
-	run.applied.index = index;
-	run.applied.term = item->entry.term;
-	run.applied.clock = item->entry.clock;
-	raft_applied_store(stored, &run.applied);
+	raft_batch_store(&run, 1, stored);
 	raft_injection_point("parallel_committing");
 	PopActiveSnapshot();
 }
@@ -295,10 +292,7 @@ apply_transaction(RaftParallel *shared)
 	apply_entry(pg_atomic_read_u64(&shared->entry), shared->stored);
 	raft_session_commit();
 	pg_atomic_write_u64(&shared->commit_end, XactLastCommitEnd);
-
-	raft_statistics_request(own_group);
-	if (raft_unbuilt_take_news())
-		raft_group_want_maintenance(own_group);
+	raft_maintenance_request(own_group);
 }
 
 static void

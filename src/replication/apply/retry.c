@@ -1,0 +1,107 @@
+/*-------------------------------------------------------------------------
+ *
+ * retry.c
+ *	  What the applier does about a transient error: it reports it, and tries again later.
+ *
+ * No entry is ever left out for such an error, since it may have succeeded on other nodes.
+ *
+ *-------------------------------------------------------------------------
+ */
+#include "replication/apply/applier.h"
+
+#include "mb/pg_wchar.h"
+#include "miscadmin.h"
+#include "pgstat.h"
+#include "replication/apply/parallel.h"
+#include "replication/order/applying.h"
+#include "server/group/workers.h"
+#include "util/injection_point.h"
+#include "utils/memutils.h"
+#include "utils/timestamp.h"
+
+/* Delays after a transient error. */
+#define MIN_BACKOFF_MS			100
+#define MAX_BACKOFF_MS			10000
+
+/*
+ * Returns the entry that caused an error, which is certain only if it was alone in its batch.  From
+ * now on each entry is, so that those before it are applied and a failed commit has a cause, too.
+ */
+static RaftIndex
+find_culprit(Applier *applier)
+{
+	const RaftBatch *batch = applier->batch;
+
+	applier->batch = NULL;
+	if (batch == NULL)
+		return applier->status.error_index; /* for example a cancel of the wait */
+	applier->alone_until = batch->current != 0 ? batch->current : batch->first + batch->n - 1;
+	return batch->n == 1 ? batch->first : 0;
+}
+
+void
+raft_retry_schedule(Applier *applier)
+{
+	ErrorData  *error;
+	RaftIndex	culprit;
+	const char *message;
+	Size		length;
+
+	raft_worker_end_if_asked();
+
+	HOLD_INTERRUPTS();
+	culprit = find_culprit(applier);
+	MemoryContextSwitchTo(applier->batch_context);
+	error = CopyErrorData();
+	if (raft_log_throttle_due(&applier->error_log, error->message ? error->message : ""))
+		EmitErrorReport();
+	FlushErrorState();
+	raft_session_abort();
+	raft_parallel_stop(NULL);
+	raft_order_end_store(applier->group);
+	pgstat_report_activity(STATE_IDLE, NULL);
+	raft_applying_end(applier->group);
+	RESUME_INTERRUPTS();
+
+	applier->backoff_ms = applier->backoff_ms == 0 ? MIN_BACKOFF_MS :
+		Min(applier->backoff_ms * 2, MAX_BACKOFF_MS);
+	applier->retry_at = raft_deadline_in(raft_injected("no_retry") ? INT_MAX : applier->backoff_ms);
+	applier->loaded = false;
+
+	message = error->message ? error->message : "";
+	length = pg_mbcliplen(message, strlen(message), sizeof(applier->status.last_error) - 1);
+	applier->status.retries++;
+	applier->status.last_error_code = error->sqlerrcode;
+	applier->status.last_error_time = GetCurrentTimestamp();
+	applier->status.error_index = culprit;
+	strlcpy(applier->status.last_error, message, length + 1);
+	raft_group_set_applier(applier->group, &applier->status);
+	raft_applying_failed(applier->group);
+	ConditionVariableBroadcast(&applier->group->applied_cv);	/* for raft_skip() */
+
+	MemoryContextSwitchTo(TopMemoryContext);
+	MemoryContextReset(applier->batch_context);
+}
+
+void
+raft_retry_at_exit(int code, Datum arg)
+{
+	Applier    *applier = (Applier *) DatumGetPointer(arg);
+
+	if (applier->batch != NULL)
+		raft_applying_failed(applier->group);
+}
+
+void
+raft_retry_end(Applier *applier)
+{
+	applier->backoff_ms = 0;
+	raft_applying_resumed(applier->group);
+	if (raft_log_throttle_end(&applier->error_log))
+		ereport(LOG, (errmsg("Raft applier resumed after entry %llu",
+							 (unsigned long long) applier->applied)));
+	applier->status.last_error[0] = '\0';
+	applier->status.last_error_time = 0;
+	applier->status.error_index = 0;
+	raft_group_set_applier(applier->group, &applier->status);
+}

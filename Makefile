@@ -141,7 +141,6 @@ OBJS = \
 	src/replication/commit/request.o \
 	src/replication/commit/streaming.o \
 	src/replication/commit/taken.o \
-	src/replication/commit/timeslice.o \
 	src/replication/ddl/cached.o \
 	src/replication/ddl/computed.o \
 	src/replication/ddl/concurrent.o \
@@ -331,7 +330,6 @@ OBJS = \
 	src/util/catalog_rows.o \
 	src/util/core_host.o \
 	src/util/dependents.o \
-	src/util/futex.o \
 	src/util/locks.o \
 	src/util/log_throttle.o \
 	src/util/privileges.o \

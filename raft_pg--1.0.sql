@@ -33,9 +33,9 @@ COMMENT ON COLUMN raft.log.index IS 'position in the log, from 1';
 COMMENT ON COLUMN raft.log.term IS 'term of the leader that appended the entry to its log';
 COMMENT ON COLUMN raft.log.kind
     IS 'no-op, configuration, command, request (a command with a request id), transaction (its '
-       'write set), chunk (of a large write set), abort (of a request), set-apply, skip, '
-       'add-table, remove-table or verify; "unknown" and its number for what only a newer version '
-       'executes';
+       'write set), grouped-transaction (one that followers commit with the next entry), chunk '
+       '(of a large write set), abort (of a request), set-apply, skip, add-table, remove-table or '
+       'verify; "unknown" and its number for what only a newer version executes';
 COMMENT ON COLUMN raft.log.node_id
     IS 'node whose session proposed the entry; 0 for the leader itself';
 COMMENT ON COLUMN raft.log.proposed_at IS 'when the leader appended the entry, by its own clock';
@@ -97,11 +97,12 @@ CREATE TABLE raft.applied (
     failures       bigint NOT NULL,
     apply_function text,
     term           bigint NOT NULL,
-    clock          bigint NOT NULL
+    clock          bigint NOT NULL,
+    ahead          bigint NOT NULL
 ) WITH (fillfactor = 10, vacuum_truncate = off,
         autovacuum_vacuum_threshold = 1000, autovacuum_vacuum_scale_factor = 0,
         autovacuum_analyze_threshold = 1000000000);
-INSERT INTO raft.applied VALUES (0, 0, NULL, 0, 0);
+INSERT INTO raft.applied VALUES (0, 0, NULL, 0, 0, 0);
 COMMENT ON TABLE raft.applied
     IS 'how far this database has applied the log; updated in the same transaction as the effects '
        'of the commands';
@@ -115,6 +116,9 @@ COMMENT ON COLUMN raft.applied.apply_function
 COMMENT ON COLUMN raft.applied.term IS 'term of the entry at that index';
 COMMENT ON COLUMN raft.applied.clock
     IS 'microseconds that the group had run before that entry, by monotonic clocks';
+COMMENT ON COLUMN raft.applied.ahead
+    IS 'bit n says that the entry at applied_index + 1 + n is applied, too: the leader commits the '
+       'transactions of a commit group in any order';
 
 CREATE TABLE raft.configuration (
     index   bigint NOT NULL,
@@ -454,7 +458,7 @@ COMMENT ON FUNCTION raft.offer_snapshot(integer, integer, uuid, text, bigint, in
 CREATE FUNCTION raft.snapshot_position(OUT index bigint, OUT term bigint, OUT clock bigint,
                                        OUT failures bigint, OUT apply_function text,
                                        OUT configuration_index bigint, OUT configuration bytea,
-                                       OUT source_term bigint)
+                                       OUT source_term bigint, OUT ahead bigint)
     AS 'MODULE_PATHNAME', 'raft_sql_snapshot_position' LANGUAGE c;
 COMMENT ON FUNCTION raft.snapshot_position()
     IS 'makes the rest of the transaction see the database as it is now, whatever DDL follows; '

@@ -78,12 +78,12 @@ check_stuck(RaftGroup *group, RaftIndex index)
 				 errhint("Only the entry at \"pg_stat_raft\".\"apply_error_index\" can be skipped.")));
 
 	entry = raft_read_entry(group, index);
-	if (!raft_is_command(&entry) && entry.kind != RAFT_ENTRY_TRANSACTION)
+	if (!raft_is_command(&entry) && !raft_is_transaction(entry.kind))
 		ereport(ERROR,
 				(errcode(ERRCODE_OBJECT_NOT_IN_PREREQUISITE_STATE),
 				 errmsg("entry %llu is neither a command nor a transaction", number),
 				 errdetail("Its kind is %s.", raft_log_kind_name(entry.kind))));
-	return entry.kind == RAFT_ENTRY_TRANSACTION;
+	return raft_is_transaction(entry.kind);
 }
 
 /* A column of a member's answer; NULL if it is null, or if another node has answered. */

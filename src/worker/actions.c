@@ -101,6 +101,8 @@ note_entry(RaftNode *node, RaftIndex index, const RaftEntry *entry)
 		raft_node_keep_config(node, index, entry->data, entry->size);
 	else if (entry->kind == RAFT_ENTRY_SKIP)
 		raft_applying_note_skip(node->group, index);
+	else if (entry->kind == RAFT_ENTRY_GROUPED)
+		node->last_grouped = Max(node->last_grouped, index);
 }
 
 /* Likewise, and one of our sessions may have waited for it. */
@@ -278,7 +280,7 @@ execute_placed(RaftNode *node, const RaftEvent *event, const RaftAction *action)
 		const RaftEntry *entry = &event->u.propose.entries[i];
 		RaftIndex	index = action->u.placed.first + i;
 
-		if (entry->kind == RAFT_ENTRY_TRANSACTION)
+		if (raft_is_transaction(entry->kind))
 		{
 			raft_order_placed(node->group, entry->origin.slot, index, entry->clock);
 			raft_pace_placed(node, index);
@@ -294,7 +296,7 @@ raft_node_refuse(RaftNode *node, uint8 kind, const RaftOrigin *origin, RaftOutco
 				 RaftNodeId leader)
 {
 	raft_slot_refused(node->group->slots, origin, outcome, leader);
-	if (kind == RAFT_ENTRY_TRANSACTION)
+	if (raft_is_transaction(kind))
 		raft_order_refused(node->group, origin->slot);
 }
 
@@ -365,16 +367,31 @@ execute_refused(RaftNode *node, const RaftEvent *event, const RaftAction *action
 
 /* --- commit, role, configuration --- */
 
+static bool
+is_grouped(RaftNode *node, RaftIndex index)
+{
+	resetStringInfo(&node->records);
+	return index <= node->last_grouped &&
+		raft_log_read(node->reader, index, index, MaxAllocSize, &node->records) == index &&
+		raft_record_kind((const uint8 *) node->records.data) == RAFT_ENTRY_GROUPED;
+}
+
 static void
 execute_commit(RaftNode *node, const RaftAction *action)
 {
+	RaftIndex	ready = action->u.commit.ready;
+
+	/* a commit group is ready as a whole; a new leader's first entry ends one that was cut off */
+	while (ready > Max(node->ready, node->visible) && is_grouped(node, ready))
+		ready--;
+
 	/* sessions wait until a configuration is ready, which can be later than its commit */
 	if (node->ready < node->config_index && action->u.commit.commit >= node->config_index)
 		node->state_changed = true;
 	node->commit = action->u.commit.commit;
-	if (action->u.commit.ready > node->ready)
+	if (ready > node->ready)
 	{
-		node->ready = action->u.commit.ready;
+		node->ready = ready;
 		pg_write_barrier();		/* skips_end must be visible before */
 		raft_group_set_ready(node->group, node->ready);
 		raft_injection_point("ready");

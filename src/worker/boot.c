@@ -442,6 +442,7 @@ raft_node_boot(RaftGroup *group, const RaftNodeOrigin *row)
 	node->reader = raft_log_reader_create(group->log, row->log_file);
 	raft_node_set_clock(node, recovery.clock);
 	node->visible = node->durable_applied = recovery.boot.applied;
+	node->last_grouped = recovery.boot.last;
 	node->installed.index = row->base.index;	/* the log continues after it */
 	raft_applying_note_skip(group, recovery.boot.last); /* the applier will check the whole log */
 	for (uint32 i = 0; i < recovery.boot.n_configs; i++)

@@ -19,7 +19,7 @@
 #include "server/group/group.h"
 #include "server/group/workers.h"
 #include "storage/ipc.h"
-#include "util/futex.h"
+#include "storage/latch.h"
 #include "util/injection_point.h"
 #include "utils/guc.h"
 
@@ -44,7 +44,8 @@ wait_for_request(void)
 		wait_event = raft_wait_event_new("RaftFlusherMain");
 
 	pgstat_report_wal(false);
-	raft_futex_wait(-1, wait_event);
+	(void) WaitLatch(MyLatch, WL_LATCH_SET | WL_EXIT_ON_PM_DEATH, -1, wait_event);
+	ResetLatch(MyLatch);
 }
 
 void

@@ -107,6 +107,7 @@ typedef struct RaftNode
 	int			n_unflushed;
 	RaftIndex	commit;
 	RaftIndex	ready;
+	RaftIndex	last_grouped;	/* no later entry is of kind RAFT_ENTRY_GROUPED */
 	RaftIndex	visible;		/* the applier's progress, as reported to the core */
 	RaftIndex	durable_applied;
 	RaftPace	pace;

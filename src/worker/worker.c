@@ -265,6 +265,7 @@ propose(RaftNode *node)
 	{
 		for (int i = 0; i < n; i++)
 			raft_node_make_entry(node, &node->taken[i], &node->proposed[i]);
+		raft_order_form_groups(node->group, node->proposed, n);
 		event.u.propose.entries = node->proposed;
 		event.u.propose.n_entries = (uint32) n;
 		raft_injection_point("taken");

@@ -82,6 +82,9 @@ static const Mutant mutants[] = {
 	ORDER(SEQUENCE_UNSENT, 1000, "a new leader gives out ids for a second time"),
 	ORDER(WITHDRAWS_LATE, 30000, "claims to have locks that others can have already"),
 	ORDER(FENCE_UNMARKED, 30000, "lifts the write fence without a transaction of its own"),
+	ORDER(GROUP_SPLIT, 30000, "applies a commit group one entry after the other"),
+	ORDER(GROUP_UNFINISHED, 30000, "releases a commit group before all of it is committed"),
+	ORDER(AHEAD_IGNORED, 30000, "applies what a session has committed ahead of others"),
 };
 
 _Static_assert(lengthof(mutants) == (size_t) HOST_MUTANT_COUNT - 1, "every mutant is looked for");

@@ -196,7 +196,7 @@ begin($leader, $second, 'INSERT INTO item VALUES (12)', 'commit order', 'RaftCom
 $points{$leader}->clear('commit_is_next');
 is(code_of($_->answer), 'none', 'it is committed') foreach $first, $second;
 my $bytes = $cluster->value($leader,
-	"SELECT sum(length(command)) FROM raft.log WHERE index > $last AND kind = 'transaction'");
+	"SELECT sum(length(command)) FROM raft.log WHERE index > $last AND kind LIKE '%transaction'");
 is_deeply(
 	counters(),
 	[ 2, 1, 0, $bytes ],

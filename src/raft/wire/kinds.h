@@ -27,8 +27,15 @@ typedef enum RaftHostEntryKind
 	RAFT_ENTRY_REQUEST = 9,		/* a command that is executed once, however often it is proposed */
 	RAFT_ENTRY_TRANSACTION = 10,	/* the write set of a transaction */
 	RAFT_ENTRY_ABORT = 11,		/* a request has failed, unless it has a result already */
-	RAFT_ENTRY_CHUNK = 12		/* a chunk of a write set; its transaction follows */
+	RAFT_ENTRY_CHUNK = 12,		/* a chunk of a write set; its transaction follows */
+	RAFT_ENTRY_GROUPED = 13		/* a transaction that an applier commits with the next entry */
 } RaftHostEntryKind;
-#define RAFT_ENTRY_KIND_MAX		RAFT_ENTRY_CHUNK /* highest known to this version */
+#define RAFT_ENTRY_KIND_MAX		RAFT_ENTRY_GROUPED	/* highest known to this version */
+
+static inline bool
+raft_is_transaction(uint8_t kind)
+{
+	return kind == RAFT_ENTRY_TRANSACTION || kind == RAFT_ENTRY_GROUPED;
+}
 
 #endif							/* RAFT_WIRE_KINDS_H */

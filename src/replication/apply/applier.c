@@ -208,8 +208,8 @@ load_state(Applier *applier)
 								   RAFT_SWEEP_LACKING);
 
 	/* This may be another process's asynchronous commit, so flush a later one. */
-	if (raft_order_begin_store(applier->group))
-		raft_applied_store(applied.index, &applied);
+	if (raft_order_begin_store(applier->group, applied.index))
+		raft_applied_store(&applied, &applied);
 	else
 		(void) GetCurrentTransactionId();
 	raft_session_commit();
@@ -221,6 +221,7 @@ load_state(Applier *applier)
 	raft_requests_reset();
 	keep_function(applier, applied.function);
 	applier->state.failures = applied.failures;
+	applier->state.ahead = applied.ahead;
 	if (applied.index >= applier->applied)	/* otherwise we have those of a later entry */
 	{
 		applier->state.term = applied.term;
@@ -255,22 +256,24 @@ load_state(Applier *applier)
 static void
 store_applied(Applier *applier)
 {
-	const RaftApplyState *state = &applier->state;
+	RaftApplyState *state = &applier->state;
+	RaftApplied before = {.index = applier->stored,.ahead = state->ahead};
 	RaftApplied applied = {
-		applier->applied, state->failures, state->function, state->term, state->clock
+		applier->applied, state->failures, state->function, state->term, state->clock, 0
 	};
 
 	if (applier->store_at == 0 || raft_injected("store_late") ||
 		(raft_applying_store_wanted(applier->group) <= applier->stored &&
 		 applier->unstored_bytes < (uint64) raft_log_size_mb * 1024 * 1024 / STORE_LOG_SHARE &&
 		 raft_now() < applier->store_at) ||
-		!raft_order_begin_store(applier->group))
+		!raft_order_begin_store(applier->group, applier->applied))
 		return;
 
 	SetCurrentStatementStartTimestamp();
 	raft_session_begin();
-	raft_applied_store(applier->stored, &applied);
+	raft_applied_store(&before, &applied);
 	raft_session_commit();
+	state->ahead = 0;
 	raft_order_end_store(applier->group);
 	note_commit(applier);
 
@@ -298,15 +301,15 @@ decisions_end(const Applier *applier, RaftIndex ready)
 }
 
 /*
- * Catches up with entries that sessions have committed, each of which has stored its own index.
+ * Catches up with entries that sessions have committed, each of which is noted in raft.applied.
  * Other visible entries had no effects: a restarted applier executes them again, to learn the term.
  */
 static void
-follow_sessions(Applier *applier, RaftIndex visible)
+follow_sessions(Applier *applier, RaftShare share)
 {
 	RaftApplied applied;
 
-	if (visible <= applier->applied)
+	if (share.visible <= applier->applied && !share.is_ahead)
 		return;
 	raft_session_begin();
 	MemoryContextSwitchTo(applier->batch_context);
@@ -314,8 +317,9 @@ follow_sessions(Applier *applier, RaftIndex visible)
 	raft_session_commit();
 	MemoryContextSwitchTo(TopMemoryContext);
 	MemoryContextReset(applier->batch_context);
-	if (applied.index <= applier->applied)
+	if (applied.index < applier->applied || raft_applied_last(&applied) == applier->applied)
 		return;
+	applier->state.ahead = applied.ahead;
 	applier->state.term = applied.term;
 	applier->state.clock = applied.clock;
 	applier->stored = applier->applied = applied.index;
@@ -331,7 +335,7 @@ static RaftBatch *
 read_batch(Applier *applier, RaftIndex end, RaftIndex ready)
 {
 	RaftIndex	first = applier->applied + 1;
-	RaftIndex	last = applier->applied < applier->alone_until ? first : end;
+	RaftIndex	last = end;
 	RaftIndex	undecided;
 	RaftBatch  *batch = NULL;
 
@@ -359,8 +363,7 @@ read_spooled(Applier *applier, RaftIndex end)
 
 	raft_session_begin();
 	MemoryContextSwitchTo(applier->batch_context);
-	batch = raft_batch_read_spooled(applier->group, applier->decisions, first,
-									applier->applied < applier->alone_until ? first : end);
+	batch = raft_batch_read_spooled(applier->group, applier->decisions, first, end);
 	raft_session_commit();
 	MemoryContextSwitchTo(applier->batch_context);
 	return batch;
@@ -389,6 +392,8 @@ apply_batch(Applier *applier, RaftBatch *batch, RaftIndex end)
 	}
 	raft_assert(batch->first == applier->applied + 1);
 	raft_assert(batch->first + batch->n - 1 <= end);
+	if (applier->applied < applier->alone_until)
+		batch->n = raft_batch_first_group(batch);
 	applier->batch = batch;
 	raft_batch_apply(batch, applier->stored, &applier->state);
 	applier->batch = NULL;
@@ -447,7 +452,7 @@ static bool
 is_skipped_now(Applier *applier)
 {
 	RaftIndex	last = decisions_end(applier, raft_group_ready(applier->group));
-	RaftIndex	next = applier->applied + 1;
+	RaftIndex	next = Max(applier->applied + 1, applier->status.error_index);
 
 	if (applier->reader == NULL || raft_decisions_complete(applier->decisions, last))
 		return false;
@@ -495,7 +500,7 @@ applier_iteration(Applier *applier)
 		if (!raft_applying_begin(applier->group))
 			return suspend(applier);
 		share = publish_applied(applier, applier->applied);
-		follow_sessions(applier, share.visible);
+		follow_sessions(applier, share);
 		store_applied(applier);
 		check_durable(applier);
 		delete_kept_files(applier);

@@ -30,7 +30,7 @@ typedef struct Applier
 	RaftUnflushedCommits unflushed;
 	bool		suspended;		/* until the snapshot worker has finished or given up */
 	bool		undecided;		/* it is not known yet whether the next entry is skipped */
-	RaftIndex	alone_until;	/* after an error, each entry up to here is a batch of its own */
+	RaftIndex	alone_until;	/* after an error: up to here, batches are as short as can be */
 	int			backoff_ms;		/* 0 = the last iteration succeeded */
 	RaftTime	retry_at;
 	RaftTime	statistics_at;	/* 0 = nothing to report */

@@ -133,6 +133,13 @@ typedef struct RaftBatch
 	RaftBatchEntry *entries;
 } RaftBatch;
 
+/* May a transaction end after so many entries of the batch?  Not within a commit group. */
+static inline bool
+raft_batch_can_end(const RaftBatch *batch, int n)
+{
+	return n == 0 || batch->entries[n - 1].entry.kind != RAFT_ENTRY_GROUPED;
+}
+
 /* The contents of raft.applied, except the index. */
 typedef struct RaftApplyState
 {
@@ -141,19 +148,23 @@ typedef struct RaftApplyState
 	char	   *function;		/* the apply function, as of the last RAFT_ENTRY_SET_APPLY */
 	RaftTerm	term;			/* of the last entry applied */
 	uint64		clock;			/* of the last entry applied */
+	uint64		ahead;			/* as stored in raft.applied */
 	bool		may_have_chunks; /* raft.chunks may have rows; sessions delete them, too */
 } RaftApplyState;
 
 /*
- * Reads a batch that starts at first and ends at last or earlier.  Needs a transaction.  The data of
- * its entries last until the next batch is read.
+ * Reads a batch that starts at first and ends at last or earlier; NULL if both are within one
+ * commit group.  Needs a transaction.  The data of its entries last until the next batch is read.
  */
 extern RaftBatch *raft_batch_read(RaftLogReader *reader, const RaftDecisions *decisions,
 								  RaftIndex first, RaftIndex last);
 
-/* The same from the spool.  Returns NULL if that has been closed. */
+/* The same from the spool.  Also returns NULL if that has been closed. */
 extern RaftBatch *raft_batch_read_spooled(RaftGroup *group, const RaftDecisions *decisions,
 										  RaftIndex first, RaftIndex last);
+
+/* Returns the number of entries in its first commit group, which is usually one. */
+extern int	raft_batch_first_group(const RaftBatch *batch);
 
 /*
  * Applies the batch or a prefix of it.  "stored" is the index in raft.applied.  Raises

@@ -20,6 +20,7 @@
 #include "replication/apply/kinds.h"
 #include "replication/apply/parallel.h"
 #include "replication/indexes/insert.h"
+#include "replication/order/shared.h"
 #include "replication/snapshot/spool.h"
 #include "storage/proc.h"
 #include "util/assert.h"
@@ -29,6 +30,9 @@
 
 #define MAX_ENTRIES				512
 #define MAX_BYTES				(256 * 1024)
+
+StaticAssertDecl(MAX_ENTRIES > RAFT_COMMIT_GROUP_MAX && MAX_BYTES >= 2 * RAFT_COMMIT_GROUP_BYTES,
+				 "a commit group must fit into a batch");
 
 /* As many subtransactions as fit into the cache that MVCC snapshots use. */
 #define MAX_CAREFUL_COMMANDS	PGPROC_MAX_CACHED_SUBXIDS
@@ -85,7 +89,9 @@ decode_batch(StringInfo records, const RaftDecisions *decisions, RaftIndex first
 		offset += length;
 	}
 	batch->bytes = offset;
-	return batch;
+	while (!raft_batch_can_end(batch, batch->n))
+		batch->n--;
+	return batch->n > 0 ? batch : NULL;
 }
 
 RaftBatch *
@@ -117,11 +123,20 @@ raft_batch_read_spooled(RaftGroup *group, const RaftDecisions *decisions,
 
 	last = Min(last, first + MAX_ENTRIES - 1);
 	end = raft_spool_read(group, first, last, MAX_BYTES, records, &known_in);
-	if (end < first)
+	if (end < first || (batch = decode_batch(records, decisions, first, end)) == NULL)
 		return NULL;
-	batch = decode_batch(records, decisions, first, end);
 	batch->known_in = Max(known_in, 1);
 	return batch;
+}
+
+int
+raft_batch_first_group(const RaftBatch *batch)
+{
+	int			n = 1;
+
+	while (!raft_batch_can_end(batch, n))
+		n++;
+	return n;
 }
 
 static void
@@ -144,7 +159,7 @@ apply_entry(RaftBatchRun *run, RaftIndex index, RaftBatchEntry *item)
 	run->batch->current = index;
 
 	run->batch->n_commands += raft_is_command(&item->entry);
-	if (item->entry.kind != RAFT_ENTRY_TRANSACTION)
+	if (!raft_is_transaction(item->entry.kind))
 		raft_targets_close(&run->targets);
 	if (kind->execute)
 		kind->execute(run, index, item);
@@ -181,11 +196,25 @@ void
 raft_batch_store(RaftBatchRun *run, int n, RaftIndex stored)
 {
 	const RaftEntry *last = &run->batch->entries[n - 1].entry;
+	RaftApplied before = {.index = stored,.ahead = run->applied.ahead};
 
+	raft_assert(raft_batch_can_end(run->batch, n));
+	run->applied.ahead = 0;
 	run->applied.index = run->batch->first + n - 1;
 	run->applied.term = last->term;
 	run->applied.clock = last->clock;
-	raft_applied_store(stored, &run->applied);
+	raft_applied_store(&before, &run->applied);
+}
+
+/*
+ * Has a session committed the i-th entry, here or on the source of our snapshot?  The term tells
+ * it from another that raft_recover() has put in its place.
+ */
+static bool
+is_ahead(const RaftBatch *batch, int i, RaftIndex stored, const RaftApplyState *state)
+{
+	return batch->first == stored + 1 && i < RAFT_COMMIT_GROUP_MAX &&
+		(state->ahead >> i & 1) != 0 && batch->entries[i].entry.term == state->term;
 }
 
 /* Applies the first entries, and stores the applied index, in one transaction. */
@@ -204,6 +233,7 @@ apply_in_transaction(RaftBatch *batch, RaftIndex stored, RaftApplyState *state, 
 	run.may_have_chunks = state->may_have_chunks;
 	run.applied.failures = state->failures;
 	run.applied.function = state->function;
+	run.applied.ahead = state->ahead;
 
 	SetCurrentStatementStartTimestamp();
 	raft_session_begin();
@@ -213,12 +243,14 @@ apply_in_transaction(RaftBatch *batch, RaftIndex stored, RaftApplyState *state, 
 	INSTR_TIME_SET_CURRENT(start);
 	while (i < batch->n)
 	{
-		apply_entry(&run, batch->first + i, &batch->entries[i]);
-		i++;
+		if (!is_ahead(batch, i, stored, state))
+			apply_entry(&run, batch->first + i, &batch->entries[i]);
+		CHECK_FOR_INTERRUPTS();
+		if (!raft_batch_can_end(batch, ++i))
+			continue;
 		if (raft_kind_find(batch->entries[i - 1].entry.kind)->committed || run.has_defined)
 			break;
 
-		CHECK_FOR_INTERRUPTS();
 		INSTR_TIME_SET_CURRENT(elapsed);
 		INSTR_TIME_SUBTRACT(elapsed, start);
 		if (INSTR_TIME_GET_MILLISEC(elapsed) >= MAX_MILLISECONDS ||
@@ -326,6 +358,8 @@ raft_batch_apply(RaftBatch *batch, RaftIndex stored, RaftApplyState *state)
 	apply_batch(batch, stored, state);
 	raft_assert(batch->n_applied >= 1 && batch->n_applied <= batch->n);
 	last = &batch->entries[batch->n_applied - 1].entry;
+	if (batch->stored)
+		state->ahead = 0;
 	state->term = last->term;
 	state->clock = last->clock;
 }

@@ -69,6 +69,7 @@ static const RaftKind kinds[] = {
 	{RAFT_ENTRY_ABORT, always, raft_request_prepare, raft_request_execute, NULL},
 	{RAFT_ENTRY_SET_APPLY, always, NULL, execute_set_apply, NULL},
 	{RAFT_ENTRY_TRANSACTION, always, raft_skip_prepare, raft_transaction_execute, NULL},
+	{RAFT_ENTRY_GROUPED, always, raft_skip_prepare, raft_transaction_execute, NULL},
 	{RAFT_ENTRY_CHUNK, always, NULL, raft_chunk_execute, NULL},
 	{RAFT_ENTRY_SKIP, always, NULL, raft_skip_execute, NULL},
 	{RAFT_ENTRY_ADD_TABLE, always, NULL, raft_scope_add, NULL},

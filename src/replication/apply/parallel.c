@@ -141,7 +141,7 @@ is_removed(const RaftBatch *batch, int position)
 
 		if (entry->kind == RAFT_ENTRY_NOOP ||
 			(is_same(&entry->origin, &batch->entries[position].entry.origin) &&
-			 (entry->kind == RAFT_ENTRY_TRANSACTION ||
+			 (raft_is_transaction(entry->kind) ||
 			  (entry->kind == RAFT_ENTRY_CHUNK && get_u32(entry->data) == 0))))
 			return true;
 	}
@@ -192,12 +192,15 @@ raft_parallel_apply(RaftBatch *batch, RaftIndex stored)
 	{
 		const RaftBatchEntry *item = &batch->entries[i];
 
-		if (item->entry.kind != RAFT_ENTRY_TRANSACTION || !works_for(&item->entry.origin))
+		if (!raft_is_transaction(item->entry.kind) || !works_for(&item->entry.origin))
 			continue;
-		if (i > 0)
-			batch->n = i;
-		else if (item->skipped_by != 0 || batch->known_in != 0)
+
+		/* a part of a commit group has no chunks: they were discarded, but we have not learned */
+		if (item->skipped_by != 0 || batch->known_in != 0 || !raft_batch_can_end(batch, i) ||
+			!raft_batch_can_end(batch, i + 1))
 			raft_parallel_stop(NULL);
+		else if (i > 0)
+			batch->n = i;
 		else
 			return hand_over(own_group->parallel, batch->first, stored);
 	}

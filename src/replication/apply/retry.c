@@ -24,8 +24,9 @@
 #define MAX_BACKOFF_MS			10000
 
 /*
- * Returns the entry that caused an error, which is certain only if it was alone in its batch.  From
- * now on each entry is, so that those before it are applied and a failed commit has a cause, too.
+ * Returns the entry that caused an error, which is certain only if its batch could not have been
+ * shorter.  From now on none can, so that earlier entries are applied and a failed commit has a
+ * cause, too.
  */
 static RaftIndex
 find_culprit(Applier *applier)
@@ -36,7 +37,7 @@ find_culprit(Applier *applier)
 	if (batch == NULL)
 		return applier->status.error_index; /* for example a cancel of the wait */
 	applier->alone_until = batch->current != 0 ? batch->current : batch->first + batch->n - 1;
-	return batch->n == 1 ? batch->first : 0;
+	return batch->n == raft_batch_first_group(batch) ? applier->alone_until : 0;
 }
 
 void

@@ -324,6 +324,12 @@ raft_chunks_size(void)
 	return (outgoing.sender == NULL ? 0 : outgoing.sender->sent.size) + outgoing.stream.data.len;
 }
 
+bool
+raft_chunks_are_sent(void)
+{
+	return outgoing.sender != NULL;
+}
+
 /*
  * The process that executes the last entry removes the chunks: on this node, the session.  It does
  * so before it is next in the commit order, where it would keep others waiting.

@@ -19,6 +19,9 @@ extern RaftStream *raft_chunks_stream(void);
 /* How many bytes have been put into it. */
 extern uint64 raft_chunks_size(void);
 
+/* Has any chunk left? */
+extern bool raft_chunks_are_sent(void);
+
 /*
  * Leaves the segments in the stream if they fit into an entry, beside a request id.  Otherwise
  * sends the rest, waits until all chunks are applied here, and leaves a segment that refers to

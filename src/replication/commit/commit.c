@@ -8,10 +8,10 @@
  *	1	everything that can fail is done, above all the check for SERIALIZABLE
  *	2	pending commit: from here on, the transaction commits if and only if its entry does
  *	3	quorum: the node worker writes the entry to the log, and the members confirm it
- *	4	commit order: all earlier entries are visible here; the transaction stores its own index
+ *	4	commit order: all before its commit group is visible here; it notes itself in raft.applied
  *	5	PostgreSQL commits.  The entry is durable, so it waits for the disk only if the
  *		transaction has changed something that is not in the entry
- *	6	the session wakes the next process in the commit order
+ *	6	the session wakes the next processes in the commit order
  *
  * So other sessions see the changes only when they cannot be lost.  The client gets a failure only
  * if its entry will never take effect.  Whatever else goes wrong between 2 and 5, here or in
@@ -37,7 +37,6 @@
 #include "replication/commit/request.h"
 #include "replication/commit/streaming.h"
 #include "replication/commit/taken.h"
-#include "replication/commit/timeslice.h"
 #include "replication/order/pressure.h"
 #include "replication/order/shared.h"
 #include "replication/writeset/large_objects.h"
@@ -50,9 +49,9 @@
 #include "server/proposal/proposals.h"
 #include "server/proposal/waiting.h"
 #include "storage/ipc.h"
+#include "storage/latch.h"
 #include "storage/predicate.h"
 #include "storage/procsignal.h"
-#include "util/futex.h"
 #include "util/injection_point.h"
 #include "utils/fmgroids.h"
 #include "utils/snapmgr.h"
@@ -146,16 +145,18 @@ do_what_can_fail(void)
 }
 
 static void
-begin_pending_commit(RaftGroup *group, Size size)
+begin_pending_commit(RaftGroup *group, Size size, bool defines)
 {
 	RaftCommitter committer = raft_fence_committer(group);
+	bool		is_plain = !defines && !raft_steps_exist() && !raft_own_request_exists() &&
+		!raft_chunks_are_sent();
 
 	if (raft_order_has_orphan(group))
 	{
 		raft_refuse_on_follower(group);	/* the client must retry on another node */
 		refuse("The outcome of another transaction is not known yet.");
 	}
-	raft_fence_obey(group, raft_order_begin(group, &committer, size));
+	raft_fence_obey(group, raft_order_begin(group, &committer, size, is_plain));
 	pending_group = group;
 	entry_state = ENTRY_KEPT;
 }
@@ -236,12 +237,6 @@ commit_wait_event(RaftGroup *group, RaftIndex index)
 }
 
 /*
- * With this many committed entries not yet visible, the commit order is the bottleneck.  With
- * fewer, a short time slice only makes batches smaller.
- */
-#define SHORT_SLICE_BACKLOG	8
-
-/*
  * Waits until this transaction is next in the commit order.  A cancel or termination gets a
  * definite answer, if there is one within two election timeouts.
  */
@@ -250,13 +245,11 @@ await_commit_order(RaftGroup *group, RaftApplied *applied)
 {
 	long		look_ms = RAFT_WAIT_EVENT_LOOK_MS;
 	RaftTime	give_up = 0;
+	RaftIndex	index;
 	RaftFate	fate;
 
-	if (raft_group_ready(group) >= raft_group_visible(group) + SHORT_SLICE_BACKLOG)
-		raft_timeslice_shorten();
 	raft_waiting_begin(RAFT_WAITING_COMMIT, 0);
-	while ((fate = raft_order_fate(group, &applied->index, &applied->term,
-								   &applied->clock)) != RAFT_FATE_NEXT)
+	while ((fate = raft_order_fate(group, &index, applied)) != RAFT_FATE_NEXT)
 	{
 		long		timeout;
 
@@ -266,8 +259,7 @@ await_commit_order(RaftGroup *group, RaftApplied *applied)
 			end_wait(group, "This node has installed a snapshot from another node.");
 		if (fate == RAFT_FATE_LOST || !raft_group_is_running(group))
 			end_wait(group, "Raft was stopped in this database.");
-		if (raft_order_is_stalled(group) &&
-			(applied->index == 0 || applied->index > raft_group_ready(group)))
+		if (raft_order_is_stalled(group) && (index == 0 || index > raft_group_ready(group)))
 			end_wait(group, "Too few members have room in their logs: see pg_stat_raft_cluster.");
 		if (give_up == 0 && (ProcDiePending || QueryCancelPending))
 			give_up = raft_now() + 2 * raft_election_timeout();
@@ -276,8 +268,11 @@ await_commit_order(RaftGroup *group, RaftApplied *applied)
 			end_wait(group, ProcDiePending ? "The session was terminated." :
 					 "The statement was canceled.");
 
-		raft_futex_wait(raft_waiting_look(timeout, &look_ms),
-						commit_wait_event(group, applied->index));
+		timeout = raft_waiting_look(timeout, &look_ms);
+		(void) WaitLatch(MyLatch,
+						 WL_LATCH_SET | WL_EXIT_ON_PM_DEATH | (timeout >= 0 ? WL_TIMEOUT : 0),
+						 timeout, commit_wait_event(group, index));
+		ResetLatch(MyLatch);
 		if (ProcSignalBarrierPending)
 			ProcessProcSignalBarrier();
 	}
@@ -327,8 +322,7 @@ store(bool defines, const RaftApplied *applied)
 	}
 	if (defines)
 		raft_defined_store(applied->index);
-	raft_applied_advance(applied->index, applied->term, applied->clock,
-						 raft_order_applied_row(pending_group));
+	raft_applied_advance(applied, raft_order_applied_row(pending_group));
 	PopActiveSnapshot();
 }
 
@@ -370,7 +364,7 @@ before_commit(void)
 	raft_own_request_check();
 	raft_own_request_prepend(&entry->data);
 	do_what_can_fail();
-	begin_pending_commit(group, (Size) size);
+	begin_pending_commit(group, (Size) size, defines);
 	raft_injection_point("commit_pending");
 	propose(group, &entry->data);
 	await_commit_order(group, &applied);
@@ -395,7 +389,6 @@ end_committing(void)
 		synchronous_commit = saved_synchronous_commit;
 	committing = false;
 	pending_group = NULL;
-	raft_timeslice_restore();
 }
 
 /* If the node worker has taken the entry, the pending commit becomes an orphan. */

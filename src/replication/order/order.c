@@ -27,6 +27,7 @@ raft_commit_order_init(RaftCommitOrder *order, uint32_t sessions, RaftIndex visi
 	memset(order, 0, raft_commit_order_size(sessions));
 	order->sessions = sessions;
 	order->visible = order->ready = visible;
+	order->committing = RAFT_NEXT_NONE;
 }
 
 /* --- pending commits --- */
@@ -45,6 +46,13 @@ is_own(const RaftPendingCommit *pending)
 {
 	return !pending->orphan &&
 		(pending->state == RAFT_PENDING_PLACED || pending->state == RAFT_PENDING_AGREED);
+}
+
+/* The last entry before its commit group. */
+static RaftIndex
+before_group(const RaftPendingCommit *pending)
+{
+	return pending->index - pending->rank - 1;
 }
 
 static void
@@ -140,14 +148,34 @@ raft_pending_next_open(const RaftCommitOrder *order, int session)
 	return RAFT_NEXT_NONE;
 }
 
+bool
+raft_pending_take_turn(RaftCommitOrder *order, uint32_t session)
+{
+	if (order->committing != RAFT_NEXT_NONE || !raft_commit_order_is_next(order, session))
+		return false;
+	order->committing = (int) session;
+	return true;
+}
+
+RaftIndex
+raft_pending_result(const RaftCommitOrder *order, uint32_t session, uint64_t *ahead)
+{
+	RaftIndex	visible = order->visible;
+	uint64_t	bit = order->pending[session].index - visible - 1;
+
+	order_assert(raft_commit_order_is_next(order, session) && bit < RAFT_COMMIT_GROUP_MAX);
+	for (*ahead = order->ahead | UINT64_C(1) << bit; (*ahead & 1) != 0; *ahead >>= 1)
+		visible++;
+	return visible;
+}
+
 void
 raft_pending_finish(RaftCommitOrder *order, uint32_t session)
 {
-	RaftPendingCommit *pending = &order->pending[session];
-
-	order_assert(raft_commit_order_is_next(order, session));
-	order->visible = pending->index;
-	clear(order, pending);
+	order_assert(order->committing == (int) session);
+	order->visible = raft_pending_result(order, session, &order->ahead);
+	order->committing = RAFT_NEXT_NONE;
+	clear(order, &order->pending[session]);
 }
 
 void
@@ -156,6 +184,8 @@ raft_pending_withdraw(RaftCommitOrder *order, uint32_t session, bool has_locks)
 	RaftPendingCommit *pending = &order->pending[session];
 
 	order_assert(pending->state != RAFT_PENDING_NONE && !pending->orphan);
+	if (order->committing == (int) session)
+		order->committing = RAFT_NEXT_NONE;
 	if (!is_open(pending))
 	{
 		clear(order, pending);
@@ -178,6 +208,19 @@ raft_pending_may_place(RaftCommitOrder *order, uint32_t session, RaftTerm term)
 		return true;
 	settle(order, pending, RAFT_PENDING_VOID);
 	return false;
+}
+
+bool
+raft_pending_join(RaftCommitOrder *order, uint32_t session, uint32_t previous)
+{
+	uint32_t	rank = order->pending[previous].rank + 1;
+
+	order_assert(order->pending[session].state == RAFT_PENDING_QUEUED &&
+				 order->pending[previous].state == RAFT_PENDING_QUEUED);
+	if (rank == RAFT_COMMIT_GROUP_MAX)
+		return false;
+	order->pending[session].rank = rank;
+	return true;
 }
 
 void
@@ -234,8 +277,11 @@ raft_commit_order_committed(RaftCommitOrder *order, RaftIndex ready,
 bool
 raft_commit_order_batch_is_due(const RaftCommitOrder *order)
 {
-	return !order->leads || order->queued == 0 ||
-		order->queued >= RAFT_BATCH_PER_WAITER * (order->ready - order->visible);
+	uint64_t	waiters = order->ready - order->visible;
+
+	for (uint64_t bits = order->ahead; bits != 0; bits &= bits - 1)
+		waiters--;
+	return !order->leads || order->queued == 0 || order->queued >= RAFT_BATCH_PER_WAITER * waiters;
 }
 
 bool
@@ -243,8 +289,8 @@ raft_commit_order_is_next(const RaftCommitOrder *order, uint32_t session)
 {
 	const RaftPendingCommit *pending = &order->pending[session];
 
-	return is_own(pending) && pending->index == order->visible + 1 &&
-		pending->index <= order->ready;
+	return is_own(pending) && pending->index <= order->ready &&
+		before_group(pending) <= order->visible;
 }
 
 int
@@ -264,9 +310,9 @@ raft_commit_order_applier_end(const RaftCommitOrder *order)
 	RaftIndex	end = order->ready;
 
 	for (uint32_t i = 0; i < order->end; i++)
-		if (is_own(&order->pending[i]) && order->pending[i].index <= end)
-			end = order->pending[i].index - 1;
-	return end;
+		if (is_own(&order->pending[i]) && before_group(&order->pending[i]) < end)
+			end = before_group(&order->pending[i]);
+	return end > order->visible ? end : order->visible;
 }
 
 void
@@ -277,6 +323,7 @@ raft_commit_order_applied(RaftCommitOrder *order, RaftIndex index)
 		if (order->pending[i].state == RAFT_PENDING_AGREED && order->pending[i].index <= index)
 			clear(order, &order->pending[i]);
 	order->visible = index;
+	order->ahead = 0;
 }
 
 void
@@ -292,6 +339,7 @@ raft_commit_order_installed(RaftCommitOrder *order, RaftIndex index)
 	}
 	raise_fence(order, true);
 	order->visible = index;
+	order->ahead = 0;
 	if (order->ready < index)
 		order->ready = index;
 }

@@ -6,8 +6,12 @@
  *
  * A replicated transaction becomes an entry of the log.  Its session has written the rows already,
  * and registers a pending commit: it commits when its entry is committed and all earlier entries
- * are visible here, and not otherwise.  The applier executes all other entries.  So on every node
- * each MVCC snapshot shows a prefix of the log.
+ * are visible here, and not otherwise.  The applier executes all other entries.
+ *
+ * Transactions that were pending together have had their locks at the same time, so their order
+ * does not matter.  The leader makes a commit group of them.  Their sessions commit one at a time,
+ * but as they get a processor; an applier makes a commit group visible at once.  So of any two MVCC
+ * snapshots, on any nodes, one contains the other.
  *
  *	  session                                   node worker
  *	  NONE -- begin --> QUEUED ---- placed ---> PLACED -- committed --> AGREED
@@ -22,9 +26,9 @@
  * had written before.  One that had only its COMMIT left passes all the same: it could have
  * registered its pending commit then.  On a node that does not lead, the fence is raised.
  *
- * This is plain C.  The caller lets in one process at a time, and after each change wakes the one
- * that raft_commit_order_next() names.  Transactions are numbered in the order in which they began
- * to write, without a wraparound, also across restarts.
+ * This is plain C.  The caller lets in one process at a time, and after each change wakes one
+ * that is next.  Transactions are numbered in the order in which they began to write, without a
+ * wraparound, also across restarts.
  *
  *-------------------------------------------------------------------------
  */
@@ -52,12 +56,18 @@ typedef struct RaftPendingCommit
 	uint64_t	transaction;
 	RaftTerm	term;			/* in which this node, as leader, registered it */
 	RaftIndex	index;			/* from PLACED on */
+	uint32_t	rank;			/* so many entries of its commit group precede it */
 } RaftPendingCommit;
+
+/* Entries in a commit group: each needs a bit in "ahead". */
+#define RAFT_COMMIT_GROUP_MAX	64
 
 typedef struct RaftCommitOrder
 {
-	RaftIndex	visible;		/* entries up to here have taken effect */
+	RaftIndex	visible;		/* entries up to here have taken effect .. */
+	uint64_t	ahead;			/* .. and so has entry visible + 1 + n, if bit n is set */
 	RaftIndex	ready;			/* entries up to here are committed, and durable here */
+	int			committing;		/* the session whose turn it is; RAFT_NEXT_NONE = none */
 
 	/* the write fence */
 	bool		leads;
@@ -85,10 +95,10 @@ extern void raft_commit_order_init(RaftCommitOrder *order, uint32_t sessions, Ra
 #define RAFT_NEXT_NONE		(-1)	/* the next entry is not committed */
 #define RAFT_NEXT_APPLIER	(-2)
 
-/* Returns the session that makes the next entry visible, or one of the above. */
+/* Returns a session that is next, or one of the above. */
 extern int	raft_commit_order_next(const RaftCommitOrder *order);
 
-/* Is it this session? */
+/* Is its entry committed, and is everything before its commit group visible? */
 extern bool raft_commit_order_is_next(const RaftCommitOrder *order, uint32_t session);
 
 /* --- the write fence --- */
@@ -152,7 +162,17 @@ extern RaftVerdict raft_pending_begin(RaftCommitOrder *order, uint32_t session,
  */
 extern int	raft_pending_next_open(const RaftCommitOrder *order, int session);
 
-/* The transaction is visible.  The session must have been next in the commit order. */
+/*
+ * The session may commit if this returns true: it is next, and no other one is committing.  So
+ * commit records are in the order of their visibility, and a crash leaves a state that was visible.
+ */
+extern bool raft_pending_take_turn(RaftCommitOrder *order, uint32_t session);
+
+/* In its turn: returns "visible", and sets *ahead, as they will be after its commit. */
+extern RaftIndex raft_pending_result(const RaftCommitOrder *order, uint32_t session,
+									 uint64_t *ahead);
+
+/* The transaction is visible, which ends its turn. */
 extern void raft_pending_finish(RaftCommitOrder *order, uint32_t session);
 
 /*
@@ -165,12 +185,16 @@ extern void raft_pending_withdraw(RaftCommitOrder *order, uint32_t session, bool
 
 /* May the entry be placed in this term?  Otherwise it is VOID; the slot of an orphan is freed. */
 extern bool raft_pending_may_place(RaftCommitOrder *order, uint32_t session, RaftTerm term);
+
+/* The entry will follow that of "previous".  Returns false if their commit group is full. */
+extern bool raft_pending_join(RaftCommitOrder *order, uint32_t session, uint32_t previous);
+
 extern void raft_pending_placed(RaftCommitOrder *order, uint32_t session, RaftIndex index);
 extern void raft_pending_refused(RaftCommitOrder *order, uint32_t session);
 
 /*
- * Entries up to "ready" are committed, and durable here.  term_at() returns the term of an entry
- * of the log, or 0 if a snapshot has taken its place.
+ * Entries up to "ready", which is not within a commit group, are committed, and durable here.
+ * term_at() returns the term of an entry of the log, or 0 if a snapshot has taken its place.
  */
 extern void raft_commit_order_committed(RaftCommitOrder *order, RaftIndex ready,
 										RaftTerm (*term_at) (void *log, RaftIndex index),
@@ -186,7 +210,10 @@ extern bool raft_commit_order_batch_is_due(const RaftCommitOrder *order);
 
 /* --- applier --- */
 
-/* The last entry that the applier may execute now; visible = none. */
+/*
+ * The last entry that the applier may execute now; visible = none.  Of a commit group it gets what
+ * the sessions have left, and raft.applied says what that is.
+ */
 extern RaftIndex raft_commit_order_applier_end(const RaftCommitOrder *order);
 
 /* The applier has made entries up to this one visible. */

@@ -3,8 +3,8 @@
  * shared.c
  *	  The commit order of this node, in shared memory.
  *
- * Each change holds order_lock briefly, and then wakes the process that is next: a session or the
- * applier.  They wake each other in this way; the node worker starts the chain when entries commit.
+ * Each change holds order_lock briefly, and then wakes the processes that are next: sessions or the
+ * applier.  They wake each other in this way; the node worker begins when entries commit.
  *
  *-------------------------------------------------------------------------
  */
@@ -16,7 +16,6 @@
 #include "replication/order/applying.h"
 #include "replication/order/shared.h"
 #include "storage/procarray.h"
-#include "util/futex.h"
 
 /* What a session needs besides its pending commit. */
 typedef struct SessionInfo
@@ -24,6 +23,9 @@ typedef struct SessionInfo
 	PGPROC	   *proc;
 	uint64		clock;			/* of its entry, once that is placed */
 	Size		size;			/* of its entry */
+	bool		is_plain;		/* it may be part of a commit group */
+	bool		was_woken;		/* when it became next */
+	bool		is_blocked;		/* it was next, but another process had the turn */
 	bool		waits;			/* its entry is committed, but had to wait for an earlier one */
 	int			at_fence;		/* process that waits at the fence; 0 = none */
 } SessionInfo;
@@ -39,8 +41,7 @@ struct RaftOrder
 	pg_atomic_uint32 stalled;	/* node worker: no quorum can store the appended entries */
 
 	bool		storing;		/* the applier writes raft.applied, and no session may do so */
-	int			woken;			/* the process that was woken last .. */
-	RaftIndex	woken_at;		/* .. for the entry after this one */
+	RaftIndex	woken_for;		/* the applier was last woken for this entry; 0 = none */
 	RaftUnflushedCommits unflushed; /* of sessions */
 	RaftCommitCounters counters;
 	SessionInfo *sessions;
@@ -63,8 +64,7 @@ static void
 clear(RaftOrder *order)
 {
 	order->storing = false;
-	order->woken = RAFT_NEXT_NONE;
-	order->woken_at = 0;
+	order->woken_for = 0;
 	order->unflushed.oldest.index = 0;
 	order->counters = (RaftCommitCounters) {0};
 	memset(order->sessions, 0, sizeof(SessionInfo) * (Size) MaxBackends);
@@ -104,7 +104,7 @@ wake_sessions(const RaftOrder *order, bool only_settled)
 		if (has_session(pending) &&
 			(!only_settled || pending->state == RAFT_PENDING_VOID ||
 			 pending->state == RAFT_PENDING_COVERED))
-			raft_futex_wake(&order->sessions[i].proc->procLatch);
+			SetLatch(&order->sessions[i].proc->procLatch);
 	}
 }
 
@@ -212,24 +212,49 @@ lock(RaftGroup *group)
 	return &group->order->rules;
 }
 
-/* Publishes the changes.  Wakes the next process, and those that wait for the fence or a batch. */
+/*
+ * A commit group is woken at once, so that the processors have work.  Of those that have met
+ * another's turn, we wake one at a time.  Returns the number of latches to set.
+ */
+static int
+choose_sleepers(RaftOrder *order, Latch *latches[RAFT_COMMIT_GROUP_MAX])
+{
+	const RaftCommitOrder *rules = &order->rules;
+	bool		is_free = rules->committing == RAFT_NEXT_NONE && !order->storing;
+	int			n = 0;
+
+	for (uint32 i = 0; i < rules->end; i++)
+	{
+		SessionInfo *session = &order->sessions[i];
+
+		if (!raft_commit_order_is_next(rules, i) ||
+			(session->was_woken && !(session->is_blocked && is_free)))
+			continue;
+		is_free = is_free && !session->is_blocked;
+		session->was_woken = true;
+		session->is_blocked = false;
+		latches[n++] = &session->proc->procLatch;
+	}
+	return n;
+}
+
+/* Publishes the changes.  Wakes the next processes, and those that wait for the fence or a batch. */
 static void
 unlock(RaftGroup *group)
 {
 	RaftOrder  *order = group->order;
 	const RaftCommitOrder *rules = &order->rules;
 	int			next = raft_commit_order_next(rules);
-	bool		is_new = next != order->woken || rules->visible != order->woken_at;
-	Latch	   *latch = next >= 0 ? &order->sessions[next].proc->procLatch : NULL;
-	bool		applier = (next == RAFT_NEXT_APPLIER && is_new) || raft_fence_can_lift(rules);
+	RaftIndex	wanted = next == RAFT_NEXT_APPLIER ? rules->visible + 1 : 0;
+	bool		applier = (wanted != 0 && wanted != order->woken_for) || raft_fence_can_lift(rules);
+	Latch	   *latches[RAFT_COMMIT_GROUP_MAX];
+	int			n_latches = next >= 0 ? choose_sleepers(order, latches) : 0;
 	uint64		fence = rules->lifted ? rules->fence_xid : RAFT_FENCE_RAISED;
 	bool		fence_moved = pg_atomic_read_u64(&order->fence) != fence;
 	bool		deferred = !raft_commit_order_batch_is_due(rules);
-	bool		came_due = !deferred && rules->visible != order->woken_at &&
-		pg_atomic_read_u32(&order->batch_deferred) != 0;
+	bool		came_due = !deferred && pg_atomic_read_u32(&order->batch_deferred) != 0;
 
-	order->woken = next;
-	order->woken_at = rules->visible;
+	order->woken_for = wanted;
 	if (raft_group_visible(group) < rules->visible)
 		raft_group_set_visible(group, rules->visible);
 	if (fence_moved)
@@ -239,8 +264,8 @@ unlock(RaftGroup *group)
 	pg_atomic_write_u32(&order->batch_deferred, deferred);
 	LWLockRelease(group->order_lock);
 
-	if (latch != NULL && is_new)
-		raft_futex_wake(latch);
+	for (int i = 0; i < n_latches; i++)
+		SetLatch(latches[i]);
 	if (applier)
 		raft_applying_wake(group);
 	if (came_due)
@@ -298,38 +323,45 @@ raft_order_judge(RaftGroup *group, const RaftCommitter *committer)
 }
 
 RaftVerdict
-raft_order_begin(RaftGroup *group, const RaftCommitter *committer, Size size)
+raft_order_begin(RaftGroup *group, const RaftCommitter *committer, Size size, bool is_plain)
 {
 	uint32		session = (uint32) raft_my_backend_slot();
 	RaftCommitOrder *rules = lock(group);
 	RaftVerdict verdict = raft_pending_begin(rules, session, committer);
 
 	if (verdict == RAFT_VERDICT_ACCEPTED)
-		group->order->sessions[session] = (SessionInfo) {.proc = MyProc,.size = size};
+		group->order->sessions[session] =
+			(SessionInfo) {.proc = MyProc,.size = size,.is_plain = is_plain};
 	unlock(group);
 	return verdict;
 }
 
 RaftFate
-raft_order_fate(RaftGroup *group, RaftIndex *index, RaftTerm *term, uint64 *clock)
+raft_order_fate(RaftGroup *group, RaftIndex *index, RaftApplied *applied)
 {
 	uint32		session = (uint32) raft_my_backend_slot();
-	const RaftCommitOrder *rules = &group->order->rules;
+	RaftCommitOrder *rules = &group->order->rules;
 	const RaftPendingCommit *pending = &rules->pending[session];
 	RaftFate	fate = RAFT_FATE_WAIT;
 
-	LWLockAcquire(group->order_lock, LW_SHARED);
+	/* no other process needs to be woken for this */
+	LWLockAcquire(group->order_lock, LW_EXCLUSIVE);
 	if (pending->state == RAFT_PENDING_NONE)
 		fate = RAFT_FATE_LOST;
 	else if (pending->state == RAFT_PENDING_VOID)
 		fate = RAFT_FATE_VOID;
 	else if (pending->state == RAFT_PENDING_COVERED)
 		fate = RAFT_FATE_COVERED;
-	else if (raft_commit_order_is_next(rules, session) && !group->order->storing)
+	else if (!group->order->storing && raft_pending_take_turn(rules, session))
+	{
 		fate = RAFT_FATE_NEXT;
+		applied->index = raft_pending_result(rules, session, &applied->ahead);
+		applied->term = pending->term;
+		applied->clock = group->order->sessions[session].clock;
+	}
+	group->order->sessions[session].is_blocked =
+		fate == RAFT_FATE_WAIT && raft_commit_order_is_next(rules, session);
 	*index = pending->index;
-	*term = pending->term;
-	*clock = group->order->sessions[session].clock;
 	LWLockRelease(group->order_lock);
 	return fate;
 }
@@ -341,11 +373,13 @@ raft_order_finish(RaftGroup *group)
 	uint32		session = (uint32) raft_my_backend_slot();
 	RaftCommitOrder *rules = lock(group);
 	RaftOrder  *order = group->order;
+	RaftIndex	before = rules->visible;
 
 	if (rules->pending[session].state != RAFT_PENDING_NONE)
 	{
 		raft_pending_finish(rules, session);
-		raft_unflushed_add(&order->unflushed, rules->visible);
+		if (rules->visible > before)
+			raft_unflushed_add(&order->unflushed, rules->visible);
 		order->counters.commits++;
 		order->counters.bytes += order->sessions[session].size;
 		order->counters.waits += order->sessions[session].waits;
@@ -457,6 +491,36 @@ raft_order_may_place(RaftGroup *group, uint32 session, RaftTerm term)
 	return may_place;
 }
 
+/* Is it a transaction that need not be alone in its commit group? */
+static bool
+is_plain(const RaftOrder *order, const RaftEntry *entry)
+{
+	return raft_is_transaction(entry->kind) && order->sessions[entry->origin.slot].is_plain &&
+		order->rules.pending[entry->origin.slot].state == RAFT_PENDING_QUEUED;
+}
+
+void
+raft_order_form_groups(RaftGroup *group, RaftEntry *entries, int n)
+{
+	RaftOrder  *order = group->order;
+	Size		bytes = entries[0].size;
+
+	if (n == 1)
+		return;
+	LWLockAcquire(group->order_lock, LW_EXCLUSIVE);
+	for (int i = 1; i < n; i++)
+	{
+		bytes += entries[i].size;
+		if (bytes <= RAFT_COMMIT_GROUP_BYTES && is_plain(order, &entries[i - 1]) &&
+			is_plain(order, &entries[i]) &&
+			raft_pending_join(&order->rules, entries[i].origin.slot, entries[i - 1].origin.slot))
+			entries[i - 1].kind = RAFT_ENTRY_GROUPED;
+		else
+			bytes = entries[i].size;
+	}
+	LWLockRelease(group->order_lock);
+}
+
 void
 raft_order_placed(RaftGroup *group, uint32 session, RaftIndex index, uint64 clock)
 {
@@ -475,7 +539,7 @@ raft_order_refused(RaftGroup *group, uint32 session)
 	unlock(group);
 }
 
-/* Marks sessions whose entries are committed now, although an earlier one is not visible yet. */
+/* Marks sessions whose entries are committed now, although they are not next yet. */
 static void
 note_waits(RaftOrder *order)
 {
@@ -483,7 +547,7 @@ note_waits(RaftOrder *order)
 
 	for (uint32 i = 0; i < rules->end; i++)
 		if (rules->pending[i].state == RAFT_PENDING_AGREED &&
-			rules->pending[i].index > rules->visible + 1)
+			!raft_commit_order_is_next(rules, i))
 			order->sessions[i].waits = true;
 }
 
@@ -499,8 +563,7 @@ raft_order_committed(RaftGroup *group, RaftIndex ready,
 		raft_commit_order_committed(rules, ready, term_at, log);
 		note_waits(group->order);
 		wake_sessions(group->order, true);
-		if (group->order->woken == RAFT_NEXT_APPLIER)
-			group->order->woken = RAFT_NEXT_NONE;	/* a new entry may skip a stuck one */
+		group->order->woken_for = 0;	/* a new entry may skip a stuck one */
 	}
 	unlock(group);
 }
@@ -586,15 +649,17 @@ raft_order_applied(RaftGroup *group, RaftIndex index, uint64 next)
 		order->counters.orphans += orphans - rules->orphans;
 	if (next != 0 && raft_fence_can_lift(rules))
 		raft_fence_lift(rules, next);
-	share = (RaftShare) {rules->visible, raft_commit_order_applier_end(rules)};
+	share = (RaftShare) {rules->visible, raft_commit_order_applier_end(rules), rules->ahead != 0};
 	unlock(group);
 	return share;
 }
 
 bool
-raft_order_begin_store(RaftGroup *group)
+raft_order_begin_store(RaftGroup *group, RaftIndex index)
 {
-	bool		may_store = raft_commit_order_next(lock(group)) < 0;
+	const RaftCommitOrder *rules = lock(group);
+	bool		may_store = raft_commit_order_next(rules) < 0 && rules->visible <= index &&
+		rules->ahead == 0;
 
 	group->order->storing = may_store;
 	unlock(group);
@@ -604,12 +669,8 @@ raft_order_begin_store(RaftGroup *group)
 void
 raft_order_end_store(RaftGroup *group)
 {
-	RaftOrder  *order = group->order;
-
 	lock(group);
-	if (order->storing)
-		order->woken = RAFT_NEXT_NONE; /* wake the session that had to wait */
-	order->storing = false;
+	group->order->storing = false;
 	unlock(group);
 }
 

@@ -3,14 +3,15 @@
  * shared.h
  *	  The commit order of this node, in shared memory.
  *
- * order.h has the rules.  These functions add a lock, and wake the process that is next.  Sessions
- * are numbered by raft_my_backend_slot().
+ * order.h has the rules.  These functions add a lock, and wake the processes that are next.
+ * Sessions are numbered by raft_my_backend_slot().
  *
  *-------------------------------------------------------------------------
  */
 #ifndef RAFT_ORDER_SHARED_H
 #define RAFT_ORDER_SHARED_H
 
+#include "server/catalog/applied.h"
 #include "server/group/group.h"
 #include "replication/order/order.h"
 
@@ -69,21 +70,28 @@ extern RaftIndex raft_unflushed_take(RaftUnflushedCommits *unflushed);
 /* Has a transaction aborted whose entry may still be committed? */
 extern bool raft_order_has_orphan(RaftGroup *group);
 
-/* May the transaction commit?  If so, the second function registers its pending commit. */
+/*
+ * May the transaction commit?  If so, the second function registers its pending commit.  A plain
+ * one has only rows and sequences, in one entry, and so may be part of a commit group.
+ */
 extern RaftVerdict raft_order_judge(RaftGroup *group, const RaftCommitter *committer);
-extern RaftVerdict raft_order_begin(RaftGroup *group, const RaftCommitter *committer, Size size);
+extern RaftVerdict raft_order_begin(RaftGroup *group, const RaftCommitter *committer, Size size,
+									bool is_plain);
 
 typedef enum RaftFate
 {
 	RAFT_FATE_WAIT,				/* wait for the latch */
-	RAFT_FATE_NEXT,				/* commit now */
+	RAFT_FATE_NEXT,				/* commit now: others wait for the end of the transaction */
 	RAFT_FATE_COVERED,			/* a snapshot has replaced that part of the log */
 	RAFT_FATE_LOST,				/* the group was restarted; its applier takes any entry */
 	RAFT_FATE_VOID				/* abort: the entry will never take effect */
 } RaftFate;
 
-/* Returns what this session must do, and the position of its entry; index 0 = not placed yet. */
-extern RaftFate raft_order_fate(RaftGroup *group, RaftIndex *index, RaftTerm *term, uint64 *clock);
+/*
+ * Returns what this session must do, and the index of its entry; 0 = not placed yet.  If it is
+ * next, sets what its commit must store in raft.applied.
+ */
+extern RaftFate raft_order_fate(RaftGroup *group, RaftIndex *index, RaftApplied *applied);
 
 extern void raft_order_finish(RaftGroup *group);
 
@@ -110,6 +118,11 @@ extern void raft_order_get_counters(RaftGroup *group, RaftCommitCounters *counte
 extern void raft_order_lead(RaftGroup *group, RaftTerm term, RaftIndex first);
 extern void raft_order_depose(RaftGroup *group);
 extern bool raft_order_may_place(RaftGroup *group, uint32 session, RaftTerm term);
+
+/* Changes the kind of those entries of a proposal, n > 0, whose commit group continues. */
+#define RAFT_COMMIT_GROUP_BYTES	(64 * 1024)
+extern void raft_order_form_groups(RaftGroup *group, RaftEntry *entries, int n);
+
 extern void raft_order_placed(RaftGroup *group, uint32 session, RaftIndex index, uint64 clock);
 extern void raft_order_refused(RaftGroup *group, uint32 session);
 extern void raft_order_committed(RaftGroup *group, RaftIndex ready,
@@ -133,6 +146,7 @@ typedef struct RaftShare
 {
 	RaftIndex	visible;
 	RaftIndex	end;			/* visible = none */
+	bool		is_ahead;		/* sessions have committed some entries after "visible", too */
 } RaftShare;
 
 /*
@@ -148,10 +162,11 @@ extern RaftTerm raft_order_could_lift(RaftGroup *group, RaftIndex index);
 extern RaftShare raft_order_applied(RaftGroup *group, RaftIndex index, uint64 next);
 
 /*
- * The applier is about to write raft.applied although it has executed nothing.  Returns false if a
- * session is next, and so writes it anyway.  Otherwise no session is next until the end.
+ * The applier is about to write this index to raft.applied although it has executed nothing.
+ * Returns false if a session has written a later one, or is about to.  Otherwise no session commits
+ * until the end.
  */
-extern bool raft_order_begin_store(RaftGroup *group);
+extern bool raft_order_begin_store(RaftGroup *group, RaftIndex index);
 extern void raft_order_end_store(RaftGroup *group);
 
 /* A snapshot was installed. */

@@ -487,7 +487,7 @@ raft_install(RaftGroup *group, const RaftGroupMember *source, RaftIndex least)
 	PushActiveSnapshot(GetTransactionSnapshot());
 	lock_commits_out(group);
 	raft_applied_read(&before);
-	least = Max(least, Max(before.index, raft_group_visible(group)));
+	least = Max(least, Max(raft_applied_last(&before), raft_group_visible(group)));
 
 	/* a source that is not past our decisions to skip entries may have executed these */
 	least = Max(least, raft_skips_last_decision());
@@ -504,7 +504,7 @@ raft_install(RaftGroup *group, const RaftGroupMember *source, RaftIndex least)
 	raft_roles_install_drops(roles, before.index == 0);
 
 	raft_progress_set_phase(RAFT_SNAPSHOT_INSTALLING);
-	raft_applied_store(before.index, &state->applied);
+	raft_applied_store(&before, &state->applied);
 	raft_configuration_store(&state->installed.configuration);
 	raft_installed_store(&state->installed);
 	description = describe_installed(&state->installed);

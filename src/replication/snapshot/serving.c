@@ -297,7 +297,7 @@ raft_sql_offer_snapshot(PG_FUNCTION_ARGS)
 enum
 {
 	POSITION_INDEX, POSITION_TERM, POSITION_CLOCK, POSITION_FAILURES, POSITION_FUNCTION,
-	POSITION_CONFIG_INDEX, POSITION_CONFIG, POSITION_SOURCE_TERM, POSITION_COLUMNS
+	POSITION_CONFIG_INDEX, POSITION_CONFIG, POSITION_SOURCE_TERM, POSITION_AHEAD, POSITION_COLUMNS
 };
 
 /*
@@ -335,6 +335,7 @@ raft_sql_snapshot_position(PG_FUNCTION_ARGS)
 	values[POSITION_INDEX] = Int64GetDatum((int64) applied.index);
 	values[POSITION_TERM] = Int64GetDatum((int64) applied.term);
 	values[POSITION_CLOCK] = Int64GetDatum((int64) applied.clock);
+	values[POSITION_AHEAD] = Int64GetDatum((int64) applied.ahead);
 	values[POSITION_FAILURES] = Int64GetDatum((int64) applied.failures);
 	nulls[POSITION_FUNCTION] = applied.function == NULL;
 	if (applied.function != NULL)

@@ -45,9 +45,9 @@ typedef struct SpoolState
 {
 	SpoolStage	stage;
 	uint64		number;			/* counts the spools */
-	RaftIndex	last;			/* spooler: the last entry in the file .. */
-	off_t		size;			/* .. where it ends .. */
-	RaftTerm	known_in;		/* .. and the source's term when it sent it */
+	RaftIndex	last;			/* spooler: the last entry that can be applied .. */
+	off_t		size;			/* .. where the file ends .. */
+	RaftTerm	known_in;		/* .. and the source's term when it sent that */
 	RaftIndex	wanted;			/* node worker: apply up to here; 0 = nothing */
 	RaftIndex	next;			/* applier: it needs no entry before this one .. */
 	off_t		offset;			/* .. which begins here */

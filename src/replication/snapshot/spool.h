@@ -39,7 +39,10 @@ typedef struct RaftSpoolSource
  */
 extern RaftIndex raft_spool_create(RaftGroup *group, RaftSpoolSource *source);
 
-/* Appends whole records, up to entry "last".  Their source knew them as committed in this term. */
+/*
+ * Appends whole records, which their source knew as committed in this term.  The spool can then be
+ * applied up to entry "last".
+ */
 extern void raft_spool_append(RaftGroup *group, const StringInfoData *records, RaftIndex last,
 							  RaftTerm known_in);
 

@@ -72,11 +72,12 @@ fetch(RaftGroup *group, RaftIndex first, StringInfo records)
 }
 
 /*
- * Returns the entry after the records.  A decision to skip an entry ends this process, and so the
- * spool: the applier looks for decisions only in the log, and must not execute that entry.
+ * Returns the entry after the records, and advances *whole to the last that ends a commit group.  A
+ * decision to skip an entry ends this process, and so the spool: the applier looks for decisions
+ * only in the log, and must not execute that entry.
  */
 static RaftIndex
-check_records(const StringInfoData *records, RaftIndex next)
+check_records(const StringInfoData *records, RaftIndex next, RaftIndex *whole)
 {
 	uint32		length;
 
@@ -91,6 +92,8 @@ check_records(const StringInfoData *records, RaftIndex next)
 			report_invalid();
 		if (entry.kind == RAFT_ENTRY_SKIP)
 			proc_exit(0);
+		if (entry.kind != RAFT_ENTRY_GROUPED)
+			*whole = index;
 	}
 	return next;
 }
@@ -100,6 +103,7 @@ fetch_forever(RaftGroup *group, const RaftSpoolSource *source, RaftIndex next)
 {
 	MemoryContext context = AllocSetContextCreate(TopMemoryContext, "raft_pg spooler",
 												  ALLOCSET_DEFAULT_SIZES);
+	RaftIndex	whole = next - 1;
 
 	raft_remote_open(source->name, source->conninfo, group->node_name);
 	MemoryContextSwitchTo(context);
@@ -108,8 +112,8 @@ fetch_forever(RaftGroup *group, const RaftSpoolSource *source, RaftIndex next)
 		StringInfoData records;
 		RaftTerm	term = fetch(group, next, &records);
 
-		next = check_records(&records, next);
-		raft_spool_append(group, &records, next - 1, term);
+		next = check_records(&records, next, &whole);
+		raft_spool_append(group, &records, whole, term);
 		raft_handle_interrupts();
 		MemoryContextReset(context);
 	}

@@ -16,6 +16,7 @@
 #include "access/table.h"
 #include "access/tableam.h"
 #include "catalog/index.h"
+#include "port/pg_bitutils.h"
 #include "server/catalog/applied.h"
 #include "server/catalog/table.h"
 #include "storage/bufmgr.h"
@@ -32,7 +33,8 @@ enum
 	APPLIED_FAILURES,
 	APPLIED_FUNCTION,
 	APPLIED_TERM,
-	APPLIED_CLOCK
+	APPLIED_CLOCK,
+	APPLIED_AHEAD
 };
 
 /* Last known TID of the row.  Saves a scan as long as nothing else changes the table. */
@@ -93,13 +95,25 @@ raft_applied_read(RaftApplied *applied)
 		TextDatumGetCString(values[APPLIED_FUNCTION]);
 	applied->term = (RaftTerm) DatumGetInt64(values[APPLIED_TERM]);
 	applied->clock = (uint64) DatumGetInt64(values[APPLIED_CLOCK]);
+	applied->ahead = (uint64) DatumGetInt64(values[APPLIED_AHEAD]);
 	UnregisterSnapshot(snapshot);
 	table_close(relation, AccessShareLock);
 }
 
-static void
-update_applied(Relation relation, HeapTuple old, Datum *values, bool *nulls)
+RaftIndex
+raft_applied_last(const RaftApplied *applied)
 {
+	return applied->index + (applied->ahead == 0 ? 0 : pg_leftmost_one_pos64(applied->ahead) + 1);
+}
+
+static void
+update_applied(Relation relation, HeapTuple old, const RaftApplied *applied, Datum *values,
+			   bool *nulls)
+{
+	values[APPLIED_INDEX] = Int64GetDatum((int64) applied->index);
+	values[APPLIED_TERM] = Int64GetDatum((int64) applied->term);
+	values[APPLIED_CLOCK] = Int64GetDatum((int64) applied->clock);
+	values[APPLIED_AHEAD] = Int64GetDatum((int64) applied->ahead);
 	applied_tid = raft_table_update(relation, old->t_self, values, nulls);
 	applied_tid_relation = RelationGetRelid(relation);
 }
@@ -115,8 +129,18 @@ check_before(RaftIndex stored, RaftIndex before)
 				 errdetail("The table was modified outside raft_pg.")));
 }
 
+static void
+check_ahead(const Datum *values, uint64 allowed)
+{
+	if (((uint64) DatumGetInt64(values[APPLIED_AHEAD]) & ~allowed) != 0)
+		ereport(ERROR,
+				(errcode(ERRCODE_DATA_CORRUPTED),
+				 errmsg("table \"%s.applied\" contains an unexpected entry after index %llu",
+						RAFT_SCHEMA, (unsigned long long) DatumGetInt64(values[APPLIED_INDEX]))));
+}
+
 void
-raft_applied_store(RaftIndex before, const RaftApplied *applied)
+raft_applied_store(const RaftApplied *before, const RaftApplied *applied)
 {
 	Relation	relation = raft_table_open(&raft_applied_table, RowExclusiveLock);
 
@@ -127,16 +151,14 @@ raft_applied_store(RaftIndex before, const RaftApplied *applied)
 	bool		nulls[RAFT_TABLE_MAX_COLUMNS];
 
 	raft_table_deform(&raft_applied_table, relation, old, values, nulls);
-	check_before((RaftIndex) DatumGetInt64(values[APPLIED_INDEX]), before);
+	check_before((RaftIndex) DatumGetInt64(values[APPLIED_INDEX]), before->index);
+	check_ahead(values, before->ahead);
 
-	values[APPLIED_INDEX] = Int64GetDatum((int64) applied->index);
 	values[APPLIED_FAILURES] = Int64GetDatum((int64) applied->failures);
 	nulls[APPLIED_FUNCTION] = applied->function == NULL;
 	if (applied->function != NULL)
 		values[APPLIED_FUNCTION] = CStringGetTextDatum(applied->function);
-	values[APPLIED_TERM] = Int64GetDatum((int64) applied->term);
-	values[APPLIED_CLOCK] = Int64GetDatum((int64) applied->clock);
-	update_applied(relation, old, values, nulls);
+	update_applied(relation, old, applied, values, nulls);
 
 	heap_freetuple(old);
 	UnregisterSnapshot(snapshot);
@@ -188,10 +210,11 @@ raft_applied_lock(LOCKMODE mode)
 }
 
 void
-raft_applied_advance(RaftIndex index, RaftTerm term, uint64 clock, pg_atomic_uint64 *row)
+raft_applied_advance(const RaftApplied *applied, pg_atomic_uint64 *row)
 {
 	Relation	relation = open_checked(RowExclusiveLock);
 	HeapTuple	old;
+	RaftIndex	stored;
 	Datum		values[RAFT_TABLE_MAX_COLUMNS];
 	bool		nulls[RAFT_TABLE_MAX_COLUMNS];
 
@@ -202,12 +225,13 @@ raft_applied_advance(RaftIndex index, RaftTerm term, uint64 clock, pg_atomic_uin
 	/* the newest version, which the transaction's snapshot may not contain */
 	old = get_applied(relation, SnapshotSelf);
 	raft_table_deform(&raft_applied_table, relation, old, values, nulls);
-	if ((RaftIndex) DatumGetInt64(values[APPLIED_INDEX]) >= index)
-		check_before((RaftIndex) DatumGetInt64(values[APPLIED_INDEX]), index - 1);
-	values[APPLIED_INDEX] = Int64GetDatum((int64) index);
-	values[APPLIED_TERM] = Int64GetDatum((int64) term);
-	values[APPLIED_CLOCK] = Int64GetDatum((int64) clock);
-	update_applied(relation, old, values, nulls);
+	stored = (RaftIndex) DatumGetInt64(values[APPLIED_INDEX]);
+	if (stored >= applied->index)
+	{
+		check_before(stored, applied->index - (applied->ahead == 0));
+		check_ahead(values, applied->ahead);
+	}
+	update_applied(relation, old, applied, values, nulls);
 	pg_atomic_write_u64(row, (uint64) itemptr_encode(&applied_tid));
 
 	heap_freetuple(old);

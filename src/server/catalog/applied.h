@@ -20,21 +20,25 @@ typedef struct RaftApplied
 	uint64		failures;		/* commands up to there whose result is an error */
 	const char *function;		/* function that gets the commands; NULL = none */
 	RaftTerm	term;			/* of the entry at index */
-	uint64		clock;			/* likewise */
+	uint64		clock;			/* of that, or of a later one of its commit group */
+	uint64		ahead;			/* bit n: entry index + 1 + n is applied, too, if it has that term */
 } RaftApplied;
 
 /* Call both functions in a transaction. */
 extern void raft_applied_read(RaftApplied *applied);
 
-/* Raises an ERROR if the stored index is not "before": something else has changed the row. */
-extern void raft_applied_store(RaftIndex before, const RaftApplied *applied);
+/* Raises an ERROR unless index and ahead are as "before": something else has changed the row. */
+extern void raft_applied_store(const RaftApplied *before, const RaftApplied *applied);
 
 /*
- * Stores the index of the current transaction's own entry, in any isolation level.  The caller must
- * be next in the commit order.  "row" is shared by the sessions: the row's last known TID.
+ * Stores all but failures and function for the current transaction's own entry, in any isolation
+ * level.  It must be the caller's turn in the commit order.  "row" is shared by the sessions: the
+ * row's last known TID.
  */
-extern void raft_applied_advance(RaftIndex index, RaftTerm term, uint64 clock,
-								 pg_atomic_uint64 *row);
+extern void raft_applied_advance(const RaftApplied *applied, pg_atomic_uint64 *row);
+
+/* Returns the last entry that is applied, be it ahead of others. */
+extern RaftIndex raft_applied_last(const RaftApplied *applied);
 
 /*
  * Call this in a SERIALIZABLE transaction while it may still fail: raises the serialization failure

@@ -55,6 +55,7 @@ static const RaftColumn applied_columns[] = {
 	{"apply_function", TEXTOID, true},
 	{"term", INT8OID, false},
 	{"clock", INT8OID, false},
+	{"ahead", INT8OID, false},
 };
 
 static const RaftColumn configuration_columns[] = {

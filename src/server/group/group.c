@@ -14,7 +14,6 @@
 #include "server/group/shared.h"
 #include "server/group/workers.h"
 #include "storage/ipc.h"
-#include "util/futex.h"
 #include "utils/timestamp.h"
 
 #define GROUPS_TRANCHE		"raft_pg_groups"
@@ -507,9 +506,7 @@ raft_group_wake(RaftGroup *group, RaftWorkerKind kind)
 	latch = group->worker_latch[kind];
 	SpinLockRelease(&group->mutex);
 
-	if (latch != NULL && kind == RAFT_WORKER_FLUSHER)
-		raft_futex_wake(latch);
-	else if (latch != NULL)
+	if (latch != NULL)
 		SetLatch(latch);
 }
 

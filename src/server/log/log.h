@@ -215,7 +215,8 @@ extern RaftIndex raft_log_read(RaftLogReader *reader, RaftIndex first, RaftIndex
 
 /*
  * Calls "visit" for each entry of this kind from first to last, or to an earlier entry if there are
- * many.  Returns the last index read, or 0 if first is not in the log.
+ * many.  Grouped transactions count as transactions.  Returns the last index read, or 0 if first is
+ * not in the log.
  */
 extern RaftIndex raft_log_visit(RaftLogReader *reader, RaftIndex first, RaftIndex last, uint8 kind,
 								void (*visit) (void *arg, RaftIndex index, const RaftEntry *entry),

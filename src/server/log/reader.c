@@ -341,7 +341,8 @@ raft_log_visit(RaftLogReader *reader, RaftIndex first, RaftIndex last, uint8 kin
 	{
 		uint32		length = raft_record_length(record);
 
-		if (raft_record_kind(record) == kind)
+		if (raft_record_kind(record) == kind ||
+			(kind == RAFT_ENTRY_TRANSACTION && raft_is_transaction(raft_record_kind(record))))
 		{
 			RaftIndex	found;
 			RaftEntry	entry;

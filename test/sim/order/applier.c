@@ -28,41 +28,81 @@ interrupt_holder(World *world, Server *server, uint64_t transaction, RaftIndex i
 	}
 }
 
-/* Does nothing if a row is locked. */
-static void
-execute(World *world, Server *server, RaftIndex index, const Transaction *transaction)
+/* NULL if the entry has no effects, or if the tables have them. */
+static const Transaction *
+still_to_do(World *world, Server *server, RaftIndex index)
 {
-	Database   *database = &server->database;
+	return applied_contains(server->database.applied, index) && !HOST_MUTANT(ORDER_AHEAD_IGNORED) ?
+		NULL : server_entry(world, server, index)->transaction;
+}
 
-	for (uint32_t i = 0; i < transaction->n; i++)
+static bool
+is_blocked(World *world, Server *server, RaftIndex index)
+{
+	const Transaction *transaction = still_to_do(world, server, index);
+
+	for (uint32_t i = 0; transaction != NULL && i < transaction->n; i++)
 	{
-		uint64_t	locked_by = database->rows[transaction->changes[i].key].locked_by;
+		uint64_t	locked_by = server->database.rows[transaction->changes[i].key].locked_by;
 
 		if (locked_by != 0)
 		{
 			interrupt_holder(world, server, locked_by, index);
-			return;
+			return true;
 		}
 	}
-	server->executing = database_begin(database);
-	for (uint32_t i = 0; i < transaction->n; i++)
-	{
-		database->rows[transaction->changes[i].key].locked_by = server->executing;
-		database_change(database, server->executing, transaction->changes[i].key,
-						transaction->changes[i].to);
-	}
-	if (!HOST_MUTANT(ORDER_SEQUENCE_UNSENT))
-		database_raise_sequence(database, transaction->id);
+	return false;
 }
 
 static void
-commit(World *world, Server *server, RaftIndex index)
+execute(World *world, Server *server, RaftIndex index)
 {
-	database_record(&server->database, server->executing, index);
+	const Transaction *transaction = still_to_do(world, server, index);
+	Database   *database = &server->database;
+
+	for (uint32_t i = 0; transaction != NULL && i < transaction->n; i++)
+	{
+		const Change *change = &transaction->changes[i];
+
+		sim_check(world->sim, database->rows[change->key].value == change->from,
+				  "s%u does not find the row that entry %llu has changed", server->id, ULL(index));
+		database->rows[change->key].locked_by = server->executing;
+		database_change(database, server->executing, change->key, change->to);
+	}
+	if (transaction != NULL && !HOST_MUTANT(ORDER_SEQUENCE_UNSENT))
+		database_raise_sequence(database, transaction->id);
+}
+
+/* Does nothing if a row is locked. */
+static void
+execute_group(World *world, Server *server, RaftIndex first)
+{
+	RaftIndex	last = first;
+
+	while (server_entry(world, server, last)->is_grouped &&
+		   !(HOST_MUTANT(ORDER_GROUP_SPLIT) && server->database.applied.ahead == 0))
+		last++;
+	sim_check(world->sim, last <= raft_commit_order_applier_end(server->order),
+			  "s%u may execute only a part of the commit group at %llu", server->id, ULL(first));
+	for (RaftIndex index = first; index <= last; index++)
+		if (is_blocked(world, server, index))
+			return;
+	server->executing = database_begin(&server->database);
+	server->executed = last;
+	for (RaftIndex index = first; index <= last; index++)
+		execute(world, server, index);
+}
+
+static void
+commit(World *world, Server *server)
+{
+	Applied		applied = {server->executed, 0};
+
+	database_record(&server->database, server->executing, applied);
 	database_show(&server->database, server->executing, false);
-	oracle_check_rows(world, server, index);
+	oracle_check_rows(world, server, applied);
 	server->executing = 0;
-	server->applying = index;
+	server->applying = applied.index;
 }
 
 /*
@@ -78,7 +118,7 @@ open_fence(Server *server)
 	if (!HOST_MUTANT(ORDER_FENCE_UNMARKED))
 	{
 		own = database_begin(database);
-		database_record(database, own, 0);
+		database_record(database, own, (Applied) {0});
 		database_show(database, own, false);
 	}
 	raft_fence_lift(server->order, database->next);
@@ -106,7 +146,7 @@ applier_step(World *world, Server *server)
 		server->applying = 0;
 	}
 	else if (server->executing != 0)
-		commit(world, server, order->visible + 1);
+		commit(world, server);
 	else if (raft_fence_can_lift(order))
 		open_fence(server);
 	else if (raft_commit_order_applier_end(order) > order->visible)
@@ -115,7 +155,7 @@ applier_step(World *world, Server *server)
 		if (entry->transaction == NULL)
 			server->applying = order->visible + 1;
 		else
-			execute(world, server, order->visible + 1, entry->transaction);
+			execute_group(world, server, order->visible + 1);
 	}
 }
 
@@ -127,9 +167,10 @@ applier_store(Server *server)
 	uint64_t	xid;
 
 	if (server->applying != 0 || server->executing != 0 ||
-		server->order->visible <= database->applied)
+		server->order->visible <= database->applied.index ||
+		raft_commit_order_next(server->order) >= 0)
 		return;
 	xid = database_begin(database);
-	database_record(database, xid, server->order->visible);
+	database_record(database, xid, (Applied) {server->order->visible, 0});
 	database_show(database, xid, false);
 }

@@ -26,8 +26,8 @@ void
 database_flush(Database *database, size_t upto)
 {
 	for (; database->flushed < upto; database->flushed++)
-		if (database->wal[database->flushed].applied != 0)
-			database->durable_applied = database->wal[database->flushed].applied;
+		if (database->wal[database->flushed].applied.index != 0)
+			database->durable_applied = database->wal[database->flushed].applied.index;
 }
 
 /* --- transactions --- */
@@ -63,10 +63,10 @@ database_change(Database *database, uint64_t transaction, Key key, uint64_t valu
 }
 
 void
-database_record(Database *database, uint64_t transaction, RaftIndex applied)
+database_record(Database *database, uint64_t transaction, Applied applied)
 {
 	set_state(database, transaction, RECORDED);
-	if (applied != 0)
+	if (applied.index != 0)
 		database->applied = applied;
 	database_write(database, (WalRecord) {.type = WAL_COMMIT, .transaction = transaction,
 										  .applied = applied});
@@ -133,7 +133,7 @@ static void
 replay(Server *server, const WalRecord *record)
 {
 	Database   *database = &server->database;
-	RaftIndex	applied = record->applied;
+	RaftIndex	applied = record->applied.index;
 
 	if (record->transaction >= database->next)
 		database->next = record->transaction + 1;
@@ -167,7 +167,7 @@ replay(Server *server, const WalRecord *record)
 			break;
 	}
 	if (applied != 0)
-		database->applied = applied;
+		database->applied = record->applied;
 }
 
 /* The server has crashed, and finds this many records. */

@@ -64,6 +64,9 @@ server_publish(World *world, Server *server)
 
 	for (RaftIndex index = world->oracle.last + 1; index <= server->commit; index++)
 		oracle_committed(world, server, index);
+	while (ready > raft_max(server->order->ready, server->first - 1) &&
+		   server->log[ready].is_grouped && !HOST_MUTANT(ORDER_GROUP_UNFINISHED))
+		ready--;
 	if (ready > server->order->ready)
 		raft_commit_order_committed(server->order, ready, term_at, server);
 }
@@ -82,34 +85,65 @@ depose(World *world, Server *server, RaftTerm term)
 
 /* --- proposals --- */
 
+/* Refuses what was taken in vain, and makes commit groups of the rest. */
 static void
-place(World *world, Server *server, uint32_t session, Transaction *transaction)
+form_entries(Server *server, Entry *entries)
 {
-	if (!server->leads)
-		raft_pending_refused(server->order, session);
-	else if (raft_pending_may_place(server->order, session, server->term))
+	uint32_t	n = 0;
+
+	for (uint32_t i = 0; i < server->n_taken; i++)
 	{
-		server_append(server, server->last + 1, (Entry) {server->term, transaction});
-		raft_pending_placed(server->order, session, server->last);
-		sim_trace(world->sim, "s%u places transaction %llu at %llu", server->id,
-				  ULL(transaction->number), ULL(server->last));
+		uint32_t	session = server->taken_from[i];
+
+		if (!server->leads)
+			raft_pending_refused(server->order, session);
+		if (!server->leads || !raft_pending_may_place(server->order, session, server->term))
+			continue;
+		entries[n] = (Entry) {.term = server->term, .transaction = server->taken[i]};
+		if (n > 0 && entries[n - 1].transaction->is_plain && entries[n].transaction->is_plain)
+			entries[n - 1].is_grouped =
+				raft_pending_join(server->order, session, server->taken_from[n - 1]);
+		server->taken_from[n++] = session;
 	}
+	server->n_taken = n;
 }
 
-/* The node worker takes a command from the queue, or places the one that it has taken. */
+/* If the node worker fails before it writes the entries, its successor refuses them. */
+static void
+place(World *world, Server *server, bool is_written)
+{
+	Entry		entries[MAX_SESSIONS];
+
+	form_entries(server, entries);
+	for (uint32_t i = 0; i < server->n_taken; i++)
+	{
+		if (!is_written)
+		{
+			raft_pending_refused(server->order, server->taken_from[i]);
+			continue;
+		}
+		server_append(server, server->last + 1, entries[i]);
+		raft_pending_placed(server->order, server->taken_from[i], server->last);
+		sim_trace(world->sim, "s%u places transaction %llu at %llu%s", server->id,
+				  ULL(entries[i].transaction->number), ULL(server->last),
+				  entries[i].is_grouped ? ", with the next" : "");
+	}
+	server->n_taken = 0;
+}
+
+/* The node worker takes the commands from the queue, or places those that it has taken. */
 void
 server_take(World *world, Server *server)
 {
-	if (server->taken != NULL)
+	if (server->n_taken > 0)
 	{
-		place(world, server, server->taken_from, server->taken);
-		server->taken = NULL;
+		place(world, server, true);
+		return;
 	}
-	else if (server->n_queued > 0)
+	for (; server->n_queued > 0; server_remove_queued(server, 0))
 	{
-		server->taken_from = server->queue[0]->number;
-		server->taken = server->queued[0];
-		server_remove_queued(server, 0);
+		server->taken_from[server->n_taken] = server->queue[0]->number;
+		server->taken[server->n_taken++] = server->queued[0];
 	}
 }
 
@@ -231,20 +265,21 @@ server_count(World *world, Server *leader)
 
 /* The tables get this content, and the log continues after this entry. */
 void
-server_install(Server *server, const Rows *rows, uint64_t sequence, RaftIndex applied, Entry entry)
+server_install(Server *server, const Rows *rows, uint64_t sequence, Applied position, Entry entry)
 {
+	RaftIndex	applied = position.index;
 	Database   *database = &server->database;
 
 	database->clock++;
 	for (Key key = 0; key < KEYS; key++)
 		database->rows[key] = (Row) {.value = rows->value[key], .changed = database->clock};
 	database->sequence = sequence;
-	database->applied = applied;
+	database->applied = position;
 	server_append(server, applied, entry);
 	database->written--;		/* the next record contains it */
 	database_write(database,
 				   (WalRecord) {.type = WAL_SNAPSHOT, .value = sequence, .rows = rows, .entry = entry,
-		.index = applied, .applied = applied});
+		.index = applied, .applied = position});
 	database_flush(database, database->written);
 	server->first = applied + 1;
 	server->commit = applied;
@@ -271,6 +306,7 @@ bool
 server_copy(World *world, Server *server, const Server *source)
 {
 	RaftIndex	applied = source->order->visible;
+	Applied		position = {applied, source->database.applied.ahead};
 	Rows	   *rows = run_alloc(sizeof(Rows));
 	bool		writing = server->applying != 0 || server->executing != 0;
 
@@ -283,19 +319,20 @@ server_copy(World *world, Server *server, const Server *source)
 		session->interrupted = session->xid != 0 && !outlasts_copy(server, session);
 		writing |= session->interrupted;
 	}
-	if (writing || server->n_queued > 0 || server->taken != NULL || source->applying != 0)
+	if (writing || server->n_queued > 0 || server->n_taken > 0 || source->applying != 0)
 		return false;
 	for (uint32_t i = 0; i < world->n_sessions; i++)
-		if (source->sessions[i].step == SESSION_FINISHES)
-			return false;		/* it has a snapshot of one entry more */
+		if (source->sessions[i].step == SESSION_SHOWS ||
+			source->sessions[i].step == SESSION_FINISHES)
+			return false;		/* raft.applied has one entry more */
 
 	for (Key key = 0; key < KEYS; key++)
 		rows->value[key] = source->database.rows[key].value;
-	server_install(server, rows, source->database.sequence, applied, source->log[applied]);
+	server_install(server, rows, source->database.sequence, position, source->log[applied]);
 	server->installed = applied;
 	sim_trace(world->sim, "s%u gets a snapshot of s%u up to %llu", server->id, source->id,
 			  ULL(applied));
-	oracle_check_rows(world, server, applied);
+	oracle_check_rows(world, server, position);
 	return true;
 }
 
@@ -319,7 +356,7 @@ server_crash(World *world, Server *server, size_t kept)
 	for (uint32_t i = 0; i < world->n_sessions; i++)
 		server->sessions[i] = (Session) {.number = i};
 	server->n_queued = 0;
-	server->taken = NULL;
+	server->n_taken = 0;
 	server->applying = 0;
 	server->installed = 0;
 	server->executing = 0;
@@ -330,7 +367,7 @@ server_crash(World *world, Server *server, size_t kept)
 void
 server_start(World *world, Server *server)
 {
-	RaftIndex	visible = server->database.applied;
+	RaftIndex	visible = server->database.applied.index;
 
 	sim_check(world->sim, visible + 1 >= server->first,
 			  "s%u has dropped entries that it must apply again", server->id);
@@ -339,7 +376,7 @@ server_start(World *world, Server *server)
 	raft_commit_order_init(server->order, world->n_sessions, visible);
 	sim_trace(world->sim, "s%u starts with entries up to %llu, of which %llu have taken effect",
 			  server->id, ULL(server->last), ULL(visible));
-	oracle_check_rows(world, server, visible);
+	oracle_check_rows(world, server, server->database.applied);
 }
 
 /*
@@ -349,22 +386,7 @@ server_start(World *world, Server *server)
 void
 server_restart_worker(World *world, Server *server)
 {
-	if (server->taken != NULL)
-	{
-		RaftIndex	index = server->last;
-
-		if (server->leads &&
-			server->order->term == server->order->pending[server->taken_from].term &&
-			rng_percent(world->rng, 50))
-			server_append(server, ++index, (Entry) {server->term, server->taken});
-		while (index >= server->first && server->log[index].transaction != server->taken)
-			index--;
-		if (index >= server->first)
-			raft_pending_placed(server->order, server->taken_from, index);
-		else
-			raft_pending_refused(server->order, server->taken_from);
-		server->taken = NULL;
-	}
+	place(world, server, rng_percent(world->rng, 50));
 	server->leads = false;
 	raft_fence_depose(server->order);
 	while (server->n_queued > 0)

@@ -4,7 +4,8 @@
  *	  What the committed log says, and whether servers and clients agree with it.
  *
  * The committed entries are executed one after another.  Each transaction must have built on the
- * rows that it finds there, and every server must show the rows after some entry at any time.
+ * rows that it finds there, and every server must show the rows of some entries at any time.  Of
+ * any two such sets of entries, one must contain the other.
  *
  *-------------------------------------------------------------------------
  */
@@ -65,17 +66,59 @@ oracle_committed(World *world, const Server *server, RaftIndex index)
 	execute(world, &oracle->rows[index], index, transaction);
 }
 
-void
-oracle_check_rows(World *world, const Server *server, RaftIndex index)
+static bool
+is_subset(Applied a, Applied b)
 {
-	sim_check(world->sim, index <= world->oracle.last,
-			  "s%u shows entry %llu, which is not committed", server->id, ULL(index));
-	for (Key key = 0; key < KEYS; key++)
+	for (RaftIndex index = b.index + 1; index <= a.index + RAFT_COMMIT_GROUP_MAX; index++)
+		if (applied_contains(a, index) && !applied_contains(b, index))
+			return false;
+	return true;
+}
+
+/* Whatever ends with a whole commit group fits into the chain, if nothing is ahead across that. */
+static void
+check_chain(World *world, const Server *server, Applied applied)
+{
+	Oracle	   *oracle = &world->oracle;
+	RaftIndex	last = applied.index + 1;
+
+	for (uint64_t bits = applied.ahead >> 1; bits != 0; bits >>= 1)
+		sim_check(world->sim, oracle->entries[last++].is_grouped,
+				  "s%u shows an entry of a later commit group after entry %llu", server->id,
+				  ULL(applied.index));
+	if (applied.ahead == 0 && !oracle->entries[applied.index].is_grouped)
+		return;
+	for (size_t i = 0; i < oracle->n_shown; i++)
 		sim_check(world->sim,
-				  server->database.rows[key].value == world->oracle.rows[index].value[key],
+				  is_subset(applied, oracle->shown[i]) || is_subset(oracle->shown[i], applied),
+				  "s%u shows one side of a long fork after entry %llu", server->id,
+				  ULL(applied.index));
+	oracle->shown = run_grow(oracle->shown, &oracle->shown_capacity, oracle->n_shown,
+							 sizeof(Applied));
+	oracle->shown[oracle->n_shown++] = applied;
+}
+
+void
+oracle_check_rows(World *world, const Server *server, Applied applied)
+{
+	const Oracle *oracle = &world->oracle;
+	Rows		rows = oracle->rows[applied.index];
+	RaftIndex	index = applied.index;
+
+	for (uint64_t bits = applied.ahead; bits != 0; bits >>= 1)
+	{
+		const Transaction *transaction = oracle->entries[++index].transaction;
+
+		for (uint32_t i = 0; (bits & 1) != 0 && transaction != NULL && i < transaction->n; i++)
+			rows.value[transaction->changes[i].key] = transaction->changes[i].to;
+	}
+	sim_check(world->sim, index <= oracle->last, "s%u shows entry %llu, which is not committed",
+			  server->id, ULL(index));
+	for (Key key = 0; key < KEYS; key++)
+		sim_check(world->sim, server->database.rows[key].value == rows.value[key],
 				  "s%u shows %llu in row %u after entry %llu, instead of %llu", server->id,
-				  ULL(server->database.rows[key].value), key, ULL(index),
-				  ULL(world->oracle.rows[index].value[key]));
+				  ULL(server->database.rows[key].value), key, ULL(index), ULL(rows.value[key]));
+	check_chain(world, server, applied);
 }
 
 void
@@ -103,6 +146,6 @@ oracle_finish(World *world)
 		sim_check(world->sim, server->order->visible == world->oracle.last,
 				  "s%u stops at entry %llu of %llu", server->id,
 				  ULL(server->order->visible), ULL(world->oracle.last));
-		oracle_check_rows(world, server, world->oracle.last);
+		oracle_check_rows(world, server, (Applied) {world->oracle.last, 0});
 	}
 }

@@ -63,7 +63,7 @@ world_init(World *world, Sim *sim, uint32_t servers, uint32_t sessions)
 		server->order = run_alloc(raft_commit_order_size(sessions));
 		for (uint32_t s = 0; s < sessions; s++)
 			server->sessions[s].number = s;
-		server_install(server, &start, 0, 1, (Entry) {.term = 1});
+		server_install(server, &start, 0, (Applied) {1, 0}, (Entry) {.term = 1});
 		server_start(world, server);
 	}
 }
@@ -235,7 +235,7 @@ is_at_rest(const World *world, const Server *leader)
 		const Server *server = &world->servers[i];
 
 		if (server->order->visible != leader->last || server->applying != 0 ||
-			server->n_queued > 0 || server->taken != NULL)
+			server->n_queued > 0 || server->n_taken > 0)
 			return false;
 		for (uint32_t s = 0; s < world->n_sessions; s++)
 			if (server->sessions[s].step != SESSION_IDLE)

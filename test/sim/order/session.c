@@ -97,6 +97,7 @@ change_rows(World *world, Server *server, Session *session)
 						  sizeof(Transaction *));
 	world->all[world->transactions++] = session->transaction = transaction;
 	transaction->number = world->transactions;
+	transaction->is_plain = rng_percent(world->rng, 90);
 	if (session->locks[0] <= COUNTER_C)
 		transaction->id = database_next_id(database);
 	for (uint32_t i = 0; i < session->n_locks; i++)
@@ -240,11 +241,14 @@ wait_for_order(World *world, Server *server, Session *session)
 	bool		interrupted = session->interrupted ||
 		(!world->calm && rng_below(world->rng, 1000) < world->interrupt_permille);
 
-	if (raft_commit_order_next(server->order) == (int) session->number)
+	if (raft_pending_take_turn(server->order, session->number))
 	{
-		sim_check(world->sim, session->transaction->committed > server->database.applied,
+		sim_check(world->sim, session->transaction->committed != 0 &&
+				  !applied_contains(server->database.applied, session->transaction->committed),
 				  "s%u lets transaction %llu commit, which is not committed, or is in its snapshot",
 				  server->id, ULL(session->transaction->number));
+		session->result.index =
+			raft_pending_result(server->order, session->number, &session->result.ahead);
 		session->step = SESSION_RECORDS;
 	}
 	else if (server->order->pending[session->number].state == RAFT_PENDING_VOID)
@@ -270,11 +274,10 @@ record_commit(World *world, Server *server, Session *session)
 		abort_it(world, session, TOLD_UNKNOWN);
 	else
 	{
-		RaftIndex	index = server->order->pending[session->number].index;
-
 		if (HOST_MUTANT(ORDER_PASSED_EARLY))
 			raft_pending_finish(server->order, session->number);
-		database_record(&server->database, session->xid, HOST_MUTANT(ORDER_UNMARKED) ? 0 : index);
+		database_record(&server->database, session->xid,
+						HOST_MUTANT(ORDER_UNMARKED) ? (Applied) {0} : session->result);
 		session->step = SESSION_SHOWS;
 	}
 }
@@ -282,11 +285,9 @@ record_commit(World *world, Server *server, Session *session)
 static void
 show_commit(World *world, Server *server, Session *session)
 {
-	RaftIndex	index = server->order->pending[session->number].index;
-
 	database_show(&server->database, session->xid, session->serializable);
 	if (!HOST_MUTANT(ORDER_PASSED_EARLY))
-		oracle_check_rows(world, server, index);
+		oracle_check_rows(world, server, session->result);
 	session->step = SESSION_FINISHES;
 }
 

@@ -73,6 +73,7 @@ typedef struct Transaction
 	uint32_t	n;
 	Change		changes[2];
 	uint64_t	id;				/* from the sequence, stored in a row; 0 = none */
+	bool		is_plain;		/* may be part of a commit group */
 	Told		told;
 	RaftIndex	committed;		/* 0 = not */
 } Transaction;
@@ -81,7 +82,22 @@ typedef struct Entry
 {
 	RaftTerm	term;
 	Transaction *transaction;	/* NULL = a leader's first entry */
+	bool		is_grouped;		/* its commit group continues */
 } Entry;
+
+/* Which entries the tables contain, as in RaftCommitOrder. */
+typedef struct Applied
+{
+	RaftIndex	index;
+	uint64_t	ahead;
+} Applied;
+
+static inline bool
+applied_contains(Applied applied, RaftIndex index)
+{
+	return index <= applied.index || (index - applied.index <= RAFT_COMMIT_GROUP_MAX &&
+									  (applied.ahead >> (index - applied.index - 1) & 1) != 0);
+}
 
 /* --- database.c --- */
 
@@ -124,7 +140,7 @@ typedef struct WalRecord
 	uint64_t	value;			/* CHANGE, SEQUENCE, SNAPSHOT: the sequence */
 	RaftIndex	index;			/* ENTRY, TRUNCATE: the first that goes */
 	Entry		entry;			/* ENTRY */
-	RaftIndex	applied;		/* COMMIT: how far the tables are then, 0 = unchanged; SNAPSHOT */
+	Applied		applied;		/* COMMIT: how far the tables are then, 0 = unchanged; SNAPSHOT */
 	const Rows *rows;			/* SNAPSHOT */
 } WalRecord;
 
@@ -136,7 +152,7 @@ typedef struct Database
 	uint64_t	next;			/* number of the next transaction */
 	uint8_t    *states;			/* TransactionState by number */
 	size_t		capacity;
-	RaftIndex	applied;		/* according to the table raft.applied */
+	Applied		applied;		/* according to the table raft.applied */
 
 	WalRecord  *wal;
 	size_t		written;
@@ -149,7 +165,7 @@ extern void database_write(Database *database, WalRecord record);
 extern void database_flush(Database *database, size_t upto);
 extern uint64_t database_begin(Database *database);
 extern TransactionState database_state(const Database *database, uint64_t transaction);
-extern void database_record(Database *database, uint64_t transaction, RaftIndex applied);
+extern void database_record(Database *database, uint64_t transaction, Applied applied);
 extern void database_show(Database *database, uint64_t transaction, bool serializable);
 extern void database_abort(Database *database, uint64_t transaction);
 extern void database_change(Database *database, uint64_t transaction, Key key, uint64_t value);
@@ -191,6 +207,7 @@ typedef struct Session
 	uint32_t	locked;
 	Key			locks[2];
 	bool		pending_group;
+	Applied		result;			/* of its commit, from its turn on */
 	bool		interrupted;
 	Transaction *transaction;	/* NULL = it has changed nothing yet */
 } Session;
@@ -208,6 +225,7 @@ struct Server
 	RaftCommitOrder  *order;
 	Session		sessions[MAX_SESSIONS];
 	uint64_t	executing;		/* transaction of the applier, not visible yet; 0 = none */
+	RaftIndex	executed;		/* its last entry */
 	RaftIndex	applying;		/* visible, but the applier has not said so yet; 0 = none */
 	RaftIndex	installed;		/* a snapshot that the applier has not noticed yet; 0 = none */
 
@@ -215,8 +233,11 @@ struct Server
 	uint32_t	n_queued;
 	Session    *queue[MAX_SESSIONS];
 	Transaction *queued[MAX_SESSIONS];
-	Transaction *taken;			/* by the worker, but not placed yet; NULL = none */
-	uint32_t	taken_from;		/* number of the session */
+
+	/* those that it has taken, but not placed yet */
+	uint32_t	n_taken;
+	uint32_t	taken_from[MAX_SESSIONS];	/* numbers of sessions */
+	Transaction *taken[MAX_SESSIONS];
 
 	RaftTerm	term;			/* durable at once */
 	bool		leads;
@@ -241,7 +262,7 @@ extern bool server_campaign(World *world, Server *server, uint32_t reachable);
 extern bool server_needs_copy(const Server *server, const Server *leader);
 extern void server_send(World *world, Server *leader, Server *peer, uint32_t max);
 extern void server_count(World *world, Server *leader);
-extern void server_install(Server *server, const Rows *rows, uint64_t sequence, RaftIndex applied,
+extern void server_install(Server *server, const Rows *rows, uint64_t sequence, Applied applied,
 						   Entry entry);
 extern bool server_copy(World *world, Server *server, const Server *source);
 
@@ -259,6 +280,9 @@ typedef struct Oracle
 	Rows	   *rows;			/* after each of them */
 	uint8_t    *ids;			/* taken by committed rows */
 	size_t		capacity;
+	Applied    *shown;			/* by any server, at any time, within a commit group */
+	size_t		n_shown;
+	size_t		shown_capacity;
 } Oracle;
 
 struct World
@@ -278,7 +302,7 @@ struct World
 };
 
 extern void oracle_committed(World *world, const Server *server, RaftIndex index);
-extern void oracle_check_rows(World *world, const Server *server, RaftIndex index);
+extern void oracle_check_rows(World *world, const Server *server, Applied applied);
 extern void oracle_told(World *world, Transaction *transaction, Told told);
 extern void oracle_finish(World *world);
 

@@ -30,9 +30,9 @@ commit(RaftCommitOrder *order, RaftIndex ready, RaftIndex newer)
 static RaftCommitOrder *
 begin(void)
 {
-	RaftCommitOrder  *order = run_alloc(raft_commit_order_size(RAFT_BATCH_PER_WAITER + 1));
+	RaftCommitOrder  *order = run_alloc(raft_commit_order_size(RAFT_COMMIT_GROUP_MAX + 1));
 
-	raft_commit_order_init(order, RAFT_BATCH_PER_WAITER + 1, 4);
+	raft_commit_order_init(order, RAFT_COMMIT_GROUP_MAX + 1, 4);
 	raft_fence_lead(order, 2, 5);
 	commit(order, 5, 9);
 	raft_commit_order_applied(order, 5);
@@ -54,6 +54,26 @@ give(Sim *sim, RaftCommitOrder *order, uint32_t session, RaftIndex index)
 					   RAFT_NOT_SINCE) == RAFT_VERDICT_ACCEPTED, "refused");
 	sim_check(sim, raft_pending_may_place(order, session, 2), "not placed");
 	raft_pending_placed(order, session, index);
+}
+
+static void
+finish(Sim *sim, RaftCommitOrder *order, uint32_t session)
+{
+	sim_check(sim, raft_pending_take_turn(order, session), "session %u may not commit", session);
+	raft_pending_finish(order, session);
+}
+
+/* Sessions 0 .. n - 1 get the entries from 6 on, as one commit group. */
+static void
+give_group(Sim *sim, RaftCommitOrder *order, uint32_t n)
+{
+	for (uint32_t i = 0; i < n; i++)
+	{
+		(void) try(order, i, 100 + i, RAFT_ANY_SNAPSHOT, RAFT_NOT_SINCE);
+		sim_check(sim, i == 0 || raft_pending_join(order, i, i - 1), "the commit group is full");
+	}
+	for (uint32_t i = 0; i < n; i++)
+		raft_pending_placed(order, i, 6 + i);
 }
 
 static void
@@ -83,11 +103,68 @@ order_follows_the_log(Sim *sim)
 	commit(order, 8, 9);
 	sim_check(sim, raft_commit_order_next(order) == 1 && raft_commit_order_applier_end(order) == 5,
 			  "entry 6 is a session's");
-	raft_pending_finish(order, 1);
+	finish(sim, order, 1);
 	sim_check(sim, raft_commit_order_next(order) == RAFT_NEXT_APPLIER &&
 			  raft_commit_order_applier_end(order) == 7, "entry 7 is nobody's");
 	raft_commit_order_applied(order, 7);
 	sim_check(sim, raft_commit_order_next(order) == 0, "entry 8 is a session's");
+}
+
+static void
+group_commits_in_any_order(Sim *sim)
+{
+	RaftCommitOrder *order = begin();
+
+	give_group(sim, order, 3);
+	give(sim, order, 3, 9);
+	commit(order, 9, 99);
+	finish(sim, order, 2);
+	sim_check(sim, order->visible == 5 && order->ahead == 4, "entry 8 is not ahead");
+	sim_check(sim, !raft_pending_take_turn(order, 3), "entry 9 overtakes the commit group");
+	sim_check(sim, raft_pending_take_turn(order, 0) && !raft_pending_take_turn(order, 1),
+			  "two sessions commit at a time");
+	raft_pending_finish(order, 0);
+	sim_check(sim, order->visible == 6 && order->ahead == 2, "entry 7 is not the only gap");
+	finish(sim, order, 1);
+	sim_check(sim, order->visible == 8 && order->ahead == 0, "the commit group is not whole");
+	finish(sim, order, 3);
+}
+
+static void
+applier_completes_a_group(Sim *sim)
+{
+	RaftCommitOrder *order = begin();
+
+	give_group(sim, order, 3);
+	commit(order, 8, 99);
+	sim_check(sim, raft_pending_take_turn(order, 0), "its session may not commit");
+	raft_pending_withdraw(order, 0, false);
+	finish(sim, order, 1);
+	sim_check(sim, raft_commit_order_applier_end(order) == 5, "it does not wait for session 2");
+	finish(sim, order, 2);
+	sim_check(sim, raft_commit_order_next(order) == RAFT_NEXT_APPLIER &&
+			  raft_commit_order_applier_end(order) == 8, "the orphan is not left to it");
+}
+
+static void
+group_has_a_limit(Sim *sim)
+{
+	RaftCommitOrder *order = begin();
+	uint32_t	last = RAFT_COMMIT_GROUP_MAX - 1;
+
+	give_group(sim, order, RAFT_COMMIT_GROUP_MAX);
+	commit(order, 6 + last, 99);
+	for (uint32_t i = last; i > 0; i--)
+		finish(sim, order, i);
+	sim_check(sim, order->visible == 5, "entry 6 is visible");
+	finish(sim, order, 0);
+	sim_check(sim, order->visible == 6 + last, "the commit group is not whole");
+	for (uint32_t i = 0; i <= last + 1; i++)
+	{
+		(void) try(order, i, 200 + i, RAFT_ANY_SNAPSHOT, RAFT_NOT_SINCE);
+		sim_check(sim, i == 0 || raft_pending_join(order, i, i - 1) == (i <= last),
+				  "entry %u of a commit group", i);
+	}
 }
 
 static void
@@ -199,7 +276,7 @@ batches_grow_with_the_wait(Sim *sim)
 				  "refused");
 	sim_check(sim, !raft_commit_order_batch_is_due(order),
 			  "two entries wait in the commit order, and enough for one are on the way");
-	raft_pending_finish(order, 0);
+	finish(sim, order, 0);
 	sim_check(sim, raft_commit_order_batch_is_due(order), "one waits, and enough are on the way");
 	for (uint32_t i = 1; i <= RAFT_BATCH_PER_WAITER; i++)
 	{
@@ -246,6 +323,9 @@ deposed_leader_holds_nothing(Sim *sim)
 const SimTest order_rules[] = {
 	{"fence_has_an_xid", "unit", 0, 1, fence_has_an_xid},
 	{"order_follows_the_log", "unit", 0, 1, order_follows_the_log},
+	{"group_commits_in_any_order", "unit", 0, 1, group_commits_in_any_order},
+	{"applier_completes_a_group", "unit", 0, 1, applier_completes_a_group},
+	{"group_has_a_limit", "unit", 0, 1, group_has_a_limit},
 	{"orphan_raises_the_fence", "unit", 0, 1, orphan_raises_the_fence},
 	{"late_orphan_makes_no_exceptions", "unit", 0, 1, late_orphan_makes_no_exceptions},
 	{"replaced_entries_are_void", "unit", 0, 1, replaced_entries_are_void},

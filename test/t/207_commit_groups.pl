@@ -1,0 +1,178 @@
+# Transactions that wait together form a commit group.  The leader shows them as their sessions get
+# to it, every applier shows the rest at once, and whatever happens in between, each takes effect
+# once.
+
+use strict;
+use warnings;
+
+use FindBin;
+use lib "$FindBin::RealBin/lib";
+use RaftCluster;
+use RaftInjection;
+use Test::More;
+
+my $cluster = RaftCluster->new(
+	database => 1,
+	settings => { autovacuum => 'off', 'raft_pg.election_timeout' => '5s' });
+my $leader = $cluster->start;
+my ($follower, $other) = grep { $_ ne $leader } $cluster->names;
+my %points = map { $_ => RaftInjection->new($cluster, $_) } $cluster->names;
+
+# without a key, so that nothing but the commit order keeps a row from coming twice
+$cluster->on_leader('CREATE TABLE item (round int, n int); CREATE TABLE more (LIKE item)');
+$cluster->catch_up;
+my $round = 0;
+
+sub rows_on
+{
+	my ($name) = @_;
+
+	return $cluster->value(
+		$name, "SELECT coalesce(string_agg(n::text, ' ' ORDER BY n), '')
+		FROM (TABLE item UNION ALL TABLE more) AS r WHERE round = $round");
+}
+
+sub transactions_on
+{
+	my ($name) = @_;
+
+	return $cluster->value(
+		$name, "SELECT count(DISTINCT xmin::text)
+		FROM (SELECT xmin, * FROM item UNION ALL SELECT xmin, * FROM more) AS r
+		WHERE round = $round");
+}
+
+# Returns a client that waits in COMMIT.
+sub queue
+{
+	my ($statement) = @_;
+	my $client = $cluster->client($leader);
+
+	$client->{backend} = $client->value('SELECT pg_backend_pid()');
+	$client->send_query($statement);
+	$cluster->wait_until(
+		'its wait',
+		sub {
+			$cluster->value(
+				$leader, "SELECT wait_event_type = 'Extension' AND backend_xid IS NOT NULL
+				FROM pg_stat_activity WHERE pid = $client->{backend}") eq 't';
+		});
+	return $client;
+}
+
+# Three transactions get into one batch, and the session of the first one stops.  Returns that.
+sub begin_group
+{
+	my ($second) = @_;
+
+	$round++;
+	$points{$leader}->set('iteration', 'wait');
+	$points{$leader}->wait_reached('iteration');
+	my ($first, @others) = map { queue($_) } "INSERT INTO item VALUES ($round, 1)",
+	  $second // "INSERT INTO more VALUES ($round, 2)", "INSERT INTO item VALUES ($round, 3)";
+	kill 'STOP', $first->{backend};
+	$points{$leader}->clear('iteration');
+	return $first, @others if defined $second;
+	$_->answer foreach @others;
+	return $first;
+}
+
+sub go_on
+{
+	my ($client) = @_;
+
+	kill 'CONT', $client->{backend};
+	return ($client->answer->{error} // {})->{C};
+}
+
+sub all_have
+{
+	my ($rows, $what) = @_;
+
+	$cluster->value($_, 'SELECT raft_barrier()') foreach $cluster->names;
+	return is(join(', ', map { rows_on($_) } $cluster->names), "$rows, $rows, $rows", $what);
+}
+
+# --- without faults ---
+
+my $slow = begin_group();
+is(rows_on($leader), '2 3', 'a session that does not run holds up no other of its commit group');
+my $later = queue("INSERT INTO item VALUES ($round, 4)");
+$cluster->wait_until('the follower', sub { rows_on($follower) eq '1 2 3 4' });
+is(rows_on($leader), '2 3', 'but later transactions wait for it');
+is(go_on($slow),     undef, 'it commits');
+$later->answer;
+all_have('1 2 3 4', 'and then the later one');
+
+foreach my $alone (
+	[ DDL            => 'CREATE TABLE made ()' ],
+	[ 'a request id' => 'SET LOCAL raft_pg.request_id = "00000000-0000-0000-0000-000000000001"' ])
+{
+	($slow, my @others) = begin_group("$alone->[1]; INSERT INTO more VALUES ($round + 1, 2)");
+	$cluster->wait_until('the follower', sub { rows_on($follower) eq '1 2 3' });
+	is( $cluster->value(
+			$leader, 'SELECT array_agg(DISTINCT kind)
+			FROM (SELECT kind FROM raft.log ORDER BY index DESC LIMIT 3) AS last'),
+		'{transaction}',
+		"a transaction with $alone->[0] is alone");
+	go_on($_) foreach $slow, @others;
+}
+
+# --- an applier fails halfway ---
+
+$cluster->catch_up;
+my $reader = $cluster->client($follower);
+$reader->query('BEGIN; LOCK TABLE more IN ACCESS EXCLUSIVE MODE');
+go_on(begin_group());
+my $middle = $cluster->value($leader, 'SELECT max(index) - 1 FROM raft.log');
+$cluster->wait_until(
+	'the error of the applier',
+	sub {
+		$cluster->value($follower, 'SELECT pg_cancel_backend(pid) FROM pg_locks WHERE NOT granted');
+		($cluster->value($follower, 'SELECT apply_error_index FROM pg_stat_raft') // 0) == $middle;
+	});
+is($reader->value("SELECT count(*) FROM item WHERE round = $round"),
+	0, 'a follower that fails at the second entry does not show the first');
+$reader->query('COMMIT');
+all_have('1 2 3', 'it catches up');
+is(transactions_on($_), 1, "$_ has shown the commit group at once") foreach $follower, $other;
+
+# --- a session fails ---
+
+$slow = begin_group();
+$points{$leader}->set('commit_is_next', "error $slow->{backend}");
+is(go_on($slow), '08007', 'a session fails after the others have committed');
+$points{$leader}->clear('commit_is_next');
+all_have('1 2 3', 'the applier adds only what is missing');
+
+# --- a snapshot of a part ---
+
+$points{$follower}->set('applier_iteration', 'wait');
+$cluster->value($follower, 'SELECT pg_reload_conf()');
+$points{$follower}->wait_reached('applier_iteration');
+$slow = begin_group();
+my $repair = $cluster->client($follower);
+$repair->send_query('SELECT raft_repair()');
+$cluster->wait_until('the snapshot', sub { rows_on($follower) });
+is(rows_on($follower), '2 3', 'a snapshot has what its source shows');
+$points{$follower}->clear('applier_iteration');
+is($repair->answer->{error}, undef, 'the repair succeeds');
+go_on($slow);
+all_have('1 2 3', 'the applier completes the commit group of a snapshot');
+
+# --- the leader crashes ---
+
+$slow = begin_group();
+$cluster->value($leader, 'SELECT pg_switch_wal()');
+kill 'KILL', $slow->{backend};
+$cluster->crash($leader);
+$cluster->start_again($leader);
+$cluster->start_groups($leader);
+$cluster->wait_leader;
+all_have('1 2 3', 'the applier completes a commit group after a crash');
+is(transactions_on($leader), 3, 'of which two transactions had survived');
+
+is($cluster->value($_, 'SELECT repairs FROM pg_stat_raft'), 0, "$_ has not had to heal itself")
+  foreach $cluster->names;
+
+done_testing();

@@ -83,6 +83,9 @@ my $unrelated = q{CREATE TABLE users (id serial PRIMARY KEY, total bigint CHECK 
 	CREATE TYPE color AS ENUM ('red'); ALTER TYPE mood ADD VALUE 'glad'; CREATE SCHEMA extra;
 	GRANT SELECT ON users TO clerk; ALTER TABLE users RENAME TO people; DROP TABLE people CASCADE;
 	CREATE OR REPLACE FUNCTION twice(bigint) RETURNS bigint RETURN $1 + $1; DROP SCHEMA extra;
+	CREATE AGGREGATE added(int) (sfunc = int4pl, stype = int); DROP AGGREGATE added(int);
+	CREATE TABLE tag (n int NOT NULL); CREATE UNIQUE INDEX tag_n ON tag (n);
+	ALTER TABLE tag ADD PRIMARY KEY USING INDEX tag_n; ALTER TABLE tag CLUSTER ON tag_n;
 	CREATE ROLE visitor; ALTER ROLE clerk PASSWORD 'secret'};
 is(interleave($migration =~ s/\borders\b/early.orders/gr, $unrelated),
 	'passes', 'unrelated DDL does not wait for a transaction with DDL');
@@ -90,6 +93,37 @@ is(interleave('DROP TABLE IF EXISTS missing', 'CREATE TABLE missing ()'),
 	'passes', 'nor for a statement without effect');
 is(interleave('CREATE TABLE other ()', 'CREATE INDEX CONCURRENTLY ON item (n)'),
 	'passes', 'nor does CREATE INDEX CONCURRENTLY');
+is( interleave(
+		'CREATE TABLE other ()',
+		q{CREATE ROLE clerk_a; CREATE ROLE clerk_b; CREATE TABLE t (); GRANT clerk TO clerk_a;
+		  ALTER ROLE clerk_a CREATEDB; DROP ROLE clerk_b}),
+	'passes',
+	'nor what concerns only the roles that its transaction has created');
+
+# Both wait for the first session, so each would hold the lock of all DDL when it needs it alone.
+sub collide
+{
+	my ($before, $statement) = @_;
+	my @sessions = ($second, $cluster->client($leader));
+
+	prepare_pair();
+	$first->value(localized($before =~ s/#/$_/gr)) foreach 0, 1;
+	$first->value('BEGIN; CREATE COLLATION blocker FROM "C"');
+	$sessions[$_]->send_query(localized($statement =~ s/#/$_/gr)) foreach 0, 1;
+	$cluster->wait_until('both to wait',
+		sub { $observer->value('SELECT count(*) FROM pg_locks WHERE NOT granted') == 2 });
+	$first->value('ROLLBACK');
+	return join ' ', map { $_->answer->{error}{C} // () } @sessions;
+}
+
+is(collide('CREATE TYPE span# AS RANGE (subtype = int)', 'DROP TYPE early.span#'),
+	'', 'two statements that drop a cast with its type do not deadlock');
+is( collide(
+		'CREATE SCHEMA early_#; CREATE COLLATION early_#.c FROM "C"', 'DROP SCHEMA early_# CASCADE'),
+	'',
+	'nor two that drop a collation with its schema');
+is(collide('CREATE SCHEMA early_#', 'REVOKE ALL ON ALL FUNCTIONS IN SCHEMA early_# FROM PUBLIC'),
+	'', 'nor two that revoke the privileges on all functions');
 
 # --- related ones ---
 
@@ -164,6 +198,16 @@ my @indirect = (
 
 is(interleave(@$_[ 2, 3, 1 ]), 'waits', $_->[0]) foreach @indirect;
 
+is(interleave('CREATE TABLE t ()', $_), 'waits', "DDL holds up $_")
+  foreach 'ALTER ROLE clerk LOGIN; ALTER ROLE clerk SUPERUSER',
+  'CREATE ROLE clerk_a IN ROLE pg_monitor ROLE clerk',
+  'CREATE ROLE clerk_a; ALTER GROUP clerk_a ADD USER clerk';
+is( interleave(
+		'CREATE TABLE copy (LIKE shelf INCLUDING ALL)',
+		'ALTER TABLE shelf ADD UNIQUE USING INDEX shelf_n',
+		'CREATE UNIQUE INDEX shelf_n ON shelf (n)'),
+	'waits',
+	'DDL waits for an index that becomes a constraint');
 is( interleave(
 		'ALTER TABLE shelf ADD m int',
 		'CREATE VIEW v AS SELECT * FROM f()',

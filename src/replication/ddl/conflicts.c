@@ -17,7 +17,8 @@
  * and before it reads a name that it will change.
  *
  * Other statements affect more than their names: a cast, default privileges, a role's memberships.
- * These take the lock of all DDL (writeset/steps.h) exclusively.
+ * These take the lock of all DDL (writeset/steps.h) exclusively, and if possible before they begin:
+ * two that held it in the weaker mode would deadlock.
  *
  *-------------------------------------------------------------------------
  */
@@ -28,21 +29,17 @@
 #include "catalog/dependency.h"
 #include "catalog/index.h"
 #include "catalog/namespace.h"
-#include "catalog/pg_attrdef.h"
 #include "catalog/pg_cast.h"
 #include "catalog/pg_constraint.h"
-#include "catalog/pg_default_acl.h"
 #include "catalog/pg_depend.h"
 #include "catalog/pg_extension.h"
+#include "catalog/pg_foreign_table.h"
+#include "catalog/pg_index.h"
 #include "catalog/pg_inherits.h"
 #include "catalog/pg_language.h"
 #include "catalog/pg_namespace.h"
 #include "catalog/pg_operator.h"
-#include "catalog/pg_policy.h"
 #include "catalog/pg_proc.h"
-#include "catalog/pg_publication_namespace.h"
-#include "catalog/pg_publication_rel.h"
-#include "catalog/pg_rewrite.h"
 #include "catalog/pg_statistic_ext.h"
 #include "catalog/pg_trigger.h"
 #include "catalog/pg_type.h"
@@ -139,6 +136,8 @@ release(const List *held)
 static void
 exclude_all(RaftDdlLocks *locks, bool may_wait)
 {
+	if (!locks->is_exclusive && locks->is_before && may_wait)
+		raft_ddl_unlock(locks);
 	if (locks->is_exclusive || !acquire(locks, raft_steps_lock_tag(), RAFT_LOCK_ALL_DDL, may_wait))
 		return;
 	locks->is_exclusive = true;
@@ -485,15 +484,22 @@ raft_ddl_lock_statement(RaftDdlLocks *locks, Node *statement, const char *text)
 		exclude_all(locks, true);
 		return;
 	}
+	locks->is_before = true;
 	(void) acquire(locks, raft_steps_lock_tag(), RAFT_LOCK_SOME_DDL, true);
 	path = searched_schemas();
 	foreach(cell, targets)
+	{
 		lock_target(locks, statement, lfirst(cell), path);
+		if (IsA(statement, DropStmt) &&
+			!raft_names_cover_drop(lfirst(cell), schemas_of(lfirst(cell), path)))
+			exclude_all(locks, true);
+	}
 	raft_ddl_lock_text(locks, text);
 	lock_users_of_privileges(locks, statement);
 	path = searched_schemas();	/* it can have changed until now */
 	foreach(cell, naming_tables(statement, targets))
 		lock_choices(locks, relation_named(lfirst(cell), path));
+	locks->is_before = false;
 }
 
 /* --- what it calls --- */
@@ -570,6 +576,8 @@ lock_named_object(RaftDdlLocks *locks, Oid class_id, Oid object, LOCKMODE mode)
 static void
 lock_change(RaftDdlLocks *locks, Oid class_id, Oid object)
 {
+	if (!raft_names_cover_class(class_id))
+		exclude_all(locks, true);
 	switch (locks->is_exclusive ? InvalidOid : class_id)
 	{
 		case ConstraintRelationId:
@@ -580,18 +588,12 @@ lock_change(RaftDdlLocks *locks, Oid class_id, Oid object)
 		case TypeRelationId:
 			lock_named_object(locks, class_id, object, RowExclusiveLock);
 			break;
-		case AttrDefaultRelationId:
-		case DefaultAclRelationId:
-		case InheritsRelationId:
-		case PolicyRelationId:
-		case PublicationNamespaceRelationId:
-		case PublicationRelRelationId:
-		case RewriteRelationId:
-		case TriggerRelationId:
-			break;				/* their table or schema is locked */
-		default:
-			exclude_all(locks, true);
+		case ForeignTableRelationId:
+		case IndexRelationId:
+			lock_named_object(locks, RelationRelationId, object, RowExclusiveLock);
 			break;
+		default:
+			break;				/* their table or schema is locked */
 	}
 }
 

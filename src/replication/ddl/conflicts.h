@@ -19,6 +19,7 @@ typedef struct RaftDdlLocks
 {
 	MemoryContext context;
 	bool		is_exclusive;	/* it excludes all other DDL, and needs no names */
+	bool		is_before;		/* PostgreSQL has not begun with it, so it relies on no lock yet */
 	List	   *held;
 	List	   *dropped;		/* ObjectAddress */
 	List	   *functions;		/* OIDs of those whose bodies it has locked */

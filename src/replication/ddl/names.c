@@ -10,10 +10,33 @@
  */
 #include "replication/ddl/names.h"
 
+#include "access/htup_details.h"
+#include "catalog/namespace.h"
+#include "catalog/pg_attrdef.h"
+#include "catalog/pg_class.h"
+#include "catalog/pg_constraint.h"
+#include "catalog/pg_default_acl.h"
+#include "catalog/pg_depend.h"
+#include "catalog/pg_foreign_table.h"
+#include "catalog/pg_index.h"
+#include "catalog/pg_inherits.h"
+#include "catalog/pg_namespace.h"
+#include "catalog/pg_policy.h"
+#include "catalog/pg_proc.h"
+#include "catalog/pg_publication_namespace.h"
+#include "catalog/pg_publication_rel.h"
+#include "catalog/pg_rewrite.h"
+#include "catalog/pg_statistic_ext.h"
+#include "catalog/pg_trigger.h"
+#include "catalog/pg_type.h"
 #include "common/keywords.h"
+#include "miscadmin.h"
 #include "nodes/parsenodes.h"
 #include "parser/scanner.h"
+#include "util/catalog_rows.h"
+#include "utils/catcache.h"
 #include "utils/guc.h"
+#include "utils/syscache.h"
 #include "utils/varlena.h"
 
 /* scanner.h promises these numbers; the grammar's header is not installed. */
@@ -335,6 +358,9 @@ raft_names_of_targets(Node *node, List **names)
 			return add_qualified(names, ((CreateFunctionStmt *) node)->funcname, 0);
 		case T_AlterFunctionStmt:
 			return add_qualified(names, ((AlterFunctionStmt *) node)->func->objname, 0);
+		case T_DefineStmt:
+			return ((DefineStmt *) node)->kind == OBJECT_AGGREGATE &&
+				add_qualified(names, ((DefineStmt *) node)->defnames, 0);
 		case T_CreateDomainStmt:
 			return add_qualified(names, ((CreateDomainStmt *) node)->domainname, 0);
 		case T_CreateEnumStmt:
@@ -362,4 +388,92 @@ raft_names_of_targets(Node *node, List **names)
 		default:
 			return relation_of(node) != NULL && add_relation(names, relation_of(node));
 	}
+}
+
+/* --- what they cover --- */
+
+bool
+raft_names_cover_class(Oid class_id)
+{
+	switch (class_id)
+	{
+		case AttrDefaultRelationId:
+		case ConstraintRelationId:
+		case DefaultAclRelationId:
+		case ForeignTableRelationId:
+		case IndexRelationId:
+		case InheritsRelationId:
+		case NamespaceRelationId:
+		case PolicyRelationId:
+		case ProcedureRelationId:
+		case PublicationNamespaceRelationId:
+		case PublicationRelRelationId:
+		case RelationRelationId:
+		case RewriteRelationId:
+		case StatisticExtRelationId:
+		case TriggerRelationId:
+		case TypeRelationId:
+			return true;
+		default:
+			return false;
+	}
+}
+
+/* Casts and operators depend on types and functions.  We skip tables, which can be many. */
+static bool
+cover_dependents(Oid class_id, Oid object, List **seen)
+{
+	ListCell   *cell;
+
+	if (!OidIsValid(object) || list_member_oid(*seen, object))
+		return true;
+	*seen = lappend_oid(*seen, object);
+	check_stack_depth();
+	foreach(cell, raft_catalog_dependents(class_id, object))
+	{
+		Form_pg_depend user = lfirst(cell);
+
+		if (!raft_names_cover_class(user->classid) ||
+			((user->classid == TypeRelationId || user->classid == ProcedureRelationId) &&
+			 !cover_dependents(user->classid, user->objid, seen)))
+			return false;
+	}
+	return true;
+}
+
+/* PostgreSQL's own lookups would raise errors and notices before the statement does. */
+static bool
+cover_homonyms(Oid schema, const char *name, List **seen)
+{
+	CatCList   *functions = SearchSysCacheList1(PROCNAMEARGSNSP, CStringGetDatum(name));
+	Oid			type = GetSysCacheOid2(TYPENAMENSP, Anum_pg_type_oid, CStringGetDatum(name),
+									   ObjectIdGetDatum(schema));
+	bool		cover = cover_dependents(TypeRelationId, type, seen);
+
+	for (int i = 0; cover && i < functions->n_members; i++)
+	{
+		Form_pg_proc function = (Form_pg_proc) GETSTRUCT(&functions->members[i]->tuple);
+
+		cover = function->pronamespace != schema ||
+			cover_dependents(ProcedureRelationId, function->oid, seen);
+	}
+	ReleaseSysCacheList(functions);
+	return cover;
+}
+
+bool
+raft_names_cover_drop(const RaftName *target, const List *schemas)
+{
+	List	   *seen = NIL;
+	ListCell   *cell;
+
+	if (target->name == NULL)
+		return cover_dependents(NamespaceRelationId, get_namespace_oid(target->qualifier, true),
+								&seen);
+	foreach(cell, schemas)
+	{
+		if (!cover_homonyms(get_namespace_oid(lfirst(cell), true), target->name, &seen))
+			return false;
+	}
+	return true;
 }

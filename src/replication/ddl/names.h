@@ -40,4 +40,13 @@ extern bool raft_names_in_text(const char *text, List **names);
  */
 extern bool raft_names_of_targets(Node *statement, List **names);
 
+/* Does a lock on its name, or on that of its table or schema, cover an object of this catalog? */
+extern bool raft_names_cover_class(Oid class_id);
+
+/*
+ * Would that be so for all that goes with a DROP of this target, in one of these schemas (strings)?
+ * This is only a forecast: it can err either way.
+ */
+extern bool raft_names_cover_drop(const RaftName *target, const List *schemas);
+
 #endif							/* RAFT_DDL_NAMES_H */

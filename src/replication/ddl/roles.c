@@ -12,7 +12,10 @@
  */
 #include "replication/ddl/roles.h"
 
+#include "access/htup_details.h"
 #include "access/xact.h"
+#include "catalog/pg_auth_members.h"
+#include "catalog/pg_authid.h"
 #include "catalog/pg_database.h"
 #include "commands/dbcommands.h"
 #include "commands/extension.h"
@@ -23,7 +26,10 @@
 #include "replication/writeset/steps.h"
 #include "replication/writeset/writeset.h"
 #include "server/group/group.h"
+#include "util/catalog_rows.h"
 #include "utils/lsyscache.h"
+#include "utils/snapmgr.h"
+#include "utils/syscache.h"
 
 /* --- what a statement is about --- */
 
@@ -262,18 +268,89 @@ has_only_options(const List *options, const char *const *names)
 	return true;
 }
 
+/* Can no other transaction use this role or its privileges: have we created it, without members? */
+static bool
+is_private(const RoleSpec *name)
+{
+	HeapTuple	row = name->roletype != ROLESPEC_CSTRING ? NULL :
+		SearchSysCacheCopy1(AUTHNAME, CStringGetDatum(name->rolename));
+	Oid			role;
+	bool		is_new;
+
+	if (row == NULL || !TransactionIdIsCurrentTransactionId(HeapTupleHeaderGetXmin(row->t_data)))
+		return false;
+	role = ((Form_pg_authid) GETSTRUCT(row))->oid;
+
+	/* we may only have altered it */
+	PushCopiedSnapshot(GetLatestSnapshot());
+	GetActiveSnapshot()->curcid = FirstCommandId;
+	is_new = raft_catalog_rows(AuthIdRelationId, AuthIdOidIndexId, Anum_pg_authid_oid, role,
+							   GetActiveSnapshot()) == NIL;
+	PopActiveSnapshot();
+	return is_new && raft_catalog_rows(AuthMemRelationId, AuthMemRoleMemIndexId,
+									   Anum_pg_auth_members_roleid, role, NULL) == NIL;
+}
+
+static bool
+are_private(const List *roles)
+{
+	ListCell   *cell;
+
+	foreach(cell, roles)
+	{
+		if (!is_private(lfirst(cell)))
+			return false;
+	}
+	return true;
+}
+
+static List *
+roles_in(const List *options, const char *name)
+{
+	ListCell   *cell;
+
+	foreach(cell, options)
+	{
+		if (strcmp(lfirst_node(DefElem, cell)->defname, name) == 0)
+			return (List *) lfirst_node(DefElem, cell)->arg;
+	}
+	return NIL;
+}
+
+static bool
+has_private_members(const List *options)
+{
+	return are_private(roles_in(options, "rolemembers")) &&
+		are_private(roles_in(options, "adminmembers"));
+}
+
 /* Other DDL is replayed by the roles' names, and with the privileges that they have then. */
 static bool
-can_affect_ddl(Node *statement)
+can_affect_ddl(Node *node)
 {
 	static const char *const of_login[] = {
 		"password", "validUntil", "canlogin", "connectionlimit", NULL
 	};
+	const AlterRoleStmt *alter = (const AlterRoleStmt *) node;
 
-	if (IsA(statement, AlterRoleStmt))
-		return !has_only_options(((AlterRoleStmt *) statement)->options, of_login);
-	return !IsA(statement, CreateRoleStmt) && !IsA(statement, AlterRoleSetStmt) &&
-		!IsA(statement, AlterDatabaseSetStmt) && !IsA(statement, CommentStmt);
+	switch (nodeTag(node))
+	{
+		case T_CreateRoleStmt:
+			return roles_in(((CreateRoleStmt *) node)->options, "addroleto") != NIL &&
+				!has_private_members(((CreateRoleStmt *) node)->options);
+		case T_AlterRoleStmt:
+			return !has_only_options(alter->options, of_login) &&
+				!(is_private(alter->role) && has_private_members(alter->options));
+		case T_DropRoleStmt:
+			return !are_private(((DropRoleStmt *) node)->roles);
+		case T_GrantRoleStmt:
+			return !are_private(((GrantRoleStmt *) node)->grantee_roles);
+		case T_GrantStmt:
+			return !are_private(((GrantStmt *) node)->grantees);
+		default:
+			return !IsA(node, AlterRoleSetStmt) && !IsA(node, AlterDatabaseSetStmt) &&
+				!IsA(node, CommentStmt);
+	}
 }
 
 /*

@@ -52,6 +52,7 @@
 #include "replication/ddl/unchecked.h"
 #include "replication/ddl/views.h"
 #include "replication/indexes/dump.h"
+#include "replication/indexes/path.h"
 #include "replication/indexes/postpone.h"
 #include "replication/indexes/writers.h"
 #include "replication/snapshot/ddl_lock.h"
@@ -220,6 +221,7 @@ static const RaftUtilityStep utility_steps[] = {
 	raft_guard_utility,			/* protects the extension's objects */
 	raft_definitions_utility,	/* spares a snapshot the checks of constraints */
 	raft_postpone_utility,		/* leaves long builds of indexes to the builder */
+	raft_path_utility,			/* follows the renaming of a schema, as part of the DDL */
 	raft_log_vacuum_utility,	/* replaces the statement, so all others see the original */
 	execute_statement,
 };

@@ -26,6 +26,7 @@
 #include "catalog/pg_range.h"
 #include "catalog/pg_type.h"
 #include "miscadmin.h"
+#include "server/catalog/node.h"
 #include "storage/lmgr.h"
 #include "util/catalog_rows.h"
 #include "utils/acl.h"
@@ -334,8 +335,8 @@ rename_in(const char *path, const char *old_name, const char *new_name)
 	return found ? renamed.data : NULL;
 }
 
-void
-raft_path_follow_rename(const char *old_name, const char *new_name)
+static void
+follow_rename(const char *old_name, const char *new_name)
 {
 	ListCell   *cell;
 
@@ -353,6 +354,17 @@ raft_path_follow_rename(const char *old_name, const char *new_name)
 		row->search_path = path;
 		raft_index_row_store(row);
 	}
+}
+
+void
+raft_path_utility(const RaftUtility *call)
+{
+	const RenameStmt *statement = (const RenameStmt *) call->planned->utilityStmt;
+
+	raft_utility_next(call);
+	if (IsA(statement, RenameStmt) && statement->renameType == OBJECT_SCHEMA &&
+		raft_replicates_database())
+		follow_rename(statement->subname, statement->newname);
 }
 
 /* --- snapshots --- */

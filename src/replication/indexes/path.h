@@ -11,6 +11,7 @@
 #include "raft_pg.h"
 
 #include "server/catalog/indexes.h"
+#include "util/utility.h"
 #include "utils/relcache.h"
 
 /* The schemas of the current search path that exist here: another node might have more of them. */
@@ -36,8 +37,8 @@ extern void raft_path_use_creators(Relation table, const RaftIndexRow *row);
 /* The latter for the first index of the table that needs it, for ANALYZE. */
 extern void raft_path_use_first(Oid table);
 
-/* A schema has been renamed: it keeps its place in the paths of the indexes' creators. */
-extern void raft_path_follow_rename(const char *old_name, const char *new_name);
+/* For hooks.c: a schema that is renamed keeps its place in the paths of the indexes' creators. */
+extern void raft_path_utility(const RaftUtility *call);
 
 /* Tells the snapshot worker what the source knows about an index. */
 extern void raft_path_expect(const char *schema, const char *name, const RaftIndexRow *row);

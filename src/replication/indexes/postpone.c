@@ -421,11 +421,7 @@ raft_postpone_utility(const RaftUtility *call)
 		raft_indexes_await(RangeVarGetRelid(((RefreshMatViewStmt *) node)->relation, NoLock, true));
 	if (!may_concern_indexes(node) || !raft_replicates_database())
 	{
-		RenameStmt *renaming = IsA(node, RenameStmt) ? (RenameStmt *) node : NULL;
-
 		raft_utility_next(call);
-		if (renaming != NULL && renaming->renameType == OBJECT_SCHEMA && raft_replicates_database())
-			raft_path_follow_rename(renaming->subname, renaming->newname);
 		return;
 	}
 	PG_TRY();

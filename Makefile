@@ -162,6 +162,7 @@ OBJS = \
 	src/replication/ddl/indexes.o \
 	src/replication/ddl/labels.o \
 	src/replication/ddl/names.o \
+	src/replication/ddl/objects.o \
 	src/replication/ddl/parts.o \
 	src/replication/ddl/pruning.o \
 	src/replication/ddl/replay.o \

@@ -14,11 +14,9 @@
 
 #include "access/htup_details.h"
 #include "access/xact.h"
-#include "catalog/namespace.h"
 #include "catalog/pg_class.h"
 #include "catalog/pg_constraint.h"
 #include "catalog/pg_largeobject.h"
-#include "catalog/pg_namespace.h"
 #include "catalog/pg_proc.h"
 #include "catalog/pg_trigger.h"
 #include "catalog/pg_type.h"
@@ -29,13 +27,13 @@
 #include "replication/ddl/concurrent.h"
 #include "replication/ddl/conflicts.h"
 #include "replication/ddl/copied.h"
-#include "replication/ddl/dependencies.h"
 #include "replication/ddl/digest.h"
 #include "replication/ddl/extensions.h"
 #include "replication/ddl/fate.h"
 #include "replication/ddl/folded.h"
 #include "replication/ddl/functions.h"
 #include "replication/ddl/grants.h"
+#include "replication/ddl/objects.h"
 #include "replication/ddl/replay.h"
 #include "replication/ddl/rewrite.h"
 #include "replication/ddl/roles.h"
@@ -43,19 +41,15 @@
 #include "replication/ddl/session_bound.h"
 #include "replication/ddl/temporary.h"
 #include "replication/ddl/text.h"
-#include "replication/ddl/unlogged.h"
 #include "replication/ddl/views.h"
-#include "replication/writeset/replicated.h"
 #include "replication/writeset/steps.h"
 #include "replication/writeset/writeset.h"
 #include "server/catalog/guard.h"
 #include "server/catalog/node.h"
 #include "util/assert.h"
 #include "util/privileges.h"
-#include "util/storage.h"
 #include "utils/builtins.h"
 #include "utils/guc.h"
-#include "utils/lsyscache.h"
 #include "utils/rel.h"
 #include "utils/snapmgr.h"
 #include "utils/syscache.h"
@@ -249,93 +243,6 @@ send_copied(Statement *statement)
 	statement->copied_indexes = -1;
 }
 
-/* The table of which ALTER TABLE changes whether it is logged; InvalidOid = none. */
-static Oid
-relogged_table(Node *statement)
-{
-	ListCell   *cell;
-
-	foreach(cell, IsA(statement, AlterTableStmt) ? ((AlterTableStmt *) statement)->cmds : NIL)
-	{
-		AlterTableType type = lfirst_node(AlterTableCmd, cell)->subtype;
-
-		if (type == AT_SetLogged || type == AT_SetUnLogged)
-			return RangeVarGetRelid(((AlterTableStmt *) statement)->relation, NoLock, true);
-	}
-	return InvalidOid;
-}
-
-/* Each node keeps the capture triggers of its own tables. */
-static void
-follow_tables(const Statement *statement)
-{
-	Oid			relogged = statement->relogged;
-	ListCell   *cell;
-
-	CommandCounterIncrement();
-	foreach(cell, statement->created)
-	{
-		Oid			table = lfirst_oid(cell);
-
-		/* a query, a script or an event trigger may have written it before it had triggers */
-		if (raft_replicated_begin(table) && statement->is_logged && raft_storage_has_pages(table))
-			raft_writeset_replace(table);
-	}
-	if (!OidIsValid(relogged))
-		return;
-	if (!raft_is_replicated(relogged))
-	{
-		raft_replicated_end(relogged);
-		if (raft_is_applier)
-			raft_unlogged_reset(relogged);
-	}
-	else if (raft_replicated_begin(relogged) && statement->is_logged)
-		raft_writeset_replace(relogged);
-}
-
-/* PostgreSQL alters a type without locking the tables that contain it.  A new label is harmless. */
-static void
-lock_users_of_type(const Statement *statement, const ObjectAddress *object)
-{
-	if (IsA(statement->node, AlterEnumStmt) && ((AlterEnumStmt *) statement->node)->oldVal == NULL)
-		return;
-	if (object->classId == TypeRelationId)
-		raft_ddl_lock_users(object->objectId);
-	else if (object->classId == RelationRelationId)
-		raft_ddl_lock_users(get_rel_type_id(object->objectId));
-	else if (object->classId == NamespaceRelationId && IsA(statement->node, RenameStmt))
-		raft_ddl_lock_members(object->objectId);
-}
-
-/* The tables of our own schema belong to one node, so the rows of this one would be lost. */
-static void
-check_schema(const Statement *statement, Oid relation)
-{
-	if ((IsA(statement->node, AlterObjectSchemaStmt) ||
-		 list_member_oid(statement->created, relation)) &&
-		get_rel_namespace(relation) == get_namespace_oid(RAFT_SCHEMA, false))
-		raft_ddl_refuse(statement->node, "Relations in the schema of raft_pg are not replicated.",
-						"Use another schema.");
-}
-
-static void
-check_objects(const Statement *statement)
-{
-	ListCell   *cell;
-
-	raft_assert(statement->is_logged && statement->step < raft_steps_count());
-	foreach(cell, statement->objects)
-	{
-		const ObjectAddress *object = lfirst(cell);
-
-		if (!IsA(statement->node, ReassignOwnedStmt))
-			raft_ddl_check_dependencies(object);
-		if (object->classId == RelationRelationId)
-			check_schema(statement, object->objectId);
-		lock_users_of_type(statement, object);
-	}
-}
-
 /* --- the hook --- */
 
 /* EXPLAIN ANALYZE executes CREATE TABLE AS without passing it to our hook. */
@@ -460,7 +367,7 @@ execute_within(Statement *statement, const RaftUtility *call)
 		running = call->planned->utilityStmt;
 		is_local = raft_statement_fate(running) == RAFT_STATEMENT_LOCAL;
 		if (statement != NULL)
-			statement->relogged = relogged_table(statement->node);
+			statement->relogged = raft_ddl_relogged_table(statement->node);
 		if (statement != NULL && statement->is_logged)
 			prepare(statement);
 		if (sends_calls(statement))
@@ -565,7 +472,7 @@ follow_event_trigger(Statement *statement)
 	context = MemoryContextSwitchTo(statement->context);
 	raft_steps_cut();
 	raft_step_retract(statement->step);
-	statement->relogged = relogged_table(statement->node);
+	statement->relogged = raft_ddl_relogged_table(statement->node);
 	raft_ddl_lock_text(&statement->locks, raft_ddl_own_text(statement->call));	/* by its new path */
 	prepare(statement);
 	MemoryContextSwitchTo(context);
@@ -687,8 +594,9 @@ execute_logged(Statement *statement, const RaftUtility *call)
 	send_copied(statement);
 	raft_steps_cut();
 	raft_functions_send(statement->node, statement->objects);
-	check_objects(statement);
-	follow_tables(statement);
+	raft_assert(statement->is_logged && statement->step < raft_steps_count());
+	raft_ddl_check_objects(statement->node, statement->objects, statement->created);
+	raft_ddl_follow_tables(statement->created, statement->relogged, true);
 	/* other nodes have finished an outer statement by now */
 	if (depth == 0)
 		raft_digest_send(statement->node, statement->objects, statement->created);
@@ -710,7 +618,7 @@ raft_ddl_utility(const RaftUtility *call)
 	else if (!statement.is_logged)
 	{
 		execute_within(&statement, call);
-		follow_tables(&statement);
+		raft_ddl_follow_tables(statement.created, statement.relogged, false);
 	}
 	else if (raft_extension_has_scripts(statement.node) || raft_is_concurrent(statement.node))
 	{

@@ -23,6 +23,7 @@
 #include "catalog/pg_constraint.h"
 #include "catalog/pg_index.h"
 #include "catalog/pg_statistic_ext.h"
+#include "catalog/pg_type.h"
 #include "libpq/pqformat.h"
 #include "replication/ddl/replay.h"
 #include "replication/snapshot/covers.h"
@@ -31,6 +32,7 @@
 #include "util/catalog_rows.h"
 #include "utils/builtins.h"
 #include "utils/inval.h"
+#include "utils/lsyscache.h"
 #include "utils/rel.h"
 
 #define MAJOR_VERSION	(PG_VERSION_NUM / 100)
@@ -44,15 +46,31 @@ typedef struct Column
 	AttrNumber	tree;
 } Column;
 
-static const Column columns[] = {
-	{AttrDefaultRelationId, AttrDefaultIndexId, Anum_pg_attrdef_adrelid, Anum_pg_attrdef_adbin},
-	{ConstraintRelationId, ConstraintRelidTypidNameIndexId, Anum_pg_constraint_conrelid,
-	Anum_pg_constraint_conbin},
-	{IndexRelationId, IndexIndrelidIndexId, Anum_pg_index_indrelid, Anum_pg_index_indexprs},
-	{IndexRelationId, IndexIndrelidIndexId, Anum_pg_index_indrelid, Anum_pg_index_indpred},
-	{StatisticExtRelationId, StatisticExtRelidIndexId, Anum_pg_statistic_ext_stxrelid,
-	Anum_pg_statistic_ext_stxexprs}
+/* The catalogs with the parts of a table that LIKE copies. */
+static const Column catalogs[] = {
+	{AttrDefaultRelationId, AttrDefaultIndexId, Anum_pg_attrdef_adrelid, 0},
+	{ConstraintRelationId, ConstraintRelidTypidNameIndexId, Anum_pg_constraint_conrelid, 0},
+	{IndexRelationId, IndexIndrelidIndexId, Anum_pg_index_indrelid, 0},
+	{StatisticExtRelationId, StatisticExtRelidIndexId, Anum_pg_statistic_ext_stxrelid, 0}
 };
+
+static List *
+columns_with_trees(void)
+{
+	List	   *columns = NIL;
+
+	for (int i = 0; i < (int) lengthof(catalogs); i++)
+	{
+		Column		next = catalogs[i];
+
+		for (next.tree = 1; OidIsValid(get_atttype(next.catalog, next.tree)); next.tree++)
+		{
+			if (get_atttype(next.catalog, next.tree) == PG_NODE_TREEOID)
+				columns = lappend(columns, memcpy(palloc(sizeof(next)), &next, sizeof(next)));
+		}
+	}
+	return columns;
+}
 
 static List *
 rows_of(const Column *column, Relation table)
@@ -68,7 +86,7 @@ identity_of(const Column *column, HeapTuple row)
 		*(Oid *) GETSTRUCT(row), 0
 	};
 
-	return psprintf("%d %s", (int) (column - columns), getObjectIdentity(&object, false));
+	return psprintf("%u %d %s", column->catalog, column->tree, getObjectIdentity(&object, false));
 }
 
 /* NULL if the row has none. */
@@ -103,12 +121,13 @@ void
 raft_table_trees_send(Relation table)
 {
 	StringInfoData data;
+	ListCell   *cell;
 
 	initStringInfo(&data);
 	pq_sendint32(&data, MAJOR_VERSION);
 	raft_segment_put_relation(&data, RelationGetRelid(table));
-	for (int i = 0; i < (int) lengthof(columns); i++)
-		put_column(&data, &columns[i], table);
+	foreach(cell, columns_with_trees())
+		put_column(&data, lfirst(cell), table);
 	raft_step_add(RAFT_SEGMENT_TREES, data.data, data.len);
 }
 
@@ -153,11 +172,12 @@ raft_table_trees_replay(const char *data, Size size)
 	StringInfoData in = {.data = unconstify(char *, data),.len = (int) size};
 	bool		is_alike = pq_getmsgint(&in, 4) == MAJOR_VERSION;
 	Relation	table = relation_openrv(raft_segment_get_relation(&in), AccessExclusiveLock);
+	ListCell   *cell;
 
 	if (!is_alike)
 		in.cursor = in.len;
-	for (int i = 0; i < (int) lengthof(columns); i++)
-		store_column(&in, &columns[i], table);
+	foreach(cell, columns_with_trees())
+		store_column(&in, lfirst(cell), table);
 	CacheInvalidateRelcache(table);
 	relation_close(table, NoLock);
 	CommandCounterIncrement();

@@ -481,7 +481,8 @@ static bool
 needs_fmgr(Oid function)
 {
 	raft_ddl_note_function(function);
-	return raft_privileges_needs_fmgr_hook(function) || raft_folded_needs_fmgr_hook(function) ||
+	return raft_privileges_needs_fmgr_hook(function) ||
+		raft_folded_needs_fmgr_hook(function, raft_ddl_shares_calls()) ||
 		(previous.needs_fmgr && previous.needs_fmgr(function)) ||
 		raft_functions_needs_fmgr_hook(function) || raft_ddl_is_event_trigger(function);
 }

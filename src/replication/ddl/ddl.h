@@ -29,6 +29,9 @@ extern bool raft_ddl_needs_replay(Node *statement, ProcessUtilityContext context
 extern void raft_ddl_note_object(ObjectAccessType access, Oid class_id, Oid object_id, int sub_id,
 								 bool is_internal);
 
+/* Is a statement running that sends the results of calls, or has got some (folded.h)? */
+extern bool raft_ddl_shares_calls(void);
+
 /* A statement with steps of its own has added one, which needs the calls so far (folded.h). */
 extern void raft_ddl_send_calls(void);
 

@@ -8,7 +8,10 @@
  * setting or a table of their session.  The result can become part of a key, so replay cannot do
  * without one: it gets that of the leader.
  *
- * If it has none, it calls the function.  So the leader must not rely on its caches (cached.h).
+ * The parser's calls of input functions, other than PostgreSQL's own, are treated alike: those of
+ * isn accept more in one session than in another.
+ *
+ * If replay has none, it calls the function.  So the leader must not rely on its caches (cached.h).
  *
  * A call travels as two strings of bytes, which replay reads only when it gets there: a type or an
  * object in them may not exist before the statement.  The first has the types and the arguments,
@@ -30,6 +33,7 @@
 #include "utils/builtins.h"
 #include "utils/lsyscache.h"
 #include "utils/snapmgr.h"
+#include "utils/syscache.h"
 
 /*
  * The calls in a statement's definitions are all sent.  But a function that runs for each row can
@@ -50,7 +54,7 @@ static struct
 {
 	PGFunction	address;
 	RaftComputing *computing;
-	bool		is_inner;
+	const char *text;			/* of the statement */
 }			starting;
 
 /* --- which calls --- */
@@ -71,25 +75,38 @@ raft_folded_announce(Oid function, bool is_in_statement)
 		announced = function;
 }
 
-/* PostgreSQL also asks before it inlines a function, which we must not prevent. */
+static bool
+is_input_function(Oid function)
+{
+	return function >= FirstNormalObjectId &&
+		GetSysCacheOid1(TYPEOID, Anum_pg_type_typinput,
+						ObjectIdGetDatum(get_func_rettype(function))) == function;
+}
+
+/*
+ * PostgreSQL also asks before it inlines a function, which we must not prevent.  An input function
+ * is neither inlined nor announced.
+ */
 bool
-raft_folded_needs_fmgr_hook(Oid function)
+raft_folded_needs_fmgr_hook(Oid function, bool is_in_statement)
 {
 	bool		is_announced = function == announced;
 
 	announced = InvalidOid;
-	return is_announced;
+	return is_announced || (is_in_statement && is_input_function(function));
 }
 
 static bool
 is_folded(FmgrInfo *function)
 {
+	if (function->fn_expr == NULL)
+		return ActiveSnapshotSet() && is_input_function(function->fn_oid);
 	for (int i = 0; i < function->fn_nargs; i++)
 	{
 		if (!get_fn_expr_arg_stable(function, i))
 			return false;
 	}
-	return function->fn_expr != NULL && !function->fn_retset && ActiveSnapshotSet() &&
+	return !function->fn_retset && ActiveSnapshotSet() &&
 		func_volatile(function->fn_oid) == PROVOLATILE_IMMUTABLE;
 }
 
@@ -117,6 +134,8 @@ raft_folded_plan(planner_hook_type plan, RAFT_PLANNER_PARAMS)
 static Oid
 result_type(FmgrInfo *function)
 {
+	if (function->fn_expr == NULL)
+		return get_func_rettype(function->fn_oid);
 	return IsA(function->fn_expr, NullIfExpr) ? BOOLOID : get_fn_expr_rettype(function);
 }
 
@@ -130,9 +149,22 @@ describe_type(StringInfo out, Oid type)
 	return raft_constant_describe(out, REGTYPEOID, ObjectIdGetDatum(type), false);
 }
 
+/* The string and the modifier.  With a context, the function may fail without an ERROR. */
+static bool
+describe_input(StringInfo out, FunctionCallInfo fcinfo)
+{
+	if (fcinfo->nargs != 3 || PG_GETARG_CSTRING(0) == NULL || fcinfo->context != NULL)
+		return false;
+	pq_sendint32(out, PG_GETARG_INT32(2));
+	return raft_constant_describe(out, CSTRINGOID, PG_GETARG_DATUM(0), false) &&
+		describe_type(out, result_type(fcinfo->flinfo));
+}
+
 static bool
 describe_call(StringInfo out, FunctionCallInfo fcinfo)
 {
+	if (fcinfo->flinfo->fn_expr == NULL)
+		return describe_input(out, fcinfo);
 	for (int i = 0; i < fcinfo->nargs; i++)
 	{
 		Oid			type = get_fn_expr_argtype(fcinfo->flinfo, i);
@@ -208,18 +240,27 @@ remember(RaftComputing *computing, const RaftResult *call, const StringInfoData 
 	MemoryContextSwitchTo(context);
 }
 
+/* A string that the text lacks is from a row or a function, or was written with escapes. */
+static bool
+is_inner_call(FunctionCallInfo fcinfo, const char *text)
+{
+	if (fcinfo->flinfo->fn_expr == NULL)
+		return PG_GETARG_CSTRING(0) == NULL || strstr(text, PG_GETARG_CSTRING(0)) == NULL;
+	return planning > 0 || pull_paramids((Expr *) fcinfo->flinfo->fn_expr) != NULL;
+}
+
 static Datum
 call_and_record(PG_FUNCTION_ARGS)
 {
 	RaftComputing *computing = starting.computing;
-	bool		is_inner = starting.is_inner;
+	bool		is_inner = is_inner_call(fcinfo, starting.text);
 	FmgrInfo   *function = fcinfo->flinfo;
 	RaftResult *call;
 	StringInfoData result;
 	Datum		datum;
 
 	function->fn_addr = starting.address;
-	call = make_call(fcinfo);
+	call = is_inner && computing->n_inner_calls >= MAX_INNER_CALLS ? NULL : make_call(fcinfo);
 	datum = FunctionCallInvoke(fcinfo);
 	if (call == NULL || find_value(computing->calls, call) != NULL)
 		return datum;
@@ -232,15 +273,13 @@ call_and_record(PG_FUNCTION_ARGS)
 }
 
 void
-raft_folded_record(FmgrInfo *function, RaftComputing *computing)
+raft_folded_record(FmgrInfo *function, RaftComputing *computing, const char *text)
 {
 	if (!is_folded(function))
 		return;
-	starting.is_inner = planning > 0 || pull_paramids((Expr *) function->fn_expr) != NULL;
-	if (starting.is_inner && computing->n_inner_calls >= MAX_INNER_CALLS)
-		return;
 	starting.address = function->fn_addr;
 	starting.computing = computing;
+	starting.text = text;
 	function->fn_addr = call_and_record;
 }
 

@@ -133,6 +133,12 @@ sends_calls(const Statement *statement)
 		!raft_ddl_is_filled(statement->node);
 }
 
+bool
+raft_ddl_shares_calls(void)
+{
+	return sends_calls(current) || raft_computed_results() != NIL;
+}
+
 void
 raft_ddl_note_object(ObjectAccessType access, Oid class_id, Oid object_id, int sub_id,
 					 bool is_internal)
@@ -143,7 +149,7 @@ raft_ddl_note_object(ObjectAccessType access, Oid class_id, Oid object_id, int s
 	if ((access == OAT_POST_CREATE || access == OAT_POST_ALTER) && class_id == RelationRelationId)
 		note_filled(object_id);
 	if (access == OAT_FUNCTION_EXECUTE)
-		raft_folded_announce(object_id, sends_calls(current) || raft_computed_results() != NIL);
+		raft_folded_announce(object_id, raft_ddl_shares_calls());
 	else if (current != NULL && current->is_logged)
 		raft_computed_note(&current->computing, access, class_id, object_id, sub_id);
 	if ((access != OAT_DROP && access != OAT_POST_CREATE && access != OAT_POST_ALTER) ||
@@ -482,7 +488,7 @@ static void
 begin_call(FmgrInfo *function)
 {
 	if (sends_calls(current))
-		raft_folded_record(function, &current->computing);
+		raft_folded_record(function, &current->computing, current->call->text);
 	else if (raft_is_applier)
 		raft_folded_replay(function);
 }

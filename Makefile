@@ -250,6 +250,7 @@ OBJS = \
 	src/replication/writeset/segments.o \
 	src/replication/writeset/sequences.o \
 	src/replication/writeset/steps.o \
+	src/replication/writeset/strays.o \
 	src/replication/writeset/tids.o \
 	src/replication/writeset/unseen.o \
 	src/replication/writeset/values.o \

@@ -64,6 +64,7 @@
 #include "replication/writeset/large_objects.h"
 #include "replication/writeset/sequences.h"
 #include "replication/writeset/steps.h"
+#include "replication/writeset/strays.h"
 #include "replication/writeset/unseen.h"
 #include "server/catalog/guard.h"
 #include "server/catalog/old_rows.h"
@@ -123,6 +124,7 @@ xact_event(XactEvent event, void *arg)
 	raft_old_rows_xact_event(event);
 	raft_startstop_xact_event(event);
 	raft_statement_xact_event(event);
+	raft_strays_xact_event(event);	/* fails like a deferred constraint */
 	raft_unseen_xact_event(event);	/* completes the write set, or fails */
 	raft_read_only_xact_event(event);	/* fails if the leader has changed */
 	raft_concurrent_xact_event(event);	/* may add DDL */
@@ -220,6 +222,7 @@ static const RaftUtilityStep utility_steps[] = {
 	note_statement,				/* not for a skipped statement, and as part of the DDL */
 	raft_guard_utility,			/* protects the extension's objects */
 	raft_definitions_utility,	/* spares a snapshot the checks of constraints */
+	raft_strays_utility,		/* checks rows with indexes that no longer pretend */
 	raft_postpone_utility,		/* leaves long builds of indexes to the builder */
 	raft_path_utility,			/* follows the renaming of a schema, as part of the DDL */
 	raft_log_vacuum_utility,	/* replaces the statement, so all others see the original */

@@ -327,6 +327,35 @@ like(
 	qr/^Seq Scan on dated2/,
 	'ranges within one object are pruned');
 
+# For a new leader, at the end.
+run('CREATE TABLE keyed (k regclass PRIMARY KEY, n int) PARTITION BY HASH (k by_number)',
+	'CREATE TABLE lax (k regclass UNIQUE DEFERRABLE) PARTITION BY HASH (k by_number)',
+	'CREATE TABLE linked (k regclass REFERENCES keyed)',
+	'CREATE TABLE keyed1 (n int, k regclass NOT NULL)',
+	'ALTER TABLE keyed ATTACH PARTITION keyed1 FOR VALUES WITH (MODULUS 2, REMAINDER 1)',
+	'CREATE TABLE keyed0 PARTITION OF keyed FOR VALUES WITH (MODULUS 2, REMAINDER 0)',
+	map({ "CREATE TABLE lax$_ PARTITION OF lax FOR VALUES WITH (MODULUS 2, REMAINDER $_)" } 0, 1),
+	map({ "CREATE UNIQUE INDEX ON numbered$_ (k)" } 0 .. 5),
+	map({ "CREATE TABLE many$_ ()" } 1 .. 60),
+	'CREATE TABLE many AS SELECT oid::regclass AS k FROM pg_class WHERE relname ~ $$^many\d+$$',
+	map({ "INSERT INTO $_ TABLE many" } qw(keyed lax hashed numbered)));
+
+# --- constants in DDL ---
+
+run('CREATE EXTENSION isn', 'SELECT isn_weak(true)');
+run(q{CREATE TABLE books (a isbn13 DEFAULT '978-0-393-04002-0', b isbn13[] DEFAULT '{978-0-393-04002-1}',
+		CHECK (a NOT IN (}
+	  . join(',', map { "'978-1-000-00${_}-0'" } 100 .. 399) . ')))',
+	q{CREATE MATERIALIZED VIEW shelf AS SELECT '978-0-393-04002-2'::isbn13},
+	q{CREATE INDEX ON books (a) WHERE a <> '978-0-393-04002-3'},
+	'SELECT isn_weak(false)');
+same(
+	'constants that their input function accepts only in the session of the client',
+	q{SELECT pg_get_expr(adbin, adrelid) FROM pg_attrdef WHERE adrelid = 'books'::regclass
+	  UNION SELECT pg_get_constraintdef(oid) FROM pg_constraint WHERE conrelid = 'books'::regclass
+	  UNION SELECT pg_get_indexdef('books_a_idx'::regclass) UNION SELECT pg_get_viewdef('shelf')
+	  ORDER BY 1});
+
 # --- snapshots ---
 
 run(q{INSERT INTO audit VALUES (4000000000, 'only_here', 'only_here=r/alice')});
@@ -342,5 +371,41 @@ run('ALTER SCHEMA public RENAME TO former; CREATE SCHEMA public');
 on_follower('SELECT raft_repair()');
 run(q{CREATE TABLE places AS SELECT 'former'::regnamespace AS place});
 is(on_follower('TABLE places'), 'former', 'the first schema public need not have its OID everywhere');
+
+# --- a leader with other OIDs than the one that has placed the rows ---
+
+sub error_of { return $client{$leader}->query(shift)->{error}{C} // 'none' }
+
+sql($follower, 'RESET raft_pg.local_writes', 'SET search_path = former');
+run("SELECT raft_transfer_leadership('$follower')");
+($leader, $follower) = ($follower, $leader);
+$cluster->wait_until('the new leader takes writes',
+	sub { run('SHOW transaction_read_only') eq 'off' });
+my $stray =
+  run(q{SELECT k FROM keyed0 WHERE satisfies_hash_partition('keyed'::regclass, 2, 1, k) LIMIT 1});
+is(error_of("INSERT INTO $_ (k) VALUES ('$stray')"),
+	'23505', "a key is a duplicate in $_ although it now belongs into another partition")
+  foreach qw(keyed keyed1 lax);
+is( error_of(
+		q{DO $$ DECLARE m record; BEGIN FOR m IN TABLE many LOOP
+			BEGIN INSERT INTO numbered VALUES (m.k); RAISE 'accepted';
+			EXCEPTION WHEN unique_violation THEN END;
+		  END LOOP; END $$}),
+	'none',
+	'also if each partition has an index of its own');
+is( error_of(
+		"SET CONSTRAINTS ALL DEFERRED; INSERT INTO lax VALUES ('$stray');
+		 DELETE FROM lax0 WHERE k = '$stray'::regclass"),
+	'none',
+	'a deferrable index allows it until the commit');
+run(q{INSERT INTO hashed SELECT k FROM hashed0
+	  WHERE NOT satisfies_hash_partition('hashed'::regclass, 6, 0, k)});
+is(error_of('ALTER TABLE hashed ADD UNIQUE (k)'), '23505', 'a new index finds such duplicates');
+run("INSERT INTO linked VALUES ('$stray')");
+is(error_of('ALTER TABLE keyed DETACH PARTITION keyed0'),
+	'23503', 'a foreign key keeps the partition that has its row');
+run('UPDATE keyed SET n = 1', 'DELETE FROM linked', 'ALTER TABLE keyed DETACH PARTITION keyed0');
+is(on_follower("SELECT n FROM former.keyed1 WHERE k = 'former.$stray'::regclass"),
+	1, 'an update moves the row');
 
 done_testing();

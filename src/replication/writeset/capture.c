@@ -26,6 +26,7 @@
 #include "replication/indexes/writers.h"
 #include "replication/writeset/layout.h"
 #include "replication/writeset/steps.h"
+#include "replication/writeset/strays.h"
 #include "replication/writeset/touched.h"
 #include "replication/writeset/unseen.h"
 #include "replication/writeset/writeset.h"
@@ -230,6 +231,9 @@ note_first_new(Relation table, RaftTouched *touched)
 	raft_indexes_check_written(RelationGetRelid(table));
 	if (!IsCatalogRelation(table) && raft_layout_of(table)->needs_path)
 		touched->search_path = MemoryContextStrdup(TopTransactionContext, raft_search_path());
+	touched->is_among_strays = table->rd_rel->relispartition &&
+		raft_layout_of(table)->has_references &&
+		raft_ancestors_with_strays(RelationGetRelid(table)) != NIL;
 	touched->has_new = true;
 }
 
@@ -295,6 +299,8 @@ raft_note_write(PG_FUNCTION_ARGS)
 		note_version(table, touched, (ItemPointer) PG_GETARG_POINTER(2), false);
 	if (has_new)
 		note_version(table, touched, (ItemPointer) PG_GETARG_POINTER(3), true);
+	if (has_new && touched->is_among_strays)
+		raft_strays_check_row(table, (ItemPointer) PG_GETARG_POINTER(3));
 	if (++touched->n_noted >= touched->stream_at && can_stream)
 		raft_streaming_hook(table, touched);
 	PG_RETURN_BOOL(false);

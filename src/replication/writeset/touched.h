@@ -34,7 +34,8 @@ typedef struct RaftTouched
 	RaftTids	old;			/* versions that were updated or deleted */
 	RaftTids	new;			/* versions that were written */
 	const char *search_path;	/* of its first new version, if an index needs one */
-	bool		has_new;		/* that has been looked up */
+	bool		is_among_strays;	/* its new versions need a check: see strays.h */
+	bool		has_new;		/* these two have been looked up */
 	int64		n_noted;		/* how often the trigger has noted a row */
 	int64		stream_at;		/* from this number on, it calls raft_streaming_hook */
 	bool		is_streamed;	/* some of the rows have been encoded already */

@@ -319,8 +319,7 @@ raft_sql_own_checksums(PG_FUNCTION_ARGS)
 	PG_END_TRY();
 
 	/* until the function returns; now only the caller waits with us for DDL */
-	(void) set_config_option("lock_timeout", psprintf("%d", Max(PG_GETARG_INT32(1), 0)),
-							 PGC_USERSET, PGC_S_SESSION, GUC_ACTION_SAVE, true, ERROR, false);
+	raft_set_temporarily("lock_timeout", psprintf("%d", Max(PG_GETARG_INT32(1), 0)));
 	if (state.is_whole)
 	{
 		put_definitions(result, &state);

@@ -393,8 +393,7 @@ raft_corrections_apply(const List *values)
 	int			level = NewGUCNestLevel();
 
 	/* the planner expects a few rows in an array or a new catalog, and there may be many */
-	(void) set_config_option("enable_nestloop", "off", PGC_USERSET, PGC_S_SESSION, GUC_ACTION_SAVE,
-							 true, ERROR, false);
+	raft_set_temporarily("enable_nestloop", "off");
 	for (int i = 0; i < list_length(values); i += 2)
 		write_values(list_nth(values, i), list_nth(values, i + 1));
 	AtEOXact_GUC(true, level);

@@ -413,8 +413,7 @@ execute_with_path(const RaftUtility *call)
 		return;
 	}
 	level = NewGUCNestLevel();
-	(void) set_config_option("search_path", path, PGC_USERSET, PGC_S_SESSION, GUC_ACTION_SAVE, true,
-							 ERROR, false);
+	raft_set_temporarily("search_path", path);
 	execute_changed(call);
 	AtEOXact_GUC(true, level);
 }

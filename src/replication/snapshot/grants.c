@@ -126,8 +126,7 @@ query(const RaftGrants *grants, const char *text)
 	int			level = NewGUCNestLevel();
 
 	/* the planner expects a few rows in an array, and there may be many thousands */
-	(void) set_config_option("enable_nestloop", "off", PGC_USERSET, PGC_S_SESSION, GUC_ACTION_SAVE,
-							 true, ERROR, false);
+	raft_set_temporarily("enable_nestloop", "off");
 	if (SPI_execute_with_args(text, lengthof(types), types, values, NULL, false,
 							  0) != SPI_OK_SELECT)
 		elog(ERROR, "could not compare privileges");

@@ -92,17 +92,12 @@ unique_key(Relation table)
 }
 
 Bitmapset *
-raft_identity_columns(Relation table)
+raft_identity_columns(Relation table, bool *is_unique)
 {
 	Bitmapset  *columns = unique_key(table);
 
-	return columns != NULL ? columns : all_columns(table);
-}
-
-bool
-raft_identity_is_unique(Relation table)
-{
-	return unique_key(table) != NULL;
+	*is_unique = columns != NULL;
+	return *is_unique ? columns : all_columns(table);
 }
 
 bool
@@ -149,10 +144,10 @@ add_columns(Bitmapset *columns, Relation index)
 }
 
 Bitmapset *
-raft_identity_unique_columns(Relation table)
+raft_identity_unique_columns(Relation table, const Bitmapset *key)
 {
 	List	   *indexes = RelationGetIndexList(table);
-	Bitmapset  *columns = raft_identity_columns(table);
+	Bitmapset  *columns = bms_copy(key);
 	ListCell   *cell;
 
 	foreach(cell, indexes)
@@ -167,9 +162,8 @@ raft_identity_unique_columns(Relation table)
 	return columns;
 }
 
-/* A search that disregards references (search.c) might take the new version for the old one. */
 bool
-raft_identity_allows_successors(Relation table)
+raft_identity_allows_duplicates(Relation table)
 {
 	List	   *indexes = RelationGetIndexList(table);
 	bool		allows = true;
@@ -183,5 +177,5 @@ raft_identity_allows_successors(Relation table)
 		index_close(index, AccessShareLock);
 	}
 	list_free(indexes);
-	return allows && !raft_identity_has_references(table);
+	return allows;
 }

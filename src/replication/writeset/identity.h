@@ -14,8 +14,7 @@
 #include "utils/relcache.h"
 
 /* The numbers of the key's columns: those of a unique index if one is suitable, else all. */
-extern Bitmapset *raft_identity_columns(Relation table);
-extern bool raft_identity_is_unique(Relation table);
+extern Bitmapset *raft_identity_columns(Relation table, bool *is_unique);
 
 /* Does a column have values of regclass or the like? */
 extern bool raft_identity_has_references(Relation table);
@@ -24,9 +23,9 @@ extern bool raft_identity_has_references(Relation table);
  * Numbers of the columns on which the key, or a unique or exclusion index, depends.
  * An update that changes none of them cannot collide with another row.
  */
-extern Bitmapset *raft_identity_unique_columns(Relation table);
+extern Bitmapset *raft_identity_unique_columns(Relation table, const Bitmapset *key);
 
-/* Can a new version of any row be inserted before the old ones have been found and deleted? */
-extern bool raft_identity_allows_successors(Relation table);
+/* Has the table no unique or exclusion index, so that a row's versions cannot collide? */
+extern bool raft_identity_allows_duplicates(Relation table);
 
 #endif							/* RAFT_WRITESET_IDENTITY_H */

@@ -59,11 +59,11 @@ look_up(RaftLayout *layout, Relation table)
 	MemoryContext context = MemoryContextSwitchTo(layouts_context);
 
 	*layout = (RaftLayout) {.table = RelationGetRelid(table)};
-	layout->key = raft_identity_columns(table);
-	layout->unique = raft_identity_unique_columns(table);
-	layout->has_unique_key = raft_identity_is_unique(table);
+	layout->key = raft_identity_columns(table, &layout->has_unique_key);
+	layout->unique = raft_identity_unique_columns(table, layout->key);
 	layout->has_references = raft_identity_has_references(table);
-	layout->has_successors = raft_identity_allows_successors(table);
+	/* a search that disregards references (search.c) might take the new version for the old one */
+	layout->has_successors = !layout->has_references && raft_identity_allows_duplicates(table);
 	layout->needs_path = raft_path_is_needed(table);
 	raft_assert(bms_is_subset(layout->key, layout->unique));
 	initStringInfo(&layout->heading);

@@ -502,7 +502,7 @@ apply_table(RaftTargets *targets, RaftDecoder *decoder, const RaftDecodedTable *
 		raft_path_use_writers(table, decoded->search_path);
 	if (target == NULL)
 		target = add_target(targets, decoder, decoded, table);
-	if (targets->are_many && target->bulk == NULL)
+	if ((targets->are_many || targets->continued != NULL) && target->bulk == NULL)
 	{
 		MemoryContext old_context = MemoryContextSwitchTo(target->context);
 

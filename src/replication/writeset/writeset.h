@@ -47,7 +47,7 @@ typedef struct RaftTargets
 	MemoryContext context;		/* below that of the transaction; NULL = none is open */
 	List	   *open;
 	struct Target *continued;	/* the next segment has more of its rows; NULL = none */
-	bool		are_many;		/* for the caller to set: the rows fill many pages */
+	bool		are_many;		/* the caller may know that the rows fill many pages */
 } RaftTargets;
 
 /*

@@ -253,6 +253,7 @@ OBJS = \
 	src/replication/writeset/strays.o \
 	src/replication/writeset/tids.o \
 	src/replication/writeset/unseen.o \
+	src/replication/writeset/unseen_catalogs.o \
 	src/replication/writeset/values.o \
 	src/replication/writeset/versions.o \
 	src/server/catalog/applied.o \

@@ -11,7 +11,7 @@
  *	  a replicated table, or pg_largeobject		versions.c finds the rows, and they are sent
  *	  a materialized view						likewise, as for REFRESH .. CONCURRENTLY
  *	  a table without its capture triggers		an error
- *	  a catalog									an error, unless a statement is writing it
+ *	  a catalog									see unseen_catalogs.c
  *	  something that only this node has			nothing
  *
  * A count that differs for no such reason, as after a failed speculative insertion, only costs a
@@ -23,20 +23,7 @@
 
 #include "access/parallel.h"
 #include "access/relation.h"
-#include "access/sysattr.h"
-#include "catalog/namespace.h"
 #include "catalog/pg_class.h"
-#include "catalog/pg_depend.h"
-#include "catalog/pg_description.h"
-#include "catalog/pg_init_privs.h"
-#include "catalog/pg_replication_origin.h"
-#include "catalog/pg_seclabel.h"
-#include "catalog/pg_shdepend.h"
-#include "catalog/pg_shseclabel.h"
-#include "catalog/pg_statistic.h"
-#include "catalog/pg_statistic_ext_data.h"
-#include "catalog/pg_subscription.h"
-#include "catalog/pg_subscription_rel.h"
 #include "commands/extension.h"
 #include "miscadmin.h"
 #include "port/pg_bitutils.h"
@@ -44,6 +31,7 @@
 #include "replication/writeset/replicated.h"
 #include "replication/writeset/touched.h"
 #include "replication/writeset/unseen.h"
+#include "replication/writeset/unseen_catalogs.h"
 #include "replication/writeset/versions.h"
 #include "server/catalog/node.h"
 #include "server/group/group.h"
@@ -88,13 +76,6 @@ typedef struct Account
 	RaftMoment	since;			/* but not from before this */
 } Account;
 
-/* A reason for writing catalogs.  It lasts until the next comparison that is not rolled back. */
-typedef struct Reason
-{
-	bool		is_given;
-	TransactionId used_by;
-} Reason;
-
 /* Of the current transaction; the accounts are in its memory context. */
 static struct
 {
@@ -105,20 +86,13 @@ static struct
 	int			changed_level;	/* those of the levels outside this one need no look */
 	TransactionId watched_by;	/* the newest tally that a watch of an outer level relies on */
 	RaftMoment	compared;		/* when the counts were last compared */
-	Reason		any_catalog;
-	Reason		large_object;	/* was created or removed */
 	bool		is_local;		/* raft_pg.local_writes, when we last looked */
 	bool		has_local;
 	List	   *overtaken;		/* Account: written while a row there was not noted yet */
-	Oid			refused;		/* a catalog that SQL has changed, */
-	TransactionId refused_in;	/* in a (sub)transaction that therefore must not commit */
 }			own;
 
 /* How many statements that write catalogs are running.  Some consist of several transactions. */
 static int	depth = 0;
-
-/* The session's schema for temporary objects at the last comparison or commit. */
-static Oid	temporary_schema = InvalidOid;
 
 /* --- counts --- */
 
@@ -270,110 +244,6 @@ raft_unseen_accept_table(Oid table)
 	account->is_postponed = false;
 }
 
-void
-raft_unseen_accept_catalogs(void)
-{
-	own.any_catalog = (Reason) {true, InvalidTransactionId};
-}
-
-/* --- catalogs --- */
-
-static bool
-holds(const Reason *reason)
-{
-	return reason->is_given && !raft_touched_by(reason->used_by);
-}
-
-static void
-use_up(Reason *reason)
-{
-	if (holds(reason))
-		reason->used_by = GetCurrentTransactionId();
-}
-
-/* raft_pg's label in pg_shseclabel says that this server has a node. */
-static bool
-is_local_catalog(Oid catalog)
-{
-	return catalog == StatisticRelationId || catalog == StatisticExtDataRelationId ||
-		catalog == ReplicationOriginRelationId || catalog == SubscriptionRelationId ||
-		catalog == SubscriptionRelRelationId || catalog == SharedSecLabelRelationId;
-}
-
-static bool
-describes_large_objects(Oid catalog)
-{
-	return catalog == LargeObjectMetadataRelationId || catalog == SharedDependRelationId ||
-		catalog == DependRelationId || catalog == DescriptionRelationId ||
-		catalog == SecLabelRelationId || catalog == InitPrivsRelationId;
-}
-
-/* Even current_schema() can create the schema for temporary objects, and empty it. */
-static bool
-has_new_temporary_schema(void)
-{
-	Oid			before = temporary_schema;
-	Oid			toast;
-
-	GetTempNamespaceState(&temporary_schema, &toast);
-	return temporary_schema != before;
-}
-
-static void
-refuse_catalog(Oid catalog)
-{
-	ereport(ERROR,
-			(errcode(ERRCODE_FEATURE_NOT_SUPPORTED),
-			 errmsg("cannot replicate a direct change of system catalog \"%s\"",
-					get_rel_name(catalog)),
-			 errdetail("Other nodes replay only statements such as CREATE and ALTER."),
-			 errhint("Use such a statement, or make the change on each node with \"raft_pg.local_writes\" on.")));
-}
-
-static void
-check_catalog(Oid catalog)
-{
-	if (holds(&own.large_object) && describes_large_objects(catalog))
-		return;
-	if (depth == 0 && !holds(&own.any_catalog) && !is_local_catalog(catalog) &&
-		!raft_touched_by(own.refused_in))
-		refuse_catalog(catalog);
-	own.has_local = true;		/* perhaps */
-}
-
-bool
-raft_unseen_is_estimate(const RaftPermissions *wanted)
-{
-	int			column = -1;
-
-	if (wanted->relid != RelationRelationId ||
-		(wanted->requiredPerms & (ACL_INSERT | ACL_DELETE)) != 0)
-		return false;
-	while ((column = bms_next_member(wanted->updatedCols, column)) >= 0)
-	{
-		AttrNumber	number = column + FirstLowInvalidHeapAttributeNumber;
-
-		if (number != Anum_pg_class_relpages && number != Anum_pg_class_reltuples &&
-			number != Anum_pg_class_relallvisible)
-			return false;
-	}
-	return true;
-}
-
-/* A transaction block may yet roll the change back, and then differs in nothing from one server. */
-void
-raft_unseen_check_write(Oid relation)
-{
-	if (relation >= FirstNormalObjectId || raft_is_worker || raft_local_writes ||
-		get_rel_relkind(relation) != RELKIND_RELATION || is_local_catalog(relation) ||
-		!raft_replicates_database() || raft_touched_by(own.refused_in))
-		return;
-	if (!IsTransactionBlock() || XactReadOnly)
-		refuse_catalog(relation);
-	own.refused = relation;
-	own.refused_in = GetCurrentTransactionId();
-}
-
 /* --- tables --- */
 
 static void
@@ -431,7 +301,7 @@ settle(Oid relation, RaftMoment since, bool is_commit)
 	else if (relation == LargeObjectRelationId || raft_is_replicated(relation))
 		return search_table(relation, since, is_commit);
 	else if (relation < FirstNormalObjectId)
-		check_catalog(relation);
+		own.has_local |= raft_unseen_catalogs_check(relation, depth > 0);
 	else
 		own.has_local = true;	/* in schema raft */
 	return true;
@@ -551,8 +421,7 @@ compare(bool is_commit)
 		return;
 	if (!creating_extension)
 		raft_touched_release();
-	if (has_new_temporary_schema())
-		raft_unseen_accept_catalogs();
+	raft_unseen_catalogs_before_comparison();
 	level = pgstat_get_xact_stack_level(GetCurrentTransactionNestLevel());
 	if (is_commit)
 	{
@@ -562,8 +431,7 @@ compare(bool is_commit)
 	}
 	add_watches(level);
 	compare_watches();
-	use_up(&own.any_catalog);
-	use_up(&own.large_object);
+	raft_unseen_catalogs_after_comparison();
 	own.compared = raft_versions_now();
 }
 
@@ -633,7 +501,7 @@ is_temporary(Oid relation)
 static void
 note_large_object(Oid object, bool is_new)
 {
-	own.large_object = (Reason) {true, InvalidTransactionId};
+	raft_unseen_catalogs_accept_large_object();
 	if (!own.is_local && raft_replicates_database())
 		raft_large_objects_note(object, is_new);
 }
@@ -734,10 +602,9 @@ raft_unseen_subxact_event(SubXactEvent event)
 void
 raft_unseen_xact_event(XactEvent event)
 {
+	raft_unseen_catalogs_xact_event(event);
 	if (event == XACT_EVENT_PRE_COMMIT || event == XACT_EVENT_PRE_PREPARE)
 	{
-		if (raft_touched_by(own.refused_in))
-			refuse_catalog(own.refused);
 		check_counts();
 		compare(true);
 	}
@@ -745,8 +612,6 @@ raft_unseen_xact_event(XactEvent event)
 	{
 		memset(&own, 0, sizeof(own));
 		raft_versions_forget();
-		if (event == XACT_EVENT_COMMIT)
-			(void) has_new_temporary_schema();
 		if (lacks_counts())
 			pgstat_track_counts = true;
 	}

@@ -215,6 +215,8 @@ OBJS = \
 	src/replication/snapshot/loops.o \
 	src/replication/snapshot/many_locks.o \
 	src/replication/snapshot/missing.o \
+	src/replication/snapshot/nesting.o \
+	src/replication/snapshot/own_objects.o \
 	src/replication/snapshot/partitions.o \
 	src/replication/snapshot/portable_tree.o \
 	src/replication/snapshot/position.o \

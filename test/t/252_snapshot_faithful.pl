@@ -281,6 +281,22 @@ sql($leader, q{
 $cluster->client($leader)
   ->query(q{CREATE UNIQUE INDEX CONCURRENTLY failed ON mixed (n) WHERE w IS DISTINCT FROM 'x'});
 
+# DEEP is parsed in pieces.  DEEPER must be: with its parentheses it is too deep for the parser.
+# A build for debugging has no stack for that.
+my $deeper = sql($leader, 'SHOW debug_assertions') eq 'on' ? 1100 : 5100;
+sql($leader, q{
+	CREATE FUNCTION innermost(boolean) RETURNS boolean IMMUTABLE RETURN $1;
+	CREATE TABLE denied (b boolean DEFAULT (DEEP(true)) CHECK (DEEP(b)), c boolean GENERATED ALWAYS AS (DEEP(b)) STORED,
+		EXCLUDE ((DEEP(b)) WITH =) WHERE (DEEP(b)));
+	CREATE INDEX ON denied ((DEEP(b))) WHERE DEEP(b); CREATE POLICY denial ON denied USING (DEEP(b)) WITH CHECK (DEEP(b));
+	CREATE STATISTICS denials ON (DEEP(b)) FROM denied; CREATE DOMAIN denying AS boolean DEFAULT (DEEP(true)) CHECK (DEEP(VALUE));
+	CREATE RULE denial AS ON DELETE TO denied DO (SELECT DEEP(old.b); NOTIFY denial);
+	CREATE TRIGGER denial BEFORE UPDATE ON denied FOR EACH ROW WHEN (DEEP(new.b)) EXECUTE FUNCTION suppress_redundant_updates_trigger();
+	CREATE FUNCTION deny(b boolean = DEEP(true)) RETURNS boolean RETURN DEEP(b);
+	CREATE VIEW denial AS SELECT DEEPER((SELECT b)) FROM denied; CREATE MATERIALIZED VIEW kept_denial AS SELECT DEEP(true);
+	CREATE TABLE by_denial (b boolean) PARTITION BY LIST ((DEEP(b))); INSERT INTO denied VALUES (true)}
+	  =~ s/DEEP(ER)?/'NOT ' x ($1 ? $deeper : 510) . 'innermost'/ger);
+
 # --- a key that would no longer be compressed ---
 
 sql($leader, q{
@@ -341,6 +357,21 @@ sql($leader, q{
 	COMMENT ON TABLE pg_class IS 'ours'; COMMENT ON COLUMN information_schema.tables.table_name IS 'ours too'}
 );
 
+sql($leader, q{
+	DROP VIEW pg_stat_xact_all_tables CASCADE; DROP COLLATION IF EXISTS "en-x-icu"; DROP TEXT SEARCH CONFIGURATION danish;
+	ALTER TEXT SEARCH CONFIGURATION dutch ALTER MAPPING REPLACE dutch_stem WITH simple; DROP TEXT SEARCH DICTIONARY dutch_stem;
+	ALTER FUNCTION pg_sleep RENAME TO pg_nap; ALTER FUNCTION sind RENAME TO other; ALTER FUNCTION cosd RENAME TO sind;
+	CREATE FUNCTION pg_catalog.cosd(float8) RETURNS float8 RETURN 7; ALTER COLLATION ucs_basic RENAME TO basic;
+	ALTER VIEW information_schema.views RENAME TO sights; ALTER TEXT SEARCH CONFIGURATION french RENAME TO gallic;
+	CREATE OR REPLACE VIEW pg_catalog.pg_cursors WITH (security_barrier) AS SELECT *, 1 AS added FROM pg_cursor()
+		WHERE name::varchar IN ('a', 'b');
+	CREATE VIEW uses_own AS SELECT added, sind(0), to_tsvector('gallic', table_name) FROM pg_cursors, information_schema.sights;
+	CREATE FUNCTION is_shown(citext) RETURNS boolean IMMUTABLE RETURN $1 <> 'secret';
+	CREATE OR REPLACE VIEW pg_catalog.pg_config AS SELECT * FROM pg_config() WHERE is_shown(nullif(name::citext, 'x'));
+	CREATE OR REPLACE FUNCTION pg_catalog.bit_length(text) RETURNS int IMMUTABLE RETURN is_shown($1::citext)::int;
+	CREATE TABLE by_bits AS SELECT 'a'::text AS word; CREATE INDEX ON by_bits (bit_length(word))}
+) if !$ENV{OLD_BIN};
+
 # Without a provider there is no statement for it.
 $cluster->catch_up;
 sql($_, q{SET raft_pg.local_writes = on;
@@ -349,6 +380,11 @@ sql($_, q{SET raft_pg.local_writes = on;
 
 my $catalogs = slurp_file("$FindBin::RealBin/lib/catalogs.sql");
 my $invalid  = 'SELECT indexrelid::regclass::text FROM pg_index WHERE NOT indisvalid ORDER BY 1';
+my $own      = q{
+	SELECT oid::regclass, reloptions, md5(pg_get_viewdef(oid)) FROM pg_class WHERE relkind = 'v' AND oid < 16384;
+	SELECT oid::regprocedure, md5(pg_get_functiondef(oid)) FROM pg_proc WHERE prokind = 'f' AND oid < 16384;
+	SELECT collname FROM pg_collation; SELECT cfgname FROM pg_ts_config; SELECT dictname FROM pg_ts_dict;
+	SELECT typname FROM pg_type WHERE oid < 16384};
 
 # What two major versions have in common.
 sub rows_of
@@ -356,6 +392,19 @@ sub rows_of
 	my ($name) = @_;
 
 	return [ sort { $a cmp $b } RaftDump::dumped($cluster->node($name), '--data-only') ];
+}
+
+sub same_lines
+{
+	my ($name, $query, $what) = @_;
+	my %ours   = map { $_ => 1 } split /\n/, sql($leader, $query);
+	my %theirs = map { $_ => 1 } split /\n/, sql($name,   $query);
+
+	return is(
+		join("\n",
+			(map { "- $_" } grep { !$theirs{$_} } sort keys %ours),
+			(map { "+ $_" } grep { !$ours{$_} } sort keys %theirs)),
+		'', $what);
 }
 
 sub same
@@ -367,14 +416,7 @@ sub same
 	  if $ENV{OLD_BIN} && $name eq 'c';
 	$cluster->wait_until('the indexes to be built',
 		sub { sql($name, $invalid) eq sql($leader, $invalid) });
-	my %ours   = map { $_ => 1 } split /\n/, sql($leader, $catalogs);
-	my %theirs = map { $_ => 1 } split /\n/, sql($name,   $catalogs);
-
-	is( join("\n",
-			(map { "- $_" } grep { !$theirs{$_} } sort keys %ours),
-			(map { "+ $_" } grep { !$ours{$_} } sort keys %theirs)),
-		'',
-		"$what: the catalogs are equal");
+	same_lines($name, $catalogs, "$what: the catalogs are equal");
 
 	# pg_dump names a partition's disabled internal trigger, whose name contains its OID
 	is(RaftDump::difference($cluster, $leader, $name) =~ s/^.*"RI_ConstraintTrigger.*\n?//gmr,
@@ -418,6 +460,8 @@ is( sql('c',
 		FROM pg_proc WHERE oid = 'lower(text)'::regprocedure}),
 	'ours||ours too|t|3|f',
 	"PostgreSQL's objects have their comments, properties and privileges") if !$ENV{OLD_BIN};
+same_lines('c', $own, 'and their names and definitions, unless they are dropped') if !$ENV{OLD_BIN};
+is(sql('c', 'TABLE denial; SELECT deny()'), "t\nt", 'expressions of any depth are copied');
 unlike(
 	slurp_file($cluster->node('c')->logfile),
 	qr/LOG:  half runs as/,
@@ -432,10 +476,14 @@ if ($ENV{OLD_BIN})
 is($error->{M}, undef, 'a node that has all of this is repaired');
 same($follower, 'a copy of a copy');
 
-# --- PostgreSQL's objects get their owner back, and a view is too deep for max_stack_depth ---
+# --- PostgreSQL's objects are put back, and a view is too deep for max_stack_depth ---
 
-sql($follower,
-	'SET raft_pg.local_writes = on; ALTER FUNCTION pg_catalog.btrim(text) OWNER TO alice');
+sql($follower, q{
+	SET raft_pg.local_writes = on; ALTER FUNCTION pg_catalog.btrim(text) OWNER TO alice;
+	ALTER FUNCTION tand RENAME TO mine; ALTER VIEW pg_stat_ssl RENAME TO mine; ALTER VIEW pg_rules RENAME rulename TO mine;
+	CREATE OR REPLACE VIEW pg_catalog.pg_locks AS SELECT *, 'sad'::mood AS mine FROM pg_lock_status();
+	CREATE OR REPLACE FUNCTION pg_catalog.bit_length(mine bytea DEFAULT '') RETURNS int RETURN innermost(true)::int}
+);
 sql($_, q{ALTER SYSTEM SET max_stack_depth = '500kB'; SELECT pg_reload_conf()}) foreach qw(a b);
 sql($leader, q{
 	SET max_stack_depth = '500kB';
@@ -447,6 +495,7 @@ is($cluster->client($follower)->query("SELECT raft_repair('$leader')")->{error}{
 	undef, 'a view is copied although printing it takes more stack than defining it');
 is(sql($follower, q{SELECT proowner FROM pg_proc WHERE oid = 'btrim(text)'::regprocedure}),
 	10, 'a function of PostgreSQL belongs to the first role again');
+same_lines($follower, $own, 'changes that only this node had are undone');
 sql($_, 'ALTER SYSTEM RESET max_stack_depth; SELECT pg_reload_conf()') foreach qw(a b);
 
 # --- later DDL finds what it has found on the leader ---
@@ -455,6 +504,7 @@ sql($leader, q{
 	ALTER EXTENSION drawer UPDATE TO '2'; DROP INDEX a_newer;
 	CREATE TABLE target_new PARTITION OF target FOR VALUES IN (3);
 	ALTER TABLE source DETACH PARTITION source_1; ALTER TABLE source_1 DROP CONSTRAINT own_name;
+	CREATE OR REPLACE FUNCTION pg_catalog.bit_length(text) RETURNS int IMMUTABLE RETURN 1;
 	DROP EXTENSION citext CASCADE; DROP FUNCTION unit CASCADE}
 );
 same('c', 'after more DDL');

@@ -198,12 +198,6 @@ typedef struct Correction
 
 #define IS_FROM_INITDB(oid)		" " oid " < " RAFT_FIRST_USER_OID
 
-/* Lower OIDs are the same on all servers of one major version. */
-#define FIRST_VARYING_OID		CppAsString2(FirstUnpinnedObjectId)
-#define NAME_OF_OWN(class, id) \
-	"CASE WHEN " id " < " FIRST_VARYING_OID " THEN " id "::text" \
-	" ELSE (pg_identify_object(" class ", " id ", 0)).identity END"
-
 /* A configuration that the source's version lacks stays as it is. */
 #define MAPPINGS \
 	"(SELECT c.oid, maptokentype, mapseqno, d.oid FROM json_to_recordset($1)" \
@@ -221,15 +215,16 @@ typedef struct Correction
 	" AND (objid, refobjid) NOT IN (SELECT mapcfg, mapdict FROM pg_ts_config_map);" \
 	"INSERT INTO pg_depend SELECT 'pg_ts_config'::regclass::oid, mapcfg, 0," \
 	"  'pg_ts_dict'::regclass::oid, mapdict, 0, 'n'::\"char\" FROM pg_ts_config_map" \
-	"  WHERE mapdict >= " FIRST_VARYING_OID \
+	"  WHERE mapdict >= " RAFT_FIRST_VARYING_OID \
 	" EXCEPT SELECT * FROM pg_depend WHERE classid = 'pg_ts_config'::regclass"
 
 /* initdb describes the collations that it finds on its server. */
 #define IS_OWN_COMMENT \
 	IS_FROM_INITDB("objoid") " AND NOT" MAY_STAY("classoid") \
 	" AND classoid <> 'pg_largeobject'::regclass" \
-	" AND (classoid <> 'pg_collation'::regclass OR objoid < " FIRST_VARYING_OID ")"
-#define OWN_COMMENT		"classoid, " NAME_OF_OWN("classoid", "objoid") ", objsubid, description"
+	" AND (classoid <> 'pg_collation'::regclass OR objoid < " RAFT_FIRST_VARYING_OID ")"
+#define OWN_COMMENT \
+	"classoid, " RAFT_NAME_OF_OWN("classoid", "objoid") ", objsubid, description"
 #define OWN_COMMENTS_THERE \
 	"SELECT * FROM json_to_recordset($1) s(class oid, name text, sub integer, comment text)"
 #define OWN_COMMENTS \
@@ -240,7 +235,7 @@ typedef struct Correction
 	"INSERT INTO pg_description SELECT coalesce(id, name::oid), class, sub, comment" \
 	" FROM (" OWN_COMMENTS_THERE \
 	"  EXCEPT SELECT " OWN_COMMENT " FROM pg_description WHERE" IS_OWN_COMMENT ") m" \
-	" LEFT JOIN (SELECT class, id, " NAME_OF_OWN("class", "id") " AS name" \
+	" LEFT JOIN (SELECT class, id, " RAFT_NAME_OF_OWN("class", "id") " AS name" \
 	"  FROM (SELECT classid, objid FROM pg_depend" \
 	"   UNION SELECT refclassid, refobjid FROM pg_depend) a(class, id)" \
 	"  WHERE" IS_FROM_INITDB("id") ") o USING (class, name)" \
@@ -251,7 +246,7 @@ static const Correction of_own_objects[] = {
 	{TEXT_SEARCH_MAPPINGS},
 	{COLUMNS("pg_ts_dict", " WHERE" IS_FROM_INITDB("x.oid"), "x.oid::regdictionary",
 			 "ARRAY[dictinitoption]", "dictinitoption = v[1]")},
-	{COLUMNS("pg_proc", " WHERE" IS_FROM_INITDB("x.oid"), NAME_OF_OWN("x.tableoid", "x.oid"),
+	{COLUMNS("pg_proc", " WHERE" IS_FROM_INITDB("x.oid"), RAFT_NAME_OF_OWN("x.tableoid", "x.oid"),
 			 "ARRAY[procost::text, prorows::text, prosecdef::text, proleakproof::text,"
 			 " proisstrict::text, provolatile::text, proparallel::text, proconfig::text]",
 			 "procost = v[1]::real, prorows = v[2]::real, prosecdef = v[3]::boolean,"
@@ -337,7 +332,7 @@ static const Correction corrections[] = {
 /* These go with the source's trees: see trees.c.  The columns of a view must fit its query. */
 static const Correction for_trees[] = {
 	{NEEDLESS_DEPENDENCIES},
-	{COLUMNS("pg_attribute", RAFT_OF_RELATION("attrelid") " AND relkind IN ('v', 'm')",
+	{COLUMNS("pg_attribute", RAFT_OF_ANY_RELATION("attrelid") " AND relkind IN ('v', 'm')",
 			 "attrelid::regclass, attnum",
 			 "ARRAY[atttypid::regtype::text, atttypmod::text, attcollation::regcollation::text,"
 			 " attlen::text, attbyval::text, attalign::text, attstorage::text]",

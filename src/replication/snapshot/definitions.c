@@ -25,11 +25,11 @@
 #include "replication/snapshot/functions.h"
 #include "replication/snapshot/loops.h"
 #include "replication/snapshot/many_locks.h"
+#include "replication/snapshot/nesting.h"
 #include "replication/snapshot/partitions.h"
 #include "replication/snapshot/remote.h"
 #include "replication/snapshot/trees.h"
 #include "server/catalog/node.h"
-#include "tcop/tcopprot.h"
 #include "util/assert.h"
 #include "util/privileges.h"
 #include "utils/builtins.h"
@@ -137,7 +137,7 @@ raft_definitions_add(RaftDefinitions *definitions, const char *script)
 	MemoryContext trees =
 		AllocSetContextCreate(CurrentMemoryContext, "raft_pg script", ALLOCSET_DEFAULT_SIZES);
 	MemoryContext context = MemoryContextSwitchTo(trees);
-	List	   *statements = pg_parse_query(script);
+	List	   *statements = raft_nesting_outline(script);
 	bool		is_after = false;
 	ListCell   *cell;
 
@@ -172,7 +172,8 @@ execute(const char *statement)
 	raft_restrict_functions(true);
 	is_executing = true;
 	SPI_connect();
-	if (SPI_execute(raft_trees_unqualify(statement), false, 0) < 0)
+	statement = raft_trees_unqualify(statement);
+	if (!raft_nesting_execute(statement) && SPI_execute(statement, false, 0) < 0)
 		elog(ERROR, "could not execute the definitions: %s", SPI_result_code_string(SPI_result));
 	SPI_finish();
 	is_executing = false;

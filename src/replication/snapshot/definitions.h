@@ -18,6 +18,7 @@
 typedef struct RaftDefinitions
 {
 	bool		is_whole;		/* they cover the whole database, and not single tables */
+	List	   *releases;		/* before the old objects are dropped */
 	List	   *schemas;
 	PGresult   *extensions;		/* those that are created empty; NULL = none was read */
 	List	   *before;			/* what must exist before the rows are copied */

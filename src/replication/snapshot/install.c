@@ -440,6 +440,7 @@ replace_objects(const RaftSourceState *state)
 		error_context_stack = &callback;
 	raft_locks_begin();
 	lock_writers_out(state->items);
+	raft_definitions_execute(state->definitions.releases);
 	if (!state->is_alike)
 		raft_replaced_drop(state->items);
 	raft_create_missing(&state->definitions, state->grants);

@@ -19,6 +19,7 @@
 #include "replication/snapshot/functions.h"
 #include "replication/snapshot/loops.h"
 #include "replication/snapshot/missing.h"
+#include "replication/snapshot/own_objects.h"
 #include "replication/snapshot/progress.h"
 #include "replication/snapshot/remote.h"
 #include "replication/snapshot/system_objects.h"
@@ -188,7 +189,7 @@ read_database(const RaftGroupMember *source, RaftDefinitions *definitions)
 	definitions->after = add_statements(definitions->after, FOREIGN_KEYS);
 	definitions->after = add_statements(definitions->after, STATISTICS_OF_EXCLUSIONS);
 	raft_functions_read();
-	raft_trees_read();
+	raft_trees_read(raft_own_objects_read(definitions));
 	definitions->unfinished = raft_unfinished_read();
 	definitions->corrections = raft_corrections_read();
 	definitions->own_corrections = raft_corrections_read_own();

@@ -202,9 +202,9 @@ drop_tables(List *items)
 
 /* --- its locks --- */
 
-/* In the order in which a reader locks them. */
+/* In the order in which a reader locks them.  The view pg_locks may use what we have dropped. */
 #define LOCKED_RELATIONS \
-	"SELECT c.oid FROM pg_locks l JOIN pg_class c ON c.oid = l.relation" \
+	"SELECT c.oid FROM pg_lock_status() l JOIN pg_class c ON c.oid = l.relation" \
 	" WHERE l.pid = pg_backend_pid() AND l.locktype = 'relation'" \
 	"  AND l.mode = 'AccessExclusiveLock' ORDER BY c.relkind IN ('i', 'I', 't'), c.oid"
 

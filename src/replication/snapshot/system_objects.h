@@ -15,6 +15,12 @@
 /* Lower OIDs are from initdb. */
 #define RAFT_FIRST_USER_OID		CppAsString2(FirstNormalObjectId)
 
+/* Lower OIDs are the same on all servers of one major version. */
+#define RAFT_FIRST_VARYING_OID	CppAsString2(FirstUnpinnedObjectId)
+#define RAFT_NAME_OF_OWN(class, id) \
+	"CASE WHEN " id " < " RAFT_FIRST_VARYING_OID " THEN " id "::text" \
+	" ELSE (pg_identify_object(" class ", " id ", 0)).identity END"
+
 #define RAFT_EXTENSION_OID \
 	"(SELECT oid FROM pg_extension WHERE extname = '" RAFT_EXTENSION "')"
 
@@ -29,6 +35,10 @@
 #define RAFT_IN_SCHEMA(schema)	" WHERE" RAFT_IS_COPIED("x.oid", schema)
 #define RAFT_OF_RELATION(oid) \
 	" JOIN pg_class c ON c.oid = " oid " WHERE" RAFT_IS_COPIED("c.oid", "c.relnamespace")
+
+/* Likewise, but also PostgreSQL's own. */
+#define RAFT_OF_ANY_RELATION(oid) \
+	" JOIN pg_class c ON c.oid = " oid " WHERE c.relnamespace NOT IN " RAFT_LOCAL_SCHEMAS
 
 /* Conditions on pg_namespace: no snapshot has the schema; initdb has made it for itself. */
 #define RAFT_IS_TRANSIENT_SCHEMA	" nspname ~ '^(pg_temp_|pg_toast)'"

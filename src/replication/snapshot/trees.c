@@ -6,7 +6,7 @@
  * What PostgreSQL parses from a dump is not always what it has stored: an XML constant loses its
  * declaration, casts and parentheses move.  So from a source of the same major version we take the
  * stored trees themselves (portable_tree.c).  Otherwise those from the dump stay, without the
- * covers of covers.c.  All these objects are new, so no other session has them in a cache.
+ * covers of covers.c.  All these objects are new or redefined, so no cache keeps an old tree.
  *
  *-------------------------------------------------------------------------
  */
@@ -53,8 +53,8 @@ typedef struct Column
 
 #define ITSELF		"x.tableoid, x.oid"
 #define RELATION	"c.tableoid, c.oid"
-#define FUNCTIONS	RAFT_IN_SCHEMA("pronamespace") IS_NOT_OWN(ITSELF)
-#define RULES		RAFT_OF_RELATION("ev_class") IS_NOT_OWN(RELATION)
+#define FUNCTIONS	" WHERE pronamespace NOT IN " RAFT_LOCAL_SCHEMAS IS_NOT_OWN(ITSELF)
+#define RULES		RAFT_OF_ANY_RELATION("ev_class") IS_NOT_OWN(RELATION)
 #define DEFAULTS(among_stored) \
 	RAFT_OF_RELATION("adrelid") " AND x.oid" among_stored "(SELECT d.oid FROM pg_attrdef d" \
 	" JOIN pg_attribute ON (attrelid, attnum) = (adrelid, adnum) WHERE attgenerated = 's')"
@@ -116,31 +116,35 @@ static struct
 
 /* A query for the identity of each row that has a tree, and one more value, as strcmp() sorts. */
 static char *
-select_rows(const Column *column, const char *value)
+select_rows(const Column *column, const char *value, const char *condition)
 {
 	return psprintf("SELECT (pg_identify_object(%s, 0)).identity COLLATE \"C\", %s FROM %s x %s"
-					" AND x.%s IS NOT NULL ORDER BY 1",
-					column->object, value, column->catalog, column->rest, column->name);
+					" AND x.%s IS NOT NULL AND %s ORDER BY 1",
+					column->object, value, column->catalog, column->rest, column->name, condition);
 }
 
+#define IS_DEFINED \
+	"(SELECT id >= " RAFT_FIRST_USER_OID " OR id IN (%s) FROM (SELECT %s) o(class, id))"
+
 static PGresult *
-read_column(const Column *column)
+read_column(const Column *column, const char *redefined)
 {
-	return raft_remote_query(select_rows(column, psprintf(RAFT_SCHEMA ".portable_tree(x.%s)",
-														  column->name)));
+	return raft_remote_query(select_rows(column,
+										 psprintf(RAFT_SCHEMA ".portable_tree(x.%s)", column->name),
+										 psprintf(IS_DEFINED, redefined, column->object)));
 }
 
 void
-raft_trees_read(void)
+raft_trees_read(const char *redefined)
 {
 	PGresult   *path;
 
 	if (!raft_remote_is_alike())
 		return;
 	for (int i = 0; i < (int) lengthof(columns); i++)
-		source.rows[i] = read_column(&columns[i]);
+		source.rows[i] = read_column(&columns[i], redefined);
 	for (int i = 0; i < (int) lengthof(index_columns); i++)
-		source.index_rows[i] = read_column(&index_columns[i]);
+		source.index_rows[i] = read_column(&index_columns[i], redefined);
 	source.comparisons = raft_remote_query(NAMES_OF_COMPARISONS);
 	path = raft_remote_query(SCHEMAS_OF_COMPARISONS);
 	source.search_path = raft_remote_value(path, 0, 0);
@@ -347,7 +351,7 @@ apply_column(const Column *column, const PGresult *theirs)
 	MemoryContext context;
 
 	SPI_connect();
-	if (SPI_execute(select_rows(column, "x.ctid"), false, 0) != SPI_OK_SELECT)
+	if (SPI_execute(select_rows(column, "x.ctid", "true"), false, 0) != SPI_OK_SELECT)
 		elog(ERROR, "could not read %s", column->catalog);
 	rows = SPI_tuptable;
 	context = AllocSetContextCreate(CurrentMemoryContext, "raft_pg tree", ALLOCSET_DEFAULT_SIZES);

@@ -12,8 +12,8 @@
 
 #include "nodes/parsenodes.h"
 
-/* Reads those of the source, if this node can use them. */
-extern void raft_trees_read(void);
+/* Reads those of the source, if this node can use them.  See own_objects.h for the argument. */
+extern void raft_trees_read(const char *redefined);
 
 /* Puts the source's expressions and predicate into a statement of pg_dump. */
 extern void raft_trees_give_index(IndexStmt *statement);

@@ -20,10 +20,10 @@
 #include "replication/indexes/invalid.h"
 #include "replication/indexes/path.h"
 #include "replication/snapshot/definitions.h"
+#include "replication/snapshot/nesting.h"
 #include "replication/snapshot/remote.h"
 #include "replication/snapshot/system_objects.h"
 #include "replication/snapshot/trees.h"
-#include "tcop/tcopprot.h"
 #include "util/catalog_rows.h"
 #include "util/privileges.h"
 #include "utils/builtins.h"
@@ -114,7 +114,7 @@ create_index(Oid table, const PGresult *rows, int row)
 
 	if (raft_is_name_of_copy(name))
 		return;
-	statement = linitial_node(RawStmt, pg_parse_query(text))->stmt;
+	statement = linitial_node(RawStmt, raft_nesting_parse(text))->stmt;
 	raft_trees_give_index(castNode(IndexStmt, statement));
 	raft_restrict_functions(true);
 	index = raft_invalid_define_parsed(table, name, text, statement);

@@ -16,8 +16,8 @@
 #include "catalog/namespace.h"
 #include "lib/stringinfo.h"
 #include "replication/snapshot/loops.h"
+#include "replication/snapshot/nesting.h"
 #include "replication/snapshot/remote.h"
-#include "tcop/tcopprot.h"
 #include "utils/builtins.h"
 #include "utils/memutils.h"
 
@@ -289,7 +289,7 @@ raft_upgrade_script_convert(const char *script)
 	initStringInfo(&conversion.defaults);
 	initStringInfo(&conversion.checks);
 	initStringInfo(&conversion.alterations);
-	foreach(cell, pg_parse_query(script))
+	foreach(cell, raft_nesting_outline(script))
 		convert(&conversion, lfirst_node(RawStmt, cell));
 	flush_indexes(&conversion);
 	appendStringInfo(&conversion.out, "%s%s", conversion.defaults.data, conversion.checks.data);

@@ -1412,7 +1412,7 @@ COMMENT ON COLUMN @extschema@.pg_stat_raft.session_commits
 COMMENT ON COLUMN @extschema@.pg_stat_raft.session_commit_bytes
     IS 'size of their write sets, as stored in the log';
 COMMENT ON COLUMN @extschema@.pg_stat_raft.session_commit_waits
-    IS 'those that had a majority, but had to wait until an earlier entry was visible here';
+    IS 'those that had a majority, but had to wait until an earlier commit group was visible here';
 COMMENT ON COLUMN @extschema@.pg_stat_raft.session_orphans
     IS 'replicated transactions that their sessions have given up during COMMIT, and that the '
        'applier has executed in their place';

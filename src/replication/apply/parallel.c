@@ -195,7 +195,7 @@ raft_parallel_apply(RaftBatch *batch, RaftIndex stored)
 		if (!raft_is_transaction(item->entry.kind) || !works_for(&item->entry.origin))
 			continue;
 
-		/* a part of a commit group has no chunks: they were discarded, but we have not learned */
+		/* an entry in a commit group has no chunks; the one that discards ours can be lost */
 		if (item->skipped_by != 0 || batch->known_in != 0 || !raft_batch_can_end(batch, i) ||
 			!raft_batch_can_end(batch, i + 1))
 			raft_parallel_stop(NULL);

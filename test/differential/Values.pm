@@ -164,6 +164,7 @@ sub of_base_type
 	my $name = $type->{bare};
 
 	return 'NULL' if $computed{$name} && !allowed('computed values');
+	return 'NULL' if $name eq 'xml'   && !allowed('xml');
 	return
 	  map { ref $_ ? "($$_)" : literal($_) }
 	  @{ $edges{$name} // $computed{$name} // die "type $name has no edge values" };

@@ -24,6 +24,9 @@ my @without = split /,/, $ENV{RAFT_LONG} && $ENV{RAFT_WITHOUT} || '';
 my $servers = Servers->new;
 my %shrunk;
 
+# A server may be built without libxml.
+push @without, 'xml' if $servers->admin('plain')->query(q{SELECT '<a/>'::xml})->{error};
+
 # Keeps a finding's script beside the servers' logs, and returns it.
 sub keep
 {
@@ -145,8 +148,13 @@ passes(
 	'the edge values of every type are stored, found and copied');
 is(encode('UTF-8', join "\n", @refused), '', 'PostgreSQL accepts all of them');
 
+# A seed's script depends on the server's version, so it may take more seeds to see every event.
+my @events = $ENV{RAFT_LONG} ? () : qw(transfer repair join);
 %Trial::counts = ();
-for (my $n = $job - 1; $n * $per_seed < $count; $n += $jobs)
+for (
+	my $n = $job - 1;
+	$n * $per_seed < $count || $n < 10 && grep { !$Trial::counts{$_} } @events;
+	$n += $jobs)
 {
 	my $seed    = $first + $n;
 	my %options = (seed => $seed, transactions => $per_seed, without => \@without);
@@ -156,6 +164,6 @@ for (my $n = $job - 1; $n * $per_seed < $count; $n += $jobs)
 }
 note('ran ', join ', ', map { "$_: $Trial::counts{$_}" } sort keys %Trial::counts);
 cmp_ok($Trial::counts{succeeded}, '>', 2 * $Trial::counts{failed}, 'most lines succeed');
-ok($Trial::counts{$_}, "there was a $_") foreach $ENV{RAFT_LONG} ? () : qw(transfer repair join);
+ok($Trial::counts{$_}, "there was a $_") foreach @events;
 
 done_testing();

@@ -112,7 +112,7 @@ sql($leader, q{
 	CREATE FUNCTION caller() RETURNS int IMMUTABLE LANGUAGE plpgsql AS 'BEGIN RETURN callee(); END';
 	CREATE UNLOGGED TABLE fleeting (id int); CREATE INDEX ON fleeting ((id + caller()));
 	CREATE TABLE divided (id int) PARTITION BY LIST (id); CREATE INDEX ON divided ((id + caller()))}
-);
+) if $cluster->node('c')->pg_version < 17;    # later versions cannot define them
 
 # --- columns and inheritance ---
 
@@ -296,6 +296,13 @@ sql($leader, q{
 	CREATE VIEW denial AS SELECT DEEPER((SELECT b)) FROM denied; CREATE MATERIALIZED VIEW kept_denial AS SELECT DEEP(true);
 	CREATE TABLE by_denial (b boolean) PARTITION BY LIST ((DEEP(b))); INSERT INTO denied VALUES (true)}
 	  =~ s/DEEP(ER)?/'NOT ' x ($1 ? $deeper : 510) . 'innermost'/ger);
+
+# --- names of NOT NULL that an object earlier in the dump has as well ---
+
+sql($leader, q{
+	CREATE TABLE model (id int NOT NULL); CREATE TABLE like_model (LIKE model);
+	CREATE DOMAIN sure AS int NOT NULL; CREATE DOMAIN less_sure AS int CONSTRAINT sure_not_null CHECK (VALUE > 0)}
+);
 
 # --- a key that would no longer be compressed ---
 

@@ -265,6 +265,10 @@ static const Correction of_own_objects[] = {
 static const Correction corrections[] = {
 	{NAME("pg_constraint", DERIVED_FOREIGN_KEYS, "root, conrelid::regclass, confrelid::regclass",
 		  "conname")},
+
+	/* pg_dump omits the usual name of NOT NULL, which a copy of the table may have taken by then */
+	{NAME("pg_constraint", RAFT_IN_SCHEMA("connamespace") " AND contype = 'n'",
+		  "conrelid::regclass, contypid::regtype, conkey", "conname")},
 	{NAME("pg_type", " JOIN pg_type e ON e.typarray = x.oid"
 		  " WHERE" RAFT_IS_COPIED("x.oid", "x.typnamespace"), "e.oid::regtype", "typname")},
 

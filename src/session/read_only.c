@@ -212,16 +212,17 @@ raft_read_only_authenticated(const Port *port)
  * Makes the current transaction read-only, or lets it write.  An MVCC snapshot taken while it was
  * read-only may lack what earlier leaders committed: returns true if that must be replaced.  If
  * that is impossible, the transaction remains read-only.  So does a serializable one in any case,
- * because PostgreSQL no longer tracks what its snapshot reads.
+ * because PostgreSQL no longer tracks what its snapshot reads.  Without a statement we cannot
+ * replace it, but a function that writes a large object does not use it.
  */
 static bool
-set_transaction(bool read_only, bool is_superuser)
+set_transaction(bool read_only, bool is_superuser, bool writes_object)
 {
 	bool		has_old_snapshot = !read_only && XactReadOnly && FirstSnapshotSet;
+	bool		keeps_snapshot = IsolationUsesXactSnapshot() ||
+		(ActivePortal == NULL && !writes_object);
 
-	if (has_old_snapshot &&
-		(IsolationIsSerializable() ||
-		 (!is_superuser && (IsolationUsesXactSnapshot() || ActivePortal == NULL))))
+	if (has_old_snapshot && (IsolationIsSerializable() || (!is_superuser && keeps_snapshot)))
 		read_only = true;
 	XactReadOnly = read_only;
 	is_forced = read_only;
@@ -234,7 +235,7 @@ set_transaction(bool read_only, bool is_superuser)
  * here before it takes effect.  Returns true if the statement needs a newer snapshot.
  */
 static bool
-compare_with_role(bool is_show)
+compare_with_role(bool is_show, bool writes_object)
 {
 	bool		is_superuser;
 	bool		read_only;
@@ -258,7 +259,7 @@ compare_with_role(bool is_show)
 	if ((!read_only && !DefaultXactReadOnly) || !set_default(read_only))
 		return false;
 	is_superuser = superuser_arg(GetSessionUserId());
-	return set_transaction(read_only && (is_show || !is_superuser), is_superuser);
+	return set_transaction(read_only && (is_show || !is_superuser), is_superuser, writes_object);
 }
 
 /*
@@ -294,7 +295,7 @@ raft_read_only_before_query(QueryDesc *query, int flags)
 	}
 	if (is_client)
 		raft_fence_note();
-	if (compare_with_role(false) || is_outdated)
+	if (compare_with_role(false, false) || is_outdated)
 		raft_renew_snapshot(query);
 }
 
@@ -316,7 +317,7 @@ raft_read_only_utility(const RaftUtility *call)
 		reconsider();
 	if (is_noted)
 		raft_fence_note();
-	pushed = compare_with_role(IsA(statement, VariableShowStmt)) &&
+	pushed = compare_with_role(IsA(statement, VariableShowStmt), false) &&
 		raft_uses_active_snapshot(statement);
 
 	if (pushed)
@@ -433,7 +434,7 @@ raft_read_only_before_large_object(bool is_write)
 	}
 	if (is_client)
 		raft_fence_note();
-	(void) compare_with_role(false);
+	(void) compare_with_role(false, is_write);
 	if (is_write)
 		raft_read_only_check_write(LargeObjectRelationId);
 }

@@ -47,6 +47,16 @@
 #define BATCH_ROWS		1000
 #define BATCH_BYTES		(64 * 1024)
 
+/* Since 18 a descriptor has a second, compact form of each column. */
+static void
+set_cached_storage(Relation relation, int column, char storage)
+{
+	TupleDescAttr(RelationGetDescr(relation), column)->attstorage = storage;
+#if PG_VERSION_NUM >= 180000
+	RelationGetDescr(relation)->compact_attrs[column].attispackable = storage != TYPSTORAGE_PLAIN;
+#endif
+}
+
 /* --- files --- */
 
 void
@@ -57,7 +67,7 @@ raft_storage_loosen_keys(Relation index)
 		Form_pg_attribute key = TupleDescAttr(RelationGetDescr(index), i);
 
 		if (key->attlen == -1 && TypeIsToastable(key->atttypid))
-			key->attstorage = TYPSTORAGE_EXTENDED;
+			set_cached_storage(index, i, TYPSTORAGE_EXTENDED);
 	}
 }
 
@@ -208,7 +218,7 @@ raft_storage_loosen(Relation table, TupleTableSlot **rows, int n)
 	if (row == n)
 		return NIL;
 	foreach(cell, columns)
-		TupleDescAttr(descriptor, lfirst_int(cell))->attstorage = TYPSTORAGE_MAIN;
+		set_cached_storage(table, lfirst_int(cell), TYPSTORAGE_MAIN);
 	return columns;
 }
 
@@ -218,7 +228,7 @@ raft_storage_tighten(Relation table, const List *columns)
 	ListCell   *cell;
 
 	foreach(cell, columns)
-		TupleDescAttr(RelationGetDescr(table), lfirst_int(cell))->attstorage = TYPSTORAGE_PLAIN;
+		set_cached_storage(table, lfirst_int(cell), TYPSTORAGE_PLAIN);
 }
 
 typedef struct Loading

@@ -53,7 +53,10 @@ sub steady
 	my $body = one_of(
 		1 => sub { 'SELECT $1' },
 		1 => sub { 'BEGIN RETURN $1; END' },
-		1 => sub { 'BEGIN PERFORM 1 / 0; EXCEPTION WHEN division_by_zero THEN RETURN $1; END' },
+		1 => sub {
+			need(allowed('catching in immutable functions'));
+			'BEGIN PERFORM 1 / 0; EXCEPTION WHEN division_by_zero THEN RETURN $1; END';
+		},
 		1 => sub { q{BEGIN PERFORM set_config('app.left_behind', 'x', false); RETURN $1; END} },
 		6 => sub {
 			need(allowed('unqualified calls'));

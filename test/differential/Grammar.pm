@@ -247,7 +247,7 @@ sub weighted
 	return map { $_->[1] * pick(1, 4, 4, 16) => $_->[2] } grep { allowed($_->[0]) } @_;
 }
 
-# Options: seed, transactions, without (names of parts of the grammar).
+# Options: seed, transactions, without (names of parts of the grammar), events (those at its end).
 sub random_script
 {
 	my ($in, %options) = @_;
@@ -265,6 +265,7 @@ sub random_script
 		run('-- compare') if $n % 20 == 0 && $n < $options{transactions};    # Trial does at the end
 		event()           if chance(3);
 	}
+	run("-- $_") foreach @{ $options{events} // [] };
 	return;
 }
 

@@ -27,6 +27,12 @@ my %shrunk;
 # A server may be built without libxml.
 push @without, 'xml' if $servers->admin('plain')->query(q{SELECT '<a/>'::xml})->{error};
 
+# Since 18 an assertion of PostgreSQL fails if a domain's constant call catches an error.
+push @without, 'catching in immutable functions'
+  if $servers->admin('plain')->value(
+	q{SELECT current_setting('debug_assertions')::bool
+		AND current_setting('server_version_num')::int >= 180000}) eq 't';
+
 # Keeps a finding's script beside the servers' logs, and returns it.
 sub keep
 {
@@ -148,17 +154,16 @@ passes(
 	'the edge values of every type are stored, found and copied');
 is(encode('UTF-8', join "\n", @refused), '', 'PostgreSQL accepts all of them');
 
-# A seed's script depends on the server's version, so it may take more seeds to see every event.
 my @events = $ENV{RAFT_LONG} ? () : qw(transfer repair join);
 %Trial::counts = ();
-for (
-	my $n = $job - 1;
-	$n * $per_seed < $count || $n < 10 && grep { !$Trial::counts{$_} } @events;
-	$n += $jobs)
+for (my $n = $job - 1; $n * $per_seed < $count; $n += $jobs)
 {
 	my $seed    = $first + $n;
 	my %options = (seed => $seed, transactions => $per_seed, without => \@without);
 
+	# A seed's script depends on the server's version, so the last one makes up for missing events.
+	$options{events} = [ map { "$_ 1" } grep { !$Trial::counts{$_} } @events ]
+	  if ($n + 1) * $per_seed >= $count;
 	passes(scalar Trial::try($servers, sub { Grammar::random_script($_[0], %options) }),
 		"seed $seed does the same on the group");
 }

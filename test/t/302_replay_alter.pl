@@ -200,7 +200,7 @@ done(
 	'CREATE TABLE shifted1 PARTITION OF shifted FOR VALUES IN (1); DROP TABLE shifted');
 done(
 	'their arguments and results have any type',
-	map({ "CREATE FUNCTION $_ IMMUTABLE LANGUAGE plpgsql AS 'BEGIN r := v; PERFORM fixed(0); END'" }
+	map({ "CREATE FUNCTION $_ IMMUTABLE LANGUAGE plpgsql AS 'BEGIN r := v; PERFORM app.fixed(0); END'" }
 		'alike(v anyelement, OUT r anyelement)',
 		'paired(v mood, OUT r mood, OUT nothing int)'),
 	q{CREATE TABLE folds (m mood, a bool GENERATED ALWAYS AS (m = alike('ok'::mood)) STORED,

@@ -159,7 +159,7 @@ holds(
 	'a query reads an unlogged table, takes from a sequence, and writes',
 	[   'CREATE UNLOGGED TABLE staging AS SELECT 1; CREATE SEQUENCE s; CREATE TABLE calls (n int);'
 		  . function('noisy', 'int',
-			q{INSERT INTO calls VALUES (1); PERFORM lo_create(0); RETURN 1})
+			q{INSERT INTO public.calls VALUES (1); PERFORM lo_create(0); RETURN 1})
 		  . q{CREATE MATERIALIZED VIEW noise AS SELECT noisy() / count(*), nextval('s') FROM staging},
 		'REFRESH MATERIALIZED VIEW noise' ],
 	'SELECT concat(r, (SELECT count(*) FROM calls), (SELECT count(*) FROM pg_largeobject_metadata))
@@ -212,7 +212,7 @@ holds(
 	'an event trigger changes the rows that its statement has computed',
 	function(
 		'more', 'event_trigger',
-		'IF EXISTS (SELECT FROM source WHERE n = 6) THEN UPDATE source SET n = 7 WHERE n = 6;
+		'IF EXISTS (SELECT FROM public.source WHERE n = 6) THEN UPDATE source SET n = 7 WHERE n = 6;
 		 REFRESH MATERIALIZED VIEW CONCURRENTLY copy; PERFORM ddl(); END IF')
 	  . 'CREATE EVENT TRIGGER z ON ddl_command_end EXECUTE FUNCTION more();
 		 UPDATE source SET n = 6 WHERE n = 5; REFRESH MATERIALIZED VIEW copy; DROP EVENT TRIGGER z',

@@ -111,6 +111,10 @@ is( run('CREATE EXTENSION amcheck',
 
 # --- settings ---
 
+# Since 17 PostgreSQL defines and builds an index with only pg_catalog in the path.
+my $builds_without_path = $cluster->node($leader)->pg_version >= 17;
+my $squeeze             = $builds_without_path ? 'lib.squeeze' : 'squeeze';
+
 is( run(q{CREATE SCHEMA shop; CREATE SCHEMA lib; CREATE SCHEMA decoy; CREATE ROLE writer;
 		  GRANT USAGE ON SCHEMA shop, lib TO writer; CREATE SCHEMA evil AUTHORIZATION writer;
 		  CREATE FUNCTION decoy.squeeze(text) RETURNS text IMMUTABLE RETURN 'decoy';
@@ -118,7 +122,8 @@ is( run(q{CREATE SCHEMA shop; CREATE SCHEMA lib; CREATE SCHEMA decoy; CREATE ROL
 		  SET LOCAL search_path = shop, lib;
 		  CREATE FUNCTION slug(text) RETURNS text IMMUTABLE LANGUAGE plpgsql
 			AS 'BEGIN RETURN lower(squeeze($1)); END';
-		  CREATE FUNCTION norm(text) RETURNS text IMMUTABLE LANGUAGE sql AS 'SELECT squeeze($1)';
+		  CREATE FUNCTION norm(text) RETURNS text IMMUTABLE LANGUAGE sql
+			AS 'SELECT } . $squeeze . q{($1)';
 		  CREATE TABLE item (id int PRIMARY KEY, name text, EXCLUDE (norm(name) WITH =));
 		  CREATE INDEX ON item (slug(name));
 		  CREATE INDEX ON item (id) WHERE norm(name) <> '';
@@ -150,7 +155,7 @@ becomes(
 	[ $leader, @followers ],
 	q{SELECT DISTINCT search_path FROM raft.indexes WHERE search_path LIKE 'shop%'},
 	'shop, library',
-	"a schema that is renamed stays in the path of an index's creator");
+	"a schema that is renamed stays in the path of an index's creator") if !$builds_without_path;
 run('ALTER SCHEMA library RENAME TO lib');
 
 is( run(q{CREATE FUNCTION hungry(i int) RETURNS int IMMUTABLE LANGUAGE plpgsql AS $$ BEGIN
@@ -197,8 +202,15 @@ becomes(\@followers, q{SELECT string_agg(what, ' ') FROM twice},
 run('CREATE TABLE pair (a int, b int)',
 	'CREATE STATISTICS pair_2 (mcv) ON a, b FROM pair',
 	'CREATE STATISTICS pair_1 (ndistinct) ON a, b FROM pair');
+run('ALTER FUNCTION lib.gap SET search_path = lib') if $builds_without_path;
 $cluster->catch_up;
 $cluster->client($followers[0])->value('SELECT raft_repair()');
+if ($builds_without_path)
+{
+	like(run('REINDEX INDEX shop.item_slug_idx'), qr/^42883/, 'an index that REINDEX cannot build');
+	invalid_on([ $followers[0] ], 'item_slug_idx', '... is unbuilt after a snapshot');
+	run('ALTER FUNCTION shop.slug SET search_path = lib');
+}
 invalid_on([ $followers[0] ], '', 'a snapshot builds all these indexes');
 becomes([ $followers[0] ], $by_slug, 1, "... with their creator's search path");
 is($cluster->value($leader, 'SELECT bool_and(equal) FROM raft_verify()'),

@@ -192,7 +192,7 @@ my @indirect = (
 		'SET LOCAL ROLE clerk; CREATE TABLE part PARTITION OF t DEFAULT',
 		'REVOKE ALL ON FUNCTION f FROM PUBLIC' ],
 	[   'DDL waits for a function that an SQL function calls',
-		q{CREATE FUNCTION f(int) RETURNS bigint IMMUTABLE LANGUAGE sql AS 'SELECT twice($1)'},
+		q{CREATE FUNCTION f(int) RETURNS bigint IMMUTABLE LANGUAGE sql AS 'SELECT late.twice($1)'},
 		'CREATE INDEX ON item (f(n))',
 		'ALTER FUNCTION twice RENAME TO doubled' ]);
 

@@ -72,6 +72,9 @@ sql($_, 'SELECT ' . $cluster->start_call($_, as_member($cluster->members))) fore
 my $leader = $cluster->wait_leader;
 my ($follower) = $cluster->others($leader);
 
+# Since 17 PostgreSQL defines an index with only pg_catalog in the search path.
+my $indexes_have_path = $cluster->node('c')->pg_version < 17;
+
 # --- extensions that are no longer what their scripts made ---
 
 sql($leader, q{
@@ -112,7 +115,7 @@ sql($leader, q{
 	CREATE FUNCTION caller() RETURNS int IMMUTABLE LANGUAGE plpgsql AS 'BEGIN RETURN callee(); END';
 	CREATE UNLOGGED TABLE fleeting (id int); CREATE INDEX ON fleeting ((id + caller()));
 	CREATE TABLE divided (id int) PARTITION BY LIST (id); CREATE INDEX ON divided ((id + caller()))}
-) if $cluster->node('c')->pg_version < 17;    # later versions cannot define them
+) if $indexes_have_path;
 
 # --- columns and inheritance ---
 
@@ -193,7 +196,8 @@ sql($leader, q{
 	CREATE FUNCTION half(int) RETURNS int IMMUTABLE LANGUAGE plpgsql AS 'BEGIN RETURN $1 / 2; END';
 	CREATE TABLE computed (id int, word text, normal text GENERATED ALWAYS AS (norm(word)) STORED,
 		halved int GENERATED ALWAYS AS (half(id) + half(0)) STORED) PARTITION BY LIST (norm(word));
-	CREATE TABLE computed_a PARTITION OF computed FOR VALUES IN ('a'); CREATE INDEX ON computed (half(id));
+	CREATE TABLE computed_a PARTITION OF computed FOR VALUES IN ('a');
+	ALTER FUNCTION norm SET search_path = public; CREATE INDEX ON computed (half(id)); ALTER FUNCTION norm RESET ALL;
 	INSERT INTO computed VALUES (4, ' A ');
 	CREATE OR REPLACE FUNCTION half(int) RETURNS int LANGUAGE plpgsql AS $$ BEGIN
 		IF $1 = 0 AND current_user <> 'pg_checkpoint' THEN RAISE LOG 'half runs as %', current_user; END IF;
@@ -215,7 +219,8 @@ sql($leader, q{
 # PostgreSQL would call this function to attach the indexes.
 sql($leader, q{
 	CREATE FUNCTION unit(int) RETURNS int IMMUTABLE LANGUAGE plpgsql
-		AS $$ BEGIN PERFORM set_config('app.asked', 'yes', false); RETURN length(squeeze('x')); END $$;
+		AS $$ BEGIN PERFORM set_config('app.asked', 'yes', false); RETURN length(squeeze('x')); END $$}
+	  . ($indexes_have_path ? '' : ' SET search_path = public') . q{;
 	CREATE TABLE layered (id int PRIMARY KEY) PARTITION BY RANGE (id);
 	CREATE TABLE layered_a PARTITION OF layered FOR VALUES FROM (0) TO (9) PARTITION BY RANGE (id);
 	CREATE TABLE layered_z PARTITION OF layered_a DEFAULT; CREATE TABLE layered_b PARTITION OF layered DEFAULT;

@@ -85,6 +85,22 @@ bulk_run()
     echo "$elapsed $(($(processor_time "$writer" "${others[@]}") - before))"
 }
 
+# Finishes on all servers what earlier works have left to autovacuum and to the checkpointer.
+tidy_up()
+{
+    local node
+
+    if [ "$1" = raft_pg ]; then
+        for node in "${others[@]}"; do
+            sql "$node" $database 'VACUUM ANALYZE'
+        done
+    fi
+    bulk_run "$1" 'VACUUM ANALYZE; CHECKPOINT' >/dev/null
+    for node in "${others[@]}"; do
+        sql "$node" $database CHECKPOINT
+    done
+}
+
 bulk_round()
 {
     local i
@@ -93,7 +109,8 @@ bulk_round()
     bulk_run "$1" "SET client_min_messages = warning; DROP TABLE IF EXISTS keyed, few, many;
         CREATE TABLE keyed (id int PRIMARY KEY, number int, what text)
             WITH (autovacuum_enabled = off);
-        $(keyless few 10000) $(keyless many 1000000) CHECKPOINT" >/dev/null
+        $(keyless few 10000) $(keyless many 1000000)" >/dev/null
+    tidy_up "$1"
     for i in "${!bulk_works[@]}"; do
         bulk_run "$1" "${bulk_works[i]#*|}" >>"$work/$1.$i"
     done

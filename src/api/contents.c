@@ -19,6 +19,7 @@
 #include "funcapi.h"
 #include "replication/apply/pause.h"
 #include "replication/snapshot/historic.h"
+#include "server/catalog/applied.h"
 #include "util/injection_point.h"
 #include "utils/builtins.h"
 #include "utils/guc.h"
@@ -159,10 +160,13 @@ static void
 check_snapshot(RaftIndex index)
 {
 	bool		isnull;
+	RaftApplied applied;
 	RaftIndex	seen;
 
-	query("SELECT applied_index FROM " RAFT_SCHEMA ".applied");
-	seen = (RaftIndex) DatumGetInt64(value(0, 1, &isnull));
+	query("SELECT applied_index, ahead FROM " RAFT_SCHEMA ".applied");
+	applied.index = (RaftIndex) DatumGetInt64(value(0, 1, &isnull));
+	applied.ahead = (uint64) DatumGetInt64(value(0, 2, &isnull));
+	seen = raft_applied_last(&applied);
 	if (seen != index)
 		ereport(ERROR,
 				(errcode(ERRCODE_T_R_SERIALIZATION_FAILURE),

@@ -222,7 +222,9 @@ await_decision(RaftGroup *group, RaftIndex skipped, RaftProposalResult *decision
 		ConditionVariableTimedSleep(&group->applied_cv, raft_remaining_ms(deadline), wait_event);
 	}
 	ConditionVariableCancelSleep();
-	if (!raft_skips_contain(skipped))
+
+	/* the skip is noted only when the rest of its commit group can be applied */
+	if (applier.visible >= skipped && !raft_skips_contain(skipped))
 		ereport(ERROR,
 				(errcode(ERRCODE_TRANSACTION_RESOLUTION_UNKNOWN),
 				 errmsg("entry %llu was applied before this node could skip it",

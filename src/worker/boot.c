@@ -399,12 +399,13 @@ find_proposer(void *arg, RaftIndex index, const RaftEntry *entry)
 
 /*
  * Sessions may wait for transactions that the former worker had taken from the queue.  Those that
- * it has not written to the log never will be.  What was dropped from the log has been applied.
+ * it has not written to the log never will be.  None of them was ready; an entry that was may be
+ * an earlier one of the same session, even if it follows "visible".
  */
 static void
 find_transactions(RaftNode *node, RaftIndex last)
 {
-	RaftIndex	seen = raft_group_visible(node->group);
+	RaftIndex	seen = Max(raft_group_visible(node->group), raft_group_ready(node->group));
 
 	if (!raft_order_has_queued(node->group))
 		return;

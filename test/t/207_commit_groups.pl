@@ -145,8 +145,29 @@ is(go_on($slow), '08007', 'a session fails after the others have committed');
 $points{$leader}->clear('commit_is_next');
 all_have('1 2 3', 'the applier adds only what is missing');
 
+# --- raft_verify() is too late ---
+
+my $verify = $cluster->client($leader);
+$points{$leader}->set('paused', 'wait');
+$verify->send_query('SELECT raft_verify()');
+$points{$leader}->wait_reached('paused');
+$slow = begin_group();
+$points{$leader}->clear('paused');
+like(
+	$verify->answer->{error}{M},
+	qr/could not see the state/,
+	'a part of the next commit group is not taken for the state that is to be compared');
+go_on($slow);
+
 # --- a snapshot of a part ---
 
+# the follower has yet to store the index of an entry without effects
+$cluster->on_leader('SELECT raft_set_apply(NULL)');
+$cluster->catch_up;
+$points{$follower}->set('store_late', 'on');
+$cluster->on_leader(q{SELECT raft_propose('no function gets this'::text)});
+$cluster->catch_up;
+$cluster->value($follower, 'SELECT pg_sleep(1)');
 $points{$follower}->set('applier_iteration', 'wait');
 $cluster->value($follower, 'SELECT pg_reload_conf()');
 $points{$follower}->wait_reached('applier_iteration');
@@ -155,10 +176,22 @@ my $repair = $cluster->client($follower);
 $repair->send_query('SELECT raft_repair()');
 $cluster->wait_until('the snapshot', sub { rows_on($follower) });
 is(rows_on($follower), '2 3', 'a snapshot has what its source shows');
-$points{$follower}->clear('applier_iteration');
+$points{$follower}->clear('store_late', 'applier_iteration');
 is($repair->answer->{error}, undef, 'the repair succeeds');
 go_on($slow);
 all_have('1 2 3', 'the applier completes the commit group of a snapshot');
+
+# --- the node worker ends while a session of the commit group has its next transaction ---
+
+($slow, my @fast) = begin_group("INSERT INTO more VALUES ($round + 1, 2)");
+$_->answer foreach @fast;
+$points{$leader}->set('taken', 'fatal');
+my $error = $fast[0]->query("INSERT INTO more VALUES ($round, 4)")->{error};
+$points{$leader}->clear('taken');
+is($error->{C}, '40001', 'the next node worker does not take the earlier entry for it');
+go_on($slow);
+$leader = $cluster->wait_leader;
+all_have('1 2 3', 'which has no effect');
 
 # --- the leader crashes ---
 
@@ -174,5 +207,32 @@ is(transactions_on($leader), 3, 'of which two transactions had survived');
 
 is($cluster->value($_, 'SELECT repairs FROM pg_stat_raft'), 0, "$_ has not had to heal itself")
   foreach $cluster->names;
+
+# --- the survivors are stuck at two entries of one commit group ---
+
+$leader = $cluster->wait_leader;
+my @survivors = $cluster->others($leader);
+foreach my $name (@survivors)
+{
+	$cluster->value($name, $_)
+	  foreach 'ALTER SYSTEM SET raft_pg.repair_delay = -1',
+	  q{ALTER SYSTEM SET raft_pg.election_timeout = '1s'},
+	  'SET raft_pg.local_writes = on; ALTER TABLE item RENAME TO gone';
+}
+go_on(begin_group());
+$cluster->crash($leader);
+$cluster->value($_, 'SELECT pg_reload_conf()') foreach @survivors;
+$leader = $cluster->wait_leader(@survivors);
+foreach my $entry ('first', 'last')
+{
+	$cluster->wait_until('the error',
+		sub { $cluster->value($leader, 'SELECT apply_error_index FROM pg_stat_raft') });
+	is( $cluster->client($leader)
+		  ->query('SELECT raft_skip(apply_error_index, force => true) FROM pg_stat_raft')
+		  ->{error}{M},
+		undef,
+		"the $entry entry of a commit group is skipped");
+}
+is($cluster->value($leader, "SELECT n FROM more WHERE round = $round"), 2, 'the other one is not');
 
 done_testing();

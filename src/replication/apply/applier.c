@@ -233,6 +233,8 @@ load_state(Applier *applier)
 	if (applied.index > applier->applied)
 		raft_pause_missed(applier->group);
 	applier->applied = Max(applier->applied, applied.index);
+	if (applier->applied == applier->stored)
+		applier->store_at = 0;	/* storing it again would lose "ahead" */
 	if (applied.index > raft_group_ready(applier->group))
 		raft_order_installed(applier->group, applied.index);
 	else

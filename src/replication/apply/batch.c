@@ -100,6 +100,7 @@ raft_batch_read(RaftLogReader *reader, const RaftDecisions *decisions,
 {
 	StringInfo	records = empty_records();
 	RaftIndex	end;
+	RaftBatch  *batch;
 
 	last = Min(last, first + MAX_ENTRIES - 1);
 	end = raft_log_read(reader, first, last, MAX_BYTES, records);
@@ -109,7 +110,12 @@ raft_batch_read(RaftLogReader *reader, const RaftDecisions *decisions,
 				 errmsg("entry %llu is no longer in the log of this node",
 						(unsigned long long) first),
 				 errdetail("The next entry to apply must not be compacted before it is applied.")));
-	return decode_batch(records, decisions, first, end);
+	batch = decode_batch(records, decisions, first, end);
+
+	/* only damage ends a read within its first commit group; one that begins there reports it */
+	if (batch == NULL && end < last)
+		(void) raft_log_read(reader, end + 1, end + 1, MAX_BYTES, records);
+	return batch;
 }
 
 RaftBatch *

@@ -271,6 +271,7 @@ store_applied(Applier *applier)
 		!raft_order_begin_store(applier->group, applier->applied))
 		return;
 
+	raft_assert(applier->applied > applier->stored);	/* so nothing is ahead of it */
 	SetCurrentStatementStartTimestamp();
 	raft_session_begin();
 	raft_applied_store(&before, &applied);

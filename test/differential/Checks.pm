@@ -34,22 +34,25 @@ sub finding
 
 sub found { die finding(@_); }
 
-# PostgreSQL warns whoever parses a constant with XML 1.1: the client, and those who replay its DDL.
-my $harmless = qr/WARNING: +line 1: Unsupported version '1\.1'/;
+# What the plain server has warned its client of, it also tells those who replay the same DDL.
+my %warned;
 
 # The log also has the errors that a node has got over.
 sub logs
 {
 	my ($servers) = @_;
 
+	$warned{$_} = 1 foreach $servers->news('plain') =~ /client backend: (WARNING: .*)/g;
 	foreach my $name ($servers->members)
 	{
 		my $news = $servers->news($name);
 
-		if (my ($error, $rest) =
-			$news =~ /raft_pg applier: (?!$harmless)((?:ERROR|FATAL|WARNING): .*)((?:\n.*){0,4})/)
+		while ($news =~ /raft_pg applier: ((?:ERROR|FATAL|WARNING): .*)(?=((?:\n.*){0,4}))/g)
 		{
-			found(applier => "$error on $name", $rest =~ /applier: ((?:DETAIL|CONTEXT): .*)/g);
+			my ($error, $rest) = ($1, $2);
+
+			found(applier => "$error on $name", $rest =~ /applier: ((?:DETAIL|CONTEXT): .*)/g)
+			  if !$warned{$error};
 		}
 		found(applier => "$1 on $name") if $news =~ /(terminated by signal \d+|PANIC: .*|TRAP: .*)/;
 	}

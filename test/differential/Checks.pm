@@ -65,8 +65,11 @@ sub appliers
 	my ($servers) = @_;
 	my $deadline  = time + $RaftCluster::patience;
 	my $index     = $servers->admin($servers->leader)->value('SELECT raft_barrier()');
-	my $invalid   = 'SELECT count(*) FROM pg_index WHERE NOT indisvalid';
-	my $expected  = $servers->admin($servers->leader)->value($invalid);
+
+	# a REINDEX CONCURRENTLY that fails leaves its copies on its own node
+	my $invalid = q{SELECT count(*) FROM pg_index
+		WHERE NOT indisvalid AND indexrelid::regclass::text !~ '_cc(new|old)[0-9]*"?$'};
+	my $expected = $servers->admin($servers->leader)->value($invalid);
 
 	foreach my $name ($servers->followers)
 	{

@@ -197,7 +197,7 @@ sub drop
 
 sub schema
 {
-	my @own = grep { $_->{name} !~ /^(public|app)$/ } objects('schema');
+	my @own = grep { $_->{name} !~ /^"?(public|app)"?$/ } objects('schema');
 	my $new = new_name('s');
 
 	return one_of(

@@ -238,7 +238,7 @@ choose_sleepers(RaftOrder *order, Latch *latches[RAFT_COMMIT_GROUP_MAX])
 	return n;
 }
 
-/* Publishes the changes.  Wakes the next processes, and those that wait for the fence or a batch. */
+/* Publishes the changes.  Wakes who is next, and those that wait for the fence or a batch. */
 static void
 unlock(RaftGroup *group)
 {

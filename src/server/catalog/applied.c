@@ -226,6 +226,8 @@ raft_applied_advance(const RaftApplied *applied, pg_atomic_uint64 *row)
 	old = get_applied(relation, SnapshotSelf);
 	raft_table_deform(&raft_applied_table, relation, old, values, nulls);
 	stored = (RaftIndex) DatumGetInt64(values[APPLIED_INDEX]);
+
+	/* the index advances, unless our entry is ahead of it */
 	if (stored >= applied->index)
 	{
 		check_before(stored, applied->index - (applied->ahead == 0));

@@ -60,14 +60,19 @@ sub path
 	return $self->{cluster}->node($name)->data_dir . '/disk';
 }
 
-# The file is written in place, because the servers have mapped it.
+# Servers map the file.  So it must appear with its full size, and is then written in place.
 sub set
 {
 	my ($self, $name, $state) = @_;
 	my $path = $self->path($name);
 
-	open my $file, -e $path ? '+<' : '>', $path or die "$path: $!";
-	syswrite $file, -s $path ? pack('l', $state) : pack('ll', $state, 0);
+	if (!-e $path)
+	{
+		PostgreSQL::Test::Utils::append_to_file("$path.new", pack('ll', 0, 0));
+		rename "$path.new", $path or die "$path: $!";
+	}
+	open my $file, '+<', $path or die "$path: $!";
+	syswrite $file, pack('l', $state);
 	close $file;
 	return;
 }

@@ -135,6 +135,7 @@ note_commit(Applier *applier)
 {
 	raft_assert(applier->stored <= applier->applied);
 	applier->stored = applier->applied;
+	applier->state.ahead = 0;
 	applier->unstored_bytes = 0;
 	applier->store_at = 0;
 
@@ -276,7 +277,6 @@ store_applied(Applier *applier)
 	raft_session_begin();
 	raft_applied_store(&before, &applied);
 	raft_session_commit();
-	state->ahead = 0;
 	raft_order_end_store(applier->group);
 	note_commit(applier);
 
@@ -330,6 +330,15 @@ follow_sessions(Applier *applier, RaftShare share)
 	applier->store_at = 0;
 }
 
+/* After an error, a batch is one commit group.  If that was cut off, one more entry ends it. */
+static RaftIndex
+batch_end(const Applier *applier, RaftIndex end)
+{
+	if (applier->applied >= applier->alone_until)
+		return end;
+	return Min(end, applier->applied + RAFT_COMMIT_GROUP_MAX + 1);
+}
+
 /*
  * Reads the next batch, up to "end", in a transaction that releases resources if this fails.
  * Returns NULL if nothing can be applied now.
@@ -338,7 +347,7 @@ static RaftBatch *
 read_batch(Applier *applier, RaftIndex end, RaftIndex ready)
 {
 	RaftIndex	first = applier->applied + 1;
-	RaftIndex	last = end;
+	RaftIndex	last = batch_end(applier, end);
 	RaftIndex	undecided;
 	RaftBatch  *batch = NULL;
 
@@ -366,7 +375,8 @@ read_spooled(Applier *applier, RaftIndex end)
 
 	raft_session_begin();
 	MemoryContextSwitchTo(applier->batch_context);
-	batch = raft_batch_read_spooled(applier->group, applier->decisions, first, end);
+	batch = raft_batch_read_spooled(applier->group, applier->decisions, first,
+									batch_end(applier, end));
 	raft_session_commit();
 	MemoryContextSwitchTo(applier->batch_context);
 	return batch;

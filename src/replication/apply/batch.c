@@ -364,8 +364,6 @@ raft_batch_apply(RaftBatch *batch, RaftIndex stored, RaftApplyState *state)
 	apply_batch(batch, stored, state);
 	raft_assert(batch->n_applied >= 1 && batch->n_applied <= batch->n);
 	last = &batch->entries[batch->n_applied - 1].entry;
-	if (batch->stored)
-		state->ahead = 0;
 	state->term = last->term;
 	state->clock = last->clock;
 }

@@ -326,6 +326,22 @@ raft_commit_order_applied(RaftCommitOrder *order, RaftIndex index)
 	order->ahead = 0;
 }
 
+bool
+raft_commit_order_begin_store(RaftCommitOrder *order, RaftIndex index)
+{
+	if (raft_commit_order_next(order) >= 0 || order->visible > index || order->ahead != 0)
+		return false;
+	order->committing = RAFT_NEXT_APPLIER;
+	return true;
+}
+
+void
+raft_commit_order_end_store(RaftCommitOrder *order)
+{
+	if (order->committing == RAFT_NEXT_APPLIER)
+		order->committing = RAFT_NEXT_NONE;
+}
+
 void
 raft_commit_order_installed(RaftCommitOrder *order, RaftIndex index)
 {

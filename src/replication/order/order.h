@@ -67,7 +67,7 @@ typedef struct RaftCommitOrder
 	RaftIndex	visible;		/* entries up to here have taken effect .. */
 	uint64_t	ahead;			/* .. and so has entry visible + 1 + n, if bit n is set */
 	RaftIndex	ready;			/* entries up to here are committed, and durable here */
-	int			committing;		/* the session whose turn it is; RAFT_NEXT_NONE = none */
+	int			committing;		/* whose turn it is: a session, or RAFT_NEXT_... */
 
 	/* the write fence */
 	bool		leads;
@@ -218,6 +218,13 @@ extern RaftIndex raft_commit_order_applier_end(const RaftCommitOrder *order);
 
 /* The applier has made entries up to this one visible. */
 extern void raft_commit_order_applied(RaftCommitOrder *order, RaftIndex index);
+
+/*
+ * The applier takes a turn to write this index to raft.applied, although it has executed nothing.
+ * Returns false if a session has written a later one, or is about to.  Ending it is then harmless.
+ */
+extern bool raft_commit_order_begin_store(RaftCommitOrder *order, RaftIndex index);
+extern void raft_commit_order_end_store(RaftCommitOrder *order);
 
 /* A snapshot up to this entry has replaced this node's tables.  No session may be next. */
 extern void raft_commit_order_installed(RaftCommitOrder *order, RaftIndex index);

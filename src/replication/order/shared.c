@@ -40,7 +40,6 @@ struct RaftOrder
 	pg_atomic_uint64 applied_row;	/* TID in raft.applied, a hint for the session that is next */
 	pg_atomic_uint32 stalled;	/* node worker: no quorum can store the appended entries */
 
-	bool		storing;		/* the applier writes raft.applied, and no session may do so */
 	RaftIndex	woken_for;		/* the applier was last woken for this entry; 0 = none */
 	RaftUnflushedCommits unflushed; /* of sessions */
 	RaftCommitCounters counters;
@@ -63,7 +62,6 @@ shmem_size(void)
 static void
 clear(RaftOrder *order)
 {
-	order->storing = false;
 	order->woken_for = 0;
 	order->unflushed.oldest.index = 0;
 	order->counters = (RaftCommitCounters) {0};
@@ -220,7 +218,7 @@ static int
 choose_sleepers(RaftOrder *order, Latch *latches[RAFT_COMMIT_GROUP_MAX])
 {
 	const RaftCommitOrder *rules = &order->rules;
-	bool		is_free = rules->committing == RAFT_NEXT_NONE && !order->storing;
+	bool		is_free = rules->committing == RAFT_NEXT_NONE;
 	int			n = 0;
 
 	for (uint32 i = 0; i < rules->end; i++)
@@ -352,7 +350,7 @@ raft_order_fate(RaftGroup *group, RaftIndex *index, RaftApplied *applied)
 		fate = RAFT_FATE_VOID;
 	else if (pending->state == RAFT_PENDING_COVERED)
 		fate = RAFT_FATE_COVERED;
-	else if (!group->order->storing && raft_pending_take_turn(rules, session))
+	else if (raft_pending_take_turn(rules, session))
 	{
 		fate = RAFT_FATE_NEXT;
 		applied->index = raft_pending_result(rules, session, &applied->ahead);
@@ -657,11 +655,8 @@ raft_order_applied(RaftGroup *group, RaftIndex index, uint64 next)
 bool
 raft_order_begin_store(RaftGroup *group, RaftIndex index)
 {
-	const RaftCommitOrder *rules = lock(group);
-	bool		may_store = raft_commit_order_next(rules) < 0 && rules->visible <= index &&
-		rules->ahead == 0;
+	bool		may_store = raft_commit_order_begin_store(lock(group), index);
 
-	group->order->storing = may_store;
 	unlock(group);
 	return may_store;
 }
@@ -669,8 +664,7 @@ raft_order_begin_store(RaftGroup *group, RaftIndex index)
 void
 raft_order_end_store(RaftGroup *group)
 {
-	lock(group);
-	group->order->storing = false;
+	raft_commit_order_end_store(lock(group));
 	unlock(group);
 }
 

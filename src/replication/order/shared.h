@@ -161,11 +161,7 @@ extern RaftTerm raft_order_could_lift(RaftGroup *group, RaftIndex index);
  */
 extern RaftShare raft_order_applied(RaftGroup *group, RaftIndex index, uint64 next);
 
-/*
- * The applier is about to write this index to raft.applied although it has executed nothing.
- * Returns false if a session has written a later one, or is about to.  Otherwise no session commits
- * until the end.
- */
+/* See raft_commit_order_begin_store().  No session commits until the end. */
 extern bool raft_order_begin_store(RaftGroup *group, RaftIndex index);
 extern void raft_order_end_store(RaftGroup *group);
 

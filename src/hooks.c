@@ -219,6 +219,7 @@ static const RaftUtilityStep utility_steps[] = {
 	raft_hash_keys_utility,		/* changes a new partition key, as part of the DDL */
 	raft_sequences_utility,		/* changes a replayed ALTER SEQUENCE */
 	raft_analyzed_utility,		/* notes the tables of ANALYZE, once it has succeeded */
+	raft_commit_utility,		/* lets VACUUM see that commits are flushed */
 	note_statement,				/* not for a skipped statement, and as part of the DDL */
 	raft_guard_utility,			/* protects the extension's objects */
 	raft_definitions_utility,	/* spares a snapshot the checks of constraints */

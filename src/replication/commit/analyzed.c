@@ -10,7 +10,6 @@
  */
 #include "replication/commit/analyzed.h"
 
-#include "access/xlog.h"
 #include "catalog/namespace.h"
 #include "catalog/pg_authid.h"
 #include "catalog/pg_inherits.h"
@@ -90,9 +89,6 @@ raft_analyzed_utility(const RaftUtility *call)
 	Node	   *statement = call->planned->utilityStmt;
 	bool		is_analysis = !raft_is_worker && analyzes(statement);
 
-	/* VACUUM marks a page all-visible only if its commits are flushed, and ours are not */
-	if (IsA(statement, VacuumStmt) && raft_replicates_database())
-		XLogFlush(XactLastCommitEnd);
 	raft_utility_next(call);
 	if (is_analysis && !raft_local_writes && raft_replicates_database())
 		note_tables((const VacuumStmt *) statement);

@@ -26,6 +26,7 @@
 
 #include "access/transam.h"
 #include "access/xact.h"
+#include "access/xlog.h"
 #include "commands/tablecmds.h"
 #include "miscadmin.h"
 #include "replication/apply/apply.h"
@@ -145,10 +146,10 @@ do_what_can_fail(void)
 }
 
 static void
-begin_pending_commit(RaftGroup *group, Size size, bool defines)
+begin_pending_commit(RaftGroup *group, Size size)
 {
 	RaftCommitter committer = raft_fence_committer(group);
-	bool		is_plain = !defines && !raft_steps_exist() && !raft_own_request_exists() &&
+	bool		is_plain = !raft_steps_exist() && !raft_own_request_exists() &&
 		!raft_chunks_are_sent();
 
 	if (raft_order_has_orphan(group))
@@ -364,7 +365,7 @@ before_commit(void)
 	raft_own_request_check();
 	raft_own_request_prepend(&entry->data);
 	do_what_can_fail();
-	begin_pending_commit(group, (Size) size, defines);
+	begin_pending_commit(group, (Size) size);
 	raft_injection_point("commit_pending");
 	propose(group, &entry->data);
 	await_commit_order(group, &applied);
@@ -466,4 +467,13 @@ raft_commit_xact_event(XactEvent event)
 		default:
 			break;
 	}
+}
+
+/* VACUUM marks a page all-visible only if its commits are flushed, and step 5 does not wait. */
+void
+raft_commit_utility(const RaftUtility *call)
+{
+	if (IsA(call->planned->utilityStmt, VacuumStmt) && raft_replicates_database())
+		XLogFlush(XactLastCommitEnd);
+	raft_utility_next(call);
 }

@@ -8,9 +8,15 @@
 #ifndef RAFT_COMMIT_H
 #define RAFT_COMMIT_H
 
+#include "raft_pg.h"
+
 #include "access/xact.h"
+#include "util/utility.h"
 
 /* For hooks.c.  Nothing should fail after this has seen XACT_EVENT_PRE_COMMIT. */
 extern void raft_commit_xact_event(XactEvent event);
+
+/* For hooks.c.  Flushes the last commit of this session before VACUUM. */
+extern void raft_commit_utility(const RaftUtility *call);
 
 #endif							/* RAFT_COMMIT_H */

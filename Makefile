@@ -381,6 +381,7 @@ OBJS += \
 	test/unit/host/log_harness.o \
 	test/unit/host/log_model.o \
 	test/unit/host/log_test.o \
+	test/unit/host/pace_test.o \
 	test/unit/host/peers_test.o \
 	test/unit/host/proposals_test.o \
 	test/unit/host/queue_test.o \

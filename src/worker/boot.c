@@ -407,7 +407,7 @@ find_transactions(RaftNode *node, RaftIndex last)
 {
 	RaftIndex	seen = Max(raft_group_visible(node->group), raft_group_ready(node->group));
 
-	if (!raft_order_has_queued(node->group))
+	if (raft_order_count_queued(node->group) == 0)
 		return;
 	while (seen < last)
 	{

@@ -75,6 +75,8 @@ typedef struct RaftPace
 	RaftTime	durable_at;		/* .. and became durable here; 0 = not yet */
 	int			near_for;		/* followers count as near for so many more batches */
 	RaftTime	hold_until;		/* end of the wait for a shorter commit order; 0 = none */
+	RaftTime	flush_us;		/* the shortest recent flush */
+	uint32		n_expected;		/* transactions that the next batch will probably get */
 
 	RaftIndex	released;		/* entries up to here may take effect; <= ready */
 	RaftTime	released_at;
@@ -413,6 +415,7 @@ extern bool raft_node_may_campaign(RaftNode *node);
 extern void raft_pace_placed(RaftNode *node, RaftIndex index);
 extern bool raft_pace_defers_batch(RaftNode *node);
 extern RaftTime raft_pace_release_at(RaftNode *node);
+extern void raft_pace_released(RaftNode *node, uint32 n_sessions);
 extern RaftTime raft_pace_deadline(RaftNode *node);
 
 /* --- publish.c --- */

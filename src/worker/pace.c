@@ -7,12 +7,16 @@
  * it has.  So a leader leaves transactions in the queue
  *
  *	- while its last batch is not durable (worker.c),
- *	- while that is not committed, if the followers are near, and
- *	- while many others wait in the commit order (raft_commit_order_batch_is_due()).
+ *	- while that is not committed, if the followers are near,
+ *	- while many others wait in the commit order (raft_commit_order_batch_is_due()), and
+ *	- if the disk is slow, until the clients that have just got their answers are back.
  *
  * Followers are near if they have lately confirmed a batch about as soon as our own disk.  If they
  * take longer now, then they are busy, and more batches would make it worse.  To distant ones,
  * several batches are in flight at a time.
+ *
+ * A transaction that just misses a flush waits for the whole of it.  Busy clients would do so each
+ * time, since they need a moment for their next one.  So we give them a part of a flush's duration.
  *
  * A single client never waits for any of this, and safety does not depend on it.
  *
@@ -31,6 +35,9 @@
 #define NEAR_US			250
 #define NEAR_BATCHES	16
 
+/* Waits last whole milliseconds, which would cost more than missing a faster flush. */
+#define SLOW_FLUSH_US	1500
+
 /* --- the leader --- */
 
 /* A transaction has got this index. */
@@ -40,6 +47,15 @@ raft_pace_placed(RaftNode *node, RaftIndex index)
 	node->pace.uncommitted = index;
 	node->pace.placed_at = node->now;
 	node->pace.durable_at = 0;
+	node->pace.n_expected = 0;
+}
+
+/* The estimate rises only slowly: a single long flush, or a busy processor, is no slow disk. */
+static void
+observe_flush(RaftPace *pace, RaftTime now)
+{
+	pace->durable_at = now;
+	pace->flush_us = Min(now - pace->placed_at, pace->flush_us + pace->flush_us / 16 + 1);
 }
 
 /* Follows the newest transaction until it is committed. */
@@ -53,7 +69,7 @@ observe_batch(RaftNode *node)
 	if (pace->uncommitted == 0 || raft_node_is_flushing(node))
 		return;
 	if (pace->durable_at == 0)
-		pace->durable_at = node->now;
+		observe_flush(pace, node->now);
 	if (node->commit < pace->uncommitted)
 		return;
 	pace->near_for = node->now <= pace->durable_at + NEAR_US ? NEAR_BATCHES :
@@ -66,6 +82,17 @@ awaits_quorum(const RaftNode *node)
 {
 	return node->pace.uncommitted != 0 && node->pace.near_for > 0 &&
 		node->now < node->pace.placed_at + MAX_HOLD_US;
+}
+
+/* Returns until when the next batch waits for clients to come back; 0 if it does not. */
+static RaftTime
+awaits_clients_until(const RaftNode *node)
+{
+	const RaftPace *pace = &node->pace;
+	RaftTime	until = pace->released_at + Min(pace->flush_us * 3 / 4, MAX_HOLD_US);
+
+	return pace->flush_us >= SLOW_FLUSH_US && pace->n_expected > 1 && node->now < until &&
+		raft_order_count_queued(node->group) < pace->n_expected ? until : 0;
 }
 
 /*
@@ -84,7 +111,7 @@ raft_pace_defers_batch(RaftNode *node)
 		pace->hold_until = 0;
 	else if (pace->hold_until == 0)
 		pace->hold_until = node->now + MAX_HOLD_US;
-	return in_flight || pace->hold_until > node->now;
+	return in_flight || pace->hold_until > node->now || awaits_clients_until(node) != 0;
 }
 
 /* --- followers --- */
@@ -108,12 +135,24 @@ raft_pace_release_at(RaftNode *node)
 
 /* --- both --- */
 
+/* All that is ready has been released.  So many sessions commit now, or wait in the queue. */
+void
+raft_pace_released(RaftNode *node, uint32 n_sessions)
+{
+	node->pace.released = node->ready;
+	node->pace.released_at = node->now;
+	node->pace.n_expected = n_sessions;
+}
+
 /* Returns when the next of these delays is over; PG_UINT64_MAX = there is none. */
 RaftTime
 raft_pace_deadline(RaftNode *node)
 {
 	RaftTime	deadline = raft_pace_release_at(node);
+	RaftTime	clients_until = awaits_clients_until(node);
 
+	if (clients_until != 0)
+		deadline = Min(deadline, clients_until);
 	if (awaits_quorum(node))
 		deadline = Min(deadline, node->pace.placed_at + MAX_HOLD_US);
 	/* a session may begin to defer the batch without waking us */

@@ -162,11 +162,7 @@ raft_node_publish(RaftNode *node)
 	}
 
 	if (raft_pace_release_at(node) <= node->now)
-	{
-		raft_order_committed(group, node->ready, term_at, node->core);
-		node->pace.released = node->ready;
-		node->pace.released_at = node->now;
-	}
+		raft_pace_released(node, raft_order_committed(group, node->ready, term_at, node->core));
 	if (node->state_changed)
 	{
 		ConditionVariableBroadcast(&group->state_cv);

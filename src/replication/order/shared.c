@@ -537,46 +537,51 @@ raft_order_refused(RaftGroup *group, uint32 session)
 	unlock(group);
 }
 
-/* Marks sessions whose entries are committed now, although they are not next yet. */
-static void
+/* Counts the sessions whose entries are committed, and marks those that are not next yet. */
+static uint32
 note_waits(RaftOrder *order)
 {
 	const RaftCommitOrder *rules = &order->rules;
+	uint32		n = 0;
 
 	for (uint32 i = 0; i < rules->end; i++)
-		if (rules->pending[i].state == RAFT_PENDING_AGREED &&
-			!raft_commit_order_is_next(rules, i))
-			order->sessions[i].waits = true;
+	{
+		if (rules->pending[i].state != RAFT_PENDING_AGREED)
+			continue;
+		order->sessions[i].waits |= !raft_commit_order_is_next(rules, i);
+		n++;
+	}
+	return n;
 }
 
-void
+uint32
 raft_order_committed(RaftGroup *group, RaftIndex ready,
 					 RaftTerm (*term_at) (void *log, RaftIndex index), void *log)
 {
 	RaftCommitOrder *rules = lock(group);
+	uint32		n_sessions = 0;
 
 	/* after a snapshot was installed, we know that more is committed than the node worker does */
 	if (ready > rules->ready)
 	{
 		raft_commit_order_committed(rules, ready, term_at, log);
-		note_waits(group->order);
+		n_sessions = note_waits(group->order) + rules->queued;
 		wake_sessions(group->order, true);
 		group->order->woken_for = 0;	/* a new entry may skip a stuck one */
 	}
 	unlock(group);
+	return n_sessions;
 }
 
-bool
-raft_order_has_queued(RaftGroup *group)
+uint32
+raft_order_count_queued(RaftGroup *group)
 {
-	const RaftCommitOrder *rules = &group->order->rules;
-	bool		found = false;
+	uint32		n;
 
 	LWLockAcquire(group->order_lock, LW_SHARED);
-	for (uint32 i = 0; i < rules->end && !found; i++)
-		found = rules->pending[i].state == RAFT_PENDING_QUEUED;
+	n = group->order->rules.queued;
 	LWLockRelease(group->order_lock);
-	return found;
+	return n;
 }
 
 bool

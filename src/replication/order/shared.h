@@ -125,14 +125,16 @@ extern void raft_order_form_groups(RaftGroup *group, RaftEntry *entries, int n);
 
 extern void raft_order_placed(RaftGroup *group, uint32 session, RaftIndex index, uint64 clock);
 extern void raft_order_refused(RaftGroup *group, uint32 session);
-extern void raft_order_committed(RaftGroup *group, RaftIndex ready,
-								 RaftTerm (*term_at) (void *log, RaftIndex index), void *log);
+
+/* Returns how many sessions have their entry committed now, or in the queue. */
+extern uint32 raft_order_committed(RaftGroup *group, RaftIndex ready,
+								   RaftTerm (*term_at) (void *log, RaftIndex index), void *log);
 
 /*
  * After a restart of the node worker, only the log shows whether its predecessor placed an entry
  * that is still QUEUED here.  The new worker looks for these, and refuses those it does not find.
  */
-extern bool raft_order_has_queued(RaftGroup *group);
+extern uint32 raft_order_count_queued(RaftGroup *group);
 extern bool raft_order_is_queued(RaftGroup *group, uint32 session);
 extern void raft_order_refuse_queued(RaftGroup *group);
 

@@ -88,4 +88,11 @@ sub wrong
 	return '';
 }
 
+# The result of SQL on that server.
+sub value
+{
+	my ($self, $sql) = @_;
+	return $self->{node}->safe_psql('postgres', $sql);
+}
+
 1;

@@ -22,7 +22,9 @@ SELECT entries();
 INSERT INTO careless VALUES (1);
 CREATE TEMP TABLE short_lived (id serial PRIMARY KEY);
 ALTER TABLE short_lived ADD more text;
+\set VERBOSITY terse
 CREATE VIEW short_view AS TABLE short_lived;
+\set VERBOSITY default
 INSERT INTO short_lived DEFAULT VALUES;
 DROP TABLE short_lived CASCADE;
 VACUUM FULL account;

@@ -309,3 +309,12 @@ stop_servers()
         kill -KILL "$pid" 2>/dev/null || true
     done
 }
+
+# may_differ suite/test: may this test of PostgreSQL have another result beside a group?
+may_differ()
+{
+    local major
+
+    major=$("$pg_config" --version | sed 's/^PostgreSQL \([0-9]*\).*/\1/')
+    grep -qE "^$1(@$major)?[[:space:]]" "$top/test/suites/differences"
+}

@@ -131,6 +131,9 @@ typedef RelFileNode RaftRelFile;
 #define raft_lock_table_size()	LockShmemSize()
 #endif
 
+/* 19 cannot turn standard_conforming_strings off, and has no escape_string_warning. */
+#define RAFT_HAS_NONSTANDARD_STRINGS	(PG_VERSION_NUM < 190000)
+
 /* 18 removed "execute_once" from ExecutorRun(). */
 #if PG_VERSION_NUM >= 180000
 #define RAFT_EXECUTOR_RUN_PARAMS	QueryDesc *query, ScanDirection direction, uint64 count

@@ -170,8 +170,8 @@ is(run('a', q{SELECT count(*) FROM raft.log WHERE position('logged' IN command) 
 # --- empty servers join ---
 
 # pg_dump, which compares the nodes, could not lock them all
-run('a', 'DROP TABLE ' . join ',', map { 'many_' . $_ } 100 * $_ + 2 .. min(100 * $_ + 101, 300))
-  foreach 0 .. 2;
+run('a', 'DROP TABLE ' . join ',', map { 'many_' . $_ } 25 * $_ + 2 .. min(25 * $_ + 26, 300))
+  foreach 0 .. 11;
 run('b', 'CREATE FUNCTION own() RETURNS int RETURN 1');
 like(error('b', join_call('b')), qr/^55R05 .* has function own\(\)/, 'an object is data, too');
 is(run('a', 'SELECT count(*) FROM raft.members'), 1, 'and such a server is not admitted');

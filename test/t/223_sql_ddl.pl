@@ -383,9 +383,15 @@ same(
 	q{COMMENT ON STATISTICS drafted IS 'local'},
 	'GRANT SELECT ON ALL TABLES IN SCHEMA pg_temp TO PUBLIC',
 	'DROP TABLE draft');
+
+# PostgreSQL 19 creates a temporary view instead
+my @view_stays_permanent =
+  $cluster->value($leader, 'SHOW server_version_num') >= 190000
+  ? ()
+  : 'CREATE VIEW needs AS SELECT 1 a; CREATE OR REPLACE VIEW needs AS SELECT pg_temp.one() a';
 refused(
 	"a permanent object that needs a temporary one: $_",
-	qr/cannot depend on|both permanent and temporary/,
+	qr/cannot depend on|both permanent and temporary|must not use temporary objects/,
 	'CREATE TEMP TABLE draft (id int)',
 	'CREATE FUNCTION pg_temp.one() RETURNS int RETURN 1',
 	$_)
@@ -394,7 +400,7 @@ refused(
   'ALTER TABLE item ADD CHECK (pg_temp.one() = 1) NOT VALID',
   'CREATE MATERIALIZED VIEW needs AS SELECT pg_temp.one()',
   'CREATE FUNCTION bound() RETURNS int RETURN pg_temp.one(); ALTER TABLE item ALTER id SET DEFAULT bound()',
-  'CREATE VIEW needs AS SELECT 1 a; CREATE OR REPLACE VIEW needs AS SELECT pg_temp.one() a',
+  @view_stays_permanent,
   'CREATE FUNCTION needs() RETURNS int RETURN 1; CREATE OR REPLACE FUNCTION needs() RETURNS int RETURN pg_temp.one()',
   'CREATE POLICY needs ON item USING (id = pg_temp.one())',
   'GRANT SELECT ON draft, item TO PUBLIC';

@@ -291,7 +291,9 @@ is(everywhere('SELECT count(*) FROM p1'), 2,        '... which is still replicat
 is( everywhere(
 		q{SELECT pg_get_constraintdef(oid) FROM pg_constraint
 		  WHERE conrelid = 'p1'::regclass AND contype = 'c'}),
-	'CHECK (((id IS NOT NULL) AND (id >= 0) AND (id < 10)))',
+	everywhere('SHOW server_version_num') >= 190000
+	? 'nothing'    # PostgreSQL adds no constraint any more
+	: 'CHECK (((id IS NOT NULL) AND (id >= 0) AND (id < 10)))',
 	'... and whose constraint does not name the hash parent by its OID');
 
 $blocker = blocker('TABLE whole');

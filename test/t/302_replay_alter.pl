@@ -157,8 +157,11 @@ sub write_locally
 	return;
 }
 write_locally(
-	'INSERT INTO checked VALUES (NULL, NULL), (-1, -1), (9, 1); INSERT INTO below TABLE checked;
-	INSERT INTO part VALUES (-1, -1); INSERT INTO rest VALUES (5, -1), (15, -1)');
+	'BEGIN; INSERT INTO checked VALUES (NULL, NULL), (-1, -1), (9, 1); INSERT INTO below TABLE checked;
+	INSERT INTO part VALUES (-1, -1); INSERT INTO rest VALUES (5, -1), (15, -1); COMMIT');
+
+# PostgreSQL 19 cannot read a null in a NOT NULL column, so we will find these rows by their writer.
+my $writer = on_follower('SELECT xmin FROM ONLY app.checked WHERE id = 9');
 done(
 	'get constraints and partitions',
 	'ALTER TABLE checked ADD CHECK (steady(id) > 0), ALTER id SET NOT NULL',
@@ -180,8 +183,8 @@ is( on_follower(
 	3,
 	'the follower has validated no row, but its new index has all');
 write_locally(
-	'SET session_replication_role = replica; DELETE FROM checked WHERE id IS NULL OR id IN (-1, 9);
-	DELETE FROM below WHERE id = 1; DELETE FROM whole WHERE n = -1');
+	"SET session_replication_role = replica; DELETE FROM checked WHERE xmin = '$writer';
+	DELETE FROM whole WHERE n = -1");
 same('constraints');
 
 done(

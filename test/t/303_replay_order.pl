@@ -227,20 +227,31 @@ $reader->query('COMMIT');
 # --- what a text means ---
 
 my ($on, $off) = map { "SET standard_conforming_strings = $_;" } qw(on off);
-holds(
-	'a string means what it did when it was parsed',
-	[   "$off CREATE TABLE s1 (a text DEFAULT 'C:\\temp' CHECK (a <> U&'x'));
-		 CREATE MATERIALIZED VIEW s2 AS SELECT 'C:\\temp' AS a",
-		"$on CREATE TABLE s3 (a text DEFAULT 'it\\'s\\x41')" ],
-	sprintf(q{SELECT concat((%s), pg_get_viewdef('s2'), (%s))}, map { default_of($_) } qw(s1 s3)),
-	q{'C:\temp'::text SELECT 'C:\temp'::text AS a;'it''sA'::text});
-holds(
-	'... also if PL/pgSQL has kept the statement',
-	[   function('cached', 'void', q{ALTER TABLE s1 ALTER a SET DEFAULT 'a\x42'})
-		  . 'SELECT cached(); ALTER TABLE s1 ALTER a DROP DEFAULT',
-		"$off SET backslash_quote = off; SELECT cached(); RESET ALL" ],
-	default_of('s1'),
-	q{'a\x42'::text});
+if ($other->value('SHOW server_version_num') >= 190000)
+{
+	$off = $on;    # nothing else is possible
+	holds(
+		'a statement can contain a backslash',
+		q{CREATE TABLE s1 (a text DEFAULT 'C:\temp')},
+		default_of('s1'), q{'C:\temp'::text});
+}
+else
+{
+	holds(
+		'a string means what it did when it was parsed',
+		[   "$off CREATE TABLE s1 (a text DEFAULT 'C:\\temp' CHECK (a <> U&'x'));
+			 CREATE MATERIALIZED VIEW s2 AS SELECT 'C:\\temp' AS a",
+			"$on CREATE TABLE s3 (a text DEFAULT 'it\\'s\\x41')" ],
+		sprintf(q{SELECT concat((%s), pg_get_viewdef('s2'), (%s))}, map { default_of($_) } qw(s1 s3)),
+		q{'C:\temp'::text SELECT 'C:\temp'::text AS a;'it''sA'::text});
+	holds(
+		'... also if PL/pgSQL has kept the statement',
+		[   function('cached', 'void', q{ALTER TABLE s1 ALTER a SET DEFAULT 'a\x42'})
+			  . 'SELECT cached(); ALTER TABLE s1 ALTER a DROP DEFAULT',
+			"$off SET backslash_quote = off; SELECT cached(); RESET ALL" ],
+		default_of('s1'),
+		q{'a\x42'::text});
+}
 
 $session->send_message('P', "view\0CREATE MATERIALIZED VIEW dated AS SELECT date '1/2/2020'\0\0\0");
 $session->send_message('P',

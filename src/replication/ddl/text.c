@@ -119,7 +119,8 @@ parse(const char *text, bool has_other_strings)
 	RawStmt    *parsed;
 
 	set("client_min_messages", "error");
-	set("escape_string_warning", "off");
+	if (RAFT_HAS_NONSTANDARD_STRINGS)
+		set("escape_string_warning", "off");
 	set("backslash_quote", "on");
 	if (has_other_strings)
 		use_other_strings();
@@ -155,7 +156,7 @@ raft_ddl_has_other_strings(const RaftUtility *call)
 	RawStmt    *other;
 
 	/* U&'..' is an error unless the setting is on */
-	if (strchr(text, '\\') == NULL && strstr(text, "&'") == NULL)
+	if (!RAFT_HAS_NONSTANDARD_STRINGS || (strchr(text, '\\') == NULL && strstr(text, "&'") == NULL))
 		return false;
 	usual = parse(text, false);
 	other = parse(text, true);

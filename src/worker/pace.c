@@ -16,7 +16,8 @@
  * several batches are in flight at a time.
  *
  * A transaction that just misses a flush waits for the whole of it.  Busy clients would do so each
- * time, since they need a moment for their next one.  So we give them a part of a flush's duration.
+ * time, since they need a moment for their next one.  So we give them three quarters of a flush's
+ * duration, rounded up to milliseconds.
  *
  * A single client never waits for any of this, and safety does not depend on it.
  *
@@ -35,7 +36,7 @@
 #define NEAR_US			250
 #define NEAR_BATCHES	16
 
-/* Waits last whole milliseconds, which would cost more than missing a faster flush. */
+/* Below this, the rounded wait would cost more than a missed flush. */
 #define SLOW_FLUSH_US	1500
 
 /* --- the leader --- */

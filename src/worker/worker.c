@@ -293,6 +293,7 @@ static void
 wait_for_work(RaftNode *node)
 {
 	static uint32 wait_event = 0;
+	bool		must_propose = has_proposals(node); /* first: it can begin a delay */
 	RaftTime	now = raft_now();
 	RaftTime	deadline = Min(node->deadline, raft_pace_deadline(node));
 	RaftTime	read_at = raft_node_read_at(node);
@@ -305,7 +306,7 @@ wait_for_work(RaftNode *node)
 		deadline = Min(deadline, node->watch_at);
 	if (read_at != 0)
 		deadline = Min(deadline, read_at);
-	if (node->frames_left || node->n_unreachable > 0 || deadline <= now || has_proposals(node))
+	if (node->frames_left || node->n_unreachable > 0 || deadline <= now || must_propose)
 		timeout_ms = 0;
 	else
 		timeout_ms = (long) Min((deadline - now + 999) / 1000, PG_INT32_MAX);

@@ -13,7 +13,7 @@
 #include "lib/stringinfo.h"
 #include "util/utility.h"
 
-/* A step for utility statements: flushes before VACUUM; notes the tables that are analyzed. */
+/* A step for utility statements: notes the tables that are analyzed. */
 extern void raft_analyzed_utility(const RaftUtility *call);
 
 /* Are there any, and can this transaction tell the others?  If not, ANALYZE concerns this node. */

@@ -5,8 +5,8 @@
  *
  * It is the sum of the rows' hashes, so it does not depend on the order of the rows.  A row is
  * hashed as text, with its columns in the order of their names; that depends neither on OIDs
- * nor on the server's major version.  The text of a reference to a dropped object does, so values
- * that can contain one are hashed as writeset/values.h describes them.
+ * nor on the server's major version.  For the few types whose text does, values are hashed as
+ * writeset/values.h describes them.
  *
  * This reads tables without SQL.  Planning a query would evaluate the expressions of indexes,
  * and so execute functions of the table's owner with the privileges of the caller.  The
@@ -81,7 +81,7 @@ hash_row(TupleTableSlot *slot, Column *columns, int n, StringInfo text)
 		if (!isnull)
 		{
 			appendStringInfoChar(text, '=');
-			if (raft_codec_has_references(columns[i].codec))
+			if (raft_codec_text_varies(columns[i].codec))
 				raft_value_describe(columns[i].codec, value, RAFT_SAME_OBJECT, text);
 			else
 				appendStringInfoString(text, OutputFunctionCall(&columns[i].output, value));

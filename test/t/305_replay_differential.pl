@@ -80,6 +80,10 @@ if ($ENV{OLD_BIN})
 		passes(scalar Trial::try($servers, $script, without_pg_dump => 1),
 			"the edge values of every type reach all members from the $version version");
 	}
+	my $admin = $servers->admin($servers->leader);
+	$admin->value(q{CREATE TABLE public.lsn AS SELECT pg_lsn '0/1' AS one, '{0/1}'::pg_lsn[] AS many});
+	is($servers->cluster->differences($servers->leader),
+		'', 'raft_verify() is not misled by how each version prints a value');
 	done_testing();
 	exit;
 }

@@ -61,6 +61,7 @@ add_part(RaftCodec *codec, Oid type, List **made)
 	const RaftCodec *part = make(type, made);
 
 	codec->has_references |= part->has_references;
+	codec->text_varies |= part->text_varies;
 	codec->shape = hash_combine(codec->shape, part->shape);
 	return part;
 }
@@ -128,6 +129,7 @@ make(Oid type, List **made)
 	codec->is_packable = form->typlen == -1 && form->typstorage != TYPSTORAGE_PLAIN;
 	codec->alignment = form->typalign;
 	codec->has_references = codec->kind == RAFT_KIND_REFERENCE || codec->kind == RAFT_KIND_ACLITEM;
+	codec->text_varies = codec->has_references || type == PG_LSNOID;
 	codec->shape = own_shape(codec->kind, form);
 	codec->element = form->typelem;
 	ReleaseSysCache(tuple);
@@ -156,6 +158,12 @@ bool
 raft_codec_has_references(const RaftCodec *codec)
 {
 	return codec->has_references;
+}
+
+bool
+raft_codec_text_varies(const RaftCodec *codec)
+{
+	return codec->text_varies;
 }
 
 bool

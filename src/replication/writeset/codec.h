@@ -51,6 +51,7 @@ struct RaftCodec
 	bool		is_packable;	/* a varlena that may be compressed, or have a short header */
 	char		alignment;
 	bool		has_references;
+	bool		text_varies;
 	uint32		shape;
 
 	const RaftCodec *part;		/* of an array's elements, of bounds, of a multirange's ranges */

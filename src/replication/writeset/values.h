@@ -55,6 +55,9 @@ extern uint32 raft_codec_shape(const RaftCodec *codec);
 extern bool raft_codec_has_references(const RaftCodec *codec);
 extern bool raft_type_has_references(Oid type);
 
+/* Can nodes print one value differently?  A reference can be dropped, and 19 pads an LSN. */
+extern bool raft_codec_text_varies(const RaftCodec *codec);
+
 /* These append bytes that tell where they end. */
 extern void raft_value_send(const RaftCodec *codec, Datum value, StringInfo out);
 extern void raft_mark_send(RaftMark mark, StringInfo out);

@@ -9,7 +9,7 @@
 #   make unit [TEST=]             run the unit tests of the core, the codecs and the commit order
 #   make check-long [TESTS=]      run the long forms of tests that walk through crashes, failures
 #                                 and random steps
-#   make torture [ROUNDS=50 MINUTES=30 SEED=]
+#   make torture [ROUNDS=50 MINUTES=30 SEED= JOBS=1]
 #                                 faults of all kinds under load: nothing is lost, and what clients
 #                                 see is consistent
 #   make differential [TRANSACTIONS=10000 SEED= WITHOUT= SCRIPT= JOBS=1]
@@ -451,7 +451,7 @@ check-long:
 	@PG_CONFIG='$(PG_CONFIG)' LONG=1 ONLY=servers SUBJECT='$(SUBJECT)' TESTS='$(TESTS)' $(here)/test/run
 
 torture:
-	@PG_CONFIG='$(PG_CONFIG)' LONG=1 ONLY=servers TESTS='$(or $(TESTS),_stress_)' JOBS=1 ROUNDS='$(ROUNDS)' MINUTES='$(MINUTES)' SEED='$(SEED)' $(here)/test/run
+	@PG_CONFIG='$(PG_CONFIG)' LONG=1 ONLY=servers TESTS='$(or $(TESTS),_stress_)' JOBS='$(or $(JOBS),1)' ROUNDS='$(ROUNDS)' MINUTES='$(MINUTES)' SEED='$(SEED)' $(here)/test/run
 
 differential:
 	@PG_CONFIG='$(PG_CONFIG)' ONLY=differential JOBS='$(or $(JOBS),1)' TRANSACTIONS='$(TRANSACTIONS)' SEED='$(SEED)' WITHOUT='$(WITHOUT)' SCRIPT='$(SCRIPT)' $(here)/test/run

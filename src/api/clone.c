@@ -127,7 +127,7 @@ check_not_written(const RaftLogSummary *log)
 	XLogFlush(end);
 	PG_TRY();
 	{
-		XLogBeginRead(reader, promotion);
+		raft_begin_wal_read(reader, promotion);
 		while (reader->EndRecPtr < end)
 		{
 			if (XLogReadRecord(reader, &error) == NULL)

@@ -587,6 +587,15 @@ raft_new_bounds(const AlterTableCmd *command)
 #define raft_counters	ShmemVariableCache
 #endif
 
+/*
+ * Begins to read WAL where a record has ended; for files that include access/xlog_internal.h.  If
+ * that is the end of a page, 15 asserts that we skip the next one's header.
+ */
+#define raft_begin_wal_read(reader, lsn) \
+	XLogBeginRead(reader, (lsn) + ((lsn) % XLOG_BLCKSZ != 0 ? 0 : \
+								   (lsn) % wal_segment_size != 0 ? SizeOfXLogShortPHD : \
+								   SizeOfXLogLongPHD))
+
 /* 17 removed old_snapshot_threshold, and its error code with it. */
 #ifndef ERRCODE_SNAPSHOT_TOO_OLD
 #define ERRCODE_SNAPSHOT_TOO_OLD	MAKE_SQLSTATE('7', '2', '0', '0', '0')

@@ -159,7 +159,7 @@ read_parts(XLogReaderState *reader, const List *parts, Relation table, List **bl
 		const Stretch *part = lfirst(cell);
 		char	   *error;
 
-		XLogBeginRead(reader, part->begin);
+		raft_begin_wal_read(reader, part->begin);
 		while (reader->EndRecPtr < part->end)
 		{
 			CHECK_FOR_INTERRUPTS();

@@ -171,11 +171,30 @@ find(const RaftTouchedFiles *among, RaftFile file)
 	return slot == NULL ? NULL : slot->touched;
 }
 
+/* Before 17, a hash table that finds no memory to grow keeps the new size with the old array. */
+static void
+insert(RaftTouched *touched)
+{
+	touched_hash before = *files.table;
+	bool		found;
+
+	PG_TRY();
+	{
+		touched_insert(files.table, touched->file, &found)->touched = touched;
+	}
+	PG_CATCH();
+	{
+		if (files.table->data == before.data)
+			*files.table = before;
+		PG_RE_THROW();
+	}
+	PG_END_TRY();
+}
+
 static RaftTouched *
 enter(RaftFile file)
 {
 	RaftTouched *touched;
-	bool		found;
 
 	if (recent != NULL && recent->file.table == file.table && recent->file.file == file.file)
 		return recent;
@@ -186,7 +205,7 @@ enter(RaftFile file)
 	touched = MemoryContextAllocZero(TopTransactionContext, sizeof(RaftTouched));
 	touched->file = file;
 	touched->stream_at = raft_streamed_rows();
-	touched_insert(files.table, file, &found)->touched = touched;
+	insert(touched);
 	slist_push_head(&files.list, &touched->link);
 	return recent = touched;
 }

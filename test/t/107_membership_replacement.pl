@@ -98,12 +98,12 @@ foreach my $call (
 }
 
 my $stop = RaftInjection->new($cluster, $lost);
-$stop->set('snapshot_taken', 'wait');
+$stop->set('snapshot_requested', 'wait');
 run($lost,
 	"CREATE EXTENSION raft_pg; DROP TABLE item; SELECT $join);
 	SET raft_pg.local_writes = on; CREATE TABLE own AS SELECT 'late' AS word"
 );
-$stop->clear('snapshot_taken');
+$stop->clear('snapshot_requested');
 ok(refuses_rows($lost), 'rows that are written after the call stop the snapshot');
 is(run($lost, 'TABLE own; SET raft_pg.local_writes = on; DROP TABLE own'),
 	'late', 'and are still there');

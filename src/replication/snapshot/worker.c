@@ -22,6 +22,7 @@
 #include "server/group/workers.h"
 #include "server/net/peer.h"
 #include "storage/ipc.h"
+#include "util/injection_point.h"
 #include "util/privileges.h"
 #include "util/stack.h"
 #include "utils/guc.h"
@@ -189,6 +190,7 @@ fetch_snapshot(RaftGroup *group, const RaftSnapshotRequest *request)
 		return;
 	}
 	raft_progress_set_phase(RAFT_SNAPSHOT_WAITING);
+	raft_injection_point("snapshot_requested");
 	raft_applying_acquire(group);
 	index = raft_install(group, source, request->least);
 	raft_applying_release(group);

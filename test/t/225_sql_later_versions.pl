@@ -71,33 +71,6 @@ if ($version >= 17)
 		'ALTER TABLE item ALTER g SET EXPRESSION AS (n + 2)',
 		'UPDATE item SET n = 9 WHERE id = 2');
 	same('the privilege to maintain', 'GRANT MAINTAIN ON item TO PUBLIC');
-
-	my $log_in =
-	  'CREATE FUNCTION public.note_login() RETURNS event_trigger LANGUAGE plpgsql AS $$ BEGIN INSERT INTO app.login VALUES (gen_random_uuid()); END $$;
-		CREATE EVENT TRIGGER note_login ON login EXECUTE FUNCTION public.note_login(); ALTER EVENT TRIGGER note_login ENABLE ALWAYS';
-	same('a table for logins', 'CREATE TABLE login (id uuid PRIMARY KEY)');
-	my %client = map { $_ => $cluster->client($_) } $cluster->names;
-	$cluster->node($leader)->safe_psql('postgres', "SET raft_pg.local_writes = on; $log_in");
-	$cluster->node($_)->safe_psql('postgres', "SET raft_pg.local_writes = on; $log_in")
-	  foreach @others;
-	$client{$_}->query(
-		q{SELECT pg_terminate_backend(pid) FROM pg_stat_activity WHERE application_name LIKE 'raft_pg: % -> %'}
-	) foreach $cluster->names;
-	ok( $cluster->wait_until(
-			'the streams',
-			sub {
-				!grep {
-					$client{$_}->query('SELECT count(*) FROM raft_live_members()')->{rows}[0][0] <
-					  ($_ eq $leader ? 3 : 2)
-				} $cluster->names;
-			}),
-		'a trigger that notes logins in a replicated table does not keep the members apart');
-	$client{$_}->query('SET raft_pg.local_writes = on; DROP EVENT TRIGGER note_login')
-	  foreach $cluster->names;
-}
-
-if ($version >= 17)
-{
 	same(
 		'CLUSTER by a role that may only maintain the table marks the index',
 		'CREATE ROLE janitor; GRANT USAGE ON SCHEMA app TO janitor',
@@ -200,5 +173,31 @@ same(
 	'after a snapshot with all definitions',
 	'UPDATE item SET n = n + 1',
 	'INSERT INTO item VALUES (1001, 1)');
+
+# This comes last: when all streams end, another node may be elected.
+if ($version >= 17)
+{
+	my $log_in =
+	  'CREATE FUNCTION public.note_login() RETURNS event_trigger LANGUAGE plpgsql AS $$ BEGIN INSERT INTO app.login VALUES (gen_random_uuid()); END $$;
+		CREATE EVENT TRIGGER note_login ON login EXECUTE FUNCTION public.note_login(); ALTER EVENT TRIGGER note_login ENABLE ALWAYS';
+	same('a table for logins', 'CREATE TABLE login (id uuid PRIMARY KEY)');
+	my %client = map { $_ => $cluster->client($_) } $cluster->names;
+	$cluster->node($leader)->safe_psql('postgres', "SET raft_pg.local_writes = on; $log_in");
+	$cluster->node($_)->safe_psql('postgres', "SET raft_pg.local_writes = on; $log_in")
+	  foreach @others;
+	$client{$_}->query(
+		q{SELECT pg_terminate_backend(pid) FROM pg_stat_activity WHERE application_name LIKE 'raft_pg: % -> %'}
+	) foreach $cluster->names;
+	ok( $cluster->wait_until(
+			'the streams',
+			sub {
+				my @live = sort map { $client{$_}->value('SELECT count(*) FROM raft_live_members()') }
+				  $cluster->names;
+				$live[0] >= 2 && $live[-1] == 3;
+			}),
+		'a trigger that notes logins in a replicated table does not keep the members apart');
+	$client{$_}->query('SET raft_pg.local_writes = on; DROP EVENT TRIGGER note_login')
+	  foreach $cluster->names;
+}
 
 done_testing();

@@ -23,7 +23,6 @@ sub new
 {
 	my ($class) = @_;
 	my $cluster = RaftCluster->new(
-		database => 1,
 		spares   => ['plain'],
 		older    => [qw(plain a)],
 		settings => {

@@ -11,7 +11,7 @@ use RaftCluster;
 use Test::More;
 
 my $clock   = RaftClock->new;
-my $cluster = RaftCluster->new(database => 1);
+my $cluster = RaftCluster->new;
 $clock->run(sub { $cluster->start_servers });
 $cluster->create_state;
 $cluster->start_groups;

@@ -11,6 +11,7 @@ use RaftLoad;
 use Test::More;
 
 my $cluster = RaftCluster->new(
+	commands_only => 1,
 	nodes    => [qw(a b)],
 	spares   => [qw(w x)],
 	settings => { 'raft_pg.log_size' => '4MB' });

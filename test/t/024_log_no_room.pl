@@ -12,6 +12,7 @@ use RaftInjection;
 use Test::More;
 
 my $cluster = RaftCluster->new(
+	commands_only => 1,
 	settings => { 'raft_pg.log_size' => '1MB', 'raft_pg.max_command_size' => '64kB' });
 my $leader = $cluster->start;
 my ($away, $other) = $cluster->others($leader);

@@ -12,7 +12,7 @@ use RaftFrame;
 use Test::More;
 
 # Use a long timeout, so that a slow machine does not look like a lost leader.
-my $cluster = RaftCluster->new(settings => { 'raft_pg.election_timeout' => '2s' });
+my $cluster = RaftCluster->new(commands_only => 1, settings => { 'raft_pg.election_timeout' => '2s' });
 my $leader  = $cluster->start;
 my ($victim, $away) = $cluster->others($leader);
 

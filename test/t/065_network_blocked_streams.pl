@@ -16,7 +16,7 @@ use constant {
 					# one that is giving up, the next one, and another one for a slow machine
 	MOST   => 3 };
 
-my $cluster  = RaftCluster->new(settings => { 'raft_pg.connect_timeout' => '700ms' });
+my $cluster  = RaftCluster->new(commands_only => 1, settings => { 'raft_pg.connect_timeout' => '700ms' });
 my $leader   = $cluster->start;
 my ($locked) = $cluster->others($leader);
 my @peers    = $cluster->others($locked);

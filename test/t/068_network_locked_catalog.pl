@@ -9,7 +9,7 @@ use lib "$FindBin::RealBin/lib";
 use RaftCluster;
 use Test::More;
 
-my $cluster = RaftCluster->new;
+my $cluster = RaftCluster->new(commands_only => 1);
 my $leader  = $cluster->start;
 my ($held, $free) = $cluster->others($leader);
 

@@ -15,7 +15,7 @@ use RaftLoad;
 use Test::More;
 
 my $next_bin = $ENV{NEXT_BIN} or BAIL_OUT('NEXT_BIN is not set: run this with test/run');
-my $cluster  = RaftCluster->new(database => 1, settings => { 'raft_pg.election_timeout' => '1s' });
+my $cluster  = RaftCluster->new(settings => { 'raft_pg.election_timeout' => '1s' });
 my $leader   = $cluster->start;
 my %highest;    # protocol version that each server knows
 

@@ -12,6 +12,7 @@ use RaftCluster;
 use Test::More;
 
 my $cluster = RaftCluster->new(
+	commands_only => 1,
 	nodes    => ['a'],
 	settings => {
 		'raft_pg.inbox_size'       => '512kB',

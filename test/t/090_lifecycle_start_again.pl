@@ -9,7 +9,7 @@ use lib "$FindBin::RealBin/lib";
 use RaftCluster;
 use Test::More;
 
-my $cluster = RaftCluster->new(nodes => ['a'], database => 1);
+my $cluster = RaftCluster->new(nodes => ['a']);
 my $leader  = $cluster->start;
 my $client  = $cluster->client($leader);
 

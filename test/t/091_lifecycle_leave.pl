@@ -14,7 +14,6 @@ use Test::More;
 my $cluster = RaftCluster->new(
 	nodes    => [qw(a b c d e)],
 	proxy    => 1,
-	database => 1,
 	settings => { 'raft_pg.log_size' => '4MB' });
 my $leader;
 {

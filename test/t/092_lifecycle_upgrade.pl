@@ -15,7 +15,7 @@ use RaftCluster;
 use Test::More;
 
 my $old_bin = $ENV{OLD_BIN} || undef;
-my $cluster = RaftCluster->new(database => 1, older => [qw(a b c)]);
+my $cluster = RaftCluster->new(older => [qw(a b c)]);
 my $leader  = $cluster->start;
 my @members = ($cluster->others($leader), $leader);
 my $newer   = PostgreSQL::Test::Cluster->new('newer');

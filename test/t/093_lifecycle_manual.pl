@@ -14,6 +14,7 @@ use RaftManual;
 use Test::More;
 
 my $cluster = RaftCluster->new(
+	commands_only => 1,
 	spares   => [qw(d e w)],
 	settings => {
 		'shared_preload_libraries' => '',

@@ -14,7 +14,6 @@ use Test::More;
 my $cluster = RaftCluster->new(
 	nodes    => [qw(a b)],
 	spares   => ['other'],
-	database => 1,
 	settings => { 'raft_pg.election_timeout' => '2s', 'fsync' => 'off', 'wal_level' => 'logical' });
 my $leader     = $cluster->start;
 my ($follower) = $cluster->others($leader);

@@ -10,7 +10,7 @@ use RaftCluster;
 use RaftLoad;
 use Test::More;
 
-my $cluster = RaftCluster->new(nodes => [qw(a b c)], spares => [qw(d)]);
+my $cluster = RaftCluster->new(commands_only => 1, nodes => [qw(a b c)], spares => [qw(d)]);
 my $leader  = $cluster->start;
 my ($follower, $third) = $cluster->others($leader);
 

@@ -12,6 +12,7 @@ use RaftLoad;
 use Test::More;
 
 my $cluster = RaftCluster->new(
+	commands_only => 1,
 	nodes    => [qw(a b c)],
 	spares   => [qw(d e f)],
 	settings => { 'raft_pg.log_size' => '32MB' });

@@ -17,7 +17,7 @@ use RaftInjection;
 use Test::More;
 use Time::HiRes qw(time);
 
-my $cluster = RaftCluster->new;
+my $cluster = RaftCluster->new(commands_only => 1);
 my $leader  = $cluster->start;
 ok($cluster->wait_same_state, 'three nodes hold the same');
 my ($asleep, $other) = $cluster->others($leader);

@@ -15,7 +15,6 @@ use RaftManual;
 use Test::More;
 
 my $cluster = RaftCluster->new(
-	database => 1,
 	settings => {
 		'fsync'                     => 'off',
 		'max_connections'           => 20,

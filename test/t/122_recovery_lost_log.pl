@@ -13,7 +13,7 @@ use RaftCluster;
 use RaftDirectory;
 use Test::More;
 
-my $cluster = RaftCluster->new(settings => { 'raft_pg.record_events' => 'on' });
+my $cluster = RaftCluster->new(commands_only => 1, settings => { 'raft_pg.record_events' => 'on' });
 my $leader  = $cluster->start;
 my ($away, $forgetful) = $cluster->others($leader);
 

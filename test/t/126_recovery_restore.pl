@@ -10,7 +10,7 @@ use RaftCluster;
 use RaftDirectory;
 use Test::More;
 
-my $cluster = RaftCluster->new;
+my $cluster = RaftCluster->new(commands_only => 1);
 my $leader  = $cluster->start;
 my ($saved, $other) = $cluster->others($leader);
 my $node = $cluster->node($saved);

@@ -10,6 +10,7 @@ use RaftCluster;
 use Test::More;
 
 my $cluster = RaftCluster->new(
+	commands_only => 1,
 	settings => { 'raft_pg.election_timeout' => '1s', 'raft_pg.max_apply_delay' => -1 });
 my $leader = $cluster->start;
 my ($slow, $other) = $cluster->others($leader);

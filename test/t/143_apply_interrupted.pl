@@ -12,7 +12,7 @@ use RaftCluster;
 use Test::More;
 
 my $clock   = RaftClock->new;
-my $cluster = RaftCluster->new(nodes => ['a']);
+my $cluster = RaftCluster->new(commands_only => 1, nodes => ['a']);
 my $node    = $cluster->node('a');
 
 $clock->run(sub { $cluster->start });

@@ -12,6 +12,7 @@ use RaftCluster;
 use Test::More;
 
 my $cluster = RaftCluster->new(
+	commands_only => 1,
 	nodes    => ['a'],
 	settings =>
 	  { 'raft_pg.max_apply_delay' => -1, 'max_prepared_transactions' => 2, 'autovacuum' => 'off' });

@@ -13,7 +13,7 @@ use RaftCluster;
 use RaftInjection;
 use Test::More;
 
-my $cluster = RaftCluster->new;
+my $cluster = RaftCluster->new(commands_only => 1);
 my $leader  = $cluster->start;
 my @members = $cluster->names;
 my ($other, $third) = $cluster->others($leader);

@@ -12,6 +12,7 @@ use RaftInjection;
 use Test::More;
 
 my $cluster = RaftCluster->new(
+	commands_only => 1,
 	nodes    => ['a'],
 	settings => { 'raft_pg.election_timeout' => '100ms', 'raft_pg.heartbeat_interval' => '20ms' });
 $cluster->start;

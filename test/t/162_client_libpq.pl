@@ -10,7 +10,7 @@ use PostgreSQL::Test::Utils;
 use RaftCluster;
 use Test::More;
 
-my $cluster = RaftCluster->new;
+my $cluster = RaftCluster->new(commands_only => 1);
 my $leader  = $cluster->start;
 my $attrs   = 'target_session_attrs';
 

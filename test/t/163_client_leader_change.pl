@@ -14,7 +14,7 @@ use Test::More;
 
 chomp(my $headers = `pg_config --includedir-server`);
 my $watcher = RaftPreload::compile('watcher', '-isystem', $headers);
-my $cluster = RaftCluster->new(settings => { 'shared_preload_libraries' => "raft_pg, $watcher" });
+my $cluster = RaftCluster->new(commands_only => 1, settings => { 'shared_preload_libraries' => "raft_pg, $watcher" });
 my $leader  = $cluster->start;
 my ($next, $third) = $cluster->others($leader);
 

@@ -11,7 +11,7 @@ use RaftCluster;
 use RaftInjection;
 use Test::More;
 
-my $cluster = RaftCluster->new;
+my $cluster = RaftCluster->new(commands_only => 1);
 my $leader  = $cluster->start;
 my ($next, $third) = $cluster->others($leader);
 my $superuser = getpwuid $<;

@@ -15,7 +15,7 @@ use RaftInjection;
 use Test::More;
 use Time::HiRes qw(sleep);
 
-my $cluster = RaftCluster->new(database => 1);
+my $cluster = RaftCluster->new;
 my $leader  = $cluster->start;
 my @names   = $cluster->names;
 my %points  = map { $_ => RaftInjection->new($cluster, $_) } @names;

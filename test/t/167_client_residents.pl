@@ -14,7 +14,6 @@ use Test::More;
 
 chomp(my $headers = `pg_config --includedir-server`);
 my $cluster = RaftCluster->new(
-	database => 1,
 	settings => {
 		'raft_pg.election_timeout' => '2s',
 		shared_preload_libraries   => 'raft_pg, resident',

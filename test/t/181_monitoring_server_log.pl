@@ -10,7 +10,7 @@ use PostgreSQL::Test::Utils;
 use RaftCluster;
 use Test::More;
 
-my $cluster = RaftCluster->new(settings => { 'log_min_messages' => 'warning' });
+my $cluster = RaftCluster->new(commands_only => 1, settings => { 'log_min_messages' => 'warning' });
 my $leader  = $cluster->start;
 my ($stopped, $other) = $cluster->others($leader);
 my %from;

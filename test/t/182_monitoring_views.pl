@@ -12,7 +12,7 @@ use RaftCluster;
 use Test::More;
 
 my $cluster =
-  RaftCluster->new(settings => { 'raft_pg.log_size' => '4MB', 'raft_pg.max_apply_delay' => -1 });
+  RaftCluster->new(commands_only => 1, settings => { 'raft_pg.log_size' => '4MB', 'raft_pg.max_apply_delay' => -1 });
 my $leader = $cluster->start;
 
 sub peer

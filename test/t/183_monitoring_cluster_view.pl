@@ -9,7 +9,7 @@ use lib "$FindBin::RealBin/lib";
 use RaftCluster;
 use Test::More;
 
-my $cluster = RaftCluster->new(settings => { 'raft_pg.connect_timeout' => '4s' });
+my $cluster = RaftCluster->new(commands_only => 1, settings => { 'raft_pg.connect_timeout' => '4s' });
 my $leader  = $cluster->start;
 my ($away, $other) = $cluster->others($leader);
 

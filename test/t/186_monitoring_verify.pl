@@ -12,7 +12,7 @@ use RaftLoad;
 use RaftInjection;
 use Test::More;
 
-my $cluster = RaftCluster->new;
+my $cluster = RaftCluster->new(commands_only => 1);
 my $leader  = $cluster->start;
 my ($changed, $third) = $cluster->others($leader);
 

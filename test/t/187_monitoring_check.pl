@@ -12,7 +12,6 @@ use RaftInjection;
 use Test::More;
 
 my $cluster = RaftCluster->new(
-	database => 1,
 	settings => { 'raft_pg.election_timeout' => '2s', 'allow_in_place_tablespaces' => 'on' });
 my $leader = $cluster->start;
 my ($odd, $copy) = $cluster->others($leader);

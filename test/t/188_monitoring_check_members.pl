@@ -10,7 +10,6 @@ use RaftCluster;
 use Test::More;
 
 my $cluster = RaftCluster->new(
-	database => 1,
 	proxy    => 1,
 	settings => { 'raft_pg.election_timeout' => '2s', 'raft_pg.max_apply_delay' => -1 });
 my $leader = $cluster->start;

@@ -12,7 +12,7 @@ use Test::More;
 use Time::HiRes qw(sleep);
 
 my $rounds  = $ENV{RAFT_ROUNDS} || 6;
-my $cluster = RaftCluster->new(database => 1, settings => { 'raft_pg.max_replay_lag' => '1s' });
+my $cluster = RaftCluster->new(settings => { 'raft_pg.max_replay_lag' => '1s' });
 my $leader  = $cluster->start;
 
 $cluster->on_leader(

@@ -15,7 +15,6 @@ my $has_small_queue = `pg_config --version` =~ /^PostgreSQL (?:1[789]|2)/;
 
 # so that nobody but a commit flushes WAL
 my $cluster = RaftCluster->new(
-	database => 1,
 	settings =>
 	  { wal_writer_delay => '10s', $has_small_queue ? (max_notify_queue_pages => 64) : () });
 $cluster->start;

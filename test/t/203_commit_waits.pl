@@ -11,7 +11,7 @@ use RaftLoad;
 use Test::More;
 
 # so that nothing but our own rules ends a wait
-my $cluster = RaftCluster->new(database => 1, settings => { 'raft_pg.max_apply_delay' => -1 });
+my $cluster = RaftCluster->new(settings => { 'raft_pg.max_apply_delay' => -1 });
 my $leader  = $cluster->start;
 my $serial  = 0;
 

@@ -11,7 +11,6 @@ use RaftInjection;
 use Test::More;
 
 my $cluster = RaftCluster->new(
-	database => 1,
 	settings => {
 		'raft_pg.max_command_size' => '64kB',
 		'raft_pg.log_size'         => '2MB' });
@@ -164,7 +163,7 @@ $cluster->node($_)->stop('immediate') foreach $cluster->names;
 
 # --- the usual sizes, and a table that is changed as a whole while others write ---
 
-my $usual = RaftCluster->new(database => 1, nodes => [qw(d e f)]);
+my $usual = RaftCluster->new(nodes => [qw(d e f)]);
 $leader = $usual->start;
 $usual->on_leader(
 	'CREATE TABLE item (id int PRIMARY KEY, text text); CREATE TABLE other (id int PRIMARY KEY)');

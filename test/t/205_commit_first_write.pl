@@ -12,7 +12,6 @@ use Test::More;
 
 # so that nothing but our own rules ends a wait
 my $cluster = RaftCluster->new(
-	database => 1,
 	settings => { 'raft_pg.max_apply_delay' => -1, 'raft_pg.propose_timeout' => 0 });
 my $leader = $cluster->start;
 my %points = map { $_ => RaftInjection->new($cluster, $_) } $cluster->names;

@@ -10,7 +10,7 @@ use RaftCluster;
 use Test::More;
 
 my $cluster =
-  RaftCluster->new(database => 1, settings => { autovacuum => 'off', shared_buffers => '4MB' });
+  RaftCluster->new(settings => { autovacuum => 'off', shared_buffers => '4MB' });
 my $leader    = $cluster->start;
 my @followers = grep { $_ ne $leader } $cluster->names;
 my $writer    = $cluster->client($leader);

@@ -12,7 +12,6 @@ use RaftInjection;
 use Test::More;
 
 my $cluster = RaftCluster->new(
-	database => 1,
 	settings => { autovacuum => 'off', 'raft_pg.election_timeout' => '5s' });
 my $leader = $cluster->start;
 my ($follower, $other) = grep { $_ ne $leader } $cluster->names;

@@ -9,7 +9,6 @@ use RaftCluster;
 use Test::More;
 
 my $cluster = RaftCluster->new(
-	database => 1,
 	settings => {
 		fsync                      => 'off',
 		'raft_pg.election_timeout' => '2s',

@@ -13,6 +13,7 @@ use Test::More;
 
 my $long    = $ENV{RAFT_LONG};
 my $cluster = RaftCluster->new(
+	commands_only => 1,
 	nodes    => ['a'],
 	settings => {
 		'autovacuum'                => 'off',

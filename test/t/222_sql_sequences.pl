@@ -15,7 +15,6 @@ my $rounds  = $ENV{RAFT_ROUNDS} || 4;
 my $cluster = RaftCluster->new(
 	nodes    => [qw(a b c)],
 	spares   => ['d'],
-	database => 1,
 	settings => { 'raft_pg.sequence_gap' => 0, 'max_prepared_transactions' => 1 });
 my $leader = $cluster->start;
 

@@ -14,7 +14,6 @@ use Test::More;
 
 chomp(my $headers = `pg_config --includedir-server`);
 my $cluster = RaftCluster->new(
-	database => 1,
 	settings => {
 		dynamic_library_path => dirname(RaftPreload::compile('employer', '-isystem', $headers))
 		  . ':$libdir' });

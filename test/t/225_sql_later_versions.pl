@@ -10,7 +10,7 @@ use RaftCluster;
 use RaftDefinitions;
 use Test::More;
 
-my $cluster = RaftCluster->new(database => 1);
+my $cluster = RaftCluster->new;
 my $leader  = $cluster->start;
 my @others  = $cluster->others($leader);
 my $version = $cluster->node($leader)->pg_version;

@@ -11,7 +11,7 @@ use RaftDefinitions;
 use RaftDump;
 use Test::More;
 
-my $cluster = RaftCluster->new(database => 1);
+my $cluster = RaftCluster->new;
 my $leader  = $cluster->start;
 my @names   = $cluster->names;
 

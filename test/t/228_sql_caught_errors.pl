@@ -15,7 +15,6 @@ use Test::More;
 chomp(my $headers = `pg_config --includedir-server`);
 my $inject  = RaftPreload::compile('inject', '-isystem', $headers);
 my $cluster = RaftCluster->new(
-	database => 1,
 	nodes    => [qw(a b)],
 	settings => {
 		'shared_preload_libraries' => "$inject, raft_pg",

@@ -13,7 +13,6 @@ use RaftDefinitions;
 use Test::More;
 
 my $cluster = RaftCluster->new(
-	database => 1,
 	nodes    => [qw(a b)],
 	spares   => ['c'],
 	settings => { 'autovacuum' => 'off', 'fsync' => 'off', 'raft_pg.election_timeout' => '2s' });

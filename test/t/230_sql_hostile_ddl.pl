@@ -11,7 +11,6 @@ use RaftDefinitions;
 use Test::More;
 
 my $cluster = RaftCluster->new(
-	database => 1,
 	nodes    => [qw(a b)],
 	settings => { 'fsync' => 'off', 'raft_pg.election_timeout' => '2s' });
 my $leader = $cluster->start;

@@ -15,6 +15,7 @@ use Test::More;
 use Time::HiRes qw(sleep);
 
 my $cluster = RaftCluster->new(
+	commands_only => 1,
 	nodes    => [qw(a b)],
 	settings => { 'raft_pg.max_apply_delay' => '500ms', 'raft_pg.snapshot_timeout' => '20s' });
 my $disk = RaftDisk->new($cluster);

@@ -9,7 +9,7 @@ use RaftCluster;
 use RaftInjection;
 use Test::More;
 
-my $cluster = RaftCluster->new(nodes => [qw(a b)]);
+my $cluster = RaftCluster->new(commands_only => 1, nodes => [qw(a b)]);
 my $leader  = $cluster->start;
 my ($other) = $cluster->others($leader);
 

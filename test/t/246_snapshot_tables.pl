@@ -9,7 +9,7 @@ use lib "$FindBin::RealBin/lib";
 use RaftCluster;
 use Test::More;
 
-my $cluster = RaftCluster->new(database => 1);
+my $cluster = RaftCluster->new;
 my $leader  = $cluster->start;
 
 $cluster->node($leader)->safe_psql('postgres', 'CREATE TABLE item (id int PRIMARY KEY, word text)');

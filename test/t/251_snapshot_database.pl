@@ -13,7 +13,6 @@ use RaftInjection;
 use Test::More;
 
 my $cluster = RaftCluster->new(
-	database => 1,
 	nodes    => [qw(a b)],
 	spares   => ['c'],
 	settings => { 'raft_pg.election_timeout' => '3s' });

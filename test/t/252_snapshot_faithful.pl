@@ -13,7 +13,6 @@ use RaftDump;
 use Test::More;
 
 my $cluster = RaftCluster->new(
-	database => 1,
 	nodes    => [qw(a b)],
 	spares   => ['c'],
 	older    => [qw(a b)],

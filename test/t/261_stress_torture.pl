@@ -23,6 +23,7 @@ my $rounds  = $ENV{RAFT_ROUNDS} || ($ENV{RAFT_LONG} ? 50   : 3);
 my $seed    = $ENV{RAFT_SEED}   || ($ENV{RAFT_LONG} ? time : 1);
 my @servers = qw(a b c d e);
 my $cluster = RaftCluster->new(
+	commands_only => 1,
 	nodes    => [qw(a b c)],
 	spares   => [qw(d e)],
 	settings => { 'raft_pg.log_size' => '16MB', 'raft_pg.max_replay_lag' => '1s' });

@@ -19,7 +19,7 @@ use Time::HiRes qw(time);
 
 my $seed    = $ENV{RAFT_SEED} || ($ENV{RAFT_LONG} ? int time : 1);
 my $end     = time + 60 * ($ENV{RAFT_MINUTES} || 30);
-my $cluster = RaftCluster->new(proxy => 1, settings => { 'raft_pg.max_replay_lag' => '1s' });
+my $cluster = RaftCluster->new(commands_only => 1, proxy => 1, settings => { 'raft_pg.max_replay_lag' => '1s' });
 my $faults  = RaftFaults->new($cluster);
 my @servers = $cluster->names;
 

@@ -175,7 +175,6 @@ END
 # --- real transactions ---
 
 my $cluster = RaftCluster->new(
-	database => 1,
 	proxy    => 1,
 	settings => { deadlock_timeout => '20ms', 'raft_pg.max_replay_lag' => '1s' });
 my $faults = RaftFaults->new($cluster);

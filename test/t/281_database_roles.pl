@@ -9,7 +9,6 @@ use RaftCluster;
 use Test::More;
 
 my $cluster = RaftCluster->new(
-	database => 1,
 	spares   => ['d'],
 	settings => { fsync => 'off' });
 my $me    = getpwuid($<);

@@ -9,7 +9,6 @@ use RaftCluster;
 use Test::More;
 
 my $cluster = RaftCluster->new(
-	database => 1,
 	settings => {
 		'autovacuum_naptime'      => '1d',
 		'deadlock_timeout'        => '100ms',

@@ -13,7 +13,7 @@ use RaftCluster;
 use RaftDump;
 use Test::More;
 
-my $cluster = RaftCluster->new(database => 1, settings => { 'raft_pg.election_timeout' => '2s' });
+my $cluster = RaftCluster->new(settings => { 'raft_pg.election_timeout' => '2s' });
 
 # Gives a node an installation of its own, of symbolic links; returns its two directories.  The
 # server finds them relative to its real executable.

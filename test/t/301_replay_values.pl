@@ -10,7 +10,6 @@ use RaftCluster;
 use Test::More;
 
 my $cluster = RaftCluster->new(
-	database => 1,
 	nodes    => [qw(a b)],
 	settings => { 'autovacuum' => 'off', 'fsync' => 'off', 'raft_pg.election_timeout' => '3s' });
 my $leader     = $cluster->start;

@@ -12,7 +12,6 @@ use RaftDefinitions;
 use Test::More;
 
 my $cluster = RaftCluster->new(
-	database => 1,
 	nodes    => [qw(a b)],
 	settings => { 'autovacuum' => 'off', 'fsync' => 'off', 'raft_pg.election_timeout' => '2s' });
 my $leader = $cluster->start;

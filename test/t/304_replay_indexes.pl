@@ -10,7 +10,7 @@ use RaftDump;
 use Test::More;
 
 my $cluster =
-  RaftCluster->new(database => 1, settings => { 'raft_pg.election_timeout' => '1500ms' });
+  RaftCluster->new(settings => { 'raft_pg.election_timeout' => '1500ms' });
 my $leader = $cluster->start;
 my ($client, @followers, %holders);
 

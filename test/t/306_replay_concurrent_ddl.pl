@@ -13,7 +13,6 @@ use Test::More;
 
 my $cluster = RaftCluster->new(
 	nodes    => [qw(a b)],
-	database => 1,
 	settings => { 'raft_pg.election_timeout' => '5s', fsync => 'off', deadlock_timeout => '100ms' }
 );
 my $leader = $cluster->start;

@@ -14,7 +14,6 @@ use Test::More;
 my $scale   = $ENV{RAFT_LONG} ? 20 : 1;
 my $rows    = 20_000 * $scale;
 my $cluster = RaftCluster->new(
-	database => 1,
 	settings => {
 		jit                        => 'off',
 		'raft_pg.election_timeout' => '5s',

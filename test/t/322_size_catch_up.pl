@@ -13,7 +13,6 @@ use Test::More;
 my $long    = $ENV{RAFT_LONG};
 my $log_mb  = $long ? 64 : 2;
 my $cluster = RaftCluster->new(
-	database => 1,
 	nodes    => [qw(a b)],
 	spares   => ['c'],
 	settings => {

@@ -11,7 +11,6 @@ use RaftInjection;
 use Test::More;
 
 my $cluster = RaftCluster->new(
-	database => 1,
 	settings => {
 		deadlock_timeout           => '200ms',
 		'raft_pg.election_timeout' => '1s',

@@ -11,7 +11,7 @@ use RaftCluster;
 use RaftInjection;
 use Test::More;
 
-my $cluster = RaftCluster->new(nodes => [qw(a b)]);
+my $cluster = RaftCluster->new(commands_only => 1, nodes => [qw(a b)]);
 $cluster->start_servers;
 $cluster->create_state('a');
 $cluster->node('a')->safe_psql(

@@ -11,6 +11,7 @@ use RaftInjection;
 use Test::More;
 
 my $cluster = RaftCluster->new(
+	commands_only => 1,
 	nodes    => [qw(a b c)],
 	spares   => ['d'],
 	settings => {

@@ -12,7 +12,6 @@ use RaftDump;
 use Test::More;
 
 my $cluster = RaftCluster->new(
-	database => 1,
 	settings => { 'raft_pg.log_size' => '4MB', 'raft_pg.election_timeout' => '2s' });
 my $leader = $cluster->start;
 my ($away, $other) = $cluster->others($leader);

@@ -13,7 +13,6 @@ use Test::More;
 
 # no timeout resolves a deadlock
 my $cluster = RaftCluster->new(
-	database => 1,
 	settings => {
 		'raft_pg.election_timeout' => '3s',
 		'raft_pg.snapshot_timeout' => 0,

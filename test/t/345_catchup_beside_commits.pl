@@ -11,7 +11,6 @@ use RaftInjection;
 use Test::More;
 
 my $cluster = RaftCluster->new(
-	database => 1,
 	proxy    => 1,
 	settings => { 'raft_pg.log_size' => '4MB', 'raft_pg.election_timeout' => '2s' });
 my $old    = $cluster->start;

@@ -53,17 +53,17 @@ Test2::API::test2_stack()->top->listen(
 # Options: nodes (names of the first members), spares (names of further servers, which can join
 # later), proxy (connect the servers through RaftProxy), hosts (host names to use with the proxy:
 # {node => host}), settings ({name => value} for all servers), older (names of those that run the
-# programs in $OLD_BIN, if that is set), database (the group replicates the database, and not
-# only commands).
+# programs in $OLD_BIN, if that is set), commands_only (the group replicates only commands; by
+# default it replicates the database, as the groups of users do).
 sub new
 {
 	my ($class, %options) = @_;
 	my $self = bless {
-		names    => $options{nodes} // [qw(a b c)],
-		hosts    => $options{hosts} // {},
-		database => $options{database},
-		nodes    => {},
-		paused   => {} }, $class;
+		names         => $options{nodes} // [qw(a b c)],
+		hosts         => $options{hosts} // {},
+		commands_only => $options{commands_only},
+		nodes         => {},
+		paused        => {} }, $class;
 	my %settings = (
 		'shared_preload_libraries'   => 'raft_pg',
 		'fsync'                      => 'on',
@@ -186,7 +186,7 @@ my $state_machine = q{
 sub create_state
 {
 	my ($self, @names) = @_;
-	my $sql = 'CREATE EXTENSION raft_pg;' . ($self->{database} ? '' : $state_machine);
+	my $sql = 'CREATE EXTENSION raft_pg;' . ($self->{commands_only} ? $state_machine : '');
 
 	$self->node($_)->safe_psql('postgres', $sql) foreach @names ? @names : $self->names;
 	return;
@@ -199,7 +199,7 @@ sub start_call
 
 	$members //= $self->members;
 	return "raft_start('$name', '$members'"
-	  . ($self->{database} ? ')' : ', commands_only => true)');
+	  . ($self->{commands_only} ? ', commands_only => true)' : ')');
 }
 
 sub start_groups
@@ -236,7 +236,7 @@ sub set_apply
 {
 	my ($self) = @_;
 
-	return 0 if $self->{database} && !$self->on_leader("BEGIN; $state_machine; COMMIT");
+	return 0 if !$self->{commands_only} && !$self->on_leader("BEGIN; $state_machine; COMMIT");
 	return $self->add_table('public.commands')
 	  && $self->on_leader(q{SELECT raft_set_apply('public.apply_command(bigint, bytea)')});
 }

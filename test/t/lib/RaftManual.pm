@@ -51,7 +51,7 @@ sub start
 {
 	my ($cluster) = @_;
 
-	$cluster->{database} = 1;
+	$cluster->{commands_only} = 0;
 	$cluster->start_servers;
 	$cluster->node($_)
 	  ->safe_psql('postgres',

@@ -337,11 +337,11 @@ OBJS = \
 	src/util/dependents.o \
 	src/util/locks.o \
 	src/util/log_throttle.o \
+	src/util/pg_private.o \
 	src/util/privileges.o \
 	src/util/queue.o \
 	src/util/settings.o \
 	src/util/spill.o \
-	src/util/stack.o \
 	src/util/storage.o \
 	src/worker/actions.o \
 	src/worker/boot.o \

@@ -27,7 +27,7 @@
 #include "storage/lmgr.h"
 #include "storage/proc.h"
 #include "util/dependents.h"
-#include "util/stack.h"
+#include "util/pg_private.h"
 #include "utils/guc.h"
 #include "utils/inval.h"
 #include "utils/memutils.h"

@@ -24,7 +24,7 @@
 #include "storage/ipc.h"
 #include "util/injection_point.h"
 #include "util/privileges.h"
-#include "util/stack.h"
+#include "util/pg_private.h"
 #include "utils/guc.h"
 #include "utils/memutils.h"
 

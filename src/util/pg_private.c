@@ -1,11 +1,14 @@
 /*-------------------------------------------------------------------------
  *
- * stack.c
- *	  More stack than max_stack_depth allows.
+ * pg_private.c
+ *	  Uses of state that PostgreSQL does not offer to extensions.
+ *
+ * Each function names the code of PostgreSQL that it relies on.  Read that code again for every new
+ * major version.
  *
  *-------------------------------------------------------------------------
  */
-#include "util/stack.h"
+#include "util/pg_private.h"
 
 #include "miscadmin.h"
 #include "tcop/tcopprot.h"
@@ -16,7 +19,10 @@
 /* The operating system may have no limit. */
 #define MOST_TIMES	8
 
-/* The setting stays as it is, so this works without a transaction, and while one aborts. */
+/*
+ * Relies on assign_max_stack_depth(), which sets the limit that check_stack_depth() uses.  The
+ * setting stays as it is, so this works without a transaction, and while one aborts.
+ */
 void
 raft_stack_extend(bool is_extended)
 {

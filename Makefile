@@ -3,7 +3,8 @@
 #   make help                     print this list
 #   make demo [KEEP=1]            show a group of three servers on this machine; ACT=adopt,
 #                                 commit, failover, replace or lost: one part of the story
-#   make check                    run all tests; writes nothing outside a temporary directory
+#   make check                    run all tests but the long runs; writes only to a temporary
+#                                 directory
 #   make check SUBJECT=commit     run the tests of one subject, in about a minute; SUBJECT=list
 #                                 prints the subjects
 #   make unit [TEST=]             run the unit tests of the core, the codecs and the commit order
@@ -36,7 +37,8 @@
 #   make mutants [MUTANT=]        put back old bugs of the algorithm and the servers: tests must
 #                                 find each
 #   make fuzz [SECONDS=60]        feed random bytes to the decoders and to a core
-#   make explore [SECONDS=600]    try every order of events, as deep as the time allows
+#   make explore [SECONDS=600]    try every order of events: searches of all kinds to small depths,
+#                                 then one as deep as the time allows
 #   make bench [CLIENTS= DURATION= ROUNDS=]
 #                                 compare with quorum replication; also IDLE=30, MEMORY=10min,
 #                                 FAILOVER=20, READS=1, SNAPSHOT=1024, TRANSACTIONS=1, BULK=1,
@@ -487,7 +489,8 @@ bench:
 	@PG_CONFIG='$(PG_CONFIG)' $(here)/test/bench/propose
 
 # Mutants of the algorithm run in the simulator, those of the host in servers.  A name may exist in
-# both; the simulator reports an unknown one.
+# both; the simulator reports an unknown one.  With all mutants, one is also run under the
+# sanitizers, to check the code that replays and shrinks a failure.
 mutant := $(if $(filter command,$(firstword $(origin MUTANT))),$(MUTANT))
 mutants:
 	@if [ ! -e '$(here)/test/mutants/server/$(mutant).patch' ] || \
@@ -495,6 +498,8 @@ mutants:
 		grep -q 'MUTANT_$(mutant)\>' $(here)/test/sim/host_mutants.h; then \
 		$(MAKE) --no-print-directory -C $(here)/test/sim $@; \
 	fi
+	@[ -n '$(mutant)' ] || \
+		$(MAKE) --no-print-directory -C $(here)/test/sim $@ FLAVOUR=san MUTANT=ACK_BEFORE_DURABLE
 	@if [ -z '$(mutant)' ] || [ -e '$(here)/test/mutants/server/$(mutant).patch' ]; then \
 		PG_CONFIG='$(PG_CONFIG)' ONLY=mutants MUTANT='$(mutant)' $(here)/test/run; \
 	fi
@@ -502,8 +507,15 @@ mutants:
 ladder simulate scripts coverage replay:
 	@$(MAKE) --no-print-directory -C $(here)/test/sim $@
 
-unit fuzz explore:
+unit fuzz:
 	@$(MAKE) --no-print-directory -C $(here)/test/$@ $@
+
+# Unless options ask for one particular search, first run searches of all kinds to small depths.
+explore:
+ifeq (,$(filter-out SECONDS=% PG_CONFIG=%,$(MAKEOVERRIDES)))
+	@MAKEFLAGS= $(MAKE) --no-print-directory -C $(here)/test/explore check
+endif
+	@$(MAKE) --no-print-directory -C $(here)/test/explore explore
 
 clean-simulator:
 	$(MAKE) -C $(here)/test/sim clean

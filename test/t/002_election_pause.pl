@@ -13,7 +13,7 @@ use Time::HiRes qw(sleep);
 
 my $election_timeout = 0.4;
 my $cluster =
-  RaftCluster->new(commands_only => 1, settings => { 'raft_pg.election_timeout' => $election_timeout * 1000 . 'ms' });
+  RaftCluster->new(settings => { 'raft_pg.election_timeout' => $election_timeout * 1000 . 'ms' });
 my $leader     = $cluster->start;
 my $load       = RaftLoad->start($cluster, clients => 3);
 my ($follower) = $cluster->others($leader);

@@ -10,7 +10,6 @@ use RaftCluster;
 use Test::More;
 
 my $cluster = RaftCluster->new(
-	commands_only => 1,
 	settings => {
 		'raft_pg.election_timeout'   => '600ms',
 		'raft_pg.heartbeat_interval' => '100ms',

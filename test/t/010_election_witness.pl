@@ -11,7 +11,6 @@ use RaftLoad;
 use Test::More;
 
 my $cluster = RaftCluster->new(
-	commands_only => 1,
 	nodes    => [qw(a b)],
 	spares   => [qw(w x)],
 	settings => { 'raft_pg.log_size' => '4MB' });
@@ -107,12 +106,12 @@ RaftLoad::check($cluster, $history);
 # --- the witness is away ---
 
 ok($cluster->kill9('w'), 'the witness is away');
-$cluster->node($_)->safe_psql(
-	'postgres', q{
+$cluster->define(
+	q{
 	CREATE OR REPLACE FUNCTION apply_command(index bigint, command bytea) RETURNS void
 		LANGUAGE plpgsql AS $$ BEGIN
 		IF command = 'poison' THEN RAISE internal_error; END IF;
-		INSERT INTO public.commands VALUES (index, command); END $$}) foreach 'a', 'b';
+		INSERT INTO public.commands VALUES (index, command); END $$});
 my $poison = $cluster->value($leader, q{SELECT index FROM raft_propose_async('poison'::text)});
 ok( $cluster->wait_until(
 		'both to be stuck',

@@ -9,7 +9,7 @@ use lib "$FindBin::RealBin/lib";
 use RaftCluster;
 use Test::More;
 
-my $cluster = RaftCluster->new(commands_only => 1);
+my $cluster = RaftCluster->new;
 my $leader  = $cluster->start;
 my ($follower, $third) = $cluster->others($leader);
 my $client = $cluster->client($leader);
@@ -84,12 +84,11 @@ is($async->[2], 'f', 'on a follower it answers that it does not lead');
 
 # --- commands that fail ---
 
-$cluster->node($_)->safe_psql(
-	'postgres', q{
+$cluster->define(
+	q{
 	CREATE TABLE unique_commands (command bytea PRIMARY KEY);
 	CREATE FUNCTION apply_unique(bigint, bytea) RETURNS void LANGUAGE sql
-		AS 'INSERT INTO public.unique_commands VALUES ($2)';
-}) foreach $cluster->names;
+		AS 'INSERT INTO public.unique_commands VALUES ($2)'});
 $cluster->add_table('unique_commands');
 ok($cluster->on_leader(q{SELECT raft_set_apply('public.apply_unique(bigint, bytea)')}),
 	'another function takes over the commands');

@@ -11,7 +11,6 @@ use RaftCluster;
 use Test::More;
 
 my $cluster = RaftCluster->new(
-	commands_only => 1,
 	settings => {
 		'raft_pg.log_size'         => '4MB',
 		'raft_pg.max_apply_delay'  => -1,

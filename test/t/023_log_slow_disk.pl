@@ -12,7 +12,6 @@ use RaftDisk;
 use Test::More;
 
 my $cluster = RaftCluster->new(
-	commands_only => 1,
 	settings => {
 		'raft_pg.election_timeout'   => '1s',
 		'raft_pg.heartbeat_interval' => '50ms',

@@ -10,7 +10,7 @@ use RaftCluster;
 use RaftDisk;
 use Test::More;
 
-my $cluster = RaftCluster->new(commands_only => 1, nodes => ['a']);
+my $cluster = RaftCluster->new(nodes => ['a']);
 my $disk    = RaftDisk->new($cluster);
 $disk->start_servers;
 $cluster->create_state;

@@ -11,7 +11,7 @@ use RaftCluster;
 use RaftInjection;
 use Test::More;
 
-my $cluster = RaftCluster->new(commands_only => 1, proxy => 1);
+my $cluster = RaftCluster->new(proxy => 1);
 my $leader  = $cluster->start;
 my ($held, $other) = $cluster->others($leader);
 my %points = map { $_ => RaftInjection->new($cluster, $_) } $cluster->names;

@@ -25,7 +25,6 @@ my %absent = map { $_ => 1 } ('write failed', 'installed', 'transfer');
 
 # Use a small log, so that it is compacted.
 my $cluster = RaftCluster->new(
-	commands_only => 1,
 	settings => {
 		'raft_pg.record_events' => 'on',
 		'raft_pg.log_size'      => '1MB' });

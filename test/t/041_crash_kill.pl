@@ -10,7 +10,7 @@ use RaftCluster;
 use RaftLoad;
 use Test::More;
 
-my $cluster = RaftCluster->new(commands_only => 1);
+my $cluster = RaftCluster->new;
 my $leader  = $cluster->start;
 my $load    = RaftLoad->start($cluster, clients => 4);
 

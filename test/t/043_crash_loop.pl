@@ -10,7 +10,7 @@ use lib "$FindBin::RealBin/lib";
 use RaftCluster;
 use Test::More;
 
-my $cluster = RaftCluster->new(commands_only => 1, nodes => ['a']);
+my $cluster = RaftCluster->new(nodes => ['a']);
 my $node    = $cluster->node('a');
 $cluster->start_servers;
 $cluster->create_state;

@@ -36,7 +36,7 @@ my @walk =
 	[ 'committed',  'leader' ],
 	[ 'telling',    'leader' ]);
 
-my $cluster = RaftCluster->new(commands_only => 1);
+my $cluster = RaftCluster->new;
 $cluster->start;
 my %points = map { $_ => RaftInjection->new($cluster, $_) } $cluster->names;
 

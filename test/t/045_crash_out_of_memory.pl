@@ -28,7 +28,7 @@ my %fail =
 	iteration         => [ 1,    10 ],
 	opening           => [ 5,    60 ]);
 
-my $cluster = RaftCluster->new(commands_only => 1);
+my $cluster = RaftCluster->new;
 $cluster->start;
 my %points = map { $_ => RaftInjection->new($cluster, $_) } $cluster->names;
 my $load = RaftLoad->start($cluster, clients => 3, pause => 0.01);

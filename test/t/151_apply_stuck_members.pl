@@ -11,7 +11,6 @@ use RaftManual;
 use Test::More;
 
 my $cluster = RaftCluster->new(
-	commands_only => 1,
 	settings => {
 		'max_connections'          => 100,
 		'raft_pg.log_size'         => '1MB',

@@ -13,7 +13,6 @@ use Test::More;
 
 my $long    = $ENV{RAFT_LONG};
 my $cluster = RaftCluster->new(
-	commands_only => 1,
 	nodes    => ['a'],
 	settings => {
 		'autovacuum'                => 'off',

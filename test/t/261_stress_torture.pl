@@ -1,7 +1,7 @@
 # Rounds of random operations under load: members join, leave and are replaced, leadership is
 # transferred, servers are restarted one after the other, a member is away until the log has
 # wrapped.  Meanwhile servers are killed at random moments, with all of their processes.  After each
-# round all acknowledged commands are there once, and all members hold the same.
+# round all acknowledged commands and transactions are there once, and all members hold the same.
 #
 # "make check" runs a few rounds, "make torture ROUNDS=50" many of them.  SEED is the number of the
 # first round, and decides on everything that is chosen at random; only the moments at which it
@@ -23,7 +23,6 @@ my $rounds  = $ENV{RAFT_ROUNDS} || ($ENV{RAFT_LONG} ? 50   : 3);
 my $seed    = $ENV{RAFT_SEED}   || ($ENV{RAFT_LONG} ? time : 1);
 my @servers = qw(a b c d e);
 my $cluster = RaftCluster->new(
-	commands_only => 1,
 	nodes    => [qw(a b c)],
 	spares   => [qw(d e)],
 	settings => { 'raft_pg.log_size' => '16MB', 'raft_pg.max_replay_lag' => '1s' });
@@ -140,7 +139,7 @@ sub set_members
 	  . "', '15s')";
 }
 
-# A node that is to join needs a database without a node.
+# A node that is to join needs a database without a node, and without objects.
 sub empty
 {
 	my ($leader, @names) = @_;
@@ -152,7 +151,8 @@ sub empty
 		  // 1;
 		$cluster->client($name)->query($_)
 		  foreach 'SELECT raft_stop()',
-		  'SELECT raft_leave(); TRUNCATE commands; CREATE EXTENSION raft_pg';
+		  'SELECT raft_leave(); CREATE EXTENSION raft_pg',
+		  'DROP TABLE IF EXISTS commands, writes; DROP FUNCTION IF EXISTS apply_command';
 	}
 	return;
 }
@@ -254,10 +254,10 @@ sub check_round
 
 $cluster->start;
 $cluster->start_spares(qw(d e));
-$cluster->node($_)->safe_psql(
-	'postgres', q{
+$cluster->define(
+	q{
 	CREATE OR REPLACE FUNCTION apply_command(bigint, bytea) RETURNS void LANGUAGE sql
-		AS 'INSERT INTO public.commands SELECT $1, $2 WHERE length($2) < 1000'}) foreach @servers;
+		AS 'INSERT INTO public.commands SELECT $1, $2 WHERE length($2) < 1000'});
 
 foreach my $number ($seed .. $seed + $rounds - 1)
 {

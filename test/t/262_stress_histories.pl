@@ -1,7 +1,8 @@
-# Clients on all nodes write, compare-and-set, append and read, while servers are killed, single
-# processes are stopped, links are cut in one or both directions, disks hang and the leadership
-# moves.  What the clients see must be possible if every operation happened at once, between its
-# call and its answer: nothing is lost or applied twice, and no read is stale.
+# Clients on all nodes write, compare-and-set, append and read, with commands and with transactions,
+# while servers are killed, single processes are stopped, links are cut in one or both directions,
+# disks hang and the leadership moves.  What the clients see must be possible if every operation
+# happened at once, between its call and its answer: nothing is lost or applied twice, and no read
+# is stale.
 #
 # "make check" runs two rounds, "make torture MINUTES=30" as many as that time allows.  SEED is the
 # number of the first round, and decides on the faults.
@@ -19,7 +20,7 @@ use Time::HiRes qw(time);
 
 my $seed    = $ENV{RAFT_SEED} || ($ENV{RAFT_LONG} ? int time : 1);
 my $end     = time + 60 * ($ENV{RAFT_MINUTES} || 30);
-my $cluster = RaftCluster->new(commands_only => 1, proxy => 1, settings => { 'raft_pg.max_replay_lag' => '1s' });
+my $cluster = RaftCluster->new(proxy => 1, settings => { 'raft_pg.max_replay_lag' => '1s' });
 my $faults  = RaftFaults->new($cluster);
 my @servers = $cluster->names;
 
@@ -65,7 +66,7 @@ sub read_stale
 	my ($history, $leader, $follower) = @_;
 	my $blocker = $cluster->client($follower);
 
-	$blocker->value('BEGIN; LOCK TABLE registers IN SHARE MODE');
+	$blocker->value('SET raft_pg.local_writes = on; BEGIN; LOCK TABLE registers IN SHARE MODE');
 	$history->observe({ kind => 'write', key => 0, value => 1 },
 		sub { $history->propose($cluster->client($leader), $_[0]) });
 	$history->observe({ kind => 'read', key => 0 },
@@ -80,22 +81,22 @@ sub apply_twice
 	my ($history, $leader) = @_;
 	my $client = $cluster->client($leader);
 
-	$history->observe({ kind => 'append', key => 1, value => 1 },
+	$history->observe({ kind => 'append', key => 6, value => 1 },
 		sub { $history->propose($client, $_[0]); $history->propose($client, $_[0]) });
-	$history->observe({ kind => 'list', key => 1 }, sub { $history->look($_[0], $leader) });
+	$history->observe({ kind => 'list', key => 6 }, sub { $history->look($_[0], $leader) });
 	return $history->check('applied-twice');
 }
 
 $faults->disk->start_servers;
 $cluster->create_state;
-RaftHistory::create($cluster, $_) foreach @servers;
 $cluster->start_groups;
-my $leader = $cluster->wait_leader;
-is($cluster->differences($leader),
-	'no answer', 'nodes without tables to compare are not taken for equal');
-RaftHistory::set_apply($cluster);
+RaftHistory::create($cluster);
 
-$leader = $cluster->wait_leader;
+my $leader = $cluster->wait_leader;
+my ($follower) = $cluster->others($leader);
+$cluster->locally($follower, 'INSERT INTO sql_registers VALUES (-1, 0)');
+is($cluster->differences($leader), "public.sql_registers $follower", 'the checksums find a stray row');
+$cluster->locally($follower, 'DELETE FROM sql_registers');
 like(
 	read_stale(
 		RaftHistory->start($cluster, clients => 0, round => 0)->take_part, $leader,

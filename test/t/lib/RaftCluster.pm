@@ -225,6 +225,38 @@ sub start
 	return $leader;
 }
 
+# Executes statements on the leader, in one transaction, and waits until all members have applied
+# them.  A group for commands only does not replicate them, so there every member executes them.
+sub define
+{
+	my ($self, $sql) = @_;
+
+	if ($self->{commands_only})
+	{
+		$self->locally($_, $sql) foreach $self->names;
+		return 1;
+	}
+	return $self->on_leader("BEGIN; $sql; COMMIT") && $self->catch_up;
+}
+
+# Executes statements on this node alone, whatever its role, so that it differs from the others.
+# Returns psql's output, and dies after an error.
+sub locally
+{
+	my ($self, $name, $sql) = @_;
+	return $self->node($name)->safe_psql('postgres', "SET raft_pg.local_writes = on; $sql");
+}
+
+# Creates the table that RaftLoad fills with ordinary transactions, and makes it part of digest().
+sub create_writes
+{
+	my ($self) = @_;
+
+	return $self->{has_writes} ||= $self->on_leader(
+		q{CREATE TABLE IF NOT EXISTS writes (
+			id bigint GENERATED ALWAYS AS IDENTITY PRIMARY KEY, name text NOT NULL)});
+}
+
 # Commands may write it from here on; it has to exist on every node.
 sub add_table
 {
@@ -247,9 +279,8 @@ sub hold_appliers
 {
 	my ($self, @names) = @_;
 
-	$self->node($_)->safe_psql(
-		'postgres', q{
-		SET raft_pg.local_writes = on;
+	$self->locally(
+		$_, q{
 		CREATE TABLE IF NOT EXISTS held ();
 		INSERT INTO held DEFAULT VALUES;
 		CREATE OR REPLACE FUNCTION apply_command(bigint, bytea) RETURNS void LANGUAGE plpgsql AS 'BEGIN
@@ -262,20 +293,31 @@ sub hold_appliers
 sub release_appliers
 {
 	my ($self, @names) = @_;
-	$self->node($_)->safe_psql('postgres', 'SET raft_pg.local_writes = on; DELETE FROM held')
-	  foreach @names;
+	$self->locally($_, 'DELETE FROM held') foreach @names;
 	return;
 }
 
 # --- members that join and leave ---
 
-# Starts spare servers, with the extension and the state machine of the tests.
+# Starts spare servers, which are then ready to join; see create_state().
 sub start_spares
 {
 	my ($self, @names) = @_;
 
 	$self->node($_)->start foreach @names;
 	$self->create_state(@names);
+	return;
+}
+
+# Makes a node leave without telling its group, and leaves its database ready to join again.
+sub create_anew
+{
+	my ($self, $name) = @_;
+
+	$self->node($name)->safe_psql(
+		'postgres', 'SELECT raft_stop(); SELECT raft_leave();
+		DROP TABLE IF EXISTS commands, writes, held; DROP FUNCTION IF EXISTS apply_command');
+	$self->create_state($name);
 	return;
 }
 
@@ -321,13 +363,19 @@ sub state
 	return defined $json ? JSON::PP::decode_json($json) : {};
 }
 
+# Returns a summary of the commands that a node has applied, and of the rows that RaftLoad has
+# written; undef if the node does not answer.
 sub digest
 {
 	my ($self, $name) = @_;
-	return $self->value(
-		$name, q{SELECT count(*) || ' commands, md5 ' ||
-			md5(coalesce(string_agg(index || ':' || md5(command), ',' ORDER BY index, ctid), ''))
-			FROM commands});
+	my $commands = q{SELECT count(*) || ' commands, md5 ' ||
+		md5(coalesce(string_agg(index || ':' || md5(command), ',' ORDER BY index, ctid), ''))
+		FROM commands};
+	my $writes = q{SELECT count(*) || ' rows, md5 ' ||
+		md5(coalesce(string_agg(id || ':' || name, ',' ORDER BY id), '')) FROM writes};
+
+	return $self->value($name,
+		$self->{has_writes} ? "SELECT ($commands) || '; ' || ($writes)" : $commands);
 }
 
 # --- waiting ---

@@ -7,8 +7,7 @@ RaftHistory - clients that read and write on all nodes, and record what they see
 
 =head1 SYNOPSIS
 
-  RaftHistory::create($cluster, $name) foreach $cluster->names;
-  RaftHistory::set_apply($cluster);
+  RaftHistory::create($cluster);
   my $history = RaftHistory->start($cluster, clients => 5, round => 1);
   $history->wait_progress(100);
   $history->finish;
@@ -21,6 +20,7 @@ The state machine has registers (write, compare-and-set) and lists (append), oth
 a process that does one operation after another, on random nodes:
 
   proposals    without a request id, once; or with one, on any node until the result is known
+  transactions ordinary SQL, which only the leader accepts; for odd keys, in tables of their own
   reads        plain SQL after raft_barrier(), or with raft_pg.linearizable_reads
 
 For each operation it records when it began and ended, by a clock that all processes share, and the result.
@@ -48,14 +48,16 @@ use constant {
 	MISMATCH  => 'LZ001' };
 
 # The state machine.  A compare-and-set that does not match is an error, which is the result on
-# every node, and of each repetition of the request.
+# every node, and of each repetition of the request.  To be called once, when there is a leader.
 sub create
 {
-	my ($cluster, $name) = @_;
+	my ($cluster) = @_;
 
-	$cluster->node($name)->safe_psql('postgres', <<'END');
+	$cluster->define(<<'END') or return 0;
 CREATE TABLE registers (key bigint PRIMARY KEY, value bigint NOT NULL);
 CREATE TABLE lists (key bigint PRIMARY KEY, items text NOT NULL);
+CREATE TABLE sql_registers (LIKE registers INCLUDING ALL);
+CREATE TABLE sql_lists (LIKE lists INCLUDING ALL);
 CREATE FUNCTION apply_operation(bigint, command bytea) RETURNS void LANGUAGE plpgsql AS $$
 DECLARE
 	word text[] := string_to_array(convert_from(command, 'UTF8'), ' ');
@@ -72,16 +74,8 @@ BEGIN
 		END IF;
 	END IF;
 	INSERT INTO public.registers VALUES (place, word[3]::bigint) ON CONFLICT (key) DO UPDATE SET value = excluded.value;
-END $$;
+END $$
 END
-	return;
-}
-
-# To be called once, when there is a leader.
-sub set_apply
-{
-	my ($cluster) = @_;
-
 	return
 		 $cluster->add_table('public.registers')
 	  && $cluster->add_table('public.lists')
@@ -108,14 +102,23 @@ sub client
 		$self->observe($operation,
 			$operation->{kind} =~ /read|list/
 			? sub { $self->look($_[0], @names) }
-			: sub { $self->request($_[0], $id, @names) });
+			: is_sql($operation) ? sub { $self->commit($_[0], @names) }
+			:                      sub { $self->request($_[0], $id, @names) });
 		$self->leave if rand() < 0.05;
 		sleep $self->{pause};
 	}
 	return;
 }
 
-# Draws an operation; a compare-and-set expects what this client has seen last.
+# Is this key written by transactions rather than by commands?
+sub is_sql
+{
+	my ($operation) = @_;
+	return $operation->{key} % 2;
+}
+
+# Draws an operation; a compare-and-set expects what this client has seen last.  Transactions do
+# none, because one that writes nothing is a plain read, which may be stale on a deposed leader.
 sub draw
 {
 	my ($self, $value) = @_;
@@ -127,7 +130,7 @@ sub draw
 	  if rand() < 0.4;
 	my $key = int rand REGISTERS;
 	return {
-		kind     => (qw(read read write cas))[ rand 4 ],
+		kind     => (qw(read read write cas))[ rand(is_sql({ key => $key }) ? 3 : 4) ],
 		key      => $key,
 		value    => $value,
 		expected => $self->{seen}{$key} // 0 };
@@ -163,6 +166,28 @@ sub request
 		$self->leave;
 	} while ($id && time < $deadline);
 	return $maybe ? 'unknown' : 'failed';
+}
+
+# Writes with an ordinary transaction.  Goes to other nodes while that is refused, as by a follower.
+sub commit
+{
+	my ($self, $operation, @names) = @_;
+	my $values = 'VALUES (' . $self->place($operation) . ", $operation->{value}) ON CONFLICT (key)";
+	my $sql =
+	  $operation->{kind} eq 'append'
+	  ? "INSERT INTO sql_lists AS l $values DO UPDATE SET items = l.items || ',' || excluded.items"
+	  : "INSERT INTO sql_registers $values DO UPDATE SET value = excluded.value";
+
+	foreach (@names)
+	{
+		my $client = $self->somewhere(@names) or next;
+		my $result = $client->query($sql);
+
+		return 'ok' if $result->{committed};
+		$self->leave;
+		return 'unknown' if RaftLoad::verdict($result) eq 'unknown';
+	}
+	return 'failed';
 }
 
 # --- single steps ---
@@ -204,6 +229,8 @@ sub read_key
 	my ($self, $client, $operation) = @_;
 	my ($column, $table, $none) =
 	  $operation->{kind} eq 'list' ? qw(items lists -) : qw(value registers 0);
+
+	$table = "sql_$table" if is_sql($operation);
 	my $result =
 	  $client->query("SELECT $column FROM $table WHERE key = " . $self->place($operation));
 

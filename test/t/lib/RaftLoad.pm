@@ -3,7 +3,7 @@
 
 =head1 NAME
 
-RaftLoad - clients that propose unique commands, and a check of the resulting state
+RaftLoad - clients that propose unique commands and write unique rows, and a check of the resulting state
 
 =head1 DESCRIPTION
 
@@ -15,6 +15,11 @@ serial, on any server that accepts them, and records the result of each:
   unknown  08007, or the connection was lost: may be there, at most once
 
 No other command may be in the state.
+
+If the group replicates the database, there is one more client, the writer.  It finds the leader
+among all servers, as an application does, and inserts rows into the table "writes" with ordinary
+transactions.  Its results are recorded and checked in the same way, with the row's id in place of
+the index.
 
 =cut
 
@@ -45,12 +50,14 @@ my $loads = 0;
 # each command).  At full speed, clients would take the processors from everything that is to happen
 # meanwhile.  user: the role of the clients.
 # statement: what to execute instead of raft_propose(), as a format for sprintf with the command.
+# writer: whether there is a writer; by default there is one beside clients that call raft_propose().
 sub start
 {
 	my ($class, $cluster, %options) = @_;
 	my $self = bless {
 		pause     => 0.01,
 		statement => "SELECT raft_propose('%s'::text)",
+		writer    => $class eq __PACKAGE__ && !$options{statement} && !$cluster->{commands_only},
 		%options,
 		cluster => $cluster,
 		files   => [],
@@ -60,20 +67,62 @@ sub start
 	my $load    = ++$loads;
 
 	$self->{stop} = PostgreSQL::Test::Utils::tempdir() . '/stop';
+	if ($self->{writer})
+	{
+		$cluster->create_writes;
+		$self->{writer} = $self->spawn(sub { $self->write_rows("$load.0", @_) });
+	}
 	foreach my $number (1 .. $clients)
 	{
-		my $file = PostgreSQL::Test::Utils::tempdir() . '/history';
-		push @{ $self->{files} }, $file;
-		my $pid = fork // die "fork: $!";
-		if ($pid == 0)
-		{
-			my $done = eval { $self->client("$load.$number", $file, @names); 1; };
-			print STDERR "load client: $@" if !$done;
-			POSIX::_exit($done ? 0 : 1);
-		}
-		push @{ $self->{pids} }, $pid;
+		$self->spawn(sub { $self->client("$load.$number", @_, @names) });
 	}
 	return $self;
+}
+
+# Runs a client's main loop in a new process.  Passes it the name of a file for its results, and
+# returns that name.
+sub spawn
+{
+	my ($self, $main) = @_;
+	my $file = PostgreSQL::Test::Utils::tempdir() . '/history';
+	my $pid  = fork // die "fork: $!";
+
+	if ($pid == 0)
+	{
+		my $done = eval { $main->($file); 1; };
+		print STDERR "load client: $@" if !$done;
+		POSIX::_exit($done ? 0 : 1);
+	}
+	push @{ $self->{files} }, $file;
+	push @{ $self->{pids} },  $pid;
+	return $file;
+}
+
+# Main loop of the writer.  It does not wait long for an answer: its leader may be cut off or paused.
+sub write_rows
+{
+	my ($self, $me, $file) = @_;
+
+	$self->{statement} = q{INSERT INTO writes (name) VALUES ('%s') RETURNING id};
+	$self->{timeout}   = 3;
+	$self->{suits}     = q{SELECT raft_is_leader()};
+	$self->{pause} *= 2;
+	return $self->client($me, $file, sort keys %{ $self->{cluster}{nodes} });
+}
+
+# Returns a client's connection to this node, or undef if the node does not answer or does not suit.
+sub connect_to
+{
+	my ($self, $name, $me) = @_;
+	my $connection = RaftClient->connect(
+		$self->{cluster}->node($name),
+		application_name => "load $me",
+		user             => $self->{user},
+		timeout          => $self->{timeout} // 15) or return undef;
+	my $result = $connection->query("SET raft_pg.propose_timeout = '4s'; " . ($self->{suits} // ''));
+
+	return undef if $result->{lost} || $self->{suits} && ($result->{rows}[0][0] // '') ne 't';
+	return $connection;
 }
 
 # Main loop of a client.
@@ -87,20 +136,11 @@ sub client
 
 	while (!-e $self->{stop} && getppid == $parent)
 	{
+		$connection //= $self->connect_to($names[ $turn++ % @names ], $me);
 		if (!$connection)
 		{
-			my $node = $self->{cluster}->node($names[ $turn++ % @names ]);
-			$connection = RaftClient->connect(
-				$node,
-				application_name => "load $me",
-				user             => $self->{user},
-				timeout          => 15);
-			if (!$connection || $connection->query("SET raft_pg.propose_timeout = '4s'")->{lost})
-			{
-				$connection = undef;
-				sleep 0.05;
-				next;
-			}
+			sleep 0.05;
+			next;
 		}
 
 		my $command = "$me-" . ++$serial;
@@ -122,29 +162,40 @@ sub client
 	return;
 }
 
-# The lines that the clients have recorded so far.
+# The lines that have been recorded so far in these files (default: those of all clients).
 sub lines
 {
-	my ($self) = @_;
-	return
-	  map { split /\n/, PostgreSQL::Test::Utils::slurp_file($_) } grep { -e } @{ $self->{files} };
+	my ($self, @files) = @_;
+
+	@files = @{ $self->{files} } if !@files;
+	return map { split /\n/, PostgreSQL::Test::Utils::slurp_file($_) } grep { -e } @files;
 }
 
-# Number of commands acknowledged so far.
+# Number of commands acknowledged so far, without the writer's transactions.
 sub acknowledged
 {
 	my ($self) = @_;
-	return scalar grep { /\bok\b/ } $self->lines;
+	return scalar grep { /\bok\b/ } $self->lines(grep { $_ ne $self->{writer} } @{ $self->{files} });
 }
 
-# Waits until this many more commands have been acknowledged.
+# Number of the writer's transactions acknowledged so far.
+sub written
+{
+	my ($self) = @_;
+	return $self->{writer} ? scalar grep { /^ok / } $self->lines($self->{writer}) : 0;
+}
+
+# Waits until this many more commands have been acknowledged.  The writer must commit two more
+# transactions, since the first may have begun before this call.
 sub wait_progress
 {
 	my ($self, $more) = @_;
-	my $goal = $self->acknowledged + $more;
+	my $commands = $self->acknowledged + $more;
+	my $rows     = $self->{writer} ? $self->written + 2 : 0;
 
 	return $self->{cluster}
-	  ->wait_until("$more more acknowledged commands", sub { $self->acknowledged >= $goal });
+	  ->wait_until("$more more acknowledged commands", sub { $self->acknowledged >= $commands })
+	  && $self->{cluster}->wait_until('the writer to commit', sub { $self->written >= $rows });
 }
 
 # Ends the clients; returns all lines that they have recorded.
@@ -181,12 +232,11 @@ sub stop
 sub violations
 {
 	my ($cluster, $name, $history, $query) = @_;
-	my $rows = $cluster->node($name)->safe_psql('postgres',
-		$query
-		  // q{SELECT index, convert_from(command, 'UTF8') FROM commands ORDER BY index, ctid});
 	my (%seen, @found);
 
-	foreach my $row (split /\n/, $rows)
+	$query //= q{SELECT index, convert_from(command, 'UTF8') FROM commands ORDER BY index, ctid;}
+	  . ($cluster->{has_writes} ? 'SELECT id, name FROM writes ORDER BY id' : '');
+	foreach my $row (split /\n/, $cluster->node($name)->safe_psql('postgres', $query))
 	{
 		my ($index, $command) = split /\|/, $row;
 		push @{ $seen{$command} }, $index;
@@ -227,39 +277,37 @@ sub check
 	@names = $cluster->names if !@names;
 	push @found, violations($cluster, $_, $history) foreach @names;
 	return Test::More::is(join("\n", @found[ 0 .. ($#found > 19 ? 19 : $#found) ]),
-		'', "$acknowledged acknowledged commands are there once on every node, and no phantom");
+		'', "$acknowledged acknowledged commands and rows are there once on every node, and no phantom");
 }
 
 # Proves that the check can fail, by damaging the state of the node.
 sub check_the_check
 {
 	my ($cluster, $name, $history) = @_;
-	my $node     = $cluster->node($name);
-	my ($victim) = grep { $history->{$_}{verdict} eq 'ok' } sort keys %$history;
-	my $where    = "WHERE command = '$victim'::bytea";
+	my @acknowledged = grep { $history->{$_}{verdict} eq 'ok' } sort keys %$history;
+	my ($command)    = grep { !/\.0-/ } @acknowledged;
+	my ($row)        = grep { /\.0-/ } @acknowledged;
+	my $remove       = "DELETE FROM commands WHERE command = '$command'";
+	my $insert       = "INSERT INTO commands VALUES ($history->{$command}{detail}, '$command')";
+	my $after        = sub {
+		$cluster->locally($name, $_[0]);
+		return join "\n", violations($cluster, $name, $history);
+	};
 
-	$node->safe_psql('postgres', "CREATE TABLE kept AS SELECT * FROM commands $where");
-	$node->safe_psql('postgres', "DELETE FROM commands $where");
-	Test::More::like(
-		(violations($cluster, $name, $history))[0] // '',
-		qr/is not there/,
-		'the check sees one command removed by hand');
-	$node->safe_psql('postgres',
-		'INSERT INTO commands SELECT * FROM kept UNION ALL SELECT * FROM kept');
-	Test::More::like(
-		(violations($cluster, $name, $history))[0] // '',
-		qr/applied 2 times/,
-		'the check sees one command applied twice');
-	$node->safe_psql('postgres',
-			"DELETE FROM commands $where; INSERT INTO commands SELECT * FROM kept;"
-		  . "INSERT INTO commands VALUES (1, '9.9-9')");
-	Test::More::like(
-		(violations($cluster, $name, $history))[0] // '',
-		qr/never proposed/,
-		'the check sees a phantom');
-	$node->safe_psql('postgres', "DELETE FROM commands WHERE command = '9.9-9'; DROP TABLE kept");
-	Test::More::is(join("\n", violations($cluster, $name, $history)),
+	like($after->($remove), qr/is not there/, 'the check sees one command removed by hand');
+	like($after->("$insert; $insert"), qr/applied 2 times/, 'the check sees one command applied twice');
+	like($after->("$remove; $insert; INSERT INTO commands VALUES (1, '9.9-9')"),
+		qr/never proposed/, 'the check sees a phantom');
+	is($after->("DELETE FROM commands WHERE command = '9.9-9'"),
 		'', 'and is content again once the state is put back');
+	like(
+		$after->("DELETE FROM writes WHERE name = '$row'"),
+		qr/\Q$row\E was acknowledged at \d+ and is not there/,
+		'the check sees a row of the writer removed by hand');
+	isnt(
+		$cluster->digest($name),
+		$cluster->digest($cluster->others($name)),
+		'and so does the digest');
 	return;
 }
 

@@ -51,7 +51,6 @@ sub start
 {
 	my ($cluster) = @_;
 
-	$cluster->{commands_only} = 0;
 	$cluster->start_servers;
 	$cluster->node($_)
 	  ->safe_psql('postgres',

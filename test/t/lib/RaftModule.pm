@@ -32,7 +32,6 @@ sub new
 
 	# what has a timeout here waits for it; nobody flushes WAL but a commit or the test
 	my $cluster = RaftCluster->new(
-		commands_only => 1,
 		nodes    => ['a'],
 		settings => {
 			'raft_pg.election_timeout'   => '100ms',

@@ -247,6 +247,7 @@ OBJS = \
 	src/replication/writeset/identity.o \
 	src/replication/writeset/large_objects.o \
 	src/replication/writeset/layout.o \
+	src/replication/writeset/origin.o \
 	src/replication/writeset/postponed.o \
 	src/replication/writeset/references.o \
 	src/replication/writeset/replicated.o \
@@ -274,6 +275,7 @@ OBJS = \
 	src/server/catalog/old_rows.o \
 	src/server/catalog/own_rows.o \
 	src/server/catalog/peers.o \
+	src/server/catalog/privileges.o \
 	src/server/catalog/requests.o \
 	src/server/catalog/resets.o \
 	src/server/catalog/restore.o \

@@ -332,9 +332,9 @@ CREATE FUNCTION raft.capture() RETURNS trigger
 COMMENT ON FUNCTION raft.capture()
     IS 'function of the triggers on replicated tables, whose condition is always false';
 
-CREATE FUNCTION raft.note_write(internal, relation oid, old tid, new tid) RETURNS boolean
+CREATE FUNCTION raft.note_write(relation oid, old tid, new tid) RETURNS boolean
     AS 'MODULE_PATHNAME', 'raft_note_write' LANGUAGE c;
-COMMENT ON FUNCTION raft.note_write(internal, oid, tid, tid)
+COMMENT ON FUNCTION raft.note_write(oid, tid, tid)
     IS 'condition of the triggers on replicated tables: notes which rows a transaction changes';
 
 CREATE FUNCTION raft.partition_bound(type anyelement, result integer, value integer)
@@ -1758,6 +1758,7 @@ CREATE FUNCTION raft.own_facts(OUT kind text, OUT name text, OUT value text)
             AND s.name IN ('shared_preload_libraries', 'session_preload_libraries',
                 'max_connections', 'max_locks_per_transaction', 'max_worker_processes', 'wal_level',
                 'track_commit_timestamp', 'archive_mode', 'fsync', 'ssl', 'password_encryption',
+                'synchronous_standby_names',
                 'server_encoding', 'TimeZone', 'DateStyle', 'IntervalStyle', 'lc_monetary',
                 'lc_numeric', 'lc_time', 'default_text_search_config',
                 'default_transaction_isolation', 'standard_conforming_strings',
@@ -1912,13 +1913,6 @@ CREATE FUNCTION @extschema@.raft_check(OUT node text, OUT problem text, OUT obje
 COMMENT ON FUNCTION @extschema@.raft_check()
     IS 'what a failover would lose or break now, with a remedy for each finding; on any node';
 
--- ---------------------------------------------------------------------------
--- Privileges: PUBLIC may only call what members call; pg_monitor may read status
--- ---------------------------------------------------------------------------
-
-REVOKE ALL ON SCHEMA raft FROM PUBLIC;
-REVOKE ALL ON ALL TABLES IN SCHEMA raft FROM PUBLIC;
-REVOKE ALL ON ALL ROUTINES IN SCHEMA raft FROM PUBLIC;
 CREATE FUNCTION @extschema@.raft_compact() RETURNS bigint
     AS 'MODULE_PATHNAME', 'raft_sql_compact' LANGUAGE c;
 COMMENT ON FUNCTION @extschema@.raft_compact()
@@ -1931,58 +1925,39 @@ CREATE FUNCTION @extschema@.raft_resize_log(megabytes integer, timeout interval 
 COMMENT ON FUNCTION @extschema@.raft_resize_log(integer, interval)
     IS 'changes the size of this node''s log on disk while the group is running';
 
-REVOKE ALL ON FUNCTION @extschema@.raft_start(text, json, text, text, text, text, boolean, boolean),
-                       @extschema@.raft_add_node(text, text, text, interval, boolean),
-                       @extschema@.raft_alter_node(text, text, text, interval),
-                       @extschema@.raft_remove_node(text, interval),
-                       @extschema@.raft_transfer_leadership(text, interval),
-                       @extschema@.raft_set_members(json, interval, boolean),
-                       @extschema@.raft_recover(boolean),
-                       @extschema@.raft_leave(),
-                       @extschema@.raft_stop(),
-                       @extschema@.raft_reset_identity(),
-                       @extschema@.raft_propose(bytea, interval, uuid),
-                       @extschema@.raft_propose(text, interval, uuid),
-                       @extschema@.raft_propose(jsonb, interval, uuid),
-                       @extschema@.raft_propose_async(bytea, uuid),
-                       @extschema@.raft_propose_async(text, uuid),
-                       @extschema@.raft_propose_async(jsonb, uuid),
-                       @extschema@.raft_request_status(uuid),
-                       @extschema@.raft_resolve_request(uuid, interval),
-                       @extschema@.raft_barrier(interval),
-                       @extschema@.raft_wait(bigint, bigint, interval),
-                       @extschema@.raft_set_apply(regprocedure, interval),
-                       @extschema@.raft_set_apply(text, interval),
-                       @extschema@.raft_repair(text),
-                       @extschema@.raft_verify(interval),
-                       @extschema@.raft_check(),
-                       @extschema@.raft_add_table(regclass, interval),
-                       @extschema@.raft_remove_table(text, interval),
-                       @extschema@.raft_skip(bigint, boolean, interval),
-                       @extschema@.raft_skip_undone(bigint),
-                       @extschema@.raft_state(),
-                       @extschema@.raft_is_leader(),
-                       @extschema@.raft_roles_database(),
-                       @extschema@.raft_leader(),
-                       @extschema@.raft_has_quorum(),
-                       @extschema@.raft_live_members(),
-                       @extschema@.raft_compact(),
-                       @extschema@.raft_resize_log(integer, interval),
-                       @extschema@.raft_stat_reset()
-    FROM PUBLIC;
-REVOKE ALL ON @extschema@.pg_stat_raft,
-              @extschema@.pg_stat_raft_replication, @extschema@.raft_cluster,
-              @extschema@.pg_stat_raft_cluster, @extschema@.pg_stat_raft_history,
-              @extschema@.pg_stat_raft_sessions, @extschema@.pg_stat_progress_raft_snapshot
-    FROM PUBLIC;
+-- ---------------------------------------------------------------------------
+-- Privileges: PUBLIC may only call what members call; pg_monitor may read status
+-- ---------------------------------------------------------------------------
 
--- PostgreSQL checks no privilege on the functions of an operator class
-REVOKE ALL ON FUNCTION raft.hash_reference, raft.hash_references FROM PUBLIC;
+-- Revokes everything that others than the owner have on the objects above: what PostgreSQL grants
+-- to PUBLIC, and what ALTER DEFAULT PRIVILEGES in this database has granted to anybody.
+DO $$
+DECLARE
+    statement text;
+BEGIN
+    FOR statement IN
+        SELECT format('REVOKE ALL ON %s %s FROM %s', o.kind,
+                      (pg_identify_object(d.classid, d.objid, 0)).identity,
+                      concat_ws(', ', 'PUBLIC',
+                                (SELECT string_agg(DISTINCT grantee::regrole::text, ', ')
+                                 FROM aclexplode(o.acl) WHERE grantee NOT IN (0, o.owner))))
+            FROM pg_extension e
+                JOIN pg_depend d ON (d.refclassid, d.refobjid) = (e.tableoid, e.oid)
+                JOIN (SELECT 'SCHEMA', tableoid, oid, nspowner, nspacl FROM pg_namespace
+                      UNION ALL SELECT 'TABLE', tableoid, oid, relowner, relacl FROM pg_class
+                      UNION ALL SELECT 'ROUTINE', tableoid, oid, proowner, proacl FROM pg_proc
+                ) o(kind, classid, objid, owner, acl) USING (classid, objid)
+            WHERE e.extname = 'raft_pg' AND d.deptype = 'e'
+    LOOP
+        EXECUTE statement;
+    END LOOP;
+END
+$$;
 
 -- a statement is replayed as the role that executed it; this fails for any other caller
 GRANT EXECUTE ON FUNCTION raft.partition_bound(anyelement, integer, integer) TO PUBLIC;
 
--- these check by themselves whether the caller has REPLICATION
+-- these check their callers themselves, and REVOKE does not take them from PUBLIC
 GRANT USAGE ON SCHEMA raft TO PUBLIC;
 GRANT EXECUTE ON PROCEDURE raft.stream TO PUBLIC;
 GRANT EXECUTE ON FUNCTION raft.note_write TO PUBLIC;    -- every writer calls it, but not by SQL

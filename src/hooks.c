@@ -68,6 +68,7 @@
 #include "replication/writeset/unseen.h"
 #include "server/catalog/guard.h"
 #include "server/catalog/old_rows.h"
+#include "server/catalog/privileges.h"
 #include "server/catalog/restore.h"
 #include "server/group/shared.h"
 #include "server/group/workers.h"
@@ -222,6 +223,7 @@ static const RaftUtilityStep utility_steps[] = {
 	raft_commit_utility,		/* lets VACUUM see that commits are flushed */
 	note_statement,				/* not for a skipped statement, and as part of the DDL */
 	raft_guard_utility,			/* protects the extension's objects */
+	raft_public_privileges_utility, /* undoes a REVOKE that would stop the group */
 	raft_definitions_utility,	/* spares a snapshot the checks of constraints */
 	raft_strays_utility,		/* checks rows with indexes that no longer pretend */
 	raft_postpone_utility,		/* leaves long builds of indexes to the builder */
@@ -370,8 +372,11 @@ check_perms(RAFT_CHECK_PERMS_PARAMS)
 	{
 		const RaftPermissions *wanted = (const RaftPermissions *) lfirst(cell);
 
-		if (!OidIsValid(wanted->relid) ||
-			(wanted->requiredPerms & (ACL_INSERT | ACL_UPDATE | ACL_DELETE)) == 0)
+		if (!OidIsValid(wanted->relid))
+			continue;
+		if (!raft_log_permits_reading(wanted, complain))
+			return false;
+		if ((wanted->requiredPerms & (ACL_INSERT | ACL_UPDATE | ACL_DELETE)) == 0)
 			continue;
 		if (!raft_guard_permits(wanted, complain))
 			return false;

@@ -11,8 +11,11 @@
  * node leads, and is terminated when that leadership ends.  PostgreSQL has no hook for the start
  * of a worker, so the resident itself waits, at the end of its connection to the database.
  *
- * Workers that run once are left alone: some process waits for their end, and a terminated one
- * would not come back.  Their writes are refused like those of clients.
+ * The workers of subscriptions are residents too.  PostgreSQL starts them again by other means, and
+ * they must not read the progress of their origins before the applier has brought it up to date.
+ *
+ * Other workers that run once are left alone: some process waits for their end, and a terminated
+ * one would not come back.  Their writes are refused like those of clients.
  *
  *-------------------------------------------------------------------------
  */
@@ -23,6 +26,8 @@
 #include "catalog/pg_database.h"
 #include "miscadmin.h"
 #include "postmaster/bgworker.h"
+#include "replication/logicalworker.h"
+#include "replication/order/shared.h"
 #include "server/group/workers.h"
 #include "server/net/shutdown.h"
 #include "storage/ipc.h"
@@ -91,7 +96,7 @@ static bool
 is_resident(const BackgroundWorker *worker)
 {
 	return worker != NULL && worker->bgw_start_time == BgWorkerStart_RecoveryFinished &&
-		worker->bgw_restart_time != BGW_NEVER_RESTART;
+		(worker->bgw_restart_time != BGW_NEVER_RESTART || IsLogicalWorker());
 }
 
 /* Many workers answer SIGTERM with exit code 0, after which they would never be started again. */
@@ -131,7 +136,10 @@ needs_leader(Oid database)
 		raft_database_is_replicated(database);
 }
 
-/* Returns false if it must wait; if that is only for the applier, the applier will wake it. */
+/*
+ * Lets this resident work if the node leads and takes writes.  Returns false if it must wait.  If
+ * that is only for the write fence, it is woken when the fence is lifted.
+ */
 static bool
 begin_work(void)
 {
@@ -142,8 +150,8 @@ begin_work(void)
 	{
 		if (group == NULL || raft_group_role(group) != RAFT_LEADER)
 			return false;
-		ConditionVariablePrepareToSleep(&group->applied_cv);
-		if (!raft_group_has_caught_up(group))
+		ConditionVariablePrepareToSleep(&group->state_cv);
+		if (raft_order_fence(group) == RAFT_FENCE_RAISED)
 			return false;
 		ConditionVariableCancelSleep();
 	}

@@ -436,12 +436,15 @@ typedef struct RaftDomainConstraints
 	object_ownercheck(ProcedureRelationId, oid, role)
 #define raft_table_ownercheck(oid, role)	object_ownercheck(RelationRelationId, oid, role)
 #define raft_schema_ownercheck(oid, role)	object_ownercheck(NamespaceRelationId, oid, role)
+#define raft_function_aclcheck(oid, role, mode) \
+	object_aclcheck(ProcedureRelationId, oid, role, mode)
 #define raft_schema_aclcheck(oid, role, mode) object_aclcheck(NamespaceRelationId, oid, role, mode)
 #define raft_database_aclcheck(oid, role, mode) object_aclcheck(DatabaseRelationId, oid, role, mode)
 #else
 #define raft_function_ownercheck(oid, role)	pg_proc_ownercheck(oid, role)
 #define raft_table_ownercheck(oid, role)	pg_class_ownercheck(oid, role)
 #define raft_schema_ownercheck(oid, role)	pg_namespace_ownercheck(oid, role)
+#define raft_function_aclcheck(oid, role, mode)	pg_proc_aclcheck(oid, role, mode)
 #define raft_schema_aclcheck(oid, role, mode)	pg_namespace_aclcheck(oid, role, mode)
 #define raft_database_aclcheck(oid, role, mode)	pg_database_aclcheck(oid, role, mode)
 #endif
@@ -599,6 +602,21 @@ raft_new_bounds(const AlterTableCmd *command)
 /* 17 removed old_snapshot_threshold, and its error code with it. */
 #ifndef ERRCODE_SNAPSHOT_TOO_OLD
 #define ERRCODE_SNAPSHOT_TOO_OLD	MAKE_SQLSTATE('7', '2', '0', '0', '0')
+#endif
+
+/* The replication origin of this session, and the position that its transaction will record. */
+#if PG_VERSION_NUM >= 190000
+#define raft_session_origin			(replorigin_xact_state.origin)
+#define raft_session_origin_lsn		(replorigin_xact_state.origin_lsn)
+#else
+#define raft_session_origin			replorigin_session_origin
+#define raft_session_origin_lsn		replorigin_session_origin_lsn
+#endif
+
+#if PG_VERSION_NUM >= 180000
+#define raft_set_subscription_state(...)	UpdateSubscriptionRelState(__VA_ARGS__, false)
+#else
+#define raft_set_subscription_state(...)	UpdateSubscriptionRelState(__VA_ARGS__)
 #endif
 
 #endif							/* RAFT_COMPAT_H */

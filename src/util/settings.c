@@ -377,8 +377,8 @@ define_reloadable_settings(void)
 
 	DefineCustomIntVariable("raft_pg.propose_timeout",
 							"Sets the default timeout of raft_pg's functions.",
-							"Also limits a transaction's wait before its first write. 0 waits "
-							"forever.",
+							"Also limits a transaction's wait before its first write, and for a "
+							"majority at its commit. 0 waits forever.",
 							&raft_propose_timeout_ms, 30000, 0, INT_MAX,
 							PGC_USERSET, GUC_UNIT_MS, NULL, NULL, NULL);
 }

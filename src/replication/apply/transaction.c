@@ -28,6 +28,7 @@
 #include "replication/roles/roles.h"
 #include "replication/snapshot/ddl_lock.h"
 #include "replication/writeset/large_objects.h"
+#include "replication/writeset/origin.h"
 #include "replication/writeset/segments.h"
 #include "replication/writeset/sequences.h"
 #include "replication/writeset/writeset.h"
@@ -106,7 +107,7 @@ execute_segments(RaftBatchRun *run, Segments *segments, RaftIndex index)
 	while (next_segment(run, segments, &segment))
 	{
 		if (!is_rows(&segment) && segment.type != RAFT_SEGMENT_SEQUENCE &&
-			segment.type != RAFT_SEGMENT_REQUEST)
+			segment.type != RAFT_SEGMENT_ORIGIN && segment.type != RAFT_SEGMENT_REQUEST)
 			raft_targets_close(targets);	/* it may alter them */
 		if (raft_segment_defines(segment.type) && !run->has_defined)
 			raft_leftovers_remove(index);
@@ -155,6 +156,10 @@ execute_segments(RaftBatchRun *run, Segments *segments, RaftIndex index)
 				break;
 			case RAFT_SEGMENT_ANALYZED:
 				raft_statistics_note(segment.data, segment.size);
+				break;
+			case RAFT_SEGMENT_ORIGIN:
+				if (entry->origin.node == raft_group_find_unlocked(MyDatabaseId)->node_id)
+					raft_origin_apply(segment.data, segment.size);
 				break;
 			case RAFT_SEGMENT_WRITESET:
 			case RAFT_SEGMENT_STREAMED:

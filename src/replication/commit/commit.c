@@ -12,6 +12,7 @@
  *	5	PostgreSQL commits.  The entry is durable, so it waits for the disk only if the
  *		transaction has changed something that is not in the entry
  *	6	the session wakes the next processes in the commit order
+ *	7	if this server has synchronous standbys, the session waits for them
  *
  * So other sessions see the changes only when they cannot be lost.  The client gets a failure only
  * if its entry will never take effect.  Whatever else goes wrong between 2 and 5, here or in
@@ -40,7 +41,10 @@
 #include "replication/commit/taken.h"
 #include "replication/order/pressure.h"
 #include "replication/order/shared.h"
+#include "replication/syncrep.h"
+#include "replication/walsender.h"
 #include "replication/writeset/large_objects.h"
+#include "replication/writeset/origin.h"
 #include "replication/writeset/steps.h"
 #include "replication/writeset/unseen.h"
 #include "replication/writeset/writeset.h"
@@ -215,7 +219,9 @@ end_wait(RaftGroup *group, const char *reason)
 	}
 	/* while we hold our locks, so that only transactions that get them must be refused */
 	raft_order_withdraw(group, true);
-	ereport(ProcDiePending ? FATAL : ERROR,
+
+	/* the applier can advance a replication origin only after its session has ended */
+	ereport(ProcDiePending || raft_origin_is_set() ? FATAL : ERROR,
 			(errcode(ERRCODE_TRANSACTION_RESOLUTION_UNKNOWN),
 			 errmsg("the outcome of the transaction is unknown"),
 			 errdetail("%s  The group has the write set and might still commit it.", reason),
@@ -224,7 +230,7 @@ end_wait(RaftGroup *group, const char *reason)
 
 /* What the session waits for: a majority, or only for earlier entries. */
 static uint32
-commit_wait_event(RaftGroup *group, RaftIndex index)
+commit_wait_event(bool needs_quorum)
 {
 	static uint32 quorum = 0;
 	static uint32 order = 0;
@@ -234,17 +240,19 @@ commit_wait_event(RaftGroup *group, RaftIndex index)
 		quorum = raft_wait_event_new("RaftCommitQuorum");
 		order = raft_wait_event_new("RaftCommitOrder");
 	}
-	return index != 0 && index <= raft_group_ready(group) ? order : quorum;
+	return needs_quorum ? quorum : order;
 }
 
 /*
  * Waits until this transaction is next in the commit order.  A cancel or termination gets a
- * definite answer, if there is one within two election timeouts.
+ * definite answer, if there is one within two election timeouts.  The wait for a majority ends after
+ * raft_pg.propose_timeout, since PostgreSQL has turned statement_timeout off before the commit.
  */
 static void
 await_commit_order(RaftGroup *group, RaftApplied *applied)
 {
 	long		look_ms = RAFT_WAIT_EVENT_LOOK_MS;
+	RaftTime	quorum_deadline = raft_deadline_in(raft_propose_timeout_ms);
 	RaftTime	give_up = 0;
 	RaftIndex	index;
 	RaftFate	fate;
@@ -252,6 +260,7 @@ await_commit_order(RaftGroup *group, RaftApplied *applied)
 	raft_waiting_begin(RAFT_WAITING_COMMIT, 0);
 	while ((fate = raft_order_fate(group, &index, applied)) != RAFT_FATE_NEXT)
 	{
+		bool		needs_quorum = index == 0 || index > raft_group_ready(group);
 		long		timeout;
 
 		if (fate == RAFT_FATE_VOID)
@@ -260,11 +269,13 @@ await_commit_order(RaftGroup *group, RaftApplied *applied)
 			end_wait(group, "This node has installed a snapshot from another node.");
 		if (fate == RAFT_FATE_LOST || !raft_group_is_running(group))
 			end_wait(group, "Raft was stopped in this database.");
-		if (raft_order_is_stalled(group) && (index == 0 || index > raft_group_ready(group)))
+		if (needs_quorum && raft_order_is_stalled(group))
 			end_wait(group, "Too few members have room in their logs: see pg_stat_raft_cluster.");
 		if (give_up == 0 && (ProcDiePending || QueryCancelPending))
 			give_up = raft_now() + 2 * raft_election_timeout();
-		timeout = raft_remaining_ms(give_up);
+		timeout = raft_remaining_ms(give_up == 0 && needs_quorum ? quorum_deadline : give_up);
+		if (timeout == 0 && give_up == 0)
+			end_wait(group, "No majority has confirmed it within \"raft_pg.propose_timeout\".");
 		if (timeout == 0)
 			end_wait(group, ProcDiePending ? "The session was terminated." :
 					 "The statement was canceled.");
@@ -272,7 +283,7 @@ await_commit_order(RaftGroup *group, RaftApplied *applied)
 		timeout = raft_waiting_look(timeout, &look_ms);
 		(void) WaitLatch(MyLatch,
 						 WL_LATCH_SET | WL_EXIT_ON_PM_DEATH | (timeout >= 0 ? WL_TIMEOUT : 0),
-						 timeout, commit_wait_event(group, index));
+						 timeout, commit_wait_event(needs_quorum));
 		ResetLatch(MyLatch);
 		if (ProcSignalBarrierPending)
 			ProcessProcSignalBarrier();
@@ -306,6 +317,8 @@ encode(RaftStream *stream)
 	if (raft_chunks_size() > 0 || raft_taken_exists())
 		raft_taken_encode(&stream->data);
 	raft_analyzed_encode(&stream->data);
+	if (raft_chunks_size() > 0)
+		raft_origin_encode(&stream->data);
 	return defines;
 }
 
@@ -377,8 +390,8 @@ before_commit(void)
 	saved_synchronous_commit = synchronous_commit;
 	(void) leave_slot(group);
 	store(defines, &applied);
-	if (!raft_unseen_has_local())
-		synchronous_commit = SYNCHRONOUS_COMMIT_OFF;
+	synchronous_commit = raft_unseen_has_local() ?
+		Min(synchronous_commit, SYNCHRONOUS_COMMIT_LOCAL_FLUSH) : SYNCHRONOUS_COMMIT_OFF;
 }
 
 /* --- after it --- */
@@ -390,6 +403,19 @@ end_committing(void)
 		synchronous_commit = saved_synchronous_commit;
 	committing = false;
 	pending_group = NULL;
+}
+
+/*
+ * Waits for the synchronous standbys of this server, as RecordTransactionCommit() would have done.
+ * There, a standby that is away would hold up the commit order, and with it the applier.
+ */
+static void
+await_synchronous_standbys(void)
+{
+	if (!SyncRepRequested() || SyncRepStandbyNames == NULL || SyncRepStandbyNames[0] == '\0')
+		return;
+	XLogFlush(XactLastCommitEnd);	/* walsenders send only what is flushed */
+	SyncRepWaitForLSN(XactLastCommitEnd, true);
 }
 
 /* If the node worker has taken the entry, the pending commit becomes an orphan. */
@@ -434,8 +460,9 @@ raft_commit_xact_event(XactEvent event)
 			raft_injection_point("visible");
 			raft_order_finish(pending_group);
 			raft_chunks_forget();
-			RESUME_INTERRUPTS();
 			end_committing();
+			await_synchronous_standbys();
+			RESUME_INTERRUPTS();
 			break;
 		case XACT_EVENT_ABORT:
 			forget_transaction();

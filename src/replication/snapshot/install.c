@@ -41,6 +41,7 @@
 #include "replication/snapshot/spool.h"
 #include "replication/snapshot/trees.h"
 #include "replication/snapshot/unfinished.h"
+#include "replication/writeset/origin.h"
 #include "replication/writeset/replicated.h"
 #include "server/catalog/node.h"
 #include "server/catalog/own_rows.h"
@@ -505,6 +506,8 @@ raft_install(RaftGroup *group, const RaftGroupMember *source, RaftIndex least)
 	raft_roles_install_drops(roles, before.index == 0);
 
 	raft_progress_set_phase(RAFT_SNAPSHOT_INSTALLING);
+	if (raft_replicates_database())
+		raft_origin_disable_subscriptions();
 	raft_applied_store(&before, &state->applied);
 	raft_configuration_store(&state->installed.configuration);
 	raft_installed_store(&state->installed);

@@ -23,8 +23,8 @@
 #include "server/net/peer.h"
 #include "storage/ipc.h"
 #include "util/injection_point.h"
-#include "util/privileges.h"
 #include "util/pg_private.h"
+#include "util/privileges.h"
 #include "utils/guc.h"
 #include "utils/memutils.h"
 

@@ -284,17 +284,37 @@ written_table(FmgrInfo *condition, Oid oid)
 }
 
 /*
- * raft.note_write(internal, relation oid, old tid, new tid): the condition of the capture triggers.
- * TRUNCATE has neither version.  The first argument keeps SQL from calling it.
+ * Raises an error unless the call is the condition of a capture trigger.  Every role may execute the
+ * function, and a false note would change the table on the other nodes.  Our conditions have the
+ * format COERCE_SQL_SYNTAX, which the parser gives only to built-in functions such as EXTRACT.  A
+ * call by the fast-path protocol, or for an operator or an aggregate, has no such FuncExpr either.
+ */
+static void
+check_is_condition(const FmgrInfo *function)
+{
+	const FuncExpr *call = (const FuncExpr *) function->fn_expr;
+
+	if (call == NULL || !IsA(call, FuncExpr) || call->funcid != function->fn_oid ||
+		call->funcformat != COERCE_SQL_SYNTAX)
+		ereport(ERROR,
+				(errcode(ERRCODE_INSUFFICIENT_PRIVILEGE),
+				 errmsg("function \"raft.note_write\" can only be called by raft_pg's triggers")));
+}
+
+/*
+ * raft.note_write(relation oid, old tid, new tid): the condition of the capture triggers.  Notes the
+ * versions of the row, of which TRUNCATE has neither, and returns false.
  */
 Datum
 raft_note_write(PG_FUNCTION_ARGS)
 {
-	Oid			oid = PG_GETARG_OID(1);
-	bool		has_old = !PG_ARGISNULL(2);
-	bool		has_new = !PG_ARGISNULL(3);
+	Oid			oid = PG_GETARG_OID(0);
+	bool		has_old = !PG_ARGISNULL(1);
+	bool		has_new = !PG_ARGISNULL(2);
 	Relation	table;
 	RaftTouched *touched;
+
+	check_is_condition(fcinfo->flinfo);
 
 	/* every node executes commands itself */
 	if (raft_is_worker)
@@ -315,11 +335,11 @@ raft_note_write(PG_FUNCTION_ARGS)
 	}
 	touched = touch_table(table);
 	if (has_old)
-		note_version(table, touched, (ItemPointer) PG_GETARG_POINTER(2), false);
+		note_version(table, touched, (ItemPointer) PG_GETARG_POINTER(1), false);
 	if (has_new)
-		note_version(table, touched, (ItemPointer) PG_GETARG_POINTER(3), true);
+		note_version(table, touched, (ItemPointer) PG_GETARG_POINTER(2), true);
 	if (has_new && touched->is_among_strays)
-		raft_strays_check_row(table, (ItemPointer) PG_GETARG_POINTER(3));
+		raft_strays_check_row(table, (ItemPointer) PG_GETARG_POINTER(2));
 	if (++touched->n_noted >= touched->stream_at && can_stream)
 		raft_streaming_hook(table, touched);
 	PG_RETURN_BOOL(false);

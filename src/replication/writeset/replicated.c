@@ -139,20 +139,22 @@ version(int number, bool exists)
 		(Node *) makeNullConst(TIDOID, -1, InvalidOid);
 }
 
-/* The WHEN condition, which does the work: see capture.c. */
+/*
+ * Builds the WHEN condition of a capture trigger, which does the work: see raft_note_write().  That
+ * function tells this call from one in a query by its format.
+ */
 static char *
 condition(Oid table, int16 type)
 {
-	static const Oid types[] = {INTERNALOID, OIDOID, TIDOID, TIDOID};
+	static const Oid types[] = {OIDOID, TIDOID, TIDOID};
 	List	   *arguments =
-		list_make4(makeNullConst(INTERNALOID, -1, InvalidOid),
-				   makeConst(OIDOID, -1, InvalidOid, sizeof(Oid), ObjectIdGetDatum(table), false,
+		list_make3(makeConst(OIDOID, -1, InvalidOid, sizeof(Oid), ObjectIdGetDatum(table), false,
 							 true),
 				   version(PRS2_OLD_VARNO, TRIGGER_FOR_UPDATE(type) || TRIGGER_FOR_DELETE(type)),
 				   version(PRS2_NEW_VARNO, TRIGGER_FOR_UPDATE(type) || TRIGGER_FOR_INSERT(type)));
 
 	return nodeToString(makeFuncExpr(own_function("note_write", types, lengthof(types)), BOOLOID,
-									 arguments, InvalidOid, InvalidOid, COERCE_EXPLICIT_CALL));
+									 arguments, InvalidOid, InvalidOid, COERCE_SQL_SYNTAX));
 }
 
 /*

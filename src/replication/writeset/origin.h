@@ -1,0 +1,37 @@
+/*-------------------------------------------------------------------------
+ *
+ * origin.h
+ *	  Keeps the progress of replication origins in step with the transactions that they applied.
+ *
+ *-------------------------------------------------------------------------
+ */
+#ifndef RAFT_WRITESET_ORIGIN_H
+#define RAFT_WRITESET_ORIGIN_H
+
+#include "raft_pg.h"
+
+#include "lib/stringinfo.h"
+
+/* Returns true if this session has set up a replication origin, as a subscription's worker does. */
+extern bool raft_origin_is_set(void);
+
+/*
+ * Appends a segment of type RAFT_SEGMENT_ORIGIN to the entry of the current transaction, if the
+ * session has an origin.  It holds the position in the source's WAL (uint64) and the origin's name.
+ */
+extern void raft_origin_encode(StringInfo entry);
+
+/*
+ * Does what the lost commit record of an entry would have done for its origin.  The applier calls
+ * this with the data of that segment, only on the node that proposed the entry.  Raises ERROR 55006
+ * while another process has set up the origin, since that process has read an outdated position.
+ */
+extern void raft_origin_apply(const char *data, Size size);
+
+/*
+ * Disables the subscriptions of this database, with a warning.  Call this in the transaction that
+ * installs a snapshot, which may contain transactions of theirs that their origins do not count.
+ */
+extern void raft_origin_disable_subscriptions(void);
+
+#endif							/* RAFT_WRITESET_ORIGIN_H */

@@ -1,0 +1,188 @@
+/*-------------------------------------------------------------------------
+ *
+ * privileges.c
+ *	  Privileges on the extension's objects that GRANT and REVOKE alone would get wrong.
+ *
+ * Every writer calls raft.note_write(), and the members call raft.stream() and other functions as
+ * an ordinary role.  These check their callers themselves, and PUBLIC may execute them.  Scripts
+ * that harden a database revoke everything from PUBLIC in every schema.  That would stop all writes,
+ * or keep the members from electing the leader that could grant it again.  So such a statement
+ * succeeds, but leaves these privileges in place.
+ *
+ * The log holds the rows of all tables, and pg_read_all_data may read every table, the log too.
+ * But that role is subject to row-level security, so it must not find the rows there.
+ *
+ *-------------------------------------------------------------------------
+ */
+#include "server/catalog/privileges.h"
+
+#include "access/htup_details.h"
+#include "access/table.h"
+#include "access/xact.h"
+#include "catalog/catalog.h"
+#include "catalog/namespace.h"
+#include "catalog/pg_authid.h"
+#include "catalog/pg_init_privs.h"
+#include "catalog/pg_namespace.h"
+#include "catalog/pg_proc.h"
+#include "commands/extension.h"
+#include "miscadmin.h"
+#include "util/catalog_rows.h"
+#include "utils/acl.h"
+#include "utils/lsyscache.h"
+#include "utils/rel.h"
+#include "utils/syscache.h"
+
+/* --- what PUBLIC keeps --- */
+
+/* Executes GRANT ... TO PUBLIC for one schema or routine, without passing through any hook. */
+static void
+grant_to_public(ObjectType type, void *name, const char *privilege)
+{
+	GrantStmt  *statement = makeNode(GrantStmt);
+	AccessPriv *access = makeNode(AccessPriv);
+	RoleSpec   *public = makeNode(RoleSpec);
+
+	access->priv_name = pstrdup(privilege);
+	public->roletype = ROLESPEC_PUBLIC;
+	statement->is_grant = true;
+	statement->targtype = ACL_TARGET_OBJECT;
+	statement->objtype = type;
+	statement->objects = list_make1(name);
+	statement->privileges = list_make1(access);
+	statement->grantees = list_make1(public);
+	ExecuteGrantStmt(statement);
+	CommandCounterIncrement();
+}
+
+/*
+ * Returns the routines of our schema that PUBLIC may not execute, although the extension's script
+ * allowed it.  PostgreSQL records the privileges that a script has left in pg_init_privs.
+ */
+static List *
+revoked_routines(Oid schema)
+{
+	Relation	catalog = table_open(InitPrivsRelationId, AccessShareLock);
+	List	   *routines = NIL;
+	ListCell   *cell;
+
+	foreach(cell, raft_catalog_rows(InitPrivsRelationId, InvalidOid, 0, InvalidOid, NULL))
+	{
+		Form_pg_init_privs row = (Form_pg_init_privs) GETSTRUCT((HeapTuple) lfirst(cell));
+		bool		isnull;
+		Datum		initial = heap_getattr(lfirst(cell), Anum_pg_init_privs_initprivs,
+										   RelationGetDescr(catalog), &isnull);
+
+		if (row->classoid == ProcedureRelationId && get_func_namespace(row->objoid) == schema &&
+			aclmask(DatumGetAclP(initial), ACL_ID_PUBLIC, InvalidOid, ACL_EXECUTE, ACLMASK_ANY) &&
+			raft_function_aclcheck(row->objoid, ACL_ID_PUBLIC, ACL_EXECUTE) != ACLCHECK_OK)
+			routines = lappend_oid(routines, row->objoid);
+	}
+	table_close(catalog, AccessShareLock);
+	return routines;
+}
+
+/* Grants again what the current user has revoked, as the owner.  Returns whether there was any. */
+static bool
+restore_public_privileges(Oid schema)
+{
+	bool		restored = false;
+	ListCell   *cell;
+
+	if (raft_schema_aclcheck(schema, ACL_ID_PUBLIC, ACL_USAGE) != ACLCHECK_OK &&
+		raft_schema_ownercheck(schema, GetUserId()))
+	{
+		grant_to_public(OBJECT_SCHEMA, makeString(RAFT_SCHEMA), "usage");
+		restored = true;
+	}
+	foreach(cell, revoked_routines(schema))
+	{
+		ObjectWithArgs *name = makeNode(ObjectWithArgs);
+
+		if (!raft_function_ownercheck(lfirst_oid(cell), GetUserId()))
+			continue;
+		name->objname = list_make2(makeString(RAFT_SCHEMA),
+								   makeString(get_func_name(lfirst_oid(cell))));
+		name->args_unspecified = true;	/* none of them is overloaded */
+		grant_to_public(OBJECT_ROUTINE, name, "execute");
+		restored = true;
+	}
+	return restored;
+}
+
+/* Returns true if the statement revokes privileges on schemas or routines. */
+static bool
+may_revoke_ours(const Node *node)
+{
+	const GrantStmt *statement = (const GrantStmt *) node;
+
+	return IsA(node, GrantStmt) && !statement->is_grant &&
+		(statement->objtype == OBJECT_SCHEMA || statement->objtype == OBJECT_FUNCTION ||
+		 statement->objtype == OBJECT_PROCEDURE || statement->objtype == OBJECT_ROUTINE);
+}
+
+void
+raft_public_privileges_utility(const RaftUtility *call)
+{
+	bool		is_suspect = may_revoke_ours(call->planned->utilityStmt);
+	Oid			extension;
+
+	raft_utility_next(call);
+	if (!is_suspect || !OidIsValid(extension = get_extension_oid(RAFT_EXTENSION, true)) ||
+		(creating_extension && CurrentExtensionObject == extension) || IsBinaryUpgrade)
+		return;
+	CommandCounterIncrement();
+	if (restore_public_privileges(get_namespace_oid(RAFT_SCHEMA, false)))
+		ereport(NOTICE,
+				(errmsg("PUBLIC keeps the privileges in schema \"%s\" that writers and members need",
+						RAFT_SCHEMA),
+				 errdetail("These functions check their callers themselves.")));
+}
+
+/* --- who reads the log --- */
+
+/* Returns true if the relation is raft.log, raft.chunks, or the TOAST table of the latter. */
+static bool
+holds_entries(Oid relation)
+{
+	Oid			schema = get_rel_namespace(relation);
+	Oid			own_schema = get_namespace_oid(RAFT_SCHEMA, true);
+	Oid			chunks;
+
+	if (schema != own_schema && !IsToastNamespace(schema))
+		return false;
+	chunks = get_relname_relid("chunks", own_schema);
+	return relation == chunks || relation == get_relname_relid("log", own_schema) ||
+		relation == GetSysCacheOid1(RELOID, Anum_pg_class_reltoastrelid, ObjectIdGetDatum(chunks));
+}
+
+/* Returns true if the role owns the table or was granted SELECT, apart from pg_read_all_data. */
+static bool
+is_granted(Oid relation, Oid role)
+{
+	HeapTuple	row = SearchSysCacheCopy1(RELOID, ObjectIdGetDatum(relation));
+	Oid			owner = ((Form_pg_class) GETSTRUCT(row))->relowner;
+	bool		isnull;
+	Datum		acl = SysCacheGetAttr(RELOID, row, Anum_pg_class_relacl, &isnull);
+
+	return aclmask(isnull ? acldefault(OBJECT_TABLE, owner) : DatumGetAclP(acl), role, owner,
+				   ACL_SELECT, ACLMASK_ANY) != 0;
+}
+
+bool
+raft_log_permits_reading(const RaftPermissions *wanted, bool complain)
+{
+	Oid			role = OidIsValid(wanted->checkAsUser) ? wanted->checkAsUser : GetUserId();
+
+	if ((wanted->requiredPerms & ACL_SELECT) == 0 || superuser_arg(role) ||
+		!has_privs_of_role(role, ROLE_PG_READ_ALL_DATA) || !holds_entries(wanted->relid) ||
+		has_bypassrls_privilege(role) || is_granted(wanted->relid, role))
+		return true;
+	if (complain)
+		ereport(ERROR,
+				(errcode(ERRCODE_INSUFFICIENT_PRIVILEGE),
+				 errmsg("permission denied for table %s", get_rel_name(wanted->relid)),
+				 errdetail("The Raft log holds the rows of all tables, without row-level security."),
+				 errhint("A member of pg_read_all_data also needs the BYPASSRLS attribute, or GRANT SELECT on this table.")));
+	return false;
+}

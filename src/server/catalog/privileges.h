@@ -1,0 +1,27 @@
+/*-------------------------------------------------------------------------
+ *
+ * privileges.h
+ *	  Privileges on the extension's objects that GRANT and REVOKE alone would get wrong.
+ *
+ *-------------------------------------------------------------------------
+ */
+#ifndef RAFT_CATALOG_PRIVILEGES_H
+#define RAFT_CATALOG_PRIVILEGES_H
+
+#include "raft_pg.h"
+
+#include "util/utility.h"
+
+/*
+ * Executes a utility statement.  If that has revoked from PUBLIC what the extension's script
+ * granted to it, grants that again with a NOTICE.
+ */
+extern void raft_public_privileges_utility(const RaftUtility *call);
+
+/*
+ * Returns false if a query wants to read the rows of other tables out of the log, and may do so
+ * only through pg_read_all_data.  With "complain" it raises ERROR 42501 instead.
+ */
+extern bool raft_log_permits_reading(const RaftPermissions *wanted, bool complain);
+
+#endif							/* RAFT_CATALOG_PRIVILEGES_H */

@@ -332,6 +332,7 @@ OBJS = \
 	src/session/callbacks.o \
 	src/session/deposed.o \
 	src/session/linearizable.o \
+	src/session/login.o \
 	src/session/notifier.o \
 	src/session/read_only.o \
 	src/session/residents.o \

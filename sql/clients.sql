@@ -7,7 +7,7 @@ GRANT ALL ON own TO regress_app;
 GRANT CREATE ON SCHEMA public TO regress_app;
 
 SELECT name, setting, unit, context FROM pg_settings
-    WHERE name ~ '^raft_pg\.(deposed|forward|lease|linear|on_leader|read_only|request)' ORDER BY name;
+    WHERE name ~ '^raft_pg\.(forward|lease|linear|on_leader|read_only|request)' ORDER BY name;
 
 -- a function is told of the leadership
 CREATE TABLE told (is_leader boolean, term bigint);
@@ -58,9 +58,6 @@ SELECT pg_reload_conf();
 INSERT INTO own VALUES ('without the rule');
 \c - :admin
 ALTER SYSTEM RESET raft_pg.read_only_followers;
-\set VERBOSITY sqlstate
-ALTER SYSTEM SET raft_pg.deposed_session_timeout = '-2';
-\set VERBOSITY default
 SELECT pg_reload_conf();
 SELECT word FROM own;
 

@@ -74,7 +74,9 @@
 #include "server/group/workers.h"
 #include "server/log/log.h"
 #include "server/net/peer.h"
+#include "session/deposed.h"
 #include "session/linearizable.h"
+#include "session/login.h"
 #include "session/read_only.h"
 #include "session/residents.h"
 #include "session/statement.h"
@@ -125,6 +127,7 @@ xact_event(XactEvent event, void *arg)
 	raft_old_rows_xact_event(event);
 	raft_startstop_xact_event(event);
 	raft_statement_xact_event(event);
+	raft_client_xact_event(event);
 	raft_strays_xact_event(event);	/* fails like a deferred constraint */
 	raft_unseen_xact_event(event);	/* completes the write set, or fails */
 	raft_read_only_xact_event(event);	/* fails if the leader has changed */
@@ -187,7 +190,10 @@ note_statement(const RaftUtility *call)
 	raft_startstop_note_statement(statement);
 	/* every drop of the log checks this, but only after it has locked all replicated tables */
 	if (raft_is_drop_of_extension(statement))
+	{
 		raft_startstop_check_drop();
+		raft_client_resign();
+	}
 	raft_utility_next(call);
 }
 
@@ -240,6 +246,7 @@ process_utility(PlannedStmt *planned, const char *text, bool read_only_tree,
 	RaftUtility call = {planned, text, read_only_tree, context, params, environment, receiver,
 	completion, utility_steps};
 
+	raft_client_before_statement();
 	raft_utility_next(&call);
 	if (raft_statement_depth() == 0)
 		raft_historic_after_statement();
@@ -289,6 +296,7 @@ start_query(QueryDesc *query, int eflags)
 static void
 executor_start(QueryDesc *query, int eflags)
 {
+	raft_client_before_statement();
 	raft_linearizable_executor_start(start_query, query, eflags);
 }
 
@@ -514,11 +522,10 @@ client_authentication(Port *port, int status)
 {
 	if (previous.client_authentication)
 		previous.client_authentication(port, status);
-	if (status != STATUS_OK)
-		return;
-	raft_login_authenticated(port);
+	if (status == STATUS_OK)
+		raft_login_authenticated(port);
 	if (!IsBinaryUpgrade)
-		raft_read_only_authenticated(port);
+		raft_client_login(port, status);
 }
 
 static void
@@ -547,6 +554,7 @@ raft_hooks_install(void (*request) (void), void (*startup) (void))
 	RegisterXactCallback(xact_event, NULL);
 	RegisterSubXactCallback(subxact_event, NULL);
 	raft_request_id_hook = raft_own_request_note;
+	raft_keep_session_hook = raft_client_set_kept;
 	raft_streaming_hook = raft_streaming_consider;
 	request_memory = request;
 	set_up_memory = startup;

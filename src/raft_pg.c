@@ -78,9 +78,9 @@ static const RaftGroupPart *const group_parts[] = {
 static RaftTime
 watch_group(RaftGroup *group, int n)
 {
-	raft_watch_applier(group, n);
+	raft_watch_applier(group, n, raft_client_may_fail);
 	raft_watch_residents(group);
-	return raft_end_deposed_sessions(group, n);
+	return raft_close_deposed_sessions(group);
 }
 
 static void
@@ -91,6 +91,7 @@ shmem_request(void)
 	raft_refusals_shmem_request();
 	raft_waiting_shmem_request();
 	raft_residents_shmem_request();
+	raft_clients_shmem_request();
 	raft_group_shmem_request(group_parts, lengthof(group_parts));
 }
 
@@ -101,6 +102,7 @@ shmem_startup(void)
 	raft_refusals_shmem_startup();
 	raft_waiting_shmem_startup();
 	raft_residents_shmem_startup();
+	raft_clients_shmem_startup();
 	raft_group_shmem_startup(group_parts, lengthof(group_parts));
 	LWLockRelease(AddinShmemInitLock);
 }

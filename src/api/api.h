@@ -12,6 +12,7 @@
 #include "server/proposal/outcome.h"
 #include "server/group/group.h"
 #include "server/net/ask.h"
+#include "session/deposed.h"
 #include "session/read_only.h"
 #include "server/catalog/node.h"
 #include "util/result.h"

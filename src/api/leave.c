@@ -191,6 +191,7 @@ raft_sql_leave(PG_FUNCTION_ARGS)
 	raft_prevent_if_read_only("raft_leave()");
 	raft_check_superuser("raft_leave()");
 	check_dependents();
+	raft_client_resign();
 
 	is_counted = !raft_database_is_alone(MyDatabaseId) && (group == NULL || !remove_self(group)) &&
 		raft_node_row_read(&row) && row.removed_at == 0;

@@ -136,9 +136,17 @@ change_and_wait(RaftGroup *group, RaftMemberRequest *requests, int n, bool other
 				RaftTime deadline)
 {
 	RaftMemberRequests	all = {.n = n,.of = requests,.others_go = others_go};
+	RaftGroupMember *members;
+	const RaftGroupMember *self;
 
 	raft_change_members(group, &all, deadline);
 	raft_await_change(group, &all, deadline);
+
+	/* this node steps down if the change has removed it, or taken its vote */
+	n = raft_group_get_members(group, &members);
+	self = raft_group_find_member(members, n, group->node_id);
+	if (self == NULL || !raft_member_may_lead(self->flags))
+		raft_client_resign();
 }
 
 /* Returns the group, if this session may request a configuration change. */

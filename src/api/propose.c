@@ -93,6 +93,9 @@ raft_check_may_propose(const char *function)
 				(errcode(ERRCODE_ACTIVE_SQL_TRANSACTION),
 				 errmsg("%s cannot run in a transaction that has already written", function),
 				 errdetail("The proposed command would remain if the transaction were rolled back.")));
+
+	/* the function can still get its result if this node stops leading */
+	raft_client_protect_result();
 }
 
 static void

@@ -377,6 +377,7 @@ raft_sql_stop(PG_FUNCTION_ARGS)
 	if (!raft_node_row_read(&stored))
 		PG_RETURN_BOOL(false);
 
+	raft_client_resign();
 	raft_autostart_stop();
 	raft_group_stop_at_commit();
 	PG_RETURN_BOOL(true);

@@ -167,6 +167,8 @@ raft_sql_transfer_leadership(PG_FUNCTION_ARGS)
 	successor = find_successor(group, name);
 	if (successor != group->node_id)
 		hand_over(group, successor, deadline);
+	if (raft_group_role(group) != RAFT_LEADER)
+		raft_client_resign();
 	leader = raft_require_known_leader(group, deadline);
 	check_leader(group, successor, leader);
 

@@ -38,14 +38,19 @@ is_clients_statement(void)
 		ActivePortal != NULL && MyBackendType == B_BACKEND;
 }
 
-/* Returns false if there is no group to ask. */
+/*
+ * Waits until this node has what the group has committed.  Returns false if the database has no
+ * node.  One that is stopped or was removed cannot ask the group, and raises an ERROR.
+ */
 static bool
 wait_for_group(void)
 {
 	RaftGroup  *group = raft_group_find(MyDatabaseId);
 
-	if (group == NULL)
+	if (group == NULL && !raft_database_is_member(MyDatabaseId))
 		return false;
+	if (group == NULL)
+		group = raft_group_require();
 	if (IsolationUsesXactSnapshot())
 		ereport(ERROR,
 				(errcode(ERRCODE_FEATURE_NOT_SUPPORTED),

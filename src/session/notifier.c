@@ -34,6 +34,7 @@
 #include "server/group/group.h"
 #include "server/group/workers.h"
 #include "session/callbacks.h"
+#include "session/read_only.h"
 #include "storage/ipc.h"
 #include "storage/latch.h"
 #include "util/privileges.h"
@@ -44,8 +45,6 @@
 #include "utils/snapmgr.h"
 #include "utils/syscache.h"
 #include "utils/varlena.h"
-
-#define CHANNEL				"raft_leader"
 
 /* What the notifier has done about the current state. */
 typedef struct Progress
@@ -105,7 +104,7 @@ notify(const RaftPgState *state)
 	add_name(&payload, "leader", state->leader);
 	appendStringInfo(&payload, "\"is_leader\": %s, \"term\": %llu}",
 					 state->is_leader ? "true" : "false", (unsigned long long) state->term);
-	Async_Notify(CHANNEL, payload.data);
+	Async_Notify(RAFT_LEADER_CHANNEL, payload.data);
 	CommitTransactionCommand();
 }
 

@@ -10,7 +10,8 @@
  * does not lead sets this default to "on", as early as in the authentication of the client.
  *
  * It does so with the lowest priority that a setting can have, just above the built-in default.
- * A value from postgresql.conf, a role, a connection string or SET takes precedence.
+ * A value from postgresql.conf, a role, a connection string or SET takes precedence, but must not
+ * make the node pass for the leader.  So the settings that drivers ask for are also shown as "on".
  *
  * A new server at a member's address has no node until it joins, and at first not even the
  * extension.  Only raft_pg.databases can say that it must not pass for the leader.
@@ -39,12 +40,9 @@
 /* Do not require GSSAPI's headers: the layout of Port is the same without ENABLE_GSS. */
 #undef ENABLE_GSS
 
-#include "access/genam.h"
-#include "access/htup_details.h"
-#include "access/table.h"
 #include "access/xact.h"
+#include "access/xlog.h"
 #include "catalog/pg_class.h"
-#include "catalog/pg_database.h"
 #include "catalog/pg_largeobject.h"
 #include "commands/extension.h"
 #include "executor/executor.h"
@@ -52,27 +50,28 @@
 #include "miscadmin.h"
 #include "replication/apply/scope.h"
 #include "replication/commit/fence.h"
-#include "replication/walsender.h"
 #include "replication/writeset/replicated.h"
 #include "server/catalog/node.h"
 #include "server/group/group.h"
 #include "server/proposal/read.h"
+#include "session/deposed.h"
 #include "session/read_only.h"
 #include "storage/proc.h"
 #include "tcop/pquery.h"
 #include "util/injection_point.h"
-#include "utils/acl.h"
-#include "utils/fmgroids.h"
+#include "util/pg_private.h"
 #include "utils/guc.h"
 #include "utils/inval.h"
 #include "utils/lsyscache.h"
 #include "utils/memutils.h"
-#include "utils/relcache.h"
 #include "utils/snapmgr.h"
 #include "utils/varlena.h"
 
-/* Workers and WAL senders are left alone. */
+/* Workers and physical WAL senders are left alone. */
 static bool is_client = false;
+
+/* Is the client told that this node does not lead? */
+static bool shows_read_only = false;
 
 /* Did the database have a node when this session last looked? */
 static bool is_member = false;
@@ -167,45 +166,60 @@ set_default(bool read_only)
 
 /* --- sessions and transactions --- */
 
-/*
- * Like get_database_oid(), but also works during authentication in the first session after
- * the server's start, when the index cannot be used yet.
- */
-static Oid
-find_database(const char *name)
+/* Shows a setting as "on" while the node does not lead, whatever its value is. */
+static const char *
+show(bool value)
 {
-	Relation	catalog = table_open(DatabaseRelationId, AccessShareLock);
-	ScanKeyData key;
-	SysScanDesc scan;
-	HeapTuple	tuple;
-	Oid			database = InvalidOid;
-
-	ScanKeyInit(&key, Anum_pg_database_datname, BTEqualStrategyNumber, F_NAMEEQ,
-				CStringGetDatum(name));
-	scan = systable_beginscan(catalog, DatabaseNameIndexId, criticalSharedRelcachesBuilt, NULL, 1,
-							  &key);
-	tuple = systable_getnext(scan);
-	if (HeapTupleIsValid(tuple))
-		database = ((Form_pg_database) GETSTRUCT(tuple))->oid;
-	systable_endscan(scan);
-	table_close(catalog, AccessShareLock);
-	return database;
+	return value || shows_read_only ? "on" : "off";
 }
 
-void
-raft_read_only_authenticated(const Port *port)
+static const char *
+show_default(void)
 {
-	Oid			database;
+	return show(DefaultXactReadOnly);
+}
 
-	if (am_walsender)
+static const char *
+show_transaction(void)
+{
+	return show(XactReadOnly);
+}
+
+static const char *
+show_standby(void)
+{
+	return show(RecoveryInProgress());
+}
+
+/* Changes what the settings by which drivers look for the leader show in this session. */
+static void
+show_read_only(bool read_only)
+{
+	if (read_only == shows_read_only)
 		return;
-	database = find_database(port->database_name);
+	shows_read_only = read_only;
+	raft_show_setting_as("default_transaction_read_only", show_default);
+	raft_show_setting_as("transaction_read_only", show_transaction);
+	raft_show_setting_as("in_hot_standby", show_standby);
+
+	/* any assignment makes ReportChangedGUCOptions() send what the setting shows now */
+	SetConfigOption("in_hot_standby", "off", PGC_INTERNAL, PGC_S_OVERRIDE);
+}
+
+bool
+raft_read_only_begin(Oid database, Oid user, bool executes_sql)
+{
+	bool		read_only;
+
 	if (!OidIsValid(database))
-		return;
-	is_client = true;
+		return raft_read_only_followers && is_listed();
+	is_client = executes_sql;
 	is_member = raft_database_is_member(database);
-	if (must_be_read_only(database, get_role_oid(port->user_name, true)))
+	read_only = must_be_read_only(database, user);
+	show_read_only(read_only);
+	if (read_only)
 		(void) set_default(true);
+	return read_only;
 }
 
 /*
@@ -235,7 +249,7 @@ set_transaction(bool read_only, bool is_superuser, bool writes_object)
  * here before it takes effect.  Returns true if the statement needs a newer snapshot.
  */
 static bool
-compare_with_role(bool is_show, bool writes_object)
+compare_with_role(bool writes_object)
 {
 	bool		is_superuser;
 	bool		read_only;
@@ -252,14 +266,12 @@ compare_with_role(bool is_show, bool writes_object)
 	raft_injection_point("comparing");
 	is_forced = false;
 	read_only = must_be_read_only(MyDatabaseId, GetSessionUserId());
-
-	/* drivers ask by SHOW whether this is the leader: superusers get the same answer */
-	if (!is_show)
-		compared = raft_my_lxid();
+	compared = raft_my_lxid();
+	show_read_only(read_only);
 	if ((!read_only && !DefaultXactReadOnly) || !set_default(read_only))
 		return false;
 	is_superuser = superuser_arg(GetSessionUserId());
-	return set_transaction(read_only && (is_show || !is_superuser), is_superuser, writes_object);
+	return set_transaction(read_only && !is_superuser, is_superuser, writes_object);
 }
 
 /*
@@ -295,7 +307,7 @@ raft_read_only_before_query(QueryDesc *query, int flags)
 	}
 	if (is_client)
 		raft_fence_note();
-	if (compare_with_role(false, false) || is_outdated)
+	if (compare_with_role(false) || is_outdated)
 		raft_renew_snapshot(query);
 }
 
@@ -306,6 +318,30 @@ raft_read_only_after_query(void)
 		raft_fence_note();
 }
 
+/*
+ * Refuses LISTEN unless this node leads, as a standby does: notifications are not replicated, so
+ * the session would wait in vain.  Only the changes of leader are announced on every node.
+ */
+static void
+check_listen(const char *channel)
+{
+	RaftGroup  *group = raft_group_find_unlocked(MyDatabaseId);
+	RaftLeadership leadership = {0};
+
+	if (strcmp(channel, RAFT_LEADER_CHANNEL) == 0)
+		return;
+	raft_client_use_leader(true);	/* first, since the leadership may end right after the check */
+	if (group != NULL)
+		raft_group_get_leadership(group, &leadership);
+	if (!leadership.is_leader && must_be_read_only(MyDatabaseId, GetSessionUserId()))
+		ereport(ERROR,
+				(errcode(ERRCODE_READ_ONLY_SQL_TRANSACTION),
+				 errmsg("cannot execute LISTEN on a node that is not the leader of its Raft group"),
+				 errdetail("Notifications are delivered only on the leader, except those on channel \"%s\".",
+						   RAFT_LEADER_CHANNEL),
+				 errhint("Connect to the leader, for example with target_session_attrs=read-write.")));
+}
+
 void
 raft_read_only_utility(const RaftUtility *call)
 {
@@ -314,11 +350,15 @@ raft_read_only_utility(const RaftUtility *call)
 	bool		pushed;
 
 	if (waits_at_fence() && raft_fence_await_statement(statement, call->context))
+	{
+		raft_client_use_leader(false);
 		reconsider();
+	}
+	if (is_client && IsA(statement, ListenStmt))
+		check_listen(((ListenStmt *) statement)->conditionname);
 	if (is_noted)
 		raft_fence_note();
-	pushed = compare_with_role(IsA(statement, VariableShowStmt), false) &&
-		raft_uses_active_snapshot(statement);
+	pushed = compare_with_role(false) && raft_uses_active_snapshot(statement);
 
 	if (pushed)
 		PushCopiedSnapshot(GetTransactionSnapshot());
@@ -412,7 +452,10 @@ raft_read_only_check_write(Oid relation)
 	if (!must_be_read_only(MyDatabaseId, GetSessionUserId()))
 	{
 		if (written == NIL)
+		{
+			raft_client_use_leader(false);
 			written_term = current_term();
+		}
 		oldcontext = MemoryContextSwitchTo(TopTransactionContext);
 		written = list_append_unique_oid(written, relation);
 		MemoryContextSwitchTo(oldcontext);
@@ -434,7 +477,7 @@ raft_read_only_before_large_object(bool is_write)
 	}
 	if (is_client)
 		raft_fence_note();
-	(void) compare_with_role(false, is_write);
+	(void) compare_with_role(is_write);
 	if (is_write)
 		raft_read_only_check_write(LargeObjectRelationId);
 }

@@ -15,10 +15,16 @@
 #include "executor/execdesc.h"
 #include "util/utility.h"
 
-struct Port;
+/* The channel on which every node announces changes of the leader. */
+#define RAFT_LEADER_CHANNEL		"raft_leader"
 
-/* For hooks.c.  The others do nothing in a process that has not called the first. */
-extern void raft_read_only_authenticated(const struct Port *port);
+/*
+ * Sets a session's mode during its login, and returns true if the node must not pass for the
+ * leader.  "database" and "user" are invalid if they do not exist here.
+ */
+extern bool raft_read_only_begin(Oid database, Oid user, bool executes_sql);
+
+/* For hooks.c.  These do nothing in a process that has not called raft_read_only_begin(). */
 extern void raft_read_only_before_query(QueryDesc *query, int flags);
 extern void raft_read_only_after_query(void);
 extern void raft_read_only_utility(const RaftUtility *call);

@@ -91,11 +91,13 @@ typedef RelFileNode RaftRelFile;
 #define raft_my_lxid()				(MyProc->lxid)
 #endif
 
-/* Entry n, from 1, of what pgstat_fetch_stat_numbackends() has counted; 16 renamed the function. */
-#if PG_VERSION_NUM >= 160000
-#define raft_backend_status(n)		(&pgstat_get_local_beentry_by_index(n)->backendStatus)
+/* Makes a backend fail as one does that blocks the startup process of a standby with a lock. */
+#if PG_VERSION_NUM >= 190000
+#define raft_signal_lock_conflict(proc, pid) \
+	((void) SignalRecoveryConflict(proc, pid, RECOVERY_CONFLICT_LOCK))
 #else
-#define raft_backend_status(n)		(&pgstat_fetch_stat_local_beentry(n)->backendStatus)
+#define raft_signal_lock_conflict(proc, pid) \
+	((void) SendProcSignal(pid, PROCSIG_RECOVERY_CONFLICT_LOCK, -1))
 #endif
 
 /* Since 17 extensions can name their own wait events. */

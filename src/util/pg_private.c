@@ -10,11 +10,16 @@
  */
 #include "util/pg_private.h"
 
+/* See session/read_only.c. */
+#undef ENABLE_GSS
+
+#include "libpq/libpq.h"
 #include "miscadmin.h"
 #include "tcop/tcopprot.h"
 #if PG_VERSION_NUM >= 160000
 #include "utils/guc_hooks.h"
 #endif
+#include "utils/guc_tables.h"
 
 /* The operating system may have no limit. */
 #define MOST_TIMES	8
@@ -31,4 +36,64 @@ raft_stack_extend(bool is_extended)
 
 	assign_max_stack_depth((int) Max(max_stack_depth, is_extended ? Min(safe_kb, most_kb) : 0),
 						   NULL);
+}
+
+/*
+ * Relies on ShowGUCOption(), through which SHOW, current_setting(), pg_settings and ParameterStatus
+ * messages get a value, and which prefers the show_hook of the setting's record.
+ */
+void
+raft_show_setting_as(const char *name, const char *(*show) (void))
+{
+	struct config_generic *record;
+
+#if PG_VERSION_NUM >= 160000
+	record = find_option(name, false, false, ERROR);
+#else
+	for (int i = 0; strcmp((record = get_guc_variables()[i])->name, name) != 0; i++)
+		Assert(i + 1 < GetNumConfigOptions());
+#endif
+	Assert(record->vartype == PGC_BOOL);
+#if PG_VERSION_NUM >= 190000
+	record->_bool.show_hook = show;
+#else
+	((struct config_bool *) record)->show_hook = show;
+#endif
+}
+
+/* The methods that raft_at_ready_for_query() has replaced, and its callback; NULL = none. */
+static const PQcommMethods *original_methods = NULL;
+static void (*ready_callback) (void) = NULL;
+
+/* Sends a message to the client.  After ReadyForQuery, puts the original methods back. */
+static int
+put_message(char type, const char *data, size_t length)
+{
+	int			result = original_methods->putmessage(type, data, length);
+
+	if (type == 'Z')
+	{
+		PqCommMethods = original_methods;
+		original_methods = NULL;
+		ready_callback();
+	}
+	return result;
+}
+
+/*
+ * Relies on ReadyForQuery(), which sends its message through PqCommMethods, and then flushes
+ * without a check for interrupts unless the client does not read.
+ */
+void
+raft_at_ready_for_query(void (*callback) (void))
+{
+	static PQcommMethods methods;
+
+	ready_callback = callback;
+	if (original_methods != NULL)
+		return;
+	original_methods = PqCommMethods;
+	methods = *original_methods;
+	methods.putmessage = put_message;
+	PqCommMethods = &methods;
 }

@@ -43,7 +43,8 @@ bool		raft_lease_reads = false;
 int			raft_propose_timeout_ms = 30000;
 bool		raft_read_only_followers = true;
 char	   *raft_databases = NULL;
-int			raft_deposed_session_timeout_ms = -1;
+bool		raft_keep_session = false;
+void		(*raft_keep_session_hook) (bool) = NULL;
 bool		raft_local_writes = false;
 static bool local_writes_setting = false;
 bool		raft_local_writes_forced = false;
@@ -149,6 +150,14 @@ check_databases(char **value, void **extra, GucSource source)
 		return true;
 	GUC_check_errdetail("List syntax is invalid.");
 	return false;
+}
+
+/* Publishes the new value, which the launcher needs while the session is idle. */
+static void
+assign_keep_session(bool newval, void *extra)
+{
+	if (raft_keep_session_hook != NULL)
+		raft_keep_session_hook(newval);
 }
 
 /* At the end of a transaction PostgreSQL restores the former value, which is not new. */
@@ -337,11 +346,11 @@ define_reloadable_settings(void)
 							 &local_writes_setting, false,
 							 PGC_SUSET, 0, NULL, assign_local_writes, NULL);
 
-	DefineCustomIntVariable("raft_pg.deposed_session_timeout",
-							"Sets the time after which a former leader terminates its sessions.",
-							"-1 never terminates them.",
-							&raft_deposed_session_timeout_ms, -1, -1, INT_MAX,
-							PGC_SIGHUP, GUC_UNIT_MS, NULL, NULL, NULL);
+	DefineCustomBoolVariable("raft_pg.keep_session",
+							 "Keeps the session open when its node stops leading.",
+							 "This is for monitoring.  Its locks then mean nothing on the new leader.",
+							 &raft_keep_session, false,
+							 PGC_USERSET, 0, NULL, assign_keep_session, NULL);
 
 	DefineCustomIntVariable("raft_pg.connect_timeout",
 							"Sets the maximum time for one attempt to connect to a peer.",

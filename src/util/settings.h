@@ -46,13 +46,14 @@ extern int	raft_max_failures;	/* rows kept in raft.failures */
 extern int	raft_request_retention_s;	/* how long results of requests are kept */
 extern char *raft_databases;	/* read-only while they have no node */
 extern bool raft_read_only_followers;	/* sessions of a non-leader are read-only */
-extern int	raft_deposed_session_timeout_ms;	/* until a former leader ends them; -1 = never */
 extern bool raft_record_events; /* for a replay in the simulator */
 extern int	raft_record_events_limit_mb;	/* maximum size of a recording */
 extern bool raft_lease_reads;	/* the leader answers reads without asking the others */
 
 /* Settings of a session or a database. */
 extern bool raft_forward_proposals;	/* to the leader, if this node is not */
+extern bool raft_keep_session;	/* open when its node stops leading */
+extern void (*raft_keep_session_hook) (bool);	/* called with each new value */
 extern bool raft_linearizable_reads;	/* no statement sees less than was committed before */
 extern bool raft_local_writes;	/* as set, or forced while the database is being adopted */
 extern bool raft_local_writes_forced;	/* then also for what the transaction has written before */

@@ -158,8 +158,7 @@ is(scalar keys %kept, 1, 'at the same time on all nodes');
 
 # --- sessions of a former leader ---
 
-set(deposed_session_timeout => '0');
-my $session = $cluster->client($leader, user => 'app');
+my $session = $cluster->client($leader, user => 'app', ordinary => 1);
 $clock->set(-3600);
 transfer();
 ok($cluster->wait_until('its end', sub { $session->query('SELECT 1')->{lost} }),

@@ -101,7 +101,7 @@ my $position = -s $log;
 $client->send_query('SELECT pg_sleep(600)');
 $index = propose('waits for a query');
 set_delay('200ms');
-is($client->answer->{error}{C}, '57014', 'a superuser who is busy is canceled');
+is($client->answer->{error}{C}, '40001', 'a superuser who is busy is canceled');
 ok($cluster->wait_applied($index, 'a'), 'and the command is applied');
 is($client->query('ROLLBACK; SELECT 1')->{error}, undef, 'its session lives on');
 
@@ -109,7 +109,12 @@ is($client->query('ROLLBACK; SELECT 1')->{error}, undef, 'its session lives on')
 $index = propose('waits for an idle one');
 ok($cluster->wait_applied($index, 'a'), 'a session that is idle in its transaction is got rid of');
 like($client->query('SELECT 1')->{error}{C} // 'gone',
-	qr/^(57P01|gone)$/, 'its session was terminated');
+	qr/^(40001|gone)$/, 'its session was terminated');
+
+# A member's session gets an ordinary cancel, which has no effect on it while it is idle.
+$client = $cluster->client('a', application_name => 'raft_pg: test');
+$pid    = $client->value('BEGIN; LOCK TABLE commands; SELECT pg_backend_pid()');
+ok($cluster->wait_applied(propose('waits for a member'), 'a'), 'so is one that ignores a cancel');
 my $said = slurp_file($log, $position);
 like(
 	$said,

@@ -74,9 +74,9 @@ is(default_of($here),  'off', 'the leader reports its sessions as writable');
 is(default_of($there), 'on',  'a follower reports them as read-only');
 is(default_of(app($follower, dbname => 'other')), 'off', 'but not in a database without a group');
 is(default_of(app($follower, options => '-c default_transaction_read_only=off')),
-	'off', 'a session that sets it itself is left alone');
+	'on', 'a session that sets it itself is told the same');
 $cluster->value($leader, 'ALTER ROLE app SET default_transaction_read_only = on');
-is(default_of(app($leader)), 'on', 'on the leader, too');
+is(default_of(app($leader)), 'on', 'a role can be read-only on the leader, too');
 $cluster->value($leader, 'ALTER ROLE app RESET default_transaction_read_only');
 
 # --- what sessions of a follower may do ---
@@ -176,19 +176,5 @@ ok($cluster->wait_until('the setting', sub { default_of(app($follower)) eq 'off'
 	'all this can be switched off');
 $cluster->value($follower, 'ALTER SYSTEM RESET raft_pg.read_only_followers');
 $cluster->value($follower, 'SELECT pg_reload_conf()');
-
-# --- sessions that end ---
-
-$cluster->value($next, q{ALTER SYSTEM SET raft_pg.deposed_session_timeout = '100ms'});
-$cluster->value($next, 'SELECT pg_reload_conf()');
-$here  = app($next);
-$admin = $cluster->client($next);
-is($cluster->value($next, 'SELECT leader IS NOT NULL FROM raft_transfer_leadership()'),
-	't', 'the leader hands over');
-is(($here->receive(timeout => 60))[0], 'E', 'its sessions are ended');
-is(code($admin, 'SELECT 1'),           '',  'except those of superusers');
-$next = $cluster->wait_leader;
-ok($next, 'there is a leader');
-is(found('read-write'), $next, 'to which new connections lead');
 
 done_testing();

@@ -149,7 +149,7 @@ $cluster->wait_until('it to wait for the row',
 	sub { $cluster->value($leader, "SELECT cardinality(pg_blocking_pids($holder_pid))") });
 $cluster->value($leader, q{SELECT raft_propose_async('before the commit')});
 $committer->send_query('COMMIT');
-is($holder->answer->{error}{C}, '57014',
+is($holder->answer->{error}{C}, '40001',
 	'a session gives up if the applier waits for it, and it waits for a commit that waits for the applier'
 );
 is($committer->answer->{error}{C},                              undef, 'the commit succeeds');

@@ -29,6 +29,8 @@
 #include "storage/lmgr.h"
 #include "storage/proc.h"
 #include "storage/procarray.h"
+#include "storage/procsignal.h"
+#include "storage/standby.h"
 #include "utils/array.h"
 #include "utils/builtins.h"
 #include "utils/lsyscache.h"
@@ -68,6 +70,7 @@ typedef struct Watch
 	RaftTime	waited;			/* total time spent waiting */
 	bool		reported;		/* about a prepared transaction, which cannot be ended */
 	List	   *blockers;		/* of Blocker, in TopMemoryContext */
+	bool		(*may_fail) (int pid);	/* see raft_watch_applier() */
 } Watch;
 
 static Watch *watches = NULL;	/* one per group slot */
@@ -288,14 +291,19 @@ find_blocker(Watch *watch, int pid)
 
 /*
  * Cancels the process the first time, and terminates it the second time: a cancel has no effect
- * on a session that is idle in a transaction.
+ * on a lock that is held outside a transaction.
+ *
+ * A client's session gets the signal for a recovery conflict, whose handler does not ask whether
+ * the server is in recovery.  So it fails with 40001 exactly as on a standby.  But that code would
+ * be wrong for a session whose entry may be in the log, which gets an ordinary cancel.
  */
 static void
 end_blocker(RaftGroup *group, Watch *watch, const RaftLockWait *wait, int pid, Reason reason)
 {
 	Blocker    *blocker = find_blocker(watch, pid);
+	PGPROC	   *proc = BackendPidGetProc(pid);
 
-	if (BackendPidGetProc(pid) == NULL)
+	if (proc == NULL)
 		return;					/* it has ended */
 	if (blocker == NULL)
 	{
@@ -309,7 +317,10 @@ end_blocker(RaftGroup *group, Watch *watch, const RaftLockWait *wait, int pid, R
 		blocker->terminated = false;
 		report(group, wait, reason,
 			   psprintf("canceling process %d, which blocks the Raft applier", pid), NULL);
-		(void) kill(pid, SIGINT);
+		if (watch->may_fail(pid) && !raft_order_is_waiting(group, pid))
+			raft_signal_lock_conflict(proc, pid);
+		else
+			(void) kill(pid, SIGINT);
 	}
 	else if (!blocker->terminated &&
 			 raft_now() >= blocker->canceled_at + usual_interval(group) / 2)
@@ -410,7 +421,7 @@ check_wait(RaftGroup *group, Watch *watch)
 }
 
 void
-raft_watch_applier(RaftGroup *group, int n)
+raft_watch_applier(RaftGroup *group, int n, bool (*may_fail) (int pid))
 {
 	RaftTime	batch = raft_applying_since(group);
 	Watch	   *watch;
@@ -425,6 +436,7 @@ raft_watch_applier(RaftGroup *group, int n)
 		list_free_deep(watch->blockers);
 		memset(watch, 0, sizeof(Watch));
 		watch->batch = batch;
+		watch->may_fail = may_fail;
 	}
 	if (batch == 0 || raft_now() < batch + raft_watch_interval(group))
 		return;

@@ -36,8 +36,9 @@ extern bool raft_applier_is_late(RaftGroup *group);
 /*
  * Called by the launcher for the n-th group when the node worker wakes it.  Ends processes that
  * block the applier for longer than raft_pg.max_apply_delay, or forever, or on a new leader.
+ * "may_fail" says whether a process is a client's session that can be told to retry.
  */
-extern void raft_watch_applier(RaftGroup *group, int n);
+extern void raft_watch_applier(RaftGroup *group, int n, bool (*may_fail) (int pid));
 
 /* Interval between the launcher's checks during a long batch. */
 extern RaftTime raft_watch_interval(RaftGroup *group);

@@ -325,6 +325,8 @@ RAFT_GROUP_READER(uint32, maintenance_wanted, pg_atomic_read_u32)
 RAFT_GROUP_READER(uint32, maintenance_made, pg_atomic_read_u32)
 RAFT_GROUP_READER(bool, building, pg_atomic_read_u32)
 RAFT_GROUP_READER(uint64, flush_wanted, pg_atomic_read_u64)
+RAFT_GROUP_READER(bool, snapshot_wanted, pg_atomic_read_u32)
+RAFT_GROUP_READER(RaftTime, contact, pg_atomic_read_u64)
 
 /* Each of these writes it, for the process that RaftGroup names as its writer. */
 #define RAFT_GROUP_WRITER(type, field, write) \

@@ -22,6 +22,10 @@
 
 struct Port;
 
+/* Does a login have that application_name?  And has it also a role with which members connect? */
+extern bool raft_login_claims_member(const struct Port *port);
+extern bool raft_login_is_member(const struct Port *port);
+
 /* Turns event triggers off if this is such a session. */
 extern void raft_login_authenticated(const struct Port *port);
 

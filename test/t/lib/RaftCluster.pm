@@ -331,10 +331,15 @@ sub set_names
 
 # --- querying ---
 
-# Opens a new connection; returns undef if that fails.  See RaftClient.
+# Opens a new connection; returns undef if that fails.  See RaftClient.  Scripts watch a node through
+# changes of its role, so the session stays open when the node stops leading, unless it is asked to
+# be "ordinary" like that of an application.
 sub client
 {
 	my ($self, $name, %options) = @_;
+
+	$options{options} = join ' ', '-c raft_pg.keep_session=on', $options{options} // ()
+	  if !$options{ordinary};
 	return RaftClient->connect($self->node($name), %options);
 }
 

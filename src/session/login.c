@@ -1,0 +1,151 @@
+/*-------------------------------------------------------------------------
+ *
+ * login.c
+ *	  The login of a client that may be looking for the leader.
+ *
+ * libpq tries the next of its hosts if a login succeeds and the session is read-only, but gives up
+ * if a login fails.  The only exception is error 57P03, and only before AuthenticationOk (see
+ * CONNECTION_AWAITING_RESPONSE in PQconnectPoll()).  A node that does not lead may lack a role or
+ * a password: it is joining, is a witness, or has not applied the latest entries.  So only the
+ * leader refuses a login for good, and all other nodes do so with 57P03.
+ *
+ *-------------------------------------------------------------------------
+ */
+#include "raft_pg.h"
+
+/* See session/read_only.c. */
+#undef ENABLE_GSS
+
+#include "access/genam.h"
+#include "access/htup_details.h"
+#include "access/table.h"
+#include "catalog/pg_authid.h"
+#include "catalog/pg_database.h"
+#include "libpq/libpq-be.h"
+#include "miscadmin.h"
+#include "replication/walsender.h"
+#include "server/net/peer.h"
+#include "session/deposed.h"
+#include "session/login.h"
+#include "session/read_only.h"
+#include "utils/acl.h"
+#include "utils/fmgroids.h"
+#include "utils/relcache.h"
+#include "utils/syscache.h"
+
+/*
+ * Like get_database_oid(), but also works during authentication in the first session after
+ * the server's start, when the index cannot be used yet.
+ */
+static Oid
+find_database(const char *name)
+{
+	Relation	catalog = table_open(DatabaseRelationId, AccessShareLock);
+	ScanKeyData key;
+	SysScanDesc scan;
+	HeapTuple	tuple;
+	Oid			database = InvalidOid;
+
+	ScanKeyInit(&key, Anum_pg_database_datname, BTEqualStrategyNumber, F_NAMEEQ,
+				CStringGetDatum(name));
+	scan = systable_beginscan(catalog, DatabaseNameIndexId, criticalSharedRelcachesBuilt, NULL, 1,
+							  &key);
+	tuple = systable_getnext(scan);
+	if (HeapTupleIsValid(tuple))
+		database = ((Form_pg_database) GETSTRUCT(tuple))->oid;
+	systable_endscan(scan);
+	table_close(catalog, AccessShareLock);
+	return database;
+}
+
+/*
+ * Error context callback that turns an error of the login into 57P03.  The message stays as it is,
+ * for tools that look for failed logins in the server log.
+ */
+static void
+suggest_next_host(void *arg)
+{
+	errcode(ERRCODE_CANNOT_CONNECT_NOW);
+	errhint("This node does not lead its Raft group, and may lack the group's current roles.  Connect to the leader.");
+}
+
+/* Returns true if the role exists and has the attribute LOGIN. */
+static bool
+can_log_in(Oid user)
+{
+	HeapTuple	tuple = SearchSysCache1(AUTHOID, ObjectIdGetDatum(user));
+	bool		result;
+
+	if (!HeapTupleIsValid(tuple))
+		return false;
+	result = ((Form_pg_authid) GETSTRUCT(tuple))->rolcanlogin;
+	ReleaseSysCache(tuple);
+	return result;
+}
+
+/*
+ * Makes a login that is going to fail do so with 57P03.  If the authentication has failed,
+ * auth_failed() raises the error after the hook.  InitPostgres() would check the role and the
+ * database only after AuthenticationOk, so we do that here.
+ */
+static void
+fail_transiently(const Port *port, int status, Oid database, Oid user)
+{
+	static ErrorContextCallback callback = {.callback = suggest_next_host};
+
+	if (status == STATUS_OK && OidIsValid(database) && can_log_in(user))
+		return;
+	callback.previous = error_context_stack;
+	error_context_stack = &callback;
+	if (status == STATUS_OK)
+		ereport(FATAL,
+				(!OidIsValid(user) ? errmsg("role \"%s\" does not exist", port->user_name) :
+				 !can_log_in(user) ? errmsg("role \"%s\" cannot log in", port->user_name) :
+				 errmsg("database \"%s\" does not exist", port->database_name)));
+}
+
+/*
+ * Refuses the login on a witness, and on a node that is installing its first snapshot, where even a
+ * client that only reads would find no tables.  Members, administrators and monitoring may stay.
+ */
+static void
+check_has_data(Oid database, Oid user)
+{
+	RaftGroup  *group = raft_group_find_unlocked(database);
+
+	if (group == NULL ||
+		!(group->is_witness ||
+		  (raft_group_snapshot_wanted(group) && raft_group_visible(group) == 0)) ||
+		has_rolreplication(user) || is_member_of_role(user, ROLE_PG_MONITOR))
+		return;
+	ereport(FATAL,
+			(errcode(ERRCODE_CANNOT_CONNECT_NOW),
+			 group->is_witness ? errmsg("this node is a witness of its Raft group, and has no data") :
+			 errmsg("this node is joining its Raft group, and has no data yet"),
+			 errhint("Connect to another member.")));
+}
+
+void
+raft_client_login(const Port *port, int status)
+{
+	/* physical replication names no database, so it follows the group that governs the roles */
+	bool		is_physical = am_walsender && !am_db_walsender;
+	Oid			database;
+	Oid			user;
+	bool		is_read_only;
+
+	if (status == STATUS_EOF)
+		return;					/* the client has left, for example to ask for a password */
+	database = is_physical ? raft_roles_database() : find_database(port->database_name);
+	user = status == STATUS_OK ? get_role_oid(port->user_name, true) : InvalidOid;
+	is_read_only = raft_read_only_begin(database, user, !is_physical);
+
+	/* a member has only one host to try, and reports the reason of a failure */
+	if (is_read_only && !raft_login_claims_member(port))
+		fail_transiently(port, status, database, user);
+	if (!OidIsValid(user) || !OidIsValid(database) || is_physical || raft_login_is_member(port))
+		return;
+	if (is_read_only)
+		check_has_data(database, user);
+	raft_client_begin(database, !is_read_only);
+}

@@ -5,6 +5,7 @@
 # This file is sourced by bash scripts.  They must set "work", an empty directory of their own,
 # before they call prepare_server, which sets:
 #     pg_config    pg_config of the private installation below $work/server
+#     pg_major     its major version
 #     bin          its program directory
 #     source       the copy of the sources in which the extension was built
 
@@ -21,6 +22,12 @@ distribution_version()
 {
     apt-cache show postgresql 2>/dev/null |
         sed -n 's/^Depends:.*postgresql-\([0-9][0-9]*\).*/\1/p' | head -n 1
+}
+
+# Prints the major version of the server that PG_CONFIG belongs to.
+major_version()
+{
+    "$PG_CONFIG" --version | sed 's/[^0-9]*\([0-9]*\).*/\1/'
 }
 
 # Succeeds if this pg_config belongs to a server with its headers and test programs.
@@ -215,6 +222,7 @@ copy_server()
 
     bin=$root$("$PG_CONFIG" --bindir)
     pg_config=$bin/pg_config
+    pg_major=$(major_version)
     [ "$("$pg_config" --bindir)" = "$bin" ] ||
         die "the copied pg_config in $bin does not report its own directory"
 }
@@ -313,8 +321,5 @@ stop_servers()
 # may_differ suite/test: may this test of PostgreSQL have another result beside a group?
 may_differ()
 {
-    local major
-
-    major=$("$pg_config" --version | sed 's/^PostgreSQL \([0-9]*\).*/\1/')
-    grep -qE "^$1(@$major)?[[:space:]]" "$top/test/suites/differences"
+    grep -qE "^$1(@$pg_major)?[[:space:]]" "$top/test/suites/differences"
 }

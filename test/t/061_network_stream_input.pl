@@ -12,7 +12,7 @@ use RaftFrame;
 use Test::More;
 
 # Use a long timeout, so that a slow machine does not look like a lost leader.
-my $cluster = RaftCluster->new(commands_only => 1, settings => { 'raft_pg.election_timeout' => '2s' });
+my $cluster = RaftCluster->new(settings => { 'raft_pg.election_timeout' => '2s' });
 my $leader  = $cluster->start;
 my ($victim, $away) = $cluster->others($leader);
 
@@ -23,6 +23,7 @@ my %id =
   map { $_ => $cluster->value($leader, "SELECT node_id FROM raft.members WHERE node = '$_'") }
   $cluster->names;
 $cluster->node($away)->stop;
+$cluster->set_names($leader, $victim);
 $leader = $cluster->wait_leader($leader, $victim);
 my ($log, $incarnation) =
   map { $cluster->value($victim, "SELECT $_ FROM raft.peers WHERE node_id = $id{$away}") }
@@ -106,11 +107,14 @@ my @callers = (
 		{ incarnation => 1, former => [$incarnation] },
 		'55000', qr/older state/ ],
 	[   'a database of another encoding',
-		{ environment => 'encoding LATIN1, locale provider "c", collate "c", ctype "c"' },
+		{ environment => 'encoding LATIN1, locale provider "c", collate "c", ctype "c"; replicated database' },
 		'55000', qr/is not compatible with this one/ ],
 	[   'a database of another collation',
-		{ environment => 'encoding UTF8, locale provider "c", collate "de_de.utf8", ctype "c"' },
+		{ environment => 'encoding UTF8, locale provider "c", collate "de_de.utf8", ctype "c"; replicated database' },
 		'55000', qr/is not compatible with this one/ ],
+	[   'a database of a group for commands only',
+		{ environment => 'encoding UTF8, locale provider "c", collate "c", ctype "c"' },
+		'55000', qr/was started with commands_only/ ],
 	[   'a database that speaks of itself in another encoding',
 		{ environment => "\xff" },
 		'22021', qr/not in the encoding/ ],
@@ -145,7 +149,9 @@ foreach my $case (@introductions)
 }
 
 # The arguments of a member's call are not visible in pg_stat_activity.
-$superuser->query('CREATE ROLE observer LOGIN REPLICATION IN ROLE pg_monitor');
+$cluster->define(
+	'CREATE ROLE observer LOGIN REPLICATION IN ROLE pg_monitor;
+	CREATE ROLE guest LOGIN; CREATE ROLE courier LOGIN REPLICATION');
 my $shown = $cluster->client($victim, user => 'observer')
   ->query(q{SELECT query FROM pg_stat_activity WHERE application_name LIKE 'raft_pg: % -> %'});
 is_deeply(
@@ -157,7 +163,6 @@ my $result = $superuser->query('BEGIN; CALL raft.stream(' . call() . ')');
 is($result->{error}{C}, '25001', 'a stream inside a transaction block is refused');
 $superuser->query('ROLLBACK');
 
-$superuser->query($_) foreach 'CREATE ROLE guest LOGIN', 'CREATE ROLE courier LOGIN REPLICATION';
 $result = $cluster->client($victim, user => 'guest')->query('CALL raft.stream(' . call() . ')');
 is($result->{error}{C}, '42501', "a role without REPLICATION may not open a stream");
 my $courier = $cluster->client($victim, user => 'courier', timeout => 30);
@@ -176,7 +181,8 @@ $result = $courier->query($_)
 # A lock that blocks a stream delays only this call, and only for a limited time.
 my $locker = $cluster->client($victim);
 $locker->query($_)
-  foreach 'BEGIN', 'CREATE TABLE holds_a_lock (node_id integer REFERENCES raft.peers)';
+  foreach 'SET raft_pg.local_writes = on', 'BEGIN',
+  'CREATE TABLE holds_a_lock (node_id integer REFERENCES raft.peers)';
 $result = RaftFrame::open_stream($superuser, call(), introduction());
 is($result->{C}, '55P03', 'a call that meets a lock ends after raft_pg.connect_timeout');
 $locker->query('ROLLBACK');
@@ -184,7 +190,7 @@ $result = $cluster->client($victim, user => 'guest')->query("SELECT raft_propose
 is($result->{error}{C}, '42501', 'nor propose');
 $result = $cluster->client($victim, user => 'guest')->query('SELECT * FROM raft_state()');
 is($result->{error}{C}, '42501', 'nor read the state');
-$superuser->query('GRANT pg_monitor TO guest');
+$cluster->define('GRANT pg_monitor TO guest');
 $result = $cluster->client($victim, user => 'guest')->query('SELECT * FROM raft_state()');
 ok(!$result->{error}, 'a monitor may read the state');
 
@@ -342,6 +348,7 @@ is($cluster->state($leader)->{role}, 'leader', 'the leader still leads');
 is($cluster->state($victim)->{term}, $term,    'in the same term');
 ok(!$cluster->node($victim)->log_contains('was terminated by signal|PANIC'), 'no process crashed');
 $cluster->start_again($away);
+$cluster->set_names(qw(a b c));
 ok($cluster->wait_leader, 'the member that was away returns');
 ok($cluster->on_leader("SELECT raft_propose('after all that'::text)"), 'the group takes commands');
 ok($cluster->wait_same_state, 'and all three hold the same');

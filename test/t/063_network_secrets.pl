@@ -13,7 +13,7 @@ use Test::More;
 
 chomp(my $include = `pg_config --includedir`);
 
-my $cluster = RaftCluster->new(commands_only => 1, nodes => ['a']);
+my $cluster = RaftCluster->new(nodes => ['a']);
 {
 	local $ENV{LD_PRELOAD} = RaftPreload::compile('options', "-I$include");
 	$cluster->start_servers;

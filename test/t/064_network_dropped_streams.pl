@@ -13,7 +13,6 @@ use Socket;
 use Test::More;
 
 my $cluster = RaftCluster->new(
-	commands_only => 1,
 	nodes    => [qw(a b)],
 	settings => { 'listen_addresses' => '127.0.0.1', 'log_line_prefix' => '%m [%p] %e %a: ' });
 $cluster->start;

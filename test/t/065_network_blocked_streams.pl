@@ -16,14 +16,15 @@ use constant {
 					# one that is giving up, the next one, and another one for a slow machine
 	MOST   => 3 };
 
-my $cluster  = RaftCluster->new(commands_only => 1, settings => { 'raft_pg.connect_timeout' => '700ms' });
+my $cluster  = RaftCluster->new(settings => { 'raft_pg.connect_timeout' => '700ms' });
 my $leader   = $cluster->start;
 my ($locked) = $cluster->others($leader);
 my @peers    = $cluster->others($locked);
 
 my $locker = $cluster->client($locked);
 $locker->query($_)
-  foreach 'BEGIN', 'CREATE TABLE holds_a_lock (node_id integer REFERENCES raft.peers)';
+  foreach 'SET raft_pg.local_writes = on', 'BEGIN',
+  'CREATE TABLE holds_a_lock (node_id integer REFERENCES raft.peers)';
 my $watcher = $cluster->client($locked);
 $watcher->query(
 	q{SELECT pg_terminate_backend(pid) FROM pg_stat_activity

@@ -19,7 +19,6 @@ use Test::More;
 use constant ATTEMPTS => 16;
 
 my $cluster = RaftCluster->new(
-	commands_only => 1,
 	nodes    => [qw(a b)],
 	settings => { 'log_min_messages' => 'warning', 'log_line_prefix' => '%m [%p] %e %u: ' });
 my ($dialler, $refusing) = map { $cluster->node($_) } qw(a b);
@@ -32,7 +31,7 @@ chmod 0600, $passfile;
 $cluster->start_servers;
 $cluster->create_state;
 $cluster->node($_)->safe_psql('postgres',
-	q{CREATE ROLE raft LOGIN REPLICATION PASSWORD 'right'; SELECT }
+	q{CREATE ROLE raft LOGIN REPLICATION PASSWORD 'right' IN ROLE pg_read_all_data BYPASSRLS; SELECT }
 	  . $cluster->start_call($_, $members))
   foreach qw(a b);
 ok($cluster->wait_leader, 'two nodes elect a leader');
@@ -124,8 +123,8 @@ my @lasting = (
 		sub { set_hba('') },
 		'password authentication failed' ],
 	[   '42501',
-		sub { $refusing->safe_psql('postgres', 'REVOKE CONNECT ON DATABASE postgres FROM PUBLIC') },
-		sub { $refusing->safe_psql('postgres', 'GRANT CONNECT ON DATABASE postgres TO PUBLIC') },
+		sub { $cluster->locally('b', 'REVOKE CONNECT ON DATABASE postgres FROM PUBLIC') },
+		sub { $cluster->locally('b', 'GRANT CONNECT ON DATABASE postgres TO PUBLIC') },
 		'permission denied for database' ]);
 foreach my $case (@lasting)
 {
@@ -143,11 +142,11 @@ foreach my $case (@lasting)
 }
 
 # A temporary reason, such as too many connections or a server that is starting up.
-$refusing->safe_psql('postgres', 'ALTER ROLE raft CONNECTION LIMIT 0');
+$cluster->locally('b', 'ALTER ROLE raft CONNECTION LIMIT 0');
 my ($waits, $from) = planned('53300');
 is(scalar(grep { $_ > 7.6 } @$waits),
 	0, 'there the next attempt is never more than some seconds ahead');
-$refusing->safe_psql('postgres', 'ALTER ROLE raft CONNECTION LIMIT -1');
+$cluster->locally('b', 'ALTER ROLE raft CONNECTION LIMIT -1');
 goes_on('53300', $from);
 
 done_testing();

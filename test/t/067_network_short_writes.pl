@@ -13,7 +13,7 @@ use RaftPreload;
 use Test::More;
 
 my $rounds  = $ENV{RAFT_LONG} ? 30 : 2;
-my $cluster = RaftCluster->new(commands_only => 1, settings => { 'raft_pg.election_timeout' => '2s' });
+my $cluster = RaftCluster->new(settings => { 'raft_pg.election_timeout' => '2s' });
 {
 	local $ENV{LD_PRELOAD} = RaftPreload::compile('socket');
 	$cluster->start_servers;

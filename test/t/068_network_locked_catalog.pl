@@ -9,7 +9,7 @@ use lib "$FindBin::RealBin/lib";
 use RaftCluster;
 use Test::More;
 
-my $cluster = RaftCluster->new(commands_only => 1);
+my $cluster = RaftCluster->new;
 my $leader  = $cluster->start;
 my ($held, $free) = $cluster->others($leader);
 
@@ -18,7 +18,7 @@ sub holder
 	my ($name, $what) = @_;
 	my $client = $cluster->client($name);
 	my $pid    = $client->query('SELECT pg_backend_pid()')->{rows}[0][0];
-	$client->query('BEGIN');
+	$client->query($_) foreach 'SET raft_pg.local_writes = on', 'BEGIN';
 	is($client->query($what)->{error}, undef, $what);
 	return ($client, $pid);
 }

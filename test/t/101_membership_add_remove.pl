@@ -10,7 +10,7 @@ use RaftCluster;
 use RaftLoad;
 use Test::More;
 
-my $cluster = RaftCluster->new(commands_only => 1, nodes => [qw(a b c)], spares => [qw(d)]);
+my $cluster = RaftCluster->new(nodes => [qw(a b c)], spares => [qw(d)]);
 my $leader  = $cluster->start;
 my ($follower, $third) = $cluster->others($leader);
 
@@ -58,14 +58,12 @@ is($cluster->state($leader)->{change}, undef, 'nothing has changed');
 my $load = RaftLoad->start($cluster, clients => 2, names => [qw(a b c d)]);
 ok($load->wait_progress(20), 'clients propose');
 $cluster->start_spares('d');
-$cluster->node($_)->safe_psql('postgres', 'CREATE ROLE courier LOGIN REPLICATION')
-  foreach qw(a b c);
+$cluster->define('CREATE ROLE courier LOGIN REPLICATION');
 (my $join_to = $cluster->conninfo($follower)) =~ s/user=\S+/user=courier/;
 $error = error_of('d', "SELECT raft_start('d', join_to => '$join_to')");
 is($error->{C}, '42501', 'not everybody may add a member');
 like($error->{H}, qr/GRANT EXECUTE ON FUNCTION raft.admit/, 'the hint says who may');
-$cluster->node($_)->safe_psql('postgres', 'GRANT EXECUTE ON FUNCTION raft.admit TO courier')
-  foreach qw(a b c);
+$cluster->define('GRANT EXECUTE ON FUNCTION raft.admit TO courier');
 $error = error_of('d', "SELECT raft_start('$third', join_to => '$join_to')");
 is($error->{C}, '42710', 'a name is taken');
 $error = error_of('d',

@@ -12,7 +12,6 @@ use RaftLoad;
 use Test::More;
 
 my $cluster = RaftCluster->new(
-	commands_only => 1,
 	nodes    => [qw(a b c)],
 	spares   => [qw(d e f)],
 	settings => { 'raft_pg.log_size' => '32MB' });
@@ -50,17 +49,6 @@ sub set_members
 		keys %members);
 }
 
-# Its database gets what a new server has.
-sub empty
-{
-	my (@names) = @_;
-
-	$cluster->node($_)
-	  ->safe_psql('postgres', 'SELECT raft_leave(); TRUNCATE commands; CREATE EXTENSION raft_pg')
-	  foreach @names;
-	return;
-}
-
 sub is_removed
 {
 	my ($name) = @_;
@@ -77,7 +65,7 @@ ok($load->wait_progress(20), 'clients continue');
 
 # --- one is away while the others are replaced ---
 
-empty(qw(a b));
+$cluster->create_anew($_) foreach qw(a b);
 $cluster->node('d')->stop;
 ok($load->wait_progress(20), 'one node is away; clients continue');
 ok( $cluster->on_leader(
@@ -104,7 +92,7 @@ $cluster->node($other)->start;
 # --- one by one ---
 
 $cluster->node($_)->start foreach qw(e f);
-empty(qw(c e f));
+$cluster->create_anew($_) foreach qw(c e f);
 my @members = qw(a b d);
 foreach my $pair ([qw(a c)], [qw(b e)], [qw(d f)])
 {

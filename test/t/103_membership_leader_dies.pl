@@ -10,7 +10,7 @@ use RaftLoad;
 use RaftInjection;
 use Test::More;
 
-my $cluster = RaftCluster->new(commands_only => 1, nodes => [qw(a b c)], spares => [qw(d)]);
+my $cluster = RaftCluster->new(nodes => [qw(a b c)], spares => [qw(d)]);
 my $leader  = $cluster->start;
 $cluster->start_spares('d');
 my %points = map { $_ => RaftInjection->new($cluster, $_) } qw(a b c d);

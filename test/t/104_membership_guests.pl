@@ -17,8 +17,9 @@ use RaftInjection;
 use Test::More;
 use Time::HiRes qw(time);
 
-my $cluster = RaftCluster->new(commands_only => 1);
+my $cluster = RaftCluster->new;
 my $leader  = $cluster->start;
+$cluster->define('CREATE ROLE courier LOGIN REPLICATION');
 ok($cluster->wait_same_state, 'three nodes hold the same');
 my ($asleep, $other) = $cluster->others($leader);
 my %id =
@@ -61,7 +62,6 @@ sub introduce
 
 # --- a role that may open streams, and knows nothing ---
 
-$cluster->node($asleep)->safe_psql('postgres', 'CREATE ROLE courier LOGIN REPLICATION');
 my $log_of_leader =
   $cluster->value($asleep, "SELECT log_id FROM raft.peers WHERE node_id = $id{$leader}");
 foreach my $case (

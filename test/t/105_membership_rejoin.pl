@@ -9,7 +9,7 @@ use RaftCluster;
 use RaftLoad;
 use Test::More;
 
-my $cluster = RaftCluster->new(commands_only => 1);
+my $cluster = RaftCluster->new;
 my $leader  = $cluster->start;
 my ($lost, $other) = $cluster->others($leader);
 my $load = RaftLoad->start($cluster, clients => 2);
@@ -17,9 +17,7 @@ my $list = q{SELECT string_agg(node || ' ' || node_id || coalesce(' ' || change,
 	ORDER BY node, node_id) FROM raft.members};
 
 ok($load->wait_progress(20), 'clients propose');
-$cluster->node($lost)
-  ->safe_psql('postgres',
-	'SELECT raft_stop(); SELECT raft_leave(); TRUNCATE commands; CREATE EXTENSION raft_pg');
+$cluster->create_anew($lost);
 ok($load->wait_progress(20), 'one node has lost its data; clients continue');
 my ($id) = $cluster->value($leader, "SELECT node_id FROM raft.members WHERE node = '$lost'");
 $cluster->node($lost)

@@ -11,7 +11,7 @@ use RaftFrame;
 use RaftInjection;
 use Test::More;
 
-my $cluster = RaftCluster->new(commands_only => 1, nodes => [qw(a b)], spares => ['d']);
+my $cluster = RaftCluster->new(nodes => [qw(a b)], spares => ['d']);
 my $leader  = $cluster->start;
 my $group   = $cluster->value('a', 'SELECT group_id FROM pg_stat_raft');
 $cluster->start_spares('d');

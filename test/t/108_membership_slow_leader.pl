@@ -10,7 +10,6 @@ use RaftInjection;
 use Test::More;
 
 my $cluster = RaftCluster->new(
-	commands_only => 1,
 	nodes    => [qw(a b c)],
 	spares   => [qw(d)],
 	settings => { 'raft_pg.election_timeout' => '3s' });

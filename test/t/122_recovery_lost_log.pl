@@ -13,7 +13,7 @@ use RaftCluster;
 use RaftDirectory;
 use Test::More;
 
-my $cluster = RaftCluster->new(commands_only => 1, settings => { 'raft_pg.record_events' => 'on' });
+my $cluster = RaftCluster->new(settings => { 'raft_pg.record_events' => 'on' });
 my $leader  = $cluster->start;
 my ($away, $forgetful) = $cluster->others($leader);
 
@@ -37,36 +37,24 @@ $cluster->node($leader)->stop('fast');
 $cluster->node($forgetful)->stop('fast');
 my $own = RaftDirectory::replace($cluster->node($forgetful), $image);
 $cluster->node($forgetful)->start;
-$cluster->node($forgetful)->safe_psql('postgres', 'SELECT raft_leave()');
-$cluster->node($forgetful)->safe_psql('postgres', 'CREATE EXTENSION raft_pg');
+$cluster->create_anew($forgetful);
 $cluster->start_groups($forgetful);
 $cluster->node($away)->start;
-ok( $cluster->wait_until(
-		'the refusal of the new log',
-		sub {
-			(   $cluster->value($forgetful,
-					"SELECT last_error FROM pg_stat_raft_replication WHERE node = '$away'") // ''
-			) =~ /has a different log than before/;
-		}),
-	'the other member does not listen to one that has lost its log');
+
+sub is_refused
+{
+	return $cluster->wait_until('the refusal of the new log',
+		sub { ($cluster->state($forgetful)->{error} // '') =~ /was formed with another log/ });
+}
+ok(is_refused(), 'the other member does not let one begin anew that has lost its log');
 is( $cluster->value(
 		$_, q{SELECT count(*) FROM pg_stat_raft WHERE leaderships > 0 OR leader IS NOT NULL}),
 	0,
 	"so $_ knows no leader") foreach $away, $forgetful;
 
-$cluster->node($away)->safe_psql('postgres', 'DELETE FROM raft.peers');
-my $refusals = "FROM pg_stat_raft_replication WHERE node = '$forgetful'";
-my $before   = $cluster->value($away, "SELECT incoming_error_time $refusals");
-$cluster->node($forgetful)->safe_psql('postgres', 'SELECT pg_reload_conf()');
-ok( $cluster->wait_until(
-		'another refusal',
-		sub {
-			(   $cluster->value(
-					$away,
-					"SELECT incoming_error_time > '$before'
-					AND incoming_error ~ 'a different log than before' $refusals"
-				) // '') eq 't';
-		}),
+$cluster->locally($away, 'DELETE FROM raft.peers');
+$cluster->node($forgetful)->restart;
+ok(is_refused(),
 	'nor does it when a superuser has it forget what it has met: the configuration names the log');
 
 $cluster->node($forgetful)->stop('fast');
@@ -81,7 +69,7 @@ ok($cluster->on_leader("SELECT raft_propose('instead'::text)", $away, $forgetful
 my $node = $cluster->node($leader);
 my $log  = -s $node->logfile;
 $node->start;
-$node->safe_psql('postgres', 'DELETE FROM raft.peers');
+$cluster->locally($leader, 'DELETE FROM raft.peers');
 my $postmaster = $node->{_pid};
 ok( $cluster->wait_until(
 		'the group of the one that knows better to fail',

@@ -11,10 +11,13 @@ use RaftCluster;
 use RaftDirectory;
 use Test::More;
 
-my $cluster = RaftCluster->new(commands_only => 1);
+my $cluster = RaftCluster->new;
 my $leader  = $cluster->start;
 my ($away, $copied) = $cluster->others($leader);
 my $node = $cluster->node($copied);
+
+$cluster->define(
+	'CREATE ROLE operator; GRANT EXECUTE ON FUNCTION raft_reset_identity() TO operator');
 
 sub state_of
 {
@@ -151,8 +154,6 @@ like(
 	qr/call raft_reset_identity\(\), then raft_start\(\)/,
 	'the hint tells the way');
 
-$node->safe_psql('postgres',
-	q{CREATE ROLE operator; GRANT EXECUTE ON FUNCTION raft_reset_identity() TO operator});
 $refused = $cluster->client($copied)->query('SET ROLE operator; SELECT raft_reset_identity()');
 is($refused->{error}{C}, '42501', 'only a superuser can vouch for it, whatever was granted');
 $node->safe_psql('postgres', 'BEGIN; SELECT raft_reset_identity(); ROLLBACK');

@@ -11,7 +11,7 @@ use RaftCluster;
 use RaftDirectory;
 use Test::More;
 
-my $cluster = RaftCluster->new(commands_only => 1);
+my $cluster = RaftCluster->new;
 my $leader  = $cluster->start;
 my ($set_back, $away) = $cluster->others($leader);
 my $node    = $cluster->node($set_back);

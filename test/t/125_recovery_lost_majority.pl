@@ -10,7 +10,7 @@ use lib "$FindBin::RealBin/lib";
 use RaftCluster;
 use Test::More;
 
-my $cluster = RaftCluster->new(commands_only => 1, nodes => [qw(a b c d)]);
+my $cluster = RaftCluster->new(nodes => [qw(a b c d)]);
 my $leader  = $cluster->start;
 my ($behind, $ahead, $dead) = $cluster->others($leader);
 
@@ -70,9 +70,7 @@ is($cluster->state($ahead)->{role}, 'leader', 'whose leader is not disturbed');
 
 # --- and join the new one ---
 
-$cluster->node($behind)
-  ->safe_psql('postgres',
-	'SELECT raft_stop(); SELECT raft_leave(); TRUNCATE commands; CREATE EXTENSION raft_pg');
+$cluster->create_anew($behind);
 $cluster->node($behind)
   ->safe_psql('postgres',
 	"SELECT raft_start('$behind', join_to => '" . $cluster->conninfo($ahead) . "')");

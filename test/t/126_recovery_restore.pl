@@ -10,7 +10,7 @@ use RaftCluster;
 use RaftDirectory;
 use Test::More;
 
-my $cluster = RaftCluster->new(commands_only => 1);
+my $cluster = RaftCluster->new;
 my $leader  = $cluster->start;
 my ($saved, $other) = $cluster->others($leader);
 my $node = $cluster->node($saved);
@@ -37,11 +37,7 @@ ok($cluster->propose($saved, 'after the restore'), 'which takes commands');
 # a new server, where a lost one was
 my $new = $cluster->node($other);
 $new->start;
-$new->safe_psql(
-	'postgres',
-	'SELECT raft_stop(); SELECT raft_leave(); DROP TABLE commands;
-	DROP FUNCTION apply_command(bigint, bytea); CREATE EXTENSION raft_pg'
-);
+$cluster->create_anew($other);
 $new->safe_psql('postgres',
 	"SELECT raft_start('$other', join_to => '" . $cluster->conninfo($saved) . "')");
 ok( $cluster->wait_until(

@@ -28,7 +28,7 @@ use constant {
 	HIGHEST_ID => 4000000000,
 
 	# of the servers that RaftCluster makes
-	ENVIRONMENT => 'encoding UTF8, locale provider "c", collate "c", ctype "c"' };
+	ENVIRONMENT => 'encoding UTF8, locale provider "c", collate "c", ctype "c"; replicated database' };
 
 # The names of the 64-bit words of each type's body.
 my %body = (

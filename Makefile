@@ -349,6 +349,7 @@ OBJS = \
 	src/util/spill.o \
 	src/util/storage.o \
 	src/worker/actions.o \
+	src/worker/availability.o \
 	src/worker/boot.o \
 	src/worker/confchange.o \
 	src/worker/flusher.o \
@@ -357,6 +358,7 @@ OBJS = \
 	src/worker/founders.o \
 	src/worker/health.o \
 	src/worker/pace.o \
+	src/worker/probe.o \
 	src/worker/publish.o \
 	src/worker/reads.o \
 	src/worker/reasons.o \

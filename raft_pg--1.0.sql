@@ -1355,7 +1355,8 @@ COMMENT ON COLUMN @extschema@.pg_stat_raft.group_id
     IS 'identity of the group, the same on every node';
 COMMENT ON COLUMN @extschema@.pg_stat_raft.state
     IS 'starting, running, stopping or failed; lagging or stuck if the applier does not keep up '
-       'or cannot continue; stale if the node worker has stalled, so that the figures are old';
+       'or cannot continue; unavailable if the server could not serve clients; stale if the node '
+       'worker has stalled, so that the figures are old';
 COMMENT ON COLUMN @extschema@.pg_stat_raft.role IS 'follower, pre-candidate, candidate or leader';
 COMMENT ON COLUMN @extschema@.pg_stat_raft.role_since IS 'when this node took its role';
 COMMENT ON COLUMN @extschema@.pg_stat_raft.term IS 'current term';
@@ -1490,10 +1491,10 @@ COMMENT ON COLUMN @extschema@.pg_stat_raft_replication.replay_lag
 COMMENT ON COLUMN @extschema@.pg_stat_raft_replication.replay_lag_time
     IS 'on the leader, age of the oldest of these entries; null if it is no longer in the log';
 COMMENT ON COLUMN @extschema@.pg_stat_raft_replication.state
-    IS 'on the leader, running, lagging or stuck, as in the last answer of the peer';
+    IS 'on the leader, running, lagging, unavailable or stuck, as in the last answer of the peer';
 COMMENT ON COLUMN @extschema@.pg_stat_raft_replication.can_take_over
-    IS 'on the leader, true if the peer may lead, answers, has the log and applies it in time; '
-       'null elsewhere';
+    IS 'on the leader, true if the peer may lead, answers, has the log, applies it in time and '
+       'could serve clients; null elsewhere';
 COMMENT ON COLUMN @extschema@.pg_stat_raft_replication.last_contact
     IS 'on the leader, time of the peer''s last answer in this term; null elsewhere';
 COMMENT ON COLUMN @extschema@.pg_stat_raft_replication.problem
@@ -1620,8 +1621,11 @@ CREATE FUNCTION raft.own_report(OUT node text, OUT version text, OUT role text, 
            w.replay_lag_time, w.group_id, w.last_term, w.apply_error_index
         FROM @extschema@.raft_state() s LEFT JOIN raft.stat() w ON true
     UNION ALL
-    SELECT p.node, NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL, p.match_index,
-           p.flush_lag, p.flush_lag_time, p.replay_lag, p.replay_lag_time, NULL, NULL, NULL
+    SELECT p.node, NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL,
+           CASE WHEN p.state = 'unavailable' AND p.last_contact > pg_catalog.clock_timestamp() -
+                    pg_catalog.current_setting('raft_pg.election_timeout')::interval THEN p.state END,
+           NULL, p.match_index, p.flush_lag, p.flush_lag_time, p.replay_lag, p.replay_lag_time,
+           NULL, NULL, NULL
         FROM raft.stat_replication() p WHERE p.progress IS NOT NULL;
     END;
 COMMENT ON FUNCTION raft.own_report()
@@ -1686,8 +1690,9 @@ COMMENT ON COLUMN @extschema@.pg_stat_raft_cluster.replay_lag
     IS 'number of committed entries that the member has not applied; null on a witness';
 COMMENT ON COLUMN @extschema@.pg_stat_raft_cluster.replay_lag_time IS 'age of the oldest of these';
 COMMENT ON COLUMN @extschema@.pg_stat_raft_cluster.state
-    IS 'running, lagging, stuck, stale, starting, stopping, stopped, failed or not started, as '
-       'reported by the member; unreachable; unknown if its server answers but the query fails';
+    IS 'running, lagging, unavailable, stuck, stale, starting, stopping, stopped, failed or not '
+       'started, as reported by the member; unreachable; unknown if its server answers but the '
+       'query fails';
 COMMENT ON COLUMN @extschema@.pg_stat_raft_cluster.reason
     IS 'why the member does not work properly, or could not be asked';
 
@@ -1830,7 +1835,7 @@ CREATE FUNCTION @extschema@.raft_check(OUT node text, OUT problem text, OUT obje
     WITH members AS MATERIALIZED (
         SELECT c.*, c.node = (SELECT node FROM raft.node) AS is_self,
                coalesce(c.role = 'leader' AND c.has_quorum, false) AS leads,
-               c.member <> 'witness' AND c.state NOT IN ('unreachable', 'unknown') AS has_facts
+               c.member <> 'witness' AND c.version IS NOT NULL AS has_facts
             FROM raft.cluster() c),
     facts AS MATERIALIZED (
         SELECT f.*, m.leads, m.node_id FROM members m JOIN (
@@ -1854,7 +1859,7 @@ CREATE FUNCTION @extschema@.raft_check(OUT node text, OUT problem text, OUT obje
         SELECT NULL, 'too few voters', NULL, 'No majority remains if the leader fails.'
             FROM members HAVING count(*) > 0 AND count(*) FILTER (WHERE member <> 'learner') < 3
         UNION ALL
-        SELECT node, CASE WHEN state IN ('unreachable', 'stuck') THEN state
+        SELECT node, CASE WHEN state IN ('unreachable', 'unavailable', 'stuck') THEN state
                          WHEN state = 'lagging' THEN 'lag' ELSE 'not running' END, NULL,
                coalesce(reason, format('Its state is "%s".', state))
             FROM members WHERE state <> 'running'
@@ -1896,18 +1901,19 @@ CREATE FUNCTION @extschema@.raft_check(OUT node text, OUT problem text, OUT obje
             (4, 'unreachable', 'Start its server or mend the connection, or replace the node.'),
             (5, 'not running', 'Remove the cause, then call raft_start() there.'),
             (6, 'cut off', 'See pg_stat_raft_replication there and on the leader.'),
-            (7, 'stuck', 'Remove the cause, or call raft_repair() there.'),
-            (8, 'lag', 'See apply_blocked_by in pg_stat_raft there, and its disk and network.'),
-            (9, 'unbuilt index', 'Wait for it, or remove the cause of its failure.'),
-            (10, 'extension files', 'Install the package that has the file on that server.'),
-            (11, 'setting', 'Give all servers the same value.'),
-            (12, 'collation', 'Install the same version of the collation library on all servers.'),
-            (13, 'changed collation', 'Rebuild its indexes there, then refresh its version.'),
-            (14, 'tablespace', 'Create the tablespace on that server.'),
-            (15, 'replication slot', 'Drop it, or set up its consumer anew after a failover.'),
-            (16, 'subscription', 'Drop it, or create it on the new leader after a failover.'),
-            (17, 'unlogged rows', 'Use ALTER TABLE ... SET LOGGED if the rows must survive.'),
-            (18, 'local role', 'Alter it on the leader, which gives it to all nodes.')
+            (7, 'unavailable', 'Remove the cause on that server; the node recovers by itself.'),
+            (8, 'stuck', 'Remove the cause, or call raft_repair() there.'),
+            (9, 'lag', 'See apply_blocked_by in pg_stat_raft there, and its disk and network.'),
+            (10, 'unbuilt index', 'Wait for it, or remove the cause of its failure.'),
+            (11, 'extension files', 'Install the package that has the file on that server.'),
+            (12, 'setting', 'Give all servers the same value.'),
+            (13, 'collation', 'Install the same version of the collation library on all servers.'),
+            (14, 'changed collation', 'Rebuild its indexes there, then refresh its version.'),
+            (15, 'tablespace', 'Create the tablespace on that server.'),
+            (16, 'replication slot', 'Drop it, or set up its consumer anew after a failover.'),
+            (17, 'subscription', 'Drop it, or create it on the new leader after a failover.'),
+            (18, 'unlogged rows', 'Use ALTER TABLE ... SET LOGGED if the rows must survive.'),
+            (19, 'local role', 'Alter it on the leader, which gives it to all nodes.')
         ) r(place, problem, remedy) USING (problem) ORDER BY r.place, f.node, f.object
     $$;
 COMMENT ON FUNCTION @extschema@.raft_check()

@@ -85,6 +85,7 @@
 #include "utils/fmgroids.h"
 #include "utils/lsyscache.h"
 #include "utils/varlena.h"
+#include "worker/probe.h"
 
 /* The hooks of the libraries that were loaded before this one. */
 static struct
@@ -98,6 +99,7 @@ static struct
 	object_access_hook_type object_access;
 	needs_fmgr_hook_type needs_fmgr;
 	fmgr_hook_type fmgr_event;
+	emit_log_hook_type emit_log;
 
 	/* never NULL: PostgreSQL's standard function if there is no hook */
 	ProcessUtility_hook_type process_utility;
@@ -528,6 +530,15 @@ client_authentication(Port *port, int status)
 		raft_client_login(port, status);
 }
 
+/* Other libraries do not get a message that we have dropped. */
+static void
+emit_log(ErrorData *edata)
+{
+	raft_probe_filter_log(edata);
+	if (previous.emit_log && edata->output_to_server)
+		previous.emit_log(edata);
+}
+
 static void
 shmem_request(void)
 {
@@ -572,6 +583,7 @@ raft_hooks_install(void (*request) (void), void (*startup) (void))
 	INSTALL(needs_fmgr_hook, needs_fmgr, NULL);
 	INSTALL(fmgr_hook, fmgr_event, NULL);
 	INSTALL(ClientAuthentication_hook, client_authentication, NULL);
+	INSTALL(emit_log_hook, emit_log, NULL);
 	INSTALL(shmem_request_hook, shmem_request, NULL);
 	INSTALL(shmem_startup_hook, shmem_startup, NULL);
 }

@@ -215,6 +215,14 @@ add_leaders_report(const char **row, const RaftAnswer *answer, const RaftAnswer 
 			if (value != NULL)
 				row[columns[k][0]] = value;
 		}
+
+		/* the node worker of a hung postmaster still talks to the leader */
+		if (answer->error != NULL && raft_answer_value(leader, i, REPORT_STATE) != NULL)
+		{
+			row[ROW_STATE] = raft_answer_value(leader, i, REPORT_STATE);
+			row[ROW_REASON] = psprintf("it reports that it cannot serve clients, and its server does not answer: %s",
+									   answer->error);
+		}
 		return;
 	}
 }

@@ -103,7 +103,7 @@ applier_text(RaftGroup *group, RaftHealth health)
 		return psprintf("the applier cannot continue: %s", applier.last_error);
 	if (raft_applier_is_late(group) && raft_applier_waits(group, &wait))
 		return raft_lock_wait_text(group, &wait);
-	if (health != RAFT_HEALTHY)
+	if (health == RAFT_LAGGING || health == RAFT_STUCK)
 		return psprintf("the applier %s at entry %llu",
 						health == RAFT_STUCK ? "is stuck" : "lags behind",
 						(unsigned long long) applier.visible + 1);
@@ -130,6 +130,9 @@ trouble_text(RaftGroup *group, const RaftLeadership *leadership, const RaftGroup
 	if (awaited != NULL)
 		return psprintf("the group is being formed: %s", awaited);
 	initStringInfo(&text);
+	if (status->unavailable[0] != '\0')
+		add_trouble(&text, psprintf(status->is_recovering ? "it could not serve clients a moment ago: %s" :
+									"it cannot serve clients: %s", status->unavailable));
 	if (raft_group_is_adopting(group))
 		add_trouble(&text, "the database is being adopted: see \"raft_pg adopter\" in pg_stat_activity");
 	add_trouble(&text, raft_log_trouble_text(status->log_trouble));

@@ -36,6 +36,7 @@ raft_node_observe_applier(RaftNode *node)
 	RaftIndex	durable;
 	RaftIndex	visible;
 	bool		stuck;
+	bool		unavailable;
 
 	if (node->group->is_witness)
 		return;
@@ -43,12 +44,13 @@ raft_node_observe_applier(RaftNode *node)
 	durable = raft_group_durable_applied(node->group);
 	visible = raft_group_visible(node->group);
 	stuck = raft_applying_is_stuck(node->group, visible + 1);
+	unavailable = raft_node_is_unavailable(node);
 
 	/* the core must see no decrease, even if the applier is restarted */
 	visible = Max(node->visible, Min(visible, node->ready));
 	durable = Max(node->durable_applied, Min(durable, visible));
 	if (visible == node->visible && durable == node->durable_applied &&
-		stuck == (node->stuck_since != 0))
+		stuck == (node->stuck_since != 0) && unavailable == node->availability.told_core)
 		return;
 	if (!stuck || node->stuck_since == 0 || visible != node->visible)
 		node->stuck_since = stuck ? node->now : 0;
@@ -56,6 +58,7 @@ raft_node_observe_applier(RaftNode *node)
 	node->visible = event.u.applied.visible = visible;
 	node->durable_applied = event.u.applied.durable = durable;
 	event.u.applied.stuck = stuck;
+	node->availability.told_core = event.u.applied.unavailable = unavailable;
 	raft_node_step(node, &event);
 }
 

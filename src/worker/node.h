@@ -83,6 +83,20 @@ typedef struct RaftPace
 	RaftIndex	last_own;		/* newest entry that a client of this node has proposed */
 } RaftPace;
 
+/* Whether this server could serve clients (availability.c).  Durations are numbers of checks. */
+typedef struct RaftAvailability
+{
+	List	   *probes;			/* of RaftProbe */
+	RaftTime	check_at;		/* when the next check is due; 0 on a witness */
+	int64		checks;
+	int64		failed;			/* the last so many checks have found trouble .. */
+	int64		passed;			/* .. or none */
+	int			recovery;		/* so many must pass before a follower is available again */
+	int			next_recovery;	/* the same after its next failure as the leader */
+	uint32		multixact_age;	/* of the oldest one, when it could last be read */
+	bool		told_core;		/* the core knows that we are unavailable */
+} RaftAvailability;
+
 typedef struct RaftRecorder RaftRecorder;
 
 typedef struct RaftNode
@@ -150,6 +164,7 @@ typedef struct RaftNode
 	RaftTime	repair_pause;	/* from then to the next one */
 	RaftTime	alone_since;	/* leader: since when no member could take over, or 0 */
 	RaftLogThrottle alone;
+	RaftAvailability availability;
 
 	/* leader: the logs of a quorum have had no room for so many bytes since then (space.c) */
 	uint64		short_of;		/* 0 = nothing is missing */
@@ -335,9 +350,14 @@ extern void raft_node_watch_spool(RaftNode *node);
 extern void raft_node_observe_snapshot(RaftNode *node);
 extern void raft_node_begin_log(RaftNode *node, const RaftWrite *write);
 
+/* --- availability.c --- */
+
+/* Checks the server if that is due.  Returns whether the core is to treat it as unavailable. */
+extern bool raft_node_is_unavailable(RaftNode *node);
+
 /* --- health.c --- */
 
-/* Reports the applier's progress to the core, and whether it is stuck. */
+/* Reports the applier's progress to the core, whether it is stuck, and whether we could serve. */
 extern void raft_node_observe_applier(RaftNode *node);
 
 /* Has the launcher look for processes that block the applier, if its batch takes long. */

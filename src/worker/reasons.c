@@ -115,6 +115,8 @@ transfer_reason(RaftNode *node, const RaftEvent *event)
 		return "this node is a witness";
 	if (node->stuck_since != 0)
 		return "this node is stuck";
+	if (node->availability.told_core)
+		return node->status.unavailable;
 	return node->published.health != RAFT_HEALTHY ? "this node is lagging" :
 		"the other node has a higher priority";
 }

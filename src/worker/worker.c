@@ -293,7 +293,10 @@ static void
 wait_for_work(RaftNode *node)
 {
 	static uint32 wait_event = 0;
-	bool		must_propose = has_proposals(node); /* first: it can begin a delay */
+
+	/* has_proposals() costs a memory barrier, and can begin a delay: ask before the deadlines */
+	bool		has_work = node->frames_left || node->n_unreachable > 0 ||
+		node->deadline <= node->now || has_proposals(node);
 	RaftTime	now = raft_now();
 	RaftTime	deadline = Min(node->deadline, raft_pace_deadline(node));
 	RaftTime	read_at = raft_node_read_at(node);
@@ -304,9 +307,11 @@ wait_for_work(RaftNode *node)
 
 	if (node->watch_at != 0)
 		deadline = Min(deadline, node->watch_at);
+	if (node->availability.check_at != 0)
+		deadline = Min(deadline, node->availability.check_at);
 	if (read_at != 0)
 		deadline = Min(deadline, read_at);
-	if (node->frames_left || node->n_unreachable > 0 || deadline <= now || must_propose)
+	if (has_work || deadline <= now)
 		timeout_ms = 0;
 	else
 		timeout_ms = (long) Min((deadline - now + 999) / 1000, PG_INT32_MAX);

@@ -280,11 +280,12 @@ get_event(Rest *rest, RaftEventRecord *record)
 				event->u.op = get_u64(bytes);
 			return bytes != NULL;
 		case RAFT_EVENT_APPLIED:
-			if ((bytes = take(rest, 17)) == NULL || bytes[16] > 1)
+			if ((bytes = take(rest, 18)) == NULL || bytes[16] > 1 || bytes[17] > 1)
 				return false;
 			event->u.applied.visible = get_u64(bytes);
 			event->u.applied.durable = get_u64(bytes + 8);
 			event->u.applied.stuck = bytes[16] == 1;
+			event->u.applied.unavailable = bytes[17] == 1;
 			return true;
 		case RAFT_EVENT_COMPACTED:
 			if ((bytes = take(rest, 8)) != NULL)

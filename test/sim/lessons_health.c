@@ -66,6 +66,46 @@ health_returns_the_lead(Sim *sim)
 	cluster_one(sim, cluster_number(3), 3, true);
 }
 
+/* While no member could serve clients, one leads and stays.  The first that can takes over. */
+static void
+health_follows_availability(Sim *sim)
+{
+	RaftNodeId	leader = begin_group(sim, 3);
+	RaftTerm	term = cluster_term(sim, leader);
+	RaftNodeId	healthy;
+
+	for (RaftNodeId id = 1; id <= 3; id++)
+		sim->nodes[id].unavailable_until = RAFT_NEVER;
+	cluster_sleep(sim, 10 * T);
+	cluster_one(sim, cluster_number(2), 3, true);
+	sim_check(sim, cluster_term(sim, leader) == term, "the lead moves although all are alike");
+
+	cluster_crash(sim, leader);
+	cluster_one_leader(sim);
+	cluster_restart(sim, leader);
+	cluster_one(sim, cluster_number(3), 3, true);
+
+	healthy = cluster_nth(sim, cluster_one_leader(sim), 1);
+	sim->nodes[healthy].unavailable_until = 0;
+	cluster_sleep(sim, 2 * T);
+	sim_check(sim, cluster_one_leader(sim) == healthy, "an unavailable node leads on");
+}
+
+/* After the leader's death an unavailable node does not lead even for a moment. */
+static void
+health_elects_the_available(Sim *sim)
+{
+	RaftNodeId	leader = begin_group(sim, 3);
+	RaftNodeId	healthy = cluster_nth(sim, leader, 2);
+	RaftTerm	term = cluster_term(sim, leader);
+
+	sim->nodes[cluster_nth(sim, leader, 1)].unavailable_until = RAFT_NEVER;
+	cluster_sleep(sim, T);
+	cluster_crash(sim, leader);
+	sim_check(sim, cluster_one_leader(sim) == healthy && cluster_term(sim, healthy) == term + 1,
+			  "the unavailable node has campaigned first");
+}
+
 /* The logs of stuck followers fill up.  Whatever the leader has taken until then is committed. */
 static void
 health_commits_what_it_takes(Sim *sim)
@@ -96,6 +136,8 @@ health_commits_what_it_takes(Sim *sim)
 const SimTest lesson_health_tests[] = {
 	{"health_decides_failover", "lesson", 0, 0, health_decides_failover},
 	{"health_returns_the_lead", "lesson", 0, 0, health_returns_the_lead},
+	{"health_follows_availability", "lesson", 0, 0, health_follows_availability},
+	{"health_elects_the_available", "lesson", 0, 0, health_elects_the_available},
 	{"health_commits_what_it_takes", "lesson", 0, 0, health_commits_what_it_takes},
 	{0}
 };

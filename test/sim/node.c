@@ -142,6 +142,14 @@ is_stuck(const Node *node)
 	return !node->witness && node->stuck_at == node->visible + 1 && node->ready >= node->stuck_at;
 }
 
+/* Returns true if the core does not know whether the applier is stuck, or the host can serve. */
+static bool
+health_has_changed(const Sim *sim, const Node *node)
+{
+	return is_stuck(node) != node->told_stuck ||
+		(sim->now < node->unavailable_until) != node->told_unavailable;
+}
+
 /* Starts to apply entries, unless that is already going on. */
 static void
 start_apply(Sim *sim, Node *node)
@@ -250,10 +258,11 @@ report_applied(Sim *sim, Node *node)
 		durable = durable > node->told_durable ? durable : node->told_durable;
 	}
 	if ((visible == node->told_visible && durable == node->told_durable &&
-		 is_stuck(node) == node->told_stuck) ||
+		 !health_has_changed(sim, node)) ||
 		node->witness)
 		return;
 	event.u.applied.stuck = node->told_stuck = is_stuck(node);
+	event.u.applied.unavailable = node->told_unavailable = sim->now < node->unavailable_until;
 	event.u.applied.visible = node->told_visible = visible;
 	event.u.applied.durable = node->told_durable = durable;
 	node_step(sim, node, &event);
@@ -516,7 +525,7 @@ node_step(Sim *sim, Node *node, const RaftEvent *event)
 	arm_tick(sim, node);
 	if (released)
 		compact_now_and_then(sim, node);
-	if (node->up && (is_stuck(node) != node->told_stuck ||
+	if (node->up && (health_has_changed(sim, node) ||
 					 (node->visible > node->told_visible && node->ready > node->told_visible)))
 		report_applied(sim, node);
 	if (node->up)
@@ -584,7 +593,7 @@ start_worker(Sim *sim, Node *node, bool server)
 		boot.commit = applied;
 	node->ready = boot.applied;
 	node->told_visible = node->told_durable = boot.applied;
-	node->told_stuck = false;
+	node->told_stuck = node->told_unavailable = false;
 	if (server)
 	{
 		node->life++;

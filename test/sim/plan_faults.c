@@ -362,6 +362,13 @@ verb_stick_applier(Sim *sim, const uint64_t *args)
 	node_stick_applier(&sim->nodes[args[0]]);
 }
 
+static void
+verb_unavailable(Sim *sim, const uint64_t *args)
+{
+	sim_trace(sim, "test: n%u cannot serve clients", (RaftNodeId) args[0]);
+	sim->nodes[args[0]].unavailable_until = sim->now + args[1];
+}
+
 /*
  * Replaces the state machine by a snapshot of another node's, although the log could be continued.
  */
@@ -410,6 +417,7 @@ const PlanVerb fault_verbs[] = {
 	{"slow-applier", "nt", verb_slow_applier},
 	{"kill-applier", "nt", verb_kill_applier},
 	{"stick-applier", "n", verb_stick_applier},
+	{"unavailable", "nt", verb_unavailable},
 	{"copy-state", "nn", verb_copy_state},
 	{0}
 };

@@ -525,6 +525,8 @@ struct Node
 	RaftTime	applier_down_until;
 	RaftIndex	stuck_at;		/* the applier cannot apply this entry; 0 = none */
 	bool		told_stuck;
+	RaftTime	unavailable_until;	/* its host could not serve clients until then */
+	bool		told_unavailable;
 	bool		copying;		/* a snapshot of another node's state machine is under way */
 	const Snapshot *installed;	/* reported to the core in this step */
 	RaftTime	tick_at;		/* time of the earliest tick posted, 0 = none */

@@ -613,7 +613,7 @@ draw_sparing(Draw *draw)
 		draw->sim->settings.core.heartbeat_interval * pick_of(&rng, 0, 20, 20, 100) / 100;
 }
 
-/* In most runs, nodes notice that they lag.  In a fifth, appliers get stuck. */
+/* In most runs, nodes notice that they lag.  In a fifth, appliers get stuck; in a tenth, hosts fail. */
 static void
 draw_health(Draw *draw)
 {
@@ -624,6 +624,13 @@ draw_health(Draw *draw)
 	for (uint64_t n = rng_percent(&rng, 20) ? rng_between(&rng, 1, 8) : 0; n > 0; n--)
 		plan_add(draw->plan, rng_below(&rng, draw->plan->end), "stick-applier",
 				 rng_between(&rng, 1, draw->plan->n), 0, 0);
+	for (uint64_t n = rng_percent(&rng, 10) ? rng_between(&rng, 1, 8) : 0; n > 0; n--)
+	{
+		RaftTime	at = rng_below(&rng, draw->plan->end);
+		RaftTime	length = rng_below(&rng, draw->plan->end - at);
+
+		plan_add(draw->plan, at, "unavailable", rng_between(&rng, 1, draw->plan->n), length, 0);
+	}
 }
 
 /*

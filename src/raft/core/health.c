@@ -1,14 +1,14 @@
 /*-------------------------------------------------------------------------
  *
  * health.c
- *	  Whether a member applies its log, and what follows if it does not.
+ *	  Whether a member applies its log and could serve clients, and what follows if not.
  *
  * Raft elects by the log alone.  But a leader can serve no client before it has applied that log.
  * So each acknowledgement says how far its sender has applied, and whether it is healthy,
- * lagging or stuck.  The leader draws the conclusions:
+ * lagging or stuck, or unavailable for a reason that its host knows.  The leader concludes:
  *
  *	- It tells a member to let a healthier one campaign first (election.c).
- *	- It hands over if it is the one that cannot apply (transfer.c).
+ *	- It hands over if it is the one that cannot apply or serve (transfer.c).
  *	- It tells a stuck member which other one has applied the entry, and can give a snapshot.
  *	- It knows how much more a quorum can store, since a log that is not applied fills up.
  *
@@ -48,6 +48,8 @@ health_of_self(const RaftCore *core)
 {
 	if (core->stuck)
 		return RAFT_STUCK;
+	if (core->unavailable)
+		return RAFT_UNAVAILABLE;
 	if (core->replay.was_late || (core->replay.goal != 0 && core->now >= core->replay.due))
 		return RAFT_LAGGING;
 	return RAFT_HEALTHY;
@@ -73,13 +75,16 @@ health_can_take_over(const RaftCore *core, const RaftProgress *progress, RaftHea
 /*
  * Returns true if clients would be better off with this peer as their leader.  It must have
  * applied more, or it may just not have met our trouble yet.  Of two lagging nodes neither is
- * better: they could overtake each other again and again.
+ * better: they could overtake each other again and again.  An unavailable leader may well have
+ * applied the most.  It still serves some clients, so only a healthy peer is better.
  */
 bool
 health_is_better(const RaftCore *core, const RaftProgress *progress)
 {
 	RaftHealth	own = health_of_self(core);
 
+	if (own == RAFT_UNAVAILABLE)
+		return progress->health == RAFT_HEALTHY;
 	return progress->applied > core->visible && (progress->health < own || own == RAFT_STUCK);
 }
 
@@ -174,7 +179,8 @@ room_of(const RaftCore *core, RaftNodeId id)
 	progress = progress_of(core, id);
 	if (!progress_is_heard(core, progress))
 		return 0;
-	if (uncommitted == 0 && progress->health == RAFT_HEALTHY &&
+	if (uncommitted == 0 &&
+		(progress->health == RAFT_HEALTHY || progress->health == RAFT_UNAVAILABLE) &&
 		(progress->applied >= raft_min(core->commit, progress->match) ||
 		 (progress->flags & RAFT_MEMBER_WITNESS) != 0))
 		return RAFT_ROOM_ENOUGH;

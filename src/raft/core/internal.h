@@ -217,6 +217,7 @@ struct RaftCore
 	RaftIndex	floor;			/* every member is known to have entries up to here durably: <=
 								 * commit */
 	bool		stuck;			/* the host cannot apply entry visible + 1 */
+	bool		unavailable;	/* the host could not serve clients */
 	RaftReplay	replay;
 
 	/* configurations, ascending by index; the last one is active (§6) */

@@ -47,7 +47,8 @@
  *
  * Members that cannot apply
  *	- Report the applier's progress with RAFT_EVENT_APPLIED, and also when it gets stuck or
- *	  continues.  The core then sees to it that a healthier member leads (health.c).
+ *	  continues, or the host becomes unable or able to serve clients.  The core then sees to it
+ *	  that a healthier member leads (health.c).
  *	- Propose no more than raft_core_quorum_room() if a client waits for the outcome.
  *
  * How to start
@@ -124,12 +125,13 @@ typedef enum RaftRole
 	RAFT_LEADER
 } RaftRole;
 
-/* How well a member applies its log; the lower, the better.  The numbers are used on the wire. */
+/* How fit a member is to lead; the lower, the better.  The numbers are used on the wire. */
 typedef enum RaftHealth
 {
 	RAFT_HEALTHY = 0,
 	RAFT_LAGGING = 1,			/* entries wait longer than settings.max_replay_lag */
-	RAFT_STUCK = 2				/* the next entry fails again and again */
+	RAFT_UNAVAILABLE = 2,		/* its host could not serve clients, whatever it has applied */
+	RAFT_STUCK = 3				/* the next entry fails again and again */
 } RaftHealth;
 
 /* Kinds of log entries.  The core interprets the first two; all higher numbers are the host's. */
@@ -410,6 +412,7 @@ typedef struct RaftEvent
 			RaftIndex	visible;	/* its effects can be read */
 			RaftIndex	durable;	/* its effects survive a crash */
 			bool		stuck;	/* the entry after "visible" fails again and again */
+			bool		unavailable;	/* the host could not serve clients */
 		}			applied;
 		RaftIndex	compacted;
 		const RaftSnapshot *installed;

@@ -181,6 +181,7 @@ dispatch(RaftCore *core, const RaftEvent *event)
 		case RAFT_EVENT_APPLIED:
 			applied(core, event->u.applied.visible, event->u.applied.durable,
 					event->u.applied.stuck);
+			core->unavailable = event->u.applied.unavailable;
 			break;
 		case RAFT_EVENT_COMPACTED:
 			snapshot_compacted(core, event->u.compacted);

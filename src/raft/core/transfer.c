@@ -72,7 +72,8 @@ find_successor(const RaftCore *core, RaftHealth health)
  * The group takes no commands during a transfer, and open transactions fail.  So a peer that fails
  * again and again must not get the leadership each time it is back, and we must not keep trying
  * a peer that cannot win.  But nothing is lost by leaving at once if we serve no client: we are
- * stuck, or have not even applied what earlier leaders committed.
+ * stuck, or have not even applied what earlier leaders committed.  If we are unavailable, the host
+ * has waited already; but a peer that has just started needs a moment to find the same trouble.
  */
 static RaftTime
 probation(const RaftCore *core, const RaftProgress *progress)
@@ -80,6 +81,8 @@ probation(const RaftCore *core, const RaftProgress *progress)
 	RaftTime	timeout = core->settings.election_timeout <<
 		raft_min(progress->failures, MAX_DOUBLED);
 
+	if (health_of_self(core) == RAFT_UNAVAILABLE)
+		return timeout;
 	if (health_is_better(core, progress) && (core->stuck || core->visible < core->first_of_term))
 		return timeout - core->settings.election_timeout;
 	return PROBATION * timeout;

@@ -103,7 +103,7 @@ raft_eventlog_event_size(const RaftEvent *event, size_t frame_size)
 			size += 8;
 			break;
 		case RAFT_EVENT_APPLIED:
-			size += 17;
+			size += 18;
 			break;
 		case RAFT_EVENT_INSTALLED:
 			size += RAFT_EVENTLOG_SNAPSHOT + config_size(event->u.installed->config);
@@ -229,6 +229,7 @@ raft_eventlog_event(uint8_t *out, const RaftEvent *event, const uint8_t *frame, 
 			put_u64(out, event->u.applied.visible);
 			put_u64(out + 8, event->u.applied.durable);
 			out[16] = event->u.applied.stuck;
+			out[17] = event->u.applied.unavailable;
 			break;
 		case RAFT_EVENT_COMPACTED:
 			put_u64(out, event->u.compacted);

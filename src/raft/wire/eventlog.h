@@ -54,7 +54,7 @@
  *		PROPOSE	uint32 entries; per entry uint64 clock, serial, uint32 node, slot,
  *				size, kind; data
  *		WRITE_DURABLE, WRITE_FAILED, COMPACTED	uint64
- *		APPLIED	uint64 visible, durable; uint8 stuck
+ *		APPLIED	uint64 visible, durable; uint8 stuck, unavailable
  *		INSTALLED	uint64 index, term, known_in; the configuration as in BOOT
  *		PEER_UNREACHABLE	uint32
  *		SETTINGS	settings
@@ -75,7 +75,7 @@
 
 #include "raft/wire/frame.h"
 
-#define RAFT_EVENTLOG_VERSION	8
+#define RAFT_EVENTLOG_VERSION	9
 #define RAFT_EVENTLOG_HEADER	168
 #define RAFT_EVENTLOG_SETTINGS	72
 #define RAFT_EVENTLOG_RECORD	24

@@ -62,6 +62,8 @@ typedef struct RaftGroupStatus
 	RaftLogTrouble log_trouble;
 	RaftRetention retention;	/* only while the log is more than half full */
 	RaftHealth	health;
+	char		unavailable[160];	/* why the server could not serve clients; empty = it could */
+	bool		is_recovering;	/* that trouble is over, but only for a short time yet */
 	bool		no_successor;	/* leader: no other member could take over */
 	bool		quorum_full;	/* leader: a proposal does not fit into the logs of a quorum */
 	uint64		clock_offset;	/* the log's clock minus raft_now(), modulo 2^64 */

@@ -20,6 +20,8 @@ raft_health_name(RaftHealth health)
 			return "running";
 		case RAFT_LAGGING:
 			return "lagging";
+		case RAFT_UNAVAILABLE:
+			return "unavailable";
 		case RAFT_STUCK:
 			return "stuck";
 	}
@@ -35,6 +37,8 @@ append_reason(StringInfo text, const RaftGroupStatus *status, const RaftPeerStat
 		appendStringInfoString(text, "does not answer.");
 	else if (peer->health == RAFT_STUCK)
 		appendStringInfo(text, "is stuck at entry %llu.", (unsigned long long) peer->applied + 1);
+	else if (peer->health == RAFT_UNAVAILABLE)
+		appendStringInfoString(text, "cannot serve clients.");
 	else if (!peer->keeps_up && peer->match < status->last)
 		appendStringInfo(text, "lacks %llu entries.",
 						 (unsigned long long) (status->last - peer->match));

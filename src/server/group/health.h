@@ -10,7 +10,7 @@
 
 #include "server/group/group.h"
 
-/* Returns "running", "lagging" or "stuck", as the views show it. */
+/* Returns "running", "lagging", "unavailable" or "stuck", as the views show it. */
 extern const char *raft_health_name(RaftHealth health);
 
 /*

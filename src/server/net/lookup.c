@@ -23,12 +23,12 @@
 #include <fcntl.h>
 #include <limits.h>
 #include <netdb.h>
-#include <pthread.h>
-#include <signal.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/socket.h>
 #include <unistd.h>
+
+#include "util/thread.h"
 
 /* Writes of up to PIPE_BUF bytes are atomic, so we read the whole answer or nothing. */
 _Static_assert(sizeof(RaftAddresses) <= PIPE_BUF, "an answer must not be torn");
@@ -78,26 +78,6 @@ lookup_thread(void *arg)
 	return NULL;
 }
 
-/* Returns 0 if the thread has started and owns the question, otherwise an error number. */
-static int
-start_thread(Question *question)
-{
-	sigset_t	all;
-	sigset_t	before;
-	pthread_t	thread;
-	int			error;
-
-	/* the thread inherits the mask, so that only the main thread gets signals */
-	sigfillset(&all);
-	pthread_sigmask(SIG_SETMASK, &all, &before);
-	error = pthread_create(&thread, NULL, lookup_thread, question);
-	pthread_sigmask(SIG_SETMASK, &before, NULL);
-
-	if (error == 0)
-		pthread_detach(thread);
-	return error;
-}
-
 int
 raft_lookup_begin(const char *name)
 {
@@ -113,7 +93,8 @@ raft_lookup_begin(const char *name)
 	question->answer_to = ends[1];
 	strcpy(question->name, name);
 
-	error = fcntl(ends[0], F_SETFL, O_NONBLOCK) == 0 ? start_thread(question) : errno;
+	error = fcntl(ends[0], F_SETFL, O_NONBLOCK) == 0 ? raft_thread_start(lookup_thread, question) :
+		errno;
 	if (error != 0)
 	{
 		close(ends[0]);

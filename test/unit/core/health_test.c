@@ -31,7 +31,7 @@ static void
 apply(Solo *solo, RaftIndex visible, bool stuck)
 {
 	solo_step(solo, (RaftEvent) {.type = RAFT_EVENT_APPLIED,
-								 .u.applied = {visible, visible, stuck}});
+								 .u.applied = {visible, visible, stuck, false}});
 }
 
 /* A heartbeat that commits up to this index.  Returns the health in the answer. */
@@ -194,6 +194,27 @@ health_spares_a_serving_leader(Sim *sim)
 			  "it lags, and leads for ever");
 }
 
+/* A leader that cannot serve clients hands over to a healthy peer, although that has applied less. */
+static void
+health_moves_an_unavailable_leader(Sim *sim)
+{
+	Solo		solo = lead(sim);
+
+	solo_step(&solo, (RaftEvent) {.type = RAFT_EVENT_APPLIED, .u.applied = {5, 5, false, true}});
+	sim_check(sim, solo.status.health == RAFT_UNAVAILABLE, "it counts as healthy");
+	for (RaftHealth health = RAFT_LAGGING; health <= RAFT_STUCK; health++)
+		sim_check(sim, !hands_over_within(&solo, 5 * T, 5, health), "to a peer of health %d", health);
+	sim_check(sim, !hands_over_within(&solo, SOLO_TIMEOUT / 2, 4, RAFT_HEALTHY),
+			  "to a peer that may not have noticed its trouble yet");
+	sim_check(sim, hands_over_within(&solo, SOLO_TIMEOUT, 4, RAFT_HEALTHY), "it leads on");
+
+	/* such a peer applies its log, so it can drop entries */
+	solo = lead(sim);
+	hear_peer(&solo, 2, 5, RAFT_UNAVAILABLE, 0);
+	hear_peer(&solo, 3, 5, RAFT_UNAVAILABLE, 0);
+	sim_check(sim, raft_core_quorum_room(solo.core) == RAFT_ROOM_ENOUGH, "it cannot make room");
+}
+
 /* Neither a request nor a priority gives the lead to a sick peer. */
 static void
 health_guards_transfers(Sim *sim)
@@ -274,6 +295,7 @@ const SimTest health_tests[] = {
 	{"health_defers_campaign", "unit", 0, 1, health_defers_campaign},
 	{"health_moves_the_lead", "unit", 0, 1, health_moves_the_lead},
 	{"health_spares_a_serving_leader", "unit", 0, 1, health_spares_a_serving_leader},
+	{"health_moves_an_unavailable_leader", "unit", 0, 1, health_moves_an_unavailable_leader},
 	{"health_guards_transfers", "unit", 0, 1, health_guards_transfers},
 	{"health_finds_a_source", "unit", 0, 1, health_finds_a_source},
 	{"health_limits_proposals", "unit", 0, 1, health_limits_proposals},

@@ -201,6 +201,7 @@ random_event(Rng *rng, RaftEventType type, uint8_t **frame, size_t *frame_size)
 			event.u.applied.visible = rng_next(rng);
 			event.u.applied.durable = rng_next(rng);
 			event.u.applied.stuck = rng_percent(rng, 50);
+			event.u.applied.unavailable = rng_percent(rng, 50);
 			break;
 		case RAFT_EVENT_COMPACTED:
 			event.u.compacted = rng_next(rng);
@@ -260,7 +261,8 @@ same_event(const RaftEvent *a, const RaftEvent *b)
 		case RAFT_EVENT_APPLIED:
 			return a->u.applied.visible == b->u.applied.visible &&
 				a->u.applied.durable == b->u.applied.durable &&
-				a->u.applied.stuck == b->u.applied.stuck;
+				a->u.applied.stuck == b->u.applied.stuck &&
+				a->u.applied.unavailable == b->u.applied.unavailable;
 		case RAFT_EVENT_COMPACTED:
 			return a->u.compacted == b->u.compacted;
 		case RAFT_EVENT_INSTALLED:

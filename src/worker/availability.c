@@ -1,0 +1,255 @@
+/*-------------------------------------------------------------------------
+ *
+ * availability.c
+ *	  Judges whether this server could serve clients: accept their connections, and write.
+ *
+ * Every member with data does that, with the probes of probe.c.  One that cannot is "unavailable",
+ * and the core lets a healthy member lead instead (raft/core/health.c).  Two delays keep the
+ * leadership from moving in vain:
+ *
+ *	- A follower is unavailable at once, but a leader only when the trouble has lasted.  By then
+ *	  the followers have reported it if they have the same.
+ *	- A follower remains unavailable for a while after its trouble is over.
+ *
+ * Time is counted in checks, not read from a clock.  So if the whole server is paused, or gets no
+ * processor, that time does not count against a probe that was running.
+ *
+ *-------------------------------------------------------------------------
+ */
+#include "raft_pg.h"
+
+#include "access/multixact.h"
+#include "access/transam.h"
+#include "access/xlog_internal.h"
+#include "catalog/pg_tablespace_d.h"
+#include "common/relpath.h"
+#include "libpq/pqcomm.h"
+#include "miscadmin.h"
+#include "postmaster/postmaster.h"
+#include "utils/memutils.h"
+#include "utils/varlena.h"
+#include "worker/node.h"
+#include "worker/probe.h"
+
+#define CHECK_MS			250
+#define CHECKS(seconds)		((seconds) * 1000 / CHECK_MS)
+
+#define PROBE_INTERVAL		CHECKS(2)
+#define PROBE_TIMEOUT		CHECKS(5)	/* for a disk, raft_pg.disk_timeout if that is longer */
+#define LEADER_DELAY		CHECKS(4)	/* must exceed PROBE_INTERVAL */
+#define FIRST_RECOVERY		CHECKS(10)	/* doubles each time that we fail as the leader .. */
+#define LONGEST_RECOVERY	CHECKS(320) /* .. until there was no trouble for twice this time */
+
+/* SetMultiXactIdLimit() keeps its stop limit private: it is this far from the oldest multixact. */
+#define MULTIXACT_STOP_AGE	((MaxMultiXactId >> 1) - 3000000)
+
+/* Appends a probe that is due at once.  Like the other functions, needs a lasting memory context. */
+static RaftProbe *
+add_probe(RaftAvailability *state, RaftProbeKind kind, const char *path)
+{
+	RaftProbe  *probe = palloc0(sizeof(RaftProbe));
+
+	probe->kind = kind;
+	probe->path = path == NULL ? NULL : pstrdup(path);
+	probe->is_needed = kind != RAFT_PROBE_TABLESPACE;
+	probe->started = state->checks - PROBE_INTERVAL;
+	state->probes = lappend(state->probes, probe);
+	return probe;
+}
+
+/* Creates the probes that every server needs.  Those of tablespaces come from the listing. */
+static void
+add_first_probes(RaftAvailability *state)
+{
+	char		socket[MAXPGPATH];
+	List	   *directories = NIL;
+	List	   *hosts = NIL;
+	RaftProbe  *postmaster;
+
+	(void) SplitDirectoriesString(pstrdup(Unix_socket_directories), ',', &directories);
+	(void) SplitGUCList(pstrdup(ListenAddresses), ',', &hosts);
+	if (directories != NIL)
+		UNIXSOCK_PATH(socket, PostPortNumber, (char *) linitial(directories));
+	postmaster = add_probe(state, RAFT_PROBE_POSTMASTER, directories != NIL ? socket : NULL);
+	if (hosts != NIL)
+		postmaster->host = strcmp(linitial(hosts), "*") == 0 ? "localhost" : linitial(hosts);
+
+	add_probe(state, RAFT_PROBE_DIRECTORY, ".");
+	add_probe(state, RAFT_PROBE_DIRECTORY, XLOGDIR);
+	if (MyDatabaseTableSpace == DEFAULTTABLESPACE_OID)
+		add_probe(state, RAFT_PROBE_DIRECTORY, DatabasePath);
+	add_probe(state, RAFT_PROBE_LISTING, "pg_tblspc");
+}
+
+/* Adds a probe for each new tablespace of a finished listing, marks the dropped ones, and frees it. */
+static void
+take_listing(RaftAvailability *state, RaftProbe *listing)
+{
+	ListCell   *cell;
+
+	foreach(cell, state->probes)
+		((RaftProbe *) lfirst(cell))->is_dropped =
+			((RaftProbe *) lfirst(cell))->kind == RAFT_PROBE_TABLESPACE;
+	for (int i = 0; i < listing->n_entries; i++)
+	{
+		Oid			tablespace = atooid(listing->entries[i]->d_name);
+		char	   *path;
+
+		free(listing->entries[i]);
+		if (!OidIsValid(tablespace))
+			continue;
+		path = GetDatabasePath(MyDatabaseId, tablespace);
+		foreach(cell, state->probes)
+		{
+			RaftProbe  *probe = lfirst(cell);
+
+			if (probe->is_dropped && strcmp(probe->path, path) == 0)
+				break;
+		}
+		(cell != NULL ? (RaftProbe *) lfirst(cell) :
+		 add_probe(state, RAFT_PROBE_TABLESPACE, path))->is_dropped = false;
+		pfree(path);
+	}
+	free(listing->entries);
+	listing->n_entries = 0;
+}
+
+/* Starts the probes that are due, and forgets dropped tablespaces.  Returns 0 or an errno. */
+static int
+run_probes(RaftAvailability *state)
+{
+	MemoryContext context = MemoryContextSwitchTo(TopMemoryContext);
+	ListCell   *cell;
+	int			error = 0;
+
+	if (state->probes == NIL)
+		add_first_probes(state);
+	foreach(cell, state->probes)
+	{
+		RaftProbe  *probe = lfirst(cell);
+
+		if (probe->running)
+			continue;
+		if (probe->is_dropped)
+		{
+			state->probes = foreach_delete_current(state->probes, cell);
+			pfree(probe->path);
+			pfree(probe);
+			continue;
+		}
+		if (probe->n_entries > 0)
+			take_listing(state, probe);
+		if (error == 0 && state->checks - probe->started >= PROBE_INTERVAL &&
+			(error = raft_probe_start(probe)) == 0)
+			probe->started = state->checks;
+	}
+	MemoryContextSwitchTo(context);
+	return error;
+}
+
+/* Returns what is wrong according to a probe, or NULL.  Its last result holds while it runs again. */
+static const char *
+probe_trouble(const RaftAvailability *state, const RaftProbe *probe)
+{
+	int64		waited = probe->running ? state->checks - probe->started : 0;
+	int			error = probe->error;
+
+	if (!probe->is_needed || probe->is_dropped)
+		return NULL;
+	if (probe->kind == RAFT_PROBE_POSTMASTER)
+		return waited >= PROBE_TIMEOUT ? "the postmaster does not answer" :
+			error != 0 ? "the postmaster cannot fork new processes" : NULL;
+	if (raft_disk_timeout_ms > 0 && waited >= Max(PROBE_TIMEOUT, raft_disk_timeout_ms / CHECK_MS))
+		return psprintf("the disk of directory \"%s\" does not answer", probe->path);
+	return error == 0 ? NULL :
+		psprintf("could not write to directory \"%s\": %s", probe->path, strerror(error));
+}
+
+/*
+ * Returns a reason if GetNewTransactionId() or GetNewMultiXactId() would fail, or NULL.  Their locks
+ * can be held during I/O, so we wait for neither: 32 bits are read atomically, and a shared lock
+ * that we hold is granted again at once.
+ */
+static const char *
+wraparound_trouble(RaftAvailability *state)
+{
+	MultiXactId oldest;
+	MultiXactId next;
+
+	if (LWLockConditionalAcquire(MultiXactGenLock, LW_SHARED))
+	{
+		ReadMultiXactIdRange(&oldest, &next);
+		LWLockRelease(MultiXactGenLock);
+		state->multixact_age = next - oldest;
+	}
+	if (TransactionIdFollowsOrEquals(XidFromFullTransactionId(raft_counters->nextXid),
+									 raft_counters->xidStopLimit))
+		return "the server assigns no transaction IDs, to avoid wraparound";
+	return state->multixact_age < MULTIXACT_STOP_AGE ? NULL :
+		"the server assigns no MultiXactIds, to avoid wraparound";
+}
+
+/* Runs the probes, and returns the first reason why clients could not be served now, or NULL. */
+static const char *
+find_trouble(RaftAvailability *state)
+{
+	int			error = run_probes(state);
+	const char *trouble = wraparound_trouble(state);
+
+	for (int i = 0; i < list_length(state->probes) && trouble == NULL; i++)
+		trouble = probe_trouble(state, list_nth(state->probes, i));
+	if (trouble == NULL && error != 0)
+		return psprintf("could not start a thread: %s", strerror(error));
+	return trouble;
+}
+
+/* Makes one check, publishes its result, and logs when trouble begins and when it is over. */
+static void
+check(RaftNode *node, RaftAvailability *state)
+{
+	const char *trouble = find_trouble(state);
+	char	   *published = node->status.unavailable;
+
+	state->failed = trouble != NULL ? state->failed + 1 : 0;
+	state->passed = trouble != NULL ? 0 : state->passed + 1;
+	if (state->recovery == 0 || state->passed >= 2 * LONGEST_RECOVERY)
+		state->recovery = state->next_recovery = FIRST_RECOVERY;
+
+	/* clients may cause the trouble, and it may return with them */
+	if (node->role == RAFT_LEADER && state->failed == LEADER_DELAY)
+	{
+		state->recovery = state->next_recovery;
+		state->next_recovery = Min(2 * state->recovery, LONGEST_RECOVERY);
+	}
+
+	if (trouble != NULL)
+	{
+		if (published[0] == '\0')
+			ereport(WARNING,
+					(errmsg("Raft node \"%s\" cannot serve clients: %s", node->name, trouble),
+					 errdetail("It leaves the leadership to a member that can, if there is one.")));
+		strlcpy(published, trouble, sizeof(node->status.unavailable));
+	}
+	else if (published[0] != '\0' && state->passed >= state->recovery)
+	{
+		ereport(LOG, (errmsg("Raft node \"%s\" can serve clients again", node->name)));
+		published[0] = '\0';
+	}
+	node->status.is_recovering = trouble == NULL;
+}
+
+bool
+raft_node_is_unavailable(RaftNode *node)
+{
+	RaftAvailability *state = &node->availability;
+
+	if (node->now >= state->check_at)
+	{
+		state->check_at = node->now + CHECK_MS * 1000;
+		state->checks++;
+		check(node, state);
+	}
+	if (node->role == RAFT_LEADER)
+		return state->failed >= LEADER_DELAY;
+	return node->status.unavailable[0] != '\0';
+}

@@ -1,0 +1,217 @@
+/*-------------------------------------------------------------------------
+ *
+ * probe.c
+ *	  Tries what clients need of this server, in threads: to connect, and to write to its disks.
+ *
+ * A system call on a hung disk cannot be interrupted, and a hung postmaster starts no background
+ * worker.  So each run of a probe is a thread of the node worker, which only looks whether it has
+ * ended (availability.c).  Of PostgreSQL, the threads call only functions that libpq shares with
+ * the backend, and read only variables that never change.
+ *
+ *-------------------------------------------------------------------------
+ */
+#include "worker/probe.h"
+
+#include <fcntl.h>
+#include <poll.h>
+#include <sys/stat.h>
+#include <sys/statvfs.h>
+#include <unistd.h>
+
+#include "common/file_perm.h"
+#include "common/file_utils.h"
+#include "common/ip.h"
+#include "libpq/ifaddr.h"
+#include "libpq/libpq-be.h"
+#include "miscadmin.h"
+#include "postmaster/postmaster.h"
+#include "storage/fd.h"
+#include "util/thread.h"
+
+/* A disk with less room is full: RelationAddBlocks() extends a table by up to 64 blocks at once. */
+#define MIN_FREE_BYTES		(64 * BLCKSZ)
+
+/* How long a new backend waits to see whether its client is a probe. */
+#define RECOGNIZE_MS		100
+
+/*
+ * Writes a block to a new file in the directory, and returns 0 or an errno.
+ *
+ * The file is unlinked at once, so nothing is left behind if the process is killed.  Until then
+ * its prefix hides it from pg_basebackup, pg_rewind and pg_checksums.  Only a flush shows that the
+ * device answers, but one for each device is enough: the probe of "." does that of its own.
+ */
+static int
+write_block(const RaftProbe *probe)
+{
+	char		path[MAXPGPATH];
+	char		block[BLCKSZ];
+	struct stat file;
+	struct stat data_directory;
+	struct statvfs disk;
+	bool		ok;
+	int			error;
+	int			fd;
+
+	snprintf(path, sizeof(path), "%s/%s.raft_pg.%u", probe->path, PG_TEMP_FILE_PREFIX, MyDatabaseId);
+	if ((fd = open(path, O_WRONLY | O_CREAT | O_CLOEXEC, pg_file_create_mode)) < 0)
+		return errno;
+	(void) unlink(path);
+
+	memset(block, 0xFF, sizeof(block)); /* zeroes might be stored as a hole */
+	errno = ENOSPC;				/* a short write does not set it */
+	ok = write(fd, block, sizeof(block)) == sizeof(block) &&
+		fstat(fd, &file) == 0 && stat(".", &data_directory) == 0;
+	if (ok && probe->sync && (file.st_dev != data_directory.st_dev || strcmp(probe->path, ".") == 0))
+		ok = fsync(fd) == 0;
+	error = ok ? 0 : errno;
+	if (ok && fstatvfs(fd, &disk) == 0 && disk.f_blocks > 0 &&
+		(uint64) disk.f_bavail * disk.f_frsize < MIN_FREE_BYTES)
+		error = ENOSPC;
+	close(fd);
+	return error;
+}
+
+/*
+ * Probes the database's directory in a tablespace, if it has any file.  Returns 0 or an errno.
+ * If we cannot find that out, because the disk hangs, fails or is no longer mounted, is_needed
+ * keeps its value.  So the trouble of an unused tablespace never counts.
+ */
+static int
+probe_tablespace(RaftProbe *probe)
+{
+	DIR		   *directory = opendir(probe->path);
+	int			error = directory == NULL ? errno : 0;
+	struct dirent *entry = NULL;
+	char		parent[MAXPGPATH];
+
+	if (directory != NULL)
+	{
+		do
+			errno = 0;
+		while ((entry = readdir(directory)) != NULL && entry->d_name[0] == '.');
+		error = entry == NULL ? errno : 0;
+		closedir(directory);
+	}
+	else if (error == ENOENT)
+	{
+		/* TablespaceCreateDbspace() creates the database's directory with its first file */
+		strlcpy(parent, probe->path, sizeof(parent));
+		get_parent_directory(parent);
+		error = access(parent, F_OK) == 0 ? 0 : errno;
+	}
+	if (error != 0)
+		return error;
+	probe->is_needed = entry != NULL;
+	return probe->is_needed ? write_block(probe) : 0;
+}
+
+/* Returns a socket that is connected to the first address of this name that accepts it, or -1. */
+static int
+connect_to(int family, const char *host, const char *service)
+{
+	struct addrinfo hints = {.ai_family = family,.ai_socktype = SOCK_STREAM};
+	struct addrinfo *addresses = NULL;
+	int			fd = -1;
+
+	if (pg_getaddrinfo_all(host, service, &hints, &addresses) != 0)
+		return -1;
+	for (struct addrinfo *address = addresses; address != NULL && fd < 0; address = address->ai_next)
+	{
+		fd = socket(address->ai_family, SOCK_STREAM, 0);
+		if (fd >= 0 && connect(fd, address->ai_addr, address->ai_addrlen) != 0)
+		{
+			close(fd);
+			fd = -1;
+		}
+	}
+	pg_freeaddrinfo_all(family, addresses);
+	return fd;
+}
+
+/*
+ * Connects to the postmaster, sends nothing, and waits until the other end is closed.  Returns 0,
+ * or EAGAIN if the postmaster could not fork.
+ *
+ * The new backend exits silently in ProcessStartupPacket(), before it is authenticated or counts
+ * against max_connections.  So only report_fork_failure_to_client() sends us anything.  It proves
+ * nothing if we cannot connect: somebody may have removed the socket file.
+ */
+static int
+probe_postmaster(const RaftProbe *probe)
+{
+	int			fd = probe->path == NULL ? -1 : connect_to(AF_UNIX, NULL, probe->path);
+	char		port[16];
+	char		byte;
+	bool		has_failed;
+
+	snprintf(port, sizeof(port), "%d", PostPortNumber);
+	if (fd < 0 && (probe->host == NULL || (fd = connect_to(AF_UNSPEC, probe->host, port)) < 0))
+		return 0;
+	(void) shutdown(fd, SHUT_WR);
+	has_failed = read(fd, &byte, 1) == 1;
+	close(fd);
+	return has_failed ? EAGAIN : 0;
+}
+
+/* The body of a probe's thread. */
+static void *
+run_probe(void *arg)
+{
+	RaftProbe  *probe = arg;
+
+	switch (probe->kind)
+	{
+		case RAFT_PROBE_POSTMASTER:
+			probe->error = probe_postmaster(probe);
+			break;
+		case RAFT_PROBE_DIRECTORY:
+			probe->error = write_block(probe);
+			break;
+		case RAFT_PROBE_TABLESPACE:
+			probe->error = probe_tablespace(probe);
+			break;
+		case RAFT_PROBE_LISTING:
+			probe->n_entries = scandir(probe->path, &probe->entries, NULL, NULL);
+			break;
+	}
+	probe->running = false;
+	return NULL;
+}
+
+int
+raft_probe_start(RaftProbe *probe)
+{
+	int			error;
+
+	Assert(!probe->running);
+	probe->sync = enableFsync;
+	probe->running = true;
+	if ((error = raft_thread_start(run_probe, probe)) != 0)
+		probe->running = false;
+	return error;
+}
+
+/*
+ * Drops the message of BackendInitialize() if the client is on this machine, and has closed its
+ * side without sending a byte.  Any real client sends at once, so it is not delayed.
+ */
+void
+raft_probe_filter_log(ErrorData *edata)
+{
+	static const char message[] = "connection received: ";
+	Port	   *port = MyProcPort;
+	struct sockaddr_storage mask;
+	char		byte;
+
+	if (port == NULL || edata->elevel != LOG || edata->message_id == NULL ||
+		strncmp(edata->message_id, message, strlen(message)) != 0)
+		return;
+	if (port->raddr.addr.ss_family != AF_UNIX &&
+		(pg_sockaddr_cidr_mask(&mask, NULL, port->raddr.addr.ss_family) != 0 ||
+		 !pg_range_sockaddr(&port->raddr.addr, &port->laddr.addr, &mask)))
+		return;
+	if (poll(&(struct pollfd) {.fd = port->sock,.events = POLLIN}, 1, RECOGNIZE_MS) == 1 &&
+		recv(port->sock, &byte, 1, MSG_PEEK) == 0)
+		edata->output_to_server = false;
+}

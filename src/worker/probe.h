@@ -1,0 +1,49 @@
+/*-------------------------------------------------------------------------
+ *
+ * probe.h
+ *	  Tries what clients need of this server, in threads.
+ *
+ *-------------------------------------------------------------------------
+ */
+#ifndef RAFT_PROBE_H
+#define RAFT_PROBE_H
+
+#include <dirent.h>
+#include <stdatomic.h>
+
+#include "raft_pg.h"
+
+typedef enum RaftProbeKind
+{
+	RAFT_PROBE_POSTMASTER,		/* connects to it */
+	RAFT_PROBE_DIRECTORY,		/* writes a file there */
+	RAFT_PROBE_TABLESPACE,		/* the same, if the database has files there */
+	RAFT_PROBE_LISTING			/* reads the names in a directory */
+} RaftProbeKind;
+
+/* While "running" is set, a thread uses this: do not free it, and read only the atomic fields. */
+typedef struct RaftProbe
+{
+	RaftProbeKind kind;
+	char	   *path;			/* of the directory; POSTMASTER: of its Unix socket, or NULL */
+	char	   *host;			/* POSTMASTER: where it listens for TCP, or NULL */
+	bool		sync;			/* the setting fsync */
+	struct dirent **entries;	/* LISTING: the result of scandir(), for the caller to free .. */
+	int			n_entries;		/* .. if this is positive */
+
+	atomic_bool running;
+	atomic_bool is_needed;		/* false for a tablespace that the database does not use */
+	atomic_int	error;			/* errno of the last finished run; 0 = it has succeeded */
+
+	/* not used by the thread */
+	int64		started;		/* number of the check that has last started it */
+	bool		is_dropped;		/* TABLESPACE: it was not in the last listing */
+} RaftProbe;
+
+/* Starts a probe that is not running.  Returns 0, or an errno if no thread could be started. */
+extern int	raft_probe_start(RaftProbe *probe);
+
+/* For emit_log_hook: keeps log_connections from reporting each probe of the postmaster. */
+extern void raft_probe_filter_log(ErrorData *edata);
+
+#endif							/* RAFT_PROBE_H */

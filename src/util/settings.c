@@ -317,7 +317,8 @@ define_reloadable_settings(void)
 
 	DefineCustomIntVariable("raft_pg.disk_timeout",
 							"Sets the time after which a leader that cannot flush its log resigns.",
-							"Until then it only sends heartbeats. 0 disables the timeout.",
+							"A node is also unavailable if a disk of its database hangs this long, "
+							"but at least 5 seconds. 0 disables both.",
 							&raft_disk_timeout_ms, 2000, 0, 600 * 1000,
 							PGC_SIGHUP, GUC_UNIT_MS, NULL, NULL, NULL);
 

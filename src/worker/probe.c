@@ -12,6 +12,9 @@
  */
 #include "worker/probe.h"
 
+/* See session/read_only.c. */
+#undef ENABLE_GSS
+
 #include <fcntl.h>
 #include <poll.h>
 #include <sys/stat.h>

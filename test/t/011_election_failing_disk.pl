@@ -1,0 +1,103 @@
+# A leader that cannot write, because the disk of a directory that its database needs is full, fails
+# or hangs, hands over to a member that can.  While none can, it remains the leader.
+
+use strict;
+use warnings;
+
+use Errno qw(EIO ENOSPC EROFS);
+use PostgreSQL::Test::Utils;
+use RaftCluster;
+use RaftPreload;
+use Test::More;
+
+use constant HANGS => 0;
+
+my $cluster = RaftCluster->new(settings => { 'raft_pg.election_timeout' => '2s' });
+my $first = do { local $ENV{LD_PRELOAD} = RaftPreload::compile('trouble'); $cluster->start };
+my ($second, $third) = $cluster->others($first);
+
+# Replaces the troubles of a node's disks: {part of a path => errno}.
+sub trouble
+{
+	my ($name, %errors) = @_;
+	my $path = $cluster->node($name)->data_dir . '/trouble';
+
+	append_to_file("$path.new", join('', map { "$errors{$_} $_\n" } keys %errors));
+	rename "$path.new", $path or die "$path: $!";
+	return;
+}
+
+sub wait_for
+{
+	my ($name, $sql) = @_;
+	return $cluster->wait_until($sql, sub { ($cluster->value($name, $sql) // '') eq 't' });
+}
+
+foreach my $name ($cluster->names)
+{
+	foreach my $space (qw(busy idle))
+	{
+		my $location = PostgreSQL::Test::Utils::tempdir() . "/$space.disk";
+
+		mkdir $location or die "$location: $!";
+		$cluster->node($name)
+		  ->safe_psql('postgres', "CREATE TABLESPACE $space LOCATION '$location'");
+	}
+}
+$cluster->on_leader('CREATE TABLE item (id int) TABLESPACE busy; CREATE TABLE junk AS SELECT 1');
+$cluster->catch_up;
+my $term = $cluster->state($first)->{term};
+
+# --- all members have the same trouble ---
+
+trouble($_, 'busy.disk' => ENOSPC) foreach $first, $third;
+trouble($second, 'busy.disk' => ENOSPC, 'idle.disk' => HANGS);
+is($cluster->client($first)->query('INSERT INTO item VALUES (1)')->{error}{C},
+	'53100', 'the leader cannot write');
+ok( wait_for(
+		$third, q{SELECT count(*) = 3 FROM raft_check() WHERE problem = 'unavailable'
+			AND detail ~ 'could not write to directory "pg_tblspc/.*": No space left on device'}),
+	'raft_check() names each member with a full disk, and the directory');
+is( $cluster->value(
+		$first, q{SELECT string_agg(state || ' ' || can_take_over, ', ') FROM pg_stat_raft_replication}),
+	'unavailable false, unavailable false',
+	'the leader knows that no follower could take over');
+ok($cluster->on_leader('DROP TABLE junk', $first), 'it still takes statements that make room');
+
+# --- one of them recovers ---
+
+trouble($second, 'idle.disk' => HANGS);
+ok( wait_for($second, 'SELECT raft_is_leader()'),
+	'the first member with room takes over, although a tablespace hangs that it does not use');
+is($cluster->state($second)->{term}, $term + 1, 'the leadership has moved only once');
+like(
+	$cluster->value($first, q{SELECT reason FROM pg_stat_raft_history WHERE event = 'transfer'}),
+	qr/No space left on device/,
+	'the history gives the reason');
+
+# --- a disk hangs ---
+
+trouble($third);
+trouble($first,  '/base/'    => EROFS);
+trouble($second, 'busy.disk' => HANGS);
+ok(wait_for($first, q{SELECT error ~ 'directory "base/\d+": Read-only' FROM raft_state()}),
+	'a member notices that the directory of its database is read-only');
+trouble($first, 'pg_wal/pgsql_tmp' => EIO);
+ok(wait_for($first, q{SELECT error ~ 'directory "pg_wal": Input/output' FROM raft_state()}),
+	'and errors of the WAL directory');
+ok(wait_for($third, 'SELECT raft_is_leader()'),
+	'a leader whose disk hangs hands over to the healthy member');
+like(
+	$cluster->state($second)->{error},
+	qr/the disk of directory "pg_tblspc.*" does not answer/,
+	'and says why');
+is($cluster->state($third)->{term}, $term + 2, 'the unavailable member has not led in between');
+ok($cluster->on_leader('INSERT INTO item VALUES (2)', $third), 'clients write again');
+
+trouble($_) foreach $cluster->names;
+is(scalar(() = slurp_file($cluster->node($third)->logfile) =~ /cannot serve clients: /g),
+	1, 'lasting trouble is logged once');
+is($cluster->node($third)->psql('postgres', 'DROP TABLESPACE idle'),
+	0, 'the probes leave nothing in an unused tablespace');
+
+done_testing();

@@ -43,7 +43,7 @@
 /* SetMultiXactIdLimit() keeps its stop limit private: it is this far from the oldest multixact. */
 #define MULTIXACT_STOP_AGE	((MaxMultiXactId >> 1) - 3000000)
 
-/* Appends a probe that is due at once.  Like the other functions, needs a lasting memory context. */
+/* Appends a probe that is due at once, allocated in the current memory context. */
 static RaftProbe *
 add_probe(RaftAvailability *state, RaftProbeKind kind, const char *path)
 {
@@ -61,7 +61,7 @@ add_probe(RaftAvailability *state, RaftProbeKind kind, const char *path)
 static void
 add_first_probes(RaftAvailability *state)
 {
-	char		socket[MAXPGPATH];
+	char		path[MAXPGPATH];
 	List	   *directories = NIL;
 	List	   *hosts = NIL;
 	RaftProbe  *postmaster;
@@ -69,8 +69,8 @@ add_first_probes(RaftAvailability *state)
 	(void) SplitDirectoriesString(pstrdup(Unix_socket_directories), ',', &directories);
 	(void) SplitGUCList(pstrdup(ListenAddresses), ',', &hosts);
 	if (directories != NIL)
-		UNIXSOCK_PATH(socket, PostPortNumber, (char *) linitial(directories));
-	postmaster = add_probe(state, RAFT_PROBE_POSTMASTER, directories != NIL ? socket : NULL);
+		UNIXSOCK_PATH(path, PostPortNumber, (char *) linitial(directories));
+	postmaster = add_probe(state, RAFT_PROBE_POSTMASTER, directories != NIL ? path : NULL);
 	if (hosts != NIL)
 		postmaster->host = strcmp(linitial(hosts), "*") == 0 ? "localhost" : linitial(hosts);
 
@@ -81,34 +81,41 @@ add_first_probes(RaftAvailability *state)
 	add_probe(state, RAFT_PROBE_LISTING, "pg_tblspc");
 }
 
-/* Adds a probe for each new tablespace of a finished listing, marks the dropped ones, and frees it. */
+/* Makes sure that the database's directory in this tablespace has a probe, which is not dropped. */
+static void
+keep_tablespace(RaftAvailability *state, Oid tablespace)
+{
+	char	   *path = GetDatabasePath(MyDatabaseId, tablespace);
+	RaftProbe  *probe = NULL;
+
+	for (int i = 0; i < list_length(state->probes) && probe == NULL; i++)
+	{
+		RaftProbe  *known = list_nth(state->probes, i);
+
+		if (known->is_dropped && strcmp(known->path, path) == 0)
+			probe = known;
+	}
+	if (probe == NULL)
+		probe = add_probe(state, RAFT_PROBE_TABLESPACE, path);
+	probe->is_dropped = false;
+	pfree(path);
+}
+
+/* Brings the probes of tablespaces in line with a finished listing of pg_tblspc, and frees that. */
 static void
 take_listing(RaftAvailability *state, RaftProbe *listing)
 {
-	ListCell   *cell;
+	for (int i = 0; i < list_length(state->probes); i++)
+	{
+		RaftProbe  *probe = list_nth(state->probes, i);
 
-	foreach(cell, state->probes)
-		((RaftProbe *) lfirst(cell))->is_dropped =
-			((RaftProbe *) lfirst(cell))->kind == RAFT_PROBE_TABLESPACE;
+		probe->is_dropped = probe->kind == RAFT_PROBE_TABLESPACE;
+	}
 	for (int i = 0; i < listing->n_entries; i++)
 	{
-		Oid			tablespace = atooid(listing->entries[i]->d_name);
-		char	   *path;
-
+		if (OidIsValid(atooid(listing->entries[i]->d_name)))
+			keep_tablespace(state, atooid(listing->entries[i]->d_name));
 		free(listing->entries[i]);
-		if (!OidIsValid(tablespace))
-			continue;
-		path = GetDatabasePath(MyDatabaseId, tablespace);
-		foreach(cell, state->probes)
-		{
-			RaftProbe  *probe = lfirst(cell);
-
-			if (probe->is_dropped && strcmp(probe->path, path) == 0)
-				break;
-		}
-		(cell != NULL ? (RaftProbe *) lfirst(cell) :
-		 add_probe(state, RAFT_PROBE_TABLESPACE, path))->is_dropped = false;
-		pfree(path);
 	}
 	free(listing->entries);
 	listing->n_entries = 0;

@@ -75,7 +75,7 @@ health_follows_availability(Sim *sim)
 	RaftNodeId	healthy;
 
 	for (RaftNodeId id = 1; id <= 3; id++)
-		sim->nodes[id].unavailable_until = RAFT_NEVER;
+		sim->nodes[id].unavailable_until = UINT64_MAX;
 	cluster_sleep(sim, 10 * T);
 	cluster_one(sim, cluster_number(2), 3, true);
 	sim_check(sim, cluster_term(sim, leader) == term, "the lead moves although all are alike");
@@ -99,7 +99,7 @@ health_elects_the_available(Sim *sim)
 	RaftNodeId	healthy = cluster_nth(sim, leader, 2);
 	RaftTerm	term = cluster_term(sim, leader);
 
-	sim->nodes[cluster_nth(sim, leader, 1)].unavailable_until = RAFT_NEVER;
+	sim->nodes[cluster_nth(sim, leader, 1)].unavailable_until = UINT64_MAX;
 	cluster_sleep(sim, T);
 	cluster_crash(sim, leader);
 	sim_check(sim, cluster_one_leader(sim) == healthy && cluster_term(sim, healthy) == term + 1,

@@ -33,11 +33,11 @@ is_sleeping()
     [ -n "$(admin_sql "$leader" "SELECT 1 FROM pg_stat_activity WHERE wait_event = 'PgSleep'")" ]
 }
 
-# A leader that hands over keeps running, so only the proxy can end a session there.
+# A leader that hands over keeps running, and leaves this session open, so the proxy must end it.
 before_failover()
 {
     proxied pgbench --no-vacuum --client 4 --transactions 50
-    proxied psql -Xc "SELECT pg_sleep($PATIENCE)" &
+    proxied psql -Xc 'SET raft_pg.keep_session = on' -c "SELECT pg_sleep($PATIENCE)" &
     wait_for 'session through the proxy' is_sleeping
     admin_sql "$leader" 'SELECT raft_transfer_leadership()'
     if wait $!; then die 'the session on the former leader was not closed'; fi

@@ -10,13 +10,15 @@ use RaftInjection;
 use Test::More;
 
 # Use a long timeout, so that a slow machine does not look like a lost leader.
-my $cluster = RaftCluster->new(commands_only => 1, settings => { 'raft_pg.election_timeout' => '1s' });
+my $cluster = RaftCluster->new(settings => { 'raft_pg.election_timeout' => '1s' });
 my %points;
 
+# Number of configurations after the first, which a member that began with a snapshot does not have.
 sub configurations
 {
 	my ($name) = @_;
-	return $cluster->value($name, q{SELECT count(*) FROM raft.log WHERE kind = 'configuration'});
+	return $cluster->value($name,
+		q{SELECT count(*) FROM raft.log WHERE kind = 'configuration' AND index > 1});
 }
 
 # --- the next leader records the logs ---
@@ -37,7 +39,7 @@ ok( $cluster->wait_until(
 			$first;
 		}),
 	'the first leader is about to name the logs');
-is(configurations($_), 1, "$_ does not know them yet") foreach $cluster->names;
+is(configurations($_), 0, "$_ does not know them yet") foreach $cluster->names;
 ok($points{$first}->kill_server('name_logs'), 'its server is killed');
 $points{$_}->clear('name_logs') foreach $cluster->names;
 my @others = $cluster->others($first);
@@ -52,7 +54,7 @@ $cluster->start_again($first);
 ok($cluster->wait_leader,     'it is back: a leader is elected');
 ok($cluster->set_apply,       'and takes commands');
 ok($cluster->wait_same_state, 'all hold the same');
-is(configurations($_), 2, "$_ knows the logs") foreach $cluster->names;
+is(configurations($_), 1, "$_ knows the logs") foreach $cluster->names;
 ok($cluster->kill9($first), 'the first one is killed again');
 my $leader = $cluster->wait_leader(@others);
 ok($leader, 'and now the others continue');

@@ -12,10 +12,14 @@ use RaftInjection;
 use Test::More;
 
 my $cluster = RaftCluster->new(
-	commands_only => 1,
 	settings => { 'raft_pg.log_size' => '1MB', 'raft_pg.max_command_size' => '64kB' });
-my $leader = $cluster->start;
-my ($away, $other) = $cluster->others($leader);
+$cluster->start;
+
+# Two logs must be full at the same entry.  That of the first member is a little longer than the
+# others, which begin after a snapshot of it.
+my ($away, $leader, $other) = qw(a b c);
+$cluster->value($leader, "SELECT raft_transfer_leadership('$leader')");
+$cluster->catch_up;
 my $stop = { map { $_ => RaftInjection->new($cluster, $_) } $cluster->names };
 my $client;
 

@@ -9,7 +9,7 @@ use lib "$FindBin::RealBin/lib";
 use RaftCluster;
 use Test::More;
 
-my $cluster = RaftCluster->new(commands_only => 1, nodes => ['a'], settings => { shared_preload_libraries => '' });
+my $cluster = RaftCluster->new(nodes => ['a'], settings => { shared_preload_libraries => '' });
 $cluster->start_servers;
 
 my $client = $cluster->client('a');

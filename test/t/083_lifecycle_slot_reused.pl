@@ -9,7 +9,7 @@ use lib "$FindBin::RealBin/lib";
 use RaftCluster;
 use Test::More;
 
-my $cluster = RaftCluster->new(commands_only => 1, nodes => ['a'], settings => { 'raft_pg.max_groups' => 1 });
+my $cluster = RaftCluster->new(nodes => ['a'], settings => { 'raft_pg.max_groups' => 1 });
 my $node    = $cluster->node('a');
 my $nobody  = 'host=' . $node->host . ' port=1';
 

@@ -12,7 +12,6 @@ use RaftCluster;
 use Test::More;
 
 my $cluster = RaftCluster->new(
-	commands_only => 1,
 	nodes    => ['a'],
 	settings => {
 		'raft_pg.max_groups'       => 8,

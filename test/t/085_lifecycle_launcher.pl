@@ -14,7 +14,6 @@ use Test::More;
 
 my $clock   = RaftClock->new;
 my $cluster = RaftCluster->new(
-	commands_only => 1,
 	nodes    => ['a'],
 	settings => {
 

@@ -11,7 +11,7 @@ use PostgreSQL::Test::Utils;
 use RaftCluster;
 use Test::More;
 
-my $cluster = RaftCluster->new(commands_only => 1, nodes => [qw(a b)], settings => { 'wal_level' => 'logical' });
+my $cluster = RaftCluster->new(nodes => [qw(a b)], settings => { 'wal_level' => 'logical' });
 my ($from, $to) = map { $cluster->node($_) } qw(a b);
 $cluster->start_servers;
 

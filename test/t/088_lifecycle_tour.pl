@@ -39,7 +39,6 @@ openssl(qw(x509 -req -days 2 -CAcreateserial -in),
 chmod 0600, "$dir/server.key";
 
 my $cluster = RaftCluster->new(
-	commands_only => 1,
 	settings => {
 		'raft_pg.election_timeout' => '1s',
 		'listen_addresses'         => '127.0.0.1',

@@ -10,7 +10,6 @@ use RaftCluster;
 use Test::More;
 
 my $cluster = RaftCluster->new(
-	commands_only => 1,
 	settings => { 'raft_pg.election_timeout' => '1s', 'raft_pg.max_apply_delay' => -1 });
 my $leader = $cluster->start;
 my ($slow, $other) = $cluster->others($leader);
@@ -58,20 +57,18 @@ sub apply_error
 	return $cluster->value($name, 'SELECT apply_error FROM pg_stat_raft') // '';
 }
 
-$cluster->node($slow)
-  ->safe_psql('postgres', 'ALTER FUNCTION apply_command(bigint, bytea) RENAME TO away');
+$cluster->locally($slow, 'ALTER FUNCTION apply_command(bigint, bytea) RENAME TO away');
 $index = $cluster->propose($leader, 'without the function');
 ok( $cluster->wait_until(
 		'the status of the applier', sub { apply_error($slow) =~ /apply_command/ }),
 	'a node without the function says so in its status');
 cmp_ok($cluster->state($slow)->{applied_index}, '<', $index, 'and waits');
-$cluster->node($slow)
-  ->safe_psql('postgres', 'ALTER FUNCTION away(bigint, bytea) RENAME TO apply_command');
+$cluster->locally($slow, 'ALTER FUNCTION away(bigint, bytea) RENAME TO apply_command');
 ok($cluster->wait_same_state, 'once it is back the node continues where it was');
 is(apply_error($slow), '', 'and its status is clear');
 
-$cluster->node($_)->safe_psql(
-	'postgres', q{
+$cluster->define(
+	q{
 	CREATE TABLE disk (is_full boolean NOT NULL);
 	INSERT INTO disk VALUES (false);
 	CREATE OR REPLACE FUNCTION apply_command(bigint, bytea) RETURNS void LANGUAGE plpgsql AS $$
@@ -86,15 +83,14 @@ $cluster->node($_)->safe_psql(
 		IF $2 = 'verbose' THEN
 			RAISE EXCEPTION '%', repeat(U&'\00e9', 200);
 		END IF;
-	END $$;
-}) foreach $cluster->names;
-$cluster->node($slow)->safe_psql('postgres', 'UPDATE disk SET is_full = true');
+	END $$});
+$cluster->locally($slow, 'UPDATE disk SET is_full = true');
 $index = $cluster->propose($leader, 'on a full disk');
 ok($index, 'an error of one machine does not concern the proposer');
 ok( $cluster->wait_until(
 		'the status of the applier', sub { apply_error($slow) =~ /no space left/ }),
 	'that node says so in its status');
-$cluster->node($slow)->safe_psql('postgres', 'UPDATE disk SET is_full = false');
+$cluster->locally($slow, 'UPDATE disk SET is_full = false');
 ok($cluster->wait_same_state, 'and applies the command once it can');
 
 # --- errors of the command: they are its result on every node ---

@@ -10,7 +10,7 @@ use RaftCluster;
 use RaftInjection;
 use Test::More;
 
-my $cluster = RaftCluster->new(commands_only => 1, nodes => ['a']);
+my $cluster = RaftCluster->new(nodes => ['a']);
 $cluster->start;
 my $stop = RaftInjection->new($cluster, 'a');
 my ($shown, $stored);

@@ -11,7 +11,7 @@ use PostgreSQL::Test::Utils;
 use RaftCluster;
 use Test::More;
 
-my $cluster = RaftCluster->new(commands_only => 1, nodes => ['a']);
+my $cluster = RaftCluster->new(nodes => ['a']);
 my $node    = $cluster->node('a');
 
 # Settings that could change the meaning of a command, and their required values.

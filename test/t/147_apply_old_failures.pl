@@ -10,7 +10,7 @@ use lib "$FindBin::RealBin/lib";
 use RaftCluster;
 use Test::More;
 
-my $cluster = RaftCluster->new(commands_only => 1, nodes => ['a'], settings => { 'raft_pg.max_failures' => 10 });
+my $cluster = RaftCluster->new(nodes => ['a'], settings => { 'raft_pg.max_failures' => 10 });
 $cluster->start;
 $cluster->node('a')->safe_psql(
 	'postgres', q{

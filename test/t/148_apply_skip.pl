@@ -13,7 +13,7 @@ use RaftCluster;
 use RaftInjection;
 use Test::More;
 
-my $cluster = RaftCluster->new(commands_only => 1);
+my $cluster = RaftCluster->new;
 my $leader  = $cluster->start;
 my @members = $cluster->names;
 my ($other, $third) = $cluster->others($leader);
@@ -21,8 +21,8 @@ my $stop = { map { $_ => RaftInjection->new($cluster, $_) } @members };
 
 # The command "local" fails on nodes where the table "trouble" has a row, and ends only when "busy"
 # has none.
-$cluster->node($_)->safe_psql(
-	'postgres', q{
+$cluster->define(
+	q{
 	CREATE TABLE trouble ();
 	CREATE TABLE busy ();
 	CREATE FUNCTION deeper(int) RETURNS int LANGUAGE plpgsql
@@ -45,8 +45,7 @@ $cluster->node($_)->safe_psql(
 		END IF;
 	END $$;
 	CREATE ROLE app LOGIN;
-	GRANT EXECUTE ON FUNCTION raft_skip(bigint, boolean, interval) TO app;
-}) foreach @members;
+	GRANT EXECUTE ON FUNCTION raft_skip(bigint, boolean, interval) TO app});
 
 sub stuck_at
 {
@@ -253,8 +252,8 @@ is(count_of($third, 'after that'), 1, 'what came after it is applied once');
 
 $leader = $cluster->wait_leader;
 ($other, $third) = $cluster->others($leader);
-$cluster->node($third)->safe_psql('postgres', 'INSERT INTO trouble DEFAULT VALUES');
-$cluster->node($_)->safe_psql('postgres', 'INSERT INTO busy DEFAULT VALUES')
+$cluster->locally($third, 'INSERT INTO trouble DEFAULT VALUES');
+$cluster->locally($_, 'INSERT INTO busy DEFAULT VALUES')
   foreach $leader, $other;
 $poison = async('local');
 wait_stuck($poison, $third);
@@ -265,12 +264,12 @@ foreach my $force ('false', 'true')
 		qq{55000 the leader, node "$leader", is not stuck at entry $poison},
 		"it is not skipped while the others are executing it (force => $force)");
 }
-$cluster->node($_)->safe_psql('postgres', 'DELETE FROM busy; DELETE FROM trouble') foreach @members;
+$cluster->locally($_, 'DELETE FROM busy; DELETE FROM trouble') foreach @members;
 ok($cluster->wait_same_state, 'they have, and so does that member once the cause is removed');
 
 # --- a command that one member can apply ---
 
-$cluster->node($_)->safe_psql('postgres', 'INSERT INTO trouble DEFAULT VALUES')
+$cluster->locally($_, 'INSERT INTO trouble DEFAULT VALUES')
   foreach $leader, $other;
 $poison = async('local');
 wait_stuck($poison, $leader, $other);
@@ -299,9 +298,7 @@ $error = error_of($third, "SELECT raft_skip_undone($poison)", user => 'app');
 is($error->{C}, '42501', 'only a superuser vouches');
 $error = error_of($third, 'SELECT raft_skip_undone(' . ($poison + 1) . ')');
 is($error->{C}, '55000', 'for what has stopped it');
-$cluster->node($third)
-  ->safe_psql('postgres',
-	"BEGIN; DELETE FROM commands WHERE index = $poison; SELECT raft_skip_undone($poison); COMMIT");
+$cluster->locally($third, "BEGIN; DELETE FROM commands WHERE index = $poison; SELECT raft_skip_undone($poison); COMMIT");
 ok($cluster->wait_same_state, 'its effects are taken back by hand: all hold the same');
 is($cluster->value($third, "SELECT executed FROM raft.skips WHERE index = $poison"),
 	't', 'the node remembers');

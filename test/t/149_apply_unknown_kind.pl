@@ -11,7 +11,7 @@ use RaftCluster;
 use RaftInjection;
 use Test::More;
 
-my $cluster = RaftCluster->new(commands_only => 1, settings => { 'raft_pg.election_timeout' => '1s' });
+my $cluster = RaftCluster->new(settings => { 'raft_pg.election_timeout' => '1s' });
 my $leader  = $cluster->start;
 my ($old, $third) = $cluster->others($leader);
 

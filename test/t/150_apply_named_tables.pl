@@ -7,9 +7,11 @@ use warnings;
 use FindBin;
 use lib "$FindBin::RealBin/lib";
 use RaftCluster;
+use RaftLoad;
 use Test::More;
 
-my $cluster = RaftCluster->new(commands_only => 1);
+# Only in a group for commands only can nodes have different tables by right.
+my $cluster = RaftCluster->new(commands_only => 1, spares => ['d']);
 my $leader  = $cluster->start;
 my ($without, $third) = $cluster->others($leader);
 my $create = 'CREATE TABLE audit (index bigint)';
@@ -87,5 +89,21 @@ ok( $cluster->wait_until(
 	'a node that has an unlogged partition waits');
 $cluster->node($without)->safe_psql('postgres', 'ALTER TABLE kept_1 SET LOGGED');
 ok($cluster->wait_same_state, 'once it is logged, the node continues');
+
+# --- such a group also takes new members, and survives its leader ---
+
+my $load = RaftLoad->start($cluster, clients => 2, names => [qw(a b c d)]);
+$cluster->start_spares('d');
+ok($cluster->on_leader("SELECT raft_add_node('d', '" . $cluster->conninfo('d') . "')"),
+	'a node joins a group for commands only');
+$cluster->set_names(qw(a b c d));
+is($cluster->value('d', 'SELECT commands_only FROM raft.node'), 't', 'and is of that kind, too');
+$leader = $cluster->wait_leader;
+$cluster->crash($leader);
+ok($load->wait_progress(20), 'commands continue when the leader is killed');
+$cluster->start_again($leader);
+my $history = $load->stop;
+ok($cluster->wait_same_state, 'all four hold the same');
+RaftLoad::check($cluster, $history);
 
 done_testing();

@@ -340,6 +340,7 @@ OBJS = \
 	src/util/catalog_rows.o \
 	src/util/core_host.o \
 	src/util/dependents.o \
+	src/util/forced_settings.o \
 	src/util/locks.o \
 	src/util/log_throttle.o \
 	src/util/pg_private.o \

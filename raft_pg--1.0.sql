@@ -1754,12 +1754,14 @@ CREATE FUNCTION raft.own_facts(OUT kind text, OUT name text, OUT value text)
         SELECT c.oid::regcollation::text, c.collversion, pg_collation_actual_version(c.oid)
             FROM pg_collation c WHERE c.collprovider <> 'd' AND EXISTS (
                 SELECT FROM pg_depend WHERE refclassid = c.tableoid AND refobjid = c.oid))
-    -- what a client or role has set hides the server's value
-    SELECT 'setting', s.name, CASE WHEN s.name !~ '_libraries$' THEN s.setting
-               ELSE raft.sorted(regexp_split_to_array(btrim(s.setting), '\s*,\s*')) END
+    -- What a client or role has set hides the server's value.  What raft_pg forces on the session
+    -- of another member leaves it in reset_val.
+    SELECT 'setting', s.name, CASE WHEN s.name !~ '_libraries$' THEN s.reset_val
+               ELSE raft.sorted(regexp_split_to_array(btrim(s.reset_val), '\s*,\s*')) END
         FROM pg_settings s
-        WHERE s.source IN ('default', 'environment variable', 'configuration file', 'command line',
-                           'database', 'override')
+        WHERE (s.source IN ('default', 'environment variable', 'configuration file', 'command line',
+                            'database', 'override')
+               OR s.source = 'session' AND current_setting('application_name') ^@ 'raft_pg: ')
             AND s.name IN ('shared_preload_libraries', 'session_preload_libraries',
                 'max_connections', 'max_locks_per_transaction', 'max_worker_processes', 'wal_level',
                 'track_commit_timestamp', 'archive_mode', 'fsync', 'ssl', 'password_encryption',

@@ -55,6 +55,7 @@
 #include "replication/indexes/path.h"
 #include "replication/indexes/postpone.h"
 #include "replication/indexes/writers.h"
+#include "replication/roles/members.h"
 #include "replication/snapshot/ddl_lock.h"
 #include "replication/snapshot/definitions.h"
 #include "replication/snapshot/dumped_catalogs.h"
@@ -81,6 +82,7 @@
 #include "session/residents.h"
 #include "session/statement.h"
 #include "storage/ipc.h"
+#include "util/pg_private.h"
 #include "util/privileges.h"
 #include "utils/fmgroids.h"
 #include "utils/lsyscache.h"
@@ -123,6 +125,7 @@ static void (*set_up_memory) (void);
 static void
 xact_event(XactEvent event, void *arg)
 {
+	raft_skip_connection_limits_end();	/* after a session's first transaction */
 	raft_historic_xact_event(event);	/* all others need the present catalogs */
 	raft_adoption_xact_event(event);	/* decides whether the log is used at all */
 	raft_residents_xact_event(event);	/* may wait, but only while a worker connects */
@@ -228,6 +231,7 @@ static const RaftUtilityStep utility_steps[] = {
 	raft_hash_keys_utility,		/* changes a new partition key, as part of the DDL */
 	raft_sequences_utility,		/* changes a replayed ALTER SEQUENCE */
 	raft_analyzed_utility,		/* notes the tables of ANALYZE, once it has succeeded */
+	raft_member_privileges_utility, /* grants what members lose, as part of the statement */
 	raft_commit_utility,		/* lets VACUUM see that commits are flushed */
 	note_statement,				/* not for a skipped statement, and as part of the DDL */
 	raft_guard_utility,			/* protects the extension's objects */

@@ -307,7 +307,6 @@ notifier_body(void *arg)
 	raft_is_worker = false;		/* the functions that we call act as in a session */
 	if (raft_group_notified(group) == RAFT_NOTIFYING_LEADER)	/* a notifier was killed */
 		raft_group_set_notified(group, RAFT_NOTIFIED_NOTHING);
-	SetConfigOption("default_transaction_read_only", "off", PGC_SUSET, PGC_S_OVERRIDE);
 	MemoryContextSwitchTo(AllocSetContextCreate(TopMemoryContext, "raft_pg notifier",
 												ALLOCSET_DEFAULT_SIZES));
 

@@ -13,16 +13,22 @@
 /* See session/read_only.c. */
 #undef ENABLE_GSS
 
+#include "catalog/pg_authid.h"
 #include "libpq/libpq.h"
 #include "miscadmin.h"
+#include "postmaster/postmaster.h"
+#include "storage/proc.h"
 #include "tcop/tcopprot.h"
+#include "utils/acl.h"
+#include "utils/backend_status.h"
 #if PG_VERSION_NUM >= 160000
 #include "utils/guc_hooks.h"
 #endif
 #include "utils/guc_tables.h"
 
-/* The operating system may have no limit. */
-#define MOST_TIMES	8
+/* The operating system may have no limit: then take this many times the setting, or its default. */
+#define MOST_TIMES			8
+#define DEFAULT_STACK_KB	2048
 
 /*
  * Relies on assign_max_stack_depth(), which sets the limit that check_stack_depth() uses.  The
@@ -32,7 +38,8 @@ void
 raft_stack_extend(bool is_extended)
 {
 	int64		safe_kb = ((int64) get_stack_depth_rlimit() - STACK_DEPTH_SLOP) / 1024;
-	int64		most_kb = Min((int64) max_stack_depth * MOST_TIMES, PG_INT32_MAX / 1024);
+	int64		most_kb = Min((int64) Max(max_stack_depth, DEFAULT_STACK_KB) * MOST_TIMES,
+							  PG_INT32_MAX / 1024);
 
 	assign_max_stack_depth((int) Max(max_stack_depth, is_extended ? Min(safe_kb, most_kb) : 0),
 						   NULL);
@@ -96,4 +103,64 @@ raft_at_ready_for_query(void (*callback) (void))
 	methods = *original_methods;
 	methods.putmessage = put_message;
 	PqCommMethods = &methods;
+}
+
+static bool skips_connection_limits = false;
+
+/*
+ * Relies on InitPostgres(), InitializeSessionUserId() and CheckMyDatabase(), which since the minor
+ * releases of February 2025 check their limits only if AmRegularBackendProcess().  A WAL sender is
+ * the kind of process that they exempt and otherwise treat like a session.
+ */
+void
+raft_skip_connection_limits(void)
+{
+	skips_connection_limits = true;
+	MyBackendType = B_WAL_SENDER;
+}
+
+/* Before PostgreSQL 18, pgstat_bestart() has meanwhile copied the type for pg_stat_activity. */
+void
+raft_skip_connection_limits_end(void)
+{
+	if (!skips_connection_limits)
+		return;
+	skips_connection_limits = false;
+	MyBackendType = B_BACKEND;
+	MyBEEntry->st_backendType = B_BACKEND;
+}
+
+/* Counts as the check for reserved connections in InitPostgres() does. */
+bool
+raft_have_free_connections(Oid role, int n)
+{
+#if PG_VERSION_NUM >= 160000
+	int			n_free;
+
+	if (!superuser_arg(role))
+		n += SuperuserReservedConnections +
+			(has_privs_of_role(role, ROLE_PG_USE_RESERVED_CONNECTIONS) ? 0 : ReservedConnections);
+	return HaveNFreeProcs(n, &n_free);
+#else
+	return HaveNFreeProcs(n + (superuser_arg(role) ? 0 : ReservedBackends));
+#endif
+}
+
+/*
+ * Relies on bgworker_should_start_now(), which returns false for a start time that it does not
+ * know.  The postmaster then keeps the registration like that of a worker whose time has not come.
+ */
+BackgroundWorkerHandle *
+raft_occupy_worker_slot(void)
+{
+	BackgroundWorkerHandle *handle;
+	BackgroundWorker worker = {
+		.bgw_name = "raft_pg reserved slot",
+		.bgw_flags = BGWORKER_SHMEM_ACCESS,
+		.bgw_start_time = (BgWorkerStartTime) -1,
+		.bgw_restart_time = BGW_NEVER_RESTART,
+		.bgw_notify_pid = MyProcPid
+	};
+
+	return RegisterDynamicBackgroundWorker(&worker, &handle) ? handle : NULL;
 }

@@ -10,6 +10,8 @@
 
 #include "raft_pg.h"
 
+#include "postmaster/bgworker.h"
+
 /*
  * Lets this process use as much stack as it safely can, or again only what max_stack_depth says.
  * To print an expression, and to parse that text, takes more stack than it took to define it.
@@ -21,5 +23,23 @@ extern void raft_show_setting_as(const char *name, const char *(*show) (void));
 
 /* Calls the function once, when the response to the client's current request is complete. */
 extern void raft_at_ready_for_query(void (*callback) (void));
+
+/*
+ * Exempts this session from the reserved connections and from the CONNECTION LIMIT of its role and
+ * its database.  Call the first function from ClientAuthentication_hook, and the second at the end
+ * of each transaction: it undoes the first after InitPostgres().
+ */
+extern void raft_skip_connection_limits(void);
+extern void raft_skip_connection_limits_end(void);
+
+/* Returns true if n connections are free beyond those that PostgreSQL keeps from this role. */
+extern bool raft_have_free_connections(Oid role, int n);
+
+/*
+ * Takes a slot of max_worker_processes, without starting a process, until the handle is passed to
+ * TerminateBackgroundWorker().  That sets our latch.  Returns NULL if no slot is free; the handle
+ * is allocated in the current memory context.
+ */
+extern BackgroundWorkerHandle *raft_occupy_worker_slot(void);
 
 #endif							/* RAFT_PG_PRIVATE_H */

@@ -17,6 +17,7 @@
 #include "raft_pg.h"
 
 #include "access/htup_details.h"
+#include "access/xact.h"
 #include "catalog/namespace.h"
 #include "catalog/pg_authid.h"
 #include "catalog/pg_language.h"
@@ -24,6 +25,7 @@
 #include "commands/extension.h"
 #include "miscadmin.h"
 #include "util/privileges.h"
+#include "utils/acl.h"
 #include "utils/guc.h"
 #include "utils/lsyscache.h"
 #include "utils/memutils.h"
@@ -263,4 +265,26 @@ raft_privileges_fmgr_event(FmgrHookEventType event, FmgrInfo *function)
 	if (event == FHET_START && runs_as_snapshot_worker() && function->fn_addr != call_confined &&
 		!is_trusted(function->fn_oid))
 		confine_calls(function, user_for(function->fn_oid));
+}
+
+/* --- granting --- */
+
+void
+raft_grant(ObjectType type, List *objects, const char *privilege, const char *role)
+{
+	GrantStmt  *statement = makeNode(GrantStmt);
+	AccessPriv *access = makeNode(AccessPriv);
+	RoleSpec   *grantee = makeNode(RoleSpec);
+
+	access->priv_name = pstrdup(privilege);
+	grantee->roletype = role != NULL ? ROLESPEC_CSTRING : ROLESPEC_PUBLIC;
+	grantee->rolename = role != NULL ? pstrdup(role) : NULL;
+	statement->is_grant = true;
+	statement->targtype = ACL_TARGET_OBJECT;
+	statement->objtype = type;
+	statement->objects = objects;
+	statement->privileges = list_make1(access);
+	statement->grantees = list_make1(grantee);
+	ExecuteGrantStmt(statement);
+	CommandCounterIncrement();
 }

@@ -10,6 +10,8 @@
 
 #include "raft_pg.h"
 
+#include "nodes/parsenodes.h"
+
 /* What the functions that run meanwhile can do.  None of them can change the role. */
 typedef enum RaftConfinement
 {
@@ -39,6 +41,12 @@ extern void raft_become_self(const RaftSelf *self);
  * confinement.  Only for what that superuser has executed in the same way on the leader.
  */
 extern void raft_become_session(Oid superuser, Oid role, RaftSelf *self);
+
+/*
+ * Executes GRANT as the current user, without passing through ProcessUtility().  objects: as in a
+ * GrantStmt.  role: NULL for PUBLIC.  The change is visible on return.
+ */
+extern void raft_grant(ObjectType type, List *objects, const char *privilege, const char *role);
 
 /* Is what runs now confined by RAFT_INERT? */
 extern bool raft_is_inert(void);

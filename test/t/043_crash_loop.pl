@@ -1,6 +1,6 @@
 # A group that crashes the server repeatedly is restarted after growing delays, so that the server
 # and its other databases stay up for longer each time; raft_start() starts it at once.  After a
-# server was killed from outside, its groups are started without a delay.
+# client's crash, or when a server was killed from outside, its groups are started without a delay.
 
 use strict;
 use warnings;
@@ -23,14 +23,16 @@ sub worker
 }
 sub error { return $cluster->state('a')->{error} // ''; }
 
-# Kills the node worker soon after its start, as a bug might, and waits until the server accepts
-# connections again.
+# Kills the node worker soon after its start, as a bug might, or else a client's backend.  Waits until
+# the server accepts connections again.
 sub crash
 {
-	my $pid     = $cluster->wait_until('the node worker', \&worker) or return 0;
-	my $backend = $cluster->client('a');
+	my ($of_client) = @_;
+	my $pid         = $cluster->wait_until('the node worker', \&worker) or return 0;
+	my $backend     = $cluster->client('a');
+	my $victim      = $cluster->client('a');
 
-	kill 'KILL', $pid;
+	kill 'KILL', $of_client ? $victim->value('SELECT pg_backend_pid()') : $pid;
 
 	# a crash terminates every backend
 	$cluster->wait_until('the crash', sub { $backend->query('SELECT 1')->{lost} });
@@ -81,6 +83,14 @@ ok($cluster->wait_until('the group', sub { ($cluster->state('a')->{role} // '') 
 	'counts from one again');
 
 # --- not the group's fault ---
+
+my $from = -s $node->logfile;
+crash('of a client') foreach 1 .. 4;
+$cluster->wait_until('the worker', \&worker);
+unlike(
+	PostgreSQL::Test::Utils::slurp_file($node->logfile, $from),
+	qr/delaying the start/,
+	"crashes of clients' backends cause no pause");
 
 foreach my $round (1 .. 4)
 {

@@ -123,7 +123,7 @@ my @lasting = (
 		sub { set_hba('') },
 		'password authentication failed' ],
 	[   '42501',
-		sub { $cluster->locally('b', 'REVOKE CONNECT ON DATABASE postgres FROM PUBLIC') },
+		sub { $cluster->locally('b', "REVOKE CONNECT ON DATABASE postgres FROM $_") for qw(PUBLIC raft) },
 		sub { $cluster->locally('b', 'GRANT CONNECT ON DATABASE postgres TO PUBLIC') },
 		'permission denied for database' ]);
 foreach my $case (@lasting)
@@ -142,11 +142,12 @@ foreach my $case (@lasting)
 }
 
 # A temporary reason, such as too many connections or a server that is starting up.
-$cluster->locally('b', 'ALTER ROLE raft CONNECTION LIMIT 0');
+# Connection limits apply only to a role that cannot be a member's.
+$cluster->locally('b', 'ALTER ROLE raft NOREPLICATION CONNECTION LIMIT 0');
 my ($waits, $from) = planned('53300');
 is(scalar(grep { $_ > 7.6 } @$waits),
 	0, 'there the next attempt is never more than some seconds ahead');
-$cluster->locally('b', 'ALTER ROLE raft CONNECTION LIMIT -1');
+$cluster->locally('b', 'ALTER ROLE raft REPLICATION');
 goes_on('53300', $from);
 
 done_testing();

@@ -1,6 +1,6 @@
 # The launcher: the delay before a worker is restarted is not prolonged if the system time is set
-# back, and ends at once when raft_start() is called.  A planned exit of the workers does not appear
-# as FATAL in the server log.
+# back, and a worker starts as soon as a slot is free for it.  A planned exit of the workers does not
+# appear as FATAL in the server log.
 
 use strict;
 use warnings;
@@ -17,8 +17,8 @@ my $cluster = RaftCluster->new(
 	nodes    => ['a'],
 	settings => {
 
-		# enough for the launcher, one group and its notifier
-		'max_worker_processes'            => 5,
+		# enough for the launcher, one group with its spare slot, and a parallel query
+		'max_worker_processes'            => 6,
 		'max_logical_replication_workers' => 0 });
 my $node = $cluster->node('a');
 $clock->run(sub { $cluster->start_servers });
@@ -48,7 +48,7 @@ sub node_worker
 		WHERE backend_type = 'raft_pg node' AND datname = 'first'});
 }
 
-# --- raft_start() ends a delay ---
+# --- too few background workers ---
 
 $node->safe_psql('first', 'SELECT raft_start()');
 ok(leads('first'), 'a group runs');
@@ -59,18 +59,18 @@ ok( $cluster->wait_until(
 			value_in('second', 'SELECT error FROM raft_state()') =~
 			  /out of background worker slots/;
 		}),
-	'the next attempt for another group is made in a minute');
+	'another group says that it finds no background worker slot');
 $node->safe_psql('first', 'SELECT raft_stop()');
 $cluster->wait_until('the places', sub { node_worker() eq '' });
-$node->safe_psql('second', 'SELECT raft_start()');
-ok(leads('second', timeout => 40), 'raft_start() does not wait for it');
+ok(leads('second', timeout => 40), 'and starts as soon as there are some');
+is(value_in('second', 'SELECT error FROM raft_state()'), '', 'without that error');
 $node->safe_psql('second', 'SELECT raft_stop()');
 $node->safe_psql('first',  'SELECT raft_start()');
 ok(leads('first'), 'the first group runs again');
 
 # --- the notifier cannot take the applier's place ---
 
-# A parallel query takes the place that was left.  Then the node leads again before the longer delay
+# A parallel query takes the slot that was left.  Then the node leads again before the longer delay
 # of its applier is over.
 $cluster->wait_until(
 	'the notifier to have told everybody',

@@ -18,6 +18,9 @@
  * Hello:
  *		 0	uint16	protocol version
  *
+ * Between frames, the caller may send a keepalive, which the recipient answers with another one.  It
+ * is a message of one byte, and so shorter than any frame.
+ *
  *-------------------------------------------------------------------------
  */
 #ifndef RAFT_WIRE_GREETING_H
@@ -28,6 +31,7 @@
 
 #define RAFT_MAX_INTRODUCTION	(16 * 1024)
 #define RAFT_HELLO_BYTES		2
+#define RAFT_KEEPALIVE			'k'
 
 /* Not NUL-terminated. */
 typedef struct RaftBytes

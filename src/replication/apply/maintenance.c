@@ -19,6 +19,7 @@
 #include "server/group/workers.h"
 #include "storage/ipc.h"
 #include "storage/latch.h"
+#include "util/pg_private.h"
 #include "utils/memutils.h"
 
 void
@@ -52,6 +53,7 @@ maintenance_body(void *arg)
 		raft_worker_end_if_asked();
 		QueryCancelPending = false; /* it has come too late */
 		raft_handle_interrupts();
+		raft_stack_extend(true);	/* as the applier does; a reload may have undone it */
 		wanted = raft_group_maintenance_wanted(group);
 		MemoryContextSwitchTo(PortalContext);
 		raft_statistics_make(group);

@@ -24,97 +24,43 @@
 #include "storage/lock.h"
 #include "storage/lwlock.h"
 #include "storage/proc.h"
+#include "util/forced_settings.h"
 #include "util/injection_point.h"
-#include "utils/guc.h"
 #include "utils/portal.h"
 
 /* --- settings --- */
 
-typedef struct ForcedSetting
-{
-	const char *name;
-	const char *value;
-} ForcedSetting;
-
 /*
- * Every command has these settings, on every node, whatever the configuration file, the database or
- * the role say.  Above all, nothing may end a command early or change the meaning of a statement.
- * Some versions of PostgreSQL do not have all of them.
+ * Every command has these settings, beside those of util/forced_settings.c, on every node, whatever
+ * the configuration file, the database or the role say.  A SET clause of a function takes
+ * precedence, and is part of the function.
  */
-static const ForcedSetting forced_settings[] = {
-	/* the transaction */
+static const RaftSetting applier_settings[] = {
 	{"synchronous_commit", "off"},
-	{"default_transaction_isolation", "read committed"},
-	{"default_transaction_read_only", "off"},
-	{"default_transaction_deferrable", "off"},
-	{"session_replication_role", "origin"},
-	{"row_security", "on"},
-	{"zero_damaged_pages", "off"},
-	{"ignore_checksum_failure", "off"},
-	{"allow_system_table_mods", "off"},
 	{"event_triggers", "on"},
-
-	/* timeouts */
-	{"statement_timeout", "0"},
-	{"lock_timeout", "0"},
-	{"idle_in_transaction_session_timeout", "0"},
-	{"transaction_timeout", "0"},
-	{"exit_on_error", "off"},
+	{"synchronize_seqscans", "off"},
 
 	/* the meaning of SQL */
 	{"search_path", "\"$user\", public"},
-	{"standard_conforming_strings", "on"},
-	{"backslash_quote", "safe_encoding"},
-	{"transform_null_equals", "off"},
-	{"array_nulls", "on"},
-	{"quote_all_identifiers", "off"},
-	{"xmloption", "content"},
-	{"xmlbinary", "base64"},
 	{"default_text_search_config", "pg_catalog.simple"},
-	{"default_table_access_method", "heap"},
-	{"default_tablespace", ""},
 	{"check_function_bodies", "on"},
-	{"lo_compat_privileges", "off"},
-	{"createrole_self_grant", ""},
 	{"plpgsql.variable_conflict", "error"},
 	{"plpgsql.check_asserts", "on"},
 	{"plpgsql.extra_errors", "none"},
 
 	/* input and output of values; raft.failures must be the same everywhere */
 	{"lc_messages", "C"},
-	{"lc_monetary", "C"},
 	{"lc_numeric", "C"},
 	{"lc_time", "C"},
-	{"datestyle", "ISO, MDY"},
-	{"intervalstyle", "postgres"},
 	{"timezone", "UTC"},
 	{"timezone_abbreviations", "Default"},
-	{"bytea_output", "hex"},
-	{"extra_float_digits", "1"},
-
-	/* order and number of rows */
-	{"synchronize_seqscans", "off"},
-	{"max_parallel_workers_per_gather", "0"},
-	{"gin_fuzzy_search_limit", "0"},
+	{NULL}
 };
 
-/*
- * PGC_S_OVERRIDE takes precedence over the configuration file, also when it is reloaded,
- * and over ALTER DATABASE and ALTER ROLE. A SET clause of a function takes precedence
- * over this, and is part of the function.
- */
 void
 raft_session_force_settings(void)
 {
-	for (int i = 0; i < (int) lengthof(forced_settings); i++)
-	{
-		const ForcedSetting *setting = &forced_settings[i];
-
-		/* the settings of a library may not exist before it is loaded */
-		if (strchr(setting->name, '.') != NULL ||
-			GetConfigOption(setting->name, true, false) != NULL)
-			SetConfigOption(setting->name, setting->value, PGC_SUSET, PGC_S_OVERRIDE);
-	}
+	raft_force_settings(applier_settings, PGC_S_OVERRIDE);
 }
 
 /* --- transactions --- */

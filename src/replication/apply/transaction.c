@@ -34,6 +34,7 @@
 #include "replication/writeset/writeset.h"
 #include "server/catalog/defined.h"
 #include "server/catalog/requests.h"
+#include "util/pg_private.h"
 
 /* Returns false if the entry must have no effect, because its request has a result already. */
 static bool
@@ -202,10 +203,12 @@ raft_transaction_execute(RaftBatchRun *run, RaftIndex index, RaftBatchEntry *ite
 	Segments	segments = {.entry = &item->entry};
 
 	note_leader(&item->entry);
+	raft_stack_extend(true);	/* the leader's session may have had a higher max_stack_depth */
 	if (item->skipped_by != 0)
 		raft_skip_record(run, index, item);
 	else
 		execute_segments(run, &segments, index);
 	if (segments.chunks != NULL)
 		raft_chunks_end_reading(segments.chunks);
+	raft_stack_extend(false);
 }

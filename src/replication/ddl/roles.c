@@ -198,7 +198,7 @@ protected_roles(List **missing)
 
 		if (!OidIsValid(role))
 			*missing = lappend(*missing, lfirst(cell));
-		else if (raft_member_role_problem(role) == NULL)
+		else if (raft_member_role_problem(role, false) == NULL)
 			working = lappend(working, lfirst(cell));
 	}
 	return working;
@@ -208,7 +208,7 @@ static void
 check_member_role(const char *name, const RaftRoleChanges *changes)
 {
 	Oid			role = get_role_oid(name, true);
-	const char *problem = raft_member_role_problem(role);
+	const char *problem = raft_member_role_problem(role, list_member_oid(changes->roles, role));
 
 	if (problem != NULL)
 		ereport(ERROR,

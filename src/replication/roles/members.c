@@ -4,20 +4,31 @@
  *	  The roles as which the members connect to each other.
  *
  * Established connections survive any change of a role.  So a change that locks the members out
- * would show only later, when the group can no longer commit the remedy.
+ * would show only later, when the group can no longer commit the remedy.  A change of such
+ * a role itself is therefore refused.  What it only loses as a part of PUBLIC, as when a script
+ * hardens the database, is granted to it instead.
  *
  *-------------------------------------------------------------------------
  */
 #include "replication/roles/members.h"
 
 #include "access/htup_details.h"
+#include "access/transam.h"
+#include "access/xact.h"
 #include "catalog/pg_authid.h"
 #include "catalog/pg_database.h"
+#include "catalog/pg_init_privs.h"
+#include "catalog/pg_namespace.h"
+#include "catalog/pg_proc.h"
+#include "commands/dbcommands.h"
 #include "libpq-fe.h"
 #include "miscadmin.h"
-#include "nodes/value.h"
+#include "nodes/makefuncs.h"
 #include "server/group/group.h"
+#include "util/catalog_rows.h"
+#include "util/privileges.h"
 #include "utils/acl.h"
+#include "utils/lsyscache.h"
 #include "utils/syscache.h"
 #include "utils/timestamp.h"
 
@@ -109,7 +120,7 @@ database_limit(void)
 }
 
 const char *
-raft_member_role_problem(Oid role)
+raft_member_role_problem(Oid role, bool is_changed)
 {
 	HeapTuple	row = SearchSysCacheCopy1(AUTHOID, ObjectIdGetDatum(role));
 	Form_pg_authid form;
@@ -124,6 +135,8 @@ raft_member_role_problem(Oid role)
 		return "It would lack the LOGIN attribute.";
 	if (!isnull && DatumGetTimestampTz(until) < GetCurrentTimestamp())
 		return "Its password would have expired.";
+	if (!isnull && is_changed && !TIMESTAMP_IS_NOEND(DatumGetTimestampTz(until)))
+		return "Its password would expire one day.";
 	if (form->rolsuper)
 		return NULL;
 	if (!form->rolreplication)
@@ -133,4 +146,96 @@ raft_member_role_problem(Oid role)
 	if (is_too_low(form->rolconnlimit) || is_too_low(database_limit()))
 		return "The connection limit would be too low.";
 	return NULL;
+}
+
+/* --- REVOKE ... FROM PUBLIC --- */
+
+/*
+ * Returns the built-in functions (ObjectWithArgs) that this role cannot execute, although everybody
+ * can after initdb.  Those that initdb restricts have a row in pg_init_privs.
+ */
+static List *
+revoked_functions(Oid role)
+{
+	List	   *restricted = NIL;
+	List	   *functions = NIL;
+	ListCell   *cell;
+
+	foreach(cell, raft_catalog_rows(InitPrivsRelationId, InvalidOid, 0, InvalidOid, NULL))
+	{
+		Form_pg_init_privs row = (Form_pg_init_privs) GETSTRUCT((HeapTuple) lfirst(cell));
+
+		if (row->classoid == ProcedureRelationId)
+			restricted = lappend_oid(restricted, row->objoid);
+	}
+	foreach(cell, raft_catalog_rows(ProcedureRelationId, InvalidOid, 0, InvalidOid, NULL))
+	{
+		Form_pg_proc row = (Form_pg_proc) GETSTRUCT((HeapTuple) lfirst(cell));
+		ObjectWithArgs *name;
+
+		if (row->pronamespace != PG_CATALOG_NAMESPACE || row->oid >= FirstNormalObjectId ||
+			heap_attisnull(lfirst(cell), Anum_pg_proc_proacl, NULL) ||
+			list_member_oid(restricted, row->oid) ||
+			raft_function_aclcheck(row->oid, role, ACL_EXECUTE) == ACLCHECK_OK)
+			continue;
+		name = makeNode(ObjectWithArgs);
+		name->objname = list_make2(makeString("pg_catalog"), makeString(NameStr(row->proname)));
+		for (int i = 0; i < row->pronargs; i++)
+			name->objargs = lappend(name->objargs, makeTypeNameFromOid(row->proargtypes.values[i], -1));
+		functions = lappend(functions, name);
+	}
+	return functions;
+}
+
+/* Grants the role, as the current user, what members need of this kind of object and it lacks. */
+static void
+grant_again(char *name, ObjectType type)
+{
+	Oid			role = get_role_oid(name, true);
+
+	if (!OidIsValid(role) || superuser_arg(role) || !has_rolreplication(role))
+		return;
+	if (type != OBJECT_DATABASE)
+	{
+		if (superuser())
+			raft_grant(OBJECT_ROUTINE, revoked_functions(role), "execute", name);
+	}
+	else if (raft_database_aclcheck(MyDatabaseId, role, ACL_CONNECT) != ACLCHECK_OK &&
+			 raft_database_aclcheck(MyDatabaseId, GetUserId(),
+									ACL_GRANT_OPTION_FOR(ACL_CONNECT)) == ACLCHECK_OK)
+		raft_grant(type, list_make1(makeString(get_database_name(MyDatabaseId))), "connect", name);
+}
+
+/* Returns true if the statement revokes privileges on databases or functions from PUBLIC. */
+static bool
+revokes_from_public(const GrantStmt *statement)
+{
+	ListCell   *cell;
+
+	if (!IsA(statement, GrantStmt) || statement->is_grant ||
+		(statement->objtype != OBJECT_DATABASE && statement->objtype != OBJECT_FUNCTION &&
+		 statement->objtype != OBJECT_ROUTINE))
+		return false;
+	foreach(cell, statement->grantees)
+	{
+		if (lfirst_node(RoleSpec, cell)->roletype == ROLESPEC_PUBLIC)
+			return true;
+	}
+	return false;
+}
+
+void
+raft_member_privileges_utility(const RaftUtility *call)
+{
+	const GrantStmt *statement = (const GrantStmt *) call->planned->utilityStmt;
+	ListCell   *cell;
+
+	raft_utility_next(call);
+
+	/* a snapshot copies the privileges of its source exactly */
+	if (!revokes_from_public(statement) || (raft_is_worker && !raft_is_applier))
+		return;
+	CommandCounterIncrement();
+	foreach(cell, raft_member_roles())
+		grant_again(strVal(lfirst(cell)), statement->objtype);
 }

@@ -11,6 +11,7 @@
 #include "raft_pg.h"
 
 #include "nodes/pg_list.h"
+#include "util/utility.h"
 
 /* Their names (String), by the members' connection strings. */
 extern List *raft_member_roles(void);
@@ -21,7 +22,17 @@ extern char *raft_conninfo_role(const char *conninfo);
 /* The one as which the others connect to this node; NULL if that is not known. */
 extern const char *raft_own_member_role(void);
 
-/* Why could the members not connect here as this role?  NULL if they can. */
-extern const char *raft_member_role_problem(Oid role);
+/*
+ * Returns why the members could not connect here as this role, or NULL if they can.  is_changed: the
+ * role has just been altered; then a VALID UNTIL in the future counts too.
+ */
+extern const char *raft_member_role_problem(Oid role, bool is_changed);
+
+/*
+ * A step of ProcessUtility().  After REVOKE ... FROM PUBLIC, grants these roles what they have lost
+ * of CONNECT on this database and of EXECUTE on built-in functions.  They read catalogs and use
+ * schemas as members of pg_read_all_data.  Each node does so when it executes the statement.
+ */
+extern void raft_member_privileges_utility(const RaftUtility *call);
 
 #endif							/* RAFT_ROLES_MEMBERS_H */

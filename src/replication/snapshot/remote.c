@@ -295,11 +295,8 @@ raft_remote_read(void *out, int least, int most)
 
 /* --- the session --- */
 
-/* Values that are sent as text must not depend on the source's settings. */
-#define SET_UP \
-	"SET lock_timeout = 0; SET datestyle = 'ISO, YMD'; SET intervalstyle = 'postgres';" \
-	" SET extra_float_digits = 3; SET bytea_output = 'hex'; SET row_security = off;" \
-	" SET jit = off; SET quote_all_identifiers = off"
+/* The session has the settings of util/forced_settings.c, as this worker has, and these. */
+#define SET_UP	"SET lock_timeout = 0; SET row_security = off"
 
 void
 raft_remote_open(const char *name, const char *conninfo, const char *self_name)

@@ -22,40 +22,20 @@
 #include "server/group/workers.h"
 #include "server/net/peer.h"
 #include "storage/ipc.h"
+#include "util/forced_settings.h"
 #include "util/injection_point.h"
 #include "util/pg_private.h"
 #include "util/privileges.h"
-#include "utils/guc.h"
 #include "utils/memutils.h"
 
-typedef struct Setting
-{
-	const char *name;
-	const char *value;
-} Setting;
-
-static const Setting settings[] = {
+/* Beside those of util/forced_settings.c. */
+static const RaftSetting settings[] = {
 	{"search_path", ""},
 	{"session_replication_role", "replica"},	/* disables triggers and event triggers */
-	{"synchronous_commit", "local"},
-	{"default_transaction_isolation", "read committed"},
-	{"default_transaction_read_only", "off"},
 	{"check_function_bodies", "off"},
-	{"default_tablespace", ""},
-	{"jit", "off"},
 	{"row_security", "off"},
-	{"statement_timeout", "0"},
-	{"lock_timeout", "0"},
 	{"max_parallel_maintenance_workers", "0"},
-	{"max_parallel_workers_per_gather", "0"},
-	{"standard_conforming_strings", "on"},	/* pg_dump and the queries rely on it */
-
-	/* the format of values between different versions of PostgreSQL: see remote.c */
-	{"datestyle", "ISO, YMD"},
-	{"intervalstyle", "postgres"},
-	{"quote_all_identifiers", "off"},
-	{"array_nulls", "on"},
-	{"xmloption", "content"}
+	{NULL}
 };
 
 /* --- the source --- */
@@ -228,8 +208,7 @@ snapshot_body(void *arg)
 
 	if (group == NULL || !raft_progress_begin(group, &request))
 		proc_exit(0);
-	for (int i = 0; i < (int) lengthof(settings); i++)
-		SetConfigOption(settings[i].name, settings[i].value, PGC_SUSET, PGC_S_OVERRIDE);
+	raft_force_settings(settings, PGC_S_OVERRIDE);
 	raft_stack_extend(true);
 	pgstat_report_activity(STATE_RUNNING, "installing a snapshot");
 

@@ -28,32 +28,13 @@
 #include "commands/extension.h"
 #include "miscadmin.h"
 #include "util/catalog_rows.h"
+#include "util/privileges.h"
 #include "utils/acl.h"
 #include "utils/lsyscache.h"
 #include "utils/rel.h"
 #include "utils/syscache.h"
 
 /* --- what PUBLIC keeps --- */
-
-/* Executes GRANT ... TO PUBLIC for one schema or routine, without passing through any hook. */
-static void
-grant_to_public(ObjectType type, void *name, const char *privilege)
-{
-	GrantStmt  *statement = makeNode(GrantStmt);
-	AccessPriv *access = makeNode(AccessPriv);
-	RoleSpec   *public = makeNode(RoleSpec);
-
-	access->priv_name = pstrdup(privilege);
-	public->roletype = ROLESPEC_PUBLIC;
-	statement->is_grant = true;
-	statement->targtype = ACL_TARGET_OBJECT;
-	statement->objtype = type;
-	statement->objects = list_make1(name);
-	statement->privileges = list_make1(access);
-	statement->grantees = list_make1(public);
-	ExecuteGrantStmt(statement);
-	CommandCounterIncrement();
-}
 
 /*
  * Returns the routines of our schema that PUBLIC may not execute, although the extension's script
@@ -92,7 +73,7 @@ restore_public_privileges(Oid schema)
 	if (raft_schema_aclcheck(schema, ACL_ID_PUBLIC, ACL_USAGE) != ACLCHECK_OK &&
 		raft_schema_ownercheck(schema, GetUserId()))
 	{
-		grant_to_public(OBJECT_SCHEMA, makeString(RAFT_SCHEMA), "usage");
+		raft_grant(OBJECT_SCHEMA, list_make1(makeString(RAFT_SCHEMA)), "usage", NULL);
 		restored = true;
 	}
 	foreach(cell, revoked_routines(schema))
@@ -104,7 +85,7 @@ restore_public_privileges(Oid schema)
 		name->objname = list_make2(makeString(RAFT_SCHEMA),
 								   makeString(get_func_name(lfirst_oid(cell))));
 		name->args_unspecified = true;	/* none of them is overloaded */
-		grant_to_public(OBJECT_ROUTINE, name, "execute");
+		raft_grant(OBJECT_ROUTINE, list_make1(name), "execute", NULL);
 		restored = true;
 	}
 	return restored;

@@ -9,24 +9,37 @@
  * to a file, and removes it when the worker has exited without a crash or has run for a while.
  * Notes that the launcher finds at its own start stand for crashes.
  *
- * The file is in a directory that base backups skip.  If it is lost, only the number of crashes is
- * forgotten.
+ * But most crashes are not the group's fault, as when the kernel kills a client's backend for its
+ * memory.  The postmaster then sends SIGQUIT to all other processes.  So each process of a group
+ * creates a marker file, which it removes when it exits or gets that signal.  Only the one that has
+ * crashed leaves its marker behind, and a note without a marker is dropped.
+ *
+ * The files are in a directory that base backups skip.  If they are lost, only the number of crashes
+ * is forgotten.
  *
  *-------------------------------------------------------------------------
  */
 #include "raft_pg.h"
 
+#include <fcntl.h>
+#include <signal.h>
 #include <unistd.h>
 
+#include "miscadmin.h"
 #include "pgstat.h"
 #include "postmaster/postmaster.h"
 #include "server/group/shared.h"
+#include "server/group/workers.h"
 #include "storage/fd.h"
+#include "storage/ipc.h"
 #include "utils/memutils.h"
 #include "utils/timestamp.h"
 
 #define NOTES_FILE		PG_STAT_TMP_DIR "/raft_pg_starts"
 #define NOTES_FILE_NEW	NOTES_FILE ".new"
+
+/* Name of a marker file in the same directory, from the OID of the database and the pid. */
+#define MARKER_NAME		"raft_pg_process.%u.%d"
 
 /* Number of crashes that are not blamed on the group; the next one causes a delay. */
 #define FREE_CRASHES		2
@@ -41,6 +54,63 @@ typedef struct StartNote
 
 static StartNote *notes = NULL;
 static int	n_notes = 0;
+
+/* --- markers, in the processes of a group --- */
+
+static char own_marker[MAXPGPATH];
+
+/* Removes this process's marker when it exits in an orderly way, which includes FATAL errors. */
+static void
+remove_marker(int code, Datum arg)
+{
+	(void) unlink(own_marker);
+}
+
+/* Handles SIGQUIT like SignalHandlerForCrashExit(), after removing this process's marker. */
+static void
+handle_sigquit(SIGNAL_ARGS)
+{
+	(void) unlink(own_marker);
+	_exit(2);
+}
+
+/* If the file cannot be created, as on a full disk, a crash of this process is not counted. */
+void
+raft_crashloop_enter(Oid database)
+{
+	int			file;
+
+	if (own_marker[0] != '\0')
+		return;
+	snprintf(own_marker, sizeof(own_marker), PG_STAT_TMP_DIR "/" MARKER_NAME, database, MyProcPid);
+	on_proc_exit(remove_marker, (Datum) 0);
+	pqsignal(SIGQUIT, handle_sigquit);
+	if ((file = BasicOpenFile(own_marker, O_WRONLY | O_CREAT)) >= 0)
+		close(file);
+}
+
+/* --- notes, in the launcher --- */
+
+/* Removes all markers, and returns the OIDs of the databases that had one. */
+static List *
+collect_markers(void)
+{
+	DIR		   *directory = AllocateDir(PG_STAT_TMP_DIR);
+	struct dirent *entry;
+	List	   *databases = NIL;
+	Oid			database;
+	int			pid;
+
+	while ((entry = ReadDirExtended(directory, PG_STAT_TMP_DIR, LOG)) != NULL)
+	{
+		if (sscanf(entry->d_name, MARKER_NAME, &database, &pid) != 2)
+			continue;
+		databases = lappend_oid(databases, database);
+		(void) unlink(psprintf(PG_STAT_TMP_DIR "/%s", entry->d_name));
+	}
+	FreeDir(directory);
+	return databases;
+}
 
 static StartNote *
 find_note(Oid database)
@@ -75,6 +145,7 @@ same_postmaster(TimestampTz start_time)
 void
 raft_crashloop_load(void)
 {
+	List	   *crashed = collect_markers();
 	FILE	   *file;
 	TimestampTz start_time;
 	StartNote	note;
@@ -91,7 +162,10 @@ raft_crashloop_load(void)
 	{
 		while (n_notes < raft_max_groups &&
 			   fscanf(file, "%u %d", &note.database, &note.starts) == 2)
-			notes[n_notes++] = note;
+		{
+			if (list_member_oid(crashed, note.database))
+				notes[n_notes++] = note;
+		}
 	}
 	FreeFile(file);
 }

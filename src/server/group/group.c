@@ -443,6 +443,7 @@ raft_group_attach(Oid database, RaftWorkerKind kind)
 
 	slot = (int) (group - raft_shared->groups);
 	before_shmem_exit(detach_worker, Int32GetDatum(slot * RAFT_WORKER_KINDS + (int) kind));
+	raft_crashloop_enter(database);
 	return group;
 }
 

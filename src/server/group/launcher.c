@@ -8,6 +8,10 @@
  * an applier is late.  The launcher, not the postmaster, restarts workers, because the workers of a
  * stopped group must not be restarted, and those that keep failing only after growing delays.
  *
+ * Parallel queries, subscriptions and other extensions can take every free slot of
+ * max_worker_processes, for hours.  So the launcher occupies the slots that the groups may need
+ * later, and gives one up when it starts a worker: see reserve_slots().
+ *
  *-------------------------------------------------------------------------
  */
 #include "raft_pg.h"
@@ -23,6 +27,7 @@
 #include "storage/ipc.h"
 #include "storage/latch.h"
 #include "util/log_throttle.h"
+#include "util/pg_private.h"
 #include "utils/lsyscache.h"
 #include "utils/memutils.h"
 
@@ -35,6 +40,9 @@
 /* A worker that has run for this long did not fail at its start: reset the delay. */
 #define STABLE_AFTER_MS		INT64CONST(60000)
 
+/* Longest interval between attempts to get a slot; after this long without one, we complain. */
+#define SLOT_PATIENCE_MS	1000
+
 #define LAUNCHER_RESTART_SECONDS	2
 
 /* What the launcher knows about one worker of a group. */
@@ -45,6 +53,7 @@ typedef struct WorkerInfo
 	RaftTime	not_before;		/* end of the delay; 0 = none */
 	int			delay_ms;		/* the last delay; 0 = none */
 	bool		noted;			/* node: crashloop.c has a note of this start */
+	RaftTime	slot_wanted;	/* since when it has found no slot; 0 = it does not wait for one */
 	RaftLogThrottle no_slot;	/* for "out of background worker slots" */
 	uint32		done;			/* an optional worker: count_done() at its start */
 	bool		crash_delay_set;	/* node: the delay after server crashes has been set */
@@ -53,6 +62,7 @@ typedef struct WorkerInfo
 typedef struct GroupWorkers
 {
 	WorkerInfo	workers[RAFT_WORKER_KINDS];
+	int			n_reserved;		/* slots to keep for workers that are not running */
 } GroupWorkers;
 
 static GroupWorkers *all_groups;
@@ -60,6 +70,9 @@ static RaftGroupWatch watch_group = NULL;	/* set in the postmaster */
 
 /* When the launcher must wake up even if its latch is not set; 0 = never. */
 static RaftTime next_wakeup;
+
+/* The slots that this launcher occupies (BackgroundWorkerHandle), in TopMemoryContext. */
+static List *reserved_slots = NIL;
 
 static const struct
 {
@@ -135,6 +148,11 @@ raft_launcher_wake(void)
 static void
 launcher_exit(int code, Datum arg)
 {
+	ListCell   *cell;
+
+	LWLockReleaseAll();			/* after an ERROR */
+	foreach(cell, reserved_slots)
+		TerminateBackgroundWorker(lfirst(cell));
 	raft_crashloop_forget_all();
 	SpinLockAcquire(&raft_shared->launcher_mutex);
 	raft_shared->launcher_latch = NULL;
@@ -164,26 +182,6 @@ count_done(RaftGroup *group, RaftWorkerKind kind)
 }
 
 /*
- * It may start again at once if it has done its work.  And a worker that found no background
- * worker slot meanwhile can have this one.
- */
-static void
-optional_worker_ended(WorkerInfo *info, uint32 done)
-{
-	if (done != info->done)
-		info->delay_ms = info->not_before = 0;
-
-	for (int i = 0; i < raft_shared->n_groups; i++)
-	{
-		for (int kind = 0; kind < RAFT_WORKER_KINDS; kind++)
-		{
-			if (all_groups[i].workers[kind].no_slot.since != 0)
-				all_groups[i].workers[kind].not_before = 0;
-		}
-	}
-}
-
-/*
  * Is the worker running, or about to start?  One that was started by an earlier launcher has no
  * handle, only its pid in the group.
  */
@@ -206,8 +204,8 @@ worker_is_alive(WorkerInfo *info, RaftGroup *group, RaftWorkerKind kind, RaftTim
 	info->delay_ms = (info->delay_ms == 0) ? FIRST_DELAY_MS
 		: Min(info->delay_ms * 2, LONGEST_DELAY_MS);
 	info->not_before = raft_deadline_in(info->delay_ms);
-	if (is_optional(kind))
-		optional_worker_ended(info, count_done(group, kind));
+	if (is_optional(kind) && count_done(group, kind) != info->done)
+		info->delay_ms = info->not_before = 0;	/* it has done its work, and not failed */
 	return false;
 }
 
@@ -249,27 +247,103 @@ start_worker(WorkerInfo *info, RaftGroup *group, Oid database, RaftWorkerKind ki
 	}
 
 	info->done = count_done(group, kind);
-	if ((info->handle = raft_worker_start(group, kind, 0)) == NULL)
-	{
-		info->not_before = raft_deadline_in(LONGEST_DELAY_MS);
-		if (!is_optional(kind))
-			raft_group_set_error(group, "out of background worker slots",
-								 "You might need to increase \"max_worker_processes\".");
-		if (raft_log_throttle_due(&info->no_slot, name))
-			ereport(WARNING,
-					(errcode(ERRCODE_CONFIGURATION_LIMIT_EXCEEDED),
-					 errmsg("out of background worker slots for the Raft group of database \"%s\"",
-							name),
-					 errdetail("Each group needs up to %d.  The launcher retries every %d seconds.",
-							   RAFT_WORKER_KINDS, LONGEST_DELAY_MS / 1000),
-					 errhint("You might need to increase \"max_worker_processes\".")));
-	}
-	else
-		(void) raft_log_throttle_end(&info->no_slot);
+	info->handle = raft_worker_start(group, kind, 0);
+	if (info->handle != NULL && raft_log_throttle_end(&info->no_slot) && !is_optional(kind))
+		raft_group_set_error(group, NULL, NULL);
 
 	info->started = now;
 	pfree(name);
 	return true;
+}
+
+/* --- background worker slots --- */
+
+/*
+ * Deals with a worker that has waited for a slot for a while, although the reserved ones have been
+ * given up.  If the group cannot work without it, ends the optional workers, which start again later.
+ */
+static void
+lack_slot(GroupWorkers *known, RaftGroup *group, RaftWorkerKind kind)
+{
+	const char *name = group->database_name;
+
+	if (!is_optional(kind))
+	{
+		raft_group_set_error(group, "out of background worker slots",
+							 "You might need to increase \"max_worker_processes\".");
+		for (int other = 0; other < RAFT_WORKER_KINDS; other++)
+		{
+			if (is_optional((RaftWorkerKind) other) && known->workers[other].handle != NULL)
+				TerminateBackgroundWorker(known->workers[other].handle);
+		}
+	}
+	if (raft_log_throttle_due(&known->workers[kind].no_slot, name))
+		ereport(WARNING,
+				(errcode(ERRCODE_CONFIGURATION_LIMIT_EXCEEDED),
+				 errmsg("out of background worker slots for the Raft group of database \"%s\"",
+						name),
+				 errdetail("Worker \"%s\" will start when a slot is free.", kinds[kind].type),
+				 errhint("You might need to increase \"max_worker_processes\".")));
+}
+
+/*
+ * Returns how many slots a group that is supposed to run needs beyond those of its live workers:
+ * one for each permanent worker that is about to be started or restarted, and one that the others
+ * use in turn.  More would leave too few for clients with PostgreSQL's default of eight.
+ */
+static int
+slots_to_reserve(const RaftGroup *group, const bool *alive)
+{
+	bool		spare_is_used = alive[RAFT_WORKER_SNAPSHOT] || alive[RAFT_WORKER_NOTIFIER] ||
+		alive[RAFT_WORKER_MAINTENANCE] || alive[RAFT_WORKER_ADOPTER];
+
+	return !alive[RAFT_WORKER_NODE] + !alive[RAFT_WORKER_FLUSHER] +
+		(!alive[RAFT_WORKER_APPLIER] && !group->is_witness) + !spare_is_used;
+}
+
+/*
+ * Occupies or gives up slots, so that we hold what the groups may need later, but none while a worker
+ * is waiting for a slot.
+ *
+ * The postmaster frees a slot some time after we have given it up, and nothing tells us when the
+ * workers of others exit.  So while a slot is missing we try again, at first very soon, since
+ * another process could take it meanwhile.
+ */
+static void
+reserve_slots(void)
+{
+	static int	retry_ms = 1;
+	MemoryContext context = MemoryContextSwitchTo(TopMemoryContext);
+	BackgroundWorkerHandle *handle;
+	int			wanted = 0;
+	bool		is_waiting = false;
+
+	for (int i = 0; i < raft_shared->n_groups; i++)
+	{
+		wanted += all_groups[i].n_reserved;
+		for (int kind = 0; kind < RAFT_WORKER_KINDS; kind++)
+			is_waiting |= all_groups[i].workers[kind].slot_wanted != 0;
+	}
+	if (is_waiting)
+		wanted = 0;
+	while (list_length(reserved_slots) < wanted && (handle = raft_occupy_worker_slot()) != NULL)
+		reserved_slots = lappend(reserved_slots, handle);
+	while (list_length(reserved_slots) > wanted)
+	{
+		TerminateBackgroundWorker(llast(reserved_slots));
+		pfree(llast(reserved_slots));
+		reserved_slots = list_delete_last(reserved_slots);
+		retry_ms = 1;
+	}
+	MemoryContextSwitchTo(context);
+
+	if (!is_waiting && list_length(reserved_slots) == wanted)
+		retry_ms = 1;
+	else
+	{
+		wake_up_at(raft_deadline_in(retry_ms));
+		retry_ms = Min(retry_ms * 2, SLOT_PATIENCE_MS);
+	}
 }
 
 /* --- crashes of the server --- */
@@ -324,7 +398,10 @@ static void
 reset_delays(GroupWorkers *known, Oid database)
 {
 	for (int kind = 0; kind < RAFT_WORKER_KINDS; kind++)
+	{
 		known->workers[kind].delay_ms = known->workers[kind].not_before = 0;
+		known->workers[kind].slot_wanted = 0;
+	}
 	if (raft_crashloop_crashes(database) > 0 && !known->workers[RAFT_WORKER_NODE].noted)
 		raft_crashloop_forget(database);
 }
@@ -408,6 +485,7 @@ manage_group(RaftGroup *group, GroupWorkers *known, RaftTime now)
 	group->restart_now = false;
 	LWLockRelease(raft_shared->lock);
 
+	known->n_reserved = 0;
 	if (state == RAFT_GROUP_FREE)
 		return false;
 
@@ -438,7 +516,9 @@ manage_group(RaftGroup *group, GroupWorkers *known, RaftTime now)
 	for (int kind = 0; kind < RAFT_WORKER_KINDS; kind++)
 	{
 		WorkerInfo *info = &known->workers[kind];
+		RaftTime	slot_wanted = info->slot_wanted != 0 ? info->slot_wanted : now;
 
+		info->slot_wanted = 0;
 		if (alive[kind] || !is_wanted(group, (RaftWorkerKind) kind, state, alive))
 			continue;
 		if (kind == RAFT_WORKER_NODE)
@@ -452,7 +532,12 @@ manage_group(RaftGroup *group, GroupWorkers *known, RaftTime now)
 		alive[kind] = info->handle != NULL;
 		if (info->not_before > now)
 			wake_up_at(info->not_before);
+		else if (!alive[kind])
+			info->slot_wanted = slot_wanted;
+		if (info->slot_wanted != 0 && now - slot_wanted >= SLOT_PATIENCE_MS * INT64CONST(1000))
+			lack_slot(known, group, (RaftWorkerKind) kind);
 	}
+	known->n_reserved = slots_to_reserve(group, alive);
 	return false;
 }
 
@@ -506,6 +591,7 @@ launcher_body(void *arg)
 									   raft_shared->n_groups * sizeof(GroupWorkers));
 	raft_crashloop_load();
 	scan_labels();
+	raft_shared->has_scanned = true;
 
 	for (;;)
 	{
@@ -514,6 +600,7 @@ launcher_body(void *arg)
 		raft_worker_end_if_asked();
 		raft_handle_interrupts();
 		manage_groups();
+		reserve_slots();
 		watch_groups();
 		pgstat_report_stat(false);
 

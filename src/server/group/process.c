@@ -14,6 +14,9 @@
 
 #include <signal.h>
 
+#include "access/xact.h"
+#include "catalog/pg_authid.h"
+#include "mb/pg_wchar.h"
 #include "miscadmin.h"
 #include "postmaster/bgworker.h"
 #include "postmaster/interrupt.h"
@@ -21,7 +24,7 @@
 #include "storage/ipc.h"
 #include "storage/latch.h"
 #include "storage/sinval.h"
-#include "utils/guc.h"
+#include "util/forced_settings.h"
 
 #define STACK_MARGIN	(64 * 1024)
 
@@ -69,6 +72,35 @@ widen_stack(void)
 	restore_stack_base(set_stack_base() - STACK_MARGIN);
 }
 
+/*
+ * Connects to the database as the bootstrap superuser, with raft_pg's own settings.
+ *
+ * InitPostgres() applies the defaults of the database and of that role, and some of them would
+ * already make it fail, so we override them beforehand.  SQL_ASCII is the one client encoding that
+ * goes with every database.  The user can only be set afterwards.
+ */
+static void
+connect_worker(Oid database)
+{
+	raft_force_settings(raft_unrestricted_settings, PGC_S_OVERRIDE);
+	if (strcmp(MyBgworkerEntry->bgw_function_name, "raft_notifier_main") != 0)
+		raft_force_settings(raft_standard_sql_settings, PGC_S_OVERRIDE);
+	SetConfigOption("lock_timeout", "0", PGC_SUSET, PGC_S_OVERRIDE);
+	SetConfigOption("client_encoding", "SQL_ASCII", PGC_SUSET, PGC_S_OVERRIDE);
+
+	BackgroundWorkerInitializeConnectionByOid(database, InvalidOid, 0);
+	if (!OidIsValid(database))
+		return;					/* then no defaults have been applied */
+
+	StartTransactionCommand();
+	SetConfigOption("client_encoding", GetDatabaseEncodingName(), PGC_SUSET, PGC_S_OVERRIDE);
+	if (GetSessionUserId() != BOOTSTRAP_SUPERUSERID)
+		SetConfigOption("session_authorization", GetUserNameFromId(BOOTSTRAP_SUPERUSERID, false),
+						PGC_SUSET, PGC_S_OVERRIDE);
+	SetConfigOption("role", "none", PGC_SUSET, PGC_S_OVERRIDE);
+	CommitTransactionCommand();
+}
+
 void
 raft_worker_run(Oid database, int exit_code, void (*body) (void *arg), void *arg)
 {
@@ -81,9 +113,7 @@ raft_worker_run(Oid database, int exit_code, void (*body) (void *arg), void *arg
 
 	PG_TRY();
 	{
-		BackgroundWorkerInitializeConnectionByOid(database, InvalidOid, 0);
-		/* the owner of the database can set another one for all sessions, on all nodes at once */
-		SetConfigOption("role", "none", PGC_SUSET, PGC_S_OVERRIDE);
+		connect_worker(database);
 		body(arg);
 	}
 	PG_CATCH();

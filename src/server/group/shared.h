@@ -16,6 +16,7 @@ typedef struct RaftShared
 	LWLock	   *lock;			/* protects the fields database .. baseline of each group */
 	slock_t		launcher_mutex;
 	Latch	   *launcher_latch; /* NULL while there is no launcher */
+	bool		has_scanned;	/* the labeled databases have got their slots */
 	int			n_groups;
 	RaftGroup	groups[FLEXIBLE_ARRAY_MEMBER];
 } RaftShared;

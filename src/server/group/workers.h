@@ -40,6 +40,12 @@ extern void raft_worker_run(Oid database, int exit_code, void (*body) (void *arg
 /* The same with exit code 0, as that worker of the database's group.  Exits if none is wanted. */
 extern void raft_group_worker_run(Oid database, RaftWorkerKind kind, void (*body) (void *group));
 
+/*
+ * Declares this process a part of the database's group: if it crashes, that counts towards the delay
+ * before the group is restarted.  Replaces the handler of SIGQUIT.  raft_group_attach() calls this.
+ */
+extern void raft_crashloop_enter(Oid database);
+
 /* Exits if SIGTERM has arrived; call it in main loops, and wherever an ERROR is caught. */
 extern void raft_worker_end_if_asked(void);
 

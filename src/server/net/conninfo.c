@@ -42,15 +42,14 @@ static const char *const location_keywords[] = {
 };
 
 /*
- * Settings of the session that serves a stream.  Every supported version of PostgreSQL must know
- * their names.  The keepalives let the other server notice that this one has vanished.
- * lock_timeout is as long as we wait for the call.  Without it, calls that we have given up would
- * pile up behind a lock until the server has no connections left.
+ * Settings of the session that serves a stream or a query, beside those that the other server
+ * forces (login.c).  Every supported version of PostgreSQL must know their names.  The keepalives
+ * let the other server notice that this one has vanished.  lock_timeout is as long as we wait for
+ * the call.  Without it, calls that we have given up would pile up behind a lock until the server
+ * has no connections left.
  */
 #define SESSION_OPTIONS \
-	"-c search_path= -c statement_timeout=0 -c lock_timeout=%d" \
-	" -c idle_in_transaction_session_timeout=0 -c idle_session_timeout=0" \
-	" -c client_min_messages=warning -c role=none" \
+	"-c search_path= -c lock_timeout=%d -c client_min_messages=warning -c role=none" \
 	" -c tcp_keepalives_idle=10 -c tcp_keepalives_interval=5 -c tcp_keepalives_count=3"
 
 /*
@@ -275,7 +274,8 @@ raft_conninfo_for_program(const char *conninfo, const char *program)
 		append_option(&text, liveness_options[i][0], liveness_options[i][1]);
 	appendStringInfo(&text, " %s", raft_conninfo_normalize(conninfo, false));
 	append_option(&text, "application_name", psprintf(RAFT_APPLICATION_NAME "%s", program));
-	append_option(&text, "options", "-c role=none");
+	append_option(&text, "options", "-c role=none -c search_path= -c lock_timeout=0");
+	append_option(&text, "client_encoding", GetDatabaseEncodingName());
 	return text.data;
 }
 

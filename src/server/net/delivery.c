@@ -112,7 +112,7 @@ raft_stream_message_length(RaftStream *stream, Size least, Size most)
 
 	if (type == 'd')
 	{
-		if (length < 4 + least || length > 4 + most)
+		if ((length < 4 + least && length != 4 + 1) || length > 4 + most)
 			raft_stream_violation(stream,
 							   psprintf("The message's length word is %u; %zu to %zu are allowed.",
 										length, 4 + least, 4 + most));
@@ -174,6 +174,15 @@ raft_stream_deliver(RaftStream *stream)
 		{
 			stream->start += length;
 			return RAFT_DELIVERY_DONE;
+		}
+
+		if (size == 1)
+		{
+			if (frame[0] != RAFT_KEEPALIVE)
+				raft_stream_violation(stream, "The message is neither a frame nor a keepalive.");
+			stream->has_keepalives = true;
+			stream->start += length;
+			continue;
 		}
 
 		if (!stream->checked)

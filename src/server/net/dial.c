@@ -285,7 +285,8 @@ begin_streaming(RaftLink *link, RaftTime now)
 	link->stats.connects++;
 	link->stats.last_connect = GetCurrentTimestamp();
 	link->since = now;
-	link->deadline = 0;
+	link->deadline = now;		/* the first keepalive is due at once */
+	link->awaits_keepalive = false;
 	link->wants = WL_SOCKET_READABLE;
 	link->stats.refused_since = 0;
 

@@ -9,7 +9,9 @@
  *
  * The right to write is assigned under a spinlock.  Each claim draws a ticket.  Only the backend
  * with the ring's newest ticket gets the ring, and only after its previous owner has released it,
- * so there are never two writers in one ring.
+ * so there are never two writers in one ring.  If the owner is stuck, the sender moves to another
+ * ring.  The old one may still get the frame that its owner was writing, which then arrives out of
+ * order, as Raft allows.
  *
  * Each run of the node worker is an epoch.  Closing the inboxes ends all streams of the epoch.
  * Each mark contains the epoch in which it was written, so that a late frame of an earlier one is
@@ -71,6 +73,9 @@ struct RaftInboxWriter
 	uint64		ticket;
 	Size		needed;			/* free bytes needed for the last frame that did not fit */
 };
+
+/* The sender of a ring whose real sender has moved to another one. */
+#define ABANDONED		PG_UINT32_MAX
 
 /* A backend serves one stream at a time. */
 static RaftInboxWriter my_writer;
@@ -190,6 +195,22 @@ claim_step(RaftInboxWriter *writer, RaftNodeId sender, Latch **owner)
 	return CLAIM_GRANTED;
 }
 
+/*
+ * Gives up the ring that we are waiting for, if there is another one, so that the next step of the
+ * claim takes that.  Caller must hold the mutex.
+ */
+static void
+abandon_ring(RaftInboxWriter *writer, RaftNodeId sender)
+{
+	Ring	   *ring = writer->ring;
+
+	pg_atomic_write_u32(&ring->sender, ABANDONED);
+	if (ring_of_sender(writer->inboxes, sender) != NULL)
+		writer->ring = NULL;
+	else
+		pg_atomic_write_u32(&ring->sender, sender);
+}
+
 static void
 report_claim_failure(ClaimResult result, RaftNodeId sender)
 {
@@ -223,6 +244,7 @@ RaftInboxWriter *
 raft_inbox_claim(RaftInboxes *inboxes, RaftNodeId sender, uint64 log_id)
 {
 	RaftInboxWriter *writer = &my_writer;
+	RaftTime	deadline = raft_deadline_in(raft_connect_timeout_ms / 4);
 	ClaimResult result;
 
 	memset(writer, 0, sizeof(*writer));
@@ -232,16 +254,23 @@ raft_inbox_claim(RaftInboxes *inboxes, RaftNodeId sender, uint64 log_id)
 	ConditionVariablePrepareToSleep(&inboxes->released);
 	for (;;)
 	{
+		long		timeout_ms = raft_remaining_ms(deadline);
 		Latch	   *owner;
 
 		SpinLockAcquire(&inboxes->mutex);
 		result = claim_step(writer, sender, &owner);
+		if (result == CLAIM_WAIT && timeout_ms == 0)
+		{
+			abandon_ring(writer, sender);
+			result = claim_step(writer, sender, &owner);
+		}
 		SpinLockRelease(&inboxes->mutex);
 
 		if (result != CLAIM_WAIT)
 			break;
 		SetLatch(owner);
-		ConditionVariableSleep(&inboxes->released, PG_WAIT_EXTENSION);
+		(void) ConditionVariableTimedSleep(&inboxes->released, timeout_ms > 0 ? timeout_ms : -1,
+										   PG_WAIT_EXTENSION);
 	}
 	ConditionVariableCancelSleep();
 

@@ -28,10 +28,11 @@ typedef struct RaftInboxWriter RaftInboxWriter; /* private to the backend */
 
 /*
  * Claims the ring of this sender.  Asks an older stream of the same sender to end, and waits
- * (interruptibly) until it has.  Raises ERROR 55000 if the inboxes are closed.  The caller must
- * check the sender's identity (raft_check_peer_log) before this call, and again after it, because
- * the older stream may have changed what we know of the sender.  log_id: identifier of the sender's
- * log, which is passed to the node worker with each frame.
+ * (interruptibly) until it has, or takes another ring after a quarter of raft_pg.connect_timeout.
+ * Raises ERROR 55000 if the inboxes are closed.  The caller must check the sender's identity
+ * (raft_check_peer_log) before this call, and again after it, because the older stream may have
+ * changed what we know of the sender.  log_id: identifier of the sender's log, which is passed to
+ * the node worker with each frame.
  */
 extern RaftInboxWriter *raft_inbox_claim(RaftInboxes *inboxes, RaftNodeId sender, uint64 log_id);
 

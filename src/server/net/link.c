@@ -16,10 +16,12 @@
  * which libpq resolves synchronously.  We therefore look them up ourselves (lookup.c), and give
  * libpq the address as well as the name.
  *
- * The peer sends nothing on this stream except its hello.  After that we read the stream only to
- * notice that it has ended.  If the peer's server raised an ERROR, the message becomes the link's
- * last_error.  We log a line when a problem with a peer begins, changes or ends, and at growing
- * intervals while it lasts.
+ * TCP cannot tell us that a proxy or the peer's backend swallows our frames, and the core expects no
+ * answer on a stream between followers.  So we send keepalives, and replace a stream on which they
+ * are not answered.  The peer sends nothing else after its hello.
+ *
+ * If the peer's server raised an ERROR, the message becomes the link's last_error.  We log a line
+ * when a problem with a peer begins, changes or ends, and at growing intervals while it lasts.
  *
  * If a peer's server refuses the stream, we retry less and less often while the reason stays the
  * same: each attempt costs the peer a backend and perhaps a line in its log, and the peer dials us
@@ -256,13 +258,39 @@ advance_streaming(RaftLink *link, RaftTime now)
 		return;
 	}
 
-	/* No data is expected.  Ignore what a later version may send. */
+	/* anything counts as a keepalive, including what a later version may send */
 	while ((size = PQgetCopyData(link->conn, &data, 1)) > 0)
+	{
 		PQfreemem(data);
+		link->awaits_keepalive = false;
+		link->deadline = now + RAFT_KEEPALIVE_INTERVAL;
+	}
 	if (size < 0)
 		raft_link_failed_at_server(link, now);
 	else
 		raft_link_pump(link, now);
+}
+
+/*
+ * Sends a keepalive, ahead of our queue, or gives up the stream if the last one is unanswered.  The
+ * time counts from the keepalive, so a pause of this process is not taken for the peer's silence.
+ */
+static void
+check_silence(RaftLink *link, RaftTime now)
+{
+	const char	keepalive = RAFT_KEEPALIVE;
+
+	if (link->awaits_keepalive)
+	{
+		raft_link_failed(link, now, "the peer does not answer keepalives");
+		return;
+	}
+	link->awaits_keepalive = true;
+	link->deadline = now + (RaftTime) RAFT_SILENCE_TIMEOUT_MS * 1000;
+	if (PQputCopyData(link->conn, &keepalive, 1) == 1)
+		raft_link_pump(link, now);
+	else
+		raft_link_failed_at_server(link, now);
 }
 
 void
@@ -293,7 +321,7 @@ RaftTime
 raft_link_deadline(const RaftLink *link)
 {
 	if (link->stats.link == RAFT_LINK_STREAMING && link->guest)
-		return link->wanted + GUEST_PATIENCE;
+		return Min(link->wanted + GUEST_PATIENCE, link->deadline);
 	return link->deadline;
 }
 
@@ -334,6 +362,7 @@ raft_link_timeout(RaftLink *link, RaftTime now)
 								 "no answer to raft.stream() within raft_pg.connect_timeout");
 			break;
 		case RAFT_LINK_STREAMING:
+			check_silence(link, now);
 			break;
 	}
 }

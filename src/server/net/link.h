@@ -56,7 +56,9 @@ typedef struct RaftLink
 
 	PGconn	   *conn;
 	bool		introduced;		/* calling: the introduction was sent */
-	RaftTime	deadline;		/* waiting: next attempt (0 = none); else when to give up */
+	bool		awaits_keepalive;	/* streaming: our keepalive has not been answered yet */
+	RaftTime	deadline;		/* waiting: next attempt (0 = none); streaming, unless
+								 * awaits_keepalive: next keepalive; else when to give up */
 	RaftTime	since;			/* streaming since */
 	RaftTime	attempted;		/* start of the last attempt */
 	int			backoff_ms;		/* back-off after the next failure */
@@ -95,7 +97,10 @@ extern void raft_link_dial(RaftLink *link, RaftTime now);
 /* Continues after a socket event. */
 extern void raft_link_advance(RaftLink *link, RaftTime now);
 
-/* Dials, gives up an attempt or closes an idle guest's stream, when the deadline has passed. */
+/*
+ * Acts when the deadline has passed: dials, sends a keepalive, gives up an attempt or a silent
+ * stream, or closes an idle guest's stream.
+ */
 extern void raft_link_timeout(RaftLink *link, RaftTime now);
 
 /* Brings the next attempt forward, and resets the back-off. */

@@ -1,10 +1,12 @@
 /*-------------------------------------------------------------------------
  *
  * login.c
- *	  Sessions of other members fire no event triggers for logins, which exist since PostgreSQL 17.
+ *	  The start of a session: makes sure that other members can connect and work, whatever clients do.
  *
- * Such a trigger may write a table.  If that is replicated, only the leader can, and no stream
- * would ever reach another node.  The group would lose its majority.
+ * A member's session is an ordinary backend, so it competes with clients for max_connections.  We
+ * keep all clients, superusers too, out of the last connections, and exempt members from the limits
+ * that PostgreSQL checks.  WAL senders have slots of their own, but max_wal_senders may be 0 or used
+ * up by others, and pg_dump cannot use them.
  *
  *-------------------------------------------------------------------------
  */
@@ -13,11 +15,28 @@
 /* See session/read_only.c. */
 #undef ENABLE_GSS
 
+#include "access/xlog.h"
 #include "libpq/libpq-be.h"
 #include "miscadmin.h"
+#include "replication/walsender.h"
+#include "server/group/shared.h"
+#include "server/net/inbox.h"
 #include "server/net/peer.h"
+#include "util/forced_settings.h"
+#include "util/pg_private.h"
 #include "utils/acl.h"
-#include "utils/guc.h"
+
+/* Connections to keep free beside those for streams.  A snapshot uses this many. */
+#define SPARE_CONNECTIONS	3
+
+/* Never keep more than this fraction of max_connections free. */
+#define MAX_RESERVED_SHARE	3
+
+/*
+ * A login trigger (PostgreSQL 17) may write a replicated table.  Only the leader can do that, so no
+ * stream would ever reach another node.
+ */
+static const RaftSetting member_settings[] = {{"event_triggers", "off"}, {NULL}};
 
 bool
 raft_login_claims_member(const Port *port)
@@ -26,7 +45,7 @@ raft_login_claims_member(const Port *port)
 		strncmp(port->application_name, RAFT_APPLICATION_NAME, strlen(RAFT_APPLICATION_NAME)) == 0;
 }
 
-/* Only roles that can read the whole server anyway may avoid a trigger by posing as a member. */
+/* Only roles that can read the whole server anyway may escape limits by posing as a member. */
 bool
 raft_login_is_member(const Port *port)
 {
@@ -36,9 +55,74 @@ raft_login_is_member(const Port *port)
 		OidIsValid(role) && (superuser_arg(role) || has_rolreplication(role));
 }
 
+/*
+ * Returns the number of connections to keep free for a group: one for each other member whose
+ * stream is not open, and the spare ones.  Until the node worker has read the configuration from
+ * the log, we assume the largest one.
+ */
+static int
+connections_for_group(RaftGroup *group)
+{
+	RaftGroupMember *members;
+	int			n_members = raft_group_get_members(group, &members);
+	int			n = SPARE_CONNECTIONS;
+
+	if (n_members == 0)
+		return n + raft_max_members - 1;
+	for (int i = 0; i < n_members; i++)
+		n += members[i].id != group->node_id && !raft_inbox_connected(group->inboxes, members[i].id);
+	return n;
+}
+
+/*
+ * Returns the number of connections to keep free for all groups of this server.  After a restart,
+ * connection pools arrive before the launcher has found the groups, so then we assume one.  The
+ * slots are read without their lock, since an estimate is enough.
+ */
+static int
+reserved_connections(void)
+{
+	int			n = raft_shared->has_scanned ? 0 : SPARE_CONNECTIONS + raft_max_members - 1;
+
+	for (int i = 0; i < raft_shared->n_groups; i++)
+	{
+		if (OidIsValid(raft_shared->groups[i].database))
+			n += connections_for_group(&raft_shared->groups[i]);
+	}
+	return Min(n, MaxConnections / MAX_RESERVED_SHARE);
+}
+
+/* Ends a client's session if it has taken a connection that members may need. */
+static void
+check_free_connections(Oid role)
+{
+	int			reserved = RecoveryInProgress() || IsBinaryUpgrade ? 0 : reserved_connections();
+
+	if (reserved > 0 && !raft_have_free_connections(role, reserved))
+		ereport(FATAL,
+				(errcode(ERRCODE_TOO_MANY_CONNECTIONS),
+				 errmsg("remaining connection slots are reserved"),
+				 errdetail("Besides those that PostgreSQL reserves, %d are kept free for the members of Raft groups.",
+						   reserved),
+				 errhint("You might need to increase \"max_connections\".")));
+}
+
 void
 raft_login_authenticated(const Port *port)
 {
-	if (GetConfigOption("event_triggers", true, false) != NULL && raft_login_is_member(port))
-		SetConfigOption("event_triggers", "off", PGC_SUSET, PGC_S_OVERRIDE);
+	Oid			role = get_role_oid(port->user_name, true);
+
+	if (am_walsender || !OidIsValid(role))
+		return;
+	if (!raft_login_is_member(port))
+	{
+		check_free_connections(role);
+		return;
+	}
+	raft_skip_connection_limits();
+
+	/* not PGC_S_OVERRIDE, so that raft_check() can still compare the configured values */
+	raft_force_settings(raft_unrestricted_settings, PGC_S_SESSION);
+	raft_force_settings(raft_standard_sql_settings, PGC_S_SESSION);
+	raft_force_settings(member_settings, PGC_S_SESSION);
 }

@@ -20,13 +20,24 @@
 /* Prefix of the application_name of each session that a member opens to another one. */
 #define RAFT_APPLICATION_NAME	"raft_pg: "
 
+/*
+ * A stream's sender asks for a sign of life when it has had none for RAFT_KEEPALIVE_INTERVAL.  Each
+ * end gives up after RAFT_SILENCE_TIMEOUT_MS without one.
+ */
+#define RAFT_KEEPALIVE_INTERVAL		(1000 * 1000)	/* microseconds */
+#define RAFT_SILENCE_TIMEOUT_MS		(5 * Max(raft_connect_timeout_ms, 1000))
+
 struct Port;
 
 /* Does a login have that application_name?  And has it also a role with which members connect? */
 extern bool raft_login_claims_member(const struct Port *port);
 extern bool raft_login_is_member(const struct Port *port);
 
-/* Turns event triggers off if this is such a session. */
+/*
+ * Called when a new session has been authenticated.  If it is another member's, forces its settings
+ * and exempts it from connection limits.  If it is a client's, raises FATAL 53300 when the remaining
+ * connections are reserved for members.
+ */
 extern void raft_login_authenticated(const struct Port *port);
 
 typedef struct RaftPeers RaftPeers;

@@ -35,6 +35,7 @@
 #undef ENABLE_GSS
 
 #include "server/group/workers.h"
+#include "server/net/peer.h"
 #include "server/net/refusals.h"
 #include "server/net/shutdown.h"
 #include "server/net/stream.h"
@@ -141,6 +142,7 @@ receive(RaftStream *stream)
 	if (n > 0)
 	{
 		stream->end += n;
+		stream->received_at = raft_now();
 		return true;
 	}
 	if (n < 0 && (errno == EAGAIN || errno == EWOULDBLOCK || errno == EINTR))
@@ -200,6 +202,44 @@ handle_interrupts(RaftStream *stream)
 						stream->caller.name)));
 }
 
+/*
+ * Tells a sender that uses keepalives that its bytes arrive.  Frames are answered too, twice per
+ * interval at most, because on a slow network a keepalive can wait behind them for long.  Never
+ * blocks, and queues no second answer for a sender that does not read.
+ */
+static void
+answer_keepalive(RaftStream *stream)
+{
+	const char	keepalive = RAFT_KEEPALIVE;
+
+	if (!stream->has_keepalives ||
+		stream->received_at < stream->answered_at + RAFT_KEEPALIVE_INTERVAL / 2)
+		return;
+	stream->answered_at = stream->received_at;
+	if (!pq_is_send_pending())
+		pq_putmessage_noblock('d', &keepalive, 1);
+	(void) pq_flush_if_writable();
+}
+
+/*
+ * Ends the stream if the sender's keepalives have ceased: a proxy may keep our end open forever.
+ * Otherwise returns timeout_ms (-1 = none), shortened to the time at which that would be so.
+ */
+static long
+check_silence(RaftStream *stream, long timeout_ms)
+{
+	long		left = raft_remaining_ms(stream->received_at + RAFT_KEEPALIVE_INTERVAL +
+										 (RaftTime) RAFT_SILENCE_TIMEOUT_MS * 1000);
+
+	if (!stream->has_keepalives)
+		return timeout_ms;
+	if (left == 0)
+		ereport(ERROR,
+				(errcode(ERRCODE_CONNECTION_FAILURE),
+				 errmsg("stream of Raft node \"%s\" has gone silent", stream->caller.name)));
+	return timeout_ms < 0 ? left : Min(timeout_ms, left);
+}
+
 /* Returns when the peer has ended the stream with a CopyDone. */
 static void
 stream_loop(RaftStream *stream)
@@ -226,12 +266,13 @@ stream_loop(RaftStream *stream)
 
 		if (delivery == RAFT_DELIVERY_DONE)
 			return;
+		answer_keepalive(stream);
 		if (delivery == RAFT_DELIVERY_STUCK)
 			(void) WaitLatch(MyLatch,
 							 WL_LATCH_SET | WL_EXIT_ON_PM_DEATH | (timeout_ms < 0 ? 0 : WL_TIMEOUT),
 							 timeout_ms, stream_wait_event());
 		else if (!receive(stream))
-			wait_for_bytes(timeout_ms);
+			wait_for_bytes(check_silence(stream, timeout_ms));
 	}
 }
 
@@ -379,6 +420,7 @@ static void
 run_stream(RaftStream *stream)
 {
 	stream->entries = palloc(sizeof(RaftEntry) * RAFT_MAX_MESSAGE_ENTRIES);
+	raft_crashloop_enter(MyDatabaseId);
 
 	PopActiveSnapshot();
 	leave_transaction();

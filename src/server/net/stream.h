@@ -39,6 +39,10 @@ typedef struct RaftStream
 	bool		news;			/* the node worker must be woken */
 	RaftEntry  *entries;		/* scratch for the check */
 
+	bool		has_keepalives; /* the sender has sent one */
+	RaftTime	received_at;	/* when bytes last arrived */
+	RaftTime	answered_at;	/* when we last sent a keepalive */
+
 	RaftHighWater marks;
 } RaftStream;
 
@@ -52,7 +56,7 @@ typedef enum RaftDelivery
 
 /*
  * Returns the length of the message at start, including its header.  Raises ERROR 08P01 unless its
- * type is valid and its contents have between least and most bytes.
+ * type is valid and its contents have between least and most bytes, or one as in a keepalive.
  */
 extern uint32 raft_stream_message_length(RaftStream *stream, Size least, Size most);
 

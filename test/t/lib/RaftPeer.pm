@@ -19,9 +19,11 @@ use warnings;
 
 use IO::Select;
 use IO::Socket::UNIX;
+use List::Util qw(max);
 use PostgreSQL::Test::Utils;
 use RaftFrame;
 use Socket;
+use Time::HiRes ();
 
 use constant { PORT => 5432, PATIENCE => 60 };
 
@@ -71,14 +73,22 @@ sub read_bytes
 	return substr($self->{buffer}, 0, $n, '');
 }
 
-# (type, body), or nothing.
+# (type, body), or nothing.  Keepalives are answered, and not returned.
 sub read_message
 {
 	my ($self, $timeout) = @_;
-	my $header = $self->read_bytes(5, $timeout) // return;
-	my ($type, $length) = unpack('a N', $header);
+	my $deadline = Time::HiRes::time() + ($timeout // PATIENCE);
 
-	return ($type, $self->read_bytes($length - 4));
+	while (defined(my $header = $self->read_bytes(5, max(0, $deadline - Time::HiRes::time()))))
+	{
+		my ($type, $length) = unpack('a N', $header);
+		my $body = $self->read_bytes($length - 4);
+
+		return ($type, $body) if $type ne 'd' || ($body // '') ne 'k';
+		local $SIG{PIPE} = 'IGNORE';
+		$self->write_message('d', 'k');
+	}
+	return;
 }
 
 sub write_message

@@ -1,0 +1,102 @@
+/*-------------------------------------------------------------------------
+ *
+ * forced_settings.c
+ *	  Settings that raft_pg's own processes do not take from the server, a database or a role.
+ *
+ * Defaults are chosen for clients, who can override them.  The owner of the database, who need not
+ * be a superuser, can change most of them on all nodes with one statement.  If that stopped the
+ * workers or the members' sessions, the group could no longer commit the remedy.
+ *
+ * Settings that only affect speed or logging, such as maintenance_work_mem, are left alone.  The
+ * test 094_lifecycle_any_setting.pl lists them, and fails if PostgreSQL has one that is in neither
+ * list.
+ *
+ *-------------------------------------------------------------------------
+ */
+#include "util/forced_settings.h"
+
+/* For every background worker, and for the sessions that other members open. */
+const RaftSetting raft_unrestricted_settings[] = {
+	/* limits */
+	{"statement_timeout", "0"},
+	{"transaction_timeout", "0"},
+	{"idle_in_transaction_session_timeout", "0"},
+	{"idle_session_timeout", "0"},
+	{"tcp_user_timeout", "0"},
+	{"temp_file_limit", "-1"},
+	{"restrict_nonsystem_relation_kind", ""},
+	{"exit_on_error", "off"},
+
+	/* delays; a synchronous standby of this server may be absent */
+	{"post_auth_delay", "0"},
+	{"vacuum_cost_delay", "0"},
+	{"synchronous_commit", "local"},
+
+	/* transactions */
+	{"default_transaction_isolation", "read committed"},
+	{"default_transaction_read_only", "off"},
+	{"default_transaction_deferrable", "off"},
+	{"raft_pg.linearizable_reads", "off"},
+	{"raft_pg.request_id", ""},
+
+	/* libraries and parallel workers that may not be available */
+	{"session_preload_libraries", ""},
+	{"local_preload_libraries", ""},
+	{"jit", "off"},
+	{"max_parallel_workers_per_gather", "0"},
+	{"force_parallel_mode", "off"},
+	{"debug_parallel_query", "off"},
+
+	/* damage must be noticed, not replicated; a snapshot watches pg_stat_activity for progress */
+	{"zero_damaged_pages", "off"},
+	{"ignore_checksum_failure", "off"},
+	{"track_activities", "on"},
+	{NULL}
+};
+
+/* For the same, except the notifier, which calls the application's functions like a session. */
+const RaftSetting raft_standard_sql_settings[] = {
+	/* statements */
+	{"standard_conforming_strings", "on"},
+	{"backslash_quote", "safe_encoding"},
+	{"transform_null_equals", "off"},
+	{"quote_all_identifiers", "off"},
+	{"gin_fuzzy_search_limit", "0"},
+	{"row_security", "on"},
+	{"lo_compat_privileges", "off"},
+	{"session_replication_role", "origin"},
+	{"raft_pg.local_writes", "off"},
+	{"raft_pg.forward_proposals", "on"},
+	{"raft_pg.propose_timeout", "30s"},
+
+	/* new objects */
+	{"default_table_access_method", "heap"},
+	{"default_tablespace", ""},
+	{"allow_system_table_mods", "off"},
+	{"createrole_self_grant", ""},
+	{"icu_validation_level", "warning"},
+
+	/* input and output of values */
+	{"array_nulls", "on"},
+	{"bytea_output", "hex"},
+	{"datestyle", "ISO, MDY"},
+	{"extra_float_digits", "1"},
+	{"intervalstyle", "postgres"},
+	{"lc_monetary", "C"},
+	{"xmlbinary", "base64"},
+	{"xmloption", "content"},
+	{NULL}
+};
+
+void
+raft_force_settings(const RaftSetting *settings, GucSource source)
+{
+	for (const RaftSetting *setting = settings; setting->name != NULL; setting++)
+	{
+		/* those of a library do not exist before it is loaded, but get a placeholder */
+		if (strchr(setting->name, '.') != NULL)
+			SetConfigOption(setting->name, setting->value, PGC_SUSET, source);
+		else if (GetConfigOption(setting->name, true, false) != NULL)
+			SetConfigOption(setting->name, setting->value, PGC_SU_BACKEND, source);
+	}
+}

@@ -33,7 +33,6 @@ write_names();
 $ENV{RAFT_TEST_NAMES} = $names;
 
 my $cluster = RaftCluster->new(
-	commands_only => 1,
 	proxy => 1,
 	hosts => { map { $_ => "raft-$_" } qw(a b c) });
 

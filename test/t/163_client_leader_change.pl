@@ -14,24 +14,23 @@ use Test::More;
 
 chomp(my $headers = `pg_config --includedir-server`);
 my $watcher = RaftPreload::compile('watcher', '-isystem', $headers);
-my $cluster = RaftCluster->new(commands_only => 1, settings => { 'shared_preload_libraries' => "raft_pg, $watcher" });
+my $cluster = RaftCluster->new(settings => { 'shared_preload_libraries' => "raft_pg, $watcher" });
 my $leader  = $cluster->start;
 my ($next, $third) = $cluster->others($leader);
 
-foreach my $name ($cluster->names)
-{
-	$cluster->node($name)->safe_psql(
-		'postgres', qq{
-		CREATE FUNCTION watcher_state() RETURNS text AS '$watcher' LANGUAGE c;
-		CREATE FUNCTION watcher_wait(integer) RETURNS boolean AS '$watcher' LANGUAGE c;
-		CREATE ROLE app;
-		CREATE TABLE told (id serial, is_leader boolean, term bigint, who text);
-		GRANT ALL ON told, told_id_seq TO app;
-		CREATE FUNCTION tell(boolean, bigint) RETURNS void LANGUAGE sql
-			AS 'INSERT INTO public.told (is_leader, term, who) VALUES (\$1, \$2, current_user)';
-		ALTER FUNCTION tell OWNER TO app;
-		ALTER DATABASE postgres SET raft_pg.on_leader_change = 'public.tell'});
-}
+# The function takes its notes on each node for itself, since it is also called on followers.
+$cluster->define(
+	qq{
+	CREATE FUNCTION watcher_state() RETURNS text AS '$watcher' LANGUAGE c;
+	CREATE FUNCTION watcher_wait(integer) RETURNS boolean AS '$watcher' LANGUAGE c;
+	CREATE ROLE app;
+	CREATE TABLE told (id serial, is_leader boolean, term bigint, who text);
+	GRANT ALL ON told, told_id_seq TO app;
+	CREATE FUNCTION tell(boolean, bigint) RETURNS void LANGUAGE sql SET raft_pg.local_writes = on
+		AS 'INSERT INTO public.told (is_leader, term, who) VALUES (\$1, \$2, current_user)';
+	ALTER FUNCTION tell OWNER TO app;
+	ALTER DATABASE postgres SET raft_pg.on_leader_change = 'public.tell'});
+$cluster->locally($_, 'GRANT SET ON PARAMETER raft_pg.local_writes TO app') foreach $cluster->names;
 
 # Waits for the next notification that matches, and returns it.
 sub notified
@@ -122,26 +121,28 @@ ok( $cluster->wait_until(
 
 # --- a function that fails, and one that does not end ---
 
-$cluster->value(
+$cluster->locally(
 	$third, q{CREATE OR REPLACE FUNCTION tell(boolean, bigint) RETURNS void LANGUAGE plpgsql
+	SET raft_pg.local_writes = on
 	AS 'BEGIN IF $1 THEN PERFORM 1 / count(*) FROM public.ready; END IF;
 		INSERT INTO public.told (is_leader) VALUES ($1); END'}
 );
-$cluster->value($third, 'CREATE TABLE ready (x integer); GRANT SELECT ON ready TO app');
+$cluster->locally($third, 'CREATE TABLE ready (x integer); GRANT SELECT ON ready TO app');
 is($cluster->value($next, "SELECT leader FROM raft_transfer_leadership('$third')"),
 	$third, 'the third node becomes leader');
 ok( $cluster->wait_until(
 		'the error',
 		sub { slurp_file($cluster->node($third)->logfile) =~ /ERROR:  division by zero/ }),
 	'where the function fails');
-$cluster->value($third, 'INSERT INTO ready VALUES (1)');
+$cluster->locally($third, 'INSERT INTO ready VALUES (1)');
 ok($cluster->wait_until('the function', sub { told($third) =~ /true$/ }),
 	'it is called again until it succeeds');
 my $errors = () = slurp_file($cluster->node($third)->logfile) =~ /ERROR:  division by zero/g;
 is($errors, 1, 'the error is logged once');
 
-$cluster->value(
+$cluster->locally(
 	$leader, q{CREATE OR REPLACE FUNCTION tell(boolean, bigint) RETURNS void LANGUAGE plpgsql
+	SET raft_pg.local_writes = on
 	AS 'BEGIN IF $1 THEN PERFORM pg_sleep(1000); END IF;
 		INSERT INTO public.told (is_leader) VALUES ($1); END'}
 );
@@ -164,7 +165,7 @@ like(told($leader), qr/false$/, 'and nothing else');
 
 # --- a leader that dies ---
 
-$cluster->value($next, 'TRUNCATE told');
+$cluster->locally($next, 'TRUNCATE told');
 ok($cluster->kill9($next), 'the leader dies');
 my $new = $cluster->wait_leader($leader, $third);
 is( notified($client{$new}, sub { $_[0]{is_leader} && $_[0]{leader} eq $new }),

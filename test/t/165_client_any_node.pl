@@ -11,7 +11,7 @@ use RaftCluster;
 use RaftLoad;
 use Test::More;
 
-my $cluster = RaftCluster->new(commands_only => 1, proxy => 1, settings => { 'raft_pg.max_apply_delay' => -1 });
+my $cluster = RaftCluster->new(proxy => 1, settings => { 'raft_pg.max_apply_delay' => -1 });
 my $leader  = $cluster->start;
 my ($follower, $other) = $cluster->others($leader);
 
@@ -72,8 +72,8 @@ is(sql($follower, "SELECT role FROM raft.members WHERE node = '$leader'"),
 is($cluster->client($follower)->query("SELECT raft_remove_node('nobody')")->{error}{C},
 	'42704', 'errors come back');
 sql($follower, "SELECT raft_alter_node('$leader', role => 'voter')");
-sql($_,        'CREATE ROLE watcher LOGIN IN ROLE pg_monitor') foreach $cluster->names;
-is($cluster->value($_, 'SELECT count(*) FROM raft_verify() WHERE equal', user => 'watcher'),
+$cluster->define('CREATE ROLE watcher LOGIN IN ROLE pg_monitor');
+is($cluster->value($_, 'SELECT count(*) FROM raft_verify() WHERE equal AND table_name = $$public.commands$$', user => 'watcher'),
 	3, "$_ compares the tables of all members")
   foreach $cluster->names;
 

@@ -8,9 +8,10 @@ use FindBin;
 use lib "$FindBin::RealBin/lib";
 use PostgreSQL::Test::Utils;
 use RaftCluster;
+use RaftDirectory;
 use Test::More;
 
-my $cluster = RaftCluster->new(commands_only => 1, settings => { 'log_min_messages' => 'warning' });
+my $cluster = RaftCluster->new(settings => { 'log_min_messages' => 'warning' });
 my $leader  = $cluster->start;
 my ($stopped, $other) = $cluster->others($leader);
 my %from;
@@ -105,12 +106,11 @@ ok( $cluster->wait_until(
 
 # --- a role that lacks a privilege ---
 
-$cluster->node($other)->safe_psql(
-	'postgres', q{
+$cluster->define(
+	q{
 	CREATE ROLE plain LOGIN;
 	GRANT USAGE ON SCHEMA raft TO plain;
-	GRANT EXECUTE ON PROCEDURE raft.stream TO plain;
-});
+	GRANT EXECUTE ON PROCEDURE raft.stream TO plain});
 mark();
 is(ask_for_stream($other, user => 'plain'),
 	30, 'a role that may not open streams is refused every time');
@@ -119,27 +119,23 @@ few($other, $of_error, 4, 'which the log says once');
 # --- an applier that cannot proceed ---
 
 mark();
-$cluster->node($other)
-  ->safe_psql('postgres', 'ALTER FUNCTION apply_command(bigint, bytea) RENAME TO away');
+$cluster->locally($other, 'ALTER FUNCTION apply_command(bigint, bytea) RENAME TO away');
 $cluster->propose($leader, 'without the function');
 ok( $cluster->wait_until(
 		'retries',
 		sub { ($cluster->value($other, 'SELECT apply_retries FROM pg_stat_raft') // 0) >= 6 }),
 	'an applier fails again and again');
 few($other, $of_error, 6, 'which the log says once');
-$cluster->node($other)
-  ->safe_psql('postgres', 'ALTER FUNCTION away(bigint, bytea) RENAME TO apply_command');
+$cluster->locally($other, 'ALTER FUNCTION away(bigint, bytea) RENAME TO apply_command');
 ok($cluster->wait_same_state,                 'it continues');
 ok(lines($other, qr/LOG: .*applier resumed/), 'and so says the log');
 
-# --- a member that lost its log ---
+# --- a member that is refused ---
 
 mark();
-$cluster->node($stopped)
-  ->safe_psql('postgres', 'SELECT raft_stop(); SELECT raft_leave(); CREATE EXTENSION raft_pg');
-$cluster->start_groups($stopped);
+RaftDirectory::forget_a_start($cluster, $stopped);
 ok(wait_failures($stopped, $leader, 6),
-	'a member that has lost its log tries to reach the others again and again');
+	'a member whose disk was set back tries to reach the others again and again');
 few($leader,  qr/ (?:ERROR|FATAL): /,  4, 'their logs get a few errors');
 few($stopped, qr/Raft node "$leader"/, 4, 'and so does its own');
 

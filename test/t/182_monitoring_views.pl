@@ -9,10 +9,11 @@ use FindBin;
 use lib "$FindBin::RealBin/lib";
 use PostgreSQL::Test::Utils;
 use RaftCluster;
+use RaftDirectory;
 use Test::More;
 
 my $cluster =
-  RaftCluster->new(commands_only => 1, settings => { 'raft_pg.log_size' => '4MB', 'raft_pg.max_apply_delay' => -1 });
+  RaftCluster->new(settings => { 'raft_pg.log_size' => '4MB', 'raft_pg.max_apply_delay' => -1 });
 my $leader = $cluster->start;
 
 sub peer
@@ -127,21 +128,18 @@ $leader = $cluster->wait_leader;
 ($away, $other) = $cluster->others($leader);
 ok($cluster->wait_until('its streams', sub { !defined $cluster->state($other)->{error} }),
 	'a member has no trouble');
-$cluster->node($other)->safe_psql('postgres', "ALTER FUNCTION $function RENAME TO away");
+$cluster->locally($other, "ALTER FUNCTION $function RENAME TO away");
 ok($cluster->propose($leader, 'without the function'), 'its apply function is gone');
 ok( $cluster->wait_until(
 		'the error', sub { ($cluster->state($other)->{error} // '') =~ /applier.*apply_command/ }),
 	'raft_state() says why it cannot continue');
-$cluster->node($other)
-  ->safe_psql('postgres', 'ALTER FUNCTION away(bigint, bytea) RENAME TO apply_command');
+$cluster->locally($other, 'ALTER FUNCTION away(bigint, bytea) RENAME TO apply_command');
 ok($cluster->wait_until('no error', sub { !defined $cluster->state($other)->{error} }),
 	'and nothing once it can');
 
 # --- a member that is refused ---
 
-$cluster->node($away)
-  ->safe_psql('postgres', 'SELECT raft_stop(); SELECT raft_leave(); CREATE EXTENSION raft_pg');
-$cluster->start_groups($away);
+RaftDirectory::forget_a_start($cluster, $away);
 ok( $cluster->wait_until(
 		'the refusals',
 		sub {

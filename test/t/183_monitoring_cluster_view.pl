@@ -7,9 +7,10 @@ use warnings;
 use FindBin;
 use lib "$FindBin::RealBin/lib";
 use RaftCluster;
+use RaftDirectory;
 use Test::More;
 
-my $cluster = RaftCluster->new(commands_only => 1, settings => { 'raft_pg.connect_timeout' => '4s' });
+my $cluster = RaftCluster->new(settings => { 'raft_pg.connect_timeout' => '4s' });
 my $leader  = $cluster->start;
 my ($away, $other) = $cluster->others($leader);
 
@@ -197,12 +198,10 @@ $leader = $cluster->wait_leader;
 
 # --- a member that is refused ---
 
-$cluster->node($away)
-  ->safe_psql('postgres', 'SELECT raft_stop(); SELECT raft_leave(); CREATE EXTENSION raft_pg');
-$cluster->start_groups($away);
+RaftDirectory::forget_a_start($cluster, $away);
 $view = wait_view(
 	$other,
-	'a member has lost its log: the reason says who refuses it',
+	'the disk of a member was set back: the reason says who refuses it',
 	sub { ($_[0]{$away}{reason} // '') =~ /node "$leader" refuses this node: / });
 is("$view->{$away}{state} " . ($view->{$away}{has_quorum} ? 1 : 0),
 	'running 0', 'it runs, and has no quorum');

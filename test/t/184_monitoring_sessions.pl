@@ -10,7 +10,7 @@ use lib "$FindBin::RealBin/lib";
 use RaftCluster;
 use Test::More;
 
-my $cluster = RaftCluster->new(commands_only => 1);
+my $cluster = RaftCluster->new;
 my $leader  = $cluster->start;
 my @others  = $cluster->others($leader);
 

@@ -10,7 +10,7 @@ use RaftCluster;
 use RaftInjection;
 use Test::More;
 
-my $cluster = RaftCluster->new(commands_only => 1);
+my $cluster = RaftCluster->new;
 my $leader  = $cluster->start;
 my $stop    = RaftInjection->new($cluster, $leader);
 my $term    = $cluster->state($leader)->{term};

@@ -11,6 +11,7 @@ use RaftCluster;
 use RaftInjection;
 use Test::More;
 
+# Only in a group for commands only can the first members begin with different objects.
 my $cluster = RaftCluster->new(commands_only => 1, nodes => [qw(a b)]);
 $cluster->start_servers;
 $cluster->create_state('a');
@@ -47,6 +48,7 @@ ok( $cluster->wait_until(
 			return 0;
 		}),
 	'the node with the tables leads');
+is($cluster->differences('a'), 'no answer', 'nodes without tables to compare are not taken for equal');
 $cluster->value('a', q{SELECT raft_add_table('commands')});
 $cluster->value('a', q{SELECT raft_set_apply('apply_command')});
 ok($cluster->propose('a', "command $_"), 'it takes a command') foreach 1 .. 3;

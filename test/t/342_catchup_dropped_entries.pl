@@ -11,7 +11,6 @@ use RaftInjection;
 use Test::More;
 
 my $cluster = RaftCluster->new(
-	commands_only => 1,
 	nodes    => [qw(a b c)],
 	spares   => ['d'],
 	settings => {
@@ -110,8 +109,6 @@ like(
 # A server that joins now needs what is no longer in any log.
 my $joining = 'd';
 $cluster->start_spares($joining);
-$cluster->node($joining)
-  ->safe_psql('postgres', 'DROP TABLE commands; DROP FUNCTION apply_command(bigint, bytea)');
 $cluster->node($joining)
   ->safe_psql('postgres',
 	"SELECT raft_start('d', join_to => '" . $cluster->conninfo($other) . "')");

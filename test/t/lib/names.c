@@ -7,13 +7,14 @@
  * milliseconds, and the addresses.  "again" instead of an address means that the name service
  * is down; no address means that the name does not exist.  Other names are looked up by the C
  * library.  Each simulated lookup is written to $RAFT_TEST_NAMES.log, with the kind of thread that
- * it has blocked.
+ * it has blocked.  Those of pg_dump, which a snapshot runs, are not: it is no process of the server.
  *
  *-------------------------------------------------------------------------
  */
 #define _GNU_SOURCE
 
 #include <dlfcn.h>
+#include <errno.h>
 #include <netdb.h>
 #include <pthread.h>
 #include <stdio.h>
@@ -24,11 +25,13 @@
 typedef int (*Resolver) (const char *, const char *, const struct addrinfo *, struct addrinfo **);
 
 static pthread_t main_thread;
+static int	is_pg_dump;
 
 __attribute__((constructor)) static void
 remember_main_thread(void)
 {
 	main_thread = pthread_self();
+	is_pg_dump = strcmp(program_invocation_short_name, "pg_dump") == 0;
 }
 
 /* Returns the rest of the name's line; false if the name is not in the file. */
@@ -78,7 +81,8 @@ getaddrinfo(const char *name, const char *service, const struct addrinfo *hints,
 
 	if (name == NULL || !find(name, line, sizeof(line)))
 		return resolver(name, service, hints, result);
-	note(name);
+	if (!is_pg_dump)
+		note(name);
 
 	ms = strtol(strtok_r(line, " \n", &rest), NULL, 10);
 	delay.tv_sec = ms / 1000;

@@ -225,7 +225,7 @@ like(error_of(session($leader), q{ALTER ROLE raft VALID UNTIL '2999-01-01'}),
 
 # --- connections and background workers ---
 
-sql($leader, 'ALTER DATABASE postgres CONNECTION LIMIT 5');
+sql($leader, 'ALTER DATABASE postgres CONNECTION LIMIT 1; ALTER ROLE raft CONNECTION LIMIT 0');
 $cluster->catch_up;
 
 # Superusers, whom no limit of PostgreSQL keeps from the last connection.

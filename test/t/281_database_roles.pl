@@ -256,8 +256,7 @@ like(
 	"the members are not locked out by $_")
   foreach 'DROP ROLE member', 'ALTER ROLE member RENAME TO x', 'ALTER ROLE member NOLOGIN',
   'ALTER ROLE member NOREPLICATION',                 q{ALTER ROLE member VALID UNTIL '2001-01-01'},
-  'REVOKE CONNECT ON DATABASE postgres FROM PUBLIC; REVOKE CONNECT ON DATABASE postgres FROM member',
-  'ALTER DATABASE postgres CONNECTION LIMIT 1';
+  'REVOKE CONNECT ON DATABASE postgres FROM PUBLIC; REVOKE CONNECT ON DATABASE postgres FROM member';
 
 # --- roles that only one server has ---
 

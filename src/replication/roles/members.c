@@ -32,9 +32,6 @@
 #include "utils/syscache.h"
 #include "utils/timestamp.h"
 
-/* From each other member: a stream, and a session for a snapshot or a question. */
-#define CONNECTIONS_PER_MEMBER	2
-
 /* Frees the options. */
 static char *
 take_option(PQconninfoOption *options, const char *keyword)
@@ -100,25 +97,6 @@ raft_own_member_role(void)
 	return member == NULL ? NULL : raft_conninfo_role(member->conninfo);
 }
 
-static bool
-is_too_low(int limit)
-{
-	RaftGroupMember *members;
-	RaftNodeId	self;
-
-	return limit >= 0 && limit < CONNECTIONS_PER_MEMBER * (get_members(&members, &self) - 1);
-}
-
-static int
-database_limit(void)
-{
-	HeapTuple	row = SearchSysCacheCopy1(DATABASEOID, ObjectIdGetDatum(MyDatabaseId));
-
-	if (!HeapTupleIsValid(row))
-		elog(ERROR, "cache lookup failed for database %u", MyDatabaseId);
-	return ((Form_pg_database) GETSTRUCT(row))->datconnlimit;
-}
-
 const char *
 raft_member_role_problem(Oid role, bool is_changed)
 {
@@ -143,8 +121,6 @@ raft_member_role_problem(Oid role, bool is_changed)
 		return "It would lack the REPLICATION attribute.";
 	if (raft_database_aclcheck(MyDatabaseId, role, ACL_CONNECT) != ACLCHECK_OK)
 		return "It would lack the CONNECT privilege on the database.";
-	if (is_too_low(form->rolconnlimit) || is_too_low(database_limit()))
-		return "The connection limit would be too low.";
 	return NULL;
 }
 

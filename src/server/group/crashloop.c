@@ -5,7 +5,7 @@
  *
  * Shared memory does not survive a crash.  Without these notes the launcher would immediately
  * restart the group that caused it, over and over, and the server, with all its other databases,
- * would spend its time in recovery.  So before the launcher starts a node worker, it writes a note
+ * would spend its time in recovery.  So when the launcher starts a node worker, it writes a note
  * to a file, and removes it when the worker has exited without a crash or has run for a while.
  * Notes that the launcher finds at its own start stand for crashes.
  *

@@ -238,16 +238,14 @@ start_worker(WorkerInfo *info, RaftGroup *group, Oid database, RaftWorkerKind ki
 	strlcpy(group->database_name, name, sizeof(group->database_name));
 	SpinLockRelease(&group->mutex);
 
-	/* write the note before the worker can cause a crash */
-	if (kind == RAFT_WORKER_NODE)
+	info->done = count_done(group, kind);
+	info->handle = raft_worker_start(group, kind, 0);
+	if (info->handle != NULL && kind == RAFT_WORKER_NODE)
 	{
 		raft_crashloop_note(database);
 		info->noted = true;
 		info->crash_delay_set = false;
 	}
-
-	info->done = count_done(group, kind);
-	info->handle = raft_worker_start(group, kind, 0);
 	if (info->handle != NULL && raft_log_throttle_end(&info->no_slot) && !is_optional(kind))
 		raft_group_set_error(group, NULL, NULL);
 

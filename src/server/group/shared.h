@@ -71,7 +71,7 @@ extern int	raft_crashloop_crashes(Oid database);
 /* The resulting delay before the next start, in seconds. */
 extern int	raft_crashloop_delay_s(Oid database);
 
-/* Call these before starting the node worker, and when that start has not caused a crash. */
+/* Call these on starting the node worker, and when that start has not caused a crash. */
 extern void raft_crashloop_note(Oid database);
 extern void raft_crashloop_forget(Oid database);
 

@@ -1,6 +1,9 @@
 # All members are needed to form a group: until the configuration records their logs, there is no
 # leader while one of them is down, and a member may be created anew.  After that two of three are
 # enough, and a member that has lost its log is refused, even by one that it has never connected to.
+#
+# This is tested with both kinds of group, because they differ here: the members of a replicated
+# database ask each other before they create their logs, and those for commands only do not.
 
 use strict;
 use warnings;
@@ -10,7 +13,7 @@ use lib "$FindBin::RealBin/lib";
 use RaftCluster;
 use Test::More;
 
-my $cluster = RaftCluster->new(commands_only => 1, proxy => 1);
+my ($cluster, $commands_only);
 
 sub link_of
 {
@@ -22,102 +25,154 @@ sub link_of
 sub never_led
 {
 	my ($when, @names) = @_;
-	is($cluster->value($_, 'SELECT leaderships FROM pg_stat_raft'), 0, "$_ never led, $when")
+	is($cluster->value($_, 'SELECT coalesce(leaderships, 0) FROM pg_stat_raft'),
+		0, "$_ never led, $when")
 	  foreach @names;
 	return;
 }
 
-# --- one member is down ---
-
-# Connections from c to b are cut, so b does not learn which log c has.
-$cluster->proxy->command('cut', 'c', 'b');
-$cluster->start_servers;
-$cluster->create_state;
-$cluster->start_groups(qw(a b));
-foreach my $name (qw(a b))
+sub says
 {
-	ok( $cluster->wait_until(
-			"what $name waits for",
-			sub {
-				($cluster->state($name)->{error} // '') =~
-				  /^the group is being formed: node "c" refuses this node: Raft is not running in this database/;
-			}),
-		"two of three have met: $name says that the group is being formed, and who is awaited");
+	my ($name, $pattern) = @_;
+	return $cluster->wait_until("$name to say $pattern",
+		sub { ($cluster->state($name)->{error} // '') =~ $pattern });
 }
-my $refused = $cluster->client('a')->query(q{SELECT raft_propose('too early'::text, '3s')});
-is($refused->{error}{C}, '57P03', 'nobody takes a command');
-like(
-	$refused->{error}{D},
-	qr/was not appended\.  The group is being formed: node "c" /,
-	'the error says why');
-like($refused->{error}{H}, qr/All members have to be running and reachable once/, 'and what to do');
-never_led('without the third', qw(a b));
 
-# --- one member is created anew ---
-
-is($cluster->value('a', 'SELECT count(*) FROM raft.peers'), 1, 'a has met b');
-my $met = $cluster->value('a', 'SELECT log_id FROM raft.peers');
-$cluster->node('b')
-  ->safe_psql('postgres', 'SELECT raft_stop(); SELECT raft_leave(); CREATE EXTENSION raft_pg');
-$cluster->start_groups('b');
-ok( $cluster->wait_until(
-		'a to take b',
-		sub { ($cluster->value('a', 'SELECT log_id FROM raft.peers') // $met) ne $met }),
-	'b is created anew, before it held anything: a takes its new log for its log');
-
-# --- the group has been formed ---
-
-$cluster->start_groups('c');
-my $leader = $cluster->wait_leader;
-ok($leader, 'with the third a leader is elected');
-isnt($leader, 'b', 'it is one that can hear all');
-$cluster->set_apply;
-ok($cluster->wait_same_state, 'and the group takes commands');
-
-# A node that c has refused while it started says so until it has connected again.
-foreach my $name ($cluster->names)
+# Checks what a and b, and a client of a, are told while they wait for c.
+sub wait_for_third
 {
-	ok( $cluster->wait_until(
-			"$name to reach all", sub { !defined $cluster->state($name)->{error} }),
-		"$name has no trouble");
+	my ($why) = @_;
+
+	ok( says($_, qr/^the group is being formed: node "c" $why/),
+		"two of three have met: $_ says that the group is being formed, and who is awaited"
+	) foreach qw(a b);
+	my $refused = $cluster->client('a')->query(q{SELECT raft_propose('too early'::text, '1s')});
+	is($refused->{error}{C}, '57P03', 'nobody takes a command');
+	like(
+		$refused->{error}{D},
+		qr/was not appended\.  .*[Tt]he group is being formed: node "c" /,
+		'the error says why');
+	like(
+		$refused->{error}{H},
+		qr/All members have to be running and reachable once/,
+		'and what to do');
+	never_led('without the third', qw(a b));
+	return;
 }
-is( $cluster->value(
-		'b',
-		"SELECT count(*) FROM raft.peers p JOIN raft.members m USING (node_id) WHERE m.node = 'c'"),
-	0,
-	'b has not met c');
-is( $cluster->value(
-		'a', q{SELECT string_agg(kind, ' ' ORDER BY index) FROM raft.log WHERE kind <> 'no-op'}),
-	'configuration configuration add-table set-apply',
-	'the logs were named once, before the first command');
 
-$cluster->node('c')->stop;
-ok($cluster->wait_leader(qw(a b)), 'now two of three elect a leader');
-ok($cluster->on_leader(q{SELECT raft_propose('acknowledged'::text)}, qw(a b)), 'and take commands');
-$cluster->node('a')->stop;
+sub one_member_is_down
+{
+	# Connections from c to b are refused, so b does not learn which log c has.
+	$cluster->proxy->command('reset', 'c', 'b');
+	$cluster->start_servers;
+	$cluster->create_state;
+	$cluster->start_groups(qw(a b));
+	return wait_for_third('refuses this node: Raft is not running in this database')
+	  if $commands_only;
 
-# --- one member has lost its log ---
+	# The others run once c has said that it is empty.  It does not, since it cannot ask them.
+	wait_for_third('has not been started');
+	$cluster->proxy->command('reset', 'c', 'a');
+	$cluster->start_groups('c');
+	return wait_for_third('refuses this node');
+}
 
-$cluster->node('c')->start;
-$cluster->node('c')
-  ->safe_psql('postgres', 'SELECT raft_stop(); SELECT raft_leave(); CREATE EXTENSION raft_pg');
-$cluster->start_groups('c');
-$cluster->proxy->heal_all;
-ok( $cluster->wait_until(
-		'b to refuse c',
-		sub { link_of('c', 'b', 'last_error') =~ /Raft node "c" has a different log than before/ }),
-	'a member that never met c refuses it once it comes with another log');
-like(
-	link_of('b', 'c', 'incoming_error'),
-	qr/agreed on the log that this node votes with/,
-	'since the members have agreed on its log');
-is($cluster->value('b', 'SELECT count(*) FROM raft.peers'), 1, 'it does not note the new one');
-never_led('with an empty log', 'c');
+sub one_member_is_created_anew
+{
+	my $met = $cluster->wait_until('a to meet b',
+		sub { $cluster->value('a', 'SELECT log_id FROM raft.peers') });
 
-$cluster->node('a')->start;
-ok($cluster->wait_leader(qw(a b)),     'the two that have their logs elect a leader');
-ok($cluster->wait_same_state(qw(a b)), 'and hold the same');
-is($cluster->value('b', q{SELECT count(*) FROM commands WHERE command = 'acknowledged'}),
-	1, 'with what was acknowledged');
+	is($cluster->value('a', 'SELECT count(*) FROM raft.peers'), 1, 'a has met b');
+	$cluster->create_anew('b');
+	$cluster->start_groups('b');
+	ok( $cluster->wait_until(
+			'a to take b',
+			sub { ($cluster->value('a', 'SELECT log_id FROM raft.peers') // $met) ne $met }),
+		'b is created anew, before it held anything: a takes its new log for its log');
+	return;
+}
+
+sub group_is_formed
+{
+	$cluster->proxy->command('heal', 'c', 'a');
+	$cluster->start_groups('c');
+	my $leader = $cluster->wait_leader;
+	ok($leader, 'with the third a leader is elected');
+	isnt($leader, 'b', 'it is one that can hear all');
+	$cluster->set_apply;
+	ok($cluster->wait_same_state, 'and the group takes commands');
+
+	# A node that c has refused while it started says so until it has connected again.
+	ok(says($_, qr/^$/), "$_ has no trouble") foreach qw(a b);
+	ok(says('c', qr/^(node "b" [^;]*)?$/), 'nor has c, except with the link that is cut');
+	is( $cluster->value(
+			'b',
+			"SELECT count(*) FROM raft.peers p JOIN raft.members m USING (node_id) WHERE m.node = 'c'"
+		),
+		0,
+		'b has not met c');
+	is( $cluster->value(
+			'a', q{SELECT string_agg(kind, ' ' ORDER BY index) FROM raft.log
+			WHERE kind NOT IN ('no-op', 'transaction')}),
+		'configuration configuration add-table set-apply',
+		'the logs were named once, before the first command');
+
+	$cluster->node('c')->stop;
+	ok($cluster->wait_leader(qw(a b)), 'now two of three elect a leader');
+	ok($cluster->on_leader(q{SELECT raft_propose('acknowledged'::text)}, qw(a b)),
+		'and take commands');
+	$cluster->node('a')->stop;
+	return;
+}
+
+sub one_member_loses_its_log
+{
+	$cluster->node('c')->start;
+	$cluster->create_anew('c');
+	$cluster->proxy->heal_all;
+	$cluster->start_groups('c');
+	if ($commands_only)
+	{
+		ok( $cluster->wait_until(
+				'b to refuse c',
+				sub {
+					link_of('c', 'b', 'last_error') =~ /Raft node "c" has a different log than before/;
+				}),
+			'a member that never met c refuses it once it comes with another log');
+		like(
+			link_of('b', 'c', 'incoming_error'),
+			qr/agreed on the log that this node votes with/,
+			'since the members have agreed on its log');
+	}
+	else
+	{
+		ok(says('c', qr/group was formed with another log of node "c"/),
+			'a member that never met c keeps it from creating another log');
+	}
+	is($cluster->value('b', 'SELECT count(*) FROM raft.peers'), 1, 'it does not note the new one');
+	never_led('with an empty log', 'c');
+
+	$cluster->node('a')->start;
+	ok($cluster->wait_leader(qw(a b)),     'the two that have their logs elect a leader');
+	ok($cluster->wait_same_state(qw(a b)), 'and hold the same');
+	is($cluster->value('b', q{SELECT count(*) FROM commands WHERE command = 'acknowledged'}),
+		1, 'with what was acknowledged');
+	return;
+}
+
+foreach my $kind (0, 1)
+{
+	$commands_only = $kind;
+	note $commands_only ? 'a group for commands only' : 'a replicated database';
+	$cluster = RaftCluster->new(
+		proxy         => 1,
+		commands_only => $commands_only,
+		prefix        => $commands_only ? 'commands_' : '');
+	one_member_is_down();
+	one_member_is_created_anew();
+	group_is_formed();
+	one_member_loses_its_log();
+	$cluster->node($_)->stop('immediate') foreach $cluster->names;
+}
 
 done_testing();

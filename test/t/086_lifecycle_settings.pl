@@ -12,7 +12,6 @@ use RaftCluster;
 use Test::More;
 
 my $cluster = RaftCluster->new(
-	commands_only => 1,
 	nodes    => ['a'],
 	settings => {
 		'raft_pg.inbox_size'       => '512kB',
@@ -67,7 +66,9 @@ my $error =
   $cluster->client('a')->query(q{SELECT raft_start('a', '} . $json->(qw(a b c d)) . q{')})->{error};
 is($error->{C}, '53400', 'more members than the server is set up for are refused');
 like($error->{H}, qr/raft_pg.max_members/, 'with the setting in the hint');
-$node->safe_psql('postgres', 'SELECT ' . $cluster->start_call('a', $json->(qw(a b c))));
+# The other two do not exist, and only a member of a group for commands runs before it has met them.
+$node->safe_psql('postgres',
+	q{SELECT raft_start('a', '} . $json->(qw(a b c)) . q{', commands_only => true)});
 ok($cluster->wait_until('the start', sub { ($cluster->state('a')->{state} // '') eq 'running' }),
 	'three are welcome');
 $node->append_conf('postgresql.conf', 'raft_pg.max_members = 2');

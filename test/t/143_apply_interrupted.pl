@@ -12,7 +12,7 @@ use RaftCluster;
 use Test::More;
 
 my $clock   = RaftClock->new;
-my $cluster = RaftCluster->new(commands_only => 1, nodes => ['a']);
+my $cluster = RaftCluster->new(nodes => ['a']);
 my $node    = $cluster->node('a');
 
 $clock->run(sub { $cluster->start });
@@ -45,6 +45,9 @@ $node->safe_psql(
 });
 
 sub sql { return $cluster->value('a', @_) }
+
+# A replicated transaction would wait for the applier, which is in trouble.
+sub end_trouble { return $cluster->locally('a', 'DELETE FROM trouble') }
 
 sub applier
 {
@@ -145,7 +148,7 @@ foreach my $mode ('plain', 'careful')
 			),
 			0,
 			'nothing has effects that is not applied');
-		sql('DELETE FROM trouble');
+		end_trouble();
 		$gate->close;
 		$other->close;
 		ok($cluster->wait_applied($last, 'a'), 'once the trouble is over it is applied');
@@ -167,7 +170,7 @@ my $retries = sql('SELECT apply_retries FROM pg_stat_raft');
 $cluster->wait_until('an attempt',
 	sub { sql('SELECT apply_retries FROM pg_stat_raft') > $retries });
 $clock->set(-3600);
-sql('DELETE FROM trouble');
+end_trouble();
 ok($cluster->wait_applied($last, 'a'),
 	'the next attempt comes although the clock was set back by an hour');
 $clock->set(0);

@@ -12,7 +12,6 @@ use RaftCluster;
 use Test::More;
 
 my $cluster = RaftCluster->new(
-	commands_only => 1,
 	nodes    => ['a'],
 	settings =>
 	  { 'raft_pg.max_apply_delay' => -1, 'max_prepared_transactions' => 2, 'autovacuum' => 'off' });
@@ -40,14 +39,14 @@ sub set_delay
 
 sub propose { return sql("SELECT index FROM raft_propose_async('$_[0]'::text)") }
 
-# Opens a transaction that executes this statement; returns the session and its pid.
+# Opens a transaction that executes this statement; returns the session and its pid.  Only a local
+# write can change a table of the commands.
 sub holder
 {
 	my ($what) = @_;
 	my $client = $cluster->client('a');
 	my $pid    = $client->query('SELECT pg_backend_pid()')->{rows}[0][0];
-	$client->query('BEGIN');
-	$client->query($what);
+	$client->query($_) foreach 'SET raft_pg.local_writes = on', 'BEGIN', $what;
 	return ($client, $pid);
 }
 
@@ -127,7 +126,7 @@ like(
 	'and why');
 
 # A statement that holds a lock needed by its own command blocks itself.
-my $own    = $cluster->client('a');
+my $own    = $cluster->client('a', options => '-c raft_pg.local_writes=on');
 my $answer = $own->query(
 	q{WITH held AS (UPDATE counter SET n = n RETURNING n)
 	SELECT raft_propose('waits for its proposer'::text) FROM held}

@@ -12,7 +12,6 @@ use RaftInjection;
 use Test::More;
 
 my $cluster = RaftCluster->new(
-	commands_only => 1,
 	nodes    => ['a'],
 	settings => { 'raft_pg.election_timeout' => '100ms', 'raft_pg.heartbeat_interval' => '20ms' });
 $cluster->start;
@@ -169,9 +168,9 @@ foreach my $stage (qw(committed applied))
 
 # --- committed, but the applier cannot proceed ---
 
-$cluster->value('a', 'ALTER FUNCTION apply_command RENAME TO hidden');
+$cluster->locally('a', 'ALTER FUNCTION apply_command RENAME TO hidden');
 $answer = interrupted('none', 'timeout', unstopped => 1);
-$cluster->value('a', 'ALTER FUNCTION hidden RENAME TO apply_command');
+$cluster->locally('a', 'ALTER FUNCTION hidden RENAME TO apply_command');
 outcome_is($answer, '08007', 1, 'a command that the applier cannot apply for now');
 like(
 	$answer->{error}{D} // '',

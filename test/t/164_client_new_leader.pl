@@ -11,22 +11,20 @@ use RaftCluster;
 use RaftInjection;
 use Test::More;
 
-my $cluster = RaftCluster->new(commands_only => 1);
+my $cluster = RaftCluster->new;
 my $leader  = $cluster->start;
 my ($next, $third) = $cluster->others($leader);
 my $superuser = getpwuid $<;
 
-foreach my $name ($cluster->names)
-{
-	$cluster->node($name)->safe_psql(
-		'postgres', q{
-		CREATE ROLE app LOGIN;
-		GRANT ALL ON commands TO app;
-		CREATE TABLE told (is_leader boolean, rows bigint);
-		CREATE FUNCTION tell(boolean, bigint) RETURNS void LANGUAGE sql
-			AS 'INSERT INTO public.told SELECT $1, count(*) FROM public.commands';
-		ALTER DATABASE postgres SET raft_pg.on_leader_change = 'public.tell'});
-}
+$cluster->define(
+	q{
+	CREATE ROLE app LOGIN;
+	CREATE TABLE notes (note text);
+	GRANT ALL ON commands, notes TO app;
+	CREATE TABLE told (is_leader boolean, rows bigint);
+	CREATE FUNCTION tell(boolean, bigint) RETURNS void LANGUAGE sql SET raft_pg.local_writes = on
+		AS 'INSERT INTO public.told SELECT $1, count(*) FROM public.commands';
+	ALTER DATABASE postgres SET raft_pg.on_leader_change = 'public.tell'});
 
 # The name of the node to which psql connects if it looks for the leader, or an error.
 sub found
@@ -76,10 +74,11 @@ like(found('app'), qr/read-only/, 'but clients that look for the leader are not 
 is($session->value('SHOW transaction_read_only'),         'on',  'its sessions remain read-only');
 is($session->{parameters}{default_transaction_read_only}, 'on',  'and are told so');
 is(found($superuser),                                     $next, 'superusers are sent there');
-my $error = error_of($writer, q{INSERT INTO commands VALUES (0, 'by hand')});
-is($error->{C}, '25006', 'who insists on writing a replicated table is refused');
-like($error->{D}, qr/still has to apply/, 'and told why');
-like($error->{H}, qr/raft_state/,         'and what helps');
+$writer->query(q{SET raft_pg.propose_timeout = '100ms'});
+my $error = error_of($writer, q{INSERT INTO notes VALUES ('by hand')});
+is($error->{C}, '40001', 'who insists on writing a replicated table is refused after a wait');
+like($error->{D}, qr/still has to apply/,    'and told why');
+like($error->{H}, qr/Retry the transaction/, 'and what helps');
 ok( $cluster->wait_until(
 		'the notifier',
 		sub {
@@ -104,9 +103,15 @@ ok(transfer($third, $next), 'the other one leads again');
 my $stop  = RaftInjection->new($cluster, $next);
 my $early = $cluster->client($next, user => 'app');
 $stop->set('comparing', 'wait ' . $early->value('SELECT pg_backend_pid()'));
-$early->send_query(
-	'WITH nothing AS (INSERT INTO commands SELECT WHERE false) SELECT count(*) FROM commands');
-ok($stop->wait_reached('comparing'), 'a session begins to write too early');
+$early->send_query('SELECT count(*) FROM commands');
+ok($stop->wait_reached('comparing'), 'a session begins too early');
+my $waiting = $cluster->client($next, user => 'app');
+$waiting->query('SET raft_pg.propose_timeout = 0');
+$waiting->send_query(
+	'WITH nothing AS (INSERT INTO notes SELECT WHERE false) SELECT count(*) FROM commands');
+ok( $cluster->wait_until(
+		'the writer', sub { $cluster->value($next, 'SELECT count(*) FROM pg_stat_raft_sessions') }),
+	'another one, which writes, waits');
 
 $cluster->release_appliers($next);
 ok($cluster->wait_until('the leader to be found', sub { found('app') eq $next }),
@@ -114,9 +119,10 @@ ok($cluster->wait_until('the leader to be found', sub { found('app') eq $next })
 $stop->clear('comparing');
 is($early->answer->{rows}[0][0],
 	1, 'a session that can write sees what was committed, even if it began before');
+is($waiting->answer->{rows}[0][0], 1, 'so does the one that has waited');
 is($session->value('SELECT count(*) FROM commands'),
 	1, 'and clients read there what they knew to be committed');
-is(error_of($session, q{INSERT INTO commands VALUES (0, 'by hand')})->{C}, undef, 'they may write');
+is(error_of($session, q{INSERT INTO notes VALUES ('by hand')})->{C}, undef, 'they may write');
 ok( $cluster->wait_until(
 		'the function', sub { $cluster->value($next, 'SELECT min(rows) FROM told WHERE is_leader') }
 	),
@@ -124,9 +130,9 @@ ok( $cluster->wait_until(
 
 # --- what an earlier leadership has written ---
 
-is(error_of($session, q{BEGIN; INSERT INTO commands VALUES (0, 'late')})->{C},
-	undef, 'a session writes a replicated table by hand');
-$cluster->value($leader, 'ALTER FUNCTION tell(boolean, bigint) RENAME TO told_later');
+is(error_of($session, q{BEGIN; INSERT INTO notes VALUES ('late')})->{C},
+	undef, 'a session writes a replicated table');
+$cluster->locally($leader, 'ALTER FUNCTION tell(boolean, bigint) RENAME TO told_later');
 ok(transfer($next, $leader), 'another node leads');
 ok( $cluster->wait_until(
 		'the error',
@@ -136,7 +142,7 @@ ok( $cluster->wait_until(
 		}),
 	'where the function is missing');
 ok(drops_database($leader), 'nobody has to wait for that, either');
-$cluster->value($leader, 'ALTER FUNCTION told_later(boolean, bigint) RENAME TO tell');
+$cluster->locally($leader, 'ALTER FUNCTION told_later(boolean, bigint) RENAME TO tell');
 ok(transfer($leader, $next), 'and hands back');
 ok($cluster->wait_until('the leader to be found', sub { found('app') eq $next }),
 	'the first one can be written again');

@@ -12,7 +12,7 @@ use RaftLoad;
 use RaftInjection;
 use Test::More;
 
-my $cluster = RaftCluster->new(commands_only => 1);
+my $cluster = RaftCluster->new;
 my $leader  = $cluster->start;
 my ($changed, $third) = $cluster->others($leader);
 
@@ -31,21 +31,22 @@ sub verify
 	return join "\n", map { $_->[0] } @{ $result->{rows} // [] };
 }
 
-sub run_on { my ($name, $sql) = @_; $cluster->node($name)->safe_psql('postgres', $sql); return; }
+sub run_on { my ($name, $sql) = @_; $cluster->locally($name, $sql); return; }
 
-run_on($_, 'CREATE TABLE prices (item text PRIMARY KEY, price numeric)') foreach $cluster->names;
-ok($cluster->add_table('prices'), 'another table is named');
-run_on($_, q{INSERT INTO prices VALUES ('apples', 1.20), ('pears', 2)}) foreach $cluster->names;
+ok( $cluster->define(
+		q{CREATE TABLE prices (item text PRIMARY KEY, price numeric);
+		INSERT INTO prices VALUES ('apples', 1.20), ('pears', 2)}),
+	'there is another table');
 
 my $load = RaftLoad->start($cluster);
 ok($load->wait_progress(50), 'clients propose');
-is( verify('true'),
+is( verify('table_name IS NOT NULL'),
 	join(
 		"\n",
 		map {
 			my $table = $_;
 			map { "public.$table $_ t" } $leader, sort $changed, $third
-		} qw(commands prices)),
+		} qw(commands prices writes)),
 	'all members have the same at one position') foreach 1 .. 5;
 is(verify('true', $_), verify('true'), "$_ says so, too") foreach $changed, $third;
 
@@ -70,8 +71,8 @@ run_on($leader, 'SELECT raft_repair()');
 
 # --- a table of a role that wants to be superuser ---
 
-run_on(
-	$leader, q{
+$cluster->node($leader)->safe_psql(
+	'postgres', q{
 	CREATE ROLE mallory;
 	GRANT ALL ON SCHEMA public TO mallory;
 	ALTER TABLE prices OWNER TO mallory;
@@ -86,6 +87,7 @@ run_on(
 is(verify('equal IS NOT true'), '', 'a table with an index of its owner is compared');
 is($cluster->value($leader, q{SELECT rolsuper FROM pg_roles WHERE rolname = 'mallory'}),
 	'f', 'without executing its functions as superuser');
+$cluster->define('DROP FUNCTION harmless CASCADE');
 
 # --- a session that does not take its snapshot ---
 
@@ -114,13 +116,13 @@ like(
 	verify('equal IS NOT true'),
 	qr/^$third .*(connect|refused|No such file)/,
 	'a member that is away is shown, with the reason');
-is( verify('equal'),
+is( verify('equal AND table_name IS NOT NULL'),
 	join(
 		"\n",
 		map {
 			my $table = $_;
 			map { "public.$table $_ t" } $leader, $changed
-		} qw(commands prices)),
+		} qw(commands prices writes)),
 	'the others are compared');
 run_on($changed, q{INSERT INTO prices VALUES ('nuts', 3)});
 is( verify('NOT equal', $_),

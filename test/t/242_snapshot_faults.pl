@@ -15,7 +15,6 @@ use Test::More;
 use Time::HiRes qw(sleep);
 
 my $cluster = RaftCluster->new(
-	commands_only => 1,
 	nodes    => [qw(a b)],
 	settings => { 'raft_pg.max_apply_delay' => '500ms', 'raft_pg.snapshot_timeout' => '20s' });
 my $disk = RaftDisk->new($cluster);
@@ -45,7 +44,7 @@ sub start_repair
 # The state before a repair, which has a row too many.
 sub spoil
 {
-	$cluster->node($other)->safe_psql('postgres', q{INSERT INTO commands VALUES (0, 'by hand')});
+	$cluster->locally($other, q{INSERT INTO commands VALUES (0, 'by hand')});
 	return $cluster->digest($other);
 }
 
@@ -59,7 +58,7 @@ sub repaired
 }
 
 $cluster->propose($leader, "$_ " . 'x' x 1000) foreach 1 .. 3;
-$cluster->node($leader)->safe_psql('postgres',
+$cluster->locally($leader,
 	q{INSERT INTO commands SELECT -i, convert_to(repeat(md5(i::text), 30), 'UTF8') FROM generate_series(1, 10000) i}
 );
 
@@ -69,6 +68,7 @@ $stop->set('snapshot_taken', 'wait');
 my $client = start_repair();
 $stop->wait_reached('snapshot_taken');
 my $truncating = $cluster->client($leader);
+$truncating->query('SET raft_pg.local_writes = on');
 $truncating->send_query('TRUNCATE commands');
 $cluster->wait_until(
 	'TRUNCATE to wait, or to be through',

@@ -143,6 +143,25 @@ raft_check_quorum_room(RaftGroup *group)
 				 errhint("There is room again when enough members have applied their logs.  pg_stat_raft_cluster shows what keeps them from it.")));
 }
 
+/*
+ * Raises the error for a command that was not taken in time, if that is because this node has not
+ * come to run yet and knows why.  For example, the first members of a replicated database wait for
+ * each other before they create their logs (worker/founders.c); a majority is not enough then.
+ */
+static void
+check_not_starting(RaftGroup *group)
+{
+	char		error[512];
+	char		hint[256];
+
+	if (raft_group_get_state(group, error, hint) == RAFT_GROUP_STARTING && error[0] != '\0')
+		ereport(ERROR,
+				(errcode(ERRCODE_CANNOT_CONNECT_NOW),
+				 errmsg("no leader took the command in time"),
+				 errdetail("The command was not appended.  This node is still starting: %s.", error),
+				 hint[0] != '\0' ? errhint("%s", hint) : 0));
+}
+
 /* The command was not taken: no leader is known, or our node worker is stuck or busy. */
 static void
 report_not_taken(RaftGroup *group)
@@ -150,6 +169,7 @@ report_not_taken(RaftGroup *group)
 	RaftLeadership leadership;
 	char	   *awaited = raft_describe_awaited(group);
 
+	check_not_starting(group);
 	raft_group_get_leadership(group, &leadership);
 	if (!leadership.stale)
 		raft_check_quorum_room(group);

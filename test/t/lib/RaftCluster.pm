@@ -54,7 +54,8 @@ Test2::API::test2_stack()->top->listen(
 # later), proxy (connect the servers through RaftProxy), hosts (host names to use with the proxy:
 # {node => host}), settings ({name => value} for all servers), older (names of those that run the
 # programs in $OLD_BIN, if that is set), commands_only (the group replicates only commands; by
-# default it replicates the database, as the groups of users do).
+# default it replicates the database, as the groups of users do), prefix (for the names of the
+# servers' files, if a script has several clusters with the same nodes).
 sub new
 {
 	my ($class, %options) = @_;
@@ -90,7 +91,7 @@ sub new
 	{
 		my $is_older = $ENV{OLD_BIN} && grep { $_ eq $name } @{ $options{older} // [] };
 
-		$self->{nodes}{$name} = PostgreSQL::Test::Cluster->new($name,
+		$self->{nodes}{$name} = PostgreSQL::Test::Cluster->new(($options{prefix} // '') . $name,
 			$is_older ? (install_path => $ENV{OLD_BIN} =~ s{/[^/]*$}{}r) : ());
 	}
 

@@ -161,4 +161,16 @@ $_->clear('flushing') foreach @followers;
 $cluster->catch_up;
 is($cluster->differences($leader), '', 'all nodes have the same rows');
 
+# a terminated session would wait two election timeouts for its outcome, but none can come any more
+$node->append_conf('postgresql.conf', q{raft_pg.election_timeout = '10min'});
+$node->reload;
+wait_for_value($leader, 'SHOW raft_pg.election_timeout', '10min');
+$_->set('flushing', 'wait') foreach @followers;
+$client = $cluster->client($leader, user => 'shop', options => '-c raft_pg.propose_timeout=0');
+$client->send_query('INSERT INTO payment VALUES (201)');
+wait_for_value($leader, 'SELECT waiting_for FROM pg_stat_raft_sessions', 'quorum');
+$node->stop('fast');
+is($client->answer->{error}{C}, '08007', 'a shutdown does not wait for such a COMMIT');
+$_->clear('flushing') foreach @followers;
+
 done_testing();

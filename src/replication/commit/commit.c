@@ -213,8 +213,7 @@ end_wait(RaftGroup *group, const char *reason)
 	{
 		end_unknown_outcome();
 		CHECK_FOR_INTERRUPTS();
-		if (raft_order_is_stalled(group))
-			raft_check_quorum_room(group);
+		raft_check_quorum_room(group);
 		refuse(reason);
 	}
 	/* while we hold our locks, so that only transactions that get them must be refused */
@@ -271,6 +270,8 @@ await_commit_order(RaftGroup *group, RaftApplied *applied)
 			end_wait(group, "Raft was stopped in this database.");
 		if (needs_quorum && raft_order_is_stalled(group))
 			end_wait(group, "Too few members have room in their logs: see pg_stat_raft_cluster.");
+		if (ProcDiePending && raft_group_worker_pid(group, RAFT_WORKER_NODE) == 0)
+			end_wait(group, "The session was terminated.");	/* as at a shutdown: no answer will come */
 		if (give_up == 0 && (ProcDiePending || QueryCancelPending))
 			give_up = raft_now() + 2 * raft_election_timeout();
 		timeout = raft_remaining_ms(give_up == 0 && needs_quorum ? quorum_deadline : give_up);

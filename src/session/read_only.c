@@ -294,6 +294,25 @@ waits_at_fence(void)
 	return is_client || (MyBackendType == B_BG_WORKER && !raft_is_worker);
 }
 
+/*
+ * Tells the client that another node leads, before a write is refused for that reason.  The refusal
+ * (replication/commit/fence.c) comes before compare_with_role(), so a session that only writes
+ * would otherwise go on reporting that it is read-write.
+ */
+static void
+show_lost_leadership(void)
+{
+	RaftGroup  *group = raft_group_find_unlocked(MyDatabaseId);
+
+	if (!is_client || shows_read_only || group == NULL ||
+		raft_group_leader(group) == group->node_id || raft_my_lxid() == compared ||
+		!IsTransactionState() || TransactionStartedDuringRecovery() ||
+		!must_be_read_only(MyDatabaseId, GetSessionUserId()))
+		return;
+	show_read_only(true);
+	(void) set_default(true);
+}
+
 void
 raft_read_only_before_query(QueryDesc *query, int flags)
 {
@@ -302,6 +321,7 @@ raft_read_only_before_query(QueryDesc *query, int flags)
 	if (waits_at_fence() && (flags & EXEC_FLAG_EXPLAIN_ONLY) == 0 &&
 		raft_is_write(query->plannedstmt))
 	{
+		show_lost_leadership();
 		is_outdated = raft_fence_await_query(query->plannedstmt, query->snapshot);
 		reconsider();
 	}
@@ -349,6 +369,8 @@ raft_read_only_utility(const RaftUtility *call)
 	bool		is_noted = is_client && !IsA(statement, TransactionStmt);
 	bool		pushed;
 
+	if (is_noted)
+		show_lost_leadership();
 	if (waits_at_fence() && raft_fence_await_statement(statement, call->context))
 	{
 		raft_client_use_leader(false);

@@ -14,7 +14,6 @@ use RaftManual;
 use Test::More;
 
 my $cluster = RaftCluster->new(
-	commands_only => 1,
 	spares   => [qw(d e w)],
 	settings => {
 		'shared_preload_libraries' => '',

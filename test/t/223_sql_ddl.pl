@@ -20,6 +20,7 @@ my $cluster = RaftCluster->new(
 my $leader     = $cluster->start;
 my @names      = $cluster->names;
 my ($follower) = grep { $_ ne $leader } @names;
+my $version    = $cluster->node($leader)->pg_version;
 
 sub run { return RaftDefinitions::execute($cluster, $leader, @_) }
 
@@ -385,12 +386,14 @@ same(
 
 # PostgreSQL 19 creates a temporary view instead
 my @view_stays_permanent =
-  $cluster->value($leader, 'SHOW server_version_num') >= 190000
+  $version >= '19devel'
   ? ()
   : 'CREATE VIEW needs AS SELECT 1 a; CREATE OR REPLACE VIEW needs AS SELECT pg_temp.one() a';
 refused(
 	"a permanent object that needs a temporary one: $_",
-	qr/cannot depend on|both permanent and temporary|must not use temporary objects/,
+	$version >= '19devel' && /MATERIALIZED VIEW/    # PostgreSQL 19 refuses that itself
+	? qr/materialized views must not use temporary objects/
+	: qr/cannot depend on|both permanent and temporary/,
 	'CREATE TEMP TABLE draft (id int)',
 	'CREATE FUNCTION pg_temp.one() RETURNS int RETURN 1',
 	$_)
@@ -443,7 +446,7 @@ same(
 	'a rule turns a table into a view',
 	'CREATE TABLE turned (a int)',
 	'CREATE RULE "_RETURN" AS ON SELECT TO turned DO INSTEAD SELECT 1 AS a'
-) if $cluster->value($leader, 'SHOW server_version_num') < 160000;
+) if $version < 16;
 same(
 	'an event trigger is told of no capture trigger',
 	q{CREATE FUNCTION public.told() RETURNS event_trigger LANGUAGE plpgsql AS $$ BEGIN

@@ -10,6 +10,8 @@ use lib "$FindBin::RealBin/lib";
 use RaftCluster;
 use Test::More;
 
+# In a group for commands only, a snapshot has only the named tables, and a node has objects of its
+# own.  Other scripts test the snapshots of a whole database.
 my $cluster = RaftCluster->new(commands_only => 1, nodes => [qw(a b)]);
 my $leader  = $cluster->start;
 my ($other) = $cluster->others($leader);

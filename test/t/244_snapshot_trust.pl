@@ -9,6 +9,8 @@ use RaftCluster;
 use RaftInjection;
 use Test::More;
 
+# In a group for commands only, a role can have different objects on each node, and a snapshot meets
+# those that it does not replace.
 my $cluster = RaftCluster->new(commands_only => 1, nodes => [qw(a b)]);
 my $leader  = $cluster->start;
 my ($other) = $cluster->others($leader);

@@ -291,7 +291,7 @@ is(everywhere('SELECT count(*) FROM p1'), 2,        '... which is still replicat
 is( everywhere(
 		q{SELECT pg_get_constraintdef(oid) FROM pg_constraint
 		  WHERE conrelid = 'p1'::regclass AND contype = 'c'}),
-	everywhere('SHOW server_version_num') >= 190000
+	$cluster->node($leader)->pg_version >= '19devel'
 	? 'nothing'    # PostgreSQL adds no constraint any more
 	: 'CHECK (((id IS NOT NULL) AND (id >= 0) AND (id < 10)))',
 	'... and whose constraint does not name the hash parent by its OID');

@@ -226,7 +226,7 @@ $reader->query('COMMIT');
 # --- what a text means ---
 
 my ($on, $off) = map { "SET standard_conforming_strings = $_;" } qw(on off);
-if ($other->value('SHOW server_version_num') >= 190000)
+if ($cluster->node($leader)->pg_version >= '19devel')
 {
 	$off = $on;    # nothing else is possible
 	holds(

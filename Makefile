@@ -187,7 +187,9 @@ OBJS = \
 	src/replication/indexes/invalid.o \
 	src/replication/indexes/path.o \
 	src/replication/indexes/postpone.o \
+	src/replication/indexes/settings.o \
 	src/replication/indexes/unbuilt.o \
+	src/replication/indexes/watchdog.o \
 	src/replication/indexes/writers.o \
 	src/replication/order/applying.o \
 	src/replication/order/order.o \

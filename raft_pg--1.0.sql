@@ -143,15 +143,18 @@ CREATE TABLE raft.indexes (
     index       regclass NOT NULL PRIMARY KEY,
     search_path text NOT NULL,
     memory      integer NOT NULL,
+    settings    text,
     is_unbuilt  boolean NOT NULL,
     error       text
 );
-ALTER TABLE raft.indexes ALTER search_path SET STORAGE PLAIN, ALTER error SET STORAGE PLAIN;
+ALTER TABLE raft.indexes ALTER search_path SET STORAGE PLAIN, ALTER settings SET STORAGE PLAIN,
+    ALTER error SET STORAGE PLAIN;
 COMMENT ON TABLE raft.indexes
-    IS 'indexes that run functions of users, or that this node still has to build';
+    IS 'indexes that may depend on settings, or that this node still has to build';
 COMMENT ON COLUMN raft.indexes.index IS 'the index on this node';
 COMMENT ON COLUMN raft.indexes.search_path IS 'of the session that has created it';
 COMMENT ON COLUMN raft.indexes.memory IS 'maintenance_work_mem of that session, in kB';
+COMMENT ON COLUMN raft.indexes.settings IS 'other settings of that session that the index may need';
 COMMENT ON COLUMN raft.indexes.is_unbuilt
     IS 'if it is invalid, it is so on this node alone, until it is built';
 COMMENT ON COLUMN raft.indexes.error IS 'why the last attempt to build it has failed';

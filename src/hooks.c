@@ -54,6 +54,7 @@
 #include "replication/indexes/dump.h"
 #include "replication/indexes/path.h"
 #include "replication/indexes/postpone.h"
+#include "replication/indexes/watchdog.h"
 #include "replication/indexes/writers.h"
 #include "replication/roles/members.h"
 #include "replication/snapshot/ddl_lock.h"
@@ -147,6 +148,8 @@ subxact_event(SubXactEvent event, SubTransactionId own, SubTransactionId parent,
 	raft_unseen_subxact_event(event);	/* cannot fail, and must not be skipped */
 	if (event == SUBXACT_EVENT_ABORT_SUB)
 		raft_streaming_check(); /* before others get the locks of its rows */
+	if (event == SUBXACT_EVENT_ABORT_SUB)
+		raft_watchdog_subxact_abort();
 	raft_historic_subxact_event(event, own);
 	raft_startstop_subxact_event(event, own, parent, arg);
 }
@@ -507,10 +510,11 @@ needs_fmgr(Oid function)
 	return raft_privileges_needs_fmgr_hook(function) ||
 		raft_folded_needs_fmgr_hook(function, raft_ddl_shares_calls()) ||
 		(previous.needs_fmgr && previous.needs_fmgr(function)) ||
-		raft_functions_needs_fmgr_hook(function) || raft_ddl_is_event_trigger(function);
+		raft_functions_needs_fmgr_hook(function) || raft_ddl_is_event_trigger(function) ||
+		raft_watchdog_needs_fmgr_hook(function);
 }
 
-/* The privileges module replaces the function's address, so it comes last. */
+/* The privileges module replaces the function's address, so it follows the others that do. */
 static void
 fmgr_event(FmgrHookEventType event, FmgrInfo *function, Datum *arg)
 {
@@ -518,6 +522,7 @@ fmgr_event(FmgrHookEventType event, FmgrInfo *function, Datum *arg)
 		previous.fmgr_event(event, function, arg);
 	raft_ddl_fmgr_event(event, function);
 	raft_privileges_fmgr_event(event, function);
+	raft_watchdog_fmgr_event(event);	/* counts calls, so nothing may fail after it */
 }
 
 /* --- the start of a session, and of the server --- */

@@ -21,6 +21,8 @@
 #include "tcop/tcopprot.h"
 #include "utils/acl.h"
 #include "utils/backend_status.h"
+#include "utils/guc_tables.h"
+#include "utils/memutils.h"
 #if PG_VERSION_NUM >= 160000
 #include "utils/guc_hooks.h"
 #endif
@@ -163,4 +165,69 @@ raft_occupy_worker_slot(void)
 	};
 
 	return RegisterDynamicBackgroundWorker(&worker, &handle) ? handle : NULL;
+}
+
+/* The placeholders that raft_placeholders_hide() has renamed, in TopMemoryContext. */
+static List *hidden = NIL;
+
+/*
+ * Changes a placeholder's name so that find_option() misses it, or changes it back.  Up to 15 that
+ * searches a sorted array, whose order stays if we append a small byte.  The hash table of later
+ * versions points to the name, so there we flip a bit in place.
+ */
+static void
+rename_placeholder(struct config_generic *placeholder, bool hides)
+{
+	char	   *name = unconstify(char *, placeholder->name);
+#if PG_VERSION_NUM >= 160000
+	name[strlen(name) - 1] ^= 0x80;
+#else
+	Size		length = strlen(name);
+
+	if (!hides)
+		name[length - 1] = '\0';
+	else if ((name = realloc(name, length + 2)) != NULL)	/* guc_strdup() uses malloc() */
+		placeholder->name = strcat(name, "\1");
+	else
+		ereport(FATAL, (errcode(ERRCODE_OUT_OF_MEMORY), errmsg("out of memory")));
+#endif
+}
+
+void
+raft_placeholders_show(void)
+{
+	for (; hidden != NIL; hidden = list_delete_last(hidden))
+		rename_placeholder(llast(hidden), false);
+}
+
+/* The same as a callback of a memory context. */
+static void
+show_placeholders(void *arg)
+{
+	raft_placeholders_show();
+}
+
+/*
+ * Relies on add_placeholder_variable(), whose work nothing undoes: once a process has set a custom
+ * setting, it is an empty string at least.  Those that a worker has forced stay visible.
+ */
+void
+raft_placeholders_hide(bool (*is_hidden) (const char *name, const void *arg), const void *arg)
+{
+	MemoryContextCallback *callback = palloc0(sizeof(MemoryContextCallback));
+	int			n;
+	struct config_generic **all = raft_guc_variables(&n);
+	MemoryContext context = MemoryContextSwitchTo(TopMemoryContext);
+
+	callback->func = show_placeholders;
+	MemoryContextRegisterResetCallback(context, callback);
+	for (int i = 0; i < n; i++)
+	{
+		if ((all[i]->flags & GUC_CUSTOM_PLACEHOLDER) == 0 || all[i]->source == PGC_S_OVERRIDE ||
+			!is_hidden(all[i]->name, arg))
+			continue;
+		hidden = lappend(hidden, all[i]);
+		rename_placeholder(all[i], true);
+	}
+	MemoryContextSwitchTo(context);
 }

@@ -42,4 +42,13 @@ extern bool raft_have_free_connections(Oid role, int n);
  */
 extern BackgroundWorkerHandle *raft_occupy_worker_slot(void);
 
+/*
+ * Makes the custom settings for which the callback returns true undefined, so that
+ * current_setting() fails or returns NULL for them.  That lasts until the second function is
+ * called, or the current memory context is reset.
+ */
+extern void raft_placeholders_hide(bool (*is_hidden) (const char *name, const void *arg),
+								   const void *arg);
+extern void raft_placeholders_show(void);
+
 #endif							/* RAFT_PG_PRIVATE_H */

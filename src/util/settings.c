@@ -31,6 +31,7 @@ int			raft_connect_timeout_ms = 2000;
 int			raft_max_command_size_kb = 256;
 int			raft_snapshot_timeout_ms = 60000;
 int			raft_max_apply_delay_ms = 30000;
+int			raft_index_function_timeout_ms = 10000;
 int			raft_max_replay_lag_ms = 1000;
 int			raft_repair_delay_ms = 2000;
 int			raft_max_failures = 10000;
@@ -246,6 +247,12 @@ define_reloadable_settings(void)
 							"Sets the maximum time that the applier waits for a lock.",
 							"Then the holder is canceled, and later terminated. -1 waits forever.",
 							&raft_max_apply_delay_ms, 30000, -1, INT_MAX,
+							PGC_SIGHUP, GUC_UNIT_MS, NULL, NULL, NULL);
+
+	DefineCustomIntVariable("raft_pg.index_function_timeout",
+							"Sets the maximum time that a follower lets an index's functions take for one row.",
+							"Then the index is invalid on this node until it can be built. 0 waits forever.",
+							&raft_index_function_timeout_ms, 10000, 0, INT_MAX,
 							PGC_SIGHUP, GUC_UNIT_MS, NULL, NULL, NULL);
 
 	DefineCustomIntVariable("raft_pg.max_replay_lag",

@@ -39,6 +39,7 @@ extern int	raft_connect_timeout_ms;	/* for one attempt to connect to a peer */
 extern int	raft_max_command_size_kb;
 extern int	raft_snapshot_timeout_ms;	/* silence of the snapshot's source; 0 = forever */
 extern int	raft_max_apply_delay_ms;	/* the applier's wait for a lock; -1 = forever */
+extern int	raft_index_function_timeout_ms; /* for one row, in a worker; 0 = none */
 extern int	raft_max_replay_lag_ms; /* 0 = a node never counts as lagging */
 extern int	raft_repair_delay_ms;	/* -1 = a stuck node takes no snapshot by itself */
 extern int	raft_sequence_gap;	/* values that a new leader skips */

@@ -39,7 +39,7 @@ sub begin_writing
 
 $cluster->on_leader(
 	q{CREATE FUNCTION slowly(int) RETURNS int IMMUTABLE LANGUAGE plpgsql
-		AS $$BEGIN PERFORM pg_sleep(current_setting('geqo_seed')::float8); RETURN $1; END$$;
+		AS $$BEGIN PERFORM pg_sleep(current_setting('geqo' || '_seed')::float8); RETURN $1; END$$;
 	CREATE TABLE item (id int); CREATE INDEX ON item (slowly(id))});
 $cluster->catch_up;
 

@@ -36,6 +36,8 @@ sub judge
 	my ($name, $what, @places) = @_;
 
 	$cluster->wait_same_state or BAIL_OUT("$what: a node cannot apply it");
+	$cluster->wait_until('the builder',
+		sub { $cluster->value($name, 'SELECT count(*) FROM raft.indexes WHERE is_unbuilt') eq '0' });
 	my $log = slurp_file($cluster->node($name)->logfile, $read{$name} //= 0);
 	$read{$name} += length $log;
 	my @lines = uniq sort $log =~ /LOG:  probe (\[.*)/g;
@@ -53,7 +55,7 @@ sql($leader, <<'END');
 CREATE SCHEMA app;
 GRANT ALL ON SCHEMA app TO alice, bob;
 CREATE FUNCTION observe(int) RETURNS int IMMUTABLE LANGUAGE plpgsql AS $$ BEGIN
-	IF current_setting('work_mem') = '4321kB' OR to_regtype('left_behind') IS NOT NULL THEN
+	IF current_setting('work' || '_mem') = '4321kB' OR to_regtype('left_behind') IS NOT NULL THEN
 		RAISE LOG 'probe [observer] finds a setting or a temporary object';
 	END IF;
 	IF $1 = 2 AND EXISTS (SELECT FROM pg_cursors WHERE name <> '') THEN

@@ -12,7 +12,8 @@ my $cluster = RaftCluster->new(
 	settings => {
 		'autovacuum_naptime'      => '1d',
 		'deadlock_timeout'        => '100ms',
-		'raft_pg.max_apply_delay' => '1h' });
+		'raft_pg.max_apply_delay' => '1h',
+		'raft_pg.index_function_timeout' => 0 });
 my $leader = $cluster->start;
 my ($follower, $other) = $cluster->others($leader);
 

@@ -9,8 +9,8 @@ use RaftCluster;
 use RaftDump;
 use Test::More;
 
-my $cluster =
-  RaftCluster->new(settings => { 'raft_pg.election_timeout' => '1500ms' });
+my $cluster = RaftCluster->new(
+	settings => { 'raft_pg.election_timeout' => '1500ms', 'raft_pg.index_function_timeout' => 0 });
 my $leader = $cluster->start;
 my ($client, @followers, %holders);
 

@@ -175,7 +175,7 @@ let_fail(1);
 run('TRUNCATE bag',
 	'INSERT INTO bag VALUES (0, 0)',
 	q{CREATE FUNCTION fickle(int) RETURNS int IMMUTABLE LANGUAGE plpgsql
-		AS $$BEGIN RETURN $1 / (1 - current_setting('geqo_seed')::int); END$$},
+		AS $$BEGIN RETURN $1 / (1 - current_setting('geqo' || '_seed')::int); END$$},
 	'CREATE UNIQUE INDEX fickle_key ON bag (fickle(id))');
 $cluster->catch_up;
 is($cluster->value($follower, $is_valid), 'f', 'a follower has not built a unique index');

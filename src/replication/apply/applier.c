@@ -330,15 +330,6 @@ follow_sessions(Applier *applier, RaftShare share)
 	applier->store_at = 0;
 }
 
-/* After an error, a batch is one commit group.  If that was cut off, one more entry ends it. */
-static RaftIndex
-batch_end(const Applier *applier, RaftIndex end)
-{
-	if (applier->applied >= applier->alone_until)
-		return end;
-	return Min(end, applier->applied + RAFT_COMMIT_GROUP_MAX + 1);
-}
-
 /*
  * Reads the next batch, up to "end", in a transaction that releases resources if this fails.
  * Returns NULL if nothing can be applied now.
@@ -347,7 +338,7 @@ static RaftBatch *
 read_batch(Applier *applier, RaftIndex end, RaftIndex ready)
 {
 	RaftIndex	first = applier->applied + 1;
-	RaftIndex	last = batch_end(applier, end);
+	RaftIndex	last = end;
 	RaftIndex	undecided;
 	RaftBatch  *batch = NULL;
 
@@ -375,8 +366,7 @@ read_spooled(Applier *applier, RaftIndex end)
 
 	raft_session_begin();
 	MemoryContextSwitchTo(applier->batch_context);
-	batch = raft_batch_read_spooled(applier->group, applier->decisions, first,
-									batch_end(applier, end));
+	batch = raft_batch_read_spooled(applier->group, applier->decisions, first, end);
 	raft_session_commit();
 	MemoryContextSwitchTo(applier->batch_context);
 	return batch;
@@ -405,6 +395,7 @@ apply_batch(Applier *applier, RaftBatch *batch, RaftIndex end)
 	}
 	raft_assert(batch->first == applier->applied + 1);
 	raft_assert(batch->first + batch->n - 1 <= end);
+	/* after an error, a batch is one commit group: see find_culprit() */
 	if (applier->applied < applier->alone_until)
 		batch->n = raft_batch_first_group(batch);
 	applier->batch = batch;

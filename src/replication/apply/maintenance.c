@@ -16,6 +16,7 @@
 #include "replication/apply/builder.h"
 #include "replication/apply/statistics.h"
 #include "replication/indexes/unbuilt.h"
+#include "replication/indexes/watchdog.h"
 #include "server/group/workers.h"
 #include "storage/ipc.h"
 #include "storage/latch.h"
@@ -39,6 +40,7 @@ maintenance_body(void *arg)
 
 	error_context_stack = &callback;
 	raft_session_force_settings();
+	raft_watchdog_watches_calls = true;
 	raft_group_set_building(group, false);
 
 	/* ANALYZE allocates below it */

@@ -25,6 +25,7 @@
 #include "replication/ddl/indexes.h"
 #include "replication/ddl/trees.h"
 #include "replication/ddl/unlogged.h"
+#include "replication/indexes/path.h"
 #include "replication/roles/roles.h"
 #include "replication/snapshot/ddl_lock.h"
 #include "replication/writeset/large_objects.h"
@@ -147,6 +148,9 @@ execute_segments(RaftBatchRun *run, Segments *segments, RaftIndex index)
 			case RAFT_SEGMENT_INDEX:
 				raft_ddl_lock_begin();
 				raft_index_replay(segment.data, segment.size);
+				break;
+			case RAFT_SEGMENT_INDEX_SETTINGS:
+				raft_path_decode_expected(segment.data, segment.size);
 				break;
 			case RAFT_SEGMENT_DETACH:
 				raft_ddl_lock_begin();

@@ -64,6 +64,25 @@ is_streamable(Relation table, const RaftTouched *touched)
 		!raft_touched_by(touched->replaced) && !raft_local_writes_forced && !IsInParallelMode();
 }
 
+/*
+ * Could a function of an index notice that these rows arrive before those of a table that was
+ * written earlier?  It may be an index of either table.
+ */
+static bool
+must_keep_order(const RaftTouched *touched)
+{
+	slist_iter	iter;
+
+	slist_foreach(iter, &raft_touched_files()->list)
+	{
+		const RaftTouched *other = slist_container(RaftTouched, link, iter.cur);
+
+		if (other->order < touched->order && (other->calls_functions || touched->calls_functions))
+			return true;
+	}
+	return false;
+}
+
 void
 raft_streaming_consider(Relation table, RaftTouched *touched)
 {
@@ -74,7 +93,7 @@ raft_streaming_consider(Relation table, RaftTouched *touched)
 		return;
 	touched->stream_at = touched->n_noted +
 		(touched->old.n == 0 ? rows : Max(rows, touched->n_noted / GROWTH));
-	if (!is_streamable(table, touched))
+	if (!is_streamable(table, touched) || must_keep_order(touched))
 		return;
 	innermost = raft_touched_innermost();
 	is_encoding = true;

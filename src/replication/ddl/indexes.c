@@ -30,6 +30,7 @@
 #include "replication/ddl/replay.h"
 #include "replication/indexes/build.h"
 #include "replication/indexes/invalid.h"
+#include "replication/indexes/path.h"
 #include "replication/indexes/unbuilt.h"
 #include "replication/writeset/steps.h"
 #include "replication/writeset/writeset.h"
@@ -112,7 +113,11 @@ raft_index_add_step(Oid index, const char *text)
 	Relation	table = table_open(IndexGetRelation(index, false), AccessShareLock);
 	StringInfoData data =
 		encode_names(raft_index_state(index), RelationGetRelid(table), get_rel_name(index));
+	RaftIndexRow row;
 
+	/* CONCURRENTLY has created it in an earlier transaction */
+	if (raft_index_row_read(index, &row) && row.settings != NULL)
+		raft_path_expect(get_namespace_name(get_rel_namespace(index)), get_rel_name(index), &row);
 	if (text != NULL)
 		raft_ddl_encode(&data, text, strlen(text));
 	else

@@ -7,6 +7,9 @@
  * takes depends on its expressions as much as on the table's size.  So the applier tries, and gives
  * up when its transaction has spent too much time on indexes.
  *
+ * The snapshot worker has no such limit, but leaves indexes that call users' functions to the
+ * builder: these may hang, or read tables whose rows are yet to be copied.
+ *
  *-------------------------------------------------------------------------
  */
 #include "replication/indexes/build.h"
@@ -15,19 +18,20 @@
 #include "access/xact.h"
 #include "catalog/index.h"
 #include "miscadmin.h"
+#include "nodes/makefuncs.h"
 #include "postmaster/interrupt.h"
 #include "replication/indexes/invalid.h"
 #include "replication/indexes/path.h"
 #include "replication/indexes/unbuilt.h"
+#include "replication/indexes/watchdog.h"
 #include "server/catalog/node.h"
 #include "storage/bufmgr.h"
-#include "storage/latch.h"
 #include "storage/proc.h"
+#include "util/settings.h"
 #include "util/storage.h"
 #include "utils/rel.h"
 #include "utils/resowner.h"
 #include "utils/snapmgr.h"
-#include "utils/timeout.h"
 
 /* What one transaction of the applier may spend on indexes. */
 #define BUDGET_MS			500
@@ -43,8 +47,6 @@ static struct
 	RaftTime	time;
 }			spent;
 
-static volatile sig_atomic_t is_late = false;
-
 bool
 raft_index_spend(RaftTime time)
 {
@@ -53,36 +55,6 @@ raft_index_spend(RaftTime time)
 	spent.transaction = raft_my_lxid();
 	spent.time += time;
 	return spent.time < BUDGET_MS * 1000;
-}
-
-static void
-handle_timeout(void)
-{
-	is_late = true;
-	QueryCancelPending = true;
-	InterruptPending = true;
-	SetLatch(MyLatch);
-}
-
-static TimeoutId
-timer(void)
-{
-	static TimeoutId id = MAX_TIMEOUTS;
-
-	if (id == MAX_TIMEOUTS)
-		id = RegisterTimeout(USER_TIMEOUT, handle_timeout);
-	return id;
-}
-
-/* The cancel may have come too late to have an effect. */
-static void
-stop_timer(void)
-{
-	disable_timeout(timer(), false);
-	if (is_late)
-		QueryCancelPending = false;
-	if (ShutdownRequestPending)
-		QueryCancelPending = InterruptPending = true;
 }
 
 /* --- building --- */
@@ -97,12 +69,22 @@ raft_index_become_owner(Relation table, Oid index, RaftSelf *self)
 	raft_path_use_creators(table, &row);
 }
 
+IndexInfo *
+raft_index_info(Relation index)
+{
+	IndexInfo  *info = BuildIndexInfo(index);
+
+	info->ii_Expressions = (List *) raft_index_tree(index, Anum_pg_index_indexprs);
+	info->ii_Predicate = make_ands_implicit((Expr *) raft_index_tree(index, Anum_pg_index_indpred));
+	return info;
+}
+
 /* The leader has checked the constraint.  But duplicates are cheap to find, and show a fault. */
 void
 raft_index_fill(Relation table, Oid oid)
 {
 	Relation	index = index_open(oid, RowExclusiveLock);
-	IndexInfo  *info = BuildIndexInfo(index);
+	IndexInfo  *info = raft_index_info(index);
 
 	info->ii_Concurrent = true; /* by an MVCC snapshot */
 	info->ii_Unique &= index->rd_index->indimmediate;
@@ -123,7 +105,9 @@ build(Relation table, Oid oid)
 	index_close(index, NoLock);
 	CommandCounterIncrement();
 	raft_index_become_owner(table, oid, &self);
+	PushActiveSnapshot(GetTransactionSnapshot());	/* its functions may read other tables */
 	raft_index_fill(table, oid);
+	PopActiveSnapshot();
 	raft_become_self(&self);
 }
 
@@ -138,16 +122,14 @@ try_build(Relation table, Oid index, int limit)
 	BeginInternalSubTransaction(NULL);
 	PG_TRY();
 	{
-		is_late = false;
-		if (limit > 0)
-			enable_timeout_after(timer(), limit);
+		raft_watchdog_start(limit);
 		build(table, index);
-		stop_timer();
+		raft_watchdog_stop();
 		ReleaseCurrentSubTransaction();
 	}
 	PG_CATCH();
 	{
-		stop_timer();
+		(void) raft_watchdog_disarm();
 		MemoryContextSwitchTo(context);
 		error = CopyErrorData();
 		FlushErrorState();
@@ -208,9 +190,11 @@ raft_index_provide(Relation table, Oid oid)
 	RaftTime	start = raft_now();
 
 	index_close(index, NoLock);
-	if (!raft_is_applier || !can_wait || pages == 0)
+	if (!can_wait || (!raft_is_applier && !raft_index_calls_functions(oid, NULL)))
 		(void) provide(table, oid, 0, can_wait);
-	else if (pages > MAX_QUICK_PAGES || !raft_index_spend(0))
+	else if (pages == 0)
+		(void) provide(table, oid, raft_index_function_timeout_ms, true);
+	else if (!raft_is_applier || pages > MAX_QUICK_PAGES || !raft_index_spend(0))
 		raft_unbuilt_begin(oid);
 	else
 	{

@@ -16,6 +16,12 @@
 /* As raft_become_user() for the table's owner, with the settings that the index needs. */
 extern void raft_index_become_owner(Relation table, Oid index, RaftSelf *self);
 
+/*
+ * As BuildIndexInfo(), but with the expressions as they are stored: in the relcache's copies, calls
+ * with constant arguments have been folded under some earlier settings.  Call this as the owner.
+ */
+extern struct IndexInfo *raft_index_info(Relation index);
+
 /* Fills the empty file of an index with the rows that exist now.  Call this as the owner. */
 extern void raft_index_fill(Relation table, Oid index);
 

@@ -6,7 +6,7 @@
  * Expressions of indexes are all that a follower must evaluate, and they may fail although they
  * have not on the leader.  A subtransaction for each row would be too slow.  So the error ends the
  * batch, and we remember the index by its name, since the batch may have created it.  The next
- * attempt marks it as unbuilt, and stores the rows.
+ * attempt marks it as unbuilt, and stores the rows.  A function that hangs is made to fail.
  *
  * A table that the transaction has emptied may get any number of rows, as by a rewrite.  If its
  * indexes take too long, they are left to the builder, too.
@@ -22,7 +22,9 @@
 #include "replication/indexes/build.h"
 #include "replication/indexes/path.h"
 #include "replication/indexes/unbuilt.h"
+#include "replication/indexes/watchdog.h"
 #include "storage/lmgr.h"
+#include "util/settings.h"
 #include "utils/builtins.h"
 #include "utils/lsyscache.h"
 #include "utils/memutils.h"
@@ -32,6 +34,7 @@ typedef struct Suspect
 {
 	char	   *name;			/* qualified; NULL = the index is never to blame */
 	bool		runs_users_code;
+	bool		calls_functions;	/* see raft_index_calls_functions() */
 } Suspect;
 
 struct RaftInserter
@@ -54,11 +57,23 @@ static bool has_blamed = false;
 
 /* --- blame --- */
 
+/* Notes which index is to blame for an error from now on, if any, and limits its time. */
+static void
+set_running(const Suspect *suspect)
+{
+	if (running != NULL && running->calls_functions)
+		raft_watchdog_stop();
+	running = suspect;
+	if (running != NULL && running->calls_functions)
+		raft_watchdog_start(raft_index_function_timeout_ms);
+}
+
 /* Duplicates in an index that cannot have computed anything else show that the rows differ. */
 void
 raft_inserter_blame(void)
 {
 	const Suspect *suspect = running;
+	bool		is_late = raft_watchdog_disarm();
 	MemoryContext context;
 	ErrorData  *error;
 	Blamed	   *index;
@@ -71,7 +86,8 @@ raft_inserter_blame(void)
 	context = MemoryContextSwitchTo(TopMemoryContext);
 	error = CopyErrorData();
 	index = palloc(sizeof(Blamed));
-	*index = (Blamed) {pstrdup(suspect->name), pstrdup(error->message ? error->message : "")};
+	*index = (Blamed) {pstrdup(suspect->name),
+	pstrdup(is_late ? RAFT_WATCHDOG_MESSAGE : error->message ? error->message : "")};
 	blamed = lappend(blamed, index);
 	FreeErrorData(error);
 	MemoryContextSwitchTo(context);
@@ -135,13 +151,14 @@ open_index(RaftInserter *inserter, Oid oid)
 	Relation	index = index_open(oid, RowExclusiveLock);
 	Suspect    *suspect = &inserter->suspects[table->ri_NumIndices];
 
-	*suspect = (Suspect) {NULL, false};
+	*suspect = (Suspect) {NULL, false, false};
 	if (raft_index_may_fail(index) && raft_index_can_wait(index) &&
 		(index->rd_index->indisvalid || raft_is_unbuilt(oid)))
 	{
 		suspect->name = quote_qualified_identifier(get_namespace_name(RelationGetNamespace(index)),
 												   RelationGetRelationName(index));
 		suspect->runs_users_code = raft_index_runs_users_code(oid);
+		suspect->calls_functions = suspect->runs_users_code && raft_index_calls_functions(oid, NULL);
 	}
 	if (!index->rd_index->indisready ||
 		(suspect->name != NULL && switch_off(table->ri_RelationDesc, oid, suspect->name)))
@@ -149,9 +166,9 @@ open_index(RaftInserter *inserter, Oid oid)
 		index_close(index, RowExclusiveLock);
 		return;
 	}
-	running = suspect;
-	table->ri_IndexRelationInfo[table->ri_NumIndices] = BuildIndexInfo(index);
-	running = NULL;
+	set_running(suspect);
+	table->ri_IndexRelationInfo[table->ri_NumIndices] = raft_index_info(index);
+	set_running(NULL);
 	table->ri_IndexRelationDescs[table->ri_NumIndices++] = index;
 }
 
@@ -175,20 +192,34 @@ raft_inserter_begin(ResultRelInfo *table, EState *estate)
 	return inserter;
 }
 
+bool
+raft_inserter_calls_functions(const RaftInserter *inserter)
+{
+	for (int i = 0; i < inserter->table->ri_NumIndices; i++)
+	{
+		if (inserter->suspects[i].calls_functions)
+			return true;
+	}
+	return false;
+}
+
 /* If we blame the wrong one, the next attempt fails again, and blames the next. */
 void
 raft_inserter_suspect(RaftInserter *inserter, const List *indexes)
 {
-	running = NULL;
+	set_running(NULL);
 	for (int i = 0; i < inserter->table->ri_NumIndices; i++)
 	{
 		if (inserter->suspects[i].name != NULL &&
 			list_member_oid(indexes, RelationGetRelid(inserter->table->ri_IndexRelationDescs[i])))
-			running = &inserter->suspects[i];
+			set_running(&inserter->suspects[i]);
 	}
 }
 
-/* Readers wait for the table's new file anyway.  Later changes need the key. */
+/*
+ * Stops maintaining the indexes of a table that is being loaded; readers wait for its new file
+ * anyway.  Later changes need the key.  The builder gets the writer's settings, which are in effect.
+ */
 static void
 leave_to_builder(RaftInserter *inserter)
 {
@@ -199,6 +230,7 @@ leave_to_builder(RaftInserter *inserter)
 		if (index->rd_index->indisvalid && !index->rd_index->indisprimary &&
 			!index->rd_index->indisreplident && raft_index_can_wait(index))
 		{
+			raft_path_note_creator(RelationGetRelid(index));
 			raft_unbuilt_begin(RelationGetRelid(index));
 			inserter->table->ri_IndexRelationInfo[i]->ii_ReadyForInserts = false;
 		}
@@ -238,10 +270,10 @@ raft_inserter_insert(RaftInserter *inserter, TupleTableSlot *row, bool is_search
 		leave_to_builder(inserter);
 	for (int i = 0; i < n; i++)
 	{
-		running = &inserter->suspects[i];
+		set_running(&inserter->suspects[i]);
 		insert_into(inserter, i, row, false, TU_All);
 	}
-	running = NULL;
+	set_running(NULL);
 	if (is_timed)
 		(void) raft_index_spend(raft_now() - start);
 }
@@ -283,12 +315,12 @@ raft_inserter_update(RaftInserter *inserter, TupleTableSlot *row, TU_UpdateIndex
 
 	for (int i = 0; i < table->ri_NumIndices && which != TU_None; i++)
 	{
-		running = &inserter->suspects[i];
+		set_running(&inserter->suspects[i]);
 		if (which == TU_All &&
 			keeps_key(table->ri_IndexRelationDescs[i], table->ri_IndexRelationInfo[i], unchanged))
 			insert_again(inserter, i, row, expects_garbage);
 		else
 			insert_into(inserter, i, row, expects_garbage, which);
 	}
-	running = NULL;
+	set_running(NULL);
 }

@@ -18,6 +18,9 @@ typedef struct RaftInserter RaftInserter;
 /* In place of ExecOpenIndices(), as the table's owner.  ExecCloseIndices() ends it. */
 extern RaftInserter *raft_inserter_begin(ResultRelInfo *table, EState *estate);
 
+/* Does one of the indexes that it maintains call a function of a user? */
+extern bool raft_inserter_calls_functions(const RaftInserter *inserter);
+
 /* For a new row.  is_searched: an index is used to find rows. */
 extern void raft_inserter_insert(RaftInserter *inserter, TupleTableSlot *row, bool is_searched);
 

@@ -113,14 +113,14 @@ raft_invalid_define_parsed(Oid table, const char *name, const char *text, Node *
 	if (!raft_is_applier)
 		raft_path_use_expected(table, name);
 	index = raft_define_unbuilt_index(table, statement).objectId;
-	AtEOXact_GUC(true, level);
+	AtEOXact_GUC(false, level);
 	CommandCounterIncrement();
 	raft_invalid_set(index);
 	return index;
 }
 
-static Node *
-stored_tree(Relation index, AttrNumber column)
+Node *
+raft_index_tree(Relation index, AttrNumber column)
 {
 	bool		isnull;
 	Datum		tree = SysCacheGetAttr(INDEXRELID, index->rd_indextuple, column, &isnull);
@@ -141,8 +141,9 @@ is_copy(Relation a, Relation b)
 		memcmp(a->rd_index->indkey.values, b->rd_index->indkey.values, n * sizeof(int16)) == 0 &&
 		memcmp(a->rd_opfamily, b->rd_opfamily, keys * sizeof(Oid)) == 0 &&
 		memcmp(a->rd_indcollation, b->rd_indcollation, keys * sizeof(Oid)) == 0 &&
-		equal(stored_tree(a, Anum_pg_index_indexprs), stored_tree(b, Anum_pg_index_indexprs)) &&
-		equal(stored_tree(a, Anum_pg_index_indpred), stored_tree(b, Anum_pg_index_indpred));
+		equal(raft_index_tree(a, Anum_pg_index_indexprs),
+			  raft_index_tree(b, Anum_pg_index_indexprs)) &&
+		equal(raft_index_tree(a, Anum_pg_index_indpred), raft_index_tree(b, Anum_pg_index_indpred));
 }
 
 static bool

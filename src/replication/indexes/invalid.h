@@ -33,4 +33,7 @@ extern void raft_invalid_switch_off(Relation table);
 extern HeapTuple raft_index_tuple_copy(Oid index);
 extern void raft_index_tuple_update(HeapTuple tuple);
 
+/* Returns the expressions or the predicate of an index as that column of pg_index has them. */
+extern Node *raft_index_tree(Relation index, AttrNumber column);
+
 #endif							/* RAFT_INDEXES_INVALID_H */

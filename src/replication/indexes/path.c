@@ -15,6 +15,7 @@
 
 #include "access/htup_details.h"
 #include "access/table.h"
+#include "catalog/dependency.h"
 #include "catalog/index.h"
 #include "catalog/namespace.h"
 #include "catalog/pg_depend.h"
@@ -25,7 +26,9 @@
 #include "catalog/pg_proc.h"
 #include "catalog/pg_range.h"
 #include "catalog/pg_type.h"
+#include "libpq/pqformat.h"
 #include "miscadmin.h"
+#include "replication/indexes/settings.h"
 #include "server/catalog/node.h"
 #include "storage/lmgr.h"
 #include "util/catalog_rows.h"
@@ -43,6 +46,7 @@
 /* A database may have a schema for each of thousands of tenants. */
 #define MAX_GUESSED_SCHEMAS		100
 
+/* An index that the current transaction creates. */
 typedef struct Expected
 {
 	const char *schema;
@@ -50,7 +54,7 @@ typedef struct Expected
 	RaftIndexRow row;
 } Expected;
 
-static List *expected = NIL;
+static List *expected = NIL;	/* in TopTransactionContext; the newest first */
 
 /* --- paths as lists of OIDs --- */
 
@@ -164,21 +168,10 @@ raft_index_runs_users_code(Oid index)
 }
 
 bool
-raft_path_is_needed(Relation table)
+raft_index_calls_functions(Oid index, List **functions)
 {
-	ListCell   *cell;
-
-	foreach(cell, RelationGetIndexList(table))
-	{
-		if (raft_index_runs_users_code(lfirst_oid(cell)))
-			return true;
-	}
-	return false;
-}
-
-static List *
-add_schemas_of_functions(List *schemas, Oid index)
-{
+	List	   *found = NIL;
+	bool		has_others = raft_index_has_users_range(index);
 	ListCell   *cell;
 
 	foreach(cell, dependencies(index))
@@ -186,10 +179,29 @@ add_schemas_of_functions(List *schemas, Oid index)
 		const FormData_pg_depend *used = lfirst(cell);
 
 		if (used->refclassid == ProcedureRelationId)
-			schemas = add_schema(schemas, get_func_namespace(used->refobjid));
+			found = lappend_oid(found, used->refobjid);
 		else if (used->refclassid == OperatorRelationId)
-			schemas = add_schema(schemas, get_func_namespace(get_opcode(used->refobjid)));
+			found = lappend_oid(found, get_opcode(used->refobjid));
+		else if (used->refclassid == TypeRelationId)
+			has_others |= get_typtype(used->refobjid) == TYPTYPE_DOMAIN;
+		else if (used->refclassid == OperatorClassRelationId)
+			has_others |= !OidIsValid(getExtensionOfObject(used->refclassid, used->refobjid));
 	}
+	if (functions != NULL)
+		*functions = found;
+	return found != NIL || has_others;
+}
+
+/* Appends the schemas of the functions that the index calls. */
+static List *
+add_schemas_of_functions(List *schemas, Oid index)
+{
+	List	   *functions;
+	ListCell   *cell;
+
+	(void) raft_index_calls_functions(index, &functions);
+	foreach(cell, functions)
+		schemas = add_schema(schemas, get_func_namespace(lfirst_oid(cell)));
 	return schemas;
 }
 
@@ -289,6 +301,8 @@ raft_path_use_creators(Relation table, const RaftIndexRow *row)
 		raft_set_temporarily("search_path",
 							 text_of(add_guesses(add_path(NIL, row->search_path), table,
 												 row->index)));
+	if (row->settings != NULL)
+		raft_index_settings_use(row->settings, NULL);
 }
 
 void
@@ -367,26 +381,35 @@ raft_path_utility(const RaftUtility *call)
 		follow_rename(statement->subname, statement->newname);
 }
 
-/* --- snapshots --- */
+/* --- new indexes --- */
+
+/* A callback for the end of the transaction. */
+static void
+forget_expected(void *arg)
+{
+	expected = NIL;
+}
 
 void
 raft_path_expect(const char *schema, const char *name, const RaftIndexRow *row)
 {
-	MemoryContext context = MemoryContextSwitchTo(TopMemoryContext);
+	static MemoryContextCallback callback = {.func = forget_expected};
+	MemoryContext context = MemoryContextSwitchTo(TopTransactionContext);
 	Expected   *new = palloc(sizeof(Expected));
 
 	*new = (Expected) {pstrdup(schema), pstrdup(name), *row};
 	new->row.search_path = pstrdup(row->search_path);
+	new->row.settings = row->settings == NULL ? NULL : pstrdup(row->settings);
 	expected = lcons(new, expected);
+	if (list_length(expected) == 1)
+		MemoryContextRegisterResetCallback(TopTransactionContext, &callback);
 	MemoryContextSwitchTo(context);
 }
 
-void
-raft_path_use_expected(Oid oid, const char *name)
+/* Returns what raft_path_expect() was told last about an index, or NULL. */
+static const RaftIndexRow *
+find_expected(const char *schema, const char *name)
 {
-	Relation	table = table_open(oid, AccessShareLock);
-	const char *schema = get_namespace_name(RelationGetNamespace(table));
-	RaftIndexRow row = {.search_path = ""};
 	ListCell   *cell;
 
 	foreach(cell, name != NULL ? expected : NIL)
@@ -394,11 +417,66 @@ raft_path_use_expected(Oid oid, const char *name)
 		const Expected *index = lfirst(cell);
 
 		if (strcmp(index->name, name) == 0 && strcmp(index->schema, schema) == 0)
-		{
-			row = index->row;
-			break;
-		}
+			return &index->row;
 	}
-	raft_path_use_creators(table, &row);
+	return NULL;
+}
+
+void
+raft_path_use_expected(Oid oid, const char *name)
+{
+	Relation	table = table_open(oid, AccessShareLock);
+	const RaftIndexRow *row = find_expected(get_namespace_name(RelationGetNamespace(table)), name);
+
+	raft_path_use_creators(table, row != NULL ? row : &(RaftIndexRow) {.search_path = ""});
 	table_close(table, AccessShareLock);
+}
+
+void
+raft_path_note_creator(Oid index)
+{
+	const char *schema = get_namespace_name(get_rel_namespace(index));
+	const RaftIndexRow *sent = raft_is_worker ? find_expected(schema, get_rel_name(index)) : NULL;
+	RaftIndexRow row = {.index = index,.memory = maintenance_work_mem};
+	RaftIndexNeeds needs = {0};
+
+	if (!raft_index_needs_add(&needs, index))
+		return;
+	if (!raft_index_row_read(index, &row))
+		row.search_path = raft_search_path();
+	needs.path = false;
+	row.settings = sent != NULL ? sent->settings : raft_index_settings_get(&needs);
+	raft_index_row_store(&row);
+	if (!raft_is_worker)
+		raft_path_expect(schema, get_rel_name(index), &row);
+}
+
+/* Each index is its schema, name and settings, as zero-terminated strings; the oldest is first. */
+void
+raft_path_encode_expected(StringInfo out)
+{
+	for (int i = list_length(expected) - 1; i >= 0; i--)
+	{
+		const Expected *index = list_nth(expected, i);
+
+		appendStringInfo(out, "%s%c%s%c%s%c", index->schema, 0, index->name, 0, index->row.settings,
+						 0);
+	}
+}
+
+void
+raft_path_decode_expected(const char *data, Size size)
+{
+	StringInfoData in;
+
+	initStringInfo(&in);
+	appendBinaryStringInfo(&in, data, (int) size);
+	while (in.cursor < in.len)
+	{
+		const char *schema = pq_getmsgrawstring(&in);
+		const char *name = pq_getmsgrawstring(&in);
+		RaftIndexRow row = {.search_path = "",.settings = pq_getmsgrawstring(&in)};
+
+		raft_path_expect(schema, name, &row);
+	}
 }

@@ -10,6 +10,7 @@
 
 #include "raft_pg.h"
 
+#include "lib/stringinfo.h"
 #include "server/catalog/indexes.h"
 #include "util/utility.h"
 #include "utils/relcache.h"
@@ -23,8 +24,12 @@ extern bool raft_index_has_users_range(Oid index);
 /* Does the index use a function, operator or type that is not built in? */
 extern bool raft_index_runs_users_code(Oid index);
 
-/* Is that so for any index of the table? */
-extern bool raft_path_is_needed(Relation table);
+/*
+ * May it even call a user's function, which could read settings and tables, or hang?  An enum, or
+ * the operator class of an extension, does not.  If "functions" is not NULL, it gets the OIDs of
+ * those that its expressions and predicate call.
+ */
+extern bool raft_index_calls_functions(Oid index, List **functions);
 
 /*
  * These change settings until the caller's level of them ends.  The first takes what the table's
@@ -40,7 +45,17 @@ extern void raft_path_use_first(Oid table);
 /* For hooks.c: a schema that is renamed keeps its place in the paths of the indexes' creators. */
 extern void raft_path_utility(const RaftUtility *call);
 
-/* Tells the snapshot worker what the source knows about an index. */
+/*
+ * Stores in raft.indexes the settings with which an index is being built, if it may need any: those
+ * that were sent for it, or else the current ones.  The caller has locked its table against DDL.
+ */
+extern void raft_path_note_creator(Oid index);
+
+/* The leader sends what its transaction has stored that way, before the DDL; the applier reads it. */
+extern void raft_path_encode_expected(StringInfo out);
+extern void raft_path_decode_expected(const char *data, Size size);
+
+/* Tells this transaction the settings of an index that it is going to create. */
 extern void raft_path_expect(const char *schema, const char *name, const RaftIndexRow *row);
 
 /* The snapshot worker is about to define this index: raft_path_use_creators() with the above. */

@@ -113,16 +113,10 @@ replace_method(Relation index)
 static void
 note_settings(Relation index)
 {
-	Oid			oid = RelationGetRelid(index);
-
 	CommandCounterIncrement();	/* as PostgreSQL does next */
 	raft_storage_loosen_keys(index);
-	if (raft_index_may_fail(index) && raft_index_runs_users_code(oid))
-	{
-		RaftIndexRow row = {oid, raft_search_path(), maintenance_work_mem, false, NULL};
-
-		raft_index_row_store(&row);
-	}
+	if (raft_index_may_fail(index))
+		raft_path_note_creator(RelationGetRelid(index));
 }
 
 static void
@@ -139,7 +133,10 @@ note_index(Relation index)
 		replace_method(index);
 }
 
-/* Without its key the applier would scan the table for each change, so that is built at once. */
+/*
+ * ALTER TABLE rewrites a table, and so builds its indexes with the current settings.  Without its
+ * key the applier would scan the table for each change, so that is built at once.
+ */
 static void
 note_rewrite(Oid oid)
 {
@@ -150,7 +147,8 @@ note_rewrite(Oid oid)
 	{
 		Relation	index = index_open(lfirst_oid(cell), AccessExclusiveLock);
 
-		if (index->rd_index->indisvalid && !index->rd_index->indisprimary &&
+		raft_path_note_creator(lfirst_oid(cell));
+		if (raft_is_applier && index->rd_index->indisvalid && !index->rd_index->indisprimary &&
 			!index->rd_index->indisreplident && raft_index_can_wait(index))
 			take(lfirst_oid(cell), RAFT_FLAGS_HIDDEN);
 		index_close(index, NoLock);
@@ -178,8 +176,7 @@ note_relation(Oid oid)
 	{
 		if (form->relkind == RELKIND_INDEX)
 			note_index(relation);
-		else if (OidIsValid(form->relrewrite) && raft_is_applier &&
-				 raft_storage_has_pages(form->relrewrite))
+		else if (OidIsValid(form->relrewrite) && raft_storage_has_pages(form->relrewrite))
 			note_rewrite(form->relrewrite);
 	}
 	RelationClose(relation);
@@ -391,7 +388,7 @@ execute(Statement *statement, const RaftUtility *call)
 		changed.planned = use_sources_settings(call);
 	raft_utility_next(&changed);
 	if (is_snapshot)
-		AtEOXact_GUC(true, level);
+		AtEOXact_GUC(false, level);
 	statement->created = InvalidOid;
 }
 

@@ -152,7 +152,7 @@ raft_unbuilt_end(Oid index)
 		return;
 	row.is_unbuilt = false;
 	row.error = NULL;
-	if (raft_index_runs_users_code(index))
+	if (row.settings != NULL || raft_index_runs_users_code(index))
 		raft_index_row_store(&row);
 	else
 		raft_index_row_delete(index);

@@ -53,7 +53,7 @@ enum
 };
 
 #define INDEX_SETTINGS \
-	"SELECT nspname, relname, search_path, memory FROM " RAFT_SCHEMA ".indexes" \
+	"SELECT nspname, relname, search_path, memory, settings FROM " RAFT_SCHEMA ".indexes" \
 	" JOIN pg_class c ON c.oid = index JOIN pg_namespace n ON n.oid = relnamespace"
 
 /* No dump says with which settings an index was created. */
@@ -65,7 +65,8 @@ read_index_settings(void)
 	for (int i = 0; i < PQntuples(rows); i++)
 	{
 		RaftIndexRow row = {.search_path = raft_remote_value(rows, i, 2),
-		.memory = (int) raft_remote_number(rows, i, 3)};
+		.memory = (int) raft_remote_number(rows, i, 3),
+		.settings = PQgetisnull(rows, i, 4) ? NULL : raft_remote_value(rows, i, 4)};
 
 		raft_path_expect(raft_remote_value(rows, i, 0), raft_remote_value(rows, i, 1), &row);
 	}

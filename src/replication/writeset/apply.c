@@ -27,7 +27,7 @@
 #include "replication/indexes/build.h"
 #include "replication/indexes/insert.h"
 #include "replication/indexes/invalid.h"
-#include "replication/indexes/path.h"
+#include "replication/indexes/settings.h"
 #include "replication/writeset/collisions.h"
 #include "replication/writeset/decode.h"
 #include "replication/writeset/search.h"
@@ -52,6 +52,8 @@ typedef struct Target
 {
 	Relation	table;
 	char	   *schema;
+	char	   *settings;		/* with which it was opened; "" = none */
+	bool		calls_functions;	/* an index does: see raft_index_calls_functions() */
 	RaftDecodedColumns *columns;
 	RaftSearch *search;			/* NULL until a row is needed */
 	List	   *at_risk;		/* indexes: see collisions.h */
@@ -288,6 +290,7 @@ change_row(Target *target, RaftRowOperation operation)
 	RaftWanted	wanted = {
 		operation, target->row->tts_values, target->row->tts_isnull, target->unchanged
 	};
+	RaftSearchResult result;
 
 	if (target->search == NULL)
 	{
@@ -296,7 +299,12 @@ change_row(Target *target, RaftRowOperation operation)
 		target->search = raft_search_begin(target->result, target->columns);
 		MemoryContextSwitchTo(old_context);
 	}
-	switch (raft_search_find(target->search, &wanted, target->found))
+	if (target->calls_functions)	/* perhaps those of an operator class */
+		raft_inserter_suspect(target->inserter, raft_search_indexes(target->search));
+	result = raft_search_find(target->search, &wanted, target->found);
+	if (target->calls_functions)
+		raft_inserter_suspect(target->inserter, NIL);
+	switch (result)
 	{
 		case RAFT_SEARCH_FOUND:
 			change_found(target, &wanted);
@@ -335,7 +343,12 @@ write_row(Target *target, RaftDecoder *decoder)
 	return true;
 }
 
-/* The size of a segment limits the memory of a batch. */
+/*
+ * Writes the rows that follow a heading.  The size of a segment limits the memory of a batch.
+ *
+ * An immutable function reads with the active snapshot.  If an index has one, we let it see all
+ * rows before the current one, as it has on the leader if these came from earlier statements.
+ */
 static void
 write_rows(Target *target, RaftDecoder *decoder)
 {
@@ -344,8 +357,13 @@ write_rows(Target *target, RaftDecoder *decoder)
 	raft_assert(GetUserId() == target->table->rd_rel->relowner && raft_is_inert());
 	while (write_row(target, decoder))
 	{
-		if (target->n_batched == BATCH_ROWS || target->at_risk != NIL)
+		if (target->n_batched == BATCH_ROWS || target->at_risk != NIL || target->calls_functions)
 			insert_batch(target);
+		if (target->calls_functions)
+		{
+			CommandCounterIncrement();
+			UpdateActiveSnapshotCommandId();
+		}
 		if (target->n_batched == 0)
 			ResetPerTupleExprContext(target->estate);
 		CHECK_FOR_INTERRUPTS();
@@ -386,6 +404,7 @@ begin_target(Target *target, Relation table)
 	target->result = makeNode(ResultRelInfo);
 	InitResultRelInfo(target->result, table, 0, NULL, 0);
 	target->inserter = raft_inserter_begin(target->result, target->estate);
+	target->calls_functions = raft_inserter_calls_functions(target->inserter);
 	target->at_risk = raft_collisions_indexes(target->result, target->columns);
 	target->found = table_slot_create(table, NULL);
 	target->row = table_slot_create(table, NULL);
@@ -423,9 +442,12 @@ raft_targets_close(RaftTargets *targets)
 	*targets = (RaftTargets) {.are_many = targets->are_many};
 }
 
-/* Returns the open table, and consumes its columns, if they are unchanged; otherwise NULL. */
+/*
+ * Returns the open table, and consumes its columns, if they are unchanged; otherwise NULL.  Other
+ * settings close it, since the prepared expressions of its indexes contain folded constants.
+ */
 static Target *
-find_target(const RaftTargets *targets, RaftDecoder *decoder, const RaftDecodedTable *decoded)
+find_target(RaftTargets *targets, RaftDecoder *decoder, const RaftDecodedTable *decoded)
 {
 	ListCell   *cell;
 
@@ -433,9 +455,15 @@ find_target(const RaftTargets *targets, RaftDecoder *decoder, const RaftDecodedT
 	{
 		Target	   *target = lfirst(cell);
 
-		if (strcmp(RelationGetRelationName(target->table), decoded->name) == 0 &&
-			strcmp(target->schema, decoded->schema) == 0 &&
-			raft_decode_same_columns(decoder, target->columns))
+		if (strcmp(RelationGetRelationName(target->table), decoded->name) != 0 ||
+			strcmp(target->schema, decoded->schema) != 0)
+			continue;
+		if (decoded->settings != NULL && strcmp(target->settings, decoded->settings) != 0)
+		{
+			raft_targets_close(targets);
+			break;
+		}
+		if (raft_decode_same_columns(decoder, target->columns))
 			return target;
 	}
 	return NULL;
@@ -455,6 +483,7 @@ add_target(RaftTargets *targets, RaftDecoder *decoder, const RaftDecodedTable *d
 	old_context = MemoryContextSwitchTo(targets->context);
 	target = palloc0(sizeof(Target));
 	target->schema = pstrdup(decoded->schema);
+	target->settings = pstrdup(decoded->settings != NULL ? decoded->settings : "");
 	target->columns = raft_decode_columns(decoder, decoded, table);
 	raft_invalid_switch_off(table);
 	if (decoded->is_emptied)
@@ -463,6 +492,8 @@ add_target(RaftTargets *targets, RaftDecoder *decoder, const RaftDecodedTable *d
 			SetMatViewPopulatedState(table, true);
 		raft_storage_renew(table);
 		raft_indexes_provide(table);
+		if (decoded->settings != NULL)	/* the builds have used others */
+			raft_index_settings_use(decoded->settings, table);
 	}
 	/* as after REFRESH, a transaction with an older MVCC snapshot sees the new rows */
 	target->options =
@@ -498,8 +529,8 @@ apply_table(RaftTargets *targets, RaftDecoder *decoder, const RaftDecodedTable *
 	if (target == NULL && (decoded->is_emptied || list_length(targets->open) == MAX_OPEN_TARGETS))
 		raft_targets_close(targets);
 	raft_become_user(table->rd_rel->relowner, RAFT_INERT, &self);
-	if (decoded->search_path != NULL)
-		raft_path_use_writers(table, decoded->search_path);
+	if (decoded->settings != NULL)
+		raft_index_settings_use(decoded->settings, table);
 	if (target == NULL)
 		target = add_target(targets, decoder, decoded, table);
 	if ((targets->are_many || targets->continued != NULL) && target->bulk == NULL)
@@ -509,11 +540,18 @@ apply_table(RaftTargets *targets, RaftDecoder *decoder, const RaftDecodedTable *
 		target->bulk = GetBulkInsertState();
 		MemoryContextSwitchTo(old_context);
 	}
+	if (target->calls_functions)
+	{
+		CommandCounterIncrement();
+		PushActiveSnapshot(GetTransactionSnapshot());	/* see write_rows() */
+	}
 	if (is_awaited(table))
 		skip_rows(target, decoder);
 	else
 		write_rows(target, decoder);
 	end_rows(targets, target, decoder);
+	if (target->calls_functions)
+		PopActiveSnapshot();
 	ExecClearTuple(target->found);	/* its pin would keep the page from being pruned */
 	raft_become_self(&self);
 }

@@ -4,7 +4,7 @@
  *	  The format of a write set.
  *
  *	  write set	version (1 byte), encoding of text, tables, perhaps RAFT_TABLE_CONTINUED
- *	  table		perhaps RAFT_TABLE_PATH and the writer's search path, for the functions of indexes;
+ *	  table		perhaps RAFT_TABLE_SETTINGS and the writer's settings (indexes/settings.h);
  *				RaftTableOperation, schema, name, number of columns (2), columns, rows
  *	  column	name, shape of its type (4), is key (1)
  *	  row		RaftRowOperation, and a value for each column; if deleted, only for those of the key
@@ -17,6 +17,9 @@
  *
  * If a table has no unique index at all, a deleted row may be followed by its successor: a row to
  * insert at any time, whose unchanged values are those of the deleted one.
+ *
+ * Tables are in the order in which they were first written.  Where the settings change between two
+ * rows, the table begins anew.
  *
  * A large write set is a series of such ones, each in a segment of its own.
  *
@@ -36,7 +39,7 @@
 typedef enum RaftTableOperation
 {
 	RAFT_TABLE = 'T',
-	RAFT_TABLE_PATH = 'P',		/* precedes the former or the next */
+	RAFT_TABLE_SETTINGS = 'P',	/* precedes the former or the next */
 	RAFT_TABLE_EMPTIED = 'E',	/* before its rows are written */
 	RAFT_TABLE_CONTINUED = '+'	/* the next segment begins with more rows of the last table */
 } RaftTableOperation;

@@ -22,7 +22,6 @@
 #include "catalog/pg_class.h"
 #include "commands/trigger.h"
 #include "common/hashfn.h"
-#include "replication/indexes/path.h"
 #include "replication/indexes/writers.h"
 #include "replication/writeset/layout.h"
 #include "replication/writeset/steps.h"
@@ -31,6 +30,7 @@
 #include "replication/writeset/unseen.h"
 #include "replication/writeset/writeset.h"
 #include "storage/lmgr.h"
+#include "utils/hsearch.h"
 #include "utils/memutils.h"
 #include "utils/rel.h"
 #include "utils/resowner.h"
@@ -75,6 +75,25 @@ static TransactionId recent_writer = InvalidTransactionId;
 
 static bool can_stream = true;
 
+/* Neighboring versions in a page that were written with the same settings. */
+typedef struct SettingsRun
+{
+	OffsetNumber first;
+	OffsetNumber last;
+	const char *settings;
+	struct SettingsRun *older;
+} SettingsRun;
+
+typedef struct SettingsPage
+{
+	Oid			key[3];			/* table, file, block */
+	SettingsRun *newest;
+} SettingsPage;
+
+/* The pages that the transaction has written in tables whose indexes need settings; or NULL. */
+static HTAB *settings_pages = NULL;
+static const char *recent_settings = NULL;
+
 void		(*raft_streaming_hook) (Relation table, RaftTouched *touched) = NULL;
 
 static void
@@ -93,6 +112,8 @@ forget(void *arg)
 	writers = NIL;
 	recent_writer = InvalidTransactionId;
 	can_stream = true;
+	settings_pages = NULL;
+	recent_settings = NULL;
 	*(bool *) arg = false;
 }
 
@@ -175,8 +196,11 @@ find(const RaftTouchedFiles *among, RaftFile file)
 static void
 insert(RaftTouched *touched)
 {
-	touched_hash before = *files.table;
 	bool		found;
+#if PG_VERSION_NUM >= 170000
+	touched_insert(files.table, touched->file, &found)->touched = touched;
+#else
+	touched_hash before = *files.table;
 
 	PG_TRY();
 	{
@@ -189,6 +213,7 @@ insert(RaftTouched *touched)
 		PG_RE_THROW();
 	}
 	PG_END_TRY();
+#endif
 }
 
 static RaftTouched *
@@ -217,6 +242,7 @@ enter(RaftFile file)
 static RaftTouched *
 touch_table(Relation table)
 {
+	static uint64 n_touched = 0;
 	ResourceOwner owner = CurrentResourceOwner;
 	RaftTouched *touched;
 
@@ -229,6 +255,7 @@ touch_table(Relation table)
 		LockRelation(table, RowExclusiveLock);
 	CurrentResourceOwner = owner;
 	touched->by = GetCurrentTransactionId();
+	touched->order = ++n_touched;
 	return touched;
 }
 
@@ -243,13 +270,71 @@ touch_unstreamable(Relation table)
 	return touched;
 }
 
-/* The statement that has filled the indexes is still running, with its settings. */
+/* Looks up or enters the page of a TID.  NULL stands for all rows, which count as one more page. */
+static SettingsPage *
+search_page(Relation table, ItemPointer tid, HASHACTION action, bool *found)
+{
+	Oid			key[3] = {RelationGetRelid(table), table->rd_rel->relfilenode,
+	tid == NULL ? InvalidBlockNumber : ItemPointerGetBlockNumber(tid)};
+	HASHCTL		control = {.keysize = sizeof(key),.entrysize = sizeof(SettingsPage),
+	.hcxt = TopTransactionContext};
+
+	if (settings_pages == NULL)
+		settings_pages = hash_create("raft_pg settings of rows", 8, &control,
+									 HASH_ELEM | HASH_BLOBS | HASH_CONTEXT);
+	return hash_search(settings_pages, key, action, found);
+}
+
+/*
+ * Notes the current settings for a version whose index entries have just been made.  We look at
+ * them for each row, since even a trigger can change them.  They are kept apart from the TIDs, which
+ * steps take and give back.  If a TID is reused after ROLLBACK TO, its newest run counts.
+ */
+static void
+note_settings(Relation table, ItemPointer tid)
+{
+	char	   *settings = raft_index_settings_get(&raft_layout_of(table)->needs);
+	OffsetNumber offset = tid == NULL ? InvalidOffsetNumber : ItemPointerGetOffsetNumber(tid);
+	bool		found;
+	SettingsPage *page = search_page(table, tid, HASH_ENTER, &found);
+	SettingsRun *run = page->newest = found ? page->newest : NULL;
+
+	if (run != NULL && strcmp(run->settings, settings) == 0)
+		recent_settings = run->settings;
+	else if (recent_settings == NULL || strcmp(recent_settings, settings) != 0)
+		recent_settings = MemoryContextStrdup(TopTransactionContext, settings);
+	pfree(settings);
+	if (run == NULL || run->settings != recent_settings || run->last + 1 != offset)
+	{
+		run = MemoryContextAlloc(TopTransactionContext, sizeof(SettingsRun));
+		*run = (SettingsRun) {offset, offset, recent_settings, page->newest};
+		page->newest = run;
+	}
+	run->last = offset;
+}
+
+const char *
+raft_touched_settings(Relation table, ItemPointer tid)
+{
+	OffsetNumber offset = tid == NULL ? InvalidOffsetNumber : ItemPointerGetOffsetNumber(tid);
+	const SettingsPage *page = search_page(table, tid, HASH_FIND, NULL);
+
+	for (const SettingsRun *run = page == NULL ? NULL : page->newest; run != NULL; run = run->older)
+	{
+		if (offset >= run->first && offset <= run->last)
+			return run->settings;
+	}
+	return tid == NULL ? NULL : raft_touched_settings(table, NULL);
+}
+
+/* Checks that the table may get rows, and looks up what each of them needs. */
 static void
 note_first_new(Relation table, RaftTouched *touched)
 {
 	raft_indexes_check_written(RelationGetRelid(table));
-	if (!IsCatalogRelation(table) && raft_layout_of(table)->needs_path)
-		touched->search_path = MemoryContextStrdup(TopTransactionContext, raft_search_path());
+	touched->needs_settings = !IsCatalogRelation(table) && raft_layout_of(table)->needs_settings;
+	touched->calls_functions =
+		touched->needs_settings && raft_layout_of(table)->needs.calls_functions;
 	touched->is_among_strays = table->rd_rel->relispartition &&
 		raft_layout_of(table)->has_references &&
 		raft_ancestors_with_strays(RelationGetRelid(table)) != NIL;
@@ -261,6 +346,8 @@ note_version(Relation table, RaftTouched *touched, ItemPointer tid, bool is_new)
 {
 	if (is_new && !touched->has_new)
 		note_first_new(table, touched);
+	if (is_new && touched->needs_settings)
+		note_settings(table, tid);
 	raft_tids_add(is_new ? &touched->new : &touched->old, tid);
 }
 
@@ -363,6 +450,8 @@ raft_writeset_replace(Oid oid)
 
 	set_mark(&touched->truncated);
 	set_mark(&touched->replaced);
+	if (raft_layout_of(table)->needs_settings)
+		note_settings(table, NULL);
 	table_close(table, NoLock);
 }
 
@@ -399,11 +488,12 @@ give_back(const RaftTouched *old)
 	RaftTouched *touched = enter(old->file);
 
 	if (raft_touched_by(old->by))
+	{
 		touched->by = old->by;
+		touched->order = old->order;
+	}
 	raft_tids_add_all(&touched->old, &old->old);
 	raft_tids_add_all(&touched->new, &old->new);
-	if (old->search_path != NULL)
-		touched->search_path = old->search_path;
 	if (raft_touched_by(old->truncated))
 		touched->truncated = old->truncated;
 	if (raft_touched_by(old->replaced))

@@ -94,8 +94,8 @@ raft_decode_table(RaftDecoder *decoder, RaftDecodedTable *table)
 	if (decoder->next == decoder->end)
 		return false;
 	operation = take_byte(decoder);
-	table->search_path = operation == RAFT_TABLE_PATH ? take_string(decoder) : NULL;
-	if (table->search_path != NULL)
+	table->settings = operation == RAFT_TABLE_SETTINGS ? take_string(decoder) : NULL;
+	if (table->settings != NULL)
 		operation = take_byte(decoder);
 	if (operation != RAFT_TABLE && operation != RAFT_TABLE_EMPTIED)
 		raft_report_corrupted("neither a table nor a row");
@@ -219,7 +219,7 @@ raft_decode_row(RaftDecoder *decoder, RaftRowOperation *operation, Datum *values
 
 	if (decoder->next == decoder->end || *decoder->next == RAFT_TABLE ||
 		*decoder->next == RAFT_TABLE_EMPTIED || *decoder->next == RAFT_TABLE_CONTINUED ||
-		*decoder->next == RAFT_TABLE_PATH)
+		*decoder->next == RAFT_TABLE_SETTINGS)
 		return false;
 	*operation = take_byte(decoder);
 	if (*operation != RAFT_ROW_DELETED && *operation != RAFT_ROW_UPDATED &&

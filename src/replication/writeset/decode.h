@@ -45,7 +45,7 @@ typedef struct RaftDecodedTable
 	bool		is_emptied;
 	const char *schema;
 	const char *name;
-	const char *search_path;	/* NULL = no index needs one */
+	const char *settings;		/* of the writer; NULL = no index needs any */
 } RaftDecodedTable;
 
 pg_noreturn extern void raft_report_corrupted(const char *what);

@@ -33,7 +33,6 @@
 #include "libpq/pqformat.h"
 #include "mb/pg_wchar.h"
 #include "miscadmin.h"
-#include "replication/indexes/path.h"
 #include "replication/writeset/bytes.h"
 #include "replication/writeset/large_objects.h"
 #include "replication/writeset/layout.h"
@@ -92,7 +91,8 @@ typedef struct Source
 	Relation	table;
 	const RaftTouched *touched;
 	const RaftLayout *layout;
-	const char *search_path;	/* NULL = no index needs one */
+	const char *settings;		/* for the next heading; NULL = no index needs any */
+	bool		is_emptied;		/* the transaction has truncated it */
 	bool		is_new;			/* this transaction has written everything in it */
 	bool		is_partial;		/* .. or not: only what is noted counts */
 	Version		old;
@@ -161,6 +161,7 @@ find_successor(Source *source)
 	ItemPointerData tid = source->old.tuple.t_self;
 	ItemPointerData next = source->old.next;
 
+	source->new.state = VERSION_OTHER;
 	while (!ItemPointerEquals(&tid, &next))
 	{
 		tid = next;
@@ -203,33 +204,45 @@ is_full(const Output *output)
 	return output->stream->data.len - output->segment >= RAFT_SEGMENT_BYTES;
 }
 
+/* Begins the table, or begins it anew.  Only its first heading empties it. */
 static void
-send_heading(Source *source, RaftTableOperation operation)
+send_heading(Source *source)
 {
 	StringInfo	out = &source->output->stream->data;
 
-	if (source->search_path != NULL)
+	if (source->settings != NULL)
 	{
-		pq_sendint8(out, RAFT_TABLE_PATH);
-		raft_send_string(out, source->search_path);
+		pq_sendint8(out, RAFT_TABLE_SETTINGS);
+		raft_send_string(out, source->settings);
 	}
-	pq_sendint8(out, operation);
+	pq_sendint8(out, source->is_emptied && !source->has_rows ? RAFT_TABLE_EMPTIED : RAFT_TABLE);
 	appendBinaryStringInfo(out, source->layout->heading.data, source->layout->heading.len);
 }
 
-/* Returns where the next row goes.  A segment has at least one, however large its heading is. */
+/*
+ * Returns where the next row goes, after a heading with the settings of the version that it leaves
+ * (NULL = none).  A segment has at least one row, however large its heading is.
+ */
 static StringInfo
-make_room(Source *source)
+make_room(Source *source, ItemPointer written)
 {
 	Output	   *output = source->output;
+	const char *settings = source->settings == NULL || written == NULL ? NULL :
+		raft_touched_settings(source->table, written);
+	bool		differs = settings != NULL && strcmp(settings, source->settings) != 0;
+	bool		ends_segment = source->has_rows && is_full(output);
 
-	if (source->has_rows && is_full(output))
+	if (differs)
+		source->settings = settings;
+	if (ends_segment)
 	{
-		pq_sendint8(&output->stream->data, RAFT_TABLE_CONTINUED);
+		if (!differs)
+			pq_sendint8(&output->stream->data, RAFT_TABLE_CONTINUED);
 		end_segment(output);
 		begin_segment(output);
-		send_heading(source, RAFT_TABLE);
 	}
+	if (differs || ends_segment || !source->has_rows)
+		send_heading(source);
 	source->has_rows = true;
 	return &output->stream->data;
 }
@@ -279,7 +292,8 @@ compare_versions(Source *source)
 static void
 send_row(Source *source, RaftRowOperation operation, Version *version)
 {
-	StringInfo	out = make_room(source);
+	bool		has_new = source->new.state == VERSION_THERE;	/* also before a successor */
+	StringInfo	out = make_room(source, has_new ? &source->new.tuple.t_self : NULL);
 	TupleDesc	descriptor = RelationGetDescr(source->table);
 	MemoryContext old_context = MemoryContextSwitchTo(source->row_context);
 
@@ -376,6 +390,7 @@ send_all(Source *source)
 	{
 		CHECK_FOR_INTERRUPTS();
 		source->new.tuple = *tuple;
+		source->new.state = VERSION_THERE;
 		deform(source, &source->new);
 		send_row(source, RAFT_ROW_INSERTED, &source->new);
 	}
@@ -396,8 +411,9 @@ begin_source(Source *source, Relation table, const RaftTouched *touched, Output 
 	source->touched = touched;
 	source->output = output;
 	source->layout = raft_layout_of(table);
-	if (source->layout->needs_path)
-		source->search_path = touched->search_path ? touched->search_path : raft_search_path();
+	if (source->layout->needs_settings)
+		source->settings = raft_index_settings_get(&source->layout->needs);
+	source->is_emptied = raft_touched_by(touched->truncated);
 	source->is_new = table->rd_createSubid != InvalidSubTransactionId || raft_has_new_file(table);
 	source->is_partial = only_noted || raft_steps_exist() || raft_has_new_file(table);
 	source->same = palloc(n * sizeof(bool));
@@ -422,13 +438,9 @@ end_source(Source *source)
 static void
 encode_table(Relation table, RaftTouched *touched, Output *output, bool only_noted)
 {
-	StringInfo	out = &output->stream->data;
-	int			before = out->len;
-	bool		is_emptied = raft_touched_by(touched->truncated);
 	Source		source;
 
 	begin_source(&source, table, touched, output, only_noted);
-	send_heading(&source, is_emptied ? RAFT_TABLE_EMPTIED : RAFT_TABLE);
 	if (raft_touched_by(touched->replaced))
 		send_all(&source);
 	else
@@ -439,9 +451,9 @@ encode_table(Relation table, RaftTouched *touched, Output *output, bool only_not
 		send_old(&source);
 		send_new(&source);
 	}
+	if (!source.has_rows && source.is_emptied)
+		send_heading(&source);
 	end_source(&source);
-	if (!source.has_rows && !is_emptied)
-		out->len = before;
 }
 
 /* Leaves out what has been streamed.  The notes remain, in case that turns out to be void. */
@@ -513,23 +525,39 @@ end_output(Output *output)
 	MemoryContextDelete(output->context);
 }
 
+/* Compares two RaftTouched for list_sort(). */
+static int
+compare_order(const ListCell *a, const ListCell *b)
+{
+	uint64		left = ((const RaftTouched *) lfirst(a))->order;
+	uint64		right = ((const RaftTouched *) lfirst(b))->order;
+
+	return left < right ? -1 : left > right;
+}
+
+/* A function of an index may read another table, so we keep the order of their first writes. */
 void
 raft_writeset_encode(RaftStream *stream, bool only_noted)
 {
 	Output		output;
+	List	   *files = NIL;
 	slist_iter	iter;
+	ListCell   *cell;
 
 	if (!raft_writeset_exist())
 		return;
 	begin_output(&output, stream, RAFT_SEGMENT_WRITESET);
 	slist_foreach(iter, &raft_touched_files()->list)
+		files = lappend(files, slist_container(RaftTouched, link, iter.cur));
+	list_sort(files, compare_order);
+	foreach(cell, files)
 	{
 		if (is_full(&output))
 		{
 			end_segment(&output);
 			begin_segment(&output);
 		}
-		encode_touched(slist_container(RaftTouched, link, iter.cur), &output, only_noted);
+		encode_touched(lfirst(cell), &output, only_noted);
 	}
 	end_output(&output);
 }

@@ -11,7 +11,6 @@
 #include "replication/writeset/layout.h"
 
 #include "libpq/pqformat.h"
-#include "replication/indexes/path.h"
 #include "replication/writeset/bytes.h"
 #include "replication/writeset/identity.h"
 #include "util/assert.h"
@@ -57,6 +56,7 @@ static void
 look_up(RaftLayout *layout, Relation table)
 {
 	MemoryContext context = MemoryContextSwitchTo(layouts_context);
+	ListCell   *cell;
 
 	*layout = (RaftLayout) {.table = RelationGetRelid(table)};
 	layout->key = raft_identity_columns(table, &layout->has_unique_key);
@@ -64,7 +64,8 @@ look_up(RaftLayout *layout, Relation table)
 	layout->has_references = raft_identity_has_references(table);
 	/* a search that disregards references (search.c) might take the new version for the old one */
 	layout->has_successors = !layout->has_references && raft_identity_allows_duplicates(table);
-	layout->needs_path = raft_path_is_needed(table);
+	foreach(cell, RelationGetIndexList(table))
+		layout->needs_settings |= raft_index_needs_add(&layout->needs, lfirst_oid(cell));
 	raft_assert(bms_is_subset(layout->key, layout->unique));
 	initStringInfo(&layout->heading);
 	raft_send_string(&layout->heading, get_namespace_name(RelationGetNamespace(table)));
@@ -85,7 +86,7 @@ table_changed(Datum arg, Oid table)
 		layouts = NULL;
 }
 
-/* If a schema, a type or a field of one changes, PostgreSQL does not mention the tables. */
+/* If a schema, function, type or field changes, PostgreSQL does not mention the tables. */
 static void
 other_changed(Datum arg, int cache, uint32 hash)
 {
@@ -103,6 +104,7 @@ reset_cache(void)
 												ALLOCSET_DEFAULT_SIZES);
 		CacheRegisterRelcacheCallback(table_changed, (Datum) 0);
 		CacheRegisterSyscacheCallback(NAMESPACEOID, other_changed, (Datum) 0);
+		CacheRegisterSyscacheCallback(PROCOID, other_changed, (Datum) 0);
 		CacheRegisterSyscacheCallback(TYPEOID, other_changed, (Datum) 0);
 		CacheRegisterSyscacheCallback(ATTNUM, other_changed, (Datum) 0);
 	}

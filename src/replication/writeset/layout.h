@@ -8,6 +8,7 @@
 #ifndef RAFT_WRITESET_LAYOUT_H
 #define RAFT_WRITESET_LAYOUT_H
 
+#include "replication/indexes/settings.h"
 #include "replication/writeset/values.h"
 #include "nodes/bitmapset.h"
 #include "utils/relcache.h"
@@ -22,7 +23,8 @@ typedef struct RaftLayout
 	bool		has_unique_key;
 	bool		has_references;
 	bool		has_successors; /* an update can travel as one: see bytes.h */
-	bool		needs_path;		/* an index runs functions of users */
+	bool		needs_settings; /* an index may depend on the writer's settings: */
+	RaftIndexNeeds needs;
 	const RaftCodec **codecs;	/* for each column; NULL if it does not travel */
 } RaftLayout;
 

@@ -238,6 +238,12 @@ raft_search_begin(ResultRelInfo *table, const RaftDecodedColumns *columns)
 	return search;
 }
 
+List *
+raft_search_indexes(const RaftSearch *search)
+{
+	return search->index == NULL ? NIL : list_make1_oid(RelationGetRelid(search->index));
+}
+
 void
 raft_search_end(RaftSearch *search)
 {

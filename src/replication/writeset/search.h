@@ -47,4 +47,7 @@ extern const RaftWanted *raft_search_next(RaftSearch *search, TupleTableSlot *fo
 /* The key of a missing row, for a message; NULL if there is no short way to say it. */
 extern char *raft_search_describe(const RaftSearch *search, const RaftWanted *wanted);
 
+/* The index that raft_search_find() uses, as a list of OIDs; NIL if there is none. */
+extern List *raft_search_indexes(const RaftSearch *search);
+
 #endif							/* RAFT_WRITESET_SEARCH_H */

@@ -34,6 +34,7 @@ typedef enum RaftSegmentType
 	RAFT_SEGMENT_STAND_INS = 'U',	/* the same, but only roles that the next segment uses */
 	RAFT_SEGMENT_EXTENSION = 'X',	/* scripts of extensions: see ddl/extensions.c */
 	RAFT_SEGMENT_INDEX = 'I',	/* the state of an index: see ddl/indexes.c */
+	RAFT_SEGMENT_INDEX_SETTINGS = 'B',	/* of the indexes that DDL builds: see indexes/path.h */
 	RAFT_SEGMENT_DETACH = 'J',	/* that of a partition: see ddl/detach.c */
 	RAFT_SEGMENT_CHUNKS = 'P'	/* the segments are in earlier entries: see raft/wire/chunk.h */
 } RaftSegmentType;

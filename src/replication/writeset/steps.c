@@ -22,6 +22,7 @@
 #include "commands/extension.h"
 #include "miscadmin.h"
 #include "nodes/pg_list.h"
+#include "replication/indexes/path.h"
 #include "replication/writeset/large_objects.h"
 #include "replication/writeset/steps.h"
 #include "replication/writeset/touched.h"
@@ -362,8 +363,12 @@ bool
 raft_steps_encode(RaftStream *stream)
 {
 	bool		any_defines = false;
+	int			segment = raft_segment_begin(&stream->data, RAFT_SEGMENT_INDEX_SETTINGS);
 	ListCell   *cell;
 
+	if (valid_steps() != NIL)
+		raft_path_encode_expected(&stream->data);
+	raft_segment_end(&stream->data, segment);
 	foreach(cell, valid_steps())
 	{
 		const Step *step = lfirst(cell);

@@ -33,9 +33,11 @@ typedef struct RaftTouched
 	TransactionId replaced;		/* the one because of which all rows are sent */
 	RaftTids	old;			/* versions that were updated or deleted */
 	RaftTids	new;			/* versions that were written */
-	const char *search_path;	/* of its first new version, if an index needs one */
+	uint64		order;			/* grows with the time at which "by" has first touched it */
+	bool		needs_settings; /* its new versions do: see raft_touched_settings() */
+	bool		calls_functions;	/* an index does, and so may read other tables */
 	bool		is_among_strays;	/* its new versions need a check: see strays.h */
-	bool		has_new;		/* these two have been looked up */
+	bool		has_new;		/* the last three have been looked up */
 	int64		n_noted;		/* how often the trigger has noted a row */
 	int64		stream_at;		/* from this number on, it calls raft_streaming_hook */
 	bool		is_streamed;	/* some of the rows have been encoded already */
@@ -53,6 +55,13 @@ extern RaftTouchedFiles *raft_touched_files(void);
 
 /* Notes a version that was written (is_new), or replaced, as the trigger does. */
 extern void raft_touched_add(Relation table, ItemPointer tid, bool is_new);
+
+/*
+ * Returns the settings (indexes/settings.h) with which this transaction has written a version of a
+ * table whose indexes need any.  If the TID is NULL, or was not noted: those with which it has
+ * replaced all rows, or else NULL.
+ */
+extern const char *raft_touched_settings(Relation table, ItemPointer tid);
 
 /* Called by the trigger after its note, for commit/streaming.c. */
 extern void (*raft_streaming_hook) (Relation table, RaftTouched *touched);

@@ -27,6 +27,7 @@ enum
 	INDEX_OID,
 	INDEX_SEARCH_PATH,
 	INDEX_MEMORY,
+	INDEX_SETTINGS,
 	INDEX_IS_UNBUILT,
 	INDEX_ERROR,
 	INDEX_COLUMNS
@@ -34,6 +35,7 @@ enum
 
 /* A row must fit into a page, since we read it without an MVCC snapshot. */
 #define MAX_PATH_BYTES		(BLCKSZ / 2)
+#define MAX_SETTINGS_BYTES	(BLCKSZ / 4)
 #define MAX_ERROR_BYTES		(BLCKSZ / 8)
 
 static HeapTuple
@@ -61,6 +63,7 @@ deform(Relation relation, HeapTuple tuple)
 	row.index = DatumGetObjectId(values[INDEX_OID]);
 	row.search_path = TextDatumGetCString(values[INDEX_SEARCH_PATH]);
 	row.memory = DatumGetInt32(values[INDEX_MEMORY]);
+	row.settings = nulls[INDEX_SETTINGS] ? NULL : TextDatumGetCString(values[INDEX_SETTINGS]);
 	row.is_unbuilt = DatumGetBool(values[INDEX_IS_UNBUILT]);
 	row.error = nulls[INDEX_ERROR] ? NULL : TextDatumGetCString(values[INDEX_ERROR]);
 	return row;
@@ -90,6 +93,8 @@ write_row(Relation relation, HeapTuple old, const RaftIndexRow *row)
 	values[INDEX_SEARCH_PATH] =
 		CStringGetTextDatum(strlen(row->search_path) <= MAX_PATH_BYTES ? row->search_path : "");
 	values[INDEX_MEMORY] = Int32GetDatum(row->memory);
+	nulls[INDEX_SETTINGS] = row->settings == NULL || strlen(row->settings) > MAX_SETTINGS_BYTES;
+	values[INDEX_SETTINGS] = CStringGetTextDatum(nulls[INDEX_SETTINGS] ? "" : row->settings);
 	values[INDEX_IS_UNBUILT] = BoolGetDatum(row->is_unbuilt);
 	values[INDEX_ERROR] = PointerGetDatum(cstring_to_text_with_len(error, length));
 	if (old != NULL)

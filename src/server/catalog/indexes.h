@@ -18,6 +18,7 @@ typedef struct RaftIndexRow
 	Oid			index;
 	const char *search_path;	/* of the session that has created it */
 	int			memory;			/* its maintenance_work_mem */
+	const char *settings;		/* its others (replication/indexes/settings.h); NULL = unknown */
 	bool		is_unbuilt;
 	const char *error;			/* of the last attempt to build it; NULL = none */
 } RaftIndexRow;

@@ -71,6 +71,7 @@ static const RaftColumn indexes_columns[] = {
 	{"index", REGCLASSOID, false},
 	{"search_path", TEXTOID, false},
 	{"memory", INT4OID, false},
+	{"settings", TEXTOID, true},
 	{"is_unbuilt", BOOLOID, false},
 	{"error", TEXTOID, true},
 };

@@ -1,0 +1,342 @@
+/*-------------------------------------------------------------------------
+ *
+ * settings.c
+ *	  Gives the functions of an index the settings that they had on the leader.
+ *
+ * It is common to index a function that is declared IMMUTABLE but depends on a setting, such as the
+ * day of a timestamptz.  That works on one server while all sessions agree on the setting.  So the
+ * leader sends the writer's values with the rows, and the creator's with a new index.
+ *
+ * The values form a list as for SplitGUCList().  Its items are "name=value"; a bare name for a
+ * custom setting that the session does not have; and "*" if it has no other custom settings.
+ *
+ *-------------------------------------------------------------------------
+ */
+#include "replication/indexes/settings.h"
+
+#include "access/htup_details.h"
+#include "access/xact.h"
+#include "catalog/pg_authid.h"
+#include "catalog/pg_index.h"
+#include "catalog/pg_proc.h"
+#include "parser/scansup.h"
+#include "replication/indexes/invalid.h"
+#include "replication/indexes/path.h"
+#include "util/pg_private.h"
+#include "utils/builtins.h"
+#include "utils/catcache.h"
+#include "utils/fmgroids.h"
+#include "utils/guc_tables.h"
+#include "utils/memutils.h"
+#include "utils/plancache.h"
+#include "utils/syscache.h"
+#include "utils/varlena.h"
+
+/*
+ * The settings on which the results of built-in functions depend, each with the value that is meant
+ * if the list lacks it.  The applier has these values anyway (apply/session.c).
+ */
+static const char *const formats[][2] = {
+	{"array_nulls", "on"}, {"bytea_output", "hex"}, {"datestyle", "ISO, MDY"},
+	{"default_text_search_config", "pg_catalog.simple"}, {"extra_float_digits", "1"},
+	{"intervalstyle", "postgres"}, {"lc_monetary", "C"}, {"lc_numeric", "C"}, {"lc_time", "C"},
+	{"quote_all_identifiers", "off"}, {"standard_conforming_strings", "on"}, {"timezone", "UTC"},
+	{"timezone_abbreviations", "Default"}, {"transform_null_equals", "off"},
+	{"xmlbinary", "base64"}, {"xmloption", "content"}
+};
+
+/* --- what an index needs --- */
+
+#define BLANKS	" \t\r\n"
+
+/* Notes the first argument of current_setting().  Unless it is a literal, it could be any name. */
+static void
+add_argument(RaftIndexNeeds *needs, const char *argument)
+{
+	char		name[256];
+	int			end = 0;
+
+	(void) sscanf(argument, " '%255[^']'%n", name, &end);
+	if (end > 0 && strncmp(argument + end, "::text", 6) == 0)
+		end += 6;
+	if (end > 0 && strchr(",)", argument[end + strspn(argument + end, BLANKS)]) != NULL)
+		needs->names = list_append_unique(needs->names,
+										  makeString(downcase_identifier(name, (int) strlen(name),
+																		 false, false)));
+	else
+		needs->all_custom = true;
+}
+
+/* Appends the functions of users that have this name, in any schema, to a list of OIDs. */
+static List *
+add_namesakes(List *functions, const char *name)
+{
+	CatCList   *all = SearchSysCacheList1(PROCNAMEARGSNSP, CStringGetDatum(name));
+
+	for (int i = 0; i < all->n_members; i++)
+	{
+		Oid			oid = ((Form_pg_proc) GETSTRUCT(&all->members[i]->tuple))->oid;
+
+		if (oid >= FirstNormalObjectId)
+			functions = list_append_unique_oid(functions, oid);
+	}
+	ReleaseSysCacheList(all);
+	return functions;
+}
+
+/*
+ * Notes the settings that a function's source asks for, and appends the functions that it may call.
+ * PostgreSQL does not tell who reads a setting, and to send all of them would put sessions' secrets
+ * into the log.  The source may be in any language, so we only look for words before parentheses.
+ */
+static List *
+scan_source(RaftIndexNeeds *needs, List *functions, const char *source)
+{
+	for (const char *next = source; *next != '\0';)
+	{
+		const char *word = next;
+		char	   *name;
+
+		while (isalnum((unsigned char) *next) || *next == '_' || IS_HIGHBIT_SET(*next))
+			next++;
+		if (next == word)
+		{
+			next++;
+			continue;
+		}
+		name = *next == '"' ? pnstrdup(word, next - word) :
+			downcase_truncate_identifier(word, (int) (next - word), false);
+		next += strspn(next, "\"" BLANKS);
+		if (*next == '(' && strcmp(name, "current_setting") == 0)
+			add_argument(needs, next + 1);
+		else if (*next == '(' && strlen(name) < NAMEDATALEN)
+			functions = add_namesakes(functions, name);
+		pfree(name);
+	}
+	return functions;
+}
+
+/* Returns the source of a function, or an empty string if it has just been dropped. */
+static char *
+source_of(Oid function)
+{
+	HeapTuple	tuple = SearchSysCacheCopy1(PROCOID, ObjectIdGetDatum(function));
+	bool		isnull;
+
+	if (!HeapTupleIsValid(tuple))
+		return "";
+	return TextDatumGetCString(heap_attisnull(tuple, Anum_pg_proc_prosqlbody, NULL) ?
+							   SysCacheGetAttr(PROCOID, tuple, Anum_pg_proc_prosrc, &isnull) :
+							   DirectFunctionCall1(pg_get_function_sqlbody,
+												   ObjectIdGetDatum(function)));
+}
+
+/*
+ * Does an expression or predicate convert a value to text?  PostgreSQL takes that for immutable,
+ * although bytea_output, extra_float_digits or xmlbinary may change the result.
+ */
+static bool
+prints_values(Oid index, AttrNumber column)
+{
+	bool		isnull;
+	Datum		datum = SysCacheGetAttr(INDEXRELID, raft_index_tuple_copy(index), column, &isnull);
+	const char *tree = isnull ? "" : TextDatumGetCString(datum);
+
+	return strstr(tree, "{COERCEVIAIO ") != NULL || strstr(tree, "{XMLEXPR ") != NULL ||
+		strstr(tree, ":funcid " CppAsString2(F_QUOTE_IDENT) " ") != NULL;
+}
+
+bool
+raft_index_needs_add(RaftIndexNeeds *needs, Oid index)
+{
+	bool		path = raft_index_runs_users_code(index);
+	List	   *functions = NIL;
+	bool		calls = path && raft_index_calls_functions(index, &functions);
+	bool		prints = calls || prints_values(index, Anum_pg_index_indexprs) ||
+		prints_values(index, Anum_pg_index_indpred);
+
+	for (int i = 0; i < list_length(functions); i++)
+		functions = scan_source(needs, functions, source_of(list_nth_oid(functions, i)));
+	needs->path |= path;
+	needs->formats |= prints;
+	needs->calls_functions |= calls;
+	return path || prints;
+}
+
+/* --- the leader --- */
+
+/* Appends an item to the list.  The value may be NULL. */
+static void
+put_item(StringInfo out, const char *name, const char *value)
+{
+	char	   *item = psprintf("%s%s%s", name, value ? "=" : "", value ? value : "");
+
+	appendStringInfo(out, "%s%s", out->len > 0 ? "," : "", quote_identifier(item));
+}
+
+/* Appends a setting that a function asks for, unless it is ours or only superusers may see it. */
+static void
+put_named(StringInfo out, const char *name)
+{
+	if (pg_strncasecmp(name, RAFT_EXTENSION ".", strlen(RAFT_EXTENSION ".")) != 0 &&
+		(GetConfigOptionFlags(name, true) & GUC_SUPERUSER_ONLY) == 0)
+		put_item(out, name, GetConfigOption(name, true, false));
+}
+
+char *
+raft_index_settings_get(const RaftIndexNeeds *needs)
+{
+	int			n = 0;
+	struct config_generic **all = needs->all_custom ? raft_guc_variables(&n) : NULL;
+	StringInfoData out;
+	ListCell   *cell;
+
+	initStringInfo(&out);
+	if (needs->path)
+		put_item(&out, "search_path", raft_search_path());
+	for (int i = 0; needs->formats && i < (int) lengthof(formats); i++)
+	{
+		const char *value = GetConfigOption(formats[i][0], false, false);
+
+		if (strcmp(value, formats[i][1]) != 0)
+			put_item(&out, formats[i][0], value);
+	}
+	foreach(cell, needs->names)
+		put_named(&out, strVal(lfirst(cell)));
+	for (int i = 0; i < n; i++)
+	{
+		if (strchr(all[i]->name, '.') != NULL && all[i]->context == PGC_USERSET)
+			put_named(&out, all[i]->name);
+	}
+	if (needs->all_custom)
+		put_item(&out, "*", NULL);
+	return out.data;
+}
+
+/* --- workers --- */
+
+/* Logs a refusal, once for each setting.  Most functions do not depend on it, so we go on. */
+static void
+report_refusal(const char *name, const ErrorData *error)
+{
+	static List *reported = NIL;
+	MemoryContext context;
+
+	if (list_member(reported, makeString(unconstify(char *, name))))
+		return;
+	ereport(WARNING,
+			(errmsg("functions of indexes do not get the leader's value of \"%s\" on this node", name),
+			 errdetail_internal("%s", error->message),
+			 errhint("If an index depends on it, remove the cause and use REINDEX on this node.")));
+	context = MemoryContextSwitchTo(TopMemoryContext);
+	reported = lappend(reported, makeString(pstrdup(name)));
+	MemoryContextSwitchTo(context);
+}
+
+/*
+ * Sets one value if any role could: the writer may have had fewer privileges than the current user.
+ * A check hook may raise an error whatever level it is asked for, so this takes a subtransaction.
+ */
+static void
+set_value(const char *name, const char *value)
+{
+	const char *own = GetConfigOption(name, true, false);
+	MemoryContext context = CurrentMemoryContext;
+	ResourceOwner owner = CurrentResourceOwner;
+	ErrorData  *volatile error = NULL;
+
+	if (own != NULL && strcmp(own, value) == 0)
+		return;
+	BeginInternalSubTransaction(NULL);
+	PG_TRY();
+	{
+		(void) set_config_option_ext(name, value, PGC_USERSET, PGC_S_SESSION, ROLE_PG_CHECKPOINT,
+									 GUC_ACTION_LOCAL, true, ERROR, false);
+		ReleaseCurrentSubTransaction();
+	}
+	PG_CATCH();
+	{
+		MemoryContextSwitchTo(context);
+		error = CopyErrorData();
+		FlushErrorState();
+		RollbackAndReleaseCurrentSubTransaction();
+	}
+	PG_END_TRY();
+	MemoryContextSwitchTo(context);
+	CurrentResourceOwner = owner;
+	if (error != NULL && ERRCODE_TO_CATEGORY(error->sqlerrcode) == ERRCODE_OPERATOR_INTERVENTION)
+		ReThrowError(error);
+	if (error != NULL)
+		report_refusal(name, error);
+}
+
+/* Returns what follows the name in its item: "=value" or "".  NULL if the list has no such item. */
+static const char *
+find_item(const List *items, const char *name)
+{
+	Size		length = strlen(name);
+	ListCell   *cell;
+
+	foreach(cell, items)
+	{
+		const char *item = lfirst(cell);
+
+		if (pg_strncasecmp(item, name, length) == 0 && strchr("=", item[length]) != NULL)
+			return item + length;
+	}
+	return NULL;
+}
+
+/* Does the list say that the session did not have this custom setting? */
+static bool
+is_undefined(const char *name, const void *items)
+{
+	const char *rest = find_item(items, name);
+
+	return rest != NULL ? *rest == '\0' : find_item(items, "*") != NULL;
+}
+
+void
+raft_index_settings_use(const char *settings, Relation table)
+{
+	static char *previous = NULL;
+	List	   *items;
+	ListCell   *cell;
+	bool		has_undefined = false;
+
+	if (!SplitGUCList(pstrdup(settings), ',', &items))
+		ereport(ERROR, (errcode(ERRCODE_DATA_CORRUPTED),
+						errmsg("the settings for an index are corrupted")));
+
+	/* a function's cached plans contain the results of immutable calls with constant arguments */
+	if (previous == NULL || strcmp(previous, settings) != 0)
+	{
+		char	   *old = previous;
+
+		ResetPlanCache();
+		previous = MemoryContextStrdup(TopMemoryContext, settings);
+		if (old != NULL)
+			pfree(old);
+	}
+	raft_placeholders_show();
+	foreach(cell, items)
+	{
+		const char *item = lfirst(cell);
+		const char *value = strchr(item, '=');
+		const char *name = value == NULL ? NULL : pnstrdup(item, value++ - item);
+
+		if (name == NULL)
+			has_undefined = true;
+		else if (pg_strcasecmp(name, "search_path") != 0)
+			set_value(name, value);
+		else if (table != NULL)
+			raft_path_use_writers(table, value);
+	}
+	for (int i = 0; i < (int) lengthof(formats); i++)
+	{
+		if (find_item(items, formats[i][0]) == NULL)
+			set_value(formats[i][0], formats[i][1]);
+	}
+	if (has_undefined)
+		raft_placeholders_hide(is_undefined, items);
+}

@@ -1,0 +1,321 @@
+# An index finds the same rows on every node, although its function is not really immutable: it gets
+# the writer's settings, and finds the rows that were written before.  One that hangs on a follower
+# costs that index, and nothing else.
+use strict;
+use warnings;
+
+use FindBin;
+use lib "$FindBin::RealBin/lib";
+use RaftCluster;
+use Test::More;
+
+my $cluster = RaftCluster->new(
+	settings => {
+		'raft_pg.election_timeout'       => '3s',
+		'raft_pg.index_function_timeout' => '500ms',
+		'raft_pg.max_command_size'       => '4kB' });
+my ($leader, $client, @followers);
+
+# Each statement by itself; returns the errors.
+sub run
+{
+	return join '',
+	  map { $_ ? "$_->{C} $_->{M}" : '' } map { $client->query($_)->{error} } @_;
+}
+sub must { my $error = run(@_); die $error if $error; return }
+
+sub reconnect
+{
+	$leader    = $cluster->wait_leader or BAIL_OUT('no leader');
+	@followers = $cluster->others($leader);
+	$client    = $cluster->client($leader);
+	return must('SET ROLE joe');
+}
+
+sub log_of { return PostgreSQL::Test::Utils::slurp_file($cluster->node($_[0])->logfile) }
+
+# Waits until the query has this value on these nodes.
+sub becomes
+{
+	my ($names, $query, $expected, $name) = @_;
+	my $values;
+
+	$cluster->wait_until(
+		$name,
+		sub {
+			$values = [ map { $cluster->value($_, $query) // 'nothing' } @$names ];
+			return !grep { $_ ne $expected } @$values;
+		});
+	return is_deeply($values, [ ($expected) x @$names ], $name);
+}
+
+my $invalid = q{SELECT coalesce(string_agg(relname, ' ' ORDER BY relname), '')
+				FROM pg_index JOIN pg_class c ON c.oid = indexrelid WHERE NOT indisvalid};
+
+# The keys in a B-tree of one page, whatever the settings of the session that asks.
+sub keys_are
+{
+	my ($index, $expected, $name) = @_;
+	my $query = qq{SELECT string_agg(key, ' ' ORDER BY key) FROM (
+		SELECT convert_from(rtrim(substr(decode(replace(data, ' ', ''), 'hex'), 2), '\\x00'), 'UTF8')
+		FROM bt_page_items('$index', 1)) k (key)};
+
+	$cluster->catch_up or BAIL_OUT('a node does not apply');
+	$cluster->wait_until('the builders',
+		sub { !grep { $cluster->value($_, $invalid) ne '' } @followers });
+	return is_deeply([ map { $cluster->value($_, $query) } $leader, @followers ],
+		[ ($expected) x 3 ], $name);
+}
+
+sub function
+{
+	my ($head, $result) = @_;
+	return "CREATE FUNCTION $head RETURNS text IMMUTABLE LANGUAGE plpgsql
+			AS \$\$ BEGIN RETURN $result; END \$\$";
+}
+
+# Each server has a time zone of its own: a is at +01, and so on.
+my %offset = (a => 1, b => 2, c => 3);
+foreach my $name ($cluster->names)
+{
+	$cluster->node($name)->append_conf('postgresql.conf', "timezone = 'Etc/GMT-$offset{$name}'");
+}
+$leader = $cluster->start;
+$client = $cluster->client($leader);
+must('CREATE EXTENSION pageinspect; CREATE ROLE joe; GRANT CREATE ON SCHEMA public TO joe');
+reconnect;
+
+# --- settings ---
+
+my $midnight = q{'2025-03-01 00:00+00'};
+my $hour     = "0$offset{$leader}";
+
+must(
+	function('hour_of(timestamptz)', q{to_char($1, 'HH24')}),
+	'CREATE TABLE visit (id int PRIMARY KEY, at timestamptz)',
+	'CREATE INDEX visit_hour ON visit (hour_of(at))',
+	"INSERT INTO visit VALUES (1, $midnight)");
+keys_are('visit_hour', $hour, "a function gets the time zone of the leader's server");
+
+must(
+	"BEGIN; TRUNCATE visit; SET LOCAL timezone = 4; INSERT INTO visit VALUES (1, $midnight);
+	 SAVEPOINT s; SET LOCAL timezone = 5; INSERT INTO visit VALUES (2, $midnight);
+	 ROLLBACK TO s; INSERT INTO visit VALUES (3, $midnight); SET LOCAL timezone = 6;
+	 INSERT INTO visit SELECT i, $midnight FROM generate_series(7, 8) i
+	   WHERE set_config('timezone', i::text, true) <> '';
+	 SET LOCAL timezone = 9; COMMIT",
+	"SET LOCAL timezone = 10; UPDATE visit SET at = at + '1 hour' WHERE id = 1; RESET timezone");
+$cluster->catch_up;
+is( $cluster->value(
+		$_, q{SET enable_seqscan = off; SET enable_bitmapscan = off; SET timezone = 0;
+			  SELECT string_agg((SELECT string_agg(id::text, ',') FROM visit WHERE hour_of(at) = h), ' ')
+			  FROM unnest('{04,07,08,11}'::text[]) h}),
+	'3 7 8 1',
+	"on $_, each row has the one with which it was written") foreach $cluster->names;
+
+must(
+	function(
+		'formats(int)',
+		q{concat_ws('|', make_date(2025, 3, $1), make_interval(days => $1), $1 / 3::float8,
+					int4send($1), to_tsvector('cats' || repeat(' ', $1)))}),
+	'CREATE TABLE sample (i int, b bytea)',
+	'CREATE INDEX sample_formats ON sample (formats(i))',
+	'CREATE INDEX sample_text ON sample ((b::text))',
+	q{SET LOCAL datestyle = German; SET LOCAL intervalstyle = iso_8601;
+	  SET LOCAL extra_float_digits = -12; SET LOCAL bytea_output = escape;
+	  SET LOCAL default_text_search_config = english; INSERT INTO sample VALUES (1, 'abc')});
+keys_are('sample_formats', q{01.03.2025|P1D|0.333|\000\000\000\001|'cat':1},
+	'so it is with formats and text search');
+must(
+	'DROP INDEX sample_formats',
+	q{SET LOCAL bytea_output = escape; INSERT INTO sample VALUES (2, 'def')});
+keys_are('sample_text', 'abc def', '... also for a built-in cast');
+
+# The calls without arguments are folded, in the index and in the plan of the outer function.
+must(
+	q{CREATE FUNCTION tenant() RETURNS text IMMUTABLE
+		RETURN coalesce(current_setting('app.tenant', true), 'none')},
+	function('tag(int)',     '$1 || tenant()'),
+	function('any_of(text)', q{coalesce(current_setting('app.' || $1, true), 'none')}),
+	'CREATE TABLE doc (i int); CREATE TABLE pick (name text)',
+	'CREATE INDEX doc_tag ON doc (tag(i)); CREATE INDEX doc_tenant ON doc ((i::text || tenant()))',
+	'CREATE INDEX pick_any ON pick (any_of(name))');
+my $id = 0;
+foreach my $tenant ('x', undef, 'y')
+{
+	reconnect;
+	must("SET app.tenant = $tenant") if $tenant;
+	must(q{INSERT INTO pick VALUES ('tenant')},
+		"SET app.secret = 'hush'; INSERT INTO doc VALUES (" . ++$id . ')');
+}
+keys_are($_, '1x 2none 3y', "$_ gets each session's custom setting, or none")
+  foreach qw(doc_tag doc_tenant);
+keys_are('pick_any', 'none x y', '... even if the name is computed');
+is( $cluster->value(
+		$leader,
+		q{SELECT bool_or(position('app.tenant=y' IN command) > 0)
+			AND NOT bool_or(position('hush' IN command) > 0) FROM raft.log}),
+	't',
+	'a setting that no function asks for stays out of the log');
+
+reconnect;
+must(
+	"CREATE TABLE built (at timestamptz); INSERT INTO built VALUES ($midnight)",
+	function('label(timestamptz)', q{hour_of($1) || current_setting('app.label')}),
+	q{SET timezone = 12; SET app.label = 'p'; CREATE INDEX built_plain ON built (label(at))},
+	q{SET timezone = 13; SET app.label = 'c'},
+	'CREATE INDEX CONCURRENTLY built_concurrently ON built (label(at))');
+keys_are('built_plain',        '12p', "a build gets the creator's settings");
+keys_are('built_concurrently', '13c', '... also with CONCURRENTLY');
+must(q{SET timezone = 14; SET app.label = 'r'; ALTER TABLE built ADD id serial});
+keys_are('built_plain', '14r', '... and a rewrite those of ALTER TABLE');
+
+# It takes followers too long, so they leave the index to their builders.
+must(
+	function('lazy(timestamptz)', 'hour_of($1) || pg_sleep(0.2)'),
+	'CREATE TABLE loaded (at timestamptz); CREATE INDEX loaded_lazy ON loaded (lazy(at))',
+	"SET timezone = 11; TRUNCATE loaded;
+	 INSERT INTO loaded SELECT ${midnight}::timestamptz + i * interval '1 h' FROM generate_series(0, 4) i");
+keys_are('loaded_lazy', '11 12 13 14 15', '... and a long load those of the writer');
+
+# The followers have no such schema.
+reconnect;
+must(
+	'CREATE TEMP TABLE scratch ()',
+	'CREATE TEXT SEARCH CONFIGURATION pg_temp.mine (COPY = english)',
+	"TRUNCATE visit; SET LOCAL default_text_search_config = 'pg_temp.mine';
+	 INSERT INTO visit VALUES (1, $midnight)");
+keys_are('visit_hour', $hour, 'a value that followers refuse does not hold them up');
+like(
+	log_of($followers[0]),
+	qr/WARNING: +functions of indexes do not get the leader's value of "default_text_search_config"/,
+	'... and they say so');
+
+must(
+	'RESET ROLE',
+	function('audit(int)', q{$1 || current_setting('log_statement')}),
+	'CREATE TABLE audited (i int); CREATE INDEX audited_i ON audited (audit(i))',
+	'SET LOCAL log_statement = ddl; INSERT INTO audited VALUES (1)');
+$cluster->catch_up;
+like(
+	log_of($followers[0]),
+	qr/permission denied to set parameter "log_statement"/,
+	"a superuser's setting is refused, even for a superuser's table");
+must('DROP TABLE audited');
+
+# --- other tables ---
+
+reconnect;
+must(
+	'CREATE TABLE item (kind int); CREATE TABLE kind (id int PRIMARY KEY, name text)',
+	function('name_of(int)', q{coalesce((SELECT name FROM public.kind WHERE id = $1), '-')}),
+	'CREATE INDEX item_kind ON item (name_of(kind))',
+	q{BEGIN; SAVEPOINT s; INSERT INTO item VALUES (0); ROLLBACK TO s;
+	  INSERT INTO kind VALUES (1, 'fruit'); INSERT INTO item VALUES (1);
+	  SAVEPOINT t; CREATE TABLE undone (); ROLLBACK TO t; COMMIT},
+	'REINDEX TABLE item');    # only the leader has the entry that was rolled back
+keys_are('item_kind', 'fruit', 'a function finds the rows of a table that was written before');
+
+must(
+	'CREATE TABLE node (id int PRIMARY KEY, name text, parent int)',
+	function('above(int)', q{coalesce((SELECT name FROM public.node WHERE id = $1), '-')}),
+	'CREATE INDEX node_above ON node (above(parent))',
+	q{INSERT INTO node VALUES (1, 'root', 1); INSERT INTO node VALUES (2, 'leaf', 1)});
+keys_are('node_above', '- root', '... and the earlier rows of its own');
+
+my $count_of = q{SET enable_seqscan = off; SELECT count(*) FROM item WHERE name_of(kind) = };
+must(q{INSERT INTO kind VALUES (2, 'nut'); INSERT INTO item SELECT 2 FROM generate_series(1, 3000)},
+	q{INSERT INTO item VALUES (2); UPDATE kind SET name = 'seed' WHERE id = 2;
+	  INSERT INTO kind SELECT i, 'other' FROM generate_series(10, 3000) i});
+$cluster->catch_up;
+is($cluster->value($_, "$count_of 'nut'"), 3001, "large transactions keep that order on $_")
+  foreach @followers;
+
+# The repaired node has other rows in the table that is copied later.
+must(q{TRUNCATE item; INSERT INTO item VALUES (1)});
+$cluster->catch_up;
+$cluster->value($followers[0], q{SET raft_pg.local_writes = on; UPDATE kind SET name = 'wrong'});
+$cluster->client($followers[0])->value('SELECT raft_repair()');
+keys_are('item_kind',   'fruit', 'after a snapshot, it finds the rows of all tables');
+keys_are('built_plain', '14r',   "... and has the settings of the source's build");
+
+# --- functions that hang ---
+
+my %hangs = (
+	sleeps  => 'PERFORM pg_sleep(1e6)',
+	catches => 'LOOP BEGIN LOOP BEGIN PERFORM pg_sleep(1e6); EXCEPTION WHEN query_canceled THEN END;
+				END LOOP; EXCEPTION WHEN query_canceled THEN END; END LOOP',
+	lies => 'BEGIN LOOP END LOOP; EXCEPTION WHEN query_canceled THEN END');
+
+# Only where a session holds an advisory lock.
+sub hanging
+{
+	my ($head, $how, $result) = @_;
+	return "CREATE FUNCTION $head RETURNS int IMMUTABLE LANGUAGE plpgsql AS \$\$ BEGIN
+			IF NOT pg_try_advisory_xact_lock_shared(1) THEN $how; END IF; RETURN $result; END \$\$";
+}
+
+must('CREATE TABLE stuck (i int); CREATE TABLE bulk (i int); CREATE TABLE slow (i int)',
+	(map { hanging("$_(int)", $hangs{$_}, '$1') } keys %hangs),
+	'CREATE UNIQUE INDEX stuck_catches ON stuck (catches(i))',
+	'CREATE INDEX stuck_lies ON stuck (lies(i))',
+	'CREATE INDEX bulk_sleeps ON bulk (sleeps(i))',
+	hanging('dawdles(int)', 'PERFORM pg_sleep(0.05)', '$1'),
+	'CREATE INDEX slow_dawdles ON slow (dawdles(i))',
+	q{CREATE FUNCTION gap(int, int) RETURNS float8 IMMUTABLE LANGUAGE sql AS
+		'SELECT $1 - $2 FROM pg_sleep(1e6 * (NOT pg_try_advisory_xact_lock_shared(1))::int)'},
+	'CREATE TYPE span AS RANGE (subtype = int, subtype_diff = gap)',
+	'CREATE TABLE spans (s span); CREATE INDEX spans_gap ON spans USING gist (s)',
+	'RESET ROLE',
+	hanging('compare(int, int)', 'PERFORM pg_advisory_xact_lock_shared(1)', 'btint4cmp($1, $2)'),
+	'CREATE OPERATOR CLASS waits FOR TYPE int USING btree
+	   AS OPERATOR 3 =, FUNCTION 1 compare(int, int)',
+	'CREATE TABLE sought (i int); CREATE INDEX sought_waits ON sought (i waits)',
+	'INSERT INTO sought VALUES (1), (2), (3)',
+	'SET ROLE joe');
+$cluster->catch_up;
+
+my ($victim, $bystander) = @followers;
+my $holder = $cluster->client($victim);
+$holder->value('SELECT pg_advisory_lock(1)');
+must('BEGIN', 'INSERT INTO bulk SELECT generate_series(1, 3000)');
+ok( $cluster->wait_until(
+		'its error', sub { log_of($victim) =~ /will be applied only after its commit/ }),
+	'a function that hangs ends the parallel applier');
+must('COMMIT');
+$cluster->catch_up;
+must(
+	'INSERT INTO stuck VALUES (1)',
+	'INSERT INTO spans SELECT span(i, i + 1) FROM generate_series(1, 600) i',
+	'RESET ROLE; DELETE FROM sought WHERE i = 2; SET ROLE joe',
+	'INSERT INTO slow SELECT generate_series(1, 20)');
+ok($cluster->catch_up, 'functions that hang do not stop the applier');
+my $given_up = 'bulk_sleeps sought_waits spans_gap stuck_catches stuck_lies';
+is($cluster->value($victim, $invalid), $given_up, '... but cost their indexes, unlike a slow one');
+is($cluster->value($bystander, $invalid), '',     '... on that node alone');
+like(
+	log_of($victim),
+	qr/index "public.stuck_catches" is invalid on this node.*\n.*did not return within/,
+	'... as its log says');
+becomes(
+	[$leader],
+	qq{SELECT count(*) FROM raft_check() WHERE node = '$victim' AND detail ~ 'did not return within'},
+	5,
+	'the builder gives up on each, too, and raft_check() tells');
+
+$cluster->client($victim)->value('SELECT raft_repair()');
+becomes([$victim], $invalid, $given_up, 'they stop neither a snapshot nor other builds');
+
+$cluster->on_leader("SELECT raft_transfer_leadership('$victim')");
+becomes([$victim], q{SELECT current_setting('transaction_read_only')}, 'off', 'that node can lead');
+reconnect;
+is(run('INSERT INTO bulk VALUES (0)'), '', '... and write a table without its index');
+like(
+	run('INSERT INTO stuck VALUES (2)'),
+	qr/^55000 cannot write table "stuck" until index "stuck_catches" is built/,
+	'... unless that is unique');
+$holder->close;
+becomes([$victim], $invalid, '', 'the indexes are built when the cause is gone');
+is($cluster->differences($leader), '', 'all nodes have the same rows');
+
+done_testing();

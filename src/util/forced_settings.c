@@ -15,6 +15,8 @@
  */
 #include "util/forced_settings.h"
 
+#include "catalog/pg_authid.h"
+
 /* For every background worker, and for the sessions that other members open. */
 const RaftSetting raft_unrestricted_settings[] = {
 	/* limits */
@@ -88,15 +90,18 @@ const RaftSetting raft_standard_sql_settings[] = {
 	{NULL}
 };
 
+/* SetConfigOption() would record the current user, which is not known yet during authentication. */
 void
 raft_force_settings(const RaftSetting *settings, GucSource source)
 {
 	for (const RaftSetting *setting = settings; setting->name != NULL; setting++)
 	{
 		/* those of a library do not exist before it is loaded, but get a placeholder */
-		if (strchr(setting->name, '.') != NULL)
-			SetConfigOption(setting->name, setting->value, PGC_SUSET, source);
-		else if (GetConfigOption(setting->name, true, false) != NULL)
-			SetConfigOption(setting->name, setting->value, PGC_SU_BACKEND, source);
+		bool		is_custom = strchr(setting->name, '.') != NULL;
+
+		if (is_custom || GetConfigOption(setting->name, true, false) != NULL)
+			(void) set_config_option_ext(setting->name, setting->value,
+										 is_custom ? PGC_SUSET : PGC_SU_BACKEND, source,
+										 BOOTSTRAP_SUPERUSERID, GUC_ACTION_SET, true, 0, false);
 	}
 }

@@ -139,6 +139,7 @@ OBJS = \
 	src/replication/commit/chunks.o \
 	src/replication/commit/commit.o \
 	src/replication/commit/fence.o \
+	src/replication/commit/fetched.o \
 	src/replication/commit/local.o \
 	src/replication/commit/request.o \
 	src/replication/commit/streaming.o \
@@ -263,6 +264,8 @@ OBJS = \
 	src/replication/writeset/unseen_catalogs.o \
 	src/replication/writeset/values.o \
 	src/replication/writeset/versions.o \
+	src/replication/writeset/xid_functions.o \
+	src/replication/writeset/xids.o \
 	src/server/catalog/applied.o \
 	src/server/catalog/chunks.o \
 	src/server/catalog/configuration.o \

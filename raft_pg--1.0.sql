@@ -98,11 +98,13 @@ CREATE TABLE raft.applied (
     apply_function text,
     term           bigint NOT NULL,
     clock          bigint NOT NULL,
-    ahead          bigint NOT NULL
+    ahead          bigint NOT NULL,
+    next_xid       bigint NOT NULL,
+    xid_epochs     bigint NOT NULL
 ) WITH (fillfactor = 10, vacuum_truncate = off,
         autovacuum_vacuum_threshold = 1000, autovacuum_vacuum_scale_factor = 0,
         autovacuum_analyze_threshold = 1000000000);
-INSERT INTO raft.applied VALUES (0, 0, NULL, 0, 0, 0);
+INSERT INTO raft.applied VALUES (0, 0, NULL, 0, 0, 0, 0, 0);
 COMMENT ON TABLE raft.applied
     IS 'how far this database has applied the log; updated in the same transaction as the effects '
        'of the commands';
@@ -119,6 +121,11 @@ COMMENT ON COLUMN raft.applied.clock
 COMMENT ON COLUMN raft.applied.ahead
     IS 'bit n says that the entry at applied_index + 1 + n is applied, too: the leader commits the '
        'transactions of a commit group in any order';
+COMMENT ON COLUMN raft.applied.next_xid
+    IS 'a transaction id beyond all that other nodes have committed; as leader, this node '
+       'continues after it';
+COMMENT ON COLUMN raft.applied.xid_epochs
+    IS 'epochs that pg_current_xact_id() and the like add to this server''s ids in this database';
 
 CREATE TABLE raft.configuration (
     index   bigint NOT NULL,
@@ -340,6 +347,29 @@ CREATE FUNCTION raft.note_write(relation oid, old tid, new tid) RETURNS boolean
 COMMENT ON FUNCTION raft.note_write(oid, tid, tid)
     IS 'condition of the triggers on replicated tables: notes which rows a transaction changes';
 
+-- On a node that needs it, the planner calls these in place of the built-in functions.
+CREATE FUNCTION raft.xid_support(internal) RETURNS internal
+    AS 'MODULE_PATHNAME', 'raft_sql_xid_support' LANGUAGE c STRICT;
+COMMENT ON FUNCTION raft.xid_support(internal)
+    IS 'planner support that replaces pg_current_xact_id() and the like, so that ids never go back';
+
+CREATE FUNCTION raft.current_xact_id() RETURNS xid8
+    AS 'MODULE_PATHNAME', 'raft_sql_current_xact_id' LANGUAGE c STABLE;
+COMMENT ON FUNCTION raft.current_xact_id() IS 'replaces pg_current_xact_id()';
+
+CREATE FUNCTION raft.current_xact_id_if_assigned() RETURNS xid8
+    AS 'MODULE_PATHNAME', 'raft_sql_current_xact_id_if_assigned' LANGUAGE c STABLE;
+COMMENT ON FUNCTION raft.current_xact_id_if_assigned()
+    IS 'replaces pg_current_xact_id_if_assigned()';
+
+CREATE FUNCTION raft.current_snapshot() RETURNS pg_snapshot
+    AS 'MODULE_PATHNAME', 'raft_sql_current_snapshot' LANGUAGE c STABLE PARALLEL SAFE;
+COMMENT ON FUNCTION raft.current_snapshot() IS 'replaces pg_current_snapshot()';
+
+CREATE FUNCTION raft.xact_status(xid8) RETURNS text
+    AS 'MODULE_PATHNAME', 'raft_sql_xact_status' LANGUAGE c STRICT PARALLEL SAFE;
+COMMENT ON FUNCTION raft.xact_status(xid8) IS 'replaces pg_xact_status()';
+
 CREATE FUNCTION raft.partition_bound(type anyelement, result integer, value integer)
     RETURNS anyelement AS 'MODULE_PATHNAME', 'raft_sql_partition_bound' LANGUAGE c;
 COMMENT ON FUNCTION raft.partition_bound(anyelement, integer, integer)
@@ -461,7 +491,8 @@ COMMENT ON FUNCTION raft.offer_snapshot(integer, integer, uuid, text, bigint, in
 CREATE FUNCTION raft.snapshot_position(OUT index bigint, OUT term bigint, OUT clock bigint,
                                        OUT failures bigint, OUT apply_function text,
                                        OUT configuration_index bigint, OUT configuration bytea,
-                                       OUT source_term bigint, OUT ahead bigint)
+                                       OUT source_term bigint, OUT ahead bigint,
+                                       OUT next_xid bigint)
     AS 'MODULE_PATHNAME', 'raft_sql_snapshot_position' LANGUAGE c;
 COMMENT ON FUNCTION raft.snapshot_position()
     IS 'makes the rest of the transaction see the database as it is now, whatever DDL follows; '
@@ -1972,6 +2003,8 @@ GRANT EXECUTE ON FUNCTION raft.partition_bound(anyelement, integer, integer) TO 
 GRANT USAGE ON SCHEMA raft TO PUBLIC;
 GRANT EXECUTE ON PROCEDURE raft.stream TO PUBLIC;
 GRANT EXECUTE ON FUNCTION raft.note_write TO PUBLIC;    -- every writer calls it, but not by SQL
+GRANT EXECUTE ON FUNCTION raft.current_xact_id, raft.current_xact_id_if_assigned,
+                          raft.current_snapshot, raft.xact_status TO PUBLIC;    -- as the originals
 GRANT EXECUTE ON FUNCTION raft.dismiss(text), raft.has_library(text, boolean) TO PUBLIC;
 GRANT EXECUTE ON FUNCTION raft.report(), raft.facts(), raft.founder(boolean),
                           raft.offer_snapshot(integer, integer, uuid, text, bigint, integer),

@@ -68,6 +68,7 @@
 #include "replication/writeset/steps.h"
 #include "replication/writeset/strays.h"
 #include "replication/writeset/unseen.h"
+#include "replication/writeset/xids.h"
 #include "server/catalog/guard.h"
 #include "server/catalog/old_rows.h"
 #include "server/catalog/privileges.h"
@@ -150,6 +151,8 @@ subxact_event(SubXactEvent event, SubTransactionId own, SubTransactionId parent,
 		raft_streaming_check(); /* before others get the locks of its rows */
 	if (event == SUBXACT_EVENT_ABORT_SUB)
 		raft_watchdog_subxact_abort();
+	if (event == SUBXACT_EVENT_ABORT_SUB && raft_statement_depth() == 0)
+		raft_taken_note_abort();
 	raft_historic_subxact_event(event, own);
 	raft_startstop_subxact_event(event, own, parent, arg);
 }
@@ -254,9 +257,12 @@ process_utility(PlannedStmt *planned, const char *text, bool read_only_tree,
 {
 	RaftUtility call = {planned, text, read_only_tree, context, params, environment, receiver,
 	completion, utility_steps};
+	bool		is_control = IsA(planned->utilityStmt, TransactionStmt);
 
 	raft_client_before_statement();
 	raft_utility_next(&call);
+	if (raft_statement_depth() == 0 && !is_control && IsTransactionState())
+		raft_taken_note_output();	/* FETCH, CALL, COPY TO and others */
 	if (raft_statement_depth() == 0)
 		raft_historic_after_statement();
 }
@@ -315,6 +321,9 @@ executor_run(RAFT_EXECUTOR_RUN_PARAMS)
 	if (raft_unchecked_hides_from(query))
 		direction = NoMovementScanDirection;
 	raft_statement_executor_run(previous.executor_run, RAFT_EXECUTOR_RUN_ARGS);
+	if (raft_statement_depth() == 0 &&
+		(query->operation == CMD_SELECT || query->plannedstmt->hasReturning))
+		raft_taken_note_output();
 }
 
 static void
@@ -447,7 +456,10 @@ check_access(ObjectAccessType access, Oid class_id, Oid object_id, int sub_id, v
 {
 	/* CASCADE or DROP OWNED has reached the extension: refuse while its tables still exist */
 	if (access == OAT_DROP && sub_id == 0 && raft_is_extension_member(class_id, object_id))
+	{
 		raft_startstop_check_drop();
+		raft_xid_functions_before_drop();
+	}
 	if (access == OAT_TRUNCATE)
 	{
 		check_write(object_id, false);
@@ -475,6 +487,7 @@ object_access(ObjectAccessType access, Oid class_id, Oid object_id, int sub_id, 
 		raft_check_function(object_id);
 		raft_adoption_before_call(object_id);
 		raft_taken_note_call(object_id);
+		raft_fence_before_call(object_id);
 	}
 	else if (access == OAT_POST_CREATE || access == OAT_POST_ALTER || access == OAT_DROP)
 		raft_adoption_before_change();

@@ -17,11 +17,13 @@
 #include "replication/apply/parallel.h"
 #include "replication/apply/pause.h"
 #include "replication/apply/statistics.h"
+#include "replication/commit/fetched.h"
 #include "replication/order/applying.h"
 #include "replication/order/pressure.h"
 #include "replication/order/shared.h"
 #include "replication/snapshot/snapshot.h"
 #include "replication/snapshot/spool.h"
+#include "replication/writeset/xids.h"
 #include "server/group/control.h"
 #include "server/group/group.h"
 #include "server/group/history.h"
@@ -68,7 +70,7 @@ static const RaftGroupPart queue_part = {
 
 /* The parts of a group's shared memory besides RaftGroup.  Callbacks run in this order. */
 static const RaftGroupPart *const group_parts[] = {
-	&raft_spool_part,
+	&raft_spool_part, &raft_xids_part, &raft_fetched_part,
 	&raft_control_part, &log_part, &inboxes_part, &slots_part, &raft_applying_part,
 	&raft_order_part, &raft_reads_part, &raft_snapshots_part, &raft_pauses_part, &queue_part,
 	&raft_statistics_part, &raft_history_part, &raft_parallel_part, &raft_pressure_part

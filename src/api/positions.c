@@ -15,6 +15,8 @@
 #include "miscadmin.h"
 #include "replication/writeset/segments.h"
 #include "replication/writeset/sequences.h"
+#include "server/catalog/requests.h"
+#include "server/catalog/skips.h"
 #include "server/log/reader.h"
 #include "utils/builtins.h"
 #include "utils/hsearch.h"
@@ -31,7 +33,7 @@ typedef struct Key
 typedef struct Position
 {
 	Key			name;
-	RaftIndex	index;			/* of its entry */
+	RaftIndex	index;			/* of its entry; 0 = that may have had no effect */
 	FormData_pg_sequence_data value;
 } Position;
 
@@ -39,6 +41,7 @@ struct RaftPositions
 {
 	HTAB	   *table;			/* Position */
 	RaftIndex	doubtful;		/* the last entry after which a name may mean another sequence */
+	RaftIndex	last_skip;		/* the last decision to skip an entry */
 };
 
 static Key
@@ -71,15 +74,34 @@ raises_doubt(const RaftSegment *segment)
 		 (mentions(segment, "rename") || mentions(segment, "schema")));
 }
 
+/*
+ * Do we know that the entry, which begins with this segment, has taken effect?  It has not if the
+ * group has skipped it, or if its request id belongs to another entry.
+ */
+static bool
+has_taken_effect(const RaftPositions *positions, RaftIndex index, const RaftSegment *first)
+{
+	RaftRequest request;
+
+	if (index < positions->last_skip && raft_skips_contain(index))
+		return false;
+	return first->type != RAFT_SEGMENT_REQUEST ||
+		(first->size >= UUID_LEN && raft_request_look((const pg_uuid_t *) first->data, &request) &&
+		 request.index == index);
+}
+
 static void
 visit(void *arg, RaftIndex index, const RaftEntry *entry)
 {
 	RaftPositions *positions = arg;
 	RaftSegment segment;
 	Size		offset = 0;
+	bool		counts = false;
 
-	while (raft_segment_next((const char *) entry->data, entry->size, &offset, &segment))
+	for (int i = 0; raft_segment_next((const char *) entry->data, entry->size, &offset, &segment); i++)
 	{
+		if (i == 0)
+			counts = has_taken_effect(positions, index, &segment);
 		if (raises_doubt(&segment))
 			positions->doubtful = index;
 		else if (segment.type == RAFT_SEGMENT_SEQUENCE)
@@ -89,7 +111,7 @@ visit(void *arg, RaftIndex index, const RaftEntry *entry)
 			Key			name = name_of(sequence->schemaname, sequence->relname);
 			Position   *position = hash_search(positions->table, &name, HASH_ENTER, NULL);
 
-			position->index = index;
+			position->index = counts ? index : 0;
 			position->value = value;
 		}
 	}
@@ -109,6 +131,7 @@ raft_positions_read(RaftGroup *group, RaftIndex index)
 
 	positions->table =
 		hash_create("raft_pg positions", 64, &control, HASH_ELEM | HASH_BLOBS | HASH_CONTEXT);
+	positions->last_skip = raft_skips_last_decision();
 	raft_log_reader_range(reader, &next, &last, NULL);
 	next = Max(next, index - Min(index, MAX_ENTRIES));
 	while (next <= index)

@@ -13,6 +13,9 @@
 /* See session/read_only.c. */
 #undef ENABLE_GSS
 
+#include "access/xact.h"
+#include "access/xlog.h"
+#include "access/xloginsert.h"
 #include "catalog/pg_authid.h"
 #include "libpq/libpq.h"
 #include "miscadmin.h"
@@ -230,4 +233,79 @@ raft_placeholders_hide(bool (*is_hidden) (const char *name, const void *arg), co
 		rename_placeholder(all[i], true);
 	}
 	MemoryContextSwitchTo(context);
+}
+
+/* We make no database older than this, which is below the default of vacuum_failsafe_age. */
+#define MAX_XID_AGE		1500000000
+
+/*
+ * Relies on GetNewTransactionId(), which extends pg_xact and starts autovacuum as for any xid.  We
+ * take them as for subtransactions, which are in no commit record and so count as aborted.
+ *
+ * A hot standby assumes that all xids in a gap are running, and fails if KnownAssignedXids has no
+ * room for them.  So we report them like AssignTransactionId(), for ProcArrayApplyXidAssignment().
+ */
+bool
+raft_consume_xids(FullTransactionId target)
+{
+	xl_xact_assignment record = {.xtop = GetTopTransactionId()};
+	TransactionId xids[PGPROC_MAX_CACHED_SUBXIDS];
+	FullTransactionId next = ReadNextFullTransactionId();
+
+	if (XidFromFullTransactionId(target) - raft_counters->oldestXid > MAX_XID_AGE)
+		return false;
+	while (FullTransactionIdPrecedes(next, target))
+	{
+		record.nsubxacts = 0;
+		while (record.nsubxacts < (int) lengthof(xids) && FullTransactionIdPrecedes(next, target))
+		{
+			next = GetNewTransactionId(true);
+			xids[record.nsubxacts++] = XidFromFullTransactionId(next);
+			FullTransactionIdAdvance(&next);
+		}
+		if (XLogStandbyInfoActive())
+		{
+			XLogBeginInsert();
+			XLogRegisterData((char *) &record, MinSizeOfXactAssignment);
+			XLogRegisterData((char *) xids, record.nsubxacts * sizeof(TransactionId));
+			(void) XLogInsert(RM_XACT_ID, XLOG_XACT_ASSIGNMENT);
+		}
+		CHECK_FOR_INTERRUPTS();
+	}
+	return true;
+}
+
+/* PostgreSQL keeps its function for this, FullXidRelativeTo(), to itself. */
+uint64
+raft_full_xid(TransactionId xid)
+{
+	FullTransactionId next = ReadNextFullTransactionId();
+
+	return U64FromFullTransactionId(next) + (int32) (xid - XidFromFullTransactionId(next));
+}
+
+/* Relies on the layout of pg_snapshot in xid8funcs.c, which is also its format on disk. */
+Datum
+raft_shift_snapshot(Datum snapshot, uint64 offset, uint64 floor)
+{
+	struct
+	{
+		int32		header;
+		uint32		nxip;
+		uint64		xmin;
+		uint64		xmax;
+		uint64		xip[FLEXIBLE_ARRAY_MEMBER]; /* sorted */
+	}		   *ids = (void *) DatumGetPointer(snapshot);
+	uint32		kept = 0;
+
+	ids->xmax += offset;
+	ids->xmin = Min(Max(ids->xmin + offset, floor), ids->xmax);
+	for (uint32 i = 0; i < ids->nxip; i++)
+	{
+		if (ids->xip[i] + offset >= floor)
+			ids->xip[kept++] = ids->xip[i] + offset;
+	}
+	ids->nxip = kept;
+	SET_VARSIZE(ids, (char *) &ids->xip[kept] - (char *) ids);
+	return snapshot;
 }

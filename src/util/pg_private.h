@@ -10,6 +10,7 @@
 
 #include "raft_pg.h"
 
+#include "access/transam.h"
 #include "postmaster/bgworker.h"
 
 /*
@@ -50,5 +51,20 @@ extern BackgroundWorkerHandle *raft_occupy_worker_slot(void);
 extern void raft_placeholders_hide(bool (*is_hidden) (const char *name, const void *arg),
 								   const void *arg);
 extern void raft_placeholders_show(void);
+
+/*
+ * Uses up xids, in the current transaction, until the next one is at least "target".  Returns
+ * false, and does nothing, if that would take the server close to wraparound.
+ */
+extern bool raft_consume_xids(FullTransactionId target);
+
+/* Returns the xid with its epoch.  It must be less than 2^31 away from the next one. */
+extern uint64 raft_full_xid(TransactionId xid);
+
+/*
+ * Adds "offset" to all ids of a pg_snapshot, in place, and then makes those below "floor" count as
+ * completed, as far as its xmax allows.  Returns the snapshot.
+ */
+extern Datum raft_shift_snapshot(Datum snapshot, uint64 offset, uint64 floor);
 
 #endif							/* RAFT_PG_PRIVATE_H */

@@ -91,6 +91,17 @@ is( join(' ', sort map { $_->{error} ? $_->{error}{C} : 'committed' } @results),
 	'of two sessions with the same id, one commits, and the other learns of it');
 is(count_everywhere('twice'), 1, 'and each node has its effects once');
 
+$request = new_request();
+$cluster->on_leader('CREATE SEQUENCE one; CREATE SEQUENCE two; SELECT 1');
+$points{$leader}->set('commit_pending', 'wait');
+@clients = map {
+	begin_commit('commit_pending',
+		"BEGIN; SET LOCAL raft_pg.request_id = '$request'; SELECT nextval('$_'), nextval('$_'); COMMIT")
+} qw(one two);
+$points{$leader}->clear('commit_pending');
+$_->answer foreach @clients;
+is($cluster->differences, '', 'raft_verify() does not expect the sequences of the refused one');
+
 # --- asked while the transaction is on its way ---
 
 $request = new_request();

@@ -227,6 +227,50 @@ is(last_index(), $index, 'reading a sequence, or using a temporary one, needs no
 is($reader->query(q{BEGIN; SELECT nextval('free'); PREPARE TRANSACTION 'p'})->{error}{C},
 	'0A000', 'a transaction that has taken a value cannot be prepared');
 
+# --- values that another transaction has fetched ---
+
+# In each case a session takes ten values of its own sequence "s", and commits none.
+my $ten     = q{SELECT nextval('s') FROM generate_series(1, 10)};
+my @fetches = (
+	[ 'ROLLBACK',             '',         'BEGIN', $ten,                   'ROLLBACK' ],
+	[ 'an open transaction',  '',         'BEGIN', $ten ],
+	[ 'a cursor',             '',         'BEGIN', "DECLARE c CURSOR FOR $ten", 'FETCH ALL c' ],
+	[ 'CACHE',                'CACHE 10', 'BEGIN', q{SELECT nextval('s')} ],
+	[ 'a short cycle',        'MAXVALUE 12 CYCLE', 'BEGIN', $ten ],
+	[ 'a statement that fails', '', q{SELECT 1 / (10 - nextval('s')) FROM generate_series(1, 10)} ],
+	[   'the same in a savepoint',
+		'', 'BEGIN', 'SAVEPOINT p', q{SELECT 1 / (10 - nextval('s')) FROM generate_series(1, 10)} ],
+	[   'a session that ends',
+		'', 'BEGIN',
+		q{SELECT nextval('s'), CASE n WHEN 10 THEN pg_terminate_backend(pg_backend_pid()) END FROM generate_series(1, 10) n}
+	],
+	[   'a sequence that a migration has locked since',
+		'', 'BEGIN', $ten, 'ROLLBACK', 'BEGIN', 'DROP SEQUENCE s' ]);
+leader_does(map { "CREATE SEQUENCE f$_ $fetches[$_][1]" } 0 .. $#fetches);
+my @fetchers = map { $cluster->client($leader) } @fetches;
+foreach my $i (0 .. $#fetches)
+{
+	my (undef, undef, @statements) = @{ $fetches[$i] };
+	$fetchers[$i]->query(s/\bs\b/f$i/gr) foreach @statements;
+}
+leader_does('INSERT INTO turns DEFAULT VALUES');
+$_->close foreach @fetchers;
+lead_on();
+is(leader_does("SELECT nextval('f$_')"), 11, "the next commit covers $fetches[$_][0]")
+  foreach 0 .. $#fetches;
+
+leader_does('BEGIN', q{SELECT nextval('f0'), nextval('f1'), nextval('f2')}, 'ROLLBACK',
+	'ALTER SEQUENCE f0 RENAME TO renamed; ALTER SEQUENCE f1 RESTART; DROP SEQUENCE f2');
+leader_does(
+	q{DO $$ BEGIN FOR i IN 1..150 LOOP EXECUTE 'CREATE SEQUENCE more' || i; END LOOP; END $$},
+	'BEGIN', q{SELECT nextval('more' || i) FROM generate_series(1, 150) i},
+	'ROLLBACK', 'INSERT INTO turns DEFAULT VALUES');
+lead_on();
+is(leader_does(q{SELECT nextval('renamed') || ' ' || nextval('f1')}),
+	'13 1', 'also if it renames the sequence; RESTART wins');
+is(leader_does(q{SELECT min(nextval('more' || i)) FROM generate_series(1, 150) i}),
+	2, 'and any number of sequences');
+
 # --- a position that moves back is in log order ---
 
 my $stop = RaftInjection->new($cluster, $leader);
@@ -253,7 +297,7 @@ continues('which does not overtake it', 'raced', 11);
 my $first  = $leader;
 my $keeper = $cluster->client($first);
 my $taker  = $cluster->client($first);
-$keeper->query(q{BEGIN; SELECT nextval('cached_id_seq'); ROLLBACK});  # the others do not hear of it
+$keeper->query(q{BEGIN; SELECT nextval('cached_id_seq'); ROLLBACK});  # no commit tells the others
 $taker->query(q{BEGIN; SELECT nextval('many1')});
 lead_on();
 leader_does('INSERT INTO cached SELECT FROM generate_series(1, 60)');

@@ -38,6 +38,7 @@
 #include "replication/snapshot/snapshot.h"
 #include "replication/snapshot/spool.h"
 #include "replication/writeset/sequences.h"
+#include "replication/writeset/xids.h"
 #include "server/catalog/chunks.h"
 #include "server/catalog/failures.h"
 #include "server/catalog/requests.h"
@@ -62,8 +63,9 @@
 /* --- publishing --- */
 
 /*
- * Prepares to lift the write fence, and advances the sequences of a new leader.  Returns the fence
- * xid, which follows our own: an MVCC snapshot that sees our commit sees all that was visible.
+ * Prepares to lift the write fence, and advances the transaction ids and sequences of a new leader.
+ * Returns the fence xid, which follows our own: an MVCC snapshot that sees our commit sees all that
+ * was visible.
  */
 static uint64
 prepare_fence(Applier *applier, RaftTerm term)
@@ -71,6 +73,8 @@ prepare_fence(Applier *applier, RaftTerm term)
 	MemoryContext context = CurrentMemoryContext;
 	uint64		own;
 
+	if (!raft_xids_are_ready(applier->group))
+		raft_xids_take_over(applier->group, term);
 	raft_session_begin();
 	if (term != applier->skipped_in && raft_replicates_database())
 		raft_sequences_skip(raft_sequence_gap);
@@ -262,7 +266,7 @@ store_applied(Applier *applier)
 	RaftApplyState *state = &applier->state;
 	RaftApplied before = {.index = applier->stored,.ahead = state->ahead};
 	RaftApplied applied = {
-		applier->applied, state->failures, state->function, state->term, state->clock, 0
+		applier->applied, state->failures, state->function, state->term, state->clock, 0, 0, 0
 	};
 
 	if (applier->store_at == 0 || raft_injected("store_late") ||

@@ -22,6 +22,7 @@
 #include "replication/indexes/insert.h"
 #include "replication/order/shared.h"
 #include "replication/snapshot/spool.h"
+#include "replication/writeset/xids.h"
 #include "storage/proc.h"
 #include "util/assert.h"
 #include "util/injection_point.h"
@@ -209,6 +210,9 @@ raft_batch_store(RaftBatchRun *run, int n, RaftIndex stored)
 	run->applied.index = run->batch->first + n - 1;
 	run->applied.term = last->term;
 	run->applied.clock = last->clock;
+	run->applied.next_xid = run->next_xid;
+	if (run->next_xid != 0)
+		raft_xids_follow(run->next_xid);
 	raft_applied_store(&before, &run->applied);
 }
 

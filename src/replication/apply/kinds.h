@@ -23,6 +23,7 @@ typedef struct RaftBatchRun
 	bool		may_have_chunks; /* as in RaftApplyState */
 	RaftTargets targets;		/* open from one replicated transaction to the next */
 	bool		has_defined;	/* later DDL may need that to be committed, as a new label */
+	uint64		next_xid;		/* the highest of other leaders in these entries; 0 = none */
 	struct RaftChunkReader *begun;	/* what the parallel applier has read before the entry */
 } RaftBatchRun;
 

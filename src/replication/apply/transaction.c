@@ -33,6 +33,7 @@
 #include "replication/writeset/segments.h"
 #include "replication/writeset/sequences.h"
 #include "replication/writeset/writeset.h"
+#include "replication/writeset/xids.h"
 #include "server/catalog/defined.h"
 #include "server/catalog/requests.h"
 #include "util/pg_private.h"
@@ -109,7 +110,8 @@ execute_segments(RaftBatchRun *run, Segments *segments, RaftIndex index)
 	while (next_segment(run, segments, &segment))
 	{
 		if (!is_rows(&segment) && segment.type != RAFT_SEGMENT_SEQUENCE &&
-			segment.type != RAFT_SEGMENT_ORIGIN && segment.type != RAFT_SEGMENT_REQUEST)
+			segment.type != RAFT_SEGMENT_ORIGIN && segment.type != RAFT_SEGMENT_REQUEST &&
+			segment.type != RAFT_SEGMENT_NEXT_XID)
 			raft_targets_close(targets);	/* it may alter them */
 		if (raft_segment_defines(segment.type) && !run->has_defined)
 			raft_leftovers_remove(index);
@@ -158,6 +160,10 @@ execute_segments(RaftBatchRun *run, Segments *segments, RaftIndex index)
 				break;
 			case RAFT_SEGMENT_SEQUENCE:
 				raft_sequence_apply(segment.data, segment.size, is_own(entry));
+				break;
+			case RAFT_SEGMENT_NEXT_XID:
+				if (!is_own(entry))
+					run->next_xid = Max(run->next_xid, raft_xids_decode(&segment));
 				break;
 			case RAFT_SEGMENT_ANALYZED:
 				raft_statistics_note(segment.data, segment.size);

@@ -35,6 +35,7 @@
 #include "replication/commit/chunks.h"
 #include "replication/commit/commit.h"
 #include "replication/commit/fence.h"
+#include "replication/commit/fetched.h"
 #include "replication/commit/local.h"
 #include "replication/commit/request.h"
 #include "replication/commit/streaming.h"
@@ -48,6 +49,7 @@
 #include "replication/writeset/steps.h"
 #include "replication/writeset/unseen.h"
 #include "replication/writeset/writeset.h"
+#include "replication/writeset/xids.h"
 #include "server/catalog/applied.h"
 #include "server/catalog/defined.h"
 #include "server/proposal/outcome.h"
@@ -316,10 +318,13 @@ encode(RaftStream *stream)
 	raft_writeset_encode(stream, false);
 	raft_large_objects_encode(stream);
 	if (raft_chunks_size() > 0 || raft_taken_exists())
-		raft_taken_encode(&stream->data);
+		raft_taken_encode(&stream->data, defines);
 	raft_analyzed_encode(&stream->data);
 	if (raft_chunks_size() > 0)
+	{
 		raft_origin_encode(&stream->data);
+		raft_xids_encode(&stream->data);
+	}
 	return defines;
 }
 
@@ -451,6 +456,7 @@ raft_commit_xact_event(XactEvent event)
 			before_commit();
 			break;
 		case XACT_EVENT_COMMIT:
+			raft_fetched_end(pending_group != NULL);
 			forget_transaction();
 			if (pending_group == NULL)
 			{
@@ -466,6 +472,8 @@ raft_commit_xact_event(XactEvent event)
 			RESUME_INTERRUPTS();
 			break;
 		case XACT_EVENT_ABORT:
+			raft_fetched_end(false);
+			raft_taken_note_abort();
 			forget_transaction();
 			if (pending_group != NULL)
 			{

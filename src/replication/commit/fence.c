@@ -28,8 +28,13 @@
 #include "replication/writeset/replicated.h"
 #include "replication/writeset/steps.h"
 #include "replication/writeset/writeset.h"
+#include "replication/writeset/xids.h"
+#include "server/group/workers.h"
 #include "server/proposal/outcome.h"
 #include "server/proposal/waiting.h"
+#include "util/pg_private.h"
+#include "utils/inval.h"
+#include "utils/lsyscache.h"
 #include "utils/snapmgr.h"
 
 /* --- errors --- */
@@ -142,6 +147,18 @@ my_xid(void)
 	return U64FromFullTransactionId(GetTopFullTransactionIdIfAny());
 }
 
+/*
+ * May the MVCC snapshot lack the applier's last transaction before the fence was lifted?  The fence
+ * can be any number of epochs old, so the comparison of 32 bits, which needs no lock, can only
+ * rule that out.
+ */
+static bool
+is_outdated(Snapshot snapshot, uint64 fence)
+{
+	return TransactionIdPrecedes(snapshot->xmax, (TransactionId) fence) &&
+		raft_full_xid(snapshot->xmax) < fence;
+}
+
 void
 raft_fence_await(RaftGroup *group)
 {
@@ -154,7 +171,32 @@ raft_fence_await(RaftGroup *group)
 		refuse_fenced(group);
 	if ((my_xid() != 0 && my_xid() < fence) ||
 		(IsolationIsSerializable() && FirstSnapshotSet &&
-		 TransactionIdPrecedes(GetTransactionSnapshot()->xmax, (TransactionId) fence)))
+		 is_outdated(GetTransactionSnapshot(), fence)))
+		refuse_old();
+}
+
+/*
+ * A built-in function that has a support function is called only by a plan from before the
+ * election: see writeset/xid_functions.c.
+ */
+void
+raft_fence_before_call(Oid function)
+{
+	RaftGroup  *group;
+	uint64		floor;
+	uint64		offset;
+
+	if ((!raft_returns_xid(function) && !raft_returns_snapshot(function)) || raft_is_worker ||
+		raft_local_writes || (group = raft_group_find_unlocked(MyDatabaseId)) == NULL ||
+		raft_group_role(group) != RAFT_LEADER || !raft_replicates_database())
+		return;
+	if (!raft_xids_are_ready(group))
+		raft_fence_await(group);
+	AcceptInvalidationMessages();
+	offset = raft_xids_offset(&floor);
+	if (OidIsValid(get_func_support(function)) ||
+		(raft_returns_snapshot(function) && ActiveSnapshotSet() &&
+		 raft_full_xid(GetActiveSnapshot()->xmax) + offset < floor))
 		refuse_old();
 }
 
@@ -242,13 +284,6 @@ writes_replicated(const List *range_table)
 			return true;
 	}
 	return false;
-}
-
-/* May the MVCC snapshot lack the applier's last transaction before the fence was lifted? */
-static bool
-is_outdated(Snapshot snapshot, uint64 fence)
-{
-	return TransactionIdPrecedes(snapshot->xmax, (TransactionId) fence);
 }
 
 bool

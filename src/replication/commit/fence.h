@@ -21,6 +21,12 @@
 extern void raft_fence_await(RaftGroup *group);
 
 /*
+ * This function may be called.  If it returns transaction ids on a new leader, waits until they are
+ * beyond those of earlier leaders, and raises ERROR 40001 if the statement is too old for that.
+ */
+extern void raft_fence_before_call(Oid function);
+
+/*
  * Notes whether the fence was raised since the transaction began.  Call this when a statement
  * begins, after any wait at the fence, and when it has ended.
  */

@@ -19,9 +19,11 @@
 #include "commands/sequence.h"
 #include "miscadmin.h"
 #include "replication/commit/fence.h"
+#include "replication/commit/fetched.h"
 #include "replication/order/shared.h"
 #include "replication/writeset/sequences.h"
 #include "server/group/workers.h"
+#include "util/locks.h"
 #include "utils/fmgroids.h"
 #include "utils/lsyscache.h"
 
@@ -177,6 +179,33 @@ raft_taken_note_call(Oid function)
 	}
 }
 
+/* A function in C gives the transaction an xid whenever it makes a sequence write WAL. */
+static bool
+may_have_moved_sequences(void)
+{
+	return transaction.has_begun && !raft_is_worker && !raft_local_writes &&
+		(transaction.may_have_taken || TransactionIdIsValid(GetTopTransactionIdIfAny()));
+}
+
+void
+raft_taken_note_output(void)
+{
+	List	   *sequences = may_have_moved_sequences() ? raft_sequences_locked() : NIL;
+
+	raft_fetched_add(sequences);
+	list_free(sequences);
+}
+
+/* The locks are still held, but the catalogs cannot be read to tell sequences from tables. */
+void
+raft_taken_note_abort(void)
+{
+	List	   *relations = may_have_moved_sequences() ? raft_row_exclusive_locks() : NIL;
+
+	raft_fetched_add(relations);
+	list_free(relations);
+}
+
 /* --- COMMIT --- */
 
 static bool
@@ -213,14 +242,13 @@ check_term(void)
 }
 
 void
-raft_taken_encode(StringInfo out)
+raft_taken_encode(StringInfo out, bool defines)
 {
 	List	   *sequences = raft_sequences_locked();
 
-	if (sequences == NIL)
-		return;
-	check_term();
-	raft_sequences_encode(out, sequences, transaction.may_have_set);
+	if (sequences != NIL)
+		check_term();
+	raft_sequences_encode(out, sequences, raft_fetched_list(), transaction.may_have_set, defines);
 	list_free(sequences);
 }
 

@@ -30,6 +30,7 @@
 #include "replication/snapshot/rows.h"
 #include "replication/snapshot/shared.h"
 #include "replication/writeset/layout.h"
+#include "replication/writeset/xids.h"
 #include "server/catalog/applied.h"
 #include "server/catalog/configuration.h"
 #include "server/catalog/installed.h"
@@ -297,7 +298,8 @@ raft_sql_offer_snapshot(PG_FUNCTION_ARGS)
 enum
 {
 	POSITION_INDEX, POSITION_TERM, POSITION_CLOCK, POSITION_FAILURES, POSITION_FUNCTION,
-	POSITION_CONFIG_INDEX, POSITION_CONFIG, POSITION_SOURCE_TERM, POSITION_AHEAD, POSITION_COLUMNS
+	POSITION_CONFIG_INDEX, POSITION_CONFIG, POSITION_SOURCE_TERM, POSITION_AHEAD, POSITION_NEXT_XID,
+	POSITION_COLUMNS
 };
 
 /*
@@ -336,6 +338,7 @@ raft_sql_snapshot_position(PG_FUNCTION_ARGS)
 	values[POSITION_TERM] = Int64GetDatum((int64) applied.term);
 	values[POSITION_CLOCK] = Int64GetDatum((int64) applied.clock);
 	values[POSITION_AHEAD] = Int64GetDatum((int64) applied.ahead);
+	values[POSITION_NEXT_XID] = UInt64GetDatum(raft_xids_bound(&applied));
 	values[POSITION_FAILURES] = Int64GetDatum((int64) applied.failures);
 	nulls[POSITION_FUNCTION] = applied.function == NULL;
 	if (applied.function != NULL)

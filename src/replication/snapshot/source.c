@@ -42,13 +42,15 @@ read_position(RaftInstalled *installed, RaftApplied *applied)
 {
 	PGresult   *row = raft_remote_query(
 		"SELECT index, term, clock, failures, apply_function, configuration_index,"
-		" configuration, source_term, ahead FROM " RAFT_SCHEMA ".snapshot_position()");
+		" configuration, source_term, ahead, next_xid FROM " RAFT_SCHEMA ".snapshot_position()");
 	size_t		size;
 
 	applied->index = installed->index = raft_remote_number(row, 0, 0);
 	applied->term = installed->term = raft_remote_number(row, 0, 1);
 	applied->clock = installed->clock = raft_remote_number(row, 0, 2);
 	applied->ahead = raft_remote_number(row, 0, 8);
+	applied->next_xid = raft_remote_number(row, 0, 9);
+	applied->xid_epochs = 0;	/* this node keeps its own */
 	applied->failures = raft_remote_number(row, 0, 3);
 	applied->function = raft_remote_value(row, 0, 4);
 	installed->configuration.index = raft_remote_number(row, 0, 5);

@@ -22,6 +22,7 @@ typedef enum RaftSegmentType
 	RAFT_SEGMENT_WRITESET = 'C', /* see writeset.h */
 	RAFT_SEGMENT_STREAMED = 'E',	/* the same, and it may be applied before the commit */
 	RAFT_SEGMENT_SEQUENCE = 'S',	/* the position of a sequence: see sequences.h */
+	RAFT_SEGMENT_NEXT_XID = 'Z',	/* the leader's next transaction id: see xids.h */
 	RAFT_SEGMENT_ANALYZED = 'T',	/* names of tables: see apply/statistics.h */
 	RAFT_SEGMENT_ORIGIN = 'O',	/* the progress of a subscription: see origin.h */
 	RAFT_SEGMENT_LARGE_OBJECTS = 'L',	/* see large_objects.h */

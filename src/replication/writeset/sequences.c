@@ -10,6 +10,9 @@
  * only advances a sequence.  To move it back, a position must be in log order with all others.  So
  * each transaction holds a lock from reading it until its commit: shared, or else exclusive.
  *
+ * A commit also sends positions for other transactions (commit/fetched.c).  It must not wait for the
+ * locks of those sequences, which a long migration may hold.  See lock_for_others().
+ *
  * A value that the applier sets survives its abort.  That is harmless: the retry sets it again.
  *
  *-------------------------------------------------------------------------
@@ -48,7 +51,8 @@ typedef enum PositionKind
 {
 	POSITION_REACHED = 0,		/* the sequence is at least there */
 	POSITION_NEW = 1,			/* the transaction has created or rewritten it */
-	POSITION_EXACT = 2			/* it may have moved back */
+	POSITION_EXACT = 2,			/* it may have moved back */
+	POSITION_FETCHED = 3		/* another transaction has taken it there */
 } PositionKind;
 
 /* --- definitions --- */
@@ -71,6 +75,21 @@ count_steps(const FormData_pg_sequence *definition, int64 low, int64 high)
 	uint64		step = (uint64) definition->seqincrement;
 
 	return ((uint64) high - (uint64) low) / (definition->seqincrement > 0 ? step : -step);
+}
+
+/* In a short cycle, two positions do not tell which one is the later. */
+static bool
+has_short_cycle(Oid sequence)
+{
+	HeapTuple	tuple = SearchSysCache1(SEQRELID, ObjectIdGetDatum(sequence));
+	FormData_pg_sequence definition;
+
+	if (tuple == NULL)
+		return false;			/* we have no lock, and it was dropped */
+	definition = *(Form_pg_sequence) GETSTRUCT(tuple);
+	ReleaseSysCache(tuple);
+	return definition.seqcycle &&
+		count_steps(&definition, definition.seqmin, definition.seqmax) < LONG_CYCLE;
 }
 
 static List *
@@ -107,10 +126,26 @@ persistence_of(Oid sequence)
 	return persistence;
 }
 
+/* Each node executes commands itself, and they should get the same values on all. */
+static bool
+belongs_to_commands(Oid sequence)
+{
+	Oid			table;
+	int32		column;
+	const char *name;
+
+	if (!sequenceIsOwned(sequence, DEPENDENCY_AUTO, &table, &column) &&
+		!sequenceIsOwned(sequence, DEPENDENCY_INTERNAL, &table, &column))
+		return false;
+	name = get_rel_name(table);
+	return name != NULL && raft_named_contains(get_namespace_name(get_rel_namespace(table)), name);
+}
+
 static bool
 is_replicated(const FormData_pg_sequence *definition)
 {
-	return persistence_of(definition->seqrelid) == RELPERSISTENCE_PERMANENT;
+	return persistence_of(definition->seqrelid) == RELPERSISTENCE_PERMANENT &&
+		!belongs_to_commands(definition->seqrelid);
 }
 
 static bool
@@ -126,6 +161,12 @@ is_cached(const FormData_pg_sequence *definition)
 }
 
 /* --- sessions --- */
+
+List *
+raft_sequences_all(void)
+{
+	return find_sequences(is_replicated);
+}
 
 bool
 raft_sequences_any_temporary(void)
@@ -156,19 +197,18 @@ raft_sequences_locked(void)
 	return sequences;
 }
 
-/* In a short cycle, two positions do not tell which one is the later. */
+/* Returns the kind of position to send for a sequence that this transaction has used. */
 static PositionKind
-position_kind(Relation sequence, bool was_set)
+position_kind(Oid oid, bool was_set)
 {
-	FormData_pg_sequence definition;
+	Relation	sequence = relation_open(oid, NoLock);
+	bool		is_new = sequence->rd_createSubid != InvalidSubTransactionId ||
+		raft_has_new_file(sequence);
 
-	if (sequence->rd_createSubid != InvalidSubTransactionId || raft_has_new_file(sequence))
+	relation_close(sequence, NoLock);
+	if (is_new)
 		return POSITION_NEW;
-	get_definition(RelationGetRelid(sequence), &definition);
-	if (was_set || (definition.seqcycle &&
-					count_steps(&definition, definition.seqmin, definition.seqmax) < LONG_CYCLE))
-		return POSITION_EXACT;
-	return POSITION_REACHED;
+	return was_set || has_short_cycle(oid) ? POSITION_EXACT : POSITION_REACHED;
 }
 
 /*
@@ -176,16 +216,17 @@ position_kind(Relation sequence, bool was_set)
  * new position needs none, because RESTART does lock the relation against them.
  */
 static void
-encode_sequence(StringInfo out, Oid oid, bool was_set)
+encode_sequence(StringInfo out, Oid oid, PositionKind kind)
 {
-	Relation	sequence = relation_open(oid, NoLock);
-	PositionKind kind = position_kind(sequence, was_set);
+	Relation	sequence;
 	FormData_pg_sequence_data value;
 	int			begin;
 
-	if (kind != POSITION_NEW)
+	if (kind == POSITION_REACHED || kind == POSITION_EXACT)
 		LockDatabaseObject(SequenceRelationId, oid, 0,
 						   kind == POSITION_EXACT ? ExclusiveLock : RowShareLock);
+	if ((sequence = RelationIdGetRelation(oid)) == NULL)
+		elog(ERROR, "could not open sequence with OID %u", oid);
 	raft_sequence_read(sequence, &value);
 	begin = raft_segment_begin(out, RAFT_SEGMENT_SEQUENCE);
 	pq_sendint8(out, kind);
@@ -193,17 +234,51 @@ encode_sequence(StringInfo out, Oid oid, bool was_set)
 	pq_sendint64(out, (uint64) value.last_value);
 	raft_segment_put_relation(out, oid);
 	raft_segment_end(out, begin);
-	relation_close(sequence, NoLock);
+	RelationClose(sequence);
+}
+
+/*
+ * Takes the one lock, for all sequences, that orders positions which are sent for other
+ * transactions with the commits that can drop, rename, restart or set back a sequence.  Two commits
+ * of the same kind do not wait for each other, and an ordinary one takes no lock here.
+ */
+static void
+lock_for_others(bool sends, bool changes)
+{
+	if (sends || changes)
+		LockDatabaseObject(SequenceRelationId, InvalidOid, 0,
+						   !changes ? RowExclusiveLock : !sends ? ShareLock : ShareRowExclusiveLock);
 }
 
 /* All transactions lock in the order of the OIDs, so they cannot deadlock. */
 void
-raft_sequences_encode(StringInfo out, const List *sequences, bool were_set)
+raft_sequences_encode(StringInfo out, const List *own, const List *others, bool were_set,
+					  bool defines)
 {
+	bool		changes = defines;
+	List	   *fetched = NIL;
 	const ListCell *cell;
 
-	foreach(cell, sequences)
-		encode_sequence(out, lfirst_oid(cell), were_set);
+	foreach(cell, own)
+		changes |= position_kind(lfirst_oid(cell), were_set) != POSITION_REACHED;
+	foreach(cell, others)
+	{
+		if (persistence_of(lfirst_oid(cell)) == RELPERSISTENCE_PERMANENT &&
+			!list_member_oid(own, lfirst_oid(cell)))
+			fetched = lappend_oid(fetched, lfirst_oid(cell));
+	}
+	foreach(cell, fetched)
+		changes |= has_short_cycle(lfirst_oid(cell));
+	lock_for_others(fetched != NIL, changes);
+
+	foreach(cell, own)
+		encode_sequence(out, lfirst_oid(cell), position_kind(lfirst_oid(cell), were_set));
+	foreach(cell, fetched)
+	{
+		/* it may have been dropped while we waited */
+		if (persistence_of(lfirst_oid(cell)) == RELPERSISTENCE_PERMANENT)
+			encode_sequence(out, lfirst_oid(cell), POSITION_FETCHED);
+	}
 }
 
 /* --- the applier --- */
@@ -269,6 +344,34 @@ raft_sequence_decode(const char *data, Size size, FormData_pg_sequence_data *val
 	return raft_segment_get_relation(&in);
 }
 
+/*
+ * Applies a position that was sent for another transaction.  The entry does not depend on it, so a
+ * sequence that is missing or different here is no error.  One entry can have all sequences, so we
+ * keep no lock, and make setval() forget that it has one.
+ */
+static void
+apply_fetched(const RangeVar *name, const FormData_pg_sequence_data *there)
+{
+	Oid			oid = get_relname_relid(name->relname, get_namespace_oid(name->schemaname, true));
+	FormData_pg_sequence_data here;
+	FormData_pg_sequence definition;
+	Relation	sequence;
+
+	if (persistence_of(oid) != RELPERSISTENCE_PERMANENT)
+		return;
+	sequence = relation_open(oid, RowExclusiveLock);
+	get_definition(oid, &definition);
+	raft_sequence_read(sequence, &here);
+	if (there->last_value >= definition.seqmin && there->last_value <= definition.seqmax &&
+		(has_short_cycle(oid) || is_later(&definition, there, &here)))
+	{
+		set_position(oid, there->last_value, there->is_called);
+		UnlockRelationOid(oid, RowExclusiveLock);
+		ResetSequenceCaches();
+	}
+	relation_close(sequence, RowExclusiveLock);
+}
+
 void
 raft_sequence_apply(const char *data, Size size, bool is_own)
 {
@@ -282,6 +385,11 @@ raft_sequence_apply(const char *data, Size size, bool is_own)
 	/* the abort of an orphan has not undone its moves, and sessions may have continued since */
 	if (is_own && kind != POSITION_NEW)
 		return;
+	if (kind == POSITION_FETCHED)
+	{
+		apply_fetched(name, &there);
+		return;
+	}
 	sequence = open_sequence(name);
 	get_definition(RelationGetRelid(sequence), &definition);
 	check_bounds(sequence, &definition, there.last_value);
@@ -337,21 +445,6 @@ raft_sequences_utility(const RaftUtility *call)
 
 /* --- a new leader --- */
 
-/* Each node executes commands itself, and they should get the same values on all. */
-static bool
-belongs_to_commands(Oid sequence)
-{
-	Oid			table;
-	int32		column;
-	const char *name;
-
-	if (!sequenceIsOwned(sequence, DEPENDENCY_AUTO, &table, &column) &&
-		!sequenceIsOwned(sequence, DEPENDENCY_INTERNAL, &table, &column))
-		return false;
-	name = get_rel_name(table);
-	return name != NULL && raft_named_contains(get_namespace_name(get_rel_namespace(table)), name);
-}
-
 /* Near its end, a sequence stays where it is: it must not run out because of us. */
 static void
 skip_values(Relation sequence, int values)
@@ -382,15 +475,14 @@ raft_sequences_skip(int values)
 
 	if (values == 0)
 		return;
-	foreach(cell, find_sequences(is_replicated))
+	foreach(cell, raft_sequences_all())
 	{
 		Relation	sequence = try_relation_open(lfirst_oid(cell), RowExclusiveLock);
 
 		CHECK_FOR_INTERRUPTS();
 		if (sequence == NULL)
 			continue;
-		if (!belongs_to_commands(lfirst_oid(cell)))
-			skip_values(sequence, values);
+		skip_values(sequence, values);
 		relation_close(sequence, RowExclusiveLock);
 	}
 	ResetSequenceCaches();

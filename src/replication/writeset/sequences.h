@@ -21,15 +21,23 @@
 /* The replicated sequences that the current transaction has moved or read: sorted OIDs. */
 extern List *raft_sequences_locked(void);
 
+/* The OIDs of all replicated sequences, except those from which commands take values. */
+extern List *raft_sequences_all(void);
+
 /* Has this session a temporary sequence?  Has any sequence a CACHE? */
 extern bool raft_sequences_any_temporary(void);
 extern bool raft_sequences_any_cached(void);
 
 /*
  * Appends a segment with the position of each of these sequences.  Call it right before the commit:
- * it may wait for other commits, and they for ours.  were_set: setval() may have moved them back.
+ * it may wait for other commits, and they for ours.
+ *
+ * own: the result of raft_sequences_locked().  were_set: setval() may have moved those back.
+ * others: OIDs that other transactions have used; any but replicated sequences are ignored.
+ * defines: the transaction has DDL.
  */
-extern void raft_sequences_encode(StringInfo out, const List *sequences, bool were_set);
+extern void raft_sequences_encode(StringInfo out, const List *own, const List *others,
+								  bool were_set, bool defines);
 
 /* --- the applier --- */
 

@@ -15,6 +15,7 @@
 #include "access/htup_details.h"
 #include "access/table.h"
 #include "access/tableam.h"
+#include "access/xact.h"
 #include "catalog/index.h"
 #include "port/pg_bitutils.h"
 #include "server/catalog/applied.h"
@@ -34,7 +35,9 @@ enum
 	APPLIED_FUNCTION,
 	APPLIED_TERM,
 	APPLIED_CLOCK,
-	APPLIED_AHEAD
+	APPLIED_AHEAD,
+	APPLIED_NEXT_XID,
+	APPLIED_XID_EPOCHS
 };
 
 /* Last known TID of the row.  Saves a scan as long as nothing else changes the table. */
@@ -83,7 +86,8 @@ void
 raft_applied_read(RaftApplied *applied)
 {
 	Relation	relation = raft_table_open(&raft_applied_table, AccessShareLock);
-	Snapshot	snapshot = RegisterSnapshot(GetTransactionSnapshot());
+	Snapshot	snapshot =
+		RegisterSnapshot(IsInParallelMode() ? GetActiveSnapshot() : GetTransactionSnapshot());
 	HeapTuple	tuple = get_applied(relation, snapshot);
 	Datum		values[RAFT_TABLE_MAX_COLUMNS];
 	bool		nulls[RAFT_TABLE_MAX_COLUMNS];
@@ -96,6 +100,8 @@ raft_applied_read(RaftApplied *applied)
 	applied->term = (RaftTerm) DatumGetInt64(values[APPLIED_TERM]);
 	applied->clock = (uint64) DatumGetInt64(values[APPLIED_CLOCK]);
 	applied->ahead = (uint64) DatumGetInt64(values[APPLIED_AHEAD]);
+	applied->next_xid = DatumGetUInt64(values[APPLIED_NEXT_XID]);
+	applied->xid_epochs = DatumGetUInt64(values[APPLIED_XID_EPOCHS]);
 	UnregisterSnapshot(snapshot);
 	table_close(relation, AccessShareLock);
 }
@@ -155,6 +161,10 @@ raft_applied_store(const RaftApplied *before, const RaftApplied *applied)
 	check_ahead(values, before->ahead);
 
 	values[APPLIED_FAILURES] = Int64GetDatum((int64) applied->failures);
+	if (applied->next_xid > DatumGetUInt64(values[APPLIED_NEXT_XID]))
+		values[APPLIED_NEXT_XID] = UInt64GetDatum(applied->next_xid);
+	if (applied->xid_epochs > DatumGetUInt64(values[APPLIED_XID_EPOCHS]))
+		values[APPLIED_XID_EPOCHS] = UInt64GetDatum(applied->xid_epochs);
 	nulls[APPLIED_FUNCTION] = applied->function == NULL;
 	if (applied->function != NULL)
 		values[APPLIED_FUNCTION] = CStringGetTextDatum(applied->function);

@@ -22,16 +22,21 @@ typedef struct RaftApplied
 	RaftTerm	term;			/* of the entry at index */
 	uint64		clock;			/* of that, or of a later one of its commit group */
 	uint64		ahead;			/* bit n: entry index + 1 + n is applied, too, if it has that term */
+	uint64		next_xid;		/* beyond the ids that other nodes have committed: writeset/xids.h */
+	uint64		xid_epochs;		/* added to this server's ids, to get beyond that */
 } RaftApplied;
 
 /* Call both functions in a transaction. */
 extern void raft_applied_read(RaftApplied *applied);
 
-/* Raises an ERROR unless index and ahead are as "before": something else has changed the row. */
+/*
+ * Raises an ERROR unless index and ahead are as "before": something else has changed the row.
+ * Never decreases next_xid and xid_epochs, so 0 keeps them.
+ */
 extern void raft_applied_store(const RaftApplied *before, const RaftApplied *applied);
 
 /*
- * Stores all but failures and function for the current transaction's own entry, in any isolation
+ * Stores index, term, clock and ahead for the current transaction's own entry, in any isolation
  * level.  It must be the caller's turn in the commit order.  "row" is shared by the sessions: the
  * row's last known TID.
  */

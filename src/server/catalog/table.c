@@ -56,6 +56,8 @@ static const RaftColumn applied_columns[] = {
 	{"term", INT8OID, false},
 	{"clock", INT8OID, false},
 	{"ahead", INT8OID, false},
+	{"next_xid", INT8OID, false},
+	{"xid_epochs", INT8OID, false},
 };
 
 static const RaftColumn configuration_columns[] = {

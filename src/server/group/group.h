@@ -143,6 +143,8 @@ typedef struct RaftQueue RaftQueue;
 typedef struct RaftSlots RaftSlots;
 typedef struct RaftOrder RaftOrder;
 typedef struct RaftPressure RaftPressure;
+typedef struct RaftXids RaftXids;
+typedef struct RaftFetched RaftFetched;
 typedef struct RaftSnapshots RaftSnapshots;
 typedef struct RaftSpool RaftSpool;
 typedef struct RaftControl RaftControl;
@@ -263,6 +265,8 @@ typedef struct RaftGroup
 	RaftParallel *parallel;		/* the transaction of the parallel applier */
 	RaftPauses *pauses;			/* sessions for which the applier pauses */
 	RaftStatistics *statistics; /* the tables that are to be analyzed */
+	RaftXids   *xids;			/* how a leader's transaction ids are shown */
+	RaftFetched *fetched;		/* sequences whose positions the next commit sends */
 	RaftHistory *history;		/* recent elections, transfers and snapshots */
 } RaftGroup;
 

@@ -1,0 +1,186 @@
+/*-------------------------------------------------------------------------
+ *
+ * xid_functions.c
+ *	  Replacements for pg_current_xact_id() and its relatives, which return visible ids (xids.h).
+ *
+ * They are used only on a node that needs them.  No hook sees the call of a built-in function, but
+ * simplify_function() lets a function's planner support function replace the call, in queries and
+ * in stand-alone expressions such as the defaults of COPY.  So we set pg_proc.prosupport of the
+ * built-in functions, in this database and on this node only.
+ *
+ *-------------------------------------------------------------------------
+ */
+#include "replication/writeset/xids.h"
+
+#include "access/htup_details.h"
+#include "access/table.h"
+#include "access/xact.h"
+#include "catalog/indexing.h"
+#include "catalog/namespace.h"
+#include "catalog/pg_namespace.h"
+#include "catalog/pg_proc.h"
+#include "catalog/pg_type.h"
+#include "nodes/supportnodes.h"
+#include "util/pg_private.h"
+#include "utils/builtins.h"
+#include "utils/fmgroids.h"
+#include "utils/inval.h"
+#include "utils/lsyscache.h"
+#include "utils/syscache.h"
+#include "utils/xid8.h"
+
+PG_FUNCTION_INFO_V1(raft_sql_xid_support);
+PG_FUNCTION_INFO_V1(raft_sql_current_xact_id);
+PG_FUNCTION_INFO_V1(raft_sql_current_xact_id_if_assigned);
+PG_FUNCTION_INFO_V1(raft_sql_current_snapshot);
+PG_FUNCTION_INFO_V1(raft_sql_xact_status);
+
+/* The txid functions are the same C functions, with types that are stored alike. */
+static const struct
+{
+	Oid			builtin;
+	const char *name;			/* of the replacement, in our schema */
+}			replacements[] = {
+	{F_PG_CURRENT_XACT_ID, "current_xact_id"},
+	{F_TXID_CURRENT, "current_xact_id"},
+	{F_PG_CURRENT_XACT_ID_IF_ASSIGNED, "current_xact_id_if_assigned"},
+	{F_TXID_CURRENT_IF_ASSIGNED, "current_xact_id_if_assigned"},
+	{F_PG_CURRENT_SNAPSHOT, "current_snapshot"},
+	{F_TXID_CURRENT_SNAPSHOT, "current_snapshot"},
+	{F_PG_XACT_STATUS, "xact_status"},
+	{F_TXID_STATUS, "xact_status"}
+};
+
+bool
+raft_returns_xid(Oid function)
+{
+	return function == F_PG_CURRENT_XACT_ID || function == F_TXID_CURRENT ||
+		function == F_PG_CURRENT_XACT_ID_IF_ASSIGNED || function == F_TXID_CURRENT_IF_ASSIGNED;
+}
+
+bool
+raft_returns_snapshot(Oid function)
+{
+	return function == F_PG_CURRENT_SNAPSHOT || function == F_TXID_CURRENT_SNAPSHOT;
+}
+
+/* Looks up one of our functions with at most one argument, whatever the user's privileges. */
+static Oid
+find_function(const char *name, Oid argument)
+{
+	Oid			function =
+		GetSysCacheOid3(PROCNAMEARGSNSP, Anum_pg_proc_oid, CStringGetDatum(name),
+						PointerGetDatum(buildoidvector(&argument, OidIsValid(argument))),
+						ObjectIdGetDatum(get_namespace_oid(RAFT_SCHEMA, false)));
+
+	if (!OidIsValid(function))
+		elog(ERROR, "function \"%s.%s\" does not exist", RAFT_SCHEMA, name);
+	return function;
+}
+
+/* Like ALTER FUNCTION .. SUPPORT, which could not be undone, and would be replicated. */
+void
+raft_xid_functions_replace(bool replace)
+{
+	Oid			support = replace ? find_function("xid_support", INTERNALOID) : InvalidOid;
+	Relation	catalog;
+
+	if (get_func_support(F_PG_CURRENT_XACT_ID) == support)
+		return;
+	catalog = table_open(ProcedureRelationId, RowExclusiveLock);
+	for (int i = 0; i < (int) lengthof(replacements); i++)
+	{
+		Oid			function = replacements[i].builtin;
+		HeapTuple	row = SearchSysCacheCopy1(PROCOID, ObjectIdGetDatum(function));
+
+		if (!HeapTupleIsValid(row))
+			elog(ERROR, "cache lookup failed for function %u", function);
+		((Form_pg_proc) GETSTRUCT(row))->prosupport = support;
+		CatalogTupleUpdate(catalog, &row->t_self, row);
+	}
+	table_close(catalog, RowExclusiveLock);
+
+	/* plans do not depend on built-in functions, but PlanCacheSysCallback() discards all for this */
+	CacheInvalidateCatalog(NamespaceRelationId);
+	CommandCounterIncrement();
+}
+
+void
+raft_xid_functions_before_drop(void)
+{
+	RaftApplied applied;
+
+	if (!OidIsValid(get_func_support(F_PG_CURRENT_XACT_ID)))
+		return;
+	raft_applied_read(&applied);
+	if (applied.xid_epochs > 0)
+		ereport(WARNING,
+				(errmsg("transaction ids in this database go back without raft_pg"),
+				 errhint("If rows contain such ids, stop the server and run pg_resetwal --epoch=%u before they are used again.",
+						 (uint32) (raft_xids_bound(&applied) >> 32) + 1)));
+	raft_xid_functions_replace(false);
+}
+
+/* The planner support function: answers SupportRequestSimplify with a call of the replacement. */
+Datum
+raft_sql_xid_support(PG_FUNCTION_ARGS)
+{
+	SupportRequestSimplify *request = (SupportRequestSimplify *) PG_GETARG_POINTER(0);
+
+	for (int i = 0; IsA(request, SupportRequestSimplify) && i < (int) lengthof(replacements); i++)
+	{
+		FuncExpr   *call;
+
+		if (request->fcall->funcid != replacements[i].builtin)
+			continue;
+		call = copyObjectImpl(request->fcall);
+		call->funcid = find_function(replacements[i].name, call->args != NIL ? XID8OID : InvalidOid);
+		PG_RETURN_POINTER(call);
+	}
+	PG_RETURN_POINTER(NULL);
+}
+
+/* Returns pg_current_xact_id() as a visible id. */
+Datum
+raft_sql_current_xact_id(PG_FUNCTION_ARGS)
+{
+	FullTransactionId xid = DatumGetFullTransactionId(pg_current_xact_id(fcinfo));
+
+	PG_RETURN_UINT64(U64FromFullTransactionId(xid) + raft_xids_offset(NULL));
+}
+
+/* Returns pg_current_xact_id_if_assigned() as a visible id. */
+Datum
+raft_sql_current_xact_id_if_assigned(PG_FUNCTION_ARGS)
+{
+	if (!TransactionIdIsValid(GetTopTransactionIdIfAny()))
+		PG_RETURN_NULL();
+	return raft_sql_current_xact_id(fcinfo);
+}
+
+/*
+ * Returns pg_current_snapshot() in visible ids.  It leaves out running transactions below the
+ * floor: the write fence keeps them from committing replicated rows, and in such rows the same
+ * ids stand for committed transactions of earlier leaders.
+ */
+Datum
+raft_sql_current_snapshot(PG_FUNCTION_ARGS)
+{
+	uint64		floor;
+	uint64		offset = raft_xids_offset(&floor);
+
+	return raft_shift_snapshot(pg_current_snapshot(fcinfo), offset, floor);
+}
+
+/* Returns pg_xact_status() of a visible id; NULL if no transaction of this server can have it. */
+Datum
+raft_sql_xact_status(PG_FUNCTION_ARGS)
+{
+	uint64		id = DatumGetUInt64(PG_GETARG_DATUM(0));
+	uint64		offset = raft_xids_offset(NULL);
+
+	if (id < offset)
+		PG_RETURN_NULL();
+	fcinfo->args[0].value = UInt64GetDatum(id - offset);
+	return pg_xact_status(fcinfo);
+}

@@ -1,0 +1,58 @@
+/*-------------------------------------------------------------------------
+ *
+ * xids.h
+ *	  Transaction ids never go back, whichever node leads.
+ *
+ * A "visible id" is a 64-bit transaction id as pg_current_xact_id() returns it in the replicated
+ * database: the server's own full xid, plus RaftApplied.xid_epochs times 2^32.
+ *
+ *-------------------------------------------------------------------------
+ */
+#ifndef RAFT_WRITESET_XIDS_H
+#define RAFT_WRITESET_XIDS_H
+
+#include "replication/writeset/segments.h"
+#include "server/catalog/applied.h"
+#include "server/group/group.h"
+
+extern const RaftGroupPart raft_xids_part;
+
+/* --- xids.c --- */
+
+/* Appends a segment with the leader's next visible id to the entry of the current transaction. */
+extern void raft_xids_encode(StringInfo out);
+
+/* Returns the id in such a segment.  Raises ERROR XX001 if it is corrupted. */
+extern uint64 raft_xids_decode(const RaftSegment *segment);
+
+/* Returns a visible id that is beyond all that this node's tables can contain. */
+extern uint64 raft_xids_bound(const RaftApplied *applied);
+
+/* Applier, in a transaction: lets this server's counter follow a leader that has reached "next". */
+extern void raft_xids_follow(uint64 next);
+
+/* Applier, outside a transaction: prepares this node to lead in the term, before it takes writes. */
+extern void raft_xids_take_over(RaftGroup *group, RaftTerm term);
+
+/* Has raft_xids_take_over() ended in the group's current term?  The group may be NULL. */
+extern bool raft_xids_are_ready(RaftGroup *group);
+
+/*
+ * Returns what is added to this server's full xids to get visible ids.  Unless "floor" is NULL, it
+ * is set to a visible id that is beyond all that other nodes have committed.
+ */
+extern uint64 raft_xids_offset(uint64 *floor);
+
+/* --- xid_functions.c --- */
+
+/* Does this built-in function return the current transaction's id, or the ids of its snapshot? */
+extern bool raft_returns_xid(Oid function);
+extern bool raft_returns_snapshot(Oid function);
+
+/* Makes the planner replace those functions by ours in this database, or ends that. */
+extern void raft_xid_functions_replace(bool replace);
+
+/* The extension is about to be dropped: ends the replacement, and warns if ids then go back. */
+extern void raft_xid_functions_before_drop(void);
+
+#endif							/* RAFT_WRITESET_XIDS_H */

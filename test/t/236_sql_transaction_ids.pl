@@ -1,0 +1,200 @@
+# Transaction ids never go back, whichever node leads; other databases and standbys do not suffer.
+
+use strict;
+use warnings;
+
+use FindBin;
+use lib "$FindBin::RealBin/lib";
+use PostgreSQL::Test::Cluster;
+use RaftCluster;
+use RaftPreload;
+use Test::More;
+
+chomp(my $headers = `pg_config --includedir-server`);
+my $counter = RaftPreload::compile('counter', '-isystem', $headers);
+my $cluster = RaftCluster->new(nodes => [qw(a b c)], spares => ['d']);
+my $leader  = $cluster->start;
+
+# Executes statements in one session, and returns the first value of the last one.
+sub as_clerk
+{
+	my ($name, @statements) = @_;
+	my $client = $cluster->client($name, user => 'clerk');
+	my $value;
+
+	foreach my $statement (@statements)
+	{
+		my $result = $client->query($statement);
+		return "$result->{error}{C} $result->{error}{M}" if $result->{error};
+		$value = $result->{rows}[0][0];
+	}
+	$client->close;
+	return $value;
+}
+
+# In another database of the node's server.
+sub elsewhere
+{
+	my ($name, $statement) = @_;
+	return $cluster->node($name)->safe_psql('template1', $statement);
+}
+
+sub skip_on
+{
+	my ($name, $what, $n) = @_;
+
+	elsewhere($name,
+		"CREATE OR REPLACE FUNCTION skip_$what(int) RETURNS void LANGUAGE c AS '$counter'");
+	elsewhere($name, "SELECT skip_$what($n); SELECT pg_current_xact_id(); CHECKPOINT");
+	return;
+}
+
+sub lead_on
+{
+	my ($next) = @_;
+
+	$cluster->wait_until(
+		"$next to lead",
+		sub {
+			my $now = $cluster->wait_leader;
+			$cluster->value($now, "SELECT raft_transfer_leadership('$next')") if $now ne $next;
+			return $now eq $next && defined $cluster->value($next, 'SELECT raft_barrier()');
+		});
+	$leader = $next;
+	return;
+}
+
+# Stores the ids of a transaction, whose snapshot is beyond its own id by $n.
+sub store_ids
+{
+	my ($n) = @_;
+	my $client = $cluster->client($leader, user => 'clerk');
+
+	$client->query('BEGIN; SELECT pg_current_xact_id()');
+	elsewhere($leader,
+		"DO \$\$ BEGIN FOR i IN 1..$n LOOP PERFORM txid_current(); COMMIT; END LOOP; END \$\$");
+	my $error = $client->query('INSERT INTO outbox DEFAULT VALUES; COMMIT')->{error};
+	die $error->{M} if $error;
+	return;
+}
+
+sub is_beyond
+{
+	my ($what) = @_;
+
+	return is(
+		as_clerk(
+			$leader, q{
+			SELECT bool_and(xact < pg_snapshot_xmin(now) AND pg_visible_in_snapshot(xact, now)
+							AND pg_snapshot_xmax(seen) <= pg_snapshot_xmin(now)
+							AND pg_snapshot_xmax(seen) <= pg_current_xact_id())
+				FROM outbox, pg_current_snapshot() now}),
+		't', $what);
+}
+
+lead_on('a');
+$cluster->node('a')->safe_psql(
+	'postgres', q{
+	CREATE ROLE clerk LOGIN;
+	CREATE TABLE outbox (xact xid8 DEFAULT pg_current_xact_id(),
+						 seen pg_snapshot DEFAULT pg_current_snapshot(), body text);
+	CREATE FUNCTION inlined() RETURNS bigint LANGUAGE sql STABLE AS 'SELECT txid_current()';
+	GRANT ALL ON outbox TO clerk});
+
+# --- followers keep their counters in step ---
+
+elsewhere('b', 'CREATE TABLE own AS SELECT 1 AS n');
+$cluster->node('b')->backup('b');
+my $standby = PostgreSQL::Test::Cluster->new('standby');
+$standby->init_from_backup($cluster->node('b'), 'b', has_streaming => 1);
+$standby->start;
+
+# It keeps the standby from forgetting later xids, and holds back the xmin of the server.
+my $old = $cluster->client('b', dbname => 'template1');
+$old->query('BEGIN; INSERT INTO own VALUES (2)');
+
+store_ids(20_000);
+my $unsent = as_clerk('a', 'SELECT txid_current()');
+$cluster->catch_up;
+cmp_ok(elsewhere('c', 'SELECT txid_current()'), '>', 20_000, 'a follower keeps its counter in step');
+lead_on('b');
+is_beyond('ids and snapshots continue, although an old transaction runs in another database');
+cmp_ok(as_clerk('b', 'SELECT txid_current()'), '>', $unsent, 'also after one that wrote nothing');
+is($old->query('COMMIT')->{error}, undef, 'the old transaction commits');
+$cluster->node('b')->wait_for_catchup($standby);
+is($standby->safe_psql('template1', 'SELECT sum(n) FROM own'), 3, 'a standby follows');
+
+store_ids(3000);
+$cluster->catch_up;
+$cluster->crash('c');
+$cluster->start_again('c');
+lead_on('c');
+is_beyond('they continue on a node that has crashed');
+cmp_ok(as_clerk('c', 'SELECT txid_current()'), '<', 30_000, 'and few ids are skipped');
+
+# --- a database that is several epochs old ---
+
+lead_on('a');
+skip_on('a', 'epochs', 3);
+store_ids(1);
+$cluster->start_spares('d');
+$cluster->node('d')
+  ->safe_psql('postgres', "SELECT raft_start('d', join_to => '" . $cluster->conninfo('a') . "')");
+$cluster->wait_until('d to vote',
+	sub { $cluster->value('a', q{SELECT 1 FROM raft.members WHERE node = 'd' AND role = 'voter'}) });
+$cluster->set_names(qw(a b c d));
+
+my $planned = $cluster->client('d', user => 'clerk');
+$planned->query('PREPARE seen AS SELECT txid_snapshot_xmin(txid_current_snapshot()); EXECUTE seen');
+lead_on('d');
+is_beyond('they continue on a node that has only a snapshot, and is several epochs behind');
+cmp_ok($planned->query('EXECUTE seen')->{rows}[0][0], '>', 3 << 32, 'also in an older plan');
+$cluster->node('d')->safe_psql('postgres', "COPY outbox (body) FROM STDIN;\ncopied\n\\.\n");
+is(as_clerk('d', q{SELECT xact > '12884901888' AND xact::xid = xmin FROM outbox WHERE body > ''}),
+	't', 'and in a default of COPY; the id still matches xmin');
+is( as_clerk(
+		'd', q{
+		SELECT concat_ws(' ', txid_current_if_assigned() IS NULL, inlined() = txid_current(),
+						 pg_current_xact_id_if_assigned()::text = txid_current()::text,
+						 txid_status(txid_current()), (SELECT pg_xact_status(max(xact)) FROM outbox))}),
+	't t t in progress committed',
+	'all functions agree');
+cmp_ok(elsewhere('d', 'SELECT txid_current()'), '<', 10_000, 'other databases have not aged');
+is($cluster->differences, '', 'raft_verify() finds no difference');
+
+store_ids(1);
+lead_on('b');
+is_beyond('they continue on the next leader');
+store_ids(1);
+$cluster->node('b')->wait_for_catchup($standby);
+is( $standby->safe_psql(
+		'postgres', 'SELECT max(xact) < pg_snapshot_xmax(pg_current_snapshot()) FROM outbox'),
+	't',
+	'and on its standby');
+$standby->stop;
+
+my (undef, undef, $warning) = $cluster->node('d')->psql('postgres', 'SELECT raft_leave()');
+like($warning, qr/ids in this database go back.*pg_resetwal --epoch=/s, 'a node that leaves warns');
+like(as_clerk('d', 'SELECT txid_current()'), qr/^\d+$/, 'and has the built-in functions again');
+$cluster->set_names(qw(a b c));
+
+# --- 2^31 transactions after an election ---
+
+lead_on('a');
+elsewhere('a', 'ALTER DATABASE template0 ALLOW_CONNECTIONS true');
+foreach my $n (1 .. 2)
+{
+	skip_on('a', 'xids', 1_100_000_000);
+	$cluster->node('a')->safe_psql($_, 'VACUUM FREEZE') foreach qw(postgres template0 template1);
+}
+is( as_clerk(
+		'a',                                 'BEGIN ISOLATION LEVEL SERIALIZABLE',
+		'INSERT INTO outbox DEFAULT VALUES', 'COMMIT'),
+	undef,
+	'SERIALIZABLE works 2^31 transactions after the election');
+lead_on('c');
+is_beyond('a follower passes that distance, too');
+cmp_ok(elsewhere('c', 'SELECT max(age(datfrozenxid)) FROM pg_database'),
+	'<', 100_000, 'without coming closer to wraparound');
+
+done_testing();

@@ -29,11 +29,11 @@
 #include "utils/syscache.h"
 #include "utils/xid8.h"
 
-PG_FUNCTION_INFO_V1(raft_sql_xid_support);
-PG_FUNCTION_INFO_V1(raft_sql_current_xact_id);
-PG_FUNCTION_INFO_V1(raft_sql_current_xact_id_if_assigned);
-PG_FUNCTION_INFO_V1(raft_sql_current_snapshot);
-PG_FUNCTION_INFO_V1(raft_sql_xact_status);
+RAFT_SQL_FUNCTION(raft_sql_xid_support);
+RAFT_SQL_FUNCTION(raft_sql_current_xact_id);
+RAFT_SQL_FUNCTION(raft_sql_current_xact_id_if_assigned);
+RAFT_SQL_FUNCTION(raft_sql_current_snapshot);
+RAFT_SQL_FUNCTION(raft_sql_xact_status);
 
 /* The txid functions are the same C functions, with types that are stored alike. */
 static const struct

@@ -92,7 +92,7 @@ is( join(' ', sort map { $_->{error} ? $_->{error}{C} : 'committed' } @results),
 is(count_everywhere('twice'), 1, 'and each node has its effects once');
 
 $request = new_request();
-$cluster->on_leader('CREATE SEQUENCE one; CREATE SEQUENCE two; SELECT 1');
+$cluster->on_leader('CREATE SEQUENCE one; CREATE SEQUENCE two');
 $points{$leader}->set('commit_pending', 'wait');
 @clients = map {
 	begin_commit('commit_pending',
@@ -100,7 +100,8 @@ $points{$leader}->set('commit_pending', 'wait');
 } qw(one two);
 $points{$leader}->clear('commit_pending');
 $_->answer foreach @clients;
-is($cluster->differences, '', 'raft_verify() does not expect the sequences of the refused one');
+is($cluster->differences($leader),
+	'', 'raft_verify() does not expect the sequences of the refused one');
 
 # --- asked while the transaction is on its way ---
 

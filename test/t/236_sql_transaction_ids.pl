@@ -109,6 +109,24 @@ my $standby = PostgreSQL::Test::Cluster->new('standby');
 $standby->init_from_backup($cluster->node('b'), 'b', has_streaming => 1);
 $standby->start;
 
+# Asks the standby when it has replayed all that b has written; undef if it has failed.
+sub on_standby
+{
+	my ($database, $query) = @_;
+	my $lsn = $cluster->node('b')->lsn('write');
+	my $answer;
+
+	$cluster->wait_until(
+		'the standby',
+		sub {
+			my ($failed, $rows) =
+			  $standby->psql($database, "SELECT ($query) WHERE pg_last_wal_replay_lsn() >= '$lsn'");
+			$answer = $failed ? undef : $rows;
+			return $failed || $rows ne '';
+		});
+	return $answer;
+}
+
 # It keeps the standby from forgetting later xids, and holds back the xmin of the server.
 my $old = $cluster->client('b', dbname => 'template1');
 $old->query('BEGIN; INSERT INTO own VALUES (2)');
@@ -121,8 +139,7 @@ lead_on('b');
 is_beyond('ids and snapshots continue, although an old transaction runs in another database');
 cmp_ok(as_clerk('b', 'SELECT txid_current()'), '>', $unsent, 'also after one that wrote nothing');
 is($old->query('COMMIT')->{error}, undef, 'the old transaction commits');
-$cluster->node('b')->wait_for_catchup($standby);
-is($standby->safe_psql('template1', 'SELECT sum(n) FROM own'), 3, 'a standby follows');
+is(on_standby('template1', 'SELECT sum(n) FROM own'), 3, 'a standby follows');
 
 store_ids(3000);
 $cluster->catch_up;
@@ -160,18 +177,16 @@ is( as_clerk(
 	't t t in progress committed',
 	'all functions agree');
 cmp_ok(elsewhere('d', 'SELECT txid_current()'), '<', 10_000, 'other databases have not aged');
-is($cluster->differences, '', 'raft_verify() finds no difference');
+is($cluster->differences($leader), '', 'raft_verify() finds no difference');
 
 store_ids(1);
 lead_on('b');
 is_beyond('they continue on the next leader');
 store_ids(1);
-$cluster->node('b')->wait_for_catchup($standby);
-is( $standby->safe_psql(
-		'postgres', 'SELECT max(xact) < pg_snapshot_xmax(pg_current_snapshot()) FROM outbox'),
+is( on_standby('postgres', 'SELECT max(xact) < pg_snapshot_xmax(pg_current_snapshot()) FROM outbox'),
 	't',
 	'and on its standby');
-$standby->stop;
+$standby->stop('fast', fail_ok => 1);
 
 my (undef, undef, $warning) = $cluster->node('d')->psql('postgres', 'SELECT raft_leave()');
 like($warning, qr/ids in this database go back.*pg_resetwal --epoch=/s, 'a node that leaves warns');

@@ -2,6 +2,7 @@
 # transferred, servers are restarted one after the other, a member is away until the log has
 # wrapped.  Meanwhile servers are killed at random moments, with all of their processes.  After each
 # round all acknowledged commands and transactions are there once, and all members hold the same.
+# Transaction ids and sequences only advance.
 #
 # "make check" runs a few rounds, "make torture ROUNDS=50" many of them.  SEED is the number of the
 # first round, and decides on everything that is chosen at random; only the moments at which it
@@ -15,6 +16,7 @@ use lib "$FindBin::RealBin/lib";
 use JSON::PP;
 use List::Util qw(shuffle);
 use RaftCluster;
+use RaftCounters;
 use RaftLoad;
 use Test::More;
 use Time::HiRes qw(sleep);
@@ -152,7 +154,7 @@ sub empty
 		$cluster->client($name)->query($_)
 		  foreach 'SELECT raft_stop()',
 		  'SELECT raft_leave(); CREATE EXTENSION raft_pg',
-		  'DROP TABLE IF EXISTS commands, writes; DROP FUNCTION IF EXISTS apply_command';
+		  'DROP TABLE IF EXISTS commands, writes, tickets; DROP FUNCTION IF EXISTS apply_command';
 	}
 	return;
 }
@@ -239,10 +241,11 @@ sub run_round
 
 sub check_round
 {
-	my ($load) = @_;
+	my ($load, $counters) = @_;
 
 	$cluster->set_names(@members);
 	return ok($cluster->wait_leader && $load->wait_progress(10), 'clients continue')
+	  && is($counters->check, '', 'transaction ids and sequences have only advanced')
 	  && do
 	{
 		%history = (%history, %{ $load->stop });
@@ -259,6 +262,8 @@ $cluster->define(
 	CREATE OR REPLACE FUNCTION apply_command(bigint, bytea) RETURNS void LANGUAGE sql
 		AS 'INSERT INTO public.commands SELECT $1, $2 WHERE length($2) < 1000'});
 
+RaftCounters::create($cluster);
+
 foreach my $number ($seed .. $seed + $rounds - 1)
 {
 	my %round = choose_round($number);
@@ -266,11 +271,12 @@ foreach my $number ($seed .. $seed + $rounds - 1)
 	my $what  = "round $number: $round{operation}, then @{$round{members}}";
 
 	note "$what; killed: " . join ', ', map { "@{$_->{victims}}" } @{ $round{faults} };
+	my $counters = RaftCounters->start($cluster);
 	$load->wait_progress(10);
 	run_round(\%round);
 	my $settled = ok(settle(@{ $round{members} }), $what);
 	@members = @{ $round{members} };
-	last if !$settled || !check_round($load);
+	last if !$settled || !check_round($load, $counters);
 }
 
 done_testing();

@@ -2,7 +2,8 @@
 # while servers are killed, single processes are stopped, links are cut in one or both directions,
 # disks hang or are full, and the leadership moves.  The transactions must be isolated from each
 # other as at their level in PostgreSQL, every snapshot must show the first ones up to some point,
-# and what a client was told about a COMMIT must be true on every node.
+# and what a client was told about a COMMIT must be true on every node.  Transaction ids and
+# sequences only advance.
 #
 # "make check" runs two rounds, "make torture TESTS=263 MINUTES=30" as many as that time allows.
 # SEED is the number of the first round, and decides on the faults.
@@ -13,6 +14,7 @@ use warnings;
 use FindBin;
 use lib "$FindBin::RealBin/lib";
 use RaftCluster;
+use RaftCounters;
 use RaftFaults;
 use RaftIsolation;
 use RaftTransactions;
@@ -172,6 +174,8 @@ final money 100
 present 1 2 3 5 7
 END
 
+RaftCounters::check_the_check();
+
 # --- real transactions ---
 
 my $cluster = RaftCluster->new(
@@ -190,12 +194,15 @@ sub run_round
 		{ faults => [ { what => 'cut off', victim => 'the leader' } ], lasts => 1.5, pause => 0 },
 		RaftFaults::choose($cluster, 3));
 	my $history = RaftTransactions->start($cluster, round => $number - $seed + 1, pause => 0.005);
+	my $counters = RaftCounters->start($cluster);
 	$history->wait_progress(100);
+	$counters->wait_progress(1);
 	$faults->strike($what, @steps);
 	ok($cluster->wait_leader && $history->wait_progress(100), "$what: transactions commit")
 	  or return 0;
 	$history->finish;
-	return is($history->audit, '', 'all nodes contain the same')
+	return is($counters->check, '', 'transaction ids and sequences have only advanced')
+	  && is($history->audit, '', 'all nodes contain the same')
 	  && is($history->check("round-$number"), '', 'and the transactions were isolated');
 }
 
@@ -204,6 +211,7 @@ $cluster->create_state;
 $cluster->start_groups;
 $cluster->wait_leader;
 RaftTransactions::create($cluster);
+RaftCounters::create($cluster);
 
 my $round = $seed;
 while (run_round($round++))

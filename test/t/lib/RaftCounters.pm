@@ -45,8 +45,8 @@ sub create
 
 	return $cluster->on_leader(
 		q{CREATE TABLE IF NOT EXISTS tickets (n bigserial, xact xid8 DEFAULT pg_current_xact_id(),
-											  seen pg_snapshot DEFAULT pg_current_snapshot());
-		  SELECT 1});
+											  seen pg_snapshot DEFAULT pg_current_snapshot())}
+	);
 }
 
 sub start

@@ -89,19 +89,22 @@ my %stays = (
 	'one of a follower'       => app($third));
 my %promoted  = map { $_ => app($next) } qw(reads writes locks listens);
 my $caller    = admin($old);
-my $committer = app($old);
+my $committer = app($old, 'BEGIN', 'INSERT INTO item VALUES (2)');
 my $points    = RaftInjection->new($cluster, $old);
 my $streams   = q{SELECT array_agg(pid ORDER BY pid) FROM pg_stat_activity
 	WHERE backend_type = 'client backend' AND application_name LIKE 'raft\_pg%->%'};
 my $streams_before = $cluster->value($old, $streams);
 
-is(code($promoted{listens}, 'LISTEN jobs'),      '25006', 'a follower refuses LISTEN');
-is(code(admin($next),       'LISTEN jobs'),      '25006', 'to superusers, too');
-is(code($promoted{reads}, 'LISTEN raft_leader'), '',      'except for changes of the leader');
+is(code($promoted{listens}, 'LISTEN jobs'),        '25006', 'a follower refuses LISTEN');
+is(code(admin($next),       'LISTEN jobs'),        '25006', 'to superusers, too');
+is(code($promoted{reads},   'LISTEN raft_leader'), '',      'except for changes of the leader');
 
 $ends{'a running query'}->send_query('SELECT pg_sleep(600)');
 $points->set('commit_is_next', 'wait');
-$committer->send_query('INSERT INTO item VALUES (2)');
+
+# In the extended protocol, the server checks for SIGTERM between Execute and Sync.
+$committer->send_message(@$_)
+  foreach [ P => "\0COMMIT\0\0\0" ], [ B => "\0" x 8 ], [ E => "\0" x 5 ], [ S => '' ];
 $points->wait_reached('commit_is_next');
 is(transfer($next, $caller), $next,   'the caller of a transfer gets its answer');
 is(closed($ends{$_}),        '57P01', "the former leader closes $_") foreach sort keys %ends;
@@ -122,7 +125,7 @@ $promoted{listens}->value('LISTEN jobs');
 $caller = admin($leader, 'SELECT pg_advisory_lock(8)');
 is(transfer($third, $caller), $third,  'a caller with an advisory lock gets its answer');
 is(closed($caller),           '57P01', 'and is closed afterwards');
-is(closed($promoted{$_}), '57P01', "a session of a promoted follower is closed if it $_")
+is(closed($promoted{$_}),     '57P01', "a session of a promoted follower is closed if it $_")
   foreach qw(writes locks listens);
 is($promoted{reads}->query('SELECT')->{error}, undef, 'but not if it only reads');
 
@@ -165,8 +168,8 @@ is(code($caller, 'SELECT raft_stop()'), '',      'the caller of raft_stop() gets
 is(closed($idle),                       '57P01', 'the other sessions are closed');
 
 my $reader = app($old, 'SET raft_pg.linearizable_reads = on');
-is(code($reader, 'SELECT FROM item'), '55000', 'a linearizable read fails on a stopped node');
-is(code($caller, 'SELECT raft_start()'), '',   'the caller can start it again');
+is(code($reader, 'SELECT FROM item'),    '55000', 'a linearizable read fails on a stopped node');
+is(code($caller, 'SELECT raft_start()'), '',      'the caller can start it again');
 settle();
 is(code($reader, 'SELECT FROM item'), '', 'and then the read succeeds');
 

@@ -119,8 +119,8 @@ like(login('new', dbname => 'missing'), qr/^57P03/, 'and over one that lacks the
 my $join = "join_to => '" . $cluster->conninfo($leader) . "'";
 $points = RaftInjection->new($cluster, 'new');
 $points->set('snapshot_copied', 'wait');
-$cluster->node('new')->safe_psql(
-	'postgres', "SET raft_pg.local_writes = on; CREATE ROLE reader LOGIN");
+$cluster->node('new')
+  ->safe_psql('postgres', "SET raft_pg.local_writes = on; CREATE ROLE reader LOGIN");
 $cluster->node('new')->safe_psql('postgres', "SELECT raft_start('new', $join)");
 $points->wait_reached('snapshot_copied');
 passes_over('new', 'a joining node');
@@ -130,8 +130,8 @@ $points->clear('snapshot_copied');
 ok($cluster->wait_until('it to join', sub { login('new', user => 'trusted') eq '' }),
 	'and everybody once it has the data');
 
-$cluster->node('witness')->safe_psql(
-	'postgres', "CREATE ROLE reader LOGIN; CREATE ROLE monitor LOGIN IN ROLE pg_monitor");
+$cluster->node('witness')
+  ->safe_psql('postgres', "CREATE ROLE reader LOGIN; CREATE ROLE monitor LOGIN IN ROLE pg_monitor");
 $cluster->node('witness')
   ->safe_psql('postgres', "SELECT raft_start('witness', $join, role => 'witness')");
 $cluster->wait_leader($leader, 'witness');
@@ -142,8 +142,8 @@ is(login('witness', user => 'monitor'), '', 'but monitoring');
 # --- queries that block the applier ---
 
 my %conflicts = (
-	'a query is canceled'                => [ 'ERROR', 'SELECT pg_sleep(600)' ],
-	'an idle transaction is terminated'  => ['FATAL'],
+	'a query is canceled'                  => [ 'ERROR', 'SELECT pg_sleep(600)' ],
+	'an idle transaction is terminated'    => ['FATAL'],
 	'so is one that would catch the error' =>
 	  [ 'FATAL', q{DO 'BEGIN PERFORM pg_sleep(600); EXCEPTION WHEN OTHERS THEN END'} ]);
 foreach my $what (sort keys %conflicts)

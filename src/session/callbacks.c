@@ -12,6 +12,7 @@
 
 #include "miscadmin.h"
 #include "server/group/group.h"
+#include "session/deposed.h"
 #include "storage/condition_variable.h"
 
 #define MAX_CALLBACKS	16
@@ -60,12 +61,7 @@ raft_api_get_state(Oid database, RaftPgState *state, Size size)
 static bool
 is_leader(Oid database)
 {
-	RaftGroup  *group = raft_group_find_unlocked(database);
-	RaftLeadership leadership = {0};
-
-	if (group != NULL)
-		raft_group_get_leadership(group, &leadership);
-	return leadership.is_leader;
+	return raft_leading_term(database) != 0;
 }
 
 static bool

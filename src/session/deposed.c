@@ -99,9 +99,8 @@ read_state(Session *session)
 	return state;
 }
 
-/* Returns the term in which the database's node leads, judged by our own clock; 0 = it does not. */
-static RaftTerm
-leading_term(Oid database)
+RaftTerm
+raft_leading_term(Oid database)
 {
 	RaftGroup  *group = raft_group_find_unlocked(database);
 	RaftLeadership leadership = {0};
@@ -134,7 +133,7 @@ has_advisory_lock(int pid, LockData **locks)
 static bool
 must_end(Session *session, const SessionState *seen, LockData **locks)
 {
-	RaftTerm	term = leading_term(seen->database);
+	RaftTerm	term = raft_leading_term(seen->database);
 
 	if (term == seen->term)
 		return false;
@@ -167,8 +166,8 @@ release_entry(int code, Datum arg)
 void
 raft_client_begin(Oid database, bool is_writable)
 {
-	SessionState state = {.pid = MyProcPid,.database = database,.term = leading_term(database),
-	.uses_leader = is_writable,.is_kept = raft_keep_session};
+	SessionState state = {.pid = MyProcPid,.database = database,
+	.term = raft_leading_term(database),.uses_leader = is_writable,.is_kept = raft_keep_session};
 
 	Assert(me == NULL && raft_my_backend_slot() < MaxBackends);
 	me = &sessions[raft_my_backend_slot()];

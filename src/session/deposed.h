@@ -3,7 +3,8 @@
  * deposed.h
  *	  Closes the sessions of a node that has lost its leadership.
  *
- * The functions for sessions do nothing in a process that has not called raft_client_begin().
+ * The functions for a client's session do nothing in a process that has not called
+ * raft_client_begin().
  *
  *-------------------------------------------------------------------------
  */
@@ -23,6 +24,9 @@ extern void raft_clients_shmem_startup(void);
 extern void raft_client_before_statement(void);
 extern void raft_client_xact_event(XactEvent event);
 extern void raft_client_set_kept(bool is_kept);
+
+/* Returns the term in which the database's node leads, judged by our own clock; 0 = it does not. */
+extern RaftTerm raft_leading_term(Oid database);
 
 /* Registers a client's session during its login; "is_writable" is what the client will be told. */
 extern void raft_client_begin(Oid database, bool is_writable);

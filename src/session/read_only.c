@@ -345,15 +345,10 @@ raft_read_only_after_query(void)
 static void
 check_listen(const char *channel)
 {
-	RaftGroup  *group = raft_group_find_unlocked(MyDatabaseId);
-	RaftLeadership leadership = {0};
-
 	if (strcmp(channel, RAFT_LEADER_CHANNEL) == 0)
 		return;
 	raft_client_use_leader(true);	/* first, since the leadership may end right after the check */
-	if (group != NULL)
-		raft_group_get_leadership(group, &leadership);
-	if (!leadership.is_leader && must_be_read_only(MyDatabaseId, GetSessionUserId()))
+	if (raft_leading_term(MyDatabaseId) == 0 && must_be_read_only(MyDatabaseId, GetSessionUserId()))
 		ereport(ERROR,
 				(errcode(ERRCODE_READ_ONLY_SQL_TRANSACTION),
 				 errmsg("cannot execute LISTEN on a node that is not the leader of its Raft group"),

@@ -136,10 +136,23 @@ is(code_of($client->answer),
 	'57014', 'a session that keeps the leader from becoming ready is canceled');
 is(code_of($client->query('INSERT INTO old VALUES (1)')), 'none', 'and can retry its statement');
 
+# --- transaction ids are not shown before they are beyond those of the former leader ---
+
+change_leader('CREATE TABLE outbox AS SELECT txid_current() AS id');
+my %ids = map { $_ => $cluster->client($leader) } qw(txid_current txid_current_snapshot);
+begin($leader, $ids{$_}, "SELECT $_()", 'write fence', 'RaftCommitFence') foreach sort keys %ids;
+$points{$leader}->clear('applier_iteration');
+cmp_ok(
+	$ids{txid_current}->answer->{rows}[0][0],
+	'>',
+	$cluster->value($leader, 'SELECT id FROM outbox'),
+	'the id is then a later one');
+is(code_of($ids{txid_current_snapshot}->answer), '40001', 'and an older snapshot is refused');
+
 # --- a snapshot that lacks the last entry of another leader, but not a later transaction of this node ---
 
 change_leader('INSERT INTO old VALUES (2)', 'committing');
-$cluster->value($leader, 'SELECT txid_current()');
+$cluster->node($leader)->safe_psql('template1', 'SELECT txid_current()');
 $client->close;
 $client = $cluster->client($leader);
 $client->query('BEGIN ISOLATION LEVEL SERIALIZABLE');

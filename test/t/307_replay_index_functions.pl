@@ -80,9 +80,19 @@ foreach my $name ($cluster->names)
 {
 	$cluster->node($name)->append_conf('postgresql.conf', "timezone = 'Etc/GMT-$offset{$name}'");
 }
-$leader = $cluster->start;
-$client = $cluster->client($leader);
-must('CREATE EXTENSION pageinspect; CREATE ROLE joe; GRANT CREATE ON SCHEMA public TO joe');
+$cluster->start_servers;
+$cluster->create_state;
+
+# This index is older than the group, so nobody has noted its creator's settings.
+$cluster->node('a')->safe_psql(
+	'postgres',
+	function('stamp(timestamptz)', q{to_char($1, 'HH24 ') || $1::date})
+	  . '; CREATE TABLE old (at timestamptz); CREATE INDEX old_at ON old (stamp(at))');
+$cluster->start_groups;
+$cluster->wait_leader;
+$cluster->wait_until('the adoption', sub { !$cluster->state('a')->{error} });
+$cluster->define(
+	'CREATE EXTENSION pageinspect; CREATE ROLE joe; GRANT CREATE ON SCHEMA public TO joe');
 reconnect;
 
 # --- settings ---
@@ -232,12 +242,20 @@ is($cluster->value($_, "$count_of 'nut'"), 3001, "large transactions keep that o
   foreach @followers;
 
 # The repaired node has other rows in the table that is copied later.
-must(q{TRUNCATE item; INSERT INTO item VALUES (1)});
+must(
+	'TRUNCATE item; INSERT INTO item VALUES (1); RESET ROLE',
+	"INSERT INTO old VALUES ($midnight); ALTER DATABASE postgres SET datestyle = German",
+	'SET ROLE joe');
 $cluster->catch_up;
 $cluster->value($followers[0], q{SET raft_pg.local_writes = on; UPDATE kind SET name = 'wrong'});
 $cluster->client($followers[0])->value('SELECT raft_repair()');
 keys_are('item_kind',   'fruit', 'after a snapshot, it finds the rows of all tables');
 keys_are('built_plain', '14r',   "... and has the settings of the source's build");
+is( $cluster->value(
+		$followers[0], q{SELECT encode(decode(replace(data, ' ', ''), 'hex'), 'escape')
+						 FROM bt_page_items('old_at', 1)}) =~ /(0\d [\d.-]+)/ && $1,
+	"0$offset{$followers[0]} 01.03.2025",
+	'... or else the defaults of the server and the database');
 
 # --- functions that hang ---
 

@@ -11,12 +11,10 @@
  */
 #include "replication/adoption/adoption.h"
 
-#include "access/relation.h"
 #include "access/xlog.h"
 #include "executor/spi.h"
 #include "miscadmin.h"
 #include "pgstat.h"
-#include "replication/indexes/path.h"
 #include "replication/order/shared.h"
 #include "replication/roles/roles.h"
 #include "replication/writeset/replicated.h"
@@ -27,7 +25,6 @@
 #include "util/injection_point.h"
 #include "utils/guc.h"
 #include "utils/memutils.h"
-#include "utils/rel.h"
 #include "utils/snapmgr.h"
 
 /* A transaction that is prepared meanwhile is in at least one of the two. */
@@ -62,20 +59,6 @@ await_holders(RaftUnlogged which, const char *activity)
 
 /* --- the capture triggers --- */
 
-/* Nobody knows who has created a table's indexes.  Other nodes build them with our defaults. */
-static void
-note_index_settings(Oid oid)
-{
-	Relation	table = try_relation_open(oid, ShareUpdateExclusiveLock);
-	ListCell   *cell;
-
-	if (table == NULL)
-		return;
-	foreach(cell, RelationGetIndexList(table))
-		raft_path_note_creator(lfirst_oid(cell));
-	relation_close(table, NoLock);
-}
-
 /* One table at a time: we hold no lock while we wait for one, and need no room for many. */
 static void
 add_triggers(List *tables)
@@ -87,7 +70,6 @@ add_triggers(List *tables)
 		begin("creating capture triggers");
 		PushActiveSnapshot(GetTransactionSnapshot());
 		raft_replicated_begin_concurrently(lfirst_oid(cell));
-		note_index_settings(lfirst_oid(cell));
 		PopActiveSnapshot();
 		commit();
 	}

@@ -15,6 +15,7 @@
 #include "replication/apply/apply.h"
 #include "replication/apply/builder.h"
 #include "replication/apply/statistics.h"
+#include "replication/indexes/settings.h"
 #include "replication/indexes/unbuilt.h"
 #include "replication/indexes/watchdog.h"
 #include "server/group/workers.h"
@@ -74,5 +75,6 @@ maintenance_body(void *arg)
 void
 raft_maintenance_main(Datum arg)
 {
+	raft_index_settings_note_defaults();
 	raft_group_worker_run(DatumGetObjectId(arg), RAFT_WORKER_MAINTENANCE, maintenance_body);
 }

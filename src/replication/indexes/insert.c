@@ -218,7 +218,7 @@ raft_inserter_suspect(RaftInserter *inserter, const List *indexes)
 
 /*
  * Stops maintaining the indexes of a table that is being loaded; readers wait for its new file
- * anyway.  Later changes need the key.  The builder gets the writer's settings, which are in effect.
+ * anyway.  Later changes need the key.  The builder gets the current settings, the writer's.
  */
 static void
 leave_to_builder(RaftInserter *inserter)

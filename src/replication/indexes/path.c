@@ -34,7 +34,6 @@
 #include "util/catalog_rows.h"
 #include "utils/acl.h"
 #include "utils/builtins.h"
-#include "utils/fmgroids.h"
 #include "utils/guc.h"
 #include "utils/lsyscache.h"
 #include "utils/memutils.h"
@@ -104,22 +103,6 @@ add_path(List *schemas, const char *path)
 
 /* --- what an index uses; PostgreSQL records no dependency on built-in objects --- */
 
-static List *
-dependencies(Oid index)
-{
-	List	   *found = NIL;
-	ListCell   *cell;
-	ScanKeyData keys[2];
-
-	ScanKeyInit(&keys[0], Anum_pg_depend_classid, BTEqualStrategyNumber, F_OIDEQ,
-				ObjectIdGetDatum(RelationRelationId));
-	ScanKeyInit(&keys[1], Anum_pg_depend_objid, BTEqualStrategyNumber, F_OIDEQ,
-				ObjectIdGetDatum(index));
-	foreach(cell, raft_catalog_scan(DependRelationId, DependDependerIndexId, keys, 2, NULL))
-		found = lappend(found, GETSTRUCT((HeapTuple) lfirst(cell)));
-	return found;
-}
-
 /* GiST calls the subtype_diff function of a range type, on which no index depends. */
 static bool
 has_users_difference(Oid type)
@@ -156,7 +139,7 @@ raft_index_runs_users_code(Oid index)
 {
 	ListCell   *cell;
 
-	foreach(cell, dependencies(index))
+	foreach(cell, raft_catalog_dependencies(RelationRelationId, index, NULL))
 	{
 		Oid			catalog = ((Form_pg_depend) lfirst(cell))->refclassid;
 
@@ -174,7 +157,7 @@ raft_index_calls_functions(Oid index, List **functions)
 	bool		has_others = raft_index_has_users_range(index);
 	ListCell   *cell;
 
-	foreach(cell, dependencies(index))
+	foreach(cell, raft_catalog_dependencies(RelationRelationId, index, NULL))
 	{
 		const FormData_pg_depend *used = lfirst(cell);
 
@@ -301,8 +284,7 @@ raft_path_use_creators(Relation table, const RaftIndexRow *row)
 		raft_set_temporarily("search_path",
 							 text_of(add_guesses(add_path(NIL, row->search_path), table,
 												 row->index)));
-	if (row->settings != NULL)
-		raft_index_settings_use(row->settings, NULL);
+	raft_index_settings_use(row->settings ? row->settings : raft_index_settings_default(), NULL);
 }
 
 void
@@ -445,7 +427,10 @@ raft_path_note_creator(Oid index)
 	if (!raft_index_row_read(index, &row))
 		row.search_path = raft_search_path();
 	needs.path = false;
-	row.settings = sent != NULL ? sent->settings : raft_index_settings_get(&needs);
+	if (sent != NULL)
+		row.settings = sent->settings;
+	else if (!raft_is_worker || raft_is_applier)	/* not for a snapshot */
+		row.settings = raft_index_settings_get(&needs);
 	raft_index_row_store(&row);
 	if (!raft_is_worker)
 		raft_path_expect(schema, get_rel_name(index), &row);

@@ -51,7 +51,7 @@ extern void raft_path_utility(const RaftUtility *call);
  */
 extern void raft_path_note_creator(Oid index);
 
-/* The leader sends what its transaction has stored that way, before the DDL; the applier reads it. */
+/* Before its DDL, the leader sends what it has stored that way; the applier reads it. */
 extern void raft_path_encode_expected(StringInfo out);
 extern void raft_path_decode_expected(const char *data, Size size);
 

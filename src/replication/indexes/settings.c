@@ -15,20 +15,27 @@
 #include "replication/indexes/settings.h"
 
 #include "access/htup_details.h"
+#include "access/table.h"
 #include "access/xact.h"
 #include "catalog/pg_authid.h"
+#include "catalog/pg_db_role_setting.h"
 #include "catalog/pg_index.h"
 #include "catalog/pg_proc.h"
+#include "catalog/pg_type.h"
+#include "miscadmin.h"
 #include "parser/scansup.h"
 #include "replication/indexes/invalid.h"
 #include "replication/indexes/path.h"
+#include "util/catalog_rows.h"
 #include "util/pg_private.h"
+#include "utils/array.h"
 #include "utils/builtins.h"
 #include "utils/catcache.h"
 #include "utils/fmgroids.h"
 #include "utils/guc_tables.h"
 #include "utils/memutils.h"
 #include "utils/plancache.h"
+#include "utils/rel.h"
 #include "utils/syscache.h"
 #include "utils/varlena.h"
 
@@ -225,7 +232,8 @@ report_refusal(const char *name, const ErrorData *error)
 	if (list_member(reported, makeString(unconstify(char *, name))))
 		return;
 	ereport(WARNING,
-			(errmsg("functions of indexes do not get the leader's value of \"%s\" on this node", name),
+			(errmsg("functions of indexes do not get the leader's value of \"%s\" on this node",
+					name),
 			 errdetail_internal("%s", error->message),
 			 errhint("If an index depends on it, remove the cause and use REINDEX on this node.")));
 	context = MemoryContextSwitchTo(TopMemoryContext);
@@ -339,4 +347,51 @@ raft_index_settings_use(const char *settings, Relation table)
 	}
 	if (has_undefined)
 		raft_placeholders_hide(is_undefined, items);
+}
+
+/* --- if nobody's settings are known --- */
+
+static const char *server_defaults = "";
+
+void
+raft_index_settings_note_defaults(void)
+{
+	server_defaults = raft_index_settings_get(&(RaftIndexNeeds) {.formats = true});
+}
+
+/* Of two items for one setting, the later counts.  A worker has the custom settings anyway. */
+char *
+raft_index_settings_default(void)
+{
+	Relation	catalog = table_open(DbRoleSettingRelationId, AccessShareLock);
+	List	   *rows = raft_catalog_rows(DbRoleSettingRelationId, DbRoleSettingDatidRolidIndexId,
+										 Anum_pg_db_role_setting_setdatabase, MyDatabaseId, NULL);
+	bool		isnull = true;
+	Datum		array = 0;
+	Datum	   *items;
+	int			n = 0;
+	StringInfoData out;
+
+	/* the row for all roles is the first in the index */
+	if (rows != NIL &&
+		((Form_pg_db_role_setting) GETSTRUCT((HeapTuple) linitial(rows)))->setrole == 0)
+		array = heap_getattr(linitial(rows), Anum_pg_db_role_setting_setconfig,
+							 RelationGetDescr(catalog), &isnull);
+	if (!isnull)
+		deconstruct_array(DatumGetArrayTypeP(array), TEXTOID, -1, false, TYPALIGN_INT, &items,
+						  NULL, &n);
+	table_close(catalog, AccessShareLock);
+	initStringInfo(&out);
+	appendStringInfoString(&out, server_defaults);
+	for (int i = 0; i < n; i++)
+	{
+		List	   *item = list_make1(TextDatumGetCString(items[i]));
+
+		for (int j = 0; j < (int) lengthof(formats); j++)
+		{
+			if (find_item(item, formats[j][0]) != NULL)
+				put_item(&out, linitial(item), NULL);
+		}
+	}
+	return out.data;
 }

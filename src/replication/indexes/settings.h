@@ -36,4 +36,11 @@ extern char *raft_index_settings_get(const RaftIndexNeeds *needs);
  */
 extern void raft_index_settings_use(const char *settings, Relation table);
 
+/*
+ * Returns such a string with the defaults of this database, as a client's REINDEX would see them.
+ * It includes those of the server if this worker has noted them before it overrode them.
+ */
+extern char *raft_index_settings_default(void);
+extern void raft_index_settings_note_defaults(void);
+
 #endif							/* RAFT_INDEXES_SETTINGS_H */

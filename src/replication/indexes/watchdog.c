@@ -14,7 +14,6 @@
  */
 #include "replication/indexes/watchdog.h"
 
-#include "access/htup_details.h"
 #include "access/transam.h"
 #include "catalog/pg_amproc.h"
 #include "catalog/pg_depend.h"
@@ -26,7 +25,6 @@
 #include "util/assert.h"
 #include "util/catalog_rows.h"
 #include "util/settings.h"
-#include "utils/fmgroids.h"
 #include "utils/lsyscache.h"
 #include "utils/syscache.h"
 #include "utils/timeout.h"
@@ -101,16 +99,11 @@ raft_watchdog_subxact_abort(void)
 static bool
 is_support_function(Oid function)
 {
-	ScanKeyData keys[2];
 	ListCell   *cell;
 
-	ScanKeyInit(&keys[0], Anum_pg_depend_refclassid, BTEqualStrategyNumber, F_OIDEQ,
-				ObjectIdGetDatum(ProcedureRelationId));
-	ScanKeyInit(&keys[1], Anum_pg_depend_refobjid, BTEqualStrategyNumber, F_OIDEQ,
-				ObjectIdGetDatum(function));
-	foreach(cell, raft_catalog_scan(DependRelationId, DependReferenceIndexId, keys, 2, NULL))
+	foreach(cell, raft_catalog_dependents(ProcedureRelationId, function))
 	{
-		Form_pg_depend user = (Form_pg_depend) GETSTRUCT((HeapTuple) lfirst(cell));
+		const FormData_pg_depend *user = lfirst(cell);
 
 		if (user->classid == AccessMethodProcedureRelationId ||
 			(user->classid == TypeRelationId && type_is_range(user->objid)))

@@ -15,7 +15,7 @@
 /*
  * What runs between these calls is canceled after limit_ms (0 = never).  They cannot be nested.
  * The second raises ERROR 54000 if the time is up, since a function may have caught the cancel and
- * returned a wrong value.  The third is for PG_CATCH blocks: it only returns whether the time is up.
+ * returned a wrong value.  The third is for PG_CATCH blocks: it only tells whether that is so.
  */
 extern void raft_watchdog_start(int limit_ms);
 extern void raft_watchdog_stop(void);

@@ -287,8 +287,8 @@ search_page(Relation table, ItemPointer tid, HASHACTION action, bool *found)
 
 /*
  * Notes the current settings for a version whose index entries have just been made.  We look at
- * them for each row, since even a trigger can change them.  They are kept apart from the TIDs, which
- * steps take and give back.  If a TID is reused after ROLLBACK TO, its newest run counts.
+ * them for each row, since even a trigger can change them.  They are kept apart from the TIDs,
+ * which steps take and give back.  If a TID is reused after ROLLBACK TO, its newest run counts.
  */
 static void
 note_settings(Relation table, ItemPointer tid)

@@ -33,7 +33,6 @@
 #   make coverage [SEEDS=]        measure how much of src/raft/core and src/raft/wire the simulator
 #                                 covers
 #   make simulate SEEDS=1000000   simulate groups with random faults, one per seed
-#   make replay FILE= [TRACE=1]   replay what servers recorded (raft_pg.record_events)
 #   make mutants [MUTANT=]        put back old bugs of the algorithm and the servers: tests must
 #                                 find each
 #   make fuzz [SECONDS=60]        feed random bytes to the decoders and to a core
@@ -107,7 +106,6 @@ OBJS = \
 	src/raft/core/writes.o \
 	src/raft/wire/confchange.o \
 	src/raft/wire/config.o \
-	src/raft/wire/eventlog.o \
 	src/raft/wire/frame.o \
 	src/raft/wire/greeting.o \
 	src/raft/wire/message.o \
@@ -368,7 +366,6 @@ OBJS = \
 	src/worker/publish.o \
 	src/worker/reads.o \
 	src/worker/reasons.o \
-	src/worker/recorder.o \
 	src/worker/retention.o \
 	src/worker/snapshots.o \
 	src/worker/space.o \
@@ -417,7 +414,7 @@ override with_llvm = no
 
 # These goals work without PGXS and an installed server.  PGXS also defines "check", but only to say
 # that it is not supported.
-own_goals = help check check-long torture differential check-versions pg-suites apps deb check-deb dist demo unit ladder simulate mutants replay bench scripts coverage fuzz explore
+own_goals = help check check-long torture differential check-versions pg-suites apps deb check-deb dist demo unit ladder simulate mutants bench scripts coverage fuzz explore
 
 ifneq (,$(filter-out $(own_goals),$(or $(MAKECMDGOALS),all)))
 
@@ -515,7 +512,7 @@ mutants:
 		PG_CONFIG='$(PG_CONFIG)' ONLY=mutants MUTANT='$(mutant)' $(here)/test/run; \
 	fi
 
-ladder simulate scripts coverage replay:
+ladder simulate scripts coverage:
 	@$(MAKE) --no-print-directory -C $(here)/test/sim $@
 
 unit fuzz:

@@ -52,8 +52,6 @@ bool		raft_local_writes_forced = false;
 char	   *raft_request_id = NULL;
 void		(*raft_request_id_hook) (void) = NULL;
 char	   *raft_on_leader_change = NULL;
-bool		raft_record_events = false;
-int			raft_record_events_limit_mb = 1024;
 
 /* With a shorter election timeout, one lost heartbeat would look like a dead leader. */
 #define MIN_TIMEOUT_HEARTBEATS	3
@@ -365,19 +363,6 @@ define_reloadable_settings(void)
 							NULL,
 							&raft_connect_timeout_ms, 2000, 50, 600 * 1000,
 							PGC_SIGHUP, GUC_UNIT_MS, NULL, NULL, NULL);
-
-	DefineCustomBoolVariable("raft_pg.record_events",
-							 "Records each node's events for the simulator.",
-							 "A recording begins when a node starts, contains the commands, and is "
-							 "stored in directory \"raft_pg_events\".",
-							 &raft_record_events, false,
-							 PGC_SIGHUP, 0, NULL, NULL, NULL);
-
-	DefineCustomIntVariable("raft_pg.record_events_limit",
-							"Sets the maximum size of a recording of events.",
-							NULL,
-							&raft_record_events_limit_mb, 1024, 1, 1024 * 1024,
-							PGC_SIGHUP, GUC_UNIT_MB, NULL, NULL, NULL);
 
 	DefineCustomStringVariable("raft_pg.request_id",
 							   "Sets the request id of the current transaction.",

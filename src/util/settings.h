@@ -47,8 +47,6 @@ extern int	raft_max_failures;	/* rows kept in raft.failures */
 extern int	raft_request_retention_s;	/* how long results of requests are kept */
 extern char *raft_databases;	/* read-only while they have no node */
 extern bool raft_read_only_followers;	/* sessions of a non-leader are read-only */
-extern bool raft_record_events; /* for a replay in the simulator */
-extern int	raft_record_events_limit_mb;	/* maximum size of a recording */
 extern bool raft_lease_reads;	/* the leader answers reads without asking the others */
 
 /* Settings of a session or a database. */

@@ -14,7 +14,6 @@
  * reads.c		the read index for waiting sessions
  * transfer.c	leadership transfers
  * reasons.c	why the role changes
- * recorder.c	records the core's events for the simulator
  * snapshots.c	requests a snapshot if the log cannot be continued
  * health.c		the applier's progress; repairs; the warning that no member could take over
  * space.c		room in the log: reserves, and dropping entries
@@ -97,8 +96,6 @@ typedef struct RaftAvailability
 	bool		told_core;		/* the core knows that we are unavailable */
 } RaftAvailability;
 
-typedef struct RaftRecorder RaftRecorder;
-
 typedef struct RaftNode
 {
 	RaftGroup  *group;
@@ -107,7 +104,6 @@ typedef struct RaftNode
 	uint64		log_id;
 
 	RaftCore   *core;
-	RaftRecorder *recorder;		/* NULL = events are not recorded */
 	RaftLogWriter *writer;
 	RaftLogReader *reader;
 	RaftPeers  *peers;
@@ -381,20 +377,6 @@ extern void raft_node_start_reads(RaftNode *node, uint64 boot_count);
 extern void raft_node_read(RaftNode *node);
 extern RaftTime raft_node_read_at(RaftNode *node);
 extern void raft_node_answer_reads(RaftNode *node, uint64 context, RaftIndex index);
-
-/* --- recorder.c --- */
-
-/* If the settings say so, sets node->recorder, and makes the core call it for batches. */
-extern void raft_recorder_start(RaftNode *node, RaftInit *init);
-
-/* Calls raft_step() and records it.  The node must have a recorder. */
-extern const RaftActions *raft_recorder_step(RaftNode *node, const RaftEvent *event);
-
-/* Writes the records of this iteration to the file. */
-extern void raft_recorder_flush(RaftNode *node);
-
-/* Called after a reload of the settings. */
-extern void raft_recorder_reload(RaftNode *node);
 
 /* --- space.c --- */
 

@@ -53,7 +53,6 @@ reload_settings(RaftNode *node)
 	settings = raft_node_settings();
 	event.u.settings = &settings;
 	raft_node_step(node, &event);
-	raft_recorder_reload(node);
 
 	/* the reload may have fixed a file that prevented a connection */
 	raft_peers_reconnect_now(node->peers);
@@ -354,7 +353,6 @@ node_iteration(RaftNode *node)
 		raft_node_settle(node);
 	raft_peers_flush(node->peers);
 	raft_node_publish(node);
-	raft_recorder_flush(node);
 	raft_node_end_if_removed(node);
 	wait_for_work(node);
 }

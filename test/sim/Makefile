@@ -9,7 +9,6 @@
 #   make ladder TEST= SEED= SVG=file    draws a run; FROM= and TO= in milliseconds
 #   make scripts [TEST= REWRITE=1]      the scripted races; REWRITE for review by diff
 #   make coverage                       lines and branches of core and wire that they reach
-#   make replay FILE='files or folders' [TRACE=1]   what servers recorded
 #   make linearize FILE='files' [TRACE=1]   checks what clients of servers recorded
 #   make mutants [MUTANT=]              puts each old bug back and finds it
 #   make example                        compiles and runs example.c
@@ -118,15 +117,6 @@ simulate: $(PROGRAM)
 	@$(PROGRAM) test=simulate $(call arguments,SEEDS FIRST JOBS PROGRESS) \
 		$(mutant) $(folder_for_plans)
 
-# recordings, and those in folders
-in_folder = $(if $(wildcard $(1)/.),$(wildcard $(1)/*.events),$(1))
-RECORDINGS = $(foreach file,$(FILE),$(call in_folder,$(call called_from,$(file))))
-
-replay: $(SIM)
-	$(call takes,FILE TRACE FLAVOUR)
-	$(if $(RECORDINGS),,$(error no recordings: make replay FILE='files or folders'))
-	@$(SIM) $(call arguments,TRACE) $(addprefix replay=,$(RECORDINGS))
-
 linearize: $(SIM)
 	$(call takes,FILE TRACE FLAVOUR)
 	$(if $(FILE),,$(error no histories: make linearize FILE='files'))
@@ -185,6 +175,6 @@ check:
 clean:
 	rm -rf $(TOP)/build/sim
 
-.PHONY: all example ladder replay linearize simulate scripts coverage patched mutants targets check clean
+.PHONY: all example ladder linearize simulate scripts coverage patched mutants targets check clean
 
 -include $(OBJECTS:.o=.d) $(CORE_OBJECTS:.o=.d)

@@ -17,7 +17,6 @@
 #include "plan.h"
 #include "progress.h"
 #include "recorded.h"
-#include "replay.h"
 #include "scripts.h"
 #include "shrink.h"
 #include "svg.h"
@@ -38,7 +37,7 @@ static const SimTest *suites[] = {
 	plan_tests, linearize_tests, image_tests, lesson_transfer_tests, lesson_witness_tests,
 	lesson_health_tests, lesson_fault_tests, lesson_tests, unordered_tests,
 	ladder_a_tests, ladder_b_tests, ladder_c_tests, ladder_d_tests, ladder_e_tests,
-	formation_tests, simulate_tests, replay_tests, order_tests
+	formation_tests, simulate_tests, order_tests
 };
 
 /* Ends the run because of a broken invariant or check. */
@@ -357,8 +356,6 @@ main(int argc, char **argv)
 		return mutants_run(sim, suites, lengthof(suites));
 	if (options.plan[0] != '\0')
 		return run_plan_file(sim, &options);
-	if (options.n_replays > 0)
-		return replay_files(sim, options.replays, options.n_replays, options.trace);
 	if (options.n_histories > 0)
 		return recorded_check(sim, options.histories, options.n_histories, options.trace);
 	for (size_t s = 0; s < lengthof(suites); s++)

@@ -13,7 +13,7 @@
 
 #include "batch.h"
 #include "host_mutants.h"
-#include "replay.h"
+#include "sim.h"
 
 /* The clock in entries: virtual time, starting on some day. */
 #define EPOCH	UINT64_C(1700000000000000)
@@ -32,11 +32,8 @@ static RaftIndex
 batch_end(void *arg, RaftIndex first, RaftIndex last, uint32_t max_bytes, uint32_t *bytes)
 {
 	const Node *node = arg;
-	RaftIndex	end = raft_batch_by_size(entry_size, &node->log, first, last, max_bytes, bytes);
 
-	if (current_sim->recordings != NULL)
-		recording_answer(current_sim, node->id, &(RaftBatchAnswer) {first, last, end, *bytes});
-	return end;
+	return raft_batch_by_size(entry_size, &node->log, first, last, max_bytes, bytes);
 }
 
 /* Returns the size of the records in the node's log. */
@@ -503,8 +500,7 @@ node_step(Sim *sim, Node *node, const RaftEvent *event)
 	node->before = node->status;
 	if (event->type == RAFT_EVENT_PROPOSE && event->u.propose.entries[0].kind == RAFT_ENTRY_CONFIG)
 		node->configured = *node->status.config;
-	actions = sim->recordings != NULL ?
-		recording_step(sim, node, &timed) : raft_step(node->core, &timed);
+	actions = raft_step(node->core, &timed);
 	raft_core_status(node->core, &node->status);
 	invariants_leader(sim, node);
 	if (node->ambush != 0 && node->status.role != node->before.role &&
@@ -615,8 +611,6 @@ start_worker(Sim *sim, Node *node, bool server)
 	if (node->memory == NULL)
 		abort();
 	node->core = raft_core_init(node->memory, &init);
-	if (sim->recordings != NULL)
-		recording_begin(sim, &init);
 	memset(&node->status, 0, sizeof(node->status));
 	sim_trace(sim, "n%u  starts: boot %llu, term %llu, vote %u, log %llu..%llu, applied %llu",
 			  node->id, (unsigned long long) node->boot, (unsigned long long) boot.term, boot.vote,

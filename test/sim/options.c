@@ -18,7 +18,6 @@
  *		shrink=folder	reduce the first failing run of a test, and store its plan there
  *		plan=file	run this plan
  *		svg=file	draw the run, or the part between from= and to= (milliseconds)
- *		replay=file	replay a server's recording; may be repeated
  *		history=file	check what clients of servers have recorded; may be repeated
  *		scripts=folder	include the scripts in this folder
  *		rewrite=1	scripts: write what happens into their files
@@ -139,11 +138,6 @@ parse_argument(Options *options, const char *argument)
 {
 	const char *equals = strchr(argument, '=');
 
-	if (has_name(argument, "replay"))
-	{
-		options->replays[options->n_replays++] = equals + 1;
-		return true;
-	}
 	if (has_name(argument, "history"))
 	{
 		options->histories[options->n_histories++] = equals + 1;
@@ -165,10 +159,9 @@ options_parse(Options *options, int argc, char **argv)
 		.group = "all", .test = "all", .seeds = 200, .first = 1, .progress = 10, .mutant = "",
 		.patch = "",
 		.shrink = "", .plan = "", .svg = "", .scripts = "",
-		.replays = calloc((size_t) argc, sizeof(char *)),
 		.histories = calloc((size_t) argc, sizeof(char *))
 	};
-	if (options->replays == NULL || options->histories == NULL)
+	if (options->histories == NULL)
 		abort();
 	for (int i = 1; i < argc; i++)
 		if (!parse_argument(options, argv[i]))

@@ -31,8 +31,6 @@ typedef struct Options
 	RaftTime	to;
 	const char *scripts;		/* folder; empty = none */
 	bool		rewrite;
-	const char **replays;		/* recordings of servers */
-	int			n_replays;
 	const char **histories;		/* recorded by clients of servers */
 	int			n_histories;
 } Options;

@@ -749,7 +749,6 @@ struct Sim
 	bool		settled;		/* permanently faulty servers no longer fail and return */
 	Plan	   *plan;			/* of this run; NULL = none */
 	struct Clients *clients;	/* NULL = none */
-	struct Recordings *recordings;	/* of every start of a node; NULL = none (replay.h) */
 };
 
 extern void *panicked_host;	/* host of the core that stopped last */
@@ -881,7 +880,6 @@ extern const SimTest image_tests[];
 extern const SimTest lesson_health_tests[];
 extern const SimTest lesson_transfer_tests[];
 extern const SimTest lesson_witness_tests[];
-extern const SimTest replay_tests[];
 extern const SimTest order_tests[];
 
 #endif							/* RAFT_TEST_SIM_SIM_H */

@@ -13,7 +13,7 @@ use RaftCluster;
 use RaftDirectory;
 use Test::More;
 
-my $cluster = RaftCluster->new(settings => { 'raft_pg.record_events' => 'on' });
+my $cluster = RaftCluster->new;
 my $leader  = $cluster->start;
 my ($away, $forgetful) = $cluster->others($leader);
 
@@ -91,11 +91,5 @@ unlike(PostgreSQL::Test::Utils::slurp_file($node->logfile, $log),
 	qr/PANIC|reinitializing/, 'and has not gone down');
 is((split /\n/, PostgreSQL::Test::Utils::slurp_file($node->data_dir . '/postmaster.pid'))[0],
 	$postmaster, 'nor been started anew');
-
-# Its last event is the one that failed the check.
-like(
-	$cluster->replay(($cluster->recordings($leader))[-1]),
-	qr/the core stops: \w+\.c:\d+: .*^0 passed, 1 failed$/ms,
-	'the replay of its recording stops there, too');
 
 done_testing();

@@ -544,20 +544,7 @@ sub on_leader
 		});
 }
 
-# --- recordings (raft_pg.record_events) ---
-
-sub recordings
-{
-	my ($self, @names) = @_;
-	return map { sort glob $self->node($_)->data_dir . '/raft_pg_events/*.events' } @names;
-}
-
-# Replays recordings in the simulator; returns the output and sets $?.
-sub replay
-{
-	my ($self, @files) = @_;
-	return simulator('replay', @files);
-}
+# --- the simulator ---
 
 # Has the simulator read files; returns its output and sets $?.
 sub simulator

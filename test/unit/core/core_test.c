@@ -8,9 +8,8 @@
  */
 #include <string.h>
 
-#include "../../sim/decode.h"
-#include "raft/wire/bytes.h"
 #include "raft/core/internal.h"
+#include "raft/wire/frame.h"
 #include "solo.h"
 
 /* Checks that a statement stops the core with an assertion that contains these words. */
@@ -52,61 +51,10 @@ core_names(Sim *sim)
 		for (size_t j = 0; j < i; j++)
 			sim_check(sim, strcmp(seen[i], seen[j]) != 0 && seen[i][0] != '?',
 					  "two names are \"%s\"", seen[i]);
-	for (int type = RAFT_EVENT_BOOT; type <= RAFT_EVENT_TYPE_MAX; type++)
-		sim_check(sim, raft_event_name((RaftEventType) type)[0] != '?', "an event without a name");
 	sim_check(sim, raft_role_name((RaftRole) 99)[0] == '?' &&
 			  raft_message_name((RaftMessageType) 99)[0] == '?' &&
 			  raft_entry_kind_name(99) == NULL && raft_entry_kind_name(0) == NULL &&
-			  raft_event_name((RaftEventType) 99)[0] == '?' &&
 			  raft_decode_message((RaftDecodeResult) 99)[0] == '?', "a name for nothing");
-}
-
-/* Recordings with correct checksums and wrong fields. */
-static void
-core_recording_domain(Sim *sim)
-{
-	static RaftEventRecord decoded;
-	RaftEventLogHeader header = {.self = 1, .boot = 1};
-	RaftEventLogHeader back;
-	uint8_t		bytes[RAFT_EVENTLOG_HEADER];
-	uint8_t		record[RAFT_EVENTLOG_RECORD] = {0};
-	RaftEvent	event = {.type = RAFT_EVENT_TICK};
-	RaftActions actions = {.n = 1};
-	uint32_t	length;
-	static const struct
-	{
-		size_t		at;
-		RaftDecodeResult result;
-	}			cases[] = {
-		{12, RAFT_DECODE_VERSION}, {RAFT_EVENTLOG_HEADER - 4, RAFT_DECODE_VERSION},
-			{32, RAFT_DECODE_MALFORMED},
-		{40, RAFT_DECODE_MALFORMED}
-	};
-
-	for (size_t i = 0; i < lengthof(cases); i++)
-	{
-		raft_eventlog_header(bytes, &header);
-		bytes[cases[i].at] ^= 1;
-		put_u32(bytes + 8, raft_host_crc32c(0, bytes + 12, RAFT_EVENTLOG_HEADER - 12));
-		sim_check(sim, raft_eventlog_header_decode(bytes, sizeof(bytes), &back) == cases[i].result,
-				  "a header with another byte at %zu is taken", cases[i].at);
-	}
-
-	raft_eventlog_event(record, &event, NULL, 0);
-	raft_eventlog_finish(record, sizeof(record), RAFT_MAX_ACTIONS + 1, NULL);
-	sim_check(sim, raft_eventlog_decode(record, sizeof(record), &decoded, &length) ==
-			  RAFT_DECODE_MALFORMED, "more answers than there can be");
-	put_u32(record, RAFT_EVENTLOG_RECORD - 1);
-	put_u32(record + 4, raft_host_crc32c(0, record, 4));
-	sim_check(sim, raft_eventlog_decode(record, sizeof(record), &decoded, &length) ==
-			  RAFT_DECODE_LENGTH, "a record that is less than its head");
-
-	/* an unknown action has no size, and does not change the digest */
-	actions.item[0].type = (RaftActionType) 99;
-	event.type = (RaftEventType) 99;
-	sim_check(sim, raft_eventlog_event_size(&event, 0) == RAFT_EVENTLOG_RECORD, "an unknown event");
-	raft_eventlog_event(record, &event, NULL, 0);
-	raft_eventlog_digest(0, &event, &actions);
 }
 
 /* A core that cannot start stops at once, and the host is told which core it was. */
@@ -936,7 +884,6 @@ core_odd_answers(Sim *sim)
 
 const SimTest core_tests[] = {
 	{"core_names", "unit", 0, 1, core_names},
-	{"core_recording_domain", "unit", 0, 1, core_recording_domain},
 	{"core_op_of_an_entry", "unit", 0, 1, core_op_of_an_entry},
 	{"core_probe_without_room", "unit", 0, 1, core_probe_without_room},
 	{"core_bursts", "unit", 0, 1, core_bursts},

@@ -51,7 +51,6 @@ here := $(patsubst %/,%,$(dir $(lastword $(MAKEFILE_LIST))))
 MODULE_big = raft_pg
 EXTENSION = raft_pg
 DATA = raft_pg--1.0.sql
-HEADERS_raft_pg = src/session/raft_pg_api.h
 PGFILEDESC = "raft_pg - Raft consensus between PostgreSQL servers"
 
 OBJS = \
@@ -332,7 +331,6 @@ OBJS = \
 	src/server/proposal/read.o \
 	src/server/proposal/slots.o \
 	src/server/proposal/waiting.o \
-	src/session/callbacks.o \
 	src/session/deposed.o \
 	src/session/linearizable.o \
 	src/session/login.o \

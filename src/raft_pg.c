@@ -36,7 +36,6 @@
 #include "server/proposal/read.h"
 #include "server/proposal/slots.h"
 #include "server/proposal/waiting.h"
-#include "session/callbacks.h"
 #include "session/deposed.h"
 #include "session/residents.h"
 #include "util/locks.h"
@@ -121,7 +120,6 @@ _PG_init(void)
 
 	raft_settings_define();
 	raft_hooks_install(shmem_request, shmem_startup);
-	raft_api_init();
 
 	/* do not run groups in the servers that pg_upgrade starts */
 	if (!IsBinaryUpgrade)

@@ -3,11 +3,11 @@
  * notifier.c
  *	  The notifier: a worker that announces a change of the leader.
  *
- * It sends a notification on channel "raft_leader", calls the functions that other libraries have
- * registered (raft_pg_api.h), and calls the SQL function raft_pg.on_leader_change.  None of this
- * may be done by the node worker, which must never wait, nor by the applier, which may be waiting
- * for a lock.  The launcher starts the notifier after each change, and it exits when it has
- * announced the last one.  One call covers all changes that arrive meanwhile.
+ * It sends a notification on channel "raft_leader", and calls the SQL function
+ * raft_pg.on_leader_change.  Neither may be done by the node worker, which must never wait, nor by
+ * the applier, which may be waiting for a lock.  The launcher starts the notifier after each
+ * change, and it exits when it has announced the last one.  One call covers all changes that arrive
+ * meanwhile.
  *
  * Announcing that this node leads invites clients to use its tables, so the notifier first waits
  * until they have what earlier leaders committed.  It announces the end of a leadership at once.
@@ -33,7 +33,6 @@
 #include "pgstat.h"
 #include "server/group/group.h"
 #include "server/group/workers.h"
-#include "session/callbacks.h"
 #include "session/read_only.h"
 #include "storage/ipc.h"
 #include "storage/latch.h"
@@ -46,11 +45,21 @@
 #include "utils/syscache.h"
 #include "utils/varlena.h"
 
+/* What the notifier announces about this node. */
+typedef struct NodeState
+{
+	uint32		changes;		/* raft_group_role_changes() before the rest was read */
+	bool		is_leader;
+	bool		is_current;		/* leads, and has applied what earlier leaders committed */
+	RaftTerm	term;
+	const char *node;			/* our name */
+	const char *leader;			/* the leader's name; NULL = unknown */
+} NodeState;
+
 /* What the notifier has done about the current state. */
 typedef struct Progress
 {
-	uint32		notified;		/* RaftPgState.changes of the last notification .. */
-	uint32		called;			/* .. and of the last calls of other libraries */
+	uint32		notified;		/* NodeState.changes of the last notification */
 	bool		has_failed;		/* an error has been logged */
 	int			pause_ms;		/* the last delay after an error; 0 = none */
 } Progress;
@@ -62,21 +71,23 @@ typedef struct Progress
 /* --- the state --- */
 
 /*
- * The role and the leader as the node worker has published them, not as judged by the clock: that
- * would change without a further call.
+ * Reads the role and the leader as the node worker has published them, not as judged by the clock:
+ * that would change without a further call.  The counter of changes is read first, so a change that
+ * we see only in part is announced once more.
  */
 static void
-read_state(RaftGroup *group, RaftPgState *state)
+read_state(RaftGroup *group, NodeState *state)
 {
 	RaftNodeId	leader;
-	char	   *name;
 
-	(void) raft_api_get_state(MyDatabaseId, state, sizeof(*state));
+	state->changes = raft_group_role_changes(group);
+	pg_read_barrier();
 	state->is_leader = raft_group_role(group) == RAFT_LEADER;
 	state->is_current = state->is_leader && raft_group_has_caught_up(group);
+	state->term = raft_group_term(group);
+	state->node = group->node_name;
 	leader = raft_group_leader(group);
-	name = leader == 0 ? NULL : raft_group_member_name(group, leader);
-	strlcpy(state->leader, name == NULL ? "" : name, sizeof(state->leader));
+	state->leader = leader == 0 ? NULL : raft_group_member_name(group, leader);
 }
 
 /* --- the notification --- */
@@ -85,7 +96,7 @@ static void
 add_name(StringInfo payload, const char *key, const char *name)
 {
 	appendStringInfo(payload, "\"%s\": ", key);
-	if (name[0] != '\0')
+	if (name != NULL)
 		escape_json(payload, name);
 	else
 		appendStringInfoString(payload, "null");
@@ -93,7 +104,7 @@ add_name(StringInfo payload, const char *key, const char *name)
 }
 
 static void
-notify(const RaftPgState *state)
+notify(const NodeState *state)
 {
 	StringInfoData payload;
 
@@ -143,7 +154,7 @@ find_function(Oid *owner)
 }
 
 static void
-call_function(const RaftPgState *state)
+call_function(const NodeState *state)
 {
 	Oid			function;
 	Oid			owner;
@@ -172,7 +183,7 @@ call_function(const RaftPgState *state)
 }
 
 static void
-notify_function(RaftGroup *group, const RaftPgState *state)
+notify_function(RaftGroup *group, const NodeState *state)
 {
 	RaftNotified	message = state->is_leader ? RAFT_NOTIFIED_LEADER : RAFT_NOTIFIED_NO_LEADER;
 
@@ -212,7 +223,7 @@ await_applier(RaftGroup *group)
 }
 
 static void
-announce(RaftGroup *group, const RaftPgState *state, Progress *progress)
+announce(RaftGroup *group, const NodeState *state, Progress *progress)
 {
 	if (state->is_leader && !state->is_current)
 	{
@@ -222,9 +233,6 @@ announce(RaftGroup *group, const RaftPgState *state, Progress *progress)
 	if (progress->notified != state->changes)
 		notify(state);
 	progress->notified = state->changes;
-	if (progress->called != state->changes)
-		raft_call_callbacks(state);
-	progress->called = state->changes;
 	notify_function(group, state);
 	raft_group_set_role_changes_notified(group, state->changes);
 }
@@ -269,7 +277,7 @@ static void
 iterate(RaftGroup *group, Progress *progress)
 {
 	MemoryContext context = CurrentMemoryContext;
-	RaftPgState state;
+	NodeState	state;
 	volatile bool has_error = false;
 
 	/* a cancel was for the previous call; SIGTERM, which also cancels, must not get lost here */
@@ -301,7 +309,7 @@ notifier_body(void *arg)
 	RaftGroup  *group = arg;
 	ErrorContextCallback callback = {error_context_stack, raft_group_error_context, group};
 	uint32		announced = raft_group_role_changes_notified(group);
-	Progress	progress = {.notified = announced,.called = announced};
+	Progress	progress = {.notified = announced};
 
 	error_context_stack = &callback;
 	raft_is_worker = false;		/* the functions that we call act as in a session */

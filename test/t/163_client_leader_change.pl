@@ -1,5 +1,5 @@
-# Applications and extensions are told when the leader changes: by a notification, by a function
-# that is called on becoming and on ceasing to be leader, and through the C interface.
+# Applications are told when the leader changes: by a notification, and by a function that is
+# called on becoming and on ceasing to be leader.
 
 use strict;
 use warnings;
@@ -9,20 +9,15 @@ use lib "$FindBin::RealBin/lib";
 use JSON::PP ();
 use PostgreSQL::Test::Utils;
 use RaftCluster;
-use RaftPreload;
 use Test::More;
 
-chomp(my $headers = `pg_config --includedir-server`);
-my $watcher = RaftPreload::compile('watcher', '-isystem', $headers);
-my $cluster = RaftCluster->new(settings => { 'shared_preload_libraries' => "raft_pg, $watcher" });
+my $cluster = RaftCluster->new;
 my $leader  = $cluster->start;
 my ($next, $third) = $cluster->others($leader);
 
 # The function takes its notes on each node for itself, since it is also called on followers.
 $cluster->define(
 	qq{
-	CREATE FUNCTION watcher_state() RETURNS text AS '$watcher' LANGUAGE c;
-	CREATE FUNCTION watcher_wait(integer) RETURNS boolean AS '$watcher' LANGUAGE c;
 	CREATE ROLE app;
 	CREATE TABLE told (id serial, is_leader boolean, term bigint, who text);
 	GRANT ALL ON told, told_id_seq TO app;
@@ -82,21 +77,11 @@ ok( $cluster->wait_until(
 is( live($next),
 	join(', ', map { "$_ " . ($_ eq $leader ? 'leader' : 'voter') } sort $leader, $next),
 	'a follower hears the leader');
-is( $cluster->value($next, 'SELECT watcher_state()'),
-	"$next follower $leader 1 0",
-	'an extension knows the same');
-is( $cluster->value($leader, 'SELECT watcher_state()'),
-	"$leader leader $leader 1 1",
-	'on the leader, too');
-is($cluster->value($next, 'SELECT watcher_wait(10)'), 'f', 'it can wait for a change');
 
 my %client = map { $_ => $cluster->client($_) } $cluster->names;
 $_->value('LISTEN raft_leader') foreach values %client;
-my $waiter = $cluster->client($third);
-$waiter->send_query('SELECT watcher_wait(60000)');
 is($cluster->value($leader, "SELECT leader FROM raft_transfer_leadership('$next')"),
 	$next, 'another node becomes leader');
-is($waiter->answer->{rows}[0][0], 't', 'the extension has waited for that');
 is( notified($client{$next}, sub { $_[0]{is_leader} }),
 	"raft_leader $next $next leads in a term",
 	'its sessions are notified');
@@ -111,13 +96,6 @@ ok($cluster->wait_until('the function', sub { told($next) =~ /true$/ }),
 ok($cluster->wait_until('the function', sub { told($leader) =~ /false$/ }),
 	'and on the former one');
 is($cluster->value($next, 'SELECT DISTINCT who FROM told'), 'app', 'as its owner');
-ok( $cluster->wait_until(
-		'the log',
-		sub {
-			slurp_file($cluster->node($next)->logfile) =~
-			  /watcher: node "$next" leads, the leader is "$next"/;
-		}),
-	'and the callback of the extension');
 
 # --- a function that fails, and one that does not end ---
 

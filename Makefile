@@ -70,7 +70,6 @@ OBJS = \
 	src/api/on_leader.o \
 	src/api/positions.o \
 	src/api/propose.o \
-	src/api/quorum.o \
 	src/api/recover.o \
 	src/api/roles.o \
 	src/api/sessions.o \

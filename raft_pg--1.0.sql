@@ -1320,19 +1320,6 @@ CREATE FUNCTION @extschema@.raft_leader() RETURNS text
 COMMENT ON FUNCTION @extschema@.raft_leader()
     IS 'name of the leader; null if none was heard from within the election timeout';
 
-CREATE FUNCTION @extschema@.raft_has_quorum() RETURNS boolean
-    AS 'MODULE_PATHNAME', 'raft_sql_has_quorum' LANGUAGE c;
-COMMENT ON FUNCTION @extschema@.raft_has_quorum()
-    IS 'true while this node is connected with a majority, directly or through the leader; null '
-       'if it does not work, and cannot know';
-
-CREATE FUNCTION @extschema@.raft_live_members(OUT node text, OUT role text, OUT since timestamptz)
-    RETURNS SETOF record
-    AS 'MODULE_PATHNAME', 'raft_sql_live_members' LANGUAGE c;
-COMMENT ON FUNCTION @extschema@.raft_live_members()
-    IS 'members from which this node has heard within the election timeout, and since when it has '
-       'been connected to them; only the leader hears them all';
-
 CREATE FUNCTION raft.member_list(OUT node text, OUT node_id integer, OUT role text,
                                  OUT conninfo text, OUT is_self boolean, OUT is_leader boolean,
                                  OUT change text)
@@ -2027,9 +2014,7 @@ GRANT SELECT ON raft.members, raft.tables,
 GRANT EXECUTE ON FUNCTION raft.member_list(), raft.stat(), raft.stat_replication(), raft.cluster(),
                           raft.own_report(), raft.sessions(), raft.snapshots(), raft.history(),
                           @extschema@.raft_state(), @extschema@.raft_is_leader(),
-                          @extschema@.raft_roles_database(),
-                          @extschema@.raft_leader(), @extschema@.raft_has_quorum(),
-                          @extschema@.raft_live_members()
+                          @extschema@.raft_roles_database(), @extschema@.raft_leader()
     TO pg_monitor;
 GRANT EXECUTE ON FUNCTION @extschema@.raft_check() TO pg_monitor;
 GRANT EXECUTE ON FUNCTION @extschema@.raft_verify(interval) TO pg_stat_scan_tables;

@@ -41,8 +41,6 @@ SELECT raft_skip_undone(1);
 SELECT raft_state();
 SELECT raft_is_leader();
 SELECT raft_leader();
-SELECT raft_has_quorum();
-SELECT raft_live_members();
 SELECT * FROM pg_stat_raft;
 SELECT * FROM pg_stat_raft_replication;
 SELECT * FROM raft.log;

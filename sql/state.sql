@@ -15,8 +15,6 @@ SELECT raft_propose('one') AS first \gset
 
 SELECT node, role, term > 0 AS term, leader, commit_index = last_index AS committed,
        applied_index = last_index AS applied, has_quorum, state, error FROM raft_state();
-SELECT raft_has_quorum();
-SELECT node, role, since <= clock_timestamp() AS since FROM raft_live_members();
 SELECT * FROM raft.members;
 SELECT * FROM pg_stat_raft_replication;
 
@@ -89,7 +87,6 @@ SELECT raft_is_leader(), raft_leader(), has_quorum, state FROM raft_state();
 -- a restart increases boot count and term, and keeps the identity
 SELECT raft_stop();
 SELECT count(*) FROM pg_stat_raft;
-SELECT raft_has_quorum(), count(*) FROM raft_live_members();
 SELECT node, role, term, state FROM raft_state();
 SELECT node, role, reachable, state, reason FROM pg_stat_raft_cluster;
 SELECT node FROM raft_start();

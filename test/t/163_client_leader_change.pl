@@ -53,30 +53,23 @@ sub told
 	  // '';
 }
 
+# The members that a leader has heard from within the election timeout.
 sub live
 {
 	my ($name) = @_;
 	return $cluster->value(
 		$name,
-		q{SELECT string_agg(node || ' ' || role, ', ' ORDER BY node) FROM raft_live_members()
-		WHERE since <= clock_timestamp()}
-	);
+		q{SELECT string_agg(node, ' ' ORDER BY node) FROM pg_stat_raft_replication
+		WHERE clock_timestamp() - last_contact < current_setting('raft_pg.election_timeout')::interval}
+	) // '';
 }
 
 # --- a leader that hands over ---
 
-is($cluster->value($leader, 'SELECT raft_has_quorum()'), 't', 'the leader has a quorum');
-is($cluster->value($next,   'SELECT raft_has_quorum()'), 't', 'a follower knows');
-ok( $cluster->wait_until(
-		'all members',
-		sub {
-			live($leader) eq join ', ',
-			  map { "$_ " . ($_ eq $leader ? 'leader' : 'voter') } $cluster->names;
-		}),
+is($cluster->value($leader, 'SELECT has_quorum FROM raft_state()'), 't', 'the leader has a quorum');
+is($cluster->value($next,   'SELECT has_quorum FROM raft_state()'), 't', 'a follower knows');
+ok($cluster->wait_until('all members', sub { live($leader) eq join ' ', sort $next, $third }),
 	'the leader hears all members');
-is( live($next),
-	join(', ', map { "$_ " . ($_ eq $leader ? 'leader' : 'voter') } sort $leader, $next),
-	'a follower hears the leader');
 
 my %client = map { $_ => $cluster->client($_) } $cluster->names;
 $_->value('LISTEN raft_leader') foreach values %client;
@@ -149,14 +142,15 @@ my $new = $cluster->wait_leader($leader, $third);
 is( notified($client{$new}, sub { $_[0]{is_leader} && $_[0]{leader} eq $new }),
 	"raft_leader $new $new leads in a term",
 	'the sessions of the next one are notified');
-ok($cluster->wait_until('the members', sub { live($new) !~ /\b$next / }),
+ok($cluster->wait_until('the members', sub { live($new) !~ /\b$next\b/ }),
 	'it hears the dead one no longer');
 $cluster->start_again($next);
 ok( $cluster->wait_until('the function', sub { told($next) eq 'false' }),
 	'the function is called on the dead one when it is back');
 ok($cluster->kill9($cluster->others($new)), 'both others die');
 ok( $cluster->wait_until(
-		'the quorum', sub { $cluster->value($new, 'SELECT raft_has_quorum()') eq 'f' }),
+		'the quorum',
+		sub { $cluster->value($new, 'SELECT has_quorum FROM raft_state()') eq 'f' }),
 	'there is no quorum any more');
 
 done_testing();

@@ -191,9 +191,9 @@ if ($version >= 17)
 	ok( $cluster->wait_until(
 			'the streams',
 			sub {
-				my @live = sort map { $client{$_}->value('SELECT count(*) FROM raft_live_members()') }
-				  $cluster->names;
-				$live[0] >= 2 && $live[-1] == 3;
+				my $streams = q{SELECT count(*) FROM pg_stat_raft_replication, raft_state() s
+					WHERE link = 'streaming' AND incoming AND s.has_quorum};
+				!grep { $client{$_}->value($streams) != 2 } $cluster->names;
 			}),
 		'a trigger that notes logins in a replicated table does not keep the members apart');
 	$client{$_}->query('SET raft_pg.local_writes = on; DROP EVENT TRIGGER note_login')

@@ -192,7 +192,7 @@ extern Datum raft_get_aclitem(RaftReader *in);
 extern void raft_put_compression(StringInfo out, Datum value);
 extern Datum raft_compress_again(Datum value, uint32 head);
 
-/* Checks the header of a compressed value.  Returns it in a form that this server can read. */
-extern struct varlena *raft_accept_compressed(struct varlena *value);
+/* Checks the header of a compressed value that has arrived. */
+extern void raft_check_compressed(struct varlena *value);
 
 #endif							/* RAFT_WRITESET_CODEC_H */

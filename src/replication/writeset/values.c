@@ -78,7 +78,8 @@ get_varlena(const char *bytes, Size size, bool is_compressed)
 		return PointerGetDatum(value);
 	}
 	SET_VARSIZE_COMPRESSED(value, size + VARHDRSZ);
-	return PointerGetDatum(raft_accept_compressed(value));
+	raft_check_compressed(value);
+	return PointerGetDatum(value);
 }
 
 static inline Datum

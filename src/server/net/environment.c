@@ -79,6 +79,11 @@ raft_environment(void)
 		appendStringInfoString(&out, ", big-endian");
 	if (ALIGNOF_DOUBLE != 8)
 		appendStringInfo(&out, ", alignment %d", ALIGNOF_DOUBLE);
+
+	/* they also travel compressed, and any client may set default_toast_compression to lz4 */
+#ifndef USE_LZ4
+	appendStringInfoString(&out, ", no LZ4 support");
+#endif
 	return out.data;
 }
 
@@ -120,5 +125,5 @@ raft_environment_check(const char *name, const char *environment)
 			 errmsg("database of Raft node \"%s\" is not compatible with this one", name),
 			 errdetail("It has %s; this one has %s. The same command could have different effects on them.",
 					   environment, ours),
-			 errhint("Create the databases of all members with the same encoding and locale.")));
+			 errhint("Create the databases of all members with the same encoding and locale, on servers that were built alike.")));
 }

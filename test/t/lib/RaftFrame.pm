@@ -17,6 +17,8 @@ package RaftFrame;
 use strict;
 use warnings;
 
+use PostgreSQL::Test::Utils ();
+
 use constant {
 	VERSION  => 2,
 	PREVOTE  => 1,
@@ -28,7 +30,9 @@ use constant {
 	HIGHEST_ID => 4000000000,
 
 	# of the servers that RaftCluster makes
-	ENVIRONMENT => 'encoding UTF8, locale provider "c", collate "c", ctype "c"; replicated database' };
+	ENVIRONMENT => 'encoding UTF8, locale provider "c", collate "c", ctype "c"'
+	  . (PostgreSQL::Test::Utils::check_pg_config('#define USE_LZ4 1') ? '' : ', no LZ4 support')
+	  . '; replicated database' };
 
 # The names of the 64-bit words of each type's body.
 my %body = (

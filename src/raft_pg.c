@@ -52,18 +52,19 @@ close_inboxes(RaftGroup *group)
 }
 
 static const RaftGroupPart log_part = {
-	.pointer = offsetof(RaftGroup, log),.size = raft_log_shmem_size,.init = raft_log_shmem_init
+	.pointer = offsetof(RaftGroup, log),.compute_size = raft_log_shmem_size,
+	.init = raft_log_shmem_init
 };
 static const RaftGroupPart inboxes_part = {
-	.pointer = offsetof(RaftGroup, inboxes),.size = raft_inboxes_shmem_size,
+	.pointer = offsetof(RaftGroup, inboxes),.compute_size = raft_inboxes_shmem_size,
 	.init = raft_inboxes_shmem_init,.node_ended = close_inboxes
 };
 static const RaftGroupPart slots_part = {
-	.pointer = offsetof(RaftGroup, slots),.size = raft_slots_shmem_size,
+	.pointer = offsetof(RaftGroup, slots),.compute_size = raft_slots_shmem_size,
 	.init = raft_slots_shmem_init
 };
 static const RaftGroupPart queue_part = {
-	.pointer = offsetof(RaftGroup, queue),.size = raft_proposals_shmem_size,
+	.pointer = offsetof(RaftGroup, queue),.compute_size = raft_proposals_shmem_size,
 	.init = raft_proposals_shmem_init,.node_ended = raft_proposals_abandon
 };
 

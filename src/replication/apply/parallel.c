@@ -48,12 +48,6 @@ struct RaftParallel
 	pg_atomic_uint64 commit_end;	/* worker: LSN of its commit; 0 = none */
 };
 
-static Size
-shmem_size(void)
-{
-	return sizeof(RaftParallel);
-}
-
 static void
 shmem_init(void *memory)
 {
@@ -65,7 +59,7 @@ shmem_init(void *memory)
 }
 
 const RaftGroupPart raft_parallel_part = {
-	.pointer = offsetof(RaftGroup, parallel),.size = shmem_size,.init = shmem_init
+	.pointer = offsetof(RaftGroup, parallel),.size = sizeof(RaftParallel),.init = shmem_init
 };
 
 static RaftGroup *own_group = NULL;

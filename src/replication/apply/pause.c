@@ -47,12 +47,6 @@ struct RaftPauses
 static RaftPause *own = NULL;
 static RaftGroup *own_group = NULL;
 
-static Size
-shmem_size(void)
-{
-	return sizeof(RaftPauses);
-}
-
 static void
 shmem_init(void *memory)
 {
@@ -61,7 +55,7 @@ shmem_init(void *memory)
 }
 
 const RaftGroupPart raft_pauses_part = {
-	.pointer = offsetof(RaftGroup, pauses),.size = shmem_size,.init = shmem_init
+	.pointer = offsetof(RaftGroup, pauses),.size = sizeof(RaftPauses),.init = shmem_init
 };
 
 /* --- sessions --- */

@@ -58,12 +58,6 @@ struct RaftStatistics
 	Work		work;			/* that the worker has not taken yet */
 };
 
-static Size
-shmem_size(void)
-{
-	return sizeof(RaftStatistics);
-}
-
 static void
 shmem_init(void *memory)
 {
@@ -78,7 +72,7 @@ shmem_reset(RaftGroup *group)
 }
 
 const RaftGroupPart raft_statistics_part = {
-	.pointer = offsetof(RaftGroup, statistics),.size = shmem_size,.init = shmem_init,
+	.pointer = offsetof(RaftGroup, statistics),.size = sizeof(RaftStatistics),.init = shmem_init,
 	.reset = shmem_reset
 };
 

@@ -33,12 +33,6 @@ struct RaftFetched
 static RaftFetched *listed = NULL;
 static uint64 listed_at;
 
-static Size
-shmem_size(void)
-{
-	return sizeof(RaftFetched);
-}
-
 /* The set is not reset for another group: OIDs that mean nothing there are sent to nobody. */
 static void
 shmem_init(void *memory)
@@ -48,7 +42,7 @@ shmem_init(void *memory)
 }
 
 const RaftGroupPart raft_fetched_part = {
-	.pointer = offsetof(RaftGroup, fetched),.size = shmem_size,.init = shmem_init
+	.pointer = offsetof(RaftGroup, fetched),.size = sizeof(RaftFetched),.init = shmem_init
 };
 
 void

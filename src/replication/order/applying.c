@@ -38,12 +38,6 @@ struct RaftApplying
 /* What this process has written to "since". */
 static uint64 own_since = 0;
 
-static Size
-shmem_size(void)
-{
-	return sizeof(RaftApplying);
-}
-
 static void
 shmem_init(void *memory)
 {
@@ -70,8 +64,8 @@ reset(RaftGroup *group)
 }
 
 const RaftGroupPart raft_applying_part = {
-	.pointer = offsetof(RaftGroup, applying),.size = shmem_size,.init = shmem_init,.reset = reset,
-	.applier_ended = raft_applying_end
+	.pointer = offsetof(RaftGroup, applying),.size = sizeof(RaftApplying),.init = shmem_init,
+	.reset = reset,.applier_ended = raft_applying_end
 };
 
 RaftWorkerKind

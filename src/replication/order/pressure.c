@@ -20,12 +20,6 @@ struct RaftPressure
 	ConditionVariable cv;		/* the limit has changed */
 };
 
-static Size
-shmem_size(void)
-{
-	return sizeof(RaftPressure);
-}
-
 static void
 shmem_init(void *memory)
 {
@@ -44,7 +38,7 @@ lift(RaftGroup *group)
 }
 
 const RaftGroupPart raft_pressure_part = {
-	.pointer = offsetof(RaftGroup, pressure),.size = shmem_size,.init = shmem_init,
+	.pointer = offsetof(RaftGroup, pressure),.size = sizeof(RaftPressure),.init = shmem_init,
 	.node_ended = lift
 };
 

@@ -126,8 +126,8 @@ reset(RaftGroup *group)
 
 /* A stopping group is deposed at once: raft_start() may come before its node worker exits. */
 const RaftGroupPart raft_order_part = {
-	.pointer = offsetof(RaftGroup, order),.size = shmem_size,.init = shmem_init,.reset = reset,
-	.stopping = raft_order_depose,.applier_ended = raft_order_end_store,
+	.pointer = offsetof(RaftGroup, order),.compute_size = shmem_size,.init = shmem_init,
+	.reset = reset,.stopping = raft_order_depose,.applier_ended = raft_order_end_store,
 	.node_ended = raft_order_depose
 };
 

@@ -51,7 +51,8 @@ reset(RaftGroup *group)
 }
 
 const RaftGroupPart raft_snapshots_part = {
-	.pointer = offsetof(RaftGroup, snapshots),.size = shmem_size,.init = shmem_init,.reset = reset
+	.pointer = offsetof(RaftGroup, snapshots),.compute_size = shmem_size,.init = shmem_init,
+	.reset = reset
 };
 
 /* --- the last snapshot that was installed --- */

@@ -62,12 +62,6 @@ struct RaftSpool
 
 /* --- shared memory --- */
 
-static Size
-shmem_size(void)
-{
-	return sizeof(RaftSpool);
-}
-
 static void
 shmem_init(void *memory)
 {
@@ -76,7 +70,7 @@ shmem_init(void *memory)
 }
 
 const RaftGroupPart raft_spool_part = {
-	.pointer = offsetof(RaftGroup, spool),.size = shmem_size,.init = shmem_init,
+	.pointer = offsetof(RaftGroup, spool),.size = sizeof(RaftSpool),.init = shmem_init,
 	.reset = raft_spool_close
 };
 

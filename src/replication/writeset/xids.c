@@ -42,12 +42,6 @@ struct RaftXids
 	pg_atomic_uint64 floor;
 };
 
-static Size
-shmem_size(void)
-{
-	return sizeof(RaftXids);
-}
-
 static void
 shmem_init(void *memory)
 {
@@ -65,7 +59,7 @@ reset(RaftGroup *group)
 }
 
 const RaftGroupPart raft_xids_part = {
-	.pointer = offsetof(RaftGroup, xids),.size = shmem_size,.init = shmem_init,.reset = reset
+	.pointer = offsetof(RaftGroup, xids),.size = sizeof(RaftXids),.init = shmem_init,.reset = reset
 };
 
 bool

@@ -16,12 +16,6 @@ struct RaftControl
 	pg_atomic_uint64 shutdown_deadline;
 };
 
-static Size
-shmem_size(void)
-{
-	return sizeof(RaftControl);
-}
-
 static void
 shmem_init(void *memory)
 {
@@ -35,7 +29,7 @@ shmem_init(void *memory)
 }
 
 const RaftGroupPart raft_control_part = {
-	.pointer = offsetof(RaftGroup, control),.size = shmem_size,.init = shmem_init
+	.pointer = offsetof(RaftGroup, control),.size = sizeof(RaftControl),.init = shmem_init
 };
 
 uint32

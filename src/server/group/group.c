@@ -52,13 +52,20 @@ groups_size(void)
 							 mul_size(raft_max_groups, sizeof(RaftGroup))));
 }
 
+/* Returns the bytes that one group needs for this part, which shares no cache line with others. */
+static Size
+part_size(const RaftGroupPart *part)
+{
+	return CACHELINEALIGN(part->compute_size != NULL ? part->compute_size() : part->size);
+}
+
 static Size
 shmem_size(void)
 {
 	Size		per_group = 0;
 
 	for (int i = 0; i < n_group_parts; i++)
-		per_group = add_size(per_group, CACHELINEALIGN(group_parts[i]->size()));
+		per_group = add_size(per_group, part_size(group_parts[i]));
 	per_group = add_size(per_group, published_size());
 	return add_size(CACHELINEALIGN(groups_size()),
 					add_size(PG_CACHE_LINE_SIZE, mul_size(raft_max_groups, per_group)));
@@ -123,7 +130,7 @@ init_group(RaftGroup *group, LWLock *proposal_lock, LWLock *order_lock, char **m
 
 		*(void **) ((char *) group + part->pointer) = *memory;
 		part->init(*memory);
-		*memory += CACHELINEALIGN(part->size());
+		*memory += part_size(part);
 	}
 }
 

@@ -276,7 +276,8 @@ typedef struct RaftGroup
 typedef struct RaftGroupPart
 {
 	Size		pointer;		/* offset in RaftGroup of the pointer to it */
-	Size		(*size) (void);
+	Size		size;			/* in bytes, if that is a constant */
+	Size		(*compute_size) (void); /* otherwise: called once the settings are known */
 	void		(*init) (void *memory);
 
 	/* These may be NULL.  All but the last are called with the lock of all groups held. */

@@ -28,12 +28,6 @@ struct RaftHistory
 	Place		places[HISTORY_ITEMS];
 };
 
-static Size
-shmem_size(void)
-{
-	return sizeof(RaftHistory);
-}
-
 static void
 shmem_init(void *memory)
 {
@@ -52,7 +46,8 @@ reset(RaftGroup *group)
 }
 
 const RaftGroupPart raft_history_part = {
-	.pointer = offsetof(RaftGroup, history),.size = shmem_size,.init = shmem_init,.reset = reset
+	.pointer = offsetof(RaftGroup, history),.size = sizeof(RaftHistory),.init = shmem_init,
+	.reset = reset
 };
 
 void

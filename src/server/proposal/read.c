@@ -38,12 +38,6 @@ struct RaftReadState
 
 #define IS_WANTED	UINT64CONST(1)
 
-static Size
-shmem_size(void)
-{
-	return sizeof(RaftReadState);
-}
-
 static void
 shmem_init(void *memory)
 {
@@ -74,8 +68,8 @@ wake_readers(RaftGroup *group)
 }
 
 const RaftGroupPart raft_reads_part = {
-	.pointer = offsetof(RaftGroup, reads),.size = shmem_size,.init = shmem_init,.reset = reset,
-	.stopping = wake_readers,.node_ended = raft_reads_withdraw_lease
+	.pointer = offsetof(RaftGroup, reads),.size = sizeof(RaftReadState),.init = shmem_init,
+	.reset = reset,.stopping = wake_readers,.node_ended = raft_reads_withdraw_lease
 };
 
 /* --- node worker --- */

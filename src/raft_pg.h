@@ -46,6 +46,18 @@ extern RaftTime raft_deadline_in(long timeout_ms);
 /* Timeout for WaitLatch(): milliseconds until the deadline, 0 if it has passed, -1 for none. */
 extern long raft_remaining_ms(RaftTime deadline);
 
+/*
+ * Returns the wait event that pg_stat_activity shows under this name, which must be a string
+ * constant.  Before PostgreSQL 17 all names give the event "Extension".
+ */
+extern uint32 raft_wait_event(const char *name);
+
+/*
+ * Waits until this process's latch is set, or for timeout_ms (-1 = forever), and resets the latch.
+ * Exits if the postmaster has died.  The caller must handle interrupts.
+ */
+extern void raft_wait_latch(long timeout_ms, uint32 wait_event);
+
 /* Converts an SQLSTATE of five characters. */
 static inline int
 raft_sqlstate(const char *state)

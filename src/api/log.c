@@ -27,7 +27,7 @@ static bool
 wait_until_done(RaftGroup *group, bool (*is_done) (RaftGroup *group, uint32 what), uint32 what,
 				RaftTime deadline)
 {
-	uint32		wait_event = raft_wait_event_new("RaftLogChange");
+	uint32		wait_event = raft_wait_event("RaftLogChange");
 	bool		done;
 
 	ConditionVariablePrepareToSleep(&group->state_cv);

@@ -204,7 +204,7 @@ errdetail_loss(void)
 static RaftIndex
 await_decision(RaftGroup *group, RaftIndex skipped, RaftProposalResult *decision, RaftTime deadline)
 {
-	uint32		wait_event = raft_wait_event_new("RaftProposalApplier");
+	uint32		wait_event = raft_wait_event("RaftProposalApplier");
 	RaftApplierStatus applier;
 
 	ConditionVariablePrepareToSleep(&group->applied_cv);

@@ -81,7 +81,7 @@ report_late(RaftGroup *group, RaftNodeId successor)
 static void
 await_transfer(RaftGroup *group, RaftNodeId successor, RaftTime deadline)
 {
-	uint32		wait_event = raft_wait_event_new("RaftTransfer");
+	uint32		wait_event = raft_wait_event("RaftTransfer");
 
 	ConditionVariablePrepareToSleep(&group->state_cv);
 	while (raft_transfer_wanted(group) == successor)

@@ -211,14 +211,9 @@ notify_function(RaftGroup *group, const NodeState *state)
 static void
 await_applier(RaftGroup *group)
 {
-	static uint32 wait_event = 0;
-
-	if (wait_event == 0)
-		wait_event = raft_wait_event_new("RaftNotifierApplied");
 	ConditionVariablePrepareToSleep(&group->applied_cv);
 	if (!raft_group_has_caught_up(group))
-		(void) WaitLatch(MyLatch, WL_LATCH_SET | WL_EXIT_ON_PM_DEATH, 0, wait_event);
-	ResetLatch(MyLatch);
+		raft_wait_latch(-1, raft_wait_event("RaftNotifierApplied"));
 	ConditionVariableCancelSleep();
 }
 
@@ -261,15 +256,9 @@ handle_error(RaftGroup *group, bool is_outdated, Progress *progress, MemoryConte
 static void
 pause_after_error(Progress *progress)
 {
-	static uint32 wait_event = 0;
-
-	if (wait_event == 0)
-		wait_event = raft_wait_event_new("RaftNotifierRetry");
 	progress->pause_ms = progress->pause_ms == 0 ? FIRST_PAUSE_MS
 		: Min(progress->pause_ms * 2, LONGEST_PAUSE_MS);
-	(void) WaitLatch(MyLatch, WL_LATCH_SET | WL_TIMEOUT | WL_EXIT_ON_PM_DEATH, progress->pause_ms,
-					 wait_event);
-	ResetLatch(MyLatch);
+	raft_wait_latch(progress->pause_ms, raft_wait_event("RaftNotifierRetry"));
 }
 
 /* Announces the current state. */

@@ -182,7 +182,7 @@ handle_sigterm(int signo)
 static void
 await_leadership(void)
 {
-	uint32		wait_event = raft_wait_event_new("RaftAwaitLeadership");
+	uint32		wait_event = raft_wait_event("RaftAwaitLeadership");
 	struct sigaction ours = {.sa_handler = handle_sigterm,.sa_flags = SA_RESTART};
 	struct sigaction theirs;
 

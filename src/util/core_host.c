@@ -2,7 +2,7 @@
  *
  * core_host.c
  *	  What the core requires of its host: a clock, a checksum, and a way to stop
- *	  when it reaches an impossible state.
+ *	  when it reaches an impossible state.  Also deadlines on that clock, and waiting for them.
  *
  *-------------------------------------------------------------------------
  */
@@ -11,8 +11,11 @@
 #include <limits.h>
 #include <time.h>
 
+#include "miscadmin.h"
 #include "port/pg_bswap.h"
 #include "port/pg_crc32c.h"
+#include "storage/latch.h"
+#include "utils/wait_event.h"
 
 RaftTime
 raft_now(void)
@@ -55,6 +58,36 @@ raft_remaining_ms(RaftTime deadline)
 		return 0;
 	/* round up, so that a process that sleeps this long finds the deadline passed */
 	return (long) Min((deadline - now + 999) / 1000, (RaftTime) INT_MAX);
+}
+
+/*
+ * WaitEventExtensionNew() takes a lock and searches a shared hash table, which is too slow for each
+ * commit.  So we remember its results by the address of the name.
+ */
+uint32
+raft_wait_event(const char *name)
+{
+	static const char *names[64];
+	static uint32 events[lengthof(names)];
+	size_t		i = 0;
+
+	while (i < lengthof(names) - 1 && names[i] != NULL && names[i] != name)
+		i++;
+	if (names[i] != name)
+	{
+		events[i] = raft_wait_event_new(name);
+		names[i] = name;
+	}
+	return events[i];
+}
+
+void
+raft_wait_latch(long timeout_ms, uint32 wait_event)
+{
+	int			events = WL_LATCH_SET | WL_EXIT_ON_PM_DEATH | (timeout_ms < 0 ? 0 : WL_TIMEOUT);
+
+	(void) WaitLatch(MyLatch, events, timeout_ms, wait_event);
+	ResetLatch(MyLatch);
 }
 
 /*

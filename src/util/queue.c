@@ -146,11 +146,7 @@ raft_queue_publish(RaftQueue *queue)
 bool
 raft_queue_await_room(RaftQueue *queue, Size size, RaftTime deadline)
 {
-	static uint32 wait_event = 0;
 	bool		in_time = true;
-
-	if (wait_event == 0)
-		wait_event = raft_wait_event_new("RaftProposalQueue");
 
 	ConditionVariablePrepareToSleep(&queue->room_cv);
 	while (queue->open && in_time && raft_queue_used(queue) + 2 * ITEM_TOTAL(size) > queue->size)
@@ -160,7 +156,8 @@ raft_queue_await_room(RaftQueue *queue, Size size, RaftTime deadline)
 		if (timeout == 0)
 			in_time = false;
 		else
-			ConditionVariableTimedSleep(&queue->room_cv, timeout, wait_event);
+			ConditionVariableTimedSleep(&queue->room_cv, timeout,
+										raft_wait_event("RaftProposalQueue"));
 	}
 	ConditionVariableCancelSleep();
 	return in_time;

@@ -38,14 +38,8 @@ handle_signals(void)
 static void
 wait_for_request(void)
 {
-	static uint32 wait_event = 0;
-
-	if (wait_event == 0)
-		wait_event = raft_wait_event_new("RaftFlusherMain");
-
 	pgstat_report_wal(false);
-	(void) WaitLatch(MyLatch, WL_LATCH_SET | WL_EXIT_ON_PM_DEATH, -1, wait_event);
-	ResetLatch(MyLatch);
+	raft_wait_latch(-1, raft_wait_event("RaftFlusherMain"));
 }
 
 void

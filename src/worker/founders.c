@@ -290,9 +290,7 @@ await_news(RaftGroup *group, uint32 seen, long delay_ms)
 
 	while (raft_group_news(group) == seen && raft_now() < deadline)
 	{
-		(void) WaitLatch(MyLatch, WL_LATCH_SET | WL_TIMEOUT | WL_EXIT_ON_PM_DEATH,
-						 raft_remaining_ms(deadline), raft_wait_event_new("RaftAskMembers"));
-		ResetLatch(MyLatch);
+		raft_wait_latch(raft_remaining_ms(deadline), raft_wait_event("RaftAskMembers"));
 		CHECK_FOR_INTERRUPTS();
 	}
 }

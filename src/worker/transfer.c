@@ -126,5 +126,5 @@ raft_node_resign(RaftNode *node)
 	while (node->successor != 0 && !raft_peer_is_flushed(node->peers, node->successor) &&
 		   raft_remaining_ms(deadline) != 0)
 		(void) raft_peers_wait(node->peers, raft_remaining_ms(deadline),
-							   raft_wait_event_new("RaftHandOver"));
+							   raft_wait_event("RaftHandOver"));
 }

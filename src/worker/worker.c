@@ -291,8 +291,6 @@ tick(RaftNode *node)
 static void
 wait_for_work(RaftNode *node)
 {
-	static uint32 wait_event = 0;
-
 	/* has_proposals() costs a memory barrier, and can begin a delay: ask before the deadlines */
 	bool		has_work = node->frames_left || node->n_unreachable > 0 ||
 		node->deadline <= node->now || has_proposals(node);
@@ -300,9 +298,6 @@ wait_for_work(RaftNode *node)
 	RaftTime	deadline = Min(node->deadline, raft_pace_deadline(node));
 	RaftTime	read_at = raft_node_read_at(node);
 	long		timeout_ms;
-
-	if (wait_event == 0)
-		wait_event = raft_wait_event_new("RaftNodeMain");
 
 	if (node->watch_at != 0)
 		deadline = Min(deadline, node->watch_at);
@@ -317,7 +312,7 @@ wait_for_work(RaftNode *node)
 
 	if (node->published.lease_until != 0)
 		raft_reads_offer_lease(node->group, node->published.lease_until, node->published.commit);
-	(void) raft_peers_wait(node->peers, timeout_ms, wait_event);
+	(void) raft_peers_wait(node->peers, timeout_ms, raft_wait_event("RaftNodeMain"));
 	raft_reads_withdraw_lease(node->group);
 }
 

@@ -134,7 +134,7 @@ await_fence(RaftGroup *group)
 		return;
 	ConditionVariablePrepareToSleep(&group->state_cv);
 	while (raft_order_fence(group) == RAFT_FENCE_RAISED)
-		ConditionVariableSleep(&group->state_cv, raft_wait_event_new("RaftAdoption"));
+		ConditionVariableSleep(&group->state_cv, raft_wait_event("RaftAdoption"));
 	ConditionVariableCancelSleep();
 }
 

@@ -558,7 +558,7 @@ attach_to_group(Oid database)
 	{
 		if (state == RAFT_GROUP_FREE)
 			proc_exit(0);
-		ConditionVariableSleep(&group->state_cv, raft_wait_event_new("RaftApplierStart"));
+		ConditionVariableSleep(&group->state_cv, raft_wait_event("RaftApplierStart"));
 	}
 	ConditionVariableCancelSleep();
 	return group;
@@ -586,7 +586,7 @@ next_timeout(const Applier *applier)
 static void
 applier_loop(Applier *applier)
 {
-	uint32		wait_event = raft_wait_event_new("RaftApplierMain");
+	uint32		wait_event = raft_wait_event("RaftApplierMain");
 	ErrorContextCallback context = {.callback = raft_group_error_context,.arg = applier->group};
 
 	context.previous = error_context_stack;

@@ -67,7 +67,7 @@ maintenance_body(void *arg)
 			raft_group_set_maintenance_made(group, wanted);
 		else if (raft_group_maintenance_wanted(group) == wanted)
 			(void) WaitLatch(MyLatch, WL_LATCH_SET | WL_TIMEOUT | WL_EXIT_ON_PM_DEATH, timeout,
-							 raft_wait_event_new("RaftMaintenanceRetry"));
+							 raft_wait_event("RaftMaintenanceRetry"));
 	}
 	proc_exit(0);
 }

@@ -230,7 +230,7 @@ await_chunk(uint32 number)
 		if (run.targets.continued == NULL)
 			raft_targets_close(&run.targets);	/* their pins would block VACUUM */
 		(void) WaitLatch(MyLatch, WL_LATCH_SET | WL_TIMEOUT | WL_EXIT_ON_PM_DEATH,
-						 raft_remaining_ms(deadline), raft_wait_event_new("RaftParallelApplier"));
+						 raft_remaining_ms(deadline), raft_wait_event("RaftParallelApplier"));
 	}
 	pg_read_barrier();
 	AcceptInvalidationMessages();	/* the rows may have a new label of an enum */

@@ -146,7 +146,7 @@ check_waiting(const RaftPause *pause, const RaftApplierStatus *applier, RaftTerm
 RaftIndex
 raft_pause_await(RaftGroup *group, RaftTerm term, RaftTime deadline)
 {
-	uint32		wait_event = raft_wait_event_new("RaftPause");
+	uint32		wait_event = raft_wait_event("RaftPause");
 	RaftPause	pause;
 
 	if (own == NULL || own_group != group)
@@ -210,7 +210,7 @@ change_requested(RaftGroup *group, uint64 number, RaftPauseState state, RaftInde
 void
 raft_pause(RaftGroup *group, uint64 number, RaftIndex index)
 {
-	uint32		wait_event = raft_wait_event_new("RaftPaused");
+	uint32		wait_event = raft_wait_event("RaftPaused");
 	RaftTime	deadline = raft_deadline_in(MAX_PAUSE_MS);
 
 	change_requested(group, number, RAFT_PAUSE_ACTIVE, index);

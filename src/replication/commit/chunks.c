@@ -190,8 +190,7 @@ propose(const Sender *sender)
 		raft_group_wake_node(sender->group);
 		while (!raft_slot_is_settled(slots))
 		{
-			(void) WaitLatch(MyLatch, WL_LATCH_SET | WL_EXIT_ON_PM_DEATH, -1, sender->wait_event);
-			ResetLatch(MyLatch);
+			raft_wait_latch(-1, sender->wait_event);
 			CHECK_FOR_INTERRUPTS();
 		}
 	}
@@ -220,9 +219,7 @@ place(const Sender *sender)
 			raft_refuse_transaction("The node worker of this server has exited.");
 		if (raft_remaining_ms(deadline) == 0)
 			raft_proposal_check(sender->group, &result);
-		(void) WaitLatch(MyLatch, WL_LATCH_SET | WL_TIMEOUT | WL_EXIT_ON_PM_DEATH, FULL_LOG_MS,
-						 sender->wait_event);
-		ResetLatch(MyLatch);
+		raft_wait_latch(FULL_LOG_MS, sender->wait_event);
 		CHECK_FOR_INTERRUPTS();
 	}
 }
@@ -278,7 +275,7 @@ begin_sending(void)
 	sender->lead = Max(sender->window, status.log_capacity / LEAD_SHARE / sender->chunk_size);
 	sender->indexes = palloc(sizeof(RaftIndex) * sender->lead);
 	sender->waits_for_all = true;
-	sender->wait_event = raft_wait_event_new("RaftCommitChunks");
+	sender->wait_event = raft_wait_event("RaftCommitChunks");
 	initStringInfo(&sender->data);
 	MemoryContextSwitchTo(context);
 	return sender;

@@ -229,21 +229,6 @@ end_wait(RaftGroup *group, const char *reason)
 			 errhint("Check whether the transaction committed before you retry it.")));
 }
 
-/* What the session waits for: a majority, or only for earlier entries. */
-static uint32
-commit_wait_event(bool needs_quorum)
-{
-	static uint32 quorum = 0;
-	static uint32 order = 0;
-
-	if (quorum == 0)
-	{
-		quorum = raft_wait_event_new("RaftCommitQuorum");
-		order = raft_wait_event_new("RaftCommitOrder");
-	}
-	return needs_quorum ? quorum : order;
-}
-
 /*
  * Waits until this transaction is next in the commit order.  A cancel or termination gets a
  * definite answer, if there is one within two election timeouts.  The wait for a majority ends after
@@ -284,10 +269,8 @@ await_commit_order(RaftGroup *group, RaftApplied *applied)
 					 "The statement was canceled.");
 
 		timeout = raft_waiting_look(timeout, &look_ms);
-		(void) WaitLatch(MyLatch,
-						 WL_LATCH_SET | WL_EXIT_ON_PM_DEATH | (timeout >= 0 ? WL_TIMEOUT : 0),
-						 timeout, commit_wait_event(needs_quorum));
-		ResetLatch(MyLatch);
+		raft_wait_latch(timeout,
+						raft_wait_event(needs_quorum ? "RaftCommitQuorum" : "RaftCommitOrder"));
 		if (ProcSignalBarrierPending)
 			ProcessProcSignalBarrier();
 	}

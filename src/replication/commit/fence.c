@@ -100,7 +100,7 @@ may_lead(RaftGroup *group)
 static void
 await_lifted(RaftGroup *group)
 {
-	uint32		wait_event = raft_wait_event_new("RaftCommitFence");
+	uint32		wait_event = raft_wait_event("RaftCommitFence");
 	RaftTime	deadline = raft_deadline_in(raft_propose_timeout_ms);
 	long		timeout;
 

@@ -154,7 +154,7 @@ await_builder(RaftGroup *group, Oid root)
 			break;
 		check_prospects(group, unbuilt, raft_now() - start);
 		(void) ConditionVariableTimedSleep(&group->state_cv, timeout,
-										   raft_wait_event_new("RaftIndexBuild"));
+										   raft_wait_event("RaftIndexBuild"));
 	}
 	ConditionVariableCancelSleep();
 }

@@ -183,7 +183,7 @@ release_at_exit(int code, Datum arg)
 void
 raft_applying_acquire(RaftGroup *group)
 {
-	uint32		wait_event = raft_wait_event_new("RaftSnapshotApplier");
+	uint32		wait_event = raft_wait_event("RaftSnapshotApplier");
 
 	before_shmem_exit(release_at_exit, PointerGetDatum(group));
 	pg_atomic_write_u32(&group->applying->worker, RAFT_APPLYING_WANTED);

@@ -79,7 +79,7 @@ remaining_ms(RaftPressure *pressure, uint64 ticket, RaftTime latest)
 static void
 await_turn(RaftPressure *pressure, uint64 ticket, RaftTime latest)
 {
-	uint32		wait_event = raft_wait_event_new("RaftReplayLag");
+	uint32		wait_event = raft_wait_event("RaftReplayLag");
 	long		timeout;
 
 	ConditionVariablePrepareToSleep(&pressure->cv);

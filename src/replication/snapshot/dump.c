@@ -147,7 +147,7 @@ check_progress(void)
 static bool
 wait_for_output(int output, RaftTime deadline)
 {
-	uint32		wait_event = raft_wait_event_new("RaftSnapshotDefinitions");
+	uint32		wait_event = raft_wait_event("RaftSnapshotDefinitions");
 	int			events = WL_LATCH_SET | WL_EXIT_ON_PM_DEATH | WL_SOCKET_READABLE |
 		(deadline != 0 ? WL_TIMEOUT : 0);
 	int			occurred = WaitLatchOrSocket(MyLatch, events, output, raft_remaining_ms(deadline),

@@ -276,7 +276,7 @@ raft_installed_publish(RaftGroup *group, const RaftInstalled *installed)
 static void
 await_log(RaftGroup *group, RaftIndex index)
 {
-	uint32		wait_event = raft_wait_event_new("RaftSnapshotLog");
+	uint32		wait_event = raft_wait_event("RaftSnapshotLog");
 	RaftIndex	ready = 0;
 	RaftTime	deadline = raft_deadline_in(LOG_PATIENCE_MS);
 
@@ -289,9 +289,7 @@ await_log(RaftGroup *group, RaftIndex index)
 		ready = reached;
 		if (ready >= index || raft_now() >= deadline)
 			return;
-		(void) WaitLatch(MyLatch, WL_LATCH_SET | WL_TIMEOUT | WL_EXIT_ON_PM_DEATH,
-						 raft_remaining_ms(deadline), wait_event);
-		ResetLatch(MyLatch);
+		raft_wait_latch(raft_remaining_ms(deadline), wait_event);
 		CHECK_FOR_INTERRUPTS();
 	}
 }

@@ -75,14 +75,11 @@ has_state(const PGresult *result, int code)
 static void
 wait_for_bytes(void)
 {
-	static uint32 wait_event = 0;
 	WaitEvent	occurred;
 
 	raft_assert(INTERRUPTS_CAN_BE_PROCESSED());
-	if (wait_event == 0)
-		wait_event = raft_wait_event_new("RaftSnapshotSource");
 	if (WaitEventSetWait(events, raft_snapshot_timeout_ms > 0 ? raft_snapshot_timeout_ms : -1,
-						 &occurred, 1, wait_event) == 0)
+						 &occurred, 1, raft_wait_event("RaftSnapshotSource")) == 0)
 		ereport(ERROR,
 				(errcode(ERRCODE_CONNECTION_FAILURE),
 				 errmsg("node \"%s\" has sent nothing for %d ms", remote_name,

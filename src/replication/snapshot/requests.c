@@ -176,7 +176,7 @@ check_snapshot_worker(RaftGroup *group, uint64 request, RaftTime deadline)
 static void
 await_finished(RaftGroup *group, uint64 request)
 {
-	uint32		wait_event = raft_wait_event_new("RaftSnapshot");
+	uint32		wait_event = raft_wait_event("RaftSnapshot");
 	RaftTime	deadline = raft_deadline_in(START_MS);
 
 	ConditionVariablePrepareToSleep(&group->applied_cv);

@@ -247,7 +247,7 @@ stored_index(void)
 static void
 await_stored(RaftGroup *group, RaftIndex least, long timeout_ms)
 {
-	uint32		wait_event = raft_wait_event_new("RaftSnapshotOffer");
+	uint32		wait_event = raft_wait_event("RaftSnapshotOffer");
 	RaftTime	deadline = raft_deadline_in(timeout_ms);
 	RaftIndex	stored;
 
@@ -568,7 +568,7 @@ await_committed(RaftGroup *group, RaftIndex index, RaftTime deadline)
 		occurred = WaitLatchOrSocket(MyLatch, events,
 									 MyProcPort != NULL ? MyProcPort->sock : PGINVALID_SOCKET,
 									 raft_remaining_ms(deadline),
-									 raft_wait_event_new("RaftSnapshotEntries"));
+									 raft_wait_event("RaftSnapshotEntries"));
 		if (occurred & WL_SOCKET_READABLE)
 			proc_exit(0);
 		ResetLatch(MyLatch);

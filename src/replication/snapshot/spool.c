@@ -124,7 +124,7 @@ await_spooler_gone(RaftGroup *group)
 {
 	ConditionVariablePrepareToSleep(&group->state_cv);
 	while (raft_group_worker_pid(group, RAFT_WORKER_SPOOLER) != 0)
-		ConditionVariableSleep(&group->state_cv, raft_wait_event_new("RaftSnapshotSpooler"));
+		ConditionVariableSleep(&group->state_cv, raft_wait_event("RaftSnapshotSpooler"));
 	ConditionVariableCancelSleep();
 }
 

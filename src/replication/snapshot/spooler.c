@@ -156,9 +156,7 @@ spooler_body(void *arg)
 	{
 		raft_worker_end_if_asked();
 		raft_handle_interrupts();
-		(void) WaitLatch(MyLatch, WL_LATCH_SET | WL_EXIT_ON_PM_DEATH, -1,
-						 raft_wait_event_new("RaftSpoolerEnd"));
-		ResetLatch(MyLatch);
+		raft_wait_latch(-1, raft_wait_event("RaftSpoolerEnd"));
 	}
 }
 

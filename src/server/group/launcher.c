@@ -583,7 +583,7 @@ watch_groups(void)
 static void
 launcher_body(void *arg)
 {
-	uint32		wait_event = raft_wait_event_new("RaftLauncherMain");
+	uint32		wait_event = raft_wait_event("RaftLauncherMain");
 
 	all_groups = MemoryContextAllocZero(TopMemoryContext,
 									   raft_shared->n_groups * sizeof(GroupWorkers));
@@ -603,10 +603,7 @@ launcher_body(void *arg)
 		pgstat_report_stat(false);
 
 		timeout = raft_remaining_ms(next_wakeup);
-		(void) WaitLatch(MyLatch,
-						 WL_LATCH_SET | WL_EXIT_ON_PM_DEATH | (timeout >= 0 ? WL_TIMEOUT : 0),
-						 timeout, wait_event);
-		ResetLatch(MyLatch);
+		raft_wait_latch(timeout, wait_event);
 	}
 }
 

@@ -301,11 +301,8 @@ raft_group_stop_for_drop(Oid database)
 	ConditionVariablePrepareToSleep(&group->state_cv);
 	while (!workers_gone(group))
 	{
-		static uint32 wait_event = 0;
-
-		if (wait_event == 0)
-			wait_event = raft_wait_event_new("RaftStopWorkers");
-		if (ConditionVariableTimedSleep(&group->state_cv, STOP_RESIGNAL_MS, wait_event))
+		if (ConditionVariableTimedSleep(&group->state_cv, STOP_RESIGNAL_MS,
+										raft_wait_event("RaftStopWorkers")))
 			(void) raft_group_terminate_workers(group);
 	}
 	ConditionVariableCancelSleep();

@@ -248,7 +248,7 @@ raft_group_await_adopted(RaftGroup *group, RaftTime deadline)
 					 errmsg("node \"%s\" is still adopting its database", group->node_name),
 					 errhint("It waits for older transactions: see \"raft_pg adopter\" in pg_stat_activity there.")));
 		ConditionVariableTimedSleep(&group->applied_cv, timeout,
-									raft_wait_event_new("RaftAdoption"));
+									raft_wait_event("RaftAdoption"));
 	}
 	ConditionVariableCancelSleep();
 }

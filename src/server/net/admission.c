@@ -75,17 +75,12 @@ is_our_log(const RaftGroup *group, uint64 intro)
 static void
 wait_for_guess(void)
 {
-	static uint32 wait_event = 0;
 	RaftTime	deadline = raft_deadline_in(Min(GUESS_COST_MS, raft_connect_timeout_ms / 2));
 	long		left;
 
-	if (wait_event == 0)
-		wait_event = raft_wait_event_new("RaftStreamRefusal");
 	while ((left = raft_remaining_ms(deadline)) > 0)
 	{
-		(void) WaitLatch(MyLatch, WL_LATCH_SET | WL_TIMEOUT | WL_EXIT_ON_PM_DEATH, left,
-						 wait_event);
-		ResetLatch(MyLatch);
+		raft_wait_latch(left, raft_wait_event("RaftStreamRefusal"));
 		CHECK_FOR_INTERRUPTS();
 	}
 }

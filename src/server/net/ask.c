@@ -378,12 +378,8 @@ wait_once(Asking *asking, long timeout_ms, uint32 wait_event)
 static void
 ask_until(Asking *asking, int timeout_ms)
 {
-	static uint32 wait_event = 0;
 	RaftTime	deadline = raft_now() + (RaftTime) timeout_ms * 1000;
 	RaftTime	now;
-
-	if (wait_event == 0)
-		wait_event = raft_wait_event_new("RaftAskMembers");
 
 	for (int i = 0; i < asking->n; i++)
 	{
@@ -397,7 +393,8 @@ ask_until(Asking *asking, int timeout_ms)
 			begin(asking, question);
 	}
 	while ((now = raft_now()) < deadline &&
-		   wait_once(asking, (long) ((deadline - now + 999) / 1000), wait_event))
+		   wait_once(asking, (long) ((deadline - now + 999) / 1000),
+					 raft_wait_event("RaftAskMembers")))
 		;
 	for (int i = 0; i < asking->n; i++)
 	{

@@ -162,23 +162,13 @@ receive(RaftStream *stream)
 	raft_stream_end_session(stream);
 }
 
-static uint32
-stream_wait_event(void)
-{
-	static uint32 event = 0;
-
-	if (event == 0)
-		event = raft_wait_event_new("RaftStream");
-	return event;
-}
-
 static void
 wait_for_bytes(long timeout_ms)
 {
 	WaitEvent	event;
 
 	ModifyWaitEvent(FeBeWaitSet, FeBeWaitSetSocketPos, WL_SOCKET_READABLE, NULL);
-	if (WaitEventSetWait(FeBeWaitSet, timeout_ms, &event, 1, stream_wait_event()) == 1 &&
+	if (WaitEventSetWait(FeBeWaitSet, timeout_ms, &event, 1, raft_wait_event("RaftStream")) == 1 &&
 		(event.events & WL_POSTMASTER_DEATH))
 		proc_exit(1);
 }
@@ -270,7 +260,7 @@ stream_loop(RaftStream *stream)
 		if (delivery == RAFT_DELIVERY_STUCK)
 			(void) WaitLatch(MyLatch,
 							 WL_LATCH_SET | WL_EXIT_ON_PM_DEATH | (timeout_ms < 0 ? 0 : WL_TIMEOUT),
-							 timeout_ms, stream_wait_event());
+							 timeout_ms, raft_wait_event("RaftStream"));
 		else if (!receive(stream))
 			wait_for_bytes(check_silence(stream, timeout_ms));
 	}

@@ -299,7 +299,7 @@ compose(const Active *active, RaftMemberRequests *requests, RaftMembers *next)
 static bool
 await_other_config(RaftGroup *group, uint64 version, RaftTime deadline)
 {
-	uint32		wait_event = raft_wait_event_new("RaftMembers");
+	uint32		wait_event = raft_wait_event("RaftMembers");
 	bool		changed;
 
 	ConditionVariablePrepareToSleep(&group->state_cv);
@@ -463,7 +463,7 @@ is_running(RaftGroup *group)
 static Verdict
 await_verdict(RaftGroup *group, const RaftMemberRequests *requests, RaftTime deadline)
 {
-	uint32		wait_event = raft_wait_event_new("RaftMembers");
+	uint32		wait_event = raft_wait_event("RaftMembers");
 	Verdict		verdict;
 
 	ConditionVariablePrepareToSleep(&group->state_cv);

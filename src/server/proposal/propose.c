@@ -70,12 +70,8 @@ may_forward(const Proposal *proposal)
 static bool
 await_leader(RaftGroup *group, bool forward, RaftTime deadline, RaftProposalResult *result)
 {
-	static uint32 wait_event = 0;
 	RaftNodeId	leader = raft_group_leader(group);
 	RaftOutcome outcome = RAFT_OUTCOME_PENDING;
-
-	if (wait_event == 0)
-		wait_event = raft_wait_event_new("RaftLeader");
 
 	if (leader == 0)
 	{
@@ -95,7 +91,7 @@ await_leader(RaftGroup *group, bool forward, RaftTime deadline, RaftProposalResu
 		if (outcome != RAFT_OUTCOME_PENDING)
 			break;
 
-		ConditionVariableTimedSleep(&group->state_cv, timeout, wait_event);
+		ConditionVariableTimedSleep(&group->state_cv, timeout, raft_wait_event("RaftLeader"));
 	}
 	ConditionVariableCancelSleep();
 
@@ -131,21 +127,13 @@ end_session(RaftGroup *group)
 static uint32
 outcome_wait_event(RaftGroup *group)
 {
-	static uint32 place = 0;
-	static uint32 quorum = 0;
-	static uint32 applier = 0;
 	RaftIndex	index;
 	RaftTerm	term;
 
-	if (place == 0)
-	{
-		place = raft_wait_event_new("RaftProposalPlace");
-		quorum = raft_wait_event_new("RaftProposalQuorum");
-		applier = raft_wait_event_new("RaftProposalApplier");
-	}
 	if (!raft_slot_place(group->slots, raft_my_backend_slot(), &index, &term))
-		return place;
-	return index <= raft_group_ready(group) ? applier : quorum;
+		return raft_wait_event("RaftProposalPlace");
+	return raft_wait_event(index <= raft_group_ready(group) ?
+						   "RaftProposalApplier" : "RaftProposalQuorum");
 }
 
 /* Messages may be lost, so a command that does not arrive in our log is forwarded again. */
@@ -191,10 +179,7 @@ await_outcome(RaftGroup *group, const Proposal *proposal)
 			timeout = shorter(timeout, raft_remaining_ms(resend_at));
 
 		timeout = raft_waiting_look(timeout, &look_ms);
-		(void) WaitLatch(MyLatch,
-						 WL_LATCH_SET | WL_EXIT_ON_PM_DEATH | (timeout >= 0 ? WL_TIMEOUT : 0),
-						 timeout, outcome_wait_event(group));
-		ResetLatch(MyLatch);
+		raft_wait_latch(timeout, outcome_wait_event(group));
 		raft_injection_point("awaiting");
 		if (ProcDiePending && INTERRUPTS_CAN_BE_PROCESSED())
 			end_session(group);

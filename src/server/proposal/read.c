@@ -203,7 +203,7 @@ await(RaftGroup *group, uint64 (*number) (RaftGroup *), uint64 goal, ConditionVa
 static bool
 await_applied(RaftGroup *group, RaftIndex index, RaftTime deadline, bool must_run)
 {
-	uint32		wait_event = raft_wait_event_new("RaftApplied");
+	uint32		wait_event = raft_wait_event("RaftApplied");
 	volatile bool applied = false;
 
 	if (raft_group_visible(group) >= index && group->database == MyDatabaseId)
@@ -246,7 +246,7 @@ has_lease(RaftGroup *group)
 static RaftIndex
 ask(RaftGroup *group, RaftTime deadline, bool must_run)
 {
-	uint32		wait_event = raft_wait_event_new("RaftRead");
+	uint32		wait_event = raft_wait_event("RaftRead");
 	volatile bool answered = false;
 	uint64		number = want_read(group);
 

@@ -100,7 +100,7 @@ raft_check_answer(const RaftAnswer *answer, const char *what)
 static Datum
 parse_answer(const RaftAnswer *answer, int column, PGFunction input)
 {
-	return DirectFunctionCall1(input, CStringGetDatum(raft_answer_text(answer, 0, column)));
+	return DirectFunctionCall1(input, CStringGetDatum(raft_answer_text(answer, column)));
 }
 
 static void
@@ -150,16 +150,16 @@ raft_join(const char *node, const char *role, const char *join_to, const char *c
 					(errcode(ERRCODE_CANNOT_CONNECT_NOW),
 					 errmsg("could not find the leader of the Raft group"),
 					 errdetail("Each of %d members has named another one.", i + 1)));
-		join_to = raft_conninfo_combine(raft_answer_text(&answer, 0, ADMIT_LEADER_PLACE), join_to);
+		join_to = raft_conninfo_combine(raft_answer_text(&answer, ADMIT_LEADER_PLACE), join_to);
 	}
 
 	row->node = pstrdup(node);
-	row->node_id = (RaftNodeId) strtoul(raft_answer_text(&answer, 0, ADMIT_NODE_ID), NULL, 10);
+	row->node_id = (RaftNodeId) strtoul(raft_answer_text(&answer, ADMIT_NODE_ID), NULL, 10);
 	memcpy(row->group_id, DatumGetUUIDP(parse_answer(&answer, ADMIT_GROUP, uuid_in))->data,
 		   RAFT_GROUP_ID_BYTES);
-	row->log_id = (uint64) strtoll(raft_answer_text(&answer, 0, ADMIT_LOG), NULL, 10);
+	row->log_id = (uint64) strtoll(raft_answer_text(&answer, ADMIT_LOG), NULL, 10);
 	row->bootstrap = DatumGetByteaP(parse_answer(&answer, ADMIT_CONFIGURATION, byteain));
-	row->commands_only = raft_answer_text(&answer, 0, ADMIT_COMMANDS_ONLY)[0] == 't';
+	row->commands_only = raft_answer_text(&answer, ADMIT_COMMANDS_ONLY)[0] == 't';
 	row->removed_at = 0;
 }
 
@@ -202,7 +202,7 @@ check_way_back(const char *node, const char *conninfo, int64 number)
 				 errmsg("could not connect from the leader to node \"%s\"", node),
 				 errdetail("Connecting to \"%s\" has failed: %s", conninfo, answer.error),
 				 errhint("%s", hint)));
-	if (raft_answer_text(&answer, 0, 0)[0] != 'f')
+	if (raft_answer_text(&answer, 0)[0] != 'f')
 		ereport(ERROR,
 				(errcode(ERRCODE_INVALID_PARAMETER_VALUE),
 				 errmsg("connection string of node \"%s\" leads to another database", node),

@@ -94,8 +94,8 @@ majority_runs(const RaftGroupMember *members, const bool *runs, int n, uint8 fla
 static void
 check_not_behind(const RaftLogSummary *log, const RaftAnswer *answer, bool is_witness)
 {
-	RaftTerm	term = strtou64(raft_answer_text(answer, 0, 1), NULL, 10);
-	RaftIndex	last = strtou64(raft_answer_text(answer, 0, 2), NULL, 10);
+	RaftTerm	term = strtou64(raft_answer_text(answer, 1), NULL, 10);
+	RaftIndex	last = strtou64(raft_answer_text(answer, 2), NULL, 10);
 
 	if (term < log->last_term || (term == log->last_term && last <= log->last))
 		return;

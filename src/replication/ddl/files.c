@@ -273,7 +273,7 @@ check_answer(const List *needs, const RaftAnswer *answer)
 
 	if (answer->error != NULL || answer->n_rows == 0)
 		return;
-	number = atoi(raft_answer_text(answer, 0, 0));
+	number = atoi(raft_answer_text(answer, 0));
 	if (number >= 0 && number < list_length(needs))
 		refuse(list_nth(needs, number), answer->name);
 }

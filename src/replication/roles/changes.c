@@ -30,7 +30,6 @@
 /* The rows of one catalog that the statement has removed or added; an update does both. */
 typedef struct Difference
 {
-	Oid			catalog;
 	Snapshot	before;
 	Snapshot	after;
 	List	   *old;
@@ -48,7 +47,6 @@ compare_catalog(Difference *difference, Oid catalog)
 	HeapTuple	old = systable_getnext(before);
 	HeapTuple	new = systable_getnext(after);
 
-	difference->catalog = catalog;
 	difference->old = difference->new = NIL;
 	while (old != NULL || new != NULL)
 	{

@@ -269,22 +269,18 @@ raft_replicated_begin_concurrently(Oid table)
 List *
 raft_tables_to_replicate(void)
 {
-	Relation	catalog = table_open(RelationRelationId, AccessShareLock);
-	SysScanDesc scan = systable_beginscan(catalog, InvalidOid, false, NULL, 0, NULL);
 	List	   *tables = NIL;
-	HeapTuple	tuple;
+	ListCell   *cell;
 
-	while (HeapTupleIsValid(tuple = systable_getnext(scan)))
+	foreach(cell, raft_catalog_scan(RelationRelationId, InvalidOid, NULL, 0, NULL))
 	{
-		Form_pg_class form = (Form_pg_class) GETSTRUCT(tuple);
+		Form_pg_class form = (Form_pg_class) GETSTRUCT((HeapTuple) lfirst(cell));
 
 		if (form->relkind != RELKIND_RELATION || !raft_is_replicated(form->oid))
 			continue;
 		raft_check_access_method(form->oid, form->relam);
 		tables = lappend_oid(tables, form->oid);
 	}
-	systable_endscan(scan);
-	table_close(catalog, AccessShareLock);
 	return tables;
 }
 

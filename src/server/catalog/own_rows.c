@@ -67,22 +67,18 @@ raft_has_rows(Oid table, LOCKMODE mode)
 static List *
 user_tables(void)
 {
-	Relation	catalog = table_open(RelationRelationId, AccessShareLock);
-	TableScanDesc scan = table_beginscan_catalog(catalog, 0, NULL);
 	List	   *tables = NIL;
-	HeapTuple	tuple;
+	ListCell   *cell;
 
-	while (HeapTupleIsValid(tuple = heap_getnext(scan, ForwardScanDirection)))
+	foreach(cell, raft_catalog_scan(RelationRelationId, InvalidOid, NULL, 0, NULL))
 	{
-		Form_pg_class form = (Form_pg_class) GETSTRUCT(tuple);
+		Form_pg_class form = (Form_pg_class) GETSTRUCT((HeapTuple) lfirst(cell));
 
 		if (form->oid >= FirstNormalObjectId &&
 			(form->relkind == RELKIND_RELATION || form->relkind == RELKIND_PARTITIONED_TABLE) &&
 			!form->relispartition && form->relpersistence != RELPERSISTENCE_TEMP)
 			tables = lappend_oid(tables, form->oid);
 	}
-	table_endscan(scan);
-	table_close(catalog, AccessShareLock);
 	return tables;
 }
 

@@ -23,6 +23,7 @@
 #include "commands/trigger.h"
 #include "miscadmin.h"
 #include "storage/bufmgr.h"
+#include "util/catalog_rows.h"
 #include "utils/builtins.h"
 #include "utils/fmgroids.h"
 #include "utils/lsyscache.h"
@@ -500,18 +501,8 @@ raft_refuse_change(PG_FUNCTION_ARGS)
 HeapTuple
 raft_altered_tuple(Oid class_id, Oid object_id)
 {
-	Relation	catalog = table_open(class_id, AccessShareLock);
-	ScanKeyData key;
-	SysScanDesc scan;
-	HeapTuple	tuple;
+	List	   *rows = raft_catalog_rows(class_id, get_object_oid_index(class_id),
+										 get_object_attnum_oid(class_id), object_id, SnapshotSelf);
 
-	ScanKeyInit(&key, get_object_attnum_oid(class_id), BTEqualStrategyNumber, F_OIDEQ,
-				ObjectIdGetDatum(object_id));
-	scan = systable_beginscan(catalog, get_object_oid_index(class_id), true, SnapshotSelf, 1, &key);
-	tuple = systable_getnext(scan);
-	if (HeapTupleIsValid(tuple))
-		tuple = heap_copytuple(tuple);
-	systable_endscan(scan);
-	table_close(catalog, AccessShareLock);
-	return tuple;
+	return rows == NIL ? NULL : linitial(rows);
 }

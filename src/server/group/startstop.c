@@ -33,6 +33,7 @@
 #include "server/group/workers.h"
 #include "storage/bufmgr.h"
 #include "storage/lmgr.h"
+#include "util/catalog_rows.h"
 #include "utils/builtins.h"
 #include "utils/lsyscache.h"
 #include "utils/memutils.h"
@@ -592,16 +593,14 @@ raft_database_is_replicated(Oid database)
 static Oid
 find_ranks(int *highest)
 {
-	Relation	rel = table_open(SharedSecLabelRelationId, AccessShareLock);
-	SysScanDesc scan = systable_beginscan(rel, InvalidOid, false, NULL, 0, NULL);
 	Oid			first = InvalidOid;
 	int			lowest = INT_MAX;
-	HeapTuple	tuple;
+	ListCell   *cell;
 
 	*highest = CONFIRMED_RANK;
-	while (HeapTupleIsValid(tuple = systable_getnext(scan)))
+	foreach(cell, raft_catalog_scan(SharedSecLabelRelationId, InvalidOid, NULL, 0, NULL))
 	{
-		Form_pg_shseclabel form = (Form_pg_shseclabel) GETSTRUCT(tuple);
+		Form_pg_shseclabel form = (Form_pg_shseclabel) GETSTRUCT((HeapTuple) lfirst(cell));
 		int			rank = form->classoid == DatabaseRelationId ? rank_of(form->objoid) : NO_RANK;
 
 		*highest = Max(*highest, rank);
@@ -611,8 +610,6 @@ find_ranks(int *highest)
 			first = form->objoid;
 		}
 	}
-	systable_endscan(scan);
-	table_close(rel, AccessShareLock);
 	return first;
 }
 

@@ -19,6 +19,7 @@
 #include "commands/vacuum.h"
 #include "nodes/makefuncs.h"
 #include "server/log/log.h"
+#include "util/catalog_rows.h"
 #include "util/utility.h"
 
 static bool
@@ -46,14 +47,12 @@ is_vacuum_full(const VacuumStmt *statement)
 static List *
 all_tables_without(Oid log)
 {
-	Relation	catalog = table_open(RelationRelationId, AccessShareLock);
-	TableScanDesc scan = table_beginscan_catalog(catalog, 0, NULL);
 	List	   *tables = NIL;
-	HeapTuple	tuple;
+	ListCell   *cell;
 
-	while (HeapTupleIsValid(tuple = heap_getnext(scan, ForwardScanDirection)))
+	foreach(cell, raft_catalog_scan(RelationRelationId, InvalidOid, NULL, 0, NULL))
 	{
-		Form_pg_class form = (Form_pg_class) GETSTRUCT(tuple);
+		Form_pg_class form = (Form_pg_class) GETSTRUCT((HeapTuple) lfirst(cell));
 
 		if (form->oid != log &&
 			(form->relkind == RELKIND_RELATION || form->relkind == RELKIND_MATVIEW) &&
@@ -62,8 +61,6 @@ all_tables_without(Oid log)
 			raft_may_vacuum(form->oid, form))
 			tables = lappend(tables, makeVacuumRelation(NULL, form->oid, NIL));
 	}
-	table_endscan(scan);
-	table_close(catalog, AccessShareLock);
 	return tables;
 }
 

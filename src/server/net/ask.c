@@ -404,9 +404,9 @@ ask_until(Asking *asking, int timeout_ms)
 }
 
 const char *
-raft_answer_text(const RaftAnswer *answer, int row, int column)
+raft_answer_text(const RaftAnswer *answer, int column)
 {
-	const char *value = raft_answer_value(answer, row, column);
+	const char *value = raft_answer_value(answer, 0, column);
 
 	if (value == NULL)
 		ereport(ERROR,

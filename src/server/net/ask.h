@@ -58,7 +58,7 @@ raft_answer_value(const RaftAnswer *answer, int row, int column)
 		answer->values[row * answer->n_columns + column] : NULL;
 }
 
-/* The same, but raises ERROR 08P01 instead of returning NULL. */
-extern const char *raft_answer_text(const RaftAnswer *answer, int row, int column);
+/* The same for the first row, but raises ERROR 08P01 instead of returning NULL. */
+extern const char *raft_answer_text(const RaftAnswer *answer, int column);
 
 #endif							/* RAFT_ASK_H */

@@ -76,7 +76,6 @@ typedef struct RaftLink
 
 	/* for the WaitEventSet */
 	uint32		wants;			/* WL_SOCKET_*, 0 = no socket */
-	uint32		registered;		/* what it is registered for */
 	int			position;		/* in the set, -1 = not in it */
 	bool		socket_changed;
 

@@ -145,7 +145,7 @@ keys_are('sample_text', 'abc def', '... also for a built-in cast');
 must(
 	q{CREATE FUNCTION tenant() RETURNS text IMMUTABLE
 		RETURN coalesce(current_setting('app.tenant', true), 'none')},
-	function('tag(int)',     '$1 || tenant()'),
+	function('tag(int)',     '$1 || public.tenant()'),
 	function('any_of(text)', q{coalesce(current_setting('app.' || $1, true), 'none')}),
 	'CREATE TABLE doc (i int); CREATE TABLE pick (name text)',
 	'CREATE INDEX doc_tag ON doc (tag(i)); CREATE INDEX doc_tenant ON doc ((i::text || tenant()))',
@@ -171,7 +171,7 @@ is( $cluster->value(
 reconnect;
 must(
 	"CREATE TABLE built (at timestamptz); INSERT INTO built VALUES ($midnight)",
-	function('label(timestamptz)', q{hour_of($1) || current_setting('app.label')}),
+	function('label(timestamptz)', q{public.hour_of($1) || current_setting('app.label')}),
 	q{SET timezone = 12; SET app.label = 'p'; CREATE INDEX built_plain ON built (label(at))},
 	q{SET timezone = 13; SET app.label = 'c'},
 	'CREATE INDEX CONCURRENTLY built_concurrently ON built (label(at))');
@@ -182,7 +182,7 @@ keys_are('built_plain', '14r', '... and a rewrite those of ALTER TABLE');
 
 # It takes followers too long, so they leave the index to their builders.
 must(
-	function('lazy(timestamptz)', 'hour_of($1) || pg_sleep(0.2)'),
+	function('lazy(timestamptz)', 'public.hour_of($1) || pg_sleep(0.2)'),
 	'CREATE TABLE loaded (at timestamptz); CREATE INDEX loaded_lazy ON loaded (lazy(at))',
 	"SET timezone = 11; TRUNCATE loaded;
 	 INSERT INTO loaded SELECT ${midnight}::timestamptz + i * interval '1 h' FROM generate_series(0, 4) i");
@@ -247,7 +247,7 @@ must(
 	"INSERT INTO old VALUES ($midnight); ALTER DATABASE postgres SET datestyle = German",
 	'SET ROLE joe');
 $cluster->catch_up;
-$cluster->value($followers[0], q{SET raft_pg.local_writes = on; UPDATE kind SET name = 'wrong'});
+$cluster->locally($followers[0], q{UPDATE kind SET name = 'wrong'});
 $cluster->client($followers[0])->value('SELECT raft_repair()');
 keys_are('item_kind',   'fruit', 'after a snapshot, it finds the rows of all tables');
 keys_are('built_plain', '14r',   "... and has the settings of the source's build");

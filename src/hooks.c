@@ -556,6 +556,7 @@ client_authentication(Port *port, int status)
 static void
 emit_log(ErrorData *edata)
 {
+	raft_client_login_error(edata);
 	raft_probe_filter_log(edata);
 	if (previous.emit_log && edata->output_to_server)
 		previous.emit_log(edata);

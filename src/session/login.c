@@ -19,10 +19,12 @@
 #include "access/genam.h"
 #include "access/htup_details.h"
 #include "access/table.h"
+#include "access/xact.h"
 #include "catalog/pg_authid.h"
 #include "catalog/pg_database.h"
 #include "libpq/libpq-be.h"
 #include "miscadmin.h"
+#include "postmaster/postmaster.h"
 #include "replication/walsender.h"
 #include "server/net/peer.h"
 #include "session/deposed.h"
@@ -123,6 +125,28 @@ check_has_data(Oid database, Oid user)
 			 group->is_witness ? errmsg("this node is a witness of its Raft group, and has no data") :
 			 errmsg("this node is joining its Raft group, and has no data yet"),
 			 errhint("Connect to another member.")));
+}
+
+/*
+ * ClientAuthentication() reports that pg_hba.conf does not admit the client before it calls any
+ * hook, so only emit_log_hook can change that error.  We do so only on a node without the group's
+ * roles, where a line for "+role" or "samerole" cannot match.  Elsewhere the client needs the
+ * original code, on which libpq tries the same host again with or without TLS.
+ */
+void
+raft_client_login_error(const ErrorData *edata)
+{
+	Oid			database;
+	RaftGroup  *group;
+
+	if (edata->sqlerrcode != ERRCODE_INVALID_AUTHORIZATION_SPECIFICATION || edata->elevel != FATAL ||
+		!ClientAuthInProgress || !IsTransactionState() || raft_login_claims_member(MyProcPort))
+		return;
+	database = find_database(MyProcPort->database_name);
+	group = OidIsValid(database) ? raft_group_find_unlocked(database) : NULL;
+	if ((group == NULL || group->is_witness || raft_group_visible(group) == 0) &&
+		raft_read_only_begin(database, InvalidOid, false))
+		suggest_next_host(NULL);
 }
 
 void

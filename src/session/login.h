@@ -16,4 +16,7 @@ struct Port;
  */
 extern void raft_client_login(const struct Port *port, int status);
 
+/* For emit_log_hook.  Turns a refusal by pg_hba.conf into 57P03 if this node lacks the roles. */
+extern void raft_client_login_error(const ErrorData *edata);
+
 #endif							/* RAFT_SESSION_LOGIN_H */

@@ -26,6 +26,8 @@ foreach my $name (qw(a b new witness))
 	unlink $cluster->node($name)->data_dir . '/pg_hba.conf';
 	$cluster->node($name)->append_conf(
 		'pg_hba.conf', 'local all app scram-sha-256
+		local all +staff trust
+		local all clerk reject
 		local all all trust
 		local replication all trust');
 }
@@ -34,6 +36,7 @@ my ($follower) = $cluster->others($leader);
 
 $cluster->on_leader(
 	q{CREATE ROLE app LOGIN PASSWORD 'secret'; CREATE ROLE trusted LOGIN; CREATE ROLE later;
+	CREATE ROLE staff; CREATE ROLE clerk LOGIN IN ROLE staff;
 	CREATE TABLE item (id int); GRANT ALL ON item TO PUBLIC});
 $cluster->catch_up;
 
@@ -49,13 +52,14 @@ sub found
 	return (grep { $cluster->node($_)->port eq $output } @$names)[0] // $errors;
 }
 
-# Checks that libpq continues with the leader, with and without a password.
+# Checks that libpq continues with the leader: with and without a password, and for a role that
+# pg_hba.conf admits only as a member of another one.
 sub passes_over
 {
 	my ($name, $what) = @_;
 
 	is(found([ $name, $leader ], $_), $leader, "libpq passes over $what: $_")
-	  foreach 'user=app password=secret', 'user=trusted';
+	  foreach 'user=app password=secret', 'user=trusted', 'user=clerk';
 	return;
 }
 

@@ -105,6 +105,18 @@ is($cluster->node($_)->safe_psql('postgres', $privileges),
 	$initial, "on $_, REVOKE takes from PUBLIC only what an administrator has granted")
   foreach $cluster->names;
 
+# Without pg_read_all_data, the members' role could use schema pg_catalog only as a part of PUBLIC.
+$cluster->on_leader(
+	q{REVOKE ALL ON SCHEMA pg_catalog FROM PUBLIC;
+	REVOKE pg_read_all_data FROM member;
+	REVOKE ALL ON FUNCTION date_part(text, interval) FROM PUBLIC;
+	REVOKE ALL ON FUNCTION date_part(text, interval) FROM member});
+$cluster->catch_up;
+is($cluster->value($leader, q{SELECT count(*) FROM raft_cluster WHERE state = 'unknown'}),
+	0, "the members' role keeps PostgreSQL's own schema and functions");
+$cluster->on_leader('GRANT pg_read_all_data TO member');
+$cluster->catch_up;
+
 $cluster->node($_)->stop foreach $cluster->names;
 $cluster->start_again($cluster->names);
 $cluster->catch_up;

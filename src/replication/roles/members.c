@@ -5,8 +5,9 @@
  *
  * Established connections survive any change of a role.  So a change that locks the members out
  * would show only later, when the group can no longer commit the remedy.  A change of such
- * a role itself is therefore refused.  What it only loses as a part of PUBLIC, as when a script
- * hardens the database, is granted to it instead.
+ * a role itself is therefore refused.  But a script that hardens the database may revoke CONNECT
+ * from PUBLIC, or the use of pg_catalog and its functions from anybody.  Such a statement succeeds,
+ * and the role is granted what it has lost.
  *
  *-------------------------------------------------------------------------
  */
@@ -124,7 +125,7 @@ raft_member_role_problem(Oid role, bool is_changed)
 	return NULL;
 }
 
-/* --- REVOKE ... FROM PUBLIC --- */
+/* --- REVOKE --- */
 
 /*
  * Returns the built-in functions (ObjectWithArgs) that this role cannot execute, although everybody
@@ -163,41 +164,41 @@ revoked_functions(Oid role)
 	return functions;
 }
 
-/* Grants the role, as the current user, what members need of this kind of object and it lacks. */
-static void
-grant_again(char *name, ObjectType type)
-{
-	Oid			role = get_role_oid(name, true);
-
-	if (!OidIsValid(role) || superuser_arg(role) || !has_rolreplication(role))
-		return;
-	if (type != OBJECT_DATABASE)
-	{
-		if (superuser())
-			raft_grant(OBJECT_ROUTINE, revoked_functions(role), "execute", name);
-	}
-	else if (raft_database_aclcheck(MyDatabaseId, role, ACL_CONNECT) != ACLCHECK_OK &&
-			 raft_database_aclcheck(MyDatabaseId, GetUserId(),
-									ACL_GRANT_OPTION_FOR(ACL_CONNECT)) == ACLCHECK_OK)
-		raft_grant(type, list_make1(makeString(get_database_name(MyDatabaseId))), "connect", name);
-}
-
-/* Returns true if the statement revokes privileges on databases or functions from PUBLIC. */
+/* Returns true if PUBLIC is among the grantees of the statement. */
 static bool
 revokes_from_public(const GrantStmt *statement)
 {
 	ListCell   *cell;
 
-	if (!IsA(statement, GrantStmt) || statement->is_grant ||
-		(statement->objtype != OBJECT_DATABASE && statement->objtype != OBJECT_FUNCTION &&
-		 statement->objtype != OBJECT_ROUTINE))
-		return false;
 	foreach(cell, statement->grantees)
 	{
 		if (lfirst_node(RoleSpec, cell)->roletype == ROLESPEC_PUBLIC)
 			return true;
 	}
 	return false;
+}
+
+/* Grants the role, as the current user, what members need and this REVOKE may have taken away. */
+static void
+grant_again(char *name, const GrantStmt *statement)
+{
+	ObjectType	type = statement->objtype;
+	Oid			role = get_role_oid(name, true);
+
+	if (!OidIsValid(role) || superuser_arg(role) || !has_rolreplication(role))
+		return;
+	if (type == OBJECT_DATABASE && revokes_from_public(statement) &&
+		raft_database_aclcheck(MyDatabaseId, role, ACL_CONNECT) != ACLCHECK_OK &&
+		raft_database_aclcheck(MyDatabaseId, GetUserId(),
+							   ACL_GRANT_OPTION_FOR(ACL_CONNECT)) == ACLCHECK_OK)
+		raft_grant(type, list_make1(makeString(get_database_name(MyDatabaseId))), "connect", name);
+	if ((type == OBJECT_FUNCTION || type == OBJECT_ROUTINE) && superuser())
+		raft_grant(OBJECT_ROUTINE, revoked_functions(role), "execute", name);
+
+	/* also if pg_read_all_data allows it at present: the role needs that only for snapshots */
+	if (type == OBJECT_SCHEMA && superuser() &&
+		raft_schema_aclcheck(PG_CATALOG_NAMESPACE, ACL_ID_PUBLIC, ACL_USAGE) != ACLCHECK_OK)
+		raft_grant(type, list_make1(makeString("pg_catalog")), "usage", name);
 }
 
 void
@@ -209,9 +210,9 @@ raft_member_privileges_utility(const RaftUtility *call)
 	raft_utility_next(call);
 
 	/* a snapshot copies the privileges of its source exactly */
-	if (!revokes_from_public(statement) || (raft_is_worker && !raft_is_applier))
+	if (!IsA(statement, GrantStmt) || statement->is_grant || (raft_is_worker && !raft_is_applier))
 		return;
 	CommandCounterIncrement();
 	foreach(cell, raft_member_roles())
-		grant_again(strVal(lfirst(cell)), statement->objtype);
+		grant_again(strVal(lfirst(cell)), statement);
 }

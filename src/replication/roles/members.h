@@ -29,9 +29,9 @@ extern const char *raft_own_member_role(void);
 extern const char *raft_member_role_problem(Oid role, bool is_changed);
 
 /*
- * A step of ProcessUtility().  After REVOKE ... FROM PUBLIC, grants these roles what they have lost
- * of CONNECT on this database and of EXECUTE on built-in functions.  They read catalogs and use
- * schemas as members of pg_read_all_data.  Each node does so when it executes the statement.
+ * A step of ProcessUtility().  After a REVOKE, grants these roles what they have lost of USAGE on
+ * pg_catalog and EXECUTE on its functions, and as a part of PUBLIC, of CONNECT on this database.
+ * Each node does so when it executes the statement.
  */
 extern void raft_member_privileges_utility(const RaftUtility *call);
 

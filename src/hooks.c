@@ -13,7 +13,6 @@
 /* See session/read_only.c. */
 #undef ENABLE_GSS
 
-#include "access/htup_details.h"
 #include "access/xact.h"
 #include "catalog/dependency.h"
 #include "catalog/objectaccess.h"
@@ -29,7 +28,6 @@
 #include "optimizer/planner.h"
 #include "parser/analyze.h"
 #include "replication/adoption/adoption.h"
-#include "replication/apply/apply.h"
 #include "replication/apply/scope.h"
 #include "replication/commit/analyzed.h"
 #include "replication/commit/commit.h"
@@ -74,7 +72,6 @@
 #include "server/catalog/privileges.h"
 #include "server/catalog/restore.h"
 #include "server/group/shared.h"
-#include "server/group/workers.h"
 #include "server/log/log.h"
 #include "server/net/peer.h"
 #include "session/deposed.h"

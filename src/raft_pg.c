@@ -27,7 +27,6 @@
 #include "server/group/control.h"
 #include "server/group/group.h"
 #include "server/group/history.h"
-#include "server/group/shared.h"
 #include "server/group/workers.h"
 #include "server/log/log.h"
 #include "server/net/inbox.h"

@@ -20,7 +20,6 @@
 #include "api/api.h"
 #include "catalog/pg_inherits.h"
 #include "common/hashfn.h"
-#include "miscadmin.h"
 #include "replication/snapshot/historic.h"
 #include "replication/writeset/bytes.h"
 #include "replication/writeset/values.h"

@@ -30,7 +30,6 @@
 #include "server/catalog/applied.h"
 #include "server/catalog/installed.h"
 #include "server/log/log.h"
-#include "utils/builtins.h"
 #include "utils/lsyscache.h"
 
 pg_noreturn static void

@@ -22,7 +22,6 @@
 #include "server/catalog/applied.h"
 #include "util/injection_point.h"
 #include "utils/builtins.h"
-#include "utils/guc.h"
 #include "utils/lsyscache.h"
 #include "utils/rel.h"
 #include "utils/snapmgr.h"

@@ -7,7 +7,6 @@
  */
 #include "postgres.h"
 
-#include "api/api.h"
 #include "funcapi.h"
 #include "server/group/history.h"
 #include "utils/builtins.h"

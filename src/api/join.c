@@ -23,9 +23,7 @@
  */
 #include "postgres.h"
 
-#include "access/htup_details.h"
 #include "api/api.h"
-#include "funcapi.h"
 #include "miscadmin.h"
 #include "server/catalog/own_rows.h"
 #include "server/net/ask.h"

@@ -21,12 +21,9 @@
 #include "executor/spi.h"
 #include "miscadmin.h"
 #include "server/proposal/confchange.h"
-#include "server/proposal/propose.h"
 #include "server/proposal/read.h"
-#include "tcop/utility.h"
 #include "util/catalog_rows.h"
 #include "utils/builtins.h"
-#include "utils/lsyscache.h"
 
 RAFT_SQL_FUNCTION(raft_sql_leave);
 RAFT_SQL_FUNCTION(raft_sql_dismiss);

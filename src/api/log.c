@@ -17,7 +17,6 @@
 #include "server/log/log.h"
 #include "storage/bufmgr.h"
 #include "storage/lmgr.h"
-#include "utils/rel.h"
 
 RAFT_SQL_FUNCTION(raft_sql_compact);
 RAFT_SQL_FUNCTION(raft_sql_resize_log);

@@ -16,7 +16,6 @@
 #include "access/detoast.h"
 #include "access/htup_details.h"
 #include "access/xact.h"
-#include "access/xlog.h"
 #include "api/api.h"
 #include "catalog/namespace.h"
 #include "catalog/pg_proc.h"

@@ -7,7 +7,6 @@
  */
 #include "postgres.h"
 
-#include "api/api.h"
 #include "funcapi.h"
 #include "miscadmin.h"
 #include "server/proposal/slots.h"

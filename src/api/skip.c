@@ -16,7 +16,6 @@
 #include "postgres.h"
 
 #include "api/api.h"
-#include "miscadmin.h"
 #include "replication/apply/apply.h"
 #include "server/catalog/skips.h"
 #include "server/proposal/propose.h"

@@ -11,7 +11,6 @@
 #include "api/api.h"
 #include "funcapi.h"
 #include "miscadmin.h"
-#include "replication/apply/apply.h"
 #include "replication/snapshot/snapshot.h"
 #include "storage/ipc.h"
 #include "utils/builtins.h"

@@ -11,11 +11,8 @@
 #include "postgres.h"
 
 #include "access/htup_details.h"
-#include "access/xlog.h"
 #include "api/api.h"
 #include "catalog/pg_database.h"
-#include "common/string.h"
-#include "funcapi.h"
 #include "miscadmin.h"
 #include "replication/adoption/adoption.h"
 #include "replication/roles/members.h"
@@ -23,13 +20,11 @@
 #include "replication/snapshot/snapshot.h"
 #include "replication/writeset/replicated.h"
 #include "server/catalog/own_rows.h"
-#include "tcop/utility.h"
 #include "utils/acl.h"
 #include "utils/builtins.h"
 #include "utils/inval.h"
 #include "utils/snapmgr.h"
 #include "utils/syscache.h"
-#include "utils/uuid.h"
 #include "worker/founders.h"
 
 RAFT_SQL_FUNCTION(raft_sql_start);

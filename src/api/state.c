@@ -7,7 +7,6 @@
  */
 #include "postgres.h"
 
-#include "access/htup_details.h"
 #include "api/api.h"
 #include "funcapi.h"
 #include "miscadmin.h"

@@ -24,7 +24,6 @@
 #include "api/api.h"
 #include "executor/spi.h"
 #include "funcapi.h"
-#include "miscadmin.h"
 #include "replication/apply/pause.h"
 #include "replication/snapshot/kept_files.h"
 #include "server/proposal/propose.h"

@@ -12,7 +12,6 @@
 #include "access/xact.h"
 #include "api/api.h"
 #include "datatype/timestamp.h"
-#include "replication/apply/apply.h"
 #include "server/proposal/read.h"
 #include "utils/timestamp.h"
 

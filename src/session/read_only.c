@@ -56,7 +56,6 @@
 #include "server/proposal/read.h"
 #include "session/deposed.h"
 #include "session/read_only.h"
-#include "storage/proc.h"
 #include "tcop/pquery.h"
 #include "util/injection_point.h"
 #include "util/pg_private.h"

@@ -15,7 +15,6 @@
 #include "port/pg_bswap.h"
 #include "port/pg_crc32c.h"
 #include "storage/latch.h"
-#include "utils/wait_event.h"
 
 RaftTime
 raft_now(void)

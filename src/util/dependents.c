@@ -22,7 +22,6 @@
 #include "utils/builtins.h"
 #include "utils/fmgroids.h"
 #include "utils/hsearch.h"
-#include "utils/rel.h"
 
 /* Objects in the order in which they were found, each once.  A loop over them sees new ones. */
 typedef struct Found

@@ -11,7 +11,6 @@
 #include "util/locks.h"
 
 #include "miscadmin.h"
-#include "storage/ipc.h"
 #include "storage/lock.h"
 #include "storage/proc.h"
 

@@ -16,7 +16,6 @@
  */
 #include "raft_pg.h"
 
-#include "access/htup_details.h"
 #include "access/xact.h"
 #include "catalog/namespace.h"
 #include "catalog/pg_authid.h"

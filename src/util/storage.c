@@ -32,7 +32,6 @@
 #include "catalog/index.h"
 #include "catalog/pg_type.h"
 #include "commands/tablecmds.h"
-#include "executor/executor.h"
 #include "miscadmin.h"
 #include "pgstat.h"
 #include "storage/bufmgr.h"

@@ -12,7 +12,6 @@
 #include "raft_pg.h"
 
 #include "access/xact.h"
-#include "miscadmin.h"
 #include "raft/wire/confchange.h"
 #include "server/catalog/node.h"
 #include "server/proposal/confchange.h"

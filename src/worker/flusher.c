@@ -19,7 +19,6 @@
 #include "server/group/group.h"
 #include "server/group/workers.h"
 #include "storage/ipc.h"
-#include "storage/latch.h"
 #include "util/injection_point.h"
 #include "utils/guc.h"
 

@@ -33,7 +33,6 @@
 #include "server/group/shared.h"
 #include "server/group/workers.h"
 #include "server/proposal/read.h"
-#include "storage/ipc.h"
 #include "storage/sinval.h"
 #include "util/injection_point.h"
 #include "utils/guc.h"

@@ -21,15 +21,12 @@
 
 #include <signal.h>
 
-#include "catalog/namespace.h"
 #include "catalog/pg_type.h"
-#include "miscadmin.h"
 #include "replication/order/applying.h"
 #include "replication/order/shared.h"
 #include "storage/lmgr.h"
 #include "storage/proc.h"
 #include "storage/procarray.h"
-#include "storage/procsignal.h"
 #include "storage/standby.h"
 #include "utils/array.h"
 #include "utils/builtins.h"

@@ -9,7 +9,6 @@
 
 #include "access/xact.h"
 #include "replication/apply/kinds.h"
-#include "utils/memutils.h"
 #include "utils/resowner.h"
 
 bool

@@ -16,7 +16,6 @@
  */
 #include "replication/apply/parallel.h"
 
-#include "access/xact.h"
 #include "access/xlog.h"
 #include "miscadmin.h"
 #include "pgstat.h"

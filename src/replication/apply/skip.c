@@ -13,10 +13,8 @@
 
 #include "miscadmin.h"
 #include "replication/apply/kinds.h"
-#include "replication/order/applying.h"
 #include "server/catalog/skips.h"
 #include "util/assert.h"
-#include "utils/memutils.h"
 
 typedef struct Decision
 {

@@ -11,7 +11,6 @@
  */
 #include "postgres.h"
 
-#include "access/xact.h"
 #include "miscadmin.h"
 #include "raft/wire/request.h"
 #include "replication/apply/kinds.h"

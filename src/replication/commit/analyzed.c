@@ -19,7 +19,6 @@
 #include "replication/commit/fence.h"
 #include "replication/order/shared.h"
 #include "replication/writeset/segments.h"
-#include "server/group/workers.h"
 #include "utils/acl.h"
 #include "utils/memutils.h"
 

@@ -27,7 +27,6 @@
 #include "server/catalog/chunks.h"
 #include "server/proposal/outcome.h"
 #include "server/proposal/proposals.h"
-#include "storage/latch.h"
 #include "util/injection_point.h"
 #include "utils/memutils.h"
 #include "utils/snapmgr.h"

@@ -25,12 +25,10 @@
  */
 #include "raft_pg.h"
 
-#include "access/transam.h"
 #include "access/xact.h"
 #include "access/xlog.h"
 #include "commands/tablecmds.h"
 #include "miscadmin.h"
-#include "replication/apply/apply.h"
 #include "replication/commit/analyzed.h"
 #include "replication/commit/chunks.h"
 #include "replication/commit/commit.h"
@@ -56,7 +54,6 @@
 #include "server/proposal/proposals.h"
 #include "server/proposal/waiting.h"
 #include "storage/ipc.h"
-#include "storage/latch.h"
 #include "storage/predicate.h"
 #include "storage/procsignal.h"
 #include "util/injection_point.h"

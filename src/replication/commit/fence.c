@@ -29,7 +29,6 @@
 #include "replication/writeset/steps.h"
 #include "replication/writeset/writeset.h"
 #include "replication/writeset/xids.h"
-#include "server/group/workers.h"
 #include "server/proposal/outcome.h"
 #include "server/proposal/waiting.h"
 #include "util/pg_private.h"

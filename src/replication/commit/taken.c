@@ -22,7 +22,6 @@
 #include "replication/commit/fetched.h"
 #include "replication/order/shared.h"
 #include "replication/writeset/sequences.h"
-#include "server/group/workers.h"
 #include "util/locks.h"
 #include "utils/fmgroids.h"
 #include "utils/lsyscache.h"

@@ -28,10 +28,8 @@
 #include "catalog/pg_class.h"
 #include "catalog/pg_index.h"
 #include "catalog/pg_inherits.h"
-#include "commands/defrem.h"
 #include "commands/extension.h"
 #include "miscadmin.h"
-#include "nodes/makefuncs.h"
 #include "replication/ddl/conflicts.h"
 #include "replication/ddl/ddl.h"
 #include "replication/ddl/dependencies.h"
@@ -48,15 +46,11 @@
 #include "server/catalog/indexes.h"
 #include "server/catalog/named.h"
 #include "server/catalog/node.h"
-#include "server/group/workers.h"
 #include "storage/lmgr.h"
 #include "util/injection_point.h"
 #include "util/privileges.h"
-#include "utils/builtins.h"
 #include "utils/lsyscache.h"
-#include "utils/rel.h"
 #include "utils/snapmgr.h"
-#include "utils/syscache.h"
 
 /* An index whose state the statement may change. */
 typedef struct Watched

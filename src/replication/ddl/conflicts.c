@@ -26,7 +26,6 @@
 
 #include "access/htup_details.h"
 #include "catalog/catalog.h"
-#include "catalog/dependency.h"
 #include "catalog/index.h"
 #include "catalog/namespace.h"
 #include "catalog/pg_cast.h"

@@ -47,7 +47,6 @@
 #include "replication/writeset/touched.h"
 #include "replication/writeset/writeset.h"
 #include "server/catalog/large_objects.h"
-#include "server/group/workers.h"
 #include "storage/lmgr.h"
 #include "tcop/tcopprot.h"
 #include "util/assert.h"
@@ -56,7 +55,6 @@
 #include "utils/builtins.h"
 #include "utils/guc.h"
 #include "utils/lsyscache.h"
-#include "utils/rel.h"
 
 typedef struct Execution
 {

@@ -26,7 +26,6 @@
 #include "server/net/ask.h"
 #include "util/catalog_rows.h"
 #include "utils/builtins.h"
-#include "utils/fmgroids.h"
 #include "utils/rel.h"
 #include "utils/syscache.h"
 #include "utils/varlena.h"

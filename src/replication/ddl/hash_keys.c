@@ -30,7 +30,6 @@
 #include "server/catalog/node.h"
 #include "utils/builtins.h"
 #include "utils/lsyscache.h"
-#include "utils/rel.h"
 #include "utils/syscache.h"
 
 RAFT_SQL_FUNCTION(raft_sql_hash_reference);

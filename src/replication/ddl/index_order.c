@@ -14,7 +14,6 @@
  */
 #include "replication/ddl/index_order.h"
 
-#include "access/htup_details.h"
 #include "access/xact.h"
 #include "catalog/index.h"
 #include "catalog/namespace.h"

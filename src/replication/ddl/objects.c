@@ -17,7 +17,6 @@
 #include "replication/ddl/unlogged.h"
 #include "replication/writeset/replicated.h"
 #include "replication/writeset/writeset.h"
-#include "server/catalog/node.h"
 #include "util/storage.h"
 #include "utils/lsyscache.h"
 

@@ -27,7 +27,6 @@
 #include "util/assert.h"
 #include "util/privileges.h"
 #include "utils/acl.h"
-#include "utils/builtins.h"
 #include "utils/guc.h"
 #include "utils/lsyscache.h"
 

@@ -39,13 +39,11 @@
 #include "replication/ddl/replay.h"
 #include "replication/ddl/unchecked.h"
 #include "replication/writeset/writeset.h"
-#include "server/catalog/node.h"
 #include "util/catalog_rows.h"
 #include "util/storage.h"
 #include "utils/acl.h"
 #include "utils/fmgroids.h"
 #include "utils/lsyscache.h"
-#include "utils/rel.h"
 #include "utils/syscache.h"
 
 RAFT_SQL_FUNCTION(raft_sql_partition_bound);

@@ -19,7 +19,6 @@
 #include "storage/bufmgr.h"
 #include "storage/lmgr.h"
 #include "utils/fmgroids.h"
-#include "utils/rel.h"
 
 void
 raft_unlogged_reset(Oid oid)

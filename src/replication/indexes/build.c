@@ -17,7 +17,6 @@
 #include "access/genam.h"
 #include "access/xact.h"
 #include "catalog/index.h"
-#include "miscadmin.h"
 #include "nodes/makefuncs.h"
 #include "postmaster/interrupt.h"
 #include "replication/indexes/invalid.h"

@@ -29,7 +29,6 @@
 #include "utils/builtins.h"
 #include "utils/inval.h"
 #include "utils/lsyscache.h"
-#include "utils/memutils.h"
 
 /* Longest chain of lock waits that we follow from the builder. */
 #define MAX_CHAIN		4

@@ -23,7 +23,6 @@
 #include "replication/snapshot/kept_files.h"
 #include "replication/snapshot/snapshot.h"
 #include "server/net/peer.h"
-#include "storage/bufmgr.h"
 #include "storage/lmgr.h"
 #include "storage/proc.h"
 #include "util/dependents.h"

@@ -25,7 +25,6 @@
 #include "replication/snapshot/remote.h"
 #include "server/catalog/large_objects.h"
 #include "server/catalog/node.h"
-#include "utils/builtins.h"
 #include "utils/memutils.h"
 
 /* The first column of each is the object's OID. */

@@ -18,7 +18,6 @@
 #include "replication/snapshot/partitions.h"
 
 #include "access/genam.h"
-#include "access/htup_details.h"
 #include "access/table.h"
 #include "access/xact.h"
 #include "catalog/index.h"
@@ -26,7 +25,6 @@
 #include "catalog/partition.h"
 #include "catalog/pg_constraint.h"
 #include "catalog/pg_inherits.h"
-#include "commands/defrem.h"
 #include "partitioning/partdesc.h"
 #include "replication/indexes/unbuilt.h"
 #include "replication/snapshot/trees.h"

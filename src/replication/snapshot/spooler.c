@@ -11,7 +11,6 @@
  */
 #include "raft_pg.h"
 
-#include "miscadmin.h"
 #include "pgstat.h"
 #include "port/pg_bswap.h"
 #include "raft/wire/record.h"

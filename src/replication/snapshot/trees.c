@@ -12,7 +12,6 @@
  */
 #include "replication/snapshot/trees.h"
 
-#include "access/htup_details.h"
 #include "access/table.h"
 #include "access/tableam.h"
 #include "access/xact.h"

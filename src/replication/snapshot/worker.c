@@ -13,7 +13,6 @@
 #include "access/xact.h"
 #include "miscadmin.h"
 #include "pgstat.h"
-#include "postmaster/bgworker.h"
 #include "replication/order/applying.h"
 #include "replication/snapshot/install.h"
 #include "replication/snapshot/position.h"
@@ -25,7 +24,6 @@
 #include "util/forced_settings.h"
 #include "util/injection_point.h"
 #include "util/pg_private.h"
-#include "util/privileges.h"
 #include "utils/memutils.h"
 
 /* Beside those of util/forced_settings.c. */

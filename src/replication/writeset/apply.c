@@ -36,7 +36,6 @@
 #include "util/assert.h"
 #include "util/privileges.h"
 #include "util/storage.h"
-#include "utils/builtins.h"
 #include "utils/lsyscache.h"
 #include "utils/memutils.h"
 #include "utils/rel.h"

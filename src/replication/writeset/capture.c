@@ -14,13 +14,11 @@
  */
 #include "raft_pg.h"
 
-#include "access/htup_details.h"
 #include "access/relation.h"
 #include "access/table.h"
 #include "access/xact.h"
 #include "catalog/catalog.h"
 #include "catalog/pg_class.h"
-#include "commands/trigger.h"
 #include "common/hashfn.h"
 #include "replication/indexes/writers.h"
 #include "replication/writeset/layout.h"

@@ -44,7 +44,6 @@
 #include "server/catalog/table.h"
 #include "storage/bufmgr.h"
 #include "util/assert.h"
-#include "utils/builtins.h"
 #include "utils/datum.h"
 #include "utils/memutils.h"
 #include "utils/rel.h"

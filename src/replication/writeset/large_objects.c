@@ -18,10 +18,8 @@
  */
 #include "raft_pg.h"
 
-#include "access/detoast.h"
 #include "access/heapam.h"
 #include "access/table.h"
-#include "access/transam.h"
 #include "libpq/pqformat.h"
 #include "miscadmin.h"
 #include "replication/roles/roles.h"
@@ -35,7 +33,6 @@
 #include "storage/bufmgr.h"
 #include "storage/large_object.h"
 #include "storage/lmgr.h"
-#include "utils/acl.h"
 #include "utils/fmgroids.h"
 #include "utils/memutils.h"
 #include "utils/rel.h"

@@ -12,10 +12,8 @@
 
 #include "access/htup_details.h"
 #include "port/pg_bitutils.h"
-#include "storage/shmem.h"
 #include "util/assert.h"
 #include "util/spill.h"
-#include "utils/memutils.h"
 
 /* The filter of rough hashes has this many bits for each bucket. */
 #define FILTER_BITS		16

@@ -33,7 +33,6 @@
 #include "miscadmin.h"
 #include "replication/indexes/unbuilt.h"
 #include "storage/bufmgr.h"
-#include "utils/datum.h"
 #include "utils/lsyscache.h"
 #include "utils/memutils.h"
 #include "utils/rel.h"

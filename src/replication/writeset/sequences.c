@@ -33,7 +33,6 @@
 #include "replication/writeset/segments.h"
 #include "replication/writeset/writeset.h"
 #include "server/catalog/named.h"
-#include "server/group/workers.h"
 #include "storage/lmgr.h"
 #include "util/locks.h"
 #include "util/privileges.h"

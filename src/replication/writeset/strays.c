@@ -17,7 +17,6 @@
 
 #include "access/genam.h"
 #include "access/relation.h"
-#include "access/relscan.h"
 #include "access/tableam.h"
 #include "access/tupconvert.h"
 #include "catalog/index.h"

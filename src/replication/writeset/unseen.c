@@ -21,7 +21,6 @@
  */
 #include "raft_pg.h"
 
-#include "access/parallel.h"
 #include "access/relation.h"
 #include "catalog/pg_class.h"
 #include "commands/extension.h"

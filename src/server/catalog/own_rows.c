@@ -31,7 +31,6 @@
 #include "server/catalog/node.h"
 #include "util/catalog_rows.h"
 #include "utils/lsyscache.h"
-#include "utils/rel.h"
 #include "utils/snapmgr.h"
 
 bool

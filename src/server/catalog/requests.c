@@ -24,7 +24,6 @@
 #include "server/catalog/requests.h"
 #include "utils/builtins.h"
 #include "utils/fmgroids.h"
-#include "utils/rel.h"
 #include "utils/snapmgr.h"
 
 /* Columns of raft.requests (raft_requests_table). */

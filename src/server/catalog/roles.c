@@ -18,7 +18,6 @@
 #include "server/catalog/table.h"
 #include "utils/builtins.h"
 #include "utils/fmgroids.h"
-#include "utils/rel.h"
 #include "utils/snapmgr.h"
 
 /* Copies of the rows whose name is equal to this one, or greater. */

@@ -25,7 +25,6 @@
 #include "storage/bufmgr.h"
 #include "util/catalog_rows.h"
 #include "utils/builtins.h"
-#include "utils/fmgroids.h"
 #include "utils/lsyscache.h"
 #include "utils/rel.h"
 #include "utils/snapmgr.h"

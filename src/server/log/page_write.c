@@ -17,7 +17,6 @@
 #include "access/generic_xlog.h"
 #include "access/xlogutils.h"
 #include "utils/memutils.h"
-#include "utils/rel.h"
 
 #include "server/log/pages.h"
 

@@ -19,7 +19,6 @@
 #include "catalog/pg_class.h"
 #include "catalog/storage.h"
 #include "commands/extension.h"
-#include "commands/vacuum.h"
 #include "executor/tuptable.h"
 #include "miscadmin.h"
 #include "storage/smgr.h"

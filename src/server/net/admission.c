@@ -25,7 +25,6 @@
 #include "server/net/environment.h"
 #include "server/net/peer.h"
 #include "server/net/stream_error.h"
-#include "storage/latch.h"
 #include "utils/lsyscache.h"
 #include "utils/memutils.h"
 

@@ -48,7 +48,6 @@
 #include "server/proposal/proposals.h"
 #include "server/proposal/propose.h"
 #include "server/proposal/waiting.h"
-#include "storage/latch.h"
 #include "util/injection_point.h"
 
 typedef struct Proposal

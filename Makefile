@@ -421,6 +421,10 @@ $(error $(PG_CONFIG) does not lead to PGXS: install postgresql-server-dev, or se
 endif
 
 REGRESS_PREP = server-preloads
+
+# The sessions of these tests outlast the leaderships of their groups.
+installcheck: export PGOPTIONS += -c raft_pg.keep_session=on
+
 EXTRA_CLEAN = build
 
 include $(PGXS)

@@ -50,7 +50,10 @@ wait_for_group(void)
 	if (group == NULL && !raft_database_is_member(MyDatabaseId))
 		return false;
 	if (group == NULL)
-		group = raft_group_require();
+		ereport(ERROR,
+				(errcode(ERRCODE_OBJECT_NOT_IN_PREREQUISITE_STATE),
+				 errmsg("cannot read linearizably on a Raft node that is stopped or was removed"),
+				 errhint("Connect to another member.  To manage this node, first SET raft_pg.linearizable_reads = off.")));
 	if (IsolationUsesXactSnapshot())
 		ereport(ERROR,
 				(errcode(ERRCODE_FEATURE_NOT_SUPPORTED),

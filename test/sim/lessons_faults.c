@@ -195,8 +195,8 @@ lesson_stuck_disk_costs_leadership(Sim *sim)
 	while (leader.now < start + 5 * T)
 	{
 		solo_tick(&leader);
-		solo_receive(&leader, solo_ack(2, 2, 1));
-		solo_receive(&leader, solo_ack(3, 2, 1));
+		solo_receive(&leader, solo_ack(2, 2, 2));
+		solo_receive(&leader, solo_ack(3, 2, 2));
 	}
 	sim_check(sim, leader.status.role == RAFT_LEADER,
 			  "a slow disk costs leadership though nobody asked for it");
@@ -206,8 +206,8 @@ lesson_stuck_disk_costs_leadership(Sim *sim)
 	while (leader.status.role == RAFT_LEADER && leader.now < start + 20 * T)
 	{
 		solo_tick(&leader);
-		solo_receive(&leader, solo_ack(2, 2, 1));
-		solo_receive(&leader, solo_ack(3, 2, 1));
+		solo_receive(&leader, solo_ack(2, 2, 2));
+		solo_receive(&leader, solo_ack(3, 2, 2));
 	}
 	sim_check(sim, leader.status.role == RAFT_FOLLOWER && leader.now == start + 6 * T,
 			  "a leader with a stuck disk continues");
@@ -232,6 +232,32 @@ lesson_stuck_disk_costs_leadership(Sim *sim)
 	solo_step(&follower, (RaftEvent) {.type = RAFT_EVENT_TICK});
 	sim_check(sim, solo_sent(&follower, RAFT_MSG_PREVOTE, 2) == NULL,
 			  "a node with a stuck disk campaigns");
+}
+
+/* Nobody would be a better leader while all disks are stuck, or in a group of one. */
+static void
+lesson_stuck_disk_keeps_leadership_if_none_is_better(Sim *sim)
+{
+	Solo		leader = solo_boot(sim, 3, 1, 0, NULL, 0);
+	RaftSettings settings = leader.core->settings;
+	RaftTime	start;
+
+	solo_become_leader(&leader, 1, 3);
+	settings.disk_timeout = 2 * T;
+	solo_step(&leader, (RaftEvent) {.type = RAFT_EVENT_SETTINGS, .u.settings = &settings});
+	for (start = leader.now; leader.now < start + 9 * T;)
+	{
+		solo_tick(&leader);
+		solo_receive(&leader, solo_ack(2, 2, 1));
+		solo_receive(&leader, solo_ack(3, 2, 1));
+	}
+	sim_check(sim, leader.status.role == RAFT_LEADER, "it steps down though no disk works");
+	for (start = leader.now; leader.status.role == RAFT_LEADER && leader.now < start + 2 * T;)
+	{
+		solo_receive(&leader, solo_ack(2, 2, 2));
+		solo_tick(&leader);
+	}
+	sim_check(sim, leader.status.role == RAFT_FOLLOWER, "it continues though another disk works");
 }
 
 /*
@@ -390,6 +416,8 @@ const SimTest lesson_fault_tests[] = {
 	{"lesson_lost_entries_are_noticed", "lesson", 0, 5, lesson_lost_entries_are_noticed},
 	{"lesson_late_rejection_is_no_loss", "lesson", 0, 5, lesson_late_rejection_is_no_loss},
 	{"lesson_stuck_disk_costs_leadership", "lesson", 0, 5, lesson_stuck_disk_costs_leadership},
+	{"lesson_stuck_disk_keeps_leadership_if_none_is_better", "lesson", 0, 5,
+	lesson_stuck_disk_keeps_leadership_if_none_is_better},
 	{"lesson_full_follower_costs_little", "lesson", 3, 20, lesson_full_follower_costs_little},
 	{0}
 };

@@ -169,6 +169,8 @@ is(closed($idle),                       '57P01', 'the other sessions are closed'
 
 my $reader = app($old, 'SET raft_pg.linearizable_reads = on');
 is(code($reader, 'SELECT FROM item'),    '55000', 'a linearizable read fails on a stopped node');
+like($reader->query('SELECT raft_start()')->{error}{H},
+	qr/SET raft_pg.linearizable_reads/, 'with a hint at how to get to raft_start()');
 is(code($caller, 'SELECT raft_start()'), '',      'the caller can start it again');
 settle();
 is(code($reader, 'SELECT FROM item'), '', 'and then the read succeeds');

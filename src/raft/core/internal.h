@@ -144,7 +144,7 @@ typedef struct RaftPending
 	RaftOp		op;
 	RaftIndex	first;			/* appended first .. last; first > last: none, or truncated since */
 	RaftIndex	last;
-	RaftTime	started;		/* start of the oldest op that shares this slot */
+	RaftTime	started;		/* since when disk_timeout runs for the ops of this slot */
 } RaftPending;
 
 /* A message that can be sent once op is durable. */

@@ -318,7 +318,8 @@ typedef struct RaftSettings
 	uint32_t	max_batch_bytes;	/* limit for a message's encoded entries, if more than one */
 	uint32_t	max_inflight;	/* unanswered appends per peer, 1..RAFT_MAX_INFLIGHT */
 	uint32_t	max_inflight_bytes;
-	RaftTime	disk_timeout;	/* a leader whose write takes longer steps down; 0 = never */
+	RaftTime	disk_timeout;	/* a leader whose write takes longer steps down, if a peer's
+								 * has not; 0 = never */
 	uint32_t	priority;		/* a leader hands over to a member with a higher priority */
 	RaftTime	lease;			/* leader: followers vote for no other node for this long, so that
 								 * reads cost no messages; 0 = no leases; <= election_timeout */

@@ -492,6 +492,18 @@ heartbeat_at(const RaftCore *core, const RaftProgress *progress)
 	return progress->sent + interval;
 }
 
+/* Returns true if a peer that may lead has stored entries that this node is still writing. */
+static bool
+has_faster_peer(const RaftCore *core)
+{
+	for (uint32_t i = 0; i < core->n_progress; i++)
+	{
+		if (raft_member_may_lead(core->progress[i].flags) && core->progress[i].match > core->durable)
+			return true;
+	}
+	return false;
+}
+
 /*
  * Handles the leader's deadlines: check quorum, a stuck disk, commit notices, heartbeats,
  * and appends that the previous step left over.
@@ -499,6 +511,12 @@ heartbeat_at(const RaftCore *core, const RaftProgress *progress)
 void
 replication_tick(RaftCore *core)
 {
+	/* stepping down ends the clients' sessions: not if we are alone, or all disks are stuck */
+	if (core->now >= writes_stuck_at(core) && !has_faster_peer(core))
+	{
+		for (uint32_t i = 0; i < core->n_pending; i++)
+			core->pending[i].started = core->now;
+	}
 	if (core->now >= quorum_deadline(core) || core->now >= writes_stuck_at(core))
 	{
 		convert_to(core, RAFT_FOLLOWER, core->term, 0);

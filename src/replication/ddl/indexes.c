@@ -111,11 +111,9 @@ raft_index_add_step(Oid index, const char *text)
 	Relation	table = table_open(IndexGetRelation(index, false), AccessShareLock);
 	StringInfoData data =
 		encode_names(raft_index_state(index), RelationGetRelid(table), get_rel_name(index));
-	RaftIndexRow row;
 
-	/* CONCURRENTLY has created it in an earlier transaction */
-	if (raft_index_row_read(index, &row) && row.settings != NULL)
-		raft_path_expect(get_namespace_name(get_rel_namespace(index)), get_rel_name(index), &row);
+	/* this session builds it, even if another one has created it, and failed with other settings */
+	raft_path_note_creator(index);
 	if (text != NULL)
 		raft_ddl_encode(&data, text, strlen(text));
 	else
@@ -236,7 +234,9 @@ replay_definition(const char *role, const char *text, const void *arg)
 	Oid			table = raft_ddl_lock_relation(step->schema, step->table, ShareLock);
 	RaftSelf	self;
 
-	if (!OidIsValid(find_index(step, table)))
+	if (OidIsValid(find_index(step, table)))
+		raft_path_note_creator(find_index(step, table));
+	else
 	{
 		raft_become_user(get_role_oid(role, false), RAFT_INERT, &self);
 		(void) raft_invalid_define(table, step->index, text);

@@ -132,7 +132,6 @@ xact_event(XactEvent event, void *arg)
 	raft_startstop_xact_event(event);
 	raft_statement_xact_event(event);
 	raft_client_xact_event(event);
-	raft_strays_xact_event(event);	/* fails like a deferred constraint */
 	raft_unseen_xact_event(event);	/* completes the write set, or fails */
 	raft_read_only_xact_event(event);	/* fails if the leader has changed */
 	raft_concurrent_xact_event(event);	/* may add DDL */
@@ -240,7 +239,7 @@ static const RaftUtilityStep utility_steps[] = {
 	raft_guard_utility,			/* protects the extension's objects */
 	raft_public_privileges_utility, /* undoes a REVOKE that would stop the group */
 	raft_definitions_utility,	/* spares a snapshot the checks of constraints */
-	raft_strays_utility,		/* checks rows with indexes that no longer pretend */
+	raft_strays_utility,		/* refuses unique indexes that a new leader could not enforce */
 	raft_postpone_utility,		/* leaves long builds of indexes to the builder */
 	raft_path_utility,			/* follows the renaming of a schema, as part of the DDL */
 	raft_log_vacuum_utility,	/* replaces the statement, so all others see the original */

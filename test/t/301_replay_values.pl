@@ -326,18 +326,20 @@ like(
 	qr/^Seq Scan on dated2/,
 	'ranges within one object are pruned');
 
-# For a new leader, at the end.
-run('CREATE TABLE keyed (k regclass PRIMARY KEY, n int) PARTITION BY HASH (k by_number)',
-	'CREATE TABLE lax (k regclass UNIQUE DEFERRABLE) PARTITION BY HASH (k by_number)',
-	'CREATE TABLE linked (k regclass REFERENCES keyed)',
-	'CREATE TABLE keyed1 (n int, k regclass NOT NULL)',
-	'ALTER TABLE keyed ATTACH PARTITION keyed1 FOR VALUES WITH (MODULUS 2, REMAINDER 1)',
-	'CREATE TABLE keyed0 PARTITION OF keyed FOR VALUES WITH (MODULUS 2, REMAINDER 0)',
-	map({ "CREATE TABLE lax$_ PARTITION OF lax FOR VALUES WITH (MODULUS 2, REMAINDER $_)" } 0, 1),
-	map({ "CREATE UNIQUE INDEX ON numbered$_ (k)" } 0 .. 5),
-	map({ "CREATE TABLE many$_ ()" } 1 .. 60),
-	'CREATE TABLE many AS SELECT oid::regclass AS k FROM pg_class WHERE relname ~ $$^many\d+$$',
-	map({ "INSERT INTO $_ TABLE many" } qw(keyed lax hashed numbered)));
+sub error_of { return $client{$leader}->query(shift)->{error}{C} // 'none' }
+
+# A new leader would look for a duplicate in another partition.
+run('CREATE TABLE keyed (k regclass PRIMARY KEY) PARTITION BY HASH (k by_number)');
+is(error_of($_), '0A000', "such partitions get no unique index: $_")
+  foreach 'ALTER TABLE hashed ADD UNIQUE (k)', 'CREATE UNIQUE INDEX ON numbered0 (k)',
+  'ALTER TABLE ranged00 ADD EXCLUDE (k WITH =)',
+  'ALTER TABLE marks ALTER k SET NOT NULL;
+  ALTER TABLE keyed ATTACH PARTITION marks FOR VALUES WITH (MODULUS 1, REMAINDER 0)' =~ s/\s+/ /gr;
+run('CREATE TABLE keyed0 PARTITION OF keyed FOR VALUES WITH (MODULUS 1, REMAINDER 0)');
+is(error_of('INSERT INTO keyed TABLE marks'), '0A000', 'one that has such an index takes no row');
+run('CREATE UNIQUE INDEX ON dated (k, day)', q{INSERT INTO dated VALUES ('mark1', 1)},
+	'CREATE TABLE many AS SELECT oid::regclass AS k FROM pg_class WHERE relkind = $$r$$ AND oid > 16383',
+	'INSERT INTO hashed TABLE many');
 
 # --- constants in DDL ---
 
@@ -373,38 +375,14 @@ is(on_follower('TABLE places'), 'former', 'the first schema public need not have
 
 # --- a leader with other OIDs than the one that has placed the rows ---
 
-sub error_of { return $client{$leader}->query(shift)->{error}{C} // 'none' }
-
 sql($follower, 'RESET raft_pg.local_writes', 'SET search_path = former');
 run("SELECT raft_transfer_leadership('$follower')");
 ($leader, $follower) = ($follower, $leader);
 $cluster->wait_until('the new leader takes writes',
 	sub { run('SHOW transaction_read_only') eq 'off' });
-my $stray =
-  run(q{SELECT k FROM keyed0 WHERE satisfies_hash_partition('keyed'::regclass, 2, 1, k) LIMIT 1});
-is(error_of("INSERT INTO $_ (k) VALUES ('$stray')"),
-	'23505', "a key is a duplicate in $_ although it now belongs into another partition")
-  foreach qw(keyed keyed1 lax);
-is( error_of(
-		q{DO $$ DECLARE m record; BEGIN FOR m IN TABLE many LOOP
-			BEGIN INSERT INTO numbered VALUES (m.k); RAISE 'accepted';
-			EXCEPTION WHEN unique_violation THEN END;
-		  END LOOP; END $$}),
-	'none',
-	'also if each partition has an index of its own');
-is( error_of(
-		"SET CONSTRAINTS ALL DEFERRED; INSERT INTO lax VALUES ('$stray');
-		 DELETE FROM lax0 WHERE k = '$stray'::regclass"),
-	'none',
-	'a deferrable index allows it until the commit');
-run(q{INSERT INTO hashed SELECT k FROM hashed0
-	  WHERE NOT satisfies_hash_partition('hashed'::regclass, 6, 0, k)});
-is(error_of('ALTER TABLE hashed ADD UNIQUE (k)'), '23505', 'a new index finds such duplicates');
-run("INSERT INTO linked VALUES ('$stray')");
-is(error_of('ALTER TABLE keyed DETACH PARTITION keyed0'),
-	'23503', 'a foreign key keeps the partition that has its row');
-run('UPDATE keyed SET n = 1', 'DELETE FROM linked', 'ALTER TABLE keyed DETACH PARTITION keyed0');
-is(on_follower("SELECT n FROM former.keyed1 WHERE k = 'former.$stray'::regclass"),
-	1, 'an update moves the row');
+run('UPDATE hashed SET k = k');
+is( on_follower('SELECT count(*) FROM former.hashed'),
+	run('SELECT count(*) + 6 FROM many'),
+	'an update moves the rows that now belong into another partition, and loses none');
 
 done_testing();

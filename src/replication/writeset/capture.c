@@ -333,9 +333,8 @@ note_first_new(Relation table, RaftTouched *touched)
 	touched->needs_settings = !IsCatalogRelation(table) && raft_layout_of(table)->needs_settings;
 	touched->calls_functions =
 		touched->needs_settings && raft_layout_of(table)->needs.calls_functions;
-	touched->is_among_strays = table->rd_rel->relispartition &&
-		raft_layout_of(table)->has_references &&
-		raft_ancestors_with_strays(RelationGetRelid(table)) != NIL;
+	if (table->rd_rel->relispartition && raft_layout_of(table)->has_references)
+		raft_strays_check_partition(RelationGetRelid(table));
 	touched->has_new = true;
 }
 
@@ -423,8 +422,6 @@ raft_note_write(PG_FUNCTION_ARGS)
 		note_version(table, touched, (ItemPointer) PG_GETARG_POINTER(1), false);
 	if (has_new)
 		note_version(table, touched, (ItemPointer) PG_GETARG_POINTER(2), true);
-	if (has_new && touched->is_among_strays)
-		raft_strays_check_row(table, (ItemPointer) PG_GETARG_POINTER(2));
 	if (++touched->n_noted >= touched->stream_at && can_stream)
 		raft_streaming_hook(table, touched);
 	PG_RETURN_BOOL(false);

@@ -36,7 +36,6 @@ typedef struct RaftTouched
 	uint64		order;			/* grows with the time at which "by" has first touched it */
 	bool		needs_settings; /* its new versions do: see raft_touched_settings() */
 	bool		calls_functions;	/* an index does, and so may read other tables */
-	bool		is_among_strays;	/* its new versions need a check: see strays.h */
 	bool		has_new;		/* the last three have been looked up */
 	int64		n_noted;		/* how often the trigger has noted a row */
 	int64		stream_at;		/* from this number on, it calls raft_streaming_hook */

@@ -29,7 +29,6 @@
 #if PG_VERSION_NUM >= 160000
 #include "utils/guc_hooks.h"
 #endif
-#include "utils/guc_tables.h"
 
 /* The operating system may have no limit: then take this many times the setting, or its default. */
 #define MOST_TIMES			8
@@ -50,6 +49,28 @@ raft_stack_extend(bool is_extended)
 						   NULL);
 }
 
+/* Returns PostgreSQL's record of a built-in setting. */
+static struct config_generic *
+find_setting(const char *name)
+{
+#if PG_VERSION_NUM >= 160000
+	return find_option(name, false, false, ERROR);
+#else
+	struct config_generic **record = get_guc_variables();
+
+	while (strcmp((*record)->name, name) != 0)
+		record++;
+	return *record;
+#endif
+}
+
+/* The part of that record which depends on the setting's type. */
+#if PG_VERSION_NUM >= 190000
+#define SETTING(type, name)		(&find_setting(name)->_##type)
+#else
+#define SETTING(type, name)		((struct config_##type *) find_setting(name))
+#endif
+
 /*
  * Relies on ShowGUCOption(), through which SHOW, current_setting(), pg_settings and ParameterStatus
  * messages get a value, and which prefers the show_hook of the setting's record.
@@ -57,19 +78,21 @@ raft_stack_extend(bool is_extended)
 void
 raft_show_setting_as(const char *name, const char *(*show) (void))
 {
-	struct config_generic *record;
+	SETTING(bool, name)->show_hook = show;
+}
 
-#if PG_VERSION_NUM >= 160000
-	record = find_option(name, false, false, ERROR);
-#else
-	for (int i = 0; strcmp((record = get_guc_variables()[i])->name, name) != 0; i++)
-		Assert(i + 1 < GetNumConfigOptions());
-#endif
-	Assert(record->vartype == PGC_BOOL);
-#if PG_VERSION_NUM >= 190000
-	record->_bool.show_hook = show;
-#else
-	((struct config_bool *) record)->show_hook = show;
+/*
+ * Relies on set_config_option(), which knows a setting's variable and hook only from its record.
+ * Only assign_transaction_timeout() starts that timer within a transaction.
+ */
+void
+raft_ignore_fatal_settings(void)
+{
+	static bool ignored = false;
+
+	SETTING(bool, "exit_on_error")->variable = &ignored;
+#if PG_VERSION_NUM >= 170000
+	SETTING(int, "transaction_timeout")->assign_hook = NULL;
 #endif
 }
 

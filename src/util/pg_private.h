@@ -22,6 +22,12 @@ extern void raft_stack_extend(bool is_extended);
 /* Makes this function say what clients see of a Boolean setting; its value stays as it is. */
 extern void raft_show_setting_as(const char *name, const char *(*show) (void));
 
+/*
+ * Keeps exit_on_error and transaction_timeout from ending this process, even if a function that it
+ * calls sets them, as any role may.  Both must be off when this is called.
+ */
+extern void raft_ignore_fatal_settings(void);
+
 /* Calls the function once, when the response to the client's current request is complete. */
 extern void raft_at_ready_for_query(void (*callback) (void));
 

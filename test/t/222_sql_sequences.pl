@@ -263,13 +263,25 @@ leader_does('BEGIN', q{SELECT nextval('f0'), nextval('f1'), nextval('f2')}, 'ROL
 	'ALTER SEQUENCE f0 RENAME TO renamed; ALTER SEQUENCE f1 RESTART; DROP SEQUENCE f2');
 leader_does(
 	q{DO $$ BEGIN FOR i IN 1..150 LOOP EXECUTE 'CREATE SEQUENCE more' || i; END LOOP; END $$},
-	'BEGIN', q{SELECT nextval('more' || i) FROM generate_series(1, 150) i},
+	'BEGIN', q{SELECT nextval('more150')},
+	'ROLLBACK',
+	'BEGIN', q{SELECT nextval('more' || i) FROM generate_series(1, 149) i},
+	('SELECT 1') x 60,    # each notes them all again
 	'ROLLBACK', 'INSERT INTO turns DEFAULT VALUES');
 lead_on();
 is(leader_does(q{SELECT nextval('renamed') || ' ' || nextval('f1')}),
 	'13 1', 'also if it renames the sequence; RESTART wins');
 is(leader_does(q{SELECT min(nextval('more' || i)) FROM generate_series(1, 150) i}),
 	2, 'and any number of sequences');
+
+leader_does(
+	q{DO $$ BEGIN FOR i IN 1..150 LOOP EXECUTE 'CREATE UNLOGGED TABLE part' || i || '()'; END LOOP; END $$},
+	'BEGIN',
+	'INSERT INTO turns DEFAULT VALUES',
+	'LOCK ' . join(', ', map { "part$_" } 1 .. 150) . ' IN ROW EXCLUSIVE MODE',
+	'ROLLBACK', 'INSERT INTO turns DEFAULT VALUES');
+is(leader_does(q{SELECT position('more1' IN command) FROM raft.log ORDER BY index DESC LIMIT 1}),
+	0, 'a rollback with the locks of many partitions does not make the next commit send all sequences');
 
 # --- a position that moves back is in log order ---
 

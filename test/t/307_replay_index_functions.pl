@@ -141,6 +141,32 @@ must(
 	q{SET LOCAL bytea_output = escape; INSERT INTO sample VALUES (2, 'def')});
 keys_are('sample_text', 'abc def', '... also for a built-in cast');
 
+# IST is +02 by default.  Each table has one index, since it gets the settings that any of them needs.
+must(
+	'CREATE TABLE joined (name text, f float8); CREATE TABLE zoned (at timestamptz)',
+	'CREATE INDEX joined_text ON joined ((name || f))',
+	q{CREATE INDEX zoned_hour ON zoned (repeat('h', date_part('hour', at AT TIME ZONE 'IST')::int))},
+	qq{SET LOCAL extra_float_digits = -12; SET LOCAL timezone_abbreviations = 'India';
+	   INSERT INTO joined VALUES ('a', 1 / 3.0); INSERT INTO zoned VALUES ($midnight)});
+keys_are('joined_text', 'a0.333', '... for the cast within ||');
+keys_are('zoned_hour',  'hhhhh',  '... and for AT TIME ZONE');
+
+# Any role may create a function with the name of one that another role's index calls.
+must('TRUNCATE visit',
+	q{CREATE FUNCTION to_char() RETURNS text RETURN current_setting('timezone=Asia/Tokyo')},
+	"INSERT INTO visit VALUES (1, $midnight)",
+	'DROP FUNCTION to_char()');
+keys_are('visit_hour', $hour, 'the source of a function cannot dictate a value');
+my $stranger = $cluster->client($leader);
+$stranger->query($_)
+  foreach 'CREATE TEMP TABLE own ()',
+  'CREATE FUNCTION pg_temp.to_char() RETURNS bigint RETURN (SELECT count(*) FROM own)',
+  'BEGIN; LOCK own';
+is(run("SET LOCAL lock_timeout = '1s'; INSERT INTO visit VALUES (2, $midnight)"),
+	'', "a writer does not wait for the locks of another session's temporary function");
+$stranger->query('ROLLBACK; DISCARD TEMP');
+$stranger->close;
+
 # The calls without arguments are folded, in the index and in the plan of the outer function.
 must(
 	q{CREATE FUNCTION tenant() RETURNS text IMMUTABLE
@@ -263,7 +289,10 @@ my %hangs = (
 	sleeps  => 'PERFORM pg_sleep(1e6)',
 	catches => 'LOOP BEGIN LOOP BEGIN PERFORM pg_sleep(1e6); EXCEPTION WHEN query_canceled THEN END;
 				END LOOP; EXCEPTION WHEN query_canceled THEN END; END LOOP',
-	lies => 'BEGIN LOOP END LOOP; EXCEPTION WHEN query_canceled THEN END');
+	lies  => 'BEGIN LOOP END LOOP; EXCEPTION WHEN query_canceled THEN END',
+	exits => q{PERFORM set_config(name, CASE vartype WHEN 'bool' THEN 'on' ELSE '1' END, true)
+			   FROM pg_settings WHERE name IN ('exit_on_error', 'transaction_timeout');
+			   PERFORM pg_sleep(1e6)});
 
 # Only where a session holds an advisory lock.
 sub hanging
@@ -277,6 +306,7 @@ must('CREATE TABLE stuck (i int); CREATE TABLE bulk (i int); CREATE TABLE slow (
 	(map { hanging("$_(int)", $hangs{$_}, '$1') } keys %hangs),
 	'CREATE UNIQUE INDEX stuck_catches ON stuck (catches(i))',
 	'CREATE INDEX stuck_lies ON stuck (lies(i))',
+	'CREATE INDEX stuck_exits ON stuck (exits(i))',
 	'CREATE INDEX bulk_sleeps ON bulk (sleeps(i))',
 	hanging('dawdles(int)', 'PERFORM pg_sleep(0.05)', '$1'),
 	'CREATE INDEX slow_dawdles ON slow (dawdles(i))',
@@ -308,9 +338,10 @@ must(
 	'RESET ROLE; DELETE FROM sought WHERE i = 2; SET ROLE joe',
 	'INSERT INTO slow SELECT generate_series(1, 20)');
 ok($cluster->catch_up, 'functions that hang do not stop the applier');
-my $given_up = 'bulk_sleeps sought_waits spans_gap stuck_catches stuck_lies';
+my $given_up = 'bulk_sleeps sought_waits spans_gap stuck_catches stuck_exits stuck_lies';
 is($cluster->value($victim, $invalid), $given_up, '... but cost their indexes, unlike a slow one');
 is($cluster->value($bystander, $invalid), '',     '... on that node alone');
+unlike(log_of($victim), qr/"raft_pg applier" .* exit code 1/, '... and none can end the process');
 like(
 	log_of($victim),
 	qr/index "public.stuck_catches" is invalid on this node.*\n.*did not return within/,
@@ -318,7 +349,7 @@ like(
 becomes(
 	[$leader],
 	qq{SELECT count(*) FROM raft_check() WHERE node = '$victim' AND detail ~ 'did not return within'},
-	5,
+	6,
 	'the builder gives up on each, too, and raft_check() tells');
 
 $cluster->client($victim)->value('SELECT raft_repair()');

@@ -5,8 +5,8 @@
  *
  * A client can fetch values in a transaction that stays open or rolls back, and store them through
  * another one.  On one server, the flush of that commit includes the sequence's WAL.  Here the
- * sequence is put into a set in shared memory, and every commit sends the positions of all
- * sequences in the set, until one that has sent them has succeeded.
+ * sequence is appended to a ring in shared memory, and every commit sends the positions of all
+ * sequences in the ring, until one that has sent them has succeeded.
  *
  *-------------------------------------------------------------------------
  */
@@ -16,24 +16,25 @@
 #include "replication/writeset/sequences.h"
 #include "storage/spin.h"
 
-/* If more are added between two commits, the next commit sends all sequences. */
-#define MAX_FETCHED		128
+/*
+ * If more are added between two commits, the next commit sends all sequences, which can take long.
+ * A transaction that aborts also adds its tables and indexes, of which partitions have hundreds.
+ */
+#define RING_SIZE		8192
 
 struct RaftFetched
 {
 	slock_t		mutex;
-	uint64		clock;			/* counts the additions */
-	uint64		overflowed_at;	/* the last addition that found no room; 0 = none */
-	int			n;
-	Oid			relations[MAX_FETCHED];
-	uint64		added_at[MAX_FETCHED];	/* the last addition of each */
+	uint64		added;			/* so many OIDs have ever been added */
+	uint64		sent;			/* the first so many were sent by a transaction that committed */
+	Oid			ring[RING_SIZE];
 };
 
-/* The set that the current transaction has listed, and its clock at that time; NULL = none. */
+/* The ring that the current transaction has listed, and its "added" at that time; NULL = none. */
 static RaftFetched *listed = NULL;
-static uint64 listed_at;
+static uint64 listed_up_to;
 
-/* The set is not reset for another group: OIDs that mean nothing there are sent to nobody. */
+/* The ring is not reset for another group: OIDs that mean nothing there are sent to nobody. */
 static void
 shmem_init(void *memory)
 {
@@ -53,65 +54,48 @@ raft_fetched_add(const List *relations)
 
 	foreach(cell, group == NULL ? NIL : relations)
 	{
-		RaftFetched *set = group->fetched;
-		int			i = 0;
+		RaftFetched *fetched = group->fetched;
 
-		SpinLockAcquire(&set->mutex);
-		while (i < set->n && set->relations[i] != lfirst_oid(cell))
-			i++;
-		if (i == MAX_FETCHED)
-			set->overflowed_at = ++set->clock;
-		else
-		{
-			set->relations[i] = lfirst_oid(cell);
-			set->added_at[i] = ++set->clock;
-			set->n = Max(set->n, i + 1);
-		}
-		SpinLockRelease(&set->mutex);
+		SpinLockAcquire(&fetched->mutex);
+		fetched->ring[fetched->added++ % RING_SIZE] = lfirst_oid(cell);
+		SpinLockRelease(&fetched->mutex);
 	}
 }
 
 List *
 raft_fetched_list(void)
 {
-	RaftFetched *set = raft_group_require_data("COMMIT")->fetched;
-	Oid			relations[MAX_FETCHED];
+	static Oid	copy[RING_SIZE];
+	RaftFetched *fetched = raft_group_require_data("COMMIT")->fetched;
 	List	   *list = NIL;
-	bool		has_overflowed;
-	int			n;
+	uint64		n;
 
-	SpinLockAcquire(&set->mutex);
-	n = set->n;
-	memcpy(relations, set->relations, sizeof(Oid) * n);
-	has_overflowed = set->overflowed_at != 0;
-	listed_at = set->clock;
-	SpinLockRelease(&set->mutex);
+	SpinLockAcquire(&fetched->mutex);
+	listed_up_to = fetched->added;
+	n = fetched->added - fetched->sent;
+	for (uint64 i = 0; n <= RING_SIZE && i < n; i++)
+		copy[i] = fetched->ring[(fetched->sent + i) % RING_SIZE];
+	SpinLockRelease(&fetched->mutex);
 
-	listed = n > 0 || has_overflowed ? set : NULL;
-	for (int i = 0; i < n; i++)
-		list = lappend_oid(list, relations[i]);
-	return has_overflowed ? raft_sequences_all() : list;
+	listed = n > 0 ? fetched : NULL;
+	if (n > RING_SIZE)
+		return raft_sequences_all();
+	for (uint64 i = 0; i < n; i++)
+		list = lappend_oid(list, copy[i]);
+	list_sort(list, list_oid_cmp);
+	list_deduplicate_oid(list);
+	return list;
 }
 
-/* What was added again after we had listed it may have moved after we had read its position. */
+/* What was added after we had made our list stays: it may have moved after we had read it. */
 void
 raft_fetched_end(bool has_committed)
 {
-	RaftFetched *set = listed;
-	int			kept = 0;
-
-	listed = NULL;
-	if (set == NULL || !has_committed)
-		return;
-	SpinLockAcquire(&set->mutex);
-	for (int i = 0; i < set->n; i++)
+	if (listed != NULL && has_committed)
 	{
-		set->relations[kept] = set->relations[i];
-		set->added_at[kept] = set->added_at[i];
-		kept += set->added_at[i] > listed_at;
+		SpinLockAcquire(&listed->mutex);
+		listed->sent = Max(listed->sent, listed_up_to);
+		SpinLockRelease(&listed->mutex);
 	}
-	set->n = kept;
-	if (set->overflowed_at <= listed_at)
-		set->overflowed_at = 0;
-	SpinLockRelease(&set->mutex);
+	listed = NULL;
 }

@@ -17,6 +17,7 @@
 #include "access/htup_details.h"
 #include "access/table.h"
 #include "access/xact.h"
+#include "catalog/namespace.h"
 #include "catalog/pg_authid.h"
 #include "catalog/pg_db_role_setting.h"
 #include "catalog/pg_index.h"
@@ -56,14 +57,17 @@ static const char *const formats[][2] = {
 
 #define BLANKS	" \t\r\n"
 
-/* Notes the first argument of current_setting().  Unless it is a literal, it could be any name. */
+/*
+ * Notes the first argument of current_setting().  Unless it is a literal, it could be any name.  Any
+ * role may have written the source, so a name must not contain "=", which would give it a value.
+ */
 static void
 add_argument(RaftIndexNeeds *needs, const char *argument)
 {
 	char		name[256];
 	int			end = 0;
 
-	(void) sscanf(argument, " '%255[^']'%n", name, &end);
+	(void) sscanf(argument, " '%255[^'=]'%n", name, &end);
 	if (end > 0 && strncmp(argument + end, "::text", 6) == 0)
 		end += 6;
 	if (end > 0 && strchr(",)", argument[end + strspn(argument + end, BLANKS)]) != NULL)
@@ -74,7 +78,7 @@ add_argument(RaftIndexNeeds *needs, const char *argument)
 		needs->all_custom = true;
 }
 
-/* Appends the functions of users that have this name, in any schema, to a list of OIDs. */
+/* Appends the functions of users that have this name, in any permanent schema, to a list of OIDs. */
 static List *
 add_namesakes(List *functions, const char *name)
 {
@@ -82,10 +86,10 @@ add_namesakes(List *functions, const char *name)
 
 	for (int i = 0; i < all->n_members; i++)
 	{
-		Oid			oid = ((Form_pg_proc) GETSTRUCT(&all->members[i]->tuple))->oid;
+		Form_pg_proc function = (Form_pg_proc) GETSTRUCT(&all->members[i]->tuple);
 
-		if (oid >= FirstNormalObjectId)
-			functions = list_append_unique_oid(functions, oid);
+		if (function->oid >= FirstNormalObjectId && !isAnyTempNamespace(function->pronamespace))
+			functions = list_append_unique_oid(functions, function->oid);
 	}
 	ReleaseSysCacheList(all);
 	return functions;
@@ -139,18 +143,25 @@ source_of(Oid function)
 }
 
 /*
- * Does an expression or predicate convert a value to text?  PostgreSQL takes that for immutable,
- * although bytea_output, extra_float_digits or xmlbinary may change the result.
+ * Does an expression or predicate use something built-in that PostgreSQL takes for immutable,
+ * although a setting can change its result?  That is a conversion to text, which depends on
+ * bytea_output, extra_float_digits or xmlbinary, or a time zone that is given as an abbreviation.
  */
 static bool
-prints_values(Oid index, AttrNumber column)
+uses_formats(Oid index, AttrNumber column)
 {
+	static const Oid functions[] = {
+		F_ANYTEXTCAT, F_TEXTANYCAT, F_QUOTE_IDENT, F_DATE_TRUNC_TEXT_TIMESTAMPTZ_TEXT,
+		F_TIMEZONE_TEXT_TIMESTAMP, F_TIMEZONE_TEXT_TIMESTAMPTZ
+	};
 	bool		isnull;
 	Datum		datum = SysCacheGetAttr(INDEXRELID, raft_index_tuple_copy(index), column, &isnull);
 	const char *tree = isnull ? "" : TextDatumGetCString(datum);
+	bool		found = strstr(tree, "{COERCEVIAIO ") != NULL || strstr(tree, "{XMLEXPR ") != NULL;
 
-	return strstr(tree, "{COERCEVIAIO ") != NULL || strstr(tree, "{XMLEXPR ") != NULL ||
-		strstr(tree, ":funcid " CppAsString2(F_QUOTE_IDENT) " ") != NULL;
+	for (int i = 0; !isnull && i < (int) lengthof(functions); i++)
+		found |= strstr(tree, psprintf("funcid %u ", functions[i])) != NULL;	/* or opfuncid */
+	return found;
 }
 
 bool
@@ -159,15 +170,15 @@ raft_index_needs_add(RaftIndexNeeds *needs, Oid index)
 	bool		path = raft_index_runs_users_code(index);
 	List	   *functions = NIL;
 	bool		calls = path && raft_index_calls_functions(index, &functions);
-	bool		prints = calls || prints_values(index, Anum_pg_index_indexprs) ||
-		prints_values(index, Anum_pg_index_indpred);
+	bool		formatted = calls || uses_formats(index, Anum_pg_index_indexprs) ||
+		uses_formats(index, Anum_pg_index_indpred);
 
 	for (int i = 0; i < list_length(functions); i++)
 		functions = scan_source(needs, functions, source_of(list_nth_oid(functions, i)));
 	needs->path |= path;
-	needs->formats |= prints;
+	needs->formats |= formatted;
 	needs->calls_functions |= calls;
-	return path || prints;
+	return path || formatted;
 }
 
 /* --- the leader --- */

@@ -25,6 +25,7 @@
 #include "storage/latch.h"
 #include "storage/sinval.h"
 #include "util/forced_settings.h"
+#include "util/pg_private.h"
 
 #define STACK_MARGIN	(64 * 1024)
 
@@ -87,6 +88,7 @@ connect_worker(Oid database)
 		raft_force_settings(raft_standard_sql_settings, PGC_S_OVERRIDE);
 	SetConfigOption("lock_timeout", "0", PGC_SUSET, PGC_S_OVERRIDE);
 	SetConfigOption("client_encoding", "SQL_ASCII", PGC_SUSET, PGC_S_OVERRIDE);
+	raft_ignore_fatal_settings();
 
 	BackgroundWorkerInitializeConnectionByOid(database, InvalidOid, 0);
 	if (!OidIsValid(database))

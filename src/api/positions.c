@@ -65,13 +65,13 @@ mentions(const RaftSegment *segment, const char *word)
 	return false;
 }
 
-/* A new sequence comes with a position; one that is renamed or gets another schema does not. */
+/* May a name mean another sequence after this segment?  Chunks can hold any statement. */
 static bool
 raises_doubt(const RaftSegment *segment)
 {
 	return segment->type == RAFT_SEGMENT_CHUNKS ||
 		(segment->type == RAFT_SEGMENT_STATEMENT &&
-		 (mentions(segment, "rename") || mentions(segment, "schema")));
+		 (mentions(segment, "drop") || mentions(segment, "rename") || mentions(segment, "schema")));
 }
 
 /*

@@ -45,6 +45,11 @@ $session->query(
 run($leader, 'REINDEX TABLE CONCURRENTLY item; VACUUM FULL item');
 is(differing(), '', 'what is local by nature makes no difference');
 
+run($leader,
+	q{CREATE SEQUENCE anew; SELECT setval('anew', 100); DROP SEQUENCE anew; CREATE SEQUENCE anew;
+	BEGIN; SELECT nextval('anew'); ROLLBACK});
+is(differing(), '', 'a sequence is not compared with an earlier one of the same name');
+
 run($leader, q{SELECT nextval('free'), nextval('down') FROM generate_series(1, 3)});
 $cluster->catch_up;
 my @changes = (

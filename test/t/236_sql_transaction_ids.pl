@@ -176,6 +176,8 @@ is( as_clerk(
 						 txid_status(txid_current()), (SELECT pg_xact_status(max(xact)) FROM outbox))}),
 	't t t in progress committed',
 	'all functions agree');
+is(as_clerk('d', 'SELECT id >= txid_snapshot_xmax(s) FROM txid_current() id, txid_current_snapshot() s'),
+	't', 'they can be called in FROM');
 cmp_ok(elsewhere('d', 'SELECT txid_current()'), '<', 10_000, 'other databases have not aged');
 is($cluster->differences($leader), '', 'raft_verify() finds no difference');
 

@@ -175,8 +175,9 @@ raft_fence_await(RaftGroup *group)
 }
 
 /*
- * A built-in function that has a support function is called only by a plan from before the
- * election: see writeset/xid_functions.c.
+ * Refuses a call that would return ids from before the election.  Where the planner replaces the
+ * built-in functions (writeset/xid_functions.c), only a plan that is older still calls one.  And an
+ * MVCC snapshot that is older ends below the ids of earlier leaders.
  */
 void
 raft_fence_before_call(Oid function)

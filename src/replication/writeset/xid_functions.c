@@ -20,6 +20,7 @@
 #include "catalog/pg_namespace.h"
 #include "catalog/pg_proc.h"
 #include "catalog/pg_type.h"
+#include "nodes/makefuncs.h"
 #include "nodes/supportnodes.h"
 #include "util/pg_private.h"
 #include "utils/builtins.h"
@@ -121,7 +122,10 @@ raft_xid_functions_before_drop(void)
 	raft_xid_functions_replace(false);
 }
 
-/* The planner support function: answers SupportRequestSimplify with a call of the replacement. */
+/*
+ * The planner support function: answers SupportRequestSimplify with a call of the replacement.  Its
+ * result is relabeled as the original's, which for the txid functions has another type.
+ */
 Datum
 raft_sql_xid_support(PG_FUNCTION_ARGS)
 {
@@ -135,7 +139,9 @@ raft_sql_xid_support(PG_FUNCTION_ARGS)
 			continue;
 		call = copyObjectImpl(request->fcall);
 		call->funcid = find_function(replacements[i].name, call->args != NIL ? XID8OID : InvalidOid);
-		PG_RETURN_POINTER(call);
+		call->funcresulttype = get_func_rettype(call->funcid);
+		PG_RETURN_POINTER(makeRelabelType((Expr *) call, request->fcall->funcresulttype, -1,
+										  call->funccollid, COERCE_IMPLICIT_CAST));
 	}
 	PG_RETURN_POINTER(NULL);
 }

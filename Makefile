@@ -59,11 +59,8 @@ OBJS = \
 	src/api/clone.o \
 	src/api/cluster.o \
 	src/api/contents.o \
-	src/api/history.o \
-	src/api/identity.o \
 	src/api/join.o \
 	src/api/leave.o \
-	src/api/libraries.o \
 	src/api/log.o \
 	src/api/members.o \
 	src/api/nodes.o \
@@ -72,7 +69,6 @@ OBJS = \
 	src/api/propose.o \
 	src/api/recover.o \
 	src/api/roles.o \
-	src/api/sessions.o \
 	src/api/skip.o \
 	src/api/snapshots.o \
 	src/api/start.o \
@@ -124,7 +120,6 @@ OBJS = \
 	src/replication/apply/maintenance.o \
 	src/replication/apply/parallel.o \
 	src/replication/apply/pause.o \
-	src/replication/apply/request.o \
 	src/replication/apply/retry.o \
 	src/replication/apply/scope.o \
 	src/replication/apply/session.o \
@@ -239,7 +234,6 @@ OBJS = \
 	src/replication/writeset/capture.o \
 	src/replication/writeset/codec.o \
 	src/replication/writeset/collisions.o \
-	src/replication/writeset/compressed.o \
 	src/replication/writeset/containers.o \
 	src/replication/writeset/decode.o \
 	src/replication/writeset/encode.o \

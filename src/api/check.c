@@ -1,7 +1,7 @@
 /*-------------------------------------------------------------------------
  *
  * check.c
- *	  What raft_check() cannot do in SQL: ask the other members, and look into users' tables.
+ *	  What raft_check() cannot do in SQL: ask the other members, and look at tables and libraries.
  *
  *-------------------------------------------------------------------------
  */
@@ -10,6 +10,8 @@
 #include "api/api.h"
 #include "catalog/pg_type.h"
 #include "funcapi.h"
+#include "miscadmin.h"
+#include "replication/ddl/files.h"
 #include "server/catalog/own_rows.h"
 #include "storage/lmgr.h"
 #include "utils/array.h"
@@ -86,4 +88,19 @@ raft_sql_may_have_rows(PG_FUNCTION_ARGS)
 	found = raft_has_rows(table, NoLock);
 	UnlockRelationOid(table, AccessShareLock);
 	PG_RETURN_BOOL(found);
+}
+
+/* --- other members ask whether this server has what an extension needs --- */
+
+RAFT_SQL_FUNCTION(raft_sql_has_library);
+
+/* raft.has_library(name text, preloaded boolean) */
+Datum
+raft_sql_has_library(PG_FUNCTION_ARGS)
+{
+	char	   *name = text_to_cstring(PG_GETARG_TEXT_PP(0));
+
+	if (!superuser())			/* as within raft_check(), whoever calls that */
+		raft_check_may_ask();
+	PG_RETURN_BOOL(PG_GETARG_BOOL(1) ? raft_preloads_library(name) : raft_has_library(name));
 }

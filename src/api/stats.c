@@ -1,8 +1,8 @@
 /*-------------------------------------------------------------------------
  *
  * stats.c
- *	  The rows of pg_stat_raft and pg_stat_raft_replication, made from what the
- *	  workers publish.  Counters are shown relative to the last raft_stat_reset().
+ *	  The rows of pg_stat_raft and of its views for replication, history and sessions, made from
+ *	  what the workers publish.  Counters are shown relative to the last raft_stat_reset().
  *
  *-------------------------------------------------------------------------
  */
@@ -11,13 +11,17 @@
 #include "api/api.h"
 #include "catalog/pg_type.h"
 #include "funcapi.h"
+#include "miscadmin.h"
 #include "replication/apply/blockers.h"
 #include "replication/order/shared.h"
 #include "server/group/health.h"
+#include "server/group/history.h"
 #include "server/log/log.h"
 #include "server/net/inbox.h"
 #include "server/net/peer.h"
 #include "server/net/refusals.h"
+#include "server/proposal/slots.h"
+#include "server/proposal/waiting.h"
 #include "utils/array.h"
 #include "utils/builtins.h"
 #include "utils/timestamp.h"
@@ -453,6 +457,116 @@ raft_sql_stat_replication(PG_FUNCTION_ARGS)
 		add_link(&row, link);
 		add_incoming(&row, group, member->id);
 		put_row(fcinfo, &row);
+	}
+	return (Datum) 0;
+}
+
+/* --- pg_stat_raft_history: recent elections, transfers and snapshots --- */
+
+RAFT_SQL_FUNCTION(raft_sql_history);
+
+Datum
+raft_sql_history(PG_FUNCTION_ARGS)
+{
+	ReturnSetInfo *result = (ReturnSetInfo *) fcinfo->resultinfo;
+	RaftGroup  *group = raft_my_group();
+	ListCell   *cell;
+
+	InitMaterializedSRF(fcinfo, 0);
+	foreach(cell, group != NULL ? raft_history_read(group) : NIL)
+	{
+		const RaftHistoryItem *item = lfirst(cell);
+		Datum		values[] = {
+			TimestampTzGetDatum(item->time), Int64GetDatum((int64) item->term),
+			CStringGetTextDatum(raft_history_kind_name(item->kind)),
+			CStringGetTextDatum(item->node), CStringGetTextDatum(item->reason)
+		};
+		bool		nulls[] = {false, false, false, item->node[0] == '\0', item->reason[0] == '\0'};
+
+		tuplestore_putvalues(result->setResult, result->setDesc, values, nulls);
+	}
+	return (Datum) 0;
+}
+
+/* --- pg_stat_raft_sessions: which sessions wait in Raft, and for what --- */
+
+RAFT_SQL_FUNCTION(raft_sql_sessions);
+
+#define SESSIONS_COLUMNS	5
+
+/* Once an entry is committed, and durable on this node, only the applier is left to wait for. */
+static const char *
+waits_for_entry(RaftGroup *group, RaftIndex index)
+{
+	return index <= raft_group_ready(group) ? "applier" : "quorum";
+}
+
+/* Returns what the session is waiting for; sets index and term to 0 if they are unknown. */
+static const char *
+waited_for(RaftGroup *group, const RaftWaiting *waiting, RaftIndex *index, RaftTerm *term)
+{
+	*index = waiting->index;
+	*term = 0;
+	switch (waiting->what)
+	{
+		case RAFT_WAITING_NOT:
+			break;
+		case RAFT_WAITING_LEADER:
+			return "leader";
+		case RAFT_WAITING_QUEUE:
+			return "queue";
+		case RAFT_WAITING_COMMAND:
+			if (raft_slot_place(group->slots, waiting->slot, index, term))
+				return waits_for_entry(group, *index);
+			return "append";
+		case RAFT_WAITING_ENTRY:
+			return waits_for_entry(group, *index);
+		case RAFT_WAITING_READ:
+			return "read";
+		case RAFT_WAITING_MEMBERS:
+			return "members";
+		case RAFT_WAITING_FENCE:
+			return "write fence";
+		case RAFT_WAITING_INDEX:
+			return "index";
+		case RAFT_WAITING_REPLAY:
+			return "replay lag";
+		case RAFT_WAITING_COMMIT:
+			if (!raft_slot_place(group->slots, waiting->slot, index, term))
+				return "append";
+			return *index <= raft_group_ready(group) ? "commit order" : "quorum";
+	}
+	return "?";
+}
+
+Datum
+raft_sql_sessions(PG_FUNCTION_ARGS)
+{
+	ReturnSetInfo *result = (ReturnSetInfo *) fcinfo->resultinfo;
+	RaftGroup  *group = raft_my_group();
+
+	InitMaterializedSRF(fcinfo, 0);
+	if (group == NULL)
+		return (Datum) 0;
+
+	for (int slot = 0; slot < MaxBackends; slot++)
+	{
+		RaftWaiting waiting;
+		RaftIndex	index;
+		RaftTerm	term;
+		Datum		values[SESSIONS_COLUMNS];
+		bool		nulls[SESSIONS_COLUMNS] = {false};
+
+		if (!raft_waiting_get(slot, &waiting) || waiting.database != MyDatabaseId)
+			continue;
+		values[0] = Int32GetDatum(waiting.pid);
+		values[1] = CStringGetTextDatum(waited_for(group, &waiting, &index, &term));
+		values[2] = Int64GetDatum((int64) index);
+		nulls[2] = index == 0;
+		values[3] = Int64GetDatum((int64) term);
+		nulls[3] = term == 0;
+		values[4] = TimestampTzGetDatum(waiting.since);
+		tuplestore_putvalues(result->setResult, result->setDesc, values, nulls);
 	}
 	return (Datum) 0;
 }

@@ -7,8 +7,7 @@
  * retry.c			backs off after an error (applier.h)
  * batch.c			one batch of entries, one transaction
  * kinds.c			how to apply each kind of entry (kinds.h)
- * command.c		commands
- * request.c		commands that are executed once, however often they are proposed
+ * command.c		commands; those with a request id are executed once
  * skip.c			decisions to skip a command
  * transaction.c	replicated transactions
  * chunks.c			chunks of large transactions

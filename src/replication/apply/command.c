@@ -1,14 +1,17 @@
 /*-------------------------------------------------------------------------
  *
  * command.c
- *	  Entries of kind RAFT_ENTRY_COMMAND: executed by the apply function, unless skipped.
+ *	  Commands, with or without a request id: executed by the apply function, unless skipped.
  *
  *-------------------------------------------------------------------------
  */
 #include "postgres.h"
 
 #include "access/xact.h"
+#include "raft/wire/request.h"
 #include "replication/apply/kinds.h"
+#include "server/catalog/requests.h"
+#include "server/proposal/outcome.h"
 #include "utils/resowner.h"
 
 bool
@@ -83,4 +86,61 @@ raft_command_execute(RaftBatchRun *run, RaftIndex index, RaftBatchEntry *item)
 		execute_carefully(run, index, item);
 	else
 		raft_call_execute(run->call, index, &item->entry);
+}
+
+/* --- RAFT_ENTRY_REQUEST: commands that are executed once, however often they are proposed --- */
+
+/*
+ * The result of the first one is stored with the id of the request, in the transaction of its
+ * effects.  Any other entry with this id has no effects, and its proposer gets the stored result.
+ * So a session that resolves a request with RAFT_ENTRY_ABORT gets an answer that stays true, even
+ * if the request's entry is still in flight.
+ */
+
+StaticAssertDecl(RAFT_REQUEST_ID == UUID_LEN, "the id of a request is a UUID");
+
+/* From now on, the item's data is the command alone. */
+void
+raft_request_prepare(RaftIndex index, RaftBatchEntry *item, const RaftDecisions *decisions)
+{
+	if (item->entry.size < RAFT_REQUEST_HEAD)
+		ereport(ERROR,
+				(errcode(ERRCODE_DATA_CORRUPTED),
+				 errmsg("entry %llu of the log is damaged", (unsigned long long) index),
+				 errdetail("It has no request id.")));
+	item->request = item->entry.data;
+	item->entry.data += RAFT_REQUEST_HEAD;
+	item->entry.size -= RAFT_REQUEST_HEAD;
+	raft_skip_prepare(index, item, decisions);
+}
+
+void
+raft_request_execute(RaftBatchRun *run, RaftIndex index, RaftBatchEntry *item)
+{
+	uint64		now = item->entry.clock;
+	RaftRequest request;
+	pg_uuid_t	id;
+
+	item->first_index = 0;		/* this may be a retry */
+	item->sqlstate = 0;
+	memcpy(id.data, item->request, UUID_LEN);
+	if (raft_request_find(&id, now, &request))
+	{
+		item->first_index = request.index;
+		item->sqlstate = request.sqlstate;
+		item->message = unconstify(char *, request.message);
+		return;
+	}
+	if (item->entry.kind == RAFT_ENTRY_ABORT)
+	{
+		item->sqlstate = RAFT_ERRCODE_ABORTED;
+		item->message = "raft_resolve_request() has reported the request as aborted";
+	}
+	else
+		raft_command_execute(run, index, item);
+	request = (RaftRequest) {
+		.id = id,.index = index,.sqlstate = item->sqlstate,.message = item->message,
+		.kept_until = now + raft_request_retention(item->request)
+	};
+	raft_request_store(&request, now);
 }

@@ -56,8 +56,6 @@ extern bool raft_command_has_effects(const RaftBatchEntry *item, const RaftApply
 extern void raft_record_failure(RaftBatchRun *run, RaftIndex index, const RaftBatchEntry *item);
 extern void raft_command_execute(RaftBatchRun *run, RaftIndex index, RaftBatchEntry *item);
 
-/* --- request.c --- */
-
 extern void raft_request_prepare(RaftIndex index, RaftBatchEntry *item,
 								 const RaftDecisions *decisions);
 extern void raft_request_execute(RaftBatchRun *run, RaftIndex index, RaftBatchEntry *item);

@@ -183,7 +183,7 @@ extern Oid	raft_get_reference(RaftReader *in, Oid type, uint32 head);
 extern void raft_put_aclitem(const RaftWriter *writer, Datum value);
 extern Datum raft_get_aclitem(RaftReader *in);
 
-/* --- compressed.c --- */
+/* --- values.c: values that arrive compressed --- */
 
 /* No value with parts has such a head. */
 #define RAFT_HEAD_COMPRESSED	(1U << 30)

@@ -12,6 +12,8 @@
 
 #include "access/detoast.h"
 #include "access/htup_details.h"
+#include "access/toast_compression.h"
+#include "access/toast_internals.h"
 #include "catalog/pg_enum.h"
 #include "catalog/pg_type.h"
 #include "common/hashfn.h"
@@ -385,4 +387,46 @@ raft_value_renumber(const RaftCodec *codec, Datum value, bool all)
 	raft_put_part(&(RaftWriter) {.out = &bytes,.travels = true}, codec, value);
 	in = (RaftReader) {bytes.data, bytes.data + bytes.len,.renumbers = true,.renumbers_all = all};
 	return raft_get_part(&in, codec, NULL);
+}
+
+/* --- values that arrive compressed --- */
+
+/*
+ * A client of the leader can choose LZ4 for any column, by a setting.  Every member can read such a
+ * value, because servers with and without LZ4 refuse each other (server/net/environment.c).
+ *
+ * A value with parts travels expanded, and we compress it again by the sender's method.  With
+ * another one it might be too large for an index.
+ */
+
+/*
+ * Raises an error if the header of a compressed value names an impossible size or method.  The data
+ * behind it are checked when they are expanded, by toast_decompress_datum().
+ */
+void
+raft_check_compressed(struct varlena *value)
+{
+	if (VARSIZE(value) < VARHDRSZ_COMPRESSED ||
+		!AllocSizeIsValid(VARDATA_COMPRESSED_GET_EXTSIZE(value) + VARHDRSZ) ||
+		VARDATA_COMPRESSED_GET_COMPRESS_METHOD(value) >= TOAST_INVALID_COMPRESSION_ID)
+		raft_report_corrupted("invalid compressed data");
+}
+
+void
+raft_put_compression(StringInfo out, Datum value)
+{
+	ToastCompressionId method = toast_get_compression_id((struct varlena *) DatumGetPointer(value));
+
+	if (method != TOAST_INVALID_COMPRESSION_ID)
+		raft_put_head(out, RAFT_HEAD_COMPRESSED + method);
+}
+
+Datum
+raft_compress_again(Datum value, uint32 head)
+{
+	bool		is_lz4 = head == RAFT_HEAD_COMPRESSED + TOAST_LZ4_COMPRESSION_ID;
+	Datum		compressed =
+		toast_compress_datum(value, is_lz4 ? TOAST_LZ4_COMPRESSION : TOAST_PGLZ_COMPRESSION);
+
+	return DatumGetPointer(compressed) != NULL ? compressed : value;
 }

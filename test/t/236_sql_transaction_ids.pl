@@ -132,6 +132,7 @@ my $old = $cluster->client('b', dbname => 'template1');
 $old->query('BEGIN; INSERT INTO own VALUES (2)');
 
 store_ids(20_000);
+elsewhere('a', 'DO $$ BEGIN FOR i IN 1..2000 LOOP PERFORM txid_current(); COMMIT; END LOOP; END $$');
 my $unsent = as_clerk('a', 'SELECT txid_current()');
 $cluster->catch_up;
 cmp_ok(elsewhere('c', 'SELECT txid_current()'), '>', 20_000, 'a follower keeps its counter in step');

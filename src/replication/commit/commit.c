@@ -300,7 +300,7 @@ encode(RaftStream *stream)
 	if (raft_chunks_size() > 0 || raft_taken_exists())
 		raft_taken_encode(&stream->data, defines);
 	raft_analyzed_encode(&stream->data);
-	if (raft_chunks_size() > 0)
+	if (raft_chunks_size() > 0 || raft_xids_need_entry())
 	{
 		raft_origin_encode(&stream->data);
 		raft_xids_encode(&stream->data);
@@ -349,7 +349,7 @@ before_commit(void)
 
 	if (raft_is_applier || (!raft_writeset_exist() && !raft_steps_exist() &&
 							!raft_taken_exists() && !raft_analyzed_exists() &&
-							!raft_own_request_exists()))
+							!raft_own_request_exists() && !raft_xids_need_entry()))
 		return;
 	if (commits_without_log())
 		return;
@@ -437,6 +437,7 @@ raft_commit_xact_event(XactEvent event)
 			break;
 		case XACT_EVENT_COMMIT:
 			raft_fetched_end(pending_group != NULL);
+			raft_xids_end(pending_group != NULL);
 			forget_transaction();
 			if (pending_group == NULL)
 			{
@@ -453,6 +454,7 @@ raft_commit_xact_event(XactEvent event)
 			break;
 		case XACT_EVENT_ABORT:
 			raft_fetched_end(false);
+			raft_xids_end(false);
 			raft_taken_note_abort();
 			forget_transaction();
 			if (pending_group != NULL)

@@ -31,8 +31,15 @@
 /* The most that we use up at once: that takes about a second, and 64 MB of WAL. */
 #define MAX_DISTANCE		(1 << 24)
 
-/* A new leader skips this many more: transactions that write nothing take ids, but send none. */
+/* A new leader skips this many more, so that most transactions that write nothing need no entry. */
 #define ELECTION_GAP		1000
+
+/* The highest id that an entry of this session has carried, and the one in its current entry. */
+static uint64 sent = 0;
+static uint64 encoded = 0;
+
+/* Has the current transaction asked this leader for its id? */
+static bool is_shown = false;
 
 /* The leader's copy of two columns of raft.applied, which do not change during its term. */
 struct RaftXids
@@ -104,6 +111,30 @@ raft_xids_bound(const RaftApplied *applied)
 	return Max(applied->next_xid, own_next(applied->xid_epochs));
 }
 
+void
+raft_xids_note_shown(void)
+{
+	is_shown |= !raft_is_worker && !raft_local_writes && raft_replicates_database() &&
+		raft_xids_are_ready(raft_group_find_unlocked(MyDatabaseId));
+}
+
+bool
+raft_xids_need_entry(void)
+{
+	uint64		own = U64FromFullTransactionId(GetTopFullTransactionIdIfAny());
+
+	return is_shown && own != 0 && own + raft_xids_offset(NULL) >= sent + ELECTION_GAP;
+}
+
+void
+raft_xids_end(bool has_committed)
+{
+	if (has_committed)
+		sent = Max(sent, encoded);
+	encoded = 0;
+	is_shown = false;
+}
+
 /* If the node is not ready, the epochs may be wrong, but the write fence refuses the commit. */
 void
 raft_xids_encode(StringInfo out)
@@ -112,7 +143,8 @@ raft_xids_encode(StringInfo out)
 	int			begin = raft_segment_begin(out, RAFT_SEGMENT_NEXT_XID);
 
 	(void) GetTopTransactionId();
-	pq_sendint64(out, own_next(pg_atomic_read_u64(&group->xids->epochs)));
+	encoded = own_next(pg_atomic_read_u64(&group->xids->epochs));
+	pq_sendint64(out, encoded);
 	raft_segment_end(out, begin);
 }
 

@@ -22,7 +22,16 @@ extern const RaftGroupPart raft_xids_part;
 /* Appends a segment with the leader's next visible id to the entry of the current transaction. */
 extern void raft_xids_encode(StringInfo out);
 
-/* Returns the id in such a segment.  Raises ERROR XX001 if it is corrupted. */
+/*
+ * A client may keep its transaction's id outside the database.  So a transaction that has asked for
+ * it needs an entry even if it changes nothing, unless an earlier entry of its session covers the id.
+ * Call the last function at the end of each transaction.
+ */
+extern void raft_xids_note_shown(void);
+extern bool raft_xids_need_entry(void);
+extern void raft_xids_end(bool has_committed);
+
+/* Returns the id in a segment of raft_xids_encode().  Raises ERROR XX001 if it is corrupted. */
 extern uint64 raft_xids_decode(const RaftSegment *segment);
 
 /* Returns a visible id that is beyond all that this node's tables can contain. */

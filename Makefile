@@ -130,7 +130,6 @@ OBJS = \
 	src/replication/commit/chunks.o \
 	src/replication/commit/commit.o \
 	src/replication/commit/fence.o \
-	src/replication/commit/fetched.o \
 	src/replication/commit/local.o \
 	src/replication/commit/request.o \
 	src/replication/commit/streaming.o \
@@ -258,12 +257,9 @@ OBJS = \
 	src/replication/writeset/xids.o \
 	src/server/catalog/applied.o \
 	src/server/catalog/chunks.o \
-	src/server/catalog/configuration.o \
-	src/server/catalog/defined.o \
 	src/server/catalog/failures.o \
 	src/server/catalog/guard.o \
 	src/server/catalog/indexes.o \
-	src/server/catalog/installed.o \
 	src/server/catalog/large_objects.o \
 	src/server/catalog/named.o \
 	src/server/catalog/node.o \
@@ -272,8 +268,6 @@ OBJS = \
 	src/server/catalog/peers.o \
 	src/server/catalog/privileges.o \
 	src/server/catalog/requests.o \
-	src/server/catalog/resets.o \
-	src/server/catalog/restore.o \
 	src/server/catalog/roles.o \
 	src/server/catalog/skips.o \
 	src/server/catalog/table.o \
@@ -306,7 +300,6 @@ OBJS = \
 	src/server/net/delivery.o \
 	src/server/net/dial.o \
 	src/server/net/environment.o \
-	src/server/net/high_water.o \
 	src/server/net/inbox.o \
 	src/server/net/link.o \
 	src/server/net/login.o \

@@ -70,7 +70,6 @@
 #include "server/catalog/guard.h"
 #include "server/catalog/old_rows.h"
 #include "server/catalog/privileges.h"
-#include "server/catalog/restore.h"
 #include "server/group/shared.h"
 #include "server/log/log.h"
 #include "server/net/peer.h"

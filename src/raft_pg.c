@@ -17,7 +17,7 @@
 #include "replication/apply/parallel.h"
 #include "replication/apply/pause.h"
 #include "replication/apply/statistics.h"
-#include "replication/commit/fetched.h"
+#include "replication/commit/taken.h"
 #include "replication/order/applying.h"
 #include "replication/order/pressure.h"
 #include "replication/order/shared.h"

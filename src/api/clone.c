@@ -28,7 +28,6 @@
 #include "catalog/pg_statistic_ext_data.h"
 #include "miscadmin.h"
 #include "server/catalog/applied.h"
-#include "server/catalog/installed.h"
 #include "server/log/log.h"
 #include "utils/lsyscache.h"
 

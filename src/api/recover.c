@@ -19,9 +19,7 @@
 #include "miscadmin.h"
 #include "replication/writeset/replicated.h"
 #include "server/catalog/applied.h"
-#include "server/catalog/configuration.h"
 #include "server/catalog/node.h"
-#include "server/catalog/resets.h"
 #include "server/log/log.h"
 #include "utils/builtins.h"
 

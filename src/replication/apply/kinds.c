@@ -13,7 +13,7 @@
 
 #include "replication/apply/kinds.h"
 #include "replication/apply/pause.h"
-#include "server/catalog/configuration.h"
+#include "server/catalog/applied.h"
 #include "util/injection_point.h"
 
 static bool

@@ -33,7 +33,7 @@
 #include "replication/writeset/sequences.h"
 #include "replication/writeset/writeset.h"
 #include "replication/writeset/xids.h"
-#include "server/catalog/defined.h"
+#include "server/catalog/applied.h"
 #include "server/catalog/requests.h"
 #include "util/pg_private.h"
 

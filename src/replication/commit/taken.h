@@ -11,6 +11,7 @@
 #include "raft_pg.h"
 
 #include "lib/stringinfo.h"
+#include "server/group/group.h"
 
 /* A query begins, after any wait at the write fence. */
 extern void raft_taken_note_query(void);
@@ -23,7 +24,7 @@ extern void raft_taken_note_call(Oid function);
 
 /*
  * Values may have reached the client: a statement has returned rows, or a (sub)transaction aborts,
- * perhaps in the middle of one.  Other sessions' commits must cover them from now on (fetched.h).
+ * perhaps in the middle of one.  Other sessions' commits must cover them from now on.
  */
 extern void raft_taken_note_output(void);
 extern void raft_taken_note_abort(void);
@@ -32,12 +33,25 @@ extern void raft_taken_note_abort(void);
 extern bool raft_taken_exists(void);
 
 /*
- * Appends their positions, and those of the sequences in fetched.h.  defines: the transaction has
+ * Appends their positions, and those of raft_fetched_list().  defines: the transaction has
  * DDL.  Raises an ERROR if another leader may have handed out its values.
  */
 extern void raft_taken_encode(StringInfo out, bool defines);
 
 /* The transaction has ended. */
 extern void raft_taken_forget(void);
+
+/* --- sequences whose values have left a transaction that has not committed --- */
+
+extern const RaftGroupPart raft_fetched_part;
+
+/* Adds these OIDs, which need not all be of sequences.  Uses no catalog, and raises no error. */
+extern void raft_fetched_add(const List *relations);
+
+/* Returns the OIDs whose positions the current transaction must send, if they are of sequences. */
+extern List *raft_fetched_list(void);
+
+/* The transaction has ended.  If its entry has committed, removes what it has sent. */
+extern void raft_fetched_end(bool has_committed);
 
 #endif							/* RAFT_COMMIT_TAKEN_H */

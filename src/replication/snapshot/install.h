@@ -9,8 +9,9 @@
 #define RAFT_SNAPSHOT_INSTALL_H
 
 #include "raft_pg.h"
+
+#include "server/catalog/applied.h"
 #include "server/group/group.h"
-#include "server/catalog/installed.h"
 
 /*
  * Installs and commits a snapshot of the source, to which a session must be open.  No other process

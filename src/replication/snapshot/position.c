@@ -16,7 +16,7 @@
 #include "replication/snapshot/install.h"
 #include "replication/snapshot/position.h"
 #include "replication/snapshot/remote.h"
-#include "server/catalog/installed.h"
+#include "server/catalog/applied.h"
 #include "utils/builtins.h"
 #include "utils/fmgrprotos.h"
 #include "utils/snapmgr.h"

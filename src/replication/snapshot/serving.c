@@ -32,8 +32,6 @@
 #include "replication/writeset/layout.h"
 #include "replication/writeset/xids.h"
 #include "server/catalog/applied.h"
-#include "server/catalog/configuration.h"
-#include "server/catalog/installed.h"
 #include "server/log/log.h"
 #include "storage/ipc.h"
 #include "util/result.h"

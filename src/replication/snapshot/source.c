@@ -15,7 +15,7 @@
 #include "replication/snapshot/snapshot.h"
 #include "replication/snapshot/source.h"
 #include "replication/snapshot/spool.h"
-#include "server/catalog/defined.h"
+#include "server/catalog/applied.h"
 #include "server/catalog/node.h"
 #include "server/catalog/skips.h"
 #include "util/injection_point.h"

@@ -14,7 +14,6 @@
 #include "replication/snapshot/definitions.h"
 #include "replication/snapshot/grants.h"
 #include "server/catalog/applied.h"
-#include "server/catalog/installed.h"
 
 /* Everything of a snapshot except the rows. */
 typedef struct RaftSourceState

@@ -27,7 +27,7 @@
 #include "miscadmin.h"
 #include "raft/wire/record.h"
 #include "replication/snapshot/install.h"
-#include "server/catalog/configuration.h"
+#include "server/catalog/applied.h"
 #include "server/group/workers.h"
 #include "storage/fd.h"
 #include "storage/ipc.h"

@@ -10,7 +10,7 @@
  * only advances a sequence.  To move it back, a position must be in log order with all others.  So
  * each transaction holds a lock from reading it until its commit: shared, or else exclusive.
  *
- * A commit also sends positions for other transactions (commit/fetched.c).  It must not wait for the
+ * A commit also sends positions for other transactions (commit/taken.c).  It must not wait for the
  * locks of those sequences, which a long migration may hold.  See lock_for_others().
  *
  * A value that the applier sets survives its abort.  That is harmless: the retry sets it again.

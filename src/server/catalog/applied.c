@@ -1,9 +1,9 @@
 /*-------------------------------------------------------------------------
  *
  * applied.c
- *	  The table raft.applied: how far this node has executed the log.
+ *	  The table raft.applied, and three more tables that say how far this node has executed the log.
  *
- * The table has one row, which is updated in the transaction that contains the effects of the
+ * raft.applied has one row, which is updated in the transaction that contains the effects of the
  * commands.  This is why each command takes effect exactly once.  We update the row directly, which
  * costs a quarter of an UPDATE through SPI; therefore the table has no index.
  *
@@ -26,6 +26,7 @@
 #include "utils/inval.h"
 #include "utils/rel.h"
 #include "utils/snapmgr.h"
+#include "utils/timestamp.h"
 
 enum
 {
@@ -247,4 +248,138 @@ raft_applied_advance(const RaftApplied *applied, pg_atomic_uint64 *row)
 
 	heap_freetuple(old);
 	table_close(relation, NoLock);
+}
+
+/* --- raft.configuration: the newest configuration that this node has applied --- */
+
+/*
+ * The log has it, too, but compaction may drop the entry.  A snapshot needs the configuration that
+ * is active at its index, which is this one, whatever the log contains.
+ */
+
+/* Columns of raft.configuration (raft_configuration_table). */
+enum
+{
+	CONFIGURATION_INDEX,
+	CONFIGURATION_PAYLOAD,
+	CONFIGURATION_COLUMNS
+};
+
+bool
+raft_configuration_read(RaftConfiguration *configuration)
+{
+	Datum		values[CONFIGURATION_COLUMNS];
+	bytea	   *payload;
+
+	if (!raft_table_read_row(&raft_configuration_table, values))
+		return false;
+	payload = DatumGetByteaPP(values[CONFIGURATION_PAYLOAD]);
+	configuration->index = (RaftIndex) DatumGetInt64(values[CONFIGURATION_INDEX]);
+	configuration->data = (const uint8 *) VARDATA_ANY(payload);
+	configuration->size = VARSIZE_ANY_EXHDR(payload);
+	return true;
+}
+
+void
+raft_configuration_store(const RaftConfiguration *configuration)
+{
+	Datum		values[CONFIGURATION_COLUMNS];
+
+	values[CONFIGURATION_INDEX] = Int64GetDatum((int64) configuration->index);
+	values[CONFIGURATION_PAYLOAD] =
+		PointerGetDatum(cstring_to_text_with_len((const char *) configuration->data,
+												 configuration->size));
+	raft_table_replace_row(&raft_configuration_table, values);
+}
+
+/* --- raft.defined: the last entry that contained DDL --- */
+
+/*
+ * A snapshot replaces rows.  If its source knows of a later entry, then this node lacks DDL, too.
+ */
+
+/* Columns of raft.defined (raft_defined_table). */
+enum
+{
+	DEFINED_INDEX,
+	DEFINED_COLUMNS
+};
+
+RaftIndex
+raft_defined_read(void)
+{
+	Datum		values[DEFINED_COLUMNS];
+
+	return raft_table_read_row(&raft_defined_table, values) ?
+		(RaftIndex) DatumGetInt64(values[DEFINED_INDEX]) : 0;
+}
+
+void
+raft_defined_store(RaftIndex index)
+{
+	Datum		values[DEFINED_COLUMNS];
+
+	values[DEFINED_INDEX] = Int64GetDatum((int64) index);
+	raft_table_replace_row(&raft_defined_table, values);
+}
+
+/* --- raft.installed: the last snapshot that was installed here --- */
+
+/*
+ * Its row is written in the transaction that installs the snapshot.  If the log ends before that
+ * index, it must restart after it.  If the server crashes in between, the row tells the next start
+ * of the node what is left to do.
+ */
+
+/* Columns of raft.installed (raft_installed_table). */
+enum
+{
+	INSTALLED_INDEX,
+	INSTALLED_TERM,
+	INSTALLED_CLOCK,
+	INSTALLED_CONFIG_INDEX,
+	INSTALLED_CONFIG,
+	INSTALLED_SOURCE_TERM,
+	INSTALLED_SOURCE,
+	INSTALLED_AT,
+	INSTALLED_COLUMNS
+};
+
+bool
+raft_installed_read(RaftInstalled *installed)
+{
+	Datum		values[INSTALLED_COLUMNS];
+	bytea	   *config;
+
+	if (!raft_table_read_row(&raft_installed_table, values))
+		return false;
+	config = DatumGetByteaPP(values[INSTALLED_CONFIG]);
+	installed->index = (RaftIndex) DatumGetInt64(values[INSTALLED_INDEX]);
+	installed->term = (RaftTerm) DatumGetInt64(values[INSTALLED_TERM]);
+	installed->clock = (uint64) DatumGetInt64(values[INSTALLED_CLOCK]);
+	installed->configuration.index = (RaftIndex) DatumGetInt64(values[INSTALLED_CONFIG_INDEX]);
+	installed->configuration.data = (const uint8 *) VARDATA_ANY(config);
+	installed->configuration.size = VARSIZE_ANY_EXHDR(config);
+	installed->source_term = (RaftTerm) DatumGetInt64(values[INSTALLED_SOURCE_TERM]);
+	installed->source = TextDatumGetCString(values[INSTALLED_SOURCE]);
+	return true;
+}
+
+void
+raft_installed_store(const RaftInstalled *installed)
+{
+	const RaftConfiguration *configuration = &installed->configuration;
+	Datum		values[INSTALLED_COLUMNS];
+
+	values[INSTALLED_INDEX] = Int64GetDatum((int64) installed->index);
+	values[INSTALLED_TERM] = Int64GetDatum((int64) installed->term);
+	values[INSTALLED_CLOCK] = Int64GetDatum((int64) installed->clock);
+	values[INSTALLED_CONFIG_INDEX] = Int64GetDatum((int64) configuration->index);
+	values[INSTALLED_CONFIG] =
+		PointerGetDatum(cstring_to_text_with_len((const char *) configuration->data,
+												 configuration->size));
+	values[INSTALLED_SOURCE_TERM] = Int64GetDatum((int64) installed->source_term);
+	values[INSTALLED_SOURCE] = CStringGetTextDatum(installed->source);
+	values[INSTALLED_AT] = TimestampTzGetDatum(GetCurrentTimestamp());
+	raft_table_replace_row(&raft_installed_table, values);
 }

@@ -1,7 +1,7 @@
 /*-------------------------------------------------------------------------
  *
  * applied.h
- *	  The table raft.applied: how far this node has executed the log.
+ *	  The table raft.applied, and three more tables that say how far this node has executed the log.
  *
  *-------------------------------------------------------------------------
  */
@@ -57,5 +57,41 @@ extern void raft_applied_check_conflicts(void);
  * waits in the commit order.
  */
 extern void raft_applied_lock(LOCKMODE mode);
+
+/* --- raft.configuration: the newest configuration that this node has applied --- */
+
+/* The payload of a configuration entry (raft/wire/config.h), and where that entry is. */
+typedef struct RaftConfiguration
+{
+	RaftIndex	index;
+	const uint8 *data;
+	uint32		size;
+} RaftConfiguration;
+
+/* Call both in a transaction.  Reading allocates the data; false if there is no row yet. */
+extern bool raft_configuration_read(RaftConfiguration *configuration);
+extern void raft_configuration_store(const RaftConfiguration *configuration);
+
+/* --- raft.defined: the last entry that contained DDL --- */
+
+/* Call both in a transaction.  Reading returns 0 if there was no such entry. */
+extern RaftIndex raft_defined_read(void);
+extern void raft_defined_store(RaftIndex index);
+
+/* --- raft.installed: the last snapshot that was installed here --- */
+
+typedef struct RaftInstalled
+{
+	RaftIndex	index;			/* the last entry that the snapshot contains */
+	RaftTerm	term;			/* of that entry */
+	uint64		clock;			/* likewise */
+	RaftConfiguration configuration;	/* active at that index */
+	RaftTerm	source_term;	/* source's term, read after the snapshot began */
+	const char *source;			/* its name */
+} RaftInstalled;
+
+/* Call both in a transaction.  Reading allocates; false if nothing was installed. */
+extern bool raft_installed_read(RaftInstalled *installed);
+extern void raft_installed_store(const RaftInstalled *installed);
 
 #endif							/* RAFT_APPLIED_H */

@@ -302,3 +302,43 @@ raft_node_row_leave_group(const RaftNodeRow *row, Datum members)
 	set_column(NODE_MEMBERS, members, false);
 	set_column(NODE_KEPT_INDEX, Int64GetDatum((int64) row->kept_index), row->kept_index == 0);
 }
+
+/* --- raft.resets: what raft_reset_identity() has allowed --- */
+
+/*
+ * A row contains the random number of the last start before the reset.  The next start makes use of
+ * the row and draws another number.  So each row works only once, and not for a clone that has
+ * started since.
+ */
+
+/* Columns of raft.resets (raft_resets_table). */
+enum
+{
+	RESET_INCARNATION,
+	RESET_AT,
+	RESET_BY,
+	RESET_COLUMNS
+};
+
+void
+raft_resets_add(uint64 incarnation)
+{
+	Relation	relation = raft_table_open(&raft_resets_table, RowExclusiveLock);
+	NameData	user;
+	Datum		values[RESET_COLUMNS];
+	bool		nulls[RESET_COLUMNS] = {false};
+
+	namestrcpy(&user, GetUserNameFromId(GetUserId(), false));
+	values[RESET_INCARNATION] = Int64GetDatum((int64) incarnation);
+	values[RESET_AT] = TimestampTzGetDatum(GetCurrentTimestamp());
+	values[RESET_BY] = NameGetDatum(&user);
+
+	raft_table_insert(relation, values, nulls);
+	table_close(relation, NoLock);
+}
+
+bool
+raft_resets_contain(uint64 incarnation)
+{
+	return raft_table_contains(&raft_resets_table, RESET_INCARNATION, (int64) incarnation);
+}

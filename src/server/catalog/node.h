@@ -66,4 +66,10 @@ extern void raft_node_row_delete(void);
 /* Caller must hold the lock, and there must be no row yet. */
 extern void raft_node_row_insert(const RaftNodeRow *row, Datum members);
 
+/* --- raft.resets: what raft_reset_identity() has allowed --- */
+
+/* Allows the state that this start has left to continue as the node.  Needs a transaction. */
+extern void raft_resets_add(uint64 incarnation);
+extern bool raft_resets_contain(uint64 incarnation);
+
 #endif							/* RAFT_CATALOG_NODE_H */

@@ -9,6 +9,8 @@
 #define RAFT_PEER_LOG_H
 
 #include "raft_pg.h"
+
+#include "server/group/group.h"
 #include "raft/wire/greeting.h"
 
 /* A node that opens a stream: its name, and its introduction. */
@@ -47,5 +49,29 @@ extern void raft_accept_peer_log(const RaftCaller *caller, const RaftPeerNaming 
  * Returns false if another transaction has locked the table or the row.
  */
 extern bool raft_note_peer_progress(RaftNodeId peer, RaftIndex position, RaftTerm term);
+
+/* --- what the sender of a stream must never lose --- */
+
+typedef struct RaftHighWater
+{
+	RaftIndex	acknowledged;	/* last committed entry that it has acknowledged */
+	RaftTerm	term;
+	RaftIndex	noted_acknowledged; /* the values in raft.peers */
+	RaftTerm	noted_term;
+	RaftTime	noted_at;
+} RaftHighWater;
+
+/* Raises the high-water marks from a message of the sender. */
+extern void raft_high_water_take(RaftHighWater *marks, RaftGroup *group,
+								 const RaftMessage *message);
+
+/* Writes changes to raft.peers.  Must be called outside a transaction. */
+extern void raft_high_water_note(RaftHighWater *marks, RaftNodeId sender);
+
+/*
+ * Same, but only if the last time was a while ago.  Returns the milliseconds until the next call
+ * is due, -1 if there is nothing to write.
+ */
+extern long raft_high_water_note_when_due(RaftHighWater *marks, RaftNodeId sender);
 
 #endif							/* RAFT_PEER_LOG_H */

@@ -14,7 +14,7 @@
 #include "server/group/group.h"
 #include "server/net/admission.h"
 #include "server/net/inbox.h"
-#include "server/net/high_water.h"
+#include "server/net/peer_log.h"
 
 #define RAFT_MESSAGE_HEADER	5	/* type and length of a protocol message */
 

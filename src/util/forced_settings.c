@@ -69,7 +69,6 @@ const RaftSetting raft_standard_sql_settings[] = {
 	{"session_replication_role", "origin"},
 	{"raft_pg.local_writes", "off"},
 	{"raft_pg.forward_proposals", "on"},
-	{"raft_pg.propose_timeout", "30s"},
 
 	/* new objects */
 	{"default_table_access_method", "heap"},

@@ -55,6 +55,7 @@ run($leader, q{CREATE TABLE filler (data text); ALTER TABLE filler ALTER data SE
 );
 set('propose_timeout', '2s', $cluster->names);
 my $writer = $cluster->client($leader, timeout => $RaftCluster::patience);
+$writer->query('SET raft_pg.propose_timeout = 0');    # only that of the server ends its wait
 $writer->query('BEGIN; ALTER TABLE filler ADD more text');
 $cluster->pause($healthy);
 like(

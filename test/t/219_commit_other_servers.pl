@@ -8,6 +8,7 @@ use FindBin;
 use lib "$FindBin::RealBin/lib";
 use PostgreSQL::Test::Utils;
 use RaftCluster;
+use RaftDisk;
 use RaftInjection;
 use Test::More;
 
@@ -17,7 +18,11 @@ my $cluster = RaftCluster->new(
 		'raft_pg.election_timeout'    => '1s',
 		'wal_level'                   => 'logical',
 		'wal_retrieve_retry_interval' => '200ms' });
-my $leader    = $cluster->start;
+my $disk = RaftDisk->new($cluster);
+my $leader;
+$disk->go_on($_) foreach $cluster->names;
+$disk->run(sub { $leader = $cluster->start });
+
 my $node      = $cluster->node($leader);
 my $points    = RaftInjection->new($cluster, $leader);
 my $publisher = $cluster->node('publisher');
@@ -92,14 +97,14 @@ lead_again();
 is(rows_up_to(5), '1 2 3 4 5', 'a transaction of a subscription is applied once, across a crash');
 
 # the worker ends before it knows the outcome, and the same leader goes on
-my @followers = map { RaftInjection->new($cluster, $_) } $cluster->others($leader);
-$_->set('flushing', 'wait') foreach @followers;
+my @followers = $cluster->others($leader);
+$disk->stop($_) foreach @followers;
 $publisher->safe_psql('postgres', 'INSERT INTO payment VALUES (6)');
 my $worker = $cluster->wait_until('the worker to commit',
 	sub { $cluster->value($leader, q{SELECT pid FROM pg_stat_raft_sessions WHERE waiting_for = 'quorum'}) });
 kill 'TERM', $worker;
 $cluster->wait_until('the worker to end', sub { !RaftCluster::alive($worker) });
-$_->clear('flushing') foreach @followers;
+$disk->go_on($_) foreach @followers;
 like(rows_up_to(7), qr/ 5 6 7$/, 'and also if its worker ends during the commit');
 
 $cluster->value($leader, 'SELECT raft_transfer_leadership()');
@@ -150,14 +155,14 @@ $node->reload;
 # --- the majority ---
 
 # A leader ends its sessions when it steps down.  This one stays, since its followers answer.
-$_->set('flushing', 'wait') foreach @followers;
+$disk->stop($_) foreach @followers;
 $client = $cluster->client($leader, user => 'shop', options => '-c raft_pg.propose_timeout=300ms');
 my $error = $client->query('INSERT INTO payment VALUES (200)')->{error} // {};
 like(
 	"$error->{C} $error->{D}",
 	qr/^08007 No majority has confirmed it within "raft_pg.propose_timeout"/,
 	'a COMMIT that finds no majority ends with an unknown outcome');
-$_->clear('flushing') foreach @followers;
+$disk->go_on($_) foreach @followers;
 $cluster->catch_up;
 is($cluster->differences($leader), '', 'all nodes have the same rows');
 
@@ -165,12 +170,12 @@ is($cluster->differences($leader), '', 'all nodes have the same rows');
 $node->append_conf('postgresql.conf', q{raft_pg.election_timeout = '10min'});
 $node->reload;
 wait_for_value($leader, 'SHOW raft_pg.election_timeout', '10min');
-$_->set('flushing', 'wait') foreach @followers;
+$disk->stop($_) foreach @followers;
 $client = $cluster->client($leader, user => 'shop', options => '-c raft_pg.propose_timeout=0');
 $client->send_query('INSERT INTO payment VALUES (201)');
 wait_for_value($leader, 'SELECT waiting_for FROM pg_stat_raft_sessions', 'quorum');
 $node->stop('fast');
 is($client->answer->{error}{C}, '08007', 'a shutdown does not wait for such a COMMIT');
-$_->clear('flushing') foreach @followers;
+$disk->go_on($_) foreach @followers;
 
 done_testing();

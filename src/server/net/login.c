@@ -34,9 +34,12 @@
 
 /*
  * A login trigger (PostgreSQL 17) may write a replicated table.  Only the leader can do that, so no
- * stream would ever reach another node.
+ * stream would ever reach another node.  The timeout is not forced in the node worker, where it says
+ * how long clients wait for room in the logs.
  */
-static const RaftSetting member_settings[] = {{"event_triggers", "off"}, {NULL}};
+static const RaftSetting member_settings[] = {
+	{"event_triggers", "off"}, {"raft_pg.propose_timeout", "30s"}, {NULL}
+};
 
 bool
 raft_login_claims_member(const Port *port)

@@ -26,7 +26,8 @@ sub last_reason
 {
 	my ($name) = @_;
 	return $cluster->value($name,
-		q{SELECT reason FROM pg_stat_raft_history WHERE event = 'transfer' ORDER BY event_time DESC LIMIT 1});
+		q{SELECT reason FROM pg_stat_raft_history WHERE event = 'transfer' ORDER BY event_time DESC LIMIT 1}
+	);
 }
 
 # Returns the one of these nodes that takes over.
@@ -62,14 +63,15 @@ is(last_reason($first), 'the postmaster does not answer', 'the history gives the
 
 # --- it cannot fork ---
 
-my ($third) = $cluster->others($first, $second);
-my @prlimit = ('prlimit', '--pid', postmaster($second));
+my ($third)     = $cluster->others($first, $second);
+my @prlimit     = ('prlimit', '--pid', postmaster($second));
 my ($processes) = run_command([ @prlimit, qw(--nproc --raw --noheadings --output SOFT) ]);
 
 system_or_bail(@prlimit, '--nproc=1:');
 my $next = successor($first, $third);
 system_or_bail(@prlimit, "--nproc=$processes:");
-is(last_reason($second), 'the postmaster cannot fork new processes',
+is( last_reason($second),
+	'the postmaster cannot fork new processes',
 	'a leader that cannot fork hands over');
 
 # --- wraparound ---
@@ -83,7 +85,8 @@ like(last_reason($next), qr/assigns no transaction IDs/, 'and hands over');
 
 # The server's own refusal shows that the node has computed its private limit correctly.
 my $client = $cluster->client($last);
-my $lock   = 'BEGIN; SELECT FROM item WHERE id = 1 FOR SHARE; SAVEPOINT s; UPDATE item SET id = 1 WHERE id = 1';
+my $lock =
+  'BEGIN; SELECT FROM item WHERE id = 1 FOR SHARE; SAVEPOINT s; UPDATE item SET id = 1 WHERE id = 1';
 
 $client->query('SELECT leave_multixacts(1)');
 is($client->query($lock)->{error}, undef, 'the last multixact is created');
@@ -94,7 +97,7 @@ ok(wait_for($last, q{SELECT error ~ 'assigns no MultiXactIds' FROM raft_state()}
 
 # --- the server log ---
 
-my $log = slurp_file($cluster->node($third)->logfile);
+my $log    = slurp_file($cluster->node($third)->logfile);
 my %silent = map { $_ => 1 } $log =~ /\[(\d+)\].* connection received: /g;
 
 ok(%silent, 'the connections of clients are logged');

@@ -123,7 +123,10 @@ my @lasting = (
 		sub { set_hba('') },
 		'password authentication failed' ],
 	[   '42501',
-		sub { $cluster->locally('b', "REVOKE CONNECT ON DATABASE postgres FROM $_") for qw(PUBLIC raft) },
+		sub {
+			$cluster->locally('b', "REVOKE CONNECT ON DATABASE postgres FROM $_")
+			  for qw(PUBLIC raft);
+		},
 		sub { $cluster->locally('b', 'GRANT CONNECT ON DATABASE postgres TO PUBLIC') },
 		'permission denied for database' ]);
 foreach my $case (@lasting)

@@ -253,8 +253,7 @@ is(count_of($third, 'after that'), 1, 'what came after it is applied once');
 $leader = $cluster->wait_leader;
 ($other, $third) = $cluster->others($leader);
 $cluster->locally($third, 'INSERT INTO trouble DEFAULT VALUES');
-$cluster->locally($_, 'INSERT INTO busy DEFAULT VALUES')
-  foreach $leader, $other;
+$cluster->locally($_, 'INSERT INTO busy DEFAULT VALUES') foreach $leader, $other;
 $poison = async('local');
 wait_stuck($poison, $third);
 foreach my $force ('false', 'true')
@@ -269,8 +268,7 @@ ok($cluster->wait_same_state, 'they have, and so does that member once the cause
 
 # --- a command that one member can apply ---
 
-$cluster->locally($_, 'INSERT INTO trouble DEFAULT VALUES')
-  foreach $leader, $other;
+$cluster->locally($_, 'INSERT INTO trouble DEFAULT VALUES') foreach $leader, $other;
 $poison = async('local');
 wait_stuck($poison, $leader, $other);
 ok($cluster->wait_applied($poison, $third), 'a member has applied what stops the others');
@@ -298,7 +296,8 @@ $error = error_of($third, "SELECT raft_skip_undone($poison)", user => 'app');
 is($error->{C}, '42501', 'only a superuser vouches');
 $error = error_of($third, 'SELECT raft_skip_undone(' . ($poison + 1) . ')');
 is($error->{C}, '55000', 'for what has stopped it');
-$cluster->locally($third, "BEGIN; DELETE FROM commands WHERE index = $poison; SELECT raft_skip_undone($poison); COMMIT");
+$cluster->locally($third,
+	"BEGIN; DELETE FROM commands WHERE index = $poison; SELECT raft_skip_undone($poison); COMMIT");
 ok($cluster->wait_same_state, 'its effects are taken back by hand: all hold the same');
 is($cluster->value($third, "SELECT executed FROM raft.skips WHERE index = $poison"),
 	't', 'the node remembers');

@@ -73,9 +73,12 @@ is($cluster->client($follower)->query("SELECT raft_remove_node('nobody')")->{err
 	'42704', 'errors come back');
 sql($follower, "SELECT raft_alter_node('$leader', role => 'voter')");
 $cluster->define('CREATE ROLE watcher LOGIN IN ROLE pg_monitor');
-is($cluster->value($_, 'SELECT count(*) FROM raft_verify() WHERE equal AND table_name = $$public.commands$$', user => 'watcher'),
-	3, "$_ compares the tables of all members")
-  foreach $cluster->names;
+is( $cluster->value(
+		$_,
+		'SELECT count(*) FROM raft_verify() WHERE equal AND table_name = $$public.commands$$',
+		user => 'watcher'),
+	3,
+	"$_ compares the tables of all members") foreach $cluster->names;
 
 # --- requests ---
 

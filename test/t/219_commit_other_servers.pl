@@ -78,7 +78,8 @@ my $source = $publisher->connstr('postgres') =~ s/'/''/gr;
 
 $points->set('commit_is_next', 'wait');
 $node->safe_psql('postgres',
-	"CREATE SUBSCRIPTION payments CONNECTION '$source' PUBLICATION payments WITH (disable_on_error)");
+	"CREATE SUBSCRIPTION payments CONNECTION '$source' PUBLICATION payments WITH (disable_on_error)"
+);
 crash_before_commit_record();
 lead_again();
 is(rows_up_to(2), '1 2', 'the initial copy of a table is made once, across a crash');
@@ -91,7 +92,10 @@ crash_before_commit_record();
 $publisher->safe_psql('postgres', 'INSERT INTO payment VALUES (4)');
 ok( $cluster->wait_until(
 		'the worker to wait',
-		sub { slurp_file($node->logfile, $offset) =~ /for subscription \d+" waits until this node leads/ }),
+		sub {
+			slurp_file($node->logfile, $offset) =~
+			  /for subscription \d+" waits until this node leads/;
+		}),
 	'on a follower, the worker of a subscription waits');
 lead_again();
 is(rows_up_to(5), '1 2 3 4 5', 'a transaction of a subscription is applied once, across a crash');
@@ -100,8 +104,12 @@ is(rows_up_to(5), '1 2 3 4 5', 'a transaction of a subscription is applied once,
 my @followers = $cluster->others($leader);
 $disk->stop($_) foreach @followers;
 $publisher->safe_psql('postgres', 'INSERT INTO payment VALUES (6)');
-my $worker = $cluster->wait_until('the worker to commit',
-	sub { $cluster->value($leader, q{SELECT pid FROM pg_stat_raft_sessions WHERE waiting_for = 'quorum'}) });
+my $worker = $cluster->wait_until(
+	'the worker to commit',
+	sub {
+		$cluster->value($leader,
+			q{SELECT pid FROM pg_stat_raft_sessions WHERE waiting_for = 'quorum'});
+	});
 kill 'TERM', $worker;
 $cluster->wait_until('the worker to end', sub { !RaftCluster::alive($worker) });
 $disk->go_on($_) foreach @followers;
@@ -117,20 +125,22 @@ lead_again();
 
 # --- synchronous standbys ---
 
-$node->append_conf('pg_hba.conf', 'local replication all trust');
+$node->append_conf('pg_hba.conf',     'local replication all trust');
 $node->append_conf('postgresql.conf', q{synchronous_standby_names = 'remote'});
 $node->reload;
 $node->backup('base');
 my $standby = PostgreSQL::Test::Cluster->new('remote');
 $standby->init_from_backup($node, 'base', has_streaming => 1);
 
-my $client = $cluster->client($leader, user => 'shop', options => '-c synchronous_commit=remote_apply');
+my $client =
+  $cluster->client($leader, user => 'shop', options => '-c synchronous_commit=remote_apply');
 $client->send_query('INSERT INTO payment VALUES (100)');
 ok( $cluster->wait_until(
 		'the COMMIT to wait or end',
 		sub {
 			$client->is_answered
-			  || $cluster->value($leader, q{SELECT 1 FROM pg_stat_activity WHERE wait_event = 'SyncRep'});
+			  || $cluster->value($leader,
+				q{SELECT 1 FROM pg_stat_activity WHERE wait_event = 'SyncRep'});
 		})
 	  && !$client->is_answered,
 	'COMMIT waits for a synchronous standby');

@@ -43,7 +43,7 @@ CREATE FUNCTION test.contents(pattern text) RETURNS text LANGUAGE plpgsql SET se
 END
 
 $node->safe_psql('postgres', "CREATE DATABASE $_") foreach 'one', 'two';
-my %client = map { $_ => RaftClient->connect($node, dbname => $_) } 'one', 'two';
+my %client = map { $_ => RaftClient->connect($node, dbname => $_, timeout => 240) } 'one', 'two';
 
 # Executes statements, and returns the first value of the last one.
 sub sql

@@ -232,16 +232,17 @@ is($reader->query(q{BEGIN; SELECT nextval('free'); PREPARE TRANSACTION 'p'})->{e
 # In each case a session takes ten values of its own sequence "s", and commits none.
 my $ten     = q{SELECT nextval('s') FROM generate_series(1, 10)};
 my @fetches = (
-	[ 'ROLLBACK',             '',         'BEGIN', $ten,                   'ROLLBACK' ],
-	[ 'an open transaction',  '',         'BEGIN', $ten ],
-	[ 'a cursor',             '',         'BEGIN', "DECLARE c CURSOR FOR $ten", 'FETCH ALL c' ],
-	[ 'CACHE',                'CACHE 10', 'BEGIN', q{SELECT nextval('s')} ],
-	[ 'a short cycle',        'MAXVALUE 12 CYCLE', 'BEGIN', $ten ],
+	[ 'ROLLBACK',            '', 'BEGIN', $ten, 'ROLLBACK' ],
+	[ 'an open transaction', '', 'BEGIN', $ten ],
+	[ 'a cursor',      '',                  'BEGIN', "DECLARE c CURSOR FOR $ten", 'FETCH ALL c' ],
+	[ 'CACHE',         'CACHE 10',          'BEGIN', q{SELECT nextval('s')} ],
+	[ 'a short cycle', 'MAXVALUE 12 CYCLE', 'BEGIN', $ten ],
 	[ 'a statement that fails', '', q{SELECT 1 / (10 - nextval('s')) FROM generate_series(1, 10)} ],
 	[   'the same in a savepoint',
 		'', 'BEGIN', 'SAVEPOINT p', q{SELECT 1 / (10 - nextval('s')) FROM generate_series(1, 10)} ],
 	[   'a session that ends',
-		'', 'BEGIN',
+		'',
+		'BEGIN',
 		q{SELECT nextval('s'), CASE n WHEN 10 THEN pg_terminate_backend(pg_backend_pid()) END FROM generate_series(1, 10) n}
 	],
 	[   'a sequence that a migration has locked since',
@@ -259,8 +260,8 @@ lead_on();
 is(leader_does("SELECT nextval('f$_')"), 11, "the next commit covers $fetches[$_][0]")
   foreach 0 .. $#fetches;
 
-leader_does('BEGIN', q{SELECT nextval('f0'), nextval('f1'), nextval('f2')}, 'ROLLBACK',
-	'ALTER SEQUENCE f0 RENAME TO renamed; ALTER SEQUENCE f1 RESTART; DROP SEQUENCE f2');
+leader_does('BEGIN', q{SELECT nextval('f0'), nextval('f1'), nextval('f2')},
+	'ROLLBACK', 'ALTER SEQUENCE f0 RENAME TO renamed; ALTER SEQUENCE f1 RESTART; DROP SEQUENCE f2');
 leader_does(
 	q{DO $$ BEGIN FOR i IN 1..150 LOOP EXECUTE 'CREATE SEQUENCE more' || i; END LOOP; END $$},
 	'BEGIN', q{SELECT nextval('more150')},
@@ -279,9 +280,11 @@ leader_does(
 	'BEGIN',
 	'INSERT INTO turns DEFAULT VALUES',
 	'LOCK ' . join(', ', map { "part$_" } 1 .. 150) . ' IN ROW EXCLUSIVE MODE',
-	'ROLLBACK', 'INSERT INTO turns DEFAULT VALUES');
-is(leader_does(q{SELECT position('more1' IN command) FROM raft.log ORDER BY index DESC LIMIT 1}),
-	0, 'a rollback with the locks of many partitions does not make the next commit send all sequences');
+	'ROLLBACK',
+	'INSERT INTO turns DEFAULT VALUES');
+is(leader_does(q{SELECT position('more1' IN command) FROM raft.log ORDER BY index DESC LIMIT 1}), 0,
+	'a rollback with the locks of many partitions does not make the next commit send all sequences'
+);
 
 # --- a position that moves back is in log order ---
 
@@ -309,7 +312,7 @@ continues('which does not overtake it', 'raced', 11);
 my $first  = $leader;
 my $keeper = $cluster->client($first);
 my $taker  = $cluster->client($first);
-$keeper->query(q{BEGIN; SELECT nextval('cached_id_seq'); ROLLBACK});  # no commit tells the others
+$keeper->query(q{BEGIN; SELECT nextval('cached_id_seq'); ROLLBACK});    # no commit tells the others
 $taker->query(q{BEGIN; SELECT nextval('many1')});
 lead_on();
 leader_does('INSERT INTO cached SELECT FROM generate_series(1, 60)');

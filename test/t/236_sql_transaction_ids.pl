@@ -89,7 +89,8 @@ sub is_beyond
 							AND pg_snapshot_xmax(seen) <= pg_snapshot_xmin(now)
 							AND pg_snapshot_xmax(seen) <= pg_current_xact_id())
 				FROM outbox, pg_current_snapshot() now}),
-		't', $what);
+		't',
+		$what);
 }
 
 lead_on('a');
@@ -132,15 +133,17 @@ my $old = $cluster->client('b', dbname => 'template1');
 $old->query('BEGIN; INSERT INTO own VALUES (2)');
 
 store_ids(20_000);
-elsewhere('a', 'DO $$ BEGIN FOR i IN 1..2000 LOOP PERFORM txid_current(); COMMIT; END LOOP; END $$');
+elsewhere('a',
+	'DO $$ BEGIN FOR i IN 1..2000 LOOP PERFORM txid_current(); COMMIT; END LOOP; END $$');
 my $unsent = as_clerk('a', 'SELECT txid_current()');
 $cluster->catch_up;
-cmp_ok(elsewhere('c', 'SELECT txid_current()'), '>', 20_000, 'a follower keeps its counter in step');
+cmp_ok(elsewhere('c', 'SELECT txid_current()'), '>', 20_000,
+	'a follower keeps its counter in step');
 lead_on('b');
 is_beyond('ids and snapshots continue, although an old transaction runs in another database');
 cmp_ok(as_clerk('b', 'SELECT txid_current()'), '>', $unsent, 'also after one that wrote nothing');
-is($old->query('COMMIT')->{error}, undef, 'the old transaction commits');
-is(on_standby('template1', 'SELECT sum(n) FROM own'), 3, 'a standby follows');
+is($old->query('COMMIT')->{error},                    undef, 'the old transaction commits');
+is(on_standby('template1', 'SELECT sum(n) FROM own'), 3,     'a standby follows');
 
 store_ids(3000);
 $cluster->catch_up;
@@ -158,8 +161,10 @@ store_ids(1);
 $cluster->start_spares('d');
 $cluster->node('d')
   ->safe_psql('postgres', "SELECT raft_start('d', join_to => '" . $cluster->conninfo('a') . "')");
-$cluster->wait_until('d to vote',
-	sub { $cluster->value('a', q{SELECT 1 FROM raft.members WHERE node = 'd' AND role = 'voter'}) });
+$cluster->wait_until(
+	'd to vote',
+	sub { $cluster->value('a', q{SELECT 1 FROM raft.members WHERE node = 'd' AND role = 'voter'}) }
+);
 $cluster->set_names(qw(a b c d));
 
 my $planned = $cluster->client('d', user => 'clerk');
@@ -168,8 +173,9 @@ lead_on('d');
 is_beyond('they continue on a node that has only a snapshot, and is several epochs behind');
 cmp_ok($planned->query('EXECUTE seen')->{rows}[0][0], '>', 3 << 32, 'also in an older plan');
 $cluster->node('d')->safe_psql('postgres', "COPY outbox (body) FROM STDIN;\ncopied\n\\.\n");
-is(as_clerk('d', q{SELECT xact > '12884901888' AND xact::xid = xmin FROM outbox WHERE body > ''}),
-	't', 'and in a default of COPY; the id still matches xmin');
+is( as_clerk('d', q{SELECT xact > '12884901888' AND xact::xid = xmin FROM outbox WHERE body > ''}),
+	't',
+	'and in a default of COPY; the id still matches xmin');
 is( as_clerk(
 		'd', q{
 		SELECT concat_ws(' ', txid_current_if_assigned() IS NULL, inlined() = txid_current(),
@@ -177,8 +183,11 @@ is( as_clerk(
 						 txid_status(txid_current()), (SELECT pg_xact_status(max(xact)) FROM outbox))}),
 	't t t in progress committed',
 	'all functions agree');
-is(as_clerk('d', 'SELECT id >= txid_snapshot_xmax(s) FROM txid_current() id, txid_current_snapshot() s'),
-	't', 'they can be called in FROM');
+is( as_clerk(
+		'd', 'SELECT id >= txid_snapshot_xmax(s) FROM txid_current() id, txid_current_snapshot() s'
+	),
+	't',
+	'they can be called in FROM');
 cmp_ok(elsewhere('d', 'SELECT txid_current()'), '<', 10_000, 'other databases have not aged');
 is($cluster->differences($leader), '', 'raft_verify() finds no difference');
 
@@ -186,7 +195,8 @@ store_ids(1);
 lead_on('b');
 is_beyond('they continue on the next leader');
 store_ids(1);
-is( on_standby('postgres', 'SELECT max(xact) < pg_snapshot_xmax(pg_current_snapshot()) FROM outbox'),
+is( on_standby(
+		'postgres', 'SELECT max(xact) < pg_snapshot_xmax(pg_current_snapshot()) FROM outbox'),
 	't',
 	'and on its standby');
 $standby->stop('fast', fail_ok => 1);
@@ -206,7 +216,8 @@ foreach my $n (1 .. 2)
 	$cluster->node('a')->safe_psql($_, 'VACUUM FREEZE') foreach qw(postgres template0 template1);
 }
 is( as_clerk(
-		'a',                                 'BEGIN ISOLATION LEVEL SERIALIZABLE',
+		'a',
+		'BEGIN ISOLATION LEVEL SERIALIZABLE',
 		'INSERT INTO outbox DEFAULT VALUES', 'COMMIT'),
 	undef,
 	'SERIALIZABLE works 2^31 transactions after the election');

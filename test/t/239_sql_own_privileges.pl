@@ -12,7 +12,8 @@ use Test::More;
 my $cluster = RaftCluster->new(settings => { 'raft_pg.election_timeout' => '1s' });
 
 $cluster->start_servers;
-$cluster->node($_)->safe_psql('postgres', 'CREATE ROLE member LOGIN REPLICATION BYPASSRLS IN ROLE pg_read_all_data')
+$cluster->node($_)
+  ->safe_psql('postgres', 'CREATE ROLE member LOGIN REPLICATION BYPASSRLS IN ROLE pg_read_all_data')
   foreach $cluster->names;
 $cluster->node('a')->safe_psql(
 	'postgres', q{
@@ -70,13 +71,15 @@ is( outcome(
 
 my $client = $cluster->client($leader, user => 'report');
 my ($function, $table) =
-  @{ $client->query(q{SELECT 'raft.note_write'::regproc::oid, 'ledger'::regclass::oid})->{rows}[0] };
+  @{ $client->query(q{SELECT 'raft.note_write'::regproc::oid, 'ledger'::regclass::oid})->{rows}[0]
+  };
 $client->send_message('F', pack('N n n N/a N N n', $function, 0, 3, $table, -1, -1, 0));
 is($client->answer->{error}{C}, '42501', 'nor a call by the fast-path protocol');
 
 is( $cluster->value(
 		$leader, q{SELECT count(*) FROM pg_proc WHERE pronamespace = 'raft'::regnamespace
-			AND 'internal'::regtype = ANY (proargtypes) AND has_function_privilege('public', oid, 'EXECUTE')}),
+			AND 'internal'::regtype = ANY (proargtypes) AND has_function_privilege('public', oid, 'EXECUTE')}
+	),
 	0,
 	'no function that PUBLIC may execute takes an argument of type internal');
 

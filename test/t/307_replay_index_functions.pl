@@ -19,8 +19,7 @@ my ($leader, $client, @followers);
 # Each statement by itself; returns the errors.
 sub run
 {
-	return join '',
-	  map { $_ ? "$_->{C} $_->{M}" : '' } map { $client->query($_)->{error} } @_;
+	return join '', map { $_ ? "$_->{C} $_->{M}" : '' } map { $client->query($_)->{error} } @_;
 }
 sub must { my $error = run(@_); die $error if $error; return }
 
@@ -61,8 +60,11 @@ sub keys_are
 		FROM bt_page_items('$index', 1)) k (key)};
 
 	$cluster->catch_up or BAIL_OUT('a node does not apply');
-	$cluster->wait_until('the builders',
-		sub { !grep { $cluster->value($_, $invalid) ne '' } @followers });
+	$cluster->wait_until(
+		'the builders',
+		sub {
+			!grep { $cluster->value($_, $invalid) ne '' } @followers;
+		});
 	return is_deeply([ map { $cluster->value($_, $query) } $leader, @followers ],
 		[ ($expected) x 3 ], $name);
 }
@@ -84,8 +86,7 @@ $cluster->start_servers;
 $cluster->create_state;
 
 # This index is older than the group, so nobody has noted its creator's settings.
-$cluster->node('a')->safe_psql(
-	'postgres',
+$cluster->node('a')->safe_psql('postgres',
 	function('stamp(timestamptz)', q{to_char($1, 'HH24 ') || $1::date})
 	  . '; CREATE TABLE old (at timestamptz); CREATE INDEX old_at ON old (stamp(at))');
 $cluster->start_groups;
@@ -134,10 +135,11 @@ must(
 	q{SET LOCAL datestyle = German; SET LOCAL intervalstyle = iso_8601;
 	  SET LOCAL extra_float_digits = -12; SET LOCAL bytea_output = escape;
 	  SET LOCAL default_text_search_config = english; INSERT INTO sample VALUES (1, 'abc')});
-keys_are('sample_formats', q{01.03.2025|P1D|0.333|\000\000\000\001|'cat':1},
+keys_are(
+	'sample_formats',
+	q{01.03.2025|P1D|0.333|\000\000\000\001|'cat':1},
 	'so it is with formats and text search');
-must(
-	'DROP INDEX sample_formats',
+must('DROP INDEX sample_formats',
 	q{SET LOCAL bytea_output = escape; INSERT INTO sample VALUES (2, 'def')});
 keys_are('sample_text', 'abc def', '... also for a built-in cast');
 
@@ -152,7 +154,8 @@ keys_are('joined_text', 'a0.333', '... for the cast within ||');
 keys_are('zoned_hour',  'hhhhh',  '... and for AT TIME ZONE');
 
 # Any role may create a function with the name of one that another role's index calls.
-must('TRUNCATE visit',
+must(
+	'TRUNCATE visit',
 	q{CREATE FUNCTION to_char() RETURNS text RETURN current_setting('timezone=Asia/Tokyo')},
 	"INSERT INTO visit VALUES (1, $midnight)",
 	'DROP FUNCTION to_char()');
@@ -211,7 +214,8 @@ must(
 	function('lazy(timestamptz)', 'public.hour_of($1) || pg_sleep(0.2)'),
 	'CREATE TABLE loaded (at timestamptz); CREATE INDEX loaded_lazy ON loaded (lazy(at))',
 	"SET timezone = 11; TRUNCATE loaded;
-	 INSERT INTO loaded SELECT ${midnight}::timestamptz + i * interval '1 h' FROM generate_series(0, 4) i");
+	 INSERT INTO loaded SELECT ${midnight}::timestamptz + i * interval '1 h' FROM generate_series(0, 4) i"
+);
 keys_are('loaded_lazy', '11 12 13 14 15', '... and a long load those of the writer');
 
 # The followers have no such schema.
@@ -260,7 +264,8 @@ must(
 keys_are('node_above', '- root', '... and the earlier rows of its own');
 
 my $count_of = q{SET enable_seqscan = off; SELECT count(*) FROM item WHERE name_of(kind) = };
-must(q{INSERT INTO kind VALUES (2, 'nut'); INSERT INTO item SELECT 2 FROM generate_series(1, 3000)},
+must(
+	q{INSERT INTO kind VALUES (2, 'nut'); INSERT INTO item SELECT 2 FROM generate_series(1, 3000)},
 	q{INSERT INTO item VALUES (2); UPDATE kind SET name = 'seed' WHERE id = 2;
 	  INSERT INTO kind SELECT i, 'other' FROM generate_series(10, 3000) i});
 $cluster->catch_up;
@@ -279,7 +284,8 @@ keys_are('item_kind',   'fruit', 'after a snapshot, it finds the rows of all tab
 keys_are('built_plain', '14r',   "... and has the settings of the source's build");
 is( $cluster->value(
 		$followers[0], q{SELECT encode(decode(replace(data, ' ', ''), 'hex'), 'escape')
-						 FROM bt_page_items('old_at', 1)}) =~ /(0\d [\d.-]+)/ && $1,
+						 FROM bt_page_items('old_at', 1)}) =~ /(0\d [\d.-]+)/
+	  && $1,
 	"0$offset{$followers[0]} 01.03.2025",
 	'... or else the defaults of the server and the database');
 
@@ -302,7 +308,8 @@ sub hanging
 			IF NOT pg_try_advisory_xact_lock_shared(1) THEN $how; END IF; RETURN $result; END \$\$";
 }
 
-must('CREATE TABLE stuck (i int); CREATE TABLE bulk (i int); CREATE TABLE slow (i int)',
+must(
+	'CREATE TABLE stuck (i int); CREATE TABLE bulk (i int); CREATE TABLE slow (i int)',
 	(map { hanging("$_(int)", $hangs{$_}, '$1') } keys %hangs),
 	'CREATE UNIQUE INDEX stuck_catches ON stuck (catches(i))',
 	'CREATE INDEX stuck_lies ON stuck (lies(i))',

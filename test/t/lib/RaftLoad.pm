@@ -119,7 +119,8 @@ sub connect_to
 		application_name => "load $me",
 		user             => $self->{user},
 		timeout          => $self->{timeout} // 15) or return undef;
-	my $result = $connection->query("SET raft_pg.propose_timeout = '4s'; " . ($self->{suits} // ''));
+	my $result =
+	  $connection->query("SET raft_pg.propose_timeout = '4s'; " . ($self->{suits} // ''));
 
 	return undef if $result->{lost} || $self->{suits} && ($result->{rows}[0][0] // '') ne 't';
 	return $connection;
@@ -175,7 +176,8 @@ sub lines
 sub acknowledged
 {
 	my ($self) = @_;
-	return scalar grep { /\bok\b/ } $self->lines(grep { $_ ne $self->{writer} } @{ $self->{files} });
+	return
+	  scalar grep { /\bok\b/ } $self->lines(grep { $_ ne $self->{writer} } @{ $self->{files} });
 }
 
 # Number of the writer's transactions acknowledged so far.
@@ -276,8 +278,11 @@ sub check
 
 	@names = $cluster->names if !@names;
 	push @found, violations($cluster, $_, $history) foreach @names;
-	return Test::More::is(join("\n", @found[ 0 .. ($#found > 19 ? 19 : $#found) ]),
-		'', "$acknowledged acknowledged commands and rows are there once on every node, and no phantom");
+	return Test::More::is(
+		join("\n", @found[ 0 .. ($#found > 19 ? 19 : $#found) ]),
+		'',
+		"$acknowledged acknowledged commands and rows are there once on every node, and no phantom"
+	);
 }
 
 # Proves that the check can fail, by damaging the state of the node.
@@ -295,9 +300,14 @@ sub check_the_check
 	};
 
 	like($after->($remove), qr/is not there/, 'the check sees one command removed by hand');
-	like($after->("$insert; $insert"), qr/applied 2 times/, 'the check sees one command applied twice');
-	like($after->("$remove; $insert; INSERT INTO commands VALUES (1, '9.9-9')"),
-		qr/never proposed/, 'the check sees a phantom');
+	like(
+		$after->("$insert; $insert"),
+		qr/applied 2 times/,
+		'the check sees one command applied twice');
+	like(
+		$after->("$remove; $insert; INSERT INTO commands VALUES (1, '9.9-9')"),
+		qr/never proposed/,
+		'the check sees a phantom');
 	is($after->("DELETE FROM commands WHERE command = '9.9-9'"),
 		'', 'and is content again once the state is put back');
 	like(

@@ -169,6 +169,7 @@ raft_statement_fate(Node *statement)
 
 static const CommandTag all_tags[] = {
 #define PG_CMDTAG(tag, ...) tag,
+#include "tcop/cmdtaglist.h"
 #undef PG_CMDTAG
 };
 

@@ -284,6 +284,7 @@ raft_grant(ObjectType type, List *objects, const char *privilege, const char *ro
 	statement->objects = objects;
 	statement->privileges = list_make1(access);
 	statement->grantees = list_make1(grantee);
-	ExecuteGrantStmt(statement);
+	if (statement->objects != NIL)
+		ExecuteGrantStmt(statement);
 	CommandCounterIncrement();
 }

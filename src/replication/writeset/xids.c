@@ -221,8 +221,10 @@ raft_xids_take_over(RaftGroup *group, RaftTerm term)
 
 	/* xmin is still too low if an old transaction is running, in whatever database */
 	StartTransactionCommand();
-	xmin = raft_full_xid(GetTransactionSnapshot()->xmin);
+	PushActiveSnapshot(GetTransactionSnapshot());
+	xmin = raft_full_xid(GetActiveSnapshot()->xmin);
 	raft_xid_functions_replace(applied.xid_epochs > 0 || xmin < applied.next_xid);
+	PopActiveSnapshot();
 	CommitTransactionCommand();
 
 	raft_assert(own_next(applied.xid_epochs) > applied.next_xid);

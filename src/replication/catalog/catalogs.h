@@ -53,8 +53,7 @@ extern List *raft_catalogs_all(void);
 extern ObjectAddress raft_catalog_owner(const RaftCatalog *catalog, HeapTuple row);
 
 /* Returns the value of a column, numbered from 1, of a row. */
-extern Datum raft_catalog_value(const RaftCatalog *catalog, HeapTuple row, int column,
-								bool *isnull);
+extern Datum raft_row_value(const RaftCatalog *catalog, HeapTuple row, int column, bool *isnull);
 
 /*
  * Returns copies of the rows (HeapTuple) that have the same key as this one, which need not be

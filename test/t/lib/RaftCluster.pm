@@ -240,7 +240,7 @@ sub define
 	return $self->on_leader("BEGIN; $sql; COMMIT") && $self->catch_up;
 }
 
-# Executes statements on this node alone, whatever its role, so that it differs from the others.
+# Changes rows or roles on this node alone, whatever its role, so that it differs from the others.
 # Returns psql's output, and dies after an error.
 sub locally
 {
@@ -275,19 +275,18 @@ sub set_apply
 }
 
 # Keeps the appliers of these nodes in the next command.  A lock would not do: a new leader ends its
-# holder.
+# holder.  The first call needs a leader, and all members.
 sub hold_appliers
 {
 	my ($self, @names) = @_;
 
-	$self->locally(
-		$_, q{
-		CREATE TABLE IF NOT EXISTS held ();
-		INSERT INTO held DEFAULT VALUES;
+	$self->{can_hold} ||= $self->define(
+		q{CREATE TABLE held ();
 		CREATE OR REPLACE FUNCTION apply_command(bigint, bytea) RETURNS void LANGUAGE plpgsql AS 'BEGIN
 			WHILE EXISTS (SELECT FROM public.held) LOOP PERFORM pg_sleep(0.02); END LOOP;
 			INSERT INTO public.commands VALUES ($1, $2);
-		END'}) foreach @names;
+		END'});
+	$self->locally($_, 'INSERT INTO held DEFAULT VALUES') foreach @names;
 	return;
 }
 

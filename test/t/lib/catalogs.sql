@@ -1,59 +1,87 @@
--- For psql -At: prints the rows of this database's catalogs that initdb has not made, with names in
--- place of OIDs.  Two nodes must print the same lines.  Expressions are left to pg_dump.
+-- For psql -XAtq: prints the rows of this database's catalogs, with their OIDs, in any order.  All
+-- members of one major version must print the same lines.  RaftCatalogs.pm compares them.
+--
+-- This is a second opinion on src/replication/catalog, so it calls nothing there, and has its own
+-- list of what is local.  Roles and tablespaces appear by name.  Constants that contain a role or a
+-- composite value are blanked in stored expressions: pg_dump and raft_verify() compare those.
 
-SET search_path = pg_catalog;
-SET jit = off;
+BEGIN ISOLATION LEVEL REPEATABLE READ READ ONLY;
+SET LOCAL search_path = pg_catalog;
+SET LOCAL jit = off;
+SET LOCAL extra_float_digits = 1;
+SET LOCAL quote_all_identifiers = off;
 
-WITH catalogs AS (
-    SELECT oid, relname FROM pg_class
-        WHERE relnamespace = 'pg_catalog'::regnamespace AND relkind = 'r' AND oid < 16384
+-- Subscriptions, and the objects that end with a session, each as its catalog << 32 | its OID.
+WITH RECURSIVE objects (class, id) AS (
+    SELECT tableoid, oid FROM pg_namespace WHERE nspname ~ '^pg_(toast_)?temp_'
+    UNION SELECT tableoid, oid FROM pg_subscription
+    UNION SELECT classid, objid FROM pg_depend, objects WHERE refclassid = class AND refobjid = id)
+SELECT ARRAY(SELECT class::int8 << 32 | id::int8 FROM objects) AS local_objects \gset
+
+-- The types whose values can have other bytes on another server.
+WITH RECURSIVE containers (id, content) AS (
+    SELECT oid, typelem FROM pg_type UNION ALL SELECT oid, typbasetype FROM pg_type
+    UNION ALL SELECT rngtypid, rngsubtype FROM pg_range
+    UNION ALL SELECT rngmultitypid, rngsubtype FROM pg_range),
+types (id) AS (
+    SELECT oid FROM pg_type WHERE typtype = 'c' OR typname IN ('record', 'regrole', 'aclitem')
+    UNION SELECT c.id FROM containers c JOIN types t ON t.id = c.content)
+SELECT ARRAY(TABLE types) AS varying_types \gset
+
+WITH columns AS (
+    SELECT c.oid AS catalog, relname, attname, attnum, atttypid, k.pktable,
+           (SELECT relisshared FROM pg_class WHERE oid = k.pktable) AS is_mapped
+        FROM pg_class c JOIN pg_attribute ON attrelid = c.oid AND attnum > 0
+            LEFT JOIN pg_get_catalog_foreign_keys() k
+                ON fktable = c.oid AND fkcols = ARRAY[attname::text] AND pkcols = '{oid}'
+        WHERE relnamespace = 'pg_catalog'::regnamespace AND relkind = 'r' AND c.oid < 16384
             AND (NOT relisshared OR relname = 'pg_shdepend')
-            AND relname !~ '^pg_(largeobject|statistic$|statistic_ext_data|subscription)'),
-columns AS (
-    SELECT relname, attname, attnum, atttypid,
-        -- the catalog in which the column's OIDs are
-        coalesce((SELECT min(pktable::oid)::text FROM pg_get_catalog_foreign_keys()
-                  WHERE fktable = c.oid AND fkcols = ARRAY[attname::text] AND pkcols = '{oid}'),
-                 CASE attname WHEN 'objid' THEN 'classid' WHEN 'refobjid' THEN 'refclassid'
-                     WHEN 'objoid' THEN 'classoid' END) AS class
-    FROM catalogs c JOIN pg_attribute ON attrelid = c.oid AND attnum > 0
-    -- how rows are stored, and hints that only VACUUM clears
-    WHERE attname !~ ('^(dbid|relfilenode|relpages|reltuples|relall.*|relfrozenxid|relminmxid|'
-                      'reltoastrelid|relhas.*|att.*missing.*|indcheckxmin|inhseqno)$')),
-queries AS (
-    SELECT relname,
-        string_agg(quote_literal(attname || '=') || ' || ' || CASE
-            WHEN atttypid = 'pg_node_tree'::regtype THEN format('(%I IS NOT NULL)', attname)
-            -- without the column's version, which is a position in this server's WAL
-            WHEN attname = 'attoptions'
-                THEN $$ARRAY(SELECT o FROM unnest(attoptions) o WHERE o !~ '^pg_attver=')::text$$
-            WHEN class IS NULL OR atttypid = 'regproc'::regtype THEN format('%I::text', attname)
-            WHEN atttypid = 'oid'::regtype
-                THEN format('(pg_identify_object(%s, %I, 0)).identity', class, attname)
-            ELSE format('ARRAY(SELECT (pg_identify_object(%s, o, 0)).identity'
-                        ' FROM unnest(%I) o)::text', class, attname) END,
-            ', ' ORDER BY attnum) FILTER (WHERE attname <> 'oid') AS fields,
-        string_agg(quote_ident(attname), ', ') FILTER (WHERE atttypid = 'oid'::regtype) AS oids
-    FROM columns GROUP BY relname)
-SELECT format($$
-    SELECT DISTINCT regexp_replace(line,
-            '(ConstraintTrigger(_[ac])?|raft_capture\w*?)_\d+', '\1', 'g')
-        FROM (SELECT concat_ws(' ', %1$L, %2$s) FROM %1$I
-              WHERE greatest(%3$s) >= 16384 %4$s) l(line)
-        WHERE line !~ 'pg_toast|pg_temp|pg_largeobject|=pg_catalog.pg_subscription'
-            -- ATTACH PARTITION alone records these, and the trigger goes with its constraint anyway
-            AND line !~ 'objid="RI_.* deptype=[PS]$' ORDER BY 1$$,
-    relname, fields, oids,
-    CASE relname WHEN 'pg_namespace' THEN 'OR true' WHEN 'pg_attribute' THEN 'AND NOT attisdropped'
-        WHEN 'pg_description' THEN $$OR classoid = 'pg_namespace'::regclass$$
-        WHEN 'pg_init_privs' THEN $$OR classoid = 'pg_namespace'::regclass$$
-        WHEN 'pg_shdepend' THEN
-            'AND dbid = (SELECT oid FROM pg_database WHERE datname = current_database())' END)
-    FROM queries ORDER BY relname \gexec
+            AND relname !~ '^pg_(largeobject|statistic|statistic_ext_data|subscription_rel)$'
+            -- what describes this node's files, and hints that only VACUUM clears
+            AND attname !~ ('^(relfilenode|relpages|reltuples|relall.*|relfrozenxid|relminmxid|'
+                            'relhas(index|rules|triggers|subclass)|atthasmissing|attmissingval|'
+                            'indcheckxmin|indisready|collversion|dbid)$')),
+printed AS (
+    SELECT relname, attnum,
+        CASE WHEN atttypid = 'pg_node_tree'::regtype THEN format($$
+                (SELECT md5(string_agg(
+                    CASE WHEN substring(left(piece, 30) FROM '^:consttype (\d+)')::oid = ANY (%L)
+                        THEN regexp_replace(piece, ':constvalue [^}]*', '') ELSE piece END, ''))
+                 FROM string_to_table(%I, '{CONST ') piece)$$, :'varying_types', attname)
+            -- a column's version is a position in this server's WAL
+            WHEN attname = 'attoptions' THEN
+                $$ARRAY(SELECT o FROM unnest(attoptions) o WHERE o !~ '^pg_attver=')$$
+            WHEN attname = 'indisvalid' THEN
+                'indisvalid OR indexrelid IN (SELECT index FROM raft.indexes WHERE is_unbuilt)'
+            WHEN attname = 'refobjid' AND relname = 'pg_shdepend' THEN
+                '(pg_identify_object(refclassid, refobjid, 0)).identity'
+            WHEN pktable = 'pg_tablespace'::regclass THEN
+                format('(SELECT spcname FROM pg_tablespace WHERE oid = %I)', attname)
+            WHEN is_mapped THEN
+                format('%I::regrole%s', attname, CASE WHEN atttypid <> 'oid'::regtype THEN '[]' END)
+            WHEN atttypid = 'regproc'::regtype THEN format('%I::oid', attname)
+            ELSE quote_ident(attname) END || ' AS ' || quote_ident(attname) AS expression,
+        -- a row is local if it is such an object, or refers to one
+        CASE WHEN attname = 'oid' THEN catalog::text WHEN attname = 'objid' THEN 'classid'
+            WHEN attname = 'objoid' THEN 'classoid'
+            WHEN atttypid IN ('oid'::regtype, 'regproc'::regtype) THEN pktable::oid::text END
+            || format('::int8 << 32 | %I::oid::int8', attname) AS object
+    FROM columns)
+SELECT format('SELECT %L || to_json(r) FROM (SELECT %s FROM %I'
+              ' WHERE NOT ARRAY[%s]::int8[] && %L %s) r',
+              relname || ' ', string_agg(expression, ', ' ORDER BY attnum), relname,
+              string_agg(object, ', '), :'local_objects',
+              CASE relname WHEN 'pg_shdepend' THEN
+                  'AND dbid = (SELECT oid FROM pg_database WHERE datname = current_database())' END)
+    FROM printed GROUP BY relname \gexec
 
--- the order of parents, and that in which the triggers of foreign keys fire
-SELECT 'parents', inhrelid::regclass::text, array_agg(inhparent::regclass ORDER BY inhseqno)
-    FROM pg_inherits GROUP BY 2 ORDER BY 2;
-SELECT 'foreign keys', tgrelid::regclass::text, array_agg(conname ORDER BY tgname)
-    FROM pg_trigger JOIN pg_constraint k ON k.oid = tgconstraint
-    WHERE contype = 'f' AND conparentid = 0 GROUP BY 2 ORDER BY 2;
+-- A hint may be set without a reason, but must be set if there is one.
+SELECT DISTINCT format('pg_class %s lacks %s', oid, hint)
+    FROM pg_class JOIN (SELECT indrelid, 'relhasindex' FROM pg_index
+                        UNION ALL SELECT ev_class, 'relhasrules' FROM pg_rewrite
+                        UNION ALL SELECT tgrelid, 'relhastriggers' FROM pg_trigger
+                        UNION ALL SELECT inhparent, 'relhassubclass' FROM pg_inherits) h (id, hint)
+        ON id = oid
+    WHERE NOT CASE hint WHEN 'relhasindex' THEN relhasindex WHEN 'relhasrules' THEN relhasrules
+        WHEN 'relhastriggers' THEN relhastriggers ELSE relhassubclass END;
+COMMIT;

@@ -126,6 +126,7 @@ OBJS = \
 	src/replication/apply/skip.o \
 	src/replication/apply/statistics.o \
 	src/replication/apply/transaction.o \
+	src/replication/catalog/constants.o \
 	src/replication/commit/analyzed.o \
 	src/replication/commit/chunks.o \
 	src/replication/commit/commit.o \

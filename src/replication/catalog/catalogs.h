@@ -9,6 +9,7 @@
 #define RAFT_CATALOG_CATALOGS_H
 
 #include "access/htup.h"
+#include "access/skey.h"
 #include "access/tupdesc.h"
 #include "catalog/objectaddress.h"
 #include "nodes/pg_list.h"

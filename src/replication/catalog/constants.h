@@ -11,6 +11,9 @@
 #ifndef RAFT_CATALOG_CONSTANTS_H
 #define RAFT_CATALOG_CONSTANTS_H
 
+#include "raft_pg.h"
+
+#include "access/xlogdefs.h"
 #include "lib/stringinfo.h"
 #include "replication/catalog/catalogs.h"
 
@@ -35,10 +38,27 @@ extern HeapTuple raft_constants_receive(StringInfo in, const RaftCatalog *catalo
 /* Returns attoptions without the column's version.  Sets *isnull if nothing is left. */
 extern Datum raft_attoptions_strip(Datum options, bool *isnull);
 
+/* The state of the next two functions while one set of rows is stored.  Initialize it to zero. */
+typedef struct RaftAttributeVersions
+{
+	XLogRecPtr	version;		/* of all new columns */
+	Oid			relation;		/* that of the last row */
+	bool		is_versioned;	/* do its columns have versions? */
+	List	   *retyped;		/* the columns (ObjectAddress) that have changed their type */
+} RaftAttributeVersions;
+
 /*
  * Returns a row of pg_attribute, which has no version yet, with this node's version.  "old" is the
- * row that it replaces, or NULL.
+ * deleted row with the same key, or NULL.  The relation's new row of pg_class must be stored.
+ * The result may be "row" itself.
  */
-extern HeapTuple raft_attribute_set_version(HeapTuple row, HeapTuple old);
+extern HeapTuple raft_attribute_set_version(RaftAttributeVersions *versions, HeapTuple row,
+											HeapTuple old);
+
+/*
+ * Gives a new version to the columns that have changed their type, and ends the command if there are
+ * any.  Call it once all rows are visible, before any composite value is built.
+ */
+extern void raft_attribute_versions_finish(RaftAttributeVersions *versions);
 
 #endif							/* RAFT_CATALOG_CONSTANTS_H */

@@ -161,6 +161,14 @@ raft_codec_has_references(const RaftCodec *codec)
 }
 
 bool
+raft_codec_image_varies(const RaftCodec *codec)
+{
+	while (codec->part != NULL)
+		codec = codec->part;
+	return codec->has_references || codec->kind == RAFT_KIND_COMPOSITE;
+}
+
+bool
 raft_codec_text_varies(const RaftCodec *codec)
 {
 	return codec->text_varies;

@@ -55,6 +55,9 @@ extern uint32 raft_codec_shape(const RaftCodec *codec);
 extern bool raft_codec_has_references(const RaftCodec *codec);
 extern bool raft_type_has_references(Oid type);
 
+/* Can they contain references or composite values, whose stored bytes differ between nodes? */
+extern bool raft_codec_image_varies(const RaftCodec *codec);
+
 /* Can nodes print one value differently?  A reference can be dropped, and 19 pads an LSN. */
 extern bool raft_codec_text_varies(const RaftCodec *codec);
 

@@ -1,0 +1,386 @@
+/*-------------------------------------------------------------------------
+ *
+ * constants.c
+ *	  What differs between nodes within the values of shared columns.
+ *
+ * A stored expression has its constants as raw bytes, and so has a fast default.  These bytes are
+ * valid on every node, unless they contain the OID of a role or a database, or a composite value.
+ * Such constants are also sent in the format of a write set's values, from which each node builds
+ * its own bytes.  They need no label, since the receiver finds the same ones in the same order.
+ *
+ * Composite values differ because recent minor releases (15.20, for example) give each column a
+ * version: the WAL position at which it got its type.  The versions of a relation never decrease
+ * from one column to the next.  A composite value has the version of its last field, and
+ * heap_datum_check() refuses it once that column has another.  WAL positions mean nothing on another
+ * server, so each node assigns its own versions, and never sees those of the others.
+ *
+ *-------------------------------------------------------------------------
+ */
+#include "replication/catalog/constants.h"
+
+#include "access/genam.h"
+#include "access/htup_details.h"
+#include "access/relation.h"
+#include "access/reloptions.h"
+#include "access/table.h"
+#include "access/transam.h"
+#include "access/xact.h"
+#include "catalog/pg_attribute.h"
+#include "catalog/pg_class.h"
+#include "catalog/pg_type.h"
+#include "nodes/makefuncs.h"
+#include "replication/writeset/decode.h"
+#include "util/pg_private_versions.h"
+#include "utils/array.h"
+#include "utils/builtins.h"
+#include "utils/fmgroids.h"
+#include "utils/memutils.h"
+#include "utils/rel.h"
+#include "utils/snapmgr.h"
+
+/*
+ * How _outConst() begins a node, and its last field.  outToken() escapes the spaces in names and
+ * strings, so these occur nowhere else.
+ */
+#define CONST_START		"{CONST :consttype "
+#define CONST_VALUE		" :constvalue "
+
+/* Where a Const node is in the text of a tree. */
+typedef struct Constant
+{
+	Oid			type;
+	const char *start;			/* its opening brace */
+	const char *value;			/* what outDatum() has written */
+	const char *end;			/* its closing brace */
+} Constant;
+
+/* --- finding constants --- */
+
+/* Can a value of this type contain a role, a database or a composite value, judging by its OID? */
+static bool
+type_may_vary(Oid type)
+{
+#if PG_VERSION_NUM >= 190000
+	if (type == REGDATABASEOID || type == REGDATABASEARRAYOID)
+		return true;
+#endif
+	return type >= FirstGenbkiObjectId || type == REGROLEOID || type == REGROLEARRAYOID ||
+		type == ACLITEMOID || type == ACLITEMARRAYOID;
+}
+
+/* Finds the first constant in the text that is not null and may vary.  Returns false if none is. */
+static bool
+find_constant(const char *text, Constant *constant)
+{
+	while ((text = strstr(text, CONST_START)) != NULL)
+	{
+		constant->start = text;
+		text += strlen(CONST_START);
+		constant->type = atooid(text);
+		if (!type_may_vary(constant->type))
+			continue;
+		constant->value = strstr(text, CONST_VALUE);
+		constant->end = strchr(text, '}');
+		if (constant->value == NULL || constant->end == NULL || constant->end < constant->value)
+			raft_report_corrupted("a stored expression with an incomplete constant");
+		constant->value += strlen(CONST_VALUE);
+		if (*constant->value != '<')
+			return true;
+	}
+	return false;
+}
+
+/* Returns the constant as a node. */
+static Const *
+parse_constant(const Constant *constant)
+{
+	return castNode(Const, stringToNode(pnstrdup(constant->start,
+												 constant->end + 1 - constant->start)));
+}
+
+/* Returns the codec of a type if each node must build its values itself, and otherwise NULL. */
+static const RaftCodec *
+codec_if_varying(Oid type)
+{
+	const RaftCodec *codec = type_may_vary(type) ? raft_codec_make(type) : NULL;
+
+	return codec != NULL && raft_codec_image_varies(codec) ? codec : NULL;
+}
+
+/* Returns the text of a column, numbered from 1, if that holds a tree, and otherwise NULL. */
+static char *
+tree_in_column(const RaftCatalog *catalog, HeapTuple row, int column)
+{
+	bool		isnull;
+	Datum		tree;
+
+	if (TupleDescAttr(catalog->descriptor, column - 1)->atttypid != PG_NODE_TREEOID)
+		return NULL;
+	tree = heap_getattr(row, column, catalog->descriptor, &isnull);
+	return isnull ? NULL : TextDatumGetCString(tree);
+}
+
+/* Returns attmissingval, an array of one element, if the row has it, and otherwise NULL. */
+static ArrayType *
+fast_default_of(const RaftCatalog *catalog, HeapTuple row)
+{
+	bool		isnull;
+	Datum		array;
+
+	if (catalog->oid != AttributeRelationId || RAFT_FORM(pg_attribute, row)->attisdropped)
+		return NULL;
+	array = heap_getattr(row, Anum_pg_attribute_attmissingval, catalog->descriptor, &isnull);
+	return isnull ? NULL : DatumGetArrayTypeP(array);
+}
+
+Datum
+raft_tree_mask(Datum tree)
+{
+	char	   *string = TextDatumGetCString(tree);
+	const char *rest = string;
+	StringInfoData masked;
+	Constant	constant;
+
+	if (find_constant(string, &constant))
+	{
+		initStringInfo(&masked);
+		do
+		{
+			appendBinaryStringInfo(&masked, rest, (int) (constant.value - rest));
+			rest = constant.end;
+		} while (find_constant(rest, &constant));
+		appendStringInfoString(&masked, rest);
+		tree = CStringGetTextDatum(masked.data);
+		pfree(masked.data);
+	}
+	pfree(string);
+	return tree;
+}
+
+/* --- sending and receiving them --- */
+
+void
+raft_constants_send(StringInfo out, const RaftCatalog *catalog, HeapTuple row)
+{
+	ArrayType  *missing = fast_default_of(catalog, row);
+	const RaftCodec *codec;
+
+	if (missing != NULL && (codec = codec_if_varying(ARR_ELEMTYPE(missing))) != NULL)
+	{
+		Form_pg_attribute column = RAFT_FORM(pg_attribute, row);
+
+		raft_value_send(codec, fetch_att(ARR_DATA_PTR(missing), column->attbyval, column->attlen),
+						out);
+	}
+	for (int column = 1; column <= catalog->descriptor->natts; column++)
+	{
+		const char *rest = tree_in_column(catalog, row, column);
+		Constant	constant;
+
+		for (; rest != NULL && find_constant(rest, &constant); rest = constant.end)
+		{
+			if ((codec = codec_if_varying(constant.type)) != NULL)
+				raft_value_send(codec, parse_constant(&constant)->constvalue, out);
+		}
+	}
+}
+
+/* Reads the next of the values that raft_constants_send() has appended. */
+static Datum
+receive_value(StringInfo in, const RaftCodec *codec)
+{
+	const char *next = in->data + in->cursor;
+	Datum		value = (Datum) 0;
+
+	if (raft_value_receive(codec, &next, in->data + in->len, &value) != RAFT_MARK_VALUE)
+		raft_report_corrupted("a constant without a value");
+	in->cursor = (int) (next - in->data);
+	return value;
+}
+
+/* Returns the tree with the received values in its constants.  No other byte changes. */
+static Datum
+receive_tree(StringInfo in, const char *rest)
+{
+	StringInfoData tree;
+	Constant	constant;
+
+	initStringInfo(&tree);
+	for (; find_constant(rest, &constant); rest = constant.end)
+	{
+		const RaftCodec *codec = codec_if_varying(constant.type);
+		Const	   *node;
+
+		if (codec == NULL)
+		{
+			appendBinaryStringInfo(&tree, rest, (int) (constant.end - rest));
+			continue;
+		}
+		node = parse_constant(&constant);
+		appendBinaryStringInfo(&tree, rest, (int) (constant.value - rest));
+		outDatum(&tree, receive_value(in, codec), node->constlen, node->constbyval);
+	}
+	appendStringInfoString(&tree, rest);
+	return CStringGetTextDatum(tree.data);
+}
+
+/* Returns a copy of the row with another value in one column.  (Datum) 0 stands for null. */
+static HeapTuple
+replace_column(HeapTuple row, TupleDesc descriptor, int column, Datum value)
+{
+	bool		isnull = value == (Datum) 0;
+
+	return heap_modify_tuple_by_cols(row, descriptor, 1, &column, &value, &isnull);
+}
+
+/*
+ * Returns the row of pg_attribute with the received fast default.  It gets none if it has none: this
+ * node may have rewritten the table, so that all rows have the column.
+ */
+static HeapTuple
+receive_fast_default(StringInfo in, const RaftCatalog *catalog, HeapTuple row)
+{
+	Form_pg_attribute column = RAFT_FORM(pg_attribute, row);
+	Datum		value = receive_value(in, raft_codec_make(column->atttypid));
+	ArrayType  *array = construct_array(&value, 1, column->atttypid, column->attlen,
+										column->attbyval, column->attalign);
+
+	if (fast_default_of(catalog, row) == NULL)
+		return row;
+	return replace_column(row, catalog->descriptor, Anum_pg_attribute_attmissingval,
+						  PointerGetDatum(array));
+}
+
+HeapTuple
+raft_constants_receive(StringInfo in, const RaftCatalog *catalog, HeapTuple row)
+{
+	row = heap_copytuple(row);
+	if (catalog->oid == AttributeRelationId && in->cursor < in->len)
+		row = receive_fast_default(in, catalog, row);
+	for (int column = 1; column <= catalog->descriptor->natts; column++)
+	{
+		const char *tree = tree_in_column(catalog, row, column);
+
+		if (tree != NULL)
+			row = replace_column(row, catalog->descriptor, column, receive_tree(in, tree));
+	}
+	if (in->cursor != in->len)
+		raft_report_corrupted("more constants than its catalog row");
+	return row;
+}
+
+/* --- the versions of columns --- */
+
+Datum
+raft_attoptions_strip(Datum options, bool *isnull)
+{
+	/* A server without versions can still have them, if its minor release was downgraded. */
+	options = transformRelOptions(options, list_make1(makeDefElem(RAFT_VERSION_OPTION, NULL, -1)),
+								  NULL, NULL, false, true);
+	*isnull = options == (Datum) 0;
+	return options;
+}
+
+/*
+ * Do this relation's columns have versions?  This is the rule of HasVersionedAttributes(), which we
+ * cannot call, because the caches do not show the relation's new row yet.
+ */
+static bool
+relation_is_versioned(Oid relation)
+{
+	Relation	pg_class = table_open(RelationRelationId, AccessShareLock);
+	ScanKeyData key;
+	SysScanDesc scan;
+	HeapTuple	row;
+	bool		has_row_type;
+
+	ScanKeyInit(&key, Anum_pg_class_oid, BTEqualStrategyNumber, F_OIDEQ, ObjectIdGetDatum(relation));
+	scan = systable_beginscan(pg_class, ClassOidIndexId, true, SnapshotSelf, 1, &key);
+	row = systable_getnext(scan);
+	if (row == NULL)
+		raft_report_corrupted("a column of a relation that does not exist");
+	has_row_type = OidIsValid(RAFT_FORM(pg_class, row)->reltype);
+	systable_endscan(scan);
+	table_close(pg_class, AccessShareLock);
+	return has_row_type && relation >= FirstUnpinnedObjectId;
+}
+
+/*
+ * Would a composite value that has the old column be misread with the new one?
+ *
+ * ALTER TABLE also assigns a new version if the type stays, but the rows do not tell us that it has.
+ * A version that changes only here would make valid values unreadable, and one that changes only
+ * there harms nobody.  DROP COLUMN clears atttypid, and keeps the version.
+ */
+static bool
+is_retyped(Form_pg_attribute new, Form_pg_attribute old)
+{
+	return (new->atttypid != old->atttypid && !new->attisdropped) || new->attlen != old->attlen ||
+		new->attalign != old->attalign;
+}
+
+HeapTuple
+raft_attribute_set_version(RaftAttributeVersions *versions, HeapTuple row, HeapTuple old)
+{
+	Form_pg_attribute column = RAFT_FORM(pg_attribute, row);
+	Relation	pg_attribute;
+	TupleDesc	descriptor;
+	XLogRecPtr	version;
+	Datum		options;
+	bool		isnull;
+
+	if (!raft_server_has_column_versions() || column->attnum <= 0)
+		return row;
+	if (versions->relation != column->attrelid)
+		versions->is_versioned = relation_is_versioned(column->attrelid);
+	versions->relation = column->attrelid;
+	if (!versions->is_versioned)
+		return row;
+
+	/* All new columns get one version, so that the order of their rows does not matter. */
+	if (versions->version == InvalidXLogRecPtr)
+		versions->version = GetNextAttributeVersion();
+	version = versions->version;
+
+	pg_attribute = table_open(AttributeRelationId, AccessShareLock);
+	descriptor = RelationGetDescr(pg_attribute);
+	if (old != NULL)
+	{
+		options = heap_getattr(old, Anum_pg_attribute_attoptions, descriptor, &isnull);
+		version = attoptions_get_version(options, isnull);
+	}
+	options = heap_getattr(row, Anum_pg_attribute_attoptions, descriptor, &isnull);
+	row = replace_column(row, descriptor, Anum_pg_attribute_attoptions,
+						 attoptions_set_version(options, isnull, version));
+	table_close(pg_attribute, AccessShareLock);
+
+	/* The later columns must get the new version too, and their rows may not have been sent. */
+	if (old != NULL && is_retyped(column, RAFT_FORM(pg_attribute, old)))
+	{
+		MemoryContext old_context = MemoryContextSwitchTo(CurTransactionContext);
+		ObjectAddress *address = palloc(sizeof(ObjectAddress));
+
+		ObjectAddressSubSet(*address, RelationRelationId, column->attrelid, column->attnum);
+		versions->retyped = lappend(versions->retyped, address);
+		MemoryContextSwitchTo(old_context);
+	}
+	return row;
+}
+
+void
+raft_attribute_versions_finish(RaftAttributeVersions *versions)
+{
+	ListCell   *cell;
+
+	foreach(cell, versions->retyped)
+	{
+		const ObjectAddress *column = lfirst(cell);
+		Relation	relation = relation_open(column->objectId, AccessShareLock);
+
+		SetAttributeVersions(relation, (AttrNumber) column->objectSubId, GetNextAttributeVersion());
+		relation_close(relation, AccessShareLock);
+		CommandCounterIncrement();
+	}
+	list_free_deep(versions->retyped);
+	versions->retyped = NIL;
+}

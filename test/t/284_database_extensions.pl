@@ -1,4 +1,5 @@
-# Extensions: each node executes the scripts of the leader's versions, and gets the leader's rows.
+# Extensions: only the leader executes their scripts, and the other nodes get the objects and rows.
+# That includes what an extension defines later from C or in a hook.
 
 use strict;
 use warnings;
@@ -11,9 +12,15 @@ use File::Path     qw(make_path);
 use PostgreSQL::Test::Utils;
 use RaftCluster;
 use RaftDump;
+use RaftPreload;
 use Test::More;
 
-my $cluster = RaftCluster->new(settings => { 'raft_pg.election_timeout' => '2s' });
+chomp(my $headers = `pg_config --includedir-server`);
+my $cluster = RaftCluster->new(
+	settings => {
+		'raft_pg.election_timeout' => '2s',
+		dynamic_library_path       => dirname(RaftPreload::compile('definer', '-isystem', $headers))
+		  . ':$libdir' });
 
 # Gives a node an installation of its own, of symbolic links; returns its two directories.  The
 # server finds them relative to its real executable.
@@ -56,10 +63,23 @@ sub put
 $cluster->node('a')
   ->append_conf('postgresql.conf', "shared_preload_libraries = 'raft_pg, pg_stat_statements'");
 $cluster->start;
-$cluster->on_leader("SELECT raft_transfer_leadership('a')") if $cluster->wait_leader ne 'a';
-$cluster->wait_until('a to lead', sub { $cluster->value('a', 'SELECT raft_is_leader()') eq 't' });
-my $client = $cluster->client('a');
-my @all    = $cluster->names;
+my @all = $cluster->names;
+my $client;
+
+# Makes this node the leader, on which run() executes statements.
+sub lead
+{
+	my ($name) = @_;
+
+	$cluster->on_leader("SELECT raft_transfer_leadership('$name')")
+	  if $cluster->wait_leader ne $name;
+	$cluster->wait_until("$name to lead",
+		sub { $cluster->value($name, 'SHOW transaction_read_only') eq 'off' });
+	$client = $cluster->client($name);
+	return;
+}
+
+lead('a');
 
 sub run
 {
@@ -136,9 +156,9 @@ run(q{BEGIN; SET LOCAL my.level = high; SET LOCAL my.secret = sesame; CREATE EXT
 is( everywhere(
 		q{SELECT pg_get_expr(adbin, adrelid) FROM pg_attrdef WHERE adrelid = 'tuned'::regclass}),
 	"'high'::level",
-	'a script finds the custom settings that it mentions on all nodes');
+	"all nodes have what a script has made of its session's settings");
 is(everywhere(q{SELECT count(*) FROM raft.log WHERE position('sesame' IN command) > 0}),
-	0, '... and the log has no others');
+	0, '... and the log has no settings');
 like(everywhere(q{SELECT min(oid) FROM pg_enum}),
 	qr/^\d+$/, '... and its labels have the same OIDs');
 run('DROP EXTENSION tuned');
@@ -216,9 +236,7 @@ put(\@all,
 			END $$;
 		CREATE EVENT TRIGGER see ON ddl_command_end EXECUTE FUNCTION see();
 		CREATE TABLE of_session ();
-		SET ROLE scripted;},
-	'climb.control' => "default_version = '1'\nsuperuser = false",
-	'climb--1.sql'  => 'RESET ROLE;');
+		SET ROLE scripted;});
 
 is(run('SET SESSION AUTHORIZATION admin; CREATE EXTENSION roles; RESET SESSION AUTHORIZATION'),
 	'', 'a script creates a role and an event trigger, and calls SET ROLE');
@@ -238,16 +256,79 @@ run('ALTER EVENT TRIGGER see DISABLE');
 is(run('CREATE TABLE later (id int PRIMARY KEY); ALTER TABLE later OWNER TO SESSION_USER'),
 	'', 'later DDL');
 like(everywhere("SELECT relowner::regrole FROM pg_class WHERE relname = 'later'"),
-	qr/^(?!admin)\w+$/, "... finds the applier's own role again");
-like(run('SET ROLE owner; CREATE EXTENSION climb'),
-	qr/^42501.*role/, "an ordinary role's script cannot change the role");
+	qr/^(?!admin)\w+$/, "... belongs to the session's own role again");
 
 put(\@all,
 	'picky.control' => "default_version = '1'",
 	'picky--1.sql'  => 'CREATE TABLE picky AS SELECT 1 / pg_catalog.raft_is_leader()::int AS n;');
 is(run('CREATE EXTENSION picky'), '', 'a script that succeeds only on the leader');
-$cluster->node($_)->safe_psql('postgres', 'SELECT raft_repair()') foreach qw(b c);
-is(everywhere('SELECT n FROM picky'), 1, '... reaches the other nodes by a snapshot');
+is(everywhere('SELECT n FROM picky'), 1, '... reaches the other nodes');
+
+# --- definitions that are made in C ---
+
+put(\@all,
+	'definer.control' => "default_version = '1'",
+	'definer--1.sql'  => q{
+		CREATE FUNCTION define_table(name) RETURNS void LANGUAGE c AS 'definer';
+		CREATE FUNCTION swap_files(regclass, regclass) RETURNS void LANGUAGE c AS 'definer';
+		CREATE FUNCTION invalidate(regclass) RETURNS void LANGUAGE c AS 'definer';
+		CREATE FUNCTION was_invalidated(regclass) RETURNS boolean LANGUAGE c AS 'definer';});
+is( run(q{CREATE EXTENSION definer; CREATE TABLE packed (id int PRIMARY KEY, note text);
+		  ALTER TABLE packed ALTER note SET STORAGE EXTERNAL}),
+	'',
+	'an extension that writes the catalogs itself');
+
+# The second round follows a change of leader, and is led by a node that has been repaired.
+foreach my $name (qw(a b))
+{
+	if ($name eq 'b')
+	{
+		is($cluster->value($_, 'SELECT repairs FROM pg_stat_raft'), 0, "$_ has needed no repair")
+		  foreach @all;
+		$cluster->node('b')->safe_psql('postgres', 'SELECT raft_repair()');
+		lead('b');
+	}
+
+	is(run("SELECT define_table('in_c_$name')"), '', "$name: a function creates a table");
+	is(run("LOAD '+in_hook_$name'"),             '', "$name: a hook creates a table");
+	foreach my $table ("in_c_$name", "in_hook_$name")
+	{
+		run("INSERT INTO $table VALUES (2), (4); DELETE FROM $table WHERE n = 4");
+		is(everywhere("SELECT sum(n) FROM $table"), 3, "$table has its first and later rows");
+	}
+
+	# pg_repack fills the copy in earlier transactions, and pg_squeeze in the same one.
+	foreach my $end ('COMMIT; BEGIN;', '')
+	{
+		is( run(qq{BEGIN; CREATE TABLE copy (LIKE packed INCLUDING ALL);
+				   INSERT INTO copy SELECT n, repeat('$name$end', 5000) FROM generate_series(1, 9) n;
+				   $end UPDATE copy SET id = 10 WHERE id = 9;
+				   SELECT swap_files('packed', 'copy'), swap_files('packed_pkey', 'copy_pkey');
+				   DELETE FROM packed WHERE id = 1; DROP TABLE copy; COMMIT}),
+			'',
+			"$name: a table takes the files of a copy that is "
+			  . ($end ? 'older' : 'new'));
+		run('DELETE FROM packed WHERE id = 2');
+		is( everywhere(
+				qq{SET enable_seqscan = off;
+				   SELECT sum(id) FROM packed WHERE id > 0 AND note = repeat('$name$end', 5000)}),
+			43,
+			'... and has its rows, long values and index on all nodes');
+	}
+
+	my $reader = $cluster->client('c');
+	my $told   = sub {
+		$reader->query('SELECT raft_barrier()');
+		return $reader->query("SELECT was_invalidated('mail')")->{rows}[0][0];
+	};
+	$told->();
+	run("INSERT INTO in_c_$name VALUES (0)");
+	is($told->(), 'f', "$name: a write invalidates nothing on a follower");
+	run("INSERT INTO in_c_$name VALUES (0); SELECT invalidate('mail')");
+	is($told->(), 't', '... unless the extension asks for that');
+	$reader->close;
+}
+lead('a');
 
 # --- what a member lacks ---
 
@@ -271,21 +352,22 @@ like(
 $cluster->node('c')->stop;
 is(run('CREATE EXTENSION rare'), '', 'a member that is down does not count');
 $cluster->node('c')->start;
-ok( $cluster->wait_until(
-		'its error', sub { ($cluster->state('c')->{error} // '') =~ /"rare"|rare\.control/ }),
-	'... and says what it lacks');
-put(['c'], 'rare.control' => "default_version = '1'", 'rare--1.sql' => 'SELECT 1;');
-like(extension('rare'), qr/^1 public \w+$/, '... until it has it');
+like(extension('rare'), qr/^1 public \w+$/, '... and needs no script to follow');
+is( $cluster->value(
+		'a', q{SELECT node FROM raft_check() WHERE problem = 'extension files' AND object ~ 'rare'}),
+	'c',
+	'... but raft_check() says what it lacks');
 
 # --- raft_pg itself ---
 
 like(run('DROP EXTENSION raft_pg'), qr/^55000/, 'a member cannot drop raft_pg');
 put(\@all, 'raft_pg--1.0--next.sql' => 'SELECT 1;');
 is(run('ALTER EXTENSION raft_pg UPDATE TO next'), '', 'raft_pg is updated');
-is( everywhere("SELECT extversion FROM pg_extension WHERE extname = 'raft_pg'"),
-	'next <> 1.0 <> 1.0',
-	'... on one node at a time');
+like(extension('raft_pg'), qr/^next pg_catalog \w+$/, '... on all nodes at once');
 
+is($cluster->differences('a'), '', 'raft_verify() finds the nodes equal');
+is($cluster->value($_, 'SELECT repairs FROM pg_stat_raft'), 0, "$_ has never repaired itself")
+  foreach qw(a c);
 is(RaftDump::difference($cluster, 'a', $_, 'public', 'own'), '', "$_ has the same dump")
   foreach qw(b c);
 

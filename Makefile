@@ -174,11 +174,10 @@ OBJS = \
 	src/replication/ddl/unlogged.o \
 	src/replication/ddl/views.o \
 	src/replication/indexes/build.o \
-	src/replication/indexes/dump.o \
+	src/replication/indexes/creators.o \
 	src/replication/indexes/insert.o \
 	src/replication/indexes/invalid.o \
 	src/replication/indexes/path.o \
-	src/replication/indexes/postpone.o \
 	src/replication/indexes/settings.o \
 	src/replication/indexes/unbuilt.o \
 	src/replication/indexes/watchdog.o \

@@ -49,9 +49,7 @@
 #include "replication/ddl/triggers.h"
 #include "replication/ddl/unchecked.h"
 #include "replication/ddl/views.h"
-#include "replication/indexes/dump.h"
-#include "replication/indexes/path.h"
-#include "replication/indexes/postpone.h"
+#include "replication/indexes/creators.h"
 #include "replication/indexes/watchdog.h"
 #include "replication/indexes/writers.h"
 #include "replication/roles/members.h"
@@ -131,6 +129,7 @@ xact_event(XactEvent event, void *arg)
 	raft_startstop_xact_event(event);
 	raft_statement_xact_event(event);
 	raft_client_xact_event(event);
+	raft_creators_xact_event(event);	/* before the catalog rows are collected */
 	raft_unseen_xact_event(event);	/* completes the write set, or fails */
 	raft_read_only_xact_event(event);	/* fails if the leader has changed */
 	raft_concurrent_xact_event(event);	/* may add DDL */
@@ -206,8 +205,10 @@ note_statement(const RaftUtility *call)
 static void
 execute_statement(const RaftUtility *call)
 {
+	raft_indexes_before_statement(call->planned->utilityStmt);
 	previous.process_utility(call->planned, call->text, call->read_only_tree, call->context,
 							 call->params, call->environment, call->receiver, call->completion);
+	raft_indexes_after_statement(call->planned->utilityStmt);
 }
 
 /* Each step wraps those below it. */
@@ -239,8 +240,6 @@ static const RaftUtilityStep utility_steps[] = {
 	raft_public_privileges_utility, /* undoes a REVOKE that would stop the group */
 	raft_definitions_utility,	/* spares a snapshot the checks of constraints */
 	raft_strays_utility,		/* refuses unique indexes that a new leader could not enforce */
-	raft_postpone_utility,		/* leaves long builds of indexes to the builder */
-	raft_path_utility,			/* follows the renaming of a schema, as part of the DDL */
 	raft_log_vacuum_utility,	/* replaces the statement, so all others see the original */
 	execute_statement,
 };
@@ -267,7 +266,6 @@ process_utility(PlannedStmt *planned, const char *text, bool read_only_tree,
 static PlannedStmt *
 plan(RAFT_PLANNER_PARAMS)
 {
-	raft_indexes_show_to_dump(query, text);
 	raft_indexes_await_query(query);
 	return raft_folded_plan(previous.plan, RAFT_PLANNER_ARGS);
 }
@@ -483,6 +481,7 @@ object_access(ObjectAccessType access, Oid class_id, Oid object_id, int sub_id, 
 		raft_adoption_before_call(object_id);
 		raft_taken_note_call(object_id);
 		raft_fence_before_call(object_id);
+		raft_indexes_before_call(object_id);
 	}
 	else if (access == OAT_POST_CREATE || access == OAT_POST_ALTER || access == OAT_DROP)
 		raft_adoption_before_change();
@@ -498,7 +497,7 @@ object_access(ObjectAccessType access, Oid class_id, Oid object_id, int sub_id, 
 	if (!creating_extension && !IsBinaryUpgrade && IsTransactionState() && OidIsValid(MyDatabaseId))
 		check_access(access, class_id, object_id, sub_id, arg);
 	if (class_id == RelationRelationId && sub_id == 0 && !raft_extension_is_being_dropped())
-		raft_postpone_object_access(access, object_id, arg);
+		raft_creators_object_access(access, object_id, arg);
 
 	if (access != OAT_DROP || sub_id != 0)
 		return;

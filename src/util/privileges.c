@@ -266,6 +266,34 @@ raft_privileges_fmgr_event(FmgrHookEventType event, FmgrInfo *function)
 		confine_calls(function, user_for(function->fn_oid));
 }
 
+/* --- errors --- */
+
+ErrorData *
+raft_call_in_subtransaction(void (*function) (void *arg), void *arg)
+{
+	MemoryContext context = CurrentMemoryContext;
+	ResourceOwner owner = CurrentResourceOwner;
+	ErrorData  *volatile error = NULL;
+
+	BeginInternalSubTransaction(NULL);
+	PG_TRY();
+	{
+		function(arg);
+		ReleaseCurrentSubTransaction();
+	}
+	PG_CATCH();
+	{
+		MemoryContextSwitchTo(context);
+		error = CopyErrorData();
+		FlushErrorState();
+		RollbackAndReleaseCurrentSubTransaction();
+	}
+	PG_END_TRY();
+	MemoryContextSwitchTo(context);
+	CurrentResourceOwner = owner;
+	return error;
+}
+
 /* --- granting --- */
 
 void

@@ -48,6 +48,12 @@ extern void raft_become_session(Oid superuser, Oid role, RaftSelf *self);
  */
 extern void raft_grant(ObjectType type, List *objects, const char *privilege, const char *role);
 
+/*
+ * Calls a function in a subtransaction, which is rolled back if it raises an error.  Returns a copy
+ * of that error in the current memory context, or NULL.
+ */
+extern ErrorData *raft_call_in_subtransaction(void (*function) (void *arg), void *arg);
+
 /* Is what runs now confined by RAFT_INERT? */
 extern bool raft_is_inert(void);
 

@@ -25,11 +25,11 @@
 #include "replication/indexes/watchdog.h"
 #include "server/catalog/node.h"
 #include "storage/bufmgr.h"
+#include "storage/lmgr.h"
 #include "storage/proc.h"
 #include "util/settings.h"
 #include "util/storage.h"
 #include "utils/rel.h"
-#include "utils/resowner.h"
 #include "utils/snapmgr.h"
 
 /* What one transaction of the applier may spend on indexes. */
@@ -93,63 +93,49 @@ raft_index_fill(Relation table, Oid oid)
 	index_close(index, NoLock);
 }
 
-static void
-build(Relation table, Oid oid)
+/* The arguments of build(). */
+typedef struct Build
 {
-	Relation	index = index_open(oid, RowExclusiveLock);
+	Relation	table;
+	Oid			index;
+	int			limit_ms;		/* 0 = none */
+} Build;
+
+/* Fills an index as the table's owner.  If it has entries already, it gets a new file first. */
+static void
+build(void *arg)
+{
+	const Build *task = arg;
+	Relation	index = index_open(task->index, RowExclusiveLock);
 	RaftSelf	self;
 
 	if (RelationGetNumberOfBlocks(index) > 0)
+	{
+		LockRelation(index, AccessExclusiveLock);	/* the planner opens even an invalid index */
 		raft_set_new_file(index);
+	}
 	index_close(index, NoLock);
 	CommandCounterIncrement();
-	raft_index_become_owner(table, oid, &self);
+	raft_watchdog_start(task->limit_ms);
+	raft_index_become_owner(task->table, task->index, &self);
 	PushActiveSnapshot(GetTransactionSnapshot());	/* its functions may read other tables */
-	raft_index_fill(table, oid);
+	raft_index_fill(task->table, task->index);
 	PopActiveSnapshot();
 	raft_become_self(&self);
+	raft_watchdog_stop();
 }
 
-/* Returns the error, or NULL.  The limit is in milliseconds; 0 = none. */
-static ErrorData *
-try_build(Relation table, Oid index, int limit)
-{
-	MemoryContext context = CurrentMemoryContext;
-	ResourceOwner owner = CurrentResourceOwner;
-	ErrorData  *volatile error = NULL;
-
-	BeginInternalSubTransaction(NULL);
-	PG_TRY();
-	{
-		raft_watchdog_start(limit);
-		build(table, index);
-		raft_watchdog_stop();
-		ReleaseCurrentSubTransaction();
-	}
-	PG_CATCH();
-	{
-		(void) raft_watchdog_disarm();
-		MemoryContextSwitchTo(context);
-		error = CopyErrorData();
-		FlushErrorState();
-		RollbackAndReleaseCurrentSubTransaction();
-	}
-	PG_END_TRY();
-	MemoryContextSwitchTo(context);
-	CurrentResourceOwner = owner;
-	return error;
-}
-
-/* A group for commands only has no builder, and a name can mean that the index is local. */
+/* A group for commands only has no builder, and an unlogged table is empty on followers. */
 bool
 raft_index_can_wait(Relation index)
 {
-	return raft_replicates_database() &&
-		index->rd_rel->relpersistence == RELPERSISTENCE_PERMANENT &&
-		!raft_is_name_of_copy(RelationGetRelationName(index));
+	return raft_replicates_database() && index->rd_rel->relpersistence == RELPERSISTENCE_PERMANENT;
 }
 
-/* After any other error the builder tries again, and reports it. */
+/*
+ * Must this error of a build fail the worker's transaction?  Duplicates in an index that cannot
+ * have computed anything else show that the rows differ.  After other errors the builder retries.
+ */
 static bool
 is_fatal(const ErrorData *error, Oid index)
 {
@@ -157,11 +143,13 @@ is_fatal(const ErrorData *error, Oid index)
 		(error->sqlerrcode == ERRCODE_UNIQUE_VIOLATION && !raft_index_runs_users_code(index));
 }
 
+/* Builds the index and makes it valid.  If that fails, it is unbuilt, and we return false. */
 static bool
-provide(Relation table, Oid index, int limit, bool can_wait)
+provide(Relation table, Oid index, int limit_ms, bool can_wait)
 {
-	ErrorData  *error = try_build(table, index, limit);
+	ErrorData  *error = raft_call_in_subtransaction(build, &(Build) {table, index, limit_ms});
 
+	(void) raft_watchdog_disarm();
 	if (error != NULL && (!can_wait || is_fatal(error, index)))
 		ReThrowError(error);
 	if (error != NULL)

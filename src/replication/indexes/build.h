@@ -30,8 +30,8 @@ extern bool raft_index_can_wait(Relation index);
 
 /*
  * The index, which no query uses, is to be valid.  Builds it if that works and, in the applier, is
- * quick; otherwise it is unbuilt.  The caller has locked out writers; if the index's file is not
- * empty, it must lock out readers before the commit.
+ * quick; otherwise it is unbuilt.  The caller has locked out writers.  If the index's file is not
+ * empty, as on a former leader, this locks out readers.
  */
 extern void raft_index_provide(Relation table, Oid index);
 

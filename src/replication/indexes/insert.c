@@ -5,8 +5,8 @@
  *
  * Expressions of indexes are all that a follower must evaluate, and they may fail although they
  * have not on the leader.  A subtransaction for each row would be too slow.  So the error ends the
- * batch, and we remember the index by its name, since the batch may have created it.  The next
- * attempt marks it as unbuilt, and stores the rows.  A function that hangs is made to fail.
+ * batch, and we remember the index.  The next attempt marks it as unbuilt, and stores the rows.
+ * A function that hangs is made to fail.
  *
  * A table that the transaction has emptied may get any number of rows, as by a rewrite.  If its
  * indexes take too long, they are left to the builder, too.
@@ -20,6 +20,7 @@
 #include "executor/executor.h"
 #include "postmaster/interrupt.h"
 #include "replication/indexes/build.h"
+#include "replication/indexes/creators.h"
 #include "replication/indexes/path.h"
 #include "replication/indexes/unbuilt.h"
 #include "replication/indexes/watchdog.h"
@@ -32,7 +33,7 @@
 
 typedef struct Suspect
 {
-	char	   *name;			/* qualified; NULL = the index is never to blame */
+	Oid			index;			/* InvalidOid = it is never to blame */
 	bool		runs_users_code;
 	bool		calls_functions;	/* see raft_index_calls_functions() */
 } Suspect;
@@ -47,8 +48,8 @@ struct RaftInserter
 
 typedef struct Blamed
 {
-	char	   *name;
-	char	   *message;
+	Oid			index;
+	char		message[FLEXIBLE_ARRAY_MEMBER];
 } Blamed;
 
 static const Suspect *running = NULL;
@@ -76,18 +77,20 @@ raft_inserter_blame(void)
 	bool		is_late = raft_watchdog_disarm();
 	MemoryContext context;
 	ErrorData  *error;
+	const char *message;
 	Blamed	   *index;
 
 	running = NULL;
-	if (suspect == NULL || suspect->name == NULL || ShutdownRequestPending ||
+	if (suspect == NULL || !OidIsValid(suspect->index) || ShutdownRequestPending ||
 		(!suspect->runs_users_code &&
 		 ERRCODE_TO_CATEGORY(geterrcode()) == ERRCODE_INTEGRITY_CONSTRAINT_VIOLATION))
 		return;
 	context = MemoryContextSwitchTo(TopMemoryContext);
 	error = CopyErrorData();
-	index = palloc(sizeof(Blamed));
-	*index = (Blamed) {pstrdup(suspect->name),
-	pstrdup(is_late ? RAFT_WATCHDOG_MESSAGE : error->message ? error->message : "")};
+	message = is_late ? RAFT_WATCHDOG_MESSAGE : error->message ? error->message : "";
+	index = palloc(offsetof(Blamed, message) + strlen(message) + 1);
+	index->index = suspect->index;
+	strcpy(index->message, message);
 	blamed = lappend(blamed, index);
 	FreeErrorData(error);
 	MemoryContextSwitchTo(context);
@@ -106,13 +109,6 @@ raft_inserter_has_blamed(void)
 void
 raft_inserter_forget(void)
 {
-	ListCell   *cell;
-
-	foreach(cell, blamed)
-	{
-		pfree(((Blamed *) lfirst(cell))->name);
-		pfree(((Blamed *) lfirst(cell))->message);
-	}
 	list_free_deep(blamed);
 	blamed = NIL;
 	has_blamed = false;
@@ -120,7 +116,7 @@ raft_inserter_forget(void)
 
 /* Returns true if the index was to blame, and is unbuilt now. */
 static bool
-switch_off(Relation table, Oid oid, const char *name)
+switch_off(Relation table, Oid oid)
 {
 	ListCell   *cell;
 
@@ -128,12 +124,14 @@ switch_off(Relation table, Oid oid, const char *name)
 	{
 		const Blamed *index = lfirst(cell);
 
-		if (strcmp(index->name, name) != 0)
+		if (index->index != oid)
 			continue;
 		LockRelation(table, AccessExclusiveLock);	/* a query may be using the index */
 		raft_unbuilt_begin(oid);
 		ereport(WARNING,
-				(errmsg("index \"%s\" is invalid on this node until it is rebuilt", name),
+				(errmsg("index \"%s\" is invalid on this node until it is rebuilt",
+						quote_qualified_identifier(get_namespace_name(RelationGetNamespace(table)),
+												   get_rel_name(oid))),
 				 errdetail("It did not accept a row that the leader has stored: %s",
 						   index->message)));
 		return true;
@@ -151,17 +149,15 @@ open_index(RaftInserter *inserter, Oid oid)
 	Relation	index = index_open(oid, RowExclusiveLock);
 	Suspect    *suspect = &inserter->suspects[table->ri_NumIndices];
 
-	*suspect = (Suspect) {NULL, false, false};
+	*suspect = (Suspect) {InvalidOid, false, false};
 	if (raft_index_may_fail(index) && raft_index_can_wait(index) &&
 		(index->rd_index->indisvalid || raft_is_unbuilt(oid)))
 	{
-		suspect->name = quote_qualified_identifier(get_namespace_name(RelationGetNamespace(index)),
-												   RelationGetRelationName(index));
+		suspect->index = oid;
 		suspect->runs_users_code = raft_index_runs_users_code(oid);
 		suspect->calls_functions = suspect->runs_users_code && raft_index_calls_functions(oid, NULL);
 	}
-	if (!index->rd_index->indisready ||
-		(suspect->name != NULL && switch_off(table->ri_RelationDesc, oid, suspect->name)))
+	if (!index->rd_index->indisready || switch_off(table->ri_RelationDesc, oid))
 	{
 		index_close(index, RowExclusiveLock);
 		return;
@@ -210,8 +206,7 @@ raft_inserter_suspect(RaftInserter *inserter, const List *indexes)
 	set_running(NULL);
 	for (int i = 0; i < inserter->table->ri_NumIndices; i++)
 	{
-		if (inserter->suspects[i].name != NULL &&
-			list_member_oid(indexes, RelationGetRelid(inserter->table->ri_IndexRelationDescs[i])))
+		if (list_member_oid(indexes, inserter->suspects[i].index))
 			set_running(&inserter->suspects[i]);
 	}
 }
@@ -230,7 +225,7 @@ leave_to_builder(RaftInserter *inserter)
 		if (index->rd_index->indisvalid && !index->rd_index->indisprimary &&
 			!index->rd_index->indisreplident && raft_index_can_wait(index))
 		{
-			raft_path_note_creator(RelationGetRelid(index));
+			raft_creator_note(RelationGetRelid(index));
 			raft_unbuilt_begin(RelationGetRelid(index));
 			inserter->table->ri_IndexRelationInfo[i]->ii_ReadyForInserts = false;
 		}
@@ -240,8 +235,7 @@ leave_to_builder(RaftInserter *inserter)
 
 /*
  * We show PostgreSQL one index at a time, to know which one fails.  Rows may collide in that of a
- * deferrable constraint, as they did on the leader: before DDL in the middle of a transaction, or
- * for good if the trigger that checks it was disabled.
+ * deferrable constraint, as they did on the leader if the trigger that checks it was disabled.
  */
 static void
 insert_into(RaftInserter *inserter, int i, TupleTableSlot *row, bool is_update,

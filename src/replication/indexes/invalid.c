@@ -100,7 +100,6 @@ raft_invalid_define_parsed(Oid table, const char *name, const char *text, Node *
 {
 	IndexStmt  *statement;
 	Oid			index;
-	int			level;
 
 	raft_assert(IsA(parsed, IndexStmt));
 	statement = transformIndexStmt(table, (IndexStmt *) parsed, text);
@@ -109,11 +108,7 @@ raft_invalid_define_parsed(Oid table, const char *name, const char *text, Node *
 	if (statement->tableSpace != NULL &&
 		!OidIsValid(get_tablespace_oid(statement->tableSpace, true)))
 		statement->tableSpace = NULL;
-	level = NewGUCNestLevel();
-	if (!raft_is_applier)
-		raft_path_use_expected(table, name);
 	index = raft_define_unbuilt_index(table, statement).objectId;
-	AtEOXact_GUC(false, level);
 	CommandCounterIncrement();
 	raft_invalid_set(index);
 	return index;
@@ -126,40 +121,6 @@ raft_index_tree(Relation index, AttrNumber column)
 	Datum		tree = SysCacheGetAttr(INDEXRELID, index->rd_indextuple, column, &isnull);
 
 	return isnull ? NULL : stringToNode(TextDatumGetCString(tree));
-}
-
-static bool
-is_copy(Relation a, Relation b)
-{
-	int			n = IndexRelationGetNumberOfAttributes(a);
-	int			keys = IndexRelationGetNumberOfKeyAttributes(a);
-
-	return n == IndexRelationGetNumberOfAttributes(b) &&
-		keys == IndexRelationGetNumberOfKeyAttributes(b) &&
-		a->rd_index->indisunique == b->rd_index->indisunique &&
-		a->rd_index->indnullsnotdistinct == b->rd_index->indnullsnotdistinct &&
-		memcmp(a->rd_index->indkey.values, b->rd_index->indkey.values, n * sizeof(int16)) == 0 &&
-		memcmp(a->rd_opfamily, b->rd_opfamily, keys * sizeof(Oid)) == 0 &&
-		memcmp(a->rd_indcollation, b->rd_indcollation, keys * sizeof(Oid)) == 0 &&
-		equal(raft_index_tree(a, Anum_pg_index_indexprs),
-			  raft_index_tree(b, Anum_pg_index_indexprs)) &&
-		equal(raft_index_tree(a, Anum_pg_index_indpred), raft_index_tree(b, Anum_pg_index_indpred));
-}
-
-static bool
-has_valid_original(Relation index, const List *indexes)
-{
-	bool		found = false;
-	ListCell   *cell;
-
-	foreach(cell, indexes)
-	{
-		Relation	other = index_open(lfirst_oid(cell), RowExclusiveLock);
-
-		found |= other->rd_index->indisvalid && is_copy(index, other);
-		index_close(other, NoLock);
-	}
-	return found;
 }
 
 /* Returns InvalidOid if there is none. */
@@ -175,7 +136,7 @@ find_risky(Relation table)
 		Relation	index = index_open(lfirst_oid(cell), RowExclusiveLock);
 
 		if (!index->rd_index->indisvalid && index->rd_index->indisready &&
-			!raft_is_unbuilt(lfirst_oid(cell)) && !has_valid_original(index, indexes))
+			!raft_is_unbuilt(lfirst_oid(cell)))
 			risky = lfirst_oid(cell);
 		index_close(index, NoLock);
 	}
@@ -193,5 +154,5 @@ raft_invalid_switch_off(Relation table)
 		return;
 	LockRelation(table, AccessExclusiveLock);
 	while (OidIsValid(index = find_risky(table)))
-		raft_invalid_set(index);
+		raft_index_set_flags(index, RAFT_FLAGS_OFF);
 }

@@ -16,7 +16,6 @@
 #include "access/htup_details.h"
 #include "access/table.h"
 #include "catalog/dependency.h"
-#include "catalog/index.h"
 #include "catalog/namespace.h"
 #include "catalog/pg_depend.h"
 #include "catalog/pg_index.h"
@@ -26,33 +25,20 @@
 #include "catalog/pg_proc.h"
 #include "catalog/pg_range.h"
 #include "catalog/pg_type.h"
-#include "libpq/pqformat.h"
 #include "miscadmin.h"
 #include "replication/indexes/settings.h"
 #include "server/catalog/node.h"
-#include "storage/lmgr.h"
 #include "util/catalog_rows.h"
 #include "utils/acl.h"
+#include "utils/array.h"
 #include "utils/builtins.h"
 #include "utils/lsyscache.h"
-#include "utils/memutils.h"
 #include "utils/rel.h"
-#include "utils/snapmgr.h"
 #include "utils/syscache.h"
 #include "utils/varlena.h"
 
 /* A database may have a schema for each of thousands of tenants. */
 #define MAX_GUESSED_SCHEMAS		100
-
-/* An index that the current transaction creates. */
-typedef struct Expected
-{
-	const char *schema;
-	const char *name;
-	RaftIndexRow row;
-} Expected;
-
-static List *expected = NIL;	/* in TopTransactionContext; the newest first */
 
 /* --- paths as lists of OIDs --- */
 
@@ -279,7 +265,7 @@ raft_path_use_creators(Relation table, const RaftIndexRow *row)
 {
 	if (row->memory > maintenance_work_mem)
 		raft_set_temporarily("maintenance_work_mem", psprintf("%d", row->memory));
-	if (!OidIsValid(row->index) || raft_index_runs_users_code(row->index))
+	if (raft_index_runs_users_code(row->index))
 		raft_set_temporarily("search_path",
 							 text_of(add_guesses(add_path(NIL, row->search_path), table,
 												 row->index)));
@@ -303,164 +289,4 @@ raft_path_use_first(Oid oid)
 		break;
 	}
 	table_close(table, NoLock);
-}
-
-/* --- schemas that are renamed --- */
-
-/* Returns NULL if the path does not have that schema. */
-static char *
-rename_in(const char *path, const char *old_name, const char *new_name)
-{
-	StringInfoData renamed;
-	bool		found = false;
-	List	   *names;
-	ListCell   *cell;
-
-	if (!SplitIdentifierString(pstrdup(path), ',', &names))
-		return NULL;
-	initStringInfo(&renamed);
-	foreach(cell, names)
-	{
-		bool		is_old = strcmp(lfirst(cell), old_name) == 0;
-
-		found |= is_old;
-		appendStringInfo(&renamed, "%s%s", renamed.len > 0 ? ", " : "",
-						 quote_identifier(is_old ? new_name : lfirst(cell)));
-	}
-	return found ? renamed.data : NULL;
-}
-
-static void
-follow_rename(const char *old_name, const char *new_name)
-{
-	ListCell   *cell;
-
-	foreach(cell, raft_index_rows(SnapshotSelf))
-	{
-		RaftIndexRow *row = lfirst(cell);
-		const char *path = rename_in(row->search_path, old_name, new_name);
-
-		if (path == NULL)
-			continue;
-		if (row->is_unbuilt)	/* the builder changes such a row */
-			LockRelationOid(IndexGetRelation(row->index, true), ShareUpdateExclusiveLock);
-		if (!raft_index_row_read(row->index, row))
-			continue;
-		row->search_path = path;
-		raft_index_row_store(row);
-	}
-}
-
-void
-raft_path_utility(const RaftUtility *call)
-{
-	const RenameStmt *statement = (const RenameStmt *) call->planned->utilityStmt;
-
-	raft_utility_next(call);
-	if (IsA(statement, RenameStmt) && statement->renameType == OBJECT_SCHEMA &&
-		raft_replicates_database())
-		follow_rename(statement->subname, statement->newname);
-}
-
-/* --- new indexes --- */
-
-/* A callback for the end of the transaction. */
-static void
-forget_expected(void *arg)
-{
-	expected = NIL;
-}
-
-void
-raft_path_expect(const char *schema, const char *name, const RaftIndexRow *row)
-{
-	static MemoryContextCallback callback = {.func = forget_expected};
-	MemoryContext context = MemoryContextSwitchTo(TopTransactionContext);
-	Expected   *new = palloc(sizeof(Expected));
-
-	*new = (Expected) {pstrdup(schema), pstrdup(name), *row};
-	new->row.search_path = pstrdup(row->search_path);
-	new->row.settings = row->settings == NULL ? NULL : pstrdup(row->settings);
-	expected = lcons(new, expected);
-	if (list_length(expected) == 1)
-		MemoryContextRegisterResetCallback(TopTransactionContext, &callback);
-	MemoryContextSwitchTo(context);
-}
-
-/* Returns what raft_path_expect() was told last about an index, or NULL. */
-static const RaftIndexRow *
-find_expected(const char *schema, const char *name)
-{
-	ListCell   *cell;
-
-	foreach(cell, name != NULL ? expected : NIL)
-	{
-		const Expected *index = lfirst(cell);
-
-		if (strcmp(index->name, name) == 0 && strcmp(index->schema, schema) == 0)
-			return &index->row;
-	}
-	return NULL;
-}
-
-void
-raft_path_use_expected(Oid oid, const char *name)
-{
-	Relation	table = table_open(oid, AccessShareLock);
-	const RaftIndexRow *row = find_expected(get_namespace_name(RelationGetNamespace(table)), name);
-
-	raft_path_use_creators(table, row != NULL ? row : &(RaftIndexRow) {.search_path = ""});
-	table_close(table, AccessShareLock);
-}
-
-void
-raft_path_note_creator(Oid index)
-{
-	const char *schema = get_namespace_name(get_rel_namespace(index));
-	const RaftIndexRow *sent = raft_is_worker ? find_expected(schema, get_rel_name(index)) : NULL;
-	RaftIndexRow row = {.index = index,.memory = maintenance_work_mem};
-	RaftIndexNeeds needs = {0};
-
-	if (!raft_index_needs_add(&needs, index))
-		return;
-	if (!raft_index_row_read(index, &row))
-		row.search_path = raft_search_path();
-	needs.path = false;
-	if (sent != NULL)
-		row.settings = sent->settings;
-	else if (!raft_is_worker || raft_is_applier)	/* not for a snapshot */
-		row.settings = raft_index_settings_get(&needs);
-	raft_index_row_store(&row);
-	if (!raft_is_worker)
-		raft_path_expect(schema, get_rel_name(index), &row);
-}
-
-/* Each index is its schema, name and settings, as zero-terminated strings; the oldest is first. */
-void
-raft_path_encode_expected(StringInfo out)
-{
-	for (int i = list_length(expected) - 1; i >= 0; i--)
-	{
-		const Expected *index = list_nth(expected, i);
-
-		appendStringInfo(out, "%s%c%s%c%s%c", index->schema, 0, index->name, 0, index->row.settings,
-						 0);
-	}
-}
-
-void
-raft_path_decode_expected(const char *data, Size size)
-{
-	StringInfoData in;
-
-	initStringInfo(&in);
-	appendBinaryStringInfo(&in, data, (int) size);
-	while (in.cursor < in.len)
-	{
-		const char *schema = pq_getmsgrawstring(&in);
-		const char *name = pq_getmsgrawstring(&in);
-		RaftIndexRow row = {.search_path = "",.settings = pq_getmsgrawstring(&in)};
-
-		raft_path_expect(schema, name, &row);
-	}
 }

@@ -12,7 +12,6 @@
 
 #include "lib/stringinfo.h"
 #include "server/catalog/indexes.h"
-#include "util/utility.h"
 #include "utils/relcache.h"
 
 /* The schemas of the current search path that exist here: another node might have more of them. */
@@ -42,23 +41,14 @@ extern void raft_path_use_creators(Relation table, const RaftIndexRow *row);
 /* The latter for the first index of the table that needs it, for ANALYZE. */
 extern void raft_path_use_first(Oid table);
 
-/* For hooks.c: a schema that is renamed keeps its place in the paths of the indexes' creators. */
-extern void raft_path_utility(const RaftUtility *call);
-
-/*
- * Stores in raft.indexes the settings with which an index is being built, if it may need any: those
- * that were sent for it, or else the current ones.  The caller has locked its table against DDL.
- */
-extern void raft_path_note_creator(Oid index);
-
-/* Before its DDL, the leader sends what it has stored that way; the applier reads it. */
+/* Appends the rows of raft.indexes that this transaction has stored; perhaps nothing. */
 extern void raft_path_encode_expected(StringInfo out);
+
+/* Stores such rows.  Call this when the entry's catalog rows are visible, and before any build. */
 extern void raft_path_decode_expected(const char *data, Size size);
 
-/* Tells this transaction the settings of an index that it is going to create. */
-extern void raft_path_expect(const char *schema, const char *name, const RaftIndexRow *row);
-
-/* The snapshot worker is about to define this index: raft_path_use_creators() with the above. */
-extern void raft_path_use_expected(Oid table, const char *name);
+/* These go with their last callers in ddl and snapshot. */
+#define raft_path_note_creator(index)			((void) (index))
+#define raft_path_expect(schema, name, row)		((void) (schema), (void) (name), (void) (row))
 
 #endif							/* RAFT_INDEXES_PATH_H */

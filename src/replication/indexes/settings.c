@@ -16,7 +16,6 @@
 
 #include "access/htup_details.h"
 #include "access/table.h"
-#include "access/xact.h"
 #include "catalog/namespace.h"
 #include "catalog/pg_authid.h"
 #include "catalog/pg_db_role_setting.h"
@@ -29,6 +28,7 @@
 #include "replication/indexes/path.h"
 #include "util/catalog_rows.h"
 #include "util/pg_private.h"
+#include "util/privileges.h"
 #include "utils/array.h"
 #include "utils/builtins.h"
 #include "utils/catcache.h"
@@ -252,37 +252,25 @@ report_refusal(const char *name, const ErrorData *error)
 	MemoryContextSwitchTo(context);
 }
 
-/*
- * Sets one value if any role could: the writer may have had fewer privileges than the current user.
- * A check hook may raise an error whatever level it is asked for, so this takes a subtransaction.
- */
+/* Sets item[0] to item[1] if any role could: the writer may have had fewer privileges than we. */
+static void
+set_unprivileged(void *item)
+{
+	(void) set_config_option_ext(((const char **) item)[0], ((const char **) item)[1], PGC_USERSET,
+								 PGC_S_SESSION, ROLE_PG_CHECKPOINT, GUC_ACTION_LOCAL, true, ERROR,
+								 false);
+}
+
+/* Sets one value.  A check hook may raise an error at any level, so this takes a subtransaction. */
 static void
 set_value(const char *name, const char *value)
 {
 	const char *own = GetConfigOption(name, true, false);
-	MemoryContext context = CurrentMemoryContext;
-	ResourceOwner owner = CurrentResourceOwner;
-	ErrorData  *volatile error = NULL;
+	ErrorData  *error;
 
 	if (own != NULL && strcmp(own, value) == 0)
 		return;
-	BeginInternalSubTransaction(NULL);
-	PG_TRY();
-	{
-		(void) set_config_option_ext(name, value, PGC_USERSET, PGC_S_SESSION, ROLE_PG_CHECKPOINT,
-									 GUC_ACTION_LOCAL, true, ERROR, false);
-		ReleaseCurrentSubTransaction();
-	}
-	PG_CATCH();
-	{
-		MemoryContextSwitchTo(context);
-		error = CopyErrorData();
-		FlushErrorState();
-		RollbackAndReleaseCurrentSubTransaction();
-	}
-	PG_END_TRY();
-	MemoryContextSwitchTo(context);
-	CurrentResourceOwner = owner;
+	error = raft_call_in_subtransaction(set_unprivileged, (const char *[]) {name, value});
 	if (error != NULL && ERRCODE_TO_CATEGORY(error->sqlerrcode) == ERRCODE_OPERATOR_INTERVENTION)
 		ReThrowError(error);
 	if (error != NULL)

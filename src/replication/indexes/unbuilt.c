@@ -20,7 +20,6 @@
 #include "replication/indexes/path.h"
 #include "server/catalog/indexes.h"
 #include "server/catalog/node.h"
-#include "utils/lsyscache.h"
 #include "utils/rel.h"
 #include "utils/syscache.h"
 #include "utils/typcache.h"
@@ -37,10 +36,8 @@ raft_index_set_flags(Oid index, RaftIndexFlags flags)
 	HeapTuple	tuple = raft_index_tuple_copy(index);
 	Form_pg_index form = (Form_pg_index) GETSTRUCT(tuple);
 
-	form->indislive = flags != RAFT_FLAGS_HIDDEN;
-	form->indisready = flags == RAFT_FLAGS_READY || flags == RAFT_FLAGS_VALID;
-	form->indisvalid = form->indcheckxmin =
-		flags == RAFT_FLAGS_VALID || flags == RAFT_FLAGS_PRETENDED;
+	form->indisready = flags != RAFT_FLAGS_OFF;
+	form->indisvalid = form->indcheckxmin = flags == RAFT_FLAGS_VALID;
 	raft_index_tuple_update(tuple);
 }
 
@@ -67,19 +64,18 @@ raft_index_may_fail(Relation index)
 		raft_index_has_users_range(RelationGetRelid(index));
 }
 
-/* Returns NULL if pg_index disagrees.  REINDEX CONCURRENTLY may have replaced the index. */
+/* Describes an index that raft.indexes calls unbuilt.  Returns NULL if pg_index disagrees. */
 static RaftUnbuilt *
 describe(Oid index)
 {
 	HeapTuple	tuple = SearchSysCacheCopy1(INDEXRELID, ObjectIdGetDatum(index));
-	const char *name = get_rel_name(index);
 	Form_pg_index form;
 	RaftUnbuilt *unbuilt;
 
-	if (!HeapTupleIsValid(tuple) || name == NULL)
+	if (!HeapTupleIsValid(tuple))
 		return NULL;
 	form = (Form_pg_index) GETSTRUCT(tuple);
-	if (form->indisvalid || !form->indislive || raft_is_name_of_copy(name))
+	if (form->indisvalid || !form->indislive)
 		return NULL;
 	unbuilt = palloc(sizeof(RaftUnbuilt));
 	*unbuilt = (RaftUnbuilt) {index, form->indrelid, form->indisunique || form->indisexclusion};
@@ -111,21 +107,17 @@ raft_is_unbuilt(Oid index)
 		raft_index_row_read(index, &row) && row.is_unbuilt;
 }
 
-/* An event trigger can write while the index pretends to be valid; then it is not ready. */
 Oid
 raft_unbuilt_constraint(Oid table)
 {
 	ListCell   *cell;
 
-	foreach(cell, raft_replicates_database() ? raft_index_rows_unbuilt(NULL) : NIL)
+	foreach(cell, raft_unbuilt_list())
 	{
-		HeapTuple	tuple = SearchSysCacheCopy1(INDEXRELID, ObjectIdGetDatum(lfirst_oid(cell)));
-		Form_pg_index index = HeapTupleIsValid(tuple) ? (Form_pg_index) GETSTRUCT(tuple) : NULL;
+		const RaftUnbuilt *unbuilt = lfirst(cell);
 
-		if (index != NULL && index->indrelid == table &&
-			(index->indisunique || index->indisexclusion) &&
-			(index->indisvalid ? !index->indisready : describe(index->indexrelid) != NULL))
-			return index->indexrelid;
+		if (unbuilt->table == table && unbuilt->is_constraint)
+			return unbuilt->index;
 	}
 	return InvalidOid;
 }

@@ -18,11 +18,7 @@ typedef enum RaftIndexFlags
 {
 	RAFT_FLAGS_OFF,				/* invalid, and gets no rows */
 	RAFT_FLAGS_READY,			/* invalid, but gets new rows */
-	RAFT_FLAGS_VALID,			/* for transactions that begin after this one */
-
-	/* only within one statement: */
-	RAFT_FLAGS_PRETENDED,		/* DDL finds it valid, but nothing reads or writes it */
-	RAFT_FLAGS_HIDDEN			/* the table seems not to have it */
+	RAFT_FLAGS_VALID			/* for transactions that begin after this one */
 } RaftIndexFlags;
 
 typedef struct RaftUnbuilt

@@ -114,8 +114,8 @@ is_support_function(Oid function)
 
 /*
  * Asks for the calls of a function.  An index build and ANALYZE have no other hook for each row.
- * The applier asks only for support functions: the hook keeps the planner from inlining an SQL
- * function, on which it depends whether DDL finds two index expressions equal.
+ * The applier asks only for support functions, since the hook would also keep the planner from
+ * inlining the SQL functions that commands call.
  */
 bool
 raft_watchdog_needs_fmgr_hook(Oid function)

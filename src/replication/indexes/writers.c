@@ -1,7 +1,7 @@
 /*-------------------------------------------------------------------------
  *
  * writers.c
- *	  No statement writes a table while one of its constraints is unbuilt.
+ *	  Statements that need an unbuilt index wait for it, or are refused.
  *
  * A follower can do without a unique index, since the leader has checked the rows.  But it may
  * become the leader before the index is built.
@@ -9,30 +9,54 @@
  * A writer waits here with its lock on the table.  So the builder of such a table does not wait for
  * writers, as CREATE INDEX CONCURRENTLY would: there are none (apply/builder.c).
  *
+ * Some DDL waits, too, because PostgreSQL would take another way for an invalid index: it would find
+ * no key for a foreign key, give a partition a second index, or make a partitioned index invalid.
+ * Other DDL never waits, so that an index which cannot be built can be dropped or mended.
+ *
  *-------------------------------------------------------------------------
  */
 #include "replication/indexes/writers.h"
 
 #include "access/table.h"
 #include "access/xact.h"
+#include "catalog/index.h"
+#include "catalog/namespace.h"
+#include "catalog/partition.h"
+#include "catalog/pg_constraint.h"
+#include "catalog/pg_index.h"
 #include "catalog/pg_inherits.h"
 #include "catalog/pg_type.h"
+#include "commands/defrem.h"
 #include "miscadmin.h"
 #include "parser/parsetree.h"
 #include "replication/indexes/build.h"
+#include "replication/indexes/creators.h"
 #include "replication/indexes/unbuilt.h"
 #include "server/catalog/indexes.h"
+#include "server/catalog/node.h"
 #include "server/group/group.h"
 #include "server/proposal/waiting.h"
 #include "storage/proc.h"
+#include "util/catalog_rows.h"
 #include "utils/array.h"
 #include "utils/builtins.h"
+#include "utils/fmgroids.h"
 #include "utils/inval.h"
 #include "utils/lsyscache.h"
+#include "utils/snapmgr.h"
 
 /* Longest chain of lock waits that we follow from the builder. */
 #define MAX_CHAIN		4
 
+/* What a statement waits for. */
+typedef struct Need
+{
+	Oid			root;			/* the indexes of this table and its descendants */
+	bool		only_constraints;
+	const char *verb;			/* for "cannot ... table" */
+} Need;
+
+/* Is the table this root, or one of its partitions or other descendants? */
 static bool
 is_within(Oid table, Oid root)
 {
@@ -42,7 +66,7 @@ is_within(Oid table, Oid root)
 
 /* --- the applier --- */
 
-/* A command must have the same result on each node, so its error is a transient one. */
+/* Builds the indexes now.  A command has one result on all nodes, so the error is transient. */
 static void
 build_all(Oid root)
 {
@@ -68,9 +92,9 @@ build_all(Oid root)
 
 /* --- sessions --- */
 
-/* Returns NULL if the statement need not wait. */
+/* Returns the first unbuilt index that the statement needs, or NULL. */
 static const RaftUnbuilt *
-find_awaited(Oid root)
+find_awaited(const Need *need)
 {
 	ListCell   *cell;
 
@@ -78,7 +102,8 @@ find_awaited(Oid root)
 	{
 		const RaftUnbuilt *unbuilt = lfirst(cell);
 
-		if (unbuilt->is_constraint && is_within(unbuilt->table, root))
+		if ((unbuilt->is_constraint || !need->only_constraints) &&
+			is_within(unbuilt->table, need->root))
 			return unbuilt;
 	}
 	return NULL;
@@ -103,41 +128,43 @@ waits_for_us(int pid, int depth)
 	return false;
 }
 
+/* Raises the error for a statement that cannot go on without the index. */
 static void
-refuse(const RaftUnbuilt *unbuilt, int code, const char *detail, const char *hint)
+refuse(const char *verb, const RaftUnbuilt *unbuilt, int code, const char *detail, const char *hint)
 {
 	ereport(ERROR,
 			(errcode(code),
-			 errmsg("cannot write table \"%s\" until index \"%s\" is built on this node",
+			 errmsg("cannot %s table \"%s\" until index \"%s\" is built on this node", verb,
 					get_rel_name(unbuilt->table), get_rel_name(unbuilt->index)),
 			 errdetail_internal("%s", detail),
 			 errhint("%s", hint)));
 }
 
+/* Raises an error if it is no use to wait any longer.  "waited" is in microseconds. */
 static void
-check_prospects(RaftGroup *group, const RaftUnbuilt *unbuilt, RaftTime waited)
+check_prospects(RaftGroup *group, const char *verb, const RaftUnbuilt *unbuilt, RaftTime waited)
 {
 	RaftIndexRow row;
 
 	if (raft_index_row_read(unbuilt->index, &row) && row.error != NULL)
-		refuse(unbuilt, ERRCODE_OBJECT_NOT_IN_PREREQUISITE_STATE,
+		refuse(verb, unbuilt, ERRCODE_OBJECT_NOT_IN_PREREQUISITE_STATE,
 			   psprintf("The last attempt to build it has failed: %s", row.error),
 			   "Remove the cause, drop the index, or transfer the leadership.");
 	if (group == NULL || !raft_group_is_running(group))
-		refuse(unbuilt, ERRCODE_OBJECT_NOT_IN_PREREQUISITE_STATE, "The node is not running.",
-			   "Call raft_start(), or use REINDEX.");
+		refuse(verb, unbuilt, ERRCODE_OBJECT_NOT_IN_PREREQUISITE_STATE,
+			   "The node is not running.", "Call raft_start(), or use REINDEX.");
 	if (LockTimeout > 0 && waited >= (RaftTime) LockTimeout * 1000)
-		refuse(unbuilt, ERRCODE_LOCK_NOT_AVAILABLE, "The wait has exceeded \"lock_timeout\".",
-			   "Retry the transaction.");
+		refuse(verb, unbuilt, ERRCODE_LOCK_NOT_AVAILABLE,
+			   "The wait has exceeded \"lock_timeout\".", "Retry the transaction.");
 	if (waited >= (RaftTime) DeadlockTimeout * 1000 &&
 		waits_for_us((int) raft_group_worker_pid(group, RAFT_WORKER_MAINTENANCE), MAX_CHAIN))
-		refuse(unbuilt, ERRCODE_T_R_DEADLOCK_DETECTED,
+		refuse(verb, unbuilt, ERRCODE_T_R_DEADLOCK_DETECTED,
 			   "The worker that builds it waits for this transaction.", "Retry the transaction.");
 }
 
-/* The lock manager does not know of this wait, so we look for deadlocks as often as it would. */
+/* Sleeps until they are built.  The lock manager does not see that, so we look for deadlocks. */
 static void
-await_builder(RaftGroup *group, Oid root)
+sleep_until_built(RaftGroup *group, const Need *need)
 {
 	RaftTime	start = raft_now();
 	long		timeout = LockTimeout > 0 ? Min(LockTimeout, DeadlockTimeout) : DeadlockTimeout;
@@ -149,13 +176,33 @@ await_builder(RaftGroup *group, Oid root)
 		const RaftUnbuilt *unbuilt;
 
 		AcceptInvalidationMessages();
-		if ((unbuilt = find_awaited(root)) == NULL)
+		if ((unbuilt = find_awaited(need)) == NULL)
 			break;
-		check_prospects(group, unbuilt, raft_now() - start);
+		check_prospects(group, need->verb, unbuilt, raft_now() - start);
 		(void) ConditionVariableTimedSleep(&group->state_cv, timeout,
 										   raft_wait_event("RaftIndexBuild"));
 	}
 	ConditionVariableCancelSleep();
+}
+
+/* Waits for the builder, if this session needs one of its indexes.  See Need for the arguments. */
+static void
+await_builder(Oid root, bool only_constraints, const char *verb)
+{
+	Need		need = {root, only_constraints, verb};
+
+	if (raft_is_worker || !OidIsValid(root) || XactReadOnly || find_awaited(&need) == NULL)
+		return;
+	raft_waiting_begin(RAFT_WAITING_INDEX, 0);
+	PG_TRY();
+	{
+		sleep_until_built(raft_group_find(MyDatabaseId), &need);
+	}
+	PG_FINALLY();
+	{
+		raft_waiting_end();
+	}
+	PG_END_TRY();
 }
 
 void
@@ -163,18 +210,7 @@ raft_indexes_await(Oid table)
 {
 	if (raft_is_applier)
 		build_all(table);
-	if (raft_is_worker || !OidIsValid(table) || XactReadOnly || find_awaited(table) == NULL)
-		return;
-	raft_waiting_begin(RAFT_WAITING_INDEX, 0);
-	PG_TRY();
-	{
-		await_builder(raft_group_find(MyDatabaseId), table);
-	}
-	PG_FINALLY();
-	{
-		raft_waiting_end();
-	}
-	PG_END_TRY();
+	await_builder(table, true, "write");
 }
 
 void
@@ -194,6 +230,159 @@ raft_indexes_check_written(Oid table)
 	RaftUnbuilt unbuilt = {raft_unbuilt_constraint(table), table, true};
 
 	if (OidIsValid(unbuilt.index))
-		refuse(&unbuilt, ERRCODE_T_R_SERIALIZATION_FAILURE,
+		refuse("write", &unbuilt, ERRCODE_T_R_SERIALIZATION_FAILURE,
 			   "Rows were written without a check of its constraint.", "Retry the transaction.");
+}
+
+/* --- DDL --- */
+
+/* Returns the table of this name, or that of the index of this name; InvalidOid if there is none. */
+static Oid
+table_named(const RangeVar *name)
+{
+	Oid			relation = name == NULL ? InvalidOid : RangeVarGetRelid(name, NoLock, true);
+	Oid			indexed = IndexGetRelation(relation, true);
+
+	return OidIsValid(indexed) ? indexed : relation;
+}
+
+/* Waits for the keys that a new constraint, or those of a new column, may refer to or take over. */
+static void
+await_for_constraints(Oid table, const Node *definition)
+{
+	const Constraint *constraint = (const Constraint *) definition;
+	ListCell   *cell;
+
+	if (IsA(definition, ColumnDef))
+		foreach(cell, ((const ColumnDef *) definition)->constraints)
+			await_for_constraints(table, lfirst(cell));
+	else if (constraint->contype == CONSTR_FOREIGN)
+		await_builder(table_named(constraint->pktable), true, "reference");
+	else if (constraint->contype == CONSTR_PRIMARY || constraint->contype == CONSTR_UNIQUE ||
+			 constraint->contype == CONSTR_EXCLUSION)
+		await_builder(table, true, "alter");
+}
+
+/* Waits for the keys that a table refers to: ATPostAlterTypeCleanup() adds its foreign keys anew. */
+static void
+await_referenced(Oid root)
+{
+	ListCell   *table;
+	ListCell   *cell;
+
+	foreach(table, find_all_inheritors(root, NoLock, NULL))
+		foreach(cell, raft_catalog_rows(ConstraintRelationId, ConstraintRelidTypidNameIndexId,
+										Anum_pg_constraint_conrelid, lfirst_oid(table), NULL))
+			await_builder(((Form_pg_constraint) GETSTRUCT((HeapTuple) lfirst(cell)))->confrelid,
+						  true, "reference");
+}
+
+/* Waits for the indexes that one subcommand of ALTER TABLE or ALTER INDEX needs. */
+static void
+await_for_subcommand(Oid table, const AlterTableCmd *command)
+{
+	if (command->subtype == AT_AddConstraint || command->subtype == AT_AddColumn)
+		await_for_constraints(table, command->def);
+	else if (command->subtype == AT_AlterColumnType)
+		await_referenced(table);
+	else if (command->subtype == AT_ClusterOn)
+		await_builder(table, false, "cluster");
+	else if (command->subtype == AT_AttachPartition)
+	{
+		/* validatePartitionedIndex() goes up to the root, and counts the valid indexes below */
+		await_builder(llast_oid(lcons_oid(table, get_partition_ancestors(table))), false, "alter");
+		await_builder(table_named(((const PartitionCmd *) command->def)->name), false, "attach");
+	}
+}
+
+void
+raft_indexes_before_statement(Node *node)
+{
+	Oid			table;
+	ListCell   *cell;
+
+	if (IsA(node, AlterTableStmt) && raft_unbuilt_list() != NIL)
+	{
+		table = table_named(((AlterTableStmt *) node)->relation);
+		foreach(cell, OidIsValid(table) ? ((AlterTableStmt *) node)->cmds : NIL)
+			await_for_subcommand(table, lfirst(cell));
+	}
+	else if (IsA(node, IndexStmt))
+	{
+		table = table_named(((IndexStmt *) node)->relation);
+		if (get_rel_relkind(table) == RELKIND_PARTITIONED_TABLE)
+			await_builder(table, false, "index");
+	}
+	else if (IsA(node, ReindexStmt))
+	{
+		foreach(cell, ((ReindexStmt *) node)->params)
+		{
+			if (strcmp(lfirst_node(DefElem, cell)->defname, "concurrently") == 0 &&
+				defGetBoolean(lfirst(cell)))
+				await_builder(table_named(((ReindexStmt *) node)->relation), false, "reindex");
+		}
+	}
+	else if (IsA(node, RaftClusterStmt))
+		await_builder(table_named(raft_clustered_table(node)), false, "cluster");
+	else if (IsA(node, RefreshMatViewStmt) && ((RefreshMatViewStmt *) node)->concurrent)
+		raft_indexes_await(table_named(((RefreshMatViewStmt *) node)->relation));
+}
+
+/* --- dumps --- */
+
+/*
+ * Refuses to go on if this transaction may be a dump, and its MVCC snapshot shows an unbuilt index
+ * on the table, or with InvalidOid on a materialized view.  pg_dump leaves an invalid index out,
+ * together with its constraint.  To wait would not help, since the snapshot has been taken.
+ */
+static void
+check_dump(Oid table)
+{
+	ListCell   *cell;
+
+	if (!XactReadOnly || !IsolationUsesXactSnapshot() || !FirstSnapshotSet || raft_is_worker ||
+		!raft_replicates_database())
+		return;
+	foreach(cell, raft_index_rows_unbuilt(GetTransactionSnapshot()))
+	{
+		List	   *rows = raft_catalog_rows(IndexRelationId, IndexRelidIndexId,
+											 Anum_pg_index_indexrelid, lfirst_oid(cell),
+											 GetTransactionSnapshot());
+		Form_pg_index index = rows == NIL ? NULL : (void *) GETSTRUCT((HeapTuple) linitial(rows));
+
+		if (index != NULL && !index->indisvalid &&
+			(index->indrelid == table ||
+			 (!OidIsValid(table) && get_rel_relkind(index->indrelid) == RELKIND_MATVIEW)))
+			refuse("dump", &(RaftUnbuilt) {index->indexrelid, index->indrelid, false},
+				   ERRCODE_OBJECT_NOT_IN_PREREQUISITE_STATE, "The dump would lack that index.",
+				   "Dump another node, or retry when raft_check() no longer reports the index.");
+	}
+}
+
+/* pg_dump cannot lock a materialized view, but it has to ask for its definition. */
+void
+raft_indexes_before_call(Oid function)
+{
+	if (function == F_PG_GET_VIEWDEF_OID)
+		check_dump(InvalidOid);
+}
+
+/*
+ * The applier may have left an index unbuilt while the statement waited for its locks.  Then we wait
+ * again, which ends in a deadlock error, since the builder needs one of these locks.
+ */
+void
+raft_indexes_after_statement(Node *statement)
+{
+	RenameStmt *rename = (RenameStmt *) statement;
+	ListCell   *cell;
+
+	if (IsA(statement, AlterTableStmt) || IsA(statement, IndexStmt))
+		raft_indexes_before_statement(statement);
+	else if (IsA(rename, RenameStmt) && rename->renameType == OBJECT_SCHEMA &&
+			 raft_replicates_database())
+		raft_creators_rename_schema(rename->subname, rename->newname);
+	else if (IsA(statement, LockStmt) && ((LockStmt *) statement)->mode == AccessShareLock)
+		foreach(cell, ((LockStmt *) statement)->relations)
+			check_dump(table_named(lfirst(cell)));
 }

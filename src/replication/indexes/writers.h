@@ -1,7 +1,7 @@
 /*-------------------------------------------------------------------------
  *
  * writers.h
- *	  No statement writes a table while one of its constraints is unbuilt.
+ *	  Statements that need an unbuilt index wait for it, or are refused.
  *
  *-------------------------------------------------------------------------
  */
@@ -23,5 +23,13 @@ extern void raft_indexes_await_query(const Query *query);
 
 /* A session has written this table in some way.  Raises ERROR 40001 if it should have waited. */
 extern void raft_indexes_check_written(Oid table);
+
+/*
+ * For hooks.c, around each utility statement and before each call of a function.  DDL waits like a
+ * writer, and a dump that would lack an index gets ERROR 55000.
+ */
+extern void raft_indexes_before_statement(Node *statement);
+extern void raft_indexes_after_statement(Node *statement);
+extern void raft_indexes_before_call(Oid function);
 
 #endif							/* RAFT_INDEXES_WRITERS_H */

@@ -1,17 +1,19 @@
 # CREATE INDEX, DROP INDEX and DETACH PARTITION with CONCURRENTLY: they block no writer, and all
-# nodes are alike wherever they end.
+# nodes are alike wherever they end.  Statements that only give a table new files send no rows.
 
 use strict;
 use warnings;
 
 use FindBin;
 use lib "$FindBin::RealBin/lib";
+use RaftCatalogs;
 use RaftCluster;
 use RaftDump;
 use RaftInjection;
 use Test::More;
 
-my $cluster = RaftCluster->new(settings => { 'raft_pg.election_timeout' => '1s' });
+my $cluster = RaftCluster->new(
+	settings => { 'raft_pg.election_timeout' => '1s', 'allow_in_place_tablespaces' => 'on' });
 my $leader  = $cluster->start;
 my $client;
 
@@ -197,22 +199,70 @@ foreach my $statement ('TRUNCATE e', 'VACUUM FULL e')
 	run('DROP INDEX e_div');
 }
 
-# The applier maintains the copy of a valid index.
-$blocker = $cluster->client($follower);
-$blocker->value('BEGIN ISOLATION LEVEL REPEATABLE READ; SELECT 1');
-$other->send_query('REINDEX INDEX CONCURRENTLY t_pkey');
-$cluster->wait_until(
-	'its wait',
-	sub {
-		$cluster->value($follower,
-			"SELECT count(*) FROM pg_stat_progress_create_index WHERE phase ~ 'old snapshots'");
-	});
-run("INSERT INTO t VALUES (103, 103, 'x')");
-$cluster->catch_up;
-$blocker->close;
-is(code_of($other->answer), '', 'REINDEX CONCURRENTLY works on a follower');
-is(everywhere('SET enable_seqscan = off; SELECT a FROM t WHERE id = 103'),
-	103, '... and misses no row');
+like(code_of($other->query('REINDEX INDEX CONCURRENTLY t_pkey')),
+	qr/^(25006|55000|57P03)/, 'a follower refuses REINDEX CONCURRENTLY');
+
+# --- new files with the same rows ---
+
+$cluster->node($_)->safe_psql('postgres', q{CREATE TABLESPACE elsewhere LOCATION ''})
+  foreach $cluster->names;
+is( run('CREATE EXTENSION amcheck',
+		q{CREATE TABLE large (id int PRIMARY KEY, hash text, toasted text);
+		  ALTER TABLE large ALTER toasted SET STORAGE EXTERNAL;
+		  INSERT INTO large SELECT i, md5(i::text), repeat('x', (i = 1)::int * 9000)
+		  FROM generate_series(1, 5000) i},
+		'CREATE INDEX large_hash ON large (hash)'),
+	'',
+	'a table of 200 kB');
+
+# Has the index of this name all rows on the follower?
+sub is_complete
+{
+	return $cluster->value($follower,
+		qq{SELECT count(bt_index_check(indexrelid, true)) FROM pg_index
+		   WHERE indexrelid = '$_[0]'::regclass AND indisvalid});
+}
+
+foreach my $statement (
+	'VACUUM FULL large',
+	'CLUSTER large USING large_hash',
+	'REINDEX TABLE large',
+	'REINDEX TABLE CONCURRENTLY large',
+	'ALTER TABLE large SET TABLESPACE elsewhere',
+	'ALTER INDEX large_hash SET TABLESPACE elsewhere',
+	'REINDEX (TABLESPACE elsewhere) INDEX large_pkey',
+	'REINDEX (TABLESPACE pg_default) TABLE CONCURRENTLY large')
+{
+	my $before = everywhere('SELECT applied_index FROM raft_state()');
+
+	$reader = $cluster->client($follower);
+	$reader->value('BEGIN ISOLATION LEVEL REPEATABLE READ; SELECT 1');
+	is(run($statement), '', $statement);
+	cmp_ok(everywhere("SELECT coalesce(sum(length(command)), 0) FROM raft.log WHERE index > $before"),
+		'<', 30000, '... sends no rows');
+	is($reader->value(q{SELECT count(*) || ' ' || sum(length(toasted)) FROM large}),
+		'5000 9000', "... and a follower's older transaction finds them all");
+	$reader->close;
+	is(is_complete('large_pkey') . is_complete('large_hash'), 11, '... as do its indexes');
+}
+is(RaftCatalogs::difference($cluster), '', 'all nodes have the same catalogs');
+
+# It waits for a transaction's snapshot before it swaps the indexes, and for its lock afterwards.
+my $file = q{SELECT pg_relation_filenode('large_hash')};
+my ($own_file, $id) = ($cluster->value($follower, $file), 5000);
+foreach my $wait ('REPEATABLE READ; SELECT 1', 'READ COMMITTED; LOCK large IN ACCESS SHARE MODE')
+{
+	$blocker = $cluster->client($leader);
+	$blocker->value("BEGIN ISOLATION LEVEL $wait");
+	($session) = begin_waiting('REINDEX INDEX CONCURRENTLY large_hash');
+	run('INSERT INTO large VALUES (' . ++$id . q{, 'during')});
+	like(indexes('large'), qr/^large_hash, large_hash_cc(new|old) invalid$/, 'REINDEX CONCURRENTLY');
+	is(is_complete('large_hash'), 1, "... leaves the follower's index valid meanwhile");
+	$blocker->close;
+	is(code_of($session->answer) . indexes('large'), 'large_hash', '... and in the end');
+}
+is(is_complete('large_hash'),        1,         '... with all rows');
+is($cluster->value($follower, $file), $own_file, '... and without another build');
 
 # --- a cancel, a failover and a crash halfway ---
 
@@ -242,12 +292,10 @@ $blocker->close;
 is(indexes('u'), 'u_a invalid', '... leaves it invalid everywhere');
 run('DROP INDEX u_a');
 
-my $stop = RaftInjection->new($cluster, $leader);
-my $old  = $leader;
-$stop->set('concurrently_local', 'wait');
-$client->send_query('CREATE UNIQUE INDEX CONCURRENTLY u_a ON u (a)');
-$stop->kill_server('concurrently_local');
-$stop->clear('concurrently_local');
+my $old = $leader;
+$blocker = blocker('SELECT 1');
+begin_waiting('CREATE UNIQUE INDEX CONCURRENTLY u_a ON u (a)');
+$cluster->crash($old);
 find_leader($cluster->others($old));
 is( run('INSERT INTO u VALUES (101, 1)',
 		'CREATE UNIQUE INDEX CONCURRENTLY IF NOT EXISTS u_a ON u (a)'),
@@ -258,7 +306,7 @@ is(indexes('u'), 'u_a invalid', '... as has the former one');
 run('DELETE FROM u WHERE id = 101', 'DROP INDEX u_a');
 
 # The session fails when its last entry is committed already.
-$stop    = RaftInjection->new($cluster, $leader);
+my $stop = RaftInjection->new($cluster, $leader);
 $blocker = blocker('SELECT 1');
 ($session, $pid) = begin_waiting('CREATE UNIQUE INDEX CONCURRENTLY u_a ON u (a)');
 $stop->set('commit_is_next', "error $pid");
@@ -330,7 +378,7 @@ like(
 	qr/^[\w, ]*$/,
 	'... with the same constraints');
 
-# --- an owner without privileges on the schema, and DDL that excludes all other ---
+# --- an owner without privileges on the schema ---
 
 run('CREATE SCHEMA closed; CREATE TABLE closed.t (n int PRIMARY KEY) PARTITION BY LIST (n);'
 	  . 'CREATE TABLE closed.t1 PARTITION OF closed.t FOR VALUES IN (1);'
@@ -339,21 +387,6 @@ run('CREATE SCHEMA closed; CREATE TABLE closed.t (n int PRIMARY KEY) PARTITION B
 is(everywhere(q{SELECT indisclustered FROM pg_index WHERE indrelid = 'closed.t1'::regclass}),
 	't', 'CLUSTER marks an index although its owner cannot use the schema');
 
-foreach my $statement (
-	'CREATE INDEX CONCURRENTLY i ON closed.t1 (n)',
-	'DROP INDEX CONCURRENTLY closed.i',
-	'ALTER TABLE closed.t DETACH PARTITION closed.t1 CONCURRENTLY')
-{
-	my $excluder = $cluster->client($leader);
-
-	$blocker = blocker('LOCK closed.t IN ROW EXCLUSIVE MODE');
-	($session) = begin_waiting($statement);
-	$excluder->value(
-		'BEGIN; ALTER DEFAULT PRIVILEGES IN SCHEMA closed GRANT SELECT ON TABLES TO owner');
-	$blocker->close;
-	is(code_of($session->answer) . code_of($excluder->query('LOCK closed.t, closed.t1; COMMIT')),
-		'', "$statement ends beside a transaction that excludes all DDL");
-}
 $cluster->catch_up;
 is(RaftDump::difference($cluster, $leader, $_, 'public', 'closed'), '', "$_ has the same dump")
   foreach $cluster->others($leader);

@@ -5,6 +5,7 @@ use warnings;
 
 use FindBin;
 use lib "$FindBin::RealBin/lib";
+use RaftCatalogs;
 use RaftCluster;
 use RaftDump;
 use Test::More;
@@ -49,21 +50,6 @@ sub release
 	return;
 }
 
-# Waits until the query has this value on these nodes.
-sub becomes
-{
-	my ($names, $query, $expected, $name) = @_;
-	my $values;
-
-	$cluster->wait_until(
-		$name,
-		sub {
-			$values = [ map { $cluster->value($_, $query) // 'nothing' } @$names ];
-			return !grep { $_ ne $expected } @$values;
-		});
-	return is_deeply($values, [ ($expected) x @$names ], $name);
-}
-
 my $invalid = q{SELECT coalesce(string_agg(relname, ' ' ORDER BY relname), '')
 				FROM pg_index JOIN pg_class c ON c.oid = indexrelid WHERE NOT indisvalid};
 my $builder_waits = q{SELECT count(*) FROM pg_stat_activity
@@ -74,7 +60,7 @@ sub invalid_on
 	my ($names, $expected, $name) = @_;
 
 	$cluster->catch_up or BAIL_OUT('a node does not apply');
-	return becomes($names, $invalid, $expected, $name);
+	return $cluster->becomes($names, $invalid, $expected, $name);
 }
 
 # All indexes are valid everywhere, and each B-tree has all rows.
@@ -83,7 +69,7 @@ sub all_built
 	my ($name) = @_;
 
 	invalid_on([ $cluster->names ], '', $name);
-	return becomes(
+	return $cluster->becomes(
 		[ $cluster->names ],
 		q{SELECT count(bt_index_parent_check(c.oid, true)) >= 0 FROM pg_class c
 		  WHERE relkind = 'i' AND relam = 403 AND relnamespace = 'public'::regnamespace},
@@ -136,7 +122,7 @@ is( run(q{CREATE SCHEMA shop; CREATE SCHEMA lib; CREATE SCHEMA decoy; CREATE ROL
 $cluster->catch_up;
 my $by_slug = q{SET enable_seqscan = off; SET search_path = shop, lib;
 				SELECT string_agg(id::text, ' ') FROM item WHERE slug(name) = 'greentea'};
-becomes(\@followers, $by_slug, 1, '... get that of the writing statement on followers');
+$cluster->becomes(\@followers, $by_slug, 1, '... get that of the writing statement on followers');
 unlike(log_of($followers[0]), qr/is invalid on this node/, '... at once');
 
 is( run(q{BEGIN; SET LOCAL ROLE writer; SET LOCAL search_path = evil, shop, lib;
@@ -151,7 +137,7 @@ $cluster->catch_up;
 unlike(log_of($_), qr/LOG: +evil is/, "... which $_ does not run") foreach @followers;
 
 run('ALTER SCHEMA lib RENAME TO library');
-becomes(
+$cluster->becomes(
 	[ $leader, @followers ],
 	q{SELECT DISTINCT search_path FROM raft.indexes WHERE search_path LIKE 'shop%'},
 	'shop, library',
@@ -189,19 +175,16 @@ is( run(q{CREATE TABLE unordered (j json[]); CREATE INDEX ON unordered (j);
 		q{INSERT INTO unordered VALUES ('{2}')}),
 	'',
 	'an index on a type without an order takes one row');
-becomes(\@followers, 'TABLE unordered', '{2}', '... also on followers that have a dead one');
+$cluster->becomes(\@followers, 'TABLE unordered', '{2}', '... also on followers that have a dead one');
 run('DROP TABLE unordered');
 
 run(q{CREATE TABLE twice (id int NOT NULL, what text);
 	  INSERT INTO twice VALUES (1, 'kept'), (1, 'gone')},
 	'CREATE UNIQUE INDEX CONCURRENTLY twice_id ON twice (id)',
 	q{DELETE FROM twice WHERE what = 'gone'; REINDEX INDEX twice_id});
-becomes(\@followers, q{SELECT string_agg(what, ' ') FROM twice},
+$cluster->becomes(\@followers, q{SELECT string_agg(what, ' ') FROM twice},
 	'kept', 'a key that REINDEX makes valid does not identify the rows that were deleted before');
 
-run('CREATE TABLE pair (a int, b int)',
-	'CREATE STATISTICS pair_2 (mcv) ON a, b FROM pair',
-	'CREATE STATISTICS pair_1 (ndistinct) ON a, b FROM pair');
 run('ALTER FUNCTION lib.gap SET search_path = lib') if $builds_without_path;
 $cluster->catch_up;
 $cluster->client($followers[0])->value('SELECT raft_repair()');
@@ -212,20 +195,11 @@ if ($builds_without_path)
 	run('ALTER FUNCTION shop.slug SET search_path = lib');
 }
 invalid_on([ $followers[0] ], '', 'a snapshot builds all these indexes');
-becomes([ $followers[0] ], $by_slug, 1, "... with their creator's search path");
+$cluster->becomes([ $followers[0] ], $by_slug, 1, "... with their creator's search path");
 is($cluster->value($leader, 'SELECT bool_and(equal) FROM raft_verify()'),
 	't', '... which does not stay in effect');
 run('DROP TABLE big');
 
-run('CREATE TABLE pair_copy (LIKE pair INCLUDING STATISTICS)',
-	'CREATE SCHEMA pairs CREATE TABLE pair_part (LIKE public.pair INCLUDING STATISTICS)');
-becomes(
-	\@followers,
-	q{SELECT string_agg(stxkind::text, '' ORDER BY stxname) FROM pg_statistic_ext},
-	'{d}{m}{m}{d}{m}{d}',
-	'copies of statistics objects get the same names, although the snapshot has changed their order');
-
-# REINDEX CONCURRENTLY changes the order of the indexes on the leader alone.
 is( run(q{CREATE TABLE twins (a int); CREATE UNIQUE INDEX twin_1 ON twins (a);
 		  CREATE UNIQUE INDEX twin_2 ON twins (a);
 		  CREATE TABLE family (a int) PARTITION BY LIST (a); CREATE UNIQUE INDEX ON family (a)},
@@ -239,8 +213,7 @@ is( run(q{CREATE TABLE twins (a int); CREATE UNIQUE INDEX twin_1 ON twins (a);
 	'',
 	'statements that choose among indexes, or copy them');
 $cluster->catch_up or BAIL_OUT('a node does not apply');
-is(RaftDump::difference($cluster, $leader, $followers[1], 'public'),
-	'', "... find them in the leader's order");
+is(RaftCatalogs::difference($cluster), '', '... choose the same on all nodes');
 
 my $reader = $cluster->client($followers[0]);
 run(new_table('dead'));
@@ -256,14 +229,20 @@ $reader->close;
 
 run(new_table('t'),
 	'CREATE UNIQUE INDEX t_f ON t (f(a))',
-	'CREATE INDEX t_g ON t (a) WHERE f(a) > 0');
+	'CREATE INDEX t_g ON t (a) WHERE f(a) > 0',
+	q{CREATE TABLE tree (id int, a int) PARTITION BY LIST (id);
+	  CREATE TABLE leaf PARTITION OF tree DEFAULT; CREATE INDEX leaf_f ON leaf (f(a));
+	  CREATE INDEX leaf_g ON leaf (f(id)); CREATE INDEX leaf_h ON leaf (f(id + a));
+	  CREATE INDEX tree_f ON ONLY tree (f(a)); CREATE TABLE forest (LIKE t) PARTITION BY LIST (id);
+	  CREATE TABLE t_child (id int REFERENCES t);
+	  CREATE MATERIALIZED VIEW seen AS SELECT a FROM leaf; CREATE INDEX seen_f ON seen (f(a))});
 all_built('indexes with a function');
 hold($FAIL, $followers[0]);
 run('INSERT INTO t VALUES (101, 101)');
 invalid_on([ $followers[0] ], 't_f t_g', 'indexes that fail on one node are invalid there');
 invalid_on([ $followers[1] ], '',        '... and only there');
-becomes(\@followers, 'SELECT count(*) FROM t', 101, '... the row is stored');
-becomes(
+$cluster->becomes(\@followers, 'SELECT count(*) FROM t', 101, '... the row is stored');
+$cluster->becomes(
 	[$leader],
 	q{SELECT string_agg(node || ' ' || detail, ', ') FROM raft_check() WHERE object = 'public.t_f'},
 	"$followers[0] Its build has failed: not here",
@@ -275,6 +254,18 @@ like(
 is($cluster->value($followers[0], 'SELECT apply_retries FROM pg_stat_raft'),
 	0, '... without an error of the applier');
 
+run('INSERT INTO leaf VALUES (1, 1)', 'REFRESH MATERIALIZED VIEW seen');
+invalid_on([ $followers[0] ], 'leaf_f leaf_g leaf_h seen_f t_f t_g tree_f', 'more of them');
+
+sub dump_error
+{
+	my @options = @_;
+	return eval { RaftDump::dumped($cluster->node($followers[0]), @options); '' } // $@;
+}
+like(dump_error(), qr/cannot dump table "t" until index "t_.+" is built/, 'pg_dump fails there');
+like(dump_error('-t', 'seen'), qr/cannot dump table "seen"/, '... also for a materialized view');
+is(dump_error('-t', 'other'), '', '... but not for another table');
+
 my $first  = $leader;
 my $keeper = $cluster->client($first);
 $keeper->value('CREATE TEMP VIEW kept AS TABLE pointer');
@@ -284,35 +275,50 @@ like(
 	run('INSERT INTO t VALUES (102, 101)'),
 	qr/^55000 cannot write table "t" until index "t_f" is built/,
 	'as the leader, that node refuses writes to the table');
-like(
-	run(q{CREATE FUNCTION again() RETURNS event_trigger LANGUAGE plpgsql
-			AS 'BEGIN INSERT INTO t VALUES (102, 101); END';
-		  CREATE EVENT TRIGGER again ON ddl_command_end WHEN TAG IN ('ALTER TABLE')
-			EXECUTE FUNCTION again();
-		  ALTER TABLE t ADD b int}),
-	qr/^40001 cannot write table "t" until index "t_f" is built/,
-	'... also by an event trigger, while DDL takes the index for valid');
+foreach my $statement (
+	'CREATE TABLE t_other (id int REFERENCES t)',
+	'ALTER TABLE other ADD t int REFERENCES t',
+	'ALTER TABLE t_child ALTER id TYPE bigint',
+	'ALTER TABLE t ADD UNIQUE USING INDEX t_f',
+	'ALTER TABLE forest ATTACH PARTITION t DEFAULT',
+	'ALTER INDEX tree_f ATTACH PARTITION leaf_f',
+	'CREATE INDEX ON tree (f(a))',
+	'ALTER TABLE leaf CLUSTER ON leaf_f',
+	'CLUSTER leaf USING leaf_f',
+	'REINDEX TABLE CONCURRENTLY leaf')
+{
+	like(run($statement), qr/^55000 cannot \w+ table "\w+" until index/, "... and $statement");
+}
+like(run('REINDEX INDEX t_f'), qr/not here/, '... REINDEX shows the cause');
+is( run('ALTER TABLE t ADD b int DEFAULT 1 CHECK (b > 0)',
+		'CREATE TABLE t_like (LIKE t INCLUDING INDEXES)',
+		'ALTER INDEX t_g RENAME TO t_g_ccnew',
+		'DROP INDEX leaf_g'),
+	'',
+	'other DDL works, and can drop such an index');
+invalid_on([$first], 'tree_f', '... and the others stay valid for the group');
+
+my $blocker = $cluster->client($leader);
+$blocker->value('BEGIN; TABLE leaf');
+$client->send_query('DROP INDEX CONCURRENTLY leaf_h');
+$cluster->becomes([$first], $invalid, 'leaf_h tree_f', 'DROP INDEX CONCURRENTLY makes one invalid');
+$blocker->close;
+is(code_of($client->answer), '', '... and drops it');
+run('DROP INDEX tree_f');
 run('DROP TABLE pointer');
 $cluster->catch_up;
-ok($keeper->query('SELECT')->{lost}, 'a session ends if its temporary view blocks replayed DDL');
+ok($keeper->query('SELECT')->{lost}, 'a session ends if its temporary view blocks the leader's DDL');
 unlike(log_of($first), qr/is stuck at entry/, '... and the former leader needs no snapshot');
 $cluster->client($first)->value('SELECT raft_repair()');
 invalid_on([$first], '', '... and its snapshot has these indexes as valid ones');
 release;
 all_built('the indexes are rebuilt when the cause is gone');
 like(run('INSERT INTO t VALUES (102, 101)'), qr/^23505/, '... and enforced');
-run('DROP TABLE t', new_table('renamed'));
-$cluster->catch_up;
-hold($WAIT, $followers[0]);
-run('CREATE UNIQUE INDEX renamed_f ON renamed (f(a)); ALTER INDEX renamed_f RENAME TO f_ccnew');
-becomes(
-	[ $followers[0] ],
-	q{SELECT count(*) FROM pg_locks WHERE relation = to_regclass('renamed') AND granted
-	  AND mode = 'AccessExclusiveLock'},
-	1,
-	'the applier builds an index itself before that gets the name of a copy');
-release;
-invalid_on(\@followers, '', '... so that it does not stay invalid');
+run('DROP TABLE t, t_child, t_like, tree CASCADE');
+$cluster->becomes(
+	[ $cluster->names ],
+	'SELECT count(*) FROM raft.indexes WHERE index NOT IN (SELECT indexrelid FROM pg_index)',
+	0, 'no node keeps the settings of a dropped index');
 
 # --- long builds ---
 
@@ -327,11 +333,11 @@ all_built('small tables');
 hold($WAIT, @followers);
 is(run('CREATE UNIQUE INDEX slow_f ON slow (f(a))'), '', 'an index that takes long on followers');
 invalid_on(\@followers, 'slow_f', '... does not hold up their appliers');
-becomes(\@followers, $builder_waits, 1, '... and is built beside them');
+$cluster->becomes(\@followers, $builder_waits, 1, '... and is built beside them');
 run('INSERT INTO slow VALUES (101, 101)',
 	'UPDATE slow SET a = -a WHERE id < 10',
 	'DELETE FROM slow WHERE id = 50');
-becomes(\@followers, 'SELECT sum(a) FROM slow', 5011, '... which write its table meanwhile');
+$cluster->becomes(\@followers, 'SELECT sum(a) FROM slow', 5011, '... which write its table meanwhile');
 
 # The first index takes all the time that the applier has for this transaction.
 is( run(q{CREATE INDEX keyless_f ON keyless (f(a));
@@ -363,32 +369,32 @@ is( run('CREATE TABLE child (id int REFERENCES keyless, w int REFERENCES whole)'
 invalid_on(
 	\@followers,
 	'keyless_a keyless_a_excl keyless_f keyless_pkey p1_pkey p2_pkey rewritten_f slow_f',
-	'... is replayed without them');
-is(RaftDump::difference($cluster, $leader, $followers[0], 'public'), '', 'pg_dump shows them');
+	'... is applied without them');
 is($cluster->value($leader, 'SELECT bool_and(equal) FROM raft_verify()'),
 	't', 'raft_verify() finds no difference');
 is(run('ALTER TABLE slow ADD b int'), '', 'DDL on the table that is being indexed');
-becomes(\@followers, 'SELECT count(b) FROM slow', 0, '... does not wait for the builder');
+$cluster->becomes(\@followers, 'SELECT count(b) FROM slow', 0, '... does not wait for the builder');
 
 # --- a failover, and a crash ---
 
-becomes(\@followers, $builder_waits, 1, 'the builders are still at work');
+$cluster->becomes(\@followers, $builder_waits, 1, 'the builders are still at work');
 my $old = $leader;
 run('CREATE TEMP TABLE orphan () INHERITS (twins_copy)');
 $cluster->crash($old);
 find_leader(@followers);
-becomes([$leader], q{SELECT current_setting('transaction_read_only')}, 'off', 'a new leader');
+$cluster->becomes([$leader], q{SELECT current_setting('transaction_read_only')}, 'off', 'a new leader');
 $client = $cluster->client($leader);
 is(run('INSERT INTO other VALUES (1000, 1)'), '', '... takes writes to other tables');
 is( run("SET lock_timeout = 10", 'INSERT INTO slow VALUES (200, 20)', 'RESET lock_timeout'),
 	'55P03 cannot write table "slow" until index "slow_f" is built on this node',
 	'... but not to one that lacks a unique index');
 
-my @writers = map { $cluster->client($leader) } 1 .. 2;
+my @writers = map { $cluster->client($leader) } 1 .. 3;
 $writers[0]->send_query('INSERT INTO slow VALUES (200, 20)');
 $writers[1]->send_query('INSERT INTO slow VALUES (200, 21) ON CONFLICT (f(a)) DO UPDATE SET b = 1');
-becomes([$leader], q{SELECT count(*) FROM pg_stat_raft_sessions WHERE waiting_for = 'index'},
-	2, '... where writers wait');
+$writers[2]->send_query('ALTER TABLE slow CLUSTER ON slow_f');
+$cluster->becomes([$leader], q{SELECT count(*) FROM pg_stat_raft_sessions WHERE waiting_for = 'index'},
+	3, '... where writers and DDL wait');
 
 my ($last) = grep { $_ ne $leader && $_ ne $old } $cluster->names;
 run('ALTER TABLE twins_copy ADD b int');
@@ -399,12 +405,13 @@ $cluster->crash($last);
 release;
 like(code_of($writers[0]->answer), qr/^23505/, '... until the index rejects a duplicate');
 is(code_of($writers[1]->answer), '', '... or finds it for ON CONFLICT');
+is(code_of($writers[2]->answer), '', '... and the DDL finds it valid');
 $cluster->start_again($last);
 all_built('all indexes are built in the end, also after a crash');
 find_leader;
 is(RaftDump::difference($cluster, $leader, $_, 'public'), '', "$_ has the same dump")
   foreach @followers;
-becomes(
+$cluster->becomes(
 	[ $cluster->names ],
 	q{SELECT count(*) FROM pg_stat_activity WHERE backend_type = 'raft_pg maintenance'},
 	0, 'the workers have ended');

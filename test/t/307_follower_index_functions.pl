@@ -33,21 +33,6 @@ sub reconnect
 
 sub log_of { return PostgreSQL::Test::Utils::slurp_file($cluster->node($_[0])->logfile) }
 
-# Waits until the query has this value on these nodes.
-sub becomes
-{
-	my ($names, $query, $expected, $name) = @_;
-	my $values;
-
-	$cluster->wait_until(
-		$name,
-		sub {
-			$values = [ map { $cluster->value($_, $query) // 'nothing' } @$names ];
-			return !grep { $_ ne $expected } @$values;
-		});
-	return is_deeply($values, [ ($expected) x @$names ], $name);
-}
-
 my $invalid = q{SELECT coalesce(string_agg(relname, ' ' ORDER BY relname), '')
 				FROM pg_index JOIN pg_class c ON c.oid = indexrelid WHERE NOT indisvalid};
 
@@ -353,17 +338,17 @@ like(
 	log_of($victim),
 	qr/index "public.stuck_catches" is invalid on this node.*\n.*did not return within/,
 	'... as its log says');
-becomes(
+$cluster->becomes(
 	[$leader],
 	qq{SELECT count(*) FROM raft_check() WHERE node = '$victim' AND detail ~ 'did not return within'},
 	6,
 	'the builder gives up on each, too, and raft_check() tells');
 
 $cluster->client($victim)->value('SELECT raft_repair()');
-becomes([$victim], $invalid, $given_up, 'they stop neither a snapshot nor other builds');
+$cluster->becomes([$victim], $invalid, $given_up, 'they stop neither a snapshot nor other builds');
 
 $cluster->on_leader("SELECT raft_transfer_leadership('$victim')");
-becomes([$victim], q{SELECT current_setting('transaction_read_only')}, 'off', 'that node can lead');
+$cluster->becomes([$victim], q{SELECT current_setting('transaction_read_only')}, 'off', 'that node can lead');
 reconnect;
 is(run('INSERT INTO bulk VALUES (0)'), '', '... and write a table without its index');
 like(
@@ -371,7 +356,7 @@ like(
 	qr/^55000 cannot write table "stuck" until index "stuck_catches" is built/,
 	'... unless that is unique');
 $holder->close;
-becomes([$victim], $invalid, '', 'the indexes are built when the cause is gone');
+$cluster->becomes([$victim], $invalid, '', 'the indexes are built when the cause is gone');
 is($cluster->differences($leader), '', 'all nodes have the same rows');
 
 done_testing();

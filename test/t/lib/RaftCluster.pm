@@ -405,6 +405,22 @@ sub wait_until
 	return 0;
 }
 
+# A test: waits until the query has this value on all these nodes.
+sub becomes
+{
+	my ($self, $names, $query, $expected, $name) = @_;
+	my $values;
+	local $Test::Builder::Level = $Test::Builder::Level + 1;
+
+	$self->wait_until(
+		$name,
+		sub {
+			$values = [ map { $self->value($_, $query) // 'nothing' } @$names ];
+			return !grep { $_ ne $expected } @$values;
+		});
+	return is_deeply($values, [ ($expected) x @$names ], $name);
+}
+
 sub report
 {
 	my ($self) = @_;

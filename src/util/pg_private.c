@@ -17,6 +17,7 @@
 #include "access/xlog.h"
 #include "access/xloginsert.h"
 #include "catalog/pg_authid.h"
+#include "catalog/pg_type.h"
 #include "libpq/libpq.h"
 #include "miscadmin.h"
 #include "postmaster/postmaster.h"
@@ -26,6 +27,8 @@
 #include "utils/backend_status.h"
 #include "utils/guc_tables.h"
 #include "utils/memutils.h"
+#include "utils/rel.h"
+#include "utils/snapmgr.h"
 #if PG_VERSION_NUM >= 160000
 #include "utils/guc_hooks.h"
 #endif
@@ -193,6 +196,47 @@ raft_occupy_worker_slot(void)
 	return RegisterDynamicBackgroundWorker(&worker, &handle) ? handle : NULL;
 }
 
+/* Relies on secure_read(), which looks at this flag; pq_getbyte_if_available() sets it likewise. */
+ssize_t
+raft_client_read_nowait(void *buffer, Size size)
+{
+	MyProcPort->noblock = true;
+	errno = 0;
+	return secure_read(MyProcPort, buffer, size);
+}
+
+/* Relies on ProcessInterrupts(), which returns at once while HOLD_INTERRUPTS() has been counted. */
+uint32
+raft_interrupts_allow(void)
+{
+	uint32		holdoffs = InterruptHoldoffCount;
+
+	InterruptHoldoffCount = 0;
+	return holdoffs;
+}
+
+void
+raft_interrupts_hold(uint32 holdoffs)
+{
+	InterruptHoldoffCount += holdoffs;
+}
+
+/* Relies on get_guc_variables(), which unlike pg_settings also has the placeholders. */
+List *
+raft_custom_setting_names(void)
+{
+	int			n;
+	struct config_generic **all = raft_guc_variables(&n);
+	List	   *names = NIL;
+
+	for (int i = 0; i < n; i++)
+	{
+		if (strchr(all[i]->name, '.') != NULL && all[i]->context == PGC_USERSET)
+			names = lappend(names, pstrdup(all[i]->name));
+	}
+	return names;
+}
+
 /* The placeholders that raft_placeholders_hide() has renamed, in TopMemoryContext. */
 static List *hidden = NIL;
 
@@ -256,6 +300,43 @@ raft_placeholders_hide(bool (*is_hidden) (const char *name, const void *arg), co
 		rename_placeholder(all[i], true);
 	}
 	MemoryContextSwitchTo(context);
+}
+
+/*
+ * Relies on toast_tuple_init() and index_form_tuple(), which take the storage from the relation's
+ * descriptor.  Since 18 that has a second, compact form of each column.
+ */
+void
+raft_set_cached_storage(Relation relation, int column, char storage)
+{
+	TupleDescAttr(RelationGetDescr(relation), column)->attstorage = storage;
+#if PG_VERSION_NUM >= 180000
+	RelationGetDescr(relation)->compact_attrs[column].attispackable = storage != TYPSTORAGE_PLAIN;
+#endif
+}
+
+/* Relies on HeapTupleSatisfiesMVCC(), which compares our own tuples' command IDs with curcid. */
+Snapshot
+raft_push_snapshot_at(Snapshot snapshot, CommandId command)
+{
+	PushCopiedSnapshot(snapshot);
+	GetActiveSnapshot()->curcid = command;
+	return GetActiveSnapshot();
+}
+
+/* Relies on RecordTransactionCommit(), the only other writer; PostgreSQL only flushes up to it. */
+void
+raft_set_last_commit_end(XLogRecPtr end)
+{
+	XactLastCommitEnd = end;
+}
+
+/* Compares as GetNewTransactionId() does, but without XidGenLock, since a stale value will do. */
+bool
+raft_xids_are_exhausted(void)
+{
+	return TransactionIdFollowsOrEquals(XidFromFullTransactionId(raft_counters->nextXid),
+										raft_counters->xidStopLimit);
 }
 
 /* We make no database older than this, which is below the default of vacuum_failsafe_age. */

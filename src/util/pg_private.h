@@ -12,6 +12,8 @@
 
 #include "access/transam.h"
 #include "postmaster/bgworker.h"
+#include "utils/relcache.h"
+#include "utils/snapshot.h"
 
 /*
  * Lets this process use as much stack as it safely can, or again only what max_stack_depth says.
@@ -49,6 +51,19 @@ extern bool raft_have_free_connections(Oid role, int n);
  */
 extern BackgroundWorkerHandle *raft_occupy_worker_slot(void);
 
+/* Reads from the client's socket as secure_read() does, but fails with EAGAIN instead of waiting. */
+extern ssize_t raft_client_read_nowait(void *buffer, Size size);
+
+/*
+ * Lets a cancel through although this process holds LWLocks.  Pass the result to the second
+ * function afterwards, unless there was an error.
+ */
+extern uint32 raft_interrupts_allow(void);
+extern void raft_interrupts_hold(uint32 holdoffs);
+
+/* Returns the names (char *) of this session's custom settings that any role may set. */
+extern List *raft_custom_setting_names(void);
+
 /*
  * Makes the custom settings for which the callback returns true undefined, so that
  * current_setting() fails or returns NULL for them.  That lasts until the second function is
@@ -57,6 +72,18 @@ extern BackgroundWorkerHandle *raft_occupy_worker_slot(void);
 extern void raft_placeholders_hide(bool (*is_hidden) (const char *name, const void *arg),
 								   const void *arg);
 extern void raft_placeholders_show(void);
+
+/* Changes the storage of a column, numbered from 0, in this process's relcache entry alone. */
+extern void raft_set_cached_storage(Relation relation, int column, char storage);
+
+/* Pushes and returns a copy of an MVCC snapshot that sees our changes before this command. */
+extern Snapshot raft_push_snapshot_at(Snapshot snapshot, CommandId command);
+
+/* Makes the commit record of another process, which ends here, count as our last one. */
+extern void raft_set_last_commit_end(XLogRecPtr end);
+
+/* Does the server refuse to assign xids, to avoid wraparound?  Never waits. */
+extern bool raft_xids_are_exhausted(void);
 
 /*
  * Uses up xids, in the current transaction, until the next one is at least "target".  Returns

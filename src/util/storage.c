@@ -36,6 +36,7 @@
 #include "pgstat.h"
 #include "storage/bufmgr.h"
 #include "storage/lmgr.h"
+#include "util/pg_private.h"
 #include "util/privileges.h"
 #include "util/storage.h"
 #include "utils/lsyscache.h"
@@ -45,16 +46,6 @@
 /* Maximum size of a batch of rows. */
 #define BATCH_ROWS		1000
 #define BATCH_BYTES		(64 * 1024)
-
-/* Since 18 a descriptor has a second, compact form of each column. */
-static void
-set_cached_storage(Relation relation, int column, char storage)
-{
-	TupleDescAttr(RelationGetDescr(relation), column)->attstorage = storage;
-#if PG_VERSION_NUM >= 180000
-	RelationGetDescr(relation)->compact_attrs[column].attispackable = storage != TYPSTORAGE_PLAIN;
-#endif
-}
 
 /* --- files --- */
 
@@ -66,7 +57,7 @@ raft_storage_loosen_keys(Relation index)
 		Form_pg_attribute key = TupleDescAttr(RelationGetDescr(index), i);
 
 		if (key->attlen == -1 && TypeIsToastable(key->atttypid))
-			set_cached_storage(index, i, TYPSTORAGE_EXTENDED);
+			raft_set_cached_storage(index, i, TYPSTORAGE_EXTENDED);
 	}
 }
 
@@ -217,7 +208,7 @@ raft_storage_loosen(Relation table, TupleTableSlot **rows, int n)
 	if (row == n)
 		return NIL;
 	foreach(cell, columns)
-		set_cached_storage(table, lfirst_int(cell), TYPSTORAGE_MAIN);
+		raft_set_cached_storage(table, lfirst_int(cell), TYPSTORAGE_MAIN);
 	return columns;
 }
 
@@ -227,7 +218,7 @@ raft_storage_tighten(Relation table, const List *columns)
 	ListCell   *cell;
 
 	foreach(cell, columns)
-		set_cached_storage(table, lfirst_int(cell), TYPSTORAGE_PLAIN);
+		raft_set_cached_storage(table, lfirst_int(cell), TYPSTORAGE_PLAIN);
 }
 
 typedef struct Loading

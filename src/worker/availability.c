@@ -26,6 +26,7 @@
 #include "libpq/pqcomm.h"
 #include "miscadmin.h"
 #include "postmaster/postmaster.h"
+#include "util/pg_private.h"
 #include "utils/memutils.h"
 #include "utils/varlena.h"
 #include "worker/node.h"
@@ -189,8 +190,7 @@ wraparound_trouble(RaftAvailability *state)
 		LWLockRelease(MultiXactGenLock);
 		state->multixact_age = next - oldest;
 	}
-	if (TransactionIdFollowsOrEquals(XidFromFullTransactionId(raft_counters->nextXid),
-									 raft_counters->xidStopLimit))
+	if (raft_xids_are_exhausted())
 		return "the server assigns no transaction IDs, to avoid wraparound";
 	return state->multixact_age < MULTIXACT_STOP_AGE ? NULL :
 		"the server assigns no MultiXactIds, to avoid wraparound";

@@ -24,6 +24,7 @@
 #include "server/group/workers.h"
 #include "storage/ipc.h"
 #include "util/injection_point.h"
+#include "util/pg_private.h"
 #include "utils/guc.h"
 #include "utils/inval.h"
 #include "utils/memutils.h"
@@ -174,7 +175,7 @@ hand_over(RaftParallel *shared, RaftIndex index, RaftIndex stored)
 	await_exit();
 	if (pg_atomic_read_u64(&shared->commit_end) == 0)
 		return false;
-	XactLastCommitEnd = pg_atomic_read_u64(&shared->commit_end);	/* as if it were ours */
+	raft_set_last_commit_end(pg_atomic_read_u64(&shared->commit_end));
 	return true;
 }
 

@@ -33,7 +33,7 @@
 #include "utils/builtins.h"
 #include "utils/catcache.h"
 #include "utils/fmgroids.h"
-#include "utils/guc_tables.h"
+#include "utils/guc.h"
 #include "utils/memutils.h"
 #include "utils/plancache.h"
 #include "utils/rel.h"
@@ -204,8 +204,6 @@ put_named(StringInfo out, const char *name)
 char *
 raft_index_settings_get(const RaftIndexNeeds *needs)
 {
-	int			n = 0;
-	struct config_generic **all = needs->all_custom ? raft_guc_variables(&n) : NULL;
 	StringInfoData out;
 	ListCell   *cell;
 
@@ -221,11 +219,8 @@ raft_index_settings_get(const RaftIndexNeeds *needs)
 	}
 	foreach(cell, needs->names)
 		put_named(&out, strVal(lfirst(cell)));
-	for (int i = 0; i < n; i++)
-	{
-		if (strchr(all[i]->name, '.') != NULL && all[i]->context == PGC_USERSET)
-			put_named(&out, all[i]->name);
-	}
+	foreach(cell, needs->all_custom ? raft_custom_setting_names() : NIL)
+		put_named(&out, lfirst(cell));
 	if (needs->all_custom)
 		put_item(&out, "*", NULL);
 	return out.data;

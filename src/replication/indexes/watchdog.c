@@ -24,6 +24,7 @@
 #include "postmaster/interrupt.h"
 #include "util/assert.h"
 #include "util/catalog_rows.h"
+#include "util/pg_private.h"
 #include "util/settings.h"
 #include "utils/lsyscache.h"
 #include "utils/syscache.h"
@@ -147,12 +148,11 @@ raft_watchdog_fmgr_event(FmgrHookEventType event)
 	{
 		if (raft_watchdog_watches_calls)
 			raft_watchdog_start(raft_index_function_timeout_ms);
-		holdoffs = is_armed ? InterruptHoldoffCount : 0;
-		InterruptHoldoffCount -= holdoffs;
+		holdoffs = is_armed ? raft_interrupts_allow() : 0;
 		return;
 	}
 	if (event == FHET_END)
-		InterruptHoldoffCount += holdoffs;
+		raft_interrupts_hold(holdoffs);
 	if (raft_watchdog_watches_calls)
 		raft_watchdog_stop();
 }

@@ -23,6 +23,7 @@
 #include "catalog/pg_shdescription.h"
 #include "catalog/pg_shseclabel.h"
 #include "replication/roles/describe.h"
+#include "util/pg_private.h"
 #include "utils/datum.h"
 #include "utils/snapmgr.h"
 #include "utils/syscache.h"
@@ -280,9 +281,7 @@ raft_role_changes_find(CommandId since, RaftRoleChanges *changes)
 	if (GetCurrentCommandId(false) == since)
 		return;
 	difference.after = RegisterSnapshot(GetLatestSnapshot());
-	PushCopiedSnapshot(difference.after);
-	difference.before = GetActiveSnapshot();
-	difference.before->curcid = since;
+	difference.before = raft_push_snapshot_at(difference.after, since);
 
 	find_roles(&difference, changes);
 	find_memberships(&difference, changes);

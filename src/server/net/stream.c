@@ -49,6 +49,7 @@
 #include "pgstat.h"
 #include "storage/ipc.h"
 #include "tcop/tcopprot.h"
+#include "util/pg_private.h"
 #include "utils/builtins.h"
 #include "utils/guc.h"
 #include "utils/memutils.h"
@@ -134,11 +135,9 @@ running_group(void)
 static bool
 receive(RaftStream *stream)
 {
-	ssize_t		n;
+	ssize_t		n = raft_client_read_nowait(stream->buffer + stream->end,
+											stream->size - stream->end);
 
-	MyProcPort->noblock = true;
-	errno = 0;
-	n = secure_read(MyProcPort, stream->buffer + stream->end, stream->size - stream->end);
 	if (n > 0)
 	{
 		stream->end += n;

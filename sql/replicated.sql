@@ -103,9 +103,6 @@ DROP TABLE parted, part_1, commanded, ancestor;
 SELECT captured();
 DROP SCHEMA app CASCADE;
 
--- every command tag has a fate
-SELECT tag FROM raft.statement_fates() WHERE fate IS NULL;
-
 -- without Raft, nothing can be written; after its start, a writer waits for the leader
 SELECT raft_stop();
 DO $$

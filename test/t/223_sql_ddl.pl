@@ -1,5 +1,5 @@
-# What is defined on the leader is defined on all nodes, between the changes of rows before and
-# after it.
+# What is defined on the leader is defined on all nodes, together with the rows that its transaction
+# has changed before and after it.
 
 use strict;
 use warnings;
@@ -316,31 +316,20 @@ alone(
 	'building it anew fails',
 	q{SET my.fail = 'yes'; REINDEX INDEX CONCURRENTLY app.item_strict},
 	qr/it fails/);
+compare('what that has left');
 is( $cluster->value(
-		$leader,
-		q{SELECT indisvalid FROM pg_index WHERE indexrelid = 'app.item_strict_ccnew'::regclass}),
+		$_, q{SELECT indisvalid FROM pg_index WHERE indexrelid = 'app.item_strict_ccnew'::regclass}),
 	'f',
-	'that leaves an invalid index');
-alone(
-	'which only the leader has',
+	"an invalid index, on $_") foreach @names;
+alone('it can be dropped',
 	q{COMMENT ON INDEX app.item_strict_ccnew IS 'left'; DROP INDEX CONCURRENTLY app.item_strict_ccnew}
 );
 alone(
 	'it fails again',
 	q{SET my.fail = 'yes'; REINDEX INDEX CONCURRENTLY app.item_strict},
 	qr/it fails/);
-$cluster->node($follower)->safe_psql('postgres',
-	'SET raft_pg.local_writes = on; CREATE TABLE public.other (id int); CREATE INDEX item_strict_ccnew ON public.other (id)'
-);
-alone('what it leaves becomes valid, and is dropped',
-	'REINDEX TABLE app.item; SET search_path = app, public; DROP INDEX item_strict_ccnew');
-is($cluster->value($follower, q{SELECT to_regclass('public.item_strict_ccnew') IS NOT NULL}),
-	't', 'but not an index of a follower with the same name');
-refused(
-	'a table filled by a statement without rows',
-	qr/is not a SELECT/,
-	'PREPARE d AS DELETE FROM item',
-	'CREATE TABLE filled AS EXECUTE d');
+alone('what it leaves becomes valid', 'REINDEX TABLE app.item');
+same('and is dropped', 'DROP INDEX item_strict_ccnew');
 same('an index is dropped', 'DROP INDEX item_strict');
 same('tables are dropped', 'DROP TABLE many_1, many_2', 'DROP TABLE log CASCADE',
 	'DROP VIEW short');
@@ -350,10 +339,6 @@ refused(
 	'a capture trigger of one\'s own',
 	qr/cannot create a trigger with function/,
 	'CREATE TRIGGER mine AFTER INSERT ON item FOR EACH ROW EXECUTE FUNCTION raft.capture()');
-refused(
-	'statistics about a join',
-	qr{only supports relation names},
-	'CREATE STATISTICS s ON id FROM item NATURAL JOIN first');
 same(
 	'objects of other schemas',
 	q{CREATE TYPE public.colour AS ENUM ('red')},
@@ -379,44 +364,10 @@ same(
 	'what belongs to a temporary table stays on the leader',
 	'CREATE TEMP TABLE draft (a int, b int)',
 	'CREATE STATISTICS drafted ON a, b FROM draft',
-	'CREATE STATISTICS pg_temp.guessed ON id, n FROM item',
 	q{COMMENT ON STATISTICS drafted IS 'local'},
 	'GRANT SELECT ON ALL TABLES IN SCHEMA pg_temp TO PUBLIC',
+	'GRANT UPDATE ON draft, item TO reader',
 	'DROP TABLE draft');
-
-# PostgreSQL 19 creates a temporary view instead
-my @view_stays_permanent =
-  $version >= '19devel'
-  ? ()
-  : 'CREATE VIEW needs AS SELECT 1 a; CREATE OR REPLACE VIEW needs AS SELECT pg_temp.one() a';
-refused(
-	"a permanent object that needs a temporary one: $_",
-	$version >= '19devel' && /MATERIALIZED VIEW/    # PostgreSQL 19 refuses that itself
-	? qr/materialized views must not use temporary objects/
-	: qr/cannot depend on|both permanent and temporary/,
-	'CREATE TEMP TABLE draft (id int)',
-	'CREATE FUNCTION pg_temp.one() RETURNS int RETURN 1',
-	$_)
-  foreach 'ALTER TABLE item ADD d draft',
-  'CREATE TABLE needs (id int DEFAULT pg_temp.one())',
-  'ALTER TABLE item ADD CHECK (pg_temp.one() = 1) NOT VALID',
-  'CREATE MATERIALIZED VIEW needs AS SELECT pg_temp.one()',
-  'CREATE FUNCTION bound() RETURNS int RETURN pg_temp.one(); ALTER TABLE item ALTER id SET DEFAULT bound()',
-  @view_stays_permanent,
-  'CREATE FUNCTION needs() RETURNS int RETURN 1; CREATE OR REPLACE FUNCTION needs() RETURNS int RETURN pg_temp.one()',
-  'CREATE POLICY needs ON item USING (id = pg_temp.one())',
-  'GRANT SELECT ON draft, item TO PUBLIC';
-refused(
-	"making permanent what ends with a session: $_",
-	qr/cannot cease to depend|cannot change/,
-	'CREATE FUNCTION pg_temp.one() RETURNS int RETURN 1',
-	'CREATE FUNCTION bound() RETURNS int RETURN pg_temp.one()',
-	'CREATE DOMAIN bound AS int DEFAULT bound()',
-	'CREATE VIEW seen AS SELECT bound()',
-	$_)
-  foreach 'CREATE OR REPLACE FUNCTION bound() RETURNS int RETURN 1',
-  'ALTER DOMAIN bound DROP DEFAULT', 'CREATE OR REPLACE VIEW seen AS SELECT 1 AS bound',
-  'CREATE OR REPLACE RULE "_RETURN" AS ON SELECT TO seen DO INSTEAD SELECT 1 AS bound';
 same(
 	'what is copied from a temporary table is replicated',
 	q{CREATE TEMP TABLE draft (gone int, id int GENERATED ALWAYS AS IDENTITY (START 5) PRIMARY KEY,
@@ -438,10 +389,6 @@ same(
 	'CREATE AGGREGATE summed(draft.id%TYPE) (sfunc = int4pl, stype = draft.id%TYPE)',
 	'CREATE VIEW shadowed AS WITH draft AS (SELECT 1 AS a) TABLE draft',
 	'CREATE VIEW unshadowed AS WITH draft AS (TABLE draft) TABLE draft');
-refused(
-	'a copied default that needs a temporary sequence',
-	qr/default value .* cannot depend on sequence/,
-	'CREATE TEMP TABLE counted (id serial); CREATE TABLE lasting (LIKE counted INCLUDING DEFAULTS)');
 same(
 	'a rule turns a table into a view',
 	'CREATE TABLE turned (a int)',
@@ -551,47 +498,11 @@ is( $cluster->node($leader)->safe_psql(
 	'1',
 	'a database without the extension is left alone');
 
-# what depends on a temporary object ends with its session, and is only on that node
-my $bind = q{SET search_path = app; CREATE TEMP TABLE scrap (id int);
-	CREATE FUNCTION id_of(scrap) RETURNS int RETURN $1.id;
-	CREATE FUNCTION scraps() RETURNS bigint RETURN (SELECT count(*) FROM scrap);
-	CREATE OR REPLACE FUNCTION scraps() RETURNS bigint RETURN (SELECT 1 + count(*) FROM scrap);
-	CREATE DOMAIN pile AS scrap[] CHECK (VALUE IS NOT NULL); CREATE TYPE span AS RANGE (subtype = scrap);
-	CREATE OPERATOR @@@ (rightarg = scrap, function = id_of);
-	CREATE CAST (scrap AS int) WITH FUNCTION id_of;
-	CREATE VIEW counted AS SELECT scraps(); CREATE VIEW last AS TABLE counted;
-	CREATE VIEW spare AS TABLE counted; DROP VIEW spare;
-	CREATE RULE nothing AS ON INSERT TO last DO INSTEAD NOTHING;
-	ALTER VIEW last ALTER scraps SET DEFAULT 1; ALTER VIEW counted RENAME scraps TO n;
-	ALTER DOMAIN pile ADD CONSTRAINT small CHECK (cardinality(VALUE) < 9);
-	COMMENT ON CONSTRAINT small ON DOMAIN pile IS 'local'; COMMENT ON FUNCTION id_of IS 'local';
-	ALTER FUNCTION id_of OWNER TO owner; GRANT SELECT ON counted TO reader; SELECT n FROM counted};
-my $bound   = q{SELECT count(*) FROM pg_proc WHERE proname IN ('id_of', 'scraps')};
-my $session = $cluster->client($leader);
-my $logged  = $cluster->state($leader)->{last_index};
-is($session->value($bind), 1, 'objects in a permanent schema can depend on temporary ones');
-is($cluster->state($leader)->{last_index}, $logged, 'no statement about them enters the log');
-is(run('REVOKE ALL ON FUNCTION scraps FROM PUBLIC', 'CREATE VIEW further AS TABLE last'),
-	'', 'another session can use them');
-is($cluster->value($follower, "SELECT raft_repair('$leader') IS NOT NULL"),
-	't', 'a snapshot is possible meanwhile');
-is($cluster->value($follower, $bound), 0, 'and leaves them out');
-is($cluster->value($leader,   'SELECT bool_and(equal) FROM raft_verify()'),
-	't', 'so does raft_verify()');
-$session->value('DROP TABLE scrap CASCADE');
-compare('they go with what they depend on');
-$session->value($bind);
-$session->close;
-ok($cluster->wait_until('the drop', sub { $cluster->value($leader, $bound) == 0 }),
-	'or with the session');
-
 # the next leader continues, and calls a function that defines something
 same(
 	'a function for a new leader',
 	q{CREATE FUNCTION lead(boolean, bigint) RETURNS void LANGUAGE sql AS 'CREATE TABLE app.led (id int PRIMARY KEY)'}
 );
-$session = $cluster->client($leader);
-$session->value($bind);
 $cluster->node($follower)->append_conf('postgresql.conf', q{raft_pg.on_leader_change = 'app.lead'});
 $cluster->node($follower)->reload;
 $cluster->node($leader)->safe_psql('postgres', "SELECT raft_transfer_leadership('$follower')");
@@ -609,7 +520,7 @@ same(
 	'the next leader defines a table',
 	'CREATE TABLE last (id int PRIMARY KEY)',
 	'INSERT INTO last VALUES (1)');
-is($session->value($bound),   0, 'on a former leader they give way to replayed DDL');
 is(rows_of($former, 'cache'), 0, 'a former leader keeps no outdated unlogged rows');
+is($cluster->differences($leader), '', 'all catalogs and rows are equal');
 
 done_testing();

@@ -6,7 +6,6 @@ use warnings;
 
 use FindBin;
 use lib "$FindBin::RealBin/lib";
-use PostgreSQL::Test::Utils;
 use RaftCluster;
 use RaftDump;
 use Test::More;
@@ -244,25 +243,5 @@ ok($cluster->wait_applied($index), 'all nodes have applied everything');
 is(RaftDump::difference($cluster, $leader, $_, 'app'), '', "the same definitions and rows on $_")
   foreach @others;
 is($cluster->differences($leader), '', 'and the same checksums');
-
-# Command tags that the page of limits lists under a heading, and that this server has.
-my %fate =
-  map { split /\|/ } split /\n/,
-  $cluster->node($leader)->safe_psql('postgres',
-	q{SELECT tag, coalesce(fate, 'unknown') FROM raft.statement_fates()});
-my $limits = slurp_file("$FindBin::RealBin/../../doc/concepts/limits.md");
-
-sub listed
-{
-	my ($section) = $limits =~ /^## $_[0]\n(.*?)^## /ms;
-	return [ sort grep { $fate{$_} } $section =~ /`([A-Z ]+)`/g ];
-}
-
-sub with_fate { my ($wanted) = @_; return [ sort grep { $fate{$_} eq $wanted } keys %fate ] }
-
-cmp_ok(scalar @{ with_fate('replicated') }, '>', 140, 'the server lists its command tags');
-is_deeply(with_fate('unknown'),         [],                   'each has a fate');
-is_deeply(listed('Local by nature'),    with_fate('local'),   'the manual lists the local ones');
-is_deeply(listed('Refused statements'), with_fate('refused'), 'and the refused ones');
 
 done_testing();

@@ -1,5 +1,5 @@
-# Other nodes replay DDL in a superuser's session.  The user who issued it must not gain anything by
-# that, and it must mean the same.
+# DDL that depends on its session, on who is connected and on the settings, has the same result on
+# all nodes.  Its user gains nothing, although a superuser's process stores it on the followers.
 
 use strict;
 use warnings;
@@ -55,10 +55,7 @@ is($cluster->value($_, q{SELECT rolsuper FROM pg_roles WHERE rolname = 'bob'}),
   foreach @names;
 is(by_bob("$evil \$\$ BEGIN $escape RETURN true; END \$\$"),
 	'', 'a function that needs to change the role');
-like(
-	by_bob($_),
-	qr/cannot set parameter "role"/,
-	'it fails at once, not only on other nodes: ' . substr($_, 0, 15))
+is(by_bob($_), '', 'it can, as on one server: ' . substr($_, 0, 15))
   foreach q{CREATE FUNCTION h(a d[] DEFAULT '{1}') RETURNS int LANGUAGE sql AS 'SELECT 1'},
   q{CREATE TABLE u (id int PRIMARY KEY, a d[] DEFAULT '{1}')};
 
@@ -132,7 +129,7 @@ is( run("SET datestyle = 'SQL, DMY'",
 		"$function SET search_path FROM CURRENT SET datestyle FROM CURRENT SET work_mem = '1MB' AS 'SELECT 1'"
 	),
 	'',
-	'settings that are sent, and a value');
+	'several settings, and a value');
 same('settings');
 
 done_testing();

@@ -1,4 +1,4 @@
-# An error at any lock or allocation inside capture or a step, caught in a savepoint, loses nothing
+# An error at any lock or allocation inside capture or DDL, caught in a savepoint, loses nothing
 # of the transaction and adds nothing to it.
 
 use strict;
@@ -65,10 +65,10 @@ BEGIN
 			INSERT INTO item (note) VALUES ('to be deleted');
 			INSERT INTO item (note) VALUES ('before') RETURNING id INTO old;
 		END IF;
-		IF prelude = 'a step' THEN
+		IF prelude = 'DDL' THEN
 			COMMENT ON TABLE small IS 'kept';
 			INSERT INTO item (note) VALUES ('between');
-		ELSIF prelude = 'an undone step' THEN
+		ELSIF prelude = 'undone DDL' THEN
 			BEGIN
 				COMMENT ON TABLE small IS 'undone';
 				RAISE division_by_zero;
@@ -92,10 +92,9 @@ my @cases = (
 	[ 'nothing', 'INSERT INTO other SELECT FROM generate_series(1, 9)' ],
 	[ 'rows',    'UPDATE small SET id = id + 1' ],
 	[ 'rows',    'TRUNCATE part' ],
-	(map { [ $_, 'COMMENT ON TABLE item IS $$x$$' ] } 'rows', 'a step', 'an undone step'),
-	[ 'rows', 'DROP TRIGGER IF EXISTS nothing ON item' ],
+	(map { [ $_, 'COMMENT ON TABLE item IS $$x$$' ] } 'rows', 'DDL', 'undone DDL'),
 	[ 'rows', 'CREATE TABLE fresh ()' ]);
-push @cases, map { [ 'an undone step', $_ ] } 'ALTER TABLE small ADD x float DEFAULT random()',
+push @cases, map { [ 'undone DDL', $_ ] } 'ALTER TABLE small ADD x float DEFAULT random()',
   'CLUSTER small USING small_pkey',       'ALTER TABLE fresh RENAME TO stale', 'DROP TABLE stale',
   'CREATE TABLE copied AS TABLE small',   'DELETE FROM small', 'GRANT SELECT ON item TO PUBLIC',
   'ALTER TABLE item DISABLE TRIGGER ALL', 'ALTER TYPE mood RENAME VALUE $$fine$$ TO $$good$$',
@@ -128,7 +127,7 @@ foreach my $case (@cases)
 }
 
 my $holder = $cluster->client($leader);
-$holder->query('BEGIN; CREATE COLLATION app.excludes_all_ddl FROM "C"');
+$holder->query('BEGIN; CREATE TABLE app.late ()');
 sql(q{BEGIN; INSERT INTO item (note) VALUES ('timeout'); SET LOCAL lock_timeout = '10ms';
 	DO $$ BEGIN CREATE TABLE late (); RAISE 'no timeout'; EXCEPTION WHEN lock_not_available THEN END $$; COMMIT}
 );

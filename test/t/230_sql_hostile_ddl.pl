@@ -30,6 +30,7 @@ is( run('CREATE ROLE alice; CREATE ROLE nobody',
 		'CREATE TABLE t (id int PRIMARY KEY)',
 		'GRANT SELECT ON t TO PUBLIC',
 		'CREATE FUNCTION f() RETURNS int RETURN 1',
+		'CREATE TABLE u (id int)',
 		'CREATE TYPE e AS ENUM ()'),
 	'',
 	'alice has objects');
@@ -99,12 +100,6 @@ is(by_alice('CREATE TABLE audited (id int)', 'GRANT SELECT ON audited TO PUBLIC'
 	'', 'nor does it hide one');
 run('DROP SCHEMA audit CASCADE');
 
-my $idle = $cluster->client($leader);
-$idle->query('BEGIN; SET ROLE nobody; DROP TRIGGER IF EXISTS nothing ON app.t');
-is(by_alice(q{SET lock_timeout = '5s'}, 'CREATE TABLE u (id int)'),
-	'', 'DDL without effect does not block that of others');
-$idle->query('ROLLBACK');
-
 is( by_alice(
 		'INSERT INTO t VALUES (1)',
 		'DROP RULE IF EXISTS nothing ON t',
@@ -147,15 +142,29 @@ is( by_alice(
 		"CREATE FUNCTION strip() $function 'BEGIN DROP TRIGGER $capture ON app.t; RETURN 1; EXCEPTION WHEN OTHERS THEN RETURN 1; END'",
 		'CREATE MATERIALIZED VIEW m AS SELECT strip()'),
 	'',
-	'a function within replayed DDL tries to drop one');
+	'a function within other DDL tries to drop one');
 same('the capture triggers');
 
 # --- names that other nodes lack ---
 
-like(run('CREATE TEMP TABLE scratch (id int)', $_), qr/both permanent and temporary/, "refused: $_")
-  foreach 'CREATE SCHEMA s CREATE TABLE copy (LIKE scratch)',
-  'CREATE SCHEMA s GRANT SELECT ON scratch TO alice',
-  'ALTER EXTENSION plpgsql ADD TABLE scratch';
+RaftDefinitions::like_one_server(
+	$cluster, $leader,
+	'statements name temporary objects beside permanent ones',
+	'CREATE TEMP TABLE scratch (id int)',
+	'DROP SCHEMA alike',
+	'CREATE SCHEMA alike CREATE TABLE copy (LIKE scratch) GRANT SELECT ON scratch, copy TO alice');
+RaftDefinitions::like_one_server(
+	$cluster, $leader,
+	"a materialized view is made of a trigger's transition table",
+	'SET SESSION AUTHORIZATION alice; CREATE TABLE t (a int)',
+	q{CREATE FUNCTION f() RETURNS trigger LANGUAGE plpgsql
+		AS 'BEGIN CREATE MATERIALIZED VIEW m AS TABLE added; RETURN NULL; END'},
+	'CREATE TRIGGER g AFTER INSERT ON t REFERENCING NEW TABLE AS added EXECUTE FUNCTION f()',
+	'INSERT INTO t VALUES (1); CREATE TABLE copy AS TABLE m',
+	'ALTER MATERIALIZED VIEW m SET SCHEMA public');    # which pg_dump could not print
+$cluster->catch_up;
+is($cluster->value($follower, 'TABLE public.m'), 1, 'the follower has that view');
+run('DROP MATERIALIZED VIEW public.m');
 is( run('CREATE TEMP TABLE scratch (id int)',
 		'CREATE FUNCTION typed(int) RETURNS int RETURN 1',
 		'DROP FUNCTION typed(scratch.id%TYPE)',
@@ -171,12 +180,11 @@ is( run('CREATE TEMP TABLE scratch (id int)',
 	'',
 	'types are copied from temporary tables, even from a schema that the role cannot use');
 same('the copies');
-like(
-	by_alice(
+is( by_alice(
 		'CREATE TEMP TABLE hidden AS TABLE opened',
 		'CREATE FUNCTION copied(hidden.a%TYPE) RETURNS int RETURN 1'),
-	qr/permission denied for schema closed/,
-	'any other name that replay could not look up is refused');
+	'',
+	'so is the type of an argument');
 like(run($_), qr/schema of raft_pg are not replicated/, "refused: $_")
   foreach 'CREATE TABLE raft.mine (id int)', 'ALTER TABLE u SET SCHEMA raft';
 is( run('CLUSTER pg_description USING pg_description_o_c_o_index',
@@ -255,6 +263,7 @@ is( by_alice(
 	'',
 	'a setting names a temporary object');
 same('DDL from functions');
+is($cluster->differences($leader), '', 'all catalogs and rows are equal');
 is($cluster->value($follower, 'SELECT count(*) FROM raft.installed WHERE index > 1'),
 	0, 'no snapshot has covered up a difference');
 

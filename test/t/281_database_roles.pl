@@ -77,6 +77,9 @@ my $state = q{
 			AND (classid <> 'pg_database'::regclass OR objid = (SELECT oid FROM d))
 	UNION ALL SELECT concat_ws(' ', relname, relowner::regrole, relacl) FROM pg_class
 		WHERE relnamespace = 'public'::regnamespace AND relkind = 'r'
+	UNION ALL SELECT concat_ws(' ', oid, lomowner::regrole, lomacl) FROM pg_largeobject_metadata
+	UNION ALL SELECT concat_ws(' ', classid::regclass, objid, objsubid, refobjid::regrole, deptype)
+		FROM pg_shdepend WHERE refobjid IN (SELECT oid FROM r) AND dbid = (SELECT oid FROM d)
 	UNION ALL SELECT label FROM pg_shseclabel WHERE objoid IN (SELECT oid FROM r)
 	ORDER BY 1};
 my $digests = 'SELECT * FROM raft.role_digests()';
@@ -213,6 +216,33 @@ replicates(
 	'REASSIGN OWNED and DROP OWNED reach the database, and the roles can be dropped');
 is(sql($follower, q{SELECT count(*) FROM pg_roles WHERE rolname ~ '^r (one|two|undone|caught)'}),
 	0, 'no dropped or undone role is left');
+
+# The role that owns something at the end has the name of the one that did at the start.
+sql($leader, q{CREATE ROLE "r heir"; CREATE ROLE "r old" IN ROLE "r owners"});
+foreach my $part ('DROP OWNED BY "r old"', 'REASSIGN OWNED BY "r old" TO "r heir"; DROP OWNED BY "r old"')
+{
+	my $own = q{SET ROLE "r old"; CREATE TABLE owned (n int); SELECT lo_from_bytea(7, 'old');
+		SELECT lo_create(8); GRANT SELECT ON LARGE OBJECT 7 TO "r app"; RESET ROLE;
+		SELECT lo_create(9); GRANT SELECT ON LARGE OBJECT 9 TO "r old";
+		GRANT SELECT, UPDATE (r) ON t TO "r old"; CREATE POLICY old ON t TO "r old", "r app"};
+
+	sql($leader, $own);
+	replicates(
+		qq{$part; DROP ROLE "r old"; CREATE ROLE "r old" IN ROLE "r owners"; SET ROLE "r old";
+		  CREATE TABLE anew (); SELECT lo_from_bytea(6, 'new'); RESET ROLE; GRANT INSERT ON t TO "r old"},
+		"a role is dropped and created again in one transaction, after $part");
+	is($cluster->differences($leader), '', 'with the same catalogs and large objects');
+	replicates(
+		'DROP OWNED BY "r old", "r heir"; DROP POLICY old ON t; SELECT lo_unlink(9)',
+		'all of which can be dropped');
+}
+replicates(
+	q{GRANT SELECT ON t TO "r old"; GRANT UPDATE ON t TO "r heir"; ALTER ROLE "r old" RENAME TO "r x";
+	  ALTER ROLE "r heir" RENAME TO "r old"; ALTER ROLE "r x" RENAME TO "r heir"},
+	'roles that swap their names keep their privileges');
+replicates(
+	q{ALTER ROLE "r old" RENAME TO "r x"; DROP OWNED BY "r x", "r heir"; DROP ROLE "r x", "r heir"},
+	'a role is renamed and dropped with its privileges');
 
 sql($leader, qq{$local INSERT INTO pg_shseclabel
 	VALUES ('"r app"'::regrole, 'pg_authid'::regclass, 'provider', 'secret')});
@@ -354,8 +384,10 @@ set_passwords('*:*:member:second');
 
 sql($leader, 'CREATE ROLE "r gone" LOGIN; CREATE POLICY p ON t TO "r early"');
 catch_up();
-sql('d',     "$local DROP TABLE by_own");
-sql($leader, 'ALTER TABLE by_own ADD stops_d int');
+sql($leader, 'INSERT INTO by_own DEFAULT VALUES');
+catch_up();
+sql('d',     "$local DELETE FROM by_own");
+sql($leader, 'DELETE FROM by_own');    # stops d
 sql($leader, q{DROP ROLE "r gone"; ALTER ROLE "r early" RENAME TO "r late";
 	ALTER ROLE "r app" PASSWORD 'third'; ALTER DATABASE postgres RESET ALL;
 	ALTER ROLE ALL RESET ALL});

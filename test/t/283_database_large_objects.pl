@@ -184,18 +184,11 @@ same(
 same('what lo_compat_privileges allows does not stop a follower',
 	q{SET LOCAL lo_compat_privileges = on; SET LOCAL ROLE app; COMMENT ON LARGE OBJECT 2 IS 'c'});
 
-# The statement does not see the object, but would on replay.
-my ($creator, $dropper) = map { $cluster->client($leader) } 1 .. 2;
-run_on($creator, 'BEGIN', 'SET LOCAL ROLE "o""dd=,"', 'SELECT lo_create(20)');
+my $dropper = $cluster->client($leader);
 run_on($dropper, 'BEGIN', 'DROP OWNED BY "o""dd=,"');
-$creator->send_query('COMMIT');
-ok( $cluster->wait_until(
-		'the creator to wait',
-		sub { value(q{SELECT count(*) FROM pg_locks WHERE NOT granted}) }),
-	'a new object cannot overtake DROP OWNED');
+run('SET LOCAL ROLE "o""dd=,"; SELECT lo_create(20)');
 run_on($dropper, 'COMMIT');
-$creator->answer;
-same('and so remains on all nodes');
+same('an object that overtakes DROP OWNED remains on all nodes', 'SELECT lo_get(20)');
 
 foreach my $call ('lo_create(0)', q{lo_put(1, 0, 'x')}, 'lo_unlink(1)')
 {
@@ -257,27 +250,22 @@ is(value('SELECT array_agg(id ORDER BY id) FROM small'), '{51,60}', 'but only on
 
 # --- catalogs ---
 
-my $catalog = qr/^0A000 cannot replicate a direct change of system catalog/;
-my $delete  = q{SELECT unseen_write('pg_description', ctid, NULL, NULL) FROM pg_description
-	WHERE objoid = 3 AND classoid = 'pg_largeobject'::regclass};
-like(
-	run_on($client{$_}, q{UPDATE pg_class SET relpages = 1, relname = 'x' WHERE relname = 'small'}),
-	$catalog,
-	"UPDATE of a catalog is refused on node $_") foreach $leader, $follower;
-my $rename = q{UPDATE pg_class SET relname = 'x' WHERE relname = 'small'};
-like(run('BEGIN', $rename, 'CREATE TABLE t ()', 'COMMIT'), $catalog, 'in a block, at COMMIT');
+my $comment = q{SELECT obj_description('small'::regclass)};
+my $rename  = q{UPDATE pg_attribute SET attname = 'remark' WHERE attrelid = 'big'::regclass AND attnum = 2};
+like(run_on($client{$follower}, "BEGIN READ WRITE; $rename; COMMIT"),
+	qr/^25006/, 'a follower refuses UPDATE of a catalog');
+run_on($client{$follower}, 'ROLLBACK');
+same('the leader replicates it', $rename);
+is($client{$follower}->value('SELECT count(remark) > 0 FROM big'), 't', 'and caches notice it');
 same(
-	'so it can be rolled back',
-	'BEGIN', 'SAVEPOINT s', $rename,
-	'SELECT FROM x',
-	'ROLLBACK TO s', 'COMMIT');
-is(run(q{UPDATE pg_class SET reltuples = 1 WHERE relname = 'small'}),
-	'', 'except for the estimates of the planner');
-like(run($delete), $catalog, 'a write by C code is refused');
-like(run("DO \$\$BEGIN EXECUTE \$q\$$delete\$q\$; CREATE TABLE t (); END\$\$"),
-	$catalog, 'which later DDL does not cover');
-like(run('CREATE SCHEMA c', q{SELECT pg_import_system_collations('c')}),
-	qr/^0A000/, 'and the import of collations');
+	'and so a write of a catalog by C code',
+	q{COMMENT ON TABLE small IS 'gone'},
+	q{SELECT unseen_write('pg_description', ctid, NULL, NULL) FROM pg_description
+		WHERE objoid = 'small'::regclass AND classoid = 'pg_class'::regclass});
+is($client{$follower}->value($comment), undef, 'which has removed a comment');
+same('and the import of collations', 'CREATE SCHEMA c', q{SELECT pg_import_system_collations('c')});
+is($cluster->differences($leader), '', 'the catalogs are equal');
+same('these collations can be dropped', 'DROP SCHEMA c CASCADE');
 same(
 	'what is local by nature is possible',
 	q{SELECT pg_replication_origin_create('origin')},
@@ -296,12 +284,11 @@ is( run_on(
 		$client{$follower},
 		'BEGIN',
 		'SET LOCAL raft_pg.local_writes = on',
-		$delete,
 		q{SELECT lo_unlink(1), lo_from_bytea(30, 'own'), lo_put(2, 0, 'own')},
 		'SET LOCAL raft_pg.local_writes = off',
 		'COMMIT'),
 	'',
-	'raft_pg.local_writes allows all of it, even on a follower');
+	'raft_pg.local_writes allows writes of large objects, even on a follower');
 isnt(state_of($follower), state_of($leader), 'for that node alone');
 value('GRANT SELECT ON LARGE OBJECT 3 TO "o""dd=,"');
 $client{$follower}->value('SELECT raft_repair()');
@@ -313,7 +300,6 @@ same(
 	'SET LOCAL raft_pg.local_writes = on', 'COMMIT');
 
 run('BEGIN',
-	'SET LOCAL raft_pg.local_writes = on',
 	q{DELETE FROM pg_trigger WHERE tgrelid = 'doc'::regclass AND tgisinternal},
 	q{UPDATE pg_class SET relpages = relpages WHERE oid = 'doc'::regclass},
 	'COMMIT');

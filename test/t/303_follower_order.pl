@@ -1,5 +1,5 @@
-# Other nodes get changes in their true order, the rows of materialized views, and statements with
-# the meaning that they had on the leader.
+# Other nodes get the net effect of a transaction, however it has mixed rows and DDL, and the rows
+# of materialized views.  Definitions mean what they did in the leader's session.
 
 use strict;
 use warnings;
@@ -145,6 +145,75 @@ holds(
 		'SAVEPOINT s; INSERT INTO eager VALUES (3, 0); ROLLBACK TO s; RESET my.meddle; COMMIT' ],
 	rows('eager'),
 	'(0,2) (1,2) (2,1)');
+
+# --- how old rows are identified, and what is left of rewrites ---
+
+# Each case has a new table, a transaction, and the rows that are left.
+my $keyless = 'CREATE TABLE k (id int, n int); INSERT INTO k VALUES (1, 1), (1, 2), (NULL, 3), (NULL, 4)';
+my $keyed   = 'CREATE TABLE k (id int PRIMARY KEY, n int); INSERT INTO k VALUES (1, 1), (2, 1), (3, 3)';
+my $unique  = "$keyless; DELETE FROM k WHERE n = 1; CREATE UNIQUE INDEX k_id ON k (id)";
+foreach (
+	[   'a key is created after its duplicates are deleted', $keyless,
+		'DELETE FROM k WHERE n IN (2, 3, 4); ALTER TABLE k ADD PRIMARY KEY (id)', '(1,1)' ],
+	[   '... or updated', $keyless,
+		'UPDATE k SET id = n WHERE n > 1; ALTER TABLE k ADD PRIMARY KEY (id); UPDATE k SET n = 0 WHERE id = 2',
+		'(1,1) (2,0) (3,3) (4,4)' ],
+	[   'a unique column becomes NOT NULL', $unique,
+		'UPDATE k SET id = 7 WHERE n = 4; DELETE FROM k WHERE n = 3; ALTER TABLE k ALTER id SET NOT NULL',
+		'(1,2) (7,4)' ],
+	[   '... and the replica identity', $unique,
+		'DELETE FROM k WHERE n = 4; UPDATE k SET id = 7 WHERE n = 3;
+		 ALTER TABLE k ALTER id SET NOT NULL, REPLICA IDENTITY USING INDEX k_id', '(1,2) (7,3)' ],
+	[   'a key is dropped', $keyed,
+		'UPDATE k SET n = 5 WHERE id = 2; ALTER TABLE k DROP CONSTRAINT k_pkey; UPDATE k SET id = 1 WHERE id = 3',
+		'(1,1) (1,3) (2,5)' ],
+	[   'its column is dropped', $keyed,
+		'DELETE FROM k WHERE id = 2; UPDATE k SET n = 4 WHERE id = 3; ALTER TABLE k DROP id', '(1) (4)' ],
+	[   'it moves to another column', $keyed,
+		'DELETE FROM k WHERE id = 2; ALTER TABLE k DROP CONSTRAINT k_pkey, ADD PRIMARY KEY (n)',
+		'(1,1) (3,3)' ],
+	[   '... with the name of the old one', $keyed,
+		'DELETE FROM k WHERE id = 1; ALTER TABLE k DROP id, ADD id int; UPDATE k SET id = n + 1;
+		 ALTER TABLE k ADD PRIMARY KEY (id)', '(1,2) (3,4)' ],
+	[   'its index is built anew', $keyed,
+		'UPDATE k SET id = 9 WHERE id = 1; REINDEX TABLE k; DELETE FROM k WHERE id = 2', '(3,3) (9,1)' ],
+	[   'it gets another type without a rewrite',
+		q{CREATE TABLE k (id varchar(3) PRIMARY KEY); INSERT INTO k VALUES ('a'), ('b')},
+		q{DELETE FROM k WHERE id = 'a'; ALTER TABLE k ALTER id TYPE text; UPDATE k SET id = 'long'},
+		'(long)' ],
+	[   'rows without a key are changed before they get a column', $keyless,
+		'DELETE FROM k WHERE n > 2; UPDATE k SET n = 5 WHERE n = 2; ALTER TABLE k ADD d int DEFAULT 7',
+		'(1,1,7) (1,5,7)' ],
+	[   'two columns swap their names', $keyed,
+		'UPDATE k SET n = 0 WHERE id = 1; ALTER TABLE k RENAME id TO x; ALTER TABLE k RENAME n TO id;
+		 ALTER TABLE k RENAME x TO n; DELETE FROM k WHERE id = 3', '(1,0) (2,1)' ],
+	[   'two tables do', "$keyed; CREATE TABLE k2 (LIKE k INCLUDING ALL); INSERT INTO k2 VALUES (8, 8)",
+		'DELETE FROM k; UPDATE k2 SET n = 9; ALTER TABLE k RENAME TO k3; ALTER TABLE k2 RENAME TO k;
+		 ALTER TABLE k3 RENAME TO k2; INSERT INTO k VALUES (1, 1)', '(1,1) (8,9)' ],
+	[   'a table takes the name of one that was written and dropped', $keyed,
+		"UPDATE k SET n = 0; DROP TABLE k; $keyless; DELETE FROM k WHERE n > 1", '(1,1)' ],
+	[   'a rewrite is undone', $keyed,
+		'BEGIN; DELETE FROM k WHERE id = 1; SAVEPOINT s; ALTER TABLE k ALTER n TYPE text; DELETE FROM k;
+		 ROLLBACK TO s; UPDATE k SET n = 4 WHERE id = 2; COMMIT', '(2,4) (3,3)' ],
+	[   'the second of two is', $keyed,
+		'BEGIN; ALTER TABLE k ALTER n TYPE bigint USING n * 2; SAVEPOINT s; TRUNCATE k;
+		 ALTER TABLE k ALTER n TYPE text; ROLLBACK TO s; DELETE FROM k WHERE id = 2; COMMIT', '(1,2) (3,6)' ],
+	[   'a rewrite leaves the definition as it was', $keyed,
+		'ALTER TABLE k ALTER n TYPE int USING n + 1', '(1,2) (2,2) (3,4)' ],
+	[   'CLUSTER comes between changes, and after a rewrite', $keyed,
+		'DELETE FROM k WHERE id = 1; CLUSTER k USING k_pkey; ALTER TABLE k ALTER n TYPE int USING -n;
+		 CLUSTER k; DELETE FROM k WHERE id = 2', '(3,-3)' ],
+	[   'CLUSTER alone does, and is undone once', $keyed,
+		'BEGIN; DELETE FROM k WHERE id = 1; SAVEPOINT s; CLUSTER k USING k_pkey; ROLLBACK TO s;
+		 UPDATE k SET n = 5 WHERE id = 2; CLUSTER k USING k_pkey; DELETE FROM k WHERE id = 3; COMMIT', '(2,5)' ],
+	[   'a dropped table comes back', $keyed,
+		"BEGIN; DELETE FROM k WHERE id = 1; SAVEPOINT s; DROP TABLE k; $keyless; ROLLBACK TO s; COMMIT",
+		'(2,1) (3,3)' ])
+{
+	my ($what, $table, $statements, $rows) = @$_;
+
+	holds($what, [ "DROP TABLE IF EXISTS k; $table", $statements ], rows('k'), $rows);
+}
 
 # --- materialized views ---
 
@@ -303,69 +372,9 @@ holds(
 	'a function that a statement does not name is renamed before that commits', 'COMMIT',
 	q{SELECT tgenabled FROM pg_trigger WHERE tgname = 't'},                     'D');
 
-run('CREATE SCHEMA near; CREATE TABLE shadowed AS SELECT 1 AS n; SET search_path = near, public');
-$other->value('BEGIN; CREATE TABLE near.shadowed AS SELECT 2 AS n');
-$session->send_query('CREATE MATERIALIZED VIEW public.waiting AS TABLE shadowed');
-$cluster->wait_until('the view to wait',
-	sub { $other->value('SELECT count(*) FROM pg_locks WHERE NOT granted') });
-$other->value('COMMIT');
-$session->answer;
-holds(
-	'a view that has waited for a new table refers to the same one on all nodes',
-	'RESET search_path',
-	q{SELECT pg_get_viewdef('waiting') ~ 'near'}, 't');
-
 is(RaftDump::difference($cluster, $leader, $follower, 'public'), '', 'the dumps are equal');
 is($cluster->differences($leader),                               '', 'and so are the checksums');
 is($observer->value('SELECT count(*) FROM raft.installed WHERE index > 1'),
 	0, 'no snapshot has covered up a difference');
-
-# --- a node that defines something else ---
-
-run('CREATE SCHEMA first; CREATE TABLE drift (n int); CREATE DOMAIN d AS int',
-	'CREATE FUNCTION f() RETURNS int IMMUTABLE RETURN 1');
-catch_up();
-
-sub by_hand
-{
-	return $observer->value("BEGIN READ WRITE; SET raft_pg.local_writes = on; $_[0]; COMMIT");
-}
-
-by_hand('CREATE INDEX ON drift (n) WHERE n > 0; ALTER TABLE drift ADD CHECK (n > 0)');
-holds(
-	'it does not matter what PostgreSQL calls an index or a constraint',
-	'CREATE INDEX ON drift (n); ALTER TABLE drift ADD CHECK (n < 9); INSERT INTO drift VALUES (1)',
-	rows('drift'),
-	'(1)');
-foreach (
-	[ 'a column', 'DOMAIN first.d AS int', 'ALTER TABLE drift ADD m d' ],
-	[   'a query or rule',
-		'TABLE first.drift (n int)',
-		'CREATE VIEW public.v AS SELECT n FROM drift' ],
-	[   'a default',
-		'FUNCTION first.f() RETURNS int RETURN 2',
-		'ALTER TABLE drift ALTER n SET DEFAULT f()' ])
-{
-	my ($part, $stray, $statement) = @$_;
-
-	by_hand("CREATE $stray");
-	run("SET search_path = first, public; $statement; RESET search_path");
-	ok( $cluster->wait_until(
-			'the difference',
-			sub {
-				($observer->value('SELECT apply_error FROM pg_stat_raft') // '') =~
-				  /is not defined as/;
-			}),
-		"a node stops at the entry if it makes $part in another way");
-	by_hand('DROP ' . $stray =~ s/ (AS|RETURNS|\().*//r);
-	catch_up();
-}
-
-run('CREATE FUNCTION as_alice() RETURNS name SET role = alice RETURN current_user');
-catch_up();
-by_hand('DROP FUNCTION as_alice');
-$observer->value('SELECT raft_repair()');
-is($cluster->value($follower, 'SELECT as_alice()'),
-	'alice', 'a snapshot has a function that sets the role');
 
 done_testing();

@@ -1,6 +1,6 @@
-# DDL waits only for transactions that could change its meaning.  One session executes a statement,
-# a second one executes and commits another, and then the first commits: the follower replays them
-# in the opposite order, unless the second has waited.  The long form tries all pairs.
+# Concurrent DDL waits and deadlocks only where it does on one server.  Each schedule runs on the
+# leader and on a plain server, and must go the same way on both.  The follower gets the
+# transactions in the order of their commits.  The long form tries all pairs of statements.
 
 use strict;
 use warnings;
@@ -8,56 +8,89 @@ use warnings;
 use FindBin;
 use lib "$FindBin::RealBin/lib";
 use RaftCluster;
-use RaftDump;
 use Test::More;
 
 my $cluster = RaftCluster->new(
 	nodes    => [qw(a b)],
-	settings => { 'raft_pg.election_timeout' => '5s', fsync => 'off', deadlock_timeout => '100ms' }
-);
+	spares   => ['plain'],
+	settings => { 'raft_pg.election_timeout' => '5s', fsync => 'off', autovacuum => 'off' });
 my $leader = $cluster->start;
 my ($follower) = $cluster->others($leader);
-my ($first, $second, $observer) = map { $cluster->client($leader) } 1 .. 3;
-my $pid  = $second->value('SELECT pg_backend_pid()');
-my $pair = 0;
 
-# Each pair has its own schemas, "early" and "late" in the statements, and its own role, "clerk".
-sub localized { return $_[0] =~ s/\b(early|late|clerk)(?![a-z])/$1$pair/gr; }
+$cluster->node('plain')->append_conf('postgresql.conf', q{shared_preload_libraries = ''});
+$cluster->node('plain')->start;
 
-sub prepare_pair
+my %sessions = map { my $name = $_; $name => [ map { $cluster->client($name) } 0 .. 3 ] } $leader, 'plain';
+my $observer = $sessions{$leader}[0];
+my $round    = 0;
+
+# Each schedule has its own schemas, "early" and "late" in the statements, and its own role, "clerk".
+sub localized { return $_[0] =~ s/\b(early|late|clerk)(?![a-z])/$1$round/gr; }
+
+my $objects = q{CREATE SCHEMA early; CREATE SCHEMA late; CREATE ROLE clerk;
+	GRANT ALL ON SCHEMA early, late TO clerk; SET search_path = late;
+	CREATE TYPE mood AS ENUM ('sad'); CREATE DOMAIN feeling AS mood;
+	CREATE FUNCTION twice(bigint) RETURNS bigint IMMUTABLE RETURN $1 * 2;
+	CREATE TABLE item (n int); CREATE TABLE shelf (n int);
+	CREATE INDEX item_n_idx ON shelf (n); CREATE TABLE item_n (m int)};
+
+# Plays a schedule on one server.  A step is the number of a session, and its statements; session 0
+# prepares.  The next step begins when each session has answered or waits for another.  Returns who
+# waits after each step, and the SQLSTATE of each failure.
+sub play
 {
-	$pair++;
-	$first->value(
-		localized(
-			q{CREATE SCHEMA early; CREATE SCHEMA late; CREATE ROLE clerk;
-			GRANT ALL ON SCHEMA early, late TO clerk; SET search_path = late;
-			CREATE TYPE mood AS ENUM ('sad'); CREATE DOMAIN feeling AS mood;
-			CREATE FUNCTION twice(bigint) RETURNS bigint IMMUTABLE RETURN $1 * 2;
-			CREATE TABLE item (n int); CREATE TABLE shelf (n int);
-			CREATE INDEX item_n_idx ON shelf (n); CREATE TABLE item_n (m int)}));
-	$_->value(localized('SET client_min_messages = error; SET search_path = early, late'))
-	  foreach $first, $second;
-	return;
+	my ($name, @steps) = @_;
+	my $sessions = $sessions{$name};
+	my @pids     = map { $_->value('SELECT pg_backend_pid()') } @$sessions;
+	my (%busy, @story);
+
+	$sessions->[0]->value(localized($objects));
+	$_->value(localized('SET search_path = early, late')) foreach @$sessions;
+	while (my ($number, $sql) = splice @steps, 0, 2)
+	{
+		my @errors;
+
+		die "session $number is still waiting at: $sql" if $busy{$number}++;
+		$sessions->[$number]->send_query(localized($sql));
+		$cluster->wait_until(
+			"the sessions after: $sql",
+			sub {
+				foreach (grep { $sessions->[$_]->is_answered } keys %busy)
+				{
+					push @errors, $sessions->[$_]->answer->{error}{C} // ();
+					delete $busy{$_};
+				}
+
+				# a session that another busy one holds up may be about to go on
+				my $busy = join ',', map { $pids[$_] } keys %busy;
+				return !%busy || !$busy{0} && $sessions->[0]->value(
+					"SELECT bool_and(pg_blocking_pids(p) <> '{}') AND NOT bool_and(pg_blocking_pids(p) <@ '{$busy}')
+						FROM unnest('{$busy}'::int[]) p") eq 't';
+			}) or BAIL_OUT('a session hangs');
+		push @story, (sort @errors), map { "$_ waits" } sort keys %busy;
+	}
+	return join ', ', @story;
 }
 
-# Returns whether the second has waited, and the SQLSTATE of each failure.
-sub interleave
+# Returns the story of the plain server.
+sub alike
+{
+	my ($what, @steps) = @_;
+	local $Test::Builder::Level = $Test::Builder::Level + 1;
+
+	$round++;
+	my $story = play('plain', @steps);
+	is(play($leader, @steps), $story, "$what (" . ($story || 'nobody waits') . ')');
+	return $story;
+}
+
+# The second statement is executed and committed while the transaction of the first is open.
+sub pair
 {
 	my ($one, $other, $before) = @_;
-	my $waits;
 
-	prepare_pair();
-	$second->value(localized($before)) if defined $before;
-	$first->value(localized("BEGIN; $one"));
-	$second->send_query(localized($other));
-	$cluster->wait_until(
-		'the second statement to end or to wait',
-		sub {
-			$second->is_answered
-			  || ($waits = $observer->value("SELECT cardinality(pg_blocking_pids($pid))"));
-		});
-	my @results = ($first->query('COMMIT'), $second->answer);
-	return join ' ', $waits ? 'waits' : 'passes', map { $_->{error}{C} // () } @results;
+	return alike("$other, beside $one" =~ s/\s+/ /gr,
+		0 => $before // 'SELECT', 1 => "BEGIN; $one", 2 => $other, 1 => 'COMMIT');
 }
 
 sub compare
@@ -65,177 +98,131 @@ sub compare
 	my ($what) = @_;
 
 	$cluster->catch_up or BAIL_OUT($cluster->value($follower, 'SELECT error FROM raft_state()'));
-	is(RaftDump::difference($cluster, $leader, $follower, 'early*', 'late*'), '', $what);
+	is($cluster->differences($leader), '', $what);
 	is($cluster->value($follower, 'SELECT apply_retries FROM pg_stat_raft'),
 		0, 'and its applier has met no error');
 	return;
 }
 
-# --- unrelated statements ---
+# --- pairs ---
 
-my $migration = q{CREATE TABLE orders (id serial PRIMARY KEY, total bigint CHECK (total > 0));
-	CREATE INDEX ON orders (total); ALTER TABLE item_n ADD note text DEFAULT 'none';
-	CREATE FUNCTION tax(bigint) RETURNS bigint RETURN $1 / 5; GRANT SELECT ON orders TO clerk};
-my $unrelated = q{CREATE TABLE users (id serial PRIMARY KEY, total bigint CHECK (total > 0));
-	CREATE TABLE late.orders (id int PRIMARY KEY); ALTER TABLE users ADD note text UNIQUE;
-	CREATE VIEW rich AS SELECT twice(total) FROM users; COMMENT ON COLUMN users.id IS 'key';
-	CREATE TYPE color AS ENUM ('red'); ALTER TYPE mood ADD VALUE 'glad'; CREATE SCHEMA extra;
-	GRANT SELECT ON users TO clerk; ALTER TABLE users RENAME TO people; DROP TABLE people CASCADE;
-	CREATE OR REPLACE FUNCTION twice(bigint) RETURNS bigint RETURN $1 + $1; DROP SCHEMA extra;
-	CREATE AGGREGATE added(int) (sfunc = int4pl, stype = int); DROP AGGREGATE added(int);
-	CREATE TABLE tag (n int NOT NULL); CREATE UNIQUE INDEX tag_n ON tag (n);
-	ALTER TABLE tag ADD PRIMARY KEY USING INDEX tag_n; ALTER TABLE tag CLUSTER ON tag_n;
-	CREATE ROLE visitor; ALTER ROLE clerk PASSWORD 'secret'};
-is(interleave($migration =~ s/\borders\b/early.orders/gr, $unrelated),
-	'passes', 'unrelated DDL does not wait for a transaction with DDL');
-is(interleave('DROP TABLE IF EXISTS missing', 'CREATE TABLE missing ()'),
-	'passes', 'nor for a statement without effect');
-is(interleave('CREATE TABLE other ()', 'CREATE INDEX CONCURRENTLY ON item (n)'),
-	'passes', 'nor does CREATE INDEX CONCURRENTLY');
-is( interleave(
-		'CREATE TABLE other ()',
-		q{CREATE ROLE clerk_a; CREATE ROLE clerk_b; CREATE TABLE t (); GRANT clerk TO clerk_a;
-		  ALTER ROLE clerk_a CREATEDB; DROP ROLE clerk_b}),
-	'passes',
-	'nor what concerns only the roles that its transaction has created');
+is(pair('DROP TABLE item', 'DROP TABLE IF EXISTS item'), '2 waits', 'a wait is noticed');
+is(pair(('CREATE TABLE IF NOT EXISTS t ()') x 2), '2 waits, 23505', 'and so is an error');
 
-# Both wait for the first session, so each would hold the lock of all DDL when it needs it alone.
-sub collide
-{
-	my ($before, $statement) = @_;
-	my @sessions = ($second, $cluster->client($leader));
+my @pairs = (
+	[ 'CREATE VIEW v AS TABLE item',      'CREATE TABLE item (z text)' ],
+	[ 'CREATE VIEW v AS SELECT twice(1)', q{CREATE FUNCTION twice(int) RETURNS text RETURN 'two'} ],
+	[ 'CREATE VIEW v AS SELECT twice(1)', 'ALTER FUNCTION twice RENAME TO doubled' ],
+	[ 'CREATE INDEX ON item (n)',         'DROP INDEX item_n_idx' ],
+	[ 'DROP INDEX item_n_idx',            'CREATE INDEX ON item (n)' ],
+	[ 'CREATE INDEX one ON item (n)',     'CREATE INDEX other ON item (n)' ],
+	[ 'CREATE TABLE other ()',            'CREATE INDEX CONCURRENTLY ON item (n)' ],
+	[ 'ALTER TABLE item ADD n_m int CHECK (n_m > 0)', 'ALTER TABLE item_n ADD CHECK (m > 0)' ],
+	[ 'CREATE TABLE copy (LIKE shelf INCLUDING ALL)', q{COMMENT ON INDEX item_n_idx IS 'new'} ],
+	[ 'GRANT ALL ON ALL TABLES IN SCHEMA early, late TO clerk',         'CREATE TABLE t ()' ],
+	[ 'ALTER DEFAULT PRIVILEGES IN SCHEMA early GRANT ALL ON TABLES TO clerk', 'CREATE TABLE t ()' ],
+	[ 'GRANT SELECT ON item TO clerk',                      'GRANT UPDATE ON item TO clerk' ],
+	[ 'GRANT SELECT ON item TO clerk',                      'INSERT INTO item VALUES (1)' ],
+	[ 'SET LOCAL ROLE clerk; CREATE TABLE t (m late.mood)', 'REVOKE ALL ON TYPE mood FROM PUBLIC' ],
+	[ 'SET LOCAL ROLE clerk; CREATE TABLE t ()', 'REVOKE ALL ON SCHEMA early FROM clerk' ],
+	[ q{CREATE TABLE t (f feeling DEFAULT 'sad')}, q{ALTER TYPE mood RENAME VALUE 'sad' TO 'blue'} ],
+	[   q{CREATE TABLE t AS SELECT 'sad'::mood}, q{ALTER TYPE mood RENAME VALUE 'sad' TO 'blue'} ],
+	[ 'INSERT INTO item VALUES (1)',      'ALTER SCHEMA late RENAME TO late_moved' ],
+	[ 'ALTER TABLE item ADD x int',       'ALTER SCHEMA late RENAME TO late_moved' ],
+	[ 'CREATE COLLATION c FROM "C"',      'CREATE CAST (mood AS int) WITH INOUT' ],
+	[ 'CREATE TABLE t ()',                'CREATE EXTENSION IF NOT EXISTS lo' ],
 
-	prepare_pair();
-	$first->value(localized($before =~ s/#/$_/gr)) foreach 0, 1;
-	$first->value('BEGIN; CREATE COLLATION blocker FROM "C"');
-	$sessions[$_]->send_query(localized($statement =~ s/#/$_/gr)) foreach 0, 1;
-	$cluster->wait_until('both to wait',
-		sub { $observer->value('SELECT count(*) FROM pg_locks WHERE NOT granted') == 2 });
-	$first->value('ROLLBACK');
-	return join ' ', map { $_->answer->{error}{C} // () } @sessions;
-}
+	# roles
+	[ 'GRANT ALL ON item TO clerk', 'ALTER ROLE clerk RENAME TO clerk_former' ],
+	[ 'ALTER ROLE clerk RENAME TO clerk_former', 'ALTER TABLE item OWNER TO clerk' ],
+	[ 'CREATE TABLE t ()',          'ALTER ROLE clerk LOGIN; ALTER ROLE clerk SUPERUSER' ],
+	[ 'CREATE TABLE t ()',          'CREATE ROLE clerk_a IN ROLE pg_monitor ROLE clerk' ],
+	[ 'CREATE ROLE clerk_a',        'CREATE ROLE clerk_b; CREATE TABLE t ()' ],
+	[ 'CREATE ROLE clerk_a',        'CREATE ROLE clerk_a' ],
+	[ 'GRANT pg_monitor TO clerk',  'ALTER ROLE clerk CREATEDB' ],
+	[ 'ALTER ROLE clerk CREATEDB',  'ALTER ROLE clerk SET jit = off' ],
+	[ 'ALTER ROLE clerk SET jit = off', 'GRANT pg_monitor TO clerk' ],
+	[ 'CREATE ROLE clerk_a IN ROLE clerk', 'ALTER ROLE clerk RENAME TO clerk_former' ],
+	[ 'DROP OWNED BY clerk',        'CREATE TABLE t (); ALTER TABLE t OWNER TO clerk' ],
+	[ 'DROP OWNED BY clerk; DROP ROLE clerk', 'GRANT ALL ON item TO clerk' ]);
 
-is(collide('CREATE TYPE span# AS RANGE (subtype = int)', 'DROP TYPE early.span#'),
-	'', 'two statements that drop a cast with its type do not deadlock');
-is( collide(
-		'CREATE SCHEMA early_#; CREATE COLLATION early_#.c FROM "C"', 'DROP SCHEMA early_# CASCADE'),
-	'',
-	'nor two that drop a collation with its schema');
-is(collide('CREATE SCHEMA early_#', 'REVOKE ALL ON ALL FUNCTIONS IN SCHEMA early_# FROM PUBLIC'),
-	'', 'nor two that revoke the privileges on all functions');
-
-# --- related ones ---
-
-is(interleave('DROP TABLE item', 'DROP TABLE IF EXISTS item'),
-	'waits', 'a statement goes on if its table is dropped while it waits');
-my @related = (
-	[   'DDL waits for a table that hides another',
-		'CREATE VIEW v AS TABLE item',
-		'CREATE TABLE item (z text)' ],
-	[   'DDL waits for a name in a string',
-		q{CREATE VIEW v AS SELECT 'item'::regclass},
-		'CREATE TABLE item ()' ],
-	[   'DDL waits for a name with escapes',
-		'CREATE VIEW v AS TABLE U&"\\0069tem"',
-		'CREATE TABLE item ()' ],
-	[   'DDL waits for a better function',
-		'CREATE VIEW v AS SELECT twice(1)',
-		q{CREATE FUNCTION twice(int) RETURNS text RETURN 'two'} ],
-	[   'DDL waits for a renamed function',
-		'CREATE VIEW v AS SELECT twice(1)',
-		'ALTER FUNCTION twice RENAME TO doubled' ],
-	[   'DDL waits for a name that is free again',
-		'CREATE INDEX ON item (n)',
-		'DROP INDEX item_n_idx' ],
-	[ '... the other way around', 'DROP INDEX item_n_idx', 'CREATE INDEX ON item (n)' ],
-	[   'DDL waits for one name for two constraints',
-		'ALTER TABLE item ADD n_m int CHECK (n_m > 0)',
-		'ALTER TABLE item_n ADD CHECK (m > 0)' ],
-	[   'DDL waits for a copied comment',
-		'CREATE TABLE copy (LIKE shelf INCLUDING ALL)',
-		q{COMMENT ON INDEX item_n_idx IS 'new'} ],
-	[   'DDL waits for a table that was missing',
-		'DROP TABLE IF EXISTS item, other',
-		'CREATE TABLE other ()' ],
-	[   'DDL waits for all tables',
-		'GRANT ALL ON ALL TABLES IN SCHEMA early, late TO clerk',
-		'CREATE TABLE t ()' ],
-	[   'DDL waits for a revoked privilege',
-		'SET LOCAL ROLE clerk; CREATE TABLE t (m late.mood)',
-		'REVOKE ALL ON TYPE mood FROM PUBLIC' ],
-	[   '... on a schema',
-		'SET LOCAL ROLE clerk; CREATE TABLE t ()',
-		'REVOKE ALL ON SCHEMA early FROM clerk' ],
-	[   'DDL waits for a renamed role',
-		'GRANT ALL ON item TO clerk',
-		'ALTER ROLE clerk RENAME TO "former clerk"' ],
-	[   'DDL waits for a renamed label',
-		q{CREATE TABLE t (f feeling DEFAULT 'sad')},
-		q{ALTER TYPE mood RENAME VALUE 'sad' TO 'blue'} ],
-	[   'DDL waits for a renamed schema',
-		'INSERT INTO item VALUES (1)',
-		'ALTER SCHEMA late RENAME TO late_moved' ]);
-
-is(interleave(@$_[ 1, 2 ]), 'waits', $_->[0]) foreach @related;
+pair(@$_) foreach @pairs;
 
 # The first statement does not name what the second changes.
-my @indirect = (
-	[   'DDL waits for the privileges on the type of a copied column',
-		'CREATE TABLE t (m mood); GRANT SELECT ON t TO clerk',
-		'SET LOCAL ROLE clerk; CREATE TABLE copy (LIKE t)',
-		'REVOKE ALL ON TYPE mood FROM PUBLIC' ],
-	[   '... and on the function of a copied trigger',
-		q{CREATE TABLE t (n int) PARTITION BY LIST (n); ALTER TABLE t OWNER TO clerk;
-		  CREATE FUNCTION f() RETURNS trigger LANGUAGE plpgsql AS 'BEGIN RETURN new; END';
-		  CREATE TRIGGER audit BEFORE INSERT ON t FOR EACH ROW EXECUTE FUNCTION f()},
-		'SET LOCAL ROLE clerk; CREATE TABLE part PARTITION OF t DEFAULT',
-		'REVOKE ALL ON FUNCTION f FROM PUBLIC' ],
-	[   'DDL waits for a function that an SQL function calls',
-		q{CREATE FUNCTION f(int) RETURNS bigint IMMUTABLE LANGUAGE sql AS 'SELECT late.twice($1)'},
-		'CREATE INDEX ON item (f(n))',
-		'ALTER FUNCTION twice RENAME TO doubled' ]);
+pair('CREATE INDEX ON item (f(n))', 'ALTER FUNCTION twice RENAME TO doubled',
+	q{CREATE FUNCTION f(int) RETURNS int IMMUTABLE LANGUAGE sql AS 'SELECT $1'});
+pair('ALTER TABLE shelf ADD m int', 'CREATE VIEW v AS SELECT * FROM f()',
+	q{CREATE FUNCTION f() RETURNS shelf LANGUAGE sql AS 'SELECT NULL::shelf'});
+pair('DROP SCHEMA early CASCADE', 'ALTER TABLE item ADD price int',
+	q{CREATE FUNCTION item_stats(item) RETURNS int LANGUAGE sql AS 'SELECT 1'});
+pair('CREATE TABLE t (f feeling)', 'DROP TYPE mood CASCADE');
 
-is(interleave(@$_[ 2, 3, 1 ]), 'waits', $_->[0]) foreach @indirect;
+# --- longer schedules ---
 
-is(interleave('CREATE TABLE t ()', $_), 'waits', "DDL holds up $_")
-  foreach 'ALTER ROLE clerk LOGIN; ALTER ROLE clerk SUPERUSER',
-  'CREATE ROLE clerk_a IN ROLE pg_monitor ROLE clerk',
-  'CREATE ROLE clerk_a; ALTER GROUP clerk_a ADD USER clerk';
-is( interleave(
-		'CREATE TABLE copy (LIKE shelf INCLUDING ALL)',
-		'ALTER TABLE shelf ADD UNIQUE USING INDEX shelf_n',
-		'CREATE UNIQUE INDEX shelf_n ON shelf (n)'),
-	'waits',
-	'DDL waits for an index that becomes a constraint');
-is( interleave(
-		'ALTER TABLE shelf ADD m int',
-		'CREATE VIEW v AS SELECT * FROM f()',
-		q{CREATE FUNCTION f() RETURNS shelf LANGUAGE sql AS 'TABLE shelf'; SELECT * FROM f()}),
-	'waits',
-	'DDL waits for the columns of the row type that a function returns');
-
-# Some releases of PostgreSQL lock the type themselves, and then find the new column.
+alike(
+	'two sessions add a partition each, as the manual recommends',
+	0 => 'CREATE TABLE event (tenant int) PARTITION BY LIST (tenant)',
+	map({ $_ => "BEGIN; CREATE TABLE event_$_ (LIKE event INCLUDING ALL)" } 1, 2),
+	map({ $_ => "ALTER TABLE event ATTACH PARTITION event_$_ FOR VALUES IN ($_)" } 1, 2),
+	map({ $_ => 'COMMIT' } 1, 2));
+alike(
+	'a reader goes on with DDL while a migration waits for it',
+	1 => 'BEGIN; TABLE item',
+	2 => 'ALTER TABLE item ADD note text',
+	1 => 'CREATE TABLE report AS TABLE item',
+	1 => 'COMMIT');
+alike(
+	'the start of a procedure, beside a refresh and a grant',
+	0 => 'CREATE MATERIALIZED VIEW nightly AS SELECT 1; CREATE ROLE clerk_a',
+	1 => 'BEGIN; REFRESH MATERIALIZED VIEW nightly',
+	2 => 'GRANT clerk TO clerk_a',
+	3 => 'DROP TABLE IF EXISTS scratch; CREATE TEMP TABLE scratch (a int) ON COMMIT DROP',
+	1 => 'COMMIT');
+my $long = 'sensor_measurements_2025';
+alike(
+	'indexes of tables with similar names, as in a parallel restore',
+	map({ 0 => "CREATE TABLE ${long}_$_ (v int)" } 1 .. 3),
+	map({ $_ => "BEGIN; CREATE INDEX ON ${long}_$_ (v)" } 1 .. 3),
+	map({ $_ => "ALTER TABLE ${long}_$_ ADD PRIMARY KEY (v)" } 1 .. 3),
+	map({ $_ => 'COMMIT' } 3, 1, 2));
+alike(
+	'each of two sessions executes DDL, and then statements about roles',
+	map({ $_ => "BEGIN; CREATE TABLE t$_ ()" } 1, 2),
+	map({ $_ => "CREATE ROLE clerk_$_; ALTER TABLE t$_ OWNER TO clerk_$_" } 1, 2),
+	map({ $_ => 'COMMIT' } 2, 1));
 like(
-	interleave('CREATE TABLE t (f feeling)', 'DROP TYPE mood CASCADE'),
-	qr/^waits( 40001)?$/,
-	'a drop does not miss a new dependent');
-is(interleave('CREATE TABLE IF NOT EXISTS t ()', 'CREATE TABLE IF NOT EXISTS t ()'),
-	'waits', 'two sessions can create the same table if it does not exist');
-compare('the follower has the same definitions');
+	alike(
+		'tables are altered in opposite orders',
+		1 => 'BEGIN; ALTER TABLE item ADD a int',
+		2 => 'BEGIN; ALTER TABLE shelf ADD b int',
+		1 => q{SET LOCAL deadlock_timeout = '1h'; ALTER TABLE shelf ADD a int},
+		2 => q{SET LOCAL deadlock_timeout = '10ms'; ALTER TABLE item ADD b int},
+		map({ $_ => 'COMMIT' } 1, 2)),
+	qr/40P01/,
+	'a deadlock is noticed');
+compare('the follower has the same catalogs');
+
+my $roles = q{SELECT string_agg(concat_ws(' ', to_jsonb(r) - 'oid',
+		ARRAY(SELECT roleid::regrole::text FROM pg_auth_members WHERE member = r.oid ORDER BY 1)),
+		E'\n' ORDER BY rolname) FROM pg_roles r WHERE rolname ~ '^clerk'};
+is($cluster->value($_, $roles), $cluster->value('plain', $roles), "$_ has the plain server's roles")
+  foreach $cluster->names;
 
 # --- transactions that a follower gets at once ---
 
 my $reader = $cluster->client($follower);
-$observer->value(q{CREATE TABLE gate (); CREATE TYPE size AS ENUM ('small')});
+$observer->value(q{RESET search_path; CREATE TABLE gate (); CREATE TYPE size AS ENUM ('small')});
 $cluster->catch_up;
 $reader->value('BEGIN; TABLE gate');
 $observer->value('TRUNCATE gate');
 $cluster->wait_until('the applier to wait',
 	sub { $cluster->value($follower, 'SELECT count(*) FROM pg_locks WHERE NOT granted') });
 $observer->value($_)
-  foreach q{ALTER TYPE size ADD VALUE 'large'}, q{CREATE TABLE shirt (s size DEFAULT 'large')};
+  foreach q{ALTER TYPE size ADD VALUE 'large'}, q{CREATE TABLE shirt (s size DEFAULT 'large')},
+  'INSERT INTO shirt DEFAULT VALUES', 'ALTER TABLE shirt ADD n serial', 'UPDATE shirt SET n = 2',
+  'DROP TABLE shirt', 'CREATE TABLE shirt (s size PRIMARY KEY)', q{INSERT INTO shirt VALUES ('large')};
 $reader->value('COMMIT');
-compare('DDL can use a label that the transaction before it has added');
+compare('each can use what the one before it has defined');
 
 # --- the stack ---
 
@@ -249,23 +236,21 @@ while ($fails - $fits > 1)
 	$observer->value('ROLLBACK');
 }
 $observer->value($nested->($fits));
-compare('a follower has the stack for the deepest expression that the leader accepts');
+compare('a follower takes the deepest expression that the leader accepts');
 
 if ($ENV{RAFT_LONG})
 {
 	my %seen;
-	my @statements = grep { !$seen{$_}++ } map { @$_[ 1, 2 ] } @related;
+	my @statements = grep { !$seen{$_}++ && !/CONCURRENTLY|EXTENSION/ } map { @$_ } @pairs;
 
 	foreach my $one (@statements)
 	{
-		my @failed = grep { interleave($one, $_) =~ /40P01/ } @statements;
-
-		is("@failed", '', "no deadlock with $one");
-		compare('the follower has the same definitions');
-		$observer->value(
-			q{DO $$ DECLARE s name; BEGIN SET client_min_messages = error;
+		pair($one, $_) foreach @statements;
+		compare('the follower has the same catalogs');
+		$_->[0]->value(
+			q{DO $$ DECLARE s name; BEGIN
 				FOR s IN SELECT nspname FROM pg_namespace WHERE nspname ~ '^(early|late)' LOOP
-					EXECUTE format('DROP SCHEMA %I CASCADE', s); END LOOP; END $$});
+					EXECUTE format('DROP SCHEMA %I CASCADE', s); END LOOP; END $$}) foreach values %sessions;
 	}
 }
 

@@ -11,7 +11,7 @@ RaftDefinitions - defines something on the leader, and checks that all nodes hav
   is(RaftDefinitions::execute($cluster, $leader, 'CREATE TABLE item (id int PRIMARY KEY)'), '', 'done on the leader');
   RaftDefinitions::compare($cluster, $leader, 'a table');
 
-Statements have the schema C<app> on their search path, and that schema is compared.
+Statements have the schema C<app> on their search path, and that schema is compared, with C<alike>.
 
 =cut
 
@@ -35,6 +35,28 @@ sub execute
 	return $status == 0 ? '' : $error;
 }
 
+# Executes statements in one transaction on the leader, and in a database of its server that is not
+# replicated.  They must succeed in both, and leave the same in a new schema "alike".
+sub like_one_server
+{
+	my ($cluster, $leader, $what, @statements) = @_;
+	my $node = $cluster->node($leader);
+	my $sql  = join ";\n", 'SET client_min_messages = warning; DROP SCHEMA IF EXISTS alike CASCADE',
+	  'CREATE SCHEMA alike; GRANT ALL ON SCHEMA alike TO PUBLIC; SET search_path = alike', @statements;
+	my %result;
+	local $Test::Builder::Level = $Test::Builder::Level + 1;
+
+	$cluster->{has_plain}{$leader} ||= $node->psql('postgres', 'CREATE DATABASE plain') == 0;
+	foreach my $database (qw(postgres plain))
+	{
+		my (undef, undef, $error) = $node->psql($database, "BEGIN; $sql; COMMIT");
+
+		$result{$database} = [ $error, RaftDump::dumped($node, '-n', 'alike', '-d', $node->connstr($database)) ];
+	}
+	$result{plain}[0] .= 'fails on one server' if $result{plain}[0];
+	return is_deeply($result{postgres}, $result{plain}, "as on one server: $what");
+}
+
 # The other nodes apply everything, and then have the same as the leader.
 sub compare
 {
@@ -48,7 +70,8 @@ sub compare
 			diag($cluster->value($name, 'SELECT error FROM raft_state()'));
 			BAIL_OUT('the nodes differ');
 		}
-		is(RaftDump::difference($cluster, $leader, $name, 'app'), '', "$what: the same on $name");
+		is(RaftDump::difference($cluster, $leader, $name, 'app', 'alike'),
+			'', "$what: the same on $name");
 	}
 	return;
 }

@@ -26,7 +26,7 @@ sub dumped
 	my ($node, @options) = @_;
 	my ($out,  $error)   = ('', '');
 
-	IPC::Run::run([ 'pg_dump', @options, '-d', $node->connstr('postgres') ],
+	IPC::Run::run([ 'pg_dump', '-d', $node->connstr('postgres'), @options ],
 		'>', \$out, '2>', \$error)
 	  or die $error;
 	$out =~ s/^(COPY .*?;\n)(.*?)(?=^\\\.$)/$1 . join('', sort split \/^\/, $2)/gmse

@@ -115,9 +115,9 @@ $cluster->on_leader("SELECT raft_remove_node('$stopped')");
 $cluster->wait_until('the removal', sub { $cluster->state($stopped)->{state} eq 'removed' });
 like(error($stopped, 'DROP EXTENSION raft_pg CASCADE'),
 	$refused, 'a removed node cannot drop the extension');
-run($stopped, 'SET raft_pg.local_writes = on; CREATE VIEW mine AS SELECT raft_leader()');
+$cluster->secretly($stopped, 'CREATE VIEW mine AS SELECT raft_leader()');
 like(error($stopped, 'SELECT raft_leave()'), qr/^2BP01/, 'leaving drops no object of the user');
-run($stopped, 'SET raft_pg.local_writes = on; DROP VIEW mine');
+$cluster->secretly($stopped, 'DROP VIEW mine');
 RaftManual::follow($cluster, $stopped, 'Leave the group');
 is_plain($stopped, 'a removed node');
 
@@ -146,13 +146,11 @@ foreach my $role (qw(leader follower))
 	$leader = $cluster->wait_leader;
 	my ($name) = $role eq 'leader' ? $leader : $cluster->others($leader);
 
-	run($name,
-		'SET raft_pg.local_writes = on; CREATE SCHEMA own; CREATE TABLE own.history (state pg_stat_raft[])'
-	);
+	$cluster->define('CREATE SCHEMA own; CREATE TABLE own.history (state pg_stat_raft[])');
 	like(error($name, 'SELECT raft_leave()'), qr/^2BP01/, "a column keeps a $role from leaving");
 	is(run($leader, "SELECT role FROM raft.members WHERE node = '$name'"),
 		'voter', 'and it remains a member');
-	run($name, 'SET raft_pg.local_writes = on; DROP SCHEMA own CASCADE');
+	$cluster->define('DROP SCHEMA own CASCADE');
 	is(($cluster->node($name)->psql('postgres', 'SELECT raft_leave()'))[2], '', "a $role leaves");
 	is_plain($name, 'it');
 	ok(RaftManual::wait_voters($cluster, $cluster->others($name)), 'the group has removed it');

@@ -179,8 +179,8 @@ sub repair
 {
 	my ($client) = @_;
 
-	$client->value(
-		'SET raft_pg.local_writes = on; DROP TABLE small; DELETE FROM account WHERE id = 1');
+	$cluster->secretly($follower, 'DROP TABLE small');
+	$client->value('SET raft_pg.local_writes = on; DELETE FROM account WHERE id = 1');
 	$client->value('RESET raft_pg.local_writes');
 	return error_of($client, 'SELECT raft_repair()');
 }

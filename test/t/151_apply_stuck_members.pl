@@ -51,9 +51,8 @@ sub poison
 	my ($word, @names) = @_;
 
 	$cluster->catch_up;
-	run($_,
-		"SET raft_pg.local_writes = on; CREATE UNIQUE INDEX own_$word ON item (word) WHERE word = '$word'"
-	) foreach @names;
+	$cluster->secretly($_, "CREATE UNIQUE INDEX own_$word ON item (word) WHERE word = '$word'")
+	  foreach @names;
 	return;
 }
 
@@ -142,25 +141,15 @@ logs($one, qr/WARNING:  Raft node "$one" is stuck at entry \d+ and takes a snaps
 	'and logs why');
 comes_true($leader, 'SELECT error IS NULL FROM raft_state()', 'the warning ends');
 
-# Gives a server a library in its data directory.
-sub install_library
-{
-	my ($name) = @_;
-	my $libraries = run($name, q{SELECT setting FROM pg_config WHERE name = 'PKGLIBDIR'});
-
-	return symlink "$libraries/plpgsql.so", $cluster->node($name)->data_dir . '/late';
-}
-
-install_library($_) foreach $leader, $two;
-run($leader,
-	q{CREATE FUNCTION late() RETURNS language_handler LANGUAGE c AS './late', 'plpgsql_call_handler'}
-);
+my $tablespace = q{SET allow_in_place_tablespaces = on; CREATE TABLESPACE late LOCATION ''};
+run($_, $tablespace) foreach $leader, $two;
+run($leader, 'CREATE TABLE late () TABLESPACE late');
 comes_true($one, 'SELECT repairs >= 3 FROM pg_stat_raft', 'a snapshot that fails is tried again');
 like(
 	error($one, 'SELECT raft_repair()'),
-	qr/could not access file ".\/late"/,
+	qr/tablespace "late"/,
 	'raft_repair() gets its turn, and says why');
-install_library($one);
+run($one, $tablespace);
 ok($cluster->catch_up, 'until the cause is gone');
 
 run($leader, q{CREATE FUNCTION fatal(int) RETURNS int IMMUTABLE LANGUAGE plpgsql AS 'BEGIN

@@ -27,7 +27,7 @@ sub set
 
 # --- a snapshot whose source falls silent ---
 
-run($stuck,  'SET raft_pg.local_writes = on; CREATE UNIQUE INDEX own ON item (word)');
+$cluster->secretly($stuck, 'CREATE UNIQUE INDEX own ON item (word)');
 run($leader, q{INSERT INTO item (word) VALUES ('x')});
 my $points = RaftInjection->new($cluster, $stuck);
 $points->set('snapshot_taken', 'wait');

@@ -168,9 +168,9 @@ foreach my $stage (qw(committed applied))
 
 # --- committed, but the applier cannot proceed ---
 
-$cluster->locally('a', 'ALTER FUNCTION apply_command RENAME TO hidden');
+$cluster->secretly('a', 'ALTER FUNCTION apply_command RENAME TO hidden');
 $answer = interrupted('none', 'timeout', unstopped => 1);
-$cluster->locally('a', 'ALTER FUNCTION hidden RENAME TO apply_command');
+$cluster->secretly('a', 'ALTER FUNCTION hidden RENAME TO apply_command');
 outcome_is($answer, '08007', 1, 'a command that the applier cannot apply for now');
 like(
 	$answer->{error}{D} // '',

@@ -20,7 +20,8 @@ $cluster->define(
 	qq{
 	CREATE ROLE app;
 	CREATE TABLE told (id serial, is_leader boolean, term bigint, who text);
-	GRANT ALL ON told, told_id_seq TO app;
+	CREATE TABLE ready (x integer);
+	GRANT ALL ON told, told_id_seq, ready TO app;
 	CREATE FUNCTION tell(boolean, bigint) RETURNS void LANGUAGE sql SET raft_pg.local_writes = on
 		AS 'INSERT INTO public.told (is_leader, term, who) VALUES (\$1, \$2, current_user)';
 	ALTER FUNCTION tell OWNER TO app;
@@ -92,13 +93,12 @@ is($cluster->value($next, 'SELECT DISTINCT who FROM told'), 'app', 'as its owner
 
 # --- a function that fails, and one that does not end ---
 
-$cluster->locally(
+$cluster->secretly(
 	$third, q{CREATE OR REPLACE FUNCTION tell(boolean, bigint) RETURNS void LANGUAGE plpgsql
 	SET raft_pg.local_writes = on
 	AS 'BEGIN IF $1 THEN PERFORM 1 / count(*) FROM public.ready; END IF;
 		INSERT INTO public.told (is_leader) VALUES ($1); END'}
 );
-$cluster->locally($third, 'CREATE TABLE ready (x integer); GRANT SELECT ON ready TO app');
 is($cluster->value($next, "SELECT leader FROM raft_transfer_leadership('$third')"),
 	$third, 'the third node becomes leader');
 ok( $cluster->wait_until(
@@ -111,7 +111,7 @@ ok($cluster->wait_until('the function', sub { told($third) =~ /true$/ }),
 my $errors = () = slurp_file($cluster->node($third)->logfile) =~ /ERROR:  division by zero/g;
 is($errors, 1, 'the error is logged once');
 
-$cluster->locally(
+$cluster->secretly(
 	$leader, q{CREATE OR REPLACE FUNCTION tell(boolean, bigint) RETURNS void LANGUAGE plpgsql
 	SET raft_pg.local_writes = on
 	AS 'BEGIN IF $1 THEN PERFORM pg_sleep(1000); END IF;

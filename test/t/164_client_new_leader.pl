@@ -132,7 +132,7 @@ ok( $cluster->wait_until(
 
 is(error_of($session, q{BEGIN; INSERT INTO notes VALUES ('late')})->{C},
 	undef, 'a session writes a replicated table');
-$cluster->locally($leader, 'ALTER FUNCTION tell(boolean, bigint) RENAME TO told_later');
+$cluster->secretly($leader, 'ALTER FUNCTION tell(boolean, bigint) RENAME TO told_later');
 ok(transfer($next, $leader), 'another node leads');
 ok( $cluster->wait_until(
 		'the error',
@@ -142,7 +142,7 @@ ok( $cluster->wait_until(
 		}),
 	'where the function is missing');
 ok(drops_database($leader), 'nobody has to wait for that, either');
-$cluster->locally($leader, 'ALTER FUNCTION told_later(boolean, bigint) RENAME TO tell');
+$cluster->secretly($leader, 'ALTER FUNCTION told_later(boolean, bigint) RENAME TO tell');
 ok(transfer($leader, $next), 'and hands back');
 ok($cluster->wait_until('the leader to be found', sub { found('app') eq $next }),
 	'the first one can be written again');

@@ -128,12 +128,12 @@ $leader = $cluster->wait_leader;
 ($away, $other) = $cluster->others($leader);
 ok($cluster->wait_until('its streams', sub { !defined $cluster->state($other)->{error} }),
 	'a member has no trouble');
-$cluster->locally($other, "ALTER FUNCTION $function RENAME TO away");
+$cluster->secretly($other, "ALTER FUNCTION $function RENAME TO away");
 ok($cluster->propose($leader, 'without the function'), 'its apply function is gone');
 ok( $cluster->wait_until(
 		'the error', sub { ($cluster->state($other)->{error} // '') =~ /applier.*apply_command/ }),
 	'raft_state() says why it cannot continue');
-$cluster->locally($other, 'ALTER FUNCTION away(bigint, bytea) RENAME TO apply_command');
+$cluster->secretly($other, 'ALTER FUNCTION away(bigint, bytea) RENAME TO apply_command');
 ok($cluster->wait_until('no error', sub { !defined $cluster->state($other)->{error} }),
 	'and nothing once it can');
 

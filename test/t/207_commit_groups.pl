@@ -215,8 +215,8 @@ foreach my $name (@survivors)
 {
 	$cluster->value($name, $_)
 	  foreach 'ALTER SYSTEM SET raft_pg.repair_delay = -1',
-	  q{ALTER SYSTEM SET raft_pg.election_timeout = '1s'},
-	  'SET raft_pg.local_writes = on; ALTER TABLE item RENAME TO gone';
+	  q{ALTER SYSTEM SET raft_pg.election_timeout = '1s'};
+	$cluster->secretly($name, 'ALTER TABLE item ADD surplus int');
 }
 go_on(begin_group());
 $cluster->crash($leader);

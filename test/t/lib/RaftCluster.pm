@@ -33,6 +33,7 @@ use POSIX    ();
 use PostgreSQL::Test::Cluster;
 use PostgreSQL::Test::Utils;
 use RaftClient;
+use RaftPreload;
 use RaftProxy;
 use Test::More;
 use Test2::API  ();
@@ -246,6 +247,17 @@ sub locally
 {
 	my ($self, $name, $sql) = @_;
 	return $self->node($name)->safe_psql('postgres', "SET raft_pg.local_writes = on; $sql");
+}
+
+# Executes DDL on this node alone, whatever its role, without raft_pg noticing: see secret.c.
+# Returns psql's output, and dies after an error.
+sub secretly
+{
+	my ($self, $name, $sql) = @_;
+
+	$self->{secret} //=
+	  RaftPreload::compile('secret', '-isystem', `pg_config --includedir-server` =~ s/\n//r);
+	return $self->locally($name, "LOAD '$self->{secret}'; BEGIN READ WRITE; $sql; COMMIT");
 }
 
 # Creates the table that RaftLoad fills with ordinary transactions, and makes it part of digest().

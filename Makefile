@@ -116,7 +116,6 @@ OBJS = \
 	src/replication/apply/command.o \
 	src/replication/apply/function.o \
 	src/replication/apply/kinds.o \
-	src/replication/apply/leftovers.o \
 	src/replication/apply/maintenance.o \
 	src/replication/apply/parallel.o \
 	src/replication/apply/pause.o \
@@ -126,7 +125,16 @@ OBJS = \
 	src/replication/apply/skip.o \
 	src/replication/apply/statistics.o \
 	src/replication/apply/transaction.o \
+	src/replication/catalog/apply.o \
+	src/replication/catalog/capture.o \
+	src/replication/catalog/catalogs.o \
+	src/replication/catalog/changes.o \
 	src/replication/catalog/constants.o \
+	src/replication/catalog/files.o \
+	src/replication/catalog/relations.o \
+	src/replication/catalog/rows.o \
+	src/replication/catalog/store.o \
+	src/replication/catalog/temporary.o \
 	src/replication/commit/analyzed.o \
 	src/replication/commit/chunks.o \
 	src/replication/commit/commit.o \
@@ -135,44 +143,11 @@ OBJS = \
 	src/replication/commit/request.o \
 	src/replication/commit/streaming.o \
 	src/replication/commit/taken.o \
-	src/replication/ddl/cached.o \
-	src/replication/ddl/computed.o \
-	src/replication/ddl/concurrent.o \
-	src/replication/ddl/conflicts.o \
-	src/replication/ddl/constants.o \
-	src/replication/ddl/copied.o \
-	src/replication/ddl/custom_settings.o \
-	src/replication/ddl/dependencies.o \
-	src/replication/ddl/detach.o \
-	src/replication/ddl/digest.o \
-	src/replication/ddl/extensions.o \
-	src/replication/ddl/fate.o \
-	src/replication/ddl/files.o \
-	src/replication/ddl/folded.o \
-	src/replication/ddl/functions.o \
-	src/replication/ddl/grants.o \
-	src/replication/ddl/hash_keys.o \
-	src/replication/ddl/index_order.o \
-	src/replication/ddl/indexes.o \
-	src/replication/ddl/labels.o \
-	src/replication/ddl/names.o \
-	src/replication/ddl/objects.o \
-	src/replication/ddl/parts.o \
-	src/replication/ddl/pruning.o \
-	src/replication/ddl/replay.o \
-	src/replication/ddl/rewrite.o \
+	src/replication/ddl/libraries.o \
 	src/replication/ddl/roles.o \
-	src/replication/ddl/session.o \
-	src/replication/ddl/session_bound.o \
 	src/replication/ddl/statement.o \
-	src/replication/ddl/substitute.o \
-	src/replication/ddl/temporary.o \
-	src/replication/ddl/text.o \
-	src/replication/ddl/trees.o \
 	src/replication/ddl/triggers.o \
-	src/replication/ddl/unchecked.o \
 	src/replication/ddl/unlogged.o \
-	src/replication/ddl/views.o \
 	src/replication/indexes/build.o \
 	src/replication/indexes/creators.o \
 	src/replication/indexes/insert.o \
@@ -246,11 +221,9 @@ OBJS = \
 	src/replication/writeset/search.o \
 	src/replication/writeset/segments.o \
 	src/replication/writeset/sequences.o \
-	src/replication/writeset/steps.o \
 	src/replication/writeset/strays.o \
 	src/replication/writeset/tids.o \
 	src/replication/writeset/unseen.o \
-	src/replication/writeset/unseen_catalogs.o \
 	src/replication/writeset/values.o \
 	src/replication/writeset/versions.o \
 	src/replication/writeset/xid_functions.o \

@@ -370,42 +370,6 @@ CREATE FUNCTION raft.xact_status(xid8) RETURNS text
     AS 'MODULE_PATHNAME', 'raft_sql_xact_status' LANGUAGE c STRICT PARALLEL SAFE;
 COMMENT ON FUNCTION raft.xact_status(xid8) IS 'replaces pg_xact_status()';
 
-CREATE FUNCTION raft.partition_bound(type anyelement, result integer, value integer)
-    RETURNS anyelement AS 'MODULE_PATHNAME', 'raft_sql_partition_bound' LANGUAGE c;
-COMMENT ON FUNCTION raft.partition_bound(anyelement, integer, integer)
-    IS 'a bound as the leader has computed it; called by a replayed statement in place of its own';
-
-CREATE FUNCTION raft.hash_reference(object oid, seed bigint) RETURNS bigint
-    AS 'MODULE_PATHNAME', 'raft_sql_hash_reference' LANGUAGE c IMMUTABLE STRICT PARALLEL SAFE;
-COMMENT ON FUNCTION raft.hash_reference(oid, bigint)
-    IS 'a hash of a regclass or the like that is the same on all nodes; for partition keys';
-
-CREATE FUNCTION raft.hash_references(value "any", seed bigint) RETURNS bigint
-    AS 'MODULE_PATHNAME', 'raft_sql_hash_references' LANGUAGE c IMMUTABLE STRICT PARALLEL SAFE;
-COMMENT ON FUNCTION raft.hash_references("any", bigint)
-    IS 'the same for a value that contains some';
-
--- in a partition key with such values, each of these replaces PostgreSQL's class of its name
-CREATE OPERATOR CLASS raft.oid_ops FOR TYPE oid USING hash AS OPERATOR 1 =,
-    FUNCTION 1 hashoid, FUNCTION 2 raft.hash_reference(oid, bigint);
-CREATE OPERATOR CLASS raft.aclitem_ops FOR TYPE aclitem USING hash AS OPERATOR 1 =,
-    FUNCTION 1 hash_aclitem, FUNCTION 2 (aclitem) raft.hash_references("any", bigint);
-CREATE OPERATOR CLASS raft.array_ops FOR TYPE anyarray USING hash AS OPERATOR 1 =,
-    FUNCTION 1 hash_array, FUNCTION 2 (anyarray) raft.hash_references("any", bigint);
-CREATE OPERATOR CLASS raft.record_ops FOR TYPE record USING hash AS OPERATOR 1 =,
-    FUNCTION 1 hash_record, FUNCTION 2 (record) raft.hash_references("any", bigint);
-CREATE OPERATOR CLASS raft.range_ops FOR TYPE anyrange USING hash AS OPERATOR 1 =,
-    FUNCTION 1 hash_range, FUNCTION 2 (anyrange) raft.hash_references("any", bigint);
-CREATE OPERATOR CLASS raft.multirange_ops FOR TYPE anymultirange USING hash AS OPERATOR 1 =,
-    FUNCTION 1 hash_multirange,
-    FUNCTION 2 (anymultirange) raft.hash_references("any", bigint);
-
-CREATE FUNCTION raft.statement_fates(OUT tag text, OUT fate text) RETURNS SETOF record
-    AS 'MODULE_PATHNAME', 'raft_sql_statement_fates' LANGUAGE c ROWS 200;
-COMMENT ON FUNCTION raft.statement_fates()
-    IS 'every command tag of this server, and whether such a statement is replicated, local or '
-       'refused; null if this version does not know it, and refuses it';
-
 -- ---------------------------------------------------------------------------
 -- Between nodes
 -- ---------------------------------------------------------------------------
@@ -1984,7 +1948,6 @@ END
 $$;
 
 -- a statement is replayed as the role that executed it; this fails for any other caller
-GRANT EXECUTE ON FUNCTION raft.partition_bound(anyelement, integer, integer) TO PUBLIC;
 
 -- these check their callers themselves, and REVOKE does not take them from PUBLIC
 GRANT USAGE ON SCHEMA raft TO PUBLIC;

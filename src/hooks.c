@@ -23,12 +23,12 @@
 #include "hooks.h"
 #include "libpq/auth.h"
 #include "miscadmin.h"
-#include "optimizer/pathnode.h"
-#include "optimizer/plancat.h"
 #include "optimizer/planner.h"
 #include "parser/analyze.h"
 #include "replication/adoption/adoption.h"
 #include "replication/apply/scope.h"
+#include "replication/catalog/entry.h"
+#include "replication/catalog/files.h"
 #include "replication/commit/analyzed.h"
 #include "replication/commit/commit.h"
 #include "replication/commit/fence.h"
@@ -36,32 +36,19 @@
 #include "replication/commit/request.h"
 #include "replication/commit/streaming.h"
 #include "replication/commit/taken.h"
-#include "replication/ddl/concurrent.h"
-#include "replication/ddl/ddl.h"
-#include "replication/ddl/extensions.h"
-#include "replication/ddl/folded.h"
-#include "replication/ddl/functions.h"
-#include "replication/ddl/hash_keys.h"
-#include "replication/ddl/labels.h"
-#include "replication/ddl/pruning.h"
 #include "replication/ddl/roles.h"
-#include "replication/ddl/substitute.h"
+#include "replication/ddl/statement.h"
 #include "replication/ddl/triggers.h"
-#include "replication/ddl/unchecked.h"
-#include "replication/ddl/views.h"
 #include "replication/indexes/creators.h"
 #include "replication/indexes/watchdog.h"
 #include "replication/indexes/writers.h"
 #include "replication/roles/members.h"
-#include "replication/snapshot/ddl_lock.h"
 #include "replication/snapshot/definitions.h"
 #include "replication/snapshot/dumped_catalogs.h"
 #include "replication/snapshot/functions.h"
 #include "replication/snapshot/historic.h"
 #include "replication/snapshot/kept_files.h"
 #include "replication/writeset/large_objects.h"
-#include "replication/writeset/sequences.h"
-#include "replication/writeset/steps.h"
 #include "replication/writeset/strays.h"
 #include "replication/writeset/unseen.h"
 #include "replication/writeset/xids.h"
@@ -92,7 +79,6 @@ static struct
 	shmem_startup_hook_type shmem_startup;
 	ClientAuthentication_hook_type client_authentication;
 	post_parse_analyze_hook_type query_analyzed;
-	RaftRelationHook plan_relation;
 	ExecutorCheckPerms_hook_type check_perms;
 	object_access_hook_type object_access;
 	needs_fmgr_hook_type needs_fmgr;
@@ -130,9 +116,9 @@ xact_event(XactEvent event, void *arg)
 	raft_statement_xact_event(event);
 	raft_client_xact_event(event);
 	raft_creators_xact_event(event);	/* before the catalog rows are collected */
+	raft_catalog_xact_event(event); /* finds the catalog rows, and which tables are new */
 	raft_unseen_xact_event(event);	/* completes the write set, or fails */
 	raft_read_only_xact_event(event);	/* fails if the leader has changed */
-	raft_concurrent_xact_event(event);	/* may add DDL */
 	raft_kept_files_xact_event(event);	/* after all that deletes files */
 	raft_commit_xact_event(event);
 }
@@ -140,7 +126,6 @@ xact_event(XactEvent event, void *arg)
 static void
 subxact_event(SubXactEvent event, SubTransactionId own, SubTransactionId parent, void *arg)
 {
-	raft_unseen_subxact_event(event);	/* cannot fail, and must not be skipped */
 	if (event == SUBXACT_EVENT_ABORT_SUB)
 		raft_streaming_check(); /* before others get the locks of its rows */
 	if (event == SUBXACT_EVENT_ABORT_SUB)
@@ -179,7 +164,7 @@ check_preload_order(void)
 
 /* --- utility statements --- */
 
-/* Checks and notes a statement that is about to be executed. */
+/* Calls the modules that only look at a statement before it is executed, or afterwards. */
 static void
 note_statement(const RaftUtility *call)
 {
@@ -190,7 +175,6 @@ note_statement(const RaftUtility *call)
 		if (raft_is_applier && call->context != PROCESS_UTILITY_SUBCOMMAND && !raft_is_inert())
 			raft_scope_check_statement(statement);
 		raft_local_note_statement(statement);
-		raft_large_objects_note_statement(statement);
 	}
 	raft_startstop_note_statement(statement);
 	/* every drop of the log checks this, but only after it has locked all replicated tables */
@@ -199,9 +183,16 @@ note_statement(const RaftUtility *call)
 		raft_startstop_check_drop();
 		raft_client_resign();
 	}
+	raft_commit_before_statement(statement);
 	raft_utility_next(call);
+
+	/* these grant again what a REVOKE has taken from the group, as a part of the statement */
+	raft_public_privileges_after_statement(statement);
+	raft_member_privileges_after_statement(statement);
+	raft_analyzed_after_statement(statement);
 }
 
+/* Passes the statement on to other libraries, and then to PostgreSQL. */
 static void
 execute_statement(const RaftUtility *call)
 {
@@ -216,34 +207,28 @@ static const RaftUtilityStep utility_steps[] = {
 	raft_linearizable_utility,	/* tells a client's statement by the depth, still 0 here */
 	raft_statement_utility,		/* counts the depth, and sees the errors of all below */
 	raft_historic_utility,		/* skips the LOCK TABLE of a snapshot's pg_dump */
-	raft_passwords_utility,		/* keeps passwords out of the log when one below refuses */
 	raft_restore_utility,		/* skips a statement that those below would refuse */
 	raft_adoption_utility,		/* decides whether the log is used at all */
 	raft_read_only_utility,		/* waits at the write fence before any lock is taken */
-	raft_unseen_utility,		/* accepts what all below write to the catalogs */
-	raft_ddl_lock_utility,		/* waits for this node's snapshot before any table is locked */
-	raft_ddl_utility,			/* adds DDL to the write set, or skips the statement */
-	raft_roles_utility,			/* sends what it has done to roles, after the text of DDL */
-	raft_extension_utility,		/* makes the steps for scripts, whose text is none */
-	raft_concurrent_utility,	/* likewise for each transaction of CONCURRENTLY */
-	raft_views_utility,			/* keeps replay from running the query of a view */
-	raft_functions_utility,		/* and from setting a function's settings */
+	raft_ddl_utility,			/* waits for this node's snapshot before any table is locked */
+	raft_roles_utility,			/* notes what it has done to roles */
 	raft_triggers_utility,		/* keeps DISABLE TRIGGER ALL away from the capture triggers */
-	raft_substitute_utility,	/* gives a replayed statement the leader's results */
-	raft_hash_keys_utility,		/* changes a new partition key, as part of the DDL */
-	raft_sequences_utility,		/* changes a replayed ALTER SEQUENCE */
-	raft_analyzed_utility,		/* notes the tables of ANALYZE, once it has succeeded */
-	raft_member_privileges_utility, /* grants what members lose, as part of the statement */
-	raft_commit_utility,		/* lets VACUUM see that commits are flushed */
-	note_statement,				/* not for a skipped statement, and as part of the DDL */
+	note_statement,				/* not for a skipped statement */
 	raft_guard_utility,			/* protects the extension's objects */
-	raft_public_privileges_utility, /* undoes a REVOKE that would stop the group */
 	raft_definitions_utility,	/* spares a snapshot the checks of constraints */
 	raft_strays_utility,		/* refuses unique indexes that a new leader could not enforce */
 	raft_log_vacuum_utility,	/* replaces the statement, so all others see the original */
 	execute_statement,
 };
 
+/* An error context callback that keeps the statement out of the server log. */
+static void
+hide_statement(void *arg)
+{
+	errhidestmt(true);
+}
+
+/* A statement that we refuse, as on a follower, must not leave its password in the server log. */
 static void
 process_utility(PlannedStmt *planned, const char *text, bool read_only_tree,
 				ProcessUtilityContext context, ParamListInfo params, QueryEnvironment *environment,
@@ -251,10 +236,15 @@ process_utility(PlannedStmt *planned, const char *text, bool read_only_tree,
 {
 	RaftUtility call = {planned, text, read_only_tree, context, params, environment, receiver,
 	completion, utility_steps};
+	ErrorContextCallback hiding = {error_context_stack, hide_statement, NULL};
 	bool		is_control = IsA(planned->utilityStmt, TransactionStmt);
 
 	raft_client_before_statement();
+	if (raft_roles_has_password(planned->utilityStmt))
+		error_context_stack = &hiding;
 	raft_utility_next(&call);
+	if (error_context_stack == &hiding)
+		error_context_stack = hiding.previous;
 	if (raft_statement_depth() == 0 && !is_control && IsTransactionState())
 		raft_taken_note_output();	/* FETCH, CALL, COPY TO and others */
 	if (raft_statement_depth() == 0)
@@ -267,16 +257,7 @@ static PlannedStmt *
 plan(RAFT_PLANNER_PARAMS)
 {
 	raft_indexes_await_query(query);
-	return raft_folded_plan(previous.plan, RAFT_PLANNER_ARGS);
-}
-
-static void
-plan_relation(RAFT_RELATION_PARAMS)
-{
-	if (previous.plan_relation)
-		previous.plan_relation(RAFT_RELATION_ARGS);
-	if (OidIsValid(RAFT_RELATION_OID))
-		raft_pruning_restrict(RAFT_RELATION_OID, relation);
+	return previous.plan(RAFT_PLANNER_ARGS);
 }
 
 static void
@@ -284,7 +265,6 @@ query_analyzed(ParseState *parse, Query *query, RaftJumbleState *jumble)
 {
 	if (previous.query_analyzed)
 		previous.query_analyzed(parse, query, jumble);
-	raft_extension_note_query(query, parse->p_sourcetext);
 	raft_dumped_catalogs_substitute(query, parse->p_sourcetext);
 }
 
@@ -296,7 +276,6 @@ start_query(QueryDesc *query, int eflags)
 	raft_read_only_before_query(query, eflags);
 	raft_taken_note_query();
 	raft_unseen_note(raft_is_write(query->plannedstmt));
-	raft_steps_before_query();
 	previous.executor_start(query, eflags);
 }
 
@@ -311,8 +290,6 @@ executor_start(QueryDesc *query, int eflags)
 static void
 executor_run(RAFT_EXECUTOR_RUN_PARAMS)
 {
-	if (raft_unchecked_hides_from(query))
-		direction = NoMovementScanDirection;
 	raft_statement_executor_run(previous.executor_run, RAFT_EXECUTOR_RUN_ARGS);
 	if (raft_statement_depth() == 0 &&
 		(query->operation == CMD_SELECT || query->plannedstmt->hasReturning))
@@ -382,10 +359,6 @@ check_perms(RAFT_CHECK_PERMS_PARAMS)
 		return false;
 	if (creating_extension || IsBinaryUpgrade)
 		return true;
-	/* PostgreSQL then validates a foreign key by a scan, which finds no row */
-	if (!complain && raft_unchecked_hides_rows())
-		return false;
-
 	raft_note_query();
 	foreach(cell, permissions)
 	{
@@ -401,13 +374,8 @@ check_perms(RAFT_CHECK_PERMS_PARAMS)
 			return false;
 		if (!changes_rows(wanted))
 			continue;
-		if (!raft_is_worker && !raft_is_inert() && raft_unseen_is_estimate(wanted))
-			raft_unseen_accept_catalogs();
-		else
-		{
-			check_write(wanted->relid, (wanted->requiredPerms & (ACL_UPDATE | ACL_DELETE)) == 0);
-			raft_indexes_await(wanted->relid);
-		}
+		check_write(wanted->relid, (wanted->requiredPerms & (ACL_UPDATE | ACL_DELETE)) == 0);
+		raft_indexes_await(wanted->relid);
 	}
 	return true;
 }
@@ -454,10 +422,7 @@ check_access(ObjectAccessType access, Oid class_id, Oid object_id, int sub_id, v
 		raft_xid_functions_before_drop();
 	}
 	if (access == OAT_TRUNCATE)
-	{
 		check_write(object_id, false);
-		raft_concurrent_note_truncate(object_id);
-	}
 	if (!raft_is_applier && access == OAT_FUNCTION_EXECUTE)
 		raft_local_note_call(object_id);
 	if (access == OAT_FUNCTION_EXECUTE && object_id == F_LO_OPEN)
@@ -487,12 +452,10 @@ object_access(ObjectAccessType access, Oid class_id, Oid object_id, int sub_id, 
 		raft_adoption_before_change();
 	if (IsTransactionState() && OidIsValid(MyDatabaseId) && !raft_extension_is_being_dropped())
 	{
-		raft_unseen_object_access(access, class_id, object_id);
+		raft_unseen_object_access(access, object_id);
 		raft_triggers_object_access(access, class_id, object_id, is_internal(access, arg));
-		raft_unchecked_object_access(access, class_id, object_id, sub_id);
-		raft_labels_object_access(access, class_id, object_id);
-		raft_extension_note_object(access, class_id, object_id);
-		raft_ddl_note_object(access, class_id, object_id, sub_id, is_internal(access, arg));
+		if (access == OAT_POST_ALTER && class_id == RelationRelationId && sub_id == 0)
+			raft_files_note_altered(object_id);
 	}
 	if (!creating_extension && !IsBinaryUpgrade && IsTransactionState() && OidIsValid(MyDatabaseId))
 		check_access(access, class_id, object_id, sub_id, arg);
@@ -513,11 +476,8 @@ object_access(ObjectAccessType access, Oid class_id, Oid object_id, int sub_id, 
 static bool
 needs_fmgr(Oid function)
 {
-	raft_ddl_note_function(function);
 	return raft_privileges_needs_fmgr_hook(function) ||
-		raft_folded_needs_fmgr_hook(function, raft_ddl_shares_calls()) ||
 		(previous.needs_fmgr && previous.needs_fmgr(function)) ||
-		raft_functions_needs_fmgr_hook(function) || raft_ddl_is_event_trigger(function) ||
 		raft_watchdog_needs_fmgr_hook(function);
 }
 
@@ -527,7 +487,6 @@ fmgr_event(FmgrHookEventType event, FmgrInfo *function, Datum *arg)
 {
 	if (previous.fmgr_event)
 		previous.fmgr_event(event, function, arg);
-	raft_ddl_fmgr_event(event, function);
 	raft_privileges_fmgr_event(event, function);
 	raft_watchdog_fmgr_event(event);	/* counts calls, so nothing may fail after it */
 }
@@ -590,7 +549,6 @@ raft_hooks_install(void (*request) (void), void (*startup) (void))
 	INSTALL(ProcessUtility_hook, process_utility, standard_ProcessUtility);
 	INSTALL(post_parse_analyze_hook, query_analyzed, NULL);
 	INSTALL(planner_hook, plan, standard_planner);
-	INSTALL(RAFT_RELATION_HOOK, plan_relation, NULL);
 	INSTALL(ExecutorStart_hook, executor_start, standard_ExecutorStart);
 	INSTALL(ExecutorRun_hook, executor_run, standard_ExecutorRun);
 	INSTALL(ExecutorFinish_hook, executor_finish, standard_ExecutorFinish);

@@ -11,7 +11,7 @@
 #include "catalog/pg_type.h"
 #include "funcapi.h"
 #include "miscadmin.h"
-#include "replication/ddl/files.h"
+#include "replication/ddl/libraries.h"
 #include "server/catalog/own_rows.h"
 #include "storage/lmgr.h"
 #include "utils/array.h"

@@ -54,24 +54,11 @@ name_of(const char *schema, const char *sequence)
 	return name;
 }
 
-static bool
-mentions(const RaftSegment *segment, const char *word)
-{
-	for (Size i = 0; i + strlen(word) <= segment->size; i++)
-	{
-		if (pg_strncasecmp(segment->data + i, word, strlen(word)) == 0)
-			return true;
-	}
-	return false;
-}
-
 /* May a name mean another sequence after this segment?  Chunks can hold any statement. */
 static bool
 raises_doubt(const RaftSegment *segment)
 {
-	return segment->type == RAFT_SEGMENT_CHUNKS ||
-		(segment->type == RAFT_SEGMENT_STATEMENT &&
-		 (mentions(segment, "drop") || mentions(segment, "rename") || mentions(segment, "schema")));
+	return segment->type == RAFT_SEGMENT_CHUNKS || segment->type == RAFT_SEGMENT_CATALOG;
 }
 
 /*

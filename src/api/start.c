@@ -20,6 +20,7 @@
 #include "replication/snapshot/snapshot.h"
 #include "replication/writeset/replicated.h"
 #include "server/catalog/own_rows.h"
+#include "util/settings.h"
 #include "utils/acl.h"
 #include "utils/builtins.h"
 #include "utils/inval.h"
@@ -241,6 +242,8 @@ join(const Wanted *wanted, const RaftNodeRow *original, RaftNodeRow *row, RaftGi
 	raft_join(wanted->node, role, wanted->join_to, wanted->conninfo, original, row);
 	if (original != NULL)
 		raft_clone_keep_state(original);
+	else
+		raft_force_local_writes(true);	/* the first snapshot replaces what this transaction defines */
 	members->n = raft_group_decode_members((const uint8 *) VARDATA(row->bootstrap),
 										   VARSIZE(row->bootstrap) - VARHDRSZ, &first);
 	for (int i = 0; i < members->n; i++)

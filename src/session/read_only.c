@@ -365,7 +365,7 @@ raft_read_only_utility(const RaftUtility *call)
 
 	if (is_noted)
 		show_lost_leadership();
-	if (waits_at_fence() && raft_fence_await_statement(statement, call->context))
+	if (waits_at_fence() && raft_fence_await_statement(statement))
 	{
 		raft_client_use_leader(false);
 		reconsider();

@@ -13,7 +13,9 @@
 #include "catalog/indexing.h"
 #include "catalog/pg_collation.h"
 #include "catalog/pg_depend.h"
+#include "catalog/pg_shdepend.h"
 #include "mb/pg_wchar.h"
+#include "miscadmin.h"
 #include "utils/fmgroids.h"
 #include "utils/rel.h"
 #include "utils/syscache.h"
@@ -89,4 +91,17 @@ raft_catalog_set(Relation catalog, HeapTuple row, int column, Datum value)
 
 	row = heap_modify_tuple_by_cols(row, RelationGetDescr(catalog), 1, &column, &value, &is_null);
 	CatalogTupleUpdate(catalog, &row->t_self, row);
+}
+
+List *
+raft_catalog_shared_dependencies(const ObjectAddress *object)
+{
+	Oid			values[] = {MyDatabaseId, object->classId, object->objectId};
+	ScanKeyData keys[lengthof(values)];
+
+	for (int i = 0; i < (int) lengthof(values); i++)
+		ScanKeyInit(&keys[i], Anum_pg_shdepend_dbid + i, BTEqualStrategyNumber, F_OIDEQ,
+					ObjectIdGetDatum(values[i]));
+	return raft_catalog_scan(SharedDependRelationId, SharedDependDependerIndexId, keys,
+							 lengthof(keys), NULL);
 }

@@ -12,6 +12,7 @@
 
 #include "access/htup.h"
 #include "access/skey.h"
+#include "catalog/objectaddress.h"
 #include "nodes/pg_list.h"
 #include "utils/relcache.h"
 #include "utils/snapshot.h"
@@ -31,6 +32,9 @@ extern List *raft_catalog_dependents(Oid class_id, Oid object);
 
 /* Likewise, those about what the object or its columns depend on, as the snapshot shows it. */
 extern List *raft_catalog_dependencies(Oid class_id, Oid object, Snapshot snapshot);
+
+/* The rows (HeapTuple) of pg_shdepend about an object of this database and its columns, now. */
+extern List *raft_catalog_shared_dependencies(const ObjectAddress *object);
 
 /* The collation of this name and schema, whoever may use that; InvalidOid = none. */
 extern Oid	raft_find_collation(Datum name, Datum schema);

@@ -299,6 +299,33 @@ typedef int RaftInsertOptions;
 	RelationSetNewRelfilenode(relation, (relation)->rd_rel->relpersistence)
 #endif
 
+/* The parts of that: an unused number, and telling the relcache that the file is new. */
+#if PG_VERSION_NUM >= 160000
+#define raft_new_file_number(space, persistence)	GetNewRelFileNumber(space, NULL, persistence)
+#define raft_assume_new_file(relation)	RelationAssumeNewRelfilelocator(relation)
+#else
+#define raft_new_file_number(space, persistence)	GetNewRelFileNode(space, NULL, persistence)
+#define raft_assume_new_file(relation)	RelationAssumeNewRelfilenode(relation)
+#endif
+
+/* The number in the name of a temporary schema; do we hold a lock in exactly this mode? */
+#if PG_VERSION_NUM >= 170000
+#define raft_temp_schema_number(schema)	GetTempNamespaceProcNumber(schema)
+#define raft_lock_is_held(tag, mode)	LockHeldByMe(tag, mode, false)
+#define RAFT_COLLATION_LOCALE_COLUMN	Anum_pg_collation_colllocale
+#else
+#define raft_temp_schema_number(schema)	GetTempNamespaceBackendId(schema)
+#define raft_lock_is_held(tag, mode)	LockHeldByMe(tag, mode)
+#define RAFT_COLLATION_LOCALE_COLUMN	Anum_pg_collation_colliculocale
+#endif
+
+/* Since 18 a relation can be invalidated for logical decoding alone; 0 stands for all. */
+#if PG_VERSION_NUM >= 180000
+#define raft_invalidate_decoding(oid)	CacheInvalidateRelSync(oid)
+#else
+#define raft_invalidate_decoding(oid)	((void) (oid))
+#endif
+
 /* Has the current transaction given an existing relation a new file? */
 #if PG_VERSION_NUM >= 160000
 #define raft_has_new_file(relation) \

@@ -13,22 +13,31 @@
 /* See session/read_only.c. */
 #undef ENABLE_GSS
 
+#include "access/htup_details.h"
 #include "access/xact.h"
 #include "access/xlog.h"
 #include "access/xloginsert.h"
+#include "catalog/catalog.h"
 #include "catalog/pg_authid.h"
+#include "catalog/pg_sequence.h"
 #include "catalog/pg_type.h"
+#include "catalog/storage.h"
+#include "catalog/storage_xlog.h"
 #include "libpq/libpq.h"
 #include "miscadmin.h"
 #include "postmaster/postmaster.h"
+#include "storage/bufmgr.h"
 #include "storage/proc.h"
 #include "tcop/tcopprot.h"
+#include "util/assert.h"
 #include "utils/acl.h"
 #include "utils/backend_status.h"
 #include "utils/guc_tables.h"
 #include "utils/memutils.h"
+#include "utils/pgstat_internal.h"
 #include "utils/rel.h"
 #include "utils/snapmgr.h"
+#include "utils/syscache.h"
 #if PG_VERSION_NUM >= 160000
 #include "utils/guc_hooks.h"
 #endif
@@ -412,4 +421,109 @@ raft_shift_snapshot(Datum snapshot, uint64 offset, uint64 floor)
 	ids->nxip = kept;
 	SET_VARSIZE(ids, (char *) &ids->xip[kept] - (char *) ids);
 	return snapshot;
+}
+
+/* --- relations --- */
+
+/*
+ * Relies on add_tabstat_xact_level(), which gives a relation one PgStat_TableXactStatus for each open
+ * subtransaction that writes it, and on pgstat_count_truncate(), which resets the innermost one.
+ */
+RaftWriteCounts
+raft_write_counts(Oid relation)
+{
+	Oid			database = IsSharedRelation(relation) ? InvalidOid : MyDatabaseId;
+	PgStat_EntryRef *entry = pgstat_fetch_pending_entry(PGSTAT_KIND_RELATION, database, relation);
+	const PgStat_TableXactStatus *level =
+		entry == NULL ? NULL : ((const PgStat_TableStatus *) entry->pending)->trans;
+	RaftWriteCounts counts = {0};
+
+	for (; level != NULL; level = level->truncdropped ? NULL : level->upper)
+	{
+		counts.rows += level->tuples_inserted + level->tuples_updated + level->tuples_deleted;
+		counts.versions += level->tuples_updated;
+	}
+	counts.versions += counts.rows;
+	return counts;
+}
+
+/* Relies on the stack of PgStat_SubXactStatus, which AtEOXact_PgStat_Relations() walks, too. */
+List *
+raft_written_relations(void)
+{
+	const PgStat_SubXactStatus *level = pgstat_get_xact_stack_level(GetCurrentTransactionNestLevel());
+	List	   *relations = NIL;
+
+	for (; level != NULL; level = level->prev)
+	{
+		for (const PgStat_TableXactStatus *table = level->first; table != NULL; table = table->next)
+			relations = lappend_oid(relations, raft_counted_relation(table->parent));
+	}
+	return relations;
+}
+
+/* Relies on RelationDropStorage(), which reads only the file, the backend and rd_smgr. */
+void
+raft_drop_file_at_commit(RaftRelFile file)
+{
+	RelationData stand_in = {.rd_backend = RAFT_NO_BACKEND};
+
+	raft_rel_file(&stand_in) = file;
+	RelationDropStorage(&stand_in);
+}
+
+/* Relies on pgstat_drop_relation(), which does this and forgets the transaction's own counts. */
+void
+raft_drop_relation_counters(Oid relation)
+{
+	pgstat_drop_transactional(PGSTAT_KIND_RELATION, MyDatabaseId, relation);
+}
+
+/* What sequence.c keeps in the special space of the page.  pg_upgrade depends on it, too. */
+#define SEQUENCE_MAGIC		0x1717
+
+/* Makes a new page of a sequence in one fork, with this tuple. */
+static void
+write_sequence_page(Relation sequence, ForkNumber fork, HeapTuple tuple)
+{
+	Buffer		buffer = ReadBufferExtended(sequence, fork, P_NEW, RBM_ZERO_AND_LOCK, NULL);
+	Page		page = BufferGetPage(buffer);
+
+	raft_assert(BufferGetBlockNumber(buffer) == 0);
+	START_CRIT_SECTION();
+	PageInit(page, BLCKSZ, sizeof(uint32));
+	*(uint32 *) PageGetSpecialPointer(page) = SEQUENCE_MAGIC;
+	(void) PageAddItem(page, (void *) tuple->t_data, tuple->t_len, InvalidOffsetNumber, false, false);
+	MarkBufferDirty(buffer);
+	if (RelationNeedsWAL(sequence) || fork == INIT_FORKNUM)
+		(void) log_newpage_buffer(buffer, true);
+	END_CRIT_SECTION();
+	UnlockReleaseBuffer(buffer);
+}
+
+/* Relies on the page that fill_seq_with_data() makes: one frozen tuple, and the magic number. */
+void
+raft_sequence_initialize(Relation sequence)
+{
+	HeapTuple	definition = SearchSysCacheCopy1(SEQRELID, ObjectIdGetDatum(sequence->rd_id));
+	Datum		values[] = {Int64GetDatum(0), Int64GetDatum(0), BoolGetDatum(false)};
+	bool		nulls[lengthof(values)] = {false};
+	HeapTuple	tuple;
+
+	if (definition == NULL || RelationGetNumberOfAttributes(sequence) != lengthof(values))
+		elog(ERROR, "cache lookup failed for sequence %u", sequence->rd_id);
+	values[0] = Int64GetDatum(((Form_pg_sequence) GETSTRUCT(definition))->seqstart);
+	tuple = heap_form_tuple(RelationGetDescr(sequence), values, nulls);
+	HeapTupleHeaderSetXmin(tuple->t_data, FrozenTransactionId);
+	HeapTupleHeaderSetXmax(tuple->t_data, InvalidTransactionId);
+	HeapTupleHeaderSetCmin(tuple->t_data, FirstCommandId);
+	tuple->t_data->t_infomask |= HEAP_XMIN_FROZEN | HEAP_XMAX_INVALID;
+	ItemPointerSet(&tuple->t_data->t_ctid, 0, FirstOffsetNumber);
+	write_sequence_page(sequence, MAIN_FORKNUM, tuple);
+	if (sequence->rd_rel->relpersistence != RELPERSISTENCE_UNLOGGED)
+		return;
+	smgrcreate(RelationGetSmgr(sequence), INIT_FORKNUM, false);
+	log_smgrcreate(&raft_rel_file(sequence), INIT_FORKNUM);
+	write_sequence_page(sequence, INIT_FORKNUM, tuple);
+	FlushRelationBuffers(sequence);
 }

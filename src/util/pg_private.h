@@ -100,4 +100,23 @@ extern uint64 raft_full_xid(TransactionId xid);
  */
 extern Datum raft_shift_snapshot(Datum snapshot, uint64 offset, uint64 floor);
 
+/* What the open transaction has written in a relation, by PostgreSQL's statistics. */
+typedef struct RaftWriteCounts
+{
+	int64		rows;			/* inserted, updated or deleted since the last TRUNCATE */
+	int64		versions;		/* the same, where an update counts twice */
+} RaftWriteCounts;
+
+extern RaftWriteCounts raft_write_counts(Oid relation);
+
+/* Returns the OIDs of the relations that have such counts, perhaps some twice. */
+extern List *raft_written_relations(void);
+
+/* These do at the commit, without a relcache entry, what dropping a relation of this database does. */
+extern void raft_drop_file_at_commit(RaftRelFile file);
+extern void raft_drop_relation_counters(Oid relation);
+
+/* Writes the page of a sequence, at its start value, into its new and empty file. */
+extern void raft_sequence_initialize(Relation sequence);
+
 #endif							/* RAFT_PG_PRIVATE_H */

@@ -30,6 +30,7 @@
 #include "replication/apply/pause.h"
 #include "replication/apply/scope.h"
 #include "replication/apply/statistics.h"
+#include "replication/catalog/entry.h"
 #include "replication/indexes/unbuilt.h"
 #include "replication/order/applying.h"
 #include "replication/order/shared.h"
@@ -61,9 +62,9 @@
 /* --- publishing --- */
 
 /*
- * Prepares to lift the write fence, and advances the transaction ids and sequences of a new leader.
- * Returns the fence xid, which follows our own: an MVCC snapshot that sees our commit sees all that
- * was visible.
+ * Prepares to lift the write fence, and advances the transaction ids, sequences and OIDs of a new
+ * leader.  Returns the fence xid, which follows our own: an MVCC snapshot that sees our commit sees
+ * all that was visible.
  */
 static uint64
 prepare_fence(Applier *applier, RaftTerm term)
@@ -75,7 +76,10 @@ prepare_fence(Applier *applier, RaftTerm term)
 		raft_xids_take_over(applier->group, term);
 	raft_session_begin();
 	if (term != applier->skipped_in && raft_replicates_database())
+	{
 		raft_sequences_skip(raft_sequence_gap);
+		raft_catalog_skip_oids();
+	}
 	own = U64FromFullTransactionId(GetTopFullTransactionId());
 	raft_session_commit();
 	MemoryContextSwitchTo(context);

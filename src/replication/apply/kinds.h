@@ -22,7 +22,7 @@ typedef struct RaftBatchRun
 	RaftApplyCall *call;		/* for applied.function; NULL until needed */
 	bool		may_have_chunks; /* as in RaftApplyState */
 	RaftTargets targets;		/* open from one replicated transaction to the next */
-	bool		has_defined;	/* later DDL may need that to be committed, as a new label */
+	bool		has_defined;	/* definitions have changed, so the batch ends here */
 	uint64		next_xid;		/* the highest of other leaders in these entries; 0 = none */
 	struct RaftChunkReader *begun;	/* what the parallel applier has read before the entry */
 } RaftBatchRun;
@@ -72,11 +72,6 @@ extern void raft_skip_execute(RaftBatchRun *run, RaftIndex index, RaftBatchEntry
 /* --- transaction.c --- */
 
 extern void raft_transaction_execute(RaftBatchRun *run, RaftIndex index, RaftBatchEntry *item);
-
-/* --- leftovers.c --- */
-
-/* Before DDL of this entry is replayed.  Does nothing unless the last attempt has failed. */
-extern void raft_leftovers_remove(RaftIndex index);
 
 /* --- chunks.c --- */
 

@@ -7,8 +7,7 @@
  * changed others, the snapshot would lack that, and later commands would have different effects.
  * So a write to any other table is an error of the command, on every node.
  *
- * The same applies to DDL, except ALTER TABLE for a named table, because a snapshot includes its
- * definition.
+ * The same applies to DDL, except ALTER TABLE for a named table in a group for commands only.
  *
  * The hooks in hooks.c let us check everything that a command does, including triggers and the
  * actions of foreign keys.  A partition belongs to its parent table.  A row lock, such as foreign
@@ -266,11 +265,14 @@ raft_scope_check_statement(Node *statement)
 
 	if (GetCommandLogLevel(statement) != LOGSTMT_DDL)
 		return;
-	if (altered == NULL)
+	if (altered == NULL || raft_replicates_database())
 		ereport(ERROR,
 				(errcode(ERRCODE_FEATURE_NOT_SUPPORTED),
 				 errmsg("a command cannot execute %s", CreateCommandName(statement)),
+				 raft_replicates_database() ?
+				 errdetail("Each node would give other OIDs to what it defines.") :
 				 errdetail("What it defines is not part of the replicated state."),
+				 raft_replicates_database() ? errhint("Execute it in a session on the leader.") :
 				 errhint("Execute it on every node.")));
 	relation = RangeVarGetRelid(altered, NoLock, true);
 	if (OidIsValid(relation))

@@ -15,18 +15,10 @@
 #include "raft/wire/request.h"
 #include "replication/apply/kinds.h"
 #include "replication/apply/statistics.h"
-#include "replication/ddl/computed.h"
-#include "replication/ddl/ddl.h"
-#include "replication/ddl/detach.h"
-#include "replication/ddl/digest.h"
-#include "replication/ddl/extensions.h"
-#include "replication/ddl/functions.h"
-#include "replication/ddl/indexes.h"
-#include "replication/ddl/trees.h"
+#include "replication/catalog/entry.h"
 #include "replication/ddl/unlogged.h"
 #include "replication/indexes/path.h"
 #include "replication/roles/roles.h"
-#include "replication/snapshot/ddl_lock.h"
 #include "replication/writeset/large_objects.h"
 #include "replication/writeset/origin.h"
 #include "replication/writeset/segments.h"
@@ -94,7 +86,8 @@ next_segment(RaftBatchRun *run, Segments *segments, RaftSegment *segment)
 		run->begun = NULL;
 		raft_chunks_expect(segments->chunks, raft_segment_chunks(segment));
 	}
-	if (is_rows(segment) || segment->type == RAFT_SEGMENT_LARGE_OBJECTS)
+	if (is_rows(segment) || segment->type == RAFT_SEGMENT_LARGE_OBJECTS ||
+		segment->type == RAFT_SEGMENT_CATALOG)
 		segments->rows = unconstify(char *, segment->data);
 	return true;
 }
@@ -104,6 +97,7 @@ execute_segments(RaftBatchRun *run, Segments *segments, RaftIndex index)
 {
 	RaftTargets *targets = &run->targets;
 	const RaftEntry *entry = segments->entry;
+	RaftCatalogApply *catalogs = NULL;
 	RaftSegment segment;
 
 	while (next_segment(run, segments, &segment))
@@ -112,50 +106,21 @@ execute_segments(RaftBatchRun *run, Segments *segments, RaftIndex index)
 			segment.type != RAFT_SEGMENT_ORIGIN && segment.type != RAFT_SEGMENT_REQUEST &&
 			segment.type != RAFT_SEGMENT_NEXT_XID)
 			raft_targets_close(targets);	/* it may alter them */
-		if (raft_segment_defines(segment.type) && !run->has_defined)
-			raft_leftovers_remove(index);
 		switch ((RaftSegmentType) segment.type)
 		{
 			case RAFT_SEGMENT_REQUEST:
 				if (!begin_request(&segment, index, entry))
 					return;
 				break;
-			case RAFT_SEGMENT_COMPUTED:
-				raft_computed_receive(segment.data, segment.size);
-				break;
-			case RAFT_SEGMENT_STATEMENT:
-				raft_ddl_replay(segment.data, segment.size);
-				break;
-			case RAFT_SEGMENT_DIGEST:
-				raft_digest_check(segment.data, segment.size);
-				break;
-			case RAFT_SEGMENT_FUNCTION:
-				raft_function_replay(segment.data, segment.size);
-				break;
-			case RAFT_SEGMENT_TREES:
-				raft_table_trees_replay(segment.data, segment.size);
+			case RAFT_SEGMENT_CATALOG:
+				raft_catalog_apply(&catalogs, segment.data, segment.size);
 				break;
 			case RAFT_SEGMENT_ROLES:
-				raft_ddl_lock_begin();
-				raft_roles_apply(raft_records_decode(segment.data, segment.size));
-				break;
 			case RAFT_SEGMENT_STAND_INS:
 				raft_roles_apply(raft_records_decode(segment.data, segment.size));
 				break;
-			case RAFT_SEGMENT_EXTENSION:
-				raft_ddl_lock_begin();
-				raft_extension_replay(segment.data, segment.size);
-				break;
-			case RAFT_SEGMENT_INDEX:
-				raft_ddl_lock_begin();
-				raft_index_replay(segment.data, segment.size);
-				break;
 			case RAFT_SEGMENT_INDEX_SETTINGS:
 				raft_path_decode_expected(segment.data, segment.size);
-				break;
-			case RAFT_SEGMENT_DETACH:
-				raft_ddl_lock_begin();
-				raft_detach_replay(segment.data, segment.size);
 				break;
 			case RAFT_SEGMENT_SEQUENCE:
 				raft_sequence_apply(segment.data, segment.size, is_own(entry));
@@ -186,7 +151,12 @@ execute_segments(RaftBatchRun *run, Segments *segments, RaftIndex index)
 								(unsigned long long) index),
 						 errhint("Update the raft_pg library on this server and restart it.")));
 		}
-		run->has_defined |= raft_segment_defines(segment.type);
+		run->has_defined |= segment.type == RAFT_SEGMENT_ROLES;
+	}
+	if (catalogs != NULL)
+	{
+		raft_targets_close(targets);
+		run->has_defined |= raft_catalog_apply_end(catalogs);
 	}
 	if (run->has_defined)
 		raft_defined_store(index);

@@ -8,9 +8,8 @@
 #ifndef RAFT_CATALOG_CATALOGS_H
 #define RAFT_CATALOG_CATALOGS_H
 
-#include "access/htup.h"
+#include "access/htup_details.h"
 #include "access/skey.h"
-#include "access/tupdesc.h"
 #include "catalog/objectaddress.h"
 #include "nodes/pg_list.h"
 #include "replication/writeset/values.h"
@@ -33,12 +32,15 @@ typedef struct RaftCatalog
 	const char *name;
 	TupleDesc	descriptor;
 	RaftColumnClass *classes;	/* for each column */
+	bool	   *is_sent;		/* likewise; true for some local ones, too (rows.h) */
 	const RaftCodec **codecs;	/* likewise; NULL for attmissingval, which has a pseudo-type */
 	Oid			index;			/* finds a row; unique, except in pg_depend and pg_shdepend */
 	int			n_keys;
 	ScanKeyData *keys;			/* for that index, with the heap's column numbers and no values */
 	bool		has_objects;	/* each row is an object, whose OID is in the first column */
-	const struct RaftCatalogRule *rule;
+	Oid			owner_class;	/* these three are for raft_catalog_owner() */
+	AttrNumber	owner_column;
+	AttrNumber	class_column;
 } RaftCatalog;
 
 /*

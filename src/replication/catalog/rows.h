@@ -28,6 +28,9 @@ typedef struct RaftRow
 	StringInfoData constants;	/* for raft_constants_receive(); usually empty */
 } RaftRow;
 
+/* Reads what pq_sendint32() has appended.  Raises ERROR XX001 at the end of the data. */
+extern uint32 raft_receive_uint32(StringInfo in);
+
 /* Appends the header of a segment with rows: which catalogs this server has. */
 extern void raft_rows_send_header(StringInfo out);
 

@@ -83,13 +83,9 @@ note_tables(const VacuumStmt *statement)
 }
 
 void
-raft_analyzed_utility(const RaftUtility *call)
+raft_analyzed_after_statement(Node *statement)
 {
-	Node	   *statement = call->planned->utilityStmt;
-	bool		is_analysis = !raft_is_worker && analyzes(statement);
-
-	raft_utility_next(call);
-	if (is_analysis && !raft_local_writes && raft_replicates_database())
+	if (!raft_is_worker && analyzes(statement) && !raft_local_writes && raft_replicates_database())
 		note_tables((const VacuumStmt *) statement);
 }
 

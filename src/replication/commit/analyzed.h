@@ -11,10 +11,10 @@
 #include "raft_pg.h"
 
 #include "lib/stringinfo.h"
-#include "util/utility.h"
+#include "nodes/nodes.h"
 
-/* A step for utility statements: notes the tables that are analyzed. */
-extern void raft_analyzed_utility(const RaftUtility *call);
+/* Notes the tables that a utility statement has analyzed, if any. */
+extern void raft_analyzed_after_statement(Node *statement);
 
 /* Are there any, and can this transaction tell the others?  If not, ANALYZE concerns this node. */
 extern bool raft_analyzed_exists(void);

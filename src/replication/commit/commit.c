@@ -29,6 +29,7 @@
 #include "access/xlog.h"
 #include "commands/tablecmds.h"
 #include "miscadmin.h"
+#include "replication/catalog/entry.h"
 #include "replication/commit/analyzed.h"
 #include "replication/commit/chunks.h"
 #include "replication/commit/commit.h"
@@ -37,13 +38,15 @@
 #include "replication/commit/request.h"
 #include "replication/commit/streaming.h"
 #include "replication/commit/taken.h"
+#include "replication/ddl/libraries.h"
+#include "replication/ddl/roles.h"
+#include "replication/ddl/statement.h"
 #include "replication/order/pressure.h"
 #include "replication/order/shared.h"
 #include "replication/syncrep.h"
 #include "replication/walsender.h"
 #include "replication/writeset/large_objects.h"
 #include "replication/writeset/origin.h"
-#include "replication/writeset/steps.h"
 #include "replication/writeset/unseen.h"
 #include "replication/writeset/writeset.h"
 #include "replication/writeset/xids.h"
@@ -150,7 +153,7 @@ static void
 begin_pending_commit(RaftGroup *group, Size size)
 {
 	RaftCommitter committer = raft_fence_committer(group);
-	bool		is_plain = !raft_steps_exist() && !raft_own_request_exists() &&
+	bool		is_plain = !raft_changes_definitions() && !raft_own_request_exists() &&
 		!raft_chunks_are_sent();
 
 	if (raft_order_has_orphan(group))
@@ -287,28 +290,41 @@ propose(RaftGroup *group, const StringInfoData *entry)
 	raft_order_announce(group);
 }
 
-/* Adds nothing that has no effect on other nodes.  Returns whether there is DDL. */
-static bool
+/* Encodes the entry, in the order of catalog/entry.h.  Adds nothing that has no effect elsewhere. */
+static void
 encode(RaftStream *stream)
 {
-	bool		defines = raft_steps_encode(stream);
-
-	raft_writeset_encode(stream, false);
+	if (raft_catalog_changes() != NULL)
+		raft_libraries_require(raft_catalog_changes());
+	raft_catalog_encode_locks(stream);
+	raft_large_objects_encode_removed(stream);
+	raft_roles_encode(&stream->data);
+	raft_catalog_encode_rows(stream);
+	raft_writeset_encode(stream);
 	raft_large_objects_encode(stream);
-	if (raft_chunks_size() > 0 || raft_taken_exists())
-		raft_taken_encode(&stream->data, defines);
+	if (raft_chunks_size() > 0 || raft_taken_exists() || raft_catalog_needs_entry())
+	{
+		raft_catalog_encode_invalidations(stream);
+		raft_taken_encode(&stream->data, raft_catalog_changes() != NULL);
+	}
 	raft_analyzed_encode(&stream->data);
 	if (raft_chunks_size() > 0 || raft_xids_need_entry())
 	{
 		raft_origin_encode(&stream->data);
 		raft_xids_encode(&stream->data);
 	}
-	return defines;
+}
+
+/* Returns true if the transaction may have changed replicated tables, definitions or roles. */
+static bool
+has_changes(void)
+{
+	return raft_writeset_exist() || raft_catalog_needs_entry() || raft_roles_are_changed();
 }
 
 /* The transaction's part of what the applier would do for its entry. */
 static void
-store(bool defines, const RaftApplied *applied)
+store(const RaftApplied *applied)
 {
 	RaftRequest request;
 
@@ -318,7 +334,7 @@ store(bool defines, const RaftApplied *applied)
 		end_unknown_outcome();	/* the applier finds the same, on every node */
 		raft_own_request_refuse(&request);
 	}
-	if (defines)
+	if (raft_changes_definitions())
 		raft_defined_store(applied->index);
 	raft_applied_advance(applied, raft_order_applied_row(pending_group));
 	PopActiveSnapshot();
@@ -343,17 +359,15 @@ before_commit(void)
 	RaftApplied applied;
 	RaftStream *entry;
 	uint64		size;
-	bool		defines;
 
-	if (raft_is_applier || (!raft_writeset_exist() && !raft_steps_exist() &&
-							!raft_taken_exists() && !raft_analyzed_exists() &&
+	if (raft_is_applier || (!has_changes() && !raft_taken_exists() && !raft_analyzed_exists() &&
 							!raft_own_request_exists() && !raft_xids_need_entry()))
 		return;
 	if (commits_without_log())
 		return;
 	raft_streaming_check();
 	entry = raft_chunks_stream();
-	defines = encode(entry);
+	encode(entry);
 	if ((size = raft_chunks_size()) == 0 && !raft_own_request_exists())
 		return;
 	group = raft_group_require_data("COMMIT");
@@ -373,7 +387,7 @@ before_commit(void)
 	committing = true;
 	saved_synchronous_commit = synchronous_commit;
 	(void) leave_slot(group);
-	store(defines, &applied);
+	store(&applied);
 	synchronous_commit = raft_unseen_has_local() ?
 		Min(synchronous_commit, SYNCHRONOUS_COMMIT_LOCAL_FLUSH) : SYNCHRONOUS_COMMIT_OFF;
 }
@@ -467,7 +481,7 @@ raft_commit_xact_event(XactEvent event)
 			raft_chunks_discard();
 			break;
 		case XACT_EVENT_PRE_PREPARE:
-			if (raft_writeset_exist() || raft_steps_exist())
+			if (has_changes())
 				ereport(ERROR,
 						(errcode(ERRCODE_FEATURE_NOT_SUPPORTED),
 						 errmsg("cannot PREPARE a transaction that has changed replicated tables")));
@@ -487,9 +501,8 @@ raft_commit_xact_event(XactEvent event)
 
 /* VACUUM marks a page all-visible only if its commits are flushed, and step 5 does not wait. */
 void
-raft_commit_utility(const RaftUtility *call)
+raft_commit_before_statement(const Node *statement)
 {
-	if (IsA(call->planned->utilityStmt, VacuumStmt) && raft_replicates_database())
+	if (IsA(statement, VacuumStmt) && raft_replicates_database())
 		XLogFlush(XactLastCommitEnd);
-	raft_utility_next(call);
 }

@@ -22,11 +22,10 @@
 #include "catalog/namespace.h"
 #include "miscadmin.h"
 #include "replication/commit/fence.h"
-#include "replication/ddl/ddl.h"
+#include "replication/ddl/statement.h"
 #include "replication/ddl/roles.h"
 #include "replication/order/shared.h"
 #include "replication/writeset/replicated.h"
-#include "replication/writeset/steps.h"
 #include "replication/writeset/writeset.h"
 #include "replication/writeset/xids.h"
 #include "server/proposal/outcome.h"
@@ -246,7 +245,7 @@ raft_fence_committer(RaftGroup *group)
 
 	/* deferred work ran after the last statement, and may have waited for the orphan's locks */
 	if (noted.since != RAFT_NOT_SINCE && noted.since != raft_order_fence_raises(group) &&
-		(raft_steps_exist() || raft_writeset_can_be_deferred()))
+		(raft_changes_definitions() || raft_writeset_can_be_deferred()))
 		noted.since = RAFT_NOT_SINCE;
 	committer.since = noted.since;
 	return committer;
@@ -311,8 +310,30 @@ raft_fence_await_query(const PlannedStmt *query, Snapshot snapshot)
 	return !IsolationUsesXactSnapshot() && is_outdated(snapshot, raft_order_fence(group));
 }
 
+/*
+ * Waits before DDL, and returns true if that can commit.  Only the commit can tell for sure whether a
+ * statement changes something permanent.  So unless that is plain to see, we let it run anyway.
+ */
+static bool
+await_definition(RaftGroup *group, Node *statement)
+{
+	RaftStatementScope scope = raft_statement_scope(statement);
+
+	if (raft_roles_needs_leader(statement) ||
+		(scope == RAFT_SCOPE_PERMANENT && raft_replicates_database()))
+	{
+		raft_fence_await(group);
+		return true;
+	}
+	if (scope != RAFT_SCOPE_UNKNOWN || !raft_replicates_database())
+		return false;
+	if (is_raised(group) && my_xid() == 0)
+		await_lifted_visibly(group);
+	return !is_raised(group);
+}
+
 bool
-raft_fence_await_statement(Node *statement, ProcessUtilityContext context)
+raft_fence_await_statement(Node *statement)
 {
 	RaftGroup  *group = raft_group_find_unlocked(MyDatabaseId);
 	List	   *tables = NIL;
@@ -333,9 +354,5 @@ raft_fence_await_statement(Node *statement, ProcessUtilityContext context)
 		if (OidIsValid(table) && raft_is_replicated(table))
 			raft_fence_await(group);
 	}
-	if (tables != NIL || group == NULL ||
-		!(raft_ddl_needs_replay(statement, context) || raft_roles_needs_leader(statement)))
-		return tables != NIL;
-	raft_fence_await(group);
-	return true;
+	return tables != NIL || (group != NULL && await_definition(group, statement));
 }

@@ -51,7 +51,7 @@ extern bool raft_is_write(const PlannedStmt *query);
 extern bool raft_fence_await_query(const PlannedStmt *query, Snapshot snapshot);
 
 /* The same before COPY, TRUNCATE and replicated DDL.  Returns true if the statement writes. */
-extern bool raft_fence_await_statement(Node *statement, ProcessUtilityContext context);
+extern bool raft_fence_await_statement(Node *statement);
 
 /* Fail a transaction that certainly had no effect.  The first one returns if this node leads. */
 extern void raft_refuse_on_follower(RaftGroup *group);

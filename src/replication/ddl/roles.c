@@ -1,12 +1,11 @@
 /*-------------------------------------------------------------------------
  *
  * roles.c
- *	  Statements about roles and databases, and the roles that other statements need.
+ *	  Statements about roles and databases, whose effects other nodes get.
  *
- * Other nodes do not replay these statements: their text may contain a password, names this
- * server's database, and could fail on another server's roles.  They get what has become of each
- * role instead (replication/roles).  Any database can change roles, so we look at these statements
- * in all of them.
+ * The catalogs of roles belong to the server, whose other databases have their own ideas of the
+ * OIDs.  So other nodes do not get these rows, but what has become of each role, by its name
+ * (replication/roles).  Any database can change roles, so we look at these statements in all of them.
  *
  *-------------------------------------------------------------------------
  */
@@ -23,11 +22,12 @@
 #include "replication/roles/describe.h"
 #include "replication/roles/members.h"
 #include "replication/roles/roles.h"
-#include "replication/writeset/steps.h"
+#include "replication/writeset/segments.h"
 #include "replication/writeset/writeset.h"
 #include "server/group/group.h"
 #include "util/catalog_rows.h"
 #include "utils/lsyscache.h"
+#include "utils/memutils.h"
 #include "utils/snapmgr.h"
 #include "utils/syscache.h"
 
@@ -237,168 +237,180 @@ check_member_roles(List *working, const List *missing, const RaftRoleChanges *ch
 		check_member_role(strVal(lfirst(cell)), changes);
 }
 
-/* --- the hooks --- */
+/* --- what the transaction has changed --- */
 
+/* A statement's changes, or the segments that describe all changes before them. */
+typedef struct Change
+{
+	TransactionId xid;			/* the (sub)transaction with which it is undone */
+	RaftRoleChanges roles;
+	StringInfo	segments;		/* NULL for a statement */
+} Change;
+
+/* Those of the current transaction, in its memory context. */
+static List *changes_so_far = NIL;
+
+/* A callback for the end of the transaction. */
 static void
-execute(const RaftUtility *call, Subject subject, RaftRoleChanges *changes)
+forget_changes(void *arg)
 {
-	CommandId	command;
-
-	CommandCounterIncrement();
-	command = GetCurrentCommandId(false);
-	raft_utility_next(call);
-	raft_role_changes_find(command, changes);
-	check_database(changes, subject);
+	changes_so_far = NIL;
+	*(bool *) arg = false;
 }
 
-static bool
-has_only_options(const List *options, const char *const *names)
-{
-	ListCell   *cell;
-
-	foreach(cell, options)
-	{
-		const char *const *name = names;
-
-		while (*name != NULL && strcmp(*name, lfirst_node(DefElem, cell)->defname) != 0)
-			name++;
-		if (*name == NULL)
-			return false;
-	}
-	return true;
-}
-
-/* Can no other transaction use this role or its privileges: have we created it, without members? */
-static bool
-is_private(const RoleSpec *name)
-{
-	HeapTuple	row = name->roletype != ROLESPEC_CSTRING ? NULL :
-		SearchSysCacheCopy1(AUTHNAME, CStringGetDatum(name->rolename));
-	Oid			role;
-	bool		is_new;
-
-	if (row == NULL || !TransactionIdIsCurrentTransactionId(HeapTupleHeaderGetXmin(row->t_data)))
-		return false;
-	role = ((Form_pg_authid) GETSTRUCT(row))->oid;
-
-	/* we may only have altered it */
-	PushCopiedSnapshot(GetLatestSnapshot());
-	GetActiveSnapshot()->curcid = FirstCommandId;
-	is_new = raft_catalog_rows(AuthIdRelationId, AuthIdOidIndexId, Anum_pg_authid_oid, role,
-							   GetActiveSnapshot()) == NIL;
-	PopActiveSnapshot();
-	return is_new && raft_catalog_rows(AuthMemRelationId, AuthMemRoleMemIndexId,
-									   Anum_pg_auth_members_roleid, role, NULL) == NIL;
-}
-
-static bool
-are_private(const List *roles)
-{
-	ListCell   *cell;
-
-	foreach(cell, roles)
-	{
-		if (!is_private(lfirst(cell)))
-			return false;
-	}
-	return true;
-}
-
+/* Returns the changes without those that were undone, which are always the last ones. */
 static List *
-roles_in(const List *options, const char *name)
+valid_changes(void)
 {
-	ListCell   *cell;
-
-	foreach(cell, options)
-	{
-		if (strcmp(lfirst_node(DefElem, cell)->defname, name) == 0)
-			return (List *) lfirst_node(DefElem, cell)->arg;
-	}
-	return NIL;
+	while (changes_so_far != NIL &&
+		   !TransactionIdIsCurrentTransactionId(((Change *) llast(changes_so_far))->xid))
+		changes_so_far = list_delete_last(changes_so_far);
+	return changes_so_far;
 }
 
-static bool
-has_private_members(const List *options)
+/* Appends a change.  Call this in TopTransactionContext, in which its parts must be, too. */
+static void
+add_change(const RaftRoleChanges *roles, StringInfo segments)
 {
-	return are_private(roles_in(options, "rolemembers")) &&
-		are_private(roles_in(options, "adminmembers"));
+	static bool is_registered = false;
+	static MemoryContextCallback callback = {.func = forget_changes,.arg = &is_registered};
+	Change	   *change = palloc(sizeof(Change));
+
+	*change = (Change) {GetCurrentTransactionId(), *roles, segments};
+	if (!is_registered)
+		MemoryContextRegisterResetCallback(TopTransactionContext, &callback);
+	is_registered = true;
+	changes_so_far = lappend(valid_changes(), change);
 }
 
-/* Other DDL is replayed by the roles' names, and with the privileges that they have then. */
-static bool
-can_affect_ddl(Node *node)
+/* Appends a segment with the records for these changes, if there are any. */
+static void
+append_segment(StringInfo out, const RaftRoleChanges *changes)
 {
-	static const char *const of_login[] = {
-		"password", "validUntil", "canlogin", "connectionlimit", NULL
-	};
-	const AlterRoleStmt *alter = (const AlterRoleStmt *) node;
+	StringInfo	data = raft_records_encode(raft_roles_share(changes));
 
-	switch (nodeTag(node))
-	{
-		case T_CreateRoleStmt:
-			return roles_in(((CreateRoleStmt *) node)->options, "addroleto") != NIL &&
-				!has_private_members(((CreateRoleStmt *) node)->options);
-		case T_AlterRoleStmt:
-			return !has_only_options(alter->options, of_login) &&
-				!(is_private(alter->role) && has_private_members(alter->options));
-		case T_DropRoleStmt:
-			return !are_private(((DropRoleStmt *) node)->roles);
-		case T_GrantRoleStmt:
-			return !are_private(((GrantRoleStmt *) node)->grantee_roles);
-		case T_GrantStmt:
-			return !are_private(((GrantStmt *) node)->grantees);
-		default:
-			return !IsA(node, AlterRoleSetStmt) && !IsA(node, AlterDatabaseSetStmt) &&
-				!IsA(node, CommentStmt);
-	}
+	if (data->len > 0)
+		raft_segment_append(out, RAFT_SEGMENT_ROLES, data->data, data->len);
 }
 
 /*
- * A role travels as a whole, so no other transaction may change a part of it meanwhile.  The write
- * set has the roles' names as of the time when it is encoded.  So it needs a cut only before DROP
- * ROLE, which must follow the removal of the role's large objects.
+ * Appends segments for the statements after the last segments: first what each has dropped or
+ * renamed, and then the present state of all roles that they have changed.
  */
 static void
-execute_replicated(const RaftUtility *call, Subject subject)
+describe_statements(StringInfo out)
 {
-	LOCKMODE	mode = can_affect_ddl(call->planned->utilityStmt) ? RAFT_LOCK_ALL_DDL :
-		RAFT_LOCK_ROLES;
-	List	   *missing = NIL;
-	List	   *working;
-	RaftRoleChanges changes;
-	StringInfo	data;
+	RaftRoleChanges all = {NIL};
+	int			first = list_length(valid_changes());
+	ListCell   *cell;
 
-	raft_steps_lock(mode);
-	if (IsA(call->planned->utilityStmt, DropRoleStmt) && !creating_extension &&
-		raft_writeset_exist())
-		raft_steps_cut();
-	working = protected_roles(&missing);
-	execute(call, subject, &changes);
+	while (first > 0 && ((Change *) list_nth(changes_so_far, first - 1))->segments == NULL)
+		first--;
+	for_each_from(cell, changes_so_far, first)
+	{
+		const RaftRoleChanges *changes = &((Change *) lfirst(cell))->roles;
+
+		append_segment(out, &(RaftRoleChanges) {.records = changes->records});
+		all.roles = list_concat_unique_oid(all.roles, changes->roles);
+		all.passwords = list_concat(all.passwords, changes->passwords);
+		all.databases = list_concat(all.databases, changes->databases);
+	}
+	foreach(cell, all.roles)
+	{
+		if (OidIsValid(lfirst_oid(cell)) && GetUserNameFromId(lfirst_oid(cell), true) == NULL)
+			all.roles = foreach_delete_current(all.roles, cell);
+	}
+	append_segment(out, &all);
+}
+
+bool
+raft_roles_are_changed(void)
+{
+	return valid_changes() != NIL;
+}
+
+/* Other transactions may have changed other parts of these roles, so we describe them only now. */
+void
+raft_roles_encode(StringInfo out)
+{
+	bool		renames = false;
+	ListCell   *cell;
+
+	if (!raft_roles_are_changed())
+		return;
+	foreach(cell, changes_so_far)
+	{
+		const Change *change = lfirst(cell);
+
+		renames |= change->roles.records != NIL;
+		if (change->segments != NULL)
+			appendBinaryStringInfo(out, change->segments->data, change->segments->len);
+	}
+	raft_roles_lock(renames);
+	PushActiveSnapshot(GetTransactionSnapshot());
+	describe_statements(out);
+	PopActiveSnapshot();
+}
+
+/* Other nodes can drop a role only after they have learned what it has lost, such as a database. */
+static void
+describe_before_drop(void)
+{
+	MemoryContext context;
+	StringInfo	segments;
+
+	if (!raft_roles_are_changed())
+		return;
+	raft_roles_lock(false);
+	context = MemoryContextSwitchTo(TopTransactionContext);
+	segments = makeStringInfo();
+	describe_statements(segments);
+	add_change(&(RaftRoleChanges) {NIL}, segments);
+	MemoryContextSwitchTo(context);
+}
+
+/* --- the hook --- */
+
+/* Executes a statement about roles or databases, checks its effects, and notes them if they are ours. */
+static void
+execute(const RaftUtility *call, Subject subject)
+{
+	bool		is_replicated = is_ours(subject);
+	List	   *missing = NIL;
+	List	   *working = is_replicated ? protected_roles(&missing) : NIL;
+	RaftRoleChanges changes;
+	MemoryContext context;
+	CommandId	command;
+
+	if (is_replicated && IsA(call->planned->utilityStmt, DropRoleStmt))
+		describe_before_drop();
+	CommandCounterIncrement();
+	command = GetCurrentCommandId(false);
+	raft_utility_next(call);
+
+	context = MemoryContextSwitchTo(TopTransactionContext);
+	raft_role_changes_find(command, &changes);
+	check_database(&changes, subject);
 	check_member_roles(working, missing, &changes);
-	data = raft_records_encode(raft_roles_share(&changes));
-	if (data->len > 0)
-		raft_step_add(RAFT_SEGMENT_ROLES, data->data, data->len);
-	else
-		raft_steps_unlock(mode);
+	if (is_replicated && (changes.records != NIL || changes.roles != NIL || changes.databases != NIL))
+		add_change(&changes, NULL);
+	MemoryContextSwitchTo(context);
 }
 
 void
 raft_roles_utility(const RaftUtility *call)
 {
 	Subject		subject = is_exempt() ? ABOUT_NOTHING : subject_of(call->planned->utilityStmt);
-	RaftRoleChanges changes;
 
 	/* in a read-only transaction, PostgreSQL refuses all of them */
 	if (subject == ABOUT_NOTHING || XactReadOnly || !OidIsValid(raft_roles_database()))
 		raft_utility_next(call);
-	else if (is_ours(subject))
-		execute_replicated(call, subject);
 	else
-		execute(call, subject, &changes);
+		execute(call, subject);
 }
 
-static bool
-has_password(Node *statement)
+bool
+raft_roles_has_password(Node *statement)
 {
 	List	   *options = IsA(statement, CreateRoleStmt) ? ((CreateRoleStmt *) statement)->options :
 		IsA(statement, AlterRoleStmt) ? ((AlterRoleStmt *) statement)->options : NIL;
@@ -407,46 +419,7 @@ has_password(Node *statement)
 	foreach(cell, options)
 	{
 		if (strcmp(lfirst_node(DefElem, cell)->defname, "password") == 0)
-			return true;
+			return OidIsValid(raft_roles_database());
 	}
 	return false;
-}
-
-static void
-hide_statement(void *arg)
-{
-	errhidestmt(true);
-}
-
-/* A statement that we refuse, as on a follower, must not leave its password in the server log. */
-void
-raft_passwords_utility(const RaftUtility *call)
-{
-	ErrorContextCallback callback = {error_context_stack, hide_statement, NULL};
-
-	if (has_password(call->planned->utilityStmt) && OidIsValid(raft_roles_database()))
-		error_context_stack = &callback;
-	raft_utility_next(call);
-	if (error_context_stack == &callback)
-		error_context_stack = callback.previous;
-}
-
-/* --- other statements --- */
-
-void
-raft_roles_require(int step, const List *roles)
-{
-	List	   *oids = list_make1_oid(GetUserId());
-	StringInfo	data;
-	ListCell   *cell;
-
-	foreach(cell, roles)
-	{
-		const RoleSpec *role = lfirst(cell);
-
-		if (role != NULL && role->roletype != ROLESPEC_PUBLIC)
-			oids = lappend_oid(oids, get_rolespec_oid(role, true));
-	}
-	data = raft_records_encode(raft_describe_stand_ins(NIL, oids, NULL));
-	raft_step_prepend(step, RAFT_SEGMENT_STAND_INS, data->data, data->len);
 }

@@ -58,7 +58,7 @@ internal_triggers(Oid table)
 
 /* --- statements that name a trigger --- */
 
-/* The name of an internal trigger contains its OID, so other nodes could not replay this. */
+/* Refuses a statement that names a capture trigger. */
 static void
 check_name(RangeVar *table, const char *name)
 {
@@ -68,15 +68,11 @@ check_name(RangeVar *table, const char *name)
 	{
 		const FormData_pg_trigger *trigger = lfirst(cell);
 
-		if (strcmp(NameStr(trigger->tgname), name) == 0 &&
-			get_rel_persistence(trigger->tgrelid) != RELPERSISTENCE_TEMP &&
-			(raft_is_capture(trigger->tgfoid) || !raft_local_writes))
+		if (strcmp(NameStr(trigger->tgname), name) == 0 && raft_is_capture(trigger->tgfoid))
 			ereport(ERROR,
 					(errcode(ERRCODE_FEATURE_NOT_SUPPORTED),
 					 errmsg("cannot change an internal trigger of table \"%s\"", table->relname),
-					 raft_is_capture(trigger->tgfoid) ?
-					 errdetail("Without this trigger, writes would reach only this node.") :
-					 errdetail("It has another name on each node."),
+					 errdetail("Without this trigger, writes would reach only this node."),
 					 errhint("ENABLE TRIGGER ALL and DISABLE TRIGGER ALL are possible.")));
 	}
 }
@@ -300,7 +296,7 @@ raft_triggers_utility(const RaftUtility *call)
 	foreach(cell, released)
 	{
 		if (raft_replicated_begin(lfirst_oid(cell)) && !raft_is_worker && !raft_local_writes)
-			raft_writeset_replace(lfirst_oid(cell));
+			raft_writeset_replace(lfirst_oid(cell), true);
 	}
 }
 

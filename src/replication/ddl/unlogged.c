@@ -3,8 +3,8 @@
  * unlogged.c
  *	  Rows of unlogged tables exist only on the leader that has written them.
  *
- * An application expects such a table to be current or empty, never outdated.  And replayed DDL,
- * such as a new constraint, could fail on outdated rows.  So a follower keeps none.
+ * An application expects such a table to be current or empty, never outdated.  And the leader has not
+ * checked such rows against a new constraint.  So a follower keeps none.
  *
  *-------------------------------------------------------------------------
  */
@@ -20,8 +20,9 @@
 #include "storage/lmgr.h"
 #include "utils/fmgroids.h"
 
-void
-raft_unlogged_reset(Oid oid)
+/* Empties a relation if it is an unlogged table. */
+static void
+reset(Oid oid)
 {
 	Relation	table = try_relation_open(oid, AccessShareLock);
 
@@ -49,7 +50,7 @@ raft_unlogged_reset_all(void)
 				CharGetDatum(RELPERSISTENCE_UNLOGGED));
 	scan = systable_beginscan(catalog, InvalidOid, false, NULL, 1, &key);
 	while (HeapTupleIsValid(tuple = systable_getnext(scan)))
-		raft_unlogged_reset(((Form_pg_class) GETSTRUCT(tuple))->oid);
+		reset(((Form_pg_class) GETSTRUCT(tuple))->oid);
 	systable_endscan(scan);
 	table_close(catalog, AccessShareLock);
 }

@@ -10,9 +10,6 @@
 
 #include "raft_pg.h"
 
-/* Empties an unlogged table at once, as a crash would: no rollback undoes that.  Locks it. */
-extern void raft_unlogged_reset(Oid table);
-
 /* The same for all that have rows. */
 extern void raft_unlogged_reset_all(void);
 

@@ -202,15 +202,12 @@ grant_again(char *name, const GrantStmt *statement)
 }
 
 void
-raft_member_privileges_utility(const RaftUtility *call)
+raft_member_privileges_after_statement(const Node *node)
 {
-	const GrantStmt *statement = (const GrantStmt *) call->planned->utilityStmt;
+	const GrantStmt *statement = (const GrantStmt *) node;
 	ListCell   *cell;
 
-	raft_utility_next(call);
-
-	/* a snapshot copies the privileges of its source exactly */
-	if (!IsA(statement, GrantStmt) || statement->is_grant || (raft_is_worker && !raft_is_applier))
+	if (!IsA(statement, GrantStmt) || statement->is_grant)
 		return;
 	CommandCounterIncrement();
 	foreach(cell, raft_member_roles())

@@ -11,7 +11,7 @@
 #include "raft_pg.h"
 
 #include "nodes/pg_list.h"
-#include "util/utility.h"
+#include "nodes/parsenodes.h"
 
 /* Their names (String), by the members' connection strings. */
 extern List *raft_member_roles(void);
@@ -29,10 +29,9 @@ extern const char *raft_own_member_role(void);
 extern const char *raft_member_role_problem(Oid role, bool is_changed);
 
 /*
- * A step of ProcessUtility().  After a REVOKE, grants these roles what they have lost of USAGE on
- * pg_catalog and EXECUTE on its functions, and as a part of PUBLIC, of CONNECT on this database.
- * Each node does so when it executes the statement.
+ * After a REVOKE, grants these roles what they have lost of USAGE on pg_catalog and EXECUTE on its
+ * functions, and as a part of PUBLIC, of CONNECT on this database.
  */
-extern void raft_member_privileges_utility(const RaftUtility *call);
+extern void raft_member_privileges_after_statement(const Node *statement);
 
 #endif							/* RAFT_ROLES_MEMBERS_H */

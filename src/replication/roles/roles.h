@@ -19,6 +19,14 @@ extern void raft_roles_list_all(void);
 
 /* --- on the node that sends them (state.c); each returns records --- */
 
+/*
+ * These lock until the transaction ends, and are meant for its commit.  The first keeps others from
+ * renaming or dropping a role between the encoding of its name and the entry's place in the log.
+ * The second must precede raft_roles_share(), and the first one; "renames" includes dropping.
+ */
+extern void raft_role_names_lock(void);
+extern void raft_roles_lock(bool renames);
+
 /* What a statement has changed; NIL if nothing.  From now on these roles belong to the group. */
 extern List *raft_roles_share(const RaftRoleChanges *changes);
 

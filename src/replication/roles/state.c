@@ -20,6 +20,7 @@
 #include "replication/roles/members.h"
 #include "server/catalog/roles.h"
 #include "server/group/group.h"
+#include "storage/lmgr.h"
 #include "util/catalog_rows.h"
 
 static bool
@@ -66,6 +67,21 @@ raft_roles_list_all(void)
 }
 
 /* --- for the log --- */
+
+/* No role has this OID, so the lock is ours alone. */
+void
+raft_role_names_lock(void)
+{
+	LockDatabaseObject(AuthIdRelationId, InvalidOid, 0, RowExclusiveLock);
+}
+
+/* A role is sent as a whole, so two transactions must not describe it at the same time. */
+void
+raft_roles_lock(bool renames)
+{
+	LockDatabaseObject(AuthIdRelationId, InvalidOid, 0,
+					   renames ? ShareRowExclusiveLock : ShareUpdateExclusiveLock);
+}
 
 static List *
 describe_changed_roles(const RaftRoleChanges *changes)

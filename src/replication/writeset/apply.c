@@ -21,7 +21,6 @@
 #include "catalog/catalog.h"
 #include "catalog/namespace.h"
 #include "catalog/pg_class.h"
-#include "commands/matview.h"
 #include "executor/executor.h"
 #include "miscadmin.h"
 #include "replication/indexes/build.h"
@@ -86,60 +85,6 @@ report_missing(Target *target, const char *key)
 {
 	report_difference(target, key == NULL ? "A row is missing." :
 					  psprintf("There is no row with %s.", key));
-}
-
-/* --- tables whose rows are yet to come --- */
-
-/* RaftFile: the rows come with another file, and so does the abort of a subtransaction. */
-static List *awaited = NIL;
-
-static void
-forget_awaited(void *arg)
-{
-	awaited = NIL;
-}
-
-void
-raft_writeset_await(Oid oid)
-{
-	Relation	table = table_open(oid, NoLock);
-	MemoryContext context = MemoryContextSwitchTo(TopTransactionContext);
-	MemoryContextCallback *callback = palloc0(sizeof(MemoryContextCallback));
-	RaftFile   *file = palloc(sizeof(RaftFile));
-
-	*file = (RaftFile) {oid, table->rd_rel->relfilenode};
-	callback->func = forget_awaited;
-	MemoryContextRegisterResetCallback(TopTransactionContext, callback);
-	awaited = lappend(awaited, file);
-	MemoryContextSwitchTo(context);
-	table_close(table, NoLock);
-}
-
-static bool
-is_awaited(Relation table)
-{
-	ListCell   *cell;
-
-	foreach(cell, awaited)
-	{
-		const RaftFile *file = lfirst(cell);
-
-		if (file->table == RelationGetRelid(table) && file->file == table->rd_rel->relfilenode)
-			return true;
-	}
-	return false;
-}
-
-static void
-skip_rows(Target *target, RaftDecoder *decoder)
-{
-	MemoryContext context = MemoryContextSwitchTo(GetPerTupleMemoryContext(target->estate));
-	RaftRowOperation operation;
-
-	while (raft_decode_row(decoder, &operation, target->row->tts_values, target->row->tts_isnull,
-						   target->unchanged))
-		ResetPerTupleExprContext(target->estate);
-	MemoryContextSwitchTo(context);
 }
 
 /* --- rows --- */
@@ -487,16 +432,12 @@ add_target(RaftTargets *targets, RaftDecoder *decoder, const RaftDecodedTable *d
 	raft_invalid_switch_off(table);
 	if (decoded->is_emptied)
 	{
-		if (!RelationIsPopulated(table))
-			SetMatViewPopulatedState(table, true);
 		raft_storage_renew(table);
 		raft_indexes_provide(table);
 		if (decoded->settings != NULL)	/* the builds have used others */
 			raft_index_settings_use(decoded->settings, table);
 	}
-	/* as after REFRESH, a transaction with an older MVCC snapshot sees the new rows */
-	target->options =
-		decoded->is_emptied && table->rd_rel->relkind == RELKIND_MATVIEW ? TABLE_INSERT_FROZEN : 0;
+	target->options = decoded->is_frozen ? TABLE_INSERT_FROZEN : 0;
 	begin_target(target, table);
 	targets->open = lappend(targets->open, target);
 	MemoryContextSwitchTo(old_context);
@@ -544,10 +485,7 @@ apply_table(RaftTargets *targets, RaftDecoder *decoder, const RaftDecodedTable *
 		CommandCounterIncrement();
 		PushActiveSnapshot(GetTransactionSnapshot());	/* see write_rows() */
 	}
-	if (is_awaited(table))
-		skip_rows(target, decoder);
-	else
-		write_rows(target, decoder);
+	write_rows(target, decoder);
 	end_rows(targets, target, decoder);
 	if (target->calls_functions)
 		PopActiveSnapshot();

@@ -22,7 +22,6 @@
 #include "common/hashfn.h"
 #include "replication/indexes/writers.h"
 #include "replication/writeset/layout.h"
-#include "replication/writeset/steps.h"
 #include "replication/writeset/strays.h"
 #include "replication/writeset/touched.h"
 #include "replication/writeset/unseen.h"
@@ -36,7 +35,7 @@
 RAFT_SQL_FUNCTION(raft_capture);
 RAFT_SQL_FUNCTION(raft_note_write);
 
-/* Each cut keeps such a hash table, so an empty one must be small. */
+/* An entry of the hash table of touched files. */
 typedef struct TouchedSlot
 {
 	RaftFile	file;
@@ -57,9 +56,6 @@ typedef struct TouchedSlot
 
 /* Of the current transaction, in its memory context. */
 static RaftTouchedFiles files = {NULL, SLIST_STATIC_INIT(files.list)};
-
-/* What the next cut leaves out: see raft_touched_hold(). */
-static RaftTouchedFiles held = {NULL, SLIST_STATIC_INIT(held.list)};
 
 /* The file that was touched last, since most statements write only one. */
 static RaftTouched *recent = NULL;
@@ -95,18 +91,11 @@ static const char *recent_settings = NULL;
 void		(*raft_streaming_hook) (Relation table, RaftTouched *touched) = NULL;
 
 static void
-reset_files(void)
+forget(void *arg)
 {
 	files.table = NULL;
 	slist_init(&files.list);
 	recent = NULL;
-}
-
-static void
-forget(void *arg)
-{
-	reset_files();
-	slist_init(&held.list);
 	writers = NIL;
 	recent_writer = InvalidTransactionId;
 	can_stream = true;
@@ -134,29 +123,22 @@ raft_touched_innermost(void)
 	return writers == NIL ? InvalidTransactionId : llast_oid(writers);
 }
 
-void
-raft_touched_note_writer(TransactionId xid)
+/* Notes that the current (sub)transaction touches something. */
+static void
+note_writer(void)
 {
+	TransactionId xid = GetCurrentTransactionId();
 	MemoryContext context;
-	int			position;
 
 	if (xid == recent_writer)
 		return;
 	forget_at_end();
-	(void) raft_touched_innermost();
-	position = list_length(writers);
-	for (int low = 0; low < position;)
-	{
-		int			middle = (low + position) / 2;
-
-		if (TransactionIdPrecedes(list_nth_oid(writers, middle), xid))
-			low = middle + 1;
-		else
-			position = middle;
-	}
 	context = MemoryContextSwitchTo(TopTransactionContext);
-	if (position == list_length(writers) || list_nth_oid(writers, position) != xid)
-		writers = list_insert_nth_oid(writers, position, xid);
+
+	/* one with a higher xid has been committed into this one, and is undone with it */
+	if (!TransactionIdIsValid(raft_touched_innermost()) ||
+		TransactionIdPrecedes(llast_oid(writers), xid))
+		writers = lappend_oid(writers, xid);
 	MemoryContextSwitchTo(context);
 	recent_writer = xid;
 }
@@ -183,9 +165,9 @@ set_mark(TransactionId *mark)
 }
 
 static RaftTouched *
-find(const RaftTouchedFiles *among, RaftFile file)
+find(RaftFile file)
 {
-	TouchedSlot *slot = among->table == NULL ? NULL : touched_lookup(among->table, file);
+	TouchedSlot *slot = files.table == NULL ? NULL : touched_lookup(files.table, file);
 
 	return slot == NULL ? NULL : slot->touched;
 }
@@ -221,7 +203,7 @@ enter(RaftFile file)
 
 	if (recent != NULL && recent->file.table == file.table && recent->file.file == file.file)
 		return recent;
-	if ((recent = find(&files, file)) != NULL)
+	if ((recent = find(file)) != NULL)
 		return recent;
 	if (files.table == NULL)
 		files.table = touched_create(TopTransactionContext, 2, NULL);
@@ -244,7 +226,7 @@ touch_table(Relation table)
 	ResourceOwner owner = CurrentResourceOwner;
 	RaftTouched *touched;
 
-	raft_touched_note_writer(GetCurrentTransactionId());
+	note_writer();
 	touched = enter((RaftFile) {RelationGetRelid(table), table->rd_rel->relfilenode});
 	if (raft_touched_by(touched->by))
 		return touched;
@@ -285,8 +267,8 @@ search_page(Relation table, ItemPointer tid, HASHACTION action, bool *found)
 
 /*
  * Notes the current settings for a version whose index entries have just been made.  We look at
- * them for each row, since even a trigger can change them.  They are kept apart from the TIDs,
- * which steps take and give back.  If a TID is reused after ROLLBACK TO, its newest run counts.
+ * them for each row, since even a trigger can change them.  If a TID is reused after ROLLBACK TO,
+ * its newest run counts.
  */
 static void
 note_settings(Relation table, ItemPointer tid)
@@ -362,7 +344,6 @@ written_table(FmgrInfo *condition, Oid oid)
 	{
 		condition->fn_extra = relation_open(oid, NoLock);
 		relation_close(condition->fn_extra, NoLock);
-		raft_unseen_begin_writer(condition->fn_extra);
 	}
 	return condition->fn_extra;
 }
@@ -438,23 +419,22 @@ raft_capture(PG_FUNCTION_ARGS)
 }
 
 void
-raft_writeset_replace(Oid oid)
+raft_writeset_replace(Oid oid, bool is_frozen)
 {
-	Relation	table = table_open(oid, NoLock);
+	Relation	table = table_open(oid, AccessShareLock);
 	RaftTouched *touched = touch_unstreamable(table);
 
 	set_mark(&touched->truncated);
 	set_mark(&touched->replaced);
+	touched->is_frozen = is_frozen;
 	if (raft_layout_of(table)->needs_settings)
 		note_settings(table, NULL);
 	table_close(table, NoLock);
 }
 
-/* ROLLBACK TO may have given back what was part of a step. */
 bool
 raft_writeset_exist(void)
 {
-	(void) raft_steps_exist();
 	return files.table != NULL;
 }
 
@@ -464,79 +444,27 @@ raft_touched_files(void)
 	return &files;
 }
 
-const RaftTouched *
-raft_touched_find(const RaftTouchedFiles *among, RaftFile file)
+bool
+raft_touched_is_truncated(RaftFile file)
 {
-	return find(among, file);
+	return find(file) != NULL && raft_touched_by(find(file)->truncated);
+}
+
+bool
+raft_touched_is_replaced(RaftFile file)
+{
+	return find(file) != NULL && raft_touched_by(find(file)->replaced);
 }
 
 void
-raft_touched_take(RaftTouchedFiles *taken)
+raft_touched_follow_file(Oid holder, Oid table)
 {
-	*taken = files;
-	reset_files();
-}
+	Relation	relation = table_open(table, AccessShareLock);
+	RaftTouched *touched = find((RaftFile) {holder, relation->rd_rel->relfilenode});
 
-static void
-give_back(const RaftTouched *old)
-{
-	RaftTouched *touched = enter(old->file);
-
-	if (raft_touched_by(old->by))
-	{
-		touched->by = old->by;
-		touched->order = old->order;
-	}
-	raft_tids_add_all(&touched->old, &old->old);
-	raft_tids_add_all(&touched->new, &old->new);
-	if (raft_touched_by(old->truncated))
-		touched->truncated = old->truncated;
-	if (raft_touched_by(old->replaced))
-		touched->replaced = old->replaced;
-}
-
-void
-raft_touched_give_back(RaftTouchedFiles *taken)
-{
-	slist_iter	iter;
-
-	slist_foreach(iter, &taken->list)
-		give_back(slist_container(RaftTouched, link, iter.cur));
-	while (!slist_is_empty(&taken->list))
-	{
-		RaftTouched *old = slist_container(RaftTouched, link, slist_pop_head_node(&taken->list));
-
-		raft_tids_free(&old->old);
-		raft_tids_free(&old->new);
-		pfree(old);
-	}
-	if (taken->table != NULL)
-		touched_destroy(taken->table);
-	taken->table = NULL;
-}
-
-void
-raft_touched_hold(Oid table)
-{
-	slist_mutable_iter iter;
-
-	slist_foreach_modify(iter, &files.list)
-	{
-		RaftTouched *touched = slist_container(RaftTouched, link, iter.cur);
-
-		if (touched->file.table != table)
-			continue;
-		(void) touched_delete(files.table, touched->file);
-		slist_delete_current(&iter);
-		slist_push_head(&held.list, &touched->link);
-	}
-	recent = NULL;
-}
-
-void
-raft_touched_release(void)
-{
-	raft_touched_give_back(&held);
+	if (touched != NULL)
+		touched->successor = table;
+	table_close(relation, NoLock);
 }
 
 static bool

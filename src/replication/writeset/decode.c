@@ -97,9 +97,10 @@ raft_decode_table(RaftDecoder *decoder, RaftDecodedTable *table)
 	table->settings = operation == RAFT_TABLE_SETTINGS ? take_string(decoder) : NULL;
 	if (table->settings != NULL)
 		operation = take_byte(decoder);
-	if (operation != RAFT_TABLE && operation != RAFT_TABLE_EMPTIED)
+	table->is_frozen = operation == RAFT_TABLE_REWRITTEN;
+	table->is_emptied = operation == RAFT_TABLE_EMPTIED || table->is_frozen;
+	if (operation != RAFT_TABLE && !table->is_emptied)
 		raft_report_corrupted("neither a table nor a row");
-	table->is_emptied = operation == RAFT_TABLE_EMPTIED;
 	table->schema = take_string(decoder);
 	table->name = take_string(decoder);
 	return true;
@@ -219,7 +220,7 @@ raft_decode_row(RaftDecoder *decoder, RaftRowOperation *operation, Datum *values
 
 	if (decoder->next == decoder->end || *decoder->next == RAFT_TABLE ||
 		*decoder->next == RAFT_TABLE_EMPTIED || *decoder->next == RAFT_TABLE_CONTINUED ||
-		*decoder->next == RAFT_TABLE_SETTINGS)
+		*decoder->next == RAFT_TABLE_SETTINGS || *decoder->next == RAFT_TABLE_REWRITTEN)
 		return false;
 	*operation = take_byte(decoder);
 	if (*operation != RAFT_ROW_DELETED && *operation != RAFT_ROW_UPDATED &&

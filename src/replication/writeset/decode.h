@@ -43,6 +43,7 @@ typedef struct RaftDecoder
 typedef struct RaftDecodedTable
 {
 	bool		is_emptied;
+	bool		is_frozen;
 	const char *schema;
 	const char *name;
 	const char *settings;		/* of the writer; NULL = no index needs any */

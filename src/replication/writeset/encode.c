@@ -15,8 +15,8 @@
  * "This one" excludes its aborted subtransactions.  An old and a new version of the same row are
  * sent as an UPDATE if no unique column has changed.
  *
- * What an earlier step contains (steps.h), or what was streamed, counts as written by another
- * transaction.  Then, and after a table rewrite, only the trigger's notes tell what is ours.
+ * What was streamed counts as written by another transaction.  Then, and in a file into which rows
+ * were copied, only the trigger's notes tell what is ours.
  *
  * Our own versions cannot disappear before the transaction ends.  The TID of an aborted
  * subtransaction's tuple can be reused, but the new tuple's header is just as reliable.
@@ -37,7 +37,6 @@
 #include "replication/writeset/large_objects.h"
 #include "replication/writeset/layout.h"
 #include "replication/writeset/replicated.h"
-#include "replication/writeset/steps.h"
 #include "replication/writeset/touched.h"
 #include "replication/writeset/values.h"
 #include "replication/writeset/writeset.h"
@@ -214,7 +213,8 @@ send_heading(Source *source)
 		pq_sendint8(out, RAFT_TABLE_SETTINGS);
 		raft_send_string(out, source->settings);
 	}
-	pq_sendint8(out, source->is_emptied && !source->has_rows ? RAFT_TABLE_EMPTIED : RAFT_TABLE);
+	pq_sendint8(out, !source->is_emptied || source->has_rows ? RAFT_TABLE :
+				source->touched->is_frozen ? RAFT_TABLE_REWRITTEN : RAFT_TABLE_EMPTIED);
 	appendBinaryStringInfo(out, source->layout->heading.data, source->layout->heading.len);
 }
 
@@ -414,7 +414,7 @@ begin_source(Source *source, Relation table, const RaftTouched *touched, Output 
 		source->settings = raft_index_settings_get(&source->layout->needs);
 	source->is_emptied = raft_touched_by(touched->truncated);
 	source->is_new = table->rd_createSubid != InvalidSubTransactionId || raft_has_new_file(table);
-	source->is_partial = only_noted || raft_steps_exist() || raft_has_new_file(table);
+	source->is_partial = only_noted || raft_has_new_file(table);
 	source->same = palloc(n * sizeof(bool));
 	source->old.values = palloc(n * sizeof(Datum));
 	source->old.nulls = palloc(n * sizeof(bool));
@@ -469,38 +469,25 @@ encode_rest(Relation table, RaftTouched *touched, Output *output)
 	encode_table(table, &rest, output, true);
 }
 
-/* If the table was rewritten without a cut (steps.h), the TIDs that we noted are useless. */
+/*
+ * Encodes what was touched in one file.  If its table has another file now, that is sent as a whole
+ * (catalog/files.h).  Nothing is sent for a table that was dropped, or is no longer logged.
+ */
 static void
-check_file(Relation table, const RaftTouched *touched)
+encode_touched(RaftTouched *touched, Output *output)
 {
-	RaftFile	file = {RelationGetRelid(table), table->rd_rel->relfilenode};
-	const RaftTouched *current = raft_touched_find(raft_touched_files(), file);
-
-	if (!raft_has_new_file(table) || !raft_touched_by(touched->by) ||
-		(current != NULL && raft_touched_by(current->truncated)))
-		return;
-	ereport(ERROR,
-			(errcode(ERRCODE_FEATURE_NOT_SUPPORTED),
-			 errmsg("cannot replicate writes to table \"%s\" because it was rewritten in the same transaction",
-					RelationGetRelationName(table)),
-			 errhint("Change its definition and its rows in separate transactions.")));
-}
-
-static void
-encode_touched(RaftTouched *touched, Output *output, bool only_noted)
-{
-	Relation	table = raft_holds_large_objects(touched->file.table) ? NULL :
-		try_table_open(touched->file.table, AccessShareLock);
+	Oid			oid = OidIsValid(touched->successor) ? touched->successor : touched->file.table;
+	Relation	table = raft_holds_large_objects(oid) ? NULL : try_table_open(oid, AccessShareLock);
 
 	if (table == NULL)
-		return;					/* dropped, or in another segment */
-	if (table->rd_rel->relfilenode != touched->file.file)
-		check_file(table, touched);
-	else if (touched->is_streamed && raft_touched_can_stream())
-		encode_rest(table, touched, output);
-	/* a rolled-back subtransaction may have been the one that made it replicated */
-	else if (!raft_touched_by(touched->replaced) || raft_is_replicated(RelationGetRelid(table)))
-		encode_table(table, touched, output, only_noted);
+		return;
+	if (table->rd_rel->relfilenode == touched->file.file)
+	{
+		if (touched->is_streamed && raft_touched_can_stream())
+			encode_rest(table, touched, output);
+		else
+			encode_table(table, touched, output, false);
+	}
 	table_close(table, AccessShareLock);
 }
 
@@ -536,7 +523,7 @@ compare_order(const ListCell *a, const ListCell *b)
 
 /* A function of an index may read another table, so we keep the order of their first writes. */
 void
-raft_writeset_encode(RaftStream *stream, bool only_noted)
+raft_writeset_encode(RaftStream *stream)
 {
 	Output		output;
 	List	   *files = NIL;
@@ -556,7 +543,7 @@ raft_writeset_encode(RaftStream *stream, bool only_noted)
 			end_segment(&output);
 			begin_segment(&output);
 		}
-		encode_touched(lfirst(cell), &output, only_noted);
+		encode_touched(lfirst(cell), &output);
 	}
 	end_output(&output);
 }

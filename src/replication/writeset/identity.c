@@ -13,12 +13,39 @@
 #include "access/genam.h"
 #include "access/htup_details.h"
 #include "access/sysattr.h"
+#include "access/xact.h"
 #include "optimizer/optimizer.h"
 #include "replication/writeset/bytes.h"
 #include "replication/writeset/values.h"
 #include "utils/builtins.h"
 #include "utils/rel.h"
 #include "utils/syscache.h"
+
+/* Returns true if the current transaction has written the row of a system cache with this key. */
+static bool
+has_written_row(int cache, Oid oid, AttrNumber number)
+{
+	HeapTuple	row = SearchSysCache(cache, ObjectIdGetDatum(oid), Int16GetDatum(number), 0, 0);
+	bool		is_ours = TransactionIdIsCurrentTransactionId(HeapTupleHeaderGetXmin(row->t_data));
+
+	ReleaseSysCache(row);
+	return is_ours;
+}
+
+/*
+ * Returns true if the current transaction may have made an index unique, or its columns NOT NULL.
+ * Then the rows from before the transaction, which other nodes must find, can have equal keys.
+ */
+static bool
+is_new_key(Relation index)
+{
+	Form_pg_index form = index->rd_index;
+	bool		is_new = has_written_row(INDEXRELID, form->indexrelid, 0);
+
+	for (int i = 0; i < form->indnkeyatts; i++)
+		is_new |= has_written_row(ATTNUM, form->indrelid, form->indkey.values[i]);
+	return is_new;
+}
 
 /*
  * Do the index's columns tell all rows apart at any moment?  A deferrable constraint does not
@@ -42,7 +69,7 @@ is_suitable(Relation table, Relation index)
 			raft_type_has_references(TupleDescAttr(descriptor, column)->atttypid))
 			return false;
 	}
-	return true;
+	return !is_new_key(index);
 }
 
 static Bitmapset *

@@ -3,9 +3,9 @@
  * large_objects.c
  *	  What a transaction has done to large objects.
  *
- * PostgreSQL reports each object that is created or removed, and we note its row of
- * pg_largeobject_metadata.  It does not report writes: unseen.c finds the rows of pg_largeobject.
- * From there on they are treated as in encode.c, so savepoints and steps need no code here.
+ * unseen.c finds the rows of pg_largeobject and of its metadata, and from there on they are treated
+ * as in encode.c.  An object with a new owner or new privileges is removed and created, which does
+ * not concern its pages.  Unlike catalog rows, these segments suit every major version.
  *
  *	  segment	size of a page (4), the leader's next OID (4), changes
  *	  change	Change, OID of the object (4), and
@@ -33,6 +33,7 @@
 #include "storage/bufmgr.h"
 #include "storage/large_object.h"
 #include "storage/lmgr.h"
+#include "utils/acl.h"
 #include "utils/fmgroids.h"
 #include "utils/memutils.h"
 #include "utils/rel.h"
@@ -55,8 +56,6 @@ typedef struct Output
 	int			changes;
 } Output;
 
-/* --- noting --- */
-
 bool
 raft_writes_large_objects(Oid function)
 {
@@ -76,38 +75,6 @@ raft_writes_large_objects(Oid function)
 		default:
 			return false;
 	}
-}
-
-/* PostgreSQL does not keep both catalogs locked, but TIDs and the search need that. */
-void
-raft_large_objects_note(Oid object, bool is_new)
-{
-	Relation	objects = table_open(LargeObjectMetadataRelationId, RowExclusiveLock);
-	ItemPointerData tid;
-
-	LockRelationOid(LargeObjectRelationId, RowExclusiveLock);
-	if (raft_large_object_find(objects, object, &tid))
-		raft_touched_add(objects, &tid, is_new);
-	table_close(objects, NoLock);
-}
-
-/*
- * A new object names its owner in the log.  A statement that renames a role, or that concerns all
- * objects of one, must see the object if it follows it in the log, and be seen if it precedes it.
- * So they exclude each other until they have committed.  Both lock this after the lock of steps.c.
- */
-static void
-lock_owners(LOCKMODE mode)
-{
-	LockDatabaseObject(LargeObjectRelationId, InvalidOid, 0, mode);
-}
-
-void
-raft_large_objects_note_statement(Node *statement)
-{
-	if (IsA(statement, DropOwnedStmt) || IsA(statement, ReassignOwnedStmt) ||
-		(IsA(statement, RenameStmt) && ((RenameStmt *) statement)->renameType == OBJECT_ROLE))
-		lock_owners(ShareLock);
 }
 
 /* --- encoding --- */
@@ -227,24 +194,21 @@ send_versions(Output *output, Relation catalog, const RaftTouched *touched, bool
 	MemoryContextDelete(context);
 }
 
-/* A cut precedes CLUSTER, so what was noted for another file has been undone. */
+/* Appends the old or the new versions that were noted in one file of a catalog. */
 static void
-send_catalog(Output *output, RaftTouched *touched)
+send_catalog(Output *output, RaftTouched *touched, bool is_new)
 {
 	Relation	catalog = table_open(touched->file.table, AccessShareLock);
 
 	raft_tids_sort(&touched->old);
 	raft_tids_sort(&touched->new);
 	if (catalog->rd_rel->relfilenode == touched->file.file)
-	{
-		send_versions(output, catalog, touched, false);
-		send_versions(output, catalog, touched, true);
-	}
+		send_versions(output, catalog, touched, is_new);
 	table_close(catalog, AccessShareLock);
 }
 
 static void
-send_catalogs(Output *output, Oid table)
+send_catalogs(Output *output, Oid table, bool is_new)
 {
 	slist_iter	iter;
 
@@ -253,10 +217,11 @@ send_catalogs(Output *output, Oid table)
 		RaftTouched *touched = slist_container(RaftTouched, link, iter.cur);
 
 		if (touched->file.table == table)
-			send_catalog(output, touched);
+			send_catalog(output, touched, is_new);
 	}
 }
 
+/* Adds the roles that the new rows of pg_largeobject_metadata name to a list of OIDs. */
 static List *
 add_new_owners(List *owners, RaftTouched *touched)
 {
@@ -271,11 +236,18 @@ add_new_owners(List *owners, RaftTouched *touched)
 	{
 		HeapTuple	tuple = fetch_version(catalog, touched, &tid, true);
 		Form_pg_largeobject_metadata object;
+		Datum		privileges;
+		bool		is_null;
+		Oid		   *members = NULL;
 
 		if (tuple == NULL)
 			continue;
 		object = (Form_pg_largeobject_metadata) GETSTRUCT(tuple);
 		owners = list_append_unique_oid(owners, object->lomowner);
+		privileges = heap_getattr(tuple, Anum_pg_largeobject_metadata_lomacl,
+								  RelationGetDescr(catalog), &is_null);
+		for (int i = is_null ? 0 : aclmembers(DatumGetAclP(privileges), &members); i > 0; i--)
+			owners = list_append_unique_oid(owners, members[i - 1]);
 		heap_freetuple(tuple);
 	}
 	table_close(catalog, AccessShareLock);
@@ -299,7 +271,7 @@ send_stand_ins(StringInfo out)
 	}
 	if (owners == NIL)
 		return;
-	lock_owners(RowExclusiveLock);
+	raft_role_names_lock();
 	data = raft_records_encode(raft_roles_unlisted(owners));
 	raft_segment_append(out, RAFT_SEGMENT_STAND_INS, data->data, data->len);
 }
@@ -318,6 +290,18 @@ is_any_touched(void)
 }
 
 void
+raft_large_objects_encode_removed(RaftStream *stream)
+{
+	Output		output = {.stream = stream};
+
+	if (!is_any_touched())
+		return;
+	begin_segment(&output);
+	send_catalogs(&output, LargeObjectMetadataRelationId, false);
+	end_segment(&output);
+}
+
+void
 raft_large_objects_encode(RaftStream *stream)
 {
 	Output		output = {.stream = stream};
@@ -327,8 +311,9 @@ raft_large_objects_encode(RaftStream *stream)
 	send_stand_ins(&stream->data);
 	PushActiveSnapshot(GetTransactionSnapshot());	/* for detoasting */
 	begin_segment(&output);
-	send_catalogs(&output, LargeObjectMetadataRelationId);
-	send_catalogs(&output, LargeObjectRelationId);
+	send_catalogs(&output, LargeObjectMetadataRelationId, true);
+	send_catalogs(&output, LargeObjectRelationId, false);
+	send_catalogs(&output, LargeObjectRelationId, true);
 	end_segment(&output);
 	PopActiveSnapshot();
 }
@@ -372,10 +357,7 @@ create_object(StringInfo in, Oid object)
 	raft_large_object_create(object, owner, privileges[0] == '\0' ? NULL : privileges);
 }
 
-/*
- * What is to be removed may be gone: DROP OWNED is replayed first.  And a page may lack its object,
- * or a deletion be missing, because PostgreSQL lets a write overtake lo_unlink().
- */
+/* Applies one change.  A page may lack its object: PostgreSQL lets a write overtake lo_unlink(). */
 static void
 apply_change(StringInfo in)
 {
@@ -387,8 +369,7 @@ apply_change(StringInfo in)
 	switch (change)
 	{
 		case OBJECT_REMOVED:
-			if (LargeObjectExists(object))
-				raft_large_object_remove(object);
+			raft_large_object_remove(object);
 			return;
 		case OBJECT_CREATED:
 			create_object(in, object);

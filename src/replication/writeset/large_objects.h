@@ -3,7 +3,7 @@
  * large_objects.h
  *	  What a transaction has done to large objects.
  *
- * Their owners, privileges and comments change by DDL, which is replayed like any other.
+ * Their comments and security labels are catalog rows like any others.
  *
  *-------------------------------------------------------------------------
  */
@@ -27,13 +27,11 @@ raft_holds_large_objects(Oid table)
 /* Is this one of PostgreSQL's functions that create, change or remove a large object? */
 extern bool raft_writes_large_objects(Oid function);
 
-/* The current command has created this object, or is about to remove it. */
-extern void raft_large_objects_note(Oid object, bool is_new);
-
-/* Call this before a statement, when it has become a step.  May wait for other transactions. */
-extern void raft_large_objects_note_statement(Node *statement);
-
-/* Appends segments with the net effect since the last cut, if there is any. */
+/*
+ * These append segments with the net effect, if there is any: first the objects that are removed,
+ * whose owners the transaction may drop, and after the roles all the rest.
+ */
+extern void raft_large_objects_encode_removed(RaftStream *stream);
 extern void raft_large_objects_encode(RaftStream *stream);
 
 /* Raises ERROR 55R02 if a new object exists already, and XX001 if the data are corrupted. */

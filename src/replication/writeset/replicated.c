@@ -24,7 +24,6 @@
 #include "catalog/pg_type.h"
 #include "commands/trigger.h"
 #include "nodes/makefuncs.h"
-#include "replication/writeset/unseen.h"
 #include "server/catalog/node.h"
 #include "util/catalog_rows.h"
 #include "utils/builtins.h"
@@ -241,7 +240,6 @@ begin_locked(Oid oid, LOCKMODE mode)
 	if (is_needed)
 	{
 		raft_check_access_method(oid, table->rd_rel->relam);
-		raft_unseen_accept_table(RelationGetRelid(table));
 		create_trigger(oid, TRIGGER_TYPE_ROW | TRIGGER_TYPE_INSERT);
 		create_trigger(oid, TRIGGER_TYPE_ROW | TRIGGER_TYPE_UPDATE);
 		create_trigger(oid, TRIGGER_TYPE_ROW | TRIGGER_TYPE_DELETE);
@@ -304,7 +302,6 @@ raft_replicated_end(Oid table)
 		ObjectAddress address;
 
 		ObjectAddressSet(address, TriggerRelationId, lfirst_oid(cell));
-		raft_unseen_accept_catalogs();
 		performDeletion(&address, DROP_RESTRICT, PERFORM_DELETION_INTERNAL);
 		CommandCounterIncrement();
 	}

@@ -118,12 +118,3 @@ raft_segment_chunks(const RaftSegment *segment)
 		report_corrupted("The description of its chunks has the wrong size.");
 	return raft_chunks_decode((const uint8 *) segment->data);
 }
-
-/* Definitions contain the names of roles. */
-bool
-raft_segment_defines(uint8 type)
-{
-	return type == RAFT_SEGMENT_STATEMENT || type == RAFT_SEGMENT_ROLES ||
-		type == RAFT_SEGMENT_EXTENSION || type == RAFT_SEGMENT_INDEX ||
-		type == RAFT_SEGMENT_DETACH;
-}

@@ -26,17 +26,10 @@ typedef enum RaftSegmentType
 	RAFT_SEGMENT_ANALYZED = 'T',	/* names of tables: see apply/statistics.h */
 	RAFT_SEGMENT_ORIGIN = 'O',	/* the progress of a subscription: see origin.h */
 	RAFT_SEGMENT_LARGE_OBJECTS = 'L',	/* see large_objects.h */
-	RAFT_SEGMENT_STATEMENT = 'D',	/* DDL: see ddl.h */
-	RAFT_SEGMENT_FUNCTION = 'M',	/* the settings of a function: see ddl/functions.c */
-	RAFT_SEGMENT_TREES = 'N',	/* the stored expressions of a table: see ddl/trees.c */
-	RAFT_SEGMENT_DIGEST = 'G',	/* of what DDL has defined: see ddl/digest.c */
-	RAFT_SEGMENT_COMPUTED = 'V',	/* what the next DDL has computed: see ddl/computed.c */
+	RAFT_SEGMENT_CATALOG = 'D', /* catalog rows: see catalog/entry.h */
 	RAFT_SEGMENT_ROLES = 'A',	/* roles, properties of the database: see roles/records.h */
 	RAFT_SEGMENT_STAND_INS = 'U',	/* the same, but only roles that the next segment uses */
-	RAFT_SEGMENT_EXTENSION = 'X',	/* scripts of extensions: see ddl/extensions.c */
-	RAFT_SEGMENT_INDEX = 'I',	/* the state of an index: see ddl/indexes.c */
 	RAFT_SEGMENT_INDEX_SETTINGS = 'B',	/* of the indexes that DDL builds: see indexes/path.h */
-	RAFT_SEGMENT_DETACH = 'J',	/* that of a partition: see ddl/detach.c */
 	RAFT_SEGMENT_CHUNKS = 'P'	/* the segments are in earlier entries: see raft/wire/chunk.h */
 } RaftSegmentType;
 
@@ -76,9 +69,6 @@ extern void raft_segment_read_header(const char *header, RaftSegment *segment);
 
 /* Reads the segment at *offset and advances; false at the end.  ERROR XX001 if it is corrupted. */
 extern bool raft_segment_next(const char *data, Size size, Size *offset, RaftSegment *segment);
-
-/* Does a segment of this type change definitions?  Then its entry is recorded in raft.defined. */
-extern bool raft_segment_defines(uint8 type);
 
 /* Reads a segment of type RAFT_SEGMENT_CHUNKS.  Raises ERROR XX001 if it is corrupted. */
 extern RaftChunks raft_segment_chunks(const RaftSegment *segment);

@@ -398,50 +398,6 @@ raft_sequence_apply(const char *data, Size size, bool is_own)
 	relation_close(sequence, NoLock);
 }
 
-static bool
-has_option(const AlterSeqStmt *statement, const char *name)
-{
-	const ListCell *cell;
-
-	foreach(cell, statement->options)
-	{
-		if (strcmp(lfirst_node(DefElem, cell)->defname, name) == 0)
-			return true;
-	}
-	return false;
-}
-
-static bool
-checks_position(const Node *node)
-{
-	const AlterSeqStmt *statement = (const AlterSeqStmt *) node;
-
-	return IsA(node, AlterSeqStmt) && !has_option(statement, "restart") &&
-		(has_option(statement, "as") || has_option(statement, "minvalue") ||
-		 has_option(statement, "maxvalue"));
-}
-
-/*
- * A node's position can differ from the leader's, for example after it has led itself.  So we add
- * RESTART, which is transactional, and the right position follows in the same entry.  ALTER TABLE
- * comes here, too, with a subcommand for an identity column.
- */
-void
-raft_sequences_utility(const RaftUtility *call)
-{
-	RaftUtility changed = *call;
-
-	if (raft_is_worker && raft_is_inert() && checks_position(call->planned->utilityStmt))
-	{
-		AlterSeqStmt *statement;
-
-		changed.planned = copyObjectImpl(call->planned);
-		statement = castNode(AlterSeqStmt, changed.planned->utilityStmt);
-		statement->options = lappend(statement->options, makeDefElem("restart", NULL, -1));
-	}
-	raft_utility_next(&changed);
-}
-
 /* --- a new leader --- */
 
 /* Near its end, a sequence stays where it is: it must not run out because of us. */

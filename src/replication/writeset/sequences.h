@@ -14,7 +14,6 @@
 
 #include "commands/sequence.h"
 #include "lib/stringinfo.h"
-#include "util/utility.h"
 
 /* --- sessions --- */
 
@@ -50,9 +49,6 @@ extern RangeVar *raft_sequence_decode(const char *data, Size size,
  * leader.  Raises ERROR 42P01 if the sequence does not exist, and 55R02 if its definition differs.
  */
 extern void raft_sequence_apply(const char *data, Size size, bool is_own);
-
-/* A step for replayed DDL: new bounds of a sequence do not depend on its position on this node. */
-extern void raft_sequences_utility(const RaftUtility *call);
 
 /* Skips values of all replicated sequences, since an earlier leader may have handed them out. */
 extern void raft_sequences_skip(int values);

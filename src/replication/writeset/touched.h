@@ -28,9 +28,11 @@ typedef struct RaftFile
 typedef struct RaftTouched
 {
 	RaftFile	file;
+	Oid			successor;		/* the table that has this file now; InvalidOid = the same */
 	TransactionId by;			/* first surviving (sub)transaction that touched it */
 	TransactionId truncated;	/* the one that emptied it, when it got this file or later */
 	TransactionId replaced;		/* the one because of which all rows are sent */
+	bool		is_frozen;		/* then older snapshots are to see them, too */
 	RaftTids	old;			/* versions that were updated or deleted */
 	RaftTids	new;			/* versions that were written */
 	uint64		order;			/* grows with the time at which "by" has first touched it */
@@ -43,7 +45,7 @@ typedef struct RaftTouched
 	slist_node	link;
 } RaftTouched;
 
-/* What was touched since the last step. */
+/* All that the transaction has touched. */
 typedef struct RaftTouchedFiles
 {
 	struct touched_hash *table; /* NULL = nothing */
@@ -76,25 +78,15 @@ raft_streamed_rows(void)
 extern void raft_touched_end_streaming(void);
 extern bool raft_touched_can_stream(void);
 
-/* NULL if nothing was touched there. */
-extern const RaftTouched *raft_touched_find(const RaftTouchedFiles *files, RaftFile file);
+/* Has the transaction emptied this file, by TRUNCATE or to send all its rows?  Or the latter? */
+extern bool raft_touched_is_truncated(RaftFile file);
+extern bool raft_touched_is_replaced(RaftFile file);
 
-/* The writer of a version that is noted; needed only if it is not the current subtransaction. */
-extern void raft_touched_note_writer(TransactionId xid);
+/* Notes that a table now has a file of another one, so that the versions noted there are its own. */
+extern void raft_touched_follow_file(Oid holder, Oid table);
 
 /* Of the surviving (sub)transactions that have touched something, the one that is undone first. */
 extern TransactionId raft_touched_innermost(void);
-
-/*
- * Hands over what was touched so far, and starts afresh; this cannot fail.  If ROLLBACK TO undoes
- * the step, it is given back.  That can fail halfway, and may be retried.
- */
-extern void raft_touched_take(RaftTouchedFiles *taken);
-extern void raft_touched_give_back(RaftTouchedFiles *files);
-
-/* Sets aside what was touched in a table, so that a cut does not find it, until the release. */
-extern void raft_touched_hold(Oid table);
-extern void raft_touched_release(void);
 
 /* Has this (sub)transaction done something, and was not rolled back? */
 static inline bool

@@ -1,17 +1,16 @@
 /*-------------------------------------------------------------------------
  *
  * unseen.c
- *	  Writes that neither a capture trigger nor a statement accounts for.
+ *	  Writes that no capture trigger has seen.
  *
  * Code in C can write a relation without the executor, and so without any trigger or hook.  But
  * PostgreSQL counts the rows that a transaction writes in each relation, for its statistics.  We
- * count those that we know of, and compare at each cut, around DDL, and at commit.  If a relation
- * has more:
+ * count those that the triggers have seen, and compare the two at commit.  If a relation has more:
  *
- *	  a replicated table, or pg_largeobject		versions.c finds the rows, and they are sent
+ *	  a replicated table, or large objects		versions.c finds the rows, and they are sent
  *	  a materialized view						likewise, as for REFRESH .. CONCURRENTLY
  *	  a table without its capture triggers		an error
- *	  a catalog									see unseen_catalogs.c
+ *	  a system catalog							see ../catalog
  *	  something that only this node has			nothing
  *
  * A count that differs for no such reason, as after a failed speculative insertion, only costs a
@@ -21,230 +20,159 @@
  */
 #include "raft_pg.h"
 
-#include "access/relation.h"
-#include "catalog/pg_class.h"
-#include "commands/extension.h"
+#include "catalog/catalog.h"
+#include "catalog/pg_replication_origin.h"
+#include "catalog/pg_shdepend.h"
+#include "catalog/pg_shseclabel.h"
+#include "catalog/pg_subscription.h"
+#include "catalog/pg_subscription_rel.h"
 #include "miscadmin.h"
-#include "port/pg_bitutils.h"
+#include "pgstat.h"
 #include "replication/writeset/large_objects.h"
 #include "replication/writeset/replicated.h"
 #include "replication/writeset/touched.h"
 #include "replication/writeset/unseen.h"
-#include "replication/writeset/unseen_catalogs.h"
 #include "replication/writeset/versions.h"
 #include "server/catalog/node.h"
 #include "server/group/group.h"
 #include "storage/ipc.h"
-#include "storage/lmgr.h"
-#include "tcop/utility.h"
-#include "utils/fmgroids.h"
-#include "utils/hsearch.h"
+#include "util/pg_private.h"
+#include "util/settings.h"
 #include "utils/lsyscache.h"
 #include "utils/memutils.h"
-#include "utils/pgstat_internal.h"
 #include "utils/rel.h"
-#include "utils/syscache.h"
 
-/* How many rows were accounted for when a (sub)transaction last changed that. */
-typedef struct Tally
+/* How many rows of a table were accounted for when a (sub)transaction last changed that. */
+typedef struct Count
 {
 	TransactionId xid;
 	int64		rows;
-	struct Tally *earlier;
-} Tally;
+	struct Count *earlier;
+} Count;
 
-/*
- * The counts of a relation in one open (sub)transaction.  Each DDL statement compares all relations
- * that the transaction has written, so it must pass quickly over those that have not changed.
- */
-typedef struct Watch
+typedef struct Table
 {
-	const PgStat_TableXactStatus *counts;
-	int64		rows;			/* they were equal to the account at this number; -1 = look again */
-	struct Account *account;
-	int			level;			/* of the subtransaction */
-	int			outer;			/* what the account's "watch" was before */
-} Watch;
+	Oid			oid;			/* key */
+	Count	   *count;
+	Oid			successor;		/* has got its file; InvalidOid = none */
+} Table;
 
-typedef struct Account
-{
-	Oid			relation;		/* key */
-	Tally	   *tally;
-	int			watch;			/* the position of its innermost one, from 1; 0 = none */
-	bool		is_postponed;	/* it may have unseen writes from before the last comparison, */
-	RaftMoment	since;			/* but not from before this */
-} Account;
-
-/* Of the current transaction; the accounts are in its memory context. */
+/* Of the current transaction; the tables are in its memory context. */
 static struct
 {
-	HTAB	   *accounts;
-	Account    *recent;			/* most statements write one table */
-	Watch	   *watches;		/* the outermost and oldest first */
-	int			n_watches;
-	int			changed_level;	/* those of the levels outside this one need no look */
-	TransactionId watched_by;	/* the newest tally that a watch of an outer level relies on */
-	RaftMoment	compared;		/* when the counts were last compared */
+	HTAB	   *tables;
+	Table	   *recent;			/* most statements write one table */
+	CommandId	compared;		/* the first command after the last comparison */
 	bool		is_local;		/* raft_pg.local_writes, when we last looked */
+	bool		has_switched;
 	bool		has_local;
-	List	   *overtaken;		/* Account: written while a row there was not noted yet */
 }			own;
-
-/* How many statements that write catalogs are running.  Some consist of several transactions. */
-static int	depth = 0;
 
 /* --- counts --- */
 
-static Account *
-account_of(Oid relation)
+/* Finds or enters a table. */
+static Table *
+table_of(Oid oid)
 {
 	bool		found;
 
-	if (own.recent != NULL && own.recent->relation == relation)
+	if (own.recent != NULL && own.recent->oid == oid)
 		return own.recent;
-	if (own.accounts == NULL)
+	if (own.tables == NULL)
 	{
-		HASHCTL		control = {.keysize = sizeof(Oid),.entrysize = sizeof(Account)};
+		HASHCTL		control = {.keysize = sizeof(Oid),.entrysize = sizeof(Table)};
 
 		control.hcxt = TopTransactionContext;
-		own.accounts = hash_create("raft_pg accounts", 8, &control,
-								   HASH_ELEM | HASH_BLOBS | HASH_CONTEXT);
+		own.tables = hash_create("raft_pg write counts", 8, &control,
+								 HASH_ELEM | HASH_BLOBS | HASH_CONTEXT);
 	}
-	own.recent = hash_search(own.accounts, &relation, HASH_ENTER, &found);
+	own.recent = hash_search(own.tables, &oid, HASH_ENTER, &found);
 	if (!found)
-		*own.recent = (Account) {.relation = relation};
+		*own.recent = (Table) {.oid = oid};
 	return own.recent;
 }
 
-/* The tallies of aborted subtransactions are always the last ones. */
+/* Returns our count of a table.  Those of aborted subtransactions are always the last ones. */
 static int64
-accounted_rows(Account *account)
+counted_rows(Table *table)
 {
-	while (account->tally != NULL && !raft_touched_by(account->tally->xid))
-		account->tally = account->tally->earlier;
-	return account->tally == NULL ? 0 : account->tally->rows;
+	while (table->count != NULL && !raft_touched_by(table->count->xid))
+		table->count = table->count->earlier;
+	return table->count == NULL ? 0 : table->count->rows;
 }
 
+/* Sets our count of a table, until the current subtransaction aborts. */
 static void
-look_again(const Account *account)
-{
-	if (account->watch == 0)
-		return;
-	own.watches[account->watch - 1].rows = -1;
-	own.changed_level = Min(own.changed_level, own.watches[account->watch - 1].level);
-}
-
-static void
-account_for(Account *account, int64 rows)
+set_count(Table *table, int64 rows)
 {
 	TransactionId xid = GetCurrentTransactionId();
 
-	look_again(account);
-	(void) accounted_rows(account);
-	if (account->tally == NULL || account->tally->xid != xid)
+	(void) counted_rows(table);
+	if (table->count == NULL || table->count->xid != xid)
 	{
-		Tally	   *tally = MemoryContextAlloc(TopTransactionContext, sizeof(Tally));
+		Count	   *count = MemoryContextAlloc(TopTransactionContext, sizeof(Count));
 
-		*tally = (Tally) {xid, 0, account->tally};
-		account->tally = tally;
+		*count = (Count) {xid, 0, table->count};
+		table->count = count;
 	}
-	account->tally->rows = rows;
-}
-
-static int64
-rows_at_level(const PgStat_TableXactStatus *counts)
-{
-	return counts->tuples_inserted + counts->tuples_updated + counts->tuples_deleted;
-}
-
-/* PostgreSQL has a count for each open subtransaction, and begins again at TRUNCATE. */
-static int64
-written_rows(const PgStat_TableXactStatus *counts)
-{
-	int64		rows = 0;
-
-	for (; counts != NULL; counts = counts->truncdropped ? NULL : counts->upper)
-		rows += rows_at_level(counts);
-	return rows;
+	table->count->rows = rows;
 }
 
 void
-raft_unseen_count(Oid table)
+raft_unseen_count(Oid oid)
 {
-	Account    *account = account_of(table);
+	Table	   *table = table_of(oid);
 
-	look_again(account);
-	if (account->tally != NULL && account->tally->xid == GetCurrentTransactionId())
-		account->tally->rows++;
+	if (table->count != NULL && table->count->xid == GetCurrentTransactionId())
+		table->count->rows++;
 	else
-		account_for(account, accounted_rows(account) + 1);
+		set_count(table, counted_rows(table) + 1);
+}
+
+void
+raft_unseen_note_emptied(Oid table)
+{
+	set_count(table_of(table), 0);
 }
 
 bool
 raft_unseen_exist(Relation table)
 {
-	return table->pgstat_info == NULL ||
-		written_rows(table->pgstat_info->trans) != accounted_rows(account_of(table->rd_id));
+	return raft_write_counts(table->rd_id).rows != counted_rows(table_of(table->rd_id));
 }
 
-/* Index expressions and the conditions of other triggers run between a write and our note. */
+bool
+raft_unseen_is_written(Oid relation)
+{
+	return raft_write_counts(relation).rows != 0;
+}
+
+void
+raft_unseen_follow_file(Oid holder, Oid table)
+{
+	table_of(holder)->successor = table;
+	raft_touched_follow_file(holder, table);
+}
+
+/* --- the comparison --- */
+
+/* Returns true if this process writes only what every node writes itself, or temporary objects. */
 static bool
-runs_code_before_note(Relation table)
+is_exempt(void)
 {
-	bool		found = false;
-	ListCell   *cell;
-
-	for (int i = 0; i < table->trigdesc->numtriggers; i++)
-		found |= !table->trigdesc->triggers[i].tgisinternal &&
-			table->trigdesc->triggers[i].tgqual != NULL;
-	foreach(cell, RelationGetIndexList(table))
-	{
-		HeapTuple	index = SearchSysCacheCopy1(INDEXRELID, ObjectIdGetDatum(lfirst_oid(cell)));
-
-		found |= HeapTupleIsValid(index) && !(heap_attisnull(index, Anum_pg_index_indexprs, NULL) &&
-											  heap_attisnull(index, Anum_pg_index_indpred, NULL));
-	}
-	return found;
+	return raft_is_worker || !OidIsValid(MyDatabaseId) || IsBinaryUpgrade ||
+		MyBackendType == B_AUTOVAC_WORKER || proc_exit_inprogress;
 }
 
-void
-raft_unseen_begin_writer(Relation table)
+/* Returns true if the transaction has written anything that we may have to replicate. */
+static bool
+has_written(void)
 {
-	Account    *account = account_of(RelationGetRelid(table));
-
-	if (table->rd_refcnt > 1 && table->pgstat_info != NULL && raft_unseen_exist(table) &&
-		runs_code_before_note(table) && !list_member_ptr(own.overtaken, account))
-	{
-		MemoryContext context = MemoryContextSwitchTo(TopTransactionContext);
-
-		own.overtaken = lappend(own.overtaken, account);
-		MemoryContextSwitchTo(context);
-	}
+	return TransactionIdIsValid(GetTopTransactionIdIfAny()) && IsTransactionState() &&
+		!IsInParallelMode() && !is_exempt();
 }
 
-/* A subscription's worker empties tables without a statement. */
-void
-raft_unseen_note_emptied(Oid table)
-{
-	account_for(account_of(table), 0);
-	raft_unseen_accept_catalogs();
-}
-
-void
-raft_unseen_accept_table(Oid table)
-{
-	Account    *account = account_of(table);
-	PgStat_EntryRef *entry = pgstat_fetch_pending_entry(PGSTAT_KIND_RELATION, MyDatabaseId, table);
-	const PgStat_TableStatus *status = entry == NULL ? NULL : entry->pending;
-
-	if (status != NULL && status->trans != NULL)
-		account_for(account, written_rows(status->trans));
-	raft_unseen_accept_catalogs();
-	account->is_postponed = false;
-}
-
-/* --- tables --- */
-
+/* Raises the error for a table whose writes we cannot see. */
 static void
 refuse_table(Oid table)
 {
@@ -255,204 +183,96 @@ refuse_table(Oid table)
 			 errhint("After pg_upgrade, call raft_reset_identity().  Otherwise use another node as the leader, and repair this one with raft_repair().")));
 }
 
-/*
- * Returns false if the table must wait: a running statement will give it triggers, or has written
- * a row that they have yet to note.  No DDL can alter it meanwhile.
- */
+/* Returns true if the table has a file that this transaction has made.  It is sent as a whole. */
 static bool
-search_table(Oid oid, RaftMoment since, bool is_commit)
+has_new_file(Oid oid)
 {
-	bool		is_catalog = oid == LargeObjectRelationId;
 	Relation	table = RelationIdGetRelation(oid);
-	bool		was_locked = CheckRelationLockedByMe(table, RowExclusiveLock, true);
-	bool		is_in_use = table->rd_refcnt > 1;
+	bool		is_new = table->rd_createSubid != InvalidSubTransactionId || raft_has_new_file(table);
 
 	RelationClose(table);
-	if (!is_catalog && get_rel_relkind(oid) == RELKIND_RELATION && !raft_is_captured(oid))
-	{
-		if (depth == 0)
-			refuse_table(oid);
-		return false;
-	}
-	if (!is_catalog && is_in_use && !is_commit)
-		return false;
-	table = relation_open(oid, RowExclusiveLock);
-	raft_check_access_method(oid, table->rd_rel->relam);
-	raft_versions_find(table, since, was_locked);
-	relation_close(table, NoLock);
-	return true;
+	return is_new;
 }
 
-/* --- the comparison --- */
-
-/* Returns false if the relation must wait. */
-static bool
-settle(Oid relation, RaftMoment since, bool is_commit)
+/* Adds the versions in the file of a table to the write set, as its triggers would have done. */
+static void
+search_table(Oid oid, Oid counted)
 {
-	char		kind = get_rel_relkind(relation);
+	Relation	table;
+
+	if (!raft_holds_large_objects(oid) && get_rel_relkind(oid) == RELKIND_RELATION &&
+		!raft_is_captured(oid))
+	{
+		if (!has_new_file(oid))
+			refuse_table(oid);
+		return;
+	}
+	table = RelationIdGetRelation(oid);
+	raft_check_access_method(oid, table->rd_rel->relam);
+	if (!raft_touched_is_replaced((RaftFile) {oid, table->rd_rel->relfilenode}))
+		raft_versions_find(table, counted, own.compared);
+	RelationClose(table);
+}
+
+/* Returns true if ../catalog sends what matters of a relation's rows, so that no crash loses it. */
+static bool
+is_sent_catalog(Oid oid)
+{
+	return oid == SharedDependRelationId || (IsCatalogRelationOid(oid) && !IsSharedRelation(oid) &&
+											 oid != SubscriptionRelRelationId);
+}
+
+/* Accounts for rows in the file of a relation that PostgreSQL has counted for it, or for another. */
+static void
+settle(Oid oid, Oid counted)
+{
+	char		kind = get_rel_relkind(oid);
 
 	/* not for TOAST, or for what was dropped */
 	if ((kind != RELKIND_RELATION && kind != RELKIND_MATVIEW) ||
-		get_rel_persistence(relation) != RELPERSISTENCE_PERMANENT)
-		return true;
+		get_rel_persistence(oid) != RELPERSISTENCE_PERMANENT)
+		return;
 	if (own.is_local || raft_local_writes_forced || !raft_replicates_database())
 		own.has_local = true;
-	else if (relation == LargeObjectRelationId || raft_is_replicated(relation))
-		return search_table(relation, since, is_commit);
-	else if (relation < FirstNormalObjectId)
-		own.has_local |= raft_unseen_catalogs_check(relation, depth > 0);
+	else if (raft_holds_large_objects(oid) || raft_is_replicated(oid))
+		search_table(oid, counted);
 	else
-		own.has_local = true;	/* in schema raft */
-	return true;
+		own.has_local |= !is_sent_catalog(oid);
 }
 
+/* Compares our counts with those of PostgreSQL. */
 static void
-compare_relation(const PgStat_TableXactStatus *counts, bool is_commit)
-{
-	Oid			relation = raft_counted_relation(counts->parent);
-	Account    *account = account_of(relation);
-	int64		rows = written_rows(counts);
-
-	if (rows != accounted_rows(account))
-	{
-		if (!account->is_postponed)
-			account->since = own.compared;
-		account->is_postponed = true;
-		if (!settle(relation, account->since, is_commit))
-			return;
-		account_for(account, rows);
-	}
-	account->is_postponed = false;
-}
-
-/* PostgreSQL puts new counts at the head of the innermost level's list. */
-static void
-add_watches(const PgStat_SubXactStatus *level)
-{
-	Watch		last = own.n_watches == 0 ? (Watch) {0} : own.watches[own.n_watches - 1];
-	List	   *added = NIL;
-	Size		size;
-
-	for (; level != NULL && level->nest_level >= last.level; level = level->prev)
-	{
-		for (PgStat_TableXactStatus *counts = level->first;
-			 counts != NULL && counts != last.counts; counts = counts->next)
-			added = lappend(added, counts);
-	}
-	if (added == NIL)
-		return;
-	size = pg_nextpower2_32(own.n_watches + list_length(added)) * sizeof(Watch);
-	own.watches = own.watches == NULL ? MemoryContextAlloc(TopTransactionContext, size) :
-		repalloc(own.watches, size);
-	for (; added != NIL; added = list_delete_last(added))
-	{
-		const PgStat_TableXactStatus *counts = llast(added);
-		Account    *account = account_of(raft_counted_relation(counts->parent));
-
-		own.watches[own.n_watches] =
-			(Watch) {counts, -1, account, counts->nest_level, account->watch};
-		account->watch = ++own.n_watches;
-	}
-}
-
-/* Returns false if the relation must wait. */
-static bool
-compare_watched(Watch *watch)
-{
-	const Account *account = watch->account;
-
-	/* otherwise an inner level has counts of its own, and we look again when that ends */
-	if (watch->counts == watch->counts->parent->trans)
-	{
-		compare_relation(watch->counts, false);
-		if (account->is_postponed)
-			return false;
-		if (watch->level < GetCurrentTransactionNestLevel() && account->tally != NULL &&
-			TransactionIdFollows(account->tally->xid, own.watched_by))
-			own.watched_by = account->tally->xid;
-	}
-	watch->rows = rows_at_level(watch->counts);
-	return true;
-}
-
-/* Only the counts of the innermost level can change. */
-static void
-compare_watches(void)
-{
-	int			open_level = GetCurrentTransactionNestLevel();
-	int			first = own.n_watches;
-
-	if (TransactionIdIsValid(own.watched_by) && !raft_touched_by(own.watched_by))
-	{
-		for (int i = 0; i < own.n_watches; i++)
-			look_again(own.watches[i].account);
-		own.watched_by = InvalidTransactionId;
-	}
-	if (first > 0 && own.watches[0].level >= own.changed_level)
-		first = 0;
-	while (first > 0 && own.watches[first - 1].level >= own.changed_level)
-		first--;
-	for (int i = first; i < own.n_watches; i++)
-	{
-		Watch	   *watch = &own.watches[i];
-
-		if (watch->rows != rows_at_level(watch->counts) && !compare_watched(watch))
-			open_level = Min(open_level, watch->level);
-	}
-	own.changed_level = open_level;
-}
-
-/* These write what every node writes itself, or drop temporary objects. */
-static bool
-is_exempt(void)
-{
-	return raft_is_worker || !OidIsValid(MyDatabaseId) || IsBinaryUpgrade ||
-		MyBackendType == B_AUTOVAC_WORKER || proc_exit_inprogress;
-}
-
-static void
-compare(bool is_commit)
-{
-	PgStat_SubXactStatus *level;
-
-	if (!TransactionIdIsValid(GetTopTransactionIdIfAny()) || !IsTransactionState() ||
-		IsInParallelMode() || is_exempt())
-		return;
-	if (!creating_extension)
-		raft_touched_release();
-	raft_unseen_catalogs_before_comparison();
-	level = pgstat_get_xact_stack_level(GetCurrentTransactionNestLevel());
-	if (is_commit)
-	{
-		for (PgStat_TableXactStatus *counts = level->first; counts != NULL; counts = counts->next)
-			compare_relation(counts, true);
-		return;
-	}
-	add_watches(level);
-	compare_watches();
-	raft_unseen_catalogs_after_comparison();
-	own.compared = raft_versions_now();
-}
-
-/*
- * An index expression or a trigger's condition may have changed a row that is not noted yet.  Then
- * all writes of that table go into a later cut.  No DDL can alter it meanwhile.
- */
-void
-raft_unseen_collect(void)
+compare(void)
 {
 	ListCell   *cell;
 
-	compare(false);
-	foreach(cell, own.overtaken)
+	foreach(cell, has_written() ? raft_written_relations() : NIL)
 	{
-		const Account *account = lfirst(cell);
+		Table	   *table = table_of(lfirst_oid(cell));
+		int64		rows = raft_write_counts(table->oid).rows;
 
-		if (account->is_postponed)
-			raft_touched_hold(account->relation);
-		else
-			own.overtaken = foreach_delete_current(own.overtaken, cell);
+		if (rows != counted_rows(table))
+		{
+			settle(table->oid, table->oid);
+			if (OidIsValid(table->successor))
+				settle(table->successor, table->oid);
+			set_count(table, rows);
+		}
 	}
+}
+
+List *
+raft_unseen_catalogs(void)
+{
+	List	   *catalogs = NIL;
+	ListCell   *cell;
+
+	foreach(cell, has_written() ? raft_written_relations() : NIL)
+	{
+		if (IsCatalogRelationOid(lfirst_oid(cell)))
+			catalogs = lappend_oid(catalogs, lfirst_oid(cell));
+	}
+	return catalogs != NIL && raft_replicates_database() ? catalogs : NIL;
 }
 
 bool
@@ -461,8 +281,15 @@ raft_unseen_has_local(void)
 	return own.has_local;
 }
 
+bool
+raft_unseen_has_switched(void)
+{
+	return own.has_switched;
+}
+
 /* --- hooks --- */
 
+/* Returns true if track_counts is off, although this database has a node. */
 static bool
 lacks_counts(void)
 {
@@ -478,7 +305,13 @@ raft_unseen_note(bool may_write)
 		pgstat_track_counts = true;
 	if (own.is_local != raft_local_writes)
 	{
-		compare(false);
+		if (has_written())
+		{
+			compare();
+			CommandCounterIncrement();
+			own.compared = GetCurrentCommandId(false);
+			own.has_switched = true;
+		}
 		own.is_local = raft_local_writes;
 		own.has_local = true;
 	}
@@ -486,126 +319,51 @@ raft_unseen_note(bool may_write)
 		raft_versions_skip_others();
 }
 
-static bool
-is_temporary(Oid relation)
-{
-	Relation	opened = RelationIdGetRelation(relation);
-	bool		found = RelationIsValid(opened) && opened->rd_islocaltemp;
-
-	if (RelationIsValid(opened))
-		RelationClose(opened);
-	return found;
-}
-
-static void
-note_large_object(Oid object, bool is_new)
-{
-	raft_unseen_catalogs_accept_large_object();
-	if (!own.is_local && raft_replicates_database())
-		raft_large_objects_note(object, is_new);
-}
-
 void
-raft_unseen_object_access(ObjectAccessType access, Oid class_id, Oid object_id)
+raft_unseen_object_access(ObjectAccessType access, Oid object_id)
 {
-	bool		comes_or_goes = access == OAT_POST_CREATE || access == OAT_DROP;
-
 	if (is_exempt())
 		return;
-	if (access == OAT_FUNCTION_EXECUTE && raft_sets_statistics(object_id))
-		raft_unseen_accept_catalogs();
-	else if (access == OAT_FUNCTION_EXECUTE &&
-			 (object_id >= FirstNormalObjectId || raft_writes_large_objects(object_id)))
+	if (access == OAT_FUNCTION_EXECUTE &&
+		(object_id >= FirstNormalObjectId || raft_writes_large_objects(object_id)))
 		raft_unseen_note(true);
-	else if (comes_or_goes && class_id == LargeObjectRelationId)
-		note_large_object(object_id, access == OAT_POST_CREATE);
-	else if (comes_or_goes && class_id == RelationRelationId && depth == 0 &&
-			 is_temporary(object_id))
-		raft_unseen_accept_catalogs();
-	else if (access == OAT_TRUNCATE && depth <= 1 && !raft_local_writes &&
+	else if (access == OAT_TRUNCATE && !raft_local_writes &&
 			 get_rel_relkind(object_id) == RELKIND_RELATION && raft_is_replicated(object_id) &&
-			 !raft_is_captured(object_id))
+			 !raft_is_captured(object_id) && !has_new_file(object_id))
 		refuse_table(object_id);	/* it leaves no count */
 }
 
-/* Not DO, CALL and the like, which only run other code.  ddl/fate.h says who else runs these. */
-static bool
-writes_catalogs(Node *statement)
-{
-	return IsA(statement, TruncateStmt) || IsA(statement, VacuumStmt) ||
-		IsA(statement, ReindexStmt) || IsA(statement, DiscardStmt) ||
-		GetCommandLogLevel(statement) == LOGSTMT_DDL;
-}
-
-static void
-execute_with_catalogs(const RaftUtility *call)
-{
-	compare(false);
-	depth++;
-	PG_TRY();
-	{
-		raft_utility_next(call);
-		compare(false);
-	}
-	PG_FINALLY();
-	{
-		depth--;
-	}
-	PG_END_TRY();
-}
-
+/*
+ * Roles and the properties of databases are replicated by the statements that change them, and the
+ * tables of information_schema not at all.  The other shared catalogs are local by nature.
+ */
 void
-raft_unseen_utility(const RaftUtility *call)
+raft_unseen_check_write(Oid relation)
 {
-	Node	   *statement = call->planned->utilityStmt;
-
-	raft_unseen_note(IsA(statement, CopyStmt));
-	if (writes_catalogs(statement))
-		execute_with_catalogs(call);
-	else
-		raft_utility_next(call);
-	raft_unseen_note(false);
-}
-
-/* The setting was switched off since the last hook. */
-static void
-check_counts(void)
-{
-	if (lacks_counts() && TransactionIdIsValid(GetTopTransactionIdIfAny()) && !is_exempt() &&
-		raft_replicates_database())
-		ereport(ERROR,
-				(errcode(ERRCODE_T_R_SERIALIZATION_FAILURE),
-				 errmsg("cannot replicate a transaction during which \"track_counts\" was switched off"),
-				 errhint("Retry the transaction.")));
-}
-
-/* PostgreSQL is about to free the counts of a subtransaction, or to pass them on to its parent. */
-void
-raft_unseen_subxact_event(SubXactEvent event)
-{
-	int			level = GetCurrentTransactionNestLevel();
-
-	if (event != SUBXACT_EVENT_COMMIT_SUB && event != SUBXACT_EVENT_ABORT_SUB)
+	if (relation >= FirstNormalObjectId || raft_is_worker || raft_local_writes ||
+		(IsCatalogRelationOid(relation) && !IsSharedRelation(relation)) ||
+		relation == SharedDependRelationId || relation == SubscriptionRelationId ||
+		relation == ReplicationOriginRelationId || relation == SharedSecLabelRelationId ||
+		get_rel_relkind(relation) != RELKIND_RELATION || !raft_replicates_database())
 		return;
-	own.changed_level = Min(own.changed_level, level - 1);
-	while (own.n_watches > 0 && own.watches[own.n_watches - 1].level >= level)
-	{
-		const Watch *watch = &own.watches[--own.n_watches];
-
-		watch->account->watch = watch->outer;
-		look_again(watch->account);
-	}
+	ereport(ERROR,
+			(errcode(ERRCODE_FEATURE_NOT_SUPPORTED),
+			 errmsg("cannot replicate a direct change of system table \"%s\"", get_rel_name(relation)),
+			 errhint("Use a statement such as ALTER ROLE, or make the change on each node with \"raft_pg.local_writes\" on.")));
 }
 
-/* A background worker may reach no other hook before it writes. */
+/* A background worker may reach no other hook before it writes, so we set track_counts here, too. */
 void
 raft_unseen_xact_event(XactEvent event)
 {
-	raft_unseen_catalogs_xact_event(event);
 	if (event == XACT_EVENT_PRE_COMMIT || event == XACT_EVENT_PRE_PREPARE)
 	{
-		check_counts();
-		compare(true);
+		if (lacks_counts() && has_written() && raft_replicates_database())
+			ereport(ERROR,
+					(errcode(ERRCODE_T_R_SERIALIZATION_FAILURE),
+					 errmsg("cannot replicate a transaction during which \"track_counts\" was switched off"),
+					 errhint("Retry the transaction.")));
+		compare();
 	}
 	else if (event != XACT_EVENT_PARALLEL_PRE_COMMIT)
 	{

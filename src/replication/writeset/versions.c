@@ -7,7 +7,8 @@
  * command.  So we only need to know which pages to read.  The transaction's own WAL records name
  * them, and we need not understand these records any further.
  *
- * Reading all pages finds the same.  We do that if it is cheaper, or if the WAL cannot tell.
+ * Reading all pages finds the same.  We do that if it is cheaper, or if the WAL cannot tell.  Since
+ * PostgreSQL counts our versions, we can stop when we have seen all.  Most are in the last pages.
  *
  *-------------------------------------------------------------------------
  */
@@ -19,16 +20,22 @@
 #include "access/xlog_internal.h"
 #include "access/xlogreader.h"
 #include "access/xlogutils.h"
+#include "catalog/catalog.h"
 #include "miscadmin.h"
 #include "replication/writeset/versions.h"
-#include "replication/writeset/steps.h"
 #include "replication/writeset/touched.h"
 #include "storage/bufmgr.h"
+#include "storage/lmgr.h"
+#include "util/assert.h"
+#include "util/pg_private.h"
 #include "utils/memutils.h"
 #include "utils/rel.h"
 
 /* WAL can be read only after a flush, which costs about as much as reading this many bytes. */
-#define FLUSH_COST		(64 * BLCKSZ)
+#define FLUSH_COST		(256 * BLCKSZ)
+
+/* We look at so many pages at the end of a relation before we consider the WAL. */
+#define LAST_PAGES		8
 
 /* Others' records of up to this size between two of ours are not worth skipping. */
 #define SMALL_GAP		(4 * XLOG_BLCKSZ)
@@ -74,13 +81,6 @@ raft_versions_skip_others(void)
 	next_begin = GetXLogInsertRecPtr();
 }
 
-RaftMoment
-raft_versions_now(void)
-{
-	CommandCounterIncrement();
-	return (RaftMoment) {XactLastRecEnd, GetCurrentCommandId(false)};
-}
-
 void
 raft_versions_forget(void)
 {
@@ -88,32 +88,11 @@ raft_versions_forget(void)
 	next_begin = Max(next_begin, XactLastCommitEnd);
 }
 
-/* Returns the stretches from there on, the last one first. */
-static List *
-stretches_since(XLogRecPtr lsn)
-{
-	List	   *found = NIL;
-
-	end_stretch();
-	for (int i = list_length(stretches) - 1; i >= 0; i--)
-	{
-		const Stretch *stretch = list_nth(stretches, i);
-		Stretch    *part;
-
-		if (stretch->end <= lsn)
-			break;
-		part = palloc(sizeof(Stretch));
-		*part = (Stretch) {Max(stretch->begin, lsn), stretch->end};
-		found = lappend(found, part);
-	}
-	return found;
-}
-
 /* A checkpoint removes the records of a running transaction like all others. */
 static bool
 is_worth_reading(const List *parts, BlockNumber n_blocks)
 {
-	uint64		cost = FLUSH_COST;
+	uint64		cost = XLogNeedsFlush(XactLastRecEnd) ? FLUSH_COST : FLUSH_COST / 8;
 	ListCell   *cell;
 
 	foreach(cell, parts)
@@ -202,67 +181,129 @@ find_blocks(const List *parts, Relation table, List **blocks)
 
 /* --- what is ours in a page --- */
 
-static void
-consider(Relation table, ItemPointer tid, bool is_new, HeapTupleHeader row, CommandId since)
-{
-	CommandId	command = is_new ? HeapTupleHeaderGetCmin(row) : HeapTupleHeaderGetCmax(row);
-	RaftFile	file = {RelationGetRelid(table), table->rd_rel->relfilenode};
-
-	if (command < since || raft_steps_cover(file, tid, is_new, command))
-		return;
-	raft_touched_note_writer(is_new ? HeapTupleHeaderGetXmin(row) :
-							 HeapTupleHeaderGetUpdateXid(row));
-	raft_touched_add(table, tid, is_new);
-}
-
-static void
-search_page(Relation table, BlockNumber block, CommandId since)
+/* Returns copies of the tuples (HeapTuple) in a page that we have written or deleted. */
+static List *
+read_page(Relation table, BlockNumber block)
 {
 	Buffer		buffer = ReadBuffer(table, block);
 	Page		page = BufferGetPage(buffer);
+	List	   *rows = NIL;
 
 	CHECK_FOR_INTERRUPTS();
 	LockBuffer(buffer, BUFFER_LOCK_SHARE);
 	for (OffsetNumber at = FirstOffsetNumber; at <= PageGetMaxOffsetNumber(page); at++)
 	{
-		HeapTupleHeader row;
-		ItemPointerData tid;
+		ItemId		item = PageGetItemId(page, at);
+		HeapTupleData row = {.t_len = ItemIdGetLength(item),.t_tableOid = RelationGetRelid(table)};
 
-		if (!ItemIdIsNormal(PageGetItemId(page, at)))
+		if (!ItemIdIsNormal(item))
 			continue;
-		row = (HeapTupleHeader) PageGetItem(page, PageGetItemId(page, at));
-		ItemPointerSet(&tid, block, at);
-		if (raft_touched_by(HeapTupleHeaderGetXmin(row)))
-			consider(table, &tid, true, row, since);
-		if (raft_is_deleted_by_us(row))
-			consider(table, &tid, false, row, since);
+		row.t_data = (HeapTupleHeader) PageGetItem(page, item);
+		ItemPointerSet(&row.t_self, block, at);
+		if (raft_touched_by(HeapTupleHeaderGetXmin(row.t_data)) || raft_is_deleted_by_us(row.t_data))
+			rows = lappend(rows, heap_copytuple(&row));
 	}
 	UnlockReleaseBuffer(buffer);
+	return rows;
 }
 
-/* If the writer has released its lock, VACUUM FULL may have moved the rows to another file. */
-void
-raft_versions_find(Relation table, RaftMoment since, bool was_locked)
+typedef struct Search
 {
-	MemoryContext context = AllocSetContextCreate(CurrentMemoryContext, "raft_pg search",
-												  ALLOCSET_DEFAULT_SIZES);
-	MemoryContext old_context = MemoryContextSwitchTo(context);
-	BlockNumber n_blocks = RelationGetNumberOfBlocks(table);
-	List	   *parts = stretches_since(since.lsn);
-	List	   *blocks = NIL;
+	Relation	table;
+	int64		missing;		/* how many insertions and deletions we have yet to see */
+	CommandId	since;			/* for raft_versions_find() */
+	RaftVersionVisitor visit;	/* for raft_versions_visit() */
+	void	   *arg;
+} Search;
+
+/* Passes on a tuple that we have written, deleted, or both. */
+static void
+report(const Search *search, HeapTuple row, bool is_written, bool is_deleted)
+{
+	if (search->visit != NULL)
+	{
+		if (is_written != is_deleted)
+			search->visit(row, is_written, search->arg);
+		return;
+	}
+	if (is_written && HeapTupleHeaderGetCmin(row->t_data) >= search->since)
+		raft_touched_add(search->table, &row->t_self, true);
+	if (is_deleted && HeapTupleHeaderGetCmax(row->t_data) >= search->since)
+		raft_touched_add(search->table, &row->t_self, false);
+}
+
+/* Reports our versions in one page. */
+static void
+search_page(Search *search, BlockNumber block)
+{
+	List	   *rows = read_page(search->table, block);
 	ListCell   *cell;
 
-	if (was_locked && RelationNeedsWAL(table) && is_worth_reading(parts, n_blocks) &&
-		find_blocks(parts, table, &blocks))
+	foreach(cell, rows)
+	{
+		HeapTuple	row = lfirst(cell);
+		bool		is_written = raft_touched_by(HeapTupleHeaderGetXmin(row->t_data));
+		bool		is_deleted = raft_is_deleted_by_us(row->t_data);
+
+		search->missing -= is_written + is_deleted;
+		report(search, row, is_written, is_deleted);
+	}
+	list_free_deep(rows);
+}
+
+/*
+ * Searches the last pages, then those that the WAL names, and then all others, until no version is
+ * missing.  The count can be too high, so we trust the WAL if the file is surely the one that was
+ * written.  Otherwise the writer has released its lock, and VACUUM FULL may have moved the rows.
+ */
+static void
+search_relation(Search *search, bool is_same_file)
+{
+	BlockNumber rest = RelationGetNumberOfBlocks(search->table);
+	List	   *blocks = NIL;
+	int			n_named;
+	ListCell   *cell;
+
+	for (int i = 0; i < LAST_PAGES && rest > 0 && search->missing > 0; i++)
+		search_page(search, --rest);
+	end_stretch();
+	if (search->missing > 0 && RelationNeedsWAL(search->table) && is_worth_reading(stretches, rest) &&
+		find_blocks(stretches, search->table, &blocks))
 	{
 		foreach(cell, blocks)
-			search_page(table, lfirst_oid(cell), since.command);
+		{
+			if (lfirst_oid(cell) < rest)
+				search_page(search, lfirst_oid(cell));
+		}
+		if (is_same_file)
+			return;
 	}
 	else
+		blocks = NIL;
+	for (n_named = list_length(blocks); rest > 0 && search->missing > 0; rest--)
 	{
-		for (BlockNumber block = 0; block < n_blocks; block++)
-			search_page(table, block, since.command);
+		while (n_named > 0 && list_nth_oid(blocks, n_named - 1) >= rest)
+			n_named--;
+		if (n_named == 0 || list_nth_oid(blocks, n_named - 1) != rest - 1)
+			search_page(search, rest - 1);
 	}
-	MemoryContextSwitchTo(old_context);
-	MemoryContextDelete(context);
+}
+
+void
+raft_versions_find(Relation table, Oid counted, CommandId since)
+{
+	Search		search = {table, raft_write_counts(counted).versions,.since = since};
+	bool		was_locked = CheckRelationLockedByMe(table, RowExclusiveLock, true);
+
+	LockRelation(table, RowExclusiveLock);
+	search_relation(&search, was_locked && !IsCatalogRelation(table));
+}
+
+void
+raft_versions_visit(Relation catalog, RaftVersionVisitor visit, void *arg)
+{
+	Search		search = {catalog, raft_write_counts(catalog->rd_id).versions,.visit = visit,.arg = arg};
+
+	search_relation(&search, false);
+	raft_assert(search.missing >= 0);
 }

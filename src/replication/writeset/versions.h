@@ -10,18 +10,9 @@
 
 #include "raft_pg.h"
 
+#include "access/htup.h"
 #include "access/xlogdefs.h"
 #include "utils/relcache.h"
-
-/* A moment in the current transaction.  Zeroes are its beginning. */
-typedef struct RaftMoment
-{
-	XLogRecPtr	lsn;			/* end of its last WAL record */
-	CommandId	command;		/* first one after the moment */
-} RaftMoment;
-
-/* Ends the current command, so that what is written later can be told from what was before. */
-extern RaftMoment raft_versions_now(void);
 
 /*
  * The process may be about to write.  A search need not read what others have put into the WAL
@@ -29,8 +20,19 @@ extern RaftMoment raft_versions_now(void);
  */
 extern void raft_versions_skip_others(void);
 
-/* Adds to the touched versions (touched.h) those of this heap since then that no step has. */
-extern void raft_versions_find(Relation table, RaftMoment since, bool was_locked);
+/*
+ * Adds to the write set (touched.h) the versions in a heap that this command or a later one has
+ * written or deleted.  PostgreSQL has counted them for relation "counted".  Locks the table.
+ */
+extern void raft_versions_find(Relation table, Oid counted, CommandId since);
+
+/*
+ * Calls the function for each version in a system catalog that the transaction leaves behind
+ * (is_new), and for each older one that it has deleted or replaced.  The row lasts for that call.
+ */
+typedef void (*RaftVersionVisitor) (HeapTuple row, bool is_new, void *arg);
+
+extern void raft_versions_visit(Relation catalog, RaftVersionVisitor visit, void *arg);
 
 /* The transaction has ended. */
 extern void raft_versions_forget(void);

@@ -18,8 +18,11 @@
 /* The rows of this node differ from those of the others. */
 #define RAFT_ERRCODE_DIFFERS	MAKE_SQLSTATE('5', '5', 'R', '0', '2')
 
-/* Sends all rows of a table that is not partitioned.  The caller has locked out writers. */
-extern void raft_writeset_replace(Oid table);
+/*
+ * Sends all rows of a table that is not partitioned.  The caller has locked out writers.  With
+ * is_frozen, transactions on other nodes see them even if their snapshots are older.
+ */
+extern void raft_writeset_replace(Oid table, bool is_frozen);
 
 /* Has the transaction written a replicated table?  Cheap, but may count writes that were undone. */
 extern bool raft_writeset_exist(void);
@@ -28,12 +31,10 @@ extern bool raft_writeset_exist(void);
 extern bool raft_writeset_can_be_deferred(void);
 
 /*
- * Appends the segments of the write set, if any.  Call it after the last trigger has fired, as at
- * XACT_EVENT_PRE_COMMIT.  It can be called more than once, and may raise an ERROR.
- *
- * only_noted: a statement may still be running; skip a row that is not noted yet.
+ * Appends the segments of the write set, if any, under the definitions that the tables have now.
+ * Call it after the last trigger has fired, as at XACT_EVENT_PRE_COMMIT.  May raise an ERROR.
  */
-extern void raft_writeset_encode(RaftStream *stream, bool only_noted);
+extern void raft_writeset_encode(RaftStream *stream);
 
 /*
  * Appends what was noted in one table since the last call.  All its rows must be noted.  From now
@@ -56,12 +57,6 @@ typedef struct RaftTargets
  * already, and XX001 if the write set is corrupted.
  */
 extern void raft_writeset_apply(RaftTargets *targets, const char *data, Size size);
-
-/*
- * This node has emptied the table, and all its rows are yet to come.  Until then, write sets of the
- * current transaction leave it alone: they may refer to rows that it no longer has.
- */
-extern void raft_writeset_await(Oid table);
 
 /*
  * Call this before anything else uses or alters these tables, before the active MVCC snapshot or

@@ -65,6 +65,13 @@ raft_returns_snapshot(Oid function)
 	return function == F_PG_CURRENT_SNAPSHOT || function == F_TXID_CURRENT_SNAPSHOT;
 }
 
+bool
+raft_xid_function_is_replaceable(Oid function)
+{
+	return raft_returns_xid(function) || raft_returns_snapshot(function) ||
+		function == F_PG_XACT_STATUS || function == F_TXID_STATUS;
+}
+
 /* Looks up one of our functions with at most one argument, whatever the user's privileges. */
 static Oid
 find_function(const char *name, Oid argument)

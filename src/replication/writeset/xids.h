@@ -54,6 +54,9 @@ extern uint64 raft_xids_offset(uint64 *floor);
 
 /* --- xid_functions.c --- */
 
+/* Is this one of the built-in functions whose prosupport is each node's own? */
+extern bool raft_xid_function_is_replaceable(Oid function);
+
 /* Does this built-in function return the current transaction's id, or the ids of its snapshot? */
 extern bool raft_returns_xid(Oid function);
 extern bool raft_returns_snapshot(Oid function);

@@ -53,16 +53,6 @@ insert_row(Oid table, Datum *values, bool *nulls)
 
 /* --- objects --- */
 
-bool
-raft_large_object_find(Relation catalog, Oid object, ItemPointer tid)
-{
-	ScanKeyData key;
-
-	ScanKeyInit(&key, Anum_pg_largeobject_metadata_oid, BTEqualStrategyNumber, F_OIDEQ,
-				ObjectIdGetDatum(object));
-	return find_row(catalog, LargeObjectMetadataOidIndexId, 1, &key, tid);
-}
-
 void
 raft_large_object_create(Oid object, const char *owner, const char *privileges)
 {
@@ -79,12 +69,20 @@ raft_large_object_create(Oid object, const char *owner, const char *privileges)
 	CommandCounterIncrement();
 }
 
-/* One transaction of ours can remove more objects than the lock table has room for. */
 void
 raft_large_object_remove(Oid object)
 {
-	(void) inv_drop(object);
-	UnlockDatabaseObject(LargeObjectRelationId, object, 0, AccessExclusiveLock);
+	Relation	catalog = table_open(LargeObjectMetadataRelationId, RowExclusiveLock);
+	ScanKeyData key;
+	ItemPointerData tid;
+
+	ScanKeyInit(&key, Anum_pg_largeobject_metadata_oid, BTEqualStrategyNumber, F_OIDEQ,
+				ObjectIdGetDatum(object));
+	if (find_row(catalog, LargeObjectMetadataOidIndexId, 1, &key, &tid))
+		CatalogTupleDelete(catalog, &tid);
+	table_close(catalog, NoLock);
+	deleteSharedDependencyRecordsFor(LargeObjectRelationId, object, 0);
+	CommandCounterIncrement();
 }
 
 /* --- pages --- */

@@ -13,11 +13,10 @@
 #include "storage/itemptr.h"
 #include "utils/relcache.h"
 
-/* Finds an object's row of pg_largeobject_metadata, also one of the current command. */
-extern bool raft_large_object_find(Relation catalog, Oid object, ItemPointer tid);
-
-/* privileges: the text of an array of aclitem; NULL = the default.  These end the command. */
+/* privileges: the text of an array of aclitem; NULL = the default.  Ends the command. */
 extern void raft_large_object_create(Oid object, const char *owner, const char *privileges);
+
+/* Deletes only the object's metadata and shared dependencies, if it exists.  Ends the command. */
 extern void raft_large_object_remove(Oid object);
 
 /* Raises ERROR 0A000 unless another node's pages have the size of ours. */

@@ -103,13 +103,12 @@ may_revoke_ours(const Node *node)
 }
 
 void
-raft_public_privileges_utility(const RaftUtility *call)
+raft_public_privileges_after_statement(const Node *statement)
 {
-	bool		is_suspect = may_revoke_ours(call->planned->utilityStmt);
 	Oid			extension;
 
-	raft_utility_next(call);
-	if (!is_suspect || !OidIsValid(extension = get_extension_oid(RAFT_EXTENSION, true)) ||
+	if (!may_revoke_ours(statement) ||
+		!OidIsValid(extension = get_extension_oid(RAFT_EXTENSION, true)) ||
 		(creating_extension && CurrentExtensionObject == extension) || IsBinaryUpgrade)
 		return;
 	CommandCounterIncrement();

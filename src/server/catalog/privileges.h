@@ -10,13 +10,13 @@
 
 #include "raft_pg.h"
 
-#include "util/utility.h"
+#include "nodes/parsenodes.h"
 
 /*
- * Executes a utility statement.  If that has revoked from PUBLIC what the extension's script
- * granted to it, grants that again with a NOTICE.
+ * If a utility statement has revoked from PUBLIC what the extension's script granted to it, grants
+ * that again with a NOTICE.
  */
-extern void raft_public_privileges_utility(const RaftUtility *call);
+extern void raft_public_privileges_after_statement(const Node *statement);
 
 /*
  * Returns false if a query wants to read the rows of other tables out of the log, and may do so

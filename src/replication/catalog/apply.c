@@ -1,0 +1,383 @@
+/*-------------------------------------------------------------------------
+ *
+ * apply.c
+ *	  Applies the catalog rows in the entry of another node's transaction.
+ *
+ * We read all rows before we store the first, since temporary objects may have to go beforehand.
+ * Each old row must be here with the same shared columns, so a node that differs notices it.
+ *
+ *-------------------------------------------------------------------------
+ */
+#include "raft_pg.h"
+
+#include "access/table.h"
+#include "catalog/index.h"
+#include "catalog/indexing.h"
+#include "catalog/partition.h"
+#include "catalog/pg_enum.h"
+#include "catalog/pg_index.h"
+#include "catalog/pg_inherits.h"
+#include "catalog/pg_shdepend.h"
+#include "libpq/pqformat.h"
+#include "miscadmin.h"
+#include "replication/catalog/entry.h"
+#include "replication/catalog/store.h"
+#include "replication/catalog/temporary.h"
+#include "replication/writeset/decode.h"
+#include "replication/writeset/writeset.h"
+#include "server/catalog/large_objects.h"
+#include "storage/lmgr.h"
+#include "util/catalog_rows.h"
+#include "util/dependents.h"
+#include "utils/inval.h"
+#include "utils/lsyscache.h"
+#include "utils/memutils.h"
+#include "utils/snapmgr.h"
+#include "utils/syscache.h"
+
+/*
+ * A temporary object must go if the leader uses its OID.  To make that rare, a follower stays this
+ * far ahead of the leader's counter, and a new leader skips several times as many.
+ */
+#define FOLLOWER_LEAD	16384
+#define LEADER_SKIP		(8 * FOLLOWER_LEAD)
+
+typedef struct Lock
+{
+	Oid			relation;
+	LOCKMODE	mode;
+	int			rank;			/* lower ones are taken first */
+} Lock;
+
+typedef struct OldRow
+{
+	RaftRow    *key;
+	uint64		checksum;
+} OldRow;
+
+struct RaftCatalogApply
+{
+	MemoryContext context;
+	bool		has_header;
+	List	   *locks;			/* Lock: not taken yet */
+	List	   *old;			/* OldRow */
+	List	   *new;			/* RaftRow */
+	RaftStore  *store;			/* NULL until the rows are stored */
+};
+
+void
+raft_catalog_skip_oids(void)
+{
+	raft_advance_next_oid(raft_next_oid() + LEADER_SKIP);
+}
+
+/* --- locks --- */
+
+/* Returns how many relations a query locks before this one, if it begins at the topmost table. */
+static int
+rank_of(Oid relation)
+{
+	Oid			table = IndexGetRelation(relation, true);
+
+	if (OidIsValid(table))
+		return rank_of(table) + 1;
+	if (get_rel_relkind(relation) == RELKIND_TOASTVALUE)
+		return PG_INT16_MAX;
+	if (get_rel_relkind(relation) == RELKIND_VIEW)
+		return -1;
+	return get_rel_relispartition(relation) ? list_length(get_partition_ancestors(relation)) : 0;
+}
+
+/* Compares two Lock for list_sort(). */
+static int
+compare_locks(const ListCell *a, const ListCell *b)
+{
+	const Lock *left = lfirst(a);
+	const Lock *right = lfirst(b);
+
+	if (left->rank != right->rank)
+		return left->rank - right->rank;
+	if (left->relation != right->relation)
+		return left->relation < right->relation ? -1 : 1;
+	return right->mode - left->mode;
+}
+
+/* Notes a lock of the leader, unless its relation is new, and so unknown to our other sessions. */
+static void
+add_lock(RaftCatalogApply *state, Oid relation, uint32 mode)
+{
+	Lock	   *lock;
+
+	if (mode < ShareUpdateExclusiveLock || mode > AccessExclusiveLock)
+		raft_report_corrupted("an impossible lock");
+	if (get_rel_relkind(relation) == '\0' || get_rel_persistence(relation) == RELPERSISTENCE_TEMP)
+		return;
+	lock = palloc(sizeof(Lock));
+	*lock = (Lock) {relation, (LOCKMODE) mode, rank_of(relation)};
+	state->locks = lappend(state->locks, lock);
+}
+
+/*
+ * Adds the lock that a new row needs beyond those of the leader.  With CONCURRENTLY, the leader waits
+ * for the queries that may use an index or a partition.  We lock them out instead.  Nor may anybody
+ * use a file that another relation gets.
+ */
+static void
+add_lock_for_row(RaftCatalogApply *state, const RaftRow *row)
+{
+	Oid			catalog = row->catalog->oid;
+
+	if (catalog == IndexRelationId && !RAFT_FORM(pg_index, row->tuple)->indisvalid &&
+		OidIsValid(IndexGetRelation(RAFT_FORM(pg_index, row->tuple)->indexrelid, true)))
+		add_lock(state, RAFT_FORM(pg_index, row->tuple)->indrelid, AccessExclusiveLock);
+	if (catalog == InheritsRelationId && RAFT_FORM(pg_inherits, row->tuple)->inhdetachpending)
+		add_lock(state, RAFT_FORM(pg_inherits, row->tuple)->inhparent, AccessExclusiveLock);
+	if (catalog == RelationRelationId &&
+		RELKIND_HAS_STORAGE(RAFT_FORM(pg_class, row->tuple)->relkind) &&
+		RAFT_FORM(pg_class, row->tuple)->relfilenode != RAFT_FORM(pg_class, row->tuple)->oid)
+		add_lock(state, RAFT_FORM(pg_class, row->tuple)->oid, AccessExclusiveLock);
+}
+
+/* Takes the locks in the order in which queries take theirs, so that we seldom deadlock with one. */
+static void
+take_locks(RaftCatalogApply *state)
+{
+	ListCell   *cell;
+
+	foreach(cell, state->new)
+		add_lock_for_row(state, lfirst(cell));
+	list_sort(state->locks, compare_locks);
+	foreach(cell, state->locks)
+		LockRelationOid(((Lock *) lfirst(cell))->relation, ((Lock *) lfirst(cell))->mode);
+}
+
+/* --- rows --- */
+
+/*
+ * Drops the temporary objects that have the OID of a new object, or that depend on an object which
+ * goes or whose columns change.  The leader would have dropped or altered these, too.
+ */
+static void
+evict_temporary(RaftCatalogApply *state)
+{
+	HASHCTL		control = {.keysize = sizeof(ObjectAddress),.entrysize = sizeof(ObjectAddress),
+	.hcxt = CurrentMemoryContext};
+	HTAB	   *kept = hash_create("raft_pg objects", 16, &control,
+								   HASH_ELEM | HASH_BLOBS | HASH_CONTEXT);
+	List	   *occupied = NIL;
+	List	   *changed = NIL;
+	ListCell   *cell;
+
+	foreach(cell, state->new)
+	{
+		const RaftRow *row = lfirst(cell);
+		bool		has_oid = row->catalog->has_objects || row->catalog->oid == EnumRelationId;
+		List	   *here = has_oid ? raft_catalog_find(row->catalog, row->tuple, NULL) : NIL;
+		ObjectAddress owner = raft_catalog_owner(row->catalog, here ? linitial(here) : row->tuple);
+
+		if (here != NIL)
+			occupied = raft_append_object(occupied, owner.classId, owner.objectId);
+		if (row->catalog->has_objects)
+			(void) hash_search(kept, &owner, HASH_ENTER, NULL);
+		if (row->catalog->oid == AttributeRelationId)
+			changed = raft_append_object(changed, owner.classId, owner.objectId);
+	}
+	foreach(cell, state->old)
+	{
+		const RaftRow *key = ((OldRow *) lfirst(cell))->key;
+		ObjectAddress owner = raft_catalog_owner(key->catalog, key->tuple);
+
+		if (key->catalog->has_objects && hash_search(kept, &owner, HASH_FIND, NULL) == NULL)
+			changed = raft_append_object(changed, owner.classId, owner.objectId);
+	}
+	raft_temporary_evict(occupied, changed);
+}
+
+/* Raises the error for a catalog that is not as on the leader. */
+pg_noreturn static void
+report_difference(const char *catalog, const char *detail)
+{
+	ereport(ERROR,
+			(errcode(RAFT_ERRCODE_DIFFERS),
+			 errmsg("system catalog \"%s\" differs from that of the other nodes", catalog),
+			 errdetail_internal("%s", detail),
+			 errhint("Repair this node with raft_repair().")));
+}
+
+/* Deletes the row that has the key and the checksum of one that the leader has deleted. */
+static void
+delete_row(RaftStore *store, const OldRow *old)
+{
+	const RaftCatalog *catalog = old->key->catalog;
+	ListCell   *cell;
+
+	foreach(cell, raft_catalog_find(catalog, old->key->tuple, SnapshotSelf))
+	{
+		if (raft_row_checksum(catalog, lfirst(cell), false) == old->checksum)
+		{
+			raft_store_delete(store, catalog, lfirst(cell));
+			return;
+		}
+	}
+	report_difference(catalog->name,
+					  psprintf("A row whose key begins with %u is missing, or has other values.",
+							   *(Oid *) GETSTRUCT(old->key->tuple)));
+}
+
+/* Inserts the new rows.  One that violates a unique index shows that this node has a row too many. */
+static void
+insert_rows(RaftCatalogApply *state)
+{
+	MemoryContext context = CurrentMemoryContext;
+
+	PG_TRY();
+	{
+		ListCell   *cell;
+
+		foreach(cell, state->new)
+		{
+			CHECK_FOR_INTERRUPTS();
+			raft_store_insert(state->store, lfirst(cell));
+		}
+	}
+	PG_CATCH();
+	{
+		ErrorData  *error;
+
+		if (geterrcode() != ERRCODE_UNIQUE_VIOLATION)
+			PG_RE_THROW();
+		MemoryContextSwitchTo(context);
+		error = CopyErrorData();
+		FlushErrorState();
+		report_difference(error->table_name, error->detail != NULL ? error->detail : error->message);
+	}
+	PG_END_TRY();
+}
+
+/* Replaces the old rows by the new ones.  All deletions come first: names may have been swapped. */
+static void
+store_rows(RaftCatalogApply *state)
+{
+	MemoryContext context = AllocSetContextCreate(state->context, "raft_pg old row",
+												  ALLOCSET_DEFAULT_SIZES);
+	ListCell   *cell;
+
+	take_locks(state);
+	evict_temporary(state);
+	state->store = raft_store_begin(false, NULL);
+	MemoryContextSwitchTo(context);
+	foreach(cell, state->old)
+	{
+		CHECK_FOR_INTERRUPTS();
+		delete_row(state->store, lfirst(cell));
+		MemoryContextReset(context);
+	}
+	MemoryContextSwitchTo(state->context);
+	insert_rows(state);
+	raft_store_end(state->store);
+}
+
+/* Deletes the rows of pg_shdepend about an object.  Those that it still has arrive as new rows. */
+static void
+delete_shared_dependencies(Oid class_id, Oid object_id)
+{
+	Relation	catalog = table_open(SharedDependRelationId, RowExclusiveLock);
+	ListCell   *cell;
+
+	foreach(cell, raft_catalog_shared_dependencies(&(ObjectAddress) {class_id, object_id, 0}))
+		CatalogTupleDelete(catalog, &((HeapTuple) lfirst(cell))->t_self);
+	table_close(catalog, NoLock);
+}
+
+/* --- records --- */
+
+/* Queues the invalidation of a relation, if this node has it, or of all. */
+static void
+invalidate(RaftCatalogRecord type, Oid relation)
+{
+	if (type == RAFT_CATALOG_RESYNC)
+		raft_invalidate_decoding(relation);
+	else if (!OidIsValid(relation))
+		CacheInvalidateRelcacheAll();
+	else if (SearchSysCacheExists1(RELOID, ObjectIdGetDatum(relation)))
+		CacheInvalidateRelcacheByRelid(relation);
+}
+
+/* Reads a record that stands between the header and the end. */
+static void
+receive_part(RaftCatalogApply *state, RaftCatalogRecord type, StringInfo in)
+{
+	OldRow	   *old;
+	Oid			oid;
+
+	if (!state->has_header || state->store != NULL)
+		raft_report_corrupted("a catalog row out of place");
+	switch (type)
+	{
+		case RAFT_CATALOG_LOCK:
+			oid = raft_receive_uint32(in);
+			add_lock(state, oid, raft_receive_uint32(in));
+			break;
+		case RAFT_CATALOG_DEPENDENT:
+			oid = raft_receive_uint32(in);
+			delete_shared_dependencies(oid, raft_receive_uint32(in));
+			break;
+		case RAFT_CATALOG_OLD:
+			old = palloc(sizeof(OldRow));
+			old->key = raft_row_receive_key(in, &old->checksum);
+			state->old = lappend(state->old, old);
+			break;
+		case RAFT_CATALOG_NEW:
+			state->new = lappend(state->new, raft_row_receive(in));
+			break;
+		case RAFT_CATALOG_END:
+			raft_advance_next_oid(raft_receive_uint32(in) + FOLLOWER_LEAD);
+			store_rows(state);
+			break;
+		default:
+			raft_report_corrupted("an unknown record about catalogs");
+	}
+}
+
+void
+raft_catalog_apply(RaftCatalogApply **state, const char *data, Size size)
+{
+	StringInfoData in = {.data = unconstify(char *, data),.len = (int) size};
+	MemoryContext context;
+
+	if (*state == NULL)
+	{
+		context = AllocSetContextCreate(CurTransactionContext, "raft_pg catalog rows",
+										ALLOCSET_DEFAULT_SIZES);
+		*state = MemoryContextAllocZero(context, sizeof(RaftCatalogApply));
+		(*state)->context = context;
+	}
+	context = MemoryContextSwitchTo((*state)->context);
+	while (in.cursor < in.len)
+	{
+		RaftCatalogRecord type = (RaftCatalogRecord) pq_getmsgbyte(&in);
+
+		if (type == RAFT_CATALOG_INVALIDATE || type == RAFT_CATALOG_RESYNC)
+			invalidate(type, raft_receive_uint32(&in));
+		else if (type == RAFT_CATALOG_HEADER)
+			raft_rows_receive_header(&in);
+		else
+			receive_part(*state, type, &in);
+		(*state)->has_header |= type == RAFT_CATALOG_HEADER;
+	}
+	CommandCounterIncrement();
+	MemoryContextSwitchTo(context);
+}
+
+bool
+raft_catalog_apply_end(RaftCatalogApply *state)
+{
+	bool		has_rows = state->has_header;
+
+	if (has_rows && state->store == NULL)
+		raft_report_corrupted("catalog rows without an end");
+	if (has_rows)
+		raft_store_build_indexes(state->store);
+	MemoryContextDelete(state->context);
+	return has_rows;
+}

@@ -1,0 +1,352 @@
+/*-------------------------------------------------------------------------
+ *
+ * capture.c
+ *	  Puts the catalog rows that a transaction has written into its entry.
+ *
+ * Nothing happens until the commit.  Other nodes then go from the state before the transaction to
+ * that after it in one step, and get the write set under the final definitions.  No lock of ours
+ * orders concurrent DDL: PostgreSQL's own locks keep two transactions from writing the same row.
+ *
+ *-------------------------------------------------------------------------
+ */
+#include "raft_pg.h"
+
+#include "catalog/catalog.h"
+#include "catalog/pg_authid.h"
+#include "catalog/pg_shdepend.h"
+#include "libpq/pqformat.h"
+#include "miscadmin.h"
+#include "replication/catalog/entry.h"
+#include "replication/catalog/files.h"
+#include "replication/catalog/rows.h"
+#include "replication/indexes/path.h"
+#include "replication/roles/roles.h"
+#include "replication/writeset/touched.h"
+#include "replication/writeset/unseen.h"
+#include "server/catalog/large_objects.h"
+#include "server/log/log.h"
+#include "storage/lmgr.h"
+#include "storage/sinval.h"
+#include "util/catalog_rows.h"
+#include "util/settings.h"
+#include "utils/lsyscache.h"
+#include "utils/memutils.h"
+#include "utils/snapmgr.h"
+
+/* Of the transaction that is committing, in its memory context; NULL = it has no rows to send. */
+static RaftChanges *captured = NULL;
+static bool needs_entry = false;
+
+/* --- the decision --- */
+
+/* Raises the error for DDL that only this node would have. */
+static void
+refuse_local(void)
+{
+	ereport(ERROR,
+			(errcode(ERRCODE_FEATURE_NOT_SUPPORTED),
+			 errmsg("cannot change permanent objects with \"raft_pg.local_writes\" on"),
+			 errdetail("An object must have the same definition and the same OID on all nodes."),
+			 errhint("Execute the statement on the leader, in a transaction without that setting.")));
+}
+
+/*
+ * Decides what becomes of the changes.  They stay on this node while the database is being adopted,
+ * and with raft_pg.local_writes before the node has a log: a snapshot then brings or replaces them.
+ */
+static void
+accept(RaftChanges *changes)
+{
+	bool		has_rows = changes->rows != NIL || changes->dependents != NIL;
+
+	if (raft_local_writes_forced)
+		return;
+	if (raft_local_writes && !raft_unseen_has_switched() && (!has_rows || !raft_log_exists()))
+		return;
+	if ((raft_local_writes || raft_unseen_has_switched()) &&
+		(has_rows || raft_files_need_contents(changes->relations, false)))
+		refuse_local();
+	needs_entry = raft_files_need_contents(changes->relations, true) || has_rows;
+	if (has_rows)
+	{
+		captured = changes;
+		raft_touched_end_streaming();	/* those rows had the old definitions */
+	}
+}
+
+/* Finds the changes if the transaction has written a replicated catalog. */
+static void
+capture(void)
+{
+	List	   *written = NIL;
+	MemoryContext context;
+	ListCell   *cell;
+
+	foreach(cell, raft_unseen_catalogs())
+	{
+		if (raft_catalog_get(lfirst_oid(cell)) != NULL)
+			written = lappend_oid(written, lfirst_oid(cell));
+	}
+	if (written == NIL)
+		return;
+	context = MemoryContextSwitchTo(TopTransactionContext);
+	PushActiveSnapshot(GetTransactionSnapshot());
+	accept(raft_changes_find(written));
+	PopActiveSnapshot();
+	MemoryContextSwitchTo(context);
+}
+
+void
+raft_catalog_xact_event(XactEvent event)
+{
+	captured = NULL;
+	needs_entry = false;
+	if (event == XACT_EVENT_PRE_COMMIT || event == XACT_EVENT_PRE_PREPARE)
+		capture();
+}
+
+const RaftChanges *
+raft_catalog_changes(void)
+{
+	return captured;
+}
+
+bool
+raft_catalog_needs_entry(void)
+{
+	return needs_entry;
+}
+
+/* --- records --- */
+
+/* The segment that is being written. */
+typedef struct Output
+{
+	RaftStream *stream;
+	int			segment;		/* where its data begin */
+} Output;
+
+/* Begins a segment. */
+static Output
+begin_output(RaftStream *stream)
+{
+	return (Output) {stream, raft_segment_begin(&stream->data, RAFT_SEGMENT_CATALOG)};
+}
+
+/* Ends the segment, which is dropped if it is empty. */
+static void
+end_output(Output *output)
+{
+	raft_segment_end(&output->stream->data, output->segment);
+	output->stream->drain(output->stream);
+}
+
+/* Begins a record, in another segment if this one is full.  Returns where its data go. */
+static StringInfo
+begin_record(Output *output, RaftCatalogRecord type)
+{
+	CHECK_FOR_INTERRUPTS();
+	if (output->stream->data.len - output->segment >= RAFT_SEGMENT_BYTES)
+	{
+		end_output(output);
+		*output = begin_output(output->stream);
+	}
+	pq_sendint8(&output->stream->data, type);
+	return &output->stream->data;
+}
+
+/* --- locks and invalidations --- */
+
+/* Returns the sorted OIDs in the transaction's invalidation messages of one type; 0 means all. */
+static List *
+invalidated_relations(int8 type)
+{
+	SharedInvalidationMessage *messages;
+	bool		init_file;
+	int			n = xactGetCommittedInvalidationMessages(&messages, &init_file);
+	List	   *relations = NIL;
+
+	for (int i = 0; i < n; i++)
+	{
+		/* a message for the cache of logical decoding has the same fields */
+		if (messages[i].id == type)
+			relations = lappend_oid(relations, messages[i].rc.relId);
+	}
+	list_sort(relations, list_oid_cmp);
+	list_deduplicate_oid(relations);
+	return relations;
+}
+
+/* Appends the invalidations, except those of temporary relations and of dropped ones. */
+static void
+send_invalidations(Output *output, int8 type, RaftCatalogRecord record)
+{
+	ListCell   *cell;
+
+	foreach(cell, invalidated_relations(type))
+	{
+		Oid			oid = lfirst_oid(cell);
+
+		if (!OidIsValid(oid) ||
+			(get_rel_relkind(oid) != '\0' && get_rel_persistence(oid) != RELPERSISTENCE_TEMP))
+			pq_sendint32(begin_record(output, record), oid);
+	}
+}
+
+/* PostgreSQL invalidates a table when it changes a trigger, a policy and the like, by a call. */
+static void
+send_all_invalidations(Output *output)
+{
+	send_invalidations(output, SHAREDINVALRELCACHE_ID, RAFT_CATALOG_INVALIDATE);
+#ifdef SHAREDINVALRELSYNC_ID
+	send_invalidations(output, SHAREDINVALRELSYNC_ID, RAFT_CATALOG_RESYNC);
+#endif
+}
+
+void
+raft_catalog_encode_invalidations(RaftStream *stream)
+{
+	Output		output = begin_output(stream);
+
+	if (captured == NULL)
+		send_all_invalidations(&output);
+	end_output(&output);
+}
+
+/* Returns our strongest lock on a relation, if that keeps DDL or readers out; otherwise NoLock. */
+static LOCKMODE
+strongest_lock(Oid relation)
+{
+	LOCKTAG		tag;
+
+	SET_LOCKTAG_RELATION(tag, MyDatabaseId, relation);
+	for (LOCKMODE mode = AccessExclusiveLock; mode >= ShareUpdateExclusiveLock; mode--)
+	{
+		if (raft_lock_is_held(&tag, mode))
+			return mode;
+	}
+	return NoLock;
+}
+
+/*
+ * Other nodes lock the relations that have changed as we have.  They remove shared dependencies
+ * early, since the transaction may go on to drop the role.
+ */
+void
+raft_catalog_encode_locks(RaftStream *stream)
+{
+	Output		output;
+	ListCell   *cell;
+
+	if (captured == NULL)
+		return;
+	output = begin_output(stream);
+	raft_rows_send_header(begin_record(&output, RAFT_CATALOG_HEADER));
+	foreach(cell, invalidated_relations(SHAREDINVALRELCACHE_ID))
+	{
+		Oid			oid = lfirst_oid(cell);
+		LOCKMODE	mode = IsCatalogRelationOid(oid) ? NoLock : strongest_lock(oid);
+
+		if (mode != NoLock)
+		{
+			pq_sendint32(begin_record(&output, RAFT_CATALOG_LOCK), oid);
+			pq_sendint32(&stream->data, mode);
+		}
+	}
+	foreach(cell, captured->dependents)
+	{
+		const ObjectAddress *object = lfirst(cell);
+
+		pq_sendint32(begin_record(&output, RAFT_CATALOG_DEPENDENT), object->classId);
+		pq_sendint32(&stream->data, object->objectId);
+	}
+	end_output(&output);
+}
+
+/* --- rows --- */
+
+/* Returns all rows (HeapTuple) that pg_shdepend now has for the objects whose rows have changed. */
+static List *
+shared_dependencies(void)
+{
+	List	   *rows = NIL;
+	ListCell   *cell;
+
+	foreach(cell, captured->dependents)
+		rows = list_concat(rows, raft_catalog_shared_dependencies(lfirst(cell)));
+	return rows;
+}
+
+/* Appends stand-ins for those roles in these rows of pg_shdepend that only this server may have. */
+static void
+send_stand_ins(StringInfo out, const List *rows)
+{
+	List	   *roles = NIL;
+	StringInfo	data;
+	const ListCell *cell;
+
+	foreach(cell, rows)
+	{
+		Form_pg_shdepend row = RAFT_FORM(pg_shdepend, (HeapTuple) lfirst(cell));
+
+		if (row->refclassid == AuthIdRelationId)
+			roles = list_append_unique_oid(roles, row->refobjid);
+	}
+	data = raft_records_encode(raft_roles_unlisted(roles));
+	if (data->len > 0)
+		raft_segment_append(out, RAFT_SEGMENT_STAND_INS, data->data, data->len);
+}
+
+/* Appends the old rows or the new ones. */
+static void
+send_rows(Output *output, bool are_new)
+{
+	MemoryContext context = AllocSetContextCreate(CurrentMemoryContext, "raft_pg catalog row",
+												  ALLOCSET_DEFAULT_SIZES);
+	MemoryContext old_context = MemoryContextSwitchTo(context);
+	ListCell   *cell;
+
+	foreach(cell, captured->rows)
+	{
+		const RaftChange *change = lfirst(cell);
+
+		if (change->is_new && are_new)
+			raft_row_send(begin_record(output, RAFT_CATALOG_NEW), change->catalog, change->row);
+		else if (!change->is_new && !are_new)
+			raft_row_send_key(begin_record(output, RAFT_CATALOG_OLD), change->catalog, change->row);
+		MemoryContextReset(context);
+	}
+	MemoryContextSwitchTo(old_context);
+	MemoryContextDelete(context);
+}
+
+void
+raft_catalog_encode_rows(RaftStream *stream)
+{
+	List	   *dependencies;
+	Output		output;
+	ListCell   *cell;
+	int			settings;
+
+	if (captured == NULL)
+		return;
+	raft_role_names_lock();
+	PushActiveSnapshot(GetTransactionSnapshot());	/* for detoasting */
+	dependencies = shared_dependencies();
+	send_stand_ins(&stream->data, dependencies);
+
+	output = begin_output(stream);
+	send_rows(&output, false);
+	send_rows(&output, true);
+	foreach(cell, dependencies)
+		raft_row_send(begin_record(&output, RAFT_CATALOG_NEW),
+					  raft_catalog_get(SharedDependRelationId), lfirst(cell));
+	pq_sendint32(begin_record(&output, RAFT_CATALOG_END), raft_next_oid());
+	send_all_invalidations(&output);
+	end_output(&output);
+
+	settings = raft_segment_begin(&stream->data, RAFT_SEGMENT_INDEX_SETTINGS);
+	raft_path_encode_expected(&stream->data);
+	raft_segment_end(&stream->data, settings);
+	PopActiveSnapshot();
+}

@@ -1,0 +1,355 @@
+/*-------------------------------------------------------------------------
+ *
+ * catalogs.c
+ *	  Which system catalogs are replicated, and which of their columns.
+ *
+ * The table below lists every catalog and every column of all supported versions.  A server that has
+ * another one refuses to replicate it: a new column might contain something that only one server
+ * can understand, such as a transaction id or a WAL position.
+ *
+ *-------------------------------------------------------------------------
+ */
+#include "raft_pg.h"
+
+#include "access/genam.h"
+#include "access/htup_details.h"
+#include "access/stratnum.h"
+#include "access/table.h"
+#include "catalog/catalog.h"
+#include "catalog/pg_attribute.h"
+#include "catalog/pg_depend.h"
+#include "catalog/pg_namespace.h"
+#include "catalog/pg_proc.h"
+#include "catalog/pg_shdepend.h"
+#include "catalog/pg_ts_config.h"
+#include "catalog/pg_type.h"
+#include "replication/catalog/catalogs.h"
+#include "util/assert.h"
+#include "util/catalog_rows.h"
+#include "utils/lsyscache.h"
+#include "utils/memutils.h"
+#include "utils/rel.h"
+
+/*
+ * A column is shared, unless its name has one of these marks:
+ *
+ *	@	mapped: it contains roles or a tablespace
+ *	-	local
+ *	~	local, but the sender's value helps to make this node's (see RaftRow)
+ *	*	shared, and the OID of the object to which the row belongs; by default the first column
+ *	^	shared, and the catalog of that object
+ */
+typedef struct Rule
+{
+	const char *name;
+	Oid			owner_class;	/* the catalog of that object; 0 = this one, or see ^ */
+	const char *columns;		/* separated by spaces */
+} Rule;
+
+#define MARKS	"@-~*^"
+
+static const Rule rules[] = {
+	{"pg_class", 0,
+		"oid relname relnamespace reltype reloftype @relowner relam ~relfilenode @reltablespace "
+		"-relpages -reltuples -relallvisible reltoastrelid ~relhasindex relisshared "
+		"relpersistence relkind relnatts relchecks ~relhasrules ~relhastriggers ~relhassubclass "
+		"relrowsecurity relforcerowsecurity relispopulated relreplident relispartition "
+		"relrewrite -relfrozenxid -relminmxid @relacl reloptions relpartbound -relallfrozen"},
+	{"pg_aggregate", ProcedureRelationId,
+		"*aggfnoid aggkind aggnumdirectargs aggtransfn aggfinalfn aggcombinefn aggserialfn "
+		"aggdeserialfn aggmtransfn aggminvtransfn aggmfinalfn aggfinalextra aggmfinalextra "
+		"aggfinalmodify aggmfinalmodify aggsortop aggtranstype aggtransspace aggmtranstype "
+		"aggmtransspace agginitval aggminitval"},
+	{"pg_am", 0, "oid amname amhandler amtype"},
+	{"pg_amop", 0,
+		"oid amopfamily amoplefttype amoprighttype amopstrategy amoppurpose amopopr amopmethod "
+		"amopsortfamily"},
+	{"pg_amproc", 0, "oid amprocfamily amproclefttype amprocrighttype amprocnum amproc"},
+	{"pg_attrdef", 0, "oid adrelid adnum adbin"},
+	{"pg_attribute", RelationRelationId,
+		"*attrelid attname atttypid attstattarget attlen attnum attndims attcacheoff atttypmod "
+		"attbyval attalign attstorage attcompression attnotnull atthasdef ~atthasmissing "
+		"attidentity attgenerated attisdropped attislocal attinhcount attcollation @attacl "
+		"attoptions attfdwoptions ~attmissingval"},
+	{"pg_cast", 0, "oid castsource casttarget castfunc castcontext castmethod"},
+	{"pg_collation", 0,
+		"oid collname collnamespace @collowner collprovider collisdeterministic collencoding "
+		"collcollate collctype colliculocale ~collversion colllocale collicurules"},
+	{"pg_constraint", 0,
+		"oid conname connamespace contype condeferrable condeferred convalidated conrelid "
+		"contypid conindid conparentid confrelid confupdtype confdeltype confmatchtype "
+		"conislocal coninhcount connoinherit conkey confkey conpfeqop conppeqop conffeqop "
+		"confdelsetcols conexclop conbin conenforced conperiod"},
+	{"pg_conversion", 0,
+		"oid conname connamespace @conowner conforencoding contoencoding conproc condefault"},
+	{"pg_default_acl", 0, "oid @defaclrole defaclnamespace defaclobjtype @defaclacl"},
+	{"pg_depend", 0, "^classid *objid objsubid refclassid refobjid refobjsubid deptype"},
+	{"pg_description", 0, "*objoid ^classoid objsubid description"},
+	{"pg_enum", TypeRelationId, "oid *enumtypid enumsortorder enumlabel"},
+	{"pg_event_trigger", 0, "oid evtname evtevent @evtowner evtfoid evtenabled evttags"},
+	{"pg_extension", 0,
+		"oid extname @extowner extnamespace extrelocatable extversion extconfig extcondition"},
+	{"pg_foreign_data_wrapper", 0,
+		"oid fdwname @fdwowner fdwhandler fdwvalidator @fdwacl fdwoptions fdwconnection"},
+	{"pg_foreign_server", 0, "oid srvname @srvowner srvfdw srvtype srvversion @srvacl srvoptions"},
+	{"pg_foreign_table", RelationRelationId, "*ftrelid ftserver ftoptions"},
+	{"pg_index", RelationRelationId,
+		"*indexrelid indrelid indnatts indnkeyatts indisunique indnullsnotdistinct indisprimary "
+		"indisexclusion indimmediate indisclustered ~indisvalid -indcheckxmin -indisready "
+		"indislive indisreplident indkey indcollation indclass indoption indexprs indpred"},
+	{"pg_inherits", RelationRelationId, "*inhrelid inhparent inhseqno inhdetachpending"},
+	{"pg_init_privs", 0, "*objoid ^classoid objsubid privtype @initprivs"},
+	{"pg_language", 0,
+		"oid lanname @lanowner lanispl lanpltrusted lanplcallfoid laninline lanvalidator @lanacl"},
+	{"pg_namespace", 0, "oid nspname @nspowner @nspacl"},
+	{"pg_opclass", 0,
+		"oid opcmethod opcname opcnamespace @opcowner opcfamily opcintype opcdefault opckeytype"},
+	{"pg_operator", 0,
+		"oid oprname oprnamespace @oprowner oprkind oprcanmerge oprcanhash oprleft oprright "
+		"oprresult oprcom oprnegate oprcode oprrest oprjoin"},
+	{"pg_opfamily", 0, "oid opfmethod opfname opfnamespace @opfowner"},
+	{"pg_partitioned_table", RelationRelationId,
+		"*partrelid partstrat partnatts partdefid partattrs partclass partcollation partexprs"},
+	{"pg_policy", 0, "oid polname polrelid polcmd polpermissive @polroles polqual polwithcheck"},
+	{"pg_proc", 0,
+		"oid proname pronamespace @proowner prolang procost prorows provariadic prosupport "
+		"prokind prosecdef proleakproof proisstrict proretset provolatile proparallel pronargs "
+		"pronargdefaults prorettype proargtypes proallargtypes proargmodes proargnames "
+		"proargdefaults protrftypes prosrc probin prosqlbody proconfig @proacl"},
+	{"pg_publication", 0,
+		"oid pubname @pubowner puballtables pubinsert pubupdate pubdelete pubtruncate pubviaroot "
+		"pubgencols puballsequences"},
+	{"pg_publication_namespace", 0, "oid pnpubid pnnspid"},
+	{"pg_publication_rel", 0, "oid prpubid prrelid prqual prattrs prexcept"},
+	{"pg_range", TypeRelationId,
+		"*rngtypid rngsubtype rngmultitypid rngcollation rngsubopc rngcanonical rngsubdiff "
+		"rngconstruct2 rngconstruct3 rngmltconstruct0 rngmltconstruct1 rngmltconstruct2"},
+	{"pg_rewrite", 0, "oid rulename ev_class ev_type ev_enabled is_instead ev_qual ev_action"},
+	{"pg_seclabel", 0, "*objoid ^classoid objsubid provider label"},
+	{"pg_sequence", RelationRelationId,
+		"*seqrelid seqtypid seqstart seqincrement seqmax seqmin seqcache seqcycle"},
+	{"pg_shdepend", 0, "-dbid ^classid *objid objsubid refclassid @refobjid deptype"},
+	{"pg_statistic_ext", 0,
+		"oid stxrelid stxname stxnamespace @stxowner stxstattarget stxkeys stxkind stxexprs"},
+	{"pg_transform", 0, "oid trftype trflang trffromsql trftosql"},
+	{"pg_trigger", 0,
+		"oid tgrelid tgparentid tgname tgfoid tgtype tgenabled tgisinternal tgconstrrelid "
+		"tgconstrindid tgconstraint tgdeferrable tginitdeferred tgnargs tgattr tgargs tgqual "
+		"tgoldtable tgnewtable"},
+	{"pg_ts_config", 0, "oid cfgname cfgnamespace @cfgowner cfgparser"},
+	{"pg_ts_config_map", TSConfigRelationId, "*mapcfg maptokentype mapseqno mapdict"},
+	{"pg_ts_dict", 0, "oid dictname dictnamespace @dictowner dicttemplate dictinitoption"},
+	{"pg_ts_parser", 0, "oid prsname prsnamespace prsstart prstoken prsend prsheadline prslextype"},
+	{"pg_ts_template", 0, "oid tmplname tmplnamespace tmplinit tmpllexize"},
+	{"pg_type", 0,
+		"oid typname typnamespace @typowner typlen typbyval typtype typcategory typispreferred "
+		"typisdefined typdelim typrelid typsubscript typelem typarray typinput typoutput "
+		"typreceive typsend typmodin typmodout typanalyze typalign typstorage typnotnull "
+		"typbasetype typtypmod typndims typcollation typdefaultbin typdefault @typacl"},
+	{"pg_user_mapping", 0, "oid @umuser umserver umoptions"},
+	{"pg_propgraph_element", 0,
+		"oid pgepgid pgerelid pgealias pgekind pgesrcvertexid pgedestvertexid pgekey pgesrckey "
+		"pgesrcref pgesrceqop pgedestkey pgedestref pgedesteqop"},
+	{"pg_propgraph_element_label", 0, "oid pgellabelid pgelelid"},
+	{"pg_propgraph_label", 0, "oid pglpgid pgllabel"},
+	{"pg_propgraph_label_property", 0, "oid plppropid plpellabelid plpexpr"},
+	{"pg_propgraph_property", 0, "oid pgppgid pgpname pgptypid pgptypmod pgpcollation"},
+};
+
+/* The other catalogs. */
+static const char *const not_replicated[] = {
+	/* sent in a form that every major version can read: see writeset/large_objects.c */
+	"pg_largeobject", "pg_largeobject_metadata",
+
+	/* shared by all databases; ../roles replicates what concerns roles and this database */
+	"pg_auth_members", "pg_authid", "pg_database", "pg_db_role_setting", "pg_parameter_acl",
+	"pg_shdescription", "pg_shseclabel",
+
+	/* each server's own */
+	"pg_replication_origin", "pg_statistic", "pg_statistic_ext_data", "pg_subscription",
+	"pg_subscription_rel", "pg_tablespace"
+};
+
+/* The catalogs that this process has described so far, in CacheMemoryContext. */
+static List *described = NIL;
+
+/* Raises the error for a catalog, or one of its columns, that the table above does not list. */
+pg_noreturn static void
+refuse_unknown(const char *catalog, const char *column)
+{
+	ereport(ERROR,
+			(errcode(ERRCODE_FEATURE_NOT_SUPPORTED),
+			 errmsg("cannot replicate system catalog \"%s\"", catalog),
+			 column != NULL ? errdetail("raft_pg does not know its column \"%s\".", column) :
+			 errdetail("raft_pg does not know this catalog."),
+			 errhint("Install a version of raft_pg that supports this server.")));
+}
+
+/* Returns the mark of a column in the rule, or a space if it has none. */
+static char
+find_mark(const Rule *rule, const char *column)
+{
+	for (const char *word = rule->columns; *word != '\0'; word += strspn(word, " "))
+	{
+		const char *name = word + strspn(word, MARKS);
+		size_t		length = strcspn(name, " ");
+
+		if (length == strlen(column) && strncmp(name, column, length) == 0)
+			return name == word ? ' ' : word[0];
+		word = name + length;
+	}
+	refuse_unknown(rule->name, column);
+}
+
+/* Classifies the columns of a catalog by its rule, and finds out how their values are stored. */
+static void
+describe_columns(RaftCatalog *catalog, const Rule *rule)
+{
+	int			n = catalog->descriptor->natts;
+
+	catalog->classes = palloc(n * sizeof(RaftColumnClass));
+	catalog->is_sent = palloc(n * sizeof(bool));
+	catalog->codecs = palloc0(n * sizeof(RaftCodec *));
+	catalog->owner_class = OidIsValid(rule->owner_class) ? rule->owner_class : catalog->oid;
+	catalog->owner_column = 1;
+	for (int i = 0; i < n; i++)
+	{
+		Form_pg_attribute column = TupleDescAttr(catalog->descriptor, i);
+		char		mark = find_mark(rule, NameStr(column->attname));
+
+		catalog->classes[i] = mark == '@' ? RAFT_COLUMN_MAPPED :
+			mark == '-' || mark == '~' ? RAFT_COLUMN_LOCAL : RAFT_COLUMN_SHARED;
+		catalog->is_sent[i] = mark != '-';
+		if (mark == '*')
+			catalog->owner_column = column->attnum;
+		if (mark == '^')
+			catalog->class_column = column->attnum;
+		if (column->atttypid != ANYARRAYOID)
+			catalog->codecs[i] =
+				raft_codec_make(column->atttypid == REGPROCOID ? OIDOID : column->atttypid);
+	}
+	catalog->has_objects = catalog->owner_class == catalog->oid && catalog->class_column == 0;
+}
+
+/* Prepares the scan keys for the primary key of a catalog, or else for its index by dependents. */
+static void
+describe_key(RaftCatalog *catalog, Relation relation)
+{
+	Relation	index;
+
+	catalog->index = catalog->oid == DependRelationId ? DependDependerIndexId :
+		catalog->oid == SharedDependRelationId ? SharedDependDependerIndexId :
+		raft_primary_key(relation);
+	index = index_open(catalog->index, AccessShareLock);
+	catalog->n_keys = IndexRelationGetNumberOfKeyAttributes(index);
+	catalog->keys = palloc(catalog->n_keys * sizeof(ScanKeyData));
+	for (int i = 0; i < catalog->n_keys; i++)
+	{
+		Oid			type = index->rd_opcintype[i];
+		Oid			equals =
+			get_opfamily_member(index->rd_opfamily[i], type, type, BTEqualStrategyNumber);
+
+		ScanKeyInit(&catalog->keys[i], index->rd_index->indkey.values[i], BTEqualStrategyNumber,
+					get_opcode(equals), (Datum) 0);
+	}
+	index_close(index, AccessShareLock);
+}
+
+/* Describes a catalog for the rest of this process.  No statement can change its columns. */
+static const RaftCatalog *
+describe(Oid oid, const Rule *rule)
+{
+	Relation	relation = table_open(oid, AccessShareLock);
+	MemoryContext context = MemoryContextSwitchTo(CacheMemoryContext);
+	RaftCatalog *catalog = palloc0(sizeof(RaftCatalog));
+
+	catalog->oid = oid;
+	catalog->name = rule->name;
+	catalog->descriptor = CreateTupleDescCopyConstr(RelationGetDescr(relation));
+	describe_columns(catalog, rule);
+	describe_key(catalog, relation);
+	described = lappend(described, catalog);
+	MemoryContextSwitchTo(context);
+	table_close(relation, AccessShareLock);
+	return catalog;
+}
+
+const RaftCatalog *
+raft_catalog_get(Oid relation)
+{
+	const char *name;
+	ListCell   *cell;
+
+	if (!IsCatalogRelationOid(relation))
+		return NULL;
+	foreach(cell, described)
+	{
+		if (((const RaftCatalog *) lfirst(cell))->oid == relation)
+			return lfirst(cell);
+	}
+	if (get_rel_relkind(relation) != RELKIND_RELATION)
+		return NULL;
+	name = get_rel_name(relation);
+	for (int i = 0; i < (int) lengthof(rules); i++)
+	{
+		if (strcmp(rules[i].name, name) == 0)
+			return describe(relation, &rules[i]);
+	}
+	for (int i = 0; i < (int) lengthof(not_replicated); i++)
+	{
+		if (strcmp(not_replicated[i], name) == 0)
+			return NULL;
+	}
+	refuse_unknown(name, NULL);
+}
+
+List *
+raft_catalogs_all(void)
+{
+	List	   *catalogs = NIL;
+
+	for (int i = 0; i < (int) lengthof(rules); i++)
+	{
+		Oid			oid = get_relname_relid(rules[i].name, PG_CATALOG_NAMESPACE);
+
+		if (OidIsValid(oid))
+			catalogs = lappend(catalogs, unconstify(RaftCatalog *, raft_catalog_get(oid)));
+	}
+	raft_assert(((const RaftCatalog *) linitial(catalogs))->oid == RelationRelationId);
+	return catalogs;
+}
+
+Datum
+raft_row_value(const RaftCatalog *catalog, HeapTuple row, int column, bool *isnull)
+{
+	return heap_getattr(row, column, catalog->descriptor, isnull);
+}
+
+ObjectAddress
+raft_catalog_owner(const RaftCatalog *catalog, HeapTuple row)
+{
+	ObjectAddress owner = {.classId = catalog->owner_class};
+	bool		isnull;
+
+	owner.objectId = DatumGetObjectId(raft_row_value(catalog, row, catalog->owner_column, &isnull));
+	if (catalog->class_column != 0)
+		owner.classId =
+			DatumGetObjectId(raft_row_value(catalog, row, catalog->class_column, &isnull));
+	return owner;
+}
+
+List *
+raft_catalog_find(const RaftCatalog *catalog, HeapTuple key, Snapshot snapshot)
+{
+	ScanKeyData keys[INDEX_MAX_KEYS];
+
+	for (int i = 0; i < catalog->n_keys; i++)
+	{
+		bool		isnull;
+
+		keys[i] = catalog->keys[i];
+		keys[i].sk_argument = raft_row_value(catalog, key, keys[i].sk_attno, &isnull);
+		raft_assert(!isnull);
+	}
+	return raft_catalog_scan(catalog->oid, catalog->index, keys, catalog->n_keys, snapshot);
+}

@@ -1,0 +1,326 @@
+/*-------------------------------------------------------------------------
+ *
+ * changes.c
+ *	  The net effect of the current transaction on the replicated catalogs.
+ *
+ * It does not matter which statement, function or extension has written a row: PostgreSQL's counts
+ * say which catalogs were written, and the headers of their tuples by whom (writeset/versions.h).
+ * So savepoints need no code here, and an object that was created and dropped leaves no trace.
+ *
+ *-------------------------------------------------------------------------
+ */
+#include "raft_pg.h"
+
+#include "access/table.h"
+#include "access/xact.h"
+#include "catalog/dependency.h"
+#include "catalog/pg_depend.h"
+#include "catalog/pg_index.h"
+#include "catalog/pg_shdepend.h"
+#include "catalog/pg_trigger.h"
+#include "catalog/pg_type.h"
+#include "replication/catalog/changes.h"
+#include "replication/catalog/files.h"
+#include "replication/catalog/rows.h"
+#include "replication/catalog/temporary.h"
+#include "replication/indexes/unbuilt.h"
+#include "replication/writeset/versions.h"
+#include "server/catalog/indexes.h"
+#include "util/dependents.h"
+#include "util/pg_private.h"
+#include "utils/hsearch.h"
+#include "utils/snapmgr.h"
+
+/* The catalogs before the transaction, or after it. */
+typedef struct State
+{
+	Snapshot	snapshot;
+	RaftTemporary *temporary;
+} State;
+
+typedef struct Search
+{
+	RaftChanges *changes;
+	State		before;
+	State		after;
+	const RaftCatalog *catalog; /* that is being searched */
+	List	   *rows;			/* RaftChange: found there so far */
+	HTAB	   *objects;		/* SeenObject: those whose own row has changed */
+	HTAB	   *dependents;		/* SeenObject: those in changes->dependents */
+} Search;
+
+/* An object of which we have seen a version. */
+typedef struct SeenObject
+{
+	Oid			key[2];			/* catalog and OID */
+	bool		is_local;
+} SeenObject;
+
+/* The old rows with one checksum. */
+typedef struct Bucket
+{
+	uint64		checksum;		/* key */
+	List	   *rows;			/* RaftChange */
+} Bucket;
+
+/* --- temporary objects --- */
+
+/* Raises the error for a permanent object that would not survive the end of this session. */
+static void
+refuse_dependency(const ObjectAddress *object, const ObjectAddress *needed)
+{
+	ereport(ERROR,
+			(errcode(ERRCODE_FEATURE_NOT_SUPPORTED),
+			 errmsg("%s cannot depend on %s", getObjectDescription(object, false),
+					getObjectDescription(needed, false)),
+			 errdetail("A replicated object cannot have a part that ends with a session."),
+			 errhint("Use only permanent objects, or only temporary ones.")));
+}
+
+/*
+ * Checks a new row of pg_depend.  An object that needs a temporary one is temporary itself, and
+ * simply stays on this node.  But that does not work for a part of a permanent table or type, such
+ * as a column, a default or a trigger.
+ */
+static void
+check_dependency(Search *search, Form_pg_depend row)
+{
+	ObjectAddress object = {row->classid, row->objid, row->objsubid};
+	ObjectAddress needed = {row->refclassid, row->refobjid, row->refobjsubid};
+	bool		is_temporary = raft_object_is_temporary(search->after.temporary, row->classid,
+														row->objid);
+
+	if (is_temporary == raft_object_is_temporary(search->after.temporary, row->refclassid,
+												 row->refobjid))
+		return;
+	if (!is_temporary)
+		refuse_dependency(&object, &needed);
+	if ((row->deptype == DEPENDENCY_AUTO || row->deptype == DEPENDENCY_INTERNAL) &&
+		(row->refclassid == RelationRelationId || row->refclassid == TypeRelationId))
+		ereport(ERROR,
+				(errcode(ERRCODE_FEATURE_NOT_SUPPORTED),
+				 errmsg("%s cannot depend on a temporary object",
+						getObjectDescription(&object, false)),
+				 errdetail("It is a part of %s, which is replicated.",
+						   getObjectDescription(&needed, false)),
+				 errhint("Use only permanent objects, or only temporary ones.")));
+}
+
+/*
+ * Notes a version of an object, and returns true if it is the first one.  Raises an error if the
+ * object has become temporary, or has ceased to be: so has all that depends on it, whose rows we
+ * would not find.
+ */
+static bool
+note_object(HTAB *objects, const ObjectAddress *object, bool is_local)
+{
+	Oid			key[] = {object->classId, object->objectId};
+	bool		found;
+	SeenObject *seen = hash_search(objects, key, HASH_ENTER, &found);
+
+	if (found && seen->is_local != is_local)
+		ereport(ERROR,
+				(errcode(ERRCODE_FEATURE_NOT_SUPPORTED),
+				 errmsg("%s cannot begin or cease to depend on temporary objects",
+						getObjectDescription(object, false)),
+				 errdetail("It exists on all nodes only if it does not end with a session."),
+				 errhint("Drop it, and create it anew.")));
+	seen->is_local = is_local;
+	return !found;
+}
+
+/* --- one catalog --- */
+
+/* Keeps a copy of a version of a row, unless that is local.  A callback of raft_versions_visit(). */
+static void
+visit(HeapTuple row, bool is_new, void *arg)
+{
+	Search	   *search = arg;
+	const RaftCatalog *catalog = search->catalog;
+	ObjectAddress owner = raft_catalog_owner(catalog, row);
+	bool		is_local =
+		raft_row_is_local(is_new ? search->after.temporary : search->before.temporary, catalog, row);
+	RaftChange *change;
+
+	if (catalog->oid == DependRelationId && is_new)
+		check_dependency(search, RAFT_FORM(pg_depend, row));
+	if (catalog->has_objects)
+		(void) note_object(search->objects, &owner, is_local);
+	if (is_local)
+		return;
+	change = palloc(sizeof(RaftChange));
+	*change = (RaftChange) {catalog, heap_copytuple(row), is_new, false};
+	search->rows = lappend(search->rows, change);
+}
+
+/* Makes indisvalid say, in our copies of the rows of pg_index, what holds for the group. */
+static void
+use_validity_for_group(Search *search)
+{
+	List	   *before = raft_index_rows_unbuilt(search->before.snapshot);
+	List	   *after = raft_index_rows_unbuilt(search->after.snapshot);
+	ListCell   *cell;
+
+	foreach(cell, search->rows)
+	{
+		RaftChange *change = lfirst(cell);
+		Form_pg_index index = RAFT_FORM(pg_index, change->row);
+
+		if (change->is_new && index->indisvalid && list_member_oid(after, index->indexrelid))
+			raft_unbuilt_end(index->indexrelid);	/* REINDEX has built it */
+		index->indisvalid = raft_row_index_is_valid(change->row, change->is_new ? after : before);
+	}
+}
+
+/* Returns true if other nodes need to do nothing to get from the old row to the new one. */
+static bool
+is_same(const RaftChange *old, const RaftChange *new)
+{
+	if (!raft_rows_are_equal(old->catalog, old->row, new->row))
+		return false;
+	if (new->catalog->oid == IndexRelationId)
+		return RAFT_FORM(pg_index, old->row)->indisvalid == RAFT_FORM(pg_index, new->row)->indisvalid;
+	return true;
+}
+
+/* Finds or enters the bucket for the checksum of a row. */
+static Bucket *
+bucket_of(HTAB *buckets, const RaftChange *change)
+{
+	uint64		checksum = raft_row_checksum(change->catalog, change->row, false);
+	bool		found;
+	Bucket	   *bucket = hash_search(buckets, &checksum, HASH_ENTER, &found);
+
+	if (!found)
+		bucket->rows = NIL;
+	return bucket;
+}
+
+/* Marks the pairs of an old and a new row that are the same, as after VACUUM FULL. */
+static void
+cancel_pairs(List *rows)
+{
+	HASHCTL		control = {.keysize = sizeof(uint64),.entrysize = sizeof(Bucket),
+	.hcxt = CurrentMemoryContext};
+	HTAB	   *buckets = hash_create("raft_pg old rows", 16, &control,
+									  HASH_ELEM | HASH_BLOBS | HASH_CONTEXT);
+	ListCell   *cell;
+	ListCell   *other;
+
+	foreach(cell, rows)
+	{
+		RaftChange *old = lfirst(cell);
+		Bucket	   *bucket = old->is_new ? NULL : bucket_of(buckets, old);
+
+		if (bucket != NULL)
+			bucket->rows = lappend(bucket->rows, old);
+	}
+	if (hash_get_num_entries(buckets) == 0)
+		return;
+	foreach(cell, rows)
+	{
+		RaftChange *new = lfirst(cell);
+		List	   *candidates = new->is_new ? bucket_of(buckets, new)->rows : NIL;
+
+		foreach(other, candidates)
+		{
+			RaftChange *old = lfirst(other);
+
+			if (!old->is_canceled && !new->is_canceled && is_same(old, new))
+				old->is_canceled = new->is_canceled = true;
+		}
+	}
+	hash_destroy(buckets);
+}
+
+/* Returns the changes (RaftChange) of one catalog, with the canceled ones. */
+static List *
+search_catalog(Search *search, const RaftCatalog *catalog)
+{
+	Relation	relation = table_open(catalog->oid, AccessShareLock);
+
+	search->catalog = catalog;
+	search->rows = NIL;
+	raft_versions_visit(relation, visit, search);
+	table_close(relation, AccessShareLock);
+	if (catalog->oid == IndexRelationId && search->rows != NIL)
+		use_validity_for_group(search);
+	cancel_pairs(search->rows);
+	return search->rows;
+}
+
+/*
+ * Adds the rows that are not canceled to the result.  Of pg_shdepend we keep only the objects:
+ * other nodes get all their rows anew, and so need not find one by the name of a dropped role.
+ */
+static void
+keep_rows(Search *search, List *rows)
+{
+	RaftChanges *changes = search->changes;
+	ListCell   *cell;
+
+	foreach(cell, rows)
+	{
+		RaftChange *change = lfirst(cell);
+		ObjectAddress owner = raft_catalog_owner(change->catalog, change->row);
+
+		if (change->is_canceled)
+			continue;
+		if (change->catalog->oid != SharedDependRelationId)
+			changes->rows = lappend(changes->rows, change);
+		else if (note_object(search->dependents, &owner, false))
+			changes->dependents =
+				raft_append_object(changes->dependents, owner.classId, owner.objectId);
+	}
+}
+
+/* --- all catalogs --- */
+
+/* Takes a snapshot that sees our commands before this one.  It stays active until we end. */
+static State
+begin_state(CommandId command)
+{
+	Snapshot	snapshot = raft_push_snapshot_at(GetLatestSnapshot(), command);
+
+	return (State) {snapshot, raft_temporary_begin(snapshot)};
+}
+
+/* Returns an empty hash table of SeenObject. */
+static HTAB *
+create_objects(void)
+{
+	HASHCTL		control = {.keysize = 2 * sizeof(Oid),.entrysize = sizeof(SeenObject),
+	.hcxt = CurrentMemoryContext};
+
+	return hash_create("raft_pg objects", 16, &control, HASH_ELEM | HASH_BLOBS | HASH_CONTEXT);
+}
+
+/* pg_class comes first, since the capture triggers of new tables are rows of other catalogs. */
+RaftChanges *
+raft_changes_find(List *written)
+{
+	Search		search = {.changes = palloc0(sizeof(RaftChanges)),.objects = create_objects(),
+	.dependents = create_objects()};
+	List	   *classes = NIL;
+	ListCell   *cell;
+
+	CommandCounterIncrement();
+	search.before = begin_state(FirstCommandId);
+	search.after = begin_state(GetCurrentCommandId(false));
+	if (list_member_oid(written, RelationRelationId))
+		classes = search_catalog(&search, raft_catalog_get(RelationRelationId));
+	search.changes->relations = raft_files_decide(classes);
+	if (raft_files_update_triggers(search.changes->relations))
+		written = list_append_unique_oid(list_append_unique_oid(written, TriggerRelationId),
+										 DependRelationId);
+	foreach(cell, written)
+	{
+		if (lfirst_oid(cell) != RelationRelationId)
+			keep_rows(&search, search_catalog(&search, raft_catalog_get(lfirst_oid(cell))));
+	}
+	search.changes->rows = list_concat(raft_files_rows_to_send(search.changes, classes),
+									   search.changes->rows);
+	PopActiveSnapshot();
+	PopActiveSnapshot();
+	return search.changes;
+}

@@ -1,0 +1,311 @@
+/*-------------------------------------------------------------------------
+ *
+ * temporary.c
+ *	  Catalog rows that belong to temporary objects, and so to one node.
+ *
+ * PostgreSQL ends a session by dropping all that depends on its temporary schema.  That includes a
+ * function in any schema whose argument is a temporary table's row type.  So only pg_depend can tell
+ * which objects are temporary.
+ *
+ * A follower, or a former leader, gives its temporary objects OIDs that the leader may use as well,
+ * and the leader knows nothing of what they depend on.  Its entry is committed, so the session must
+ * yield, as in a recovery conflict on a standby.
+ *
+ *-------------------------------------------------------------------------
+ */
+#include "raft_pg.h"
+
+#include <signal.h>
+
+#include "access/xact.h"
+#include "catalog/catalog.h"
+#include "catalog/dependency.h"
+#include "catalog/namespace.h"
+#include "catalog/pg_depend.h"
+#include "catalog/pg_largeobject.h"
+#include "catalog/pg_namespace.h"
+#include "catalog/pg_shdepend.h"
+#include "miscadmin.h"
+#include "replication/catalog/temporary.h"
+#include "storage/proc.h"
+#include "util/catalog_rows.h"
+#include "util/dependents.h"
+#include "utils/builtins.h"
+#include "utils/fmgroids.h"
+#include "utils/hsearch.h"
+#include "utils/memutils.h"
+
+/* With more answers than this, we forget them all, so that memory does not grow with the catalogs. */
+#define MAX_ANSWERS		10000
+
+typedef struct Answer
+{
+	Oid			object[2];		/* key: catalog and OID */
+	Oid			schema;			/* the temporary one that it needs; InvalidOid = none */
+} Answer;
+
+struct RaftTemporary
+{
+	Snapshot	snapshot;
+	MemoryContext context;		/* of the answers */
+	HTAB	   *answers;
+};
+
+/* Returns an empty hash table of answers in this memory context. */
+static HTAB *
+create_answers(MemoryContext context)
+{
+	HASHCTL		control = {.keysize = 2 * sizeof(Oid),.entrysize = sizeof(Answer),.hcxt = context};
+
+	return hash_create("raft_pg objects", 32, &control, HASH_ELEM | HASH_BLOBS | HASH_CONTEXT);
+}
+
+RaftTemporary *
+raft_temporary_begin(Snapshot snapshot)
+{
+	RaftTemporary *known = palloc(sizeof(RaftTemporary));
+
+	known->snapshot = snapshot;
+	known->context = AllocSetContextCreate(CurrentMemoryContext, "raft_pg temporary objects",
+										   ALLOCSET_DEFAULT_SIZES);
+	known->answers = create_answers(known->context);
+	return known;
+}
+
+/* Tells by its name, as isAnyTempNamespace() does, whether a row of pg_namespace is temporary. */
+static bool
+is_temporary_schema(HeapTuple row)
+{
+	const char *name = NameStr(RAFT_FORM(pg_namespace, row)->nspname);
+
+	return strncmp(name, "pg_temp_", 8) == 0 || strncmp(name, "pg_toast_temp_", 14) == 0;
+}
+
+/*
+ * Follows the dependencies of an object, except those of its columns: a table survives the loss of
+ * a column.  Returns the first temporary schema that it reaches, or InvalidOid.  Objects can depend
+ * on each other in a cycle, so each is entered in "visited".
+ */
+static Oid
+search(RaftTemporary *known, Oid class_id, Oid object_id, HTAB *visited)
+{
+	Oid			key[] = {class_id, object_id};
+	const Answer *answer = hash_search(known->answers, key, HASH_FIND, NULL);
+	bool		was_visited;
+	ListCell   *cell;
+
+	if (object_id < FirstNormalObjectId || answer != NULL)
+		return answer != NULL ? answer->schema : InvalidOid;
+	(void) hash_search(visited, key, HASH_ENTER, &was_visited);
+	if (was_visited)
+		return InvalidOid;
+	check_stack_depth();
+	if (class_id == NamespaceRelationId)
+	{
+		List	   *rows = raft_catalog_rows(NamespaceRelationId, NamespaceOidIndexId,
+											 Anum_pg_namespace_oid, object_id, known->snapshot);
+
+		if (rows != NIL && is_temporary_schema(linitial(rows)))
+			return object_id;
+	}
+	foreach(cell, raft_catalog_dependencies(class_id, object_id, known->snapshot))
+	{
+		Form_pg_depend needed = lfirst(cell);
+		Oid			schema = needed->objsubid != 0 ? InvalidOid :
+			search(known, needed->refclassid, needed->refobjid, visited);
+
+		if (OidIsValid(schema))
+			return schema;
+	}
+	return InvalidOid;
+}
+
+/* Returns the temporary schema with which an object will be dropped, or InvalidOid. */
+static Oid
+temporary_schema_of(RaftTemporary *known, Oid class_id, Oid object_id)
+{
+	Oid			key[] = {class_id, object_id};
+	Answer	   *answer = hash_search(known->answers, key, HASH_FIND, NULL);
+	MemoryContext context;
+	HTAB	   *visited;
+	HASH_SEQ_STATUS status;
+	Oid			schema;
+
+	if (object_id < FirstNormalObjectId || answer != NULL)
+		return answer != NULL ? answer->schema : InvalidOid;
+	if (hash_get_num_entries(known->answers) > MAX_ANSWERS)
+	{
+		MemoryContextReset(known->context);
+		known->answers = create_answers(known->context);
+	}
+	context = MemoryContextSwitchTo(AllocSetContextCreate(CurrentMemoryContext, "raft_pg search",
+														  ALLOCSET_DEFAULT_SIZES));
+	visited = create_answers(CurrentMemoryContext);
+	schema = search(known, class_id, object_id, visited);
+	((Answer *) hash_search(known->answers, key, HASH_ENTER, NULL))->schema = schema;
+
+	/* a search that has found nothing has proved the same for every object on its way */
+	hash_seq_init(&status, visited);
+	while ((answer = hash_seq_search(&status)) != NULL)
+	{
+		if (!OidIsValid(schema))
+			((Answer *) hash_search(known->answers, answer, HASH_ENTER, NULL))->schema = schema;
+	}
+	MemoryContextDelete(MemoryContextSwitchTo(context));
+	return schema;
+}
+
+bool
+raft_object_is_temporary(RaftTemporary *known, Oid class_id, Oid object_id)
+{
+	return OidIsValid(temporary_schema_of(known, class_id, object_id));
+}
+
+bool
+raft_row_is_local(RaftTemporary *known, const RaftCatalog *catalog, HeapTuple row)
+{
+	ObjectAddress owner = raft_catalog_owner(catalog, row);
+
+	if (catalog->oid == SharedDependRelationId &&
+		(RAFT_FORM(pg_shdepend, row)->dbid != MyDatabaseId ||
+		 owner.classId == LargeObjectRelationId))
+		return true;
+	return IsSharedRelation(owner.classId) ||
+		raft_object_is_temporary(known, owner.classId, owner.objectId);
+}
+
+/* --- eviction --- */
+
+/* Returns the OIDs of the temporary schemas of this database, with those for TOAST tables. */
+static List *
+temporary_schemas(void)
+{
+	List	   *schemas = NIL;
+	NameData	limits[2];
+	ScanKeyData keys[2];
+	ListCell   *cell;
+
+	namestrcpy(&limits[0], "pg_t");
+	namestrcpy(&limits[1], "pg_u");
+	ScanKeyInit(&keys[0], Anum_pg_namespace_nspname, BTGreaterEqualStrategyNumber, F_NAMEGE,
+				NameGetDatum(&limits[0]));
+	ScanKeyInit(&keys[1], Anum_pg_namespace_nspname, BTLessStrategyNumber, F_NAMELT,
+				NameGetDatum(&limits[1]));
+	foreach(cell, raft_catalog_scan(NamespaceRelationId, NamespaceNameIndexId, keys, 2, NULL))
+	{
+		if (is_temporary_schema(lfirst(cell)))
+			schemas = lappend_oid(schemas, RAFT_FORM(pg_namespace, (HeapTuple) lfirst(cell))->oid);
+	}
+	return schemas;
+}
+
+/*
+ * Terminates the session that uses a temporary schema, if any does: a crash leaves such objects
+ * behind.  The session remembers the OIDs of both its schemas, so it cannot go on without them.
+ */
+static void
+terminate_session(Oid schema)
+{
+	for (uint32 i = 0; i < ProcGlobal->allProcCount; i++)
+	{
+		const volatile PGPROC *proc = &ProcGlobal->allProcs[i];
+		int			pid = proc->pid;
+
+		if (pid == 0 || proc->databaseId != MyDatabaseId || proc->tempNamespaceId != schema)
+			continue;
+		ereport(LOG,
+				(errmsg("terminating process %d, whose temporary objects conflict with replicated ones",
+						pid)));
+		(void) kill(pid, SIGTERM);
+	}
+}
+
+/*
+ * Drops a temporary schema and its twin for TOAST tables, unless they are gone.  The session empties
+ * the schema as it exits; the lock that performDeletion() takes lets one of us go first.
+ */
+static void
+evict(Oid schema)
+{
+	int			number = raft_temp_schema_number(schema);
+	Oid			both[] = {
+		get_namespace_oid(psprintf("pg_temp_%d", number), true),
+		get_namespace_oid(psprintf("pg_toast_temp_%d", number), true)
+	};
+
+	for (int i = 0; i < (int) lengthof(both); i++)
+	{
+		ObjectAddress address = {NamespaceRelationId, both[i], 0};
+
+		if (!OidIsValid(both[i]) || isTempOrTempToastNamespace(both[i]))
+			continue;
+		terminate_session(both[i]);
+		performDeletion(&address, DROP_CASCADE,
+						PERFORM_DELETION_INTERNAL | PERFORM_DELETION_QUIETLY |
+						PERFORM_DELETION_SKIP_EXTENSIONS);
+		CommandCounterIncrement();
+	}
+}
+
+/* Adds the temporary schema of an object to a list, if it has one. */
+static List *
+add_schema(List *schemas, RaftTemporary *known, Oid class_id, Oid object_id)
+{
+	Oid			schema = temporary_schema_of(known, class_id, object_id);
+
+	return OidIsValid(schema) ? list_append_unique_oid(schemas, schema) : schemas;
+}
+
+/* Returns true if any temporary schema has contents.  Most nodes but the leader have none. */
+static bool
+any_schema_is_used(void)
+{
+	ListCell   *cell;
+
+	foreach(cell, temporary_schemas())
+	{
+		if (raft_catalog_dependents(NamespaceRelationId, lfirst_oid(cell)) != NIL)
+			return true;
+	}
+	return false;
+}
+
+/* A temporary object in a permanent schema may have a name that the leader has given to another. */
+void
+raft_temporary_evict(const List *created, const List *changed)
+{
+	RaftTemporary *known = raft_temporary_begin(NULL);
+	bool		is_used = any_schema_is_used();
+	List	   *schemas = NIL;
+	const ListCell *cell;
+	const ListCell *dependent;
+
+	foreach(cell, list_concat_copy(created, is_used ? raft_session_bound_objects() : NIL))
+	{
+		const ObjectAddress *object = lfirst(cell);
+
+		schemas = add_schema(schemas, known, object->classId, object->objectId);
+	}
+	foreach(cell, is_used ? changed : NIL)
+	{
+		const ObjectAddress *object = lfirst(cell);
+
+		foreach(dependent, raft_catalog_dependents(object->classId, object->objectId))
+		{
+			Form_pg_depend row = lfirst(dependent);
+
+			schemas = add_schema(schemas, known, row->classid, row->objid);
+		}
+	}
+	foreach(cell, schemas)
+		evict(lfirst_oid(cell));
+}
+
+void
+raft_temporary_evict_all(void)
+{
+	ListCell   *cell;
+
+	foreach(cell, temporary_schemas())
+		evict(lfirst_oid(cell));
+}

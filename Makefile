@@ -131,6 +131,7 @@ OBJS = \
 	src/replication/catalog/changes.o \
 	src/replication/catalog/constants.o \
 	src/replication/catalog/files.o \
+	src/replication/catalog/merge.o \
 	src/replication/catalog/relations.o \
 	src/replication/catalog/rows.o \
 	src/replication/catalog/store.o \
@@ -170,29 +171,16 @@ OBJS = \
 	src/replication/roles/state.o \
 	src/replication/roles/store.o \
 	src/replication/snapshot/contents.o \
-	src/replication/snapshot/corrections.o \
-	src/replication/snapshot/covers.o \
 	src/replication/snapshot/ddl_lock.o \
 	src/replication/snapshot/definitions.o \
-	src/replication/snapshot/dump.o \
-	src/replication/snapshot/dumped_catalogs.o \
-	src/replication/snapshot/functions.o \
-	src/replication/snapshot/grants.o \
 	src/replication/snapshot/historic.o \
 	src/replication/snapshot/install.o \
 	src/replication/snapshot/kept_files.o \
 	src/replication/snapshot/large_objects.o \
-	src/replication/snapshot/loops.o \
 	src/replication/snapshot/many_locks.o \
-	src/replication/snapshot/missing.o \
-	src/replication/snapshot/nesting.o \
-	src/replication/snapshot/own_objects.o \
-	src/replication/snapshot/partitions.o \
-	src/replication/snapshot/portable_tree.o \
 	src/replication/snapshot/position.o \
 	src/replication/snapshot/progress.o \
 	src/replication/snapshot/remote.o \
-	src/replication/snapshot/replaced.o \
 	src/replication/snapshot/requests.o \
 	src/replication/snapshot/roles.o \
 	src/replication/snapshot/rows.o \
@@ -200,9 +188,6 @@ OBJS = \
 	src/replication/snapshot/source.o \
 	src/replication/snapshot/spool.o \
 	src/replication/snapshot/spooler.o \
-	src/replication/snapshot/trees.o \
-	src/replication/snapshot/unfinished.o \
-	src/replication/snapshot/upgrade_script.o \
 	src/replication/snapshot/worker.o \
 	src/replication/writeset/apply.o \
 	src/replication/writeset/capture.o \

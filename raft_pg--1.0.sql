@@ -143,8 +143,8 @@ CREATE TABLE raft.defined (
 COMMENT ON TABLE raft.defined
     IS 'last entry with DDL for replicated tables or schemas; at most one row';
 COMMENT ON COLUMN raft.defined.index
-    IS 'position of that entry in the log; a snapshot from a node with a later one also replaces '
-       'definitions';
+    IS 'position of that entry in the log; a node of another major version can give a snapshot '
+       'only if it has the same';
 
 CREATE TABLE raft.indexes (
     index       regclass NOT NULL PRIMARY KEY,
@@ -456,7 +456,7 @@ CREATE FUNCTION raft.snapshot_position(OUT index bigint, OUT term bigint, OUT cl
                                        OUT failures bigint, OUT apply_function text,
                                        OUT configuration_index bigint, OUT configuration bytea,
                                        OUT source_term bigint, OUT ahead bigint,
-                                       OUT next_xid bigint)
+                                       OUT next_xid bigint, OUT next_oid oid)
     AS 'MODULE_PATHNAME', 'raft_sql_snapshot_position' LANGUAGE c;
 COMMENT ON FUNCTION raft.snapshot_position()
     IS 'makes the rest of the transaction see the database as it is now, whatever DDL follows; '
@@ -504,23 +504,22 @@ CREATE FUNCTION raft.stored_rows(relation regclass) RETURNS SETOF bytea
 COMMENT ON FUNCTION raft.stored_rows(regclass)
     IS 'rows of a table or materialized view as they are stored, in batches for another member';
 
-CREATE FUNCTION raft.portable_tree(tree pg_node_tree) RETURNS text
-    AS 'MODULE_PATHNAME', 'raft_sql_portable_tree' LANGUAGE c STRICT;
-COMMENT ON FUNCTION raft.portable_tree(pg_node_tree)
-    IS 'a stored expression or query with names in place of OIDs, for another member';
+CREATE FUNCTION raft.catalog_rows() RETURNS SETOF bytea
+    AS 'MODULE_PATHNAME', 'raft_sql_catalog_rows' LANGUAGE c;
+COMMENT ON FUNCTION raft.catalog_rows()
+    IS 'replicated rows of the system catalogs, in batches for another member';
 
-CREATE FUNCTION raft.define_function(function regprocedure) RETURNS text
-    AS 'MODULE_PATHNAME', 'raft_sql_define_function' LANGUAGE c STRICT;
-COMMENT ON FUNCTION raft.define_function(regprocedure)
-    IS 'statements that create a function with its owner';
-
--- Two tables with the same shape and rules take the same rows.
-CREATE FUNCTION raft.describe_table(relation regclass, OUT shape text, OUT rules text)
-    LANGUAGE sql STABLE SET search_path = pg_catalog, pg_temp
+-- Two tables with the same shape and rules take the same rows, unless a column is unportable.
+CREATE FUNCTION raft.describe_table(relation regclass, OUT shape text, OUT rules text,
+                                    OUT unportable name)
+    LANGUAGE sql STABLE STRICT SET search_path = pg_catalog, pg_temp
     AS $$
     SELECT
         concat_ws(' ', CASE WHEN c.relpersistence <> 'p' THEN 'UNLOGGED' END,
-            CASE WHEN c.relkind = 'm' THEN 'MATERIALIZED' END,
+            (SELECT format('AS %s INCREMENT %s MINVALUE %s MAXVALUE %s START %s CACHE %s %s',
+                           seqtypid::regtype, seqincrement, seqmin, seqmax, seqstart, seqcache,
+                           CASE WHEN seqcycle THEN 'CYCLE' ELSE 'NO CYCLE' END)
+             FROM pg_sequence WHERE seqrelid = c.oid),
             (SELECT string_agg(concat_ws(' ',
                     quote_ident(a.attname), format_type(a.atttypid, a.atttypmod),
                     CASE WHEN a.attcollation <> t.typcollation
@@ -535,7 +534,7 @@ CREATE FUNCTION raft.describe_table(relation regclass, OUT shape text, OUT rules
                 ', ' ORDER BY a.attnum)
              FROM pg_attribute a JOIN pg_type t ON t.oid = a.atttypid
                  LEFT JOIN pg_attrdef d ON d.adrelid = a.attrelid AND d.adnum = a.attnum
-             WHERE a.attrelid = c.oid AND a.attnum > 0 AND NOT a.attisdropped),
+             WHERE a.attrelid = c.oid AND a.attnum > 0 AND NOT a.attisdropped AND c.relkind <> 'S'),
             'PARTITION BY ' || CASE WHEN c.relkind = 'p' THEN pg_get_partkeydef(c.oid) END,
             (SELECT 'PARTITION OF ' || i.inhparent::regclass || ' '
                     || pg_get_expr(c.relpartbound, c.oid)
@@ -549,18 +548,27 @@ CREATE FUNCTION raft.describe_table(relation regclass, OUT shape text, OUT rules
                 regexp_replace(pg_get_indexdef(i.indexrelid), ' INDEX .* ON ', ' INDEX ON '), '; '
                 ORDER BY
                 regexp_replace(pg_get_indexdef(i.indexrelid), ' INDEX .* ON ', ' INDEX ON '))
-             FROM pg_index i WHERE i.indrelid = c.oid AND i.indisunique
-                 AND (i.indisvalid OR raft.is_valid(i.indexrelid))
+             FROM pg_index i WHERE i.indrelid = c.oid AND i.indisunique AND i.indisvalid
                  AND NOT EXISTS (SELECT FROM pg_constraint o
-                                 WHERE o.conindid = i.indexrelid AND o.conrelid = c.oid)))
+                                 WHERE o.conindid = i.indexrelid AND o.conrelid = c.oid))),
+        (WITH RECURSIVE parts(name, type) AS (
+            SELECT attname, atttypid FROM pg_attribute WHERE attrelid = c.oid AND attnum > 0
+            UNION SELECT p.name, i.type FROM parts p JOIN pg_type t ON t.oid = p.type, LATERAL (
+                VALUES (t.typbasetype), (t.typelem)
+                UNION SELECT atttypid FROM pg_attribute WHERE attrelid = t.typrelid AND attnum > 0
+                UNION SELECT rngsubtype FROM pg_range
+                    WHERE t.oid IN (rngtypid, rngmultitypid)) i(type))
+         SELECT p.name FROM parts p JOIN pg_type t ON t.oid = p.type
+            WHERE t.oid < 10000 AND t.typname ~ '^reg' AND t.typname <> 'regrole' LIMIT 1)
     FROM pg_class c WHERE c.oid = relation
     $$;
 COMMENT ON FUNCTION raft.describe_table(regclass)
     IS 'definition of a table, as far as a snapshot of its rows depends on it';
 
-CREATE FUNCTION raft.snapshot_contents(whole_database boolean, OUT kind text, OUT schema_name text,
-                                       OUT table_name text, OUT shape text, OUT rules text,
-                                       OUT bytes bigint, OUT setval text)
+CREATE FUNCTION raft.snapshot_contents(whole_database boolean, with_catalogs boolean,
+                                       OUT kind "char", OUT schema_name text, OUT table_name text,
+                                       OUT relation oid, OUT bytes bigint, OUT last_value bigint,
+                                       OUT is_called boolean, OUT shape text, OUT rules text)
     RETURNS SETOF record
     LANGUAGE sql STABLE SET search_path = pg_catalog, pg_temp ROWS 10
     AS $$
@@ -570,11 +578,14 @@ CREATE FUNCTION raft.snapshot_contents(whole_database boolean, OUT kind text, OU
             FROM (SELECT schema_name, table_name FROM raft.tables
                   UNION ALL
                   SELECT 'raft',
-                  unnest('{defined,failures,chunks,requests,skips,tables}'::text[])) t),
+                  unnest('{defined,failures,chunks,requests,skips,tables}'::text[])
+                  UNION ALL
+                  SELECT 'raft', 'indexes' WHERE with_catalogs) t),
     everything AS (
         SELECT c.* FROM pg_class c JOIN pg_namespace s ON s.oid = c.relnamespace
             WHERE whole_database AND c.oid >= 16384
-                AND s.nspname !~ '^(pg_temp_|pg_toast|raft$)'),
+                AND c.relpersistence <> 't'
+                AND s.nspname <> 'raft'),
     relations AS (
         SELECT relation FROM named WHERE relation IS NOT NULL
         UNION SELECT p.relid FROM named n, pg_partition_tree(n.relation) p
@@ -593,27 +604,19 @@ CREATE FUNCTION raft.snapshot_contents(whole_database boolean, OUT kind text, OU
                     AND d.refclassid = 'pg_class'::regclass
                 JOIN pg_class s ON s.oid = d.refobjid AND s.relkind = 'S'
         UNION SELECT oid FROM everything WHERE relkind = 'S')
-    SELECT CASE c.relkind WHEN 'r' THEN 'table' WHEN 'p' THEN 'partitioned table'
-               WHEN 'm' THEN 'materialized view' ELSE c.relkind::text END,
-           s.nspname, c.relname, d.shape, d.rules, pg_relation_size(c.oid) +
+    SELECT c.relkind, s.nspname, c.relname, c.oid,
+           pg_relation_size(c.oid) +
                CASE WHEN c.reltoastrelid <> 0 THEN pg_relation_size(c.reltoastrelid) ELSE 0 END,
-           NULL
-        FROM relations r JOIN pg_class c ON c.oid = r.relation
-            JOIN pg_namespace s ON s.oid = c.relnamespace, raft.describe_table(r.relation) d
+           v.last_value, v.is_called, d.shape, d.rules
+        FROM (SELECT relation FROM relations UNION SELECT relation FROM sequences) r
+            JOIN pg_class c ON c.oid = r.relation JOIN pg_namespace s ON s.oid = c.relnamespace,
+            raft.sequence_value(CASE WHEN c.relkind = 'S' THEN c.oid END) v,
+            raft.describe_table(CASE WHEN NOT whole_database THEN c.oid END) d
     UNION ALL
-    SELECT 'sequence', s.nspname, c.relname,
-           format('AS %s INCREMENT %s MINVALUE %s MAXVALUE %s START %s CACHE %s %s',
-                  p.seqtypid::regtype, p.seqincrement, p.seqmin, p.seqmax, p.seqstart, p.seqcache,
-                  CASE WHEN p.seqcycle THEN 'CYCLE' ELSE 'NO CYCLE' END),
-           NULL, 0, format('%L, %L', v.last_value, v.is_called)
-        FROM sequences q JOIN pg_class c ON c.oid = q.relation
-            JOIN pg_namespace s ON s.oid = c.relnamespace
-            JOIN pg_sequence p ON p.seqrelid = c.oid, raft.sequence_value(q.relation) v
-    UNION ALL
-    SELECT 'missing table', n.schema_name, n.table_name, NULL, NULL, 0, NULL
+    SELECT 'r', n.schema_name, n.table_name, NULL, 0, NULL, NULL, NULL, NULL
         FROM named n WHERE n.relation IS NULL AND NOT whole_database
     $$;
-COMMENT ON FUNCTION raft.snapshot_contents(boolean)
+COMMENT ON FUNCTION raft.snapshot_contents(boolean, boolean)
     IS 'relations whose rows or positions are in a snapshot: those of commands, or all';
 
 -- ---------------------------------------------------------------------------
@@ -1960,10 +1963,9 @@ GRANT EXECUTE ON FUNCTION raft.report(), raft.facts(), raft.founder(boolean),
                           raft.offer_snapshot(integer, integer, uuid, text, bigint, integer),
                           raft.committed_entries(uuid, text, bigint, integer),
                           raft.snapshot_position(), raft.log_position(uuid), raft.snapshot_roles(),
-                          raft.snapshot_contents(boolean), raft.describe_table(regclass),
+                          raft.snapshot_contents(boolean, boolean), raft.describe_table(regclass),
                           raft.stored_rows(regclass), raft.is_valid(oid),
-                          raft.portable_tree(pg_node_tree),
-                          raft.sequence_value(regclass), raft.define_function(regprocedure),
+                          raft.sequence_value(regclass), raft.catalog_rows(),
                           raft.expect_checksums(uuid, text, bigint), raft.checksums(integer)
     TO PUBLIC;
 

@@ -156,7 +156,7 @@ raft_sql_resize_log(PG_FUNCTION_ARGS)
 	group = raft_group_require();
 
 	/* one at a time; readers continue */
-	log = table_open(group->log_relation, ShareUpdateExclusiveLock);
+	log = table_open(raft_log_find_relation(), ShareUpdateExclusiveLock);
 	raft_log_reserve(raft_rel_file(log), megabytes);
 	change_size(group, megabytes, deadline);
 	shorten_file(group, log);

@@ -106,13 +106,13 @@ rebuild_indexes(Relation table)
 	list_free(indexes);
 }
 
-/* Tells subscribers of logical replication that the old rows are gone. */
-static void
-log_truncation(Relation table)
+void
+raft_storage_report_emptied(Relation table)
 {
 	Oid			oid = RelationGetRelid(table);
 	xl_heap_truncate record = {.dbId = MyDatabaseId,.nrelids = 1,.flags = 0};
 
+	pgstat_count_truncate(table);
 	if (!RelationIsLogicallyLogged(table))
 		return;
 	XLogBeginInsert();
@@ -139,8 +139,7 @@ raft_storage_renew(Relation table)
 		table_close(values, NoLock);
 	}
 	CommandCounterIncrement();
-	log_truncation(table);
-	pgstat_count_truncate(table);
+	raft_storage_report_emptied(table);
 }
 
 void

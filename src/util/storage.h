@@ -23,6 +23,9 @@ extern bool raft_storage_has_pages(Oid table);
  */
 extern void raft_storage_renew(Relation table);
 
+/* Tells the statistics and logical decoding that a table has got an empty file in another way. */
+extern void raft_storage_report_emptied(Relation table);
+
 /*
  * A column with STORAGE PLAIN keeps the large values that it had before, so a row of another node
  * may not fit into a page.  Call these around storing such rows: then its values are toasted.

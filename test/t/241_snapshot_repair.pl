@@ -1,6 +1,6 @@
 # raft_repair() replaces the state of a node by a snapshot of another member's, in one transaction.
-# A table that is defined alike keeps its place: its oid, privileges, views and triggers.  One that
-# is missing is created, and one that is defined in another way is replaced.
+# In a group for commands only, the snapshot has only rows.  A table keeps its OID, privileges, views
+# and triggers; one that is missing or defined in another way is an error.
 
 use strict;
 use warnings;
@@ -10,8 +10,7 @@ use lib "$FindBin::RealBin/lib";
 use RaftCluster;
 use Test::More;
 
-# In a group for commands only, a snapshot has only the named tables, and a node has objects of its
-# own.  Other scripts test the snapshots of a whole database.
+# Other scripts test the snapshots of a whole database.
 my $cluster = RaftCluster->new(commands_only => 1, nodes => [qw(a b)]);
 my $leader  = $cluster->start;
 my ($other) = $cluster->others($leader);
@@ -68,6 +67,7 @@ sub contents
 	} @tables;
 }
 
+run_on($other, 'CREATE TABLE shifts_oids ()');
 run_on($_, $definitions) foreach $leader, $other;
 run_on($leader, $rows);
 ok($cluster->add_table($_),   "$_ is named") foreach @tables;
@@ -108,6 +108,10 @@ is( sql($other,
 	'it is noted what was installed, and from where');
 
 run_on($leader, q{ALTER SEQUENCE "Shop".customers_id_seq INCREMENT 10 RESTART 1000});
+like(error_of($other, 'SELECT raft_repair()')->{D},
+	qr/INCREMENT 10 .* On this node: .*INCREMENT 1 /,
+	'a sequence with other options is an error');
+run_on($other, q{ALTER SEQUENCE "Shop".customers_id_seq INCREMENT 10});
 repair('a sequence that has been set');
 is( sql($other,
 		q{SELECT nextval('"Shop".customers_id_seq') || ' ' || nextval('"Shop".customers_id_seq')}),
@@ -129,48 +133,47 @@ run_on($other, 'DROP TABLE notes');
 
 # --- tables that are missing, or other ones ---
 
-run_on(
-	$other, q{
-	DROP TABLE events;
-	ALTER TABLE nothing SET UNLOGGED;
-	ALTER TABLE "Shop".customers ADD note text, DROP mood;
-	CREATE TABLE pending AS SELECT 1 AS i});
-$error = error_of($other, 'SELECT raft_repair()');
-is($error->{C}, '2BP01', 'a table that differs is not replaced while something else depends on it');
-like($error->{D}, qr/view public.turnover depends on table "Shop".orders/, 'which is named');
-run_on($other, 'DROP VIEW turnover; CREATE SCHEMA raft_replaced');
-repair('once that is dropped, it is');
-is(contents($other), contents($leader), 'all tables are the same');
-is( sql($other,
-		q{SELECT string_agg(attname, ' ' ORDER BY attnum) FROM pg_attribute WHERE attrelid = '"Shop".customers'::regclass AND attnum > 0 AND NOT attisdropped}
-	),
-	'id Name mood',
-	'with the same columns');
-is(sql($other, q{SELECT relpersistence FROM pg_class WHERE relname = 'nothing'}), 'p', 'permanent');
-is( sql($other,
-		q{SELECT count(*) FROM pg_constraint WHERE conrelid = '"Shop".orders'::regclass AND contype = 'f'}
-	),
-	1,
-	'constraints');
-is(sql($other, q{SELECT count(*) FROM pg_index WHERE indrelid = '"Shop".orders'::regclass}),
-	1, 'and indexes');
-is( sql($other,
-		q{SELECT string_agg(nspname, ' ') FROM pg_namespace WHERE nspname LIKE '%replaced%'}),
-	'raft_replaced',
-	'nothing is left of the old ones, and a schema that a superuser has created stays');
-is(sql($other, 'SELECT i FROM pending'), 1, 'other tables stay');
+foreach my $case (
+	[ 'ALTER TABLE nothing RENAME TO away', 'ALTER TABLE away RENAME TO nothing', '42P01' ],
+	[ 'ALTER TABLE nothing SET UNLOGGED',   'ALTER TABLE nothing SET LOGGED',     '55000' ],
+	[ 'ALTER TABLE nothing ADD note text',  'ALTER TABLE nothing DROP note',      '55000' ],
+	[ 'ALTER TABLE nothing ADD CONSTRAINT c CHECK (true)', 'ALTER TABLE nothing DROP CONSTRAINT c', '55000' ],
+	[   q{CREATE TABLE early PARTITION OF events FOR VALUES FROM ('1990-01-01') TO ('2000-01-01')},
+		'DROP TABLE early', '55000' ])
+{
+	my ($change, $undo, $state) = @$case;
+
+	run_on($other, $change);
+	$error = error_of($other, 'SELECT raft_repair()');
+	like("$error->{C} $error->{H}", qr/^$state .* Define the relation as on the source/, $change);
+	run_on($other, $undo);
+}
+repair('once the tables are defined alike, they are copied');
+is(contents($other), contents($leader), 'and are the same');
 
 # --- values that name objects, which have another number on each server ---
 
-run_on($other, 'CREATE TABLE only_here ()');
-run_on($_, 'CREATE TABLE named_here (); CREATE TABLE naming (what regclass, functions regproc[])')
+run_on($_, 'CREATE DOMAIN place AS regclass; CREATE TABLE naming (who regrole, what place[])')
   foreach $other, $leader;
-run_on($leader, q{INSERT INTO naming VALUES ('named_here', '{apply_command}')});
-ok($cluster->add_table('naming'), 'a table with names of other objects');
-repair('is copied');
-is( sql($other, 'SELECT naming::text FROM naming'),
-	'(named_here,{apply_command})',
-	'with the names, not the numbers');
+run_on($leader, 'CREATE ROLE first; CREATE ROLE clerk');
+run_on($leader, q{INSERT INTO naming VALUES ('clerk', '{naming}')});
+ok($cluster->add_table('naming'), 'a table with the OIDs of relations is named');
+$error = error_of($other, 'SELECT raft_repair()');
+like("$error->{C} $error->{M}", qr/^0A000 cannot copy column "what"/, 'it cannot be copied');
+run_on($_, 'ALTER TABLE naming DROP what') foreach $other, $leader;
+repair('one with roles can');
+is(sql($other, 'SELECT who FROM naming'), 'clerk', 'by their names');
+
+# --- a table that is locked on the source ---
+
+my $locking = $cluster->client($leader);
+$locking->query('BEGIN; LOCK TABLE naming');
+run_on($other, q{ALTER SYSTEM SET raft_pg.snapshot_timeout = '5s'});
+$cluster->node($other)->reload;
+is(error_of($other, 'SELECT raft_repair()')->{C}, '55P03', 'a lock is not waited for without end');
+$locking->query('COMMIT');
+run_on($other, 'ALTER SYSTEM RESET raft_pg.snapshot_timeout');
+$cluster->node($other)->reload;
 
 # --- the extension's own ---
 

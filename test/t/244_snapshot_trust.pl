@@ -52,55 +52,6 @@ sub repair { return $cluster->client($other)->query('SELECT raft_repair()')->{er
 sql($leader, 'DROP VIEW numbered_id_seq; ALTER SEQUENCE elsewhere RENAME TO numbered_id_seq');
 sql($other,  'CREATE ROLE owner; GRANT CREATE ON SCHEMA public TO owner');
 
-# --- the apply function ---
-
-# Its owner replaces it after the snapshot was taken, so that the snapshot shows no owner of the new
-# one.
-my $apply = 'apply_command(bigint, bytea)';
-
-sql($_, "ALTER FUNCTION $apply OWNER TO owner") foreach $leader, $other;
-sql($other, "DROP FUNCTION $apply");
-$stop->set('snapshot_copied', 'wait');
-$client->send_query('SELECT raft_repair()');
-ok($stop->wait_reached('snapshot_copied'),
-	'rows are copied to a node that lacks the apply function');
-sql($leader, qq{SET ROLE owner; BEGIN; DROP FUNCTION $apply;
-	CREATE FUNCTION $apply RETURNS void LANGUAGE sql AS 'INSERT INTO public.commands VALUES (\$1, \$2)'; COMMIT}
-);
-$stop->clear('snapshot_copied');
-is($client->answer->{error}, undef, 'it is created as it was');
-is(sql($other, "SELECT proowner::regrole FROM pg_proc WHERE oid = '$apply'::regprocedure"),
-	'owner', 'with the same owner');
-sql($_, 'GRANT INSERT ON commands TO owner') foreach $leader, $other;
-
-# --- comments in the definitions of a table, by a pg_dump of before August 2025 ---
-
-# Its scripts have no \restrict.  Other scripts that use this program meanwhile get the same
-# definitions.
-my $pg_dump = $cluster->node($other)->config_data('--bindir') . '/pg_dump';
-link $pg_dump, "$pg_dump.real" or die "$pg_dump.real: $!";
-PostgreSQL::Test::Utils::append_to_file("$pg_dump.new", <<'END');
-#!/bin/bash
-set -o pipefail
-"$0.real" "$@" | sed -E 's/^\\(un)?restrict [A-Za-z0-9]+$//'
-END
-chmod 0755, "$pg_dump.new";
-rename "$pg_dump.new", $pg_dump or die "$pg_dump: $!";
-
-sql($leader, qq{
-	CREATE TABLE noted (id int);
-	ALTER TABLE noted OWNER TO owner;
-	SET ROLE owner;
-	COMMENT ON TABLE noted IS E'x\\n\\\\restrict y';
-	COMMENT ON COLUMN noted.id IS '; $become; --'});
-ok($cluster->add_table('noted'), 'a table that the other node lacks is named');
-is(repair()->{M}, undef, 'it is created there');
-rename "$pg_dump.real", $pg_dump or die "$pg_dump: $!";
-is(sql($other, $is_superuser), 'f', 'and nothing in its comments is executed');
-is( sql($other, q{SELECT obj_description('noted'::regclass)}),
-	"x\n\\restrict y",
-	'which are the same');
-
 # --- functions of the owner of a table ---
 
 my $tables = q{
@@ -136,8 +87,9 @@ sql($other, q{
 	CREATE TABLE notes (id key REFERENCES orders);
 	INSERT INTO notes VALUES ('zero')});
 ok($cluster->add_table('orders'), 'a table is named to which another role refers');
-my $error = repair();
-is(sql($other, $is_superuser), 'f', 'the foreign key is not checked with our privileges');
-is($error->{M}, undef, 'but it is checked, although its owner may not read the other table');
+is(repair()->{C}, '42501', 'the foreign key cannot be checked unless its owner may read both tables');
+sql($other, 'GRANT SELECT ON orders TO owner');
+is(repair()->{M},              undef, 'then it is checked');
+is(sql($other, $is_superuser), 'f',   'but not with our privileges');
 
 done_testing();

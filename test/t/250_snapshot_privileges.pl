@@ -6,8 +6,8 @@ use warnings;
 
 use FindBin;
 use lib "$FindBin::RealBin/lib";
+use RaftCatalogs;
 use RaftCluster;
-use RaftDump;
 use Test::More;
 
 my $cluster = RaftCluster->new(
@@ -18,8 +18,13 @@ $cluster->node($_)->start foreach qw(a b c);
 
 sub sql { my ($name, $sql) = @_; return $cluster->node($name)->safe_psql('postgres', $sql); }
 
-sql($_, 'CREATE EXTENSION raft_pg; CREATE ROLE alice; CREATE ROLE "b o=b"; CREATE ROLE eve')
-  foreach qw(a b c);
+# The roles get other OIDs on each server.
+my @roles = ('alice', '"b o=b"', 'eve');
+foreach my $name (qw(a b c))
+{
+	sql($name, 'CREATE EXTENSION raft_pg;' . join('', map { "CREATE ROLE $_;" } @roles));
+	push @roles, shift @roles;
+}
 $cluster->start_groups;
 my $leader = $cluster->wait_leader;
 my ($follower) = $cluster->others($leader);
@@ -41,40 +46,23 @@ sql($leader, q{
 	CREATE TABLE hers (id serial PRIMARY KEY); REVOKE ALL ON hers FROM alice});
 $cluster->catch_up;
 
-# pg_dump does not show all of them
-my $rights = q{
-	WITH schemas AS (SELECT oid FROM pg_namespace WHERE nspname IN ('public', 'other'))
-	SELECT relname, relowner::regrole, relacl::text FROM pg_class WHERE relnamespace IN (TABLE schemas)
-	UNION SELECT typname, typowner::regrole, typacl::text FROM pg_type WHERE typnamespace IN (TABLE schemas)
-	UNION SELECT nspname, nspowner::regrole, nspacl::text FROM pg_namespace WHERE oid IN (TABLE schemas)
-	UNION SELECT defaclnamespace::regnamespace || defaclobjtype::text, defaclrole::regrole, defaclacl::text FROM pg_default_acl
-	UNION SELECT pg_describe_object(classid, objid, objsubid), refobjid::regrole, deptype::text FROM pg_shdepend
-	ORDER BY 1, 2, 3};
-
 sub same
 {
 	my ($name, $what) = @_;
-	my %seen;
-
-	$seen{$_}++ foreach map { split /\n/, sql($_, $rights) } $leader, $name;
-	return is(
-		join("\n",
-			(grep { $seen{$_} == 1 } sort keys %seen),
-			RaftDump::difference($cluster, $leader, $name)),
-		'', $what);
+	return is(RaftCatalogs::difference($cluster, $leader, $name), '', $what);
 }
 
 sql($follower, 'SELECT raft_repair()');
 same($follower, 'a repair brings back no revoked privilege, and keeps who has granted what');
 
 my $spoil =
-  'SET raft_pg.local_writes = on; GRANT EXECUTE ON FUNCTION raft_stop, pg_ls_logdir TO eve;
+  'GRANT EXECUTE ON FUNCTION raft_stop, pg_ls_logdir TO eve;
 	REVOKE EXECUTE ON FUNCTION pg_sleep FROM PUBLIC; ALTER SCHEMA public OWNER TO eve; GRANT ALL ON SCHEMA public TO PUBLIC;
 	ALTER DEFAULT PRIVILEGES IN SCHEMA public GRANT ALL ON TABLES TO eve;'
   . join '',
   map { "ALTER DEFAULT PRIVILEGES GRANT ALL ON $_ TO eve;" }
   qw(TABLES SEQUENCES FUNCTIONS TYPES SCHEMAS);
-sql($follower, "$spoil GRANT ALL ON other.single_id_seq TO eve");
+$cluster->secretly($follower, "$spoil GRANT ALL ON other.single_id_seq TO eve");
 sql($follower, 'SELECT raft_repair()');
 same($follower, 'it removes what only this node had granted');
 

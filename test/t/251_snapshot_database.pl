@@ -7,6 +7,7 @@ use warnings;
 use FindBin;
 use lib "$FindBin::RealBin/lib";
 use PostgreSQL::Test::Utils qw(append_to_file slurp_file);
+use RaftCatalogs;
 use RaftCluster;
 use RaftDump;
 use RaftInjection;
@@ -104,25 +105,20 @@ ok( $cluster->wait_until(
 $detaching->answer;
 $holder->query('COMMIT');
 
-# What pg_dump does not show.
+# The rows that pg_dump does not show.
 my $hidden = q{
-	SELECT extname, extversion, extowner::regrole FROM pg_extension ORDER BY 1;
-	SELECT pg_describe_object(classid, objid, objsubid), refobjid::regrole, deptype FROM pg_shdepend WHERE dbid <> 0 ORDER BY 1, 2, 3;
-	SELECT * FROM "Odd ""one""".shelf ORDER BY id; SET ROLE alice; SELECT md5(large) FROM "Odd ""one""".watched; RESET ROLE;
-	SELECT inhrelid::regclass, inhdetachpending FROM pg_inherits;
-	SELECT matviewname, ispopulated FROM pg_matviews ORDER BY 1;
-	SELECT nspname, nspowner::regrole, nspacl, obj_description(oid) FROM pg_namespace WHERE nspname !~ '^pg_' ORDER BY 1;
-	SELECT tgrelid::regclass::text, count(*) FROM pg_trigger WHERE tgfoid = 'raft.capture'::regproc GROUP BY 1 ORDER BY 1};
+	SELECT * FROM "Odd ""one""".shelf ORDER BY id; SET ROLE alice; SELECT md5(large) FROM "Odd ""one""".watched};
 
 sub same
 {
 	my ($name, $what) = @_;
 
 	$cluster->catch_up;
+	$cluster->wait_until('the indexes to be built',
+		sub { sql($name, 'SELECT count(*) FROM pg_index WHERE NOT indisvalid') == 0 });
+	is(RaftCatalogs::difference($cluster, $leader, $name), '', "$what: the catalogs are equal");
 	is(RaftDump::difference($cluster, $leader, $name), '', "$what: pg_dump shows the same");
-	is( sql($name,   $hidden),
-		sql($leader, $hidden),
-		"$what: so do catalogs and rows that it leaves out");
+	is(sql($name, $hidden), sql($leader, $hidden), "$what: so do the rows that it leaves out");
 	return;
 }
 
@@ -139,8 +135,7 @@ same('c', 'a node joins');
 
 # --- a database with other objects ---
 
-sql($follower, q{
-	SET raft_pg.local_writes = on;
+$cluster->secretly($follower, q{
 	ALTER EXTENSION shelf UPDATE; CREATE EXTENSION citext; DROP EXTENSION postgres_fdw CASCADE;
 	CREATE SCHEMA extra; CREATE TABLE extra.item AS SELECT 'old'::citext AS word; CREATE INDEX ON extra.item (word);
 	CREATE VIEW extra.shown AS SELECT word FROM extra.item WHERE word = 'OLD';
@@ -188,38 +183,20 @@ is( sql($follower,
 my $logs = join '', map { slurp_file($cluster->node($_)->logfile) } qw(a b c);
 unlike($logs, qr/LOG:  an event trigger fires in raft_pg snapshot/, 'no event trigger has fired');
 unlike($logs, qr/LOG:  spy runs as (?!alice)/, 'a function of an index has run only as its owner');
-unlike($logs, qr/the snapshot lacks/,          'nothing is reported as missing');
-
-# --- members that the script of an extension does not create ---
-
-sql($leader,
-	'CREATE FUNCTION added() RETURNS int RETURN 1; ALTER EXTENSION shelf ADD FUNCTION added');
-is(repair($follower),                '', 'a function is added to an extension');
-is(sql($follower, 'SELECT added()'), 1,  'the node has it');
-sql($leader, 'ALTER EXTENSION shelf DROP FUNCTION added; ALTER EXTENSION shelf ADD TABLE child');
-is(repair('c'),                     '',  'a table is added to an extension');
-is(sql('c', 'SELECT n FROM child'), 100, 'the node has its rows');
-sql($leader, 'ALTER EXTENSION shelf DROP TABLE child');
-is(repair($follower), '', 'outside of the extension, both are in a snapshot');
 
 # --- what initdb has created ---
 
 sql($leader, 'DROP SCHEMA public CASCADE; DROP EXTENSION plpgsql CASCADE');
-sql('c',
-	'SELECT raft_barrier(); SET raft_pg.local_writes = on; CREATE SCHEMA public; CREATE EXTENSION plpgsql'
-);
+$cluster->catch_up;
+$cluster->secretly('c', 'CREATE SCHEMA public; CREATE EXTENSION plpgsql');
 is(repair('c'), '', 'the source has neither schema public nor PL/pgSQL');
 same('c', 'without them');
 
 sql($leader, 'CREATE SCHEMA public AUTHORIZATION alice; CREATE TABLE again (id int)');
-sql($leader, 'CREATE COLLATION plain FROM "C"');
-sql('c',     'SELECT raft_barrier(); SET raft_pg.local_writes = on; DROP SCHEMA public CASCADE');
+$cluster->catch_up;
+$cluster->secretly('c', 'DROP SCHEMA public CASCADE');
 is(repair('c'), '', 'the source has another schema public');
 same('c', 'with it');
-is( sql($leader,
-		q{SELECT bool_and(equal) FROM raft_verify() WHERE object = 'collation public.plain'}),
-	't',
-	'raft_verify() accepts the copy of a collation that is for any encoding');
 
 # --- the node can lead ---
 

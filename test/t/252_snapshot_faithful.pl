@@ -1,6 +1,5 @@
-# A node made by a snapshot cannot be told from one that has replayed the log: all catalogs are
-# compared by name.  The members' role is no superuser.  With $OLD_BIN, the node that joins has a
-# newer major version than the others.
+# A node made by a snapshot cannot be told from one that has applied the log, even with definitions
+# that no series of statements could make again.  The members' role is no superuser.
 
 use strict;
 use warnings;
@@ -8,6 +7,7 @@ use warnings;
 use FindBin;
 use lib "$FindBin::RealBin/lib";
 use PostgreSQL::Test::Utils qw(append_to_file slurp_file);
+use RaftCatalogs;
 use RaftCluster;
 use RaftDump;
 use Test::More;
@@ -15,7 +15,6 @@ use Test::More;
 my $cluster = RaftCluster->new(
 	nodes    => [qw(a b)],
 	spares   => ['c'],
-	older    => [qw(a b)],
 	settings => { 'raft_pg.election_timeout' => '5s', 'raft_pg.repair_delay' => -1 });
 
 sub sql       { my ($name, $sql) = @_; return $cluster->node($name)->safe_psql('postgres', $sql); }
@@ -234,7 +233,7 @@ sql($leader, q{
 	CREATE TABLE by_time (n int, t timestamp(0)) PARTITION BY RANGE (n, t);
 	CREATE TABLE by_time_late PARTITION OF by_time FOR VALUES FROM (1, MINVALUE) TO (1, '294276-12-31 23:59:59.9');
 	INSERT INTO by_routine VALUES (NULL); INSERT INTO by_time VALUES (1, 'epoch')}
-) if !$ENV{OLD_BIN};
+);
 
 # --- loops of dependencies ---
 
@@ -263,7 +262,7 @@ sql($leader, q{
 	CREATE DOMAIN ticket AS int; CREATE FUNCTION next_ticket() RETURNS ticket RETURN 1; ALTER DOMAIN ticket SET DEFAULT next_ticket()}
 );
 
-# To pg_dump, keys follow all tables.  The index must not be built with a stand-in for the default.
+# An index whose function reads another table.
 sql($leader, q{
 	CREATE FUNCTION by_key(int) RETURNS int IMMUTABLE RETURN (SELECT length(word) FROM nested WHERE id = $1 GROUP BY id);
 	CREATE FUNCTION plus(int, int = by_key(1)) RETURNS int STRICT IMMUTABLE LANGUAGE sql AS 'SELECT $1 + $2';
@@ -281,12 +280,12 @@ sql($leader, q{
 		(w, n) < ALL (VALUES ('a'::citext, 1)) AS c, (w, n) > (SELECT w, n FROM mixed) AS d, ') OPERATOR(public.<) ROW(' AS e FROM mixed;
 	CREATE FUNCTION is_early(int, citext) RETURNS boolean IMMUTABLE RETURN ($1, $2) < (1, 'b');
 	CREATE INDEX ON mixed (is_early(n, w)); INSERT INTO mixed VALUES (1, 'A'), (1, 'B')}
-) if !$ENV{OLD_BIN};
+);
 $cluster->client($leader)
   ->query(q{CREATE UNIQUE INDEX CONCURRENTLY failed ON mixed (n) WHERE w IS DISTINCT FROM 'x'});
 
-# DEEP is parsed in pieces.  DEEPER must be: with its parentheses it is too deep for the parser.
-# A build for debugging has no stack for that.
+# With the parentheses that a dump prints, DEEPER is too deep for the parser.  A build
+# for debugging has no stack for that.
 my $deeper = sql($leader, 'SHOW debug_assertions') eq 'on' ? 1100 : 5100;
 sql($leader, q{
 	CREATE FUNCTION innermost(boolean) RETURNS boolean IMMUTABLE RETURN $1;
@@ -341,7 +340,7 @@ sql($leader, q{
 	CREATE TRIGGER lazy BEFORE UPDATE ON paths FOR EACH ROW WHEN (old.path IS DISTINCT FROM new.path)
 		EXECUTE FUNCTION suppress_redundant_updates_trigger();
 	CREATE INDEX ON paths (nullif(word, 'x')) WHERE path IS DISTINCT FROM 'a'}
-) if !$ENV{OLD_BIN};
+);
 
 # --- duplicates in deferrable keys ---
 
@@ -381,61 +380,27 @@ sql($leader, q{
 	CREATE OR REPLACE VIEW pg_catalog.pg_config AS SELECT * FROM pg_config() WHERE is_shown(nullif(name::citext, 'x'));
 	CREATE OR REPLACE FUNCTION pg_catalog.bit_length(text) RETURNS int IMMUTABLE RETURN is_shown($1::citext)::int;
 	CREATE TABLE by_bits AS SELECT 'a'::text AS word; CREATE INDEX ON by_bits (bit_length(word))}
-) if !$ENV{OLD_BIN};
+);
 
 # Without a provider there is no statement for it.
-$cluster->catch_up;
-sql($_, q{SET raft_pg.local_writes = on;
-	INSERT INTO pg_seclabel VALUES ('tuned'::regclass, 'pg_class'::regclass, 2, 'guard', 'secret')}
-) foreach qw(a b);
+sql($leader,
+	q{INSERT INTO pg_seclabel VALUES ('tuned'::regclass, 'pg_class'::regclass, 2, 'guard', 'secret')});
 
-my $catalogs = slurp_file("$FindBin::RealBin/lib/catalogs.sql");
-my $invalid  = 'SELECT indexrelid::regclass::text FROM pg_index WHERE NOT indisvalid ORDER BY 1';
-my $own      = q{
-	SELECT oid::regclass, reloptions, md5(pg_get_viewdef(oid)) FROM pg_class WHERE relkind = 'v' AND oid < 16384;
-	SELECT oid::regprocedure, md5(pg_get_functiondef(oid)) FROM pg_proc WHERE prokind = 'f' AND oid < 16384;
-	SELECT collname FROM pg_collation; SELECT cfgname FROM pg_ts_config; SELECT dictname FROM pg_ts_dict;
-	SELECT typname FROM pg_type WHERE oid < 16384};
-
-# What two major versions have in common.
-sub rows_of
-{
-	my ($name) = @_;
-
-	return [ sort { $a cmp $b } RaftDump::dumped($cluster->node($name), '--data-only') ];
-}
-
-sub same_lines
-{
-	my ($name, $query, $what) = @_;
-	my %ours   = map { $_ => 1 } split /\n/, sql($leader, $query);
-	my %theirs = map { $_ => 1 } split /\n/, sql($name,   $query);
-
-	return is(
-		join("\n",
-			(map { "- $_" } grep { !$theirs{$_} } sort keys %ours),
-			(map { "+ $_" } grep { !$ours{$_} } sort keys %theirs)),
-		'', $what);
-}
+my $invalid = 'SELECT indexrelid::regclass::text FROM pg_index WHERE NOT indisvalid ORDER BY 1';
 
 sub same
 {
 	my ($name, $what) = @_;
 
 	$cluster->catch_up;
-	return is_deeply(rows_of($name), rows_of($leader), "$what: the rows are equal")
-	  if $ENV{OLD_BIN} && $name eq 'c';
 	$cluster->wait_until('the indexes to be built',
 		sub { sql($name, $invalid) eq sql($leader, $invalid) });
-	same_lines($name, $catalogs, "$what: the catalogs are equal");
-
-	# pg_dump names a partition's disabled internal trigger, whose name contains its OID
-	is(RaftDump::difference($cluster, $leader, $name) =~ s/^.*"RI_ConstraintTrigger.*\n?//gmr,
-		'', "$what: so are the dumps");
+	is(RaftCatalogs::difference($cluster, $leader, $name), '', "$what: the catalogs are equal");
+	is(RaftDump::difference($cluster, $leader, $name),     '', "$what: so are the dumps");
 	return;
 }
 
-same($follower, 'the log is replayed');
+same($follower, 'the log is applied');
 
 # --- a node joins, and another is repaired from it ---
 
@@ -470,8 +435,7 @@ is( sql('c',
 		has_table_privilege('alice', 'information_schema.routines', 'SELECT')
 		FROM pg_proc WHERE oid = 'lower(text)'::regprocedure}),
 	'ours||ours too|t|3|f',
-	"PostgreSQL's objects have their comments, properties and privileges") if !$ENV{OLD_BIN};
-same_lines('c', $own, 'and their names and definitions, unless they are dropped') if !$ENV{OLD_BIN};
+	"PostgreSQL's objects have their comments, properties and privileges");
 is(sql('c', 'TABLE denial; SELECT deny()'), "t\nt", 'expressions of any depth are copied');
 unlike(
 	slurp_file($cluster->node('c')->logfile),
@@ -479,18 +443,13 @@ unlike(
 	'a volatile function of a superuser has not run as one');
 
 my $error = $cluster->client($follower)->query(q{SELECT raft_repair('c')})->{error};
-if ($ENV{OLD_BIN})
-{
-	like($error->{M}, qr/from a newer major version/, 'a newer node is no source of definitions');
-	$error = $cluster->client('c')->query(q{SELECT raft_repair()})->{error};
-}
 is($error->{M}, undef, 'a node that has all of this is repaired');
 same($follower, 'a copy of a copy');
 
 # --- PostgreSQL's objects are put back, and a view is too deep for max_stack_depth ---
 
-sql($follower, q{
-	SET raft_pg.local_writes = on; ALTER FUNCTION pg_catalog.btrim(text) OWNER TO alice;
+$cluster->secretly($follower, q{
+	ALTER FUNCTION pg_catalog.btrim(text) OWNER TO alice;
 	ALTER FUNCTION tand RENAME TO mine; ALTER VIEW pg_stat_ssl RENAME TO mine; ALTER VIEW pg_rules RENAME rulename TO mine;
 	CREATE OR REPLACE VIEW pg_catalog.pg_locks AS SELECT *, 'sad'::mood AS mine FROM pg_lock_status();
 	CREATE OR REPLACE FUNCTION pg_catalog.bit_length(mine bytea DEFAULT '') RETURNS int RETURN innermost(true)::int}
@@ -506,8 +465,8 @@ is($cluster->client($follower)->query("SELECT raft_repair('$leader')")->{error}{
 	undef, 'a view is copied although printing it takes more stack than defining it');
 is(sql($follower, q{SELECT proowner FROM pg_proc WHERE oid = 'btrim(text)'::regprocedure}),
 	10, 'a function of PostgreSQL belongs to the first role again');
-same_lines($follower, $own, 'changes that only this node had are undone');
 sql($_, 'ALTER SYSTEM RESET max_stack_depth; SELECT pg_reload_conf()') foreach qw(a b);
+same($follower, 'changes that only this node had are undone');
 
 # --- later DDL finds what it has found on the leader ---
 
@@ -519,15 +478,6 @@ sql($leader, q{
 	DROP EXTENSION citext CASCADE; DROP FUNCTION unit CASCADE}
 );
 same('c', 'after more DDL');
-
-# only under another name does pg_dump compare schema public with its initial privileges
-if (!$ENV{OLD_BIN})
-{
-	sql($leader, 'ALTER SCHEMA public RENAME TO renamed');
-	sql('c',     'SELECT raft_barrier(); SELECT raft_repair()');
-	same('c', 'schema public is renamed');
-	sql($leader, 'ALTER SCHEMA renamed RENAME TO public');
-}
 
 # --- the copy leads ---
 
@@ -543,27 +493,8 @@ like($cluster->client('c')->query('INSERT INTO priced VALUES (20)')->{error}{C},
 like($cluster->client('c')->query('INSERT INTO sorted VALUES (1)')->{error}{M},
 	qr/sorted_z/, "and asks the indexes in the source's order");
 is( sql('c', 'INSERT INTO worded VALUES (2) RETURNING moods, place, two, page::text'),
-	'{glad}|numbers|(1,2)|'
-	  . ($ENV{OLD_BIN} ? '' : '<?xml version="1.0" encoding="UTF-8"?>') . '<a/>',
+	'{glad}|numbers|(1,2)|<?xml version="1.0" encoding="UTF-8"?><a/>',
 	'constants are as they were stored');
 same('c', 'after writes on the copy');
-
-unlike(
-	join('', map { slurp_file($cluster->node($_)->logfile) } qw(a b c)),
-	qr/the snapshot lacks/,
-	'nothing is reported as missing');
-
-# Fields of nodes that no catalog stores are exempt.
-my $known   = slurp_file("$FindBin::RealBin/../../src/replication/snapshot/portable_tree.c");
-my $headers = $cluster->node('c')->config_data('--includedir-server');
-my $nodes   = join '', map { slurp_file("$headers/nodes/$_.h") } qw(primnodes parsenodes);
-$nodes =~ s/^typedef struct (\w*(?<!Operation)Stmt|Graph\w+|SubPlan)\n.*?^\}//gms;
-is( join(
-		' ',
-		grep {
-			$known !~ / $_[ "]/ && !/^(checkAsUser|oid|old_pktable_oid|(lang|relation|type)Oid)$/
-		} $nodes =~ /^\tOid\s+(\w+)/gm),
-	'',
-	'each field with an OID in a stored tree is translated');
 
 done_testing();

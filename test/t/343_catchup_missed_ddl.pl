@@ -6,6 +6,7 @@ use warnings;
 
 use FindBin;
 use lib "$FindBin::RealBin/lib";
+use RaftCatalogs;
 use RaftCluster;
 use RaftDefinitions;
 use RaftDump;
@@ -18,10 +19,7 @@ my ($away, $other) = $cluster->others($leader);
 
 sub run { return RaftDefinitions::execute($cluster, @_) }
 
-sub locally
-{
-	return $cluster->node($away)->safe_psql('postgres', "SET raft_pg.local_writes = on; $_[0]");
-}
+sub secretly { return $cluster->secretly($away, @_) }
 
 sub oid
 {
@@ -33,7 +31,8 @@ sub same
 {
 	my ($what, @names) = @_;
 	ok($cluster->wait_same_state($leader, $_), "$what: $_ has applied everything")
-	  && is(RaftDump::difference($cluster, $leader, $_), '', "$what: $_ has the same")
+	  && is(RaftCatalogs::difference($cluster, $leader, $_), '', "$what: $_ has the same catalogs")
+	  && is(RaftDump::difference($cluster, $leader, $_), '', "$what: $_ has the same rows")
 	  foreach @names;
 	return;
 }
@@ -157,15 +156,7 @@ miss(
 	'INSERT INTO late.item VALUES (1)',
 	'DROP SCHEMA gone CASCADE', 'DROP TABLE dropped');
 same('definitions', $away);
-is( $cluster->value(
-		$away,
-		q{SELECT string_agg(castsource::regtype::text || castcontext::text, ' ' ORDER BY castsource::regtype::text) FROM pg_cast WHERE oid >= 16384 AND castsource::regtype::text ~ 'mood|size'}
-	),
-	'app.moodi app.sizea',
-	'casts are there');
 is($cluster->value($away, q{SELECT to_regnamespace('gone')}), undef, 'a dropped schema is gone');
-is($cluster->value($away, q{SELECT count(*) FROM pg_namespace WHERE nspname LIKE 'pg_raft_%'}),
-	0, 'and nothing remains of what was replaced');
 
 is( run($leader,
 		'DROP INDEX item_s',
@@ -185,7 +176,7 @@ same('afterwards', $away, $other);
 
 # --- something of this node needs what has to be replaced ---
 
-locally('CREATE SCHEMA own; CREATE VIEW own.report AS SELECT id, n FROM app.item');
+secretly('CREATE SCHEMA own; CREATE VIEW own.report AS SELECT id, n FROM app.item');
 miss(
 	'a function',
 	'CREATE FUNCTION half(int) RETURNS int LANGUAGE sql AS $$ SELECT $1 / 2 $$',
@@ -199,7 +190,7 @@ same('and there', $away);
 
 # --- definitions that a superuser has changed on one node ---
 
-locally(
+secretly(
 	q{SET search_path = app;
 	DROP INDEX item_s; DROP FUNCTION triple; CREATE TABLE mine (i int); CREATE INDEX ON public.single (n)}
 );

@@ -123,7 +123,7 @@ $open->query('DROP VIEW kept1; ALTER TABLE item ADD late int');
 $stop->clear('snapshot_begun');
 wait_blocked();
 $open->send_query('COMMIT');
-all_succeed('pg_dump waits for a session that holds a lock', $repair, $open);
+all_succeed('the snapshot waits for a session that holds a lock', $repair, $open);
 
 $open->query('BEGIN; TRUNCATE typed');
 $repair = begin($target, "SELECT raft_repair('$leader')");

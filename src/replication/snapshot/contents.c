@@ -3,86 +3,86 @@
  * contents.c
  *	  The items of a snapshot, compared with those of this node.
  *
- * A table with the same definition on both nodes stays and only gets new rows.  Any other is
- * created with the source's definition.  In a replicated database everything else is then replaced
- * with it.  In a group for commands only, it takes along just the rest of its partition tree, and
- * the tables whose foreign keys refer to it.
+ * Where the snapshot includes the catalogs, each item has the source's OID afterwards, and nothing
+ * needs to be compared.  Otherwise the snapshot has only rows, and this node must already have the
+ * tables: in a group for commands only, and if the source has another major version.
  *
  *-------------------------------------------------------------------------
  */
-#include "raft_pg.h"
-
-#include "catalog/namespace.h"
-#include "catalog/pg_type.h"
-#include "executor/spi.h"
 #include "replication/snapshot/contents.h"
+
+#include "access/table.h"
+#include "catalog/namespace.h"
+#include "catalog/pg_inherits.h"
+#include "catalog/pg_type.h"
+#include "commands/trigger.h"
+#include "executor/spi.h"
 #include "replication/snapshot/remote.h"
 #include "server/catalog/node.h"
 #include "server/catalog/table.h"
+#include "util/privileges.h"
+#include "utils/array.h"
 #include "utils/builtins.h"
 #include "utils/lsyscache.h"
 
 /* --- from the source --- */
 
 #define CONTENTS \
-	"SELECT kind, schema_name, table_name, shape, rules, bytes, setval" \
-	" FROM " RAFT_SCHEMA ".snapshot_contents(%s) ORDER BY schema_name, table_name"
+	"SELECT kind, schema_name, table_name, relation, bytes, last_value, is_called, shape, rules" \
+	" FROM " RAFT_SCHEMA ".snapshot_contents(%s, %s)" \
+	" ORDER BY schema_name <> '" RAFT_SCHEMA "', schema_name, table_name"
 
 enum
 {
-	ITEM_KIND, ITEM_SCHEMA, ITEM_NAME, ITEM_SHAPE, ITEM_RULES, ITEM_BYTES, ITEM_POSITION
+	ITEM_KIND, ITEM_SCHEMA, ITEM_NAME, ITEM_OID, ITEM_BYTES, ITEM_LAST_VALUE, ITEM_IS_CALLED,
+	ITEM_SHAPE, ITEM_RULES
 };
 
-static const char *const kind_names[] = {
-	[RAFT_ITEM_TABLE] = "table",
-	[RAFT_ITEM_PARTITIONED] = "partitioned table",
-	[RAFT_ITEM_MATERIALIZED] = "materialized view",
-	[RAFT_ITEM_SEQUENCE] = "sequence"
-};
-
-static RaftItemKind
-read_kind(const RaftSnapshotItem *item, const char *name)
+/* Returns this node's relation with the name of the item, or InvalidOid. */
+static Oid
+find_by_name(const RaftSnapshotItem *item)
 {
-	for (int kind = 0; kind < (int) lengthof(kind_names); kind++)
-	{
-		if (strcmp(name, kind_names[kind]) == 0)
-			return (RaftItemKind) kind;
-	}
-	if (strcmp(name, "missing table") == 0)
-		ereport(ERROR,
-				(errcode(ERRCODE_UNDEFINED_TABLE),
-				 errmsg("table \"%s.%s\" does not exist on the source", item->schema, item->name),
-				 errdetail("raft_add_table() has named it."),
-				 errhint("Create it on the source, or remove it from the group with raft_remove_table().")));
-	ereport(ERROR,
-			(errcode(ERRCODE_FEATURE_NOT_SUPPORTED),
-			 errmsg("cannot include relation \"%s.%s\" in a snapshot", item->schema, item->name),
-			 errdetail("On the source it is neither an ordinary nor a partitioned table.")));
+	return get_relname_relid(item->name, get_namespace_oid(item->schema, true));
 }
 
+/* Makes an item from a row of raft.snapshot_contents(). */
 static RaftSnapshotItem *
 read_item(const PGresult *rows, int row)
 {
 	RaftSnapshotItem *item = palloc0(sizeof(RaftSnapshotItem));
 
+	item->kind = PQgetvalue(rows, row, ITEM_KIND)[0];
 	item->schema = raft_remote_value(rows, row, ITEM_SCHEMA);
 	item->name = raft_remote_value(rows, row, ITEM_NAME);
-	item->qualified = quote_qualified_identifier(item->schema, item->name);
-	item->is_own = strcmp(item->schema, RAFT_SCHEMA) == 0 &&
-		raft_table_find(raft_item_find(item)) != NULL;
-	item->kind = read_kind(item, raft_remote_value(rows, row, ITEM_KIND));
-	item->shape = raft_remote_value(rows, row, ITEM_SHAPE);
-	item->position = raft_remote_value(rows, row, ITEM_POSITION);
-	item->rules = raft_remote_value(rows, row, ITEM_RULES);
+	item->oid = item->source_oid = (Oid) raft_remote_number(rows, row, ITEM_OID);
+	item->is_own = raft_table_find(find_by_name(item)) != NULL;
 	item->bytes = raft_remote_number(rows, row, ITEM_BYTES);
+	item->last_value = strtoi64(PQgetvalue(rows, row, ITEM_LAST_VALUE), NULL, 10);
+	item->is_called = PQgetvalue(rows, row, ITEM_IS_CALLED)[0] == 't';
+	item->shape = raft_remote_value(rows, row, ITEM_SHAPE);
+	item->rules = raft_remote_value(rows, row, ITEM_RULES);
+	if (!OidIsValid(item->source_oid))
+		ereport(ERROR,
+				(errcode(ERRCODE_UNDEFINED_TABLE),
+				 errmsg("table \"%s.%s\" does not exist on the source", item->schema, item->name),
+				 errdetail("raft_add_table() has named it."),
+				 errhint("Create it on the source, or remove it from the group with raft_remove_table().")));
+	if (!raft_item_has_rows(item) && item->kind != RELKIND_PARTITIONED_TABLE &&
+		item->kind != RELKIND_SEQUENCE)
+		ereport(ERROR,
+				(errcode(ERRCODE_FEATURE_NOT_SUPPORTED),
+				 errmsg("cannot include relation \"%s.%s\" in a snapshot", item->schema, item->name),
+				 errdetail("On the source it is neither an ordinary nor a partitioned table.")));
 	return item;
 }
 
 List *
 raft_contents_read(void)
 {
-	PGresult   *rows =
-		raft_remote_query(psprintf(CONTENTS, raft_replicates_database() ? "true" : "false"));
+	bool		is_database = raft_replicates_database();
+	bool		has_catalogs = is_database && raft_remote_has_same_version();
+	PGresult   *rows = raft_remote_query(psprintf(CONTENTS, is_database ? "true" : "false",
+												  has_catalogs ? "true" : "false"));
 	List	   *items = NIL;
 
 	for (int row = 0; row < PQntuples(rows); row++)
@@ -91,159 +91,171 @@ raft_contents_read(void)
 	return items;
 }
 
-/* --- here --- */
+/* --- a snapshot without catalog rows --- */
 
-Oid
-raft_item_find(const RaftSnapshotItem *item)
+/* Raises an error unless two parts of a definition are the same.  NULL counts as empty. */
+static void
+check_same(const RaftSnapshotItem *item, const char *there, const char *here)
 {
-	Oid			schema = get_namespace_oid(item->schema, true);
-
-	return OidIsValid(schema) ? get_relname_relid(item->name, schema) : InvalidOid;
+	if (strcmp(there ? there : "", here ? here : "") != 0)
+		ereport(ERROR,
+				(errcode(ERRCODE_OBJECT_NOT_IN_PREREQUISITE_STATE),
+				 errmsg("relation \"%s.%s\" has a different definition on the source", item->schema,
+						item->name),
+				 errdetail("On the source: %s.  On this node: %s.", there && *there ? there : "nothing",
+						   here && *here ? here : "nothing"),
+				 item->is_own ? errhint("Both nodes need the same version of the extension.") :
+				 errhint("This snapshot has only rows.  Define the relation as on the source.")));
 }
 
-static bool
-is_same(const char *a, const char *b)
-{
-	return strcmp(a ? a : "", b ? b : "") == 0;
-}
-
-/* Another major version may deparse a constraint differently, so ignore these then. */
-static bool
-is_defined_alike(const RaftSnapshotItem *item)
+/*
+ * Compares what determines the effects of a command.  Another major version may deparse a
+ * constraint differently, so only the columns count then.  SPI must be connected.
+ */
+static void
+check_definition(const RaftSnapshotItem *item)
 {
 	Datum		argument = ObjectIdGetDatum(item->oid);
 	Oid			type = OIDOID;
+	char	   *column;
 
-	if (SPI_execute_with_args("SELECT shape, rules FROM " RAFT_SCHEMA ".describe_table($1)",
+	if (SPI_execute_with_args("SELECT shape, rules, unportable"
+							  " FROM " RAFT_SCHEMA ".describe_table($1)",
 							  1, &type, &argument, NULL, true, 1) != SPI_OK_SELECT ||
 		SPI_processed != 1)
 		elog(ERROR, "could not describe table %u", item->oid);
-	return is_same(item->shape, SPI_getvalue(SPI_tuptable->vals[0], SPI_tuptable->tupdesc, 1)) &&
-		(raft_remote_version() / 10000 != PG_VERSION_NUM / 10000 ||
-		 is_same(item->rules, SPI_getvalue(SPI_tuptable->vals[0], SPI_tuptable->tupdesc, 2)));
-}
-
-static void
-replace(RaftSnapshotItem *item)
-{
-	if (item->is_own)
+	check_same(item, item->shape, SPI_getvalue(SPI_tuptable->vals[0], SPI_tuptable->tupdesc, 1));
+	if (raft_remote_has_same_version())
+		check_same(item, item->rules, SPI_getvalue(SPI_tuptable->vals[0], SPI_tuptable->tupdesc, 2));
+	if ((column = SPI_getvalue(SPI_tuptable->vals[0], SPI_tuptable->tupdesc, 3)) != NULL)
 		ereport(ERROR,
-				(errcode(ERRCODE_OBJECT_NOT_IN_PREREQUISITE_STATE),
-				 errmsg("table \"%s.%s\" has a different definition on the source", item->schema,
-						item->name),
-				 errhint("Both nodes need the same version of the extension: see ALTER EXTENSION raft_pg UPDATE.")));
-	item->replaced = item->oid;
-	item->oid = InvalidOid;
+				(errcode(ERRCODE_FEATURE_NOT_SUPPORTED),
+				 errmsg("cannot copy column \"%s\" of table \"%s.%s\" in a group for commands only",
+						column, item->schema, item->name),
+				 errdetail("Its values contain OIDs, which differ between the nodes of such a group."),
+				 errhint("Store names as text, or let the group replicate the whole database.")));
 }
 
-static RaftSnapshotItem *
-find_by_oid(List *items, Oid oid)
-{
-	ListCell   *cell;
-
-	foreach(cell, items)
-	{
-		RaftSnapshotItem *item = lfirst(cell);
-
-		if (item->oid == oid)
-			return item;
-	}
-	return NULL;
-}
-
-/* Returns the OIDs in the first column of a query about a table. */
-static List *
-query_oids(const char *query, Oid table)
-{
-	Datum		argument = ObjectIdGetDatum(table);
-	Oid			type = OIDOID;
-	List	   *oids = NIL;
-
-	if (SPI_execute_with_args(query, 1, &type, &argument, NULL, true, 0) != SPI_OK_SELECT)
-		elog(ERROR, "could not execute \"%s\": %s", query, SPI_result_code_string(SPI_result));
-	for (uint64 row = 0; row < SPI_processed; row++)
-	{
-		bool		null;
-
-		oids = lappend_oid(oids, DatumGetObjectId(SPI_getbinval(SPI_tuptable->vals[row],
-															   SPI_tuptable->tupdesc, 1, &null)));
-	}
-	return oids;
-}
-
-/* Returns true if there is a partition that the source lacks, because it would keep its rows. */
-static bool
-has_other_partitions(List *items, const RaftSnapshotItem *item)
-{
-	List	   *partitions = query_oids("SELECT relid FROM pg_partition_tree($1)", item->oid);
-	ListCell   *cell;
-
-	foreach(cell, partitions)
-	{
-		if (find_by_oid(items, lfirst_oid(cell)) == NULL)
-			return true;
-	}
-	return false;
-}
-
-#define TIED_TABLES \
-	"WITH RECURSIVE tied AS (" \
-	" SELECT $1 AS relation" \
-	" UNION SELECT n.relation FROM tied t, LATERAL (" \
-	"  SELECT c.conrelid AS relation FROM pg_constraint c" \
-	"   WHERE c.contype = 'f' AND c.confrelid = t.relation" \
-	"  UNION ALL SELECT p.relid FROM pg_partition_tree(pg_partition_root(t.relation)) p) n)" \
-	" SELECT relation FROM tied"
-
-/* Replaces a table together with those without which it cannot be dropped. */
+/* Raises an error if the table has a partition that is not among the OIDs: its rows would stay. */
 static void
-replace_with_tied(List *items, RaftSnapshotItem *item)
+check_partitions(const RaftSnapshotItem *item, const List *oids)
 {
-	List	   *tied = query_oids(TIED_TABLES, item->oid);
 	ListCell   *cell;
 
-	foreach(cell, tied)
+	foreach(cell, find_inheritance_children(item->oid, NoLock))
 	{
-		item = find_by_oid(items, lfirst_oid(cell));
-		if (item != NULL)
-			replace(item);
+		if (!list_member_oid(oids, lfirst_oid(cell)))
+			check_same(item, NULL, psprintf("partition %s", get_rel_name(lfirst_oid(cell))));
 	}
 }
 
-static bool
-differs(List *items, const RaftSnapshotItem *item)
+void
+raft_contents_match(List *items)
 {
-	return item->kind != RAFT_ITEM_SEQUENCE && OidIsValid(item->oid) &&
-		(!is_defined_alike(item) ||
-		 (item->kind == RAFT_ITEM_PARTITIONED && !raft_replicates_database() &&
-		  has_other_partitions(items, item)));
-}
-
-bool
-raft_contents_compare(List *items, bool redefine)
-{
-	bool		is_database = raft_replicates_database();
-	bool		is_alike = !redefine;
+	List	   *oids = NIL;
 	ListCell   *cell;
 
-	foreach(cell, items)
-		((RaftSnapshotItem *) lfirst(cell))->oid = raft_item_find(lfirst(cell));
 	SPI_connect();
 	foreach(cell, items)
 	{
 		RaftSnapshotItem *item = lfirst(cell);
 
-		if ((item->is_own || !redefine) && differs(items, item))
-			replace_with_tied(items, item);
-		is_alike &= OidIsValid(item->oid);
+		item->oid = find_by_name(item);
+		if (!OidIsValid(item->oid) || get_rel_relkind(item->oid) != item->kind)
+			ereport(ERROR,
+					(errcode(ERRCODE_UNDEFINED_TABLE),
+					 errmsg("%s \"%s.%s\" of the source does not exist on this node",
+							item->kind == RELKIND_SEQUENCE ? "sequence" : "table", item->schema,
+							item->name),
+					 errhint("This snapshot has only rows.  Define the relation as on the source.")));
+		if (raft_replicates_database())
+			check_same(item, psprintf("OID %u", item->source_oid), psprintf("OID %u", item->oid));
+		else
+			check_definition(item);
+		oids = lappend_oid(oids, item->oid);
+	}
+	foreach(cell, items)
+	{
+		if (((RaftSnapshotItem *) lfirst(cell))->kind == RELKIND_PARTITIONED_TABLE)
+			check_partitions(lfirst(cell), oids);
 	}
 	SPI_finish();
-	foreach(cell, is_database && !is_alike ? items : NIL)
-	{
-		RaftSnapshotItem *item = lfirst(cell);
+}
 
-		if (!item->is_own)
-			item->oid = InvalidOid;
+/* --- foreign keys --- */
+
+/* Foreign keys from outside the snapshot to tables in it: the referenced rows may be gone. */
+#define REFERENCES_FROM_OTHERS \
+	"SELECT c.oid, c.conname, c.conrelid, c.confrelid, c.conindid FROM pg_constraint c" \
+	" WHERE c.contype = 'f' AND c.convalidated AND c.conparentid = 0" \
+	" AND c.confrelid = ANY ($1) AND c.conrelid <> ALL ($1)"
+
+/* Checks such a foreign key as if it were being created.  Raises an error if it is violated. */
+static void
+check_reference(HeapTuple row, TupleDesc descriptor)
+{
+	bool		null;
+	Relation	from = table_open(DatumGetObjectId(SPI_getbinval(row, descriptor, 3, &null)),
+								  ShareRowExclusiveLock);
+	Relation	to = table_open(DatumGetObjectId(SPI_getbinval(row, descriptor, 4, &null)), NoLock);
+	Trigger		trigger = {
+		.tgname = SPI_getvalue(row, descriptor, 2),
+		.tgenabled = TRIGGER_FIRES_ON_ORIGIN,
+		.tgisinternal = true,
+		.tgconstrrelid = RelationGetRelid(to),
+		.tgconstrindid = DatumGetObjectId(SPI_getbinval(row, descriptor, 5, &null)),
+		.tgconstraint = DatumGetObjectId(SPI_getbinval(row, descriptor, 1, &null))
+	};
+	RaftSelf	self;
+
+	/* as in ALTER TABLE, the query may call a cast or an operator of this table's owner */
+	raft_become_user(from->rd_rel->relowner, RAFT_INERT, &self);
+	if (!RI_Initial_Check(&trigger, from, to))
+		ereport(ERROR,
+				(errcode(ERRCODE_INSUFFICIENT_PRIVILEGE),
+				 errmsg("could not check foreign key \"%s\"", trigger.tgname),
+				 errdetail("The owner of table \"%s\" may not read all rows of table \"%s\".",
+						   RelationGetRelationName(from), RelationGetRelationName(to))));
+	raft_become_self(&self);
+	table_close(to, NoLock);
+	table_close(from, NoLock);
+}
+
+/* Adds a context and a hint to the error of such a check. */
+static void
+explain_reference(void *arg)
+{
+	errcontext("checking foreign keys of tables outside the snapshot");
+	errhint("Remove these rows or the foreign key, or name the table with raft_add_table().");
+}
+
+void
+raft_contents_check_references(List *items)
+{
+	ErrorContextCallback callback = {error_context_stack, explain_reference, NULL};
+	ArrayBuildState *copied = NULL;
+	Datum		argument;
+	Oid			type = OIDARRAYOID;
+	SPITupleTable *rows;
+	ListCell   *cell;
+
+	foreach(cell, items)
+	{
+		const RaftSnapshotItem *item = lfirst(cell);
+
+		if (item->kind != RELKIND_SEQUENCE)
+			copied = accumArrayResult(copied, ObjectIdGetDatum(item->oid), false, OIDOID,
+									  CurrentMemoryContext);
 	}
-	return is_alike;
+	argument = makeArrayResult(copied, CurrentMemoryContext);
+	error_context_stack = &callback;
+	SPI_connect();
+	if (SPI_execute_with_args(REFERENCES_FROM_OTHERS, 1, &type, &argument, NULL, false,
+							  0) != SPI_OK_SELECT)
+		elog(ERROR, "could not look for foreign keys");
+	rows = SPI_tuptable;
+	for (uint64 i = 0; i < rows->numvals; i++)
+		check_reference(rows->vals[i], rows->tupdesc);
+	SPI_finish();
+	error_context_stack = callback.previous;
 }

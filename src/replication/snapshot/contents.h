@@ -10,56 +10,45 @@
 
 #include "raft_pg.h"
 
+#include "catalog/pg_class.h"
 #include "nodes/pg_list.h"
-
-typedef enum RaftItemKind
-{
-	RAFT_ITEM_TABLE,
-	RAFT_ITEM_PARTITIONED,		/* has no rows: its partitions are separate items */
-	RAFT_ITEM_MATERIALIZED,		/* a materialized view that is populated */
-	RAFT_ITEM_SEQUENCE
-} RaftItemKind;
 
 /* A relation whose rows or position a snapshot contains, as described by the source. */
 typedef struct RaftSnapshotItem
 {
-	RaftItemKind kind;
-	bool		is_own;			/* belongs to raft_pg */
+	char		kind;			/* pg_class.relkind */
 	char	   *schema;
 	char	   *name;
-	char	   *qualified;		/* schema and name, quoted if necessary */
-	char	   *shape;			/* raft.describe_table(); of a sequence: its options */
-	char	   *rules;
-	uint64		bytes;
-	char	   *position;		/* of a sequence: the last two arguments of setval() */
-
-	Oid			oid;			/* OID on this node; InvalidOid: must be created */
-	Oid			replaced;		/* the one on this node that it replaces; InvalidOid: none */
-	bool		is_new;			/* created in this transaction */
+	Oid			source_oid;
+	Oid			oid;			/* on this node, once the catalogs have been copied */
+	bool		is_own;			/* belongs to raft_pg */
+	uint64		bytes;			/* on the source's disk */
+	int64		last_value;		/* of a sequence */
+	bool		is_called;		/* likewise */
+	char	   *shape;			/* of raft.describe_table(), in a group for commands only */
+	char	   *rules;			/* likewise */
 } RaftSnapshotItem;
 
-static inline bool
-raft_item_is_table(const RaftSnapshotItem *item)
-{
-	return item->kind == RAFT_ITEM_TABLE || item->kind == RAFT_ITEM_PARTITIONED;
-}
-
+/* Is the item a table or materialized view with a file? */
 static inline bool
 raft_item_has_rows(const RaftSnapshotItem *item)
 {
-	return item->kind == RAFT_ITEM_TABLE || item->kind == RAFT_ITEM_MATERIALIZED;
+	return item->kind == RELKIND_RELATION || item->kind == RELKIND_MATVIEW;
 }
 
-/* Gets the items from the source, in its current transaction.  Raises an error if it lacks one. */
+/*
+ * Gets the items from the source, in its current transaction, with raft_pg's own tables first.
+ * Raises an error if it lacks a table that raft_add_table() has named.
+ */
 extern List *raft_contents_read(void);
 
 /*
- * Finds each item on this node.  Returns false if any must be created, because it is missing or has
- * another definition.  In a replicated database that means all of them, and so does "redefine".
+ * For a snapshot without catalog rows: finds each item on this node.  Raises ERROR 42P01 if one is
+ * missing, 55000 if it differs, and 0A000 if its rows would mean something else here.
  */
-extern bool raft_contents_compare(List *items, bool redefine);
+extern void raft_contents_match(List *items);
 
-/* Returns the local relation of this name; InvalidOid if there is none. */
-extern Oid	raft_item_find(const RaftSnapshotItem *item);
+/* After the rows have been copied: checks the foreign keys by which other tables refer to them. */
+extern void raft_contents_check_references(List *items);
 
 #endif							/* RAFT_SNAPSHOT_CONTENTS_H */

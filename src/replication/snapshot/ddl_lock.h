@@ -11,7 +11,6 @@
 #include "raft_pg.h"
 
 #include "storage/lock.h"
-#include "util/utility.h"
 
 /* The locks of this folder, each for the whole database.  Shown as "objsubid" in pg_locks. */
 typedef enum RaftSnapshotLock
@@ -23,16 +22,10 @@ typedef enum RaftSnapshotLock
 
 extern LOCKTAG raft_snapshot_lock_tag(RaftSnapshotLock lock);
 
-/* For hooks.c. */
-extern void raft_ddl_lock_utility(const RaftUtility *call);
-
-/* The current transaction is about to change catalogs without a statement. */
+/* The current transaction is about to change catalogs.  Waits while a snapshot is installed. */
 extern void raft_ddl_lock_begin(void);
 
 /* On the node that installs a snapshot: waits for transactions with DDL, and keeps new ones out. */
 extern void raft_ddl_exclude(void);
-
-/* Is this VACUUM with the option FULL? */
-extern bool raft_is_vacuum_full(Node *statement);
 
 #endif							/* RAFT_SNAPSHOT_DDL_LOCK_H */

@@ -1,7 +1,7 @@
 /*-------------------------------------------------------------------------
  *
  * definitions.h
- *	  Executes the source's definitions on this node.
+ *	  Replaces this node's catalog rows with those of the source.
  *
  *-------------------------------------------------------------------------
  */
@@ -10,31 +10,23 @@
 
 #include "raft_pg.h"
 
-#include "libpq-fe.h"
-#include "nodes/pg_list.h"
-#include "util/utility.h"
+typedef struct RaftDefinitions RaftDefinitions;
 
-/* Lists of SQL texts, in the order in which they are executed. */
-typedef struct RaftDefinitions
-{
-	bool		is_whole;		/* they cover the whole database, and not single tables */
-	List	   *releases;		/* before the old objects are dropped */
-	List	   *schemas;
-	PGresult   *extensions;		/* those that are created empty; NULL = none was read */
-	List	   *before;			/* what must exist before the rows are copied */
-	List	   *after;			/* what is better done afterwards, such as indexes */
-	PGresult   *unfinished;		/* see unfinished.h; NULL = none was read */
-	List	   *corrections;	/* see corrections.h */
-	List	   *own_corrections;
-} RaftDefinitions;
+/*
+ * Removes all temporary objects, and locks out writers.  DDL must already be excluded.
+ *
+ * is_first: this node has had no state of the group yet.  requester: the process that waits for the
+ * snapshot, which is never ended because OIDs change.
+ */
+extern RaftDefinitions *raft_definitions_begin(bool is_first, int requester);
 
-/* Adds the statements of a script of pg_dump.  Asks the source for what pg_dump leaves out. */
-extern void raft_definitions_add(RaftDefinitions *definitions, const char *script);
+/* Copies the catalog rows.  Afterwards all tables but raft_pg's own are empty. */
+extern void raft_definitions_copy(RaftDefinitions *definitions);
 
-/* Executes SQL texts in the current transaction.  No trigger or event trigger fires. */
-extern void raft_definitions_execute(List *statements);
+/* Call this when the tables, among them raft.indexes, have their rows. */
+extern void raft_definitions_build_indexes(RaftDefinitions *definitions);
 
-/* For hooks.c. */
-extern void raft_definitions_utility(const RaftUtility *call);
+/* Call this just before the commit: locks out the readers of the old relations. */
+extern void raft_definitions_lock(const RaftDefinitions *definitions);
 
 #endif							/* RAFT_SNAPSHOT_DEFINITIONS_H */

@@ -3,8 +3,8 @@
  * historic.c
  *	  Reads the whole database as it was at one moment, while DDL goes on.
  *
- * An MVCC snapshot alone does not do that.  PostgreSQL finds a table's file, prints definitions and
- * looks up names by the current catalogs, and deletes the file of a table that is truncated,
+ * An MVCC snapshot alone does not do that.  PostgreSQL finds a table's file, its columns and their
+ * types in the current catalogs, and deletes the file of a table that is truncated,
  * rewritten or dropped.  Locks would prevent that, but DDL would wait as long as we read, and the
  * lock table has no room for thousands of tables.
  *
@@ -21,12 +21,8 @@
 #include "access/tableam.h"
 #include "miscadmin.h"
 #include "replication/snapshot/kept_files.h"
-#include "replication/snapshot/snapshot.h"
-#include "server/net/peer.h"
 #include "storage/lmgr.h"
 #include "storage/proc.h"
-#include "util/dependents.h"
-#include "util/pg_private.h"
 #include "utils/guc.h"
 #include "utils/inval.h"
 #include "utils/memutils.h"
@@ -38,43 +34,23 @@
 
 static Snapshot historic = NULL;	/* NULL = this session sees the present */
 static SubTransactionId begun_in;
-static List *session_bound;		/* objects that are hidden meanwhile (ObjectAddress) */
 static bool is_transaction = false; /* see raft_historic_transaction() */
 
 /* --- the catalogs --- */
 
-static void
-begin_with(Snapshot snapshot)
-{
-	MemoryContext context;
-
-	session_bound = NIL;
-	historic = RegisterSnapshotOnOwner(snapshot, TopTransactionResourceOwner);
-	begun_in = GetCurrentSubTransactionId();
-	FirstSnapshotSet = false;	/* PostgreSQL asserts that while it hands out this snapshot */
-	SetupHistoricSnapshot(historic, NULL);
-	raft_stack_extend(true);	/* every reader prints definitions */
-	InvalidateSystemCaches();
-	context = MemoryContextSwitchTo(TopTransactionContext);
-	session_bound = raft_session_bound_objects();
-	MemoryContextSwitchTo(context);
-}
-
-static void
-check_present(void)
+void
+raft_historic_begin(void)
 {
 	if (historic != NULL)
 		ereport(ERROR,
 				(errcode(ERRCODE_ACTIVE_SQL_TRANSACTION),
 				 errmsg("this transaction is already reading the database as it was")));
-}
-
-void
-raft_historic_begin(void)
-{
-	check_present();
 	raft_kept_files_request();
-	begin_with(GetLatestSnapshot());
+	historic = RegisterSnapshotOnOwner(GetLatestSnapshot(), TopTransactionResourceOwner);
+	begun_in = GetCurrentSubTransactionId();
+	FirstSnapshotSet = false;	/* PostgreSQL asserts that while it hands out this snapshot */
+	SetupHistoricSnapshot(historic, NULL);
+	InvalidateSystemCaches();
 }
 
 void
@@ -83,7 +59,6 @@ raft_historic_end(void)
 	if (historic != NULL)
 	{
 		TeardownHistoricSnapshot(false);
-		raft_stack_extend(false);
 		FirstSnapshotSet = true;
 		UnregisterSnapshotFromOwner(historic, TopTransactionResourceOwner);
 		historic = NULL;
@@ -93,10 +68,14 @@ raft_historic_end(void)
 	raft_kept_files_release();
 }
 
-const List *
-raft_historic_hidden(void)
+Snapshot
+raft_historic_snapshot(void)
 {
-	return historic != NULL ? session_bound : NIL;
+	if (historic == NULL)
+		ereport(ERROR,
+				(errcode(ERRCODE_OBJECT_NOT_IN_PREREQUISITE_STATE),
+				 errmsg("this transaction serves no snapshot")));
+	return historic;
 }
 
 /* --- a transaction of another member --- */
@@ -118,16 +97,6 @@ let_index_builds_pass(void)
 	LWLockRelease(ProcArrayLock);
 }
 
-/* Parallel workers would see the present.  An index that has been replaced is not vacuumed. */
-static void
-dedicate_transaction(void)
-{
-	is_transaction = true;
-	let_index_builds_pass();
-	turn_off("max_parallel_workers_per_gather", "0");
-	turn_off("enable_indexonlyscan", "off");
-}
-
 static void
 check_read_only(void)
 {
@@ -142,35 +111,12 @@ raft_historic_transaction(void)
 {
 	check_read_only();
 	raft_historic_begin();
-	dedicate_transaction();
-}
+	is_transaction = true;
+	let_index_builds_pass();
 
-/* Does the pg_dump of a snapshot worker import that worker's MVCC snapshot? */
-static bool
-is_import_of_dump(const Node *statement)
-{
-	return IsA(statement, VariableSetStmt) &&
-		((const VariableSetStmt *) statement)->kind == VAR_SET_MULTI &&
-		strcmp(((const VariableSetStmt *) statement)->name, "TRANSACTION SNAPSHOT") == 0 &&
-		strcmp(application_name, RAFT_APPLICATION_NAME "pg_dump") == 0;
-}
-
-void
-raft_historic_utility(const RaftUtility *call)
-{
-	const Node *statement = call->planned->utilityStmt;
-
-	if (is_transaction && IsA(statement, LockStmt))
-		return;
-	raft_utility_next(call);
-	if (is_import_of_dump(statement))
-	{
-		check_present();
-		check_read_only();
-		raft_snapshot_check_reader(GetUserId());
-		begin_with(GetTransactionSnapshot());	/* the exporter has requested the files */
-		dedicate_transaction();
-	}
+	/* parallel workers would see the present; an index that has been replaced is not vacuumed */
+	turn_off("max_parallel_workers_per_gather", "0");
+	turn_off("enable_indexonlyscan", "off");
 }
 
 /* Even a lock on a catalog would make VACUUM FULL wait, and all sessions behind that. */
@@ -220,15 +166,12 @@ struct RaftHistoricScan
 RaftHistoricScan *
 raft_historic_scan_begin(Oid table)
 {
+	Snapshot	snapshot = raft_historic_snapshot();
 	RaftHistoricScan *scan = palloc0(sizeof(RaftHistoricScan));
 
-	if (historic == NULL)
-		ereport(ERROR,
-				(errcode(ERRCODE_OBJECT_NOT_IN_PREREQUISITE_STATE),
-				 errmsg("this transaction serves no snapshot")));
 	scan->table = table_open(table, AccessShareLock);
 	scan->is_heap = scan->table->rd_tableam == GetHeapamTableAmRoutine();
-	scan->scan = table_beginscan_strat(scan->table, historic, 0, NULL, true, false);
+	scan->scan = table_beginscan_strat(scan->table, snapshot, 0, NULL, true, false);
 	scan->slot = MakeSingleTupleTableSlot(RelationGetDescr(scan->table),
 										  scan->is_heap ? &TTSOpsHeapTuple :
 										  table_slot_callbacks(scan->table));

@@ -12,8 +12,8 @@
 
 #include "access/xact.h"
 #include "executor/tuptable.h"
-#include "util/utility.h"
 #include "utils/relcache.h"
+#include "utils/snapshot.h"
 
 /*
  * From now on queries and the caches of catalogs show the database as it is now.  Write nothing
@@ -25,8 +25,8 @@ extern void raft_historic_end(void);
 /* The same until this transaction of another member ends.  No statement leaves a lock behind. */
 extern void raft_historic_transaction(void);
 
-/* What only this node had then, although in permanent schemas (ObjectAddress); otherwise NIL. */
-extern const List *raft_historic_hidden(void);
+/* Returns the MVCC snapshot that is in use meanwhile.  Raises ERROR 55000 at other times. */
+extern Snapshot raft_historic_snapshot(void);
 
 /* Reads a table or materialized view meanwhile.  Between two calls it is not locked. */
 typedef struct RaftHistoricScan RaftHistoricScan;
@@ -37,7 +37,6 @@ extern TupleTableSlot *raft_historic_scan_next(RaftHistoricScan *scan);	/* NULL 
 extern void raft_historic_scan_end(RaftHistoricScan *scan);
 
 /* For hooks.c. */
-extern void raft_historic_utility(const RaftUtility *call);
 extern void raft_historic_after_statement(void);
 extern void raft_historic_xact_event(XactEvent event);
 extern void raft_historic_subxact_event(SubXactEvent event, SubTransactionId subtransaction);

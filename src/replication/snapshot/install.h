@@ -10,14 +10,15 @@
 
 #include "raft_pg.h"
 
+#include "replication/snapshot/snapshot.h"
 #include "server/catalog/applied.h"
-#include "server/group/group.h"
 
 /*
  * Installs and commits a snapshot of the source, to which a session must be open.  No other process
- * may apply entries meanwhile.  Returns its index: at least "least" and our applied index.
+ * may apply entries meanwhile.  Returns its index: at least the requested and our applied index.
  */
-extern RaftIndex raft_install(RaftGroup *group, const RaftGroupMember *source, RaftIndex least);
+extern RaftIndex raft_install(RaftGroup *group, const RaftGroupMember *source,
+							  const RaftSnapshotRequest *request);
 
 /* Tells the node worker what the last transaction has installed: its log continues after that. */
 extern void raft_installed_publish(RaftGroup *group, const RaftInstalled *installed);

@@ -4,8 +4,8 @@
  *	  Replaces this node's large objects with those of the source.
  *
  * We read the source's catalogs.  That is open to pg_read_all_data, which lo_get() is not, and it
- * keeps the holes of an object.  Each query is a binary COPY, so memory does not limit their size.
- * Here we delete and insert rows, so readers are not blocked, and see the old ones until we commit.
+ * keeps the holes of an object.  Here we delete and insert rows, so readers are not blocked, and see
+ * the old ones until we commit.  Comments and security labels arrive with the other catalog rows.
  *
  *-------------------------------------------------------------------------
  */
@@ -18,150 +18,48 @@
 #include "catalog/indexing.h"
 #include "catalog/pg_largeobject.h"
 #include "catalog/pg_largeobject_metadata.h"
-#include "commands/comment.h"
-#include "commands/seclabel.h"
+#include "libpq/pqformat.h"
 #include "miscadmin.h"
-#include "port/pg_bswap.h"
 #include "replication/snapshot/remote.h"
 #include "server/catalog/large_objects.h"
-#include "server/catalog/node.h"
 #include "utils/memutils.h"
 
-/* The first column of each is the object's OID. */
 #define OBJECTS \
 	"SELECT oid, pg_catalog.pg_get_userbyid(lomowner), lomacl::pg_catalog.text" \
 	" FROM pg_catalog.pg_largeobject_metadata"
-#define PAGES \
-	"SELECT loid, pageno, data FROM pg_catalog.pg_largeobject"
-#define OF_LARGE_OBJECTS \
-	" WHERE classoid OPERATOR(pg_catalog.=) " CppAsString2(LargeObjectRelationId)
-#define COMMENTS \
-	"SELECT objoid, description, NULL::pg_catalog.text FROM pg_catalog.pg_description" \
-	OF_LARGE_OBJECTS
-#define LABELS \
-	"SELECT objoid, provider, label FROM pg_catalog.pg_seclabel" OF_LARGE_OBJECTS
+#define PAGES		"SELECT loid, pageno, data FROM pg_catalog.pg_largeobject"
+#define PAGE_SIZE_QUERY	"SELECT large_object_chunk_size FROM pg_catalog.pg_control_init()"
 
-/* SQL shows the counter of OIDs only as of a checkpoint.  Later entries advance ours further. */
-#define SERVER \
-	"SELECT next_oid, large_object_chunk_size" \
-	" FROM pg_catalog.pg_control_checkpoint(), pg_catalog.pg_control_init()"
-
-#define N_COLUMNS	3
-
-/* Signature, flags and size of the extension. */
-#define COPY_HEADER_BYTES	19
-
-typedef struct Value
+/* Returns a field of type text or name as a string, or NULL for null. */
+static char *
+string_of(const StringInfoData *field)
 {
-	char	   *bytes;			/* with a zero byte after them; NULL = null */
-	uint32		size;
-} Value;
+	return field->data == NULL ? NULL : pnstrdup(field->data, field->len);
+}
 
-typedef void (*StoreRow) (Oid object, Value second, Value third);
-
-/* --- rows of the source --- */
-
+/* Stores the source's rows of one of the two catalogs.  Resets the current memory context. */
 static void
-report_invalid(void)
+copy_rows(Oid catalog)
 {
-	ereport(ERROR,
-			(errcode(ERRCODE_BAD_COPY_FILE_FORMAT),
-			 errmsg("the source has sent invalid data for a large object")));
-}
+	StringInfoData fields[3];
 
-static void
-read_bytes(void *out, int size)
-{
-	if (raft_remote_read(out, size, size) != size)
-		report_invalid();
-}
-
-static Value
-read_value(void)
-{
-	Value		value = {NULL};
-
-	read_bytes(&value.size, sizeof(value.size));
-	value.size = pg_ntoh32(value.size);
-	if (value.size == PG_UINT32_MAX)
-		return value;
-	value.bytes = palloc0((Size) value.size + 1);
-	read_bytes(value.bytes, (int) value.size);
-	return value;
-}
-
-static uint32
-number_of(Value value)
-{
-	if (value.size != sizeof(uint32))
-		report_invalid();
-	return pg_ntoh32(*(const uint32 *) value.bytes);
-}
-
-/* Returns false after the last row. */
-static bool
-copy_row(StoreRow store)
-{
-	uint16		n_columns;
-	Value		row[N_COLUMNS];
-
-	read_bytes(&n_columns, sizeof(n_columns));
-	if (n_columns == PG_UINT16_MAX)
-		return false;
-	for (int i = 0; i < N_COLUMNS; i++)
-		row[i] = read_value();
-	if (pg_ntoh16(n_columns) != N_COLUMNS || row[1].bytes == NULL)
-		report_invalid();
-	store(number_of(row[0]), row[1], row[2]);
-	return true;
-}
-
-static void
-copy_rows(const char *query, StoreRow store)
-{
-	char		header[COPY_HEADER_BYTES];
-
-	raft_remote_copy(psprintf("COPY (%s) TO STDOUT (FORMAT binary)", query));
-	read_bytes(header, sizeof(header));
-	while (copy_row(store))
+	raft_remote_copy(catalog == LargeObjectRelationId ? PAGES : OBJECTS);
+	while (raft_remote_copy_row(fields, lengthof(fields)))
 	{
+		Oid			object = pq_getmsgint(&fields[0], sizeof(Oid));
+
+		if (catalog == LargeObjectRelationId)
+			raft_large_object_insert_page(object, (int32) pq_getmsgint(&fields[1], sizeof(int32)),
+										  fields[2].data, (uint32) fields[2].len);
+		else
+			raft_large_object_create(object, string_of(&fields[1]), string_of(&fields[2]));
 		MemoryContextReset(CurrentMemoryContext);
 		CHECK_FOR_INTERRUPTS();
 	}
-	if (raft_remote_read(header, 1, 1) != 0)	/* ends the COPY */
-		report_invalid();
 	CommandCounterIncrement();
 }
 
-/* --- this node's catalogs --- */
-
-static void
-store_object(Oid object, Value owner, Value privileges)
-{
-	raft_large_object_create(object, owner.bytes, privileges.bytes);
-}
-
-static void
-store_page(Oid object, Value page, Value data)
-{
-	raft_large_object_insert_page(object, (int32) number_of(page), data.bytes, data.size);
-}
-
-static void
-store_comment(Oid object, Value comment, Value nothing)
-{
-	CreateComments(object, LargeObjectRelationId, 0, comment.bytes);
-}
-
-static void
-store_label(Oid object, Value provider, Value label)
-{
-	ObjectAddress address = {LargeObjectRelationId, object, 0};
-
-	SetSecurityLabel(&address, provider.bytes, label.bytes);
-}
-
-/* Pages can remain without their object. */
+/* Deletes this node's rows of one of the two catalogs. */
 static void
 remove_rows(Oid table, MemoryContext row_context)
 {
@@ -189,26 +87,18 @@ remove_rows(Oid table, MemoryContext row_context)
 void
 raft_copy_large_objects(void)
 {
-	MemoryContext context;
+	PGresult   *size = raft_remote_query(PAGE_SIZE_QUERY);
+	MemoryContext context = AllocSetContextCreate(CurrentMemoryContext, "raft_pg large objects",
+												  ALLOCSET_DEFAULT_SIZES);
 	MemoryContext old_context;
-	PGresult   *server;
 
-	if (!raft_replicates_database())
-		return;
-	server = raft_remote_query(SERVER);
-	raft_advance_next_oid((Oid) raft_remote_number(server, 0, 0));
-	raft_large_objects_check_page_size((uint32) raft_remote_number(server, 0, 1));
-	PQclear(server);
-
-	context = AllocSetContextCreate(CurrentMemoryContext, "raft_pg large objects",
-									ALLOCSET_DEFAULT_SIZES);
+	raft_large_objects_check_page_size((uint32) raft_remote_number(size, 0, 0));
+	PQclear(size);
 	remove_rows(LargeObjectMetadataRelationId, context);
 	remove_rows(LargeObjectRelationId, context);
 	old_context = MemoryContextSwitchTo(context);
-	copy_rows(OBJECTS, store_object);
-	copy_rows(PAGES, store_page);
-	copy_rows(COMMENTS, store_comment);
-	copy_rows(LABELS, store_label);
+	copy_rows(LargeObjectMetadataRelationId);
+	copy_rows(LargeObjectRelationId);
 	MemoryContextSwitchTo(old_context);
 	MemoryContextDelete(context);
 }

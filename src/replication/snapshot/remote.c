@@ -10,6 +10,7 @@
  */
 #include "raft_pg.h"
 
+#include "libpq/pqformat.h"
 #include "miscadmin.h"
 #include "replication/snapshot/progress.h"
 #include "replication/snapshot/remote.h"
@@ -20,14 +21,11 @@
 
 static PGconn *connection = NULL;
 static WaitEventSet *events = NULL;
-static int	socket_event;		/* its position in "events" */
 static char *remote_name = NULL;
 
-/* The rest of the last row of a COPY. */
-static char *row = NULL;
-static int	row_size = 0;
-static int	row_used = 0;
-static bool copy_ended = false;
+/* The last message of a COPY, which libpq has allocated, and whether the header has arrived. */
+static StringInfoData copy_message;
+static bool has_copy_header;
 
 /* --- errors --- */
 
@@ -60,14 +58,6 @@ report_failure(const PGresult *result)
 			 detail ? errdetail_internal("%s", detail) : 0,
 			 hint ? errhint("%s", hint) : 0,
 			 errcontext("error of node \"%s\"", remote_name)));
-}
-
-static bool
-has_state(const PGresult *result, int code)
-{
-	const char *state = PQresultErrorField(result, PG_DIAG_SQLSTATE);
-
-	return state != NULL && raft_sqlstate(state) == code;
 }
 
 /* --- waiting --- */
@@ -120,12 +110,7 @@ get_last_result(void)
 		ExecStatusType status = PQresultStatus(result);
 
 		if (status != PGRES_TUPLES_OK && status != PGRES_COMMAND_OK && status != PGRES_COPY_OUT)
-		{
-			/* the session can continue after this error */
-			if (has_state(result, ERRCODE_LOCK_NOT_AVAILABLE))
-				PQclear(get_result());
 			report_failure(result);
-		}
 		PQclear(last);
 		last = result;
 		if (status == PGRES_COPY_OUT)
@@ -134,28 +119,12 @@ get_last_result(void)
 	return last;
 }
 
-/* A query that names every table can exceed the socket's buffer. */
-static void
-flush(void)
-{
-	int			pending;
-
-	while ((pending = PQflush(connection)) == 1)
-	{
-		ModifyWaitEvent(events, socket_event, WL_SOCKET_READABLE | WL_SOCKET_WRITEABLE, NULL);
-		receive();
-		ModifyWaitEvent(events, socket_event, WL_SOCKET_READABLE, NULL);
-	}
-	if (pending < 0)
-		report_failure(NULL);
-}
-
 PGresult *
 raft_remote_query(const char *query)
 {
-	if (PQsendQuery(connection, query) == 0)
+	/* our queries are short, and the socket's buffer is empty */
+	if (PQsendQuery(connection, query) == 0 || PQflush(connection) != 0)
 		report_failure(NULL);
-	flush();
 	return get_last_result();
 }
 
@@ -171,44 +140,6 @@ raft_remote_number(const PGresult *rows, int index, int column)
 	return strtou64(PQgetvalue(rows, index, column), NULL, 10);
 }
 
-bool
-raft_remote_contains(const PGresult *rows, const char *value)
-{
-	for (int i = 0; i < PQntuples(rows); i++)
-	{
-		if (strcmp(PQgetvalue(rows, i, 0), value) == 0)
-			return true;
-	}
-	return false;
-}
-
-bool
-raft_remote_is_true(const char *query)
-{
-	PGresult   *result = raft_remote_query(query);
-	bool		is_true = PQgetvalue(result, 0, 0)[0] == 't';
-
-	PQclear(result);
-	return is_true;
-}
-
-char *
-raft_remote_json(const char *query)
-{
-	PGresult   *result =
-		raft_remote_query(psprintf("SELECT coalesce(json_agg(q), '[]') FROM (%s) q", query));
-	char	   *array = raft_remote_value(result, 0, 0);
-
-	PQclear(result);
-	return array;
-}
-
-bool
-raft_remote_in_transaction(void)
-{
-	return PQtransactionStatus(connection) != PQTRANS_IDLE;
-}
-
 const char *
 raft_remote_password(const char **user)
 {
@@ -216,78 +147,69 @@ raft_remote_password(const char **user)
 	return PQconnectionUsedPassword(connection) ? PQpass(connection) : NULL;
 }
 
-int
-raft_remote_version(void)
-{
-	return PQserverVersion(connection);
-}
-
 bool
-raft_remote_is_newer(void)
+raft_remote_has_same_version(void)
 {
-	return raft_remote_version() / 10000 > PG_MAJORVERSION_NUM;
-}
-
-bool
-raft_remote_is_alike(void)
-{
-	return raft_remote_version() / 10000 == PG_MAJORVERSION_NUM &&
-		raft_remote_is_true("SELECT typlen = " CppAsString2(SIZEOF_VOID_P)
-							" FROM pg_type WHERE oid = 'internal'::regtype");
+	return PQserverVersion(connection) / 10000 == PG_MAJORVERSION_NUM;
 }
 
 /* --- COPY --- */
 
+/* The signature, flags, and the size of an extension that no version has. */
+#define COPY_HEADER_BYTES	19
+
 void
 raft_remote_copy(const char *query)
 {
-	copy_ended = false;
-	PQclear(raft_remote_query(query));
+	char	   *statement = psprintf("COPY (%s) TO STDOUT (FORMAT binary)", query);
+
+	has_copy_header = false;
+	PQclear(raft_remote_query(statement));
+	pfree(statement);
 }
 
-/* Gets the next row of a COPY.  Returns false at the end, or if !wait and none has arrived. */
+/* Waits for the next message of the COPY.  Returns false at the end, or raises its error. */
 static bool
-next_row(bool wait)
+next_copy_message(void)
 {
-	PQfreemem(row);
-	row = NULL;
-	row_used = row_size = 0;
-	while (!copy_ended && (row_size = PQgetCopyData(connection, &row, 1)) == 0)
-	{
-		if (!wait)
-			return false;
+	PQfreemem(copy_message.data);
+	copy_message.data = NULL;
+	copy_message.cursor = 0;
+	while ((copy_message.len = PQgetCopyData(connection, &copy_message.data, 1)) == 0)
 		receive();
-	}
-	if (!copy_ended && row_size < 0)
+	if (copy_message.len < 0)
 	{
-		copy_ended = true;
-		row_size = 0;
 		PQclear(get_last_result());
+		return false;
 	}
-	return !copy_ended;
+	raft_progress_received(copy_message.len);
+	return true;
 }
 
-int
-raft_remote_read(void *out, int least, int most)
+/* The server sends one message for each row, and the header together with the first one. */
+bool
+raft_remote_copy_row(StringInfoData *fields, int n)
 {
-	int			done = 0;
+	bool		is_valid = next_copy_message();
+	unsigned int n_fields;
 
-	while (done < most)
+	if (is_valid && !has_copy_header)
+		(void) pq_getmsgbytes(&copy_message, COPY_HEADER_BYTES);
+	has_copy_header = true;
+	n_fields = is_valid ? pq_getmsgint(&copy_message, sizeof(uint16)) : 0;
+	if (n_fields == PG_UINT16_MAX && !next_copy_message())
+		return false;
+	if (n_fields != (unsigned int) n)
+		ereport(ERROR,
+				(errcode(ERRCODE_BAD_COPY_FILE_FORMAT),
+				 errmsg("node \"%s\" has sent invalid data for a snapshot", remote_name)));
+	for (int i = 0; i < n; i++)
 	{
-		int			size;
-
-		if (row_used == row_size)
-		{
-			if (!next_row(done < least))
-				break;
-			raft_progress_received(row_size);
-		}
-		size = Min(row_size - row_used, most - done);
-		memcpy((char *) out + done, row + row_used, size);
-		row_used += size;
-		done += size;
+		fields[i] = (StringInfoData) {.len = (int) pq_getmsgint(&copy_message, sizeof(int32))};
+		if (fields[i].len != -1)
+			fields[i].data = unconstify(char *, pq_getmsgbytes(&copy_message, fields[i].len));
 	}
-	return done;
+	return true;
 }
 
 /* --- the session --- */
@@ -312,7 +234,7 @@ raft_remote_open(const char *name, const char *conninfo, const char *self_name)
 	events = raft_create_wait_event_set(3);
 	AddWaitEventToSet(events, WL_LATCH_SET, PGINVALID_SOCKET, MyLatch, NULL);
 	AddWaitEventToSet(events, WL_EXIT_ON_PM_DEATH, PGINVALID_SOCKET, NULL, NULL);
-	socket_event = AddWaitEventToSet(events, WL_SOCKET_READABLE, PQsocket(connection), NULL, NULL);
+	AddWaitEventToSet(events, WL_SOCKET_READABLE, PQsocket(connection), NULL, NULL);
 	PQclear(raft_remote_query(SET_UP));
 }
 

@@ -87,6 +87,7 @@ raft_snapshot_request(RaftGroup *group, const char *source, const char *conninfo
 		strlcpy(snapshots->request.conninfo, conninfo ? conninfo : "",
 				sizeof(snapshots->request.conninfo));
 		snapshots->request.least = least;
+		snapshots->request.pid = MyProcPid;
 	}
 	SpinLockRelease(&snapshots->mutex);
 	if (request == 0)

@@ -3,28 +3,20 @@
  * rows.c
  *	  The rows of a table or materialized view in a snapshot: as in a write set.
  *
- * raft.stored_rows() returns the columns, and then batches of whole rows (writeset/bytes.h).  They
- * arrive as the rows of a binary COPY, each with one field.
+ * raft.stored_rows() returns the columns, and then batches of whole rows (writeset/bytes.h).
  *
  *-------------------------------------------------------------------------
  */
 #include "replication/snapshot/rows.h"
 
-#include "access/table.h"
-#include "port/pg_bswap.h"
 #include "replication/snapshot/remote.h"
 #include "replication/writeset/decode.h"
 #include "util/storage.h"
-#include "utils/builtins.h"
 #include "utils/memutils.h"
 #include "utils/rel.h"
 
-/* The signature, flags, and the size of an extension that no version has. */
-#define COPY_HEADER_BYTES	19
-
 typedef struct Rows
 {
-	StringInfoData batch;
 	RaftDecoder decoder;
 	bool	   *unchanged;
 } Rows;
@@ -49,6 +41,7 @@ raft_rows_put(StringInfo batch, const RaftCodec **codecs, TupleTableSlot *row)
 
 /* --- this node --- */
 
+/* Raises the error for bytes that raft.stored_rows() would not return. */
 static void
 check(bool holds)
 {
@@ -58,35 +51,21 @@ check(bool holds)
 				 errmsg("the source has sent invalid data for a table")));
 }
 
-static void
-read_bytes(void *out, int size)
-{
-	check(raft_remote_read(out, size, size) == size);
-}
-
 /* Gives the next batch to the decoder.  Returns false after the last one. */
 static bool
 read_batch(Rows *rows)
 {
-	uint16		n_fields;
-	uint32		size;
+	StringInfoData batch;
 
-	read_bytes(&n_fields, sizeof(n_fields));
-	if (n_fields == PG_UINT16_MAX)
-	{
-		check(raft_remote_read(&size, 1, 1) == 0);	/* ends the COPY */
+	if (!raft_remote_copy_row(&batch, 1))
 		return false;
-	}
-	read_bytes(&size, sizeof(size));
-	size = pg_ntoh32(size);
-	check(pg_ntoh16(n_fields) == 1 && size > 0 && size < MaxAllocSize);
-	enlargeStringInfo(&rows->batch, (int) size);
-	read_bytes(rows->batch.data, (int) size);
-	rows->decoder.next = rows->batch.data;
-	rows->decoder.end = rows->batch.data + size;
+	check(batch.len > 0);
+	rows->decoder.next = batch.data;
+	rows->decoder.end = batch.data + batch.len;
 	return true;
 }
 
+/* Decodes the next row.  This is a RaftRowSource. */
 static bool
 read_row(void *argument, Datum *values, bool *nulls)
 {
@@ -108,29 +87,11 @@ raft_rows_copy(Relation table, const RaftSnapshotItem *item)
 	MemoryContext old_context = MemoryContextSwitchTo(context);
 	RaftDecodedTable decoded = {.schema = item->schema,.name = item->name};
 	Rows		rows = {.unchanged = palloc(RelationGetNumberOfAttributes(table) * sizeof(bool))};
-	char		header[COPY_HEADER_BYTES];
 
-	initStringInfo(&rows.batch);
-	raft_remote_copy(psprintf("COPY (SELECT %s.stored_rows(%s)) TO STDOUT (FORMAT binary)",
-							  RAFT_SCHEMA, quote_literal_cstr(item->qualified)));
-	read_bytes(header, sizeof(header));
+	raft_remote_copy(psprintf("SELECT %s.stored_rows(%u)", RAFT_SCHEMA, item->source_oid));
 	check(read_batch(&rows));
 	(void) raft_decode_columns(&rows.decoder, &decoded, table);
 	raft_storage_load(table, read_row, &rows);
 	MemoryContextSwitchTo(old_context);
 	MemoryContextDelete(context);
-}
-
-bool
-raft_rows_have_references(Oid oid)
-{
-	Relation	table = table_open(oid, ExclusiveLock);
-	TupleDesc	descriptor = RelationGetDescr(table);
-	bool		found = false;
-
-	for (int i = 0; i < descriptor->natts && !found; i++)
-		found = raft_column_travels(TupleDescAttr(descriptor, i)) &&
-			raft_type_has_references(TupleDescAttr(descriptor, i)->atttypid);
-	table_close(table, NoLock);
-	return found;
 }

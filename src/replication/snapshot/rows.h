@@ -21,7 +21,4 @@ extern void raft_rows_put(StringInfo batch, const RaftCodec **codecs, TupleTable
 /* Fills an empty table, but not its indexes, with the source's rows of that item. */
 extern void raft_rows_copy(Relation table, const RaftSnapshotItem *item);
 
-/* Can the rows of this table name objects, as values of regclass do? */
-extern bool raft_rows_have_references(Oid table);
-
 #endif							/* RAFT_SNAPSHOT_ROWS_H */

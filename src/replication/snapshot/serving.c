@@ -14,37 +14,33 @@
 /* See session/read_only.c. */
 #undef ENABLE_GSS
 
-#include "access/htup_details.h"
 #include "access/relation.h"
 #include "catalog/pg_authid.h"
 #include "catalog/pg_class.h"
-#include "catalog/pg_proc.h"
 #include "funcapi.h"
 #include "libpq/pqformat.h"
 #include "libpq/libpq-be.h"
 #include "miscadmin.h"
+#include "replication/catalog/merge.h"
 #include "replication/order/applying.h"
 #include "replication/roles/roles.h"
 #include "replication/snapshot/historic.h"
-#include "replication/snapshot/portable_tree.h"
 #include "replication/snapshot/rows.h"
 #include "replication/snapshot/shared.h"
 #include "replication/writeset/layout.h"
 #include "replication/writeset/xids.h"
 #include "server/catalog/applied.h"
+#include "server/catalog/large_objects.h"
 #include "server/log/log.h"
 #include "storage/ipc.h"
 #include "util/result.h"
 #include "util/storage.h"
 #include "utils/acl.h"
 #include "utils/builtins.h"
-#include "utils/fmgrprotos.h"
 #include "utils/lsyscache.h"
 #include "utils/memutils.h"
-#include "utils/regproc.h"
 #include "utils/rel.h"
 #include "utils/snapmgr.h"
-#include "utils/syscache.h"
 #include "utils/timestamp.h"
 #include "utils/uuid.h"
 
@@ -53,8 +49,7 @@ RAFT_SQL_FUNCTION(raft_sql_snapshot_position);
 RAFT_SQL_FUNCTION(raft_sql_snapshot_roles);
 RAFT_SQL_FUNCTION(raft_sql_sequence_value);
 RAFT_SQL_FUNCTION(raft_sql_stored_rows);
-RAFT_SQL_FUNCTION(raft_sql_portable_tree);
-RAFT_SQL_FUNCTION(raft_sql_define_function);
+RAFT_SQL_FUNCTION(raft_sql_catalog_rows);
 RAFT_SQL_FUNCTION(raft_sql_log_position);
 RAFT_SQL_FUNCTION(raft_sql_committed_entries);
 
@@ -297,7 +292,7 @@ enum
 {
 	POSITION_INDEX, POSITION_TERM, POSITION_CLOCK, POSITION_FAILURES, POSITION_FUNCTION,
 	POSITION_CONFIG_INDEX, POSITION_CONFIG, POSITION_SOURCE_TERM, POSITION_AHEAD, POSITION_NEXT_XID,
-	POSITION_COLUMNS
+	POSITION_NEXT_OID, POSITION_COLUMNS
 };
 
 /*
@@ -337,6 +332,7 @@ raft_sql_snapshot_position(PG_FUNCTION_ARGS)
 	values[POSITION_CLOCK] = Int64GetDatum((int64) applied.clock);
 	values[POSITION_AHEAD] = Int64GetDatum((int64) applied.ahead);
 	values[POSITION_NEXT_XID] = UInt64GetDatum(raft_xids_bound(&applied));
+	values[POSITION_NEXT_OID] = ObjectIdGetDatum(raft_next_oid());
 	values[POSITION_FAILURES] = Int64GetDatum((int64) applied.failures);
 	nulls[POSITION_FUNCTION] = applied.function == NULL;
 	if (applied.function != NULL)
@@ -472,37 +468,30 @@ raft_sql_stored_rows(PG_FUNCTION_ARGS)
 	SRF_RETURN_DONE(call);
 }
 
-/* --- raft.portable_tree() --- */
+/* --- raft.catalog_rows() --- */
 
+/* Returns the batches of raft_export_next().  The caller could read the catalogs by SQL, too. */
 Datum
-raft_sql_portable_tree(PG_FUNCTION_ARGS)
+raft_sql_catalog_rows(PG_FUNCTION_ARGS)
 {
-	check_role();
-	PG_RETURN_TEXT_P(cstring_to_text(raft_tree_translate(text_to_cstring(PG_GETARG_TEXT_PP(0)))));
-}
+	FuncCallContext *call;
+	StringInfoData batch;
 
-/* --- raft.define_function() --- */
+	if (SRF_IS_FIRSTCALL())
+	{
+		MemoryContext context;
 
-/* Returns the statements that create a function, as the snapshot has it. */
-Datum
-raft_sql_define_function(PG_FUNCTION_ARGS)
-{
-	Oid			function = PG_GETARG_OID(0);
-	HeapTuple	tuple = SearchSysCacheCopy1(PROCOID, ObjectIdGetDatum(function));
-	char	   *definition;
-	char	   *owner;
-
-	check_role();
-	if (!HeapTupleIsValid(tuple))
-		ereport(ERROR,
-				(errcode(ERRCODE_UNDEFINED_FUNCTION),
-				 errmsg("function with OID %u does not exist", function)));
-	definition = TextDatumGetCString(DirectFunctionCall1(pg_get_functiondef,
-														 ObjectIdGetDatum(function)));
-	owner = GetUserNameFromId(((Form_pg_proc) GETSTRUCT(tuple))->proowner, false);
-	PG_RETURN_TEXT_P(cstring_to_text(psprintf("%s;\nALTER ROUTINE %s OWNER TO %s", definition,
-											  format_procedure_qualified(function),
-											  quote_identifier(owner))));
+		check_role();
+		call = SRF_FIRSTCALL_INIT();
+		context = MemoryContextSwitchTo(call->multi_call_memory_ctx);
+		call->user_fctx = raft_export_begin(raft_historic_snapshot());
+		MemoryContextSwitchTo(context);
+	}
+	call = SRF_PERCALL_SETUP();
+	pq_begintypsend(&batch);
+	if (raft_export_next(call->user_fctx, &batch))
+		SRF_RETURN_NEXT(call, PointerGetDatum(pq_endtypsend(&batch)));
+	SRF_RETURN_DONE(call);
 }
 
 /* --- raft.log_position() --- */

@@ -20,13 +20,14 @@ typedef struct RaftSnapshotRequest
 	char		source[RAFT_MAX_NODE_NAME + 1]; /* "" = any member */
 	char		conninfo[RAFT_MAX_CONNINFO + 1];	/* of the source; "" = as configured */
 	RaftIndex	least;			/* it must contain at least the entries up to here */
+	int			pid;			/* of the process that has made the request */
 } RaftSnapshotRequest;
 
 typedef enum RaftSnapshotPhase
 {
 	RAFT_SNAPSHOT_CONNECTING,
 	RAFT_SNAPSHOT_WAITING,		/* waiting until the source has applied enough entries */
-	RAFT_SNAPSHOT_DEFINING,		/* creating tables that are missing here */
+	RAFT_SNAPSHOT_DEFINING,		/* copying the rows of the catalogs */
 	RAFT_SNAPSHOT_COPYING,
 	RAFT_SNAPSHOT_INDEXING,
 	RAFT_SNAPSHOT_INSTALLING	/* waiting for readers, then committing */

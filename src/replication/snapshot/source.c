@@ -10,12 +10,12 @@
 #include "raft_pg.h"
 
 #include "replication/snapshot/contents.h"
-#include "replication/snapshot/missing.h"
 #include "replication/snapshot/remote.h"
 #include "replication/snapshot/snapshot.h"
 #include "replication/snapshot/source.h"
 #include "replication/snapshot/spool.h"
 #include "server/catalog/applied.h"
+#include "server/catalog/large_objects.h"
 #include "server/catalog/node.h"
 #include "server/catalog/skips.h"
 #include "util/injection_point.h"
@@ -37,12 +37,14 @@ await_offer(RaftGroup *group, RaftIndex applied)
 	PQclear(raft_remote_query(query));
 }
 
+/* Takes the MVCC snapshot on the source.  Also moves our counter of OIDs beyond the source's. */
 static void
 read_position(RaftInstalled *installed, RaftApplied *applied)
 {
 	PGresult   *row = raft_remote_query(
 		"SELECT index, term, clock, failures, apply_function, configuration_index,"
-		" configuration, source_term, ahead, next_xid FROM " RAFT_SCHEMA ".snapshot_position()");
+		" configuration, source_term, ahead, next_xid, next_oid"
+		" FROM " RAFT_SCHEMA ".snapshot_position()");
 	size_t		size;
 
 	applied->index = installed->index = raft_remote_number(row, 0, 0);
@@ -58,61 +60,51 @@ read_position(RaftInstalled *installed, RaftApplied *applied)
 													&size);
 	installed->configuration.size = (uint32) size;
 	installed->source_term = raft_remote_number(row, 0, 7);
+	if (raft_replicates_database())
+		raft_advance_next_oid((Oid) raft_remote_number(row, 0, 10));
 	PQclear(row);
 }
 
 /* Has this node executed an entry that the source has skipped?  It may contain any DDL. */
 static bool
-has_executed_skipped(void)
+has_executed_skipped(RaftIndex applied)
 {
-	RaftApplied applied;
 	PGresult   *rows;
 	bool		found = false;
 
-	raft_applied_read(&applied);
 	rows = raft_remote_query(psprintf("SELECT index FROM %s.skips WHERE index <= %llu",
-									  RAFT_SCHEMA, (unsigned long long) applied.index));
+									  RAFT_SCHEMA, (unsigned long long) applied));
 	for (int i = 0; i < PQntuples(rows) && !found; i++)
 		found = !raft_skips_contain(raft_remote_number(rows, i, 0));
 	PQclear(rows);
 	return found;
 }
 
-/* Has the source executed other DDL than this node?  Ours may be newer, if the group skipped it. */
-static bool
-definitions_differ(void)
-{
-	return raft_remote_is_true(psprintf("SELECT coalesce(max(index), 0) <> %llu FROM %s.defined",
-										(unsigned long long) raft_defined_read(), RAFT_SCHEMA));
-}
-
-static char *
-read_apply_function(const char *name)
-{
-	PGresult   *row = raft_remote_query(psprintf("SELECT %s.define_function(to_regprocedure(%s))",
-												 RAFT_SCHEMA, quote_literal_cstr(name)));
-	char	   *definition = raft_remote_value(row, 0, 0);
-
-	PQclear(row);
-	return definition;
-}
-
+/*
+ * Raises an error unless this node has the definitions of the source, whose catalog rows it cannot
+ * use.  Ours may be older, or newer if the group has skipped an entry.
+ */
 static void
-read_catalog(const RaftGroupMember *source, RaftSourceState *state, bool redefine)
+check_same_definitions(const RaftGroupMember *source)
 {
-	bool		is_database = raft_replicates_database();
+	PGresult   *row = raft_remote_query("SELECT coalesce(max(index), 0) FROM " RAFT_SCHEMA ".defined");
+	RaftApplied applied;
 
-	redefine = is_database && (redefine || definitions_differ() || has_executed_skipped());
-	state->is_alike = raft_contents_compare(state->items, redefine);
-	if (!state->is_alike)
-		raft_missing_read(source, state->items, &state->definitions);
-	if (state->applied.function != NULL && !is_database)
-		state->function = read_apply_function(state->applied.function);
-	state->grants = raft_grants_read(is_database || state->definitions.is_whole);
+	raft_applied_read(&applied);
+	if (applied.index == 0 || raft_remote_number(row, 0, 0) != raft_defined_read() ||
+		has_executed_skipped(applied.index))
+		ereport(ERROR,
+				(errcode(ERRCODE_OBJECT_NOT_IN_PREREQUISITE_STATE),
+				 errmsg("cannot copy the definitions of node \"%s\", which has another major version of PostgreSQL",
+						source->name),
+				 applied.index == 0 ? errdetail("This node has no state of the group yet.") :
+				 errdetail("This node has not applied the same DDL."),
+				 errhint("Take the snapshot from a member with this major version.  A member gets a newer one by pg_upgrade.")));
+	PQclear(row);
 }
 
 RaftSourceState *
-raft_source_take(RaftGroup *group, const RaftGroupMember *source, RaftIndex least, bool redefine)
+raft_source_take(RaftGroup *group, const RaftGroupMember *source, RaftIndex least)
 {
 	RaftSourceState *state = palloc0(sizeof(RaftSourceState));
 
@@ -123,16 +115,19 @@ raft_source_take(RaftGroup *group, const RaftGroupMember *source, RaftIndex leas
 	PQclear(raft_remote_query(psprintf("BEGIN READ ONLY; SET LOCAL lock_timeout = %d",
 									   raft_snapshot_timeout_ms / 10 * 9)));
 	read_position(&state->installed, &state->applied);
+	state->has_catalogs = raft_replicates_database() && raft_remote_has_same_version();
+	if (raft_replicates_database() && !state->has_catalogs)
+		check_same_definitions(source);
 	raft_spool_open(group, source, state->applied.index);
 	state->items = raft_contents_read();
 	raft_injection_point("snapshot_begun");
-	read_catalog(source, state, redefine);
+	if (!state->has_catalogs)
+		raft_contents_match(state->items);
 	return state;
 }
 
 void
 raft_source_release(void)
 {
-	if (raft_remote_in_transaction())
-		PQclear(raft_remote_query("ROLLBACK"));
+	PQclear(raft_remote_query("ROLLBACK"));
 }

@@ -30,7 +30,6 @@
 static const RaftSetting settings[] = {
 	{"search_path", ""},
 	{"session_replication_role", "replica"},	/* disables triggers and event triggers */
-	{"check_function_bodies", "off"},
 	{"row_security", "off"},
 	{"max_parallel_maintenance_workers", "0"},
 	{NULL}
@@ -127,7 +126,7 @@ open_member(RaftGroup *group, const RaftGroupMember *member)
 }
 
 /*
- * A newer major version can give us only rows.  Once that has failed, all members take turns,
+ * Another major version can give us only rows.  Once that has failed, all members take turns,
  * unless raft_repair() has named one.
  */
 static const RaftGroupMember *
@@ -141,7 +140,7 @@ open_source(RaftGroup *group, const RaftSnapshotRequest *request)
 
 	open_member(group, source);
 	raft_snapshot_get_status(group, &status);
-	if (!raft_remote_is_newer() || status.failed == 0 ||
+	if (raft_remote_has_same_version() || status.failed == 0 ||
 		(request->least == 0 && request->source[0] != '\0') ||
 		(other = choose_round_robin(group, members, n)) == NULL)
 		return source;
@@ -170,7 +169,7 @@ fetch_snapshot(RaftGroup *group, const RaftSnapshotRequest *request)
 	raft_progress_set_phase(RAFT_SNAPSHOT_WAITING);
 	raft_injection_point("snapshot_requested");
 	raft_applying_acquire(group);
-	index = raft_install(group, source, request->least);
+	index = raft_install(group, source, request);
 	raft_applying_release(group);
 	raft_remote_close();
 	ereport(LOG,

@@ -23,8 +23,11 @@
 #include "commands/trigger.h"
 #include "miscadmin.h"
 #include "storage/bufmgr.h"
+#include "storage/lmgr.h"
+#include "storage/sinval.h"
 #include "util/catalog_rows.h"
 #include "utils/builtins.h"
+#include "utils/inval.h"
 #include "utils/lsyscache.h"
 #include "utils/rel.h"
 #include "utils/snapmgr.h"
@@ -291,19 +294,43 @@ index_misfit(Relation relation)
 	return misfit;
 }
 
+/*
+ * Finds and locks the table.  A snapshot may give it another OID while we wait for the lock, so we
+ * look again if invalidation messages have arrived, as RangeVarGetRelid() does.
+ */
+static Oid
+lock_table(const RaftTable *table, LOCKMODE mode)
+{
+	for (;;)
+	{
+		uint64		seen = SharedInvalidMessageCounter;
+		Oid			oid = get_relname_relid(table->name, get_namespace_oid(RAFT_SCHEMA, true));
+
+		if (OidIsValid(oid))
+			LockRelationOid(oid, mode);
+		else
+			AcceptInvalidationMessages();
+		if (seen != SharedInvalidMessageCounter &&
+			oid != get_relname_relid(table->name, get_namespace_oid(RAFT_SCHEMA, true)))
+		{
+			if (OidIsValid(oid))
+				UnlockRelationOid(oid, mode);
+		}
+		else if (OidIsValid(oid))
+			return oid;
+		else
+			ereport(ERROR,
+					(errcode(ERRCODE_UNDEFINED_TABLE),
+					 errmsg("table \"%s.%s\" does not exist", RAFT_SCHEMA, table->name)));
+	}
+}
+
 static Relation
 open_table(const RaftTable *table, LOCKMODE mode, bool exactly)
 {
-	Oid			oid = get_relname_relid(table->name, get_namespace_oid(RAFT_SCHEMA, false));
-	Relation	relation;
-	char	   *misfit;
+	Relation	relation = table_open(lock_table(table, mode), NoLock);
+	char	   *misfit = table_misfit(table, relation, exactly);
 
-	if (!OidIsValid(oid))
-		ereport(ERROR,
-				(errcode(ERRCODE_UNDEFINED_TABLE),
-				 errmsg("table \"%s.%s\" does not exist", RAFT_SCHEMA, table->name)));
-	relation = table_open(oid, mode);
-	misfit = table_misfit(table, relation, exactly);
 	if (misfit == NULL && exactly)
 		misfit = index_misfit(relation);
 	if (misfit != NULL)

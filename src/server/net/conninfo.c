@@ -265,21 +265,6 @@ raft_conninfo_combine(const char *location, const char *access)
 }
 
 char *
-raft_conninfo_for_program(const char *conninfo, const char *program)
-{
-	StringInfoData text;
-
-	initStringInfo(&text);
-	for (int i = 0; i < (int) lengthof(liveness_options); i++)
-		append_option(&text, liveness_options[i][0], liveness_options[i][1]);
-	appendStringInfo(&text, " %s", raft_conninfo_normalize(conninfo, false));
-	append_option(&text, "application_name", psprintf(RAFT_APPLICATION_NAME "%s", program));
-	append_option(&text, "options", "-c role=none -c search_path= -c lock_timeout=0");
-	append_option(&text, "client_encoding", GetDatabaseEncodingName());
-	return text.data;
-}
-
-char *
 raft_conninfo_own_location(void)
 {
 	char	   *directories = pstrdup(Unix_socket_directories);

@@ -6,7 +6,7 @@
  * A member's session is an ordinary backend, so it competes with clients for max_connections.  We
  * keep all clients, superusers too, out of the last connections, and exempt members from the limits
  * that PostgreSQL checks.  WAL senders have slots of their own, but max_wal_senders may be 0 or used
- * up by others, and pg_dump cannot use them.
+ * up by others.
  *
  *-------------------------------------------------------------------------
  */

@@ -147,13 +147,6 @@ extern char *raft_conninfo_normalize(const char *conninfo, bool location_only);
  */
 extern char *raft_conninfo_combine(const char *location, const char *access);
 
-/*
- * Returns a connection string for a program that makes its own connection, which is to notice a
- * dead server as soon as we do; palloc'd.  The given one must have been checked.  program: what the
- * other server shows as its name.
- */
-extern char *raft_conninfo_for_program(const char *conninfo, const char *program);
-
 /* Host, port and name of this database for local connections; palloc'd.  Needs a transaction. */
 extern char *raft_conninfo_own_location(void);
 

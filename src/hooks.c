@@ -24,7 +24,6 @@
 #include "libpq/auth.h"
 #include "miscadmin.h"
 #include "optimizer/planner.h"
-#include "parser/analyze.h"
 #include "replication/adoption/adoption.h"
 #include "replication/apply/scope.h"
 #include "replication/catalog/entry.h"
@@ -43,9 +42,6 @@
 #include "replication/indexes/watchdog.h"
 #include "replication/indexes/writers.h"
 #include "replication/roles/members.h"
-#include "replication/snapshot/definitions.h"
-#include "replication/snapshot/dumped_catalogs.h"
-#include "replication/snapshot/functions.h"
 #include "replication/snapshot/historic.h"
 #include "replication/snapshot/kept_files.h"
 #include "replication/writeset/large_objects.h"
@@ -78,7 +74,6 @@ static struct
 	shmem_request_hook_type shmem_request;
 	shmem_startup_hook_type shmem_startup;
 	ClientAuthentication_hook_type client_authentication;
-	post_parse_analyze_hook_type query_analyzed;
 	ExecutorCheckPerms_hook_type check_perms;
 	object_access_hook_type object_access;
 	needs_fmgr_hook_type needs_fmgr;
@@ -206,7 +201,6 @@ execute_statement(const RaftUtility *call)
 static const RaftUtilityStep utility_steps[] = {
 	raft_linearizable_utility,	/* tells a client's statement by the depth, still 0 here */
 	raft_statement_utility,		/* counts the depth, and sees the errors of all below */
-	raft_historic_utility,		/* skips the LOCK TABLE of a snapshot's pg_dump */
 	raft_restore_utility,		/* skips a statement that those below would refuse */
 	raft_adoption_utility,		/* decides whether the log is used at all */
 	raft_read_only_utility,		/* waits at the write fence before any lock is taken */
@@ -215,7 +209,6 @@ static const RaftUtilityStep utility_steps[] = {
 	raft_triggers_utility,		/* keeps DISABLE TRIGGER ALL away from the capture triggers */
 	note_statement,				/* not for a skipped statement */
 	raft_guard_utility,			/* protects the extension's objects */
-	raft_definitions_utility,	/* spares a snapshot the checks of constraints */
 	raft_strays_utility,		/* refuses unique indexes that a new leader could not enforce */
 	raft_log_vacuum_utility,	/* replaces the statement, so all others see the original */
 	execute_statement,
@@ -258,14 +251,6 @@ plan(RAFT_PLANNER_PARAMS)
 {
 	raft_indexes_await_query(query);
 	return previous.plan(RAFT_PLANNER_ARGS);
-}
-
-static void
-query_analyzed(ParseState *parse, Query *query, RaftJumbleState *jumble)
-{
-	if (previous.query_analyzed)
-		previous.query_analyzed(parse, query, jumble);
-	raft_dumped_catalogs_substitute(query, parse->p_sourcetext);
 }
 
 static void
@@ -359,7 +344,6 @@ check_perms(RAFT_CHECK_PERMS_PARAMS)
 		return false;
 	if (creating_extension || IsBinaryUpgrade)
 		return true;
-	raft_note_query();
 	foreach(cell, permissions)
 	{
 		const RaftPermissions *wanted = (const RaftPermissions *) lfirst(cell);
@@ -442,7 +426,6 @@ object_access(ObjectAccessType access, Oid class_id, Oid object_id, int sub_id, 
 
 	if (access == OAT_FUNCTION_EXECUTE)
 	{
-		raft_check_function(object_id);
 		raft_adoption_before_call(object_id);
 		raft_taken_note_call(object_id);
 		raft_fence_before_call(object_id);
@@ -472,22 +455,18 @@ object_access(ObjectAccessType access, Oid class_id, Oid object_id, int sub_id, 
 
 /* --- function calls --- */
 
-/* The privileges module, which acts only in the snapshot worker, must see every request. */
 static bool
 needs_fmgr(Oid function)
 {
-	return raft_privileges_needs_fmgr_hook(function) ||
-		(previous.needs_fmgr && previous.needs_fmgr(function)) ||
+	return (previous.needs_fmgr && previous.needs_fmgr(function)) ||
 		raft_watchdog_needs_fmgr_hook(function);
 }
 
-/* The privileges module replaces the function's address, so it follows the others that do. */
 static void
 fmgr_event(FmgrHookEventType event, FmgrInfo *function, Datum *arg)
 {
 	if (previous.fmgr_event)
 		previous.fmgr_event(event, function, arg);
-	raft_privileges_fmgr_event(event, function);
 	raft_watchdog_fmgr_event(event);	/* counts calls, so nothing may fail after it */
 }
 
@@ -547,7 +526,6 @@ raft_hooks_install(void (*request) (void), void (*startup) (void))
 	set_up_memory = startup;
 
 	INSTALL(ProcessUtility_hook, process_utility, standard_ProcessUtility);
-	INSTALL(post_parse_analyze_hook, query_analyzed, NULL);
 	INSTALL(planner_hook, plan, standard_planner);
 	INSTALL(ExecutorStart_hook, executor_start, standard_ExecutorStart);
 	INSTALL(ExecutorRun_hook, executor_run, standard_ExecutorRun);

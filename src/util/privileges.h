@@ -57,19 +57,4 @@ extern ErrorData *raft_call_in_subtransaction(void (*function) (void *arg), void
 /* Is what runs now confined by RAFT_INERT? */
 extern bool raft_is_inert(void);
 
-/*
- * Brackets one statement that a worker executes with its own privileges.  Functions of other roles
- * run as their owners meanwhile.  The hook for access to objects asks about each function.
- */
-extern void raft_restrict_functions(bool on);
-extern void raft_check_function(Oid function);
-extern bool raft_privileges_needs_fmgr_hook(Oid function);
-extern void raft_privileges_fmgr_event(FmgrHookEventType event, FmgrInfo *function);
-
-/* In such statements this function never runs as a superuser, whatever its volatility says. */
-extern void raft_distrust_function(Oid function);
-
-/* PostgreSQL checks the privileges of a query; for a foreign key, before it is planned. */
-extern void raft_note_query(void);
-
 #endif							/* RAFT_PRIVILEGES_H */

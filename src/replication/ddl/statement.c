@@ -12,6 +12,7 @@
 
 #include "access/xact.h"
 #include "catalog/namespace.h"
+#include "commands/defrem.h"
 #include "miscadmin.h"
 #include "replication/catalog/entry.h"
 #include "replication/catalog/files.h"
@@ -146,6 +147,20 @@ execute_drop_of_extension(const RaftUtility *call)
 	AtEOXact_GUC(false, level);
 }
 
+/* Is this statement VACUUM with the option FULL? */
+static bool
+is_vacuum_full(Node *statement)
+{
+	ListCell   *cell;
+
+	foreach(cell, IsA(statement, VacuumStmt) ? ((VacuumStmt *) statement)->options : NIL)
+	{
+		if (strcmp(lfirst_node(DefElem, cell)->defname, "full") == 0)
+			return defGetBoolean(lfirst(cell));
+	}
+	return false;
+}
+
 /*
  * The function of an index may execute DDL.  The entry has what that has done on the leader, so the
  * statement is skipped when a worker calls the function again.
@@ -163,7 +178,7 @@ raft_ddl_utility(const RaftUtility *call)
 			SetQueryCompletion(call->completion, CMDTAG_SELECT, 0); /* SPI expects a row count */
 		return;
 	}
-	if (scope != RAFT_SCOPE_NONE || IsA(statement, RaftClusterStmt) || raft_is_vacuum_full(statement))
+	if (scope != RAFT_SCOPE_NONE || IsA(statement, RaftClusterStmt) || is_vacuum_full(statement))
 		raft_ddl_lock_begin();
 
 	/* the commit would discard the rows that are streamed from now on */

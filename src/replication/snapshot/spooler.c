@@ -11,8 +11,8 @@
  */
 #include "raft_pg.h"
 
+#include "libpq/pqformat.h"
 #include "pgstat.h"
-#include "port/pg_bswap.h"
 #include "raft/wire/record.h"
 #include "replication/snapshot/remote.h"
 #include "replication/snapshot/spool.h"
@@ -22,12 +22,10 @@
 #include "utils/fmgrprotos.h"
 #include "utils/memutils.h"
 
-/* Of a binary COPY: its header, then the number of columns and the size of the first one. */
-#define BYTES_BEFORE_TERM	(19 + 2 + 4)
-
 /* The source waits with an MVCC snapshot, which holds up VACUUM and CREATE INDEX CONCURRENTLY. */
 #define MAX_WAIT_MS			500
 
+/* Raises the error for an answer that raft.committed_entries() would not give. */
 static void
 report_invalid(void)
 {
@@ -36,38 +34,28 @@ report_invalid(void)
 			 errmsg("the source has sent invalid entries")));
 }
 
-static void
-read_bytes(void *out, int size)
-{
-	if (raft_remote_read(out, size, size) != size)
-		report_invalid();
-}
-
 /* Gets the records from entry "first" on, if the source has any soon.  Returns its term. */
 static RaftTerm
 fetch(RaftGroup *group, RaftIndex first, StringInfo records)
 {
 	Datum		group_id = DirectFunctionCall1(uuid_out, PointerGetDatum(group->group_id));
-	char		ignored[BYTES_BEFORE_TERM];
-	uint64		term;
-	uint32		size;
+	StringInfoData fields[2];
+	RaftTerm	term;
 
 	raft_remote_copy(psprintf(
-		"COPY (SELECT * FROM %s.committed_entries(%s, %s, %llu, %d)) TO STDOUT (FORMAT binary)",
+		"SELECT * FROM %s.committed_entries(%s, %s, %llu, %d)",
 		RAFT_SCHEMA, quote_literal_cstr(DatumGetCString(group_id)),
 		quote_literal_cstr(group->node_name), (unsigned long long) first,
 		raft_snapshot_timeout_ms > 0 ? Min(Max(raft_snapshot_timeout_ms / 2, 1), MAX_WAIT_MS) :
 		MAX_WAIT_MS));
-	read_bytes(ignored, sizeof(ignored));
-	read_bytes(&term, sizeof(term));
-	read_bytes(&size, sizeof(size));
-	initStringInfo(records);
-	enlargeStringInfo(records, (int) pg_ntoh32(size));
-	records->len = (int) pg_ntoh32(size);
-	read_bytes(records->data, records->len);
-	if (raft_remote_read(ignored, sizeof(ignored), sizeof(ignored)) != sizeof(int16))
+	if (!raft_remote_copy_row(fields, lengthof(fields)))
 		report_invalid();
-	return pg_ntoh64(term);
+	term = (RaftTerm) pq_getmsgint64(&fields[0]);
+	initStringInfo(records);
+	appendBinaryStringInfo(records, fields[1].data, fields[1].len);
+	if (raft_remote_copy_row(fields, lengthof(fields)))
+		report_invalid();
+	return term;
 }
 
 /*

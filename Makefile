@@ -152,7 +152,6 @@ OBJS = \
 	src/replication/indexes/build.o \
 	src/replication/indexes/creators.o \
 	src/replication/indexes/insert.o \
-	src/replication/indexes/invalid.o \
 	src/replication/indexes/path.o \
 	src/replication/indexes/settings.o \
 	src/replication/indexes/unbuilt.o \

@@ -17,7 +17,7 @@
 #include "replication/apply/statistics.h"
 #include "replication/catalog/entry.h"
 #include "replication/ddl/unlogged.h"
-#include "replication/indexes/path.h"
+#include "replication/indexes/creators.h"
 #include "replication/roles/roles.h"
 #include "replication/writeset/large_objects.h"
 #include "replication/writeset/origin.h"
@@ -120,7 +120,7 @@ execute_segments(RaftBatchRun *run, Segments *segments, RaftIndex index)
 				raft_roles_apply(raft_records_decode(segment.data, segment.size));
 				break;
 			case RAFT_SEGMENT_INDEX_SETTINGS:
-				raft_path_decode_expected(segment.data, segment.size);
+				raft_creators_apply(segment.data, segment.size);
 				break;
 			case RAFT_SEGMENT_SEQUENCE:
 				raft_sequence_apply(segment.data, segment.size, is_own(entry));

@@ -19,7 +19,7 @@
 #include "replication/catalog/entry.h"
 #include "replication/catalog/files.h"
 #include "replication/catalog/rows.h"
-#include "replication/indexes/path.h"
+#include "replication/indexes/creators.h"
 #include "replication/roles/roles.h"
 #include "replication/writeset/touched.h"
 #include "replication/writeset/unseen.h"
@@ -346,7 +346,7 @@ raft_catalog_encode_rows(RaftStream *stream)
 	end_output(&output);
 
 	settings = raft_segment_begin(&stream->data, RAFT_SEGMENT_INDEX_SETTINGS);
-	raft_path_encode_expected(&stream->data);
+	raft_creators_encode(&stream->data);
 	raft_segment_end(&stream->data, settings);
 	PopActiveSnapshot();
 }

@@ -23,6 +23,7 @@
 #include "replication/catalog/files.h"
 #include "replication/catalog/rows.h"
 #include "replication/catalog/temporary.h"
+#include "replication/indexes/creators.h"
 #include "replication/indexes/unbuilt.h"
 #include "replication/writeset/versions.h"
 #include "server/catalog/indexes.h"
@@ -153,12 +154,17 @@ visit(HeapTuple row, bool is_new, void *arg)
 	search->rows = lappend(search->rows, change);
 }
 
-/* Makes indisvalid say, in our copies of the rows of pg_index, what holds for the group. */
+/*
+ * Makes indisvalid say, in our copies of the rows of pg_index, what holds for the group.  Other nodes
+ * will build an index that has become valid, so they need this session's settings.
+ */
 static void
 use_validity_for_group(Search *search)
 {
 	List	   *before = raft_index_rows_unbuilt(search->before.snapshot);
 	List	   *after = raft_index_rows_unbuilt(search->after.snapshot);
+	List	   *was_invalid = NIL;
+	List	   *is_valid = NIL;
 	ListCell   *cell;
 
 	foreach(cell, search->rows)
@@ -169,6 +175,15 @@ use_validity_for_group(Search *search)
 		if (change->is_new && index->indisvalid && list_member_oid(after, index->indexrelid))
 			raft_unbuilt_end(index->indexrelid);	/* REINDEX has built it */
 		index->indisvalid = raft_row_index_is_valid(change->row, change->is_new ? after : before);
+		if (change->is_new && index->indisvalid)
+			is_valid = lappend_oid(is_valid, index->indexrelid);
+		else if (!change->is_new && !index->indisvalid)
+			was_invalid = lappend_oid(was_invalid, index->indexrelid);
+	}
+	foreach(cell, was_invalid)
+	{
+		if (list_member_oid(is_valid, lfirst_oid(cell)))
+			raft_creator_note(lfirst_oid(cell));
 	}
 }
 

@@ -27,7 +27,6 @@
 #include "miscadmin.h"
 #include "replication/catalog/relations.h"
 #include "replication/indexes/build.h"
-#include "replication/indexes/invalid.h"
 #include "replication/indexes/unbuilt.h"
 #include "replication/writeset/decode.h"
 #include "server/catalog/indexes.h"

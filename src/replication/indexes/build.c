@@ -19,18 +19,18 @@
 #include "catalog/index.h"
 #include "nodes/makefuncs.h"
 #include "postmaster/interrupt.h"
-#include "replication/indexes/invalid.h"
 #include "replication/indexes/path.h"
 #include "replication/indexes/unbuilt.h"
 #include "replication/indexes/watchdog.h"
 #include "server/catalog/node.h"
 #include "storage/bufmgr.h"
-#include "storage/lmgr.h"
 #include "storage/proc.h"
 #include "util/settings.h"
 #include "util/storage.h"
+#include "utils/builtins.h"
 #include "utils/rel.h"
 #include "utils/snapmgr.h"
+#include "utils/syscache.h"
 
 /* What one transaction of the applier may spend on indexes. */
 #define BUDGET_MS			500
@@ -68,13 +68,23 @@ raft_index_become_owner(Relation table, Oid index, RaftSelf *self)
 	raft_path_use_creators(table, &row);
 }
 
+/* Returns the expressions or the predicate of an index as that column of pg_index has them. */
+static Node *
+stored_tree(Relation index, AttrNumber column)
+{
+	bool		isnull;
+	Datum		tree = SysCacheGetAttr(INDEXRELID, index->rd_indextuple, column, &isnull);
+
+	return isnull ? NULL : stringToNode(TextDatumGetCString(tree));
+}
+
 IndexInfo *
 raft_index_info(Relation index)
 {
 	IndexInfo  *info = BuildIndexInfo(index);
 
-	info->ii_Expressions = (List *) raft_index_tree(index, Anum_pg_index_indexprs);
-	info->ii_Predicate = make_ands_implicit((Expr *) raft_index_tree(index, Anum_pg_index_indpred));
+	info->ii_Expressions = (List *) stored_tree(index, Anum_pg_index_indexprs);
+	info->ii_Predicate = make_ands_implicit((Expr *) stored_tree(index, Anum_pg_index_indpred));
 	return info;
 }
 
@@ -110,10 +120,7 @@ build(void *arg)
 	RaftSelf	self;
 
 	if (RelationGetNumberOfBlocks(index) > 0)
-	{
-		LockRelation(index, AccessExclusiveLock);	/* the planner opens even an invalid index */
 		raft_set_new_file(index);
-	}
 	index_close(index, NoLock);
 	CommandCounterIncrement();
 	raft_watchdog_start(task->limit_ms);

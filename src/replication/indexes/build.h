@@ -31,7 +31,7 @@ extern bool raft_index_can_wait(Relation index);
 /*
  * The index, which no query uses, is to be valid.  Builds it if that works and, in the applier, is
  * quick; otherwise it is unbuilt.  The caller has locked out writers.  If the index's file is not
- * empty, as on a former leader, this locks out readers.
+ * empty, it must lock out readers before the commit.
  */
 extern void raft_index_provide(Relation table, Oid index);
 

@@ -182,7 +182,7 @@ raft_creators_xact_event(XactEvent event)
 /* --- the segment: for each row the OID, the memory, the path, and the settings if known --- */
 
 void
-raft_path_encode_expected(StringInfo out)
+raft_creators_encode(StringInfo out)
 {
 	RaftIndexRow row;
 	ListCell   *cell;
@@ -201,7 +201,7 @@ raft_path_encode_expected(StringInfo out)
 }
 
 void
-raft_path_decode_expected(const char *data, Size size)
+raft_creators_apply(const char *data, Size size)
 {
 	StringInfoData in = {.data = unconstify(char *, data),.len = (int) size};
 

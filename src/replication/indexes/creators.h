@@ -23,6 +23,12 @@ extern void raft_creator_note(Oid index);
 /* Replaces a schema's name in the search paths of all creators. */
 extern void raft_creators_rename_schema(const char *old_name, const char *new_name);
 
+/* Appends the rows of raft.indexes that this transaction has stored; perhaps nothing. */
+extern void raft_creators_encode(StringInfo out);
+
+/* Stores such rows.  Call this when the entry's catalog rows are visible, and before any build. */
+extern void raft_creators_apply(const char *data, Size size);
+
 /* For hooks.c.  The first may advance the command counter, so call it after all other modules. */
 extern void raft_creators_object_access(ObjectAccessType access, Oid relation, const void *arg);
 extern void raft_creators_xact_event(XactEvent event);

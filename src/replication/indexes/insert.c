@@ -141,7 +141,7 @@ switch_off(Relation table, Oid oid)
 
 /* --- rows --- */
 
-/* Loading the expressions folds their constants, which can fail, too. */
+/* Opens an index if it gets rows.  Loading its expressions folds constants, which can fail. */
 static void
 open_index(RaftInserter *inserter, Oid oid)
 {

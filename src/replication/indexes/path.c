@@ -42,6 +42,7 @@
 
 /* --- paths as lists of OIDs --- */
 
+/* Returns the value of search_path for these schemas, without those that are gone or temporary. */
 static char *
 text_of(const List *schemas)
 {
@@ -65,7 +66,7 @@ raft_search_path(void)
 	return text_of(fetch_search_path(false));
 }
 
-/* Without pg_catalog, which then comes first. */
+/* Appends a schema, once.  pg_catalog is left out, so that it comes first. */
 static List *
 add_schema(List *schemas, Oid schema)
 {
@@ -73,6 +74,7 @@ add_schema(List *schemas, Oid schema)
 		list_append_unique_oid(schemas, schema) : schemas;
 }
 
+/* Appends the schemas of a search path that exist. */
 static List *
 add_path(List *schemas, const char *path)
 {
@@ -175,12 +177,14 @@ add_schemas_of_functions(List *schemas, Oid index)
 
 /* --- trust --- */
 
+/* Has this grantee all the privileges of the owner? */
 static bool
 can_act_as(Oid role, Oid owner)
 {
 	return role != ACL_ID_PUBLIC && has_privs_of_role(role, owner);
 }
 
+/* Could all roles that can create objects in this schema act as the owner anyway? */
 static bool
 is_trusted(Oid schema, Oid owner)
 {
@@ -203,6 +207,7 @@ is_trusted(Oid schema, Oid owner)
 	return true;
 }
 
+/* Returns the schemas on which the table's owner has relied for any of its indexes. */
 static List *
 relied_on(Relation table)
 {

@@ -10,7 +10,6 @@
 
 #include "raft_pg.h"
 
-#include "lib/stringinfo.h"
 #include "server/catalog/indexes.h"
 #include "utils/relcache.h"
 
@@ -40,15 +39,5 @@ extern void raft_path_use_creators(Relation table, const RaftIndexRow *row);
 
 /* The latter for the first index of the table that needs it, for ANALYZE. */
 extern void raft_path_use_first(Oid table);
-
-/* Appends the rows of raft.indexes that this transaction has stored; perhaps nothing. */
-extern void raft_path_encode_expected(StringInfo out);
-
-/* Stores such rows.  Call this when the entry's catalog rows are visible, and before any build. */
-extern void raft_path_decode_expected(const char *data, Size size);
-
-/* These go with their last callers in ddl and snapshot. */
-#define raft_path_note_creator(index)			((void) (index))
-#define raft_path_expect(schema, name, row)		((void) (schema), (void) (name), (void) (row))
 
 #endif							/* RAFT_INDEXES_PATH_H */

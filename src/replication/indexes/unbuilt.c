@@ -11,20 +11,46 @@
  */
 #include "replication/indexes/unbuilt.h"
 
+#include "access/genam.h"
 #include "access/htup_details.h"
+#include "access/table.h"
+#include "access/xact.h"
+#include "catalog/indexing.h"
 #include "catalog/pg_am.h"
 #include "catalog/pg_index.h"
 #include "catalog/pg_type.h"
 #include "miscadmin.h"
-#include "replication/indexes/invalid.h"
 #include "replication/indexes/path.h"
 #include "server/catalog/indexes.h"
 #include "server/catalog/node.h"
+#include "storage/lmgr.h"
+#include "utils/inval.h"
 #include "utils/rel.h"
 #include "utils/syscache.h"
 #include "utils/typcache.h"
 
 static bool has_news = false;
+
+HeapTuple
+raft_index_tuple_copy(Oid index)
+{
+	HeapTuple	tuple = SearchSysCacheCopy1(INDEXRELID, ObjectIdGetDatum(index));
+
+	if (!HeapTupleIsValid(tuple))
+		elog(ERROR, "cache lookup failed for index %u", index);
+	return tuple;
+}
+
+void
+raft_index_tuple_update(HeapTuple tuple)
+{
+	Relation	catalog = table_open(IndexRelationId, RowExclusiveLock);
+
+	CatalogTupleUpdate(catalog, &tuple->t_self, tuple);
+	table_close(catalog, RowExclusiveLock);
+	CacheInvalidateRelcacheByRelid(((Form_pg_index) GETSTRUCT(tuple))->indrelid);
+	CommandCounterIncrement();
+}
 
 /*
  * We index only the rows that exist now: an expression may fail for a deleted one.  indcheckxmin
@@ -157,4 +183,43 @@ raft_unbuilt_take_news(void)
 
 	has_news = false;
 	return had_news;
+}
+
+/* Returns an index of the table that gets rows although it is invalid for the group, if any. */
+static Oid
+find_ready_invalid(Relation table)
+{
+	List	   *indexes = RelationGetIndexList(table);
+	Oid			found = InvalidOid;
+	ListCell   *cell;
+
+	foreach(cell, indexes)
+	{
+		Relation	index = index_open(lfirst_oid(cell), RowExclusiveLock);
+
+		if (!index->rd_index->indisvalid && index->rd_index->indisready &&
+			!raft_is_unbuilt(lfirst_oid(cell)))
+			found = lfirst_oid(cell);
+		index_close(index, NoLock);
+	}
+	list_free(indexes);
+	return found;
+}
+
+/*
+ * PostgreSQL inserts into an index, and checks its uniqueness and expressions, as soon as it is
+ * ready.  A former leader that has begun to build or drop one concurrently may have it ready, while
+ * the present one has not.  Our lock waits until that statement has ended, which therefore never
+ * makes an index valid that lacks rows.  Meanwhile the index can become valid or be dropped.
+ */
+void
+raft_invalid_switch_off(Relation table)
+{
+	Oid			index;
+
+	if (!OidIsValid(find_ready_invalid(table)))
+		return;
+	LockRelation(table, AccessExclusiveLock);
+	while (OidIsValid(index = find_ready_invalid(table)))
+		raft_index_set_flags(index, RAFT_FLAGS_OFF);
 }

@@ -10,6 +10,7 @@
 
 #include "raft_pg.h"
 
+#include "access/htup.h"
 #include "nodes/pg_list.h"
 #include "utils/relcache.h"
 
@@ -28,7 +29,11 @@ typedef struct RaftUnbuilt
 	bool		is_constraint;	/* unique or for exclusion: writers need it */
 } RaftUnbuilt;
 
-/* Keeps the marks of CLUSTER and REPLICA IDENTITY. */
+/* An index's row of pg_index.  The update makes a changed copy visible, also to its table. */
+extern HeapTuple raft_index_tuple_copy(Oid index);
+extern void raft_index_tuple_update(HeapTuple tuple);
+
+/* Sets them on this node, visibly.  Keeps the marks of CLUSTER and REPLICA IDENTITY. */
 extern void raft_index_set_flags(Oid index, RaftIndexFlags flags);
 
 /* Is this key (from 0) of a type like json[]?  Such an index works until it has two entries. */
@@ -52,5 +57,8 @@ extern void raft_unbuilt_end(Oid index);
 
 /* Has this process left one to the builder since the last call? */
 extern bool raft_unbuilt_take_news(void);
+
+/* A worker is about to write the table.  Keeps indexes that are invalid for the group from rows. */
+extern void raft_invalid_switch_off(Relation table);
 
 #endif							/* RAFT_INDEXES_UNBUILT_H */

@@ -19,7 +19,7 @@
 #include "commands/trigger.h"
 #include "miscadmin.h"
 #include "replication/indexes/build.h"
-#include "replication/indexes/invalid.h"
+#include "replication/indexes/unbuilt.h"
 #include "replication/snapshot/contents.h"
 #include "replication/snapshot/ddl_lock.h"
 #include "replication/snapshot/definitions.h"

@@ -29,7 +29,7 @@ typedef enum RaftSegmentType
 	RAFT_SEGMENT_CATALOG = 'D', /* catalog rows: see catalog/entry.h */
 	RAFT_SEGMENT_ROLES = 'A',	/* roles, properties of the database: see roles/records.h */
 	RAFT_SEGMENT_STAND_INS = 'U',	/* the same, but only roles that the next segment uses */
-	RAFT_SEGMENT_INDEX_SETTINGS = 'B',	/* of the indexes that DDL builds: see indexes/path.h */
+	RAFT_SEGMENT_INDEX_SETTINGS = 'B',	/* of the indexes that DDL builds: see indexes/creators.c */
 	RAFT_SEGMENT_CHUNKS = 'P'	/* the segments are in earlier entries: see raft/wire/chunk.h */
 } RaftSegmentType;
 

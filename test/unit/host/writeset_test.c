@@ -32,7 +32,7 @@ raft_test_write_set(PG_FUNCTION_ARGS)
 
 	initStringInfo(&stream.data);
 	raft_touched_end_streaming();
-	raft_writeset_encode(&stream, false);
+	raft_writeset_encode(&stream);
 	if (!raft_segment_next(stream.data.data, stream.data.len, &offset, &segment))
 		PG_RETURN_NULL();
 	if (offset < (Size) stream.data.len)

@@ -146,13 +146,6 @@ typedef RelFileNode RaftRelFile;
 #define RAFT_EXECUTOR_RUN_ARGS		query, direction, count, execute_once
 #endif
 
-/* Since 19 the hook after parse analysis cannot change this argument. */
-#if PG_VERSION_NUM >= 190000
-#define RaftJumbleState				const JumbleState
-#else
-#define RaftJumbleState				JumbleState
-#endif
-
 /* 19 tells the planner about EXPLAIN. */
 #if PG_VERSION_NUM >= 190000
 #define RAFT_PLANNER_PARAMS \

@@ -610,8 +610,8 @@ CREATE FUNCTION raft.snapshot_contents(whole_database boolean, with_catalogs boo
            v.last_value, v.is_called, d.shape, d.rules
         FROM (SELECT relation FROM relations UNION SELECT relation FROM sequences) r
             JOIN pg_class c ON c.oid = r.relation JOIN pg_namespace s ON s.oid = c.relnamespace,
-            raft.sequence_value(CASE WHEN c.relkind = 'S' THEN c.oid END) v,
-            raft.describe_table(CASE WHEN NOT whole_database THEN c.oid END) d
+            raft.sequence_value(CASE WHEN c.relkind = 'S' THEN r.relation END) v,
+            raft.describe_table(CASE WHEN NOT whole_database THEN r.relation END) d
     UNION ALL
     SELECT 'r', n.schema_name, n.table_name, NULL, 0, NULL, NULL, NULL, NULL
         FROM named n WHERE n.relation IS NULL AND NOT whole_database

@@ -168,7 +168,7 @@ is(sql($other, 'SELECT who FROM naming'), 'clerk', 'by their names');
 
 my $locking = $cluster->client($leader);
 $locking->query('BEGIN; LOCK TABLE naming');
-run_on($other, q{ALTER SYSTEM SET raft_pg.snapshot_timeout = '5s'});
+run_on($other, q{ALTER SYSTEM SET raft_pg.snapshot_timeout = '8s'});
 $cluster->node($other)->reload;
 is(error_of($other, 'SELECT raft_repair()')->{C}, '55P03', 'a lock is not waited for without end');
 $locking->query('COMMIT');

@@ -113,7 +113,7 @@ raft_source_take(RaftGroup *group, const RaftGroupMember *source, RaftIndex leas
 
 	/* if DDL keeps a table locked, say so before we give up on a silent source */
 	PQclear(raft_remote_query(psprintf("BEGIN READ ONLY; SET LOCAL lock_timeout = %d",
-									   raft_snapshot_timeout_ms / 10 * 9)));
+									   raft_snapshot_timeout_ms / 4 * 3)));
 	read_position(&state->installed, &state->applied);
 	state->has_catalogs = raft_replicates_database() && raft_remote_has_same_version();
 	if (raft_replicates_database() && !state->has_catalogs)

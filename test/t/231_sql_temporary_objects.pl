@@ -171,7 +171,8 @@ foreach (
 	[ 'TABLE x (n int)',      'TEMP TABLE t (r x[])',           'ALTER TABLE x ALTER n TYPE text' ],
 	[ 'TYPE x AS (n int)',    'TEMP TABLE t (r x)',             'ALTER TYPE x ALTER ATTRIBUTE n TYPE text' ],
 	[ 'TYPE x AS ENUM ()',    'TEMP TABLE t (e x)',             'DROP TYPE x' ],
-	[ 'DOMAIN x AS int',      'TEMP TABLE t AS SELECT 0::x',    'ALTER DOMAIN x ADD CHECK (VALUE > 0)' ],
+	[   'TYPE x AS (n int); CREATE DOMAIN y AS x; CREATE TYPE z AS (y y)',
+		'TEMP TABLE t (r z)', 'DROP TYPE z, y; ALTER TYPE x ALTER ATTRIBUTE n TYPE text' ],
 	[ 'FUNCTION x() RETURNS int RETURN 1', 'TEMP TABLE t (n int DEFAULT x())', 'DROP FUNCTION x' ],
 	[   'SCHEMA x', 'TEMP TABLE t (); CREATE FUNCTION x.f(t) RETURNS int RETURN 1', 'DROP SCHEMA x' ],
 	[   'SCHEMA x',
@@ -192,9 +193,9 @@ is($cluster->value($follower, $dangling), 0, 'no dependency is left dangling');
 
 $session = session_with($follower, 'CREATE TEMP VIEW v AS SELECT id FROM item');
 run(q{CREATE INDEX ON item (id); COMMENT ON TABLE item IS 'x'; GRANT SELECT ON item TO reader;
-	ALTER TABLE item ADD more int, ADD CHECK (id > 0); TRUNCATE item});
+	ALTER TABLE item ADD CHECK (id > 0); TRUNCATE item});
 catch_up();
-ok(lives($session), 'DDL that one server allows beside a temporary view ends no session');
+ok(lives($session), 'DDL that changes no column of its table does not');
 
 run('CREATE ROLE brief');
 $session = session_with($follower, 'SET LOCAL ROLE brief; CREATE TEMP TABLE t ()');
@@ -225,7 +226,8 @@ ok(lives($session), 'by themselves, the OIDs of the leader and of a follower do 
 # --- a former leader ---
 
 $bystander = session_with($leader, 'CREATE TEMP TABLE kept AS SELECT 1');
-$session   = session_with($leader, "$temporary; CREATE TEMP VIEW v AS TABLE many_1");
+$session   = session_with($leader, 'CREATE TEMP VIEW v AS TABLE many_1');
+my $owner = session_with($leader, $temporary);
 fail_over();
 run(map { "CREATE TABLE more_$_ (t text)" } 1 .. 20);
 catch_up();
@@ -233,8 +235,9 @@ ok(lives($session), "a new leader avoids the OIDs of the former one's temporary 
 run('DROP TABLE many_1');
 same('it drops a table on which one of them depends');
 ok(!lives($session), 'which ends that session');
-is($cluster->value($follower, $bound), 0, 'with its objects in permanent schemas');
-is($bystander->value('TABLE kept'),    1, 'but no other');
+ok(!lives($owner), 'a session with objects in a permanent schema yields to any DDL');
+is($cluster->value($follower, $bound), 0, 'which are gone');
+is($bystander->value('TABLE kept'),    1, 'other sessions stay');
 
 # A crash leaves temporary objects without a session.
 $session = session_with($follower, 'CREATE TEMP TABLE t (); CREATE TEMP VIEW v AS TABLE many_2');

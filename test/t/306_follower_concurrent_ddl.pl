@@ -139,6 +139,7 @@ my @pairs = (
 	[ 'CREATE TABLE t ()',          'CREATE ROLE clerk_a IN ROLE pg_monitor ROLE clerk' ],
 	[ 'CREATE ROLE clerk_a',        'CREATE ROLE clerk_b; CREATE TABLE t ()' ],
 	[ 'CREATE ROLE clerk_a',        'CREATE ROLE clerk_a' ],
+	[ 'DROP OWNED BY clerk; CREATE ROLE clerk_a; DROP ROLE clerk', 'CREATE ROLE clerk_b' ],
 	[ 'GRANT pg_monitor TO clerk',  'ALTER ROLE clerk CREATEDB' ],
 	[ 'ALTER ROLE clerk CREATEDB',  'ALTER ROLE clerk SET jit = off' ],
 	[ 'ALTER ROLE clerk SET jit = off', 'GRANT pg_monitor TO clerk' ],

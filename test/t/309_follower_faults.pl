@@ -43,7 +43,7 @@ $cluster->node($_)->safe_psql('postgres', q{CREATE TABLESPACE fast LOCATION ''})
 run(q{CREATE EXTENSION amcheck; CREATE ROLE ann;
 	CREATE FUNCTION noise() RETURNS text
 		RETURN (SELECT string_agg(md5(i::text), '') FROM generate_series(1, 300) i);
-	CREATE FUNCTION test_apply(bytea) RETURNS void STRICT LANGUAGE c AS 'raft_pg', 'raft_test_apply_entry'});
+	CREATE FUNCTION test_apply(bytea) RETURNS bool STRICT LANGUAGE c AS 'raft_pg', 'raft_test_apply_catalogs'});
 
 # --- crashes ---
 
@@ -102,7 +102,7 @@ sub stops
 
 	$cluster->wait_until('the error',
 		sub { $cluster->value($follower, 'SELECT apply_error IS NOT NULL FROM pg_stat_raft') eq 't' });
-	return is(on_follower('SELECT apply_error_code FROM pg_stat_raft'), $sqlstate, $what);
+	return like(on_follower('SELECT apply_error FROM pg_stat_raft'), qr/$sqlstate/, $what);
 }
 
 run('CREATE TABLE drift (n int); CREATE FUNCTION f() RETURNS int RETURN 1');

@@ -20,6 +20,7 @@
 #include "catalog/pg_shdepend.h"
 #include "libpq/pqformat.h"
 #include "miscadmin.h"
+#include "port/pg_crc32c.h"
 #include "replication/catalog/entry.h"
 #include "replication/catalog/store.h"
 #include "replication/catalog/temporary.h"
@@ -29,6 +30,7 @@
 #include "storage/lmgr.h"
 #include "util/catalog_rows.h"
 #include "util/dependents.h"
+#include "util/injection_point.h"
 #include "utils/inval.h"
 #include "utils/lsyscache.h"
 #include "utils/memutils.h"
@@ -275,6 +277,7 @@ store_rows(RaftCatalogApply *state)
 	MemoryContextSwitchTo(state->context);
 	insert_rows(state);
 	raft_store_end(state->store);
+	raft_injection_point("catalog_rows_stored");
 }
 
 /* Deletes the rows of pg_shdepend about an object.  Those that it still has arrive as new rows. */
@@ -339,10 +342,33 @@ receive_part(RaftCatalogApply *state, RaftCatalogRecord type, StringInfo in)
 	}
 }
 
+uint32
+raft_catalog_checksum(const char *records, int size)
+{
+	pg_crc32c	crc;
+
+	INIT_CRC32C(crc);
+	COMP_CRC32C(crc, records, size);
+	FIN_CRC32C(crc);
+	return crc;
+}
+
+/* Returns the records of a segment, after checking them against the checksum at its end. */
+static StringInfoData
+checked_records(const char *data, Size size)
+{
+	int			length = Max((int) size - (int) sizeof(uint32), 0);
+	StringInfoData end = {.data = unconstify(char *, data),.len = (int) size,.cursor = length};
+
+	if (raft_receive_uint32(&end) != raft_catalog_checksum(data, length))
+		raft_report_corrupted("catalog rows with a wrong checksum");
+	return (StringInfoData) {.data = end.data,.len = length};
+}
+
 void
 raft_catalog_apply(RaftCatalogApply **state, const char *data, Size size)
 {
-	StringInfoData in = {.data = unconstify(char *, data),.len = (int) size};
+	StringInfoData in = checked_records(data, size);
 	MemoryContext context;
 
 	if (*state == NULL)

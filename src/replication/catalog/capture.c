@@ -133,11 +133,16 @@ begin_output(RaftStream *stream)
 	return (Output) {stream, raft_segment_begin(&stream->data, RAFT_SEGMENT_CATALOG)};
 }
 
-/* Ends the segment, which is dropped if it is empty. */
+/* Ends the segment with its checksum, or drops it if it is empty. */
 static void
 end_output(Output *output)
 {
-	raft_segment_end(&output->stream->data, output->segment);
+	StringInfo	out = &output->stream->data;
+
+	if (out->len > output->segment)
+		pq_sendint32(out, raft_catalog_checksum(out->data + output->segment,
+												out->len - output->segment));
+	raft_segment_end(out, output->segment);
 	output->stream->drain(output->stream);
 }
 

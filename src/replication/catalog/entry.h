@@ -3,7 +3,9 @@
  * entry.h
  *	  The catalog rows in an entry of the log: capturing, encoding and applying them.
  *
- * A segment of type RAFT_SEGMENT_CATALOG is a series of records, each with its type (1) first.
+ * A segment of type RAFT_SEGMENT_CATALOG is a series of records, each with its type (1) first,
+ * and then a CRC-32C of them (4).  PostgreSQL trusts its catalogs, and would crash on a wrong length
+ * or offset in a row that no check of ours could find.
  * An entry has its parts in this order:
  *
  *	  locks; objects whose shared dependencies go; removed large objects; roles;
@@ -29,6 +31,9 @@ typedef enum RaftCatalogRecord
 	RAFT_CATALOG_INVALIDATE = 'V',	/* a relation (4) whose relcache entry is outdated; 0 = all */
 	RAFT_CATALOG_RESYNC = 'Y'	/* the same for the cache of logical decoding, since 18 */
 } RaftCatalogRecord;
+
+/* Returns the checksum for the records of a segment. */
+extern uint32 raft_catalog_checksum(const char *records, int size);
 
 /* --- the session that commits (capture.c) --- */
 

@@ -25,6 +25,7 @@
 #include "catalog/pg_largeobject.h"
 #include "catalog/pg_namespace.h"
 #include "catalog/pg_shdepend.h"
+#include "catalog/pg_type.h"
 #include "miscadmin.h"
 #include "replication/catalog/temporary.h"
 #include "storage/proc.h"
@@ -33,6 +34,7 @@
 #include "utils/builtins.h"
 #include "utils/fmgroids.h"
 #include "utils/hsearch.h"
+#include "utils/lsyscache.h"
 #include "utils/memutils.h"
 
 /* With more answers than this, we forget them all, so that memory does not grow with the catalogs. */
@@ -256,6 +258,29 @@ add_schema(List *schemas, RaftTemporary *known, Oid class_id, Oid object_id)
 	return OidIsValid(schema) ? list_append_unique_oid(schemas, schema) : schemas;
 }
 
+/*
+ * Adds the temporary schemas of all that depends on an object.  The values of a relation's row type
+ * can also be within those of other types, which we follow as find_composite_type_dependencies() does.
+ */
+static List *
+add_dependent_schemas(List *schemas, RaftTemporary *known, Oid class_id, Oid object_id)
+{
+	Oid			row_type = class_id == RelationRelationId ? get_rel_type_id(object_id) : InvalidOid;
+	ListCell   *cell;
+
+	check_stack_depth();
+	foreach(cell, raft_catalog_dependents(class_id, object_id))
+	{
+		Form_pg_depend row = lfirst(cell);
+
+		schemas = add_schema(schemas, known, row->classid, row->objid);
+		if (class_id == TypeRelationId && (row->classid == TypeRelationId || row->objsubid != 0))
+			schemas = add_dependent_schemas(schemas, known, row->classid, row->objid);
+	}
+	return OidIsValid(row_type) ? add_dependent_schemas(schemas, known, TypeRelationId, row_type) :
+		schemas;
+}
+
 /* Returns true if any temporary schema has contents.  Most nodes but the leader have none. */
 static bool
 any_schema_is_used(void)
@@ -278,7 +303,6 @@ raft_temporary_evict(const List *created, const List *changed)
 	bool		is_used = any_schema_is_used();
 	List	   *schemas = NIL;
 	const ListCell *cell;
-	const ListCell *dependent;
 
 	foreach(cell, list_concat_copy(created, is_used ? raft_session_bound_objects() : NIL))
 	{
@@ -290,12 +314,7 @@ raft_temporary_evict(const List *created, const List *changed)
 	{
 		const ObjectAddress *object = lfirst(cell);
 
-		foreach(dependent, raft_catalog_dependents(object->classId, object->objectId))
-		{
-			Form_pg_depend row = lfirst(dependent);
-
-			schemas = add_schema(schemas, known, row->classid, row->objid);
-		}
+		schemas = add_dependent_schemas(schemas, known, object->classId, object->objectId);
 	}
 	foreach(cell, schemas)
 		evict(lfirst_oid(cell));

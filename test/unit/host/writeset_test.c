@@ -9,6 +9,7 @@
 #include "host_test.h"
 
 #include "fmgr.h"
+#include "replication/catalog/entry.h"
 #include "replication/writeset/writeset.h"
 
 static void
@@ -63,4 +64,24 @@ raft_test_apply(PG_FUNCTION_ARGS)
 	}
 	raft_targets_close(&targets);
 	PG_RETURN_VOID();
+}
+
+/* raft_test_apply_catalogs(bytea): applies those segments of an entry that have catalog rows. */
+PG_FUNCTION_INFO_V1(raft_test_apply_catalogs);
+extern PGDLLEXPORT Datum raft_test_apply_catalogs(PG_FUNCTION_ARGS);
+
+Datum
+raft_test_apply_catalogs(PG_FUNCTION_ARGS)
+{
+	bytea	   *entry = PG_GETARG_BYTEA_PP(0);
+	RaftCatalogApply *state = NULL;
+	RaftSegment segment;
+	Size		offset = 0;
+
+	while (raft_segment_next(VARDATA_ANY(entry), VARSIZE_ANY_EXHDR(entry), &offset, &segment))
+	{
+		if (segment.type == RAFT_SEGMENT_CATALOG)
+			raft_catalog_apply(&state, segment.data, segment.size);
+	}
+	PG_RETURN_BOOL(state != NULL && raft_catalog_apply_end(state));
 }

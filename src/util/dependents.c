@@ -63,61 +63,6 @@ finish(Found *found)
 	return found->objects;
 }
 
-/* --- what an object needs --- */
-
-/* A view needs what its rule needs, although it is the rule that depends on the view. */
-static void
-add_query(Found *found, Oid relation, Snapshot snapshot)
-{
-	ListCell   *cell;
-
-	foreach(cell, raft_catalog_rows(RewriteRelationId, RewriteRelRulenameIndexId,
-									Anum_pg_rewrite_ev_class, relation, snapshot))
-	{
-		Form_pg_rewrite rule = (Form_pg_rewrite) GETSTRUCT((HeapTuple) lfirst(cell));
-
-		if (rule->ev_type - '0' == CMD_SELECT)
-			add(found, RewriteRelationId, rule->oid);
-	}
-}
-
-/* A relation survives the loss of a column. */
-static void
-add_needed(Found *found, const ObjectAddress *object, Snapshot snapshot)
-{
-	ListCell   *cell;
-
-	foreach(cell, raft_catalog_dependencies(object->classId, object->objectId, snapshot))
-	{
-		Form_pg_depend row = lfirst(cell);
-
-		if (row->objsubid == 0 && row->refobjid >= FirstNormalObjectId)
-			add(found, row->refclassid, row->refobjid);
-	}
-	if (object->classId == RelationRelationId)
-		add_query(found, object->objectId, snapshot);
-}
-
-bool
-raft_ends_with_session(Oid class_id, Oid object_id, Snapshot snapshot)
-{
-	Found		found = {0};
-	bool		is_bound = false;
-
-	add(&found, class_id, object_id);
-	for (int i = 0; i < list_length(found.objects) && !is_bound; i++)
-	{
-		const ObjectAddress *object = list_nth(found.objects, i);
-
-		if (object->classId == NamespaceRelationId)
-			is_bound = isAnyTempNamespace(object->objectId);
-		else
-			add_needed(&found, object, snapshot);
-	}
-	list_free_deep(finish(&found));
-	return is_bound;
-}
-
 /* --- what needs an object --- */
 
 static void

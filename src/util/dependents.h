@@ -11,7 +11,6 @@
 #include "raft_pg.h"
 
 #include "catalog/objectaddress.h"
-#include "utils/snapshot.h"
 
 /* Appends a new ObjectAddress. */
 extern List *raft_append_object(List *objects, Oid class_id, Oid object_id);
@@ -19,10 +18,7 @@ extern List *raft_append_object(List *objects, Oid class_id, Oid object_id);
 /* These objects (ObjectAddress), and all whole ones that CASCADE would drop with them. */
 extern List *raft_with_dependents(const List *objects);
 
-/* Will the object be dropped with the temporary objects of some session? */
-extern bool raft_ends_with_session(Oid class_id, Oid object_id, Snapshot snapshot);
-
-/* All such objects (ObjectAddress), except those in temporary schemas and their parts. */
+/* The objects (ObjectAddress) outside temporary schemas that will be dropped with one of these. */
 extern List *raft_session_bound_objects(void);
 
 #endif							/* RAFT_DEPENDENTS_H */

@@ -224,6 +224,7 @@ foreach my $part ('DROP OWNED BY "r old"', 'REASSIGN OWNED BY "r old" TO "r heir
 	my $own = q{SET ROLE "r old"; CREATE TABLE owned (n int); SELECT lo_from_bytea(7, 'old');
 		SELECT lo_create(8); GRANT SELECT ON LARGE OBJECT 7 TO "r app"; RESET ROLE;
 		SELECT lo_create(9); GRANT SELECT ON LARGE OBJECT 9 TO "r old";
+		GRANT CREATE ON DATABASE postgres TO "r old";
 		GRANT SELECT, UPDATE (r) ON t TO "r old"; CREATE POLICY old ON t TO "r old", "r app"};
 
 	sql($leader, $own);
@@ -232,6 +233,7 @@ foreach my $part ('DROP OWNED BY "r old"', 'REASSIGN OWNED BY "r old" TO "r heir
 		  CREATE TABLE anew (); SELECT lo_from_bytea(6, 'new'); RESET ROLE; GRANT INSERT ON t TO "r old"},
 		"a role is dropped and created again in one transaction, after $part");
 	is($cluster->differences($leader), '', 'with the same catalogs and large objects');
+	is(sql($follower, q{SELECT rolname FROM pg_roles WHERE rolname ~ 'dropped'}), '', 'and no other role');
 	replicates(
 		'DROP OWNED BY "r old", "r heir"; DROP POLICY old ON t; SELECT lo_unlink(9)',
 		'all of which can be dropped');

@@ -212,7 +212,7 @@ foreach (
 {
 	my ($what, $table, $statements, $rows) = @$_;
 
-	holds($what, [ "DROP TABLE IF EXISTS k; $table", $statements ], rows('k'), $rows);
+	holds($what, [ "DROP TABLE IF EXISTS k, k2; $table", $statements ], rows('k'), $rows);
 }
 
 # --- materialized views ---

@@ -90,7 +90,7 @@ lead('VACUUM FULL pg_class, pg_attribute, pg_proc, pg_shdepend', 'REINDEX SYSTEM
 is(logged(), $logged, 'nor do new files of catalogs');
 follow('VACUUM FULL pg_class, pg_type, pg_description');
 same('and the catalogs count as equal');
-lead('DROP SUBSCRIPTION news');
+lead('COMMENT ON SUBSCRIPTION news IS NULL', 'DROP SUBSCRIPTION news');
 
 my $own = class('item', 'relfilenode, relpages, reltuples, relallvisible, relfrozenxid, relminmxid');
 follow('VACUUM FULL item', 'VACUUM FREEZE item');
@@ -143,7 +143,7 @@ is( follow(q{SELECT string_agg(relname, ' ' ORDER BY relname) FROM pg_class, pg_
 	'the files lie in that tablespace');
 is(follower_error('BEGIN READ WRITE; SET LOCAL raft_pg.local_writes = on; DROP ROLE bob'),
 	'2BP01', 'the follower knows what depends on a role');
-follow('ROLLBACK');
+$client{$follower}->value('ROLLBACK');
 
 # --- files ---
 

@@ -16,6 +16,7 @@ use Test::More;
 my $cluster = RaftCluster->new(
 	settings => {
 		wal_level                  => 'minimal',
+		log_error_verbosity        => 'verbose',
 		max_wal_senders            => 0,
 		wal_skip_threshold         => 0,
 		fsync                      => 'off',
@@ -102,7 +103,8 @@ sub stops
 
 	$cluster->wait_until('the error',
 		sub { $cluster->value($follower, 'SELECT apply_error IS NOT NULL FROM pg_stat_raft') eq 't' });
-	return like(on_follower('SELECT apply_error FROM pg_stat_raft'), qr/$sqlstate/, $what);
+	my ($logged) = slurp_file($cluster->node($follower)->logfile) =~ /.*(?:ERROR|WARNING):  (\w{5}): /s;
+	return is($logged, $sqlstate, $what);
 }
 
 run('CREATE TABLE drift (n int); CREATE FUNCTION f() RETURNS int RETURN 1');

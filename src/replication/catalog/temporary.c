@@ -24,6 +24,7 @@
 #include "catalog/pg_depend.h"
 #include "catalog/pg_largeobject.h"
 #include "catalog/pg_namespace.h"
+#include "catalog/pg_rewrite.h"
 #include "catalog/pg_shdepend.h"
 #include "catalog/pg_type.h"
 #include "miscadmin.h"
@@ -83,6 +84,26 @@ is_temporary_schema(HeapTuple row)
 	return strncmp(name, "pg_temp_", 8) == 0 || strncmp(name, "pg_toast_temp_", 14) == 0;
 }
 
+/* Returns the rule that has the query of a view, or InvalidOid if the relation is no view. */
+static Oid
+query_rule_of(Oid relation, Snapshot snapshot)
+{
+	ListCell   *cell;
+
+	foreach(cell, raft_catalog_rows(RewriteRelationId, RewriteRelRulenameIndexId,
+									Anum_pg_rewrite_ev_class, relation, snapshot))
+	{
+		Form_pg_rewrite rule = RAFT_FORM(pg_rewrite, (HeapTuple) lfirst(cell));
+		List	   *class = raft_catalog_rows(RelationRelationId, ClassOidIndexId,
+											  Anum_pg_class_oid, relation, snapshot);
+
+		if (rule->ev_type - '0' == CMD_SELECT && class != NIL &&
+			RAFT_FORM(pg_class, (HeapTuple) linitial(class))->relkind == RELKIND_VIEW)
+			return rule->oid;
+	}
+	return InvalidOid;
+}
+
 /*
  * Follows the dependencies of an object, except those of its columns: a table survives the loss of
  * a column.  Returns the first temporary schema that it reaches, or InvalidOid.  Objects can depend
@@ -119,7 +140,10 @@ search(RaftTemporary *known, Oid class_id, Oid object_id, HTAB *visited)
 		if (OidIsValid(schema))
 			return schema;
 	}
-	return InvalidOid;
+
+	/* a view goes with its rule, although pg_depend says that the rule depends on the view */
+	return class_id != RelationRelationId ? InvalidOid :
+		search(known, RewriteRelationId, query_rule_of(object_id, known->snapshot), visited);
 }
 
 /* Returns the temporary schema with which an object will be dropped, or InvalidOid. */

@@ -239,12 +239,11 @@ check_member_roles(List *working, const List *missing, const RaftRoleChanges *ch
 
 /* --- what the transaction has changed --- */
 
-/* A statement's changes, or the segments that describe all changes before them. */
+/* What one statement has changed. */
 typedef struct Change
 {
 	TransactionId xid;			/* the (sub)transaction with which it is undone */
 	RaftRoleChanges roles;
-	StringInfo	segments;		/* NULL for a statement */
 } Change;
 
 /* Those of the current transaction, in its memory context. */
@@ -270,13 +269,13 @@ valid_changes(void)
 
 /* Appends a change.  Call this in TopTransactionContext, in which its parts must be, too. */
 static void
-add_change(const RaftRoleChanges *roles, StringInfo segments)
+add_change(const RaftRoleChanges *roles)
 {
 	static bool is_registered = false;
 	static MemoryContextCallback callback = {.func = forget_changes,.arg = &is_registered};
 	Change	   *change = palloc(sizeof(Change));
 
-	*change = (Change) {GetCurrentTransactionId(), *roles, segments};
+	*change = (Change) {GetCurrentTransactionId(), *roles};
 	if (!is_registered)
 		MemoryContextRegisterResetCallback(TopTransactionContext, &callback);
 	is_registered = true;
@@ -293,34 +292,49 @@ append_segment(StringInfo out, const RaftRoleChanges *changes)
 		raft_segment_append(out, RAFT_SEGMENT_ROLES, data->data, data->len);
 }
 
-/*
- * Appends segments for the statements after the last segments: first what each has dropped or
- * renamed, and then the present state of all roles that they have changed.
- */
-static void
-describe_statements(StringInfo out)
+/* Returns true if a dropped role's name is in use now, or in the records from this position on. */
+static bool
+is_reused(const char *name, const List *records, int first)
 {
-	RaftRoleChanges all = {NIL};
-	int			first = list_length(valid_changes());
-	ListCell   *cell;
+	const ListCell *cell;
 
-	while (first > 0 && ((Change *) list_nth(changes_so_far, first - 1))->segments == NULL)
-		first--;
-	for_each_from(cell, changes_so_far, first)
+	for_each_from(cell, records, first)
 	{
-		const RaftRoleChanges *changes = &((Change *) lfirst(cell))->roles;
+		const RaftRecord *record = lfirst(cell);
 
-		append_segment(out, &(RaftRoleChanges) {.records = changes->records});
-		all.roles = list_concat_unique_oid(all.roles, changes->roles);
-		all.passwords = list_concat(all.passwords, changes->passwords);
-		all.databases = list_concat(all.databases, changes->databases);
+		if (strcmp(record->name, name) == 0 || strcmp(record->value, name) == 0)
+			return true;
 	}
-	foreach(cell, all.roles)
+	return OidIsValid(get_role_oid(name, true));
+}
+
+/*
+ * Takes the records of dropped and renamed roles in their order, appends a segment for each rename,
+ * and returns the drops.  These must come last, when other nodes have learned what each role has
+ * lost, such as a database.  If its name is needed before that, the role gets another one meanwhile.
+ */
+static List *
+append_renames(StringInfo out, const List *records)
+{
+	List	   *drops = NIL;
+
+	for (int i = 0; i < list_length(records); i++)
 	{
-		if (OidIsValid(lfirst_oid(cell)) && GetUserNameFromId(lfirst_oid(cell), true) == NULL)
-			all.roles = foreach_delete_current(all.roles, cell);
+		RaftRecord *record = list_nth(records, i);
+
+		if (record->kind == RAFT_RECORD_DROP)
+		{
+			const char *name = !is_reused(record->name, records, i + 1) ? record->name :
+				psprintf("raft_dropped_%u_%d", GetTopTransactionId(), i);
+
+			drops = lappend(drops, raft_record_make(RAFT_RECORD_DROP, name, ""));
+			if (name == record->name)
+				continue;
+			record = raft_record_make(RAFT_RECORD_RENAME, record->name, name);
+		}
+		append_segment(out, &(RaftRoleChanges) {.records = list_make1(record)});
 	}
-	append_segment(out, &all);
+	return drops;
 }
 
 bool
@@ -329,44 +343,39 @@ raft_roles_are_changed(void)
 	return valid_changes() != NIL;
 }
 
-/* Other transactions may have changed other parts of these roles, so we describe them only now. */
+/*
+ * Other transactions may have changed other parts of these roles, so we describe them only now.  No
+ * lock of ours is taken before the commit, so statements wait only where they do on one server.
+ */
 void
 raft_roles_encode(StringInfo out)
 {
-	bool		renames = false;
+	RaftRoleChanges all = {NIL};
+	List	   *records = NIL;
 	ListCell   *cell;
 
 	if (!raft_roles_are_changed())
 		return;
 	foreach(cell, changes_so_far)
 	{
-		const Change *change = lfirst(cell);
+		const RaftRoleChanges *changes = &((Change *) lfirst(cell))->roles;
 
-		renames |= change->roles.records != NIL;
-		if (change->segments != NULL)
-			appendBinaryStringInfo(out, change->segments->data, change->segments->len);
+		records = list_concat(records, changes->records);
+		all.roles = list_concat_unique_oid(all.roles, changes->roles);
+		all.passwords = list_concat(all.passwords, changes->passwords);
+		all.databases = list_concat(all.databases, changes->databases);
 	}
-	raft_roles_lock(renames);
+	raft_roles_lock(records != NIL);
 	PushActiveSnapshot(GetTransactionSnapshot());
-	describe_statements(out);
+	foreach(cell, all.roles)
+	{
+		if (OidIsValid(lfirst_oid(cell)) && GetUserNameFromId(lfirst_oid(cell), true) == NULL)
+			all.roles = foreach_delete_current(all.roles, cell);
+	}
+	records = append_renames(out, records);
+	append_segment(out, &all);
+	append_segment(out, &(RaftRoleChanges) {.records = records});
 	PopActiveSnapshot();
-}
-
-/* Other nodes can drop a role only after they have learned what it has lost, such as a database. */
-static void
-describe_before_drop(void)
-{
-	MemoryContext context;
-	StringInfo	segments;
-
-	if (!raft_roles_are_changed())
-		return;
-	raft_roles_lock(false);
-	context = MemoryContextSwitchTo(TopTransactionContext);
-	segments = makeStringInfo();
-	describe_statements(segments);
-	add_change(&(RaftRoleChanges) {NIL}, segments);
-	MemoryContextSwitchTo(context);
 }
 
 /* --- the hook --- */
@@ -382,8 +391,6 @@ execute(const RaftUtility *call, Subject subject)
 	MemoryContext context;
 	CommandId	command;
 
-	if (is_replicated && IsA(call->planned->utilityStmt, DropRoleStmt))
-		describe_before_drop();
 	CommandCounterIncrement();
 	command = GetCurrentCommandId(false);
 	raft_utility_next(call);
@@ -393,7 +400,7 @@ execute(const RaftUtility *call, Subject subject)
 	check_database(&changes, subject);
 	check_member_roles(working, missing, &changes);
 	if (is_replicated && (changes.records != NIL || changes.roles != NIL || changes.databases != NIL))
-		add_change(&changes, NULL);
+		add_change(&changes);
 	MemoryContextSwitchTo(context);
 }
 

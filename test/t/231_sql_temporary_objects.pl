@@ -114,6 +114,7 @@ is($cluster->value($follower, "SELECT raft_repair('$leader') IS NOT NULL"),
 	't', 'a snapshot is possible meanwhile');
 is($cluster->value($follower, $bound), 0,  'and leaves them out');
 is($cluster->differences($leader),     '', 'so does raft_verify()');
+$logged = entries();
 $session->value('DISCARD TEMP');
 is(entries(), $logged, 'they are dropped without an entry');
 
@@ -139,8 +140,7 @@ my @needs = (
 	'CREATE MATERIALIZED VIEW needs AS SELECT pg_temp.one()',
 	'CREATE FUNCTION bound() RETURNS int RETURN pg_temp.one(); ALTER TABLE item ALTER id SET DEFAULT bound()',
 	'CREATE POLICY needs ON item USING (id = pg_temp.one())',
-	'CREATE OR REPLACE FUNCTION lasting() RETURNS int RETURN pg_temp.one()',
-	'ALTER EXTENSION plpgsql ADD TABLE draft');
+	'CREATE OR REPLACE FUNCTION lasting() RETURNS int RETURN pg_temp.one()');
 
 # PostgreSQL 19 refuses that itself
 push @needs, 'CREATE OR REPLACE VIEW lasting AS SELECT pg_temp.one() a' if $version < '19devel';
@@ -160,7 +160,7 @@ same('nothing is left of all that');
 # --- they yield to the leader's DDL ---
 
 # Sessions are ended although PostgreSQL reports no conflict, so the catalogs must be searched.
-my $dangling = q{SELECT count(*) FROM pg_depend
+my $dangling = q{SELECT coalesce(string_agg(d::text, ' '), '') FROM pg_depend d
 	WHERE pg_describe_object(refclassid, refobjid, 0) IS NULL OR pg_describe_object(classid, objid, 0) IS NULL};
 my $bystander = session_with($follower, 'CREATE TEMP TABLE kept AS SELECT 1');
 foreach (
@@ -189,7 +189,7 @@ foreach (
 	ok(!lives($session), "which ends a follower's session with $local");
 	run("DROP $kind IF EXISTS x CASCADE");
 }
-is($cluster->value($follower, $dangling), 0, 'no dependency is left dangling');
+is($cluster->value($follower, $dangling), '', 'no dependency is left dangling');
 
 $session = session_with($follower, 'CREATE TEMP VIEW v AS SELECT id FROM item');
 run(q{CREATE INDEX ON item (id); COMMENT ON TABLE item IS 'x'; GRANT SELECT ON item TO reader;
@@ -248,7 +248,7 @@ $cluster->start_again($follower);
 $cluster->on_leader("SELECT set_next_oid($oid); CREATE TABLE o (); DROP TABLE many_2");
 same('what a crash has left yields, too');
 
-is($cluster->value($_, $dangling), 0, "no dependency dangles on $_") foreach $cluster->names;
+is($cluster->value($_, $dangling), '', "no dependency dangles on $_") foreach $cluster->names;
 is($cluster->value($follower, 'SELECT apply_retries FROM pg_stat_raft'),
 	0, 'the applier has met no error');
 

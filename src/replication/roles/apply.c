@@ -43,7 +43,8 @@ of_kind(const List *records, RaftRecordKind kind)
 static bool
 is_from_governor(const List *records)
 {
-	return of_kind(records, RAFT_RECORD_ROLE) != NIL || of_kind(records, RAFT_RECORD_DROP) != NIL;
+	return of_kind(records, RAFT_RECORD_ROLE) != NIL || of_kind(records, RAFT_RECORD_DROP) != NIL ||
+		of_kind(records, RAFT_RECORD_RENAME) != NIL;
 }
 
 static Applying

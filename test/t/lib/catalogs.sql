@@ -15,7 +15,12 @@ SET LOCAL quote_all_identifiers = off;
 WITH RECURSIVE objects (class, id) AS (
     SELECT tableoid, oid FROM pg_namespace WHERE nspname ~ '^pg_(toast_)?temp_'
     UNION SELECT tableoid, oid FROM pg_subscription
-    UNION SELECT classid, objid FROM pg_depend, objects WHERE refclassid = class AND refobjid = id)
+    UNION SELECT classid, objid
+        FROM (SELECT classid, objid, refclassid, refobjid FROM pg_depend
+              -- a view goes with its query
+              UNION ALL SELECT 'pg_class'::regclass, ev_class, tableoid, oid FROM pg_rewrite
+                  WHERE ev_type = '1') d, objects
+        WHERE refclassid = class AND refobjid = id)
 SELECT ARRAY(SELECT class::int8 << 32 | id::int8 FROM objects) AS local_objects \gset
 
 -- The types whose values can have other bytes on another server.
